@@ -64,7 +64,7 @@ __all__ = [
     "run_controllers",
 ]
 
-_lazy_names.install(
+_lazy_names.install_lazy_attributes(
     __name__,
     {
         "Client": "argosy.client",

@@ -21,7 +21,7 @@ __all__ = [
     "Trust",
 ]
 
-_lazy_names.install(
+_lazy_names.install_lazy_attributes(
     __name__,
     {
         "Access": "argosy.control_plane.aggregated.access",

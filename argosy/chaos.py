@@ -24,7 +24,7 @@ __all__ = [
     "Step",
 ]
 
-_lazy_names.install(
+_lazy_names.install_lazy_attributes(
     __name__,
     {
         "Chaos": "argosy.deploy.chaos.api",

@@ -25,7 +25,7 @@ from argosy.sdk.resource import ObjectList as ObjectList
 from argosy.sdk.resource import PatchType as PatchType
 from argosy.sdk.resource import Resource as Resource
 from argosy.sdk.resource import object_of
-from argosy.sdk.traffic import Traffic
+from argosy.sdk.traffic import WriteTracker
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
@@ -89,11 +89,11 @@ class Client(BuiltinResources):
         self._metadata = {"authorization": f"Bearer {token}"} if token else {}
         self._field_manager = field_manager
         self.patience_s = patience_s
-        self.traffic = Traffic()
+        self.traffic = WriteTracker()
         self._closed = False
-        self._answered = asyncio.Event()
+        self._server_reachable = asyncio.Event()
         """Cleared when a server is unreachable, and set again by any response."""
-        self._answered.set()
+        self._server_reachable.set()
 
     @staticmethod
     def from_cluster(
@@ -105,7 +105,7 @@ class Client(BuiltinResources):
         """
         from argosy.sdk import connection as connecting
 
-        return _connect(connecting.of_cluster(name), field_manager, patience_s)
+        return _connect(connecting.local_cluster_access(name), field_manager, patience_s)
 
     @staticmethod
     def from_kubeconfig(
@@ -120,7 +120,7 @@ class Client(BuiltinResources):
         """
         from argosy.sdk import connection as connecting
 
-        return _connect(connecting.of_kubeconfig(path, context), field_manager, patience_s)
+        return _connect(connecting.kubeconfig_access(path, context), field_manager, patience_s)
 
     async def __aenter__(self) -> Client:
         return self
@@ -179,12 +179,12 @@ class Client(BuiltinResources):
 
     async def pause(self, seconds: float) -> None:
         """Sleep before a retry. If no API server was reachable, wake as soon as one responds to another request."""
-        if self._answered.is_set():
+        if self._server_reachable.is_set():
             await asyncio.sleep(seconds)
             return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                await self._answered.wait()
+                await self._server_reachable.wait()
 
     def is_closed(self) -> bool:
         """Return whether `close` has been called."""
@@ -204,43 +204,43 @@ class Client(BuiltinResources):
         """
         if read:
             return await self._call(method, request, read=True)
-        self.traffic.began()
+        self.traffic.record_write_start()
         try:
             return await self._call(method, request, read=False)
         finally:
-            self.traffic.ended()
+            self.traffic.record_write_end()
 
     async def _call(self, method: str, request: bytes, *, read: bool) -> bytes:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + self.patience_s
-        tried, pause_s = 0, RETRY_MIN_S
+        tried, backoff_s = 0, RETRY_MIN_S
         while True:
             index = self._current
             try:
-                answer = await self._channels[index].unary(
+                response = await self._channels[index].unary(
                     SERVICE + method, request, timeout_s=CALL_TIMEOUT_S, metadata=self._metadata
                 )
-                self._answered.set()
-                return answer
+                self._server_reachable.set()
+                return response
             except RpcError as error:
                 if STATUS_KEY in error.metadata or error.code not in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
                     failure = api_error(error)
-                    later_s = errors.retry_after_s(failure)
-                    if not later_s or self._closed or loop.time() + later_s > deadline_s:
+                    retry_after_s = errors.retry_after_s(failure)
+                    if not retry_after_s or self._closed or loop.time() + retry_after_s > deadline_s:
                         raise failure from None
-                    await asyncio.sleep(later_s)
+                    await asyncio.sleep(retry_after_s)
                     continue
                 # # Switch away from a server that hangs too, but do not retry: it may still process the request.
-                self._move_on(index)
+                self._switch_server(index)
                 tried += 1
                 if not read or self._closed or error.code is not Code.UNAVAILABLE:
                     raise api_error(error) from None
                 if tried % len(self._channels):
                     continue
-                if loop.time() + pause_s > deadline_s:
+                if loop.time() + backoff_s > deadline_s:
                     raise api_error(error) from None
-            await asyncio.sleep(pause_s)
-            pause_s = min(RETRY_MAX_S, 2 * pause_s)
+            await asyncio.sleep(backoff_s)
+            backoff_s = min(RETRY_MAX_S, 2 * backoff_s)
 
     async def stream(
         self, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
@@ -249,23 +249,23 @@ class Client(BuiltinResources):
         attempts = len(self._channels) if retry else 1
         for attempt in range(attempts):
             index = self._current
-            answered = False
+            has_responded = False
             try:
                 async for message in self._channels[index].stream(SERVICE + method, request, metadata=self._metadata):
-                    answered = True
-                    self._answered.set()
+                    has_responded = True
+                    self._server_reachable.set()
                     yield message
             except RpcError as error:
                 if error.code is not Code.UNAVAILABLE or STATUS_KEY in error.metadata:
                     raise api_error(error) from None
-                self._move_on(index)
-                if answered or attempt + 1 == attempts:
+                self._switch_server(index)
+                if has_responded or attempt + 1 == attempts:
                     raise api_error(error) from None
             else:
                 return
 
-    def _move_on(self, failed: int) -> None:
-        self._answered.clear()
+    def _switch_server(self, failed: int) -> None:
+        self._server_reachable.clear()
         if self._current == failed:
             self._current = (failed + 1) % len(self._channels)
 

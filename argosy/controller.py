@@ -63,8 +63,8 @@ def by_node(pod: JsonObject) -> Iterable[str]:
 
 def by_labels(obj: JsonObject) -> Iterable[str]:
     """Index an object under `namespace/key=value` for each label, so that selectors need not scan every object."""
-    space = meta.namespace(obj)
-    return [f"{space}/{key}={value}" for key, value in meta.labels(obj).items()]
+    namespace = meta.namespace(obj)
+    return [f"{namespace}/{key}={value}" for key, value in meta.labels(obj).items()]
 
 
 def by_controller(obj: JsonObject) -> Iterable[str]:
@@ -169,7 +169,7 @@ class Controller(Generic[C]):
             await informer.wait_synced()
         workers = run_workers(self.queue, self.reconcile, count=self.workers, name=self.name)
         tasks = [background.spawn(workers, self.name)]
-        tasks += [background.spawn(_forever(each), self.name) for each in self.loops()]
+        tasks += [background.spawn(_run_endless_loop(each), self.name) for each in self.loops()]
         try:
             await asyncio.gather(*tasks)
         finally:
@@ -197,19 +197,19 @@ class Controller(Generic[C]):
         resourceVersions are compared as numbers, which Kubernetes allows since 1.35 (KEP-5504).
         """
         for resource, version in self._written.get(key, {}).items():
-            shown = self.informer(resource).resource_version
-            if shown.isdecimal() and int(shown) < version:
+            cached_version = self.informer(resource).resource_version
+            if cached_version.isdecimal() and int(cached_version) < version:
                 return True
         self._written.pop(key, None)
         return False
 
 
-async def _forever(loop: Loop) -> None:
+async def _run_endless_loop(loop: Loop) -> None:
     await loop()
     raise RuntimeError("a controller's background loop returned, but it must run until cancelled")
 
 
-@background.owner
+@background.owns_essential_tasks
 async def run_controllers(
     context: Context[C],
     kinds: Sequence[type[Controller[C]]],
@@ -224,7 +224,7 @@ async def run_controllers(
     controllers = [kind(context) for kind in kinds]
     started(controllers)
     loop = asyncio.get_running_loop()
-    tasks = [loop.create_task(_keep(each), name=each.name) for each in controllers]
+    tasks = [loop.create_task(_run_logging_crash(each), name=each.name) for each in controllers]
     tasks += [background.spawn(recorder.run(), "events") for recorder in context.recorders]
     context.informers.start()
     try:
@@ -236,7 +236,7 @@ async def run_controllers(
         await context.informers.stop()
 
 
-async def _keep(controller: Controller[C]) -> None:
+async def _run_logging_crash(controller: Controller[C]) -> None:
     """Run a controller, and log and re-raise a crash so that the process restarts with a clean state."""
     try:
         await controller.run()

@@ -83,11 +83,11 @@ async def discover(client: Documents) -> Discovery:
     for path in PATHS:
         document = await client.get_raw(path)
         for item in document.get("items") or ():
-            _group(item, found, stale)
+            _collect_group(item, found, stale)
     return Discovery(tuple(found), tuple(stale))
 
 
-def _group(item: JsonObject, found: list[ApiResource], stale: list[str]) -> None:
+def _collect_group(item: JsonObject, found: list[ApiResource], stale: list[str]) -> None:
     group = str((item.get("metadata") or {}).get("name") or "")
     seen: set[str] = set()
     for version in item.get("versions") or ():
@@ -113,13 +113,13 @@ def _group(item: JsonObject, found: list[ApiResource], stale: list[str]) -> None
             )
 
 
-def _split(name: str) -> tuple[str, str | None]:
+def _split_group(name: str) -> tuple[str, str | None]:
     """Split `deployments.apps` into name and group. The group is None if the name has none."""
     first, dot, group = name.partition(".")
     return first, group if dot else None
 
 
-def _unknown(name: str) -> errors.ApiError:
+def _unknown_resource_error(name: str) -> errors.ApiError:
     return errors.status_error(404, "NotFound", f'the server doesn\'t have a resource type "{name}"')
 
 
@@ -129,16 +129,16 @@ def _handle(client: Handles, group: str, version: str, plural: str) -> Resource:
 
 def builtin(client: Handles, name: str) -> Resource:
     """Return the handle for a built-in resource without a request. Raises ApiError 404 for other names."""
-    from argosy.kinds import ALL
+    from argosy.kinds import BUILTIN_KINDS
 
-    short, group = _split(name)
-    for kind in ALL:
-        if _is_called(kind, short) and group in (None, kind.group):
+    short, group = _split_group(name)
+    for kind in BUILTIN_KINDS:
+        if _has_name(kind, short) and group in (None, kind.group):
             return _handle(client, kind.group, kind.version, kind.plural)
-    raise _unknown(name)
+    raise _unknown_resource_error(name)
 
 
-def _is_called(kind: Kind, name: str) -> bool:
+def _has_name(kind: Kind, name: str) -> bool:
     return name in (kind.kind, kind.plural, kind.singular, *kind.short_names)
 
 
@@ -150,11 +150,11 @@ async def find(client: Handles, name: str) -> Resource:
 
 async def lookup(client: Handles, name: str) -> ApiResource:
     """Find a resource by any of its names. The first group in discovery order wins. Raises ApiError 404 if none."""
-    short, group = _split(name)
+    short, group = _split_group(name)
     for each in (await discover(client)).resources:
         if each.is_called(short) and group in (None, each.group):
             return each
-    raise _unknown(name)
+    raise _unknown_resource_error(name)
 
 
 async def resource_of(client: Handles, obj: JsonObject) -> Resource:
@@ -164,12 +164,12 @@ async def resource_of(client: Handles, obj: JsonObject) -> Resource:
     first, slash, rest = str(obj.get("apiVersion", "")).partition("/")
     group, version = (first, rest) if slash else ("", first)
     kind = str(obj.get("kind", ""))
-    builtin = KINDS.kind(group, kind)
-    if builtin is not None and version in (builtin.version, *(each.version for each in builtin.versions)):
+    builtin = KINDS.get_by_kind(group, kind)
+    if builtin is not None and version in (builtin.version, *(each.version for each in builtin.other_versions)):
         return _handle(client, group, version, builtin.plural)
     for each in (await discover(client)).resources:
         if (each.group, each.kind) == (group, kind):
             return _handle(client, group, version, each.plural)
-    version_asked = str(obj.get("apiVersion", ""))
-    message = f'no matches for kind "{kind}" in version "{version_asked}"'
+    api_version = str(obj.get("apiVersion", ""))
+    message = f'no matches for kind "{kind}" in version "{api_version}"'
     raise errors.status_error(404, "NotFound", message)

@@ -67,15 +67,17 @@ class LeaderElector:
         self._leases = client.leases
         self._host = host
         self._config = config
-        self._seen: JsonObject | None = None
-        self._seen_at_s = 0.0
+        self._observed_lease: JsonObject | None = None
+        self._observed_at_s = 0.0
         self._lead_until_s = 0.0
         self.is_leader = False
 
     @property
     def leader(self) -> str:
         """The identity of the last observed leader, or an empty string if there is none."""
-        return "" if self._seen is None else str(meta.spec(self._seen).get("holderIdentity") or "")
+        return (
+            "" if self._observed_lease is None else str(meta.spec(self._observed_lease).get("holderIdentity") or "")
+        )
 
     @property
     def leads_for_s(self) -> float:
@@ -96,7 +98,7 @@ class LeaderElector:
             renewing = background.spawn(self._renew_until_lost(), "lease renewal")
             lost = False
             try:
-                await _first(leading, renewing)
+                await _wait_first(leading, renewing)
                 lost = renewing.done()
                 if not lost:
                     await leading
@@ -111,7 +113,7 @@ class LeaderElector:
                     await self._release()
 
     async def _acquire(self) -> None:
-        while not await self._attempt():  # noqa: ASYNC110  # it polls another machine
+        while not await self._try_acquire_or_renew():  # noqa: ASYNC110  # it polls another machine
             await asyncio.sleep(self._config.retry_s * (1 + (JITTER - 1) * self._host.rng.random()))
 
     async def _renew_until_lost(self) -> None:
@@ -123,17 +125,17 @@ class LeaderElector:
                 return
             try:
                 async with asyncio.timeout(left_s):
-                    renewed = await self._attempt()
+                    renewed = await self._try_acquire_or_renew()
             except TimeoutError:
                 return
             if not renewed and self.leader not in ("", self._config.identity):
                 return
 
-    async def _attempt(self) -> bool:
+    async def _try_acquire_or_renew(self) -> bool:
         """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails."""
         begun_s = self._host.clock.monotonic()
         try:
-            written = await self._renew_unread() or await self._take_over()
+            written = await self._renew_without_read() or await self._take_over()
         except ApiError as error:
             log.debug("lease attempt failed", lease=self._config.name, code=error.code, error=error.message)
             return False
@@ -143,15 +145,15 @@ class LeaderElector:
         self._lead_until_s = begun_s + self._config.renew_s
         return True
 
-    async def _renew_unread(self) -> JsonObject | None:
+    async def _renew_without_read(self) -> JsonObject | None:
         """Renew the Lease without reading it first, as client-go does.
 
         Return None if this candidate is not the holder or the Lease has changed.
         """
-        if not self.is_leader or self._seen is None or self.leader != self._config.identity:
+        if not self.is_leader or self._observed_lease is None or self.leader != self._config.identity:
             return None
         try:
-            return await self._leases.update(self._record(self._seen))
+            return await self._leases.update(self._build_lease(self._observed_lease))
         except ApiError as error:
             if error.code in (404, 409):
                 return None
@@ -162,13 +164,13 @@ class LeaderElector:
         config = self._config
         found = await self._read()
         if found is None:
-            return await self._leases.create(self._record(None), namespace=config.namespace)
+            return await self._leases.create(self._build_lease(None), namespace=config.namespace)
         self._observe(found)
         holder = meta.spec(found).get("holderIdentity") or ""
-        expired = self._host.clock.monotonic() >= self._seen_at_s + self._expiry_s(found)
+        expired = self._host.clock.monotonic() >= self._observed_at_s + self._expiry_s(found)
         if holder not in ("", config.identity) and not expired:
             return None
-        return await self._leases.update(self._record(found))
+        return await self._leases.update(self._build_lease(found))
 
     async def _read(self) -> JsonObject | None:
         try:
@@ -179,9 +181,9 @@ class LeaderElector:
             raise
 
     def _observe(self, lease: JsonObject) -> None:
-        if self._seen is None or meta.spec(self._seen) != meta.spec(lease):
-            self._seen_at_s = self._host.clock.monotonic()
-        self._seen = lease
+        if self._observed_lease is None or meta.spec(self._observed_lease) != meta.spec(lease):
+            self._observed_at_s = self._host.clock.monotonic()
+        self._observed_lease = lease
 
     def _expiry_s(self, lease: JsonObject) -> float:
         """Return how long the Lease stays valid without a renewal."""
@@ -189,7 +191,7 @@ class LeaderElector:
             return MISSED_RENEWALS * self._config.retry_s
         return max(1.0, float(meta.spec(lease).get("leaseDurationSeconds") or self._config.lease_s))
 
-    def _record(self, old: JsonObject | None) -> JsonObject:
+    def _build_lease(self, old: JsonObject | None) -> JsonObject:
         config, now = self._config, rfc3339_micro(self._host.clock.now())
         before = meta.spec(old) if old is not None else {}
         mine = before.get("holderIdentity") == config.identity
@@ -209,18 +211,18 @@ class LeaderElector:
 
     async def _release(self) -> None:
         """Release the Lease so that others need not wait for it to expire. The leader's work must have stopped."""
-        if self._seen is None or self.leader != self._config.identity:
+        if self._observed_lease is None or self.leader != self._config.identity:
             return
         now = rfc3339_micro(self._host.clock.now())
-        spec = {**meta.spec(self._seen), "holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now}
+        spec = {**meta.spec(self._observed_lease), "holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now}
         try:
             async with asyncio.timeout(self._config.retry_s):
-                await self._leases.update({**self._seen, "spec": spec})
+                await self._leases.update({**self._observed_lease, "spec": spec})
         except (ApiError, TimeoutError) as error:
             log.debug("failed to release the lease", lease=self._config.name, error=error)
 
 
-async def _first(*tasks: asyncio.Future[None]) -> None:
+async def _wait_first(*tasks: asyncio.Future[None]) -> None:
     """Wait until one task is done. Unlike asyncio.wait, this does not depend on hash order."""
     ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 

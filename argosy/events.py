@@ -22,10 +22,10 @@ from argosy.client import Client
 from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.objects.names import check_subdomain
+from argosy.objects.names import check_dns_subdomain
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.sdk.traffic import SPARE_WRITES
+from argosy.sdk.traffic import MAX_LOW_PRIORITY_WRITES
 
 log = logs.get("argosy.events")
 
@@ -51,13 +51,13 @@ RETRY_S: Final = 1.0
 
 
 @dataclass
-class _Similar:
+class _SimilarEvents:
     messages: dict[str, None] = field(default_factory=dict)
     last_s: float = 0.0
 
 
 @dataclass
-class _Budget:
+class _TokenBucket:
     tokens: float
     at_s: float
 
@@ -66,8 +66,8 @@ class EventCorrelator:
     """Decides whether an Event is dropped, aggregated with similar ones, counted as a repeat, or written as it is."""
 
     def __init__(self) -> None:
-        self._similar: OrderedDict[str, _Similar] = OrderedDict()
-        self._budgets: OrderedDict[str, _Budget] = OrderedDict()
+        self._similar: OrderedDict[str, _SimilarEvents] = OrderedDict()
+        self._buckets: OrderedDict[str, _TokenBucket] = OrderedDict()
         self._written: OrderedDict[str, tuple[str, int, str]] = OrderedDict()
         """The name, count and firstTimestamp of each recently written Event."""
 
@@ -76,15 +76,15 @@ class EventCorrelator:
 
         A repeated Event gets its earlier name and a higher count.
         """
-        source = _text(event["source"]) + _text(event["involvedObject"])
-        if not self._allowed(source, now_s):
+        source = _cache_key(event["source"]) + _cache_key(event["involvedObject"])
+        if not self._take_token(source, now_s):
             return None
-        alike = source + _text([event["type"], event["reason"], event["reportingComponent"]])
+        alike = source + _cache_key([event["type"], event["reason"], event["reportingComponent"]])
         key = alike + event["message"]
-        if self._too_many(alike, event["message"], now_s):
+        if self._should_aggregate(alike, event["message"], now_s):
             event = {**event, "message": f"(combined from similar events): {event['message']}"}
             key = alike
-        before = _touch(self._written, key)
+        before = _lru_get(self._written, key)
         if before is None:
             return event, key
         name, count, first = before
@@ -92,26 +92,26 @@ class EventCorrelator:
         return {**event, "metadata": metadata, "count": count + 1, "firstTimestamp": first}, key
 
     def remember(self, key: str, written: JsonObject) -> None:
-        _put(self._written, key, (meta.name(written), written["count"], written["firstTimestamp"]))
+        _lru_put(self._written, key, (meta.name(written), written["count"], written["firstTimestamp"]))
 
     def forget(self, key: str) -> None:
         self._written.pop(key, None)
 
-    def _allowed(self, source: str, now_s: float) -> bool:
-        budget = _touch(self._budgets, source)
-        if budget is None:
-            budget = _put(self._budgets, source, _Budget(BURST, now_s))
-        budget.tokens = min(BURST, budget.tokens + (now_s - budget.at_s) * REFILL_PER_S)
-        budget.at_s = now_s
-        if budget.tokens < 1:
+    def _take_token(self, source: str, now_s: float) -> bool:
+        bucket = _lru_get(self._buckets, source)
+        if bucket is None:
+            bucket = _lru_put(self._buckets, source, _TokenBucket(BURST, now_s))
+        bucket.tokens = min(BURST, bucket.tokens + (now_s - bucket.at_s) * REFILL_PER_S)
+        bucket.at_s = now_s
+        if bucket.tokens < 1:
             return False
-        budget.tokens -= 1
+        bucket.tokens -= 1
         return True
 
-    def _too_many(self, alike: str, message: str, now_s: float) -> bool:
-        similar = _touch(self._similar, alike)
+    def _should_aggregate(self, alike: str, message: str, now_s: float) -> bool:
+        similar = _lru_get(self._similar, alike)
         if similar is None or now_s - similar.last_s > SIMILAR_WITHIN_S:
-            similar = _put(self._similar, alike, _Similar())
+            similar = _lru_put(self._similar, alike, _SimilarEvents())
         similar.last_s = now_s
         similar.messages[message] = None
         if len(similar.messages) < SIMILAR_EVENTS:
@@ -138,7 +138,7 @@ class EventRecorder:
         """Queued Events, each with the monotonic time until which it may be delayed."""
         self._urgent = 0
         """The number of Events at the front of the queue that must not be delayed."""
-        self._go = asyncio.Event()
+        self._send_now = asyncio.Event()
         self._wake = asyncio.Event()
         self._idle = asyncio.Event()
         self._idle.set()
@@ -192,18 +192,18 @@ class EventRecorder:
         }
         self._queue.append((self._host.clock.monotonic() + GIVE_WAY_S, event))
         if type != "Normal" or len(self._queue) > QUEUE_EVENTS // 2:
-            self._hurry()
+            self._mark_queue_urgent()
         self._idle.clear()
         self._wake.set()
 
-    def _hurry(self) -> None:
+    def _mark_queue_urgent(self) -> None:
         self._urgent = len(self._queue)
-        self._go.set()
+        self._send_now.set()
 
     def _name(self, involved: str) -> str:
         """Name an Event after its object and the time, or with a UUID if that name would be invalid."""
         name = f"{involved}.{self._last_ns:016x}"
-        return name if not check_subdomain(name) else self._host.rng.uuid()
+        return name if not check_dns_subdomain(name) else self._host.rng.uuid()
 
     async def run(self) -> None:
         """Write queued Events until cancelled."""
@@ -212,15 +212,17 @@ class EventRecorder:
             self._wake.clear()
             while self._queue:
                 if not self._urgent:
-                    await self._traffic.give_way(self._queue[0][0] - self._host.clock.monotonic(), self._go)
-                events = self._take()
+                    await self._traffic.wait_for_burst_end(
+                        self._queue[0][0] - self._host.clock.monotonic(), self._send_now
+                    )
+                events = self._dequeue_batch()
                 await (self._record(*events) if len(events) == 1 else asyncio.gather(*map(self._record, events)))
             self._idle.set()
 
-    def _take(self) -> list[JsonObject]:
+    def _dequeue_batch(self) -> list[JsonObject]:
         """Dequeue Events to write concurrently, at most one per object so that order and counts stay right."""
         taken: dict[tuple[str, str], JsonObject] = {}
-        while self._queue and len(taken) < (SPARE_WRITES if self._urgent else AT_ONCE):
+        while self._queue and len(taken) < (MAX_LOW_PRIORITY_WRITES if self._urgent else AT_ONCE):
             event = self._queue[0][1]
             involved = meta.namespace(event), event["involvedObject"]["name"]
             if involved in taken:
@@ -231,7 +233,7 @@ class EventRecorder:
 
     async def flush(self, timeout_s: float) -> None:
         """Wait up to `timeout_s` for the queued Events to be written. Call this before the process exits."""
-        self._hurry()
+        self._mark_queue_urgent()
         try:
             async with asyncio.timeout(timeout_s):
                 await self._idle.wait()
@@ -246,7 +248,7 @@ class EventRecorder:
         final, key = correlated
         for attempt in range(ATTEMPTS):
             try:
-                async with self._traffic.spare():
+                async with self._traffic.low_priority_write():
                     await self._write(final)
                 self._correlator.remember(key, final)
                 return
@@ -281,21 +283,21 @@ def reference(obj: JsonObject, field_path: str = "") -> JsonObject:
     return {name: value for name, value in result.items() if value}
 
 
-def _text(value: object) -> str:
+def _cache_key(value: object) -> str:
     """Turn a JSON value into a cache key. resourceVersion is left out: it does not identify an object."""
     if isinstance(value, dict):
         return "{" + ",".join(f"{key}={value[key]}" for key in sorted(value) if key != "resourceVersion") + "}"
     return str(value)
 
 
-def _touch(cache: OrderedDict[str, T], key: str) -> T | None:
+def _lru_get(cache: OrderedDict[str, T], key: str) -> T | None:
     if key not in cache:
         return None
     cache.move_to_end(key)
     return cache[key]
 
 
-def _put(cache: OrderedDict[str, T], key: str, value: T) -> T:
+def _lru_put(cache: OrderedDict[str, T], key: str, value: T) -> T:
     """Add a cache entry, and evict the least recently used one if the cache is full."""
     cache[key] = value
     cache.move_to_end(key)

@@ -1,9 +1,9 @@
 """Keeps modules importable by the names that they had in earlier releases.
 
-`deploy` and `control_plane` were once top-level packages, and programs may import them before anything else from
-Argosy. So `argosy.pth` makes every Python in the environment load this module, which must therefore stay small. The
-finder comes last, so any other module of the same name wins. Supervisors and nodes that an old release started keep
-starting their processes by the old names.
+`deploy` and `control_plane_processes` were once top-level packages, and programs may import them before anything else
+from Argosy. So `argosy.pth` makes every Python in the environment load this module, which must therefore stay small.
+The finder comes last, so any other module of the same name wins. Supervisors and nodes that an old release started
+keep starting their processes by the old names.
 """
 
 from __future__ import annotations
@@ -26,16 +26,106 @@ MODULES = (
 )
 """Documented modules that are now under `argosy`. Importing one by its old name gives a DeprecationWarning."""
 MOVED = {
+    "argosy.cli.cluster_config.address_ranges": "argosy.cli.cluster_config.cidrs",
+    "argosy.cli.startup.further_plane": "argosy.cli.startup.join_control_plane",
+    "argosy.control_plane.apiserver.background.aggregation.stand_ins": (
+        "argosy.control_plane.apiserver.background.aggregation.fallback_routes"
+    ),
+    "argosy.control_plane.apiserver.background.definition_cleanup": (
+        "argosy.control_plane.apiserver.background.crd_finalizer"
+    ),
+    "argosy.control_plane.apiserver.background.definition_status": (
+        "argosy.control_plane.apiserver.background.crd_status"
+    ),
+    "argosy.control_plane.apiserver.background.definitions": (
+        "argosy.control_plane.apiserver.background.crd_controller"
+    ),
+    "argosy.control_plane.apiserver.background.own_writes": "argosy.control_plane.apiserver.background.loopback",
+    "argosy.control_plane.apiserver.edges.rest.authorities": (
+        "argosy.control_plane.apiserver.edges.rest.client_ca_list"
+    ),
+    "argosy.control_plane.apiserver.edges.rest.caller_places": (
+        "argosy.control_plane.apiserver.edges.rest.user_semaphores"
+    ),
     "argosy.control_plane.apiserver.edges.rest.yaml_text": "argosy.yaml_io.writer",
+    "argosy.control_plane.apiserver.edges.streaming.audited": (
+        "argosy.control_plane.apiserver.edges.streaming.request_state"
+    ),
+    "argosy.control_plane.apiserver.edges.streaming.node": (
+        "argosy.control_plane.apiserver.edges.streaming.kubelet_client"
+    ),
+    "argosy.control_plane.apiserver.pipeline.verbs.like_pods": (
+        "argosy.control_plane.apiserver.pipeline.verbs.pod_validation_cache"
+    ),
+    "argosy.control_plane.apiserver.types.managed_fields.known_sets": (
+        "argosy.control_plane.apiserver.types.managed_fields.field_set_cache"
+    ),
+    "argosy.control_plane.apiserver.types.patch.implied": "argosy.control_plane.apiserver.types.patch.empty_structs",
+    "argosy.control_plane.apiserver.types.schema.structural.shape": (
+        "argosy.control_plane.apiserver.types.schema.structural.prune_and_default"
+    ),
+    "argosy.control_plane.autoscaler.event_driven.keda_words": (
+        "argosy.control_plane.autoscaler.event_driven.keda_status"
+    ),
+    "argosy.control_plane.autoscaler.event_driven.triggers.all": (
+        "argosy.control_plane.autoscaler.event_driven.triggers.registry"
+    ),
+    "argosy.control_plane.autoscaler.event_driven.triggers.pushes": (
+        "argosy.control_plane.autoscaler.event_driven.triggers.push_listener"
+    ),
+    "argosy.control_plane.autoscaler.event_driven.triggers.web": (
+        "argosy.control_plane.autoscaler.event_driven.triggers.http_source"
+    ),
+    "argosy.control_plane.autoscaler.nodes.down.shrinking": "argosy.control_plane.autoscaler.nodes.down.actuator",
+    "argosy.control_plane.autoscaler.nodes.look": "argosy.control_plane.autoscaler.nodes.cluster_snapshot",
+    "argosy.control_plane.autoscaler.nodes.up.growth": "argosy.control_plane.autoscaler.nodes.up.orchestrator",
+    "argosy.control_plane.autoscaler.nodes.vanished": "argosy.control_plane.autoscaler.nodes.node_cleanup",
+    "argosy.control_plane.controllers.common.holding": "argosy.control_plane.controllers.common.finalizers",
+    "argosy.control_plane.controllers.local_path.copies": "argosy.control_plane.controllers.local_path.data_sources",
+    "argosy.control_plane.controllers.replicaset.census": "argosy.control_plane.controllers.replicaset.pod_groups",
+    "argosy.control_plane.controllers.snapshot.definitions": "argosy.control_plane.controllers.snapshot.crds",
+    "argosy.control_plane.ingress.annotations.protection": "argosy.control_plane.ingress.annotations.access_control",
+    "argosy.control_plane.ingress.gateway.watched": "argosy.control_plane.ingress.gateway.cluster_view",
+    "argosy.control_plane.ingress.refusals": "argosy.control_plane.ingress.rejections",
+    "argosy.control_plane.scheduler.framework.plugins.opinion": (
+        "argosy.control_plane.scheduler.framework.plugins.extender_results"
+    ),
+    "argosy.daemon.loading": "argosy.daemon.fast_imports",
+    "argosy.deploy.chaos.recorded": "argosy.deploy.chaos.fault_recording",
+    "argosy.deploy.failover.roster": "argosy.deploy.failover.control_plane_tracker",
+    "argosy.deploy.lifecycle.definitions": "argosy.deploy.lifecycle.addon_crds",
+    "argosy.deploy.lifecycle.plane_states": "argosy.deploy.lifecycle.control_plane_states",
+    "argosy.deploy.lifecycle.store.planes": "argosy.deploy.lifecycle.store.control_planes",
+    "argosy.deploy.network.own_addresses": "argosy.deploy.network.host_addresses",
+    "argosy.deploy.network.ranges": "argosy.deploy.network.lan_cidrs",
+    "argosy.deploy.spec.external_store": "argosy.deploy.spec.external_etcd",
     "argosy.errors": "argosy.base.errors",
-    "argosy.extra": "argosy.base.extra",
+    "argosy.etcd.consensus.announcing": "argosy.etcd.consensus.client_url_publisher",
+    "argosy.etcd.consensus.lease_keeper": "argosy.etcd.consensus.lessor",
+    "argosy.etcd.state.item": "argosy.etcd.state.key_version",
+    "argosy.extra": "argosy.base.optional_dependencies",
     "argosy.instance_metadata": "argosy.lookup.instance_metadata",
     "argosy.ip_families": "argosy.base.ip_families",
     "argosy.json_paths": "argosy.sdk.json_paths",
+    "argosy.kinds.devices.offered_device": "argosy.kinds.devices.device_validation",
+    "argosy.kinds.pod.go_form": "argosy.kinds.pod.spec_diff",
+    "argosy.kinds.pod.system_validation": "argosy.kinds.pod.os_validation",
     "argosy.log_rotation": "argosy.files.log_rotation",
-    "argosy.places": "argosy.base.places",
+    "argosy.node_agent.devices.grant": "argosy.node_agent.devices.allocation",
+    "argosy.node_agent.machine.group_usage": "argosy.node_agent.machine.cgroup_usage",
+    "argosy.node_agent.network.former_range": "argosy.node_agent.network.stale_pod_cidr",
+    "argosy.node_agent.plugins.folder_watch": "argosy.node_agent.plugins.directory_watch",
+    "argosy.node_agent.volumes.csi.claim_growth": "argosy.node_agent.volumes.csi.pvc_resize",
+    "argosy.node_agent.volumes.csi.keeper": "argosy.node_agent.volumes.csi.reconciler",
+    "argosy.node_agent.volumes.csi.use": "argosy.node_agent.volumes.csi.mount_spec",
+    "argosy.objects.pod_peak": "argosy.objects.effective_resources",
+    "argosy.places": "argosy.base.well_known",
     "argosy.pod_lookup": "argosy.lookup.pod_lookup",
+    "argosy.pod_network.other_cni": "argosy.pod_network.third_party_cni",
     "argosy.quota": "argosy.scheduling.quota",
+    "argosy.recording.editor": "argosy.recording.line_converter",
+    "argosy.recording.folder": "argosy.recording.recording_dir",
+    "argosy.recording.switch": "argosy.recording.control_socket",
     "argosy.resource_names": "argosy.lookup.resource_names",
     "argosy.sdk.blocking": "argosy.testing.blocking",
     "argosy.sdk.kubectl_apply": "argosy.testing.kubectl_apply",
@@ -45,6 +135,10 @@ MOVED = {
     "argosy.sdk.kubectl_wait": "argosy.testing.kubectl_wait",
     "argosy.service_lookup": "argosy.lookup.service_lookup",
     "argosy.syscalls": "argosy.base.syscalls",
+    "argosy.ui.story.looks": "argosy.ui.story.display_status",
+    "argosy.ui.story.waits": "argosy.ui.story.unhealthy",
+    "argosy.why.rules.claim": "argosy.why.rules.pvc",
+    "argosy.wire.floating": "argosy.wire.floating_ip",
 }
 """The current names of modules that moved within `argosy` after 0.3.0. Both names give the same module object."""
 PROGRAMS = ("control_plane", "deploy", "etcd", "node_agent")

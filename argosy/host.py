@@ -96,18 +96,18 @@ _VARIANTS = "89ab"
 """The possible first digits of a UUID's fourth group (RFC 9562)."""
 
 
-_DRAWN_BYTES = 512
-_drawn: list[int] = []
+_RANDOM_BUFFER_BYTES = 512
+_random_buffer: list[int] = []
 """Buffered 64-bit random numbers, each used once. This avoids a system call per letter of a generated name."""
-os.register_at_fork(after_in_child=_drawn.clear)
+os.register_at_fork(after_in_child=_random_buffer.clear)
 
 
-def _draw() -> int:
+def _random_uint64() -> int:
     try:
-        return _drawn.pop()
+        return _random_buffer.pop()
     except IndexError:
-        first, *rest = memoryview(os.urandom(_DRAWN_BYTES)).cast("Q")
-        _drawn.extend(rest)
+        first, *rest = memoryview(os.urandom(_RANDOM_BUFFER_BYTES)).cast("Q")
+        _random_buffer.extend(rest)
         return first
 
 
@@ -122,7 +122,7 @@ class RealRng:
 
     def randrange(self, stop: int) -> int:
         # For a stop below 2**16, the modulo bias is at most 2**-48.
-        return _draw() % stop if 0 < stop < 1 << 16 else self._random.randrange(stop)
+        return _random_uint64() % stop if 0 < stop < 1 << 16 else self._random.randrange(stop)
 
     def choice(self, items: Sequence[T]) -> T:
         return self._random.choice(items)
@@ -131,7 +131,7 @@ class RealRng:
         return os.urandom(size_bytes)
 
     def uuid(self) -> str:
-        text = (_draw() << 64 | _draw()).to_bytes(16).hex()
+        text = (_random_uint64() << 64 | _random_uint64()).to_bytes(16).hex()
         variant = _VARIANTS[int(text[16], 16) & 3]
         return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{variant}{text[17:20]}-{text[20:]}"
 

@@ -159,15 +159,15 @@ class Cache:
             function = self._functions[name]
             before, after = () if old is None else function(old), function(obj)
             if before != after:
-                _take_out(index, key, before)
-                _enter(index, key, after)
+                _remove_from_index(index, key, before)
+                _add_to_index(index, key, after)
         return old
 
     def pop(self, key: str) -> JsonObject | None:
         old = self._objects.pop(key, None)
         if old is not None:
             for name, index in self._indexes.items():
-                _take_out(index, key, self._functions[name](old))
+                _remove_from_index(index, key, self._functions[name](old))
         return old
 
     def _index(self, name: str) -> _Index:
@@ -175,17 +175,17 @@ class Cache:
         if index is None:
             function, index = self._functions[name], {}
             for key, obj in self._objects.items():
-                _enter(index, key, function(obj))
+                _add_to_index(index, key, function(obj))
             self._indexes[name] = index
         return index
 
 
-def _enter(index: _Index, key: str, values: Iterable[str]) -> None:
+def _add_to_index(index: _Index, key: str, values: Iterable[str]) -> None:
     for value in values:
         index.setdefault(value, {})[key] = None
 
 
-def _take_out(index: _Index, key: str, values: Iterable[str]) -> None:
+def _remove_from_index(index: _Index, key: str, values: Iterable[str]) -> None:
     for value in values:
         keys = index.get(value)
         if keys is not None:
@@ -246,7 +246,7 @@ class Informer:
         handler = Handler(added, updated, deleted)
         self._handlers.append(handler)
         for obj in self._cache.list():
-            self._tell_added(handler, obj)
+            self._notify_added(handler, obj)
         return handler
 
     def remove_handler(self, handler: Handler) -> None:
@@ -310,8 +310,8 @@ class Informer:
                 expired = error.code == 410 or error.reason in ("Expired", "Gone")
                 consistent = consistent or expired or "ResourceVersionTooLarge" in str(error.status)
                 # A server that was briefly unavailable still has the changes, so resume the watch.
-                away = error.code == 503 and not relist
-                relist = not away
+                was_unavailable = error.code == 503 and not relist
+                relist = not was_unavailable
                 log.debug("watch ended", resource=self.source.plural, code=error.code, error=error.message)
                 if expired and self._backoff_s == BACKOFF_MIN_S:
                     # A new list fixes this and needs no backoff, unless that list expires too.
@@ -322,14 +322,14 @@ class Informer:
             except Exception:
                 log.exception("informer failed, relisting", resource=self.source.plural)
                 relist, consistent = True, True
-            await self._pause()
+            await self._back_off()
 
-    async def _pause(self) -> None:
+    async def _back_off(self) -> None:
         """Sleep with jittered exponential backoff, or until an unreachable server responds to another request."""
         await self.source.pause(self._backoff_s * (0.5 + self._host.rng.random()))
         self._backoff_s = min(BACKOFF_MAX_S, self._backoff_s * 2)
 
-    def _progress(self) -> None:
+    def _reset_backoff(self) -> None:
         self._backoff_s = BACKOFF_MIN_S
 
     async def _list(self, consistent: bool) -> None:
@@ -348,24 +348,26 @@ class Informer:
                 limit=limit,
                 continue_=continue_,
             )
-            listed.extend((meta.key(obj), meta.resource_version(obj), self._trim(obj)) for obj in page.items)
+            listed.extend(
+                (meta.key(obj), meta.resource_version(obj), self._apply_transform(obj)) for obj in page.items
+            )
             continue_ = page.continue_
             if not continue_:
                 break
         await self._replace(listed, page.resource_version)
-        self._progress()
+        self._reset_backoff()
 
-    def _trim(self, obj: JsonObject) -> JsonObject:
+    def _apply_transform(self, obj: JsonObject) -> JsonObject:
         return self._transform(obj) if self._transform else obj
 
     async def _replace(self, listed: Sequence[_Listed], version: str) -> None:
         present = dict.fromkeys(key for key, _, _ in listed)
         for key in [key for key in self._cache if key not in present]:
             self._remove(key, None)
-        for number, (key, revision, kept) in enumerate(listed):
+        for number, (key, revision, transformed) in enumerate(listed):
             old = self._cache.get(key)
             if old is None or meta.resource_version(old) != revision:
-                self._put(key, kept)
+                self._put(key, transformed)
             if number % YIELD_EVERY_ITEMS == YIELD_EVERY_ITEMS - 1:
                 await asyncio.sleep(0)
         self.resource_version = version
@@ -389,23 +391,23 @@ class Informer:
                     self._apply(event.object)
                 self.resource_version = meta.resource_version(event.object) or self.resource_version
             if batch:
-                self._progress()
+                self._reset_backoff()
 
     def _apply(self, obj: JsonObject) -> None:
-        self._put(meta.key(obj), self._trim(obj))
+        self._put(meta.key(obj), self._apply_transform(obj))
 
-    def _put(self, key: str, kept: JsonObject) -> None:
+    def _put(self, key: str, transformed: JsonObject) -> None:
         old = self._cache.get(key)
-        if old is not None and meta.uid(old) != meta.uid(kept):
+        if old is not None and meta.uid(old) != meta.uid(transformed):
             self._remove(key, None)
             old = None
-        self._cache.put(key, kept)
+        self._cache.put(key, transformed)
         for handler in self._handlers:
             if old is None:
-                self._tell_added(handler, kept)
+                self._notify_added(handler, transformed)
             elif handler.updated is not None:
                 try:
-                    handler.updated(old, kept)
+                    handler.updated(old, transformed)
                 except Exception:
                     log.exception("update handler failed", resource=self.source.plural, key=key)
 
@@ -414,7 +416,7 @@ class Informer:
         old = self._cache.pop(key)
         if old is None:
             return
-        gone = old if last is None else self._trim(last)
+        gone = old if last is None else self._apply_transform(last)
         for handler in self._handlers:
             if handler.deleted is not None:
                 try:
@@ -422,7 +424,7 @@ class Informer:
                 except Exception:
                     log.exception("delete handler failed", resource=self.source.plural, key=key)
 
-    def _tell_added(self, handler: Handler, obj: JsonObject) -> None:
+    def _notify_added(self, handler: Handler, obj: JsonObject) -> None:
         if handler.added is not None:
             try:
                 handler.added(obj)
@@ -530,4 +532,4 @@ class InformerFactory:
 
     def _start(self, key: tuple[str, ...]) -> None:
         name = f"informer {key[2]}"
-        self._tasks[key] = background.essential(self._informers[key].run(), name)
+        self._tasks[key] = background.spawn_essential(self._informers[key].run(), name)

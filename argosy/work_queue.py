@@ -4,8 +4,8 @@
     await run_workers(queue, reconcile, count=5, name="replicaset")
 
 Informer handlers add keys and workers reconcile them. A key is in `_ready` exactly when it was added (`_dirty`), no
-worker holds it (`_working`), and it is not rate limited (`_resting`). `add`, `done` and `_rested` each put it there
-when the last of these conditions becomes true.
+worker holds it (`_processing`), and it is not rate limited (`_rate_limited`). `add`, `done` and `_end_rate_limit`
+each put it there when the last of these conditions becomes true.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Final
 
 from argosy import logs
-from argosy.daemon.exposition import Lines, family, head, histogram
+from argosy.daemon.exposition import MetricLines, header_lines, render_family, render_histogram
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
 from argosy.tasks import background
@@ -60,21 +60,21 @@ class WorkQueue:
         self.waited = Histogram(SECONDS)
         self.worked = Histogram(SECONDS)
         self._pause_s = pause_s
-        self._free_s: dict[str, float] = {}
+        self._next_allowed_s: dict[str, float] = {}
         """The time at which each key may run again. The further in the past it is, the more burst the key has left.
         """
-        self._longer_s: dict[str, float] = {}
+        self._interval_overrides_s: dict[str, float] = {}
         """The intervals that `slow_down` set in place of `pause_s` for keys being processed."""
-        self._tidied_s = 0.0
-        """The time at which idle keys were last removed from `_free_s`."""
-        self._resting: dict[str, asyncio.TimerHandle] = {}
+        self._last_pruned_s = 0.0
+        """The time at which idle keys were last removed from `_next_allowed_s`."""
+        self._rate_limited: dict[str, asyncio.TimerHandle] = {}
         """The keys that are waiting out their rate limit."""
         self._base_s = base_s
         self._max_s = max_s
         self._ready: asyncio.Queue[str] = asyncio.Queue()
         self._dirty: dict[str, float] = {}
         """The keys added since a worker last took them, with the time of adding."""
-        self._working: dict[str, float] = {}
+        self._processing: dict[str, float] = {}
         """The keys that workers hold, with the start time."""
         self._failures: dict[str, int] = {}
         """The number of consecutive failures of each key."""
@@ -88,7 +88,7 @@ class WorkQueue:
     @property
     def idle(self) -> bool:
         """True if no key is queued or being processed. Delayed keys do not count."""
-        return not self._dirty and not self._working
+        return not self._dirty and not self._processing
 
     def add(self, key: str) -> None:
         """Queue a key unless it is already queued."""
@@ -96,7 +96,7 @@ class WorkQueue:
             return
         self.added += 1
         self._dirty[key] = self._clock.monotonic() if self._clock is not None else 0.0
-        if key not in self._working and key not in self._resting:
+        if key not in self._processing and key not in self._rate_limited:
             self._ready.put_nowait(key)
 
     def add_after(self, key: str, delay_s: float) -> None:
@@ -111,7 +111,7 @@ class WorkQueue:
             if old.when() <= when:
                 return
             old.cancel()
-        self._timers[key] = loop.call_at(when, self._due, key)
+        self._timers[key] = loop.call_at(when, self._add_delayed, key)
 
     def add_failed(self, key: str) -> float:
         """Requeue a failed key with exponential backoff, by default from 5 ms to 1,000 s. Return the delay."""
@@ -138,52 +138,54 @@ class WorkQueue:
             now_s = self._clock.monotonic()
             if since_s is not None:
                 self.waited.observe(now_s - since_s)
-        self._working[key] = now_s
+        self._processing[key] = now_s
         return key
 
     def slow_down(self, key: str, pause_s: float) -> None:
         """Count the current, expensive run of `key` as `pause_s` against its rate limit, if the queue has one."""
-        self._longer_s[key] = min(max(pause_s, self._pause_s), BURST * self._pause_s)
+        self._interval_overrides_s[key] = min(max(pause_s, self._pause_s), BURST * self._pause_s)
 
     def done(self, key: str) -> None:
         """Release a key that `get` returned. It is queued again if it was added in the meantime."""
-        since_s = self._working.pop(key, None)
+        since_s = self._processing.pop(key, None)
         if self._clock is not None and since_s is not None:
             self.worked.observe(self._clock.monotonic() - since_s)
         loop = asyncio.get_running_loop()
-        if self._pause_s and (free_s := self._spend(key, loop.time())) > loop.time():
-            self._resting[key] = loop.call_at(free_s, self._rested, key)
+        if self._pause_s and (free_s := self._charge_rate_limit(key, loop.time())) > loop.time():
+            self._rate_limited[key] = loop.call_at(free_s, self._end_rate_limit, key)
         elif key in self._dirty:
             self._ready.put_nowait(key)
 
-    def _spend(self, key: str, now_s: float) -> float:
+    def _charge_rate_limit(self, key: str, now_s: float) -> float:
         """Charge one run to a key and return when it may run again (the generic cell rate algorithm)."""
         rested_s = now_s - BURST * self._pause_s
-        if self._tidied_s < rested_s:
-            self._tidied_s = now_s
-            self._free_s = {each: free_s for each, free_s in self._free_s.items() if free_s > rested_s}
-        pause_s = self._longer_s.pop(key, self._pause_s)
-        self._free_s[key] = free_s = max(self._free_s.get(key, rested_s), rested_s) + pause_s
+        if self._last_pruned_s < rested_s:
+            self._last_pruned_s = now_s
+            self._next_allowed_s = {
+                each: free_s for each, free_s in self._next_allowed_s.items() if free_s > rested_s
+            }
+        pause_s = self._interval_overrides_s.pop(key, self._pause_s)
+        self._next_allowed_s[key] = free_s = max(self._next_allowed_s.get(key, rested_s), rested_s) + pause_s
         return free_s
 
     def close(self) -> None:
         """Cancel all timers. Keys that are already queued stay."""
-        for timer in (*self._timers.values(), *self._resting.values()):
+        for timer in (*self._timers.values(), *self._rate_limited.values()):
             timer.cancel()
         self._timers.clear()
-        self._resting.clear()
+        self._rate_limited.clear()
 
-    def _rested(self, key: str) -> None:
-        del self._resting[key]
+    def _end_rate_limit(self, key: str) -> None:
+        del self._rate_limited[key]
         if key in self._dirty:
             self._ready.put_nowait(key)
 
-    def _due(self, key: str) -> None:
+    def _add_delayed(self, key: str) -> None:
         self._timers.pop(key, None)
         self.add(key)
 
 
-def families(queues: Mapping[str, WorkQueue]) -> Iterator[Lines]:
+def families(queues: Mapping[str, WorkQueue]) -> Iterator[MetricLines]:
     """Yield upstream's `workqueue_*` Prometheus metrics for the named queues."""
     for kind, name, about, values in (
         ("gauge", "depth", "Current depth of workqueue", {(key,): len(each) for key, each in queues.items()}),
@@ -195,15 +197,15 @@ def families(queues: Mapping[str, WorkQueue]) -> Iterator[Lines]:
             {(key,): each.retried for key, each in queues.items()},
         ),
     ):
-        yield family(kind, f"workqueue_{name}", about, values, ("name",))
+        yield render_family(kind, f"workqueue_{name}", about, values, ("name",))
     for name, about, found in (
         ("queue", "Seconds that an item stays in workqueue", {key: each.waited for key, each in queues.items()}),
         ("work", "Seconds that processing an item takes", {key: each.worked for key, each in queues.items()}),
     ):
         full = f"workqueue_{name}_duration_seconds"
-        lines = head(full, "histogram", about)
+        lines = header_lines(full, "histogram", about)
         for key, each in found.items():
-            lines += histogram(full, about, each, {"name": key})[2:]
+            lines += render_histogram(full, about, each, {"name": key})[2:]
         yield lines
 
 
@@ -212,7 +214,9 @@ async def run_workers(queue: WorkQueue, reconcile: Reconcile, *, count: int, nam
 
     A failed key is retried with backoff unless its namespace is terminating. A failure never stops a worker.
     """
-    tasks = [background.spawn(_work(queue, reconcile, name), f"{name} worker {number}") for number in range(count)]
+    tasks = [
+        background.spawn(_run_worker(queue, reconcile, name), f"{name} worker {number}") for number in range(count)
+    ]
     try:
         await asyncio.gather(*tasks)
     finally:
@@ -222,11 +226,11 @@ async def run_workers(queue: WorkQueue, reconcile: Reconcile, *, count: int, nam
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _work(queue: WorkQueue, reconcile: Reconcile, name: str) -> None:
+async def _run_worker(queue: WorkQueue, reconcile: Reconcile, name: str) -> None:
     while True:
         key = await queue.get()
         try:
-            again_s = await reconcile(key)
+            requeue_after_s = await reconcile(key)
         except ApiError as error:
             if error.namespace_terminating:
                 # Retries would fail until the namespace and its objects are gone.
@@ -244,7 +248,7 @@ async def _work(queue: WorkQueue, reconcile: Reconcile, name: str) -> None:
             log.exception("reconcile failed", queue=name, key=key, pause_s=pause_s)
         else:
             queue.forget(key)
-            if again_s is not None:
-                queue.add_after(key, again_s)
+            if requeue_after_s is not None:
+                queue.add_after(key, requeue_after_s)
         finally:
             queue.done(key)

@@ -18,20 +18,20 @@ import uvloop
 
 from argosy import logs
 from argosy.daemon import flags, process_memory
-from argosy.etcd.config import Config, address_of
-from argosy.etcd.consensus.admission import DiskLost, Removed
-from argosy.etcd.errors import UnknownCommand
+from argosy.etcd.config import Config, peer_url_to_address
+from argosy.etcd.consensus.admission import DataDirMismatchError, MemberRemovedError
+from argosy.etcd.errors import UnknownCommandError
 from argosy.etcd.member import Member
 from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.etcd.storage.record_disk import RecordingDisk
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
-from argosy.etcd.storage.wal import OtherOwner, WalCorrupt, WalFailed
+from argosy.etcd.storage.wal import WalCorrupt, WalFailed, WalOwnerMismatch
 from argosy.host import Host, real_host
 from argosy.wire.http2 import server as _server  # noqa: F401  # as argosy/daemon/entry.py has it
 
 log = logs.get("etcd")
 
-ENVIRONMENT: Final = {
+FLAGS_BY_ENV_VAR: Final = {
     "ETCD_NAME": "--name",
     "ETCD_INITIAL_CLUSTER": "--initial-cluster",
     "ETCD_INITIAL_CLUSTER_STATE": "--initial-cluster-state",
@@ -40,42 +40,42 @@ ENVIRONMENT: Final = {
 
 
 def main() -> int:
-    sys.argv[1:1] = from_environment(os.environ)
+    sys.argv[1:1] = flags_from_environment(os.environ)
     config = flags.parse(Config, "etcd", "Run one member of Argosy's etcd: the etcd v3 API over Raft.")
     logs.setup(config.log_level, config.log_file)
     host = real_host()
     if config.record_disk:
         host = Host(host.clock, host.rng, RecordingDisk(host.disk, config.data_dir, config.record_disk))
-    return serve(config, host)
+    return run_member(config, host)
 
 
-def from_environment(environment: Mapping[str, str]) -> list[str]:
+def flags_from_environment(environment: Mapping[str, str]) -> list[str]:
     """Convert the ETCD_* environment variables to flags, which flags later on the command line override."""
     found = []
-    for name, flag in ENVIRONMENT.items():
+    for name, flag in FLAGS_BY_ENV_VAR.items():
         if value := environment.get(name):
-            found += [flag, address_of(value) if flag == "--listen-peer" else value]
+            found += [flag, peer_url_to_address(value) if flag == "--listen-peer" else value]
     return found
 
 
-def serve(config: Config, host: Host) -> int:
+def run_member(config: Config, host: Host) -> int:
     """Run one member until it is stopped, and return the process's exit code."""
     try:
         with _lock(config.data_dir):
             uvloop.run(_run(config, host))
-    except OtherOwner as error:
+    except WalOwnerMismatch as error:
         log.error("refusing to start with these flags on this data directory", error=error)
         return 3
     except (WalCorrupt, SnapshotCorrupt) as error:
         log.error("the data on disk is corrupt; refusing to serve", error=error)
         return 3
-    except Removed as error:
+    except MemberRemovedError as error:
         log.warning("this member was removed and will not start again", reason=error)
         return 0
-    except DiskLost as error:
+    except DataDirMismatchError as error:
         log.error("refusing to start", error=error)
         return 5
-    except UnknownCommand as error:
+    except UnknownCommandError as error:
         log.error("refusing to continue: a newer release wrote this data", error=error)
         return 6
     except WalFailed as error:
@@ -88,7 +88,7 @@ def serve(config: Config, host: Host) -> int:
 
 
 async def _run(config: Config, host: Host) -> None:
-    process_memory.search_seldom()
+    process_memory.reduce_gc_frequency()
     network = EtcdNetwork()
     member = network.store = Member(config, host, network)
     loop = asyncio.get_running_loop()

@@ -1,9 +1,9 @@
 """Builds the components of an etcd member in dependency order, once its data directory can be read.
 
-`Member` (argosy.etcd.member) calls `assemble` at startup, keeps the components and receives their `Callbacks`. The
-WAL and the snapshot are loaded and reconciled before Raft sees either. The data directory's identity is on disk
-before the member sends its first message. `Admission` starts Raft, so it is built only after everything that Raft
-calls.
+`Member` (argosy.etcd.member) calls `assemble_member` at startup, keeps the components and receives their
+`MemberCallbacks`. The WAL and the snapshot are loaded and reconciled before Raft sees either. The data directory's
+identity is on disk before the member sends its first message. `PeerAdmission` starts Raft, so it is built only after
+everything that Raft calls.
 """
 
 from __future__ import annotations
@@ -15,29 +15,29 @@ from dataclasses import dataclass
 
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.admission import Admission, AdmissionCallbacks, Folder
+from argosy.etcd.consensus.admission import AdmissionCallbacks, DataDirectory, PeerAdmission
 from argosy.etcd.consensus.leadership_transfer import LeadershipTransfer
-from argosy.etcd.consensus.lease_keeper import LeaseKeeper
+from argosy.etcd.consensus.lessor import Lessor
 from argosy.etcd.consensus.membership import Membership
 from argosy.etcd.consensus.peer_requests import PeerRequests
-from argosy.etcd.consensus.peers import Peers
+from argosy.etcd.consensus.peers import PeerTransport
 from argosy.etcd.consensus.raft import Raft
-from argosy.etcd.consensus.reads import Reads
+from argosy.etcd.consensus.reads import LinearizableReads
 from argosy.etcd.consensus.reconfiguration import Reconfiguration, ReconfigurationCallbacks
 from argosy.etcd.consensus.syncobj import RaftCallbacks, RaftMembers, RaftStorage
-from argosy.etcd.snapshot_file.restore import begin
-from argosy.etcd.state.machine import Machine
+from argosy.etcd.snapshot_file.restore import restore_initial_snapshot
+from argosy.etcd.state.machine import StateMachine
 from argosy.etcd.storage.identity import IdentityFile, MemberIdentity
-from argosy.etcd.storage.marks import Marks
-from argosy.etcd.storage.recovery import fit
-from argosy.etcd.storage.snapshot import Snapshots
+from argosy.etcd.storage.marks import MarksFile
+from argosy.etcd.storage.recovery import align_wal_with_snapshot
+from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal
-from argosy.etcd.storage.writers import Submit
+from argosy.etcd.storage.writers import SubmitDiskJob
 from argosy.host import Host
 
 
 @dataclass(frozen=True)
-class Callbacks:
+class MemberCallbacks:
     """The callbacks through which the components notify their member."""
 
     raft: RaftCallbacks
@@ -57,46 +57,46 @@ class Callbacks:
 
 
 @dataclass(frozen=True)
-class Given:
+class MemberDependencies:
     """The dependencies that a member has before its data directory is read."""
 
     config: Config
     host: Host
-    own: MemberIdentity
-    machine: Machine
-    peers: Peers
-    log_writer: Submit
-    notes_writer: Submit
+    identity: MemberIdentity
+    machine: StateMachine
+    peers: PeerTransport
+    log_writer: SubmitDiskJob
+    snapshot_writer: SubmitDiskJob
     """Writes snapshots and marks, so that log writes do not queue behind them."""
     files: ExitStack
     """Each file is registered here as soon as it is open, so that it is closed even if startup fails."""
 
 
 @dataclass(frozen=True)
-class Parts:
+class MemberComponents:
     wal: Wal
-    snapshots: Snapshots
+    snapshots: SnapshotManager
     membership: Membership
     raft: Raft
     peer_requests: PeerRequests
-    reads: Reads
-    leases: LeaseKeeper
-    admission: Admission
+    reads: LinearizableReads
+    leases: Lessor
+    admission: PeerAdmission
     leadership_transfer: LeadershipTransfer
     reconfiguration: Reconfiguration
 
 
-def assemble(given: Given, callbacks: Callbacks) -> Parts:
+def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> MemberComponents:
     """Open the data directory and build the member's components.
 
     Raises WalCorrupt, SnapshotCorrupt, BadSnapshotFile or OSError if the data cannot be loaded.
     """
-    config, disk, rng = given.config, given.host.disk, given.host.rng
-    own, peers = given.own, given.peers
-    wal, snapshots, has_snapshot = _open_log(given, callbacks)
-    membership = Membership(own, given.machine, callbacks.on_members)
+    config, disk, rng = deps.config, deps.host.disk, deps.host.rng
+    own, peers = deps.identity, deps.peers
+    wal, snapshots, has_snapshot = _open_log(deps, callbacks)
+    membership = Membership(own, deps.machine, callbacks.on_members)
     raft = Raft(
-        given.host,
+        deps.host,
         RaftMembers(own.key, membership.voters, membership.learners),
         config.heartbeat_interval_s,
         RaftStorage(wal, snapshots, has_snapshot),
@@ -104,26 +104,28 @@ def assemble(given: Given, callbacks: Callbacks) -> Parts:
         peers,
     )
     wal.on_durable = callbacks.on_durable
-    snapshots.congested = lambda node: peers.congested(str(node))
-    identity = membership.identity = IdentityFile(disk, config.data_dir, membership.others, raft.term > 0, rng)
-    given.files.callback(identity.close)
-    marks = Marks(disk, config.data_dir, rng, given.notes_writer)
-    given.files.callback(marks.close)
+    snapshots.is_congested = lambda node: peers.is_congested(str(node))
+    identity = membership.identity = IdentityFile(disk, config.data_dir, membership.peer_keys, raft.term > 0, rng)
+    deps.files.callback(identity.close)
+    marks = MarksFile(disk, config.data_dir, rng, deps.snapshot_writer)
+    deps.files.callback(marks.close)
     disk.sync_dir(config.data_dir)
 
-    peer_requests = PeerRequests(raft, peers.send, given.host.clock)
-    reads = Reads(raft, membership, peer_requests, peers.send)
-    leases = LeaseKeeper(
-        given.host.clock, given.machine.leases, raft, reads, peer_requests, callbacks.revoke, callbacks.spawn
+    peer_requests = PeerRequests(raft, peers.send, deps.host.clock)
+    reads = LinearizableReads(raft, membership, peer_requests, peers.send)
+    leases = Lessor(
+        deps.host.clock, deps.machine.leases, raft, reads, peer_requests, callbacks.revoke, callbacks.spawn
     )
-    admission = Admission(
+    admission = PeerAdmission(
         config.name,
-        Folder(config.data_dir, identity, marks),
+        DataDirectory(config.data_dir, identity, marks),
         membership,
         raft,
         AdmissionCallbacks(
-            greet=lambda peer, said: peers.send(peer, messages.introduce(own.cluster_id, own.key, said)),
-            majority_answers=reads.barrier,
+            send_introduction=lambda peer, introduction: peers.send(
+                peer, messages.encode_introduction(own.cluster_id, own.key, introduction)
+            ),
+            wait_for_quorum=reads.read_barrier,
             spawn=callbacks.spawn,
             fail=callbacks.fail,
         ),
@@ -131,13 +133,13 @@ def assemble(given: Given, callbacks: Callbacks) -> Parts:
     transfer = LeadershipTransfer(raft, membership, callbacks.is_stopped, callbacks.tick_soon)
     reconfiguration = Reconfiguration(
         config,
-        given.machine,
+        deps.machine,
         membership,
         raft,
         peers,
-        ReconfigurationCallbacks(admission.older, transfer.hand_over, callbacks.tick_soon),
+        ReconfigurationCallbacks(admission.outdated_peers, transfer.transfer_to_any_voter, callbacks.tick_soon),
     )
-    return Parts(
+    return MemberComponents(
         wal=wal,
         snapshots=snapshots,
         membership=membership,
@@ -151,26 +153,28 @@ def assemble(given: Given, callbacks: Callbacks) -> Parts:
     )
 
 
-def _open_log(given: Given, callbacks: Callbacks) -> tuple[Wal, Snapshots, bool]:
+def _open_log(deps: MemberDependencies, callbacks: MemberCallbacks) -> tuple[Wal, SnapshotManager, bool]:
     """Open the WAL and load the snapshot into the state machine. The last result is whether there was a snapshot."""
-    config, disk, own = given.config, given.host.disk, given.own
+    config, disk, own = deps.config, deps.host.disk, deps.identity
     for folder in ("wal", "snapshot"):
         disk.makedirs(f"{config.data_dir}/{folder}")
     wal = Wal(
         disk,
         f"{config.data_dir}/wal",
         own.owner_id,
-        given.log_writer,
+        deps.log_writer,
         segment_bytes=config.segment_bytes,
         retain_bytes=config.retain_bytes,
         recent_bytes=config.recent_bytes // 2,
     )
-    given.files.callback(wal.close)
+    deps.files.callback(wal.close)
     wal.on_failure = callbacks.fail
-    begin(disk, config, wal)
-    snapshots = Snapshots(disk, f"{config.data_dir}/snapshot", own.cluster_id, given.machine, given.notes_writer)
+    restore_initial_snapshot(disk, config, wal)
+    snapshots = SnapshotManager(
+        disk, f"{config.data_dir}/snapshot", own.cluster_id, deps.machine, deps.snapshot_writer
+    )
     snapshots.on_restored = callbacks.on_restored
     head = snapshots.load()
-    fit(wal, head)
+    align_wal_with_snapshot(wal, head)
     wal.known_commit_index = own.known_commit_index(wal)
     return wal, snapshots, head is not None

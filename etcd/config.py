@@ -7,12 +7,12 @@ from dataclasses import dataclass
 
 from argosy.daemon.flags import option
 
-MOST_REQUEST_BYTES = 10 << 20
+MAX_REQUEST_BYTES = 10 << 20
 """The upper bound of --max-request-bytes. A log entry must fit into one peer message."""
 
 
 @dataclass(frozen=True)
-class Limits:
+class RequestLimits:
     """Limits on client requests. The defaults are etcd's."""
 
     request_bytes: int = 1536 << 10
@@ -60,10 +60,10 @@ class Config:
         needs=("initial_snapshot",),
     )
     quota_bytes: int = option(
-        Limits.quota_bytes, help="total size of all stored versions above which writes are rejected (NOSPACE)"
+        RequestLimits.quota_bytes, help="total size of all stored versions above which writes are rejected (NOSPACE)"
     )
-    max_request_bytes: int = option(Limits.request_bytes, help="maximum request size, up to 10 MiB")
-    max_txn_ops: int = option(Limits.txn_ops, help="maximum operations in one transaction")
+    max_request_bytes: int = option(RequestLimits.request_bytes, help="maximum request size, up to 10 MiB")
+    max_txn_ops: int = option(RequestLimits.txn_ops, help="maximum operations in one transaction")
     snapshot_bytes: int = option(
         16 << 20, help="log bytes that trigger a snapshot; the state's size applies if it is larger"
     )
@@ -83,7 +83,7 @@ class Config:
     log_level: str = option("info", help="debug, info, warning or error")
     log_file: str = option("", help="write the log to this file instead of stderr")
 
-    def addresses(self) -> dict[str, str]:
+    def peer_addresses(self) -> dict[str, str]:
         """Return the peer addresses by member name. Raises ValueError if flags are malformed or contradictory."""
         if not self.initial_cluster:
             return {self.name: self.listen_peer}
@@ -92,7 +92,7 @@ class Config:
             name, equals, address = item.partition("=")
             if not name or not equals or ":" not in address or name in result:
                 raise ValueError(f"--initial-cluster: {item!r} is not name=host:port, or its name appears twice")
-            result[name] = address_of(address)
+            result[name] = peer_url_to_address(address)
         if self.name not in result:
             raise ValueError(f"--initial-cluster does not name this member, {self.name!r}")
         if len(result) > 1 and not self.listen_peer:
@@ -101,9 +101,9 @@ class Config:
             raise ValueError("--ca is needed with more than one member: they check each other's certificates")
         if self.initial_cluster_state not in ("new", "existing"):
             raise ValueError("--initial-cluster-state must be new or existing")
-        if self.joins and len(result) < 2:
+        if self.is_joining and len(result) < 2:
             raise ValueError("--initial-cluster-state existing needs the other members in --initial-cluster")
-        if self.joins and self.initial_snapshot:
+        if self.is_joining and self.initial_snapshot:
             raise ValueError(
                 "--initial-snapshot is only for a new cluster: a joining member gets its data from the other members"
             )
@@ -111,9 +111,9 @@ class Config:
             raise ValueError("--heartbeat-interval-s must lie between 0.01 and 1")
         return result
 
-    def alone(self) -> str:
+    def join_blocker(self) -> str:
         """Return the reason why no other member could join this single member, or "" if one could."""
-        address = self.addresses()[self.name]
+        address = self.peer_addresses()[self.name]
         if not self.listen_peer or not address:
             return "this member was started without --listen-peer, so no other member can join it"
         if address.rpartition(":")[0] in ("0.0.0.0", "[::]"):  # noqa: S104  # told, not used
@@ -123,31 +123,31 @@ class Config:
         return ""
 
     @property
-    def joins(self) -> bool:
+    def is_joining(self) -> bool:
         """Whether this member was added to an existing cluster."""
         return self.initial_cluster_state == "existing"
 
-    def limits(self) -> Limits:
+    def request_limits(self) -> RequestLimits:
         """Return the request limits. Raises ValueError if a flag is out of range."""
-        if not 0 < self.max_request_bytes <= MOST_REQUEST_BYTES:
-            raise ValueError(f"--max-request-bytes must lie between 1 and {MOST_REQUEST_BYTES}")
+        if not 0 < self.max_request_bytes <= MAX_REQUEST_BYTES:
+            raise ValueError(f"--max-request-bytes must lie between 1 and {MAX_REQUEST_BYTES}")
         if self.max_txn_ops < 1:
             raise ValueError("--max-txn-ops must be above 0")
-        return Limits(self.max_request_bytes, self.max_txn_ops, self.quota_bytes)
+        return RequestLimits(self.max_request_bytes, self.max_txn_ops, self.quota_bytes)
 
     def cluster_id(self) -> int:
         """Derive the cluster ID from the token and the member names, so that members must agree on both."""
-        return _id("cluster", self.cluster_token, *sorted(self.addresses()))
+        return _id("cluster", self.cluster_token, *sorted(self.peer_addresses()))
 
     def member_id(self, name: str) -> int:
         return _id("member", self.cluster_token, name)
 
-    def owner_id(self) -> int:
+    def wal_owner_id(self) -> int:
         """Derive the ID in every WAL segment that ties the log to one member of one cluster."""
-        return _id("owner", self.name, self.cluster_token, *sorted(self.addresses()))
+        return _id("owner", self.name, self.cluster_token, *sorted(self.peer_addresses()))
 
 
-def address_of(url: str) -> str:
+def peer_url_to_address(url: str) -> str:
     """Return the `host:port` of a peer URL. A plain `host:port` is returned unchanged."""
     return url.rpartition("://")[2].rstrip("/")
 

@@ -19,7 +19,7 @@ DATA_LOSS = 15
 UNAUTHENTICATED = 16
 
 
-class StoreError(Exception):
+class EtcdError(Exception):
     """A request was rejected or failed. `code` is the gRPC status code."""
 
     def __init__(self, code: int, message: str) -> None:
@@ -28,219 +28,219 @@ class StoreError(Exception):
         self.message = message
 
 
-class UnknownCommand(StoreError):
+class UnknownCommandError(EtcdError):
     """A newer release logged a command that this one does not know. Skipping it would make the member diverge."""
 
     def __init__(self, kind: int) -> None:
         super().__init__(UNIMPLEMENTED, f"etcdserver: this release does not know commands of kind {kind}")
 
 
-def empty_key() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: key is not provided")
+def empty_key() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: key is not provided")
 
 
-def key_not_found() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: key not found")
+def key_not_found() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: key not found")
 
 
-def value_provided() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: value is provided")
+def value_provided() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: value is provided")
 
 
-def lease_provided() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: lease is provided")
+def lease_provided() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: lease is provided")
 
 
-def too_many_ops() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: too many operations in txn request")
+def too_many_ops() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: too many operations in txn request")
 
 
-def duplicate_key() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request")
+def duplicate_key() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request")
 
 
-def invalid_sort() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: invalid sort option")
+def invalid_sort() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: invalid sort option")
 
 
-def too_large() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: request is too large")
+def request_too_large() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: request is too large")
 
 
-def malformed(what: str) -> StoreError:
-    return StoreError(INTERNAL, f"grpc: error unmarshalling request: malformed {what}")
+def malformed_request(what: str) -> EtcdError:
+    return EtcdError(INTERNAL, f"grpc: error unmarshalling request: malformed {what}")
 
 
-def compacted() -> StoreError:
-    return StoreError(OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted")
+def revision_compacted() -> EtcdError:
+    return EtcdError(OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted")
 
 
-def future_revision() -> StoreError:
-    return StoreError(OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision")
+def future_revision() -> EtcdError:
+    return EtcdError(OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision")
 
 
-def no_space() -> StoreError:
-    return StoreError(RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded")
+def no_space() -> EtcdError:
+    return EtcdError(RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded")
 
 
-def too_many_requests() -> StoreError:
-    return StoreError(RESOURCE_EXHAUSTED, "etcdserver: too many requests")
+def too_many_requests() -> EtcdError:
+    return EtcdError(RESOURCE_EXHAUSTED, "etcdserver: too many requests")
 
 
-def lease_not_found() -> StoreError:
-    return StoreError(NOT_FOUND, "etcdserver: requested lease not found")
+def lease_not_found() -> EtcdError:
+    return EtcdError(NOT_FOUND, "etcdserver: requested lease not found")
 
 
-def lease_exists() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: lease already exists")
+def lease_exists() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: lease already exists")
 
 
-def lease_ttl_too_large() -> StoreError:
-    return StoreError(OUT_OF_RANGE, "etcdserver: too large lease TTL")
+def lease_ttl_too_large() -> EtcdError:
+    return EtcdError(OUT_OF_RANGE, "etcdserver: too large lease TTL")
 
 
-def member_not_found() -> StoreError:
-    return StoreError(NOT_FOUND, "etcdserver: member not found")
+def member_not_found() -> EtcdError:
+    return EtcdError(NOT_FOUND, "etcdserver: member not found")
 
 
-def member_exists() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: member ID already exist")
+def member_exists() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: member ID already exist")
 
 
-def peer_url_exists() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: Peer URLs already exists")
+def peer_url_exists() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: Peer URLs already exists")
 
 
-def bad_member_urls() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: given member URLs are invalid")
+def bad_member_urls() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: given member URLs are invalid")
 
 
-def member_not_learner() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: can only promote a learner member")
+def member_not_learner() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: can only promote a learner member")
 
 
-def learner_not_ready() -> StoreError:
+def learner_not_ready() -> EtcdError:
     message = "etcdserver: can only promote a learner member which is in sync with leader"
-    return StoreError(FAILED_PRECONDITION, message)
+    return EtcdError(FAILED_PRECONDITION, message)
 
 
-def too_many_learners() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: too many learner members in cluster")
+def too_many_learners() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: too many learner members in cluster")
 
 
-def not_enough_started() -> StoreError:
+def not_enough_started_members() -> EtcdError:
     message = "etcdserver: re-configuration failed due to not enough started members"
-    return StoreError(FAILED_PRECONDITION, message)
+    return EtcdError(FAILED_PRECONDITION, message)
 
 
-def unhealthy() -> StoreError:
-    return StoreError(UNAVAILABLE, "etcdserver: unhealthy cluster")
+def unhealthy_cluster() -> EtcdError:
+    return EtcdError(UNAVAILABLE, "etcdserver: unhealthy cluster")
 
 
-def bad_transferee() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: bad leader transferee")
+def bad_transferee() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: bad leader transferee")
 
 
-def not_for_learners() -> StoreError:
-    return StoreError(UNAVAILABLE, "etcdserver: rpc not supported for learner")
+def unsupported_for_learner() -> EtcdError:
+    return EtcdError(UNAVAILABLE, "etcdserver: rpc not supported for learner")
 
 
-def needs_member(name: str) -> StoreError:
-    return StoreError(
+def member_support_unconfirmed(name: str) -> EtcdError:
+    return EtcdError(
         FAILED_PRECONDITION, f"etcdserver: member {name} must be running a release that supports this request"
     )
 
 
-def no_leader() -> StoreError:
-    return StoreError(UNAVAILABLE, "etcdserver: no leader")
+def no_leader() -> EtcdError:
+    return EtcdError(UNAVAILABLE, "etcdserver: no leader")
 
 
-def leader_changed() -> StoreError:
-    return StoreError(UNAVAILABLE, "etcdserver: leader changed")
+def leader_changed() -> EtcdError:
+    return EtcdError(UNAVAILABLE, "etcdserver: leader changed")
 
 
-def not_leader() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: not leader")
+def not_leader() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: not leader")
 
 
-def timed_out() -> StoreError:
-    return StoreError(UNAVAILABLE, "etcdserver: request timed out")
+def request_timed_out() -> EtcdError:
+    return EtcdError(UNAVAILABLE, "etcdserver: request timed out")
 
 
-def stopped() -> StoreError:
-    return StoreError(UNAVAILABLE, "etcdserver: server stopped")
+def server_stopped() -> EtcdError:
+    return EtcdError(UNAVAILABLE, "etcdserver: server stopped")
 
 
-def corrupt() -> StoreError:
-    return StoreError(DATA_LOSS, "etcdserver: corrupt cluster")
+def corrupt_cluster() -> EtcdError:
+    return EtcdError(DATA_LOSS, "etcdserver: corrupt cluster")
 
 
 # Users and roles
 
 
-def root_user_missing() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: root user does not exist")
+def root_user_missing() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: root user does not exist")
 
 
-def root_role_missing() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: root user does not have root role")
+def root_role_missing() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: root user does not have root role")
 
 
-def user_exists() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: user name already exists")
+def user_exists() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: user name already exists")
 
 
-def user_empty() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: user name is empty")
+def user_name_empty() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: user name is empty")
 
 
-def user_not_found() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: user name not found")
+def user_not_found() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: user name not found")
 
 
-def role_exists() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: role name already exists")
+def role_exists() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: role name already exists")
 
 
-def role_not_found() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: role name not found")
+def role_not_found() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: role name not found")
 
 
-def role_empty() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: role name is empty")
+def role_name_empty() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: role name is empty")
 
 
-def login_failed() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: authentication failed, invalid user ID or password")
+def login_failed() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: authentication failed, invalid user ID or password")
 
 
-def permission_not_given() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: permission not given")
+def permission_not_given() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: permission not given")
 
 
-def permission_denied() -> StoreError:
-    return StoreError(PERMISSION_DENIED, "etcdserver: permission denied")
+def permission_denied() -> EtcdError:
+    return EtcdError(PERMISSION_DENIED, "etcdserver: permission denied")
 
 
-def role_not_granted() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: role is not granted to the user")
+def role_not_granted() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: role is not granted to the user")
 
 
-def permission_not_granted() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: permission is not granted to the role")
+def permission_not_granted() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: permission is not granted to the role")
 
 
-def auth_not_enabled() -> StoreError:
-    return StoreError(FAILED_PRECONDITION, "etcdserver: authentication is not enabled")
+def auth_not_enabled() -> EtcdError:
+    return EtcdError(FAILED_PRECONDITION, "etcdserver: authentication is not enabled")
 
 
-def invalid_token() -> StoreError:
-    return StoreError(UNAUTHENTICATED, "etcdserver: invalid auth token")
+def invalid_token() -> EtcdError:
+    return EtcdError(UNAUTHENTICATED, "etcdserver: invalid auth token")
 
 
-def invalid_management() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: invalid auth management")
+def invalid_auth_management() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: invalid auth management")
 
 
-def old_revision() -> StoreError:
-    return StoreError(INVALID_ARGUMENT, "etcdserver: revision of auth store is old")
+def auth_revision_old() -> EtcdError:
+    return EtcdError(INVALID_ARGUMENT, "etcdserver: revision of auth store is old")

@@ -12,41 +12,41 @@ import asyncio
 from collections.abc import Callable
 
 from argosy.etcd import errors, service
-from argosy.etcd.config import Limits
-from argosy.etcd.errors import StoreError
+from argosy.etcd.config import RequestLimits
+from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.store import MemberInfo, PeerMetrics
-from argosy.etcd.state.compaction import Dropper
-from argosy.etcd.state.leases import LeaseClock
-from argosy.etcd.state.machine import LAST_WRITE, Kind, Machine, Waiter, unwrap
+from argosy.etcd.state.compaction import Compactor
+from argosy.etcd.state.leases import LeaseDeadlines
+from argosy.etcd.state.machine import LAST_PLAIN_WRITE_KIND, CommandKind, StateMachine, Waiter, unwrap_user_command
 from argosy.etcd.state.members import MemberChange
-from argosy.etcd.state.tokens import Tokens
+from argosy.etcd.state.tokens import AuthTokens
 from argosy.etcd.state.watch_hub import WatchHub
-from argosy.etcd.storage.sync_times import SyncTimes
+from argosy.etcd.storage.sync_times import WalLatencyMetrics
 from argosy.host import Clock, Host, Rng
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 from argosy.wire.rpc import Methods
-from argosy.wire.served_calls import ServedCalls
+from argosy.wire.served_calls import ServerCallStats
 
 
-class LocalStore:
+class InProcessEtcd:
     """A single member that applies each command immediately, without Raft. Use it on one event loop only."""
 
     def __init__(self, host: Host, name: str = "local") -> None:
-        self.machine = Machine()
-        self.machine.raft_term = 1
-        self.hub = WatchHub(self.machine.history, self.machine.header)
-        self.dropper = Dropper(self.machine.history)
-        self.tokens = Tokens()
-        self.limits = Limits()
+        self.state_machine = StateMachine()
+        self.state_machine.raft_term = 1
+        self.watch_hub = WatchHub(self.state_machine.history, self.state_machine.encode_header)
+        self.compactor = Compactor(self.state_machine.history)
+        self.tokens = AuthTokens()
+        self.limits = RequestLimits()
         self.leader_changes = 0
-        self.sync_times: SyncTimes | None = None
-        self.calls = ServedCalls(host.clock)
+        self.sync_times: WalLatencyMetrics | None = None
+        self.call_metrics = ServerCallStats(host.clock)
         self.peer_metrics: PeerMetrics | None = None
         self._host = host
         self._name = name
         self._applied = 0
-        self._leases = LeaseClock(self.machine.leases)
+        self._leases = LeaseDeadlines(self.state_machine.leases)
         self._timer: asyncio.TimerHandle | None = None
 
     @property
@@ -58,51 +58,51 @@ class LocalStore:
         return self._host.rng
 
     def methods(self) -> Methods:
-        return service.methods(self)
+        return service.build_rpc_methods(self)
 
-    async def propose(self, kind: Kind, request: bytes) -> bytes:
+    async def propose(self, kind: CommandKind, request: bytes) -> bytes:
         return self.apply(kind, request)
 
-    def propose_for(self, kind: Kind, request: bytes, waiter: Waiter[bytes]) -> None:
+    def propose_with_waiter(self, kind: CommandKind, request: bytes, waiter: Waiter[bytes]) -> None:
         waiter.set_result(self.apply(kind, request))
 
-    def apply(self, kind: Kind, request: bytes) -> bytes:
-        """Apply a command and return its encoded response. Raises StoreError if it is rejected."""
+    def apply(self, kind: CommandKind, request: bytes) -> bytes:
+        """Apply a command and return its encoded response. Raises EtcdError if it is rejected."""
         self._applied += 1
-        answer = self.machine.apply(kind, request)
-        self.hub.advance()
-        if kind > LAST_WRITE:
-            self._applied_other(*unwrap(kind, request))
-        return answer
+        response = self.state_machine.apply(kind, request)
+        self.watch_hub.dispatch_changes()
+        if kind > LAST_PLAIN_WRITE_KIND:
+            self._applied_other(*unwrap_user_command(kind, request))
+        return response
 
     def _applied_other(self, kind: int, request: bytes) -> None:
         """Run the side effects of an applied compaction, lease grant or login."""
-        if kind == Kind.COMPACT:
-            self.dropper.kick()
-        elif kind == Kind.LEASE_GRANT:
-            self._leases.touch(pb.LeaseGrantRequest.FromString(request).ID, self.clock.monotonic())
+        if kind == CommandKind.COMPACT:
+            self.compactor.schedule()
+        elif kind == CommandKind.LEASE_GRANT:
+            self._leases.renew(pb.LeaseGrantRequest.FromString(request).ID, self.clock.monotonic())
             self._arm()
-        elif kind == Kind.LOGIN:
+        elif kind == CommandKind.LOGIN:
             self.tokens.add(users_pb2.Login.FromString(request), self.clock.monotonic())
 
-    async def require_extensions(self) -> None:
+    async def require_extension_support(self) -> None:
         """Do nothing: there is no other member that could run an older release."""
 
     async def read_barrier(self) -> None:
         """Do nothing: applied writes are visible immediately."""
 
-    def confirm(self, then: Callable[[bool], None]) -> None:
+    def check_up_to_date(self, then: Callable[[bool], None]) -> None:
         then(True)
 
     async def keep_alive(self, lease_id: int) -> int:
-        lease = self.machine.leases.get(lease_id)
+        lease = self.state_machine.leases.get(lease_id)
         if lease is None:
             return 0
-        self._leases.touch(lease_id, self.clock.monotonic())
+        self._leases.renew(lease_id, self.clock.monotonic())
         return lease.ttl_s
 
-    async def lease_left_s(self, lease_id: int) -> float:
-        return self._leases.left_s(lease_id, self.clock.monotonic())
+    async def remaining_ttl_s(self, lease_id: int) -> float:
+        return self._leases.remaining_ttl_s(lease_id, self.clock.monotonic())
 
     def members(self) -> list[MemberInfo]:
         return [MemberInfo(1, self._name, (), ())]
@@ -111,39 +111,39 @@ class LocalStore:
         return False
 
     async def change_members(self, change: MemberChange) -> None:
-        raise StoreError(errors.UNIMPLEMENTED, "etcdserver: an in-process etcd does not support membership changes")
+        raise EtcdError(errors.UNIMPLEMENTED, "etcdserver: an in-process etcd does not support membership changes")
 
     def leader_id(self) -> int:
-        return self.machine.member_id
+        return self.state_machine.member_id
 
-    def raft_index(self) -> tuple[int, int]:
+    def raft_indexes(self) -> tuple[int, int]:
         return self._applied, self._applied
 
     def disk_bytes(self) -> int:
         return 0
 
-    def problems(self) -> list[str]:
+    def status_errors(self) -> list[str]:
         return []
 
     async def move_leader(self, target_id: int) -> None:
-        if target_id != self.machine.member_id:
+        if target_id != self.state_machine.member_id:
             raise errors.bad_transferee()
 
     def close(self) -> None:
         """Close all watch streams and cancel the lease timer."""
         if self._timer is not None:
             self._timer.cancel()
-        for stream in list(self.hub.streams):
+        for stream in list(self.watch_hub.streams):
             stream.close()
 
     def _arm(self) -> None:
         if self._timer is None:
-            left = self._leases.next_s(self.clock.monotonic())
+            left = self._leases.next_expiry_in_s(self.clock.monotonic())
             if left is not None:
                 self._timer = asyncio.get_running_loop().call_later(left + 0.001, self._expire)
 
     def _expire(self) -> None:
         self._timer = None
-        for lease_id in self._leases.take_expired(self.clock.monotonic()):
-            self.apply(Kind.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=lease_id).SerializeToString())
+        for lease_id in self._leases.pop_expired(self.clock.monotonic()):
+            self.apply(CommandKind.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=lease_id).SerializeToString())
         self._arm()

@@ -11,44 +11,44 @@ from collections.abc import Callable, Coroutine
 from contextlib import ExitStack
 
 from argosy import logs
-from argosy.daemon.flags import missing
+from argosy.daemon.flags import missing_flag_error
 from argosy.etcd import errors, service
-from argosy.etcd.assembly import Callbacks, Given, assemble
+from argosy.etcd.assembly import MemberCallbacks, MemberDependencies, assemble_member
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import batch, extensions, messages
-from argosy.etcd.consensus.admission import DiskLost, Removed
-from argosy.etcd.consensus.announcing import Announcing
-from argosy.etcd.consensus.joining import founder, settle, tcp_peers
+from argosy.etcd.consensus.admission import DataDirMismatchError, MemberRemovedError
+from argosy.etcd.consensus.client_url_publisher import ClientUrlPublisher
+from argosy.etcd.consensus.joining import create_tcp_peers, founding_member_identity, resolve_member_identity
 from argosy.etcd.consensus.peer_metrics import PeerMetrics
-from argosy.etcd.consensus.peers import Peers
+from argosy.etcd.consensus.peers import PeerTransport
 from argosy.etcd.consensus.raft import Raft
-from argosy.etcd.consensus.syncobj import NEVER_APPENDED, RaftCallbacks
-from argosy.etcd.errors import StoreError
+from argosy.etcd.consensus.syncobj import NEVER_APPENDED_CODES, RaftCallbacks
+from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.nospace_alarm import NospaceAlarm
 from argosy.etcd.service.store import MemberInfo
-from argosy.etcd.state.compaction import Dropper
-from argosy.etcd.state.machine import Kind, Machine, Waiter
+from argosy.etcd.state.compaction import Compactor
+from argosy.etcd.state.machine import CommandKind, StateMachine, Waiter
 from argosy.etcd.state.members import MemberChange
-from argosy.etcd.state.tokens import Tokens
+from argosy.etcd.state.tokens import AuthTokens
 from argosy.etcd.state.watch_hub import WatchHub
-from argosy.etcd.storage.sync_times import SyncTimes
+from argosy.etcd.storage.sync_times import WalLatencyMetrics
 from argosy.etcd.storage.wal import WalFailed
-from argosy.etcd.storage.writers import LoopWriter, Submit, ThreadWriter
+from argosy.etcd.storage.writers import LoopWriter, SubmitDiskJob, ThreadWriter
 from argosy.host import Clock, Host, Rng
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 from argosy.tasks import background
-from argosy.wire.inbox import resolve
+from argosy.wire.inbox import resolve_future
 from argosy.wire.rpc import Network, Server, Tls
-from argosy.wire.served_calls import ServedCalls
+from argosy.wire.served_calls import ServerCallStats
 
 log = logs.get("etcd.member")
 
-SINGLE_TICK_S = 0.05
-SWEEP_S = 0.25
-TIMER_S = 0.001
+SINGLE_MEMBER_TICK_S = 0.05
+SWEEP_PERIOD_S = 0.25
+TIMER_SLACK_S = 0.001
 """How much too early a timer may fire."""
-LEADERLESS_BEATS = 20
+MAX_LEADERLESS_HEARTBEATS = 20
 """Streams that require a leader end after this many heartbeats without one. An election takes about half."""
 
 
@@ -60,7 +60,7 @@ class Member:
         config: Config,
         host: Host,
         network: Network,
-        peers: Peers | None = None,
+        peers: PeerTransport | None = None,
         *,
         writer: Callable[[], ThreadWriter | LoopWriter] | None = None,
     ) -> None:
@@ -68,18 +68,18 @@ class Member:
 
         Raises ValueError if flags are contradictory, and OSError or ssl.SSLError if the TLS files are invalid.
         """
-        if problem := missing(config):
+        if problem := missing_flag_error(config):
             raise ValueError(problem)
         self.config = config
-        self._own = own = founder(config)
-        self.machine = Machine(own.cluster_id, own.member_id, config.recent_bytes)
-        self.hub = WatchHub(self.machine.history, self.machine.header)
-        self.dropper = Dropper(self.machine.history)
-        self.tokens = Tokens()
-        self.limits = config.limits()
+        self._own = own = founding_member_identity(config)
+        self.state_machine = StateMachine(own.cluster_id, own.member_id, config.recent_bytes)
+        self.watch_hub = WatchHub(self.state_machine.history, self.state_machine.encode_header)
+        self.compactor = Compactor(self.state_machine.history)
+        self.tokens = AuthTokens()
+        self.limits = config.request_limits()
         self.leader_changes = 0
-        self.sync_times = SyncTimes(host.clock)
-        self.calls = ServedCalls(host.clock)
+        self.sync_times = WalLatencyMetrics(host.clock)
+        self.call_metrics = ServerCallStats(host.clock)
         self.server: Server | None = None
         self.raft: Raft
         self.is_open = False
@@ -87,7 +87,7 @@ class Member:
         self._host = host
         self._network = network
         self._tls = Tls.load(config.ca, config.certificate, config.key) if config.certificate else None
-        self._peers = peers if peers is not None else tcp_peers(config)
+        self._peers = peers if peers is not None else create_tcp_peers(config)
         self.peer_metrics = PeerMetrics(host.clock, self._peers, self._id_of)
         self._make_writer = writer or (lambda: ThreadWriter(asyncio.get_running_loop().call_soon_threadsafe))
         self._writers: list[ThreadWriter | LoopWriter] = []
@@ -95,20 +95,20 @@ class Member:
         """Closes the open files once the writers have stopped."""
         self._ending = asyncio.Event()
         """Set when shutdown begins: new commands are rejected and leadership is handed over."""
-        self._resting: asyncio.Future[None] | None = None
+        self._sleeping: asyncio.Future[None] | None = None
         """The future on which `run` sleeps between ticks."""
         self._stop = asyncio.Event()
         """Set when the member no longer processes ticks or messages."""
         self._failure: BaseException | None = None
         """The fatal error that stopped this member. `run` raises it."""
-        self._batcher = batch.Batcher(self._submit, self._has_leader, NEVER_APPENDED, host.clock)
+        self._batcher = batch.Batcher(self._submit, self._has_leader, NEVER_APPENDED_CODES, host.clock)
         self._ticking = False
         """Whether a tick is scheduled for the end of this event loop iteration. Further requests share it."""
         self._was_leader = False
-        """Whether this member led when `_role` last ran. It may be stale in the middle of a Raft step."""
+        """Whether this member led when `_on_role_change` last ran. It may be stale in the middle of a Raft step."""
         self._leader = ""
-        """The leader that `_after` last saw. When it changes, waiting reads and writes are retried."""
-        self._announcing = Announcing(config, self.machine, self.propose)
+        """The leader that `_after_step` last saw. When it changes, waiting reads and writes are retried."""
+        self._url_publisher = ClientUrlPublisher(config, self.state_machine, self.propose)
         self._nospace_alarm = NospaceAlarm(self, host.disk, config, self._when_idle)
         self._background: dict[asyncio.Task[None], None] = {}
         """The background tasks, which are cancelled when the member stops."""
@@ -123,21 +123,22 @@ class Member:
 
     # Lifecycle
 
-    @background.owner
+    @background.owns_essential_tasks
     async def run(self) -> None:
         """Run the member until `stop` is called or the task is cancelled.
 
-        Raises DiskLost, Removed, UnknownCommand, WalCorrupt, SnapshotCorrupt, WalFailed or OSError on a fatal error.
+        Raises DataDirMismatchError, MemberRemovedError, UnknownCommandError, WalCorrupt, SnapshotCorrupt, WalFailed
+        or OSError on a fatal error.
         """
         loop = asyncio.get_running_loop()
         try:
-            self._own = own = await settle(self._peers, self.config, self._host)
-            self.machine.identify(own.cluster_id, own.member_id)
+            self._own = own = await resolve_member_identity(self._peers, self.config, self._host)
+            self.state_machine.set_ids(own.cluster_id, own.member_id)
             self._open()
-            self._peers.on_find = self._membership.found
-            self._peers.meet(self._membership.contacts(), self._membership.farewells())
+            self._peers.on_identity_request = self._membership.find_added_member
+            self._peers.set_members(self._membership.contacts(), self._membership.removal_notices())
             await self._peers.start(self._receive, self._link_up, self._link_down)
-            services = service.methods(self, LEADERLESS_BEATS * self.config.heartbeat_interval_s)
+            services = service.build_rpc_methods(self, MAX_LEADERLESS_HEARTBEATS * self.config.heartbeat_interval_s)
             self.server = await self._network.serve(self.config.listen_client, services, self._tls)
             log.info(
                 "serving",
@@ -150,35 +151,35 @@ class Member:
             while not self._ending.is_set():
                 self._tick_soon()
                 if loop.time() >= next_sweep:
-                    next_sweep = loop.time() + SWEEP_S
+                    next_sweep = loop.time() + SWEEP_PERIOD_S
                     self._sweep()
                 if loop.time() >= next_progress:
                     next_progress = loop.time() + self.config.progress_notify_s
-                    self.hub.progress_tick()
-                await self._rest(self._rest_s(next_sweep - loop.time()))
-            await self._leadership_transfer.hand_over()
-            if isinstance(self._failure, DiskLost | Removed | errors.UnknownCommand):
+                    self.watch_hub.send_progress()
+                await self._sleep(self._sleep_time_s(next_sweep - loop.time()))
+            await self._leadership_transfer.transfer_to_any_voter()
+            if isinstance(self._failure, DataDirMismatchError | MemberRemovedError | errors.UnknownCommandError):
                 raise self._failure
             if self._failure is not None:
                 raise WalFailed(str(self._failure)) from self._failure
         finally:
             await self._close()
 
-    def _rest_s(self, sweep_s: float) -> float:
+    def _sleep_time_s(self, sweep_s: float) -> float:
         """Return the time until the next tick. An idle member sleeps until the next sweep or election timeout."""
-        if self.raft.rests:
+        if self.raft.is_idle_single_member:
             return sweep_s
-        if (waits_s := self.raft.waits_s()) is not None:
-            return min(sweep_s, waits_s) + TIMER_S
-        return SINGLE_TICK_S if self.raft.single else self.config.heartbeat_interval_s
+        if (waits_s := self.raft.follower_idle_s()) is not None:
+            return min(sweep_s, waits_s) + TIMER_SLACK_S
+        return SINGLE_MEMBER_TICK_S if self.raft.is_single_member else self.config.heartbeat_interval_s
 
-    async def _rest(self, within_s: float) -> None:
+    async def _sleep(self, within_s: float) -> None:
         """Sleep for `within_s`, but wake early on shutdown, so that clients are not kept waiting."""
         loop = asyncio.get_running_loop()
-        self._resting = loop.create_future()
-        timer = loop.call_later(0.0 if self._ending.is_set() else within_s, resolve, self._resting)
+        self._sleeping = loop.create_future()
+        timer = loop.call_later(0.0 if self._ending.is_set() else within_s, resolve_future, self._sleeping)
         try:
-            await self._resting
+            await self._sleeping
         finally:
             timer.cancel()
 
@@ -188,23 +189,23 @@ class Member:
         self._wake()
 
     def _wake(self) -> None:
-        if self._resting is not None:
-            resolve(self._resting)
+        if self._sleeping is not None:
+            resolve_future(self._sleeping)
 
     def _open(self) -> None:
         """Load the data directory. Each component gets its own attribute, so that hot paths call it directly."""
-        given = Given(
+        given = MemberDependencies(
             config=self.config,
             host=self._host,
-            own=self._own,
-            machine=self.machine,
+            identity=self._own,
+            machine=self.state_machine,
             peers=self._peers,
-            log_writer=self.sync_times.timed(self._writer()),
-            notes_writer=self._writer(),
+            log_writer=self.sync_times.instrument(self._writer()),
+            snapshot_writer=self._writer(),
             files=self._files,
         )
-        callbacks = Callbacks(
-            raft=RaftCallbacks(self._apply, self._apply_change, self._role),
+        callbacks = MemberCallbacks(
+            raft=RaftCallbacks(self._apply, self._apply_change, self._on_role_change),
             on_durable=self._durable,
             on_restored=self._restored,
             on_members=self._members_changed,
@@ -214,7 +215,7 @@ class Member:
             spawn=self._spawn,
             revoke=self._revoke,
         )
-        parts = assemble(given, callbacks)
+        parts = assemble_member(given, callbacks)
         self.raft = parts.raft
         self._wal = parts.wal
         self._snapshots = parts.snapshots
@@ -227,14 +228,14 @@ class Member:
         self._reconfiguration = parts.reconfiguration
         self.is_open = True
 
-    def _writer(self) -> Submit:
+    def _writer(self) -> SubmitDiskJob:
         writer = self._make_writer()
         self._writers.append(writer)
         return writer.submit
 
     async def _close(self) -> None:
         self._stop.set()
-        for stream in list(self.hub.streams):
+        for stream in list(self.watch_hub.streams):
             stream.close()
         self._batcher.close()
         if self.is_open:
@@ -269,28 +270,28 @@ class Member:
             return
         applied = self.raft.applied_index
         self.raft.tick()
-        self._after()
+        self._after_step()
         if applied < self.raft.applied_index < self.raft.commit_index:
             self._tick_soon()  # a long log is read and replayed in chunks
 
-    def _after(self) -> None:
+    def _after_step(self) -> None:
         """Update watches, reads and pending writes after each Raft step, before anything else runs."""
         raft = self.raft
-        self.machine.raft_term = raft.term
-        self.hub.advance()
-        self._reads.advance()
+        self.state_machine.raft_term = raft.term
+        self.watch_hub.dispatch_changes()
+        self._reads.notify_applied()
         if raft.leader != self._leader:
             self._leader = raft.leader
             self.leader_changes += bool(raft.leader)
-            self._reads.rounds.again()
-            self._batcher.kick()
+            self._reads.rounds.restart()
+            self._batcher.schedule_flush()
 
     def _durable(self) -> None:
-        self.raft.durable()
-        if self.raft.due:
+        self.raft.on_log_synced()
+        if self.raft.needs_tick:
             self._tick_soon()
 
-    def _role(self) -> None:
+    def _on_role_change(self) -> None:
         """Handle a change of Raft role. pysyncobj calls this in the middle of a tick or a message."""
         self._wake()
         leads = self.raft.is_leader
@@ -302,22 +303,22 @@ class Member:
             else:
                 self._leases.demote()
                 self._batcher.fail_in_flight()
-            self._reads.rounds.again()
+            self._reads.rounds.restart()
 
     def _sweep(self) -> None:
-        self._batcher.sweep()
-        self._reads.sweep()
+        self._batcher.expire_waiting()
+        self._reads.expire_overdue()
         if self.raft.is_leader:
-            self._leases.sweep()
-        if self.raft.leader and self._announcing.is_due and self.server is not None:
-            self._spawn(self._announcing.tell(self.server.address))
-        self._nospace_alarm.check()
-        self.peer_metrics.ask(self.raft.term, self._membership.others)
-        self._admission.mark()
-        limit = max(self.config.snapshot_bytes, self.machine.history.size_bytes)
-        is_overdue = self.machine.is_extended and not self._snapshots.is_extended
+            self._leases.revoke_expired()
+        if self.raft.leader and self._url_publisher.needs_publishing and self.server is not None:
+            self._spawn(self._url_publisher.publish(self.server.address))
+        self._nospace_alarm.check_space()
+        self.peer_metrics.probe_peers(self.raft.term, self._membership.peer_keys)
+        self._admission.renew_mark_if_due()
+        limit = max(self.config.snapshot_bytes, self.state_machine.history.size_bytes)
+        is_overdue = self.state_machine.uses_extended_commands and not self._snapshots.has_extended_format
         if self._wal.since_snapshot_bytes > limit or is_overdue:
-            self.raft.compact()
+            self.raft.request_snapshot()
 
     def _spawn(self, work: object) -> asyncio.Task[None]:
         task: asyncio.Task[None] = background.spawn(work, "member job")  # type: ignore[arg-type]
@@ -330,19 +331,19 @@ class Member:
             self._spawn(work())
 
     async def _revoke(self, lease_id: int) -> None:
-        await self.propose(Kind.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=lease_id).SerializeToString())
+        await self.propose(CommandKind.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=lease_id).SerializeToString())
 
     # Commands
 
-    async def propose(self, kind: Kind, request: bytes) -> bytes:
+    async def propose(self, kind: CommandKind, request: bytes) -> bytes:
         if self._ending.is_set():
-            raise errors.stopped()
-        return await self._batcher.put(kind, request)
+            raise errors.server_stopped()
+        return await self._batcher.propose(kind, request)
 
-    def propose_for(self, kind: Kind, request: bytes, waiter: Waiter[bytes]) -> None:
+    def propose_with_waiter(self, kind: CommandKind, request: bytes, waiter: Waiter[bytes]) -> None:
         if self._ending.is_set():
-            raise errors.stopped()
-        self._batcher.add(kind, request, waiter)
+            raise errors.server_stopped()
+        self._batcher.enqueue(kind, request, waiter)
 
     def _has_leader(self) -> bool:
         return bool(self.raft.leader)
@@ -351,12 +352,12 @@ class Member:
         self.raft.propose(command, callback)  # type: ignore[arg-type]
         self._tick_soon()
 
-    def _apply(self, command: bytes) -> batch.Answers | None:
+    def _apply(self, command: bytes) -> batch.BatchResults | None:
         """Apply a committed command. Raft calls this for every command, in the same order on every member."""
-        self.machine.raft_term = self.raft.term
+        self.state_machine.raft_term = self.raft.term
         try:
-            return batch.apply(self.machine, command, self._applied_other)
-        except errors.UnknownCommand as error:
+            return batch.apply_batch(self.state_machine, command, self._applied_other)
+        except errors.UnknownCommandError as error:
             self._fail(error)
             return None
 
@@ -364,23 +365,23 @@ class Member:
 
     async def change_members(self, change: MemberChange) -> None:
         if self._ending.is_set():
-            raise errors.stopped()
-        index = await self._reconfiguration.make(change)
-        await self._reads.applied(index)
+            raise errors.server_stopped()
+        index = await self._reconfiguration.change_members(change)
+        await self._reads.wait_until_applied(index)
 
-    def _apply_change(self, data: bytes, index: int, term: int) -> StoreError | int:
+    def _apply_change(self, data: bytes, index: int, term: int) -> EtcdError | int:
         """Apply a committed membership change, and return its index or the error that rejected it."""
         try:
-            return self._membership.apply(data, index, term)
+            return self._membership.apply_change(data, index, term)
         except OSError as error:
             self._fail(error)
             raise WalFailed(f"cannot record the membership on disk: {error}") from error
 
     def _restored(self) -> None:
-        self.hub.reset()
+        self.watch_hub.resync_watchers()
         if self.is_open:
             try:
-                self._membership.restored()
+                self._membership.on_snapshot_restored()
             except OSError as error:
                 self._fail(error)
 
@@ -390,99 +391,105 @@ class Member:
 
     def _relink(self) -> None:
         if not self._stop.is_set():
-            self._peers.meet(self._membership.contacts(), self._membership.farewells())
-            self._admission.changed()
-            self._reads.rounds.again()
+            self._peers.set_members(self._membership.contacts(), self._membership.removal_notices())
+            self._admission.reintroduce()
+            self._reads.rounds.restart()
 
     def _applied_other(self, kind: int, request: bytes) -> None:
         """Run the side effects of an applied compaction, lease grant or login."""
-        if kind == Kind.COMPACT:
-            self.dropper.kick()
-        elif kind == Kind.LEASE_GRANT and self._was_leader:
-            self._leases.granted(pb.LeaseGrantRequest.FromString(request).ID)
-        elif kind == Kind.LOGIN:
+        if kind == CommandKind.COMPACT:
+            self.compactor.schedule()
+        elif kind == CommandKind.LEASE_GRANT and self._was_leader:
+            self._leases.on_lease_granted(pb.LeaseGrantRequest.FromString(request).ID)
+        elif kind == CommandKind.LOGIN:
             self.tokens.add(users_pb2.Login.FromString(request), self.clock.monotonic())
 
-    async def require_extensions(self) -> None:
-        if not self.machine.is_extended:
+    async def require_extension_support(self) -> None:
+        if not self.state_machine.uses_extended_commands:
             others = [row.key for row in self._membership.table.rows if row.key != self._own.key]
-            await extensions.require(others, lambda name: self._peer_requests.ask(extensions.QUESTION, 0, name))
+            await extensions.require_extension_support(
+                others, lambda name: self._peer_requests.request(extensions.PROBE_REQUEST, 0, name)
+            )
 
     async def read_barrier(self) -> None:
-        await self._reads.barrier()
+        await self._reads.read_barrier()
 
-    def confirm(self, then: Callable[[bool], None]) -> None:
-        self._reads.confirm(then)
+    def check_up_to_date(self, then: Callable[[bool], None]) -> None:
+        self._reads.check_up_to_date(then)
 
     async def keep_alive(self, lease_id: int) -> int:
         return await self._leases.keep_alive(lease_id)
 
-    async def lease_left_s(self, lease_id: int) -> float:
-        return await self._leases.left_s(lease_id)
+    async def remaining_ttl_s(self, lease_id: int) -> float:
+        return await self._leases.remaining_ttl_s(lease_id)
 
     # Messages
 
     def _link_up(self, peer: str) -> None:
-        self._reconfiguration.linked(peer)
-        self._admission.connected(peer)
+        self._reconfiguration.on_connected(peer)
+        self._admission.on_connected(peer)
         self._tick_soon()
 
     def _link_down(self, peer: str) -> None:
-        self._reconfiguration.unlinked(peer)
-        self._admission.disconnected(peer)
+        self._reconfiguration.on_disconnected(peer)
+        self._admission.on_disconnected(peer)
         self._wake()  # an election may be due sooner
 
-    def _receive(self, peer: str, message: messages.Any) -> None:
+    def _receive(self, peer: str, message: messages.PeerMessage) -> None:
         if self._stop.is_set():
             return
-        if not self._admission.passes(peer, message):
+        if not self._admission.filter_message(peer, message):
             self._tick_soon()  # this member may just have been admitted
             return
-        if isinstance(message, messages.RAFT):
+        if isinstance(message, messages.RAFT_MESSAGE_TYPES):
             self.raft.receive(peer, message)
-            if not isinstance(message, messages.QUIET) or self.raft.due or self.raft.leader != self._leader:
+            if (
+                not isinstance(message, messages.NO_TICK_MESSAGE_TYPES)
+                or self.raft.needs_tick
+                or self.raft.leader != self._leader
+            ):
                 self._tick_soon()
         elif isinstance(message, messages.Ping):
             if message.term == self.raft.term:
                 self._peers.send(peer, messages.encode(messages.Pong(message.term, message.number)))
         elif isinstance(message, messages.Pong):
             if message.number < 0:
-                self.peer_metrics.answered(peer, message.number)
-            self._reads.pong(peer, message)
-        elif isinstance(message, messages.Ask):
-            if not self._reads.answer_at_once(peer, message):
-                self._spawn(self._peer_requests.answer(peer, message))
-        elif isinstance(message, messages.Answer):
-            self._reads.answered(message)
-        elif isinstance(message, messages.Reconfigure):
-            self._spawn(self._reconfiguration.answer(peer, message))
-        elif isinstance(message, messages.Reconfigured):
-            self._reconfiguration.answered(message)
+                self.peer_metrics.record_pong(peer, message.number)
+            self._reads.handle_pong(peer, message)
+        elif isinstance(message, messages.PeerRequest):
+            if not self._reads.try_immediate_response(peer, message):
+                self._spawn(self._peer_requests.handle_request(peer, message))
+        elif isinstance(message, messages.PeerResponse):
+            self._reads.handle_response(message)
+        elif isinstance(message, messages.MemberChangeRequest):
+            self._spawn(self._reconfiguration.handle_request(peer, message))
+        elif isinstance(message, messages.MemberChangeResponse):
+            self._reconfiguration.handle_response(message)
 
     # Status for the client services
 
     def members(self) -> list[MemberInfo]:
-        urls = self.machine.client_urls
+        urls = self.state_machine.client_urls
         rows = self._membership.table.rows
         return [MemberInfo(row.id, row.name, row.peer_urls, urls.get(row.id, ()), row.is_learner) for row in rows]
 
     def _id_of(self, name: str) -> int:
-        return self._membership.id_of(name)
+        return self._membership.member_id(name)
 
     def is_learner(self) -> bool:
         return self._membership.is_learner
 
     def leader_id(self) -> int:
-        return self._membership.id_of(self.raft.leader) if self.raft.leader else 0
+        return self._membership.member_id(self.raft.leader) if self.raft.leader else 0
 
-    def raft_index(self) -> tuple[int, int]:
+    def raft_indexes(self) -> tuple[int, int]:
         return self.raft.commit_index, self.raft.applied_index
 
     def disk_bytes(self) -> int:
         return self._wal.disk_bytes() + self._snapshots.size_bytes
 
-    def problems(self) -> list[str]:
+    def status_errors(self) -> list[str]:
         return [] if self.raft.leader else ["etcdserver: no leader"]
 
     async def move_leader(self, target_id: int) -> None:
-        await self._leadership_transfer.move(target_id)
+        await self._leadership_transfer.move_leader(target_id)

@@ -18,27 +18,27 @@ import uvloop
 
 from argosy import logs
 from argosy.client import Client
-from argosy.daemon.api_calls import ApiCalls
+from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.flags import parse
-from argosy.daemon.fork import be_known_as
+from argosy.daemon.fork import set_process_name
 from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.devices import plugins as device_plugins
 from argosy.node_agent.kubelet_api.healthz import Healthz
 from argosy.node_agent.kubelet_api.server import KubeletServer
-from argosy.node_agent.kubelet_api.statistics import MachineStats, OwnStats, Statistics
+from argosy.node_agent.kubelet_api.statistics import KubeletStats, MachineStats, StatsProvider
 from argosy.node_agent.kubelet_api.streams import CriStreams
 from argosy.node_agent.machine.cgroups import NodeCgroups
-from argosy.node_agent.machine.facts import BootMark, MachineFacts, booted_at
+from argosy.node_agent.machine.facts import BootIdFile, MachineFacts, node_boot_time
 from argosy.node_agent.machine.files import NodeFiles
 from argosy.node_agent.machine.log_rotator import LogRotator
 from argosy.node_agent.machine.machine import Machine
 from argosy.node_agent.network.node_network import CniNetwork
-from argosy.node_agent.node.certificates import NodeCertificates
+from argosy.node_agent.node.certificates import CertificateRotator
 from argosy.node_agent.plugins.registry import PluginRegistry
-from argosy.node_agent.pod.images.docker_config import DockerConfig
-from argosy.node_agent.pod.images.pull_records import FileStore
+from argosy.node_agent.pod.images.docker_config import DockerConfigKeyring
+from argosy.node_agent.pod.images.pull_records import FileCheckpointStore
 from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.pod.static import sources
 from argosy.node_agent.resource_managers import metrics as manager_metrics
@@ -46,15 +46,15 @@ from argosy.node_agent.resource_managers import policies
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.node_agent.resource_managers.pod_resources_server import PodResourcesServer
 from argosy.node_agent.runtime import sandbox_check
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.cri import CriRuntime
-from argosy.node_agent.runtime.instrumented import instrumented
+from argosy.node_agent.runtime.instrumented import instrument_channel
 from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.topology import settings as reservations
-from argosy.node_agent.volumes.csi.source import CsiOnDemand
+from argosy.node_agent.volumes.csi.source import LazyCsiManager
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.tasks import background
-from argosy.wire.http import StreamHttp
+from argosy.wire.http import StreamHttpClient
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Channel, Tls
 
@@ -64,25 +64,30 @@ log = logs.get("node_agent")
 def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgroups) -> CriRuntime:
     """Return the runtime. The sandbox check uses the `plain` channel, so that it does not count in the metrics."""
     if not config.sandbox_check_file:
-        return CriRuntime(measured, cgroups.container_files())
-    settings = sandbox_check.Settings(
+        return CriRuntime(measured, cgroups.container_cgroup_settings())
+    settings = sandbox_check.SandboxCheckSettings(
         config.sandbox_check_file, config.sandbox_image, config.cgroup_root or "/", config.fallback_runtime_handler
     )
     check = sandbox_check.SandboxCheck(CriRuntime(plain), settings)
-    return sandbox_check.CheckedRuntime(measured, cgroups.container_files(), check)
+    return sandbox_check.CheckedRuntime(measured, cgroups.container_cgroup_settings(), check)
 
 
-def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
+def build_real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
     """Build a real node's machine. Raises ValueError for invalid flags, or OSError if setup fails."""
-    http, metrics = StreamHttp(), AgentMetrics()
-    cgroups = NodeCgroups(config.cgroup_root, timed=lambda work: metrics.cgroups.timed(host.clock, work))
+    http, metrics = StreamHttpClient(), KubeletMetrics()
+    cgroups = NodeCgroups(config.cgroup_root, timed=lambda work: metrics.cgroups.time_block(host.clock, work))
     channel = network.dial(config.runtime_endpoint)
-    runtime = _runtime(config, channel, instrumented(channel, host.clock, metrics), cgroups)
+    runtime = _runtime(config, channel, instrument_channel(channel, host.clock, metrics), cgroups)
     plugins = PluginRegistry(config.root_dir, network)
     machine = Machine(
         runtime=runtime,
-        volumes_of=lambda source, links: NodeVolumes(
-            config.root_dir, source, host.clock, metrics, CsiOnDemand(config.root_dir, links, plugins, metrics), links
+        volumes_factory=lambda source, links: NodeVolumes(
+            config.root_dir,
+            source,
+            host.clock,
+            metrics,
+            LazyCsiManager(config.root_dir, links, plugins, metrics),
+            links,
         ),
         files=NodeFiles(
             config.root_dir,
@@ -96,18 +101,18 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         network=CniNetwork(config),
         prober=NodeProber(runtime, http, network),
         http=http,
-        boots=BootMark(config.root_dir),
+        boot_tracker=BootIdFile(config.root_dir),
         metrics=metrics,
         local_path_dir=config.local_path_dir,
-        cgroup_folders=cgroups.folders,
+        pod_cgroup_dirs=cgroups.pod_cgroup_dirs,
         plugins=plugins,
-        pulls=FileStore(os.path.join(config.root_dir, "image_manager")),
-        keyrings=[DockerConfig(os.path.join(config.root_dir, "config.json"))],
-        stops=FileStore(config.root_dir),
-        manifests=sources.of_config(config, http),
-        claims=FileStore(os.path.join(config.root_dir, "dra"), durable=True),
+        image_pull_store=FileCheckpointStore(os.path.join(config.root_dir, "image_manager")),
+        keyrings=[DockerConfigKeyring(os.path.join(config.root_dir, "config.json"))],
+        shutdown_store=FileCheckpointStore(config.root_dir),
+        static_pod_sources=sources.build_manifest_sources(config, http),
+        claim_store=FileCheckpointStore(os.path.join(config.root_dir, "dra"), durable=True),
         shims=ContainerdShims(config.runtime_endpoint),
-        logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
+        log_manager=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
     )
     return machine, runtime, cgroups
 
@@ -116,44 +121,48 @@ def _managers(
     config: Config, host: Host, network: Http2Network, machine: Machine, cgroups: NodeCgroups
 ) -> ResourceManagers:
     """Build the resource managers. Raises ValueError for settings that the machine cannot meet, or OSError."""
-    managers = ResourceManagers(config.root_dir, policies.of_machine(config), machine.runtime, network, host.clock)
+    managers = ResourceManagers(
+        config.root_dir, policies.build_machine_policies(config), machine.runtime, network, host.clock
+    )
     if machine.plugins is not None:
-        machine.plugins.handle(device_plugins.TYPE, lambda: managers.devices.plugins)
-    if reserved := reservations.read(config).reserved.get("memory"):
-        cgroups.limit_pods((config.node_memory_bytes or machine.facts.capacity().memory_bytes) - reserved.value)
+        machine.plugins.add_handler(device_plugins.PLUGIN_TYPE, lambda: managers.devices.plugins)
+    if reserved := reservations.parse_settings(config).reserved.get("memory"):
+        cgroups.set_pods_memory_limit(
+            (config.node_memory_bytes or machine.facts.capacity().memory_bytes) - reserved.value
+        )
     return managers
 
 
 async def main(config: Config) -> None:
     host, network = real_host(), Http2Network()
     tls = Tls.load(config.ca, config.certificate, config.key) if config.ca else None
-    calls = ApiCalls(host.clock)
-    client = Client(calls.network(network), config.api_servers, tls, field_manager="kubelet")
-    machine, runtime, cgroups = real_machine(config, host, network)
+    calls = ApiCallMetrics(host.clock)
+    client = Client(calls.instrument_network(network), config.api_servers, tls, field_manager="kubelet")
+    machine, runtime, cgroups = build_real_machine(config, host, network)
     managers = _managers(config, host, network, machine, cgroups)
     agent = NodeAgent(config, host, client, replace(machine, assignments=managers))
-    pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active)
+    pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active_pods)
     jobs = [agent.run(), pod_resources.run(config.root_dir, network)]
     if isinstance(runtime, sandbox_check.CheckedRuntime):
         jobs.append(runtime.check.run())
-    certificates: NodeCertificates | None = None
+    certificates: CertificateRotator | None = None
     if config.rotate_certificates:
-        certificates = NodeCertificates(config, host, client, agent.registration.registered)
+        certificates = CertificateRotator(config, host, client, agent.registration.registered)
         jobs.append(certificates.run())
     health = Healthz(agent.relister, host.clock)
     if config.healthz_port:
-        jobs.append(health.server(f"{config.healthz_bind_address}:{config.healthz_port}").run())
+        jobs.append(health.build_server(f"{config.healthz_bind_address}:{config.healthz_port}").run())
     if config.listen:
-        told = MachineStats(
-            cgroups, machine.facts.capacity(), machine.facts.system(), booted_at(), runtime.image_bytes
+        machine_stats = MachineStats(
+            cgroups, machine.facts.capacity(), machine.facts.system_info(), node_boot_time(), runtime.image_bytes
         )
-        own = OwnStats(
+        kubelet_stats = KubeletStats(
             agent.relister,
             calls,
-            certificates.errors if certificates else {},
-            lambda: (*manager_metrics.families(managers), *pod_resources.families()),
+            certificates.renew_errors if certificates else {},
+            lambda: (*manager_metrics.metric_families(managers), *pod_resources.metric_families()),
         )
-        found = Statistics(config, agent.context, agent.pods, told, own)
+        found = StatsProvider(config, agent.context, agent.pods, machine_stats, kubelet_stats)
         streams = CriStreams(runtime)
         server = KubeletServer(
             config,
@@ -198,15 +207,15 @@ async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _serve(server: KubeletServer, certificates: NodeCertificates | None) -> None:
+async def _serve(server: KubeletServer, certificates: CertificateRotator | None) -> None:
     if certificates is not None:
-        await certificates.serving.wait()
+        await certificates.has_serving_certificate.wait()
     await server.run()
 
 
 if __name__ == "__main__":
     settings = parse(Config, "node_agent", "Run the kubelet, which runs the pods bound to its node.")
-    be_known_as("kubelet")  # Node scripts find its namespaces with `pidof kubelet`.
+    set_process_name("kubelet")  # Node scripts find its namespaces with `pidof kubelet`.
     logs.setup(settings.log_level, settings.log_file)
     try:
         uvloop.run(main(settings))

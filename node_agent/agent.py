@@ -19,17 +19,17 @@ from argosy.lookup import instance_metadata
 from argosy.node_agent.config import Config
 from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
-from argosy.node_agent.eviction.storage_limits import StorageLimits
-from argosy.node_agent.machine.machine import Machine, NodeLinks
-from argosy.node_agent.network.former_range import end_sandboxes_outside
-from argosy.node_agent.node.informers import AnyInformer, Informers, OwnInformers
-from argosy.node_agent.node.interruption import Interruption
+from argosy.node_agent.eviction.storage_limits import StorageLimitEnforcer
+from argosy.node_agent.machine.machine import Machine, NodeContext
+from argosy.node_agent.network.stale_pod_cidr import stop_sandboxes_outside_cidrs
+from argosy.node_agent.node.informers import AnyInformer, DedicatedInformers, InformerFactory
+from argosy.node_agent.node.interruption import SpotInterruptionHandler
 from argosy.node_agent.node.node_status import pod_cidrs
-from argosy.node_agent.node.registration import Registration, StatusSources
+from argosy.node_agent.node.registration import NodeStatusManager, StatusSources
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod import shutdown
-from argosy.node_agent.pod.assignments import AgentHooks
-from argosy.node_agent.pod.claim_interface import Claims
+from argosy.node_agent.pod.assignments import KubeletCallbacks
+from argosy.node_agent.pod.claim_interface import ClaimPreparer
 from argosy.node_agent.pod.context import PodContext, PodSettings
 from argosy.node_agent.pod.images.image_manager import ImageManager
 from argosy.node_agent.pod.images.keyring import Keyring
@@ -37,18 +37,18 @@ from argosy.node_agent.pod.images.pull_records import PullRecords
 from argosy.node_agent.pod.manager import PodManager
 from argosy.node_agent.pod.probes.probe_manager import ProbeManager
 from argosy.node_agent.pod.referenced_objects import ReferencedObjects
-from argosy.node_agent.pod.static.static_pods import StaticPods
-from argosy.node_agent.pod_spec.resources import pod_amount
-from argosy.node_agent.pod_spec.sysctls import allowlist
-from argosy.node_agent.runtime.interface import RuntimeFailure, State
-from argosy.node_agent.runtime.leaked_addresses import free_leaked_addresses, leaked_addresses
+from argosy.node_agent.pod.static.static_pods import StaticPodManager
+from argosy.node_agent.pod_spec.resources import pod_total_nano
+from argosy.node_agent.pod_spec.sysctls import build_allowlist
+from argosy.node_agent.runtime.interface import ContainerState, RuntimeFailure
+from argosy.node_agent.runtime.leaked_addresses import find_leaked_addresses, free_leaked_addresses
 from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.runtime.shim_reaper import reap_shims
-from argosy.node_agent.runtime.shims import Shims
-from argosy.node_agent.volumes.local.copier import Copier
-from argosy.node_agent.volumes.local.freezer import Freezer
-from argosy.node_agent.volumes.local_path import LocalFolder, LocalPath, one_node
-from argosy.node_agent.volumes.tokens import Tokens
+from argosy.node_agent.runtime.shims import ShimManager
+from argosy.node_agent.volumes.local.copier import VolumeCopier
+from argosy.node_agent.volumes.local.freezer import PodFreezer
+from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolumeDirectory, single_node_scope
+from argosy.node_agent.volumes.tokens import TokenCache
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import BURSTABLE, qos_class
@@ -57,74 +57,80 @@ from argosy.tasks import background
 
 log = logs.get("node_agent.agent")
 
-RETRY_S = 1.0
-LOG_ROTATION_S = 10.0
-TELL_S = 3.0
+RETRY_DELAY_S = 1.0
+HOUSEKEEPING_INTERVAL_S = 10.0
+SHUTDOWN_REPORT_TIMEOUT_S = 3.0
 """The longest that an unavailable API server may delay a node shutdown."""
 
 
 class NodeAgent:
     def __init__(
-        self, config: Config, host: Host, client: Client, machine: Machine, informers: Informers | None = None
+        self, config: Config, host: Host, client: Client, machine: Machine, informers: InformerFactory | None = None
     ) -> None:
         """Build the kubelet.
 
         Pass `informers` to share watches within a process. Raises ValueError for invalid flags.
         """
-        self._stop_periods_s = shutdown.periods(config)
-        shutdown.recall_times(machine.stops, machine.metrics)
+        self._stop_periods_s = shutdown.parse_grace_periods(config)
+        shutdown.load_shutdown_times(machine.shutdown_store, machine.metrics)
         self.config = config
         self.machine = machine
         self._host = host
         self._client = client
         name = config.node_name
-        informers = informers or OwnInformers(client, host)
+        informers = informers or DedicatedInformers(client, host)
         self._pod_informer = informers.pods(name)
         self._node_informer = informers.nodes(name)
         self._service_informer = informers.services()
         self.recorder = EventRecorder(client, host, "kubelet", node=name)
-        self.objects = ReferencedObjects(client, informers.single, self._wake, self._labels)
-        self.relister = Relister(machine.runtime, host, config.runtime_relist_s, self._relisted, machine.metrics)
+        self.objects = ReferencedObjects(client, informers.single_object, self._wake, self._labels)
+        self.relister = Relister(
+            machine.runtime, host, config.runtime_relist_s, self._on_pod_relisted, machine.metrics
+        )
         sources = StatusSources(
             machine.runtime,
             self.relister,
             machine.facts,
             self._network_problem,
             machine.plugins is not None,
-            machine.assignments.offer,
+            machine.assignments.device_capacity,
         )
-        self.registration = Registration(config, host, client, self._node_informer, self.recorder, sources)
-        self.registration.on_deleted = self._forget_range
+        self.registration = NodeStatusManager(config, host, client, self._node_informer, self.recorder, sources)
+        self.registration.on_deleted = self._clear_pod_cidrs
         self._dra: DraManager | None = None
         if (plugins := machine.plugins) is not None:
-            self._dra = DraManager(name, client, host.clock, plugins, machine.claims, machine.metrics, self._wake)
+            self._dra = DraManager(
+                name, client, host.clock, plugins, machine.claim_store, machine.metrics, self._wake
+            )
         self.context = self._pod_context()
         self.pods = PodManager(self.context, self._pod_informer, self.registration, config.shutdown_hands_over)
-        machine.assignments.attach(
-            AgentHooks(self.pods.holders, self._wake, self.pods.fail, self.registration.look_now)
+        machine.assignments.set_callbacks(
+            KubeletCallbacks(
+                self.pods.active_pod_uids, self._wake, self.pods.fail_pod, self.registration.request_update
+            )
         )
         self.evictions = EvictionManager(config, self.context, self.registration, machine.facts)
         self._pod_cidrs: list[str] = []
         self._network_error = ""
-        self._new_range = asyncio.Event()
+        self._pod_cidrs_changed = asyncio.Event()
 
-    @background.owner
+    @background.owns_essential_tasks
     async def run(self) -> None:
         """Run all of the kubelet's tasks until cancelled."""
         jobs: list[tuple[str, Coroutine[object, object, None]]] = [
             ("events", self.recorder.run()),
-            ("own pods", self._once_registered(self._pod_informer)),
-            ("own node", self._once_registered(self._node_informer)),
-            ("services", self._once_registered(self._service_informer)),
+            ("own pods", self._run_after_registration(self._pod_informer)),
+            ("own node", self._run_after_registration(self._node_informer)),
+            ("services", self._run_after_registration(self._service_informer)),
             ("node", self._run_node()),
             ("lease", self._run_lease()),
             ("pods", self._run_pods()),
             ("volumes", self.context.volumes.run()),
             ("resource managers", self.machine.assignments.run()),
-            ("upkeep", self._run_upkeep()),
-            ("former addresses", self._run_range()),
+            ("upkeep", self._run_housekeeping()),
+            ("former addresses", self._run_stale_sandbox_cleanup()),
             ("left addresses", free_leaked_addresses(self.machine.runtime, self.machine.network)),
-            ("evictions", StorageLimits(self.context).run(self.pods.workers)),
+            ("evictions", StorageLimitEnforcer(self.context).run(self.pods.workers)),
             ("shortages", self.evictions.run(self.pods.workers)),
         ]
         if self.machine.shims is not None:
@@ -132,13 +138,15 @@ class NodeAgent:
         if self.machine.local_path_dir:
             jobs.append(("local volumes", self._run_local_path()))
         if self.machine.plugins is not None:
-            jobs.append(("plug-ins", self._once_registered(self.machine.plugins)))
+            jobs.append(("plug-ins", self._run_after_registration(self.machine.plugins)))
         if self._dra is not None:
             jobs.append(("device drivers", self._dra.drivers.run()))
         if self.config.cloud:
             jobs.append(("spot notices", self._run_interruption()))
         tasks = [background.spawn(job, name) for name, job in jobs]
-        self._pod_informer.add_handler(added=self.objects.hold, updated=lambda _old, new: self.objects.hold(new))
+        self._pod_informer.add_handler(
+            added=self.objects.register_pod, updated=lambda _old, new: self.objects.register_pod(new)
+        )
         self._node_informer.add_handler(
             added=self._node_changed, updated=lambda _old, new: self._node_changed(new), deleted=self._node_changed
         )
@@ -155,26 +163,28 @@ class NodeAgent:
         if not any(self._stop_periods_s):
             return
         machine, start_s = self.machine, self._host.clock.now()
-        shutdown.note_times(machine.stops, machine.metrics, start_s)
+        shutdown.save_shutdown_times(machine.shutdown_store, machine.metrics, start_s)
         try:
-            async with asyncio.timeout(TELL_S):
-                await self.registration.shut_down()
+            async with asyncio.timeout(SHUTDOWN_REPORT_TIMEOUT_S):
+                await self.registration.report_shutdown()
         except (ApiError, TimeoutError) as error:
             log.warning("cannot report the node shutdown to the API server", error=error)
         hands_over = self.config.shutdown_hands_over
-        await shutdown.end_pods(self.pods.workers, self._stop_periods_s, hands_over=hands_over)
-        shutdown.note_times(machine.stops, machine.metrics, start_s, self._host.clock.now())
+        await shutdown.terminate_pods(self.pods.workers, self._stop_periods_s, can_reschedule=hands_over)
+        shutdown.save_shutdown_times(machine.shutdown_store, machine.metrics, start_s, self._host.clock.now())
 
     # The pod workers' context
 
     def _pod_context(self) -> PodContext:
         machine, config, lookup = self.machine, self.config, self.objects.get
         records = PullRecords(
-            machine.pulls,
+            machine.image_pull_store,
             config.image_pull_credentials_verification_policy,
             config.preloaded_images_verification_allowlist,
         )
-        links = NodeLinks(config.node_name, self._host, self._client, self.recorder, self._node_informer, self._wake)
+        links = NodeContext(
+            config.node_name, self._host, self._client, self.recorder, self._node_informer, self._wake
+        )
         settings = PodSettings(
             node_name=config.node_name,
             host_ips=config.node_ips,
@@ -182,7 +192,7 @@ class NodeAgent:
             cluster_domain=config.cluster_domain,
             memory_bytes=config.node_memory_bytes or machine.facts.capacity().memory_bytes,
             allocatable=self.registration.allocatable,
-            allowed_sysctls=allowlist(config.allowed_unsafe_sysctls),
+            allowed_sysctls=build_allowlist(config.allowed_unsafe_sysctls),
             masked_paths=machine.facts.masked_paths(),
             user_namespaces_handler=config.user_namespaces_handler,
         )
@@ -190,7 +200,7 @@ class NodeAgent:
             host=self._host,
             settings=settings,
             runtime=machine.runtime,
-            volumes=machine.volumes_of(self.objects, links),
+            volumes=machine.volumes_factory(self.objects, links),
             files=machine.files,
             cgroups=machine.cgroups,
             http=machine.http,
@@ -206,13 +216,13 @@ class NodeAgent:
             probes=ProbeManager(self._host, machine.prober, self.recorder, self._wake),
             recorder=self.recorder,
             pods=self._client.pods,
-            lookup=lookup,
+            get_object=lookup,
             services=self._services,
             network_problem=self._network_problem,
             assignments=machine.assignments,
             has_apparmor=machine.facts.has_apparmor,
-            shims=machine.shims or Shims(),
-            claims=self._dra or Claims(),
+            shims=machine.shims or ShimManager(),
+            claims=self._dra or ClaimPreparer(),
             metrics=machine.metrics,
         )
 
@@ -220,13 +230,13 @@ class NodeAgent:
         """Return the node's credential sources. Raises ValueError or OSError if the provider config is unusable."""
         if not self.config.image_credential_provider_config:
             return self.machine.keyrings
-        from argosy.node_agent.pod.images.providers import Providers
+        from argosy.node_agent.pod.images.providers import CredentialProviders
 
         clock, metrics = self._host.clock, self.machine.metrics
-        tokens = Tokens(self.objects, clock)
+        tokens = TokenCache(self.objects, clock)
         return [
             *self.machine.keyrings,
-            Providers(self.config, clock, self.objects.get, tokens, self.recorder, metrics),
+            CredentialProviders(self.config, clock, self.objects.get, tokens, self.recorder, metrics),
         ]
 
     def _services(self) -> Sequence[JsonObject] | None:
@@ -239,9 +249,9 @@ class NodeAgent:
     def _wake(self, pod_uid: str) -> None:
         self.pods.wake(pod_uid)
 
-    def _relisted(self, pod_uid: str) -> None:
+    def _on_pod_relisted(self, pod_uid: str) -> None:
         worker = self.pods.workers.get(pod_uid)
-        if worker is not None and not worker.has_started(self.relister.states_of(pod_uid)):
+        if worker is not None and not worker.is_in_sync_with(self.relister.pod_states(pod_uid)):
             worker.wake()
 
     def _network_problem(self) -> str:
@@ -253,7 +263,7 @@ class NodeAgent:
 
     # Jobs
 
-    async def _once_registered(self, part: AnyInformer | PluginRegistry) -> None:
+    async def _run_after_registration(self, part: AnyInformer | PluginRegistry) -> None:
         """Run `part` after registration. Listing before the API server responds would only lengthen an informer's
         backoff.
         """
@@ -263,22 +273,30 @@ class NodeAgent:
     async def _run_local_path(self) -> None:
         machine, root = self.machine, self.machine.local_path_dir
         pods, probes = self._pod_informer, self.context.probes
-        copier = Copier(root, Freezer(pods.list, machine.cgroups.pod_uids, machine.cgroup_folders, probes.excused))
+        copier = VolumeCopier(
+            root, PodFreezer(pods.list, machine.cgroups.pod_uids, machine.pod_cgroup_dirs, probes.suspend_probes)
+        )
         try:
             await copier.recover()
         except OSError as error:
             log.warning("cannot clean up after an interrupted volume copy", error=error)
         await pods.wait_synced()
-        local = LocalPath(one_node(self.config.node_name), LocalFolder(root), self._host, self._client, copier=copier)
-        local.follow_node(self._node_informer.add_handler)
+        local = LocalPathProvisioner(
+            single_node_scope(self.config.node_name),
+            LocalVolumeDirectory(root),
+            self._host,
+            self._client,
+            copier=copier,
+        )
+        local.watch_node(self._node_informer.add_handler)
         await local.run()
 
     async def _run_interruption(self) -> None:
         config = self.config
-        metadata = instance_metadata.service(config.cloud, self.machine.http, config.metadata_url)
+        metadata = instance_metadata.create_metadata_client(config.cloud, self.machine.http, config.metadata_url)
         await self.registration.registered.wait()
-        warn = functools.partial(self.recorder.event, self.registration.reference(), "Warning")
-        await Interruption(config.node_name, metadata, self._client, self._pod_informer.list, warn).run()
+        warn = functools.partial(self.recorder.event, self.registration.node_reference(), "Warning")
+        await SpotInterruptionHandler(config.node_name, metadata, self._client, self._pod_informer.list, warn).run()
 
     async def _run_node(self) -> None:
         await self.registration.register()
@@ -292,15 +310,15 @@ class NodeAgent:
     async def _run_pods(self) -> None:
         while True:
             try:
-                await self._after_boot()
+                await self._clean_up_after_reboot()
                 break
             except (RuntimeFailure, OSError) as error:
                 log.warning("container runtime is not ready yet", error=error)
-                await asyncio.sleep(RETRY_S / 4)
-        beside = [background.essential(self.relister.run(), "relist")]
-        if self.machine.manifests is not None:
-            static = StaticPods(self.context, self.pods, self._pod_informer, self.registration)
-            beside.append(background.essential(static.run(self.machine.manifests), "static pods"))
+                await asyncio.sleep(RETRY_DELAY_S / 4)
+        beside = [background.spawn_essential(self.relister.run(), "relist")]
+        if self.machine.static_pod_sources is not None:
+            static = StaticPodManager(self.context, self.pods, self._pod_informer, self.registration)
+            beside.append(background.spawn_essential(static.run(self.machine.static_pod_sources), "static pods"))
         try:
             await self.pods.run(self.relister, after=self._service_informer.wait_synced)
         finally:
@@ -308,18 +326,18 @@ class NodeAgent:
                 task.cancel()
             await asyncio.gather(*beside, return_exceptions=True)
 
-    async def _after_boot(self) -> None:
+    async def _clean_up_after_reboot(self) -> None:
         """Stop all old sandboxes after a reboot, since the runtime may still believe that they run."""
         runtime = self.machine.runtime
-        if self.machine.boots.is_new():
+        if self.machine.boot_tracker.has_rebooted():
             for sandbox in await runtime.list_sandboxes():
                 await runtime.stop_sandbox(sandbox.id)
                 log.info("stopped stale pod sandbox", pod=f"{sandbox.namespace}/{sandbox.name}", id=sandbox.id[:12])
             # Only now is it safe to free them at once. Later, an address may belong to a sandbox being created.
             network = self.machine.network
-            network.free(await leaked_addresses(runtime, network))
-            self.machine.assignments.node_restarted()
-            self.machine.boots.remember()
+            network.release(await find_leaked_addresses(runtime, network))
+            self.machine.assignments.on_node_reboot()
+            self.machine.boot_tracker.record_boot()
         else:
             await runtime.version()
 
@@ -328,10 +346,10 @@ class NodeAgent:
             cidrs = pod_cidrs(node)
             if cidrs and cidrs != self._pod_cidrs and not self.config.other_cni:
                 self._configure(cidrs)
-            if not self.registration.ready or self.registration.held_for_lost(node):
-                self.registration.look_now()
+            if not self.registration.ready or self.registration.is_marked_unknown(node):
+                self.registration.request_update()
 
-    def _forget_range(self) -> None:
+    def _clear_pod_cidrs(self) -> None:
         """Drop the pod CIDRs of the deleted Node, which may be reassigned. Pods get no addresses until there are new
         ones.
         """
@@ -345,33 +363,33 @@ class NodeAgent:
             log.error("cannot configure the pod network", error=error)
             return
         self._pod_cidrs, self._network_error = cidrs, ""
-        self._new_range.set()
+        self._pod_cidrs_changed.set()
         log.info("pod network configured", cidrs=",".join(cidrs))
         self.pods.wake_all()
 
-    async def _run_range(self) -> None:
+    async def _run_stale_sandbox_cleanup(self) -> None:
         while True:
-            await self._new_range.wait()
-            self._new_range.clear()
+            await self._pod_cidrs_changed.wait()
+            self._pod_cidrs_changed.clear()
             try:
-                await end_sandboxes_outside(self.machine.runtime, self._pod_cidrs)
+                await stop_sandboxes_outside_cidrs(self.machine.runtime, self._pod_cidrs)
             except RuntimeFailure as error:
                 log.warning("cannot stop sandboxes with IPs outside the pod CIDR, retrying", error=error)
-                self._new_range.set()
-                await asyncio.sleep(RETRY_S)
+                self._pod_cidrs_changed.set()
+                await asyncio.sleep(RETRY_DELAY_S)
 
-    async def _run_upkeep(self) -> None:
+    async def _run_housekeeping(self) -> None:
         """Periodically update QoS CPU weights, rotate logs and drop unused referenced objects."""
         while True:
-            await asyncio.sleep(LOG_ROTATION_S)
-            self.objects.keep_only([uid for uid, worker in self.pods.workers.items() if not worker.ended])
+            await asyncio.sleep(HOUSEKEEPING_INTERVAL_S)
+            self.objects.retain_pods([uid for uid, worker in self.pods.workers.items() if not worker.is_removed])
             if self._network_error and (node := self._node_informer.get(self.config.node_name)):
                 self._node_changed(node)  # The CNI configuration could not be written, as on a full disk.
             try:
-                self.machine.files.sweep()
-                self.machine.network.follow_tunnel()
-                self.machine.cgroups.weigh(self._burstable_milli())
-                await self._keep_logs()
+                self.machine.files.remove_expired_logs()
+                self.machine.network.sync_tunnel_mtu()
+                self.machine.cgroups.update_qos_weights(self._burstable_milli())
+                await self._rotate_logs()
             except (RuntimeFailure, OSError) as error:
                 log.warning("housekeeping failed, will retry", error=error)
 
@@ -379,20 +397,22 @@ class NodeAgent:
         """Map the running containers and sandboxes of pods that are not being deleted to their sandboxes."""
         workers = [worker for worker in self.pods.workers.values() if worker.has_object]
         uids = {worker.uid for worker in workers if not meta.is_deleting(worker.pod)}
-        running = [item for item in self.relister.containers if item.state is State.RUNNING and item.pod_uid in uids]
+        running = [
+            item for item in self.relister.containers if item.state is ContainerState.RUNNING and item.pod_uid in uids
+        ]
         ready = [item.id for item in self.relister.sandboxes if item.ready and item.uid in uids]
         return {item.id: item.sandbox_id for item in running} | {id_: id_ for id_ in ready}
 
     def _burstable_milli(self) -> int:
         pods = [worker.pod for worker in self.pods.workers.values() if worker.is_active]
-        return sum(pod_amount(pod, "cpu") for pod in pods if qos_class(pod) == BURSTABLE) // 10**6
+        return sum(pod_total_nano(pod, "cpu") for pod in pods if qos_class(pod) == BURSTABLE) // 10**6
 
-    async def _keep_logs(self) -> None:
-        keeper = self.machine.logs
-        if keeper is None:
+    async def _rotate_logs(self) -> None:
+        rotator = self.machine.log_manager
+        if rotator is None:
             return
         for worker in list(self.pods.workers.values()):
-            for status in worker.observer.last.containers:
-                if status.state is State.RUNNING:
+            for status in worker.observer.last_state.containers:
+                if status.state is ContainerState.RUNNING:
                     self.machine.files.link_log(worker.pod, status.name, status.id, status.log_path)
-                    await keeper.keep(status, self.machine.runtime.reopen_log)
+                    await rotator.rotate_if_needed(status, self.machine.runtime.reopen_log)

@@ -12,24 +12,31 @@ import re
 import sys
 from typing import Final
 
-from argosy.base.places import POD_BRIDGE
+from argosy.base.well_known import POD_BRIDGE
 from argosy.node_agent.network.command import CommandError, run
-from argosy.node_agent.network.host_ports import MAPPINGS, SHARED_CHAINS
+from argosy.node_agent.network.host_ports import HOSTPORT_DNAT_CHAIN, SHARED_CHAINS
 from argosy.node_agent.network_policy.policy_table import PolicyTable
-from argosy.node_agent.proxy.iptables import Iptables
-from argosy.node_agent.proxy.nftables import Nftables
+from argosy.node_agent.proxy.iptables import IptablesApplier
+from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.pod_network import tunnel
 from argosy.pod_network.firewall import accept_rules
-from argosy.pod_network.kernel import PROTOCOL, KernelError
+from argosy.pod_network.kernel import ROUTE_PROTOCOL, KernelError
 
-FAMILIES: Final = (("IPv4", "-4", "iptables"), ("IPv6", "-6", "ip6tables"))
+IP_FAMILIES: Final = (("IPv4", "-4", "iptables"), ("IPv6", "-6", "ip6tables"))
 
 
-async def clean() -> list[str]:
+async def clean_up_network() -> list[str]:
     """Run every cleanup step, continuing after failures, and return the error messages."""
     problems: list[str] = []
-    for step in (links(), asyncio.to_thread(tunnel.remove), routes(), rules(), mappings(), accept_chains()):
+    for step in (
+        delete_pod_bridge(),
+        asyncio.to_thread(tunnel.remove_tunnel),
+        delete_pod_routes(),
+        delete_proxy_rules(),
+        delete_port_mappings(),
+        delete_accept_chains(),
+    ):
         try:
             await step
         except (CommandError, KernelError) as error:
@@ -37,7 +44,7 @@ async def clean() -> list[str]:
     return problems
 
 
-async def links() -> None:
+async def delete_pod_bridge() -> None:
     """Delete the pod bridge and the links attached to it. Raises CommandError on failure."""
     names = [item.split(":")[1].strip().split("@")[0] for item in (await run(["ip", "-o", "link"])).splitlines()]
     if POD_BRIDGE not in names:
@@ -48,38 +55,38 @@ async def links() -> None:
     await run(["ip", "link", "del", POD_BRIDGE])
 
 
-async def routes() -> None:
+async def delete_pod_routes() -> None:
     """Delete the routes to other nodes' pods. Raises CommandError on failure."""
-    for _, family, _ in FAMILIES:
-        shown = await run(["ip", family, "route", "show", "proto", str(PROTOCOL)])
+    for _, family, _ in IP_FAMILIES:
+        shown = await run(["ip", family, "route", "show", "proto", str(ROUTE_PROTOCOL)])
         for line in shown.splitlines():
             if line.strip():
-                await run(["ip", family, "route", "del", line.split()[0], "proto", str(PROTOCOL)])
+                await run(["ip", family, "route", "del", line.split()[0], "proto", str(ROUTE_PROTOCOL)])
 
 
-async def rules() -> None:
+async def delete_proxy_rules() -> None:
     """Remove the proxy's rules and the network policy table. Raises CommandError on failure."""
-    await Iptables("IPv4").remove()
-    await Iptables("IPv6").remove()
-    await Nftables("IPv4").remove()
-    await Nftables("IPv6").remove()
+    await IptablesApplier("IPv4").remove()
+    await IptablesApplier("IPv6").remove()
+    await NftablesApplier("IPv4").remove()
+    await NftablesApplier("IPv6").remove()
     await PolicyTable().remove()
 
 
-async def accept_chains() -> None:
+async def delete_accept_chains() -> None:
     """Remove the chains that accept the pods' traffic. Raises KernelError."""
-    await asyncio.to_thread(accept_rules.remove, accept_rules.NODE)
+    await asyncio.to_thread(accept_rules.remove_chains, accept_rules.NODE_CHAIN_OWNER)
 
 
-async def mappings() -> None:
+async def delete_port_mappings() -> None:
     """Remove our pod network's hostPort mappings. Raises CommandError on failure."""
-    for _, _, program in FAMILIES:
-        text = without_mappings(await run([f"{program}-save", "-t", "nat"]))
+    for _, _, program in IP_FAMILIES:
+        text = render_port_mapping_removal(await run([f"{program}-save", "-t", "nat"]))
         if text:
             await run([f"{program}-restore", "--noflush", "-w", "5"], text)
 
 
-def without_mappings(saved: str, network: str = NETWORK_NAME) -> str:
+def render_port_mapping_removal(saved: str, network: str = NETWORK_NAME) -> str:
     """Return `iptables-restore` input that removes the portmap plugin's rules for `network`, or "" if there are none.
 
     The chains that the plugin shares between networks are removed with their last mapping.
@@ -89,7 +96,7 @@ def without_mappings(saved: str, network: str = NETWORK_NAME) -> str:
     deleted: list[str] = []
     others = False
     for line in saved.splitlines():
-        if not line.startswith(f"-A {MAPPINGS} "):
+        if not line.startswith(f"-A {HOSTPORT_DNAT_CHAIN} "):
             continue
         match = ours.search(line)
         if match is None:
@@ -105,14 +112,14 @@ def without_mappings(saved: str, network: str = NETWORK_NAME) -> str:
         builtin = [line for line in saved.splitlines() if re.match(r"-A (PREROUTING|OUTPUT|POSTROUTING) ", line)]
         deleted += ["-D" + line[2:] for line in builtin if pattern.search(line)]
         flushed = [*shared, *flushed]
-        deleted = [line for line in deleted if not line.startswith(f"-D {MAPPINGS} ")]
+        deleted = [line for line in deleted if not line.startswith(f"-D {HOSTPORT_DNAT_CHAIN} ")]
     flushed = list(dict.fromkeys(flushed))
     lines = [f":{name} - [0:0]" for name in flushed] + deleted + [f"-X {name}" for name in flushed]
     return "\n".join(["*nat", *lines, "COMMIT"]) + "\n"
 
 
 def main() -> None:
-    problems = asyncio.run(clean())
+    problems = asyncio.run(clean_up_network())
     if problems:
         sys.exit("\n".join(problems))
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.daemon.flags import one_of, option, seconds
+from argosy.daemon.flags import choice_parser, option, parse_seconds
 
-EVICTION_HARD = (
+DEFAULT_HARD_EVICTION_THRESHOLDS = (
     "memory.available<100Mi",
     "nodefs.available<10%",
     "nodefs.inodesFree<5%",
@@ -14,12 +14,12 @@ EVICTION_HARD = (
     "imagefs.inodesFree<5%",
 )
 """Upstream's default hard eviction thresholds (pkg/kubelet/apis/config/v1beta1, `defaults_linux.go`)."""
-IDS_PER_POD = 1 << 16
+USER_IDS_PER_POD = 1 << 16
 
 
 def _id_count(text: str) -> int:
-    if not text.isdecimal() or not 0 < int(text) < 1 << 31 or int(text) % IDS_PER_POD:
-        raise ValueError(f"{text!r}: must be a positive multiple of {IDS_PER_POD} below {1 << 31}")
+    if not text.isdecimal() or not 0 < int(text) < 1 << 31 or int(text) % USER_IDS_PER_POD:
+        raise ValueError(f"{text!r}: must be a positive multiple of {USER_IDS_PER_POD} below {1 << 31}")
     return int(text)
 
 
@@ -63,19 +63,21 @@ class Config:
     reserved_cpus: str = option("", "specific CPUs to reserve, such as 0-1; overrides the reserved CPU amounts")
     reserved_memory: str = option("", "reserved memory per NUMA node: NUMA_NODE:memory=AMOUNT;…")
     cpu_manager_policy: str = option(
-        "none", "none, or static to give eligible pods exclusive CPUs", read=one_of("none", "static")
+        "none", "none, or static to give eligible pods exclusive CPUs", read=choice_parser("none", "static")
     )
     cpu_manager_policy_options: tuple[str, ...] = option((), "options of the CPU manager policy: NAME=true,…")
     memory_manager_policy: str = option(
-        "None", "None, or Static to pin the memory of Guaranteed pods to NUMA nodes", read=one_of("None", "Static")
+        "None",
+        "None, or Static to pin the memory of Guaranteed pods to NUMA nodes",
+        read=choice_parser("None", "Static"),
     )
     topology_manager_policy: str = option(
         "none",
         "how strictly devices, CPUs and memory are kept on the same NUMA nodes",
-        read=one_of("none", "best-effort", "restricted", "single-numa-node"),
+        read=choice_parser("none", "best-effort", "restricted", "single-numa-node"),
     )
     topology_manager_scope: str = option(
-        "container", "align resources per container or per pod", read=one_of("container", "pod")
+        "container", "align resources per container or per pod", read=choice_parser("container", "pod")
     )
     topology_manager_policy_options: tuple[str, ...] = option(
         (), "options of the topology manager policy: NAME=VALUE,…"
@@ -104,7 +106,7 @@ class Config:
     )
     image_credential_provider_bin_dir: str = option("", "directory of the credential provider executables")
     user_namespaces_ids_per_pod: int = option(
-        IDS_PER_POD, "number of user and group IDs for each pod with hostUsers: false", read=_id_count
+        USER_IDS_PER_POD, "number of user and group IDs for each pod with hostUsers: false", read=_id_count
     )
     user_namespaces_handler: str = option(
         "",
@@ -122,13 +124,15 @@ class Config:
     )
     pod_manifest_path: str = option("", "static pod manifest, or a directory of them; empty: none")
     file_check_frequency: float = option(
-        20.0, "interval at which static pod manifests are reread even without a change notification", read=seconds
+        20.0,
+        "interval at which static pod manifests are reread even without a change notification",
+        read=parse_seconds,
     )
     manifest_url: str = option("", "HTTP or HTTPS URL that serves static pod manifests")
     manifest_url_header: tuple[str, ...] = option(
         (), "request header for --manifest-url, NAME:VALUE; repeatable", repeated=True
     )
-    http_check_frequency: float = option(20.0, "interval at which --manifest-url is polled", read=seconds)
+    http_check_frequency: float = option(20.0, "interval at which --manifest-url is polled", read=parse_seconds)
     cluster_dns: tuple[str, ...] = option((), "DNS servers of pods, comma-separated")
     cluster_domain: str = option("cluster.local", "the cluster's DNS domain")
     cgroup_root: str = option("/", "cgroup under which pods' cgroups are made, as seen from the hierarchy's root")
@@ -153,7 +157,7 @@ class Config:
         10.0, "seconds between full container relists while the runtime's event stream works"
     )
     eviction_hard: tuple[str, ...] = option(
-        EVICTION_HARD, "hard eviction thresholds, which evict a pod immediately: SIGNAL<VALUE,…"
+        DEFAULT_HARD_EVICTION_THRESHOLDS, "hard eviction thresholds, which evict a pod immediately: SIGNAL<VALUE,…"
     )
     eviction_soft: tuple[str, ...] = option((), "soft eviction thresholds, which have a grace period: SIGNAL<VALUE,…")
     eviction_soft_grace_period: tuple[str, ...] = option(

@@ -19,19 +19,19 @@ import sys
 from dataclasses import dataclass, field, fields
 from typing import Any
 
-from argosy.base.places import NODE_STATUS_FILE
-from argosy.files.log_rotation import open_output, rotate
+from argosy.base.well_known import NODE_STATUS_FILE
+from argosy.files.log_rotation import open_process_log, rotate_if_too_large
 from argosy.host import Clock, RealClock
 
-BACKOFF_FIRST_S = 0.1
-BACKOFF_LAST_S = 10.0
-STEADY_S = 10.0
+INITIAL_BACKOFF_S = 0.1
+MAX_BACKOFF_S = 10.0
+BACKOFF_RESET_AFTER_S = 10.0
 """A service that ran this long restarts with the shortest backoff."""
-STOP_S = 3.0
-HOUSEKEEPING_S = 30.0
+STOP_TIMEOUT_S = 3.0
+LOG_ROTATION_INTERVAL_S = 30.0
 OOM_SCORE_ADJ = -999
 """The score that upstream's kubelet and containerd use."""
-SIGNALS = {signal.SIGCHLD, signal.SIGTERM, signal.SIGINT}
+HANDLED_SIGNALS = {signal.SIGCHLD, signal.SIGTERM, signal.SIGINT}
 
 
 @dataclass
@@ -53,15 +53,15 @@ class Service:
     pid: int = 0
     started_s: float = 0.0
     due_s: float = 0.0
-    backoff_s: float = BACKOFF_FIRST_S
+    backoff_s: float = INITIAL_BACKOFF_S
     restarts: int = 0
     exit: str = ""
 
-    def report(self) -> dict[str, object]:
+    def to_status(self) -> dict[str, object]:
         return {"name": self.name, "pid": self.pid, "restarts": self.restarts, "exit": self.exit}
 
 
-class Forked(BaseException):
+class RunInForkedChild(BaseException):
     """Raised in a forked child to unwind the stack. It carries the command line of the service to run."""
 
     def __init__(self, arguments: list[str]) -> None:
@@ -77,36 +77,36 @@ class Init:
     clock: Clock = field(default_factory=RealClock)
     status_file: str = NODE_STATUS_FILE
     stopping: bool = False
-    hurried: bool = False
+    skip_pod_shutdown: bool = False
     """Whether SIGINT was received, which skips the pods' termination."""
-    forks: bool = False
+    fork_services: bool = False
     """Whether to fork Python services on first start, reusing loaded modules. Restarts exec the code then on disk."""
 
     def run(self) -> None:
-        """Supervise the services until SIGTERM or SIGINT. Raises Forked in a forked child."""
-        signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+        """Supervise the services until SIGTERM or SIGINT. Raises RunInForkedChild in a forked child."""
+        signal.pthread_sigmask(signal.SIG_BLOCK, HANDLED_SIGNALS)
         self._report()
-        housekeeping_s = self.clock.monotonic() + HOUSEKEEPING_S
+        housekeeping_s = self.clock.monotonic() + LOG_ROTATION_INTERVAL_S
         while not self.stopping:
             now = self.clock.monotonic()
             waiting = self._start_due(now)
             if now >= housekeeping_s:
                 for service in self.services:
                     try:
-                        rotate(service.log)
+                        rotate_if_too_large(service.log)
                     except OSError as error:
-                        _say(f"cannot rotate {service.log}: {error}")
-                housekeeping_s = now + HOUSEKEEPING_S
+                        _log(f"cannot rotate {service.log}: {error}")
+                housekeeping_s = now + LOG_ROTATION_INTERVAL_S
             wake_s = min([housekeeping_s, *(item.due_s for item in self.services if not item.pid)])
             timeout_s = max(0.0, wake_s - now)
             self._wait(min(timeout_s, 0.02) if waiting else timeout_s)
         self._shut_down()
 
     def _wait(self, timeout_s: float) -> None:
-        got = signal.sigtimedwait(SIGNALS, timeout_s)
+        got = signal.sigtimedwait(HANDLED_SIGNALS, timeout_s)
         if got is not None and got.si_signo != signal.SIGCHLD:
             self.stopping = True
-            self.hurried = self.hurried or got.si_signo == signal.SIGINT
+            self.skip_pod_shutdown = self.skip_pod_shutdown or got.si_signo == signal.SIGINT
         self._reap()
 
     def _start_due(self, now: float) -> bool:
@@ -129,8 +129,8 @@ class Init:
 
     def _spawn(self, service: Service) -> int:
         """Start a service and return its pid. Raises OSError."""
-        with open_output(service.log, 0o640) as output:
-            if self.forks and not service.restarts and "-m" in service.arguments:
+        with open_process_log(service.log, 0o640) as output:
+            if self.fork_services and not service.restarts and "-m" in service.arguments:
                 return self._fork(service, output.fileno())
             return self._execute(service, output.fileno())
 
@@ -167,7 +167,7 @@ class Init:
             os.environ.update(self.environment)
         except BaseException:
             os._exit(1)
-        raise Forked(service.arguments)
+        raise RunInForkedChild(service.arguments)
 
     def _reap(self) -> None:
         changed = False
@@ -191,29 +191,29 @@ class Init:
         service.pid = 0
         service.exit = how
         service.restarts += 1
-        if now - service.started_s >= STEADY_S:
-            service.backoff_s = BACKOFF_FIRST_S
+        if now - service.started_s >= BACKOFF_RESET_AFTER_S:
+            service.backoff_s = INITIAL_BACKOFF_S
         service.due_s = now + service.backoff_s
-        service.backoff_s = min(service.backoff_s * 2, BACKOFF_LAST_S)
-        _say(f"{service.name} exited with {service.exit}; restarting in {service.due_s - now:.1f} s")
+        service.backoff_s = min(service.backoff_s * 2, MAX_BACKOFF_S)
+        _log(f"{service.name} exited with {service.exit}; restarting in {service.due_s - now:.1f} s")
 
     def _report(self) -> None:
         with contextlib.suppress(OSError):
             os.makedirs(os.path.dirname(self.status_file), exist_ok=True)
             temporary = self.status_file + ".new"
             with open(temporary, "w", encoding="utf-8") as file:
-                json.dump({"services": [service.report() for service in self.services]}, file)
+                json.dump({"services": [service.to_status() for service in self.services]}, file)
             os.rename(temporary, self.status_file)
 
     def _end_pods(self) -> None:
         """Signal the kubelet to terminate the pods, and wait for it to exit."""
         now = self.clock.monotonic()
         deadlines_s = {item.name: now + item.node_stop_s for item in self.services if item.pid and item.node_stop_s}
-        told = [item for item in self.services if item.name in deadlines_s and not self.hurried]
-        for service in told:
+        signalled = [item for item in self.services if item.name in deadlines_s and not self.skip_pod_shutdown]
+        for service in signalled:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(service.pid, signal.SIGPWR)
-        while not self.hurried and (left := [deadlines_s[item.name] for item in told if item.pid]):
+        while not self.skip_pod_shutdown and (left := [deadlines_s[item.name] for item in signalled if item.pid]):
             now = self.clock.monotonic()
             if now >= max(left):
                 return
@@ -226,7 +226,7 @@ class Init:
             for service in group:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(service.pid, signal.SIGTERM)
-            deadline_s = self.clock.monotonic() + STOP_S
+            deadline_s = self.clock.monotonic() + STOP_TIMEOUT_S
             while any(item.pid for item in group) and self.clock.monotonic() < deadline_s:
                 self._wait(max(0.01, deadline_s - self.clock.monotonic()))
             for service in group:
@@ -235,13 +235,13 @@ class Init:
                         os.kill(service.pid, signal.SIGKILL)
 
 
-def _say(line: str) -> None:
+def _log(line: str) -> None:
     """Write a line to the node's log. A full disk loses the line, and must not end PID 1."""
     with contextlib.suppress(OSError):
         os.write(1, f"{line}\n".encode(errors="replace"))
 
 
-def load(path: str) -> Init:
+def load_services(path: str) -> Init:
     """Load the services from a file `{"services": [{"name", "arguments", "log", …}], "environment": {…}}`.
 
     Unknown fields are ignored, because a supervisor from another release may have written the file.
@@ -253,7 +253,7 @@ def load(path: str) -> Init:
     return Init([Service(**item) for item in services], dict(read["environment"]))
 
 
-def protect(path: str = "/proc/self/oom_score_adj") -> None:
+def lower_oom_score(path: str = "/proc/self/oom_score_adj") -> None:
     """Lower this process's OOM score, so that the kernel kills pods first. Losing PID 1 would stop the node.
 
     All services inherit the score, which matters because containerd gives no container a lower one than its own, and
@@ -263,23 +263,23 @@ def protect(path: str = "/proc/self/oom_score_adj") -> None:
         file.write(str(OOM_SCORE_ADJ))
 
 
-def keep(init: Init) -> None:
+def supervise(init: Init) -> None:
     """Run the supervisor, or in a forked child, run the service."""
-    protect()
+    lower_oom_score()
     try:
         init.run()
         return
-    except Forked as service:
+    except RunInForkedChild as service:
         arguments = service.arguments
-    from argosy.daemon.fork import become
+    from argosy.daemon.fork import run_as_main
 
-    become(arguments)
+    run_as_main(arguments)
 
 
 def main() -> None:
-    init = load(sys.argv[1])
-    init.forks = "argosy.node_agent.agent" in sys.modules
-    keep(init)
+    init = load_services(sys.argv[1])
+    init.fork_services = "argosy.node_agent.agent" in sys.modules
+    supervise(init)
 
 
 if __name__ == "__main__":

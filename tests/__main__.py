@@ -23,27 +23,27 @@ from pathlib import Path
 from tests.e2e import clients
 from tests.root import ROOT
 
-CORE = (
+CORE_TEST_DIRS = (
     *(f"tests/unit/control_plane/{name}" for name in ("apiserver", "autoscaler", "controllers")),
     "tests/unit/etcd",
 )
 SESSIONS = {
     "e2e": ("tests/e2e", "-m", "not apart"),
     "apart": ("tests/e2e", "-m", "apart"),
-    "core": (*CORE, "tests/conformance"),
-    "rest": ("tests/unit", *(f"--ignore={folder}" for folder in CORE), "tests/sim", "tests/page"),
+    "core": (*CORE_TEST_DIRS, "tests/conformance"),
+    "rest": ("tests/unit", *(f"--ignore={folder}" for folder in CORE_TEST_DIRS), "tests/sim", "tests/page"),
 }
-PATIENT = ("core", "rest")
+LOW_PRIORITY_SESSIONS = ("core", "rest")
 """The sessions that run at a lower CPU priority."""
-LESSER = ("nice", "-n", "5")
+NICE_COMMAND = ("nice", "-n", "5")
 CHECKS = ("make", "--no-print-directory", "lint", "types", "imports")
 # pytest remembers here what failed.
 CACHE = ROOT / ".pytest_cache"
-MOST_TRIED_AGAIN = 3
+MAX_RERUN_TESTS = 3
 TESTS_FAILED = 1
 
 
-class Running:
+class LabeledProcess:
     """A process whose lines are printed with its name."""
 
     def __init__(self, name: str, command: Sequence[str], output: threading.Lock) -> None:
@@ -62,9 +62,9 @@ class Running:
         """Print each line of the process's output as soon as it is complete."""
         assert self.process.stdout is not None
         for line in self.process.stdout:
-            self.say(line)
+            self.print_line(line)
 
-    def say(self, line: str) -> None:
+    def print_line(self, line: str) -> None:
         with self._output:
             print(f"{self.name:>5} | {line.rstrip()}", flush=True)
 
@@ -75,30 +75,30 @@ class Running:
         return code
 
 
-class Session(Running):
+class PytestSession(LabeledProcess):
     """A pytest process with its own cache of failed tests."""
 
     def __init__(self, name: str, arguments: Sequence[str], cache: Path, output: threading.Lock) -> None:
         self._cache = cache / name
         self._command = (sys.executable, "-m", "pytest", *arguments, "-o", f"cache_dir={self._cache}")
         shutil.rmtree(self._cache, ignore_errors=True)
-        super().__init__(name, (*(LESSER if name in PATIENT else ()), *self._command), output)
+        super().__init__(name, (*(NICE_COMMAND if name in LOW_PRIORITY_SESSIONS else ()), *self._command), output)
 
-    def failed(self) -> list[str]:
+    def failed_tests(self) -> list[str]:
         """Return the node IDs of the tests that failed in the last run."""
         try:
             return list(json.loads((self._cache / "v/cache/lastfailed").read_bytes()))
         except FileNotFoundError:
             return []
 
-    def try_again(self) -> int:
+    def rerun_failed(self) -> int:
         """Rerun only the failed tests, now that nothing else is running, and return the exit code."""
-        unsteady = self.failed()
+        unsteady = self.failed_tests()
         self._start((*self._command, "--last-failed"))
         code = self.wait()
         if code == 0:
             for test in unsteady:
-                self.say(f"UNSTEADY {test}: failed beside others, passed alone")
+                self.print_line(f"UNSTEADY {test}: failed beside others, passed alone")
         return code
 
 
@@ -108,8 +108,8 @@ def main(
     # A script's background process ignores SIGINT. The sessions would inherit that and could not be stopped.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     output = threading.Lock()
-    checking = [Running("check", (*LESSER, *checks), output)] if checks else []
-    running = [Session(name, arguments, cache, output) for name, arguments in sessions.items()]
+    checking = [LabeledProcess("check", (*NICE_COMMAND, *checks), output)] if checks else []
+    running = [PytestSession(name, arguments, cache, output) for name, arguments in sessions.items()]
     stopped = False
 
     def stop(*_: object) -> None:
@@ -122,23 +122,23 @@ def main(
     signal.signal(signal.SIGTERM, stop)
     while True:
         try:
-            codes: dict[Running, int] = {session: session.wait() for session in [*checking, *running]}
+            codes: dict[LabeledProcess, int] = {session: session.wait() for session in [*checking, *running]}
         except KeyboardInterrupt:
             stopped = True
             continue
         break
-    if not stopped and sum(len(session.failed()) for session in running) <= MOST_TRIED_AGAIN:
-        codes.update({session: session.try_again() for session in running if codes[session] == TESTS_FAILED})
+    if not stopped and sum(len(session.failed_tests()) for session in running) <= MAX_RERUN_TESTS:
+        codes.update({session: session.rerun_failed() for session in running if codes[session] == TESTS_FAILED})
     for session in running:
         # Repeat the failures at the end, where they are easy to find in a long log.
-        for test in session.failed() if codes[session] else ():
-            session.say(f"FAILED {test}")
+        for test in session.failed_tests() if codes[session] else ():
+            session.print_line(f"FAILED {test}")
     for session, code in codes.items():
-        session.say("passed" if code == 0 else f"failed, exit code {code}")
+        session.print_line("passed" if code == 0 else f"failed, exit code {code}")
     return 1 if any(codes.values()) else 0
 
 
 if __name__ == "__main__":
     # Download before the sessions start, so that a failure is reported once and at the beginning.
-    clients.debian()
+    clients.debian_kubectl()
     sys.exit(main())

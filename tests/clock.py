@@ -1,7 +1,7 @@
 """A clock that a test sets."""
 
 
-class HandClock:
+class ManualClock:
     def __init__(self) -> None:
         self.time_s = 1_800_000_000.0
 

@@ -19,7 +19,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.skip(reason="runs in `make soak`"))
 
 
-YOUNG_OBJECTS = 50_000
+GC_THRESHOLD = 50_000
 """The number of allocations that triggers a garbage collection. Most tests finish before reaching it."""
 
 
@@ -27,7 +27,7 @@ def pytest_collection_finish() -> None:
     """What was imported and collected stays to the end, so the garbage collector need not search it in every test."""
     gc.collect()
     gc.freeze()
-    gc.set_threshold(YOUNG_OBJECTS)
+    gc.set_threshold(GC_THRESHOLD)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -21,11 +21,11 @@ from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 NAME = "folders.csi.example.com"
 ZONE = f"{NAME}/zone"
-CALLS = ("GetInfo", "GetCapabilities", "GetVolumeStats", "ExpandVolume")
-CHANGES = ("StageVolume", "UnstageVolume", "PublishVolume", "UnpublishVolume")
+OTHER_CALLS = ("GetInfo", "GetCapabilities", "GetVolumeStats", "ExpandVolume")
+MOUNT_CALLS = ("StageVolume", "UnstageVolume", "PublishVolume", "UnpublishVolume")
 
 
-class FolderDriver:
+class DirectoryDriver:
     def __init__(self, data: Path | None = None) -> None:
         """Create a driver that keeps its volumes in `data`. If `data` is None, it mounts nothing."""
         self._data = data
@@ -47,7 +47,7 @@ class FolderDriver:
 
     def history(self) -> list[str]:
         """Return the stage and publish operations requested, and their reverses, without consecutive duplicates."""
-        names = [name.removesuffix("Volume") for name, _ in self.requests if name in CHANGES]
+        names = [name.removesuffix("Volume") for name, _ in self.requests if name in MOUNT_CALLS]
         return [name for index, name in enumerate(names) if names[index - 1 : index] != [name]]
 
     def methods(self) -> Methods:
@@ -59,7 +59,7 @@ class FolderDriver:
         async def status(_body: bytes, _call: Call) -> bytes:
             return b""
 
-        unary = {f"/csi.v1.Node/Node{name}": self._method(name) for name in (*CALLS, *CHANGES)}
+        unary = {f"/csi.v1.Node/Node{name}": self._method(name) for name in (*OTHER_CALLS, *MOUNT_CALLS)}
         service = "/pluginregistration.Registration/"
         return Methods({**unary, service + "GetInfo": info, service + "NotifyRegistrationStatus": status})
 
@@ -125,7 +125,7 @@ async def serve(kubelet: str, data: str) -> None:
     socket = f"{kubelet}/plugins_registry/{NAME}.sock"
     with contextlib.suppress(FileNotFoundError):
         os.unlink(socket)
-    await Http2Network().serve(f"unix:{socket}", FolderDriver(Path(data)).methods())
+    await Http2Network().serve(f"unix:{socket}", DirectoryDriver(Path(data)).methods())
     await asyncio.Event().wait()
 
 

@@ -11,7 +11,7 @@ from argosy.deploy.images import oci
 from argosy.host import architecture
 
 
-def archived(archive: bytes) -> dict[str, bytes]:
+def read_tar_files(archive: bytes) -> dict[str, bytes]:
     """Return the contents of a tar archive's files, by name."""
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
         return {item.name: tar.extractfile(item).read() for item in tar if item.isfile()}  # type: ignore[union-attr]
@@ -31,7 +31,7 @@ def docker_archive(one: oci.Image) -> bytes:
     config_name = f"{oci.digest(config)[7:]}.json"
     manifest = [{"Config": config_name, "RepoTags": list(one.names), "Layers": list(layers)}]
     files = {**layers, config_name: (config, 0o644), "manifest.json": (json.dumps(manifest).encode(), 0o644)}
-    return oci.Layer(files=files).tar()
+    return oci.Layer(files=files).to_tar()
 
 
 def pulled_archive(one: oci.Image, have: Sequence[str], published: Sequence[str]) -> bytes:
@@ -41,21 +41,23 @@ def pulled_archive(one: oci.Image, have: Sequence[str], published: Sequence[str]
     files: dict[str, bytes] = {}
     listed, top = [], {}
     for arch in published:
-        made = archived(oci.archive([one], arch=arch))
+        made = read_tar_files(oci.build_archive([one], arch=arch))
         top = json.loads(made.pop("index.json"))["manifests"][0]
         listed.append({name: value for name, value in top.items() if name != "annotations"})
-        attestation = {"mediaType": oci.MANIFEST, "digest": oci.digest(arch.encode()), "size": len(arch)}
+        attestation = {"mediaType": oci.MANIFEST_MEDIA_TYPE, "digest": oci.digest(arch.encode()), "size": len(arch)}
         listed.append({**attestation, "platform": {"architecture": "unknown", "os": "unknown"}})
         if arch in have:
             files |= made
-    index = json.dumps({"schemaVersion": 2, "mediaType": oci.INDEX, "manifests": listed}).encode()
+    index = json.dumps({"schemaVersion": 2, "mediaType": oci.INDEX_MEDIA_TYPE, "manifests": listed}).encode()
     files[f"blobs/{oci.digest(index).replace(':', '/')}"] = index
     entry = {
-        "mediaType": oci.INDEX,
+        "mediaType": oci.INDEX_MEDIA_TYPE,
         "digest": oci.digest(index),
         "size": len(index),
         "annotations": top["annotations"],
     }
     files["oci-layout"] = b'{"imageLayoutVersion": "1.0.0"}'
-    files["index.json"] = json.dumps({"schemaVersion": 2, "mediaType": oci.INDEX, "manifests": [entry]}).encode()
-    return oci.Layer(files={name: (data, 0o644) for name, data in files.items()}).tar()
+    files["index.json"] = json.dumps(
+        {"schemaVersion": 2, "mediaType": oci.INDEX_MEDIA_TYPE, "manifests": [entry]}
+    ).encode()
+    return oci.Layer(files={name: (data, 0o644) for name, data in files.items()}).to_tar()

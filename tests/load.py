@@ -20,7 +20,7 @@ import sys
 import time
 from urllib.parse import urlsplit
 
-MAX_ERRORS = 5
+MAX_ERROR_KINDS = 5
 """The number of distinct errors that are counted separately."""
 PRIORITY = -10
 TICK_S = 0.005
@@ -28,7 +28,7 @@ STALL_S = 0.1
 """A tick that wakes later than this means that the process was starved of CPU."""
 
 
-class Tally:
+class RequestStats:
     """Request counts, errors and latencies for a period of time."""
 
     def __init__(self) -> None:
@@ -46,7 +46,7 @@ class Tally:
     def fail(self, error: str) -> None:
         now = time.strftime("%X")
         self.failed += 1
-        kind = error if error in self._errors or len(self._errors) < MAX_ERRORS else "others"
+        kind = error if error in self._errors or len(self._errors) < MAX_ERROR_KINDS else "others"
         count, first, _ = self._errors.get(kind, (0, now, now))
         self._errors[kind] = (count + 1, first, now)
 
@@ -63,8 +63,8 @@ class Tally:
         }
 
 
-class Generator:
-    """Sends requests at a steady rate. Call `look` continually to start new requests and cancel overdue ones."""
+class LoadGenerator:
+    """Sends requests at a steady rate. Call `tick` continually to start new requests and cancel overdue ones."""
 
     def __init__(self, url: str, rate: float, timeout_s: float) -> None:
         parts = urlsplit(url)
@@ -76,13 +76,13 @@ class Generator:
         """With the time it has left to run, in the time that this process got; oldest first."""
         self._run_s = 0.0
         self.stalled_s = 0.0
-        self.whole, self.second = Tally(), Tally()
+        self.whole, self.second = RequestStats(), RequestStats()
 
     @property
     def is_busy(self) -> bool:
         return bool(self._under_way)
 
-    def look(self, *, begin: bool) -> float:
+    def tick(self, *, begin: bool) -> float:
         """Cancel overdue requests and, if `begin` is set, start those that are due. Return the seconds since the
         start.
         """
@@ -135,7 +135,7 @@ class Generator:
 
 
 async def main(url: str, rate: float, timeout_s: float, every_second: bool) -> None:
-    generator = Generator(url, rate, timeout_s)
+    generator = LoadGenerator(url, rate, timeout_s)
     loop = asyncio.get_running_loop()
     done = asyncio.Event()
     loop.run_in_executor(None, lambda: (sys.stdin.read(), loop.call_soon_threadsafe(done.set)))
@@ -144,12 +144,12 @@ async def main(url: str, rate: float, timeout_s: float, every_second: bool) -> N
     reported, last_s = 0, 0.0
     while generator.is_busy or not done.is_set():
         ending = done.is_set()
-        elapsed_s = generator.look(begin=not ending)
+        elapsed_s = generator.tick(begin=not ending)
         last_s = last_s if ending else elapsed_s
         if every_second and int(elapsed_s) > reported:
             reported = int(elapsed_s)
             print(json.dumps(generator.second.as_json()), flush=True)
-            generator.second = Tally()
+            generator.second = RequestStats()
         await asyncio.sleep(TICK_S)
     if every_second and (generator.second.sent or generator.second.taken_ms or generator.second.failed):
         print(json.dumps(generator.second.as_json()), flush=True)
@@ -157,7 +157,7 @@ async def main(url: str, rate: float, timeout_s: float, every_second: bool) -> N
     print(json.dumps(whole), flush=True)
 
 
-def take_precedence() -> None:
+def raise_cpu_priority() -> None:
     """Raise this process's CPU priority if permitted, so that the measurement does not wait for a CPU."""
     with contextlib.suppress(OSError):
         os.setpriority(os.PRIO_PROCESS, 0, PRIORITY)
@@ -170,5 +170,5 @@ if __name__ == "__main__":
     parser.add_argument("--every-second", action="store_true", help="a line for each second too")
     parser.add_argument("--timeout-s", type=float, default=30.0)
     given = parser.parse_args()
-    take_precedence()
+    raise_cpu_priority()
     asyncio.run(main(given.url, given.rate, given.timeout_s, given.every_second))

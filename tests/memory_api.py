@@ -19,13 +19,13 @@ from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, Network, RpcError
 
-GRACEFUL = "pods"
+GRACEFULLY_DELETED_RESOURCE = "pods"
 
 
 def _scale_of(obj: JsonObject) -> JsonObject:
     kept = {key: obj["metadata"][key] for key in ("name", "namespace", "uid", "resourceVersion")}
     spec, status = meta.spec(obj), meta.status(obj)
-    selector = str(selectors.from_object(spec.get("selector")))
+    selector = str(selectors.from_label_selector(spec.get("selector")))
     return {
         "kind": "Scale",
         "apiVersion": "autoscaling/v1",
@@ -35,7 +35,7 @@ def _scale_of(obj: JsonObject) -> JsonObject:
     }
 
 
-def merged(target: Any, patch: Any) -> Any:
+def apply_merge_patch(target: Any, patch: Any) -> Any:
     """Apply a JSON merge patch (RFC 7386) and return the result."""
     if not isinstance(patch, dict):
         return patch
@@ -44,24 +44,26 @@ def merged(target: Any, patch: Any) -> Any:
         if value is None:
             result.pop(key, None)
         else:
-            result[key] = merged(result.get(key), value)
+            result[key] = apply_merge_patch(result.get(key), value)
     return result
 
 
-def with_containers(old: JsonObject, patch: JsonObject) -> JsonObject:
+def apply_container_patch(old: JsonObject, patch: JsonObject) -> JsonObject:
     """A strategic merge patch of a pod, whose containers merge by name."""
     changed = {item["name"]: item for item in (patch.get("spec") or {}).get("containers") or ()}
-    listed = [merged(item, changed.get(item["name"], {})) for item in meta.spec(old).get("containers") or ()]
-    result = merged(old, {"metadata": patch.get("metadata") or {}})
+    listed = [
+        apply_merge_patch(item, changed.get(item["name"], {})) for item in meta.spec(old).get("containers") or ()
+    ]
+    result = apply_merge_patch(old, {"metadata": patch.get("metadata") or {}})
     return {**result, "spec": {**meta.spec(old), "containers": listed}} if changed else result
 
 
-def with_conditions(old: JsonObject, patch: JsonObject) -> JsonObject:
+def apply_status_patch(old: JsonObject, patch: JsonObject) -> JsonObject:
     """A strategic merge patch of a status: conditions are merged by their type."""
     listed = (old.get("status") or {}).get("conditions") or []
     for each in patch["status"].get("conditions") or ():
         listed = conditions.with_condition(listed, each)
-    return merged(old, {**patch, "status": {**patch["status"], "conditions": listed}})  # type: ignore[no-any-return]
+    return apply_merge_patch(old, {**patch, "status": {**patch["status"], "conditions": listed}})  # type: ignore[no-any-return]
 
 
 class MemoryApi:
@@ -127,7 +129,7 @@ class MemoryApi:
     def change(self, resource: str, key: str, patch: JsonObject) -> JsonObject:
         place = (resource, *meta.split_key(key))
         old = self.objects[place]
-        new = merged(old, patch)
+        new = apply_merge_patch(old, patch)
         self._bump_generation(new, old)
         return self._write(place, new)
 
@@ -187,10 +189,10 @@ class MemoryApi:
         patch = orjson.loads(request.body)
         if request.type == pb.PatchRequest.STRATEGIC:
             if "spec" in patch or ("metadata" in patch and "status" not in patch):
-                return self._replace("patch", request.target, lambda old: with_containers(old, patch))
-            return self._replace("patch", request.target, lambda old: with_conditions(old, patch))
+                return self._replace("patch", request.target, lambda old: apply_container_patch(old, patch))
+            return self._replace("patch", request.target, lambda old: apply_status_patch(old, patch))
         assert request.type == pb.PatchRequest.MERGE, "this API knows merge patches, and conditions by strategic ones"
-        return self._replace("patch", request.target, lambda old: merged(old, patch))
+        return self._replace("patch", request.target, lambda old: apply_merge_patch(old, patch))
 
     def _replace(self, verb: str, target: pb.Target, change: Callable[[JsonObject], JsonObject]) -> bytes:
         old = self._need(target)
@@ -198,7 +200,7 @@ class MemoryApi:
             scale = change(_scale_of(old))
             target = pb.Target(resource=target.resource, namespace=target.namespace, name=target.name)
             read = {"resourceVersion": meta.resource_version(scale)}
-            new = merged(old, {"metadata": read, "spec": {"replicas": scale["spec"]["replicas"]}})
+            new = apply_merge_patch(old, {"metadata": read, "spec": {"replicas": scale["spec"]["replicas"]}})
         else:
             new = change(old)
         self.calls.append((verb, target.resource, meta.key(new), target.subresource))
@@ -258,14 +260,14 @@ class MemoryApi:
         if extra and extra not in finalizers:
             finalizers.append(extra)
         grace = options.get("gracePeriodSeconds")
-        if key[0] == GRACEFUL:
+        if key[0] == GRACEFULLY_DELETED_RESOURCE:
             default = meta.spec(old).get("terminationGracePeriodSeconds", 30)
             done = meta.status(old).get("phase") in ("Succeeded", "Failed")
             grace = 0 if not meta.spec(old).get("nodeName") or done else default if grace is None else grace
         else:
             grace = 0
         pending = bool(finalizers or (old.get("spec") or {}).get("finalizers"))
-        if not grace and not pending and key[0] != GRACEFUL:
+        if not grace and not pending and key[0] != GRACEFULLY_DELETED_RESOURCE:
             self._erase(key)
             return old
         metadata = {
@@ -330,7 +332,7 @@ class MemoryApi:
         new = meta.copy_object(obj)
         metadata = new["metadata"]
         if not metadata.get("name"):
-            metadata["name"] = generate.name(metadata["generateName"], self._host.rng)
+            metadata["name"] = generate.generate_name(metadata["generateName"], self._host.rng)
         key = (resource, namespace, metadata["name"])
         if key in self.objects:
             raise errors.already_exists(group, resource, metadata["name"])

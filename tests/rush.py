@@ -3,15 +3,15 @@
 import contextlib
 from collections.abc import Iterator
 
-from argosy.sdk.traffic import RUSH_WRITES, Traffic
+from argosy.sdk.traffic import BURST_THRESHOLD_WRITES, WriteTracker
 
 
 @contextlib.contextmanager
-def rush(traffic: Traffic) -> Iterator[None]:
-    for _ in range(RUSH_WRITES):
-        traffic.began()
+def simulate_write_burst(traffic: WriteTracker) -> Iterator[None]:
+    for _ in range(BURST_THRESHOLD_WRITES):
+        traffic.record_write_start()
     try:
         yield
     finally:
-        for _ in range(RUSH_WRITES):
-            traffic.ended()
+        for _ in range(BURST_THRESHOLD_WRITES):
+            traffic.record_write_end()

@@ -34,7 +34,13 @@ UNIT_TESTS = (
     f"{_MACHINE}/test_kubectl.py",
     *(
         f"argosy/{name}"
-        for name in ("base/test_extra.py", "wire/test_pki.py", "cel", "yaml_io", "wire/http2/test_headers.py")
+        for name in (
+            "base/test_optional_dependencies.py",
+            "wire/test_pki.py",
+            "cel",
+            "yaml_io",
+            "wire/http2/test_headers.py",
+        )
     ),
     *(
         f"argosy/{name}"

@@ -17,9 +17,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from argosy import logs
-from argosy.daemon import flags, loading, process_memory
+from argosy.daemon import fast_imports, flags, process_memory
 from argosy.daemon.flags import option
-from argosy.deploy.lifecycle.api_only import READY
+from argosy.deploy.lifecycle.api_only import READY_MESSAGE
 from argosy.deploy.lifecycle.credentials import renewal
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
@@ -40,7 +40,7 @@ class Config:
 
 def main() -> None:
     options = flags.parse(Config, "argosy-api-only", "Run a Kubernetes control plane in a single process.")
-    with loading.quickly():
+    with fast_imports.fast_imports():
         import uvloop
 
         from argosy.api_only.control_plane import ControlPlane
@@ -52,11 +52,11 @@ def main() -> None:
     from argosy.wire.http2.network import Http2Network
 
     logs.setup(options.log_level, options.log_file)
-    process_memory.search_seldom()
+    process_memory.reduce_gc_frequency()
     layout = Layout(options.name)
-    config, host = cluster.current(layout), real_host()
+    config, host = cluster.require_config(layout), real_host()
     control_plane = ControlPlane(layout, config, listening[0], host, Http2Network())
-    uvloop.run(_serve(layout, control_plane, renewal.keep(layout, config, host.clock, os.environ)))
+    uvloop.run(_serve(layout, control_plane, renewal.renew_periodically(layout, config, host.clock, os.environ)))
 
 
 async def _serve(layout: Layout, control_plane: ControlPlane, renewing: Coroutine[Any, Any, None]) -> None:
@@ -65,27 +65,27 @@ async def _serve(layout: Layout, control_plane: ControlPlane, renewing: Coroutin
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, control_plane.stop)
-    server = await control_requests.serve(layout, control_plane.stop, control_plane.save_store)
+    server = await control_requests.serve_control_socket(layout, control_plane.stop, control_plane.save_etcd_snapshot)
     jobs = (
-        background.restarting(process_memory.tend, "memory upkeep"),
-        process_memory.spare_cache(control_plane.ready),
-        _say_ready(control_plane),
+        background.run_with_restarts(process_memory.trim_heap_periodically, "memory upkeep"),
+        process_memory.defer_full_gc_until(control_plane.ready),
+        _report_ready(control_plane),
         renewing,
     )
-    tending = [background.spawn(job, "upkeep") for job in jobs]
+    upkeep_tasks = [background.spawn(job, "upkeep") for job in jobs]
     try:
         await control_plane.run()
     finally:
-        for task in tending:
+        for task in upkeep_tasks:
             task.cancel()
         server.close()
 
 
-async def _say_ready(control_plane: ControlPlane) -> None:
+async def _report_ready(control_plane: ControlPlane) -> None:
     """Report readiness to the parent process, if it is still waiting."""
     await control_plane.ready.wait()
     with contextlib.suppress(BrokenPipeError):
-        os.write(1, READY)
+        os.write(1, READY_MESSAGE)
     for number in (0, 1):
         os.dup2(2, number)  # Close the last descriptors of the parent's socket.
 

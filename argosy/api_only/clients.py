@@ -19,32 +19,32 @@ if TYPE_CHECKING:
     from argosy.daemon.entry import ApiFlags
 
 C = TypeVar("C")
-Part = Callable[[Sequence[str], Host, Network], Awaitable[None]]
+ComponentMain = Callable[[Sequence[str], Host, Network], Awaitable[None]]
 """A component's entry point. It takes the same flags as it would in a process of its own."""
 
 
-def read(config: type[C], kind: str, flags: Sequence[str]) -> C:
+def parse_component_flags(config: type[C], kind: str, flags: Sequence[str]) -> C:
     """Parse a component's flags. Prints the reason to stderr and raises SystemExit if they are invalid."""
     return parse(config, kind, "", flags)
 
 
-async def controllers(flags: Sequence[str], host: Host, network: Network) -> None:
-    manager = await _load("argosy.control_plane.controllers.manager")
-    config = read(manager.Config, "controllers", flags)
+async def run_controller_manager(flags: Sequence[str], host: Host, network: Network) -> None:
+    manager = await _import_in_thread("argosy.control_plane.controllers.manager")
+    config = parse_component_flags(manager.Config, "controllers", flags)
     async with _client(config, network, "kube-controller-manager") as client:
         await manager.ControllerManager(config, host, client).run()
 
 
-async def scheduler(flags: Sequence[str], host: Host, network: Network) -> None:
-    module = await _load("argosy.control_plane.scheduler.scheduler")
-    config = read(module.Config, "scheduler", flags)
+async def run_scheduler(flags: Sequence[str], host: Host, network: Network) -> None:
+    module = await _import_in_thread("argosy.control_plane.scheduler.scheduler")
+    config = parse_component_flags(module.Config, "scheduler", flags)
     async with _client(config, network, "kube-scheduler") as client:
         await module.Scheduler(config, host, client).run()
 
 
-async def hollow_nodes(flags: Sequence[str], host: Host, network: Network) -> None:
-    nodes = await _load("argosy.node_agent.hollow.nodes")
-    config = read(nodes.Config, "hollow-nodes", flags)
+async def run_hollow_nodes(flags: Sequence[str], host: Host, network: Network) -> None:
+    nodes = await _import_in_thread("argosy.node_agent.hollow.nodes")
+    config = parse_component_flags(nodes.Config, "hollow-nodes", flags)
     client = nodes.ModestClient(network, config.api_servers, _identity(config))
     try:
         await nodes.run(config, host, client)
@@ -52,11 +52,15 @@ async def hollow_nodes(flags: Sequence[str], host: Host, network: Network) -> No
         await client.close()
 
 
-PARTS: Final[dict[str, Part]] = {"controllers": controllers, "scheduler": scheduler, "hollow": hollow_nodes}
+COMPONENTS: Final[dict[str, ComponentMain]] = {
+    "controllers": run_controller_manager,
+    "scheduler": run_scheduler,
+    "hollow": run_hollow_nodes,
+}
 """The components, keyed by their process kind in a multi-process cluster."""
 
 
-async def _load(module: str) -> Any:
+async def _import_in_thread(module: str) -> Any:
     return await asyncio.to_thread(importlib.import_module, module)
 
 

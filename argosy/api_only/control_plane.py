@@ -13,20 +13,20 @@ from typing import Any, Final
 
 from argosy import logs
 from argosy.api_only import clients
-from argosy.api_only.in_process_network import NetworkWithin
-from argosy.base.ip_families import in_order
+from argosy.api_only.in_process_network import InProcessNetwork
+from argosy.base.ip_families import order_by_family
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.topology import Surroundings, on_machine
+from argosy.deploy.spec.topology import HostDnsConfig, build_host_topology
 from argosy.host import Host
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Methods, Network, Tls
 
-RESTART_S: Final = 1.0
-FIRST_NODE_IPS: Final = ("127.77.16.1", "fe80::77:16:1")
+RESTART_DELAY_S: Final = 1.0
+FIRST_HOLLOW_NODE_IPS: Final = ("127.77.16.1", "fe80::77:16:1")
 """Addresses where nothing listens, so that a request for a hollow node's logs cannot reach an unrelated host. IPv6
 has only one loopback address, but a link-local address without a zone cannot be dialed either.
 """
@@ -36,19 +36,21 @@ log = logs.get("argosy.api_only.control_plane")
 class ControlPlane:
     """An in-process control plane. `run` serves until `stop` is called, and `ready` is set once the API responds."""
 
-    def __init__(self, layout: Layout, config: ClusterConfig, listening: int, host: Host, network: Network) -> None:
-        """`listening` is the file descriptor of the socket that the API is served on."""
+    def __init__(self, layout: Layout, config: ClusterConfig, listen_fd: int, host: Host, network: Network) -> None:
+        """`listen_fd` is the file descriptor of the socket that the API is served on."""
         self._layout, self._config, self._host = layout, config, host
-        topology = on_machine(config, Surroundings())
-        inside = [f"{item.ip}:{item.client_port}" for item in topology.stores]
-        inside += [f"{item.ip}:{item.grpc_port}" for item in topology.control]
-        self._network = NetworkWithin(MemoryNetwork(host.rng).host(layout.name), inside, network)
-        self._flags = {item.kind: item.arguments[3:] for item in processes.control_plane(layout, config, topology)}
+        topology = build_host_topology(config, HostDnsConfig())
+        inside = [f"{item.ip}:{item.client_port}" for item in topology.etcd_members]
+        inside += [f"{item.ip}:{item.grpc_port}" for item in topology.control_planes]
+        self._network = InProcessNetwork(MemoryNetwork(host.rng).host(layout.name), inside, network)
+        self._flags = {
+            item.kind: item.arguments[3:] for item in processes.control_plane_processes(layout, config, topology)
+        }
         """Each component's flags by process kind, without the interpreter and module name."""
         if config.hollow_nodes:
-            first = ",".join(in_order(FIRST_NODE_IPS, config.families))
+            first = ",".join(order_by_family(FIRST_HOLLOW_NODE_IPS, config.ip_families))
             self._flags["hollow"] = (*self._flags["hollow"], "--first-ip", first)
-        self._flags["apiserver"] = ("--listen-fds", str(listening), *self._flags["apiserver"])
+        self._flags["apiserver"] = ("--listen-fds", str(listen_fd), *self._flags["apiserver"])
         self._stopping = asyncio.Event()
         self.ready = asyncio.Event()
 
@@ -58,79 +60,81 @@ class ControlPlane:
     async def run(self) -> None:
         """Serve until stopped. If etcd or the API server fails, stop everything and raise that error."""
         async with contextlib.AsyncExitStack() as closing:
-            vital = await self._serve_store(closing)
+            vital = await self._start_etcd(closing)
             server = ApiServer(
-                clients.read(ApiConfig, "apiserver", self._flags["apiserver"]), self._host, self._network
+                clients.parse_component_flags(ApiConfig, "apiserver", self._flags["apiserver"]),
+                self._host,
+                self._network,
             )
-            vital.append(_begin(closing, server.run(), server.stop))
-            await _first(server.ready.wait(), self._stopping.wait(), *vital)
+            vital.append(_start_task(closing, server.run(), server.stop))
+            await _wait_first(server.ready.wait(), self._stopping.wait(), *vital)
             if server.ready.is_set():
-                await self._open_store_to_readers(closing)
+                await self._serve_etcd_read_proxy(closing)
                 self.ready.set()
-                for kind, part in clients.PARTS.items():
+                for kind, part in clients.COMPONENTS.items():
                     if kind in self._flags:
-                        _begin(closing, self._keep(kind, part))
-                await _first(self._stopping.wait(), *vital)
+                        _start_task(closing, self._run_with_restarts(kind, part))
+                await _wait_first(self._stopping.wait(), *vital)
 
-    async def save_store(self, path: str) -> None:
-        """Write an etcd snapshot to an existing file. Raises StoreAway or OSError on failure."""
+    async def save_etcd_snapshot(self, path: str) -> None:
+        """Write an etcd snapshot to an existing file. Raises EtcdUnavailableError or OSError on failure."""
         from argosy.deploy.lifecycle.backup import store_snapshot
 
         with await asyncio.to_thread(open, path, "r+b") as file:
-            async for _, piece in store_snapshot.pieces(self._network, *self._way_to_store()):
+            async for _, piece in store_snapshot.stream_snapshot(self._network, *self._etcd_connection()):
                 await asyncio.to_thread(file.write, piece)
 
-    def _way_to_store(self) -> tuple[Sequence[str], Tls]:
+    def _etcd_connection(self) -> tuple[Sequence[str], Tls]:
         """Return the etcd addresses and TLS credentials that the API server uses."""
-        config = clients.read(ApiConfig, "apiserver", self._flags["apiserver"])
+        config = clients.parse_component_flags(ApiConfig, "apiserver", self._flags["apiserver"])
         return config.etcd_servers, Tls.load(config.etcd_ca, config.etcd_certificate, config.etcd_key)
 
-    async def _open_store_to_readers(self, closing: contextlib.AsyncExitStack) -> None:
+    async def _serve_etcd_read_proxy(self, closing: contextlib.AsyncExitStack) -> None:
         """Proxy etcd's read-only calls for `argosy store`. Clients need a certificate that etcd trusts."""
-        from argosy.deploy.lifecycle.store.store_reader import RANGE, STATUS, WATCH
+        from argosy.deploy.lifecycle.store.store_reader import RANGE_METHOD, STATUS_METHOD, WATCH_METHOD
         from argosy.etcd.config import Config
 
-        addresses, tls = self._way_to_store()
+        addresses, tls = self._etcd_connection()
         store = self._network.dial(addresses[0], tls)
         closing.push_async_callback(store.close)
         methods = Methods(
-            dict.fromkeys((RANGE, STATUS), lambda request, call: store.unary(call.method, request)),
-            {WATCH: lambda requests, _call: store.stream(WATCH, requests)},
+            dict.fromkeys((RANGE_METHOD, STATUS_METHOD), lambda request, call: store.unary(call.method, request)),
+            {WATCH_METHOD: lambda requests, _call: store.stream(WATCH_METHOD, requests)},
         )
-        own = clients.read(Config, "etcd", self._flags["etcd"])
-        address = f"unix:{self._layout.store_socket}"
+        own = clients.parse_component_flags(Config, "etcd", self._flags["etcd"])
+        address = f"unix:{self._layout.etcd_socket}"
         server = await self._network.serve(address, methods, Tls.load(own.ca, own.certificate, own.key))
         closing.push_async_callback(server.stop, 0.0)
 
-    async def _serve_store(self, closing: contextlib.AsyncExitStack) -> list[asyncio.Task[None]]:
+    async def _start_etcd(self, closing: contextlib.AsyncExitStack) -> list[asyncio.Task[None]]:
         """Start etcd and return the tasks that must keep running."""
         from argosy.etcd.config import Config
 
-        config = clients.read(Config, "etcd", self._flags["etcd"])
+        config = clients.parse_component_flags(Config, "etcd", self._flags["etcd"])
         if not self._config.in_memory:
             from argosy.etcd.member import Member
 
             member = Member(config, self._host, self._network)
-            return [_begin(closing, member.run(), member.stop)]
-        from argosy.etcd.local import LocalStore
+            return [_start_task(closing, member.run(), member.stop)]
+        from argosy.etcd.local import InProcessEtcd
 
-        store = LocalStore(self._host, config.name)
+        store = InProcessEtcd(self._host, config.name)
         tls = Tls.load(config.ca, config.certificate, config.key)
         await self._network.serve(config.listen_client, store.methods(), tls)
         closing.callback(store.close)
         return []
 
-    async def _keep(self, kind: str, part: clients.Part) -> None:
+    async def _run_with_restarts(self, kind: str, part: clients.ComponentMain) -> None:
         """Run a component and restart it whenever it ends, as a supervisor would."""
         while True:
             try:
                 await part(self._flags[kind], self._host, self._network)
             except Exception:
                 log.exception("component failed and will be restarted", part=kind)
-            await asyncio.sleep(RESTART_S)
+            await asyncio.sleep(RESTART_DELAY_S)
 
 
-def _begin(
+def _start_task(
     closing: contextlib.AsyncExitStack, work: Any, stop: Callable[[], object] | None = None
 ) -> asyncio.Task[None]:
     """Run `work` as a task. Closing `closing` calls `stop` (by default, cancels the task) and waits for it."""
@@ -144,7 +148,7 @@ def _begin(
     return task
 
 
-async def _first(*waiting: Awaitable[object]) -> None:
+async def _wait_first(*waiting: Awaitable[object]) -> None:
     """Wait until one of the awaitables is done, and raise its exception if it failed."""
     tasks = [asyncio.ensure_future(item) for item in waiting]
     done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

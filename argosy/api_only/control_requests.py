@@ -9,40 +9,47 @@ from dataclasses import asdict
 from typing import Any
 
 from argosy.deploy.lifecycle import control_socket
-from argosy.deploy.lifecycle.api_only import PROCESS
-from argosy.deploy.lifecycle.backup.store_snapshot import SAVE_STORE
+from argosy.deploy.lifecycle.api_only import PROCESS_NAME
+from argosy.deploy.lifecycle.backup.store_snapshot import SAVE_SNAPSHOT_OPERATION
 from argosy.deploy.spec.layout import Layout
 
 
-async def serve(
+async def serve_control_socket(
     layout: Layout, stop: Callable[[], None], save_store: Callable[[str], Awaitable[None]]
 ) -> asyncio.Server:
     """Serve the control socket, or raise OSError. `save_store` writes an etcd snapshot to an existing file."""
 
     stopping = asyncio.Event()
 
-    async def ping(_request: Mapping[str, Any]) -> control_socket.Answer:
+    async def ping(_request: Mapping[str, Any]) -> control_socket.ControlResponse:
         return {"pid": os.getpid(), "stopping": stopping.is_set()}
 
-    async def end(_request: Mapping[str, Any]) -> control_socket.Answer:
+    async def end(_request: Mapping[str, Any]) -> control_socket.ControlResponse:
         stopping.set()
         stop()
         return {"pid": os.getpid()}
 
-    async def failing(_request: Mapping[str, Any]) -> control_socket.Answer:
+    async def failing(_request: Mapping[str, Any]) -> control_socket.ControlResponse:
         return {}
 
-    async def status(_request: Mapping[str, Any]) -> control_socket.Answer:
+    async def status(_request: Mapping[str, Any]) -> control_socket.ControlResponse:
         from argosy.deploy.supervisor import status
 
         pid = os.getpid()
-        cpu_s, up_s = status.times(pid)
-        line = status.ProcessReport(PROCESS, pid, "running", True, 0, "", status.pss_bytes(pid), cpu_s, up_s)
+        cpu_s, up_s = status.read_cpu_and_uptime(pid)
+        line = status.ProcessReport(
+            PROCESS_NAME, pid, "running", True, 0, "", status.read_pss_bytes(pid), cpu_s, up_s
+        )
         return {"name": layout.name, "processes": [asdict(line)], "nodes": []}
 
-    async def save(request: Mapping[str, Any]) -> control_socket.Answer:
+    async def save(request: Mapping[str, Any]) -> control_socket.ControlResponse:
         await save_store(str(request["path"]))
         return {}
 
-    handlers: dict[str, control_socket.Handler] = {"ping": ping, "stop": end, "failing": failing, "status": status}
-    return await control_socket.serve(layout, {**handlers, SAVE_STORE: save})
+    handlers: dict[str, control_socket.ControlHandler] = {
+        "ping": ping,
+        "stop": end,
+        "failing": failing,
+        "status": status,
+    }
+    return await control_socket.serve(layout, {**handlers, SAVE_SNAPSHOT_OPERATION: save})

@@ -11,17 +11,17 @@ from argosy.wire.memory import MemoryHost
 from argosy.wire.rpc import Channel, Methods, Network, Server, Tls
 
 
-class NetworkWithin:
+class InProcessNetwork:
     """An `argosy.wire.rpc.Network` that handles the `inside` addresses in memory."""
 
     def __init__(self, inner: MemoryHost, inside: Iterable[str], outer: Network) -> None:
         self._inner, self._inside, self._outer = inner, frozenset(inside), outer
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
-        return await self._of(address).serve(address, methods, tls)
+        return await self._network_for(address).serve(address, methods, tls)
 
     def dial(self, address: str, tls: Tls | None = None) -> Channel:
-        return self._of(address).dial(address, tls)
+        return self._network_for(address).dial(address, tls)
 
-    def _of(self, address: str) -> Network:
+    def _network_for(self, address: str) -> Network:
         return self._inner if address in self._inside else self._outer

@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cache
 
-PACKAGES = {
+TABLE_BY_API_VERSION = {
     "meta.k8s.io/v1": "meta",
     "v1": "core",
     "admissionregistration.k8s.io/v1": "admissionregistration",
@@ -52,12 +52,12 @@ PACKAGES = {
 }
 """The name of the module in `tables` for each apiVersion."""
 
-META = "meta"
+META_TABLE = "meta"
 META_KINDS = frozenset(("APIGroup", "APIGroupList", "APIResourceList", "APIVersions", "DeleteOptions", "Status"))
 """The meta/v1 kinds that can appear under any apiVersion."""
 
 
-class Form(Enum):
+class FieldEncoding(Enum):
     """How a value is encoded in protobuf and in JSON."""
 
     STRING = auto()
@@ -77,22 +77,22 @@ class Form(Enum):
     STRINGS = auto()
 
 
-_FORMS = {
-    "string": Form.STRING,
-    "bytes": Form.BYTES,
-    "bool": Form.BOOL,
-    "int32": Form.INT32,
-    "int64": Form.INT64,
-    "float64": Form.DOUBLE,
-    "Quantity": Form.QUANTITY,
-    "Time": Form.TIME,
-    "MicroTime": Form.MICRO_TIME,
-    "Duration": Form.DURATION,
-    "IntOrString": Form.INT_OR_STRING,
-    "RawExtension": Form.RAW,
-    "FieldsV1": Form.RAW,
-    "JSON": Form.RAW,
-    "Strings": Form.STRINGS,
+_ENCODINGS = {
+    "string": FieldEncoding.STRING,
+    "bytes": FieldEncoding.BYTES,
+    "bool": FieldEncoding.BOOL,
+    "int32": FieldEncoding.INT32,
+    "int64": FieldEncoding.INT64,
+    "float64": FieldEncoding.DOUBLE,
+    "Quantity": FieldEncoding.QUANTITY,
+    "Time": FieldEncoding.TIME,
+    "MicroTime": FieldEncoding.MICRO_TIME,
+    "Duration": FieldEncoding.DURATION,
+    "IntOrString": FieldEncoding.INT_OR_STRING,
+    "RawExtension": FieldEncoding.RAW,
+    "FieldsV1": FieldEncoding.RAW,
+    "JSON": FieldEncoding.RAW,
+    "Strings": FieldEncoding.STRINGS,
 }
 
 
@@ -100,12 +100,12 @@ _FORMS = {
 class ProtoField:
     name: str
     """The JSON name, or `~` for a message whose fields are inlined into the enclosing message."""
-    form: Form
-    pointer: bool
+    encoding: FieldEncoding
+    is_pointer: bool
     repeated: bool
     is_map: bool
-    message: str
-    """The qualified type name (`package.Type`) if `form` is MESSAGE, otherwise empty."""
+    message_type: str
+    """The qualified type name (`package.Type`) if `encoding` is MESSAGE, otherwise empty."""
     absent_when_empty: bool = False
     """True for a plain scalar, whose zero value means that the field is unset."""
 
@@ -114,14 +114,14 @@ class ProtoField:
 class Message:
     name: str
     fields: dict[int, ProtoField] = field(default_factory=dict)
-    choice: bool = False
+    is_union: bool = False
     """True for a union: its JSON is the value of one of its fields instead of an object."""
 
 
 @cache
-def package(name: str) -> dict[str, Message]:
+def load_table(name: str) -> dict[str, Message]:
     """Return the messages of one table, keyed by unqualified name. Raises KeyError if the table is unknown."""
-    if name not in PACKAGES.values():
+    if name not in TABLE_BY_API_VERSION.values():
         raise KeyError(name)
     text: str = importlib.import_module(f"argosy.api_types.tables.{name}").MESSAGES
     messages: dict[str, Message] = {}
@@ -134,29 +134,29 @@ def package(name: str) -> dict[str, Message]:
         for part in line.split(";"):
             if part.strip():
                 number, json_name, declared = part.split()
-                current.choice = json_name.startswith("=")
-                current.fields[int(number)] = _field(json_name.removeprefix("="), declared, name)
+                current.is_union = json_name.startswith("=")
+                current.fields[int(number)] = _parse_field(json_name.removeprefix("="), declared, name)
     return messages
 
 
-def message(qualified: str) -> Message:
+def get_message(qualified: str) -> Message:
     """Return the message named `package.Type`. Raises KeyError if it does not exist."""
     owner, _, short = qualified.rpartition(".")
-    return package(owner)[short]
+    return load_table(owner)[short]
 
 
-def for_kind(api_version: str, kind: str) -> Message | None:
+def message_for_kind(api_version: str, kind: str) -> Message | None:
     """Return the message for an apiVersion and kind, or None if there is none."""
-    table = PACKAGES.get(api_version)
+    table = TABLE_BY_API_VERSION.get(api_version)
     if kind in META_KINDS:
-        table = META
-    return package(table).get(kind) if table else None
+        table = META_TABLE
+    return load_table(table).get(kind) if table else None
 
 
-def has_form(api_version: str, kind: str) -> bool:
+def supports_protobuf(api_version: str, kind: str) -> bool:
     """Return whether objects of this kind can be encoded as protobuf. Custom resources cannot."""
-    table = PACKAGES.get(api_version)
-    return table is not None and kind in package(table)
+    table = TABLE_BY_API_VERSION.get(api_version)
+    return table is not None and kind in load_table(table)
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,70 +165,72 @@ class GoFields:
 
     structs: frozenset[str] = frozenset()
     """Nested structs, which are always present."""
-    zeros: frozenset[str] = frozenset()
+    zero_valued: frozenset[str] = frozenset()
     """Scalars, lists and maps, whose zero value is indistinguishable from an absent field."""
-    times: frozenset[str] = frozenset()
+    timestamps: frozenset[str] = frozenset()
     """Timestamps, which are null when unset."""
 
 
-_API = "io.k8s.api."
-_ELSEWHERE = {
-    "io.k8s.apimachinery.pkg.apis.meta.v1": META,
+_API_PREFIX = "io.k8s.api."
+_TABLE_BY_OTHER_PACKAGE = {
+    "io.k8s.apimachinery.pkg.apis.meta.v1": META_TABLE,
     "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1": "apiextensions",
     "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1": "apiregistration",
 }
-"""The tables for OpenAPI packages whose names do not start with `_API`."""
+"""The tables for OpenAPI packages whose names do not start with `_API_PREFIX`."""
 
 
 def go_fields(definition: str) -> GoFields:
     """Return the non-pointer fields of the Go struct behind an OpenAPI definition. An unknown definition has none."""
     package_name, _, short = definition.rpartition(".")
-    if package_name in _ELSEWHERE:
-        table = _ELSEWHERE[package_name]
-    elif definition.startswith(_API) and definition.count(".") == 5:
-        group, version, short = definition[len(_API) :].split(".")
-        table = group if group in PACKAGES.values() and version == "v1" else f"{group}_{version}"
+    if package_name in _TABLE_BY_OTHER_PACKAGE:
+        table = _TABLE_BY_OTHER_PACKAGE[package_name]
+    elif definition.startswith(_API_PREFIX) and definition.count(".") == 5:
+        group, version, short = definition[len(_API_PREFIX) :].split(".")
+        table = group if group in TABLE_BY_API_VERSION.values() and version == "v1" else f"{group}_{version}"
     else:
         return GoFields()
-    if table not in PACKAGES.values() or short not in package(table):
+    if table not in TABLE_BY_API_VERSION.values() or short not in load_table(table):
         return GoFields()
     structs: set[str] = set()
     zeros: set[str] = set()
     times: set[str] = set()
-    for item in json_fields(package(table)[short]):
+    for item in json_fields(load_table(table)[short]):
         if item.repeated or item.is_map:
             zeros.add(item.name)
-        elif not item.pointer and item.form is Form.MESSAGE:
+        elif not item.is_pointer and item.encoding is FieldEncoding.MESSAGE:
             structs.add(item.name)
-        elif not item.pointer and item.form in (Form.TIME, Form.MICRO_TIME):
+        elif not item.is_pointer and item.encoding in (FieldEncoding.TIME, FieldEncoding.MICRO_TIME):
             times.add(item.name)
-        elif not item.pointer and item.form in _PLAIN:
+        elif not item.is_pointer and item.encoding in _PLAIN:
             zeros.add(item.name)
     return GoFields(frozenset(structs), frozenset(zeros), frozenset(times))
 
 
-_PLAIN = frozenset((Form.STRING, Form.BYTES, Form.BOOL, Form.INT32, Form.INT64))
+_PLAIN = frozenset(
+    (FieldEncoding.STRING, FieldEncoding.BYTES, FieldEncoding.BOOL, FieldEncoding.INT32, FieldEncoding.INT64)
+)
 
 
-def json_fields(wanted: Message) -> Iterator[ProtoField]:
+def json_fields(message_type: Message) -> Iterator[ProtoField]:
     """Yield a message's fields as they appear in JSON, with inlined messages flattened."""
-    for item in wanted.fields.values():
+    for item in message_type.fields.values():
         if item.name == "~":
-            yield from json_fields(message(item.message))
+            yield from json_fields(get_message(item.message_type))
         else:
             yield item
 
 
-def _field(name: str, declared: str, owner: str) -> ProtoField:
+def _parse_field(name: str, declared: str, owner: str) -> ProtoField:
     text = declared
     repeated = text.startswith("[]")
     is_map = text.startswith("map[string]")
     text = text.removeprefix("[]").removeprefix("map[string]")
     pointer = text.startswith("*")
     text = text.removeprefix("*")
-    form = _FORMS.get(text, Form.MESSAGE)
+    form = _ENCODINGS.get(text, FieldEncoding.MESSAGE)
     qualified = ""
-    if form is Form.MESSAGE:
+    if form is FieldEncoding.MESSAGE:
         qualified = text if "." in text else f"{owner}.{text}"
     plain = form in _PLAIN and not (pointer or repeated or is_map)
     return ProtoField(name, form, pointer, repeated, is_map, qualified, plain)

@@ -12,7 +12,7 @@ class UserError(Exception):
     """An error whose message tells the user what failed and what to do. It names the flag, file or cluster."""
 
 
-def message_of(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """Return an exception's message. Without one, return "timed out" for a TimeoutError, or else its class name."""
     text = str(error)
     if text.strip():

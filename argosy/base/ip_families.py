@@ -10,37 +10,37 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 from typing import Final, Literal
 
-Family = Literal["IPv4", "IPv6"]
+IpFamily = Literal["IPv4", "IPv6"]
 IPV4: Final = "IPv4"
 IPV6: Final = "IPv6"
 
 
-def family_of(address: str) -> Family:
+def ip_family(address: str) -> IpFamily:
     """Return the IP family of an address or CIDR."""
     return IPV6 if ":" in address else IPV4
 
 
-def of_family(addresses: Iterable[str], family: str) -> str:
+def first_in_family(addresses: Iterable[str], family: str) -> str:
     """Return the first address or CIDR of a family, or an empty string if there is none."""
-    return next((item for item in addresses if item and family_of(item) == family), "")
+    return next((item for item in addresses if item and ip_family(item) == family), "")
 
 
-def in_order(addresses: Sequence[str], families: Iterable[str]) -> tuple[str, ...]:
+def order_by_family(addresses: Sequence[str], families: Iterable[str]) -> tuple[str, ...]:
     """Return the first address of each family, in the order of `families`, skipping families that have none."""
-    return tuple(filter(None, (of_family(addresses, family) for family in families)))
+    return tuple(filter(None, (first_in_family(addresses, family) for family in families)))
 
 
-def url_host(host: str) -> str:
+def format_url_host(host: str) -> str:
     """Format a host for a URL, with brackets around an IPv6 address."""
     return f"[{host}]" if ":" in host else host
 
 
-def host_port(host: str, port: int | str) -> str:
+def join_host_port(host: str, port: int | str) -> str:
     """Join a host and a port, as in `10.0.0.1:80` or `[fd00::1]:80`."""
-    return f"{url_host(host)}:{port}"
+    return f"{format_url_host(host)}:{port}"
 
 
-def canonical(host: str) -> str:
+def canonical_host(host: str) -> str:
     """Return an IPv6 address in its canonical form (RFC 5952), and any other host unchanged."""
     if ":" in host:
         with contextlib.suppress(ValueError):

@@ -7,7 +7,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 
-def install(module_name: str, sources: "Mapping[str, str]") -> None:
+def install_lazy_attributes(module_name: str, sources: "Mapping[str, str]") -> None:
     """Give a module the attributes in `sources`, which maps each name to the module that defines it.
 
     A source is `module`, or `module:attribute` if the attribute has another name there.

@@ -17,7 +17,7 @@ libc: Final = ctypes.CDLL(None, use_errno=True)
 
 def memfd_create(name: str) -> int:
     """Create an in-memory file that is closed on exec, and return its descriptor. Raises OSError on failure."""
-    return checked(libc.memfd_create(name.encode(), _MFD_CLOEXEC))
+    return check_libc_result(libc.memfd_create(name.encode(), _MFD_CLOEXEC))
 
 
 def pidfd_open(pid: int) -> int:
@@ -35,16 +35,16 @@ def pidfd_getfd(pidfd: int, descriptor: int) -> int:
     return _syscall(_PIDFD_GETFD, pidfd, descriptor, 0)
 
 
-def enter_network(descriptor: int) -> None:
+def enter_network_namespace(descriptor: int) -> None:
     """Move the calling thread permanently into the descriptor's network namespace. Raises OSError on failure."""
-    checked(libc.setns(descriptor, _CLONE_NEWNET), "setns")
+    check_libc_result(libc.setns(descriptor, _CLONE_NEWNET), "setns")
 
 
-def _syscall(*words: int) -> int:
-    return checked(libc.syscall(*map(ctypes.c_long, words)))
+def _syscall(*arguments: int) -> int:
+    return check_libc_result(libc.syscall(*map(ctypes.c_long, arguments)))
 
 
-def checked(result: int, path: str | None = None) -> int:
+def check_libc_result(result: int, path: str | None = None) -> int:
     """Return the result of a libc call, or raise OSError for `path` if it is negative."""
     if result < 0:
         number = ctypes.get_errno()

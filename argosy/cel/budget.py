@@ -8,38 +8,40 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-BUDGET: Final = 1_000_000
+DEFAULT_COST_BUDGET: Final = 1_000_000
 """The total cost allowed for one object's rules, or for one policy with one parameter."""
-EVALUATION: Final = 20
-PART: Final = 20_000
+EVALUATION_BASE_COST: Final = 20
+SUBEXPRESSION_COST: Final = 20_000
 """The cost of each separately evaluated subexpression. One may run 10,000 loop iterations, which take a few
 milliseconds.
 """
-EXHAUSTED: Final = "validation failed due to running out of cost budget, no further validation rules will be run"
+BUDGET_EXHAUSTED_MESSAGE: Final = (
+    "validation failed due to running out of cost budget, no further validation rules will be run"
+)
 
 
 class BudgetExhausted(Exception):
     """The cost budget has run out."""
 
     def __init__(self) -> None:
-        super().__init__(EXHAUSTED)
+        super().__init__(BUDGET_EXHAUSTED_MESSAGE)
 
 
-class Budget:
-    def __init__(self, amount: int = BUDGET) -> None:
-        self._left = amount
+class CostBudget:
+    def __init__(self, amount: int = DEFAULT_COST_BUDGET) -> None:
+        self._remaining = amount
 
     def spend(self, cost: int) -> None:
         """Deduct `cost` from the budget. Raises BudgetExhausted if that overdraws it."""
-        self._left -= cost
-        if self._left < 0:
+        self._remaining -= cost
+        if self._remaining < 0:
             raise BudgetExhausted
 
 
-def size(value: Any) -> int:
+def count_values(value: Any) -> int:
     """Return the number of values in a JSON tree, including the maps and lists themselves."""
     if isinstance(value, dict):
-        return 1 + sum(size(item) for item in value.values())
+        return 1 + sum(count_values(item) for item in value.values())
     if isinstance(value, list):
-        return 1 + sum(size(item) for item in value)
+        return 1 + sum(count_values(item) for item in value)
     return 1

@@ -13,10 +13,10 @@ from typing import Any, Final
 from argosy.cel import functions, metering
 from argosy.cel.budget import BudgetExhausted
 from argosy.cel.environment import CelError, Environment, Expression
-from argosy.cel.error_messages import TOO_MANY_STEPS
+from argosy.cel.error_messages import COST_LIMIT_MESSAGE
 from argosy.objects.types import JsonObject
 
-MAX_DOMAINS: Final = 32
+MAX_MISSING_DOMAINS: Final = 32
 """The maximum number of attribute or capacity domains that an expression may look up and the device not have."""
 _NO_KEY: Final = "no such key: "
 _PLAIN_READ: Final = re.compile(
@@ -30,14 +30,14 @@ def _environment() -> Environment:
 
 
 @lru_cache(maxsize=256)
-def _compiled(text: str) -> Expression | str:
+def _compile_cached(text: str) -> Expression | str:
     try:
         return _environment().compile(text)
     except CelError as error:
         return f"CEL compile error: compilation failed: {error}"
 
 
-def selects(text: str, driver: str, offer: JsonObject) -> bool | str:
+def match_device(text: str, driver: str, device_spec: JsonObject) -> bool | str:
     """Return whether the expression matches a device of a ResourceSlice, or an error message if it fails.
 
     Devices often differ only in attributes that few expressions read, such as serial numbers. The result is therefore
@@ -45,12 +45,14 @@ def selects(text: str, driver: str, offer: JsonObject) -> bool | str:
     """
     names = _names_read(text)
     if names is None:
-        return _selects(text, driver, offer)
+        return _match_uncached(text, driver, device_spec)
     seen = {
-        field: {name: value for name, value in (offer.get(field) or {}).items() if name.rpartition("/")[2] in names}
+        field: {
+            name: value for name, value in (device_spec.get(field) or {}).items() if name.rpartition("/")[2] in names
+        }
         for field in ("attributes", "capacity")
     }
-    return _selects_alike(text, driver, json.dumps(seen))
+    return _match_cached(text, driver, json.dumps(seen))
 
 
 @lru_cache(maxsize=256)
@@ -60,21 +62,21 @@ def _names_read(text: str) -> frozenset[str] | None:
 
 
 @lru_cache(maxsize=4096)
-def _selects_alike(text: str, driver: str, seen: str) -> bool | str:
-    return _selects(text, driver, json.loads(seen))
+def _match_cached(text: str, driver: str, values_json: str) -> bool | str:
+    return _match_uncached(text, driver, json.loads(values_json))
 
 
-def _selects(text: str, driver: str, offer: JsonObject) -> bool | str:
-    expression = _compiled(text)
+def _match_uncached(text: str, driver: str, device_spec: JsonObject) -> bool | str:
+    expression = _compile_cached(text)
     if isinstance(expression, str):
         return expression
     try:
-        with metering.Account(metering.EXPRESSION_LIMIT).metering():
-            result = _evaluate(expression, _device(driver, offer))
+        with metering.CostTracker(metering.EXPRESSION_COST_LIMIT).track_evaluation():
+            result = _evaluate(expression, _build_device_variable(driver, device_spec))
     except (CelError, ValueError) as error:
         return f"CEL runtime error: {error}"
     except BudgetExhausted:
-        return f"CEL runtime error: {TOO_MANY_STEPS}"
+        return f"CEL runtime error: {COST_LIMIT_MESSAGE}"
     return result if isinstance(result, bool) else "CEL runtime error: CEL result could not be converted to bool"
 
 
@@ -91,19 +93,22 @@ def _evaluate(expression: Expression, device: JsonObject) -> Any:
             return expression.evaluate({"device": device})
         except CelError as error:
             key = str(error).removeprefix(_NO_KEY)
-            if key == str(error) or key in missed or len(missed) >= MAX_DOMAINS:
+            if key == str(error) or key in missed or len(missed) >= MAX_MISSING_DOMAINS:
                 raise
             missed.add(key)
             device["attributes"].setdefault(key, {})
             device["capacity"].setdefault(key, {})
 
 
-def _device(driver: str, offer: JsonObject) -> JsonObject:
+def _build_device_variable(driver: str, device_spec: JsonObject) -> JsonObject:
     """Build the CEL `device` variable. Raises ValueError if a version or quantity is invalid."""
-    device: JsonObject = {"driver": driver, "allowMultipleAllocations": bool(offer.get("allowMultipleAllocations"))}
+    device: JsonObject = {
+        "driver": driver,
+        "allowMultipleAllocations": bool(device_spec.get("allowMultipleAllocations")),
+    }
     for field, value_of in (("attributes", _attribute), ("capacity", _capacity)):
         domains: dict[str, JsonObject] = {}
-        for name, given in (offer.get(field) or {}).items():
+        for name, given in (device_spec.get(field) or {}).items():
             domain, _, short = name.rpartition("/")
             domains.setdefault(domain or driver, {})[short] = value_of(given)
         device[field] = domains
@@ -112,9 +117,9 @@ def _device(driver: str, offer: JsonObject) -> JsonObject:
 
 def _attribute(given: JsonObject) -> Any:
     if given.get("version") is not None:
-        return functions.semver_value(given["version"])
+        return functions.make_cel_semver(given["version"])
     return next((given[sort] for sort in ("string", "int", "bool") if given.get(sort) is not None), None)
 
 
 def _capacity(given: JsonObject) -> Any:
-    return functions.quantity_value(str(given.get("value", 0)))
+    return functions.make_cel_quantity(str(given.get("value", 0)))

@@ -15,9 +15,9 @@ from argosy.cel import error_messages, mixed_numbers, named_formats, nul_strings
 from argosy.pb import checked_pb2
 
 MAX_EXPRESSION_CHARS: Final = 64 << 10
-ABSTRACT: Final = "kubernetes.authorization."
+OPAQUE_TYPE_PREFIX: Final = "kubernetes.authorization."
 """The name prefix of opaque types, which have functions but no fields."""
-_ABSENT: Final = re.compile(r"\.\s*(transformMap(?:Entry)?)\s*\(")
+_UNSUPPORTED_MACRO: Final = re.compile(r"\.\s*(transformMap(?:Entry)?)\s*\(")
 """Matches the macros that the library can compile but not evaluate."""
 
 
@@ -33,26 +33,28 @@ def _library() -> Any:
 
 
 @cache
-def _extensions(more: str = "") -> Any:
-    """Return a library configuration with the CEL extensions of Kubernetes 1.36, followed by the YAML in `more`."""
+def _extensions(extra_yaml: str = "") -> Any:
+    """Return a library configuration with the CEL extensions of Kubernetes 1.36, followed by the YAML in
+    `extra_yaml`.
+    """
     names = ("bindings", "encoders", "lists", "math", "optional", "strings", "two-var-comprehensions")
     listed = "".join(f"- name: {name}\n" for name in names)
-    return _library().NewEnvConfigFromYaml(f"extensions:\n{listed}{more}")
+    return _library().NewEnvConfigFromYaml(f"extensions:\n{listed}{extra_yaml}")
 
 
 @cache
 def _functions() -> tuple[Any, ...]:
-    from argosy.cel.functions import declarations
+    from argosy.cel.functions import function_declarations
 
-    return declarations(_library())
+    return function_declarations(_library())
 
 
-class Data:
+class BoundVariables:
     """Variable values that are converted to CEL once and shared by the expressions of one environment."""
 
     def __init__(self, activation: Any, nulls: frozenset[str]) -> None:
         self.activation = activation
-        self.nulls = nulls
+        self.null_variables = nulls
         """The names of the variables whose value is null."""
 
 
@@ -72,19 +74,19 @@ class Expression:
 
         return checked_pb2.CheckedExpr.FromString(AnyMessage.FromString(self._compiled.serialize()).value)
 
-    def evaluate(self, data: Mapping[str, Any] | Data) -> Any:
+    def evaluate(self, data: Mapping[str, Any] | BoundVariables) -> Any:
         """Evaluate the expression and return the result as a Python value. Raises CelError if it fails."""
         try:
-            if isinstance(data, Data):
+            if isinstance(data, BoundVariables):
                 result = self._compiled.eval(data.activation)
             else:
-                result = self._compiled.eval(data=nul_strings.whole(data))
+                result = self._compiled.eval(data=nul_strings.wrap_nul_strings(data))
             value = result.value()
         except (RuntimeError, ValueError) as error:
-            raise CelError(error_messages.of_evaluation(str(error))) from None
+            raise CelError(error_messages.translate_eval_error(str(error))) from None
         if result.type().name() == "ERROR":
-            nulls = data.nulls if isinstance(data, Data) else ()
-            raise CelError(error_messages.of_evaluation(str(value), self._text, nulls))
+            nulls = data.null_variables if isinstance(data, BoundVariables) else ()
+            raise CelError(error_messages.translate_eval_error(str(value), self._text, nulls))
         return value
 
 
@@ -108,34 +110,36 @@ class Environment:
         self._environment = self._new(config=_extensions())
         self._mixed: Any = None
 
-    def data(self, values: Mapping[str, Any]) -> Data:
+    def bind_variables(self, values: Mapping[str, Any]) -> BoundVariables:
         """Convert variable values for repeated evaluation. Raises CelError if CEL cannot represent a value."""
         try:
             nulls = frozenset(name for name, value in values.items() if value is None)
-            return Data(self._environment.Activation(nul_strings.whole(values)), nulls)
+            return BoundVariables(self._environment.Activation(nul_strings.wrap_nul_strings(values)), nulls)
         except (RuntimeError, ValueError, OverflowError) as error:
-            raise CelError(error_messages.of_evaluation(str(error))) from None
+            raise CelError(error_messages.translate_eval_error(str(error))) from None
 
     def compile(self, text: str) -> Expression:
         """Compile an expression. Raises CelError, which lists every error with its position, if it is invalid."""
         if len(text) > MAX_EXPRESSION_CHARS:
             raise CelError(f"an expression may have at most {MAX_EXPRESSION_CHARS} characters")
-        if absent := _ABSENT.search(text):
+        if absent := _UNSUPPORTED_MACRO.search(text):
             raise CelError(f"{absent[1]} is not supported")
-        given = named_formats.expand(text)
+        given = named_formats.wrap_validate_calls(text)
         try:
             return Expression(self._compile(given.text), text)
         except RuntimeError as error:
-            raise CelError(given.original_places(error_messages.of_compilation(str(error)))) from None
+            raise CelError(
+                given.restore_error_positions(error_messages.translate_compile_error(str(error)))
+            ) from None
 
     def _compile(self, text: str) -> Any:
         try:
             return self._environment.compile(text)
         except RuntimeError as error:
-            if not mixed_numbers.is_missing(str(error)):
+            if not mixed_numbers.is_mixed_comparison_error(str(error)):
                 raise
         if self._mixed is None:
-            self._mixed = self._new(config=_extensions(mixed_numbers.declarations()))
+            self._mixed = self._new(config=_extensions(mixed_numbers.comparison_config_yaml()))
         return self._environment.deserialize(self._mixed.compile(text).serialize())
 
 
@@ -150,6 +154,6 @@ def _type(cel: Any, text: str) -> Any:
         return cel.Type.List(_type(cel, text[5:-1]))
     if text.startswith("map(string, "):
         return cel.Type.Map(cel.Type.STRING, _type(cel, text[12:-1]))
-    if text.startswith(ABSTRACT):
+    if text.startswith(OPAQUE_TYPE_PREFIX):
         return cel.Type.AbstractType(text)
     return cel.Type(text)

@@ -24,16 +24,16 @@ _TEXTS: Final = {
     "int64 out of uint64 range": "unsigned integer overflow",
     "Type conversion error from 'string' to 'bool'": "type conversion error from 'string' to 'bool'",
 }
-MAX_BYTES: Final = 5 << 10
-TOO_MANY_STEPS: Final = "operation cancelled: actual cost limit exceeded"
+MAX_MESSAGE_BYTES: Final = 5 << 10
+COST_LIMIT_MESSAGE: Final = "operation cancelled: actual cost limit exceeded"
 
 
-def of_compilation(text: str) -> str:
+def translate_compile_error(text: str) -> str:
     """Translate a compile error message, keeping the position of each error."""
-    return _QUALIFIED.sub(_first_name, _STRUCT.sub(r"\1", _STATUS.sub("", text)))
+    return _QUALIFIED.sub(_point_at_root_name, _STRUCT.sub(r"\1", _STATUS.sub("", text)))
 
 
-def _first_name(match: re.Match[str]) -> str:
+def _point_at_root_name(match: re.Match[str]) -> str:
     """Rewrite an undeclared reference to `a.b.c` so that it names and points at `a`."""
     before = _NAME_BEFORE.search(match["text"][: int(match["column"]) - 1])
     start = before.start() if before is not None else int(match["column"]) - 1
@@ -41,7 +41,7 @@ def _first_name(match: re.Match[str]) -> str:
     return f"{place}: undeclared reference to '{match['root']}'{match['rest']}\n | {match['text']}\n | {'.' * start}^"
 
 
-def of_evaluation(text: str, expression: str = "", nulls: Collection[str] = ()) -> str:
+def translate_eval_error(text: str, expression: str = "", nulls: Collection[str] = ()) -> str:
     """Translate an evaluation error message.
 
     `nulls` names the variables that are null. Selecting a field of one is reported as a missing key.
@@ -60,13 +60,13 @@ def of_evaluation(text: str, expression: str = "", nulls: Collection[str] = ()) 
     if "StringValue. (Expected STRING)" in text:
         return "a function's result with a NUL character is not supported"
     if text.startswith("Iteration budget exceeded"):
-        return TOO_MANY_STEPS
+        return COST_LIMIT_MESSAGE
     if text.startswith("No matching overloads found"):
         return f"no such overload: {text.partition(' : ')[2]}"
     return _TEXTS.get(text, text)
 
 
-def message_line(value: object) -> str:
-    """Return the result of a messageExpression if it is a single line of at most MAX_BYTES, or else ""."""
+def sanitize_message(value: object) -> str:
+    """Return the result of a messageExpression if it is a single line of at most MAX_MESSAGE_BYTES, or else ""."""
     text = value.strip() if isinstance(value, str) else ""
-    return text if "\n" not in text and len(text.encode()) <= MAX_BYTES else ""
+    return text if "\n" not in text and len(text.encode()) <= MAX_MESSAGE_BYTES else ""

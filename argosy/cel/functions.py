@@ -16,54 +16,54 @@ from fractions import Fraction
 from typing import Any, Final
 
 from argosy.cel import metering, named_formats, semver, uris
-from argosy.cel.nul_strings import giving_whole
+from argosy.cel.nul_strings import preserve_nul_in_result
 from argosy.cel.patterns import Pattern, PatternError, compile_pattern
 from argosy.objects import quantity as quantities
 
 Json = Any
-NANO: Final = 10**9
+NANOS_PER_UNIT: Final = 10**9
 MAX_PATTERN_CHARS: Final = 4096
 
 
-def plain(value: Any) -> Any:
+def to_python(value: Any) -> Any:
     """Recursively convert a CEL value to plain Python values."""
     if hasattr(value, "plain_value"):
         return value.plain_value()
     if isinstance(value, list):
-        return [plain(item) for item in value]
+        return [to_python(item) for item in value]
     if isinstance(value, dict):
-        return {key: plain(item) for key, item in value.items()}
+        return {key: to_python(item) for key, item in value.items()}
     return value
 
 
 def _sum(items: Json) -> Json:
-    found = plain(items)
+    found = to_python(items)
     return sum(found[1:], found[0]) if found else 0
 
 
-def _least(items: Json) -> Json:
+def _min(items: Json) -> Json:
     return min(_not_empty(items))
 
 
-def _greatest(items: Json) -> Json:
+def _max(items: Json) -> Json:
     return max(_not_empty(items))
 
 
 def _not_empty(items: Json) -> list[Any]:
-    found: list[Any] = plain(items)
+    found: list[Any] = to_python(items)
     if not found:
         raise ValueError("min or max called on empty list")
     return found
 
 
 def _is_sorted(items: Json) -> bool:
-    found = plain(items)
+    found = to_python(items)
     return all(left <= right for left, right in itertools.pairwise(found))
 
 
 def _contains(left: Json, right: Json) -> bool:
-    whole = plain(left)
-    return all(item in whole for item in plain(right))
+    whole = to_python(left)
+    return all(item in whole for item in to_python(right))
 
 
 def _equivalent(left: Json, right: Json) -> bool:
@@ -71,8 +71,8 @@ def _equivalent(left: Json, right: Json) -> bool:
 
 
 def _intersects(left: Json, right: Json) -> bool:
-    whole = plain(left)
-    return any(item in whole for item in plain(right))
+    whole = to_python(left)
+    return any(item in whole for item in to_python(right))
 
 
 def _pattern(text: str) -> Pattern:
@@ -103,16 +103,16 @@ def _url(text: str) -> Json:
     return {"url": text}
 
 
-def _of_url(value: Json) -> uris.Uri:
-    return uris.parse(plain(value)["url"])
+def _unwrap_url(value: Json) -> uris.Uri:
+    return uris.parse(to_python(value)["url"])
 
 
-def quantity_value(text: str) -> Json:
-    return _from_amount(Fraction(quantities.parse(text).nano, NANO))
+def make_cel_quantity(text: str) -> Json:
+    return _from_amount(Fraction(quantities.parse(text).nano, NANOS_PER_UNIT))
 
 
 def _amount(value: Json) -> Any:
-    return Fraction(plain(value)["quantity"])
+    return Fraction(to_python(value)["quantity"])
 
 
 def _from_amount(amount: Any) -> Json:
@@ -130,8 +130,8 @@ def _ip(text: str) -> Json:
     return {"ip": str(_address(text))}
 
 
-def _of_ip(value: Json) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    return _address(plain(value)["ip"])
+def _unwrap_ip(value: Json) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+    return _address(to_python(value)["ip"])
 
 
 def _network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
@@ -145,23 +145,23 @@ def _cidr(text: str) -> Json:
     return {"cidr": text}
 
 
-def _of_cidr(value: Json) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
-    return _network(plain(value)["cidr"])
+def _unwrap_cidr(value: Json) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
+    return _network(to_python(value)["cidr"])
 
 
-def _holds_ip(cidr: Json, text: Json) -> bool:
-    address = _address(text) if isinstance(text, str) else _of_ip(text)
-    network = _of_cidr(cidr)
+def _contains_ip(cidr: Json, text: Json) -> bool:
+    address = _address(text) if isinstance(text, str) else _unwrap_ip(text)
+    network = _unwrap_cidr(cidr)
     return address.version == network.version and address in network
 
 
-def _holds_cidr(cidr: Json, text: Json) -> bool:
-    inner = _network(text) if isinstance(text, str) else _of_cidr(text)
-    outer = _of_cidr(cidr)
+def _contains_cidr(cidr: Json, text: Json) -> bool:
+    inner = _network(text) if isinstance(text, str) else _unwrap_cidr(text)
+    outer = _unwrap_cidr(cidr)
     return inner.version == outer.version and inner.subnet_of(outer)  # type: ignore[arg-type]
 
 
-def _is(parse: Callable[[str], Any]) -> Callable[[str], bool]:
+def _parse_predicate(parse: Callable[[str], Any]) -> Callable[[str], bool]:
     def check(text: str) -> bool:
         try:
             parse(text)
@@ -176,26 +176,26 @@ def _canonical(text: str) -> bool:
     return str(_address(text)) == text
 
 
-def semver_value(text: str, normalized: bool = False) -> Json:
-    version = semver.normal(text) if normalized else text
+def make_cel_semver(text: str, normalized: bool = False) -> Json:
+    version = semver.normalize(text) if normalized else text
     semver.parse(version)
     return {"semver": version.partition("+")[0]}
 
 
 def _is_semver(text: str, normalized: bool = False) -> bool:
-    return _is(lambda given: semver_value(given, normalized))(text)
+    return _parse_predicate(lambda given: make_cel_semver(given, normalized))(text)
 
 
 def _part_of_semver(index: int) -> Callable[[Json], int]:
-    return lambda value: semver.parse(plain(value)["semver"])[:3][index]
+    return lambda value: semver.parse(to_python(value)["semver"])[:3][index]
 
 
 def _compare(left: Json, right: Json) -> int:
     """Compare two quantities or two semantic versions, and return -1, 0 or 1."""
     one: Any
     other: Any
-    if "semver" in plain(left):
-        one, other = semver.parse(plain(left)["semver"]), semver.parse(plain(right)["semver"])
+    if "semver" in to_python(left):
+        one, other = semver.parse(to_python(left)["semver"]), semver.parse(to_python(right)["semver"])
     else:
         one, other = _amount(left), _amount(right)
     return int(one > other) - int(one < other)
@@ -217,7 +217,7 @@ def _adder(sign: int) -> Callable[[Json, Json], Json]:
 
 
 def _has_integer(value: Json) -> bool:
-    return _is(lambda _: _integer(value))("")
+    return _parse_predicate(lambda _: _integer(value))("")
 
 
 def _format(name: str) -> Callable[[], Json]:
@@ -225,27 +225,27 @@ def _format(name: str) -> Callable[[], Json]:
 
 
 def _validate(form: Json, text: str) -> list[str]:
-    return named_formats.CHECKS[plain(form)["format"]](text)
+    return named_formats.FORMAT_VALIDATORS[to_python(form)["format"]](text)
 
 
 def _is_link_local_multicast(value: Json) -> bool:
-    address = _of_ip(value)
+    address = _unwrap_ip(value)
     return address in ipaddress.ip_network("224.0.0.0/24" if address.version == 4 else "ff02::/16")
 
 
 def _is_global_unicast(value: Json) -> bool:
-    address = _of_ip(value)
+    address = _unwrap_ip(value)
     others = address.is_unspecified or address.is_loopback or address.is_multicast or address.is_link_local
     return not others and str(address) != "255.255.255.255"
 
 
-_Row = tuple[str, bool, Any, list[Any], Callable[..., Any]]
+_Overload = tuple[str, bool, Any, list[Any], Callable[..., Any]]
 """One overload: name, whether it is a method of its first parameter, result type, parameter types, implementation."""
 _MEMBER: Final = True
-_ALONE: Final = False
+_GLOBAL: Final = False
 
 
-def _value_rows(cel: Any) -> tuple[_Row, ...]:
+def _value_overloads(cel: Any) -> tuple[_Overload, ...]:
     """Return the overloads for lists, sets, strings, URLs, quantities, versions and formats."""
     kinds = cel.Type
     text, number, truth, real, anything = kinds.STRING, kinds.INT, kinds.BOOL, kinds.DOUBLE, kinds.DYN
@@ -253,24 +253,24 @@ def _value_rows(cel: Any) -> tuple[_Row, ...]:
     return (
         ("isSorted", _MEMBER, truth, [items], _is_sorted),
         ("sum", _MEMBER, anything, [items], _sum),
-        ("min", _MEMBER, anything, [items], _least),
-        ("max", _MEMBER, anything, [items], _greatest),
-        ("sets.contains", _ALONE, truth, [items, items], _contains),
-        ("sets.equivalent", _ALONE, truth, [items, items], _equivalent),
-        ("sets.intersects", _ALONE, truth, [items, items], _intersects),
+        ("min", _MEMBER, anything, [items], _min),
+        ("max", _MEMBER, anything, [items], _max),
+        ("sets.contains", _GLOBAL, truth, [items, items], _contains),
+        ("sets.equivalent", _GLOBAL, truth, [items, items], _equivalent),
+        ("sets.intersects", _GLOBAL, truth, [items, items], _intersects),
         ("find", _MEMBER, text, [text, text], _find),
         ("findAll", _MEMBER, kinds.List(text), [text, text], _find_all),
         ("findAll", _MEMBER, kinds.List(text), [text, text, number], _find_some),
-        ("url", _ALONE, table, [text], _url),
-        ("isURL", _ALONE, truth, [text], uris.is_uri),
-        ("getScheme", _MEMBER, text, [table], lambda url: _of_url(url).scheme),
-        ("getHost", _MEMBER, text, [table], lambda url: _of_url(url).host),
-        ("getHostname", _MEMBER, text, [table], lambda url: _of_url(url).hostname),
-        ("getPort", _MEMBER, text, [table], lambda url: _of_url(url).port),
-        ("getEscapedPath", _MEMBER, text, [table], lambda url: _of_url(url).path),
-        ("getQuery", _MEMBER, kinds.Map(text, kinds.List(text)), [table], lambda url: _of_url(url).query),
-        ("quantity", _ALONE, table, [text], quantity_value),
-        ("isQuantity", _ALONE, truth, [text], _is(quantities.parse)),
+        ("url", _GLOBAL, table, [text], _url),
+        ("isURL", _GLOBAL, truth, [text], uris.is_uri),
+        ("getScheme", _MEMBER, text, [table], lambda url: _unwrap_url(url).scheme),
+        ("getHost", _MEMBER, text, [table], lambda url: _unwrap_url(url).host),
+        ("getHostname", _MEMBER, text, [table], lambda url: _unwrap_url(url).hostname),
+        ("getPort", _MEMBER, text, [table], lambda url: _unwrap_url(url).port),
+        ("getEscapedPath", _MEMBER, text, [table], lambda url: _unwrap_url(url).path),
+        ("getQuery", _MEMBER, kinds.Map(text, kinds.List(text)), [table], lambda url: _unwrap_url(url).query),
+        ("quantity", _GLOBAL, table, [text], make_cel_quantity),
+        ("isQuantity", _GLOBAL, truth, [text], _parse_predicate(quantities.parse)),
         ("isInteger", _MEMBER, truth, [table], _has_integer),
         ("asInteger", _MEMBER, number, [table], _integer),
         ("asApproximateFloat", _MEMBER, real, [table], lambda value: float(_amount(value))),
@@ -282,51 +282,51 @@ def _value_rows(cel: Any) -> tuple[_Row, ...]:
         ("isLessThan", _MEMBER, truth, [table, table], lambda left, right: _compare(left, right) < 0),
         ("isGreaterThan", _MEMBER, truth, [table, table], lambda left, right: _compare(left, right) > 0),
         ("compareTo", _MEMBER, number, [table, table], _compare),
-        ("semver", _ALONE, table, [text], semver_value),
-        ("semver", _ALONE, table, [text, truth], semver_value),
-        ("isSemver", _ALONE, truth, [text], _is_semver),
-        ("isSemver", _ALONE, truth, [text, truth], _is_semver),
+        ("semver", _GLOBAL, table, [text], make_cel_semver),
+        ("semver", _GLOBAL, table, [text, truth], make_cel_semver),
+        ("isSemver", _GLOBAL, truth, [text], _is_semver),
+        ("isSemver", _GLOBAL, truth, [text, truth], _is_semver),
         ("major", _MEMBER, number, [table], _part_of_semver(0)),
         ("minor", _MEMBER, number, [table], _part_of_semver(1)),
         ("patch", _MEMBER, number, [table], _part_of_semver(2)),
-        *((f"format.{name}", _ALONE, table, [], _format(name)) for name in named_formats.CHECKS),
+        *((f"format.{name}", _GLOBAL, table, [], _format(name)) for name in named_formats.FORMAT_VALIDATORS),
         ("validate", _MEMBER, kinds.List(text), [table, text], _validate),
     )
 
 
-def _address_rows(cel: Any) -> tuple[_Row, ...]:
+def _address_overloads(cel: Any) -> tuple[_Overload, ...]:
     """Return the overloads for IP addresses and CIDRs."""
     text, number, truth = cel.Type.STRING, cel.Type.INT, cel.Type.BOOL
     table = cel.Type.Map(text, cel.Type.DYN)
     return (
-        ("ip", _ALONE, table, [text], _ip),
-        ("isIP", _ALONE, truth, [text], _is(_address)),
-        ("ip.isCanonical", _ALONE, truth, [text], _canonical),
-        ("family", _MEMBER, number, [table], lambda value: _of_ip(value).version),
-        ("isUnspecified", _MEMBER, truth, [table], lambda value: _of_ip(value).is_unspecified),
-        ("isLoopback", _MEMBER, truth, [table], lambda value: _of_ip(value).is_loopback),
+        ("ip", _GLOBAL, table, [text], _ip),
+        ("isIP", _GLOBAL, truth, [text], _parse_predicate(_address)),
+        ("ip.isCanonical", _GLOBAL, truth, [text], _canonical),
+        ("family", _MEMBER, number, [table], lambda value: _unwrap_ip(value).version),
+        ("isUnspecified", _MEMBER, truth, [table], lambda value: _unwrap_ip(value).is_unspecified),
+        ("isLoopback", _MEMBER, truth, [table], lambda value: _unwrap_ip(value).is_loopback),
         ("isLinkLocalMulticast", _MEMBER, truth, [table], _is_link_local_multicast),
-        ("isLinkLocalUnicast", _MEMBER, truth, [table], lambda value: _of_ip(value).is_link_local),
+        ("isLinkLocalUnicast", _MEMBER, truth, [table], lambda value: _unwrap_ip(value).is_link_local),
         ("isGlobalUnicast", _MEMBER, truth, [table], _is_global_unicast),
-        ("cidr", _ALONE, table, [text], _cidr),
-        ("isCIDR", _ALONE, truth, [text], _is(_network)),
-        ("containsIP", _MEMBER, truth, [table, text], _holds_ip),
-        ("containsIP", _MEMBER, truth, [table, table], _holds_ip),
-        ("containsCIDR", _MEMBER, truth, [table, text], _holds_cidr),
-        ("containsCIDR", _MEMBER, truth, [table, table], _holds_cidr),
-        ("ip", _MEMBER, table, [table], lambda value: {"ip": plain(value)["cidr"].partition("/")[0]}),
-        ("prefixLength", _MEMBER, number, [table], lambda value: _of_cidr(value).prefixlen),
-        ("masked", _MEMBER, table, [table], lambda value: {"cidr": str(_of_cidr(value))}),
+        ("cidr", _GLOBAL, table, [text], _cidr),
+        ("isCIDR", _GLOBAL, truth, [text], _parse_predicate(_network)),
+        ("containsIP", _MEMBER, truth, [table, text], _contains_ip),
+        ("containsIP", _MEMBER, truth, [table, table], _contains_ip),
+        ("containsCIDR", _MEMBER, truth, [table, text], _contains_cidr),
+        ("containsCIDR", _MEMBER, truth, [table, table], _contains_cidr),
+        ("ip", _MEMBER, table, [table], lambda value: {"ip": to_python(value)["cidr"].partition("/")[0]}),
+        ("prefixLength", _MEMBER, number, [table], lambda value: _unwrap_cidr(value).prefixlen),
+        ("masked", _MEMBER, table, [table], lambda value: {"cidr": str(_unwrap_cidr(value))}),
     )
 
 
-def declarations(cel: Any) -> tuple[Any, ...]:
+def function_declarations(cel: Any) -> tuple[Any, ...]:
     """Return the declarations of Kubernetes' CEL functions, for `cel.NewEnv`."""
     overloads: dict[str, list[Any]] = {}
     for index, (name, is_member, result, parameters, implementation) in enumerate(
-        (*_value_rows(cel), *_address_rows(cel))
+        (*_value_overloads(cel), *_address_overloads(cel))
     ):
-        metered = metering.metered(name, implementation, plain)
-        overload = cel.Overload(f"kubernetes_{index}", result, parameters, is_member, giving_whole(metered))
+        metered = metering.with_cost_tracking(name, implementation, to_python)
+        overload = cel.Overload(f"kubernetes_{index}", result, parameters, is_member, preserve_nul_in_result(metered))
         overloads.setdefault(name, []).append(overload)
     return tuple(cel.FunctionDecl(name, listed) for name, listed in overloads.items())

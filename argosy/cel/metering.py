@@ -16,15 +16,15 @@ from dataclasses import dataclass
 from math import ceil
 from typing import Any, Final
 
-from argosy.cel.budget import Budget
+from argosy.cel.budget import CostBudget
 from argosy.cel.environment import CelError
-from argosy.cel.error_messages import TOO_MANY_STEPS
-from argosy.cel.nul_strings import giving_whole
+from argosy.cel.error_messages import COST_LIMIT_MESSAGE
+from argosy.cel.nul_strings import preserve_nul_in_result
 
-EXPRESSION_LIMIT: Final = 1_000_000
-CONDITIONS_BUDGET: Final = 2_500_000
-POLICY_BUDGET: Final = 10_000_000
-TOLL: Final = "_toll"
+EXPRESSION_COST_LIMIT: Final = 1_000_000
+MATCH_CONDITIONS_COST_BUDGET: Final = 2_500_000
+POLICY_COST_BUDGET: Final = 10_000_000
+COST_HOOK_SUFFIX: Final = "_toll"
 
 
 @dataclass
@@ -36,16 +36,16 @@ class _Meter:
 _METER: Final = ContextVar[_Meter | None]("meter", default=None)
 
 
-class Account:
+class CostTracker:
     """Tracks the cost of expressions that share one budget."""
 
     def __init__(self, amount: int) -> None:
-        self._budget = Budget(amount)
-        self._dearest = 0
+        self._budget = CostBudget(amount)
+        self._highest_cost = 0
         """The highest cost so far among the expressions that use variables."""
 
     @contextlib.contextmanager
-    def metering(self, variables: int = 0) -> Iterator[None]:
+    def track_evaluation(self, variables: int = 0) -> Iterator[None]:
         """Meter one evaluation that uses `variables` variables, and charge it to the budget.
 
         Upstream evaluates each variable once, under a separate limit. Here variables are part of every expression
@@ -53,26 +53,26 @@ class Account:
 
         Raises CelError if the evaluation fails or exceeds its own limit, and BudgetExhausted if the budget runs out.
         """
-        meter, failure = _Meter(EXPRESSION_LIMIT * (1 + variables)), None
+        meter, failure = _Meter(EXPRESSION_COST_LIMIT * (1 + variables)), None
         token = _METER.set(meter)
         try:
             yield
         except CelError as error:
-            failure = CelError(str(error).replace(f"{TOLL}()", "()"))
+            failure = CelError(str(error).replace(f"{COST_HOOK_SUFFIX}()", "()"))
         finally:
             _METER.reset(token)
         cost = min(meter.spent, meter.limit)
         if variables:
-            cost, self._dearest = max(cost - self._dearest, 0), max(cost, self._dearest)
+            cost, self._highest_cost = max(cost - self._highest_cost, 0), max(cost, self._highest_cost)
         self._budget.spend(cost)
         # Check the limit again here, because `||` and `exists` can swallow the error that a call raised.
         if meter.spent > meter.limit:
-            raise CelError(TOO_MANY_STEPS)
+            raise CelError(COST_LIMIT_MESSAGE)
         if failure is not None:
             raise failure
 
 
-def charge(cost: int) -> None:
+def charge_cost(cost: int) -> None:
     """Charge `cost` to the evaluation being metered, if there is one. Call this before doing the work.
 
     Raises ValueError if the expression exceeds its cost limit.
@@ -81,69 +81,77 @@ def charge(cost: int) -> None:
     if meter is not None:
         meter.spent += cost
         if meter.spent > meter.limit:
-            raise ValueError(TOO_MANY_STEPS)
+            raise ValueError(COST_LIMIT_MESSAGE)
 
 
-def _once(text: Any, *_rest: Any) -> int:
+def _one_pass_cost(text: Any, *_rest: Any) -> int:
     return ceil(len(text) / 10)
 
 
-def _twice(text: str) -> int:
+def _two_pass_cost(text: str) -> int:
     return ceil(len(text) / 5)
 
 
-def _traversal(value: Any) -> int:
+def _traversal_cost(value: Any) -> int:
     if isinstance(value, str | bytes):
         return len(value) // 10
     if isinstance(value, dict):
-        return sum(_traversal(key) + _traversal(item) for key, item in value.items())
-    return sum(map(_traversal, value)) if isinstance(value, list) else 1
+        return sum(_traversal_cost(key) + _traversal_cost(item) for key, item in value.items())
+    return sum(map(_traversal_cost, value)) if isinstance(value, list) else 1
 
 
-def _search(text: str, pattern: str, *_rest: Any) -> int:
+def _search_cost(text: str, pattern: str, *_rest: Any) -> int:
     return ceil((1 + len(text)) / 10) * ceil(len(pattern) / 4)
 
 
 _COSTS: Final[dict[str, Callable[..., int]]] = {
-    **dict.fromkeys(("isSorted", "sum", "min", "max"), _traversal),
-    **dict.fromkeys(("find", "findAll"), _search),
-    **dict.fromkeys(("url", "quantity", "isQuantity", "semver", "isSemver", "ip", "isIP", "cidr", "isCIDR"), _once),
+    **dict.fromkeys(("isSorted", "sum", "min", "max"), _traversal_cost),
+    **dict.fromkeys(("find", "findAll"), _search_cost),
+    **dict.fromkeys(
+        ("url", "quantity", "isQuantity", "semver", "isSemver", "ip", "isIP", "cidr", "isCIDR"), _one_pass_cost
+    ),
     **dict.fromkeys(("sets.contains", "sets.intersects"), lambda left, right: 1 + len(left) * len(right)),
     "sets.equivalent": lambda left, right: 1 + 2 * len(left) * len(right),
-    "ip.isCanonical": _twice,
+    "ip.isCanonical": _two_pass_cost,
 }
-TOLLS: Final[dict[str, Callable[[str], int]]] = {
-    **dict.fromkeys(("lowerAscii", "upperAscii", "substring", "trim", "matches"), _once),
-    **dict.fromkeys(("replace", "split"), _twice),
-    **dict.fromkeys(("indexOf", "lastIndexOf"), _traversal),
+COST_HOOKS: Final[dict[str, Callable[[str], int]]] = {
+    **dict.fromkeys(("lowerAscii", "upperAscii", "substring", "trim", "matches"), _one_pass_cost),
+    **dict.fromkeys(("replace", "split"), _two_pass_cost),
+    **dict.fromkeys(("indexOf", "lastIndexOf"), _traversal_cost),
 }
 """The cost of each built-in string function. It depends only on the receiver string, not on the arguments."""
 
 
-def metered(name: str, function: Callable[..., Any], plain: Callable[[Any], Any]) -> Callable[..., Any]:
-    """Wrap a Kubernetes CEL function so that each call is charged. `plain` converts arguments to Python values."""
+def with_cost_tracking(
+    name: str, function: Callable[..., Any], to_python: Callable[[Any], Any]
+) -> Callable[..., Any]:
+    """Wrap a Kubernetes CEL function so that each call is charged. `to_python` converts arguments to Python
+    values.
+    """
     cost = _COSTS.get(name)
     if cost is None:
         return function
 
     def paying(*arguments: Any) -> Any:
         if _METER.get() is not None:
-            charge(cost(*map(plain, arguments)))
+            charge_cost(cost(*map(to_python, arguments)))
         return function(*arguments)
 
     return paying
 
 
-def declarations(cel: Any) -> list[Any]:
+def cost_hook_declarations(cel: Any) -> list[Any]:
     """Return the declarations of the `…_toll` functions, which charge for a string call, for `cel.NewEnv`."""
 
     def toll(name: str) -> Any:
         def paying(text: str) -> str:
-            charge(TOLLS[name](text))
+            charge_cost(COST_HOOKS[name](text))
             return text
 
         # The result type is dyn because a function declared to return a string cannot return one with a NUL.
-        overload = cel.Overload(name + TOLL, cel.Type.DYN, [cel.Type.STRING], True, giving_whole(paying))
-        return cel.FunctionDecl(name + TOLL, [overload])
+        overload = cel.Overload(
+            name + COST_HOOK_SUFFIX, cel.Type.DYN, [cel.Type.STRING], True, preserve_nul_in_result(paying)
+        )
+        return cel.FunctionDecl(name + COST_HOOK_SUFFIX, [overload])
 
-    return [toll(name) for name in TOLLS]
+    return [toll(name) for name in COST_HOOKS]

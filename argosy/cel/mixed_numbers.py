@@ -19,12 +19,12 @@ _MISSING: Final = re.compile(
 )
 
 
-def is_missing(fault: str) -> bool:
+def is_mixed_comparison_error(error_message: str) -> bool:
     """Return whether a compile error is about a comparison between different numeric types."""
-    return _MISSING.search(fault) is not None
+    return _MISSING.search(error_message) is not None
 
 
-def declarations() -> str:
+def comparison_config_yaml() -> str:
     """Return library configuration (YAML) that redeclares the standard comparisons and adds the mixed ones."""
     lines = ["stdlib:", "  exclude_functions:", *(f"  - name: '{operator}'" for operator in _OPERATORS), "functions:"]
     for operator, name in _OPERATORS.items():

@@ -1,8 +1,8 @@
 """CEL named formats: `format.dns1123Label().validate(text)` returns optional.none() or a list of errors.
 
-Custom functions cannot return optional values in this CEL library. So `validate` returns a plain list, and `expand`
-wraps each call in `optional.ofNonZeroValue(…)` before the expression is compiled. This only works where the call
-names the format directly, so `format.named(text)` is not supported.
+Custom functions cannot return optional values in this CEL library. So `validate` returns a plain list, and
+`wrap_validate_calls` wraps each call in `optional.ofNonZeroValue(…)` before the expression is compiled. This only
+works where the call names the format directly, so `format.named(text)` is not supported.
 
 Upstream: k8s.io/apiserver `pkg/cel/library/format.go`.
 """
@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.cel.string_formats import FORMATS
+from argosy.cel.string_formats import FORMAT_CHECKS
 from argosy.objects import names
 
 _OPENING: Final = "optional.ofNonZeroValue("
@@ -23,7 +23,7 @@ _TOKEN: Final = re.compile(
     r"""|(?P<call>(?<![\w.])format\s*\.\s*\w+\s*\(\s*\)\s*\.\s*validate\s*\()|(?P<open>\()|(?P<close>\))"""
 )
 _ENDS: Final = {quote: re.compile(rf"(?:\\.|[^\\])*?{quote}", re.DOTALL) for quote in ('"', "'", '"""', "'''")}
-_FAULT: Final = re.compile(r"<input>:(?P<line>\d+):(?P<column>\d+)(?P<rest>.*)\n \| .*\n \| \.*\^")
+_ERROR_POSITION: Final = re.compile(r"<input>:(?P<line>\d+):(?P<column>\d+)(?P<rest>.*)\n \| .*\n \| \.*\^")
 
 
 def _prefix(check: Callable[[str], list[str]]) -> Callable[[str], list[str]]:
@@ -31,53 +31,55 @@ def _prefix(check: Callable[[str], list[str]]) -> Callable[[str], list[str]]:
     return lambda text: check(text[:-2] + "a" if len(text) > 1 and text.endswith("-") else text)
 
 
-def _fits(form: str, message: str) -> Callable[[str], list[str]]:
-    return lambda text: [] if FORMATS[form](text) else [message]
+def _format_validator(form: str, message: str) -> Callable[[str], list[str]]:
+    return lambda text: [] if FORMAT_CHECKS[form](text) else [message]
 
 
-CHECKS: Final[dict[str, Callable[[str], list[str]]]] = {
-    "dns1123Label": names.check_label,
-    "dns1123Subdomain": names.check_subdomain,
-    "dns1035Label": names.check_label_1035,
+FORMAT_VALIDATORS: Final[dict[str, Callable[[str], list[str]]]] = {
+    "dns1123Label": names.check_dns_label,
+    "dns1123Subdomain": names.check_dns_subdomain,
+    "dns1035Label": names.check_dns1035_label,
     "qualifiedName": names.check_qualified_name,
-    "dns1123LabelPrefix": _prefix(names.check_label),
-    "dns1123SubdomainPrefix": _prefix(names.check_subdomain),
-    "dns1035LabelPrefix": _prefix(names.check_label_1035),
+    "dns1123LabelPrefix": _prefix(names.check_dns_label),
+    "dns1123SubdomainPrefix": _prefix(names.check_dns_subdomain),
+    "dns1035LabelPrefix": _prefix(names.check_dns1035_label),
     "labelValue": names.check_label_value,
-    "uri": _fits("uri", "invalid URI for request"),
-    "uuid": _fits("uuid", "does not match the UUID format"),
-    "byte": _fits("byte", "invalid base64"),
-    "date": _fits("date", "invalid date"),
-    "datetime": _fits("datetime", "invalid datetime"),
+    "uri": _format_validator("uri", "invalid URI for request"),
+    "uuid": _format_validator("uuid", "does not match the UUID format"),
+    "byte": _format_validator("byte", "invalid base64"),
+    "date": _format_validator("date", "invalid date"),
+    "datetime": _format_validator("datetime", "invalid datetime"),
 }
 
 
 @dataclass
-class Expansion:
-    """A rewritten expression with its original. `added` holds the offset in `text` and length of each insertion."""
+class RewrittenExpression:
+    """A rewritten expression with its original. `insertions` holds the offset in `text` and length of each
+    insertion.
+    """
 
     text: str
     original: str
-    added: list[tuple[int, int]] = field(default_factory=list)
+    insertions: list[tuple[int, int]] = field(default_factory=list)
 
-    def original_places(self, message: str) -> str:
+    def restore_error_positions(self, message: str) -> str:
         """Rewrite a compile error so that its positions and quoted lines refer to the original expression."""
-        return _FAULT.sub(self._place, message) if self.added else message
+        return _ERROR_POSITION.sub(self._restore_position, message) if self.insertions else message
 
-    def _place(self, match: re.Match[str]) -> str:
+    def _restore_position(self, match: re.Match[str]) -> str:
         line, column = int(match["line"]), int(match["column"])
         start = sum(len(each) + 1 for each in self.text.split("\n")[: line - 1])
-        column -= sum(length for offset, length in self.added if start <= offset < start + column - 1)
+        column -= sum(length for offset, length in self.insertions if start <= offset < start + column - 1)
         written = self.original.split("\n")[line - 1]
         return f"<input>:{line}:{column}{match['rest']}\n | {written}\n | {'.' * (column - 1)}^"
 
 
-def expand(text: str) -> Expansion:
+def wrap_validate_calls(text: str) -> RewrittenExpression:
     """Wrap each `format.NAME().validate(…)` call in `optional.ofNonZeroValue(…)`.
 
     The text is left unchanged if it has no such call, or has unbalanced parentheses or quotes.
     """
-    unchanged, result = Expansion(text, text), Expansion("", text)
+    unchanged, result = RewrittenExpression(text, text), RewrittenExpression("", text)
     if "validate" not in text:
         return unchanged
     parts: list[str] = []
@@ -99,7 +101,7 @@ def expand(text: str) -> Expansion:
             upto = token.start() if token["call"] else at
             parts += text[done:upto], extra
             length += upto - done
-            result.added.append((length, len(extra)))
+            result.insertions.append((length, len(extra)))
             length += len(extra)
             done = upto
     result.text = "".join(parts) + text[done:]

@@ -12,7 +12,7 @@ from typing import Any
 import orjson
 
 
-def whole(value: Any) -> Any:
+def wrap_nul_strings(value: Any) -> Any:
     """Return `value` with every string that contains a NUL wrapped in a StringValue.
 
     Raises ValueError if a map key contains a NUL, because keys cannot be wrapped.
@@ -25,9 +25,9 @@ def whole(value: Any) -> Any:
     return _wrapped(value)
 
 
-def giving_whole(function: Callable[..., Any]) -> Callable[..., Any]:
+def preserve_nul_in_result(function: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap a CEL function so that NUL characters in its result are preserved."""
-    return lambda *arguments: whole(function(*arguments))
+    return lambda *arguments: wrap_nul_strings(function(*arguments))
 
 
 def _wrapped(value: Any) -> Any:

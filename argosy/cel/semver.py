@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 from typing import Final
 
-Key = tuple[int, int, int, bool, tuple[tuple[bool, int, str], ...]]
+SemverKey = tuple[int, int, int, bool, tuple[tuple[bool, int, str], ...]]
 """A sort key: major, minor, patch, whether it is a release (pre-releases sort first), and pre-release identifiers."""
 
 _NUMBER: Final = r"(0|[1-9][0-9]{0,18})"
-_EARLIER: Final = r"(?:0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
+_PRERELEASE: Final = r"(?:0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
 _VERSION: Final = re.compile(
-    rf"{_NUMBER}\.{_NUMBER}\.{_NUMBER}(?:-({_EARLIER}(?:\.{_EARLIER})*))?(?:\+[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?"
+    rf"{_NUMBER}\.{_NUMBER}\.{_NUMBER}(?:-({_PRERELEASE}(?:\.{_PRERELEASE})*))?(?:\+[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?"
 )
 
 
-def parse(text: str) -> Key:
+def parse(text: str) -> SemverKey:
     """Return the sort key of a semantic version. Raises ValueError if it is invalid."""
     match = _VERSION.fullmatch(text)
     if match is None:
@@ -28,7 +28,7 @@ def parse(text: str) -> Key:
     return int(match[1]), int(match[2]), int(match[3]), not earlier, earlier
 
 
-def normal(text: str) -> str:
+def normalize(text: str) -> str:
     """Normalize a version: remove a leading `v` and leading zeros, and add a missing minor or patch number.
 
     Raises ValueError if a version with fewer than three numbers has pre-release or build metadata.

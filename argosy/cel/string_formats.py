@@ -110,7 +110,7 @@ def _cidr(text: str) -> bool:
     return "/" in text and _parses(lambda item: ipaddress.ip_network(item, strict=False), text)
 
 
-FORMATS: Final[dict[str, Callable[[str], bool]]] = {
+FORMAT_CHECKS: Final[dict[str, Callable[[str], bool]]] = {
     "bsonobjectid": _matches(r"[0-9a-fA-F]{24}"),
     "byte": _byte,
     "cidr": _cidr,
@@ -127,8 +127,8 @@ FORMATS: Final[dict[str, Callable[[str], bool]]] = {
     "isbn": lambda text: _isbn(10)(text) or _isbn(13)(text),
     "isbn10": _isbn(10),
     "isbn13": _isbn(13),
-    "k8s-long-name": lambda text: not names.check_subdomain(text),
-    "k8s-short-name": lambda text: not names.check_label(text),
+    "k8s-long-name": lambda text: not names.check_dns_subdomain(text),
+    "k8s-short-name": lambda text: not names.check_dns_label(text),
     "mac": _matches(
         r"([0-9a-fA-F]{2}[:-]){5}([0-9a-fA-F]{2}[:-]?){0,3}[0-9a-fA-F]{2}|([0-9a-fA-F]{4}\.){2}[0-9a-fA-F]{4}"
     ),
@@ -141,20 +141,24 @@ FORMATS: Final[dict[str, Callable[[str], bool]]] = {
     "uuid4": _uuid("4"),
     "uuid5": _uuid("5"),
 }
-_OF_NUMBERS: Final = {"integer": ("int32", "int64"), "number": ("float", "double")}
+_NUMERIC_FORMATS: Final = {"integer": ("int32", "int64"), "number": ("float", "double")}
 
 
-def is_known(name: str, type_: str) -> bool:
+def is_known_format(name: str, type_: str) -> bool:
     """Return whether `name` is a known format for the type. String format names ignore dashes and case."""
-    return normal(name) in _BY_NORMAL if type_ in ("", "string") else name in _OF_NUMBERS.get(type_, ())
+    return (
+        normalize_format_name(name) in _BY_NORMALIZED_NAME
+        if type_ in ("", "string")
+        else name in _NUMERIC_FORMATS.get(type_, ())
+    )
 
 
-def normal(name: str) -> str:
+def normalize_format_name(name: str) -> str:
     return name.replace("-", "").lower()
 
 
-_BY_NORMAL: Final = {normal(name): check for name, check in FORMATS.items()}
+_BY_NORMALIZED_NAME: Final = {normalize_format_name(name): check for name, check in FORMAT_CHECKS.items()}
 
 
-def check_of(name: str) -> Callable[[str], bool] | None:
-    return _BY_NORMAL.get(normal(name))
+def get_format_check(name: str) -> Callable[[str], bool] | None:
+    return _BY_NORMALIZED_NAME.get(normalize_format_name(name))

@@ -17,11 +17,11 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from argosy.base import places
-from argosy.base.errors import UserError, message_of
+from argosy.base import well_known
+from argosy.base.errors import UserError, describe_error
 from argosy.cli import ctrl_c
 from argosy.cli.help_layout import ALIASES, GroupedCommands
-from argosy.cli.options import own_name, version_line
+from argosy.cli.options import program_name, version_line
 
 COMMANDS: Final = {
     "up": "clusters",
@@ -57,18 +57,18 @@ COMMANDS: Final = {
 """Maps each command to its directory, in the order of the reference page. The module is named after the command, with
 _ for -.
 """
-_ABOUT_FILES: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EISDIR, errno.ENOTDIR)
+_FIXABLE_FILE_ERRNOS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EISDIR, errno.ENOTDIR)
 """File errors that a user can fix: a full disk, a read-only filesystem, or a directory and a file mixed up."""
 
 
 SUDO_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 """The PATH that Debian's sudo searches."""
-_STARTING: Final = ("up", "start", "server", "join")
-INTERRUPTED: Final = 130
+_START_COMMANDS: Final = ("up", "start", "server", "join")
+EXIT_INTERRUPTED: Final = 130
 """The exit code after Ctrl-C, by shell convention."""
 
 
-class Group(GroupedCommands):
+class RootCommandGroup(GroupedCommands):
     """The top-level command group, which prints a message instead of a traceback on Ctrl-C."""
 
     def invoke(self, ctx: Any) -> Any:
@@ -77,17 +77,17 @@ class Group(GroupedCommands):
                 return super().invoke(ctx)
         except KeyboardInterrupt:
             print("\nInterrupted.", file=sys.stderr)
-            if ctx.invoked_subcommand in _STARTING:
-                up, down = (f"`{own_name()} {command}{_which(sys.argv)}`" for command in ("up", "down"))
+            if ctx.invoked_subcommand in _START_COMMANDS:
+                up, down = (f"`{program_name()} {command}{_name_flag(sys.argv)}`" for command in ("up", "down"))
                 print(
                     f"The parts that already started are still running. Run {up} to continue, or {down} to "
                     "delete them.",
                     file=sys.stderr,
                 )
-            raise typer.Exit(INTERRUPTED) from None
+            raise typer.Exit(EXIT_INTERRUPTED) from None
 
 
-def _which(arguments: Sequence[str]) -> str:
+def _name_flag(arguments: Sequence[str]) -> str:
     """Return the `--name` flag from the arguments, if any, for use in a suggested command."""
     for at, argument in enumerate(arguments):
         if argument == "--name":
@@ -97,11 +97,11 @@ def _which(arguments: Sequence[str]) -> str:
     return ""
 
 
-def app_of(commands: Iterable[str] = COMMANDS) -> typer.Typer:
+def build_app(commands: Iterable[str] = COMMANDS) -> typer.Typer:
     """Build the Typer application with the given commands."""
     app = typer.Typer(
         name="argosy",
-        cls=Group,
+        cls=RootCommandGroup,
         help="Kubernetes in Python. Start a cluster on one machine with `up`, or across several machines with"
         " `server` and `join`.",
         epilog="Run `argosy help COMMAND` to see the options of a command.",
@@ -116,8 +116,8 @@ def app_of(commands: Iterable[str] = COMMANDS) -> typer.Typer:
     return app
 
 
-def _print_version(is_asked: bool) -> None:
-    if is_asked:
+def _print_version(is_requested: bool) -> None:
+    if is_requested:
         print(version_line())
         raise typer.Exit
 
@@ -130,7 +130,7 @@ def _main(
     """Declare the global options. Without this callback, Typer would run a lone command without its name."""
 
 
-def asked_for(arguments: Sequence[str]) -> Sequence[str]:
+def commands_to_load(arguments: Sequence[str]) -> Sequence[str]:
     """Return the commands to load: the one that the arguments name, or all for `help` and for unknown names."""
     first = arguments[0] if arguments else ""
     name = ALIASES.get(first, (first,))[0]
@@ -141,48 +141,48 @@ def run() -> None:
     """Run the command named in `sys.argv` and exit."""
     # A user's PATH may lack the directories that hold system tools.
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
-    os.environ.update(places.SAFE)
+    os.environ.update(well_known.SAFE_PATH_ENV)
     if sys.argv[1:2] and sys.argv[1] not in COMMANDS and sys.argv[1] not in ALIASES:
-        _answer_kinds_command(sys.argv[1:])
+        _suggest_for_kind_command(sys.argv[1:])
     try:
-        app_of(asked_for(sys.argv[1:]))()
+        build_app(commands_to_load(sys.argv[1:]))()
     except ModuleNotFoundError as error:
-        from argosy.base import extra
+        from argosy.base import optional_dependencies
 
-        if (error.name or "").partition(".")[0] not in extra.MODULES:
+        if (error.name or "").partition(".")[0] not in optional_dependencies.CLUSTER_MODULES:
             raise
-        print(f"argosy: {extra.advice()}", file=sys.stderr)
+        print(f"argosy: {optional_dependencies.missing_dependency_message()}", file=sys.stderr)
         sys.exit(1)
     except Exception as error:
-        if not _is_for_users(error):
+        if not _is_user_error(error):
             raise
         sys.stdout.flush()
-        said = describe(error)
-        print(f"argosy: {said}{_sudo_line() if said.endswith('sudo') else ''}", file=sys.stderr)
+        message = format_error(error)
+        print(f"argosy: {message}{_sudo_line() if message.endswith('sudo') else ''}", file=sys.stderr)
         sys.exit(1)
 
 
-def _answer_kinds_command(arguments: Sequence[str]) -> None:
+def _suggest_for_kind_command(arguments: Sequence[str]) -> None:
     """If the arguments are a kind command, print Argosy's equivalent and exit with 2, as for any unknown command."""
     from argosy.cli.clusters import kind_commands
 
-    if arguments[0] in kind_commands.VERBS:
-        print(f"argosy: {kind_commands.hint(arguments, os.environ)}", file=sys.stderr)
+    if arguments[0] in kind_commands.KIND_VERBS:
+        print(f"argosy: {kind_commands.suggest_equivalent(arguments, os.environ)}", file=sys.stderr)
         sys.exit(2)
 
 
-def _is_for_users(error: Exception) -> bool:
+def _is_user_error(error: Exception) -> bool:
     """Return whether the user can fix the error. Any other error is a bug and keeps its traceback."""
     if isinstance(error, UserError | ValueError | PermissionError | FileNotFoundError):
         return True
-    return isinstance(error, OSError) and error.errno in _ABOUT_FILES
+    return isinstance(error, OSError) and error.errno in _FIXABLE_FILE_ERRNOS
 
 
-def describe(error: Exception) -> str:
+def format_error(error: Exception) -> str:
     """Return an error's message. For an OSError, show the file name instead of the error number."""
     if isinstance(error, OSError) and error.strerror:
         return f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-    return message_of(error)
+    return describe_error(error)
 
 
 def _sudo_line() -> str:

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-AGAIN_S: Final = 0.05
+RESEND_DELAY_S: Final = 0.05
 """The delay before a dropped SIGINT is sent again, by which time the finalizer that dropped it has returned."""
 
 
@@ -26,7 +26,7 @@ def as_keyboard_interrupt() -> Iterator[None]:
         if what.exc_type is not KeyboardInterrupt:
             usual(what)
             return
-        again = threading.Timer(AGAIN_S, signal.pthread_kill, (threading.main_thread().ident, signal.SIGINT))
+        again = threading.Timer(RESEND_DELAY_S, signal.pthread_kill, (threading.main_thread().ident, signal.SIGINT))
         again.daemon = True
         again.start()
 

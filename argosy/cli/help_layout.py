@@ -38,12 +38,12 @@ FLAG_HEADINGS: Final = {
 """Shared by `up`, `server` and `join`, so that a flag is under the same heading in each of them."""
 
 
-def summary(text: str | None) -> str:
+def first_paragraph(text: str | None) -> str:
     """Return the first paragraph of a help text on one line."""
     return " ".join(inspect.cleandoc(text or "").partition("\n\n")[0].split())
 
 
-def grouped(names: Iterable[str], headings: Mapping[str, str], fallback: str) -> dict[str, list[str]]:
+def group_by_heading(names: Iterable[str], headings: Mapping[str, str], fallback: str) -> dict[str, list[str]]:
     """Sort the names under their headings, and any others under `fallback`. Empty headings are left out."""
     given = list(names)
     groups = {heading: [name for name in text.split() if name in given] for heading, text in headings.items()}
@@ -62,26 +62,26 @@ class GroupedCommands(TyperGroup):
         return super().resolve_command(ctx, [*ALIASES.get(args[0], args[:1]), *args[1:]])
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
-        for heading, names in grouped(self.commands, COMMAND_HEADINGS, "Other commands").items():
-            _write(formatter, heading, [(name, summary(self.commands[name].help)) for name in names])
+        for heading, names in group_by_heading(self.commands, COMMAND_HEADINGS, "Other commands").items():
+            _write(formatter, heading, [(name, first_paragraph(self.commands[name].help)) for name in names])
         aliases = [(name, f"Same as `argosy {' '.join(words)}`.") for name, words in ALIASES.items()]
         _write(formatter, "Aliases", aliases)
 
 
-class GroupedFlags(TyperCommand):
+class GroupedFlagsCommand(TyperCommand):
     """A command with many flags, which lists them under `FLAG_HEADINGS`."""
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         rows = {max(item.opts, key=len): row for item in self.get_params(ctx) if (row := item.get_help_record(ctx))}
         _write(formatter, "Arguments", [rows.pop(name) for name in list(rows) if not name.startswith("-")])
-        for heading, names in grouped(rows, FLAG_HEADINGS, "Other options").items():
+        for heading, names in group_by_heading(rows, FLAG_HEADINGS, "Other options").items():
             _write(formatter, heading, [rows[name] for name in names])
 
 
 def _set_summaries(group: Any) -> None:
     """Set `short_help` on all commands below the group, because Click truncates the one that it derives."""
     for command in getattr(group, "commands", {}).values():
-        command.short_help = summary(command.help)
+        command.short_help = first_paragraph(command.help)
         _set_summaries(command)
 
 

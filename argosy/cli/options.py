@@ -11,17 +11,17 @@ from typing import Annotated, Any, TypeVar
 
 import typer
 
-from argosy.base.places import KUBECONFIG_VARIABLE
-from argosy.base.places import NAME_VARIABLE as NAME_VARIABLE
+from argosy.base.well_known import CLUSTER_NAME_ENV_VAR as CLUSTER_NAME_ENV_VAR
+from argosy.base.well_known import KUBECONFIG_ENV_VAR
 
-Flags = TypeVar("Flags")
+OptionsT = TypeVar("OptionsT")
 
 
-def known_clusters() -> list[str]:
+def complete_cluster_names() -> list[str]:
     """Return the cluster names for shell completion."""
     from argosy.deploy.spec import cluster
 
-    return cluster.clusters()
+    return cluster.list_clusters()
 
 
 def _use_kubeconfig(file: str) -> str:
@@ -32,7 +32,7 @@ def _use_kubeconfig(file: str) -> str:
     if os.pathsep in file:
         raise ValueError(f"--kubeconfig {file}: expected one file; only the KUBECONFIG variable can list several")
     if file:
-        os.environ[KUBECONFIG_VARIABLE] = os.path.abspath(os.path.expanduser(file))
+        os.environ[KUBECONFIG_ENV_VAR] = os.path.abspath(os.path.expanduser(file))
     return file
 
 
@@ -40,7 +40,7 @@ KubeconfigOption = Annotated[
     str,
     typer.Option(
         "--kubeconfig",
-        envvar=KUBECONFIG_VARIABLE,
+        envvar=KUBECONFIG_ENV_VAR,
         callback=_use_kubeconfig,
         help="Kubeconfig file to update instead of your default one.",
     ),
@@ -55,11 +55,11 @@ def _use_wait(context: typer.Context, duration: str) -> str:
     if duration:
         from argosy.deploy.linux import time_limits
 
-        asked_s, least_s = seconds(duration, "--wait"), time_limits.DEFAULT_WAIT_S
-        if asked_s < least_s:
+        requested_s, least_s = parse_duration_flag(duration, "--wait"), time_limits.DEFAULT_WAIT_S
+        if requested_s < least_s:
             waits = "until every node is Ready" if context.info_name == "up" else "until it is done"
             print(f"Note: --wait {duration}: `{context.info_name}` always waits {waits}, up to {least_s:g} s.")
-        context.with_resource(time_limits.extended(max(asked_s, least_s)))
+        context.with_resource(time_limits.extended_timeouts(max(requested_s, least_s)))
     return duration
 
 
@@ -73,13 +73,16 @@ WaitOption = Annotated[
     ),
 ]
 NameOption = Annotated[
-    str, typer.Option("--name", envvar=NAME_VARIABLE, autocompletion=known_clusters, help="Name of the cluster.")
+    str,
+    typer.Option(
+        "--name", envvar=CLUSTER_NAME_ENV_VAR, autocompletion=complete_cluster_names, help="Name of the cluster."
+    ),
 ]
 OutputOption = Annotated[str, typer.Option("-o", "--output", help="Output format: text or json.")]
 DEFAULT_NAME = "argosy"
 
 
-def command_of(options: Callable[..., Flags], run: Callable[[Flags], None]) -> Callable[..., None]:
+def command_from_dataclass(options: Callable[..., OptionsT], run: Callable[[OptionsT], None]) -> Callable[..., None]:
     """Build a Typer command whose flags are the fields of the dataclass `options`. `run` receives an instance."""
 
     def command(**flags: Any) -> None:
@@ -91,13 +94,13 @@ def command_of(options: Callable[..., Flags], run: Callable[[Flags], None]) -> C
 
 
 def check_root() -> None:
-    """Raise NotReady unless the user is root. It can serve as the callback of a command group."""
+    """Raise PreflightError unless the user is root. It can serve as the callback of a command group."""
     from argosy.deploy.machine import preflight
 
     preflight.check_root()
 
 
-def own_name() -> str:
+def program_name() -> str:
     """Return how to invoke this program: `argosy` if PATH finds it, otherwise the path of its script."""
     script = os.path.abspath(sys.argv[0])
     found = shutil.which("argosy")
@@ -106,7 +109,7 @@ def own_name() -> str:
     return os.path.relpath(script) if script.startswith(os.getcwd() + "/") else script
 
 
-def no_logs(name: str) -> str:
+def no_logs_message(name: str) -> str:
     """Return the error message for a cluster that has no logs because it does not exist."""
     if os.geteuid() == 0:
         return f"there is no cluster {name!r} and no logs of one"
@@ -117,23 +120,23 @@ def version_line() -> str:
     """Return the line that `argosy --version` prints."""
     from importlib.metadata import version
 
-    from argosy.control_plane.apiserver.types.schema.catalog import RELEASE
+    from argosy.control_plane.apiserver.types.schema.catalog import KUBERNETES_VERSION
 
-    return f"argosy {version('argosy')}, with the API of Kubernetes {RELEASE[0]}.{RELEASE[1]}"
+    return f"argosy {version('argosy')}, with the API of Kubernetes {KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}"
 
 
-def check_output(output: str) -> bool:
+def is_json_output(output: str) -> bool:
     """Return whether `--output` selects JSON. Raises ValueError unless it is text or json."""
     if output not in ("text", "json"):
         raise ValueError(f"--output {output}: must be text or json")
     return output == "json"
 
 
-def seconds(text: str, flag: str) -> float:
+def parse_duration_flag(text: str, flag: str) -> float:
     """Parse a Go duration such as 1m30s into seconds. Raises ValueError that names the flag."""
     from argosy.objects import durations
 
     try:
-        return durations.parse_go(text)
+        return durations.parse_go_duration(text)
     except ValueError:
         raise ValueError(f"{flag} {text}: expected a duration such as 10s, 200ms or 1m30s") from None

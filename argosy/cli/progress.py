@@ -42,5 +42,5 @@ class Progress:
         if stop is not None:
             stop()
 
-    def total_s(self) -> float:
+    def elapsed_s(self) -> float:
         return self._clock.monotonic() - self._begun_s

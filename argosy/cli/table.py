@@ -8,7 +8,7 @@ import sys
 from collections.abc import Sequence
 
 GREEN, YELLOW, RED = 32, 33, 31
-COLOURS = {
+STATE_COLOURS = {
     **dict.fromkeys(("running", "ok", "Ready"), GREEN),
     **dict.fromkeys(("waiting", "starting", "stopping", "stopped", "Unknown"), YELLOW),
     **dict.fromkeys(("unhealthy", "certificate ended", "NotReady", "Crashed", "leftovers"), RED),
@@ -16,10 +16,10 @@ COLOURS = {
 """The ANSI colour code for each state."""
 
 
-def table(lines: Sequence[tuple[str, ...]], spare: Sequence[str] = ()) -> None:
+def print_table(lines: Sequence[tuple[str, ...]], droppable: Sequence[str] = ()) -> None:
     """Print rows as aligned columns. The first row is the header.
 
-    If the terminal is too narrow, the gaps shrink and the `spare` columns are dropped in the order given.
+    If the terminal is too narrow, the gaps shrink and the `droppable` columns are dropped in the order given.
     """
     gap, columns = 3, list(range(len(lines[0])))
     widths = [max(len(line[column]) for line in lines) for column in columns]
@@ -30,7 +30,7 @@ def table(lines: Sequence[tuple[str, ...]], spare: Sequence[str] = ()) -> None:
             return sum(widths[column] + gap for column in columns) - gap
 
         gap = 3 if width() <= room else 1
-        for name in spare:
+        for name in droppable:
             if width() > room and name in lines[0]:
                 columns.remove(lines[0].index(name))
     for line in lines:
@@ -39,7 +39,7 @@ def table(lines: Sequence[tuple[str, ...]], spare: Sequence[str] = ()) -> None:
 
 
 def _coloured(cell: str, width: int) -> str:
-    colour = COLOURS.get(cell)
+    colour = STATE_COLOURS.get(cell)
     padding = " " * (width - len(cell))
     has_colours = sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
     return f"\x1b[{colour}m{cell}\x1b[0m{padding}" if colour and has_colours else cell + padding

@@ -14,14 +14,14 @@ from typing import Any, Final
 from argosy import yaml_io
 from argosy.base.errors import UserError
 
-Path = tuple[str | int, ...]
+FieldPath = tuple[str | int, ...]
 """The keys and list indexes that lead from the document's root to a value."""
 STANDARD_INPUT: Final = "-"
-MAX_BYTES: Final = 4 << 20
+MAX_FILE_BYTES: Final = 4 << 20
 _START: Final = yaml_io.Position(1)
 
 
-class Mistake(UserError, ValueError):
+class ConfigFileError(UserError, ValueError):
     """An invalid configuration. The message names the file, line and field."""
 
 
@@ -36,20 +36,20 @@ class Document:
     source: tuple[str, int] | None = field(default=None, compare=False, repr=False)
     """The file's text and this document's index in it."""
 
-    def where(self, path: Path) -> str:
+    def format_location(self, path: FieldPath) -> str:
         """Return the location of `path` for an error message, such as `cluster.yaml line 7, nodes[0].role`."""
-        place = f"{shown(self.file)} line {self._positions(path)[-1].line}"
-        return f"{place}, {dotted(path)}" if path else place
+        place = f"{display_name(self.file)} line {self._positions(path)[-1].line}"
+        return f"{place}, {format_field_path(path)}" if path else place
 
-    def spelling(self, path: Path, value: object) -> str:
+    def original_spelling(self, path: FieldPath, value: object) -> str:
         """Return the scalar `value` at `path` as the file spells it: `1.10` and `y`, not `1.1` and `true`."""
         if isinstance(value, str):
             return value
         found = self._positions(path)
-        spelled = found[-1].spelling if len(found) > len(path) else ""
+        spelled = found[-1].source_text if len(found) > len(path) else ""
         return spelled or (str(value).lower() if isinstance(value, bool) else str(value))
 
-    def _positions(self, path: Path) -> list[yaml_io.Position]:
+    def _positions(self, path: FieldPath) -> list[yaml_io.Position]:
         """Return the positions from the root along `path`, as far as the file has it."""
         found = [self.position]
         for part in path:
@@ -58,23 +58,23 @@ class Document:
             found.append(position)
         return found
 
-    def as_written(self) -> Any:
+    def data_as_text(self) -> Any:
         """Return the data with every key and every scalar but null as the text that the file has."""
         if self.source is None:
             return self.data
         text, index = self.source
-        return next(islice(yaml_io.parse(text, as_written=True), index, None)).data
+        return next(islice(yaml_io.parse_documents(text, as_written=True), index, None)).data
 
-    def beside(self, path: str) -> str:
+    def resolve_path(self, path: str) -> str:
         """Return the absolute form of a path in the file. As in kind, it is relative to the working directory."""
         return os.path.abspath(os.path.expanduser(path))
 
 
-def shown(file: str) -> str:
+def display_name(file: str) -> str:
     return "standard input" if file == STANDARD_INPUT else file
 
 
-def dotted(path: Path) -> str:
+def format_field_path(path: FieldPath) -> str:
     """Format a path in dotted notation, such as `nodes[0].labels`."""
     text = ""
     for part in path:
@@ -85,44 +85,45 @@ def dotted(path: Path) -> str:
 def read_text(file: str) -> str:
     """Read a file, or standard input for `-`, as text.
 
-    Raises Mistake if it is too large or cannot be decoded, and OSError (which names the file) if it cannot be read.
+    Raises ConfigFileError if it is too large or cannot be decoded, and OSError (which names the file) if it cannot be
+    read.
     """
     if file == STANDARD_INPUT:
-        data = sys.stdin.buffer.read(MAX_BYTES + 1)
+        data = sys.stdin.buffer.read(MAX_FILE_BYTES + 1)
     else:
         with open(file, "rb") as opened:
-            data = opened.read(MAX_BYTES + 1)
-    return decoded(file, data)
+            data = opened.read(MAX_FILE_BYTES + 1)
+    return decode_text(file, data)
 
 
-def decoded(file: str, data: bytes) -> str:
-    """Decode a file's contents. Raises Mistake if they exceed `MAX_BYTES` or are not valid text."""
-    if len(data) > MAX_BYTES:
-        raise Mistake(f"{shown(file)}: larger than {MAX_BYTES >> 20} MiB")
+def decode_text(file: str, data: bytes) -> str:
+    """Decode a file's contents. Raises ConfigFileError if they exceed `MAX_FILE_BYTES` or are not valid text."""
+    if len(data) > MAX_FILE_BYTES:
+        raise ConfigFileError(f"{display_name(file)}: larger than {MAX_FILE_BYTES >> 20} MiB")
     try:
-        return yaml_io.decode(data)
+        return yaml_io.decode_text(data)
     except yaml_io.YamlError as error:
-        raise Mistake(f"{_place(file, error)}: {error.problem}") from None
+        raise ConfigFileError(f"{_place(file, error)}: {error.problem}") from None
 
 
-def documents(file: str, text: str) -> list[Document]:
+def parse_documents(file: str, text: str) -> list[Document]:
     """Parse `text` and return its non-empty documents.
 
-    Raises Mistake for invalid YAML, and for a duplicate key because one of its values would be lost.
+    Raises ConfigFileError for invalid YAML, and for a duplicate key because one of its values would be lost.
     """
     found = []
     try:
-        for index, parsed in enumerate(yaml_io.parse(text, with_positions=True)):
+        for index, parsed in enumerate(yaml_io.parse_documents(text, with_positions=True)):
             for duplicate in parsed.duplicates:
                 if duplicate.is_same_spelling:
-                    where = f"{shown(file)} line {duplicate.line}, {dotted(duplicate.path)}"
-                    raise Mistake(f"{where}: duplicate key, first set on line {duplicate.first_line}")
+                    where = f"{display_name(file)} line {duplicate.line}, {format_field_path(duplicate.path)}"
+                    raise ConfigFileError(f"{where}: duplicate key, first set on line {duplicate.first_line}")
             if parsed.data is not None:
                 found.append(Document(file, parsed.data, parsed.position, (text, index)))
     except yaml_io.YamlError as error:
-        raise Mistake(f"{_place(file, error)}: invalid YAML: {error.problem}") from None
+        raise ConfigFileError(f"{_place(file, error)}: invalid YAML: {error.problem}") from None
     return found
 
 
 def _place(file: str, error: yaml_io.YamlError) -> str:
-    return shown(file) if error.line is None else f"{shown(file)} line {error.line}"
+    return display_name(file) if error.line is None else f"{display_name(file)} line {error.line}"

@@ -4,41 +4,43 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.daemon.exposition import Lines, family, histogram
+from argosy.daemon.exposition import MetricLines, render_family, render_histogram
 from argosy.wire.histogram import Histogram
 
-BOUNDS: Final = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
+LATENCY_BUCKETS_S: Final = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
 """Upstream's latency buckets in seconds (component-base `metrics/prometheus/restclient`)."""
-FAILED: Final = "<error>"
+NO_RESPONSE_CODE: Final = "<error>"
 """Upstream's `code` label for a request that got no response."""
 MAX_HOSTS: Final = 100
-OTHERS: Final = "others"
+OTHER_HOSTS_LABEL: Final = "others"
 """The label for hosts beyond `MAX_HOSTS`. Users can configure any number of hosts."""
 
 
-class ClientCalls:
+class RestClientMetrics:
     def __init__(self) -> None:
         self._hosts: set[str] = set()
         self._requests: dict[tuple[str, str, str], int] = {}
-        self._seconds = Histogram(BOUNDS, ("verb", "host"))
+        self._seconds = Histogram(LATENCY_BUCKETS_S, ("verb", "host"))
 
-    def count(self, code: str, verb: str, host: str, seconds: float | None) -> None:
+    def record_request(self, code: str, verb: str, host: str, seconds: float | None) -> None:
         """Count one request. `seconds` is None for a long-running request, whose latency is not recorded."""
         if host not in self._hosts:
             if len(self._hosts) < MAX_HOSTS:
                 self._hosts.add(host)
             else:
-                host = OTHERS
+                host = OTHER_HOSTS_LABEL
         key = (code, verb, host)
         self._requests[key] = self._requests.get(key, 0) + 1
         if seconds is not None:
             self._seconds.observe(seconds, verb, host)
 
-    def families(self) -> list[Lines]:
+    def metric_families(self) -> list[MetricLines]:
         requests = "Number of HTTP requests, partitioned by status code, method, and host."
         return [
-            family("counter", "rest_client_requests_total", requests, self._requests, ("code", "method", "host")),
-            histogram(
+            render_family(
+                "counter", "rest_client_requests_total", requests, self._requests, ("code", "method", "host")
+            ),
+            render_histogram(
                 "rest_client_request_duration_seconds", "Request latency in seconds, by verb and host.", self._seconds
             ),
         ]

@@ -9,28 +9,28 @@ import ssl
 from collections.abc import Awaitable
 from typing import Protocol, TypeVar
 
-from argosy.daemon.client_calls import FAILED, ClientCalls
+from argosy.daemon.client_calls import NO_RESPONSE_CODE, RestClientMetrics
 from argosy.host import Clock
 from argosy.streaming import http1
 from argosy.streaming.http1 import HeaderList, Target
-from argosy.wire.http import MAX_BODY_BYTES, HttpClient, Request, Response, Sink
+from argosy.wire.http import MAX_BODY_BYTES, BodySink, HttpClient, Request, Response
 
-A = TypeVar("A", Response, http1.Response)
+ResponseT = TypeVar("ResponseT", Response, http1.Response)
 
 
-class Http(HttpClient, Protocol):
-    """An HTTP client that can also stream a response, such as `argosy.wire.http_pool.PooledHttp`."""
+class StreamingHttpClient(HttpClient, Protocol):
+    """An HTTP client that can also stream a response, such as `argosy.wire.http_pool.PooledHttpClient`."""
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
     ) -> http1.Response: ...
 
 
-class CountedHttp:
+class InstrumentedHttpClient:
     """An HTTP client that counts requests by host name, because the pod addresses behind a name keep changing."""
 
-    def __init__(self, http: Http, clock: Clock) -> None:
-        self.calls = ClientCalls()
+    def __init__(self, http: StreamingHttpClient, clock: Clock) -> None:
+        self.calls = RestClientMetrics()
         self._http = http
         self._clock = clock
 
@@ -42,10 +42,10 @@ class CountedHttp:
         tls: ssl.SSLContext | None = None,
         max_body_bytes: int = MAX_BODY_BYTES,
         server_name: str = "",
-        into: Sink | None = None,
+        into: BodySink | None = None,
     ) -> Response:
         """Send a request as `HttpClient.send` does, and count it."""
-        answering = self._http.send(
+        pending_response = self._http.send(
             request,
             timeout_s=timeout_s,
             tls=tls,
@@ -53,20 +53,20 @@ class CountedHttp:
             server_name=server_name,
             into=into,
         )
-        return await self._counted(answering, request.method, request.headers.get("Host", server_name))
+        return await self._record(pending_response, request.method, request.headers.get("Host", server_name))
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
     ) -> http1.Response:
         """Open a streaming request. It is counted when the response begins, because the body may never end."""
-        answering = self._http.open(target, method, path, headers, body)
-        return await self._counted(answering, method, dict(headers).get("Host", target.server_name))
+        pending_response = self._http.open(target, method, path, headers, body)
+        return await self._record(pending_response, method, dict(headers).get("Host", target.server_name))
 
-    async def _counted(self, answering: Awaitable[A], method: str, host: str) -> A:
-        begun_s, code = self._clock.monotonic(), FAILED
+    async def _record(self, pending_response: Awaitable[ResponseT], method: str, host: str) -> ResponseT:
+        begun_s, code = self._clock.monotonic(), NO_RESPONSE_CODE
         try:
-            answer = await answering
-            code = str(answer.status)
-            return answer
+            response = await pending_response
+            code = str(response.status)
+            return response
         finally:
-            self.calls.count(code, method, host, self._clock.monotonic() - begun_s)
+            self.calls.record_request(code, method, host, self._clock.monotonic() - begun_s)

@@ -9,7 +9,7 @@ from collections.abc import Coroutine
 from typing import Protocol
 
 from argosy.client import Client
-from argosy.daemon.api_calls import ApiCalls
+from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.tasks import background
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network, Tls
@@ -28,29 +28,31 @@ class ApiFlags(Protocol):
     def key(self) -> str: ...
 
 
-def client_of(flags: ApiFlags, field_manager: str, calls: ApiCalls | None = None) -> Client:
+def build_client(flags: ApiFlags, field_manager: str, calls: ApiCallMetrics | None = None) -> Client:
     """Return a client for the API servers in `flags`, counting its calls in `calls`. The caller must close it.
 
     Raises OSError if a TLS file cannot be read.
     """
     network: Network = Http2Network()
     tls = Tls.load(flags.ca, flags.certificate, flags.key) if flags.ca else None
-    return Client(calls.network(network) if calls else network, flags.api_servers, tls, field_manager=field_manager)
+    return Client(
+        calls.instrument_network(network) if calls else network, flags.api_servers, tls, field_manager=field_manager
+    )
 
 
-class Runs(Protocol):
+class Runnable(Protocol):
     async def run(self) -> None: ...
 
 
-async def together(*parts: Runs) -> None:
+async def run_together(*parts: Runnable) -> None:
     """Run all the parts concurrently until one fails."""
     async with asyncio.TaskGroup() as group:
         for part in parts:
             group.create_task(part.run())
 
 
-@background.owner
-async def until_signalled(work: Coroutine[object, object, None]) -> None:
+@background.owns_essential_tasks
+async def run_until_signal(work: Coroutine[object, object, None]) -> None:
     """Run `work` until it finishes, raises, or is cancelled by SIGTERM or SIGINT."""
     running = asyncio.ensure_future(work)
     loop = asyncio.get_running_loop()

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Final, Protocol, TypeVar
 
-from argosy.base.places import RELEASE
+from argosy.base.well_known import KUBERNETES_VERSION
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 _ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
@@ -21,7 +21,7 @@ _ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
 K = TypeVar("K", bound=tuple[str, ...])
 
 
-class Distribution(Protocol):
+class HistogramData(Protocol):
     """The parts of a Histogram that are needed to render it."""
 
     @property
@@ -31,11 +31,11 @@ class Distribution(Protocol):
     def rows(self) -> Iterable[tuple[tuple[str, ...], list[int], float]]: ...
 
 
-Lines = list[str]
+MetricLines = list[str]
 """The HELP line, the TYPE line and the samples of one metric."""
 
 
-def braces(names: Sequence[str], values: Sequence[str]) -> str:
+def format_labels(names: Sequence[str], values: Sequence[str]) -> str:
     """Format labels as `{name="value",…}`, or return an empty string if there are none."""
     if not names:
         return ""
@@ -43,56 +43,61 @@ def braces(names: Sequence[str], values: Sequence[str]) -> str:
     return "{" + ",".join(pairs) + "}"
 
 
-def head(name: str, kind: str, about: str) -> Lines:
-    return [f"# HELP {name} {about}", f"# TYPE {name} {kind}"]
+def header_lines(name: str, kind: str, help_text: str) -> MetricLines:
+    return [f"# HELP {name} {help_text}", f"# TYPE {name} {kind}"]
 
 
-def family(
+def render_family(
     kind: str,
     name: str,
-    about: str,
+    help_text: str,
     values: Mapping[K, float] | float,
     labels: Sequence[str] = (),
-) -> Lines:
+) -> MetricLines:
     """Render a `counter` or `gauge` from a single value, or from values keyed by their label values."""
     if not isinstance(values, Mapping):
-        return [*head(name, kind, about), f"{name} {values}"]
-    return [*head(name, kind, about), *(f"{name}{braces(labels, key)} {value}" for key, value in values.items())]
+        return [*header_lines(name, kind, help_text), f"{name} {values}"]
+    return [
+        *header_lines(name, kind, help_text),
+        *(f"{name}{format_labels(labels, key)} {value}" for key, value in values.items()),
+    ]
 
 
-def histogram(name: str, about: str, found: Distribution, further: Mapping[str, str] = MappingProxyType({})) -> Lines:
-    """Render a histogram. The `further` labels are added to every sample."""
-    lines = head(name, "histogram", about)
-    bounds = [*(str(bound).removesuffix(".0") for bound in found.bounds), "+Inf"]
-    names = (*further, *found.labels)
-    for own, counts, total in found.rows():
-        values = (*further.values(), *own)
+def render_histogram(
+    name: str, help_text: str, data: HistogramData, extra_labels: Mapping[str, str] = MappingProxyType({})
+) -> MetricLines:
+    """Render a histogram. The `extra_labels` labels are added to every sample."""
+    lines = header_lines(name, "histogram", help_text)
+    bounds = [*(str(bound).removesuffix(".0") for bound in data.bounds), "+Inf"]
+    names = (*extra_labels, *data.labels)
+    for own, counts, total in data.rows():
+        values = (*extra_labels.values(), *own)
         for bound, count in zip(bounds, counts, strict=True):
-            lines.append(f"{name}_bucket{braces((*names, 'le'), (*values, bound))} {count}")
-        shown = braces(names, values)
+            lines.append(f"{name}_bucket{format_labels((*names, 'le'), (*values, bound))} {count}")
+        shown = format_labels(names, values)
         lines += [f"{name}_sum{shown} {total}", f"{name}_count{shown} {counts[-1]}"]
     return lines
 
 
-def text(families: Iterable[Lines]) -> bytes:
+def render_body(families: Iterable[MetricLines]) -> bytes:
     """Join metric families into a response body, omitting those without samples."""
     return ("\n".join(line for lines in families if len(lines) > 2 for line in lines) + "\n").encode()
 
 
-def usage() -> list[Lines]:
+def resource_usage_metrics() -> list[MetricLines]:
     """Return the resource usage metrics of this process."""
     from prometheus_client import ProcessCollector
 
     found = [
-        family(metric.type, sample.name, metric.documentation, sample.value)
+        render_family(metric.type, sample.name, metric.documentation, sample.value)
         for metric in ProcessCollector(registry=None).collect()
         for sample in metric.samples
     ]
-    about = "Number of asyncio tasks and threads, the equivalent of goroutines"
-    return [*found, family("gauge", "go_goroutines", about, _tasks() + threading.active_count())]
+    help_text = "Number of asyncio tasks and threads, the equivalent of goroutines"
+    return [*found, render_family("gauge", "go_goroutines", help_text, _count_tasks() + threading.active_count())]
 
 
-def _tasks() -> int:
+def _count_tasks() -> int:
     """Return the number of tasks in the running event loop, or 0 if there is no loop."""
     try:
         return len(asyncio.all_tasks())
@@ -100,8 +105,15 @@ def _tasks() -> int:
         return 0
 
 
-def process() -> list[Lines]:
+def process_metrics() -> list[MetricLines]:
     """Return this process's resource usage metrics and `kubernetes_build_info`."""
-    version = {"major": str(RELEASE[0]), "minor": str(RELEASE[1]), "git_version": f"v{RELEASE[0]}.{RELEASE[1]}.0"}
-    about = "A metric with a constant 1 value, labeled by the Kubernetes API version served"
-    return [*usage(), family("gauge", "kubernetes_build_info", about, {tuple(version.values()): 1}, tuple(version))]
+    version = {
+        "major": str(KUBERNETES_VERSION[0]),
+        "minor": str(KUBERNETES_VERSION[1]),
+        "git_version": f"v{KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}.0",
+    }
+    help_text = "A metric with a constant 1 value, labeled by the Kubernetes API version served"
+    return [
+        *resource_usage_metrics(),
+        render_family("gauge", "kubernetes_build_info", help_text, {tuple(version.values()): 1}, tuple(version)),
+    ]

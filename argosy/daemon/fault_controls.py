@@ -22,67 +22,67 @@ from typing import Final
 from argosy import host
 from argosy.host import Clock, Disk, File, Host
 
-_FORM: Final = struct.Struct("<ddd8x")
+_LAYOUT: Final = struct.Struct("<ddd8x")
 _SKEW: Final = struct.Struct("<d")
-SIZE_BYTES: Final = _FORM.size
+FILE_SIZE_BYTES: Final = _LAYOUT.size
 
 
 @dataclass(frozen=True)
-class Controls:
+class FaultSettings:
     """The clock and disk faults of one process."""
 
-    skew_s: float = 0.0
+    clock_skew_s: float = 0.0
     """The offset added to the wall clock."""
-    sync_s: float = 0.0
+    sync_delay_s: float = 0.0
     """The delay added to each disk sync."""
     disk_full: bool = False
 
 
-def read(path: str) -> Controls:
+def read_faults(path: str) -> FaultSettings:
     """Return the faults in a controls file, or no faults if the file does not exist."""
     try:
         with open(path, "rb") as file:
-            return _parse(file.read(SIZE_BYTES))
+            return _parse(file.read(FILE_SIZE_BYTES))
     except FileNotFoundError:
-        return Controls()
+        return FaultSettings()
 
 
-def write(path: str, controls: Controls) -> None:
+def write_faults(path: str, controls: FaultSettings) -> None:
     """Write the faults in place, because the process has the file mapped. Raises OSError on failure."""
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
-        os.pwrite(fd, _FORM.pack(controls.skew_s, controls.sync_s, float(controls.disk_full)), 0)
+        os.pwrite(fd, _LAYOUT.pack(controls.clock_skew_s, controls.sync_delay_s, float(controls.disk_full)), 0)
     finally:
         os.close(fd)
 
 
-def ensure(path: str) -> None:
+def ensure_controls_file(path: str) -> None:
     """Create a controls file without faults unless one exists. Raises OSError on failure."""
     if not os.path.exists(path):
-        write(path, Controls())
+        write_faults(path, FaultSettings())
 
 
-def use(path: str) -> None:
+def enable_fault_injection(path: str) -> None:
     """Make `argosy.host.real_host` obey this controls file. Raises OSError or ValueError if it is unusable."""
     if path:
-        host.replace_real(faulty(host.real_host(), path))
+        host.replace_real(build_faulty_host(host.real_host(), path))
 
 
-def faulty(real: Host, path: str) -> Host:
+def build_faulty_host(real: Host, path: str) -> Host:
     """Return `real` with a clock and disk that obey the file. Raises OSError or ValueError if it is unusable."""
-    mapped = Mapped(path)
+    mapped = MappedControlsFile(path)
     return Host(SkewedClock(real.clock, mapped), real.rng, FaultyDisk(real.disk, mapped))
 
 
-class Mapped:
+class MappedControlsFile:
     """A memory-mapped controls file, which can be read without a system call."""
 
     def __init__(self, path: str) -> None:
         with open(path, "rb") as file:
-            self._memory = mmap.mmap(file.fileno(), SIZE_BYTES, access=mmap.ACCESS_READ)
+            self._memory = mmap.mmap(file.fileno(), FILE_SIZE_BYTES, access=mmap.ACCESS_READ)
 
-    def now(self) -> Controls:
+    def read_faults(self) -> FaultSettings:
         return _parse(self._memory)
 
     def skew_s(self) -> float:
@@ -91,7 +91,7 @@ class Mapped:
 
 
 class SkewedClock:
-    def __init__(self, real: Clock, mapped: Mapped) -> None:
+    def __init__(self, real: Clock, mapped: MappedControlsFile) -> None:
         self._real = real
         self._mapped = mapped
 
@@ -105,18 +105,18 @@ class SkewedClock:
 class FaultyDisk:
     """A disk that can be full (files cannot be created or extended) and slow to sync."""
 
-    def __init__(self, real: Disk, mapped: Mapped) -> None:
+    def __init__(self, real: Disk, mapped: MappedControlsFile) -> None:
         self._real = real
         self._mapped = mapped
 
     def makedirs(self, path: str) -> None:
         if not self._real.exists(path):
-            self._need_room(path)
+            self._raise_if_full(path)
         self._real.makedirs(path)
 
     def open(self, path: str, *, create: bool = False) -> File:
         if create and not self._real.exists(path):
-            self._need_room(path)
+            self._raise_if_full(path)
         return FaultyFile(self._real.open(path, create=create), path, self._mapped)
 
     def rename(self, source: str, target: str) -> None:
@@ -132,25 +132,25 @@ class FaultyDisk:
         return self._real.exists(path)
 
     def sync_dir(self, path: str) -> None:
-        _linger(self._mapped)
+        _delay_sync(self._mapped)
         self._real.sync_dir(path)
 
     def free_bytes(self, path: str) -> int:
-        return 0 if self._mapped.now().disk_full else self._real.free_bytes(path)
+        return 0 if self._mapped.read_faults().disk_full else self._real.free_bytes(path)
 
-    def _need_room(self, path: str) -> None:
-        if self._mapped.now().disk_full:
+    def _raise_if_full(self, path: str) -> None:
+        if self._mapped.read_faults().disk_full:
             raise _no_space(path)
 
 
 class FaultyFile:
-    def __init__(self, real: File, path: str, mapped: Mapped) -> None:
+    def __init__(self, real: File, path: str, mapped: MappedControlsFile) -> None:
         self._real = real
         self._path = path
         self._mapped = mapped
 
     def pwrite(self, data: bytes, offset: int) -> None:
-        if self._mapped.now().disk_full and offset + len(data) > self._real.size():
+        if self._mapped.read_faults().disk_full and offset + len(data) > self._real.size():
             raise _no_space(self._path)
         self._real.pwrite(data, offset)
 
@@ -161,25 +161,25 @@ class FaultyFile:
         return self._real.size()
 
     def truncate(self, size_bytes: int) -> None:
-        if self._mapped.now().disk_full and size_bytes > self._real.size():
+        if self._mapped.read_faults().disk_full and size_bytes > self._real.size():
             raise _no_space(self._path)
         self._real.truncate(size_bytes)
 
     def datasync(self) -> None:
-        _linger(self._mapped)
+        _delay_sync(self._mapped)
         self._real.datasync()
 
     def close(self) -> None:
         self._real.close()
 
 
-def _parse(raw: bytes | mmap.mmap) -> Controls:
-    skew_s, sync_s, full = _FORM.unpack(raw[:SIZE_BYTES])
-    return Controls(skew_s, sync_s, full != 0.0)
+def _parse(raw: bytes | mmap.mmap) -> FaultSettings:
+    skew_s, sync_s, full = _LAYOUT.unpack(raw[:FILE_SIZE_BYTES])
+    return FaultSettings(skew_s, sync_s, full != 0.0)
 
 
-def _linger(mapped: Mapped) -> None:
-    sync_s = mapped.now().sync_s
+def _delay_sync(mapped: MappedControlsFile) -> None:
+    sync_s = mapped.read_faults().sync_delay_s
     if sync_s > 0:
         # Block the calling thread, as a slow disk would.
         threading.Event().wait(sync_s)

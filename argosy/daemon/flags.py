@@ -20,8 +20,8 @@ from typing import Any, Final, NoReturn, TypeVar, cast, get_type_hints
 from argosy.daemon import fault_controls
 from argosy.objects import booleans, durations
 
-C = TypeVar("C")
-FAULT_CONTROLS: Final = "--fault-controls"
+ConfigT = TypeVar("ConfigT")
+FAULT_CONTROLS_FLAG: Final = "--fault-controls"
 _PLAIN_TYPES: Final[dict[object, Any]] = {
     "str": str,
     "int": int,
@@ -50,13 +50,13 @@ def option(
     return dataclasses.field(default=default, metadata=metadata)
 
 
-def seconds(text: str) -> float:
+def parse_seconds(text: str) -> float:
     """Parse a flag value that is a number of seconds or a Go duration such as `10m`."""
     try:
         found = float(text)
     except ValueError:
         try:
-            found = durations.parse_go(text)
+            found = durations.parse_go_duration(text)
         except ValueError:
             found = math.nan
     if not found >= 0:
@@ -64,7 +64,7 @@ def seconds(text: str) -> float:
     return found
 
 
-def one_of(*choices: str) -> Callable[[str], str]:
+def choice_parser(*choices: str) -> Callable[[str], str]:
     """Return a flag parser that accepts one of `choices`, ignoring case, and returns it as spelled in `choices`."""
 
     def read(text: str) -> str:
@@ -76,7 +76,7 @@ def one_of(*choices: str) -> Callable[[str], str]:
     return read
 
 
-def _telling(read: Callable[[str], object]) -> Callable[[str], object]:
+def _with_argparse_errors(read: Callable[[str], object]) -> Callable[[str], object]:
     """Wrap `read` to raise ArgumentTypeError, because argparse hides the message of a ValueError."""
 
     def convert(text: str) -> object:
@@ -95,16 +95,16 @@ class _Repeated(argparse.Action):
         setattr(namespace, self.dest, (*(getattr(namespace, self.dest) or ()), value))
 
 
-def parser(config: type[object], program: str, description: str) -> argparse.ArgumentParser:
+def build_parser(config: type[object], program: str, description: str) -> argparse.ArgumentParser:
     """Build the argument parser for a dataclass."""
     result = argparse.ArgumentParser(prog=program, description=description, allow_abbrev=False)
     for item in dataclasses.fields(cast(Any, config)):
-        flag = _flag(item.name)
+        flag = _flag_name(item.name)
         hint = _PLAIN_TYPES.get(item.type) or get_type_hints(config)[item.name]
         required = item.default is dataclasses.MISSING and item.default_factory is dataclasses.MISSING
         text = item.metadata.get("help", "")
         default = None if required else item.default
-        read = _telling(item.metadata["read"]) if item.metadata.get("read") else None
+        read = _with_argparse_errors(item.metadata["read"]) if item.metadata.get("read") else None
         if hint is bool:
             result.add_argument(flag, action=argparse.BooleanOptionalAction, default=default, help=text)
         elif item.metadata.get("repeated"):
@@ -114,7 +114,7 @@ def parser(config: type[object], program: str, description: str) -> argparse.Arg
         elif read is not None:
             result.add_argument(flag, type=read, default=default, required=required, help=text)
         elif hint == tuple[str, ...]:
-            result.add_argument(flag, type=_list, default=default, required=required, help=text)
+            result.add_argument(flag, type=_split_commas, default=default, required=required, help=text)
         elif hint in (str, int, float):
             result.add_argument(flag, type=hint, default=default, required=required, help=text)
         else:
@@ -122,66 +122,66 @@ def parser(config: type[object], program: str, description: str) -> argparse.Arg
     return result
 
 
-def plain(config: type[object], argument: str) -> str:
+def normalize_bool_flag(config: type[object], argument: str) -> str:
     """Convert a Go-style `--flag=true` or `--flag=false` to `--flag` or `--no-flag`. Keep other arguments."""
     flag, _, value = argument.partition("=")
     name = flag.removeprefix("--").replace("-", "_")
-    if value not in (*booleans.TRUE, *booleans.FALSE) or not flag.startswith("--"):
+    if value not in (*booleans.TRUE_STRINGS, *booleans.FALSE_STRINGS) or not flag.startswith("--"):
         return argument
     if not isinstance(getattr(config, name, None), bool):
         return argument
-    return flag if value in booleans.TRUE else f"--no-{flag[2:]}"
+    return flag if value in booleans.TRUE_STRINGS else f"--no-{flag[2:]}"
 
 
-def parse(config: type[C], program: str, description: str, arguments: Sequence[str] | None = None) -> C:
+def parse(config: type[ConfigT], program: str, description: str, arguments: Sequence[str] | None = None) -> ConfigT:
     """Parse `arguments` (default: the process's). Exits with 2 and a message on a bad flag."""
-    reading = parser(config, program, description)
-    reading.add_argument(
-        FAULT_CONTROLS,
+    arg_parser = build_parser(config, program, description)
+    arg_parser.add_argument(
+        FAULT_CONTROLS_FLAG,
         metavar="FILE",
         default="",
         help="file that controls injected clock and disk faults, for tests",
     )
     given = sys.argv[1:] if arguments is None else arguments
-    values = vars(reading.parse_args([plain(config, argument) for argument in given]))
+    values = vars(arg_parser.parse_args([normalize_bool_flag(config, argument) for argument in given]))
     controls = str(values.pop("fault_controls"))
     result = config(**values)
-    if problem := missing(result):
-        reading.error(problem)
+    if problem := missing_flag_error(result):
+        arg_parser.error(problem)
     if arguments is None:
         try:
-            fault_controls.use(controls)
+            fault_controls.enable_fault_injection(controls)
         except (OSError, ValueError) as error:
-            reading.error(f"{FAULT_CONTROLS}: {error}")
+            arg_parser.error(f"{FAULT_CONTROLS_FLAG}: {error}")
     return result
 
 
-def read_some(config: type[object], arguments: Sequence[str]) -> dict[str, Any]:
+def parse_partial(config: type[object], arguments: Sequence[str]) -> dict[str, Any]:
     """Parse `arguments` into a dict, with None for missing required fields. Raises ValueError on a bad flag."""
-    reading = parser(config, "", "")
-    for action in reading._actions:
+    arg_parser = build_parser(config, "", "")
+    for action in arg_parser._actions:
         action.required = False
 
     def refuse(message: str) -> NoReturn:
         raise ValueError(message)
 
-    reading.error = refuse  # type: ignore[method-assign]
-    return vars(reading.parse_args([plain(config, argument) for argument in arguments]))
+    arg_parser.error = refuse  # type: ignore[method-assign]
+    return vars(arg_parser.parse_args([normalize_bool_flag(config, argument) for argument in arguments]))
 
 
-def missing(config: object) -> str:
+def missing_flag_error(config: object) -> str:
     """Return an error message for the first flag that was set without a flag that it requires, or an empty string."""
     for item in dataclasses.fields(cast(Any, config)):
         if getattr(config, item.name):
             absent = [name for name in item.metadata.get("needs", ()) if not getattr(config, name)]
             if absent:
-                return f"{_flag(item.name)} needs {' and '.join(map(_flag, absent))}"
+                return f"{_flag_name(item.name)} needs {' and '.join(map(_flag_name, absent))}"
     return ""
 
 
-def _flag(name: str) -> str:
+def _flag_name(name: str) -> str:
     return "--" + name.replace("_", "-")
 
 
-def _list(text: str) -> tuple[str, ...]:
+def _split_commas(text: str) -> tuple[str, ...]:
     return tuple(part for part in text.split(",") if part)

@@ -17,23 +17,23 @@ _ARG_START_FIELD, _ARG_END_FIELD = 45, 46
 """The indexes of arg_start and arg_end in /proc/PID/stat, counted after the command's closing parenthesis."""
 
 
-def module_of(arguments: Sequence[str]) -> str:
+def module_from_command(arguments: Sequence[str]) -> str:
     """Return the module in a command line `PYTHON [-FLAG…] -m MODULE FLAG…`. Raises ValueError without `-m`."""
     return arguments[arguments.index("-m") + 1]
 
 
-def become(arguments: Sequence[str]) -> NoReturn:
+def run_as_main(arguments: Sequence[str]) -> NoReturn:
     """Run a `python -m` command line as the main program, reusing the modules that are already imported."""
     gc.enable()
-    take(arguments)
+    adopt_command_line(arguments)
     try:
-        runpy.run_module(module_of(arguments), run_name="__main__", alter_sys=True)
+        runpy.run_module(module_from_command(arguments), run_name="__main__", alter_sys=True)
     except SystemExit as error:
-        leave(error.code)
-    leave(None)
+        exit_without_teardown(error.code)
+    exit_without_teardown(None)
 
 
-def leave(code: str | int | None) -> NoReturn:
+def exit_without_teardown(code: str | int | None) -> NoReturn:
     """Exit like `sys.exit` but skip module teardown, which would make a fork copy every shared page.
 
     As in the children of `multiprocessing`, files that are still open are not flushed.
@@ -50,22 +50,22 @@ def leave(code: str | int | None) -> NoReturn:
     os._exit(code or 0)
 
 
-def take(arguments: Sequence[str]) -> None:
+def adopt_command_line(arguments: Sequence[str]) -> None:
     """Adopt a `python -m` command line as this process's `sys.argv` and /proc/PID/cmdline."""
-    show(arguments)
+    set_proc_cmdline(arguments)
     sys.argv = list(arguments[arguments.index("-m") + 1 :])
 
 
-def be_known_as(name: str) -> None:
+def set_process_name(name: str) -> None:
     """Rename this process, both in its command line (for `pidof`) and in its comm (for `pgrep` and `top`)."""
     with open("/proc/self/cmdline", "rb") as file:
         arguments = file.read().rstrip(b"\0").split(b"\0")
-    show([name, *map(os.fsdecode, arguments[1:])])
+    set_proc_cmdline([name, *map(os.fsdecode, arguments[1:])])
     with open("/proc/self/comm", "w", encoding="ascii") as file:
         file.write(name)
 
 
-def show(arguments: Sequence[str]) -> None:
+def set_proc_cmdline(arguments: Sequence[str]) -> None:
     """Overwrite /proc/PID/cmdline, for `ps` and cleanup code, if the new command line fits in the old space."""
     with open("/proc/self/stat", "rb") as file:
         fields = file.read().rpartition(b")")[2].split()

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from typing import Final
 
-from argosy.daemon.exposition import family, text, usage
+from argosy.daemon.exposition import render_body, render_family, resource_usage_metrics
 
-PATH: Final = "/metrics/slis"
+SLI_METRICS_PATH: Final = "/metrics/slis"
 
 
 class HealthMetrics:
@@ -15,19 +15,21 @@ class HealthMetrics:
         self._last: dict[tuple[str, str], int] = {}
         self._counts: Counter[tuple[str, str, str]] = Counter()
 
-    def observe(self, name: str, endpoint: str, is_well: bool) -> bool:
-        """Record the result of a `healthz`, `livez` or `readyz` check, and return `is_well`."""
-        self._last[name, endpoint] = int(is_well)
-        self._counts[name, "success" if is_well else "error", endpoint] += 1
-        return is_well
+    def observe(self, name: str, endpoint: str, is_healthy: bool) -> bool:
+        """Record the result of a `healthz`, `livez` or `readyz` check, and return `is_healthy`."""
+        self._last[name, endpoint] = int(is_healthy)
+        self._counts[name, "success" if is_healthy else "error", endpoint] += 1
+        return is_healthy
 
-    def text(self) -> bytes:
+    def render(self) -> bytes:
         last = "Whether a health check passed when it was last run"
         counts = "Health checks that were run, by their result"
-        return text(
+        return render_body(
             [
-                family("gauge", "kubernetes_healthcheck", last, self._last, ("name", "type")),
-                family("counter", "kubernetes_healthchecks_total", counts, self._counts, ("name", "status", "type")),
-                *(lines for lines in usage() if lines[-1].startswith("process_start_time_seconds")),
+                render_family("gauge", "kubernetes_healthcheck", last, self._last, ("name", "type")),
+                render_family(
+                    "counter", "kubernetes_healthchecks_total", counts, self._counts, ("name", "status", "type")
+                ),
+                *(lines for lines in resource_usage_metrics() if lines[-1].startswith("process_start_time_seconds")),
             ]
         )

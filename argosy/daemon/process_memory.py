@@ -15,8 +15,8 @@ from typing import Final
 
 from argosy.base.syscalls import libc
 
-PERIOD_S: Final = 30.0
-GROWTH_BYTES: Final = 32 << 20
+TRIM_INTERVAL_S: Final = 30.0
+TRIM_THRESHOLD_BYTES: Final = 32 << 20
 """The heap is trimmed only after the process has grown by this much."""
 
 
@@ -26,42 +26,42 @@ def resident_bytes() -> int:
         return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
-async def tend() -> None:
+async def trim_heap_periodically() -> None:
     """Trim the heap periodically until cancelled. Return at once if the C library has no `malloc_trim`."""
     trim = getattr(libc, "malloc_trim", None)
     if trim is None:
         return
     least = resident_bytes()
     while True:
-        await asyncio.sleep(PERIOD_S)
-        if resident_bytes() - least >= GROWTH_BYTES:
+        await asyncio.sleep(TRIM_INTERVAL_S)
+        if resident_bytes() - least >= TRIM_THRESHOLD_BYTES:
             await asyncio.to_thread(trim, 0)
             least = resident_bytes()
         least = min(least, resident_bytes())
 
 
-NEW_OBJECTS: Final = 10_000
+GC_ALLOCATION_THRESHOLD: Final = 10_000
 """The number of allocations between garbage collections. There is little cyclic garbage, and with Python's default of
 700 the collections take up to a tenth of a write's time.
 """
 
-SELDOM: Final = 100
+FULL_GC_SLOWDOWN_FACTOR: Final = 100
 """The factor by which full garbage collections are made rarer while the cache is being filled."""
 
 
-def search_seldom(new_objects: int = NEW_OBJECTS) -> None:
+def reduce_gc_frequency(allocation_threshold: int = GC_ALLOCATION_THRESHOLD) -> None:
     """Make garbage collections rarer, for a process that creates many long-lived objects."""
-    gc.set_threshold(new_objects)
+    gc.set_threshold(allocation_threshold)
 
 
-async def spare_cache(ready: asyncio.Event) -> None:
+async def defer_full_gc_until(ready: asyncio.Event) -> None:
     """Make full garbage collections rare until `ready` is set, then freeze the objects loaded so far.
 
     The initial cache has no cycles. With 20,000 pods each collection pauses the process for a third of a second, and
     together they take 40% of the startup time.
     """
     young, middle, old = gc.get_threshold()
-    gc.set_threshold(young, middle, SELDOM * old)
+    gc.set_threshold(young, middle, FULL_GC_SLOWDOWN_FACTOR * old)
     await ready.wait()
     gc.freeze()
     gc.set_threshold(young, middle, old)

@@ -20,14 +20,14 @@ from argosy import logs
 
 log = logs.get("argosy.daemon.status_server")
 
-MAX_HEAD_BYTES: Final = 16 << 10
+MAX_HEADER_BYTES: Final = 16 << 10
 """The size limit for a request's headers. A token takes about 1,000 bytes."""
 MAX_CONNECTIONS: Final = 64
-HEAD_TIMEOUT_S: Final = 75.0
+HEADER_TIMEOUT_S: Final = 75.0
 """The time allowed for reading a request's headers, which is also the keep-alive timeout."""
-ANSWER_TIMEOUT_S: Final = 60.0
+RESPONSE_TIMEOUT_S: Final = 60.0
 BIND_RETRY_S: Final = 30.0
-TEXT: Final = "text/plain; charset=utf-8"
+TEXT_CONTENT_TYPE: Final = "text/plain; charset=utf-8"
 
 
 @dataclass(frozen=True)
@@ -38,7 +38,7 @@ class StatusRequest:
     """The headers, keyed by lower-case name."""
     certificate: Mapping[str, Any] | None = None
     """The client certificate that TLS verified."""
-    address: str = ""
+    local_address: str = ""
     """The local IP address that the client connected to."""
 
 
@@ -46,11 +46,11 @@ class StatusRequest:
 class StatusResponse:
     code: int
     body: bytes
-    content_type: str = TEXT
+    content_type: str = TEXT_CONTENT_TYPE
 
 
 NOT_FOUND: Final = StatusResponse(404, b"404 page not found\n")
-Answering = Callable[[StatusRequest], Awaitable[StatusResponse]]
+RequestHandler = Callable[[StatusRequest], Awaitable[StatusResponse]]
 
 
 class StatusServer:
@@ -59,16 +59,16 @@ class StatusServer:
     def __init__(
         self,
         address: str,
-        answer: Answering,
+        handler: RequestHandler,
         tls: Callable[[], ssl.SSLContext] | None = None,
-        most_connections: int = MAX_CONNECTIONS,
+        max_connections: int = MAX_CONNECTIONS,
     ) -> None:
-        """Set up a server that will listen on `address` (IP:PORT) and pass each request to `answer`."""
+        """Set up a server that will listen on `address` (IP:PORT) and pass each request to `handler`."""
         self._address = address
-        self._answer = answer
+        self._handler = handler
         self._tls = tls
         self._connections = 0
-        self._most_connections = most_connections
+        self._max_connections = max_connections
         self.port = 0
         self.listening = asyncio.Event()
 
@@ -77,7 +77,7 @@ class StatusServer:
         try:
             self.port = listener.getsockname()[1]
             self.listening.set()
-            await readable(listener)
+            await wait_readable(listener)
             try:
                 context = self._tls() if self._tls is not None else None
             except OSError as error:
@@ -87,7 +87,7 @@ class StatusServer:
                     error=error,
                 )
                 return
-            server = await asyncio.start_server(self._serve, sock=listener, ssl=context, limit=MAX_HEAD_BYTES)
+            server = await asyncio.start_server(self._serve, sock=listener, ssl=context, limit=MAX_HEADER_BYTES)
             async with server:
                 await server.serve_forever()
         finally:
@@ -97,16 +97,16 @@ class StatusServer:
         host, _, port = self._address.rpartition(":")
         host = host.strip("[]")
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        told = False
+        warned = False
         while True:
             try:
                 listener = socket.create_server(
                     (host, int(port)), family=family, backlog=MAX_CONNECTIONS, dualstack_ipv6=host == "::"
                 )
             except OSError as error:
-                if not told:
+                if not warned:
                     log.warning("cannot listen, will retry", address=self._address, error=error)
-                told = True
+                warned = True
                 await asyncio.sleep(BIND_RETRY_S)
             else:
                 listener.setblocking(False)
@@ -115,7 +115,7 @@ class StatusServer:
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._connections += 1
         try:
-            if self._connections <= self._most_connections:
+            if self._connections <= self._max_connections:
                 while await self._exchange(reader, writer):
                     pass
         except (OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
@@ -126,32 +126,32 @@ class StatusServer:
 
     async def _exchange(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
         """Serve one request, and return whether the connection stays open."""
-        async with asyncio.timeout(HEAD_TIMEOUT_S):
+        async with asyncio.timeout(HEADER_TIMEOUT_S):
             head = await reader.readuntil(b"\r\n\r\n")
         here = writer.get_extra_info("sockname")
         method, request = _parse(head, writer.get_extra_info("peercert"), here[0] if here else "")
-        keep = False
+        keep_alive = False
         if request is None:
-            answer = StatusResponse(400, b"400 Bad Request\n")
+            response = StatusResponse(400, b"400 Bad Request\n")
         elif method not in ("GET", "HEAD") or request.headers.get("content-length", "0") != "0":
-            answer = StatusResponse(405, b"method not allowed\n")
+            response = StatusResponse(405, b"method not allowed\n")
         else:
-            keep = request.headers.get("connection", "").lower() != "close"
+            keep_alive = request.headers.get("connection", "").lower() != "close"
             try:
-                async with asyncio.timeout(ANSWER_TIMEOUT_S):
-                    answer = await self._answer(request)
+                async with asyncio.timeout(RESPONSE_TIMEOUT_S):
+                    response = await self._handler(request)
             except TimeoutError:
-                answer = StatusResponse(504, b"the request timed out\n")
+                response = StatusResponse(504, b"the request timed out\n")
             except Exception:
                 log.exception("a request failed", path=request.path)
-                answer = StatusResponse(500, b"Internal Server Error\n")
-        writer.write(_head(answer, keep=keep) + (answer.body if method != "HEAD" else b""))
-        async with asyncio.timeout(ANSWER_TIMEOUT_S):
+                response = StatusResponse(500, b"Internal Server Error\n")
+        writer.write(_format_headers(response, keep_alive=keep_alive) + (response.body if method != "HEAD" else b""))
+        async with asyncio.timeout(RESPONSE_TIMEOUT_S):
             await writer.drain()
-        return keep
+        return keep_alive
 
 
-async def readable(listener: socket.socket) -> None:
+async def wait_readable(listener: socket.socket) -> None:
     """Wait until a connection is ready to be accepted."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
@@ -181,10 +181,10 @@ def _parse(head: bytes, certificate: Mapping[str, Any] | None, address: str) -> 
     return words[0], None
 
 
-def _head(answer: StatusResponse, *, keep: bool) -> bytes:
-    reason = HTTPStatus(answer.code).phrase
+def _format_headers(response: StatusResponse, *, keep_alive: bool) -> bytes:
+    reason = HTTPStatus(response.code).phrase
     return (
-        f"HTTP/1.1 {answer.code} {reason}\r\nContent-Type: {answer.content_type}\r\n"
-        f"Content-Length: {len(answer.body)}\r\nX-Content-Type-Options: nosniff\r\n"
-        f"Connection: {'keep-alive' if keep else 'close'}\r\n\r\n"
+        f"HTTP/1.1 {response.code} {reason}\r\nContent-Type: {response.content_type}\r\n"
+        f"Content-Length: {len(response.body)}\r\nX-Content-Type-Options: nosniff\r\n"
+        f"Connection: {'keep-alive' if keep_alive else 'close'}\r\n\r\n"
     ).encode()

@@ -14,7 +14,7 @@ from typing import BinaryIO
 
 
 @contextlib.contextmanager
-def renamed(temporary: str, path: str) -> Iterator[None]:
+def rename_on_success(temporary: str, path: str) -> Iterator[None]:
     """Rename the file that the block creates as `temporary` to `path`, or remove it after an error."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(temporary)
@@ -30,11 +30,11 @@ def renamed(temporary: str, path: str) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def replacing(path: str, mode: int, *, suffix: str = ".new") -> Iterator[BinaryIO]:
+def open_for_replace(path: str, mode: int, *, suffix: str = ".new") -> Iterator[BinaryIO]:
     """Yield a file that replaces `path` when the block ends without an error. Raises OSError."""
     # Creating it exclusively means that a link which someone put there is never followed.
     flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
-    with renamed(path + suffix, path), open(os.open(path + suffix, flags, mode), "wb") as file:
+    with rename_on_success(path + suffix, path), open(os.open(path + suffix, flags, mode), "wb") as file:
         os.fchmod(file.fileno(), mode)
         yield file
 
@@ -46,7 +46,7 @@ def write(path: str, data: bytes, mode: int) -> None:
             with open(path, "rb") as current:
                 if current.read(len(data) + 1) == data:
                     return
-    with replacing(path, mode) as file:
+    with open_for_replace(path, mode) as file:
         file.write(data)
 
 

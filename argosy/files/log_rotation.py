@@ -1,7 +1,7 @@
 """Rotates log files, also on a full disk, where rotation frees space instead of needing it.
 
-A cluster's supervisor and a node's PID 1 call `rotate` for the output of the processes that they start. There is one
-PID 1 per node, so this module imports little.
+A cluster's supervisor and a node's PID 1 call `rotate_if_too_large` for the output of the processes that they start.
+There is one PID 1 per node, so this module imports little.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ import os
 from argosy.base.errors import is_disk_full
 
 MAX_LOG_BYTES = 10 << 20
-KEPT_LOGS = 3
+MAX_ROTATED_LOGS = 3
 TAIL_BYTES = 1 << 20
 """How much of a log's end is kept when the disk has no room for a copy."""
 
 
-def open_output(path: str, mode: int = 0o666) -> io.FileIO:
+def open_process_log(path: str, mode: int = 0o666) -> io.FileIO:
     """Open the log that a new process's output is appended to. Raises OSError.
 
     If the disk is too full to create it, the output is discarded: a process without a log is better than none.
@@ -32,7 +32,7 @@ def open_output(path: str, mode: int = 0o666) -> io.FileIO:
         return io.FileIO(os.devnull, "w")
 
 
-def rotate(path: str) -> None:
+def rotate_if_too_large(path: str) -> None:
     """Copy a log that grew too large to `PATH.1` and empty it; its writers keep it open for appending.
 
     If the copy does not fit, only the log's end is kept. Raises OSError if the log cannot be emptied.
@@ -44,7 +44,7 @@ def rotate(path: str) -> None:
         return
     with open(path, "r+b", buffering=0) as source:
         try:
-            shift_older(path, KEPT_LOGS)
+            shift_rotated_logs(path, MAX_ROTATED_LOGS)
             with open(f"{path}.1", "wb") as target:
                 while part := source.read(1 << 20):
                     target.write(part)
@@ -58,10 +58,12 @@ def rotate(path: str) -> None:
             source.truncate(0)
 
 
-def shift_older(path: str, kept: int) -> None:
-    """Delete the oldest of `kept` rotated logs and renumber the others, so that `PATH.1` is free. Raises OSError."""
+def shift_rotated_logs(path: str, max_files: int) -> None:
+    """Delete the oldest of `max_files` rotated logs and renumber the others, so that `PATH.1` is free. Raises
+    OSError.
+    """
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(f"{path}.{kept}")
-    for number in range(kept - 1, 0, -1):
+        os.unlink(f"{path}.{max_files}")
+    for number in range(max_files - 1, 0, -1):
         with contextlib.suppress(FileNotFoundError):
             os.rename(f"{path}.{number}", f"{path}.{number + 1}")

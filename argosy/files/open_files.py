@@ -12,14 +12,14 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.base.syscalls import checked, libc
+from argosy.base.syscalls import check_libc_result, libc
 
-HANDLE: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
+PATH_ONLY_FLAGS: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 """Flags for a descriptor that refers to a file of any type without opening it."""
 
 
 @contextlib.contextmanager
-def opened(path: str, flags: int, directory: int | None = None) -> Iterator[int]:
+def open_descriptor(path: str, flags: int, directory: int | None = None) -> Iterator[int]:
     """Yield a descriptor for `path`, which is relative to `directory` if that is given."""
     descriptor = os.open(path, flags | os.O_CLOEXEC, 0o600, dir_fd=directory)
     try:
@@ -28,18 +28,18 @@ def opened(path: str, flags: int, directory: int | None = None) -> Iterator[int]
         os.close(descriptor)
 
 
-def path_of(descriptor: int) -> str:
+def proc_fd_path(descriptor: int) -> str:
     """Return a path that leads to the very file that was opened, even if that is a symlink."""
     return f"/proc/self/fd/{descriptor}"
 
 
-def entries(directory: int) -> Iterator[tuple[str, int, os.stat_result]]:
+def iter_entries(directory: int) -> Iterator[tuple[str, int, os.stat_result]]:
     """Yield the name, an O_PATH descriptor and the stat result of each entry of a directory, sorted by name. Entries
     that disappear meanwhile are skipped.
     """
-    for name in sorted(os.listdir(path_of(directory))):
+    for name in sorted(os.listdir(proc_fd_path(directory))):
         try:
-            descriptor = os.open(name, HANDLE, dir_fd=directory)
+            descriptor = os.open(name, PATH_ONLY_FLAGS, dir_fd=directory)
         except FileNotFoundError:
             continue
         try:
@@ -67,14 +67,14 @@ def extended_attributes(descriptor: int) -> dict[str, bytes]:
     """Return a file's extended attributes, which include its ACLs and capabilities."""
     found = {}
     try:
-        names = os.listxattr(path_of(descriptor))
+        names = os.listxattr(proc_fd_path(descriptor))
     except OSError as error:
         if error.errno == errno.ENOTSUP:
             return {}
         raise
     for name in names:
         try:
-            found[name] = os.getxattr(path_of(descriptor), name)
+            found[name] = os.getxattr(proc_fd_path(descriptor), name)
         except OSError as error:
             if error.errno != errno.ENODATA:  # removed meanwhile
                 raise
@@ -83,5 +83,5 @@ def extended_attributes(descriptor: int) -> dict[str, bytes]:
 
 def sync_file_system(directory: str) -> None:
     """Write everything on the directory's file system to disk."""
-    with opened(directory, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
-        checked(libc.syncfs(descriptor), directory)
+    with open_descriptor(directory, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
+        check_libc_result(libc.syncfs(descriptor), directory)

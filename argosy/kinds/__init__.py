@@ -1,4 +1,4 @@
-"""The registry of all built-in kinds. To add a kind, add a module to this package and an entry to `ALL`."""
+"""The registry of all built-in kinds. To add a kind, add a module to this package and an entry to `BUILTIN_KINDS`."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ from argosy.kinds.extensions.api_service import API_SERVICE
 from argosy.kinds.extensions.custom_resource_definition import CUSTOM_RESOURCE_DEFINITION
 from argosy.kinds.flowcontrol.flow_schema import FLOW_SCHEMA
 from argosy.kinds.flowcontrol.priority_level_configuration import PRIORITY_LEVEL_CONFIGURATION
-from argosy.kinds.kind import Kind, Kinds
+from argosy.kinds.kind import Kind, KindRegistry
 from argosy.kinds.networking.endpoint_slice import ENDPOINT_SLICE
 from argosy.kinds.networking.ingress import INGRESS, INGRESS_CLASS
 from argosy.kinds.networking.ip_address import IP_ADDRESS
@@ -72,7 +72,7 @@ from argosy.kinds.storage.storage_class import STORAGE_CLASS
 from argosy.kinds.storage.volume_attachment import VOLUME_ATTACHMENT
 from argosy.kinds.storage.volume_attributes_class import VOLUME_ATTRIBUTES_CLASS
 
-ALL: tuple[Kind, ...] = (
+BUILTIN_KINDS: tuple[Kind, ...] = (
     BINDING,
     COMPONENT_STATUS,
     CONFIG_MAP,
@@ -141,4 +141,4 @@ ALL: tuple[Kind, ...] = (
     VALIDATING_ADMISSION_POLICY_BINDING,
 )
 
-KINDS = Kinds(ALL)
+KINDS = KindRegistry(BUILTIN_KINDS)

@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from argosy.kinds.kind import Column
 from argosy.objects.types import JsonObject
 
-NONE = "<none>"
-UNKNOWN = "<unknown>"
-UNSET = "<unset>"
+NONE_CELL = "<none>"
+UNKNOWN_CELL = "<unknown>"
+UNSET_CELL = "<unset>"
 
 
-def at(obj: object, *path: str) -> object:
+def get_path(obj: object, *path: str) -> object:
     """Return the value at a path of nested keys, or None if a key is missing."""
     for key in path:
         if not isinstance(obj, dict):
@@ -21,45 +21,45 @@ def at(obj: object, *path: str) -> object:
     return obj
 
 
-def text_at(obj: object, *path: str) -> str:
-    value = at(obj, *path)
+def get_str(obj: object, *path: str) -> str:
+    value = get_path(obj, *path)
     return "" if value is None else str(value)
 
 
-def number_at(obj: object, *path: str) -> int:
-    value = at(obj, *path)
+def get_int(obj: object, *path: str) -> int:
+    value = get_path(obj, *path)
     return value if isinstance(value, int) else 0
 
 
-def items_at(obj: object, *path: str) -> list[JsonObject]:
-    value = at(obj, *path)
+def get_list(obj: object, *path: str) -> list[JsonObject]:
+    value = get_path(obj, *path)
     return value if isinstance(value, list) else []
 
 
-def text(name: str, *path: str, empty: str = "", priority: int = 0, description: str = "") -> Column:
+def text_column(name: str, *path: str, empty: str = "", priority: int = 0, description: str = "") -> Column:
     """Return a column that shows a string field, or `empty` if the field is unset."""
-    return Column(name, lambda obj, _now: text_at(obj, *path) or empty, priority=priority, description=description)
+    return Column(name, lambda obj, _now: get_str(obj, *path) or empty, priority=priority, description=description)
 
 
-def number(name: str, *path: str, description: str = "") -> Column:
-    return Column(name, lambda obj, _now: number_at(obj, *path), type="integer", description=description)
+def integer_column(name: str, *path: str, description: str = "") -> Column:
+    return Column(name, lambda obj, _now: get_int(obj, *path), type="integer", description=description)
 
 
-def count(name: str, *path: str, description: str = "") -> Column:
+def number_as_text_column(name: str, *path: str, description: str = "") -> Column:
     """Return a column that shows a number but has the type string, to match upstream."""
-    return Column(name, lambda obj, _now: number_at(obj, *path), description=description)
+    return Column(name, lambda obj, _now: get_int(obj, *path), description=description)
 
 
-def created(description: str) -> Column:
+def created_at_column(description: str) -> Column:
     return Column(
         "Created At",
-        lambda obj, _now: text_at(obj, "metadata", "creationTimestamp"),
+        lambda obj, _now: get_str(obj, "metadata", "creationTimestamp"),
         type="date",
         description=description,
     )
 
 
-def computed(
+def computed_column(
     name: str,
     value: Callable[[JsonObject], object],
     *,
@@ -71,19 +71,19 @@ def computed(
     return Column(name, lambda obj, _now: value(obj), type=kind, priority=priority, description=description)
 
 
-def join(values: Sequence[object], empty: str = NONE) -> str:
+def join_values(values: Sequence[object], empty: str = NONE_CELL) -> str:
     return ",".join(str(value) for value in values) or empty
 
 
-def labels(pairs: Mapping[str, str] | None, empty: str = NONE) -> str:
+def format_labels(pairs: Mapping[str, str] | None, empty: str = NONE_CELL) -> str:
     """Format labels as `a=1,b=2`, sorted by key."""
     return ",".join(f"{key}={value}" for key, value in sorted((pairs or {}).items())) or empty
 
 
-def label_selector(selector: object) -> str:
+def format_selector(selector: object) -> str:
     """Format a LabelSelector as `kubectl get` shows it."""
     if not isinstance(selector, dict):
-        return NONE
+        return NONE_CELL
     parts = [f"{key}={value}" for key, value in sorted((selector.get("matchLabels") or {}).items())]
     for item in selector.get("matchExpressions") or ():
         values = ",".join(sorted(item.get("values") or ()))
@@ -95,20 +95,20 @@ def label_selector(selector: object) -> str:
             "DoesNotExist": f"!{key}",
         }
         parts.append(shown.get(item.get("operator", ""), key))
-    return ",".join(parts) or NONE
+    return ",".join(parts) or NONE_CELL
 
 
-def containers(pod_spec: object) -> str:
-    return join([item.get("name", "") for item in items_at(pod_spec, "containers")], "")
+def format_container_names(pod_spec: object) -> str:
+    return join_values([item.get("name", "") for item in get_list(pod_spec, "containers")], "")
 
 
-def images(pod_spec: object) -> str:
-    return join([item.get("image", "") for item in items_at(pod_spec, "containers")], "")
+def format_images(pod_spec: object) -> str:
+    return join_values([item.get("image", "") for item in get_list(pod_spec, "containers")], "")
 
 
-def cut(items: Sequence[str], limit: int) -> str:
+def join_truncated(items: Sequence[str], limit: int) -> str:
     """Join the first `limit` items and append how many are left out. Return `<none>` if there are no items."""
     if not items:
-        return NONE
+        return NONE_CELL
     shown = ",".join(items[:limit])
     return f"{shown} + {len(items) - limit} more..." if len(items) > limit else shown

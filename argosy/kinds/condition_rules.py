@@ -12,7 +12,7 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, required, too_long
 from argosy.objects.types import JsonObject
 
-STATUSES = ("False", "True", "Unknown")
+CONDITION_STATUSES = ("False", "True", "Unknown")
 MAX_REASON_BYTES = 1 << 10
 MAX_MESSAGE_BYTES = 32 << 10
 _REASON = re.compile(r"[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?")
@@ -39,8 +39,8 @@ def validate_conditions(conditions: Sequence[JsonObject] | None, path: str) -> l
 def _validate_condition(condition: JsonObject, path: str) -> list[FieldError]:
     name, status, reason = (condition.get(field) or "" for field in ("type", "status", "reason"))
     errors = [invalid_value(f"{path}.type", name, text) for text in names.check_qualified_name(name)]
-    if status not in STATUSES:
-        errors.append(not_supported(f"{path}.status", status, STATUSES))
+    if status not in CONDITION_STATUSES:
+        errors.append(not_supported(f"{path}.status", status, CONDITION_STATUSES))
     generation = condition.get("observedGeneration") or 0
     if generation < 0:
         errors.append(

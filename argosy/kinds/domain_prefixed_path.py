@@ -18,7 +18,7 @@ def validate_prefixed_path(name: str, field: str) -> list[FieldError]:
     host, _, rest = name.partition("/")
     if not host or not rest:
         return [invalid_value(field, name, 'must be a domain-prefixed path (such as "acme.io/foo")')]
-    errors = [invalid_value(field, host, text) for text in names.check_subdomain(host)]
+    errors = [invalid_value(field, host, text) for text in names.check_dns_subdomain(host)]
     if not re.fullmatch(_PATH, rest):
         errors.append(invalid_value(field, rest, f"Invalid path (regex used for validation is '{_PATH}')"))
     return errors

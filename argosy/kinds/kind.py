@@ -18,27 +18,27 @@ from argosy.objects.types import JsonObject
 
 ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
-Default = Callable[[JsonObject], None]
+MutateHook = Callable[[JsonObject], None]
 """A hook that changes an object in place, such as to fill in defaults. The caller passes a private copy."""
-Validate = Callable[[JsonObject], list[FieldError]]
-Warnings = Callable[[JsonObject], list[str]]
+ValidateHook = Callable[[JsonObject], list[FieldError]]
+WarningsHook = Callable[[JsonObject], list[str]]
 """A hook that returns warnings about a valid object, such as for deprecated or ineffective fields."""
-ValidateUpdate = Callable[[JsonObject, JsonObject], list[FieldError]]
+ValidateUpdateHook = Callable[[JsonObject, JsonObject], list[FieldError]]
 """A hook that takes (new, old) and returns errors for forbidden changes. It runs in addition to `validate`."""
-PrepareCreate = Callable[[JsonObject], None]
+PrepareCreateHook = Callable[[JsonObject], None]
 """The registry strategy for create: drops the status and sets server-controlled fields, in place."""
-PrepareUpdate = Callable[[JsonObject, JsonObject], None]
+PrepareUpdateHook = Callable[[JsonObject, JsonObject], None]
 """A hook that takes (new, old) and restores in place what a normal update must not change, such as the status."""
-PrepareStatus = Callable[[JsonObject, JsonObject, str], None]
+PrepareStatusHook = Callable[[JsonObject, JsonObject, str], None]
 """A hook that takes (new, old, current time) and restores in place what a status update must not change."""
-PrepareDelete = Callable[[JsonObject, str], None]
+PrepareDeleteHook = Callable[[JsonObject, str], None]
 """A hook that takes (object, current time) when deletion starts, and records in place the cleanup to do first."""
-GracePeriod = Callable[[JsonObject, int | None], int]
+GracePeriodHook = Callable[[JsonObject, int | None], int]
 """A hook that takes (object, requested grace period) and returns the effective grace period, in seconds."""
-Complete = Callable[[JsonObject], bool]
+BackfillHook = Callable[[JsonObject], bool]
 """A hook that adds, in place, fields that earlier releases did not store. It returns whether any were missing."""
 FieldGetter = Callable[[JsonObject], str]
-Convert = Callable[[JsonObject], JsonObject]
+ConvertHook = Callable[[JsonObject], JsonObject]
 
 
 @dataclass(frozen=True)
@@ -61,7 +61,7 @@ def _name(obj: JsonObject, _now: float) -> object:
 
 
 def _age(obj: JsonObject, now: float) -> object:
-    return durations.age(meta.metadata(obj).get("creationTimestamp"), now)
+    return durations.format_age(meta.metadata(obj).get("creationTimestamp"), now)
 
 
 NAME_COLUMN = Column("Name", _name, format="name", description="Name of the object, unique in its namespace.")
@@ -89,19 +89,19 @@ def no_update_errors(_new: JsonObject, _old: JsonObject) -> list[FieldError]:
 
 
 @dataclass(frozen=True)
-class Version:
+class ServedVersion:
     """A served API version other than the storage version. All conversion goes through the storage version."""
 
     version: str
-    to_storage: Convert
-    from_storage: Convert
+    to_storage: ConvertHook
+    from_storage: ConvertHook
     group: str | None = None
     """The API group, if it differs from the kind's. For example, Events are also served in events.k8s.io."""
     fields: Mapping[str, FieldGetter] | None = None
     """This version's field selectors, if they differ from the storage version's. They read the stored form."""
-    validate_create: Validate = no_errors
+    validate_create: ValidateHook = no_errors
     """Extra validation for objects created through this version. It receives the stored form."""
-    validate_update: ValidateUpdate = no_update_errors
+    validate_update: ValidateUpdateHook = no_update_errors
     """Extra validation for updates through this version. It receives the new and old objects in stored form."""
 
 
@@ -109,11 +109,11 @@ def no_warnings(_obj: JsonObject) -> list[str]:
     return []
 
 
-def keep(_obj: JsonObject) -> None:
+def no_changes(_obj: JsonObject) -> None:
     """Do nothing. This is the hook for kinds that need no defaults or create strategy."""
 
 
-def keep_status(new: JsonObject, old: JsonObject) -> None:
+def preserve_status(new: JsonObject, old: JsonObject) -> None:
     """Copy the old status to the new object, because an update of the main resource never changes the status."""
     if "status" in old:
         new["status"] = old["status"]
@@ -121,32 +121,34 @@ def keep_status(new: JsonObject, old: JsonObject) -> None:
         new.pop("status", None)
 
 
-OWN_METADATA = ("annotations", "finalizers", "generateName", "labels", "ownerReferences")
+CLIENT_METADATA_FIELDS = ("annotations", "finalizers", "generateName", "labels", "ownerReferences")
 """The metadata fields that clients can write.
 
-Pass this as `status_keeps_metadata` for kinds whose status updates must not change any metadata.
+Pass this as `status_readonly_metadata` for kinds whose status updates must not change any metadata.
 """
 
 
-def delete_at_once(_obj: JsonObject, _now: str) -> None:
+def no_delete_preparation(_obj: JsonObject, _now: str) -> None:
     """Do nothing. This is the `prepare_delete` hook for kinds whose deletion waits only for existing finalizers."""
 
 
-def holds_nothing(_obj: JsonObject) -> bool:
-    """Return False. This is the `holds_deletion` hook for kinds that have finalizers only in their metadata."""
+def never_blocks_deletion(_obj: JsonObject) -> bool:
+    """Return False. This is the `blocks_deletion` hook for kinds that have finalizers only in their metadata."""
     return False
 
 
-def lacks_nothing(_obj: JsonObject) -> bool:
-    """Return False. This is the `complete` hook for kinds whose stored form has never changed."""
+def no_backfill(_obj: JsonObject) -> bool:
+    """Return False. This is the `backfill` hook for kinds whose stored form has never changed."""
     return False
 
 
-def add_missing(field: str, empty: Callable[[], object], of: str = "") -> Complete:
-    """Return a `complete` hook that sets a missing `field` to `empty()`, under the key `of` or at the top level."""
+def make_backfill_hook(field: str, empty: Callable[[], object], parent: str = "") -> BackfillHook:
+    """Return a `backfill` hook that sets a missing `field` to `empty()`, under the key `parent` or at the top
+    level.
+    """
 
     def complete(obj: JsonObject) -> bool:
-        holder = obj.setdefault(of, {}) if of else obj
+        holder = obj.setdefault(parent, {}) if parent else obj
         if field in holder:
             return False
         holder[field] = empty()
@@ -155,11 +157,11 @@ def add_missing(field: str, empty: Callable[[], object], of: str = "") -> Comple
     return complete
 
 
-def keep_all(_new: JsonObject, _old: JsonObject) -> None:
+def no_update_changes(_new: JsonObject, _old: JsonObject) -> None:
     """Do nothing. This is the update strategy for kinds without a status."""
 
 
-def take_status(_new: JsonObject, _old: JsonObject, _now: str) -> None:
+def no_status_changes(_new: JsonObject, _old: JsonObject, _now: str) -> None:
     """Do nothing. This is the status strategy for kinds whose whole status is mutable."""
 
 
@@ -167,12 +169,12 @@ def drop_status(obj: JsonObject) -> None:
     obj.pop("status", None)
 
 
-def empty_status(obj: JsonObject) -> None:
+def reset_status(obj: JsonObject) -> None:
     """Reset the status to `{}`, for kinds whose status Go always serializes."""
     obj["status"] = {}
 
 
-class Dependents(Enum):
+class DefaultGcPolicy(Enum):
     """What happens to dependents when a delete has no propagation policy (`DefaultGarbageCollectionPolicy`)."""
 
     DELETED = "deleted"
@@ -195,59 +197,59 @@ class Kind:
     categories: tuple[str, ...] = ()
     verbs: tuple[str, ...] = ALL_VERBS
     subresources: tuple[Subresource, ...] = ()
-    versions: tuple[Version, ...] = ()
+    other_versions: tuple[ServedVersion, ...] = ()
     """The other served versions, most preferred first."""
-    complete: Complete = lacks_nothing
-    default: Default = keep
-    default_status: Default | None = None
+    backfill: BackfillHook = no_backfill
+    default: MutateHook = no_changes
+    default_status: MutateHook | None = None
     """The part of `default` that changes the status, and nothing else.
 
     If this is set, a status update shares the old object's spec instead of copying and defaulting it.
     """
-    validate: Validate = no_errors
-    validate_update: ValidateUpdate = no_update_errors
-    validate_status_update: ValidateUpdate = no_update_errors
-    validate_subresources: Mapping[str, ValidateUpdate] = field(default_factory=dict)
+    validate: ValidateHook = no_errors
+    validate_update: ValidateUpdateHook = no_update_errors
+    validate_status_update: ValidateUpdateHook = no_update_errors
+    validate_subresources: Mapping[str, ValidateUpdateHook] = field(default_factory=dict)
     """Update validation by subresource name, for subresources that change fields which a normal update cannot."""
-    validate_create: Validate = no_errors
+    validate_create: ValidateHook = no_errors
     """Validation that runs only on create, in addition to `validate`."""
-    warnings: Warnings = no_warnings
-    warns_always: bool = False
+    warnings: WarningsHook = no_warnings
+    warn_on_every_update: bool = False
     """Whether to return warnings on every update. Otherwise an update returns them only if the spec changes."""
-    prepare_create: PrepareCreate = keep
-    prepare_update: PrepareUpdate = keep_all
-    prepare_status_update: PrepareStatus = take_status
-    prepare_delete: PrepareDelete = delete_at_once
-    mark_terminating: Default = keep
+    prepare_create: PrepareCreateHook = no_changes
+    prepare_update: PrepareUpdateHook = no_update_changes
+    prepare_status_update: PrepareStatusHook = no_status_changes
+    prepare_delete: PrepareDeleteHook = no_delete_preparation
+    mark_terminating: MutateHook = no_changes
     """A hook that changes an object in place once it is marked for deletion, such as to set its phase.
 
     Everything except the metadata is shared with the old object, so replace nested values instead of editing them.
     """
-    holds_deletion: Callable[[JsonObject], bool] = holds_nothing
+    blocks_deletion: Callable[[JsonObject], bool] = never_blocks_deletion
     """Returns whether a deleted object must remain although its metadata has no finalizers."""
-    status_keeps_metadata: tuple[str, ...] = ()
+    status_readonly_metadata: tuple[str, ...] = ()
     """The metadata fields that a status update cannot change. As upstream, it can change all other metadata."""
     columns: tuple[Column, ...] = ()
-    """The printer columns after Name, which `table` adds. If there are none, the table has Name and Age."""
+    """The printer columns after Name, which `table_columns` adds. If there are none, the table has Name and Age."""
     fields: Mapping[str, FieldGetter] = field(default_factory=dict)
     """The supported field selectors besides metadata.name and metadata.namespace."""
     has_generation: bool = False
     """Whether metadata.generation is incremented by changes outside metadata and status."""
-    generation_counts: str = ""
+    generation_metadata_field: str = ""
     """A metadata field whose changes also increment the generation, except in status updates.
 
     This applies to a Deployment's annotations, which are copied to its ReplicaSets, and to an EndpointSlice's labels.
     """
-    grace_period_s: GracePeriod | None = None
+    grace_period_s: GracePeriodHook | None = None
     """Computes the deletion grace period. If None, there is no grace period, whatever the request specifies."""
-    deletion_counts: bool = True
+    delete_bumps_generation: bool = True
     """Whether starting a deletion increments the generation and sets deletionGracePeriodSeconds."""
     allow_create_on_update: bool = False
     """Whether a PUT to a missing object creates it, as for Leases and Endpoints."""
     virtual: bool = False
     """Whether responses are computed and objects never stored, as for SubjectAccessReview and TokenReview."""
     delete_returns_object: bool = False
-    dependents: Dependents = Dependents.DELETED
+    default_gc_policy: DefaultGcPolicy = DefaultGcPolicy.DELETED
     delete_warning: str = ""
     """The warning returned for a delete request without a propagation policy."""
     unconditional_update: bool = True
@@ -256,11 +258,11 @@ class Kind:
     """Whether names are validated as path segments (such as RBAC's `system:node`) instead of DNS subdomains."""
     name_validator: Callable[[str], str] | None = None
     """Returns why a name is invalid, or an empty string. If None, names must be DNS-1123 subdomains."""
-    list_name: str = ""
+    list_kind_override: str = ""
     """The name of the list kind. If empty, it is the kind's name followed by `List`."""
     custom: bool = False
     """Whether a CRD defines the kind. Each served version then has its own `Kind`, used for requests to it."""
-    deprecation: str = ""
+    deprecation_warning: str = ""
     """The deprecation warning returned to clients, if any."""
     scale_paths: tuple[str, str, str] = ("", "", "")
     """The spec replicas, status replicas and label selector paths of a custom kind's scale subresource."""
@@ -270,7 +272,7 @@ class Kind:
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
-    def table(self) -> tuple[Column, ...]:
+    def table_columns(self) -> tuple[Column, ...]:
         """All printer columns. Name comes first unless the kind lists it; the default is Name and Age."""
         if any(column.name == NAME_COLUMN.name for column in self.columns):
             return self.columns
@@ -281,7 +283,7 @@ class Kind:
 
     @property
     def list_kind(self) -> str:
-        return self.list_name or self.kind + "List"
+        return self.list_kind_override or self.kind + "List"
 
     @property
     def has_status(self) -> bool:
@@ -301,7 +303,7 @@ def scale_subresource() -> Subresource:
 
 
 @dataclass(frozen=True)
-class Kinds:
+class KindRegistry:
     """An index of kinds, by group and plural resource name or by group and kind name."""
 
     all: Sequence[Kind]
@@ -312,14 +314,14 @@ class Kinds:
         by_resource: dict[tuple[str, str], Kind] = {}
         by_kind: dict[tuple[str, str], Kind] = {}
         for kind in self.all:
-            for group in {kind.group, *(v.group for v in kind.versions if v.group is not None)}:
+            for group in {kind.group, *(v.group for v in kind.other_versions if v.group is not None)}:
                 by_resource[group, kind.plural] = kind
                 by_kind[group, kind.kind] = kind
         object.__setattr__(self, "_by_resource", by_resource)
         object.__setattr__(self, "_by_kind", by_kind)
 
-    def resource(self, group: str, plural: str) -> Kind | None:
+    def get_by_resource(self, group: str, plural: str) -> Kind | None:
         return self._by_resource.get((group, plural))
 
-    def kind(self, group: str, kind: str) -> Kind | None:
+    def get_by_kind(self, group: str, kind: str) -> Kind | None:
         return self._by_kind.get((group, kind))

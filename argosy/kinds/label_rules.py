@@ -8,7 +8,7 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, are_enough, forbidden_field, invalid_value, required, too_long
 from argosy.objects.types import JsonObject
 
-OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
+SELECTOR_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
 
 
 def validate_labels(labels: object, path: str) -> list[FieldError]:
@@ -71,10 +71,10 @@ def validate_template_metadata(metadata: Mapping[str, object], path: str) -> lis
     return errors + [
         forbidden_field(f"{path}.{'uID' if field == 'uid' else field}", "cannot be set")  # upstream's spelling
         for field, value in sorted(metadata.items())
-        if field not in ("annotations", "labels") and (value or _is_pointer(field, value))
+        if field not in ("annotations", "labels") and (value or _is_set_in_go(field, value))
     ]
 
 
-def _is_pointer(field: str, value: object) -> bool:
+def _is_set_in_go(field: str, value: object) -> bool:
     """Return whether Go distinguishes this empty value from an unset field."""
     return value == [] or (field == "deletionGracePeriodSeconds" and value is not None)

@@ -12,8 +12,8 @@ from argosy.objects import names, quantity
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, required
 from argosy.objects.types import JsonObject
 
-STANDARD = frozenset({"cpu", "memory", "ephemeral-storage"})
-STANDARD_COUNTED = frozenset(
+STANDARD_CONTAINER_RESOURCES = frozenset({"cpu", "memory", "ephemeral-storage"})
+OTHER_STANDARD_RESOURCES = frozenset(
     {
         "pods",
         "services",
@@ -28,17 +28,17 @@ STANDARD_COUNTED = frozenset(
     }
 )
 """The standard resource names that nodes and quotas use but containers cannot request, such as `pods`."""
-_WHOLE = STANDARD_COUNTED - {"storage"}
+_WHOLE = OTHER_STANDARD_RESOURCES - {"storage"}
 HUGE_PAGES_PREFIX = "hugepages-"
 NATIVE_DOMAIN = "kubernetes.io/"
-CheckName = Callable[[str, str], list[FieldError]]
+NameValidator = Callable[[str, str], list[FieldError]]
 """A function that validates a resource name. It takes the name and its field path."""
-NOT_NEGATIVE = "must be greater than or equal to 0"
-STANDARD_CONTAINER_COMPLAINT = "must be a standard resource for containers"
-FULLY_QUALIFIED_COMPLAINT = "must be a standard resource type or fully qualified"
+NON_NEGATIVE_MESSAGE = "must be greater than or equal to 0"
+STANDARD_CONTAINER_MESSAGE = "must be a standard resource for containers"
+FULLY_QUALIFIED_MESSAGE = "must be a standard resource type or fully qualified"
 
 
-def canonicalise(resources: object) -> None:
+def canonicalize_quantities(resources: object) -> None:
     """Rewrite quantities in canonical form in place, rounded up to thousandths. Invalid quantities are left alone."""
     if not isinstance(resources, dict):
         return
@@ -54,17 +54,17 @@ def canonicalise(resources: object) -> None:
             resources[name] = canonical
 
 
-def is_native(name: str) -> bool:
+def is_native_resource(name: str) -> bool:
     return "/" not in name or NATIVE_DOMAIN in name
 
 
-def is_extended(name: str) -> bool:
+def is_extended_resource(name: str) -> bool:
     """Return whether `name` is an extended resource, such as `example.com/gpu`."""
-    return not is_native(name) and not name.startswith("requests.") and not _complaints_in_quota(name)
+    return not is_native_resource(name) and not name.startswith("requests.") and not _quota_name_errors(name)
 
 
 @lru_cache(maxsize=1024)
-def _complaints_in_quota(name: str) -> list[str]:
+def _quota_name_errors(name: str) -> list[str]:
     return names.check_qualified_name(f"requests.{name}")
 
 
@@ -75,38 +75,40 @@ def validate_quantity(name: str, text: object, path: str) -> list[FieldError]:
     except quantity.QuantityError as error:
         return [invalid_value(path, text, str(error))]
     if amount.nano < 0:
-        return [invalid_value(path, str(text), NOT_NEGATIVE)]
-    if (is_extended(name) or name in _WHOLE) and amount.nano % quantity.NANO:
+        return [invalid_value(path, str(text), NON_NEGATIVE_MESSAGE)]
+    if (is_extended_resource(name) or name in _WHOLE) and amount.nano % quantity.NANOS_PER_UNIT:
         return [invalid_value(path, str(text), "must be an integer")]
     return []
 
 
-def validate_name(name: str, path: str) -> list[FieldError]:
+def validate_resource_name(name: str, path: str) -> list[FieldError]:
     errors = [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
-    is_standard = name in STANDARD or name in STANDARD_COUNTED or name.startswith(HUGE_PAGES_PREFIX)
+    is_standard = (
+        name in STANDARD_CONTAINER_RESOURCES or name in OTHER_STANDARD_RESOURCES or name.startswith(HUGE_PAGES_PREFIX)
+    )
     if not errors and "/" not in name and not is_standard:
-        errors.append(invalid_value(path, name, FULLY_QUALIFIED_COMPLAINT))
+        errors.append(invalid_value(path, name, FULLY_QUALIFIED_MESSAGE))
     return errors
 
 
-def validate_container_name(name: str, path: str) -> list[FieldError]:
-    if name in STANDARD:
+def validate_container_resource(name: str, path: str) -> list[FieldError]:
+    if name in STANDARD_CONTAINER_RESOURCES:
         return []
-    errors = validate_name(name, path)
+    errors = validate_resource_name(name, path)
     if "/" not in name:
-        if name not in STANDARD and not name.startswith(HUGE_PAGES_PREFIX):
-            errors.append(invalid_value(path, name, STANDARD_CONTAINER_COMPLAINT))
-    elif not is_native(name) and not is_extended(name):
+        if name not in STANDARD_CONTAINER_RESOURCES and not name.startswith(HUGE_PAGES_PREFIX):
+            errors.append(invalid_value(path, name, STANDARD_CONTAINER_MESSAGE))
+    elif not is_native_resource(name) and not is_extended_resource(name):
         errors.append(invalid_value(path, name, "doesn't follow extended resource name standard"))
     return errors
 
 
-def validate_list(resources: Mapping[str, object] | None, path: str) -> list[FieldError]:
+def validate_resource_list(resources: Mapping[str, object] | None, path: str) -> list[FieldError]:
     """Validate a resource list that does not belong to a container, such as overhead or capacity."""
     errors: list[FieldError] = []
     for name, text in sorted((resources or {}).items()):
         where = f"{path}[{name}]"
-        errors += validate_name(name, where) + validate_quantity(name, text, where)
+        errors += validate_resource_name(name, where) + validate_quantity(name, text, where)
     return errors
 
 
@@ -119,7 +121,7 @@ def _amount(text: object) -> quantity.Quantity | None:
 
 def _validate_request(name: str, text: object, limits: Mapping[str, object], path: str) -> list[FieldError]:
     request, limit = _amount(text), _amount(limits[name]) if name in limits else None
-    whole = not is_native(name) or name.startswith(HUGE_PAGES_PREFIX)
+    whole = not is_native_resource(name) or name.startswith(HUGE_PAGES_PREFIX)
     if request is None:
         return []
     if limit is None:
@@ -139,14 +141,16 @@ def _validate_pages(name: str, text: object, path: str) -> list[FieldError]:
     amount, page = _amount(text), _amount(name.removeprefix(HUGE_PAGES_PREFIX))
     if amount is None:
         return []
-    if page is not None and page.nano > 0 and not page.nano % quantity.NANO and not amount.nano % page.nano:
+    if page is not None and page.nano > 0 and not page.nano % quantity.NANOS_PER_UNIT and not amount.nano % page.nano:
         return []
     return [invalid_value(path, str(amount), f"{amount} is not positive integer multiple of {name}")]
 
 
 def _validate_huge_pages(limits: JsonObject, requests: JsonObject, path: str) -> list[FieldError]:
-    asked = limits.keys() | requests.keys()
-    if asked <= STANDARD or not any(name.startswith(HUGE_PAGES_PREFIX) for name in asked):
+    resource_names = limits.keys() | requests.keys()
+    if resource_names <= STANDARD_CONTAINER_RESOURCES or not any(
+        name.startswith(HUGE_PAGES_PREFIX) for name in resource_names
+    ):
         return []
     errors = [
         error
@@ -155,13 +159,13 @@ def _validate_huge_pages(limits: JsonObject, requests: JsonObject, path: str) ->
         if name.startswith(HUGE_PAGES_PREFIX)
         for error in _validate_pages(name, text, f"{path}.{field}[{name}]")
     ]
-    if "cpu" not in asked and "memory" not in asked:
+    if "cpu" not in resource_names and "memory" not in resource_names:
         errors.append(forbidden_field(path, "HugePages require cpu or memory"))
     return errors
 
 
 def validate_requirements(
-    requirements: JsonObject | None, path: str, check_name: CheckName = validate_container_name
+    requirements: JsonObject | None, path: str, check_name: NameValidator = validate_container_resource
 ) -> list[FieldError]:
     """Validate the `resources` of a container or pod: names, quantities, and that no request exceeds its limit."""
     errors: list[FieldError] = []

@@ -10,25 +10,25 @@ from argosy.objects.storage import ACCESS_MODES, VOLUME_MODES
 from argosy.objects.types import JsonObject
 
 GROUP: Final = "storage.k8s.io"
-ONCE_POD = "ReadWriteOncePod"
+READ_WRITE_ONCE_POD = "ReadWriteOncePod"
 MAX_PARAMETERS = 512
 MAX_PARAMETERS_BYTES = 256 << 10
-MAX_DRIVER_CHARS: Final = 63
+MAX_DRIVER_NAME_CHARS: Final = 63
 
 
-def validate_access_modes(modes: list[str] | None, path: str, *, needed: str) -> list[FieldError]:
-    """Validate a list of access modes. `needed` is the error detail if the list is empty."""
-    errors = [] if modes else [required(path, needed)]
+def validate_access_modes(modes: list[str] | None, path: str, *, empty_detail: str) -> list[FieldError]:
+    """Validate a list of access modes. `empty_detail` is the error detail if the list is empty."""
+    errors = [] if modes else [required(path, empty_detail)]
     choices = sorted(ACCESS_MODES)
     errors += [not_supported(path, mode, choices) for mode in modes or () if mode not in ACCESS_MODES]
     given = {mode for mode in modes or () if mode in ACCESS_MODES}
-    if ONCE_POD in given and len(given) > 1:
-        errors.append(forbidden_field(path, f"may not use {ONCE_POD} with other access modes"))
+    if READ_WRITE_ONCE_POD in given and len(given) > 1:
+        errors.append(forbidden_field(path, f"may not use {READ_WRITE_ONCE_POD} with other access modes"))
     return errors
 
 
 def validate_class_name(name: object, path: str) -> list[FieldError]:
-    return [invalid_value(path, name, text) for text in names.check_subdomain(str(name))] if name else []
+    return [invalid_value(path, name, text) for text in names.check_dns_subdomain(str(name))] if name else []
 
 
 def validate_volume_mode(mode: object, path: str) -> list[FieldError]:
@@ -46,14 +46,16 @@ def validate_size(size: object, path: str) -> list[FieldError]:
 
 def validate_status_sizes(sizes: JsonObject | None, path: str) -> list[FieldError]:
     return [
-        error for name, size in sorted((sizes or {}).items()) for error in validate_amount(size, f"{path}[{name}]")
+        error
+        for name, size in sorted((sizes or {}).items())
+        for error in validate_status_size(size, f"{path}[{name}]")
     ]
 
 
-def validate_amount(size: object, path: str) -> list[FieldError]:
+def validate_status_size(size: object, path: str) -> list[FieldError]:
     """Validate that a size reported in a status is a quantity and not negative."""
     try:
-        whole = -(-quantity.parse(size).nano // quantity.NANO)
+        whole = -(-quantity.parse(size).nano // quantity.NANOS_PER_UNIT)
     except quantity.QuantityError as error:
         return [invalid_value(path, size, str(error))]
     return [invalid_value(path, whole, "must be a valid resource quantity")] if whole < 0 else []
@@ -63,8 +65,8 @@ def validate_driver_name(name: str, path: str) -> list[FieldError]:
     """Validate the name of a CSI driver or a dynamic resource allocation driver."""
     if not name:
         return [required(path)]
-    errors = [too_long(path, MAX_DRIVER_CHARS)] if len(name) > MAX_DRIVER_CHARS else []
-    return errors + [invalid_value(path, name, text) for text in names.check_subdomain(name.lower())]
+    errors = [too_long(path, MAX_DRIVER_NAME_CHARS)] if len(name) > MAX_DRIVER_NAME_CHARS else []
+    return errors + [invalid_value(path, name, text) for text in names.check_dns_subdomain(name.lower())]
 
 
 def validate_provisioner(name: str, path: str) -> list[FieldError]:

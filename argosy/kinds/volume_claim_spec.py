@@ -15,8 +15,8 @@ def default_spec(spec: JsonObject) -> None:
         spec["volumeMode"] = "Filesystem"
     requirements = spec.get("resources")
     if isinstance(requirements, dict):
-        resource_lists.canonicalise(requirements.get("requests"))
-        resource_lists.canonicalise(requirements.get("limits"))
+        resource_lists.canonicalize_quantities(requirements.get("requests"))
+        resource_lists.canonicalize_quantities(requirements.get("limits"))
 
 
 def storage_request(spec: JsonObject) -> object:
@@ -31,10 +31,10 @@ def _validate_data_source(source: JsonObject, path: str) -> list[FieldError]:
         detail = "must be 'PersistentVolumeClaim' when referencing the default apiGroup"
         errors.append(invalid_value(path, source.get("kind", ""), detail))
     if group:
-        errors += [invalid_value(f"{path}.apiGroup", group, text) for text in names.check_subdomain(group)]
+        errors += [invalid_value(f"{path}.apiGroup", group, text) for text in names.check_dns_subdomain(group)]
     space = source.get("namespace")
     if space:
-        errors += [invalid_value(f"{path}.namespace", space, text) for text in names.check_label(space)]
+        errors += [invalid_value(f"{path}.namespace", space, text) for text in names.check_dns_label(space)]
     return errors
 
 
@@ -57,7 +57,7 @@ def _validate_data_sources(spec: JsonObject, path: str) -> list[FieldError]:
 def validate_spec(spec: JsonObject, path: str) -> list[FieldError]:
     """Validate the spec of a PVC or PVC template."""
     errors = storage_validation.validate_access_modes(
-        spec.get("accessModes"), f"{path}.accessModes", needed="at least 1 access mode is required"
+        spec.get("accessModes"), f"{path}.accessModes", empty_detail="at least 1 access mode is required"
     )
     errors += validate_selector(spec.get("selector"), f"{path}.selector")
     where, size = f"{path}.resources[storage]", storage_request(spec)

@@ -13,7 +13,7 @@ from typing import Final
 from argosy.objects import names, quantity
 from argosy.objects.types import JsonObject
 
-OLD_LABELS: Final = {
+DEPRECATED_NODE_LABELS: Final = {
     "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
     "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
     "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
@@ -24,41 +24,48 @@ OLD_LABELS: Final = {
     "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
 }
 """Deprecated node labels, each with the warning for a selector that uses it."""
-OLD_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
-LONG: Final = 63
+BETA_STORAGE_CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
+MAX_DNS_LABEL_CHARS: Final = 63
 
 
-def old_keys(expressions: Iterable[JsonObject] | None, path: str) -> list[str]:
+def get_deprecated_key_warnings(expressions: Iterable[JsonObject] | None, path: str) -> list[str]:
     """Return warnings for `matchExpressions` that use deprecated node labels."""
     found = []
     for index, expression in enumerate(expressions or ()):
         key = expression.get("key", "")
-        if key in OLD_LABELS:
-            found.append(f"{path}[{index}].key: {key} is {OLD_LABELS[key]}")
+        if key in DEPRECATED_NODE_LABELS:
+            found.append(f"{path}[{index}].key: {key} is {DEPRECATED_NODE_LABELS[key]}")
     return found
 
 
-def node_selector(selector: Mapping[str, object] | None, path: str) -> list[str]:
-    return [f"{path}[{key}]: {OLD_LABELS[key]}" for key in sorted(selector or ()) if key in OLD_LABELS]
+def get_node_selector_warnings(selector: Mapping[str, object] | None, path: str) -> list[str]:
+    return [
+        f"{path}[{key}]: {DEPRECATED_NODE_LABELS[key]}"
+        for key in sorted(selector or ())
+        if key in DEPRECATED_NODE_LABELS
+    ]
 
 
-def old_class(metadata: JsonObject) -> list[str]:
+def get_beta_class_warnings(metadata: JsonObject) -> list[str]:
     """Return a warning if a PV or PVC has the deprecated storage class annotation."""
-    if OLD_CLASS not in (metadata.get("annotations") or {}):
+    if BETA_STORAGE_CLASS_ANNOTATION not in (metadata.get("annotations") or {}):
         return []
-    return [f'metadata.annotations[{OLD_CLASS}]: deprecated since v1.8; use "storageClassName" attribute instead']
+    return [
+        f'metadata.annotations[{BETA_STORAGE_CLASS_ANNOTATION}]: deprecated since v1.8; use "storageClassName" '
+        "attribute instead"
+    ]
 
 
-def fractions(amounts: Mapping[str, object] | None, path: str, *resources: str) -> list[str]:
+def get_fractional_byte_warnings(amounts: Mapping[str, object] | None, path: str, *resources: str) -> list[str]:
     """Return a warning for each of `resources` whose quantity is not a whole number of bytes."""
     return [
         f'{path}[{name}]: fractional byte value "{amount}" is invalid, must be an integer'
         for name in resources
-        if (amount := (amounts or {}).get(name)) is not None and quantity.milli(amount) % 1000
+        if (amount := (amounts or {}).get(name)) is not None and quantity.parse_milli(amount) % 1000
     ]
 
 
-def address(text: object, path: str) -> list[str]:
+def get_ip_warnings(text: object, path: str) -> list[str]:
     """Return a warning if an IPv6 address or CIDR is not in canonical form."""
     kind = "IPv6 CIDR value" if "/" in str(text) else "IPv6 address"
     try:
@@ -70,15 +77,17 @@ def address(text: object, path: str) -> list[str]:
     return [f'{path}: {kind} "{text}" should be in RFC 5952 canonical format ("{usual}")']
 
 
-def host_name(name: str, used: str) -> list[str]:
-    """Return a warning if a name used in pod hostnames is not a DNS label. `used` names that use in the message."""
-    complaints = [] if len(name) <= LONG else [f"must be no more than {LONG} characters"]
+def get_hostname_warnings(name: str, used_in: str) -> list[str]:
+    """Return a warning if a name used in pod hostnames is not a DNS label. `used_in` names that use in the
+    message.
+    """
+    problems = [] if len(name) <= MAX_DNS_LABEL_CHARS else [f"must be no more than {MAX_DNS_LABEL_CHARS} characters"]
     if "." in name:
-        complaints.append("must not contain dots")
-    if not complaints or names.check_subdomain(name):
+        problems.append("must not contain dots")
+    if not problems or names.check_dns_subdomain(name):
         return []
-    reasons = " ".join(complaints)
+    reasons = " ".join(problems)
     return [
-        f"metadata.name: this is used in {used}, which can result in surprising behavior; "
+        f"metadata.name: this is used in {used_in}, which can result in surprising behavior; "
         f"a DNS label is recommended: [{reasons}]"
     ]

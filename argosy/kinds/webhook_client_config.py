@@ -17,15 +17,15 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, invalid_value, required
 from argosy.objects.types import JsonObject
 
-FORM: Final = "; desired format: https://host[/path]"
-PORT: Final = 443
+URL_FORMAT_HINT: Final = "; desired format: https://host[/path]"
+DEFAULT_PORT: Final = 443
 
 
 def default(config: JsonObject) -> None:
     """Default the Service port to 443 in place."""
     service = config.get("service")
     if service is not None and service.get("port") is None:
-        service["port"] = PORT
+        service["port"] = DEFAULT_PORT
 
 
 def validate(config: JsonObject, path: str) -> list[FieldError]:
@@ -45,13 +45,13 @@ def validate_url(url: str, path: str) -> list[FieldError]:
         parts = urlsplit(url)
         _ = parts.port
     except ValueError as error:
-        return [required(path, f"url must be a valid URL: {error}{FORM}")]
+        return [required(path, f"url must be a valid URL: {error}{URL_FORMAT_HINT}")]
     failures: list[FieldError] = []
     if parts.scheme != "https":
-        failures.append(invalid_value(path, parts.scheme, f"'https' is the only allowed URL scheme{FORM}"))
+        failures.append(invalid_value(path, parts.scheme, f"'https' is the only allowed URL scheme{URL_FORMAT_HINT}"))
     user, _, host = parts.netloc.rpartition("@")
     if not host:
-        failures.append(invalid_value(path, "", f"host must be specified{FORM}"))
+        failures.append(invalid_value(path, "", f"host must be specified{URL_FORMAT_HINT}"))
     if parts.username is not None:
         failures.append(invalid_value(path, user, "user information is not permitted in the URL"))
     if parts.fragment:
@@ -63,7 +63,7 @@ def validate_url(url: str, path: str) -> list[FieldError]:
     return failures
 
 
-def is_placeholder(config: JsonObject) -> bool:
+def has_placeholder_ca(config: JsonObject) -> bool:
     """Return whether `caBundle` is set but contains no PEM certificate."""
     bundle = config.get("caBundle")
     try:
@@ -74,7 +74,7 @@ def is_placeholder(config: JsonObject) -> bool:
 
 def _validate_service(service: JsonObject, path: str) -> list[FieldError]:
     failures = [required(f"{path}.{name}") for name in ("name", "namespace") if not service.get(name)]
-    port = service.get("port", PORT)
+    port = service.get("port", DEFAULT_PORT)
     if complaints := names.check_port(port):
         failures.append(invalid_value(f"{path}.port", port, "port is not valid: " + ", ".join(complaints)))
     return failures + _validate_path(service.get("path"), f"{path}.path")
@@ -92,5 +92,5 @@ def _validate_path(path: str | None, at: str) -> list[FieldError]:
         if not step:
             failures.append(invalid_value(at, path, f"segment[{index}] may not be empty"))
             continue
-        failures += [invalid_value(at, path, f"segment[{index}]: {text}") for text in names.check_subdomain(step)]
+        failures += [invalid_value(at, path, f"segment[{index}]: {text}") for text in names.check_dns_subdomain(step)]
     return failures

@@ -5,38 +5,39 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from argosy.kinds import columns, warnings
-from argosy.kinds.kind import ValidateUpdate
+from argosy.kinds.kind import ValidateUpdateHook
 from argosy.kinds.label_rules import validate_selector
 from argosy.kinds.pod.validation import validate_template
-from argosy.kinds.pod.warnings import of_template
+from argosy.kinds.pod.warnings import get_template_warnings
 from argosy.objects import intstr, meta, selectors
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-NOT_NEGATIVE = "must be greater than or equal to 0"
+NON_NEGATIVE_MESSAGE = "must be greater than or equal to 0"
 
 
-def not_negative(spec: Mapping[str, object], *fields: str) -> list[FieldError]:
+def validate_non_negative(spec: Mapping[str, object], *fields: str) -> list[FieldError]:
     errors = []
     for field in fields:
         value = spec.get(field)
         if isinstance(value, int) and value < 0:
-            errors.append(invalid_value(f"spec.{field}", value, NOT_NEGATIVE))
+            errors.append(invalid_value(f"spec.{field}", value, NON_NEGATIVE_MESSAGE))
     return errors
 
 
 def validate_selector_and_template(
     spec: JsonObject,
     owner: str = "deployment",
-    pods_of: str = "ReplicaSet",
+    kind_name: str = "ReplicaSet",
     *,
     volumes: Sequence[JsonObject] = (),
-    broken: str = "invalid label selector",
+    selector_error: str = "invalid label selector",
 ) -> list[FieldError]:
     """Validate the pod template, and that the selector is present, non-empty and matches the template's labels.
 
-    `owner` and `pods_of` are the kind's names in error messages. `volumes` are added to the pods besides the
-    template's own. `broken` is the error detail for an invalid selector, in which case the template is not validated.
+    `owner` and `qualified_kind` are the kind's names in error messages. `volumes` are added to the pods besides the
+    template's own. `selector_error` is the error detail for an invalid selector, in which case the template is not
+    validated.
     """
     errors: list[FieldError] = []
     selector = spec.get("selector")
@@ -45,22 +46,26 @@ def validate_selector_and_template(
     else:
         wrong = validate_selector(selector, "spec.selector")
         if wrong:
-            wrong.append(invalid_value("spec.selector", selector, broken))
+            wrong.append(invalid_value("spec.selector", selector, selector_error))
             # Only for a StatefulSet (empty `broken`) does upstream still check restartPolicy and the deadline.
             return (
-                wrong if broken else wrong + _check_endless((spec.get("template") or {}).get("spec") or {}, pods_of)
+                wrong
+                if selector_error
+                else wrong + _validate_long_running((spec.get("template") or {}).get("spec") or {}, kind_name)
             )
         if not selector.get("matchLabels") and not selector.get("matchExpressions"):
             errors.append(invalid_value("spec.selector", selector, f"empty selector is invalid for {owner}"))
     template = spec.get("template") or {}
     labels = (template.get("metadata") or {}).get("labels")
-    if selector is None or (not errors and not selectors.from_object(selector).matches(labels or {})):
+    if selector is None or (not errors and not selectors.from_label_selector(selector).matches(labels or {})):
         detail = "`selector` does not match template `labels`"
         errors.append(invalid_value("spec.template.metadata.labels", labels, detail))
-    return errors + validate_pods(template, pods_of, volumes)
+    return errors + validate_pod_template(template, kind_name, volumes)
 
 
-def validate_pods(template: JsonObject, pods_of: str, volumes: Sequence[JsonObject] = ()) -> list[FieldError]:
+def validate_pod_template(
+    template: JsonObject, kind_name: str, volumes: Sequence[JsonObject] = ()
+) -> list[FieldError]:
     """Validate the template of a workload whose pods run until they are deleted."""
     spec = template.get("spec") or {}
     if volumes:
@@ -70,10 +75,10 @@ def validate_pods(template: JsonObject, pods_of: str, volumes: Sequence[JsonObje
         errors = validate_template({**template, "spec": {**spec, "volumes": [*own, *volumes]}}, "spec.template")
     else:
         errors = validate_template(template, "spec.template")
-    return errors + _check_endless(spec, pods_of)
+    return errors + _validate_long_running(spec, kind_name)
 
 
-def _check_endless(spec: JsonObject, pods_of: str) -> list[FieldError]:
+def _validate_long_running(spec: JsonObject, kind_name: str) -> list[FieldError]:
     """Validate that long-running pods have restartPolicy Always and no activeDeadlineSeconds."""
     errors: list[FieldError] = []
     policy = spec.get("restartPolicy")
@@ -81,44 +86,44 @@ def _check_endless(spec: JsonObject, pods_of: str) -> list[FieldError]:
         errors.append(not_supported("spec.template.spec.restartPolicy", policy, ["Always"]))
     if spec.get("activeDeadlineSeconds") is not None:
         path = "spec.template.spec.activeDeadlineSeconds"
-        errors.append(forbidden_field(path, f"activeDeadlineSeconds in {pods_of} is not Supported"))
+        errors.append(forbidden_field(path, f"activeDeadlineSeconds in {kind_name} is not Supported"))
     return errors
 
 
-def validate_step(value: object, path: str, *, most_percent: int | None = None) -> list[FieldError]:
-    """Validate a maxSurge or maxUnavailable: a non-negative number, or a percentage up to `most_percent`."""
+def validate_int_or_percent(value: object, path: str, *, max_percent: int | None = None) -> list[FieldError]:
+    """Validate a maxSurge or maxUnavailable: a non-negative number, or a percentage up to `max_percent`."""
     if isinstance(value, int) and not isinstance(value, bool):
-        return [] if value >= 0 else [invalid_value(path, value, NOT_NEGATIVE)]
-    share = intstr.percent(value)
+        return [] if value >= 0 else [invalid_value(path, value, NON_NEGATIVE_MESSAGE)]
+    share = intstr.parse_percent(value)
     if share is None:
         detail = (
             "a valid percent string must be a numeric string followed by an ending '%' "
             "(e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')"
         )
         return [invalid_value(path, value, detail)]
-    if most_percent is not None and share > most_percent:
-        return [invalid_value(path, value, f"must not be greater than {most_percent}%")]
+    if max_percent is not None and share > max_percent:
+        return [invalid_value(path, value, f"must not be greater than {max_percent}%")]
     return []
 
 
-def is_nothing(step: object) -> bool:
+def is_zero(step: object) -> bool:
     """Return whether a maxSurge or maxUnavailable is zero. As upstream, a non-numeric string counts as zero."""
     if isinstance(step, str):
-        return not (intstr.percent(step) or (int(step) if step.isascii() and step.isdigit() else 0))
+        return not (intstr.parse_percent(step) or (int(step) if step.isascii() and step.isdigit() else 0))
     return not step
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     """Return warnings about the pod template and about the workload's name, from which pod names are derived."""
-    messages = warnings.host_name(meta.name(obj), "Pod names and hostnames")
-    return messages + warn_of_template(obj)
+    messages = warnings.get_hostname_warnings(meta.name(obj), "Pod names and hostnames")
+    return messages + get_pod_template_warnings(obj)
 
 
-def warn_of_template(obj: JsonObject) -> list[str]:
-    return of_template(meta.spec(obj).get("template"), "spec.template.")
+def get_pod_template_warnings(obj: JsonObject) -> list[str]:
+    return get_template_warnings(meta.spec(obj).get("template"), "spec.template.")
 
 
-def collisions_decremented(new: JsonObject, old: JsonObject) -> list[FieldError]:
+def validate_collision_count(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Reject a decrease of status.collisionCount, which keeps revision names unique."""
     before, after = ((each.get("status") or {}).get("collisionCount") for each in (old, new))
     if before is not None and (after is None or after < before):
@@ -127,28 +132,28 @@ def collisions_decremented(new: JsonObject, old: JsonObject) -> list[FieldError]
 
 
 TEMPLATE_COLUMNS = (
-    columns.computed(
+    columns.computed_column(
         "Containers",
-        lambda obj: columns.containers(columns.at(obj, "spec", "template", "spec")),
+        lambda obj: columns.format_container_names(columns.get_path(obj, "spec", "template", "spec")),
         priority=1,
         description="Names of the containers.",
     ),
-    columns.computed(
+    columns.computed_column(
         "Images",
-        lambda obj: columns.images(columns.at(obj, "spec", "template", "spec")),
+        lambda obj: columns.format_images(columns.get_path(obj, "spec", "template", "spec")),
         priority=1,
         description="Images of the containers.",
     ),
-    columns.computed(
+    columns.computed_column(
         "Selector",
-        lambda obj: columns.label_selector(columns.at(obj, "spec", "selector")),
+        lambda obj: columns.format_selector(columns.get_path(obj, "spec", "selector")),
         priority=1,
         description="Label selector for the pods.",
     ),
 )
 
 
-def check_status(*parts: str) -> ValidateUpdate:
+def make_status_validator(*parts: str) -> ValidateUpdateHook:
     """Return a status validator that rejects negative counts, and any count in `parts` above status.replicas."""
 
     def validate(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -157,7 +162,9 @@ def check_status(*parts: str) -> ValidateUpdate:
         fields = ("replicas", *parts, *counted)
         counts = {field: status.get(field) or 0 for field in fields}
         errors = [
-            invalid_value(f"status.{field}", value, NOT_NEGATIVE) for field, value in counts.items() if value < 0
+            invalid_value(f"status.{field}", value, NON_NEGATIVE_MESSAGE)
+            for field, value in counts.items()
+            if value < 0
         ]
         errors += [
             invalid_value(f"status.{field}", counts[field], "cannot be greater than status.replicas")
@@ -169,10 +176,10 @@ def check_status(*parts: str) -> ValidateUpdate:
             errors.append(
                 invalid_value("status.availableReplicas", available, "cannot be greater than readyReplicas")
             )
-        return errors + collisions_decremented(new, old)
+        return errors + validate_collision_count(new, old)
 
     return validate
 
 
-validate_status_update = check_status("fullyLabeledReplicas", "readyReplicas", "availableReplicas")
+validate_status_update = make_status_validator("fullyLabeledReplicas", "readyReplicas", "availableReplicas")
 """The status validator for ReplicaSets and ReplicationControllers."""

@@ -16,8 +16,8 @@ import sys
 import threading
 from types import TracebackType
 
-from argosy.base.errors import message_of
-from argosy.logs.log_file import KEPT_FILES, MAX_FILE_BYTES, LogFile
+from argosy.base.errors import describe_error
+from argosy.logs.log_file import KEPT_FILES, MAX_FILE_BYTES, RotatingLogHandler
 
 __all__ = ["KEPT_FILES", "MAX_FILE_BYTES", "Log", "get", "setup"]
 
@@ -35,7 +35,7 @@ class Log:
         """
         return logging.getLogger(self._name)
 
-    def is_debugging(self) -> bool:
+    def is_debug_enabled(self) -> bool:
         """Return whether debug logging is on, so that callers can skip computing expensive values."""
         return self._logger.isEnabledFor(logging.DEBUG)
 
@@ -55,7 +55,7 @@ class Log:
         """Log an error with the traceback of the exception being handled."""
         self._write(logging.ERROR, message, pairs, traceback=True)
 
-    def failure(self, message: str, error: BaseException, **pairs: object) -> None:
+    def error_with_traceback(self, message: str, error: BaseException, **pairs: object) -> None:
         """Log an exception with its message and traceback, whether or not it is being handled."""
         self._write(logging.ERROR, message, {**pairs, "error": error}, traceback=error)
 
@@ -75,7 +75,7 @@ def setup(level: str = "info", file: str = "") -> None:
     """Configure the root logger of a process; called once, by its entry point."""
     handler: logging.Handler
     if file:
-        handler = LogFile(file)
+        handler = RotatingLogHandler(file)
         sys.excepthook, threading.excepthook = _log_crash, _log_thread_crash
     else:
         handler = logging.StreamHandler(sys.stderr)
@@ -87,17 +87,19 @@ def setup(level: str = "info", file: str = "") -> None:
 
 def _log_crash(kind: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
     """Write the exception that ends the process to its log file as well as to stderr."""
-    get("process").failure("the process failed", error)
+    get("process").error_with_traceback("the process failed", error)
     sys.__excepthook__(kind, error, traceback)
 
 
 def _log_thread_crash(crash: threading.ExceptHookArgs) -> None:
     if isinstance(crash.exc_value, Exception):
-        get("process").failure("a thread failed", crash.exc_value, thread=crash.thread.name if crash.thread else "")
+        get("process").error_with_traceback(
+            "a thread failed", crash.exc_value, thread=crash.thread.name if crash.thread else ""
+        )
 
 
 def _format_value(value: object) -> str:
-    text = message_of(value) if isinstance(value, BaseException) else str(value)
+    text = describe_error(value) if isinstance(value, BaseException) else str(value)
     if not text or any(char in text for char in ' "=\n\r\t'):
         return json.dumps(text)
     return text

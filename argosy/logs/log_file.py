@@ -7,13 +7,13 @@ import logging
 import os
 
 from argosy.base.errors import is_disk_full
-from argosy.files.log_rotation import shift_older
+from argosy.files.log_rotation import shift_rotated_logs
 
 MAX_FILE_BYTES = 10 << 20
 KEPT_FILES = 3
 
 
-class LogFile(logging.Handler):
+class RotatingLogHandler(logging.Handler):
     """A handler for a rotating log file that keeps working after the disk has been full.
     The standard library's handler raises if it cannot create its file, and prints a traceback for every lost line.
     """
@@ -23,7 +23,7 @@ class LogFile(logging.Handler):
         super().__init__()
         self._path = os.path.abspath(path)
         self._fd: int | None = None
-        self._lost = 0
+        self._lost_lines = 0
         try:
             self._open()
         except OSError as error:
@@ -33,14 +33,14 @@ class LogFile(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         try:
             text = self.format(record) + "\n"
-            if self._lost:
-                notice = f"log lines were lost because the file could not be written count={self._lost}"
+            if self._lost_lines:
+                notice = f"log lines were lost because the file could not be written count={self._lost_lines}"
                 lost = logging.LogRecord("logs", logging.WARNING, "", 0, notice, None, None)
                 text = f"\n{self.format(lost)}\n{text}"  # The last line before the gap may be incomplete.
             data = text.encode(errors="backslashreplace")
-            self._lost = 0 if self._append(data) == len(data) else self._lost + 1
+            self._lost_lines = 0 if self._append(data) == len(data) else self._lost_lines + 1
         except OSError:
-            self._lost += 1
+            self._lost_lines += 1
         except Exception:
             self.handleError(record)
 
@@ -52,7 +52,7 @@ class LogFile(logging.Handler):
         size_bytes = os.fstat(self._open()).st_size
         if size_bytes and size_bytes + len(data) > MAX_FILE_BYTES:
             self._close_file()
-            shift_older(self._path, KEPT_FILES)
+            shift_rotated_logs(self._path, KEPT_FILES)
             with contextlib.suppress(FileNotFoundError):
                 os.rename(self._path, f"{self._path}.1")
         return os.write(self._open(), data)

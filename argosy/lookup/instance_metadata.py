@@ -14,7 +14,7 @@ from typing import Any, Final, Protocol
 from argosy.base.errors import UserError
 from argosy.wire.http import HttpClient, HttpError, Request, parse_url
 
-URL: Final = "http://169.254.169.254"
+DEFAULT_METADATA_URL: Final = "http://169.254.169.254"
 """The metadata address, which is the same in all three clouds."""
 TIMEOUT_S: Final = 5.0
 
@@ -24,14 +24,14 @@ class MetadataError(UserError):
 
 
 @dataclass(frozen=True)
-class Placement:
+class InstancePlacement:
     """A machine's instance type, region and zone."""
 
     instance_type: str
     region: str
     zone: str
 
-    def labels(self) -> dict[str, str]:
+    def node_labels(self) -> dict[str, str]:
         return {
             "node.kubernetes.io/instance-type": self.instance_type,
             "topology.kubernetes.io/region": self.region,
@@ -40,19 +40,19 @@ class Placement:
 
 
 @dataclass(frozen=True)
-class Identity:
+class InstanceIdentity:
     name: str
     """The name of the machine's Node, which the autoscaler also uses for the instance."""
     provider_id: str
-    placement: Placement
+    placement: InstancePlacement
 
 
-class Metadata(Protocol):
+class MetadataService(Protocol):
     """A cloud's metadata service. Both methods raise MetadataError on failure."""
 
-    async def identity(self) -> Identity: ...
+    async def identity(self) -> InstanceIdentity: ...
 
-    async def notice(self) -> str:
+    async def termination_notice(self) -> str:
         """Return why the machine is about to be terminated, or an empty string if it is not."""
 
 
@@ -64,8 +64,8 @@ def gce_provider_id(project: str, zone: str, name: str) -> str:
     return f"gce://{project}/{zone}/{name}"
 
 
-def gce_placement(machine_type: str, zone: str) -> Placement:
-    return Placement(machine_type, zone.rpartition("-")[0], zone)
+def gce_placement(machine_type: str, zone: str) -> InstancePlacement:
+    return InstancePlacement(machine_type, zone.rpartition("-")[0], zone)
 
 
 def azure_provider_id(resource_id: str) -> str:
@@ -73,9 +73,9 @@ def azure_provider_id(resource_id: str) -> str:
     return "azure://" + re.sub(r"(?i)(?<=/resourceGroups/)[^/]+", lambda match: match[0].lower(), resource_id)
 
 
-def azure_placement(size: str, location: str, zone: str) -> Placement:
+def azure_placement(size: str, location: str, zone: str) -> InstancePlacement:
     region = location.lower()
-    return Placement(size, region, f"{region}-{zone}" if zone else "0")
+    return InstancePlacement(size, region, f"{region}-{zone}" if zone else "0")
 
 
 class _Service:
@@ -83,7 +83,9 @@ class _Service:
         self._http = http
         self._url = url.rstrip("/")
 
-    async def _ask(self, path: str, headers: dict[str, str], method: str = "GET", *, optional: bool = False) -> str:
+    async def _request(
+        self, path: str, headers: dict[str, str], method: str = "GET", *, optional: bool = False
+    ) -> str:
         try:
             response = await self._http.send(Request(method, self._url + path, headers), timeout_s=TIMEOUT_S)
         except HttpError as error:
@@ -91,7 +93,7 @@ class _Service:
         if response.status == 404 and optional:
             return ""
         if response.status != 200:
-            raise self._strange(f"{path} returned HTTP status {response.status}")
+            raise self._unexpected_response(f"{path} returned HTTP status {response.status}")
         return response.body.decode(errors="replace").strip()
 
     def _fields(self, text: str, *names: str) -> list[Any]:
@@ -103,52 +105,54 @@ class _Service:
                 for part in name.split("."):
                     value = value[part]
             except (ValueError, KeyError, TypeError):
-                raise self._strange(f"the response has no {name}") from None
+                raise self._unexpected_response(f"the response has no {name}") from None
             found.append(value)
         return found
 
-    def _strange(self, what: str) -> MetadataError:
+    def _unexpected_response(self, what: str) -> MetadataError:
         return MetadataError(f"the metadata service at {self._url}: {what}; is this machine in another cloud?")
 
 
 class _Aws(_Service):
-    async def identity(self) -> Identity:
-        text = await self._ask("/latest/dynamic/instance-identity/document", await self._session())
+    async def identity(self) -> InstanceIdentity:
+        text = await self._request("/latest/dynamic/instance-identity/document", await self._token_headers())
         name, kind, region, zone = self._fields(text, "instanceId", "instanceType", "region", "availabilityZone")
-        return Identity(name, aws_provider_id(zone, name), Placement(kind, region, zone))
+        return InstanceIdentity(name, aws_provider_id(zone, name), InstancePlacement(kind, region, zone))
 
-    async def notice(self) -> str:
-        text = await self._ask("/latest/meta-data/spot/instance-action", await self._session(), optional=True)
+    async def termination_notice(self) -> str:
+        text = await self._request(
+            "/latest/meta-data/spot/instance-action", await self._token_headers(), optional=True
+        )
         return text and "spot interruption: {} at {}".format(*self._fields(text, "action", "time"))
 
-    async def _session(self) -> dict[str, str]:
-        token = await self._ask("/latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}, "PUT")
+    async def _token_headers(self) -> dict[str, str]:
+        token = await self._request("/latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}, "PUT")
         return {"X-aws-ec2-metadata-token": token}
 
 
 class _Gce(_Service):
-    async def identity(self) -> Identity:
+    async def identity(self) -> InstanceIdentity:
         project = await self._value("project/project-id")
         name, zone, kind = [
             (await self._value(f"instance/{key}")).rpartition("/")[2] for key in ("name", "zone", "machine-type")
         ]
-        return Identity(name, gce_provider_id(project, zone, name), gce_placement(kind, zone))
+        return InstanceIdentity(name, gce_provider_id(project, zone, name), gce_placement(kind, zone))
 
-    async def notice(self) -> str:
+    async def termination_notice(self) -> str:
         return "the instance is preempted" if await self._value("instance/preempted") == "TRUE" else ""
 
     async def _value(self, key: str) -> str:
-        return await self._ask(f"/computeMetadata/v1/{key}", {"Metadata-Flavor": "Google"})
+        return await self._request(f"/computeMetadata/v1/{key}", {"Metadata-Flavor": "Google"})
 
 
 class _Azure(_Service):
-    async def identity(self) -> Identity:
+    async def identity(self) -> InstanceIdentity:
         fields = ("osProfile.computerName", "resourceId", "vmSize", "location", "zone")
         name, resource_id, size, location, zone = self._fields(await self._compute(), *fields)
-        return Identity(name.lower(), azure_provider_id(resource_id), azure_placement(size, location, zone))
+        return InstanceIdentity(name.lower(), azure_provider_id(resource_id), azure_placement(size, location, zone))
 
-    async def notice(self) -> str:
-        text = await self._ask("/metadata/scheduledevents?api-version=2020-07-01", {"Metadata": "true"})
+    async def termination_notice(self) -> str:
+        text = await self._request("/metadata/scheduledevents?api-version=2020-07-01", {"Metadata": "true"})
         for event in self._fields(text, "Events")[0]:
             if event.get("EventType") not in ("Preempt", "Terminate"):
                 continue
@@ -158,24 +162,24 @@ class _Azure(_Service):
         return ""
 
     async def _compute(self) -> str:
-        return await self._ask("/metadata/instance/compute?api-version=2021-02-01", {"Metadata": "true"})
+        return await self._request("/metadata/instance/compute?api-version=2021-02-01", {"Metadata": "true"})
 
 
-CLOUDS: Final[dict[str, type[_Aws | _Gce | _Azure]]] = {"aws": _Aws, "gce": _Gce, "azure": _Azure}
+METADATA_CLIENTS: Final[dict[str, type[_Aws | _Gce | _Azure]]] = {"aws": _Aws, "gce": _Gce, "azure": _Azure}
 """The metadata client class for each cloud, keyed by the values of the autoscaler's `--cloud-provider`."""
 
 
-def check(cloud: str, url: str) -> None:
+def validate_cloud_and_url(cloud: str, url: str) -> None:
     """Raise ValueError if the cloud is unknown or the metadata URL is invalid."""
-    if cloud not in CLOUDS:
-        raise ValueError(f"unknown cloud {cloud!r}; supported clouds: {', '.join(CLOUDS)}")
+    if cloud not in METADATA_CLIENTS:
+        raise ValueError(f"unknown cloud {cloud!r}; supported clouds: {', '.join(METADATA_CLIENTS)}")
     try:
         parse_url(url)
     except ValueError:
-        raise ValueError(f"--metadata-url {url}: expected a URL such as {URL}") from None
+        raise ValueError(f"--metadata-url {url}: expected a URL such as {DEFAULT_METADATA_URL}") from None
 
 
-def service(cloud: str, http: HttpClient, url: str) -> Metadata:
+def create_metadata_client(cloud: str, http: HttpClient, url: str) -> MetadataService:
     """Return the client for a cloud's metadata service. Raises ValueError for an invalid cloud or URL."""
-    check(cloud, url)
-    return CLOUDS[cloud](http, url)
+    validate_cloud_and_url(cloud, url)
+    return METADATA_CLIENTS[cloud](http, url)

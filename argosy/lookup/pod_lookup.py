@@ -14,8 +14,8 @@ from argosy.objects.types import JsonObject
 def select_pods(pods: Informer, namespace: str, selector: Selector) -> list[JsonObject]:
     """Return the pods in a namespace that match a selector. The informer must have LABEL_INDEX."""
     candidates: Iterable[JsonObject]
-    if selector.exact:
-        name, value = selector.exact[0]
+    if selector.required_labels:
+        name, value = selector.required_labels[0]
         candidates = pods.by_index(LABEL_INDEX, f"{namespace}/{name}={value}")
     else:
         candidates = pods.list(namespace)

@@ -9,7 +9,7 @@ from typing import Final
 
 from argosy.controller import ResourceName
 
-CERTIFICATE_REQUESTS: Final = ResourceName("certificates.k8s.io", "v1", "certificatesigningrequests")
+CERTIFICATE_SIGNING_REQUESTS: Final = ResourceName("certificates.k8s.io", "v1", "certificatesigningrequests")
 CLUSTER_ROLES: Final = ResourceName("rbac.authorization.k8s.io", "v1", "clusterroles")
 CONFIG_MAPS: Final = ResourceName("", "v1", "configmaps")
 CONTROLLER_REVISIONS: Final = ResourceName("apps", "v1", "controllerrevisions")
@@ -20,7 +20,7 @@ CSI_STORAGE_CAPACITIES: Final = ResourceName("storage.k8s.io", "v1", "csistorage
 DAEMON_SETS: Final = ResourceName("apps", "v1", "daemonsets")
 DEPLOYMENTS: Final = ResourceName("apps", "v1", "deployments")
 DEVICE_CLASSES: Final = ResourceName("resource.k8s.io", "v1", "deviceclasses")
-DISRUPTION_BUDGETS: Final = ResourceName("policy", "v1", "poddisruptionbudgets")
+POD_DISRUPTION_BUDGETS: Final = ResourceName("policy", "v1", "poddisruptionbudgets")
 ENDPOINTS: Final = ResourceName("", "v1", "endpoints")
 ENDPOINT_SLICES: Final = ResourceName("discovery.k8s.io", "v1", "endpointslices")
 HORIZONTAL_POD_AUTOSCALERS: Final = ResourceName("autoscaling", "v2", "horizontalpodautoscalers")
@@ -44,6 +44,6 @@ SERVICE_ACCOUNTS: Final = ResourceName("", "v1", "serviceaccounts")
 SERVICE_CIDRS: Final = ResourceName("networking.k8s.io", "v1", "servicecidrs")
 STATEFUL_SETS: Final = ResourceName("apps", "v1", "statefulsets")
 STORAGE_CLASSES: Final = ResourceName("storage.k8s.io", "v1", "storageclasses")
-VOLUMES: Final = ResourceName("", "v1", "persistentvolumes")
+PERSISTENT_VOLUMES: Final = ResourceName("", "v1", "persistentvolumes")
 VOLUME_ATTACHMENTS: Final = ResourceName("storage.k8s.io", "v1", "volumeattachments")
 VOLUME_ATTRIBUTES_CLASSES: Final = ResourceName("storage.k8s.io", "v1", "volumeattributesclasses")

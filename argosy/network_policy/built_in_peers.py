@@ -15,9 +15,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.network_policy.policy import Block, Peer, Ports, Rule
+from argosy.network_policy.policy import IpBlock, PodPeer, PolicyPort, Rule
 from argosy.objects import meta, names
-from argosy.objects.endpoint_slice import CLIENTS_ANNOTATION, DNS_SLICE, INGRESS_SLICES
+from argosy.objects.endpoint_slice import CLIENT_ADDRESSES_ANNOTATION, DNS_SLICE_NAME, INGRESS_SLICE_NAMES
 from argosy.objects.types import JsonObject
 
 
@@ -40,36 +40,38 @@ _NGINX: Final = PodIdentity(
     {**_INGRESS, "kubernetes.io/metadata.name": "ingress-nginx"},
     {"http": 80, "https": 443},
 )
-IDENTITIES: Final[Mapping[str, PodIdentity]] = {
-    DNS_SLICE: PodIdentity("kube-system", {"k8s-app": "kube-dns"}, {}, {"dns": 53, "dns-tcp": 53, "metrics": 9153}),
-    **dict.fromkeys(INGRESS_SLICES, _NGINX),
+IDENTITIES_BY_SLICE: Final[Mapping[str, PodIdentity]] = {
+    DNS_SLICE_NAME: PodIdentity(
+        "kube-system", {"k8s-app": "kube-dns"}, {}, {"dns": 53, "dns-tcp": 53, "metrics": 9153}
+    ),
+    **dict.fromkeys(INGRESS_SLICE_NAMES, _NGINX),
 }
 """The identities by EndpointSlice name."""
 
 
 @dataclass(frozen=True)
-class Served:
+class ComponentPort:
     """One port of a built-in component at one address.
 
-    Policies apply to the backend address and port behind a Service. `number` is the actual port, and `usual` is the
-    port of a typical installation, which a policy may name instead.
+    Policies apply to the backend address and port behind a Service. `number` is the actual port, and `standard_port`
+    is the port of a typical installation, which a policy may name instead.
     """
 
     address: str
     protocol: str
     name: str
     number: int
-    usual: int
+    standard_port: int
 
 
 @dataclass(frozen=True)
-class BuiltIn:
+class BuiltInComponent:
     identity: PodIdentity
-    served: tuple[Served, ...] = ()
-    clients: tuple[str, ...] = ()
+    ports: tuple[ComponentPort, ...] = ()
+    source_addresses: tuple[str, ...] = ()
     """The source addresses that only this component connects from."""
 
-    def is_in(self, peer: Peer, namespace_labels: Mapping[str, str] | None) -> bool:
+    def is_selected_by(self, peer: PodPeer, namespace_labels: Mapping[str, str] | None) -> bool:
         """Return whether `peer` selects this component. `namespace_labels` is None if its namespace is missing."""
         if peer.namespaces is None:
             inside = self.identity.namespace == peer.namespace
@@ -79,24 +81,28 @@ class BuiltIn:
         return inside and peer.pods.matches(self.identity.labels)
 
 
-def built_in_of(slice_: JsonObject) -> BuiltIn | None:
+def parse_built_in_component(slice_: JsonObject) -> BuiltInComponent | None:
     """Return the built-in component that an EndpointSlice describes, or None for any other slice."""
-    identity = IDENTITIES.get(meta.name(slice_))
+    identity = IDENTITIES_BY_SLICE.get(meta.name(slice_))
     if identity is None:
         return None
     addresses = [text for item in slice_.get("endpoints") or () for text in item.get("addresses") or ()]
     served = [
-        Served(str(address), str(port.get("protocol") or "TCP"), str(port["name"]), int(port["port"]), usual)
+        ComponentPort(str(address), str(port.get("protocol") or "TCP"), str(port["name"]), int(port["port"]), usual)
         for address in addresses
         if not names.check_ip(str(address))
         for port in slice_.get("ports") or ()
         if (usual := identity.ports.get(str(port.get("name")))) and port.get("port")
     ]
-    clients = str(meta.annotations(slice_).get(CLIENTS_ANNOTATION) or "").split(",")
-    return BuiltIn(identity, tuple(served), tuple(text for text in clients if text and not names.check_ip(text)))
+    clients = str(meta.annotations(slice_).get(CLIENT_ADDRESSES_ANNOTATION) or "").split(",")
+    return BuiltInComponent(
+        identity, tuple(served), tuple(text for text in clients if text and not names.check_ip(text))
+    )
 
 
-def allowed(rule: Rule, found: BuiltIn, namespace_labels: Mapping[str, str] | None) -> list[Served]:
+def allowed_egress_ports(
+    rule: Rule, component: BuiltInComponent, namespace_labels: Mapping[str, str] | None
+) -> list[ComponentPort]:
     """Return the component's ports that an egress rule allows.
 
     A rule without peers and ports returns nothing, because it already allows all traffic.
@@ -105,39 +111,44 @@ def allowed(rule: Rule, found: BuiltIn, namespace_labels: Mapping[str, str] | No
         return []
     return [
         served
-        for served in found.served
-        if (rule.ports is None or any(_asks(port, served) for port in rule.ports))
-        and any(_leads(peer, served, found, namespace_labels) for peer in rule.peers or (None,))
+        for served in component.ports
+        if (rule.ports is None or any(_port_matches(port, served) for port in rule.ports))
+        and any(_peer_matches(peer, served, component, namespace_labels) for peer in rule.peers or (None,))
     ]
 
 
-def _asks(port: Ports, served: Served) -> bool:
+def _port_matches(port: PolicyPort, served: ComponentPort) -> bool:
     if port.protocol != served.protocol:
         return False
     if port.name:
         return port.name == served.name
-    return any(port.first <= number <= port.last for number in (served.usual, served.number))
+    return any(port.first <= number <= port.last for number in (served.standard_port, served.number))
 
 
-def _leads(
-    peer: Peer | Block | None, served: Served, found: BuiltIn, namespace_labels: Mapping[str, str] | None
+def _peer_matches(
+    peer: PodPeer | IpBlock | None,
+    served: ComponentPort,
+    component: BuiltInComponent,
+    namespace_labels: Mapping[str, str] | None,
 ) -> bool:
-    if isinstance(peer, Peer):
-        return found.is_in(peer, namespace_labels)
-    return peer is None or _holds(peer, ipaddress.ip_address(served.address))
+    if isinstance(peer, PodPeer):
+        return component.is_selected_by(peer, namespace_labels)
+    return peer is None or _block_contains(peer, ipaddress.ip_address(served.address))
 
 
-def _holds(block: Block, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
+def _block_contains(block: IpBlock, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
     inside = address in ipaddress.ip_network(block.cidr)
-    return inside and not any(address in ipaddress.ip_network(text) for text in block.excepted)
+    return inside and not any(address in ipaddress.ip_network(text) for text in block.except_cidrs)
 
 
-def clients(peers: Iterable[Peer | Block], found: BuiltIn, namespace_labels: Mapping[str, str] | None) -> list[Block]:
+def allowed_source_blocks(
+    peers: Iterable[PodPeer | IpBlock], component: BuiltInComponent, namespace_labels: Mapping[str, str] | None
+) -> list[IpBlock]:
     """Return the component's source addresses if an ingress rule's peers select it, otherwise an empty list."""
-    if any(isinstance(peer, Peer) and found.is_in(peer, namespace_labels) for peer in peers):
-        return [host(address) for address in found.clients]
+    if any(isinstance(peer, PodPeer) and component.is_selected_by(peer, namespace_labels) for peer in peers):
+        return [single_address_block(address) for address in component.source_addresses]
     return []
 
 
-def host(address: str) -> Block:
-    return Block(str(ipaddress.ip_network(address)))
+def single_address_block(address: str) -> IpBlock:
+    return IpBlock(str(ipaddress.ip_network(address)))

@@ -16,9 +16,9 @@ from argosy.objects import meta, names, selectors
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
-OVER: Final = ("Succeeded", "Failed")
+TERMINAL_PHASES: Final = ("Succeeded", "Failed")
 PROTOCOLS: Final = ("TCP", "UDP", "SCTP")
-LAST_PORT: Final = 65535
+MAX_PORT: Final = 65535
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class Pod:
 
 
 @dataclass(frozen=True)
-class Peer:
+class PodPeer:
     """Pods selected by label, either in `namespace` or, if set, in the namespaces that `namespaces` selects."""
 
     namespace: str
@@ -50,22 +50,22 @@ class Peer:
 
 
 @dataclass(frozen=True)
-class Block:
+class IpBlock:
     cidr: str
-    excepted: tuple[str, ...] = ()
+    except_cidrs: tuple[str, ...] = ()
 
     @property
-    def family(self) -> int:
+    def ip_version(self) -> int:
         return ipaddress.ip_network(self.cidr).version
 
 
 @dataclass(frozen=True)
-class Ports:
+class PolicyPort:
     """One entry of a rule's ports: a range of port numbers, or a port name."""
 
     protocol: str
     first: int = 0
-    last: int = LAST_PORT
+    last: int = MAX_PORT
     name: str = ""
 
 
@@ -73,8 +73,8 @@ class Ports:
 class Rule:
     """A rule, which allows traffic that matches one of its peers and one of its ports. None matches everything."""
 
-    peers: tuple[Peer | Block, ...] | None
-    ports: tuple[Ports, ...] | None
+    peers: tuple[PodPeer | IpBlock, ...] | None
+    ports: tuple[PolicyPort, ...] | None
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ class Policy:
     egress: tuple[Rule, ...] | None
 
 
-def slim(pod: JsonObject) -> JsonObject:
+def strip_unused_pod_fields(pod: JsonObject) -> JsonObject:
     """Return only the pod fields that policies need, to save memory on nodes that cache thousands of pods."""
     found = meta.metadata(pod)
     kept = ("name", "namespace", "uid", "resourceVersion", "labels")
@@ -108,10 +108,10 @@ def slim(pod: JsonObject) -> JsonObject:
     }
 
 
-def pod_of(obj: JsonObject) -> Pod | None:
+def parse_pod(obj: JsonObject) -> Pod | None:
     """Parse a Pod, or return None if policies ignore it: it uses hostNetwork, has finished or is unscheduled."""
     spec, status = meta.spec(obj), meta.status(obj)
-    if spec.get("hostNetwork") or status.get("phase") in OVER or not spec.get("nodeName"):
+    if spec.get("hostNetwork") or status.get("phase") in TERMINAL_PHASES or not spec.get("nodeName"):
         return None
     addresses = [str(item.get("ip") or "") for item in status.get("podIPs") or ()] or [str(status.get("podIP") or "")]
     ports = [
@@ -130,52 +130,52 @@ def pod_of(obj: JsonObject) -> Pod | None:
     )
 
 
-def policy_of(obj: JsonObject) -> Policy:
+def parse_policy(obj: JsonObject) -> Policy:
     """Parse a NetworkPolicy. Raises SelectorError or ValueError for one that the API server would have rejected."""
-    spec, space = meta.spec(obj), meta.namespace(obj)
+    spec, namespace = meta.spec(obj), meta.namespace(obj)
     types = spec.get("policyTypes") or ["Ingress"]
     return Policy(
         meta.key(obj),
-        space,
-        selectors.from_object(spec.get("podSelector") or {}),
-        _rules(spec.get("ingress"), "from", space) if "Ingress" in types else None,
-        _rules(spec.get("egress"), "to", space) if "Egress" in types else None,
+        namespace,
+        selectors.from_label_selector(spec.get("podSelector") or {}),
+        _parse_rules(spec.get("ingress"), "from", namespace) if "Ingress" in types else None,
+        _parse_rules(spec.get("egress"), "to", namespace) if "Egress" in types else None,
     )
 
 
-def _rules(rules: list[JsonObject] | None, peers: str, space: str) -> tuple[Rule, ...]:
+def _parse_rules(rules: list[JsonObject] | None, peers: str, namespace: str) -> tuple[Rule, ...]:
     return tuple(
         Rule(
-            tuple(_peer(peer, space) for peer in rule[peers]) if rule.get(peers) else None,
-            tuple(_ports(port) for port in rule["ports"]) if rule.get("ports") else None,
+            tuple(_parse_peer(peer, namespace) for peer in rule[peers]) if rule.get(peers) else None,
+            tuple(_parse_port(port) for port in rule["ports"]) if rule.get("ports") else None,
         )
         for rule in rules or ()
     )
 
 
-def _peer(peer: JsonObject, space: str) -> Peer | Block:
+def _parse_peer(peer: JsonObject, namespace: str) -> PodPeer | IpBlock:
     block = peer.get("ipBlock")
     if block is not None:
         whole = ipaddress.ip_network(block["cidr"], strict=False)
-        return Block(str(whole), _collapse(block.get("except") or (), whole.version))
-    pods = selectors.from_object(peer.get("podSelector") or {})
+        return IpBlock(str(whole), _merge_cidrs(block.get("except") or (), whole.version))
+    pods = selectors.from_label_selector(peer.get("podSelector") or {})
     if peer.get("namespaceSelector") is None:
-        return Peer(space, pods)
-    return Peer("", pods, selectors.from_object(peer["namespaceSelector"]))
+        return PodPeer(namespace, pods)
+    return PodPeer("", pods, selectors.from_label_selector(peer["namespaceSelector"]))
 
 
-def _ports(port: JsonObject) -> Ports:
+def _parse_port(port: JsonObject) -> PolicyPort:
     protocol, number = str(port.get("protocol") or "TCP"), port.get("port")
     if protocol not in PROTOCOLS:
         raise ValueError(f"unsupported protocol {protocol}")
     if number is None:
-        return Ports(protocol)
+        return PolicyPort(protocol)
     if isinstance(number, int):
-        return Ports(protocol, number, int(port.get("endPort") or number))
-    return Ports(protocol, name=str(number))
+        return PolicyPort(protocol, number, int(port.get("endPort") or number))
+    return PolicyPort(protocol, name=str(number))
 
 
-def _collapse(texts: Iterable[str], version: int) -> tuple[str, ...]:
+def _merge_cidrs(texts: Iterable[str], version: int) -> tuple[str, ...]:
     """Merge overlapping CIDRs of one IP version, because nftables rejects sets with overlaps."""
     networks = [ipaddress.ip_network(text, strict=False) for text in texts]
     if version == 4:

@@ -4,5 +4,5 @@ from __future__ import annotations
 
 from typing import Final
 
-TRUE: Final = ("1", "t", "T", "true", "TRUE", "True")
-FALSE: Final = ("0", "f", "F", "false", "FALSE", "False")
+TRUE_STRINGS: Final = ("1", "t", "T", "true", "TRUE", "True")
+FALSE_STRINGS: Final = ("0", "f", "F", "false", "FALSE", "False")

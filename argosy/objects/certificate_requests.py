@@ -15,47 +15,50 @@ from argosy.objects.types import JsonObject
 
 GROUP: Final = "certificates.k8s.io"
 PLURAL: Final = "certificatesigningrequests"
-CLIENT: Final = "kubernetes.io/kube-apiserver-client-kubelet"
-SERVING: Final = "kubernetes.io/kubelet-serving"
+KUBELET_CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client-kubelet"
+KUBELET_SERVING_SIGNER: Final = "kubernetes.io/kubelet-serving"
 NODES_GROUP: Final = "system:nodes"
-NODE_PREFIX: Final = "system:node:"
-ADDRESS: Final = "authentication.argosy.dev/address"
+NODE_USER_PREFIX: Final = "system:node:"
+SOURCE_ADDRESS_KEY: Final = "authentication.argosy.dev/address"
 """The key in a CSR's `spec.extra` that holds the node's source address, as seen by the API server."""
-_USAGES: Final = {CLIENT: ["digital signature", "client auth"], SERVING: ["digital signature", "server auth"]}
+_USAGES: Final = {
+    KUBELET_CLIENT_SIGNER: ["digital signature", "client auth"],
+    KUBELET_SERVING_SIGNER: ["digital signature", "server auth"],
+}
 
 
-class Refused(Exception):
+class CsrRejected(Exception):
     """The cluster denied a CSR or failed to sign it. The message is the reason."""
 
 
-def node_user(node: str) -> str:
+def node_user_name(node: str) -> str:
     """Return the user name in a node's certificates."""
-    return NODE_PREFIX + node
+    return NODE_USER_PREFIX + node
 
 
-def new(signer: str, request: bytes) -> JsonObject:
+def build_csr(signer: str, request: bytes) -> JsonObject:
     """Return a CSR object for the kubelet client or serving signer. `request` is a PEM-encoded PKCS #10 request."""
     return {
         "apiVersion": f"{GROUP}/v1",
         "kind": "CertificateSigningRequest",
-        "metadata": {"generateName": "csr-" if signer == SERVING else "node-csr-"},
+        "metadata": {"generateName": "csr-" if signer == KUBELET_SERVING_SIGNER else "node-csr-"},
         "spec": {"request": base64.b64encode(request).decode(), "signerName": signer, "usages": _USAGES[signer]},
     }
 
 
-def answer(obj: JsonObject) -> bytes | None:
+def issued_certificate(obj: JsonObject) -> bytes | None:
     """Return the CSR's PEM certificate, or None if it has not been issued yet.
 
-    Raises Refused if the CSR was denied, signing failed, or the certificate is not valid base64.
+    Raises CsrRejected if the CSR was denied, signing failed, or the certificate is not valid base64.
     """
     for kind in ("Denied", "Failed"):
         found = conditions.get(obj, kind)
         if found is not None and found.get("status") == "True":
-            raise Refused(f"{kind.lower()}: {found.get('message') or found.get('reason') or 'no reason given'}")
+            raise CsrRejected(f"{kind.lower()}: {found.get('message') or found.get('reason') or 'no reason given'}")
     text = (obj.get("status") or {}).get("certificate")
     if not text:
         return None
     try:
         return base64.b64decode(text, validate=True)
     except (binascii.Error, ValueError):
-        raise Refused("the certificate is not base64") from None
+        raise CsrRejected("the certificate is not base64") from None

@@ -21,7 +21,7 @@ def is_true(obj: JsonObject, type_: str) -> bool:
     return condition is not None and condition.get("status") == "True"
 
 
-def make(type_: str, status: bool | str, time: str, reason: str = "", message: str = "") -> JsonObject:
+def new_condition(type_: str, status: bool | str, time: str, reason: str = "", message: str = "") -> JsonObject:
     """Build a condition. `status` is a bool or one of `True`, `False` and `Unknown`; `time` is in RFC 3339."""
     condition: JsonObject = {
         "type": type_,
@@ -35,7 +35,7 @@ def make(type_: str, status: bool | str, time: str, reason: str = "", message: s
     return condition
 
 
-def observed(condition: JsonObject, obj: JsonObject) -> JsonObject:
+def with_observed_generation(condition: JsonObject, obj: JsonObject) -> JsonObject:
     """Return the condition with observedGeneration set to the object's generation, if it has one."""
     generation = (obj.get("metadata") or {}).get("generation")
     return {**condition, "observedGeneration": generation} if generation else condition
@@ -57,11 +57,11 @@ def with_condition(conditions: Sequence[JsonObject], new: JsonObject) -> list[Js
     return result
 
 
-def without(conditions: Sequence[JsonObject], type_: str) -> list[JsonObject]:
+def without_condition(conditions: Sequence[JsonObject], type_: str) -> list[JsonObject]:
     return [condition for condition in conditions if condition.get("type") != type_]
 
 
-def same(old: JsonObject | None, new: JsonObject) -> bool:
+def is_same_condition(old: JsonObject | None, new: JsonObject) -> bool:
     """Return whether two conditions have the same type, status, reason and message.
 
     A missing field equals an empty one, because some kinds always include `message`.

@@ -20,9 +20,9 @@ from zoneinfo import ZoneInfo
 
 from argosy.objects import durations
 
-YEARS_AHEAD: Final = 5
+MAX_SEARCH_YEARS: Final = 5
 """How far ahead to search. A schedule with no match in that time, such as 31 February, never fires."""
-LONGEST_REMEMBERED: Final = 256
+MAX_CACHED_SCHEDULE_CHARS: Final = 256
 """The maximum length, in characters, of a schedule whose parse result is cached."""
 
 
@@ -31,19 +31,19 @@ class CronError(ValueError):
 
 
 class Schedule(Protocol):
-    def next(self, after_s: float) -> float | None:
+    def next_time(self, after_s: float) -> float | None:
         """Return the first scheduled Unix time after `after_s`, or None if there is none within five years."""
         ...
 
-    def last(self, after_s: float, until_s: float) -> float | None:
+    def latest_time(self, after_s: float, until_s: float) -> float | None:
         """Return the last scheduled time in the interval (`after_s`, `until_s`], or None."""
         ...
 
 
 @dataclass(frozen=True)
 class _Bounds:
-    least: int
-    most: int
+    minimum: int
+    maximum: int
     names: Mapping[str, int]
 
 
@@ -68,33 +68,33 @@ _EVERY = "@every "
 
 
 @dataclass(frozen=True)
-class Every:
+class IntervalSchedule:
     """A schedule that fires at a fixed interval, on whole seconds."""
 
     seconds: int
 
-    def next(self, after_s: float) -> float | None:
+    def next_time(self, after_s: float) -> float | None:
         return float(int(after_s) + self.seconds)
 
-    def last(self, after_s: float, until_s: float) -> float | None:
+    def latest_time(self, after_s: float, until_s: float) -> float | None:
         count = int(until_s - int(after_s)) // self.seconds
         return float(int(after_s) + count * self.seconds) if count > 0 else None
 
 
 @dataclass(frozen=True)
-class Calendar:
+class CalendarSchedule:
     minutes: frozenset[int]
     hours: frozenset[int]
     days: frozenset[int]
     months: frozenset[int]
     weekdays: frozenset[int]
-    both_days: bool
+    must_match_both_days: bool
     """True if both day of month and day of week must match (one is a wildcard). Otherwise either is enough."""
     zone: tzinfo
 
-    def next(self, after_s: float) -> float | None:
+    def next_time(self, after_s: float) -> float | None:
         at = int(after_s) // 60 * 60 + 60
-        last_year = datetime.fromtimestamp(after_s, self.zone).year + YEARS_AHEAD
+        last_year = datetime.fromtimestamp(after_s, self.zone).year + MAX_SEARCH_YEARS
         while True:
             local = datetime.fromtimestamp(at, self.zone)
             if local.year > last_year:
@@ -111,14 +111,14 @@ class Calendar:
             else:
                 return float(at)
 
-    def last(self, after_s: float, until_s: float) -> float | None:
+    def latest_time(self, after_s: float, until_s: float) -> float | None:
         # Search backwards in growing windows, because years of runs may have been missed.
         reach_s = 120.0
         while True:
             start_s = max(after_s, until_s - reach_s)
-            found, at = None, self.next(start_s)
+            found, at = None, self.next_time(start_s)
             while at is not None and at <= until_s:
-                found, at = at, self.next(at)
+                found, at = at, self.next_time(at)
             if found is not None or start_s <= after_s:
                 return found
             reach_s *= 4
@@ -132,10 +132,10 @@ class Calendar:
 
     def _day_matches(self, local: datetime) -> bool:
         in_month, in_week = local.day in self.days, local.isoweekday() % 7 in self.weekdays
-        return in_month and in_week if self.both_days else in_month or in_week
+        return in_month and in_week if self.must_match_both_days else in_month or in_week
 
 
-def zone(name: str) -> tzinfo:
+def load_time_zone(name: str) -> tzinfo:
     """Return the IANA time zone with this name. Raises CronError if it is unknown."""
     try:
         return ZoneInfo(name)
@@ -149,7 +149,7 @@ def parse(text: str, time_zone: str = "") -> Schedule:
 
     `time_zone` is an IANA name, or empty for UTC. A `TZ=NAME ` or `CRON_TZ=NAME ` prefix in the text overrides it.
     """
-    return _parse_cached(text, time_zone) if len(text) <= LONGEST_REMEMBERED else _parse(text, time_zone)
+    return _parse_cached(text, time_zone) if len(text) <= MAX_CACHED_SCHEDULE_CHARS else _parse(text, time_zone)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -165,12 +165,12 @@ def _parse(text: str, time_zone: str) -> Schedule:
         setting, _, text = text.partition(" ")
         name = setting.partition("=")[2]
         try:
-            where = zone(name)
+            where = load_time_zone(name)
         except CronError as error:
             raise CronError(f"provided bad location {name}: {error}") from None
         text = text.strip()
     if where is None:
-        where = zone(time_zone) if time_zone else UTC
+        where = load_time_zone(time_zone) if time_zone else UTC
     if text.startswith("@"):
         if text.startswith(_EVERY):
             return _every(text)
@@ -185,15 +185,15 @@ def _parse(text: str, time_zone: str) -> Schedule:
         _field(field, bounds) for field, bounds in zip(fields, _FIELDS, strict=True)
     ]
     both = days[1] or weekdays[1]
-    return Calendar(minutes[0], hours[0], days[0], months[0], weekdays[0], both, where)
+    return CalendarSchedule(minutes[0], hours[0], days[0], months[0], weekdays[0], both, where)
 
 
-def _every(text: str) -> Every:
+def _every(text: str) -> IntervalSchedule:
     try:
-        seconds = durations.parse_go(text.removeprefix(_EVERY))
+        seconds = durations.parse_go_duration(text.removeprefix(_EVERY))
     except ValueError as error:
         raise CronError(f"failed to parse duration {text}: {error}") from None
-    return Every(max(1, int(seconds)))
+    return IntervalSchedule(max(1, int(seconds)))
 
 
 def _field(field: str, bounds: _Bounds) -> tuple[frozenset[int], bool]:
@@ -213,7 +213,7 @@ def _range(part: str, bounds: _Bounds) -> tuple[range, bool]:
     ends = base.split("-")
     star = ends[0] in ("*", "?")
     if star:
-        first, last = bounds.least, bounds.most
+        first, last = bounds.minimum, bounds.maximum
     elif len(ends) > 2:
         raise CronError(f"too many hyphens: {part}")
     else:
@@ -224,12 +224,12 @@ def _range(part: str, bounds: _Bounds) -> tuple[range, bool]:
     if steps:
         step = _integer(steps[0])
         if len(ends) == 1:
-            last = bounds.most
+            last = bounds.maximum
         star = star and step <= 1
-    if first < bounds.least:
-        raise CronError(f"beginning of range ({first}) below minimum ({bounds.least}): {part}")
-    if last > bounds.most:
-        raise CronError(f"end of range ({last}) above maximum ({bounds.most}): {part}")
+    if first < bounds.minimum:
+        raise CronError(f"beginning of range ({first}) below minimum ({bounds.minimum}): {part}")
+    if last > bounds.maximum:
+        raise CronError(f"end of range ({last}) above maximum ({bounds.maximum}): {part}")
     if first > last:
         raise CronError(f"beginning of range ({first}) beyond end of range ({last}): {part}")
     if step == 0:

@@ -7,8 +7,8 @@ from functools import lru_cache
 
 from argosy.objects.times import parse_rfc3339
 
-UNKNOWN = "<unknown>"
-MAX_NS = (1 << 63) - 1
+UNKNOWN_AGE = "<unknown>"
+MAX_DURATION_NS = (1 << 63) - 1
 """Go's largest duration (int64 nanoseconds, about 292 years). A negative duration may be 1 ns longer."""
 _UNITS_NS = {
     "ns": 1,
@@ -26,7 +26,7 @@ _MAX_DIGITS = 19
 """More digits than this would overflow in any unit or, in a fraction, be finer than a nanosecond."""
 
 
-def human(seconds: float) -> str:
+def human_duration(seconds: float) -> str:
     """Format a duration with at most two units, like `duration.HumanDuration` in k8s.io/apimachinery."""
     whole = int(seconds)
     if whole < -1:
@@ -37,43 +37,43 @@ def human(seconds: float) -> str:
         return f"{whole}s"
     minutes = whole // 60
     if minutes < 10:
-        return _two(minutes, "m", whole % 60, "s")
+        return _format_two_units(minutes, "m", whole % 60, "s")
     if minutes < 180:
         return f"{minutes}m"
     hours = whole // 3600
     if hours < 8:
-        return _two(hours, "h", minutes % 60, "m")
+        return _format_two_units(hours, "h", minutes % 60, "m")
     if hours < 48:
         return f"{hours}h"
     days = hours // 24
     if hours < 24 * 8:
-        return _two(days, "d", hours % 24, "h")
+        return _format_two_units(days, "d", hours % 24, "h")
     if hours < 24 * 365 * 2:
         return f"{days}d"
     if hours < 24 * 365 * 8:
-        return _two(days // 365, "y", days % 365, "d")
+        return _format_two_units(days // 365, "y", days % 365, "d")
     return f"{days // 365}y"
 
 
-def _two(large: int, large_unit: str, small: int, small_unit: str) -> str:
+def _format_two_units(large: int, large_unit: str, small: int, small_unit: str) -> str:
     return f"{large}{large_unit}{small}{small_unit}" if small else f"{large}{large_unit}"
 
 
-def age(timestamp: object, now: float) -> str:
+def format_age(timestamp: object, now: float) -> str:
     """Format the AGE column for an RFC 3339 timestamp at Unix time `now`; `<unknown>` if missing or invalid."""
-    return _age(timestamp, now) if isinstance(timestamp, str) and timestamp else UNKNOWN
+    return _age(timestamp, now) if isinstance(timestamp, str) and timestamp else UNKNOWN_AGE
 
 
 @lru_cache(1024)
 def _age(timestamp: str, now: float) -> str:
     """Format an age. This is cached because a table's rows share `now` and often their creation second."""
     try:
-        return human(now - parse_rfc3339(timestamp))
+        return human_duration(now - parse_rfc3339(timestamp))
     except ValueError:
-        return UNKNOWN
+        return UNKNOWN_AGE
 
 
-def parse_go(text: str) -> float:
+def parse_go_duration(text: str) -> float:
     """Parse a Go duration (`1h5m`, `300ms`, `-1.5s`, `0`) into seconds.
 
     Raises ValueError, with Go's message, if it is invalid.
@@ -96,6 +96,6 @@ def parse_go(text: str) -> float:
         total_ns += int(digits or 0) * _UNITS_NS[unit]
         total_ns += int(decimals or 0) * _UNITS_NS[unit] // 10 ** len(decimals)
     negative = text.startswith("-")
-    if not parts or total_ns > MAX_NS + negative:
+    if not parts or total_ns > MAX_DURATION_NS + negative:
         raise invalid
     return (-total_ns if negative else total_ns) / 10**9

@@ -12,7 +12,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 FieldGetter = Callable[[JsonObject], str]
-MAX_TEXT_CHARS = 64 << 10
+MAX_SELECTOR_CHARS = 64 << 10
 
 
 class FieldSelectorError(ValueError):
@@ -20,27 +20,27 @@ class FieldSelectorError(ValueError):
 
 
 @dataclass(frozen=True)
-class Term:
+class FieldRequirement:
     field: str
     value: str
     negated: bool = False
 
     def __str__(self) -> str:
-        return f"{self.field}{'!=' if self.negated else '='}{escape(self.value)}"
+        return f"{self.field}{'!=' if self.negated else '='}{escape_value(self.value)}"
 
 
 @dataclass(frozen=True)
 class FieldSelector:
-    terms: tuple[Term, ...] = ()
+    terms: tuple[FieldRequirement, ...] = ()
 
-    def exact(self, field: str) -> str | None:
+    def required_value(self, field: str) -> str | None:
         """Return the value that the selector requires `field` to equal, or None. Used for index lookups."""
         for term in self.terms:
             if term.field == field and not term.negated:
                 return term.value
         return None
 
-    def matcher(self, getters: Mapping[str, FieldGetter]) -> Callable[[JsonObject], bool]:
+    def build_matcher(self, getters: Mapping[str, FieldGetter]) -> Callable[[JsonObject], bool]:
         """Return a predicate that matches objects, reading their fields with `getters`.
 
         metadata.name and metadata.namespace are always supported. Raises FieldSelectorError for any other field that
@@ -48,7 +48,7 @@ class FieldSelector:
         """
         tests: list[tuple[FieldGetter, str, bool]] = []
         for term in self.terms:
-            getter = COMMON.get(term.field) or getters.get(term.field)
+            getter = COMMON_FIELD_GETTERS.get(term.field) or getters.get(term.field)
             if getter is None:
                 raise FieldSelectorError(f"field label not supported: {term.field}")
             tests.append((getter, term.value, term.negated))
@@ -59,10 +59,10 @@ class FieldSelector:
 
 
 EVERYTHING = FieldSelector()
-COMMON: Mapping[str, FieldGetter] = {"metadata.name": meta.name, "metadata.namespace": meta.namespace}
+COMMON_FIELD_GETTERS: Mapping[str, FieldGetter] = {"metadata.name": meta.name, "metadata.namespace": meta.namespace}
 
 
-def escape(value: str) -> str:
+def escape_value(value: str) -> str:
     return value.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
 
 
@@ -102,17 +102,17 @@ def _split(text: str) -> list[str]:
     return terms
 
 
-def _term(text: str) -> Term:
+def _parse_term(text: str) -> FieldRequirement:
     for index in range(len(text)):
         for operator in ("!=", "==", "="):
             if text.startswith(operator, index):
                 value = _unescape(text[index + len(operator) :])
-                return Term(text[:index], value, negated=operator == "!=")
+                return FieldRequirement(text[:index], value, negated=operator == "!=")
     raise FieldSelectorError(f"invalid selector: '{text}'; can't understand '{text}'")
 
 
 def parse(text: str) -> FieldSelector:
     """Parse a field selector; an empty one matches everything. Raises FieldSelectorError if it is invalid."""
-    if len(text) > MAX_TEXT_CHARS:
+    if len(text) > MAX_SELECTOR_CHARS:
         raise FieldSelectorError("field selector is too long")
-    return FieldSelector(tuple(_term(part) for part in _split(text) if part))
+    return FieldSelector(tuple(_parse_term(part) for part in _split(text) if part))

@@ -6,32 +6,32 @@ import hashlib
 import json
 
 from argosy.host import Rng
-from argosy.objects.names import SUBDOMAIN_MAX
+from argosy.objects.names import MAX_SUBDOMAIN_LENGTH
 from argosy.objects.types import JsonObject
 
-ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+SAFE_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 SUFFIX_CHARS = 5
 MAX_BASE_CHARS = 63 - SUFFIX_CHARS
 
 
-def suffix(rng: Rng, length: int = SUFFIX_CHARS) -> str:
-    return "".join([ALPHABET[rng.randrange(len(ALPHABET))] for _ in range(length)])
+def random_suffix(rng: Rng, length: int = SUFFIX_CHARS) -> str:
+    return "".join([SAFE_ALPHABET[rng.randrange(len(SAFE_ALPHABET))] for _ in range(length)])
 
 
-def name(base: str, rng: Rng) -> str:
+def generate_name(base: str, rng: Rng) -> str:
     """Return a random name of at most 63 characters for `metadata.generateName`."""
-    return base[:MAX_BASE_CHARS] + suffix(rng)
+    return base[:MAX_BASE_CHARS] + random_suffix(rng)
 
 
 def name_with_hash(base: str, hash_: str) -> str:
     """Return `BASE-HASH`, truncating the base if the result would be too long for an object name."""
-    room = SUBDOMAIN_MAX - len(hash_) - 1
+    room = MAX_SUBDOMAIN_LENGTH - len(hash_) - 1
     return f"{base if len(base) <= room else base[:room].rstrip('-.')}-{hash_}"
 
 
 def safe_encode(text: str) -> str:
     """Map each character of `text` into ALPHABET."""
-    return "".join(ALPHABET[ord(char) % len(ALPHABET)] for char in text)
+    return "".join(SAFE_ALPHABET[ord(char) % len(SAFE_ALPHABET)] for char in text)
 
 
 def hash_object(value: JsonObject, collision_count: int = 0) -> str:

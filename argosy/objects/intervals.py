@@ -20,7 +20,7 @@ class IntervalError(ValueError):
     """A string is not a valid set of indexes. The message matches upstream's."""
 
 
-def check(text: str, completions: int) -> int:
+def validate_and_count(text: str, completions: int) -> int:
     """Validate a set of indexes and return how many it contains. Raises IntervalError if it is invalid."""
     total, last = 0, None
     for part in text.split(",") if text else ():
@@ -66,7 +66,7 @@ def parse(text: str, completions: int) -> Intervals:
     return union(EMPTY, found)
 
 
-def text(intervals: Intervals) -> str:
+def format_intervals(intervals: Intervals) -> str:
     parts = []
     for first, last in intervals:
         if last == first:
@@ -90,16 +90,16 @@ def with_indexes(intervals: Intervals, indexes: Iterable[int]) -> Intervals:
     return union(intervals, [(index, index) for index in indexes])
 
 
-def total(intervals: Intervals) -> int:
+def count_indexes(intervals: Intervals) -> int:
     return sum(last - first + 1 for first, last in intervals)
 
 
-def has(intervals: Intervals, index: int) -> bool:
+def has_index(intervals: Intervals, index: int) -> bool:
     place = bisect_left(intervals, index, key=lambda interval: interval[1])
     return place < len(intervals) and intervals[place][0] <= index
 
 
-def common(left: Intervals, right: Intervals) -> int:
+def count_common(left: Intervals, right: Intervals) -> int:
     """Return the number of indexes that are in both sets."""
     count, i, j = 0, 0, 0
     while i < len(left) and j < len(right):
@@ -124,7 +124,7 @@ def first_overlap(left: Intervals, right: Intervals) -> int | None:
     return None
 
 
-def first_missing(intervals: Intervals, count: int, limit: int) -> list[int]:
+def first_missing_indexes(intervals: Intervals, count: int, limit: int) -> list[int]:
     """Return the lowest `count` indexes below `limit` that are not in the set."""
     result: list[int] = []
     at = 0

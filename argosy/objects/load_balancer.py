@@ -11,36 +11,38 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.base.ip_families import family_of
+from argosy.base.ip_families import ip_family
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
-"""Every cloud's controller uses this finalizer, so only `NODE_ANNOTATION` shows that Argosy manages a Service."""
-EXCLUDE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
-RANGES_ANNOTATION: Final = "service.beta.kubernetes.io/load-balancer-source-ranges"
-NODE_ANNOTATION: Final = "argosy.dev/load-balancer-node"
+CLEANUP_FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
+"""Every cloud's controller uses this finalizer, so only `ASSIGNED_NODE_ANNOTATION` shows that Argosy manages a
+Service.
+"""
+EXCLUDE_NODE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
+SOURCE_RANGES_ANNOTATION: Final = "service.beta.kubernetes.io/load-balancer-source-ranges"
+ASSIGNED_NODE_ANNOTATION: Final = "argosy.dev/load-balancer-node"
 """The Service annotation that names the node serving its address. It is `-NODE` if that node must release the
 address, and empty if no node is assigned.
 """
-HELD_ANNOTATION: Final = "argosy.dev/load-balancer-addresses"
+HELD_ADDRESSES_ANNOTATION: Final = "argosy.dev/load-balancer-addresses"
 """The Lease annotation that lists, separated by commas, the addresses that its node holds."""
-SEEN_ANNOTATION: Final = "argosy.dev/load-balancer-seen"
+OBSERVED_VERSION_ANNOTATION: Final = "argosy.dev/load-balancer-seen"
 """The Lease annotation with the latest Service resourceVersion that its node had seen when it renewed."""
 LEASE_NAMESPACE: Final = "kube-node-lease"
 LEASE_SUFFIX: Final = ".load-balancer"
-FENCE_S: Final = 3
+FENCING_MARGIN_S: Final = 3
 """The margin between the end of an address's lifetime and the Lease counting as expired. The kernel checks address
 lifetimes only once a second.
 """
-MAX_POOL: Final = 65_536
+MAX_POOL_SIZE: Final = 65_536
 
 
 def lease_name(node: str) -> str:
     return node + LEASE_SUFFIX
 
 
-def node_of_lease(name: str) -> str:
+def node_from_lease_name(name: str) -> str:
     """Return the node that owns a load balancer Lease, or "" for any other Lease name."""
     return name.removesuffix(LEASE_SUFFIX) if name.endswith(LEASE_SUFFIX) else ""
 
@@ -51,47 +53,47 @@ def needs_address(service: JsonObject) -> bool:
     return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass") and not meta.is_deleting(service)
 
 
-def is_ours(service: JsonObject) -> bool:
+def is_managed_by_argosy(service: JsonObject) -> bool:
     """Return whether Argosy's load balancer controller manages the Service."""
-    return NODE_ANNOTATION in meta.annotations(service)
+    return ASSIGNED_NODE_ANNOTATION in meta.annotations(service)
 
 
-def annotated_ranges(service: JsonObject) -> list[str]:
+def annotated_source_ranges(service: JsonObject) -> list[str]:
     """Return the allowed source CIDRs from the legacy annotation, which `loadBalancerSourceRanges` overrides."""
-    text = meta.annotations(service).get(RANGES_ANNOTATION, "")
+    text = meta.annotations(service).get(SOURCE_RANGES_ANNOTATION, "")
     return [cidr.strip() for cidr in text.split(",")] if text.strip() else []
 
 
-def addresses(service: JsonObject) -> tuple[str, ...]:
+def ingress_ips(service: JsonObject) -> tuple[str, ...]:
     """Return the Service's load balancer IPs. Argosy assigns at most one per IP family."""
     ingress = (meta.status(service).get("loadBalancer") or {}).get("ingress") or ()
     return tuple(str(item["ip"]) for item in ingress if item.get("ip"))
 
 
-def node(service: JsonObject) -> tuple[str, bool]:
+def assigned_node(service: JsonObject) -> tuple[str, bool]:
     """Return the node that holds or may still hold the address, and whether it must release it."""
-    text = meta.annotations(service).get(NODE_ANNOTATION, "")
+    text = meta.annotations(service).get(ASSIGNED_NODE_ANNOTATION, "")
     return text.removeprefix("-"), text.startswith("-")
 
 
 def observed_revision(lease: JsonObject) -> int:
-    text = meta.annotations(lease).get(SEEN_ANNOTATION, "")
+    text = meta.annotations(lease).get(OBSERVED_VERSION_ANNOTATION, "")
     return int(text) if text.isdecimal() else 0
 
 
-def addresses_of(lease: JsonObject) -> frozenset[str]:
-    return frozenset(text for text in meta.annotations(lease).get(HELD_ANNOTATION, "").split(",") if text)
+def held_addresses(lease: JsonObject) -> frozenset[str]:
+    return frozenset(text for text in meta.annotations(lease).get(HELD_ADDRESSES_ANNOTATION, "").split(",") if text)
 
 
-class Pool:
+class AddressPool:
     """A pool of addresses of one IP family: `10.77.200.0/24`, `fd00::100/120` or `192.168.1.200-192.168.1.220`.
 
-    A large IPv6 CIDR is cut to its first `MAX_POOL` addresses. Raises ValueError for any other pool that is
+    A large IPv6 CIDR is cut to its first `MAX_POOL_SIZE` addresses. Raises ValueError for any other pool that is
     malformed, empty or larger than that.
     """
 
     def __init__(self, text: str) -> None:
-        self.family = family_of(text)
+        self.family = ip_family(text)
         self._address = ipaddress.IPv6Address if self.family == "IPv6" else ipaddress.IPv4Address
         first, dash, last = text.partition("-")
         if dash:
@@ -102,9 +104,9 @@ class Pool:
             self._first = int(network.network_address) + inner
             self._last = int(network.broadcast_address) - inner
             if network.version == 6:
-                self._last = min(self._last, self._first + MAX_POOL - 1)
-        if not 0 <= self._last - self._first < MAX_POOL:
-            raise ValueError(f"{text}: a pool must have between 1 and {MAX_POOL} addresses")
+                self._last = min(self._last, self._first + MAX_POOL_SIZE - 1)
+        if not 0 <= self._last - self._first < MAX_POOL_SIZE:
+            raise ValueError(f"{text}: a pool must have between 1 and {MAX_POOL_SIZE} addresses")
 
     def __contains__(self, text: str) -> bool:
         try:

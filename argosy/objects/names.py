@@ -8,9 +8,9 @@ from __future__ import annotations
 import ipaddress
 import re
 
-LABEL_MAX = 63
-SUBDOMAIN_MAX = 253
-QUALIFIED_NAME_MAX = 63
+MAX_LABEL_LENGTH = 63
+MAX_SUBDOMAIN_LENGTH = 253
+MAX_QUALIFIED_NAME_LENGTH = 63
 
 _LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _SUBDOMAIN = _LABEL + r"(\." + _LABEL + ")*"
@@ -40,7 +40,7 @@ _c_identifier = re.compile(_C_IDENTIFIER, re.ASCII)
 _http_header = re.compile(_HTTP_HEADER, re.ASCII)
 
 
-def _pattern(message: str, pattern: str, *examples: str) -> str:
+def _regex_error(message: str, pattern: str, *examples: str) -> str:
     if not examples:
         return f"{message} (regex used for validation is '{pattern}')"
     shown = " or ".join(f"'{example}', " for example in examples)
@@ -52,40 +52,40 @@ def _max_length(limit: int, unit: str = "characters") -> str:
     return f"must be no more than {limit} {unit}"
 
 
-LABEL_MESSAGE = _pattern(
+DNS_LABEL_MESSAGE = _regex_error(
     "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', "
     "and must start and end with an alphanumeric character",
     _LABEL,
     "my-name",
     "123-abc",
 )
-SUBDOMAIN_MESSAGE = _pattern(
+SUBDOMAIN_MESSAGE = _regex_error(
     "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', "
     "and must start and end with an alphanumeric character",
     _SUBDOMAIN,
     "example.com",
 )
-SEARCH_DOMAIN_MESSAGE = _pattern(
+SEARCH_DOMAIN_MESSAGE = _regex_error(
     "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', "
     "and must start and end with an alphanumeric character",
     _SEARCH_DOMAIN,
     "example.com",
 )
-LABEL_1035_MESSAGE = _pattern(
+DNS1035_LABEL_MESSAGE = _regex_error(
     "a DNS-1035 label must consist of lower case alphanumeric characters or '-', "
     "start with an alphabetic character, and end with an alphanumeric character",
     _LABEL_1035,
     "my-name",
     "abc-123",
 )
-QUALIFIED_MESSAGE = _pattern(
+QUALIFIED_NAME_MESSAGE = _regex_error(
     "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character",
     _QUALIFIED,
     "MyName",
     "my.name",
     "123-abc",
 )
-VALUE_MESSAGE = _pattern(
+LABEL_VALUE_MESSAGE = _regex_error(
     "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', "
     "and must start and end with an alphanumeric character",
     f"({_QUALIFIED})?",
@@ -93,17 +93,17 @@ VALUE_MESSAGE = _pattern(
     "my_value",
     "12345",
 )
-CONFIG_KEY_MESSAGE = _pattern(
+CONFIG_KEY_MESSAGE = _regex_error(
     "a valid config key must consist of alphanumeric characters, '-', '_' or '.'",
     _CONFIG_KEY,
     "key.name",
     "KEY_NAME",
     "key-name",
 )
-HTTP_HEADER_MESSAGE = _pattern(
+HTTP_HEADER_MESSAGE = _regex_error(
     "a valid HTTP header must consist of alphanumeric characters or '-'", _HTTP_HEADER, "X-Header-Name"
 )
-C_IDENTIFIER_MESSAGE = _pattern(
+C_IDENTIFIER_MESSAGE = _regex_error(
     "a valid C identifier must start with alphabetic character or '_', "
     "followed by a string of alphanumeric characters or '_'",
     _C_IDENTIFIER,
@@ -115,43 +115,45 @@ PORT_MESSAGE = "must be between 1 and 65535, inclusive"
 NON_NEGATIVE_MESSAGE = "must be greater than or equal to 0"
 
 
-def check_label(text: str) -> list[str]:
+def check_dns_label(text: str) -> list[str]:
     """Validate a DNS-1123 label, as used for namespace, container and volume names."""
-    complaints = []
-    if len(text) > LABEL_MAX:
-        complaints.append(_max_length(LABEL_MAX))
+    problems = []
+    if len(text) > MAX_LABEL_LENGTH:
+        problems.append(_max_length(MAX_LABEL_LENGTH))
     if not _label.fullmatch(text):
-        complaints.append("must not contain dots" if _subdomain.fullmatch(text) else LABEL_MESSAGE)
-    return complaints
+        problems.append("must not contain dots" if _subdomain.fullmatch(text) else DNS_LABEL_MESSAGE)
+    return problems
 
 
-def check_subdomain(text: str, unit: str = "characters") -> list[str]:
+def check_dns_subdomain(text: str, unit: str = "characters") -> list[str]:
     """Validate a DNS-1123 subdomain, as used for most object names."""
-    complaints = []
-    if len(text) > SUBDOMAIN_MAX:
-        complaints.append(_max_length(SUBDOMAIN_MAX, unit))
+    problems = []
+    if len(text) > MAX_SUBDOMAIN_LENGTH:
+        problems.append(_max_length(MAX_SUBDOMAIN_LENGTH, unit))
     if not _subdomain.fullmatch(text):
-        complaints.append(SUBDOMAIN_MESSAGE)
-    return complaints
+        problems.append(SUBDOMAIN_MESSAGE)
+    return problems
 
 
 def check_search_domain(text: str) -> list[str]:
     """Validate a DNS search domain. Underscores are allowed because SRV records use them (KEP-4427)."""
-    complaints = [_max_length(SUBDOMAIN_MAX)] if len(text) > SUBDOMAIN_MAX else []
-    return complaints if _search_domain.fullmatch(text) else [*complaints, SEARCH_DOMAIN_MESSAGE]
+    problems = [_max_length(MAX_SUBDOMAIN_LENGTH)] if len(text) > MAX_SUBDOMAIN_LENGTH else []
+    return problems if _search_domain.fullmatch(text) else [*problems, SEARCH_DOMAIN_MESSAGE]
 
 
-def check_segments(domain: str) -> list[str]:
-    """Validate that a fully qualified domain has at least two segments. Use it together with `check_subdomain`."""
+def check_domain_segments(domain: str) -> list[str]:
+    """Validate that a fully qualified domain has at least two segments. Use it together with
+    `check_dns_subdomain`.
+    """
     return [] if "." in domain else ["should be a domain with at least two segments separated by dots"]
 
 
 def check_wildcard_subdomain(text: str) -> list[str]:
     """Validate `*.` followed by a DNS-1123 subdomain, as used for the hosts of Ingress rules."""
     if _wildcard.fullmatch(text):
-        return [] if len(text) <= SUBDOMAIN_MAX else [_max_length(SUBDOMAIN_MAX)]
+        return [] if len(text) <= MAX_SUBDOMAIN_LENGTH else [_max_length(MAX_SUBDOMAIN_LENGTH)]
     return [
-        _pattern(
+        _regex_error(
             "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, "
             "which must consist of lower case alphanumeric characters, '-' or '.' "
             "and end with an alphanumeric character",
@@ -161,59 +163,59 @@ def check_wildcard_subdomain(text: str) -> list[str]:
     ]
 
 
-def check_label_1035(text: str) -> list[str]:
+def check_dns1035_label(text: str) -> list[str]:
     """Validate a DNS-1035 label, as used for Service names."""
-    complaints = []
-    if len(text) > LABEL_MAX:
-        complaints.append(_max_length(LABEL_MAX))
+    problems = []
+    if len(text) > MAX_LABEL_LENGTH:
+        problems.append(_max_length(MAX_LABEL_LENGTH))
     if not _label_1035.fullmatch(text):
-        complaints.append(LABEL_1035_MESSAGE)
-    return complaints
+        problems.append(DNS1035_LABEL_MESSAGE)
+    return problems
 
 
 def check_qualified_name(text: str) -> list[str]:
     """Validate `[prefix/]name`, as used for label, annotation and taint keys and for extended resources."""
     parts = text.split("/")
-    complaints: list[str] = []
+    problems: list[str] = []
     name = parts[-1]
     if len(parts) == 2:
         prefix = parts[0]
         if not prefix:
-            complaints.append("prefix part must be non-empty")
+            problems.append("prefix part must be non-empty")
         else:
-            complaints += ["prefix part " + complaint for complaint in check_subdomain(prefix, "bytes")]
+            problems += ["prefix part " + complaint for complaint in check_dns_subdomain(prefix, "bytes")]
     elif len(parts) > 2:
         tail = " with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"
-        return ["a valid label key " + QUALIFIED_MESSAGE + tail]
+        return ["a valid label key " + QUALIFIED_NAME_MESSAGE + tail]
     if not name:
-        complaints.append("name part must be non-empty")
-    elif len(name) > QUALIFIED_NAME_MAX:
-        complaints.append("name part " + _max_length(QUALIFIED_NAME_MAX, "bytes"))
+        problems.append("name part must be non-empty")
+    elif len(name) > MAX_QUALIFIED_NAME_LENGTH:
+        problems.append("name part " + _max_length(MAX_QUALIFIED_NAME_LENGTH, "bytes"))
     if not _qualified.fullmatch(name):
-        complaints.append("name part " + QUALIFIED_MESSAGE)
-    return complaints
+        problems.append("name part " + QUALIFIED_NAME_MESSAGE)
+    return problems
 
 
 def check_label_value(text: str) -> list[str]:
-    complaints = []
-    if len(text) > LABEL_MAX:
-        complaints.append(_max_length(LABEL_MAX, "bytes"))
+    problems = []
+    if len(text) > MAX_LABEL_LENGTH:
+        problems.append(_max_length(MAX_LABEL_LENGTH, "bytes"))
     if not _value.fullmatch(text):
-        complaints.append(VALUE_MESSAGE)
-    return complaints
+        problems.append(LABEL_VALUE_MESSAGE)
+    return problems
 
 
 def check_config_key(text: str) -> list[str]:
     """Validate a ConfigMap or Secret data key, which must also be usable as a file name."""
-    complaints = []
-    if len(text) > SUBDOMAIN_MAX:
-        complaints.append(_max_length(SUBDOMAIN_MAX))
+    problems = []
+    if len(text) > MAX_SUBDOMAIN_LENGTH:
+        problems.append(_max_length(MAX_SUBDOMAIN_LENGTH))
     if not _config_key.fullmatch(text):
-        complaints.append(CONFIG_KEY_MESSAGE)
-    return complaints + _dots(text)
+        problems.append(CONFIG_KEY_MESSAGE)
+    return problems + _check_dots(text)
 
 
-def _dots(text: str) -> list[str]:
+def _check_dots(text: str) -> list[str]:
     if text == ".":
         return ["must not be '.'"]
     if text == "..":
@@ -246,18 +248,18 @@ def check_path_segment(text: str) -> list[str]:
 
 def check_port_name(text: str) -> list[str]:
     """Validate an IANA service name, as used for container port names."""
-    complaints = []
+    problems = []
     if len(text) > 15:
-        complaints.append(_max_length(15))
+        problems.append(_max_length(15))
     if not _port_name.fullmatch(text):
-        complaints.append("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)")
+        problems.append("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)")
     if not re.search("[a-z]", text):
-        complaints.append("must contain at least one letter (a-z)")
+        problems.append("must contain at least one letter (a-z)")
     if "--" in text:
-        complaints.append("must not contain consecutive hyphens")
+        problems.append("must not contain consecutive hyphens")
     if text and (text[0] == "-" or text[-1] == "-"):
-        complaints.append("must not begin or end with a hyphen")
-    return complaints
+        problems.append("must not begin or end with a hyphen")
+    return problems
 
 
 def check_port(number: object) -> list[str]:

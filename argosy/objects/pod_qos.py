@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.objects import quantity
 from argosy.objects.types import JsonObject
 
-COMPUTE = ("cpu", "memory")
+QOS_RESOURCES = ("cpu", "memory")
 GUARANTEED = "Guaranteed"
 BURSTABLE = "Burstable"
 BEST_EFFORT = "BestEffort"
@@ -15,7 +15,7 @@ def _amounts(container: JsonObject, side: str) -> dict[str, int]:
     """Return the positive CPU and memory amounts in `requests` or `limits`, in nano units."""
     listed = (container.get("resources") or {}).get(side) or {}
     result = {}
-    for name in COMPUTE:
+    for name in QOS_RESOURCES:
         if name in listed:
             try:
                 nano = quantity.parse(listed[name]).nano
@@ -39,7 +39,7 @@ def qos_class(pod: JsonObject) -> str:
         own = _amounts(container, "limits")
         for name, nano in own.items():
             limits[name] = limits.get(name, 0) + nano
-        if len(own) < len(COMPUTE):
+        if len(own) < len(QOS_RESOURCES):
             guaranteed = False
     if not requests and not limits:
         return BEST_EFFORT

@@ -2,7 +2,7 @@
 
 A quantity is stored as an integer number of nano units (upstream also rounds finer values up to nano), together with
 its suffix format, which the canonical string preserves. Code that reads requests, limits, capacities or metrics calls
-`milli` or `value`. The API server stores the `canonical` string.
+`parse_milli` or `parse_value`. The API server stores the `canonicalize` string.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from enum import Enum
 from fractions import Fraction
 from functools import lru_cache
 
-FORMAT_COMPLAINT = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
-NUMBER_COMPLAINT = "unable to parse numeric part of quantity"
-SUFFIX_COMPLAINT = "unable to parse quantity's suffix"
+FORMAT_ERROR = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
+NUMBER_ERROR = "unable to parse numeric part of quantity"
+SUFFIX_ERROR = "unable to parse quantity's suffix"
 
-NANO = 10**9
+NANOS_PER_UNIT = 10**9
 MAX_VALUE = (1 << 63) - 1
-MAX_TEXT_CHARS = 128
+MAX_QUANTITY_CHARS = 128
 """Longer strings are rejected; no representable value needs more characters."""
 
 _SHAPE = re.compile(r"([+-]?)([0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)", re.ASCII)
@@ -59,7 +59,7 @@ class Quantity:
     @property
     def value(self) -> int:
         """The value in whole units, rounded up."""
-        return _ceil_div(self.nano, NANO)
+        return _ceil_div(self.nano, NANOS_PER_UNIT)
 
     def __add__(self, other: Quantity) -> Quantity:
         """Return the sum, in the format of the first non-zero operand."""
@@ -82,8 +82,8 @@ class Quantity:
         if self.nano == 0:
             return "0"
         sign, size = ("-", -self.nano) if self.nano < 0 else ("", self.nano)
-        if self.format is Format.BINARY_SI and size >= 1024 * NANO and size % NANO == 0:
-            number, power = size // NANO, 0
+        if self.format is Format.BINARY_SI and size >= 1024 * NANOS_PER_UNIT and size % NANOS_PER_UNIT == 0:
+            number, power = size // NANOS_PER_UNIT, 0
             while number % 1024 == 0 and power < 6:
                 number, power = number // 1024, power + 1
             return f"{sign}{number}{_BINARY_SUFFIX[power]}"
@@ -106,25 +106,25 @@ def _scale(number: str, suffix: str) -> tuple[Fraction, Format]:
         return value, Format.DECIMAL_SI if 0 < value < 1 else Format.BINARY_SI
     exponent = _EXPONENT.fullmatch(suffix)
     if exponent is None:
-        raise QuantityError(SUFFIX_COMPLAINT)
+        raise QuantityError(SUFFIX_ERROR)
     return Fraction(number) * Fraction(10) ** int(exponent[1]), Format.DECIMAL_EXPONENT
 
 
 @lru_cache(maxsize=8192)
 def _parse(text: str) -> Quantity:
-    if len(text) > MAX_TEXT_CHARS:
-        raise QuantityError(FORMAT_COMPLAINT)
+    if len(text) > MAX_QUANTITY_CHARS:
+        raise QuantityError(FORMAT_ERROR)
     if text.isascii() and text.isdigit():
-        return Quantity(min(int(text), MAX_VALUE) * NANO)
+        return Quantity(min(int(text), MAX_VALUE) * NANOS_PER_UNIT)
     shape = _SHAPE.fullmatch(text)
     if shape is None:
-        raise QuantityError(FORMAT_COMPLAINT)
+        raise QuantityError(FORMAT_ERROR)
     sign, number, suffix = shape.groups()
     if _NUMBER.fullmatch(number) is None:
-        raise QuantityError(NUMBER_COMPLAINT)
+        raise QuantityError(NUMBER_ERROR)
     whole, _, part = number.partition(".")
     value, family = _scale(f"{whole or '0'}.{part or '0'}", suffix)
-    scaled = min(value, Fraction(MAX_VALUE)) * NANO
+    scaled = min(value, Fraction(MAX_VALUE)) * NANOS_PER_UNIT
     nano = _ceil_div(scaled.numerator, scaled.denominator)
     return Quantity(-nano if sign == "-" else nano, family)
 
@@ -134,23 +134,23 @@ def parse(text: object) -> Quantity:
     if isinstance(text, str):
         return _parse(text.strip())
     if isinstance(text, bool) or not isinstance(text, int | float):
-        raise QuantityError(FORMAT_COMPLAINT)
+        raise QuantityError(FORMAT_ERROR)
     if isinstance(text, int):
         return _parse(str(text))
     return _parse(repr(text))
 
 
-def milli(text: object) -> int:
+def parse_milli(text: object) -> int:
     """Parse a quantity into thousandths, rounded up, as for CPU. Raises QuantityError if it is invalid."""
     return parse(text).milli
 
 
-def value(text: object) -> int:
+def parse_value(text: object) -> int:
     """Parse a quantity into whole units, rounded up, as for bytes. Raises QuantityError if it is invalid."""
     return parse(text).value
 
 
-def canonical(text: object) -> str:
+def canonicalize(text: object) -> str:
     """Return the canonical string of a quantity. Raises QuantityError if it is invalid."""
     return str(parse(text))
 
@@ -166,11 +166,11 @@ def compare(left: object, right: object) -> int:
     return (difference > 0) - (difference < 0)
 
 
-def of_milli(number: int) -> str:
+def format_milli(number: int) -> str:
     """Format a number of thousandths as a canonical quantity."""
     return str(Quantity(number * 10**6))
 
 
-def of_bytes(number: int) -> str:
+def format_bytes(number: int) -> str:
     """Format a number of bytes as a canonical quantity with a binary suffix."""
-    return str(Quantity(number * NANO, Format.BINARY_SI))
+    return str(Quantity(number * NANOS_PER_UNIT, Format.BINARY_SI))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from argosy.objects.types import JsonObject
 
-RESTART, RESTART_ALL = "Restart", "RestartAllContainers"
+RESTART_ACTION, RESTART_ALL_ACTION = "Restart", "RestartAllContainers"
 
 
 def restart_policy(spec: JsonObject, container: JsonObject) -> str:
@@ -16,7 +16,7 @@ def restart_policy(spec: JsonObject, container: JsonObject) -> str:
     return str(container.get("restartPolicy") or spec.get("restartPolicy") or "Always")
 
 
-def rule_action(container: JsonObject, exit_code: int) -> str:
+def matching_rule_action(container: JsonObject, exit_code: int) -> str:
     """Return the action of the container's first restart rule that matches the exit code, or "" if none does."""
     for rule in container.get("restartPolicyRules") or []:
         codes = rule.get("exitCodes") or {}
@@ -26,18 +26,18 @@ def rule_action(container: JsonObject, exit_code: int) -> str:
     return ""
 
 
-def restarts_after(spec: JsonObject, container: JsonObject, exit_code: int) -> bool:
-    action = rule_action(container, exit_code)
+def should_restart(spec: JsonObject, container: JsonObject, exit_code: int) -> bool:
+    action = matching_rule_action(container, exit_code)
     if action:
-        return action in (RESTART, RESTART_ALL)
+        return action in (RESTART_ACTION, RESTART_ALL_ACTION)
     policy = restart_policy(spec, container)
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
 
 
-def may_begin_anew(spec: JsonObject) -> bool:
+def has_restart_all_rule(spec: JsonObject) -> bool:
     """Return whether any container has a rule that restarts all of the pod's containers."""
     return any(
-        rule.get("action") == RESTART_ALL
+        rule.get("action") == RESTART_ALL_ACTION
         for group in ("initContainers", "containers")
         for container in spec.get(group) or ()
         for rule in container.get("restartPolicyRules") or ()

@@ -14,7 +14,7 @@ from enum import Enum
 from argosy.objects import names
 from argosy.objects.types import JsonObject
 
-MAX_TEXT_CHARS = 64 << 10
+MAX_SELECTOR_CHARS = 64 << 10
 
 
 class SelectorError(ValueError):
@@ -74,10 +74,12 @@ class Requirement:
 
 @dataclass(frozen=True)
 class Selector:
-    """A label selector, whose requirements must all match. An empty one matches all, unless `nothing` is set."""
+    """A label selector, whose requirements must all match. An empty one matches all, unless `matches_nothing` is
+    set.
+    """
 
     requirements: tuple[Requirement, ...] = ()
-    nothing: bool = False
+    matches_nothing: bool = False
     _exact: tuple[tuple[str, str], ...] | None = field(init=False, repr=False, compare=False, default=None)
 
     def __post_init__(self) -> None:
@@ -86,7 +88,7 @@ class Selector:
             object.__setattr__(self, "_exact", pairs)
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        if self.nothing:
+        if self.matches_nothing:
             return False
         if self._exact is not None:
             get = labels.get
@@ -94,20 +96,20 @@ class Selector:
         return all(requirement.matches(labels) for requirement in self.requirements)
 
     @property
-    def everything(self) -> bool:
-        return not self.requirements and not self.nothing
+    def matches_everything(self) -> bool:
+        return not self.requirements and not self.matches_nothing
 
     @property
-    def exact(self) -> tuple[tuple[str, str], ...] | None:
+    def required_labels(self) -> tuple[tuple[str, str], ...] | None:
         """The required (key, value) pairs if the selector has only equalities, else None. Used for index lookups."""
-        return None if self.nothing else self._exact
+        return None if self.matches_nothing else self._exact
 
     def __str__(self) -> str:
         return ",".join(str(requirement) for requirement in self.requirements)
 
 
 EVERYTHING = Selector()
-NOTHING = Selector(nothing=True)
+NOTHING = Selector(matches_nothing=True)
 
 _TOKEN = re.compile(r"\s*(?:(==|!=|=|!|>|<|\(|\)|,)|([^\s=!<>(),]+))")
 
@@ -216,15 +218,15 @@ class _Parser:
 
 
 def _check_key(key: str) -> None:
-    complaints = names.check_qualified_name(key)
-    if complaints:
-        raise SelectorError(f'key: Invalid value: "{key}": {"; ".join(complaints)}')
+    problems = names.check_qualified_name(key)
+    if problems:
+        raise SelectorError(f'key: Invalid value: "{key}": {"; ".join(problems)}')
 
 
 def _check_value(key: str, value: str) -> str:
-    complaints = names.check_label_value(value)
-    if complaints:
-        raise SelectorError(f'values[0][{key}]: Invalid value: "{value}": {"; ".join(complaints)}')
+    problems = names.check_label_value(value)
+    if problems:
+        raise SelectorError(f'values[0][{key}]: Invalid value: "{value}": {"; ".join(problems)}')
     return value
 
 
@@ -240,7 +242,7 @@ def _check_integer(value: str) -> str:
 
 def parse(text: str) -> Selector:
     """Parse a label selector string; an empty one matches everything. Raises SelectorError if it is invalid."""
-    if len(text) > MAX_TEXT_CHARS:
+    if len(text) > MAX_SELECTOR_CHARS:
         raise SelectorError("label selector is too long")
     if not text.strip():
         return EVERYTHING
@@ -261,7 +263,7 @@ def from_labels(labels: Mapping[str, str] | None) -> Selector:
     return Selector(tuple(Requirement(key, Operator.EQUALS, frozenset({value})) for key, value in pairs))
 
 
-def from_object(selector: JsonObject | None) -> Selector:
+def from_label_selector(selector: JsonObject | None) -> Selector:
     """Build a selector from a LabelSelector. None matches nothing, and an empty one matches everything.
 
     Raises SelectorError if an operator is unknown or its values do not suit it.

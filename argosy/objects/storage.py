@@ -13,33 +13,33 @@ from typing import Final
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 
-BETA_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
-DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
-BETA_DEFAULT_CLASS: Final = "storageclass.beta.kubernetes.io/is-default-class"
-BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
+BETA_CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
+DEFAULT_CLASS_ANNOTATION: Final = "storageclass.kubernetes.io/is-default-class"
+BETA_DEFAULT_CLASS_ANNOTATION: Final = "storageclass.beta.kubernetes.io/is-default-class"
+BIND_COMPLETED_ANNOTATION: Final = "pv.kubernetes.io/bind-completed"
 """An annotation on a PVC whose binding is complete. From then on the binder only verifies it."""
-BOUND_BY_CONTROLLER: Final = "pv.kubernetes.io/bound-by-controller"
+BOUND_BY_CONTROLLER_ANNOTATION: Final = "pv.kubernetes.io/bound-by-controller"
 """An annotation on a PVC or PV whose counterpart was chosen by the binder, not by a user."""
-PROVISIONED_BY: Final = "pv.kubernetes.io/provisioned-by"
-MIGRATED_TO: Final = "pv.kubernetes.io/migrated-to"
-STORAGE_PROVISIONER: Final = "volume.kubernetes.io/storage-provisioner"
-BETA_STORAGE_PROVISIONER: Final = "volume.beta.kubernetes.io/storage-provisioner"
-SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
-PVC_PROTECTION: Final = "kubernetes.io/pvc-protection"
-PV_PROTECTION: Final = "kubernetes.io/pv-protection"
-VAC_PROTECTION: Final = "kubernetes.io/vac-protection"
-PRE_RESIZE_CAPACITY: Final = "volume.alpha.kubernetes.io/pre-resize-capacity"
+PROVISIONED_BY_ANNOTATION: Final = "pv.kubernetes.io/provisioned-by"
+MIGRATED_TO_ANNOTATION: Final = "pv.kubernetes.io/migrated-to"
+PROVISIONER_ANNOTATION: Final = "volume.kubernetes.io/storage-provisioner"
+BETA_PROVISIONER_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-provisioner"
+SELECTED_NODE_ANNOTATION: Final = "volume.kubernetes.io/selected-node"
+PVC_PROTECTION_FINALIZER: Final = "kubernetes.io/pvc-protection"
+PV_PROTECTION_FINALIZER: Final = "kubernetes.io/pv-protection"
+VAC_PROTECTION_FINALIZER: Final = "kubernetes.io/vac-protection"
+PRE_RESIZE_CAPACITY_ANNOTATION: Final = "volume.alpha.kubernetes.io/pre-resize-capacity"
 """The annotation on an expanded PV with the size that its file system still has."""
-CONTROLLER_ATTACHES: Final = "volumes.kubernetes.io/controller-managed-attach-detach"
+CONTROLLER_ATTACH_ANNOTATION: Final = "volumes.kubernetes.io/controller-managed-attach-detach"
 """An annotation on a Node whose volumes the controller manager attaches and detaches."""
 CSI_PLUGIN: Final = "kubernetes.io/csi"
 
 NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
-LOCAL_PATH: Final = "local-path"
+LOCAL_PATH_CLASS: Final = "local-path"
 """The StorageClass that every cluster starts with. The kubelets act as its provisioner."""
 LOCAL_PATH_PROVISIONER: Final = "argosy.io/local-path"
 
-IMMEDIATE: Final = "Immediate"
+IMMEDIATE_BINDING: Final = "Immediate"
 WAIT_FOR_FIRST_CONSUMER: Final = "WaitForFirstConsumer"
 
 ACCESS_MODES: Final = {
@@ -52,7 +52,7 @@ ACCESS_MODES: Final = {
 VOLUME_MODES: Final = ("Block", "Filesystem")
 RECLAIM_POLICIES: Final = ("Delete", "Recycle", "Retain")
 
-NOT_SOURCES: Final = frozenset(
+NON_SOURCE_FIELDS: Final = frozenset(
     {
         "accessModes",
         "capacity",
@@ -68,39 +68,42 @@ NOT_SOURCES: Final = frozenset(
 """The fields of a PV's spec that are not volume sources."""
 
 
-def source_names(spec: JsonObject) -> list[str]:
+def volume_source_names(spec: JsonObject) -> list[str]:
     """Return the names of the volume sources set in a PV's spec. A valid spec has exactly one."""
-    return [name for name, value in spec.items() if name not in NOT_SOURCES and isinstance(value, dict)]
+    return [name for name, value in spec.items() if name not in NON_SOURCE_FIELDS and isinstance(value, dict)]
 
 
-def short_modes(modes: Iterable[str] | None) -> str:
+def abbreviate_access_modes(modes: Iterable[str] | None) -> str:
     given = set(modes or ())
     return ",".join(short for mode, short in ACCESS_MODES.items() if mode in given)
 
 
-def volume_class(volume: JsonObject) -> str:
+def pv_class_name(volume: JsonObject) -> str:
     """Return a PV's StorageClass name, or "" if it has none."""
-    old = meta.annotations(volume).get(BETA_CLASS)
+    old = meta.annotations(volume).get(BETA_CLASS_ANNOTATION)
     return str(meta.spec(volume).get("storageClassName") or "") if old is None else old
 
 
-def claim_class(claim: JsonObject) -> str:
+def pvc_class_name(pvc: JsonObject) -> str:
     """Return a PVC's StorageClass name, or "" if it is unset or explicitly empty."""
-    return claim_class_or_none(claim) or ""
+    return pvc_class_name_or_none(pvc) or ""
 
 
-def claim_class_or_none(claim: JsonObject) -> str | None:
+def pvc_class_name_or_none(pvc: JsonObject) -> str | None:
     """Return a PVC's StorageClass name, or None if it is unset and the default class may still be assigned."""
-    old = meta.annotations(claim).get(BETA_CLASS)
+    old = meta.annotations(pvc).get(BETA_CLASS_ANNOTATION)
     if old is not None:
         return old
-    given = meta.spec(claim).get("storageClassName")
+    given = meta.spec(pvc).get("storageClassName")
     return None if given is None else str(given)
 
 
 def is_default_class(storage_class: JsonObject) -> bool:
-    notes = meta.annotations(storage_class)
-    return notes.get(DEFAULT_CLASS) == "true" or notes.get(BETA_DEFAULT_CLASS) == "true"
+    annotations = meta.annotations(storage_class)
+    return (
+        annotations.get(DEFAULT_CLASS_ANNOTATION) == "true"
+        or annotations.get(BETA_DEFAULT_CLASS_ANNOTATION) == "true"
+    )
 
 
 def default_class(classes: Iterable[JsonObject]) -> JsonObject | None:
@@ -110,7 +113,7 @@ def default_class(classes: Iterable[JsonObject]) -> JsonObject | None:
     return marked[0] if marked else None
 
 
-def waits_for_consumer(storage_class: JsonObject) -> bool:
+def waits_for_first_consumer(storage_class: JsonObject) -> bool:
     return storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER
 
 
@@ -121,54 +124,54 @@ def volume_mode(obj: JsonObject) -> str:
 
 def _bytes(text: object) -> int:
     try:
-        return quantity.value(text)
+        return quantity.parse_value(text)
     except quantity.QuantityError:
         return 0
 
 
-def claim_bytes(claim: JsonObject) -> int:
+def pvc_requested_bytes(pvc: JsonObject) -> int:
     """Return the storage that a PVC requests, in bytes."""
-    return _bytes(((meta.spec(claim).get("resources") or {}).get("requests") or {}).get("storage", 0))
+    return _bytes(((meta.spec(pvc).get("resources") or {}).get("requests") or {}).get("storage", 0))
 
 
-def volume_bytes(volume: JsonObject) -> int:
+def pv_capacity_bytes(volume: JsonObject) -> int:
     """Return a PV's capacity in bytes."""
     return _bytes((meta.spec(volume).get("capacity") or {}).get("storage", 0))
 
 
-def is_growing(claim: JsonObject) -> bool:
+def needs_expansion(pvc: JsonObject) -> bool:
     """Return whether a bound PVC requests more than its current capacity."""
-    status = meta.status(claim)
+    status = meta.status(pvc)
     has = _bytes((status.get("capacity") or {}).get("storage", 0))
-    return status.get("phase") == "Bound" and claim_bytes(claim) > has
+    return status.get("phase") == "Bound" and pvc_requested_bytes(pvc) > has
 
 
-def attributes_classes(claim: JsonObject) -> set[str]:
+def attributes_class_names(pvc: JsonObject) -> set[str]:
     """Return the requested, current and target VolumeAttributesClasses of a PVC, or the single class of a PV."""
-    status = meta.status(claim)
+    status = meta.status(pvc)
     classes = (
-        meta.spec(claim).get("volumeAttributesClassName"),
+        meta.spec(pvc).get("volumeAttributesClassName"),
         status.get("currentVolumeAttributesClassName"),
         (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
     )
     return set(filter(None, classes))
 
 
-def is_bound(claim: JsonObject) -> bool:
+def is_bound(pvc: JsonObject) -> bool:
     """Return whether the binder has finished binding a PVC. Its phase may be updated a moment later."""
-    return bool(meta.spec(claim).get("volumeName")) and BIND_COMPLETED in meta.annotations(claim)
+    return bool(meta.spec(pvc).get("volumeName")) and BIND_COMPLETED_ANNOTATION in meta.annotations(pvc)
 
 
-def claim_volume(claim: JsonObject) -> str:
+def bound_pv_name(pvc: JsonObject) -> str:
     """Return the name of the PV that a PVC is bound to or requests, or ""."""
-    return str(meta.spec(claim).get("volumeName") or "")
+    return str(meta.spec(pvc).get("volumeName") or "")
 
 
 def reference_key(reference: JsonObject) -> str:
     return f"{reference.get('namespace', '')}/{reference.get('name', '')}"
 
 
-def volume_claim(volume: JsonObject) -> str:
+def bound_pvc_key(volume: JsonObject) -> str:
     """Return the `namespace/name` of the PVC that a PV is bound to or reserved for, or ""."""
     reference = meta.spec(volume).get("claimRef")
     return reference_key(reference) if reference else ""
@@ -180,7 +183,7 @@ def csi_source(volume: JsonObject) -> JsonObject | None:
     return found if isinstance(found, dict) else None
 
 
-def is_shared(volume: JsonObject) -> bool:
+def allows_multi_attach(volume: JsonObject) -> bool:
     """Return whether a PV may be attached to several nodes at once."""
     return any(mode in ("ReadWriteMany", "ReadOnlyMany") for mode in meta.spec(volume).get("accessModes") or ())
 
@@ -200,18 +203,18 @@ def needs_attachment(driver: JsonObject | None) -> bool:
     return driver is None or meta.spec(driver).get("attachRequired") is not False
 
 
-def ephemeral_claim_name(pod: JsonObject, volume: JsonObject) -> str:
+def ephemeral_pvc_name(pod: JsonObject, volume: JsonObject) -> str:
     return f"{meta.name(pod)}-{volume.get('name', '')}"
 
 
-def growth_state(claim: JsonObject) -> str:
+def resize_status(pvc: JsonObject) -> str:
     """Return a PVC's resize status, such as NodeResizePending, or "" if none is in progress or reported."""
-    return str((meta.status(claim).get("allocatedResourceStatuses") or {}).get("storage") or "")
+    return str((meta.status(pvc).get("allocatedResourceStatuses") or {}).get("storage") or "")
 
 
-def allocated_size(claim: JsonObject) -> str:
+def allocated_size(pvc: JsonObject) -> str:
     """Return the size that the resizer is expanding a PVC's volume to, or "" if it does not report one."""
-    return str((meta.status(claim).get("allocatedResources") or {}).get("storage") or "")
+    return str((meta.status(pvc).get("allocatedResources") or {}).get("storage") or "")
 
 
 def used_volumes(pod: JsonObject) -> list[JsonObject]:
@@ -230,51 +233,49 @@ def used_volumes(pod: JsonObject) -> list[JsonObject]:
     return [volume for volume in spec.get("volumes") or () if volume.get("name") in names]
 
 
-def pod_claim_name(pod: JsonObject, volume: JsonObject) -> str | None:
+def pod_pvc_name(pod: JsonObject, volume: JsonObject) -> str | None:
     """Return the name of the PVC behind a PVC or ephemeral pod volume, or None for other sources."""
     named = volume.get("persistentVolumeClaim")
     if isinstance(named, dict):
         return str(named.get("claimName", ""))
-    return ephemeral_claim_name(pod, volume) if isinstance(volume.get("ephemeral"), dict) else None
+    return ephemeral_pvc_name(pod, volume) if isinstance(volume.get("ephemeral"), dict) else None
 
 
-def pod_claim_names(pod: JsonObject) -> list[str]:
+def pod_pvc_names(pod: JsonObject) -> list[str]:
     """Return the names of all the PVCs that a pod uses, in volume order."""
-    found = (pod_claim_name(pod, volume) for volume in meta.spec(pod).get("volumes") or ())
+    found = (pod_pvc_name(pod, volume) for volume in meta.spec(pod).get("volumes") or ())
     return [name for name in found if name]
 
 
-def pod_claim_keys(pod: JsonObject) -> list[str]:
+def pod_pvc_keys(pod: JsonObject) -> list[str]:
     """Return the `namespace/name` keys of all the PVCs that a pod uses."""
-    return [f"{meta.namespace(pod)}/{name}" for name in pod_claim_names(pod)]
+    return [f"{meta.namespace(pod)}/{name}" for name in pod_pvc_names(pod)]
 
 
-def is_owned_by(claim: JsonObject, pod: JsonObject) -> bool:
+def is_owned_by(pvc: JsonObject, pod: JsonObject) -> bool:
     """Return whether an ephemeral volume's PVC was created for this pod and not for another of the same name."""
-    return any(
-        owner.get("controller") and owner.get("uid") == meta.uid(pod) for owner in meta.owner_references(claim)
-    )
+    return any(owner.get("controller") and owner.get("uid") == meta.uid(pod) for owner in meta.owner_references(pvc))
 
 
 SELECTED_NODE_FIELD: Final = "argosy.io/selected-node"
-NODE_FIELD: Final = "argosy.io/node"
+PV_NODE_FIELD: Final = "argosy.io/node"
 """Field selectors, for PVCs and PVs respectively, that let a node's provisioner watch only its own objects."""
-HOSTNAME: Final = "kubernetes.io/hostname"
+HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
 
 
-def selected_node(claim: JsonObject) -> str:
-    return meta.annotations(claim).get(SELECTED_NODE, "")
+def selected_node(pvc: JsonObject) -> str:
+    return meta.annotations(pvc).get(SELECTED_NODE_ANNOTATION, "")
 
 
-def local_affinity(node: str) -> JsonObject:
+def local_node_affinity(node: str) -> JsonObject:
     """Return the node affinity of a volume on the given node's disk."""
-    expression = {"key": HOSTNAME, "operator": "In", "values": [node]}
+    expression = {"key": HOSTNAME_LABEL, "operator": "In", "values": [node]}
     return {"required": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}}
 
 
-def local_node(volume: JsonObject) -> str:
+def local_path_node(volume: JsonObject) -> str:
     """Return the node that provisioned a local-path PV on its disk, or "" for any other PV."""
-    if meta.annotations(volume).get(PROVISIONED_BY) != LOCAL_PATH_PROVISIONER:
+    if meta.annotations(volume).get(PROVISIONED_BY_ANNOTATION) != LOCAL_PATH_PROVISIONER:
         return ""
     try:
         (term,) = meta.spec(volume)["nodeAffinity"]["required"]["nodeSelectorTerms"]
@@ -282,4 +283,4 @@ def local_node(volume: JsonObject) -> str:
         (node,) = expression["values"]
     except (KeyError, TypeError, ValueError):
         return ""
-    return str(node) if meta.spec(volume)["nodeAffinity"] == local_affinity(str(node)) else ""
+    return str(node) if meta.spec(volume)["nodeAffinity"] == local_node_affinity(str(node)) else ""

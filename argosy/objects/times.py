@@ -16,7 +16,7 @@ def rfc3339(seconds: float) -> str:
 
 @lru_cache(256)
 def _rfc3339(seconds: int) -> str:
-    return utc_text(datetime.fromtimestamp(seconds, UTC))
+    return format_datetime(datetime.fromtimestamp(seconds, UTC))
 
 
 def rfc3339_micro(seconds: float) -> str:
@@ -26,12 +26,12 @@ def rfc3339_micro(seconds: float) -> str:
     return f"{_rfc3339(whole + more)[:-1]}.{micros:06}Z"
 
 
-def utc_text(moment: datetime, *, micro: bool = False) -> str:
+def format_datetime(moment: datetime, *, micro: bool = False) -> str:
     """Format a UTC datetime as a metav1.Time or, with `micro`, as a metav1.MicroTime."""
     return moment.replace(tzinfo=None).isoformat(timespec="microseconds" if micro else "seconds") + "Z"
 
 
-def go_text(seconds: float) -> str:
+def format_go_time(seconds: float) -> str:
     """Format Unix seconds in Go's default time format, which some upstream annotations use."""
     text = datetime.fromtimestamp(seconds, UTC).replace(tzinfo=None).isoformat(" ", "microseconds")
     return f"{text}000 +0000 UTC"

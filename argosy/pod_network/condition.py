@@ -9,17 +9,17 @@ from argosy.objects import conditions
 from argosy.objects.types import JsonObject
 
 NETWORK_UNAVAILABLE: Final = "NetworkUnavailable"
-BLOCKED: Final = "PodNetworkBlocked"
-RESTORED: Final = "PodNetworkRestored"
+BLOCKED_REASON: Final = "PodNetworkBlocked"
+RESTORED_REASON: Final = "PodNetworkRestored"
 _FIX: Final = "; to fix it, run on the node: "
 
 
-def with_fix(cause: str, command: str) -> str:
+def format_problem(cause: str, command: str) -> str:
     """Format a network problem and the command that fixes it as one line of the NetworkUnavailable message."""
     return f"{cause}{_FIX}{command}"
 
 
-def read_message(path: str) -> str:
+def read_message_file(path: str) -> str:
     """Return the message that the node's proxy has left in a file, or an empty string if there is none."""
     try:
         return Path(path).read_text(encoding="utf-8") if path else ""
@@ -27,7 +27,7 @@ def read_message(path: str) -> str:
         return ""
 
 
-def problems(node: JsonObject) -> list[tuple[str, str]]:
+def network_problems(node: JsonObject) -> list[tuple[str, str]]:
     """Return the cause of each of the node's network problems, with the command that fixes it if there is one."""
     return [line.partition(_FIX)[::2] for line in blocked_message(node).splitlines()]
 
@@ -35,4 +35,8 @@ def problems(node: JsonObject) -> list[tuple[str, str]]:
 def blocked_message(node: JsonObject) -> str:
     """Return why the node's pods cannot reach the network, one problem on each line; empty if they can."""
     found = conditions.get(node, NETWORK_UNAVAILABLE) or {}
-    return str(found.get("message", "")) if (found.get("status"), found.get("reason")) == ("True", BLOCKED) else ""
+    return (
+        str(found.get("message", ""))
+        if (found.get("status"), found.get("reason")) == ("True", BLOCKED_REASON)
+        else ""
+    )

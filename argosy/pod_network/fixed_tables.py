@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from argosy.base.ip_families import IPV6, family_of, of_family
-from argosy.base.places import POD_BRIDGE
-from argosy.pod_network.kernel import KernelError, run
+from argosy.base.ip_families import IPV6, first_in_family, ip_family
+from argosy.base.well_known import POD_BRIDGE
+from argosy.pod_network.kernel import KernelError, run_command
 
-BR_NETFILTER: Final = "/proc/sys/net/bridge/bridge-nf-call-iptables"
+BR_NETFILTER_SYSCTL: Final = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 BRIDGE_TABLE: Final = "bridge argosy-pods"
 _BRIDGE_RULES: Final = """table {table} {{
   chain route {{
@@ -59,26 +59,28 @@ _CHAIN: Final = re.compile(r"^\s*chain (\S+) \{\n(.*?)^\s*\}$", re.MULTILINE | r
 
 
 @dataclass(frozen=True)
-class FixedTable:
+class StaticNftTable:
     name: str
     """The table's family and name, such as `ip argosy`."""
     definition: str
     """The table in the layout that `nft list table` prints, with one rule on each line."""
 
     @property
-    def script(self) -> str:
+    def replace_script(self) -> str:
         """The input for `nft -f` that replaces the table in one transaction."""
         return f"add table {self.name}\ndelete table {self.name}\n{self.definition}\n"
 
     def is_intact(self) -> bool:
         """Return whether the kernel's table has all of its chains, rules and filled sets."""
         with contextlib.suppress(KernelError):
-            return _outline(run(["nft", "list", "table", *self.name.split()])) == _outline(self.definition)
+            return _summarize(run_command(["nft", "list", "table", *self.name.split()])) == _summarize(
+                self.definition
+            )
         return False
 
     def write(self) -> None:
         """Replace the table. Raises KernelError."""
-        run(["nft", "-f", "-"], [self.script])
+        run_command(["nft", "-f", "-"], [self.replace_script])
 
     def ensure(self) -> bool:
         """Write the table unless it is intact, and return whether it was written. Raises KernelError."""
@@ -88,36 +90,36 @@ class FixedTable:
         return True
 
 
-def _outline(definition: str) -> tuple[dict[str, int], int]:
+def _summarize(definition: str) -> tuple[dict[str, int], int]:
     """Count the lines of each chain and the sets with elements. nft prints rules in a spelling of its own."""
     chains = {name: len(body.strip().splitlines()) for name, body in _CHAIN.findall(definition)}
     return chains, definition.count("elements = ")
 
 
-def bridge_table(pod_cidrs: Sequence[str], bridge_address: str) -> FixedTable:
+def bridge_table(pod_cidrs: Sequence[str], bridge_address: str) -> StaticNftTable:
     """Return the table that routes packets between the pods of one node, so that the node's rules apply to them."""
-    routed = [_ROUTED.format(ip=_keyword(cidr), pods=cidr, address=bridge_address) for cidr in pod_cidrs]
-    return FixedTable(BRIDGE_TABLE, _BRIDGE_RULES.format(table=BRIDGE_TABLE, routed="\n    ".join(routed)))
+    routed = [_ROUTED.format(ip=_nft_family(cidr), pods=cidr, address=bridge_address) for cidr in pod_cidrs]
+    return StaticNftTable(BRIDGE_TABLE, _BRIDGE_RULES.format(table=BRIDGE_TABLE, routed="\n    ".join(routed)))
 
 
 def has_br_netfilter() -> bool:
     """Return whether br_netfilter does the bridge table's job, as it must on a kernel that has no such tables."""
     with contextlib.suppress(OSError):
-        return Path(BR_NETFILTER).read_bytes().strip() == b"1"
+        return Path(BR_NETFILTER_SYSCTL).read_bytes().strip() == b"1"
     return False
 
 
-def masquerade_tables(pod_cidrs: Sequence[str], service_cidrs: Sequence[str]) -> list[FixedTable]:
+def masquerade_tables(pod_cidrs: Sequence[str], service_cidrs: Sequence[str]) -> list[StaticNftTable]:
     """Return the tables, one for each IP family, that give the pods of a machine outbound access."""
     tables = []
     for pods in pod_cidrs:
-        ip, services = _keyword(pods), of_family(service_cidrs, family_of(pods))
+        ip, services = _nft_family(pods), first_in_family(service_cidrs, ip_family(pods))
         rules = _MASQUERADE_RULES.format(
             ip=ip, table=MASQUERADE_TABLE, pods=pods, services=services, bridge=POD_BRIDGE
         )
-        tables.append(FixedTable(f"{ip} {MASQUERADE_TABLE}", rules))
+        tables.append(StaticNftTable(f"{ip} {MASQUERADE_TABLE}", rules))
     return tables
 
 
-def _keyword(cidr: str) -> str:
-    return "ip6" if family_of(cidr) == IPV6 else "ip"
+def _nft_family(cidr: str) -> str:
+    return "ip6" if ip_family(cidr) == IPV6 else "ip"

@@ -15,45 +15,45 @@ from typing import Final
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-Address = ipaddress.IPv4Address | ipaddress.IPv6Address
-Range = ipaddress.IPv4Network | ipaddress.IPv6Network
+IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
+IpNetwork = ipaddress.IPv4Network | ipaddress.IPv6Network
 
-OVERHEAD_BYTES: Final = {4: 50, 6: 70}
+VXLAN_OVERHEAD_BYTES: Final = {4: 50, 6: 70}
 """The size of the encapsulation headers, by the IP version that the tunnel runs over."""
-LEAST_IPV6_MTU: Final = 1280
+MIN_IPV6_MTU: Final = 1280
 
 
 @dataclass(frozen=True)
 class Peer:
     """Another machine of the cluster: a node, or a control plane, which has no pod CIDRs."""
 
-    addresses: tuple[Address, ...]
-    pod_ranges: tuple[Range, ...] = ()
+    addresses: tuple[IpAddress, ...]
+    pod_cidrs: tuple[IpNetwork, ...] = ()
 
-    def address(self, version: int) -> Address | None:
+    def address(self, version: int) -> IpAddress | None:
         return next((item for item in self.addresses if item.version == version), None)
 
 
 @dataclass(frozen=True)
-class Plan:
-    direct: dict[Range, Address] = field(default_factory=dict)
+class RoutePlan:
+    direct: dict[IpNetwork, IpAddress] = field(default_factory=dict)
     """Maps a pod CIDR to the on-link neighbor that hosts it."""
-    tunnelled: dict[Range, Address] = field(default_factory=dict)
+    tunnelled: dict[IpNetwork, IpAddress] = field(default_factory=dict)
     """Maps a pod CIDR to its remote tunnel endpoint."""
-    far: dict[Address, Address] = field(default_factory=dict)
+    tunnel_endpoints: dict[IpAddress, IpAddress] = field(default_factory=dict)
     """Maps each address of a tunneled peer to that peer's endpoint. If empty, no tunnel is needed."""
-    members: frozenset[Address] = frozenset()
+    allowed_senders: frozenset[IpAddress] = frozenset()
     """The addresses that may send into the tunnel."""
 
 
-def peer_at(addresses: Iterable[str], pod_ranges: Iterable[str] = ()) -> Peer:
+def build_peer(addresses: Iterable[str], pod_cidrs: Iterable[str] = ()) -> Peer:
     """Build a peer from its addresses and pod CIDRs, skipping invalid ones."""
-    found: list[Address] = []
-    ranges: list[Range] = []
+    found: list[IpAddress] = []
+    ranges: list[IpNetwork] = []
     for text in addresses:
         with contextlib.suppress(ValueError):
             found.append(ipaddress.ip_address(text))
-    for text in pod_ranges:
+    for text in pod_cidrs:
         with contextlib.suppress(ValueError):
             ranges.append(ipaddress.ip_network(text))
     # An IPv6 address may have arbitrary text after a `%`, and these values end up in commands.
@@ -61,26 +61,28 @@ def peer_at(addresses: Iterable[str], pod_ranges: Iterable[str] = ()) -> Peer:
     return Peer(tuple(plain), tuple(item for item in ranges if item.prefixlen and "%" not in str(item)))
 
 
-def peer_of(node: JsonObject) -> Peer:
+def peer_from_node(node: JsonObject) -> Peer:
     spec, addresses = meta.spec(node), meta.status(node).get("addresses") or ()
-    return peer_at(
+    return build_peer(
         (str(item.get("address")) for item in addresses if item.get("type") == "InternalIP"),
         map(str, spec.get("podCIDRs") or [spec.get("podCIDR")]),
     )
 
 
-def plan(own: Sequence[Address], peers: Iterable[Peer], is_on_link: Callable[[Address], bool]) -> Plan:
+def plan_routes(
+    local_addresses: Sequence[IpAddress], peers: Iterable[Peer], is_on_link: Callable[[IpAddress], bool]
+) -> RoutePlan:
     """Plan the routes to the peers. The tunnel runs over the IP family of `own[0]` and carries both families."""
-    direct: dict[Range, Address] = {}
-    tunnelled: dict[Range, Address] = {}
-    far: dict[Address, Address] = {}
-    members: set[Address] = set()
+    direct: dict[IpNetwork, IpAddress] = {}
+    tunnelled: dict[IpNetwork, IpAddress] = {}
+    far: dict[IpAddress, IpAddress] = {}
+    members: set[IpAddress] = set()
     for peer in peers:
-        if not set(own).isdisjoint(peer.addresses):
+        if not set(local_addresses).isdisjoint(peer.addresses):
             continue
-        end = peer.address(own[0].version)
+        end = peer.address(local_addresses[0].version)
         is_far = end is not None and not is_on_link(end)
-        for pods in peer.pod_ranges:
+        for pods in peer.pod_cidrs:
             gateway = peer.address(pods.version)
             if gateway is not None and not is_far and is_on_link(gateway):
                 direct[pods] = gateway
@@ -88,24 +90,24 @@ def plan(own: Sequence[Address], peers: Iterable[Peer], is_on_link: Callable[[Ad
                 tunnelled[pods] = end
         if end is not None:
             members.add(end)
-            if is_far or any(pods in tunnelled for pods in peer.pod_ranges):
+            if is_far or any(pods in tunnelled for pods in peer.pod_cidrs):
                 far |= dict.fromkeys(peer.addresses, end)
-    return Plan(direct, tunnelled, far, frozenset(members))
+    return RoutePlan(direct, tunnelled, far, frozenset(members))
 
 
-def mac_of(end: Address) -> str:
+def tunnel_mac(endpoint: IpAddress) -> str:
     """Return the MAC address of the tunnel device at this endpoint."""
-    tail = b"\xb8" + end.packed if end.version == 4 else hashlib.sha256(end.packed).digest()[:5]
+    tail = b"\xb8" + endpoint.packed if endpoint.version == 4 else hashlib.sha256(endpoint.packed).digest()[:5]
     return (b"\x02" + tail).hex(":")
 
 
-def next_hop(end: Address, version: int) -> Address:
+def next_hop(endpoint: IpAddress, version: int) -> IpAddress:
     """Return the gateway for tunnel routes of this IP version. Its MAC is known, so no host needs to own it."""
-    if version == 4 == end.version:
-        return end
-    return ipaddress.IPv6Address(bytes.fromhex("fe80" + "00" * 8 + mac_of(end).replace(":", "")))
+    if version == 4 == endpoint.version:
+        return endpoint
+    return ipaddress.IPv6Address(bytes.fromhex("fe80" + "00" * 8 + tunnel_mac(endpoint).replace(":", "")))
 
 
 def tunnel_mtu(link_mtu: int, version: int, *, carries_ipv6: bool) -> int:
     """Return the tunnel's MTU. If it must be raised to IPv6's minimum, the outer IPv4 packets are fragmented."""
-    return max(link_mtu - OVERHEAD_BYTES[version], LEAST_IPV6_MTU if carries_ipv6 else 0)
+    return max(link_mtu - VXLAN_OVERHEAD_BYTES[version], MIN_IPV6_MTU if carries_ipv6 else 0)

@@ -15,19 +15,30 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
-from argosy.base.places import POD_BRIDGE, TUNNEL
-from argosy.pod_network.fixed_tables import FixedTable
-from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, addresses_of, change, run, show
-from argosy.pod_network.plan import Address, Plan, mac_of, next_hop, tunnel_mtu
+from argosy.base.well_known import POD_BRIDGE, VXLAN_DEVICE
+from argosy.pod_network.fixed_tables import StaticNftTable
+from argosy.pod_network.kernel import (
+    ROUTE_PROTOCOL,
+    IpJson,
+    KernelError,
+    NetworkSnapshot,
+    link_addresses,
+    query_json,
+    run_batch,
+    run_command,
+)
+from argosy.pod_network.plan import IpAddress, RoutePlan, next_hop, tunnel_mac, tunnel_mtu
 
-PORT: Final = 4789
+VXLAN_PORT: Final = 4789
 VNI: Final = 184
-ANSWERS: Final = 184
+REPLY_ROUTE_TABLE: Final = 184
 """The routing table for replies, and the priority of the rule that selects it."""
-MARK: Final = 0x20000
-TABLE: Final = "inet argosy-tunnel"
-MISSING: Final = "this kernel does not support VXLAN (CONFIG_VXLAN), which is needed to reach pods on other subnets"
-_NO_RULES: Final = (f"add table {TABLE}", f"delete table {TABLE}")
+CONNECTION_MARK: Final = 0x20000
+NFT_TABLE: Final = "inet argosy-tunnel"
+VXLAN_MISSING_MESSAGE: Final = (
+    "this kernel does not support VXLAN (CONFIG_VXLAN), which is needed to reach pods on other subnets"
+)
+_NO_RULES: Final = (f"add table {NFT_TABLE}", f"delete table {NFT_TABLE}")
 _RULES: Final = """table {table} {{
   set members {{ type ipv{version}_addr; elements = {{ {members} }} }}
   chain admit {{
@@ -52,11 +63,14 @@ _RULES: Final = """table {table} {{
   }}
 }}"""
 """Pods may not send to a member's tunnel port, because masquerading would give them a member's address."""
-_ANSWER_RULE: Final = f"priority {ANSWERS} iif {POD_BRIDGE} fwmark {MARK:#x}/{MARK:#x} table {ANSWERS}"
+_REPLY_RULE: Final = (
+    f"priority {REPLY_ROUTE_TABLE} iif {POD_BRIDGE} fwmark {CONNECTION_MARK:#x}/{CONNECTION_MARK:#x} table "
+    f"{REPLY_ROUTE_TABLE}"
+)
 
 
-def is_there() -> bool:
-    return has_link(TUNNEL)
+def tunnel_exists() -> bool:
+    return has_link(VXLAN_DEVICE)
 
 
 def has_link(name: str) -> bool:
@@ -68,124 +82,141 @@ def has_link(name: str) -> bool:
 
 
 class Tunnel:
-    def __init__(self, own: Sequence[Address]) -> None:
-        """`own` holds this machine's addresses. The first is the local tunnel endpoint."""
-        self._own = own
+    def __init__(self, local_addresses: Sequence[IpAddress]) -> None:
+        """`local_addresses` holds this machine's addresses. The first is the local tunnel endpoint."""
+        self._local_addresses = local_addresses
         self._rules = ""
         """The nftables rules that were last written."""
-        self._narrow: dict[Address, int] = {}
+        self._path_mtus: dict[IpAddress, int] = {}
         """The path MTU to each remote endpoint for which a router has reported one."""
 
-    def keep(self, plan: Plan, kernel: Kernel) -> bool:
+    def sync(self, plan: RoutePlan, kernel: NetworkSnapshot) -> bool:
         """Sync the tunnel's device, endpoints and rules, but not its routes. Raises KernelError on failure.
         Return whether the device was newly created, in which case it has no routes yet.
         """
-        end = self._own[0]
-        versions = {item.version for item in self._own} | {pods.version for pods in plan.tunnelled}
+        end = self._local_addresses[0]
+        versions = {item.version for item in self._local_addresses} | {pods.version for pods in plan.tunnelled}
         mtu = tunnel_mtu(self._path_mtu(plan, kernel), end.version, carries_ipv6=6 in versions)
-        self._guard(plan.members)
-        link = kernel.links.get(TUNNEL)
-        is_new = link is None or not self._fits(link, mtu, versions)
+        self._sync_firewall_rules(plan.allowed_senders)
+        link = kernel.links.get(VXLAN_DEVICE)
+        is_new = link is None or not self._can_reuse(link, mtu, versions)
         if is_new:
-            self._make(mtu, is_replaced=link is not None)
+            self._create_device(mtu, is_replaced=link is not None)
         elif link is not None and link["mtu"] != mtu:
-            change("ip", [f"link set {TUNNEL} mtu {mtu}"])
-        _keep_ends(set(plan.far.values()), versions)
+            run_batch("ip", [f"link set {VXLAN_DEVICE} mtu {mtu}"])
+        _sync_endpoints(set(plan.tunnel_endpoints.values()), versions)
         for version in sorted(versions):
-            if not run(["ip", f"-{version}", "rule", "show", "table", str(ANSWERS)]):
-                run(["ip", f"-{version}", "rule", "add", *_ANSWER_RULE.split()])
+            if not run_command(["ip", f"-{version}", "rule", "show", "table", str(REPLY_ROUTE_TABLE)]):
+                run_command(["ip", f"-{version}", "rule", "add", *_REPLY_RULE.split()])
         return is_new
 
-    def _path_mtu(self, plan: Plan, kernel: Kernel) -> int:
+    def _path_mtu(self, plan: RoutePlan, kernel: NetworkSnapshot) -> int:
         """Return the smallest known path MTU to the remote endpoints. Raises KernelError on failure.
 
         IPv4 routers fragment oversized packets. IPv6 routers only report the MTU, which the kernel forgets after ten
         minutes and does not pass on to pods.
         """
-        if self._own[0].version == 6:
-            for route in json.loads(run(["ip", "-json", "-6", "route", "show", "cache"]) or "[]"):
+        if self._local_addresses[0].version == 6:
+            for route in json.loads(run_command(["ip", "-json", "-6", "route", "show", "cache"]) or "[]"):
                 for metrics in route.get("metrics", ()):
                     if "mtu" in metrics:
-                        self._narrow[ipaddress.ip_address(route["dst"])] = metrics["mtu"]
-            self._narrow = {end: mtu for end, mtu in self._narrow.items() if end in plan.far}
-        return min([kernel.link_mtu(self._own[0]), *self._narrow.values()])
+                        self._path_mtus[ipaddress.ip_address(route["dst"])] = metrics["mtu"]
+            self._path_mtus = {end: mtu for end, mtu in self._path_mtus.items() if end in plan.tunnel_endpoints}
+        return min([kernel.link_mtu(self._local_addresses[0]), *self._path_mtus.values()])
 
-    def _guard(self, members: Collection[Address]) -> None:
-        end = self._own[0]
+    def _sync_firewall_rules(self, members: Collection[IpAddress]) -> None:
+        end = self._local_addresses[0]
         rules = _RULES.format(
-            table=TABLE,
+            table=NFT_TABLE,
             version=end.version,
             ip="ip" if end.version == 4 else "ip6",
             own=end,
             members=", ".join(sorted(map(str, members))),
-            ours=f"udp dport {PORT} @th,96,24 {VNI}",  # Other tunnels may share the port.
+            ours=f"udp dport {VXLAN_PORT} @th,96,24 {VNI}",  # Other tunnels may share the port.
             bridge=POD_BRIDGE,
-            device=TUNNEL,
-            mark=MARK,
+            device=VXLAN_DEVICE,
+            mark=CONNECTION_MARK,
         )
-        table = FixedTable(TABLE, rules)
+        table = StaticNftTable(NFT_TABLE, rules)
         if rules != self._rules or not table.is_intact():
             table.write()
         self._rules = rules
 
-    def _fits(self, link: Shown, mtu: int, versions: Collection[int]) -> bool:
+    def _can_reuse(self, link: IpJson, mtu: int, versions: Collection[int]) -> bool:
         """Return whether the device can be kept. One whose MTU was ever too small for IPv6 has lost IPv6."""
         has_ipv6 = any(item["family"] == "inet6" for item in link["addr_info"])
-        is_own = link["address"] == mac_of(self._own[0]) and addresses_of(link) == set(self._own)
+        is_own = link["address"] == tunnel_mac(self._local_addresses[0]) and link_addresses(link) == set(
+            self._local_addresses
+        )
         return is_own and "UP" in link["flags"] and (has_ipv6 or 6 not in versions or link["mtu"] == mtu)
 
-    def _make(self, mtu: int, *, is_replaced: bool) -> None:
-        end = self._own[0]
-        kind = f"type vxlan id {VNI} local {end} dstport {PORT} nolearning"
-        removal = [f"link del {TUNNEL}"] if is_replaced else []
+    def _create_device(self, mtu: int, *, is_replaced: bool) -> None:
+        end = self._local_addresses[0]
+        kind = f"type vxlan id {VNI} local {end} dstport {VXLAN_PORT} nolearning"
+        removal = [f"link del {VXLAN_DEVICE}"] if is_replaced else []
         try:
-            change("ip", [*removal, f"link add {TUNNEL} address {mac_of(end)} mtu {mtu} {kind}"])
+            run_batch("ip", [*removal, f"link add {VXLAN_DEVICE} address {tunnel_mac(end)} mtu {mtu} {kind}"])
         except KernelError as error:
             if "Unknown device type" in str(error):
-                raise KernelError(MISSING) from None
+                raise KernelError(VXLAN_MISSING_MESSAGE) from None
             raise
         # Use loose reverse-path filtering: peers' own addresses arrive here, but are routed through another device.
         with contextlib.suppress(OSError):
-            Path(f"/proc/sys/net/ipv4/conf/{TUNNEL}/rp_filter").write_text("2", encoding="ascii")
+            Path(f"/proc/sys/net/ipv4/conf/{VXLAN_DEVICE}/rp_filter").write_text("2", encoding="ascii")
         flags = {4: "", 6: " nodad noprefixroute"}
-        addresses = [f"addr add {item} dev {TUNNEL}{flags[item.version]}" for item in self._own]
-        change("ip", [*addresses, f"link set {TUNNEL} up"])
+        addresses = [f"addr add {item} dev {VXLAN_DEVICE}{flags[item.version]}" for item in self._local_addresses]
+        run_batch("ip", [*addresses, f"link set {VXLAN_DEVICE} up"])
 
 
-def far_ends() -> dict[str, Address]:
+def remote_endpoints() -> dict[str, IpAddress]:
     """Return the addresses of the tunnel's other ends, by their MAC addresses. Raises KernelError."""
-    (entries,) = show("bridge", f"fdb show dev {TUNNEL}")
+    (entries,) = query_json("bridge", f"fdb show dev {VXLAN_DEVICE}")
     return {item["mac"]: ipaddress.ip_address(item["dst"]) for item in entries if "dst" in item}
 
 
-def _keep_ends(ends: Collection[Address], versions: Collection[int]) -> None:
+def _sync_endpoints(ends: Collection[IpAddress], versions: Collection[int]) -> None:
     """Sync the static neighbor (gateway to MAC) and FDB (MAC to endpoint) entries. Nothing is learned or flooded."""
-    known = far_ends()
-    wanted = {mac_of(end): end for end in ends}
-    lines = [f"fdb del {mac} dev {TUNNEL}" for mac in known.keys() - wanted.keys()]
-    lines += [f"fdb replace {mac} dev {TUNNEL} dst {end}" for mac, end in wanted.items() if known.get(mac) != end]
-    change("bridge", lines)
-    (entries,) = show("ip", f"neigh show dev {TUNNEL} nud permanent")
+    known = remote_endpoints()
+    wanted = {tunnel_mac(end): end for end in ends}
+    lines = [f"fdb del {mac} dev {VXLAN_DEVICE}" for mac in known.keys() - wanted.keys()]
+    lines += [
+        f"fdb replace {mac} dev {VXLAN_DEVICE} dst {end}" for mac, end in wanted.items() if known.get(mac) != end
+    ]
+    run_batch("bridge", lines)
+    (entries,) = query_json("ip", f"neigh show dev {VXLAN_DEVICE} nud permanent")
     present = {ipaddress.ip_address(item["dst"]) for item in entries}
     hops = {next_hop(end, version): mac for mac, end in wanted.items() for version in versions}
-    lines = [f"neigh del {hop} dev {TUNNEL}" for hop in present - hops.keys()]
-    lines += [f"neigh replace {hop} dev {TUNNEL} lladdr {hops[hop]} nud permanent" for hop in hops.keys() - present]
-    change("ip", lines)
+    lines = [f"neigh del {hop} dev {VXLAN_DEVICE}" for hop in present - hops.keys()]
+    lines += [
+        f"neigh replace {hop} dev {VXLAN_DEVICE} lladdr {hops[hop]} nud permanent" for hop in hops.keys() - present
+    ]
+    run_batch("ip", lines)
 
 
-def route_through(end: Address, version: int) -> str:
+def tunnel_route_args(endpoint: IpAddress, version: int) -> str:
     """Return the trailing `ip route` arguments for a route of this IP version through the tunnel."""
-    hop = next_hop(end, version)
+    hop = next_hop(endpoint, version)
     if hop.version == 4:
-        return f"via {hop} dev {TUNNEL} onlink proto {PROTOCOL}"
-    return f"via inet6 {hop} dev {TUNNEL} proto {PROTOCOL}"
+        return f"via {hop} dev {VXLAN_DEVICE} onlink proto {ROUTE_PROTOCOL}"
+    return f"via inet6 {hop} dev {VXLAN_DEVICE} proto {ROUTE_PROTOCOL}"
 
 
-def remove() -> None:
+def remove_tunnel() -> None:
     """Remove the tunnel, if it exists, with its routes and rules. Raises KernelError on failure."""
     for version in (4, 6):
         with contextlib.suppress(KernelError):
-            run(["ip", f"-{version}", "rule", "del", "priority", str(ANSWERS), "table", str(ANSWERS)])
-    if is_there():
-        change("ip", [f"link del {TUNNEL}"])
-    run(["nft", "-f", "-"], _NO_RULES)
+            run_command(
+                [
+                    "ip",
+                    f"-{version}",
+                    "rule",
+                    "del",
+                    "priority",
+                    str(REPLY_ROUTE_TABLE),
+                    "table",
+                    str(REPLY_ROUTE_TABLE),
+                ]
+            )
+    if tunnel_exists():
+        run_batch("ip", [f"link del {VXLAN_DEVICE}"])
+    run_command(["nft", "-f", "-"], _NO_RULES)

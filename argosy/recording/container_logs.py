@@ -5,25 +5,25 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 
-from argosy.recording.file_format import Line
+from argosy.recording.file_format import RecordingLine
 
 
-def lines(output: Line) -> Iterator[Line]:
+def parse_log_output(output: RecordingLine) -> Iterator[RecordingLine]:
     """Yield a recording's `log` line for each CRI log entry in `output["text"]`, copying the other fields of
     `output`. The text must consist of whole lines.
     """
-    begun: dict[str, str] = {}
+    partial_lines: dict[str, str] = {}
     """The partial line of each stream. A runtime splits long lines and marks all but the last piece with P."""
     line = output
-    for written in output["text"].removesuffix("\n").split("\n"):
-        stamp, stream, tag, text = (*written.split(" ", 3), "", "", "")[:4]
+    for entry in output["text"].removesuffix("\n").split("\n"):
+        stamp, stream, tag, text = (*entry.split(" ", 3), "", "", "")[:4]
         try:
             t = datetime.fromisoformat(stamp).timestamp()
         except ValueError:
-            t, stream, tag, text = output["t"], "stdout", "F", written
-        line = {**output, "type": "log", "t": t, "stream": stream, "text": begun.pop(stream, "") + text}
+            t, stream, tag, text = output["t"], "stdout", "F", entry
+        line = {**output, "type": "log", "t": t, "stream": stream, "text": partial_lines.pop(stream, "") + text}
         if tag == "P":
-            begun[stream] = line["text"]
+            partial_lines[stream] = line["text"]
         else:
             yield line
-    yield from ({**line, "stream": stream, "text": text} for stream, text in begun.items())
+    yield from ({**line, "stream": stream, "text": text} for stream, text in partial_lines.items())

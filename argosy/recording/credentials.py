@@ -11,7 +11,7 @@ import binascii
 import re
 from typing import Final
 
-LEFT_OUT: Final = "(redacted)"
+REDACTED: Final = "(redacted)"
 _NAME: Final = (
     r"token|passw(?:or)?d|passphrase|(?:api|private|secret[-_]?access|certificate)[-_]?key|secret_key"
     r"|client[-_]?secret|(?-i:_SECRET)|token-secret|client-key-data"
@@ -53,13 +53,13 @@ _PREFIXES: Final = (b"ghp_", b"gho_", b"ghs_", b"ghu_", b"ghr_", b"github_pat_",
 _SHAPES: Final = bytes(ord("a") if bytes([code]).isalnum() or code in b"+/" else code for code in range(256))
 
 
-def may_contain(data: bytes) -> bool:
+def may_contain_credential(data: bytes) -> bool:
     """Return False if `redact` is certain to change nothing. This is much faster than `redact`."""
     lower, shape = data.lower(), data.translate(_SHAPES)
     return b"a" * 40 in shape or b"." + b"a" * 16 in shape or any(word in lower for word in _WORDS + _PREFIXES)
 
 
-def is_sensitive(name: str) -> bool:
+def is_sensitive_name(name: str) -> bool:
     """Return whether the name of a field, flag or variable says that its value is a credential."""
     return _NAME_END.search(name) is not None
 
@@ -70,21 +70,21 @@ def looks_random(word: str) -> bool:
 
 
 def redact(line: str) -> str:
-    """Return the line with each credential replaced by `LEFT_OUT`."""
-    line = _COMMAND.sub(lambda command: _CONTENT.sub(rf"\1{LEFT_OUT}", command[0]), line)
-    line = _BASE64.sub(lambda match: LEFT_OUT if _encodes_credential(match[0]) else match[0], line)
-    line = _JWT.sub(lambda match: LEFT_OUT if match[0].find(".") >= _SHORTEST_JWT_HEADER else match[0], line)
-    line = _TOKEN.sub(LEFT_OUT, line)
+    """Return the line with each credential replaced by `REDACTED`."""
+    line = _COMMAND.sub(lambda command: _CONTENT.sub(rf"\1{REDACTED}", command[0]), line)
+    line = _BASE64.sub(lambda match: REDACTED if _encodes_credential(match[0]) else match[0], line)
+    line = _JWT.sub(lambda match: REDACTED if match[0].find(".") >= _SHORTEST_JWT_HEADER else match[0], line)
+    line = _TOKEN.sub(REDACTED, line)
     line = _AUTHORIZATION.sub(_without_authorization, line)
-    line = _IN_URL.sub(rf"\1{LEFT_OUT}", line)
-    line = _FLAG.sub(rf"\1{LEFT_OUT}", line)
+    line = _IN_URL.sub(rf"\1{REDACTED}", line)
+    line = _FLAG.sub(rf"\1{REDACTED}", line)
     first_key = _YAML_KEY_START.match(line)
     key_end = first_key.end() if first_key else 0
     return _NAMED.sub(lambda match: _without_value(match, key_end), line)
 
 
 def _without_authorization(match: re.Match[str]) -> str:
-    return match[0] if match["alone"] and _is_prose(match["value"]) else match[1] + LEFT_OUT
+    return match[0] if match["alone"] and _is_prose(match["value"]) else match[1] + REDACTED
 
 
 def _without_value(match: re.Match[str], first_key_end: int) -> str:
@@ -96,7 +96,7 @@ def _without_value(match: re.Match[str], first_key_end: int) -> str:
         is_yaml = match.start("sign") == first_key_end and match.end() == len(match.string)
         if not is_yaml and _is_prose(match[group]):
             return match[0]
-    return match.string[match.start() : match.start(group)] + LEFT_OUT
+    return match.string[match.start() : match.start(group)] + REDACTED
 
 
 def _is_prose(word: str) -> bool:

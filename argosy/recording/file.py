@@ -15,11 +15,11 @@ from typing import BinaryIO, Final
 import msgspec
 
 from argosy.recording import line_types, private_files
-from argosy.recording.file_format import VERSION as VERSION
-from argosy.recording.file_format import Line as Line
+from argosy.recording.file_format import FORMAT_VERSION as FORMAT_VERSION
 from argosy.recording.file_format import RecordingError as RecordingError
-from argosy.recording.file_format import check_first as check_first
-from argosy.recording.file_format import encode as encode
+from argosy.recording.file_format import RecordingLine as RecordingLine
+from argosy.recording.file_format import encode_line as encode_line
+from argosy.recording.file_format import validate_header as validate_header
 
 CHUNK_BYTES: Final = 256 << 10
 MAX_LINE_BYTES: Final = 64 << 20
@@ -32,48 +32,50 @@ _MAX_LINE_CONTAINERS: Final = 2_000_000
 Path = str | os.PathLike[str]
 
 
-def write(path: Path, lines: Iterable[Line]) -> None:
+def write_recording(path: Path, lines: Iterable[RecordingLine]) -> None:
     """Write a recording that only its owner can read, gzipped if the name ends in `.gz`. May raise OSError."""
-    packer = zlib.compressobj(wbits=_GZIP) if os.fspath(path).lower().endswith(".gz") else None
-    with open(path, "wb", opener=private_files.opener) as file:
+    compressor = zlib.compressobj(wbits=_GZIP) if os.fspath(path).lower().endswith(".gz") else None
+    with open(path, "wb", opener=private_files.private_opener) as file:
         for line in lines:
-            file.write(packer.compress(encode(line)) if packer else encode(line))
-        if packer:
-            file.write(packer.flush())
+            file.write(compressor.compress(encode_line(line)) if compressor else encode_line(line))
+        if compressor:
+            file.write(compressor.flush())
 
 
-def read(path: Path) -> Iterator[Line]:
+def read_recording(path: Path) -> Iterator[RecordingLine]:
     """Yield the lines of a recording file or directory. Raises RecordingError or OSError if it is unreadable."""
     name = os.fspath(path)
     if os.path.isdir(name):
         from argosy.recording import follower
 
-        with reporting_damage(name):
-            yield from follower.whole(name)
+        with translate_corruption_errors(name):
+            yield from follower.read_merged_recording(name)
         return
     is_empty = True
     with open(name, "rb") as file:
-        for number, text in _texts(name, file):
+        for number, text in _split_lines(name, file):
             line = _decode(text)
             if line is None and not text.endswith(b"\n"):
                 continue
             if is_empty:
-                check_first(name, line)
+                validate_header(name, line)
             if line is None:
                 raise RecordingError(f"{name} is damaged: line {number} is not a valid recording line")
             try:
-                line_types.check(line)
+                line_types.validate_line(line)
             except ValueError as error:
                 raise RecordingError(f"{name} is damaged: line {number}: {error}") from None
             is_empty = False
             yield line
     if is_empty:
-        check_first(name, None)
+        validate_header(name, None)
 
 
 @contextlib.contextmanager
-def reporting_damage(name: str) -> Iterator[None]:
-    """Turn errors from interpreting a recording into a RecordingError. `read` does not validate inside objects."""
+def translate_corruption_errors(name: str) -> Iterator[None]:
+    """Turn errors from interpreting a recording into a RecordingError. `read_recording` does not validate inside
+    objects.
+    """
     try:
         yield
     except (LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
@@ -83,7 +85,7 @@ def reporting_damage(name: str) -> Iterator[None]:
         ) from error
 
 
-def _decode(text: bytes) -> Line | None:
+def _decode(text: bytes) -> RecordingLine | None:
     if len(text) > _MAX_LINE_CONTAINERS and text.count(b"[") + text.count(b"{") > _MAX_LINE_CONTAINERS:
         return None
     try:
@@ -93,10 +95,10 @@ def _decode(text: bytes) -> Line | None:
     return line if isinstance(line, dict) else None
 
 
-def _texts(name: str, file: BinaryIO) -> Iterator[tuple[int, bytes]]:
+def _split_lines(name: str, file: BinaryIO) -> Iterator[tuple[int, bytes]]:
     """Yield the number and the text of each line that is not blank. Only the last can lack its line end."""
     number, pending = 1, bytearray()
-    for chunk in _chunks(name, file):
+    for chunk in _read_chunks(name, file):
         if number == 1 and not pending and chunk.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
             raise RecordingError(f"{name} is in UTF-16, but a recording must be in UTF-8; convert it")
         end = chunk.rfind(b"\n") + 1
@@ -114,18 +116,18 @@ def _texts(name: str, file: BinaryIO) -> Iterator[tuple[int, bytes]]:
     yield number, bytes(pending)
 
 
-def _chunks(name: str, file: BinaryIO) -> Iterator[bytes]:
+def _read_chunks(name: str, file: BinaryIO) -> Iterator[bytes]:
     """Yield the file's decompressed content. This uses zlib, because `gzip` withholds data from a truncated file."""
     chunk = file.read(CHUNK_BYTES)
-    unpacker = zlib.decompressobj(_GZIP) if chunk.startswith(_GZIP_MAGIC) else None
+    decompressor = zlib.decompressobj(_GZIP) if chunk.startswith(_GZIP_MAGIC) else None
     while chunk:
-        if unpacker is None:
+        if decompressor is None:
             yield chunk
         else:
             try:
-                while unpacked := unpacker.decompress(chunk, CHUNK_BYTES):
-                    yield unpacked
-                    chunk = unpacker.unconsumed_tail
+                while decompressed := decompressor.decompress(chunk, CHUNK_BYTES):
+                    yield decompressed
+                    chunk = decompressor.unconsumed_tail
             except zlib.error as error:
                 raise RecordingError(f"{name} is damaged: {error}") from None
         chunk = file.read(CHUNK_BYTES)

@@ -10,16 +10,16 @@ import msgspec
 from argosy.base.errors import UserError
 from argosy.objects.types import JsonObject
 
-VERSION: Final = 1
+FORMAT_VERSION: Final = 1
 
-Line = JsonObject
+RecordingLine = JsonObject
 
 
 class RecordingError(UserError):
     """There is no such recording, or it cannot be read; the message says why."""
 
 
-def encode(line: Line) -> bytes:
+def encode_line(line: RecordingLine) -> bytes:
     """Encode a line as JSON with a trailing newline."""
     try:
         return msgspec.json.encode(line) + b"\n"
@@ -27,12 +27,12 @@ def encode(line: Line) -> bytes:
         return json.dumps(line, ensure_ascii=False).encode(errors="replace") + b"\n"
 
 
-def check_first(name: str, line: Line | None) -> None:
+def validate_header(name: str, line: RecordingLine | None) -> None:
     """Raise RecordingError unless the first line marks a recording of the supported version."""
     if line is None or line.get("type") != "recording":
         raise RecordingError(f"{name} is not a recording; create one with `argosy record save FILE`")
-    if line.get("version") != VERSION:
+    if line.get("version") != FORMAT_VERSION:
         raise RecordingError(
             f"{name} has recording format version {line.get('version')!r}, but this release reads only version "
-            f"{VERSION}; upgrade Argosy"
+            f"{FORMAT_VERSION}; upgrade Argosy"
         )

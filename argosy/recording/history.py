@@ -8,27 +8,29 @@ from operator import itemgetter
 from typing import Final
 
 from argosy import kinds
-from argosy.base import places
+from argosy.base import well_known
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.recording import patches
-from argosy.recording.file_format import Line
-from argosy.why.snapshot import EVERY_KIND, LogKey, Snapshot, kind_name
+from argosy.recording.file_format import RecordingLine
+from argosy.why.snapshot import ALL_KINDS, LogKey, Snapshot, qualified_kind
 
-DEFINITIONS: Final = "customresourcedefinitions.apiextensions.k8s.io"
-LOG_LINES: Final = 100
+CRD_RESOURCE: Final = "customresourcedefinitions.apiextensions.k8s.io"
+SNAPSHOT_LOG_LINES: Final = 100
 """How many of each log's last lines go into a snapshot for `argosy.why`."""
 _TIME: Final = itemgetter("t")
 
 
-def resolved(lines: Iterable[Line], objects: dict[str, JsonObject] | None = None) -> Iterator[Line]:
+def resolve_patches(
+    lines: Iterable[RecordingLine], objects: dict[str, JsonObject] | None = None
+) -> Iterator[RecordingLine]:
     """Yield the lines, adding the full `object` to each line that has only a `patch`. `objects` holds the latest
     version of each object between calls.
     """
     objects = {} if objects is None else objects
     for line in lines:
         if "patch" in line:
-            line = {**line, "object": patches.apply(objects.get(line["key"]), line["patch"])}
+            line = {**line, "object": patches.apply_merge_patch(objects.get(line["key"]), line["patch"])}
         if "object" in line:
             objects[line["key"]] = line["object"]
         elif line["type"] == "change":
@@ -39,15 +41,15 @@ def resolved(lines: Iterable[Line], objects: dict[str, JsonObject] | None = None
 class History:
     """An indexed recording. Times are Unix seconds and inclusive. Callers must not modify the results."""
 
-    def __init__(self, lines: Iterable[Line] = ()) -> None:
-        self.lines: list[Line] = []
-        self._by_key: dict[str, list[Line]] = {}
-        self._logs: dict[tuple[str, str, int], list[Line]] = {}
+    def __init__(self, lines: Iterable[RecordingLine] = ()) -> None:
+        self.lines: list[RecordingLine] = []
+        self._by_key: dict[str, list[RecordingLine]] = {}
+        self._logs: dict[tuple[str, str, int], list[RecordingLine]] = {}
         """The log lines by pod UID, container name and restart count."""
         for line in lines:
             self.add(line)
 
-    def add(self, line: Line) -> None:
+    def add(self, line: RecordingLine) -> None:
         self.lines.append(line)
         if line["type"] in ("object", "change"):
             self._by_key.setdefault(line["key"], []).append(line)
@@ -66,31 +68,33 @@ class History:
         """Return the key of every object that ever existed in the recording."""
         return self._by_key.keys()
 
-    def lines_of(self, key: str) -> list[Line]:
+    def lines_for_key(self, key: str) -> list[RecordingLine]:
         return self._by_key.get(key, [])
 
-    def between(self, after_s: float, until_s: float) -> list[Line]:
+    def lines_between(self, after_s: float, until_s: float) -> list[RecordingLine]:
         return self.lines[
             bisect.bisect(self.lines, after_s, key=_TIME) : bisect.bisect(self.lines, until_s, key=_TIME)
         ]
 
-    def object(self, key: str, t: float) -> JsonObject | None:
-        lines = self.lines_of(key)
+    def object_at(self, key: str, t: float) -> JsonObject | None:
+        lines = self.lines_for_key(key)
         end = first = bisect.bisect(lines, t, key=_TIME)
         while first and "patch" in lines[first - 1]:
             first -= 1
         obj: JsonObject | None = lines[first - 1].get("object") if first else None
         for line in lines[first:end]:
-            obj = patches.apply(obj, line["patch"])
+            obj = patches.apply_merge_patch(obj, line["patch"])
         return obj
 
-    def objects(self, t: float, resource: str = "") -> dict[str, JsonObject]:
+    def objects_at(self, t: float, resource: str = "") -> dict[str, JsonObject]:
         """Return the objects at time `t` by key, optionally only those of a resource such as `deployments.apps`."""
         prefix = resource and f"{resource}/"
-        found = ((key, self.object(key, t)) for key in self._by_key if key.startswith(prefix))
+        found = ((key, self.object_at(key, t)) for key in self._by_key if key.startswith(prefix))
         return {key: obj for key, obj in found if obj is not None}
 
-    def log(self, pod: JsonObject, container: str, t: float, *, previous: bool = False) -> list[Line]:
+    def container_log_at(
+        self, pod: JsonObject, container: str, t: float, *, previous: bool = False
+    ) -> list[RecordingLine]:
         """Return the log up to `t` of the container's last or previous run, chosen as `kubectl logs` would."""
         status = meta.status(pod)
         listed = [item for name in ("initContainerStatuses", "containerStatuses") for item in status.get(name) or ()]
@@ -100,25 +104,26 @@ class History:
         lines = self._logs.get((meta.uid(pod), container, restart), [])
         return lines[: bisect.bisect(lines, t, key=_TIME)]
 
-    def snapshot(self, t: float) -> Snapshot:
+    def snapshot_at(self, t: float) -> Snapshot:
         """Return the snapshot that `argosy.why` needs to explain the cluster at time `t`."""
-        objects = self.objects(t)
+        objects = self.objects_at(t)
         logs = {
             LogKey(meta.namespace(pod), meta.name(pod), container, previous): [
-                line["text"] for line in self.log(pod, container, t, previous=previous)[-LOG_LINES:]
+                line["text"]
+                for line in self.container_log_at(pod, container, t, previous=previous)[-SNAPSHOT_LOG_LINES:]
             ]
             for key, pod in objects.items()
             if key.startswith("pods/")
-            for container in containers(pod)
+            for container in container_names(pod)
             for previous in (False, True)
         }
-        complete = [EVERY_KIND, *(kind_name(kind.api_version, kind.kind) for kind in kinds.ALL)]
-        for spec in map(meta.spec, self.objects(t, DEFINITIONS).values()):
-            complete.append(kind_name(f"{spec['group']}/", spec["names"]["kind"]))
-        cluster = self.lines[0].get("cluster") or places.DEFAULT_NAME
+        complete = [ALL_KINDS, *(qualified_kind(kind.api_version, kind.kind) for kind in kinds.BUILTIN_KINDS)]
+        for spec in map(meta.spec, self.objects_at(t, CRD_RESOURCE).values()):
+            complete.append(qualified_kind(f"{spec['group']}/", spec["names"]["kind"]))
+        cluster = self.lines[0].get("cluster") or well_known.DEFAULT_CLUSTER_NAME
         return Snapshot(objects.values(), now=t, logs=logs, complete=complete, cluster=cluster)
 
 
-def containers(pod: JsonObject) -> list[str]:
+def container_names(pod: JsonObject) -> list[str]:
     """Return the names of a pod's containers in start order."""
     return [item["name"] for name in ("initContainers", "containers") for item in meta.spec(pod).get(name) or ()]

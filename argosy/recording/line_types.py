@@ -125,7 +125,7 @@ _TYPES: Final[dict[str, type[_Line]]] = {
 }
 
 
-def check(line: JsonObject) -> None:
+def validate_line(line: JsonObject) -> None:
     """Raise ValueError naming the field that is missing or has the wrong type."""
     name = str(line.get("type"))
     msgspec.convert(line, _ContainerLog if name == "log" and "pod" in line else _TYPES.get(name, _Line))

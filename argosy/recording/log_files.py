@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from io import BufferedIOBase
 from typing import Final
 
-from argosy.recording.redaction import scrub_log_line
-from argosy.recording.text_redaction import LineRedactor, without_key_end
+from argosy.recording.redaction import redact_log_line
+from argosy.recording.text_redaction import LineRedactor, redact_key_tail
 
 MAX_LINE_BYTES: Final = 1 << 20
 """Longer lines are redacted in pieces of about this size, which bounds memory."""
@@ -21,8 +21,8 @@ def copy_redacted(source: BufferedIOBase, target: BufferedIOBase) -> None:
     redactors: dict[str, LineRedactor] = defaultdict(LineRedactor)
     held = "", "", ""
     for stream, prefix, text, end in _lines(source):
-        _write(target, held[0], without_key_end(held[1], text), held[2])
-        held = prefix, scrub_log_line(text, redactors[stream]), end
+        _write(target, held[0], redact_key_tail(held[1], text), held[2])
+        held = prefix, redact_log_line(text, redactors[stream]), end
     _write(target, *held)
 
 

@@ -14,58 +14,58 @@ from typing import Final
 
 from argosy import logs
 from argosy.host import Clock, Disk, File, RealClock, RealDisk
-from argosy.recording import folder
-from argosy.recording.file_format import RecordingError, encode
-from argosy.recording.folder import Settings
+from argosy.recording import recording_dir
+from argosy.recording.file_format import RecordingError, encode_line
+from argosy.recording.recording_dir import RecordingSettings
 
-FLUSH_S: Final = 0.2
+FLUSH_INTERVAL_S: Final = 0.2
 """How long lines are buffered. A system call per line would cost more than all the other work."""
-MOST_WAITING: Final = 256
-SEGMENTS: Final = 4
+MAX_BUFFERED_ENTRIES: Final = 256
+SEGMENTS_PER_PART: Final = 4
 """The number of segments into which a part's share of the size limit is divided."""
-RETRY_S: Final = 5.0
+RETRY_DELAY_S: Final = 5.0
 log = logs.get("recording.part")
 
-State = Callable[[], Iterable[bytes]]
+StateProvider = Callable[[], Iterable[bytes]]
 
 
-class Part:
+class PartWriter:
     """Writes one process's lines of a recording to segment files named after `DIRECTORY/NAME`. By default it uses the
     real clock and disk, so injected faults do not affect it.
     """
 
     def __init__(
-        self, path: str, clock: Clock | None = None, disk: Disk | None = None, flush_s: float = FLUSH_S
+        self, path: str, clock: Clock | None = None, disk: Disk | None = None, flush_s: float = FLUSH_INTERVAL_S
     ) -> None:
         """Create the writer. With a `flush_s` of 0, every line is written at once and no timer is set."""
-        self.folder, self.name = os.path.split(path)
+        self.directory, self.name = os.path.split(path)
         self.clock: Clock = clock or RealClock()
-        self.state: State = tuple
+        self.state_provider: StateProvider = tuple
         """Returns the lines that begin a segment. They must reflect everything that was added before."""
         self._disk = disk or RealDisk()
         self._flush_s = flush_s
-        self._settings: Settings | None = None
+        self._settings: RecordingSettings | None = None
         self._file: File | None = None
         self._size_bytes = 0
         self._full_bytes = 0
-        self._waiting: list[bytes | Callable[[], bytes]] = []
+        self._buffer: list[bytes | Callable[[], bytes]] = []
         self._timer: asyncio.TimerHandle | None = None
         self._has_failed = False
         self._retry_at_s = 0.0
 
     @property
-    def is_on(self) -> bool:
+    def is_recording(self) -> bool:
         return self._settings is not None
 
     @property
     def is_failing(self) -> bool:
-        return self.is_on and self._file is None
+        return self.is_recording and self._file is None
 
-    def look(self) -> bool:
+    def reload_settings(self) -> bool:
         """Flush, then apply the directory's current settings. Return whether that starts a recording."""
         self.flush()
         try:
-            found = folder.in_force(self.folder)
+            found = recording_dir.read_active_settings(self.directory)
         except (RecordingError, OSError) as error:
             log.error("cannot read the recording settings", error=error)
             found = None
@@ -74,39 +74,39 @@ class Part:
         self.close()
         self._settings = found
         if found is not None:
-            self.begin_anew()
+            self.restart_from_state()
         return found is not None
 
     def add(self, lines: bytes | Callable[[], bytes]) -> None:
         """Buffer newline-terminated lines, or a function that builds them at flush time, which is cheaper in bulk."""
-        self._waiting.append(lines)
-        if not self._flush_s or len(self._waiting) >= MOST_WAITING:
+        self._buffer.append(lines)
+        if not self._flush_s or len(self._buffer) >= MAX_BUFFERED_ENTRIES:
             self.flush()
         elif self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(self._flush_s, self.flush)
 
     def flush(self) -> None:
-        self._write_waiting()
+        self._write_buffer()
         if self._file is not None and self._size_bytes >= self._full_bytes:
             self._begin_segment(continues=True)
         elif self.is_failing and self.clock.monotonic() >= self._retry_at_s:
             self._begin_segment(continues=False)
 
-    def begin_anew(self) -> None:
+    def restart_from_state(self) -> None:
         """Start a new segment from the current state, because some changes were missed."""
-        self._write_waiting()
+        self._write_buffer()
         self._begin_segment(continues=False)
 
     def close(self) -> None:
-        self._write_waiting()
+        self._write_buffer()
         self._close_file()
         self._settings, self._has_failed = None, False
 
-    def _write_waiting(self) -> None:
+    def _write_buffer(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        waiting, self._waiting = self._waiting, []
+        waiting, self._buffer = self._buffer, []
         data = b"".join([lines if isinstance(lines, bytes) else lines() for lines in waiting])
         if self._file is None or not data:
             return
@@ -120,26 +120,28 @@ class Part:
         """Start a segment. It gets its final name, and older ones are deleted, only once its state is written."""
         assert self._settings is not None
         self._close_file()
-        head = {"type": "segment", "t": self.clock.now(), "of": self._settings.begun_s, "continues": continues}
-        head["failed"], self._has_failed = self._has_failed, False
-        data = b"".join((encode(head), *self.state()))
-        share_bytes = self._settings.share_bytes(self.name)
+        header = {"type": "segment", "t": self.clock.now(), "of": self._settings.begun_s, "continues": continues}
+        header["failed"], self._has_failed = self._has_failed, False
+        data = b"".join((encode_line(header), *self.state_provider()))
+        share_bytes = self._settings.part_limit_bytes(self.name)
         self._size_bytes = len(data)
-        self._full_bytes = len(data) + max(len(data), share_bytes // SEGMENTS - len(data))
-        unnamed = f"{self.folder}/{self.name}.new"
+        self._full_bytes = len(data) + max(len(data), share_bytes // SEGMENTS_PER_PART - len(data))
+        temporary_path = f"{self.directory}/{self.name}.new"
         try:
-            numbers = folder.segments(self.folder).get(self.name, [])
-            self._file = self._disk.open(unnamed, create=True)
+            numbers = recording_dir.list_segments(self.directory).get(self.name, [])
+            self._file = self._disk.open(temporary_path, create=True)
             self._file.truncate(0)
             self._file.pwrite(data, 0)
-            self._disk.rename(unnamed, folder.segment_path(self.folder, self.name, max(numbers, default=0) + 1))
+            self._disk.rename(
+                temporary_path, recording_dir.segment_path(self.directory, self.name, max(numbers, default=0) + 1)
+            )
             self._drop_oldest(numbers, share_bytes - self._full_bytes)
         except OSError as error:
             self._fail(error)
 
     def _drop_oldest(self, numbers: list[int], room_bytes: int) -> None:
         for number in reversed(numbers):
-            path = folder.segment_path(self.folder, self.name, number)
+            path = recording_dir.segment_path(self.directory, self.name, number)
             room_bytes -= os.path.getsize(path)
             if room_bytes < 0:
                 self._disk.unlink(path)
@@ -148,7 +150,7 @@ class Part:
         log.error("cannot write the recording", part=self.name, error=error)
         self._close_file()
         self._has_failed = True
-        self._retry_at_s = self.clock.monotonic() + RETRY_S
+        self._retry_at_s = self.clock.monotonic() + RETRY_DELAY_S
 
     def _close_file(self) -> None:
         if self._file is not None:

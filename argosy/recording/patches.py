@@ -9,7 +9,7 @@ import msgspec
 from argosy.objects.types import JsonObject
 
 
-def between(old: JsonObject, new: JsonObject) -> JsonObject | None:
+def create_merge_patch(old: JsonObject, new: JsonObject) -> JsonObject | None:
     """Return the patch from `old` to `new`, or None if it would need to set a null, which means removal."""
     patch: JsonObject = dict.fromkeys(key for key in old if key not in new)
     for key, value in new.items():
@@ -17,7 +17,7 @@ def between(old: JsonObject, new: JsonObject) -> JsonObject | None:
         if key in old and _is_same(before, value):
             continue
         if isinstance(value, dict):
-            inner = between(before if isinstance(before, dict) else {}, value)
+            inner = create_merge_patch(before if isinstance(before, dict) else {}, value)
             if inner is None:
                 return None
             if inner or not isinstance(before, dict):
@@ -29,14 +29,14 @@ def between(old: JsonObject, new: JsonObject) -> JsonObject | None:
     return patch
 
 
-def apply(old: Any, patch: JsonObject) -> JsonObject:
+def apply_merge_patch(old: Any, patch: JsonObject) -> JsonObject:
     """Return `old` with the patch applied. Unchanged values are shared with `old`."""
     new = dict(old) if isinstance(old, dict) else {}
     for key, value in patch.items():
         if value is None:
             new.pop(key, None)
         else:
-            new[key] = apply(new.get(key), value) if isinstance(value, dict) else value
+            new[key] = apply_merge_patch(new.get(key), value) if isinstance(value, dict) else value
     return new
 
 

@@ -7,7 +7,7 @@ import stat
 from pathlib import Path
 
 
-def opener(path: str | os.PathLike[str], flags: int) -> int:
+def private_opener(path: str | os.PathLike[str], flags: int) -> int:
     """Open a file for the built-in `open` and give it mode 600, also if it exists already."""
     fd = os.open(path, flags & ~os.O_TRUNC, 0o600)
     try:
@@ -21,15 +21,15 @@ def opener(path: str | os.PathLike[str], flags: int) -> int:
     return fd
 
 
-def make_directory(path: str | os.PathLike[str]) -> None:
+def make_private_directory(path: str | os.PathLike[str]) -> None:
     """Create a directory with mode 700, or give an existing one that mode."""
     os.makedirs(path, mode=0o700, exist_ok=True)
     os.chmod(path, 0o700)
 
 
-def make_directories_below(root: str, path: str) -> None:
+def make_private_directories(root: str, path: str) -> None:
     """Create `path` and its parents below `root`, all with mode 700."""
     directory = Path(root)
     for name in Path(os.path.relpath(path, root)).parts:
         directory /= name
-        make_directory(directory)
+        make_private_directory(directory)

@@ -16,10 +16,10 @@ import msgspec
 
 from argosy.objects.types import JsonObject
 from argosy.recording import credentials
-from argosy.recording.credentials import LEFT_OUT as LEFT_OUT
-from argosy.recording.text_redaction import LineRedactor, redact_text, without_key_end
+from argosy.recording.credentials import REDACTED as REDACTED
+from argosy.recording.text_redaction import LineRedactor, redact_key_tail, redact_text
 
-SHORTEST_VALUE: Final = 6
+MIN_SECRET_CHARS: Final = 6
 """The minimum length of a value that is treated as secret. Shorter values occur in other text by chance."""
 _DATA: Final = ("data", "stringData")
 _COPY: Final = re.compile(r"applied|original", re.IGNORECASE)
@@ -31,73 +31,85 @@ redacted instead.
 _MAX_JSON_LEVELS: Final = 3
 """The deepest nesting of JSON within strings that is parsed."""
 _MAX_STREAMS: Final = 4096
-_OWN_FIELDS: Final = ("type", "key", "pod", "uid", "container")
+_IDENTIFIER_FIELDS: Final = ("type", "key", "pod", "uid", "container")
 """The fields of a line that identify something. They hold no credentials."""
 
 
-def secret(obj: JsonObject) -> JsonObject:
+def redact_secret(obj: JsonObject) -> JsonObject:
     """Return a Secret with its keys but without their values or any annotations that repeat them."""
-    bare = dict(obj)
+    redacted = dict(obj)
     values: list[str] = []
     for field in _DATA:
         if isinstance(data := obj.get(field), dict):
-            bare[field] = dict.fromkeys(data, LEFT_OUT)
-            values += [form for value in data.values() for form in _forms(str(value)) if len(form) >= SHORTEST_VALUE]
+            redacted[field] = dict.fromkeys(data, REDACTED)
+            values += [
+                form
+                for value in data.values()
+                for form in _encoded_and_decoded(str(value))
+                if len(form) >= MIN_SECRET_CHARS
+            ]
     metadata = obj.get("metadata")
     if isinstance(metadata, dict) and isinstance(annotations := metadata.get("annotations"), dict):
         is_costly = len(values) * sum(len(str(text)) + 32 for text in annotations.values()) > _MAX_COMPARED_CHARS
-        kept = {
-            name: LEFT_OUT if is_costly or _repeats(name, str(text), values) else text
+        result = {
+            name: REDACTED if is_costly or _contains_secret_data(name, str(text), values) else text
             for name, text in annotations.items()
         }
-        bare["metadata"] = {**metadata, "annotations": kept}
-    return bare
+        redacted["metadata"] = {**metadata, "annotations": result}
+    return redacted
 
 
-def _forms(value: str) -> list[str]:
+def _encoded_and_decoded(value: str) -> list[str]:
     with contextlib.suppress(ValueError):
         return [value, base64.b64decode(value).decode().strip()]
     return [value]
 
 
-def _repeats(name: str, text: str, values: list[str]) -> bool:
+def _contains_secret_data(name: str, text: str, values: list[str]) -> bool:
     if name.startswith("kubernetes.io/service-account."):
         return False  # A token Secret's data includes the namespace, which may also be the account's name.
     has_data = any(f'"{field}"' in text for field in _DATA)
     return has_data or _COPY.search(name) is not None or any(value in text for value in values)
 
 
-def is_suspect(encoded: bytes) -> bool:
-    """Return False if `scrub` is certain to change nothing in this JSON. This is much faster than `scrub`."""
-    return any(word in encoded for word in (b"env", b"data:", b"Data", b'data\\"')) or credentials.may_contain(
-        encoded
-    )
+def may_need_redaction(encoded: bytes) -> bool:
+    """Return False if `redact_json` is certain to change nothing in this JSON. This is much faster than
+    `redact_json`.
+    """
+    return any(
+        word in encoded for word in (b"env", b"data:", b"Data", b'data\\"')
+    ) or credentials.may_contain_credential(encoded)
 
 
-def scrub(value: Any, level: int = 0) -> Any:
+def redact_json(value: Any, level: int = 0) -> Any:
     """Return a JSON value with credentials redacted. `level` is how deeply it was nested in JSON strings."""
     if isinstance(value, str):
-        return _scrub_text(value, level)
+        return _redact_string(value, level)
     if isinstance(value, list):
-        return [LEFT_OUT if _follows_flag(value, at) else scrub(item, level) for at, item in enumerate(value)]
+        return [REDACTED if _follows_flag(value, at) else redact_json(item, level) for at, item in enumerate(value)]
     if not isinstance(value, dict):
         return value
     kind = value.get("kind")
     if kind == "Secret" or "stringData" in value:
-        value = secret(value)
+        value = redact_secret(value)
     elif kind == "SecretList" and isinstance(value.get("items"), list):
-        value = {**value, "items": [secret(item) if isinstance(item, dict) else item for item in value["items"]]}
-    kept: JsonObject = {}
+        value = {
+            **value,
+            "items": [redact_secret(item) if isinstance(item, dict) else item for item in value["items"]],
+        }
+    result: JsonObject = {}
     for key, item in value.items():
         name = value.get("name") if key == "value" else key
-        if item and isinstance(item, str) and isinstance(name, str) and credentials.is_sensitive(name):
-            kept[key] = LEFT_OUT
+        if item and isinstance(item, str) and isinstance(name, str) and credentials.is_sensitive_name(name):
+            result[key] = REDACTED
         elif kind == "Event" and key == "metadata" and isinstance(item, dict) and "name" in item:
             # An Event's name ends in 16 hexadecimal digits, which can look like a bootstrap token.
-            kept[key] = {**scrub(item, level), "name": item["name"]}
+            result[key] = {**redact_json(item, level), "name": item["name"]}
         else:
-            kept[key] = scrub(list(map(_variable, item)) if key == "env" and isinstance(item, list) else item, level)
-    return kept
+            result[key] = redact_json(
+                list(map(_redact_env_var, item)) if key == "env" and isinstance(item, list) else item, level
+            )
+    return result
 
 
 def _follows_flag(words: list[Any], at: int) -> bool:
@@ -105,36 +117,36 @@ def _follows_flag(words: list[Any], at: int) -> bool:
     flag, word = words[at - 1] if at else None, words[at]
     if not isinstance(flag, str) or not isinstance(word, str) or word.startswith("-"):
         return False
-    return flag.startswith("-") and "=" not in flag and credentials.is_sensitive(flag)
+    return flag.startswith("-") and "=" not in flag and credentials.is_sensitive_name(flag)
 
 
-def _variable(item: Any) -> Any:
+def _redact_env_var(item: Any) -> Any:
     """Return an environment variable without its literal value, unless that is as short as `true` or `8080`."""
-    is_long = isinstance(item, dict) and len(str(item.get("value") or "")) >= SHORTEST_VALUE
-    return {**item, "value": LEFT_OUT} if is_long else item
+    is_long = isinstance(item, dict) and len(str(item.get("value") or "")) >= MIN_SECRET_CHARS
+    return {**item, "value": REDACTED} if is_long else item
 
 
-def _scrub_text(text: str, level: int) -> str:
-    scrubbed = _scrub_json(text, level)
+def _redact_string(text: str, level: int) -> str:
+    scrubbed = _redact_json_string(text, level)
     return redact_text(text) if scrubbed is None else scrubbed
 
 
-def _scrub_json(text: str, level: int) -> str | None:
+def _redact_json_string(text: str, level: int) -> str | None:
     """Scrub text that is a JSON object or array, such as a last-applied annotation. Return None for other text."""
     if level >= _MAX_JSON_LEVELS or not text.lstrip().startswith(("{", "[")):
         return None
     try:
         found = msgspec.json.decode(text)
-        bare = scrub(found, level + 1)
-        return text if bare == found else msgspec.json.encode(bare).decode()
+        redacted = redact_json(found, level + 1)
+        return text if redacted == found else msgspec.json.encode(redacted).decode()
     except (ValueError, RecursionError):
         return None
 
 
-def scrub_log_line(text: str, redactor: LineRedactor) -> str:
+def redact_log_line(text: str, redactor: LineRedactor) -> str:
     """Return the next line of the redactor's log without credentials."""
     text = redactor.redact(text)
-    return (_scrub_json(text, 0) if '"env' in text else None) or text
+    return (_redact_json_string(text, 0) if '"env' in text else None) or text
 
 
 class RecordingRedactor:
@@ -149,7 +161,7 @@ class RecordingRedactor:
         for line in lines:
             if held is not None:
                 if held["type"] == line["type"] == "log" and _stream(held) == _stream(line):
-                    held["text"] = without_key_end(held["text"], line["text"])
+                    held["text"] = redact_key_tail(held["text"], line["text"])
                 yield held
             held = self._line(line)
         if held is not None:
@@ -157,14 +169,14 @@ class RecordingRedactor:
 
     def _line(self, line: JsonObject) -> JsonObject:
         if line["type"] == "log":
-            whose = _stream(line)
-            self._streams[whose] = redactor = self._streams.pop(whose, None) or LineRedactor()
+            stream_key = _stream(line)
+            self._streams[stream_key] = redactor = self._streams.pop(stream_key, None) or LineRedactor()
             if len(self._streams) > _MAX_STREAMS:
                 del self._streams[next(iter(self._streams))]
             source = {"source": redact_text(line["source"])} if "source" in line else {}
-            return {**line, **source, "text": scrub_log_line(line["text"], redactor)}
+            return {**line, **source, "text": redact_log_line(line["text"], redactor)}
         # An object that is still a `msgspec.Raw` passes through. The editor scrubs it when it decodes it.
-        return {name: value if name in _OWN_FIELDS else scrub(value) for name, value in line.items()}
+        return {name: value if name in _IDENTIFIER_FIELDS else redact_json(value) for name, value in line.items()}
 
 
 def _stream(line: JsonObject) -> tuple[object, ...]:

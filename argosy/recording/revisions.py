@@ -12,13 +12,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.recording.file_format import Line
+from argosy.recording.file_format import RecordingLine
 
-AUTHOR: Final = ("user", "manager", "verb", "subresource")
-TYPES: Final = ("state", "object", "change", "author", "reached")
+AUTHOR_FIELDS: Final = ("user", "manager", "verb", "subresource")
+MERGED_LINE_TYPES: Final = ("state", "object", "change", "author", "reached")
 """The line types that this module merges."""
 
-Position = tuple[int, int]
+RevisionPosition = tuple[int, int]
 """The number of times that etcd was reset, as an in-memory etcd is on restart, and its revision."""
 
 
@@ -29,13 +29,13 @@ class _Run:
     t: float
     revision: int
     reached: int
-    objects: list[Line] = field(default_factory=list)
+    objects: list[RecordingLine] = field(default_factory=list)
 
 
-class Revisions:
-    """Merges the lines that several API servers recorded into one history, ordered by etcd revision.
-    `add` takes each server's lines in order, and `take` returns `object`, `change` and `gap` lines. The returned
-    lines still have etcd keys, and their objects are complete and not decoded.
+class RevisionMerger:
+    """Merges the lines that several API servers recorded into one history, ordered by etcd revision. `add` takes each
+    server's lines in order, and `take_until` returns `object`, `change` and `gap` lines. The returned lines still
+    have etcd keys, and their objects are complete and not decoded.
     """
 
     def __init__(self) -> None:
@@ -43,10 +43,10 @@ class Revisions:
         self._current: dict[str, _Run] = {}
         self._continuing: set[str] = set()
         """The parts whose current segment continues the previous one, so its initial state is redundant."""
-        self._waiting: list[Line | _Run] = []
-        self._authors: list[Line] = []
+        self._waiting: list[RecordingLine | _Run] = []
+        self._authors: list[RecordingLine] = []
         self._resets_s: list[float] = []
-        self._position: Position | None = None
+        self._position: RevisionPosition | None = None
         self._keys: set[str] = set()
         """The keys changed at `_position`. One transaction may write several."""
         self._known: dict[str, int] = {}
@@ -58,7 +58,7 @@ class Revisions:
     def begin_segment(self, part: str, *, continues: bool) -> None:
         (self._continuing.add if continues else self._continuing.discard)(part)
 
-    def add(self, part: str, line: Line) -> None:
+    def add(self, part: str, line: RecordingLine) -> None:
         match line["type"]:
             case "state" if part not in self._continuing:
                 if part in self._current and line["rev"] < self._current[part].reached:
@@ -76,29 +76,29 @@ class Revisions:
             case "author":
                 self._authors.append(line)
 
-    def take(self, until_s: float) -> list[Line]:
+    def take_until(self, until_s: float) -> list[RecordingLine]:
         """Return the lines up to `until_s` in order, and remove them from the queue."""
         self._waiting.sort(key=self._order)
-        due = next((at for at, item in enumerate(self._waiting) if _time(item) > until_s), len(self._waiting))
-        authors = {self._at(line["t"], line["rev"]): line for line in self._authors}
-        lines: list[Line] = []
-        for item in self._waiting[:due]:
+        ready_count = next((at for at, item in enumerate(self._waiting) if _time(item) > until_s), len(self._waiting))
+        authors = {self._position_at(line["t"], line["rev"]): line for line in self._authors}
+        lines: list[RecordingLine] = []
+        for item in self._waiting[:ready_count]:
             lines += self._resume(item) if isinstance(item, _Run) else self._change(item, authors)
-        del self._waiting[:due]
+        del self._waiting[:ready_count]
         self._authors = [line for at, line in authors.items() if self._position is None or at >= self._position]
         return lines
 
-    def _at(self, t: float, revision: int) -> Position:
+    def _position_at(self, t: float, revision: int) -> RevisionPosition:
         return bisect.bisect(self._resets_s, t), revision
 
-    def _order(self, item: Line | _Run) -> tuple[Position, bool, float]:
+    def _order(self, item: RecordingLine | _Run) -> tuple[RevisionPosition, bool, float]:
         """Return the sort key. A state follows the changes of its revision; a change's earliest sighting wins."""
         if isinstance(item, _Run):
-            return self._at(item.t, item.revision), True, item.t
-        return self._at(item["t"], item["rev"]), False, item["t"]
+            return self._position_at(item.t, item.revision), True, item.t
+        return self._position_at(item["t"], item["rev"]), False, item["t"]
 
-    def _change(self, line: Line, authors: dict[Position, Line]) -> Iterator[Line]:
-        at, key = self._at(line["t"], line["rev"]), line["key"]
+    def _change(self, line: RecordingLine, authors: dict[RevisionPosition, RecordingLine]) -> Iterator[RecordingLine]:
+        at, key = self._position_at(line["t"], line["rev"]), line["key"]
         if self._position is None or at < self._position or (at == self._position and key in self._keys):
             return
         if at > self._position:
@@ -113,12 +113,17 @@ class Revisions:
         else:
             return
         author = authors.get(at, {})
-        yield {**line, "t": self._last_s, "op": op, **{name: author[name] for name in AUTHOR if author.get(name)}}
+        yield {
+            **line,
+            "t": self._last_s,
+            "op": op,
+            **{name: author[name] for name in AUTHOR_FIELDS if author.get(name)},
+        }
 
-    def _resume(self, run: _Run) -> Iterator[Line]:
+    def _resume(self, run: _Run) -> Iterator[RecordingLine]:
         """Yield the first state in full, and a later one as a gap and differences unless another server covers it."""
         objects, run.objects = run.objects, []
-        at = self._at(run.t, run.revision)
+        at = self._position_at(run.t, run.revision)
         if self._position is not None and (at <= self._position or self._is_covered(run)):
             return
         since_s, t = self._last_s, max(self._last_s, run.t)
@@ -126,7 +131,7 @@ class Revisions:
         if self._position is None:
             self.begun_s = t
         else:
-            yield gap(since_s, t)
+            yield object_gap_line(since_s, t)
         before, self._known = self._known, {line["key"]: line["rev"] for line in objects}
         self._position, self._keys, self._last_s = at, set(), t
         for key in before:
@@ -135,14 +140,17 @@ class Revisions:
         yield from ({**line, "t": t} for line in objects if is_reset or before.get(line["key"]) != line["rev"])
 
     def _is_covered(self, run: _Run) -> bool:
-        at = self._at(run.t, run.revision)
-        return any(self._at(other.t, other.revision) < at <= self._at(other.t, other.reached) for other in self._runs)
+        at = self._position_at(run.t, run.revision)
+        return any(
+            self._position_at(other.t, other.revision) < at <= self._position_at(other.t, other.reached)
+            for other in self._runs
+        )
 
 
-def gap(since_s: float, until_s: float) -> Line:
+def object_gap_line(since_s: float, until_s: float) -> RecordingLine:
     text = "no API server was recording, so changes and their authors are missing for this period"
     return {"type": "gap", "t": until_s, "since": since_s, "what": "objects", "text": text}
 
 
-def _time(item: Line | _Run) -> float:
+def _time(item: RecordingLine | _Run) -> float:
     return item.t if isinstance(item, _Run) else float(item["t"])

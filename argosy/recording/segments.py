@@ -8,48 +8,48 @@ from typing import Final
 
 import msgspec
 
-from argosy.recording import folder
-from argosy.recording.file_format import Line
+from argosy.recording import recording_dir
+from argosy.recording.file_format import RecordingLine
 
 _LAZY: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 
 
 @dataclass
-class _Place:
+class _ReadPosition:
     """The read position in one part."""
 
     number: int = 0
     offset_bytes: int = 0
-    is_whole: bool = False
+    is_intact: bool = False
     """Whether every line from the start of the segment to this position was readable."""
 
 
-class Segments:
+class SegmentReader:
     """Reads new lines from all segment files in a recording's directory. Each `object` stays an undecoded
     `msgspec.Raw`, because most are duplicates or never used.
     """
 
     def __init__(self, path: str, begun_s: float) -> None:
-        self._folder = path
+        self._directory = path
         self._begun_s = begun_s
-        self._places: dict[str, _Place] = {}
+        self._positions: dict[str, _ReadPosition] = {}
 
-    def read(self) -> Iterator[tuple[str, Line]]:
+    def read_new_lines(self) -> Iterator[tuple[str, RecordingLine]]:
         """Yield each new line with its part's name. Raises OSError if reading fails.
 
         A `segment` line has `continues` set only if everything before it was read, and `lost` set if earlier segments
         were deleted unread.
         """
-        for part, numbers in folder.segments(self._folder).items():
-            place = self._places.setdefault(part, _Place())
+        for part, numbers in recording_dir.list_segments(self._directory).items():
+            position = self._positions.setdefault(part, _ReadPosition())
             for number in numbers:
-                if number >= place.number:
-                    yield from ((part, line) for line in self._read(part, number, place))
+                if number >= position.number:
+                    yield from ((part, line) for line in self._read(part, number, position))
 
-    def _read(self, part: str, number: int, place: _Place) -> Iterator[Line]:
-        offset_bytes = place.offset_bytes if number == place.number else 0
+    def _read(self, part: str, number: int, position: _ReadPosition) -> Iterator[RecordingLine]:
+        offset_bytes = position.offset_bytes if number == position.number else 0
         try:
-            file = open(folder.segment_path(self._folder, part, number), "rb")  # noqa: SIM115
+            file = open(recording_dir.segment_path(self._directory, part, number), "rb")  # noqa: SIM115
         except FileNotFoundError:
             return
         with file:
@@ -61,17 +61,17 @@ class Segments:
                 if offset_bytes == 0:
                     if line is None or line.get("of") != self._begun_s:
                         return  # Its process has not yet been notified of this recording.
-                    line["lost"] = number != place.number + 1
-                    line["continues"] = line["continues"] and place.is_whole and not line["lost"]
-                    place.number, place.is_whole = number, True
-                place.offset_bytes = offset_bytes = offset_bytes + len(text)
+                    line["lost"] = number != position.number + 1
+                    line["continues"] = line["continues"] and position.is_intact and not line["lost"]
+                    position.number, position.is_intact = number, True
+                position.offset_bytes = offset_bytes = offset_bytes + len(text)
                 if line is None:
-                    place.is_whole = False
+                    position.is_intact = False
                 else:
                     yield line
 
 
-def _decode(text: bytes) -> Line | None:
+def _decode(text: bytes) -> RecordingLine | None:
     try:
         fields = _LAZY.decode(text)
         return {name: raw if name == "object" else msgspec.json.decode(raw) for name, raw in fields.items()}

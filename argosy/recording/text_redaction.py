@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from argosy.recording import credentials
-from argosy.recording.credentials import LEFT_OUT, looks_random
+from argosy.recording.credentials import REDACTED, looks_random
 
-KEY_GAP_LINES: Final = 8
+MAX_KEY_GAP_LINES: Final = 8
 """A private key without an END marker is assumed to have ended after this many lines that contain no key data."""
 _MARKER: Final = re.compile(r"-----(BEGIN|END) ([A-Z0-9 ]{1,40}+)(?:-----)?")
 _WORD: Final = re.compile(r"(?:[A-Za-z0-9+/]++|\\++(?:/|u00(?:2[bBfF]|3[dD])))+={0,2}|\\++")
@@ -55,7 +55,7 @@ class LineRedactor:
         held = None
         for line in lines:
             if held is not None:
-                yield without_key_end(held, line)
+                yield redact_key_tail(held, line)
             held = self.redact(line)
         if held is not None:
             yield held
@@ -64,7 +64,7 @@ class LineRedactor:
         line = self._without_secret_data(line)
         if self._key_lines_left or self._is_public or "-----" in line:
             line = self._without_keys(line)
-        elif not credentials.may_contain(line.encode(errors="replace")):
+        elif not credentials.may_contain_credential(line.encode(errors="replace")):
             return line
         else:
             line = self._without_key_data(line, 0, len(line))
@@ -77,12 +77,12 @@ class LineRedactor:
             if is_private and not is_begin and is_begun:
                 pass  # The whole key is on this line, and its BEGIN marker was replaced already.
             elif is_private and not is_begin:
-                self._key_lines_left = KEY_GAP_LINES
-                parts += [self._without_key_data(line, at, marker.start()), LEFT_OUT]
+                self._key_lines_left = MAX_KEY_GAP_LINES
+                parts += [self._without_key_data(line, at, marker.start()), REDACTED]
             else:
-                parts += [self._without_key_data(line, at, marker.start()), LEFT_OUT if is_private else marker[0]]
+                parts += [self._without_key_data(line, at, marker.start()), REDACTED if is_private else marker[0]]
             at, is_begun = marker.end(), is_private and is_begin
-            self._key_lines_left = KEY_GAP_LINES if is_begun else 0
+            self._key_lines_left = MAX_KEY_GAP_LINES if is_begun else 0
             self._is_public = is_begin and not is_private
             self._key_column = None
         was_public = self._is_public
@@ -102,9 +102,9 @@ class LineRedactor:
             is_within = self._key_lines_left and (len(word) >= 16 or is_aligned) and looks_random(word)
             if not is_within and (self._is_public or not is_pem_line):
                 return word
-            self._key_lines_left = KEY_GAP_LINES
+            self._key_lines_left = MAX_KEY_GAP_LINES
             self._key_column = start + match.start()
-            return LEFT_OUT
+            return REDACTED
 
         kept = _WORD.sub(replace, line[start:end])
         self._key_lines_left = max(0, self._key_lines_left - 1)
@@ -118,9 +118,9 @@ class LineRedactor:
             assert entry is not None
             if len(entry[1]) > self._block_indent:
                 if self._is_block_secret:
-                    return entry[1] + LEFT_OUT
+                    return entry[1] + REDACTED
                 value = _BASE64_VALUE.fullmatch(line, entry.end())
-                return entry[0] + LEFT_OUT if value and (looks_random(value[1]) or "=" in value[1]) else line
+                return entry[0] + REDACTED if value and (looks_random(value[1]) or "=" in value[1]) else line
             self._block_indent = None
         kinds = _KIND.findall(line) if "kind" in line else []
         if kinds:
@@ -131,7 +131,7 @@ class LineRedactor:
             self._block_indent = len(block[1])
             self._is_block_secret = self._is_secret or block[2] == "stringData"
         elif "stringData" in line or self._is_secret:
-            return _INLINE.sub(lambda match: (match[1] or match[2]) + LEFT_OUT, line)
+            return _INLINE.sub(lambda match: (match[1] or match[2]) + REDACTED, line)
         return line
 
 
@@ -140,12 +140,12 @@ def redact_text(text: str) -> str:
     return LineRedactor(is_secret="Secret" in _KIND.findall(text)).redact(text)
 
 
-def without_key_end(line: str, following: str) -> str:
+def redact_key_tail(line: str, following: str) -> str:
     """Redact the last word of `line` if a key's END marker follows: the rest of that key may have been cut off."""
     marker = _MARKER.search(following) if "-----END" in following else None
     if marker is None or marker[1] != "END" or "PRIVATE KEY" not in marker[2]:
         return line
-    return _WORD.sub(lambda match: LEFT_OUT if looks_random(match[0]) else match[0], line)
+    return _WORD.sub(lambda match: REDACTED if looks_random(match[0]) else match[0], line)
 
 
 def _is_pem_line(word: str) -> bool:

@@ -11,35 +11,35 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, ports, resources, taints
 
-NODE_NAME = "node(s) didn't match the requested node name"
-NODE_AFFINITY = "node(s) didn't match Pod's node affinity/selector"
-NODE_PORTS = "node(s) didn't have free ports for the requested pod ports"
-UNSCHEDULABLE = "node(s) were unschedulable"
-TAINTS = "node(s) had untolerated taint(s)"
+REASON_NODE_NAME = "node(s) didn't match the requested node name"
+REASON_NODE_AFFINITY = "node(s) didn't match Pod's node affinity/selector"
+REASON_NODE_PORTS = "node(s) didn't have free ports for the requested pod ports"
+REASON_UNSCHEDULABLE = "node(s) were unschedulable"
+REASON_TAINTS = "node(s) had untolerated taint(s)"
 """The reason for an untolerated taint. As upstream since 1.34, it omits taint names, which made it unreadable."""
-TOO_MANY_PODS = "Too many pods"
+REASON_TOO_MANY_PODS = "Too many pods"
 
 
-def insufficient(resource: str) -> str:
+def insufficient_reason(resource: str) -> str:
     return f"Insufficient {resource}"
 
 
-def lacking(
-    wanted: Mapping[str, int], allocatable: Mapping[str, int], used: Mapping[str, int], pod_count: int
+def insufficient_resources(
+    requested: Mapping[str, int], allocatable: Mapping[str, int], used: Mapping[str, int], pod_count: int
 ) -> list[str]:
     """Return the names of the resources that are insufficient for one more pod, which can include `pods`."""
     result = []
     if pod_count + 1 > allocatable.get(resources.PODS, 0):
         result.append(resources.PODS)
-    for name, amount in wanted.items():
+    for name, amount in requested.items():
         if amount > 0 and name != resources.PODS and amount > allocatable.get(name, 0) - used.get(name, 0):
             result.append(name)
     return result
 
 
-def used_by(pods: Iterable[JsonObject]) -> tuple[resources.Amounts, int]:
+def total_requests(pods: Iterable[JsonObject]) -> tuple[resources.ResourceAmounts, int]:
     """Return the pods' total requests and the number of pods."""
-    total: resources.Amounts = {}
+    total: resources.ResourceAmounts = {}
     count = 0
     for pod in pods:
         count += 1
@@ -48,7 +48,7 @@ def used_by(pods: Iterable[JsonObject]) -> tuple[resources.Amounts, int]:
     return total, count
 
 
-def reasons(pod: JsonObject, node: JsonObject, pods: Iterable[JsonObject]) -> list[str]:
+def fit_failure_reasons(pod: JsonObject, node: JsonObject, pods: Iterable[JsonObject]) -> list[str]:
     """Return the reasons why `pod` cannot run on `node` alongside `pods`, or an empty list if it can.
 
     Only NoExecute taints are checked. As upstream, the kubelet admits pods bound to it despite other taints, such as
@@ -57,18 +57,20 @@ def reasons(pod: JsonObject, node: JsonObject, pods: Iterable[JsonObject]) -> li
     spec, name = meta.spec(pod), meta.name(node)
     result: list[str] = []
     if spec.get("nodeName") not in (None, "", name):
-        result.append(NODE_NAME)
-    if not node_affinity.matches(pod, meta.labels(node), name):
-        result.append(NODE_AFFINITY)
+        result.append(REASON_NODE_NAME)
+    if not node_affinity.node_matches_pod(pod, meta.labels(node), name):
+        result.append(REASON_NODE_AFFINITY)
     taint = taints.first_untolerated(
         meta.spec(node).get("taints") or (), spec.get("tolerations") or (), (taints.NO_EXECUTE,)
     )
     if taint is not None:
-        result.append(TAINTS)
+        result.append(REASON_TAINTS)
     others = list(pods)
-    if ports.any_conflict(ports.host_ports(pod), (port for other in others for port in ports.host_ports(other))):
-        result.append(NODE_PORTS)
-    used, count = used_by(others)
-    for resource in lacking(resources.pod_requests(pod), resources.allocatable(node), used, count):
-        result.append(TOO_MANY_PODS if resource == resources.PODS else insufficient(resource))
+    if ports.has_port_conflict(ports.host_ports(pod), (port for other in others for port in ports.host_ports(other))):
+        result.append(REASON_NODE_PORTS)
+    used, count = total_requests(others)
+    for resource in insufficient_resources(
+        resources.pod_requests(pod), resources.node_allocatable(node), used, count
+    ):
+        result.append(REASON_TOO_MANY_PODS if resource == resources.PODS else insufficient_reason(resource))
     return result

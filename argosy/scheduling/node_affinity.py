@@ -9,8 +9,8 @@ from collections.abc import Mapping
 
 from argosy.objects.types import JsonObject
 
-REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
-PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+REQUIRED_FIELD = "requiredDuringSchedulingIgnoredDuringExecution"
+PREFERRED_FIELD = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
 def _integer(text: object) -> int | None:
@@ -57,7 +57,7 @@ def selector_matches(selector: JsonObject, labels: Mapping[str, str], name: str)
     return any(term_matches(term, labels, name) for term in selector.get("nodeSelectorTerms") or ())
 
 
-def named_nodes(selector: JsonObject) -> set[str] | None:
+def selected_node_names(selector: JsonObject) -> set[str] | None:
     """Return the node names to which a NodeSelector is limited, as in DaemonSet pods, or None if unlimited."""
     terms = selector.get("nodeSelectorTerms") or ()
     found: set[str] = set()
@@ -75,11 +75,11 @@ def named_nodes(selector: JsonObject) -> set[str] | None:
 
 def required_selector(pod: JsonObject) -> JsonObject | None:
     affinity = ((pod.get("spec") or {}).get("affinity") or {}).get("nodeAffinity") or {}
-    found: JsonObject | None = affinity.get(REQUIRED)
+    found: JsonObject | None = affinity.get(REQUIRED_FIELD)
     return found
 
 
-def matches(pod: JsonObject, labels: Mapping[str, str], name: str) -> bool:
+def node_matches_pod(pod: JsonObject, labels: Mapping[str, str], name: str) -> bool:
     """Return whether the node with this name and labels satisfies the pod's nodeSelector and required affinity."""
     wanted = (pod.get("spec") or {}).get("nodeSelector") or {}
     if any(labels.get(key) != value for key, value in wanted.items()):
@@ -90,10 +90,10 @@ def matches(pod: JsonObject, labels: Mapping[str, str], name: str) -> bool:
 
 def preferred_terms(pod: JsonObject) -> list[JsonObject]:
     affinity = ((pod.get("spec") or {}).get("affinity") or {}).get("nodeAffinity") or {}
-    return affinity.get(PREFERRED) or []
+    return affinity.get(PREFERRED_FIELD) or []
 
 
-def preference(pod: JsonObject, labels: Mapping[str, str], name: str) -> int:
+def preferred_affinity_score(pod: JsonObject, labels: Mapping[str, str], name: str) -> int:
     """Return the total weight of the pod's preferred node affinity terms that the node matches."""
     return sum(
         int(term.get("weight", 0))

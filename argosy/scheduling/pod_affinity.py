@@ -13,8 +13,8 @@ from argosy.objects import meta, selectors
 from argosy.objects.selectors import Operator, Requirement, Selector
 from argosy.objects.types import JsonObject
 
-REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
-PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+REQUIRED_FIELD = "requiredDuringSchedulingIgnoredDuringExecution"
+PREFERRED_FIELD = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,8 @@ class PodGroup:
     def matches(self, pod: JsonObject, namespace_labels: Mapping[str, Mapping[str, str]]) -> bool:
         space = meta.namespace(pod)
         if space not in self.namespaces and (
-            self.namespace_selector.nothing or not self.namespace_selector.matches(namespace_labels.get(space, {}))
+            self.namespace_selector.matches_nothing
+            or not self.namespace_selector.matches(namespace_labels.get(space, {}))
         ):
             return False
         return self.selector.matches(meta.labels(pod))
@@ -50,38 +51,38 @@ class AffinityTerm:
     """The weight of a preferred term, or 0 for a required one."""
 
 
-def with_label_keys(selector: Selector, pod: JsonObject, same: list[str], other: list[str]) -> Selector:
+def merge_label_keys(selector: Selector, pod: JsonObject, same: list[str], other: list[str]) -> Selector:
     """Extend the selector with the pod's values for matchLabelKeys (`same`) and mismatchLabelKeys (`other`)."""
     labels = meta.labels(pod)
     extra = [Requirement(key, Operator.IN, frozenset({labels[key]})) for key in same if key in labels]
     extra += [Requirement(key, Operator.NOT_IN, frozenset({labels[key]})) for key in other if key in labels]
-    if not extra or selector.nothing:
+    if not extra or selector.matches_nothing:
         return selector
     present = set(selector.requirements)
     return Selector((*selector.requirements, *(item for item in extra if item not in present)))
 
 
-def term(pod: JsonObject, written: JsonObject, weight: int = 0) -> AffinityTerm:
+def parse_term(pod: JsonObject, raw_term: JsonObject, weight: int = 0) -> AffinityTerm:
     """Parse one of the pod's PodAffinityTerms, which defaults to the pod's own namespace.
 
     Raises SelectorError if a selector is invalid.
     """
-    space_selector = written.get("namespaceSelector")
-    spaces = frozenset(written.get("namespaces") or ())
+    space_selector = raw_term.get("namespaceSelector")
+    spaces = frozenset(raw_term.get("namespaces") or ())
     if not spaces and space_selector is None:
         spaces = frozenset({meta.namespace(pod)})
-    selector = with_label_keys(
-        selectors.from_object(written.get("labelSelector")),
+    selector = merge_label_keys(
+        selectors.from_label_selector(raw_term.get("labelSelector")),
         pod,
-        written.get("matchLabelKeys") or [],
-        written.get("mismatchLabelKeys") or [],
+        raw_term.get("matchLabelKeys") or [],
+        raw_term.get("mismatchLabelKeys") or [],
     )
-    group = PodGroup(selector, spaces, selectors.from_object(space_selector))
-    return AffinityTerm(group, str(written.get("topologyKey", "")), weight)
+    group = PodGroup(selector, spaces, selectors.from_label_selector(space_selector))
+    return AffinityTerm(group, str(raw_term.get("topologyKey", "")), weight)
 
 
 @dataclass(frozen=True)
-class Terms:
+class AffinityTerms:
     """All of a pod's affinity and anti-affinity terms."""
 
     required: tuple[AffinityTerm, ...] = ()
@@ -90,26 +91,26 @@ class Terms:
     preferred_anti: tuple[AffinityTerm, ...] = ()
 
     @property
-    def empty(self) -> bool:
+    def is_empty(self) -> bool:
         return not (self.required or self.required_anti or self.preferred or self.preferred_anti)
 
 
-NO_TERMS = Terms()
+NO_TERMS = AffinityTerms()
 
 
-def terms(pod: JsonObject) -> Terms:
+def parse_terms(pod: JsonObject) -> AffinityTerms:
     """Parse the pod's affinity and anti-affinity terms. Raises SelectorError if a selector is invalid."""
     affinity = (pod.get("spec") or {}).get("affinity")
     if not affinity:
         return NO_TERMS
 
     def hard(kind: str) -> tuple[AffinityTerm, ...]:
-        return tuple(term(pod, item) for item in (affinity.get(kind) or {}).get(REQUIRED) or ())
+        return tuple(parse_term(pod, item) for item in (affinity.get(kind) or {}).get(REQUIRED_FIELD) or ())
 
     def soft(kind: str) -> tuple[AffinityTerm, ...]:
         return tuple(
-            term(pod, item.get("podAffinityTerm") or {}, int(item.get("weight", 0)))
-            for item in (affinity.get(kind) or {}).get(PREFERRED) or ()
+            parse_term(pod, item.get("podAffinityTerm") or {}, int(item.get("weight", 0)))
+            for item in (affinity.get(kind) or {}).get(PREFERRED_FIELD) or ()
         )
 
-    return Terms(hard("podAffinity"), hard("podAntiAffinity"), soft("podAffinity"), soft("podAntiAffinity"))
+    return AffinityTerms(hard("podAffinity"), hard("podAntiAffinity"), soft("podAffinity"), soft("podAntiAffinity"))

@@ -7,14 +7,14 @@ from typing import NamedTuple
 
 from argosy.objects.types import JsonObject
 
-ANY = "0.0.0.0"  # noqa: S104  # the field's own word for "every address"
+ANY_ADDRESS = "0.0.0.0"  # noqa: S104  # the field's own word for "every address"
 
 
 class HostPort(NamedTuple):
     protocol: str
     port: int
     address: str
-    """The host IP. `ANY` reserves the port on every address."""
+    """The host IP. `ANY_ADDRESS` reserves the port on every address."""
 
 
 def host_ports(pod: JsonObject) -> tuple[HostPort, ...]:
@@ -23,19 +23,19 @@ def host_ports(pod: JsonObject) -> tuple[HostPort, ...]:
     containers = list(spec.get("containers") or ())
     containers += [item for item in spec.get("initContainers") or () if item.get("restartPolicy") == "Always"]
     return tuple(
-        HostPort(port.get("protocol") or "TCP", port["hostPort"], port.get("hostIP") or ANY)
+        HostPort(port.get("protocol") or "TCP", port["hostPort"], port.get("hostIP") or ANY_ADDRESS)
         for container in containers
         for port in container.get("ports") or ()
         if port.get("hostPort")
     )
 
 
-def conflict(one: HostPort, other: HostPort) -> bool:
+def ports_conflict(one: HostPort, other: HostPort) -> bool:
     return (one.protocol, one.port) == (other.protocol, other.port) and (
-        one.address == other.address or ANY in (one.address, other.address)
+        one.address == other.address or ANY_ADDRESS in (one.address, other.address)
     )
 
 
-def any_conflict(wanted: Iterable[HostPort], used: Iterable[HostPort]) -> bool:
+def has_port_conflict(wanted: Iterable[HostPort], used: Iterable[HostPort]) -> bool:
     held = list(used)
-    return any(conflict(one, other) for one in wanted for other in held)
+    return any(ports_conflict(one, other) for one in wanted for other in held)

@@ -10,56 +10,63 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from argosy.objects import meta, quantity, storage
-from argosy.objects.pod_peak import pod_peak, says_for_itself
+from argosy.objects.effective_resources import effective_resources, has_pod_level_resources
 from argosy.objects.pod_qos import BEST_EFFORT, qos_class
-from argosy.objects.quantity import NANO, Quantity
+from argosy.objects.quantity import NANOS_PER_UNIT, Quantity
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import quota_usage
-from argosy.scheduling.resources import is_infeasible
+from argosy.scheduling.resources import is_resize_infeasible
 
 Usage = dict[str, Quantity]
 """Amounts keyed by quota resource name, such as `pods`, `requests.cpu` or `count/deployments.apps`."""
 
 ZERO: Final = Quantity(0)
-ONE: Final = Quantity(NANO)
-COUNTED_BY_NAME: Final = ("configmaps", "replicationcontrollers", "resourcequotas", "secrets")
+ONE: Final = Quantity(NANOS_PER_UNIT)
+OBJECT_COUNT_RESOURCES: Final = ("configmaps", "replicationcontrollers", "resourcequotas", "secrets")
 """The core resources that are only counted, under their plain name as well as `count/…`."""
-MUST_BE_SAID: Final = ("cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory")
+REQUIRED_IF_LIMITED: Final = ("cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory")
 """The resources that every container must specify if a quota limits them."""
-STORAGE_CLASS: Final = ".storageclass.storage.k8s.io/"
-CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
-DEVICE_CLAIMS: Final = ("resource.k8s.io", "resourceclaims")
-_PLAIN: Final = ("cpu", "memory", "ephemeral-storage")
+STORAGE_CLASS_INFIX: Final = ".storageclass.storage.k8s.io/"
+STORAGE_CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
+RESOURCE_CLAIMS_RESOURCE: Final = ("resource.k8s.io", "resourceclaims")
+_STANDARD_RESOURCES: Final = ("cpu", "memory", "ephemeral-storage")
 _HUGE_PAGES: Final = "hugepages-"
 
 
-def count_name(group: str, plural: str) -> str:
+def object_count_name(group: str, plural: str) -> str:
     """Return the name of a resource's object count quota, `count/RESOURCE.GROUP`."""
     return f"count/{plural}.{group}" if group else f"count/{plural}"
 
 
-def usage_of(
-    group: str, plural: str, obj: JsonObject, now_s: float, lookups: quota_usage.Lookups = quota_usage.NOTHING_KNOWN
+def object_usage(
+    group: str,
+    plural: str,
+    obj: JsonObject,
+    now_s: float,
+    lookups: quota_usage.ObjectLookups = quota_usage.EMPTY_LOOKUPS,
 ) -> Usage:
     """Return an object's full quota usage, regardless of which quotas exist."""
-    usage: Usage = {count_name(group, plural): ONE}
-    if (group, plural) == DEVICE_CLAIMS:
-        return usage | {name: Quantity(count * NANO) for name, count in quota_usage.usage_of(obj, lookups).items()}
+    usage: Usage = {object_count_name(group, plural): ONE}
+    if (group, plural) == RESOURCE_CLAIMS_RESOURCE:
+        return usage | {
+            name: Quantity(count * NANOS_PER_UNIT)
+            for name, count in quota_usage.claim_quota_usage(obj, lookups).items()
+        }
     if group:
         return usage
     if plural == "pods":
-        return usage | (_pod(obj) if counts(obj, now_s) else {})
+        return usage | (_pod_usage(obj) if pod_uses_quota(obj, now_s) else {})
     if plural == "services":
-        return usage | _service(obj)
+        return usage | _service_usage(obj)
     if plural == "persistentvolumeclaims":
-        return usage | _claim(obj)
-    if plural in COUNTED_BY_NAME:
+        return usage | _pvc_usage(obj)
+    if plural in OBJECT_COUNT_RESOURCES:
         usage[plural] = ONE
     return usage
 
 
-def counts(pod: JsonObject, now_s: float) -> bool:
+def pod_uses_quota(pod: JsonObject, now_s: float) -> bool:
     """Return whether a pod uses quota: it has not finished and is not past its deletion grace period."""
     if meta.status(pod).get("phase") in ("Succeeded", "Failed"):
         return False
@@ -73,37 +80,37 @@ def counts(pod: JsonObject, now_s: float) -> bool:
         return True
 
 
-def is_tracked(name: str, group: str, plural: str) -> bool:
+def counts_toward_quota(name: str, group: str, plural: str) -> bool:
     """Return whether objects of a resource contribute to the quota entry `name`."""
-    if name == count_name(group, plural):
+    if name == object_count_name(group, plural):
         return True
     if group:
-        return (group, plural) == DEVICE_CLAIMS and quota_usage.is_tracked(name)
+        return (group, plural) == RESOURCE_CLAIMS_RESOURCE and quota_usage.is_device_quota_name(name)
     if plural == "pods":
-        return name == "pods" or name in _PLAIN or _is_request(name)
+        return name == "pods" or name in _STANDARD_RESOURCES or _is_request(name)
     if plural == "services":
         return name in ("services", "services.nodeports", "services.loadbalancers")
     if plural == "persistentvolumeclaims":
-        return name in ("persistentvolumeclaims", "requests.storage") or STORAGE_CLASS in name
-    return plural in COUNTED_BY_NAME and name == plural
+        return name in ("persistentvolumeclaims", "requests.storage") or STORAGE_CLASS_INFIX in name
+    return plural in OBJECT_COUNT_RESOURCES and name == plural
 
 
 def _is_request(name: str) -> bool:
     side, dot, rest = name.partition(".")
     if name.startswith(_HUGE_PAGES):
         return True
-    if not dot or side not in ("requests", "limits") or STORAGE_CLASS in name:
+    if not dot or side not in ("requests", "limits") or STORAGE_CLASS_INFIX in name:
         return False
     extended = side == "requests" and ("/" in rest or rest.startswith(_HUGE_PAGES))
-    return rest in _PLAIN or extended
+    return rest in _STANDARD_RESOURCES or extended
 
 
 # Pods
 
 
-def pod_total(pod: JsonObject, side: str) -> Usage:
+def pod_peak_usage(pod: JsonObject, side: str) -> Usage:
     """Return a pod's peak `requests` or `limits`."""
-    return pod_peak(pod, side, _amounts)
+    return effective_resources(pod, side, _amounts)
 
 
 def _amounts(listed: Mapping[str, object]) -> Usage:
@@ -117,58 +124,60 @@ def _parse(text: object) -> Quantity:
         return ZERO
 
 
-def _pod(pod: JsonObject) -> Usage:
-    counted = _with_granted(pod)
-    return {"pods": ONE, **_quota_names(pod_total(counted, "requests"), pod_total(counted, "limits"))}
+def _pod_usage(pod: JsonObject) -> Usage:
+    counted = _with_max_resources(pod)
+    return {"pods": ONE, **_quota_names(pod_peak_usage(counted, "requests"), pod_peak_usage(counted, "limits"))}
 
 
-def _with_granted(pod: JsonObject) -> JsonObject:
+def _with_max_resources(pod: JsonObject) -> JsonObject:
     """Return the pod with the maximum of its desired, allocated and actual resources, for resizes (KEP-1287)."""
-    spec, status, infeasible = meta.spec(pod), meta.status(pod), is_infeasible(pod)
+    spec, status, infeasible = meta.spec(pod), meta.status(pod), is_resize_infeasible(pod)
     changed: JsonObject = {}
     for group, field in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
         statuses = {item["name"]: item for item in status.get(field) or () if item.get("resources") is not None}
         containers = spec.get(group) or []
         if statuses and containers:
-            changed[group] = [_most(item, statuses.get(item["name"]), infeasible) for item in containers]
+            changed[group] = [
+                _max_container_resources(item, statuses.get(item["name"]), infeasible) for item in containers
+            ]
     return {**pod, "spec": {**spec, **changed}} if changed else pod
 
 
-def _most(container: JsonObject, status: JsonObject | None, infeasible: bool) -> JsonObject:
+def _max_container_resources(container: JsonObject, status: JsonObject | None, infeasible: bool) -> JsonObject:
     if status is None:
         return container
-    asked: JsonObject = container.get("resources") or {}
+    requested: JsonObject = container.get("resources") or {}
     result: JsonObject = {}
     for side, further in (("requests", status.get("allocatedResources")), ("limits", None)):
-        total: dict[str, object] = {} if infeasible else dict(asked.get(side) or {})
+        total: dict[str, object] = {} if infeasible else dict(requested.get(side) or {})
         for listed in ((status["resources"] or {}).get(side), further):
             for name, text in (listed or {}).items():
                 if name not in total or _parse(total[name]) < _parse(text):
                     total[name] = text
         result[side] = total
-    return {**container, "resources": {**asked, **result}}
+    return {**container, "resources": {**requested, **result}}
 
 
 def _quota_names(requests: Usage, limits: Usage) -> Usage:
     """Convert requests and limits into usage keyed by quota resource names."""
     usage: Usage = {}
     for name, value in requests.items():
-        if name in _PLAIN or name.startswith(_HUGE_PAGES):
+        if name in _STANDARD_RESOURCES or name.startswith(_HUGE_PAGES):
             usage[name] = value
-        if name in _PLAIN or name.startswith(_HUGE_PAGES) or "/" in name:
+        if name in _STANDARD_RESOURCES or name.startswith(_HUGE_PAGES) or "/" in name:
             usage[f"requests.{name}"] = value
-    usage.update({f"limits.{name}": value for name, value in limits.items() if name in _PLAIN})
+    usage.update({f"limits.{name}": value for name, value in limits.items() if name in _STANDARD_RESOURCES})
     return usage
 
 
-def unsaid(pod: JsonObject, names: Iterable[str]) -> str:
+def missing_resources_message(pod: JsonObject, names: Iterable[str]) -> str:
     """Return a `must specify …` message if containers omit resources that a quota limits, or an empty string.
 
     A pod with pod-level resources is exempt.
     """
-    if says_for_itself(pod, "requests", "limits"):
+    if has_pod_level_resources(pod, "requests", "limits"):
         return ""
-    wanted = sorted(set(names) & set(MUST_BE_SAID))
+    wanted = sorted(set(names) & set(REQUIRED_IF_LIMITED))
     spec = meta.spec(pod)
     missing: dict[str, list[str]] = {}
     for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
@@ -187,7 +196,7 @@ def unsaid(pod: JsonObject, names: Iterable[str]) -> str:
 # Services and PVCs
 
 
-def _service(service: JsonObject) -> Usage:
+def _service_usage(service: JsonObject) -> Usage:
     spec = meta.spec(service)
     usage: Usage = {"services": ONE, "services.nodeports": ZERO, "services.loadbalancers": ZERO}
     ports = spec.get("ports") or []
@@ -198,19 +207,19 @@ def _service(service: JsonObject) -> Usage:
         usage["services.loadbalancers"] = ONE
         without = spec.get("allocateLoadBalancerNodePorts") is False
         number = sum(1 for port in ports if port.get("nodePort")) if without else len(ports)
-    usage["services.nodeports"] = Quantity(number * NANO)
+    usage["services.nodeports"] = Quantity(number * NANOS_PER_UNIT)
     return usage
 
 
-def _claim(claim: JsonObject) -> Usage:
+def _pvc_usage(claim: JsonObject) -> Usage:
     spec = meta.spec(claim)
-    asked = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
-    size = ZERO if asked is None else max(_parse(asked), _allocated(claim))
+    requested = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
+    size = ZERO if requested is None else max(_parse(requested), _allocated(claim))
     usage: Usage = {"persistentvolumeclaims": ONE, "requests.storage": size}
-    storage_class = meta.annotations(claim).get(CLASS_ANNOTATION) or spec.get("storageClassName")
+    storage_class = meta.annotations(claim).get(STORAGE_CLASS_ANNOTATION) or spec.get("storageClassName")
     if storage_class:
-        usage[f"{storage_class}{STORAGE_CLASS}persistentvolumeclaims"] = ONE
-        usage[f"{storage_class}{STORAGE_CLASS}requests.storage"] = size
+        usage[f"{storage_class}{STORAGE_CLASS_INFIX}persistentvolumeclaims"] = ONE
+        usage[f"{storage_class}{STORAGE_CLASS_INFIX}requests.storage"] = size
     return usage
 
 
@@ -222,18 +231,18 @@ def _allocated(claim: JsonObject) -> Quantity:
 # Quotas
 
 
-def moves(kind: str, old: JsonObject, new: JsonObject) -> bool:
+def update_affects_quota(kind: str, old: JsonObject, new: JsonObject) -> bool:
     """Return whether an update changes the quota scopes of a pod or PVC, or a PVC's allocated size."""
     if kind == "Pod":
         return _has_deadline(old) != _has_deadline(new)
     if kind == "PersistentVolumeClaim":
-        return storage.attributes_classes(old) != storage.attributes_classes(new) or _allocated(old) != _allocated(
-            new
-        )
+        return storage.attributes_class_names(old) != storage.attributes_class_names(new) or _allocated(
+            old
+        ) != _allocated(new)
     return False
 
 
-def covers(quota: JsonObject, group: str, plural: str, obj: JsonObject) -> bool:
+def matches_scopes(quota: JsonObject, group: str, plural: str, obj: JsonObject) -> bool:
     """Return whether an object matches a quota's scopes. Only pods and PVCs can match a scope."""
     spec = meta.spec(quota)
     wanted = [{"scopeName": scope, "operator": "Exists"} for scope in spec.get("scopes") or ()]
@@ -249,7 +258,7 @@ def covers(quota: JsonObject, group: str, plural: str, obj: JsonObject) -> bool:
 def _claim_in_scope(wanted: JsonObject, claim: JsonObject) -> bool:
     if wanted.get("scopeName") != "VolumeAttributesClass":
         return False
-    return any(_selects(wanted, name) for name in storage.attributes_classes(claim) or ("",))
+    return any(_selects(wanted, name) for name in storage.attributes_class_names(claim) or ("",))
 
 
 def _has_deadline(pod: JsonObject) -> bool:
@@ -297,24 +306,24 @@ def _reaches_other_namespaces(spec: JsonObject) -> bool:
     return False
 
 
-def hard_of(quota: JsonObject) -> Usage:
+def hard_limits(quota: JsonObject) -> Usage:
     """Return the limits in a quota's status. A new quota has none until the controller has synced it."""
     return _amounts(meta.status(quota).get("hard") or {})
 
 
-def used_of(quota: JsonObject) -> Usage:
+def used_amounts(quota: JsonObject) -> Usage:
     return _amounts(meta.status(quota).get("used") or {})
 
 
-def lowers(quota: JsonObject, used: Mapping[str, str]) -> bool:
+def is_usage_lower(quota: JsonObject, used: Mapping[str, str]) -> bool:
     """Return whether any amount in `used` is lower than in the quota's status."""
-    before = used_of(quota)
+    before = used_amounts(quota)
     return any(name in before and _parse(text) < before[name] for name, text in used.items())
 
 
-def charge(quota: JsonObject, delta: Usage) -> tuple[Usage, dict[str, tuple[Quantity, Quantity, Quantity]]]:
+def add_usage(quota: JsonObject, delta: Usage) -> tuple[Usage, dict[str, tuple[Quantity, Quantity, Quantity]]]:
     """Add `delta` to a quota's usage. Return the new usage, and (requested, used, limit) for each exceeded name."""
-    hard, used = hard_of(quota), used_of(quota)
+    hard, used = hard_limits(quota), used_amounts(quota)
     exceeded: dict[str, tuple[Quantity, Quantity, Quantity]] = {}
     new = dict(used)
     for name, amount in delta.items():
@@ -332,7 +341,7 @@ def format_amounts(amounts: Mapping[str, Quantity]) -> str:
     return ",".join(f"{name}={amounts[name]}" for name in sorted(amounts))
 
 
-def total(usages: Iterable[Usage], names: Iterable[str]) -> dict[str, str]:
+def sum_usage(usages: Iterable[Usage], names: Iterable[str]) -> dict[str, str]:
     """Sum the objects' usage into `status.used` for the given resource names."""
     result = dict.fromkeys(names, ZERO)
     for usage in usages:

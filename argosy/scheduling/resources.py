@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from argosy.objects import quantity
-from argosy.objects.pod_peak import pod_peak, raise_to
+from argosy.objects.effective_resources import effective_resources, merge_max
 from argosy.objects.types import JsonObject
 
 CPU = "cpu"
@@ -20,10 +20,10 @@ DEFAULT_CPU_MILLI = 100
 DEFAULT_MEMORY_BYTES = 200 << 20
 """The requests assumed for a container that has none when nodes are scored, so that such pods also spread out."""
 
-Amounts = dict[str, int]
+ResourceAmounts = dict[str, int]
 
 
-def amount(name: str, text: object) -> int:
+def parse_amount(name: str, text: object) -> int:
     """Convert a quantity to millicores for cpu, else to whole units, rounding up. Return 0 if it is invalid."""
     try:
         parsed = quantity.parse(text)
@@ -32,65 +32,69 @@ def amount(name: str, text: object) -> int:
     return parsed.milli if name == CPU else parsed.value
 
 
-def amounts(listed: Mapping[str, object] | None) -> Amounts:
-    return {name: amount(name, text) for name, text in (listed or {}).items()}
+def parse_amounts(listed: Mapping[str, object] | None) -> ResourceAmounts:
+    return {name: parse_amount(name, text) for name, text in (listed or {}).items()}
 
 
 RESIZE_PENDING = "PodResizePending"
 RESIZE_IN_PROGRESS = "PodResizeInProgress"
-INFEASIBLE = "Infeasible"
-DEFERRED = "Deferred"
+RESIZE_INFEASIBLE = "Infeasible"
+RESIZE_DEFERRED = "Deferred"
 
-Granted = dict[str, tuple[Mapping[str, object], ...]]
+AllocatedRequests = dict[str, tuple[Mapping[str, object], ...]]
 """The actual requests and the allocated requests, by container name."""
 
 
-def is_infeasible(pod: JsonObject) -> bool:
+def is_resize_infeasible(pod: JsonObject) -> bool:
     """Return whether the kubelet marked the pod's resize as infeasible, so the pod keeps its current resources."""
     listed = (pod.get("status") or {}).get("conditions") or ()
-    return any(item.get("type") == RESIZE_PENDING and item.get("reason") == INFEASIBLE for item in listed)
+    return any(item.get("type") == RESIZE_PENDING and item.get("reason") == RESIZE_INFEASIBLE for item in listed)
 
 
-def allocated_resources(pod: JsonObject) -> Granted:
+def allocated_resources(pod: JsonObject) -> AllocatedRequests:
     """Return the actual and allocated requests of the containers where they differ from the spec, usually none."""
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
-    found: Granted = {}
+    found: AllocatedRequests = {}
     for group, field in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
         listed = status.get(field)
         if not listed:
             continue
-        asked = {item.get("name"): (item.get("resources") or {}).get("requests") for item in spec.get(group) or ()}
+        desired = {item.get("name"): (item.get("resources") or {}).get("requests") for item in spec.get(group) or ()}
         for item in listed:
             if item.get("resources") is None:
                 continue
             actual, allocated = item["resources"].get("requests"), item.get("allocatedResources")
-            if any(held != asked.get(item["name"]) for held in (actual, allocated) if held is not None):
+            if any(held != desired.get(item["name"]) for held in (actual, allocated) if held is not None):
                 found[item["name"]] = (actual or {}, allocated or {})
     return found
 
 
-def _requests(container: JsonObject, defaults: Mapping[str, int], held: Granted, infeasible: bool) -> Amounts:
-    found = amounts((container.get("resources") or {}).get("requests"))
+def _requests(
+    container: JsonObject, defaults: Mapping[str, int], held: AllocatedRequests, infeasible: bool
+) -> ResourceAmounts:
+    found = parse_amounts((container.get("resources") or {}).get("requests"))
     name = container.get("name", "")
     if name in held:
         if infeasible:
             found = {}
         for listed in held[name]:
-            raise_to(found, amounts(listed))
+            merge_max(found, parse_amounts(listed))
     return {**defaults, **found} if defaults else found
 
 
-def _pod_requests(pod: JsonObject, defaults: Mapping[str, int], held: Granted) -> Amounts:
-    infeasible = bool(held) and is_infeasible(pod)
-    return pod_peak(pod, "requests", amounts, lambda container: _requests(container, defaults, held, infeasible))
+def _pod_requests(pod: JsonObject, defaults: Mapping[str, int], held: AllocatedRequests) -> ResourceAmounts:
+    infeasible = bool(held) and is_resize_infeasible(pod)
+    return effective_resources(
+        pod, "requests", parse_amounts, lambda container: _requests(container, defaults, held, infeasible)
+    )
 
 
-def pod_requests(pod: JsonObject) -> Amounts:
+def pod_requests(pod: JsonObject) -> ResourceAmounts:
     """Return the pod's peak requests: those of all containers together, or of an init container with its sidecars."""
     return _pod_requests(pod, {}, allocated_resources(pod))
 
 
-def spec_requests(pod: JsonObject) -> Amounts:
+def spec_requests(pod: JsonObject) -> ResourceAmounts:
     """Return the pod's peak requests from its spec alone, ignoring what the kubelet has allocated."""
     return _pod_requests(pod, {}, {})
 
@@ -101,8 +105,8 @@ def pod_requests_for_scores(pod: JsonObject) -> tuple[int, int]:
     return total.get(CPU, 0), total.get(MEMORY, 0)
 
 
-def allocatable(node: JsonObject) -> Amounts:
+def node_allocatable(node: JsonObject) -> ResourceAmounts:
     """Return the node's allocatable resources, or its capacity if it reports no allocatable."""
     status = node.get("status") or {}
     listed = status.get("allocatable")
-    return amounts(status.get("capacity") if listed is None else listed)
+    return parse_amounts(status.get("capacity") if listed is None else listed)

@@ -9,12 +9,12 @@ from argosy.objects.types import JsonObject
 NO_SCHEDULE = "NoSchedule"
 PREFER_NO_SCHEDULE = "PreferNoSchedule"
 NO_EXECUTE = "NoExecute"
-HARD = (NO_SCHEDULE, NO_EXECUTE)
+BLOCKING_EFFECTS = (NO_SCHEDULE, NO_EXECUTE)
 UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
-LOST = (NOT_READY, UNREACHABLE)
+NODE_DOWN_TAINTS = (NOT_READY, UNREACHABLE)
 """The taint keys of a node that is not Ready or has stopped reporting its status."""
 
 
@@ -39,25 +39,25 @@ def tolerates(toleration: JsonObject, taint: JsonObject) -> bool:
     return operator == "Equal" and bool(key) and (toleration.get("value") or "") == (taint.get("value") or "")
 
 
-def tolerated(taint: JsonObject, tolerations: Iterable[JsonObject]) -> bool:
+def is_tolerated(taint: JsonObject, tolerations: Iterable[JsonObject]) -> bool:
     return any(tolerates(toleration, taint) for toleration in tolerations)
 
 
 def first_untolerated(
-    taints: Iterable[JsonObject], tolerations: Sequence[JsonObject], effects: Sequence[str] = HARD
+    taints: Iterable[JsonObject], tolerations: Sequence[JsonObject], effects: Sequence[str] = BLOCKING_EFFECTS
 ) -> JsonObject | None:
     """Return the first taint with one of `effects` that is not tolerated, or None."""
     for taint in taints:
-        if taint.get("effect") in effects and not tolerated(taint, tolerations):
+        if taint.get("effect") in effects and not is_tolerated(taint, tolerations):
             return taint
     return None
 
 
 def count_untolerated_preferences(taints: Iterable[JsonObject], tolerations: Sequence[JsonObject]) -> int:
     """Return the number of PreferNoSchedule taints that are not tolerated."""
-    return sum(taint.get("effect") == PREFER_NO_SCHEDULE and not tolerated(taint, tolerations) for taint in taints)
+    return sum(taint.get("effect") == PREFER_NO_SCHEDULE and not is_tolerated(taint, tolerations) for taint in taints)
 
 
-def node_tolerates_unschedulable(tolerations: Sequence[JsonObject]) -> bool:
+def tolerates_unschedulable(tolerations: Sequence[JsonObject]) -> bool:
     """Return whether the tolerations allow a pod on a cordoned node."""
-    return tolerated({"key": UNSCHEDULABLE, "effect": NO_SCHEDULE}, tolerations)
+    return is_tolerated({"key": UNSCHEDULABLE, "effect": NO_SCHEDULE}, tolerations)

@@ -10,25 +10,25 @@ from dataclasses import dataclass
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
-from argosy.scheduling.pod_affinity import PodGroup, with_label_keys
+from argosy.scheduling.pod_affinity import PodGroup, merge_label_keys
 
-HOSTNAME = "kubernetes.io/hostname"
-ZONE = "topology.kubernetes.io/zone"
-HARD = "DoNotSchedule"
+HOSTNAME_LABEL = "kubernetes.io/hostname"
+ZONE_LABEL = "topology.kubernetes.io/zone"
+DO_NOT_SCHEDULE = "DoNotSchedule"
 
 
 @dataclass(frozen=True)
-class Constraint:
+class SpreadConstraint:
     group: PodGroup
     topology_key: str
     max_skew: int
-    hard: bool
+    is_required: bool
     min_domains: int = 1
     honour_affinity: bool = True
     """Whether to count only nodes that match the pod's node affinity."""
     honour_taints: bool = False
     """Whether to count only nodes whose taints the pod tolerates."""
-    default: bool = False
+    is_default: bool = False
     """Whether this is a built-in default constraint, which also scores nodes that lack the topology label."""
 
 
@@ -36,42 +36,43 @@ def _group(pod: JsonObject, selector: Selector) -> PodGroup:
     return PodGroup(selector, frozenset({meta.namespace(pod)}), selectors.NOTHING)
 
 
-def _constraint(written: JsonObject, group: PodGroup) -> Constraint:
-    return Constraint(
+def _constraint(raw_constraint: JsonObject, group: PodGroup) -> SpreadConstraint:
+    return SpreadConstraint(
         group=group,
-        topology_key=str(written.get("topologyKey", "")),
-        max_skew=int(written.get("maxSkew", 1)),
-        hard=written.get("whenUnsatisfiable") == HARD,
-        min_domains=int(written.get("minDomains") or 1),
-        honour_affinity=written.get("nodeAffinityPolicy", "Honor") == "Honor",
-        honour_taints=written.get("nodeTaintsPolicy", "Ignore") == "Honor",
+        topology_key=str(raw_constraint.get("topologyKey", "")),
+        max_skew=int(raw_constraint.get("maxSkew", 1)),
+        is_required=raw_constraint.get("whenUnsatisfiable") == DO_NOT_SCHEDULE,
+        min_domains=int(raw_constraint.get("minDomains") or 1),
+        honour_affinity=raw_constraint.get("nodeAffinityPolicy", "Honor") == "Honor",
+        honour_taints=raw_constraint.get("nodeTaintsPolicy", "Ignore") == "Honor",
     )
 
 
-def constraints(pod: JsonObject) -> tuple[Constraint, ...]:
+def parse_constraints(pod: JsonObject) -> tuple[SpreadConstraint, ...]:
     """Parse the pod's topologySpreadConstraints. Raises SelectorError if a selector is invalid."""
     result = []
     for item in (pod.get("spec") or {}).get("topologySpreadConstraints") or ():
-        selector = with_label_keys(
-            selectors.from_object(item.get("labelSelector")), pod, item.get("matchLabelKeys") or [], []
+        selector = merge_label_keys(
+            selectors.from_label_selector(item.get("labelSelector")), pod, item.get("matchLabelKeys") or [], []
         )
         result.append(_constraint(item, _group(pod, selector)))
     return tuple(result)
 
 
 def default_constraints(
-    pod: JsonObject, selector: Selector, listed: list[JsonObject] | None = None
-) -> tuple[Constraint, ...]:
-    """Return the constraints for a pod that has none: those in `listed`, or else a soft spread over nodes and zones.
+    pod: JsonObject, selector: Selector, configured: list[JsonObject] | None = None
+) -> tuple[SpreadConstraint, ...]:
+    """Return the constraints for a pod that has none: those in `configured`, or else a soft spread over nodes and
+    zones.
 
     `selector` is the combined selector of the Services and the controller that the pod belongs to.
     """
-    if selector.nothing or selector.everything:
+    if selector.matches_nothing or selector.matches_everything:
         return ()
     group = _group(pod, selector)
-    if listed is not None:
-        return tuple(_constraint(item, group) for item in listed)
+    if configured is not None:
+        return tuple(_constraint(item, group) for item in configured)
     return (
-        Constraint(group, HOSTNAME, max_skew=3, hard=False, default=True),
-        Constraint(group, ZONE, max_skew=5, hard=False, default=True),
+        SpreadConstraint(group, HOSTNAME_LABEL, max_skew=3, is_required=False, is_default=True),
+        SpreadConstraint(group, ZONE_LABEL, max_skew=5, is_required=False, is_default=True),
     )

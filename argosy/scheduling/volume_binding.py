@@ -13,12 +13,12 @@ from argosy.objects import meta, selectors, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling.node_affinity import selector_matches
 
-TOO_MANY_VOLUMES = "node(s) exceed max volume count"
-NO_ROOM = "node(s) did not have enough free storage"
+REASON_TOO_MANY_VOLUMES = "node(s) exceed max volume count"
+REASON_NOT_ENOUGH_STORAGE = "node(s) did not have enough free storage"
 
 
 @dataclass(frozen=True)
-class NodeView:
+class NodeTopology:
     """The parts of a Node that volume topology is matched against."""
 
     name: str
@@ -40,7 +40,7 @@ def is_bound_to(volume: JsonObject, claim: JsonObject) -> bool:
     return not reference.get("uid") or reference["uid"] == meta.uid(claim)
 
 
-def bound_to(volume: JsonObject, claim: JsonObject) -> JsonObject:
+def with_claim_ref(volume: JsonObject, claim: JsonObject) -> JsonObject:
     """Return a copy of the PV whose claimRef binds it to the PVC."""
     reference = {
         "kind": "PersistentVolumeClaim",
@@ -52,11 +52,14 @@ def bound_to(volume: JsonObject, claim: JsonObject) -> JsonObject:
     }
     metadata = meta.metadata(volume)
     if claim_reference(volume) is None:
-        metadata = {**metadata, "annotations": {**meta.annotations(volume), storage.BOUND_BY_CONTROLLER: "yes"}}
+        metadata = {
+            **metadata,
+            "annotations": {**meta.annotations(volume), storage.BOUND_BY_CONTROLLER_ANNOTATION: "yes"},
+        }
     return {**volume, "metadata": metadata, "spec": {**meta.spec(volume), "claimRef": reference}}
 
 
-def node_fits(volume: JsonObject, node: NodeView) -> bool:
+def matches_node_affinity(volume: JsonObject, node: NodeTopology) -> bool:
     """Return whether the node satisfies the PV's node affinity."""
     needed = (meta.spec(volume).get("nodeAffinity") or {}).get("required")
     return not isinstance(needed, dict) or selector_matches(needed, node.labels, node.name)
@@ -67,19 +70,19 @@ def has_access_modes(volume: JsonObject, claim: JsonObject) -> bool:
     return all(mode in offered for mode in meta.spec(claim).get("accessModes") or ())
 
 
-def attributes_class(obj: JsonObject) -> str:
+def attributes_class_name(obj: JsonObject) -> str:
     return str(meta.spec(obj).get("volumeAttributesClassName") or "")
 
 
-def mismatch(volume: JsonObject, claim: JsonObject) -> str:
+def mismatch_reason(volume: JsonObject, claim: JsonObject) -> str:
     """Return why a PV that the PVC names does not satisfy it, or an empty string if it does."""
     if meta.is_deleting(volume):
         return f'the volume is marked for deletion "{meta.name(volume)}"'
-    if storage.volume_bytes(volume) < storage.claim_bytes(claim):
+    if storage.pv_capacity_bytes(volume) < storage.pvc_requested_bytes(claim):
         return "requested PV is too small"
-    if storage.volume_class(volume) != storage.claim_class(claim):
+    if storage.pv_class_name(volume) != storage.pvc_class_name(claim):
         return "storageClassName does not match"
-    if attributes_class(volume) != attributes_class(claim):
+    if attributes_class_name(volume) != attributes_class_name(claim):
         return "volumeAttributesClassName does not match"
     if storage.volume_mode(volume) != storage.volume_mode(claim):
         return "incompatible volumeMode"
@@ -88,11 +91,11 @@ def mismatch(volume: JsonObject, claim: JsonObject) -> str:
     return ""
 
 
-def find_volume(
+def find_matching_volume(
     claim: JsonObject,
     volumes: Iterable[JsonObject],
     *,
-    node: NodeView | None = None,
+    node: NodeTopology | None = None,
     excluded: Collection[str] = (),
     delayed: bool = False,
 ) -> JsonObject | None:
@@ -103,34 +106,36 @@ def find_volume(
     `node` is the node on which the pod will run. `excluded` names PVs that are reserved for other PVCs. With
     `delayed`, only a pre-bound PV is returned, because otherwise the scheduler chooses.
     """
-    wanted_bytes, wanted_class = storage.claim_bytes(claim), storage.claim_class(claim)
-    selector = selectors.from_object(meta.spec(claim).get("selector") or {})
+    wanted_bytes, wanted_class = storage.pvc_requested_bytes(claim), storage.pvc_class_name(claim)
+    selector = selectors.from_label_selector(meta.spec(claim).get("selector") or {})
     best: tuple[tuple[int, int, str], JsonObject] | None = None
     for volume in volumes:
         reference, name = claim_reference(volume), meta.name(volume)
-        kept = is_bound_to(volume, claim)
-        if name in excluded or (reference is not None and not kept) or meta.is_deleting(volume):
+        is_prebound = is_bound_to(volume, claim)
+        if name in excluded or (reference is not None and not is_prebound) or meta.is_deleting(volume):
             continue
-        if storage.volume_bytes(volume) < wanted_bytes or storage.volume_mode(volume) != storage.volume_mode(claim):
+        if storage.pv_capacity_bytes(volume) < wanted_bytes or storage.volume_mode(volume) != storage.volume_mode(
+            claim
+        ):
             continue
-        if attributes_class(volume) != attributes_class(claim):
+        if attributes_class_name(volume) != attributes_class_name(claim):
             continue
-        fits = node is None or node_fits(volume, node)
-        if kept:
+        fits = node is None or matches_node_affinity(volume, node)
+        if is_prebound:
             return volume if fits else None
         if delayed or not fits or meta.status(volume).get("phase") != "Available":
             continue
-        if storage.volume_class(volume) != wanted_class or not has_access_modes(volume, claim):
+        if storage.pv_class_name(volume) != wanted_class or not has_access_modes(volume, claim):
             continue
         if meta.spec(claim).get("selector") and not selector.matches(meta.labels(volume)):
             continue
-        rank = (len(meta.spec(volume).get("accessModes") or ()), storage.volume_bytes(volume), name)
+        rank = (len(meta.spec(volume).get("accessModes") or ()), storage.pv_capacity_bytes(volume), name)
         if best is None or rank < best[0]:
             best = (rank, volume)
     return best[1] if best else None
 
 
-def topology_fits(storage_class: JsonObject, node: NodeView) -> bool:
+def matches_allowed_topologies(storage_class: JsonObject, node: NodeTopology) -> bool:
     """Return whether the StorageClass's allowedTopologies permit provisioning for this node."""
     terms = storage_class.get("allowedTopologies") or ()
     return not terms or any(

@@ -6,14 +6,14 @@ from collections.abc import AsyncIterator
 from typing import Protocol
 
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.traffic import Traffic
+from argosy.sdk.traffic import WriteTracker
 
 
-class Caller(Protocol):
+class RequestSender(Protocol):
     """The request-sending part of `argosy.client.Client`, which documents these members."""
 
     patience_s: float
-    traffic: Traffic
+    traffic: WriteTracker
 
     async def call(self, method: str, request: bytes, *, read: bool) -> bytes: ...
 

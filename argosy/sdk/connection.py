@@ -11,7 +11,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from argosy import yaml_io
-from argosy.base import lazy_names, places
+from argosy.base import lazy_names, well_known
 from argosy.objects import errors
 from argosy.wire.rpc import Tls
 
@@ -24,7 +24,7 @@ class ClusterAccess:
 
 
 @dataclass(frozen=True)
-class Login:
+class KubeconfigContext:
     """The server and credentials of one context in the kubeconfig at `path`."""
 
     path: str
@@ -36,30 +36,31 @@ class Login:
     token: str
 
 
-def of_cluster(name: str) -> ClusterAccess:
+def local_cluster_access(name: str) -> ClusterAccess:
     """Return admin access to a local cluster. Raises ApiError 503 if it is not running, or PermissionError."""
-    sockets = places.api_sockets(name)
+    sockets = well_known.api_sockets(name)
     if not sockets:
         raise errors.unavailable(
-            f"cluster {name!r} is not running on this machine; start it with `argosy up{places.which(name)}`"
+            f"cluster {name!r} is not running on this machine; start it with `argosy "
+            f"up{well_known.cluster_name_flag(name)}`"
         )
-    pki = places.state(name) / "pki"
+    pki = well_known.cluster_state_dir(name) / "pki"
     tls = Tls.load(str(pki / "ca.crt"), str(pki / "admin.crt"), str(pki / "admin.key"), "localhost")
     return ClusterAccess([f"unix:{path}" for path in sockets], tls)
 
 
-def of_kubeconfig(path: str, context: str) -> ClusterAccess:
+def kubeconfig_access(path: str, context: str) -> ClusterAccess:
     """Return gRPC access for a kubeconfig context. Raises ValueError if invalid or without a certificate."""
-    found = login(path, context)
+    found = load_context(path, context)
     addresses, server_name = _addresses(found)
     if not found.tls.certificate or not found.tls.key:
         raise ValueError(f"{found.path}: user {found.user} has no client certificate, which the gRPC API requires")
     return ClusterAccess(addresses, replace(found.tls, server_name=found.tls.server_name or server_name), found.token)
 
 
-def login(path: str, context: str) -> Login:
+def load_context(path: str, context: str) -> KubeconfigContext:
     """Read a context's server and credentials from a kubeconfig. Raises ValueError if they cannot be used."""
-    path = path or places.kubeconfig(os.environ)
+    path = path or well_known.kubeconfig_write_path(os.environ)
     config = _read(path)
     chosen = context or str(config.get("current-context") or "")
     if not chosen:
@@ -76,21 +77,23 @@ def login(path: str, context: str) -> Login:
             f"{path}: cluster {name}: insecure-skip-tls-verify is not supported: Argosy always verifies the "
             "server's certificate"
         )
-    folder = os.path.dirname(os.path.abspath(path))
-    authority = _bytes(cluster, "certificate-authority", folder, path)
-    certificate = _bytes(user, "client-certificate", folder, path)
-    key = _bytes(user, "client-key", folder, path)
-    tls = Tls(authority, certificate, key, str(cluster.get("tls-server-name") or ""))
-    return Login(path, name, user_name, server, tls, _token(user, folder, path))
+    directory = os.path.dirname(os.path.abspath(path))
+    ca_certificate = _bytes(cluster, "certificate-authority", directory, path)
+    certificate = _bytes(user, "client-certificate", directory, path)
+    key = _bytes(user, "client-key", directory, path)
+    tls = Tls(ca_certificate, certificate, key, str(cluster.get("tls-server-name") or ""))
+    return KubeconfigContext(path, name, user_name, server, tls, _token(user, directory, path))
 
 
-def contexts(path: str) -> tuple[str, dict[str, str]]:
+def list_contexts(path: str) -> tuple[str, dict[str, str]]:
     """Return a kubeconfig's current context and each context's namespace. Raises ValueError if it is invalid."""
     config = _read(path)
     items = config.get("contexts")
     names = [str(item.get("name")) for item in items if isinstance(item, dict)] if isinstance(items, list) else []
-    spaces = {name: str(_entry(config, "contexts", "context", name, path).get("namespace") or "") for name in names}
-    return str(config.get("current-context") or ""), spaces
+    namespaces = {
+        name: str(_entry(config, "contexts", "context", name, path).get("namespace") or "") for name in names
+    }
+    return str(config.get("current-context") or ""), namespaces
 
 
 def _server(name: str, cluster: dict[str, Any], path: str) -> str:
@@ -105,17 +108,17 @@ def _server(name: str, cluster: dict[str, Any], path: str) -> str:
     return server
 
 
-def _addresses(found: Login) -> tuple[list[str], str]:
+def _addresses(found: KubeconfigContext) -> tuple[list[str], str]:
     """Return the gRPC addresses, and the TLS server name if it differs from the host name."""
     url = urlsplit(found.server)
     host, port = url.hostname or "", url.port or 443
     if host in ("127.0.0.1", "::1", "localhost"):
-        own = places.cluster_name(found.cluster)
-        sockets = places.api_sockets(own) if own else []
+        local_name = well_known.cluster_name_from_context(found.cluster)
+        sockets = well_known.api_sockets(local_name) if local_name else []
         if sockets:
             return [f"unix:{socket}" for socket in sockets], "localhost"
-    shown = f"[{host}]" if ":" in host else host
-    return [f"{shown}:{port + 1}"], ""
+    url_host = f"[{host}]" if ":" in host else host
+    return [f"{url_host}:{port + 1}"], ""
 
 
 def _read(path: str) -> dict[str, Any]:
@@ -138,7 +141,7 @@ def _entry(config: dict[str, Any], listed: str, field: str, name: str, path: str
     raise ValueError(f"{path}: {field} {name!r} not found")
 
 
-def _bytes(entry: dict[str, Any], field: str, folder: str, path: str) -> bytes:
+def _bytes(entry: dict[str, Any], field: str, directory: str, path: str) -> bytes:
     """Return the decoded `FIELD-data`, or else the file that `FIELD` names relative to the kubeconfig."""
     if data := entry.get(f"{field}-data"):
         try:
@@ -147,14 +150,14 @@ def _bytes(entry: dict[str, Any], field: str, folder: str, path: str) -> bytes:
             raise ValueError(f"{path}: {field}-data: {error}") from None
     if name := entry.get(field):
         try:
-            with open(os.path.join(folder, str(name)), "rb") as file:
+            with open(os.path.join(directory, str(name)), "rb") as file:
                 return file.read()
         except OSError as error:
             raise ValueError(f"{path}: {field}: {error}") from None
     return b""
 
 
-def _token(user: dict[str, Any], folder: str, path: str) -> str:
+def _token(user: dict[str, Any], directory: str, path: str) -> str:
     for field in ("exec", "auth-provider", "username", "as"):
         if user.get(field):
             raise ValueError(
@@ -162,8 +165,8 @@ def _token(user: dict[str, Any], folder: str, path: str) -> str:
             )
     if token := user.get("token"):
         return str(token)
-    return _bytes({"t": user.get("tokenFile")}, "t", folder, path).decode().strip()
+    return _bytes({"t": user.get("tokenFile")}, "t", directory, path).decode().strip()
 
 
 # 0.3.0 defined this function here.
-lazy_names.install(__name__, {"client": "argosy.client:_connect"})
+lazy_names.install_lazy_attributes(__name__, {"client": "argosy.client:_connect"})

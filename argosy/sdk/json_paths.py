@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import orjson
 
-Getter = Callable[[Any], list[Any]]
+CompiledPath = Callable[[Any], list[Any]]
 """A compiled path: a function that returns all matching values in an object."""
 _STEP: Final = re.compile(
     r"\.\.(?P<deep>(?:\\.|[^.\[\\])+)"
@@ -26,11 +26,11 @@ _STEP: Final = re.compile(
 _FILTER: Final = re.compile(r"\s*@(?P<path>[^=!<>\s]*)\s*(?:(?P<operator>==|!=|<=|>=|<|>)\s*(?P<value>.+?))?\s*")
 
 
-class PathError(ValueError):
+class JsonPathError(ValueError):
     """A path is malformed or uses unsupported syntax."""
 
 
-def simple(path: str) -> tuple[str, ...]:
+def split_simple_path(path: str) -> tuple[str, ...]:
     """Split a simple path such as `.spec.replicas` into field names."""
     return tuple(path.removeprefix(".").split("."))
 
@@ -43,8 +43,8 @@ def value_at(obj: Any, names: tuple[str, ...]) -> Any:
     return obj
 
 
-def compile_path(path: str) -> Getter:
-    """Compile a JSONPath into a function that returns its matches. Raises PathError if the path is invalid."""
+def compile_path(path: str) -> CompiledPath:
+    """Compile a JSONPath into a function that returns its matches. Raises JsonPathError if the path is invalid."""
     steps: list[Callable[[Any], Iterator[Any]]] = []
     at = 0
     if path == ".":
@@ -52,7 +52,7 @@ def compile_path(path: str) -> Getter:
     while at < len(path):
         match = _STEP.match(path, at)
         if match is None:
-            raise PathError(f"cannot parse {path[at:]!r} in the path {path!r}")
+            raise JsonPathError(f"cannot parse {path[at:]!r} in the path {path!r}")
         steps.append(_step(match))
         at = match.end()
 
@@ -70,11 +70,11 @@ def compile_path(path: str) -> Getter:
 def _step(match: re.Match[str]) -> Callable[[Any], Iterator[Any]]:
     name = match["name"] if match["name"] is not None else match["key"]
     if name == "*" or match["all"]:
-        return _everything
+        return _children
     if name is not None:
         return _field(re.sub(r"\\(.)", r"\1", name))
     if match["deep"] is not None:
-        return _deep(match["deep"])
+        return _recursive_field(match["deep"])
     if match["number"] is not None:
         return _index(int(match["number"]))
     if match["slice"] is not None:
@@ -83,7 +83,7 @@ def _step(match: re.Match[str]) -> Callable[[Any], Iterator[Any]]:
     return _filter(match["filter"])
 
 
-def _everything(value: Any) -> Iterator[Any]:
+def _children(value: Any) -> Iterator[Any]:
     if isinstance(value, dict):
         yield from value.values()
     elif isinstance(value, list):
@@ -98,7 +98,7 @@ def _field(name: str) -> Callable[[Any], Iterator[Any]]:
     return step
 
 
-def _deep(name: str) -> Callable[[Any], Iterator[Any]]:
+def _recursive_field(name: str) -> Callable[[Any], Iterator[Any]]:
     def step(value: Any) -> Iterator[Any]:
         if isinstance(value, dict):
             if name in value:
@@ -122,7 +122,7 @@ def _index(number: int) -> Callable[[Any], Iterator[Any]]:
 
 def _slice(wanted: slice) -> Callable[[Any], Iterator[Any]]:
     if wanted.step == 0:
-        raise PathError("a slice's step must not be 0")
+        raise JsonPathError("a slice's step must not be 0")
 
     def step(value: Any) -> Iterator[Any]:
         if isinstance(value, list):
@@ -144,11 +144,11 @@ _COMPARE: Final[dict[str, Callable[[Any, Any], bool]]] = {
 def _filter(text: str) -> Callable[[Any], Iterator[Any]]:
     match = _FILTER.fullmatch(text)
     if match is None:
-        raise PathError(f"cannot parse the filter {text!r}")
+        raise JsonPathError(f"cannot parse the filter {text!r}")
     get = compile_path(match["path"] or ".")
     operator = match["operator"]
     if operator is None:
-        return lambda value: (item for item in _everything(value) if get(item))
+        return lambda value: (item for item in _children(value) if get(item))
     compare, wanted = _COMPARE[operator], _literal(match["value"])
 
     def holds(item: Any) -> bool:
@@ -158,7 +158,7 @@ def _filter(text: str) -> Callable[[Any], Iterator[Any]]:
         except TypeError:
             return False
 
-    return lambda value: (item for item in _everything(value) if holds(item))
+    return lambda value: (item for item in _children(value) if holds(item))
 
 
 def _literal(text: str) -> Any:
@@ -167,7 +167,7 @@ def _literal(text: str) -> Any:
     try:
         return orjson.loads(text)
     except orjson.JSONDecodeError:
-        raise PathError(f"{text!r} is not a valid value in a filter") from None
+        raise JsonPathError(f"{text!r} is not a valid value in a filter") from None
 
 
 def format_value(value: Any) -> str:

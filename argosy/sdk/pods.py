@@ -21,10 +21,10 @@ import orjson
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.caller import Caller
+from argosy.sdk.caller import RequestSender
 from argosy.sdk.resource import Resource
 from argosy.streaming import remotecommand
-from argosy.streaming.remotecommand import CLOSE, ERROR, RESIZE, STDERR, STDIN, STDOUT
+from argosy.streaming.remotecommand import CLOSE_CHANNEL, ERROR_CHANNEL, RESIZE_CHANNEL, STDERR, STDIN, STDOUT
 from argosy.tasks import background
 
 MAX_LINE_BYTES: Final = 1 << 20
@@ -71,7 +71,7 @@ class Pods(Resource):
         options |= {"limitBytes": limit_bytes} if limit_bytes else {}
         request = pb.LogRequest(target=self.target(name, namespace), options_json=orjson.dumps(options))
         async with contextlib.aclosing(
-            _generator(self.client, "Log", request.SerializeToString(), retry=True)
+            _stream_messages(self.client, "Log", request.SerializeToString(), retry=True)
         ) as messages:
             async for message in messages:
                 yield pb.Chunk.FromString(message).data
@@ -140,7 +140,7 @@ class Pods(Resource):
                     name, command, namespace=namespace, container=container, stdin=stdin is not None
                 ) as process,
             ):
-                feeding = background.spawn(_feed(process, stdin or b""), "exec stdin")
+                feeding = background.spawn(_write_stdin(process, stdin or b""), "exec stdin")
                 try:
                     async for channel, data in process:
                         output[channel].append(data)
@@ -188,7 +188,7 @@ class Process:
     Iteration raises ApiError if the command cannot start or the connection is lost.
     """
 
-    def __init__(self, client: Caller, start: pb.ExecFrame) -> None:
+    def __init__(self, client: RequestSender, start: pb.ExecFrame) -> None:
         self._client = client
         self._start = start
         self._queue: asyncio.Queue[pb.ExecFrame | None] = asyncio.Queue(MAX_QUEUED_FRAMES)
@@ -197,7 +197,7 @@ class Process:
         self._messages: AsyncGenerator[bytes, None] | None = None
 
     async def __aenter__(self) -> Process:
-        self._messages = _generator(self._client, "Exec", self._frames())
+        self._messages = _stream_messages(self._client, "Exec", self._frames())
         return self
 
     async def __aexit__(
@@ -229,8 +229,8 @@ class Process:
         try:
             async for message in self._messages:
                 frame = pb.ExecFrame.FromString(message)
-                if frame.channel == ERROR:
-                    self._status = remotecommand.status_from(frame.data)
+                if frame.channel == ERROR_CHANNEL:
+                    self._status = remotecommand.parse_status(frame.data)
                 elif frame.channel in (STDOUT, STDERR) and frame.data:
                     yield frame.channel, frame.data
         finally:
@@ -255,11 +255,11 @@ class Process:
 
     async def close_stdin(self) -> None:
         """Close stdin, so that the command reads end-of-file."""
-        await self._send(pb.ExecFrame(channel=CLOSE, data=bytes((STDIN,))))
+        await self._send(pb.ExecFrame(channel=CLOSE_CHANNEL, data=bytes((STDIN,))))
 
     async def resize(self, columns: int, rows: int) -> None:
         """Set the size of the terminal."""
-        await self._send(pb.ExecFrame(channel=RESIZE, data=orjson.dumps({"Width": columns, "Height": rows})))
+        await self._send(pb.ExecFrame(channel=RESIZE_CHANNEL, data=orjson.dumps({"Width": columns, "Height": rows})))
 
     async def _send(self, frame: pb.ExecFrame) -> None:
         """Queue a frame, waiting for room only until the command exits."""
@@ -274,13 +274,13 @@ class Process:
             ended.cancel()
 
 
-async def _feed(process: Process, data: bytes) -> None:
+async def _write_stdin(process: Process, data: bytes) -> None:
     await process.write(data)
     await process.close_stdin()
 
 
-async def _generator(
-    client: Caller, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
+async def _stream_messages(
+    client: RequestSender, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
 ) -> AsyncGenerator[bytes, None]:
     """Wrap a streaming call in an async generator, whose type has `aclose`."""
     stream = client.stream(method, request, retry=retry)

@@ -13,10 +13,10 @@ import orjson
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.caller import Caller
+from argosy.sdk.caller import RequestSender
 
 if TYPE_CHECKING:
-    from argosy.sdk.watch import Check
+    from argosy.sdk.watch import ObjectPredicate
 
 LIST_BYTES: Final = 8 << 20
 """The maximum size of one list response. Messages and connections have size limits, and an informer's first list must
@@ -75,7 +75,7 @@ class Resource:
 
     def __init__(
         self,
-        client: Caller,
+        client: RequestSender,
         group: str,
         version: str,
         plural: str,
@@ -107,7 +107,7 @@ class Resource:
         return Resource(self._client, self.group, self.version, self.plural, lean=True)
 
     @property
-    def client(self) -> Caller:
+    def client(self) -> RequestSender:
         return self._client
 
     async def pause(self, seconds: float) -> None:
@@ -144,22 +144,22 @@ class Resource:
         Without `limit`, all pages are fetched. With `limit`, one page is returned, which can have fewer items if they
         are large; pass its `continue_` to get the next.
         """
-        found = await self._part(namespace, labels, fields, resource_version, limit, continue_)
+        found = await self._list_page(namespace, labels, fields, resource_version, limit, continue_)
         if limit or not found.continue_:
             return found
-        items, began_anew = found.items, bool(continue_)
+        items, has_restarted = found.items, bool(continue_)
         while found.continue_:
             try:
-                found = await self._part(namespace, labels, fields, "", 0, found.continue_)
+                found = await self._list_page(namespace, labels, fields, "", 0, found.continue_)
             except errors.ApiError as error:
-                if error.code != 410 or began_anew:
+                if error.code != 410 or has_restarted:
                     raise
                 # The continue token has expired, so start over once.
-                found, items, began_anew = await self._part(namespace, labels, fields, "", 0, ""), [], True
+                found, items, has_restarted = await self._list_page(namespace, labels, fields, "", 0, ""), [], True
             items.extend(found.items)
         return ObjectList(items, found.resource_version)
 
-    async def _part(
+    async def _list_page(
         self, namespace: str, labels: str, fields: str, resource_version: str, limit: int, continue_: str
     ) -> ObjectList:
         request = pb.ListRequest(
@@ -174,16 +174,16 @@ class Resource:
         )
         setattr(request, "continue", continue_)
         body = await self._client.call("List", request.SerializeToString(), read=True)
-        answer = pb.ObjectList.FromString(body)
+        response = pb.ObjectList.FromString(body)
         items: list[JsonObject] = []
-        for start in range(0, len(answer.items), DECODE_ITEMS):
+        for start in range(0, len(response.items), DECODE_ITEMS):
             await asyncio.sleep(0)
-            items += [orjson.loads(item) for item in answer.items[start : start + DECODE_ITEMS]]
+            items += [orjson.loads(item) for item in response.items[start : start + DECODE_ITEMS]]
         return ObjectList(
             items,
-            answer.resource_version,
-            getattr(answer, "continue"),
-            answer.remaining_item_count or None,
+            response.resource_version,
+            getattr(response, "continue"),
+            response.remaining_item_count or None,
         )
 
     async def watch(
@@ -198,8 +198,8 @@ class Resource:
     ) -> AsyncIterator[Event]:
         """Yield the events after `resource_version`, or the current state and then changes if it is empty.
 
-        This is a single watch, which ends when the server closes it; `follow` reconnects. Raises ApiError 410 if the
-        version is too old.
+        This is a single watch, which ends when the server closes it; `follow_resource` reconnects. Raises ApiError
+        410 if the version is too old.
         """
         async for batch in self.watch_batches(
             namespace=namespace,
@@ -258,7 +258,7 @@ class Resource:
         """
         from argosy.sdk import watch as following
 
-        return following.follow(self, namespace=namespace, labels=labels, fields=fields, bookmarks=bookmarks)
+        return following.follow_resource(self, namespace=namespace, labels=labels, fields=fields, bookmarks=bookmarks)
 
     async def wait(
         self,
@@ -266,7 +266,7 @@ class Resource:
         *,
         namespace: str = "",
         condition: str = "",
-        until: Check | None = None,
+        until: ObjectPredicate | None = None,
         deleted: bool = False,
         timeout_s: float = 60.0,
     ) -> JsonObject:
@@ -283,8 +283,8 @@ class Resource:
         """
         from argosy.sdk import watch as following
 
-        checks = following.goal(condition, until, deleted)
-        return await following.wait(self, name, namespace, checks, timeout_s)
+        checks = following.build_wait_target(condition, until, deleted)
+        return await following.wait_for_object(self, name, namespace, checks, timeout_s)
 
     async def scale(self, name: str, replicas: int, *, namespace: str = "") -> JsonObject:
         """Set the number of replicas through the scale subresource, and return the Scale object."""

@@ -12,60 +12,60 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Final
 
-RUSH_WRITES: Final = 8
+BURST_THRESHOLD_WRITES: Final = 8
 """The number of concurrent writes that counts as a burst."""
-CALM_S: Final = 0.25
+BURST_COOLDOWN_S: Final = 0.25
 """How long the number of concurrent writes must stay below the threshold before a burst ends. Writes come in waves.
 """
-SPARE_WRITES: Final = 64
+MAX_LOW_PRIORITY_WRITES: Final = 64
 """The maximum number of concurrent low-priority writes."""
 
 
-class Traffic:
+class WriteTracker:
     def __init__(self) -> None:
         self._writes = 0
         """The number of writes in flight, excluding low-priority ones."""
-        self.is_rush = False
-        self._had_wave = False
+        self.is_bursting = False
+        self._reached_threshold = False
         """Whether the threshold was reached since the last check."""
         self._waiting: dict[asyncio.Event, None] = {}
-        self._spare_places = asyncio.Semaphore(SPARE_WRITES)
+        self._low_priority_slots = asyncio.Semaphore(MAX_LOW_PRIORITY_WRITES)
 
-    def began(self) -> None:
+    def record_write_start(self) -> None:
         self._writes += 1
-        if self._writes >= RUSH_WRITES:
-            self._had_wave = True
-            if not self.is_rush:
-                self._look()
+        if self._writes >= BURST_THRESHOLD_WRITES:
+            self._reached_threshold = True
+            if not self.is_bursting:
+                self._update_burst_state()
 
-    def ended(self) -> None:
+    def record_write_end(self) -> None:
         self._writes -= 1
 
-    def _look(self) -> None:
-        self.is_rush, self._had_wave = self._had_wave, self._writes >= RUSH_WRITES
-        if self.is_rush:
-            asyncio.get_running_loop().call_later(CALM_S, self._look)
+    def _update_burst_state(self) -> None:
+        self.is_bursting, self._reached_threshold = self._reached_threshold, self._writes >= BURST_THRESHOLD_WRITES
+        if self.is_bursting:
+            asyncio.get_running_loop().call_later(BURST_COOLDOWN_S, self._update_burst_state)
             return
-        for go in self._waiting:
-            go.set()
+        for wake_event in self._waiting:
+            wake_event.set()
 
-    async def give_way(self, most_s: float, go: asyncio.Event) -> None:
-        """Wait until the current burst ends, the caller sets `go`, or `most_s` seconds pass."""
-        if not self.is_rush or most_s <= 0:
+    async def wait_for_burst_end(self, timeout_s: float, wake_event: asyncio.Event) -> None:
+        """Wait until the current burst ends, the caller sets `wake_event`, or `timeout_s` seconds pass."""
+        if not self.is_bursting or timeout_s <= 0:
             return
-        go.clear()
-        self._waiting[go] = None
+        wake_event.clear()
+        self._waiting[wake_event] = None
         try:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(most_s):
-                    await go.wait()
+                async with asyncio.timeout(timeout_s):
+                    await wake_event.wait()
         finally:
-            del self._waiting[go]
+            del self._waiting[wake_event]
 
     @contextlib.asynccontextmanager
-    async def spare(self) -> AsyncIterator[None]:
+    async def low_priority_write(self) -> AsyncIterator[None]:
         """Mark the one write in this block as low priority: it is not counted, and its concurrency is limited."""
-        async with self._spare_places:
+        async with self._low_priority_slots:
             self._writes -= 1
             try:
                 yield

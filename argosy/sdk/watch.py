@@ -16,68 +16,68 @@ from argosy.objects.types import JsonObject
 from argosy.sdk.resource import Event, EventType
 
 if TYPE_CHECKING:
-    from argosy.sdk.caller import Caller
+    from argosy.sdk.caller import RequestSender
     from argosy.sdk.resource import ObjectList, Resource
 
-PAGE_ITEMS: Final = 500
-PAUSE_MIN_S: Final = 0.1
-PAUSE_MAX_S: Final = 2.0
-PASSING: Final = frozenset((410, 429, 500, 502, 503, 504))
+LIST_PAGE_SIZE: Final = 500
+BACKOFF_MIN_S: Final = 0.1
+BACKOFF_MAX_S: Final = 2.0
+RETRYABLE_STATUS_CODES: Final = frozenset((410, 429, 500, 502, 503, 504))
 """The HTTP status codes that are worth retrying."""
-INITIAL_EVENTS_END: Final = "k8s.io/initial-events-end"
+INITIAL_EVENTS_END_ANNOTATION: Final = "k8s.io/initial-events-end"
 
-Check = Callable[[JsonObject], object]
+ObjectPredicate = Callable[[JsonObject], object]
 
 
-class _Pauses:
-    """Exponential backoff with a deadline. `progress` resets both."""
+class _Backoff:
+    """Exponential backoff with a deadline. `reset` resets both."""
 
-    def __init__(self, client: Caller, patience_s: float) -> None:
+    def __init__(self, client: RequestSender, retry_period_s: float) -> None:
         self._client = client
         self._loop = asyncio.get_running_loop()
-        self._patience_s = patience_s
-        self.progress()
+        self._patience_s = retry_period_s
+        self.reset()
 
-    def progress(self) -> None:
-        self._next_s = PAUSE_MIN_S
+    def reset(self) -> None:
+        self._next_s = BACKOFF_MIN_S
         self._since_s: float | None = None
         self._watching_s: float | None = None
 
-    def watching(self) -> None:
+    def record_watch_start(self) -> None:
         self._watching_s = self._loop.time()
 
-    def watched(self) -> None:
+    def record_watch_end(self) -> None:
         """Count a watch that stayed open for a while as progress, even if it delivered no events."""
-        if self._watching_s is not None and self._loop.time() - self._watching_s > PAUSE_MAX_S:
-            self.progress()
+        if self._watching_s is not None and self._loop.time() - self._watching_s > BACKOFF_MAX_S:
+            self.reset()
         self._watching_s = None
 
-    async def after(self, error: errors.ApiError) -> None:
+    async def sleep_or_raise(self, error: errors.ApiError) -> None:
         """Sleep before a retry, or raise the error if it is permanent or the deadline would pass."""
         now_s = self._loop.time()
         self._since_s = now_s if self._since_s is None else self._since_s
         pause_s = max(self._next_s, errors.retry_after_s(error))
-        if error.code not in PASSING or now_s + pause_s - self._since_s > self._patience_s:
+        if error.code not in RETRYABLE_STATUS_CODES or now_s + pause_s - self._since_s > self._patience_s:
             raise error
-        self._next_s = min(PAUSE_MAX_S, 2 * self._next_s)
+        self._next_s = min(BACKOFF_MAX_S, 2 * self._next_s)
         await self._client.pause(pause_s)
 
 
-class _State:
+class _KnownObjects:
     """The last state of each object that was reported to the caller, keyed by `namespace/name`."""
 
     def __init__(self) -> None:
         self._known: dict[str, JsonObject] = {}
 
-    def listed(self, items: list[JsonObject]) -> Iterator[Event]:
+    def apply_list(self, items: list[JsonObject]) -> Iterator[Event]:
         """Yield events for the differences between a new list and the known state."""
         present = {meta.key(obj) for obj in items}
         for key in [key for key in self._known if key not in present]:
             yield Event(EventType.DELETED, self._known.pop(key))
         for obj in items:
-            yield from self.seen(obj)
+            yield from self.apply_update(obj)
 
-    def seen(self, obj: JsonObject) -> Iterator[Event]:
+    def apply_update(self, obj: JsonObject) -> Iterator[Event]:
         key = meta.key(obj)
         old = self._known.get(key)
         if old is not None and meta.uid(old) != meta.uid(obj):
@@ -88,27 +88,33 @@ class _State:
         self._known[key] = obj
         yield Event(EventType.ADDED if old is None else EventType.MODIFIED, obj)
 
-    def gone(self, obj: JsonObject) -> Iterator[Event]:
+    def apply_deletion(self, obj: JsonObject) -> Iterator[Event]:
         if self._known.pop(meta.key(obj), None) is not None:
             yield Event(EventType.DELETED, obj)
 
 
-async def follow(
-    resource: Resource, *, namespace: str, labels: str, fields: str, bookmarks: bool, patience_s: float | None = None
+async def follow_resource(
+    resource: Resource,
+    *,
+    namespace: str,
+    labels: str,
+    fields: str,
+    bookmarks: bool,
+    retry_period_s: float | None = None,
 ) -> AsyncGenerator[Event, None]:
     """Yield a resource's current objects and then every change, reconnecting as needed. This implements
     `Resource.follow`.
     """
     client = resource.client
-    pauses = _Pauses(client, client.patience_s if patience_s is None else patience_s)
-    state = _State()
+    backoff = _Backoff(client, client.patience_s if retry_period_s is None else retry_period_s)
+    state = _KnownObjects()
     version = ""
     while not client.is_closed():
         watched = False
         try:
             if not version:
                 items, version = await _list(resource, namespace, labels, fields)
-                for event in state.listed(items):
+                for event in state.apply_list(items):
                     yield event
                 if bookmarks:
                     yield _bookmark(version)
@@ -116,33 +122,33 @@ async def follow(
                 namespace=namespace, labels=labels, fields=fields, resource_version=version, bookmarks=True
             )
             async with contextlib.aclosing(watch) as batches:  # type: ignore[type-var]
-                pauses.watching()
+                backoff.record_watch_start()
                 async for batch in batches:
                     watched = True
-                    pauses.progress()
+                    backoff.reset()
                     for event in batch:
                         version = meta.resource_version(event.object) or version
                         if event.type is EventType.DELETED:
-                            news = state.gone(event.object)
+                            changes = state.apply_deletion(event.object)
                         elif event.type is EventType.BOOKMARK:
-                            news = iter((event,) if bookmarks else ())
+                            changes = iter((event,) if bookmarks else ())
                         else:
-                            news = state.seen(event.object)
-                        for each in news:
+                            changes = state.apply_update(event.object)
+                        for each in changes:
                             yield each
             # Avoid a busy loop if the server closes each watch at once.
-            await asyncio.sleep(PAUSE_MIN_S)
+            await asyncio.sleep(BACKOFF_MIN_S)
         except errors.ApiError as error:
             if client.is_closed():
                 break
-            pauses.watched()
+            backoff.record_watch_end()
             if error.code == 410:
                 version = ""
                 if watched:
                     continue
             if "ResourceVersionTooLarge" in str(error.status):
                 version = ""  # This server is behind, or etcd was restored to an earlier state.
-            await pauses.after(error)
+            await backoff.sleep_or_raise(error)
     raise errors.unavailable("the client is closed")
 
 
@@ -152,7 +158,7 @@ async def _list(resource: Resource, namespace: str, labels: str, fields: str) ->
     continue_ = ""
     while True:
         page: ObjectList = await resource.list(
-            namespace=namespace, labels=labels, fields=fields, limit=PAGE_ITEMS, continue_=continue_
+            namespace=namespace, labels=labels, fields=fields, limit=LIST_PAGE_SIZE, continue_=continue_
         )
         items.extend(page.items)
         continue_ = page.continue_
@@ -161,31 +167,31 @@ async def _list(resource: Resource, namespace: str, labels: str, fields: str) ->
 
 
 def _bookmark(version: str) -> Event:
-    metadata = {"resourceVersion": version, "annotations": {INITIAL_EVENTS_END: "true"}}
+    metadata = {"resourceVersion": version, "annotations": {INITIAL_EVENTS_END_ANNOTATION: "true"}}
     return Event(EventType.BOOKMARK, {"metadata": metadata})
 
 
 @dataclass(frozen=True)
-class Goal:
-    """The state to wait for. `check` is None for deletion, and `what` describes the state in messages."""
+class WaitTarget:
+    """The state to wait for. `predicate` is None for deletion, and `description` describes the state in messages."""
 
-    what: str
-    check: Check | None
+    description: str
+    predicate: ObjectPredicate | None
 
 
-def goal(condition: str, until: Check | None, deleted: bool) -> Goal:
+def build_wait_target(condition: str, until: ObjectPredicate | None, deleted: bool) -> WaitTarget:
     """Build a Goal from the arguments of `Resource.wait`. Raises ValueError unless exactly one is given."""
     if bool(condition) + (until is not None) + deleted != 1:
         raise ValueError("wait needs exactly one of the arguments condition, until and deleted")
     if deleted:
-        return Goal("deleted", None)
+        return WaitTarget("deleted", None)
     if until is not None:
-        return Goal("in the expected state", until)
+        return WaitTarget("in the expected state", until)
     type_, _, wanted = condition.partition("=")
-    return Goal(condition, lambda obj: condition_met(obj, type_, wanted or "True"))
+    return WaitTarget(condition, lambda obj: is_condition_met(obj, type_, wanted or "True"))
 
 
-def condition_met(obj: JsonObject, type_: str, wanted: str) -> bool:
+def is_condition_met(obj: JsonObject, type_: str, wanted: str) -> bool:
     """Return whether a condition has the wanted status, ignoring case and conditions of older generations.
 
     This follows k8s.io/kubectl `pkg/cmd/wait/condition.go`.
@@ -201,7 +207,7 @@ def condition_met(obj: JsonObject, type_: str, wanted: str) -> bool:
     return False
 
 
-def shown(obj: JsonObject) -> str:
+def summarize_status(obj: JsonObject) -> str:
     """Summarise an object's phase and conditions for a timeout message."""
     status = meta.status(obj)
     parts = [f"phase {status['phase']}"] if status.get("phase") else []
@@ -211,32 +217,34 @@ def shown(obj: JsonObject) -> str:
     return ", ".join(parts) or "it has no conditions"
 
 
-async def wait(resource: Resource, name: str, namespace: str, goal: Goal, timeout_s: float) -> JsonObject:
+async def wait_for_object(
+    resource: Resource, name: str, namespace: str, target: WaitTarget, timeout_s: float
+) -> JsonObject:
     """Wait until an object reaches the target state, and return it. This implements `Resource.wait`."""
     last: JsonObject = {}
-    events = follow(
+    events = follow_resource(
         resource,
         namespace=namespace,
         labels="",
         fields=f"metadata.name={name}",
         bookmarks=True,
-        patience_s=timeout_s,
+        retry_period_s=timeout_s,
     )
     try:
         async with asyncio.timeout(timeout_s), contextlib.aclosing(events):
             async for event in events:
                 if event.type is EventType.BOOKMARK:
-                    if goal.check is None and not last:
+                    if target.predicate is None and not last:
                         return last
                 elif event.type is EventType.DELETED:
-                    if goal.check is None:
+                    if target.predicate is None:
                         return event.object
                     last = {}
                 else:
                     last = event.object
-                    if goal.check is not None and goal.check(last):
+                    if target.predicate is not None and target.predicate(last):
                         return last
     except TimeoutError:
         pass
-    seen = shown(last) if last else "it does not exist"
-    raise errors.timeout(f'{resource.plural} "{name}" not {goal.what} after {timeout_s:g} s: {seen}')
+    seen = summarize_status(last) if last else "it does not exist"
+    raise errors.timeout(f'{resource.plural} "{name}" not {target.description} after {timeout_s:g} s: {seen}')

@@ -14,12 +14,12 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.streaming.pipe import CHUNK_BYTES, StreamPipe
 
 CONNECT_TIMEOUT_S: Final = 10.0
-HEAD_TIMEOUT_S: Final = 60.0
-MAX_HEAD_BYTES: Final = 64 << 10
+HEADER_TIMEOUT_S: Final = 60.0
+MAX_HEADER_BYTES: Final = 64 << 10
 MAX_REQUEST_LINE_BYTES: Final = 1 << 20
 """The request size that Go servers accept, including upstream's. It is large because exec has its command in the URL.
 """
@@ -38,22 +38,24 @@ class DialFailure(HttpFailure):
     """The connection could not be established, so the request was not sent."""
 
 
-class NoAnswer(HttpFailure):
+class NoResponse(HttpFailure):
     """The connection closed before the first byte of the response."""
 
 
-class AnswerTooLarge(HttpFailure):
+class ResponseTooLarge(HttpFailure):
     """The response body exceeds the caller's size limit."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """A server to connect to. `check` inspects the TLS connection before any request and may raise HttpFailure."""
+    """A server to connect to. `verify_peer` inspects the TLS connection before any request and may raise
+    HttpFailure.
+    """
 
     host: str
     port: int
     tls: ssl.SSLContext | None = None
-    check: Callable[[ssl.SSLObject], None] | None = None
+    verify_peer: Callable[[ssl.SSLObject], None] | None = None
     server_name: str = ""
     """The name to verify the server's certificate against, if it differs from `host`."""
 
@@ -62,11 +64,11 @@ class Target:
 class Connection:
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
-    made_s: float
+    opened_s: float
     """When the connection was opened, in seconds on the event loop's clock."""
 
 
-Keep = Callable[[Connection], None]
+ReleaseConnection = Callable[[Connection], None]
 
 
 class Response:
@@ -81,7 +83,7 @@ class Response:
         status: int,
         headers: HeaderList,
         connection: Connection,
-        keep: Keep | None = None,
+        release: ReleaseConnection | None = None,
         *,
         bodyless: bool = False,
         sending: asyncio.Task[None] | None = None,
@@ -89,7 +91,7 @@ class Response:
         self.status = status
         self.headers = headers
         self._connection, self._reader, self._writer = connection, connection.reader, connection.writer
-        self._keep, self._sending = keep, sending
+        self._release, self._sending = release, sending
         self._bodyless = bodyless or status in (204, 304)
         self._finished = self._bodyless
 
@@ -149,14 +151,14 @@ class Response:
         async for chunk in self.body():
             parts += chunk
             if len(parts) > max_bytes:
-                raise AnswerTooLarge(f"the response is larger than {max_bytes} bytes")
+                raise ResponseTooLarge(f"the response is larger than {max_bytes} bytes")
         return bytes(parts)
 
-    async def text(self) -> str:
+    async def error_text(self) -> str:
         """Read up to `MAX_ERROR_BYTES` of the body as text for an error message, ignoring truncation and timeouts."""
         parts: list[bytes] = []
         with contextlib.suppress(HttpFailure, TimeoutError):
-            async with asyncio.timeout(HEAD_TIMEOUT_S):
+            async with asyncio.timeout(HEADER_TIMEOUT_S):
                 async for chunk in self.body():
                     parts.append(chunk)
                     if sum(map(len, parts)) >= MAX_ERROR_BYTES:
@@ -164,27 +166,29 @@ class Response:
         return b"".join(parts)[:MAX_ERROR_BYTES].decode("utf-8", "replace")
 
     def close(self) -> None:
-        sent = self._sending is None or _is_well_done(self._sending)
-        if sent and self._keep and self._finished and "close" not in self.header("connection").lower():
-            self._keep(self._connection)
-            self._keep = None
+        sent = self._sending is None or _has_succeeded(self._sending)
+        if sent and self._release and self._finished and "close" not in self.header("connection").lower():
+            self._release(self._connection)
+            self._release = None
             return
         if self._sending is not None:
             self._sending.cancel()
         self._writer.close()
 
 
-def _is_well_done(task: asyncio.Task[None]) -> bool:
+def _has_succeeded(task: asyncio.Task[None]) -> bool:
     return task.done() and not task.cancelled() and task.exception() is None
 
 
 async def connect(target: Target) -> Connection:
-    """Open a connection. Raises DialFailure if that fails, and HttpFailure if the target's `check` rejects it."""
+    """Open a connection. Raises DialFailure if that fails, and HttpFailure if the target's `verify_peer` rejects
+    it.
+    """
     name = (target.server_name or None) if target.tls is not None else None
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             reader, writer = await asyncio.open_connection(
-                target.host, target.port, ssl=target.tls, server_hostname=name, limit=MAX_HEAD_BYTES
+                target.host, target.port, ssl=target.tls, server_hostname=name, limit=MAX_HEADER_BYTES
             )
     except TimeoutError:
         raise DialFailure(f"dial tcp {_address(target)}: i/o timeout") from None
@@ -192,9 +196,9 @@ async def connect(target: Target) -> Connection:
         raise DialFailure(f"tls: failed to verify certificate: x509: {error.verify_message}") from None
     except (OSError, ssl.SSLError) as error:
         raise DialFailure(f"dial tcp {_address(target)}: {error.strerror or error}") from None
-    if target.check is not None:
+    if target.verify_peer is not None:
         try:
-            target.check(writer.get_extra_info("ssl_object"))
+            target.verify_peer(writer.get_extra_info("ssl_object"))
         except BaseException:
             writer.close()
             raise
@@ -206,7 +210,9 @@ def _address(target: Target) -> str:
     return f"{host}:{target.port}"
 
 
-def request_head(target: Target, method: str, path: str, headers: HeaderList = (), body: Body = b"") -> bytes:
+def encode_request_headers(
+    target: Target, method: str, path: str, headers: HeaderList = (), body: Body = b""
+) -> bytes:
     """Encode the request line and headers. `headers` can override Host.
 
     Raises HttpFailure if any part contains a line break or a NUL.
@@ -243,30 +249,30 @@ async def _send_body(writer: asyncio.StreamWriter, parts: AsyncIterator[bytes]) 
         raise
 
 
-async def exchange(
+async def send_request(
     connection: Connection,
-    head: bytes,
+    header_bytes: bytes,
     body: Body = b"",
-    keep: Keep | None = None,
+    release: ReleaseConnection | None = None,
     *,
     bodyless: bool = False,
-    head_timeout_s: float | None = HEAD_TIMEOUT_S,
+    header_timeout_s: float | None = HEADER_TIMEOUT_S,
 ) -> Response:
     """Send a request and wait for the response headers. On failure, close the connection and raise HttpFailure."""
     reader, writer = connection.reader, connection.writer
     sending: asyncio.Task[None] | None = None
     try:
         if isinstance(body, bytes):
-            writer.write(head + body if body else head)
+            writer.write(header_bytes + body if body else header_bytes)
         else:
-            writer.write(head)
+            writer.write(header_bytes)
             sending = asyncio.create_task(_send_body(writer, body))
-            sending.add_done_callback(_is_well_done)
-        async with asyncio.timeout(head_timeout_s):
+            sending.add_done_callback(_has_succeeded)
+        async with asyncio.timeout(header_timeout_s):
             if sending is None:
                 await writer.drain()
             while True:
-                status, answered = parse_head(await reader.readuntil(b"\r\n\r\n"))
+                status, headers = parse_response_headers(await reader.readuntil(b"\r\n\r\n"))
                 if status >= 200 or status == 101:
                     break
     except BaseException as error:
@@ -276,15 +282,15 @@ async def exchange(
         if isinstance(error, TimeoutError):
             raise HttpFailure("timed out waiting for a response") from None
         if isinstance(error, asyncio.IncompleteReadError) and not error.partial:
-            raise NoAnswer("EOF") from None
+            raise NoResponse("EOF") from None
         if isinstance(error, asyncio.IncompleteReadError | asyncio.LimitOverrunError | ValueError):
             raise HttpFailure("the response is not valid HTTP") from None
         if isinstance(error, ConnectionError):
-            raise NoAnswer(message_of(error)) from None
+            raise NoResponse(describe_error(error)) from None
         if isinstance(error, OSError) and not isinstance(error, HttpFailure):
-            raise HttpFailure(message_of(error)) from None
+            raise HttpFailure(describe_error(error)) from None
         raise
-    return Response(status, answered, connection, keep, bodyless=bodyless, sending=sending)
+    return Response(status, headers, connection, release, bodyless=bodyless, sending=sending)
 
 
 async def send(target: Target, method: str, path: str, headers: HeaderList = ()) -> Response:
@@ -292,11 +298,11 @@ async def send(target: Target, method: str, path: str, headers: HeaderList = ())
 
     `path` includes the query and is sent unchanged. Names in `headers` may repeat.
     """
-    head = request_head(target, method, path, headers)
-    return await exchange(await connect(target), head, bodyless=method == "HEAD")
+    head = encode_request_headers(target, method, path, headers)
+    return await send_request(await connect(target), head, bodyless=method == "HEAD")
 
 
-def parse_head(head: bytes) -> tuple[int, HeaderList]:
+def parse_response_headers(head: bytes) -> tuple[int, HeaderList]:
     """Parse a response's status code and headers, lowercasing the names. Raises ValueError if they are malformed."""
     first, *lines = head.decode("latin-1").rstrip("\r\n").split("\r\n")
     version, status, *_ = [*first.split(" ", 2), ""]
@@ -311,7 +317,7 @@ def parse_head(head: bytes) -> tuple[int, HeaderList]:
     return int(status), headers
 
 
-def head(status: int, reason: str, headers: Mapping[str, str]) -> bytes:
+def encode_response_headers(status: int, reason: str, headers: Mapping[str, str]) -> bytes:
     """Encode a response's status line and headers, for a connection taken over from the HTTP server."""
     lines = [f"HTTP/1.1 {status} {reason}", *(f"{name}: {value}" for name, value in headers.items())]
     return ("\r\n".join(lines) + "\r\n\r\n").encode()

@@ -21,7 +21,7 @@ class Pipe(Protocol):
     async def write(self, data: bytes) -> None:
         """Write data and wait until there is room for more. Raises OSError if the connection fails."""
 
-    async def end(self) -> None:
+    async def close_write(self) -> None:
         """Close the write side, or the whole pipe if the transport does not support half-close."""
 
     def close(self) -> None:
@@ -31,12 +31,12 @@ class Pipe(Protocol):
 class StreamPipe:
     """A pipe over asyncio streams. `first` holds bytes that were already read, which `read` returns first."""
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, first: bytes = b"") -> None:
-        self._reader, self._writer, self._first = reader, writer, first
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, buffered: bytes = b"") -> None:
+        self._reader, self._writer, self._buffered = reader, writer, buffered
 
     async def read(self) -> bytes:
-        if self._first:
-            data, self._first = self._first, b""
+        if self._buffered:
+            data, self._buffered = self._buffered, b""
             return data
         return await self._reader.read(CHUNK_BYTES)
 
@@ -44,7 +44,7 @@ class StreamPipe:
         self._writer.write(data)
         await self._writer.drain()
 
-    async def end(self) -> None:
+    async def close_write(self) -> None:
         await self._writer.drain()
         if self._writer.can_write_eof():
             self._writer.write_eof()
@@ -59,13 +59,13 @@ class StreamPipe:
         return self._writer
 
 
-def take_over(transport: asyncio.Transport, previous: asyncio.BaseProtocol) -> StreamPipe:
+def hijack_connection(transport: asyncio.Transport, previous: asyncio.BaseProtocol) -> StreamPipe:
     """Take over a connection that an HTTP server accepted, and return it as a raw stream.
 
     `previous`, the server's own protocol object, is still notified when the connection closes.
     """
     reader = asyncio.StreamReader(limit=CHUNK_BYTES)
-    protocol = _Handover(reader, previous)
+    protocol = _HijackedProtocol(reader, previous)
     protocol.connection_made(transport)
     transport.set_protocol(protocol)
     transport.resume_reading()
@@ -73,7 +73,7 @@ def take_over(transport: asyncio.Transport, previous: asyncio.BaseProtocol) -> S
     return StreamPipe(reader, writer)
 
 
-class _Handover(asyncio.StreamReaderProtocol):
+class _HijackedProtocol(asyncio.StreamReaderProtocol):
     def __init__(self, reader: asyncio.StreamReader, previous: asyncio.BaseProtocol) -> None:
         super().__init__(reader)
         self._previous = previous
@@ -90,7 +90,7 @@ async def relay(one: Pipe, two: Pipe) -> None:
         with contextlib.suppress(OSError):
             while data := await source.read():
                 await target.write(data)
-            await target.end()
+            await target.close_write()
 
     tasks = [background.spawn(forward(one, two), "stream relay"), background.spawn(forward(two, one), "stream relay")]
     try:

@@ -13,26 +13,38 @@ from urllib.parse import urlencode
 
 import orjson
 
-from argosy.objects.booleans import FALSE, TRUE
+from argosy.objects.booleans import FALSE_STRINGS, TRUE_STRINGS
 from argosy.objects.types import JsonObject
 
-STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
+STDIN, STDOUT, STDERR, ERROR_CHANNEL, RESIZE_CHANNEL, CLOSE_CHANNEL = 0, 1, 2, 3, 4, 255
 """The channel numbers of the WebSocket protocols. A CLOSE message (v5) carries the number of the channel to close."""
 
-V1, V2, V3 = "channel.k8s.io", "v2.channel.k8s.io", "v3.channel.k8s.io"
-V4, V5 = "v4.channel.k8s.io", "v5.channel.k8s.io"
-WEBSOCKET_PROTOCOLS: Final = (V5, V4, V1, "v4.base64.channel.k8s.io", "base64.channel.k8s.io")
+PROTOCOL_V1, PROTOCOL_V2, PROTOCOL_V3 = "channel.k8s.io", "v2.channel.k8s.io", "v3.channel.k8s.io"
+PROTOCOL_V4, PROTOCOL_V5 = "v4.channel.k8s.io", "v5.channel.k8s.io"
+WEBSOCKET_PROTOCOLS: Final = (
+    PROTOCOL_V5,
+    PROTOCOL_V4,
+    PROTOCOL_V1,
+    "v4.base64.channel.k8s.io",
+    "base64.channel.k8s.io",
+)
 LOG_PROTOCOLS: Final = ("binary.k8s.io", "base64.binary.k8s.io")
 """The WebSocket subprotocols for streaming logs."""
-SPDY_PROTOCOLS: Final = (V4, V3, V2, V1)
-PORT_FORWARD: Final = "portforward.k8s.io"
-PORT_FORWARD_TUNNEL: Final = "SPDY/3.1+portforward.k8s.io"
-STREAM_VERSION: Final = "X-Stream-Protocol-Version"
+SPDY_PROTOCOLS: Final = (PROTOCOL_V4, PROTOCOL_V3, PROTOCOL_V2, PROTOCOL_V1)
+PORT_FORWARD_PROTOCOL: Final = "portforward.k8s.io"
+PORT_FORWARD_TUNNEL_PROTOCOL: Final = "SPDY/3.1+portforward.k8s.io"
+PROTOCOL_VERSION_HEADER: Final = "X-Stream-Protocol-Version"
 
-STREAM_NAMES: Final = {STDIN: "stdin", STDOUT: "stdout", STDERR: "stderr", ERROR: "error", RESIZE: "resize"}
+STREAM_NAMES: Final = {
+    STDIN: "stdin",
+    STDOUT: "stdout",
+    STDERR: "stderr",
+    ERROR_CHANNEL: "error",
+    RESIZE_CHANNEL: "resize",
+}
 """The `streamtype` header of each channel's SPDY stream."""
 EXIT_CODE_CAUSE: Final = "ExitCode"
-NON_ZERO_EXIT: Final = "NonZeroExitCode"
+NON_ZERO_EXIT_REASON: Final = "NonZeroExitCode"
 
 
 @dataclass(frozen=True)
@@ -48,33 +60,35 @@ class ExecOptions:
 
     def channels(self) -> tuple[int, ...]:
         """Return the channels in use, in the order in which their streams are opened."""
-        result = [ERROR]
+        result = [ERROR_CHANNEL]
         result += [STDIN] if self.stdin else []
         result += [STDOUT] if self.stdout else []
         result += [STDERR] if self.stderr and not self.tty else []
-        result += [RESIZE] if self.tty else []
+        result += [RESIZE_CHANNEL] if self.tty else []
         return tuple(result)
 
-    def query(self, *, numbers: bool = False) -> str:
-        """Encode the query string for the API server (`stdin=true`) or, with `numbers`, the kubelet (`input=1`)."""
+    def to_query(self, *, for_kubelet: bool = False) -> str:
+        """Encode the query string for the API server (`stdin=true`) or, with `for_kubelet`, the kubelet
+        (`input=1`).
+        """
         pairs = [("command", word) for word in self.command]
-        names = ("input", "output", "error") if numbers else ("stdin", "stdout", "stderr")
+        names = ("input", "output", "error") if for_kubelet else ("stdin", "stdout", "stderr")
         wanted = (self.stdin, self.stdout, self.stderr)
-        yes = "1" if numbers else "true"
+        yes = "1" if for_kubelet else "true"
         pairs += [(name, yes) for name, on in zip(names, wanted, strict=True) if on]
         pairs += [("tty", yes)] if self.tty else []
         return urlencode(pairs)
 
 
-def options(values: Mapping[str, Sequence[str]]) -> ExecOptions:
+def parse_exec_options(values: Mapping[str, Sequence[str]]) -> ExecOptions:
     """Parse the options from an API server request's query. Raises ValueError if a boolean is invalid."""
     return ExecOptions(
         container=_last(values, "container"),
         command=tuple(values.get("command", ())),
-        stdin=flag(values, "stdin"),
-        stdout=flag(values, "stdout"),
-        stderr=flag(values, "stderr"),
-        tty=flag(values, "tty"),
+        stdin=parse_bool_param(values, "stdin"),
+        stdout=parse_bool_param(values, "stdout"),
+        stderr=parse_bool_param(values, "stderr"),
+        tty=parse_bool_param(values, "tty"),
     )
 
 
@@ -83,7 +97,7 @@ def _last(values: Mapping[str, Sequence[str]], name: str) -> str:
     return found[-1]
 
 
-def flag(values: Mapping[str, Sequence[str]], name: str) -> bool:
+def parse_bool_param(values: Mapping[str, Sequence[str]], name: str) -> bool:
     """Parse a boolean query parameter like Go's strconv.ParseBool, except that absent is false and empty is true.
 
     Raises ValueError if the value is not a boolean.
@@ -91,42 +105,42 @@ def flag(values: Mapping[str, Sequence[str]], name: str) -> bool:
     if name not in values:
         return False
     text = _last(values, name)
-    if text in ("", *TRUE):
+    if text in ("", *TRUE_STRINGS):
         return True
-    if text in FALSE:
+    if text in FALSE_STRINGS:
         return False
     raise ValueError(f'{name}: "{text}" is not true or false')
 
 
-def choose(offered: Sequence[str], supported: Sequence[str]) -> str:
+def negotiate_protocol(offered: Sequence[str], supported: Sequence[str]) -> str:
     """Return the first offered protocol that is supported, or an empty string."""
     return next((name for name in offered if name in supported), "")
 
 
-def split_offers(values: Sequence[str]) -> list[str]:
+def split_protocols(values: Sequence[str]) -> list[str]:
     """Split comma-separated header values into a list of protocol names."""
     return [name.strip() for value in values for name in value.split(",") if name.strip()]
 
 
-def success() -> JsonObject:
+def success_status() -> JsonObject:
     return {"metadata": {}, "status": "Success"}
 
 
 def exit_status(code: int, message: str = "") -> JsonObject:
     """Return the Status object that reports a command's exit code."""
     if code == 0:
-        return success()
+        return success_status()
     text = message or f"command terminated with non-zero exit code: exit status {code}"
     return {
         "metadata": {},
         "status": "Failure",
         "message": text,
-        "reason": NON_ZERO_EXIT,
+        "reason": NON_ZERO_EXIT_REASON,
         "details": {"causes": [{"reason": EXIT_CODE_CAUSE, "message": str(code)}]},
     }
 
 
-def failure(message: str) -> JsonObject:
+def failure_status(message: str) -> JsonObject:
     """Return the Status object for a command that could not run to completion."""
     return {
         "metadata": {},
@@ -138,24 +152,24 @@ def failure(message: str) -> JsonObject:
     }
 
 
-def status_from(data: bytes) -> JsonObject:
+def parse_status(data: bytes) -> JsonObject:
     """Parse an error stream into a Status. It holds a Status (v4, v5), text (v1 to v3), or nothing on success."""
     if not data:
-        return success()
+        return success_status()
     try:
         found: Any = orjson.loads(data)
     except orjson.JSONDecodeError:
         found = None
     if isinstance(found, dict) and "status" in found:
         return found
-    return failure(data.decode("utf-8", "replace"))
+    return failure_status(data.decode("utf-8", "replace"))
 
 
 def exit_code(status: JsonObject) -> int | None:
     """Return the command's exit code from a Status, or None if the command did not exit by itself."""
     if status.get("status") == "Success":
         return 0
-    if status.get("reason") == NON_ZERO_EXIT:
+    if status.get("reason") == NON_ZERO_EXIT_REASON:
         for cause in (status.get("details") or {}).get("causes") or ():
             if cause.get("reason") == EXIT_CODE_CAUSE:
                 try:

@@ -15,31 +15,32 @@ import contextlib
 from collections import deque
 from typing import Final
 
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.streaming import spdy
 from argosy.streaming.pipe import Pipe
 from argosy.tasks import background
 
 BUFFER_BYTES: Final = 256 << 10
 MAX_STREAMS: Final = 1024
-MAX_UNACCEPTED: Final = 64
-WRITE_BYTES: Final = 32 << 10
+MAX_PENDING_STREAMS: Final = 64
+MAX_WRITE_BYTES: Final = 32 << 10
 """Larger writes are split into frames of this size, so that one stream cannot starve the others."""
 REPLY_TIMEOUT_S: Final = 30.0
 
 
-class Closed(ConnectionError):
+class StreamClosed(ConnectionError):
     """The session or the stream is closed."""
 
 
 class Stream:
     """One SPDY stream.
 
-    `read` returns empty bytes once the peer has finished or reset the stream, and raises Closed if the connection was
-    lost. A reset counts as EOF because Kubernetes' servers reset every stream after sending all their data.
+    `read` returns empty bytes once the peer has finished or reset the stream, and raises StreamClosed if the
+    connection was lost. A reset counts as EOF because Kubernetes' servers reset every stream after sending all their
+    data.
     """
 
-    def __init__(self, session: Session, number: int, headers: spdy.Headers) -> None:
+    def __init__(self, session: SpdySession, number: int, headers: spdy.Headers) -> None:
         self.number = number
         self.headers = headers
         """The headers that the stream was opened with."""
@@ -47,20 +48,20 @@ class Stream:
         self._chunks: deque[bytes] = deque()
         self._unread_bytes = 0
         self._changed = asyncio.Event()
-        self._room = asyncio.Event()
-        self._room.set()
+        self._has_space = asyncio.Event()
+        self._has_space.set()
         self._finished = False
         self._reset = False
         self.replied = asyncio.Event()
         self.accepted = False
         """Whether the peer accepted the stream."""
-        self.ended = False
+        self.write_closed = False
         """Whether this side has finished writing."""
 
     async def read(self) -> bytes:
         while not self._chunks:
             if self._reset:
-                raise Closed(f"stream {self.number} was reset")
+                raise StreamClosed(f"stream {self.number} was reset")
             if self._finished:
                 return b""
             self._changed.clear()
@@ -68,11 +69,12 @@ class Stream:
         chunk = self._chunks.popleft()
         self._unread_bytes -= len(chunk)
         if self._unread_bytes < BUFFER_BYTES:
-            self._room.set()
+            self._has_space.set()
         return chunk
 
     async def read_all(self, limit_bytes: int) -> bytes:
-        """Read until EOF, discarding data beyond the limit. Raises Closed if the stream is reset before any data.
+        """Read until EOF, discarding data beyond the limit. Raises StreamClosed if the stream is reset before any
+        data.
 
         A later reset is not an error: upstream's servers end a connection by resetting all its streams, and the data
         received before that is complete.
@@ -84,36 +86,36 @@ class Stream:
                 if size < limit_bytes:
                     parts.append(data[: limit_bytes - size])
                     size += len(parts[-1])
-        except Closed:
+        except StreamClosed:
             if not parts:
                 raise
         return b"".join(parts)
 
     async def write(self, data: bytes) -> None:
-        """Write data to the stream. Raises Closed if the stream or the session is closed."""
-        for start in range(0, len(data), WRITE_BYTES):
-            if self._reset or self.ended:
-                raise Closed(f"stream {self.number} is closed")
-            await self._session.send(spdy.Data(self.number, data[start : start + WRITE_BYTES]))
+        """Write data to the stream. Raises StreamClosed if the stream or the session is closed."""
+        for start in range(0, len(data), MAX_WRITE_BYTES):
+            if self._reset or self.write_closed:
+                raise StreamClosed(f"stream {self.number} is closed")
+            await self._session.send(spdy.DataFrame(self.number, data[start : start + MAX_WRITE_BYTES]))
 
-    async def end(self) -> None:
+    async def close_write(self) -> None:
         """Close this side for writing. The peer can still write."""
-        if not self.ended and not self._reset:
-            self.ended = True
-            await self._session.send(spdy.Data(self.number, b"", fin=True))
-            self._session.forget_if_over(self)
+        if not self.write_closed and not self._reset:
+            self.write_closed = True
+            await self._session.send(spdy.DataFrame(self.number, b"", fin=True))
+            self._session.remove_if_complete(self)
 
     async def reset(self) -> None:
-        if not self._reset and not (self._finished and self.ended):
-            self.lose()
-            await self._session.send(spdy.Reset(self.number))
-        self._session.forget(self)
+        if not self._reset and not (self._finished and self.write_closed):
+            self.mark_lost()
+            await self._session.send(spdy.RstStream(self.number))
+        self._session.remove_stream(self)
 
     def close(self) -> None:
         """Discard unread data without blocking, and reset the stream in the background if it is still open."""
         self._chunks.clear()
         self._unread_bytes = 0
-        self._session.reset_later(self)
+        self._session.reset_in_background(self)
 
     async def receive(self, data: bytes, fin: bool) -> None:
         """Buffer data that the session received for this stream, and block while the buffer is full."""
@@ -126,38 +128,38 @@ class Stream:
             self._finished = True
         self._changed.set()
         if self._unread_bytes >= BUFFER_BYTES:
-            self._room.clear()
-            await self._room.wait()
+            self._has_space.clear()
+            await self._has_space.wait()
 
-    def lose(self) -> None:
+    def mark_lost(self) -> None:
         """Mark the stream as lost, because this side reset it or the connection dropped."""
-        self._reset = not (self._finished and self.ended)
+        self._reset = not (self._finished and self.write_closed)
         self._changed.set()
-        self._room.set()
+        self._has_space.set()
         self.replied.set()
 
-    def cancelled(self) -> None:
+    def handle_peer_reset(self) -> None:
         """Handle a reset from the peer, which ends the stream in both directions."""
-        self.ended = True
-        self.finish()
+        self.write_closed = True
+        self.mark_eof()
 
-    def finish(self) -> None:
+    def mark_eof(self) -> None:
         """Handle an orderly end of the connection: `read` returns the buffered data and then EOF."""
         self._finished = True
         self._changed.set()
-        self._room.set()
+        self._has_space.set()
         self.replied.set()
 
     @property
-    def lost(self) -> bool:
+    def is_lost(self) -> bool:
         return self._reset
 
     @property
-    def over(self) -> bool:
-        return self._finished and self.ended
+    def is_complete(self) -> bool:
+        return self._finished and self.write_closed
 
 
-class Session:
+class SpdySession:
     """A SPDY session. Nothing is received unless `run` is running."""
 
     def __init__(self, pipe: Pipe, *, client: bool) -> None:
@@ -167,7 +169,7 @@ class Session:
         self._remote_parity = 0 if client else 1
         self._last_remote = 0
         self._streams: dict[int, Stream] = {}
-        self._incoming: asyncio.Queue[Stream | None] = asyncio.Queue(MAX_UNACCEPTED + 1)
+        self._incoming: asyncio.Queue[Stream | None] = asyncio.Queue(MAX_PENDING_STREAMS + 1)
         self._writing = asyncio.Lock()
         self._resets: set[asyncio.Task[None]] = set()
         self.closed = asyncio.Event()
@@ -195,9 +197,9 @@ class Session:
         self._pipe.close()
         for stream in list(self._streams.values()):
             if orderly:
-                stream.finish()
+                stream.mark_eof()
             else:
-                stream.lose()
+                stream.mark_lost()
         self._streams.clear()
         with contextlib.suppress(asyncio.QueueFull):
             self._incoming.put_nowait(None)
@@ -207,42 +209,42 @@ class Session:
     async def _handle(self, frame: spdy.Frame) -> None:
         match frame:
             case spdy.SynStream():
-                await self._opened(frame)
+                await self._handle_syn_stream(frame)
             case spdy.SynReply(stream=number, fin=fin):
                 stream = self._streams.get(number)
                 if stream is not None:
                     stream.accepted = True
                     stream.replied.set()
-                    await self._received(stream, b"", fin)
-            case spdy.Data(stream=number, data=data, fin=fin):
+                    await self._deliver(stream, b"", fin)
+            case spdy.DataFrame(stream=number, data=data, fin=fin):
                 stream = self._streams.get(number)
                 if stream is not None:
-                    await self._received(stream, data, fin)
-            case spdy.MoreHeaders(stream=number, fin=fin):
+                    await self._deliver(stream, data, fin)
+            case spdy.HeadersFrame(stream=number, fin=fin):
                 stream = self._streams.get(number)
                 if stream is not None:
-                    await self._received(stream, b"", fin)
-            case spdy.Reset(stream=number):
+                    await self._deliver(stream, b"", fin)
+            case spdy.RstStream(stream=number):
                 stream = self._streams.pop(number, None)
                 if stream is not None:
-                    stream.cancelled()
+                    stream.handle_peer_reset()
             case spdy.Ping(id=number):
                 if number % 2 != self._next % 2:
                     await self.send(frame)
             case _:
                 pass
 
-    async def _received(self, stream: Stream, data: bytes, fin: bool) -> None:
+    async def _deliver(self, stream: Stream, data: bytes, fin: bool) -> None:
         await stream.receive(data, fin)
-        self.forget_if_over(stream)
+        self.remove_if_complete(stream)
 
-    async def _opened(self, frame: spdy.SynStream) -> None:
+    async def _handle_syn_stream(self, frame: spdy.SynStream) -> None:
         number = frame.stream
         if number % 2 != self._remote_parity or number <= self._last_remote:
             raise spdy.SpdyError(f"stream {number} out of order")
         self._last_remote = number
-        if len(self._streams) >= MAX_STREAMS or self._incoming.qsize() >= MAX_UNACCEPTED:
-            await self.send(spdy.Reset(number, spdy.REFUSED_STREAM))
+        if len(self._streams) >= MAX_STREAMS or self._incoming.qsize() >= MAX_PENDING_STREAMS:
+            await self.send(spdy.RstStream(number, spdy.REFUSED_STREAM))
             return
         stream = self._streams[number] = Stream(self, number, frame.headers)
         await self.send(spdy.SynReply(number))
@@ -258,9 +260,9 @@ class Session:
         return stream
 
     async def open(self, headers: spdy.Headers) -> Stream:
-        """Open a stream and wait for the reply. Raises Closed on refusal, timeout or a closed session."""
+        """Open a stream and wait for the reply. Raises StreamClosed on refusal, timeout or a closed session."""
         if self.closed.is_set():
-            raise Closed("the session is closed")
+            raise StreamClosed("the session is closed")
         number, self._next = self._next, self._next + 2
         stream = self._streams[number] = Stream(self, number, headers)
         await self.send(spdy.SynStream(number, headers))
@@ -268,34 +270,34 @@ class Session:
             async with asyncio.timeout(REPLY_TIMEOUT_S):
                 await stream.replied.wait()
         except TimeoutError:
-            raise Closed(f"no reply to stream {number}") from None
+            raise StreamClosed(f"no reply to stream {number}") from None
         if not stream.accepted:
-            raise Closed(f"stream {number} was refused")
+            raise StreamClosed(f"stream {number} was refused")
         return stream
 
     async def send(self, frame: spdy.Frame) -> None:
-        """Send one frame. Raises Closed if the session is closed or the write fails."""
+        """Send one frame. Raises StreamClosed if the session is closed or the write fails."""
         if self.closed.is_set():
-            raise Closed("the session is closed")
+            raise StreamClosed("the session is closed")
         async with self._writing:
             try:
                 await self._pipe.write(self._codec.encode(frame))
             except OSError as error:
-                raise Closed(message_of(error)) from None
+                raise StreamClosed(describe_error(error)) from None
 
-    def forget(self, stream: Stream) -> None:
+    def remove_stream(self, stream: Stream) -> None:
         self._streams.pop(stream.number, None)
 
-    def forget_if_over(self, stream: Stream) -> None:
-        if stream.over:
-            self.forget(stream)
+    def remove_if_complete(self, stream: Stream) -> None:
+        if stream.is_complete:
+            self.remove_stream(stream)
 
-    def reset_later(self, stream: Stream) -> None:
-        if self.closed.is_set() or stream.lost or stream.over:
+    def reset_in_background(self, stream: Stream) -> None:
+        if self.closed.is_set() or stream.is_lost or stream.is_complete:
             return
 
         async def body() -> None:
-            with contextlib.suppress(Closed):
+            with contextlib.suppress(StreamClosed):
                 await stream.reset()
 
         task = background.spawn(body(), "stream reset")
@@ -305,6 +307,6 @@ class Session:
     async def close(self) -> None:
         """Send GOAWAY and close the connection."""
         if not self.closed.is_set():
-            with contextlib.suppress(Closed):
+            with contextlib.suppress(StreamClosed):
                 await self.send(spdy.GoAway(self._last_remote))
         self._pipe.close()

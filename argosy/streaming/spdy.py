@@ -37,7 +37,7 @@ _TAIL: Final = (
     b"chunked,text/html,image/png,image/jpg,image/gif,application/xml,application/xhtml+xml,text/plain,"
     b"text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf-8charset=iso-8859-1,utf-,*,enq=0."
 )
-DICTIONARY: Final = (
+HEADER_DICTIONARY: Final = (
     b"".join(len(word).to_bytes(4, "big") + word.replace("_", " ").encode() for word in _WORDS) + _TAIL
 )
 """The preset zlib dictionary that both sides use for header compression."""
@@ -74,7 +74,7 @@ class SynReply:
 
 
 @dataclass(frozen=True)
-class Reset:
+class RstStream:
     stream: int
     reason: int = CANCEL
 
@@ -96,7 +96,7 @@ class GoAway:
 
 
 @dataclass(frozen=True)
-class MoreHeaders:
+class HeadersFrame:
     stream: int
     headers: Headers = field(default_factory=dict)
     fin: bool = False
@@ -111,13 +111,13 @@ class WindowUpdate:
 
 
 @dataclass(frozen=True)
-class Data:
+class DataFrame:
     stream: int
     data: bytes = b""
     fin: bool = False
 
 
-Frame = SynStream | SynReply | Reset | Settings | Ping | GoAway | MoreHeaders | WindowUpdate | Data
+Frame = SynStream | SynReply | RstStream | Settings | Ping | GoAway | HeadersFrame | WindowUpdate | DataFrame
 
 
 class Codec:
@@ -125,8 +125,8 @@ class Codec:
 
     def __init__(self) -> None:
         self._buffer = bytearray()
-        self._compress = zlib.compressobj(zlib.Z_BEST_COMPRESSION, zdict=DICTIONARY)
-        self._decompress = zlib.decompressobj(zdict=DICTIONARY)
+        self._compress = zlib.compressobj(zlib.Z_BEST_COMPRESSION, zdict=HEADER_DICTIONARY)
+        self._decompress = zlib.decompressobj(zdict=HEADER_DICTIONARY)
 
     def feed(self, data: bytes) -> Iterator[Frame]:
         """Buffer received bytes and yield the frames that are now complete. Raises SpdyError for invalid input."""
@@ -145,16 +145,16 @@ class Codec:
             if not control:
                 if not first:
                     raise SpdyError("data frame on stream 0")
-                yield Data(first, body, bool(flags & FLAG_FIN))
+                yield DataFrame(first, body, bool(flags & FLAG_FIN))
                 continue
             version, kind = (first >> 16) & 0x7FFF, first & 0xFFFF
             if version != 3:
                 raise SpdyError(f"unsupported SPDY version {version}")
-            frame = self._control(kind, flags, body)
+            frame = self._decode_control(kind, flags, body)
             if frame is not None:
                 yield frame
 
-    def _control(self, kind: int, flags: int, body: bytes) -> Frame | None:
+    def _decode_control(self, kind: int, flags: int, body: bytes) -> Frame | None:
         """Decode a control frame. Return None for an unknown type, which SPDY requires to be skipped."""
         fin = bool(flags & FLAG_FIN)
         try:
@@ -162,12 +162,12 @@ class Codec:
                 case 1:
                     stream, _, priority = struct.unpack_from(">IIB", body)
                     uni = bool(flags & FLAG_UNIDIRECTIONAL)
-                    return SynStream(_id(stream), self._headers(body[10:]), fin, uni, priority >> 5)
+                    return SynStream(_id(stream), self._decode_headers(body[10:]), fin, uni, priority >> 5)
                 case 2:
-                    return SynReply(_id(*struct.unpack_from(">I", body)), self._headers(body[4:]), fin)
+                    return SynReply(_id(*struct.unpack_from(">I", body)), self._decode_headers(body[4:]), fin)
                 case 3:
                     stream, reason = struct.unpack(">II", body)
-                    return Reset(_id(stream), reason)
+                    return RstStream(_id(stream), reason)
                 case 4:
                     return Settings()
                 case 6:
@@ -177,7 +177,7 @@ class Codec:
                     last, reason = struct.unpack(">II", body)
                     return GoAway(last & 0x7FFFFFFF, reason)
                 case 8:
-                    return MoreHeaders(_id(*struct.unpack_from(">I", body)), self._headers(body[4:]), fin)
+                    return HeadersFrame(_id(*struct.unpack_from(">I", body)), self._decode_headers(body[4:]), fin)
                 case 9:
                     stream, delta = struct.unpack(">II", body)
                     return WindowUpdate(stream & 0x7FFFFFFF, delta & 0x7FFFFFFF)
@@ -185,7 +185,7 @@ class Codec:
             raise SpdyError(f"control frame {kind} of {len(body)} bytes is too short or too long") from None
         return None
 
-    def _headers(self, block: bytes) -> dict[str, str]:
+    def _decode_headers(self, block: bytes) -> dict[str, str]:
         try:
             plain = self._decompress.decompress(block, MAX_HEADER_BYTES + 1)
         except zlib.error as error:
@@ -204,19 +204,19 @@ class Codec:
 
     def encode(self, frame: Frame) -> bytes:
         match frame:
-            case Data(stream, data, fin):
+            case DataFrame(stream, data, fin):
                 if len(data) > MAX_DATA_BYTES:
                     raise ValueError(f"data frame of {len(data)} bytes is too large")
                 return struct.pack(">II", stream, fin << 24 | len(data)) + data
             case SynStream(stream, headers, fin, unidirectional, priority):
                 flags = FLAG_FIN * fin | FLAG_UNIDIRECTIONAL * unidirectional
                 head = struct.pack(">IIBB", stream, 0, priority << 5, 0)
-                return _pack(SYN_STREAM, flags, head + self._block(headers))
+                return _pack(SYN_STREAM, flags, head + self._encode_headers(headers))
             case SynReply(stream, headers, fin):
-                return _pack(SYN_REPLY, fin, struct.pack(">I", stream) + self._block(headers))
-            case MoreHeaders(stream, headers, fin):
-                return _pack(HEADERS, fin, struct.pack(">I", stream) + self._block(headers))
-            case Reset(stream, reason):
+                return _pack(SYN_REPLY, fin, struct.pack(">I", stream) + self._encode_headers(headers))
+            case HeadersFrame(stream, headers, fin):
+                return _pack(HEADERS, fin, struct.pack(">I", stream) + self._encode_headers(headers))
+            case RstStream(stream, reason):
                 return _pack(RST_STREAM, 0, struct.pack(">II", stream, reason))
             case Ping(number):
                 return _pack(PING, 0, struct.pack(">I", number))
@@ -227,7 +227,7 @@ class Codec:
             case Settings():
                 return _pack(SETTINGS, 0, struct.pack(">I", 0))
 
-    def _block(self, headers: Headers) -> bytes:
+    def _encode_headers(self, headers: Headers) -> bytes:
         parts = [struct.pack(">I", len(headers))]
         for name, value in headers.items():
             for text in (name.lower(), value):

@@ -4,8 +4,8 @@ asyncio reports a task's exception only when the task is garbage collected, whic
 So every task that nobody awaits starts here, in one of three ways:
 
 - `spawn`, for a job that others can do without: its failure is logged.
-- `keep_running`, for a loop that can simply start over: its failure is logged, and it restarts after a backoff.
-- `essential`, for a task that its component cannot work without: its failure is logged and ends the enclosing
+- `spawn_restarting`, for a loop that can simply start over: its failure is logged, and it restarts after a backoff.
+- `spawn_essential`, for a task that its component cannot work without: its failure is logged and ends the enclosing
   `@owner` function. That ends the process, which the supervisor then restarts with a clean state.
 
 Nothing here uses randomness or the wall clock, so the simulator stays deterministic.
@@ -21,11 +21,11 @@ from dataclasses import dataclass
 from typing import Any, Final, ParamSpec, TypeVar
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 
 FIRST_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0
-STEADY_S: Final = 60.0
+BACKOFF_RESET_S: Final = 60.0
 """A loop that ran this long before it failed restarts with the shortest backoff."""
 
 P = ParamSpec("P")
@@ -56,7 +56,7 @@ def spawn(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
     return task
 
 
-def essential(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
+def spawn_essential(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
     """Start a task whose failure is logged and cancels the enclosing `owner` function, which stops the component.
     The task may return or be cancelled without harm.
     """
@@ -65,12 +65,12 @@ def essential(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
     return task
 
 
-def keep_running(loop: Callable[[], Awaitable[object]], name: str) -> asyncio.Task[None]:
+def spawn_restarting(loop: Callable[[], Awaitable[object]], name: str) -> asyncio.Task[None]:
     """Start a task that runs `loop()` until it returns, and restarts it after each failure."""
-    return spawn(restarting(loop, name), name)
+    return spawn(run_with_restarts(loop, name), name)
 
 
-async def restarting(loop: Callable[[], Awaitable[object]], name: str) -> None:
+async def run_with_restarts(loop: Callable[[], Awaitable[object]], name: str) -> None:
     """Run `loop()` until it returns. Log each failure and start over after a bounded backoff."""
     now, backoff_s = asyncio.get_running_loop().time, FIRST_BACKOFF_S
     while True:
@@ -80,9 +80,9 @@ async def restarting(loop: Callable[[], Awaitable[object]], name: str) -> None:
         except Exception as error:
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 raise  # It failed while it cleaned up, and whoever cancelled it is waiting for its end.
-            if now() - started_s >= STEADY_S:
+            if now() - started_s >= BACKOFF_RESET_S:
                 backoff_s = FIRST_BACKOFF_S
-            log.failure("background task failed and will restart", error, task=name, backoff_s=backoff_s)
+            log.error_with_traceback("background task failed and will restart", error, task=name, backoff_s=backoff_s)
         else:
             return
         await asyncio.sleep(backoff_s)
@@ -99,13 +99,13 @@ def essential_callback(callback: Callable[P, None]) -> Callable[P, None]:
         try:
             callback(*args, **kwargs)
         except Exception as error:
-            log.failure("timer failed", error, timer=callback.__qualname__)
+            log.error_with_traceback("timer failed", error, timer=callback.__qualname__)
             _end_owner(callback.__qualname__, error)
 
     return call
 
 
-def owner(run: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+def owns_essential_tasks(run: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Make a component's main function the owner of all essential tasks that start while it runs.
 
     When one of them fails, the function is cancelled, so that it cleans up, and then raises EssentialTaskFailed.
@@ -115,19 +115,19 @@ def owner(run: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
         task = asyncio.current_task()
         assert task is not None
-        own = _Owner(task, _running_owner())
-        _owner.set(own)
+        scope = _Owner(task, _running_owner())
+        _owner.set(scope)
         try:
             result = await run(*args, **kwargs)
         except asyncio.CancelledError:
-            if own.failure is None or task.cancelling() > 1:  # Somebody else cancelled it, too.
+            if scope.failure is None or task.cancelling() > 1:  # Somebody else cancelled it, too.
                 raise
         finally:
-            own.task = None
-            if own.failure is not None:
+            scope.task = None
+            if scope.failure is not None:
                 task.uncancel()
-        if own.failure is not None:
-            raise own.failure
+        if scope.failure is not None:
+            raise scope.failure
         return result
 
     return call
@@ -135,7 +135,7 @@ def owner(run: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any
 
 def _log_failure(task: asyncio.Task[Any]) -> None:
     if not task.cancelled() and (error := task.exception()) is not None:
-        log.failure("background task failed", error, task=task.get_name())
+        log.error_with_traceback("background task failed", error, task=task.get_name())
 
 
 def _end_owner_on_failure(task: asyncio.Task[Any]) -> None:
@@ -145,15 +145,15 @@ def _end_owner_on_failure(task: asyncio.Task[Any]) -> None:
 
 
 def _running_owner() -> _Owner | None:
-    own = _owner.get()
-    while own is not None and own.task is None:
-        own = own.parent
-    return own
+    scope = _owner.get()
+    while scope is not None and scope.task is None:
+        scope = scope.parent
+    return scope
 
 
 def _end_owner(name: str, error: BaseException) -> None:
-    own = _running_owner()
-    if own is not None and own.task is not None and own.failure is None:
-        own.failure = EssentialTaskFailed(f"the essential task {name!r} failed: {message_of(error)}")
-        own.failure.__cause__ = error
-        own.task.cancel()
+    scope = _running_owner()
+    if scope is not None and scope.task is not None and scope.failure is None:
+        scope.failure = EssentialTaskFailed(f"the essential task {name!r} failed: {describe_error(error)}")
+        scope.failure.__cause__ = error
+        scope.task.cancel()

@@ -45,7 +45,7 @@ __all__ = [
     "run",
 ]
 
-_lazy_names.install(
+_lazy_names.install_lazy_attributes(
     __name__,
     {
         "Cluster": "argosy.testing.clusters",

@@ -32,7 +32,7 @@ class BlockingClient:
 
     def run(self, work: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
         """Run `work` with the client and return its result. Raises ApiError 503 if the cluster is unreachable."""
-        waiting = asyncio.run_coroutine_threadsafe(self._run(work), self._running())
+        waiting = asyncio.run_coroutine_threadsafe(self._run(work), self._ensure_loop())
         try:
             return waiting.result()
         finally:
@@ -44,12 +44,12 @@ class BlockingClient:
             loop, thread, self._loop, self._thread = self._loop, self._thread, None, None
         if loop is None or thread is None:
             return
-        asyncio.run_coroutine_threadsafe(self._leave(), loop).result()
+        asyncio.run_coroutine_threadsafe(self._close_client(), loop).result()
         loop.call_soon_threadsafe(loop.stop)
         thread.join()
         loop.close()
 
-    def _running(self) -> asyncio.AbstractEventLoop:
+    def _ensure_loop(self) -> asyncio.AbstractEventLoop:
         with self._starting:
             if self._loop is None:
                 self._loop = asyncio.new_event_loop()
@@ -62,7 +62,7 @@ class BlockingClient:
             self._client = self._connect()
         return await work(self._client)
 
-    async def _leave(self) -> None:
+    async def _close_client(self) -> None:
         client, self._client = self._client, None
         if client is not None:
             await client.close()

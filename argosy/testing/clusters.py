@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 import pytest
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.base.errors import UserError
 from argosy.host import RealClock
 from argosy.objects import meta
@@ -28,15 +28,15 @@ from argosy.objects.errors import ApiError
 from argosy.testing import leftovers
 from argosy.testing.blocking import BlockingClient
 from argosy.testing.commands import BRIEF, COMMAND_TIMEOUT_S, Spawned, run
-from argosy.testing.failures import CommandFailed, NoContainers, NotSo, is_verdict
-from argosy.testing.steps import step
+from argosy.testing.failures import CommandFailed, NoContainers, NotSo, should_hide_traceback
+from argosy.testing.steps import record_as_step
 
 if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.deploy.chaos.api import Chaos
     from argosy.objects.types import JsonObject
-    from argosy.testing.kubectl_delete import Deleted
-    from argosy.testing.kubectl_get import Origin, Query
+    from argosy.testing.kubectl_delete import DeletedObject
+    from argosy.testing.kubectl_get import GetQuery, WatchPoint
 
 T = TypeVar("T")
 Word = str | os.PathLike[str]
@@ -57,7 +57,7 @@ harmed: set[str] = set()
 """The clusters whose `chaos` was used since the last test ended."""
 used: dict[str, Cluster] = {}
 """The clusters that were used since the last test ended."""
-__tracebackhide__ = is_verdict
+__tracebackhide__ = should_hide_traceback
 
 
 @dataclass(frozen=True)
@@ -93,9 +93,9 @@ class Cluster:
         """The reason why the recording could not start, if any."""
         self._ends_recording = False
         self._clock = RealClock()
-        self._held: dict[str, Process] = {}
-        self._kept = BlockingClient(self.client)
-        self._seen: dict[Query, Sequence[Origin]] = {}
+        self._frozen_processes: dict[str, Process] = {}
+        self._blocking_client = BlockingClient(self.client)
+        self._check_queries: dict[GetQuery, Sequence[WatchPoint]] = {}
         """The queries that the current check of `eventually` has made."""
 
     def __repr__(self) -> str:
@@ -120,7 +120,7 @@ class Cluster:
         only simulate containers and state stays in memory. `ip_family` is `ipv4` (the default), `ipv6` or `dual`.
         With several `segments`, nodes are spread over that many subnets and pod traffic between them is tunnelled.
         """
-        cluster = cls._called(name or leftovers.new_name(), kubectl, api_only=api_only)
+        cluster = cls._with_temp_kubeconfig(name or leftovers.generate_cluster_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
         if api_only:
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
@@ -130,7 +130,7 @@ class Cluster:
             kind += ["--segments", str(segments)]
         try:
             cluster.argosy("up", *kind, *flags, timeout_s=180.0)
-            cluster._record()
+            cluster._start_recording()
         except BaseException:
             cluster.stop()
             raise
@@ -143,27 +143,27 @@ class Cluster:
         from argosy.deploy.spec import cluster as stored
         from argosy.deploy.spec.layout import Layout
 
-        config = stored.load(Layout(name))
-        cluster = cls._called(name, kubectl, api_only=config is not None and config.api_only)
+        config = stored.load_config(Layout(name))
+        cluster = cls._with_temp_kubeconfig(name, kubectl, api_only=config is not None and config.api_only)
         try:
             if not launch.is_running(Layout(name)):
                 cluster.argosy("start", timeout_s=180.0)
             cluster.kubeconfig.touch(mode=0o600)
             cluster.kubeconfig.write_text(cluster.argosy("export kubeconfig"), encoding="utf-8")
-            cluster._record()
+            cluster._start_recording()
         except BaseException:
             cluster.leave()
             raise
         return cluster
 
     @classmethod
-    def _called(cls, name: str, kubectl: str, *, api_only: bool) -> Cluster:
+    def _with_temp_kubeconfig(cls, name: str, kubectl: str, *, api_only: bool) -> Cluster:
         """Create a Cluster object with a temporary directory for its kubeconfig."""
         cluster = cls(name, Path(tempfile.mkdtemp(prefix=f"argosy-{name}-"), "kubeconfig"), kubectl)
         cluster.api_only = api_only
         return cluster
 
-    def _record(self) -> None:
+    def _start_recording(self) -> None:
         """Start a recording if one is wanted. A failure is only noted, because tests can run without one."""
         from argosy.deploy.lifecycle import recording
         from argosy.deploy.spec.layout import Layout
@@ -185,7 +185,7 @@ class Cluster:
     def leave(self) -> None:
         """Leave the cluster running, but stop the spawned programs and remove the temporary kubeconfig."""
         self._end_spawned()
-        self._kept.close()
+        self._blocking_client.close()
         # Other pytest-xdist workers may still be using the recording.
         if self._ends_recording and "PYTEST_XDIST_WORKER" not in os.environ:
             from argosy.deploy.lifecycle import recording
@@ -201,7 +201,7 @@ class Cluster:
 
     # ---- commands
 
-    @step("argosy")
+    @record_as_step("argosy")
     def argosy(self, command: str, *arguments: Word, timeout_s: float = COMMAND_TIMEOUT_S, check: bool = True) -> str:
         """Run an `argosy` command on this cluster and return its stdout. Raises CommandFailed if it fails.
 
@@ -209,10 +209,10 @@ class Cluster:
         """
         used[self.name] = self
         if command in ("up", "down"):
-            self._kept.close()  # The cluster may be a new one afterwards, with new certificates.
+            self._blocking_client.close()  # The cluster may be a new one afterwards, with new certificates.
         words = [*command.split(), "--name", self.name, *_texts(arguments)]
         line = [sys.executable, "-m", "argosy.cli", *words]
-        environment = {**places.SAFE, "KUBECONFIG": str(self.kubeconfig)}
+        environment = {**well_known.SAFE_PATH_ENV, "KUBECONFIG": str(self.kubeconfig)}
         done = run(line, environment=environment, timeout_s=timeout_s, check=check, typed=["argosy", *words])
         return done.stdout + (done.stderr if not check else "")
 
@@ -226,7 +226,7 @@ class Cluster:
         """Run kubectl on this cluster and return its stdout. Raises CommandFailed if it fails or times out."""
         return self.kubectl_result(*arguments, stdin=stdin, timeout_s=timeout_s, binary=binary, check=True).stdout
 
-    @step("kubectl")
+    @record_as_step("kubectl")
     def kubectl_result(
         self,
         *arguments: Word,
@@ -241,13 +241,13 @@ class Cluster:
         line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *words]
         return run(line, stdin=stdin, environment=BRIEF, timeout_s=timeout_s, check=check, typed=["kubectl", *words])
 
-    @step("load image")
+    @record_as_step("load image")
     def load_image(self, *images: Word) -> None:
         """Load images into every node (`argosy image load`). Each is an archive or a Docker or Podman image."""
         self.need_containers()
         self.argosy("image load", *images, timeout_s=600.0)
 
-    @step("spawn")
+    @record_as_step("spawn")
     def spawn(self, *command: Word, environment: dict[str, str] | None = None) -> Spawned:
         """Start a program, such as an operator, on this machine with `KUBECONFIG` set to this cluster.
 
@@ -259,7 +259,7 @@ class Cluster:
         self.spawned.append(Spawned(_texts(command), variables))
         return self.spawned[-1]
 
-    @step("apply")
+    @record_as_step("apply")
     def apply(self, *objects: dict[str, Any]) -> None:
         """Apply objects given as dictionaries, as `kubectl apply` does. Raises CommandFailed if one is rejected.
 
@@ -268,14 +268,14 @@ class Cluster:
         from argosy.testing import kubectl_apply
 
         with contextlib.suppress(ApiError):
-            objects = tuple(self.ask(lambda client: kubectl_apply.create(client, objects)))
+            objects = tuple(self.ask(lambda client: kubectl_apply.create_builtin_objects(client, objects)))
         if not objects:
             return
         # Send one document, because kubectl does not accept "---" between JSON objects.
         listed = {"apiVersion": "v1", "kind": "List", "items": list(objects)}
         self.kubectl("apply", "-f", "-", stdin=json.dumps(objects[0] if len(objects) == 1 else listed))
 
-    @step("get")
+    @record_as_step("get")
     def get(self, *arguments: str) -> dict[str, Any]:
         """Return the parsed output of `kubectl get … -o json`. Raises CommandFailed if the request fails.
 
@@ -283,16 +283,16 @@ class Cluster:
         """
         from argosy.testing import kubectl_get
 
-        query = kubectl_get.parse(arguments)
+        query = kubectl_get.parse_get_args(arguments)
         if query is None:
             result: dict[str, Any] = json.loads(self.kubectl("get", *arguments, "-o", "json") or "{}")
             return result
         try:
             return self._read(query)
         except ApiError as error:
-            raise CommandFailed(f"get {' '.join(arguments)}: {_as_kubectl(error)}") from None
+            raise CommandFailed(f"get {' '.join(arguments)}: {_format_like_kubectl(error)}") from None
 
-    @step("delete")
+    @record_as_step("delete")
     def delete(self, *arguments: str) -> None:
         """Delete objects as `kubectl delete` does, and wait until they are gone. Raises CommandFailed if it is
         rejected.
@@ -302,66 +302,66 @@ class Cluster:
         """
         from argosy.testing import kubectl_delete
 
-        said = f"delete {' '.join(arguments)}"
-        deletion = kubectl_delete.parse(arguments)
+        message = f"delete {' '.join(arguments)}"
+        deletion = kubectl_delete.parse_delete_args(arguments)
         if deletion is None:
             self.kubectl("delete", *arguments)
             return
         try:
-            deleted = self.ask(lambda client: kubectl_delete.delete(client, deletion))
+            deleted = self.ask(lambda client: kubectl_delete.delete_objects(client, deletion))
         except ApiError as error:
-            raise CommandFailed(f"{said}: {_as_kubectl(error)}") from None
-        if deletion.waits:
+            raise CommandFailed(f"{message}: {_format_like_kubectl(error)}") from None
+        if deletion.should_wait:
             self.eventually(
-                lambda: [each.name for each in deleted if self._is_there(each)],
+                lambda: [each.name for each in deleted if self._still_exists(each)],
                 equals=[],
                 timeout_s=deletion.timeout_s or COMMAND_TIMEOUT_S,
-                what=said,
+                what=message,
             )
 
-    def _is_there(self, deleted: Deleted) -> bool:
+    def _still_exists(self, deleted: DeletedObject) -> bool:
         """Return whether the deleted object still exists. A new object with the same name does not count."""
         from argosy.testing import kubectl_get
 
         try:
             return meta.uid(self._read(deleted.query)) == deleted.uid
-        except kubectl_get.NotThere:
+        except kubectl_get.ObjectNotFound:
             return False
 
-    def _read(self, query: Query) -> JsonObject:
-        """Run a query and record it so that `eventually` can watch for changes. Raises NotThere or ApiError."""
+    def _read(self, query: GetQuery) -> JsonObject:
+        """Run a query and record it so that `eventually` can watch for changes. Raises ObjectNotFound or ApiError."""
         from argosy.testing import kubectl_get
 
         try:
-            found = self.ask(lambda client: kubectl_get.answer(client, query))
-        except kubectl_get.NotThere as error:
-            self._note(query, error.seen)
+            found = self.ask(lambda client: kubectl_get.run_query(client, query))
+        except kubectl_get.ObjectNotFound as error:
+            self._track_query(query, error.watch_points)
             raise
-        self._note(query, found.seen)
+        self._track_query(query, found.watch_points)
         return found.object
 
-    def _note(self, query: Query, seen: Sequence[Origin]) -> None:
-        if len(self._seen) < MAX_SEEN or query in self._seen:
-            self._seen[query] = seen
+    def _track_query(self, query: GetQuery, seen: Sequence[WatchPoint]) -> None:
+        if len(self._check_queries) < MAX_SEEN or query in self._check_queries:
+            self._check_queries[query] = seen
 
-    @step("wait")
+    @record_as_step("wait")
     def wait(self, target: str, condition: str = "", *flags: str, timeout_s: float = WAIT_S) -> None:
         """Wait for a condition as `kubectl wait` does, even if the object does not exist yet.
 
         Pass kubectl's arguments, or use the short form `wait("deployment/web", "condition=Available")`. Conditions
-        are `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`. Flags other than those of
-        `get`, `--all` and `--timeout` make kubectl do the waiting.
+        are `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create_builtin_objects` and `delete`. Flags other
+        than those of `get`, `--all` and `--timeout` make kubectl do the waiting.
 
         Raises `NotSo` with a diagnosis on timeout, and ValueError for an invalid condition or duration.
         """
         from argosy.testing import kubectl_wait
 
-        wait = kubectl_wait.parse([target, *([condition] if condition else ()), *flags], timeout_s)
+        wait = kubectl_wait.parse_wait_args([target, *([condition] if condition else ()), *flags], timeout_s)
         if wait.query is None:
-            self.kubectl("wait", *wait.words, timeout_s=wait.timeout_s + COMMAND_TIMEOUT_S)
+            self.kubectl("wait", *wait.kubectl_args, timeout_s=wait.timeout_s + COMMAND_TIMEOUT_S)
             return
-        check = kubectl_wait.check(wait.query, wait.conditions, self._read)
-        self.eventually(check, timeout_s=wait.timeout_s, what=wait.what)
+        check = kubectl_wait.build_condition_check(wait.query, wait.conditions, self._read)
+        self.eventually(check, timeout_s=wait.timeout_s, what=wait.description)
 
     def client(self) -> Client:
         """Return a new asyncio `Client` with administrator rights. Use it in one event loop and close it."""
@@ -375,9 +375,9 @@ class Cluster:
         The connection is reused, so this is much faster than kubectl. Raises ApiError if the request fails.
         """
         used[self.name] = self
-        return self._kept.run(work)
+        return self._blocking_client.run(work)
 
-    @step("exec")
+    @record_as_step("exec")
     def exec(self, pod: str, *command: str, namespace: str = "default", container: str = "") -> str:
         """Run a command in a pod and return its stdout. Pass the arguments of `kubectl exec`; `--` is optional.
 
@@ -387,18 +387,18 @@ class Cluster:
         from argosy.testing import kubectl_exec
 
         self.need_containers()
-        call = kubectl_exec.parse([pod, *command], namespace, container)
+        call = kubectl_exec.parse_exec_args([pod, *command], namespace, container)
         if not call.pod:
-            return self.kubectl("exec", *call.words)
+            return self.kubectl("exec", *call.kubectl_args)
         line = f"exec {call.pod} -- {' '.join(call.command)}"
         try:
-            done = self.ask(lambda client: kubectl_exec.run(client, call, COMMAND_TIMEOUT_S))
+            done = self.ask(lambda client: kubectl_exec.exec_in_pod(client, call, COMMAND_TIMEOUT_S))
         except ApiError as error:
-            raise CommandFailed(f"{line}: {_as_kubectl(error)}") from None
-        printed, complaints = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
+            raise CommandFailed(f"{line}: {_format_like_kubectl(error)}") from None
+        stdout, stderr = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
         if done.exit_code:
-            raise CommandFailed(f"{line}: exit code {done.exit_code}\n{printed}{complaints}")
-        return printed
+            raise CommandFailed(f"{line}: exit code {done.exit_code}\n{stdout}{stderr}")
+        return stdout
 
     # ---- processes and nodes
 
@@ -413,7 +413,7 @@ class Cluster:
     @property
     def state(self) -> Path:
         """The cluster's state directory, which holds its certificates, etcd data and nodes."""
-        return places.state(self.name)
+        return well_known.cluster_state_dir(self.name)
 
     def processes(self) -> dict[str, Process]:
         """Return the cluster's processes by name, such as `etcd-1`, `apiserver-1`, `node-1` and `node-1/agent`."""
@@ -422,7 +422,7 @@ class Cluster:
         from argosy.deploy.spec.layout import Layout
 
         try:
-            report = launch.status(Layout(self.name), memory=False)
+            report = launch.get_status(Layout(self.name), memory=False)
         except ControlError as error:
             raise CommandFailed(str(error)) from None
         return {
@@ -430,13 +430,13 @@ class Cluster:
             for item in report["processes"]
         }
 
-    @step("kill")
+    @record_as_step("kill")
     def kill(self, *names: str) -> int:
         """Send SIGKILL to the named processes, and return the PID that the first one had."""
         import signal
 
         self.need_containers()
-        found = self._held or self.processes()
+        found = self._frozen_processes or self.processes()
         pids = [found[name].pid for name in names]
         assert all(pids), f"not all of {', '.join(names)} are running"
         for pid in pids:
@@ -456,11 +456,11 @@ class Cluster:
         held = self.processes()
         supervisor = held["supervisor"].pid
         os.kill(supervisor, signal.SIGSTOP)
-        self._held = held
+        self._frozen_processes = held
         try:
             yield held
         finally:
-            self._held = {}
+            self._frozen_processes = {}
             os.kill(supervisor, signal.SIGCONT)
 
     # ---- faults
@@ -479,7 +479,7 @@ class Cluster:
 
     # ---- waiting
 
-    @step("eventually")
+    @record_as_step("eventually")
     def eventually(
         self,
         check: Callable[[], T],
@@ -500,8 +500,8 @@ class Cluster:
         """
         began = self._clock.monotonic()
         while True:
-            self._seen = {}
-            asked = self._clock.monotonic()
+            self._check_queries = {}
+            attempt_started_s = self._clock.monotonic()
             problem: object
             try:
                 value = check()
@@ -512,27 +512,31 @@ class Cluster:
                 problem = error if isinstance(error, AssertionError | ApiError) else repr(error)
             now = self._clock.monotonic()
             if now - began >= timeout_s:
-                said = f"{what or getattr(check, '__name__', 'check')}: timed out after {timeout_s:g} s: {problem}"
-                raise NotSo("\n\n".join((said, *self._explain_seen())))
+                message = f"{what or getattr(check, '__name__', 'check')}: timed out after {timeout_s:g} s: {problem}"
+                raise NotSo("\n\n".join((message, *self._diagnose_queried_objects())))
             if poll_s is None:
-                self._await_news(min(max((now - began) / 10, POLL_S), MAX_POLL_S), now - asked)
+                self._wait_for_change(min(max((now - began) / 10, POLL_S), MAX_POLL_S), now - attempt_started_s)
             else:
                 _sleep(poll_s)
 
-    def _explain_seen(self) -> list[str]:
+    def _diagnose_queried_objects(self) -> list[str]:
         from argosy.testing import explanations
 
-        queries = list(self._seen)
+        queries = list(self._check_queries)
         try:
-            return self.ask(lambda client: explanations.of_read(client, self.name, queries)) if queries else []
+            return (
+                self.ask(lambda client: explanations.diagnose_queried_objects(client, self.name, queries))
+                if queries
+                else []
+            )
         except (ApiError, TimeoutError):  # The cluster is unreachable, which the failure already reports.
             return []
 
-    def _await_news(self, pause_s: float, checked_s: float) -> None:
+    def _wait_for_change(self, pause_s: float, checked_s: float) -> None:
         """Wait up to `pause_s` for a change to what the check read. A slow check is not repeated early."""
         from argosy.testing import kubectl_get
 
-        seen = [each for part in self._seen.values() for each in part]
+        seen = [each for part in self._check_queries.values() for each in part]
         least_s = max(LEAST_PAUSE_S, checked_s * (1 / CHECKING_SHARE - 1))
         if not seen or least_s >= pause_s:
             _sleep(pause_s)
@@ -540,7 +544,7 @@ class Cluster:
         _sleep(least_s)
         until = self._clock.monotonic() + pause_s - least_s
         try:
-            self.ask(lambda _: kubectl_get.outdated(seen, pause_s - least_s))
+            self.ask(lambda _: kubectl_get.wait_for_change(seen, pause_s - least_s))
         except ApiError:  # The cluster is unreachable.
             _sleep(max(0.0, until - self._clock.monotonic()))
 
@@ -555,6 +559,6 @@ def _sleep(pause_s: float) -> None:
     threading.Event().wait(pause_s)
 
 
-def _as_kubectl(error: ApiError) -> str:
+def _format_like_kubectl(error: ApiError) -> str:
     """Format an error as kubectl prints it."""
     return f"Error from server ({error.reason}): {error.message}"

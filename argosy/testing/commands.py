@@ -16,18 +16,18 @@ from pathlib import Path
 from typing import Final, Self
 
 from argosy.host import RealClock
-from argosy.testing.failures import CommandFailed, is_verdict
+from argosy.testing.failures import CommandFailed, should_hide_traceback
 
 COMMAND_TIMEOUT_S: Final = 120.0
 BRIEF: Final = {"GOGC": "400"}
 """Environment variables that speed up short-lived Go programs such as kubectl by reducing garbage collection."""
-GRACE_S: Final = 10.0
-LAST_LINES: Final = 15
-LAST_BYTES: Final = 8 << 10
-TIMING_S: Final = 0.05
-TIMED_PIECES: Final = 10_000
-TIMED_BYTES: Final = 1 << 20
-__tracebackhide__ = is_verdict
+STOP_GRACE_PERIOD_S: Final = 10.0
+SUMMARY_TAIL_LINES: Final = 15
+SUMMARY_TAIL_BYTES: Final = 8 << 10
+OUTPUT_SAMPLE_INTERVAL_S: Final = 0.05
+MAX_OUTPUT_SAMPLES: Final = 10_000
+MAX_TIMESTAMPED_BYTES: Final = 1 << 20
+__tracebackhide__ = should_hide_traceback
 
 
 def run(
@@ -87,23 +87,23 @@ class Spawned:
         except OSError as error:
             self._output.close()
             raise CommandFailed(f"{command[0]}: {error.strerror}") from None
-        self._sizes = deque([(RealClock.now(), 0)], maxlen=TIMED_PIECES)
+        self._sizes = deque([(RealClock.now(), 0)], maxlen=MAX_OUTPUT_SAMPLES)
         """Samples of (time, output size), from which each line's time is estimated."""
         self._has_ended = threading.Event()
-        self._timing = threading.Thread(target=self._time, daemon=True)
+        self._timing = threading.Thread(target=self._sample_output_size, daemon=True)
         self._timing.start()
 
-    def _time(self) -> None:
+    def _sample_output_size(self) -> None:
         is_last = False
         while not is_last:
-            is_last = self._has_ended.wait(TIMING_S)
+            is_last = self._has_ended.wait(OUTPUT_SAMPLE_INTERVAL_S)
             if (size := os.fstat(self._output.fileno()).st_size) > self._sizes[-1][1]:
                 self._sizes.append((RealClock.now(), size))
 
     def timed_lines(self) -> list[tuple[float, str]]:
         """Return the lines in the last MiB of output, each with its approximate time in Unix seconds."""
         sizes = [*self._sizes, (RealClock.now(), os.fstat(self._output.fileno()).st_size)]
-        at, found = max(0, sizes[-1][1] - TIMED_BYTES), []
+        at, found = max(0, sizes[-1][1] - MAX_TIMESTAMPED_BYTES), []
         for line in os.pread(self._output.fileno(), sizes[-1][1] - at, at).splitlines(keepends=True):
             at += len(line)
             t, _ = sizes[bisect.bisect_left(sizes, at, key=lambda item: item[1])]
@@ -118,18 +118,18 @@ class Spawned:
 
     def output(self) -> str:
         """Return everything that the program has written to stdout and stderr so far."""
-        return self._last(os.fstat(self._output.fileno()).st_size)
+        return self._tail(os.fstat(self._output.fileno()).st_size)
 
-    def _last(self, most_bytes: int) -> str:
+    def _tail(self, max_bytes: int) -> str:
         size = os.fstat(self._output.fileno()).st_size
-        return os.pread(self._output.fileno(), most_bytes, max(0, size - most_bytes)).decode(errors="replace")
+        return os.pread(self._output.fileno(), max_bytes, max(0, size - max_bytes)).decode(errors="replace")
 
     def save_output(self, file: Path) -> None:
         """Write what the program has printed to a private file, without credentials."""
         from argosy.recording import log_files, private_files
 
         output = f"/proc/self/fd/{self._output.fileno()}"
-        with open(output, "rb") as source, open(file, "wb", opener=private_files.opener) as target:
+        with open(output, "rb") as source, open(file, "wb", opener=private_files.private_opener) as target:
             log_files.copy_redacted(source, target)
 
     def stop(self) -> None:
@@ -141,7 +141,7 @@ class Spawned:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self.process.pid, number)
             with contextlib.suppress(subprocess.TimeoutExpired):
-                self.process.wait(GRACE_S)
+                self.process.wait(STOP_GRACE_PERIOD_S)
         self._has_ended.set()
         self._timing.join()
 
@@ -152,7 +152,7 @@ class Spawned:
 
     def summary(self) -> str:
         """Describe the program's state and its last lines of output, for a failure report."""
-        from argosy.why.explanation import plain
+        from argosy.why.explanation import sanitize_line
 
         code = self.process.poll()
         if code is None:
@@ -161,6 +161,6 @@ class Spawned:
             state = "ran until it was stopped"
         else:
             state = f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"
-        lines = self._last(LAST_BYTES).splitlines()[-LAST_LINES:]
+        lines = self._tail(SUMMARY_TAIL_BYTES).splitlines()[-SUMMARY_TAIL_LINES:]
         head = f"`{self.command}` {state}; {'last lines of output:' if lines else 'it printed nothing.'}"
-        return "\n    ".join((head, *map(plain, lines)))
+        return "\n    ".join((head, *map(sanitize_line, lines)))

@@ -8,77 +8,79 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.client import Client
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.testing import kubectl_get
 from argosy.why import Explanation, live
 
-MOST_SHOWN: Final = 5
-MOST_ASKED: Final = 20
+MAX_DIAGNOSES_SHOWN: Final = 5
+MAX_OBJECTS_DIAGNOSED: Final = 20
 """The most objects that are diagnosed individually. With more, their namespace is diagnosed instead."""
-READ_S: Final = 5.0
-SETTLE_S: Final = 2.0
-_PODS: Final = kubectl_get.Query((kubectl_get.Target("pods"),), namespace="")
+READ_TIMEOUT_S: Final = 5.0
+STATUS_LAG_S: Final = 2.0
+_PODS: Final = kubectl_get.GetQuery((kubectl_get.ResourceTarget("pods"),), namespace="")
 
 
-async def of_read(client: Client, cluster: str, queries: Sequence[kubectl_get.Query]) -> list[str]:
+async def diagnose_queried_objects(
+    client: Client, cluster: str, queries: Sequence[kubectl_get.GetQuery]
+) -> list[str]:
     """Diagnose the objects that a check read. Raises ApiError or TimeoutError if they cannot be read.
 
     If they are healthy or missing, the cause is usually nearby, so diagnose their namespace instead.
     """
-    context, found = places.context_name(cluster), []
-    async with asyncio.timeout(READ_S):
+    context, found = well_known.context_name(cluster), []
+    async with asyncio.timeout(READ_TIMEOUT_S):
         objects = [obj for query in queries for obj in await _objects(client, query)]
-    if len(objects) <= MOST_ASKED:
+    if len(objects) <= MAX_OBJECTS_DIAGNOSED:
         found = await asyncio.gather(*(live.why(client, obj, cluster=cluster, context=context) for obj in objects))
     if not any(each.findings for each in found):
         namespaces = {query.namespace for query in queries}
         namespace = namespaces.pop() if len(namespaces) == 1 else ""
         found = await live.unwell(client, namespace or None, cluster=cluster, context=context)
-    return _few(each for each in found if each.findings)
+    return _format_first_few(each for each in found if each.findings)
 
 
-async def _objects(client: Client, query: kubectl_get.Query) -> list[JsonObject]:
+async def _objects(client: Client, query: kubectl_get.GetQuery) -> list[JsonObject]:
     try:
-        found = (await kubectl_get.answer(client, query)).object
+        found = (await kubectl_get.run_query(client, query)).object
     except ApiError as error:
         if error.code != 404:
             raise
         return []
-    return [found] if query.is_for_one else list(found["items"])
+    return [found] if query.is_single_object else list(found["items"])
 
 
-async def of_cluster(client: Client, cluster: str, said: str) -> list[str]:
-    """Diagnose the whole cluster, omitting what the failure message `said` already covers.
+async def diagnose_cluster(client: Client, cluster: str, failure_message: str) -> list[str]:
+    """Diagnose the whole cluster, omitting what the failure message `failure_message` already covers.
 
     A test often notices a container's exit before the pod's status shows it. So if everything looks healthy, wait
     briefly for a pod to change and check again.
     """
-    ask = partial(live.unwell, client, None, cluster=cluster, context=places.context_name(cluster))
-    found = await ask()
+    diagnose = partial(live.unwell, client, None, cluster=cluster, context=well_known.context_name(cluster))
+    found = await diagnose()
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(SETTLE_S):
+        async with asyncio.timeout(STATUS_LAG_S):
             while not found:
-                seen = (await kubectl_get.answer(client, _PODS)).seen
-                found = await ask()
+                seen = (await kubectl_get.run_query(client, _PODS)).watch_points
+                found = await diagnose()
                 if not found:
-                    await kubectl_get.outdated(seen, SETTLE_S)
-    return _few(each for each in found if not _is_told(each, said))
+                    await kubectl_get.wait_for_change(seen, STATUS_LAG_S)
+    return _format_first_few(each for each in found if not _is_already_reported(each, failure_message))
 
 
-def _is_told(explanation: Explanation, said: str) -> bool:
-    """Return whether `said` already contains this diagnosis or all of its causes."""
+def _is_already_reported(explanation: Explanation, failure_message: str) -> bool:
+    """Return whether `failure_message` already contains this diagnosis or all of its causes."""
     causes = [f"Cause: {finding.subject}" for finding in explanation.findings]
-    return str(explanation).partition("\n")[0].partition(": ")[0] in said or (
-        bool(causes) and all(cause in said for cause in causes)
+    return str(explanation).partition("\n")[0].partition(": ")[0] in failure_message or (
+        bool(causes) and all(cause in failure_message for cause in causes)
     )
 
 
-def _few(explanations: Iterable[Explanation]) -> list[str]:
+def _format_first_few(explanations: Iterable[Explanation]) -> list[str]:
     texts = [str(each) for each in explanations]
-    more = len(texts) - MOST_SHOWN
-    return texts[:MOST_SHOWN] + (
+    more = len(texts) - MAX_DIAGNOSES_SHOWN
+    return texts[:MAX_DIAGNOSES_SHOWN] + (
         [f"{more} more unhealthy {'object is' if more == 1 else 'objects are'} not shown."] if more > 0 else []
     )

@@ -19,7 +19,7 @@ class NotSo(AssertionError):
     """A wait timed out. The message includes the last state seen and a diagnosis."""
 
 
-def is_verdict(failure: pytest.ExceptionInfo[BaseException] | None) -> bool:
+def should_hide_traceback(failure: pytest.ExceptionInfo[BaseException] | None) -> bool:
     """Return whether pytest should hide the plugin's stack frames for this failure (`__tracebackhide__`). They are
     hidden for ordinary test failures and shown for unexpected exceptions.
     """

@@ -9,17 +9,17 @@ from typing import Final
 
 import pytest
 
-from argosy.base import extra, places
+from argosy.base import optional_dependencies, well_known
 from argosy.base.errors import UserError
 from argosy.testing import clusters, leftovers
 from argosy.testing.clusters import Cluster
-from argosy.testing.failures import is_verdict
-from argosy.testing.options import OPTIONS, Options
-from argosy.testing.reports import tell
+from argosy.testing.failures import should_hide_traceback
+from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
+from argosy.testing.reports import add_summary_note
 
-KEPT_NAME: Final = "pytest"
+KEPT_CLUSTER_NAME: Final = "pytest"
 """The cluster name that `--keep-cluster` uses by default."""
-__tracebackhide__ = is_verdict
+__tracebackhide__ = should_hide_traceback
 
 
 @pytest.fixture(autouse=True)
@@ -31,7 +31,7 @@ def heal_faults() -> Iterator[None]:
         from argosy.deploy.spec.layout import Layout
 
         name = clusters.harmed.pop()
-        if os.path.isdir(Layout(name).run):
+        if os.path.isdir(Layout(name).run_dir):
             Chaos(name).heal()
 
 
@@ -62,55 +62,60 @@ def cluster_flags() -> Sequence[str]:
 @pytest.fixture(scope="session")
 def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: pytest.Config) -> Iterator[Cluster]:
     """Provide a cluster with three nodes and three etcd members for the session. Without root it is API-only."""
-    if lacking := extra.advice():
+    if lacking := optional_dependencies.missing_dependency_message():
         pytest.fail(lacking, pytrace=False)
-    options, worker = pytestconfig.stash[OPTIONS], getattr(pytestconfig, "workerinput", {}).get("workerid", "")
-    leftovers.clear()
-    name = options.cluster_name or (f"{KEPT_NAME}-{worker}".rstrip("-") if options.keep_cluster else "")
-    is_there = bool(name) and _is_there(name, options)
-    if is_there and cluster_flags:
-        tell(pytestconfig, f"cluster {name!r} already existed, so `cluster_flags` had no effect")
-    if worker and options.cluster_name and not is_there:
+    options, worker = (
+        pytestconfig.stash[OPTIONS_STASH_KEY],
+        getattr(pytestconfig, "workerinput", {}).get("workerid", ""),
+    )
+    leftovers.remove_leftovers()
+    name = options.cluster_name or (f"{KEPT_CLUSTER_NAME}-{worker}".rstrip("-") if options.keep_cluster else "")
+    exists = bool(name) and _cluster_exists(name, options)
+    if exists and cluster_flags:
+        add_summary_note(pytestconfig, f"cluster {name!r} already existed, so `cluster_flags` had no effect")
+    if worker and options.cluster_name and not exists:
         pytest.fail(
             f"pytest-xdist workers share cluster {name!r}; start it first with `argosy up --name {name}`", False
         )
-    is_pretended = options.cluster == "auto" and os.geteuid() != 0
-    if is_pretended:
-        tell(pytestconfig, "not running as root, so `cluster` was API-only and its nodes only simulated containers")
-    api_only = is_pretended or options.cluster == "api"
+    is_rootless_fallback = options.cluster == "auto" and os.geteuid() != 0
+    if is_rootless_fallback:
+        add_summary_note(
+            pytestconfig, "not running as root, so `cluster` was API-only and its nodes only simulated containers"
+        )
+    api_only = is_rootless_fallback or options.cluster == "api"
     with contextlib.ExitStack() as stack:
-        if is_there:
+        if exists:
             running = Cluster.use(name, kubectl=cluster_kubectl)
         else:
             # Omit the flag for IPv4, so that a config file in `cluster_flags` can choose another family.
             family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
             running = Cluster.start(name, kubectl=cluster_kubectl, flags=(*family, *cluster_flags), api_only=api_only)
-        stack.callback(running.leave if is_there or options.keep_cluster else running.stop)
+        stack.callback(running.leave if exists or options.keep_cluster else running.stop)
         if options.keep_cluster:
-            up, down = (f"`argosy {command}{places.which(name)}`" for command in ("up", "down"))
-            tell(
+            up, down = (f"`argosy {command}{well_known.cluster_name_flag(name)}`" for command in ("up", "down"))
+            add_summary_note(
                 pytestconfig,
                 f"cluster {name!r} is still running; {up} adds its kubectl context, and {down} deletes it",
             )
         elif not name:
-            stack.enter_context(leftovers.owning(running.name))
+            stack.enter_context(leftovers.hold_owner_lock(running.name))
         yield running
 
 
-def _is_there(name: str, options: Options) -> bool:
+def _cluster_exists(name: str, options: PluginOptions) -> bool:
     """Return whether the cluster exists. Fail if the name is invalid or the cluster contradicts the options."""
     from argosy.deploy.spec import cluster as stored
     from argosy.deploy.spec.layout import Layout
 
     try:
-        config = stored.load(Layout(name))
+        config = stored.load_config(Layout(name))
     except (ValueError, UserError) as error:
         raise pytest.fail.Exception(f"--cluster-name: {error}", pytrace=False) from None
     if config is not None and options.cluster not in ("auto", "api" if config.api_only else "nodes"):
         sort = "is API-only" if config.api_only else "has real nodes"
         pytest.fail(f"--argosy-cluster={options.cluster}: cluster {name!r} {sort}", pytrace=False)
-    asked = {"ipv6": {"IPv6"}, "dual": {"IPv4", "IPv6"}}.get(options.ip_family)
-    if config is not None and asked not in (None, set(config.families)):
-        there = " and ".join(config.families)
+    requested_families = {"ipv6": {"IPv6"}, "dual": {"IPv4", "IPv6"}}.get(options.ip_family)
+    if config is not None and requested_families not in (None, set(config.ip_families)):
+        there = " and ".join(config.ip_families)
         pytest.fail(f"--argosy-ip-family={options.ip_family}: cluster {name!r} has {there}", pytrace=False)
     return config is not None

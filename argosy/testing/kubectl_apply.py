@@ -16,13 +16,13 @@ from argosy.objects.types import JsonObject
 if TYPE_CHECKING:
     from argosy.client import Client
 
-LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+LAST_APPLIED_ANNOTATION: Final = "kubectl.kubernetes.io/last-applied-configuration"
 """The annotation from which the next apply learns which fields were removed."""
 FIELD_MANAGER: Final = "kubectl-client-side-apply"
-NAMESPACE: Final = "default"
+DEFAULT_NAMESPACE: Final = "default"
 
 
-async def create(client: Client, objects: Sequence[JsonObject]) -> Sequence[JsonObject]:
+async def create_builtin_objects(client: Client, objects: Sequence[JsonObject]) -> Sequence[JsonObject]:
     """Create objects in order, stopping at the first that is not built in or is rejected. Return the rest."""
     for index, obj in enumerate(objects):
         try:
@@ -38,19 +38,19 @@ async def _create(client: Client, obj: JsonObject) -> bool:
     from argosy.kinds import KINDS
 
     group, _, version = str(obj.get("apiVersion", "")).rpartition("/")
-    kind = KINDS.kind(group, str(obj.get("kind", "")))
+    kind = KINDS.get_by_kind(group, str(obj.get("kind", "")))
     metadata = obj.get("metadata") or {}
-    if kind is None or version not in (kind.version, *(each.version for each in kind.versions)):
+    if kind is None or version not in (kind.version, *(each.version for each in kind.other_versions)):
         return False
     if not metadata.get("name"):
         return False
     annotations = {**(metadata.get("annotations") or {})}
-    annotations.pop(LAST_APPLIED, None)
+    annotations.pop(LAST_APPLIED_ANNOTATION, None)
     metadata = {**metadata, "annotations": annotations}
     if kind.namespaced:
-        metadata.setdefault("namespace", NAMESPACE)
+        metadata.setdefault("namespace", DEFAULT_NAMESPACE)
     applied = orjson.dumps({**obj, "metadata": metadata}, option=orjson.OPT_SORT_KEYS).decode() + "\n"
-    wanted = {**obj, "metadata": {**metadata, "annotations": {**annotations, LAST_APPLIED: applied}}}
+    wanted = {**obj, "metadata": {**metadata, "annotations": {**annotations, LAST_APPLIED_ANNOTATION: applied}}}
     resource = client.resource(group, version, kind.plural)
     await resource.create(wanted, field_manager=FIELD_MANAGER, field_validation="Strict")
     return True

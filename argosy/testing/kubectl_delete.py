@@ -8,30 +8,30 @@ from typing import TYPE_CHECKING, Final
 
 from argosy.objects import errors, meta
 from argosy.testing import kubectl_get
-from argosy.testing.kubectl_get import Query, Target
+from argosy.testing.kubectl_get import GetQuery, ResourceTarget
 
 if TYPE_CHECKING:
     from argosy.client import Client, Resource
 
-NOW_S: Final = 1
+NOW_GRACE_PERIOD_S: Final = 1
 """The grace period of `--now`."""
 _PROPAGATION: Final = {"background": "Background", "foreground": "Foreground", "orphan": "Orphan"}
 
 
 @dataclass(frozen=True)
-class Deletion:
-    query: Query
+class DeleteCommand:
+    query: GetQuery
     grace_period_s: int | None = None
     propagation: str = "Background"
-    missing_is_fine: bool = False
-    waits: bool = True
+    ignore_not_found: bool = False
+    should_wait: bool = True
     timeout_s: float = 0.0
     """Zero if `--timeout` was not given."""
 
 
 @dataclass(frozen=True)
-class Deleted:
-    query: Query
+class DeletedObject:
+    query: GetQuery
     """The query for whichever object now has the deleted object's name."""
     uid: str
 
@@ -40,62 +40,64 @@ class Deleted:
         return self.query.targets[0].name
 
 
-def parse(arguments: Sequence[str]) -> Deletion | None:
+def parse_delete_args(arguments: Sequence[str]) -> DeleteCommand | None:
     """Parse the arguments of `kubectl delete`, or return None if kubectl must handle them.
 
-    This accepts what `kubectl_get.parse` does, plus --all, --now, --grace-period, --cascade, --ignore-not-found,
-    --timeout and --wait=false. A type without a name needs --all or a selector. Raises ValueError for an invalid
-    duration.
+    This accepts what `kubectl_get.parse_get_args` does, plus --all, --now, --grace-period, --cascade,
+    --ignore-not-found, --timeout and --wait=false. A type without a name needs --all or a selector. Raises ValueError
+    for an invalid duration.
     """
     words: list[str] = []
-    deletion, every = Deletion(Query(())), False
+    deletion, every = DeleteCommand(GetQuery(())), False
     for word in arguments:
         flag, _, value = word.partition("=")
         if word == "--all":
             every = True
         elif word == "--now":
-            deletion = replace(deletion, grace_period_s=NOW_S)
+            deletion = replace(deletion, grace_period_s=NOW_GRACE_PERIOD_S)
         elif flag == "--grace-period" and value.isdecimal():
             deletion = replace(deletion, grace_period_s=int(value))
         elif flag == "--cascade" and value in _PROPAGATION:
             deletion = replace(deletion, propagation=_PROPAGATION[value])
         elif word == "--ignore-not-found":
-            deletion = replace(deletion, missing_is_fine=True)
+            deletion = replace(deletion, ignore_not_found=True)
         elif flag == "--timeout" and value:
-            deletion = replace(deletion, timeout_s=kubectl_get.timeout_s(value))
+            deletion = replace(deletion, timeout_s=kubectl_get.parse_timeout_s(value))
         elif word == "--wait=false":
-            deletion = replace(deletion, waits=False)
+            deletion = replace(deletion, should_wait=False)
         else:
             words.append(word)
-    query = kubectl_get.parse(words)
+    query = kubectl_get.parse_get_args(words)
     if query is None or not (every or query.labels or query.fields or all(each.name for each in query.targets)):
         return None
     return replace(deletion, query=query)
 
 
-async def delete(client: Client, deletion: Deletion) -> list[Deleted]:
+async def delete_objects(client: Client, deletion: DeleteCommand) -> list[DeletedObject]:
     """Delete each named or selected object. Raises ApiError at the first failure."""
     deleted = []
     for target in deletion.query.targets:
-        resource, namespaced = await kubectl_get.resource_of(client, target.type)
-        for name, namespace in await _places(resource, deletion.query, target, namespaced):
+        resource, namespaced = await kubectl_get.resolve_resource(client, target.type)
+        for name, namespace in await _resolve_target(resource, deletion.query, target, namespaced):
             try:
-                answer = await resource.delete(
+                response = await resource.delete(
                     name,
                     namespace=namespace,
                     grace_period_s=deletion.grace_period_s,
                     propagation=deletion.propagation,
                 )
             except errors.ApiError as error:
-                if error.code == 404 and (deletion.missing_is_fine or not target.name):
+                if error.code == 404 and (deletion.ignore_not_found or not target.name):
                     continue
                 raise
-            uid = meta.uid(answer) or str((answer.get("details") or {}).get("uid", ""))
-            deleted.append(Deleted(Query((Target(target.type, name),), namespace), uid))
+            uid = meta.uid(response) or str((response.get("details") or {}).get("uid", ""))
+            deleted.append(DeletedObject(GetQuery((ResourceTarget(target.type, name),), namespace), uid))
     return deleted
 
 
-async def _places(resource: Resource, query: Query, target: Target, namespaced: bool) -> list[tuple[str, str]]:
+async def _resolve_target(
+    resource: Resource, query: GetQuery, target: ResourceTarget, namespaced: bool
+) -> list[tuple[str, str]]:
     """Return the name and namespace of each object that a target refers to."""
     namespace = query.namespace if namespaced else ""
     if target.name:

@@ -12,29 +12,29 @@ if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.sdk.pods import ExecResult
 
-DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
+DEFAULT_CONTAINER_ANNOTATION: Final = "kubectl.kubernetes.io/default-container"
 _FLAGS: Final = {"-n": "namespace", "--namespace": "namespace", "-c": "container", "--container": "container"}
 _PODS: Final = ("", "po", "pod", "pods")
 
 
 @dataclass(frozen=True)
-class Call:
+class ExecCommand:
     pod: str
     """The pod's name, or empty if kubectl must choose the pod or handle other flags."""
     command: tuple[str, ...]
     namespace: str
     container: str
-    others: tuple[str, ...]
+    other_args: tuple[str, ...]
     """The arguments before the command, other than the namespace and container."""
 
     @property
-    def words(self) -> tuple[str, ...]:
+    def kubectl_args(self) -> tuple[str, ...]:
         """The equivalent arguments for `kubectl exec`."""
         container = ("-c", self.container) if self.container else ()
-        return ("-n", self.namespace, *container, *self.others, "--", *self.command)
+        return ("-n", self.namespace, *container, *self.other_args, "--", *self.command)
 
 
-def parse(arguments: Sequence[str], namespace: str, container: str) -> Call:
+def parse_exec_args(arguments: Sequence[str], namespace: str, container: str) -> ExecCommand:
     """Parse `TARGET [FLAG…] [--] COMMAND…`. Flags override `namespace` and `container`.
 
     The command starts at the first non-flag argument after the target, so it keeps any `--` of its own.
@@ -55,20 +55,20 @@ def parse(arguments: Sequence[str], namespace: str, container: str) -> Call:
             command = [word, *rest]
     type_, _, name = others[0].rpartition("/") if len(others) == 1 else ("", "", "")
     pod = name if type_.lower() in _PODS and not name.startswith("-") else ""
-    return Call(pod, tuple(command), given["namespace"], given["container"], tuple(others))
+    return ExecCommand(pod, tuple(command), given["namespace"], given["container"], tuple(others))
 
 
 def _has_flags(words: Sequence[str]) -> bool:
     return any(word.startswith("-") for word in words)
 
 
-async def run(client: Client, call: Call, timeout_s: float) -> ExecResult:
+async def exec_in_pod(client: Client, call: ExecCommand, timeout_s: float) -> ExecResult:
     """Run the command in the given container, or else in the pod's default or first container."""
     container = call.container
     if not container:
         pod = await client.pods.get(call.pod, namespace=call.namespace)
         names = [each["name"] for each in meta.spec(pod)["containers"]]
-        named = meta.annotations(pod).get(DEFAULT_CONTAINER, "")
+        named = meta.annotations(pod).get(DEFAULT_CONTAINER_ANNOTATION, "")
         container = named if named in names else names[0]
     return await client.pods.exec(
         call.pod, call.command, namespace=call.namespace, container=container, timeout_s=timeout_s

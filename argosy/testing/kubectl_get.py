@@ -22,9 +22,9 @@ from argosy.objects.types import JsonObject
 if TYPE_CHECKING:
     from argosy.client import Client, Resource
 
-MAX_WATCHED: Final = 8
-"""The maximum number of watches that `outdated` opens. Further origins are treated as unchanged."""
-NAMESPACE: Final = "default"
+MAX_WATCHES: Final = 8
+"""The maximum number of watches that `wait_for_change` opens. Further origins are treated as unchanged."""
+DEFAULT_NAMESPACE: Final = "default"
 WEEK_S: Final = 7 * 24 * 3600.0
 _FLAGS: Final = {
     "-n": "namespace",
@@ -38,7 +38,7 @@ _OF_A_VERSION: Final = re.compile(r"([^.]+)\.(v[0-9]+(?:(?:alpha|beta)[0-9]+)?)\
 
 
 @dataclass(frozen=True)
-class Target:
+class ResourceTarget:
     """A resource type and an object name. An empty name means all objects of the type."""
 
     type: str
@@ -47,21 +47,21 @@ class Target:
 
 
 @dataclass(frozen=True)
-class Query:
-    targets: tuple[Target, ...]
-    namespace: str = NAMESPACE
+class GetQuery:
+    targets: tuple[ResourceTarget, ...]
+    namespace: str = DEFAULT_NAMESPACE
     """The namespace, or empty for all namespaces."""
     labels: str = ""
     fields: str = ""
 
     @property
-    def is_for_one(self) -> bool:
+    def is_single_object(self) -> bool:
         """True if the result is a single object rather than a list."""
         return len(self.targets) == 1 and bool(self.targets[0].name)
 
 
 @dataclass(frozen=True)
-class Origin:
+class WatchPoint:
     """The request and resourceVersion behind one part of a result, from which changes can be watched."""
 
     resource: Resource
@@ -78,18 +78,18 @@ class Origin:
 class GetResult:
     object: JsonObject
     """A single object or a List."""
-    seen: tuple[Origin, ...]
+    watch_points: tuple[WatchPoint, ...]
 
 
-class NotThere(errors.ApiError):
-    """A requested object does not exist. Pass `seen` to `outdated` to wait for it."""
+class ObjectNotFound(errors.ApiError):
+    """A requested object does not exist. Pass `watch_points` to `wait_for_change` to wait for it."""
 
-    def __init__(self, error: errors.ApiError, seen: tuple[Origin, ...]) -> None:
+    def __init__(self, error: errors.ApiError, watch_points: tuple[WatchPoint, ...]) -> None:
         super().__init__(error.status)
-        self.seen = seen
+        self.watch_points = watch_points
 
 
-def parse(arguments: Sequence[str]) -> Query | None:
+def parse_get_args(arguments: Sequence[str]) -> GetQuery | None:
     """Parse the arguments of `kubectl get`, or return None if kubectl must handle them.
 
     This accepts `TYPE[,TYPE…] [NAME…]` and `TYPE/NAME…`, with -n, -A, -l and --field-selector.
@@ -113,33 +113,39 @@ def parse(arguments: Sequence[str]) -> Query | None:
     some_named = any(target.name for target in targets)
     if not targets or (some_named and (given.keys() & {"labels", "fields"} or given.get("namespace") == "")):
         return None
-    return Query(targets, **given)
+    return GetQuery(targets, **given)
 
 
-def timeout_s(text: str) -> float:
+def parse_timeout_s(text: str) -> float:
     """Parse `--timeout` into seconds. A negative value means a week, as in kubectl. Raises ValueError if invalid."""
     try:
-        seconds = durations.parse_go(text)
+        seconds = durations.parse_go_duration(text)
     except ValueError:
         raise ValueError(f"--timeout={text}: a duration such as 20s or 2m is supported") from None
     return seconds if seconds >= 0 else WEEK_S
 
 
-def _targets(words: Sequence[str]) -> tuple[Target, ...]:
+def _targets(words: Sequence[str]) -> tuple[ResourceTarget, ...]:
     """Parse positional arguments into targets. Return an empty tuple if they are malformed."""
     if any("/" in word for word in words):
         pairs = [word.split("/") for word in words]
-        return tuple(Target(*pair) for pair in pairs) if all(len(pair) == 2 and all(pair) for pair in pairs) else ()
+        return (
+            tuple(ResourceTarget(*pair) for pair in pairs)
+            if all(len(pair) == 2 and all(pair) for pair in pairs)
+            else ()
+        )
     types, names = words[0].split(",") if words else [], words[1:] or [""]
-    return tuple(Target(each, name) for each in types for name in names) if all(types) else ()
+    return tuple(ResourceTarget(each, name) for each in types for name in names) if all(types) else ()
 
 
-async def answer(client: Client, query: Query) -> GetResult:
-    """Run a query, omitting managedFields as kubectl does. Raises NotThere for a missing object, or ApiError."""
+async def run_query(client: Client, query: GetQuery) -> GetResult:
+    """Run a query, omitting managedFields as kubectl does. Raises ObjectNotFound for a missing object, or
+    ApiError.
+    """
     found: list[JsonObject] = []
-    seen: list[Origin] = []
+    seen: list[WatchPoint] = []
     for target in query.targets:
-        resource, namespaced = await resource_of(client, target.type)
+        resource, namespaced = await resolve_resource(client, target.type)
         namespace = query.namespace if namespaced else ""
         if target.name:
             try:
@@ -147,20 +153,22 @@ async def answer(client: Client, query: Query) -> GetResult:
             except errors.ApiError as error:
                 if error.code != 404:
                     raise
-                raise NotThere(error, (*seen, Origin(resource, target.name, namespace, "", "", ""))) from None
+                raise ObjectNotFound(
+                    error, (*seen, WatchPoint(resource, target.name, namespace, "", "", ""))
+                ) from None
             version = meta.resource_version(found[-1])
         else:
             listed = await resource.list(namespace=namespace, labels=query.labels, fields=query.fields)
             found += listed.items
             version = listed.resource_version
-        seen.append(Origin(resource, target.name, namespace, query.labels, query.fields, version))
+        seen.append(WatchPoint(resource, target.name, namespace, query.labels, query.fields, version))
     for obj in found:
         meta.metadata(obj).pop("managedFields", None)
     many: JsonObject = {"apiVersion": "v1", "kind": "List", "items": found, "metadata": {"resourceVersion": ""}}
-    return GetResult(found[0] if query.is_for_one else many, tuple(seen))
+    return GetResult(found[0] if query.is_single_object else many, tuple(seen))
 
 
-async def resource_of(client: Client, type_: str) -> tuple[Resource, bool]:
+async def resolve_resource(client: Client, type_: str) -> tuple[Resource, bool]:
     """Return a type's handle and whether it is namespaced. Only types that are not built in need discovery."""
     from argosy.kinds import KINDS
 
@@ -172,14 +180,14 @@ async def resource_of(client: Client, type_: str) -> tuple[Resource, bool]:
     except errors.ApiError:
         found = await discovery.lookup(client, type_)
         return client.resource(found.group, version or found.version, found.plural), found.namespaced
-    kind = KINDS.resource(resource.group, resource.plural)
+    kind = KINDS.get_by_resource(resource.group, resource.plural)
     namespaced = kind is None or kind.namespaced
     return client.resource(resource.group, version or resource.version, resource.plural), namespaced
 
 
-async def outdated(seen: Iterable[Origin], timeout_s: float) -> bool:
-    """Wait until something in `seen` changes and return True, or return False after `timeout_s`."""
-    watches = [asyncio.create_task(_changed(each)) for each in list(seen)[:MAX_WATCHED]]
+async def wait_for_change(watch_points: Iterable[WatchPoint], timeout_s: float) -> bool:
+    """Wait until something in `watch_points` changes and return True, or return False after `timeout_s`."""
+    watches = [asyncio.create_task(_watch_until_change(each)) for each in list(watch_points)[:MAX_WATCHES]]
     try:
         async with asyncio.timeout(timeout_s):
             while watches:
@@ -197,19 +205,19 @@ async def outdated(seen: Iterable[Origin], timeout_s: float) -> bool:
     return False
 
 
-async def _changed(seen: Origin) -> bool:
+async def _watch_until_change(watch_point: WatchPoint) -> bool:
     """Wait for a change and return True, or return False if the watch ends first."""
     # For a single object, start from the current state: its own resourceVersion may be too old to watch from.
-    events = seen.resource.watch(
-        namespace=seen.namespace,
-        labels=seen.labels,
-        fields=f"metadata.name={seen.name}" if seen.name else seen.fields,
-        resource_version="" if seen.name else seen.version,
+    events = watch_point.resource.watch(
+        namespace=watch_point.namespace,
+        labels=watch_point.labels,
+        fields=f"metadata.name={watch_point.name}" if watch_point.name else watch_point.fields,
+        resource_version="" if watch_point.name else watch_point.version,
     )
     try:
         async with contextlib.aclosing(events):  # type: ignore[type-var]
             async for event in events:
-                if event.type is not EventType.ADDED or meta.resource_version(event.object) != seen.version:
+                if event.type is not EventType.ADDED or meta.resource_version(event.object) != watch_point.version:
                     return True
     except errors.ApiError:
         pass

@@ -14,9 +14,9 @@ from argosy.sdk import json_paths
 from argosy.sdk import watch as following
 from argosy.testing import kubectl_get
 
-Read = Callable[[kubectl_get.Query], JsonObject]
-"""A function that returns a query's object or List, or raises NotThere or ApiError."""
-Check = Callable[[], bool]
+QueryReader = Callable[[kubectl_get.GetQuery], JsonObject]
+"""A function that returns a query's object or List, or raises ObjectNotFound or ApiError."""
+ConditionCheck = Callable[[], bool]
 """A function that returns True if the condition is met, and otherwise raises AssertionError with the reason."""
 _PATH: Final = re.compile(
     r"""jsonpath=(['"]?)(?:\{(?P<braced>.+?)\}|(?P<bare>[^={}]+))\1(?:=(?P<value>.*))?""", re.DOTALL
@@ -27,8 +27,8 @@ _CONDITIONS: Final = (
 
 
 @dataclass(frozen=True)
-class Wait:
-    query: kubectl_get.Query | None
+class WaitCommand:
+    query: kubectl_get.GetQuery | None
     """The objects to wait for, or None if kubectl must handle the arguments."""
     conditions: tuple[str, ...]
     timeout_s: float
@@ -36,17 +36,17 @@ class Wait:
     """The arguments other than the conditions and the timeout."""
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         return " ".join((*self.targets, *(f"--for={condition}" for condition in self.conditions)))
 
     @property
-    def words(self) -> tuple[str, ...]:
+    def kubectl_args(self) -> tuple[str, ...]:
         """The equivalent arguments for `kubectl wait`."""
         conditions = (f"--for={condition}" for condition in self.conditions)
         return (*self.targets, *conditions, f"--timeout={self.timeout_s:f}s")
 
 
-def parse(arguments: Sequence[str], timeout_s: float) -> Wait:
+def parse_wait_args(arguments: Sequence[str], timeout_s: float) -> WaitCommand:
     """Parse the arguments of `kubectl wait`. Raises ValueError if they have no condition or an invalid duration.
 
     Without `--for`, the second argument is the condition. A type without a name means all its objects, with or
@@ -60,36 +60,40 @@ def parse(arguments: Sequence[str], timeout_s: float) -> Wait:
         if flag == "--for":
             conditions.append(value if equals else next(rest, ""))
         elif flag == "--timeout":
-            timeout_s = kubectl_get.timeout_s(value if equals else next(rest, ""))
+            timeout_s = kubectl_get.parse_timeout_s(value if equals else next(rest, ""))
         else:
             targets.append(word)
     if not conditions and len(targets) < 2:
         raise ValueError(f"{' '.join(arguments)}: no condition to wait for was given; {_CONDITIONS}")
     conditions = conditions or [targets.pop(1)]
-    query = kubectl_get.parse([word for word in targets if word != "--all"])
-    return Wait(query, tuple(conditions), timeout_s, tuple(targets))
+    query = kubectl_get.parse_get_args([word for word in targets if word != "--all"])
+    return WaitCommand(query, tuple(conditions), timeout_s, tuple(targets))
 
 
-def check(query: kubectl_get.Query, conditions: Sequence[str], read: Read) -> Check:
+def build_condition_check(
+    query: kubectl_get.GetQuery, conditions: Sequence[str], read: QueryReader
+) -> ConditionCheck:
     """Return a check that all conditions are met. Raises ValueError for an unsupported condition."""
     checks = [_check(query, condition, read) for condition in conditions]
     return lambda: all(each() for each in checks)
 
 
-def _check(query: kubectl_get.Query, condition: str, read: Read) -> Check:
+def _check(query: kubectl_get.GetQuery, condition: str, read: QueryReader) -> ConditionCheck:
     if condition.lower() == "create":
         return lambda: bool(_find(read, query))
     if condition.lower() == "delete":
         return _deletion_check(read, query)
     if condition.lower().startswith("condition="):
         type_, _, wanted = condition[len("condition=") :].partition("=")
-        return lambda: _all(read, query, lambda obj: following.condition_met(obj, type_, wanted or "True"))
+        return lambda: _assert_all_match(
+            read, query, lambda obj: following.is_condition_met(obj, type_, wanted or "True")
+        )
     if match := _PATH.fullmatch(condition):
         return _path_check(read, query, match["braced"] or match["bare"], match["value"])
     raise ValueError(f"{condition}: {_CONDITIONS}")
 
 
-def _path_check(read: Read, query: kubectl_get.Query, path: str, wanted: str | None) -> Check:
+def _path_check(read: QueryReader, query: kubectl_get.GetQuery, path: str, wanted: str | None) -> ConditionCheck:
     """Return a check that a JSONPath has the wanted value, or exists if `wanted` is None."""
     get = json_paths.compile_path(path if path.startswith((".", "[")) else f".{path}")
 
@@ -100,49 +104,49 @@ def _path_check(read: Read, query: kubectl_get.Query, path: str, wanted: str | N
     def is_met(obj: JsonObject) -> bool:
         return bool(get(obj)) if wanted is None else value(obj) in (wanted, wanted.strip("'\""))
 
-    return lambda: _all(read, query, is_met, lambda obj: f"{path} is {value(obj) or 'not set'}")
+    return lambda: _assert_all_match(read, query, is_met, lambda obj: f"{path} is {value(obj) or 'not set'}")
 
 
-def _find(read: Read, query: kubectl_get.Query) -> list[JsonObject]:
+def _find(read: QueryReader, query: kubectl_get.GetQuery) -> list[JsonObject]:
     """Return the objects of a query. Raises AssertionError if there are none or the request fails."""
     try:
         found = read(query)
     except ApiError as error:
         raise AssertionError(error.message) from None
-    items: list[JsonObject] = [found] if query.is_for_one else found["items"]
+    items: list[JsonObject] = [found] if query.is_single_object else found["items"]
     if not items:
         raise AssertionError("no matching objects found")
     return items
 
 
-def _all(
-    read: Read,
-    query: kubectl_get.Query,
+def _assert_all_match(
+    read: QueryReader,
+    query: kubectl_get.GetQuery,
     is_met: Callable[[JsonObject], bool],
-    shown: Callable[[JsonObject], str] = following.shown,
+    describe: Callable[[JsonObject], str] = following.summarize_status,
 ) -> bool:
     unmet = [obj for obj in _find(read, query) if not is_met(obj)]
     if unmet:
-        raise AssertionError("; ".join(f"{meta.name(obj)}: {shown(obj)}" for obj in unmet))
+        raise AssertionError("; ".join(f"{meta.name(obj)}: {describe(obj)}" for obj in unmet))
     return True
 
 
-def _deletion_check(read: Read, query: kubectl_get.Query) -> Check:
+def _deletion_check(read: QueryReader, query: kubectl_get.GetQuery) -> ConditionCheck:
     """Return a check that the objects seen at its first call are gone, even if new ones reuse their names."""
     first: set[str] | None = None
 
-    def is_so() -> bool:
+    def are_deleted() -> bool:
         nonlocal first
         try:
             found = read(query)
-        except kubectl_get.NotThere:
+        except kubectl_get.ObjectNotFound:
             return True
         except ApiError as error:
             raise AssertionError(error.message) from None
-        present = {meta.uid(obj): meta.name(obj) for obj in ([found] if query.is_for_one else found["items"])}
+        present = {meta.uid(obj): meta.name(obj) for obj in ([found] if query.is_single_object else found["items"])}
         first = set(present) if first is None else first
         if left := [name for uid, name in present.items() if uid in first]:
             raise AssertionError(f"still present: {', '.join(left)}")
         return True
 
-    return is_so
+    return are_deleted

@@ -12,25 +12,25 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.host import RealClock, RealRng
 from argosy.testing.commands import run
 
-KEPT_S: Final = 24 * 3600.0
+LOG_RETENTION_S: Final = 24 * 3600.0
 """How long logs are kept after their cluster is removed."""
-OWNER: Final = "pytest.lock"
+OWNER_LOCK_FILE: Final = "pytest.lock"
 """A file in a cluster's log directory that the owning run keeps locked. The lock ends if that process dies."""
 _NAME: Final = re.compile(r"test-[0-9a-f]{6}")
 
 
-def new_name() -> str:
+def generate_cluster_name() -> str:
     return f"test-{RealRng().token(3).hex()}"
 
 
 @contextlib.contextmanager
-def owning(name: str) -> Iterator[None]:
+def hold_owner_lock(name: str) -> Iterator[None]:
     """Mark this process as a cluster's owner, so that the next run removes the cluster if this one is killed."""
-    file = Path(places.LOGS_ROOT, name, OWNER)
+    file = Path(well_known.LOGS_ROOT, name, OWNER_LOCK_FILE)
     draft = file.with_suffix(".new")
     with draft.open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
@@ -41,23 +41,25 @@ def owning(name: str) -> Iterator[None]:
             file.unlink(missing_ok=True)
 
 
-def clear() -> None:
-    """Remove abandoned clusters and old logs with names from `new_name`. Failures are left for the next run."""
-    from argosy.deploy.lifecycle.cleanup import REMOVED
+def remove_leftovers() -> None:
+    """Remove abandoned clusters and old logs with names from `generate_cluster_name`. Failures are left for the next
+    run.
+    """
+    from argosy.deploy.lifecycle.cleanup import REMOVED_MARKER_FILE
 
     now_s = RealClock().now()
-    for logs in Path(places.LOGS_ROOT).glob("test-*"):
+    for logs in Path(well_known.LOGS_ROOT).glob("test-*"):
         if not _NAME.fullmatch(logs.name):
             continue
-        with contextlib.suppress(OSError, AssertionError), (logs / OWNER).open() as owner:
+        with contextlib.suppress(OSError, AssertionError), (logs / OWNER_LOCK_FILE).open() as owner:
             fcntl.flock(owner, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            os.unlink(logs / OWNER)  # This fails if the owner has just finished normally.
+            os.unlink(logs / OWNER_LOCK_FILE)  # This fails if the owner has just finished normally.
             _remove_cluster(logs.name)
         with contextlib.suppress(OSError):
-            if now_s - (logs / REMOVED).stat().st_mtime > KEPT_S:
+            if now_s - (logs / REMOVED_MARKER_FILE).stat().st_mtime > LOG_RETENTION_S:
                 shutil.rmtree(logs)
 
 
 def _remove_cluster(name: str) -> None:
     """Run `argosy down` for a cluster. Raises CommandFailed if it fails."""
-    run([sys.executable, "-m", "argosy.cli", "down", "--name", name], environment=places.SAFE)
+    run([sys.executable, "-m", "argosy.cli", "down", "--name", name], environment=well_known.SAFE_PATH_ENV)

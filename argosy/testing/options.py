@@ -30,13 +30,13 @@ _CHOICES: Final = {
     ),
 }
 """Each option's choices and help text. The first choice is the default."""
-RESULTS: Final = "argosy-results"
-SHORT: Final = ("--keep-cluster", "--cluster-name")
+DEFAULT_RESULTS_DIR: Final = "argosy-results"
+OPTION_ALIASES: Final = ("--keep-cluster", "--cluster-name")
 """Short aliases that match pytest-kind's options."""
 
 
 @dataclass(frozen=True)
-class Options:
+class PluginOptions:
     cluster: str
     containers: str
     ip_family: str
@@ -47,7 +47,7 @@ class Options:
     cluster_name: str
 
 
-OPTIONS: Final = pytest.StashKey[Options]()
+OPTIONS_STASH_KEY: Final = pytest.StashKey[PluginOptions]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -57,9 +57,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         group.addoption(flag, choices=choices, help=text)
         parser.addini(f"argosy_{name}", f"Default for {flag}.")
     group.addoption(
-        "--argosy-results", metavar="DIR", help=f"Directory for kept logs and recordings. Default: {RESULTS}."
+        "--argosy-results",
+        metavar="DIR",
+        help=f"Directory for kept logs and recordings. Default: {DEFAULT_RESULTS_DIR}.",
     )
-    parser.addini("argosy_results", "Default for --argosy-results.", default=RESULTS)
+    parser.addini("argosy_results", "Default for --argosy-results.", default=DEFAULT_RESULTS_DIR)
     group.addoption(
         "--argosy-keep-cluster",
         action="store_true",
@@ -79,22 +81,22 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Generator[None, None, None]:
     """Expand the short aliases unless the project or another plugin defines them. Declaring them would conflict."""
     yield
-    if not any(word.startswith(SHORT) for word in args):
+    if not any(word.startswith(OPTION_ALIASES) for word in args):
         return
     _, unknown = parser.parse_known_and_unknown_args(args)
     for at, word in enumerate(args):
-        if word in unknown and word.partition("=")[0] in SHORT:
+        if word in unknown and word.partition("=")[0] in OPTION_ALIASES:
             args[at] = f"--argosy{word[1:]}"
 
 
-def read(config: pytest.Config) -> Options:
+def read_options(config: pytest.Config) -> PluginOptions:
     """Return the plugin's options. Raises pytest.UsageError for an unsupported value."""
     chosen = {name: _choice(config, name) for name in _CHOICES}
     if chosen["keep"] == "never" and not (config.getoption("argosy_recording") or config.getini("argosy_recording")):
         chosen["recording"] = "never"
     typed = config.getoption("argosy_results")
     results = config.invocation_params.dir / typed if typed else config.rootpath / config.getini("argosy_results")
-    return Options(
+    return PluginOptions(
         **chosen,
         results=results,
         keep_cluster=config.getoption("argosy_keep_cluster"),

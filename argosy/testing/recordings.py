@@ -17,11 +17,11 @@ from argosy.objects.types import JsonObject
 from argosy.testing import results, steps
 from argosy.testing.clusters import Cluster
 
-TEST: Final = "test"
+TEST_STEP_ID: Final = "test"
 """The ID of the step that represents the whole test."""
-MOST_LINES: Final = 5000
+MAX_OUTPUT_LINES: Final = 5000
 """How many of the last lines of each output stream are kept."""
-MOST_CHARS: Final = 20_000
+MAX_FAILURE_CHARS: Final = 20_000
 """The maximum length of pytest's failure text in a recording."""
 
 
@@ -33,51 +33,56 @@ class TestRecording:
     def __init__(self, item: pytest.Item) -> None:
         self._item = item
         self._begun_s = RealClock.now()
-        self.is_kept = False
-        steps.taken.clear()
+        self.is_saved = False
+        steps.recorded_steps.clear()
 
-    def keep(
-        self, folder: Path, report: pytest.TestReport, call: pytest.CallInfo[None], clusters: Sequence[Cluster]
+    def save(
+        self, directory: Path, report: pytest.TestReport, call: pytest.CallInfo[None], clusters: Sequence[Cluster]
     ) -> Iterator[str]:
         """Save each cluster's recording, and yield a message with its location or the reason why it failed."""
-        self.is_kept = True
+        self.is_saved = True
         for cluster in clusters:
             name = "recording" if len(clusters) == 1 else f"recording-{cluster.name}"
             try:
                 self._write(
-                    folder / name, cluster, [*self._steps(report, call), *self._output(report, call, cluster)]
+                    directory / name, cluster, [*self._steps(report, call), *self._output(report, call, cluster)]
                 )
             except Exception as error:  # An error here must not hide the test's own failure.
                 yield (
                     f"Could not save a recording of cluster {cluster.name!r}: {cluster.recording_problem or error}"
                 )
             else:
-                yield f"Open the recording in a browser: {folder / name}.html"
+                yield f"Open the recording in a browser: {directory / name}.html"
 
-    def _write(self, stem: Path, cluster: Cluster, further: list[JsonObject]) -> None:
+    def _write(self, stem: Path, cluster: Cluster, extra_lines: list[JsonObject]) -> None:
         from argosy.deploy.lifecycle import recording
         from argosy.deploy.spec.layout import Layout
         from argosy.recording import file
         from argosy.ui import page
 
         layout = Layout(cluster.name)
-        if not recording.is_on(layout):
+        if not recording.is_recording(layout):
             raise file.RecordingError("recording was not enabled")
-        lines = list(recording.lines(layout, since_s=self._begun_s, title=self._item.nodeid, further=further))
-        with results.writing(stem.parent):
-            file.write(f"{stem}.jsonl.gz", lines)
-            page.write(lines, f"{stem}.html")
+        lines = list(
+            recording.read_recording(layout, since_s=self._begun_s, title=self._item.nodeid, extra_lines=extra_lines)
+        )
+        with results.open_test_directory(stem.parent):
+            file.write_recording(f"{stem}.jsonl.gz", lines)
+            page.write_recording_html(lines, f"{stem}.html")
 
     def _steps(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> Iterator[JsonObject]:
-        test = {"type": "step", "id": TEST, "name": self._item.nodeid}
+        test = {"type": "step", "id": TEST_STEP_ID, "name": self._item.nodeid}
         yield {**test, "t": self._begun_s, "state": "begun"}
-        yield from steps.lines(TEST)
+        yield from steps.step_lines(TEST_STEP_ID)
         if not report.failed:
             yield {**test, "t": call.stop, "state": "passed"}
             return
-        failure = {"message": report.longreprtext[:MOST_CHARS], "details": report.longreprtext[-MOST_CHARS:]}
+        failure = {
+            "message": report.longreprtext[:MAX_FAILURE_CHARS],
+            "details": report.longreprtext[-MAX_FAILURE_CHARS:],
+        }
         if call.excinfo is not None:
-            failure["message"] = call.excinfo.exconly().removeprefix("AssertionError: ")[:MOST_CHARS]
+            failure["message"] = call.excinfo.exconly().removeprefix("AssertionError: ")[:MAX_FAILURE_CHARS]
             if own := [entry for entry in call.excinfo.traceback if entry.path == self._item.path]:
                 failure["place"] = f"{self._item.nodeid.partition('::')[0]}:{own[-1].lineno + 1}"
         yield {**test, "t": call.stop, "state": "failed", **failure}
@@ -87,12 +92,12 @@ class TestRecording:
     ) -> Iterator[JsonObject]:
         """Yield the logs and output of the test and its programs. Prints are dated at the test's end."""
         handler = getattr(self._item.config.pluginmanager.get_plugin("logging-plugin"), "report_handler", None)
-        for record in getattr(handler, "records", [])[-MOST_LINES:]:
+        for record in getattr(handler, "records", [])[-MAX_OUTPUT_LINES:]:
             assert handler is not None
             yield {"type": "log", "t": record.created, "source": record.name, "text": handler.format(record)}
         for source, text in (("stdout", report.capstdout), ("stderr", report.capstderr)):
-            for line in text.splitlines()[-MOST_LINES:]:
+            for line in text.splitlines()[-MAX_OUTPUT_LINES:]:
                 yield {"type": "log", "t": call.stop, "source": source, "text": line}
         for spawned in cluster.spawned:
-            for t, line in spawned.timed_lines()[-MOST_LINES:]:
+            for t, line in spawned.timed_lines()[-MAX_OUTPUT_LINES:]:
                 yield {"type": "log", "t": min(t, call.stop), "source": spawned.command, "text": line}

@@ -12,34 +12,34 @@ from argosy.host import RealClock
 from argosy.objects.errors import ApiError
 from argosy.testing import clusters, options, results
 from argosy.testing.clusters import Cluster
-from argosy.testing.options import OPTIONS, Options
+from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
 from argosy.testing.recordings import TestRecording
 
-PROPERTY: Final = "argosy_results"
+RESULTS_PROPERTY: Final = "argosy_results"
 """The report property for a test's results directory. Properties reach JUnit XML and pass through pytest-xdist."""
 _NOTES: Final = "argosy_notes"
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
-    chosen = config.stash[OPTIONS] = options.read(config)
+    chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
     Cluster.skips = chosen.containers == "skip"
     Cluster.records = chosen.recording != "never"
-    config.pluginmanager.register(Reports(chosen), _NOTES)
+    config.pluginmanager.register(FailureReporter(chosen), _NOTES)
 
 
-def tell(config: pytest.Config, note: str) -> None:
+def add_summary_note(config: pytest.Config, note: str) -> None:
     """Add a note to the summary at the end of the test run."""
-    reports: Reports | None = config.pluginmanager.get_plugin(_NOTES)
+    reports: FailureReporter | None = config.pluginmanager.get_plugin(_NOTES)
     assert reports is not None
     reports.notes.append(note)
     getattr(config, "workeroutput", {})[_NOTES] = reports.notes
 
 
-class Reports:
-    def __init__(self, chosen: Options) -> None:
+class FailureReporter:
+    def __init__(self, chosen: PluginOptions) -> None:
         self._options = chosen
-        self._kept: dict[str, str] = {}
+        self._results_dirs: dict[str, str] = {}
         """The results directory of each test that has one."""
         self._has_results = chosen.results.is_dir()
         """Whether any results exist. Most runs have none and can skip looking for each test's directory."""
@@ -48,12 +48,12 @@ class Reports:
         self.notes: list[str] = []
 
     def pytest_sessionstart(self) -> None:
-        results.remove_old(self._options.results, RealClock().now())
+        results.remove_expired_results(self._options.results, RealClock().now())
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         if self._has_results:
-            results.remove(results.folder_of(self._options.results, item.nodeid))
+            results.remove_test_directory(results.directory_for_test(self._options.results, item.nodeid))
         self._recording = TestRecording(item)
         try:
             return (yield)
@@ -76,49 +76,57 @@ class Reports:
         found = _clusters_of(item) if report.failed or is_kept or is_recorded else []
         if not found:
             return report
-        recorded = self._record(item, report, call, found) if is_recorded else []
-        told = [text for cluster in found for text in _state(cluster, report.longreprtext)] if report.failed else []
+        recorded = self._save_recording(item, report, call, found) if is_recorded else []
+        sections = (
+            [text for cluster in found for text in _describe_cluster_state(cluster, report.longreprtext)]
+            if report.failed
+            else []
+        )
         if is_kept:
-            told.append(self._keep(item, report, told, found))
-        told += recorded
-        if report.failed and told:
-            report.sections.append((f"argosy: {', '.join(each.name for each in found)}", "\n\n".join(told)))
+            sections.append(self._save_logs(item, report, sections, found))
+        sections += recorded
+        if report.failed and sections:
+            report.sections.append((f"argosy: {', '.join(each.name for each in found)}", "\n\n".join(sections)))
         return report
 
-    def _record(
+    def _save_recording(
         self, item: pytest.Item, report: pytest.TestReport, call: pytest.CallInfo[None], found: list[Cluster]
     ) -> list[str]:
         """Save the recording once per test. Call this before other requests, so that it ends where the test did."""
-        if self._recording is None or self._recording.is_kept:
+        if self._recording is None or self._recording.is_saved:
             return []
-        folder = results.folder_of(self._options.results, item.nodeid)
-        said = list(self._recording.keep(folder, report, call, found))
-        if folder.is_dir():
-            self._name(folder, item, report)
-        return said
+        directory = results.directory_for_test(self._options.results, item.nodeid)
+        message = list(self._recording.save(directory, report, call, found))
+        if directory.is_dir():
+            self._attach_results_dir(directory, item, report)
+        return message
 
-    def _name(self, folder: Path, item: pytest.Item, report: pytest.TestReport) -> None:
+    def _attach_results_dir(self, directory: Path, item: pytest.Item, report: pytest.TestReport) -> None:
         self._has_results = True
         for properties in (item.user_properties, report.user_properties):
-            if (PROPERTY, str(folder)) not in properties:
-                properties.append((PROPERTY, str(folder)))
+            if (RESULTS_PROPERTY, str(directory)) not in properties:
+                properties.append((RESULTS_PROPERTY, str(directory)))
 
-    def _keep(self, item: pytest.Item, report: pytest.TestReport, told: Sequence[str], found: list[Cluster]) -> str:
+    def _save_logs(
+        self, item: pytest.Item, report: pytest.TestReport, sections: Sequence[str], found: list[Cluster]
+    ) -> str:
         """Save the logs and return a message with their location, or the error: a full disk must not end the run."""
-        folder = results.folder_of(self._options.results, item.nodeid)
+        directory = results.directory_for_test(self._options.results, item.nodeid)
         text = "\n\n".join(
-            filter(None, (f"{item.nodeid}: {report.when} {report.outcome}", report.longreprtext, *told))
+            filter(None, (f"{item.nodeid}: {report.when} {report.outcome}", report.longreprtext, *sections))
         )
         self._has_results = True
         try:
-            results.keep(folder, f"{text}\n\n", found)
+            results.save_report_and_logs(directory, f"{text}\n\n", found)
         except (OSError, AssertionError) as error:
-            return f"Could not save all logs to {folder}: {error}"
-        self._name(folder, item, report)
-        return f"Logs were saved to {folder}"
+            return f"Could not save all logs to {directory}: {error}"
+        self._attach_results_dir(directory, item, report)
+        return f"Logs were saved to {directory}"
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self._kept.update((report.nodeid, str(value)) for name, value in report.user_properties if name == PROPERTY)
+        self._results_dirs.update(
+            (report.nodeid, str(value)) for name, value in report.user_properties if name == RESULTS_PROPERTY
+        )
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
@@ -127,10 +135,10 @@ class Reports:
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         notes = list(dict.fromkeys(self.notes))
-        if len(self._kept) == 1:
-            notes.append(f"logs were saved to {next(iter(self._kept.values()))}")
-        elif self._kept:
-            notes.append(f"logs of {len(self._kept)} tests were saved to {self._options.results}")
+        if len(self._results_dirs) == 1:
+            notes.append(f"logs were saved to {next(iter(self._results_dirs.values()))}")
+        elif self._results_dirs:
+            notes.append(f"logs of {len(self._results_dirs)} tests were saved to {self._options.results}")
         for note in notes:
             terminalreporter.write_line(f"argosy: {note}", yellow=True)
 
@@ -145,12 +153,12 @@ def _clusters_of(item: pytest.Item) -> list[Cluster]:
     return list(({each.name: each for each in given if isinstance(each, Cluster)} | clusters.used).values())
 
 
-def _state(cluster: Cluster, said: str) -> list[str]:
-    """Return the state of spawned programs and the cluster's diagnoses, omitting what `said` already covers."""
+def _describe_cluster_state(cluster: Cluster, message: str) -> list[str]:
+    """Return the state of spawned programs and the cluster's diagnoses, omitting what `message` already covers."""
     from argosy.testing import explanations
 
-    told = [spawned.summary() for spawned in cluster.spawned]
+    sections = [spawned.summary() for spawned in cluster.spawned]
     try:
-        return told + cluster.ask(lambda client: explanations.of_cluster(client, cluster.name, said))
+        return sections + cluster.ask(lambda client: explanations.diagnose_cluster(client, cluster.name, message))
     except ApiError:  # The cluster is gone or never started.
-        return told
+        return sections

@@ -10,36 +10,36 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Concatenate, Final, NamedTuple, ParamSpec, TypeVar
 
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.host import RealClock
 from argosy.objects.types import JsonObject
-from argosy.testing.failures import is_verdict
+from argosy.testing.failures import should_hide_traceback
 
 P = ParamSpec("P")
 S = TypeVar("S")
 T = TypeVar("T")
-MOST_STEPS: Final = 2000
+MAX_STEPS: Final = 2000
 """How many of a test's most recent steps are kept."""
-MOST_CHARS: Final = 300
+MAX_STEP_NAME_CHARS: Final = 300
 """The maximum length of a step's name."""
-__tracebackhide__ = is_verdict
+__tracebackhide__ = should_hide_traceback
 
 
-class Step(NamedTuple):
-    begun_s: float
+class RecordedStep(NamedTuple):
+    started_s: float
     ended_s: float
     verb: str
     arguments: Sequence[object]
-    what: object
+    description: object
     failure: str | None
 
 
-taken: deque[Step] = deque(maxlen=MOST_STEPS)
+recorded_steps: deque[RecordedStep] = deque(maxlen=MAX_STEPS)
 """The steps taken since the current test started."""
 _thread = threading.local()
 
 
-def step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Concatenate[S, P], T]]:
+def record_as_step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Concatenate[S, P], T]]:
     """Return a decorator that records each call as a step, unless it is nested in another step such as a wait."""
 
     def decorate(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
@@ -51,29 +51,31 @@ def step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Conca
             try:
                 return method(self, *arguments, **named)
             except BaseException as error:
-                failure = message_of(error)
+                failure = describe_error(error)
                 raise
             finally:
                 _thread.is_in_step = False
-                taken.append(Step(begun_s, RealClock.now(), verb, arguments, named.get("what"), failure))
+                recorded_steps.append(
+                    RecordedStep(begun_s, RealClock.now(), verb, arguments, named.get("what"), failure)
+                )
 
         return call
 
     return decorate
 
 
-def lines(parent: str) -> Iterator[JsonObject]:
+def step_lines(parent: str) -> Iterator[JsonObject]:
     """Yield the steps as lines of a recording."""
-    for number, item in enumerate(list(taken), start=1):
-        words = [str(item.what)] if item.what else map(_word, item.arguments)
-        name = " ".join([item.verb, *words])[:MOST_CHARS]
+    for number, item in enumerate(list(recorded_steps), start=1):
+        words = [str(item.description)] if item.description else map(_format_argument, item.arguments)
+        name = " ".join([item.verb, *words])[:MAX_STEP_NAME_CHARS]
         line = {"type": "step", "id": f"{parent}.{number}", "parent": parent, "name": name}
-        yield {**line, "t": item.begun_s, "state": "begun"}
+        yield {**line, "t": item.started_s, "state": "begun"}
         outcome = {"state": "passed"} if item.failure is None else {"state": "failed", "message": item.failure}
         yield {**line, "t": item.ended_s, **outcome}
 
 
-def _word(argument: Any) -> str:
+def _format_argument(argument: Any) -> str:
     """Format an argument for a step's name. Objects show only their kind and name, because they may be Secrets."""
     if isinstance(argument, Mapping):
         metadata = argument.get("metadata")

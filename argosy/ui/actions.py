@@ -14,36 +14,36 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.base.errors import UserError
 from argosy.objects.types import JsonObject
 
-TIMEOUT_S: Final = 90.0
+ACTION_TIMEOUT_S: Final = 90.0
 _NAME: Final = r"[a-z0-9][a-z0-9./-]{0,252}"
 _DURATION: Final = r"([0-9]{1,6}(\.[0-9]{1,3})?(ms|s|m|h)){1,3}"
 
 
-class Value(NamedTuple):
+class ActionParameter(NamedTuple):
     """A parameter of an action. No pattern allows a value that a command would parse as a flag."""
 
     pattern: str
     expected: str
     label: str = ""
     """The form field's label. It is empty for values that the UI fills in itself."""
-    preset: str = ""
+    default_value: str = ""
 
 
-VALUES: Final = {
-    "kind": Value("deployment|statefulset|daemonset|replicaset", "a workload kind"),
-    "namespace": Value(_NAME, "a namespace"),
-    "name": Value(_NAME, "a name"),
-    "component": Value(_NAME, "a component name from `argosy status`", "Component"),
-    "replicas": Value("[0-9]{1,6}", "a whole number", "Replicas"),
-    "percent": Value(r"[0-9]{1,3}(\.[0-9]{1,3})?", "a number up to 100", "Percent", "50"),
-    "by": Value(_DURATION, "a duration such as 200ms", "By", "200ms"),
-    "skew": Value(f"-?{_DURATION}", "a duration such as 5m or -90s", "By", "5m"),
-    "rate": Value("[0-9]{1,9}[kmg]?bit", "a rate such as 512kbit", "To", "1mbit"),
-    "duration": Value(_DURATION, "a duration such as 30s", "For", "30s"),
+ACTION_PARAMETERS: Final = {
+    "kind": ActionParameter("deployment|statefulset|daemonset|replicaset", "a workload kind"),
+    "namespace": ActionParameter(_NAME, "a namespace"),
+    "name": ActionParameter(_NAME, "a name"),
+    "component": ActionParameter(_NAME, "a component name from `argosy status`", "Component"),
+    "replicas": ActionParameter("[0-9]{1,6}", "a whole number", "Replicas"),
+    "percent": ActionParameter(r"[0-9]{1,3}(\.[0-9]{1,3})?", "a number up to 100", "Percent", "50"),
+    "by": ActionParameter(_DURATION, "a duration such as 200ms", "By", "200ms"),
+    "skew": ActionParameter(f"-?{_DURATION}", "a duration such as 5m or -90s", "By", "5m"),
+    "rate": ActionParameter("[0-9]{1,9}[kmg]?bit", "a rate such as 512kbit", "To", "1mbit"),
+    "duration": ActionParameter(_DURATION, "a duration such as 30s", "For", "30s"),
 }
 
 
@@ -51,17 +51,17 @@ class Action(NamedTuple):
     button: str
     """The button's label. Actions with the same label share a dialog."""
     title: str
-    about: tuple[str, ...]
+    applies_to: tuple[str, ...]
     """The kinds that the action applies to, or `cluster`."""
-    line: str
+    command_template: str
 
 
 _SETS: Final = ("Deployment", "StatefulSet")
 
 
-def _fault(title: str, words: str, *, lasts: bool = True) -> Action:
-    kind, _, flags = words.partition(" ")
-    line = f"argosy chaos {kind} {{component}} {flags}{' --for={duration}' if lasts else ''}"
+def _fault(title: str, argv: str, *, has_duration: bool = True) -> Action:
+    kind, _, flags = argv.partition(" ")
+    line = f"argosy chaos {kind} {{component}} {flags}{' --for={duration}' if has_duration else ''}"
     return Action("Faults", title, ("cluster", "Node"), line)
 
 
@@ -76,7 +76,7 @@ ACTIONS: Final = {
     "uncordon": Action("Uncordon", "Uncordon", ("Node",), "kubectl uncordon {name}"),
     "kill": _fault("Kill or power off", "kill"),
     "pause": _fault("Pause", "pause"),
-    "restart-process": _fault("Restart gracefully", "restart", lasts=False),
+    "restart-process": _fault("Restart gracefully", "restart", has_duration=False),
     "partition": _fault("Partition from the network", "partition"),
     "loss": _fault("Drop packets", "loss --percent={percent}"),
     "delay": _fault("Delay packets", "delay --by={by}"),
@@ -93,7 +93,7 @@ class ActionError(UserError):
 
 
 @dataclass(frozen=True)
-class Actions:
+class ClusterActions:
     """The actions that the web UI can run on one cluster, whose context is in `kubeconfig`. An API-only cluster has
     no fault actions.
     """
@@ -102,43 +102,54 @@ class Actions:
     kubeconfig: str
     has_faults: bool
 
-    def offered(self) -> list[JsonObject]:
+    def list_available(self) -> list[JsonObject]:
         return [
             {
                 "name": name,
                 "button": action.button,
                 "title": action.title,
-                "about": action.about,
+                "about": action.applies_to,
                 "fields": _fields(action),
             }
             for name, action in ACTIONS.items()
-            if self._offers(action)
+            if self._is_available(action)
         ]
 
-    def words(self, name: str, values: Mapping[str, object]) -> list[str]:
+    def build_command(self, name: str, values: Mapping[str, object]) -> list[str]:
         """Return an action's command line. Raises ActionError for an unknown action or an invalid value."""
         action = ACTIONS.get(name)
-        if action is None or not self._offers(action):
+        if action is None or not self._is_available(action):
             raise ActionError(f"this cluster has no action {name!r}")
-        for needed in _needed(action):
-            given, value = values.get(needed), VALUES[needed]
+        for needed in _parameter_names(action):
+            given, value = values.get(needed), ACTION_PARAMETERS[needed]
             if not isinstance(given, str) or not re.fullmatch(value.pattern, given.strip()):
                 raise ActionError(f"{value.label or needed}: expected {value.expected}")
-        words = [
-            word.format_map({each: str(values[each]).strip() for each in _needed(action)})
-            for word in action.line.split()
+        argv = [
+            word.format_map({each: str(values[each]).strip() for each in _parameter_names(action)})
+            for word in action.command_template.split()
         ]
-        if words[0] == "kubectl":
-            return [*words, "--context", places.context_name(self.cluster)]
-        return words + places.which(self.cluster).split()
+        if argv[0] == "kubectl":
+            return [*argv, "--context", well_known.context_name(self.cluster)]
+        return argv + well_known.cluster_name_flag(self.cluster).split()
 
-    def run(self, words: list[str]) -> JsonObject:
+    def run(self, argv: list[str]) -> JsonObject:
         """Run a command line and return its output and whether it failed."""
-        line = words if words[0] == "kubectl" else [sys.executable, "-m", "argosy.cli", *words[1:]]
-        environment = {**os.environ, **places.SAFE, "KUBECONFIG": self.kubeconfig, "ARGOSY_CLUSTER": self.cluster}
+        line = argv if argv[0] == "kubectl" else [sys.executable, "-m", "argosy.cli", *argv[1:]]
+        environment = {
+            **os.environ,
+            **well_known.SAFE_PATH_ENV,
+            "KUBECONFIG": self.kubeconfig,
+            "ARGOSY_CLUSTER": self.cluster,
+        }
         try:
             done = subprocess.run(
-                line, env=environment, input="", capture_output=True, errors="replace", timeout=TIMEOUT_S, check=False
+                line,
+                env=environment,
+                input="",
+                capture_output=True,
+                errors="replace",
+                timeout=ACTION_TIMEOUT_S,
+                check=False,
             )
         except FileNotFoundError:
             return {
@@ -146,17 +157,19 @@ class Actions:
                 "failed": True,
             }
         except subprocess.TimeoutExpired:
-            return {"output": f"{shlex.join(words)} timed out after {TIMEOUT_S:g} s.", "failed": True}
+            return {"output": f"{shlex.join(argv)} timed out after {ACTION_TIMEOUT_S:g} s.", "failed": True}
         return {"output": (done.stdout + done.stderr).strip(), "failed": done.returncode != 0}
 
-    def _offers(self, action: Action) -> bool:
-        return self.has_faults or action.line.startswith("kubectl")
+    def _is_available(self, action: Action) -> bool:
+        return self.has_faults or action.command_template.startswith("kubectl")
 
 
-def _needed(action: Action) -> list[str]:
-    return re.findall(r"\{(\w+)\}", action.line)
+def _parameter_names(action: Action) -> list[str]:
+    return re.findall(r"\{(\w+)\}", action.command_template)
 
 
 def _fields(action: Action) -> list[JsonObject]:
-    asked = ((name, VALUES[name]) for name in _needed(action))
-    return [{"name": name, "label": value.label, "preset": value.preset} for name, value in asked if value.label]
+    asked = ((name, ACTION_PARAMETERS[name]) for name in _parameter_names(action))
+    return [
+        {"name": name, "label": value.label, "preset": value.default_value} for name, value in asked if value.label
+    ]

@@ -14,88 +14,93 @@ from argosy.base.errors import UserError
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
 from argosy.recording import file
-from argosy.recording.editor import note_standing
-from argosy.recording.file import Line
-from argosy.recording.follower import SETTLE_S
-from argosy.recording.history import resolved
-from argosy.ui.story.story import Story
+from argosy.recording.file import RecordingLine
+from argosy.recording.follower import MERGE_DELAY_S
+from argosy.recording.history import resolve_patches
+from argosy.recording.line_converter import update_current_state
+from argosy.ui.story.story import TimelineBuilder
 
-PAUSE_S: Final = 0.25
-REST_FACTOR: Final = 3
+MIN_POLL_INTERVAL_S: Final = 0.25
+IDLE_TO_WORK_RATIO: Final = 3
 """The minimum ratio of idle time to work time, so that a large cluster is polled less often."""
-MAX_BYTES: Final = 16 << 20
+MAX_UPDATE_BYTES: Final = 16 << 20
 """The size limit of all timeline parts after the first. Above it, the timeline restarts from the current state and
 browsers reload.
 """
 
 
-class Feed:
+class TimelineFeed:
     """A thread-safe list of the timeline parts that browsers fetch."""
 
     def __init__(self) -> None:
-        self._news = threading.Condition()
+        self._changed = threading.Condition()
         self._parts: list[bytes] = []
         self._first = 0
         """The number of the first part that is kept."""
-        self._trouble = ""
+        self._stop_reason = ""
 
     @classmethod
-    def of(cls, lines: Iterable[Line]) -> Feed:
+    def from_recording(cls, lines: Iterable[RecordingLine]) -> TimelineFeed:
         """Build the feed of a finished recording. Reading `lines` may raise RecordingError or OSError."""
         feed = cls()
-        feed._add(Story().tell(resolved(lines)))
+        feed._add(TimelineBuilder().build_part(resolve_patches(lines)))
         return feed
 
-    def parts(self, start: int, timeout_s: float) -> JsonObject:
+    def wait_for_parts(self, start: int, timeout_s: float) -> JsonObject:
         """Return the timeline parts from number `start` on, waiting up to `timeout_s` for one. If the result's "anew"
         key is true, the browser must reload.
         """
-        with self._news:
-            self._news.wait_for(lambda: self._trouble or self._first + len(self._parts) > start, timeout_s)
-            anew = 0 < start <= self._first
-            parts = [] if anew else [msgspec.Raw(part) for part in self._parts[max(0, start - self._first) :]]
-            return {"parts": parts, "next": self._first + len(self._parts), "anew": anew, "trouble": self._trouble}
+        with self._changed:
+            self._changed.wait_for(lambda: self._stop_reason or self._first + len(self._parts) > start, timeout_s)
+            must_reload = 0 < start <= self._first
+            parts = [] if must_reload else [msgspec.Raw(part) for part in self._parts[max(0, start - self._first) :]]
+            return {
+                "parts": parts,
+                "next": self._first + len(self._parts),
+                "anew": must_reload,
+                "trouble": self._stop_reason,
+            }
 
-    def follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> None:
+    def follow_recording(self, read: Callable[[], list[RecordingLine]], clock: Clock, stop: threading.Event) -> None:
         """Poll `read` for new lines until `stop` is set or the recording ends, then report why to browsers."""
-        trouble = "argosy ui has stopped following the cluster. See its terminal for the reason."
+        stop_reason = "argosy ui has stopped following the cluster. See its terminal for the reason."
         try:
             self._follow(read, clock, stop)
-            trouble = "The cluster or its recording was stopped. You can still browse what happened before that."
+            stop_reason = "The cluster or its recording was stopped. You can still browse what happened before that."
         except (OSError, UserError) as error:
-            trouble = f"Cannot read the cluster's recording: {error}"
+            stop_reason = f"Cannot read the cluster's recording: {error}"
         finally:
-            with self._news:
-                self._trouble = trouble
-                self._news.notify_all()
+            with self._changed:
+                self._stop_reason = stop_reason
+                self._changed.notify_all()
 
-    def _follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> None:
-        story, size, pause_s = Story(is_live=True), 0, 0.0
-        standing: dict[tuple[str, str], Line] = {}
+    def _follow(self, read: Callable[[], list[RecordingLine]], clock: Clock, stop: threading.Event) -> None:
+        story, size, pause_s = TimelineBuilder(is_live=True), 0, 0.0
+        current_state: dict[tuple[str, str], RecordingLine] = {}
         objects: dict[str, JsonObject] = {}
         while not stop.wait(pause_s):
             began_s = clock.monotonic()
-            lines = list(resolved(read(), objects))
-            has_ended, now_s = any(line["type"] == "end" for line in lines), clock.now() - SETTLE_S
+            lines = list(resolve_patches(read(), objects))
+            has_ended, now_s = any(line["type"] == "end" for line in lines), clock.now() - MERGE_DELAY_S
             for line in lines:
                 if line["type"] == "recording":
-                    standing["recording", ""] = line
-                note_standing(standing, line)
-            if size > MAX_BYTES:
-                story, size = Story(is_live=True), 0
-                self._add(story.tell({**line, "t": now_s} for line in standing.values()), is_first=True)
-            elif standing:
-                size += self._add(story.tell(lines, now_s))
+                    current_state["recording", ""] = line
+                update_current_state(current_state, line)
+            if size > MAX_UPDATE_BYTES:
+                story, size = TimelineBuilder(is_live=True), 0
+                self._add(story.build_part({**line, "t": now_s} for line in current_state.values()), is_first=True)
+            elif current_state:
+                size += self._add(story.build_part(lines, now_s))
             if has_ended:
                 return
-            pause_s = max(PAUSE_S, REST_FACTOR * (clock.monotonic() - began_s))
+            pause_s = max(MIN_POLL_INTERVAL_S, IDLE_TO_WORK_RATIO * (clock.monotonic() - began_s))
 
     def _add(self, part: JsonObject, *, is_first: bool = False) -> int:
-        """Append a part and return the bytes that count towards `MAX_BYTES`."""
-        encoded = file.encode(part)
-        with self._news:
+        """Append a part and return the bytes that count towards `MAX_UPDATE_BYTES`."""
+        encoded = file.encode_line(part)
+        with self._changed:
             if is_first:
                 self._first, self._parts = self._first + len(self._parts), []
             self._parts.append(encoded)
-            self._news.notify_all()
+            self._changed.notify_all()
             return len(encoded) if len(self._parts) > 1 else 0

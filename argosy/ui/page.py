@@ -12,26 +12,26 @@ from collections.abc import Iterable
 from importlib import resources
 
 from argosy.recording import private_files
-from argosy.recording.file import Line, Path
-from argosy.recording.history import resolved
-from argosy.ui.story.packs import packed
-from argosy.ui.story.story import Story
+from argosy.recording.file import Path, RecordingLine
+from argosy.recording.history import resolve_patches
+from argosy.ui.story.packs import to_gzip_base64
+from argosy.ui.story.story import TimelineBuilder
 
 
-def write(lines: Iterable[Line], path: Path) -> None:
+def write_recording_html(lines: Iterable[RecordingLine], path: Path) -> None:
     """Write a recording's HTML page, readable only by its owner. Raises RecordingError or OSError on failure."""
-    story = packed(Story().tell(resolved(lines)))
-    text = _html(policy(), f'<script id="story" type="text/plain">{story}</script>')
-    with open(path, "w", encoding="utf-8", newline="", opener=private_files.opener) as file:
+    story = to_gzip_base64(TimelineBuilder().build_part(resolve_patches(lines)))
+    text = _html(content_security_policy(), f'<script id="story" type="text/plain">{story}</script>')
+    with open(path, "w", encoding="utf-8", newline="", opener=private_files.private_opener) as file:
         file.write(text)
 
 
-def served() -> str:
+def render_empty_page() -> str:
     """Return the page without a recording. It fetches its data from the server that it came from."""
-    return _html(policy(is_served=True), "")
+    return _html(content_security_policy(is_served=True), "")
 
 
-def policy(*, is_served: bool = False) -> str:
+def content_security_policy(*, is_served: bool = False) -> str:
     rules = [
         "default-src 'none'",
         f"script-src '{_digest('page.js')}'",
@@ -43,12 +43,12 @@ def policy(*, is_served: bool = False) -> str:
     return "; ".join([*rules, "connect-src 'self'"] if is_served else rules)
 
 
-def _built(name: str) -> str:
+def _read_built_asset(name: str) -> str:
     return resources.files("argosy.ui").joinpath("built", name).read_text(encoding="utf-8")
 
 
 def _digest(name: str) -> str:
-    return "sha256-" + base64.b64encode(hashlib.sha256(_built(name).encode()).digest()).decode()
+    return "sha256-" + base64.b64encode(hashlib.sha256(_read_built_asset(name).encode()).digest()).decode()
 
 
 def _html(rules: str, story: str) -> str:
@@ -60,12 +60,12 @@ def _html(rules: str, story: str) -> str:
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <link rel="icon" href="data:,">
 <title>Argosy</title>
-<style>{_built("page.css")}</style>
+<style>{_read_built_asset("page.css")}</style>
 </head>
 <body>
 <div id="page"><p class="padded" role="status">Opening the recording… This page needs JavaScript.</p></div>
 {story}
-<script>{_built("page.js")}</script>
+<script>{_read_built_asset("page.js")}</script>
 </body>
 </html>
 """

@@ -23,11 +23,11 @@ import msgspec
 
 from argosy.host import RealRng
 from argosy.ui import page
-from argosy.ui.actions import ActionError, Actions
-from argosy.ui.feed import Feed
+from argosy.ui.actions import ActionError, ClusterActions
+from argosy.ui.feed import TimelineFeed
 
-ADDRESS: Final = "127.0.0.1"
-WAIT_S: Final = 20.0
+LISTEN_ADDRESS: Final = "127.0.0.1"
+LONG_POLL_TIMEOUT_S: Final = 20.0
 MAX_BODY_BYTES: Final = 16 << 10
 MAX_CONNECTIONS: Final = 64
 _HEADERS: Final = {
@@ -39,35 +39,35 @@ _HEADERS: Final = {
 }
 
 
-class Request(msgspec.Struct):
+class ActionRequest(msgspec.Struct):
     action: str
     values: dict[str, Any]
 
 
-class Refused(Exception):
+class RequestRejected(Exception):
     def __init__(self, status: HTTPStatus, message: str) -> None:
         super().__init__(message)
         self.status = status
 
 
-class Server(ThreadingHTTPServer):
+class UiServer(ThreadingHTTPServer):
     """The UI server, read-only without `actions`. It binds when created (or raises OSError); call `serve_forever`."""
 
-    def __init__(self, port: int, feed: Feed, actions: Actions | None = None) -> None:
-        super().__init__((ADDRESS, port), _Handler)
+    def __init__(self, port: int, feed: TimelineFeed, actions: ClusterActions | None = None) -> None:
+        super().__init__((LISTEN_ADDRESS, port), _Handler)
         self.feed, self.actions = feed, actions
         self.token = RealRng().token(24).hex()
-        self.page = page.served().encode()
-        self.policy = f"{page.policy(is_served=True)}; frame-ancestors 'none'"
-        self._seats = threading.BoundedSemaphore(MAX_CONNECTIONS)
+        self.page = page.render_empty_page().encode()
+        self.content_security_policy = f"{page.content_security_policy(is_served=True)}; frame-ancestors 'none'"
+        self._connection_slots = threading.BoundedSemaphore(MAX_CONNECTIONS)
 
     @property
     def url(self) -> str:
         """The URL to open. The token is in the fragment, so it never appears in a request line."""
-        return f"http://{ADDRESS}:{self.server_port}/#token={self.token}"
+        return f"http://{LISTEN_ADDRESS}:{self.server_port}/#token={self.token}"
 
     def process_request(self, request: Any, client_address: Any) -> None:
-        if self._seats.acquire(blocking=False):
+        if self._connection_slots.acquire(blocking=False):
             super().process_request(request, client_address)
         else:
             self.shutdown_request(request)
@@ -76,7 +76,7 @@ class Server(ThreadingHTTPServer):
         try:
             super().process_request_thread(request, client_address)
         finally:
-            self._seats.release()
+            self._connection_slots.release()
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         """Report an error, unless it only means that a browser tab was closed while waiting."""
@@ -85,21 +85,21 @@ class Server(ThreadingHTTPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: Server
+    server: UiServer
     timeout = 30
 
     def do_GET(self) -> None:
         try:
             self._check_site()
-            content_type, body = self._answer()
-        except Refused as refusal:
+            content_type, body = self._route()
+        except RequestRejected as refusal:
             self._send(refusal.status, "text/plain; charset=utf-8", str(refusal).encode())
         else:
             self._send(HTTPStatus.OK, content_type, body)
 
     do_POST = do_GET
 
-    def _answer(self) -> tuple[str, bytes]:
+    def _route(self) -> tuple[str, bytes]:
         url = urlsplit(self.path)
         if (self.command, url.path) == ("GET", "/"):
             return "text/html; charset=utf-8", self.server.page
@@ -107,55 +107,58 @@ class _Handler(BaseHTTPRequestHandler):
         match self.command, url.path:
             case "GET", "/story":
                 start = _number(parse_qs(url.query).get("from", ["0"])[0], "from")
-                actions = self.server.actions.offered() if self.server.actions else []
-                answer = {**self.server.feed.parts(start, WAIT_S), "actions": actions}
+                actions = self.server.actions.list_available() if self.server.actions else []
+                response = {**self.server.feed.wait_for_parts(start, LONG_POLL_TIMEOUT_S), "actions": actions}
             case "POST", "/command" | "/run":
-                answer = self._act(runs=url.path == "/run")
+                response = self._handle_action(should_run=url.path == "/run")
             case _:
-                raise Refused(HTTPStatus.NOT_FOUND, "Page not found.")
-        return "application/json", msgspec.json.encode(answer)
+                raise RequestRejected(HTTPStatus.NOT_FOUND, "Page not found.")
+        return "application/json", msgspec.json.encode(response)
 
     def _check_site(self) -> None:
         """Reject other hosts and origins. Any port is accepted, because the browser may be behind `ssh -L`."""
         host = self.headers.get("Host", "")
-        if host.lower().partition(":")[0] not in (ADDRESS, "localhost"):
-            raise Refused(
-                HTTPStatus.MISDIRECTED_REQUEST, f"This server accepts only the host names {ADDRESS} and localhost."
+        if host.lower().partition(":")[0] not in (LISTEN_ADDRESS, "localhost"):
+            raise RequestRejected(
+                HTTPStatus.MISDIRECTED_REQUEST,
+                f"This server accepts only the host names {LISTEN_ADDRESS} and localhost.",
             )
         if self.headers.get("Origin", f"http://{host}") != f"http://{host}":
-            raise Refused(HTTPStatus.FORBIDDEN, "Cross-origin requests are not allowed.")
+            raise RequestRejected(HTTPStatus.FORBIDDEN, "Cross-origin requests are not allowed.")
 
     def _check_token(self) -> None:
         given = self.headers.get("Authorization", "")
         if not hmac.compare_digest(given.encode(), f"Bearer {self.server.token}".encode()):
-            raise Refused(HTTPStatus.UNAUTHORIZED, "Open the full URL that `argosy ui` printed, including its token.")
+            raise RequestRejected(
+                HTTPStatus.UNAUTHORIZED, "Open the full URL that `argosy ui` printed, including its token."
+            )
 
-    def _act(self, *, runs: bool) -> dict[str, Any]:
+    def _handle_action(self, *, should_run: bool) -> dict[str, Any]:
         length = _number(self.headers.get("Content-Length", ""), "Content-Length")
         if length > MAX_BODY_BYTES:
-            raise Refused(
+            raise RequestRejected(
                 HTTPStatus.REQUEST_ENTITY_TOO_LARGE, f"The request body must not exceed {MAX_BODY_BYTES} bytes."
             )
         body, actions = self.rfile.read(length), self.server.actions
         if actions is None:
-            raise Refused(HTTPStatus.FORBIDDEN, "This is a recording, so it is read-only.")
+            raise RequestRejected(HTTPStatus.FORBIDDEN, "This is a recording, so it is read-only.")
         try:
-            request = msgspec.json.decode(body, type=Request)
-            words = actions.words(request.action, request.values)
+            request = msgspec.json.decode(body, type=ActionRequest)
+            words = actions.build_command(request.action, request.values)
         except ActionError as error:
-            if runs:
-                raise Refused(HTTPStatus.BAD_REQUEST, str(error)) from None
+            if should_run:
+                raise RequestRejected(HTTPStatus.BAD_REQUEST, str(error)) from None
             return {"output": str(error), "failed": True}  # The user is still typing.
         except ValueError as error:
-            raise Refused(HTTPStatus.BAD_REQUEST, str(error)) from None
-        if not runs:
+            raise RequestRejected(HTTPStatus.BAD_REQUEST, str(error)) from None
+        if not should_run:
             return {"command": shlex.join(words)}
         print(f"$ {shlex.join(words)}", flush=True)
         return {"command": shlex.join(words), **actions.run(words)}
 
     def _send(self, status: HTTPStatus, content_type: str, body: bytes) -> None:
         self.send_response(status)
-        own = {"Content-Security-Policy": self.server.policy, "Content-Type": content_type}
+        own = {"Content-Security-Policy": self.server.content_security_policy, "Content-Type": content_type}
         for name, value in {**_HEADERS, **own, "Content-Length": str(len(body))}.items():
             self.send_header(name, value)
         self.end_headers()
@@ -167,5 +170,5 @@ class _Handler(BaseHTTPRequestHandler):
 
 def _number(text: str, name: str) -> int:
     if not text.isdecimal() or len(text) > 12:
-        raise Refused(HTTPStatus.BAD_REQUEST, f"{name} must be a number.")
+        raise RequestRejected(HTTPStatus.BAD_REQUEST, f"{name} must be a number.")
     return int(text)

@@ -10,7 +10,7 @@ Everything exported here is pure. `argosy.why.live` queries a running cluster, a
 from __future__ import annotations
 
 from argosy.why.diagnosis import explain, unwell
-from argosy.why.explanation import Explanation, Finding, Reason
+from argosy.why.explanation import Explanation, Finding, FindingReason
 from argosy.why.snapshot import LogKey, Snapshot
 
-__all__ = ["Explanation", "Finding", "LogKey", "Reason", "Snapshot", "explain", "unwell"]
+__all__ = ["Explanation", "Finding", "FindingReason", "LogKey", "Snapshot", "explain", "unwell"]

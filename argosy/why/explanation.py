@@ -14,7 +14,7 @@ MAX_LINE_CHARS: Final = 400
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 
 
-class Reason(StrEnum):
+class FindingReason(StrEnum):
     """The category of a finding. A reason is listed before those that it can cause."""
 
     NODE = auto()
@@ -43,7 +43,7 @@ class Reason(StrEnum):
     IN_PROGRESS = auto()
 
 
-def plain(text: str, max_chars: int = MAX_LINE_CHARS) -> str:
+def sanitize_line(text: str, max_chars: int = MAX_LINE_CHARS) -> str:
     """Return the text as one terminal-safe line, with colors removed and other control characters escaped."""
     if not text.isprintable():
         text = _COLOUR.sub("", text).rstrip().replace("\r\n", " ").replace("\n", " ").replace("\t", " ")
@@ -51,11 +51,13 @@ def plain(text: str, max_chars: int = MAX_LINE_CHARS) -> str:
     return text if len(text) <= max_chars else f"{text[:max_chars]} [truncated]"
 
 
-def _make_plain(data: object, *names: str) -> None:
+def _sanitize_fields(data: object, *names: str) -> None:
     for name in names:
         value = getattr(data, name)
         object.__setattr__(
-            data, name, plain(value) if isinstance(value, str) else tuple(map(plain, filter(None, value)))
+            data,
+            name,
+            sanitize_line(value) if isinstance(value, str) else tuple(map(sanitize_line, filter(None, value))),
         )
 
 
@@ -63,7 +65,7 @@ def _make_plain(data: object, *names: str) -> None:
 class Finding:
     """One problem with the object in question or with an object that it depends on."""
 
-    reason: Reason
+    reason: FindingReason
     subject: str
     """The affected object as kubectl names it, such as `pod/web-0`."""
     cause: str
@@ -76,10 +78,10 @@ class Finding:
     """How many other pods have the same problem."""
 
     def __post_init__(self) -> None:
-        _make_plain(self, "subject", "cause", "evidence", "advice")
-        object.__setattr__(self, "command", plain(self.command, 10 * MAX_LINE_CHARS))
+        _sanitize_fields(self, "subject", "cause", "evidence", "advice")
+        object.__setattr__(self, "command", sanitize_line(self.command, 10 * MAX_LINE_CHARS))
 
-    def lines(self, about: str = "") -> list[str]:
+    def format_lines(self, about: str = "") -> list[str]:
         """Format the finding as lines of text, omitting its subject if that equals `about`."""
         more = f" and {self.alike} more" if self.alike else ""
         lines = [f"Cause: {self.cause}" if self.subject == about else f"Cause: {self.subject}{more}: {self.cause}"]
@@ -109,12 +111,12 @@ class Explanation:
     """What could not be looked up, and why."""
 
     def __post_init__(self) -> None:
-        _make_plain(self, "subject", "namespace", "summary", "events", "gaps")
+        _sanitize_fields(self, "subject", "namespace", "summary", "events", "gaps")
 
     def __str__(self) -> str:
         where = f" in {self.namespace}" if self.namespace not in ("", "default") else ""
         verdict = "is healthy" if self.is_well else "is unhealthy" if self.findings else "was not checked"
-        lines = [line for finding in self.findings for line in finding.lines(self.subject)]
+        lines = [line for finding in self.findings for line in finding.format_lines(self.subject)]
         if lines[:1] == [f"Cause: {self.summary}"]:
             del lines[0]
         if self.events:

@@ -16,16 +16,16 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from argosy import discovery
-from argosy.base import places
+from argosy.base import well_known
 from argosy.host import Clock, real_host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.why import diagnosis
 from argosy.why.explanation import Explanation
-from argosy.why.readers import ClientReader, Reader
-from argosy.why.rules.phrases import listed, named, subject
-from argosy.why.snapshot import EVERY_KIND, LogKey, Lookup, Snapshot, kind_name, kind_of
+from argosy.why.readers import ApiReader, GrpcReader
+from argosy.why.rules.phrases import format_kind_name, format_list, format_object_name
+from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, Snapshot, object_kind, qualified_kind
 
 if TYPE_CHECKING:
     from argosy.client import Client
@@ -47,11 +47,11 @@ T = TypeVar("T")
 
 
 async def why(
-    client: Client | Reader,
+    client: Client | ApiReader,
     obj: JsonObject,
     *,
     timeout_s: float = TIMEOUT_S,
-    cluster: str = places.DEFAULT_NAME,
+    cluster: str = well_known.DEFAULT_CLUSTER_NAME,
     context: str = "",
     kubeconfig: str = "",
     clock: Clock | None = None,
@@ -60,28 +60,28 @@ async def why(
 
     A missing object is reported as a finding. `cluster`, `context` and `kubeconfig` go into suggested commands.
     """
-    kind, namespace, name = kind_of(obj), meta.namespace(obj), meta.name(obj)
+    kind, namespace, name = object_kind(obj), meta.namespace(obj), meta.name(obj)
 
-    def ask(snapshot: Snapshot) -> Explanation:
-        if snapshot.lacks(kind, namespace, name):
-            return diagnosis.absent(snapshot, kind, namespace, name)
+    def diagnose(snapshot: Snapshot) -> Explanation:
+        if snapshot.is_known_missing(kind, namespace, name):
+            return diagnosis.explain_missing(snapshot, kind, namespace, name)
         known = snapshot.get(kind, namespace, name)
-        if known is None and not (inquiry.gaps and meta.uid(obj)):
-            return Explanation(subject(obj), namespace, False, "")
+        if known is None and not (fetcher.gaps and meta.uid(obj)):
+            return Explanation(format_object_name(obj), namespace, False, "")
         return diagnosis.explain(snapshot, known or obj)
 
-    inquiry = _Inquiry(client, timeout_s, clock, cluster, context, kubeconfig)
-    told = await inquiry.run(ask)
-    return replace(told, is_well=told.is_well and not inquiry.gaps, gaps=inquiry.gap_lines())
+    fetcher = _SnapshotFetcher(client, timeout_s, clock, cluster, context, kubeconfig)
+    explanation = await fetcher.run(diagnose)
+    return replace(explanation, is_well=explanation.is_well and not fetcher.gaps, gaps=fetcher.gap_lines())
 
 
 async def unwell(
-    client: Client | Reader,
+    client: Client | ApiReader,
     namespace: str | None,
     *,
     kinds: Sequence[str] = (),
     timeout_s: float = TIMEOUT_S,
-    cluster: str = places.DEFAULT_NAME,
+    cluster: str = well_known.DEFAULT_CLUSTER_NAME,
     context: str = "",
     kubeconfig: str = "",
     clock: Clock | None = None,
@@ -90,27 +90,27 @@ async def unwell(
 
     Failed lookups are reported in a final explanation without findings.
     """
-    inquiry = _Inquiry(client, timeout_s, clock, cluster, context, kubeconfig)
-    found = await inquiry.run(lambda snapshot: diagnosis.unwell(snapshot, namespace, kinds))
-    if inquiry.gaps:
-        whole = named("Namespace", namespace) if namespace else "the cluster"
-        found.append(Explanation(whole, "", False, "the results may be incomplete", gaps=inquiry.gap_lines()))
+    fetcher = _SnapshotFetcher(client, timeout_s, clock, cluster, context, kubeconfig)
+    found = await fetcher.run(lambda snapshot: diagnosis.unwell(snapshot, namespace, kinds))
+    if fetcher.gaps:
+        whole = format_kind_name("Namespace", namespace) if namespace else "the cluster"
+        found.append(Explanation(whole, "", False, "the results may be incomplete", gaps=fetcher.gap_lines()))
     return found
 
 
-class _Inquiry:
+class _SnapshotFetcher:
     """Fetches and holds the objects and logs that one diagnosis needs."""
 
     def __init__(
         self,
-        client: Client | Reader,
+        client: Client | ApiReader,
         timeout_s: float,
         clock: Clock | None,
         cluster: str,
         context: str,
         kubeconfig: str,
     ) -> None:
-        self._reader = client if isinstance(client, Reader) else ClientReader(client)
+        self._reader = client if isinstance(client, ApiReader) else GrpcReader(client)
         self._timeout_s = timeout_s
         self._cluster, self._context, self._kubeconfig = cluster, context, kubeconfig
         self._clock = clock or real_host().clock
@@ -119,37 +119,37 @@ class _Inquiry:
         self._resources: dict[str, discovery.ApiResource] = {}
         self._objects: dict[tuple[str, str], JsonObject] = {}
         self._logs: dict[LogKey, list[str]] = {}
-        self._complete: set[Lookup] = set()
-        self._tried: set[Lookup | LogKey] = set()
+        self._complete: set[ObjectLookup] = set()
+        self._tried: set[ObjectLookup | LogKey] = set()
         self.gaps: dict[str, list[str]] = {}
         """The failed lookups, grouped by the reason for the failure."""
 
     def gap_lines(self) -> tuple[str, ...]:
-        return tuple(f"{listed(dict.fromkeys(what))}: {why}" for why, what in self.gaps.items())[:5]
+        return tuple(f"{format_list(dict.fromkeys(what))}: {why}" for why, what in self.gaps.items())[:5]
 
-    async def run(self, ask: Callable[[Snapshot], T]) -> T:
+    async def run(self, diagnose: Callable[[Snapshot], T]) -> T:
         try:
             async with asyncio.timeout_at(self._end_s):
                 for each in reversed((await discovery.discover(self._reader)).resources):
-                    self._resources[kind_name(each.api_version, each.kind)] = each
+                    self._resources[qualified_kind(each.api_version, each.kind)] = each
         except (ApiError, TimeoutError) as error:
-            self._note("anything", error)
-            return ask(self._snapshot())
+            self._record_failure("anything", error)
+            return diagnose(self._snapshot())
         for _ in range(MAX_ROUNDS):
             snapshot = self._snapshot()
-            answer = ask(snapshot)
-            wanted = [each for each in snapshot.wanted if each not in self._tried]
+            result = diagnose(snapshot)
+            wanted = [each for each in snapshot.missing_lookups if each not in self._tried]
             if not wanted:
-                return answer
+                return result
             # Fetch logs last: if the rules find that a node is lost, they need none of its logs.
-            if lookups := [each for each in wanted if isinstance(each, Lookup)]:
+            if lookups := [each for each in wanted if isinstance(each, ObjectLookup)]:
                 self._tried.update(lookups)
-                await asyncio.gather(*map(self._fetch, self._bundled(lookups)))
+                await asyncio.gather(*map(self._fetch, self._merge_lookups(lookups)))
             else:
                 room = max(0, MAX_LOGS - sum(isinstance(each, LogKey) for each in self._tried))
                 self._tried.update(logs := [each for each in wanted if isinstance(each, LogKey)])
                 await asyncio.gather(*map(self._fetch_log, logs[:room]))
-        return ask(self._snapshot())
+        return diagnose(self._snapshot())
 
     def _snapshot(self) -> Snapshot:
         return Snapshot(
@@ -162,33 +162,35 @@ class _Inquiry:
             kubeconfig=self._kubeconfig,
         )
 
-    def _bundled(self, lookups: list[Lookup]) -> Iterable[Lookup]:
+    def _merge_lookups(self, lookups: list[ObjectLookup]) -> Iterable[ObjectLookup]:
         many = Counter(each[:2] for each in lookups if each.kind not in _WITH_DATA)
-        found: dict[Lookup, None] = {}
+        found: dict[ObjectLookup, None] = {}
         for each in lookups:
-            if each.kind != EVERY_KIND:
-                found[Lookup(*each[:2]) if many[each[:2]] > MAX_SINGLE else each] = None
+            if each.kind != ALL_KINDS:
+                found[ObjectLookup(*each[:2]) if many[each[:2]] > MAX_SINGLE else each] = None
                 continue
-            self._complete.add(Lookup(EVERY_KIND, each.namespace))
+            self._complete.add(ObjectLookup(ALL_KINDS, each.namespace))
             for kind, resource in self._resources.items():
                 # Resources that cannot be deleted, such as metrics, are computed on request.
                 is_stored = {"list", "delete"} <= resource.verbs and kind != "Event"
                 if is_stored and (resource.namespaced or not each.namespace):
-                    found[Lookup(kind, each.namespace)] = None
+                    found[ObjectLookup(kind, each.namespace)] = None
         self._tried.update(found)
         return [each for each in found if each not in self._complete]
 
-    async def _fetch(self, lookup: Lookup) -> None:
+    async def _fetch(self, lookup: ObjectLookup) -> None:
         served = self._resources.get(lookup.kind)
         if served is None:
             self._complete.add(lookup)
             return
         try:
             async with asyncio.timeout_at(self._end_s), self._calls:
-                items = await self._reader.objects(served, lookup, outlines=lookup.kind in _ONLY_METADATA)
+                items = await self._reader.fetch_objects(served, lookup, metadata_only=lookup.kind in _ONLY_METADATA)
         except (ApiError, TimeoutError) as error:
             if not isinstance(error, ApiError) or error.code != 404:
-                self._note(named(lookup.kind, lookup.name) if lookup.name else served.plural, error)
+                self._record_failure(
+                    format_kind_name(lookup.kind, lookup.name) if lookup.name else served.plural, error
+                )
                 return
             items = []
         self._complete.add(lookup)
@@ -206,14 +208,14 @@ class _Inquiry:
         end_s = min(self._end_s, asyncio.get_running_loop().time() + min(LOG_TIMEOUT_S, self._timeout_s / 2))
         try:
             async with asyncio.timeout_at(end_s), self._calls:
-                self._logs[key] = [line for line in await self._reader.log(key) if line.strip()]
+                self._logs[key] = [line for line in await self._reader.fetch_log_tail(key) if line.strip()]
         except (ApiError, TimeoutError) as error:
             if isinstance(error, TimeoutError):
                 self.gaps.setdefault("its node did not respond in time", []).append(f"the log of pod/{key.pod}")
             elif error.code not in (400, 404):  # These mean that the container has since been removed.
-                self._note(f"the log of pod/{key.pod}", error)
+                self._record_failure(f"the log of pod/{key.pod}", error)
 
-    def _note(self, what: str, error: ApiError | TimeoutError) -> None:
+    def _record_failure(self, what: str, error: ApiError | TimeoutError) -> None:
         why = "the request timed out"
         if isinstance(error, ApiError):
             why = "permission denied" if error.code == 403 else error.message

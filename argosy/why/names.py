@@ -6,19 +6,21 @@ import bisect
 from functools import cached_property
 from typing import Final
 
-NEIGHBOURS: Final = 15
+NEIGHBOURS_PER_SIDE: Final = 15
 """How many names on each side of a given one are compared with it."""
 
 
-class Names(list[str]):
-    """A list of names that can be searched for near matches. It must not be changed once `around` has been called."""
+class NameIndex(list[str]):
+    """A list of names that can be searched for near matches. It must not be changed once `similar_candidates` has
+    been called.
+    """
 
-    def around(self, name: str) -> dict[str, str]:
+    def similar_candidates(self, name: str) -> dict[str, str]:
         """Return the names that the lower-case `name` may be a misspelling of, keyed by their lower-case form.
         A misspelling leaves the start or the end of a name intact, so in a long list the candidates are its
         neighbours when names are sorted forwards and when they are sorted backwards.
         """
-        if len(self) <= 4 * NEIGHBOURS:
+        if len(self) <= 4 * NEIGHBOURS_PER_SIDE:
             return self._by_lower
         near = [
             *_neighbours(self._forwards, name),
@@ -41,4 +43,4 @@ class Names(list[str]):
 
 def _neighbours(names: list[str], name: str) -> list[str]:
     at = bisect.bisect(names, name)
-    return names[max(0, at - NEIGHBOURS) : at + NEIGHBOURS]
+    return names[max(0, at - NEIGHBOURS_PER_SIDE) : at + NEIGHBOURS_PER_SIDE]

@@ -16,17 +16,17 @@ import orjson
 
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
-from argosy.why.rules.container import LOG_LINES
-from argosy.why.snapshot import LogKey, Lookup
-from argosy.wire.http import HttpError, Request, verifying_context
-from argosy.wire.http_pool import PooledHttp
+from argosy.why.rules.container import SHOWN_LOG_LINES
+from argosy.why.snapshot import LogKey, ObjectLookup
+from argosy.wire.http import HttpError, Request, verifying_tls_context
+from argosy.wire.http_pool import PooledHttpClient
 
 if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.discovery import ApiResource
     from argosy.wire.rpc import Tls
 
-TAIL_LINES: Final = 2 * LOG_LINES
+TAIL_LINES: Final = 2 * SHOWN_LOG_LINES
 """Twice the number of lines shown, because blank lines are dropped."""
 MAX_LOG_BYTES: Final = 256 << 10
 MAX_LIST_BYTES: Final = 512 << 20
@@ -38,37 +38,41 @@ _OUTLINES: Final = f"{_JSON};g=meta.k8s.io;v=v1;as=PartialObjectMetadataList,{_J
 
 
 @runtime_checkable
-class Reader(Protocol):
+class ApiReader(Protocol):
     """Reads from the API. Every method raises ApiError on failure, with code 503 if no server is reachable."""
 
     async def get_raw(self, path: str) -> JsonObject:
         """Return a discovery document."""
 
-    async def objects(self, served: ApiResource, lookup: Lookup, *, outlines: bool) -> list[JsonObject]:
-        """Return the objects that match a lookup. With `outlines`, a list returns only metadata."""
+    async def fetch_objects(
+        self, api_resource: ApiResource, lookup: ObjectLookup, *, metadata_only: bool
+    ) -> list[JsonObject]:
+        """Return the objects that match a lookup. With `metadata_only`, a list returns only metadata."""
 
-    async def log(self, key: LogKey) -> list[str]:
+    async def fetch_log_tail(self, key: LogKey) -> list[str]:
         """Return the last lines of a container's log."""
 
     async def aclose(self) -> None: ...
 
 
-class ClientReader:
+class GrpcReader:
     def __init__(self, client: Client) -> None:
         self._client = client
 
     async def get_raw(self, path: str) -> JsonObject:
         return await self._client.get_raw(path)
 
-    async def objects(self, served: ApiResource, lookup: Lookup, *, outlines: bool) -> list[JsonObject]:
-        resource = self._client.resource(served.group, served.version, served.plural)
-        namespace = lookup.namespace if served.namespaced else ""
+    async def fetch_objects(
+        self, api_resource: ApiResource, lookup: ObjectLookup, *, metadata_only: bool
+    ) -> list[JsonObject]:
+        resource = self._client.resource(api_resource.group, api_resource.version, api_resource.plural)
+        namespace = lookup.namespace if api_resource.namespaced else ""
         if lookup.name:
             return [await resource.get(lookup.name, namespace=namespace)]
-        resource = resource.outlines() if outlines else resource
+        resource = resource.outlines() if metadata_only else resource
         return (await resource.list(namespace=namespace, labels=lookup.labels, fields=lookup.fields)).items
 
-    async def log(self, key: LogKey) -> list[str]:
+    async def fetch_log_tail(self, key: LogKey) -> list[str]:
         lines = self._client.pods.logs(
             key.pod,
             namespace=key.namespace,
@@ -84,14 +88,14 @@ class ClientReader:
 
 
 class HttpsReader:
-    """A `Reader` that uses the REST API. Creating it raises ValueError if the certificates are unusable."""
+    """A `ApiReader` that uses the REST API. Creating it raises ValueError if the certificates are unusable."""
 
     def __init__(self, server: str, tls: Tls, token: str) -> None:
         self._server, self._server_name = server.rstrip("/"), tls.server_name
         self._headers = {"Authorization": f"Bearer {token}"} if token else {}
-        self._http = PooledHttp()
+        self._http = PooledHttpClient()
         try:
-            self._tls = verifying_context(tls.ca.decode())
+            self._tls = verifying_tls_context(tls.ca.decode())
             if tls.certificate:
                 with tempfile.NamedTemporaryFile() as file:  # ssl loads keys only from files.
                     file.write(tls.certificate + b"\n" + tls.key)
@@ -103,15 +107,17 @@ class HttpsReader:
     async def get_raw(self, path: str) -> JsonObject:
         return _decoded(await self._get(path, {}, _DISCOVERY))
 
-    async def objects(self, served: ApiResource, lookup: Lookup, *, outlines: bool) -> list[JsonObject]:
-        inside = _path("namespaces", lookup.namespace) if served.namespaced and lookup.namespace else ""
-        path = f"/{'apis' if served.group else 'api'}/{served.api_version}{inside}/{served.plural}"
+    async def fetch_objects(
+        self, api_resource: ApiResource, lookup: ObjectLookup, *, metadata_only: bool
+    ) -> list[JsonObject]:
+        inside = _path("namespaces", lookup.namespace) if api_resource.namespaced and lookup.namespace else ""
+        path = f"/{'apis' if api_resource.group else 'api'}/{api_resource.api_version}{inside}/{api_resource.plural}"
         if lookup.name:
             return [_decoded(await self._get(path + _path(lookup.name), {}, _JSON))]
         query = {"labelSelector": lookup.labels, "fieldSelector": lookup.fields}
-        return list(_decoded(await self._get(path, query, _OUTLINES if outlines else _JSON)).get("items") or ())
+        return list(_decoded(await self._get(path, query, _OUTLINES if metadata_only else _JSON)).get("items") or ())
 
-    async def log(self, key: LogKey) -> list[str]:
+    async def fetch_log_tail(self, key: LogKey) -> list[str]:
         query = {"container": key.container, "previous": "true" * key.previous}
         query |= {"tailLines": str(TAIL_LINES), "limitBytes": str(MAX_LOG_BYTES)}
         body = await self._get("/api/v1" + _path("namespaces", key.namespace, "pods", key.pod, "log"), query, "*/*")
@@ -121,10 +127,12 @@ class HttpsReader:
         await self._http.close()
 
     async def _get(self, path: str, query: Mapping[str, str], accept: str) -> bytes:
-        asked = urlencode({name: value for name, value in query.items() if value})
-        request = Request("GET", f"{self._server}{path}?{asked}".rstrip("?"), {**self._headers, "Accept": accept})
+        query_string = urlencode({name: value for name, value in query.items() if value})
+        request = Request(
+            "GET", f"{self._server}{path}?{query_string}".rstrip("?"), {**self._headers, "Accept": accept}
+        )
         try:
-            answer = await self._http.send(
+            response = await self._http.send(
                 request,
                 timeout_s=CALL_TIMEOUT_S,
                 tls=self._tls,
@@ -133,11 +141,11 @@ class HttpsReader:
             )
         except HttpError as error:
             raise errors.unavailable(str(error).replace(request.url, self._server)) from None
-        if answer.status == 200:
-            return answer.body
-        said = _decoded(answer.body).get("message") if answer.body.startswith(b"{") else ""
+        if response.status == 200:
+            return response.body
+        message = _decoded(response.body).get("message") if response.body.startswith(b"{") else ""
         raise errors.status_error(
-            answer.status, "", str(said or f"{self._server} responded with status {answer.status}")
+            response.status, "", str(message or f"{self._server} responded with status {response.status}")
         )
 
 

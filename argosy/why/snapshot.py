@@ -15,16 +15,16 @@ from functools import cached_property
 from itertools import chain
 from typing import Any, Final, NamedTuple, TypeVar
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.objects import durations, meta
-from argosy.objects.endpoint_slice import SERVICE_LABEL
+from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.selectors import Operator, Selector
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
-from argosy.why.names import Names
+from argosy.why.names import NameIndex
 
-EVERY_KIND: Final = "*"
+ALL_KINDS: Final = "*"
 _BUILT_IN_GROUPS: Final = ("", "apps", "batch", "autoscaling", "policy")
 T = TypeVar("T")
 
@@ -36,7 +36,7 @@ class LogKey(NamedTuple):
     previous: bool = False
 
 
-class Lookup(NamedTuple):
+class ObjectLookup(NamedTuple):
     """A request for one object or a list. An empty namespace means all namespaces."""
 
     kind: str
@@ -46,17 +46,17 @@ class Lookup(NamedTuple):
     fields: str = ""
 
 
-def kind_name(api_version: str, kind: str) -> str:
+def qualified_kind(api_version: str, kind: str) -> str:
     """Return `Service` for a built-in kind, or a name like `Service.serving.knative.dev` for any other."""
     group = api_version.rpartition("/")[0]
     return kind if group in _BUILT_IN_GROUPS or group.endswith(".k8s.io") else f"{kind}.{group}"
 
 
-def kind_of(obj: JsonObject) -> str:
-    return kind_name(str(obj.get("apiVersion", "")), str(obj.get("kind", "")))
+def object_kind(obj: JsonObject) -> str:
+    return qualified_kind(str(obj.get("apiVersion", "")), str(obj.get("kind", "")))
 
 
-def seconds(timestamp: object) -> float:
+def to_unix_seconds(timestamp: object) -> float:
     """Convert an RFC 3339 timestamp to Unix seconds, or return 0 if it is invalid."""
     try:
         return parse_rfc3339(timestamp) if isinstance(timestamp, str) else 0.0
@@ -64,7 +64,7 @@ def seconds(timestamp: object) -> float:
         return 0.0
 
 
-def event_time(event: JsonObject) -> str:
+def last_event_timestamp(event: JsonObject) -> str:
     """Return the timestamp of the event's last occurrence."""
     last = (event.get("series") or {}).get("lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime")
     return str(last or meta.metadata(event).get("creationTimestamp") or "")
@@ -90,13 +90,13 @@ class Snapshot:
         now: float,
         events: Iterable[JsonObject] = (),
         logs: Mapping[LogKey, Sequence[str]] | None = None,
-        complete: Iterable[str | Lookup] | None = None,
-        cluster: str = places.DEFAULT_NAME,
+        complete: Iterable[str | ObjectLookup] | None = None,
+        cluster: str = well_known.DEFAULT_CLUSTER_NAME,
         context: str = "",
         kubeconfig: str = "",
     ) -> None:
         self.now = now
-        self.wanted: dict[Lookup | LogKey, None] = {}
+        self.missing_lookups: dict[ObjectLookup | LogKey, None] = {}
         """The lookups and logs that rules requested but the snapshot lacks, in request order."""
         self._logs = logs or {}
         self._cluster = cluster
@@ -114,10 +114,10 @@ class Snapshot:
         for event in events:
             self._add_event(event)
         whole = {kind for kind, _ in self._objects} if complete is None else complete
-        self._complete = {Lookup(each) if isinstance(each, str) else each for each in whole}
+        self._complete = {ObjectLookup(each) if isinstance(each, str) else each for each in whole}
 
     def _add(self, obj: JsonObject) -> None:
-        kind, namespace = kind_of(obj), meta.namespace(obj)
+        kind, namespace = object_kind(obj), meta.namespace(obj)
         if kind == "Event":
             self._add_event(obj)
             return
@@ -135,11 +135,15 @@ class Snapshot:
         about = event.get("involvedObject") or {}
         self._events[about.get("kind", ""), about.get("namespace", ""), about.get("name", "")].append(event)
 
-    def knows(self, kind: str, namespace: str = "", name: str = "", *, labels: str = "", fields: str = "") -> bool:
-        """Return whether the snapshot has every match for this lookup. If not, add the lookup to `wanted`."""
-        lookup = Lookup(kind, namespace, name, labels, fields)
-        if self._complete.isdisjoint((lookup, Lookup(kind, namespace), Lookup(kind))):
-            self.wanted[lookup] = None
+    def has_fetched(
+        self, kind: str, namespace: str = "", name: str = "", *, labels: str = "", fields: str = ""
+    ) -> bool:
+        """Return whether the snapshot has every match for this lookup. If not, add the lookup to
+        `missing_lookups`.
+        """
+        lookup = ObjectLookup(kind, namespace, name, labels, fields)
+        if self._complete.isdisjoint((lookup, ObjectLookup(kind, namespace), ObjectLookup(kind))):
+            self.missing_lookups[lookup] = None
             return False
         return True
 
@@ -160,7 +164,7 @@ class Snapshot:
 
         def build() -> dict[Hashable, list[JsonObject]]:
             found: dict[Hashable, list[JsonObject]] = {}
-            for obj in self.all(kind, namespace):
+            for obj in self.list_objects(kind, namespace):
                 for key in set(keys_of(obj)):
                     found.setdefault(key, []).append(obj)
             return found
@@ -170,24 +174,24 @@ class Snapshot:
     def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         found = self._objects.get((kind, namespace), {}).get(f"{namespace}/{name}" if namespace else name)
         if found is None and name:
-            self.knows(kind, namespace, name)
+            self.has_fetched(kind, namespace, name)
         return found
 
-    def lacks(self, kind: str, namespace: str, name: str) -> bool:
+    def is_known_missing(self, kind: str, namespace: str, name: str) -> bool:
         """Return whether the object is known not to exist."""
-        return self.get(kind, namespace, name) is None and bool(name) and self.knows(kind, namespace, name)
+        return self.get(kind, namespace, name) is None and bool(name) and self.has_fetched(kind, namespace, name)
 
-    def keys(self, kind: str, namespace: str, name: str) -> list[str] | None:
+    def data_keys(self, kind: str, namespace: str, name: str) -> list[str] | None:
         """Return a ConfigMap's or Secret's keys, or None if they are unknown because lists omit the data."""
         obj = self.get(kind, namespace, name) or {}
         if "data" not in obj and "binaryData" not in obj:
-            self.wanted[Lookup(kind, namespace, name)] = None
+            self.missing_lookups[ObjectLookup(kind, namespace, name)] = None
             return None
         return sorted({*(obj.get("data") or ()), *(obj.get("binaryData") or ())})
 
-    def all(self, kind: str, namespace: str = "") -> list[JsonObject]:
-        self.knows(kind, namespace)
-        if kind == EVERY_KIND:
+    def list_objects(self, kind: str, namespace: str = "") -> list[JsonObject]:
+        self.has_fetched(kind, namespace)
+        if kind == ALL_KINDS:
             return [obj for some in self._by_namespace.get(namespace, ()) for obj in some.values()]
         return self.cached(("all", kind, namespace), lambda: list(self._objects.get((kind, namespace), {}).values()))
 
@@ -198,13 +202,13 @@ class Snapshot:
             found[namespace].append(some)
         return found
 
-    def names(self, kind: str, namespace: str = "") -> Names:
+    def list_names(self, kind: str, namespace: str = "") -> NameIndex:
         return self.cached(
-            ("names", kind, namespace), lambda: Names(sorted(map(meta.name, self.all(kind, namespace))))
+            ("names", kind, namespace), lambda: NameIndex(sorted(map(meta.name, self.list_objects(kind, namespace))))
         )
 
-    def pods(self, namespace: str, selector: Selector) -> list[JsonObject]:
-        self.knows("Pod", namespace, labels=str(selector))
+    def select_pods(self, namespace: str, selector: Selector) -> list[JsonObject]:
+        self.has_fetched("Pod", namespace, labels=str(selector))
         return self.cached(("pods", namespace, selector), lambda: self._matching_pods(namespace, selector))
 
     def _matching_pods(self, namespace: str, selector: Selector) -> list[JsonObject]:
@@ -221,44 +225,46 @@ class Snapshot:
 
     def pod_labels(self, namespace: str) -> Mapping[str, Collection[str]]:
         """Return the values of each label key among the namespace's pods."""
-        self.knows("Pod", namespace)
+        self.has_fetched("Pod", namespace)
         return self._labelled["Pod", namespace]
 
-    def slices(self, service: JsonObject) -> list[JsonObject] | None:
+    def endpoint_slices(self, service: JsonObject) -> list[JsonObject] | None:
         """Return the Service's EndpointSlices, or None if they are unknown."""
         namespace, name = meta.namespace(service), meta.name(service)
-        if not self.knows("EndpointSlice", namespace, labels=f"{SERVICE_LABEL}={name}"):
+        if not self.has_fetched("EndpointSlice", namespace, labels=f"{SERVICE_NAME_LABEL}={name}"):
             return None
-        return self._labelled["EndpointSlice", namespace].get(SERVICE_LABEL, {}).get(name, [])
+        return self._labelled["EndpointSlice", namespace].get(SERVICE_NAME_LABEL, {}).get(name, [])
 
-    def namesakes(self, kind: str, name: str) -> list[JsonObject]:
+    def find_in_all_namespaces(self, kind: str, name: str) -> list[JsonObject]:
         """Return the objects with this kind and name in all namespaces."""
-        self.knows(kind, fields=_field("metadata.name", name))
+        self.has_fetched(kind, fields=_field("metadata.name", name))
         return [obj for obj in self._objects.get((kind, ""), {}).values() if meta.name(obj) == name]
 
     @cached_property
-    def most_allocatable(self) -> resources.Amounts:
+    def max_allocatable(self) -> resources.ResourceAmounts:
         """The largest allocatable amount of each resource on any node."""
-        most: resources.Amounts = {}
-        for node in self.all("Node"):
-            most |= {name: max(amount, most.get(name, 0)) for name, amount in resources.allocatable(node).items()}
+        most: resources.ResourceAmounts = {}
+        for node in self.list_objects("Node"):
+            most |= {
+                name: max(amount, most.get(name, 0)) for name, amount in resources.node_allocatable(node).items()
+            }
         return most
 
-    def pods_on(self, node: str) -> list[JsonObject]:
-        self.knows("Pod", fields=f"spec.nodeName={node}")
+    def pods_on_node(self, node: str) -> list[JsonObject]:
+        self.has_fetched("Pod", fields=f"spec.nodeName={node}")
         return self._on_node.get(node, [])
 
-    def owned(self, owner: JsonObject, kind: str = EVERY_KIND, labels: str = "") -> list[JsonObject]:
+    def owned_by(self, owner: JsonObject, kind: str = ALL_KINDS, labels: str = "") -> list[JsonObject]:
         """Return the objects that `owner` owns. `labels` is a selector that they all match, to narrow the fetch."""
-        self.knows(kind, meta.namespace(owner), labels=labels)
-        return [obj for obj in self._owned.get(meta.uid(owner), ()) if kind in (EVERY_KIND, kind_of(obj))]
+        self.has_fetched(kind, meta.namespace(owner), labels=labels)
+        return [obj for obj in self._owned.get(meta.uid(owner), ()) if kind in (ALL_KINDS, object_kind(obj))]
 
-    def events(self, obj: JsonObject, *reasons: str) -> list[JsonObject]:
+    def events_for(self, obj: JsonObject, *reasons: str) -> list[JsonObject]:
         """Return the object's events, oldest first, optionally only those with one of `reasons`. Events about an
         earlier object with the same name are excluded.
         """
         kind, namespace, name = str(obj.get("kind", "")), meta.namespace(obj), meta.name(obj)
-        self.knows("Event", namespace, fields=_field("involvedObject.name", name))
+        self.has_fetched("Event", namespace, fields=_field("involvedObject.name", name))
         found = [
             event
             for event in self._events.get((kind, namespace, name), ())
@@ -267,26 +273,33 @@ class Snapshot:
             in (None, "", meta.uid(obj), name, meta.annotations(obj).get(meta.MIRROR))
             and (not reasons or event.get("reason") in reasons)
         ]
-        return sorted(found, key=lambda event: (seconds(event_time(event)), meta.resource_version(event).zfill(20)))
+        return sorted(
+            found,
+            key=lambda event: (to_unix_seconds(last_event_timestamp(event)), meta.resource_version(event).zfill(20)),
+        )
 
-    def log(self, pod: JsonObject, container: str, *, previous: bool = False) -> Sequence[str] | None:
+    def log_tail(self, pod: JsonObject, container: str, *, previous: bool = False) -> Sequence[str] | None:
         key = LogKey(meta.namespace(pod), meta.name(pod), container, previous)
         if key not in self._logs:
-            self.wanted[key] = None
+            self.missing_lookups[key] = None
         return self._logs.get(key)
 
-    def age(self, timestamp: object) -> str:
+    def format_age(self, timestamp: object) -> str:
         """Return the time since a timestamp, such as `3m20s`."""
-        return durations.human(max(0.0, self.now - seconds(timestamp))) if seconds(timestamp) else "an unknown time"
+        return (
+            durations.human_duration(max(0.0, self.now - to_unix_seconds(timestamp)))
+            if to_unix_seconds(timestamp)
+            else "an unknown time"
+        )
 
-    def kubectl(self, namespace: str, *words: str) -> str:
+    def kubectl_command(self, namespace: str, *words: str) -> str:
         """Return a kubectl command line for this cluster."""
         return shlex.join(["kubectl", *words, *(["-n", namespace] if namespace else []), *self._flags])
 
-    def argosy(self, *words: str) -> str:
+    def argosy_command(self, *words: str) -> str:
         """Return an `argosy` command line for this cluster."""
-        return shlex.join(["argosy", *words]) + places.which(shlex.quote(self._cluster))
+        return shlex.join(["argosy", *words]) + well_known.cluster_name_flag(shlex.quote(self._cluster))
 
-    def why(self, namespace: str, subject: str) -> str:
+    def why_command(self, namespace: str, subject: str) -> str:
         """Return the `argosy why` command line for another object."""
-        return self.kubectl(namespace, subject).replace("kubectl", "argosy why", 1)
+        return self.kubectl_command(namespace, subject).replace("kubectl", "argosy why", 1)

@@ -19,7 +19,7 @@ import grpc.aio
 
 from argosy.tasks import background
 from argosy.wire.loopback import is_loopback
-from argosy.wire.renewed_tls import stamps
+from argosy.wire.renewed_tls import file_versions
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Channel, Code, Metadata, RpcError, Tls, requests_failed
 
 _CHANNEL_OPTIONS: list[tuple[str, int | str]] = [
@@ -83,13 +83,13 @@ class GrpcChannel:
     Running calls stay on the old one.
     """
 
-    def __init__(self, make: Callable[[], Any], files: tuple[str, ...] = ()) -> None:
-        """`make` creates the underlying channel and may raise OSError. `files` are watched for renewal."""
-        self._make = make
+    def __init__(self, create_channel: Callable[[], Any], files: tuple[str, ...] = ()) -> None:
+        """`create_channel` creates the underlying channel and may raise OSError. `files` are watched for renewal."""
+        self._create_channel = create_channel
         self._files = files
-        self._stamps = stamps(*files)
-        self._channel = make()
-        self._older: list[Any] = []
+        self._stamps = file_versions(*files)
+        self._channel = create_channel()
+        self._old_channels: list[Any] = []
         self._unary: dict[str, Any] = {}
         self._closed = False
 
@@ -97,12 +97,12 @@ class GrpcChannel:
         if not self._files or self._closed:
             return
         with contextlib.suppress(OSError):  # The cluster and its files may be gone.
-            if (found := stamps(*self._files)) != self._stamps:
-                channel = self._make()
-                self._older.append(self._channel)
+            if (found := file_versions(*self._files)) != self._stamps:
+                channel = self._create_channel()
+                self._old_channels.append(self._channel)
                 self._channel, self._stamps, self._unary = channel, found, {}
 
-    def _why_cancelled(self, failure: RpcError | None = None) -> RpcError | None:
+    def _cancellation_error(self, failure: RpcError | None = None) -> RpcError | None:
         """Return the error for a call cancelled by its request iterator or by `close`, or None if by its caller."""
         task = asyncio.current_task()
         if task is not None and task.cancelling():
@@ -117,16 +117,16 @@ class GrpcChannel:
         if call is None:
             call = self._unary[method] = self._channel.unary_unary(method)
         try:
-            answer: bytes = await call(request, timeout=timeout_s, metadata=_pairs(metadata) or None)
+            response: bytes = await call(request, timeout=timeout_s, metadata=_pairs(metadata) or None)
         except asyncio.CancelledError:
-            if (reason := self._why_cancelled()) is not None:
+            if (reason := self._cancellation_error()) is not None:
                 raise reason from None
             raise
         except grpc.aio.AioRpcError as error:
             raise _translate(error) from None
         except grpc.aio.UsageError as error:
             raise RpcError(Code.UNAVAILABLE, str(error)) from None
-        return answer
+        return response
 
     async def stream(
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
@@ -143,7 +143,7 @@ class GrpcChannel:
             async for message in call:
                 yield message
         except asyncio.CancelledError:
-            if (reason := self._why_cancelled(sender.failure if sender is not None else None)) is not None:
+            if (reason := self._cancellation_error(sender.failure if sender is not None else None)) is not None:
                 raise reason from None
             raise
         except grpc.aio.AioRpcError as error:
@@ -157,7 +157,7 @@ class GrpcChannel:
 
     async def close(self) -> None:
         self._closed = True
-        for channel in (*self._older, self._channel):
+        for channel in (*self._old_channels, self._channel):
             await channel.close()
 
 
@@ -176,8 +176,8 @@ def dial(address: str, tls: Tls | None) -> Channel:
         options.append(("grpc.ssl_target_name_override", tls.server_name))
 
     def make() -> Any:
-        shown = tls.renewed()
-        credentials = grpc.ssl_channel_credentials(shown.ca, shown.key or None, shown.certificate or None)
+        current = tls.renewed()
+        credentials = grpc.ssl_channel_credentials(current.ca, current.key or None, current.certificate or None)
         return grpc.aio.secure_channel(address, credentials, options=options)
 
     return GrpcChannel(make, tls.files or ())

@@ -14,14 +14,14 @@ from typing import Final
 
 from argosy.host import Clock
 
-DEFAULT_BOUNDS: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
+DEFAULT_BUCKETS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 """Prometheus' default buckets, in seconds."""
 
 
 class Histogram:
     """A histogram with one row for each set of label values, so callers must keep those sets bounded."""
 
-    def __init__(self, bounds: Sequence[float] = DEFAULT_BOUNDS, labels: Sequence[str] = ()) -> None:
+    def __init__(self, bounds: Sequence[float] = DEFAULT_BUCKETS_S, labels: Sequence[str] = ()) -> None:
         self.bounds = tuple(bounds)
         self.labels = tuple(labels)
         self._rows: dict[tuple[str, ...], list[float]] = {}
@@ -35,13 +35,13 @@ class Histogram:
         row[-1] += value
 
     @contextmanager
-    def timed(self, clock: Clock, *labels: str) -> Iterator[None]:
+    def time_block(self, clock: Clock, *labels: str) -> Iterator[None]:
         """Observe the seconds that the block takes, however it ends."""
-        begun_s = clock.monotonic()
+        started_s = clock.monotonic()
         try:
             yield
         finally:
-            self.observe(clock.monotonic() - begun_s, *labels)
+            self.observe(clock.monotonic() - started_s, *labels)
 
     def rows(self) -> Iterator[tuple[tuple[str, ...], list[int], float]]:
         """Yield each row's label values, its cumulative bucket counts ending with the total, and its sum."""
@@ -52,5 +52,5 @@ class Histogram:
         """Return the number of observations for each set of label values."""
         return {labels: counts[-1] for labels, counts, _ in self.rows()}
 
-    def forget(self, *labels: str) -> None:
+    def remove_row(self, *labels: str) -> None:
         self._rows.pop(labels, None)

@@ -15,11 +15,11 @@ from dataclasses import dataclass, field
 from typing import Protocol
 from urllib.parse import urlsplit
 
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.renewed_tls import ReloadingTlsContext
 
-MAX_HEAD_BYTES = 64 << 10
+MAX_HEADER_BYTES = 64 << 10
 MAX_BODY_BYTES = 4 << 20
-PART_BYTES = 64 << 10
+CHUNK_BYTES = 64 << 10
 
 
 class HttpError(Exception):
@@ -30,7 +30,7 @@ class DialError(HttpError):
     """No connection could be made, so the request was not sent."""
 
 
-class NoTime(HttpError):
+class HttpTimeout(HttpError):
     """No response arrived in time."""
 
 
@@ -51,7 +51,7 @@ class Response:
     body: bytes
 
 
-Sink = Callable[[bytes], None]
+BodySink = Callable[[bytes], None]
 
 
 class HttpClient(Protocol):
@@ -63,7 +63,7 @@ class HttpClient(Protocol):
         tls: ssl.SSLContext | None = None,
         max_body_bytes: int = MAX_BODY_BYTES,
         server_name: str = "",
-        into: Sink | None = None,
+        into: BodySink | None = None,
     ) -> Response:
         """Send a request and return the response, its body cut at `max_body_bytes`. Raises HttpError on failure.
 
@@ -73,13 +73,13 @@ class HttpClient(Protocol):
         """
 
 
-def verifying_context(ca: str = "") -> RenewedContext:
+def verifying_tls_context(ca: str = "") -> ReloadingTlsContext:
     """Return a TLS context that verifies servers against the PEM bundle `ca`, or else the system's CAs.
 
     It follows Go's rules, which webhook authors know: any certificate in the bundle is trusted, even if it is not a
     CA, and the name must be a subject alternative name. Raises ssl.SSLError if the bundle has no certificate.
     """
-    context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = ReloadingTlsContext(ssl.PROTOCOL_TLS_CLIENT)
     context.hostname_checks_common_name = False
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if ca:
@@ -114,19 +114,19 @@ def parse_url(url: str) -> Url:
     return Url(parts.hostname, parts.port or (443 if is_tls else 80), is_tls, path, parts.netloc)
 
 
-def trusting_context() -> RenewedContext:
+def insecure_tls_context() -> ReloadingTlsContext:
     """Return a TLS context that does not verify the server, because probes do not know a pod's CA."""
-    context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = ReloadingTlsContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context
 
 
-class StreamHttp:
+class StreamHttpClient:
     """The real `HttpClient`, which opens one connection per request."""
 
     def __init__(self) -> None:
-        self._trusting: ssl.SSLContext | None = None
+        self._insecure: ssl.SSLContext | None = None
 
     async def send(
         self,
@@ -136,25 +136,25 @@ class StreamHttp:
         tls: ssl.SSLContext | None = None,
         max_body_bytes: int = MAX_BODY_BYTES,
         server_name: str = "",
-        into: Sink | None = None,
+        into: BodySink | None = None,
     ) -> Response:
         try:
             async with asyncio.timeout(timeout_s):
                 return await self._exchange(request, tls, _Body(max_body_bytes, into), server_name)
         except TimeoutError:
-            raise NoTime(f"{request.url}: no response within {timeout_s:g} s") from None
+            raise HttpTimeout(f"{request.url}: no response within {timeout_s:g} s") from None
         except (OSError, ssl.SSLError, asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError) as error:
-            raise HttpError(f"{request.url}: {reason(error)}") from None
+            raise HttpError(f"{request.url}: {describe_connection_error(error)}") from None
 
     async def _exchange(
         self, request: Request, tls: ssl.SSLContext | None, body: _Body, server_name: str
     ) -> Response:
-        place = parse_url(request.url)
-        context = (tls or self._trust()) if place.is_tls else None
-        head = _head(request, place.path, place.netloc)
+        url = parse_url(request.url)
+        context = (tls or self._insecure_context()) if url.is_tls else None
+        head = _encode_headers(request, url.path, url.netloc)
         name = (server_name or None) if context is not None else None
         reader, writer = await asyncio.open_connection(
-            place.host, place.port, ssl=context, server_hostname=name, limit=MAX_HEAD_BYTES
+            url.host, url.port, ssl=context, server_hostname=name, limit=MAX_HEADER_BYTES
         )
         try:
             writer.write(head + request.body)
@@ -163,13 +163,13 @@ class StreamHttp:
         finally:
             writer.transport.abort()
 
-    def _trust(self) -> ssl.SSLContext:
-        if self._trusting is None:
-            self._trusting = trusting_context()
-        return self._trusting
+    def _insecure_context(self) -> ssl.SSLContext:
+        if self._insecure is None:
+            self._insecure = insecure_tls_context()
+        return self._insecure
 
 
-def reason(error: BaseException) -> str:
+def describe_connection_error(error: BaseException) -> str:
     """Describe a connection error in a few words."""
     if (
         isinstance(error, OSError)
@@ -183,7 +183,7 @@ def reason(error: BaseException) -> str:
     return str(error) or type(error).__name__
 
 
-def _head(request: Request, target: str, host: str) -> bytes:
+def _encode_headers(request: Request, target: str, host: str) -> bytes:
     headers = {name.lower(): value for name, value in request.headers.items()}
     headers.setdefault("host", host)
     headers["connection"] = "close"
@@ -199,26 +199,26 @@ def _head(request: Request, target: str, host: str) -> bytes:
 class _Body:
     """Receives a response body, and either buffers it up to a limit or streams it to a sink."""
 
-    def __init__(self, most: int, into: Sink | None) -> None:
-        self.kept = bytearray()
-        self._most = most
+    def __init__(self, max_bytes: int, into: BodySink | None) -> None:
+        self.buffer = bytearray()
+        self._max_bytes = max_bytes
         self._into = into
 
     @property
-    def left(self) -> int:
+    def remaining_bytes(self) -> int:
         """The number of bytes that can still be accepted."""
-        return PART_BYTES if self._into is not None else self._most - len(self.kept)
+        return CHUNK_BYTES if self._into is not None else self._max_bytes - len(self.buffer)
 
     def add(self, part: bytes) -> None:
         if self._into is not None:
             self._into(part)
         else:
-            self.kept += part
+            self.buffer += part
 
     async def copy(self, reader: asyncio.StreamReader, size: int) -> None:
         """Read `size` bytes, or as many as the limit allows. Raises IncompleteReadError on an early EOF."""
-        while size > 0 and self.left > 0:
-            part = await reader.readexactly(min(size, self.left, PART_BYTES))
+        while size > 0 and self.remaining_bytes > 0:
+            part = await reader.readexactly(min(size, self.remaining_bytes, CHUNK_BYTES))
             self.add(part)
             size -= len(part)
 
@@ -244,25 +244,25 @@ async def _read(reader: asyncio.StreamReader, method: str, body: _Body) -> Respo
     elif "content-length" in headers:
         await body.copy(reader, int(headers["content-length"]))
     else:
-        while body.left > 0 and (part := await reader.read(min(PART_BYTES, body.left))):
+        while body.remaining_bytes > 0 and (part := await reader.read(min(CHUNK_BYTES, body.remaining_bytes))):
             body.add(part)
-    return Response(status, headers, bytes(body.kept))
+    return Response(status, headers, bytes(body.buffer))
 
 
 async def _read_chunks(reader: asyncio.StreamReader, body: _Body) -> None:
-    while body.left > 0:
+    while body.remaining_bytes > 0:
         size = int((await reader.readuntil(b"\r\n")).split(b";")[0].strip(), 16)
         if size == 0:
             return
         await body.copy(reader, size)
-        if body.left > 0:
+        if body.remaining_bytes > 0:
             await reader.readexactly(2)
 
 
 Handler = Callable[[Request], Awaitable[Response]]
 
 
-class MemoryHttp:
+class MemoryHttpClient:
     """An in-memory `HttpClient` whose servers are handlers registered under `host:port`."""
 
     def __init__(self) -> None:
@@ -271,7 +271,7 @@ class MemoryHttp:
     def serve(self, address: str, handler: Handler) -> None:
         self._handlers[address] = handler
 
-    def stop(self, address: str) -> None:
+    def remove_handler(self, address: str) -> None:
         self._handlers.pop(address, None)
 
     async def send(
@@ -282,7 +282,7 @@ class MemoryHttp:
         tls: ssl.SSLContext | None = None,
         max_body_bytes: int = MAX_BODY_BYTES,
         server_name: str = "",
-        into: Sink | None = None,
+        into: BodySink | None = None,
     ) -> Response:
         parts = urlsplit(request.url)
         port = parts.port or (443 if parts.scheme == "https" else 80)
@@ -293,12 +293,12 @@ class MemoryHttp:
             async with asyncio.timeout(timeout_s):
                 response = await handler(request)
         except TimeoutError:
-            raise NoTime(f"{request.url}: no response within {timeout_s:g} s") from None
+            raise HttpTimeout(f"{request.url}: no response within {timeout_s:g} s") from None
         if into is None:
             return Response(response.status, response.headers, response.body[:max_body_bytes])
         try:
-            for start in range(0, len(response.body), PART_BYTES):
-                into(response.body[start : start + PART_BYTES])
+            for start in range(0, len(response.body), CHUNK_BYTES):
+                into(response.body[start : start + CHUNK_BYTES])
         except ValueError as error:
             raise HttpError(f"{request.url}: {error}") from None
         return Response(response.status, response.headers, b"")

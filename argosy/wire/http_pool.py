@@ -12,54 +12,54 @@ import contextlib
 import ssl
 from typing import Final
 
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.streaming import http1
 from argosy.streaming.http1 import (
-    HEAD_TIMEOUT_S,
+    HEADER_TIMEOUT_S,
     Body,
     Connection,
     DialFailure,
     HeaderList,
     HttpFailure,
-    NoAnswer,
+    NoResponse,
     Target,
 )
 from argosy.tasks import background
 from argosy.wire.http import (
     MAX_BODY_BYTES,
+    BodySink,
     DialError,
     HttpError,
-    NoTime,
+    HttpTimeout,
     Request,
     Response,
-    Sink,
+    insecure_tls_context,
     parse_url,
-    trusting_context,
 )
 
-IDLE_S: Final = 60.0
-OLD_S: Final = 3600.0
+IDLE_TIMEOUT_S: Final = 60.0
+MAX_CONNECTION_AGE_S: Final = 3600.0
 """A connection's maximum age, because some servers validate its client certificate again on every request."""
-IDLE_PER_TARGET: Final = 16
-IDLE_MAX: Final = 256
+MAX_IDLE_PER_TARGET: Final = 16
+MAX_IDLE_CONNECTIONS: Final = 256
 
 
-class _Idle:
+class _IdleConnection:
     """An idle connection and the task that detects when it closes."""
 
     def __init__(self, connection: Connection, watch: asyncio.Task[None]) -> None:
         self.connection, self.watch = connection, watch
 
 
-class PooledHttp:
-    def __init__(self, idle_max: int = IDLE_MAX) -> None:
+class PooledHttpClient:
+    def __init__(self, idle_max: int = MAX_IDLE_CONNECTIONS) -> None:
         self._idle_max = idle_max
-        self._idle: dict[Target, list[_Idle]] = {}
+        self._idle: dict[Target, list[_IdleConnection]] = {}
         self._count = 0
-        self._trusting: ssl.SSLContext | None = None
+        self._insecure_context: ssl.SSLContext | None = None
 
     @property
-    def idle(self) -> int:
+    def idle_count(self) -> int:
         """The number of idle connections in the pool."""
         return self._count
 
@@ -71,18 +71,18 @@ class PooledHttp:
         tls: ssl.SSLContext | None = None,
         max_body_bytes: int = MAX_BODY_BYTES,
         server_name: str = "",
-        into: Sink | None = None,
+        into: BodySink | None = None,
     ) -> Response:
         """Send a request as `HttpClient.send` does, reusing an idle connection if there is one."""
         try:
             async with asyncio.timeout(timeout_s):
                 return await self._send(request, tls, max_body_bytes, server_name, into)
         except TimeoutError:
-            raise NoTime(f"{request.url}: no response within {timeout_s:g} s") from None
+            raise HttpTimeout(f"{request.url}: no response within {timeout_s:g} s") from None
         except DialFailure as error:
             raise DialError(f"{request.url}: {error}") from None
         except (OSError, ValueError) as error:
-            raise HttpError(f"{request.url}: {message_of(error)}") from None
+            raise HttpError(f"{request.url}: {describe_error(error)}") from None
 
     async def _send(
         self,
@@ -90,28 +90,28 @@ class PooledHttp:
         tls: ssl.SSLContext | None,
         max_body_bytes: int,
         server_name: str,
-        into: Sink | None,
+        into: BodySink | None,
     ) -> Response:
-        place = parse_url(request.url)
+        url = parse_url(request.url)
         context: ssl.SSLContext | None = None
-        if place.is_tls:
-            if tls is None and self._trusting is None:
-                self._trusting = trusting_context()
-            context = tls or self._trusting
-        target = Target(place.host, place.port, context, server_name=server_name)
-        answer = await self.open(target, request.method, place.path, tuple(request.headers.items()), request.body)
+        if url.is_tls:
+            if tls is None and self._insecure_context is None:
+                self._insecure_context = insecure_tls_context()
+            context = tls or self._insecure_context
+        target = Target(url.host, url.port, context, server_name=server_name)
+        response = await self.open(target, request.method, url.path, tuple(request.headers.items()), request.body)
         try:
             body = bytearray()
-            async for chunk in answer.body():
+            async for chunk in response.body():
                 if into is not None:
                     into(chunk)
                     continue
                 body += chunk
                 if len(body) >= max_body_bytes:
                     break
-            return Response(answer.status, dict(answer.headers), bytes(body[:max_body_bytes]))
+            return Response(response.status, dict(response.headers), bytes(body[:max_body_bytes]))
         finally:
-            answer.close()
+            response.close()
 
     async def open(
         self,
@@ -121,40 +121,40 @@ class PooledHttp:
         headers: HeaderList = (),
         body: Body = b"",
         *,
-        head_timeout_s: float | None = HEAD_TIMEOUT_S,
+        header_timeout_s: float | None = HEADER_TIMEOUT_S,
     ) -> http1.Response:
         """Send a request and return the response once its headers arrive. Raises HttpFailure on failure.
 
         The caller reads the body and must `close` the response. A streamed request body cannot be resent, so it
         always uses a new connection.
         """
-        head = http1.request_head(target, method, path, headers, body)
+        head = http1.encode_request_headers(target, method, path, headers, body)
 
         def keep(connection: Connection) -> None:
-            self._keep(target, connection)
+            self._release(target, connection)
 
         async def exchange(connection: Connection) -> http1.Response:
             bodyless = method == "HEAD"
-            return await http1.exchange(
-                connection, head, body, keep, bodyless=bodyless, head_timeout_s=head_timeout_s
+            return await http1.send_request(
+                connection, head, body, keep, bodyless=bodyless, header_timeout_s=header_timeout_s
             )
 
-        kept = await self._take(target) if isinstance(body, bytes) else None
-        if kept is not None:
-            with contextlib.suppress(NoAnswer):
-                return await exchange(kept)
+        pooled = await self._take(target) if isinstance(body, bytes) else None
+        if pooled is not None:
+            with contextlib.suppress(NoResponse):
+                return await exchange(pooled)
         return await exchange(await http1.connect(target))
 
     async def close(self) -> None:
-        tasks = [idle.watch for kept in self._idle.values() for idle in kept]
+        tasks = [idle.watch for pooled in self._idle.values() for idle in pooled]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _take(self, target: Target) -> Connection | None:
         """Take the most recently used idle connection that is still open, or return None."""
-        while kept := self._idle.get(target):
-            idle = kept[-1]
+        while pooled := self._idle.get(target):
+            idle = pooled[-1]
             self._forget(target, idle)
             if idle.watch.done():
                 continue
@@ -164,16 +164,21 @@ class PooledHttp:
                 return idle.connection
         return None
 
-    def _keep(self, target: Target, connection: Connection) -> None:
-        kept = self._idle.setdefault(target, [])
-        is_old = asyncio.get_running_loop().time() - connection.made_s > OLD_S
-        if is_old or len(kept) >= IDLE_PER_TARGET or self._count >= self._idle_max or connection.reader.at_eof():
+    def _release(self, target: Target, connection: Connection) -> None:
+        pooled = self._idle.setdefault(target, [])
+        is_old = asyncio.get_running_loop().time() - connection.opened_s > MAX_CONNECTION_AGE_S
+        if (
+            is_old
+            or len(pooled) >= MAX_IDLE_PER_TARGET
+            or self._count >= self._idle_max
+            or connection.reader.at_eof()
+        ):
             connection.writer.close()
-            if not kept:
+            if not pooled:
                 del self._idle[target]
             return
-        idle = _Idle(connection, background.spawn(self._watch(connection), "idle connection"))
-        kept.append(idle)
+        idle = _IdleConnection(connection, background.spawn(self._watch(connection), "idle connection"))
+        pooled.append(idle)
         self._count += 1
         idle.watch.add_done_callback(lambda _task: self._forget(target, idle))
 
@@ -181,7 +186,7 @@ class PooledHttp:
         """Close an idle connection when it times out or becomes readable, which means EOF or unsolicited data."""
         try:
             with contextlib.suppress(OSError, HttpFailure, TimeoutError):
-                async with asyncio.timeout(IDLE_S):
+                async with asyncio.timeout(IDLE_TIMEOUT_S):
                     await connection.reader.read(1)
         except asyncio.CancelledError as error:
             if error.args != ("taken",):
@@ -189,10 +194,10 @@ class PooledHttp:
             raise
         connection.writer.close()
 
-    def _forget(self, target: Target, idle: _Idle) -> None:
-        kept = self._idle.get(target)
-        if kept is not None and idle in kept:
-            kept.remove(idle)
+    def _forget(self, target: Target, idle: _IdleConnection) -> None:
+        pooled = self._idle.get(target)
+        if pooled is not None and idle in pooled:
+            pooled.remove(idle)
             self._count -= 1
-            if not kept:
+            if not pooled:
                 del self._idle[target]

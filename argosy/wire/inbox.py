@@ -49,7 +49,7 @@ class Inbox:
             self._error = error
             self._wake()
             while self._writers:
-                resolve(self._writers.popleft())
+                resolve_future(self._writers.popleft())
 
     async def pop(self) -> bytes | None:
         """Return the next message, or None at a clean end. Raises the RpcError that ended the stream, if any."""
@@ -62,15 +62,15 @@ class Inbox:
             await self._reader
         self._outstanding -= 1
         if self._writers:
-            resolve(self._writers.popleft())
+            resolve_future(self._writers.popleft())
         return self._items.popleft()
 
     def _wake(self) -> None:
         if self._reader is not None:
-            resolve(self._reader)
+            resolve_future(self._reader)
 
 
-class Feed(Inbox):
+class CallbackInbox(Inbox):
     """An inbox that passes messages to a callback instead of queuing them."""
 
     def __init__(self, on_message: Callable[[bytes], None], on_end: Callable[[], None]) -> None:
@@ -88,6 +88,6 @@ class Feed(Inbox):
             self._on_end()
 
 
-def resolve(future: asyncio.Future[None]) -> None:
+def resolve_future(future: asyncio.Future[None]) -> None:
     if not future.done():
         future.set_result(None)

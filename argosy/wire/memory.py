@@ -16,16 +16,16 @@ from collections.abc import AsyncIterator, Callable
 from functools import cached_property
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.host import Rng
 from argosy.tasks import background
-from argosy.wire.inbox import Feed, Inbox, resolve
+from argosy.wire.inbox import CallbackInbox, Inbox, resolve_future
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Channel, Code, Metadata, Methods, RpcError, Tls, requests_failed
 
 KEEPALIVE_S = 15.0
 """A call over a cut link fails after this long: the grpcio client's keepalive time plus its timeout."""
 
-Observer = Callable[[str, str, str, bytes], None]
+MessageObserver = Callable[[str, str, str, bytes], None]
 """A callback given the source host, target host, method and message. For a failed call, the message is the error."""
 
 log = logs.get("argosy.wire.memory")
@@ -50,15 +50,15 @@ class MemoryNetwork:
         self._jitter_s = jitter_s
         self._keepalive_s = keepalive_s
         self._links: dict[tuple[str, str], float] = {}
-        self.cuts: dict[tuple[str, str], int] = {}
+        self.cut_links: dict[tuple[str, str], int] = {}
         """The number of each current cut, by (source, target) host. Calls fail if the same cut lasts too long."""
         self._cut_count = 0
         self._next_port = 20000
         self._next_call = 0
         self._hosts: dict[str, MemoryHost] = {}
         self.servers: dict[str, MemoryServer] = {}
-        self.exchanges: dict[int, Exchange] = {}
-        self.observer: Observer | None = None
+        self.active_calls: dict[int, MemoryCall] = {}
+        self.observer: MessageObserver | None = None
         """Called for every message that is sent, to build the simulator's trace."""
 
     @cached_property
@@ -86,16 +86,16 @@ class MemoryNetwork:
         """Cut messages from `a` to `b`, and back unless `one_way`. What was sent waits for `heal`."""
         for pair in [(a, b)] if one_way else [(a, b), (b, a)]:
             self._cut_count += 1
-            self.cuts[pair] = self._cut_count
+            self.cut_links[pair] = self._cut_count
             asyncio.get_running_loop().call_later(self._keepalive_s, self._expire, pair, self._cut_count)
 
     def heal(self, a: str | None = None, b: str | None = None) -> None:
         """Restore the link between two hosts, all links of one host, or all links."""
-        for pair in list(self.cuts):
+        for pair in list(self.cut_links):
             if (a is None or a in pair) and (b is None or b in pair):
-                del self.cuts[pair]
-        for exchange in list(self.exchanges.values()):
-            exchange.wake()
+                del self.cut_links[pair]
+        for exchange in list(self.active_calls.values()):
+            exchange.resume_delivery()
 
     def crash(self, name: str, *, silent: bool = False) -> None:
         """Crash a host, ending its servers and calls. Peers notice promptly, or only by keepalive if `silent`."""
@@ -104,35 +104,35 @@ class MemoryNetwork:
             dead.dead = True
         for address in [address for address, server in self.servers.items() if server.host == name]:
             self.servers.pop(address).closed = True
-        for exchange in list(self.exchanges.values()):
+        for exchange in list(self.active_calls.values()):
             if name in (exchange.client_host, exchange.server_host):
                 delay = self._keepalive_s if silent else self.delay_s((exchange.server_host, exchange.client_host))
                 exchange.crash(name, delay)
 
-    def port(self) -> int:
+    def allocate_port(self) -> int:
         self._next_port += 1
         return self._next_port
 
-    def call_number(self) -> int:
+    def next_call_number(self) -> int:
         self._next_call += 1
         return self._next_call
 
-    def watch_stall(self, exchange: Exchange) -> None:
+    def schedule_keepalive_failure(self, exchange: MemoryCall) -> None:
         """If a new call crosses a cut link, schedule its keepalive failure in case the link does not heal."""
         pair = (exchange.client_host, exchange.server_host)
         for cut in (pair, pair[::-1]):
-            number = self.cuts.get(cut)
+            number = self.cut_links.get(cut)
             if number is not None:
                 asyncio.get_running_loop().call_later(self._keepalive_s, self._expire_one, exchange, cut, number)
 
     def _expire(self, pair: tuple[str, str], number: int) -> None:
-        for exchange in list(self.exchanges.values()):
+        for exchange in list(self.active_calls.values()):
             if pair in ((exchange.client_host, exchange.server_host), (exchange.server_host, exchange.client_host)):
                 self._expire_one(exchange, pair, number)
 
-    def _expire_one(self, exchange: Exchange, pair: tuple[str, str], number: int) -> None:
-        if self.cuts.get(pair) == number:
-            exchange.lose("keepalive watchdog timeout")
+    def _expire_one(self, exchange: MemoryCall, pair: tuple[str, str], number: int) -> None:
+        if self.cut_links.get(pair) == number:
+            exchange.break_connection("keepalive watchdog timeout")
 
 
 class MemoryHost:
@@ -151,7 +151,7 @@ class MemoryHost:
             if not name or not port.isdecimal():
                 raise OSError(f"cannot listen on {address}: not host:port")
             if int(port) == 0:
-                address = f"{name}:{self.network.port()}"
+                address = f"{name}:{self.network.allocate_port()}"
         key = self._key(address)
         if key in self.network.servers:
             raise OSError(f"cannot listen on {address}: in use")
@@ -162,20 +162,21 @@ class MemoryHost:
     def dial(self, address: str, tls: Tls | None = None) -> Channel:
         return MemoryChannel(self, self._key(address), tls)
 
-    def listen(
+    def open_callback_stream(
         self,
         address: str,
         method: str,
         request: bytes,
         on_message: Callable[[bytes], None],
         on_end: Callable[[], None],
-    ) -> Exchange:
-        """Open a stream that passes each message to a callback, without waking a task (`MemoryServer.fed`).
+    ) -> MemoryCall:
+        """Open a stream that passes each message to a callback, without waking a task
+        (`MemoryServer.callback_handlers`).
 
-        Call `client_done` on the result to close it. Raises RpcError if this host has crashed.
+        Call `close_client_side` on the result to close it. Raises RpcError if this host has crashed.
         """
         channel = MemoryChannel(self, self._key(address), None)
-        return channel.start(method, None, None, request, Feed(on_message, on_end))
+        return channel.start_call(method, None, None, request, CallbackInbox(on_message, on_end))
 
     def _key(self, address: str) -> str:
         return f"{self.name}!{address}" if address.startswith("unix:") else address
@@ -192,16 +193,18 @@ class MemoryServer:
         self.methods = methods
         self.tls = tls
         self.closed = False
-        self.fed: dict[str, Callable[[bytes, Exchange], None]] = {}
-        """Streaming handlers that need no task. Each gets the only request and the call to `put` messages into."""
+        self.callback_handlers: dict[str, Callable[[bytes, MemoryCall], None]] = {}
+        """Streaming handlers that need no task. Each gets the only request and the call to `send_response` messages
+        into.
+        """
 
     @property
     def address(self) -> str:
         return self._address
 
-    def running(self) -> list[Exchange]:
-        calls = self._network.exchanges.values()
-        return [one for one in calls if one.server is self and one.task is not None and not one.answered]
+    def running_calls(self) -> list[MemoryCall]:
+        calls = self._network.active_calls.values()
+        return [one for one in calls if one.server is self and one.task is not None and not one.is_finished]
 
     async def stop(self, grace_s: float) -> None:
         if self.closed:
@@ -210,16 +213,16 @@ class MemoryServer:
         self._network.servers.pop(self._key, None)
         loop = asyncio.get_running_loop()
         deadline = loop.time() + grace_s
-        while self.running() and loop.time() < deadline:
+        while self.running_calls() and loop.time() < deadline:
             ended = loop.create_future()
-            for exchange in self.running():
+            for exchange in self.running_calls():
                 exchange.on_end.append(ended)
-            timer = loop.call_at(deadline, resolve, ended)
+            timer = loop.call_at(deadline, resolve_future, ended)
             await ended
             timer.cancel()
-        tasks = [one.task for one in self.running() if one.task is not None]
-        for exchange in self.running():
-            exchange.lose("server shut down")
+        tasks = [one.task for one in self.running_calls() if one.task is not None]
+        for exchange in self.running_calls():
+            exchange.break_connection("server shut down")
         for task in tasks:
             try:
                 await task
@@ -234,18 +237,18 @@ class MemoryChannel:
         self._key = key
         self._tls = tls
         self._closed = False
-        self._calls: dict[int, Exchange] = {}
+        self._calls: dict[int, MemoryCall] = {}
 
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
     ) -> bytes:
         _check_size(request)
-        exchange = self.start(method, metadata, timeout_s, request)
+        exchange = self.start_call(method, metadata, timeout_s, request)
         try:
-            answer = await exchange.responses.pop()
-            if answer is None or await exchange.responses.pop() is not None:
+            response = await exchange.responses.pop()
+            if response is None or await exchange.responses.pop() is not None:
                 raise RpcError(Code.UNIMPLEMENTED, "a unary call needs exactly one response")
-            return answer
+            return response
         finally:
             self._end(exchange)
 
@@ -255,7 +258,7 @@ class MemoryChannel:
         whole = requests if isinstance(requests, bytes) else None
         if whole is not None:
             _check_size(whole)
-        exchange = self.start(method, metadata, None, whole)
+        exchange = self.start_call(method, metadata, None, whole)
         feeder: asyncio.Task[None] | None = None
         try:
             if not isinstance(requests, bytes):
@@ -272,39 +275,39 @@ class MemoryChannel:
         for exchange in list(self._calls.values()):
             exchange.responses.end(RpcError(Code.CANCELLED, "channel closed"))
 
-    def start(
+    def start_call(
         self,
         method: str,
         metadata: Metadata | None,
         timeout_s: float | None,
         request: bytes | None,
         responses: Inbox | None = None,
-    ) -> Exchange:
+    ) -> MemoryCall:
         """Start a call whose responses go to the `responses` inbox. Raises RpcError if the channel is closed."""
         network = self._host.network
         if self._closed or self._host.dead:
             raise RpcError(Code.UNAVAILABLE, "channel is closed")
         server = network.servers.get(self._key)
-        exchange = Exchange(network, self._host.name, server, self._key, responses or Inbox())
+        exchange = MemoryCall(network, self._host.name, server, self._key, responses or Inbox())
         self._calls[exchange.number] = exchange
         exchange.open(method, dict(metadata or {}), self._tls, timeout_s, request)
         return exchange
 
-    def _end(self, exchange: Exchange) -> None:
+    def _end(self, exchange: MemoryCall) -> None:
         self._calls.pop(exchange.number, None)
-        exchange.client_done()
+        exchange.close_client_side()
 
 
-async def _feed(exchange: Exchange, requests: AsyncIterator[bytes]) -> None:
+async def _feed(exchange: MemoryCall, requests: AsyncIterator[bytes]) -> None:
     try:
         async for message in requests:
-            await exchange.send(message)
+            await exchange.send_request(message)
         exchange.half_close()
     except Exception as error:
         exchange.responses.end(requests_failed(error))
 
 
-class Lane:
+class DelayedQueue:
     """A FIFO queue for one direction of a call. It adds the link's latency, and holds messages while it is cut."""
 
     __slots__ = ("_last_due", "_link", "_network", "_queue", "_timer")
@@ -328,7 +331,7 @@ class Lane:
         if self._timer is None:
             self._timer = network.loop.call_at(self._queue[0][0], self._deliver)
 
-    def wake(self) -> None:
+    def resume(self) -> None:
         if self._queue and self._timer is None:
             self._timer = self._network.loop.call_at(self._queue[0][0], self._deliver)
 
@@ -342,7 +345,7 @@ class Lane:
 
     def _deliver(self) -> None:
         self._timer = None
-        if self._link in self._network.cuts:
+        if self._link in self._network.cut_links:
             return
         queue = self._queue
         _, action, arguments = queue.popleft()
@@ -352,10 +355,10 @@ class Lane:
             while queue and queue[0][0] <= now:
                 _, action, arguments = queue.popleft()
                 action(*arguments)
-            self.wake()
+            self.resume()
 
 
-class Exchange:
+class MemoryCall:
     """One simulated gRPC call, with a message queue for each direction and the handler's task."""
 
     def __init__(
@@ -366,7 +369,7 @@ class Exchange:
         address: str,
         responses: Inbox,
     ) -> None:
-        self.number = network.call_number()
+        self.number = network.next_call_number()
         self.client_host = client_host
         self.server = server
         self.server_host = server.host if server is not None else client_host
@@ -376,14 +379,16 @@ class Exchange:
         self.on_end: list[asyncio.Future[None]] = []
         self._network = network
         self._address = address
-        self._up = Lane(network, client_host, self.server_host)
-        self._down = Lane(network, self.server_host, client_host)
+        self._up = DelayedQueue(network, client_host, self.server_host)
+        self._down = DelayedQueue(network, self.server_host, client_host)
         self._timers: list[asyncio.TimerHandle] = []
-        self.answered = False
-        self.on_gone: Callable[[], None] | None = None
-        """Called when the client or the connection is gone, for a stream served by `MemoryServer.fed`."""
+        self.is_finished = False
+        self.on_disconnect: Callable[[], None] | None = None
+        """Called when the client or the connection is gone, for a stream served by
+        `MemoryServer.callback_handlers`.
+        """
         self.method = ""
-        network.exchanges[self.number] = self
+        network.active_calls[self.number] = self
 
     def open(
         self,
@@ -400,12 +405,12 @@ class Exchange:
         if timeout_s is not None:
             deadline = loop.time() + timeout_s
             self._timers.append(loop.call_at(deadline, self._deadline))
-        self._network.watch_stall(self)
+        self._network.schedule_keepalive_failure(self)
         if request is not None:
             self._observe(self.client_host, self.server_host, request)
         self._up.send(self._arrive, method, metadata, tls, deadline, request)
 
-    async def send(self, message: bytes) -> None:
+    async def send_request(self, message: bytes) -> None:
         """Send a request message from the client. Raises RpcError RESOURCE_EXHAUSTED if it is too large."""
         _check_size(message)
         await self.requests.reserve()
@@ -420,17 +425,17 @@ class Exchange:
     def half_close(self) -> None:
         self._up.send(self.requests.end)
 
-    def client_done(self) -> None:
+    def close_client_side(self) -> None:
         """End the client's side of the call, and cancel the handler if it is still running."""
         for timer in self._timers:
             timer.cancel()
         self.responses.end()
-        if self.answered or (self.server is None):
+        if self.is_finished or (self.server is None):
             self._forget()
         else:
             self._up.send(self._cancel_handler)
 
-    def lose(self, reason: str) -> None:
+    def break_connection(self, reason: str) -> None:
         """Break the connection for both ends."""
         self._up.clear()
         self._down.clear()
@@ -442,16 +447,16 @@ class Exchange:
         self._up.clear()
         self._down.clear()
         if name == self.server_host:
-            self.answered = True
+            self.is_finished = True
             if self.task is not None:
                 self.task.cancel()
         if name == self.client_host:
             self.responses.end(RpcError(Code.UNAVAILABLE, "host crashed"))
-        asyncio.get_running_loop().call_later(delay_s, self.lose, "connection reset by peer")
+        asyncio.get_running_loop().call_later(delay_s, self.break_connection, "connection reset by peer")
 
-    def wake(self) -> None:
-        self._up.wake()
-        self._down.wake()
+    def resume_delivery(self) -> None:
+        self._up.resume()
+        self._down.resume()
 
     def _deadline(self) -> None:
         self.responses.end(RpcError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded"))
@@ -473,8 +478,8 @@ class Exchange:
         ):
             self.finish(RpcError(Code.UNAVAILABLE, f"failed to connect to {self._address}: TLS handshake failed"))
             return
-        if request is not None and method in server.fed:
-            server.fed[method](request, self)
+        if request is not None and method in server.callback_handlers:
+            server.callback_handlers[method](request, self)
             return
         direct = server.methods.direct.get(method)
         if request is not None and direct is not None and direct(request, metadata, self):
@@ -508,7 +513,7 @@ class Exchange:
             raise
         except Exception as error:
             log.exception("a handler failed", method=call.method)
-            self.finish(RpcError(Code.UNKNOWN, f"Unexpected {type(error)}: {message_of(error)}"))
+            self.finish(RpcError(Code.UNKNOWN, f"Unexpected {type(error)}: {describe_error(error)}"))
 
     async def _handle_stream(self, server: MemoryServer, call: Call) -> None:
         responses = server.methods.stream[call.method](self._read_requests(), call)
@@ -524,16 +529,18 @@ class Exchange:
         while (message := await self.requests.pop()) is not None:
             yield message
 
-    def put(self, message: bytes) -> bool:
-        """Send a response from a handler in `MemoryServer.fed`. Return False if the stream has ended."""
-        if self.answered:
+    def send_response(self, message: bytes) -> bool:
+        """Send a response from a handler in `MemoryServer.callback_handlers`. Return False if the stream has
+        ended.
+        """
+        if self.is_finished:
             return False
         self._observe(self.server_host, self.client_host, message)
         self._down.send(self.responses.push, message)
         return True
 
     @property
-    def under_way(self) -> int:
+    def messages_in_flight(self) -> int:
         """The number of messages in flight to the client."""
         return len(self._down)
 
@@ -546,25 +553,25 @@ class Exchange:
     def set_result(self, message: bytes) -> None:
         """Send the server's only response together with an OK status."""
         _check_size(message)
-        if not self.answered:
-            self.answered = True
+        if not self.is_finished:
+            self.is_finished = True
             self.requests.end()
             self._observe(self.server_host, self.client_host, message)
-            self._down.send(self._answered, message)
+            self._down.send(self._deliver_response, message)
         self._ended()
 
     def set_exception(self, error: RpcError) -> None:
         """Fail a call that a `Direct` handler accepted."""
         self.finish(error)
 
-    def _answered(self, message: bytes) -> None:
+    def _deliver_response(self, message: bytes) -> None:
         self.responses.push_last(message)
         self._forget()
 
     def finish(self, error: RpcError | None = None) -> None:
         """Send the server's final status, which arrives after its responses."""
-        if not self.answered:
-            self.answered = True
+        if not self.is_finished:
+            self.is_finished = True
             self.requests.end()
             if error is not None:
                 self._observe(self.server_host, self.client_host, str(error).encode())
@@ -576,23 +583,23 @@ class Exchange:
         self._forget()
 
     def _cancel_handler(self) -> None:
-        self.answered = True
+        self.is_finished = True
         self.requests.end()
         if self.task is not None and not self.task.done():
             self.task.cancel()
         self._ended()
         self._forget()
-        if self.on_gone is not None:
-            gone, self.on_gone = self.on_gone, None
+        if self.on_disconnect is not None:
+            gone, self.on_disconnect = self.on_disconnect, None
             gone()
 
     def _ended(self) -> None:
         for waiter in self.on_end:
-            resolve(waiter)
+            resolve_future(waiter)
         self.on_end.clear()
 
     def _forget(self) -> None:
-        self._network.exchanges.pop(self.number, None)
+        self._network.active_calls.pop(self.number, None)
 
 
 def _check_size(message: bytes) -> None:

@@ -20,9 +20,9 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from argosy.files import atomic_file
 from argosy.host import Host
 
-AUTHORITY_S = 3650 * 86400.0
-CERTIFICATE_S = 365 * 86400.0
-SKEW = timedelta(minutes=5)
+CA_LIFETIME_S = 3650 * 86400.0
+CERTIFICATE_LIFETIME_S = 365 * 86400.0
+BACKDATE_DURATION = timedelta(minutes=5)
 """How far certificates are backdated, to tolerate clock skew between machines."""
 
 
@@ -51,30 +51,30 @@ def write_file(path: str, data: bytes, mode: int) -> None:
     atomic_file.write(path, data, mode)
 
 
-class Authority:
+class CertificateAuthority:
     """A CA with its private key, which can issue certificates."""
 
-    def __init__(self, identity: KeyPair, host: Host) -> None:
-        self.identity = identity
+    def __init__(self, key_pair: KeyPair, host: Host) -> None:
+        self.key_pair = key_pair
         self._host = host
-        self._certificate = x509.load_pem_x509_certificate(identity.certificate)
-        self._key = _loaded(identity.key)
+        self._certificate = x509.load_pem_x509_certificate(key_pair.certificate)
+        self._key = _load_private_key(key_pair.key)
 
     @classmethod
-    def create(cls, common_name: str, host: Host) -> Authority:
+    def create(cls, common_name: str, host: Host) -> CertificateAuthority:
         """Create a self-signed CA that is valid for ten years."""
         key = ec.generate_private_key(ec.SECP256R1())
         name = _name(common_name, ())
-        builder = _builder(name, name, key.public_key(), host, AUTHORITY_S)
+        builder = _builder(name, name, key.public_key(), host, CA_LIFETIME_S)
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-        builder = builder.add_extension(_usage(authority=True), critical=True)
+        builder = builder.add_extension(_usage(is_ca=True), critical=True)
         builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         certificate = builder.sign(key, hashes.SHA256())
         return cls(KeyPair(certificate.public_bytes(serialization.Encoding.PEM), _key_pem(key)), host)
 
     @property
     def certificate(self) -> bytes:
-        return self.identity.certificate
+        return self.key_pair.certificate
 
     def issue(
         self,
@@ -84,7 +84,7 @@ class Authority:
         hosts: Sequence[str] = (),
         server: bool = False,
         client: bool = True,
-        life_s: float = CERTIFICATE_S,
+        lifetime_s: float = CERTIFICATE_LIFETIME_S,
         key: bytes = b"",
     ) -> KeyPair:
         """Issue a certificate for `key`, or for a new key if none is given.
@@ -93,12 +93,12 @@ class Authority:
         """
         key = key or private_key()
         certificate = self._sign(
-            _loaded(key).public_key(),
+            _load_private_key(key).public_key(),
             _name(common_name, organizations),
             hosts,
             server=server,
             client=client,
-            life_s=life_s,
+            lifetime_s=lifetime_s,
         )
         return KeyPair(certificate, key)
 
@@ -110,16 +110,16 @@ class Authority:
         *,
         server: bool,
         client: bool,
-        life_s: float,
+        lifetime_s: float,
     ) -> bytes:
-        builder = _builder(subject, self._certificate.subject, public_key, self._host, life_s)
+        builder = _builder(subject, self._certificate.subject, public_key, self._host, lifetime_s)
         builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        builder = builder.add_extension(_usage(authority=False), critical=True)
+        builder = builder.add_extension(_usage(is_ca=False), critical=True)
         purposes = [ExtendedKeyUsageOID.SERVER_AUTH] if server else []
         purposes += [ExtendedKeyUsageOID.CLIENT_AUTH] if client else []
         if purposes:  # An empty list would make the certificate invalid.
             builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
-        builder = with_issuer(builder, self._certificate)
+        builder = add_authority_key_id(builder, self._certificate)
         if hosts:
             builder = builder.add_extension(
                 x509.SubjectAlternativeName([_general_name(host) for host in hosts]), critical=False
@@ -127,10 +127,12 @@ class Authority:
         return builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
-def with_issuer(builder: x509.CertificateBuilder, authority: x509.Certificate) -> x509.CertificateBuilder:
+def add_authority_key_id(
+    builder: x509.CertificateBuilder, ca_certificate: x509.Certificate
+) -> x509.CertificateBuilder:
     """Add an Authority Key Identifier, if the CA's certificate has a Subject Key Identifier."""
     try:
-        identifier = authority.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+        identifier = ca_certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
     except x509.ExtensionNotFound:
         return builder
     named = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
@@ -146,7 +148,7 @@ def certificate_request(
     key: bytes, common_name: str, *, organizations: Sequence[str] = (), hosts: Sequence[str] = ()
 ) -> bytes:
     """Return a certificate signing request (PKCS #10) in PEM. Raises ValueError unless `key` is an EC key."""
-    loaded = _loaded(key)
+    loaded = _load_private_key(key)
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(common_name, organizations))
     if hosts:
         names = x509.SubjectAlternativeName([_general_name(host) for host in hosts])
@@ -154,7 +156,7 @@ def certificate_request(
     return builder.sign(loaded, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
-def _loaded(key: bytes) -> ec.EllipticCurvePrivateKey:
+def _load_private_key(key: bytes) -> ec.EllipticCurvePrivateKey:
     """Parse a PEM private key. Raises ValueError unless it is an elliptic-curve key."""
     loaded = serialization.load_pem_private_key(key, None)
     if not isinstance(loaded, ec.EllipticCurvePrivateKey):
@@ -162,7 +164,7 @@ def _loaded(key: bytes) -> ec.EllipticCurvePrivateKey:
     return loaded
 
 
-def key_pair() -> tuple[bytes, bytes]:
+def generate_signing_keys() -> tuple[bytes, bytes]:
     """Generate a private and a public key in PEM, for signing and verifying service account tokens."""
     key = ec.generate_private_key(ec.SECP256R1())
     public = key.public_key().public_bytes(
@@ -191,7 +193,7 @@ def validity(certificate: bytes) -> tuple[float, float]:
     return loaded.not_valid_before_utc.timestamp(), loaded.not_valid_after_utc.timestamp()
 
 
-def lacks(certificate: bytes, hosts: Sequence[str]) -> bool:
+def is_missing_hosts(certificate: bytes, hosts: Sequence[str]) -> bool:
     """Return whether any of `hosts` is missing from a PEM certificate's SANs. Raises ValueError if malformed."""
     extensions = x509.load_pem_x509_certificate(certificate).extensions
     named = [
@@ -206,7 +208,7 @@ def _name(common_name: str, organizations: Sequence[str]) -> x509.Name:
 
 
 def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, host: Host, life_s: float
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, host: Host, lifetime_s: float
 ) -> x509.CertificateBuilder:
     now = datetime.fromtimestamp(int(host.clock.now()), UTC)
     serial = int.from_bytes(host.rng.token(16), "big") >> 1
@@ -216,18 +218,18 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(serial | 1)
-        .not_valid_before(now - SKEW)
-        .not_valid_after(now + timedelta(seconds=life_s))
+        .not_valid_before(now - BACKDATE_DURATION)
+        .not_valid_after(now + timedelta(seconds=lifetime_s))
     )
 
 
-def _usage(*, authority: bool) -> x509.KeyUsage:
+def _usage(*, is_ca: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=True,
-        key_cert_sign=authority,
-        crl_sign=authority,
+        key_cert_sign=is_ca,
+        crl_sign=is_ca,
         content_commitment=False,
-        key_encipherment=not authority,
+        key_encipherment=not is_ca,
         data_encipherment=False,
         key_agreement=False,
         encipher_only=False,

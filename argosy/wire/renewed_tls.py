@@ -14,15 +14,15 @@ from argosy import logs
 log = logs.get("argosy.wire.renewed_tls")
 
 
-class RenewedContext(ssl.SSLContext):
-    """An `ssl.SSLContext` that reloads its certificate. Call `show` instead of `load_cert_chain`."""
+class ReloadingTlsContext(ssl.SSLContext):
+    """An `ssl.SSLContext` that reloads its certificate. Call `load_and_watch_cert` instead of `load_cert_chain`."""
 
     _files = ("", "")
     _stamps: tuple[object, ...] = ()
 
-    def show(self, certificate: str, key: str) -> None:
+    def load_and_watch_cert(self, certificate: str, key: str) -> None:
         """Present the certificate in these PEM files, and reload it when they change. Raises OSError if unusable."""
-        self._stamps = stamps(certificate, key)
+        self._stamps = file_versions(certificate, key)
         self.load_cert_chain(certificate, key)
         self._files = (certificate, key)
 
@@ -36,13 +36,13 @@ class RenewedContext(ssl.SSLContext):
     ) -> ssl.SSLObject:
         """Reload changed certificate files, then wrap the connection. Event loops call this for each one."""
         if self._files[0]:
-            self._look()
+            self._reload_if_changed()
         return super().wrap_bio(incoming, outgoing, server_side, server_hostname, session)
 
-    def _look(self) -> None:
+    def _reload_if_changed(self) -> None:
         """Reload changed files. Unusable ones are skipped until they change again, as the key may arrive first."""
         try:
-            found = stamps(*self._files)
+            found = file_versions(*self._files)
             if found == self._stamps:
                 return
             self._stamps = found
@@ -55,7 +55,7 @@ class RenewedContext(ssl.SSLContext):
             log.info("loaded a renewed certificate", file=self._files[0])
 
 
-def stamps(*paths: str) -> tuple[object, ...]:
+def file_versions(*paths: str) -> tuple[object, ...]:
     """Return a value that changes when a file is replaced or written. Raises OSError if one is missing."""
     found = map(os.stat, paths)
     return tuple((item.st_ino, item.st_mtime_ns, item.st_size) for item in found)

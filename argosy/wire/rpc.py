@@ -226,4 +226,4 @@ async def wait_ready(channel: Channel, method: str, request: bytes, *, timeout_s
 
 
 # Release 0.3.0 defined this class here, so it must stay importable.
-lazy_names.install(__name__, {"GrpcNetwork": "argosy.wire.grpc_network"})
+lazy_names.install_lazy_attributes(__name__, {"GrpcNetwork": "argosy.wire.grpc_network"})

@@ -13,14 +13,14 @@ from itertools import accumulate
 from typing import Final
 
 from argosy.host import Clock
-from argosy.wire.histogram import DEFAULT_BOUNDS
+from argosy.wire.histogram import DEFAULT_BUCKETS_S
 from argosy.wire.rpc import Call, Code, Direct, Metadata, Methods, Responder, RpcError, Stream, Unary
 
-BOUNDS_S: Final = DEFAULT_BOUNDS
-_QUICK_S: Final = BOUNDS_S[0]
+LATENCY_BUCKETS_S: Final = DEFAULT_BUCKETS_S
+_QUICK_S: Final = LATENCY_BUCKETS_S[0]
 
 
-class ServedMethod:
+class MethodStats:
     """The call counters of one method."""
 
     __slots__ = ("_codes", "_slow", "quick", "received", "received_bytes", "sent", "sent_bytes", "started", "sum_s")
@@ -34,76 +34,76 @@ class ServedMethod:
         """The total duration of all finished calls."""
         self.quick = 0
         """The number of successful calls in the first latency bucket, which is nearly all of them."""
-        self._slow = [0] * (len(BOUNDS_S) + 1)
+        self._slow = [0] * (len(LATENCY_BUCKETS_S) + 1)
         """The number of other calls in each latency bucket. The last bucket is unbounded."""
         self._codes: dict[Code, int] = {}
         """The status codes of the calls in `_slow`."""
 
-    def ended(self, code: Code, took_s: float, calls: int = 1) -> None:
+    def record_finished(self, code: Code, duration_s: float, calls: int = 1) -> None:
         """Record calls that finished together with the same status and duration."""
         self._codes[code] = self._codes.get(code, 0) + calls
-        self._slow[bisect_left(BOUNDS_S, took_s)] += calls
-        self.sum_s += calls * took_s
+        self._slow[bisect_left(LATENCY_BUCKETS_S, duration_s)] += calls
+        self.sum_s += calls * duration_s
 
-    def answered(self, took_s: float, size: int) -> None:
+    def record_success(self, duration_s: float, size: int) -> None:
         """Record one successful call and the size of its response."""
-        if took_s <= _QUICK_S:
+        if duration_s <= _QUICK_S:
             self.quick += 1
-            self.sum_s += took_s
+            self.sum_s += duration_s
         else:
-            self.ended(Code.OK, took_s)
+            self.record_finished(Code.OK, duration_s)
         self.sent_bytes += size
 
-    def handled(self, code: Code) -> int:
+    def count_by_code(self, code: Code) -> int:
         """Return the number of calls that finished with this status code."""
         return self._codes.get(code, 0) + (self.quick if code is Code.OK else 0)
 
-    def up_to_bounds(self) -> list[int]:
-        """Return the cumulative call count for each of `BOUNDS_S`, followed by the total."""
+    def cumulative_bucket_counts(self) -> list[int]:
+        """Return the cumulative call count for each of `LATENCY_BUCKETS_S`, followed by the total."""
         return [self.quick + count for count in accumulate(self._slow)]
 
 
-class ServedCalls:
+class ServerCallStats:
     """The call counters of one server, keyed by full method name."""
 
     def __init__(self, clock: Clock) -> None:
-        self.unary: dict[str, ServedMethod] = {}
-        self.stream: dict[str, ServedMethod] = {}
+        self.unary: dict[str, MethodStats] = {}
+        self.stream: dict[str, MethodStats] = {}
         self._now = clock.monotonic
 
-    def counted(self, methods: Methods, themselves: Collection[str] = ()) -> Methods:
-        """Wrap the handlers to count their calls. Direct handlers named in `themselves` do their own counting."""
-        unary = self.unary = {name: ServedMethod() for name in methods.unary}
-        stream = self.stream = {name: ServedMethod() for name in methods.stream}
+    def instrument(self, methods: Methods, self_counting: Collection[str] = ()) -> Methods:
+        """Wrap the handlers to count their calls. Direct handlers named in `self_counting` do their own counting."""
+        unary = self.unary = {name: MethodStats() for name in methods.unary}
+        stream = self.stream = {name: MethodStats() for name in methods.stream}
         return Methods(
             {name: _unary(handler, unary[name], self._now) for name, handler in methods.unary.items()},
             {name: _stream(handler, stream[name], self._now) for name, handler in methods.stream.items()},
             methods.largest,
             {
-                name: handler if name in themselves else _direct(handler, unary[name], self._now)
+                name: handler if name in self_counting else _direct(handler, unary[name], self._now)
                 for name, handler in methods.direct.items()
             },
         )
 
 
-def _unary(handler: Unary, method: ServedMethod, now: Callable[[], float]) -> Unary:
+def _unary(handler: Unary, method: MethodStats, now: Callable[[], float]) -> Unary:
     async def counted(request: bytes, call: Call) -> bytes:
-        begun_s = now()
+        started_s = now()
         method.started += 1
         method.received_bytes += len(request)
         try:
-            answer = await handler(request, call)
+            response = await handler(request, call)
         except BaseException as error:
-            took_s = now() - begun_s
-            method.ended(_code(error, call, took_s), took_s)
+            duration_s = now() - started_s
+            method.record_finished(_code(error, call, duration_s), duration_s)
             raise
-        method.answered(now() - begun_s, len(answer))
-        return answer
+        method.record_success(now() - started_s, len(response))
+        return response
 
     return counted
 
 
-def _direct(handler: Direct, method: ServedMethod, now: Callable[[], float]) -> Direct:
+def _direct(handler: Direct, method: MethodStats, now: Callable[[], float]) -> Direct:
     """Wrap a direct handler. Each method gets its own class, so that the per-call objects hold less state."""
 
     class Counted:
@@ -114,11 +114,11 @@ def _direct(handler: Direct, method: ServedMethod, now: Callable[[], float]) -> 
             self._begun_s = now()
 
         def set_result(self, message: bytes, /) -> None:
-            method.answered(now() - self._begun_s, len(message))
+            method.record_success(now() - self._begun_s, len(message))
             self._answer.set_result(message)
 
         def set_exception(self, error: RpcError, /) -> None:
-            method.ended(error.code, now() - self._begun_s)
+            method.record_finished(error.code, now() - self._begun_s)
             self._answer.set_exception(error)
 
     def counted(request: bytes, metadata: Metadata, answer: Responder) -> bool:
@@ -131,14 +131,14 @@ def _direct(handler: Direct, method: ServedMethod, now: Callable[[], float]) -> 
     return counted
 
 
-def _stream(handler: Stream, method: ServedMethod, now: Callable[[], float]) -> Stream:
+def _stream(handler: Stream, method: MethodStats, now: Callable[[], float]) -> Stream:
     async def counted(requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-        begun_s = now()
+        started_s = now()
         method.started += 1
         end: BaseException | None = None
-        answers = handler(_Received(requests, method), call)
+        responses = handler(_CountingIterator(requests, method), call)
         try:
-            async for message in answers:
+            async for message in responses:
                 method.sent += 1
                 method.sent_bytes += len(message)
                 yield message
@@ -146,24 +146,24 @@ def _stream(handler: Stream, method: ServedMethod, now: Callable[[], float]) -> 
             end = error
             raise
         finally:
-            took_s = now() - begun_s
-            method.ended(Code.OK if end is None else _code(end, call, took_s), took_s)
-            if isinstance(answers, AsyncGenerator):
-                await answers.aclose()
+            duration_s = now() - started_s
+            method.record_finished(Code.OK if end is None else _code(end, call, duration_s), duration_s)
+            if isinstance(responses, AsyncGenerator):
+                await responses.aclose()
 
     return counted
 
 
-class _Received:
+class _CountingIterator:
     """An iterator over a client's messages that counts them as the handler reads them."""
 
     __slots__ = ("_method", "_requests")
 
-    def __init__(self, requests: AsyncIterator[bytes], method: ServedMethod) -> None:
+    def __init__(self, requests: AsyncIterator[bytes], method: MethodStats) -> None:
         self._requests = requests
         self._method = method
 
-    def __aiter__(self) -> _Received:
+    def __aiter__(self) -> _CountingIterator:
         return self
 
     async def __anext__(self) -> bytes:
@@ -173,11 +173,11 @@ class _Received:
         return message
 
 
-def _code(error: BaseException, call: Call, took_s: float) -> Code:
+def _code(error: BaseException, call: Call, duration_s: float) -> Code:
     """Return the status code that the client gets for this exception, or would get if it were still there."""
     if isinstance(error, RpcError):
         return error.code
     if isinstance(error, asyncio.CancelledError | GeneratorExit):
-        is_late = call.time_left_s is not None and took_s >= call.time_left_s
+        is_late = call.time_left_s is not None and duration_s >= call.time_left_s
         return Code.DEADLINE_EXCEEDED if is_late else Code.CANCELLED
     return Code.UNKNOWN

@@ -9,10 +9,10 @@ from __future__ import annotations
 import ssl
 from typing import Final
 
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.renewed_tls import ReloadingTlsContext
 
 _TEXT: Final = b"Client sent an HTTP request to an HTTPS server.\n"
-ANSWER: Final = (
+PLAIN_HTTP_RESPONSE: Final = (
     b"HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n"
     b"Content-Length: %d\r\n\r\n%b" % (len(_TEXT), _TEXT)
 )
@@ -22,21 +22,21 @@ class _Session(ssl.SSLObject):
     """One connection's TLS session, which responds to plain HTTP with an error message."""
 
     outgoing: ssl.MemoryBIO
-    _has_answered = False
+    _has_responded = False
 
     def do_handshake(self) -> None:
         try:
             super().do_handshake()
         except ssl.SSLError as error:
-            if error.reason != "HTTP_REQUEST" or self._has_answered:
+            if error.reason != "HTTP_REQUEST" or self._has_responded:
                 raise
-            self._has_answered = True
-            self.outgoing.write(ANSWER)
+            self._has_responded = True
+            self.outgoing.write(PLAIN_HTTP_RESPONSE)
             # Output is flushed only while a handshake waits for input. This one fails on the next input.
             raise ssl.SSLWantReadError from error
 
 
-class ServerContext(RenewedContext):
+class ServerContext(ReloadingTlsContext):
     """A server context for TLS 1.2 and later that reloads its PEM files. Raises OSError if they are unusable."""
 
     sslobject_class = _Session
@@ -44,7 +44,7 @@ class ServerContext(RenewedContext):
     def __new__(cls, certificate: str, key: str) -> ServerContext:
         self = super().__new__(cls, ssl.PROTOCOL_TLS_SERVER)
         self.minimum_version = ssl.TLSVersion.TLSv1_2
-        self.show(certificate, key)
+        self.load_and_watch_cert(certificate, key)
         return self
 
     def wrap_bio(
@@ -61,7 +61,7 @@ class ServerContext(RenewedContext):
         return handshake
 
 
-def server_context(certificate: str, key: str, client_ca: str) -> ssl.SSLContext:
+def optional_client_auth_context(certificate: str, key: str, client_ca: str) -> ssl.SSLContext:
     """Return a context that verifies client certificates but does not require one. May raise OSError."""
     context = ServerContext(certificate, key)
     context.load_verify_locations(client_ca)

@@ -21,7 +21,7 @@ MAX_ALIASED_NODES: Final = 100_000
 MAX_ALIASED_CHARS: Final = 4 << 20
 """The node and character limits apply to all documents of one input together."""
 MAX_DUPLICATES: Final = 100
-TOO_DEEP: Final = f"exceeded max depth: at most {MAX_DEPTH} levels are supported"
+TOO_DEEP_MESSAGE: Final = f"exceeded max depth: at most {MAX_DEPTH} levels are supported"
 _MERGE_KEY: Final = object()
 
 
@@ -30,11 +30,11 @@ class Position(NamedTuple):
 
     line: int
     items: dict[str | int, Position] | None = None
-    spelling: str = ""
+    source_text: str = ""
     """The text of a scalar, before it was resolved."""
 
 
-class Duplicate(NamedTuple):
+class DuplicateKey(NamedTuple):
     """A key that occurs twice in one mapping. The later value wins."""
 
     path: tuple[str | int, ...]
@@ -48,11 +48,11 @@ class Duplicate(NamedTuple):
         return f'line {self.value_line}: key "{self.path[-1]}" already set in map'
 
 
-class Parsed(NamedTuple):
+class ParsedDocument(NamedTuple):
     """One parsed YAML document, with its duplicate keys and the line numbers of its values."""
 
     data: Any
-    duplicates: list[Duplicate]
+    duplicates: list[DuplicateKey]
     position: Position
 
 
@@ -81,8 +81,8 @@ class _Frame:
     seen: dict[str, _Node] = field(default_factory=dict)
 
 
-class Builder:
-    """Builds JSON values from the parser events of one YAML input. `reader.parse` explains the options."""
+class ValueBuilder:
+    """Builds JSON values from the parser events of one YAML input. `reader.parse_documents` explains the options."""
 
     def __init__(self, *, as_written: bool, sort_keys: bool, with_positions: bool) -> None:
         self._as_written = as_written
@@ -90,35 +90,35 @@ class Builder:
         self._with_positions = with_positions
         self._stack: list[_Frame] = []
         self._anchors: dict[str, _Node] = {}
-        self._duplicates: list[Duplicate] = []
+        self._duplicates: list[DuplicateKey] = []
         self._root = _Node(None, Position(1))
         self._nodes = self._aliased_nodes = self._aliased_chars = 0
 
-    def open(self, value: dict[str, Any] | list[Any], anchor: str | None, line: int) -> None:
+    def start_collection(self, value: dict[str, Any] | list[Any], anchor: str | None, line: int) -> None:
         if len(self._stack) >= MAX_DEPTH:
-            raise YamlError(TOO_DEEP)
+            raise YamlError(TOO_DEEP_MESSAGE)
         self._stack.append(_Frame(value, anchor, Position(line, {} if self._with_positions else None)))
 
-    def close(self) -> None:
+    def end_collection(self) -> None:
         frame = self._stack.pop()
         value = frame.value
         if self._sort_keys and isinstance(value, dict):
             value = dict(sorted(value.items()))
         self._add(_Node(value, frame.position, frame.nodes, frame.chars, frame.depth + 1), frame.anchor)
 
-    def scalar(self, text: str, tag: str | None, is_plain: bool, anchor: str | None, line: int) -> None:
+    def add_scalar(self, text: str, tag: str | None, is_plain: bool, anchor: str | None, line: int) -> None:
         value: Any = text
         if text == "<<" and (is_plain if tag is None else tag == f"{scalars.TAG_PREFIX}merge"):
             value = _MERGE_KEY
         elif self._as_written:
-            value = None if is_plain and tag is None and text in scalars.NULLS else text
+            value = None if is_plain and tag is None and text in scalars.NULL_SPELLINGS else text
         elif tag is not None:
             value = scalars.resolve_tagged(text, tag)
         elif is_plain:
-            value = scalars.resolve(text)
+            value = scalars.resolve_plain(text)
         self._add(_Node(value, Position(line, None, text), 1, len(text)), anchor)
 
-    def alias(self, anchor: str, line: int) -> None:
+    def add_alias(self, anchor: str, line: int) -> None:
         node = self._anchors.get(anchor)
         if node is None:
             raise YamlError(f"unknown anchor '{anchor}' referenced")
@@ -130,12 +130,12 @@ class Builder:
                 f"and {MAX_ALIASED_CHARS >> 20} MiB"
             )
         if len(self._stack) + node.depth > MAX_DEPTH:
-            raise YamlError(TOO_DEEP)
+            raise YamlError(TOO_DEEP_MESSAGE)
         # Each alias gets its own copy, because callers change objects in place.
         self._add(node._replace(value=_copy(node.value), position=node.position._replace(line=line)), None)
 
-    def end_document(self) -> Parsed:
-        parsed = Parsed(self._root.value, self._duplicates, self._root.position)
+    def end_document(self) -> ParsedDocument:
+        parsed = ParsedDocument(self._root.value, self._duplicates, self._root.position)
         self._anchors, self._duplicates = {}, []
         return parsed
 
@@ -171,14 +171,16 @@ class Builder:
             raise YamlError("a mapping's key must be a scalar", node.position.line)
         if isinstance(node.value, str) or node.value is _MERGE_KEY:
             return node
-        return node._replace(value=node.position.spelling if self._as_written else scalars.json_key(node.value))
+        return node._replace(value=node.position.source_text if self._as_written else scalars.to_json_key(node.value))
 
     def _set(self, frame: _Frame, key: _Node, node: _Node) -> None:
         first = frame.seen.setdefault(key.value, key)
         if first is not key and len(self._duplicates) < MAX_DUPLICATES:
             path = tuple(len(outer.value) if outer.key is None else _key_name(outer.key) for outer in self._stack)
             lines = first.position.line, key.position.line, node.position.line
-            self._duplicates.append(Duplicate(path, *lines, first.position.spelling == key.position.spelling))
+            self._duplicates.append(
+                DuplicateKey(path, *lines, first.position.source_text == key.position.source_text)
+            )
         frame.value[key.value] = _json_value(node)
         if frame.position.items is not None:
             frame.position.items[key.value] = node.position._replace(line=key.position.line)
@@ -197,11 +199,11 @@ class Builder:
 
 
 def _key_name(key: _Node) -> str:
-    return key.position.spelling if key.value is _MERGE_KEY else str(key.value)
+    return key.position.source_text if key.value is _MERGE_KEY else str(key.value)
 
 
 def _json_value(node: _Node) -> Any:
-    return node.position.spelling if node.value is _MERGE_KEY else scalars.json_value(node.value)
+    return node.position.source_text if node.value is _MERGE_KEY else scalars.to_json_value(node.value)
 
 
 def _copy(value: Any) -> Any:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from argosy.yaml_io.builder import TOO_DEEP, Builder, Parsed, Position
+from argosy.yaml_io.builder import TOO_DEEP_MESSAGE, ParsedDocument, Position, ValueBuilder
 from argosy.yaml_io.errors import YamlError
 
 _ENCODINGS: Final = {
@@ -26,7 +26,7 @@ _MARKS: Final = re.compile("^\ufeff+", re.MULTILINE)
 _SPACE: Final = re.compile(r"[ \t\r\n]*")
 
 
-def decode(data: bytes) -> str:
+def decode_text(data: bytes) -> str:
     """Return the text of UTF-8 bytes, or of UTF-16 or UTF-32 bytes with a byte order mark."""
     encoding = next((name for mark, name in _ENCODINGS.items() if data.startswith(mark)), "UTF-8")
     if encoding == "UTF-8" and data[:4].count(0) >= 2:
@@ -40,45 +40,45 @@ def decode(data: bytes) -> str:
 
 def load(source: bytes | str, *, as_written: bool = False) -> Any:
     """Return the data of an input that has one document, or None if it has none. Raises YamlError."""
-    found = (parsed for parsed in parse(source, as_written=as_written) if parsed.data is not None)
+    found = (parsed for parsed in parse_documents(source, as_written=as_written) if parsed.data is not None)
     only, second = next(found, None), next(found, None)
     if second is not None:
         raise YamlError("expected one document, but a second one starts here", second.position.line)
     return None if only is None else only.data
 
 
-def first(source: bytes | str) -> Parsed:
+def load_first(source: bytes | str) -> ParsedDocument:
     """Return the first document with sorted keys and ignore the rest, as the API server does. Raises YamlError."""
-    return next(parse(source, sort_keys=True), Parsed(None, [], Position(1)))
+    return next(parse_documents(source, sort_keys=True), ParsedDocument(None, [], Position(1)))
 
 
-def parse(
+def parse_documents(
     source: bytes | str, *, as_written: bool = False, sort_keys: bool = False, with_positions: bool = False
-) -> Iterator[Parsed]:
+) -> Iterator[ParsedDocument]:
     """Yield every document, including empty ones. Raises YamlError.
 
     `as_written` keeps every key and every scalar but null as its text, which is what Go programs get when they decode
     into string fields. `with_positions` records the line of every value, not only that of the document.
     """
-    text = decode(source) if isinstance(source, bytes) else source
+    text = decode_text(source) if isinstance(source, bytes) else source
     if "\ufeff" in text:
         text = _MARKS.sub("", text)
     options = {"as_written": as_written, "sort_keys": sort_keys, "with_positions": with_positions}
     if not text.lstrip().startswith("{"):
-        yield from _parse_yaml(text, Builder(**options))
+        yield from _parse_yaml(text, ValueBuilder(**options))
         return
     try:
-        found = list(_parse_yaml(text, Builder(**options)))
+        found = list(_parse_yaml(text, ValueBuilder(**options)))
     except YamlError as error:
         # Some JSON is not YAML: escaped surrogate pairs, long keys, several objects in a row.
         try:
-            found = list(_parse_json(text, Builder(**options)))
+            found = list(_parse_json(text, ValueBuilder(**options)))
         except (ValueError, RecursionError):
             raise error from None
     yield from found
 
 
-def _parse_yaml(text: str, builder: Builder) -> Iterator[Parsed]:
+def _parse_yaml(text: str, builder: ValueBuilder) -> Iterator[ParsedDocument]:
     import yaml  # Most processes never read YAML, and the import is slow.
 
     if control := _CONTROL.search(text):
@@ -93,13 +93,13 @@ def _parse_yaml(text: str, builder: Builder) -> Iterator[Parsed]:
         for event in yaml.parse(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
             line = event.start_mark.line + 1 if event.start_mark else line
             if isinstance(event, yaml.ScalarEvent):
-                builder.scalar(event.value, event.tag, not event.style, event.anchor, line)
+                builder.add_scalar(event.value, event.tag, not event.style, event.anchor, line)
             elif isinstance(event, yaml.CollectionStartEvent):
-                builder.open({} if isinstance(event, yaml.MappingStartEvent) else [], event.anchor, line)
+                builder.start_collection({} if isinstance(event, yaml.MappingStartEvent) else [], event.anchor, line)
             elif isinstance(event, yaml.CollectionEndEvent):
-                builder.close()
+                builder.end_collection()
             elif isinstance(event, yaml.AliasEvent):
-                builder.alias(str(event.anchor), line)
+                builder.add_alias(str(event.anchor), line)
             elif isinstance(event, yaml.DocumentEndEvent):
                 yield builder.end_document()
     except YamlError as error:
@@ -111,7 +111,7 @@ def _parse_yaml(text: str, builder: Builder) -> Iterator[Parsed]:
             line = min(error.problem_mark.line + 1, len(lines))
             problem += _hint(lines[max(0, line - 2) : line])
         # Since PyYAML 6.0.4, libyaml has a depth limit of its own, which it can reach first.
-        raise YamlError(TOO_DEEP if "nesting depth" in problem else problem, line) from None
+        raise YamlError(TOO_DEEP_MESSAGE if "nesting depth" in problem else problem, line) from None
     except (yaml.YAMLError, ValueError) as error:
         raise YamlError(str(error).partition("\n")[0], line) from None
 
@@ -136,7 +136,7 @@ class _Number(str):
     """A JSON number as it was written."""
 
 
-def _parse_json(text: str, builder: Builder) -> Iterator[Parsed]:
+def _parse_json(text: str, builder: ValueBuilder) -> Iterator[ParsedDocument]:
     """Yield each JSON value of the text. All its parts get the line on which it starts."""
     decoder = json.JSONDecoder(object_pairs_hook=_Pairs, parse_int=_Number, parse_float=_Number)
     start, end, line = 0, 0, 1
@@ -148,18 +148,18 @@ def _parse_json(text: str, builder: Builder) -> Iterator[Parsed]:
         yield builder.end_document()._replace(position=Position(line))
 
 
-def _build_json(value: Any, builder: Builder, line: int) -> None:
+def _build_json(value: Any, builder: ValueBuilder, line: int) -> None:
     if isinstance(value, list):
         is_object = isinstance(value, _Pairs)
-        builder.open({} if is_object else [], None, line)
+        builder.start_collection({} if is_object else [], None, line)
         for item in (part for pair in value for part in pair) if is_object else value:
             _build_json(item, builder, line)
-        builder.close()
+        builder.end_collection()
     elif isinstance(value, str):
         # Go replaces unpaired surrogates too.
         text = value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
-        builder.scalar(str(text), None, isinstance(value, _Number), None, line)
+        builder.add_scalar(str(text), None, isinstance(value, _Number), None, line)
     elif isinstance(value, float):
         raise YamlError("JSON has no NaN or Infinity")
     else:
-        builder.scalar(json.dumps(value), None, True, None, line)
+        builder.add_scalar(json.dumps(value), None, True, None, line)

@@ -1,4 +1,4 @@
-"""Turns YAML scalars into JSON values, as go-yaml v2 (`resolve` in resolve.go) and sigs.k8s.io/yaml do.
+"""Turns YAML scalars into JSON values, as go-yaml v2 (`resolve_plain` in resolve.go) and sigs.k8s.io/yaml do.
 
 Unlike in PyYAML, `12:30`, `=` and timestamps are strings, `y` and `n` are booleans, and `1e3`, `0o17` and `08` are
 numbers.
@@ -17,7 +17,7 @@ from argosy.yaml_io.errors import YamlError
 
 Scalar = str | int | float | bool | None
 TAG_PREFIX: Final = "tag:yaml.org,2002:"
-NULLS: Final = ("", "~", "null", "Null", "NULL")
+NULL_SPELLINGS: Final = ("", "~", "null", "Null", "NULL")
 
 
 def _spellings(value: Scalar, *words: str) -> dict[str, Scalar]:
@@ -25,7 +25,7 @@ def _spellings(value: Scalar, *words: str) -> dict[str, Scalar]:
 
 
 _WORDS: Final[dict[str, Scalar]] = {
-    **dict.fromkeys(NULLS),
+    **dict.fromkeys(NULL_SPELLINGS),
     **_spellings(True, "y", "yes", "true", "on"),
     **_spellings(False, "n", "no", "false", "off"),
     **_spellings(math.inf, ".inf", "+.inf"),
@@ -42,7 +42,7 @@ _STRAY_UNDERSCORE: Final = re.compile(r"(?<![0-9])_|_(?![0-9])")
 _TAGGED_TYPES: Final = {"int": (int,), "float": (int, float), "bool": (bool,), "null": (type(None),)}
 
 
-def resolve(text: str) -> Scalar:
+def resolve_plain(text: str) -> Scalar:
     """Return the value of an unquoted scalar without a tag."""
     if text in _WORDS:
         return _WORDS[text]
@@ -69,22 +69,22 @@ def resolve_tagged(text: str, tag: str) -> Scalar:
             raise YamlError("!!binary value contains invalid base64 data") from None
     if name not in _TAGGED_TYPES:
         return text
-    value = resolve(text)
+    value = resolve_plain(text)
     if type(value) not in _TAGGED_TYPES[name]:
         raise YamlError(f"cannot decode the value as a !!{name}")
     return value
 
 
-def json_value(value: Scalar) -> Scalar:
+def to_json_value(value: Scalar) -> Scalar:
     """Return the value after a round trip through Go's JSON, in which whole floats become integers."""
     if not isinstance(value, float):
         return value
     if not math.isfinite(value):
-        raise YamlError(f"unsupported value: JSON has no {json_key(value)}; put it in quotes")
+        raise YamlError(f"unsupported value: JSON has no {to_json_key(value)}; put it in quotes")
     return int(Decimal(repr(value))) if value.is_integer() and abs(value) < 1 << 63 else value
 
 
-def json_key(value: Scalar) -> str:
+def to_json_key(value: Scalar) -> str:
     """Return the string that a mapping's key becomes in JSON."""
     if value is None:
         raise YamlError("unsupported map key: null; put it in quotes")

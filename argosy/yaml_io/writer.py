@@ -13,11 +13,11 @@ from typing import Any, Final
 import orjson
 
 _PLAIN: Final = re.compile(r"[A-Za-z_/$][ -~]*", re.ASCII)
-_DOUBTFUL: Final = re.compile(r": |:$| #|[\"'\\]| $")
+_NEEDS_QUOTES: Final = re.compile(r": |:$| #|[\"'\\]| $")
 """Matches what could make an unquoted string ambiguous. Such strings are quoted."""
-_UNSEEN: Final = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
+_NEEDS_ESCAPE: Final = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 """Matches the characters that JSON allows unescaped in a string but YAML does not."""
-LONG_CHARS: Final = 256
+MAX_CACHED_CHARS: Final = 256
 """The quoted form of a string is cached only if the string is shorter than this."""
 MAX_SIMPLE_KEY_CHARS: Final = 1000
 """YAML requires `? ` before a key of more than 1,024 characters."""
@@ -34,30 +34,30 @@ def dump(value: Any, *, sort_keys: bool = True) -> bytes:
 
 @lru_cache(maxsize=16384)
 def _text(value: str) -> str:
-    if _PLAIN.fullmatch(value) and not _DOUBTFUL.search(value) and value.lower() not in _WORDS:
+    if _PLAIN.fullmatch(value) and not _NEEDS_QUOTES.search(value) and value.lower() not in _WORDS:
         return value
-    return _UNSEEN.sub(lambda match: f"\\u{ord(match[0]):04x}", orjson.dumps(value).decode())
+    return _NEEDS_ESCAPE.sub(lambda match: f"\\u{ord(match[0]):04x}", orjson.dumps(value).decode())
 
 
 def _scalar(value: Any) -> str:
     if isinstance(value, str):
-        return _text(value) if len(value) < LONG_CHARS else _text.__wrapped__(value)
+        return _text(value) if len(value) < MAX_CACHED_CHARS else _text.__wrapped__(value)
     if isinstance(value, dict | list):
         return "{}" if isinstance(value, dict) else "[]"
     return orjson.dumps(value).decode()
 
 
-def _block(value: Any, head: str, indent: str, lines: list[str], sort_keys: bool) -> None:
-    """Append the lines of `value`. The first starts with `head`, if given, and the others with `indent`."""
+def _block(value: Any, prefix: str, indent: str, lines: list[str], sort_keys: bool) -> None:
+    """Append the lines of `value`. The first starts with `prefix`, if given, and the others with `indent`."""
     if isinstance(value, dict) and value:
         for key in sorted(value) if sort_keys else value:
             item = value[key]
             name = _scalar(key)
-            start = f"{head or indent}{name}:"
+            start = f"{prefix or indent}{name}:"
             if len(name) > MAX_SIMPLE_KEY_CHARS:
-                lines.append(f"{head or indent}? {name}")
+                lines.append(f"{prefix or indent}? {name}")
                 start = f"{indent}:"
-            head = ""
+            prefix = ""
             if isinstance(item, dict) and item:
                 lines.append(start)
                 _block(item, "", indent + "  ", lines, sort_keys)
@@ -68,8 +68,8 @@ def _block(value: Any, head: str, indent: str, lines: list[str], sort_keys: bool
                 lines.append(f"{start} {_scalar(item)}")
     elif isinstance(value, list) and value:
         for item in value:
-            start = f"{head or indent}- "
-            head = ""
+            start = f"{prefix or indent}- "
+            prefix = ""
             _block(item, start, indent + "  ", lines, sort_keys)
     else:
-        lines.append(f"{head or indent}{_scalar(value)}")
+        lines.append(f"{prefix or indent}{_scalar(value)}")

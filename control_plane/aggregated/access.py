@@ -10,7 +10,7 @@ from typing import Final
 
 from argosy.client import Client
 from argosy.control_plane.aggregated.calls import Place, User
-from argosy.daemon.reviews import AccessReviews
+from argosy.daemon.reviews import AccessReviewer
 from argosy.host import Clock
 from argosy.objects import errors
 
@@ -21,7 +21,7 @@ class Access:
     """Authorises requests. Its methods raise ApiError: 403 for a denial, other codes if the review fails."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
-        self._reviews = AccessReviews(client, clock)
+        self._reviews = AccessReviewer(client, clock)
 
     async def check(self, user: User, verb: str, place: Place) -> None:
         """Authorise a request for a resource with a SubjectAccessReview."""
@@ -34,7 +34,7 @@ class Access:
             "namespace": place.namespace,
             "name": place.name,
         }
-        allowed, reason = await self._reviews.resource(user, attributes)
+        allowed, reason = await self._reviews.authorize_resource(user, attributes)
         if allowed:
             return
         resource = f"{place.resource}/{place.subresource}" if place.subresource else place.resource
@@ -46,7 +46,7 @@ class Access:
         """Authorise a request for a non-resource path. The health endpoints are always allowed."""
         if path.rstrip("/") in ALWAYS:
             return
-        allowed, reason = await self._reviews.path(user, verb, path)
+        allowed, reason = await self._reviews.authorize_path(user, verb, path)
         if not allowed:
             message = f'forbidden: User "{user.name}" cannot {verb} path "{path}"' + (f": {reason}" if reason else "")
             raise errors.status_error(403, "Forbidden", message)

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import unquote
 
-from argosy.daemon.reviews import ANONYMOUS as ANONYMOUS
+from argosy.daemon.reviews import ANONYMOUS_USER as ANONYMOUS_USER
 from argosy.daemon.reviews import User as User
 from argosy.kinds.kind import AGE_COLUMN, NAME_COLUMN, Column
 
-_BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}
+_VERB_BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 
 
 @dataclass(frozen=True)
@@ -106,4 +106,4 @@ def verb_of(method: str, place: Place, query: Mapping[str, Sequence[str]]) -> st
         return "watch" if next(iter(query.get("watch", ())), "false").lower() not in ("0", "false") else "list"
     if method == "DELETE":
         return "delete" if place.name else "deletecollection"
-    return _BY_METHOD.get(method, "")
+    return _VERB_BY_METHOD.get(method, "")

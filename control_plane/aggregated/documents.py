@@ -8,22 +8,22 @@ from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
 from argosy.objects.types import JsonObject
 
 
-def by_group(groups: Sequence[GroupVersion]) -> dict[str, list[GroupVersion]]:
+def versions_by_group(groups: Sequence[GroupVersion]) -> dict[str, list[GroupVersion]]:
     found: dict[str, list[GroupVersion]] = {}
     for item in groups:
         found.setdefault(item.group, []).append(item)
     return found
 
 
-def group_list(groups: Sequence[GroupVersion]) -> JsonObject:
+def build_api_group_list(groups: Sequence[GroupVersion]) -> JsonObject:
     """Build the APIGroupList for GET /apis."""
-    listed = [_group(name, found) for name, found in by_group(groups).items()]
+    listed = [_group(name, found) for name, found in versions_by_group(groups).items()]
     return {"kind": "APIGroupList", "apiVersion": "v1", "groups": listed}
 
 
-def group(name: str, found: Sequence[GroupVersion]) -> JsonObject:
+def build_api_group(name: str, group_versions: Sequence[GroupVersion]) -> JsonObject:
     """Build the APIGroup for GET /apis/GROUP."""
-    return {"kind": "APIGroup", "apiVersion": "v1", **_group(name, found)}
+    return {"kind": "APIGroup", "apiVersion": "v1", **_group(name, group_versions)}
 
 
 def _group(name: str, found: Sequence[GroupVersion]) -> JsonObject:
@@ -31,7 +31,7 @@ def _group(name: str, found: Sequence[GroupVersion]) -> JsonObject:
     return {"name": name, "versions": versions, "preferredVersion": versions[0]}
 
 
-def resource_list(item: GroupVersion) -> JsonObject:
+def build_api_resource_list(item: GroupVersion) -> JsonObject:
     """Build the APIResourceList for GET /apis/GROUP/VERSION."""
     return {
         "kind": "APIResourceList",
@@ -54,11 +54,11 @@ def _resource(resource: ApiResource) -> JsonObject:
     return result
 
 
-def aggregated(groups: Sequence[GroupVersion], version: str) -> JsonObject:
+def build_aggregated_discovery(groups: Sequence[GroupVersion], version: str) -> JsonObject:
     """Build the aggregated discovery document for GET /apis, in the given apidiscovery.k8s.io version."""
     items = [
         {"metadata": {"name": name, "creationTimestamp": None}, "versions": [_version(item) for item in found]}
-        for name, found in by_group(groups).items()
+        for name, found in versions_by_group(groups).items()
     ]
     return {
         "kind": "APIGroupDiscoveryList",
@@ -94,7 +94,7 @@ def _version(item: GroupVersion) -> JsonObject:
     return {"version": item.version, "resources": list(found.values()), "freshness": "Current"}
 
 
-def table(resource: ApiResource, obj: JsonObject, now_s: float) -> JsonObject:
+def build_table(resource: ApiResource, obj: JsonObject, now_s: float) -> JsonObject:
     """Convert an object or a list to a meta.k8s.io/v1 Table."""
     items = obj["items"] if isinstance(obj.get("items"), list) else [obj]
     metadata: Mapping[str, object] = obj.get("metadata") or {}

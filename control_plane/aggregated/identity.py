@@ -19,8 +19,8 @@ import orjson
 
 from argosy import logs
 from argosy.client import Client
-from argosy.control_plane.aggregated.calls import ANONYMOUS, User
-from argosy.daemon.reviews import TokenReviews, bearer_token, of_certificate
+from argosy.control_plane.aggregated.calls import ANONYMOUS_USER, User
+from argosy.daemon.reviews import TokenReviewer, bearer_token, user_from_certificate
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -71,11 +71,13 @@ def published(data: Mapping[str, str]) -> Published:
 
 
 class Trust:
-    """Authenticates requests to an aggregated API server. Call `load` first; `user` reloads stale settings."""
+    """Authenticates requests to an aggregated API server. Call `load` first; `authenticate` reloads stale
+    settings.
+    """
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._maps = client.configmaps
-        self._tokens = TokenReviews(client, clock)
+        self._tokens = TokenReviewer(client, clock)
         self._clock = clock
         self._loaded_at = float("-inf")
         self.published = Published()
@@ -106,7 +108,7 @@ class Trust:
         trusted = await self.refresh()
         lower = [(name.lower(), value) for name, value in headers]
         if certificate:
-            named = of_certificate(subject)
+            named = user_from_certificate(subject)
             allowed = not trusted.allowed_names or (named is not None and named.name in trusted.allowed_names)
             if allowed and self._is_signed(certificate, trusted.proxy_ca):
                 user = _proxied_user(trusted, lower)
@@ -116,19 +118,19 @@ class Trust:
                 return named
         token = bearer_token(next((value for key, value in lower if key == "authorization"), ""))
         if not token:
-            return ANONYMOUS
-        found = await self._tokens.user(token)
+            return ANONYMOUS_USER
+        found = await self._tokens.authenticate(token)
         if found is None:
             raise errors.unauthorized()
         return found
 
-    def _is_signed(self, certificate: bytes, authority: str) -> bool:
+    def _is_signed(self, certificate: bytes, ca_pem: str) -> bool:
         """Return whether this particular CA issued a certificate. The handshake accepts any of the CAs."""
-        if not authority:
+        if not ca_pem:
             return False
-        key = (hashlib.sha256(certificate).digest(), authority)
+        key = (hashlib.sha256(certificate).digest(), ca_pem)
         if key not in self._signed:
-            self._signed[key] = _verify(certificate, authority)
+            self._signed[key] = _is_issued_by(certificate, ca_pem)
             if len(self._signed) > CACHED:
                 self._signed.popitem(last=False)
         return self._signed[key]
@@ -152,13 +154,13 @@ def _proxied_user(trusted: Published, headers: Sequence[tuple[str, str]]) -> Use
     return User(name, tuple(values(trusted.group_headers)), next(iter(values(trusted.uid_headers)), ""), extra)
 
 
-def _verify(certificate: bytes, authority: str) -> bool:
+def _is_issued_by(certificate: bytes, ca_pem: str) -> bool:
     from cryptography import x509
     from cryptography.exceptions import InvalidSignature
 
     try:
         shown = x509.load_der_x509_certificate(certificate)
-        authorities = x509.load_pem_x509_certificates(authority.encode())
+        authorities = x509.load_pem_x509_certificates(ca_pem.encode())
     except ValueError:
         return False
     for item in authorities:

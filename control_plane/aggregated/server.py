@@ -74,7 +74,7 @@ class AggregatedServer:
             except (ApiError, ValueError) as error:
                 log.warning("cannot read the extension-apiserver-authentication ConfigMap yet; retrying", error=error)
                 await asyncio.sleep(RETRY_S)
-        self._accept()
+        self._load_client_cas()
         server = web.Server(self._handle, access_log=None, handler_cancellation=True)
         self._runner = web.ServerRunner(server)
         await self._runner.setup()
@@ -94,7 +94,7 @@ class AggregatedServer:
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._runner.cleanup(), SHUTDOWN_S)
 
-    def _accept(self) -> None:
+    def _load_client_cas(self) -> None:
         """Make TLS handshakes accept every published CA. `Trust` checks afterwards which one issued a certificate."""
         for authority in self._trust.published.authorities:
             if authority not in self._accepted and self._tls is not None:
@@ -106,16 +106,16 @@ class AggregatedServer:
 
     async def _handle(self, http: web.BaseRequest) -> web.StreamResponse:
         try:
-            return await self._answer(http)
+            return await self._respond(http)
         except ApiError as failure:
-            return _failure(failure)
+            return _error_response(failure)
         except (asyncio.CancelledError, ConnectionError):
             raise
         except Exception as failure:
             log.exception("request failed", method=http.method, path=http.path)
-            return _failure(errors.internal(type(failure).__name__))
+            return _error_response(errors.internal(type(failure).__name__))
 
-    async def _answer(self, http: web.BaseRequest) -> web.StreamResponse:
+    async def _respond(self, http: web.BaseRequest) -> web.StreamResponse:
         user = await self._user(http)
         place = parse(http.rel_url.raw_path)
         if place is None:
@@ -125,7 +125,7 @@ class AggregatedServer:
         verb = verb_of(http.method, place, query)
         await self._access.check(user, verb, place)
         resource = self._resource(place, verb)
-        body = await _body(http)
+        body = await _read_body(http)
         call = Call(
             *(user, verb, place.group, place.version, place.resource, place.namespace, place.name),
             place.subresource,
@@ -136,7 +136,7 @@ class AggregatedServer:
         result = await self._handler(call)
         if isinstance(result, dict):
             if resource is not None and ";as=Table" in http.headers.get("Accept", "").replace(" ", ""):
-                result = documents.table(resource, result, self._clock.now())
+                result = documents.build_table(resource, result, self._clock.now())
             return _json(result, 201 if verb == "create" else 200)
         return await _stream(http, result)
 
@@ -148,7 +148,7 @@ class AggregatedServer:
                 der = connection.getpeercert(True) or b""
                 subject = (connection.getpeercert() or {}).get("subject")
         user = await self._trust.user(der, subject, list(http.headers.items()))
-        self._accept()
+        self._load_client_cas()
         return user
 
     def _resource(self, place: Place, verb: str) -> ApiResource | None:
@@ -178,7 +178,7 @@ class AggregatedServer:
         """Serve discovery, health and OpenAPI. Raises ApiError 404 for other paths and 405 for other methods."""
         path = http.path.rstrip("/")
         parts = path.split("/")[1:]
-        groups = documents.by_group(self._groups)
+        groups = documents.versions_by_group(self._groups)
         if http.method not in ("GET", "HEAD"):
             raise errors.status_error(405, "MethodNotAllowed", "only GET is allowed here")
         if path in ("/healthz", "/livez", "/readyz"):
@@ -190,18 +190,18 @@ class AggregatedServer:
             if "as=APIGroupDiscoveryList" in accept:
                 version = "v2" if "v=v2;" in accept or accept.endswith("v=v2") or "v=v2," in accept else "v2beta1"
                 media = f"{JSON};g=apidiscovery.k8s.io;v={version};as=APIGroupDiscoveryList"
-                return _json(documents.aggregated(self._groups, version), media=media)
-            return _json(documents.group_list(self._groups))
+                return _json(documents.build_aggregated_discovery(self._groups, version), media=media)
+            return _json(documents.build_api_group_list(self._groups))
         if parts[0] == "apis" and len(parts) == 2 and parts[1] in groups:
-            return _json(documents.group(parts[1], groups[parts[1]]))
+            return _json(documents.build_api_group(parts[1], groups[parts[1]]))
         if parts[0] == "apis" and len(parts) == 3:
             for item in groups.get(parts[1], ()):
                 if item.version == parts[2]:
-                    return _json(documents.resource_list(item))
+                    return _json(documents.build_api_resource_list(item))
         raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
 
 
-async def _body(http: web.BaseRequest) -> bytes:
+async def _read_body(http: web.BaseRequest) -> bytes:
     """Read the request body. Raises ApiError 413 if it is too large, and 504 if it takes too long."""
     parts = bytearray()
     try:
@@ -235,5 +235,5 @@ def _json(value: JsonObject, code: int = 200, media: str = JSON) -> web.Response
     return web.Response(body=orjson.dumps(value), status=code, headers=headers)
 
 
-def _failure(error: ApiError) -> web.Response:
+def _error_response(error: ApiError) -> web.Response:
     return _json(error.status, error.code)

@@ -20,17 +20,22 @@ from argosy.tasks import background
 from argosy.wire.http2.network import Http2Network
 
 log = logs.get("apiserver")
-Beside = Callable[[ApiServer], Coroutine[object, object, None]]
+CompanionTask = Callable[[ApiServer], Coroutine[object, object, None]]
 
 
-async def _serve(config: Config, trusted: User | None = None, beside: Beside | None = None) -> None:
-    server = ApiServer(config, real_host(), Http2Network(), trusted=trusted)
+async def _serve(
+    config: Config, default_grpc_user: User | None = None, companion: CompanionTask | None = None
+) -> None:
+    server = ApiServer(config, real_host(), Http2Network(), default_grpc_user=default_grpc_user)
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, server.stop)
-    jobs = [background.restarting(process_memory.tend, "memory upkeep"), process_memory.spare_cache(server.ready)]
-    if beside is not None:
-        jobs.append(_once_ready(server, beside))
+    jobs = [
+        background.run_with_restarts(process_memory.trim_heap_periodically, "memory upkeep"),
+        process_memory.defer_full_gc_until(server.ready),
+    ]
+    if companion is not None:
+        jobs.append(_run_when_ready(server, companion))
     tending = [background.spawn(job, "upkeep") for job in jobs]
     try:
         await server.run()
@@ -39,10 +44,10 @@ async def _serve(config: Config, trusted: User | None = None, beside: Beside | N
             task.cancel()
 
 
-async def _once_ready(server: ApiServer, beside: Beside) -> None:
+async def _run_when_ready(server: ApiServer, companion: CompanionTask) -> None:
     await server.ready.wait()
     try:
-        await beside(server)
+        await companion(server)
     except Exception:
         log.exception("a component embedded in the API server process failed; stopping")
         server.stop()
@@ -54,15 +59,15 @@ def main() -> None:
     serve(config)
 
 
-def serve(config: Config, trusted: User | None = None, beside: Beside | None = None) -> None:
+def serve(config: Config, default_grpc_user: User | None = None, companion: CompanionTask | None = None) -> None:
     """Run the API server until it receives SIGTERM or SIGINT.
 
-    Two arguments are for embedding: `trusted` is the user assumed for gRPC clients without a certificate, and
-    `beside` runs in the same process once the server is ready. Raises OSError or ValueError if the server cannot
-    start.
+    Two arguments are for embedding: `default_grpc_user` is the user assumed for gRPC clients without a certificate,
+    and `companion` runs in the same process once the server is ready. Raises OSError or ValueError if the server
+    cannot start.
     """
-    process_memory.search_seldom()
-    uvloop.run(_serve(config, trusted, beside))
+    process_memory.reduce_gc_frequency()
+    uvloop.run(_serve(config, default_grpc_user, companion))
 
 
 if __name__ == "__main__":

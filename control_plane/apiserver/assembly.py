@@ -8,24 +8,24 @@ from dataclasses import dataclass
 from argosy.control_plane.apiserver.access.audit import auditor as auditors
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
 from argosy.control_plane.apiserver.access.auth import modes, static_tokens
-from argosy.control_plane.apiserver.access.auth.authentication import Authentication
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokens
-from argosy.control_plane.apiserver.access.auth.rbac import Rbac
-from argosy.control_plane.apiserver.access.auth.tokens import Tokens
+from argosy.control_plane.apiserver.access.auth.authentication import Authenticator
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokenAuthenticator
+from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
+from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens
 from argosy.control_plane.apiserver.access.flow.control import FlowControl
-from argosy.control_plane.apiserver.access.metrics import Metrics, bookmarks, stored_objects
+from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics, bookmark_metrics, object_count_metrics
 from argosy.control_plane.apiserver.background.aggregation import api_services as aggregated
-from argosy.control_plane.apiserver.background.aggregation.manager import Aggregation
-from argosy.control_plane.apiserver.background.definitions import CustomResources
+from argosy.control_plane.apiserver.background.aggregation.manager import AggregationLayer
+from argosy.control_plane.apiserver.background.crd_controller import CrdController
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.admission import order
-from argosy.control_plane.apiserver.pipeline.admission.chain import Chain
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionChain
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
-from argosy.control_plane.apiserver.pipeline.allocate.addresses import Addresses
+from argosy.control_plane.apiserver.pipeline.allocate.addresses import ServiceIpPool
 from argosy.control_plane.apiserver.pipeline.allocate.services import ServiceAllocator
-from argosy.control_plane.apiserver.pipeline.crd.conversion import Conversions
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
+from argosy.control_plane.apiserver.pipeline.crd.conversion import WebhookConverterFactory
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.pipeline.subresources import (
     approval,
     binding,
@@ -35,81 +35,85 @@ from argosy.control_plane.apiserver.pipeline.subresources import (
     resize,
     scale,
 )
-from argosy.control_plane.apiserver.pipeline.subresources.dispatch import Subresources
-from argosy.control_plane.apiserver.pipeline.subresources.token import TokenRequests
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
-from argosy.control_plane.apiserver.pipeline.virtual.access_reviews import AccessReviews
-from argosy.control_plane.apiserver.pipeline.virtual.component_status import ComponentStatuses
-from argosy.control_plane.apiserver.pipeline.virtual.identity_reviews import IdentityReviews
-from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import VirtualKinds
+from argosy.control_plane.apiserver.pipeline.subresources.dispatch import SubresourceDispatcher
+from argosy.control_plane.apiserver.pipeline.subresources.token import TokenRequestHandler
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
+from argosy.control_plane.apiserver.pipeline.virtual.access_reviews import AccessReviewHandler
+from argosy.control_plane.apiserver.pipeline.virtual.component_status import ComponentStatusHandler
+from argosy.control_plane.apiserver.pipeline.virtual.identity_reviews import IdentityReviewHandler
+from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import VirtualResourceDispatcher
 from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient
-from argosy.control_plane.apiserver.state.cache.feeder import Feeder
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.state.service_endpoints import ServiceEndpoints
-from argosy.control_plane.apiserver.state.storage.encryption.transformer import Transformer
+from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
+from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.leases import LeasePool
-from argosy.control_plane.apiserver.state.storage.members import Members
-from argosy.control_plane.apiserver.state.storage.store import ROOT, Store
-from argosy.control_plane.apiserver.types.schema.catalog import Catalog
-from argosy.control_plane.apiserver.types.schema.schemas import Schemas
-from argosy.daemon.counted_http import CountedHttp
+from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSyncer
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
+from argosy.daemon.counted_http import InstrumentedHttpClient
 from argosy.host import Host
 from argosy.kinds.kind import Kind
-from argosy.wire.http_pool import PooledHttp
+from argosy.wire.http_pool import PooledHttpClient
 from argosy.wire.rpc import Network, Tls
 
-EVENTS = ROOT + "events/"
+EVENTS_KEY_PREFIX = REGISTRY_PREFIX + "events/"
 
 
 @dataclass(kw_only=True)
-class Parts:
+class ServerComponents:
     """The components that the HTTP and gRPC front ends and the background tasks of one server share."""
 
-    encryption: Transformer
-    store: Store
-    members: Members
-    feeder: Feeder
-    resources: Resources
-    catalog: Catalog
+    encryption: EncryptionTransformer
+    store: EtcdStorage
+    etcd_members: EtcdMemberSyncer
+    feeder: CacheFeeder
+    resources: ResourceRegistry
+    catalog: DefinitionCatalog
     allocator: ServiceAllocator
-    authorization: Authorization
-    authentication: Authentication
-    tokens: Tokens | None
-    aggregation: Aggregation
-    pipeline: Pipeline
-    metrics: Metrics
+    authorization: AuthorizerChain
+    authentication: Authenticator
+    tokens: ServiceAccountTokens | None
+    aggregation: AggregationLayer
+    pipeline: RequestPipeline
+    metrics: ApiServerMetrics
     kinds: tuple[Kind, ...]
-    custom: CustomResources
-    http: PooledHttp
+    crd_controller: CrdController
+    http: PooledHttpClient
     auditor: Auditor | None
     healthy: bool = False
 
 
-def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kinds: Iterable[Kind]) -> Parts:
+def build_components(
+    config: Config, host: Host, network: Network, http: PooledHttpClient, kinds: Iterable[Kind]
+) -> ServerComponents:
     """Build all components. Raises OSError or ValueError if a configured file is unreadable or invalid."""
     listed = tuple(kinds)
     encryption = _encryption(config, host, network, listed)
     store = _store(config, host, network, encryption)
     members = _members(config, store)
-    resources = Resources(listed)
-    feeder = Feeder(store)
+    resources = ResourceRegistry(listed)
+    feeder = CacheFeeder(store)
     for cache in resources.caches():
-        feeder.add(cache)
-    allocator = ServiceAllocator(Addresses(config.service_cidr, resources, host), config.node_port_range, host.rng)
-    feeder.add_set(allocator.ports)
-    catalog = Catalog.load(listed)
-    schemas = Schemas(catalog)
-    rbac = Rbac(resources)
-    authorization = Authorization(modes.authorizers(config.authorization_mode, resources, rbac))
+        feeder.add_cache(cache)
+    allocator = ServiceAllocator(
+        ServiceIpPool(config.service_cidr, resources, host), config.node_port_range, host.rng
+    )
+    feeder.add_key_set(allocator.ports)
+    catalog = DefinitionCatalog.load(listed)
+    schemas = SchemaRegistry(catalog)
+    rbac = RbacAuthorizer(resources)
+    authorization = AuthorizerChain(modes.build_authorizers(config.authorization_mode, resources, rbac))
     tokens = _tokens(config, host, resources)
     authentication = _authentication(config, host, resources, tokens)
-    endpoints = ServiceEndpoints(resources, host.rng)
-    counted = CountedHttp(http, host.clock)
+    endpoints = ServiceResolver(resources, host.rng)
+    counted = InstrumentedHttpClient(http, host.clock)
     webhooks = WebhookClient(counted, endpoints, host.clock)
     admitted = AdmissionMetrics(host.clock)
-    plugins = order.plugins(
+    plugins = order.build_admission_plugins(
         config,
         host,
         store=store,
@@ -120,26 +124,26 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
         webhooks=webhooks,
         metrics=admitted,
     )
-    context = Context(
+    context = HandlerContext(
         host=host,
         store=store,
         feeder=feeder,
         resources=resources,
         schemas=schemas,
-        admission=Chain(plugins, admitted),
+        admission=AdmissionChain(plugins, admitted),
         allocator=allocator,
         authorization=authorization,
     )
-    reviews, identity = AccessReviews(authorization, rbac), IdentityReviews(host, authentication)
+    reviews, identity = AccessReviewHandler(authorization, rbac), IdentityReviewHandler(host, authentication)
     virtual = _virtual_kinds(context, reviews, identity, members)
     flows = FlowControl(resources, config.max_requests_inflight + config.max_mutating_requests_inflight)
-    pipeline = Pipeline(context, authorization, _subresources(tokens), virtual, flows)
-    aggregation = Aggregation.make(config, resources, counted, endpoints, host.clock)
+    pipeline = RequestPipeline(context, authorization, _subresources(tokens), virtual, flows)
+    aggregation = AggregationLayer.from_config(config, resources, counted, endpoints, host.clock)
     metrics = _metrics(pipeline, counted, aggregation, admitted, encryption)
-    return Parts(
+    return ServerComponents(
         encryption=encryption,
         store=store,
-        members=members,
+        etcd_members=members,
         feeder=feeder,
         resources=resources,
         catalog=catalog,
@@ -151,103 +155,107 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
         pipeline=pipeline,
         metrics=metrics,
         kinds=listed,
-        custom=CustomResources(pipeline, Conversions(webhooks, host.rng)),
+        crd_controller=CrdController(pipeline, WebhookConverterFactory(webhooks, host.rng)),
         http=http,
-        auditor=auditors.make(config, host, metrics.audit),
+        auditor=auditors.build_auditor(config, host, metrics.audit),
     )
 
 
 def _metrics(
-    pipeline: Pipeline,
-    counted: CountedHttp,
-    aggregation: Aggregation,
+    pipeline: RequestPipeline,
+    counted: InstrumentedHttpClient,
+    aggregation: AggregationLayer,
     admitted: AdmissionMetrics,
-    encryption: Transformer,
-) -> Metrics:
+    encryption: EncryptionTransformer,
+) -> ApiServerMetrics:
     resources, feeder = pipeline.context.resources, pipeline.context.feeder
-    apis = resources.require(aggregated.GROUP, aggregated.PLURAL).cache
+    apis = resources.require(aggregated.APISERVICE_GROUP, aggregated.APISERVICE_RESOURCE).cache
     further = (
-        counted.calls.families,
-        aggregation.families,
-        admitted.families,
-        encryption.families,
-        lambda: stored_objects(resources),
-        lambda: bookmarks(feeder),
+        counted.calls.metric_families,
+        aggregation.metric_families,
+        admitted.metric_families,
+        encryption.metric_families,
+        lambda: object_count_metrics(resources),
+        lambda: bookmark_metrics(feeder),
     )
-    return Metrics(pipeline.flows, pipeline.served, lambda: [entry.obj for entry in apis.entries()], further)
+    return ApiServerMetrics(
+        pipeline.flow_control, pipeline.request_metrics, lambda: [entry.obj for entry in apis.entries()], further
+    )
 
 
-def _members(config: Config, store: Store) -> Members:
+def _members(config: Config, store: EtcdStorage) -> EtcdMemberSyncer:
     file = EndpointsFile(config.etcd_members_file) if config.etcd_members_file else None
-    return Members(store.client.endpoints, file, follows=config.etcd_follow_members)
+    return EtcdMemberSyncer(store.client.endpoints, file, enabled=config.etcd_follow_members)
 
 
-def _authentication(config: Config, host: Host, resources: Resources, tokens: Tokens | None) -> Authentication:
-    listed = static_tokens.read(config.token_auth_file) if config.token_auth_file else {}
-    anonymous = modes.answers_anonymous(config.authorization_mode, config.anonymous_auth)
-    bootstrap = BootstrapTokens(host.clock, resources)
-    return Authentication(tokens, bootstrap, listed, config.audiences, anonymous=anonymous)
+def _authentication(
+    config: Config, host: Host, resources: ResourceRegistry, tokens: ServiceAccountTokens | None
+) -> Authenticator:
+    listed = static_tokens.read_token_file(config.token_auth_file) if config.token_auth_file else {}
+    anonymous = modes.allows_anonymous(config.authorization_mode, config.anonymous_auth)
+    bootstrap = BootstrapTokenAuthenticator(host.clock, resources)
+    return Authenticator(tokens, bootstrap, listed, config.audiences, anonymous=anonymous)
 
 
-def _subresources(tokens: Tokens | None) -> Subresources:
-    return Subresources(
+def _subresources(tokens: ServiceAccountTokens | None) -> SubresourceDispatcher:
+    return SubresourceDispatcher(
         {
-            ("*", "*", "scale"): scale.scale,
-            ("", "pods", "binding"): binding.bind,
-            ("", "pods", "eviction"): eviction.evict,
-            ("", "pods", "ephemeralcontainers"): ephemeral_containers.ephemeral_containers,
-            ("", "pods", "resize"): resize.resize,
-            ("", "namespaces", "finalize"): finalize.finalize,
-            ("", "serviceaccounts", "token"): TokenRequests(tokens).create,
-            ("certificates.k8s.io", "certificatesigningrequests", "approval"): approval.approval,
+            ("*", "*", "scale"): scale.serve_scale,
+            ("", "pods", "binding"): binding.bind_pod,
+            ("", "pods", "eviction"): eviction.evict_pod,
+            ("", "pods", "ephemeralcontainers"): ephemeral_containers.serve_ephemeral_containers,
+            ("", "pods", "resize"): resize.serve_pod_resize,
+            ("", "namespaces", "finalize"): finalize.serve_namespace_finalize,
+            ("", "serviceaccounts", "token"): TokenRequestHandler(tokens).create,
+            ("certificates.k8s.io", "certificatesigningrequests", "approval"): approval.serve_csr_approval,
         }
     )
 
 
 def _virtual_kinds(
-    context: Context, reviews: AccessReviews, identity: IdentityReviews, members: Members
-) -> VirtualKinds:
-    return VirtualKinds(
+    context: HandlerContext, reviews: AccessReviewHandler, identity: IdentityReviewHandler, members: EtcdMemberSyncer
+) -> VirtualResourceDispatcher:
+    return VirtualResourceDispatcher(
         context.schemas,
         {
-            "SubjectAccessReview": reviews.subject,
-            "LocalSubjectAccessReview": reviews.subject,
-            "SelfSubjectAccessReview": reviews.own,
-            "SelfSubjectRulesReview": reviews.rules,
-            "SelfSubjectReview": identity.myself,
-            "TokenReview": identity.token,
-            "Binding": binding.Bindings(context, context.resources).create,
+            "SubjectAccessReview": reviews.review_subject_access,
+            "LocalSubjectAccessReview": reviews.review_subject_access,
+            "SelfSubjectAccessReview": reviews.review_self_access,
+            "SelfSubjectRulesReview": reviews.review_self_rules,
+            "SelfSubjectReview": identity.review_self_subject,
+            "TokenReview": identity.review_token,
+            "Binding": binding.LegacyBindingHandler(context, context.resources).create,
         },
         {
-            "ComponentStatus": ComponentStatuses(
+            "ComponentStatus": ComponentStatusHandler(
                 context.host.clock, context.resources, context.store.client, members
-            ).read
+            ).get_or_list
         },
     )
 
 
-def _encryption(config: Config, host: Host, network: Network, kinds: Iterable[Kind]) -> Transformer:
-    transformer = Transformer(
+def _encryption(config: Config, host: Host, network: Network, kinds: Iterable[Kind]) -> EncryptionTransformer:
+    transformer = EncryptionTransformer(
         host,
         network,
         config.encryption_provider_config,
         [kind.plural for kind in kinds if not kind.group],
         config.encryption_provider_config_automatic_reload,
     )
-    transformer.load()
+    transformer.load_config()
     return transformer
 
 
-def _store(config: Config, host: Host, network: Network, encryption: Transformer) -> Store:
+def _store(config: Config, host: Host, network: Network, encryption: EncryptionTransformer) -> EtcdStorage:
     tls = Tls.load(config.etcd_ca, config.etcd_certificate, config.etcd_key) if config.etcd_ca else None
     client = EtcdClient(network, config.etcd_servers, tls)
     events = LeasePool(client, host.clock, config.event_ttl_s)
-    return Store(client, encryption, {EVENTS: events})
+    return EtcdStorage(client, encryption, {EVENTS_KEY_PREFIX: events})
 
 
-def _tokens(config: Config, host: Host, resources: Resources) -> Tokens | None:
+def _tokens(config: Config, host: Host, resources: ResourceRegistry) -> ServiceAccountTokens | None:
     if not config.service_account_key:
         return None
     with open(config.service_account_key, "rb") as file:
         pem = file.read()
-    return Tokens(host, resources, pem, config.service_account_issuer, config.audiences)
+    return ServiceAccountTokens(host, resources, pem, config.service_account_issuer, config.audiences)

@@ -15,7 +15,7 @@ def main() -> None:
     if len(sys.argv) != 2:
         sys.exit("usage: python -m control_plane.apiserver.audit FILE")
     try:
-        policy_file.load(sys.argv[1])
+        policy_file.load_policy(sys.argv[1])
     except ValueError as error:
         sys.exit(str(error))
 

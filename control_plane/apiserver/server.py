@@ -14,34 +14,34 @@ from typing import TYPE_CHECKING, Final
 from argosy import kinds as argosy_kinds
 from argosy import logs
 from argosy.control_plane.apiserver import assembly
-from argosy.control_plane.apiserver.background import own_writes
+from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.background.aggregation.manager import AggregationManager
-from argosy.control_plane.apiserver.background.flow_status import FLOW_SCHEMAS, FlowStatus
-from argosy.control_plane.apiserver.background.policy_status import PolicyStatus
-from argosy.control_plane.apiserver.background.recorder import Recorder
+from argosy.control_plane.apiserver.background.flow_status import FLOW_SCHEMA_RESOURCE, FlowSchemaStatusController
+from argosy.control_plane.apiserver.background.policy_status import PolicyStatusController
+from argosy.control_plane.apiserver.background.recorder import ChangeRecorder
 from argosy.control_plane.apiserver.bootstrap import kubernetes_service, objects, rbac_objects, service_addresses
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rpc.api import GrpcApi
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.storage import compactor
-from argosy.control_plane.apiserver.state.storage.store import Changed
+from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
 from argosy.host import Host
 from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.validating_admission_policy import POLICIES
+from argosy.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
 from argosy.kinds.flowcontrol import flow_defaults
 from argosy.kinds.kind import Kind
 from argosy.objects.errors import ApiError
-from argosy.recording import switch
-from argosy.recording.part import Part
+from argosy.recording import control_socket
+from argosy.recording.part import PartWriter
 from argosy.tasks import background
-from argosy.wire.http_pool import PooledHttp
+from argosy.wire.http_pool import PooledHttpClient
 from argosy.wire.rpc import Methods, Network, Server, Tls
 
 if TYPE_CHECKING:
-    from argosy.control_plane.apiserver.edges.rest.app import Rest
+    from argosy.control_plane.apiserver.edges.rest.app import RestServer
 
-START_RETRY_S: Final = 0.2
-STOP_GRACE_S: Final = 1.0
+BOOTSTRAP_RETRY_DELAY_S: Final = 0.2
+SHUTDOWN_GRACE_S: Final = 1.0
 log = logs.get("apiserver.server")
 
 
@@ -56,15 +56,15 @@ class ApiServer:
         kinds: Iterable[Kind] | None = None,
         *,
         tls: Tls | None = None,
-        trusted: User | None = None,
-        http: PooledHttp | None = None,
-        part: Part | None = None,
+        default_grpc_user: User | None = None,
+        http: PooledHttpClient | None = None,
+        part: PartWriter | None = None,
     ) -> None:
         """Assemble the server. Raises OSError or ValueError if the configuration or one of its files is invalid.
 
         The keyword arguments are for embedding:
         - `tls` replaces the certificate files.
-        - `trusted` is the user assumed for gRPC clients without a certificate or token. No flag sets it.
+        - `default_grpc_user` is the user assumed for gRPC clients without a certificate or token. No flag sets it.
         - `http` is the client for webhooks and aggregated API servers.
         - `part` replaces `recording_part`, for callers that switch recording on and off without a socket.
         """
@@ -72,19 +72,19 @@ class ApiServer:
         self._host = host
         self._network = network
         self._tls = tls
-        listed = argosy_kinds.ALL if kinds is None else kinds
-        self.parts = assembly.assemble(config, host, network, http or PooledHttp(), listed)
-        self.pipeline = self.parts.pipeline
-        self._grpc = GrpcApi(self.parts, config, trusted)
-        part = part or (Part(config.recording_part) if config.recording_part else None)
-        is_sealed = bool(config.encryption_provider_config)
-        self._recorder = None if part is None else Recorder(self.pipeline, part, is_sealed=is_sealed)
+        listed = argosy_kinds.BUILTIN_KINDS if kinds is None else kinds
+        self.components = assembly.build_components(config, host, network, http or PooledHttpClient(), listed)
+        self.pipeline = self.components.pipeline
+        self._grpc = GrpcApi(self.components, config, default_grpc_user)
+        part = part or (PartWriter(config.recording_part) if config.recording_part else None)
+        is_encrypted = bool(config.encryption_provider_config)
+        self._recorder = None if part is None else ChangeRecorder(self.pipeline, part, is_encrypted=is_encrypted)
         self._switch: asyncio.Server | None = None
         self.ready = asyncio.Event()
         self._stopping = asyncio.Event()
         self._servers: list[Server] = []
-        self._rest: Rest | None = None
-        self._keeper: kubernetes_service.EndpointReconciler | None = None
+        self._rest: RestServer | None = None
+        self._endpoint_reconciler: kubernetes_service.EndpointReconciler | None = None
         self.rest_addresses: list[tuple[str, int]] = []
         """The addresses on which REST listens, with the actual port numbers."""
 
@@ -92,46 +92,54 @@ class ApiServer:
     def grpc_addresses(self) -> list[str]:
         return [server.address for server in self._servers]
 
-    def methods(self) -> Methods:
+    def grpc_methods(self) -> Methods:
         """Return the gRPC methods, for a server that embeds this one."""
         return self._grpc.methods()
 
     def stop(self) -> None:
         self._stopping.set()
 
-    @background.owner
+    @background.owns_essential_tasks
     async def run(self) -> None:
-        encryption = self.parts.encryption
-        await encryption.start()
+        encryption = self.components.encryption
+        await encryption.wait_for_kms()
         tasks = [
-            background.spawn(self.parts.feeder.run(), "feeder"),
-            background.spawn(self.parts.members.run(), "store-members"),
+            background.spawn(self.components.feeder.run(), "feeder"),
+            background.spawn(self.components.etcd_members.run(), "store-members"),
         ]
         if self.config.encryption_provider_config:
-            tasks.append(background.spawn(encryption.run(self.parts.feeder.mend), "encryption"))
+            tasks.append(
+                background.spawn(encryption.run(self.components.feeder.reload_if_undecryptable), "encryption")
+            )
         try:
-            await self._until_stopped(self.parts.feeder.ready.wait(), tasks)
+            await self._until_stopped(self.components.feeder.ready.wait(), tasks)
             if self._stopping.is_set():
                 return
-            tasks.append(background.spawn(self.parts.custom.run(), "custom-resources"))
+            tasks.append(background.spawn(self.components.crd_controller.run(), "custom-resources"))
             await self._until_stopped(self._bootstrap(), tasks)
-            await self._until_stopped(self.parts.custom.followed(), tasks)
-            await self._offer_recording()
+            await self._until_stopped(self.components.crd_controller.wait_synced(), tasks)
+            await self._set_up_recording()
             await self._listen()
             if self.config.compaction_interval_s > 0:
-                client = self.parts.store.client
+                client = self.components.store.client
                 tasks.append(background.spawn(compactor.run(client, self.config.compaction_interval_s), "compactor"))
-            if kubernetes_service.has_endpoints(self.config):
-                self._keeper = kubernetes_service.EndpointReconciler(self.parts, self.config, self._host)
-                tasks.append(background.spawn(self._keeper.run(), "kubernetes-service"))
-            if self.parts.resources.storage_resource("apiregistration.k8s.io", "apiservices") is not None:
-                manager = AggregationManager(self.parts.aggregation, self.pipeline, self.config, self._host.clock)
+            if kubernetes_service.should_publish_endpoint(self.config):
+                self._endpoint_reconciler = kubernetes_service.EndpointReconciler(
+                    self.components, self.config, self._host
+                )
+                tasks.append(background.spawn(self._endpoint_reconciler.run(), "kubernetes-service"))
+            if self.components.resources.storage_resource("apiregistration.k8s.io", "apiservices") is not None:
+                manager = AggregationManager(
+                    self.components.aggregation, self.pipeline, self.config, self._host.clock
+                )
                 tasks.append(background.spawn(manager.run(), "aggregation"))
-            if self.parts.resources.storage_resource(GROUP, POLICIES) is not None:
-                tasks.append(background.spawn(PolicyStatus(self.pipeline).run(), "policy-status"))
-            if self.parts.resources.storage_resource(flow_defaults.GROUP, FLOW_SCHEMAS) is not None:
-                tasks.append(background.spawn(FlowStatus(self.pipeline, self._host.clock).run(), "flow-status"))
-            self.parts.healthy = True
+            if self.components.resources.storage_resource(GROUP, VALIDATING_POLICIES_PLURAL) is not None:
+                tasks.append(background.spawn(PolicyStatusController(self.pipeline).run(), "policy-status"))
+            if self.components.resources.storage_resource(flow_defaults.GROUP, FLOW_SCHEMA_RESOURCE) is not None:
+                tasks.append(
+                    background.spawn(FlowSchemaStatusController(self.pipeline, self._host.clock).run(), "flow-status")
+                )
+            self.components.healthy = True
             self.ready.set()
             log.info("serving", rest=self.rest_addresses, grpc=self.grpc_addresses)
             await self._until_stopped(self._stopping.wait(), tasks)
@@ -168,29 +176,29 @@ class ApiServer:
         """Create the initial objects of a cluster, retrying until the writes succeed."""
         while True:
             try:
-                await own_writes.ensure(self.pipeline, objects.namespaces())
-                await own_writes.ensure(self.pipeline, objects.priority_classes())
-                await own_writes.ensure(self.pipeline, flow_defaults.initial_objects())
+                await loopback.create_missing(self.pipeline, objects.initial_namespaces())
+                await loopback.create_missing(self.pipeline, objects.system_priority_classes())
+                await loopback.create_missing(self.pipeline, flow_defaults.build_default_objects())
                 if self.config.local_path_storage:
                     await objects.ensure_storage_class(self.pipeline)
-                await rbac_objects.ensure(self.pipeline)
-                await service_addresses.ensure(self.parts)
+                await rbac_objects.ensure_default_rbac(self.pipeline)
+                await service_addresses.repair_service_addresses(self.components)
                 if self.config.advertise_address:
-                    await kubernetes_service.ensure_service(self.parts, self.config)
-                await self.parts.feeder.consistent()
+                    await kubernetes_service.ensure_service(self.components, self.config)
+                await self.components.feeder.wait_until_consistent()
                 return
             except ApiError as error:
                 log.warning("cannot create the cluster's initial objects yet; retrying", error=error.message)
-                await asyncio.sleep(START_RETRY_S)
+                await asyncio.sleep(BOOTSTRAP_RETRY_DELAY_S)
 
-    async def _offer_recording(self) -> None:
+    async def _set_up_recording(self) -> None:
         """Set up recording before clients can connect. The control socket opens first so that no start is missed."""
         if self._recorder is None:
             return
         if self.config.recording_part:
             part = self._recorder.part
-            self._switch = await switch.serve(part.folder, part.name, self._recorder.called)
-        self._recorder.look()
+            self._switch = await control_socket.serve(part.directory, part.name, self._recorder.handle_sync_request)
+        self._recorder.sync_recording_state()
 
     async def _listen(self) -> None:
         config = self.config
@@ -202,16 +210,16 @@ class ApiServer:
         if config.listen or config.listen_fds:
             from argosy.control_plane.apiserver.edges.rest import start
 
-            self._rest, self.rest_addresses = await start.listen(self.parts, config, self._host)
+            self._rest, self.rest_addresses = await start.start_rest_server(self.components, config, self._host)
 
     async def _shut_down(self, tasks: list[asyncio.Task[None]]) -> None:
-        self.parts.healthy = False
-        if self._keeper is not None:
-            with contextlib.suppress(ApiError, TimeoutError, Changed):
-                await asyncio.wait_for(self._keeper.leave(), STOP_GRACE_S)
+        self.components.healthy = False
+        if self._endpoint_reconciler is not None:
+            with contextlib.suppress(ApiError, TimeoutError, RevisionConflict):
+                await asyncio.wait_for(self._endpoint_reconciler.remove_own_endpoint(), SHUTDOWN_GRACE_S)
         if self._rest is not None:
             await self._rest.stop()
-        await asyncio.gather(*(server.stop(STOP_GRACE_S) for server in self._servers))
+        await asyncio.gather(*(server.stop(SHUTDOWN_GRACE_S) for server in self._servers))
         for task in tasks:
             task.cancel()
         for task in tasks:
@@ -221,6 +229,6 @@ class ApiServer:
             self._switch.close()
         if self._recorder is not None:
             self._recorder.close()
-        await self.parts.store.client.close()
-        if self.parts.auditor is not None:
-            await self.parts.auditor.close()
+        await self.components.store.client.close()
+        if self.components.auditor is not None:
+            await self.components.auditor.close()

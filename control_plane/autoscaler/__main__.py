@@ -12,10 +12,10 @@ import uvloop
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
-from argosy.control_plane.autoscaler.nodes.provider import Prices
+from argosy.control_plane.autoscaler.nodes.provider import PricingModel
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.daemon import flags, process_memory
-from argosy.daemon.entry import client_of, until_signalled
+from argosy.daemon.entry import build_client, run_until_signal
 from argosy.host import Host, real_host
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Tls
@@ -24,7 +24,7 @@ from argosy.wire.rpc import Tls
 def main() -> int:
     options = flags.parse(Config, "argosy-autoscaler", "Argosy's autoscalers.")
     logs.setup(options.log_level, options.log_file)
-    process_memory.search_seldom()
+    process_memory.reduce_gc_frequency()
     host = real_host()
     try:
         options.validate()
@@ -41,7 +41,7 @@ async def _try_provider(options: Config, host: Host) -> None:
     """Open the node provider once, so that a bad flag or file fails at startup and not on becoming leader."""
     provider = open_provider(options, host)
     await provider.close()
-    if "price" in options.expander and not isinstance(provider, Prices):
+    if "price" in options.expander and not isinstance(provider, PricingModel):
         raise ValueError(
             f"--expander price: {options.cloud_provider or 'this node provider'} does not report node prices"
         )
@@ -50,9 +50,9 @@ async def _try_provider(options: Config, host: Host) -> None:
 async def _run(options: Config, host: Host) -> None:
     if not options.identity:
         options = dataclasses.replace(options, identity=f"{socket.gethostname()}_{host.rng.uuid()}")
-    async with client_of(options, "argosy-autoscaler") as client:
+    async with build_client(options, "argosy-autoscaler") as client:
         manager = AutoscalerManager(options, host, client)
-        await until_signalled(
+        await run_until_signal(
             _lead_and_serve(manager, options, host) if options.serve_externalgrpc else manager.run()
         )
 

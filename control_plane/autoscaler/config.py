@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.daemon.flags import option
 
 
 @dataclass(frozen=True)
-class Config(Settings):
-    """All flags of the autoscaler process. The node autoscaler's flags are inherited from `Settings`."""
+class Config(NodeAutoscalerConfig):
+    """All flags of the autoscaler process. The node autoscaler's flags are inherited from `NodeAutoscalerConfig`."""
 
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
     ca: str = option("", "PEM file of the cluster CA")

@@ -7,17 +7,17 @@ from collections.abc import Iterable
 from argosy.objects.types import JsonObject
 
 
-def column(name: str, path: str, kind: str = "string", priority: int = 0) -> JsonObject:
+def build_printer_column(name: str, path: str, kind: str = "string", priority: int = 0) -> JsonObject:
     """Build a printer column for `kubectl get`. One with a non-zero priority is shown only with `-o wide`."""
     found: JsonObject = {"name": name, "jsonPath": path, "type": kind}
     return {**found, "priority": priority} if priority else found
 
 
-def definition(
+def build_crd(
     group: str,
     version: str,
     kind: str,
-    short: Iterable[str],
+    short_names: Iterable[str],
     schema: JsonObject,
     columns: Iterable[JsonObject],
     *,
@@ -38,7 +38,7 @@ def definition(
                 "listKind": f"{kind}List",
                 "plural": plural,
                 "singular": kind.lower(),
-                "shortNames": list(short),
+                "shortNames": list(short_names),
             },
             "versions": [
                 {

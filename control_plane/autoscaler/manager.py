@@ -5,13 +5,13 @@ from __future__ import annotations
 from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
-from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT
+from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT_CRD
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
-from argosy.control_plane.autoscaler.registration.crd_installer import install_kinds
-from argosy.control_plane.autoscaler.registration.unserved import Unserved
+from argosy.control_plane.autoscaler.registration.crd_installer import install_crds
+from argosy.control_plane.autoscaler.registration.unserved import UnservedKindReporter
 from argosy.control_plane.autoscaler.vertical import vpa_crds
 from argosy.control_plane.autoscaler.vertical.admission_controller import AdmissionController
 from argosy.control_plane.autoscaler.vertical.recommender import Recommender
@@ -22,8 +22,8 @@ from argosy.host import Host
 
 LEASE_NAME = "argosy-autoscaler"
 
-HORIZONTAL: tuple[type[Controller[Config]], ...] = (HorizontalPodAutoscalerController,)
-VERTICAL: tuple[type[Controller[Config]], ...] = (Recommender, Updater, AdmissionController)
+HPA_CONTROLLERS: tuple[type[Controller[Config]], ...] = (HorizontalPodAutoscalerController,)
+VPA_CONTROLLERS: tuple[type[Controller[Config]], ...] = (Recommender, Updater, AdmissionController)
 
 
 class AutoscalerManager:
@@ -47,18 +47,18 @@ class AutoscalerManager:
         await LeaderElector(self._client, self._host, lease).run(self._lead)
 
     async def _lead(self) -> None:
-        kinds = list(HORIZONTAL)
+        kinds = list(HPA_CONTROLLERS)
         if self._config.vertical_pod_autoscaling:
-            await install_kinds(self._client, vpa_crds.ALL)
-            kinds += VERTICAL
+            await install_crds(self._client, vpa_crds.VPA_CRDS)
+            kinds += VPA_CONTROLLERS
         if self._config.event_driven_scaling:
-            await install_kinds(self._client, (SCALED_OBJECT,))
+            await install_crds(self._client, (SCALED_OBJECT_CRD,))
             kinds.append(ScaledObjectController)
         if self._config.keda_scaling:
-            await install_kinds(self._client, keda_crds.ALL)
+            await install_crds(self._client, keda_crds.KEDA_CRDS)
             kinds += (KedaController, ScaledJobController)
         if not (self._config.vertical_pod_autoscaling and self._config.keda_scaling):
-            kinds.append(Unserved)
+            kinds.append(UnservedKindReporter)
         if self._config.has_node_groups and not self._config.serve_externalgrpc:
             # Imported only when needed, because it pulls in the scheduler's plugins and numpy.
             from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler

@@ -6,10 +6,10 @@ import re
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.daemon.flags import option, seconds
+from argosy.daemon.flags import option, parse_seconds
 
 EXPANDERS: Final = ("random", "most-pods", "least-waste", "least-nodes", "priority", "price")
-_SHARES: Final = (
+_FRACTION_FLAGS: Final = (
     "scale_down_utilization_threshold",
     "scale_down_gpu_utilization_threshold",
     "memory_difference_ratio",
@@ -23,7 +23,7 @@ Bounds = tuple[int, int]
 
 
 def _time(default_s: float, text: str) -> Any:
-    return option(default_s, text, read=seconds)
+    return option(default_s, text, read=parse_seconds)
 
 
 def _bounds(text: str) -> Bounds:
@@ -57,7 +57,7 @@ def _estimator(text: str) -> str:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings:
+class NodeAutoscalerConfig:
     node_provider: str = option(
         "", "unix:PATH of an argosy.v1.NodeGroups service that provides nodes; empty: no node autoscaling"
     )
@@ -202,7 +202,7 @@ class Settings:
             )
         if self.scan_interval <= 0:
             raise ValueError("--scan-interval must be positive")
-        for name in _SHARES:
+        for name in _FRACTION_FLAGS:
             if not 0 <= getattr(self, name) <= 1:
                 raise ValueError(f"--{name.replace('_', '-')} must be between 0 and 1")
         if self.balancing_label and self.balancing_ignore_label:

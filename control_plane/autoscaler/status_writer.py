@@ -10,7 +10,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-TRIES: Final = 5
+MAX_ATTEMPTS: Final = 5
 
 
 async def write_status(resource: Resource, obj: JsonObject, status: JsonObject) -> None:
@@ -35,7 +35,7 @@ async def write_conditions(
     Use this when another controller writes the same status, possibly at the same moment in every period. Raises
     ApiError if the write keeps failing.
     """
-    for left in reversed(range(TRIES)):
+    for left in reversed(range(MAX_ATTEMPTS)):
         status = meta.status(obj)
         current = list(status.get("conditions") or ())
         new = change(current)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from argosy.control_plane.controllers.access.certificates import CertificateController
-from argosy.control_plane.controllers.access.cluster_role import ClusterRoleController
+from argosy.control_plane.controllers.access.cluster_role import ClusterRoleAggregationController
 from argosy.control_plane.controllers.access.root_ca import RootCaController
 from argosy.control_plane.controllers.access.service_account import ServiceAccountController, TokenController
 from argosy.control_plane.controllers.base import Controller
@@ -17,7 +17,10 @@ from argosy.control_plane.controllers.garbage_collection.pod_gc import PodGarbag
 from argosy.control_plane.controllers.job.controller import JobController
 from argosy.control_plane.controllers.job.cron_job import CronJobController
 from argosy.control_plane.controllers.job.ttl_after_finished import TtlAfterFinishedController
-from argosy.control_plane.controllers.local_path.copies import LocalPathClones, NoRestores
+from argosy.control_plane.controllers.local_path.data_sources import (
+    DisabledRestoreController,
+    LocalPathCloneController,
+)
 from argosy.control_plane.controllers.local_path.resizer import LocalPathResizer
 from argosy.control_plane.controllers.namespace.deletion import NamespaceController
 from argosy.control_plane.controllers.namespace.resource_quota import ResourceQuotaController
@@ -39,13 +42,13 @@ from argosy.control_plane.controllers.volume.binder import VolumeBinder
 from argosy.control_plane.controllers.volume.ephemeral import EphemeralVolumeController
 from argosy.control_plane.controllers.volume.expander import VolumeExpander
 from argosy.control_plane.controllers.volume.in_use_protection import (
-    AttributesClassProtection,
-    ClaimProtection,
-    VolumeProtection,
+    AttributesClassProtectionController,
+    PvcProtectionController,
+    PvProtectionController,
 )
 
 # The garbage collector comes last so that it can reuse the informers of the other controllers.
-ALL: tuple[type[Controller], ...] = (
+ALL_CONTROLLERS: tuple[type[Controller], ...] = (
     DeploymentController,
     ReplicaSetController,
     ReplicationControllerController,
@@ -65,19 +68,19 @@ ALL: tuple[type[Controller], ...] = (
     ServiceAccountController,
     TokenController,
     RootCaController,
-    ClusterRoleController,
+    ClusterRoleAggregationController,
     CertificateController,
     DisruptionController,
     VolumeBinder,
-    ClaimProtection,
-    VolumeProtection,
-    AttributesClassProtection,
+    PvcProtectionController,
+    PvProtectionController,
+    AttributesClassProtectionController,
     AttachDetachController,
     VolumeExpander,
     EphemeralVolumeController,
     LocalPathResizer,
-    LocalPathClones,
-    NoRestores,
+    LocalPathCloneController,
+    DisabledRestoreController,
     ResourceClaimController,
     DeviceTaintEvictionController,
     ResourceQuotaController,
@@ -87,10 +90,15 @@ ALL: tuple[type[Controller], ...] = (
 )
 
 
-def with_snapshots() -> tuple[type[Controller], ...]:
+def controllers_with_snapshots() -> tuple[type[Controller], ...]:
     """Return all controllers including those of the `snapshots` add-on, which are imported only when needed."""
-    from argosy.control_plane.controllers.local_path.contents import LocalPathContents
-    from argosy.control_plane.controllers.local_path.restores import LocalPathRestores
+    from argosy.control_plane.controllers.local_path.contents import LocalSnapshotContentController
+    from argosy.control_plane.controllers.local_path.restores import LocalPathRestoreController
     from argosy.control_plane.controllers.snapshot.controller import SnapshotController
 
-    return SnapshotController, LocalPathContents, LocalPathRestores, *(kind for kind in ALL if kind is not NoRestores)
+    return (
+        SnapshotController,
+        LocalSnapshotContentController,
+        LocalPathRestoreController,
+        *(kind for kind in ALL_CONTROLLERS if kind is not DisabledRestoreController),
+    )

@@ -19,18 +19,18 @@ from argosy.controller import (
     by_node,
     by_orphanhood,
 )
-from argosy.daemon.exposition import Lines
+from argosy.daemon.exposition import MetricLines
 
 __all__ = (
     "CONTROLLER_INDEX",
     "LABEL_INDEX",
+    "MIN_RECONCILE_INTERVAL_S",
     "NODE_INDEX",
     "ORPHAN_INDEX",
-    "PAUSE_S",
     "Context",
     "Controller",
     "Loop",
-    "Measured",
+    "MetricsProvider",
     "ResourceName",
     "by_controller",
     "by_labels",
@@ -38,7 +38,7 @@ __all__ = (
     "by_orphanhood",
 )
 
-PAUSE_S = 0.05
+MIN_RECONCILE_INTERVAL_S = 0.05
 """The minimum interval between two reconciles of a busy key in controllers that count pods.
 
 It coalesces a burst of pod changes into a few status writes. Upstream gets the same effect from its client's rate
@@ -51,7 +51,7 @@ Controller = controller.Controller[Config]
 
 
 @runtime_checkable
-class Measured(Protocol):
+class MetricsProvider(Protocol):
     """A controller that exports metrics in addition to its work queue metrics."""
 
-    def metrics(self) -> Iterator[Lines]: ...
+    def metrics(self) -> Iterator[MetricLines]: ...

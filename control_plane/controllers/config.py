@@ -121,7 +121,7 @@ class Config:
             _network("service-cluster-ip-range", text)
         for text in self.load_balancer_pool:
             try:
-                load_balancer.Pool(text)
+                load_balancer.AddressPool(text)
             except ValueError as error:
                 raise ValueError(f"--load-balancer-pool: expected a CIDR or FIRST-LAST: {error}") from None
         if not 1 <= self.max_endpoints_per_slice <= 1000:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from argosy.client import Client
-from argosy.control_plane.controllers.all import ALL, with_snapshots
+from argosy.control_plane.controllers.all import ALL_CONTROLLERS, controllers_with_snapshots
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.config import Config
 from argosy.controller import run_controllers
@@ -26,7 +26,7 @@ class ControllerManager:
         self._config = config
         self._host = host
         self._client = client
-        self._selected = select(config.controllers, snapshots=config.volume_snapshots)
+        self._selected = select_controllers(config.controllers, snapshots=config.volume_snapshots)
         self.elector: LeaderElector | None = None
         self.controllers: list[Controller] = []
         """The running controllers of the current leadership term."""
@@ -51,20 +51,20 @@ class ControllerManager:
     async def _lead(self) -> None:
         try:
             context = Context(self._config, self._host, self._client, lean=True)
-            await run_controllers(context, self._selected, self._began)
+            await run_controllers(context, self._selected, self._on_started)
         finally:
             self.controllers = []
 
-    def _began(self, controllers: list[Controller]) -> None:
+    def _on_started(self, controllers: list[Controller]) -> None:
         self.controllers = controllers
 
 
-def select(names: Sequence[str], *, snapshots: bool = False) -> list[type[Controller]]:
+def select_controllers(names: Sequence[str], *, snapshots: bool = False) -> list[type[Controller]]:
     """Return the controllers that `--controllers` selects: names, `*` for all, or `-NAME` to exclude one.
 
     Raises ValueError for an unknown name.
     """
-    by_name = {kind.name: kind for kind in (with_snapshots() if snapshots else ALL)}
+    by_name = {kind.name: kind for kind in (controllers_with_snapshots() if snapshots else ALL_CONTROLLERS)}
     for name in names:
         if name != "*" and name.removeprefix("-") not in by_name:
             raise ValueError(f"--controllers: unknown controller {name.removeprefix('-')}")

@@ -6,20 +6,20 @@ import uvloop
 
 from argosy import logs
 from argosy.control_plane.dns.config import Config
-from argosy.control_plane.dns.metrics_endpoint import status_servers
-from argosy.control_plane.dns.server import Dns
-from argosy.daemon.api_calls import ApiCalls
-from argosy.daemon.entry import client_of, together, until_signalled
+from argosy.control_plane.dns.metrics_endpoint import build_metrics_servers
+from argosy.control_plane.dns.server import DnsServer
+from argosy.daemon.api_calls import ApiCallMetrics
+from argosy.daemon.entry import build_client, run_together, run_until_signal
 from argosy.daemon.flags import parse
 from argosy.host import real_host
 
 
 async def main(config: Config) -> None:
     host = real_host()
-    calls = ApiCalls(host.clock)
-    async with client_of(config, "dns", calls) as client:
-        dns = Dns(config, host, client)
-        await until_signalled(together(dns, *status_servers(config.metrics_bind_address, dns, calls)))
+    calls = ApiCallMetrics(host.clock)
+    async with build_client(config, "dns", calls) as client:
+        dns = DnsServer(config, host, client)
+        await run_until_signal(run_together(dns, *build_metrics_servers(config.metrics_bind_address, dns, calls)))
 
 
 if __name__ == "__main__":

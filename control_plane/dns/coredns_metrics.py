@@ -12,27 +12,27 @@ from collections.abc import Callable
 from functools import cache
 from typing import Final
 
-from argosy.control_plane.dns.exchange import Exchange
-from argosy.control_plane.dns.wire import rcode
-from argosy.daemon.exposition import Lines, family, histogram
+from argosy.control_plane.dns.exchange import QueryContext
+from argosy.control_plane.dns.wire import response_code
+from argosy.daemon.exposition import MetricLines, render_family, render_histogram
 from argosy.host import Clock
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import TRIGGER_ANNOTATION
+from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 from argosy.wire.histogram import Histogram
 
-TIME_BOUNDS: Final = tuple(0.00025 * 2.0**step for step in range(16))
-SIZE_BOUNDS: Final = (0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16000, 32000, 48000, 64000)
-PROGRAMMING_BOUNDS: Final = tuple(0.001 * 2.0**step for step in range(20))
-TYPES: Final = frozenset(
+LATENCY_BUCKETS_S: Final = tuple(0.00025 * 2.0**step for step in range(16))
+SIZE_BUCKETS_BYTES: Final = (0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16000, 32000, 48000, 64000)
+PROGRAMMING_BUCKETS_S: Final = tuple(0.001 * 2.0**step for step in range(20))
+LABELED_QUERY_TYPES: Final = frozenset(
     (
         *("A", "AAAA", "ANY", "AXFR", "CNAME", "DNSKEY", "DS", "HTTPS", "IXFR", "MX", "NS", "NSEC", "NSEC3"),
         *("PTR", "RRSIG", "SOA", "SRV", "SVCB", "TXT"),
     )
 )
 """The query types that get their own label value. All others are counted as `other`."""
-DROPPED: Final = "dropped"
+DROPPED_ZONE_LABEL: Final = "dropped"
 """The zone label for malformed queries and for those that match no server block."""
 
 
@@ -41,112 +41,116 @@ class DnsMetrics:
         self._clock = clock
         self._started_at = clock.now()
         self._requests: dict[tuple[str, str, str, str], int] = {}
-        self._secured: dict[str, int] = {}
+        self._dnssec_requests: dict[str, int] = {}
         self._responses: dict[tuple[str, str, str], int] = {}
-        self._seconds = Histogram(TIME_BOUNDS, ("zone",))
-        self._request_bytes = Histogram(SIZE_BOUNDS, ("zone", "proto"))
-        self._response_bytes = Histogram(SIZE_BOUNDS, ("zone", "proto"))
-        self._upstream = Histogram(TIME_BOUNDS, ("to", "rcode"))
-        self._programming = Histogram(PROGRAMMING_BOUNDS, ("service_kind",))
+        self._seconds = Histogram(LATENCY_BUCKETS_S, ("zone",))
+        self._request_bytes = Histogram(SIZE_BUCKETS_BYTES, ("zone", "proto"))
+        self._response_bytes = Histogram(SIZE_BUCKETS_BYTES, ("zone", "proto"))
+        self._upstream = Histogram(LATENCY_BUCKETS_S, ("to", "rcode"))
+        self._programming = Histogram(PROGRAMMING_BUCKETS_S, ("service_kind",))
         self.panics = 0
         """The number of queries that hit an internal error."""
-        self.rejected = 0
+        self.rejected_forwards = 0
         """The number of queries that were not forwarded because too many were in flight."""
         self.failed_reloads = 0
         self.cache_requests = 0
         self.cache_hits = {"success": 0, "denial": 0}
-        self.caches: list[Callable[[], dict[str, int]]] = []
+        self.cache_size_getters: list[Callable[[], dict[str, int]]] = []
         """One callback per cache, which returns its numbers of success and denial entries."""
 
-    def answered(self, exchange: Exchange, reply: bytes) -> None:
+    def record_response(self, exchange: QueryContext, reply: bytes) -> None:
         question = exchange.question
-        zone, kind = exchange.zone or DROPPED, "other" if question is None else question.type
-        proto = "udp" if exchange.udp else "tcp"
-        version = "2" if ":" in exchange.peer and not exchange.peer.startswith("::ffff:") else "1"
-        asked = (zone, proto, version, kind if kind in TYPES else "other")
-        self._requests[asked] = self._requests.get(asked, 0) + 1
-        told = (zone, rcode(reply), exchange.plugin)
-        self._responses[told] = self._responses.get(told, 0) + 1
+        zone, kind = exchange.zone or DROPPED_ZONE_LABEL, "other" if question is None else question.type
+        proto = "udp" if exchange.is_udp else "tcp"
+        version = "2" if ":" in exchange.client_ip and not exchange.client_ip.startswith("::ffff:") else "1"
+        request_labels = (zone, proto, version, kind if kind in LABELED_QUERY_TYPES else "other")
+        self._requests[request_labels] = self._requests.get(request_labels, 0) + 1
+        response_labels = (zone, response_code(reply), exchange.plugin)
+        self._responses[response_labels] = self._responses.get(response_labels, 0) + 1
         if question is not None and question.wants_dnssec:
-            self._secured[zone] = self._secured.get(zone, 0) + 1
+            self._dnssec_requests[zone] = self._dnssec_requests.get(zone, 0) + 1
         self._request_bytes.observe(len(exchange.data), zone, proto)
         self._response_bytes.observe(len(reply), zone, proto)
-        self._seconds.observe(self._clock.monotonic() - exchange.begun_s, zone)
+        self._seconds.observe(self._clock.monotonic() - exchange.received_s, zone)
 
-    def resolved(self, server: str, answer: bytes, begun_s: float) -> None:
+    def record_upstream_response(self, server: str, response: bytes, started_s: float) -> None:
         """Record the latency of a response from an upstream resolver."""
-        self._upstream.observe(self._clock.monotonic() - begun_s, server, rcode(answer))
+        self._upstream.observe(self._clock.monotonic() - started_s, server, response_code(response))
 
-    def programmed(self, changed: JsonObject) -> None:
+    def record_programming_latency(self, changed: JsonObject) -> None:
         """Record the DNS programming latency of an EndpointSlice change that has just taken effect.
 
         Changes from before the server started are skipped, because their delay is downtime and not programming time.
         """
-        text = meta.annotations(changed).get(TRIGGER_ANNOTATION)
+        text = meta.annotations(changed).get(TRIGGER_TIME_ANNOTATION)
         with contextlib.suppress(ValueError):
             at = parse_rfc3339(text) if text else 0.0
             if at > self._started_at:
                 self._programming.observe(max(0.0, self._clock.now() - at), "headless_with_selector")
 
-    def families(self, server: str) -> list[Lines]:
+    def metric_families(self, server: str) -> list[MetricLines]:
         """Return all metric families. `server` is the listen address, as `dns://IP:PORT`."""
         same = {"server": server, "view": ""}
         requests = {(*same.values(), *labels): count for labels, count in self._requests.items()}
-        secured = {(*same.values(), zone): count for zone, count in self._secured.items()}
+        secured = {(*same.values(), zone): count for zone, count in self._dnssec_requests.items()}
         responses = {(*same.values(), *labels): count for labels, count in self._responses.items()}
         about = "DNS requests by zone, protocol, address family and type"
         names = (*same, "zone", "proto", "family", "type")
         return [
-            _build(),
-            family("counter", "coredns_panics_total", "Requests that caused an internal error", self.panics),
-            family("counter", "coredns_dns_requests_total", about, requests, names),
-            family(
+            _build_info(),
+            render_family("counter", "coredns_panics_total", "Requests that caused an internal error", self.panics),
+            render_family("counter", "coredns_dns_requests_total", about, requests, names),
+            render_family(
                 "counter", "coredns_dns_do_requests_total", "Requests with the DO bit set", secured, (*same, "zone")
             ),
-            histogram("coredns_dns_request_duration_seconds", "Request latency in seconds", self._seconds, same),
-            histogram("coredns_dns_request_size_bytes", "Request size in bytes", self._request_bytes, same),
-            histogram("coredns_dns_response_size_bytes", "Response size in bytes", self._response_bytes, same),
-            family(
+            render_histogram(
+                "coredns_dns_request_duration_seconds", "Request latency in seconds", self._seconds, same
+            ),
+            render_histogram("coredns_dns_request_size_bytes", "Request size in bytes", self._request_bytes, same),
+            render_histogram("coredns_dns_response_size_bytes", "Response size in bytes", self._response_bytes, same),
+            render_family(
                 *("counter", "coredns_dns_responses_total", "Responses by response code and plugin"),
                 responses,
                 (*same, "zone", "rcode", "plugin"),
             ),
-            family(
+            render_family(
                 *("counter", "coredns_forward_max_concurrent_rejects_total"),
                 "Queries not forwarded because the concurrency limit was reached",
-                self.rejected,
+                self.rejected_forwards,
             ),
-            histogram(
+            render_histogram(
                 *("coredns_proxy_request_duration_seconds", "Latency of upstream resolvers"),
                 self._upstream,
                 {"proxy_name": "forward"},
             ),
-            histogram(
+            render_histogram(
                 *("coredns_kubernetes_dns_programming_duration_seconds", "DNS programming latency"),
                 self._programming,
             ),
-            family("counter", "coredns_reload_failed_total", "Failed Corefile reloads", self.failed_reloads),
+            render_family("counter", "coredns_reload_failed_total", "Failed Corefile reloads", self.failed_reloads),
             *self._cache_families(server),
         ]
 
-    def _cache_families(self, server: str) -> list[Lines]:
+    def _cache_families(self, server: str) -> list[MetricLines]:
         """Return the cache metrics, summed over all server blocks."""
         same, labels = (server, ".", ""), ("server", "zones", "view")
         hits = {(*same, kind): count for kind, count in self.cache_hits.items()}
-        entries = {(*same, kind): sum(sizes()[kind] for sizes in self.caches) for kind in self.cache_hits}
+        entries = {(*same, kind): sum(sizes()[kind] for sizes in self.cache_size_getters) for kind in self.cache_hits}
         misses = {same: self.cache_requests - sum(hits.values())}
         return [
-            family("gauge", "coredns_cache_entries", "Entries in the cache", entries, (*labels, "type")),
-            family("counter", "coredns_cache_hits_total", "Cache hits", hits, (*labels, "type")),
-            family("counter", "coredns_cache_misses_total", "Cache misses", misses, labels),
-            family("counter", "coredns_cache_requests_total", "Cache lookups", {same: self.cache_requests}, labels),
+            render_family("gauge", "coredns_cache_entries", "Entries in the cache", entries, (*labels, "type")),
+            render_family("counter", "coredns_cache_hits_total", "Cache hits", hits, (*labels, "type")),
+            render_family("counter", "coredns_cache_misses_total", "Cache misses", misses, labels),
+            render_family(
+                "counter", "coredns_cache_requests_total", "Cache lookups", {same: self.cache_requests}, labels
+            ),
         ]
 
 
 @cache
-def _build() -> Lines:
+def _build_info() -> MetricLines:
     from importlib.metadata import version
 
     labels = {"version": version("argosy"), "revision": "", "goversion": ""}
     about = "A metric with a constant 1 value, labeled by the Argosy version of this DNS server"
-    return family("gauge", "coredns_build_info", about, {tuple(labels.values()): 1}, tuple(labels))
+    return render_family("gauge", "coredns_build_info", about, {tuple(labels.values()): 1}, tuple(labels))

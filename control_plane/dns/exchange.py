@@ -8,22 +8,22 @@ from argosy.control_plane.dns.wire import Question
 
 
 @dataclass(slots=True)
-class Exchange:
+class QueryContext:
     data: bytes
     """The query as received, in wire format."""
-    udp: bool
-    peer: str
+    is_udp: bool
+    client_ip: str
     """The client's IP address."""
-    port: int
-    begun_s: float
+    client_port: int
+    received_s: float
     """The time when the query arrived, on the monotonic clock."""
     question: Question | None = None
     """The parsed query, or None if the message is not a valid query."""
     zone: str = ""
     """The zone of the server block that handles the query."""
-    recursion: bool = False
+    recursion_available: bool = False
     """True if the server forwards queries, in which case its responses set the RA flag."""
     plugin: str = ""
     """The plugin that produced the response, or empty for a bare error response."""
-    depth: int = 0
+    lookup_depth: int = 0
     """The number of nested internal lookups that led to this query."""

@@ -21,16 +21,16 @@ from dns.rdata import Rdata
 from dns.rdataclass import IN
 from dns.rdatatype import RdataType
 
-QR: Final = 0x8000
-AA: Final = 0x0400
-TC: Final = 0x0200
-RD: Final = 0x0100
-RA: Final = 0x0080
-CD: Final = 0x0010
+FLAG_QR: Final = 0x8000
+FLAG_AA: Final = 0x0400
+FLAG_TC: Final = 0x0200
+FLAG_RD: Final = 0x0100
+FLAG_RA: Final = 0x0080
+FLAG_CD: Final = 0x0010
 """The Checking Disabled header flag. The flags are plain integers, because arithmetic on `dns.flags.Flag` is slow."""
 _RCODE: Final = 0x000F
 
-UNREADABLE: Final = (dns.exception.DNSException, struct.error, ValueError, LookupError, TypeError)
+PARSE_ERRORS: Final = (dns.exception.DNSException, struct.error, ValueError, LookupError, TypeError)
 """The exceptions that parsing raises for bytes or text that are not valid DNS."""
 
 _POINTER: Final = 0xC000
@@ -45,7 +45,7 @@ _WITH_NAMES: Final = frozenset(
 which is faster and keeps dnspython from caching a class for every unknown type that a client sends."""
 
 
-class Query(NamedTuple):
+class QuestionEntry(NamedTuple):
     """An entry of the question section."""
 
     name: Name
@@ -67,7 +67,7 @@ class Message:
     id: int
     flags: int
     """The header's second word, including the opcode and the response code."""
-    questions: list[Query] = field(default_factory=list)
+    questions: list[QuestionEntry] = field(default_factory=list)
     answer: list[ResourceRecord] = field(default_factory=list)
     authority: list[ResourceRecord] = field(default_factory=list)
     additional: list[ResourceRecord] = field(default_factory=list)
@@ -97,11 +97,13 @@ class Message:
         """Parse a message, ignoring any bytes after it. Raise one of UNREADABLE if it is malformed."""
         parser = dns.wire.Parser(data)
         number, flags, questions, *counts = parser.get_struct(_HEADER)
-        queries = [Query(parser.get_name(decompress=True), *parser.get_struct(_QUERY)) for _ in range(questions)]
+        queries = [
+            QuestionEntry(parser.get_name(decompress=True), *parser.get_struct(_QUERY)) for _ in range(questions)
+        ]
         answer, authority, additional = ([_read_record(parser) for _ in range(count)] for count in counts)
         return cls(number, flags, queries, answer, authority, additional)
 
-    def pack(self) -> bytes:
+    def to_wire(self) -> bytes:
         """Return the message in wire format, with compressed names."""
         out = io.BytesIO()
         offsets = _Offsets()

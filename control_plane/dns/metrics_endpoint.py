@@ -6,20 +6,24 @@ pod, and on a host network those ports are often taken.
 
 from __future__ import annotations
 
-from argosy.control_plane.dns.server import Dns
-from argosy.daemon.api_calls import ApiCalls
-from argosy.daemon.exposition import CONTENT_TYPE, process, text
+from argosy.control_plane.dns.server import DnsServer
+from argosy.daemon.api_calls import ApiCallMetrics
+from argosy.daemon.exposition import CONTENT_TYPE, process_metrics, render_body
 from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 
 
-def status_servers(address: str, dns: Dns, calls: ApiCalls) -> list[StatusServer]:
+def build_metrics_servers(address: str, dns: DnsServer, calls: ApiCallMetrics) -> list[StatusServer]:
     """Return a list with the HTTP server for `/metrics`, or an empty list if `address` is empty."""
 
     async def answer(request: StatusRequest) -> StatusResponse:
         if request.path != "/metrics":
             return NOT_FOUND
         return StatusResponse(
-            200, text([*dns.metrics.families(dns.name), *calls.families(), *process()]), CONTENT_TYPE
+            200,
+            render_body(
+                [*dns.metrics.metric_families(dns.metrics_label), *calls.metric_families(), *process_metrics()]
+            ),
+            CONTENT_TYPE,
         )
 
     return [StatusServer(address, answer)] if address else []

@@ -6,19 +6,19 @@ import ipaddress
 from collections.abc import Collection
 
 
-def normal(name: str) -> str:
+def normalize_name(name: str) -> str:
     return name.rstrip(".").lower()
 
 
-def checked(name: str) -> str:
+def validate_name(name: str) -> str:
     """Normalize and IDNA-encode a user-written name. Raises ValueError if it is invalid or too long."""
-    found = normal(name).encode("idna").decode("ascii")
+    found = normalize_name(name).encode("idna").decode("ascii")
     if len(found) > 253:
         raise ValueError("a DNS name must not be longer than 253 characters")
     return found
 
 
-def closest(name: str, zones: Collection[str]) -> str | None:
+def longest_matching_zone(name: str, zones: Collection[str]) -> str | None:
     """Return the longest zone that contains the name, or None. The root zone is the empty string."""
     while name not in zones:
         if not name:
@@ -27,22 +27,22 @@ def closest(name: str, zones: Collection[str]) -> str | None:
     return name
 
 
-def within(name: str, zones: Collection[str]) -> bool:
-    return closest(name, zones) is not None
+def is_in_zones(name: str, zones: Collection[str]) -> bool:
+    return longest_matching_zone(name, zones) is not None
 
 
-def reverse(ip: str) -> str:
+def ptr_name(ip: str) -> str:
     """Return an IP's PTR name, such as `10.0.96.10.in-addr.arpa`. Raises ValueError if the IP is invalid."""
     return ipaddress.ip_address(ip).reverse_pointer
 
 
-def address_label(ip: str) -> str:
+def ip_to_label(ip: str) -> str:
     """Convert an IP to a DNS label such as `10-244-1-7`. An IPv6 label that would end in a dash gets a 0."""
     label = ip.replace(".", "-").replace(":", "-")
     return f"{label}0" if label.endswith("-") else label
 
 
-def label_address(label: str) -> str:
+def label_to_ip(label: str) -> str:
     """Return the IP that a pod's DNS label encodes, or "" if it encodes none."""
     if "%" in label:
         return ""  # It would parse as an IPv6 address with a zone ID.

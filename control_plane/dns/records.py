@@ -19,7 +19,7 @@ from argosy.control_plane.dns import names
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject
 
-Type = Literal["A", "AAAA", "CNAME", "SRV", "PTR"]
+RecordType = Literal["A", "AAAA", "CNAME", "SRV", "PTR"]
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class Record:
     """One DNS record. `value` is an IP address or a target name, and `port` is used only for SRV."""
 
     name: str
-    type: Type
+    type: RecordType
     value: str
     port: int = 0
 
@@ -38,10 +38,10 @@ def address_record(name: str, ip: str) -> Record:
 
 def service_domain(service: JsonObject, domain: str) -> str:
     metadata = service["metadata"]
-    return names.normal(f"{metadata['name']}.{metadata.get('namespace', '')}.svc.{domain}")
+    return names.normalize_name(f"{metadata['name']}.{metadata.get('namespace', '')}.svc.{domain}")
 
 
-def headless(service: JsonObject) -> bool:
+def is_headless(service: JsonObject) -> bool:
     return (service.get("spec") or {}).get("clusterIP") == "None"
 
 
@@ -53,13 +53,13 @@ def service_records(service: JsonObject, slices: Iterable[JsonObject], domain: s
     spec = service.get("spec") or {}
     base = service_domain(service, domain)
     if spec.get("type") == "ExternalName":
-        target = names.normal(str(spec.get("externalName") or ""))
+        target = names.normalize_name(str(spec.get("externalName") or ""))
         if not target:
             return ()
         if _is_address(target):
             return (address_record(base, target),)
         return (Record(base, "CNAME", target),)
-    found = _headless(service, slices, base) if headless(service) else _cluster_ip(service, base)
+    found = _headless(service, slices, base) if is_headless(service) else _cluster_ip(service, base)
     return tuple(dict.fromkeys(found))
 
 
@@ -68,7 +68,7 @@ def _cluster_ip(service: JsonObject, base: str) -> Iterator[Record]:
     ips = [ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP")] if ip and _is_address(str(ip))]
     for ip in ips:
         yield address_record(base, str(ip))
-        yield Record(names.reverse(str(ip)), "PTR", base)
+        yield Record(names.ptr_name(str(ip)), "PTR", base)
     for port in spec.get("ports") or ():
         if ips and isinstance(port.get("port"), int):
             yield from _srv(port, base, base)
@@ -76,25 +76,25 @@ def _cluster_ip(service: JsonObject, base: str) -> Iterator[Record]:
 
 def _headless(service: JsonObject, slices: Iterable[JsonObject], base: str) -> Iterator[Record]:
     unready = bool((service.get("spec") or {}).get("publishNotReadyAddresses"))
-    for piece in slices:
-        if piece.get("addressType") not in ("IPv4", "IPv6"):
+    for slice_ in slices:
+        if slice_.get("addressType") not in ("IPv4", "IPv6"):
             continue
-        for endpoint in piece.get("endpoints") or ():
+        for endpoint in slice_.get("endpoints") or ():
             if not unready and not is_ready(endpoint):
                 continue
             for address in endpoint.get("addresses") or ():
                 if _is_address(str(address)):
-                    yield from _endpoint(str(address), endpoint, piece.get("ports") or (), base)
+                    yield from _endpoint(str(address), endpoint, slice_.get("ports") or (), base)
 
 
 def _endpoint(ip: str, endpoint: JsonObject, ports: Sequence[JsonObject], base: str) -> Iterator[Record]:
     """Yield an endpoint's records. Its name is the pod's hostname if one is set, or else derived from its IP."""
     hostname = str(endpoint.get("hostname") or "")
-    name = f"{names.normal(hostname) if hostname else names.address_label(ip)}.{base}"
+    name = f"{names.normalize_name(hostname) if hostname else names.ip_to_label(ip)}.{base}"
     yield address_record(base, ip)
     yield address_record(name, ip)
     if hostname:
-        yield Record(names.reverse(ip), "PTR", name)
+        yield Record(names.ptr_name(ip), "PTR", name)
     for port in ports:
         if isinstance(port.get("port"), int):
             yield from _srv(port, base, name)

@@ -9,33 +9,33 @@ from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.control_plane.dns.corefile.syntax import CorefileError
-from argosy.control_plane.dns.plugins.base import Surroundings
-from argosy.control_plane.dns.plugins.chains import Chains
+from argosy.control_plane.dns.plugins.base import PluginEnvironment
+from argosy.control_plane.dns.plugins.chains import PluginChains
 from argosy.events import EventRecorder
 from argosy.informer import Informer
 from argosy.objects.types import JsonObject
 
 log = logs.get("dns.reloader")
 
-COMPONENT: Final = "argosy-dns"
-PATIENCE_S: Final = 1.0
+EVENT_SOURCE: Final = "argosy-dns"
+FORBIDDEN_GRACE_S: Final = 1.0
 
 
-class Reloader:
-    def __init__(self, client: Client, around: Surroundings) -> None:
-        self._around = around
-        self._events = EventRecorder(client, around.host, COMPONENT)
+class CorefileReloader:
+    def __init__(self, client: Client, env: PluginEnvironment) -> None:
+        self._env = env
+        self._events = EventRecorder(client, env.host, EVENT_SOURCE)
         self._informers = {
             name: Informer(
-                client.configmaps, around.host, namespace=config_maps.NAMESPACE, fields=f"metadata.name={name}"
+                client.configmaps, env.host, namespace=config_maps.NAMESPACE, fields=f"metadata.name={name}"
             )
-            for name in config_maps.FOLDERS
+            for name in config_maps.MOUNT_DIRECTORIES
         }
         self._files: dict[str, str] | None = None
         self._changed = asyncio.Event()
         self.loaded = asyncio.Event()
         """Set once the initial configuration has been processed."""
-        self.chains = Chains(config_maps.cluster_only(around.zone.domain), around)
+        self.chains = PluginChains(config_maps.cluster_only_corefile(env.zone.domain), env)
 
     async def run(self) -> None:
         def changed(*_: JsonObject) -> None:
@@ -46,7 +46,7 @@ class Reloader:
             for informer in self._informers.values():
                 informer.add_handler(added=changed, updated=changed, deleted=changed)
                 group.create_task(informer.run())
-            unless_refused = group.create_task(self._begin_if_refused())
+            unless_refused = group.create_task(self._use_default_if_forbidden())
             for informer in self._informers.values():
                 await informer.wait_synced()
             unless_refused.cancel()
@@ -56,15 +56,15 @@ class Reloader:
                 self.loaded.set()
                 await self._changed.wait()
 
-    async def _begin_if_refused(self) -> None:
+    async def _use_default_if_forbidden(self) -> None:
         """Start with the default Corefile if reading the ConfigMap is forbidden.
 
         During an upgrade, the API server may still be a version that has neither a Role for these ConfigMaps nor a
         Corefile.
         """
-        await self._informers[config_maps.NAME].wait_forbidden()
+        await self._informers[config_maps.MAIN_CONFIG_MAP].wait_forbidden()
         # An API server that has just started may simply not have created the Role yet.
-        await asyncio.sleep(PATIENCE_S)
+        await asyncio.sleep(FORBIDDEN_GRACE_S)
         log.warning("not permitted to read the Corefile; using the default until access is granted")
         self._load()
         self.loaded.set()
@@ -75,15 +75,17 @@ class Reloader:
             for name, informer in self._informers.items()
             if (obj := informer.get(f"{config_maps.NAMESPACE}/{name}")) is not None
         }
-        files = config_maps.files({config_maps.NAME: config_maps.default(self._around.zone.domain), **found})
+        files = config_maps.files_by_path(
+            {config_maps.MAIN_CONFIG_MAP: config_maps.default_config_map(self._env.zone.domain), **found}
+        )
         if files == self._files:
             return
-        self._files, metrics = files, self._around.metrics
-        before, metrics.caches = metrics.caches, []
+        self._files, metrics = files, self._env.metrics
+        before, metrics.cache_size_getters = metrics.cache_size_getters, []
         try:
-            self.chains = Chains(files, self._around)
+            self.chains = PluginChains(files, self._env)
         except CorefileError as error:
-            metrics.caches = before
+            metrics.cache_size_getters = before
             metrics.failed_reloads += 1
             holds = (
                 ("the last valid Corefile stays in use")
@@ -91,12 +93,12 @@ class Reloader:
                 else "only cluster names are resolved"
             )
             log.error("invalid Corefile rejected", error=error, meanwhile=holds)
-            self._tell(found, "Warning", "InvalidCorefile", f"{error}. Until this is fixed, {holds}")
+            self._record_event(found, "Warning", "InvalidCorefile", f"{error}. Until this is fixed, {holds}")
             return
         if self.loaded.is_set():
             log.info("Corefile reloaded")
-            self._tell(found, "Normal", "Reloaded", "DNS now uses the updated Corefile")
+            self._record_event(found, "Normal", "Reloaded", "DNS now uses the updated Corefile")
 
-    def _tell(self, found: dict[str, JsonObject], kind: str, reason: str, message: str) -> None:
+    def _record_event(self, found: dict[str, JsonObject], kind: str, reason: str, message: str) -> None:
         for obj in found.values():
             self._events.event({"apiVersion": "v1", "kind": "ConfigMap", **obj}, kind, reason, message)

@@ -18,12 +18,12 @@ from argosy.client import Client
 from argosy.control_plane.dns import records, wire
 from argosy.control_plane.dns.config import Config
 from argosy.control_plane.dns.coredns_metrics import DnsMetrics
-from argosy.control_plane.dns.exchange import Exchange
-from argosy.control_plane.dns.plugins.base import Surroundings
-from argosy.control_plane.dns.reloader import Reloader
-from argosy.control_plane.dns.service_addresses import BY_SERVICE, ServiceAddresses
-from argosy.control_plane.dns.upstream import Server, Upstream, parse_server
-from argosy.control_plane.dns.zone import CNAME_DEPTH, Zone
+from argosy.control_plane.dns.exchange import QueryContext
+from argosy.control_plane.dns.plugins.base import PluginEnvironment
+from argosy.control_plane.dns.reloader import CorefileReloader
+from argosy.control_plane.dns.service_addresses import SERVICE_INDEX, ClusterIpResolver
+from argosy.control_plane.dns.upstream import UpstreamClient, UpstreamServer, parse_server
+from argosy.control_plane.dns.zone import MAX_CNAME_DEPTH, ClusterZone
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.objects import meta
@@ -33,13 +33,13 @@ from argosy.tasks import background
 
 log = logs.get("dns.server")
 
-TCP_IDLE_S: Final = 10.0
+TCP_IDLE_TIMEOUT_S: Final = 10.0
 MAX_TCP_CONNECTIONS: Final = 256
 
-Refresh = Callable[[str, "JsonObject | None"], None]
+RefreshCallback = Callable[[str, "JsonObject | None"], None]
 
 
-class Dns:
+class DnsServer:
     """The DNS server. `run` serves until cancelled, and raises OSError if the address cannot be bound."""
 
     def __init__(self, config: Config, host: Host, client: Client) -> None:
@@ -52,26 +52,26 @@ class Dns:
         slim = meta.without_managed_fields
         self._services = Informer(client.services, host, transform=slim)
         self._slices = Informer(client.endpointslices, host, transform=slim)
-        self._addresses = ServiceAddresses(self._services, self._slices)
+        self._addresses = ClusterIpResolver(self._services, self._slices)
         self._namespaces = Informer(client.namespaces, host, transform=slim)
-        self.zone = Zone(config.cluster_domain, lambda name: self._namespaces.get(name) is not None)
+        self.zone = ClusterZone(config.cluster_domain, lambda name: self._namespaces.get(name) is not None)
         self._tcp_connections = 0
         self._tasks: set[asyncio.Task[None]] = set()
-        """The queries in progress. Only forwarded ones take long, and `Upstream` limits their number."""
-        upstream = Upstream(host, self.metrics.resolved, self._behind)
+        """The queries in progress. Only forwarded ones take long, and `UpstreamClient` limits their number."""
+        upstream = UpstreamClient(host, self.metrics.record_upstream_response, self._dial_targets)
         resolvers = [parse_server(text) for text in config.upstream]
-        around = Surroundings(host, self.zone, self.metrics, upstream, resolvers, self._look_up, self._spawn)
-        self._reloader = Reloader(client, around)
+        env = PluginEnvironment(host, self.zone, self.metrics, upstream, resolvers, self._look_up, self._spawn)
+        self._reloader = CorefileReloader(client, env)
 
     @property
-    def name(self) -> str:
+    def metrics_label(self) -> str:
         """The server's name for metrics, in the form CoreDNS uses for a server bound to one address."""
         host, port = self.address
         return f"dns://[{host}]:{port}" if ":" in host else f"dns://{host}:{port}"
 
     async def run(self) -> None:
         for informer, key_of in ((self._services, meta.key), (self._slices, service_key)):
-            _follow(informer, key_of, self._refresh)
+            _add_refresh_handlers(informer, key_of, self._refresh)
         async with asyncio.TaskGroup() as group:
             group.create_task(self._reloader.run())
             for informer in (self._services, self._slices, self._namespaces):
@@ -90,12 +90,17 @@ class Dns:
         found: tuple[records.Record, ...] = ()
         if service is not None:
             try:
-                slices = self._slices.by_index(BY_SERVICE, key) if records.headless(service) else []
+                slices = self._slices.by_index(SERVICE_INDEX, key) if records.is_headless(service) else []
                 found = records.service_records(service, slices, self.zone.domain)
             except (KeyError, TypeError, ValueError, AttributeError):
                 log.exception("skipping malformed Service", service=key)
-        if self.zone.set(key, found) and changed is not None and service is not None and records.headless(service):
-            self.metrics.programmed(changed)
+        if (
+            self.zone.set_records(key, found)
+            and changed is not None
+            and service is not None
+            and records.is_headless(service)
+        ):
+            self.metrics.record_programming_latency(changed)
 
     async def _serve(self) -> None:
         host, _, port = self._config.listen.rpartition(":")
@@ -121,47 +126,49 @@ class Dns:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def _behind(self, server: Server, protocol: str) -> list[Server]:
+    def _dial_targets(self, server: UpstreamServer, protocol: str) -> list[UpstreamServer]:
         """Return the addresses to dial for a resolver, excluding this server so that queries cannot loop."""
-        return [target for target in self._addresses.behind(server, protocol) if target[:2] != self.address]
+        return [
+            target for target in self._addresses.resolve_endpoints(server, protocol) if target[:2] != self.address
+        ]
 
-    def datagram(self, data: bytes, address: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
+    def handle_datagram(self, data: bytes, address: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
         async def answer() -> None:
-            reply = await self._answer(data, address, udp=True)
+            reply = await self._respond(data, address, udp=True)
             if reply and not transport.is_closing():
                 transport.sendto(reply, address)
 
         self._spawn(answer())
 
-    async def _answer(self, data: bytes, peer: tuple[str, int], *, udp: bool) -> bytes:
+    async def _respond(self, data: bytes, peer: tuple[str, int], *, udp: bool) -> bytes:
         """Return the response to a query, or empty bytes if none should be sent."""
-        exchange = Exchange(data, udp, peer[0], peer[1], self._host.clock.monotonic())
+        exchange = QueryContext(data, udp, peer[0], peer[1], self._host.clock.monotonic())
         try:
-            question = wire.parse(data)
+            question = wire.parse_query(data)
             if isinstance(question, bytes):
                 reply = question
             else:
                 exchange.question = question
                 reply = await self._reloader.chains(exchange, question)
-                reply = wire.cut(reply, question) if udp else reply
+                reply = wire.truncate_for_udp(reply, question) if udp else reply
         except Exception:
-            reply = self._failed(exchange)
+            reply = self._internal_error_response(exchange)
         if reply:
-            self.metrics.answered(exchange, reply)
+            self.metrics.record_response(exchange, reply)
         return reply
 
-    async def _look_up(self, exchange: Exchange, question: wire.Question, name: str) -> bytes:
-        if exchange.depth == CNAME_DEPTH:
-            return wire.refuse(question, "SERVFAIL")
-        own = replace(exchange, depth=exchange.depth + 1)
-        return await self._reloader.chains(own, question.about(name, question.type))
+    async def _look_up(self, exchange: QueryContext, question: wire.Question, name: str) -> bytes:
+        if exchange.lookup_depth == MAX_CNAME_DEPTH:
+            return wire.error_response(question, "SERVFAIL")
+        own = replace(exchange, lookup_depth=exchange.lookup_depth + 1)
+        return await self._reloader.chains(own, question.with_name_and_type(name, question.type))
 
-    def _failed(self, exchange: Exchange) -> bytes:
+    def _internal_error_response(self, exchange: QueryContext) -> bytes:
         """Log an internal error and return SERVFAIL, so that the client does not wait for a timeout."""
-        log.exception("internal error while handling a query", peer=exchange.peer)
+        log.exception("internal error while handling a query", peer=exchange.client_ip)
         self.metrics.panics += 1
         exchange.plugin = ""
-        return wire.refuse(exchange.question, "SERVFAIL") if exchange.question is not None else b""
+        return wire.error_response(exchange.question, "SERVFAIL") if exchange.question is not None else b""
 
     async def _tcp(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if self._tcp_connections >= MAX_TCP_CONNECTIONS:
@@ -171,14 +178,14 @@ class Dns:
         peer = writer.get_extra_info("peername") or ("", 0)
         try:
             while True:
-                async with asyncio.timeout(TCP_IDLE_S):
+                async with asyncio.timeout(TCP_IDLE_TIMEOUT_S):
                     size = int.from_bytes(await reader.readexactly(2), "big")
                     data = await reader.readexactly(size)
-                reply = await self._answer(data, peer, udp=False)
+                reply = await self._respond(data, peer, udp=False)
                 if not reply:
                     return
                 writer.write(len(reply).to_bytes(2, "big") + reply)
-                async with asyncio.timeout(TCP_IDLE_S):
+                async with asyncio.timeout(TCP_IDLE_TIMEOUT_S):
                     await writer.drain()
         except (OSError, TimeoutError, asyncio.IncompleteReadError):
             pass
@@ -188,17 +195,17 @@ class Dns:
 
 
 class _Udp(asyncio.DatagramProtocol):
-    def __init__(self, dns: Dns) -> None:
+    def __init__(self, dns: DnsServer) -> None:
         self._dns = dns
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
-        self._dns.datagram(data, addr, self._transport)
+        self._dns.handle_datagram(data, addr, self._transport)
 
 
-def _follow(informer: Informer, key_of: Callable[[JsonObject], str], refresh: Refresh) -> None:
+def _add_refresh_handlers(informer: Informer, key_of: Callable[[JsonObject], str], refresh: RefreshCallback) -> None:
     def added(obj: JsonObject) -> None:
         refresh(key_of(obj), obj)
 

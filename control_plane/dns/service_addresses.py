@@ -8,25 +8,25 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.control_plane.dns.upstream import Server
+from argosy.control_plane.dns.upstream import UpstreamServer
 from argosy.informer import Informer
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import by_service, is_ready
+from argosy.objects.endpoint_slice import index_by_service, is_ready
 from argosy.objects.types import JsonObject
 
-BY_SERVICE: Final = "service"
-BY_ADDRESS: Final = "address"
+SERVICE_INDEX: Final = "service"
+CLUSTER_IP_INDEX: Final = "address"
 
 
-class ServiceAddresses:
+class ClusterIpResolver:
     def __init__(self, services: Informer, slices: Informer) -> None:
         self._services, self._slices = services, slices
-        services.add_index(BY_ADDRESS, _addresses)
-        slices.add_index(BY_SERVICE, by_service)
+        services.add_index(CLUSTER_IP_INDEX, _addresses)
+        slices.add_index(SERVICE_INDEX, index_by_service)
 
-    def behind(self, server: Server, protocol: str) -> list[Server]:
+    def resolve_endpoints(self, server: UpstreamServer, protocol: str) -> list[UpstreamServer]:
         """Return the ready endpoints behind a resolver's address, or the resolver itself if it is not a Service."""
-        services = self._services.by_index(BY_ADDRESS, server.host)
+        services = self._services.by_index(CLUSTER_IP_INDEX, server.host)
         if not services:
             return [server]
         wanted = [
@@ -36,7 +36,7 @@ class ServiceAddresses:
         ]
         return [
             server._replace(host=endpoint["addresses"][0], port=port["port"])
-            for item in self._slices.by_index(BY_SERVICE, meta.key(services[0]))
+            for item in self._slices.by_index(SERVICE_INDEX, meta.key(services[0]))
             if item.get("addressType") != "FQDN"
             for port in item.get("ports") or ()
             if (port.get("name") or "") in wanted and port.get("port")

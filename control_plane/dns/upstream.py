@@ -19,17 +19,17 @@ from argosy.host import Host
 
 log = logs.get("dns.upstream")
 
-PORT: Final = 53
-TIMEOUT_S: Final = 2.0
-TOTAL_S: Final = 4.5
+DNS_PORT: Final = 53
+ATTEMPT_TIMEOUT_S: Final = 2.0
+TOTAL_TIMEOUT_S: Final = 4.5
 """The time limit for trying all resolvers. Clients retry after 5 s."""
-SHUNNED_S: Final = 30.0
-MAX_PENDING: Final = 512
-MAX_ANSWER_BYTES: Final = 65_535
+FAILURE_PENALTY_S: Final = 30.0
+MAX_PENDING_QUERIES: Final = 512
+MAX_RESPONSE_BYTES: Final = 65_535
 HEADER_BYTES: Final = 12
 
 
-class Server(NamedTuple):
+class UpstreamServer(NamedTuple):
     host: str
     port: int
     tls_name: str = ""
@@ -39,13 +39,13 @@ class Server(NamedTuple):
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
-Told = Callable[[str, bytes, float], None]
+ResponseCallback = Callable[[str, bytes, float], None]
 """A callback that receives the server's address, its response, and the monotonic time when the query was sent."""
-Behind = Callable[[Server, str], list[Server]]
+TargetResolver = Callable[[UpstreamServer, str], list[UpstreamServer]]
 """Returns the addresses to dial for a server and a protocol (`UDP` or `TCP`)."""
 
 
-class Busy(Exception):
+class TooManyQueriesError(Exception):
     """Too many upstream queries are in flight."""
 
 
@@ -66,37 +66,37 @@ class _Exchange(asyncio.DatagramProtocol):
             self.answer.set_exception(exc)
 
 
-class Upstream:
-    def __init__(self, host: Host, told: Told, behind: Behind) -> None:
-        """Create the client. `told` is called with every response."""
+class UpstreamClient:
+    def __init__(self, host: Host, on_response: ResponseCallback, resolve_targets: TargetResolver) -> None:
+        """Create the client. `on_response` is called with every response."""
         self._clock, self._rng = host.clock, host.rng
-        self._told, self._behind = told, behind
+        self._on_response, self._resolve_targets = on_response, resolve_targets
         self._pending = 0
-        self._failed_s: dict[Server, float] = {}
+        self._failed_s: dict[UpstreamServer, float] = {}
 
-    async def ask(
-        self, query: bytes, servers: Sequence[Server], *, udp: bool, failover: Collection[str] = ()
+    async def send_query(
+        self, query: bytes, servers: Sequence[UpstreamServer], *, udp: bool, failover: Collection[str] = ()
     ) -> bytes | None:
         """Return the first response whose code is not in `failover`, or else the last one, or None if none came.
 
-        Raises Busy if too many queries are in flight.
+        Raises TooManyQueriesError if too many queries are in flight.
         """
-        if self._pending >= MAX_PENDING:
-            raise Busy
+        if self._pending >= MAX_PENDING_QUERIES:
+            raise TooManyQueriesError
         self._pending += 1
         now_s = self._clock.monotonic()
-        self._failed_s = {server: at_s for server, at_s in self._failed_s.items() if now_s - at_s < SHUNNED_S}
-        ways = [
+        self._failed_s = {server: at_s for server, at_s in self._failed_s.items() if now_s - at_s < FAILURE_PENALTY_S}
+        attempts = [
             (server, target)
             for server in servers
-            for target in self._behind(server, "UDP" if udp and not server.tls_name else "TCP")
+            for target in self._resolve_targets(server, "UDP" if udp and not server.tls_name else "TCP")
         ]
         answer = None
         try:
-            async with asyncio.timeout(TOTAL_S):
-                for server, target in sorted(ways, key=lambda way: way[1] in self._failed_s):
-                    answer = await self._ask(query, server, target, udp=udp and not server.tls_name) or answer
-                    if answer is not None and wire.rcode(answer) not in failover:
+            async with asyncio.timeout(TOTAL_TIMEOUT_S):
+                for server, target in sorted(attempts, key=lambda way: way[1] in self._failed_s):
+                    answer = await self._query_one(query, server, target, udp=udp and not server.tls_name) or answer
+                    if answer is not None and wire.response_code(answer) not in failover:
                         break
         except TimeoutError:
             pass
@@ -104,22 +104,24 @@ class Upstream:
             self._pending -= 1
         return answer
 
-    async def _ask(self, query: bytes, server: Server, target: Server, *, udp: bool) -> bytes | None:
+    async def _query_one(
+        self, query: bytes, server: UpstreamServer, target: UpstreamServer, *, udp: bool
+    ) -> bytes | None:
         # Use a random query ID. A client that knew the ID could forge a response and poison the shared cache.
         own = self._rng.token(2) + query[2:]
         begun_s = self._clock.monotonic()
         try:
-            async with asyncio.timeout(TIMEOUT_S):
+            async with asyncio.timeout(ATTEMPT_TIMEOUT_S):
                 answer = await (self._udp(own, target) if udp else self._tcp(own, target))
         except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
             if target not in self._failed_s:
                 log.warning("upstream resolver did not respond", server=target, error=repr(error))
             self._failed_s[target] = self._clock.monotonic()
             return None
-        self._told(str(server), answer, begun_s)
+        self._on_response(str(server), answer, begun_s)
         return query[:2] + answer[2:]
 
-    async def _udp(self, query: bytes, server: Server) -> bytes:
+    async def _udp(self, query: bytes, server: UpstreamServer) -> bytes:
         loop = asyncio.get_running_loop()
         transport, protocol = await loop.create_datagram_endpoint(lambda: _Exchange(query), remote_addr=server[:2])
         try:
@@ -127,10 +129,10 @@ class Upstream:
         finally:
             transport.close()
 
-    async def _tcp(self, query: bytes, server: Server) -> bytes:
+    async def _tcp(self, query: bytes, server: UpstreamServer) -> bytes:
         tls, name = (_tls(), server.tls_name) if server.tls_name else (None, None)
         reader, writer = await asyncio.open_connection(
-            server.host, server.port, limit=MAX_ANSWER_BYTES, ssl=tls, server_hostname=name
+            server.host, server.port, limit=MAX_RESPONSE_BYTES, ssl=tls, server_hostname=name
         )
         try:
             writer.write(len(query).to_bytes(2, "big") + query)
@@ -149,11 +151,11 @@ def _tls() -> ssl.SSLContext:
     return ssl.create_default_context()
 
 
-def parse_server(text: str, port: int = PORT) -> Server:
+def parse_server(text: str, port: int = DNS_PORT) -> UpstreamServer:
     """Parse `IP`, `IP:PORT` or `[IP]:PORT`. Raises ValueError if it is invalid."""
     host, colon, digits = text.rpartition(":")
     if colon and (":" not in host or host.endswith("]")):
         text, port = host, int(digits)
     if not 0 < port < 65_536:
         raise ValueError(f"{port} is not a valid port")
-    return Server(str(ipaddress.ip_address(text.strip("[]"))), port)
+    return UpstreamServer(str(ipaddress.ip_address(text.strip("[]"))), port)

@@ -25,18 +25,28 @@ from dns.rdtypes.ANY.SOA import SOA
 from dns.rdtypes.IN.SRV import SRV
 
 from argosy.control_plane.dns import names
-from argosy.control_plane.dns.message import AA, QR, RA, RD, TC, UNREADABLE, Message, Query, ResourceRecord
+from argosy.control_plane.dns.message import (
+    FLAG_AA,
+    FLAG_QR,
+    FLAG_RA,
+    FLAG_RD,
+    FLAG_TC,
+    PARSE_ERRORS,
+    Message,
+    QuestionEntry,
+    ResourceRecord,
+)
 from argosy.control_plane.dns.records import Record
-from argosy.control_plane.dns.zone import Answer, Outcome, Zone
+from argosy.control_plane.dns.zone import ClusterZone, LookupOutcome, LookupResult
 from argosy.host import Rng
 
-TTL_S: Final = 5
-PLAIN_UDP_BYTES: Final = 512
+DEFAULT_TTL_S: Final = 5
+NON_EDNS_UDP_BYTES: Final = 512
 MAX_UDP_BYTES: Final = 1232
 """The largest UDP response. One larger than this, or than the client's EDNS size (RFC 6891), is truncated so that the
 client retries over TCP.
 """
-DO_BIT: Final = 0x8000
+DNSSEC_OK_BIT: Final = 0x8000
 """The DNSSEC OK bit, within the TTL field of an OPT record."""
 RCODES: Final = (
     *("NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN", "YXRRSET", "NXRRSET"),
@@ -54,25 +64,25 @@ class Question:
         query = message.questions[0]
         self.name = query.name
         """The queried name, in the letter case that the client used."""
-        self.normal = names.normal(query.name.to_text())
+        self.normalized_name = names.normalize_name(query.name.to_text())
         self.type = type_name(query.type)
         self.class_ = "IN" if query.class_ == IN else dns.rdataclass.RdataClass.to_text(query.class_)
-        self.udp_bytes = PLAIN_UDP_BYTES
-        self.edns = False
+        self.max_udp_bytes = NON_EDNS_UDP_BYTES
+        self.uses_edns = False
         """True if the query uses EDNS, in which case the response does too."""
         self.wants_dnssec = False
         """The query's DO bit (RFC 3225)."""
         for extra in message.additional:
             if extra.type == RdataType.OPT:
-                self.edns = True
-                self.wants_dnssec = bool(extra.ttl & DO_BIT)
-                self.udp_bytes = max(PLAIN_UDP_BYTES, min(MAX_UDP_BYTES, extra.class_))
+                self.uses_edns = True
+                self.wants_dnssec = bool(extra.ttl & DNSSEC_OK_BIT)
+                self.max_udp_bytes = max(NON_EDNS_UDP_BYTES, min(MAX_UDP_BYTES, extra.class_))
 
-    def about(self, name: str, kind: str) -> Question:
+    def with_name_and_type(self, name: str, kind: str) -> Question:
         """Return the same question for another name and type."""
-        query = Query(_name(name), dns.rdatatype.from_text(kind), self.message.questions[0].class_)
+        query = QuestionEntry(_name(name), dns.rdatatype.from_text(kind), self.message.questions[0].class_)
         message = replace(self.message, questions=[query], answer=[], authority=[])
-        return Question(message, message.pack())
+        return Question(message, message.to_wire())
 
 
 @lru_cache(64)
@@ -80,12 +90,12 @@ def type_name(number: int) -> str:
     return RdataType.to_text(number)
 
 
-def is_type(name: str) -> bool:
+def is_record_type(name: str) -> bool:
     """Return whether `name` is a record type, such as AAAA."""
     return name.replace("-", "_") in RdataType.__members__
 
 
-def rcode(message: bytes) -> str:
+def response_code(message: bytes) -> str:
     return RCODES[message[3] & 15]
 
 
@@ -97,26 +107,26 @@ def answer_count(message: bytes) -> int:
     return int.from_bytes(message[6:8], "big")
 
 
-def outcome(message: bytes) -> str:
+def classify_response(message: bytes) -> str:
     """Classify a response as CoreDNS does: `success`, `denial` or `error`."""
-    if rcode(message) not in ("NOERROR", "NXDOMAIN"):
+    if response_code(message) not in ("NOERROR", "NXDOMAIN"):
         return "error"
-    return "success" if rcode(message) == "NOERROR" and answer_count(message) else "denial"
+    return "success" if response_code(message) == "NOERROR" and answer_count(message) else "denial"
 
 
-def read(data: bytes) -> Message | None:
+def try_parse_message(data: bytes) -> Message | None:
     try:
         return Message.parse(data)
-    except UNREADABLE:
+    except PARSE_ERRORS:
         return None
 
 
-def parse(data: bytes) -> Question | bytes:
+def parse_query(data: bytes) -> Question | bytes:
     """Parse a query. If it is invalid, return the error response instead, or empty bytes to send nothing."""
-    message = read(data)
+    message = try_parse_message(data)
     if message is None:
         return b"" if len(data) < 12 or data[2] & 0x80 else _header(data, "FORMERR")
-    if message.flags & QR:
+    if message.flags & FLAG_QR:
         return b""
     if message.opcode != 0:
         return _header(data, "NOTIMP")
@@ -126,96 +136,99 @@ def parse(data: bytes) -> Question | bytes:
 
 
 def _header(data: bytes, code: str) -> bytes:
-    return Message(int.from_bytes(data[:2], "big"), QR | data[2] << 8 & RD | RCODES.index(code)).pack()
+    return Message(int.from_bytes(data[:2], "big"), FLAG_QR | data[2] << 8 & FLAG_RD | RCODES.index(code)).to_wire()
 
 
-def complete(question: Question, chain: bytes, further: bytes) -> bytes:
-    """Append `further`, the response for a CNAME's target, to the response `chain`, and take its response code.
+def append_cname_target(question: Question, chain: bytes, target_response: bytes) -> bytes:
+    """Append `target_response`, the response for a CNAME's target, to the response `chain`, and take its response
+    code.
 
     If the lookup of the target was refused, return only the CNAME chain.
     """
-    if rcode(further) == "REFUSED":
+    if response_code(target_response) == "REFUSED":
         return chain
-    told = read(further)
-    if told is None or outcome(further) == "error":
-        return refuse(question, "SERVFAIL")
+    target_reply = try_parse_message(target_response)
+    if target_reply is None or classify_response(target_response) == "error":
+        return error_response(question, "SERVFAIL")
     reply = Message.parse(chain)
-    reply.rcode = told.rcode
-    reply.copy_flags(TC, told.flags)
-    reply.answer += told.answer
-    reply.authority += (record for record in told.authority if record.type == RdataType.SOA)
-    return reply.pack()
+    reply.rcode = target_reply.rcode
+    reply.copy_flags(FLAG_TC, target_reply.flags)
+    reply.answer += target_reply.answer
+    reply.authority += (record for record in target_reply.authority if record.type == RdataType.SOA)
+    return reply.to_wire()
 
 
-def reply_to(question: Question, *, recursion: bool, authoritative: bool = True) -> Message:
+def empty_response(question: Question, *, recursion: bool, authoritative: bool = True) -> Message:
     """Return a response that has no records yet."""
-    reply = Message(question.message.id, question.message.flags | QR, question.message.questions)
-    reply.copy_flags(AA | RA, (AA if authoritative else 0) | (RA if recursion else 0))
-    extend(reply, question)
+    reply = Message(question.message.id, question.message.flags | FLAG_QR, question.message.questions)
+    reply.copy_flags(FLAG_AA | FLAG_RA, (FLAG_AA if authoritative else 0) | (FLAG_RA if recursion else 0))
+    add_opt_record(reply, question)
     return reply
 
 
-def render(question: Question, found: Answer, zone: Zone, rng: Rng, ttl_s: int, *, recursion: bool) -> bytes:
-    reply = reply_to(question, recursion=recursion)
-    if found.outcome is Outcome.NODATA and question.type == "SOA" and question.normal == zone.domain:
-        reply.answer.append(soa(zone, ttl_s))
-    elif found.outcome is Outcome.ANSWER:
+def render_response(
+    question: Question, found: LookupResult, zone: ClusterZone, rng: Rng, ttl_s: int, *, recursion: bool
+) -> bytes:
+    reply = empty_response(question, recursion=recursion)
+    if found.outcome is LookupOutcome.NODATA and question.type == "SOA" and question.normalized_name == zone.domain:
+        reply.answer.append(soa_record(zone, ttl_s))
+    elif found.outcome is LookupOutcome.ANSWER:
         services = sum(record.type == "SRV" for record in found.records)
         for record in _rotate(found.records, rng):
             # Echo the name in the query's letter case, which resolvers check to detect forged responses.
-            owner = question.name if record.name == question.normal else _name(record.name)
-            reply.answer.append(resource_record(record, ttl_s, owner, services))
+            owner = question.name if record.name == question.normalized_name else _name(record.name)
+            reply.answer.append(to_resource_record(record, ttl_s, owner, services))
         if found.text:
             text = bytes([len(found.text)]) + found.text.encode("ascii")
             reply.answer.append(ResourceRecord(question.name, RdataType.TXT, ttl_s, text))
-        reply.additional[:0] = [resource_record(record, ttl_s, _name(record.name)) for record in found.additional]
+        reply.additional[:0] = [to_resource_record(record, ttl_s, _name(record.name)) for record in found.additional]
     else:
-        if found.outcome is Outcome.NXDOMAIN:
+        if found.outcome is LookupOutcome.NXDOMAIN:
             reply.rcode = RCODES.index("NXDOMAIN")
-        reply.authority.append(soa(zone, ttl_s))
-    return reply.pack()
+        reply.authority.append(soa_record(zone, ttl_s))
+    return reply.to_wire()
 
 
-def extend(reply: Message, question: Question) -> None:
+def add_opt_record(reply: Message, question: Question) -> None:
     """Add an OPT record to the response if the query used EDNS (RFC 6891, section 6.1.1)."""
-    if question.edns:
-        flags = DO_BIT if question.wants_dnssec else 0
+    if question.uses_edns:
+        flags = DNSSEC_OK_BIT if question.wants_dnssec else 0
         reply.additional.append(ResourceRecord(dns.name.root, RdataType.OPT, flags, b"", MAX_UDP_BYTES))
 
 
-def refuse(question: Question, code: str) -> bytes:
+def error_response(question: Question, code: str) -> bytes:
     """Return an error response with a code such as REFUSED or SERVFAIL."""
-    reply = reply_to(question, recursion=False, authoritative=False)
+    reply = empty_response(question, recursion=False, authoritative=False)
     reply.rcode = RCODES.index(code)
-    return reply.pack()
+    return reply.to_wire()
 
 
-def cut(data: bytes, question: Question) -> bytes:
+def truncate_for_udp(data: bytes, question: Question) -> bytes:
     """Shrink a response to fit the client's UDP size. Set the TC flag unless only additional records were dropped.
     The question and as many answers as fit are kept, because resolvers that do not retry over TCP depend on them and
     reject a response without its question.
     """
-    if len(data) <= question.udp_bytes:
+    if len(data) <= question.max_udp_bytes:
         return data
-    reply = read(data) or reply_to(question, recursion=True)
+    reply = try_parse_message(data) or empty_response(question, recursion=True)
     reply.additional = [record for record in reply.additional if record.type == RdataType.OPT]
-    data = reply.pack()
-    if reply.answer and len(data) <= question.udp_bytes:
+    data = reply.to_wire()
+    if reply.answer and len(data) <= question.max_udp_bytes:
         return data
-    reply.flags, reply.authority = reply.flags | TC, []
+    reply.flags, reply.authority = reply.flags | FLAG_TC, []
     records, fits, too_many = reply.answer, 0, len(reply.answer)
     while too_many - fits > 1:
         middle = (fits + too_many) // 2
         reply.answer = records[:middle]
-        if len(reply.pack()) <= question.udp_bytes:
+        if len(reply.to_wire()) <= question.max_udp_bytes:
             fits = middle
         else:
             too_many = middle
     reply.answer = records[:fits]
-    return reply.pack()
+    return reply.to_wire()
 
 
-def soa(zone: Zone, ttl_s: int) -> ResourceRecord:
+def soa_record(zone: ClusterZone, ttl_s: int) -> ResourceRecord:
     return ResourceRecord(_name(zone.domain), RdataType.SOA, ttl_s, _soa_data(zone.domain, zone.serial, ttl_s))
 
 
@@ -240,7 +253,7 @@ def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
     return aliases + others
 
 
-def resource_record(record: Record, ttl_s: int, owner: Name, services: int = 1) -> ResourceRecord:
+def to_resource_record(record: Record, ttl_s: int, owner: Name, services: int = 1) -> ResourceRecord:
     """Convert a Record to a ResourceRecord. `services` is the number of SRV records that share a weight of 100."""
     kind = RdataType[record.type]
     data: Rdata | bytes

@@ -15,28 +15,28 @@ from typing import Final
 from argosy.control_plane.dns import names
 from argosy.control_plane.dns.records import Record, address_record
 
-CNAME_DEPTH: Final = 8
+MAX_CNAME_DEPTH: Final = 8
 REVERSE_ZONES: Final = ("in-addr.arpa", "ip6.arpa")
-VERSION: Final = "1.1.0"
+DNS_SPEC_VERSION: Final = "1.1.0"
 """The version of the Kubernetes DNS specification, served as the TXT record of `dns-version.DOMAIN`."""
 
 
-class Outcome(Enum):
+class LookupOutcome(Enum):
     ANSWER = "answer"
     NODATA = "no data"
     NXDOMAIN = "no such name"
-    ELSEWHERE = "not ours"
+    OUT_OF_ZONE = "not ours"
 
 
 @dataclass(frozen=True)
-class Answer:
-    outcome: Outcome
+class LookupResult:
+    outcome: LookupOutcome
     records: Sequence[Record] = ()
     additional: Sequence[Record] = ()
     """The address records of the SRV targets."""
     text: str = ""
     """A TXT record's content."""
-    further: str = ""
+    external_target: str = ""
     """The external name that the last CNAME points to, whose records must be looked up to complete the answer."""
 
 
@@ -48,12 +48,12 @@ class _Entry:
     """The number of records whose name has this name as a proper suffix."""
 
 
-class Zone:
+class ClusterZone:
     """The records of one cluster."""
 
     def __init__(self, domain: str, namespace_exists: Callable[[str], bool] = lambda _: True) -> None:
         """Create an empty zone. Pod names resolve only in namespaces for which `namespace_exists` is true."""
-        self.domain = names.normal(domain)
+        self.domain = names.normalize_name(domain)
         self._namespace_exists = namespace_exists
         self._entries: dict[str, _Entry] = {}
         self._owned: dict[str, tuple[Record, ...]] = {}
@@ -64,7 +64,7 @@ class Zone:
     def __len__(self) -> int:
         return sum(len(entry.records) for entry in self._entries.values())
 
-    def set(self, owner: str, records: Iterable[Record]) -> bool:
+    def set_records(self, owner: str, records: Iterable[Record]) -> bool:
         """Replace the records of `owner` (a Service's `namespace/name`), and return whether they changed."""
         new = tuple(records)
         old = self._owned.get(owner, ())
@@ -81,76 +81,88 @@ class Zone:
         self.serial = (self.serial + 1) & 0xFFFFFFFF
         return True
 
-    def ours(self, name: str) -> bool:
+    def is_in_domain(self, name: str) -> bool:
         return name == self.domain or name.endswith("." + self.domain)
 
-    def ask(self, name: str, kind: str) -> Answer:
+    def lookup(self, name: str, kind: str) -> LookupResult:
         """Look up a name. `kind` is a record type such as `A`, or `ANY`."""
-        name = names.normal(name)
-        if not self.ours(name):
+        name = names.normalize_name(name)
+        if not self.is_in_domain(name):
             entry = self._entries.get(name)
             if entry is None or not name.endswith(REVERSE_ZONES):
-                return Answer(Outcome.ELSEWHERE)
+                return LookupResult(LookupOutcome.OUT_OF_ZONE)
             return self._choose(entry, kind)
         entry = self._entries.get(name)
         if entry is not None:
             return self._choose(entry, kind)
         if name == f"dns-version.{self.domain}":
-            return Answer(Outcome.ANSWER, text=VERSION) if kind in ("TXT", "ANY") else Answer(Outcome.NODATA)
+            return (
+                LookupResult(LookupOutcome.ANSWER, text=DNS_SPEC_VERSION)
+                if kind in ("TXT", "ANY")
+                else LookupResult(LookupOutcome.NODATA)
+            )
         if name == self.domain:
-            return Answer(Outcome.NODATA)
+            return LookupResult(LookupOutcome.NODATA)
         return self._pod(name, kind)
 
-    def _choose(self, entry: _Entry, kind: str) -> Answer:
+    def _choose(self, entry: _Entry, kind: str) -> LookupResult:
         records = [record for record in entry.records if kind in (record.type, "ANY")]
         if not records:
             aliases = [record for record in entry.records if record.type == "CNAME"]
-            return self._follow(aliases, kind) if aliases else Answer(Outcome.NODATA)
+            return self._follow_cnames(aliases, kind) if aliases else LookupResult(LookupOutcome.NODATA)
         additional: dict[Record, None] = {}
         for record in records:
             if record.type == "SRV":
-                additional.update(dict.fromkeys(self.addresses(record.value)))
-        return Answer(Outcome.ANSWER, records, list(additional))
+                additional.update(dict.fromkeys(self.address_records(record.value)))
+        return LookupResult(LookupOutcome.ANSWER, records, list(additional))
 
-    def _follow(self, chain: list[Record], kind: str) -> Answer:
+    def _follow_cnames(self, chain: list[Record], kind: str) -> LookupResult:
         """Follow a CNAME chain and return it together with the target's records.
 
         As in CoreDNS, a chain that dangles, loops or is too long yields NODATA.
         """
         while True:
             target = chain[-1].value
-            if not self.ours(target):
-                return Answer(Outcome.ANSWER, chain, further=target)
+            if not self.is_in_domain(target):
+                return LookupResult(LookupOutcome.ANSWER, chain, external_target=target)
             alias = self._alias(target)
             if alias is None:
-                found = self.ask(target, kind)
+                found = self.lookup(target, kind)
                 records = [*chain, *found.records]
-                return Answer(Outcome.ANSWER, records, found.additional) if found.records else Answer(Outcome.NODATA)
-            if alias in chain or len(chain) == CNAME_DEPTH:
-                return Answer(Outcome.NODATA)
+                return (
+                    LookupResult(LookupOutcome.ANSWER, records, found.additional)
+                    if found.records
+                    else LookupResult(LookupOutcome.NODATA)
+                )
+            if alias in chain or len(chain) == MAX_CNAME_DEPTH:
+                return LookupResult(LookupOutcome.NODATA)
             chain = [*chain, alias]
 
     def _alias(self, name: str) -> Record | None:
         entry = self._entries.get(name)
         return next((record for record in entry.records if record.type == "CNAME"), None) if entry else None
 
-    def addresses(self, name: str) -> list[Record]:
-        entry = self._entries.get(names.normal(name))
+    def address_records(self, name: str) -> list[Record]:
+        entry = self._entries.get(names.normalize_name(name))
         return [record for record in entry.records if record.type in ("A", "AAAA")] if entry else []
 
-    def _pod(self, name: str, kind: str) -> Answer:
+    def _pod(self, name: str, kind: str) -> LookupResult:
         labels = name[: -len(self.domain) - 1].split(".")
         if labels[-1] != "pod" or len(labels) not in (2, 3) or not self._namespace_exists(labels[-2]):
             if labels[-1] == "svc" and len(labels) == 2 and self._namespace_exists(labels[0]):
-                return Answer(Outcome.NODATA)
-            return Answer(Outcome.NXDOMAIN)
+                return LookupResult(LookupOutcome.NODATA)
+            return LookupResult(LookupOutcome.NXDOMAIN)
         if len(labels) == 2:
-            return Answer(Outcome.NODATA)
-        ip = names.label_address(labels[0])
+            return LookupResult(LookupOutcome.NODATA)
+        ip = names.label_to_ip(labels[0])
         if not ip:
-            return Answer(Outcome.NXDOMAIN)
+            return LookupResult(LookupOutcome.NXDOMAIN)
         record = address_record(name, ip)
-        return Answer(Outcome.ANSWER, [record]) if kind in (record.type, "ANY") else Answer(Outcome.NODATA)
+        return (
+            LookupResult(LookupOutcome.ANSWER, [record])
+            if kind in (record.type, "ANY")
+            else LookupResult(LookupOutcome.NODATA)
+        )
 
     def _add(self, record: Record) -> None:
         entry = self._entry(record.name, 0)
@@ -179,7 +191,7 @@ class Zone:
         return entry
 
     def _suffixes(self, name: str, step: int) -> None:
-        if not self.ours(name):
+        if not self.is_in_domain(name):
             return
         rest = name
         while True:

@@ -6,17 +6,17 @@ import uvloop
 
 from argosy import logs
 from argosy.control_plane.ingress.config import Config
-from argosy.control_plane.ingress.controller import Ingress
+from argosy.control_plane.ingress.controller import IngressController
 from argosy.control_plane.ingress.ingress_class import FIELD_MANAGER
-from argosy.control_plane.ingress.nginx_process import Nginx
-from argosy.daemon.entry import client_of, until_signalled
+from argosy.control_plane.ingress.nginx_process import NginxProcess
+from argosy.daemon.entry import build_client, run_until_signal
 from argosy.daemon.flags import parse
 from argosy.host import real_host
 
 
 async def main(config: Config) -> None:
-    async with client_of(config, FIELD_MANAGER) as client:
-        await until_signalled(Ingress(config, real_host(), client, Nginx(config.folder)).run())
+    async with build_client(config, FIELD_MANAGER) as client:
+        await run_until_signal(IngressController(config, real_host(), client, NginxProcess(config.folder)).run())
 
 
 if __name__ == "__main__":

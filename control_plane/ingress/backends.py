@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import host_port
+from argosy.base.ip_families import join_host_port
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -17,7 +17,7 @@ class BackendError(Exception):
     """A backend cannot be served. The message explains why."""
 
 
-def addresses(service: JsonObject, slices: Sequence[JsonObject], port: JsonObject) -> tuple[str, ...]:
+def resolve_service_port(service: JsonObject, slices: Sequence[JsonObject], port: JsonObject) -> tuple[str, ...]:
     """Return the `IP:PORT` of each ready endpoint of `port`, or of the first TCP port if `port` is empty.
 
     Raises BackendError if the Service is of type ExternalName or has no such TCP port.
@@ -62,7 +62,7 @@ def _ready(slices: Sequence[JsonObject], port_name: str, protocol: str) -> tuple
             for ip in (item.get("addresses") or ())[:1]:
                 for number in numbers:
                     if conditions.get("ready") is not False:
-                        ready[host_port(ip, number)] = None
+                        ready[join_host_port(ip, number)] = None
                     elif conditions.get("serving") and conditions.get("terminating"):
-                        draining[host_port(ip, number)] = None
+                        draining[join_host_port(ip, number)] = None
     return tuple(sorted(ready or draining))

@@ -17,35 +17,35 @@ from argosy.client import Client
 from argosy.control_plane.ingress import backends, nginx_config, routes, secret_files
 from argosy.control_plane.ingress.backends import SERVICE_INDEX, BackendError
 from argosy.control_plane.ingress.config import Config
-from argosy.control_plane.ingress.gateway.controller import Gateways
-from argosy.control_plane.ingress.ingress_class import has_our_status, is_ours
-from argosy.control_plane.ingress.nginx_config import NOTHING, Addition
-from argosy.control_plane.ingress.nginx_process import Nginx, NginxError, own_log, resolvers
-from argosy.control_plane.ingress.refusals import Refusals
-from argosy.control_plane.ingress.secret_files import SECRETS, SecretFile
+from argosy.control_plane.ingress.gateway.controller import GatewayController
+from argosy.control_plane.ingress.ingress_class import has_our_status, should_serve_ingress
+from argosy.control_plane.ingress.nginx_config import NO_EXTRA_CONFIG, ExtraConfig
+from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess, get_log_path, read_dns_servers
+from argosy.control_plane.ingress.rejections import RejectionTracker
+from argosy.control_plane.ingress.secret_files import SECRET_FIELD_SELECTOR, SecretFile
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import by_service
+from argosy.objects.endpoint_slice import index_by_service
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 log = logs.get("ingress.controller")
 
 LEASE_NAME: Final = "argosy-ingress"
-GATHER_S: Final = 0.05
+DEBOUNCE_S: Final = 0.05
 RETRY_S: Final = 5.0
-CHECK_S: Final = 5.0
-CROWD: Final = 5
+HEALTH_CHECK_INTERVAL_S: Final = 5.0
+MAX_WORKER_GENERATIONS: Final = 5
 """The number of generations of nginx workers that may coexist before reloads are slowed down."""
 
 
-class Ingress:
+class IngressController:
     """The ingress controller. `run` serves until it is cancelled."""
 
-    def __init__(self, config: Config, host: Host, client: Client, nginx: Nginx) -> None:
+    def __init__(self, config: Config, host: Host, client: Client, nginx: NginxProcess) -> None:
         self._config = config
         self._host = host
         self._client = client
@@ -55,25 +55,27 @@ class Ingress:
         self._classes = self._informers.of(client.ingressclasses)
         self._services = self._informers.of(client.services)
         self._slices = self._informers.of(client.endpointslices)
-        self._secrets = self._informers.of(client.secrets, fields=SECRETS)
-        self._slices.add_index(SERVICE_INDEX, by_service)
+        self._secrets = self._informers.of(client.secrets, fields=SECRET_FIELD_SELECTOR)
+        self._slices.add_index(SERVICE_INDEX, index_by_service)
         self._events = EventRecorder(client, host, "argosy-ingress")
-        text = functools.partial(_text, config, nginx.folder, own_log(), resolvers())
-        self._addition = NOTHING
+        text = functools.partial(_render_config, config, nginx.directory, get_log_path(), read_dns_servers())
+        self._gateway_config = NO_EXTRA_CONFIG
         """The Gateway API part of nginx's configuration."""
-        self._refusals = Refusals(nginx, lambda found: text(found, self._addition), text)
+        self._rejections = RejectionTracker(nginx, lambda found: text(found, self._gateway_config), text)
         self._own_certificate = b""
-        self._found = routes.Routes({}, {}, {})
+        self._routes = routes.RoutingTable({}, {}, {})
         """The routes that are currently served."""
         self._refused: Mapping[str, tuple[str, ...]] = {}
         """The warnings for Ingresses whose configuration nginx rejected, by `namespace/name`."""
         self._wake = asyncio.Event()
         self._status = asyncio.Event()
         self.reloads = 0
-        self._gateways: Gateways | None = None
+        self._gateways: GatewayController | None = None
         if config.gateway_api:
-            alone = functools.partial(text, self._found)
-            self._gateways = Gateways(config, host, client, self._informers, nginx, wake=self._wake.set, alone=alone)
+            alone = functools.partial(text, self._routes)
+            self._gateways = GatewayController(
+                config, host, client, self._informers, nginx, wake=self._wake.set, render_without_ingresses=alone
+            )
         for informer in self._all:
             informer.add_handler(added=self._touch, updated=lambda _old, new: self._touch(new), deleted=self._touch)
 
@@ -82,7 +84,7 @@ class Ingress:
         return self._ingresses, self._classes, self._services, self._slices, self._secrets
 
     async def run(self) -> None:
-        self._nginx.clear()
+        self._nginx.remove_directory()
         self._informers.start()
         lease = LeaseConfig(LEASE_NAME, self._config.identity or f"ingress_{self._host.rng.uuid()}")
         try:
@@ -108,13 +110,13 @@ class Ingress:
         self._wake.set()
         while True:
             try:
-                async with asyncio.timeout(CHECK_S):
+                async with asyncio.timeout(HEALTH_CHECK_INTERVAL_S):
                     await self._wake.wait()
             except TimeoutError:
-                if self._nginx.alive:
+                if self._nginx.is_running:
                     continue
                 log.warning("nginx exited, restarting it")
-            await asyncio.sleep(GATHER_S)
+            await asyncio.sleep(DEBOUNCE_S)
             self._wake.clear()
             try:
                 await self._apply()
@@ -125,28 +127,30 @@ class Ingress:
 
     async def _apply(self) -> None:
         if self._gateways:
-            self._addition = await self._gateways.prepare()
+            self._gateway_config = await self._gateways.prepare_config()
         classes = self._classes.list()
-        ours = [item for item in self._ingresses.list() if self._config.ingresses and is_ours(item, classes)]
-        files = await self._nginx.keep_files(self._wanted_files([*ours, *self._refusals.served_ingresses]))
+        ours = [
+            item for item in self._ingresses.list() if self._config.ingresses and should_serve_ingress(item, classes)
+        ]
+        files = await self._nginx.write_secret_files(self._wanted_files([*ours, *self._rejections.served_ingresses]))
 
-        def build(ingresses: Sequence[JsonObject]) -> routes.Routes:
-            return routes.build(ingresses, self._endpoints, lambda want: files.get(want, ""))
+        def build(ingresses: Sequence[JsonObject]) -> routes.RoutingTable:
+            return routes.build_routing_table(ingresses, self._endpoints, lambda want: files.get(want, ""))
 
-        self._found, changed = await self._refusals.apply(ours, build)
-        self._refused = self._refusals.complaints()
+        self._routes, changed = await self._rejections.apply(ours, build)
+        self._refused = self._rejections.get_warnings()
         self._status.set()
         if self._gateways:
-            self._gateways.served()
+            self._gateways.mark_applied()
         if changed:
             self.reloads += 1
-            log.info("serving", ingresses=len(ours), hosts=len(self._found.servers))
-            await asyncio.sleep(_pause_s(self._config, self._nginx.workers))
+            log.info("serving", ingresses=len(ours), hosts=len(self._routes.servers))
+            await asyncio.sleep(_reload_delay_s(self._config, self._nginx.worker_count))
 
     def _wanted_files(self, ingresses: list[JsonObject]) -> dict[SecretFile, bytes]:
-        wants = {want for ingress in ingresses for want in routes.wanted_files(ingress)}
+        wants = {want for ingress in ingresses for want in routes.required_secret_files(ingress)}
         found = {
-            want: secret_files.content(want, self._secrets.get(f"{want.namespace}/{want.secret}"))
+            want: secret_files.extract_file_content(want, self._secrets.get(f"{want.namespace}/{want.secret}"))
             for want in wants - {routes.DEFAULT_CERTIFICATE}
         }
         if routes.DEFAULT_CERTIFICATE in wants:
@@ -156,35 +160,37 @@ class Ingress:
     def _certificate(self) -> bytes:
         from argosy.control_plane.ingress import fake_certificate
 
-        return fake_certificate.make(self._host)
+        return fake_certificate.generate_fake_certificate(self._host)
 
     def _endpoints(self, namespace: str, name: str, port: JsonObject) -> tuple[str, ...]:
         service = self._services.get(f"{namespace}/{name}")
         if service is None:
             raise BackendError(f"there is no service {namespace}/{name}")
-        return backends.addresses(service, self._slices.by_index(SERVICE_INDEX, f"{namespace}/{name}"), port)
+        return backends.resolve_service_port(
+            service, self._slices.by_index(SERVICE_INDEX, f"{namespace}/{name}"), port
+        )
 
     # ---- the leader
 
     async def _lead(self) -> None:
         async with asyncio.TaskGroup() as group:
             if self._config.ingresses:
-                group.create_task(self._tell_of_ingresses())
+                group.create_task(self._update_ingress_statuses())
             if self._gateways:
-                group.create_task(self._gateways.lead())
+                group.create_task(self._gateways.run_status_writer())
 
-    async def _tell_of_ingresses(self) -> None:
+    async def _update_ingress_statuses(self) -> None:
         last: dict[str, tuple[str, ...]] = {}
         """The problems already reported for each Ingress, by UID, so that each causes only one event."""
         self._status.set()
         while True:
             await self._status.wait()
             self._status.clear()
-            complaints, before = self._found.complaints, last
+            warnings, before = self._routes.warnings, last
             last = {}
             for ingress in self._ingresses.list():
-                await self._publish(ingress, served=meta.key(ingress) in complaints)
-                texts = complaints.get(meta.key(ingress), ()) + self._refused.get(meta.key(ingress), ())
+                await self._publish(ingress, served=meta.key(ingress) in warnings)
+                texts = warnings.get(meta.key(ingress), ()) + self._refused.get(meta.key(ingress), ())
                 last[meta.uid(ingress)] = texts
                 for text in texts:
                     if text not in before.get(meta.uid(ingress), ()):
@@ -194,7 +200,7 @@ class Ingress:
         """Publish our addresses in the status of an Ingress that we serve, or remove them if it is no longer ours."""
         shown = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or []
         wanted: list[JsonObject] | None = None
-        if is_ours(ingress, self._classes.list()):
+        if should_serve_ingress(ingress, self._classes.list()):
             wanted = [{"ip": address} for address in self._config.publish_address]
             if not served or shown == wanted:
                 return
@@ -215,17 +221,17 @@ class Ingress:
                 asyncio.get_running_loop().call_later(RETRY_S, self._status.set)
 
 
-def _text(
+def _render_config(
     config: Config,
-    folder: str,
+    directory: str,
     log_file: str,
     resolvers: Sequence[str],
-    found: routes.Routes,
-    addition: Addition = NOTHING,
+    found: routes.RoutingTable,
+    addition: ExtraConfig = NO_EXTRA_CONFIG,
 ) -> str:
-    return nginx_config.text(
+    return nginx_config.render_config(
         found,
-        folder=folder,
+        folder=directory,
         ip=config.listen,
         http_port=config.http_port,
         https_port=config.https_port,
@@ -238,10 +244,10 @@ def _text(
     )
 
 
-def _pause_s(config: Config, workers: int) -> float:
+def _reload_delay_s(config: Config, workers: int) -> float:
     """Return the delay before the next reload, which grows with the number of old workers still running.
 
     A WebSocket keeps its worker alive for minutes, so a flapping endpoint could otherwise fill the memory with old
     workers.
     """
-    return config.reload_period_s * max(1.0, workers / (config.workers * CROWD))
+    return config.reload_period_s * max(1.0, workers / (config.workers * MAX_WORKER_GENERATIONS))

@@ -7,18 +7,18 @@ from typing import Final
 from argosy.host import Host
 from argosy.wire import pki
 
-NAME: Final = "Kubernetes Ingress Controller Fake Certificate"
+COMMON_NAME: Final = "Kubernetes Ingress Controller Fake Certificate"
 """The same name as in ingress-nginx, which users search for when their own certificate is not served."""
 
 
-def make(host: Host) -> bytes:
+def generate_fake_certificate(host: Host) -> bytes:
     """Generate an untrusted certificate and return it with its key as PEM. It is used until the process ends."""
-    made = pki.Authority.create("Argosy ingress", host).issue(
-        NAME,
+    made = pki.CertificateAuthority.create("Argosy ingress", host).issue(
+        COMMON_NAME,
         organizations=("Acme Co",),
         hosts=("ingress.local",),
         server=True,
         client=False,
-        life_s=pki.AUTHORITY_S,
+        lifetime_s=pki.CA_LIFETIME_S,
     )
     return made.certificate + made.key

@@ -10,26 +10,26 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.kinds.networking.ingress import CLASS_ANNOTATION, DEFAULT_CLASS
+from argosy.kinds.networking.ingress import CLASS_ANNOTATION, DEFAULT_CLASS_ANNOTATION
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-CONTROLLER: Final = "argosy.dev/ingress-nginx"
-ANNOTATED: Final = "nginx"
+CONTROLLER_NAME: Final = "argosy.dev/ingress-nginx"
+LEGACY_CLASS_NAME: Final = "nginx"
 """The value that the legacy annotation must have. It corresponds to ingress-nginx's `--ingress-class`."""
 FIELD_MANAGER: Final = "argosy-ingress"
 
 
-def is_ours(ingress: JsonObject, classes: Iterable[JsonObject]) -> bool:
+def should_serve_ingress(ingress: JsonObject, classes: Iterable[JsonObject]) -> bool:
     """Return whether this controller serves the Ingress, given all the cluster's IngressClasses."""
-    own = [item for item in classes if meta.spec(item).get("controller") == CONTROLLER]
+    own = [item for item in classes if meta.spec(item).get("controller") == CONTROLLER_NAME]
     name = meta.spec(ingress).get("ingressClassName")
     if name is not None:
         return any(meta.name(item) == name for item in own)
     if CLASS_ANNOTATION in meta.annotations(ingress):
-        return meta.annotations(ingress)[CLASS_ANNOTATION] == ANNOTATED
+        return meta.annotations(ingress)[CLASS_ANNOTATION] == LEGACY_CLASS_NAME
     is_free = not (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or has_our_status(ingress)
-    return is_free and any(meta.annotations(item).get(DEFAULT_CLASS) == "true" for item in own)
+    return is_free and any(meta.annotations(item).get(DEFAULT_CLASS_ANNOTATION) == "true" for item in own)
 
 
 def has_our_status(ingress: JsonObject) -> bool:

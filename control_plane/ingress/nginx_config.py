@@ -7,27 +7,33 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import host_port
+from argosy.base.ip_families import join_host_port
 from argosy.control_plane.ingress import nginx_location
 from argosy.control_plane.ingress.annotations import affinity, client_certificates, cors, error_pages, external_auth
 from argosy.control_plane.ingress.annotations.external_auth import ExternalAuth
-from argosy.control_plane.ingress.nginx_location import CLOSED, HEADERS, HIDDEN_HSTS, HSTS, Asking
+from argosy.control_plane.ingress.nginx_location import (
+    ADD_HSTS_DIRECTIVE,
+    BLOCKED_ROUTE_BODY,
+    HIDE_HSTS_DIRECTIVE,
+    PROXY_HEADERS,
+    AuthLocations,
+)
 from argosy.control_plane.ingress.nginx_text import quote
-from argosy.control_plane.ingress.path_expressions import is_expression
+from argosy.control_plane.ingress.path_expressions import looks_like_regex
 from argosy.control_plane.ingress.paths import PathMatch
-from argosy.control_plane.ingress.routes import Location, Routes, Server
+from argosy.control_plane.ingress.routes import Location, RoutingTable, VirtualHost
 
-KEPT_CONNECTIONS: Final = 64
+KEEPALIVE_CONNECTIONS: Final = 64
 """The number of idle connections that each nginx worker keeps to a Service's pods."""
 HTTPS_PORT: Final = 443
-OWN_HTTP, OWN_HTTPS = "own_http", "own_https"
+SELF_HTTP_UPSTREAM, SELF_HTTPS_UPSTREAM = "own_http", "own_https"
 """The upstreams that point at this nginx, for an `auth-url` on a host that it serves itself."""
-END: Final = r"\z"
+END_OF_STRING_ANCHOR: Final = r"\z"
 """Matches the end of the string in a regular expression. `$` would also match before a newline."""
 
 # Request bodies are buffered in Debian's default location on disk, because {folder} is often in memory.
 # multi_accept stays off, because the first worker to wake would take a whole burst of connections and keep them.
-HEAD: Final = """\
+CONFIG_PREAMBLE: Final = """\
 user www-data;
 worker_processes {workers};
 pid {folder}/nginx.pid;
@@ -75,11 +81,11 @@ http {{
   grpc_connect_timeout 5s;
   grpc_next_upstream_tries 3;
 """
-SESSIONS: Final = "ssl_session_cache shared:tls:4m;"
-NO_SESSIONS: Final = "ssl_session_cache off; ssl_session_tickets off;"
+TLS_SESSION_CACHE_ON: Final = "ssl_session_cache shared:tls:4m;"
+TLS_SESSION_CACHE_OFF: Final = "ssl_session_cache off; ssl_session_tickets off;"
 """Used if any host requires client certificates, so that a TLS session of one host cannot be used for another."""
 
-TLS_PORT: Final = """\
+TLS_PORT_MAP: Final = """\
   map $http_host $tls_port {{ default "{default}"; "~:(?!{http_port}$)(?<port_there>[0-9]+)$" ":$port_there"; }}"""
 """Picks the port for HTTPS redirects.
 
@@ -89,7 +95,7 @@ and TLS, so the redirect keeps that port.
 
 
 @dataclass(frozen=True)
-class Machine:
+class HostNetworkInfo:
     """The address, ports and DNS servers of the machine that nginx runs on."""
 
     ip: str
@@ -100,19 +106,21 @@ class Machine:
 
 
 @dataclass(frozen=True)
-class Addition:
-    """Extra configuration for what nginx serves besides Ingresses: text before, inside and after the `http` block."""
+class ExtraConfig:
+    """Extra configuration for what nginx serves besides Ingresses: text before, inside and after the `inside_http`
+    block.
+    """
 
-    first: str = ""
-    http: str = ""
-    last: str = ""
+    before_http: str = ""
+    inside_http: str = ""
+    after_http: str = ""
 
 
-NOTHING: Final = Addition()
+NO_EXTRA_CONFIG: Final = ExtraConfig()
 
 
-def text(
-    routes: Routes,
+def render_config(
+    routes: RoutingTable,
     *,
     folder: str,
     ip: str,
@@ -123,42 +131,47 @@ def text(
     access_log: str = "off",
     resolvers: Sequence[str] = (),
     client_address: str = "",
-    addition: Addition = NOTHING,
+    addition: ExtraConfig = NO_EXTRA_CONFIG,
 ) -> str:
     """Render the whole configuration. Each port's default server responds with 404 to unknown hosts.
 
     `folder` is nginx's working directory, and `ip` may be a comma-separated list. With `local_domain`, each HOST is
     also served as HOST.LOCAL_DOMAIN unless that is a host of its own.
     """
-    clients = any(server.clients for server in routes.servers.values())
+    clients = any(server.client_auth for server in routes.servers.values())
     log = access_log if access_log == "off" else f"{access_log} ingress buffer=32k flush=1s"
-    head = HEAD.format(
-        folder=folder, workers=workers, access_log=log, ssl_sessions=NO_SESSIONS if clients else SESSIONS
+    head = CONFIG_PREAMBLE.format(
+        folder=folder,
+        workers=workers,
+        access_log=log,
+        ssl_sessions=TLS_SESSION_CACHE_OFF if clients else TLS_SESSION_CACHE_ON,
     )
-    lines = [head.rstrip(), *(f"  proxy_set_header {name} {value};" for name, value in HEADERS.items())]
+    lines = [head.rstrip(), *(f"  proxy_set_header {name} {value};" for name, value in PROXY_HEADERS.items())]
     if client_address:
         lines += [f"  {module}_bind {client_address};" for module in ("proxy", "grpc")]
     for name, addresses in sorted(routes.upstreams.items()):
-        lines += _upstream(name, addresses, routes.hashed.get(name, ""))
+        lines += _upstream(name, addresses, routes.hash_keys.get(name, ""))
     ips = ip.split(",")
-    machine = Machine(ips[0], http_port, https_port, tuple(resolvers))
+    machine = HostNetworkInfo(ips[0], http_port, https_port, tuple(resolvers))
     lines += _shared(routes, machine)
-    plain = [host_port(each, http_port) for each in ips]
-    secure = [f"{host_port(each, https_port)} ssl http2" for each in ips]
+    plain = [join_host_port(each, http_port) for each in ips]
+    secure = [f"{join_host_port(each, https_port)} ssl http2" for each in ips]
     tls_port = "" if https_port == HTTPS_PORT else f":{https_port}"
     if local_domain:
-        lines.append(TLS_PORT.format(default=tls_port, http_port=http_port))
+        lines.append(TLS_PORT_MAP.format(default=tls_port, http_port=http_port))
         tls_port = "$tls_port"
     redirect = f"https://$host{tls_port}$request_uri"
-    servers = sorted({"": Server(""), **routes.servers}.items())
+    servers = sorted({"": VirtualHost(""), **routes.servers}.items())
     names = {host: _names(server, local_domain, routes) for host, server in servers}
     for host, server in servers:
         mark = "" if host else " default_server"
         lines += _server(server, names[host], [each + mark for each in plain], routes, machine, redirect)
         if server.certificate:
             lines += _server(server, names[host], [each + mark for each in secure], routes, machine)
-    lines += _refusing([(host, names[host]) for host, server in servers if not server.certificate], secure)
-    return "\n".join(filter(None, [addition.first, *lines, addition.http, "}", addition.last])) + "\n"
+    lines += _tls_reject_server([(host, names[host]) for host, server in servers if not server.certificate], secure)
+    return (
+        "\n".join(filter(None, [addition.before_http, *lines, addition.inside_http, "}", addition.after_http])) + "\n"
+    )
 
 
 def _upstream(name: str, addresses: Sequence[str], hashed: str = "") -> Iterator[str]:
@@ -166,31 +179,33 @@ def _upstream(name: str, addresses: Sequence[str], hashed: str = "") -> Iterator
     if hashed:
         yield f"    hash {quote(hashed)} consistent;"
     yield from (f"    server {address} max_fails=0;" for address in addresses)
-    yield f"    keepalive {KEPT_CONNECTIONS};"
+    yield f"    keepalive {KEEPALIVE_CONNECTIONS};"
     yield "  }"
 
 
-def _shared(routes: Routes, machine: Machine) -> Iterator[str]:
+def _shared(routes: RoutingTable, machine: HostNetworkInfo) -> Iterator[str]:
     """Yield the variables and extra upstreams for affinity, CORS, forwarded prefixes and external auth, each once."""
     locations = [location for server in routes.servers.values() for location in server.locations.values()]
     served = [location for location in locations if location.upstream]
-    for sessions in {each.sessions.key: each.sessions for each in served if each.sessions}.values():
-        yield from affinity.blocks(sessions, KEPT_CONNECTIONS)
+    for sessions in {each.affinity.key: each.affinity for each in served if each.affinity}.values():
+        yield from affinity.render_affinity_blocks(sessions, KEEPALIVE_CONNECTIONS)
     for shared in {each.options.cors.key: each.options.cors for each in served if each.options.cors}.values():
-        yield from cors.maps(shared)
-    yield from dict.fromkeys(nginx_location.prefix_map(each) for each in served if nginx_location.has_prefix(each))
-    asking = [each.options.asks for each in served if each.options.asks]
-    if asking:
+        yield from cors.render_cors_maps(shared)
+    yield from dict.fromkeys(
+        nginx_location.render_prefix_map(each) for each in served if nginx_location.sends_forwarded_prefix(each)
+    )
+    auth_refs = [each.options.external_auth for each in served if each.options.external_auth]
+    if auth_refs:
         ip = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(machine.ip, machine.ip)  # noqa: S104  # compared, not listened on
-        yield from _upstream(OWN_HTTP, [host_port(ip, machine.http_port)])
-        yield from _upstream(OWN_HTTPS, [host_port(ip, machine.https_port)])
+        yield from _upstream(SELF_HTTP_UPSTREAM, [join_host_port(ip, machine.http_port)])
+        yield from _upstream(SELF_HTTPS_UPSTREAM, [join_host_port(ip, machine.https_port)])
         if machine.resolvers:
             yield f"  resolver {' '.join(machine.resolvers)} valid=30s;"
-    if any(asks.signin for asks in asking):
-        yield from external_auth.escaping_maps()
+    if any(auth.signin_url for auth in auth_refs):
+        yield from external_auth.render_uri_escaping_maps()
 
 
-def _names(server: Server, local_domain: str, routes: Routes) -> list[str]:
+def _names(server: VirtualHost, local_domain: str, routes: RoutingTable) -> list[str]:
     """Return the `server_name` values for a host, including its aliases and local domain names."""
     found = []
     for host in (server.host, *server.aliases):
@@ -202,7 +217,12 @@ def _names(server: Server, local_domain: str, routes: Routes) -> list[str]:
 
 
 def _server(
-    server: Server, names: Sequence[str], listen: Sequence[str], routes: Routes, machine: Machine, redirect: str = ""
+    server: VirtualHost,
+    names: Sequence[str],
+    listen: Sequence[str],
+    routes: RoutingTable,
+    machine: HostNetworkInfo,
+    redirect: str = "",
 ) -> Iterator[str]:
     """Yield a server block. It serves plain HTTP if `redirect`, the HTTPS redirect target, is given, else HTTPS."""
     yield "  server {"
@@ -212,22 +232,22 @@ def _server(
     if not redirect:
         yield f"    ssl_certificate {server.certificate};"
         yield f"    ssl_certificate_key {server.certificate};"
-        yield f"    {HSTS}"
-        yield f"    proxy_{HIDDEN_HSTS}"
-        yield f"    grpc_{HIDDEN_HSTS}"
-        if server.clients:
-            yield from (f"    {line};" for line in server.clients.lines)
-            if server.clients.subject:
-                yield f"    {client_certificates.check(server.clients.subject)}"
-    if server.moved_to:
-        yield f"    return 308 $scheme://{server.moved_to}$asked_port$request_uri;"
+        yield f"    {ADD_HSTS_DIRECTIVE}"
+        yield f"    proxy_{HIDE_HSTS_DIRECTIVE}"
+        yield f"    grpc_{HIDE_HSTS_DIRECTIVE}"
+        if server.client_auth:
+            yield from (f"    {line};" for line in server.client_auth.directives)
+            if server.client_auth.subject_pattern:
+                yield f"    {client_certificates.render_subject_check(server.client_auth.subject_pattern)}"
+    if server.redirect_host:
+        yield f"    return 308 $scheme://{server.redirect_host}$asked_port$request_uri;"
     else:
         for number, item in enumerate(_locations(server)):
             yield from _location(item, server, number, routes, machine, redirect)
     yield "  }"
 
 
-def _refusing(hosts: Sequence[tuple[str, Sequence[str]]], listen: Sequence[str]) -> Iterator[str]:
+def _tls_reject_server(hosts: Sequence[tuple[str, Sequence[str]]], listen: Sequence[str]) -> Iterator[str]:
     """Yield a server that rejects TLS for hosts without a certificate, which a wildcard or default would get.
 
     One server covers them all, because each costs nginx a TLS context and a thousand would dominate the reload time.
@@ -250,30 +270,30 @@ def _name(host: str) -> str:
     return host or "_"
 
 
-def _locations(server: Server) -> list[tuple[str, Location | None]]:
+def _locations(server: VirtualHost) -> list[tuple[str, Location | None]]:
     """Return the nginx location patterns with their locations. If two patterns are equal, the first one wins."""
     found: dict[str, Location | None] = {}
-    if server.expressions:
+    if server.uses_regex_paths:
         # nginx uses the first expression that matches, so put the longest first.
-        by_length = sorted(server.locations.values(), key=lambda each: -len(each.place.expression))
+        by_length = sorted(server.locations.values(), key=lambda each: -len(each.path_match.expression))
         for location in by_length:
-            found.setdefault(_expression(location.place), location)
+            found.setdefault(_expression(location.path_match), location)
         found.setdefault("/", None)
         return list(found.items())
     for location in server.locations.values():
-        place = location.place
+        place = location.path_match
         if place.exact and place.path.endswith("/") and place.path != "/":
             # With `=`, nginx would redirect the path without the trailing slash to this one.
-            found.setdefault(f"~ {quote('^' + re.escape(place.path) + END)}", location)
+            found.setdefault(f"~ {quote('^' + re.escape(place.path) + END_OF_STRING_ANCHOR)}", location)
         elif place.exact:
             found.setdefault(f"= {quote(place.path)}", location)
     for location in server.locations.values():
-        place = location.place
+        place = location.path_match
         if place.exact:
             continue
         if place.path == "/":
             found.setdefault("/", location)
-        elif place.loose:
+        elif place.is_string_prefix:
             found.setdefault(quote(place.path), location)
         else:
             # Match whole path segments: the path itself, and everything below it.
@@ -284,57 +304,67 @@ def _locations(server: Server) -> list[tuple[str, Location | None]]:
 
 
 def _expression(place: PathMatch) -> str:
-    if place.path == "/" and not is_expression(place.expression):
+    if place.path == "/" and not looks_like_regex(place.expression):
         return '= "/"' if place.exact else "/"
     return f"~* {quote('^' + place.expression)}"
 
 
 def _location(
-    item: tuple[str, Location | None], server: Server, number: int, routes: Routes, machine: Machine, redirect: str
+    item: tuple[str, Location | None],
+    server: VirtualHost,
+    number: int,
+    routes: RoutingTable,
+    machine: HostNetworkInfo,
+    redirect: str,
 ) -> Iterator[str]:
     pattern, location = item
-    asks = location.options.asks if location and location.upstream else None
-    asking = Asking(f"/_external-auth-{number}", f"@signin_{number}" if asks.signin else "") if asks else None
-    target = _asked(asks, location, server, routes, machine) if asks and location else ("", False)
+    auth = location.options.external_auth if location and location.upstream else None
+    auth_refs = (
+        AuthLocations(f"/_external-auth-{number}", f"@signin_{number}" if auth.signin_url else "") if auth else None
+    )
+    target = _auth_server_url(auth, location, server, routes, machine) if auth and location else ("", False)
     yield f"    location {pattern} {{"
     if location is None:
         yield "      return 404;"
-    elif location.closed:
-        yield f"      return 503 {CLOSED};"
-    elif location.moved:
-        yield f"      return {location.moved[0]} {quote(location.moved[1])};"
-    elif redirect and (location.redirect or server.clients):
+    elif location.is_blocked:
+        yield f"      return 503 {BLOCKED_ROUTE_BODY};"
+    elif location.fixed_redirect:
+        yield f"      return {location.fixed_redirect[0]} {quote(location.fixed_redirect[1])};"
+    elif redirect and (location.redirects_to_https or server.client_auth):
         yield f"      return 308 {redirect};"
-        asking = None
+        auth_refs = None
     else:
-        served = location.upstream and (target[0] or not asks)
+        served = location.upstream and (target[0] or not auth)
         if served:
             yield from (
-                f"      {line}" for line in nginx_location.proxied(location, server, asking, tls=not redirect)
+                f"      {line}"
+                for line in nginx_location.render_proxy_directives(location, server, auth_refs, tls=not redirect)
             )
-        if location.pages and (served or not asks):
-            module = location.options.proxying.module
-            yield from (f"      {line}" for line in error_pages.lines(location.pages, number, module))
+        if location.error_pages and (served or not auth):
+            module = location.options.proxy.nginx_module
+            yield from (
+                f"      {line}" for line in error_pages.render_error_directives(location.error_pages, number, module)
+            )
         if not served:
             yield "      return 503;"
-            asking = None
+            auth_refs = None
     yield "    }"
-    if location and location.pages:
-        yield from error_pages.locations(location.pages, number, location.service, HEADERS)
-    if asks and asking:
-        host = quote(asks.host) if asks.host else "$host"
-        yield from nginx_location.asking_locations(asks, asking, target[0], host, loop=target[1])
+    if location and location.error_pages:
+        yield from error_pages.render_error_locations(location.error_pages, number, location.service, PROXY_HEADERS)
+    if auth and auth_refs:
+        host = quote(auth.host) if auth.host else "$host"
+        yield from nginx_location.render_auth_locations(auth, auth_refs, target[0], host, loop=target[1])
 
 
-def _asked(
-    asks: ExternalAuth, location: Location, server: Server, routes: Routes, machine: Machine
+def _auth_server_url(
+    auth: ExternalAuth, location: Location, server: VirtualHost, routes: RoutingTable, machine: HostNetworkInfo
 ) -> tuple[str, bool]:
     """Return the base URL of the `auth-url` server ("" if it cannot be resolved), and whether it is this nginx."""
-    if location.asked:
-        return f"{asks.scheme}://{location.asked}", False
-    wildcard = f"*.{asks.host.partition('.')[2]}"
-    own = server if not asks.host else routes.servers.get(asks.host) or routes.servers.get(wildcard)
+    if location.auth_upstream:
+        return f"{auth.scheme}://{location.auth_upstream}", False
+    wildcard = f"*.{auth.host.partition('.')[2]}"
+    own = server if not auth.host else routes.servers.get(auth.host) or routes.servers.get(wildcard)
     if own:
-        return (f"https://{OWN_HTTPS}" if own.certificate else f"http://{OWN_HTTP}"), True
-    is_address = re.fullmatch(r"[0-9.]+|\[.*\]", asks.host)
-    return (f"{asks.scheme}://{asks.host}:{asks.port}" if is_address or machine.resolvers else ""), False
+        return (f"https://{SELF_HTTPS_UPSTREAM}" if own.certificate else f"http://{SELF_HTTP_UPSTREAM}"), True
+    is_address = re.fullmatch(r"[0-9.]+|\[.*\]", auth.host)
+    return (f"{auth.scheme}://{auth.host}:{auth.port}" if is_address or machine.resolvers else ""), False

@@ -7,24 +7,26 @@ import re
 import subprocess
 from typing import Final
 
-ASK_S: Final = 30.0
+COMMAND_TIMEOUT_S: Final = 30.0
 
 
 def _build() -> str:
     """Return what `nginx -V` prints; empty if there is no nginx."""
     try:
-        return subprocess.run(["nginx", "-V"], capture_output=True, text=True, timeout=ASK_S, check=False).stderr
+        return subprocess.run(
+            ["nginx", "-V"], capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=False
+        ).stderr
     except (OSError, subprocess.TimeoutExpired):
         return ""
 
 
-def version() -> tuple[int, ...]:
+def detect_nginx_version() -> tuple[int, ...]:
     """Return nginx's version, such as (1, 18, 0); empty if it is unknown."""
     found = re.search(r"version: \w+/(\d+)\.(\d+)\.(\d+)", _build())
     return tuple(map(int, found.groups())) if found else ()
 
 
-def stream() -> str | None:
+def find_stream_module() -> str | None:
     """Return the stream module's file (for TLS, TCP and UDP), "" if it is built in, or None if it is unavailable."""
     built = _build()
     if "--with-stream" in built.split():

@@ -22,17 +22,17 @@ from typing import Final
 
 from argosy import logs
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
-from argosy.control_plane.ingress.secret_files import AUTHORITY, READ_BY_WORKERS, SecretFile
+from argosy.control_plane.ingress.secret_files import CA_FILE, WORKER_READ_FILE_KINDS, SecretFile
 
 log = logs.get("ingress.nginx_process")
 
-STDERR: Final = "/dev/stderr"
-TEST_S: Final = 30.0
-STOP_S: Final = 5.0
-SHOWN_CHARS: Final = 500
-USER: Final = "www-data"
+STDERR_PATH: Final = "/dev/stderr"
+CONFIG_TEST_TIMEOUT_S: Final = 30.0
+STOP_TIMEOUT_S: Final = 5.0
+MAX_ERROR_CHARS: Final = 500
+WORKER_USER: Final = "www-data"
 """The user that nginx's workers run as."""
-FILES: Final = 65536
+MAX_OPEN_FILES: Final = 65536
 """The limit on open files and connections for each worker, if the hard limit allows it."""
 _REASON: Final = re.compile(r"\[emerg\] (?:\d+#\d+: )?(.+?)(?: in \S+:\d+)?$", re.MULTILINE)
 """Extracts nginx's error without the file and line, which users cannot see and which keep changing."""
@@ -42,38 +42,38 @@ class NginxError(Exception):
     """nginx rejected a configuration or cannot be run. The message explains why."""
 
 
-class RefusedError(NginxError):
+class ConfigRejectedError(NginxError):
     """`nginx -t` rejected a configuration. The message is nginx's own."""
 
 
-class Nginx:
-    """Manages one nginx and its directory `folder`, which holds the configuration, certificates and PID file.
+class NginxProcess:
+    """Manages one nginx and its directory `directory`, which holds the configuration, certificates and PID file.
 
     It is also nginx's working directory, because the workers may lack permission to reach it by its absolute path.
     """
 
-    def __init__(self, folder: str) -> None:
-        self.folder = folder
+    def __init__(self, directory: str) -> None:
+        self.directory = directory
         self._process: subprocess.Popen[bytes] | None = None
         self._applied = ""
-        self._version: nginx_versions.Version = ()
-        self._tls = f"{folder}/tls"
-        self._passwords = f"{folder}/passwords"
+        self._version: nginx_versions.NginxVersion = ()
+        self._tls = f"{directory}/tls"
+        self._passwords = f"{directory}/passwords"
 
     @property
     def config_file(self) -> str:
-        return f"{self.folder}/nginx.conf"
+        return f"{self.directory}/nginx.conf"
 
     @property
     def _fresh_file(self) -> str:
         return self.config_file + ".new"
 
     @property
-    def alive(self) -> bool:
+    def is_running(self) -> bool:
         return self._process is not None and self._process.poll() is None
 
     @property
-    def workers(self) -> int:
+    def worker_count(self) -> int:
         """The number of worker processes, including old ones that are still draining connections."""
         if self._process is None:
             return 0
@@ -82,19 +82,19 @@ class Nginx:
 
     def stream_module(self) -> str | None:
         """Return the stream module's file (for TLS, TCP and UDP), "" if it is built in, or None if unavailable."""
-        return nginx_modules.stream()
+        return nginx_modules.find_stream_module()
 
     async def apply(self, text: str) -> bool:
         """Start or reload nginx with this configuration, and return whether anything changed.
 
-        Raises RefusedError if nginx rejects the configuration, and NginxError if nginx cannot be run.
+        Raises ConfigRejectedError if nginx rejects the configuration, and NginxError if nginx cannot be run.
         """
-        if text == self._applied and self.alive:
+        if text == self._applied and self.is_running:
             return False
-        if why := await self.refusal(text):
-            raise RefusedError(why)
+        if why := await self.test_config(text):
+            raise ConfigRejectedError(why)
         os.replace(self._fresh_file, self.config_file)
-        if self.alive:
+        if self.is_running:
             assert self._process is not None
             self._process.send_signal(signal.SIGHUP)
         else:
@@ -104,24 +104,24 @@ class Nginx:
         self._applied = text
         return True
 
-    async def refusal(self, text: str) -> str:
+    async def test_config(self, text: str) -> str:
         """Return nginx's error for this configuration, or "" if valid. Raises NginxError if `nginx -t` cannot run."""
-        return await asyncio.to_thread(self._refusal, text)
+        return await asyncio.to_thread(self._test_config, text)
 
-    def _refusal(self, text: str) -> str:
-        self._version = self._version or nginx_modules.version()
-        if why := nginx_versions.too_old(self._version):
+    def _test_config(self, text: str) -> str:
+        self._version = self._version or nginx_modules.detect_nginx_version()
+        if why := nginx_versions.check_min_version(self._version):
             raise NginxError(why)
-        os.makedirs(self.folder, mode=0o755, exist_ok=True)
+        os.makedirs(self.directory, mode=0o755, exist_ok=True)
         with open(self._fresh_file, "w", encoding="utf-8") as file:
-            file.write(nginx_versions.adapt(text, self._version))
+            file.write(nginx_versions.adapt_config(text, self._version))
         try:
             done = subprocess.run(
                 ["nginx", "-t", "-q", "-p", ".", "-c", os.path.basename(self._fresh_file)],
-                cwd=self.folder,
+                cwd=self.directory,
                 capture_output=True,
                 text=True,
-                timeout=TEST_S,
+                timeout=CONFIG_TEST_TIMEOUT_S,
                 check=False,
             )
         except (OSError, subprocess.TimeoutExpired) as error:
@@ -131,65 +131,65 @@ class Nginx:
         reason = _REASON.search(done.stderr)
         if done.returncode < 0 or reason is None:
             # nginx was killed or reported no configuration error, so no Ingress is to blame.
-            raise NginxError(f"nginx -t ended with {done.returncode}: {done.stderr.strip()[:SHOWN_CHARS]}")
-        return reason[1][:SHOWN_CHARS]
+            raise NginxError(f"nginx -t ended with {done.returncode}: {done.stderr.strip()[:MAX_ERROR_CHARS]}")
+        return reason[1][:MAX_ERROR_CHARS]
 
     def _start(self) -> None:
         """Start nginx. Call this from the main thread: the parent-death signal fires when that thread ends."""
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (min(FILES, most), most))
+        resource.setrlimit(resource.RLIMIT_NOFILE, (min(MAX_OPEN_FILES, most), most))
         command = ["setpriv", "--pdeathsig", "TERM", "nginx", "-p", ".", "-c", os.path.basename(self.config_file)]
         try:
             self._process = subprocess.Popen(
-                [*command, "-g", "daemon off;"], stdin=subprocess.DEVNULL, cwd=self.folder
+                [*command, "-g", "daemon off;"], stdin=subprocess.DEVNULL, cwd=self.directory
             )
         except OSError as error:
             raise NginxError(f"nginx cannot be started: {error}") from None
 
     async def stop(self) -> None:
-        """Shut nginx down gracefully, and terminate it if that takes longer than STOP_S."""
+        """Shut nginx down gracefully, and terminate it if that takes longer than STOP_TIMEOUT_S."""
         process = self._process
         if process is None or process.poll() is not None:
             return
         process.send_signal(signal.SIGQUIT)
         try:
-            await asyncio.to_thread(process.wait, STOP_S)
+            await asyncio.to_thread(process.wait, STOP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             process.terminate()
 
     # ---- files of Secrets
 
-    async def keep_files(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:
+    async def write_secret_files(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:
         """Write the files and return the paths of those whose content is valid."""
-        return await asyncio.to_thread(self._keep, wanted)
+        return await asyncio.to_thread(self._write_files, wanted)
 
-    def _keep(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:
+    def _write_files(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:
         os.makedirs(self._tls, mode=0o700, exist_ok=True)
         result = {}
         for want, content in wanted.items():
             if not content:
                 continue
-            by_workers = want.kind in READ_BY_WORKERS
+            by_workers = want.kind in WORKER_READ_FILE_KINDS
             # Name the file after its content, so that new content also changes the configuration.
             name = f"{hashlib.sha256(content).hexdigest()}.{want.kind}"
-            path = f"{self._worker_folder() if by_workers else self._tls}/{name}"
+            path = f"{self._worker_dir() if by_workers else self._tls}/{name}"
             if _read(path) != content:
                 fresh = path + ".new"
                 with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
                     file.write(content)
                 if by_workers:
-                    shutil.chown(fresh, USER)
+                    shutil.chown(fresh, WORKER_USER)
                 elif not _usable(want.kind, fresh):
                     os.unlink(fresh)
                     continue
                 os.replace(fresh, path)
-            result[want] = os.path.relpath(path, self.folder) if by_workers else path
+            result[want] = os.path.relpath(path, self.directory) if by_workers else path
         return result
 
-    def _worker_folder(self) -> str:
+    def _worker_dir(self) -> str:
         if not os.path.isdir(self._passwords):
             os.makedirs(self._passwords, mode=0o700)
-            shutil.chown(self._passwords, USER)
+            shutil.chown(self._passwords, WORKER_USER)
         return self._passwords
 
     def _sweep(self, *served: str) -> None:
@@ -200,20 +200,20 @@ class Nginx:
                     if not any(name in text for text in served):
                         os.unlink(f"{folder}/{name}")
 
-    def clear(self) -> None:
-        shutil.rmtree(self.folder, ignore_errors=True)
+    def remove_directory(self) -> None:
+        shutil.rmtree(self.directory, ignore_errors=True)
 
 
-def own_log() -> str:
+def get_log_path() -> str:
     """Return the path at which nginx can write to this process's log, or `off` if it cannot be opened."""
     try:
-        os.close(os.open(STDERR, os.O_WRONLY | os.O_APPEND))
+        os.close(os.open(STDERR_PATH, os.O_WRONLY | os.O_APPEND))
     except OSError:
         return "off"
-    return STDERR
+    return STDERR_PATH
 
 
-def resolvers(file: str = "/etc/resolv.conf") -> list[str]:
+def read_dns_servers(file: str = "/etc/resolv.conf") -> list[str]:
     """Return the machine's DNS servers in nginx syntax, skipping addresses with a zone ID, which it cannot use."""
     found = []
     for words in map(str.split, (_read(file) or b"").decode(errors="replace").splitlines()):
@@ -234,7 +234,7 @@ def _usable(kind: str, path: str) -> bool:
     """Return whether the file holds valid CA certificates or, for other kinds, a certificate with its key."""
     try:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        if kind == AUTHORITY:
+        if kind == CA_FILE:
             context.load_verify_locations(path)
         else:
             context.load_cert_chain(path, password=lambda: "")

@@ -6,14 +6,14 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-REQUEST: Final = {
+REQUEST_VARIABLES: Final = {
     name: "$" + name
     for name in ("host", "http_host", "scheme", "request_uri", "escaped_request_uri", "request_method", "remote_addr")
 }
 """The request variables that auth-url and auth-signin may use, under ingress-nginx's names."""
-DOLLAR: Final = "dollar"
-"""The name of a variable that holds "$", which nginx cannot escape. Users of `literal` must define it."""
-MAX_WORD_BYTES: Final = 3900
+DOLLAR_VARIABLE: Final = "dollar"
+"""The name of a variable that holds "$", which nginx cannot escape. Users of `escape_dollars` must define it."""
+MAX_TOKEN_BYTES: Final = 3900
 """The limit for user text. nginx reads tokens of up to 4096 bytes, and the rest is left for surrounding text."""
 _VARIABLE: Final = re.compile(r"\$(?:\{(\w+)\}|(\w+))|(\$)", re.ASCII)
 
@@ -22,7 +22,7 @@ class TemplateError(Exception):
     """A text uses a variable that is not allowed. The message names it."""
 
 
-def fill(text: str, variables: Mapping[str, str]) -> str:
+def substitute_variables(text: str, variables: Mapping[str, str]) -> str:
     """Replace each `$name` or `${name}` with its value in `variables`. Raises TemplateError for an unknown name."""
 
     def replace(found: re.Match[str]) -> str:
@@ -34,9 +34,9 @@ def fill(text: str, variables: Mapping[str, str]) -> str:
     return _VARIABLE.sub(replace, text)
 
 
-def literal(text: str) -> str:
+def escape_dollars(text: str) -> str:
     """Escape every "$" so that nginx expands no variables in the text."""
-    return text.replace("$", f"${{{DOLLAR}}}")
+    return text.replace("$", f"${{{DOLLAR_VARIABLE}}}")
 
 
 def quote(value: str) -> str:

@@ -10,16 +10,16 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-Version = tuple[int, ...]
+NginxVersion = tuple[int, ...]
 
-OLDEST: Final = (1, 18, 0)
+MIN_NGINX_VERSION: Final = (1, 18, 0)
 
 
 @dataclass(frozen=True)
-class Substitute:
+class DirectiveSubstitute:
     """A replacement for a directive that older nginx versions lack."""
 
-    since: Version
+    added_in: NginxVersion
     pattern: str
     """Matches the directive only where we write it, never inside a user's quoted value."""
     replacement: str
@@ -27,15 +27,15 @@ class Substitute:
     """The difference in behaviour that users notice."""
 
 
-SUBSTITUTES: Final = (
-    Substitute(
+DIRECTIVE_SUBSTITUTES: Final = (
+    DirectiveSubstitute(
         (1, 19, 4),
         r"^( +)ssl_reject_handshake on;$",
         # A certificate with a variable is loaded during the handshake. This one never loads, so the handshake fails.
         r"\1ssl_certificate data:$nginx_version; ssl_certificate_key data:$nginx_version;",
         'TLS for a host without a certificate fails with "internal error" instead of "unrecognized name"',
     ),
-    Substitute(
+    DirectiveSubstitute(
         (1, 21, 4),
         r"^( +server \{(?: listen \S+;)+) proxy_half_close on;",
         r"\1",
@@ -44,21 +44,21 @@ SUBSTITUTES: Final = (
 )
 
 
-def lacking(version: Version) -> list[Substitute]:
+def required_substitutes(version: NginxVersion) -> list[DirectiveSubstitute]:
     """Return the substitutes that this version needs. An unknown version, which is empty, is taken to be new."""
-    return [item for item in SUBSTITUTES if version and version < item.since]
+    return [item for item in DIRECTIVE_SUBSTITUTES if version and version < item.added_in]
 
 
-def adapt(text: str, version: Version) -> str:
+def adapt_config(text: str, version: NginxVersion) -> str:
     """Return the configuration without the directives that this version lacks."""
-    for item in lacking(version):
+    for item in required_substitutes(version):
         text = re.sub(item.pattern, item.replacement, text, flags=re.MULTILINE)
     return text
 
 
-def too_old(version: Version) -> str:
+def check_min_version(version: NginxVersion) -> str:
     """Return why this version cannot be used, or an empty string if it can."""
-    if not version or version >= OLDEST:
+    if not version or version >= MIN_NGINX_VERSION:
         return ""
-    found, oldest = (".".join(map(str, item)) for item in (version, OLDEST))
+    found, oldest = (".".join(map(str, item)) for item in (version, MIN_NGINX_VERSION))
     return f"nginx {found} is too old for Ingresses and Gateways, which need {oldest} or newer"

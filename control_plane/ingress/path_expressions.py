@@ -10,7 +10,7 @@ import re
 import warnings
 from typing import Final
 
-MAX_CHARS: Final = 900
+MAX_REGEX_CHARS: Final = 900
 MAX_REPEATS: Final = 1000
 _SPECIAL: Final = re.compile(r"[()\[\]*+?|^$\\{}]")
 _GROUP: Final = re.compile(r"\([^()\[\]\\]*\)")
@@ -20,15 +20,15 @@ _FOREIGN: Final = re.compile(r"\(\?(?![:=!])|\\[^\W\d_dDwWsSbB]|\\0|\[\[:|[*+?}]
 """Matches syntax that PCRE and Python read differently, or that would define an nginx variable."""
 
 
-def is_expression(path: str) -> bool:
+def looks_like_regex(path: str) -> bool:
     """Return whether the path has special characters, and so must be meant as a regular expression."""
     return _SPECIAL.search(path) is not None
 
 
 @functools.lru_cache(4096)
-def is_valid(text: str) -> bool:
+def is_safe_regex(text: str) -> bool:
     """Return whether the text is a regular expression that is safe to pass to nginx."""
-    if len(text) > MAX_CHARS or not text.isascii() or not text.isprintable() or _FOREIGN.search(text):
+    if len(text) > MAX_REGEX_CHARS or not text.isascii() or not text.isprintable() or _FOREIGN.search(text):
         return False
     if any(int(number) > MAX_REPEATS for number in re.findall(r"[{,]([0-9]+)(?=[,}])", text)):
         return False
@@ -42,12 +42,12 @@ def is_valid(text: str) -> bool:
 
 
 @functools.lru_cache(4096)
-def groups(text: str) -> int:
+def count_capture_groups(text: str) -> int:
     """Return the number of capture groups in a valid expression."""
     return re.compile(text).groups
 
 
-def literal_start(expression: str) -> str:
+def literal_prefix(expression: str) -> str:
     """Return a prefix that every matching path starts with. It may not be the longest such prefix."""
     rest, before = expression, ""
     while rest != before:

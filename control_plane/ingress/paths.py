@@ -13,11 +13,11 @@ from typing import Final
 from urllib.parse import unquote
 
 from argosy.control_plane.ingress import path_expressions
-from argosy.control_plane.ingress.annotations.options import Options
-from argosy.control_plane.ingress.annotations.reader import REWRITE
+from argosy.control_plane.ingress.annotations.options import IngressOptions
+from argosy.control_plane.ingress.annotations.reader import REWRITE_ANNOTATION
 from argosy.objects.types import JsonObject
 
-REST: Final = "(/|$)(.*)"
+CAPTURE_REST_SUFFIX: Final = "(/|$)(.*)"
 """A common path suffix that captures the rest as `$2`. Such a path is treated as a prefix, not an expression."""
 MAX_PATH_BYTES: Final = 900
 """An nginx token is limited to 4096 bytes, and escaping can turn one byte into four."""
@@ -35,7 +35,7 @@ class PathMatch:
     path: str
     """The decoded path. A prefix has no trailing slash, except for `/` itself."""
     exact: bool = False
-    loose: bool = False
+    is_string_prefix: bool = False
     """Whether it is a plain string prefix, so that `/a` also matches `/ab`."""
     expression: str = ""
     """The regular expression that replaces the other fields if the host's paths are expressions."""
@@ -44,68 +44,72 @@ class PathMatch:
         """Return a key that is equal for paths that match the same requests."""
         if by_expression:
             return self.expression, self.exact and self.path == "/"
-        return self.path, self.exact, self.loose
+        return self.path, self.exact, self.is_string_prefix
 
 
-ROOT: Final = PathMatch("/", expression="/")
+ROOT_MATCH: Final = PathMatch("/", expression="/")
 
 
-def place(item: JsonObject, options: Options) -> PathMatch:
+def parse_path_match(item: JsonObject, options: IngressOptions) -> PathMatch:
     """Return the match for an Ingress path. Raises PathError if the path cannot be served."""
     text, kind = _text(item), item.get("pathType")
     exact = kind == "Exact"
-    plain = text.removesuffix(REST) if not exact else text
+    plain = text.removesuffix(CAPTURE_REST_SUFFIX) if not exact else text
     path = _decode(plain)
-    meant = needs_expressions(item, options) and path_expressions.is_expression(text)
-    if path is None or (meant and not path_expressions.is_valid(text)):
+    meant = needs_regex_paths(item, options) and path_expressions.looks_like_regex(text)
+    if path is None or (meant and not path_expressions.is_safe_regex(text)):
         raise PathError(f"path {text!r} cannot be served")
     loose = kind == "ImplementationSpecific" and plain == text and path != "/"
     if not exact and not loose:
         path = path.rstrip("/") or "/"
-    as_it_is = path_expressions.is_valid(text) and "%" not in text
+    as_it_is = path_expressions.is_safe_regex(text) and "%" not in text
     return PathMatch(path, exact, loose, text if as_it_is else re.escape(_decode(text) or path))
 
 
-def refusing_place(item: JsonObject) -> PathMatch:
+def blocked_path_match(item: JsonObject) -> PathMatch:
     """Return a match for everything a refused path could mean, so that another Ingress's `/` does not serve it."""
     text, exact = _text(item), item.get("pathType") == "Exact"
-    plain = text if exact else text.removesuffix(REST)
-    path = None if path_expressions.is_expression(plain) else _decode(plain)
-    start = path_expressions.literal_start(text)
-    expression = text if path_expressions.is_valid(text) and "%" not in text else re.escape(start)
+    plain = text if exact else text.removesuffix(CAPTURE_REST_SUFFIX)
+    path = None if path_expressions.looks_like_regex(plain) else _decode(plain)
+    start = path_expressions.literal_prefix(text)
+    expression = text if path_expressions.is_safe_regex(text) and "%" not in text else re.escape(start)
     if path is None:
-        return PathMatch(start.rstrip("/") or "/", loose=not start.endswith("/"), expression=expression)
+        return PathMatch(start.rstrip("/") or "/", is_string_prefix=not start.endswith("/"), expression=expression)
     return PathMatch(path if exact else path.rstrip("/") or "/", exact, expression=expression)
 
 
-def needs_expressions(item: JsonObject, options: Options) -> bool:
+def needs_regex_paths(item: JsonObject, options: IngressOptions) -> bool:
     """Return whether this path turns all paths of its host into regular expressions."""
     text = _text(item)
-    return options.expressions or bool(options.rewrite and path_expressions.is_expression(text.removesuffix(REST)))
+    return options.use_regex or bool(
+        options.rewrite_target and path_expressions.looks_like_regex(text.removesuffix(CAPTURE_REST_SUFFIX))
+    )
 
 
-def rewrite(item: JsonObject, options: Options, place: PathMatch, *, by_expression: bool) -> tuple[str, str]:
+def build_rewrite(
+    item: JsonObject, options: IngressOptions, path_match: PathMatch, *, by_expression: bool
+) -> tuple[str, str]:
     """Return the rewrite's (pattern, replacement), or empty strings if there is none.
 
     Raises PathError if the rewrite target is invalid or uses a capture group that the path lacks.
     """
-    target = options.rewrite
+    target = options.rewrite_target
     if target is None:
         raise PathError("")
     if not target:
         return "", ""
     text = _text(item)
-    ends_with_rest = text.endswith(REST) and item.get("pathType") != "Exact"
+    ends_with_rest = text.endswith(CAPTURE_REST_SUFFIX) and item.get("pathType") != "Exact"
     if by_expression:
-        pattern, count = f"(?i)^{place.expression}", path_expressions.groups(place.expression)
+        pattern, count = f"(?i)^{path_match.expression}", path_expressions.count_capture_groups(path_match.expression)
     elif ends_with_rest:
-        pattern, count = f"^{re.escape(place.path.rstrip('/'))}{REST}", 2
+        pattern, count = f"^{re.escape(path_match.path.rstrip('/'))}{CAPTURE_REST_SUFFIX}", 2
     else:
         pattern, count = "^", 0
     if missing := [number for number in _GROUPS.findall(target) if int(number) > count]:
         raise PathError(
-            f"path {text!r} has no capture group for ${missing[0]} in annotation {REWRITE}: "
-            f"{text.rstrip('/')}{REST} would provide $1 and $2"
+            f"path {text!r} has no capture group for ${missing[0]} in annotation {REWRITE_ANNOTATION}: "
+            f"{text.rstrip('/')}{CAPTURE_REST_SUFFIX} would provide $1 and $2"
         )
     return pattern, target
 

@@ -2,7 +2,7 @@
 
 Hosts, path types and precedence follow the Ingress API's documentation. A path that cannot be served responds with
 503 and causes a warning on its Ingress, but never affects other Ingresses. If two Ingresses claim the same path on a
-host, the older wins. A route whose access control cannot be honoured (annotations/protection.py) is closed to all
+host, the older wins. A route whose access control cannot be honoured (annotations/access_control.py) is closed to all
 clients.
 """
 
@@ -15,23 +15,23 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy.control_plane.ingress import paths
-from argosy.control_plane.ingress.annotations import affinity, protection
-from argosy.control_plane.ingress.annotations.affinity import Sessions
-from argosy.control_plane.ingress.annotations.client_certificates import ClientCertificates
-from argosy.control_plane.ingress.annotations.error_pages import ErrorPages, Pages
+from argosy.control_plane.ingress.annotations import access_control, affinity
+from argosy.control_plane.ingress.annotations.affinity import SessionAffinity
+from argosy.control_plane.ingress.annotations.client_certificates import ClientCertAuth
+from argosy.control_plane.ingress.annotations.error_pages import ErrorPages, ResolvedErrorPages
 from argosy.control_plane.ingress.annotations.external_auth import ExternalAuth
-from argosy.control_plane.ingress.annotations.options import DEFAULT, Options, read_options
-from argosy.control_plane.ingress.annotations.reader import Files
+from argosy.control_plane.ingress.annotations.options import DEFAULT_OPTIONS, IngressOptions, read_options
+from argosy.control_plane.ingress.annotations.reader import SecretFileLookup
 from argosy.control_plane.ingress.backends import BackendError
-from argosy.control_plane.ingress.paths import ROOT, PathError, PathMatch
-from argosy.control_plane.ingress.secret_files import CERTIFICATE, SecretFile
+from argosy.control_plane.ingress.paths import ROOT_MATCH, PathError, PathMatch
+from argosy.control_plane.ingress.secret_files import CERTIFICATE_FILE, SecretFile
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-SOMEBODY_ASKS: Final = "another Ingress requests access control that cannot be enforced"
-ACME: Final = "/.well-known/acme-challenge"
+BLOCKED_BY_OTHER_MESSAGE: Final = "another Ingress requests access control that cannot be enforced"
+ACME_CHALLENGE_PATH: Final = "/.well-known/acme-challenge"
 """The path of ACME challenges. CAs fetch them over plain HTTP, whether or not a certificate exists yet."""
-DEFAULT_CERTIFICATE: Final = SecretFile(CERTIFICATE, "", "")
+DEFAULT_CERTIFICATE: Final = SecretFile(CERTIFICATE_FILE, "", "")
 """The fallback certificate for TLS hosts that have none of their own."""
 _SERVICE_HOST: Final = re.compile(r"([a-z0-9-]+)\.([a-z0-9-]+)\.svc(?:\.cluster\.local)?")
 
@@ -40,32 +40,32 @@ _SERVICE_HOST: Final = re.compile(r"([a-z0-9-]+)\.([a-z0-9-]+)\.svc(?:\.cluster\
 class Location:
     """How the requests for one path are handled."""
 
-    place: PathMatch
+    path_match: PathMatch
     upstream: str = ""
     """The nginx upstream. If empty, the location responds with 503 unless it redirects."""
     rewrite: tuple[str, str] = ("", "")
     """The rewrite's regular expression and replacement."""
-    options: Options = DEFAULT
-    redirect: bool = False
+    options: IngressOptions = DEFAULT_OPTIONS
+    redirects_to_https: bool = False
     """Whether plain HTTP is redirected to HTTPS."""
-    closed: bool = False
+    is_blocked: bool = False
     """Whether the location responds with 503 and an explanation, because an annotation was refused."""
-    moved: tuple[int, str] | None = None
+    fixed_redirect: tuple[int, str] | None = None
     """The status code and URL of a redirect that applies to every request."""
-    sessions: Sessions | None = None
-    asked: str = ""
+    affinity: SessionAffinity | None = None
+    auth_upstream: str = ""
     """The upstream of the external auth Service."""
     service: tuple[str, str, str] = ("", "", "")
     """The backend Service's namespace, name and port, for headers and the access log."""
-    pages: Pages | None = None
+    error_pages: ResolvedErrorPages | None = None
     """The custom error pages. Without an `upstream`, they replace this location's own 503."""
 
 
-CLOSED: Final = Location(ROOT, closed=True)
+BLOCKED_LOCATION: Final = Location(ROOT_MATCH, is_blocked=True)
 
 
 @dataclass
-class Server:
+class VirtualHost:
     """The configuration of one host. The empty host is the default for all hosts without a server of their own."""
 
     host: str
@@ -73,54 +73,56 @@ class Server:
     """The locations by `PathMatch.key`."""
     certificate: str = ""
     """The path of the PEM file with the certificate and key."""
-    expressions: bool = False
+    uses_regex_paths: bool = False
     """Whether all the host's paths are regular expressions."""
-    clients: ClientCertificates | None = None
+    client_auth: ClientCertAuth | None = None
     aliases: list[str] = field(default_factory=list)
-    moved_to: str = ""
+    redirect_host: str = ""
     """The host to which all requests are redirected, if any."""
 
 
 @dataclass(frozen=True)
-class Routes:
-    servers: Mapping[str, Server]
+class RoutingTable:
+    servers: Mapping[str, VirtualHost]
     upstreams: Mapping[str, tuple[str, ...]]
     """The `IP:PORT` of each ready endpoint, by upstream name."""
-    complaints: Mapping[str, tuple[str, ...]]
+    warnings: Mapping[str, tuple[str, ...]]
     """Warnings about what cannot be served, by the `namespace/name` of the Ingress."""
-    hashed: Mapping[str, str] = field(default_factory=dict)
+    hash_keys: Mapping[str, str] = field(default_factory=dict)
     """The hash key of each upstream that uses consistent hashing. The others use round-robin."""
 
 
-Endpoints = Callable[[str, str, JsonObject], tuple[str, ...]]
+EndpointLookup = Callable[[str, str, JsonObject], tuple[str, ...]]
 """A function from (namespace, Service, backend port) to ready `IP:PORT`s. It may raise BackendError."""
 
 
-def build(ingresses: Iterable[JsonObject], endpoints: Endpoints, files: Files) -> Routes:
+def build_routing_table(
+    ingresses: Iterable[JsonObject], endpoints: EndpointLookup, files: SecretFileLookup
+) -> RoutingTable:
     """Build the routes for this controller's Ingresses, which may be in any order.
 
     Each pass covers all Ingresses, because it depends on the host-wide results of the previous one: first TLS, then
     regular expressions and client certificates, then paths, and finally default backends and aliases.
     """
-    claims = sorted((_Claim(ingress, files) for ingress in ingresses), key=_rank)
-    writer = _Writer(endpoints, files, {host for claim in claims for host in claim.closed_hosts()})
-    for claim in claims:
-        writer.secure(claim)
-    for claim in claims:
-        writer.prepare(claim)
-    for claim in claims:
-        writer.add_rules(claim)
+    parsed_ingresses = sorted((_ParsedIngress(ingress, files) for ingress in ingresses), key=_rank)
+    writer = _TableBuilder(endpoints, files, {host for parsed in parsed_ingresses for host in parsed.closed_hosts()})
+    for parsed in parsed_ingresses:
+        writer.assign_certificates(parsed)
+    for parsed in parsed_ingresses:
+        writer.prepare(parsed)
+    for parsed in parsed_ingresses:
+        writer.add_rules(parsed)
     # Default backends come after all rules, because they get only what no Ingress's rule matches.
-    for claim in claims:
-        writer.add_default(claim)
-    for claim in claims:
-        writer.add_names(claim)
-    complaints = {meta.key(claim.ingress): tuple(dict.fromkeys(claim.found)) for claim in claims}
-    return Routes(writer.servers, writer.upstreams, complaints, writer.hashed)
+    for parsed in parsed_ingresses:
+        writer.add_default(parsed)
+    for parsed in parsed_ingresses:
+        writer.add_names(parsed)
+    warnings = {meta.key(claim.ingress): tuple(dict.fromkeys(claim.warnings)) for claim in parsed_ingresses}
+    return RoutingTable(writer.servers, writer.upstreams, warnings, writer.hashed)
 
 
-def wanted_files(ingress: JsonObject) -> set[SecretFile]:
-    """Return the Secret files that `build` will request for this Ingress."""
+def required_secret_files(ingress: JsonObject) -> set[SecretFile]:
+    """Return the Secret files that `build_routing_table` will request for this Ingress."""
     found: set[SecretFile] = set()
 
     def note(want: SecretFile) -> str:
@@ -129,29 +131,31 @@ def wanted_files(ingress: JsonObject) -> set[SecretFile]:
 
     namespace, tls = meta.namespace(ingress), meta.spec(ingress).get("tls") or ()
     options, _, _ = read_options(meta.annotations(ingress), namespace, note)
-    found |= {SecretFile(CERTIFICATE, namespace, str(item["secretName"])) for item in tls if item.get("secretName")}
-    return found | ({DEFAULT_CERTIFICATE} if tls or options.clients else set())
+    found |= {
+        SecretFile(CERTIFICATE_FILE, namespace, str(item["secretName"])) for item in tls if item.get("secretName")
+    }
+    return found | ({DEFAULT_CERTIFICATE} if tls or options.client_auth else set())
 
 
-def _rank(claim: _Claim) -> tuple[bool, str, str]:
+def _rank(parsed: _ParsedIngress) -> tuple[bool, str, str]:
     """Return a sort key that puts older Ingresses first and canaries last, so a canary never displaces another."""
-    made = str(meta.metadata(claim.ingress).get("creationTimestamp") or "")
-    return claim.options.canary, made, meta.key(claim.ingress)
+    made = str(meta.metadata(parsed.ingress).get("creationTimestamp") or "")
+    return parsed.options.canary, made, meta.key(parsed.ingress)
 
 
-class _Claim:
+class _ParsedIngress:
     """One Ingress with its parsed options and the warnings collected for it."""
 
-    def __init__(self, ingress: JsonObject, files: Files) -> None:
+    def __init__(self, ingress: JsonObject, files: SecretFileLookup) -> None:
         self.ingress = ingress
-        self.options, self.found, self.refused = read_options(
+        self.options, self.warnings, self.rejections = read_options(
             meta.annotations(ingress), meta.namespace(ingress), files
         )
-        """`refused` maps each annotation that cannot be honoured to the reason."""
-        if self.refused:
-            where = " on all of its hosts" if protection.covers_hosts(self.refused) else ""
-            reasons = ", ".join(f"{name} ({why})" for name, why in sorted(self.refused.items()))
-            self.found.append(f"returns 503{where} because these annotations cannot be applied: {reasons}")
+        """`rejections` maps each annotation that cannot be honoured to the reason."""
+        if self.rejections:
+            where = " on all of its hosts" if access_control.applies_to_whole_host(self.rejections) else ""
+            reasons = ", ".join(f"{name} ({why})" for name, why in sorted(self.rejections.items()))
+            self.warnings.append(f"returns 503{where} because these annotations cannot be applied: {reasons}")
         spec = meta.spec(ingress)
         self.rules: Sequence[JsonObject] = spec.get("rules") or ()
         self.tls: Sequence[JsonObject] = spec.get("tls") or ()
@@ -171,214 +175,237 @@ class _Claim:
 
     def closed_hosts(self) -> set[str]:
         """Return the hosts to close entirely, because this Ingress requests host-wide protection that was refused."""
-        return set(self.rule_hosts()) if protection.covers_hosts(self.refused) else set()
+        return set(self.rule_hosts()) if access_control.applies_to_whole_host(self.rejections) else set()
 
 
-class _Writer:
-    def __init__(self, endpoints: Endpoints, files: Files, closed: AbstractSet[str]) -> None:
+class _TableBuilder:
+    def __init__(self, endpoints: EndpointLookup, files: SecretFileLookup, closed: AbstractSet[str]) -> None:
         """`closed` holds the hosts that no Ingress may serve."""
         self._endpoints = endpoints
         self._files = files
         self._closed = closed
         self._aliases: set[str] = set()
-        self.servers: dict[str, Server] = {}
+        self.servers: dict[str, VirtualHost] = {}
         self.upstreams: dict[str, tuple[str, ...]] = {}
         self.hashed: dict[str, str] = {}
 
     # ---- whole hosts
 
-    def secure(self, claim: _Claim) -> None:
+    def assign_certificates(self, parsed: _ParsedIngress) -> None:
         """Assign the Ingress's TLS certificates. It cannot set the certificate of a host that it does not serve."""
         offered: list[tuple[Sequence[str], str]] = []
-        for item in claim.tls:
+        for item in parsed.tls:
             secret = str(item.get("secretName") or "")
-            path = self._files(SecretFile(CERTIFICATE, meta.namespace(claim.ingress), secret)) if secret else ""
+            path = self._files(SecretFile(CERTIFICATE_FILE, meta.namespace(parsed.ingress), secret)) if secret else ""
             if secret and not path:
-                claim.found.append(
+                parsed.warnings.append(
                     f"TLS secret {secret!r} is missing or cannot be used, so a self-signed certificate is served"
                 )
             offered.append((item.get("hosts") or (), path))
-        for host in claim.hosts():
+        for host in parsed.hosts():
             fitting = [(_fit(names, host), path) for names, path in offered if _fit(names, host)]
             if not fitting:
                 continue
             path = max(fitting, key=lambda item: item[0])[1]
-            claim.secured.add(host)
+            parsed.secured.add(host)
             server = self._server(host)
             server.certificate = server.certificate or path
             if path and server.certificate != path:
-                claim.found.append(f"host {host!r} uses the certificate of another Ingress")
+                parsed.warnings.append(f"host {host!r} uses the certificate of another Ingress")
 
-    def prepare(self, claim: _Claim) -> None:
+    def prepare(self, parsed: _ParsedIngress) -> None:
         """Apply the host-wide settings that paths depend on: fallback and client certificates, and expressions."""
-        for host in claim.secured:
+        for host in parsed.secured:
             self._secure_anyhow(host)
-        for rule, host in zip(claim.rules, claim.rule_hosts(), strict=True):
+        for rule, host in zip(parsed.rules, parsed.rule_hosts(), strict=True):
             server = self._server(host)
             items = (rule.get("http") or {}).get("paths") or ()
-            server.expressions |= any(paths.needs_expressions(item, claim.options) for item in items)
-            if claim.options.clients and host not in self._closed:
-                server.clients = server.clients or claim.options.clients
+            server.uses_regex_paths |= any(paths.needs_regex_paths(item, parsed.options) for item in items)
+            if parsed.options.client_auth and host not in self._closed:
+                server.client_auth = server.client_auth or parsed.options.client_auth
                 self._secure_anyhow(host)
 
     def _secure_anyhow(self, host: str) -> None:
         server = self._server(host)
         server.certificate = server.certificate or self._files(DEFAULT_CERTIFICATE)
 
-    def add_names(self, claim: _Claim) -> None:
+    def add_names(self, parsed: _ParsedIngress) -> None:
         """Add the aliases and www redirects of the Ingress's hosts, unless those names are already taken."""
-        for host in claim.rule_hosts():
+        for host in parsed.rule_hosts():
             if not host or host in self._closed:
                 continue
             server = self._server(host)
-            for alias in claim.options.aliases:
+            for alias in parsed.options.aliases:
                 if alias in self.servers or alias in self._aliases:
-                    claim.found.append(f"alias {alias!r} is already in use as a host or alias")
+                    parsed.warnings.append(f"alias {alias!r} is already in use as a host or alias")
                 else:
                     self._aliases.add(alias)
                     server.aliases.append(alias)
             other = host.removeprefix("www.") if host.startswith("www.") else f"www.{host}"
-            if claim.options.www and not host.startswith("*.") and other not in self.servers:
-                self.servers[other] = Server(other, certificate=server.certificate, moved_to=host)
+            if parsed.options.www_redirect and not host.startswith("*.") and other not in self.servers:
+                self.servers[other] = VirtualHost(other, certificate=server.certificate, redirect_host=host)
 
-    def _server(self, host: str) -> Server:
-        return self.servers.setdefault(host, Server(host))
+    def _server(self, host: str) -> VirtualHost:
+        return self.servers.setdefault(host, VirtualHost(host))
 
     # ---- paths
 
-    def add_rules(self, claim: _Claim) -> None:
-        for rule, host in zip(claim.rules, claim.rule_hosts(), strict=True):
+    def add_rules(self, parsed: _ParsedIngress) -> None:
+        for rule, host in zip(parsed.rules, parsed.rule_hosts(), strict=True):
             server = self._server(host)
             if host in self._closed:
-                self._close(claim, host)
+                self._close(parsed, host)
                 continue
-            refused = bool(claim.refused) or self._has_other_clients(claim, server)
+            refused = bool(parsed.rejections) or self._has_other_clients(parsed, server)
             for item in (rule.get("http") or {}).get("paths") or ():
-                location = None if refused else self._location(claim, server, item)
+                location = None if refused else self._location(parsed, server, item)
                 if refused:
-                    location = Location(paths.refusing_place(item), closed=True)
+                    location = Location(paths.blocked_path_match(item), is_blocked=True)
                 if location is None or (there := self._put(host, location)) == location:
                     continue
                 shown = f"path {item.get('path') or '/'!r} of host {host!r}"
-                if there.closed:
-                    claim.found.append(f"{shown} returns 503 because {SOMEBODY_ASKS}")
+                if there.is_blocked:
+                    parsed.warnings.append(f"{shown} returns 503 because {BLOCKED_BY_OTHER_MESSAGE}")
                 else:
-                    claim.found.append(f"{shown} is served by another Ingress or rule")
-            self._add_root(claim, server)
+                    parsed.warnings.append(f"{shown} is served by another Ingress or rule")
+            self._add_root(parsed, server)
 
-    def add_default(self, claim: _Claim) -> None:
-        if claim.default is None:
+    def add_default(self, parsed: _ParsedIngress) -> None:
+        if parsed.default is None:
             return
-        location = CLOSED if claim.refused else self._leading(claim, ROOT, claim.default, ("", ""), redirect=False)
-        for host in claim.hosts():
+        location = (
+            BLOCKED_LOCATION
+            if parsed.rejections
+            else self._backend_location(parsed, ROOT_MATCH, parsed.default, ("", ""), redirect=False)
+        )
+        for host in parsed.hosts():
             if host in self._closed:
-                self._close(claim, host)
+                self._close(parsed, host)
                 continue
-            mine = location if location.closed else replace(location, redirect=_redirects(claim, host, ROOT))
-            if self._put(host, mine) != mine and not host and not claim.rules:
-                claim.found.append("the default backend is not used: another Ingress serves unmatched requests")
+            mine = (
+                location
+                if location.is_blocked
+                else replace(location, redirects_to_https=_redirects(parsed, host, ROOT_MATCH))
+            )
+            if self._put(host, mine) != mine and not host and not parsed.rules:
+                parsed.warnings.append("the default backend is not used: another Ingress serves unmatched requests")
 
-    def _add_root(self, claim: _Claim, server: Server) -> None:
+    def _add_root(self, parsed: _ParsedIngress, server: VirtualHost) -> None:
         """Add the `app-root` redirect, unless `/` belongs to an Ingress with different options."""
-        there = (each for each in server.locations.values() if each.place.path == "/")
-        if claim.options.app_root and not claim.refused and all(each.options == claim.options for each in there):
+        there = (each for each in server.locations.values() if each.path_match.path == "/")
+        if (
+            parsed.options.app_root
+            and not parsed.rejections
+            and all(each.options == parsed.options for each in there)
+        ):
             place = PathMatch("/", exact=True, expression="/")
-            server.locations[place.key(by_expression=server.expressions)] = Location(
-                place, moved=(302, f"$scheme://$asked_host{claim.options.app_root}")
+            server.locations[place.key(by_expression=server.uses_regex_paths)] = Location(
+                place, fixed_redirect=(302, f"$scheme://$asked_host{parsed.options.app_root}")
             )
 
-    def _has_other_clients(self, claim: _Claim, server: Server) -> bool:
+    def _has_other_clients(self, parsed: _ParsedIngress, server: VirtualHost) -> bool:
         """Return whether the Ingress's client certificate settings conflict with the host's. If so, add a warning."""
-        if not claim.options.clients or claim.options.clients == server.clients:
+        if not parsed.options.client_auth or parsed.options.client_auth == server.client_auth:
             return False
-        claim.found.append(f"host {server.host!r} uses the client certificate settings of another Ingress")
+        parsed.warnings.append(f"host {server.host!r} uses the client certificate settings of another Ingress")
         return True
 
-    def _close(self, claim: _Claim, host: str) -> None:
-        self._put(host, CLOSED)
-        if host not in claim.closed_hosts():
-            claim.found.append(f"host {host!r} returns 503 because {SOMEBODY_ASKS}")
+    def _close(self, parsed: _ParsedIngress, host: str) -> None:
+        self._put(host, BLOCKED_LOCATION)
+        if host not in parsed.closed_hosts():
+            parsed.warnings.append(f"host {host!r} returns 503 because {BLOCKED_BY_OTHER_MESSAGE}")
 
     def _put(self, host: str, location: Location) -> Location:
         """Add the location unless its path is taken, and return the location that has the path."""
         server = self._server(host)
-        return server.locations.setdefault(location.place.key(by_expression=server.expressions), location)
+        return server.locations.setdefault(location.path_match.key(by_expression=server.uses_regex_paths), location)
 
-    def _location(self, claim: _Claim, server: Server, item: JsonObject) -> Location | None:
+    def _location(self, parsed: _ParsedIngress, server: VirtualHost, item: JsonObject) -> Location | None:
         """Return the location for one Ingress path, or None if the path is invalid and unprotected."""
         try:
-            place = paths.place(item, claim.options)
+            place = paths.parse_path_match(item, parsed.options)
         except PathError as error:
-            claim.found.append(str(error))
+            parsed.warnings.append(str(error))
             # A protected path must not fall through to another Ingress's `/`.
-            protects = protection.protecting_annotations(meta.annotations(claim.ingress))
-            return Location(paths.refusing_place(item), closed=True) if protects else None
-        redirect = _redirects(claim, server.host, place)
+            protects = access_control.access_control_names(meta.annotations(parsed.ingress))
+            return Location(paths.blocked_path_match(item), is_blocked=True) if protects else None
+        redirect = _redirects(parsed, server.host, place)
         try:
-            rewrite = paths.rewrite(item, claim.options, place, by_expression=server.expressions)
+            rewrite = paths.build_rewrite(item, parsed.options, place, by_expression=server.uses_regex_paths)
         except PathError as error:
-            claim.found += [str(error)] if str(error) else []
-            return Location(place, options=claim.options, redirect=redirect)
-        return self._leading(claim, place, item.get("backend") or {}, rewrite, redirect=redirect)
+            parsed.warnings += [str(error)] if str(error) else []
+            return Location(place, options=parsed.options, redirects_to_https=redirect)
+        return self._backend_location(parsed, place, item.get("backend") or {}, rewrite, redirect=redirect)
 
-    def _leading(
-        self, claim: _Claim, place: PathMatch, backend: JsonObject, rewrite: tuple[str, str], *, redirect: bool
+    def _backend_location(
+        self,
+        parsed: _ParsedIngress,
+        place: PathMatch,
+        backend: JsonObject,
+        rewrite: tuple[str, str],
+        *,
+        redirect: bool,
     ) -> Location:
         """Return the location that forwards permitted requests to the backend, or redirects them."""
-        options = claim.options
-        nowhere = Location(place, options=options, redirect=redirect, moved=options.moved)
-        if options.moved:
+        options = parsed.options
+        nowhere = Location(place, options=options, redirects_to_https=redirect, fixed_redirect=options.fixed_redirect)
+        if options.fixed_redirect:
             return nowhere
         service = backend.get("service")
         if service is None:
-            claim.found.append("resource backends are not supported")
+            parsed.warnings.append("resource backends are not supported")
             return nowhere
-        namespace, name, port = meta.namespace(claim.ingress), str(service.get("name")), service.get("port") or {}
+        namespace, name, port = meta.namespace(parsed.ingress), str(service.get("name")), service.get("port") or {}
         shown = (namespace, name, str(port.get("name") or port.get("number")))
-        upstream = self._upstream(claim, namespace, name, port, options.proxying.pool)
-        asked, pages = self._asked(claim, options.asks), self._pages(claim, options.errors)
-        if not upstream or asked is None:
+        upstream = self._upstream(parsed, namespace, name, port, options.proxy.connection_pool_key)
+        auth_upstream, pages = (
+            self._auth_upstream(parsed, options.external_auth),
+            self._pages(parsed, options.error_pages),
+        )
+        if not upstream or auth_upstream is None:
             # The 503 is returned before authentication, so a protected route must not show its error page.
-            is_open = pages and not options.access and not options.asks
+            is_open = pages and not options.access_directives and not options.external_auth
             return (
-                replace(nowhere, service=shown, pages=replace(pages, codes=(503,))) if is_open and pages else nowhere
+                replace(nowhere, service=shown, error_pages=replace(pages, codes=(503,)))
+                if is_open and pages
+                else nowhere
             )
-        if options.proxying.hashed:
-            self.hashed[upstream] = options.proxying.hashed
+        if options.proxy.hash_key:
+            self.hashed[upstream] = options.proxy.hash_key
         sessions = None
         if options.affinity:
-            path = options.affinity.path or affinity.default_path(place.path)
-            sessions = Sessions(options.affinity, path, self.upstreams[upstream], upstream)
+            path = options.affinity.path or affinity.default_cookie_path(place.path)
+            sessions = SessionAffinity(options.affinity, path, self.upstreams[upstream], upstream)
         return Location(
             place,
             upstream,
             rewrite,
             options,
-            redirect=redirect,
-            sessions=sessions,
-            asked=asked,
+            redirects_to_https=redirect,
+            affinity=sessions,
+            auth_upstream=auth_upstream,
             service=shown,
-            pages=pages,
+            error_pages=pages,
         )
 
-    def _pages(self, claim: _Claim, errors: ErrorPages | None) -> Pages | None:
+    def _pages(self, parsed: _ParsedIngress, errors: ErrorPages | None) -> ResolvedErrorPages | None:
         if errors is None:
             return None
-        upstream = self._upstream(claim, meta.namespace(claim.ingress), errors.service, {}, "errors")
-        return Pages(upstream, errors.codes, meta.name(claim.ingress)) if upstream else None
+        upstream = self._upstream(parsed, meta.namespace(parsed.ingress), errors.service, {}, "errors")
+        return ResolvedErrorPages(upstream, errors.codes, meta.name(parsed.ingress)) if upstream else None
 
-    def _asked(self, claim: _Claim, asks: ExternalAuth | None) -> str | None:
+    def _auth_upstream(self, parsed: _ParsedIngress, auth: ExternalAuth | None) -> str | None:
         """Return the external auth Service's upstream, "" if no Service is used, or None if it has no endpoints."""
-        found = _SERVICE_HOST.fullmatch(asks.host) if asks else None
-        if asks is None or found is None:
+        found = _SERVICE_HOST.fullmatch(auth.host) if auth else None
+        if auth is None or found is None:
             return ""
-        return self._upstream(claim, found[2], found[1], {"number": asks.port}, f"asked-{asks.scheme}") or None
+        return self._upstream(parsed, found[2], found[1], {"number": auth.port}, f"asked-{auth.scheme}") or None
 
-    def _upstream(self, claim: _Claim, namespace: str, name: str, port: JsonObject, pool: str) -> str:
+    def _upstream(self, parsed: _ParsedIngress, namespace: str, name: str, port: JsonObject, pool: str) -> str:
         try:
             addresses = self._endpoints(namespace, name, port)
         except BackendError as error:
-            claim.found.append(str(error))
+            parsed.warnings.append(str(error))
             return ""
         if not addresses:
             return ""
@@ -388,11 +415,11 @@ class _Writer:
         return upstream
 
 
-def _redirects(claim: _Claim, host: str, place: PathMatch) -> bool:
+def _redirects(parsed: _ParsedIngress, host: str, place: PathMatch) -> bool:
     """Return whether plain HTTP is redirected to HTTPS."""
-    if place.path.startswith(ACME):
+    if place.path.startswith(ACME_CHALLENGE_PATH):
         return False
-    return (host in claim.secured and claim.options.ssl_redirect) or claim.options.force_redirect
+    return (host in parsed.secured and parsed.options.ssl_redirect) or parsed.options.force_ssl_redirect
 
 
 def _fit(names: Sequence[str], host: str) -> int:

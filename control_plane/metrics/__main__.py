@@ -17,15 +17,15 @@ from argosy.control_plane.metrics import node_tls
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.server import MetricsServer
 from argosy.daemon import flags, process_memory
-from argosy.daemon.entry import client_of, until_signalled
+from argosy.daemon.entry import build_client, run_until_signal
 from argosy.host import Host, real_host
-from argosy.wire.http_pool import PooledHttp
+from argosy.wire.http_pool import PooledHttpClient
 
 
 def main() -> int:
     options = flags.parse(Config, "argosy-metrics", "Argosy's metrics server.")
     logs.setup(options.log_level, options.log_file)
-    process_memory.search_seldom()
+    process_memory.reduce_gc_frequency()
     try:
         options.validate()
     except ValueError as error:
@@ -36,17 +36,19 @@ def main() -> int:
 
 
 async def _run(options: Config, host: Host) -> None:
-    async with client_of(options, "metrics-server") as client:
-        await until_signalled(_serve(options, host, client))
+    async with build_client(options, "metrics-server") as client:
+        await run_until_signal(_serve(options, host, client))
 
 
 async def _serve(options: Config, host: Host, client: Client) -> None:
-    to_nodes = node_tls.context(options.ca, options.certificate, options.key) if options.ca else None
+    to_nodes = (
+        node_tls.build_kubelet_tls_context(options.ca, options.certificate, options.key) if options.ca else None
+    )
     # Keep a connection to every node, within the file descriptor limit: a handshake costs more than a scrape.
-    http = PooledHttp(idle_max=resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
+    http = PooledHttpClient(idle_max=resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
     runtime = MetricsServer(options, host, client, http, to_nodes)
     trust, access = Trust(client, host.clock), Access(client, host.clock)
-    server = AggregatedServer(runtime.api.groups(), runtime.api.answer, trust, access, host.clock)
+    server = AggregatedServer(runtime.api.group_versions(), runtime.api.handle_request, trust, access, host.clock)
     working = asyncio.ensure_future(runtime.run())
     try:
         await server.listen([options.listen], options.server_certificate, options.server_key)

@@ -9,34 +9,39 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, overload
 
 from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersion
-from argosy.control_plane.metrics.adapter.custom_metrics import CUSTOM, EXTERNAL, Adapter, CustomTarget
-from argosy.control_plane.metrics.objects import node_metrics, pod_metrics
-from argosy.control_plane.metrics.scrape_window import Window
+from argosy.control_plane.metrics.adapter.custom_metrics import (
+    CUSTOM_METRICS_GROUP,
+    EXTERNAL_METRICS_GROUP,
+    CustomMetricTarget,
+    PrometheusAdapter,
+)
+from argosy.control_plane.metrics.objects import build_node_metrics, build_pod_metrics
+from argosy.control_plane.metrics.scrape_window import UsageWindow
 from argosy.kinds.kind import NAME_COLUMN, Column
 from argosy.objects import errors, meta, quantity, selectors
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
-RESOURCE: Final = "metrics.k8s.io"
-Objects = Callable[[str], Iterable[JsonObject]]
+RESOURCE_METRICS_GROUP: Final = "metrics.k8s.io"
+ObjectLister = Callable[[str], Iterable[JsonObject]]
 """Lists the objects of a namespace, or of all namespaces if it is empty."""
 
 
 class MetricResources(Sequence[ApiResource]):
     """A live view of an API group's resources, since the available metrics change at run time."""
 
-    def __init__(self, now: Callable[[], Sequence[ApiResource]]) -> None:
-        self._now = now
+    def __init__(self, get_resources: Callable[[], Sequence[ApiResource]]) -> None:
+        self._get_resources = get_resources
 
     def __len__(self) -> int:
-        return len(self._now())
+        return len(self._get_resources())
 
     @overload
     def __getitem__(self, index: int) -> ApiResource: ...
     @overload
     def __getitem__(self, index: slice) -> Sequence[ApiResource]: ...
     def __getitem__(self, index: int | slice) -> ApiResource | Sequence[ApiResource]:
-        return self._now()[index]
+        return self._get_resources()[index]
 
 
 class MetricsApi:
@@ -44,12 +49,12 @@ class MetricsApi:
 
     def __init__(
         self,
-        window: Window,
-        pods: Objects,
-        nodes: Objects,
+        window: UsageWindow,
+        pods: ObjectLister,
+        nodes: ObjectLister,
         get_pod: Callable[[str], JsonObject | None],
         get_node: Callable[[str], JsonObject | None],
-        adapter: Adapter,
+        adapter: PrometheusAdapter,
     ) -> None:
         self._window = window
         self._pods = pods
@@ -58,12 +63,12 @@ class MetricsApi:
         self._get_node = get_node
         self._adapter = adapter
 
-    def groups(self) -> list[GroupVersion]:
+    def group_versions(self) -> list[GroupVersion]:
         """Return the served group versions for discovery, with each group's preferred version first."""
         adapter = self._adapter
         return [
             GroupVersion(
-                RESOURCE,
+                RESOURCE_METRICS_GROUP,
                 "v1beta1",
                 (
                     ApiResource("nodes", "NodeMetrics", namespaced=False, columns=(NAME_COLUMN, *_USAGE)),
@@ -71,69 +76,75 @@ class MetricsApi:
                 ),
             ),
             *(
-                GroupVersion(CUSTOM, version, MetricResources(adapter.resources), any_resource=True)
+                GroupVersion(
+                    CUSTOM_METRICS_GROUP, version, MetricResources(adapter.custom_resources), any_resource=True
+                )
                 for version in ("v1beta2", "v1beta1")
             ),
-            GroupVersion(EXTERNAL, "v1beta1", MetricResources(adapter.external_resources), any_resource=True),
+            GroupVersion(
+                EXTERNAL_METRICS_GROUP, "v1beta1", MetricResources(adapter.external_resources), any_resource=True
+            ),
         ]
 
-    async def answer(self, call: Call) -> JsonObject:
+    async def handle_request(self, call: Call) -> JsonObject:
         """Handle a get or list request. Raises ApiError for other verbs, bad selectors and missing metrics."""
         if call.verb not in ("get", "list"):
             message = "the server does not allow this method on the requested resource"
             raise errors.status_error(405, "MethodNotAllowed", message)
         labels = _selector(call, "labelSelector")
-        if call.group == RESOURCE:
-            return self._measure(call, labels)
-        if call.group == EXTERNAL:
+        if call.group == RESOURCE_METRICS_GROUP:
+            return self._resource_metrics(call, labels)
+        if call.group == EXTERNAL_METRICS_GROUP:
             if not call.namespace or call.name:
-                raise _missing()
-            return await self._adapter.external(call.namespace, call.resource, labels)
+                raise _not_found_error()
+            return await self._adapter.get_external_metric(call.namespace, call.resource, labels)
         if call.namespace and call.resource == "metrics":
             # namespaces/NS/metrics/METRIC: a metric of the namespace itself.
-            target, metric = CustomTarget("", "namespaces", call.namespace), call.name
+            target, metric = CustomMetricTarget("", "namespaces", call.namespace), call.name
         else:
-            target, metric = CustomTarget(call.namespace, call.resource, call.name), call.subresource
+            target, metric = CustomMetricTarget(call.namespace, call.resource, call.name), call.subresource
         if not metric:
-            raise _missing()
-        return await self._adapter.custom(
+            raise _not_found_error()
+        return await self._adapter.get_custom_metric(
             call.version, target, metric, labels, _selector(call, "metricLabelSelector")
         )
 
-    def _measure(self, call: Call, labels: Selector) -> JsonObject:
+    def _resource_metrics(self, call: Call, labels: Selector) -> JsonObject:
         if call.resource == "nodes":
             return self._node(call.name) if call.name else self._node_list(labels)
         if call.resource == "pods":
             if call.name:
                 return self._pod(call.namespace, call.name)
             return self._pod_list(call.namespace, labels)
-        raise _missing()
+        raise _not_found_error()
 
     def _node(self, name: str) -> JsonObject:
-        node, usage = self._get_node(name), self._window.nodes.get(name)
+        node, usage = self._get_node(name), self._window.node_usage.get(name)
         if node is None or usage is None:
-            raise errors.not_found(RESOURCE, "nodes", name)
-        return node_metrics(node, usage)
+            raise errors.not_found(RESOURCE_METRICS_GROUP, "nodes", name)
+        return build_node_metrics(node, usage)
 
     def _node_list(self, labels: Selector) -> JsonObject:
         items = [
-            node_metrics(node, usage)
+            build_node_metrics(node, usage)
             for node in self._nodes("")
-            if labels.matches(meta.labels(node)) and (usage := self._window.nodes.get(meta.name(node))) is not None
+            if labels.matches(meta.labels(node))
+            and (usage := self._window.node_usage.get(meta.name(node))) is not None
         ]
         return _list("NodeMetricsList", items)
 
     def _pod(self, namespace: str, name: str) -> JsonObject:
-        pod, usage = self._get_pod(f"{namespace}/{name}"), self._window.pod(namespace, name)
+        pod, usage = self._get_pod(f"{namespace}/{name}"), self._window.pod_usage(namespace, name)
         if pod is None or not usage:
-            raise errors.not_found(RESOURCE, "pods", f"{namespace}/{name}")
-        return pod_metrics(pod, usage)
+            raise errors.not_found(RESOURCE_METRICS_GROUP, "pods", f"{namespace}/{name}")
+        return build_pod_metrics(pod, usage)
 
     def _pod_list(self, namespace: str, labels: Selector) -> JsonObject:
         items = [
-            pod_metrics(pod, usage)
+            build_pod_metrics(pod, usage)
             for pod in self._pods(namespace)
-            if labels.matches(meta.labels(pod)) and (usage := self._window.pod(meta.namespace(pod), meta.name(pod)))
+            if labels.matches(meta.labels(pod))
+            and (usage := self._window.pod_usage(meta.namespace(pod), meta.name(pod)))
         ]
         return _list("PodMetricsList", items)
 
@@ -145,7 +156,7 @@ def _selector(call: Call, name: str) -> Selector:
         raise errors.bad_request(f"unable to parse {name}: {error}") from None
 
 
-def _missing() -> errors.ApiError:
+def _not_found_error() -> errors.ApiError:
     return errors.status_error(404, "NotFound", "the server could not find the requested resource")
 
 
@@ -170,4 +181,4 @@ _USAGE: Final = (
 
 
 def _list(kind: str, items: list[JsonObject]) -> JsonObject:
-    return {"kind": kind, "apiVersion": f"{RESOURCE}/v1beta1", "metadata": {}, "items": items}
+    return {"kind": kind, "apiVersion": f"{RESOURCE_METRICS_GROUP}/v1beta1", "metadata": {}, "items": items}

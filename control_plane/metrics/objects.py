@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.metrics.scrape_window import Usage
+from argosy.control_plane.metrics.scrape_window import ResourceUsage
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -10,18 +10,18 @@ from argosy.objects.types import JsonObject
 API_VERSION = "metrics.k8s.io/v1beta1"
 
 
-def node_metrics(node: JsonObject, usage: Usage) -> JsonObject:
+def build_node_metrics(node: JsonObject, usage: ResourceUsage) -> JsonObject:
     metadata = {"name": meta.name(node), **_common(node, usage)}
     return {
         "kind": "NodeMetrics",
         "apiVersion": API_VERSION,
         "metadata": metadata,
         **_times(usage),
-        "usage": quantities(usage),
+        "usage": format_usage(usage),
     }
 
 
-def pod_metrics(pod: JsonObject, containers: dict[str, Usage]) -> JsonObject:
+def build_pod_metrics(pod: JsonObject, containers: dict[str, ResourceUsage]) -> JsonObject:
     """Build a PodMetrics, timed by its oldest container measurement. `containers` must not be empty."""
     oldest = min(containers.values(), key=lambda usage: usage.at_s)
     metadata = {"name": meta.name(pod), "namespace": meta.namespace(pod), **_common(pod, oldest)}
@@ -30,19 +30,19 @@ def pod_metrics(pod: JsonObject, containers: dict[str, Usage]) -> JsonObject:
         "apiVersion": API_VERSION,
         "metadata": metadata,
         **_times(oldest),
-        "containers": [{"name": name, "usage": quantities(usage)} for name, usage in sorted(containers.items())],
+        "containers": [{"name": name, "usage": format_usage(usage)} for name, usage in sorted(containers.items())],
     }
 
 
-def quantities(usage: Usage) -> JsonObject:
+def format_usage(usage: ResourceUsage) -> JsonObject:
     """Format usage with CPU in nanocores and memory in KiB, as metrics-server does."""
     return {"cpu": f"{round(usage.cpu_cores * 1e9)}n", "memory": f"{usage.memory_bytes >> 10}Ki"}
 
 
-def _common(obj: JsonObject, usage: Usage) -> JsonObject:
+def _common(obj: JsonObject, usage: ResourceUsage) -> JsonObject:
     labels = meta.labels(obj)
     return {"creationTimestamp": rfc3339(usage.at_s), **({"labels": labels} if labels else {})}
 
 
-def _times(usage: Usage) -> JsonObject:
+def _times(usage: ResourceUsage) -> JsonObject:
     return {"timestamp": rfc3339(usage.at_s), "window": f"{usage.window_s:.3f}s"}

@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Iterable, Iterator
 
 from argosy import logs
-from argosy.control_plane.metrics.scrape_window import Sample, Window, scrape
+from argosy.control_plane.metrics.scrape_window import Sample, UsageWindow, build_scrape
 from argosy.host import Clock
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -15,23 +15,23 @@ from argosy.wire.http import HttpClient, HttpError, Request
 
 log = logs.get("metrics.scraper")
 
-AT_ONCE = 32
-MAX_TEXT_BYTES = 8 << 20
-UNREAD = ("#", "pod_", "container_swap_", "container_start_")
+MAX_CONCURRENT_SCRAPES = 32
+MAX_RESPONSE_BYTES = 8 << 20
+SKIPPED_LINE_PREFIXES = ("#", "pod_", "container_swap_", "container_start_")
 """The prefixes of unused lines. They are most of a response, and parsing them would be most of a scrape's cost."""
 
 
-def samples(text: str) -> Iterator[Sample]:
+def parse_samples(text: str) -> Iterator[Sample]:
     """Parse the Prometheus text format, skipping unused lines. Raises ValueError if the text is malformed."""
     from prometheus_client.parser import text_string_to_metric_families
 
-    wanted = "\n".join(line for line in text.split("\n") if not line.startswith(UNREAD))
+    wanted = "\n".join(line for line in text.split("\n") if not line.startswith(SKIPPED_LINE_PREFIXES))
     for family in text_string_to_metric_families(wanted):
         for item in family.samples:
             yield Sample(item.name, item.labels, item.value, float(item.timestamp or 0.0))
 
 
-def address(node: JsonObject) -> str:
+def kubelet_address(node: JsonObject) -> str:
     """Return the `IP:PORT` of a node's kubelet, or "" if the node has not reported it."""
     status = meta.status(node)
     port = ((status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}).get("Port")
@@ -43,7 +43,7 @@ def address(node: JsonObject) -> str:
 
 class Scraper:
     def __init__(
-        self, http: HttpClient, tls: ssl.SSLContext | None, clock: Clock, window: Window, timeout_s: float
+        self, http: HttpClient, tls: ssl.SSLContext | None, clock: Clock, window: UsageWindow, timeout_s: float
     ) -> None:
         self._http = http
         self._tls = tls
@@ -53,32 +53,32 @@ class Scraper:
         self._failing: set[str] = set()
         self._known: set[str] = set()
 
-    async def round(self, nodes: Iterable[JsonObject]) -> None:
+    async def scrape_nodes(self, nodes: Iterable[JsonObject]) -> None:
         """Scrape each node once. Failures are logged, not raised."""
-        limit = asyncio.Semaphore(AT_ONCE)
-        places = {meta.name(node): address(node) for node in nodes}
+        limit = asyncio.Semaphore(MAX_CONCURRENT_SCRAPES)
+        places = {meta.name(node): kubelet_address(node) for node in nodes}
         for gone in sorted(self._known - places.keys()):
-            self._window.remove(gone)
+            self._window.remove_node(gone)
         self._known = set(places)
 
-        async def one(name: str, place: str) -> None:
+        async def one(name: str, endpoint: str) -> None:
             async with limit:
-                await self._scrape(name, place)
+                await self._scrape(name, endpoint)
 
-        await asyncio.gather(*(one(name, place) for name, place in places.items() if place))
+        await asyncio.gather(*(one(name, endpoint) for name, endpoint in places.items() if endpoint))
 
-    async def _scrape(self, node: str, place: str) -> None:
-        request = Request("GET", f"https://{place}/metrics/resource")
+    async def _scrape(self, node: str, endpoint: str) -> None:
+        request = Request("GET", f"https://{endpoint}/metrics/resource")
         try:
-            answer = await self._http.send(
-                request, timeout_s=self._timeout_s, tls=self._tls, max_body_bytes=MAX_TEXT_BYTES
+            response = await self._http.send(
+                request, timeout_s=self._timeout_s, tls=self._tls, max_body_bytes=MAX_RESPONSE_BYTES
             )
-            if answer.status != 200:
-                raise HttpError(f"{request.url}: status {answer.status}")
-            self._window.add(node, scrape(samples(answer.body.decode())))
+            if response.status != 200:
+                raise HttpError(f"{request.url}: status {response.status}")
+            self._window.add_scrape(node, build_scrape(parse_samples(response.body.decode())))
         except (HttpError, ValueError) as error:
             if node in self._failing:
-                self._window.remove(node)
+                self._window.remove_node(node)
             else:
                 log.warning("cannot scrape node metrics", node=node, error=error)
             self._failing.add(node)

@@ -9,28 +9,28 @@ from urllib.parse import SplitResult, urlsplit
 
 from argosy import logs, yaml_io
 from argosy.client import Client
-from argosy.control_plane.metrics.adapter.custom_metrics import Adapter
-from argosy.control_plane.metrics.adapter.prometheus_access import access
-from argosy.control_plane.metrics.adapter.rules import RuleError, Rules, parse
+from argosy.control_plane.metrics.adapter.custom_metrics import PrometheusAdapter
+from argosy.control_plane.metrics.adapter.prometheus_access import load_credentials
+from argosy.control_plane.metrics.adapter.rules import AdapterRules, RuleError, parse_rules
 from argosy.control_plane.metrics.api import MetricsApi
 from argosy.control_plane.metrics.config import Config
-from argosy.control_plane.metrics.scrape_window import Window
+from argosy.control_plane.metrics.scrape_window import UsageWindow
 from argosy.control_plane.metrics.scraper import Scraper
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import InformerFactory
-from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
+from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.tasks import background
 from argosy.wire.http import HttpClient
-from argosy.wire.prometheus import HttpCredentials, Prometheus, PrometheusError
+from argosy.wire.prometheus import HttpCredentials, PrometheusClient, PrometheusError
 
 log = logs.get("metrics.server")
 
 RULES_KEY: Final = "config.yaml"
 URL_KEY: Final = "prometheus-url"
-LOOKBACK_S: Final = 300.0
+SERIES_LOOKBACK_S: Final = 300.0
 """The period over which Prometheus series are listed. A series with no sample in it is not served as a metric."""
 
 
@@ -49,7 +49,7 @@ class MetricsServer:
         self._informers = InformerFactory(client, host, lean=True)
         self._nodes = self._informers.of(client.nodes)
         self._pods = self._informers.metadata_informer("", "v1", "pods")
-        self._services = ServiceLookup.of(self._informers)
+        self._services = ServiceLookup.from_informers(self._informers)
         self._settings = self._informers.of(
             client.configmaps, fields=f"metadata.name={config.adapter_config.partition('/')[2]}"
         )
@@ -57,16 +57,16 @@ class MetricsServer:
             added=self._configured, updated=lambda _old, new: self._configured(new), deleted=self._unconfigured
         )
         self._url = config.prometheus_url
-        self._access = access(
+        self._credentials = load_credentials(
             config.prometheus_ca_file,
             config.prometheus_client_tls_cert_file,
             config.prometheus_client_tls_key_file,
             config.prometheus_token_file,
             config.prometheus_header,
         )
-        window = Window()
+        window = UsageWindow()
         self._scraper = Scraper(http, tls, host.clock, window, config.kubelet_request_timeout)
-        self.adapter = Adapter(client, host.clock, self._prometheus, Rules(), LOOKBACK_S)
+        self.adapter = PrometheusAdapter(client, host.clock, self._prometheus, AdapterRules(), SERIES_LOOKBACK_S)
         self._changed = asyncio.Event()
         self._events = EventRecorder(client, host, "metrics-server")
         self.api = MetricsApi(
@@ -95,7 +95,7 @@ class MetricsServer:
         period_s = self._config.metric_resolution
         while True:
             begun_s = self._host.clock.monotonic()
-            await self._scraper.round(self._nodes.list())
+            await self._scraper.scrape_nodes(self._nodes.list())
             self.ready = True
             await asyncio.sleep(max(0.0, begun_s + period_s - self._host.clock.monotonic()))
 
@@ -108,20 +108,20 @@ class MetricsServer:
             self._changed.clear()
             if self.adapter.rules.custom or self.adapter.rules.external:
                 try:
-                    await self.adapter.refresh()
+                    await self.adapter.refresh_catalog()
                     failing = False
                 except PrometheusError as error:
                     if not failing:
                         log.warning("cannot list Prometheus series", error=error)
                     failing = True
-                    self._tell(error)
+                    self._report_prometheus_error(error)
             try:
                 async with asyncio.timeout(self._config.metrics_relist_interval):
                     await self._changed.wait()
             except TimeoutError:
                 continue
 
-    def _tell(self, error: PrometheusError) -> None:
+    def _report_prometheus_error(self, error: PrometheusError) -> None:
         """Report a Prometheus failure as an Event, since clients only see that a metric is missing."""
         settings = self._settings.get(self._config.adapter_config)
         if settings is not None:
@@ -140,27 +140,27 @@ class MetricsServer:
             loaded = yaml_io.load(data.get(RULES_KEY) or "{}")
             if not isinstance(loaded, dict):
                 raise RuleError(f"{RULES_KEY} must be an object")
-            rules = parse(loaded)
+            rules = parse_rules(loaded)
         except (RuleError, yaml_io.YamlError) as error:
             log.error("invalid adapter rules; keeping the previous rules", error=error)
             self._events.event(
                 settings, "Warning", "InvalidRules", f"invalid rules, keeping the previous ones: {error}"
             )
             return
-        if rules.unused:
-            self._events.event(settings, "Normal", "UnusedRules", rules.unused)
-        self._use(rules, str(data.get(URL_KEY) or self._config.prometheus_url))
+        if rules.ignored_settings_warning:
+            self._events.event(settings, "Normal", "UnusedRules", rules.ignored_settings_warning)
+        self._apply_settings(rules, str(data.get(URL_KEY) or self._config.prometheus_url))
 
     def _unconfigured(self, settings: JsonObject) -> None:
         if meta.key(settings) == self._config.adapter_config:
-            self._use(Rules(), self._config.prometheus_url)
+            self._apply_settings(AdapterRules(), self._config.prometheus_url)
 
-    def _use(self, rules: Rules, url: str) -> None:
+    def _apply_settings(self, rules: AdapterRules, url: str) -> None:
         self._url = url
-        self.adapter.use(rules)
+        self.adapter.set_rules(rules)
         self._changed.set()
 
-    def _prometheus(self) -> Prometheus:
+    def _prometheus(self) -> PrometheusClient:
         if not self._url:
             raise PrometheusError(
                 f"no Prometheus is configured; set {URL_KEY} in the ConfigMap {self._config.adapter_config}, or "
@@ -169,14 +169,14 @@ class MetricsServer:
         parts = urlsplit(self._url)
         # Whoever can edit the ConfigMap can name any server, so send the flags' token only to the flags' URL.
         is_of_flags = self._url == self._config.prometheus_url
-        spoken = self._access if is_of_flags else HttpCredentials(tls=self._access.tls)
-        return Prometheus(self._http, self._endpoint(parts), spoken, parts.hostname or "")
+        credentials = self._credentials if is_of_flags else HttpCredentials(tls=self._credentials.tls)
+        return PrometheusClient(self._http, self._endpoint(parts), credentials, parts.hostname or "")
 
     def _endpoint(self, parts: SplitResult) -> str:
         """Replace a Service's name in the URL with a ready endpoint. Raises PrometheusError if it has none."""
         try:
             port = parts.port or (443 if parts.scheme == "https" else 80)
             host, port = self._services.resolve(parts.hostname or "", port)
-        except NoEndpoint as error:
+        except NoReadyEndpoint as error:
             raise PrometheusError(str(error)) from None
         return f"{parts.scheme}://{f'[{host}]' if ':' in host else host}:{port}{parts.path}"

@@ -11,9 +11,9 @@ from argosy.base.errors import UserError
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.daemon import flags, process_memory
-from argosy.daemon.api_calls import ApiCalls
+from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.component_server import ComponentServer
-from argosy.daemon.entry import client_of, together, until_signalled
+from argosy.daemon.entry import build_client, run_together, run_until_signal
 from argosy.host import real_host
 
 log = logs.get("scheduler")
@@ -21,18 +21,18 @@ log = logs.get("scheduler")
 
 async def serve(config: Config) -> None:
     host = real_host()
-    calls = ApiCalls(host.clock)
-    async with client_of(config, "kube-scheduler", calls) as client:
+    calls = ApiCallMetrics(host.clock)
+    async with build_client(config, "kube-scheduler", calls) as client:
         scheduler = Scheduler(config, host, client)
-        server = ComponentServer(config, host.clock, client, calls, lambda: list(scheduler.metrics.lines()))
-        await until_signalled(together(scheduler, *([server] if config.listen else [])))
+        server = ComponentServer(config, host.clock, client, calls, lambda: list(scheduler.metrics.metric_families()))
+        await run_until_signal(run_together(scheduler, *([server] if config.listen else [])))
     log.info("stopped")
 
 
 def main() -> None:
     config = flags.parse(Config, "scheduler", "Assign pods to nodes.")
     logs.setup(config.log_level, config.log_file)
-    process_memory.search_seldom()
+    process_memory.reduce_gc_frequency()
     try:
         uvloop.run(serve(config))
     except UserError as error:

@@ -43,7 +43,7 @@ class DefaultSelector:
             try:
                 # A ReplicationController's selector is a plain map of labels.
                 plain = owner.get("kind") == "ReplicationController"
-                own = selectors.from_labels(written) if plain else selectors.from_object(written)
+                own = selectors.from_labels(written) if plain else selectors.from_label_selector(written)
             except SelectorError:
                 own = NOTHING
             self._last = (controller, own.requirements)

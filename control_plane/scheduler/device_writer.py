@@ -14,7 +14,7 @@ from typing import Final
 from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
-from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import Plan
+from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import AllocationPlan
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.host import Clock
 from argosy.objects import meta
@@ -26,9 +26,9 @@ from argosy.tasks import background
 
 log = logs.get("scheduler.device_writer")
 
-ATTEMPTS: Final = 5
+MAX_WRITE_ATTEMPTS: Final = 5
 PARALLEL_WRITES: Final = 16
-UNSURE_S: Final = 10.0
+UNKNOWN_OUTCOME_HOLD_S: Final = 10.0
 """How long devices stay reserved after a write with an unknown outcome, for the informer to show it."""
 
 
@@ -45,41 +45,43 @@ class DeviceWriter:
         self._slots = asyncio.Semaphore(PARALLEL_WRITES)
         self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
         """One lock per claim, so that pods which share it take turns instead of causing write conflicts."""
-        self._promised: dict[str, list[str]] = {}
+        self._assumed: dict[str, list[str]] = {}
         """The keys of the claims whose allocations are not yet written to the API, by pod UID."""
         self._releases: dict[asyncio.Task[None], None] = {}
 
-    def promise(self, info: PodInfo, plan: Plan) -> None:
+    def assume_allocation(self, info: PodInfo, plan: AllocationPlan) -> None:
         """Reserve a plan's devices in memory, so that later pods see them as taken.
-        The caller must then call `carry_out` or `forget`.
+        The caller must then call `write_allocation` or `forget_allocation`.
         """
-        self._promised[info.uid] = [_key(info, claim) for claim, _ in plan.allocations]
-        for claim, allocated in plan.allocations:
-            self._inventory.promise(_key(info, claim), claims.results(allocated))
+        self._assumed[info.uid] = [_key(info, claim) for claim, _ in plan.new_allocations]
+        for claim, allocated in plan.new_allocations:
+            self._inventory.assume_allocation(_key(info, claim), claims.allocation_results(allocated))
 
-    def forget(self, uid: str) -> None:
-        for key in self._promised.pop(uid, ()):
-            self._inventory.withdraw(key)
+    def forget_allocation(self, uid: str) -> None:
+        for key in self._assumed.pop(uid, ()):
+            self._inventory.forget_allocation(key)
 
-    async def carry_out(self, info: PodInfo, plan: Plan, timeout_s: float, waits: Callable[[], None]) -> None:
+    async def write_allocation(
+        self, info: PodInfo, plan: AllocationPlan, timeout_s: float, on_waiting: Callable[[], None]
+    ) -> None:
         """Write a plan to the API and wait until the pod can use its devices. Raises ApiError on failure.
 
-        `waits` is called before waiting for drivers to fulfil binding conditions.
+        `on_waiting` is called before waiting for drivers to fulfil binding conditions.
         """
         written = []
         async with self._slots:
-            for claim in plan.allocated:
+            for claim in plan.already_allocated:
                 written.append(await self._reserve(info, claim, None))
-            for claim, allocated in plan.allocations:
+            for claim, allocated in plan.new_allocations:
                 written.append(await self._allocate(info, claim, allocated))
-            if plan.mappings:
-                status = {"resourceClaimName": meta.name(written[-1]), "requestMappings": plan.mappings}
+            if plan.request_mappings:
+                status = {"resourceClaimName": meta.name(written[-1]), "requestMappings": plan.request_mappings}
                 patch = {"metadata": {"uid": info.uid}, "status": {"extendedResourceClaimStatus": status}}
                 await self._pods.patch(meta.name(info.pod), patch, namespace=info.namespace, subresource="status")
-        self.forget(info.uid)
-        pending = [claim for claim in written if allocation.awaited_conditions(claim)]
+        self.forget_allocation(info.uid)
+        pending = [claim for claim in written if allocation.pending_binding_conditions(claim)]
         if pending:
-            waits()
+            on_waiting()
             await self._until_attached(pending, timeout_s)
 
     async def _allocate(self, info: PodInfo, claim: JsonObject, allocated: JsonObject) -> JsonObject:
@@ -87,16 +89,16 @@ class DeviceWriter:
         try:
             if not meta.name(claim):
                 claim = await self._claims.create(claims.with_finalizer(claim))
-                self._inventory.wrote(claim)
+                self._inventory.record_write(claim)
             return await self._reserve(info, claim, {**allocated, "allocationTimestamp": rfc3339(self._clock.now())})
         except (ApiError, asyncio.CancelledError) as error:
             if not isinstance(error, ApiError) or error.code in (503, 504):
-                self._hold(f"{info.uid}/{key}/{self._clock.monotonic()}", claims.results(allocated))
+                self._hold(f"{info.uid}/{key}/{self._clock.monotonic()}", claims.allocation_results(allocated))
             raise
 
     def _hold(self, key: str, results: Sequence[JsonObject]) -> None:
-        self._inventory.promise(key, results)
-        asyncio.get_running_loop().call_later(UNSURE_S, self._inventory.withdraw, key)
+        self._inventory.assume_allocation(key, results)
+        asyncio.get_running_loop().call_later(UNKNOWN_OUTCOME_HOLD_S, self._inventory.forget_allocation, key)
 
     async def _reserve(self, info: PodInfo, decided: JsonObject, allocated: JsonObject | None) -> JsonObject:
         """Reserve a claim for the pod, writing `allocated` if given. `decided` is the claim as scheduling saw it."""
@@ -114,13 +116,15 @@ class DeviceWriter:
                 if claims.FINALIZER not in meta.finalizers(claim):
                     claim = await self._claims.update(claims.with_finalizer(claim))
                 claim = {**claim, "status": {**meta.status(claim), "allocation": allocated}}
-            return await self._claims.update_status(claims.with_consumer(claim, info.pod))
+            return await self._claims.update_status(claims.reserve_for_pod(claim, info.pod))
 
         async with self._locks.setdefault(key, asyncio.Lock()):
-            return await self._at_newest(self._inventory.claim(key) or decided, write)
+            return await self._retry_on_conflict(self._inventory.get_claim(key) or decided, write)
 
-    async def _at_newest(self, claim: JsonObject, write: Callable[[JsonObject], Awaitable[JsonObject]]) -> JsonObject:
-        for _ in range(ATTEMPTS - 1):
+    async def _retry_on_conflict(
+        self, claim: JsonObject, write: Callable[[JsonObject], Awaitable[JsonObject]]
+    ) -> JsonObject:
+        for _ in range(MAX_WRITE_ATTEMPTS - 1):
             try:
                 claim = await write(claim)
                 break
@@ -130,37 +134,37 @@ class DeviceWriter:
             claim = await self._claims.get(meta.name(claim), namespace=meta.namespace(claim))
         else:
             claim = await write(claim)
-        self._inventory.wrote(claim)
+        self._inventory.record_write(claim)
         return claim
 
     async def _until_attached(self, pending: Sequence[JsonObject], timeout_s: float) -> None:
         """Wait until the claims' binding conditions are met. Raises ApiError on a failure or a timeout."""
-        since = min(allocation.allocated_at(claim) or self._clock.now() for claim in pending)
+        since = min(allocation.allocation_time(claim) or self._clock.now() for claim in pending)
         try:
             async with asyncio.timeout(since + timeout_s - self._clock.now()):
                 while pending := [claim for claim in pending if not self._is_attached(claim)]:
-                    await self._inventory.until_claims_change()
+                    await self._inventory.wait_for_claim_change()
         except TimeoutError:
             raise timeout(f"device binding timeout: claim={meta.name(pending[0])}") from None
 
     def _is_attached(self, written: JsonObject) -> bool:
-        claim = self._inventory.claim(meta.key(written)) or {}
+        claim = self._inventory.get_claim(meta.key(written)) or {}
         if claims.allocation(claim) != claims.allocation(written):
             raise internal(f"claim {meta.key(written)} got deallocated elsewhere in the meantime")
-        if failure := allocation.binding_failure(claim):
+        if failure := allocation.binding_failure_message(claim):
             raise internal(failure)
-        return not allocation.awaited_conditions(claim)
+        return not allocation.pending_binding_conditions(claim)
 
     # Releasing claims
 
-    def release(self, info: PodInfo, claim: JsonObject, ended: Callable[[], None], *, delete: bool) -> None:
+    def release_claim(self, info: PodInfo, claim: JsonObject, on_done: Callable[[], None], *, delete: bool) -> None:
         """Remove the pod's reservation in the background. The claim is deallocated unless other consumers use it."""
         task = background.spawn(self._release(info, claim, delete), f"release {info.key}")
         self._releases[task] = None
 
         def done(_task: asyncio.Task[None]) -> None:
             del self._releases[task]
-            ended()
+            on_done()
 
         task.add_done_callback(done)
 
@@ -173,7 +177,7 @@ class DeviceWriter:
                 others = [item for item in claims.consumers(claim) if item.get("uid") != info.uid]
                 status = {**meta.status(claim), "reservedFor": others} if others else {}
                 claim = await self._claims.update_status({**claim, "status": status})
-                self._inventory.wrote(claim)
+                self._inventory.record_write(claim)
                 if not others and claims.FINALIZER in meta.finalizers(claim):
                     await self._claims.update(claims.without_finalizer(claim))
                 if delete:
@@ -181,7 +185,7 @@ class DeviceWriter:
         except ApiError as error:
             log.info("cannot release ResourceClaim", claim=meta.key(claim), code=error.code, error=error.message)
 
-    async def drain(self) -> None:
+    async def cancel_releases(self) -> None:
         tasks = list(self._releases)
         for task in tasks:
             task.cancel()

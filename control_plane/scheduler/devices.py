@@ -8,13 +8,13 @@ import numpy as np
 
 from argosy.client import Client
 from argosy.control_plane.scheduler.device_writer import DeviceWriter
-from argosy.control_plane.scheduler.framework.cycle import Misfit, Placement
-from argosy.control_plane.scheduler.framework.device_claims import devices_of, may_need_devices
+from argosy.control_plane.scheduler.framework.cycle import FitFailure, Placement
+from argosy.control_plane.scheduler.framework.device_claims import collect_pod_devices, may_need_devices
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.control_plane.scheduler.queue import Change, QueuedPod, SchedulingQueue
+from argosy.control_plane.scheduler.queue import ClusterEvent, QueuedPod, SchedulingQueue
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
@@ -22,7 +22,7 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
 
 
-class Devices:
+class DeviceScheduler:
     def __init__(
         self,
         factory: InformerFactory,
@@ -41,8 +41,8 @@ class Devices:
             host,
             pods,
             snapshot,
-            freed=lambda: queue.changed(Change.DEVICES),
-            reconsider=self._reconsider,
+            on_freed=lambda: queue.record_event(ClusterEvent.DEVICES),
+            on_claims_changed=self._reconsider,
         )
         self.writer = DeviceWriter(client, host.clock, self.inventory)
 
@@ -50,61 +50,61 @@ class Devices:
         """Wait until the device inventory has synced, then requeue its pods. It starts only when a pod needs it."""
         await self.inventory.run()
         for pod in self._pods.list():
-            if not meta.spec(pod).get("nodeName") and may_need_devices(PodInfo.of(pod)):
+            if not meta.spec(pod).get("nodeName") and may_need_devices(PodInfo.from_pod(pod)):
                 self._requeue(pod)
 
     def _reconsider(self, pod: JsonObject) -> None:
         if not meta.spec(pod).get("nodeName"):
             self._requeue(pod)
 
-    def holds_back(self, info: PodInfo) -> bool:
+    def is_waiting_for_claims(self, info: PodInfo) -> bool:
         """Return whether a pod must stay out of the queue because its ResourceClaims are not available yet."""
         if not may_need_devices(info):
             return False
         if not self.inventory.is_ready:
-            self.inventory.want()
+            self.inventory.request_start()
             return True
-        found = devices_of(info, self.inventory)
-        return bool(found and found.missing)
+        found = collect_pod_devices(info, self.inventory)
+        return bool(found and found.missing_claim_reason)
 
     def reserve(
-        self, info: PodInfo, rule: DynamicResources, placement: Placement, waits: Callable[[], None]
+        self, info: PodInfo, plugin: DynamicResources, placement: Placement, on_waiting: Callable[[], None]
     ) -> Callable[[], Awaitable[None]] | None:
         """Reserve the pod's devices, and return the step to run before binding, if there is one.
 
         Raises AllocationError if the devices cannot be allocated.
         """
-        plan = rule.plan(info, self._snapshot, placement.node_name, placement.fitting)
+        plan = plugin.plan_allocation(info, self._snapshot, placement.node_name, placement.feasible_rows)
         if plan is None:
             return None
-        self.writer.promise(info, plan)
-        return lambda: self.writer.carry_out(info, plan, rule.binding_timeout_s, waits)
+        self.writer.assume_allocation(info, plan)
+        return lambda: self.writer.write_allocation(info, plan, plugin.binding_timeout_s, on_waiting)
 
-    def give_back(self, queued: QueuedPod, rule: DynamicResources, misfit: Misfit) -> str:
+    def release_unusable_claim(self, queued: QueuedPod, plugin: DynamicResources, fit_error: FitFailure) -> str:
         """Release a claim that ties the pod to nodes where it does not fit, and requeue the pod afterwards.
 
         Return a status message, or "" if there was nothing to release.
         """
         info = queued.info
-        found = devices_of(info, self.inventory)
-        own = [rejection for rejection in misfit.rejections if rejection.plugin == rule.name]
-        if found is None or found.problem or not own:
+        found = collect_pod_devices(info, self.inventory)
+        own = [rejection for rejection in fit_error.rejections if rejection.plugin == plugin.name]
+        if found is None or found.unschedulable_reason or not own:
             return ""
         rows = np.concatenate([rows for rejection in own for _, rows in rejection.reasons])
         unusable = (
             claim
-            for claim in rule.unusable(found, self._snapshot, rows)
+            for claim in plugin.unusable_claims(found, self._snapshot, rows)
             if not claims.consumers(claim) or claims.is_reserved_for(claim, info.pod)
         )
-        claim = found.left_over or next(unusable, None)
+        claim = found.leftover_claim or next(unusable, None)
         if claim is None:
             return ""
-        delete = claim is found.left_over
+        delete = claim is found.leftover_claim
 
         def ended() -> None:
-            if self._queue.end(queued):
-                self._queue.retry(queued)
+            if self._queue.finish_in_flight(queued):
+                self._queue.retry_after_backoff(queued)
 
-        self._queue.begin(queued)
-        self.writer.release(info, claim, ended, delete=delete)
+        self._queue.mark_in_flight(queued)
+        self.writer.release_claim(info, claim, ended, delete=delete)
         return f"{'deletion' if delete else 'deallocation'} of ResourceClaim completed"

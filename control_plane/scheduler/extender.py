@@ -11,20 +11,20 @@ from typing import Any, Final, TypeVar
 import orjson
 
 from argosy.control_plane.scheduler.configuration.settings import ExtenderSettings
-from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, Reason
+from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, FailureReason
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.control_plane.scheduler.preemption import Candidate
-from argosy.lookup.service_lookup import NoEndpoint
+from argosy.control_plane.scheduler.preemption import PreemptionCandidate
+from argosy.lookup.service_lookup import NoReadyEndpoint
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient, HttpError, Request, parse_url
 
 T = TypeVar("T")
-Resolve = Callable[[str, int], tuple[str, int]]
-"""Maps a URL's host and port to the address to dial. Raises NoEndpoint if a Service has none."""
+AddressResolver = Callable[[str, int], tuple[str, int]]
+"""Maps a URL's host and port to the address to dial. Raises NoReadyEndpoint if a Service has none."""
 
 MAX_PRIORITY: Final = 10
-MAX_ANSWER_BYTES: Final = 128 << 20
+MAX_RESPONSE_BYTES: Final = 128 << 20
 """The response size limit. It is large because an extender without a node cache returns whole Nodes."""
 MAX_REASON_CHARS: Final = 512
 
@@ -36,13 +36,13 @@ class ExtenderError(Exception):
 class Extender:
     """The client of one extender. Every request raises ExtenderError on failure."""
 
-    def __init__(self, settings: ExtenderSettings, http: HttpClient, resolve: Resolve) -> None:
+    def __init__(self, settings: ExtenderSettings, http: HttpClient, resolve: AddressResolver) -> None:
         self.settings = settings
         self._http = http
         self._resolve = resolve
 
     def is_interested(self, info: PodInfo) -> bool:
-        managed = self.settings.resources
+        managed = self.settings.managed_resources
         return not managed or any(
             not managed.isdisjoint((container.get("resources") or {}).get(part) or ())
             for group in ("containers", "initContainers")
@@ -50,48 +50,53 @@ class Extender:
             for part in ("requests", "limits")
         )
 
-    async def filter(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> tuple[list[str], dict[str, Reason]]:
+    async def filter(
+        self, info: PodInfo, nodes: Mapping[str, JsonObject]
+    ) -> tuple[list[str], dict[str, FailureReason]]:
         """Return the nodes that the extender accepts, and its reasons for rejecting others."""
 
-        def read(answer: Any) -> tuple[list[str], dict[str, Reason]]:
+        def read(answer: Any) -> tuple[list[str], dict[str, FailureReason]]:
             fields = _result(answer)
-            names = fields.get("nodenames") if self.settings.knows_nodes else None
+            names = fields.get("nodenames") if self.settings.node_cache_capable else None
             if names is None:
                 names = [meta.name(node) for node in _fields(fields.get("nodes")).get("items") or ()]
-            if strangers := [name for name in _of(list, names) if name not in nodes]:
+            if unknown := [name for name in _as_type(list, names) if name not in nodes]:
                 raise ExtenderError(
-                    f'extender "{self.settings.url}" claims a filtered node "{strangers[0]}" '
+                    f'extender "{self.settings.url}" claims a filtered node "{unknown[0]}" '
                     "which is not found in the input node list"
                 )
             return names, {
-                name: Reason(_of(str, text)[:MAX_REASON_CHARS], evictable)
+                name: FailureReason(_as_type(str, text)[:MAX_REASON_CHARS], evictable)
                 for key, evictable in (("failednodes", True), ("failedandunresolvablenodes", False))
-                for name, text in _of(dict, fields.get(key)).items()
+                for name, text in _as_type(dict, fields.get(key)).items()
             }
 
-        return await self._ask(self.settings.filter_verb, self._about(info, nodes), read)
+        return await self._post(self.settings.filter_verb, self._extender_args(info, nodes), read)
 
     async def prioritize(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> dict[str, int]:
         """Return the extender's scores by node, weighted and converted to the plugins' scale."""
         factor = self.settings.weight * MAX_SCORE // MAX_PRIORITY
 
         def read(answer: Any) -> dict[str, int]:
-            listed = map(_fields, _of(list, answer))
-            return {_of(str, item.get("host")): _bounded(_of(int, item.get("score"))) * factor for item in listed}
+            listed = map(_fields, _as_type(list, answer))
+            return {
+                _as_type(str, item.get("host")): _bounded(_as_type(int, item.get("score"))) * factor
+                for item in listed
+            }
 
-        return await self._ask(self.settings.prioritize_verb, self._about(info, nodes), read)
+        return await self._post(self.settings.prioritize_verb, self._extender_args(info, nodes), read)
 
-    async def preempt(self, info: PodInfo, found: Sequence[Candidate]) -> dict[str, tuple[list[str], int]]:
+    async def preempt(self, info: PodInfo, found: Sequence[PreemptionCandidate]) -> dict[str, tuple[list[str], int]]:
         """Return, by node, the UIDs of the victims that the extender chose and their number of PDB violations."""
-        by_uid = self.settings.knows_nodes
+        by_uid = self.settings.node_cache_capable
         victims = {
             item.node_name: {
                 "Pods": [{"UID": victim.uid} if by_uid else victim.pod for victim in item.victims],
-                "NumPDBViolations": item.violations,
+                "NumPDBViolations": item.pdb_violations,
             }
             for item in found
         }
-        question = {
+        payload = {
             "Pod": info.pod,
             "NodeNameToVictims": None if by_uid else victims,
             "NodeNameToMetaVictims": victims if by_uid else None,
@@ -99,24 +104,24 @@ class Extender:
 
         def read(answer: Any) -> dict[str, tuple[list[str], int]]:
             result = {}
-            for name, item in _of(dict, _fields(answer).get("nodenametometavictims")).items():
+            for name, item in _as_type(dict, _fields(answer).get("nodenametometavictims")).items():
                 fields = _fields(item)
-                uids = [_of(str, _fields(pod).get("uid")) for pod in _of(list, fields.get("pods"))]
-                result[name] = (uids, _of(int, fields.get("numpdbviolations")))
+                uids = [_as_type(str, _fields(pod).get("uid")) for pod in _as_type(list, fields.get("pods"))]
+                result[name] = (uids, _as_type(int, fields.get("numpdbviolations")))
             return result
 
-        return await self._ask(self.settings.preempt_verb, question, read)
+        return await self._post(self.settings.preempt_verb, payload, read)
 
     async def bind(self, info: PodInfo, node_name: str) -> None:
         pod = {"PodName": meta.name(info.pod), "PodNamespace": info.namespace, "PodUID": info.uid}
-        await self._ask(self.settings.bind_verb, {**pod, "Node": node_name}, _result)
+        await self._post(self.settings.bind_verb, {**pod, "Node": node_name}, _result)
 
-    def _about(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> JsonObject:
-        if self.settings.knows_nodes:
+    def _extender_args(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> JsonObject:
+        if self.settings.node_cache_capable:
             return {"Pod": info.pod, "Nodes": None, "NodeNames": list(nodes)}
         return {"Pod": info.pod, "Nodes": {"metadata": {}, "items": list(nodes.values())}, "NodeNames": None}
 
-    async def _ask(self, verb: str, question: JsonObject, read: Callable[[Any], T]) -> T:
+    async def _post(self, verb: str, payload: JsonObject, read: Callable[[Any], T]) -> T:
         settings, url = self.settings, f"{self.settings.url}/{verb}"
         place = parse_url(url)
         try:
@@ -126,13 +131,13 @@ class Extender:
             )
             headers = {"Host": place.netloc, "Content-Type": "application/json"}
             response = await self._http.send(
-                Request("POST", dialled, headers, orjson.dumps(question)),
+                Request("POST", dialled, headers, orjson.dumps(payload)),
                 timeout_s=settings.timeout_s,
                 tls=settings.tls,
-                max_body_bytes=MAX_ANSWER_BYTES,
+                max_body_bytes=MAX_RESPONSE_BYTES,
                 server_name=settings.server_name or place.host,
             )
-        except (HttpError, NoEndpoint) as error:
+        except (HttpError, NoReadyEndpoint) as error:
             raise ExtenderError(f"failed {verb} with extender: {error}") from None
         if response.status != 200:
             raise ExtenderError(f"failed {verb} with extender at URL {url}, code {response.status}")
@@ -142,7 +147,7 @@ class Extender:
             raise ExtenderError(f"failed {verb} with extender at URL {url}: invalid response: {error}") from None
 
 
-def _of(kind: type[T], value: object) -> T:
+def _as_type(kind: type[T], value: object) -> T:
     """Return `value` as a `kind`, with null as the zero value, as in Go. Raises TypeError for another type."""
     if value is None:
         return kind()
@@ -152,7 +157,7 @@ def _of(kind: type[T], value: object) -> T:
 
 
 def _fields(value: object) -> JsonObject:
-    return {key.lower(): item for key, item in _of(dict, value).items()}
+    return {key.lower(): item for key, item in _as_type(dict, value).items()}
 
 
 def _result(answer: object) -> JsonObject:

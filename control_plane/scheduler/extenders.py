@@ -12,8 +12,8 @@ from typing import Final
 from argosy import logs
 from argosy.control_plane.scheduler import preemption
 from argosy.control_plane.scheduler.configuration.settings import ExtenderSettings
-from argosy.control_plane.scheduler.extender import Extender, ExtenderError, Resolve
-from argosy.control_plane.scheduler.framework.plugins.opinion import Opinion
+from argosy.control_plane.scheduler.extender import AddressResolver, Extender, ExtenderError
+from argosy.control_plane.scheduler.framework.plugins.extender_results import ExtenderResults
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.informer import InformerFactory
@@ -27,15 +27,17 @@ log = logs.get("scheduler.extenders")
 PARALLEL_BINDS: Final = 16
 
 
-class Extenders:
+class ExtenderChain:
     def __init__(self, settings: Sequence[ExtenderSettings], http: HttpClient, informers: InformerFactory) -> None:
         has_services = any(parse_url(item.url).host.split(".")[2:3] == ["svc"] for item in settings)
-        resolve: Resolve = ServiceLookup.of(informers).resolve if has_services else lambda host, port: (host, port)
+        resolve: AddressResolver = (
+            ServiceLookup.from_informers(informers).resolve if has_services else lambda host, port: (host, port)
+        )
         self._all = [Extender(item, http, resolve) for item in settings]
         self._binder = next((extender for extender in self._all if extender.settings.bind_verb), None)
         self._binds = asyncio.Semaphore(PARALLEL_BINDS)
 
-    def lane(self, info: PodInfo) -> tuple[int, ...]:
+    def queue_lane(self, info: PodInfo) -> tuple[int, ...]:
         """Return the indexes of the extenders that are called before the pod gets a node.
         Pods with the same indexes share a lane of the scheduling queue, and are scheduled one at a time.
         """
@@ -46,32 +48,32 @@ class Extenders:
             and extender.is_interested(info)
         )
 
-    async def opinion(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> Opinion:
+    async def filter_and_prioritize(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> ExtenderResults:
         """Run the extenders' filters in sequence, then collect their scores for the remaining nodes.
 
         Raises ExtenderError if the filter of an extender that is not ignorable fails.
         """
-        asked = [extender for extender in self._all if extender.is_interested(info)]
-        opinion = Opinion([])
-        for extender in asked:
+        interested = [extender for extender in self._all if extender.is_interested(info)]
+        opinion = ExtenderResults([])
+        for extender in interested:
             if extender.settings.filter_verb and nodes:
                 try:
                     accepted, reasons = await extender.filter(info, nodes)
                 except ExtenderError as error:
-                    _pass_over(extender, info, error)
+                    _skip_if_ignorable(extender, info, error)
                     continue
                 nodes = {name: nodes[name] for name in accepted}
-                opinion.reasons.update(reasons)
-        opinion.accepted = list(nodes)
+                opinion.rejection_reasons.update(reasons)
+        opinion.accepted_nodes = list(nodes)
         if len(nodes) > 1:
-            ranking = [_points(extender, info, nodes) for extender in asked if extender.settings.prioritize_verb]
+            ranking = [_scores(extender, info, nodes) for extender in interested if extender.settings.prioritize_verb]
             for points in await asyncio.gather(*ranking):
-                opinion.points.update(points)
+                opinion.node_scores.update(points)
         return opinion
 
-    async def review(
-        self, info: PodInfo, found: Sequence[preemption.Candidate], snapshot: Snapshot
-    ) -> Sequence[preemption.Candidate]:
+    async def process_preemption(
+        self, info: PodInfo, found: Sequence[preemption.PreemptionCandidate], snapshot: Snapshot
+    ) -> Sequence[preemption.PreemptionCandidate]:
         """Let the extenders revise the preemption candidates. Raises ExtenderError if a required one fails."""
         for extender in self._all:
             if found and extender.settings.preempt_verb and extender.is_interested(info):
@@ -83,10 +85,10 @@ class Extenders:
                         if uids or not extender.settings.ignorable
                     ]
                 except ExtenderError as error:
-                    _pass_over(extender, info, error)
+                    _skip_if_ignorable(extender, info, error)
         return found
 
-    def binds(self, info: PodInfo) -> bool:
+    def has_binder_for(self, info: PodInfo) -> bool:
         return self._binder is not None and self._binder.is_interested(info)
 
     async def bind(self, info: PodInfo, node_name: str) -> None:
@@ -103,14 +105,14 @@ class Extenders:
             raise internal(str(error)) from None
 
 
-def _pass_over(extender: Extender, info: PodInfo, error: ExtenderError) -> None:
+def _skip_if_ignorable(extender: Extender, info: PodInfo, error: ExtenderError) -> None:
     """Log an ignorable extender's error, and re-raise any other extender's."""
     if not extender.settings.ignorable:
         raise error
     log.warning("skipping an ignorable extender that failed", pod=info.key, error=error)
 
 
-async def _points(extender: Extender, info: PodInfo, nodes: Mapping[str, JsonObject]) -> dict[str, int]:
+async def _scores(extender: Extender, info: PodInfo, nodes: Mapping[str, JsonObject]) -> dict[str, int]:
     try:
         return await extender.prioritize(info, nodes)
     except ExtenderError as error:
@@ -120,14 +122,14 @@ async def _points(extender: Extender, info: PodInfo, nodes: Mapping[str, JsonObj
 
 def _candidate(
     extender: Extender, name: str, uids: list[str], violations: int, snapshot: Snapshot
-) -> preemption.Candidate:
-    there = {info.uid: info for info in snapshot.pods_on(name)}
+) -> preemption.PreemptionCandidate:
+    there = {info.uid: info for info in snapshot.pods_on_node(name)}
     if not uids:
         raise ExtenderError(f'expected at least one victim pod on node "{name}"')
-    if strangers := [uid for uid in uids if uid not in there]:
+    if unknown := [uid for uid in uids if uid not in there]:
         raise ExtenderError(
-            f"extender: {extender.settings.url} claims to preempt pod (UID: {strangers[0]}) on node: {name}, "
+            f"extender: {extender.settings.url} claims to preempt pod (UID: {unknown[0]}) on node: {name}, "
             "but the pod is not found on that node"
         )
-    victims = sorted((there[uid] for uid in dict.fromkeys(uids)), key=preemption.importance)
-    return preemption.Candidate(name, tuple(victims), violations)
+    victims = sorted((there[uid] for uid in dict.fromkeys(uids)), key=preemption.importance_key)
+    return preemption.PreemptionCandidate(name, tuple(victims), violations)

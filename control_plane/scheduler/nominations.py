@@ -13,62 +13,64 @@ from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.objects import meta
 
 
-def written(info: PodInfo) -> str:
+def nominated_node_name(info: PodInfo) -> str:
     """Return the pod's `status.nominatedNodeName`, or ""."""
     return str(meta.status(info.pod).get("nominatedNodeName") or "")
 
 
 class Nominations:
-    def __init__(self, snapshot: Snapshot, freed: Callable[[], None]) -> None:
-        """Start with no nominations. `freed` is called when the room reserved for a nominated pod is released."""
+    def __init__(self, snapshot: Snapshot, on_freed: Callable[[], None]) -> None:
+        """Start with no nominations. `on_freed` is called when the room reserved for a nominated pod is released."""
         self._snapshot = snapshot
-        self._freed = freed
-        self._held: dict[str, tuple[PodInfo, str]] = {}
+        self._freed = on_freed
+        self._nominated: dict[str, tuple[PodInfo, str]] = {}
 
     def __len__(self) -> int:
-        return len(self._held)
+        return len(self._nominated)
 
     def __contains__(self, uid: str) -> bool:
-        return uid in self._held
+        return uid in self._nominated
 
     def put(self, info: PodInfo, node_name: str) -> None:
-        self.drop(info.uid, goes_to=node_name)
-        self._held[info.uid] = (info, node_name)
+        self.drop(info.uid, new_node=node_name)
+        self._nominated[info.uid] = (info, node_name)
 
-    def drop(self, uid: str, goes_to: str = "") -> None:
+    def drop(self, uid: str, new_node: str = "") -> None:
         """Remove a pod's nomination. Its room counts as freed unless the pod moves to that same node."""
-        held = self._held.pop(uid, None)
-        if held is not None and held[1] != goes_to:
+        held = self._nominated.pop(uid, None)
+        if held is not None and held[1] != new_node:
             self._freed()
 
-    def displace(self, info: PodInfo, node_name: str) -> list[PodInfo]:
+    def drop_lower_priority(self, info: PodInfo, node_name: str) -> list[PodInfo]:
         """Remove the nominations of lower-priority pods on a node, and return those pods."""
-        lost = [other for other, name in self._held.values() if name == node_name and other.priority < info.priority]
+        lost = [
+            other for other, name in self._nominated.values() if name == node_name and other.priority < info.priority
+        ]
         for other in lost:
             self.drop(other.uid)
         return lost
 
     def node_changed(self, node_name: str) -> None:
         """Trigger a retry if pods are nominated to a changed node, since they may no longer fit there."""
-        if any(name == node_name for _, name in self._held.values()):
+        if any(name == node_name for _, name in self._nominated.values()):
             self._freed()
 
-    def node_of(self, info: PodInfo) -> str:
+    def nominated_node(self, info: PodInfo) -> str:
         """Return the pod's nominated node, from memory or else from its status, or ""."""
-        held = self._held.get(info.uid)
-        return held[1] if held else written(info)
+        held = self._nominated.get(info.uid)
+        return held[1] if held else nominated_node_name(info)
 
-    def ahead_of(self, info: PodInfo) -> list[tuple[PodInfo, str]]:
+    def equal_or_higher_priority(self, info: PodInfo) -> list[tuple[PodInfo, str]]:
         return [
             (other, node_name)
-            for uid, (other, node_name) in self._held.items()
-            if uid != info.uid and other.priority >= info.priority and not self._snapshot.placement(uid)
+            for uid, (other, node_name) in self._nominated.items()
+            if uid != info.uid and other.priority >= info.priority and not self._snapshot.node_of_pod(uid)
         ]
 
     @contextmanager
-    def counted(self, info: PodInfo) -> Iterator[None]:
+    def assume_nominated_pods(self, info: PodInfo) -> Iterator[None]:
         """Temporarily add the nominated pods of equal or higher priority to the snapshot."""
-        placed = self.ahead_of(info)
+        placed = self.equal_or_higher_priority(info)
         for other, node_name in placed:
             self._snapshot.put_pod(other, node_name)
         try:

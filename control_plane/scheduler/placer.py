@@ -11,7 +11,7 @@ from argosy.control_plane.scheduler import preemption
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import Profile, ProfileSettings
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources
-from argosy.control_plane.scheduler.framework.plugins.opinion import Opinion
+from argosy.control_plane.scheduler.framework.plugins.extender_results import ExtenderResults
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.nominations import Nominations
@@ -19,68 +19,78 @@ from argosy.host import Rng
 
 
 @dataclass(frozen=True)
-class NoRoom:
-    misfit: cycle.Misfit
-    candidates: Sequence[preemption.Candidate] = ()
-    why_none: str = ""
+class UnschedulableResult:
+    fit_failure: cycle.FitFailure
+    preemption_candidates: Sequence[preemption.PreemptionCandidate] = ()
+    no_preemption_reason: str = ""
     """Why there are no preemption candidates. Empty if there are some, or if the profile does not preempt."""
 
 
-class Placer:
+class ProfileRunner:
     def __init__(
         self,
         settings: ProfileSettings,
         rules: Profile,
         snapshot: Snapshot,
         nominations: Nominations,
-        budgets: preemption.Budgets,
+        list_pdbs: preemption.PdbLister,
         rng: Rng,
     ) -> None:
         self.name = settings.name
-        self.rules = rules
-        self.heeds_gates = "SchedulingGates" in settings.at("preEnqueue")
-        self.binds_volumes = all("VolumeBinding" in settings.at(point) for point in ("filter", "reserve", "preBind"))
+        self.profile = rules
+        self.honors_scheduling_gates = "SchedulingGates" in settings.plugins_at("preEnqueue")
+        self.binds_volumes = all(
+            "VolumeBinding" in settings.plugins_at(point) for point in ("filter", "reserve", "preBind")
+        )
         self.volume_timeout_s: float | None = settings.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds")
-        self.devices = next((rule for rule in rules.filters if isinstance(rule, DynamicResources)), None)
-        self._preempts = "DefaultPreemption" in settings.at("postFilter")
-        self._search = preemption.Search.of(settings.arguments.get("DefaultPreemption", {}))
+        self.dra_plugin = next((rule for rule in rules.filters if isinstance(rule, DynamicResources)), None)
+        self._preempts = "DefaultPreemption" in settings.plugins_at("postFilter")
+        self._search = preemption.CandidateLimits.from_arguments(settings.arguments.get("DefaultPreemption", {}))
         self._snapshot = snapshot
         self._nominations = nominations
-        self._budgets = budgets
+        self._list_pdbs = list_pdbs
         self._rng = rng
 
-    def decide(self, info: PodInfo, opinion: Opinion | None = None) -> cycle.Placement | NoRoom:
-        """Choose a node, or else look for victims. The extenders' `opinion` is not used in the search for victims."""
-        rules = self.rules
-        if opinion is not None:
-            rules = replace(rules, filters=(*rules.filters, opinion), scores=(*rules.scores, opinion))
+    def schedule_pod(
+        self, info: PodInfo, extender_results: ExtenderResults | None = None
+    ) -> cycle.Placement | UnschedulableResult:
+        """Choose a node, or else look for victims. The extenders' `extender_results` is not used in the search for
+        victims.
+        """
+        rules = self.profile
+        if extender_results is not None:
+            rules = replace(
+                rules, filters=(*rules.filters, extender_results), scores=(*rules.scores, extender_results)
+            )
         decision = self._find_node(info, rules)
-        return decision if isinstance(decision, cycle.Placement) else self._find_room(info, decision)
+        return decision if isinstance(decision, cycle.Placement) else self._try_preemption(info, decision)
 
-    def _find_node(self, info: PodInfo, rules: Profile) -> cycle.Placement | cycle.Misfit:
+    def _find_node(self, info: PodInfo, rules: Profile) -> cycle.Placement | cycle.FitFailure:
         """Find a node that fits both with and without the nominated pods, since those may never arrive."""
-        snapshot, nominated = self._snapshot, self._nominations.node_of(info)
-        if not self._nominations.ahead_of(info):
-            return cycle.decide(info, snapshot, rules, self._rng, nominated=nominated)
-        fitting, ruled_out = cycle.feasible(info, snapshot, rules)
-        with self._nominations.counted(info):
-            decision = cycle.decide(info, snapshot, rules, self._rng, within=fitting, nominated=nominated)
-        if isinstance(decision, cycle.Placement) or decision.outside is None or not len(decision.outside):
+        snapshot, nominated = self._snapshot, self._nominations.nominated_node(info)
+        if not self._nominations.equal_or_higher_priority(info):
+            return cycle.select_node(info, snapshot, rules, self._rng, nominated=nominated)
+        fitting, ruled_out = cycle.run_filters(info, snapshot, rules)
+        with self._nominations.assume_nominated_pods(info):
+            decision = cycle.select_node(info, snapshot, rules, self._rng, allowed_rows=fitting, nominated=nominated)
+        if isinstance(decision, cycle.Placement) or decision.excluded_rows is None or not len(decision.excluded_rows):
             return decision
         # These nodes fit only with the nominated pods present, so take the reasons from the first pass.
-        missed = [(place, np.intersect1d(rows, decision.outside)) for place, rows in ruled_out]
-        more = cycle.rejections(info, snapshot, rules, [(place, rows) for place, rows in missed if len(rows)])
-        return cycle.Misfit(decision.nodes, decision.rejections + more)
+        missed = [(place, np.intersect1d(rows, decision.excluded_rows)) for place, rows in ruled_out]
+        more = cycle.explain_rejections(info, snapshot, rules, [(place, rows) for place, rows in missed if len(rows)])
+        return cycle.FitFailure(decision.node_count, decision.rejections + more)
 
-    def _find_room(self, info: PodInfo, misfit: cycle.Misfit) -> NoRoom:
+    def _try_preemption(self, info: PodInfo, fit_failure: cycle.FitFailure) -> UnschedulableResult:
         if not self._preempts:
-            return NoRoom(misfit)
+            return UnschedulableResult(fit_failure)
         snapshot = self._snapshot
-        nominated = self._nominations.node_of(info)
-        if nominated and not preemption.could_help(nominated, misfit, snapshot):
+        nominated = self._nominations.nominated_node(info)
+        if nominated and not preemption.can_preemption_help(nominated, fit_failure, snapshot):
             nominated = ""  # the node is gone or preemption cannot help there, so do not wait for it
-        if reason := preemption.not_eligible(info, nominated, snapshot):
-            return NoRoom(misfit, why_none=reason)
-        with self._nominations.counted(info):
-            found, reason = preemption.candidates(info, misfit, snapshot, self.rules, self._budgets, self._search)
-        return NoRoom(misfit, found, reason)
+        if reason := preemption.ineligibility_reason(info, nominated, snapshot):
+            return UnschedulableResult(fit_failure, no_preemption_reason=reason)
+        with self._nominations.assume_nominated_pods(info):
+            found, reason = preemption.find_candidates(
+                info, fit_failure, snapshot, self.profile, self._list_pdbs, self._search
+            )
+        return UnschedulableResult(fit_failure, found, reason)

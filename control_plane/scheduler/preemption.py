@@ -14,8 +14,8 @@ from dataclasses import dataclass
 import numpy as np
 
 from argosy.control_plane.scheduler.framework import cycle
-from argosy.control_plane.scheduler.framework.columns import Mask
-from argosy.control_plane.scheduler.framework.cycle import Misfit
+from argosy.control_plane.scheduler.framework.columns import RowMask
+from argosy.control_plane.scheduler.framework.cycle import FitFailure
 from argosy.control_plane.scheduler.framework.plugins import Profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
@@ -23,41 +23,41 @@ from argosy.objects import conditions, meta, selectors
 from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
 
-NO_START = "~"
+NO_START_TIME = "~"
 """The start time of a pod that has not started. It sorts after every timestamp, so the pod counts as youngest."""
-PREEMPTED = "PreemptionByScheduler"
+PREEMPTION_REASON = "PreemptionByScheduler"
 """The reason of a victim's DisruptionTarget condition."""
-TERMINATING = "not eligible due to a terminating pod on the nominated node."
-NEVER = "not eligible due to preemptionPolicy=Never."
-NO_VICTIMS = "No preemption victims found for incoming pod"
-NOT_HELPFUL = "Preemption is not helpful for scheduling"
+VICTIM_TERMINATING_MESSAGE = "not eligible due to a terminating pod on the nominated node."
+POLICY_NEVER_MESSAGE = "not eligible due to preemptionPolicy=Never."
+NO_VICTIMS_MESSAGE = "No preemption victims found for incoming pod"
+NOT_HELPFUL_MESSAGE = "Preemption is not helpful for scheduling"
 
-Budgets = Callable[[str], Sequence[JsonObject]]
+PdbLister = Callable[[str], Sequence[JsonObject]]
 """Returns the PodDisruptionBudgets of a namespace."""
 
 
 @dataclass(frozen=True)
-class Search:
-    """How many candidate nodes to look for: `percent` of the nodes, but at least `least`."""
+class CandidateLimits:
+    """How many candidate nodes to look for: `percent` of the nodes, but at least `min_nodes`."""
 
     percent: int = 10
-    least: int = 100
+    min_nodes: int = 100
 
     @staticmethod
-    def of(arguments: JsonObject) -> Search:
+    def from_arguments(arguments: JsonObject) -> CandidateLimits:
         """Build the limits from the DefaultPreemption plugin's arguments."""
-        return Search(
-            arguments.get("minCandidateNodesPercentage", Search.percent),
-            arguments.get("minCandidateNodesAbsolute", Search.least),
+        return CandidateLimits(
+            arguments.get("minCandidateNodesPercentage", CandidateLimits.percent),
+            arguments.get("minCandidateNodesAbsolute", CandidateLimits.min_nodes),
         )
 
 
 @dataclass(frozen=True)
-class Candidate:
+class PreemptionCandidate:
     node_name: str
     victims: tuple[PodInfo, ...]
     """The pods to evict, highest priority first."""
-    violations: int
+    pdb_violations: int
     """The number of victims whose eviction violates a PDB."""
 
     def rank(self) -> tuple[object, ...]:
@@ -65,7 +65,7 @@ class Candidate:
         highest = self.victims[0].priority
         earliest = min(_start_time(victim) for victim in self.victims if victim.priority == highest)
         return (
-            self.violations,
+            self.pdb_violations,
             highest,
             # Shift priorities above zero, or many victims with negative priority would look better than a few.
             sum(victim.priority + (1 << 31) for victim in self.victims),
@@ -85,43 +85,43 @@ class _Reversed:
 
 
 def _start_time(info: PodInfo) -> str:
-    return str(meta.status(info.pod).get("startTime") or NO_START)
+    return str(meta.status(info.pod).get("startTime") or NO_START_TIME)
 
 
-def importance(info: PodInfo) -> tuple[int, str, str]:
+def importance_key(info: PodInfo) -> tuple[int, str, str]:
     """Return a sort key that puts the most important pod first: highest priority, then earliest start."""
     return -info.priority, _start_time(info), info.key
 
 
-def not_eligible(info: PodInfo, nominated: str, snapshot: Snapshot) -> str:
+def ineligibility_reason(info: PodInfo, nominated: str, snapshot: Snapshot) -> str:
     """Return why the pod may not preempt others now, or "" if it may."""
     if info.spec.get("preemptionPolicy") == "Never":
-        return NEVER
-    for other in snapshot.pods_on(nominated) if nominated else ():
-        if other.deleting and other.priority < info.priority and _was_preempted(other):
-            return TERMINATING
+        return POLICY_NEVER_MESSAGE
+    for other in snapshot.pods_on_node(nominated) if nominated else ():
+        if other.is_deleting and other.priority < info.priority and _was_preempted(other):
+            return VICTIM_TERMINATING_MESSAGE
     return ""
 
 
 def _was_preempted(info: PodInfo) -> bool:
     """Return whether the scheduler preempted a pod, as opposed to it terminating for another reason."""
     target = conditions.get(info.pod, "DisruptionTarget")
-    return target is not None and target.get("status") == "True" and target.get("reason") == PREEMPTED
+    return target is not None and target.get("status") == "True" and target.get("reason") == PREEMPTION_REASON
 
 
-def _helpful(misfit: Misfit, snapshot: Snapshot) -> Mask:
+def _helpful(fit_failure: FitFailure, snapshot: Snapshot) -> RowMask:
     """Return the rows where evicting pods could help."""
-    mask = snapshot.alive.copy()
-    for rejection in misfit.rejections:
+    mask = snapshot.node_mask.copy()
+    for rejection in fit_failure.rejections:
         for reason, rows in rejection.reasons:
-            if not reason.evictable:
+            if not reason.preemption_may_help:
                 mask[rows] = False
     return mask
 
 
-def could_help(node_name: str, misfit: Misfit, snapshot: Snapshot) -> bool:
+def can_preemption_help(node_name: str, fit_failure: FitFailure, snapshot: Snapshot) -> bool:
     row = snapshot.rows.get(node_name)
-    return row is not None and bool(_helpful(misfit, snapshot)[row])
+    return row is not None and bool(_helpful(fit_failure, snapshot)[row])
 
 
 @contextmanager
@@ -135,40 +135,42 @@ def _without(snapshot: Snapshot, pods: Sequence[PodInfo], node_name: str) -> Ite
             snapshot.put_pod(other, node_name)
 
 
-def _budget_left(pods: Sequence[PodInfo], budgets: Budgets) -> dict[str, bool]:
+def _within_pdbs(pods: Sequence[PodInfo], list_pdbs: PdbLister) -> dict[str, bool]:
     """Return, by UID, whether each pod can be evicted without violating a PDB if all are evicted in order."""
     left: dict[str, int] = {}
     result: dict[str, bool] = {}
     for info in pods:
         broken = False
-        for budget in budgets(info.namespace):
+        for pdb in list_pdbs(info.namespace):
             try:
-                selector = selectors.from_object(meta.spec(budget).get("selector"))
+                selector = selectors.from_label_selector(meta.spec(pdb).get("selector"))
             except SelectorError:
                 continue
-            if selector.everything or not selector.matches(meta.labels(info.pod)):
+            if selector.matches_everything or not selector.matches(meta.labels(info.pod)):
                 continue
-            if meta.name(info.pod) in (meta.status(budget).get("disruptedPods") or {}):
+            if meta.name(info.pod) in (meta.status(pdb).get("disruptedPods") or {}):
                 continue
-            key = meta.key(budget)
-            left.setdefault(key, int(meta.status(budget).get("disruptionsAllowed") or 0))
+            key = meta.key(pdb)
+            left.setdefault(key, int(meta.status(pdb).get("disruptionsAllowed") or 0))
             left[key] -= 1
             broken = broken or left[key] < 0
         result[info.uid] = not broken
     return result
 
 
-def candidate(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, budgets: Budgets) -> Candidate | None:
+def select_victims_on_node(
+    info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, list_pdbs: PdbLister
+) -> PreemptionCandidate | None:
     """Select the fewest and least important victims on a node, or return None if preemption does not help."""
     name = snapshot.names[row]
-    lower = [other for other in snapshot.pods_on(name) if other.priority < info.priority]
+    lower = [other for other in snapshot.pods_on_node(name) if other.priority < info.priority]
     if not lower:
         return None
-    lower.sort(key=importance)
-    within = _budget_left(lower, budgets)
+    lower.sort(key=importance_key)
+    within = _within_pdbs(lower, list_pdbs)
 
     def fits() -> bool:
-        left, _ = cycle.feasible(info, snapshot, profile)
+        left, _ = cycle.run_filters(info, snapshot, profile)
         return bool(left[row])
 
     victims: list[PodInfo] = []
@@ -181,31 +183,40 @@ def candidate(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, bud
             if not fits():
                 snapshot.remove_pod(other.uid)
                 victims.append(other)
-    victims.sort(key=importance)
-    return Candidate(name, tuple(victims), sum(not within[victim.uid] for victim in victims)) if victims else None
+    victims.sort(key=importance_key)
+    return (
+        PreemptionCandidate(name, tuple(victims), sum(not within[victim.uid] for victim in victims))
+        if victims
+        else None
+    )
 
 
-def candidates(
-    info: PodInfo, misfit: Misfit, snapshot: Snapshot, profile: Profile, budgets: Budgets, search: Search
-) -> tuple[list[Candidate], str]:
+def find_candidates(
+    info: PodInfo,
+    fit_failure: FitFailure,
+    snapshot: Snapshot,
+    profile: Profile,
+    list_pdbs: PdbLister,
+    search: CandidateLimits,
+) -> tuple[list[PreemptionCandidate], str]:
     """Return the candidate nodes for preemption, with a message that explains why if there are none."""
-    helpful = _helpful(misfit, snapshot)
+    helpful = _helpful(fit_failure, snapshot)
     rows = np.flatnonzero(helpful)
-    most = max(search.least, len(rows) * search.percent // 100, 1)
-    found: list[Candidate] = []
+    most = max(search.min_nodes, len(rows) * search.percent // 100, 1)
+    found: list[PreemptionCandidate] = []
     for row in rows:
-        if not any(other.priority < info.priority for other in snapshot.pods_on(snapshot.names[int(row)])):
+        if not any(other.priority < info.priority for other in snapshot.pods_on_node(snapshot.names[int(row)])):
             continue
-        own = candidate(info, int(row), snapshot, profile, budgets)
+        own = select_victims_on_node(info, int(row), snapshot, profile, list_pdbs)
         if own is not None:
             found.append(own)
-        if len(found) >= most and any(not item.violations for item in found):
+        if len(found) >= most and any(not item.pdb_violations for item in found):
             break
     if found:
         return found, ""
     counts: Counter[str] = Counter()
     if len(rows):
-        counts[NO_VICTIMS] = len(rows)
-    if misfit.nodes - len(rows):
-        counts[NOT_HELPFUL] = misfit.nodes - len(rows)
-    return [], cycle.available(misfit.nodes, counts)
+        counts[NO_VICTIMS_MESSAGE] = len(rows)
+    if fit_failure.node_count - len(rows):
+        counts[NOT_HELPFUL_MESSAGE] = fit_failure.node_count - len(rows)
+    return [], cycle.format_fit_message(fit_failure.node_count, counts)

@@ -18,13 +18,13 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from enum import Enum
 
-from argosy.control_plane.scheduler.framework.plugins.opinion import EXTENDER
+from argosy.control_plane.scheduler.framework.plugins.extender_results import EXTENDER_PLUGIN_NAME
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.host import Clock
 from argosy.objects import meta
 
 
-class Change(Enum):
+class ClusterEvent(Enum):
     """A cluster event. Its value lists the plugins whose verdict it may change, or is None for all of them.
 
     None is used rather than an empty tuple, which Python 3.11.2 (Debian 12) turns into `object()`.
@@ -32,7 +32,7 @@ class Change(Enum):
 
     NODE_ADDED = None
     NODE_GONE = ("PodTopologySpread",)
-    NODE_NOTES = (EXTENDER,)
+    NODE_ANNOTATIONS_OR_CONDITIONS = (EXTENDER_PLUGIN_NAME,)
     """A node's annotations or conditions changed."""
     NODE_ALLOCATABLE = ("NodeResourcesFit", "DynamicResources")
     DEVICES = ("DynamicResources", "NodeResourcesFit")
@@ -62,23 +62,23 @@ class Change(Enum):
 @dataclass
 class QueuedPod:
     info: PodInfo
-    since_s: float
+    enqueued_s: float
     """When the pod was added or last failed. Among pods of equal priority, the earliest goes first."""
     attempts: int = 0
     ready_at_s: float = 0.0
     """The monotonic time at which the pod's backoff expires."""
     rejected_by: tuple[str, ...] = ()
-    parked_at_s: float = 0.0
+    unschedulable_since_s: float = 0.0
     lane: Hashable = ()
-    missed: set[Change] = field(default_factory=set)
+    missed_events: set[ClusterEvent] = field(default_factory=set)
     """The events that occurred while the pod was in flight."""
     was_edited: bool = False
     """Whether the pod was updated while it was in flight."""
-    came_s: float = field(init=False)
+    first_enqueued_s: float = field(init=False)
     """When the pod first entered the queue."""
 
     def __post_init__(self) -> None:
-        self.came_s = self.since_s
+        self.first_enqueued_s = self.enqueued_s
 
 
 class SchedulingQueue:
@@ -104,16 +104,16 @@ class SchedulingQueue:
         self._in_backoff: dict[str, QueuedPod] = {}
         self._unschedulable: dict[str, QueuedPod] = {}
         """The unschedulable pods, longest waiting first."""
-        self._under_way: dict[str, QueuedPod] = {}
+        self._in_flight: dict[str, QueuedPod] = {}
         self._gated: dict[str, PodInfo] = {}
-        self._changes: dict[Change, None] = {}
+        self._changes: dict[ClusterEvent, None] = {}
         self._wake = asyncio.Event()
 
     def __len__(self) -> int:
         return len(self._in_active) + len(self._in_backoff) + len(self._unschedulable)
 
     @property
-    def waiting(self) -> dict[str, int]:
+    def pending_counts(self) -> dict[str, int]:
         """The number of pods in each part of the queue."""
         return {
             "active": len(self._in_active),
@@ -122,7 +122,7 @@ class SchedulingQueue:
             "gated": len(self._gated),
         }
 
-    def held_back(self) -> Counter[tuple[str, ...]]:
+    def blocked_counts(self) -> Counter[tuple[str, ...]]:
         """Count the gated and unschedulable pods by (blocking plugin, scheduler name)."""
         found: Counter[tuple[str, ...]] = Counter(
             ("SchedulingGates" if info.spec.get("schedulingGates") else "DynamicResources", info.scheduler_name)
@@ -132,14 +132,14 @@ class SchedulingQueue:
             found.update((plugin, queued.info.scheduler_name) for plugin in set(queued.rejected_by))
         return found
 
-    def gate(self, info: PodInfo) -> None:
+    def mark_gated(self, info: PodInfo) -> None:
         """Mark a pod as gated. It is counted in the metrics, but not scheduled until it is `put`."""
         self.remove(info.key)
         self._gated[info.key] = info
 
     def put(self, info: PodInfo) -> None:
         """Add or update a pod. An update makes an unschedulable pod eligible for another attempt."""
-        held = self._under_way.get(info.key)
+        held = self._in_flight.get(info.key)
         if held is not None and held.info.uid == info.uid:
             held.info, held.was_edited = info, True
             return
@@ -159,27 +159,29 @@ class SchedulingQueue:
 
     def update(self, info: PodInfo) -> None:
         """Update a pod whose status or annotations changed. Only a pod that an extender rejected may be retried."""
-        held = self._unschedulable.get(info.key) or self._under_way.get(info.key)
+        held = self._unschedulable.get(info.key) or self._in_flight.get(info.key)
         if held is None or held.info.uid != info.uid:
             self.put(info)
-        elif EXTENDER not in held.rejected_by or meta.annotations(held.info.pod) == meta.annotations(info.pod):
+        elif EXTENDER_PLUGIN_NAME not in held.rejected_by or meta.annotations(held.info.pod) == meta.annotations(
+            info.pod
+        ):
             held.info = info
         else:
             self.put(info)
 
     def remove(self, key: str) -> None:
-        for place in (self._in_active, self._in_backoff, self._unschedulable, self._under_way, self._gated):
+        for place in (self._in_active, self._in_backoff, self._unschedulable, self._in_flight, self._gated):
             place.pop(key, None)
 
-    def begin(self, queued: QueuedPod) -> None:
-        """Mark a popped pod as in flight until `end` is called."""
-        self._under_way[queued.info.key] = queued
+    def mark_in_flight(self, queued: QueuedPod) -> None:
+        """Mark a popped pod as in flight until `finish_in_flight` is called."""
+        self._in_flight[queued.info.key] = queued
 
-    def end(self, queued: QueuedPod) -> bool:
+    def finish_in_flight(self, queued: QueuedPod) -> bool:
         """End a pod's in-flight state, and return whether it still needs a node."""
-        if self._under_way.get(queued.info.key) is not queued:
+        if self._in_flight.get(queued.info.key) is not queued:
             return False
-        del self._under_way[queued.info.key]
+        del self._in_flight[queued.info.key]
         return True
 
     def close_lane(self, lane: Hashable) -> None:
@@ -189,26 +191,26 @@ class SchedulingQueue:
         self._closed.discard(lane)
         self._wake.set()
 
-    def failed(self, queued: QueuedPod, rejected_by: tuple[str, ...]) -> None:
+    def add_unschedulable(self, queued: QueuedPod, rejected_by: tuple[str, ...]) -> None:
         """Requeue a pod that did not fit, to wait for an event that concerns the plugins in `rejected_by`."""
-        is_outdated = queued.was_edited or any(_concerns(change, rejected_by) for change in queued.missed)
-        self._punish(queued)
+        is_outdated = queued.was_edited or any(_concerns(change, rejected_by) for change in queued.missed_events)
+        self._start_backoff(queued)
         queued.rejected_by = rejected_by
         if is_outdated:
             self._release(queued.info.key, queued)
             return
-        queued.parked_at_s = self._clock.monotonic()
+        queued.unschedulable_since_s = self._clock.monotonic()
         self._unschedulable.pop(queued.info.key, None)
         self._unschedulable[queued.info.key] = queued
         self._wake.set()
 
-    def retry(self, queued: QueuedPod) -> None:
+    def retry_after_backoff(self, queued: QueuedPod) -> None:
         """Requeue a pod after an error. It is retried when its backoff expires."""
-        self._punish(queued)
+        self._start_backoff(queued)
         queued.rejected_by = ()
         self._release(queued.info.key, queued)
 
-    def changed(self, change: Change) -> None:
+    def record_event(self, change: ClusterEvent) -> None:
         """Record a cluster event, which takes effect at the next `pop_ready`."""
         self._changes[change] = None
         if self._unschedulable:
@@ -216,11 +218,11 @@ class SchedulingQueue:
 
     def pop_ready(self) -> QueuedPod | None:
         """Remove and return the highest-priority ready pod, or None if no pod is ready."""
-        self._settle()
+        self._flush()
         while heaps := [heap for lane, heap in self._active.items() if heap and lane not in self._closed]:
             priority, since_s, _, key = heapq.heappop(min(heaps, key=lambda heap: heap[0]))
             queued = self._in_active.get(key)
-            is_current = queued is not None and (-queued.info.priority, queued.since_s) == (priority, since_s)
+            is_current = queued is not None and (-queued.info.priority, queued.enqueued_s) == (priority, since_s)
             if queued is not None and is_current and queued.lane not in self._closed:
                 del self._in_active[key]
                 return queued
@@ -237,16 +239,16 @@ class SchedulingQueue:
         """Return the seconds until the next backoff expiry or flush, or None if there is neither."""
         times = [self._backoff[0][0]] if self._backoff else []
         if self._unschedulable:
-            times.append(next(iter(self._unschedulable.values())).parked_at_s + self._flush_s)
+            times.append(next(iter(self._unschedulable.values())).unschedulable_since_s + self._flush_s)
         return max(0.0, min(times) - self._clock.monotonic()) if times else None
 
-    def _punish(self, queued: QueuedPod) -> None:
+    def _start_backoff(self, queued: QueuedPod) -> None:
         queued.attempts += 1
-        queued.missed.clear()
+        queued.missed_events.clear()
         queued.was_edited = False
-        queued.since_s = self._clock.now()
-        pause_s = min(self._max_s, self._initial_s * float(1 << min(queued.attempts - 1, 30)))
-        queued.ready_at_s = self._clock.monotonic() + pause_s
+        queued.enqueued_s = self._clock.now()
+        backoff_s = min(self._max_s, self._initial_s * float(1 << min(queued.attempts - 1, 30)))
+        queued.ready_at_s = self._clock.monotonic() + backoff_s
 
     def _release(self, key: str, queued: QueuedPod) -> None:
         """Move a pod to `active`, or to `backoff` if its backoff has not expired."""
@@ -262,20 +264,20 @@ class SchedulingQueue:
         self._in_active[key] = queued
         if self._lane_of is not None:
             queued.lane = self._lane_of(queued.info)
-        entry = (-queued.info.priority, queued.since_s, next(self._numbers), key)
+        entry = (-queued.info.priority, queued.enqueued_s, next(self._numbers), key)
         heapq.heappush(self._active.setdefault(queued.lane, []), entry)
         self._wake.set()
 
-    def _settle(self) -> None:
+    def _flush(self) -> None:
         """Move pods between the parts according to the recorded events and the clock."""
         now_s = self._clock.monotonic()
         changes = list(self._changes)
         self._changes.clear()
-        for queued in self._under_way.values() if changes else ():
-            queued.missed.update(changes)
+        for queued in self._in_flight.values() if changes else ():
+            queued.missed_events.update(changes)
         while self._unschedulable:
             key, queued = next(iter(self._unschedulable.items()))
-            if now_s - queued.parked_at_s < self._flush_s:
+            if now_s - queued.unschedulable_since_s < self._flush_s:
                 break
             del self._unschedulable[key]
             self._release(key, queued)
@@ -291,8 +293,8 @@ class SchedulingQueue:
                 self._activate(key, held)
 
 
-def _concerns(change: Change, rejected_by: tuple[str, ...]) -> bool:
+def _concerns(change: ClusterEvent, rejected_by: tuple[str, ...]) -> bool:
     """Return whether an event may make a pod fit. For a pod rejected by an extender, any event may."""
-    if change.value is None or not rejected_by or EXTENDER in rejected_by:
+    if change.value is None or not rejected_by or EXTENDER_PLUGIN_NAME in rejected_by:
         return True
     return any(plugin in change.value for plugin in rejected_by)

@@ -20,22 +20,22 @@ from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.scheduler import nominations, preemption
 from argosy.control_plane.scheduler.config import Config
-from argosy.control_plane.scheduler.configuration.settings import Settings
+from argosy.control_plane.scheduler.configuration.settings import SchedulerSettings
 from argosy.control_plane.scheduler.default_selector import DefaultSelector
-from argosy.control_plane.scheduler.devices import Devices
+from argosy.control_plane.scheduler.devices import DeviceScheduler
 from argosy.control_plane.scheduler.extender import ExtenderError
-from argosy.control_plane.scheduler.extenders import Extenders
+from argosy.control_plane.scheduler.extenders import ExtenderChain
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import ProfileSettings, build_profile
-from argosy.control_plane.scheduler.framework.plugins.opinion import EXTENDER
+from argosy.control_plane.scheduler.framework.plugins.extender_results import EXTENDER_PLUGIN_NAME
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
-from argosy.control_plane.scheduler.framework.volume_writes import VolumeWrites
-from argosy.control_plane.scheduler.metrics import Metrics
-from argosy.control_plane.scheduler.placer import NoRoom, Placer
-from argosy.control_plane.scheduler.queue import Change, QueuedPod, SchedulingQueue
-from argosy.control_plane.scheduler.writer import SCHEDULER_ERROR, Binding, Preemption, Writer
+from argosy.control_plane.scheduler.framework.volume_claims import PvcTracker
+from argosy.control_plane.scheduler.framework.volume_writes import PodVolumeBinder
+from argosy.control_plane.scheduler.metrics import SchedulerMetrics
+from argosy.control_plane.scheduler.placer import ProfileRunner, UnschedulableResult
+from argosy.control_plane.scheduler.queue import ClusterEvent, QueuedPod, SchedulingQueue
+from argosy.control_plane.scheduler.writer import REASON_SCHEDULER_ERROR, PendingBinding, Preemption, SchedulerWriter
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.events import EventRecorder
 from argosy.host import Host
@@ -45,33 +45,33 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 from argosy.scheduling.devices.requests import AllocationError
-from argosy.scheduling.volume_binding import NodeView
+from argosy.scheduling.volume_binding import NodeTopology
 from argosy.tasks import background
-from argosy.wire.http import HttpClient, StreamHttp
+from argosy.wire.http import HttpClient, StreamHttpClient
 
 log = logs.get("scheduler.scheduler")
 
-LIVE_PODS = "status.phase!=Succeeded,status.phase!=Failed"
+UNFINISHED_PODS_SELECTOR = "status.phase!=Succeeded,status.phase!=Failed"
 """The field selector that excludes finished pods, which use no node resources."""
-NAMED_NODES: Final = 5
+MAX_LOGGED_NODES: Final = 5
 """The most nodes that the debug log names for each filter and for the scores of a decision."""
 YIELD_EVERY_PODS = 16
 """The scheduling loop yields to the event loop after this many decisions."""
-NO_CANDIDATE: Final = "no candidate node for preemption"
+NO_CANDIDATE_MESSAGE: Final = "no candidate node for preemption"
 
-Outcome = cycle.Placement | NoRoom | Exception
-Step = Callable[[], Awaitable[None]]
+AttemptOutcome = cycle.Placement | UnschedulableResult | Exception
+PreBindStep = Callable[[], Awaitable[None]]
 """A step that must complete before a pod is bound."""
 
 
-def settings_of(config: Config) -> Settings:
-    """Load the settings from `--config`, or use the defaults. Raises Mistake if the file is invalid."""
+def load_scheduler_settings(config: Config) -> SchedulerSettings:
+    """Load the settings from `--config`, or use the defaults. Raises ConfigFileError if the file is invalid."""
     if not config.config:
-        return Settings((ProfileSettings(config.scheduler_name),))
+        return SchedulerSettings((ProfileSettings(config.scheduler_name),))
     from argosy.control_plane.scheduler.configuration import file  # imported late, to avoid loading YAML
 
-    settings = file.load(config.config, config.scheduler_name)
-    for note in settings.notes:
+    settings = file.load_settings(config.config, config.scheduler_name)
+    for note in settings.warnings:
         log.warning("configuration", note=note)
     return settings
 
@@ -80,18 +80,18 @@ class Scheduler:
     """Assigns pods to nodes until `run()` is cancelled. Tests and metrics may read its snapshot and queue."""
 
     def __init__(self, config: Config, host: Host, client: Client, http: HttpClient | None = None) -> None:
-        """Set up the informers and the queue. Raises Mistake if the configuration file is invalid.
+        """Set up the informers and the queue. Raises ConfigFileError if the configuration file is invalid.
         `http` is the client with which extenders are called.
         """
-        self._settings = settings = settings_of(config)
-        self._config = config = settings.beneath(config)
+        self._settings = settings = load_scheduler_settings(config)
+        self._config = config = settings.merge_into_flags(config)
         self._host = host
         self._client = client
         self._factory = InformerFactory(client, host, lean=True)
         self._recorders = {item.name: EventRecorder(client, host, item.name) for item in settings.profiles}
-        self._writer = Writer(client, host, self._recorders, config.parallel_binds)
-        self._extenders = Extenders(settings.extenders, http or StreamHttp(), self._factory)
-        self._consultations: dict[asyncio.Task[None], None] = {}
+        self._writer = SchedulerWriter(client, host, self._recorders, config.parallel_binds)
+        self._extenders = ExtenderChain(settings.extenders, http or StreamHttpClient(), self._factory)
+        self._extender_tasks: dict[asyncio.Task[None], None] = {}
         """The tasks that are calling extenders, at most one per lane."""
         self.snapshot = Snapshot()
         self.queue = SchedulingQueue(
@@ -99,17 +99,19 @@ class Scheduler:
             initial_s=config.pod_initial_backoff_s,
             max_s=config.pod_max_backoff_s,
             flush_s=config.unschedulable_flush_s,
-            lane_of=self._extenders.lane if settings.extenders else None,
+            lane_of=self._extenders.queue_lane if settings.extenders else None,
         )
-        self.metrics = Metrics(self.queue)
+        self.metrics = SchedulerMetrics(self.queue)
         self._assumed: dict[str, str] = {}
         """The assumed pods, whose binding the informer has not confirmed yet: UID to node name."""
-        self._nominated = nominations.Nominations(self.snapshot, lambda: self.queue.changed(Change.POD_GONE))
-        self.placed = 0
+        self._nominated = nominations.Nominations(
+            self.snapshot, lambda: self.queue.record_event(ClusterEvent.POD_GONE)
+        )
+        self.placed_count = 0
         """The number of decisions that found a node."""
         self._placers = self._watch()
 
-    def _watch(self) -> dict[str, Placer]:
+    def _watch(self) -> dict[str, ProfileRunner]:
         informer, client = self._factory.of, self._client
         self._nodes = informer(client.nodes)
         self._nodes.add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_deleted)
@@ -119,7 +121,7 @@ class Scheduler:
             updated=lambda _old, new: self._namespace_put(new),
             deleted=self._namespace_gone,
         )
-        self._pods = informer(client.pods, fields=LIVE_PODS)
+        self._pods = informer(client.pods, fields=UNFINISHED_PODS_SELECTOR)
         self._pods.add_handler(added=self._pod_added, updated=self._pod_updated, deleted=self._pod_deleted)
         budgets = informer(client.poddisruptionbudgets)
         controllers = {
@@ -127,80 +129,82 @@ class Scheduler:
             "StatefulSet": informer(client.statefulsets),
             "ReplicationController": informer(client.replicationcontrollers),
         }
-        self._volumes = VolumeClaims(
-            self._factory, self._pods, self._client, lambda: self.queue.changed(Change.VOLUME)
+        self._volumes = PvcTracker(
+            self._factory, self._pods, self._client, lambda: self.queue.record_event(ClusterEvent.VOLUME)
         )
-        self._volume_writes = VolumeWrites(self._factory, client, self._nodes.get)
-        self._devices = Devices(
+        self._volume_writes = PodVolumeBinder(self._factory, client, self._nodes.get)
+        self._devices = DeviceScheduler(
             self._factory, client, self._host, self._pods, self.snapshot, self.queue, self._pod_added
         )
         selector = DefaultSelector(informer(client.services), controllers)
         placers = {}
         for item in self._settings.profiles:
             rules = build_profile(item, selector, self._volumes, self._devices.inventory)
-            placers[item.name] = Placer(item, rules, self.snapshot, self._nominated, budgets.list, self._host.rng)
+            placers[item.name] = ProfileRunner(
+                item, rules, self.snapshot, self._nominated, budgets.list, self._host.rng
+            )
         return placers
 
     # Event handlers
 
     def _node_added(self, node: JsonObject) -> None:
         self.snapshot.put_node(node)
-        self.queue.changed(Change.NODE_ADDED)
+        self.queue.record_event(ClusterEvent.NODE_ADDED)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
         before, after = meta.spec(old), meta.spec(new)
         status, old_status = meta.status(new), meta.status(old)
         changes = []
         if status.get("allocatable") != old_status.get("allocatable"):
-            changes.append(Change.NODE_ALLOCATABLE)
+            changes.append(ClusterEvent.NODE_ALLOCATABLE)
         if meta.labels(new) != meta.labels(old):
-            changes.append(Change.NODE_LABELS)
+            changes.append(ClusterEvent.NODE_LABELS)
         if (before.get("taints"), before.get("unschedulable")) != (after.get("taints"), after.get("unschedulable")):
-            changes.append(Change.NODE_TAINTS)
+            changes.append(ClusterEvent.NODE_TAINTS)
         if changes or status.get("images") != old_status.get("images"):
             self.snapshot.put_node(new)
         if changes:
             self._nominated.node_changed(meta.name(new))
-        if self._settings.extenders and _notes(old) != _notes(new):
-            changes.append(Change.NODE_NOTES)
+        if self._settings.extenders and _annotations_and_conditions(old) != _annotations_and_conditions(new):
+            changes.append(ClusterEvent.NODE_ANNOTATIONS_OR_CONDITIONS)
         for change in changes:
-            self.queue.changed(change)
+            self.queue.record_event(change)
 
     def _node_deleted(self, node: JsonObject) -> None:
         self.snapshot.remove_node(meta.name(node))
-        self.queue.changed(Change.NODE_GONE)
-        self._volume_writes.tell(node)
+        self.queue.record_event(ClusterEvent.NODE_GONE)
+        self._volume_writes.notify_waiters(node)
         self._nominated.node_changed(meta.name(node))
 
     def _namespace_put(self, space: JsonObject) -> None:
         before = self.snapshot.namespace_labels.get(meta.name(space))
         self.snapshot.put_namespace(meta.name(space), meta.labels(space))
         if before is not None and before != meta.labels(space):
-            self.queue.changed(Change.NAMESPACE)
+            self.queue.record_event(ClusterEvent.NAMESPACE)
 
     def _namespace_gone(self, space: JsonObject) -> None:
         self.snapshot.remove_namespace(meta.name(space))
 
-    def _ours(self, info: PodInfo) -> bool:
+    def _is_responsible(self, info: PodInfo) -> bool:
         """Return whether this scheduler is responsible for a pod, even if the pod is still gated."""
-        return info.scheduler_name in self._placers and not info.deleting
+        return info.scheduler_name in self._placers and not info.is_deleting
 
     def _is_gated(self, info: PodInfo) -> bool:
         placer = self._placers[info.scheduler_name]
-        if info.spec.get("schedulingGates") and placer.heeds_gates:
+        if info.spec.get("schedulingGates") and placer.honors_scheduling_gates:
             return True
-        return placer.devices is not None and self._devices.holds_back(info)
+        return placer.dra_plugin is not None and self._devices.is_waiting_for_claims(info)
 
     def _pod_added(self, pod: JsonObject) -> None:
-        info = PodInfo.of(pod)
+        info = PodInfo.from_pod(pod)
         if info.node_name:
             self._confirm(info)
-            self.queue.changed(Change.POD_PLACED)
-        elif self._ours(info) and info.uid not in self._assumed:
-            if (nominated := nominations.written(info)) and info.uid not in self._nominated:
+            self.queue.record_event(ClusterEvent.POD_PLACED)
+        elif self._is_responsible(info) and info.uid not in self._assumed:
+            if (nominated := nominations.nominated_node_name(info)) and info.uid not in self._nominated:
                 self._nominated.put(info, nominated)
             if self._is_gated(info):
-                self.queue.gate(info)
+                self.queue.mark_gated(info)
             else:
                 self.queue.put(info)
 
@@ -208,16 +212,16 @@ class Scheduler:
         is_same = meta.spec(old) == meta.spec(new) and _scheduling_part(old) == _scheduling_part(new)
         if is_same and meta.spec(new).get("nodeName"):
             return
-        info, before = PodInfo.of(new), PodInfo.of(old)
+        info, before = PodInfo.from_pod(new), PodInfo.from_pod(old)
         if info.node_name:
             self._confirm(info)
-            self.queue.changed(Change.POD_GONE if before.node_name else Change.POD_PLACED)
-        elif not self._ours(info):
+            self.queue.record_event(ClusterEvent.POD_GONE if before.node_name else ClusterEvent.POD_PLACED)
+        elif not self._is_responsible(info):
             self._forget(info)
         elif info.uid not in self._assumed:
             self._follow_nomination(before, info, is_same)
             if self._is_gated(info):
-                self.queue.gate(info)
+                self.queue.mark_gated(info)
             elif is_same:
                 self.queue.update(info)
             else:
@@ -225,46 +229,46 @@ class Scheduler:
 
     def _follow_nomination(self, before: PodInfo, info: PodInfo, is_same: bool) -> None:
         """Track a nomination that another component set, and keep the nominated pod's record up to date."""
-        now, former = nominations.written(info), nominations.written(before)
-        if now != former and (info.uid not in self._nominated or self._nominated.node_of(info) == former):
+        now, former = nominations.nominated_node_name(info), nominations.nominated_node_name(before)
+        if now != former and (info.uid not in self._nominated or self._nominated.nominated_node(info) == former):
             if now:
                 self._nominated.put(info, now)
             else:
                 self._nominated.drop(info.uid)
         elif not is_same and info.uid in self._nominated:
-            self._nominated.put(info, self._nominated.node_of(info))
-            self.queue.changed(Change.POD_GONE)
+            self._nominated.put(info, self._nominated.nominated_node(info))
+            self.queue.record_event(ClusterEvent.POD_GONE)
 
     def _pod_deleted(self, pod: JsonObject) -> None:
-        self._forget(PodInfo.of(pod))
+        self._forget(PodInfo.from_pod(pod))
 
     def _forget(self, info: PodInfo) -> None:
         """Release everything held for a pod that is deleted or no longer needs a node, and cancel its binding."""
         self.queue.remove(info.key)
         if self._assumed.pop(info.uid, None) is not None:
-            self._writer.give_up(info.uid)
+            self._writer.cancel_binding(info.uid)
         self._nominated.drop(info.uid)
         if self.snapshot.remove_pod(info.uid):
-            self.queue.changed(Change.POD_GONE)
+            self.queue.record_event(ClusterEvent.POD_GONE)
 
     def _confirm(self, info: PodInfo) -> None:
         """Record a pod on the node that the API reports, replacing any assumption or nomination."""
         if self._assumed.pop(info.uid, info.node_name) != info.node_name:
-            self.queue.changed(Change.POD_GONE)
-        self._nominated.drop(info.uid, goes_to=info.node_name)
+            self.queue.record_event(ClusterEvent.POD_GONE)
+        self._nominated.drop(info.uid, new_node=info.node_name)
         self.queue.remove(info.key)
         self.snapshot.put_pod(info, info.node_name)
 
     # The loop
 
-    @background.owner
+    @background.owns_essential_tasks
     async def run(self) -> None:
         """Run the scheduler until cancelled. Raises ValueError if the leader election periods are invalid."""
         config = self._config
-        if not self._settings.delay_cache:
+        if not self._settings.delay_cache_until_active:
             self._factory.start()
-        tasks = [background.essential(recorder.run(), "events") for recorder in self._recorders.values()]
-        tasks.append(background.essential(self._devices.run(), "devices"))
+        tasks = [background.spawn_essential(recorder.run(), "events") for recorder in self._recorders.values()]
+        tasks.append(background.spawn_essential(self._devices.run(), "devices"))
         try:
             if config.leader_elect:
                 lease = LeaseConfig(
@@ -287,29 +291,29 @@ class Scheduler:
         self._factory.start()
         await self._factory.wait_synced()
         log.info("scheduling", nodes=len(self.snapshot), waiting=len(self.queue))
-        writing = background.essential(self._writer.run(), "writer")
+        writing = background.spawn_essential(self._writer.run(), "writer")
         try:
             await self._loop()
         finally:
-            tasks = [writing, *self._consultations]
+            tasks = [writing, *self._extender_tasks]
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
-            await self._writer.drain()
-            await self._devices.writer.drain()
+            await self._writer.cancel_all()
+            await self._devices.writer.cancel_releases()
 
     async def _loop(self) -> None:
         decisions = 0
         while True:
-            await self._writer.slot()
+            await self._writer.acquire_slot()
             queued = self.queue.pop_ready()
             if queued is None:
-                self._writer.free_slot()
+                self._writer.release_slot()
                 await self.queue.wait()
                 continue
             if queued.lane:
-                self._writer.free_slot()
-                self._set_aside(queued)
+                self._writer.release_slot()
+                self._schedule_in_background(queued)
             else:
                 self._attempt(queued)
             decisions += 1
@@ -318,62 +322,68 @@ class Scheduler:
 
     def _attempt(self, queued: QueuedPod) -> None:
         """Run one scheduling attempt. The caller must hold one of the writer's binding slots."""
-        begun_s = self._host.clock.monotonic()
-        outcome: Outcome
+        started_s = self._host.clock.monotonic()
+        outcome: AttemptOutcome
         try:
-            outcome = self._placers[queued.info.scheduler_name].decide(queued.info)
+            outcome = self._placers[queued.info.scheduler_name].schedule_pod(queued.info)
         except AllocationError as error:
             outcome = error
         except Exception as error:
             log.exception("scheduling attempt failed", pod=queued.info.key)
             outcome = error
-        self._conclude(queued, outcome, begun_s, has_slot=True)
+        self._handle_outcome(queued, outcome, started_s, has_slot=True)
 
-    def _set_aside(self, queued: QueuedPod) -> None:
+    def _schedule_in_background(self, queued: QueuedPod) -> None:
         """Schedule a pod with its extenders in the background, and keep its lane closed until that is done."""
         lane = queued.lane
         self.queue.close_lane(lane)
-        self.queue.begin(queued)
-        task = background.spawn(self._consult(queued), f"extenders {queued.info.key}")
-        self._consultations[task] = None
+        self.queue.mark_in_flight(queued)
+        task = background.spawn(self._schedule_with_extenders(queued), f"extenders {queued.info.key}")
+        self._extender_tasks[task] = None
 
         def ended(_task: asyncio.Task[None]) -> None:
-            del self._consultations[task]
+            del self._extender_tasks[task]
             self.queue.open_lane(lane)
-            if task.cancelled() and self.queue.end(queued):
-                self.queue.retry(queued)
+            if task.cancelled() and self.queue.finish_in_flight(queued):
+                self.queue.retry_after_backoff(queued)
 
         task.add_done_callback(ended)
 
-    async def _consult(self, queued: QueuedPod) -> None:
-        begun_s, placer = self._host.clock.monotonic(), self._placers[queued.info.scheduler_name]
-        outcome: Outcome
+    async def _schedule_with_extenders(self, queued: QueuedPod) -> None:
+        started_s, placer = self._host.clock.monotonic(), self._placers[queued.info.scheduler_name]
+        outcome: AttemptOutcome
         try:
-            outcome = placer.decide(queued.info)
+            outcome = placer.schedule_pod(queued.info)
             if isinstance(outcome, cycle.Placement):
-                names = (self.snapshot.names[row] for row in outcome.fitting)
+                names = (self.snapshot.names[row] for row in outcome.feasible_rows)
                 nodes = {name: self._nodes.get(name) or self.snapshot.nodes[name] for name in names}
-                opinion = await self._extenders.opinion(queued.info, nodes)
+                opinion = await self._extenders.filter_and_prioritize(queued.info, nodes)
                 # Decide again, because other pods were placed in the meantime.
-                outcome = placer.decide(queued.info, opinion)
-            if isinstance(outcome, NoRoom) and outcome.candidates:
-                left = await self._extenders.review(queued.info, outcome.candidates, self.snapshot)
-                outcome = replace(outcome, candidates=left, why_none="" if left else NO_CANDIDATE)
+                outcome = placer.schedule_pod(queued.info, opinion)
+            if isinstance(outcome, UnschedulableResult) and outcome.preemption_candidates:
+                left = await self._extenders.process_preemption(
+                    queued.info, outcome.preemption_candidates, self.snapshot
+                )
+                outcome = replace(
+                    outcome, preemption_candidates=left, no_preemption_reason="" if left else NO_CANDIDATE_MESSAGE
+                )
         except (ExtenderError, AllocationError) as error:
             log.warning("scheduling attempt failed", pod=queued.info.key, error=error)
             outcome = error
         except Exception as error:
             log.exception("scheduling attempt failed", pod=queued.info.key)
             outcome = error
-        if self.queue.end(queued):
-            self._conclude(queued, outcome, begun_s, has_slot=False)
+        if self.queue.finish_in_flight(queued):
+            self._handle_outcome(queued, outcome, started_s, has_slot=False)
 
-    def _conclude(self, queued: QueuedPod, outcome: Outcome, begun_s: float, *, has_slot: bool) -> None:
+    def _handle_outcome(
+        self, queued: QueuedPod, outcome: AttemptOutcome, started_s: float, *, has_slot: bool
+    ) -> None:
         info, clock = queued.info, self._host.clock
-        self.metrics.decided.observe(clock.monotonic() - begun_s)
+        self.metrics.algorithm_duration.observe(clock.monotonic() - started_s)
 
         def ended(result: str) -> None:
-            self.metrics.attempted.observe(clock.monotonic() - begun_s, info.scheduler_name, result)
+            self.metrics.attempt_duration.observe(clock.monotonic() - started_s, info.scheduler_name, result)
 
         if isinstance(outcome, cycle.Placement):
             try:
@@ -382,29 +392,29 @@ class Scheduler:
             except AllocationError as error:
                 outcome = error
         if has_slot:
-            self._writer.free_slot()
-        if isinstance(outcome, NoRoom):
-            self._misfit(queued, outcome)
+            self._writer.release_slot()
+        if isinstance(outcome, UnschedulableResult):
+            self._handle_unschedulable(queued, outcome)
             ended("unschedulable")
         else:
-            self._writer.unschedulable(info, _error_text(outcome), reason=SCHEDULER_ERROR)
-            self.queue.retry(queued)
+            self._writer.report_unschedulable(info, _error_text(outcome), reason=REASON_SCHEDULER_ERROR)
+            self.queue.retry_after_backoff(queued)
             ended("error")
 
-    def _assume(self, queued: QueuedPod, placement: cycle.Placement, ended: Callable[[str], None]) -> Binding:
+    def _assume(self, queued: QueuedPod, placement: cycle.Placement, ended: Callable[[str], None]) -> PendingBinding:
         """Assume a pod on its node, so that the next decision sees it, and return its binding.
 
         Raises AllocationError if its devices cannot be allocated.
         """
         info, node_name = queued.info, placement.node_name
-        rule = self._placers[info.scheduler_name].devices
-        waits = functools.partial(self._writer.waits_for_devices, info, node_name)
+        rule = self._placers[info.scheduler_name].dra_plugin
+        waits = functools.partial(self._writer.report_waiting_for_devices, info, node_name)
         devices = self._devices.reserve(info, rule, placement, waits) if rule else None
-        self.placed += 1
-        if log.is_debugging():
+        self.placed_count += 1
+        if log.is_debug_enabled():
             self._explain(info, placement)
-        evaluated, feasible = len(self.snapshot), len(placement.fitting)
-        self._nominated.drop(info.uid, goes_to=node_name)
+        evaluated, feasible = len(self.snapshot), len(placement.feasible_rows)
+        self._nominated.drop(info.uid, new_node=node_name)
         self._assumed[info.uid] = node_name
         self.snapshot.put_pod(info, node_name)
 
@@ -415,97 +425,105 @@ class Scheduler:
         def bound() -> None:
             log.info("bound", pod=info.key, node=node_name, evaluated=evaluated, feasible=feasible)
             ended("scheduled")
-            self.metrics.scheduled(self._host.clock.now() - queued.came_s, queued.attempts + 1)
+            self.metrics.observe_pod_scheduled(self._host.clock.now() - queued.first_enqueued_s, queued.attempts + 1)
 
-        instead = self._extenders.bind if self._extenders.binds(info) else None
-        return Binding(
-            info, node_name, bound, failed, _in_turn(devices, self._volumes_first(info, node_name)), instead
+        instead = self._extenders.bind if self._extenders.has_binder_for(info) else None
+        return PendingBinding(
+            info, node_name, bound, failed, _chain_steps(devices, self._reserve_volumes(info, node_name)), instead
         )
 
     def _explain(self, info: PodInfo, placement: cycle.Placement) -> None:
         """Log one debug line per rejecting filter and per top-scoring node, rather than one for every node."""
         names = self.snapshot.names
-        filters = [*(rule.name for rule in self._placers[info.scheduler_name].rules.filters), EXTENDER]
-        for place, rows in placement.ruled_out:
-            some = ",".join(names[row] for row in rows[:NAMED_NODES])
+        filters = [*(rule.name for rule in self._placers[info.scheduler_name].profile.filters), EXTENDER_PLUGIN_NAME]
+        for place, rows in placement.rejected_rows:
+            some = ",".join(names[row] for row in rows[:MAX_LOGGED_NODES])
             log.debug("ruled out", pod=info.key, filter=filters[place], count=len(rows), nodes=some)
-        for row, scores in placement.best(NAMED_NODES):
+        for row, scores in placement.top_scored_nodes(MAX_LOGGED_NODES):
             log.debug("scored", pod=info.key, node=names[row], total=sum(scores.values()), **scores)
 
-    def _volumes_first(self, info: PodInfo, node_name: str) -> Callable[[], Awaitable[None]] | None:
+    def _reserve_volumes(self, info: PodInfo, node_name: str) -> Callable[[], Awaitable[None]] | None:
         """Reserve the pod's volumes, and return the step that binds its PVCs, or None if none is needed."""
         placer = self._placers[info.scheduler_name]
-        node = NodeView(node_name, meta.labels(self.snapshot.nodes[node_name]))
-        plan = self._volumes.promise(info, node) if placer.binds_volumes else None
+        node = NodeTopology(node_name, meta.labels(self.snapshot.nodes[node_name]))
+        plan = self._volumes.reserve_volumes(info, node) if placer.binds_volumes else None
         if plan is None:
             return None
         timeout_s = self._config.bind_timeout_s if placer.volume_timeout_s is None else placer.volume_timeout_s
 
         async def carry_out() -> None:
-            await self._volume_writes.carry_out(plan, node_name, timeout_s)
-            self._volumes.forget(info.uid)
+            await self._volume_writes.bind_volumes(plan, node_name, timeout_s)
+            self._volumes.release_volumes(info.uid)
 
         return carry_out
 
-    def _misfit(self, queued: QueuedPod, outcome: NoRoom) -> None:
-        info, reason = queued.info, outcome.why_none
-        rule = self._placers[info.scheduler_name].devices
-        if rule and (given_back := self._devices.give_back(queued, rule, outcome.misfit)):
-            self._writer.unschedulable(info, f"{outcome.misfit.message()} {given_back}")
+    def _handle_unschedulable(self, queued: QueuedPod, outcome: UnschedulableResult) -> None:
+        info, reason = queued.info, outcome.no_preemption_reason
+        rule = self._placers[info.scheduler_name].dra_plugin
+        if rule and (given_back := self._devices.release_unusable_claim(queued, rule, outcome.fit_failure)):
+            self._writer.report_unschedulable(info, f"{outcome.fit_failure.message()} {given_back}")
             return
-        message = outcome.misfit.message(reason)
-        log.info("pod is unschedulable", pod=info.key, evaluated=outcome.misfit.nodes, why=message)
-        if outcome.candidates:
-            self._make_room(queued, message, outcome)
+        message = outcome.fit_failure.message(reason)
+        log.info("pod is unschedulable", pod=info.key, evaluated=outcome.fit_failure.node_count, why=message)
+        if outcome.preemption_candidates:
+            self._preempt(queued, message, outcome)
             return
-        is_waiting = reason in ("", preemption.NEVER, preemption.TERMINATING)
-        stale = not is_waiting and bool(self._nominated.node_of(info))
+        is_waiting = reason in ("", preemption.POLICY_NEVER_MESSAGE, preemption.VICTIM_TERMINATING_MESSAGE)
+        stale = not is_waiting and bool(self._nominated.nominated_node(info))
         if stale:
             self._nominated.drop(info.uid)
-        self._writer.unschedulable(info, message, nominated="" if stale else None)
-        self.queue.failed(queued, (*outcome.misfit.plugins, *([EXTENDER] if reason == NO_CANDIDATE else ())))
+        self._writer.report_unschedulable(info, message, nominated="" if stale else None)
+        self.queue.add_unschedulable(
+            queued,
+            (
+                *outcome.fit_failure.rejecting_plugins,
+                *([EXTENDER_PLUGIN_NAME] if reason == NO_CANDIDATE_MESSAGE else ()),
+            ),
+        )
 
-    def _make_room(self, queued: QueuedPod, message: str, outcome: NoRoom) -> None:
+    def _preempt(self, queued: QueuedPod, message: str, outcome: UnschedulableResult) -> None:
         """Preempt the best candidate's victims. The pod is not retried until then, or it would pick more victims."""
-        info, chosen = queued.info, min(outcome.candidates, key=preemption.Candidate.rank)
+        info, chosen = queued.info, min(outcome.preemption_candidates, key=preemption.PreemptionCandidate.rank)
         names = [victim.key for victim in chosen.victims]
         log.info("preempting pods", pod=info.key, node=chosen.node_name, victims=names)
-        for other in self._nominated.displace(info, chosen.node_name):
+        for other in self._nominated.drop_lower_priority(info, chosen.node_name):
             self._writer.clear_nomination(other)
         self._nominated.put(info, chosen.node_name)
 
         def done(all_go: bool) -> None:
-            if not self.queue.end(queued):
+            if not self.queue.finish_in_flight(queued):
                 return
             if all_go:
-                self.queue.failed(queued, outcome.misfit.plugins)
+                self.queue.add_unschedulable(queued, outcome.fit_failure.rejecting_plugins)
             else:
-                self.queue.retry(queued)
+                self.queue.retry_after_backoff(queued)
 
-        self.queue.begin(queued)
+        self.queue.mark_in_flight(queued)
         self._writer.preempt(Preemption(info, chosen.node_name, chosen.victims, done), message)
 
     def _bind_failed(self, queued: QueuedPod, error: ApiError) -> None:
         """Undo a pod's assumption, and requeue its latest version unless it has been deleted or bound."""
         info = queued.info
-        self._devices.writer.forget(info.uid)
-        if self._volumes.forget(info.uid):
-            self.queue.changed(Change.VOLUME)
+        self._devices.writer.forget_allocation(info.uid)
+        if self._volumes.release_volumes(info.uid):
+            self.queue.record_event(ClusterEvent.VOLUME)
         if self._assumed.pop(info.uid, None) is None:
             return
         self.snapshot.remove_pod(info.uid)
-        self.queue.changed(Change.POD_GONE)
+        self.queue.record_event(ClusterEvent.POD_GONE)
         pod = self._pods.get(info.key)
-        now = PodInfo.of(pod) if pod is not None else None
-        if error.code == 404 or now is None or now.uid != info.uid or now.node_name or not self._ours(now):
+        now = PodInfo.from_pod(pod) if pod is not None else None
+        if error.code == 404 or now is None or now.uid != info.uid or now.node_name or not self._is_responsible(now):
             return
         queued.info = now
         if error.code != 503:
-            self._writer.unschedulable(now, f"binding rejected: {error.message}", reason=SCHEDULER_ERROR)
-        self.queue.retry(queued)
+            self._writer.report_unschedulable(
+                now, f"binding rejected: {error.message}", reason=REASON_SCHEDULER_ERROR
+            )
+        self.queue.retry_after_backoff(queued)
 
 
-def _in_turn(first: Step | None, second: Step | None) -> Step | None:
+def _chain_steps(first: PreBindStep | None, second: PreBindStep | None) -> PreBindStep | None:
     if first is None or second is None:
         return first or second
 
@@ -522,7 +540,7 @@ def _error_text(error: Exception) -> str:
     return str(error) if isinstance(error, ExtenderError) else f"running the scheduler: {error}"
 
 
-def _notes(node: JsonObject) -> tuple[object, ...]:
+def _annotations_and_conditions(node: JsonObject) -> tuple[object, ...]:
     """Return a node's annotations and conditions, which only extenders may depend on."""
     listed = meta.status(node).get("conditions") or ()
     return meta.annotations(node), [(item.get("type"), item.get("status")) for item in listed]
@@ -531,4 +549,4 @@ def _notes(node: JsonObject) -> tuple[object, ...]:
 def _scheduling_part(pod: JsonObject) -> tuple[object, ...]:
     """Return the parts of a pod outside its spec that affect its own placement and that of other pods."""
     held = resources.allocated_resources(pod)
-    return meta.labels(pod), meta.is_deleting(pod), held, bool(held) and resources.is_infeasible(pod)
+    return meta.labels(pod), meta.is_deleting(pod), held, bool(held) and resources.is_resize_infeasible(pod)

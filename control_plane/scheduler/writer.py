@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from argosy import logs
 from argosy.client import Client, PatchType
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.control_plane.scheduler.preemption import PREEMPTED
+from argosy.control_plane.scheduler.preemption import PREEMPTION_REASON
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.objects import conditions, meta
@@ -26,14 +26,14 @@ from argosy.tasks import background
 
 log = logs.get("scheduler.writer")
 
-SCHEDULED = "PodScheduled"
-UNSCHEDULABLE = "Unschedulable"
-SCHEDULER_ERROR = "SchedulerError"
-MAX_CONDITIONS = 4096
+POD_SCHEDULED_CONDITION = "PodScheduled"
+REASON_UNSCHEDULABLE = "Unschedulable"
+REASON_SCHEDULER_ERROR = "SchedulerError"
+MAX_PENDING_CONDITIONS = 4096
 """The most pods with a pending condition write. Further ones are dropped, and written on their next attempt."""
 
 
-def binding(info: PodInfo, node_name: str) -> JsonObject:
+def build_binding(info: PodInfo, node_name: str) -> JsonObject:
     return {
         "apiVersion": "v1",
         "kind": "Binding",
@@ -43,29 +43,29 @@ def binding(info: PodInfo, node_name: str) -> JsonObject:
 
 
 @dataclass(frozen=True)
-class Binding:
+class PendingBinding:
     """A pending binding of a pod to its chosen node."""
 
     info: PodInfo
     node_name: str
-    bound: Callable[[], None]
-    failed: Callable[[ApiError], None]
-    before: Callable[[], Awaitable[None]] | None = None
+    on_bound: Callable[[], None]
+    on_failed: Callable[[ApiError], None]
+    pre_bind: Callable[[], Awaitable[None]] | None = None
     """A step to run before the binding. It raises ApiError on failure."""
-    instead: Callable[[PodInfo, str], Awaitable[None]] | None = None
+    extender_bind: Callable[[PodInfo, str], Awaitable[None]] | None = None
     """Binds the pod in place of the scheduler, for a binding extender. It raises ApiError on failure."""
 
 
 @dataclass(frozen=True)
 class Preemption:
-    winner: PodInfo
+    preemptor: PodInfo
     node_name: str
     victims: Sequence[PodInfo]
-    done: Callable[[bool], None]
+    on_done: Callable[[bool], None]
     """Called with whether all victims were deleted or already gone."""
 
 
-class Writer:
+class SchedulerWriter:
     def __init__(self, client: Client, host: Host, recorders: Mapping[str, EventRecorder], parallel: int) -> None:
         """Create the writer. `recorders` maps each profile's scheduler name to its event recorder.
         `parallel` is the maximum number of concurrent bindings.
@@ -84,16 +84,16 @@ class Writer:
         """The pending preemptions. A pod has at most one, because it is not retried until that is done."""
         self._wake = asyncio.Event()
 
-    async def slot(self) -> None:
-        """Wait for a free binding slot. The caller must then call `bind` or `free_slot`."""
+    async def acquire_slot(self) -> None:
+        """Wait for a free binding slot. The caller must then call `bind` or `release_slot`."""
         await self._slots.acquire()
 
-    def free_slot(self) -> None:
+    def release_slot(self) -> None:
         self._slots.release()
 
-    def bind(self, work: Binding, *, has_slot: bool) -> None:
-        """Bind a pod in the background, then call its `bound` or `failed` callback."""
-        if has_slot and (work.before or work.instead):
+    def bind(self, work: PendingBinding, *, has_slot: bool) -> None:
+        """Bind a pod in the background, then call its `on_bound` or `on_failed` callback."""
+        if has_slot and (work.pre_bind or work.extender_bind):
             # Volumes and extenders may take minutes, so they must not hold a slot that other pods could use.
             self._slots.release()
             has_slot = False
@@ -108,36 +108,36 @@ class Writer:
                 self._slots.release()
             if task.cancelled() or task.exception() is not None:
                 # The binding may have succeeded. If so, the informer reports it and the pod leaves the queue.
-                work.failed(unavailable("binding was cancelled" if task.cancelled() else repr(task.exception())))
+                work.on_failed(unavailable("binding was cancelled" if task.cancelled() else repr(task.exception())))
 
         task.add_done_callback(ended)
 
-    def give_up(self, uid: str) -> None:
+    def cancel_binding(self, uid: str) -> None:
         """Cancel a pod's binding if one is in progress."""
         if uid in self._tasks:
             self._tasks[uid].cancel()
 
-    async def _bind(self, work: Binding, has_slot: bool) -> None:
+    async def _bind(self, work: PendingBinding, has_slot: bool) -> None:
         info, node_name = work.info, work.node_name
         try:
-            if work.before is not None:
-                await work.before()
-            if work.instead is not None:
-                await work.instead(info, node_name)
+            if work.pre_bind is not None:
+                await work.pre_bind()
+            if work.extender_bind is not None:
+                await work.extender_bind(info, node_name)
             else:
                 async with contextlib.nullcontext() if has_slot else self._slots:
                     name, space = meta.name(info.pod), info.namespace
                     await self._pods.create(
-                        binding(info, node_name), name=name, namespace=space, subresource="binding"
+                        build_binding(info, node_name), name=name, namespace=space, subresource="binding"
                     )
         except ApiError as error:
             log.warning("binding failed", pod=info.key, node=node_name, code=error.code, error=error.message)
-            work.failed(error)
+            work.on_failed(error)
         else:
-            work.bound()
+            work.on_bound()
             self._event(info, info, "Normal", "Scheduled", f"Successfully assigned {info.key} to {node_name}")
 
-    def waits_for_devices(self, info: PodInfo, node_name: str) -> None:
+    def report_waiting_for_devices(self, info: PodInfo, node_name: str) -> None:
         message = f"waiting for binding conditions for device on node {node_name}"
         self._event(info, info, "Normal", "BindingConditionsPending", message)
 
@@ -145,13 +145,17 @@ class Writer:
         """Record an Event on `about`, from the profile that schedules `placed`."""
         self._recorders[placed.scheduler_name].event(_referable(about.pod), sort, reason, message)
 
-    def unschedulable(
-        self, info: PodInfo, message: str, reason: str = UNSCHEDULABLE, nominated: str | None = None
+    def report_unschedulable(
+        self, info: PodInfo, message: str, reason: str = REASON_UNSCHEDULABLE, nominated: str | None = None
     ) -> None:
         """Report by Event and condition that a pod has no node. A `nominated` of "" clears its nomination."""
         self._event(info, info, "Warning", "FailedScheduling", message)
-        wanted = conditions.make(SCHEDULED, "False", rfc3339(self._host.clock.now()), reason, message)
-        if nominated is None and conditions.same(conditions.get(info.pod, SCHEDULED), wanted):
+        wanted = conditions.new_condition(
+            POD_SCHEDULED_CONDITION, "False", rfc3339(self._host.clock.now()), reason, message
+        )
+        if nominated is None and conditions.is_same_condition(
+            conditions.get(info.pod, POD_SCHEDULED_CONDITION), wanted
+        ):
             self._conditions.pop(info.key, None)
             return
         self._write_later(info, wanted, nominated)
@@ -161,16 +165,16 @@ class Writer:
         self._write_later(info, waiting[1] if waiting else None, "")
 
     def _write_later(self, info: PodInfo, condition: JsonObject | None, nominated: str | None) -> None:
-        if len(self._conditions) < MAX_CONDITIONS or info.key in self._conditions:
+        if len(self._conditions) < MAX_PENDING_CONDITIONS or info.key in self._conditions:
             self._conditions[info.key] = (info, condition, nominated)
             self._wake.set()
 
     def preempt(self, work: Preemption, message: str) -> None:
         """Report a pod as unschedulable, set its nominated node, and queue the eviction of its victims."""
-        info = work.winner
+        info = work.preemptor
         self._event(info, info, "Warning", "FailedScheduling", message)
         now = rfc3339(self._host.clock.now())
-        wanted = conditions.make(SCHEDULED, "False", now, UNSCHEDULABLE, message)
+        wanted = conditions.new_condition(POD_SCHEDULED_CONDITION, "False", now, REASON_UNSCHEDULABLE, message)
         self._conditions[info.key] = (info, wanted, work.node_name)
         self._preemptions.append(work)
         self._wake.set()
@@ -183,16 +187,16 @@ class Writer:
             while self._conditions or self._preemptions:
                 if self._preemptions:
                     work = self._preemptions[0]
-                    gone = [await self._evict(victim, work.winner, work.node_name) for victim in work.victims]
-                    self._preemptions.popleft().done(all(gone))
+                    gone = [await self._evict(victim, work.preemptor, work.node_name) for victim in work.victims]
+                    self._preemptions.popleft().on_done(all(gone))
                 else:
                     key = next(iter(self._conditions))
                     await self._write_condition(*self._conditions.pop(key))
 
-    async def drain(self) -> None:
+    async def cancel_all(self) -> None:
         """Cancel the bindings and preemptions in progress."""
         while self._preemptions:
-            self._preemptions.popleft().done(False)
+            self._preemptions.popleft().on_done(False)
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
@@ -201,9 +205,9 @@ class Writer:
     async def _write_condition(self, info: PodInfo, condition: JsonObject | None, nominated: str | None) -> None:
         status: JsonObject = {}
         if condition is not None:
-            condition = conditions.observed(condition, info.pod)
+            condition = conditions.with_observed_generation(condition, info.pod)
             listed = conditions.with_condition(meta.status(info.pod).get("conditions") or (), condition)
-            status["conditions"] = [next(item for item in listed if item["type"] == SCHEDULED)]
+            status["conditions"] = [next(item for item in listed if item["type"] == POD_SCHEDULED_CONDITION)]
         if nominated is not None:
             status["nominatedNodeName"] = nominated or None
         try:
@@ -217,18 +221,18 @@ class Writer:
         except ApiError as error:
             log.debug("cannot write the PodScheduled condition", pod=info.key, code=error.code, error=error.message)
 
-    async def _evict(self, victim: PodInfo, winner: PodInfo, node_name: str) -> bool:
+    async def _evict(self, victim: PodInfo, preemptor: PodInfo, node_name: str) -> bool:
         """Evict a victim, and return whether that succeeded. If not, the preemptor's next attempt selects again."""
         name, space = meta.name(victim.pod), victim.namespace
-        message = f"{winner.scheduler_name}: preempting to accommodate a higher priority pod"
+        message = f"{preemptor.scheduler_name}: preempting to accommodate a higher priority pod"
         now = rfc3339(self._host.clock.now())
-        target = conditions.make("DisruptionTarget", True, now, PREEMPTED, message)
+        target = conditions.new_condition("DisruptionTarget", True, now, PREEMPTION_REASON, message)
         try:
             await self._pods.patch(
                 name,
                 {
                     "metadata": {"uid": victim.uid},
-                    "status": {"conditions": [conditions.observed(target, victim.pod)]},
+                    "status": {"conditions": [conditions.with_observed_generation(target, victim.pod)]},
                 },
                 namespace=space,
                 subresource="status",
@@ -238,8 +242,8 @@ class Writer:
         except ApiError as error:
             log.info("cannot evict preemption victim", pod=victim.key, code=error.code, error=error.message)
             return error.code == 404
-        text = f"Preempted by pod {winner.uid} on node {node_name}"
-        self._event(winner, victim, "Normal", "Preempted", text)
+        text = f"Preempted by pod {preemptor.uid} on node {node_name}"
+        self._event(preemptor, victim, "Normal", "Preempted", text)
         return True
 
 

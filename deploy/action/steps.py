@@ -14,9 +14,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-SOURCE = Path(__file__).resolve().parents[2]
-PYTHONS = ("/usr/bin/python3", "python3", "python3.14", "python3.13", "python3.12", "python3.11")
-REFUSED = {
+SOURCE_DIR = Path(__file__).resolve().parents[2]
+PYTHON_CANDIDATES = ("/usr/bin/python3", "python3", "python3.14", "python3.13", "python3.12", "python3.11")
+UNSUPPORTED_INPUTS = {
     "kubectl_version": "the runner's kubectl is kept if it is 1.32 or newer; azure/setup-kubectl installs another",
     "verbosity": "`flags` of Argosy's configuration file set the log level of each process",
     "cloud_provider": "every cluster has load balancers",
@@ -25,170 +25,172 @@ REFUSED = {
     "registry_enable_delete": "images can always be deleted from the registry",
 }
 """The inputs of helm/kind-action that do not apply here. The runner itself warns about unknown inputs."""
-SHOWN_LINES = 60
-SHOWN_FILES = 200
-SHOWN_BYTES = 1 << 16
-WRAPPER = """#!/bin/sh
+MAX_LOG_LINES = 60
+MAX_LOG_FILES = 200
+MAX_LOG_BYTES = 1 << 16
+WRAPPER_SCRIPT = """#!/bin/sh
 exec {sudo}env PATH="$PATH" ARGOSY_KUBECONFIG="${{ARGOSY_KUBECONFIG:-${{KUBECONFIG%%:*}}}}" \\
   ${{ARGOSY_CLUSTER:+ARGOSY_CLUSTER="$ARGOSY_CLUSTER"}} {argosy} "$@"
 """
 """The `argosy` script for later steps. Like `kind`, it needs no sudo, and it honours the step's environment."""
 
 
-class Failure(Exception):
+class StepError(Exception):
     """The step cannot go on; the message says why."""
 
 
-def given(name: str) -> str:
+def get_input(name: str) -> str:
     return os.environ.get(f"INPUT_{name.upper()}", "").strip()
 
 
-def is_on(name: str) -> bool:
-    """Return a boolean input. Raises Failure unless it is true, false or empty."""
-    value = given(name).lower()
+def get_boolean_input(name: str) -> bool:
+    """Return a boolean input. Raises StepError unless it is true, false or empty."""
+    value = get_input(name).lower()
     if value not in ("true", "false", ""):
-        raise Failure(f"{name}: expected true or false, got {given(name)!r}")
+        raise StepError(f"{name}: expected true or false, got {get_input(name)!r}")
     return value == "true"
 
 
-def tell(variable: str, line: str) -> None:
-    """Append a line to one of the runner's files. Raises Failure on a newline, which would add a second setting."""
+def append_to_runner_file(variable: str, line: str) -> None:
+    """Append a line to one of the runner's files. Raises StepError on a newline, which would add a second setting."""
     if "\n" in line or "\r" in line:
-        raise Failure(f"{line!r}: must be a single line")
+        raise StepError(f"{line!r}: must be a single line")
     with open(os.environ[variable], "a", encoding="utf-8") as file:
         file.write(f"{line}\n")
 
 
 def run(*line: str | Path, problem: str) -> None:
-    """Run a command. Raises Failure with `problem` if it fails."""
+    """Run a command. Raises StepError with `problem` if it fails."""
     sys.stdout.flush()
     if subprocess.run(line, check=False).returncode:
-        raise Failure(problem)
+        raise StepError(problem)
 
 
 def up_flags() -> list[str]:
-    """Convert the inputs to flags of `argosy up`. Raises Failure naming any unsupported inputs."""
-    refused = [f"{name}: {why}" for name, why in REFUSED.items() if given(name)]
+    """Convert the inputs to flags of `argosy up`. Raises StepError naming any unsupported inputs."""
+    refused = [f"{name}: {why}" for name, why in UNSUPPORTED_INPUTS.items() if get_input(name)]
     if refused:
-        raise Failure("\n".join(["Remove these helm/kind-action inputs, which Argosy does not support:", *refused]))
+        raise StepError("\n".join(["Remove these helm/kind-action inputs, which Argosy does not support:", *refused]))
     valued = {"config": "--config", "node_image": "--image", "wait": "--wait"}
-    flags = [f"{flag}={given(name)}" for name, flag in valued.items() if given(name)]
-    if not given("config"):
+    flags = [f"{flag}={get_input(name)}" for name, flag in valued.items() if get_input(name)]
+    if not get_input("config"):
         flags.append("--like-kind")
-    if is_on("skip_unsupported"):
+    if get_boolean_input("skip_unsupported"):
         flags.append("--skip-unsupported")
-    if is_on("registry"):
-        flags.append(f"--local-registry-port={given('registry_port')}")
+    if get_boolean_input("registry"):
+        flags.append(f"--local-registry-port={get_input('registry_port')}")
     return flags
 
 
 def cluster_flags() -> list[str]:
-    file = given("kubeconfig")
-    return [f"--name={given('cluster_name')}", *([f"--kubeconfig={file}"] if file else [])]
+    file = get_input("kubeconfig")
+    return [f"--name={get_input('cluster_name')}", *([f"--kubeconfig={file}"] if file else [])]
 
 
-def home() -> Path:
+def install_dir() -> Path:
     """Return the install directory of the requested version. The runner empties it after each job."""
-    version = given("version")
+    version = get_input("version")
     if not re.fullmatch(r"(\w[\w./+-]*)?", version, re.ASCII):
-        raise Failure(f"version: expected a tag, branch or commit of Argosy, got {version!r}")
+        raise StepError(f"version: expected a tag, branch or commit of Argosy, got {version!r}")
     return Path(os.environ["RUNNER_TEMP"], f"argosy@{version.replace('/', '%')}" if version else "argosy")
 
 
-def requirement() -> str:
-    """Return the requirement for pip to install. Raises Failure if a local action is given a version."""
-    version, repository = given("version"), os.environ.get("GITHUB_ACTION_REPOSITORY", "")
+def pip_requirement() -> str:
+    """Return the requirement for pip to install. Raises StepError if a local action is given a version."""
+    version, repository = get_input("version"), os.environ.get("GITHUB_ACTION_REPOSITORY", "")
     if not version:
-        return f"argosy[cluster] @ {SOURCE.as_uri()}"
+        return f"argosy[cluster] @ {SOURCE_DIR.as_uri()}"
     if not repository:
-        raise Failure(
+        raise StepError(
             "version: cannot be set when the action is used by its path, because it installs the Argosy at that path"
         )
     return f"argosy[cluster] @ git+{os.environ['GITHUB_SERVER_URL']}/{repository}@{version}"
 
 
-def python() -> str:
-    """Return a Python interpreter that can run Argosy. Raises Failure if there is none."""
-    for name in PYTHONS:
+def find_python() -> str:
+    """Return a Python interpreter that can run Argosy. Raises StepError if there is none."""
+    for name in PYTHON_CANDIDATES:
         line = [name, "-c", "import ensurepip, sys; sys.exit(not (3, 11) <= sys.version_info < (3, 15))"]
         try:
             if not subprocess.run(line, capture_output=True, check=False).returncode:
                 return name
         except FileNotFoundError:
             continue
-    raise Failure("Python 3.11 to 3.14 with venv is needed: use ubuntu-24.04, or run actions/setup-python first")
+    raise StepError("Python 3.11 to 3.14 with venv is needed: use ubuntu-24.04, or run actions/setup-python first")
 
 
 def install() -> Path:
-    """Install Argosy unless the job already has, and return the wrapper script. Raises Failure on error."""
-    environment, wrapper = home() / "environment", home() / "bin" / "argosy"
+    """Install Argosy unless the job already has, and return the wrapper script. Raises StepError on error."""
+    environment, wrapper = install_dir() / "environment", install_dir() / "bin" / "argosy"
     if not (environment / "bin" / "argosy").exists():
-        wanted = requirement()
-        run(python(), "-m", "venv", environment, problem=f"cannot create a virtual environment in {environment}")
-        hint = "; `version` must be a version of Argosy, not of kind" if given("version") else ""
+        wanted = pip_requirement()
+        run(find_python(), "-m", "venv", environment, problem=f"cannot create a virtual environment in {environment}")
+        hint = "; `version` must be a version of Argosy, not of kind" if get_input("version") else ""
         pip = (environment / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check")
         run(*pip, wanted, problem=f"{wanted} cannot be installed{hint}")
     wrapper.parent.mkdir(exist_ok=True)
     sudo = "sudo -n " if os.geteuid() else ""
-    wrapper.write_text(WRAPPER.format(sudo=sudo, argosy=shlex.quote(f"{environment}/bin/argosy")), encoding="utf-8")
+    wrapper.write_text(
+        WRAPPER_SCRIPT.format(sudo=sudo, argosy=shlex.quote(f"{environment}/bin/argosy")), encoding="utf-8"
+    )
     wrapper.chmod(0o755)
     run(wrapper, "setup", "--yes", problem="system packages cannot be installed; root, or sudo for it, is needed")
-    tell("GITHUB_PATH", str(wrapper.parent))
+    append_to_runner_file("GITHUB_PATH", str(wrapper.parent))
     return wrapper
 
 
 def main() -> None:
-    """Install Argosy and start the cluster. Raises Failure on error."""
-    flags, name = up_flags(), given("cluster_name")
-    is_on("ignore_failed_clean")
-    is_install_only, argosy = is_on("install_only"), install()
+    """Install Argosy and start the cluster. Raises StepError on error."""
+    flags, name = up_flags(), get_input("cluster_name")
+    get_boolean_input("ignore_failed_clean")
+    is_install_only, argosy = get_boolean_input("install_only"), install()
     if is_install_only:
         return
     there = subprocess.run([argosy, "clusters", "-o", "name"], capture_output=True, text=True, check=False)
     if name in there.stdout.splitlines():
-        raise Failure(f"cluster {name!r} already exists, and this job would remove it: choose another cluster_name")
-    tell("GITHUB_STATE", "started=true")
+        raise StepError(f"cluster {name!r} already exists, and this job would remove it: choose another cluster_name")
+    append_to_runner_file("GITHUB_STATE", "started=true")
     run(argosy, "up", *cluster_flags(), *flags, problem="the cluster did not start")
-    tell("GITHUB_OUTPUT", f"context={name if name == 'argosy' else f'argosy-{name}'}")
-    if is_on("registry"):
-        tell("GITHUB_OUTPUT", f"LOCAL_REGISTRY=localhost:{given('registry_port')}")
+    append_to_runner_file("GITHUB_OUTPUT", f"context={name if name == 'argosy' else f'argosy-{name}'}")
+    if get_boolean_input("registry"):
+        append_to_runner_file("GITHUB_OUTPUT", f"LOCAL_REGISTRY=localhost:{get_input('registry_port')}")
 
 
 def post() -> None:
-    """Print the logs if the job failed, then remove the cluster. Raises Failure if removal fails."""
+    """Print the logs if the job failed, then remove the cluster. Raises StepError if removal fails."""
     if not os.environ.get("STATE_started"):  # noqa: SIM112  # as the runner spells it
         return
-    argosy = home() / "bin" / "argosy"
+    argosy = install_dir() / "bin" / "argosy"
     try:
-        if given("job_status") != "success":
-            folder = home() / f"logs-{secrets.token_hex(4)}"
+        if get_input("job_status") != "success":
+            folder = install_dir() / f"logs-{secrets.token_hex(4)}"
             subprocess.run([argosy, "export", "logs", folder, cluster_flags()[0]], check=False)
-            show(folder)
+            print_log_tails(folder)
     finally:
         try:
             run(argosy, "down", *cluster_flags(), problem="the cluster cannot be removed")
-        except Failure:
-            if not is_on("ignore_failed_clean"):
+        except StepError:
+            if not get_boolean_input("ignore_failed_clean"):
                 raise
 
 
-def show(folder: Path) -> None:
+def print_log_tails(folder: Path) -> None:
     """Print the tail of each file to the job's log, because it is too late to upload artifacts."""
     files = [file for file in folder.rglob("*") if file.is_file() and file.stat().st_size]
     files = [file for file in files if file.suffix not in (".yaml", ".json")]  # the tail of an object dump is useless
     files.sort(key=lambda file: (file.relative_to(folder).parts[0] == "processes", file))
-    for file in files[:SHOWN_FILES]:
+    for file in files[:MAX_LOG_FILES]:
         with open(file, "rb") as opened:
-            opened.seek(max(0, file.stat().st_size - SHOWN_BYTES))
-            lines = opened.read().decode(errors="replace").splitlines()[-SHOWN_LINES:]
+            opened.seek(max(0, file.stat().st_size - MAX_LOG_BYTES))
+            lines = opened.read().decode(errors="replace").splitlines()[-MAX_LOG_LINES:]
         resume = secrets.token_hex(16)  # the runner must not treat pod output as workflow commands
-        title = escaped(str(file.relative_to(folder)))
+        title = escape_command_data(str(file.relative_to(folder)))
         print(f"::group::{title}", f"::stop-commands::{resume}", *lines, f"::{resume}::", "::endgroup::", sep="\n")
-    if len(files) > SHOWN_FILES:
-        print(f"{len(files) - SHOWN_FILES} more files are in {folder}.")
+    if len(files) > MAX_LOG_FILES:
+        print(f"{len(files) - MAX_LOG_FILES} more files are in {folder}.")
 
 
-def escaped(text: str) -> str:
+def escape_command_data(text: str) -> str:
     """Escape text for use as the data of a workflow command."""
     return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
 
@@ -196,6 +198,6 @@ def escaped(text: str) -> str:
 if __name__ == "__main__":
     try:
         {"main": main, "post": post}[sys.argv[1]]()
-    except Failure as failure:
-        print(f"::error::{escaped(str(failure))}")
+    except StepError as failure:
+        print(f"::error::{escape_command_data(str(failure))}")
         sys.exit(1)

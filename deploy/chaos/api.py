@@ -10,13 +10,13 @@ from typing import Any
 from argosy.deploy.chaos import inject, runner, schedule
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
-from argosy.deploy.chaos.kinds import kind_of
-from argosy.deploy.chaos.schedule import Options, Step
+from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.spec.layout import Layout
 
 
 class Injected:
-    """An injected fault. Use it as a context manager to heal it on exit, or call `heal`."""
+    """An injected fault. Use it as a context manager to heal it on exit, or call `heal_faults`."""
 
     def __init__(self, chaos: Chaos, fault: Fault) -> None:
         self._chaos = chaos
@@ -41,7 +41,7 @@ class Injected:
         self.heal()
 
     def __repr__(self) -> str:
-        return f"<{kind_of(self.fault.kind).describe(self.fault)}>"
+        return f"<{get_fault_kind(self.fault.kind).describe(self.fault)}>"
 
 
 class Chaos:
@@ -119,29 +119,29 @@ class Chaos:
         """
         cluster = self._cluster()
         cluster.check_supports_faults()
-        return schedule.plan(seed, list(cluster.components.values()), Options(duration_s, **options))
+        return schedule.plan_schedule(seed, list(cluster.components.values()), ScheduleOptions(duration_s, **options))
 
     @contextmanager
     def random(self, *, seed: int, duration_s: float = 60.0, **options: Any) -> Iterator[list[Step]]:
         """Inject random faults in the background during a `with` block, and heal the remaining ones on exit.
 
-        The schedule is printed, and the same seed gives the same schedule. The options are those of `plan`.
+        The schedule is printed, and the same seed gives the same schedule. The options are those of `plan_schedule`.
         """
         steps = self.plan(seed=seed, duration_s=duration_s, **options)
-        print(f"chaos seed {seed}:", *(runner.line(step) for step in steps), sep="\n")
-        with runner.beside(self._cluster(), steps, lambda text: print(text, flush=True)):
+        print(f"chaos seed {seed}:", *(runner.format_step(step) for step in steps), sep="\n")
+        with runner.run_in_background(self._cluster(), steps, lambda text: print(text, flush=True)):
             yield steps
 
     def active(self) -> list[Fault]:
         """Return the faults that are currently active."""
-        return inject.active(self._layout)
+        return inject.list_active_faults(self._layout)
 
     def heal(self, *ids: str) -> None:
         """Heal the faults with these IDs or targets, or all faults if none is given."""
-        inject.heal(self._cluster(), ids)
+        inject.heal_faults(self._cluster(), ids)
 
     def _cluster(self) -> LocalCluster:
-        return inject.cluster_of(self._layout)
+        return inject.load_cluster(self._layout)
 
     def _inject(self, kind: str, names: Sequence[str], for_s: float, **settings: Any) -> Injected:
-        return Injected(self, inject.inject(self._cluster(), Fault(kind, tuple(names), settings), for_s))
+        return Injected(self, inject.inject_fault(self._cluster(), Fault(kind, tuple(names), settings), for_s))

@@ -11,17 +11,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.linux import cgroups, children
-from argosy.deploy.network.network import topology_of
-from argosy.deploy.nodes.services import host_pids, services
+from argosy.deploy.network.network import build_topology
+from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
 SUPERVISOR: Final = "supervisor"
-SERVICES: Final = ("agent", "containerd", "proxy")
+NODE_SERVICES: Final = ("agent", "containerd", "proxy")
 PROCESS, NODE, SERVICE = "process", "node", "service"
 _ALIASES: Final = {"dns": "dns-1"}
 
@@ -33,17 +33,17 @@ class Component:
     name: str
     kind: str
     """The type of component, such as `etcd`, `apiserver`, `node`, `agent`, `containerd` or `proxy`."""
-    make: str
+    category: str
     """PROCESS, NODE or SERVICE."""
-    member: str = ""
+    lan_member: str = ""
     """The network namespace on the cluster's LAN that the component runs in, or empty for the host's network."""
-    own: bool = False
+    is_argosy_process: bool = False
     """Whether the component is Argosy's own code, so that its clock and disk faults can be simulated."""
 
     @property
     def node(self) -> str:
         """The node that this component is or runs on, or empty for other components."""
-        return self.name.partition("/")[0] if self.make in (NODE, SERVICE) else ""
+        return self.name.partition("/")[0] if self.category in (NODE, SERVICE) else ""
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class LocalCluster:
     components: dict[str, Component]
 
     @staticmethod
-    def of(layout: Layout, config: ClusterConfig) -> LocalCluster:
+    def from_config(layout: Layout, config: ClusterConfig) -> LocalCluster:
         return LocalCluster(layout, config, {item.name: item for item in _components(layout, config)})
 
     def check_supports_faults(self) -> None:
@@ -72,12 +72,14 @@ class LocalCluster:
         # Processes and links outlive a supervisor that was killed.
         if not (
             supervisor_pid(self.layout)
-            or any(_child(self.layout, component) for component in self.components)
-            or os.path.exists(self.layout.namespace_path("lan"))
+            or any(_read_child_pid(self.layout, component) for component in self.components)
+            or os.path.exists(self.layout.netns_path("lan"))
         ):
-            raise FaultError(f"cluster {name!r} is not running; start it with `argosy start{which(name)}`")
+            raise FaultError(
+                f"cluster {name!r} is not running; start it with `argosy start{cluster_name_flag(name)}`"
+            )
 
-    def component(self, name: str) -> Component:
+    def get_component(self, name: str) -> Component:
         """Look up a component. Raises FaultError, listing the valid names, if it is unknown."""
         found = self.components.get(_ALIASES.get(name, name))
         if found is None:
@@ -87,66 +89,68 @@ class LocalCluster:
             )
         return found
 
-    def names(self, targets: Sequence[str]) -> tuple[str, ...]:
+    def resolve_targets(self, targets: Sequence[str]) -> tuple[str, ...]:
         """Return the full names of a fault's targets. Raises FaultError if there is none, or one is unknown."""
         if not targets:
             raise FaultError("name at least one component, such as etcd-1 or node-1")
-        return tuple(self.component(target).name for target in targets)
+        return tuple(self.get_component(target).name for target in targets)
 
-    def members(self) -> list[str]:
+    def list_lan_members(self) -> list[str]:
         """Return the names of the hosts on the cluster's LAN: etcd members, control-plane groups, then nodes."""
-        return list(dict.fromkeys(item.member for item in self.components.values() if item.member))
+        return list(dict.fromkeys(item.lan_member for item in self.components.values() if item.lan_member))
 
-    def member(self, name: str) -> str:
+    def get_lan_member(self, name: str) -> str:
         """Return the LAN member for a component or member name (`cp-1`). Raises FaultError if there is none."""
         if not self.config.is_on_lan:
             raise FaultError(
                 f"cluster {self.config.name!r} uses this machine's own network (argosy server, argosy join), which "
                 "Argosy does not modify; network faults need a cluster created by `argosy up`"
             )
-        if name in self.members():
+        if name in self.list_lan_members():
             return name
-        found = self.component(name)
-        if not found.member:
+        found = self.get_component(name)
+        if not found.lan_member:
             raise FaultError(f"{name} is not on the cluster's LAN: it runs in the machine's own network")
-        return found.member
+        return found.lan_member
 
-    def in_member(self, member: str) -> list[str]:
+    def components_on_link(self, member: str) -> list[str]:
         """Return the components that share a member's link."""
-        return [item.name for item in self.components.values() if item.member == member and item.make != SERVICE]
+        return [
+            item.name for item in self.components.values() if item.lan_member == member and item.category != SERVICE
+        ]
 
-    def process(self, name: str) -> tuple[int, int]:
+    def find_process(self, name: str) -> tuple[int, int]:
         """Return the PID and start time of a component (a node's PID 1). Raises FaultError if it is down."""
-        found = self.component(name)
+        found = self.get_component(name)
         if found.name == SUPERVISOR:
             pid = supervisor_pid(self.layout)
-        elif found.make == SERVICE:
-            init_pid, _ = self.process(found.node)
-            inner = {item["name"]: item["pid"] for item in services(f"/proc/{init_pid}/root")}
-            pid = host_pids(init_pid).get(inner.get(found.name.partition("/")[2], 0), 0)
+        elif found.category == SERVICE:
+            init_pid, _ = self.find_process(found.node)
+            inner = {item["name"]: item["pid"] for item in read_service_statuses(f"/proc/{init_pid}/root")}
+            pid = map_to_host_pids(init_pid).get(inner.get(found.name.partition("/")[2], 0), 0)
         else:
-            pid = _child(self.layout, found.name)
-        ticks = children.start_ticks(pid) if pid else 0
+            pid = _read_child_pid(self.layout, found.name)
+        ticks = children.read_start_ticks(pid) if pid else 0
         if not ticks:
             raise FaultError(f"{found.name} is not running")
         return pid, ticks
 
-    def all_processes(self, name: str) -> list[tuple[int, int]]:
+    def list_process_tree(self, name: str) -> list[tuple[int, int]]:
         """Return the PID and start time of a process and its descendants, or of every process in a node."""
-        found = self.component(name)
-        pid, ticks = self.process(name)
-        if found.make == NODE:
-            pids = [*cgroups.pids(self.layout.node_cgroup(found.name)), pid]
+        found = self.get_component(name)
+        pid, ticks = self.find_process(name)
+        if found.category == NODE:
+            pids = [*cgroups.list_pids(self.layout.node_cgroup(found.name)), pid]
         elif found.kind == "containerd" or found.name == SUPERVISOR:
             # Their children (containers, or the cluster) are independent of them.
             return [(pid, ticks)]
         else:
-            pids = [pid, *descendants(pid)]
-        seen = {item: children.start_ticks(item) for item in pids}
+            pids = [pid, *list_descendant_pids(pid)]
+        seen = {item: children.read_start_ticks(item) for item in pids}
         return [(item, start) for item, start in sorted(seen.items()) if start]
 
 
-def descendants(pid: int) -> list[int]:
+def list_descendant_pids(pid: int) -> list[int]:
     """Return the PIDs of all descendants of a process."""
     result: list[int] = []
     waiting = [pid]
@@ -164,16 +168,16 @@ def descendants(pid: int) -> list[int]:
 
 
 def _components(layout: Layout, config: ClusterConfig) -> list[Component]:
-    topology = topology_of(layout, config)
+    topology = build_topology(layout, config)
     result = []
-    for spec in processes.control_plane(layout, config, topology):
-        member = os.path.basename(spec.namespace).removeprefix(layout.prefix) if spec.namespace else ""
-        own = processes.is_own(spec)
+    for spec in processes.control_plane_processes(layout, config, topology):
+        member = os.path.basename(spec.namespace).removeprefix(layout.netns_prefix) if spec.namespace else ""
+        own = processes.is_argosy_process(spec)
         result.append(Component(spec.name, spec.kind, PROCESS, member, own))
     for node in config.nodes:
         member = node.name if config.is_on_lan else ""
         result.append(Component(node.name, NODE, NODE, member))
-        for service in (item for item in SERVICES if item != "proxy" or config.has_proxy):
+        for service in (item for item in NODE_SERVICES if item != "proxy" or config.has_proxy):
             result.append(Component(f"{node.name}/{service}", service, SERVICE, member, service != "containerd"))
     result.append(Component(SUPERVISOR, SUPERVISOR, PROCESS))
     return result
@@ -186,14 +190,14 @@ def supervisor_pid(layout: Layout) -> int:
             pid = int(file.read())
     except (OSError, ValueError):
         return 0
-    return pid if processes.is_supervisor(children.command_line(pid), layout.name) else 0
+    return pid if processes.is_supervisor(children.read_command_line(pid), layout.name) else 0
 
 
-def _child(layout: Layout, name: str) -> int:
+def _read_child_pid(layout: Layout, name: str) -> int:
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             item = json.load(file)[name]
         pid, ticks = int(item["pid"]), int(item["ticks"])
     except (OSError, ValueError, KeyError, TypeError):
         return 0
-    return pid if children.start_ticks(pid) == ticks else 0
+    return pid if children.read_start_ticks(pid) == ticks else 0

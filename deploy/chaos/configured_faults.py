@@ -25,7 +25,7 @@ from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 
-LOG: Final = "chaos-schedule"
+LOG_NAME: Final = "chaos-schedule"
 
 log = logs.get("deploy.chaos.configured_faults")
 
@@ -38,26 +38,26 @@ class Config:
     log_file: str = option("", "write the log here instead of to stderr")
 
 
-def fault_of(step: Mapping[str, Any]) -> Fault:
+def fault_from_step(step: Mapping[str, Any]) -> Fault:
     return Fault(step["kind"], tuple(step.get("targets", ())), dict(step.get("settings", {})))
 
 
-def begin(layout: Layout, steps: Sequence[Mapping[str, Any]]) -> None:
+def start_schedule(layout: Layout, steps: Sequence[Mapping[str, Any]]) -> None:
     """Validate the steps and start the process that injects them. Raises FaultError, starting none, if one is
     invalid.
     """
-    cluster = inject.cluster_of(layout)
+    cluster = inject.load_cluster(layout)
     for at, step in enumerate(steps):
         try:
-            inject.check(cluster, fault_of(step), step.get("for_s", 0.0))
+            inject.validate_fault(cluster, fault_from_step(step), step.get("for_s", 0.0))
         except (KeyError, TypeError, ValueError) as error:
             raise FaultError(f"faults[{at}] {step['kind']}: missing or invalid setting: {error}") from None
         except FaultError as error:
             raise FaultError(f"faults[{at}] {step['kind']}: {error}") from None
-    path = f"{layout.run}/{LOG}.json"
+    path = f"{layout.run_dir}/{LOG_NAME}.json"
     write_private(path, json.dumps(sorted(steps, key=lambda step: float(step.get("at_s", 0)))))
-    line = ["--name", layout.name, "--steps", path, "--log-file", layout.log(LOG)]
-    with open(layout.error_log(LOG), "ab") as output:
+    line = ["--name", layout.name, "--steps", path, "--log-file", layout.log_file(LOG_NAME)]
+    with open(layout.error_log_file(LOG_NAME), "ab") as output:
         subprocess.Popen(
             [sys.executable, "-m", "argosy.deploy.chaos.configured_faults", *line],
             stdin=subprocess.DEVNULL,
@@ -84,7 +84,7 @@ def main() -> None:
         if not os.path.exists(config.steps):
             return  # the cluster is gone
         try:
-            fault = inject.inject(inject.cluster_of(layout), fault_of(step), step.get("for_s", 0.0))
+            fault = inject.inject_fault(inject.load_cluster(layout), fault_from_step(step), step.get("for_s", 0.0))
             log.info("begun", fault=fault.id, kind=fault.kind, targets=",".join(fault.targets))
         except (FaultError, netns.CommandError, OSError) as error:
             log.error("cannot inject fault", kind=step["kind"], error=error)

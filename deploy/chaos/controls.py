@@ -6,51 +6,53 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from argosy.daemon import fault_controls
-from argosy.daemon.fault_controls import Controls
+from argosy.daemon.fault_controls import FaultSettings
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import NODE, Component, LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 
 SKEW_CLOCK, SLOW_DISK, FILL_DISK = "skew-clock", "slow-disk", "fill-disk"
-DISKED: Final = ("etcd",)
+DISK_FAULT_COMPONENTS: Final = ("etcd",)
 """The kinds of component that write their data through the Disk seam."""
 
 
-def of(name: str, faults: Iterable[Fault]) -> Controls:
+def compute_controls(name: str, faults: Iterable[Fault]) -> FaultSettings:
     """Compute one process's controls from the faults. Clock skews and sync delays add up."""
     mine = [fault for fault in faults if name in fault.settings.get("controlled", ())]
-    return Controls(
-        skew_s=sum(fault.settings["skew_s"] for fault in mine if fault.kind == SKEW_CLOCK),
-        sync_s=sum(fault.settings["sync_ms"] for fault in mine if fault.kind == SLOW_DISK) / 1000,
+    return FaultSettings(
+        clock_skew_s=sum(fault.settings["skew_s"] for fault in mine if fault.kind == SKEW_CLOCK),
+        sync_delay_s=sum(fault.settings["sync_ms"] for fault in mine if fault.kind == SLOW_DISK) / 1000,
         disk_full=any(fault.kind == FILL_DISK for fault in mine),
     )
 
 
-def sync(cluster: LocalCluster, names: Iterable[str]) -> None:
+def write_control_files(cluster: LocalCluster, names: Iterable[str]) -> None:
     """Rewrite the control files of these processes. Raises OSError or FaultError."""
-    faults = journal.in_force(cluster.layout)
+    faults = journal.list_active_faults(cluster.layout)
     for name in names:
-        fault_controls.write(cluster.layout.controls_file(name), of(name, faults))
+        fault_controls.write_faults(cluster.layout.fault_controls_file(name), compute_controls(name, faults))
 
 
-def clock_components(cluster: LocalCluster, targets: Sequence[str]) -> list[str]:
+def resolve_clock_targets(cluster: LocalCluster, targets: Sequence[str]) -> list[str]:
     """Return the processes whose clocks to skew: for a node, its kubelet and proxy. Raises FaultError if none."""
     result: list[str] = []
     for target in targets:
-        found = cluster.component(target)
+        found = cluster.get_component(target)
         wanted = (
-            [item for item in cluster.components.values() if item.node == found.name] if found.make == NODE else []
+            [item for item in cluster.components.values() if item.node == found.name]
+            if found.category == NODE
+            else []
         )
-        own = [item.name for item in wanted or [found] if item.own]
+        own = [item.name for item in wanted or [found] if item.is_argosy_process]
         if not own:
             raise FaultError(f"{target} is not one of Argosy's own processes: its clock cannot be skewed")
         result += own
     return result
 
 
-def store_member(cluster: LocalCluster, target: str) -> Component:
+def get_etcd_member(cluster: LocalCluster, target: str) -> Component:
     """Look up an etcd member. Raises FaultError if the target is anything else."""
-    found = cluster.component(target)
-    if found.kind not in DISKED:
+    found = cluster.get_component(target)
+    if found.kind not in DISK_FAULT_COMPONENTS:
         raise FaultError(f"{target} has no data directory of its own; choose an etcd member, such as etcd-1")
     return found

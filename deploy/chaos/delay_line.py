@@ -8,40 +8,40 @@ from typing import Final
 
 from argosy.host import Rng
 
-MAX_BYTES: Final = 32 << 20
+MAX_QUEUED_BYTES: Final = 32 << 20
 """The most bytes in flight per direction. Further frames are dropped, as on a link with full buffers."""
 
 
 class DelayLine:
     """One direction of a link. Times are in seconds on the caller's clock."""
 
-    def __init__(self, delay_s: float, jitter_s: float, rng: Rng, max_bytes: int = MAX_BYTES) -> None:
+    def __init__(self, delay_s: float, jitter_s: float, rng: Rng, max_bytes: int = MAX_QUEUED_BYTES) -> None:
         self._delay_s = delay_s
         self._jitter_s = jitter_s
         self._rng = rng
         self._max_bytes = max_bytes
         self._frames: deque[tuple[float, bytes]] = deque()
         self._last_s = 0.0
-        self.held_bytes = 0
-        self.lost = 0
+        self.queued_bytes = 0
+        self.dropped_frames = 0
 
     def push(self, frame: bytes, now_s: float) -> None:
         """Queue a frame for `delay_s` plus or minus `jitter_s`, without overtaking earlier frames."""
-        if self.held_bytes + len(frame) > self._max_bytes:
-            self.lost += 1
+        if self.queued_bytes + len(frame) > self._max_bytes:
+            self.dropped_frames += 1
             return
         delay_s = self._delay_s + self._jitter_s * (2 * self._rng.random() - 1)
         self._last_s = max(self._last_s, now_s + max(0.0, delay_s))
         self._frames.append((self._last_s, frame))
-        self.held_bytes += len(frame)
+        self.queued_bytes += len(frame)
 
-    def pop_due(self, now_s: float) -> Iterator[bytes]:
+    def pop_ready_frames(self, now_s: float) -> Iterator[bytes]:
         """Remove and yield the frames whose delay has elapsed."""
         while self._frames and self._frames[0][0] <= now_s:
             _, frame = self._frames.popleft()
-            self.held_bytes -= len(frame)
+            self.queued_bytes -= len(frame)
             yield frame
 
-    def next_s(self) -> float | None:
+    def next_release_s(self) -> float | None:
         """Return when the next frame is due, or None if the queue is empty."""
         return self._frames[0][0] if self._frames else None

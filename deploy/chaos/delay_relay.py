@@ -32,8 +32,8 @@ _ANY_OFFLOAD: Final = 1 | 2 | 4
 _ETH_P_ALL: Final = 0x0003
 _SOL_PACKET, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING = 263, 15, 23
 MAX_FRAME_BYTES: Final = (64 << 10) + 256
-BATCH: Final = 64
-BUFFER_BYTES: Final = 8 << 20
+MAX_FRAMES_PER_READ: Final = 64
+SOCKET_BUFFER_BYTES: Final = 8 << 20
 
 log = logs.get("deploy.chaos.delay_relay")
 
@@ -51,7 +51,7 @@ class Config:
     log_file: str = option("", "write the log here instead of to stderr")
 
 
-def open_port(name: str) -> int:
+def open_tap_device(name: str) -> int:
     """Create a TAP device that lasts until the returned descriptor is closed. Raises OSError."""
     fd = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
     fcntl.ioctl(fd, _TUNSETIFF, struct.pack("16sH22x", name.encode(), _IFF_TAP | _IFF_NO_PI | _IFF_VNET_HDR))
@@ -59,17 +59,17 @@ def open_port(name: str) -> int:
     return fd
 
 
-def open_cable(name: str) -> socket.socket:
+def open_veth_socket(name: str) -> socket.socket:
     """Open a raw socket that sends and receives all frames on a veth. Raises OSError."""
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
     sock.setsockopt(_SOL_PACKET, _PACKET_VNET_HDR, 1)
     sock.setsockopt(_SOL_PACKET, _PACKET_IGNORE_OUTGOING, 1)
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, SOCKET_BUFFER_BYTES)
     sock.bind((name, _ETH_P_ALL))
     return sock
 
 
-class Relay:
+class DelayRelay:
     """Copies Ethernet frames between a veth and a TAP device in both directions, adding latency."""
 
     def __init__(self, config: Config, host: Host, port: int, cable: socket.socket) -> None:
@@ -83,20 +83,20 @@ class Relay:
         """Relay frames until the descriptor `stop` is readable. Raises OSError if a device disappears."""
         ways = ((self._cable, self._port, self._out), (self._port, self._cable, self._into))
         while True:
-            due = [when for _, _, line in ways if (when := line.next_s()) is not None]
+            due = [when for _, _, line in ways if (when := line.next_release_s()) is not None]
             timeout_s = max(0.0, min(due) - self._clock.monotonic()) if due else None
             ready, _, _ = select.select([self._cable, self._port, stop], [], [], timeout_s)
             if stop in ready:
                 return
             for source, _, line in ways:
                 if source in ready:
-                    self._take(source, line)
+                    self._read_frames(source, line)
             for _, target, line in ways:
-                for frame in line.pop_due(self._clock.monotonic()):
-                    _give(target, frame)
+                for frame in line.pop_ready_frames(self._clock.monotonic()):
+                    _write_frame(target, frame)
 
-    def _take(self, source: int, line: DelayLine) -> None:
-        for _ in range(BATCH):
+    def _read_frames(self, source: int, line: DelayLine) -> None:
+        for _ in range(MAX_FRAMES_PER_READ):
             try:
                 frame = os.read(source, MAX_FRAME_BYTES)
             except BlockingIOError:
@@ -104,7 +104,7 @@ class Relay:
             line.push(frame, self._clock.monotonic())
 
 
-def _give(target: int, frame: bytes) -> None:
+def _write_frame(target: int, frame: bytes) -> None:
     try:
         os.write(target, frame)
     except OSError as error:
@@ -119,8 +119,8 @@ def main() -> int:
     signal.set_wakeup_fd(stopped)
     signal.signal(signal.SIGTERM, lambda number, frame: None)
     try:
-        port, cable = open_port(config.port), open_cable(config.cable)
-        netns.batch(
+        port, cable = open_tap_device(config.port), open_veth_socket(config.cable)
+        netns.run_ip_batch(
             [
                 f"link set {config.port} up",
                 f"link set {config.cable} nomaster",
@@ -128,12 +128,12 @@ def main() -> int:
             ]
         )
         log.info("delays", cable=config.cable)
-        Relay(config, real_host(), port, cable).run(stop)
+        DelayRelay(config, real_host(), port, cable).run(stop)
     except (OSError, netns.CommandError) as error:
         log.error("ended", error=error)
         return 1
     finally:
-        netns.batch([f"link set {config.cable} master {config.bridge}"], force=True)
+        netns.run_ip_batch([f"link set {config.cable} master {config.bridge}"], force=True)
     return 0
 
 

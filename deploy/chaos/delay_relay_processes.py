@@ -14,92 +14,109 @@ from typing import Any, Final
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.network.lan import BRIDGE, cable
+from argosy.deploy.network.lan import BRIDGE_NAME, veth_name
 from argosy.deploy.spec.layout import Layout
 
-START_S: Final = 15.0
-END_S: Final = 5.0
+START_TIMEOUT_S: Final = 15.0
+STOP_TIMEOUT_S: Final = 5.0
 
 
-def port(member: str) -> str:
+def relay_port_name(member: str) -> str:
     """Return the name of the relay's bridge port, which replaces the member's veth."""
     return f"d-{member}" if len(member) <= 13 else "d-" + hashlib.sha256(member.encode()).hexdigest()[:12]
 
 
-def ensure(layout: Layout, member: str, flags: Mapping[str, float]) -> None:
+def ensure_relay(layout: Layout, member: str, flags: Mapping[str, float]) -> None:
     """Ensure that a relay with these flags carries the member's frames.
 
     Raises FaultError, CommandError or OSError.
     """
-    lan = layout.namespace("lan")
-    wanted = {"flags": dict(flags), "index": _index(lan, cable(member))}
-    note = _note(layout, member)
-    if note and {key: note[key] for key in wanted} == wanted and _lives(note) and _index(lan, port(member)):
+    lan = layout.netns_name("lan")
+    wanted = {"flags": dict(flags), "index": _ifindex(lan, veth_name(member))}
+    record = _read_record(layout, member)
+    if (
+        record
+        and {key: record[key] for key in wanted} == wanted
+        and _is_running(record)
+        and _ifindex(lan, relay_port_name(member))
+    ):
         return
-    end(layout, member)
-    line = [sys.executable, "-m", "argosy.deploy.chaos.delay_relay", "--cable", cable(member), "--port", port(member)]
+    stop_relay(layout, member)
+    line = [
+        sys.executable,
+        "-m",
+        "argosy.deploy.chaos.delay_relay",
+        "--cable",
+        veth_name(member),
+        "--port",
+        relay_port_name(member),
+    ]
     for name, value in flags.items():
         line += ["--" + name.replace("_", "-"), f"{value:g}"]
     process = f"chaos-delay-{member}"
     running = children.spawn(
-        [*line, "--bridge", BRIDGE, "--log-file", layout.log(process)],
-        namespace=layout.namespace_path("lan"),
-        log=layout.error_log(process),
+        [*line, "--bridge", BRIDGE_NAME, "--log-file", layout.log_file(process)],
+        namespace=layout.netns_path("lan"),
+        log=layout.error_log_file(process),
         sockets={},
-        environment={**children.inherit_environment(("PATH", "PYTHONPATH")), **children.FRUGAL},
+        environment={**children.inherit_environment(("PATH", "PYTHONPATH")), **children.LOW_OVERHEAD_ENV},
     )
-    with open(_file(layout, member), "w", encoding="utf-8") as file:
-        json.dump({**wanted, "pid": running.pid, "ticks": running.ticks}, file)
-    ready = f'"ifname":"{port(member)}"'
+    with open(_record_path(layout, member), "w", encoding="utf-8") as file:
+        json.dump({**wanted, "pid": running.pid, "ticks": running.start_ticks}, file)
+    ready = f'"ifname":"{relay_port_name(member)}"'
 
     def plugged() -> bool:
-        shown = netns.tool(["ip", "-n", lan, "-j", "link", "show", "master", BRIDGE])
-        return ready in shown or children.start_ticks(running.pid) == 0
+        shown = netns.run_command(["ip", "-n", lan, "-j", "link", "show", "master", BRIDGE_NAME])
+        return ready in shown or children.read_start_ticks(running.pid) == 0
 
-    up = wait_until(plugged, START_S) and children.start_ticks(running.pid)
+    up = wait_until(plugged, START_TIMEOUT_S) and children.read_start_ticks(running.pid)
     os.close(running.pidfd)
     if not up:
-        end(layout, member)
-        raise FaultError(f"the delay relay for {member} did not start; see {layout.log(process)}")
+        stop_relay(layout, member)
+        raise FaultError(f"the delay relay for {member} did not start; see {layout.log_file(process)}")
 
 
-def end(layout: Layout, member: str) -> None:
+def stop_relay(layout: Layout, member: str) -> None:
     """Stop the member's relay and reattach its veth to the bridge. Raises CommandError."""
-    note = _note(layout, member)
-    if note is not None and _lives(note):
+    record = _read_record(layout, member)
+    if record is not None and _is_running(record):
         with contextlib.suppress(ProcessLookupError):
-            os.kill(note["pid"], signal.SIGTERM)
-        if not wait_until(lambda: not _lives(note), END_S):
+            os.kill(record["pid"], signal.SIGTERM)
+        if not wait_until(lambda: not _is_running(record), STOP_TIMEOUT_S):
             with contextlib.suppress(ProcessLookupError):
-                os.kill(note["pid"], signal.SIGKILL)
-    lan = layout.namespace("lan")
+                os.kill(record["pid"], signal.SIGKILL)
+    lan = layout.netns_name("lan")
     # This also stops an unrecorded relay, which exits when its port is deleted.
-    netns.batch([f"link del {port(member)}", f"link set {cable(member)} master {BRIDGE} up"], lan, force=True)
+    netns.run_ip_batch(
+        [f"link del {relay_port_name(member)}", f"link set {veth_name(member)} master {BRIDGE_NAME} up"],
+        lan,
+        force=True,
+    )
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(_file(layout, member))
+        os.unlink(_record_path(layout, member))
 
 
-def _file(layout: Layout, member: str) -> str:
-    return f"{layout.chaos}/{member}.relay"
+def _record_path(layout: Layout, member: str) -> str:
+    return f"{layout.chaos_dir}/{member}.relay"
 
 
-def _note(layout: Layout, member: str) -> dict[str, Any] | None:
-    """Return the record that `ensure` wrote for the relay, or None."""
+def _read_record(layout: Layout, member: str) -> dict[str, Any] | None:
+    """Return the record that `ensure_relay` wrote for the relay, or None."""
     try:
-        with open(_file(layout, member), encoding="utf-8") as file:
+        with open(_record_path(layout, member), encoding="utf-8") as file:
             read: dict[str, Any] = json.load(file)
         return read if {"pid", "ticks", "flags", "index"} <= read.keys() else None
     except (OSError, ValueError):
         return None
 
 
-def _lives(note: Mapping[str, Any]) -> bool:
-    return bool(children.start_ticks(note["pid"]) == note["ticks"])
+def _is_running(record: Mapping[str, Any]) -> bool:
+    return bool(children.read_start_ticks(record["pid"]) == record["ticks"])
 
 
-def _index(namespace: str, device: str) -> int:
+def _ifindex(namespace: str, device: str) -> int:
     """Return a device's ifindex, which changes when it is recreated, or 0 if it does not exist."""
     try:
-        return int(json.loads(netns.tool(["ip", "-n", namespace, "-j", "link", "show", device]))[0]["ifindex"])
+        return int(json.loads(netns.run_command(["ip", "-n", namespace, "-j", "link", "show", device]))[0]["ifindex"])
     except netns.CommandError:
         return 0

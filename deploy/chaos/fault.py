@@ -42,21 +42,21 @@ class Fault:
         return Fault(**{**read, "targets": tuple(read["targets"])})
 
 
-class Kind(Protocol):
+class FaultKind(Protocol):
     """One kind of fault. Any method may raise FaultError, CommandError or OSError."""
 
     name: str
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         """Validate the fault and return it with everything that must be recorded. Changes nothing."""
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         """Return whether the fault leaves anything to heal."""
 
     def describe(self, fault: Fault) -> str:
         """Describe the fault in a few words."""
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         """List what `apply` would do, for a dry run."""
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
@@ -66,5 +66,5 @@ class Kind(Protocol):
         """Undo the fault, even if only partly applied. Must be idempotent."""
 
 
-def words(names: Sequence[str]) -> str:
+def join_names(names: Sequence[str]) -> str:
     return ", ".join(names)

@@ -35,14 +35,14 @@ def main() -> int:
     layout, clock = Layout(config.name), real_host().clock
 
     def end_s() -> float:
-        return next((item.until_s for item in journal.faults(layout) if item.id == config.fault), 0.0)
+        return next((item.until_s for item in journal.list_faults(layout) if item.id == config.fault), 0.0)
 
     until_s = end_s()
     threading.Event().wait(max(0.0, until_s - clock.monotonic()))
     if not until_s or end_s() != until_s:
         return 0  # The fault was healed by an interrupted command, and its ID may be another's by now.
     try:
-        for fault in inject.heal(inject.cluster_of(layout), [config.fault]):
+        for fault in inject.heal_faults(inject.load_cluster(layout), [config.fault]):
             log.info("healed", fault=fault.id, kind=fault.kind)
     except (FaultError, netns.CommandError, cluster.ConfigError, OSError) as error:
         log.error("cannot heal fault", fault=config.fault, error=error)

@@ -14,60 +14,60 @@ from dataclasses import replace
 from typing import Final
 
 from argosy import logs
-from argosy.deploy.chaos import journal, recorded
+from argosy.deploy.chaos import fault_recording, journal
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
-from argosy.deploy.chaos.kinds import kind_of
+from argosy.deploy.chaos.kinds import get_fault_kind
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec.cluster import current
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 
-FOREVER: Final = 0.0
-LONGEST_S: Final = 7 * 86400.0
-RESTART_S: Final = 30.0
+NO_EXPIRY: Final = 0.0
+MAX_DURATION_S: Final = 7 * 86400.0
+RESTART_TIMEOUT_S: Final = 30.0
 log = logs.get("deploy.chaos.inject")
 
 
-def cluster_of(layout: Layout) -> LocalCluster:
+def load_cluster(layout: Layout) -> LocalCluster:
     """Load the cluster. Raises FaultError without root, and ConfigError if it does not exist."""
     if os.geteuid() != 0:
         raise FaultError("fault injection needs root; run the command with sudo")
-    return LocalCluster.of(layout, current(layout))
+    return LocalCluster.from_config(layout, require_config(layout))
 
 
-def check(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault:
+def validate_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) -> Fault:
     """Return the fault as it would be injected, changing nothing. Raises FaultError if it is invalid."""
-    if for_s < 0 or for_s > LONGEST_S:
+    if for_s < 0 or for_s > MAX_DURATION_S:
         raise FaultError(f"invalid duration of {for_s:g} s: must be between 0 and one week")
-    until_s = real_host().clock.monotonic() + for_s if for_s else FOREVER
+    until_s = real_host().clock.monotonic() + for_s if for_s else NO_EXPIRY
     cluster.check_supports_faults()
-    fault = kind_of(fault.kind).check(cluster, replace(fault, until_s=until_s))
+    fault = get_fault_kind(fault.kind).validate(cluster, replace(fault, until_s=until_s))
     cluster.check_running()
     return replace(fault, begun_s=real_host().clock.now())
 
 
-def steps(cluster: LocalCluster, fault: Fault) -> list[str]:
-    """List what `inject` would do, for a dry run. Raises FaultError if the fault is invalid."""
-    return kind_of(fault.kind).steps(cluster, check(cluster, fault))
+def dry_run_steps(cluster: LocalCluster, fault: Fault) -> list[str]:
+    """List what `inject_fault` would do, for a dry run. Raises FaultError if the fault is invalid."""
+    return get_fault_kind(fault.kind).dry_run_steps(cluster, validate_fault(cluster, fault))
 
 
-def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault:
+def inject_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) -> Fault:
     """Inject a fault and return it as recorded. A partly applied fault is undone.
 
     Raises FaultError, CommandError or OSError.
     """
-    kind = kind_of(fault.kind)
+    kind = get_fault_kind(fault.kind)
     with journal.lock(cluster.layout):
         _undo_interrupted(cluster, fault)
-        fault = check(cluster, fault, for_s)
-        if not kind.lasts(fault):
+        fault = validate_fault(cluster, fault, for_s)
+        if not kind.needs_healing(fault):
             kind.apply(cluster, fault)
-            recorded.tell(cluster.layout, fault, "struck")
+            fault_recording.record_fault(cluster.layout, fault, "struck")
             return fault
-        fault = journal.add(cluster.layout, fault)
-        recorded.tell(cluster.layout, fault, "begun")
+        fault = journal.add_fault(cluster.layout, fault)
+        fault_recording.record_fault(cluster.layout, fault, "begun")
         try:
             if fault.until_s:
                 _start_healer(cluster.layout, fault)
@@ -75,7 +75,7 @@ def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault
         except BaseException:
             _heal(cluster, fault)
             raise
-        journal.settle(cluster.layout, fault)
+        journal.mark_injection_done(cluster.layout, fault)
     return fault
 
 
@@ -84,29 +84,29 @@ def _undo_interrupted(cluster: LocalCluster, wanted: Fault) -> None:
 
     def is_possible() -> bool:
         with contextlib.suppress(FaultError):
-            check(cluster, wanted)
+            validate_fault(cluster, wanted)
             return True
         return False
 
-    for fault in journal.unsettled(cluster.layout):
+    for fault in journal.list_incomplete_faults(cluster.layout):
         if fault.kind == wanted.kind:
             _heal(cluster, fault)
             # A process that the fault kept down takes a moment to run again.
-            wait_until(is_possible, RESTART_S, poll_s=0.1)
+            wait_until(is_possible, RESTART_TIMEOUT_S, poll_s=0.1)
 
 
-def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
+def heal_faults(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
     """Heal and return the faults with these IDs or targets, or all faults if `ids` is empty.
 
     Raises FaultError naming those that cannot be healed.
     """
-    if not os.path.isdir(cluster.layout.chaos):
+    if not os.path.isdir(cluster.layout.chaos_dir):
         if ids:
             raise FaultError(f"fault {ids[0]} is not active")
         return []
     problems, healed = [], []
     with journal.lock(cluster.layout):
-        faults = {fault.id: fault for fault in journal.faults(cluster.layout)}
+        faults = {fault.id: fault for fault in journal.list_faults(cluster.layout)}
         for id_ in ids:
             if not any(id_ in (fault.id, *fault.targets) for fault in faults.values()):
                 there = ", ".join(faults) or "none"
@@ -117,7 +117,7 @@ def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
                 _heal(cluster, fault)
                 healed.append(fault)
             except (FaultError, netns.CommandError, OSError) as error:
-                problems.append(f"{kind_of(fault.kind).describe(fault)}: {error}")
+                problems.append(f"{get_fault_kind(fault.kind).describe(fault)}: {error}")
     if problems:
         raise FaultError("; ".join(problems))
     return healed
@@ -126,25 +126,25 @@ def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
 def heal_leftovers(layout: Layout) -> None:
     """Heal what can be healed before a cluster is deleted, and only log failures."""
     try:
-        heal(cluster_of(layout))
+        heal_faults(load_cluster(layout))
     except Exception as error:
         log.warning("cannot heal faults", cluster=layout.name, error=error)
 
 
-def active(layout: Layout) -> list[Fault]:
+def list_active_faults(layout: Layout) -> list[Fault]:
     """Return the active faults, oldest first. Raises FaultError if the journal is unreadable."""
-    return journal.in_force(layout)
+    return journal.list_active_faults(layout)
 
 
 def _heal(cluster: LocalCluster, fault: Fault) -> None:
     """Heal one fault, resuming an interrupted attempt. The caller holds the journal's lock."""
-    fault = next((item for item in journal.faults(cluster.layout) if item.id == fault.id), fault)
-    journal.put(cluster.layout, replace(fault, healing=True))
-    journal.settle(cluster.layout, fault)
-    kind_of(fault.kind).heal(cluster, fault)
-    _end_healer(cluster.layout, fault)
-    recorded.tell(cluster.layout, fault, "healed")
-    journal.remove(cluster.layout, fault)
+    fault = next((item for item in journal.list_faults(cluster.layout) if item.id == fault.id), fault)
+    journal.save_fault(cluster.layout, replace(fault, healing=True))
+    journal.mark_injection_done(cluster.layout, fault)
+    get_fault_kind(fault.kind).heal(cluster, fault)
+    _stop_healer(cluster.layout, fault)
+    fault_recording.record_fault(cluster.layout, fault, "healed")
+    journal.remove_fault(cluster.layout, fault)
 
 
 def _start_healer(layout: Layout, fault: Fault) -> None:
@@ -152,26 +152,26 @@ def _start_healer(layout: Layout, fault: Fault) -> None:
     running = children.spawn(
         [
             *(sys.executable, "-m", "argosy.deploy.chaos.healer", "--name", layout.name, "--fault", fault.id),
-            *("--log-file", layout.log("chaos")),
+            *("--log-file", layout.log_file("chaos")),
         ],
         namespace="",
-        log=layout.error_log("chaos"),
+        log=layout.error_log_file("chaos"),
         sockets={},
-        environment={**children.inherit_environment(("PATH", "PYTHONPATH")), **children.FRUGAL},
+        environment={**children.inherit_environment(("PATH", "PYTHONPATH")), **children.LOW_OVERHEAD_ENV},
     )
     os.close(running.pidfd)
     with open(_healer_file(layout, fault), "w", encoding="ascii") as file:
-        file.write(f"{running.pid} {running.ticks}")
+        file.write(f"{running.pid} {running.start_ticks}")
 
 
-def _end_healer(layout: Layout, fault: Fault) -> None:
+def _stop_healer(layout: Layout, fault: Fault) -> None:
     with contextlib.suppress(OSError, ValueError):
         with open(_healer_file(layout, fault), encoding="ascii") as file:
             pid, ticks = (int(word) for word in file.read().split())
         os.unlink(_healer_file(layout, fault))
-        if pid != os.getpid() and children.start_ticks(pid) == ticks:
+        if pid != os.getpid() and children.read_start_ticks(pid) == ticks:
             os.kill(pid, signal.SIGTERM)
 
 
 def _healer_file(layout: Layout, fault: Fault) -> str:
-    return f"{layout.chaos}/{fault.id}.healer"
+    return f"{layout.chaos_dir}/{fault.id}.healer"

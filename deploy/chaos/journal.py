@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
@@ -18,14 +18,14 @@ from argosy.deploy.spec.layout import Layout
 @contextlib.contextmanager
 def lock(layout: Layout) -> Iterator[None]:
     """Hold the lock for changing faults. Raises FaultError if the cluster has no run directory."""
-    if not os.path.isdir(layout.run):
+    if not os.path.isdir(layout.run_dir):
         raise FaultError(f"cluster {layout.name!r} is not running")
-    os.makedirs(layout.chaos, mode=0o700, exist_ok=True)
-    with locks.hold(f"{layout.run}/chaos.lock"):
+    os.makedirs(layout.chaos_dir, mode=0o700, exist_ok=True)
+    with locks.hold_file_lock(f"{layout.run_dir}/chaos.lock"):
         yield
 
 
-def faults(layout: Layout) -> list[Fault]:
+def list_faults(layout: Layout) -> list[Fault]:
     """Return all recorded faults, oldest first, including those being healed. Raises FaultError on a bad file."""
     result = []
     for path in _files(layout):
@@ -39,64 +39,68 @@ def faults(layout: Layout) -> list[Fault]:
     return result
 
 
-def in_force(layout: Layout) -> list[Fault]:
-    return [fault for fault in faults(layout) if not fault.healing]
+def list_active_faults(layout: Layout) -> list[Fault]:
+    return [fault for fault in list_faults(layout) if not fault.healing]
 
 
-def unsettled(layout: Layout) -> list[Fault]:
+def list_incomplete_faults(layout: Layout) -> list[Fault]:
     """Return the faults whose injection or healing has begun and has not finished. Raises FaultError."""
-    return [fault for fault in faults(layout) if fault.healing or os.path.exists(_injecting(layout, fault))]
+    return [
+        fault
+        for fault in list_faults(layout)
+        if fault.healing or os.path.exists(_injecting_marker_path(layout, fault))
+    ]
 
 
-def check_settled(layout: Layout) -> None:
+def check_no_incomplete_faults(layout: Layout) -> None:
     """Raise FaultError if a command that no longer runs has left a fault half injected or half healed."""
-    if not unsettled(layout):
+    if not list_incomplete_faults(layout):
         return
-    with contextlib.suppress(BlockingIOError), locks.hold(f"{layout.run}/chaos.lock", wait=False):
-        for fault in unsettled(layout):
+    with contextlib.suppress(BlockingIOError), locks.hold_file_lock(f"{layout.run_dir}/chaos.lock", wait=False):
+        for fault in list_incomplete_faults(layout):
             raise FaultError(
                 f"fault {fault.id} ({fault.kind}) is only partly applied, because a command was interrupted or "
-                f"failed; run that command again, or `argosy chaos heal {fault.id}{which(layout.name)}`"
+                f"failed; run that command again, or `argosy chaos heal {fault.id}{cluster_name_flag(layout.name)}`"
             )
 
 
-def settle(layout: Layout, fault: Fault) -> None:
+def mark_injection_done(layout: Layout, fault: Fault) -> None:
     """Remove the marker that says the fault is still being injected."""
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(_injecting(layout, fault))
+        os.unlink(_injecting_marker_path(layout, fault))
 
 
-def add(layout: Layout, fault: Fault) -> Fault:
+def add_fault(layout: Layout, fault: Fault) -> Fault:
     """Record a new fault, mark it as being injected, and return it with its assigned ID."""
     numbers = [int(os.path.basename(path).partition(".")[0]) for path in _files(layout)]
     fault = replace(fault, id=str(max(numbers, default=0) + 1))
-    Path(_injecting(layout, fault)).touch()
-    put(layout, fault)
+    Path(_injecting_marker_path(layout, fault)).touch()
+    save_fault(layout, fault)
     return fault
 
 
-def put(layout: Layout, fault: Fault) -> None:
+def save_fault(layout: Layout, fault: Fault) -> None:
     path = _path(layout, fault.id)
     with open(path + ".new", "w", encoding="utf-8") as file:
         json.dump(fault.as_json(), file)
     os.rename(path + ".new", path)
 
 
-def remove(layout: Layout, fault: Fault) -> None:
+def remove_fault(layout: Layout, fault: Fault) -> None:
     with contextlib.suppress(FileNotFoundError):
         os.unlink(_path(layout, fault.id))
 
 
-def _injecting(layout: Layout, fault: Fault) -> str:
-    return f"{layout.chaos}/{fault.id}.injecting"
+def _injecting_marker_path(layout: Layout, fault: Fault) -> str:
+    return f"{layout.chaos_dir}/{fault.id}.injecting"
 
 
 def _path(layout: Layout, id_: str) -> str:
-    return f"{layout.chaos}/{id_}.fault"
+    return f"{layout.chaos_dir}/{id_}.fault"
 
 
 def _files(layout: Layout) -> list[str]:
     with contextlib.suppress(FileNotFoundError):
-        names = [name for name in os.listdir(layout.chaos) if name.endswith(".fault")]
-        return [f"{layout.chaos}/{name}" for name in sorted(names, key=lambda name: int(name.partition(".")[0]))]
+        names = [name for name in os.listdir(layout.chaos_dir) if name.endswith(".fault")]
+        return [f"{layout.chaos_dir}/{name}" for name in sorted(names, key=lambda name: int(name.partition(".")[0]))]
     return []

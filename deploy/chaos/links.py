@@ -16,21 +16,21 @@ from typing import Any, Final
 from argosy.deploy.chaos import delay_relay_processes, journal, link_rules
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
-from argosy.deploy.chaos.link_rules import LostFrames, Wires
+from argosy.deploy.chaos.link_rules import LinkFaults, PacketLossRule
 from argosy.deploy.linux import netns
-from argosy.deploy.network.lan import cable
+from argosy.deploy.network.lan import veth_name
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
 PARTITION, LOSS, DELAY, RATE = "partition", "loss", "delay", "rate"
-KINDS: Final = (PARTITION, LOSS, DELAY, RATE)
+LINK_FAULT_KINDS: Final = (PARTITION, LOSS, DELAY, RATE)
 TBF_LATENCY_MS: Final = 400
-LEAST_BURST_BYTES: Final = 64 << 10
+MIN_BURST_BYTES: Final = 64 << 10
 """The minimum tbf burst. tbf drops packets larger than its burst, and a veth carries packets of 64 KiB."""
 
 
 @dataclass(frozen=True)
-class Way:
+class DirectionShaping:
     """The delay and rate limit for one direction of a network link."""
 
     delay_ms: float = 0.0
@@ -40,17 +40,17 @@ class Way:
 
 
 @dataclass(frozen=True)
-class Shape:
+class LinkShaping:
     """The traffic shaping of a member's link, outbound and inbound."""
 
-    out: Way = field(default_factory=Way)
-    into: Way = field(default_factory=Way)
+    outbound: DirectionShaping = field(default_factory=DirectionShaping)
+    inbound: DirectionShaping = field(default_factory=DirectionShaping)
 
 
-def wires_of(faults: Iterable[Fault]) -> Wires:
+def compute_link_faults(faults: Iterable[Fault]) -> LinkFaults:
     """Compute the partitions and packet loss between LAN hosts that these faults call for."""
     cuts: set[tuple[str, str]] = set()
-    losses: list[LostFrames] = []
+    losses: list[PacketLossRule] = []
     for fault in faults:
         one_way = bool(fault.settings.get("one_way"))
         if fault.kind == PARTITION:
@@ -62,79 +62,81 @@ def wires_of(faults: Iterable[Fault]) -> Wires:
         elif fault.kind == LOSS:
             for member in fault.settings["members"]:
                 for other in fault.settings["others"] or [""]:
-                    losses.append(LostFrames(member, other, fault.settings["percent"]))
+                    losses.append(PacketLossRule(member, other, fault.settings["percent"]))
                     if not one_way:
-                        losses.append(LostFrames(other, member, fault.settings["percent"]))
-    return Wires(frozenset(cuts), tuple(losses))
+                        losses.append(PacketLossRule(other, member, fault.settings["percent"]))
+    return LinkFaults(frozenset(cuts), tuple(losses))
 
 
-def shapes_of(faults: Iterable[Fault]) -> dict[str, Shape]:
+def compute_link_shaping(faults: Iterable[Fault]) -> dict[str, LinkShaping]:
     """Compute each member's traffic shaping. Delays add up, and the lowest rate wins."""
-    result: dict[str, Shape] = {}
+    result: dict[str, LinkShaping] = {}
     for fault in faults:
         if fault.kind not in (DELAY, RATE):
             continue
         for member in fault.settings["members"]:
-            found = result.get(member, Shape())
-            into = found.into if fault.settings.get("one_way") else _slower(found.into, fault)
-            result[member] = Shape(_slower(found.out, fault), into)
+            found = result.get(member, LinkShaping())
+            into = found.inbound if fault.settings.get("one_way") else _add_fault(found.inbound, fault)
+            result[member] = LinkShaping(_add_fault(found.outbound, fault), into)
     return result
 
 
-def _slower(way: Way, fault: Fault) -> Way:
+def _add_fault(direction: DirectionShaping, fault: Fault) -> DirectionShaping:
     if fault.kind == DELAY:
         return replace(
-            way,
-            delay_ms=way.delay_ms + fault.settings["delay_ms"],
-            jitter_ms=way.jitter_ms + fault.settings["jitter_ms"],
+            direction,
+            delay_ms=direction.delay_ms + fault.settings["delay_ms"],
+            jitter_ms=direction.jitter_ms + fault.settings["jitter_ms"],
         )
-    rates = [rate for rate in (way.bits_per_s, fault.settings["bits_per_s"]) if rate]
-    return replace(way, bits_per_s=min(rates))
+    rates = [rate for rate in (direction.bits_per_s, fault.settings["bits_per_s"]) if rate]
+    return replace(direction, bits_per_s=min(rates))
 
 
-def reassert(layout: Layout, config: ClusterConfig) -> None:
+def reapply_link_faults(layout: Layout, config: ClusterConfig) -> None:
     """Reapply link faults after the supervisor reattaches members. Raises CommandError, OSError or FaultError."""
-    if config.is_on_lan and any(fault.kind in KINDS for fault in journal.in_force(layout)):
+    if config.is_on_lan and any(fault.kind in LINK_FAULT_KINDS for fault in journal.list_active_faults(layout)):
         with journal.lock(layout):
-            sync(LocalCluster.of(layout, config), ())
+            apply_link_faults(LocalCluster.from_config(layout, config), ())
 
 
-def sync(cluster: LocalCluster, changed: Iterable[str]) -> None:
+def apply_link_faults(cluster: LocalCluster, changed: Iterable[str]) -> None:
     """Apply the active link faults. `changed` lists members whose shaping may have to be removed.
 
     Raises CommandError, OSError or FaultError.
     """
-    lan = cluster.layout.namespace("lan")
-    if lan not in netns.names():
+    lan = cluster.layout.netns_name("lan")
+    if lan not in netns.list_namespaces():
         return
-    faults = [fault for fault in journal.in_force(cluster.layout) if fault.kind in KINDS]
-    shapes = shapes_of(faults)
-    members = cluster.members()
-    here = devices(lan)
+    faults = [fault for fault in journal.list_active_faults(cluster.layout) if fault.kind in LINK_FAULT_KINDS]
+    shapes = compute_link_shaping(faults)
+    members = cluster.list_lan_members()
+    here = list_devices(lan)
     away: dict[str, str] = {}
     for member in members:
-        concerned = cable(member) in here and (member in shapes or member in changed)
-        if concerned and _shape(cluster, member, shapes.get(member, Shape())):
-            away[member] = cable(member)
-    here = devices(lan)
+        concerned = veth_name(member) in here and (member in shapes or member in changed)
+        if concerned and _apply_shaping(cluster, member, shapes.get(member, LinkShaping())):
+            away[member] = veth_name(member)
+    here = list_devices(lan)
     ports = {}
     for member in members:
-        for device in (delay_relay_processes.port(member), cable(member)):
+        for device in (delay_relay_processes.relay_port_name(member), veth_name(member)):
             if device in here and member not in ports:
                 ports[member] = device
     numbers = {member: number for number, member in enumerate(members, start=1)}
-    text = link_rules.script(ports, numbers, replace(wires_of(faults), away=away))
+    text = link_rules.render_nft_script(ports, numbers, replace(compute_link_faults(faults), relayed_veths=away))
     try:
-        netns.tool(["nsenter", f"--net={cluster.layout.namespace_path('lan')}", "--", "nft", "-f", "-"], stdin=text)
+        netns.run_command(
+            ["nsenter", f"--net={cluster.layout.netns_path('lan')}", "--", "nft", "-f", "-"], stdin=text
+        )
     except netns.CommandError as error:
         raise FaultError(
             f"cannot apply the network fault, which needs nftables' egress hook (Linux 5.16 or later): {error}"
         ) from None
 
 
-def devices(namespace: str) -> set[str]:
+def list_devices(namespace: str) -> set[str]:
     """Return the names of the links in a namespace. Raises CommandError."""
-    read: list[dict[str, Any]] = json.loads(netns.tool(["ip", "-n", namespace, "-j", "link", "show"]))
+    read: list[dict[str, Any]] = json.loads(netns.run_command(["ip", "-n", namespace, "-j", "link", "show"]))
     return {str(item["ifname"]) for item in read}
 
 
@@ -142,47 +144,53 @@ def has_netem(namespace: str) -> bool:
     """Return whether the kernel supports netem."""
     probe = ["tc", "-n", namespace, "qdisc", "add", "dev", "lo", "root", "netem", "delay", "1ms"]
     try:
-        netns.tool(probe)
+        netns.run_command(probe)
     except netns.CommandError:
         return False
-    netns.tool(["tc", "-n", namespace, "qdisc", "del", "dev", "lo", "root"])
+    netns.run_command(["tc", "-n", namespace, "qdisc", "del", "dev", "lo", "root"])
     return True
 
 
-def _shape(cluster: LocalCluster, member: str, shape: Shape) -> bool:
+def _apply_shaping(cluster: LocalCluster, member: str, shape: LinkShaping) -> bool:
     """Apply a member's traffic shaping, and return whether a relay now carries its frames."""
-    lan, own = cluster.layout.namespace("lan"), cluster.layout.namespace(member)
+    lan, own = cluster.layout.netns_name("lan"), cluster.layout.netns_name(member)
     netem = has_netem(lan)
-    for namespace, device, way in ((lan, cable(member), shape.into), (own, "eth0", shape.out)):
+    for namespace, device, direction in ((lan, veth_name(member), shape.inbound), (own, "eth0", shape.outbound)):
         with contextlib.suppress(netns.CommandError):
-            netns.tool(["tc", "-n", namespace, "qdisc", "del", "dev", device, "root"])
-        discipline = qdisc(way, netem=netem)
+            netns.run_command(["tc", "-n", namespace, "qdisc", "del", "dev", device, "root"])
+        discipline = qdisc_args(direction, netem=netem)
         if discipline:
-            netns.tool(["tc", "-n", namespace, "qdisc", "add", "dev", device, "root", *discipline])
-    delayed = max(shape.into.delay_ms, shape.into.jitter_ms, shape.out.delay_ms, shape.out.jitter_ms) > 0
+            netns.run_command(["tc", "-n", namespace, "qdisc", "add", "dev", device, "root", *discipline])
+    delayed = (
+        max(shape.inbound.delay_ms, shape.inbound.jitter_ms, shape.outbound.delay_ms, shape.outbound.jitter_ms) > 0
+    )
     if delayed and not netem:
-        delay_relay_processes.ensure(cluster.layout, member, relay_flags(shape))
+        delay_relay_processes.ensure_relay(cluster.layout, member, relay_flags(shape))
         return True
-    delay_relay_processes.end(cluster.layout, member)
+    delay_relay_processes.stop_relay(cluster.layout, member)
     return False
 
 
-def qdisc(way: Way, *, netem: bool) -> list[str]:
+def qdisc_args(direction: DirectionShaping, *, netem: bool) -> list[str]:
     """Return the tc qdisc arguments for one direction, or an empty list if none is needed."""
-    if netem and (way.delay_ms or way.jitter_ms or way.bits_per_s):
-        delay = ["delay", f"{way.delay_ms:g}ms", *([f"{way.jitter_ms:g}ms"] if way.jitter_ms else [])]
-        rate = ["rate", f"{way.bits_per_s}bit"] if way.bits_per_s else []
-        return ["netem", *(delay if way.delay_ms or way.jitter_ms else []), *rate]
-    if way.bits_per_s:
-        burst = max(LEAST_BURST_BYTES, way.bits_per_s // 8 // 100)
-        return ["tbf", "rate", f"{way.bits_per_s}bit", "burst", f"{burst}b", "latency", f"{TBF_LATENCY_MS}ms"]
+    if netem and (direction.delay_ms or direction.jitter_ms or direction.bits_per_s):
+        delay = [
+            "delay",
+            f"{direction.delay_ms:g}ms",
+            *([f"{direction.jitter_ms:g}ms"] if direction.jitter_ms else []),
+        ]
+        rate = ["rate", f"{direction.bits_per_s}bit"] if direction.bits_per_s else []
+        return ["netem", *(delay if direction.delay_ms or direction.jitter_ms else []), *rate]
+    if direction.bits_per_s:
+        burst = max(MIN_BURST_BYTES, direction.bits_per_s // 8 // 100)
+        return ["tbf", "rate", f"{direction.bits_per_s}bit", "burst", f"{burst}b", "latency", f"{TBF_LATENCY_MS}ms"]
     return []
 
 
-def relay_flags(shape: Shape) -> Mapping[str, float]:
+def relay_flags(shape: LinkShaping) -> Mapping[str, float]:
     return {
-        "out_ms": shape.out.delay_ms,
-        "out_jitter_ms": shape.out.jitter_ms,
-        "into_ms": shape.into.delay_ms,
-        "into_jitter_ms": shape.into.jitter_ms,
+        "out_ms": shape.outbound.delay_ms,
+        "out_jitter_ms": shape.outbound.jitter_ms,
+        "into_ms": shape.inbound.delay_ms,
+        "into_jitter_ms": shape.inbound.jitter_ms,
     }

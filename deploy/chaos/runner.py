@@ -10,15 +10,15 @@ from concurrent.futures import ThreadPoolExecutor
 from argosy.deploy.chaos import inject
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
-from argosy.deploy.chaos.kinds import kind_of
+from argosy.deploy.chaos.kinds import get_fault_kind
 from argosy.deploy.chaos.schedule import Step
 from argosy.deploy.linux import netns
 from argosy.host import real_host
 
-Say = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
-def line(step: Step) -> str:
+def format_step(step: Step) -> str:
     """Format one step of a schedule for printing."""
     how_long = f"for {step.for_s:g} s" if step.for_s else "at once"
     settings = " ".join(f"{key}={_text(value)}" for key, value in step.fault.settings.items() if value)
@@ -32,7 +32,9 @@ def _text(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.Event | None = None) -> None:
+def run_schedule(
+    cluster: LocalCluster, steps: Sequence[Step], report: ProgressCallback, stop: threading.Event | None = None
+) -> None:
     """Run the steps until the last is healed or `stop` is set. A step that fails is reported and skipped.
 
     Raises FaultError if every step that was due failed, because the schedule then tested nothing.
@@ -51,30 +53,32 @@ def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.
                 break
             try:
                 # The healer ends the fault on time even if this process dies.
-                fault = inject.inject(cluster, step.fault, step.for_s)
+                fault = inject.inject_fault(cluster, step.fault, step.for_s)
             except (FaultError, netns.CommandError, OSError) as error:
-                say(f"{step.at_s:7.2f} s  skipped {step.fault.kind} {' '.join(step.fault.targets)}: {error}")
+                report(f"{step.at_s:7.2f} s  skipped {step.fault.kind} {' '.join(step.fault.targets)}: {error}")
                 problems.append(str(error))
                 continue
-            say(f"{step.at_s:7.2f} s  {kind_of(fault.kind).describe(fault)}")
+            report(f"{step.at_s:7.2f} s  {get_fault_kind(fault.kind).describe(fault)}")
             done.append(fault)
         if problems and not done:
             raise FaultError(f"none of the scheduled faults could be injected: {problems[0]}")
         wait_until(max((step.end_s for step in steps), default=0.0))
     finally:
-        left = {fault.id for fault in inject.active(cluster.layout)}
+        left = {fault.id for fault in inject.list_active_faults(cluster.layout)}
         with contextlib.suppress(FaultError):
             for fault in done:
                 if fault.id in left:
-                    inject.heal(cluster, [fault.id])
+                    inject.heal_faults(cluster, [fault.id])
 
 
 @contextlib.contextmanager
-def beside(cluster: LocalCluster, steps: Sequence[Step], say: Say) -> Iterator[None]:
-    """Run the schedule while the block runs, and heal what is left when it ends. Raises what `run` raises."""
+def run_in_background(cluster: LocalCluster, steps: Sequence[Step], report: ProgressCallback) -> Iterator[None]:
+    """Run the schedule while the block runs, and heal what is left when it ends. Raises what `run_schedule`
+    raises.
+    """
     stop = threading.Event()
     with ThreadPoolExecutor(1, thread_name_prefix="chaos") as pool:
-        running = pool.submit(run, cluster, steps, say, stop)
+        running = pool.submit(run_schedule, cluster, steps, report, stop)
         try:
             yield
         finally:

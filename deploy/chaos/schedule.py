@@ -14,13 +14,13 @@ from argosy.deploy.chaos.components import NODE, PROCESS, SUPERVISOR, Component
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.host import Rng, SeededRng
 
-LONGEST_PART: Final = 0.4
+MAX_DURATION_FRACTION: Final = 0.4
 """The longest that one fault lasts, as a fraction of the schedule's duration."""
-LEAST_S: Final = 2.0
-TRIES: Final = 40
-LATEST_PART: Final = 0.8
+MIN_FAULT_S: Final = 2.0
+MAX_DRAW_ATTEMPTS: Final = 40
+LATEST_START_FRACTION: Final = 0.8
 """The latest that a fault starts, as a fraction of the schedule's duration."""
-KINDS: Final = (
+SCHEDULABLE_KINDS: Final = (
     "kill",
     "pause",
     "restart",
@@ -33,7 +33,7 @@ KINDS: Final = (
     "skew-clock",
 )
 
-USUAL: Final = tuple(kind for kind in KINDS if kind != "fill-disk")
+DEFAULT_KINDS: Final = tuple(kind for kind in SCHEDULABLE_KINDS if kind != "fill-disk")
 """The default kinds. `fill-disk` is left out because etcd rejects all writes while one member's disk is full."""
 
 
@@ -53,78 +53,78 @@ class Step:
 
 
 @dataclass(frozen=True)
-class Options:
+class ScheduleOptions:
     duration_s: float
     faults: int = 0
     """The number of faults, or 0 for one per 6 seconds."""
-    kinds: tuple[str, ...] = USUAL
+    kinds: tuple[str, ...] = DEFAULT_KINDS
     exclude: tuple[str, ...] = ()
     """The components, nodes or members that are never targeted."""
     keep_quorum: bool = True
 
 
 @dataclass
-class _Ground:
+class _PlanState:
     """The cluster's components and the steps planned so far."""
 
     components: Sequence[Component]
-    options: Options
-    lans: bool
+    options: ScheduleOptions
+    has_lan: bool
     steps: list[Step] = field(default_factory=list)
 
-    def may(self, step: Step, hurt: Sequence[str]) -> bool:
-        """Return whether enough etcd members, API servers and nodes stay healthy if this step breaks `hurt`."""
+    def keeps_quorum(self, step: Step, targets: Sequence[str]) -> bool:
+        """Return whether enough etcd members, API servers and nodes stay healthy if this step breaks `targets`."""
         if not self.options.keep_quorum:
             return True
-        broken = set(hurt)
+        broken = set(targets)
         for other in self.steps:
             # Allow time for an earlier target to recover.
-            if other.at_s < step.end_s + LEAST_S * 2 and step.at_s < other.end_s + LEAST_S * 2:
+            if other.at_s < step.end_s + MIN_FAULT_S * 2 and step.at_s < other.end_s + MIN_FAULT_S * 2:
                 broken |= set(other.fault.targets)
-        for kind, spare in (("etcd", _minority), ("apiserver", _all_but_one), (NODE, _half)):
+        for kind, max_down in (("etcd", _minority), ("apiserver", _all_but_one), (NODE, _half)):
             there = [item for item in self.components if item.kind == kind]
-            if sum(_is_hurt(item, broken) for item in there) > spare(len(there)):
+            if sum(_is_affected(item, broken) for item in there) > max_down(len(there)):
                 return False
         return True
 
 
-def plan(seed: int, components: Sequence[Component], options: Options) -> list[Step]:
+def plan_schedule(seed: int, components: Sequence[Component], options: ScheduleOptions) -> list[Step]:
     """Return a schedule sorted by start time. Raises FaultError if the options are invalid or allow no fault."""
     for kind in options.kinds:
-        if kind not in KINDS:
-            raise FaultError(f"--kinds {kind}: unknown fault kind; valid kinds: {', '.join(KINDS)}")
+        if kind not in SCHEDULABLE_KINDS:
+            raise FaultError(f"--kinds {kind}: unknown fault kind; valid kinds: {', '.join(SCHEDULABLE_KINDS)}")
     names = set[str]().union(*map(_names_of, components))
     for name in options.exclude:
         if name not in names:
             raise FaultError(f"--exclude {name}: no component, node, member or kind has this name")
-    if options.duration_s < LEAST_S:
-        raise FaultError(f"invalid schedule duration of {options.duration_s:g} s: must be at least {LEAST_S:g} s")
+    if options.duration_s < MIN_FAULT_S:
+        raise FaultError(f"invalid schedule duration of {options.duration_s:g} s: must be at least {MIN_FAULT_S:g} s")
     rng = SeededRng(f"chaos-{seed}")
     usable = [item for item in components if item.name != SUPERVISOR and not _is_excluded(item, options.exclude)]
-    ground = _Ground(components, options, any(item.member for item in components))
+    state = _PlanState(components, options, any(item.lan_member for item in components))
     count = options.faults or max(1, round(options.duration_s / 6))
     for _ in range(count):
-        for _ in range(TRIES):
-            step = _step(rng, usable, ground)
-            if step is not None and ground.may(step, step.fault.targets):
-                ground.steps.append(step)
+        for _ in range(MAX_DRAW_ATTEMPTS):
+            step = _draw_step(rng, usable, state)
+            if step is not None and state.keeps_quorum(step, step.fault.targets):
+                state.steps.append(step)
                 break
-    if not ground.steps:
+    if not state.steps:
         raise FaultError(
             f"no fault of the kinds {', '.join(options.kinds)} is possible in this cluster; "
             "choose other --kinds, exclude less, or pass --allow-quorum-loss"
         )
-    return sorted(ground.steps, key=lambda step: step.at_s)
+    return sorted(state.steps, key=lambda step: step.at_s)
 
 
-def _step(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Step | None:
+def _draw_step(rng: Rng, usable: Sequence[Component], state: _PlanState) -> Step | None:
     """Draw a candidate step, or return None if the drawn kind has no target."""
-    duration_s = ground.options.duration_s
-    kind = rng.choice(ground.options.kinds)
-    at_s = round(LATEST_PART * duration_s * rng.random(), 2)
-    most_s = min(LONGEST_PART * duration_s, duration_s - at_s)
-    for_s = round(max(min(LEAST_S, most_s), most_s * rng.random()), 2)
-    plan = _MAKERS[kind](rng, usable, ground)
+    duration_s = state.options.duration_s
+    kind = rng.choice(state.options.kinds)
+    at_s = round(LATEST_START_FRACTION * duration_s * rng.random(), 2)
+    most_s = min(MAX_DURATION_FRACTION * duration_s, duration_s - at_s)
+    for_s = round(max(min(MIN_FAULT_S, most_s), most_s * rng.random()), 2)
+    plan = _MAKERS[kind](rng, usable, state)
     if plan is None:
         return None
     targets, settings = plan
@@ -133,10 +133,10 @@ def _step(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Step | None
     return Step(at_s, for_s, Fault(kind, tuple(targets), settings))
 
 
-Made = tuple[list[str], dict[str, Any]] | None
+FaultChoice = tuple[list[str], dict[str, Any]] | None
 
 
-def _any_process(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Made:
+def _any_process(rng: Rng, usable: Sequence[Component], state: _PlanState) -> FaultChoice:
     found = [item.name for item in usable]
     return ([rng.choice(found)], {}) if found else None
 
@@ -145,14 +145,14 @@ def _members(usable: Sequence[Component]) -> list[str]:
     """Return one component per link, because a link fault affects all components that share the link."""
     first: dict[str, str] = {}
     for item in usable:
-        if item.member and item.make in (PROCESS, NODE):
-            first.setdefault(item.member, item.name)
+        if item.lan_member and item.category in (PROCESS, NODE):
+            first.setdefault(item.lan_member, item.name)
     return list(first.values())
 
 
-def _partition(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Made:
+def _partition(rng: Rng, usable: Sequence[Component], state: _PlanState) -> FaultChoice:
     found = _members(usable)
-    if not found or not ground.lans:
+    if not found or not state.has_lan:
         return None
     one, one_way = rng.choice(found), rng.random() < 0.3
     others = [name for name in found if name != one]
@@ -161,28 +161,32 @@ def _partition(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Made:
     return [one], {"groups": [[one], [rng.choice(others)]], "one_way": one_way}
 
 
-def _link_fault(settings: Callable[[Rng], dict[str, Any]]) -> Callable[[Rng, Sequence[Component], _Ground], Made]:
-    def make(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Made:
+def _link_fault(
+    settings: Callable[[Rng], dict[str, Any]],
+) -> Callable[[Rng, Sequence[Component], _PlanState], FaultChoice]:
+    def make(rng: Rng, usable: Sequence[Component], state: _PlanState) -> FaultChoice:
         found = _members(usable)
-        return ([rng.choice(found)], settings(rng)) if found and ground.lans else None
+        return ([rng.choice(found)], settings(rng)) if found and state.has_lan else None
 
     return make
 
 
-def _store_fault(settings: Callable[[Rng], dict[str, Any]]) -> Callable[[Rng, Sequence[Component], _Ground], Made]:
-    def make(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Made:
+def _etcd_fault(
+    settings: Callable[[Rng], dict[str, Any]],
+) -> Callable[[Rng, Sequence[Component], _PlanState], FaultChoice]:
+    def make(rng: Rng, usable: Sequence[Component], state: _PlanState) -> FaultChoice:
         found = [item.name for item in usable if item.kind == "etcd"]
         return ([rng.choice(found)], settings(rng)) if found else None
 
     return make
 
 
-def _clock_fault(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Made:
-    found = [item.name for item in usable if item.own]
+def _clock_fault(rng: Rng, usable: Sequence[Component], state: _PlanState) -> FaultChoice:
+    found = [item.name for item in usable if item.is_argosy_process]
     return ([rng.choice(found)], {"skew_s": round(600 * (rng.random() - 0.5), 1)}) if found else None
 
 
-_MAKERS: Final[dict[str, Callable[[Rng, Sequence[Component], _Ground], Made]]] = {
+_MAKERS: Final[dict[str, Callable[[Rng, Sequence[Component], _PlanState], FaultChoice]]] = {
     "kill": _any_process,
     "pause": _any_process,
     "restart": _any_process,
@@ -190,22 +194,22 @@ _MAKERS: Final[dict[str, Callable[[Rng, Sequence[Component], _Ground], Made]]] =
     "loss": _link_fault(lambda rng: {"percent": 1 + rng.randrange(30)}),
     "delay": _link_fault(lambda rng: {"delay_ms": 5 + rng.randrange(200), "jitter_ms": rng.randrange(5)}),
     "rate": _link_fault(lambda rng: {"bits_per_s": 1_000_000 * (1 + rng.randrange(20))}),
-    "slow-disk": _store_fault(lambda rng: {"sync_ms": 20 + rng.randrange(500)}),
-    "fill-disk": _store_fault(lambda rng: {"percent": 100}),
+    "slow-disk": _etcd_fault(lambda rng: {"sync_ms": 20 + rng.randrange(500)}),
+    "fill-disk": _etcd_fault(lambda rng: {"percent": 100}),
     "skew-clock": _clock_fault,
 }
 
 
 def _names_of(item: Component) -> set[str]:
     """Return the names by which a component can be excluded."""
-    return {item.name, item.node, item.member, item.kind} - {""}
+    return {item.name, item.node, item.lan_member, item.kind} - {""}
 
 
 def _is_excluded(item: Component, exclude: Sequence[str]) -> bool:
     return bool(_names_of(item) & set(exclude))
 
 
-def _is_hurt(item: Component, broken: set[str]) -> bool:
+def _is_affected(item: Component, broken: set[str]) -> bool:
     """Return whether a component or one of its parts, such as a node's kubelet, is in `broken`."""
     if item.name in broken:
         return True

@@ -8,140 +8,160 @@ from __future__ import annotations
 from typing import Any, Final
 
 from argosy.config_file.documents import Document
-from argosy.config_file.schema import Anything, Boolean, Field, Findings, Many, Number, Record, Table, Text, check
+from argosy.config_file.schema import (
+    AnyType,
+    BooleanType,
+    Field,
+    ListType,
+    MapType,
+    NumberType,
+    RecordType,
+    StringType,
+    ValidationReport,
+    validate_value,
+)
 from argosy.deploy.config import checks, kubelet
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
-from argosy.deploy.config.registries import REGISTRIES
+from argosy.deploy.config.registries import REGISTRIES_SCHEMA
 from argosy.deploy.spec import port_mapping
-from argosy.deploy.spec.cluster import CNIS, PROXY_MODES, Mount, check_node_name
+from argosy.deploy.spec.cluster import CNI_MODES, PROXY_MODES, Mount, check_node_name
 from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS, MAX_SEGMENTS, check_cluster_name, check_name
 
-VERSION: Final = "argosy.dev/v1"
-LEAST_CPUS: Final = 0.1
+API_VERSION: Final = "argosy.dev/v1"
+MIN_NODE_CPUS: Final = 0.1
 
-_SIZE: Final = Text(check=checks.size, example="quantity")
-_PORT: Final = Number(1, 65535)
-_SUBNET: Final = Text(check=checks.subnets, example="CIDR[,CIDR]")
-_MAPPING: Final = Text(check=port_mapping.parse)
-_LABELS: Final = Table(Text(check=checks.label_value), checks.label_key)
-_TAINTS: Final = Many(Text(check=checks.taint, example="KEY=VALUE:EFFECT"))
-_SECONDS: Final = Number(0, 86400 * 365, whole=False)
-_CPUS: Final = Number(LEAST_CPUS, 4096, whole=False)
-_KUBELET: Final = Table(Anything())
+_SIZE: Final = StringType(check=checks.parse_size, example="quantity")
+_PORT: Final = NumberType(1, 65535)
+_SUBNET: Final = StringType(check=checks.parse_cidrs, example="CIDR[,CIDR]")
+_MAPPING: Final = StringType(check=port_mapping.parse_port_mapping)
+_LABELS: Final = MapType(StringType(check=checks.validate_label_value), checks.validate_label_key)
+_TAINTS: Final = ListType(StringType(check=checks.validate_taint, example="KEY=VALUE:EFFECT"))
+_SECONDS: Final = NumberType(0, 86400 * 365, is_integer=False)
+_CPUS: Final = NumberType(MIN_NODE_CPUS, 4096, is_integer=False)
+_KUBELET: Final = MapType(AnyType())
 
-MOUNT: Final = Record(
+MOUNT_SCHEMA: Final = RecordType(
     (
         Field(
             "from",
-            Text(example="path"),
+            StringType(example="path"),
             "Host path; created as a directory if missing.",
-            needed=True,
+            required=True,
         ),
-        Field("to", Text(example="path"), "Path in the node.", needed=True),
-        Field("readOnly", Boolean(), "Mount read-only.", "false"),
+        Field("to", StringType(example="path"), "Path in the node.", required=True),
+        Field("readOnly", BooleanType(), "Mount read-only.", "false"),
     )
 )
-NODE: Final = Record(
+NODE_SCHEMA: Final = RecordType(
     (
-        Field("name", Text(check=check_node_name, example="name"), "Node name.", "node-N"),
-        Field("count", Number(1, MAX_MEMBERS), "Number of identical, unnamed nodes.", "1"),
+        Field("name", StringType(check=check_node_name, example="name"), "Node name.", "node-N"),
+        Field("count", NumberType(1, MAX_MEMBERS), "Number of identical, unnamed nodes.", "1"),
         Field("cpus", _CPUS, "CPUs.", "the host's", "--node-cpus"),
         Field("memory", _SIZE, "Memory.", "a share of the host's", "--node-memory"),
         Field("disk", _SIZE, "Size of a separate file system.", "", "--node-disk"),
         Field("labels", _LABELS, "Node labels."),
         Field("taints", _TAINTS, "Node taints."),
-        Field("mounts", Many(MOUNT), "Host paths to mount."),
+        Field("mounts", ListType(MOUNT_SCHEMA), "Host paths to mount."),
         Field("kubelet", _KUBELET, "This node's [kubelet settings](#kubelet-settings)."),
     )
 )
-GROUP: Final = Record(
+NODE_GROUP_SCHEMA: Final = RecordType(
     (
-        Field("name", Text(check=check_name, example="name"), "Group name.", needed=True),
-        Field("min", Number(0, MAX_MEMBERS), "Minimum size.", needed=True),
-        Field("max", Number(1, MAX_MEMBERS), "Maximum size.", needed=True),
+        Field("name", StringType(check=check_name, example="name"), "Group name.", required=True),
+        Field("min", NumberType(0, MAX_MEMBERS), "Minimum size.", required=True),
+        Field("max", NumberType(1, MAX_MEMBERS), "Maximum size.", required=True),
         Field("cpus", _CPUS, "CPUs per node.", "the host's"),
         Field("memory", _SIZE, "Memory per node.", "a share of the host's"),
-        Field("labels", Table(Text(check=checks.label_value), checks.label_key), "Node labels."),
+        Field(
+            "labels",
+            MapType(StringType(check=checks.validate_label_value), checks.validate_label_key),
+            "Node labels.",
+        ),
         Field("taints", _TAINTS, "Node taints."),
     )
 )
-ETCD: Final = Record(
+ETCD_SCHEMA: Final = RecordType(
     (
-        Field("servers", Many(Text(example="URL")), "Client endpoints.", needed=True, flag="--etcd-servers"),
-        Field("ca", Text(example="file"), "CA certificate.", flag="--etcd-ca"),
-        Field("certificate", Text(example="file"), "Client certificate.", flag="--etcd-certificate"),
-        Field("key", Text(example="file"), "Client key.", flag="--etcd-key"),
+        Field(
+            "servers", ListType(StringType(example="URL")), "Client endpoints.", required=True, flag="--etcd-servers"
+        ),
+        Field("ca", StringType(example="file"), "CA certificate.", flag="--etcd-ca"),
+        Field("certificate", StringType(example="file"), "Client certificate.", flag="--etcd-certificate"),
+        Field("key", StringType(example="file"), "Client key.", flag="--etcd-key"),
     )
 )
-FAULT: Final = Record(
+FAULT_SCHEMA: Final = RecordType(
     (
-        Field("kind", Text(example="name"), "An `argosy chaos` fault.", needed=True),
-        Field("targets", Many(Text(example="component")), "Names from `argosy status`."),
+        Field("kind", StringType(example="name"), "An `argosy chaos` fault.", required=True),
+        Field("targets", ListType(StringType(example="component")), "Names from `argosy status`."),
         Field("at_s", _SECONDS, "Seconds after startup.", "0"),
         Field("for_s", _SECONDS, "Duration in seconds.", "until healed"),
-        Field("settings", Table(Anything()), "The fault's parameters."),
+        Field("settings", MapType(AnyType()), "The fault's parameters."),
     )
 )
-CLUSTER: Final = Record(
+CLUSTER_SCHEMA: Final = RecordType(
     (
-        Field("apiVersion", Text((VERSION,)), "", needed=True),
-        Field("kind", Text(("Cluster",)), "", needed=True),
-        Field("name", Text(check=check_cluster_name, example="name"), "Cluster name.", "argosy", "--name"),
-        Field("nodes", Many(NODE), "", "3 nodes", "--nodes"),
-        Field("nodeGroups", Many(GROUP), "Autoscaled node groups.", "", "--node-group"),
-        Field("hollowNodes", Number(0, MAX_HOLLOW_NODES), "Simulated nodes.", "0", "--hollow-nodes"),
-        Field("stores", Number(1, 5, choices=(1, 3, 5)), "etcd members.", "3", "--stores"),
+        Field("apiVersion", StringType((API_VERSION,)), "", required=True),
+        Field("kind", StringType(("Cluster",)), "", required=True),
+        Field("name", StringType(check=check_cluster_name, example="name"), "Cluster name.", "argosy", "--name"),
+        Field("nodes", ListType(NODE_SCHEMA), "", "3 nodes", "--nodes"),
+        Field("nodeGroups", ListType(NODE_GROUP_SCHEMA), "Autoscaled node groups.", "", "--node-group"),
+        Field("hollowNodes", NumberType(0, MAX_HOLLOW_NODES), "Simulated nodes.", "0", "--hollow-nodes"),
+        Field("stores", NumberType(1, 5, choices=(1, 3, 5)), "etcd members.", "3", "--stores"),
         Field("storeDisk", _SIZE, "Size of each member's separate file system.", "", "--store-disk"),
-        Field("etcd", ETCD, "Use an external etcd."),
-        Field("apiServers", Number(1, 5), "API servers.", "1", "--apiservers"),
-        Field("apiOnly", Boolean(), "Run without nodes or root.", "false", "--api-only"),
-        Field("inMemory", Boolean(), "With `apiOnly`, keep data in memory.", "false", "--in-memory"),
+        Field("etcd", ETCD_SCHEMA, "Use an external etcd."),
+        Field("apiServers", NumberType(1, 5), "API servers.", "1", "--apiservers"),
+        Field("apiOnly", BooleanType(), "Run without nodes or root.", "false", "--api-only"),
+        Field("inMemory", BooleanType(), "With `apiOnly`, keep data in memory.", "false", "--in-memory"),
         Field("port", _PORT, "API port.", "first free from 6443", "--port"),
-        Field("address", Text(check=checks.address, example="address"), "API listen address.", "127.0.0.1"),
-        Field("apiNames", Many(Text(example="host")), "Extra SANs for the API server's certificate."),
-        Field("uplink", Boolean(), "Outbound network access.", "if available", "--uplink"),
-        Field("proxyMode", Text(PROXY_MODES), "kube-proxy mode.", "iptables", "--proxy-mode"),
-        Field("cni", Text(CNIS), "Pod network.", "auto", "--cni"),
-        Field("segments", Number(1, MAX_SEGMENTS), "Routed node subnets.", "1", "--segments"),
-        Field("ipFamily", Text(("ipv4", "ipv6", "dual")), "IP family.", "ipv4", "--ip-family"),
+        Field("address", StringType(check=checks.validate_ip, example="address"), "API listen address.", "127.0.0.1"),
+        Field("apiNames", ListType(StringType(example="host")), "Extra SANs for the API server's certificate."),
+        Field("uplink", BooleanType(), "Outbound network access.", "if available", "--uplink"),
+        Field("proxyMode", StringType(PROXY_MODES), "kube-proxy mode.", "iptables", "--proxy-mode"),
+        Field("cni", StringType(CNI_MODES), "Pod network.", "auto", "--cni"),
+        Field("segments", NumberType(1, MAX_SEGMENTS), "Routed node subnets.", "1", "--segments"),
+        Field("ipFamily", StringType(("ipv4", "ipv6", "dual")), "IP family.", "ipv4", "--ip-family"),
         Field("podSubnet", _SUBNET, "Pod CIDR.", "10.244.0.0/16"),
         Field("serviceSubnet", _SUBNET, "Service CIDR.", "10.96.0.0/16"),
-        Field("dnsSearch", Many(Text(example="domain")), "Nodes' DNS search domains."),
-        Field("gateway", Boolean(), "Enable the Gateway API.", "false", "--gateway"),
-        Field("snapshots", Boolean(), "Enable VolumeSnapshots.", "false", "--snapshots"),
-        Field("ingress", Boolean(), "Run the ingress controller.", "false", "--ingress"),
+        Field("dnsSearch", ListType(StringType(example="domain")), "Nodes' DNS search domains."),
+        Field("gateway", BooleanType(), "Enable the Gateway API.", "false", "--gateway"),
+        Field("snapshots", BooleanType(), "Enable VolumeSnapshots.", "false", "--snapshots"),
+        Field("ingress", BooleanType(), "Run the ingress controller.", "false", "--ingress"),
         Field("ingressPort", _PORT, "Host port for ingress HTTP.", "", "--ingress-port"),
-        Field("ports", Many(_MAPPING), "Forwards `[ADDRESS:]PORT:NODE_PORT[/udp][@NODE]`.", flag="--publish"),
-        Field("registries", REGISTRIES, "Same format as k3s' `registries.yaml`.", flag="--registries"),
-        Field("localRegistry", Boolean(), "Run a local registry.", "false", "--local-registry"),
+        Field("ports", ListType(_MAPPING), "Forwards `[ADDRESS:]PORT:NODE_PORT[/udp][@NODE]`.", flag="--publish"),
+        Field("registries", REGISTRIES_SCHEMA, "Same format as k3s' `registries.yaml`.", flag="--registries"),
+        Field("localRegistry", BooleanType(), "Run a local registry.", "false", "--local-registry"),
         Field("localRegistryPort", _PORT, "Local registry port.", "5001", "--local-registry-port"),
-        Field("manifests", Many(Text(example="path")), "Manifests to apply at startup.", flag="--manifests"),
-        Field("auditPolicy", Text(example="file"), "An audit Policy.", flag="--audit-policy"),
-        Field("schedulerConfig", Text(example="file"), "A KubeSchedulerConfiguration.", flag="--scheduler-config"),
+        Field("manifests", ListType(StringType(example="path")), "Manifests to apply at startup.",
+            flag="--manifests"),
+        Field("auditPolicy", StringType(example="file"), "An audit Policy.", flag="--audit-policy"),
+        Field("schedulerConfig", StringType(example="file"), "A KubeSchedulerConfiguration.",
+            flag="--scheduler-config"),
         Field("kubelet", _KUBELET, "[Kubelet settings](#kubelet-settings) for all nodes.", flag="--kubelet-config"),
-        Field("flags", Table(Many(Text(example="--flag=value"))), "Extra flags, by process name.", flag="--flag"),
-        Field("containerd", Many(Text(example="TOML")), "containerd configuration patches."),
-        Field("faults", Many(FAULT), "Faults to inject."),
+        Field("flags", MapType(ListType(StringType(example="--flag=value"))), "Extra flags, by process name.",
+            flag="--flag"),
+        Field("containerd", ListType(StringType(example="TOML")), "containerd configuration patches."),
+        Field("faults", ListType(FAULT_SCHEMA), "Faults to inject."),
     )
 )  # fmt: skip
 
 
-def read(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
-    """Convert a document to cluster settings. Raises Mistake listing every problem."""
-    found = Findings(document)
-    data = check(found, CLUSTER, document.data) or {}
-    found.close(skip)
-    nodes, settings = _nodes(found, data), kubelet.of_fields(found, ("kubelet",), data.get("kubelet", {}))
+def read_settings(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
+    """Convert a document to cluster settings. Raises ConfigFileError listing every problem."""
+    found = ValidationReport(document)
+    data = validate_value(found, CLUSTER_SCHEMA, document.data) or {}
+    found.raise_if_invalid(skip)
+    nodes, settings = _nodes(found, data), kubelet.flags_from_fields(found, ("kubelet",), data.get("kubelet", {}))
     for at, group in enumerate(data.get("nodeGroups", ())):
         if group["min"] > group["max"]:
-            found.mistake(("nodeGroups", at), "min must not exceed max")
+            found.add_error(("nodeGroups", at), "min must not exceed max")
     registries = dict(data.get("registries") or {})
     from argosy.deploy.config import containerd_patches
 
     texts = enumerate(data.get("containerd", ()))
-    toml = [containerd_patches.read(found, ("containerd", at), text, registries) for at, text in texts]
-    found.close(skip)
-    beside, etcd = document.beside, data.get("etcd", {})
+    toml = [containerd_patches.read_patch(found, ("containerd", at), text, registries) for at, text in texts]
+    found.raise_if_invalid(skip)
+    beside, etcd = document.resolve_path, data.get("etcd", {})
     flags = {
         "stores": data.get("stores"),
         "store_disk": data.get("storeDisk"),
@@ -191,15 +211,15 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
     )
 
 
-def _nodes(found: Findings, data: dict[str, Any]) -> tuple[NodeSettings, ...] | None:
+def _nodes(found: ValidationReport, data: dict[str, Any]) -> tuple[NodeSettings, ...] | None:
     if "nodes" not in data:
         return None
     result: list[NodeSettings] = []
     for at, item in enumerate(data["nodes"]):
         if "name" in item and item.get("count", 1) > 1:
-            found.mistake(("nodes", at), "a named node cannot have a count above 1: remove name or count")
+            found.add_error(("nodes", at), "a named node cannot have a count above 1: remove name or count")
         if any(item.get("name") == other.name for other in result if other.name):
-            found.mistake(("nodes", at, "name"), f"duplicate node name {item['name']!r}")
+            found.add_error(("nodes", at, "name"), f"duplicate node name {item['name']!r}")
         node = NodeSettings(
             item.get("name", ""),
             item.get("cpus", 0.0),
@@ -208,10 +228,10 @@ def _nodes(found: Findings, data: dict[str, Any]) -> tuple[NodeSettings, ...] | 
             tuple(f"{key}={value}" for key, value in item.get("labels", {}).items()),
             tuple(item.get("taints", ())),
             tuple(
-                Mount(found.document.beside(each["from"]), each["to"], each.get("readOnly", False))
+                Mount(found.document.resolve_path(each["from"]), each["to"], each.get("readOnly", False))
                 for each in item.get("mounts", ())
             ),
-            kubelet.of_fields(found, ("nodes", at, "kubelet"), item.get("kubelet", {})),
+            kubelet.flags_from_fields(found, ("nodes", at, "kubelet"), item.get("kubelet", {})),
         )
         result += [node] * item.get("count", 1)
     return tuple(result)

@@ -12,14 +12,14 @@ from typing import Final
 from argosy.objects import durations, quantity
 from argosy.objects import names as object_names
 
-EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
-_OWN: Final = re.compile(r"([a-z0-9-]+\.)*(kubernetes\.io|k8s\.io)/")
-_SELF_GIVEN: Final = re.compile(
+TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+_RESERVED_PREFIX: Final = re.compile(r"([a-z0-9-]+\.)*(kubernetes\.io|k8s\.io)/")
+_KUBELET_LABELS: Final = re.compile(
     r"topology\.kubernetes\.io/(region|zone)=|([a-z0-9-]+\.)*(node|kubelet)\.kubernetes\.io/"
 )
 
 
-def label(text: str) -> str:
+def validate_label(text: str) -> str:
     """Validate a node label of the form `KEY=VALUE`."""
     key, equals, value = text.partition("=")
     if not equals:
@@ -28,43 +28,45 @@ def label(text: str) -> str:
     return text
 
 
-def label_key(text: str) -> str:
+def validate_label_key(text: str) -> str:
     _check(repr(text), object_names.check_qualified_name(text))
     return text
 
 
-def label_value(text: str) -> str:
+def validate_label_value(text: str) -> str:
     _check(repr(text), object_names.check_label_value(text))
     return text
 
 
-def own_label(text: str) -> str:
+def validate_kubelet_label(text: str) -> str:
     """Validate a label that a node sets on itself when it registers."""
-    label(text)
-    if not is_self_given(text):
+    validate_label(text)
+    if not can_kubelet_set_label(text):
         raise ValueError(f"label {text!r}: a node may not set its own labels with the prefix {text.split('/')[0]}")
     return text
 
 
-def is_self_given(text: str) -> bool:
+def can_kubelet_set_label(text: str) -> bool:
     """Return whether NodeRestriction lets a node set this label on itself."""
-    return not _OWN.match(text) or _SELF_GIVEN.match(text) is not None
+    return not _RESERVED_PREFIX.match(text) or _KUBELET_LABELS.match(text) is not None
 
 
-def taint(text: str) -> str:
+def validate_taint(text: str) -> str:
     """Validate a taint of the form `KEY=VALUE:EFFECT`."""
     pair, colon, effect = text.rpartition(":")
     key, _, value = pair.partition("=")
-    if not colon or effect not in EFFECTS:
-        raise ValueError(f"taint {text!r}: expected KEY=VALUE:EFFECT, where EFFECT is one of {', '.join(EFFECTS)}")
+    if not colon or effect not in TAINT_EFFECTS:
+        raise ValueError(
+            f"taint {text!r}: expected KEY=VALUE:EFFECT, where EFFECT is one of {', '.join(TAINT_EFFECTS)}"
+        )
     _check(f"taint {text!r}", object_names.check_qualified_name(key) + object_names.check_label_value(value))
     return text
 
 
-def size(text: str) -> int:
+def parse_size(text: str) -> int:
     """Parse a positive quantity such as `4Gi` into bytes."""
     try:
-        found = quantity.value(text)
+        found = quantity.parse_value(text)
     except ValueError:
         raise ValueError(f"{text!r}: expected a size such as 512Mi or 4Gi") from None
     if found <= 0:
@@ -72,9 +74,9 @@ def size(text: str) -> int:
     return found
 
 
-def seconds(text: str) -> float:
+def parse_duration(text: str) -> float:
     try:
-        found = durations.parse_go(text)
+        found = durations.parse_go_duration(text)
     except ValueError:
         raise ValueError(f"{text!r}: expected a duration such as 10s, 200ms or 1m30s") from None
     if found < 0:
@@ -82,7 +84,7 @@ def seconds(text: str) -> float:
     return found
 
 
-def address(text: str) -> str:
+def validate_ip(text: str) -> str:
     """Validate an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(text)
@@ -91,7 +93,7 @@ def address(text: str) -> str:
     return text
 
 
-def subnets(text: str) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
+def parse_cidrs(text: str) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
     """Parse an IPv4 CIDR, an IPv6 CIDR, or one of each separated by a comma."""
     try:
         found = tuple(ipaddress.ip_network(part.strip(), strict=False) for part in text.split(","))

@@ -10,34 +10,34 @@ from __future__ import annotations
 import tomllib
 from typing import Any, Final
 
-from argosy.config_file.documents import Path
-from argosy.config_file.schema import Findings, check
+from argosy.config_file.documents import FieldPath
+from argosy.config_file.schema import ValidationReport, validate_value
 from argosy.deploy.config import toml
-from argosy.deploy.config.registries import REGISTRIES
-from argosy.deploy.config.registry_hosts import CERTS
+from argosy.deploy.config.registries import REGISTRIES_SCHEMA
+from argosy.deploy.config.registry_hosts import HOSTS_DIR
 
-VERSION: Final = 2
+CONFIG_VERSION: Final = 2
 """The version of the nodes' containerd configuration (`argosy.deploy.nodes.containerd`)."""
 _CRI: Final = "io.containerd.grpc.v1.cri"
 
 
-def read(found: Findings, path: Path, text: str, registries: dict[str, Any]) -> str:
+def read_patch(found: ValidationReport, path: FieldPath, text: str, registries: dict[str, Any]) -> str:
     """Move a patch's registry settings into `registries` and return the rest. Problems go to `found`."""
     try:
         return _read(found, path, text, registries)
     except RecursionError:
-        found.mistake(path, "the TOML is nested too deeply")
+        found.add_error(path, "the TOML is nested too deeply")
         return ""
 
 
-def _read(found: Findings, path: Path, text: str, registries: dict[str, Any]) -> str:
+def _read(found: ValidationReport, path: FieldPath, text: str, registries: dict[str, Any]) -> str:
     try:
         patch = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        found.mistake(path, f"invalid TOML: {error}")
+        found.add_error(path, f"invalid TOML: {error}")
         return ""
-    if patch.pop("version", VERSION) != VERSION:
-        found.note(path, f"ignored, because it is not for version {VERSION} of containerd's configuration")
+    if patch.pop("version", CONFIG_VERSION) != CONFIG_VERSION:
+        found.add_note(path, f"ignored, because it is not for version {CONFIG_VERSION} of containerd's configuration")
         return ""
     try:
         cri = _table(patch, "plugins", _CRI)
@@ -48,19 +48,19 @@ def _read(found: Findings, path: Path, text: str, registries: dict[str, Any]) ->
             if "identitytoken" in auth:
                 auth["identity_token"] = auth.pop("identitytoken")
     except ValueError as error:
-        found.mistake(path, str(error))
+        found.add_error(path, str(error))
         return ""
-    folder = str(registry.get("config_path", CERTS)).rstrip("/")
-    if folder != CERTS:
-        found.lack(path, f"registry.config_path {folder}: on Argosy's nodes it is {CERTS}")
+    folder = str(registry.get("config_path", HOSTS_DIR)).rstrip("/")
+    if folder != HOSTS_DIR:
+        found.add_unsupported(path, f"registry.config_path {folder}: on Argosy's nodes it is {HOSTS_DIR}")
     for key in registry.keys() - {"config_path", "mirrors", "configs"}:
-        found.lack(path, f"registry.{key}: Argosy supports only config_path, mirrors and configs")
-    given = check(found, REGISTRIES, {"mirrors": mirrors, "configs": configs}, path) or {}
+        found.add_unsupported(path, f"registry.{key}: Argosy supports only config_path, mirrors and configs")
+    given = validate_value(found, REGISTRIES_SCHEMA, {"mirrors": mirrors, "configs": configs}, path) or {}
     for key, hosts in given.items():
         if hosts:
             registries.setdefault(key, {}).update(hosts)
     cri.pop("registry", None)
-    return toml.dumps(patch) if _leaves(patch) else ""
+    return toml.dumps(patch) if _has_values(patch) else ""
 
 
 def _table(tree: dict[str, Any], *keys: str) -> dict[str, Any]:
@@ -73,6 +73,6 @@ def _table(tree: dict[str, Any], *keys: str) -> dict[str, Any]:
     return tree
 
 
-def _leaves(tree: Any) -> bool:
+def _has_values(tree: Any) -> bool:
     """Return whether the tree holds any value other than empty tables."""
-    return any(map(_leaves, tree.values())) if isinstance(tree, dict) else True
+    return any(map(_has_values, tree.values())) if isinstance(tree, dict) else True

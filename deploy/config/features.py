@@ -29,49 +29,55 @@ SupplementalGroupsPolicy ValidatingAdmissionPolicy WatchList
 KubeletEnsureSecretPulledImages KubeletServiceAccountTokenForCredentialProviders PreventStaticPodAPIReferences
 ProcMountType ServiceAccountNodeAudienceRestriction UserNamespacesSupport
 """
-GATES: Final = frozenset(_GATES.split())
+SUPPORTED_GATES: Final = frozenset(_GATES.split())
 """The feature gates that Argosy implements."""
-WHOLE: Final = ("AllAlpha", "AllBeta")
+CATCH_ALL_GATES: Final = ("AllAlpha", "AllBeta")
 _PLUGINS: Final = """
 CertificateApproval CertificateSigning CertificateSubjectRestriction DefaultIngressClass DefaultStorageClass
 DefaultTolerationSeconds LimitRanger MutatingAdmissionPolicy MutatingAdmissionWebhook NamespaceLifecycle
 NodeRestriction PersistentVolumeClaimResize PodSecurity Priority ResourceQuota RuntimeClass ServiceAccount
 StorageObjectInUseProtection TaintNodesByCondition ValidatingAdmissionPolicy ValidatingAdmissionWebhook
 """
-PLUGINS: Final = frozenset(_PLUGINS.split())
+DEFAULT_ADMISSION_PLUGINS: Final = frozenset(_PLUGINS.split())
 """The admission plugins that are always enabled."""
 
-ON_REQUEST: Final = frozenset({"OwnerReferencesPermissionEnforcement"})
+OPTIONAL_ADMISSION_PLUGINS: Final = frozenset({"OwnerReferencesPermissionEnforcement"})
 """The admission plugins that run only when enabled explicitly."""
-MODES: Final = frozenset({"AlwaysAllow", "AlwaysDeny", "Node", "RBAC"})
+AUTHORIZATION_MODES: Final = frozenset({"AlwaysAllow", "AlwaysDeny", "Node", "RBAC"})
 """The supported values of `--authorization-mode`."""
 
 
-def gate(name: str, is_on: bool) -> str:
+def feature_gate_problem(name: str, is_on: bool) -> str:
     """Return why a feature gate cannot be set this way, or an empty string if it can."""
-    if name in WHOLE:
+    if name in CATCH_ALL_GATES:
         return ""
-    if name in GATES:
+    if name in SUPPORTED_GATES:
         return "" if is_on else f"{name} is always enabled in Argosy and cannot be disabled"
     return f"Argosy does not implement the feature {name}" if is_on else ""
 
 
-def listed(flag: str, value: str) -> str:
+def flag_list_problem(flag: str, value: str) -> str:
     """Return why a `feature-gates` or `runtime-config` list is unsupported, or an empty string."""
     reasons = []
     for item in filter(None, value.split(",")):
         key, _, wanted = item.strip().partition("=")
         is_on = wanted.strip().lower() == "true"
-        reasons.append(gate(key, is_on) if flag == "feature-gates" else api(key, wanted))
+        reasons.append(
+            feature_gate_problem(key, is_on) if flag == "feature-gates" else runtime_config_problem(key, wanted)
+        )
     return "; ".join(filter(None, reasons))
 
 
-def plugin(name: str) -> str:
+def admission_plugin_problem(name: str) -> str:
     """Return why an admission plugin cannot be enabled, or an empty string if it can."""
-    return "" if name in PLUGINS | ON_REQUEST else f"Argosy does not implement the admission plugin {name}"
+    return (
+        ""
+        if name in DEFAULT_ADMISSION_PLUGINS | OPTIONAL_ADMISSION_PLUGINS
+        else f"Argosy does not implement the admission plugin {name}"
+    )
 
 
-def api(name: str, value: str) -> str:
+def runtime_config_problem(name: str, value: str) -> str:
     """Return why a `--runtime-config` entry is unsupported, or an empty string. Served APIs cannot be disabled."""
     is_on = value.strip().lower() not in ("false", "0")
     if name.startswith("api/"):
@@ -90,5 +96,5 @@ def served_apis() -> frozenset[str]:
     return frozenset(
         f"{kind.group}/{version}".strip("/")
         for kind in KINDS.all
-        for version in (kind.version, *(each.version for each in kind.versions))
+        for version in (kind.version, *(each.version for each in kind.other_versions))
     )

@@ -20,7 +20,7 @@ class NodeSettings:
     labels: tuple[str, ...] = ()
     taints: tuple[str, ...] = ()
     mounts: tuple[Mount, ...] = ()
-    flags: tuple[str, ...] = ()
+    kubelet_flags: tuple[str, ...] = ()
     """Extra flags for the node's kubelet."""
 
 
@@ -30,10 +30,10 @@ class FileSettings:
 
     file: str = ""
     name: str = ""
-    flags: Mapping[str, Any] = field(default_factory=dict)
+    flag_values: Mapping[str, Any] = field(default_factory=dict)
     """Values for the flags of `argosy up`, by field name, written as on the command line."""
     nodes: tuple[NodeSettings, ...] | None = None
-    cluster: Mapping[str, Any] = field(default_factory=dict)
+    cluster_fields: Mapping[str, Any] = field(default_factory=dict)
     """The fields of ClusterConfig that have no flag."""
     registries: Mapping[str, Any] | None = None
     """Registry settings in the format of k3s' registries.yaml. Loading converts them to the nodes' files."""

@@ -8,30 +8,32 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from argosy.config_file.schema import Boolean, Many, Number, Record, Table, Text, Type
+from argosy.config_file.schema import BooleanType, ListType, MapType, NumberType, RecordType, SchemaType, StringType
 from argosy.yaml_io import scalars
 
 _BOOLEANS: Final = {"y": True, "yes": True, "on": True, "n": False, "no": False, "off": False}
 """The YAML 1.1 words that yaml.v3 accepts for a boolean field, even in quotes."""
 
 
-def typed(kind: Type, written: Any, resolved: Any = None) -> Any:
-    """Convert the all-text data from `Document.as_written()` to the types that the schema `kind` declares.
+def decode_by_schema(kind: SchemaType, written: Any, resolved: Any = None) -> Any:
+    """Convert the all-text data from `Document.data_as_text()` to the types that the schema `kind` declares.
     `resolved` is the same data as kubectl would parse it, which shows whether a scalar was quoted.
     """
-    if isinstance(written, dict) and isinstance(kind, Record):
+    if isinstance(written, dict) and isinstance(kind, RecordType):
         return {name: _field(kind, name, value, _item(resolved, name)) for name, value in written.items()}
-    if isinstance(written, dict) and isinstance(kind, Table):
-        return {name: _entry(kind.of, value, _item(resolved, name)) for name, value in written.items()}
-    if isinstance(written, list) and isinstance(kind, Many):
-        return [typed(kind.of, value, _item(resolved, index)) for index, value in enumerate(written)]
-    if not isinstance(written, str) or isinstance(kind, Text):
+    if isinstance(written, dict) and isinstance(kind, MapType):
+        return {name: _entry(kind.item_type, value, _item(resolved, name)) for name, value in written.items()}
+    if isinstance(written, list) and isinstance(kind, ListType):
+        return [
+            decode_by_schema(kind.item_type, value, _item(resolved, index)) for index, value in enumerate(written)
+        ]
+    if not isinstance(written, str) or isinstance(kind, StringType):
         return written
-    if isinstance(kind, Boolean) and written.lower() in _BOOLEANS:
+    if isinstance(kind, BooleanType) and written.lower() in _BOOLEANS:
         return _BOOLEANS[written.lower()]
     # A quoted "80" or "true" stays a string, which kind rejects too.
-    if isinstance(kind, Boolean | Number) and resolved != written:
-        return scalars.resolve(written)
+    if isinstance(kind, BooleanType | NumberType) and resolved != written:
+        return scalars.resolve_plain(written)
     return written
 
 
@@ -42,19 +44,19 @@ def _item(container: Any, key: str | int) -> Any:
         return None
 
 
-def _field(record: Record, name: str, written: Any, resolved: Any) -> Any:
+def _field(record: RecordType, name: str, written: Any, resolved: Any) -> Any:
     field = record.get(name)
     if field is None:
         return written
-    value = typed(field.type, written, resolved)
-    if value == "" and isinstance(field.type, Text):
+    value = decode_by_schema(field.type, written, resolved)
+    if value == "" and isinstance(field.type, StringType):
         return None
     return value.upper() if name == "protocol" and isinstance(value, str) else value
 
 
-def _entry(kind: Type, written: Any, resolved: Any) -> Any:
+def _entry(kind: SchemaType, written: Any, resolved: Any) -> Any:
     """Convert a map value. A key without a value gets Go's zero value."""
-    value = typed(kind, written, resolved)
+    value = decode_by_schema(kind, written, resolved)
     if value is None:
-        return False if isinstance(kind, Boolean) else ""
+        return False if isinstance(kind, BooleanType) else ""
     return value

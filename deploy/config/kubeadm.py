@@ -12,13 +12,13 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, Final
 
-from argosy.config_file.documents import Document, Mistake, Path, documents
-from argosy.config_file.schema import Findings
+from argosy.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents
+from argosy.config_file.schema import ValidationReport
 from argosy.deploy.config import checks, features, kubelet
-from argosy.deploy.config.kubelet import DEBUG_FROM, NO_EFFECT, NodePatch, written
+from argosy.deploy.config.kubelet import MIN_DEBUG_VERBOSITY, NO_EFFECT_NOTE, NodePatch, format_scalar
 from argosy.deploy.spec.cluster import Mount
 
-PROCESSES: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
+PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
 _TUNING: Final = {
     "apiServer": "enable-aggregator-routing audit-log-path bind-address profiling vmodule",
     "controllerManager": "bind-address profiling vmodule kube-api-qps kube-api-burst namespace-sync-period",
@@ -46,16 +46,16 @@ class ClusterPatch:
     scheduler_config: str = ""
 
 
-class Patches:
+class KubeadmPatchReader:
     """Reads the patches of one file and reports problems to `found`."""
 
-    def __init__(self, found: Findings, mounts: tuple[Mount, ...]) -> None:
+    def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...]) -> None:
         """Create a reader. `mounts` are those of the first control-plane node, to resolve file paths in flags."""
-        self._found = found
+        self._found = report
         self._mounts = list(mounts)
         self.cluster = ClusterPatch()
 
-    def apply(self, path: Path, text: str, node: NodePatch | None, *, is_first: bool) -> None:
+    def apply(self, path: FieldPath, text: str, node: NodePatch | None, *, is_first: bool) -> None:
         """Apply a patch's settings to `node`, or its cluster-wide settings if `node` is None."""
         for kind, body in self._read(path, text):
             inner = (*path, kind)
@@ -67,53 +67,53 @@ class Patches:
             elif kind == ("InitConfiguration" if is_first else "JoinConfiguration"):
                 self._registration(inner, body, node)
             elif kind == "KubeletConfiguration":
-                kubelet.take_fields(self._found, inner, body, node)
+                kubelet.apply_fields(self._found, inner, body, node)
 
-    def _read(self, path: Path, text: str) -> Iterator[tuple[str, dict[str, Any]]]:
+    def _read(self, path: FieldPath, text: str) -> Iterator[tuple[str, dict[str, Any]]]:
         try:
-            found = _documents(text)
-        except Mistake as error:
-            self._found.mistake(path, str(error))
+            report = _documents(text)
+        except ConfigFileError as error:
+            self._found.add_error(path, str(error))
             return
-        for document in found:
+        for document in report:
             body = document.data
             if not isinstance(body, dict) or not isinstance(body.get("kind"), str):
-                self._found.mistake(path, "a patch needs a kind field, such as ClusterConfiguration")
+                self._found.add_error(path, "a patch needs a kind field, such as ClusterConfiguration")
                 continue
             known = ("ClusterConfiguration", "InitConfiguration", "JoinConfiguration", "KubeletConfiguration")
             if body["kind"] not in (*known, "KubeProxyConfiguration"):
-                self._found.mistake(path, f"unknown kubeadm kind {body['kind']}")
+                self._found.add_error(path, f"unknown kubeadm kind {body['kind']}")
                 continue
             yield body["kind"], {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}
 
     # ---- the cluster
 
-    def _cluster(self, path: Path, body: Mapping[str, Any]) -> None:
+    def _cluster(self, path: FieldPath, body: Mapping[str, Any]) -> None:
         for key, value in body.items():
             here = (*path, key)
-            if key in PROCESSES and isinstance(value, dict):
+            if key in PROCESS_BY_COMPONENT and isinstance(value, dict):
                 self._process(here, key, value)
             elif key == "networking" and isinstance(value, dict):
                 for name, item in value.items():
                     if name in ("podSubnet", "serviceSubnet"):
                         self.cluster.networking[name] = str(item)
                     elif name != "dnsDomain" or item != "cluster.local":
-                        self._lack((*here, name), item)
+                        self._report_unsupported((*here, name), item)
             elif key == "etcd" and isinstance(value, dict):
                 if "external" in value:
-                    self._found.lack(
+                    self._found.add_unsupported(
                         (*here, "external"), "not supported here; use --etcd-servers for an external etcd"
                     )
-                self._found.note(here, NO_EFFECT)
+                self._found.add_note(here, NO_EFFECT_NOTE)
             elif key == "featureGates" and isinstance(value, dict):
-                self._found.note(here, NO_EFFECT)
+                self._found.add_note(here, NO_EFFECT_NOTE)
             elif key in _WITHOUT_EFFECT.split():
                 if key != "metadata":
-                    self._found.note(here, NO_EFFECT)
+                    self._found.add_note(here, NO_EFFECT_NOTE)
             else:
-                self._lack(here, value)
+                self._report_unsupported(here, value)
 
-    def _process(self, path: Path, component: str, body: Mapping[str, Any]) -> None:
+    def _process(self, path: FieldPath, component: str, body: Mapping[str, Any]) -> None:
         volumes = body.get("extraVolumes")
         for volume in volumes if isinstance(volumes, list) else ():
             if isinstance(volume, dict) and "hostPath" in volume and "mountPath" in volume:
@@ -125,52 +125,54 @@ class Patches:
             elif key == "certSANs" and isinstance(value, list):
                 self.cluster.api_names += map(str, value)
             elif key == "timeoutForControlPlane":
-                self._found.note((*path, key), NO_EFFECT)
+                self._found.add_note((*path, key), NO_EFFECT_NOTE)
             elif key != "extraVolumes":
-                self._lack((*path, key), value)
+                self._report_unsupported((*path, key), value)
 
-    def _arguments(self, path: Path, value: Any) -> Iterator[tuple[str, str]]:
+    def _arguments(self, path: FieldPath, value: Any) -> Iterator[tuple[str, str]]:
         """Yield extra arguments from a map (up to v1beta3) or a list of names and values (since v1beta4)."""
         if isinstance(value, dict):
-            yield from ((str(name), written(item)) for name, item in value.items())
+            yield from ((str(name), format_scalar(item)) for name, item in value.items())
         elif isinstance(value, list) and all(isinstance(item, dict) and "name" in item for item in value):
-            yield from ((str(item["name"]), written(item.get("value", ""))) for item in value)
+            yield from ((str(item["name"]), format_scalar(item.get("value", ""))) for item in value)
         else:
-            self._found.mistake(path, "expected a mapping, or a list of names and values")
+            self._found.add_error(path, "expected a mapping, or a list of names and values")
 
-    def _argument(self, path: Path, component: str, name: str, value: str) -> None:
-        process = PROCESSES[component]
+    def _argument(self, path: FieldPath, component: str, name: str, value: str) -> None:
+        process = PROCESS_BY_COMPONENT[component]
         if name == "v":
             self._verbosity(process, value)
         elif name in ("feature-gates", "runtime-config"):
-            self.listed(path, name, value)
+            self.check_feature_list(path, name, value)
         elif name in ("enable-admission-plugins", "admission-control"):
             wanted = [item.strip() for item in value.split(",") if item.strip()]
-            if reasons := [why for item in wanted if (why := features.plugin(item))]:
-                self._found.lack(path, "; ".join(reasons))
-            elif asked := [item for item in wanted if item in features.ON_REQUEST]:
-                self._add(process, f"--enable-admission-plugins={','.join(asked)}")
-        elif name == "authorization-mode" and not set(value.split(",")) <= features.MODES:
-            self._found.lack(
-                path, f"{value}: Argosy supports only the authorization modes {', '.join(sorted(features.MODES))}"
+            if reasons := [why for item in wanted if (why := features.admission_plugin_problem(item))]:
+                self._found.add_unsupported(path, "; ".join(reasons))
+            elif optional := [item for item in wanted if item in features.OPTIONAL_ADMISSION_PLUGINS]:
+                self._add(process, f"--enable-admission-plugins={','.join(optional)}")
+        elif name == "authorization-mode" and not set(value.split(",")) <= features.AUTHORIZATION_MODES:
+            self._found.add_unsupported(
+                path,
+                f"{value}: Argosy supports only the authorization modes "
+                f"{', '.join(sorted(features.AUTHORIZATION_MODES))}",
             )
         elif name in _FILES.get(component, ()):
             self._file(path, name, value)
         elif name in _TUNING[component].split() or name.startswith("audit-log-"):
-            self._found.note(path, NO_EFFECT)
-        elif flag := own_flag(process, name, value):
+            self._found.add_note(path, NO_EFFECT_NOTE)
+        elif flag := translate_flag(process, name, value):
             self._add(process, flag)
         else:
-            self._found.lack(path, f"Argosy's {process} has no flag --{name} with {value!r}")
+            self._found.add_unsupported(path, f"Argosy's {process} has no flag --{name} with {value!r}")
 
-    def _file(self, path: Path, name: str, value: str) -> None:
+    def _file(self, path: FieldPath, name: str, value: str) -> None:
         """Apply a flag that names a file in the node, translating it to a host path through the mounts."""
         there = value
         for mount in self._mounts:
             if there == mount.target or there.startswith(mount.target.rstrip("/") + "/"):
                 there = mount.source + there[len(mount.target.rstrip("/")) :]
         if there == value:
-            self._found.lack(path, f"{value}: no extraMounts entry provides this file from the host")
+            self._found.add_unsupported(path, f"{value}: no extraMounts entry provides this file from the host")
         elif name == "audit-policy-file":
             self.cluster.audit_policy = there
         elif name == "config":
@@ -179,7 +181,7 @@ class Patches:
             self._add("apiserver", f"--{name}={there}")
 
     def _verbosity(self, process: str, value: str) -> None:
-        if value.isdigit() and int(value) >= DEBUG_FROM:
+        if value.isdigit() and int(value) >= MIN_DEBUG_VERBOSITY:
             self._add(process, "--log-level=debug")
 
     def _add(self, process: str, flag: str) -> None:
@@ -187,37 +189,37 @@ class Patches:
         if flag not in flags:
             flags.append(flag)
 
-    def _proxy(self, path: Path, body: Mapping[str, Any]) -> None:
+    def _proxy(self, path: FieldPath, body: Mapping[str, Any]) -> None:
         for key, value in body.items():
             if key == "mode" and value in ("iptables", "nftables", "none"):
                 self.cluster.networking["kubeProxyMode"] = value
             elif key == "nodePortAddresses" and isinstance(value, list):
                 self.cluster.flags["proxy"] = [f"--nodeport-addresses={','.join(map(str, value))}"]
             elif key in ("conntrack", "metricsBindAddress", "bindAddress", "healthzBindAddress", "iptables"):
-                self._found.note((*path, key), NO_EFFECT)
+                self._found.add_note((*path, key), NO_EFFECT_NOTE)
             else:
-                self._lack((*path, key), value)
+                self._report_unsupported((*path, key), value)
 
-    def listed(self, path: Path, name: str, value: str) -> None:
+    def check_feature_list(self, path: FieldPath, name: str, value: str) -> None:
         """Report unsupported entries of `--feature-gates` or `--runtime-config`."""
-        if why := features.listed(name, value):
-            self._found.lack(path, why)
+        if why := features.flag_list_problem(name, value):
+            self._found.add_unsupported(path, why)
 
     # ---- nodes
 
-    def _registration(self, path: Path, body: Mapping[str, Any], node: NodePatch) -> None:
+    def _registration(self, path: FieldPath, body: Mapping[str, Any], node: NodePatch) -> None:
         for key, value in body.items():
             if key != "nodeRegistration" or not isinstance(value, dict):
                 if key in _WITHOUT_EFFECT.split():
-                    self._found.note((*path, key), NO_EFFECT)
+                    self._found.add_note((*path, key), NO_EFFECT_NOTE)
                 else:
-                    self._lack((*path, key), value)
+                    self._report_unsupported((*path, key), value)
                 continue
             for name, item in value.items():
                 here = (*path, key, name)
                 if name == "kubeletExtraArgs":
                     for argument, text in self._arguments(here, item):
-                        kubelet.take_flag(self._found, (*here, argument), argument, text, node)
+                        kubelet.apply_flag(self._found, (*here, argument), argument, text, node)
                 elif name == "taints" and isinstance(item, list):
                     node.taints = []
                     for each in item:
@@ -226,22 +228,22 @@ class Patches:
                             here, f"{taint.get('key')}={taint.get('value') or ''}:{taint.get('effect')}", node
                         )
                 elif name in ("criSocket", "ignorePreflightErrors", "imagePullPolicy", "imagePullSerial"):
-                    self._found.note(here, NO_EFFECT)
+                    self._found.add_note(here, NO_EFFECT_NOTE)
                 else:
-                    self._lack(here, item)
+                    self._report_unsupported(here, item)
 
-    def _taint(self, path: Path, text: str, node: NodePatch) -> None:
+    def _taint(self, path: FieldPath, text: str, node: NodePatch) -> None:
         try:
-            node.taints = [*(node.taints or ()), checks.taint(text)]
+            node.taints = [*(node.taints or ()), checks.validate_taint(text)]
         except ValueError as error:
-            self._found.mistake(path, str(error))
+            self._found.add_error(path, str(error))
 
-    def _lack(self, path: Path, value: Any) -> None:
+    def _report_unsupported(self, path: FieldPath, value: Any) -> None:
         shown = "" if isinstance(value, dict | list) else f" ({value!r})"
-        self._found.lack(path, f"Argosy has no such setting{shown}")
+        self._found.add_unsupported(path, f"Argosy has no such setting{shown}")
 
 
-def own_flag(process: str, name: str, value: str) -> str:
+def translate_flag(process: str, name: str, value: str) -> str:
     """Translate an upstream flag and value into Argosy's, or return an empty string if there is no equivalent."""
     for suffix in ("", "_s"):
         kind = _flags(process).get(name.replace("-", "_") + suffix)
@@ -250,7 +252,7 @@ def own_flag(process: str, name: str, value: str) -> str:
         text = value
         try:
             if kind == "float":
-                text = f"{checks.seconds(value) if value[-1:].isalpha() else float(value):g}"
+                text = f"{checks.parse_duration(value) if value[-1:].isalpha() else float(value):g}"
             elif kind == "int":
                 int(value)
             elif kind == "bool":
@@ -261,7 +263,7 @@ def own_flag(process: str, name: str, value: str) -> str:
     return ""
 
 
-_OWN_WORK: Final = (
+_RESERVED_FLAG_PREFIXES: Final = (
     *(
         "listen",
         "api_servers",
@@ -296,10 +298,14 @@ def _flags(process: str) -> dict[str, str]:
         from argosy.control_plane.controllers.config import Config as found  # type: ignore[assignment]
     else:
         from argosy.control_plane.scheduler.config import Config as found  # type: ignore[assignment]
-    return {item.name: str(item.type) for item in dataclasses.fields(found) if not item.name.startswith(_OWN_WORK)}
+    return {
+        item.name: str(item.type)
+        for item in dataclasses.fields(found)
+        if not item.name.startswith(_RESERVED_FLAG_PREFIXES)
+    }
 
 
 @lru_cache(maxsize=16)
 def _documents(patch: str) -> list[Document]:
     """Parse a patch once, although it applies to every node and aliases can repeat it."""
-    return documents("the patch", patch)
+    return parse_documents("the patch", patch)

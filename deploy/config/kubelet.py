@@ -10,16 +10,26 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from argosy.config_file.documents import Document, Path
-from argosy.config_file.schema import Anything, Field, Findings, Many, Number, Record, Table, check, suggestion
+from argosy.config_file.documents import Document, FieldPath
+from argosy.config_file.schema import (
+    AnyType,
+    Field,
+    ListType,
+    MapType,
+    NumberType,
+    RecordType,
+    ValidationReport,
+    suggest_name,
+    validate_value,
+)
 from argosy.deploy.config import checks, features
 
 KIND: Final = "KubeletConfiguration"
-VERSION: Final = "kubelet.config.k8s.io/v1beta1"
-NO_EFFECT: Final = "has no effect on Argosy"
-DEBUG_FROM: Final = 4
+API_VERSION: Final = "kubelet.config.k8s.io/v1beta1"
+NO_EFFECT_NOTE: Final = "has no effect on Argosy"
+MIN_DEBUG_VERBOSITY: Final = 4
 """The lowest upstream verbosity that maps to debug logging."""
-FIELDS: Final = {
+FLAG_BY_FIELD: Final = {
     "maxPods": "max-pods",
     "evictionHard": "eviction-hard",
     "evictionSoft": "eviction-soft",
@@ -53,10 +63,10 @@ FIELDS: Final = {
     "featureGates": "feature-gates",
 }
 """The supported fields and their flags, which have the same names upstream and in Argosy."""
-FLAGS_ONLY: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
+FLAGS_WITHOUT_FIELD: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
 """The supported flags that have no KubeletConfiguration field."""
-_RESERVED_MEMORY: Final = Many(
-    Record((Field("numaNode", Number(0, 1023), ""), Field("limits", Table(Anything()), "", needed=True)))
+_RESERVED_MEMORY: Final = ListType(
+    RecordType((Field("numaNode", NumberType(0, 1023), ""), Field("limits", MapType(AnyType()), "", required=True)))
 )
 _TUNING_FIELDS: Final = """
     syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
@@ -82,88 +92,90 @@ class NodePatch:
     flags: list[str] = field(default_factory=list)
 
 
-def of_file(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the flags and warnings for a KubeletConfiguration file. Raises Mistake if it is invalid."""
-    found = Findings(document)
-    flags = of_fields(found, (), document.data)
+def flags_from_document(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the flags and warnings for a KubeletConfiguration file. Raises ConfigFileError if it is invalid."""
+    report = ValidationReport(document)
+    flags = flags_from_fields(report, (), document.data)
     # Unsupported settings in this file cannot be skipped.
-    found.mistakes += found.lacking
-    found.lacking = []
-    found.close()
-    return flags, tuple(found.notes)
+    report.errors += report.unsupported
+    report.unsupported = []
+    report.raise_if_invalid()
+    return flags, tuple(report.notes)
 
 
-def of_fields(found: Findings, path: Path, body: object) -> tuple[str, ...]:
-    """Return the flags for a KubeletConfiguration, whose `kind` is optional. Problems go to `found`."""
+def flags_from_fields(report: ValidationReport, path: FieldPath, body: object) -> tuple[str, ...]:
+    """Return the flags for a KubeletConfiguration, whose `kind` is optional. Problems go to `report`."""
     if not isinstance(body, dict):
-        found.mistake(path, f"expected the fields of a {KIND}, such as maxPods")
+        report.add_error(path, f"expected the fields of a {KIND}, such as maxPods")
         return ()
-    for key, wanted in (("kind", KIND), ("apiVersion", VERSION)):
+    for key, wanted in (("kind", KIND), ("apiVersion", API_VERSION)):
         if body.get(key, wanted) != wanted:
-            found.mistake((*path, key), f"{body[key]!r}: expected {wanted}")
+            report.add_error((*path, key), f"{body[key]!r}: expected {wanted}")
             return ()
     node = NodePatch()
-    take_fields(found, path, {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}, node)
+    apply_fields(report, path, {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}, node)
     return tuple(node.flags)
 
 
-def take_fields(found: Findings, path: Path, body: Mapping[str, Any], node: NodePatch) -> None:
+def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, Any], node: NodePatch) -> None:
     for key, value in body.items():
         here = (*path, key)
         if key in _TUNING_FIELDS.split():
-            found.note(here, NO_EFFECT)
-        elif key not in FIELDS:
+            report.add_note(here, NO_EFFECT_NOTE)
+        elif key not in FLAG_BY_FIELD:
             shown = "" if isinstance(value, dict | list) else f" ({value!r})"
-            found.lack(here, f"Argosy has no such setting{shown}{suggestion(str(key), list(FIELDS))}")
+            report.add_unsupported(
+                here, f"Argosy has no such setting{shown}{suggest_name(str(key), list(FLAG_BY_FIELD))}"
+            )
         elif key == "userNamespaces" and isinstance(value, dict) and set(value) <= {"idsPerPod"}:
             for count in value.values():
-                take_flag(found, here, FIELDS[key], written(count), node)
+                apply_flag(report, here, FLAG_BY_FIELD[key], format_scalar(count), node)
         elif key == "staticPodURLHeader" and isinstance(value, dict):
             for name, texts in value.items():
                 values = enumerate(texts) if isinstance(texts, list) else [(0, texts)]
-                text = ", ".join(found.document.spelling((*here, name, at), value) for at, value in values)
-                take_flag(found, here, FIELDS[key], f"{name}:{text}", node)
+                text = ", ".join(report.document.original_spelling((*here, name, at), value) for at, value in values)
+                apply_flag(report, here, FLAG_BY_FIELD[key], f"{name}:{text}", node)
         elif key == "reservedMemory" and value is not None:
-            items = check(found, _RESERVED_MEMORY, value, here) or ()
+            items = validate_value(report, _RESERVED_MEMORY, value, here) or ()
             parts = (f"{item.get('numaNode', 0)}:{_as_flag_value(key, item.get('limits', {}))}" for item in items)
-            take_flag(found, here, FIELDS[key], ";".join(parts), node)
+            apply_flag(report, here, FLAG_BY_FIELD[key], ";".join(parts), node)
         elif value is not None:
-            take_flag(found, here, FIELDS[key], _as_flag_value(key, value), node)
+            apply_flag(report, here, FLAG_BY_FIELD[key], _as_flag_value(key, value), node)
 
 
 def _as_flag_value(key: str, value: object) -> str:
     if isinstance(value, dict):
         sign = "<" if key in ("evictionHard", "evictionSoft") else "="
-        return ",".join(f"{name}{sign}{written(item)}" for name, item in value.items())
-    return ",".join(map(str, value)) if isinstance(value, list) else written(value)
+        return ",".join(f"{name}{sign}{format_scalar(item)}" for name, item in value.items())
+    return ",".join(map(str, value)) if isinstance(value, list) else format_scalar(value)
 
 
-def take_flag(found: Findings, path: Path, name: str, value: str, node: NodePatch) -> None:
+def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str, node: NodePatch) -> None:
     """Apply one upstream kubelet flag, named without its leading dashes, to `node`."""
     items = [item for item in value.split(",") if item]
     try:
         if name == "node-labels":
             for item in items:
-                key, _, text = checks.label(item if "=" in item else f"{item}=").partition("=")
+                key, _, text = checks.validate_label(item if "=" in item else f"{item}=").partition("=")
                 node.labels[key] = text
         elif name == "register-with-taints":
             for item in items:
-                node.taints = [*(node.taints or ()), checks.taint(item)]
+                node.taints = [*(node.taints or ()), checks.validate_taint(item)]
         elif name == "v":
-            if value.isdigit() and int(value) >= DEBUG_FROM:
+            if value.isdigit() and int(value) >= MIN_DEBUG_VERBOSITY:
                 node.flags.append("--log-level=debug")
         elif name == "feature-gates":
-            if why := features.listed(name, value):
-                found.lack(path, why)
-        elif name in (*FIELDS.values(), *FLAGS_ONLY):
+            if why := features.flag_list_problem(name, value):
+                report.add_unsupported(path, why)
+        elif name in (*FLAG_BY_FIELD.values(), *FLAGS_WITHOUT_FIELD):
             node.flags.append(f"--{name}={value}")
         elif name in _TUNING_FLAGS.split():
-            found.note(path, NO_EFFECT)
+            report.add_note(path, NO_EFFECT_NOTE)
         else:
-            found.lack(path, f"Argosy's kubelet has no flag --{name}")
+            report.add_unsupported(path, f"Argosy's kubelet has no flag --{name}")
     except ValueError as error:
-        found.mistake(path, str(error))
+        report.add_error(path, str(error))
 
 
-def written(value: object) -> str:
+def format_scalar(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)

@@ -1,8 +1,8 @@
 """Configures a node's containerd to reach registries on the host's loopback address.
 
-containerd looks in `FOLDER` before its usual hosts directory. There, each `hosts.toml` that names loopback is
-rewritten to use `argosy.deploy.network.registry_gateway`. containerd has no host patterns, so for a registry named
-only in an image, the kubelet creates a link to `ANY` before pulling.
+containerd looks in `LOOPBACK_HOSTS_DIR` before its usual hosts directory. There, each `hosts.toml` that names
+loopback is rewritten to use `argosy.deploy.network.registry_gateway`. containerd has no host patterns, so for a
+registry named only in an image, the kubelet creates a link to `LOOPBACK_FALLBACK_DIR` before pulling.
 """
 
 from __future__ import annotations
@@ -17,46 +17,46 @@ from typing import Any, Final
 from urllib.parse import SplitResult, urlsplit
 
 from argosy.deploy.config import registry_passwords, toml
-from argosy.deploy.config.registry_hosts import CERTS, DEFAULT_FOLDER
+from argosy.deploy.config.registry_hosts import DEFAULT_HOST_DIR, HOSTS_DIR
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.cluster import LOOPBACK, Mount
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER, Layout
 from argosy.wire.loopback import is_loopback
 
-FOLDER: Final = "/run/argosy/registries"
-ANY: Final = f"{FOLDER}/_loopback"
+LOOPBACK_HOSTS_DIR: Final = "/run/argosy/registries"
+LOOPBACK_FALLBACK_DIR: Final = f"{LOOPBACK_HOSTS_DIR}/_loopback"
 _GATEWAY: Final = f"http://{LOOPBACK}:{REGISTRY_GATEWAY_PORT}"
 
 
-def ensure_key(layout: Layout) -> str:
+def ensure_gateway_key(layout: Layout) -> str:
     """Return containerd's key for the gateway, creating it only once as nodes outlive a supervisor.
 
     Raises OSError.
     """
-    if not key(layout):
-        write_private(layout.registry_key, os.urandom(24).hex())
-    return key(layout)
+    if not read_gateway_key(layout):
+        write_private(layout.registry_key_file, os.urandom(24).hex())
+    return read_gateway_key(layout)
 
 
-def key(layout: Layout) -> str:
+def read_gateway_key(layout: Layout) -> str:
     """Return the gateway's key, or an empty string if the cluster has no gateway. Raises OSError."""
-    with contextlib.suppress(FileNotFoundError), open(layout.registry_key, encoding="ascii") as file:
+    with contextlib.suppress(FileNotFoundError), open(layout.registry_key_file, encoding="ascii") as file:
         return file.read()
     return ""
 
 
-def by_registry(files: Mapping[str, str]) -> dict[str, str]:
+def hosts_toml_by_registry(files: Mapping[str, str]) -> dict[str, str]:
     """Return the contents of each `hosts.toml` among a node's files, by registry."""
-    named = ((re.fullmatch(rf"{CERTS}/([^/]+)/hosts\.toml", path), text) for path, text in files.items())
+    named = ((re.fullmatch(rf"{HOSTS_DIR}/([^/]+)/hosts\.toml", path), text) for path, text in files.items())
     return {re.sub(r"_(\d+)_$", r":\1", found[1]): text for found, text in named if found}
 
 
-def mounted(mounts: Iterable[Mount]) -> dict[str, str]:
+def read_mounted_hosts_files(mounts: Iterable[Mount]) -> dict[str, str]:
     """Return each `hosts.toml` that is mounted into a node, as is usual with kind, by its path in the node."""
     found = {}
     for mount in mounts:
         target = os.path.normpath(mount.target)
-        if not f"{target}/".startswith(f"{CERTS}/"):
+        if not f"{target}/".startswith(f"{HOSTS_DIR}/"):
             continue
         for below in ("", "/hosts.toml", "/*/hosts.toml"):
             for path in glob.glob(glob.escape(mount.source) + below):
@@ -65,30 +65,32 @@ def mounted(mounts: Iterable[Mount]) -> dict[str, str]:
     return found
 
 
-def is_local(registry: str) -> bool:
+def is_loopback_registry(registry: str) -> bool:
     """Return whether an image's registry is a loopback address with a port."""
     host, _, port = registry.rpartition(":")
     return port.isdigit() and is_loopback(host.strip("[]"))
 
 
-def files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, str]], secret: str) -> dict[str, str]:
-    """Return the files for `FOLDER` by path, given each registry's `hosts.toml` and credentials."""
+def build_hosts_files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, str]], secret: str) -> dict[str, str]:
+    """Return the files for `LOOPBACK_HOSTS_DIR` by path, given each registry's `hosts.toml` and credentials."""
     led = {}
-    for registry, text in {**dict.fromkeys(filter(is_local, auth), ""), **hosts}.items():
+    for registry, text in {**dict.fromkeys(filter(is_loopback_registry, auth), ""), **hosts}.items():
         # Skip an invalid mounted file: containerd logs what is wrong with it.
         with contextlib.suppress(ValueError, TypeError, AttributeError):
-            led[registry] = _led(registry, tomllib.loads(text), auth, secret)
-    hides_others = _GATEWAY in led.get(DEFAULT_FOLDER, "")
+            led[registry] = _route_via_gateway(registry, tomllib.loads(text), auth, secret)
+    hides_others = _GATEWAY in led.get(DEFAULT_HOST_DIR, "")
     result = {
-        f"{FOLDER}/{registry}/hosts.toml": text
+        f"{LOOPBACK_HOSTS_DIR}/{registry}/hosts.toml": text
         for registry, text in led.items()
-        if hides_others or is_local(registry) or _GATEWAY in text
+        if hides_others or is_loopback_registry(registry) or _GATEWAY in text
     }
     unnamed = {"server": _GATEWAY, "header": {REGISTRY_KEY_HEADER: secret}, "host": {}}
-    return {**result, f"{ANY}/hosts.toml": toml.dumps(unnamed)}
+    return {**result, f"{LOOPBACK_FALLBACK_DIR}/hosts.toml": toml.dumps(unnamed)}
 
 
-def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, str]], secret: str) -> str:
+def _route_via_gateway(
+    registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, str]], secret: str
+) -> str:
     """Rewrite one `hosts.toml` to use the gateway instead of loopback. Raises ValueError."""
 
     def through_gateway(url: str, settings: dict[str, Any]) -> tuple[str, dict[str, Any]]:
@@ -99,14 +101,18 @@ def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, st
             return url, settings
         port = "" if parts.port else f":{80 if parts.scheme == 'http' else 443}"
         # containerd looks up passwords by host, and all these registries share the gateway's host.
-        header = {**settings.get("header", {}), **registry_passwords.header(login), REGISTRY_KEY_HEADER: secret}
+        header = {
+            **settings.get("header", {}),
+            **registry_passwords.basic_auth_header(login),
+            REGISTRY_KEY_HEADER: secret,
+        }
         kept = {name: value for name, value in settings.items() if name != "skip_verify"}
         return f"{_GATEWAY}/{parts.netloc}{port}{parts.path}", {**kept, "header": header}
 
     mirrors, server = tree.pop("host", {}), tree.pop("server", "")
     for settings in (tree, *mirrors.values()):
         settings |= {name: _absolute(settings[name], registry) for name in ("ca", "client") if name in settings}
-    if is_local(registry):
+    if is_loopback_registry(registry):
         mirrors = {url: settings for url, settings in mirrors.items() if not _is_container(url)}
         server = registry if not server or _is_container(server) else server
     if server:
@@ -120,7 +126,7 @@ def _absolute(paths: Any, registry: str) -> Any:
     """Resolve certificate paths, possibly in nested lists, against the registry's usual directory."""
     if isinstance(paths, list):
         return [_absolute(item, registry) for item in paths]
-    return paths and os.path.join(CERTS, registry, paths)
+    return paths and os.path.join(HOSTS_DIR, registry, paths)
 
 
 def _parts(url: str) -> SplitResult:

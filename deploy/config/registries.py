@@ -10,94 +10,114 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from argosy.config_file.documents import Document, Path
-from argosy.config_file.schema import Boolean, Field, Findings, Many, Record, Table, Text, check
-from argosy.deploy.config.registry_hosts import CERTS, DEFAULT_FOLDER, DOCKER, endpoint, host_name, settings
-from argosy.deploy.config.registry_hosts import host as host_lines
+from argosy.config_file.documents import Document, FieldPath
+from argosy.config_file.schema import (
+    BooleanType,
+    Field,
+    ListType,
+    MapType,
+    RecordType,
+    StringType,
+    ValidationReport,
+    validate_value,
+)
+from argosy.deploy.config.registry_hosts import (
+    DEFAULT_HOST_DIR,
+    DOCKER_HUB_HOSTS,
+    HOSTS_DIR,
+    normalize_mirror_url,
+    render_tls_settings,
+    validate_registry_name,
+)
+from argosy.deploy.config.registry_hosts import render_host_section as host_lines
 
-WHOLE_NAME: Final = re.compile(r"\^?(\(\.[*+]\)|\.[*+])\$?")
+WHOLE_NAME_PATTERN: Final = re.compile(r"\^?(\(\.[*+]\)|\.[*+])\$?")
 """Matches the rewrite patterns that capture the whole image name, which can be implemented as a path prefix."""
 
 
-_URL: Final = Text(check=endpoint, example="URL")
-MIRROR: Final = Record(
+_URL: Final = StringType(check=normalize_mirror_url, example="URL")
+MIRROR_SCHEMA: Final = RecordType(
     (
-        Field("endpoint", Many(_URL), "Tried in order, before the registry itself."),
-        Field("rewrite", Table(Text()), "Path prefixes only: `^(.*)$: proxy/$1`."),
+        Field("endpoint", ListType(_URL), "Tried in order, before the registry itself."),
+        Field("rewrite", MapType(StringType()), "Path prefixes only: `^(.*)$: proxy/$1`."),
     )
 )
-AUTH: Final = Record(
+AUTH_SCHEMA: Final = RecordType(
     (
-        Field("username", Text(), ""),
-        Field("password", Text(), ""),
-        Field("auth", Text(), "Base64 of `USERNAME:PASSWORD`."),
-        Field("identity_token", Text(), "Exchanged for an access token."),
-        Field("token", Text(), "Alias of `identity_token`."),
+        Field("username", StringType(), ""),
+        Field("password", StringType(), ""),
+        Field("auth", StringType(), "Base64 of `USERNAME:PASSWORD`."),
+        Field("identity_token", StringType(), "Exchanged for an access token."),
+        Field("token", StringType(), "Alias of `identity_token`."),
     )
 )
-TLS: Final = Record(
+TLS_SCHEMA: Final = RecordType(
     (
-        Field("ca_file", Text(example="file"), "CA certificate."),
-        Field("cert_file", Text(example="file"), "Client certificate."),
-        Field("key_file", Text(example="file"), "Client key."),
-        Field("insecure_skip_verify", Boolean(), "Accept any certificate.", "false"),
+        Field("ca_file", StringType(example="file"), "CA certificate."),
+        Field("cert_file", StringType(example="file"), "Client certificate."),
+        Field("key_file", StringType(example="file"), "Client key."),
+        Field("insecure_skip_verify", BooleanType(), "Accept any certificate.", "false"),
     )
 )
-CONFIG: Final = Record((Field("auth", AUTH, ""), Field("tls", TLS, "")))
-REGISTRIES: Final = Record(
+HOST_CONFIG_SCHEMA: Final = RecordType((Field("auth", AUTH_SCHEMA, ""), Field("tls", TLS_SCHEMA, "")))
+REGISTRIES_SCHEMA: Final = RecordType(
     (
-        Field("mirrors", Table(MIRROR, host_name), "Mirrors by registry; `*` matches all others."),
-        Field("configs", Table(CONFIG, host_name), "Settings by endpoint host."),
+        Field(
+            "mirrors", MapType(MIRROR_SCHEMA, validate_registry_name), "Mirrors by registry; `*` matches all others."
+        ),
+        Field("configs", MapType(HOST_CONFIG_SCHEMA, validate_registry_name), "Settings by endpoint host."),
     )
 )
 
 
-def read(document: Document) -> dict[str, Any]:
-    """Validate a registries.yaml and return its data. Raises Mistake if it is invalid."""
-    found = Findings(document)
-    data = check(found, REGISTRIES, document.data) or {}
-    found.close()
+def validate_registries(document: Document) -> dict[str, Any]:
+    """Validate a registries.yaml and return its data. Raises ConfigFileError if it is invalid."""
+    report = ValidationReport(document)
+    data = validate_value(report, REGISTRIES_SCHEMA, document.data) or {}
+    report.raise_if_invalid()
     return dict(data)
 
 
-def files(document: Document, data: Mapping[str, Any], at: Path = ()) -> dict[str, Any]:
+def build_node_files(document: Document, data: Mapping[str, Any], at: FieldPath = ()) -> dict[str, Any]:
     """Convert registry settings to containerd's format: `files` by path on the node, and `auth` by registry host.
-    Raises Mistake for a setting that containerd does not support.
+    Raises ConfigFileError for a setting that containerd does not support.
     """
-    found = Findings(document)
+    report = ValidationReport(document)
     result: dict[str, str] = {}
     mirrors, configs = data.get("mirrors", {}), data.get("configs", {})
     tls = {
-        host: _tls(found, (*at, "configs", host, "tls"), host, config.get("tls", {}), result)
+        host: _tls(report, (*at, "configs", host, "tls"), host, config.get("tls", {}), result)
         for host, config in configs.items()
     }
     for host in dict.fromkeys((*mirrors, *(host for host in configs if tls[host]))):
         mirror = mirrors.get(host) or ({} if host == "*" else mirrors.get("*", {}))
-        prefix = _rewrite(found, (*at, "mirrors", host, "rewrite"), mirror.get("rewrite", {}))
-        lines = settings(tls, host)
+        prefix = _rewrite(report, (*at, "mirrors", host, "rewrite"), mirror.get("rewrite", {}))
+        lines = render_tls_settings(tls, host)
         for url in mirror.get("endpoint", ()):
-            lines += host_lines(endpoint(url), prefix, tls)
+            lines += host_lines(normalize_mirror_url(url), prefix, tls)
         if lines:
-            result[f"{CERTS}/{DEFAULT_FOLDER if host == '*' else host}/hosts.toml"] = "".join(lines)
-    found.close()
+            result[f"{HOSTS_DIR}/{DEFAULT_HOST_DIR if host == '*' else host}/hosts.toml"] = "".join(lines)
+    report.raise_if_invalid()
     auth = {host: _auth(config["auth"]) for host, config in configs.items() if config.get("auth")}
-    if DOCKER[0] in auth:
-        auth.setdefault(DOCKER[1], auth[DOCKER[0]])
+    if DOCKER_HUB_HOSTS[0] in auth:
+        auth.setdefault(DOCKER_HUB_HOSTS[1], auth[DOCKER_HUB_HOSTS[0]])
     return {"files": result, "auth": auth}
 
 
-def _tls(found: Findings, path: Path, host: str, given: Mapping[str, Any], result: dict[str, str]) -> dict[str, Any]:
+def _tls(
+    report: ValidationReport, path: FieldPath, host: str, given: Mapping[str, Any], result: dict[str, str]
+) -> dict[str, Any]:
     """Return a host's TLS settings for `hosts.toml`, and add the files that they name to `result`."""
 
     def copied(key: str) -> str:
         try:
-            with open(found.document.beside(given[key]), encoding="ascii") as file:
+            with open(report.document.resolve_path(given[key]), encoding="ascii") as file:
                 text = file.read()
         except (OSError, UnicodeDecodeError) as error:
-            found.mistake((*path, key), f"{given[key]}: {getattr(error, 'strerror', None) or 'is not in PEM'}")
+            report.add_error((*path, key), f"{given[key]}: {getattr(error, 'strerror', None) or 'is not in PEM'}")
             return ""
-        folder = DEFAULT_FOLDER if host == "*" else host
-        target = f"{CERTS}/{folder}/{key.removesuffix('_file')}.pem"
+        folder = DEFAULT_HOST_DIR if host == "*" else host
+        target = f"{HOSTS_DIR}/{folder}/{key.removesuffix('_file')}.pem"
         result[target] = text
         return target
 
@@ -107,20 +127,20 @@ def _tls(found: Findings, path: Path, host: str, given: Mapping[str, Any], resul
     if given.get("ca_file"):
         lines["ca"] = copied("ca_file")
     if bool(given.get("cert_file")) != bool(given.get("key_file")):
-        found.mistake(path, "cert_file and key_file must be set together")
+        report.add_error(path, "cert_file and key_file must be set together")
     elif given.get("cert_file"):
         lines["client"] = [[copied("cert_file"), copied("key_file")]]
     return lines
 
 
-def _rewrite(found: Findings, path: Path, rules: Mapping[str, str]) -> str:
+def _rewrite(report: ValidationReport, path: FieldPath, rules: Mapping[str, str]) -> str:
     """Return the path prefix for a rewrite rule. containerd supports no other kind of rewrite."""
     if not rules:
         return ""
     pattern, target = next(iter(rules.items()))
     prefix = re.fullmatch(r"([A-Za-z0-9._/-]+)/\$[{]?[01][}]?", target)
-    if len(rules) > 1 or not WHOLE_NAME.fullmatch(pattern) or prefix is None:
-        found.mistake(
+    if len(rules) > 1 or not WHOLE_NAME_PATTERN.fullmatch(pattern) or prefix is None:
+        report.add_error(
             path, "containerd supports only rewrites that add a path prefix to every name (^(.*)$: proxy/$1)"
         )
         return ""

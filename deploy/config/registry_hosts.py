@@ -15,15 +15,15 @@ from argosy.deploy.config import toml
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 
-CERTS: Final = "/etc/containerd/certs.d"
+HOSTS_DIR: Final = "/etc/containerd/certs.d"
 """containerd's hosts directory on a node."""
-DEFAULT_FOLDER: Final = "_default"
+DEFAULT_HOST_DIR: Final = "_default"
 """The subdirectory that applies to registries without one of their own."""
-DOCKER: Final = ("docker.io", "registry-1.docker.io")
+DOCKER_HUB_HOSTS: Final = ("docker.io", "registry-1.docker.io")
 """Docker Hub's name in image references, and the name of its server."""
 
 
-def endpoint(text: str) -> str:
+def normalize_mirror_url(text: str) -> str:
     """Validate and normalize a mirror's URL. The default scheme is https, or http on loopback."""
     url = (
         text if "://" in text else f"{'http' if text.startswith(('localhost', '127.', '[::1')) else 'https'}://{text}"
@@ -38,7 +38,7 @@ def endpoint(text: str) -> str:
     return url.rstrip("/")
 
 
-def host_name(text: str) -> str:
+def validate_registry_name(text: str) -> str:
     """Validate a registry name as used in image references. `*` matches all other registries."""
     if text != "*" and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9.-]*(:\d{1,5})?|\[[0-9a-fA-F:]+\](:\d{1,5})?", text):
         raise ValueError(f"{text!r}: expected a registry name such as docker.io or registry.example:5000")
@@ -46,7 +46,7 @@ def host_name(text: str) -> str:
 
 
 def save(layout: Layout, given: Mapping[str, Any]) -> None:
-    """Save the result of `registries.files`. It holds passwords, so only root can read it."""
+    """Save the result of `registries.build_node_files`. It holds passwords, so only root can read it."""
     write_private(_file(layout), json.dumps(given, indent=1, sort_keys=True))
 
 
@@ -61,32 +61,32 @@ def load(layout: Layout) -> dict[str, Any]:
 
 
 def _file(layout: Layout) -> str:
-    return f"{layout.state}/registries.json"
+    return f"{layout.state_dir}/registries.json"
 
 
-def hosts(url: str) -> str:
+def render_hosts_toml(url: str) -> str:
     """Return the `hosts.toml` of a registry served only at `url`, whose path locates the registry API."""
-    url = endpoint(url)
+    url = normalize_mirror_url(url)
     parts = urlsplit(url)
     if parts.path and "/v2" not in parts.path:
         url = f"{parts.scheme}://{parts.netloc}/v2{parts.path}"
     base = f"{parts.scheme}://{parts.netloc}"
-    return f"server = {toml.text(base)}\n" + "".join(host(url, "", {}))
+    return f"server = {toml.quote_string(base)}\n" + "".join(render_host_section(url, "", {}))
 
 
-def host(url: str, prefix: str, tls: Mapping[str, dict[str, Any]]) -> list[str]:
+def render_host_section(url: str, prefix: str, tls: Mapping[str, dict[str, Any]]) -> list[str]:
     parts = urlsplit(url)
     path = parts.path.rstrip("/")
     if prefix:
         path = f"{path or '/v2'}/{prefix}"
     overrides = path not in ("", "/v2")
     where = f"{parts.scheme}://{parts.netloc}{path if overrides else ''}"
-    lines = [f"\n[host.{toml.text(where)}]\n", '  capabilities = ["pull", "resolve"]\n']
+    lines = [f"\n[host.{toml.quote_string(where)}]\n", '  capabilities = ["pull", "resolve"]\n']
     if overrides:
         lines.append("  override_path = true\n")
-    return lines + [f"  {line}" for line in settings(tls, parts.netloc)]
+    return lines + [f"  {line}" for line in render_tls_settings(tls, parts.netloc)]
 
 
-def settings(tls: Mapping[str, dict[str, Any]], name: str) -> list[str]:
-    found = tls.get(name) or (tls.get(DOCKER[0]) if name == DOCKER[1] else None) or {}
+def render_tls_settings(tls: Mapping[str, dict[str, Any]], name: str) -> list[str]:
+    found = tls.get(name) or (tls.get(DOCKER_HUB_HOSTS[0]) if name == DOCKER_HUB_HOSTS[1] else None) or {}
     return [toml.dumps({key: value}) for key, value in found.items()]

@@ -12,39 +12,39 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from argosy.deploy.config import toml
-from argosy.deploy.config.registry_hosts import DEFAULT_FOLDER, DOCKER
+from argosy.deploy.config.registry_hosts import DEFAULT_HOST_DIR, DOCKER_HUB_HOSTS
 
-HEADERS_FROM: Final = (2, 4)
+AUTH_HEADERS_MIN_CONTAINERD: Final = (2, 4)
 """The containerd release that is announced to remove `registry.configs`."""
 
-Logins = Mapping[str, Mapping[str, str]]
+RegistryCredentials = Mapping[str, Mapping[str, str]]
 """Credentials by the host that containerd contacts."""
 
 
-def header(login: Mapping[str, str]) -> dict[str, str]:
+def basic_auth_header(login: Mapping[str, str]) -> dict[str, str]:
     if not login:
         return {}
     pair = f"{login.get('username', '')}:{login.get('password', '')}"
     return {"Authorization": f"Basic {login.get('auth') or base64.b64encode(pair.encode()).decode()}"}
 
 
-def with_headers(hosts: Mapping[str, str], logins: Logins) -> dict[str, str]:
+def add_auth_headers(hosts: Mapping[str, str], logins: RegistryCredentials) -> dict[str, str]:
     """Return each registry's `hosts.toml`, created if missing, with its password. Raises ValueError for a token."""
     for host, login in logins.items():
         if login.get("identitytoken"):
-            release = ".".join(map(str, HEADERS_FROM))
+            release = ".".join(map(str, AUTH_HEADERS_MIN_CONTAINERD))
             raise ValueError(
                 f"containerd {release} does not accept an identity token for {host}: put it in an image pull secret"
             )
-    named = (DOCKER[0] if host == DOCKER[1] else host for host in logins)
-    texts = {**dict.fromkeys(named, hosts.get(DEFAULT_FOLDER, "")), **hosts}
+    named = (DOCKER_HUB_HOSTS[0] if host == DOCKER_HUB_HOSTS[1] else host for host in logins)
+    texts = {**dict.fromkeys(named, hosts.get(DEFAULT_HOST_DIR, "")), **hosts}
     return {registry: _with_headers(registry, tomllib.loads(text), logins) for registry, text in texts.items()}
 
 
-def _with_headers(registry: str, tree: dict[str, Any], logins: Logins) -> str:
-    server = tree.get("server") or (DOCKER[1] if registry == DOCKER[0] else registry)
+def _with_headers(registry: str, tree: dict[str, Any], logins: RegistryCredentials) -> str:
+    server = tree.get("server") or (DOCKER_HUB_HOSTS[1] if registry == DOCKER_HUB_HOSTS[0] else registry)
     mirrors = tree.setdefault("host", {})
     for url, settings in ((server, tree), *mirrors.items()):
         if login := logins.get(urlsplit(url if "://" in url else f"https://{url}").netloc):
-            settings["header"] = {**settings.get("header", {}), **header(login)}
+            settings["header"] = {**settings.get("header", {}), **basic_auth_header(login)}
     return toml.dumps(tree)

@@ -7,15 +7,17 @@ from collections.abc import Mapping
 from typing import Any
 
 
-def text(value: str) -> str:
+def quote_string(value: str) -> str:
     """Quote a TOML basic string. This is JSON's syntax, but without surrogate pairs."""
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
 def dumps(tree: Mapping[str, Any], above: tuple[str, ...] = ()) -> str:
     """Serialize a tree as TOML, writing each table's values before its subtables."""
-    values = [f"{text(key)} = {_value(item)}\n" for key, item in tree.items() if not isinstance(item, Mapping)]
-    head = f"[{'.'.join(map(text, above))}]\n" if above and (values or not tree) else ""
+    values = [
+        f"{quote_string(key)} = {_value(item)}\n" for key, item in tree.items() if not isinstance(item, Mapping)
+    ]
+    head = f"[{'.'.join(map(quote_string, above))}]\n" if above and (values or not tree) else ""
     tables = [dumps(item, (*above, key)) for key, item in tree.items() if isinstance(item, Mapping)]
     return head + "".join(values) + "".join(tables)
 
@@ -26,14 +28,16 @@ def _value(value: Any) -> str:
     if isinstance(value, list | tuple):
         return f"[{', '.join(map(_value, value))}]"
     if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{text(key)} = {_value(item)}" for key, item in value.items()) + "}"
-    return text(value) if isinstance(value, str) else str(value)
+        return "{" + ", ".join(f"{quote_string(key)} = {_value(item)}" for key, item in value.items()) + "}"
+    return quote_string(value) if isinstance(value, str) else str(value)
 
 
-def merged(base: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
+def merge_patch(base: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
     """Apply an RFC 7386 merge patch: tables are merged, and everything else is replaced."""
     result = dict(base)
     for key, item in patch.items():
         there = result.get(key)
-        result[key] = merged(there if isinstance(there, Mapping) else {}, item) if isinstance(item, Mapping) else item
+        result[key] = (
+            merge_patch(there if isinstance(there, Mapping) else {}, item) if isinstance(item, Mapping) else item
+        )
     return result

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.deploy.envtest.command_line import Flag, Flags, UsageError
+from argosy.deploy.envtest.command_line import FlagSet, FlagSpec, UsageError
 
 PROGRAM: Final = "kube-apiserver"
 
-_DONE: Final = (
+_IMPLEMENTED: Final = (
     ("advertise-address", "ip", "address of the kubernetes Service's endpoint (default: this machine's own)"),
     ("anonymous-auth", "bool", "allow anonymous requests (default true); always off with AlwaysAllow"),
     ("api-audiences", "strings", "accepted token audiences (default: the issuer)"),
@@ -120,14 +120,14 @@ _TUNING: Final = [
 ]
 
 FLAGS: Final = (
-    *(Flag(name, kind, about) for name, kind, about in _DONE),
-    *(Flag(name, kind, only=tuple(values.split())) for name, kind, values in _FIXED),
-    *(Flag(name, kind, tunes=True) for name, _, kind in (item.partition(":") for item in _TUNING)),
+    *(FlagSpec(name, kind, about) for name, kind, about in _IMPLEMENTED),
+    *(FlagSpec(name, kind, allowed_values=tuple(values.split())) for name, kind, values in _FIXED),
+    *(FlagSpec(name, kind, is_ignored=True) for name, _, kind in (item.partition(":") for item in _TUNING)),
     # Callers written for releases before 1.24 pass this to turn off the plain HTTP port.
-    Flag("insecure-port", "int", only=("0",), hidden=True),
+    FlagSpec("insecure-port", "int", allowed_values=("0",), hidden=True),
 )
 
-OFF: Final = frozenset(
+DISABLED_FEATURES: Final = frozenset(
     [
         "APIServingWithRoutine",
         "AllAlpha",
@@ -167,12 +167,12 @@ OFF: Final = frozenset(
 """The API features that are off by default in Kubernetes 1.36 and that this API server cannot enable."""
 
 
-def check_gates(flags: Flags) -> None:
+def check_feature_gates(flags: FlagSet) -> None:
     """Raise UsageError if `--feature-gates` is malformed or tries to change a feature's fixed state."""
-    for item in flags.texts("feature-gates"):
+    for item in flags.get_strings("feature-gates"):
         name, _, value = item.rpartition(":")[2].partition("=")
         if value.lower() not in ("true", "false"):
             raise UsageError(f"--feature-gates: {item!r} is not NAME=true or NAME=false")
-        if (value.lower() == "true") == (name in OFF):
-            state = "is not implemented in Argosy" if name in OFF else "cannot be disabled"
+        if (value.lower() == "true") == (name in DISABLED_FEATURES):
+            state = "is not implemented in Argosy" if name in DISABLED_FEATURES else "cannot be disabled"
             raise UsageError(f"--feature-gates={item}: that feature {state}")

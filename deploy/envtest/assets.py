@@ -10,15 +10,15 @@ from pathlib import Path
 from typing import Final
 
 from argosy.deploy.envtest import api_flags, etcd_flags, launcher
-from argosy.deploy.envtest.command_line import Flag, help_text
+from argosy.deploy.envtest.command_line import FlagSpec, help_text
 
-RUNS: Final = {
+PYTHON_ARGS_BY_PROGRAM: Final = {
     etcd_flags.PROGRAM: ("-P", "-m", "argosy.deploy.envtest.etcd"),
     api_flags.PROGRAM: ("-I", "-S", launcher.__file__),
 }
 
 
-def write(folder: Path, kubectl: str | None) -> None:
+def write_assets(folder: Path, kubectl: str | None) -> None:
     """Create the directory or refresh its contents. Raises OSError."""
     folder.mkdir(parents=True, exist_ok=True)
     if kubectl is not None:
@@ -27,9 +27,9 @@ def write(folder: Path, kubectl: str | None) -> None:
         _replace(folder / program, _script(program, flags).encode())
 
 
-def _script(program: str, flags: Iterable[Flag]) -> str:
+def _script(program: str, flags: Iterable[FlagSpec]) -> str:
     """Return a program's script. It prints `--help` without Python, as envtest requests that before each start."""
-    python = shlex.join([sys.executable, *RUNS[program]])
+    python = shlex.join([sys.executable, *PYTHON_ARGS_BY_PROGRAM[program]])
     return f"""#!/bin/sh
 if [ "$1" = --help ] || [ "$1" = -h ]; then
 cat <<'END'

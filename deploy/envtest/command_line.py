@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from argosy.base.errors import UserError
 from argosy.objects import durations
-from argosy.objects.booleans import FALSE, TRUE
+from argosy.objects.booleans import FALSE_STRINGS, TRUE_STRINGS
 
 
 class UsageError(UserError, ValueError):
@@ -19,27 +19,27 @@ class UsageError(UserError, ValueError):
 
 
 @dataclass(frozen=True)
-class Flag:
+class FlagSpec:
     name: str
-    kind: str
+    value_type: str
     """The type shown in the help, such as string, strings (several values), bool, int or duration."""
-    about: str = ""
-    tunes: bool = False
-    only: tuple[str, ...] = ()
+    help: str = ""
+    is_ignored: bool = False
+    allowed_values: tuple[str, ...] = ()
     """The only values that are accepted, if restricted."""
     hidden: bool = False
     """Whether to omit this legacy flag from the help, which callers parse to decide what to pass."""
 
 
-class Flags:
+class FlagSet:
     """The values on a command line, by flag name."""
 
-    def __init__(self, program: str, known: Iterable[Flag]) -> None:
+    def __init__(self, program: str, known: Iterable[FlagSpec]) -> None:
         self.program = program
         self.known = {flag.name: flag for flag in known}
         self._given: dict[str, list[str]] = {}
 
-    def read(self, arguments: Sequence[str], environment: Mapping[str, str] | None = None, prefix: str = "") -> None:
+    def parse(self, arguments: Sequence[str], environment: Mapping[str, str] | None = None, prefix: str = "") -> None:
         """Parse the arguments, taking missing flags from variables that start with `prefix`. Raises UsageError."""
         waiting = list(arguments)
         while waiting:
@@ -51,7 +51,7 @@ class Flags:
             name, equals, value = argument.lstrip("-").partition("=")
             flag = self._flag(name)
             if not equals:
-                if flag.kind == "bool":
+                if flag.value_type == "bool":
                     value = "true"
                 elif waiting:
                     value = waiting.pop(0)
@@ -63,59 +63,59 @@ class Flags:
             if prefix and variable.startswith(prefix) and name in self.known and name not in self._given:
                 self._take(self.known[name], value)
 
-    def _flag(self, name: str) -> Flag:
+    def _flag(self, name: str) -> FlagSpec:
         if name not in self.known:
             raise UsageError(f"--{name} is not supported by Argosy's {self.program}; --help lists what is")
         return self.known[name]
 
-    def _take(self, flag: Flag, value: str) -> None:
-        if flag.kind == "bool" and value not in (*TRUE, *FALSE):
+    def _take(self, flag: FlagSpec, value: str) -> None:
+        if flag.value_type == "bool" and value not in (*TRUE_STRINGS, *FALSE_STRINGS):
             raise UsageError(f"--{flag.name} takes true or false, not {value!r}")
-        if flag.only:
-            given = ("true" if value in TRUE else "false") if flag.kind == "bool" else value
-            if given not in flag.only:
-                can = " or ".join(flag.only)
+        if flag.allowed_values:
+            given = ("true" if value in TRUE_STRINGS else "false") if flag.value_type == "bool" else value
+            if given not in flag.allowed_values:
+                can = " or ".join(flag.allowed_values)
                 raise UsageError(f"--{flag.name}={value} is not supported by Argosy's {self.program}, only {can}")
         self._given.setdefault(flag.name, []).append(value)
 
     def __contains__(self, name: str) -> bool:
         return name in self._given
 
-    def text(self, name: str, default: str = "") -> str:
+    def get_string(self, name: str, default: str = "") -> str:
         """Return the flag's last value, or `default`."""
         return self._given[name][-1] if name in self._given else default
 
-    def texts(self, name: str) -> tuple[str, ...]:
+    def get_strings(self, name: str) -> tuple[str, ...]:
         """Return all of the flag's values, split at commas."""
         return tuple(part for value in self._given.get(name, ()) for part in value.split(",") if part)
 
-    def is_on(self, name: str, default: bool = False) -> bool:
-        return self.text(name) in TRUE if name in self._given else default
+    def get_bool(self, name: str, default: bool = False) -> bool:
+        return self.get_string(name) in TRUE_STRINGS if name in self._given else default
 
-    def number(self, name: str, default: int) -> int:
+    def get_int(self, name: str, default: int) -> int:
         if name not in self._given:
             return default
         try:
-            return int(self.text(name))
+            return int(self.get_string(name))
         except ValueError:
-            raise UsageError(f"--{name} takes a whole number, not {self.text(name)!r}") from None
+            raise UsageError(f"--{name} takes a whole number, not {self.get_string(name)!r}") from None
 
-    def seconds(self, name: str, default: float) -> float:
+    def get_duration_s(self, name: str, default: float) -> float:
         """Return the flag's Go duration, such as 1h0m0s, in seconds."""
         if name not in self._given:
             return default
-        text = self.text(name)
+        text = self.get_string(name)
         try:
-            found = durations.parse_go(text)
+            found = durations.parse_go_duration(text)
         except ValueError:
             found = -1.0
         if found < 0:
             raise UsageError(f"--{name} takes a duration such as 5m or 1h30m, not {text!r}")
         return found
 
-    def note(self) -> str:
+    def ignored_flags_warning(self) -> str:
         """Return a warning that lists the flags that had no effect, or an empty string."""
-        idle = [f"--{name}" for name in self._given if self.known[name].tunes]
+        idle = [f"--{name}" for name in self._given if self.known[name].is_ignored]
         return (
             (f"{self.program}: these flags are accepted but have no effect in Argosy: {', '.join(idle)}")
             if idle
@@ -123,13 +123,15 @@ class Flags:
         )
 
 
-def help_text(program: str, flags: Iterable[Flag]) -> str:
+def help_text(program: str, flags: Iterable[FlagSpec]) -> str:
     """Return the `--help` output, one flag per line."""
     shown = sorted((flag for flag in flags if not flag.hidden), key=lambda flag: flag.name)
-    heads = [f"--{flag.name}" + ("" if flag.kind == "bool" else f" {flag.kind}") for flag in shown]
+    heads = [f"--{flag.name}" + ("" if flag.value_type == "bool" else f" {flag.value_type}") for flag in shown]
     width = max(map(len, heads))
     lines = [f"{program}, implemented by Argosy for controller-runtime's envtest", "", "Flags:"]
     for head, flag in zip(heads, shown, strict=True):
-        about = flag.about or ("accepted but has no effect" if flag.tunes else f"only {' or '.join(flag.only)}")
+        about = flag.help or (
+            "accepted but has no effect" if flag.is_ignored else f"only {' or '.join(flag.allowed_values)}"
+        )
         lines.append(f"      {head.ljust(width)}   {about}")
     return "\n".join(lines) + "\n"

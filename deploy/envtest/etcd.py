@@ -12,19 +12,21 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
-from argosy.daemon import loading
+from argosy.daemon import fast_imports
 from argosy.deploy.envtest import spare
-from argosy.deploy.envtest.command_line import Flags, UsageError
+from argosy.deploy.envtest.command_line import FlagSet, UsageError
 from argosy.deploy.envtest.etcd_flags import FLAGS, PROGRAM
-from argosy.etcd.config import Config, Limits
+from argosy.etcd.config import Config, RequestLimits
 
 _LEVELS: Final = {"warn": "warning", "panic": "critical", "fatal": "critical"}
 
 
-def config_of(flags: Flags) -> Config:
+def config_from_flags(flags: FlagSet) -> Config:
     """Convert the flags to a Config. Raises UsageError if they are invalid or unsupported."""
-    name = flags.text("name", "default")
-    if len(members := flags.texts("initial-cluster")) > 1 or any(not one.startswith(f"{name}=") for one in members):
+    name = flags.get_string("name", "default")
+    if len(members := flags.get_strings("initial-cluster")) > 1 or any(
+        not one.startswith(f"{name}=") for one in members
+    ):
         raise UsageError(
             f"--initial-cluster={','.join(members)}: Argosy's etcd for envtest has only one member, {name!r}"
         )
@@ -33,28 +35,28 @@ def config_of(flags: Flags) -> Config:
     for flag in ("cert-file", "key-file"):
         if secure != (flag in flags):
             raise UsageError(f"--{flag} and an https URL in --listen-client-urls must be used together")
-    if flags.is_on("client-cert-auth") and "trusted-ca-file" not in flags:
+    if flags.get_bool("client-cert-auth") and "trusted-ca-file" not in flags:
         raise UsageError("--client-cert-auth needs --trusted-ca-file")
-    level = flags.text("log-level", "info")
+    level = flags.get_string("log-level", "info")
     return Config(
         name=name,
-        data_dir=flags.text("data-dir", f"{name}.etcd"),
+        data_dir=flags.get_string("data-dir", f"{name}.etcd"),
         listen_client=address,
-        advertise_client=",".join(flags.texts("advertise-client-urls")),
-        cluster_token=flags.text("initial-cluster-token", "etcd-cluster"),
-        quota_bytes=flags.number("quota-backend-bytes", 0) or Limits.quota_bytes,
-        max_request_bytes=flags.number("max-request-bytes", Limits.request_bytes),
-        max_txn_ops=flags.number("max-txn-ops", Limits.txn_ops),
-        certificate=flags.text("cert-file"),
-        key=flags.text("key-file"),
-        ca=flags.text("trusted-ca-file"),
+        advertise_client=",".join(flags.get_strings("advertise-client-urls")),
+        cluster_token=flags.get_string("initial-cluster-token", "etcd-cluster"),
+        quota_bytes=flags.get_int("quota-backend-bytes", 0) or RequestLimits.quota_bytes,
+        max_request_bytes=flags.get_int("max-request-bytes", RequestLimits.request_bytes),
+        max_txn_ops=flags.get_int("max-txn-ops", RequestLimits.txn_ops),
+        certificate=flags.get_string("cert-file"),
+        key=flags.get_string("key-file"),
+        ca=flags.get_string("trusted-ca-file"),
         log_level=_LEVELS.get(level, level),
     )
 
 
-def _address(flags: Flags) -> tuple[str, str]:
+def _address(flags: FlagSet) -> tuple[str, str]:
     """Return the scheme and host:port on which to listen for clients."""
-    urls = flags.texts("listen-client-urls") or ("http://localhost:2379",)
+    urls = flags.get_strings("listen-client-urls") or ("http://localhost:2379",)
     if len(urls) > 1:
         raise UsageError(f"--listen-client-urls={','.join(urls)}: Argosy's etcd for envtest listens on one URL")
     try:
@@ -68,19 +70,19 @@ def _address(flags: Flags) -> tuple[str, str]:
 
 
 def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
-    flags = Flags(PROGRAM, FLAGS)
+    flags = FlagSet(PROGRAM, FLAGS)
     try:
-        flags.read(arguments, environment, "ETCD_")
-        config = config_of(flags)
+        flags.parse(arguments, environment, "ETCD_")
+        config = config_from_flags(flags)
     except UsageError as error:
         print(f"{PROGRAM}: {error}", file=sys.stderr)
         return 2
-    if note := flags.note():
+    if note := flags.ignored_flags_warning():
         print(note, file=sys.stderr)
-    link = spare.start(int(config.listen_client.rpartition(":")[2]))
+    link = spare.start_standby(int(config.listen_client.rpartition(":")[2]))
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the spare's exit status is not needed
     try:
-        return _serve(config, is_synced=not flags.is_on("unsafe-no-fsync"))
+        return _serve(config, is_synced=not flags.get_bool("unsafe-no-fsync"))
     finally:
         if link is not None:
             os.close(link)
@@ -88,17 +90,17 @@ def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
 
 def _serve(config: Config, *, is_synced: bool) -> int:
     """Run etcd. Its modules are imported here so that they load in parallel with the spare API server's."""
-    with loading.quickly():
+    with fast_imports.fast_imports():
         from argosy import logs
         from argosy.deploy.envtest.unsynced import UnsyncedDisk
-        from argosy.etcd.__main__ import serve
+        from argosy.etcd.__main__ import run_member
         from argosy.host import Host, real_host
 
     logs.setup(config.log_level)
     host = real_host()
     if not is_synced:
         host = Host(host.clock, host.rng, UnsyncedDisk())
-    return serve(config, host)
+    return run_member(config, host)
 
 
 if __name__ == "__main__":

@@ -12,22 +12,22 @@ from argosy.wire import pki
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
-PAIR = "apiserver"
+SERVING_CERT_BASENAME = "apiserver"
 
 
-def serving_pair(folder: str, address: str, host: Host) -> tuple[str, str]:
+def ensure_serving_certificate(folder: str, address: str, host: Host) -> tuple[str, str]:
     """Return the paths of apiserver.crt and apiserver.key, self-signing them if missing. Raises OSError."""
-    certificate, key = f"{folder}/{PAIR}.crt", f"{folder}/{PAIR}.key"
+    certificate, key = f"{folder}/{SERVING_CERT_BASENAME}.crt", f"{folder}/{SERVING_CERT_BASENAME}.key"
     if not os.path.exists(certificate) or not os.path.exists(key):
-        authority = pki.Authority.create("argosy-envtest", host)
-        identity = authority.issue(
+        ca = pki.CertificateAuthority.create("argosy-envtest", host)
+        identity = ca.issue(
             "kube-apiserver", hosts=sorted({"localhost", "127.0.0.1", address}), server=True, client=False
         )
-        pki.KeyPair(identity.certificate + authority.certificate, identity.key).write(f"{folder}/{PAIR}")
+        pki.KeyPair(identity.certificate + ca.certificate, identity.key).write(f"{folder}/{SERVING_CERT_BASENAME}")
     return certificate, key
 
 
-def check_verifying(signing: str, verifying: tuple[str, ...]) -> None:
+def check_verification_keys(signing: str, verifying: tuple[str, ...]) -> None:
     """Raise UsageError unless every verification key matches the signing key. May also raise OSError."""
     if not verifying:
         return

@@ -9,12 +9,12 @@ import signal
 import socket
 import sys
 
-MODULE = "argosy.deploy.envtest.apiserver"
-CREDENTIALS = 12
-KILLED = 1
+APISERVER_MODULE = "argosy.deploy.envtest.apiserver"
+UCRED_SIZE_BYTES = 12
+EXIT_KILLED = 1
 
 
-def store_port(arguments: list[str]) -> int:
+def local_etcd_port(arguments: list[str]) -> int:
     """Return the port of `--etcd-servers` if that is on loopback, or else 0."""
     for number, argument in enumerate(arguments):
         name, equals, value = argument.lstrip("-").partition("=")
@@ -26,12 +26,12 @@ def store_port(arguments: list[str]) -> int:
     return 0
 
 
-def hand_over(arguments: list[str]) -> "socket.socket | None":
+def delegate_to_standby(arguments: list[str]) -> "socket.socket | None":
     """Send the arguments to this user's standby API server and return the connection, or None if there is none."""
     link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        link.connect(f"\0argosy-envtest-{os.getuid()}-{store_port(arguments)}")
-        owner = link.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, CREDENTIALS)[4:8]
+        link.connect(f"\0argosy-envtest-{os.getuid()}-{local_etcd_port(arguments)}")
+        owner = link.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, UCRED_SIZE_BYTES)[4:8]
         if int.from_bytes(owner, sys.byteorder) != os.getuid():
             raise PermissionError
         order = {
@@ -51,10 +51,10 @@ def hand_over(arguments: list[str]) -> "socket.socket | None":
 
 def main() -> int:
     arguments = sys.argv[1:]
-    link = hand_over(arguments)
+    link = delegate_to_standby(arguments)
     if link is None:
-        os.execv(sys.executable, [sys.executable, "-P", "-m", MODULE, *arguments])  # noqa: S606
-    said = b""
+        os.execv(sys.executable, [sys.executable, "-P", "-m", APISERVER_MODULE, *arguments])  # noqa: S606
+    exit_status = b""
 
     def end(_number: int, _frame: object) -> None:
         """Close the sending side of the connection, which makes the server exit."""
@@ -63,10 +63,10 @@ def main() -> int:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, end)
     try:
-        said = link.recv(1)
+        exit_status = link.recv(1)
     except OSError:
         pass
-    return said[0] if said else KILLED
+    return exit_status[0] if exit_status else EXIT_KILLED
 
 
 if __name__ == "__main__":

@@ -13,34 +13,36 @@ from datetime import UTC, datetime
 from typing import Final
 
 from argosy.host import Clock
-from argosy.recording import file, folder, follower
+from argosy.recording import file, follower, recording_dir
 
-VARIABLE: Final = "ARGOSY_RECORDING"
+RECORDING_ENV_VAR: Final = "ARGOSY_RECORDING"
 
 
 @contextlib.contextmanager
-def kept(environment: Mapping[str, str], clock: Clock) -> Iterator[str]:
+def record_if_requested(environment: Mapping[str, str], clock: Clock) -> Iterator[str]:
     """Record the API server during the block if `ARGOSY_RECORDING` is set. Raises OSError.
     Yields the value for the server's `recording_part` setting, which is empty if the variable is unset. The recording
     file is written on exit. A killed server leaves a directory, which can be read in the same way.
     """
-    if not (above := environment.get(VARIABLE, "")):
+    if not (above := environment.get(RECORDING_ENV_VAR, "")):
         yield ""
         return
-    settings = folder.Settings("envtest", clock.now())
+    settings = recording_dir.RecordingSettings("envtest", clock.now())
     try:
         os.makedirs(above, exist_ok=True)
         prefix = f"envtest-{datetime.fromtimestamp(settings.begun_s, UTC):%Y%m%d-%H%M%S}-"
         path = os.path.abspath(tempfile.mkdtemp(prefix=prefix, dir=above))
     except OSError as error:
-        raise OSError(f"{VARIABLE}={above}: {error.strerror}; it must name a directory for recordings") from None
-    folder.begin(path, settings)
+        raise OSError(
+            f"{RECORDING_ENV_VAR}={above}: {error.strerror}; it must name a directory for recordings"
+        ) from None
+    recording_dir.start_recording(path, settings)
     try:
         yield f"{path}/apiserver"
     finally:
-        if folder.segments(path):
+        if recording_dir.list_segments(path):
             # `go test` runs each suite in its package's directory, so that identifies the suite.
-            lines = follower.whole(path, replace(settings, ended_s=clock.now()), title=os.getcwd())
-            file.write(f"{path}.jsonl.gz", lines)
+            lines = follower.read_merged_recording(path, replace(settings, ended_s=clock.now()), title=os.getcwd())
+            file.write_recording(f"{path}.jsonl.gz", lines)
             print(f"The recording is in {path}.jsonl.gz", file=sys.stderr)
         shutil.rmtree(path)

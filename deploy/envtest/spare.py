@@ -19,14 +19,14 @@ import threading
 from collections.abc import Sequence
 from typing import Final, TypedDict
 
-from argosy.daemon import loading
+from argosy.daemon import fast_imports
 
-MODULE: Final = "argosy.deploy.envtest.spare"
-CREDENTIALS: Final = 12
+STANDBY_MODULE: Final = "argosy.deploy.envtest.spare"
+UCRED_SIZE_BYTES: Final = 12
 """The size of a `struct ucred` (pid, uid, gid) in bytes."""
 
 
-class Order(TypedDict):
+class LaunchRequest(TypedDict):
     """The arguments and process context that `kube-apiserver` was started with."""
 
     arguments: list[str]
@@ -35,23 +35,23 @@ class Order(TypedDict):
     group: int
 
 
-def name(port: int) -> str:
+def socket_address(port: int) -> str:
     """Return the standby API server's abstract socket address, derived from the user and etcd's client port."""
     return f"\0argosy-envtest-{os.getuid()}-{port}"
 
 
-def start(port: int) -> int | None:
+def start_standby(port: int) -> int | None:
     """Start a standby API server that exits with this process.
     Returns a pipe that the caller must keep open, or None if etcd's port already has a standby.
     """
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     reader, writer = os.pipe()
     try:
-        listening.bind(name(port))
+        listening.bind(socket_address(port))
         listening.listen(1)
         for fd in (listening.fileno(), reader):
             os.set_inheritable(fd, True)
-        line = [sys.executable, "-P", "-m", MODULE, str(listening.fileno()), str(reader)]
+        line = [sys.executable, "-P", "-m", STANDBY_MODULE, str(listening.fileno()), str(reader)]
         os.posix_spawn(sys.executable, line, os.environ)
     except OSError:
         os.close(writer)
@@ -62,66 +62,68 @@ def start(port: int) -> int | None:
     return writer
 
 
-def wait(listening: socket.socket, store: int) -> tuple[socket.socket, Order, list[int]] | None:
+def wait_for_launcher(
+    listening: socket.socket, etcd_pipe: int
+) -> tuple[socket.socket, LaunchRequest, list[int]] | None:
     """Wait for a launcher and return its connection, request and output descriptors, or None if etcd exits."""
     while True:
-        if store in select.select([listening.fileno(), store], [], [])[0]:
+        if etcd_pipe in select.select([listening.fileno(), etcd_pipe], [], [])[0]:
             return None
-        asking, _ = listening.accept()
-        owner = asking.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, CREDENTIALS)[4:8]
+        connection, _ = listening.accept()
+        owner = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, UCRED_SIZE_BYTES)[4:8]
         if int.from_bytes(owner, sys.byteorder) != os.getuid():
-            asking.close()
+            connection.close()
             continue
-        data, fds, _, _ = socket.recv_fds(asking, 1 << 16, 2)
+        data, fds, _, _ = socket.recv_fds(connection, 1 << 16, 2)
         while data and not data.endswith(b"\n"):
-            data += (more := asking.recv(1 << 16))
+            data += (more := connection.recv(1 << 16))
             if not more:
                 break
         if data.endswith(b"\n"):
-            return asking, json.loads(data), fds
+            return connection, json.loads(data), fds
         for fd in fds:
             os.close(fd)
-        asking.close()
+        connection.close()
 
 
-def take_over(asking: socket.socket, order: Order, fds: Sequence[int]) -> None:
+def adopt_launcher_context(connection: socket.socket, request: LaunchRequest, fds: Sequence[int]) -> None:
     """Adopt the launcher's working directory, process group, environment and output."""
     for fd, number in zip(fds, (1, 2), strict=True):
         os.dup2(fd, number)
         os.close(fd)
-    os.chdir(order["folder"])
+    os.chdir(request["folder"])
     os.environ.clear()
-    os.environ.update(order["environment"])
-    with contextlib.suppress(OSError):  # the launcher has exited, which `_follow` detects
-        os.setpgid(0, order["group"])
-    threading.Thread(target=_follow, args=(asking,), daemon=True).start()
+    os.environ.update(request["environment"])
+    with contextlib.suppress(OSError):  # the launcher has exited, which `_exit_with_launcher` detects
+        os.setpgid(0, request["group"])
+    threading.Thread(target=_exit_with_launcher, args=(connection,), daemon=True).start()
 
 
-def _follow(asking: socket.socket) -> None:
+def _exit_with_launcher(connection: socket.socket) -> None:
     """Terminate this process when the launcher exits for any reason."""
     with contextlib.suppress(OSError):
-        asking.recv(1)
+        connection.recv(1)
     os.kill(os.getpid(), signal.SIGTERM)
 
 
 def main() -> int:
-    listening, store = socket.socket(fileno=int(sys.argv[1])), int(sys.argv[2])
-    with loading.quickly():
+    listening, etcd_pipe = socket.socket(fileno=int(sys.argv[1])), int(sys.argv[2])
+    with fast_imports.fast_imports():
         from argosy.deploy.envtest import apiserver
 
         if os.environ.get("ARGOSY_CONTROLLERS"):
             importlib.import_module("argosy.deploy.envtest.controllers")
-    found = wait(listening, store)
+    found = wait_for_launcher(listening, etcd_pipe)
     listening.close()
-    os.close(store)
+    os.close(etcd_pipe)
     if found is None:
         return 0
-    asking, order, fds = found
-    take_over(asking, order, fds)
-    code = apiserver.main(order["arguments"], os.environ)
+    connection, request, fds = found
+    adopt_launcher_context(connection, request, fds)
+    code = apiserver.main(request["arguments"], os.environ)
     sys.stdout.flush()
     sys.stderr.flush()
-    asking.send(bytes([code]))
+    connection.send(bytes([code]))
     return code
 
 

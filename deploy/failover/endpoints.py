@@ -13,24 +13,24 @@ from typing import Final
 from argosy import logs
 from argosy.client import Client
 from argosy.deploy.failover.config import Config
-from argosy.deploy.failover.probes import Probes, Serving
+from argosy.deploy.failover.probes import ControlPlaneProber, LiveBackends
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.spec import addon_objects
-from argosy.deploy.spec.addon_objects import Resource
-from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsPlace
+from argosy.deploy.spec.addon_objects import ResourceObject
+from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsLocation
 from argosy.host import Clock
 from argosy.objects import endpoint_slice, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-RESYNC_S: Final = 10.0
-WRITE_S: Final = 5.0
+RESYNC_PERIOD_S: Final = 10.0
+WRITE_TIMEOUT_S: Final = 5.0
 
 log = logs.get("deploy.failover.endpoints")
 
 
-class EndpointKeeper:
-    def __init__(self, config: Config, clock: Clock, client: Client, probes: Probes) -> None:
+class EndpointReconciler:
+    def __init__(self, config: Config, clock: Clock, client: Client, probes: ControlPlaneProber) -> None:
         self._config = config
         self._clock = clock
         self._client = client
@@ -38,34 +38,34 @@ class EndpointKeeper:
 
     async def run(self) -> None:
         """Update the endpoints whenever this is the first live control plane, until cancelled."""
-        written: Serving | None = None
+        written: LiveBackends | None = None
         resync_s = 0.0
         while True:
-            found = await self._probes.looked()
+            found = await self._probes.wait_for_result()
             if found.api[:1] != (self._config.address,):
                 written = None
             elif found != written or self._clock.monotonic() >= resync_s:
                 try:
-                    async with asyncio.timeout(WRITE_S):
+                    async with asyncio.timeout(WRITE_TIMEOUT_S):
                         await asyncio.gather(*map(self._write, self._objects(found)))
                 except (ApiError, TimeoutError) as error:
                     log.warning("cannot update endpoints; will retry", error=error)
                     written = None
                 else:
-                    written, resync_s = found, self._clock.monotonic() + RESYNC_S
+                    written, resync_s = found, self._clock.monotonic() + RESYNC_PERIOD_S
 
-    def _objects(self, found: Serving) -> list[Resource]:
+    def _objects(self, found: LiveBackends) -> list[ResourceObject]:
         """Return the desired objects. A Service with no live backend keeps its endpoints, which may come back."""
-        endpoints, slice_ = endpoint_slice.of_api(found.api, self._config.port)
+        endpoints, slice_ = endpoint_slice.build_apiserver_endpoints(found.api, self._config.port)
         wanted = [("", "v1", "endpoints", endpoints), ("discovery.k8s.io", "v1", "endpointslices", slice_)]
         if found.dns:
-            place = DnsPlace(found.dns[0], MACHINE_DNS_PORT, "", metrics_port=MACHINE_DNS_METRICS_PORT)
-            wanted += bring_up.dns_objects(place, "", found.dns)
+            place = DnsLocation(found.dns[0], MACHINE_DNS_PORT, "", metrics_port=MACHINE_DNS_METRICS_PORT)
+            wanted += bring_up.build_dns_objects(place, "", found.dns)
         if found.metrics:
-            wanted += addon_objects.metrics(found.metrics)
+            wanted += addon_objects.build_metrics_objects(found.metrics)
         return [item for item in wanted if item[2] != "services"]
 
-    async def _write(self, item: Resource) -> None:
+    async def _write(self, item: ResourceObject) -> None:
         """Update one object, unless the user has replaced DNS or metrics with their own. Raises ApiError."""
         group, version, plural, wanted = item
         resource, is_api = self._client.resource(group, version, plural), meta.name(wanted) == "kubernetes"
@@ -82,7 +82,7 @@ class EndpointKeeper:
             is_changed = any(found.get(key) != value for key, value in content.items())
             found |= content
         else:
-            is_changed = bring_up.correct(found, wanted)
+            is_changed = bring_up.update_addresses(found, wanted)
         if is_changed:
             await resource.update(found)
             log.info("endpoints changed", kind=wanted["kind"], name=meta.name(wanted))

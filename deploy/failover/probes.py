@@ -12,10 +12,10 @@ from argosy.deploy.spec.addon_objects import METRICS_PORT
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT
 
-Probe = Callable[[str, int, float], Awaitable[bool]]
+PortProbe = Callable[[str, int, float], Awaitable[bool]]
 
 
-async def accepts(host: str, port: int, timeout_s: float) -> bool:
+async def is_port_open(host: str, port: int, timeout_s: float) -> bool:
     """Return whether a port accepts TCP connections, which the kernel does however busy the server is."""
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as sock:
         sock.setblocking(False)
@@ -38,7 +38,7 @@ def _is_connected(sock: socket.socket) -> bool:
 
 
 @dataclass(frozen=True)
-class Serving:
+class LiveBackends:
     """The addresses that serve the API, DNS and metrics, in the order of the etcd members."""
 
     api: tuple[str, ...] = ()
@@ -46,24 +46,24 @@ class Serving:
     metrics: tuple[str, ...] = ()
 
 
-class Probes:
-    def __init__(self, config: Config, planes: Callable[[], Sequence[str]], probe: Probe = accepts) -> None:
+class ControlPlaneProber:
+    def __init__(self, config: Config, planes: Callable[[], Sequence[str]], probe: PortProbe = is_port_open) -> None:
         """Take `planes`, which must return the control planes' addresses in the same order on every machine."""
-        self.serving = Serving()
+        self.live_backends = LiveBackends()
         self._config = config
         self._planes = planes
         self._probe = probe
-        self._tried: Sequence[str] = ()
-        self._looked = asyncio.Event()
+        self._probed: Sequence[str] = ()
+        self._new_result = asyncio.Event()
 
-    def is_gone(self, address: str) -> bool:
-        return address in self._tried and address not in self.serving.api
+    def is_down(self, address: str) -> bool:
+        return address in self._probed and address not in self.live_backends.api
 
-    async def looked(self) -> Serving:
+    async def wait_for_result(self) -> LiveBackends:
         """Wait for the next round of probes and return the backends that are up. Supports only one caller."""
-        await self._looked.wait()
-        self._looked.clear()
-        return self.serving
+        await self._new_result.wait()
+        self._new_result.clear()
+        return self.live_backends
 
     async def run(self) -> None:
         """Probe periodically until cancelled."""
@@ -71,14 +71,14 @@ class Probes:
             planes = self._planes()
             # Probe the gRPC port, because the supervisor keeps the REST port open while an API server is down.
             ports = (ETCD_CLIENT_PORT, self._config.port + 1, MACHINE_DNS_PORT, METRICS_PORT)
-            stores, servers, *others = await asyncio.gather(*(self._open(planes, port) for port in ports))
+            stores, servers, *others = await asyncio.gather(*(self._open_addresses(planes, port) for port in ports))
             api = tuple(ip for ip in servers if ip in stores)
             # DNS and metrics serve stale data if their API server has lost its etcd member.
             dns, metrics = (tuple(ip for ip in found if ip in api) for found in others)
-            self.serving, self._tried = Serving(api, dns, metrics), planes
-            self._looked.set()
+            self.live_backends, self._probed = LiveBackends(api, dns, metrics), planes
+            self._new_result.set()
             await asyncio.sleep(self._config.probe_period_s)
 
-    async def _open(self, planes: Sequence[str], port: int) -> list[str]:
-        answers = await asyncio.gather(*(self._probe(ip, port, self._config.probe_timeout_s) for ip in planes))
-        return [ip for ip, is_open in zip(planes, answers, strict=True) if is_open]
+    async def _open_addresses(self, planes: Sequence[str], port: int) -> list[str]:
+        results = await asyncio.gather(*(self._probe(ip, port, self._config.probe_timeout_s) for ip in planes))
+        return [ip for ip, is_open in zip(planes, results, strict=True) if is_open]

@@ -16,32 +16,36 @@ from argosy import logs
 from argosy.client import Client
 from argosy.deploy.failover.config import Config
 from argosy.deploy.linux.netns import CommandError
-from argosy.deploy.network.virtual_ip import LEASE
+from argosy.deploy.network.virtual_ip import LEASE_NAME
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.host import Host
 
-RENEW_OF_LEASE: Final = 0.8
-RETRY_OF_LEASE: Final = 0.1
-HOLD_PERIOD_S: Final = 1.0
+RENEW_DEADLINE_FRACTION: Final = 0.8
+RETRY_PERIOD_FRACTION: Final = 0.1
+REFRESH_PERIOD_S: Final = 1.0
 
 log = logs.get("deploy.failover.virtual_ip")
 
 
-class Address(Protocol):
+class AssignableAddress(Protocol):
     """The interface of `argosy.deploy.network.virtual_ip.VirtualIp`."""
 
-    def hold(self, life_s: int) -> None: ...
-    def drop(self) -> None: ...
+    def assign(self, lifetime_s: int) -> None: ...
+    def release(self) -> None: ...
 
 
 class VirtualIpHolder:
     def __init__(
-        self, config: Config, host: Host, client: Client, address: Address, is_gone: Callable[[str], bool]
+        self, config: Config, host: Host, client: Client, address: AssignableAddress, is_gone: Callable[[str], bool]
     ) -> None:
         lease_s = config.lease_s
-        times = {"lease_s": lease_s, "renew_s": lease_s * RENEW_OF_LEASE, "retry_s": lease_s * RETRY_OF_LEASE}
+        times = {
+            "lease_s": lease_s,
+            "renew_s": lease_s * RENEW_DEADLINE_FRACTION,
+            "retry_s": lease_s * RETRY_PERIOD_FRACTION,
+        }
         self._elector = LeaderElector(
-            client, host, LeaseConfig(LEASE, config.address, "kube-system", **times), is_gone
+            client, host, LeaseConfig(LEASE_NAME, config.address, "kube-system", **times), is_gone
         )
         self._address = address
 
@@ -55,10 +59,10 @@ class VirtualIpHolder:
         """Keep renewing the address. A CommandError releases the Lease so that another machine can take over."""
         try:
             while True:
-                self._address.hold(max(1, math.ceil(self._elector.leads_for_s)))
-                await asyncio.sleep(HOLD_PERIOD_S)
+                self._address.assign(max(1, math.ceil(self._elector.leads_for_s)))
+                await asyncio.sleep(REFRESH_PERIOD_S)
         finally:
             try:
-                self._address.drop()
+                self._address.release()
             except CommandError as error:
                 log.warning("cannot remove the virtual IP; it will expire", error=error)

@@ -19,9 +19,9 @@ from typing import Final
 
 from argosy.base.errors import UserError
 
-TIMEOUT_S: Final = 600
+APT_TIMEOUT_S: Final = 600
 
-INSTALLERS: Final = frozenset(
+INSTALL_ONLY_PACKAGES: Final = frozenset(
     {
         *(
             "adduser",
@@ -45,7 +45,7 @@ _URI: Final = re.compile(r"'(?P<uri>[^']+)' (?P<file>\S+) (?P<size>\d+) (?P<hash
 _RELATION: Final = re.compile(r"^ (?P<more>[ |])(?P<kind>PreDepends|Depends): (?P<name>\S+)$")
 
 
-_KEPT_INDEX: Final = Path("/var/cache/apt/pkgcache.bin")
+_SYSTEM_INDEX: Final = Path("/var/cache/apt/pkgcache.bin")
 """apt's index of the package lists. It takes seconds to build, and Debian's images disable keeping it."""
 
 
@@ -54,19 +54,19 @@ class AptError(UserError):
 
 
 @dataclass(frozen=True)
-class Deb:
+class DebFile:
     """One package file of the cache."""
 
     path: Path
-    hash: str
+    hash_algorithm: str
     digest: str
 
 
-Graph = Mapping[str, Sequence[Sequence[str]]]
+DependencyGraph = Mapping[str, Sequence[Sequence[str]]]
 """Maps a package to its dependencies, each a list of alternatives with the preferred one first."""
 
 
-def parse_depends(text: str) -> Graph:
+def parse_depends(text: str) -> DependencyGraph:
     """Parse the output of `apt-cache depends --recurse`, replacing virtual packages with their providers."""
     graph: dict[str, list[list[str]]] = {}
     group: list[str] = []
@@ -94,19 +94,19 @@ def parse_depends(text: str) -> Graph:
         virtual = name.startswith("<")
         if not virtual and name not in group:
             group.append(name)
-        if virtual and name[1:-1] in INSTALLERS:
+        if virtual and name[1:-1] in INSTALL_ONLY_PACKAGES:
             group.append(name[1:-1])
         open_ = found["more"] == "|"
     return {name: [group for group in groups if group] for name, groups in graph.items()}
 
 
-def closure(roots: Sequence[str], graph: Graph) -> list[str]:
+def resolve_dependencies(roots: Sequence[str], graph: DependencyGraph) -> list[str]:
     """Return `roots` and their dependencies, sorted. Prefer an alternative already chosen, or else the first."""
     packages = dict.fromkeys(roots)
     waiting = list(roots)
     while waiting:
         for group in graph.get(waiting.pop(0), ()):
-            if any(name in packages or name in INSTALLERS for name in group):
+            if any(name in packages or name in INSTALL_ONLY_PACKAGES for name in group):
                 continue
             packages[group[0]] = None
             waiting.append(group[0])
@@ -127,7 +127,7 @@ class Apt:
             if shutil.which(tool) is None:
                 raise AptError(f"{tool} is not installed: building images from packages needs Debian or a derivative")
 
-    def fetch(self, packages: Sequence[str]) -> list[Deb]:
+    def download_packages(self, packages: Sequence[str]) -> list[DebFile]:
         """Download `packages` and their runtime dependencies. Raises AptError on failure."""
         for name in packages:
             if not _NAME.fullmatch(name):
@@ -141,7 +141,7 @@ class Apt:
                 raise AptError(f"{first}; updating the package lists also failed: {second}") from None
             return self._fetch(packages)
 
-    def _fetch(self, packages: Sequence[str]) -> list[Deb]:
+    def _fetch(self, packages: Sequence[str]) -> list[DebFile]:
         try:
             graph = parse_depends(self._run("apt-cache", "depends", "--recurse", *_DEPENDS_ONLY, *packages))
         except AptError as error:
@@ -153,21 +153,21 @@ class Apt:
                 raise AptError(f"{name} is a virtual package: name one that provides it")
             if name not in graph:
                 raise AptError(f"apt cannot find package {name}")
-        wanted = closure(packages, graph)
+        wanted = resolve_dependencies(packages, graph)
         listed = [
             found for line in self._download("--print-uris", *wanted).splitlines() if (found := _URI.match(line))
         ]
         if len(listed) < len(wanted):
             missing = set(wanted) - {found["file"].partition("_")[0] for found in listed}
             raise AptError(f"apt has no download source for {', '.join(sorted(missing)) or 'some packages'}")
-        debs = [Deb(self._debs / f"{found['digest']}.deb", found["hash"], found["digest"]) for found in listed]
+        debs = [DebFile(self._debs / f"{found['digest']}.deb", found["hash"], found["digest"]) for found in listed]
         absent = {found["file"]: deb for found, deb in zip(listed, debs, strict=True) if not deb.path.exists()}
         if absent:
             self._debs.mkdir(parents=True, exist_ok=True)
-            with tempfile.TemporaryDirectory(dir=self._debs) as folder:
-                self._download(*(name.partition("_")[0] for name in absent), cwd=folder)
+            with tempfile.TemporaryDirectory(dir=self._debs) as directory:
+                self._download(*(name.partition("_")[0] for name in absent), cwd=directory)
                 for name, deb in absent.items():
-                    _keep(Path(folder, name), deb)
+                    _move_to_cache(Path(directory, name), deb)
         return debs
 
     def _download(self, *arguments: str, cwd: str | None = None) -> str:
@@ -183,7 +183,7 @@ class Apt:
         settings = []
         if self._private:
             settings.append(f"Dir::State::lists={self._lists}")
-        if self._private or not _KEPT_INDEX.exists():
+        if self._private or not _SYSTEM_INDEX.exists():
             self._index.parent.mkdir(parents=True, exist_ok=True)
             settings += [f"Dir::Cache::pkgcache={self._index}", "Dir::Cache::srcpkgcache="]
         options = (part for setting in settings for part in ("-o", setting))
@@ -191,10 +191,10 @@ class Apt:
         environment = {**os.environ, "LC_ALL": "C"}
         try:
             done = subprocess.run(
-                command, capture_output=True, text=True, check=False, timeout=TIMEOUT_S, cwd=cwd, env=environment
+                command, capture_output=True, text=True, check=False, timeout=APT_TIMEOUT_S, cwd=cwd, env=environment
             )
         except subprocess.TimeoutExpired:
-            raise AptError(f"{line[0]} {line[1]} timed out after {TIMEOUT_S} s") from None
+            raise AptError(f"{line[0]} {line[1]} timed out after {APT_TIMEOUT_S} s") from None
         if done.returncode != 0:
             errors = [text.removeprefix("E: ") for text in done.stderr.splitlines() if text.startswith("E: ")]
             raise AptError(f"{line[0]} {line[1]}: {'; '.join(errors) or done.stderr.strip() or 'failed'}")
@@ -206,12 +206,12 @@ _DEPENDS_ONLY: Final = tuple(
 )
 
 
-def _keep(path: Path, deb: Deb) -> None:
+def _move_to_cache(path: Path, deb: DebFile) -> None:
     """Move a download into the cache. Raises AptError if it is missing or its hash is wrong."""
     try:
         data = path.read_bytes()
     except FileNotFoundError:
         raise AptError(f"apt-get download did not produce {path.name}") from None
-    if hashlib.new(deb.hash.lower(), data).hexdigest() != deb.digest:
-        raise AptError(f"{path.name} does not match the {deb.hash} checksum in the package lists")
+    if hashlib.new(deb.hash_algorithm.lower(), data).hexdigest() != deb.digest:
+        raise AptError(f"{path.name} does not match the {deb.hash_algorithm} checksum in the package lists")
     os.replace(path, deb.path)

@@ -16,16 +16,16 @@ from typing import IO, Any, Final
 
 from argosy.host import architecture
 
-MOST_BYTES: Final = 8 << 20
+MAX_METADATA_BYTES: Final = 8 << 20
 """The size limit for an index, manifest or image configuration. Registries allow half of this."""
-DEEPEST: Final = 4
+MAX_INDEX_DEPTH: Final = 4
 """The maximum nesting depth of indexes."""
-UNKNOWN: Final = "unknown"
+ATTESTATION_PLATFORM: Final = "unknown"
 """The platform of attestations, which are not images."""
 
 
 @dataclass(frozen=True)
-class Held:
+class ArchivedImage:
     """One image in an archive."""
 
     name: str
@@ -34,7 +34,7 @@ class Held:
     """The platforms, such as `linux/arm64`, that are complete in the archive. An empty string means unspecified."""
 
 
-def read(path: str) -> list[Held]:
+def list_images(path: str) -> list[ArchivedImage]:
     """Return the images in an uncompressed OCI or Docker archive. Raises ValueError or OSError."""
     try:
         with tarfile.open(path, "r:") as tar:
@@ -44,20 +44,20 @@ def read(path: str) -> list[Held]:
         raise ValueError(f"is not an image archive: {error}") from None
 
 
-def check(path: str) -> list[str]:
+def validate_archive(path: str) -> list[str]:
     """Return warnings to show before loading an archive. Raises ValueError if an image is unusable."""
-    images = read(path)
+    images = list_images(path)
     if not any(image.name for image in images):
         raise ValueError("the archive has no named image; save the image by name, as in `docker save my-app:1`")
     here, notes = f"linux/{architecture()}", []
     for image in images:
-        if image.name and not _is_full(image.name):
+        if image.name and not _has_registry(image.name):
             raise ValueError(
                 f"nodes would not find {image.name!r}: an image name in an OCI archive must begin with a registry"
             )
         if image.name and not image.platforms:
             raise ValueError(f"{image.name} is incomplete in the archive; save it again")
-        if image.name and not any(_fits(platform) for platform in image.platforms):
+        if image.name and not any(_runs_natively(platform) for platform in image.platforms):
             held = f"{image.name} is built only for {', '.join(image.platforms)}"
             notes.append(
                 f"{held}: it runs only if this machine emulates that platform; otherwise pull it with "
@@ -71,27 +71,27 @@ def check(path: str) -> list[str]:
     return notes
 
 
-def names(path: str) -> list[str]:
+def list_image_names(path: str) -> list[str]:
     """Return the names under which nodes find the archive's images. Raises ValueError, OSError."""
-    return list(dict.fromkeys(image.name for image in read(path) if _is_full(image.name)))
+    return list(dict.fromkeys(image.name for image in list_images(path) if _has_registry(image.name)))
 
 
-def full_name(name: str) -> str:
+def normalize_image_name(name: str) -> str:
     """Complete an image name as Docker and containerd do: `app` is `docker.io/library/app:latest`."""
-    host, _, path = (name if _is_full(name) else f"docker.io/{name}").partition("/")
+    host, _, path = (name if _has_registry(name) else f"docker.io/{name}").partition("/")
     if host in ("docker.io", "index.docker.io"):
         host, path = "docker.io", path if "/" in path else f"library/{path}"
     return f"{host}/{path}" if ":" in path else f"{host}/{path}:latest"
 
 
-def write_selection(path: str, wanted: Collection[str], target: IO[bytes]) -> None:
+def write_filtered_archive(path: str, wanted: Collection[str], target: IO[bytes]) -> None:
     """Write a copy of the archive that lists only the images with these names. Raises OSError.
 
     The lists come last, so containerd imports nothing from a copy that is cut short.
     """
     with tarfile.open(path, "r:") as tar, tarfile.open(fileobj=target, mode="w|") as copy:
         members = {posixpath.normpath(member.name): member for member in tar}
-        lists = _Archive(tar, members).lists_of(wanted)
+        lists = _Archive(tar, members).filtered_indexes(wanted)
         for name, member in members.items():
             if name not in lists:
                 copy.addfile(member, tar.extractfile(member) if member.isreg() else None)
@@ -101,24 +101,24 @@ def write_selection(path: str, wanted: Collection[str], target: IO[bytes]) -> No
             copy.addfile(member, io.BytesIO(data))
 
 
-def platform(path: str) -> str:
+def choose_platform(path: str) -> str:
     """Return the platform to import, preferring this machine's if all images have it.
 
     The result is empty if they share none, or if the archive is unreadable, which is left for containerd to report.
     """
     try:
-        images = [set(image.platforms) for image in read(path) if image.name]
+        images = [set(image.platforms) for image in list_images(path) if image.name]
     except (OSError, ValueError):
         return ""
     common = set.intersection(*images) - {""} if images else set()
-    return min(common, key=lambda one: (not _fits(one), one), default="")
+    return min(common, key=lambda one: (not _runs_natively(one), one), default="")
 
 
-def _fits(one: str) -> bool:
+def _runs_natively(one: str) -> bool:
     return not one or one.split("/")[:2] == ["linux", architecture()]
 
 
-def _is_full(name: str) -> bool:
+def _has_registry(name: str) -> bool:
     host, slash, _ = name.partition("/")
     return bool(slash) and (host == "localhost" or "." in host or ":" in host)
 
@@ -127,19 +127,21 @@ class _Archive:
     def __init__(self, tar: tarfile.TarFile, members: dict[str, tarfile.TarInfo]) -> None:
         self._tar, self._members = tar, members
 
-    def images(self) -> Iterator[Held]:
+    def images(self) -> Iterator[ArchivedImage]:
         if not self._members.keys() & {"index.json", "manifest.json"}:
             raise ValueError("it has neither an index.json nor a manifest.json")
         if "index.json" in self._members:
             for item in self._json("index.json")["manifests"]:
-                yield Held(_name_in_index(item), tuple(dict.fromkeys(self._whole(item, DEEPEST))))
+                yield ArchivedImage(
+                    _name_in_index(item), tuple(dict.fromkeys(self._complete_platforms(item, MAX_INDEX_DEPTH)))
+                )
         else:
             for item in self._json("manifest.json"):
                 config = self._json(item["Config"])
                 for name in item.get("RepoTags") or ("",):
-                    yield Held(name and full_name(name), (_platform(config),))
+                    yield ArchivedImage(name and normalize_image_name(name), (_platform(config),))
 
-    def lists_of(self, wanted: Collection[str]) -> dict[str, Any]:
+    def filtered_indexes(self, wanted: Collection[str]) -> dict[str, Any]:
         """Return the archive's lists of images by file name, reduced to the wanted names."""
         lists: dict[str, Any] = {}
         if "index.json" in self._members:
@@ -150,11 +152,11 @@ class _Archive:
             lists["manifest.json"] = [
                 {**item, "RepoTags": tags}
                 for item in self._json("manifest.json")
-                if (tags := [tag for tag in item.get("RepoTags") or () if full_name(tag) in wanted])
+                if (tags := [tag for tag in item.get("RepoTags") or () if normalize_image_name(tag) in wanted])
             ]
         return lists
 
-    def _whole(self, item: dict[str, Any], depth: int) -> Iterator[str]:
+    def _complete_platforms(self, item: dict[str, Any], depth: int) -> Iterator[str]:
         """Yield the platforms under an index entry whose blobs are all in the archive."""
         blob = _blob(item)
         if blob not in self._members or not depth:
@@ -162,15 +164,15 @@ class _Archive:
         found = self._json(blob)
         if "manifests" in found:
             for inner in found["manifests"]:
-                yield from self._whole(inner, depth - 1)
+                yield from self._complete_platforms(inner, depth - 1)
         elif all(_blob(part) in self._members for part in (found["config"], *found["layers"])):
             stated = _platform(item.get("platform") or self._json(_blob(found["config"])))
-            if UNKNOWN not in stated:
+            if ATTESTATION_PLATFORM not in stated:
                 yield stated
 
     def _json(self, name: str) -> Any:
         member = self._members[name]
-        if member.size > MOST_BYTES:
+        if member.size > MAX_METADATA_BYTES:
             raise ValueError(f"its {name} is too large ({member.size} bytes)")
         file = self._tar.extractfile(member)
         return json.load(file) if file is not None else {}

@@ -15,7 +15,7 @@ from argosy.deploy.images import oci, wget
 from argosy.deploy.linux.elf import is_static
 from argosy.host import architecture
 
-BUSYBOX: Final = (
+BUSYBOX_PATHS: Final = (
     "/bin/busybox",
     "/usr/bin/busybox",
     "/usr/sbin/busybox",
@@ -60,13 +60,13 @@ done
 
 def busybox_path() -> str:
     """Return the path of a static busybox. Raises FileNotFoundError if none is installed."""
-    for path in BUSYBOX:
+    for path in BUSYBOX_PATHS:
         if is_static(path):
             return path
     raise FileNotFoundError("no static busybox; `argosy setup` installs it")
 
 
-def busybox_layer() -> bytes:
+def build_busybox_layer() -> bytes:
     path = busybox_path()
     with open(path, "rb") as file:
         program = file.read()
@@ -74,30 +74,30 @@ def busybox_layer() -> bytes:
     return oci.Layer(
         files={
             "bin/busybox": (program, 0o755),
-            f"bin/{wget.COPY}": (wget.shell(program, listed), 0o755),
-            "bin/wget": (wget.SCRIPT, 0o755),
+            f"bin/{wget.PATCHED_BUSYBOX_NAME}": (wget.patch_busybox(program, listed), 0o755),
+            "bin/wget": (wget.WRAPPER_SCRIPT, 0o755),
             "etc/passwd": (_PASSWD, 0o644),
             "etc/group": (_GROUP, 0o644),
         },
-        folders=dict.fromkeys(("bin", "dev", "etc", "proc", "sys", "usr", "usr/bin", "var"), 493)
+        directories=dict.fromkeys(("bin", "dev", "etc", "proc", "sys", "usr", "usr/bin", "var"), 493)
         | {"tmp": 0o1777, "root": 0o700},
         links={
-            f"bin/{name}": wget.COPY if name in wget.STARTERS else "busybox"
+            f"bin/{name}": wget.PATCHED_BUSYBOX_NAME if name in wget.LAUNCHER_APPLETS else "busybox"
             for name in listed
-            if name not in (*wget.BY_PATH, wget.COPY)
+            if name not in (*wget.HIDDEN_APPLETS, wget.PATCHED_BUSYBOX_NAME)
         }
-        | {"usr/bin/env": f"../../bin/{wget.COPY}"},
-    ).tar()
+        | {"usr/bin/env": f"../../bin/{wget.PATCHED_BUSYBOX_NAME}"},
+    ).to_tar()
 
 
-def demo_layer() -> bytes:
+def build_demo_layer() -> bytes:
     return oci.Layer(
         files={"api/start": (_DEMO_START.encode(), 0o755)},
-        folders={"api": 0o755},
-    ).tar()
+        directories={"api": 0o755},
+    ).to_tar()
 
 
-def pause_program() -> bytes:
+def build_pause_binary() -> bytes:
     """Return a static x86-64 pause program of under 200 bytes, which reaps children and exits on SIGTERM or SIGINT.
 
     It waits for those signals explicitly, because PID 1 of a namespace has no default signal actions.
@@ -132,27 +132,27 @@ PAUSE_SCRIPT: Final = "trap 'exit 0' TERM INT; while :; do /bin/busybox sleep 21
 """The pause program as a busybox shell script."""
 
 
-def pause_image(busybox: bytes) -> oci.Image:
+def build_pause_image(busybox: bytes) -> oci.Image:
     """Return the sandbox image, which uses the shell script on architectures other than amd64."""
     if architecture() == "amd64":
-        layer = oci.Layer(files={"pause": (pause_program(), 0o755)}).tar()
+        layer = oci.Layer(files={"pause": (build_pause_binary(), 0o755)}).to_tar()
         return oci.Image([PAUSE_IMAGE], [layer], {"Entrypoint": ["/pause"]})
     return oci.Image([PAUSE_IMAGE], [busybox], {"Entrypoint": ["/bin/busybox", "sh", "-c", PAUSE_SCRIPT]})
 
 
-SHELL_NAMES: Final = ("docker.io/library/busybox:latest", "docker.io/library/busybox:1.35")
+BUSYBOX_IMAGE_NAMES: Final = ("docker.io/library/busybox:latest", "docker.io/library/busybox:1.35")
 
 
-def names() -> list[str]:
+def image_names() -> list[str]:
     """Return the names of the built-in images, which nodes must keep because they cannot be pulled again."""
-    return [PAUSE_IMAGE, *SHELL_NAMES, *(f"docker.io/myregistry/api:{version}" for version in DEMO_VERSIONS)]
+    return [PAUSE_IMAGE, *BUSYBOX_IMAGE_NAMES, *(f"docker.io/myregistry/api:{version}" for version in DEMO_VERSIONS)]
 
 
-def images() -> list[oci.Image]:
-    busybox, demo = busybox_layer(), demo_layer()
+def build_images() -> list[oci.Image]:
+    busybox, demo = build_busybox_layer(), build_demo_layer()
     path = ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"]
     shell = oci.Image(
-        list(SHELL_NAMES),
+        list(BUSYBOX_IMAGE_NAMES),
         [busybox],
         {"Cmd": ["sh"], "Env": path},
     )
@@ -164,7 +164,7 @@ def images() -> list[oci.Image]:
         )
         for version in DEMO_VERSIONS
     ]
-    return [pause_image(busybox), shell, *demos]
+    return [build_pause_image(busybox), shell, *demos]
 
 
 def write_archive(path: str) -> None:
@@ -172,7 +172,7 @@ def write_archive(path: str) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     temporary = path + ".new"
     with open(temporary, "wb") as file:
-        file.write(oci.archive(images()))
+        file.write(oci.build_archive(build_images()))
         file.flush()
         os.fsync(file.fileno())
     os.rename(temporary, path)

@@ -16,7 +16,7 @@ from typing import Final
 from argosy.base.errors import UserError
 from argosy.files import atomic_file
 
-FILE: Final = "catalog.json"
+CATALOG_FILE: Final = "catalog.json"
 MAX_REMOVALS: Final = 1000
 """How many removed names are remembered, for nodes that were stopped at the time."""
 
@@ -26,7 +26,7 @@ class CatalogError(UserError):
 
 
 @dataclass(frozen=True)
-class Entry:
+class CatalogEntry:
     """The last load or removal of one image name."""
 
     number: int
@@ -47,46 +47,48 @@ class Catalog:
     """Entries by full image name, such as `docker.io/library/app:1`."""
 
     last_number: int = 0
-    images: Mapping[str, Entry] = field(default_factory=dict)
+    images: Mapping[str, CatalogEntry] = field(default_factory=dict)
     """The entries for every node, including those added later."""
-    nodes: Mapping[str, Mapping[str, Entry]] = field(default_factory=dict)
+    nodes: Mapping[str, Mapping[str, CatalogEntry]] = field(default_factory=dict)
     """The entries for individual nodes (`--node`). Each is newer than the one of the same name in `images`."""
 
-    def for_node(self, node: str) -> dict[str, Entry]:
+    def entries_for_node(self, node: str) -> dict[str, CatalogEntry]:
         """Return the entries that apply to a node."""
         return {**self.images, **self.nodes.get(node, {})}
 
-    def changed(self, names: Iterable[str], archive: str, nodes: Sequence[str] = ()) -> Catalog:
+    def record_change(self, names: Iterable[str], archive: str, nodes: Sequence[str] = ()) -> Catalog:
         """Return the catalog after loading `names` from `archive`, or after removing them if `archive` is empty."""
         number = self.last_number + 1
-        new = dict.fromkeys(names, Entry(number, archive))
+        new = dict.fromkeys(names, CatalogEntry(number, archive))
         if nodes:
-            own = {node: _bounded({**self.nodes.get(node, {}), **new}) for node in nodes}
+            own = {node: _trim_removals({**self.nodes.get(node, {}), **new}) for node in nodes}
             return Catalog(number, self.images, {**self.nodes, **own})
         rest = {
             node: {name: entry for name, entry in entries.items() if name not in new}
             for node, entries in self.nodes.items()
         }
-        return Catalog(number, _bounded({**self.images, **new}), {node: own for node, own in rest.items() if own})
+        return Catalog(
+            number, _trim_removals({**self.images, **new}), {node: own for node, own in rest.items() if own}
+        )
 
     def without_node(self, node: str) -> Catalog:
         """Return the catalog without the entries that apply to this node only."""
         return replace(self, nodes={name: own for name, own in self.nodes.items() if name != node})
 
-    def archives(self) -> set[str]:
+    def referenced_archives(self) -> set[str]:
         """Return the file names of the archives that at least one image still comes from."""
         return {entry.archive for own in (self.images, *self.nodes.values()) for entry in own.values()} - {""}
 
 
-def _bounded(entries: dict[str, Entry]) -> dict[str, Entry]:
+def _trim_removals(entries: dict[str, CatalogEntry]) -> dict[str, CatalogEntry]:
     removed = sorted((entry.number, name) for name, entry in entries.items() if not entry.archive)
     forgotten = {name for _, name in removed[:-MAX_REMOVALS]}
     return {name: entry for name, entry in entries.items() if name not in forgotten}
 
 
-def read(directory: str) -> Catalog:
+def read_catalog(directory: str) -> Catalog:
     """Return the catalog in `directory`, or recover one from its archives. Raises CatalogError, OSError."""
-    path = f"{directory}/{FILE}"
+    path = f"{directory}/{CATALOG_FILE}"
     try:
         with open(path, "rb") as file:
             stored = json.load(file)
@@ -100,8 +102,10 @@ def read(directory: str) -> Catalog:
         ) from None
 
 
-def _entries(stored: Mapping[str, Mapping[str, str]]) -> dict[str, Entry]:
-    return {name: Entry(int(item["number"]), os.path.basename(item["archive"])) for name, item in stored.items()}
+def _entries(stored: Mapping[str, Mapping[str, str]]) -> dict[str, CatalogEntry]:
+    return {
+        name: CatalogEntry(int(item["number"]), os.path.basename(item["archive"])) for name, item in stored.items()
+    }
 
 
 def _recover(directory: str) -> Catalog:
@@ -111,25 +115,25 @@ def _recover(directory: str) -> Catalog:
         return catalog
     from argosy.deploy.images import archive_contents, archives
 
-    for path in archives.kept(directory):
+    for path in archives.list_saved_archives(directory):
         with contextlib.suppress(ValueError):  # an interrupted load could leave a file that is no image archive
-            catalog = catalog.changed(archive_contents.names(path), os.path.basename(path))
+            catalog = catalog.record_change(archive_contents.list_image_names(path), os.path.basename(path))
     return catalog
 
 
 def needs_migration(directory: str) -> bool:
     """Return whether `directory` was written by a release that kept no catalog."""
-    return os.path.isdir(directory) and not os.path.exists(f"{directory}/{FILE}")
+    return os.path.isdir(directory) and not os.path.exists(f"{directory}/{CATALOG_FILE}")
 
 
-def write(directory: str, catalog: Catalog) -> None:
+def write_catalog(directory: str, catalog: Catalog) -> None:
     """Replace the catalog, then delete every file that it does not refer to. Raises OSError."""
     os.makedirs(directory, mode=0o700, exist_ok=True)
-    atomic_file.write(f"{directory}/{FILE}", json.dumps(asdict(catalog), indent=1).encode(), 0o600)
-    drop_unused(directory, catalog)
+    atomic_file.write(f"{directory}/{CATALOG_FILE}", json.dumps(asdict(catalog), indent=1).encode(), 0o600)
+    delete_unused_archives(directory, catalog)
 
 
-def drop_unused(directory: str, catalog: Catalog) -> None:
+def delete_unused_archives(directory: str, catalog: Catalog) -> None:
     """Delete replaced archives and the leftovers of interrupted loads. Raises OSError."""
-    for name in set(os.listdir(directory)) - catalog.archives() - {FILE}:
+    for name in set(os.listdir(directory)) - catalog.referenced_archives() - {CATALOG_FILE}:
         os.unlink(f"{directory}/{name}")

@@ -14,7 +14,7 @@ from typing import Final
 from argosy.base.errors import UserError
 from argosy.deploy.linux import time_limits
 
-TIMEOUT_S: Final = 600.0
+CTR_TIMEOUT_S: Final = 600.0
 _ENVIRONMENT: Final = {"GOMAXPROCS": "1", "GOGC": "400"}
 """ctr is short-lived and mostly waits, so idle threads and garbage collection would be much of its CPU time."""
 _UNAVAILABLE: Final = re.compile(
@@ -38,21 +38,21 @@ class Ctr:
     """A client of one containerd. Every method raises CtrError."""
 
     socket: str
-    locks: Sequence[int] = ()
+    lock_fds: Sequence[int] = ()
     """File descriptors that ctr inherits, so that their locks last while it runs, even if its caller is killed."""
 
-    def names(self) -> set[str]:
+    def list_image_names(self) -> set[str]:
         """Return the names of all images."""
         return set(self._run(["list", "--quiet"]).split())
 
-    def load(self, archive: str, names: Collection[str] | None = None) -> None:
+    def import_images(self, archive: str, names: Collection[str] | None = None) -> None:
         """Import the images of an archive that have these names, or all of them."""
         from argosy.deploy.images import archive_contents
 
-        platform = archive_contents.platform(archive)
+        platform = archive_contents.choose_platform(archive)
         line = ["import", *(["--platform", platform] if platform else ["--all-platforms"])]
         try:
-            if names is None or set(archive_contents.names(archive)) <= set(names):
+            if names is None or set(archive_contents.list_image_names(archive)) <= set(names):
                 self._run([*line, archive])
             else:
                 with _selection(archive, names) as stream:
@@ -60,7 +60,7 @@ class Ctr:
         except (OSError, ValueError) as error:
             raise CtrError(str(error)) from None
 
-    def remove(self, names: Collection[str]) -> None:
+    def remove_images(self, names: Collection[str]) -> None:
         """Remove these names, and the images that have no other tag."""
         rows = [line.split() for line in self._run(["list"]).splitlines()[1:]]
         digests = {row[0]: row[2] for row in rows}
@@ -71,7 +71,7 @@ class Ctr:
         self._run(["remove", "--sync", *(name for name in aliases if digests[name] in unused), *names])
 
     def _run(self, arguments: Sequence[str], stdin: int = subprocess.DEVNULL) -> str:
-        limit_s = time_limits.step_s(TIMEOUT_S)
+        limit_s = time_limits.step_timeout_s(CTR_TIMEOUT_S)
         try:
             done = subprocess.run(
                 ["ctr", "--address", self.socket, "--namespace", "k8s.io", "images", *arguments],
@@ -81,7 +81,7 @@ class Ctr:
                 check=False,
                 timeout=limit_s,
                 env=_ENVIRONMENT | dict(os.environ),
-                pass_fds=self.locks,
+                pass_fds=self.lock_fds,
             )
         except subprocess.TimeoutExpired:
             raise CtrError(f"`ctr images {arguments[0]}` did not finish within {limit_s:g} s") from None
@@ -98,7 +98,7 @@ def _selection(archive: str, names: Collection[str]) -> Iterator[int]:
 
     def feed() -> None:
         with contextlib.suppress(BrokenPipeError), open(writer, "wb") as stream:  # ctr reports why it stopped reading
-            archive_contents.write_selection(archive, names, stream)
+            archive_contents.write_filtered_archive(archive, names, stream)
 
     reader, writer = os.pipe()
     with ThreadPoolExecutor(max_workers=1) as pool:

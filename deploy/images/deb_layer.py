@@ -16,13 +16,13 @@ from typing import Final
 
 from argosy.deploy.images import wget
 
-MERGED: Final = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
+USRMERGE_DIRS: Final = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
 """The top-level directories that are symlinks into /usr (usrmerge)."""
 _ALWAYS: Final = ("bin", "sbin", "lib")
 _LEFT_OUT: Final = tuple(
     f"usr/share/{name}/" for name in ("bug", "doc", "doc-base", "info", "lintian", "locale", "man")
 )
-FOLDERS: Final = {
+BASE_DIRECTORY_MODES: Final = {
     **dict.fromkeys(("dev", "etc", "home", "proc", "run", "sys", "usr", "usr/bin", "usr/sbin", "usr/lib"), 0o755),
     **dict.fromkeys(("var", "var/cache", "var/lib", "var/log", "var/spool"), 0o755),
     "root": 0o700,
@@ -38,7 +38,7 @@ _GROUPS: Final = (
     *(("root", 0), ("daemon", 1), ("bin", 2), ("sys", 3), ("adm", 4), ("tty", 5), ("man", 6), ("mail", 8)),
     *(("www-data", 33), ("backup", 34), ("utmp", 43), ("staff", 50), ("users", 100), ("nogroup", 65534)),
 )
-FIRST_ID: Final = 999
+DEFAULT_SYSTEM_UID: Final = 999
 """The ID for an account that has no fixed one in Debian, in the range of its system users."""
 
 
@@ -56,11 +56,11 @@ def resolve_user(user: str) -> tuple[str, int, int]:
         return next((name for name, each in users.items() if each == uid), ""), uid, gid
     if second or not first.replace("-", "").replace("_", "").isalnum() or not first[0].isalpha():
         raise ValueError(f"--user {user}: expected a name, UID or UID:GID")
-    uid = users.get(first, FIRST_ID)
+    uid = users.get(first, DEFAULT_SYSTEM_UID)
     return first, uid, uid
 
 
-def passwd(name: str, uid: int, gid: int) -> tuple[bytes, bytes]:
+def render_passwd_and_group(name: str, uid: int, gid: int) -> tuple[bytes, bytes]:
     """Return the contents of /etc/passwd and /etc/group, including this user."""
     accounts = [(each, number, number, home) for each, number, home in _ACCOUNTS]
     groups = list(_GROUPS)
@@ -78,7 +78,7 @@ def passwd(name: str, uid: int, gid: int) -> tuple[bytes, bytes]:
 def merge_usr(path: str) -> str:
     """Return a packaged file's path in the image after usrmerge."""
     top = path.partition("/")[0]
-    return f"usr/{path}" if top in MERGED else path
+    return f"usr/{path}" if top in USRMERGE_DIRS else path
 
 
 class LayerBuilder:
@@ -88,20 +88,20 @@ class LayerBuilder:
         """Take patterns of absolute paths to exclude from packages, in which `*` also matches slashes."""
         self._without = without
         self._entries: dict[str, tuple[tarfile.TarInfo, bytes]] = {}
-        for path, mode in FOLDERS.items():
-            self.folder(path, mode)
+        for path, mode in BASE_DIRECTORY_MODES.items():
+            self.add_directory(path, mode)
 
-    def folder(self, path: str, mode: int = 0o755, uid: int = 0, gid: int = 0) -> None:
+    def add_directory(self, path: str, mode: int = 0o755, uid: int = 0, gid: int = 0) -> None:
         entry = tarfile.TarInfo(path)
         entry.type, entry.mode, entry.uid, entry.gid = tarfile.DIRTYPE, mode, uid, gid
         self._entries[path] = entry, b""
 
-    def file(self, path: str, data: bytes, mode: int = 0o644) -> None:
+    def add_file(self, path: str, data: bytes, mode: int = 0o644) -> None:
         entry = tarfile.TarInfo(path)
         entry.mode, entry.size = mode, len(data)
         self._entries[path] = entry, data
 
-    def link(self, path: str, target: str) -> None:
+    def add_symlink(self, path: str, target: str) -> None:
         entry = tarfile.TarInfo(path)
         entry.type, entry.linkname, entry.mode = tarfile.SYMTYPE, target, 0o777
         self._entries[path] = entry, b""
@@ -109,7 +109,7 @@ class LayerBuilder:
     def __contains__(self, path: str) -> bool:
         return path in self._entries
 
-    def package(self, data_tar: bytes) -> None:
+    def add_package(self, data_tar: bytes) -> None:
         """Add one package's files from the output of `dpkg-deb --fsys-tarfile`. Raises tarfile.TarError."""
         with tarfile.open(fileobj=io.BytesIO(data_tar)) as archive:
             for member in archive:
@@ -117,7 +117,7 @@ class LayerBuilder:
 
     def _add(self, member: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
         path = posixpath.normpath(member.name).lstrip("/")
-        if path in (".", *MERGED) or path.startswith("../"):
+        if path in (".", *USRMERGE_DIRS) or path.startswith("../"):
             return
         new = merge_usr(path)
         if f"{new}/".startswith(_LEFT_OUT) and (member.isdir() or not new.endswith("/copyright")):
@@ -144,30 +144,30 @@ class LayerBuilder:
             return
         self._entries[new] = entry, data
 
-    def commands(self, busybox: bytes, names: Sequence[str]) -> None:
+    def add_busybox(self, busybox: bytes, names: Sequence[str]) -> None:
         """Add busybox, and a link for each of its commands that no package provides."""
-        self.file("usr/bin/busybox", busybox, 0o755)
+        self.add_file("usr/bin/busybox", busybox, 0o755)
         for name in names:
-            if any(f"usr/{folder}/{name}" in self for folder in ("bin", "sbin")):
+            if any(f"usr/{directory}/{name}" in self for directory in ("bin", "sbin")):
                 continue
             if name == "wget":
-                self.file("usr/bin/wget", wget.SCRIPT, 0o755)
-            elif name == wget.COPY:
-                self.file(f"usr/bin/{name}", wget.shell(busybox, names), 0o755)
+                self.add_file("usr/bin/wget", wget.WRAPPER_SCRIPT, 0o755)
+            elif name == wget.PATCHED_BUSYBOX_NAME:
+                self.add_file(f"usr/bin/{name}", wget.patch_busybox(busybox, names), 0o755)
             else:
-                copied = name in wget.STARTERS and f"usr/bin/{wget.COPY}" in self
-                self.link(f"usr/bin/{name}", wget.COPY if copied else "busybox")
+                copied = name in wget.LAUNCHER_APPLETS and f"usr/bin/{wget.PATCHED_BUSYBOX_NAME}" in self
+                self.add_symlink(f"usr/bin/{name}", wget.PATCHED_BUSYBOX_NAME if copied else "busybox")
 
-    def tar(self) -> bytes:
+    def to_tar(self) -> bytes:
         """Return the layer as a tar, with directories before their contents and hard links after their targets."""
         for path in list(self._entries):
             parent = posixpath.dirname(path)
             while parent and parent not in self._entries:
-                self.folder(parent)
+                self.add_directory(parent)
                 parent = posixpath.dirname(parent)
-        for name in MERGED:
+        for name in USRMERGE_DIRS:
             if name in _ALWAYS or f"usr/{name}" in self._entries:
-                self.link(name, f"usr/{name}")
+                self.add_symlink(name, f"usr/{name}")
         ordered = sorted(self._entries.values(), key=lambda item: (item[0].islnk(), item[0].name))
         buffer = io.BytesIO()
         with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as archive:
@@ -176,7 +176,7 @@ class LayerBuilder:
         return buffer.getvalue()
 
 
-def build(
+def build_layer(
     packages: Sequence[bytes],
     busybox: bytes,
     commands: Sequence[str],
@@ -193,14 +193,14 @@ def build(
     name, uid, gid = resolve_user(user)
     builder = LayerBuilder(without)
     for data in packages:
-        builder.package(data)
-    builder.commands(busybox, commands)
-    accounts, groups = passwd(name, uid, gid)
-    builder.file("etc/passwd", accounts)
-    builder.file("etc/group", groups)
-    for folder in writable:
-        path = posixpath.normpath(folder)
-        if not folder.startswith("/") or path == "/":
-            raise ValueError(f"--writable {folder}: expected an absolute path other than /")
-        builder.folder(merge_usr(path.lstrip("/")), 0o755, uid, gid)
-    return builder.tar()
+        builder.add_package(data)
+    builder.add_busybox(busybox, commands)
+    accounts, groups = render_passwd_and_group(name, uid, gid)
+    builder.add_file("etc/passwd", accounts)
+    builder.add_file("etc/group", groups)
+    for directory in writable:
+        path = posixpath.normpath(directory)
+        if not directory.startswith("/") or path == "/":
+            raise ValueError(f"--writable {directory}: expected an absolute path other than /")
+        builder.add_directory(merge_usr(path.lstrip("/")), 0o755, uid, gid)
+    return builder.to_tar()

@@ -23,14 +23,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from argosy.deploy.images import deb_layer, oci
-from argosy.deploy.images.apt import Apt, AptError, Deb
+from argosy.deploy.images.apt import Apt, AptError, DebFile
 from argosy.deploy.images.builtin import busybox_path
 from argosy.host import RealClock
 
-RECIPE: Final = 2
+CACHE_VERSION: Final = 2
 """The cache version. Increment it whenever the same packages would produce a different image."""
-KEEP_S: Final = 30 * 86400.0
-PATH: Final = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+CACHE_RETENTION_S: Final = 30 * 86400.0
+PATH_ENV: Final = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 _COMPONENT: Final = r"[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*"
 _HOST: Final = r"[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?(?::[0-9]+)?"
@@ -41,7 +41,7 @@ _PORT: Final = re.compile(r"(?P<number>[0-9]{1,5})(?:/(?P<protocol>tcp|udp|sctp)
 
 
 @dataclass(frozen=True)
-class PackageImage:
+class PackageImageSpec:
     """The specification of an image to build."""
 
     name: str
@@ -61,7 +61,7 @@ class PackageImage:
     """Patterns of packaged files to leave out, such as `/usr/bin/promtool` or `/usr/share/javascript/*`."""
 
 
-def full_name(name: str) -> str:
+def normalize_image_name(name: str) -> str:
     """Complete an image name with its registry and tag. Raises ValueError if it is invalid."""
     if len(name) > 255 or not _REFERENCE.fullmatch(name):
         raise ValueError(f"{name!r} is not a valid image name: expected NAME[:TAG] in lower case")
@@ -73,10 +73,10 @@ def full_name(name: str) -> str:
     return name if ":" in name.rpartition("/")[2] else f"{name}:latest"
 
 
-def run_config(spec: PackageImage) -> dict[str, Any]:
+def build_run_config(spec: PackageImageSpec) -> dict[str, Any]:
     """Return the image's OCI run configuration. Raises ValueError for an invalid user, variable or port."""
     _name, uid, gid = deb_layer.resolve_user(spec.user)
-    config: dict[str, Any] = {"Env": [PATH, *spec.env]}
+    config: dict[str, Any] = {"Env": [PATH_ENV, *spec.env]}
     for item in spec.env:
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*=.*", item, re.DOTALL):
             raise ValueError(f"--env {item}: expected KEY=VALUE")
@@ -97,24 +97,24 @@ def run_config(spec: PackageImage) -> dict[str, Any]:
     return config
 
 
-def cache_folder() -> Path:
+def cache_dir() -> Path:
     """Return Argosy's cache directory for this user, following the XDG Base Directory Specification."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "argosy"
 
 
-def build(spec: PackageImage, cache: Path | None = None, apt_options: Sequence[str] = ()) -> Path:
-    """Return the image's archive in `cache` (default: `cache_folder()`), building it if necessary.
+def build_image(spec: PackageImageSpec, cache: Path | None = None, apt_options: Sequence[str] = ()) -> Path:
+    """Return the image's archive in `cache` (default: `cache_dir()`), building it if necessary.
 
     Raises ValueError for an invalid spec, AptError, FileNotFoundError without busybox-static, or OSError.
     """
-    cache = cache or cache_folder()
-    name, config = full_name(spec.name), run_config(spec)
+    cache = cache or cache_dir()
+    name, config = normalize_image_name(spec.name), build_run_config(spec)
     if not spec.packages:
         raise ValueError("name at least one package")
-    debs = Apt(cache, apt_options).fetch(sorted(set(spec.packages)))
+    debs = Apt(cache, apt_options).download_packages(sorted(set(spec.packages)))
     busybox = Path(busybox_path()).read_bytes()
     inputs = {
-        "recipe": RECIPE,
+        "recipe": CACHE_VERSION,
         "spec": {**asdict(spec), "packages": [deb.digest for deb in debs], "name": name},
         "busybox": oci.digest(busybox),
     }
@@ -123,10 +123,10 @@ def build(spec: PackageImage, cache: Path | None = None, apt_options: Sequence[s
     _prune(cache, (path, *(deb.path for deb in debs)))
     if path.exists():
         return path
-    layer = deb_layer.build(
+    layer = deb_layer.build_layer(
         _contents(debs), busybox, _applets(), user=spec.user, writable=spec.writable, without=spec.without
     )
-    data = oci.archive([oci.Image([name], [layer], config)])
+    data = oci.build_archive([oci.Image([name], [layer], config)])
     path.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.NamedTemporaryFile(dir=path.parent, delete=False) as file:
         try:
@@ -144,17 +144,17 @@ def _prune(cache: Path, used: Iterable[Path]) -> None:
     for path in used:
         if path.exists():
             os.utime(path)
-    oldest_s = RealClock().now() - KEEP_S
+    oldest_s = RealClock().now() - CACHE_RETENTION_S
     for path in (*cache.glob("debs/*.deb"), *cache.glob("images/*.tar")):
         with contextlib.suppress(FileNotFoundError):
             if path.stat().st_mtime < oldest_s:
                 path.unlink()
 
 
-def _contents(debs: Sequence[Deb]) -> list[bytes]:
+def _contents(debs: Sequence[DebFile]) -> list[bytes]:
     """Return each package's data archive as an uncompressed tar."""
 
-    def unpack(deb: Deb) -> bytes:
+    def unpack(deb: DebFile) -> bytes:
         done = subprocess.run(["dpkg-deb", "--fsys-tarfile", str(deb.path)], capture_output=True, check=False)
         if done.returncode != 0 or not _is_tar(done.stdout):
             raise AptError(f"{deb.path}: {done.stderr.decode(errors='replace').strip() or 'not a package'}")

@@ -9,15 +9,15 @@ import json
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import LOOPBACK, ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import REGISTRY, REGISTRY_PROGRAM
+from argosy.deploy.spec.processes import REGISTRY_PROCESS_NAME, REGISTRY_PROGRAM
 
-READY_S: Final = 30.0
+READY_TIMEOUT_S: Final = 30.0
 
 
 class RegistryError(UserError):
@@ -26,28 +26,30 @@ class RegistryError(UserError):
 
 def check_installed() -> None:
     """Raise RegistryError if docker-registry is not installed."""
-    if programs.find(REGISTRY_PROGRAM) is None:
+    if programs.find_program(REGISTRY_PROGRAM) is None:
         raise RegistryError(
             f"--local-registry: {REGISTRY_PROGRAM} is not installed; `argosy setup` installs it on Debian and Ubuntu"
         )
 
 
-def prepare(layout: Layout, config: ClusterConfig) -> None:
+def write_registry_config(layout: Layout, config: ClusterConfig) -> None:
     """Write the registry's configuration if the cluster has a registry. Raises OSError."""
     if not config.local_registry_port:
         return
     settings = {
         "version": "0.1",
         "log": {"level": "warn", "accesslog": {"disabled": True}},
-        "storage": {"filesystem": {"rootdirectory": layout.registry}, "delete": {"enabled": True}},
+        "storage": {"filesystem": {"rootdirectory": layout.registry_dir}, "delete": {"enabled": True}},
         "http": {"addr": f"{LOOPBACK}:{config.local_registry_port}"},
     }
-    write_private(layout.registry_config(config.local_registry_port), json.dumps(settings, indent=1))
+    write_private(layout.registry_config_file(config.local_registry_port), json.dumps(settings, indent=1))
 
 
-def await_answer(layout: Layout, config: ClusterConfig) -> None:
+def wait_until_ready(layout: Layout, config: ClusterConfig) -> None:
     """Wait until the cluster's registry, if any, accepts connections. Raises RegistryError on timeout."""
     port = config.local_registry_port
-    if port and not wait_until(lambda: netns.accepts("", LOOPBACK, port), time_limits.step_s(READY_S)):
-        logs = f"`argosy logs {REGISTRY}{which(layout.name)}`"
+    if port and not wait_until(
+        lambda: netns.is_port_open("", LOOPBACK, port), time_limits.step_timeout_s(READY_TIMEOUT_S)
+    ):
+        logs = f"`argosy logs {REGISTRY_PROCESS_NAME}{cluster_name_flag(layout.name)}`"
         raise RegistryError(f"the local registry is not responding; see {logs}")

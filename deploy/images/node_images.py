@@ -12,9 +12,9 @@ from argosy.pb import cri_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import RpcError
 
-METHOD: Final = "/runtime.v1.ImageService/ListImages"
-TIMEOUT_S: Final = 15.0
-ID_CHARS: Final = 12
+LIST_IMAGES_METHOD: Final = "/runtime.v1.ImageService/ListImages"
+LIST_TIMEOUT_S: Final = 15.0
+SHORT_ID_LENGTH: Final = 12
 
 
 class ListingError(UserError):
@@ -31,10 +31,10 @@ class NodeImage:
 
     @property
     def short_id(self) -> str:
-        return self.id.removeprefix("sha256:")[:ID_CHARS]
+        return self.id.removeprefix("sha256:")[:SHORT_ID_LENGTH]
 
 
-async def images(sockets: Mapping[str, str]) -> dict[str, list[NodeImage]]:
+async def list_node_images(sockets: Mapping[str, str]) -> dict[str, list[NodeImage]]:
     """Return each node's images, given its containerd socket by node name. Raises ListingError."""
     found = await asyncio.gather(*(_images(node, path) for node, path in sockets.items()))
     return dict(zip(sockets, found, strict=True))
@@ -43,11 +43,13 @@ async def images(sockets: Mapping[str, str]) -> dict[str, list[NodeImage]]:
 async def _images(node: str, path: str) -> list[NodeImage]:
     channel = GrpcNetwork().dial(f"unix:{path}")
     try:
-        answer = await channel.unary(METHOD, pb.ListImagesRequest().SerializeToString(), timeout_s=TIMEOUT_S)
+        response = await channel.unary(
+            LIST_IMAGES_METHOD, pb.ListImagesRequest().SerializeToString(), timeout_s=LIST_TIMEOUT_S
+        )
     except RpcError as error:
         raise ListingError(f"{node}: cannot list containerd's images: {error.message}") from None
     finally:
         await channel.close()
-    listed = pb.ListImagesResponse.FromString(answer).images
+    listed = pb.ListImagesResponse.FromString(response).images
     made = [NodeImage(item.id, tuple(sorted(item.repo_tags or item.repo_digests)), item.size) for item in listed]
     return sorted(made, key=lambda image: image.names)

@@ -17,9 +17,9 @@ from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 
-BUILTIN: Final = "builtin"
+BUILTIN_VERSION: Final = "builtin"
 """The checkpoint's version of a built-in image that was never replaced."""
-UNKNOWN: Final = ""
+UNKNOWN_VERSION: Final = ""
 """The checkpoint's version of a name while it is being changed."""
 
 
@@ -31,39 +31,41 @@ class ImportFailed(UserError):
         self.archive, self.names = archive, list(names)
 
 
-def builtin_archive(layout: Layout) -> str:
+def builtin_archive_path(layout: Layout) -> str:
     """Return the path of the archive with the images that come with Argosy."""
-    return f"{layout.images}/builtin.tar"
+    return f"{layout.images_dir}/builtin.tar"
 
 
-def is_behind(layout: Layout, catalog: Catalog, node: str) -> bool:
+def is_out_of_date(layout: Layout, catalog: Catalog, node: str) -> bool:
     """Return whether the node has missed a load or a removal, judging by its checkpoint alone."""
-    applied = {name: version for name, version in _read_checkpoint(layout, node).items() if version != BUILTIN}
-    return applied != {name: entry.version for name, entry in catalog.for_node(node).items()}
+    applied = {
+        name: version for name, version in _read_checkpoint(layout, node).items() if version != BUILTIN_VERSION
+    }
+    return applied != {name: entry.version for name, entry in catalog.entries_for_node(node).items()}
 
 
-def sync(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> list[ImportFailed]:
+def sync_node_images(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> list[ImportFailed]:
     """Import and remove images until the node matches the catalog, and return the imports that failed.
 
     The caller holds the node's lock. Raises CtrError, OSError.
     """
     from argosy.deploy.images import archive_contents
 
-    builtin = builtin_archive(layout)
-    sources = dict.fromkeys(archive_contents.names(builtin), builtin)
-    versions = dict.fromkeys(sources, BUILTIN)
-    for name, entry in catalog.for_node(node).items():
+    builtin = builtin_archive_path(layout)
+    sources = dict.fromkeys(archive_contents.list_image_names(builtin), builtin)
+    versions = dict.fromkeys(sources, BUILTIN_VERSION)
+    for name, entry in catalog.entries_for_node(node).items():
         versions[name] = entry.version
         if entry.archive:
-            sources[name] = f"{layout.loaded_images}/{entry.archive}"
-    applied, present = _read_checkpoint(layout, node), ctr.names()
+            sources[name] = f"{layout.loaded_images_dir}/{entry.archive}"
+    applied, present = _read_checkpoint(layout, node), ctr.list_image_names()
     stale = {name for name in applied.keys() | versions.keys() if applied.get(name) != versions.get(name)}
     stale |= sources.keys() - present
     if not stale:
         return []
-    _write_checkpoint(layout, node, applied | dict.fromkeys(stale, UNKNOWN))
+    _write_checkpoint(layout, node, applied | dict.fromkeys(stale, UNKNOWN_VERSION))
     if unwanted := (stale & present) - sources.keys():
-        ctr.remove(unwanted)
+        ctr.remove_images(unwanted)
     failures = []
     # The built-in images come last: a new node reports Ready once it has them.
     for archive in sorted(
@@ -71,19 +73,19 @@ def sync(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> list[ImportFa
     ):
         names = sorted(name for name in stale if sources.get(name) == archive)
         try:
-            ctr.load(archive, names)
+            ctr.import_images(archive, names)
         except RuntimeUnavailable:
             raise
         except CtrError as error:
             message = f"{node}: cannot import {', '.join(names)} from {archive}: {error}"
             failures.append(ImportFailed(message, archive, names))
-            versions |= dict.fromkeys(names, UNKNOWN)
+            versions |= dict.fromkeys(names, UNKNOWN_VERSION)
     _write_checkpoint(layout, node, versions)
     return failures
 
 
 def _checkpoint_path(layout: Layout, node: str) -> str:
-    return os.path.join(layout.node(node), "images.json")
+    return os.path.join(layout.node_dir(node), "images.json")
 
 
 def _read_checkpoint(layout: Layout, node: str) -> dict[str, str]:

@@ -17,11 +17,11 @@ from typing import Any, Final
 
 from argosy.host import architecture
 
-INDEX: Final = "application/vnd.oci.image.index.v1+json"
-MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
-CONFIG: Final = "application/vnd.oci.image.config.v1+json"
-LAYER: Final = "application/vnd.oci.image.layer.v1.tar"
-CREATED: Final = "2024-01-01T00:00:00Z"
+INDEX_MEDIA_TYPE: Final = "application/vnd.oci.image.index.v1+json"
+MANIFEST_MEDIA_TYPE: Final = "application/vnd.oci.image.manifest.v1+json"
+CONFIG_MEDIA_TYPE: Final = "application/vnd.oci.image.config.v1+json"
+LAYER_MEDIA_TYPE: Final = "application/vnd.oci.image.layer.v1.tar"
+CREATION_TIME: Final = "2024-01-01T00:00:00Z"
 """A fixed creation date, so that the same content has the same digest."""
 
 
@@ -31,13 +31,13 @@ class Layer:
 
     files: Mapping[str, tuple[bytes, int]] = field(default_factory=dict)
     """Each file's content and mode, by path."""
-    folders: Mapping[str, int] = field(default_factory=dict)
+    directories: Mapping[str, int] = field(default_factory=dict)
     links: Mapping[str, str] = field(default_factory=dict)
 
-    def tar(self) -> bytes:
+    def to_tar(self) -> bytes:
         buffer = io.BytesIO()
         with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as archive:
-            for path, mode in sorted(self.folders.items()):
+            for path, mode in sorted(self.directories.items()):
                 entry = tarfile.TarInfo(path)
                 entry.type, entry.mode = tarfile.DIRTYPE, mode
                 archive.addfile(entry)
@@ -66,7 +66,7 @@ def digest(blob: bytes) -> str:
     return "sha256:" + hashlib.sha256(blob).hexdigest()
 
 
-def archive(images: Sequence[Image], *, arch: str = "") -> bytes:
+def build_archive(images: Sequence[Image], *, arch: str = "") -> bytes:
     """Return an OCI archive (a tar) of these images, storing shared blobs once."""
     arch = arch or architecture()
     blobs: dict[str, bytes] = {}
@@ -80,9 +80,9 @@ def archive(images: Sequence[Image], *, arch: str = "") -> bytes:
 
     manifests = []
     for image in images:
-        layers = [{"mediaType": LAYER, **put(layer)} for layer in image.layers]
+        layers = [{"mediaType": LAYER_MEDIA_TYPE, **put(layer)} for layer in image.layers]
         config = {
-            "created": CREATED,
+            "created": CREATION_TIME,
             "architecture": arch,
             "os": "linux",
             "config": dict(image.config),
@@ -90,15 +90,15 @@ def archive(images: Sequence[Image], *, arch: str = "") -> bytes:
         }
         manifest = {
             "schemaVersion": 2,
-            "mediaType": MANIFEST,
-            "config": {"mediaType": CONFIG, **put(_json(config))},
+            "mediaType": MANIFEST_MEDIA_TYPE,
+            "config": {"mediaType": CONFIG_MEDIA_TYPE, **put(_json(config))},
             "layers": layers,
         }
         reference = put(_json(manifest))
         for name in image.names:
             manifests.append(
                 {
-                    "mediaType": MANIFEST,
+                    "mediaType": MANIFEST_MEDIA_TYPE,
                     **reference,
                     "platform": {"architecture": arch, "os": "linux"},
                     "annotations": {
@@ -109,8 +109,8 @@ def archive(images: Sequence[Image], *, arch: str = "") -> bytes:
             )
     files = {f"blobs/sha256/{name.partition(':')[2]}": (blob, 0o644) for name, blob in blobs.items()}
     files["oci-layout"] = (_json({"imageLayoutVersion": "1.0.0"}), 0o644)
-    files["index.json"] = (_json({"schemaVersion": 2, "mediaType": INDEX, "manifests": manifests}), 0o644)
-    return Layer(files=files).tar()
+    files["index.json"] = (_json({"schemaVersion": 2, "mediaType": INDEX_MEDIA_TYPE, "manifests": manifests}), 0o644)
+    return Layer(files=files).to_tar()
 
 
 def _json(value: object) -> bytes:

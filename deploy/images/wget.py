@@ -10,14 +10,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-BY_PATH: Final = ("busybox", "wget")
-COPY: Final = "ash"
+HIDDEN_APPLETS: Final = ("busybox", "wget")
+PATCHED_BUSYBOX_NAME: Final = "ash"
 """The name of the patched copy of busybox."""
-STARTERS: Final = (
+LAUNCHER_APPLETS: Final = (
     "chroot", "env", "find", "nice", "nohup", "setsid", "sh", "time", "timeout", "watch", "xargs",
 )  # fmt: skip
 """The commands that run other commands, which link to the patched copy."""
-SCRIPT: Final = b"""#!/bin/sh
+WRAPPER_SCRIPT: Final = b"""#!/bin/sh
 limit=0 needs= left=$#
 while [ "$left" -gt 0 ]; do
   word=$1
@@ -94,7 +94,7 @@ exit "$code"
 """
 
 
-def shell(busybox: bytes, commands: Sequence[str]) -> bytes:
+def patch_busybox(busybox: bytes, commands: Sequence[str]) -> bytes:
     """Return busybox with the applet names `wget` and `busybox` hidden, so that its shell finds them through PATH.
 
     `commands` is the output of `busybox --list`, which matches the program's applet table. If that table is not found
@@ -104,5 +104,5 @@ def shell(busybox: bytes, commands: Sequence[str]) -> bytes:
     if busybox.count(table) != 1:
         return busybox
     # Uppercasing the last letter hides the name and keeps the table sorted.
-    names = "\0".join(name[:-1] + name[-1].upper() if name in BY_PATH else name for name in commands)
+    names = "\0".join(name[:-1] + name[-1].upper() if name in HIDDEN_APPLETS else name for name in commands)
     return busybox.replace(table, names.encode())

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from argosy.base.errors import UserError
-from argosy.base.ip_families import host_port
+from argosy.base.ip_families import join_host_port
 from argosy.deploy.join import cluster_info, discovery, server_tokens
 from argosy.deploy.join.cluster_info import ClusterInfo
-from argosy.deploy.join.server_tokens import Bundle, ServerToken
+from argosy.deploy.join.server_tokens import ControlPlaneBundle, ServerToken
 from argosy.deploy.join.tokens import JoinToken
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import API_PORT, Layout
@@ -30,7 +30,7 @@ from argosy.wire.http import HttpClient, HttpError, Request
 
 CALL_TIMEOUT_S: Final = 10.0
 ISSUE_TIMEOUT_S: Final = 60.0
-POLL_S: Final = 0.1
+POLL_PERIOD_S: Final = 0.1
 
 
 class JoinError(UserError):
@@ -38,7 +38,7 @@ class JoinError(UserError):
 
 
 @dataclass(frozen=True)
-class Identity:
+class NodeIdentity:
     """The cluster information and credentials that a machine gets by joining."""
 
     info: ClusterInfo
@@ -46,12 +46,12 @@ class Identity:
     certificate: bytes
 
 
-def parse_server(text: str, usual_port: int = API_PORT) -> tuple[str, int]:
+def parse_server(text: str, default_port: int = API_PORT) -> tuple[str, int]:
     """Parse `HOST[:PORT]` or a URL, with an IPv6 address in brackets if a port follows. Raises JoinError."""
     bare = text.removeprefix("https://").rstrip("/")
     host, colon, port = bare.rpartition(":")
     if not colon or (":" in host and not host.endswith("]")):
-        host, port = bare, str(usual_port)
+        host, port = bare, str(default_port)
     host = host.removeprefix("[").removesuffix("]")
     if (
         not host
@@ -69,16 +69,18 @@ class _Api:
 
     def __init__(self, http: HttpClient, host: str, port: int, tls: ssl.SSLContext, token: JoinToken) -> None:
         self._http = http
-        self._base = f"https://{host_port(host, port)}"
+        self._base = f"https://{join_host_port(host, port)}"
         self._tls = tls
-        self._headers = {"authorization": f"Bearer {token.bearer}", "content-type": "application/json"}
+        self._headers = {"authorization": f"Bearer {token.bearer_token}", "content-type": "application/json"}
 
     async def call(self, method: str, path: str, body: JsonObject | None = None) -> JsonObject | None:
         """Send a request and return the response, or None for 404. Raises JoinError."""
         data = json.dumps(body).encode() if body is not None else b""
         request = Request(method, self._base + path, self._headers, data)
         try:
-            response = await self._http.send(request, timeout_s=time_limits.step_s(CALL_TIMEOUT_S), tls=self._tls)
+            response = await self._http.send(
+                request, timeout_s=time_limits.step_timeout_s(CALL_TIMEOUT_S), tls=self._tls
+            )
         except HttpError as error:
             raise JoinError(f"cannot reach the API server: {error}") from None
         if response.status == 404:
@@ -97,45 +99,49 @@ class _Api:
         return found
 
 
-async def join(
+async def bootstrap_node(
     http: HttpClient, clock: Clock, server: tuple[str, int], token: JoinToken, node: str, node_ip: str
-) -> Identity:
+) -> NodeIdentity:
     """Obtain a node identity from the cluster without writing anything. Raises JoinError or DiscoveryError."""
-    api, authority = await _pinned(http, server, token)
-    info = await _info(api, authority)
+    api, ca_pem = await _connect_with_pinned_ca(http, server, token)
+    info = await _info(api, ca_pem)
     await _check_name(api, node, node_ip)
     key = pki.private_key()
-    request = pki.certificate_request(key, requests.node_user(node), organizations=[requests.NODES_GROUP])
-    return Identity(info, key, await _request_certificate(api, clock, request))
+    request = pki.certificate_request(key, requests.node_user_name(node), organizations=[requests.NODES_GROUP])
+    return NodeIdentity(info, key, await _request_certificate(api, clock, request))
 
 
-async def ask_info(http: HttpClient, server: tuple[str, int], token: JoinToken) -> ClusterInfo:
+async def fetch_cluster_info(http: HttpClient, server: tuple[str, int], token: JoinToken) -> ClusterInfo:
     """Fetch the current cluster-info. Raises JoinError or DiscoveryError."""
-    return await _info(*await _pinned(http, server, token))
+    return await _info(*await _connect_with_pinned_ca(http, server, token))
 
 
-async def ask_bundle(http: HttpClient, server: tuple[str, int], token: ServerToken) -> Bundle:
+async def fetch_control_plane_bundle(
+    http: HttpClient, server: tuple[str, int], token: ServerToken
+) -> ControlPlaneBundle:
     """Fetch and decrypt the files for a new control plane. Raises JoinError, DiscoveryError or TokenError."""
-    api, _ = await _pinned(http, server, token.token)
-    return server_tokens.unseal(await api.call("GET", server_tokens.secret_path(token)) or {}, token)
+    api, _ = await _connect_with_pinned_ca(http, server, token.token)
+    return server_tokens.decrypt_bundle(await api.call("GET", server_tokens.secret_path(token)) or {}, token)
 
 
-async def _pinned(http: HttpClient, server: tuple[str, int], token: JoinToken) -> tuple[_Api, bytes]:
+async def _connect_with_pinned_ca(http: HttpClient, server: tuple[str, int], token: JoinToken) -> tuple[_Api, bytes]:
     """Return a client that trusts only the pinned CA, and that CA's certificate."""
     host, port = server
-    authority = await asyncio.to_thread(discovery.authority, host, port, token.pin)
-    return _Api(http, host, port, discovery.trusting(authority), token), authority
+    ca_pem = await asyncio.to_thread(discovery.discover_ca, host, port, token.ca_hash)
+    return _Api(http, host, port, discovery.build_tls_context(ca_pem), token), ca_pem
 
 
-async def _info(api: _Api, authority: bytes) -> ClusterInfo:
-    obj = await api.call("GET", f"/api/v1/namespaces/{cluster_info.NAMESPACE}/configmaps/{cluster_info.NAME}")
+async def _info(api: _Api, ca_pem: bytes) -> ClusterInfo:
+    obj = await api.call(
+        "GET", f"/api/v1/namespaces/{cluster_info.NAMESPACE}/configmaps/{cluster_info.CONFIG_MAP_NAME}"
+    )
     if obj is None:
         raise JoinError("machines cannot join that cluster, because it was not started by `argosy server`")
     try:
-        info = cluster_info.read(obj)
-    except cluster_info.InfoError as error:
+        info = cluster_info.parse_config_map(obj)
+    except cluster_info.ClusterInfoError as error:
         raise JoinError(str(error)) from None
-    if pki.fingerprint(info.authority.encode()) != pki.fingerprint(authority):
+    if pki.fingerprint(info.ca_pem.encode()) != pki.fingerprint(ca_pem):
         raise JoinError("the CA in the cluster's cluster-info differs from the CA that the token pins")
     return info
 
@@ -156,27 +162,27 @@ async def _check_name(api: _Api, node: str, node_ip: str) -> None:
 async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes:
     """Request the node's client certificate and wait until it is issued."""
     path = f"/apis/{requests.GROUP}/v1/{requests.PLURAL}"
-    answer = await api.call("POST", path, requests.new(requests.CLIENT, request))
+    answer = await api.call("POST", path, requests.build_csr(requests.KUBELET_CLIENT_SIGNER, request))
     name = answer["metadata"]["name"] if answer is not None else ""
-    limit_s = time_limits.step_s(ISSUE_TIMEOUT_S)
+    limit_s = time_limits.step_timeout_s(ISSUE_TIMEOUT_S)
     deadline_s = clock.monotonic() + limit_s
     while clock.monotonic() < deadline_s:
         found = await api.call("GET", f"{path}/{name}")
         if found is None:
             raise JoinError(f"the certificate request {name} was deleted")
         try:
-            certificate = requests.answer(found)
-        except requests.Refused as error:
+            certificate = requests.issued_certificate(found)
+        except requests.CsrRejected as error:
             raise JoinError(f"the node's certificate was not issued: {error}") from None
         if certificate is not None:
             return certificate
-        await asyncio.sleep(POLL_S)
+        await asyncio.sleep(POLL_PERIOD_S)
     raise JoinError(
         f"the certificate request {name} was not signed within {limit_s:.0f} s; check that the controller is running"
     )
 
 
-def write(layout: Layout, node: str, identity: Identity) -> None:
+def write_identity(layout: Layout, node: str, identity: NodeIdentity) -> None:
     """Write the identity to the node's PKI directories. Raises OSError."""
-    pki.write_file(f"{layout.node(node)}/pki/ca.crt", identity.info.authority.encode(), 0o644)
-    pki.KeyPair(identity.certificate, identity.key).write(f"{layout.node_pki(node)}/agent")
+    pki.write_file(f"{layout.node_dir(node)}/pki/ca.crt", identity.info.ca_pem.encode(), 0o644)
+    pki.KeyPair(identity.certificate, identity.key).write(f"{layout.node_pki_dir(node)}/agent")

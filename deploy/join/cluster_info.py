@@ -13,20 +13,20 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from argosy.base.errors import UserError
-from argosy.deploy.join.tokens import GROUP
+from argosy.deploy.join.tokens import BOOTSTRAP_GROUP
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import SERVICE_CIDR
 from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-public"
-NAME: Final = "cluster-info"
-RBAC: Final = "rbac.authorization.k8s.io"
+CONFIG_MAP_NAME: Final = "cluster-info"
+RBAC_GROUP: Final = "rbac.authorization.k8s.io"
 
-Resource = tuple[str, str, str, JsonObject]
+ResourceObject = tuple[str, str, str, JsonObject]
 """An API object with its resource, as (group, version, plural, object)."""
 
 
-class InfoError(UserError):
+class ClusterInfoError(UserError):
     """A cluster-info that cannot be used; the message says what is wrong with it."""
 
 
@@ -34,7 +34,7 @@ class InfoError(UserError):
 class ClusterInfo:
     """The cluster settings that a joining node needs."""
 
-    authority: str
+    ca_pem: str
     """The cluster's CA certificate, in PEM."""
     server: str
     """The API's URL for users and pods."""
@@ -48,9 +48,9 @@ class ClusterInfo:
     cni: str = "auto"
 
 
-def config_map(info: ClusterInfo) -> JsonObject:
+def build_config_map(info: ClusterInfo) -> JsonObject:
     """Return the ConfigMap. As in kubeadm, its `kubeconfig` has a CA and a server but no credentials."""
-    authority = base64.b64encode(info.authority.encode()).decode()
+    authority = base64.b64encode(info.ca_pem.encode()).decode()
     kubeconfig = {
         "apiVersion": "v1",
         "kind": "Config",
@@ -63,7 +63,7 @@ def config_map(info: ClusterInfo) -> JsonObject:
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": {"name": NAME, "namespace": NAMESPACE},
+        "metadata": {"name": CONFIG_MAP_NAME, "namespace": NAMESPACE},
         "data": {
             "kubeconfig": json.dumps(kubeconfig, indent=2),
             "grpc-servers": ",".join(info.grpc_servers),
@@ -76,8 +76,8 @@ def config_map(info: ClusterInfo) -> JsonObject:
     }
 
 
-def read(obj: JsonObject) -> ClusterInfo:
-    """Parse the ConfigMap. Raises InfoError if `config_map` did not produce it."""
+def parse_config_map(obj: JsonObject) -> ClusterInfo:
+    """Parse the ConfigMap. Raises ClusterInfoError if `build_config_map` did not produce it."""
     data: dict[str, str] = obj.get("data") or {}
     try:
         cluster: dict[str, Any] = json.loads(data["kubeconfig"])["clusters"][0]["cluster"]
@@ -92,12 +92,12 @@ def read(obj: JsonObject) -> ClusterInfo:
             cni=data.get("cni", "auto"),
         )
     except (KeyError, IndexError, TypeError, ValueError, binascii.Error) as error:
-        raise InfoError(
-            f"{NAMESPACE}/{NAME} does not describe an Argosy cluster that machines can join: {error}"
+        raise ClusterInfoError(
+            f"{NAMESPACE}/{CONFIG_MAP_NAME} does not describe an Argosy cluster that machines can join: {error}"
         ) from None
 
 
-def kubeadm_config(config: ClusterConfig) -> Resource:
+def build_kubeadm_config(config: ClusterConfig) -> ResourceObject:
     """Return the `kubeadm-config` ConfigMap, from whose lines Calico and its operator read the pod CIDR."""
     text = (
         "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n"
@@ -110,41 +110,41 @@ def kubeadm_config(config: ClusterConfig) -> Resource:
     return "", "v1", "configmaps", obj
 
 
-def rules() -> list[Resource]:
+def build_rbac_objects() -> list[ResourceObject]:
     """Return the RBAC objects for joining machines.
 
     A token holder may read cluster-info, get nodes and request an auto-approved node certificate. Nodes may renew
     their certificates and act as their own proxies.
     """
-    info = {"apiGroups": [""], "resources": ["configmaps"], "resourceNames": [NAME], "verbs": ["get"]}
+    info = {"apiGroups": [""], "resources": ["configmaps"], "resourceNames": [CONFIG_MAP_NAME], "verbs": ["get"]}
     nodes = {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}
     requests = "system:certificates.k8s.io:certificatesigningrequests"
     return [
         _object("Role", "argosy:bootstrap-cluster-info", NAMESPACE, rules=[info]),
-        _binding("argosy:bootstrap-cluster-info", "argosy:bootstrap-cluster-info", GROUP, NAMESPACE),
+        _binding("argosy:bootstrap-cluster-info", "argosy:bootstrap-cluster-info", BOOTSTRAP_GROUP, NAMESPACE),
         _object("ClusterRole", "argosy:get-nodes", rules=[nodes]),
-        _binding("argosy:get-nodes", "argosy:get-nodes", GROUP),
-        _binding("argosy:node-bootstrapper", "system:node-bootstrapper", GROUP),
-        _binding("argosy:node-autoapprove-bootstrap", f"{requests}:nodeclient", GROUP),
+        _binding("argosy:get-nodes", "argosy:get-nodes", BOOTSTRAP_GROUP),
+        _binding("argosy:node-bootstrapper", "system:node-bootstrapper", BOOTSTRAP_GROUP),
+        _binding("argosy:node-autoapprove-bootstrap", f"{requests}:nodeclient", BOOTSTRAP_GROUP),
         _binding("argosy:node-autoapprove-certificate-rotation", f"{requests}:selfnodeclient", "system:nodes"),
         _binding("argosy:node-proxier", "system:node-proxier", "system:nodes"),
         _binding("argosy:node-network-policy", "argosy:network-policy", "system:nodes"),
     ]
 
 
-def _object(kind: str, name: str, namespace: str = "", **fields: object) -> Resource:
+def _object(kind: str, name: str, namespace: str = "", **fields: object) -> ResourceObject:
     metadata = {"name": name, **({"namespace": namespace} if namespace else {})}
-    obj: JsonObject = {"apiVersion": f"{RBAC}/v1", "kind": kind, "metadata": metadata, **fields}
-    return RBAC, "v1", f"{kind.lower()}s", obj
+    obj: JsonObject = {"apiVersion": f"{RBAC_GROUP}/v1", "kind": kind, "metadata": metadata, **fields}
+    return RBAC_GROUP, "v1", f"{kind.lower()}s", obj
 
 
-def _binding(name: str, role: str, group: str, namespace: str = "") -> Resource:
+def _binding(name: str, role: str, group: str, namespace: str = "") -> ResourceObject:
     """Return a binding of a role to a group: a RoleBinding with `namespace`, or else a ClusterRoleBinding."""
     prefix = "" if namespace else "Cluster"
     return _object(
         f"{prefix}RoleBinding",
         name,
         namespace,
-        roleRef={"apiGroup": RBAC, "kind": f"{prefix}Role", "name": role},
-        subjects=[{"apiGroup": RBAC, "kind": "Group", "name": group}],
+        roleRef={"apiGroup": RBAC_GROUP, "kind": f"{prefix}Role", "name": role},
+        subjects=[{"apiGroup": RBAC_GROUP, "kind": "Group", "name": group}],
     )

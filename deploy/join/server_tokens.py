@@ -18,13 +18,13 @@ import msgspec
 
 from argosy.client import Client
 from argosy.deploy.join import tokens
-from argosy.deploy.join.cluster_info import RBAC
-from argosy.deploy.join.tokens import NAMESPACE, PREFIX, JoinToken, TokenError
+from argosy.deploy.join.cluster_info import RBAC_GROUP
+from argosy.deploy.join.tokens import NAMESPACE, SECRET_NAME_PREFIX, JoinToken, TokenError
 from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-MOST_BYTES: Final = 900 << 10
+MAX_BUNDLE_BYTES: Final = 900 << 10
 """The size limit for the encrypted files, which must fit into a 1 MiB Secret."""
 _KEY_BYTES, _NONCE_BYTES = 32, 12
 _KEY: Final = re.compile(r"[0-9a-f]{64}", re.ASCII)
@@ -39,7 +39,7 @@ class ServerToken:
         return f"{self.token}.{self.key.hex()}"
 
 
-class Bundle(msgspec.Struct, frozen=True):
+class ControlPlaneBundle(msgspec.Struct, frozen=True):
     """The files that one control plane passes to another."""
 
     cluster: str
@@ -48,7 +48,7 @@ class Bundle(msgspec.Struct, frozen=True):
     """The files' contents, by path relative to the state directory."""
 
 
-def parse(text: str) -> ServerToken:
+def parse_server_token(text: str) -> ServerToken:
     """Parse `ID.SECRET.PIN.KEY`. Raises TokenError if it is malformed."""
     token, _, key = text.strip().rpartition(".")
     if token.count(".") != 2 or not _KEY.fullmatch(key):
@@ -56,61 +56,63 @@ def parse(text: str) -> ServerToken:
             "--token is not a control-plane token; run `argosy token create --server` on a control plane to get "
             "ID.SECRET.PIN.KEY"
         )
-    return ServerToken(tokens.parse(token), bytes.fromhex(key))
+    return ServerToken(tokens.parse_token(token), bytes.fromhex(key))
 
 
 def secret_path(token: ServerToken) -> str:
-    return f"/api/v1/namespaces/{NAMESPACE}/secrets/{PREFIX}{token.token.token_id}"
+    return f"/api/v1/namespaces/{NAMESPACE}/secrets/{SECRET_NAME_PREFIX}{token.token.token_id}"
 
 
-async def create(api: Client, host: Host, bundle: Bundle, *, ttl_s: float, description: str = "") -> ServerToken:
+async def create_server_token(
+    api: Client, host: Host, bundle: ControlPlaneBundle, *, ttl_s: float, description: str = ""
+) -> ServerToken:
     """Create a token valid for `ttl_s` (0: forever), and delete expired ones. Raises TokenError or ApiError."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     now_s = host.clock.now()
     for item in await tokens.list_tokens(api):
-        if item.is_for_servers and item.expires_s is not None and item.expires_s <= now_s:
-            await tokens.delete(api, item.token_id)
-    made = ServerToken(tokens.new(host.rng, bundle.files["pki/ca.crt"]), host.rng.token(_KEY_BYTES))
+        if item.is_control_plane_token and item.expires_s is not None and item.expires_s <= now_s:
+            await tokens.delete_token(api, item.token_id)
+    made = ServerToken(tokens.generate_token(host.rng, bundle.files["pki/ca.crt"]), host.rng.token(_KEY_BYTES))
     nonce = host.rng.token(_NONCE_BYTES)
-    sealed = nonce + AESGCM(made.key).encrypt(nonce, zlib.compress(msgspec.msgpack.encode(bundle)), None)
-    if len(sealed) > MOST_BYTES:
+    encrypted = nonce + AESGCM(made.key).encrypt(nonce, zlib.compress(msgspec.msgpack.encode(bundle)), None)
+    if len(encrypted) > MAX_BUNDLE_BYTES:
         largest = max(bundle.files, key=lambda name: len(bundle.files[name]))
         raise TokenError(f"the files named by flags are too large to attach to a token; the largest is {largest}")
-    secret = tokens.secret(made.token, now_s + ttl_s if ttl_s else None, description)
+    secret = tokens.build_secret(made.token, now_s + ttl_s if ttl_s else None, description)
     del secret["data"]["auth-extra-groups"]  # this token cannot add nodes
-    secret["data"][tokens.SEALED] = base64.b64encode(sealed).decode()
-    for plural, obj in _rights(await api.secrets.create(secret), made.token):
-        await api.resource(RBAC, "v1", plural).create(obj)
+    secret["data"][tokens.ENCRYPTED_BUNDLE_KEY] = base64.b64encode(encrypted).decode()
+    for plural, obj in _rbac_objects(await api.secrets.create(secret), made.token):
+        await api.resource(RBAC_GROUP, "v1", plural).create(obj)
     return made
 
 
-def unseal(secret: JsonObject, token: ServerToken) -> Bundle:
+def decrypt_bundle(secret: JsonObject, token: ServerToken) -> ControlPlaneBundle:
     """Decrypt the bundle in a token's Secret. Raises TokenError if the key does not match."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     try:
-        sealed = base64.b64decode(secret["data"][tokens.SEALED])
-        packed = AESGCM(token.key).decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
+        encrypted = base64.b64decode(secret["data"][tokens.ENCRYPTED_BUNDLE_KEY])
+        compressed = AESGCM(token.key).decrypt(encrypted[:_NONCE_BYTES], encrypted[_NONCE_BYTES:], None)
     except (KeyError, ValueError, InvalidTag):
         raise TokenError(
             "the token's last part does not decrypt the cluster's keys; check that it was copied in full"
         ) from None
-    return msgspec.msgpack.decode(zlib.decompress(packed), type=Bundle)
+    return msgspec.msgpack.decode(zlib.decompress(compressed), type=ControlPlaneBundle)
 
 
-def _rights(secret: JsonObject, token: JoinToken) -> list[tuple[str, JsonObject]]:
+def _rbac_objects(secret: JsonObject, token: JoinToken) -> list[tuple[str, JsonObject]]:
     """Return the token's Role and RoleBinding with their plurals. The Secret owns both."""
     name = f"argosy:server-token:{token.token_id}"
     owner = meta.owner_reference(secret, controller=False, block=False)
     head = {
-        "apiVersion": f"{RBAC}/v1",
+        "apiVersion": f"{RBAC_GROUP}/v1",
         "metadata": {"name": name, "namespace": NAMESPACE, "ownerReferences": [owner]},
     }
     rule = {"apiGroups": [""], "resources": ["secrets"], "resourceNames": [meta.name(secret)], "verbs": ["get"]}
-    user = {"apiGroup": RBAC, "kind": "User", "name": f"system:bootstrap:{token.token_id}"}
-    role = {"apiGroup": RBAC, "kind": "Role", "name": name}
+    user = {"apiGroup": RBAC_GROUP, "kind": "User", "name": f"system:bootstrap:{token.token_id}"}
+    role = {"apiGroup": RBAC_GROUP, "kind": "Role", "name": name}
     return [
         ("roles", {**head, "kind": "Role", "rules": [rule]}),
         ("rolebindings", {**head, "kind": "RoleBinding", "roleRef": role, "subjects": [user]}),

@@ -9,10 +9,10 @@ import shlex
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.places import DEFAULT_NAME, STATE_ROOT
+from argosy.base.well_known import DEFAULT_CLUSTER_NAME, STATE_ROOT
 
-TRIES: Final = 30
-PAUSE_S: Final = 10
+MAX_ATTEMPTS: Final = 30
+RETRY_DELAY_S: Final = 10
 
 _HEAD: Final = """\
 #!/bin/sh
@@ -67,10 +67,16 @@ fi
 """
 
 
-def text(join: Sequence[Sequence[str]], install_from: str = "") -> str:
+def render_script(join: Sequence[Sequence[str]], install_from: str = "") -> str:
     """Return the script. `join` holds `argosy join`'s arguments by line, and `install_from` is a URL for pip."""
     requirement = shlex.quote(f"argosy[cluster] @ {install_from}")
-    installing = _INSTALL.format(requirement=requirement, tries=TRIES, pause_s=PAUSE_S) if install_from else _EXPECT
+    installing = (
+        _INSTALL.format(requirement=requirement, tries=MAX_ATTEMPTS, pause_s=RETRY_DELAY_S)
+        if install_from
+        else _EXPECT
+    )
     arguments = " \\\n        ".join(map(shlex.join, join))
-    joining = _JOIN.format(tries=TRIES, pause_s=PAUSE_S, state=STATE_ROOT, default=DEFAULT_NAME, arguments=arguments)
+    joining = _JOIN.format(
+        tries=MAX_ATTEMPTS, pause_s=RETRY_DELAY_S, state=STATE_ROOT, default=DEFAULT_CLUSTER_NAME, arguments=arguments
+    )
     return _HEAD + installing + joining

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.places import DEFAULT_NAME, which
+from argosy.base.well_known import DEFAULT_CLUSTER_NAME, cluster_name_flag
 from argosy.client import Client
 from argosy.host import Host, Rng
 from argosy.objects.errors import ApiError
@@ -21,10 +21,10 @@ from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-system"
-TYPE: Final = "bootstrap.kubernetes.io/token"
-PREFIX: Final = "bootstrap-token-"
-GROUP: Final = "system:bootstrappers:argosy:default-node-token"
-SEALED: Final = "sealed-control-plane"
+SECRET_TYPE: Final = "bootstrap.kubernetes.io/token"  # noqa: S105
+SECRET_NAME_PREFIX: Final = "bootstrap-token-"  # noqa: S105
+BOOTSTRAP_GROUP: Final = "system:bootstrappers:argosy:default-node-token"
+ENCRYPTED_BUNDLE_KEY: Final = "sealed-control-plane"
 """The extra key in the Secret of a control-plane token (`argosy.deploy.join.server_tokens`)."""
 _ALPHABET: Final = "abcdefghijklmnopqrstuvwxyz0123456789"
 _TOKEN: Final = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})(?:\.([0-9a-f]{64}))?", re.ASCII)
@@ -40,15 +40,15 @@ class JoinToken:
 
     token_id: str
     secret: str
-    pin: str
+    ca_hash: str
     """The SHA-256 of the CA's public key, in hexadecimal."""
 
     @property
-    def bearer(self) -> str:
+    def bearer_token(self) -> str:
         return f"{self.token_id}.{self.secret}"
 
     def __str__(self) -> str:
-        return f"{self.bearer}.{self.pin}"
+        return f"{self.bearer_token}.{self.ca_hash}"
 
 
 @dataclass(frozen=True)
@@ -59,10 +59,10 @@ class TokenInfo:
     expires_s: float | None
     """The expiry in Unix seconds, or None if it never expires."""
     description: str
-    is_for_servers: bool = False
+    is_control_plane_token: bool = False
 
 
-def parse(text: str) -> JoinToken:
+def parse_token(text: str) -> JoinToken:
     """Parse `ID.SECRET.PIN`. Raises TokenError if it is malformed."""
     match = _TOKEN.fullmatch(text.strip())
     if text.count(".") == 3:
@@ -78,21 +78,21 @@ def parse(text: str) -> JoinToken:
     return JoinToken(match[1], match[2], match[3])
 
 
-def pin_of(authority: bytes) -> str:
+def compute_ca_hash(ca_pem: bytes) -> str:
     """Return the hex SHA-256 of a PEM CA certificate's public key, which a join token carries to identify the
     cluster.
     """
     from argosy.wire import pki
 
-    return pki.fingerprint(authority).removeprefix("sha256:")
+    return pki.fingerprint(ca_pem).removeprefix("sha256:")
 
 
-def new(rng: Rng, authority: bytes) -> JoinToken:
+def generate_token(rng: Rng, ca_pem: bytes) -> JoinToken:
     """Generate a random token without registering it in the cluster."""
-    return JoinToken(_word(rng, 6), _word(rng, 16), pin_of(authority))
+    return JoinToken(_random_string(rng, 6), _random_string(rng, 16), compute_ca_hash(ca_pem))
 
 
-def _word(rng: Rng, length: int) -> str:
+def _random_string(rng: Rng, length: int) -> str:
     """Return uniformly random lowercase letters and digits."""
     found = ""
     fair = 256 - 256 % len(_ALPHABET)
@@ -101,13 +101,13 @@ def _word(rng: Rng, length: int) -> str:
     return found[:length]
 
 
-def secret(token: JoinToken, expires_s: float | None, description: str) -> JsonObject:
+def build_secret(token: JoinToken, expires_s: float | None, description: str) -> JsonObject:
     """Return the Secret that makes a token valid."""
     data = {
         "token-id": token.token_id,
         "token-secret": token.secret,
         "usage-bootstrap-authentication": "true",
-        "auth-extra-groups": GROUP,
+        "auth-extra-groups": BOOTSTRAP_GROUP,
     }
     if expires_s is not None:
         data["expiration"] = rfc3339(expires_s)
@@ -116,23 +116,23 @@ def secret(token: JoinToken, expires_s: float | None, description: str) -> JsonO
     return {
         "apiVersion": "v1",
         "kind": "Secret",
-        "type": TYPE,
-        "metadata": {"name": PREFIX + token.token_id, "namespace": NAMESPACE},
+        "type": SECRET_TYPE,
+        "metadata": {"name": SECRET_NAME_PREFIX + token.token_id, "namespace": NAMESPACE},
         "data": {key: base64.b64encode(value.encode()).decode() for key, value in data.items()},
     }
 
 
-async def create(api: Client, host: Host, authority: bytes, *, ttl_s: float, description: str = "") -> JoinToken:
+async def create_token(api: Client, host: Host, ca_pem: bytes, *, ttl_s: float, description: str = "") -> JoinToken:
     """Create a token that is valid for `ttl_s` seconds, or forever for 0. Raises ApiError."""
-    token = new(host.rng, authority)
+    token = generate_token(host.rng, ca_pem)
     expires_s = host.clock.now() + ttl_s if ttl_s else None
-    await api.secrets.create(secret(token, expires_s, description))
+    await api.secrets.create(build_secret(token, expires_s, description))
     return token
 
 
 async def list_tokens(api: Client) -> list[TokenInfo]:
     """Return all tokens, including expired ones. Raises ApiError."""
-    listed = await api.secrets.list(namespace=NAMESPACE, fields=f"type={TYPE}")
+    listed = await api.secrets.list(namespace=NAMESPACE, fields=f"type={SECRET_TYPE}")
     return sorted((_describe(item) for item in listed.items), key=lambda item: item.token_id)
 
 
@@ -144,16 +144,21 @@ def _describe(obj: JsonObject) -> TokenInfo:
         # Like the API server, treat an unparsable expiry as past.
         expires_s = 0.0
     return TokenInfo(
-        obj["metadata"]["name"].removeprefix(PREFIX), expires_s, data.get("description", ""), SEALED in data
+        obj["metadata"]["name"].removeprefix(SECRET_NAME_PREFIX),
+        expires_s,
+        data.get("description", ""),
+        ENCRYPTED_BUNDLE_KEY in data,
     )
 
 
-async def delete(api: Client, token: str, cluster: str = DEFAULT_NAME) -> None:
+async def delete_token(api: Client, token: str, cluster: str = DEFAULT_CLUSTER_NAME) -> None:
     """Delete a token, given in full or by its ID. Raises TokenError or ApiError."""
     token_id = token.partition(".")[0]
     try:
-        await api.secrets.delete(PREFIX + token_id, namespace=NAMESPACE)
+        await api.secrets.delete(SECRET_NAME_PREFIX + token_id, namespace=NAMESPACE)
     except ApiError as error:
         if error.code != 404:
             raise
-        raise TokenError(f"there is no token {token_id!r}; `argosy token list{which(cluster)}` shows them") from None
+        raise TokenError(
+            f"there is no token {token_id!r}; `argosy token list{cluster_name_flag(cluster)}` shows them"
+        ) from None

@@ -15,7 +15,7 @@ from functools import partial
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.client import Client
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.deploy.images import local_registry
@@ -24,23 +24,32 @@ from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.host_access import published_ports
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.network.network import topology_of
-from argosy.deploy.spec.addon_list import ALL, GATEWAY, INGRESS, LOAD_BALANCER, METRICS, REGISTRY, Addon, Reference
-from argosy.deploy.spec.addon_objects import is_own
+from argosy.deploy.network.network import build_topology
+from argosy.deploy.spec.addon_list import (
+    ALL_ADDONS,
+    GATEWAY_ADDON,
+    INGRESS_ADDON,
+    LOAD_BALANCER_ADDON,
+    METRICS_ADDON,
+    REGISTRY_ADDON,
+    Addon,
+    ObjectReference,
+)
+from argosy.deploy.spec.addon_objects import is_managed_by_argosy
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import conditions, load_balancer, meta
 from argosy.objects.errors import ApiError
 
-READY_S: Final = 60.0
-KINDS: Final = ("apiextensions.k8s.io", "v1", "customresourcedefinitions")
+READY_TIMEOUT_S: Final = 60.0
+CRD_RESOURCE: Final = ("apiextensions.k8s.io", "v1", "customresourcedefinitions")
 
 
 class AddonError(UserError):
     """An add-on is unsupported here or failed to start. The message says why."""
 
 
-def check(addon: Addon, config: ClusterConfig) -> None:
+def check_supported(addon: Addon, config: ClusterConfig) -> None:
     """Raise AddonError if this cluster cannot run the add-on."""
     there = f"add-on {addon.name}: cluster {config.name!r}"
     if config.api_only:
@@ -49,101 +58,109 @@ def check(addon: Addon, config: ClusterConfig) -> None:
         raise AddonError(f"{there} has its control plane on another machine; run the command there")
     if addon.needs_lan and not config.is_on_lan:
         raise AddonError(f"{there} spans several machines, where you must run your own instead")
-    if addon.program and shutil.which(addon.program) is None:
-        raise AddonError(f"add-on {addon.name}: {addon.program} is not installed; run `argosy setup` to install it")
-    if addon.program == "nginx" and (why := nginx_versions.too_old(nginx_modules.version())):
+    if addon.required_program and shutil.which(addon.required_program) is None:
+        raise AddonError(
+            f"add-on {addon.name}: {addon.required_program} is not installed; run `argosy setup` to install it"
+        )
+    if addon.required_program == "nginx" and (
+        why := nginx_versions.check_min_version(nginx_modules.detect_nginx_version())
+    ):
         raise AddonError(f"add-on {addon.name}: {why}; install a newer nginx")
 
 
-def add(layout: Layout, wanted: Sequence[Addon], change: unfinished.Change) -> ClusterConfig:
+def add_addons(layout: Layout, wanted: Sequence[Addon], change: unfinished.ChangeTracker) -> ClusterConfig:
     """Add or repair add-ons, and return the configuration once they work.
 
-    Raises AddonError, ConfigError, ControlError, NotUp or LaunchError.
+    Raises AddonError, ConfigError, ControlError, StartupTimeoutError or LaunchError.
     """
     config = before = _running(layout)
     for item in wanted:
-        check(item, before)
-        if not item.switch.is_on(config):
-            config = item.switch.turned(config, on=True)
+        check_supported(item, before)
+        if not item.switch.is_enabled(config):
+            config = item.switch.set_enabled(config, on=True)
     config = published_ports.with_ingress_port(config)
     if config != before:
-        published_ports.check_change(before, config)
+        published_ports.check_changed_ports(before, config)
     for item in wanted:
         change.begin("addons add", item.name)
     asyncio.run(_make_objects(layout, config))
-    launch.reload(config, layout)
-    asyncio.run(_await_kinds(layout, config, [kind for item in wanted for kind in item.kinds]))
-    launch.await_well(layout)
-    if REGISTRY in wanted:
-        local_registry.await_answer(layout, config)
-    if METRICS in wanted:
+    launch.apply_config(config, layout)
+    asyncio.run(_await_crds(layout, config, [kind for item in wanted for kind in item.crd_names]))
+    launch.wait_until_healthy(layout)
+    if REGISTRY_ADDON in wanted:
+        local_registry.wait_until_ready(layout, config)
+    if METRICS_ADDON in wanted:
         asyncio.run(_await_metrics(layout, config))
-    if GATEWAY in wanted:
+    if GATEWAY_ADDON in wanted:
         asyncio.run(_await_gateways(layout, config))
-    topology = topology_of(layout, config)
+    topology = build_topology(layout, config)
     for item in wanted:
-        for group in topology.control if item.port else ():
-            answers = partial(netns.accepts, group.namespace, group.ip, item.port)
-            if not wait_until(answers, time_limits.step_s(READY_S), launch.FRUGAL_POLL_S):
-                logs = f"`argosy logs {item.name}-1{which(layout.name)}`"
+        for group in topology.control_planes if item.port else ():
+            answers = partial(netns.is_port_open, group.namespace, group.ip, item.port)
+            if not wait_until(answers, time_limits.step_timeout_s(READY_TIMEOUT_S), launch.SLOW_POLL_S):
+                logs = f"`argosy logs {item.name}-1{cluster_name_flag(layout.name)}`"
                 raise AddonError(f"add-on {item.name} does not respond; see {logs} for the reason")
     return config
 
 
-def remove(layout: Layout, unwanted: Sequence[Addon], change: unfinished.Change) -> list[str]:
-    """Remove add-ons, and describe the user data that is kept. Raises ConfigError, ControlError or NotUp."""
+def remove_addons(layout: Layout, unwanted: Sequence[Addon], change: unfinished.ChangeTracker) -> list[str]:
+    """Remove add-ons, and describe the user data that is kept. Raises ConfigError, ControlError or
+    StartupTimeoutError.
+    """
     config = before = _running(layout)
     # An add-on that was half added or half removed is off in the configuration, but may still have objects.
-    begun = {record.subject for record in unfinished.left(layout, unfinished.ADDONS)}
-    gone = [item for item in unwanted if item.is_added(before) or item.name in begun]
+    begun = {record.subject for record in unfinished.list_unfinished(layout, unfinished.ADDON_COMMANDS)}
+    gone = [item for item in unwanted if item.is_enabled(before) or item.name in begun]
     for item in gone:
         change.begin("addons remove", item.name)
-        before = before if item.switch.is_on(before) else item.switch.turned(before, on=True)
-        config = item.switch.turned(config, on=False)
+        before = before if item.switch.is_enabled(before) else item.switch.set_enabled(before, on=True)
+        config = item.switch.set_enabled(config, on=False)
     if not gone:
         return []
-    launch.reload(published_ports.with_ingress_port(config), layout)
-    return asyncio.run(_clear(layout, before, gone))
+    launch.apply_config(published_ports.with_ingress_port(config), layout)
+    return asyncio.run(_clean_up(layout, before, gone))
 
 
 def _running(layout: Layout) -> ClusterConfig:
-    """Return the configuration of a running cluster. Raises ConfigError or NotRunning."""
-    config = launch.current(layout)
-    control_socket.call(layout, "ping", timeout_s=time_limits.step_s(5.0))
+    """Return the configuration of a running cluster. Raises ConfigError or NotRunningError."""
+    config = launch.require_config(layout)
+    control_socket.call(layout, "ping", timeout_s=time_limits.step_timeout_s(5.0))
     return config
 
 
 async def _make_objects(layout: Layout, config: ClusterConfig) -> None:
-    """Create the add-ons' objects before their processes start. Raises NotUp."""
-    async with bring_up.client(layout, config) as api:
-        await bring_up.ensure_objects(api, layout, config)
+    """Create the add-ons' objects before their processes start. Raises StartupTimeoutError."""
+    async with bring_up.create_client(layout, config) as api:
+        await bring_up.ensure_builtin_objects(api, layout, config)
 
 
-async def _await_kinds(layout: Layout, config: ClusterConfig, kinds: Sequence[str]) -> None:
-    """Wait until these CRDs are established. Raises NotUp."""
-    async with bring_up.client(layout, config) as api:
+async def _await_crds(layout: Layout, config: ClusterConfig, kinds: Sequence[str]) -> None:
+    """Wait until these CRDs are established. Raises StartupTimeoutError."""
+    async with bring_up.create_client(layout, config) as api:
         for kind in kinds:
-            await bring_up.until(partial(_is_served, api, kind), f"{kind} are not served", READY_S)
+            await bring_up.retry_until_done(partial(_is_served, api, kind), f"{kind} are not served", READY_TIMEOUT_S)
 
 
 async def _await_metrics(layout: Layout, config: ClusterConfig) -> None:
-    """Wait until the metrics API responds. Values need two more samples. Raises NotUp."""
-    async with bring_up.client(layout, config) as api:
-        await bring_up.until(
-            api.resource("metrics.k8s.io", "v1beta1", "nodes").list, "metrics are not served", READY_S
+    """Wait until the metrics API responds. Values need two more samples. Raises StartupTimeoutError."""
+    async with bring_up.create_client(layout, config) as api:
+        await bring_up.retry_until_done(
+            api.resource("metrics.k8s.io", "v1beta1", "nodes").list, "metrics are not served", READY_TIMEOUT_S
         )
 
 
 async def _await_gateways(layout: Layout, config: ClusterConfig) -> None:
-    """Connect to the API and wait until Gateways are served. Raises NotUp."""
-    async with bring_up.client(layout, config) as api:
+    """Connect to the API and wait until Gateways are served. Raises StartupTimeoutError."""
+    async with bring_up.create_client(layout, config) as api:
         await await_gateway_class(api, layout)
 
 
 async def await_gateway_class(api: Client, layout: Layout) -> None:
-    """Wait until the controller has processed the GatewayClass. Raises NotUp."""
-    logs = f"`argosy logs ingress-1{which(layout.name)}`"
-    await bring_up.until(partial(gateway_api.is_served, api), f"Gateways are not served: see {logs}", READY_S)
+    """Wait until the controller has processed the GatewayClass. Raises StartupTimeoutError."""
+    logs = f"`argosy logs ingress-1{cluster_name_flag(layout.name)}`"
+    await bring_up.retry_until_done(
+        partial(gateway_api.is_gateway_class_processed, api), f"Gateways are not served: see {logs}", READY_TIMEOUT_S
+    )
 
 
 async def _is_served(api: Client, kind: str) -> bool | None:
@@ -153,68 +170,83 @@ async def _is_served(api: Client, kind: str) -> bool | None:
 # ---- what is left when one goes
 
 
-async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -> list[str]:
-    """Clean up after removed add-ons, which `before` still has, and describe what is kept. Raises NotUp."""
+async def _clean_up(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -> list[str]:
+    """Clean up after removed add-ons, which `before` still has, and describe what is kept. Raises
+    StartupTimeoutError.
+    """
     stays: list[str] = []
-    kept = [item for item in ALL if item.is_added(before) and item not in gone]
+    kept = [item for item in ALL_ADDONS if item.is_enabled(before) and item not in gone]
     shared = {reference for item in kept for reference in item.objects}
-    async with bring_up.client(layout, before) as api:
+    async with bring_up.create_client(layout, before) as api:
         for item in gone:
-            if item == GATEWAY:
-                await bring_up.until(
-                    partial(gateway_api.withdraw, api), "Gateways still have their addresses", READY_S
+            if item == GATEWAY_ADDON:
+                await bring_up.retry_until_done(
+                    partial(gateway_api.clear_statuses, api), "Gateways still have their addresses", READY_TIMEOUT_S
                 )
             for reference in (each for each in item.objects if each not in shared):
-                await bring_up.until(partial(_delete, api, reference), f"{reference[3]} is not deleted", READY_S)
-            for kind in item.kinds:
-                attempt = partial(_delete_kind, api, kind, item.finalizers)
-                stays.append(await bring_up.until(attempt, f"{kind} are not deleted", READY_S))
-            if item.program == "nginx" and all(other.program != "nginx" for other in kept):
-                for number in range(1, before.apiservers + 1):
-                    shutil.rmtree(layout.ingress(number), ignore_errors=True)
-            if item == INGRESS:
-                own = [ip for group in topology_of(layout, before).control for ip in group.ips]
-                attempt = partial(_forget_addresses, api, own)
-                stays.append(await bring_up.until(attempt, "Ingresses still have their addresses", READY_S))
-            if item == LOAD_BALANCER:
-                await bring_up.until(partial(_has_no_balancers, api), "Services still have their addresses", READY_S)
-            if item == REGISTRY:
-                other = registry_hosting.host(layout, REGISTRY.switch.turned(before, on=False))
-                await bring_up.until(
-                    partial(registry_hosting.announce, api, other), "the registry's ConfigMap is not updated", READY_S
+                await bring_up.retry_until_done(
+                    partial(_delete, api, reference), f"{reference[3]} is not deleted", READY_TIMEOUT_S
                 )
-                stays.append(_pushed(layout))
+            for kind in item.crd_names:
+                attempt = partial(_delete_crd, api, kind, item.finalizers)
+                stays.append(await bring_up.retry_until_done(attempt, f"{kind} are not deleted", READY_TIMEOUT_S))
+            if item.required_program == "nginx" and all(other.required_program != "nginx" for other in kept):
+                for number in range(1, before.apiservers + 1):
+                    shutil.rmtree(layout.ingress_dir(number), ignore_errors=True)
+            if item == INGRESS_ADDON:
+                own = [ip for group in build_topology(layout, before).control_planes for ip in group.ips]
+                attempt = partial(_clear_ingress_addresses, api, own)
+                stays.append(
+                    await bring_up.retry_until_done(attempt, "Ingresses still have their addresses", READY_TIMEOUT_S)
+                )
+            if item == LOAD_BALANCER_ADDON:
+                await bring_up.retry_until_done(
+                    partial(_has_no_balancers, api), "Services still have their addresses", READY_TIMEOUT_S
+                )
+            if item == REGISTRY_ADDON:
+                other = registry_hosting.local_registry_host(
+                    layout, REGISTRY_ADDON.switch.set_enabled(before, on=False)
+                )
+                await bring_up.retry_until_done(
+                    partial(registry_hosting.sync_config_map, api, other),
+                    "the registry's ConfigMap is not updated",
+                    READY_TIMEOUT_S,
+                )
+                stays.append(_describe_pushed_images(layout))
     return [item for item in stays if item]
 
 
 async def _has_no_balancers(api: Client) -> bool | None:
     """Return True once the controller has released all Services for a cloud's to take over. Raises ApiError."""
     services = (await api.services.list()).items
-    held = (load_balancer.FINALIZER in meta.finalizers(item) and load_balancer.is_ours(item) for item in services)
+    held = (
+        load_balancer.CLEANUP_FINALIZER in meta.finalizers(item) and load_balancer.is_managed_by_argosy(item)
+        for item in services
+    )
     return None if any(held) else True
 
 
-def _pushed(layout: Layout) -> str:
+def _describe_pushed_images(layout: Layout) -> str:
     """Describe the pushed images, which are kept and served again if the registry is added back."""
-    return f"pushed images ({layout.registry})" if os.path.isdir(layout.registry) else ""
+    return f"pushed images ({layout.registry_dir})" if os.path.isdir(layout.registry_dir) else ""
 
 
-async def _delete(api: Client, reference: Reference) -> bool:
+async def _delete(api: Client, reference: ObjectReference) -> bool:
     """Delete an object unless a user has taken it over. Raises ApiError."""
     *resource, name, namespace = reference
-    async with _there():
+    async with _ignore_not_found():
         objects = api.resource(*resource)
-        if is_own(await objects.get(name, namespace=namespace)):
+        if is_managed_by_argosy(await objects.get(name, namespace=namespace)):
             await objects.delete(name, namespace=namespace)
     return True
 
 
-async def _delete_kind(api: Client, name: str, finalizers: Sequence[str]) -> str:
+async def _delete_crd(api: Client, name: str, finalizers: Sequence[str]) -> str:
     """Delete an unused CRD, or remove our finalizers from its objects and describe them. Raises ApiError."""
-    async with _there():
-        definition = await api.customresourcedefinitions.get(name)
-        versions = [item["name"] for item in meta.spec(definition)["versions"] if item["storage"]]
-        objects = api.resource(meta.spec(definition)["group"], versions[0], name.partition(".")[0])
+    async with _ignore_not_found():
+        crd = await api.customresourcedefinitions.get(name)
+        versions = [item["name"] for item in meta.spec(crd)["versions"] if item["storage"]]
+        objects = api.resource(meta.spec(crd)["group"], versions[0], name.partition(".")[0])
         found = (await objects.list()).items
         for item in found:
             others = [one for one in meta.finalizers(item) if one not in finalizers]
@@ -223,13 +255,13 @@ async def _delete_kind(api: Client, name: str, finalizers: Sequence[str]) -> str
                 await objects.patch(meta.name(item), patch, namespace=meta.namespace(item))
         if found:
             return f"{name} ({len(found)})"
-        if is_own(definition):
+        if is_managed_by_argosy(crd):
             await api.customresourcedefinitions.delete(name)
     return ""
 
 
 @asynccontextmanager
-async def _there() -> AsyncIterator[None]:
+async def _ignore_not_found() -> AsyncIterator[None]:
     """Suppress a 404 from the API, and raise any other ApiError."""
     try:
         yield
@@ -238,7 +270,7 @@ async def _there() -> AsyncIterator[None]:
             raise
 
 
-async def _forget_addresses(api: Client, own: Sequence[str]) -> str:
+async def _clear_ingress_addresses(api: Client, own: Sequence[str]) -> str:
     """Clear the removed ingress's addresses from Ingresses, and describe those that remain. Raises ApiError."""
     count = 0
     for item in (await api.ingresses.list()).items:

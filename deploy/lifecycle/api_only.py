@@ -14,7 +14,7 @@ import subprocess
 import sys
 from typing import Final
 
-from argosy.base.places import SAFE
+from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.crash_safety import transitions
 from argosy.deploy.lifecycle.credentials import certificates
@@ -23,29 +23,31 @@ from argosy.deploy.machine import preflight
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.topology import LOOPBACK, Surroundings, on_machine
+from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
 from argosy.host import real_host
 
-PROCESS: Final = "control-plane"
+PROCESS_NAME: Final = "control-plane"
 """The process's name in `argosy status` and `argosy logs`."""
-READY: Final = b"ready"
+READY_MESSAGE: Final = b"ready"
 """The message that the process sends once the API is ready."""
-READY_S: Final = 120.0
+READY_TIMEOUT_S: Final = 120.0
 
 
-class Starting:
-    """An API-only cluster's process that is started early: it imports its modules and then waits for `finish`."""
+class PendingControlPlane:
+    """An API-only cluster's process that is started early: it imports its modules and then waits for
+    `start_and_wait`.
+    """
 
     def __init__(self, layout: Layout) -> None:
         """Start the process. Raises OSError."""
         self._layout = layout
-        self._is_told = False
+        self._is_released = False
         self._link, theirs = socket.socketpair()
-        cleanup.forget_logs(layout)
-        for folder in (layout.state, layout.run, layout.logs):
+        cleanup.delete_stale_logs(layout)
+        for folder in (layout.state_dir, layout.run_dir, layout.log_dir):
             os.makedirs(folder, mode=0o700, exist_ok=True)
-        flags = ["--name", layout.name, "--log-file", layout.log(PROCESS)]
-        with theirs, open(layout.error_log(PROCESS), "ab") as output:
+        flags = ["--name", layout.name, "--log-file", layout.log_file(PROCESS_NAME)]
+        with theirs, open(layout.error_log_file(PROCESS_NAME), "ab") as output:
             self._process = subprocess.Popen(
                 [sys.executable, "-m", "argosy.api_only", *flags],
                 stdin=theirs.fileno(),
@@ -53,35 +55,37 @@ class Starting:
                 stderr=output,
                 start_new_session=True,
                 cwd="/",
-                env={**os.environ, **SAFE},
+                env={**os.environ, **SAFE_PATH_ENV},
             )
 
     def prepare(self, config: ClusterConfig) -> None:
-        """Bind the port, and write the configuration and certificates. Raises NotReady or OSError."""
+        """Bind the port, and write the configuration and certificates. Raises PreflightError or OSError."""
         try:
-            self._listener = netns.listening("", LOOPBACK, config.port)
+            self._listener = netns.open_listener("", LOOPBACK, config.port)
         except OSError as error:
-            raise preflight.NotReady(f"cannot listen on {LOOPBACK}:{config.port}: {error.strerror}") from None
-        cluster.save(config, self._layout)
-        certificates.ensure(self._layout, config, on_machine(config, Surroundings()), real_host())
+            raise preflight.PreflightError(f"cannot listen on {LOOPBACK}:{config.port}: {error.strerror}") from None
+        cluster.save_config(config, self._layout)
+        certificates.ensure_certificates(
+            self._layout, config, build_host_topology(config, HostDnsConfig()), real_host()
+        )
 
-    def finish(self) -> None:
+    def start_and_wait(self) -> None:
         """Let the process continue, and wait until the API is ready. Raises LaunchError with the tail of its log."""
-        with self._link, self._listener, transitions.starting(self._layout, self._process.pid):
-            self._is_told = True
+        with self._link, self._listener, transitions.record_starting_process(self._layout, self._process.pid):
+            self._is_released = True
             with contextlib.suppress(BrokenPipeError):
                 socket.send_fds(self._link, [b"go"], [self._listener.fileno()])
-            if not select.select([self._link], [], [], time_limits.step_s(READY_S))[0] or not self._link.recv(
-                len(READY)
-            ):
+            if not select.select([self._link], [], [], time_limits.step_timeout_s(READY_TIMEOUT_S))[
+                0
+            ] or not self._link.recv(len(READY_MESSAGE)):
                 self._kill()
-                errors = self._layout.error_log(PROCESS)
-                path = errors if os.path.getsize(errors) else self._layout.log(PROCESS)
-                raise launch.LaunchError(f"the API server did not come up: {launch.tail(path)}")
+                errors = self._layout.error_log_file(PROCESS_NAME)
+                path = errors if os.path.getsize(errors) else self._layout.log_file(PROCESS_NAME)
+                raise launch.LaunchError(f"the API server did not come up: {launch.format_log_tail(path)}")
 
     def cancel(self) -> None:
-        """Kill the process, unless `finish` has already let it start the cluster."""
-        if not self._is_told:
+        """Kill the process, unless `start_and_wait` has already let it start the cluster."""
+        if not self._is_released:
             self._kill()
 
     def _kill(self) -> None:

@@ -12,16 +12,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.places import anew
+from argosy.base.well_known import recreate_cluster_hint
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.wire.pki import write_file
 
-KEPT_FILES: Final = 3
-FILE_MB: Final = 50
+MAX_LOG_BACKUPS: Final = 3
+MAX_LOG_SIZE_MB: Final = 50
 
 
-def install(file: str, layout: Layout, config: ClusterConfig) -> ClusterConfig:
+def install_policy(file: str, layout: Layout, config: ClusterConfig) -> ClusterConfig:
     """Install the policy in `file`, if any, and return the configuration with audit flags.
 
     Raises ValueError if the policy is invalid or missing, or OSError.
@@ -38,8 +38,8 @@ def install(file: str, layout: Layout, config: ClusterConfig) -> ClusterConfig:
     flags = dict(config.flags)
     for number in range(1, config.apiservers + 1):
         name = f"apiserver-{number}"
-        own = [f"--audit-policy-file={_policy(layout)}", f"--audit-log-path={layout.log(f'{name}-audit')}"]
-        own += [f"--audit-log-maxbackup={KEPT_FILES}", f"--audit-log-maxsize={FILE_MB}"]
+        own = [f"--audit-policy-file={_policy(layout)}", f"--audit-log-path={layout.log_file(f'{name}-audit')}"]
+        own += [f"--audit-log-maxbackup={MAX_LOG_BACKUPS}", f"--audit-log-maxsize={MAX_LOG_SIZE_MB}"]
         flags[name] = [*own, *flags.get(name, [])]
     return replace(config, flags=flags)
 
@@ -52,14 +52,15 @@ def _read(file: str) -> bytes:
         raise ValueError(f"--audit-policy {file}: {error.strerror}") from None
 
 
-def check_same(file: str, layout: Layout) -> None:
+def check_policy_unchanged(file: str, layout: Layout) -> None:
     """Raise ValueError if a policy is given and the existing cluster has a different one or none."""
     there = Path(_policy(layout))
     if file and (not there.exists() or there.read_bytes() != _read(file)):
         raise ValueError(
-            f"cluster {layout.name!r} already exists with a different audit policy or none; {anew(layout.name)}"
+            f"cluster {layout.name!r} already exists with a different audit policy or none; "
+            f"{recreate_cluster_hint(layout.name)}"
         )
 
 
 def _policy(layout: Layout) -> str:
-    return f"{layout.state}/audit-policy.yaml"
+    return f"{layout.state_dir}/audit-policy.yaml"

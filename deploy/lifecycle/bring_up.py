@@ -18,60 +18,60 @@ import orjson
 
 from argosy import client as sdk
 from argosy.base.errors import UserError
-from argosy.base.ip_families import family_of
-from argosy.base.places import OLDER_AGENTS, REAL_NODES
+from argosy.base.ip_families import ip_family
+from argosy.base.well_known import OLD_KUBELETS_ROLE, REAL_NODES_SELECTOR
 from argosy.client import Client, EventType
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
-from argosy.deploy.join.cluster_info import ClusterInfo, Resource
-from argosy.deploy.lifecycle import definitions, gateway_api, registry_hosting
+from argosy.deploy.join.cluster_info import ClusterInfo, ResourceObject
+from argosy.deploy.lifecycle import addon_crds, gateway_api, registry_hosting
 from argosy.deploy.linux import time_limits
-from argosy.deploy.network.network import topology_of
+from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, HOLLOW_LABEL, Layout
-from argosy.deploy.spec.topology import DnsPlace
+from argosy.deploy.spec.topology import DnsLocation
 from argosy.objects import meta, snapshots
-from argosy.objects.endpoint_slice import BUILT_IN, DNS_SLICE, MANAGED_BY_LABEL, SERVICE_LABEL
+from argosy.objects.endpoint_slice import BUILT_IN_MANAGER, DNS_SLICE_NAME, MANAGED_BY_LABEL, SERVICE_NAME_LABEL
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.pod_network import other_cni
+from argosy.pod_network import third_party_cni
 from argosy.scheduling import taints
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Tls
 
 POLL_S: Final = 0.05
-GIVEN_LABELS: Final = "argosy.dev/labels"
+APPLIED_LABELS_ANNOTATION: Final = "argosy.dev/labels"
 """The Node annotation that records the labels last applied from the configuration."""
-_PLACES: Final = ("Service", "Endpoints", "EndpointSlice")
+_ADDRESS_KINDS: Final = ("Service", "Endpoints", "EndpointSlice")
 """The kinds that hold a process's address, which is stale in a restored cluster."""
 T = TypeVar("T")
 
 
-class NotUp(UserError):
+class StartupTimeoutError(UserError):
     """The cluster did not come up in time; the message says what was still missing."""
 
 
-def client(layout: Layout, config: ClusterConfig) -> Client:
+def create_client(layout: Layout, config: ClusterConfig) -> Client:
     """Return an API client, which must be used in one event loop and closed. Raises OSError."""
-    pki = layout.pki
+    pki = layout.pki_dir
     if config.has_control_plane:
         tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
         addresses = [f"unix:{path}" for path in layout.api_sockets(config.apiservers)]
     else:
         name = config.nodes[0].name
-        own = f"{layout.node_pki(name)}/agent"
-        tls = Tls.load(f"{layout.node(name)}/pki/ca.crt", f"{own}.crt", f"{own}.key")
+        own = f"{layout.node_pki_dir(name)}/agent"
+        tls = Tls.load(f"{layout.node_dir(name)}/pki/ca.crt", f"{own}.crt", f"{own}.key")
         addresses = list(config.api_servers)
     return Client(Http2Network(), addresses, tls, field_manager="argosy-up")
 
 
-async def until(attempt: Callable[[], Awaitable[T | None]], what: str, timeout_s: float) -> T:
+async def retry_until_done(attempt: Callable[[], Awaitable[T | None]], failure_message: str, timeout_s: float) -> T:
     """Retry `attempt` until it returns something, also after API errors. `--wait` extends the timeout.
 
-    Raises NotUp with the last problem.
+    Raises StartupTimeoutError with the last problem.
     """
-    timeout_s = time_limits.step_s(timeout_s)
+    timeout_s = time_limits.step_timeout_s(timeout_s)
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + timeout_s
     problem = "not yet"
@@ -83,11 +83,11 @@ async def until(attempt: Callable[[], Awaitable[T | None]], what: str, timeout_s
         except ApiError as error:
             problem = str(error)
         if loop.time() >= deadline_s:
-            raise NotUp(f"{what}: timed out after {timeout_s:.0f} s ({problem})")
+            raise StartupTimeoutError(f"{failure_message}: timed out after {timeout_s:.0f} s ({problem})")
         await asyncio.sleep(POLL_S)
 
 
-async def wait_api(api: Client, sockets: Sequence[str], timeout_s: float) -> None:
+async def wait_for_api_server(api: Client, sockets: Sequence[str], timeout_s: float) -> None:
     """Wait until an API server responds on one of these sockets and the standard namespaces exist."""
 
     async def attempt() -> bool | None:
@@ -96,39 +96,44 @@ async def wait_api(api: Client, sockets: Sequence[str], timeout_s: float) -> Non
         found = {item["metadata"]["name"] for item in (await api.namespaces.list()).items}
         return True if {"default", "kube-system"} <= found else None
 
-    await until(attempt, "the API server does not respond", timeout_s)
+    await retry_until_done(attempt, "the API server does not respond", timeout_s)
 
 
-async def wait_nodes(
-    api: Client, names: Sequence[str], timeout_s: float, over: Collection[str] = (), *, own_cni: bool = True
+async def wait_for_nodes(
+    api: Client, names: Sequence[str], timeout_s: float, stale_boot_ids: Collection[str] = (), *, own_cni: bool = True
 ) -> None:
     """Wait until the named nodes are Ready and schedulable or, without `own_cni`, lack only their CNI.
 
-    `over` holds the previous boot IDs of restarted nodes, whose Ready condition is stale until they report again.
+    `stale_boot_ids` holds the previous boot IDs of restarted nodes, whose Ready condition is stale until they report
+    again.
     """
 
     def is_open(node: JsonObject) -> bool:
         is_usable = is_ready(node) and not _is_lost(node)
-        return boot_id(node) not in over and (is_usable or (not own_cni and other_cni.is_awaited(node)))
+        return boot_id(node) not in stale_boot_ids and (
+            is_usable or (not own_cni and third_party_cni.is_waiting_for_cni(node))
+        )
 
-    problem, timeout_s = "not yet", time_limits.step_s(timeout_s)
+    problem, timeout_s = "not yet", time_limits.step_timeout_s(timeout_s)
     try:
         async with asyncio.timeout(timeout_s):
             while True:
                 try:
-                    async for found in _nodes_that(is_open, api, REAL_NODES):
+                    async for found in _watch_matching_nodes(is_open, api, REAL_NODES_SELECTOR):
                         if found.issuperset(names):
                             return
                 except ApiError as error:
                     problem = str(error)
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
-        raise NotUp(
+        raise StartupTimeoutError(
             f"not all of {', '.join(names)} are Ready: timed out after {timeout_s:.0f} s ({problem})"
         ) from None
 
 
-async def _nodes_that(check: Callable[[JsonObject], bool], api: Client, labels: str) -> AsyncIterator[set[str]]:
+async def _watch_matching_nodes(
+    check: Callable[[JsonObject], bool], api: Client, labels: str
+) -> AsyncIterator[set[str]]:
     """Watch the nodes, and yield the names of those that pass `check` after each change. Raises ApiError.
 
     A watch avoids listing thousands of nodes repeatedly.
@@ -147,7 +152,7 @@ def boot_id(node: JsonObject) -> str:
     return str((node.get("status", {}).get("nodeInfo") or {}).get("bootID", ""))
 
 
-async def ensure_labels(api: Client, config: ClusterConfig) -> None:
+async def ensure_node_labels(api: Client, config: ClusterConfig) -> None:
     """Apply the configuration's node labels, and remove those that it no longer lists. Raises ApiError.
 
     Only changes to the configuration are written, so users' edits are preserved.
@@ -155,34 +160,34 @@ async def ensure_labels(api: Client, config: ClusterConfig) -> None:
     wanted = {
         node.name: dict(label.split("=", 1) for label in node.labels) for node in config.nodes if not node.group
     }
-    for found in (await api.nodes.list(labels=REAL_NODES)).items:
+    for found in (await api.nodes.list(labels=REAL_NODES_SELECTOR)).items:
         labels = wanted.get(found["metadata"]["name"])
-        said = (found["metadata"].get("annotations") or {}).get(GIVEN_LABELS, "{}")
-        given: dict[str, str] = orjson.loads(said)
+        annotation = (found["metadata"].get("annotations") or {}).get(APPLIED_LABELS_ANNOTATION, "{}")
+        given: dict[str, str] = orjson.loads(annotation)
         if labels is None or labels == given:
             continue
         changes: dict[str, str | None] = {key: None for key in given if key not in labels}
         changes |= {key: value for key, value in labels.items() if given.get(key) != value}
-        note = {GIVEN_LABELS: orjson.dumps(labels, option=orjson.OPT_SORT_KEYS).decode()}
+        note = {APPLIED_LABELS_ANNOTATION: orjson.dumps(labels, option=orjson.OPT_SORT_KEYS).decode()}
         await api.nodes.patch(found["metadata"]["name"], {"metadata": {"labels": changes, "annotations": note}})
 
 
 async def wait_hollow_nodes(api: Client, count: int, timeout_s: float) -> None:
     """Wait until `count` hollow nodes are Ready."""
     ready: set[str] = set()
-    timeout_s = time_limits.step_s(timeout_s)
+    timeout_s = time_limits.step_timeout_s(timeout_s)
     try:
         async with asyncio.timeout(timeout_s):
-            async for ready in _nodes_that(is_ready, api, HOLLOW_LABEL):
+            async for ready in _watch_matching_nodes(is_ready, api, HOLLOW_LABEL):
                 if len(ready) >= count:
                     return
     except TimeoutError:
-        raise NotUp(f"{len(ready)} of {count} hollow nodes are Ready after {timeout_s:.0f} s") from None
+        raise StartupTimeoutError(f"{len(ready)} of {count} hollow nodes are Ready after {timeout_s:.0f} s") from None
 
 
 def _is_lost(node: JsonObject) -> bool:
     """Return whether the node still has a taint from when it was considered lost."""
-    return any(taint.get("key") in taints.LOST for taint in node["spec"].get("taints") or ())
+    return any(taint.get("key") in taints.NODE_DOWN_TAINTS for taint in node["spec"].get("taints") or ())
 
 
 def is_ready(obj: JsonObject) -> bool:
@@ -191,73 +196,84 @@ def is_ready(obj: JsonObject) -> bool:
     return any(item["type"] == "Ready" and item["status"] == "True" for item in conditions)
 
 
-async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, timeout_s: float = 30.0) -> None:
+async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterConfig, timeout_s: float = 30.0) -> None:
     """Create the built-in objects for DNS and the add-ons, and those that joining machines need."""
-    topology = topology_of(layout, config)
-    wanted = dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
+    topology = build_topology(layout, config)
+    wanted = build_dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
     if topology.dns is not None:
-        wanted.append(("", "v1", "configmaps", config_maps.default(config.cluster_domain)))
-    authority = await asyncio.to_thread(Path(f"{layout.pki}/ca.crt").read_text, "ascii")
+        wanted.append(("", "v1", "configmaps", config_maps.default_config_map(config.cluster_domain)))
+    ca_pem = await asyncio.to_thread(Path(f"{layout.pki_dir}/ca.crt").read_text, "ascii")
     if config.metrics:
-        wanted += addon_objects.metrics([item.ip for item in topology.control])
+        wanted += addon_objects.build_metrics_objects([item.ip for item in topology.control_planes])
     if config.ingress:
-        wanted.append(addon_objects.ingress_class())
-    if config.gateway:
-        await until(partial(gateway_api.install, api), "cannot install the Gateway API CRDs", timeout_s)
-        wanted.append(addon_objects.gateway_class())
-    if config.snapshots:
-        from argosy.control_plane.controllers.snapshot.definitions import ALL, LOCAL_CLASS
+        wanted.append(addon_objects.build_ingress_class())
+    if config.has_gateway_api:
+        await retry_until_done(
+            partial(gateway_api.install_crds, api), "cannot install the Gateway API CRDs", timeout_s
+        )
+        wanted.append(addon_objects.build_gateway_class())
+    if config.has_volume_snapshots:
+        from argosy.control_plane.controllers.snapshot.crds import LOCAL_PATH_SNAPSHOT_CLASS, SNAPSHOT_CRDS
 
-        await until(partial(definitions.install, api, ALL), "cannot install the VolumeSnapshot CRDs", timeout_s)
-        wanted.append((snapshots.GROUP, "v1", snapshots.CLASSES, LOCAL_CLASS))
+        await retry_until_done(
+            partial(addon_crds.install_crds, api, SNAPSHOT_CRDS), "cannot install the VolumeSnapshot CRDs", timeout_s
+        )
+        wanted.append((snapshots.GROUP, "v1", snapshots.CLASSES_PLURAL, LOCAL_PATH_SNAPSHOT_CLASS))
     if config.has_nginx:
-        clients = [ip for item in topology.control for ip in item.ingress_client_ips]
-        for at in range(len(config.families)):
-            wanted.append(addon_objects.ingress_addresses([item.ips[at] for item in topology.control], clients, at))
-    if not config.has_own_cni:
-        wanted.append(cluster_info.kubeadm_config(config))
+        clients = [ip for item in topology.control_planes for ip in item.ingress_client_ips]
+        for at in range(len(config.ip_families)):
+            wanted.append(
+                addon_objects.build_ingress_endpoint_slice(
+                    [item.ips[at] for item in topology.control_planes], clients, at
+                )
+            )
+    if not config.has_builtin_cni:
+        wanted.append(cluster_info.build_kubeadm_config(config))
     if not config.is_on_lan:
-        wanted += cluster_info.rules()
+        wanted += cluster_info.build_rbac_objects()
     making = []
     for group, version, plural, obj in wanted:
         # With several control planes, `argosy.deploy.failover` maintains the endpoints.
         make = partial(_create, api.resource(group, version, plural), obj, corrects=config.endpoint is None)
-        making.append(until(make, f"cannot create {obj['kind']} {obj['metadata']['name']}", timeout_s))
+        making.append(retry_until_done(make, f"cannot create {obj['kind']} {obj['metadata']['name']}", timeout_s))
     making.append(
-        until(
-            partial(_withdraw, api, OLDER_AGENTS), "cannot delete the ClusterRoleBinding of older kubelets", timeout_s
+        retry_until_done(
+            partial(_delete_legacy_binding, api, OLD_KUBELETS_ROLE),
+            "cannot delete the ClusterRoleBinding of older kubelets",
+            timeout_s,
         )
     )
     making.append(
-        until(
-            partial(_withdraw_metrics, api, authority),
+        retry_until_done(
+            partial(_delete_legacy_metrics, api, ca_pem),
             "cannot delete the objects of an older metrics server",
             timeout_s,
         )
     )
-    announce = partial(registry_hosting.announce, api, registry_hosting.host(layout, config))
-    making.append(until(announce, "cannot publish the local registry's ConfigMap", timeout_s))
+    announce = partial(registry_hosting.sync_config_map, api, registry_hosting.local_registry_host(layout, config))
+    making.append(retry_until_done(announce, "cannot publish the local registry's ConfigMap", timeout_s))
     await asyncio.gather(*making)
     if not config.is_on_lan:
         info = ClusterInfo(
-            authority,
+            ca_pem,
             f"https://{config.api_address}",
-            topology.servers,
+            topology.api_servers,
             config.cluster_cidr,
             config.cluster_dns,
             config.cluster_domain,
             config.service_cidr,
             cni=config.cni,
         )
-        await until(
+        await retry_until_done(
             partial(_publish, api, info), "cannot publish the ConfigMap that joining machines read", timeout_s
         )
 
 
-async def _withdraw(api: Client, binding: str) -> bool:
+async def _delete_legacy_binding(api: Client, binding: str) -> bool:
     """Delete the ClusterRoleBinding that older kubelets needed. Raises ApiError.
 
-    All local kubelets are upgraded by now, and joined ones have their own permissions (`cluster_info.rules`).
+    All local kubelets are upgraded by now, and joined ones have their own permissions
+    (`cluster_info.build_rbac_objects`).
     """
     try:
         await api.clusterrolebindings.delete(binding)
@@ -267,12 +283,12 @@ async def _withdraw(api: Client, binding: str) -> bool:
     return True
 
 
-async def _withdraw_metrics(api: Client, authority: str) -> bool:
+async def _delete_legacy_metrics(api: Client, ca_pem: str) -> bool:
     """Delete earlier releases' metrics objects, which conflict with Helm charts. Raises ApiError."""
-    for group, version, plural, name, namespace in addon_objects.OLDER_METRICS:
+    for group, version, plural, name, namespace in addon_objects.LEGACY_METRICS_OBJECTS:
         resource = api.resource(group, version, plural)
         try:
-            if addon_objects.is_older_metrics(await resource.get(name, namespace=namespace), authority):
+            if addon_objects.is_legacy_metrics_object(await resource.get(name, namespace=namespace), ca_pem):
                 await resource.delete(name, namespace=namespace)
         except ApiError as error:
             if error.reason != "NotFound":
@@ -282,9 +298,9 @@ async def _withdraw_metrics(api: Client, authority: str) -> bool:
 
 async def _publish(api: Client, info: ClusterInfo) -> bool:
     """Create or update the ConfigMap that joining machines read. Raises ApiError."""
-    resource, obj = api.configmaps, cluster_info.config_map(info)
+    resource, obj = api.configmaps, cluster_info.build_config_map(info)
     await _create(resource, obj)
-    found = await resource.get(cluster_info.NAME, namespace=cluster_info.NAMESPACE)
+    found = await resource.get(cluster_info.CONFIG_MAP_NAME, namespace=cluster_info.NAMESPACE)
     if found.get("data") != obj["data"]:
         await resource.update({**found, "data": obj["data"]})
     return True
@@ -297,14 +313,14 @@ async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = T
     except ApiError as error:
         if error.reason != "AlreadyExists":
             raise
-        if corrects and obj["kind"] in _PLACES:
+        if corrects and obj["kind"] in _ADDRESS_KINDS:
             found = await resource.get(obj["metadata"]["name"], namespace=obj["metadata"]["namespace"])
-            if correct(found, obj):
+            if update_addresses(found, obj):
                 await resource.update(found)
     return True
 
 
-def correct(found: JsonObject, wanted: JsonObject) -> bool:
+def update_addresses(found: JsonObject, wanted: JsonObject) -> bool:
     """Copy the ports and addresses of `wanted` into the existing object `found`, and return whether it changed.
     An object that a user has replaced with their own is left alone.
     """
@@ -314,7 +330,7 @@ def correct(found: JsonObject, wanted: JsonObject) -> bool:
     if not _ports(found):
         return False
     before = copy.deepcopy(found)
-    add_ports(found, wanted)
+    add_missing_ports(found, wanted)
     if wanted["kind"] == "Endpoints":
         found["subsets"][0]["addresses"] = wanted["subsets"][0]["addresses"]
     elif wanted["kind"] == "EndpointSlice":
@@ -324,7 +340,7 @@ def correct(found: JsonObject, wanted: JsonObject) -> bool:
     return found != before
 
 
-def add_ports(found: JsonObject, wanted: JsonObject) -> None:
+def add_missing_ports(found: JsonObject, wanted: JsonObject) -> None:
     """Add the missing ports to `found`, except those whose name or number is taken."""
     ports = _ports(found)
     names = {port.get("name") for port in ports}
@@ -348,7 +364,7 @@ def _ports(obj: JsonObject) -> list[JsonObject]:
     return found
 
 
-def dns_objects(dns: DnsPlace, address: str, servers: Sequence[str] = ()) -> list[Resource]:
+def build_dns_objects(dns: DnsLocation, address: str, servers: Sequence[str] = ()) -> list[ResourceObject]:
     """Return the `kube-dns` Service, Endpoints and EndpointSlice. There is no selector, as no pod serves DNS.
 
     `servers` lists the addresses of all DNS servers if there are several.
@@ -388,14 +404,14 @@ def dns_objects(dns: DnsPlace, address: str, servers: Sequence[str] = ()) -> lis
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
         "metadata": {
-            "name": DNS_SLICE,
+            "name": DNS_SLICE_NAME,
             "namespace": "kube-system",
             "labels": {
-                SERVICE_LABEL: "kube-dns",
-                MANAGED_BY_LABEL: BUILT_IN,
+                SERVICE_NAME_LABEL: "kube-dns",
+                MANAGED_BY_LABEL: BUILT_IN_MANAGER,
             },
         },
-        "addressType": family_of(servers[0]),
+        "addressType": ip_family(servers[0]),
         "endpoints": [{"addresses": [ip], "conditions": ready} for ip in servers],
         "ports": ports,
     }

@@ -16,14 +16,14 @@ from collections.abc import Callable
 from argosy.base.errors import UserError
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.network.network import every_network
+from argosy.deploy.network.network import all_network_kinds
 from argosy.deploy.nodes import loop_devices, mount_leftovers
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import is_supervisor
 from argosy.files import atomic_file
 
 KILL_TIMEOUT_S = 10.0
-REMOVED = "removed"
+REMOVED_MARKER_FILE = "removed"
 """The marker file in the log directory of a removed cluster."""
 
 
@@ -31,7 +31,7 @@ class CleanupError(UserError):
     """Something could not be removed; the message names it."""
 
 
-def processes(layout: Layout) -> list[int]:
+def find_cluster_pids(layout: Layout) -> list[int]:
     """Return the PIDs of all of a cluster's running processes."""
     if os.geteuid() != 0:
         return _own_processes(layout)
@@ -39,7 +39,7 @@ def processes(layout: Layout) -> list[int]:
     for path in _namespaces(layout):
         with contextlib.suppress(OSError):
             namespaces.add(os.stat(path).st_ino)
-    found = set(cgroups.pids(layout.cgroup)) | recorded_children(layout)
+    found = set(cgroups.list_pids(layout.cgroup)) | recorded_child_pids(layout)
     for entry in os.listdir("/proc"):
         if entry.isdigit() and _belongs(int(entry), layout, namespaces):
             found.add(int(entry))
@@ -47,19 +47,19 @@ def processes(layout: Layout) -> list[int]:
     return sorted(found)
 
 
-def disown(layout: Layout) -> None:
+def remove_config_file(layout: Layout) -> None:
     """Delete the cluster's configuration file.
     Every removal does this first, so that an interrupted removal leaves only leftovers and not a broken cluster.
     """
     atomic_file.remove(layout.config_file)
 
 
-def remove(layout: Layout) -> None:
+def remove_cluster(layout: Layout) -> None:
     """Kill the processes, then remove namespaces, cgroups, mounts and files. Raises CleanupError."""
-    disown(layout)
+    remove_config_file(layout)
 
     def gone() -> bool:
-        left = processes(layout)
+        left = find_cluster_pids(layout)
         for pid in left:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -67,11 +67,13 @@ def remove(layout: Layout) -> None:
         return not left
 
     if not wait_until(gone, KILL_TIMEOUT_S):
-        raise CleanupError(f"these processes did not exit: {', '.join(str(pid) for pid in processes(layout))}")
+        raise CleanupError(
+            f"these processes did not exit: {', '.join(str(pid) for pid in find_cluster_pids(layout))}"
+        )
     if os.geteuid() == 0:
-        _remove_surroundings(layout)
+        _remove_host_resources(layout)
     _mark_logs(layout)
-    for folder in (layout.run, layout.state):
+    for folder in (layout.run_dir, layout.state_dir):
         shutil.rmtree(folder, ignore_errors=True)
         if os.path.exists(folder):
             raise CleanupError(f"{folder} cannot be removed")
@@ -80,15 +82,17 @@ def remove(layout: Layout) -> None:
     _mark_logs(layout)  # Again, in case the disk was full.
 
 
-def remove_leftovers(layout: Layout, say: Callable[[str], contextlib.AbstractContextManager[object]]) -> None:
+def remove_leftovers(
+    layout: Layout, progress_step: Callable[[str], contextlib.AbstractContextManager[object]]
+) -> None:
     """Remove what an interrupted removal or first start has left of a cluster that has no configuration."""
-    if exists(layout):
-        with say("leftovers are removed"):
-            remove(layout)
+    if has_any_remains(layout):
+        with progress_step("leftovers are removed"):
+            remove_cluster(layout)
 
 
 def _mark_logs(layout: Layout) -> None:
-    with contextlib.suppress(OSError), open(f"{layout.logs}/{REMOVED}", "a"):
+    with contextlib.suppress(OSError), open(f"{layout.log_dir}/{REMOVED_MARKER_FILE}", "a"):
         pass
 
 
@@ -97,41 +101,41 @@ def _own_processes(layout: Layout) -> list[int]:
     return [
         int(entry)
         for entry in os.listdir("/proc")
-        if entry.isdigit() and _logs_to(children.command_line(int(entry)), layout)
+        if entry.isdigit() and _logs_to(children.read_command_line(int(entry)), layout)
     ]
 
 
-def _remove_surroundings(layout: Layout) -> None:
+def _remove_host_resources(layout: Layout) -> None:
     """Remove the cluster's network, cgroups and mounts. Raises CleanupError."""
-    for network in every_network(layout):
+    for network in all_network_kinds(layout):
         try:
             network.remove()
         except (netns.CommandError, OSError) as error:
             raise CleanupError(f"cannot clean up the network: {error}") from None
-    if not wait_until(lambda: cgroups.remove(layout.cgroup), KILL_TIMEOUT_S):
+    if not wait_until(lambda: cgroups.remove_cgroup(layout.cgroup), KILL_TIMEOUT_S):
         raise CleanupError(f"cgroup {layout.cgroup} is still in use")
-    mount_leftovers.remove(layout)
-    loop_devices.detach(layout.state)
-    for path in mounts_below((layout.state, layout.run)):
+    mount_leftovers.remove_mount_points(layout)
+    loop_devices.detach_loop_devices(layout.state_dir)
+    for path in mounts_below((layout.state_dir, layout.run_dir)):
         with contextlib.suppress(netns.CommandError):
-            netns.tool(["umount", "--lazy", path])
+            netns.run_command(["umount", "--lazy", path])
 
 
-def forget_logs(layout: Layout) -> None:
+def delete_stale_logs(layout: Layout) -> None:
     """Delete the logs of a removed cluster, which are kept until its name is reused."""
-    if os.path.exists(f"{layout.logs}/{REMOVED}"):
-        shutil.rmtree(layout.logs, ignore_errors=True)
+    if os.path.exists(f"{layout.log_dir}/{REMOVED_MARKER_FILE}"):
+        shutil.rmtree(layout.log_dir, ignore_errors=True)
 
 
-def exists(layout: Layout) -> bool:
+def has_any_remains(layout: Layout) -> bool:
     """Return whether any file, process or namespace of the cluster exists."""
-    if os.path.exists(layout.state) or os.path.exists(layout.run) or processes(layout):
+    if os.path.exists(layout.state_dir) or os.path.exists(layout.run_dir) or find_cluster_pids(layout):
         return True
     return os.geteuid() == 0 and bool(_namespaces(layout))
 
 
 def _namespaces(layout: Layout) -> list[str]:
-    return [path for network in every_network(layout) for path in network.namespaces()]
+    return [path for network in all_network_kinds(layout) for path in network.namespace_paths()]
 
 
 def mounts_below(folders: tuple[str, ...]) -> list[str]:
@@ -145,31 +149,29 @@ def mounts_below(folders: tuple[str, ...]) -> list[str]:
     return sorted(found, reverse=True)
 
 
-def recorded_children(layout: Layout) -> set[int]:
+def recorded_child_pids(layout: Layout) -> set[int]:
     """Return the children that a supervisor recorded and that still run."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             read = json.load(file)
-        return {int(item["pid"]) for item in read.values() if children.start_ticks(item["pid"]) == item["ticks"]}
+        return {int(item["pid"]) for item in read.values() if children.read_start_ticks(item["pid"]) == item["ticks"]}
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return set()
 
 
 def _belongs(pid: int, layout: Layout, namespaces: set[int]) -> bool:
     """Return whether a process belongs to the cluster, by its network namespace or its command line."""
-    if children.start_ticks(pid) == 0:
+    if children.read_start_ticks(pid) == 0:
         return False
     with contextlib.suppress(OSError):
         if os.stat(f"/proc/{pid}/ns/net").st_ino in namespaces:
             return True
-    line = children.command_line(pid)
+    line = children.read_command_line(pid)
     if is_supervisor(line, layout.name):
         return True
-    return _logs_to(line, layout) or (
-        os.path.basename(line[0]) == "slirp4netns" and layout.namespace_path("lan") in line
-    )
+    return _logs_to(line, layout) or (os.path.basename(line[0]) == "slirp4netns" and layout.netns_path("lan") in line)
 
 
 def _logs_to(line: list[str], layout: Layout) -> bool:
     """Return whether a command line names one of the cluster's log files."""
-    return "--log-file" in line and line[line.index("--log-file") + 1].startswith(layout.logs + "/")
+    return "--log-file" in line and line[line.index("--log-file") + 1].startswith(layout.log_dir + "/")

@@ -10,35 +10,37 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from argosy.deploy.lifecycle.launch import LaunchError, reload, tail
+from argosy.deploy.lifecycle.launch import LaunchError, apply_config, format_log_tail
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, current
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, require_config
 from argosy.deploy.spec.layout import Layout
 
-REMOVED_S: Final = 60.0
+REMOVAL_TIMEOUT_S: Final = 60.0
 
 
 def crash_node(layout: Layout, name: str) -> None:
-    config = current(layout)
-    reload(config.with_node(replace(config.node(name), crashed=True)), layout)
+    config = require_config(layout)
+    apply_config(config.with_node(replace(config.get_node(name), crashed=True)), layout)
 
 
 def start_node(layout: Layout, name: str) -> None:
-    config = current(layout)
-    reload(config.with_node(replace(config.node(name), crashed=False)), layout)
+    config = require_config(layout)
+    apply_config(config.with_node(replace(config.get_node(name), crashed=False)), layout)
 
 
 def add_node(
     layout: Layout, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int = 0, flags: tuple[str, ...] = ()
 ) -> str:
     """Add a node whose kubelet has these `flags`, and return its name. Raises ConfigError."""
-    config = current(layout)
-    node = new_node(config, name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
-    reload(config.with_node(replace(node, flags=flags)), layout)
+    config = require_config(layout)
+    node = build_node_config(config, name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
+    apply_config(config.with_node(replace(node, flags=flags)), layout)
     return node.name
 
 
-def new_node(config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int) -> NodeConfig:
+def build_node_config(
+    config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int
+) -> NodeConfig:
     """Return the node that would be added. Raises ConfigError if the cluster cannot have it."""
     if config.api_only:
         raise ConfigError(f"cluster {config.name!r} is API-only (`up --api-only`), so nodes cannot be added")
@@ -46,35 +48,35 @@ def new_node(config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int
         raise ConfigError(
             f"the nodes of cluster {config.name!r} are machines: run `argosy join` on a machine to add it"
         )
-    return config.next_node(name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
+    return config.allocate_node(name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
 
 
 def remove_node(layout: Layout, name: str) -> None:
     """Mark a node as leaving, so that the supervisor removes it. Raises ConfigError or ControlError."""
-    config = current(layout)
+    config = require_config(layout)
     if any(node.name == name for node in config.nodes):  # An earlier request may have been carried out by now.
-        config = config.with_node(replace(config.node(name), leaving=True))
-    reload(config, layout)
+        config = config.with_node(replace(config.get_node(name), leaving=True))
+    apply_config(config, layout)
 
 
 def await_removed(layout: Layout, name: str) -> None:
     """Wait until a leaving node is fully removed. Raises LaunchError on timeout."""
-    if not wait_until(lambda: all(item.name != name for item in current(layout).nodes), REMOVED_S):
-        raise LaunchError(f"{name} is still being removed: {tail(layout.log('supervisor'))}")
+    if not wait_until(lambda: all(item.name != name for item in require_config(layout).nodes), REMOVAL_TIMEOUT_S):
+        raise LaunchError(f"{name} is still being removed: {format_log_tail(layout.log_file('supervisor'))}")
 
 
 def runtime_sockets(layout: Layout, nodes: Sequence[str] = ()) -> dict[str, str]:
     """Return the host path of containerd's socket for the named or all running nodes. Raises ConfigError."""
-    config = current(layout)
+    config = require_config(layout)
     for name in nodes:
-        config.node(name)
+        config.get_node(name)
     return {name: runtime_socket(pid) for name, pid in node_pids(layout).items() if not nodes or name in nodes}
 
 
 def node_pids(layout: Layout) -> dict[str, int]:
     """Return the host PID of each running node's PID 1. Raises ConfigError."""
     pids = running_pids(layout)
-    return {node.name: pids[node.name] for node in current(layout).nodes if node.name in pids}
+    return {node.name: pids[node.name] for node in require_config(layout).nodes if node.name in pids}
 
 
 def running_pids(layout: Layout) -> dict[str, int]:
@@ -90,4 +92,4 @@ def runtime_socket(pid: int) -> str:
     """Return the host path of containerd's socket in the node whose PID 1 has this host PID."""
     from argosy.deploy.nodes import containerd
 
-    return f"/proc/{pid}/root{containerd.SOCKET}"
+    return f"/proc/{pid}/root{containerd.SOCKET_PATH}"

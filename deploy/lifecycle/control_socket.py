@@ -14,8 +14,8 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy import logs
-from argosy.base.errors import UserError, message_of
-from argosy.base.places import which
+from argosy.base.errors import UserError, describe_error
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import Layout
 
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 MAX_LINE_BYTES: Final = 4 << 20
 CALL_TIMEOUT_S: Final = 60.0
 
-Answer = dict[str, Any]
-Handler = Callable[[dict[str, Any]], Awaitable[Answer]]
+ControlResponse = dict[str, Any]
+ControlHandler = Callable[[dict[str, Any]], Awaitable[ControlResponse]]
 log = logs.get("deploy.control_socket")
 
 
@@ -34,18 +34,20 @@ class ControlError(UserError):
     """The supervisor rejected a request or could not be reached."""
 
 
-class NotRunning(ControlError):
+class NotRunningError(ControlError):
     """No supervisor is listening for this cluster."""
 
 
-class Silent(ControlError):
+class SupervisorTimeoutError(ControlError):
     """The supervisor is listening but did not respond in time."""
 
 
-def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **arguments: object) -> Answer:
-    """Send a request to the supervisor and return its response. Raises NotRunning, Silent or ControlError."""
-    if time_limits.wait_s():
-        arguments["wait_s"] = time_limits.wait_s()
+def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **arguments: object) -> ControlResponse:
+    """Send a request to the supervisor and return its response. Raises NotRunningError, SupervisorTimeoutError or
+    ControlError.
+    """
+    if time_limits.current_wait_s():
+        arguments["wait_s"] = time_limits.current_wait_s()
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
             sock.settimeout(timeout_s)
@@ -54,21 +56,21 @@ def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **argume
             with sock.makefile("rb") as stream:
                 line = stream.readline(MAX_LINE_BYTES)
     except (FileNotFoundError, ConnectionRefusedError):
-        raise NotRunning(
-            f"cluster {layout.name!r} is not running; run `argosy up{which(layout.name)}` to start it"
+        raise NotRunningError(
+            f"cluster {layout.name!r} is not running; run `argosy up{cluster_name_flag(layout.name)}` to start it"
         ) from None
     except OSError as error:
-        kind = Silent if isinstance(error, TimeoutError | BlockingIOError) else ControlError
+        kind = SupervisorTimeoutError if isinstance(error, TimeoutError | BlockingIOError) else ControlError
         raise kind(f"the supervisor of cluster {layout.name!r} does not respond: {error}") from None
     if not line:
         raise ControlError(f"the supervisor of cluster {layout.name!r} exited without responding")
-    answer: Answer = json.loads(line)
-    if not answer.pop("ok", False):
-        raise ControlError(str(answer.get("error", "no reason given")))
-    return answer
+    response: ControlResponse = json.loads(line)
+    if not response.pop("ok", False):
+        raise ControlError(str(response.get("error", "no reason given")))
+    return response
 
 
-async def serve(layout: Layout, handlers: dict[str, Handler]) -> asyncio.Server:
+async def serve(layout: Layout, handlers: dict[str, ControlHandler]) -> asyncio.Server:
     """Start serving requests on the control socket. Raises OSError."""
     import asyncio  # imported late, as most commands do not need it
 
@@ -91,15 +93,15 @@ async def serve(layout: Layout, handlers: dict[str, Handler]) -> asyncio.Server:
         os.umask(previous)
 
 
-async def _handle(line: bytes, handlers: dict[str, Handler]) -> Answer:
+async def _handle(line: bytes, handlers: dict[str, ControlHandler]) -> ControlResponse:
     try:
         request = json.loads(line)
         handler = handlers[request["op"]]
     except (ValueError, KeyError, TypeError):
         return {"ok": False, "error": f"not a request; known operations: {', '.join(sorted(handlers))}"}
     try:
-        time_limits.extend(request.get("wait_s", 0.0))
+        time_limits.extend_timeouts(request.get("wait_s", 0.0))
         return {"ok": True, **await handler(request)}
     except Exception as error:
         log.exception("request failed", op=request["op"])
-        return {"ok": False, "error": f"{request['op']}: {message_of(error)}"}
+        return {"ok": False, "error": f"{request['op']}: {describe_error(error)}"}

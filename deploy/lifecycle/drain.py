@@ -17,18 +17,18 @@ from argosy.deploy.lifecycle import bring_up
 from argosy.objects import load_balancer as lb
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.objects.load_balancer import EXCLUDE_LABEL
+from argosy.objects.load_balancer import EXCLUDE_NODE_LABEL
 from argosy.objects.types import JsonObject
 
 POLL_S: Final = 0.5
-SHOWN_PODS: Final = 3
+MAX_PODS_IN_MESSAGE: Final = 3
 
 
 class DrainError(UserError):
     """A node could not be drained; the message says what is left on it."""
 
 
-async def drain(api: Client, name: str, timeout_s: float) -> None:
+async def drain_node(api: Client, name: str, timeout_s: float) -> None:
     """Drain a node, and wait until only daemons run there and no traffic goes to the evicted pods.
 
     A node that is or becomes not Ready is skipped, as it cannot stop pods. On DrainError or ApiError, the cordon is
@@ -38,14 +38,14 @@ async def drain(api: Client, name: str, timeout_s: float) -> None:
     node = await _ready_node(api, name)
     if node is None:
         return
-    before = (meta.spec(node).get("unschedulable"), meta.labels(node).get(EXCLUDE_LABEL))
+    before = (meta.spec(node).get("unschedulable"), meta.labels(node).get(EXCLUDE_NODE_LABEL))
     left = "its pods have not been listed yet"
     try:
         await nodes.patch(name, _cordon(True, ""))
         async with asyncio.timeout(timeout_s):
             while left:
                 try:
-                    left = await _what_is_left(api, name)
+                    left = await _evict_and_check(api, name)
                 except ApiError as error:
                     left = error.message
                 if left:
@@ -64,20 +64,20 @@ async def _ready_node(api: Client, name: str) -> JsonObject | None:
 
 
 def _cordon(unschedulable: bool | None, exclude: str | None) -> JsonObject:
-    return {"spec": {"unschedulable": unschedulable}, "metadata": {"labels": {EXCLUDE_LABEL: exclude}}}
+    return {"spec": {"unschedulable": unschedulable}, "metadata": {"labels": {EXCLUDE_NODE_LABEL: exclude}}}
 
 
-async def _what_is_left(api: Client, name: str) -> str:
+async def _evict_and_check(api: Client, name: str) -> str:
     """Evict what can be evicted, and return what still blocks the drain, or an empty string. Raises ApiError."""
     if await _ready_node(api, name) is None:
         return ""
     pods = (await api.pods.list(fields=f"spec.nodeName={name}")).items
-    going = [pod for pod in pods if not _stays(pod)]
+    going = [pod for pod in pods if not _is_exempt(pod)]
     refusals = [await _evict(api, pod) for pod in going if not meta.is_deleting(pod)]
     if refused := next(filter(None, refusals), ""):
         return refused
     if going:
-        shown = ", ".join(meta.key(pod) for pod in going[:SHOWN_PODS])
+        shown = ", ".join(meta.key(pod) for pod in going[:MAX_PODS_IN_MESSAGE])
         return f"{len(going)} pods have not terminated, such as {shown}"
     staying = {meta.uid(pod) for pod in pods}
     for piece in (await api.endpointslices.list()).items:
@@ -88,7 +88,7 @@ async def _what_is_left(api: Client, name: str) -> str:
     return await _balancer_addresses(api, name)
 
 
-def _stays(pod: JsonObject) -> bool:
+def _is_exempt(pod: JsonObject) -> bool:
     owner = meta.controller_of(pod)
     return meta.is_mirror(pod) or (owner is not None and owner.get("kind") == "DaemonSet")
 
@@ -116,5 +116,5 @@ async def _balancer_addresses(api: Client, name: str) -> str:
     """Describe the load balancer addresses that the node still holds, or return an empty string."""
     leases = api.leases
     found = await leases.list(namespace=lb.LEASE_NAMESPACE, fields=f"metadata.name={lb.lease_name(name)}")
-    held = ", ".join(sorted(address for lease in found.items for address in lb.addresses_of(lease)))
+    held = ", ".join(sorted(address for lease in found.items for address in lb.held_addresses(lease)))
     return f"it still holds the load balancer addresses {held}" if held else ""

@@ -24,21 +24,21 @@ from argosy.client import Client
 from argosy.deploy.linux import cgroups
 from argosy.deploy.machine import kubectl, packages
 from argosy.deploy.spec.layout import Layout
-from argosy.kinds import ALL
+from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 from argosy.recording import private_files, redaction
 from argosy.recording.log_files import copy_redacted
 from argosy.recording.text_redaction import redact_text
 
-OBJECTS: Final = (
+EXPORTED_RESOURCES: Final = (
     *("nodes", "namespaces", "pods", "events", "services", "endpointslices", "persistentvolumes"),
     *("persistentvolumeclaims", "deployments", "replicasets", "statefulsets", "daemonsets", "jobs", "cronjobs"),
     *("ingresses", "networkpolicies", "horizontalpodautoscalers", "leases"),
 )
 """The resources that are exported as tables. Those in WHOLE are also exported in full."""
-WHOLE: Final = ("nodes", "pods", "events")
-AUDIT_LOG: Final = re.compile(r"-audit\.log(\.\d+)?$|-audit-")
+FULLY_EXPORTED_RESOURCES: Final = ("nodes", "pods", "events")
+AUDIT_LOG_PATTERN: Final = re.compile(r"-audit\.log(\.\d+)?$|-audit-")
 _IN_URL: Final = re.compile(r"(?<=://)[^/@\s\"]+(?=@)")
 _NAMED: Final = re.compile(
     r"""((?:password|token|secret|auth)\w*(?:\\?["'])?\s*[=:]\s*(?:\\?["'])?)[^"'\\,]+""", re.IGNORECASE
@@ -54,22 +54,22 @@ class ExportError(UserError):
     """The export directory cannot be used. The message names it."""
 
 
-def make_folder(folder: str) -> None:
+def create_export_dir(folder: str) -> None:
     """Create the export directory. Raises ExportError unless it is new or empty, as its contents change owner."""
     try:
         os.makedirs(folder, exist_ok=True)
         if os.listdir(folder):
             raise ExportError(f"{folder} is not empty: choose a new directory")
         if os.stat(folder).st_uid == os.geteuid() or os.geteuid() == 0:
-            private_files.make_directory(folder)
+            private_files.make_private_directory(folder)
     except OSError as error:
         raise ExportError(f"{folder}: {error.strerror}") from None
 
 
 def copy_logs(layout: Layout, folder: str) -> int:
     """Copy process logs to `processes/` and pod logs to `pods/NODE/`, and return the number of files."""
-    copied = _copy(layout.logs, folder, "processes")
-    nodes = f"{layout.state}/nodes"
+    copied = _copy(layout.log_dir, folder, "processes")
+    nodes = f"{layout.state_dir}/nodes"
     for node in sorted(os.listdir(nodes)) if os.path.isdir(nodes) else ():
         copied += _copy(f"{nodes}/{node}/var/log/pods", folder, f"pods/{node}")
     return copied
@@ -80,10 +80,10 @@ def _copy(source: str, folder: str, place: str) -> int:
     copied = 0
     for above, _, names in os.walk(source):
         for name in names:
-            if AUDIT_LOG.search(name) or name.endswith(".tmp"):  # A log that is being compressed.
+            if AUDIT_LOG_PATTERN.search(name) or name.endswith(".tmp"):  # A log that is being compressed.
                 continue
             at = os.path.normpath(os.path.join(folder, place, os.path.relpath(above, source), name))
-            private_files.make_directories_below(os.path.normpath(folder), os.path.dirname(at))
+            private_files.make_private_directories(os.path.normpath(folder), os.path.dirname(at))
             copied += _copy_file(os.path.join(above, name), at)
     return copied
 
@@ -97,7 +97,7 @@ def _copy_file(source: str, target: str) -> bool:
     with open(found, "rb") as reader:
         if not stat.S_ISREG(os.fstat(found).st_mode):
             return False
-        with open(target, "wb", opener=private_files.opener) as writer:
+        with open(target, "wb", opener=private_files.private_opener) as writer:
             if not source.endswith(".gz"):
                 copy_redacted(reader, writer)
                 return True
@@ -113,11 +113,11 @@ def _copy_file(source: str, target: str) -> bool:
 
 def write_file(path: str, text: str) -> None:
     """Write text that is already redacted to a file that only its owner can read."""
-    with open(path, "w", encoding="utf-8", errors="backslashreplace", opener=private_files.opener) as file:
+    with open(path, "w", encoding="utf-8", errors="backslashreplace", opener=private_files.private_opener) as file:
         file.write(text)
 
 
-def configuration(layout: Layout) -> str:
+def redacted_config(layout: Layout) -> str:
     """Return the cluster's configuration with passwords redacted. Raises OSError."""
     with open(layout.config_file, encoding="utf-8") as file:
         return redact_text(_NAMED.sub(r"\1…", _IN_URL.sub("…", file.read())))
@@ -125,52 +125,52 @@ def configuration(layout: Layout) -> str:
 
 async def list_objects(api: Client, found: dict[str, list[JsonObject]]) -> None:
     """List objects into `found` by plural. On ApiError, `found` keeps what was listed so far."""
-    for plural in OBJECTS:
+    for plural in EXPORTED_RESOURCES:
         kind = _kind(plural)
         found[plural] = (await api.resource(kind.group, kind.version, plural).list()).items
 
 
 def write_objects(found: Mapping[str, list[JsonObject]], folder: str, now_s: float) -> None:
     """Write a table like that of `kubectl get -A -o wide` for each resource that has objects."""
-    private_files.make_directory(f"{folder}/objects")
+    private_files.make_private_directory(f"{folder}/objects")
     for plural, listed in found.items():
         if not listed:
             continue
         kind = _kind(plural)
-        items = [redaction.scrub({"kind": kind.kind, **item}) for item in listed]
+        items = [redaction.redact_json({"kind": kind.kind, **item}) for item in listed]
         write_file(f"{folder}/objects/{plural}.txt", "".join(f"{line}\n" for line in _table(kind, items, now_s)))
-        if plural in WHOLE:
+        if plural in FULLY_EXPORTED_RESOURCES:
             whole = {"apiVersion": "v1", "kind": "List", "items": items}
             write_file(f"{folder}/objects/{plural}.json", json.dumps(whole, indent=1))
 
 
 def _kind(plural: str) -> Kind:
-    return next(kind for kind in ALL if kind.plural == plural)
+    return next(kind for kind in BUILTIN_KINDS if kind.plural == plural)
 
 
 def _table(kind: Kind, items: list[JsonObject], now_s: float) -> Iterator[str]:
-    lines = [["NAMESPACE", *(column.name.upper() for column in kind.table)]]
+    lines = [["NAMESPACE", *(column.name.upper() for column in kind.table_columns)]]
     for item in items:
-        cells = (column.value(item, now_s) for column in kind.table)
+        cells = (column.value(item, now_s) for column in kind.table_columns)
         lines.append([item["metadata"].get("namespace", "-"), *("" if cell is None else str(cell) for cell in cells)])
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
     for line in lines:
         yield "   ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
 
 
-def machine_facts(version: str) -> str:
+def describe_host(version: str) -> str:
     """Return the host facts for a bug report: versions, kernel, resources and cgroups."""
     pages, page_bytes = os.sysconf("SC_PHYS_PAGES"), os.sysconf("SC_PAGE_SIZE")
     disk = shutil.disk_usage("/var/lib")
-    found = cgroups.hierarchies()
+    found = cgroups.list_hierarchies()
     lines = [
         version,
-        f"Python {platform.python_version()} on {packages.distribution().name}, {platform.machine()}",
+        f"Python {platform.python_version()} on {packages.detect_distribution().name}, {platform.machine()}",
         f"kernel {platform.release()} {platform.version()}",
         f"{os.cpu_count()} CPUs, {pages * page_bytes >> 20} MiB of memory",
         f"/var/lib: {disk.free >> 20} MiB of {disk.total >> 20} free",
         f"cgroups: version {2 if cgroups.is_unified(found) else 1}",
-        f"missing: {', '.join(packages.missing(optional=True)) or 'nothing'}",
+        f"missing: {', '.join(packages.missing_requirements(optional=True)) or 'nothing'}",
         *(_first_line(command) for command in _PROGRAMS),
     ]
     return "\n".join(lines) + "\n"
@@ -186,7 +186,7 @@ def _first_line(command: list[str]) -> str:
     return f"{command[0]}: {next(iter((done.stdout or done.stderr).splitlines()), '')}"
 
 
-def give(folder: str, environment: Mapping[str, str]) -> None:
+def chown_to_sudo_user(folder: str, environment: Mapping[str, str]) -> None:
     """Recursively change the owner of a directory or file to the user who ran `sudo`, if any."""
     uid, gid = environment.get("SUDO_UID", ""), environment.get("SUDO_GID", "")
     if os.geteuid() != 0 or not uid.isdecimal() or not gid.isdecimal():

@@ -6,36 +6,42 @@ The CRDs are installed from here, so that the network-facing process needs no pe
 from __future__ import annotations
 
 from argosy.client import Client
-from argosy.control_plane.ingress.gateway.names import CLASS, CONTROLLER, GROUP, PLURALS, version
-from argosy.deploy.lifecycle.definitions import install as install_definitions
+from argosy.control_plane.ingress.gateway.names import (
+    CONTROLLER_NAME,
+    GATEWAY_CLASS_NAME,
+    GROUP,
+    PLURAL_BY_KIND,
+    storage_version,
+)
+from argosy.deploy.lifecycle.addon_crds import install_crds as install_definitions
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 
-async def install(api: Client) -> bool | None:
+async def install_crds(api: Client) -> bool | None:
     """Install the Gateway API's CRDs. Return True once all are established, else None. Raises ApiError."""
     from argosy.control_plane.ingress.gateway import definitions
 
-    return await install_definitions(api, definitions.ALL)
+    return await install_definitions(api, definitions.GATEWAY_API_CRDS)
 
 
-async def is_served(api: Client) -> bool | None:
+async def is_gateway_class_processed(api: Client) -> bool | None:
     """Return True once the GatewayClass is processed or has another controller, else None. Raises ApiError."""
-    found = await api.resource(GROUP, "v1", "gatewayclasses").get(CLASS)
+    found = await api.resource(GROUP, "v1", "gatewayclasses").get(GATEWAY_CLASS_NAME)
     answer = conditions.get(found, "Accepted") or {}
-    return meta.spec(found)["controllerName"] != CONTROLLER or answer.get("status") in ("True", "False") or None
+    return meta.spec(found)["controllerName"] != CONTROLLER_NAME or answer.get("status") in ("True", "False") or None
 
 
-async def withdraw(api: Client) -> bool:
+async def clear_statuses(api: Client) -> bool:
     """Reset the status of Argosy's Gateways and remove its entries from routes' status. Raises ApiError."""
     from argosy.control_plane.ingress.gateway import statuses
 
-    for kind in PLURALS:
+    for kind in PLURAL_BY_KIND:
         for obj in await _all(api, kind):
-            if change := statuses.withdrawal(obj):
+            if change := statuses.build_cleanup_patch(obj):
                 patch = {"metadata": {"resourceVersion": meta.resource_version(obj)}, "status": change}
-                resource = api.resource(GROUP, version(kind), PLURALS[kind])
+                resource = api.resource(GROUP, storage_version(kind), PLURAL_BY_KIND[kind])
                 await resource.patch(meta.name(obj), patch, namespace=meta.namespace(obj), subresource="status")
     return True
 
@@ -43,7 +49,7 @@ async def withdraw(api: Client) -> bool:
 async def _all(api: Client, kind: str) -> list[JsonObject]:
     """List the objects of a kind, or none if its CRD is missing. Raises ApiError."""
     try:
-        return list((await api.resource(GROUP, version(kind), PLURALS[kind]).list()).items)
+        return list((await api.resource(GROUP, storage_version(kind), PLURAL_BY_KIND[kind]).list()).items)
     except ApiError as error:
         if error.code != 404:
             raise

@@ -19,52 +19,52 @@ from argosy.base import syscalls
 from argosy.deploy.linux import children
 
 MODULE: Final = "argosy.deploy.supervisor.head_start"
-ROOM: Final = 8192
+ARGV_PADDING_BYTES: Final = 8192
 """The bytes of argv padding, which the process and its forks overwrite with their own command lines."""
-MOST_ERROR_BYTES: Final = 1 << 16
-OF_CONTROL_PLANES: Final = ("argosy.etcd", "argosy.kinds", "aiohttp.web", "cryptography.x509")
+MAX_ERROR_BYTES: Final = 1 << 16
+CONTROL_PLANE_MODULES: Final = ("argosy.etcd", "argosy.kinds", "aiohttp.web", "cryptography.x509")
 """The modules that a control plane needs first. The API server's are split so that etcd can fork in between."""
 
 
-class HeadStart:
+class PrestartedSupervisor:
     """A process that is started early and later becomes the supervisor.
-    Leaving the context kills the process unless `go_on` was called.
+    Leaving the context kills the process unless `activate` was called.
     """
 
     def __init__(self, modules: Sequence[str] = ()) -> None:
         """Start the process, whose zygote preloads `modules`. Raises OSError."""
-        self._is_told = False
+        self._is_activated = False
         self._errors = open(syscalls.memfd_create("errors"), "rb", buffering=0)  # noqa: SIM115  # closed with the context
         self._link, theirs = socket.socketpair()
         with theirs:
             self.process = subprocess.Popen(
-                [sys.executable, "-m", MODULE, *modules, " " * ROOM],
+                [sys.executable, "-m", MODULE, *modules, " " * ARGV_PADDING_BYTES],
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=self._errors,
                 start_new_session=True,
-                env=children.environment(),
+                env=children.child_environment(),
                 cwd="/",
             )
 
-    def __enter__(self) -> HeadStart:
+    def __enter__(self) -> PrestartedSupervisor:
         return self
 
     def __exit__(self, *_: object) -> None:
         self._link.close()
-        if not self._is_told and self.process.returncode is None:
+        if not self._is_activated and self.process.returncode is None:
             children.kill_session(self.process)
         self._errors.close()
 
-    def errors(self) -> str:
+    def early_stderr(self) -> str:
         """Return what the process printed before it had a log, such as an import error."""
-        return os.pread(self._errors.fileno(), MOST_ERROR_BYTES, 0).decode(errors="replace")
+        return os.pread(self._errors.fileno(), MAX_ERROR_BYTES, 0).decode(errors="replace")
 
-    def go_on(self, arguments: Sequence[str], output: int) -> None:
+    def activate(self, arguments: Sequence[str], output: int) -> None:
         """Turn the prestarted process into the supervisor, unless it has exited.
         It gets these arguments and this process's environment, and writes to the file descriptor `output`.
         """
-        self._is_told = True
+        self._is_activated = True
         with self._link, contextlib.suppress(BrokenPipeError):
             socket.send_fds(self._link, [b"\n"], [output])
             self._link.sendall(json.dumps({"arguments": arguments, "environment": dict(os.environ)}).encode())

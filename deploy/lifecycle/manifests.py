@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from argosy.base.errors import UserError
 from argosy.client import Client, Resource
-from argosy.config_file.documents import Document, documents, read_text
+from argosy.config_file.documents import Document, parse_documents, read_text
 from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
@@ -26,19 +26,31 @@ from argosy.host import RealClock
 from argosy.kinds import KINDS
 from argosy.objects.errors import ApiError
 
-ENDINGS: Final = (".yaml", ".yml", ".json")
-KUSTOMIZATIONS: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
-SKIP: Final = ".skip"
+MANIFEST_SUFFIXES: Final = (".yaml", ".yml", ".json")
+KUSTOMIZATION_FILES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+SKIP_SUFFIX: Final = ".skip"
 FIELD_MANAGER: Final = "argosy-up"
-FIRST: Final = ("Namespace", "CustomResourceDefinition")
+KINDS_APPLIED_FIRST: Final = ("Namespace", "CustomResourceDefinition")
 """The kinds that are applied first. Other objects keep their order."""
-SETTLE_S: Final = 30.0
+LONG_RETRY_TIMEOUT_S: Final = 30.0
 """How long to retry if the manifests themselves may add the missing API."""
-BRIEFLY_S: Final = 3.0
-RETRY_S: Final = 0.2
-_SOON: Final = ("NotFound", "InternalError", "ServiceUnavailable", "Conflict", "Timeout", "TooManyRequests")
+SHORT_RETRY_TIMEOUT_S: Final = 3.0
+RETRY_DELAY_S: Final = 0.2
+_RETRYABLE_REASONS: Final = (
+    "NotFound",
+    "InternalError",
+    "ServiceUnavailable",
+    "Conflict",
+    "Timeout",
+    "TooManyRequests",
+)
 """The error reasons that are worth retrying."""
-_BRINGERS: Final = ("CustomResourceDefinition", "APIService", "Deployment", "ValidatingWebhookConfiguration")
+_API_PROVIDING_KINDS: Final = (
+    "CustomResourceDefinition",
+    "APIService",
+    "Deployment",
+    "ValidatingWebhookConfiguration",
+)
 
 
 class ManifestError(UserError):
@@ -53,13 +65,13 @@ class Manifest:
 
 
 def read(paths: Sequence[str]) -> list[Manifest]:
-    """Return the manifests in the order in which to apply them. Raises ManifestError, Mistake or OSError."""
+    """Return the manifests in the order in which to apply them. Raises ManifestError, ConfigFileError or OSError."""
     found = []
     for file in _files(paths):
-        for document in documents(file, read_text(file)):
+        for document in parse_documents(file, read_text(file)):
             found += _objects(document)
-    rank = {kind: number for number, kind in enumerate(FIRST)}
-    return sorted(found, key=lambda item: rank.get(item.obj["kind"], len(FIRST)))
+    rank = {kind: number for number, kind in enumerate(KINDS_APPLIED_FIRST)}
+    return sorted(found, key=lambda item: rank.get(item.obj["kind"], len(KINDS_APPLIED_FIRST)))
 
 
 def _files(paths: Sequence[str]) -> list[str]:
@@ -72,16 +84,16 @@ def _files(paths: Sequence[str]) -> list[str]:
         for folder, folders, names in os.walk(path):
             folders.sort()
             for name in names:
-                if name + SKIP not in names:
+                if name + SKIP_SUFFIX not in names:
                     _reject_kustomization(os.path.join(folder, name))
-            whole = [os.path.join(folder, name) for name in sorted(names) if name.endswith(ENDINGS)]
-            found += [file for file in whole if not os.path.exists(file + SKIP)]
+            whole = [os.path.join(folder, name) for name in sorted(names) if name.endswith(MANIFEST_SUFFIXES)]
+            found += [file for file in whole if not os.path.exists(file + SKIP_SUFFIX)]
     return found
 
 
 def _reject_kustomization(file: str) -> None:
     """Raise ManifestError for a kustomization: applying the files beside it would ignore its patches."""
-    if os.path.basename(file) in KUSTOMIZATIONS:
+    if os.path.basename(file) in KUSTOMIZATION_FILES:
         directory = shlex.quote(os.path.dirname(file) or ".")
         raise ManifestError(
             f"{file} is a kustomization, and --manifests does not run kustomize. Render it with "
@@ -98,14 +110,16 @@ def _objects(document: Document) -> list[Manifest]:
     for at, obj in enumerate(items):
         path = () if obj is data else ("items", at)
         if not isinstance(obj, dict) or not obj.get("apiVersion") or not obj.get("kind"):
-            raise ManifestError(f"{document.where(path)}: not a Kubernetes object: apiVersion and kind are required")
+            raise ManifestError(
+                f"{document.format_location(path)}: not a Kubernetes object: apiVersion and kind are required"
+            )
         if not isinstance(obj.get("metadata"), dict) or obj["metadata"].get("name") in (None, ""):
-            raise ManifestError(f"{document.where(path)}: {obj['kind']} has no metadata.name")
+            raise ManifestError(f"{document.format_location(path)}: {obj['kind']} has no metadata.name")
         named = {**obj["metadata"], "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
         for key in ("apiVersion", "kind", "name", "namespace"):
             if named.get(key) is not None and not isinstance(named[key], str):
-                raise ManifestError(f"{document.where(path)}: {key} must be a string; put it in quotes")
-        result.append(Manifest(document.where(path), obj))
+                raise ManifestError(f"{document.format_location(path)}: {key} must be a string; put it in quotes")
+        result.append(Manifest(document.format_location(path), obj))
     return result
 
 
@@ -126,18 +140,22 @@ def are_applied(layout: Layout, found: Sequence[Manifest]) -> bool:
 async def apply(api: Client, layout: Layout, found: Sequence[Manifest]) -> None:
     """Apply the manifests. Raises ManifestError with the API's error for the first that is rejected."""
     clock = RealClock()
-    brings = any(item.obj["kind"] in _BRINGERS for item in found)
-    deadline_s = clock.monotonic() + (time_limits.step_s(SETTLE_S) if brings else time_limits.attempt_s(BRIEFLY_S))
+    brings = any(item.obj["kind"] in _API_PROVIDING_KINDS for item in found)
+    deadline_s = clock.monotonic() + (
+        time_limits.step_timeout_s(LONG_RETRY_TIMEOUT_S)
+        if brings
+        else time_limits.attempt_timeout_s(SHORT_RETRY_TIMEOUT_S)
+    )
     for item in found:
         while True:
             try:
                 await _apply(api, item.obj)
                 break
             except ApiError as error:
-                if error.reason not in _SOON or clock.monotonic() >= deadline_s:
+                if error.reason not in _RETRYABLE_REASONS or clock.monotonic() >= deadline_s:
                     name = f"{item.obj['kind']} {item.obj['metadata']['name']}"
                     raise ManifestError(f"{item.where}: {name} was rejected: {error}") from None
-            await asyncio.sleep(RETRY_S)
+            await asyncio.sleep(RETRY_DELAY_S)
     write_private(_mark(layout), digest(found))
 
 
@@ -151,7 +169,7 @@ async def _apply(api: Client, obj: dict[str, Any]) -> None:
 
 async def _resource(api: Client, obj: dict[str, Any]) -> tuple[Resource, bool]:
     group, _, version = str(obj["apiVersion"]).rpartition("/")
-    built_in = KINDS.kind(group, str(obj["kind"]))
+    built_in = KINDS.get_by_kind(group, str(obj["kind"]))
     if built_in is not None:
         return api.resource(group, version, built_in.plural), built_in.namespaced
     resource = None
@@ -166,4 +184,4 @@ async def _resource(api: Client, obj: dict[str, Any]) -> tuple[Resource, bool]:
 
 
 def _mark(layout: Layout) -> str:
-    return f"{layout.state}/manifests.sha256"
+    return f"{layout.state_dir}/manifests.sha256"

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from typing import Final, NoReturn
 
 from argosy.base.errors import UserError
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.linux import cgroups, programs
-from argosy.deploy.spec.cluster import current
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 
 _COPY: Final = ("cp", "--archive", "--no-preserve=ownership")
@@ -23,11 +23,11 @@ class NodeError(UserError):
     """The node does not run, or a file was not copied."""
 
 
-def execute(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
+def exec_in_node(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
     """Replace this process with the command, run as root in the node's cgroup. Raises NodeError or ConfigError."""
     line = _inside(layout, node, command)
-    for item in cgroups.usable(cgroups.hierarchies()):
-        leaf = f"/{cgroups.LEAF}" if item.version == 2 else ""
+    for item in cgroups.node_hierarchies(cgroups.list_hierarchies()):
+        leaf = f"/{cgroups.LEAF_CGROUP}" if item.version == 2 else ""
         with open(f"{item.path}/{layout.node_cgroup(node)}{leaf}/cgroup.procs", "w", encoding="ascii") as file:
             file.write("0")
     for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores these, and exec would inherit that
@@ -35,17 +35,19 @@ def execute(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
     os.execvpe(line[0], line, _environment())  # noqa: S606
 
 
-def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> None:
-    """Copy between `here` on the host and `there` in the node, like `cp -a`. Raises NodeError or OSError.
+def copy_files(layout: Layout, node: str, *, host_path: str, node_path: str, to_node: bool) -> None:
+    """Copy between `host_path` on the host and `node_path` in the node, like `cp -a`. Raises NodeError or OSError.
 
     The copy runs inside the node, so its symlinks resolve there. The host directory is passed as a descriptor.
     """
-    folder, name = (here, ".") if not inwards and os.path.isdir(here) else os.path.split(here.rstrip("/") or "/.")
+    folder, name = (
+        (host_path, ".") if not to_node and os.path.isdir(host_path) else os.path.split(host_path.rstrip("/") or "/.")
+    )
     fd = os.open(folder or ".", os.O_PATH | os.O_DIRECTORY)
     handed = f"/proc/self/fd/{fd}/"
-    paths = [handed + name + ("/" if here.endswith("/") and not inwards else ""), os.path.join("/", there)]
+    paths = [handed + name + ("/" if host_path.endswith("/") and not to_node else ""), os.path.join("/", node_path)]
     try:
-        line = _inside(layout, node, [*_COPY, "--", *(paths if inwards else reversed(paths))])
+        line = _inside(layout, node, [*_COPY, "--", *(paths if to_node else reversed(paths))])
         done = subprocess.run(line, env=_environment(), pass_fds=[fd], capture_output=True, check=False)
     finally:
         os.close(fd)
@@ -55,15 +57,19 @@ def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> 
 
 def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
     """Return the nsenter command line that runs `command` in a node. Raises NodeError or ConfigError."""
-    if current(layout).node(node).crashed:
-        raise NodeError(f"node {node} is crashed; run `argosy node start {node}{which(layout.name)}` to start it")
+    if require_config(layout).get_node(node).crashed:
+        raise NodeError(
+            f"node {node} is crashed; run `argosy node start {node}{cluster_name_flag(layout.name)}` to start it"
+        )
     pid = cluster_nodes.node_pids(layout).get(node) if launch.is_running(layout) else None
     if pid is None:
-        raise NodeError(f"node {node} is not running; run `argosy up{which(layout.name)}` to start what is missing")
+        raise NodeError(
+            f"node {node} is not running; run `argosy up{cluster_name_flag(layout.name)}` to start what is missing"
+        )
     return ["nsenter", "--target", str(pid), "--all", "--", *command]
 
 
 def _environment() -> dict[str, str]:
     """Return a clean environment for the node, because the caller's variables refer to host paths."""
     terminal = {"TERM": os.environ["TERM"]} if "TERM" in os.environ else {}
-    return {"PATH": programs.SYSTEM, "HOME": "/root", "LANG": "C.UTF-8", **terminal}
+    return {"PATH": programs.SYSTEM_PATH, "HOME": "/root", "LANG": "C.UTF-8", **terminal}

@@ -10,26 +10,26 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from argosy.base.places import anew
+from argosy.base.well_known import recreate_cluster_hint
 from argosy.control_plane.scheduler.configuration import file
-from argosy.control_plane.scheduler.configuration.settings import Settings
+from argosy.control_plane.scheduler.configuration.settings import SchedulerSettings
 from argosy.control_plane.scheduler.framework.pod_info import DEFAULT_SCHEDULER
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.wire.http import parse_url
 from argosy.wire.pki import write_file
 
-FLAG: Final = "--scheduler-config"
+SCHEDULER_CONFIG_FLAG: Final = "--scheduler-config"
 
 
-def read(path: str, config: ClusterConfig, layout: Layout) -> Settings:
+def read(path: str, config: ClusterConfig, layout: Layout) -> SchedulerSettings:
     """Load a scheduler configuration. Raises ValueError if it is invalid, missing or conflicts with the cluster."""
-    settings = file.load(path)
+    settings = file.load_settings(path)
     for process, flags in config.flags.items():
         for flag in flags if process.startswith("scheduler") else ():
             if flag.startswith(("--config=", "--scheduler-name=")) and flag != _flag(layout):
-                raise ValueError(f"{FLAG} cannot be combined with --flag {process}:{flag}")
-    notes = list(settings.notes)
+                raise ValueError(f"{SCHEDULER_CONFIG_FLAG} cannot be combined with --flag {process}:{flag}")
+    notes = list(settings.warnings)
     if DEFAULT_SCHEDULER not in (profile.name for profile in settings.profiles):
         notes.append(
             f"{path}: no profile is named {DEFAULT_SCHEDULER}, so pods without a schedulerName are not scheduled"
@@ -41,37 +41,38 @@ def read(path: str, config: ClusterConfig, layout: Layout) -> Settings:
                 f"{path}: {extender.url} does not reach this machine, because the scheduler has its own network "
                 "namespace"
             )
-    return replace(settings, notes=tuple(notes))
+    return replace(settings, warnings=tuple(notes))
 
 
-def is_kept(settings: Settings, layout: Layout) -> bool:
-    kept = _kept(layout)
-    return kept.exists() and kept.read_text(encoding="utf-8") == settings.whole
+def matches_saved(settings: SchedulerSettings, layout: Layout) -> bool:
+    kept = _saved_path(layout)
+    return kept.exists() and kept.read_text(encoding="utf-8") == settings.self_contained_json
 
 
-def with_flag(config: ClusterConfig, layout: Layout) -> ClusterConfig:
+def add_config_flag(config: ClusterConfig, layout: Layout) -> ClusterConfig:
     there = config.flags.get("scheduler", [])
     if _flag(layout) in there:
         return config
     return replace(config, flags={**config.flags, "scheduler": [_flag(layout), *there]})
 
 
-def keep(settings: Settings, layout: Layout) -> None:
+def save(settings: SchedulerSettings, layout: Layout) -> None:
     """Save the configuration in the cluster's state. Raises OSError."""
-    write_file(str(_kept(layout)), settings.whole.encode(), 0o600)
+    write_file(str(_saved_path(layout)), settings.self_contained_json.encode(), 0o600)
 
 
-def check_same(path: str, config: ClusterConfig, layout: Layout) -> None:
+def check_unchanged(path: str, config: ClusterConfig, layout: Layout) -> None:
     """Raise ValueError if the existing cluster has a different scheduler configuration or none."""
-    if not is_kept(read(path, config, layout), layout):
+    if not matches_saved(read(path, config, layout), layout):
         raise ValueError(
-            f"cluster {layout.name!r} already exists with a different {FLAG} or none; {anew(layout.name)}"
+            f"cluster {layout.name!r} already exists with a different {SCHEDULER_CONFIG_FLAG} or none; "
+            f"{recreate_cluster_hint(layout.name)}"
         )
 
 
 def _flag(layout: Layout) -> str:
-    return f"--config={_kept(layout)}"
+    return f"--config={_saved_path(layout)}"
 
 
-def _kept(layout: Layout) -> Path:
-    return Path(layout.state) / "scheduler-config.json"
+def _saved_path(layout: Layout) -> Path:
+    return Path(layout.state_dir) / "scheduler-config.json"

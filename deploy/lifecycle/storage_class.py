@@ -6,7 +6,7 @@ from argosy.client import Client
 from argosy.objects import meta, storage
 
 
-async def ensure(api: Client, name: str) -> bool:
+async def ensure_storage_class(api: Client, name: str) -> bool:
     """Create a local-path StorageClass with this name, and return whether it was missing. Raises ApiError.
     The new class becomes the default only if `local-path` was the default.
     """
@@ -14,12 +14,17 @@ async def ensure(api: Client, name: str) -> bool:
     found = {meta.name(item): item for item in (await classes.list()).items}
     if name in found:
         return False
-    is_default = meta.annotations(found.get(storage.LOCAL_PATH, {})).get(storage.DEFAULT_CLASS) == "true"
+    is_default = (
+        meta.annotations(found.get(storage.LOCAL_PATH_CLASS, {})).get(storage.DEFAULT_CLASS_ANNOTATION) == "true"
+    )
     await classes.create(
         {
             "apiVersion": "storage.k8s.io/v1",
             "kind": "StorageClass",
-            "metadata": {"name": name, "annotations": {storage.DEFAULT_CLASS: "true"} if is_default else {}},
+            "metadata": {
+                "name": name,
+                "annotations": {storage.DEFAULT_CLASS_ANNOTATION: "true"} if is_default else {},
+            },
             "provisioner": storage.LOCAL_PATH_PROVISIONER,
             "allowVolumeExpansion": True,
             "reclaimPolicy": "Delete",
@@ -27,5 +32,7 @@ async def ensure(api: Client, name: str) -> bool:
         }
     )
     if is_default:
-        await classes.patch(storage.LOCAL_PATH, {"metadata": {"annotations": {storage.DEFAULT_CLASS: None}}})
+        await classes.patch(
+            storage.LOCAL_PATH_CLASS, {"metadata": {"annotations": {storage.DEFAULT_CLASS_ANNOTATION: None}}}
+        )
     return True

@@ -1,7 +1,7 @@
 """Installs a cluster's part of this machine as a systemd service, so that it comes back after a reboot.
 
 The unit's main process is `argosy.deploy.supervisor.systemd_service`. Earlier releases wrote a forking unit whose
-main process is the supervisor; such a unit keeps working, and `install` replaces it.
+main process is the supervisor; such a unit keeps working, and `install_unit` replaces it.
 """
 
 from __future__ import annotations
@@ -15,23 +15,23 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import control_socket
-from argosy.deploy.machine.installation import BOOTED
+from argosy.deploy.machine.installation import SYSTEMD_RUNTIME_DIR
 from argosy.deploy.spec import cluster, node_stop
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
 
-FOLDER: Final = "/etc/systemd/system"
-TIMEOUT_S: Final = 900.0
+UNIT_DIR: Final = "/etc/systemd/system"
+SYSTEMCTL_TIMEOUT_S: Final = 900.0
 """The timeout for systemctl, which exceeds the unit's own timeouts below."""
-STOP_S: Final = 90.0
+STOP_TIMEOUT_S: Final = 90.0
 """The time allowed for stopping everything but the nodes, whose pods have their own grace period."""
 
 MAIN_MODULE: Final = "argosy.deploy.supervisor.systemd_service"
-PING_S: Final = 5.0
+PING_TIMEOUT_S: Final = 5.0
 
-TEXT: Final = """\
+UNIT_TEMPLATE: Final = """\
 [Unit]
 Description=Argosy: cluster {name}
 Wants=network-online.target
@@ -68,21 +68,21 @@ def unit_name(layout: Layout) -> str:
 
 
 def unit_path(layout: Layout) -> str:
-    return f"{FOLDER}/{unit_name(layout)}"
+    return f"{UNIT_DIR}/{unit_name(layout)}"
 
 
 def unit_text(layout: Layout, kubeconfig: str, python: str = sys.executable) -> str:
     """Return the unit file's text. `kubeconfig` is where the cluster's context is written. Raises ConfigError."""
-    config = cluster.load(layout)
-    return TEXT.format(
+    config = cluster.load_config(layout)
+    return UNIT_TEMPLATE.format(
         name=layout.name,
         config_file=layout.config_file,
-        state=layout.state,
+        state=layout.state_dir,
         after=" ".join(["network-online.target", *_local_control_planes(config)]),
         module=MAIN_MODULE,
         kubeconfig=_quote(f"KUBECONFIG={kubeconfig}"),
         python=_quote(python),
-        stop_s=STOP_S + (node_stop.most_s(config) if config is not None else 0.0),
+        stop_s=STOP_TIMEOUT_S + (node_stop.node_shutdown_timeout_s(config) if config is not None else 0.0),
     )
 
 
@@ -91,9 +91,9 @@ def _local_control_planes(config: cluster.ClusterConfig | None) -> list[str]:
     if config is None or config.has_control_plane:
         return []
     units = []
-    for layout in map(Layout, cluster.clusters()):
+    for layout in map(Layout, cluster.list_clusters()):
         with contextlib.suppress(cluster.ConfigError):
-            other = cluster.load(layout)
+            other = cluster.load_config(layout)
             if other is not None and other.has_control_plane and not other.is_on_lan:
                 units.append(unit_name(layout))
     return units
@@ -105,13 +105,14 @@ def _quote(word: str) -> str:
     return f'"{escaped}"'
 
 
-def install(layout: Layout, kubeconfig: str) -> str:
+def install_unit(layout: Layout, kubeconfig: str) -> str:
     """Install a systemd unit that manages the cluster and starts it at every boot. Return the unit file's path.
     A running cluster is not interrupted. Raises SystemdError, ConfigError, OSError.
     """
-    if not os.path.isdir(BOOTED):
+    if not os.path.isdir(SYSTEMD_RUNTIME_DIR):
         raise SystemdError(
-            f"this machine's init is not systemd: configure it to run `argosy up{which(layout.name)}` at boot"
+            f"this machine's init is not systemd: configure it to run `argosy up{cluster_name_flag(layout.name)}` "
+            "at boot"
         )
     text = unit_text(layout, kubeconfig)
     if _is_forking(layout):
@@ -127,9 +128,9 @@ def install(layout: Layout, kubeconfig: str) -> str:
     return unit_path(layout)
 
 
-def remove(layout: Layout) -> bool:
+def remove_unit(layout: Layout) -> bool:
     """Remove the unit but leave the cluster running. Return whether there was one. Raises SystemdError, OSError."""
-    is_booted, removed = os.path.isdir(BOOTED), Path(_removed_path(layout))
+    is_booted, removed = os.path.isdir(SYSTEMD_RUNTIME_DIR), Path(_removed_path(layout))
     if os.path.exists(unit_path(layout)):
         if is_booted:
             _systemctl("disable", unit_name(layout))
@@ -150,26 +151,26 @@ def remove(layout: Layout) -> bool:
 
 def _removed_path(layout: Layout) -> str:
     """Return where the unit file is while it is being removed, so that an interrupted removal can be finished."""
-    return f"{FOLDER}/.{unit_name(layout)}.removed"
+    return f"{UNIT_DIR}/.{unit_name(layout)}.removed"
 
 
-def keeps(layout: Layout) -> bool:
+def is_managed_by_systemd(layout: Layout) -> bool:
     """Return whether the cluster has a unit of the current kind, and systemd is running."""
-    return MAIN_MODULE in _installed_text(layout) and os.path.isdir(BOOTED)
+    return MAIN_MODULE in _installed_text(layout) and os.path.isdir(SYSTEMD_RUNTIME_DIR)
 
 
-def stop(layout: Layout) -> None:
+def stop_unit(layout: Layout) -> None:
     """Stop the cluster through its unit, which also cancels a start or a pending restart. Raises SystemdError."""
     _systemctl("stop", unit_name(layout))
 
 
-def hand_over(layout: Layout) -> None:
+def move_supervisor_to_unit(layout: Layout) -> None:
     """Give a supervisor that a command has started to the cluster's unit, if it has one."""
     if not _installed_text(layout) or not (pid := supervisor_pid(layout)):
         return
     with open("/proc/self/cgroup", encoding="utf-8") as file:
         is_run_by_unit = f"/{unit_name(layout)}\n" in file.read()
-    if not is_run_by_unit and keeps(layout):
+    if not is_run_by_unit and is_managed_by_systemd(layout):
         try:
             _systemctl("start", unit_name(layout))
         except SystemdError as error:
@@ -184,7 +185,9 @@ def supervisor_pid(layout: Layout) -> int:
     from argosy.deploy.chaos import components
 
     with contextlib.suppress(control_socket.ControlError):
-        return components.supervisor_pid(layout) or int(control_socket.call(layout, "ping", timeout_s=PING_S)["pid"])
+        return components.supervisor_pid(layout) or int(
+            control_socket.call(layout, "ping", timeout_s=PING_TIMEOUT_S)["pid"]
+        )
     return 0
 
 
@@ -208,7 +211,7 @@ def _systemctl(*arguments: str) -> str:
     """Run systemctl and return its output. Raises SystemdError."""
     try:
         done = subprocess.run(
-            ["systemctl", *arguments], capture_output=True, text=True, check=False, timeout=TIMEOUT_S
+            ["systemctl", *arguments], capture_output=True, text=True, check=False, timeout=SYSTEMCTL_TIMEOUT_S
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise SystemdError(f"systemctl {' '.join(arguments)}: {error}") from None

@@ -15,29 +15,29 @@ import signal
 from argosy.deploy.chaos.components import supervisor_pid
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.nodes.node import CONTROLLED
-from argosy.deploy.nodes.services import host_pids, services
+from argosy.deploy.nodes.node import FAULT_CONTROLLED_SERVICES
+from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import FORMER_SUPERVISOR
+from argosy.deploy.spec.processes import LEGACY_SUPERVISOR_MODULE
 
-END_S = 10.0
+EXIT_TIMEOUT_S = 10.0
 
 
-def end_former_supervisor(layout: Layout) -> bool:
+def kill_legacy_supervisor(layout: Layout) -> bool:
     """Kill a supervisor from before `argosy.deploy`, but not its children, and return whether there was one."""
     pid = supervisor_pid(layout)
-    if FORMER_SUPERVISOR not in children.command_line(pid):
+    if LEGACY_SUPERVISOR_MODULE not in children.read_command_line(pid):
         return False
     # The supervisor goes last: as long as it runs, the next `up` repeats these steps.
-    _show_nodes_what_changed()
-    _exchange_agents(layout)
+    _drop_dentry_cache()
+    _restart_kubelets(layout)
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: children.start_ticks(pid) == 0, time_limits.step_s(END_S))
+    wait_until(lambda: children.read_start_ticks(pid) == 0, time_limits.step_timeout_s(EXIT_TIMEOUT_S))
     return True
 
 
-def _exchange_agents(layout: Layout) -> None:
+def _restart_kubelets(layout: Layout) -> None:
     """Terminate the nodes' kubelets and proxies, which each node's PID 1 then restarts."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
@@ -45,14 +45,14 @@ def _exchange_agents(layout: Layout) -> None:
     except (FileNotFoundError, ValueError):
         return
     for item in notes.values():
-        outer = host_pids(int(item["pid"]))
-        for service in services(f"/proc/{item['pid']}/root"):
-            if service["name"] in CONTROLLED and service["pid"] in outer:
+        outer = map_to_host_pids(int(item["pid"]))
+        for service in read_service_statuses(f"/proc/{item['pid']}/root"):
+            if service["name"] in FAULT_CONTROLLED_SERVICES and service["pid"] in outer:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(outer[service["pid"]], signal.SIGTERM)
 
 
-def _show_nodes_what_changed() -> None:
+def _drop_dentry_cache() -> None:
     """Drop the kernel's dentry cache, or the nodes' overlays would show a mix of old and new code."""
     with contextlib.suppress(OSError), open("/proc/sys/vm/drop_caches", "w", encoding="ascii") as file:
         file.write("2")

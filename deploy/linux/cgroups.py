@@ -15,12 +15,12 @@ from typing import Final
 from argosy.deploy.linux import cpu_weights, time_limits
 from argosy.deploy.linux.polling import wait_until
 
-ROOT: Final = "/sys/fs/cgroup"
-PERIOD_US: Final = 100_000
+CGROUP_ROOT: Final = "/sys/fs/cgroup"
+CPU_PERIOD_US: Final = 100_000
 MAX_DEPTH: Final = 32
 MAX_PASSES: Final = 5
 """The limit on passes over a cgroup's processes, which may fork while they are being moved."""
-LEAF: Final = "init"
+LEAF_CGROUP: Final = "init"
 """The child cgroup that holds the processes of a cgroup which delegates its controllers."""
 EMPTY_TIMEOUT_S: Final = 5.0
 
@@ -35,7 +35,7 @@ class Hierarchy:
     """Version 1: the controllers as mount options, such as `cpu,cpuacct` or `none,name=systemd`."""
 
 
-def hierarchies(mounts: str | None = None) -> list[Hierarchy]:
+def list_hierarchies(mounts: str | None = None) -> list[Hierarchy]:
     """Return the hierarchies under /sys/fs/cgroup. `mounts` replaces the text of /proc/self/mounts in tests."""
     if mounts is None:
         with open("/proc/self/mounts", encoding="utf-8") as file:
@@ -43,7 +43,7 @@ def hierarchies(mounts: str | None = None) -> list[Hierarchy]:
     found: dict[str, Hierarchy] = {}
     for line in mounts.splitlines():
         _, path, kind, options = line.split()[:4]
-        if not (path == ROOT or path.startswith(ROOT + "/")):
+        if not (path == CGROUP_ROOT or path.startswith(CGROUP_ROOT + "/")):
             continue
         if kind == "cgroup2":
             found[path] = Hierarchy(path, 2, "")
@@ -59,77 +59,77 @@ def hierarchies(mounts: str | None = None) -> list[Hierarchy]:
 
 def is_unified(found: list[Hierarchy]) -> bool:
     """Return whether the host uses only cgroup v2. A hybrid host keeps its controllers on v1."""
-    return any(item.version == 2 and item.path == ROOT for item in found)
+    return any(item.version == 2 and item.path == CGROUP_ROOT for item in found)
 
 
-def usable(found: list[Hierarchy]) -> list[Hierarchy]:
+def node_hierarchies(found: list[Hierarchy]) -> list[Hierarchy]:
     """Return the hierarchies that nodes get. A hybrid host's v2 hierarchy is left out because crun rejects it."""
     if is_unified(found):
-        return [item for item in found if item.path == ROOT]
+        return [item for item in found if item.path == CGROUP_ROOT]
     return [item for item in found if item.version == 1]
 
 
-def make(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
+def create_cgroup(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
     """Create a cgroup with its limits in every usable hierarchy, and return its directories. Raises OSError.
 
     A value of 0 means no limit. So does `cpus` at or above the host's count, because under a limit cgroup v1 would
     reject a container's larger quota.
     """
-    found = hierarchies()
-    folders = []
-    for item in usable(found):
-        folder = item.path
+    found = list_hierarchies()
+    directories = []
+    for item in node_hierarchies(found):
+        directory = item.path
         for part in group.split("/"):
             if item.version == 2:
-                _delegate(folder)
-            parent, folder = folder, f"{folder}/{part}"
+                _delegate(directory)
+            parent, directory = directory, f"{directory}/{part}"
             # Nodes that start concurrently race to create their cluster's cgroup.
             with contextlib.suppress(FileExistsError):
-                os.mkdir(folder)
+                os.mkdir(directory)
             if item.version == 1 and "cpuset" in item.options.split(","):
-                _copy_cpuset(parent, folder)
-        folders.append(folder)
-        _limit(item, folder, cpus, memory_bytes)
-    _weigh(group)
-    return folders
+                _copy_cpuset(parent, directory)
+        directories.append(directory)
+        _apply_limits(item, directory, cpus, memory_bytes)
+    _update_cpu_weights(group)
+    return directories
 
 
-def make_for_bpf(group: str) -> list[str]:
+def create_bpf_cgroup(group: str) -> list[str]:
     """On a hybrid host, also create the cgroup in the v2 hierarchy, and return its directory. Raises OSError.
 
     CNI agents mount that hierarchy and attach BPF programs to its root. Without a cgroup for the node, those programs
     would apply to all of the host's sockets.
     """
-    found = hierarchies()
-    folders = [] if is_unified(found) else [f"{item.path}/{group}" for item in found if item.version == 2]
-    for folder in folders:
-        os.makedirs(folder, exist_ok=True)
-    return folders
+    found = list_hierarchies()
+    directories = [] if is_unified(found) else [f"{item.path}/{group}" for item in found if item.version == 2]
+    for directory in directories:
+        os.makedirs(directory, exist_ok=True)
+    return directories
 
 
-def pids(group: str) -> list[int]:
+def list_pids(group: str) -> list[int]:
     """Return the PIDs in a cgroup and its descendants, in any hierarchy."""
     result: set[int] = set()
-    for item in hierarchies():
-        for folder, _, _ in os.walk(f"{item.path}/{group}"):
-            with contextlib.suppress(OSError), open(f"{folder}/cgroup.procs", encoding="ascii") as file:
+    for item in list_hierarchies():
+        for directory, _, _ in os.walk(f"{item.path}/{group}"):
+            with contextlib.suppress(OSError), open(f"{directory}/cgroup.procs", encoding="ascii") as file:
                 result.update(int(line) for line in file if line.strip() != "0")
     return sorted(result)
 
 
-def usage(group: str, found: list[Hierarchy]) -> tuple[float, int]:
+def read_usage(group: str, found: list[Hierarchy]) -> tuple[float, int]:
     """Return a cgroup's CPU seconds and working set in bytes. Raises OSError, ValueError or LookupError."""
     if is_unified(found):
-        folder = f"{ROOT}/{group}"
+        directory = f"{CGROUP_ROOT}/{group}"
         used_bytes, idle_bytes = (
-            _number(f"{folder}/memory.current"),
-            _number(f"{folder}/memory.stat", "inactive_file"),
+            _number(f"{directory}/memory.current"),
+            _number(f"{directory}/memory.stat", "inactive_file"),
         )
-        return _number(f"{folder}/cpu.stat", "usage_usec") / 1e6, max(0, used_bytes - idle_bytes)
-    folders = {name: f"{item.path}/{group}" for item in found for name in item.options.split(",")}
-    used_bytes = _number(f"{folders['memory']}/memory.usage_in_bytes")
-    idle_bytes = _number(f"{folders['memory']}/memory.stat", "total_inactive_file")
-    return _number(f"{folders['cpuacct']}/cpuacct.usage") / 1e9, max(0, used_bytes - idle_bytes)
+        return _number(f"{directory}/cpu.stat", "usage_usec") / 1e6, max(0, used_bytes - idle_bytes)
+    directories = {name: f"{item.path}/{group}" for item in found for name in item.options.split(",")}
+    used_bytes = _number(f"{directories['memory']}/memory.usage_in_bytes")
+    idle_bytes = _number(f"{directories['memory']}/memory.stat", "total_inactive_file")
+    return _number(f"{directories['cpuacct']}/cpuacct.usage") / 1e9, max(0, used_bytes - idle_bytes)
 
 
 def _number(path: str, name: str = "") -> int:
@@ -139,9 +139,9 @@ def _number(path: str, name: str = "") -> int:
     return int(words[words.index(name.encode()) + 1 if name else 0])
 
 
-def kill(group: str) -> int:
+def kill_processes(group: str) -> int:
     """Send SIGKILL to every process in a cgroup and return their number."""
-    found = pids(group)
+    found = list_pids(group)
     for pid in found:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
@@ -151,51 +151,51 @@ def kill(group: str) -> int:
 
 def thaw(group: str) -> None:
     """Thaw a v1 cgroup tree. Processes frozen for a volume copy cannot be killed, and would block PID 1's exit."""
-    for item in hierarchies():
+    for item in list_hierarchies():
         if "freezer" in item.options.split(","):
-            for folder, _, _ in os.walk(f"{item.path}/{group}"):
-                with contextlib.suppress(OSError), open(f"{folder}/freezer.state", "w", encoding="ascii") as file:
+            for directory, _, _ in os.walk(f"{item.path}/{group}"):
+                with contextlib.suppress(OSError), open(f"{directory}/freezer.state", "w", encoding="ascii") as file:
                     file.write("THAWED")
 
 
-def empty(group: str) -> None:
+def kill_and_remove(group: str) -> None:
     """Kill a cgroup's processes and remove it, keeping its parent. Raises TimeoutError if any survive.
 
     A node's old cgroup cannot be reused, because it delegates its controllers and v2 then admits no process to it.
     """
-    kill(group)
-    limit_s = time_limits.step_s(EMPTY_TIMEOUT_S)
+    kill_processes(group)
+    limit_s = time_limits.step_timeout_s(EMPTY_TIMEOUT_S)
     if not wait_until(lambda: _remove_tree(group), limit_s):
         raise TimeoutError(f"processes in cgroup {group} are still running {limit_s:g} s after they were killed")
 
 
-def remove(group: str) -> bool:
+def remove_cgroup(group: str) -> bool:
     """Remove a cgroup tree from every hierarchy. Return False if it still has processes."""
     clean = _remove_tree(group)
     parent = os.path.dirname(group)
     if clean and parent:
-        for item in hierarchies():
+        for item in list_hierarchies():
             with contextlib.suppress(OSError):
                 os.rmdir(f"{item.path}/{parent}")
-    _weigh(group)
+    _update_cpu_weights(group)
     return clean
 
 
-def _weigh(group: str) -> None:
+def _update_cpu_weights(group: str) -> None:
     """Update the CPU weights above a group that was made or removed."""
     top, _, below = group.partition("/")
-    for item in usable(hierarchies()) if below else ():
+    for item in node_hierarchies(list_hierarchies()) if below else ():
         if item.version == 2 or "cpu" in item.options.split(","):
-            cpu_weights.update(f"{item.path}/{top}", item.version)
+            cpu_weights.update_cpu_weights(f"{item.path}/{top}", item.version)
 
 
 def _remove_tree(group: str) -> bool:
     clean = True
-    for item in hierarchies():
+    for item in list_hierarchies():
         top = f"{item.path}/{group}"
-        for folder, _, _ in os.walk(top, topdown=False):
+        for directory, _, _ in os.walk(top, topdown=False):
             try:
-                os.rmdir(folder)
+                os.rmdir(directory)
             except FileNotFoundError:
                 pass
             except OSError:
@@ -203,22 +203,22 @@ def _remove_tree(group: str) -> bool:
     return clean
 
 
-def children(group: str) -> list[str]:
+def list_child_cgroups(group: str) -> list[str]:
     """Return the names of a cgroup's direct children, in any hierarchy."""
     result: set[str] = set()
-    for item in hierarchies():
+    for item in list_hierarchies():
         with contextlib.suppress(OSError), os.scandir(f"{item.path}/{group}") as entries:
             result.update(entry.name for entry in entries if entry.is_dir(follow_symlinks=False))
     return sorted(result)
 
 
-def _delegate(folder: str) -> None:
+def _delegate(directory: str) -> None:
     """Enable all of a v2 cgroup's controllers for its children."""
-    missing = _controllers(f"{folder}/cgroup.controllers") - _controllers(f"{folder}/cgroup.subtree_control")
-    if missing and folder == ROOT:
-        _make_room(folder)
+    missing = _controllers(f"{directory}/cgroup.controllers") - _controllers(f"{directory}/cgroup.subtree_control")
+    if missing and directory == CGROUP_ROOT:
+        _move_processes_to_leaf(directory)
     for controller in sorted(missing):
-        with contextlib.suppress(OSError), open(f"{folder}/cgroup.subtree_control", "w", encoding="ascii") as file:
+        with contextlib.suppress(OSError), open(f"{directory}/cgroup.subtree_control", "w", encoding="ascii") as file:
             file.write(f"+{controller}")
 
 
@@ -227,41 +227,41 @@ def _controllers(path: str) -> set[str]:
         return set(file.read().split())
 
 
-def _make_room(root: str) -> None:
+def _move_processes_to_leaf(root: str) -> None:
     """Move the processes of a container's root cgroup into a leaf, so that it can delegate controllers.
 
     The host's real root, which has no `cgroup.type`, is exempt from that rule.
     """
     if not os.path.exists(f"{root}/cgroup.type"):
         return
-    os.makedirs(f"{root}/{LEAF}", exist_ok=True)
+    os.makedirs(f"{root}/{LEAF_CGROUP}", exist_ok=True)
     for _ in range(MAX_PASSES):
         with open(f"{root}/cgroup.procs", encoding="ascii") as file:
             # PID 0 stands for a process outside the container.
             found = [line for line in file.read().split() if line != "0"]
         for pid in found:
-            with contextlib.suppress(ProcessLookupError), open(f"{root}/{LEAF}/cgroup.procs", "w") as target:
+            with contextlib.suppress(ProcessLookupError), open(f"{root}/{LEAF_CGROUP}/cgroup.procs", "w") as target:
                 target.write(pid)
         if not found:
             return
 
 
-def _copy_cpuset(parent: str, folder: str) -> None:
+def _copy_cpuset(parent: str, directory: str) -> None:
     """Copy the parent's CPUs and memory nodes to a new v1 cpuset, which admits no process while empty."""
     for name in ("cpuset.cpus", "cpuset.mems"):
-        with open(f"{folder}/{name}", encoding="ascii") as file:
+        with open(f"{directory}/{name}", encoding="ascii") as file:
             if file.read().strip():
                 continue
-        with open(f"{parent}/{name}", encoding="ascii") as source, open(f"{folder}/{name}", "w") as target:
+        with open(f"{parent}/{name}", encoding="ascii") as source, open(f"{directory}/{name}", "w") as target:
             target.write(source.read())
 
 
-def _limit(item: Hierarchy, folder: str, cpus: float, memory_bytes: int) -> None:
+def _apply_limits(item: Hierarchy, directory: str, cpus: float, memory_bytes: int) -> None:
     whole = os.cpu_count() or 1
     limits: dict[str, str] = {}
-    quota = int(cpus * PERIOD_US) if 0 < cpus < whole else 0
+    quota = int(cpus * CPU_PERIOD_US) if 0 < cpus < whole else 0
     if item.version == 2:
-        limits["cpu.max"] = f"{quota} {PERIOD_US}" if quota else "max"
+        limits["cpu.max"] = f"{quota} {CPU_PERIOD_US}" if quota else "max"
         limits["memory.max"] = str(memory_bytes) if memory_bytes else "max"
         # Kubernetes nodes have no swap. With it, exceeding a limit would slow the host instead of killing.
         limits["memory.swap.max"] = "0"
@@ -274,7 +274,7 @@ def _limit(item: Hierarchy, folder: str, cpus: float, memory_bytes: int) -> None
     for name, value in limits.items():
         try:
             # Do not create the file: a missing one would then fail with a permission error.
-            with open(f"{folder}/{name}", "r+", encoding="ascii") as file:
+            with open(f"{directory}/{name}", "r+", encoding="ascii") as file:
                 file.write(value)
         except FileNotFoundError:
             # The kernel lacks bandwidth control or swap accounting, so this limit is not enforced.

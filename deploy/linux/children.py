@@ -16,16 +16,16 @@ from typing import Final
 
 from argosy.base import syscalls
 from argosy.base.errors import UserError
-from argosy.base.places import SAFE
+from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.linux.polling import wait_until
-from argosy.files.log_rotation import open_output
+from argosy.files.log_rotation import open_process_log
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _STATE_FIELD, _PARENT_FIELD, _START_FIELD = 0, 1, 19
 """Field indexes in /proc/PID/stat, counted after the command's closing parenthesis."""
 
 
-FRUGAL: Final = {
+LOW_OVERHEAD_ENV: Final = {
     "MALLOC_ARENA_MAX": "2",
     "OPENBLAS_NUM_THREADS": "1",
     # Children are started by vfork and exec. gRPC's fork handlers would only log noise at each.
@@ -33,12 +33,12 @@ FRUGAL: Final = {
     # aiohttp spends 0.2 s reading the system's CA bundle at import. CAs are still found on demand, by hash, in
     # /etc/ssl/certs.
     "SSL_CERT_FILE": os.devnull,
-    **SAFE,
+    **SAFE_PATH_ENV,
 }
 """Environment variables that reduce every Python process's memory, threads, startup time and log noise."""
 
 
-REAP_S: Final = 3.0
+REAP_TIMEOUT_S: Final = 3.0
 
 
 class SpawnError(UserError):
@@ -50,9 +50,9 @@ def inherit_environment(names: Sequence[str]) -> dict[str, str]:
     return {name: os.environ[name] for name in names if name in os.environ}
 
 
-def environment() -> dict[str, str]:
+def child_environment() -> dict[str, str]:
     """Return the environment of a cluster's processes on the host."""
-    return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH")), **FRUGAL}
+    return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH")), **LOW_OVERHEAD_ENV}
 
 
 def kill_session(leader: subprocess.Popen[bytes]) -> None:
@@ -79,10 +79,10 @@ def reap_orphans(pids: Iterable[int]) -> None:
                 left.remove(pid)
         return not left
 
-    wait_until(gone, REAP_S)
+    wait_until(gone, REAP_TIMEOUT_S)
 
 
-def start_ticks(pid: int) -> int:
+def read_start_ticks(pid: int) -> int:
     """Return a process's start time in clock ticks since boot, or 0 if it is not running. This detects PID reuse."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
@@ -92,7 +92,7 @@ def start_ticks(pid: int) -> int:
     return 0 if fields[_STATE_FIELD] in (b"Z", b"X") else int(fields[_START_FIELD])
 
 
-def parent(pid: int) -> int:
+def read_parent_pid(pid: int) -> int:
     """Return a process's parent PID, or 0 if it is not running."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
@@ -101,7 +101,7 @@ def parent(pid: int) -> int:
         return 0
 
 
-def command_line(pid: int) -> list[str]:
+def read_command_line(pid: int) -> list[str]:
     """Return a process's arguments, or `[""]` if it is not running."""
     try:
         with open(f"/proc/{pid}/cmdline", "rb") as file:
@@ -111,18 +111,18 @@ def command_line(pid: int) -> list[str]:
 
 
 @dataclass(frozen=True)
-class Running:
+class RunningProcess:
     """A running process: its pidfd becomes readable when it ends."""
 
     pid: int
-    ticks: int
+    start_ticks: int
     pidfd: int
-    fds: Mapping[str, int]
+    listen_fds: Mapping[str, int]
     """The descriptor numbers, in that process, of the listening sockets that it was given."""
     popen: subprocess.Popen[bytes] | None = None
-    adopted: bool = False
+    is_adopted: bool = False
 
-    def kill(self, number: signal.Signals) -> None:
+    def send_signal(self, number: signal.Signals) -> None:
         """Send a signal, unless the process has exited."""
         with contextlib.suppress(ProcessLookupError):
             syscalls.pidfd_send_signal(self.pidfd, number)
@@ -149,7 +149,7 @@ def spawn(
     log: str,
     sockets: Mapping[str, socket.socket],
     environment: Mapping[str, str],
-) -> Running:
+) -> RunningProcess:
     """Start a process in a network namespace, its output appended to `log`. Raises SpawnError."""
     fds = {name: sock.fileno() for name, sock in sockets.items()}
     line = list(arguments)
@@ -158,7 +158,7 @@ def spawn(
     if namespace:
         line = ["nsenter", f"--net={namespace}", "--", *line]
     try:
-        with open_output(log) as output:
+        with open_process_log(log) as output:
             popen = subprocess.Popen(
                 line,
                 stdin=subprocess.DEVNULL,
@@ -169,27 +169,27 @@ def spawn(
                 env=dict(environment),
                 cwd="/",
             )
-        return Running(popen.pid, start_ticks(popen.pid), syscalls.pidfd_open(popen.pid), fds, popen)
+        return RunningProcess(popen.pid, read_start_ticks(popen.pid), syscalls.pidfd_open(popen.pid), fds, popen)
     except OSError as error:
         raise SpawnError(f"{arguments[0]}: {error}") from None
 
 
-def watch(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> Running | None:
+def adopt_process(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> RunningProcess | None:
     """Watch a process that was started elsewhere. Return None if it has exited or its PID was reused."""
     try:
         pidfd = syscalls.pidfd_open(pid)
     except OSError:
         return None
-    found = start_ticks(pid)
+    found = read_start_ticks(pid)
     if found == 0 or (ticks and found != ticks):
         os.close(pidfd)
         return None
-    return Running(pid, found, pidfd, fds or {}, None, adopted=True)
+    return RunningProcess(pid, found, pidfd, fds or {}, None, is_adopted=True)
 
 
-def take_socket(running: Running, name: str) -> socket.socket:
+def duplicate_socket(running: RunningProcess, name: str) -> socket.socket:
     """Duplicate a listening socket that a running process was given. Raises OSError."""
-    sock = socket.socket(fileno=syscalls.pidfd_getfd(running.pidfd, running.fds[name]))
+    sock = socket.socket(fileno=syscalls.pidfd_getfd(running.pidfd, running.listen_fds[name]))
     if sock.type == socket.SOCK_STREAM and not sock.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
         sock.close()
         raise OSError("no longer a listening socket")

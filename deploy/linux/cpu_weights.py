@@ -16,7 +16,7 @@ _SETTINGS: Final = {1: ("cpu.shares", 1024, 262_144), 2: ("cpu.weight", 100, 10_
 """By cgroup version: the file, its default and its maximum."""
 
 
-def update(root: str, version: int) -> None:
+def update_cpu_weights(root: str, version: int) -> None:
     """Set the CPU weights of `root` and its cluster cgroups in proportion to their node counts. Ignore a missing CPU
     controller.
     """

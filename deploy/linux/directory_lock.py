@@ -11,8 +11,8 @@ from typing import Final
 from argosy.base.errors import UserError
 from argosy.deploy.linux.polling import wait_until
 
-TIMEOUT_S: Final = 1800.0
-POLL_S: Final = 0.02
+LOCK_TIMEOUT_S: Final = 1800.0
+POLL_PERIOD_S: Final = 0.02
 
 
 class LockTimeout(UserError):
@@ -20,7 +20,7 @@ class LockTimeout(UserError):
 
 
 @contextlib.contextmanager
-def hold(path: str, *, shared: bool = False, give_up: Callable[[], bool] = lambda: False) -> Iterator[int]:
+def lock_directory(path: str, *, shared: bool = False, give_up: Callable[[], bool] = lambda: False) -> Iterator[int]:
     """Lock a directory and yield the file descriptor that holds the lock. Raises LockTimeout, OSError."""
     fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
 
@@ -32,7 +32,7 @@ def hold(path: str, *, shared: bool = False, give_up: Callable[[], bool] = lambd
         return True
 
     try:
-        wait_until(lambda: acquire() or give_up(), TIMEOUT_S, POLL_S)
+        wait_until(lambda: acquire() or give_up(), LOCK_TIMEOUT_S, POLL_PERIOD_S)
         if not acquire():
             raise LockTimeout(f"another argosy command is using {path}; try again when it has finished")
         yield fd

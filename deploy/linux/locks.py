@@ -13,11 +13,11 @@ from typing import Final
 
 from argosy.deploy.linux.polling import wait_until
 
-OURS: Final = b"argosy"
+LOCK_FILE_MARKER: Final = b"argosy"
 
 
 @contextlib.contextmanager
-def hold(path: str, *, wait: bool = True) -> Iterator[None]:
+def hold_file_lock(path: str, *, wait: bool = True) -> Iterator[None]:
     """Hold the lock `path`, whose directory must exist. Without `wait`, raises BlockingIOError if it is held."""
     mode = fcntl.LOCK_EX if wait else fcntl.LOCK_EX | fcntl.LOCK_NB
     while True:
@@ -40,7 +40,7 @@ def hold(path: str, *, wait: bool = True) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def hold_by_presence(path: str, patience_s: float) -> Iterator[None]:
+def hold_kubectl_style_lock(path: str, timeout_s: float) -> Iterator[None]:
     """Hold a lock by creating the file `path`, as kubectl does. Raises TimeoutError.
 
     A stale lock left by Argosy is removed. Other programs' locks cannot be recognized as stale.
@@ -52,11 +52,11 @@ def hold_by_presence(path: str, patience_s: float) -> Iterator[None]:
         try:
             held = _create_marked(path)
         except FileExistsError:
-            _remove_left_behind(path)
+            _remove_stale_lock(path)
             return False
         return True
 
-    if not wait_until(make, patience_s):
+    if not wait_until(make, timeout_s):
         raise TimeoutError
     try:
         yield
@@ -90,11 +90,11 @@ def _create_marked(path: str) -> int:
 
 def _mark(fd: int) -> None:
     fcntl.flock(fd, fcntl.LOCK_EX)
-    os.write(fd, OURS)
+    os.write(fd, LOCK_FILE_MARKER)
 
 
-def _remove_left_behind(path: str) -> None:
+def _remove_stale_lock(path: str) -> None:
     with contextlib.suppress(OSError), open(path, "rb") as file:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        if file.read() == OURS and os.stat(path).st_ino == os.fstat(file.fileno()).st_ino:
+        if file.read() == LOCK_FILE_MARKER and os.stat(path).st_ino == os.fstat(file.fileno()).st_ino:
             os.unlink(path)

@@ -14,12 +14,12 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
 from argosy.base.errors import UserError
-from argosy.base.syscalls import enter_network
+from argosy.base.syscalls import enter_network_namespace
 from argosy.deploy.linux import time_limits
 
 T = TypeVar("T")
 
-FOLDER: Final = "/run/netns"
+NETNS_DIR: Final = "/run/netns"
 _BACKLOG: Final = 1024
 _CONNECT_S: Final = 2.0
 
@@ -28,11 +28,16 @@ class CommandError(UserError):
     """A system command failed. The message holds the command and its error output."""
 
 
-def tool(arguments: list[str], *, stdin: str = "") -> str:
+def run_command(arguments: list[str], *, stdin: str = "") -> str:
     """Run a system command and return its output. Raises CommandError on failure."""
     try:
         done = subprocess.run(
-            arguments, input=stdin, capture_output=True, text=True, check=False, timeout=time_limits.step_s(30)
+            arguments,
+            input=stdin,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=time_limits.step_timeout_s(30),
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise CommandError(f"{' '.join(arguments)}: {error}") from None
@@ -41,40 +46,40 @@ def tool(arguments: list[str], *, stdin: str = "") -> str:
     return done.stdout
 
 
-def batch(commands: Iterable[str], namespace: str = "", *, force: bool = False) -> None:
+def run_ip_batch(commands: Iterable[str], namespace: str = "", *, force: bool = False) -> None:
     """Run `ip -batch` with these commands in the named namespace. With `force`, ignore errors."""
     lines = "\n".join(commands)
     if lines:
         where = ["-n", namespace] if namespace else []
         try:
-            tool(["ip", *where, *(["-force"] if force else []), "-batch", "-"], stdin=lines + "\n")
+            run_command(["ip", *where, *(["-force"] if force else []), "-batch", "-"], stdin=lines + "\n")
         except CommandError:
             if not force:
                 raise
 
 
-def names() -> list[str]:
+def list_namespaces() -> list[str]:
     """Return this machine's named network namespaces."""
     with contextlib.suppress(FileNotFoundError):
-        return sorted(os.listdir(FOLDER))
+        return sorted(os.listdir(NETNS_DIR))
     return []
 
 
 @contextlib.contextmanager
-def within(namespace: str) -> Iterator[None]:
+def enter_namespace(namespace: str) -> Iterator[None]:
     """Move this thread into the network namespace at this path, if any, during the block. Raises OSError."""
     if not namespace:
         yield
         return
     with open("/proc/thread-self/ns/net", "rb") as own, open(namespace, "rb") as other:
-        enter_network(other.fileno())
+        enter_network_namespace(other.fileno())
         try:
             yield
         finally:
-            enter_network(own.fileno())
+            enter_network_namespace(own.fileno())
 
 
-def inside(path: str, action: Callable[[], T]) -> T:
+def run_in_namespace(path: str, action: Callable[[], T]) -> T:
     """Run `action` on a new thread in the network namespace at `path`. Raises its error, or OSError."""
     results: list[T] = []
     errors: list[BaseException] = []
@@ -82,7 +87,7 @@ def inside(path: str, action: Callable[[], T]) -> T:
     def run() -> None:
         try:
             with open(path, "rb") as file:
-                enter_network(file.fileno())
+                enter_network_namespace(file.fileno())
             results.append(action())
         except BaseException as error:
             errors.append(error)
@@ -95,7 +100,7 @@ def inside(path: str, action: Callable[[], T]) -> T:
     return results[0]
 
 
-def socket_for(host: str, kind: socket.SocketKind) -> socket.socket:
+def create_socket(host: str, kind: socket.SocketKind) -> socket.socket:
     """Create a socket of the address's family. One bound to `::` also accepts IPv4. Raises OSError."""
     if ":" not in host:
         return socket.socket(socket.AF_INET, kind)
@@ -104,13 +109,13 @@ def socket_for(host: str, kind: socket.SocketKind) -> socket.socket:
     return sock
 
 
-def listening(path: str, host: str, port: int, protocol: str = "TCP") -> socket.socket:
+def open_listener(path: str, host: str, port: int, protocol: str = "TCP") -> socket.socket:
     """Listen on host:port in the namespace at `path`, or in the caller's if that is empty. Raises OSError."""
 
     def make() -> socket.socket:
         if protocol == "UDP":
             return _bound(host, port)
-        sock = socket_for(host, socket.SOCK_STREAM)
+        sock = create_socket(host, socket.SOCK_STREAM)
         try:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             sock.bind((host, port))
@@ -121,12 +126,12 @@ def listening(path: str, host: str, port: int, protocol: str = "TCP") -> socket.
             raise
         return sock
 
-    return inside(path, make) if path else make()
+    return run_in_namespace(path, make) if path else make()
 
 
 def _bound(host: str, port: int) -> socket.socket:
     """Return a bound, non-blocking UDP socket. Raises OSError."""
-    sock = socket_for(host, socket.SOCK_DGRAM)
+    sock = create_socket(host, socket.SOCK_DGRAM)
     try:
         sock.bind((host, port))
         sock.setblocking(False)
@@ -136,7 +141,7 @@ def _bound(host: str, port: int) -> socket.socket:
     return sock
 
 
-def accepts(path: str, host: str, port: int) -> bool:
+def is_port_open(path: str, host: str, port: int) -> bool:
     """Return whether host:port accepts TCP connections in the namespace at `path`."""
 
     def connect() -> bool:
@@ -144,12 +149,12 @@ def accepts(path: str, host: str, port: int) -> bool:
             return True
 
     try:
-        return inside(path, connect) if path else connect()
+        return run_in_namespace(path, connect) if path else connect()
     except OSError:
         return False
 
 
-def accepts_unix(path: str) -> bool:
+def is_unix_socket_open(path: str) -> bool:
     """Return whether a Unix socket accepts connections."""
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
@@ -168,4 +173,4 @@ def set_sysctls(path: str, values: dict[str, str]) -> None:
             with contextlib.suppress(FileNotFoundError), open(f"/proc/sys/net/{name}", "w", encoding="ascii") as file:
                 file.write(value)
 
-    inside(path, write)
+    run_in_namespace(path, write)

@@ -8,10 +8,10 @@ from typing import Final
 
 from argosy.host import RealClock
 
-POLL_S: Final = 0.01
+POLL_PERIOD_S: Final = 0.01
 
 
-def wait_until(condition: Callable[[], bool], timeout_s: float, poll_s: float = POLL_S) -> bool:
+def wait_until(condition: Callable[[], bool], timeout_s: float, poll_s: float = POLL_PERIOD_S) -> bool:
     """Poll `condition` until it is true or the timeout expires, and return its last value."""
     clock, pause = RealClock(), threading.Event()
     deadline_s = clock.monotonic() + timeout_s

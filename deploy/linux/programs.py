@@ -6,11 +6,11 @@ import os
 import shutil
 from typing import Final
 
-SYSTEM: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_LACKED: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin"
+SYSTEM_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_EXTRA_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin"
 """The system directories that are often missing from PATH."""
 
 
-def find(name: str) -> str | None:
+def find_program(name: str) -> str | None:
     """Return a program's path, or None if it is not installed."""
-    return shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_LACKED}")
+    return shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_EXTRA_PATH}")

@@ -1,7 +1,7 @@
-"""Extends the timeouts of cluster startup when `--wait` requests more time.
-Each startup timeout has a default that suits an ordinary machine, and goes through `step_s` or `attempt_s` when it is
-used. The setting is process-wide, because the timeouts are spread over every layer and several threads. A command
-passes it to the supervisor in a flag and with each request.
+"""Extends the timeouts of cluster startup when `--wait` requests more time. Each startup timeout has a default that
+suits an ordinary machine, and goes through `step_timeout_s` or `attempt_timeout_s` when it is used. The setting is
+process-wide, because the timeouts are spread over every layer and several threads. A command passes it to the
+supervisor in a flag and with each request.
 """
 
 from __future__ import annotations
@@ -16,36 +16,36 @@ DEFAULT_WAIT_S: Final = 120.0
 _wait_s = 0.0
 
 
-def wait_s() -> float:
+def current_wait_s() -> float:
     """Return the current `--wait` value, or 0 if the default timeouts apply."""
     return _wait_s
 
 
-def extend(asked_s: float) -> None:
+def extend_timeouts(requested_s: float) -> None:
     """Set the process-wide `--wait` value, unless it is shorter than the default or the current value."""
     global _wait_s  # noqa: PLW0603
-    if asked_s >= DEFAULT_WAIT_S:
-        _wait_s = max(_wait_s, asked_s)
+    if requested_s >= DEFAULT_WAIT_S:
+        _wait_s = max(_wait_s, requested_s)
 
 
 @contextlib.contextmanager
-def extended(asked_s: float) -> Iterator[None]:
+def extended_timeouts(requested_s: float) -> Iterator[None]:
     """Extend the startup timeouts to this `--wait` value until the block ends."""
     global _wait_s  # noqa: PLW0603
     before_s = _wait_s
-    extend(asked_s)
+    extend_timeouts(requested_s)
     try:
         yield
     finally:
         _wait_s = before_s
 
 
-def step_s(default_s: float) -> float:
+def step_timeout_s(default_s: float) -> float:
     """Return the timeout for a step that startup cannot do without: `default_s`, or `--wait` if that is longer."""
     return max(default_s, _wait_s)
 
 
-def attempt_s(default_s: float) -> float:
+def attempt_timeout_s(default_s: float) -> float:
     """Return the timeout for one attempt that may fail or be retried: `default_s` scaled in proportion to `--wait`,
     which leaves time for retries.
     """

@@ -10,30 +10,30 @@ from typing import Final
 
 from argosy.deploy.linux import time_limits
 
-ASK_S: Final = 30.0
+QUERY_TIMEOUT_S: Final = 30.0
 Version = tuple[int, ...]
 
 
-def of(path: str | None) -> Version | None:
+def program_version(path: str | None) -> Version | None:
     """Return what `--version` prints as numbers: empty if it prints none, None if the program does not run."""
     if path is None:
         return None
     try:
         found = os.stat(path)
         # A supervisor outlives package upgrades, which replace the file.
-        return _ask(path, (found.st_ino, found.st_ctime_ns))
+        return _query_version(path, (found.st_ino, found.st_ctime_ns))
     except (OSError, subprocess.SubprocessError):
         return None
 
 
 @functools.lru_cache(maxsize=16)
-def _ask(path: str, _identity: tuple[int, int]) -> Version:
-    limit_s = time_limits.step_s(ASK_S)
-    said = subprocess.run([path, "--version"], capture_output=True, text=True, check=True, timeout=limit_s).stdout
-    found = re.search(r" v?(\d+(?:\.\d+)+)", said.partition("\n")[0])
+def _query_version(path: str, _identity: tuple[int, int]) -> Version:
+    limit_s = time_limits.step_timeout_s(QUERY_TIMEOUT_S)
+    output = subprocess.run([path, "--version"], capture_output=True, text=True, check=True, timeout=limit_s).stdout
+    found = re.search(r" v?(\d+(?:\.\d+)+)", output.partition("\n")[0])
     return tuple(map(int, found[1].split("."))) if found else ()
 
 
-def text(version: Version) -> str:
+def format_version(version: Version) -> str:
     """Format a version as dotted numbers, such as `1.7.2`."""
     return ".".join(map(str, version)) or "of unknown version"

@@ -16,16 +16,16 @@ from typing import Final
 
 from argosy.base.errors import UserError
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.machine.packages import FAMILIES, SERVICES
+from argosy.deploy.machine.packages import INSTALL_COMMAND_BY_FAMILY, SERVICE_BY_PACKAGE
 
-POLICY: Final = "/usr/sbin/policy-rc.d"
+POLICY_RC_PATH: Final = "/usr/sbin/policy-rc.d"
 """The script consulted before a package starts a service (invoke-rc.d(8)). Exit code 101 forbids the start."""
 POLICY_HEADER: Final = "#!/bin/sh\n# Temporary, written by `argosy setup`.\n"
 LOCK_WAIT_S: Final = 600.0
 LOCK_POLL_S: Final = 5.0
-BOOTED: Final = "/run/systemd/system"
+SYSTEMD_RUNTIME_DIR: Final = "/run/systemd/system"
 """The directory that exists when systemd is the machine's init (sd_booted(3))."""
-GIVES_WAY: Final = {"busybox"}
+REMOVABLE_PACKAGES: Final = {"busybox"}
 """The packages that apt may remove. busybox-static fully replaces busybox."""
 
 
@@ -33,13 +33,13 @@ class InstallationError(UserError):
     """The packages are not installed; the message says why."""
 
 
-def install(packages: Collection[str]) -> None:
+def install_packages(packages: Collection[str]) -> None:
     """Install packages, showing apt's output. Raises InstallationError on failure."""
-    line = [*FAMILIES["debian"].split(), *packages]
+    line = [*INSTALL_COMMAND_BY_FAMILY["debian"].split(), *packages]
     _run(["apt-get", "update", "-q"], "the package lists cannot be fetched")
     _check_removals(line)
-    services = [SERVICES[name] for name in packages if name in SERVICES]
-    with _not_started(services):
+    services = [SERVICE_BY_PACKAGE[name] for name in packages if name in SERVICE_BY_PACKAGE]
+    with _prevent_service_start(services):
         _run([line[0], "-q", "-y", *line[1:]], "the packages cannot be installed")
     for service in services:
         _disable(service)
@@ -48,7 +48,9 @@ def install(packages: Collection[str]) -> None:
 def _check_removals(line: Sequence[str]) -> None:
     """Raise InstallationError if the installation would remove an installed package."""
     simulated = _run([line[0], "-s", *line[1:]], "the packages cannot be installed", quiet=True)
-    gone = {words[1] for words in map(str.split, simulated.splitlines()) if words[:1] == ["Remv"]} - GIVES_WAY
+    gone = {
+        words[1] for words in map(str.split, simulated.splitlines()) if words[:1] == ["Remv"]
+    } - REMOVABLE_PACKAGES
     if gone:
         raise InstallationError(
             f"installing would remove {', '.join(sorted(gone))}, so nothing was changed. To install anyway, run: "
@@ -57,22 +59,22 @@ def _check_removals(line: Sequence[str]) -> None:
 
 
 @contextlib.contextmanager
-def _not_started(services: Collection[str]) -> Iterator[None]:
+def _prevent_service_start(services: Collection[str]) -> Iterator[None]:
     """Keep packages from starting these services, unless the machine has a policy of its own."""
-    with contextlib.suppress(FileNotFoundError), open(POLICY, "rb") as existing:
+    with contextlib.suppress(FileNotFoundError), open(POLICY_RC_PATH, "rb") as existing:
         if existing.read().startswith(POLICY_HEADER.encode()):
-            os.unlink(POLICY)  # An interrupted installation left it behind.
-    if not services or os.path.lexists(POLICY):
+            os.unlink(POLICY_RC_PATH)  # An interrupted installation left it behind.
+    if not services or os.path.lexists(POLICY_RC_PATH):
         yield
         return
     names = "|".join(f"{name}|{name}.service" for name in services)
-    with open(POLICY, "x", encoding="utf-8") as file:
+    with open(POLICY_RC_PATH, "x", encoding="utf-8") as file:
         file.write(f'{POLICY_HEADER}case "$1" in {names}) exit 101 ;; esac\n')
     try:
-        os.chmod(POLICY, 0o755)  # noqa: S103  # a program that dpkg runs
+        os.chmod(POLICY_RC_PATH, 0o755)  # noqa: S103  # a program that dpkg runs
         yield
     finally:
-        os.unlink(POLICY)
+        os.unlink(POLICY_RC_PATH)
 
 
 def _disable(service: str) -> None:
@@ -83,7 +85,7 @@ def _disable(service: str) -> None:
             for link in glob.glob(f"/etc/systemd/system/*.wants/{service}.{unit}"):
                 os.unlink(link)
         return
-    now = ["--now"] if os.path.isdir(BOOTED) else []
+    now = ["--now"] if os.path.isdir(SYSTEMD_RUNTIME_DIR) else []
     _run(["systemctl", "disable", *now, service], f"{service} would start at each boot", quiet=True)
 
 

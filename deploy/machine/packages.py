@@ -12,14 +12,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.control_plane.ingress import nginx_modules
-from argosy.deploy.images.builtin import BUSYBOX
+from argosy.deploy.images.builtin import BUSYBOX_PATHS
 from argosy.deploy.linux import programs
 from argosy.deploy.linux.elf import is_static
-from argosy.deploy.nodes.containerd import CNI_BIN
+from argosy.deploy.nodes.containerd import CNI_BIN_DIRS
 
 OS_RELEASE: Final = "/etc/os-release"
 
-FAMILIES: Final = {
+INSTALL_COMMAND_BY_FAMILY: Final = {
     "debian": "apt-get install --no-install-recommends",
     "fedora": "dnf install",
     "arch": "pacman -S --needed",
@@ -29,7 +29,7 @@ FAMILIES: Final = {
 """The known distribution families and their install commands."""
 _LIKE: Final = {"ubuntu": "debian", "rhel": "fedora", "centos": "fedora", "opensuse": "suse"}
 
-NAMES: Final[dict[str, tuple[str, ...]]] = {
+PACKAGES_BY_REQUIREMENT: Final[dict[str, tuple[str, ...]]] = {
     "containerd": ("containerd",),
     "ctr": ("containerd", "containerd", "containerd", "containerd-ctr", "containerd-ctr"),
     "crun": ("crun",),
@@ -58,23 +58,23 @@ NAMES: Final[dict[str, tuple[str, ...]]] = {
     "epmd": ("erlang-base",),
 }
 """Each requirement's package names in the order of FAMILIES. A single name applies to all."""
-RUNTIMES: Final = ("crun", "runc")
+OCI_RUNTIMES: Final = ("crun", "runc")
 """The OCI runtimes, of which one is enough."""
-NODES: Final = (
+NODE_REQUIREMENTS: Final = (
     *("containerd", "ctr", "ip", "nft", "iptables-restore", "conntrack", "nsenter"),
     *("the CNI plugins", "a static busybox"),
 )
-UPLINK: Final = ("slirp4netns",)
-OPTIONAL: Final = ("mkfs.ext4", "nginx")
+UPLINK_REQUIREMENTS: Final = ("slirp4netns",)
+OPTIONAL_REQUIREMENTS: Final = ("mkfs.ext4", "nginx")
 """The programs for `--node-disk` and `--ingress`."""
-OPTIONAL_ON_DEBIAN: Final = ("docker-registry", "nginx's stream module")
+OPTIONAL_DEBIAN_REQUIREMENTS: Final = ("docker-registry", "nginx's stream module")
 """The requirements of `--local-registry` and of TLS, TCP and UDP Gateways, whose names differ elsewhere."""
-TESTS: Final = (
+TEST_REQUIREMENTS: Final = (
     *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium"),
     *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd"),
 )
 """The programs that Argosy's own tests need. Only Debian's package names are known."""
-SERVICES: Final = {
+SERVICE_BY_PACKAGE: Final = {
     "containerd": "containerd",
     "nginx-light": "nginx",
     "docker-registry": "docker-registry",
@@ -96,48 +96,60 @@ class Distribution:
     """A key of FAMILIES, or empty if the distribution is unknown."""
 
 
-def distribution(path: str = OS_RELEASE) -> Distribution:
+def detect_distribution(path: str = OS_RELEASE) -> Distribution:
     """Identify the distribution from an os-release(5) file."""
-    said: dict[str, str] = {}
+    fields: dict[str, str] = {}
     try:
         with open(path, encoding="utf-8") as file:
             for line in file:
                 key, _, value = line.strip().partition("=")
-                said[key] = value.strip("\"'")
+                fields[key] = value.strip("\"'")
     except OSError:
         pass
-    words = f"{said.get('ID', '')} {said.get('ID_LIKE', '')}".replace("-", " ").split()
-    family = next((found for word in words if (found := _LIKE.get(word, word)) in FAMILIES), "")
-    return Distribution(said.get("PRETTY_NAME", "this system"), family)
+    words = f"{fields.get('ID', '')} {fields.get('ID_LIKE', '')}".replace("-", " ").split()
+    family = next((found for word in words if (found := _LIKE.get(word, word)) in INSTALL_COMMAND_BY_FAMILY), "")
+    return Distribution(fields.get("PRETTY_NAME", "this system"), family)
 
 
-def missing(*, uplink: bool = True, optional: bool = False, tests: bool = False) -> list[str]:
+def missing_requirements(*, uplink: bool = True, optional: bool = False, tests: bool = False) -> list[str]:
     """Return the keys of NAMES that this machine lacks."""
-    wanted = (*NODES, *(UPLINK if uplink else ()), *(OPTIONAL if optional else ()), *(TESTS if tests else ()))
-    further = OPTIONAL_ON_DEBIAN if optional and distribution().family == "debian" else ()
-    result = [name for name in dict.fromkeys((*wanted, *further)) if not is_there(name)]
-    if not any(map(is_there, RUNTIMES)):
-        result.insert(0, RUNTIMES[0])
+    wanted = (
+        *NODE_REQUIREMENTS,
+        *(UPLINK_REQUIREMENTS if uplink else ()),
+        *(OPTIONAL_REQUIREMENTS if optional else ()),
+        *(TEST_REQUIREMENTS if tests else ()),
+    )
+    further = OPTIONAL_DEBIAN_REQUIREMENTS if optional and detect_distribution().family == "debian" else ()
+    result = [name for name in dict.fromkeys((*wanted, *further)) if not is_installed(name)]
+    if not any(map(is_installed, OCI_RUNTIMES)):
+        result.insert(0, OCI_RUNTIMES[0])
     return result
 
 
-def is_there(name: str) -> bool:
+def is_installed(name: str) -> bool:
     """Return whether this machine has the requirement with this key in NAMES."""
     if name == "the CNI plugins":
-        return any(os.path.exists(f"{folder}/bridge") for folder in CNI_BIN)
+        return any(os.path.exists(f"{folder}/bridge") for folder in CNI_BIN_DIRS)
     if name == "nginx's stream module":
-        return nginx_modules.stream() is not None
+        return nginx_modules.find_stream_module() is not None
     if name == "a static busybox":
-        return any(map(is_static, BUSYBOX))
-    return programs.find(name) is not None
+        return any(map(is_static, BUSYBOX_PATHS))
+    return programs.find_program(name) is not None
 
 
-def names(missing: Iterable[str], family: str) -> list[str]:
+def package_names(missing: Iterable[str], family: str) -> list[str]:
     """Return the packages that provide the missing requirements, using Debian's names for an unknown family."""
-    at = list(FAMILIES).index(family) if family else 0
-    return sorted({NAMES[item][at] if len(NAMES[item]) > 1 else NAMES[item][0] for item in missing})
+    at = list(INSTALL_COMMAND_BY_FAMILY).index(family) if family else 0
+    return sorted(
+        {
+            PACKAGES_BY_REQUIREMENT[item][at]
+            if len(PACKAGES_BY_REQUIREMENT[item]) > 1
+            else PACKAGES_BY_REQUIREMENT[item][0]
+            for item in missing
+        }
+    )
 
 
-def command(packages: Collection[str], family: str) -> str:
+def install_command(packages: Collection[str], family: str) -> str:
     """Return the command that installs these packages as root."""
-    return f"{FAMILIES[family]} {' '.join(packages)}"
+    return f"{INSTALL_COMMAND_BY_FAMILY[family]} {' '.join(packages)}"

@@ -12,14 +12,14 @@ from typing import Final
 
 from argosy import logs
 from argosy.deploy.linux import netns
-from argosy.deploy.network import ranges
-from argosy.deploy.spec.layout import Layout, lan_ipv6
+from argosy.deploy.network import lan_cidrs
+from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr
 
 log = logs.get("deploy.cluster_isolation")
 
-PERIOD_S: Final = 5.0
+POLL_PERIOD_S: Final = 5.0
 """The poll interval, which is shorter than a new cluster needs to start serving."""
-PROTOCOL: Final = 183
+ROUTE_PROTOCOL: Final = 183
 """The routing protocol number that marks these routes."""
 
 
@@ -33,24 +33,26 @@ class ClusterIsolation:
         self._layout = layout
         self._lan = lan
         self._ipv6 = ipv6
-        self._refused: Collection[str] | None = None
+        self._blocked_cidrs: Collection[str] | None = None
 
     async def run(self) -> None:
         while True:
             try:
-                await asyncio.to_thread(self.look)
+                await asyncio.to_thread(self.sync_routes)
             except (netns.CommandError, OSError) as error:
                 log.warning("cannot block routes to other clusters on this machine; pods may reach them", error=error)
-            await asyncio.sleep(PERIOD_S)
+            await asyncio.sleep(POLL_PERIOD_S)
 
-    def look(self) -> None:
+    def sync_routes(self) -> None:
         """Update the unreachable routes if the other clusters have changed. Raises CommandError."""
-        found = set(ranges.of_others(self._layout.name).values()) - {self._lan}
-        if found == self._refused:
+        found = set(lan_cidrs.other_cluster_cidrs(self._layout.name).values()) - {self._lan}
+        if found == self._blocked_cidrs:
             return
-        own = self._layout.namespace("lan")
+        own = self._layout.netns_name("lan")
         for family in ("-4", "-6") if self._ipv6 else ("-4",):
-            netns.tool(["ip", "-n", own, family, "route", "flush", "type", "unreachable", "proto", str(PROTOCOL)])
-        refused = sorted([*found, *(map(lan_ipv6, found) if self._ipv6 else ())])
-        netns.batch([f"route add unreachable {lan} proto {PROTOCOL}" for lan in refused], own)
-        self._refused = found
+            netns.run_command(
+                ["ip", "-n", own, family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)]
+            )
+        refused = sorted([*found, *(map(lan_ipv6_cidr, found) if self._ipv6 else ())])
+        netns.run_ip_batch([f"route add unreachable {lan} proto {ROUTE_PROTOCOL}" for lan in refused], own)
+        self._blocked_cidrs = found

@@ -13,20 +13,20 @@ import shutil
 from collections.abc import Sequence
 
 from argosy import logs
-from argosy.base.ip_families import IPV6, family_of, of_family
+from argosy.base.ip_families import IPV6, first_in_family, ip_family
 from argosy.deploy.linux import netns
-from argosy.deploy.network import machine_link, pod_bridge, ranges, segments
+from argosy.deploy.network import lan_cidrs, machine_link, pod_bridge, segments
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
-    GATEWAY,
     LAN_CIDR,
+    LAN_GATEWAY_IP,
     LAN_PREFIX_BITS,
     SERVICE_CIDR,
-    UPLINK,
+    UPLINK_DEVICE,
     Layout,
-    lan_ipv6,
-    on,
-    twin,
+    address_in_family,
+    lan_ipv6_cidr,
+    translate_to_lan,
 )
 from argosy.deploy.spec.topology import NetworkMember
 
@@ -55,12 +55,12 @@ _UPLINK_IPV6 = {"ipv6/conf/default/accept_ra": "2"}
 """Lets the uplink, which is created later, accept router advertisements although the LAN forwards."""
 _MAPPED = "::ffff:0:0/96"
 """IPv4-mapped addresses, which would bypass the unreachable IPv4 routes through the uplink."""
-LINK_BITS_IPV6 = 64
+IPV6_LINK_PREFIX_BITS = 64
 NGINX_USER = "www-data"
-NGINX_TABLE = 80
+NGINX_ROUTE_TABLE = 80
 _READY_DIRECTORY = "lan"
-BRIDGE = "br0"
-BRIDGE_ADDRESS = "02:00:0a:4d:00:01"
+BRIDGE_NAME = "br0"
+BRIDGE_MAC = "02:00:0a:4d:00:01"
 _MASQUERADE = """
 table {family} argosy {{
   chain way-out {{
@@ -86,53 +86,53 @@ class Lan:
         is_segmented: bool = False,
         pod_bridges: bool = True,
     ) -> None:
-        """Take the LAN's CIDR as `lan`. With `uplink`, nodes and pods get outbound access through `UPLINK`.
+        """Take the LAN's CIDR as `lan`. With `uplink`, nodes and pods get outbound access through `UPLINK_DEVICE`.
 
         The LAN always has IPv4, and also IPv6 if a pod CIDR does.
         """
         self._layout = layout
         self._lan = lan
-        self._gateway = on(lan, GATEWAY)
+        self._gateway = translate_to_lan(lan, LAN_GATEWAY_IP)
         self._uplink = uplink
         self._pods, self._services = pods, services
-        self._has_ipv6 = bool(of_family(pods, IPV6))
+        self._has_ipv6 = bool(first_in_family(pods, IPV6))
         self._is_segmented = is_segmented
         self._pod_bridges = pod_bridges
-        self._marks = f"{layout.run}/{_READY_DIRECTORY}"
-        self._further: dict[str, tuple[str, ...]] = {}
+        self._marks = f"{layout.run_dir}/{_READY_DIRECTORY}"
+        self._extra_ips: dict[str, tuple[str, ...]] = {}
         """The additional addresses that each member was given."""
 
-    def ensure(self, members: Sequence[NetworkMember]) -> None:
+    def ensure_members(self, members: Sequence[NetworkMember]) -> None:
         """Create the bridge and every member that is missing or incomplete. Raises CommandError or OSError."""
         os.makedirs(self._marks, mode=0o700, exist_ok=True)
-        if not self._is_whole("lan"):
+        if not self._is_complete("lan"):
             self.remove()
             os.makedirs(self._marks, mode=0o700, exist_ok=True)
             self._make_bridge()
         self._connect_machine()
-        missing = [member for member in members if not self._is_whole(member.name)]
+        missing = [member for member in members if not self._is_complete(member.name)]
         if missing:
             self._make_members(missing)
         for member in members:
-            self._give_further(member)
+            self._assign_extra_ips(member)
 
-    def _give_further(self, member: NetworkMember) -> None:
+    def _assign_extra_ips(self, member: NetworkMember) -> None:
         """Put a member's additional addresses on `lo`.
 
         On its veth, the kernel might pick one as the default source.
         """
-        own, lan = self._layout.namespace(member.name), self._layout.namespace("lan")
-        gone = set(self._further.get(member.name, ())) - set(member.further_ips)
-        netns.batch([_on_loopback("del", ip) for ip in gone], own, force=True)
-        netns.batch([f"route del {ip}" for ip in gone if family_of(ip) == IPV6], lan, force=True)
-        netns.batch([_on_loopback("replace", ip) for ip in member.further_ips], own)
-        routed = [ip for ip in member.further_ips if family_of(ip) == IPV6]
-        netns.batch([f"route replace {ip} via {twin(member.ip, IPV6)}" for ip in routed], lan)
-        self._further[member.name] = member.further_ips
-        for address in member.dials_from:
-            self._dial_pods_from(own, address)
+        own, lan = self._layout.netns_name(member.name), self._layout.netns_name("lan")
+        gone = set(self._extra_ips.get(member.name, ())) - set(member.extra_ips)
+        netns.run_ip_batch([_on_loopback("del", ip) for ip in gone], own, force=True)
+        netns.run_ip_batch([f"route del {ip}" for ip in gone if ip_family(ip) == IPV6], lan, force=True)
+        netns.run_ip_batch([_on_loopback("replace", ip) for ip in member.extra_ips], own)
+        routed = [ip for ip in member.extra_ips if ip_family(ip) == IPV6]
+        netns.run_ip_batch([f"route replace {ip} via {address_in_family(member.ip, IPV6)}" for ip in routed], lan)
+        self._extra_ips[member.name] = member.extra_ips
+        for address in member.nginx_source_ips:
+            self._set_nginx_source_ip(own, address)
 
-    def _dial_pods_from(self, namespace: str, address: str) -> None:
+    def _set_nginx_source_ip(self, namespace: str, address: str) -> None:
         """Route the traffic of nginx's workers to pods through a separate table that sets this source address."""
         import pwd
 
@@ -140,68 +140,69 @@ class Lan:
             user = pwd.getpwnam(NGINX_USER).pw_uid
         except KeyError:
             raise netns.CommandError(f"this machine has no user {NGINX_USER}, which nginx runs as") from None
-        family = family_of(address)
+        family = ip_family(address)
         ip = ["ip", "-n", namespace, "-6" if family == IPV6 else "-4"]
-        route = f"{of_family(self._pods, family)} via {twin(self._gateway, family)} src {address} table {NGINX_TABLE}"
-        netns.tool([*ip, "route", "replace", *route.split()])
-        if not netns.tool([*ip, "rule", "show", "table", str(NGINX_TABLE)]):
-            netns.tool([*ip, "rule", "add", "uidrange", f"{user}-{user}", "table", str(NGINX_TABLE)])
+        route = (
+            f"{first_in_family(self._pods, family)} via {address_in_family(self._gateway, family)} src "
+            f"{address} table {NGINX_ROUTE_TABLE}"
+        )
+        netns.run_command([*ip, "route", "replace", *route.split()])
+        if not netns.run_command([*ip, "rule", "show", "table", str(NGINX_ROUTE_TABLE)]):
+            netns.run_command([*ip, "rule", "add", "uidrange", f"{user}-{user}", "table", str(NGINX_ROUTE_TABLE)])
 
     def remove_member(self, name: str) -> None:
         """Detach a member and delete its namespace with everything in it."""
         self._unmark(name)
-        if self._layout.namespace("lan") in netns.names():
-            netns.batch([f"link del {cable(name)}"], self._layout.namespace("lan"), force=True)
+        if self._layout.netns_name("lan") in netns.list_namespaces():
+            netns.run_ip_batch([f"link del {veth_name(name)}"], self._layout.netns_name("lan"), force=True)
         self._delete([name])
 
     def remove(self) -> None:
         """Delete all of the cluster's namespaces, including unrecorded ones."""
-        members = [name.removeprefix(self._layout.prefix) for name in self._existing()]
+        members = [name.removeprefix(self._layout.netns_prefix) for name in self._existing()]
         shutil.rmtree(self._marks, ignore_errors=True)
-        machine_link.remove(self._layout)
+        machine_link.remove_host_link(self._layout)
         self._delete(members)
 
-    def namespaces(self) -> list[str]:
+    def namespace_paths(self) -> list[str]:
         """Return the paths of the cluster's existing namespaces."""
-        return [f"{netns.FOLDER}/{name}" for name in self._existing()]
+        return [f"{netns.NETNS_DIR}/{name}" for name in self._existing()]
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
         """Route pod CIDRs to node addresses in the LAN's namespace, for the control plane and the uplink."""
         commands = [f"route replace {cidr} via {gateway}" for cidr, gateway in sorted(routes.items())]
-        netns.batch(commands, self._layout.namespace("lan"))
+        netns.run_ip_batch(commands, self._layout.netns_name("lan"))
 
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None:
-        netns.batch([f"route del {cidr}" for cidr in cidrs], self._layout.namespace("lan"), force=True)
+        netns.run_ip_batch([f"route del {cidr}" for cidr in cidrs], self._layout.netns_name("lan"), force=True)
 
     def _existing(self) -> list[str]:
-        from argosy.deploy.spec.layout import member_of
+        from argosy.deploy.spec.layout import parse_netns_name
 
         # A node may have any name, so a namespace's name does not always identify its cluster.
         known: set[str] = set()
-        for folder in (self._marks, os.path.dirname(self._layout.node("any"))):
+        for folder in (self._marks, os.path.dirname(self._layout.node_dir("any"))):
             with contextlib.suppress(FileNotFoundError):
-                known.update(self._layout.namespace(member) for member in os.listdir(folder))
+                known.update(self._layout.netns_name(member) for member in os.listdir(folder))
         found = []
-        for name in netns.names():
+        for name in netns.list_namespaces():
             with contextlib.suppress(ValueError):
-                if name in known or member_of(name)[0] == self._layout.name:
+                if name in known or parse_netns_name(name)[0] == self._layout.name:
                     found.append(name)
         return found
 
     def _make_bridge(self) -> None:
-        lan = self._layout.namespace("lan")
-        netns.batch([f"netns add {lan}"])
-        netns.set_sysctls(
-            self._layout.namespace_path("lan"), _ROUTER | (_IPV6 | _FORWARDING if self._has_ipv6 else {})
-        )
-        refused = (*self._pods, *self._services, *((lan_ipv6(self._lan), _MAPPED) if self._has_ipv6 else ()))
-        netns.batch(
+        lan = self._layout.netns_name("lan")
+        netns.run_ip_batch([f"netns add {lan}"])
+        netns.set_sysctls(self._layout.netns_path("lan"), _ROUTER | (_IPV6 | _FORWARDING if self._has_ipv6 else {}))
+        refused = (*self._pods, *self._services, *((lan_ipv6_cidr(self._lan), _MAPPED) if self._has_ipv6 else ()))
+        netns.run_ip_batch(
             [
                 "link set lo up",
                 # Fix the MAC address, or the bridge would take a port's and change it as ports come and go.
-                f"link add {BRIDGE} address {BRIDGE_ADDRESS} type bridge",
-                *(f"addr add {address} dev {BRIDGE}" for address in self._on_link(self._gateway)),
-                f"link set {BRIDGE} up",
+                f"link add {BRIDGE_NAME} address {BRIDGE_MAC} type bridge",
+                *(f"addr add {address} dev {BRIDGE_NAME}" for address in self._on_link(self._gateway)),
+                f"link set {BRIDGE_NAME} up",
                 *(f"route add unreachable {cidr}" for cidr in refused),
             ],
             lan,
@@ -209,81 +210,81 @@ class Lan:
         if self._uplink:
             self._prepare_uplink()
         if self._is_segmented:
-            segments.part(self._layout.namespace_path("lan"), self._lan, BRIDGE, ipv6=self._has_ipv6)
+            segments.install_router_rules(self._layout.netns_path("lan"), self._lan, BRIDGE_NAME, ipv6=self._has_ipv6)
         self._mark("lan")
 
     def _prepare_uplink(self) -> None:
-        path = self._layout.namespace_path("lan")
+        path = self._layout.netns_path("lan")
         families = ("ip", "ip6") if self._has_ipv6 else ("ip",)
-        rules = "".join(_MASQUERADE.format(family=family, uplink=UPLINK) for family in families)
-        netns.tool(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
+        rules = "".join(_MASQUERADE.format(family=family, uplink=UPLINK_DEVICE) for family in families)
+        netns.run_command(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
         if self._has_ipv6:
             netns.set_sysctls(path, _UPLINK_IPV6)
 
     def _on_link(self, address: str) -> list[str]:
         """Return a member's addresses with their prefix lengths."""
-        six = [f"{twin(address, IPV6)}/{LINK_BITS_IPV6}"] if self._has_ipv6 else []
+        six = [f"{address_in_family(address, IPV6)}/{IPV6_LINK_PREFIX_BITS}"] if self._has_ipv6 else []
         return [f"{address}/{LAN_PREFIX_BITS}", *six]
 
     def _connect_machine(self) -> None:
         """Link the host to the LAN. If the CIDR is now in use on the host, log a warning and continue."""
-        if machine_link.is_there(self._layout):
+        if machine_link.has_host_link(self._layout):
             return
         try:
-            machine_link.make(self._layout, self._lan, BRIDGE, ipv6=self._has_ipv6)
-        except (ranges.TakenError, netns.CommandError) as error:
+            machine_link.create_host_link(self._layout, self._lan, BRIDGE_NAME, ipv6=self._has_ipv6)
+        except (lan_cidrs.CidrInUseError, netns.CommandError) as error:
             log.warning("cannot link this machine to the cluster's LAN", error=error)
 
     def _make_members(self, members: Sequence[NetworkMember]) -> None:
         layout = self._layout
-        lan = layout.namespace("lan")
-        existing = set(netns.names())
-        stale = [member.name for member in members if layout.namespace(member.name) in existing]
-        netns.batch([f"link del {cable(member.name)}" for member in members], lan, force=True)
+        lan = layout.netns_name("lan")
+        existing = set(netns.list_namespaces())
+        stale = [member.name for member in members if layout.netns_name(member.name) in existing]
+        netns.run_ip_batch([f"link del {veth_name(member.name)}" for member in members], lan, force=True)
         self._delete(stale)
-        netns.batch([f"netns add {layout.namespace(member.name)}" for member in members])
+        netns.run_ip_batch([f"netns add {layout.netns_name(member.name)}" for member in members])
         if self._has_ipv6:
             for member in members:  # before its link is created, which inherits the defaults
                 settings = _IPV6 | (_FORWARDING if member.is_node else {"ipv6/ip_nonlocal_bind": "1"})
-                netns.set_sysctls(layout.namespace_path(member.name), settings)
+                netns.set_sysctls(layout.netns_path(member.name), settings)
         cables = []
         for member in members:
-            device = cable(member.name)
-            cables.append(f"link add {device} type veth peer name eth0 netns {layout.namespace(member.name)}")
-            cables.append(f"link set {device} master {BRIDGE} up")
-        netns.batch(cables, lan)
+            device = veth_name(member.name)
+            cables.append(f"link add {device} type veth peer name eth0 netns {layout.netns_name(member.name)}")
+            cables.append(f"link set {device} master {BRIDGE_NAME} up")
+        netns.run_ip_batch(cables, lan)
         for member in members:
-            path = layout.namespace_path(member.name)
+            path = layout.netns_path(member.name)
             netns.set_sysctls(path, _NODE if member.is_node else {})
-            netns.batch(
+            netns.run_ip_batch(
                 [
                     "link set lo up",
                     *(f"addr add {address} dev eth0" for address in self._on_link(member.ip)),
                     "link set eth0 up",
                     f"route add default via {self._gateway}",
-                    *([f"route add default via {twin(self._gateway, IPV6)}"] if self._has_ipv6 else []),
+                    *([f"route add default via {address_in_family(self._gateway, IPV6)}"] if self._has_ipv6 else []),
                 ],
-                layout.namespace(member.name),
+                layout.netns_name(member.name),
             )
             if self._is_segmented:
-                segments.confine(layout.namespace(member.name), member.ip, self._lan, ipv6=self._has_ipv6)
+                segments.route_via_gateway(layout.netns_name(member.name), member.ip, self._lan, ipv6=self._has_ipv6)
             if member.is_node and self._pod_bridges:
-                pod_bridge.make(path, self._pods)
+                pod_bridge.ensure_pod_bridge(path, self._pods)
             self._mark(member.name)
 
     def _delete(self, members: Sequence[str]) -> None:
-        existing = set(netns.names())
-        wanted = [self._layout.namespace(name) for name in members]
-        netns.batch([f"netns del {name}" for name in wanted if name in existing], force=True)
+        existing = set(netns.list_namespaces())
+        wanted = [self._layout.netns_name(name) for name in members]
+        netns.run_ip_batch([f"netns del {name}" for name in wanted if name in existing], force=True)
 
-    def _is_whole(self, member: str) -> bool:
+    def _is_complete(self, member: str) -> bool:
         """Return whether a member's namespace was set up completely, which a marker with its inode records."""
         with contextlib.suppress(OSError), open(f"{self._marks}/{member}", encoding="ascii") as file:
-            return file.read() == str(os.stat(self._layout.namespace_path(member)).st_ino)
+            return file.read() == str(os.stat(self._layout.netns_path(member)).st_ino)
         return False
 
     def _mark(self, member: str) -> None:
-        inode = os.stat(self._layout.namespace_path(member)).st_ino
+        inode = os.stat(self._layout.netns_path(member)).st_ino
         with open(f"{self._marks}/{member}", "w", encoding="ascii") as file:
             file.write(str(inode))
 
@@ -294,12 +295,12 @@ class Lan:
 
 def _on_loopback(verb: str, ip: str) -> str:
     """Return the `ip` command for an address or CIDR on `lo`. An IPv6 CIDR needs a local route."""
-    if family_of(ip) == IPV6 and "/" in ip:
+    if ip_family(ip) == IPV6 and "/" in ip:
         return f"route {verb} local {ip} dev lo"
     return f"addr {verb} {ipaddress.ip_interface(ip)} dev lo"
 
 
-def cable(member: str) -> str:
+def veth_name(member: str) -> str:
     """Return the name of the bridge's end of a member's veth, within the limit of 15 characters."""
     if len(member) <= 13:
         return f"v-{member}"

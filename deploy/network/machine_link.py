@@ -19,10 +19,17 @@ import socket
 
 from argosy.base.ip_families import IPV6
 from argosy.deploy.linux import netns
-from argosy.deploy.network import ranges
-from argosy.deploy.spec.layout import GATEWAY, MACHINE_IP, Layout, lan_ipv6, on, twin
+from argosy.deploy.network import lan_cidrs
+from argosy.deploy.spec.layout import (
+    LAN_GATEWAY_IP,
+    MACHINE_IP,
+    Layout,
+    address_in_family,
+    lan_ipv6_cidr,
+    translate_to_lan,
+)
 
-LAN_END = "machine"
+LAN_SIDE_DEVICE = "machine"
 _RULES = """
 add table ip argosy-machine
 delete table ip argosy-machine
@@ -58,7 +65,7 @@ _HOPS = 255
 _LAN_LOCAL, _MACHINE_LOCAL = "fe80::1", "fe80::2"
 
 
-def device(layout: Layout) -> str:
+def host_device_name(layout: Layout) -> str:
     """Return the name of the host's end of the veth to the cluster's LAN, hashed if over 15 characters. The device's
     alias holds the full name.
     """
@@ -66,37 +73,37 @@ def device(layout: Layout) -> str:
     return name if len(name) <= 15 else "argosy-" + hashlib.sha256(layout.name.encode()).hexdigest()[:8]
 
 
-def is_there(layout: Layout) -> bool:
+def has_host_link(layout: Layout) -> bool:
     """Return whether the host has a link to this cluster's LAN."""
-    return any(name == device(layout) for _, name in socket.if_nameindex())
+    return any(name == host_device_name(layout) for _, name in socket.if_nameindex())
 
 
-def make(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
+def create_host_link(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
     """Connect the host to the LAN's namespace, whose members are on `bridge`.
 
-    Raises TakenError, with nothing changed, if the LAN's CIDR is in use on the host, or CommandError.
+    Raises CidrInUseError, with nothing changed, if the LAN's CIDR is in use on the host, or CommandError.
     """
-    ranges.check(lan, ipv6=ipv6)
-    own, inside = device(layout), layout.namespace("lan")
-    machine, gateway = on(lan, MACHINE_IP), on(lan, GATEWAY)
-    rules = _RULES.format(end=LAN_END, machine=machine)
-    netns.tool(["nsenter", f"--net={layout.namespace_path('lan')}", "--", "nft", "-f", "-"], stdin=rules)
+    lan_cidrs.check_cidr_is_free(lan, ipv6=ipv6)
+    own, inside = host_device_name(layout), layout.netns_name("lan")
+    machine, gateway = translate_to_lan(lan, MACHINE_IP), translate_to_lan(lan, LAN_GATEWAY_IP)
+    rules = _RULES.format(end=LAN_SIDE_DEVICE, machine=machine)
+    netns.run_command(["nsenter", f"--net={layout.netns_path('lan')}", "--", "nft", "-f", "-"], stdin=rules)
     # The LAN's namespace proxies ARP for the host's address. Make it reply without delay.
-    netns.set_sysctls(layout.namespace_path("lan"), {f"ipv4/neigh/{bridge}/proxy_delay": "0"})
-    netns.batch([f"link add {own} type veth peer name {LAN_END} netns {inside}"])
+    netns.set_sysctls(layout.netns_path("lan"), {f"ipv4/neigh/{bridge}/proxy_delay": "0"})
+    netns.run_ip_batch([f"link add {own} type veth peer name {LAN_SIDE_DEVICE} netns {inside}"])
     try:
         # Generate no IPv6 addresses. Errors are ignored, because a kernel without IPv6 rejects this.
-        netns.batch([f"link set {own} addrgenmode none"], force=True)
-        netns.batch([f"link set {LAN_END} addrgenmode none"], inside, force=True)
-        netns.batch(
+        netns.run_ip_batch([f"link set {own} addrgenmode none"], force=True)
+        netns.run_ip_batch([f"link set {LAN_SIDE_DEVICE} addrgenmode none"], inside, force=True)
+        netns.run_ip_batch(
             [
-                f"addr add {gateway} peer {machine} dev {LAN_END}",
-                f"link set {LAN_END} up",
+                f"addr add {gateway} peer {machine} dev {LAN_SIDE_DEVICE}",
+                f"link set {LAN_SIDE_DEVICE} up",
                 f"neigh add proxy {machine} dev {bridge}",
             ],
             inside,
         )
-        netns.batch(
+        netns.run_ip_batch(
             [
                 f"addr add {machine} peer {gateway} dev {own} scope link",
                 f"link set {own} up alias argosy-{layout.name}",
@@ -107,39 +114,43 @@ def make(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
         if ipv6:
             _add_ipv6(layout, lan, bridge)
     except netns.CommandError:
-        remove(layout)
+        remove_host_link(layout)
         raise
 
 
 def _add_ipv6(layout: Layout, lan: str, bridge: str) -> None:
     """Add the link's IPv6 addresses, routes and filter rules. Raises CommandError."""
-    own, path, machine = device(layout), layout.namespace_path("lan"), twin(on(lan, MACHINE_IP), IPV6)
-    rules = _RULES_IPV6.format(end=LAN_END, machine=machine, hops=_HOPS)
-    netns.tool(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
+    own, path, machine = (
+        host_device_name(layout),
+        layout.netns_path("lan"),
+        address_in_family(translate_to_lan(lan, MACHINE_IP), IPV6),
+    )
+    rules = _RULES_IPV6.format(end=LAN_SIDE_DEVICE, machine=machine, hops=_HOPS)
+    netns.run_command(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
     proxying = {f"ipv6/conf/{which}/proxy_ndp": "1" for which in ("all", bridge)}
     netns.set_sysctls(
-        path, {**proxying, f"ipv6/neigh/{bridge}/proxy_delay": "0", f"ipv6/conf/{LAN_END}/accept_ra": "0"}
+        path, {**proxying, f"ipv6/neigh/{bridge}/proxy_delay": "0", f"ipv6/conf/{LAN_SIDE_DEVICE}/accept_ra": "0"}
     )
     netns.set_sysctls("/proc/self/ns/net", {f"ipv6/conf/{own}/{name}": "0" for name in ("accept_ra", "disable_ipv6")})
-    netns.batch(
+    netns.run_ip_batch(
         [
-            f"addr add {_LAN_LOCAL}/64 dev {LAN_END} nodad",
-            f"route add {machine} via {_MACHINE_LOCAL} dev {LAN_END}",
+            f"addr add {_LAN_LOCAL}/64 dev {LAN_SIDE_DEVICE} nodad",
+            f"route add {machine} via {_MACHINE_LOCAL} dev {LAN_SIDE_DEVICE}",
             f"neigh add proxy {machine} dev {bridge}",
         ],
-        layout.namespace("lan"),
+        layout.netns_name("lan"),
     )
-    netns.batch(
+    netns.run_ip_batch(
         [
             f"addr add {_MACHINE_LOCAL}/64 dev {own} nodad",
             # The address is deprecated, so the host uses it as a source only where a route says so.
             f"addr add {machine}/128 dev {own} nodad preferred_lft 0",
-            f"route add {lan_ipv6(lan)} via {_LAN_LOCAL} dev {own} src {machine} hoplimit {_HOPS}",
+            f"route add {lan_ipv6_cidr(lan)} via {_LAN_LOCAL} dev {own} src {machine} hoplimit {_HOPS}",
         ]
     )
 
 
-def remove(layout: Layout) -> None:
+def remove_host_link(layout: Layout) -> None:
     """Delete the host's link to the LAN, if it exists."""
-    if is_there(layout):
-        netns.batch([f"link del {device(layout)}"], force=True)
+    if has_host_link(layout):
+        netns.run_ip_batch([f"link del {host_device_name(layout)}"], force=True)

@@ -18,36 +18,36 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.ip_families import IPV4, IPV6, family_of, of_family
-from argosy.base.places import POD_BRIDGE
+from argosy.base.ip_families import IPV4, IPV6, first_in_family, ip_family
+from argosy.base.well_known import POD_BRIDGE
 from argosy.deploy.linux import children, netns
 from argosy.deploy.network import pod_bridge
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR, Layout
-from argosy.deploy.spec.topology import LOOPBACK, NetworkMember, Surroundings
+from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, NetworkMember
 from argosy.pod_network import tunnel
 from argosy.pod_network.firewall import accept_rules
 from argosy.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables
-from argosy.pod_network.kernel import Kernel, KernelError
+from argosy.pod_network.kernel import KernelError, NetworkSnapshot
 
-SETTINGS: Final = {
+NODE_SYSCTLS: Final = {
     "ipv4/ip_forward": "1",
     "ipv4/conf/all/route_localnet": "1",
 }
 """The sysctls under /proc/sys/net that a node needs."""
-FORWARDING_IPV6: Final = "ipv6/conf/all/forwarding"
+IPV6_FORWARDING_SYSCTL: Final = "ipv6/conf/all/forwarding"
 ROUTE_PROTOCOL: Final = 185
 ROUTE_METRIC: Final = 4096
 """The metric of the control plane's pod routes, which lose to those of a node on the same machine."""
-KEPT_METRIC: Final = 8192
+UNREACHABLE_ROUTE_METRIC: Final = 8192
 """The metric of the unreachable route for the whole pod CIDR, which loses to every other pod route."""
 _IPV6_ADDR_PREFERENCES: Final = 72
-_PREFER_LASTING: Final = 2
+_PREFER_PUBLIC_ADDRESS: Final = 2
 """IPV6_PREFER_SRC_PUBLIC: not a temporary address (RFC 8981)."""
-RESOLVERS: Final = ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf")
+RESOLV_CONF_PATHS: Final = ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf")
 """The resolv.conf files. The first lists the servers behind systemd's stub resolver."""
 
 
-class NoAddress(UserError):
+class HostAddressError(UserError):
     """This machine's address cannot be found or used. The message says what to specify."""
 
 
@@ -64,42 +64,44 @@ class MachineNetwork:
         own_cni: bool = True,
     ) -> None:
         """Take the host's addresses and the cluster's CIDRs, one per IP family. Removal needs no addresses."""
-        self._marks = f"{layout.run}/machine"
+        self._marks = f"{layout.run_dir}/machine"
         self._cluster = layout.name
         self._addresses = addresses
         self._pods = pods
         self._services = services
         self._own_cni = own_cni
 
-    def ensure(self, members: Sequence[NetworkMember]) -> None:
+    def ensure_members(self, members: Sequence[NetworkMember]) -> None:
         """Prepare the host's network for its nodes. Raises OSError."""
         os.makedirs(f"{self._marks}/nodes", mode=0o700, exist_ok=True)
         for member in members:
             if member.is_node:
                 with open(f"{self._marks}/nodes/{member.name}", "w", encoding="ascii"):
                     pass
-                self._set()
+                self._apply_sysctls()
                 if self._own_cni:
-                    pod_bridge.make("", self._pods)
-                    self._open_way_out()
+                    pod_bridge.ensure_pod_bridge("", self._pods)
+                    self._enable_outbound_access()
 
-    def _open_way_out(self) -> None:
+    def _enable_outbound_access(self) -> None:
         """Give pods outbound access by masquerading. Raises CommandError."""
         for table in masquerade_tables(self._pods, self._services):
-            netns.tool(["nft", "-f", "-"], stdin=table.script)
-        own = f"proto {ROUTE_PROTOCOL} metric {KEPT_METRIC}"
-        netns.batch(f"route replace unreachable {pods} {own}" for pods in self._pods)
+            netns.run_command(["nft", "-f", "-"], stdin=table.replace_script)
+        own = f"proto {ROUTE_PROTOCOL} metric {UNREACHABLE_ROUTE_METRIC}"
+        netns.run_ip_batch(f"route replace unreachable {pods} {own}" for pods in self._pods)
 
     def remove_member(self, name: str) -> None:
         """Remove what a node added to the network. Raises CommandError."""
         if os.path.exists(f"{self._marks}/nodes/{name}"):
             environment = [f"{key}={value}" for key, value in children.inherit_environment(("PYTHONPATH",)).items()]
-            netns.tool(["env", *environment, sys.executable, "-m", "argosy.node_agent.cleanup"])
-            pod_bridge.remove()
+            netns.run_command(["env", *environment, sys.executable, "-m", "argosy.node_agent.cleanup"])
+            pod_bridge.remove_bridge_rules()
             for ip, family in (("ip", "-4"), ("ip6", "-6"))[: 1 + has_ipv6()]:
                 table = f"table {ip} {MASQUERADE_TABLE}"
-                netns.tool(["nft", "-f", "-"], stdin=f"add {table}\ndelete {table}\n")
-                netns.tool(["ip", family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)])
+                netns.run_command(["nft", "-f", "-"], stdin=f"add {table}\ndelete {table}\n")
+                netns.run_command(
+                    ["ip", family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)]
+                )
             os.unlink(f"{self._marks}/nodes/{name}")
 
     def remove(self) -> None:
@@ -109,18 +111,18 @@ class MachineNetwork:
                 self.remove_member(name)
         if os.path.exists(f"{self._marks}/routes"):
             self._delete_routes()
-            if tunnel.is_there() and not tunnel.has_link(POD_BRIDGE):
-                tunnel.remove()
+            if tunnel.tunnel_exists() and not tunnel.has_link(POD_BRIDGE):
+                tunnel.remove_tunnel()
         if os.path.exists(self._marks):
             try:
-                accept_rules.remove(accept_rules.server_owner(self._cluster))
+                accept_rules.remove_chains(accept_rules.control_plane_chain_owner(self._cluster))
             except KernelError as error:
                 raise netns.CommandError(str(error)) from None
-        for name, value in reversed(self._read_notes().items()):
+        for name, value in reversed(self._read_saved_sysctls().items()):
             _write(name, value)
         shutil.rmtree(self._marks, ignore_errors=True)
 
-    def namespaces(self) -> list[str]:
+    def namespace_paths(self) -> list[str]:
         """Return an empty list, as the cluster has no namespaces of its own."""
         return []
 
@@ -130,41 +132,43 @@ class MachineNetwork:
         """
         with open(f"{self._marks}/routes", "w", encoding="ascii"):
             pass
-        kernel = Kernel()
-        netns.batch(
+        kernel = NetworkSnapshot()
+        netns.run_ip_batch(
             f"route replace {cidr} via {gateway} proto {ROUTE_PROTOCOL} metric {ROUTE_METRIC}"
             for cidr, gateway in sorted(routes.items())
             if gateway not in self._addresses and kernel.is_on_link(ipaddress.ip_address(gateway))
         )
 
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None:
-        netns.batch([f"route del {cidr} proto {ROUTE_PROTOCOL} metric {ROUTE_METRIC}" for cidr in cidrs], force=True)
+        netns.run_ip_batch(
+            [f"route del {cidr} proto {ROUTE_PROTOCOL} metric {ROUTE_METRIC}" for cidr in cidrs], force=True
+        )
 
     def _delete_routes(self) -> None:
         for pods in self._pods:
-            family = "-6" if family_of(pods) == IPV6 else "-4"
-            shown = netns.tool(["ip", family, "route", "show", "root", pods, "proto", str(ROUTE_PROTOCOL)])
+            family = "-6" if ip_family(pods) == IPV6 else "-4"
+            shown = netns.run_command(["ip", family, "route", "show", "root", pods, "proto", str(ROUTE_PROTOCOL)])
             self.remove_pod_routes([line.split()[0] for line in shown.splitlines() if " via " in line])
 
-    def _set(self) -> None:
+    def _apply_sysctls(self) -> None:
         """Write the sysctls, first saving their original values if that has not been done."""
-        settings = SETTINGS | (_settings_ipv6() if of_family(self._pods, IPV6) else {})
-        if not os.path.exists(self._notes):
+        settings = NODE_SYSCTLS | (_settings_ipv6() if first_in_family(self._pods, IPV6) else {})
+        if not os.path.exists(self._saved_sysctls_path):
             found = {name: value for name in settings if (value := _read(name)) is not None}
-            with open(self._notes + ".new", "w", encoding="ascii") as file:
+            with open(self._saved_sysctls_path + ".new", "w", encoding="ascii") as file:
                 json.dump(found, file)
-            os.rename(self._notes + ".new", self._notes)
+            os.rename(self._saved_sysctls_path + ".new", self._saved_sysctls_path)
         for name, value in settings.items():
             if _read(name) not in (None, value):
                 _write(name, value)
 
     @property
-    def _notes(self) -> str:
+    def _saved_sysctls_path(self) -> str:
         return f"{self._marks}/settings.json"
 
-    def _read_notes(self) -> dict[str, str]:
+    def _read_saved_sysctls(self) -> dict[str, str]:
         try:
-            with open(self._notes, encoding="ascii") as file:
+            with open(self._saved_sysctls_path, encoding="ascii") as file:
                 found: dict[str, str] = json.load(file)
         except (FileNotFoundError, ValueError):
             return {}
@@ -173,7 +177,7 @@ class MachineNetwork:
 
 def has_ipv6() -> bool:
     """Return whether the kernel supports IPv6."""
-    return _read(FORWARDING_IPV6) is not None
+    return _read(IPV6_FORWARDING_SYSCTL) is not None
 
 
 def _settings_ipv6() -> dict[str, str]:
@@ -184,7 +188,7 @@ def _settings_ipv6() -> dict[str, str]:
     links = [name for _, name in socket.if_nameindex() if name != "lo"]
     listening = [name for name in links if _read(f"ipv6/conf/{name}/forwarding") == "0"]
     switches = [f"ipv6/conf/{name}/accept_ra" for name in listening]
-    return {**{name: "2" for name in switches if _read(name) == "1"}, FORWARDING_IPV6: "1"}
+    return {**{name: "2" for name in switches if _read(name) == "1"}, IPV6_FORWARDING_SYSCTL: "1"}
 
 
 def _read(name: str) -> str | None:
@@ -200,9 +204,9 @@ def _write(name: str, value: str) -> None:
         file.write(value)
 
 
-def surroundings(*, ipv6: bool = False) -> Surroundings:
+def read_host_dns_config(*, ipv6: bool = False) -> HostDnsConfig:
     """Read the host's resolver settings for nodes. IPv6 nameservers are included only with `ipv6`."""
-    files = [_resolver(path) for path in RESOLVERS]
+    files = [_resolver(path) for path in RESOLV_CONF_PATHS]
     found = [_nameservers(file, ipv6) for file in files]
     every = next((servers for servers in reversed(found) if servers), ())
     reachable = next((servers for servers in found if any(not _is_loopback(item) for item in servers)), ())
@@ -213,7 +217,7 @@ def surroundings(*, ipv6: bool = False) -> Surroundings:
             hosts = file.read()
     except FileNotFoundError:
         hosts = f"{LOOPBACK} localhost\n"
-    return Surroundings(
+    return HostDnsConfig(
         every,
         tuple(item for item in reachable if not _is_loopback(item)),
         hosts.rstrip("\n") + "\n",
@@ -222,17 +226,17 @@ def surroundings(*, ipv6: bool = False) -> Surroundings:
     )
 
 
-Resolver = list[list[str]]
+ResolvConfLines = list[list[str]]
 """The words of each line of a resolv.conf."""
 
 
-def _resolver(path: str) -> Resolver:
+def _resolver(path: str) -> ResolvConfLines:
     with contextlib.suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
         return [words for line in file if (words := line.split())]
     return []
 
 
-def _nameservers(file: Resolver, ipv6: bool) -> tuple[str, ...]:
+def _nameservers(file: ResolvConfLines, ipv6: bool) -> tuple[str, ...]:
     """Return the `nameserver` addresses, except link-scoped ones, which pods cannot reach."""
     found = []
     for words in file:
@@ -242,7 +246,7 @@ def _nameservers(file: Resolver, ipv6: bool) -> tuple[str, ...]:
     return tuple(found)
 
 
-def _last(file: Resolver, name: str) -> tuple[str, ...]:
+def _last(file: ResolvConfLines, name: str) -> tuple[str, ...]:
     """Return the values of the last line with this keyword, which is the only one that counts."""
     return next((tuple(words[1:]) for words in reversed(file) if words[0] == name), ())
 
@@ -251,40 +255,42 @@ def _is_loopback(address: str) -> bool:
     return ipaddress.ip_address(address).is_loopback
 
 
-def own_address(towards: str = "", family: str = IPV4) -> str:
-    """Return this machine's source address towards a host, or on its default route. Raises NoAddress.
+def find_source_address(towards: str = "", family: str = IPV4) -> str:
+    """Return this machine's source address towards a host, or on its default route. Raises HostAddressError.
 
     `family` applies to the default route, or to a host given by name.
     """
     # These are documentation addresses. Nothing is sent: the kernel only selects a route.
     target = towards or ("2001:db8::1" if family == IPV6 else "192.0.2.1")
     try:
-        is_ipv6 = family_of(target) == IPV6 or (family == IPV6 and not target.replace(".", "").isdecimal())
+        is_ipv6 = ip_family(target) == IPV6 or (family == IPV6 and not target.replace(".", "").isdecimal())
         with socket.socket(socket.AF_INET6 if is_ipv6 else socket.AF_INET, socket.SOCK_DGRAM) as sock:
             if is_ipv6:
-                sock.setsockopt(socket.IPPROTO_IPV6, _IPV6_ADDR_PREFERENCES, _PREFER_LASTING)
+                sock.setsockopt(socket.IPPROTO_IPV6, _IPV6_ADDR_PREFERENCES, _PREFER_PUBLIC_ADDRESS)
             sock.connect((target, 9))
             found = str(sock.getsockname()[0])
     except OSError as error:
         where = (
             f"to {towards}" if towards else ("for default traffic") if family == IPV4 else "for default IPv6 traffic"
         )
-        raise NoAddress(f"this machine has no route {where} ({error.strerror or error})") from None
+        raise HostAddressError(f"this machine has no route {where} ({error.strerror or error})") from None
     return found
 
 
-def check_address(address: str, flag: str) -> str:
-    """Validate and normalize a local address that other machines can reach. Raises NoAddress naming the flag."""
+def validate_host_address(address: str, flag: str) -> str:
+    """Validate and normalize a local address that other machines can reach. Raises HostAddressError naming the
+    flag.
+    """
     try:
         parsed = ipaddress.ip_address(address)
     except ValueError:
-        raise NoAddress(f"{flag} {address}: not an IP address") from None
+        raise HostAddressError(f"{flag} {address}: not an IP address") from None
     is_of_one_link = parsed.version == 6 and (parsed.is_link_local or parsed.is_reserved)
     if parsed.is_loopback or parsed.is_unspecified or parsed.is_multicast or is_of_one_link:
-        raise NoAddress(f"{flag} {address}: other machines cannot reach this machine at that address")
+        raise HostAddressError(f"{flag} {address}: other machines cannot reach this machine at that address")
     try:
-        with netns.socket_for(address, socket.SOCK_STREAM) as sock:
+        with netns.create_socket(address, socket.SOCK_STREAM) as sock:
             sock.bind((address, 0))
     except OSError:
-        raise NoAddress(f"{flag} {address}: this machine does not have that address") from None
+        raise HostAddressError(f"{flag} {address}: this machine does not have that address") from None
     return str(parsed)

@@ -15,13 +15,13 @@ from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.machine_network import MachineNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.topology import NetworkMember, Topology, on_lan, on_machine
+from argosy.deploy.spec.topology import NetworkMember, Topology, build_host_topology, build_lan_topology
 
 
-class Network(Protocol):
+class ClusterNetwork(Protocol):
     """A cluster's network. All methods are idempotent, and may raise CommandError or OSError."""
 
-    def ensure(self, members: Sequence[NetworkMember]) -> None:
+    def ensure_members(self, members: Sequence[NetworkMember]) -> None:
         """Create the namespaces, links and settings that these etcd members, control planes and nodes still lack."""
 
     def remove_member(self, name: str) -> None:
@@ -30,7 +30,7 @@ class Network(Protocol):
     def remove(self) -> None:
         """Remove the whole network."""
 
-    def namespaces(self) -> list[str]:
+    def namespace_paths(self) -> list[str]:
         """Return the paths of the cluster's existing namespaces."""
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
@@ -39,29 +39,29 @@ class Network(Protocol):
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None: ...
 
 
-def network_of(layout: Layout, config: ClusterConfig) -> Network:
+def build_network(layout: Layout, config: ClusterConfig) -> ClusterNetwork:
     if config.is_on_lan:
         return Lan(
             layout,
             uplink=config.uplink,
             lan=config.lan,
-            pods=config.pod_ranges,
-            services=config.service_ranges,
+            pods=config.pod_cidrs,
+            services=config.service_cidrs,
             is_segmented=config.segments > 1,
-            pod_bridges=config.has_own_cni,
+            pod_bridges=config.has_builtin_cni,
         )
     return MachineNetwork(
-        layout, config.addresses, config.pod_ranges, config.service_ranges, own_cni=config.has_own_cni
+        layout, config.addresses, config.pod_cidrs, config.service_cidrs, own_cni=config.has_builtin_cni
     )
 
 
-def every_network(layout: Layout) -> tuple[Network, ...]:
+def all_network_kinds(layout: Layout) -> tuple[ClusterNetwork, ...]:
     """Return both kinds of network, for cleanup when the configuration is gone."""
     return Lan(layout), MachineNetwork(layout)
 
 
-def topology_of(layout: Layout, config: ClusterConfig) -> Topology:
+def build_topology(layout: Layout, config: ClusterConfig) -> Topology:
     """Return the cluster's topology, using the host's current resolver settings."""
     if config.is_on_lan:
-        return on_lan(layout, config, machine_network.surroundings())
-    return on_machine(config, machine_network.surroundings(ipv6=IPV6 in config.families))
+        return build_lan_topology(layout, config, machine_network.read_host_dns_config())
+    return build_host_topology(config, machine_network.read_host_dns_config(ipv6=IPV6 in config.ip_families))

@@ -12,32 +12,32 @@ import json
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import IPV6, family_of, of_family
-from argosy.base.places import POD_BRIDGE
+from argosy.base.ip_families import IPV6, first_in_family, ip_family
+from argosy.base.well_known import POD_BRIDGE
 from argosy.deploy.linux import netns
-from argosy.pod_network.fixed_tables import BR_NETFILTER, BRIDGE_TABLE, bridge_table
+from argosy.pod_network.fixed_tables import BR_NETFILTER_SYSCTL, BRIDGE_TABLE, bridge_table
 
-ADDRESS: Final = "02:00:0a:f4:00:01"
-BR_NETFILTER_IPV6: Final = "/proc/sys/net/bridge/bridge-nf-call-ip6tables"
-MISSING: Final = (
+BRIDGE_MAC: Final = "02:00:0a:f4:00:01"
+BR_NETFILTER_IPV6_SYSCTL: Final = "/proc/sys/net/bridge/bridge-nf-call-ip6tables"
+KERNEL_UNSUPPORTED_MESSAGE: Final = (
     "network policies and Services would not work between pods on the same node: this kernel lacks nftables' "
     "bridge family (CONFIG_NF_TABLES_BRIDGE), and the br_netfilter module is missing or disabled "
     "(net.bridge.bridge-nf-call-iptables); your distribution's standard kernel has both"
 )
 
 
-def check() -> None:
+def check_kernel_support() -> None:
     """Try the rules in a temporary namespace. Raises CommandError naming what the kernel lacks."""
-    _apply(["unshare", "--net", "--"], ["10.0.0.0/8"], ADDRESS)
+    _apply(["unshare", "--net", "--"], ["10.0.0.0/8"], BRIDGE_MAC)
 
 
-def make(path: str, pods: Sequence[str]) -> None:
+def ensure_pod_bridge(path: str, pods: Sequence[str]) -> None:
     """Ensure the bridge and its rules in the namespace at `path`, or in ours if empty. Raises CommandError."""
     inside = ["nsenter", f"--net={path}", "--"] if path else []
     with contextlib.suppress(netns.CommandError):
-        netns.tool([*inside, "ip", "link", "add", POD_BRIDGE, "address", ADDRESS, "type", "bridge"])
-    (link,) = json.loads(netns.tool([*inside, "ip", "-j", "link", "show", POD_BRIDGE]))
-    if of_family(pods, IPV6):
+        netns.run_command([*inside, "ip", "link", "add", POD_BRIDGE, "address", BRIDGE_MAC, "type", "bridge"])
+    (link,) = json.loads(netns.run_command([*inside, "ip", "-j", "link", "show", POD_BRIDGE]))
+    if first_in_family(pods, IPV6):
         # Duplicate address detection would delay the first pod, and pods must not advertise routes.
         own = {f"ipv6/conf/{POD_BRIDGE}/{name}": "0" for name in ("disable_ipv6", "accept_dad", "accept_ra")}
         netns.set_sysctls(path or "/proc/self/ns/net", own)
@@ -46,28 +46,28 @@ def make(path: str, pods: Sequence[str]) -> None:
 
 def _apply(inside: list[str], pods: Sequence[str], address: str) -> None:
     try:
-        netns.tool([*inside, "nft", "-f", "-"], stdin=bridge_table(pods, address).script)
+        netns.run_command([*inside, "nft", "-f", "-"], stdin=bridge_table(pods, address).replace_script)
     except netns.CommandError as error:
         _load_br_netfilter()
-        switches = [BR_NETFILTER_IPV6 if family_of(cidr) == IPV6 else BR_NETFILTER for cidr in pods]
+        switches = [BR_NETFILTER_IPV6_SYSCTL if ip_family(cidr) == IPV6 else BR_NETFILTER_SYSCTL for cidr in pods]
         if not all(_is_on(inside, switch) for switch in switches):
-            raise netns.CommandError(f"{MISSING} ({error})") from None
+            raise netns.CommandError(f"{KERNEL_UNSUPPORTED_MESSAGE} ({error})") from None
 
 
 def _load_br_netfilter() -> None:
     """Try to load br_netfilter, which has no effect in a container or if it is built in."""
     with contextlib.suppress(netns.CommandError):
-        netns.tool(["modprobe", "br_netfilter"])
+        netns.run_command(["modprobe", "br_netfilter"])
 
 
 def _is_on(inside: list[str], switch: str) -> bool:
     """Return whether a br_netfilter sysctl is enabled in the target network namespace."""
     with contextlib.suppress(netns.CommandError):
-        return netns.tool([*inside, "cat", switch]).strip() == "1"
+        return netns.run_command([*inside, "cat", switch]).strip() == "1"
     return False
 
 
-def remove() -> None:
+def remove_bridge_rules() -> None:
     """Remove the bridge's rules from this namespace, if the kernel supports them at all."""
     with contextlib.suppress(netns.CommandError):
-        netns.tool(["nft", "-f", "-"], stdin=f"add table {BRIDGE_TABLE}\ndelete table {BRIDGE_TABLE}\n")
+        netns.run_command(["nft", "-f", "-"], stdin=f"add table {BRIDGE_TABLE}\ndelete table {BRIDGE_TABLE}\n")

@@ -22,14 +22,14 @@ from typing import Final
 from urllib.parse import parse_qs
 
 from argosy import logs
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER
 from argosy.deploy.spec.topology import LOOPBACK
 
-HEAD_S: Final = 10.0
-CONNECT_S: Final = 3.0
-MOST_PULLS: Final = 128
+HEADER_TIMEOUT_S: Final = 10.0
+CONNECT_TIMEOUT_S: Final = 3.0
+MAX_CONCURRENT_PULLS: Final = 128
 """The limit on concurrent connections per node. containerd opens 8 per image."""
 CHUNK_BYTES: Final = 256 << 10
 _REGISTRY: Final = r"(?P<host>localhost|127(?:\.[0-9]{1,3}){3}|\[::1\]):(?P<port>[0-9]{1,5})"
@@ -39,16 +39,16 @@ _PULL: Final = re.compile(
     re.ASCII,
 )
 """Matches a pull. The registry is a path prefix, or else comes from containerd's `ns` parameter."""
-_PASSED: Final = ("Accept", "Accept-Encoding", "Authorization", "Range", "User-Agent")
+_FORWARDED_HEADERS: Final = ("Accept", "Accept-Encoding", "Authorization", "Range", "User-Agent")
 
 log = logs.get("deploy.registry_gateway")
 
 
-class _Refusal(Exception):
+class _Rejected(Exception):
     """A rejected request. Its text is the HTTP status and reason, which appear in the pod's event."""
 
 
-class _NoRegistry(_Refusal):
+class _NoRegistry(_Rejected):
     """Nothing listens on the port."""
 
 
@@ -65,14 +65,14 @@ class RegistryGateway:
 
     def __init__(self, cluster: str, key: str, port: int = REGISTRY_GATEWAY_PORT) -> None:
         self._key, self._port = key, port
-        self._advice = f"`argosy addons add registry{which(cluster)}` starts one"
+        self._advice = f"`argosy addons add registry{cluster_name_flag(cluster)}` starts one"
         self._servers: dict[str, asyncio.AbstractServer] = {}
 
-    async def open(self, node: str, namespace: str) -> None:
+    async def listen_on_node(self, node: str, namespace: str) -> None:
         """Listen in the network namespace at this path. A failure is only logged."""
-        self.close(node)
+        self.close_node(node)
         try:
-            sock = netns.listening(namespace, LOOPBACK, self._port)
+            sock = netns.open_listener(namespace, LOOPBACK, self._port)
         except OSError as error:
             log.warning(
                 "cannot open the registry gateway; the node cannot pull from localhost registries",
@@ -80,25 +80,27 @@ class RegistryGateway:
                 error=error,
             )
             return
-        serve = partial(self._serve, namespace, asyncio.Semaphore(MOST_PULLS))
+        serve = partial(self._serve, namespace, asyncio.Semaphore(MAX_CONCURRENT_PULLS))
         self._servers[node] = await asyncio.start_server(serve, sock=sock)
 
-    def close(self, node: str) -> None:
+    def close_node(self, node: str) -> None:
         """Close a node's socket, which would otherwise keep its namespace alive."""
         if server := self._servers.pop(node, None):
             server.close()
 
     async def _serve(
-        self, namespace: str, places: asyncio.Semaphore, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+        self, namespace: str, slots: asyncio.Semaphore, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError, EOFError, asyncio.LimitOverrunError):
-            if places.locked():
+            if slots.locked():
                 return
-            async with places:
+            async with slots:
                 try:
-                    pull = _read(await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), HEAD_S), self._key)
-                    await _while_wanted(asyncio.create_task(_carry(pull, namespace, writer)), reader)
-                except _Refusal as refusal:
+                    pull = _read(await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), HEADER_TIMEOUT_S), self._key)
+                    await _until_client_disconnects(
+                        asyncio.create_task(_forward_pull(pull, namespace, writer)), reader
+                    )
+                except _Rejected as refusal:
                     status = f"{refusal}; {self._advice}" if isinstance(refusal, _NoRegistry) else refusal
                     writer.write(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n".encode())
 
@@ -109,33 +111,35 @@ def _read(head: bytes, key: str) -> _Pull:
     try:
         headers = http.client.parse_headers(io.BytesIO(rest))
     except http.client.HTTPException:
-        raise _Refusal("400 Bad Request") from None
+        raise _Rejected("400 Bad Request") from None
     if not hmac.compare_digest(str(headers.get(REGISTRY_KEY_HEADER, "")).encode(), key.encode()):
-        raise _Refusal("403 Only the node's container runtime may pull through this gateway")
-    asked = _PULL.fullmatch(line.decode("latin-1"))
-    if asked is None:
-        raise _Refusal("403 Only manifests and blobs may be read")
-    query = asked["query"] or ""
-    registry = re.fullmatch(_REGISTRY, asked["registry"] or parse_qs(query[1:]).get("ns", [""])[0])
+        raise _Rejected("403 Only the node's container runtime may pull through this gateway")
+    request = _PULL.fullmatch(line.decode("latin-1"))
+    if request is None:
+        raise _Rejected("403 Only manifests and blobs may be read")
+    query = request["query"] or ""
+    registry = re.fullmatch(_REGISTRY, request["registry"] or parse_qs(query[1:]).get("ns", [""])[0])
     if registry is None or not 0 < int(registry["port"]) < 1 << 16:
-        raise _Refusal("403 Only registries on loopback are allowed")
-    lines = [f"{asked['method']} {asked['path']}{query} HTTP/1.1", f"Host: {registry[0]}", "Connection: close"]
-    lines += [f"{name}: {' '.join(value.split())}" for name in _PASSED for value in headers.get_all(name, ())]
+        raise _Rejected("403 Only registries on loopback are allowed")
+    lines = [f"{request['method']} {request['path']}{query} HTTP/1.1", f"Host: {registry[0]}", "Connection: close"]
+    lines += [
+        f"{name}: {' '.join(value.split())}" for name in _FORWARDED_HEADERS for value in headers.get_all(name, ())
+    ]
     return _Pull(registry["host"], int(registry["port"]), "\r\n".join([*lines, "", ""]).encode("latin-1"))
 
 
-async def _while_wanted(carrying: asyncio.Task[None], client: asyncio.StreamReader) -> None:
+async def _until_client_disconnects(transfer: asyncio.Task[None], client: asyncio.StreamReader) -> None:
     """Wait for the transfer, without a timeout, until the client disconnects. Raises the task's error."""
     gone = asyncio.create_task(client.read(1))
     try:
-        await asyncio.wait((carrying, gone), return_when=asyncio.FIRST_COMPLETED)
-        (carrying if carrying.done() else gone).result()
+        await asyncio.wait((transfer, gone), return_when=asyncio.FIRST_COMPLETED)
+        (transfer if transfer.done() else gone).result()
     finally:
-        carrying.cancel()
+        transfer.cancel()
         gone.cancel()
 
 
-async def _carry(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> None:
+async def _forward_pull(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> None:
     """Forward a pull, retrying with TLS if plain HTTP is rejected. Raises _Refusal or OSError."""
     for tls in (None, _unverified()):
         sock = await _dial(pull, namespace)
@@ -153,7 +157,7 @@ async def _carry(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> N
                     await client.drain()
                 return
     # Do not pass on the output of another kind of server, as it would appear in the pod's events.
-    raise _Refusal(f"502 The server on {pull.host}:{pull.port} is not a registry")
+    raise _Rejected(f"502 The server on {pull.host}:{pull.port} is not a registry")
 
 
 async def _status(reader: asyncio.StreamReader) -> bytes:
@@ -178,9 +182,11 @@ async def _dial(pull: _Pull, namespace: str) -> socket.socket:
         for address in addresses:
             with contextlib.suppress(OSError), contextlib.ExitStack() as on_failure:
                 make = partial(socket.socket, socket.AF_INET6 if ":" in address else socket.AF_INET)
-                sock = netns.inside(where, make) if where else make()
+                sock = netns.run_in_namespace(where, make) if where else make()
                 on_failure.enter_context(sock).setblocking(False)
-                await asyncio.wait_for(asyncio.get_running_loop().sock_connect(sock, (address, pull.port)), CONNECT_S)
+                await asyncio.wait_for(
+                    asyncio.get_running_loop().sock_connect(sock, (address, pull.port)), CONNECT_TIMEOUT_S
+                )
                 on_failure.pop_all()
                 return sock
     raise _NoRegistry(f"502 No registry listens on {pull.host}:{pull.port} of this machine")

@@ -21,11 +21,11 @@ import uvloop
 
 from argosy import logs
 from argosy.daemon.flags import option, parse
-from argosy.deploy.network.relay_datagrams import Datagrams
-from argosy.deploy.network.relay_targets import Addresses, Target, Wired, connect
+from argosy.deploy.network.relay_datagrams import UdpRelay
+from argosy.deploy.network.relay_targets import RelayTarget, TargetResolver, TransportProtocol, connect
 from argosy.tasks import background
 
-CLIENT_HELLO = b"\x16"
+TLS_HANDSHAKE_BYTE = b"\x16"
 """The first byte of a connection that speaks TLS."""
 
 log = logs.get("deploy.relay")
@@ -44,12 +44,12 @@ class Config:
     log_file: str = option("", "write the log here instead of to stderr")
 
 
-class _End(Wired):
+class _RelayEnd(TransportProtocol):
     """One end of a forwarded connection, which writes what it receives to `other`."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.other: _End | None = None
+        self.other: _RelayEnd | None = None
         self.early = b""
         """Data received before the other end existed. A transport may read once more after being paused."""
         self.has_ended = False
@@ -77,7 +77,7 @@ class _End(Wired):
         elif not other.transport.is_closing():
             other.transport.write_eof()
 
-    def join(self, other: _End) -> None:
+    def join(self, other: _RelayEnd) -> None:
         """Start forwarding to `other`, beginning with any data already received."""
         self.other = other
         if self.early and other.transport is not None:
@@ -100,16 +100,16 @@ class _End(Wired):
             self.other.transport.close()
 
 
-class _Accepted(_End):
+class _ClientEnd(_RelayEnd):
     """The client's end, which connects to the target and pauses reading until that succeeds.
 
     If TLS has a separate port, the client's first byte selects the port.
     """
 
-    def __init__(self, host: str, port: int, tls_port: int = 0, addresses: Addresses | None = None) -> None:
+    def __init__(self, host: str, port: int, tls_port: int = 0, addresses: TargetResolver | None = None) -> None:
         super().__init__()
-        self._target = Target(host, port, tls_port)
-        self._addresses = addresses or Addresses()
+        self._target = RelayTarget(host, port, tls_port)
+        self._addresses = addresses or TargetResolver()
         self._dialling: asyncio.Task[None] | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -134,15 +134,15 @@ class _Accepted(_End):
 
     async def _dial(self, own: asyncio.Transport) -> None:
         target = self._target
-        port = target.tls_port if self.early.startswith(CLIENT_HELLO) and target.tls_port else target.port
+        port = target.tls_port if self.early.startswith(TLS_HANDSHAKE_BYTE) and target.tls_port else target.port
         try:
-            outer = await connect(self._addresses, target.host, port, _End)
+            outer = await connect(self._addresses, target.host, port, _RelayEnd)
         except (OSError, TimeoutError) as error:
             log.warning("cannot reach the relay target", host=target.host, port=port, error=error)
             own.abort()
             return
         assert outer.transport is not None
-        if own.is_closing() or _is_itself(outer.transport):
+        if own.is_closing() or _is_self_connected(outer.transport):
             outer.transport.abort()
             own.abort()
             return
@@ -154,7 +154,7 @@ class _Accepted(_End):
         own.resume_reading()
 
 
-def _is_itself(transport: asyncio.Transport) -> bool:
+def _is_self_connected(transport: asyncio.Transport) -> bool:
     """Return whether a socket has connected to itself, which can happen when nothing listens on the port.
 
     Such a connection must be dropped, or it would keep the real server from binding the port.
@@ -168,8 +168,8 @@ async def run(config: Config) -> None:
     stopping = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stopping.set)
-    targets = [Target.parse(target) for target in config.targets]
-    addresses = Addresses(config.cluster)
+    targets = [RelayTarget.parse(target) for target in config.targets]
+    addresses = TargetResolver(config.cluster)
     opened: list[asyncio.AbstractServer | asyncio.BaseTransport] = []
     for at, fd in enumerate(config.listen_fds):
         target = targets[at % len(targets)]
@@ -177,14 +177,14 @@ async def run(config: Config) -> None:
         sock.setblocking(False)
         if sock.type == socket.SOCK_DGRAM:
             transport, _ = await loop.create_datagram_endpoint(
-                lambda target=target: Datagrams(target, addresses),  # type: ignore[misc]
+                lambda target=target: UdpRelay(target, addresses),  # type: ignore[misc]
                 sock=sock,
             )
             opened.append(transport)
         else:
             opened.append(
                 await loop.create_server(
-                    lambda target=target: _Accepted(target.host, target.port, target.tls_port, addresses),  # type: ignore[misc]
+                    lambda target=target: _ClientEnd(target.host, target.port, target.tls_port, addresses),  # type: ignore[misc]
                     sock=sock,
                 )
             )

@@ -15,15 +15,15 @@ from typing import Final, TypeVar
 
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import Layout, node_ip, twin
+from argosy.deploy.spec.layout import Layout, address_in_family, node_ip
 
 CONNECT_TIMEOUT_S: Final = 5.0
-NEXT_AFTER_S: Final = 0.3
+FALLBACK_DELAY_S: Final = 0.3
 """The delay after which the next host is tried in parallel."""
 ANY_NODE: Final = "@"
 
 
-class Wired(asyncio.Protocol):
+class TransportProtocol(asyncio.Protocol):
     """An asyncio protocol that stores its transport when it is connected."""
 
     def __init__(self) -> None:
@@ -33,11 +33,11 @@ class Wired(asyncio.Protocol):
         self.transport = transport  # type: ignore[assignment]  # uvloop's are of their own class
 
 
-End = TypeVar("End", bound=Wired)
+ProtocolT = TypeVar("ProtocolT", bound=TransportProtocol)
 
 
 @dataclass(frozen=True)
-class Target:
+class RelayTarget:
     """A parsed target, whose host is not yet resolved."""
 
     host: str
@@ -46,7 +46,7 @@ class Target:
     """The port for TLS connections, or 0 to use `port`."""
 
     @classmethod
-    def parse(cls, text: str) -> Target:
+    def parse(cls, text: str) -> RelayTarget:
         """Parse `HOST:PORT[/TLS_PORT]`. Raises ValueError if a port is not a number."""
         host, _, ports = text.rpartition(":")
         port, _, tls_port = ports.partition("/")
@@ -56,7 +56,7 @@ class Target:
         return f"{self.host}:{self.port}" + (f"/{self.tls_port}" if self.tls_port else "")
 
 
-class Addresses:
+class TargetResolver:
     """Resolves targets' hosts, and remembers which address last responded for each."""
 
     def __init__(self, name: str = "") -> None:
@@ -64,34 +64,34 @@ class Addresses:
         self._layout = Layout(name) if name else None
         self._config: ClusterConfig | None = None
         self._read_ns = 0
-        self._answered: dict[str, str] = {}
+        self._preferred: dict[str, str] = {}
 
-    def of(self, host: str) -> list[str]:
+    def resolve(self, host: str) -> list[str]:
         """Return a host's addresses in the order in which to try them. Raises ConfigError."""
-        parts, last = host.split("|"), self._answered.get(host)
+        parts, last = host.split("|"), self._preferred.get(host)
         nodes = [address for part in parts if part.startswith(ANY_NODE) for address in self._nodes(part[1:])]
         others = [part for part in parts if not part.startswith(ANY_NODE)]
         return [address for found in (nodes, others) for address in sorted(found, key=lambda one: one != last)]
 
-    def answered(self, host: str, address: str) -> None:
-        self._answered[host] = address
+    def record_success(self, host: str, address: str) -> None:
+        self._preferred[host] = address
 
-    def failed(self, host: str, address: str) -> None:
+    def record_failure(self, host: str, address: str) -> None:
         """Record that `address` did not respond, so that the host's next address is tried first from now on."""
-        found = self.of(host)
+        found = self.resolve(host)
         if len(found) > 1 and address in found:
-            self._answered[host] = found[(found.index(address) + 1) % len(found)]
+            self._preferred[host] = found[(found.index(address) + 1) % len(found)]
 
     def _nodes(self, name: str) -> list[str]:
         config = self._current()
         if config is None:
             return []
-        nodes = [item for item in config.nodes if item.is_wanted and name in ("", item.name)]
+        nodes = [item for item in config.nodes if item.should_run and name in ("", item.name)]
         # A Service or a host port may use only one of the IP families.
         return [
-            twin(node_ip(item.number, config.lan, config.segments), family)
+            address_in_family(node_ip(item.number, config.lan, config.segments), family)
             for item in nodes
-            for family in config.families
+            for family in config.ip_families
         ]
 
     def _current(self) -> ClusterConfig | None:
@@ -103,29 +103,29 @@ class Addresses:
         except OSError:
             return self._config
         if written_ns != self._read_ns:
-            self._config, self._read_ns = cluster.load(self._layout), written_ns
+            self._config, self._read_ns = cluster.load_config(self._layout), written_ns
         return self._config
 
 
-async def connect(addresses: Addresses, host: str, port: int, end: Callable[[], End]) -> End:
+async def connect(addresses: TargetResolver, host: str, port: int, end: Callable[[], ProtocolT]) -> ProtocolT:
     """Connect to the first address of `host` that responds. Raises OSError or TimeoutError."""
     loop = asyncio.get_running_loop()
 
-    async def dial(address: str) -> End:
+    async def dial(address: str) -> ProtocolT:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             _, protocol = await loop.create_connection(end, address, port)
-        addresses.answered(host, address)
+        addresses.record_success(host, address)
         return protocol
 
-    waiting = addresses.of(host)
-    dialling: set[asyncio.Task[End]] = set()
+    waiting = addresses.resolve(host)
+    dialling: set[asyncio.Task[ProtocolT]] = set()
     problem: BaseException = OSError("no such node is running")
     try:
         while waiting or dialling:
             if waiting:
                 dialling.add(loop.create_task(dial(waiting.pop(0))))
             done, dialling = await asyncio.wait(
-                dialling, timeout=NEXT_AFTER_S if waiting else None, return_when=asyncio.FIRST_COMPLETED
+                dialling, timeout=FALLBACK_DELAY_S if waiting else None, return_when=asyncio.FIRST_COMPLETED
             )
             for task in done:
                 error = task.exception()
@@ -140,7 +140,7 @@ async def connect(addresses: Addresses, host: str, port: int, end: Callable[[], 
             task.cancel()
 
 
-def _hang_up(task: asyncio.Task[End]) -> None:
+def _hang_up(task: asyncio.Task[ProtocolT]) -> None:
     """Abort a connection that lost the race but still succeeded."""
     if not task.cancelled() and task.exception() is None and (transport := task.result().transport) is not None:
         transport.abort()

@@ -15,37 +15,37 @@ from typing import TYPE_CHECKING, Final
 
 from argosy import logs
 from argosy.base.errors import UserError
-from argosy.base.ip_families import family_of, of_family
-from argosy.base.places import REAL_NODES
+from argosy.base.ip_families import first_in_family, ip_family
+from argosy.base.well_known import REAL_NODES_SELECTOR
 from argosy.deploy.network import machine_firewall
-from argosy.deploy.network.network import Network
+from argosy.deploy.network.network import ClusterNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import Layout, lan_ipv6
+from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.pod_network.firewall.guard import Guard
+from argosy.pod_network.firewall.guard import FirewallGuard
 from argosy.pod_network.firewall.watch import RulesetWatch
-from argosy.pod_network.plan import peer_at, peer_of
+from argosy.pod_network.plan import build_peer, peer_from_node
 from argosy.pod_network.pod_routes import ControlPlaneRoutes
 
 if TYPE_CHECKING:
     from argosy.client import Client, Resource
 
-RETRY_S: Final = 1.0
+RETRY_DELAY_S: Final = 1.0
 SOCKET_POLL_S: Final = 0.1
 
 log = logs.get("deploy.routes")
 
-Objects = dict[str, JsonObject | None]
+ObjectChanges = dict[str, JsonObject | None]
 """Objects by key, where None means deleted."""
 
 
-def routes_of(node: JsonObject) -> dict[str, str]:
+def routes_to_node(node: JsonObject) -> dict[str, str]:
     """Map each of a node's pod CIDRs to its address in the same IP family."""
     addresses = node.get("status", {}).get("addresses") or []
     ips = [item["address"] for item in addresses if item["type"] == "InternalIP"]
     cidrs = node.get("spec", {}).get("podCIDRs") or []
-    return {cidr: ip for cidr in cidrs if (ip := of_family(ips, family_of(cidr)))}
+    return {cidr: ip for cidr in cidrs if (ip := first_in_family(ips, ip_family(cidr)))}
 
 
 def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
@@ -56,8 +56,10 @@ def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
     status = meta.status(pod)
     if meta.spec(pod).get("hostNetwork") or status.get("phase") in ("Succeeded", "Failed"):
         return {}
-    node, own = (peer_at(item["ip"] for item in status.get(key) or ()) for key in ("hostIPs", "podIPs"))
-    bounds = peer_at((), (config.lan, lan_ipv6(config.lan)) if config.is_on_lan else config.pod_ranges).pod_ranges
+    node, own = (build_peer(item["ip"] for item in status.get(key) or ()) for key in ("hostIPs", "podIPs"))
+    bounds = build_peer(
+        (), (config.lan, lan_ipv6_cidr(config.lan)) if config.is_on_lan else config.pod_cidrs
+    ).pod_cidrs
     return {
         str(ipaddress.ip_network(address)): str(gateway)
         for address in own.addresses
@@ -68,21 +70,21 @@ def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
 class RouteTable:
     """The routes derived from objects. An object may take over a route before its previous owner is deleted."""
 
-    def __init__(self, network: Network, routes_of: Callable[[JsonObject], dict[str, str]]) -> None:
+    def __init__(self, network: ClusterNetwork, routes_of: Callable[[JsonObject], dict[str, str]]) -> None:
         self._network = network
         self._routes_of = routes_of
-        self._asked: dict[str, dict[str, str]] = {}
+        self._desired: dict[str, dict[str, str]] = {}
         self._owners: dict[str, str] = {}
         """The key of the object that owns each installed route."""
 
-    async def apply(self, objects: Objects) -> None:
+    async def apply(self, objects: ObjectChanges) -> None:
         """Update the routes for these objects, doing nothing for unchanged ones."""
-        asked = {key: self._routes_of(obj) if obj else {} for key, obj in objects.items()}
-        changed = {key: routes for key, routes in asked.items() if routes != self._asked.get(key, {})}
+        desired = {key: self._routes_of(obj) if obj else {} for key, obj in objects.items()}
+        changed = {key: routes for key, routes in desired.items() if routes != self._desired.get(key, {})}
         if not changed:
             return
         wanted = {cidr: ip for routes in changed.values() for cidr, ip in routes.items()}
-        had = (cidr for key in changed for cidr in self._asked.get(key, ()) if self._owners.get(cidr) == key)
+        had = (cidr for key in changed for cidr in self._desired.get(key, ()) if self._owners.get(cidr) == key)
         gone = [cidr for cidr in had if cidr not in wanted]
         await asyncio.to_thread(self._network.remove_pod_routes, gone)
         await asyncio.to_thread(self._network.set_pod_routes, wanted)
@@ -91,26 +93,26 @@ class RouteTable:
         for key, routes in changed.items():
             self._owners |= dict.fromkeys(routes, key)
             if routes:
-                self._asked[key] = routes
+                self._desired[key] = routes
             else:
-                del self._asked[key]
+                del self._desired[key]
         log.info("updated pod routes", of=",".join(sorted(changed)))
 
-    def keys(self) -> list[str]:
-        return list(self._asked)
+    def object_keys(self) -> list[str]:
+        return list(self._desired)
 
 
-class Routes:
+class PodRouteReconciler:
     """Keeps a network's pod routes up to date while `run` runs."""
 
-    def __init__(self, layout: Layout, network: Network, config: ClusterConfig) -> None:
+    def __init__(self, layout: Layout, network: ClusterNetwork, config: ClusterConfig) -> None:
         self._layout = layout
         self._config = config
         self._sockets = layout.api_sockets(config.apiservers)
-        self._to_nodes = RouteTable(network, routes_of)
+        self._to_nodes = RouteTable(network, routes_to_node)
         self._to_pods = RouteTable(network, lambda pod: {} if self._own_nodes else routes_to_pod(pod, config))
         self._tunnel = None
-        if config.has_own_cni and not config.is_on_lan:
+        if config.has_builtin_cni and not config.is_on_lan:
             self._tunnel = ControlPlaneRoutes(config.addresses, always_tunnel=config.cni == "vxlan")
         self._names: set[str] = set()
         self._own_nodes: set[str] = set()
@@ -122,10 +124,10 @@ class Routes:
         if self._config.is_on_lan:
             await self._keep_routes()
             return
-        watch, guard = RulesetWatch(), Guard(machine_firewall.accept_rules_of(self._config))
-        watch.subscribe(guard.notice)
+        watch, guard = RulesetWatch(), FirewallGuard(machine_firewall.build_accept_rules(self._config))
+        watch.subscribe(guard.handle_rule_change)
         if self._tunnel is not None:
-            watch.subscribe(self._tunnel.notice)
+            watch.subscribe(self._tunnel.handle_rule_change)
         async with asyncio.TaskGroup() as group:
             for job in (watch.run(), guard.run(), self._keep_routes()):
                 group.create_task(job)
@@ -137,14 +139,14 @@ class Routes:
         from argosy.wire.http2.network import Http2Network
         from argosy.wire.rpc import Tls
 
-        pki = self._layout.pki
+        pki = self._layout.pki_dir
         tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
         client = Client(Http2Network(), [f"unix:{path}" for path in self._sockets], tls)
         try:
             async with asyncio.TaskGroup() as group:
-                group.create_task(_again(self.follow, client))
-                if not self._config.has_own_cni:
-                    group.create_task(_again(self.follow_pods, client))
+                group.create_task(_retry_forever(self.watch_nodes, client))
+                if not self._config.has_builtin_cni:
+                    group.create_task(_retry_forever(self.watch_pods, client))
                 if self._tunnel is not None:
                     await self._listed.wait()
                     group.create_task(self._tunnel.run())
@@ -155,18 +157,18 @@ class Routes:
         """Return whether an API socket exists. Until then, the client (20 MB) is not imported."""
         return any(os.path.exists(path) for path in self._sockets)
 
-    async def follow(self, client: Client) -> None:
+    async def watch_nodes(self, client: Client) -> None:
         """Apply changes to Nodes until the watch ends."""
-        await _follow(client.nodes, REAL_NODES, {*self._names}, self._on_nodes)
+        await _follow(client.nodes, REAL_NODES_SELECTOR, {*self._names}, self._on_nodes)
 
-    async def follow_pods(self, client: Client) -> None:
-        await _follow(client.pods, "", {*self._to_pods.keys()}, self._to_pods.apply)
+    async def watch_pods(self, client: Client) -> None:
+        await _follow(client.pods, "", {*self._to_pods.object_keys()}, self._to_pods.apply)
 
-    async def _on_nodes(self, nodes: Objects) -> None:
+    async def _on_nodes(self, nodes: ObjectChanges) -> None:
         for name, node in nodes.items():
             self._names.discard(name)
             self._own_nodes.discard(name)
-            peer = peer_of(node) if node else None
+            peer = peer_from_node(node) if node else None
             if peer is not None:
                 self._names.add(name)
                 if self._config.address in map(str, peer.addresses):
@@ -178,7 +180,7 @@ class Routes:
 
 
 async def _follow(
-    resource: Resource, labels: str, known: set[str], apply: Callable[[Objects], Coroutine[None, None, None]]
+    resource: Resource, labels: str, known: set[str], apply: Callable[[ObjectChanges], Coroutine[None, None, None]]
 ) -> None:
     """List, then watch until the watch ends. Keys in `known` that are no longer listed count as deleted."""
     listed = await resource.list(labels=labels)
@@ -189,7 +191,7 @@ async def _follow(
         await apply({meta.key(event.object): None if event.type.name == "DELETED" else event.object})
 
 
-async def _again(follow: Callable[[Client], Coroutine[None, None, None]], client: Client) -> None:
+async def _retry_forever(follow: Callable[[Client], Coroutine[None, None, None]], client: Client) -> None:
     from argosy.objects.errors import ApiError
 
     while True:
@@ -197,4 +199,4 @@ async def _again(follow: Callable[[Client], Coroutine[None, None, None]], client
             await follow(client)
         except (ApiError, UserError, OSError) as error:
             log.debug("cannot update pod routes", error=error)
-        await asyncio.sleep(RETRY_S)
+        await asyncio.sleep(RETRY_DELAY_S)

@@ -11,10 +11,17 @@ from typing import Final
 
 from argosy.base.ip_families import IPV4, IPV6
 from argosy.deploy.linux import netns
-from argosy.deploy.spec.layout import GATEWAY, MAX_SEGMENTS, lan_ipv6, node_ip, on, twin
-from argosy.pod_network.tunnel import MISSING, PORT
+from argosy.deploy.spec.layout import (
+    LAN_GATEWAY_IP,
+    MAX_SEGMENTS,
+    address_in_family,
+    lan_ipv6_cidr,
+    node_ip,
+    translate_to_lan,
+)
+from argosy.pod_network.tunnel import VXLAN_MISSING_MESSAGE, VXLAN_PORT
 
-PREFIX_BITS: Final = {IPV4: 24, IPV6: 112}
+SUBNET_PREFIX_BITS: Final = {IPV4: 24, IPV6: 112}
 _RULES: Final = """
 table {ip} argosy-segments {{
   chain between {{
@@ -36,36 +43,38 @@ def _ranges(lan: str, family: str) -> list[str]:
 
 
 def _range_of(address: str, family: str) -> str:
-    return f"{twin(address.rpartition('.')[0] + '.0', family)}/{PREFIX_BITS[family]}"
+    return f"{address_in_family(address.rpartition('.')[0] + '.0', family)}/{SUBNET_PREFIX_BITS[family]}"
 
 
-def confine(namespace: str, address: str, lan: str, *, ipv6: bool) -> None:
+def route_via_gateway(namespace: str, address: str, lan: str, *, ipv6: bool) -> None:
     """Make a newly attached member reach other segments through the router. Raises CommandError."""
     is_further = _range_of(address, IPV4) in _ranges(lan, IPV4)[1:]
     commands = ["addr flush dev eth0 scope global"] if is_further else []
     for family in (IPV4, IPV6) if ipv6 else (IPV4,):
-        gateway = twin(on(lan, GATEWAY), family)
+        gateway = address_in_family(translate_to_lan(lan, LAN_GATEWAY_IP), family)
         if is_further:
-            commands.append(f"addr add {twin(address, family)}/{PREFIX_BITS[family]} dev eth0")
+            commands.append(f"addr add {address_in_family(address, family)}/{SUBNET_PREFIX_BITS[family]} dev eth0")
             commands.append(f"route replace default via {gateway} dev eth0 onlink")
         else:
             commands += [f"route add {further} via {gateway}" for further in _ranges(lan, family)[1:]]
-    netns.batch(commands, namespace)
+    netns.run_ip_batch(commands, namespace)
 
 
-def part(path: str, lan: str, bridge: str, *, ipv6: bool) -> None:
+def install_router_rules(path: str, lan: str, bridge: str, *, ipv6: bool) -> None:
     """Install the router's rules in the network namespace at `path`. Raises CommandError."""
     # Otherwise br_netfilter, if loaded, would apply the rules to traffic within a segment too.
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "0", "bridge/bridge-nf-call-ip6tables": "0"})
     rules = _RULES.format(ip="ip", bridge=bridge, lan=lan, nodes=", ".join(_ranges(lan, IPV4)))
     if ipv6:
-        rules += _RULES.format(ip="ip6", bridge=bridge, lan=lan_ipv6(lan), nodes=", ".join(_ranges(lan, IPV6)))
-    netns.tool(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
+        rules += _RULES.format(ip="ip6", bridge=bridge, lan=lan_ipv6_cidr(lan), nodes=", ".join(_ranges(lan, IPV6)))
+    netns.run_command(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
 
 
-def check_tunnel() -> None:
+def check_vxlan_support() -> None:
     """Try to create a VXLAN device in a temporary namespace. Raises CommandError if that fails."""
     try:
-        netns.tool(["unshare", "--net", "--", "ip", "link", "add", "type", "vxlan", "id", "1", "dstport", str(PORT)])
+        netns.run_command(
+            ["unshare", "--net", "--", "ip", "link", "add", "type", "vxlan", "id", "1", "dstport", str(VXLAN_PORT)]
+        )
     except netns.CommandError as error:
-        raise netns.CommandError(f"{MISSING} ({error})") from None
+        raise netns.CommandError(f"{VXLAN_MISSING_MESSAGE} ({error})") from None

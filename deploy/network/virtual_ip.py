@@ -10,50 +10,54 @@ import ipaddress
 import json
 from typing import Final
 
-from argosy.base.places import TUNNEL
+from argosy.base.well_known import VXLAN_DEVICE
 from argosy.deploy.linux import netns
-from argosy.deploy.network.machine_network import NoAddress
-from argosy.wire import floating
+from argosy.deploy.network.machine_network import HostAddressError
+from argosy.wire import floating_ip
 
-LEASE: Final = "argosy-virtual-ip"
+LEASE_NAME: Final = "argosy-virtual-ip"
 """The Lease in kube-system whose holder is the address of the machine with the virtual IP."""
 
 
 class VirtualIp:
     def __init__(self, address: str, own: str) -> None:
-        """Take this machine's address as `own`. Raises NoAddress unless both share a subnet, or CommandError."""
+        """Take this machine's address as `own`. Raises HostAddressError unless both share a subnet, or
+        CommandError.
+        """
         found = _interfaces()
         if own not in found:
-            raise NoAddress(f"this machine does not have the address {own}")
+            raise HostAddressError(f"this machine does not have the address {own}")
         self._device, network = found[own]
         self._address = address
         self._is_here = address in found
         self._named = f"{address}/{network.prefixlen} dev {self._device}"
         ends = (network.network_address, network.broadcast_address)
         if ipaddress.ip_address(address) not in network or ipaddress.ip_address(address) in ends:
-            raise NoAddress(f"the virtual IP {address} is not in this machine's subnet, {network}")
+            raise HostAddressError(f"the virtual IP {address} is not in this machine's subnet, {network}")
 
-    def is_taken(self) -> bool:
+    def is_in_use(self) -> bool:
         """Return whether any machine, including this one, has the address. Raises OSError."""
-        return self._is_here or floating.is_taken(self._device, self._address)
+        return self._is_here or floating_ip.is_address_in_use(self._device, self._address)
 
-    def hold(self, life_s: int) -> None:
-        """Hold the address for `life_s`, and announce it again in case a neighbour missed it. Raises CommandError."""
-        preferred = "0 nodad noprefixroute" if ":" in self._address else life_s
-        netns.batch([f"addr replace {self._named} valid_lft {life_s} preferred_lft {preferred}"])
-        floating.announce(self._device, [self._address])
+    def assign(self, lifetime_s: int) -> None:
+        """Hold the address for `container_lifetime_s`, and announce it again in case a neighbour missed it. Raises
+        CommandError.
+        """
+        preferred = "0 nodad noprefixroute" if ":" in self._address else lifetime_s
+        netns.run_ip_batch([f"addr replace {self._named} valid_lft {lifetime_s} preferred_lft {preferred}"])
+        floating_ip.announce_addresses(self._device, [self._address])
 
-    def drop(self) -> None:
+    def release(self) -> None:
         """Remove the address if this machine has it. Raises CommandError."""
         if self._address in _interfaces():
-            netns.batch([f"addr del {self._named}"])
+            netns.run_ip_batch([f"addr del {self._named}"])
 
 
 def _interfaces() -> dict[str, tuple[str, ipaddress.IPv4Network | ipaddress.IPv6Network]]:
     """Return the device and subnet of each of this machine's addresses."""
     return {
         item["local"]: (link["ifname"], ipaddress.ip_network((item["local"], item["prefixlen"]), strict=False))
-        for link in json.loads(netns.tool(["ip", "-json", "addr", "show"]))
-        if link["ifname"] != TUNNEL
+        for link in json.loads(netns.run_command(["ip", "-json", "addr", "show"]))
+        if link["ifname"] != VXLAN_DEVICE
         for item in link["addr_info"]
     }

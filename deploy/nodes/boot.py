@@ -2,7 +2,7 @@
 
 The supervisor runs it as a script (`python -I -S boot.py SPEC.json`). It imports only the standard library, so that
 PID 1 stays small. It prints the host PID of the node's PID 1 and exits, leaving that child running. The specification
-comes from `argosy.deploy.nodes.node.boot_spec`.
+comes from `argosy.deploy.nodes.node.build_boot_spec`.
 
 The root and the host's other disks are overlays: a node reads the host's files, but its writes are private and
 survive a crash. /var is its own directory, and /run and /tmp start empty. /sys/fs/cgroup is remounted in a cgroup
@@ -31,20 +31,20 @@ PR_SET_CHILD_SUBREAPER = 36
 MNT_DETACH = 2
 CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
 CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
-LARGE_TMPFS = "size=50%,nr_inodes=0,mode=755"
+LARGE_TMPFS_OPTIONS = "size=50%,nr_inodes=0,mode=755"
 SECURITYFS = "/sys/kernel/security"
 APPARMOR_PARSER = "/sbin/apparmor_parser"
-OWN_FOLDERS = ("lib/containerd", "lib/kubelet", "lib/cni", "lib/local-path", "log/pods", "log/containers")
+PRIVATE_VAR_DIRS = ("lib/containerd", "lib/kubelet", "lib/cni", "lib/local-path", "log/pods", "log/containers")
 """The directories under /var that are private to the node on a joined machine."""
-OWN_RUNS = ("/run/containerd", "/run/cni", "/run/argosy")
+PRIVATE_RUN_DIRS = ("/run/containerd", "/run/cni", "/run/argosy")
 """The directories that start empty for the node on a joined machine."""
-SHARED_FOLDERS = ("lib", "log", "cache", "spool", "opt", "local", "tmp")
+SHARED_VAR_DIRS = ("lib", "log", "cache", "spool", "opt", "local", "tmp")
 """The directories under /var that such a node shares with the host, owning only some subdirectories."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
-Spec = dict[str, Any]
-"""The JSON specification from `argosy.deploy.nodes.node.boot_spec`:
+BootSpec = dict[str, Any]
+"""The JSON specification from `argosy.deploy.nodes.node.build_boot_spec`:
 
 - `netns`: the path of the node's network namespace, or empty for the host's.
 - `cgroups`: the node's cgroup in every hierarchy, with its limits already set.
@@ -72,7 +72,7 @@ def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = 
     )
 
 
-def bind(source: str, target: str, *, read_only: bool = False) -> None:
+def bind_mount(source: str, target: str, *, read_only: bool = False) -> None:
     """Bind-mount a directory or file, creating the mount point."""
     if os.path.isdir(source):
         os.makedirs(target, exist_ok=True)
@@ -85,14 +85,14 @@ def bind(source: str, target: str, *, read_only: bool = False) -> None:
         mount("none", target, flags=MS_BIND | MS_REMOUNT | MS_RDONLY)
 
 
-def enter(spec: Spec) -> None:
+def enter_namespaces(spec: BootSpec) -> None:
     """Join the node's cgroups and its network namespace, if it has one, and create its other namespaces."""
     if spec["netns"]:
         fd = os.open(spec["netns"], os.O_RDONLY | os.O_CLOEXEC)
         _check(_libc.setns(fd, CLONE_NEWNET), f"enter {spec['netns']}")
         os.close(fd)
     for folder in spec["cgroups"]:
-        join(folder)
+        join_cgroup(folder)
     flags = CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP
     _check(_libc.unshare(flags if spec["is_machine"] else flags | CLONE_NEWPID | CLONE_NEWIPC), "unshare")
     if spec["unified"]:
@@ -100,18 +100,18 @@ def enter(spec: Spec) -> None:
         # move to a leaf. The namespace's root remains the node's cgroup.
         for folder in spec["cgroups"]:
             os.makedirs(f"{folder}/init", exist_ok=True)
-            join(f"{folder}/init")
+            join_cgroup(f"{folder}/init")
 
 
-def join(group: str) -> None:
+def join_cgroup(group: str) -> None:
     """Move this process into a cgroup."""
     with open(f"{group}/cgroup.procs", "w", encoding="ascii") as file:
         file.write("0")
 
 
-def mount_over(lower: str, own: str, target: str) -> None:
-    """Mount an overlay of `lower` at `target`, keeping its writes in the directory `own`. Raises OSError."""
-    upper, work = f"{own}/upper", f"{own}/work"
+def mount_overlay(lower: str, private_dir: str, target: str) -> None:
+    """Mount an overlay of `lower` at `target`, keeping its writes in the directory `private_dir`. Raises OSError."""
+    upper, work = f"{private_dir}/upper", f"{private_dir}/work"
     if not os.path.isdir(upper):
         found = os.stat(lower)
         os.makedirs(upper)
@@ -123,29 +123,29 @@ def mount_over(lower: str, own: str, target: str) -> None:
     mount("overlay", target, "overlay", 0, f"lowerdir={lower},upperdir={upper},workdir={work},index=off")
 
 
-def mount_disk(path: str, own: str, target: str) -> None:
+def mount_disk(path: str, private_dir: str, target: str) -> None:
     """Mount an overlay of another host disk, falling back to a read-only bind mount."""
     try:
-        mount_over(path, own, target)
+        mount_overlay(path, private_dir, target)
     except OSError as error:
         print(f"{path} is read-only in the node: {error}", flush=True)
-        bind(path, target, read_only=True)
+        bind_mount(path, target, read_only=True)
 
 
-def cover(spec: Spec, kept: str, root: str) -> None:
+def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
     """Mount the node's private directories (`covers` in the spec) on existing mount points under `root`, keeping
-    their writes in `kept`.
+    their writes in `writes_dir`.
     """
     for path, first in spec.get("covers", ()):
-        own = f"{kept}/covers/{path.strip('/').replace('/', '-')}"
-        os.makedirs(own, exist_ok=True)
+        private_dir = f"{writes_dir}/covers/{path.strip('/').replace('/', '-')}"
+        os.makedirs(private_dir, exist_ok=True)
         if first:
-            mount_over(first, own, root + path)
+            mount_overlay(first, private_dir, root + path)
         else:
-            bind(own, root + path)
+            bind_mount(private_dir, root + path)
 
 
-def overwrite(path: str, text: str, mode: int) -> None:
+def write_in_place(path: str, text: str, mode: int) -> None:
     """Write a file in place. It keeps its blocks, so that a node that has booted before can boot on a full disk."""
     with open(os.open(path, os.O_WRONLY | os.O_CREAT, mode), "w", encoding="utf-8") as file:
         os.fchmod(file.fileno(), mode)
@@ -153,36 +153,38 @@ def overwrite(path: str, text: str, mode: int) -> None:
         file.truncate()
 
 
-def forget_files(upper: str, note: str, files: Iterable[str], below: str = "") -> None:
+def remove_stale_files(upper: str, record_path: str, files: Iterable[str], below: str = "") -> None:
     """Remove the files that the last boot wrote and this one will not. `upper` is the overlay's layer for `below`."""
     # A full disk may have truncated the last boot's list.
-    with contextlib.suppress(FileNotFoundError, ValueError), open(note, encoding="utf-8") as file:
+    with contextlib.suppress(FileNotFoundError, ValueError), open(record_path, encoding="utf-8") as file:
         for path in set(json.load(file)).difference(files):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(upper + path.removeprefix(below))
-    overwrite(note, json.dumps(sorted(files)), 0o644)
+    write_in_place(record_path, json.dumps(sorted(files)), 0o644)
 
 
-def lay_root(spec: Spec) -> str:
+def build_root(spec: BootSpec) -> str:
     """Build the node's root under `spec["folder"]` and return its path."""
     mount("none", "/", flags=MS_REC | MS_PRIVATE)
     folder = str(spec["folder"])
     # Keep the writes under var, which is the node's own disk if it has one.
-    root, kept = folder + "/root", folder + "/var/.root"
+    root, writes_dir = folder + "/root", folder + "/var/.root"
     os.makedirs(root, exist_ok=True)
-    os.makedirs(kept, mode=0o700, exist_ok=True)
-    forget_files(f"{kept}/upper", f"{kept}/written.json", spec["files"])
-    mount_over("/", kept, root)
+    os.makedirs(writes_dir, mode=0o700, exist_ok=True)
+    remove_stale_files(f"{writes_dir}/upper", f"{writes_dir}/written.json", spec["files"])
+    mount_overlay("/", writes_dir, root)
     for path in spec["disks"]:
         if os.path.isdir(path):
-            mount_disk(path, f"{kept}/disks/{path.strip('/').replace('%', '%25').replace('/', '%2F')}", root + path)
+            mount_disk(
+                path, f"{writes_dir}/disks/{path.strip('/').replace('%', '%25').replace('/', '%2F')}", root + path
+            )
         elif path not in spec["files"]:
-            bind(path, root + path, read_only=True)
+            bind_mount(path, root + path, read_only=True)
     for path in ("/run", "/tmp"):  # noqa: S108  # mounted here, empty
         os.makedirs(root + path, exist_ok=True)
-        mount("tmpfs", root + path, "tmpfs", MS_NOSUID | MS_NODEV, LARGE_TMPFS)
+        mount("tmpfs", root + path, "tmpfs", MS_NOSUID | MS_NODEV, LARGE_TMPFS_OPTIONS)
     os.chmod(root + "/tmp", 0o1777)  # noqa: S103, S108  # as everywhere
-    bind(folder + "/var", root + "/var")
+    bind_mount(folder + "/var", root + "/var")
     for path in ("/run/lock", "/run/netns", "/var/log", "/var/lib", "/var/cache"):
         os.makedirs(root + path, exist_ok=True)
     for link, target in (("/var/run", "/run"), ("/var/lock", "/run/lock")):
@@ -190,40 +192,43 @@ def lay_root(spec: Spec) -> str:
             os.symlink(target, root + link)
     for path, _ in spec.get("covers", ()):
         os.makedirs(root + path, exist_ok=True)
-    cover(spec, kept, root)
+    mount_private_dirs(spec, writes_dir, root)
     for source, target, writable in spec["binds"]:
-        bind(source, root + target, read_only=not writable)
+        bind_mount(source, root + target, read_only=not writable)
     return root
 
 
-def lay_on_machine(spec: Spec) -> None:
+def mount_on_host_root(spec: BootSpec) -> None:
     """Mount the node's private directories over a joined machine's root."""
     mount("none", "/", flags=MS_REC | MS_SLAVE)
     # Open the sources first, because the mounts below hide some of them.
     binds = [(os.open(source, os.O_PATH), target, writable) for source, target, writable in spec["binds"]]
-    own = f"{spec['folder']}/var"
-    kept, made = f"{own}/.root", MountPoints(f"{spec['folder']}/{MountPoints.NOTE}")
-    os.makedirs(kept, mode=0o700, exist_ok=True)
-    forget_files(f"{kept}/etc/upper", f"{kept}/written.json", spec["files"], below="/etc")
-    for path in OWN_FOLDERS:
-        os.makedirs(f"{own}/{path}", exist_ok=True)
-    for path in own_folders(own):
-        made.make(f"/var/{path}")
-        bind(f"{own}/{path}", f"/var/{path}")
-    mount_over("/etc", f"{kept}/etc", "/etc")
-    for path in OWN_RUNS:
-        made.make(path)
-        mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, LARGE_TMPFS)
+    private_dir = f"{spec['folder']}/var"
+    writes_dir, made = (
+        f"{private_dir}/.root",
+        MountPointRecorder(f"{spec['folder']}/{MountPointRecorder.RECORD_FILE}"),
+    )
+    os.makedirs(writes_dir, mode=0o700, exist_ok=True)
+    remove_stale_files(f"{writes_dir}/etc/upper", f"{writes_dir}/written.json", spec["files"], below="/etc")
+    for path in PRIVATE_VAR_DIRS:
+        os.makedirs(f"{private_dir}/{path}", exist_ok=True)
+    for path in list_private_var_dirs(private_dir):
+        made.ensure_directory(f"/var/{path}")
+        bind_mount(f"{private_dir}/{path}", f"/var/{path}")
+    mount_overlay("/etc", f"{writes_dir}/etc", "/etc")
+    for path in PRIVATE_RUN_DIRS:
+        made.ensure_directory(path)
+        mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, LARGE_TMPFS_OPTIONS)
     for path, _ in spec.get("covers", ()):
         if path.startswith("/etc/"):  # /etc is already the node's private overlay
             os.makedirs(path, exist_ok=True)
         else:
-            made.make(path)
-    cover(spec, kept, "")
+            made.ensure_directory(path)
+    mount_private_dirs(spec, writes_dir, "")
     for fd, target, writable in binds:
         source = f"/proc/self/fd/{fd}"
-        made.make(target if os.path.isdir(source) else os.path.dirname(target))
-        bind(source, target, read_only=not writable)
+        made.ensure_directory(target if os.path.isdir(source) else os.path.dirname(target))
+        bind_mount(source, target, read_only=not writable)
         os.close(fd)
     if spec["unified"]:
         # The kernel refuses to mount a file system on its own root. The machine keeps its mount, as ours is a slave.
@@ -231,27 +236,31 @@ def lay_on_machine(spec: Spec) -> None:
     mount_cgroups("/sys/fs/cgroup", spec)
 
 
-def own_folders(own: str) -> list[str]:
+def list_private_var_dirs(private_dir: str) -> list[str]:
     """Return the directories in a joined node's private /var, including pod directories from the first release."""
     found = []
-    for parent in sorted(os.listdir(own)):
-        names = sorted(os.listdir(f"{own}/{parent}")) if parent in SHARED_FOLDERS else [""]
+    for parent in sorted(os.listdir(private_dir)):
+        names = sorted(os.listdir(f"{private_dir}/{parent}")) if parent in SHARED_VAR_DIRS else [""]
         found += [os.path.join(parent, name).rstrip("/") for name in names if parent != ".root"]
-    return [path for path in found if os.path.isdir(f"{own}/{path}") and not os.path.islink(f"{own}/{path}")]
+    return [
+        path
+        for path in found
+        if os.path.isdir(f"{private_dir}/{path}") and not os.path.islink(f"{private_dir}/{path}")
+    ]
 
 
-class MountPoints:
+class MountPointRecorder:
     """Creates missing mount points on the host and records them for `argosy.deploy.nodes.mount_leftovers`."""
 
-    NOTE = "mount-points.json"
+    RECORD_FILE = "mount-points.json"
 
-    def __init__(self, note: str) -> None:
-        self._note = note
+    def __init__(self, record_path: str) -> None:
+        self._record_path = record_path
         self._made: list[str] = []
-        with contextlib.suppress(FileNotFoundError), open(note, encoding="utf-8") as file:
+        with contextlib.suppress(FileNotFoundError), open(record_path, encoding="utf-8") as file:
             self._made = json.load(file)
 
-    def make(self, path: str) -> None:
+    def ensure_directory(self, path: str) -> None:
         """Create a directory and its parents, recording those that were missing. Raises OSError."""
         missing = []
         while not os.path.isdir(path):
@@ -259,12 +268,12 @@ class MountPoints:
             path = os.path.dirname(path)
         if missing:
             self._made = list(dict.fromkeys([*self._made, *reversed(missing)]))
-            with open(self._note, "w", encoding="utf-8") as file:
+            with open(self._record_path, "w", encoding="utf-8") as file:
                 json.dump(self._made, file)
             os.makedirs(missing[0], exist_ok=True)
 
 
-def mount_system(root: str, spec: Spec) -> None:
+def mount_kernel_filesystems(root: str, spec: BootSpec) -> None:
     """Mount /proc, /sys, /dev and the cgroups as on a booted machine."""
     mount("proc", root + "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     mount("sysfs", root + "/sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC)
@@ -280,10 +289,10 @@ def mount_system(root: str, spec: Spec) -> None:
     mount_cgroups(root + "/sys/fs/cgroup", spec)
 
 
-def mount_cgroups(groups: str, spec: Spec) -> None:
+def mount_cgroups(groups: str, spec: BootSpec) -> None:
     if spec["unified"]:
         mount("cgroup2", groups, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC)
-        delegate(groups)
+        delegate_controllers(groups)
         return
     mount("tmpfs", groups, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=755")
     for name, options in spec["hierarchies"]:
@@ -295,7 +304,7 @@ def mount_cgroups(groups: str, spec: Spec) -> None:
                 os.symlink(name, f"{groups}/{controller}")
 
 
-def delegate(groups: str) -> None:
+def delegate_controllers(groups: str) -> None:
     """Enable all of the node's cgroup v2 controllers for its child cgroups."""
     with open(f"{groups}/cgroup.controllers", encoding="ascii") as file:
         controllers = file.read().split()
@@ -304,7 +313,7 @@ def delegate(groups: str) -> None:
             file.write(f"+{controller}")
 
 
-def pivot(root: str) -> None:
+def switch_root(root: str) -> None:
     """Switch to `root` with pivot_root and detach the old root."""
     old = root + "/run/.old"  # On a tmpfs, so that it needs no disk space.
     os.mkdir(old)
@@ -314,7 +323,7 @@ def pivot(root: str) -> None:
     os.rmdir("/run/.old")
 
 
-def become_init(spec: Spec) -> None:
+def become_init(spec: BootSpec) -> None:
     """Prepare this process to be the node's PID 1, doing everything except starting its program."""
     # Block signals until PID 1 is ready, because the kernel drops those that it neither blocks nor handles.
     signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGTERM, signal.SIGINT, signal.SIGCHLD))
@@ -323,18 +332,18 @@ def become_init(spec: Spec) -> None:
     if spec["is_machine"]:
         # In the host's PID namespace, this process must be a subreaper to reap the node's orphans.
         _check(_libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
-        lay_on_machine(spec)
+        mount_on_host_root(spec)
     else:
-        root = lay_root(spec)
-        mount_system(root, spec)
+        root = build_root(spec)
+        mount_kernel_filesystems(root, spec)
     for path, text in spec["files"].items():
         target = root + path
         os.makedirs(os.path.dirname(target), exist_ok=True)
         if os.path.islink(target):
             os.unlink(target)
-        overwrite(target, text, 0o600 if path in spec.get("private", ()) else 0o644)
+        write_in_place(target, text, 0o600 if path in spec.get("private", ()) else 0o644)
     if root:
-        pivot(root)
+        switch_root(root)
     # Shared propagation lets containers see the node's mounts.
     mount("none", "/", flags=MS_REC | MS_SHARED)
     name = spec["hostname"].encode()
@@ -344,8 +353,8 @@ def become_init(spec: Spec) -> None:
 def main(path: str, *, execute: bool = True) -> list[str] | None:
     """Boot the node and return None. Without `execute`, also return in PID 1, with the command line to run."""
     with open(path, encoding="utf-8") as file:
-        spec: Spec = json.load(file)
-    enter(spec)
+        spec: BootSpec = json.load(file)
+    enter_namespaces(spec)
     reader, writer = os.pipe2(os.O_CLOEXEC)
     pid = os.fork()
     if pid == 0:

@@ -15,21 +15,21 @@ from urllib.parse import urlsplit
 
 from argosy.base.ip_families import IPV6
 from argosy.deploy.config import loopback_registries, registry_hosts, registry_passwords, toml
-from argosy.deploy.config.registry_hosts import CERTS
+from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images.builtin import PAUSE_IMAGE
 from argosy.deploy.linux import programs, versions
 from argosy.deploy.nodes import oci_runtime
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
-from argosy.deploy.spec.layout import Layout, lan_ipv6
+from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr
 from argosy.wire.loopback import is_loopback
 
-SOCKET: Final = "/run/containerd/containerd.sock"
-CRI: Final = "io.containerd.grpc.v1.cri"
-CONFIG: Final = "/etc/containerd/config.toml"
-CNI_CONF: Final = "/etc/cni/net.d"
-OTHERS_CNI_BIN: Final = "/opt/cni/bin"
+SOCKET_PATH: Final = "/run/containerd/containerd.sock"
+CRI_PLUGIN: Final = "io.containerd.grpc.v1.cri"
+CONFIG_PATH: Final = "/etc/containerd/config.toml"
+CNI_CONF_DIR: Final = "/etc/cni/net.d"
+THIRD_PARTY_CNI_BIN_DIR: Final = "/opt/cni/bin"
 """The directory in which the DaemonSets of CNI plugins install their binaries."""
-CNI_BIN: Final = ("/usr/lib/cni", OTHERS_CNI_BIN, "/usr/libexec/cni")
+CNI_BIN_DIRS: Final = ("/usr/lib/cni", THIRD_PARTY_CNI_BIN_DIR, "/usr/libexec/cni")
 
 _UNUSED = (
     "io.containerd.snapshotter.v1.aufs",
@@ -43,9 +43,9 @@ _UNUSED = (
 )
 
 
-def runtime() -> str:
+def default_oci_runtime() -> str:
     """Return the OCI runtime that works with the installed containerd, which is chosen again at each boot."""
-    return oci_runtime.installed().choice() or "runc"
+    return oci_runtime.detect_runtimes().choose_runtime() or "runc"
 
 
 def user_namespaces_handler(config: ClusterConfig) -> str:
@@ -56,35 +56,35 @@ def user_namespaces_handler(config: ClusterConfig) -> str:
     return "" if any("runtime" in patch for patch in config.containerd) else "runc"
 
 
-def program() -> str:
+def containerd_path() -> str:
     """Return containerd's path. Distributions use /usr/bin, and its own guide uses /usr/local/bin."""
-    return programs.find("containerd") or "/usr/bin/containerd"
+    return programs.find_program("containerd") or "/usr/bin/containerd"
 
 
 def search_path() -> str:
     """Return a node's PATH, ordered so that containerd finds its own shim and runc before older ones."""
-    found = [program(), *filter(None, [programs.find("runc")])]
-    usual = programs.SYSTEM.split(":")
+    found = [containerd_path(), *filter(None, [programs.find_program("runc")])]
+    usual = programs.SYSTEM_PATH.split(":")
     others = [folder for folder in map(os.path.dirname, found) if os.path.realpath(folder) not in usual]
     return ":".join([*dict.fromkeys(others), *usual])
 
 
-def release() -> tuple[int, ...]:
+def containerd_version() -> tuple[int, ...]:
     """Return containerd's major and minor version, such as (1, 6); empty if it is unknown."""
-    return (versions.of(program()) or ())[:2]
+    return (versions.program_version(containerd_path()) or ())[:2]
 
 
-def cni_bin_folder() -> str:
+def cni_bin_dir() -> str:
     """Return the directory that holds the CNI plugins, preferring Debian's."""
-    return next((folder for folder in CNI_BIN if os.path.exists(f"{folder}/bridge")), CNI_BIN[0])
+    return next((folder for folder in CNI_BIN_DIRS if os.path.exists(f"{folder}/bridge")), CNI_BIN_DIRS[0])
 
 
-def cni_folders() -> list[tuple[str, str]]:
+def third_party_cni_dirs() -> list[tuple[str, str]]:
     """Return the directories that a node needs for a third-party CNI, each with the source of its contents."""
-    return [(CNI_CONF, ""), (OTHERS_CNI_BIN, cni_bin_folder())]
+    return [(CNI_CONF_DIR, ""), (THIRD_PARTY_CNI_BIN_DIR, cni_bin_dir())]
 
 
-def config(*, default_runtime: str, cni_bin: str) -> str:
+def render_config(*, default_runtime: str, cni_bin: str) -> str:
     """Return the configuration file in format version 2, which containerd 1.6 and newer read."""
     unused = ", ".join(f'"{name}"' for name in _UNUSED)
     return f"""version = 2
@@ -94,7 +94,7 @@ oom_score = 0
 disabled_plugins = [{unused}]
 
 [grpc]
-  address = "{SOCKET}"
+  address = "{SOCKET_PATH}"
 
 [metrics]
   address = ""
@@ -113,10 +113,10 @@ disabled_plugins = [{unused}]
 
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "{cni_bin}"
-    conf_dir = "{CNI_CONF}"
+    conf_dir = "{CNI_CONF_DIR}"
 
   [plugins."io.containerd.grpc.v1.cri".registry]
-    config_path = "{CERTS}"
+    config_path = "{HOSTS_DIR}"
 
   [plugins."io.containerd.grpc.v1.cri".containerd]
     snapshotter = "overlayfs"
@@ -130,27 +130,27 @@ disabled_plugins = [{unused}]
     [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.crun]
       runtime_type = "io.containerd.runc.v2"
       [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.crun.options]
-        BinaryName = "{programs.find("crun") or "/usr/bin/crun"}"
+        BinaryName = "{programs.find_program("crun") or "/usr/bin/crun"}"
         SystemdCgroup = false
 """
 
 
-def proxies(config: ClusterConfig) -> dict[str, str]:
+def proxy_environment(config: ClusterConfig) -> dict[str, str]:
     """Return the host's HTTP proxy variables for image pulls, with the cluster's addresses in NO_PROXY."""
-    said = {name: url for name, url in _said_proxies().items() if not _is_on_loopback(url)}
-    if not said:
+    configured = {name: url for name, url in _configured_proxies().items() if not _is_on_loopback(url)}
+    if not configured:
         return {}
     within = ("localhost", "127.0.0.0/8", config.lan, config.cluster_cidr, config.service_cidr, config.cluster_domain)
-    own = (*within, "::1", lan_ipv6(config.lan)) if IPV6 in config.families else within
-    return {**said, "NO_PROXY": ",".join(filter(None, (_variable("NO_PROXY"), *own)))}
+    own = (*within, "::1", lan_ipv6_cidr(config.lan)) if IPV6 in config.ip_families else within
+    return {**configured, "NO_PROXY": ",".join(filter(None, (_variable("NO_PROXY"), *own)))}
 
 
 def unreachable_proxies() -> list[str]:
     """Return the proxy variables that point at loopback. Nodes cannot reach those, and pull without them."""
-    return [name for name, url in _said_proxies().items() if _is_on_loopback(url)]
+    return [name for name, url in _configured_proxies().items() if _is_on_loopback(url)]
 
 
-def _said_proxies() -> dict[str, str]:
+def _configured_proxies() -> dict[str, str]:
     return {name: url for name in ("HTTP_PROXY", "HTTPS_PROXY") if (url := _variable(name))}
 
 
@@ -162,40 +162,45 @@ def _is_on_loopback(url: str) -> bool:
     return is_loopback(urlsplit(url if "://" in url else f"http://{url}").hostname or "")
 
 
-def files(layout: Layout, config: ClusterConfig, mounts: Iterable[Mount] = ()) -> dict[str, str]:
+def build_config_files(layout: Layout, config: ClusterConfig, mounts: Iterable[Mount] = ()) -> dict[str, str]:
     """Return containerd's configuration and registry files for a node with these mounts, by path."""
     text = _config(config)
-    kept = registry_hosts.load(layout)
-    result = registry_files(kept, config)
-    if kept["auth"] and release() >= registry_passwords.HEADERS_FROM:
-        hosts = registry_passwords.with_headers(loopback_registries.by_registry(result), kept["auth"])
-        result |= {f"{CERTS}/{registry}/hosts.toml": said for registry, said in hosts.items()}
-    elif kept["auth"]:
-        auth = {host: {"auth": given} for host, given in kept["auth"].items()}
-        text = _patched(text, {"plugins": {CRI: {"registry": {"configs": auth}}}})
-    if key := loopback_registries.key(layout):
-        hosts = loopback_registries.by_registry(loopback_registries.mounted(mounts) | result)
-        result |= loopback_registries.files(hosts, kept["auth"], key)
-        folders = f"{loopback_registries.FOLDER}:{CERTS}"
-        text = _patched(text, {"plugins": {CRI: {"registry": {"config_path": folders}}}})
-    return {CONFIG: text, **result}
+    saved = registry_hosts.load(layout)
+    result = registry_files(saved, config)
+    if saved["auth"] and containerd_version() >= registry_passwords.AUTH_HEADERS_MIN_CONTAINERD:
+        hosts = registry_passwords.add_auth_headers(loopback_registries.hosts_toml_by_registry(result), saved["auth"])
+        result |= {f"{HOSTS_DIR}/{registry}/hosts.toml": content for registry, content in hosts.items()}
+    elif saved["auth"]:
+        auth = {host: {"auth": given} for host, given in saved["auth"].items()}
+        text = _patched(text, {"plugins": {CRI_PLUGIN: {"registry": {"configs": auth}}}})
+    if key := loopback_registries.read_gateway_key(layout):
+        hosts = loopback_registries.hosts_toml_by_registry(
+            loopback_registries.read_mounted_hosts_files(mounts) | result
+        )
+        result |= loopback_registries.build_hosts_files(hosts, saved["auth"], key)
+        folders = f"{loopback_registries.LOOPBACK_HOSTS_DIR}:{HOSTS_DIR}"
+        text = _patched(text, {"plugins": {CRI_PLUGIN: {"registry": {"config_path": folders}}}})
+    return {CONFIG_PATH: text, **result}
 
 
-def registry_files(kept: Mapping[str, Any], config: ClusterConfig) -> dict[str, str]:
+def registry_files(saved: Mapping[str, Any], config: ClusterConfig) -> dict[str, str]:
     """Return the saved registry files (`registry_hosts.load`) and those for `--registry`, by path in a node."""
-    result = dict(kept["files"])
+    result = dict(saved["files"])
     for item in config.registries:
         name, _, url = item.partition("=")
-        result[f"{CERTS}/{name}/hosts.toml"] = registry_hosts.hosts(url)
+        result[f"{HOSTS_DIR}/{name}/hosts.toml"] = registry_hosts.render_hosts_toml(url)
     return result
 
 
 def _config(config_: ClusterConfig) -> str:
-    text = config(default_runtime=runtime(), cni_bin=cni_bin_folder() if config_.has_own_cni else OTHERS_CNI_BIN)
+    text = render_config(
+        default_runtime=default_oci_runtime(),
+        cni_bin=cni_bin_dir() if config_.has_builtin_cni else THIRD_PARTY_CNI_BIN_DIR,
+    )
     for patch in config_.containerd:
         text = _patched(text, tomllib.loads(patch))
     return text
 
 
 def _patched(text: str, patch: dict[str, Any]) -> str:
-    return toml.dumps(toml.merged(tomllib.loads(text), patch))
+    return toml.dumps(toml.merge_patch(tomllib.loads(text), patch))

@@ -14,46 +14,46 @@ from typing import Final
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import Layout
 
-LEAST_BYTES: Final = 64 << 20
+MIN_DISK_BYTES: Final = 64 << 20
 
 
-def of_node(layout: Layout, name: str) -> str:
+def node_data_dir(layout: Layout, name: str) -> str:
     """Return the host directory that is a node's /var."""
-    return f"{layout.node(name)}/var"
+    return f"{layout.node_dir(name)}/var"
 
 
-def of_store(layout: Layout, name: str) -> str:
-    return layout.store(name)
+def etcd_data_dir(layout: Layout, name: str) -> str:
+    return layout.etcd_data_dir(name)
 
 
-def is_own(folder: str) -> bool:
+def has_dedicated_disk(directory: str) -> bool:
     """Return whether a file system is mounted on the directory."""
-    return os.path.ismount(folder)
+    return os.path.ismount(directory)
 
 
-def ensure(folder: str, size_bytes: int) -> None:
-    """Create `folder` and, unless the size is 0, mount a persistent disk on it. Raises CommandError or OSError."""
-    os.makedirs(folder, mode=0o755, exist_ok=True)
-    if not size_bytes or is_own(folder):
+def ensure_disk(directory: str, size_bytes: int) -> None:
+    """Create `directory` and, unless the size is 0, mount a persistent disk on it. Raises CommandError or OSError."""
+    os.makedirs(directory, mode=0o755, exist_ok=True)
+    if not size_bytes or has_dedicated_disk(directory):
         return
-    image = folder + ".disk"
+    image = directory + ".disk"
     if not os.path.exists(image):
         with open(image + ".new", "wb") as file:
             file.truncate(size_bytes)
         # Reserve no blocks for root: everything on a node runs as root, and a full disk must be full.
-        netns.tool(
+        netns.run_command(
             ["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1", image + ".new"]
         )
         os.rename(image + ".new", image)
-    netns.tool(["mount", "-o", "loop,noatime", image, folder])
+    netns.run_command(["mount", "-o", "loop,noatime", image, directory])
     with contextlib.suppress(OSError):
-        os.rmdir(f"{folder}/lost+found")
+        os.rmdir(f"{directory}/lost+found")
 
 
-def release(folder: str) -> None:
+def delete_disk(directory: str) -> None:
     """Lazily unmount a disk and delete its image. Raises OSError."""
-    if is_own(folder):
+    if has_dedicated_disk(directory):
         with contextlib.suppress(netns.CommandError):
-            netns.tool(["umount", "--lazy", folder])
+            netns.run_command(["umount", "--lazy", directory])
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(folder + ".disk")
+        os.unlink(directory + ".disk")

@@ -14,13 +14,13 @@ from typing import Final
 
 LOOP_CLR_FD: Final = 0x4C01
 LOOP_GET_STATUS64: Final = 0x4C05
-STATUS_BYTES: Final = 232
+LOOP_INFO_BYTES: Final = 232
 
 
-def detach(folder: str) -> None:
-    """Detach the devices backed by files in a stopped node's `folder`. An open one detaches when it is closed."""
+def detach_loop_devices(directory: str) -> None:
+    """Detach the devices backed by files in a stopped node's `directory`. An open one detaches when it is closed."""
     devices = _of_other_namespaces()
-    for parent, _, names in os.walk(folder) if devices else ():
+    for parent, _, names in os.walk(directory) if devices else ():
         for name in names:
             with contextlib.suppress(OSError):
                 found = os.lstat(os.path.join(parent, name))
@@ -36,6 +36,6 @@ def _of_other_namespaces() -> dict[tuple[int, int], list[str]]:
         device = "/dev/" + note.split("/")[3]
         with contextlib.suppress(OSError), open(note, "rb") as named, open(device, "rb", buffering=0) as file:
             if not os.path.exists(named.read().rstrip(b"\n")):
-                status = fcntl.ioctl(file, LOOP_GET_STATUS64, bytes(STATUS_BYTES))
+                status = fcntl.ioctl(file, LOOP_GET_STATUS64, bytes(LOOP_INFO_BYTES))
                 found.setdefault(struct.unpack_from("QQ", status), []).append(device)
     return found

@@ -1,4 +1,4 @@
-"""Removes the mount points that a node created on the host (`boot.MountPoints`).
+"""Removes the mount points that a node created on the host (`boot.MountPointRecorder`).
 
 `argosy.deploy.lifecycle.cleanup` calls it once the node has stopped.
 """
@@ -9,17 +9,17 @@ import contextlib
 import json
 import os
 
-from argosy.deploy.nodes.boot import MountPoints
+from argosy.deploy.nodes.boot import MountPointRecorder
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
 
 
-def remove(layout: Layout) -> None:
+def remove_mount_points(layout: Layout) -> None:
     """Remove the empty mount points that the cluster's nodes created. If another cluster has a node on this host, add
     them to its record instead, because removing them would break its mounts.
     """
-    made = [path for note in _notes(layout) for path in _read(note)]
-    others = [note for name in cluster.clusters() if name != layout.name for note in _notes(Layout(name))]
+    made = [path for record_path in _record_files(layout) for path in _read(record_path)]
+    others = [note for name in cluster.list_clusters() if name != layout.name for note in _record_files(Layout(name))]
     if others:
         with open(others[0], "w", encoding="utf-8") as file:
             json.dump(list(dict.fromkeys([*made, *_read(others[0])])), file)
@@ -29,16 +29,16 @@ def remove(layout: Layout) -> None:
             os.rmdir(path)
 
 
-def _read(note: str) -> list[str]:
-    with contextlib.suppress(OSError, ValueError), open(note, encoding="utf-8") as file:
+def _read(record_path: str) -> list[str]:
+    with contextlib.suppress(OSError, ValueError), open(record_path, encoding="utf-8") as file:
         found: list[str] = json.load(file)
         return found
     return []
 
 
-def _notes(layout: Layout) -> list[str]:
-    folder = os.path.dirname(layout.node("any"))
+def _record_files(layout: Layout) -> list[str]:
+    folder = os.path.dirname(layout.node_dir("any"))
     with contextlib.suppress(OSError):
-        found = [f"{folder}/{name}/{MountPoints.NOTE}" for name in sorted(os.listdir(folder))]
+        found = [f"{folder}/{name}/{MountPointRecorder.RECORD_FILE}" for name in sorted(os.listdir(folder))]
         return [path for path in found if os.path.exists(path)]
     return []

@@ -1,6 +1,6 @@
 """Prepares a node's directories and boot specification, and starts it.
 
-`start` leaves a process that is PID 1 of the node's namespaces (`argosy.deploy.nodes.boot`, then
+`start_node` leaves a process that is PID 1 of the node's namespaces (`argosy.deploy.nodes.boot`, then
 `argosy.node_agent.init`). Killing it crashes the node. The supervisor calls this module, and
 `argosy.deploy.lifecycle.cleanup` removes what a node leaves behind.
 """
@@ -19,10 +19,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from argosy.base.errors import UserError
-from argosy.base.ip_families import IPV6, host_port
-from argosy.base.places import PACKAGES
+from argosy.base.ip_families import IPV6, join_host_port
+from argosy.base.well_known import IMPORT_ROOT
 from argosy.daemon import fault_controls
-from argosy.daemon.flags import FAULT_CONTROLS
+from argosy.daemon.flags import FAULT_CONTROLS_FLAG
 from argosy.deploy.config import checks, loopback_registries
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
@@ -30,25 +30,25 @@ from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd, disks, loop_devices
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
-from argosy.deploy.spec.layout import AGENT_PORT, GO_AHEAD, Layout
-from argosy.deploy.spec.topology import NodePlace, Topology
-from argosy.pod_network import other_cni
+from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
+from argosy.deploy.spec.topology import NodeLocation, Topology
+from argosy.pod_network import third_party_cni
 
-BOOT: Final = str(Path(__file__).with_name("boot.py"))
-PKI_IN_NODE: Final = "/etc/kubernetes/pki"
-MANIFESTS_IN_NODE: Final = "/etc/kubernetes/manifests"
+BOOT_SCRIPT: Final = str(Path(__file__).with_name("boot.py"))
+NODE_PKI_DIR: Final = "/etc/kubernetes/pki"
+STATIC_POD_DIR: Final = "/etc/kubernetes/manifests"
 """The static pod directory. It is private to each node, as the host's belongs to another kubelet."""
-OWN_PKI: Final = "/var/lib/kubelet/pki"
-LOGS_IN_NODE: Final = "/var/log/argosy"
-NETWORK_PROBLEM_FILE: Final = ("--network-problem-file", "/run/argosy/network-problem")
+KUBELET_PKI_DIR: Final = "/var/lib/kubelet/pki"
+NODE_LOG_DIR: Final = "/var/log/argosy"
+NETWORK_PROBLEM_FLAGS: Final = ("--network-problem-file", "/run/argosy/network-problem")
 """The flag for the file in which the proxy reports a network problem to the kubelet."""
-CONTROLS_IN_NODE: Final = "/run/argosy/controls"
+NODE_FAULT_CONTROLS_DIR: Final = "/run/argosy/controls"
 SERVICES_FILE: Final = "/etc/argosy/services.json"
 SANDBOX_CHECK_FILE: Final = "/run/argosy/sandbox-check.json"
 BOOT_TIMEOUT_S: Final = 20.0
-CONTROLLED: Final = ("agent", "proxy")
+FAULT_CONTROLLED_SERVICES: Final = ("agent", "proxy")
 """The services whose clocks can be skewed by faults."""
-SHARED_DISK: Final = ("--eviction-hard", "memory.available<100Mi", "--image-gc-high-threshold", "100")
+SHARED_DISK_FLAGS: Final = ("--eviction-hard", "memory.available<100Mi", "--image-gc-high-threshold", "100")
 """Kubelet flags that ignore disk usage, for nodes that share the host's disk."""
 CGROUP_ROOT: Final = "/"
 """The root of the node's cgroup namespace, which is the node's own cgroup."""
@@ -62,14 +62,14 @@ class BootError(UserError):
 
 
 @dataclass(frozen=True)
-class Mounts:
+class HostMounts:
     """The host mounts that a node needs in addition to the root file system."""
 
     disks: list[str] = field(default_factory=list)
     binds: list[tuple[str, str, bool]] = field(default_factory=list)
 
 
-def other_disks(mountinfo: str) -> list[str]:
+def parse_disk_mount_points(mountinfo: str) -> list[str]:
     """Return the mount points of disks other than `/`, parents first, given the text of /proc/self/mountinfo."""
     found = []
     for line in mountinfo.splitlines():
@@ -80,9 +80,9 @@ def other_disks(mountinfo: str) -> list[str]:
     return sorted(set(found))
 
 
-def needed_programs() -> list[str]:
+def hidden_python_dirs() -> list[str]:
     """Return the directories of Python and Argosy that the node's own /var, /tmp or /run would hide."""
-    wanted = {PACKAGES, sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
+    wanted = {IMPORT_ROOT, sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
     spec = importlib.util.find_spec("uvloop")
     if spec is not None and spec.origin:
         # A virtual environment may hold symlinks to packages elsewhere.
@@ -90,7 +90,7 @@ def needed_programs() -> list[str]:
     return sorted(path for path in wanted if _masked(path))
 
 
-def compile_packages(root: str = PACKAGES) -> None:
+def compile_packages(root: str = IMPORT_ROOT) -> None:
     """Compile the code that runs inside nodes to bytecode, once, on the host.
 
     Only nodes import the kubelet, and their writes are private, so each would otherwise spend half a second of CPU
@@ -107,29 +107,35 @@ def _masked(path: str) -> bool:
 
 
 @dataclass(frozen=True)
-class Credentials:
+class NodeCredentials:
     """The paths of a node's certificates and keys inside the node, without `.crt` and `.key`."""
 
-    agent: str
+    kubelet: str
     proxy: str
     server: str
-    renewed_by_node: bool
+    is_self_renewed: bool
     """Whether the node itself requests them from the cluster and renews them."""
 
 
-LAID_OUT: Final = Credentials(f"{PKI_IN_NODE}/agent", f"{PKI_IN_NODE}/proxy", f"{PKI_IN_NODE}/server", False)
+LOCAL_NODE_CREDENTIALS: Final = NodeCredentials(
+    f"{NODE_PKI_DIR}/agent", f"{NODE_PKI_DIR}/proxy", f"{NODE_PKI_DIR}/server", False
+)
 """The credentials that `argosy.deploy.lifecycle.credentials.certificates` issues on the machine with the CA."""
-JOINED: Final = Credentials(f"{OWN_PKI}/agent", f"{OWN_PKI}/agent", f"{OWN_PKI}/server", True)
+JOINED_NODE_CREDENTIALS: Final = NodeCredentials(
+    f"{KUBELET_PKI_DIR}/agent", f"{KUBELET_PKI_DIR}/agent", f"{KUBELET_PKI_DIR}/server", True
+)
 """The credentials on a joined machine. Its keys never leave it, and its only identity is the node's."""
 
 
-def credentials(config: ClusterConfig) -> Credentials:
-    return LAID_OUT if config.has_control_plane else JOINED
+def node_credentials(config: ClusterConfig) -> NodeCredentials:
+    return LOCAL_NODE_CREDENTIALS if config.has_control_plane else JOINED_NODE_CREDENTIALS
 
 
-def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secrets: Credentials) -> list[str]:
+def _kubelet_flags(
+    config: ClusterConfig, node: NodeConfig, place: NodeLocation, secrets: NodeCredentials
+) -> list[str]:
     # `argosy.deploy.lifecycle.bring_up` sets the restricted labels as the administrator.
-    labels = [label for label in node.labels if checks.is_self_given(label)]
+    labels = [label for label in node.labels if checks.can_kubelet_set_label(label)]
     return [
         *(
             "--node-name",
@@ -137,75 +143,86 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secr
             "--node-ip",
             ",".join(place.ips),
             "--runtime-endpoint",
-            f"unix:{containerd.SOCKET}",
+            f"unix:{containerd.SOCKET_PATH}",
         ),
-        *("--root-dir", "/var/lib/kubelet", "--listen", host_port(place.ip, AGENT_PORT)),
+        *("--root-dir", "/var/lib/kubelet", "--listen", join_host_port(place.ip, KUBELET_PORT)),
         *("--server-certificate", f"{secrets.server}.crt", "--server-key", f"{secrets.server}.key"),
-        *(["--rotate-certificates"] if secrets.renewed_by_node else []),
-        *("--client-ca", f"{PKI_IN_NODE}/ca.crt", "--node-cpus", f"{node.cpus:g}"),
+        *(["--rotate-certificates"] if secrets.is_self_renewed else []),
+        *("--client-ca", f"{NODE_PKI_DIR}/ca.crt", "--node-cpus", f"{node.cpus:g}"),
         *("--node-memory-bytes", str(node.memory_bytes), "--cluster-dns", config.cluster_dns),
         *("--cluster-domain", config.cluster_domain, "--cgroup-root", CGROUP_ROOT),
         *(("--node-labels", ",".join(labels)) if labels else ()),
         *(("--register-with-taints", ",".join(node.taints)) if node.taints else ()),
         *(("--provider-id", node.provider_id) if node.provider_id else ()),
-        *(node_stop.FLAG, node_stop.GRACE, *(() if config.has_control_plane else ("--shutdown-hands-over",))),
+        *(
+            node_stop.GRACE_PERIOD_FLAG,
+            node_stop.DEFAULT_GRACE_PERIOD,
+            *(() if config.has_control_plane else ("--shutdown-hands-over",)),
+        ),
         *("--user-namespaces-handler", containerd.user_namespaces_handler(config)),
         *("--sandbox-check-file", SANDBOX_CHECK_FILE, "--sandbox-image", builtin_images.PAUSE_IMAGE),
         *("--fallback-runtime-handler", containerd.user_namespaces_handler(config)),
-        *("--pod-manifest-path", MANIFESTS_IN_NODE, *NETWORK_PROBLEM_FILE),
-        *("--pinned-images", ",".join(builtin_images.names())),
-        *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),
-        *(("--loopback-registry-hosts", loopback_registries.ANY) if config.is_on_lan else ()),
+        *("--pod-manifest-path", STATIC_POD_DIR, *NETWORK_PROBLEM_FLAGS),
+        *("--pinned-images", ",".join(builtin_images.image_names())),
+        *(SHARED_DISK_FLAGS if config.is_on_lan and not node.disk_bytes else ()),
+        *(("--loopback-registry-hosts", loopback_registries.LOOPBACK_FALLBACK_DIR) if config.is_on_lan else ()),
         *config.kubelet,
-        *(() if config.has_own_cni else ("--other-cni", f"--kernel-lacks={','.join(other_cni.kernel_lacks())}")),
+        *(
+            ()
+            if config.has_builtin_cni
+            else ("--other-cni", f"--kernel-lacks={','.join(third_party_cni.detect_missing_features())}")
+        ),
         *(("--tunnel-expected",) if config.cni == "vxlan" or config.segments > 1 else ()),
         *node.flags,
     ]
 
 
-def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bin: str) -> dict[str, Any]:
+def build_service_specs(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bin: str) -> dict[str, Any]:
     """Return the services for the node's PID 1 to run, in the format of `argosy.node_agent.init`."""
-    place, secrets = topology.nodes[node.name], credentials(config)
-    api = ["--api-servers", ",".join(topology.servers), "--ca", f"{PKI_IN_NODE}/ca.crt"]
+    place, secrets = topology.nodes[node.name], node_credentials(config)
+    api = ["--api-servers", ",".join(topology.api_servers), "--ca", f"{NODE_PKI_DIR}/ca.crt"]
 
     def process(module: str, name: str, identity: str, *flags: str) -> list[str]:
         return [
-            *(sys.executable, "-m", module, "--log-file", f"{LOGS_IN_NODE}/{name}.log", *api),
+            *(sys.executable, "-m", module, "--log-file", f"{NODE_LOG_DIR}/{name}.log", *api),
             *("--certificate", f"{identity}.crt", "--key", f"{identity}.key", *flags),
-            *(FAULT_CONTROLS, f"{CONTROLS_IN_NODE}/{name}.ctl"),
+            *(FAULT_CONTROLS_FLAG, f"{NODE_FAULT_CONTROLS_DIR}/{name}.ctl"),
             *config.flags.get(name, []),
         ]
 
-    agent = process("argosy.node_agent", "agent", secrets.agent, *_agent_flags(config, node, place, secrets))
+    agent = process("argosy.node_agent", "agent", secrets.kubelet, *_kubelet_flags(config, node, place, secrets))
     proxy = process(
         "argosy.node_agent.proxy",
         "proxy",
         secrets.proxy,
         *("--node-name", node.name, "--node-ip", ",".join(place.ips), "--cluster-cidr", config.cluster_cidr),
         *("--proxy-mode", config.proxy_mode),
-        *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.families else ()),
+        *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.ip_families else ()),
         *(() if config.cni == "auto" else ("--cni", config.cni)),
         *(() if config.is_on_lan else ("--own-machine", "--service-cidr", config.service_cidr)),
-        *("--pod-ports", str(AGENT_PORT), *NETWORK_PROBLEM_FILE),
+        *("--pod-ports", str(KUBELET_PORT), *NETWORK_PROBLEM_FLAGS),
     )
 
     def service(name: str, arguments: list[str], log: str, stop_order: int) -> dict[str, Any]:
         return {
             "name": name,
             "arguments": arguments,
-            "log": f"{LOGS_IN_NODE}/{log}",
+            "log": f"{NODE_LOG_DIR}/{log}",
             "stop_order": stop_order,
-            "hold": f"{CONTROLS_IN_NODE}/{name}.hold",
-            "after": f"{CONTROLS_IN_NODE}/{GO_AHEAD}" if name in CONTROLLED else "",
+            "hold": f"{NODE_FAULT_CONTROLS_DIR}/{name}.hold",
+            "after": f"{NODE_FAULT_CONTROLS_DIR}/{START_GATE_FILE}" if name in FAULT_CONTROLLED_SERVICES else "",
         }
 
-    runtime = [containerd.program(), "--config", containerd.CONFIG]
+    runtime = [containerd.containerd_path(), "--config", containerd.CONFIG_PATH]
     return {
         "services": [
-            {**service("containerd", runtime, "containerd.log", 2), "environment": containerd.proxies(config)},
+            {
+                **service("containerd", runtime, "containerd.log", 2),
+                "environment": containerd.proxy_environment(config),
+            },
             {
                 **service("agent", agent, "agent.err", 0),
-                "node_stop_s": node_stop.pods_s(config, node),
+                "node_stop_s": node_stop.pod_shutdown_timeout_s(config, node),
             },
             *([service("proxy", proxy, "proxy.err", 1)] if config.has_proxy else []),
         ],
@@ -214,85 +231,85 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
             "PATH": f"{containerd.search_path()}:{cni_bin}",
             "HOME": "/root",
             "LANG": "C.UTF-8",
-            **children.FRUGAL,
+            **children.LOW_OVERHEAD_ENV,
         },
     }
 
 
-def files(config: ClusterConfig, topology: Topology, node: NodeConfig) -> dict[str, str]:
+def build_boot_files(config: ClusterConfig, topology: Topology, node: NodeConfig) -> dict[str, str]:
     """Return the files to write into the node's root at boot, by path."""
-    cni_bin = containerd.cni_bin_folder()
+    cni_bin = containerd.cni_bin_dir()
     here = topology.nodes[node.name]
     resolver = [f"nameserver {server}" for server in here.nameservers]
-    resolver += [f"search {' '.join(here.search)}"] if here.search else []
+    resolver += [f"search {' '.join(here.search_domains)}"] if here.search_domains else []
     resolver += [f"options {' '.join(here.resolver_options)}"] if here.resolver_options else []
     return {
-        SERVICES_FILE: json.dumps(services(config, topology, node, cni_bin), indent=1),
+        SERVICES_FILE: json.dumps(build_service_specs(config, topology, node, cni_bin), indent=1),
         "/etc/hostname": node.name + "\n",
-        "/etc/hosts": here.hosts,
+        "/etc/hosts": here.etc_hosts,
         "/etc/resolv.conf": "\n".join([*resolver, ""]),
     }
 
 
-def boot_spec(
-    layout: Layout, config: ClusterConfig, topology: Topology, node: NodeConfig, cgroup_folders: list[str]
+def build_boot_spec(
+    layout: Layout, config: ClusterConfig, topology: Topology, node: NodeConfig, cgroup_dirs: list[str]
 ) -> dict[str, Any]:
     """Return the specification from which `deploy/nodes/boot.py` boots the node."""
-    found = cgroups.hierarchies()
+    found = cgroups.list_hierarchies()
     with open("/proc/self/mountinfo", encoding="utf-8") as file:
-        disks = other_disks(file.read())
-    folder = layout.node(node.name)
-    hidden = needed_programs() if config.is_on_lan else []
+        disks = parse_disk_mount_points(file.read())
+    folder = layout.node_dir(node.name)
+    hidden = hidden_python_dirs() if config.is_on_lan else []
     binds: list[tuple[str, str, bool]] = [(path, path, False) for path in hidden]
-    binds.append((f"{folder}/pki", PKI_IN_NODE, False))
-    binds.append((f"{folder}/manifests", MANIFESTS_IN_NODE, True))
-    binds.append((f"{layout.logs}/{node.name}", LOGS_IN_NODE, True))
-    binds.append((layout.controls(node.name), CONTROLS_IN_NODE, False))
+    binds.append((f"{folder}/pki", NODE_PKI_DIR, False))
+    binds.append((f"{folder}/manifests", STATIC_POD_DIR, True))
+    binds.append((f"{layout.log_dir}/{node.name}", NODE_LOG_DIR, True))
+    binds.append((layout.fault_controls_path(node.name), NODE_FAULT_CONTROLS_DIR, False))
     binds += [(mount.source, mount.target, not mount.read_only) for mount in node.mounts]
-    private = containerd.files(layout, config, node.mounts)
+    private = containerd.build_config_files(layout, config, node.mounts)
     return {
         "netns": topology.nodes[node.name].namespace,
-        "cgroups": cgroup_folders,
+        "cgroups": cgroup_dirs,
         "unified": cgroups.is_unified(found),
-        "hierarchies": [(os.path.basename(item.path), item.options) for item in cgroups.usable(found)],
+        "hierarchies": [(os.path.basename(item.path), item.options) for item in cgroups.node_hierarchies(found)],
         "hostname": node.name,
         "folder": folder,
         "is_machine": not config.is_on_lan,
         "disks": disks,
         "binds": binds,
-        "covers": [] if config.has_own_cni else containerd.cni_folders(),
-        "files": {**files(config, topology, node), **private},
+        "covers": [] if config.has_builtin_cni else containerd.third_party_cni_dirs(),
+        "files": {**build_boot_files(config, topology, node), **private},
         "private": [*private, SERVICES_FILE],  # a proxy's address may hold a password
         "init": [sys.executable, "-s", "-S", "-P", "-m", "argosy.node_agent.init", SERVICES_FILE],
         "environment": {
-            "PATH": programs.SYSTEM,
-            "PYTHONPATH": PACKAGES,
+            "PATH": programs.SYSTEM_PATH,
+            "PYTHONPATH": IMPORT_ROOT,
             "LANG": "C.UTF-8",
             "PYTHONDONTWRITEBYTECODE": "1",
         },
     }
 
 
-def keep_back(layout: Layout, name: str) -> None:
+def block_kubelet_start(layout: Layout, name: str) -> None:
     """Hold back the node's kubelet and proxy, so that only containerd starts at boot.
 
     Clients that start before the API server would back off, and so be late once it is up.
     """
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(layout.go_ahead_file(name))
+        os.unlink(layout.start_gate_file(name))
 
 
-def let_go(layout: Layout, name: str) -> None:
+def allow_kubelet_start(layout: Layout, name: str) -> None:
     """Allow the node's kubelet and proxy to start, now and at each boot. Raises OSError."""
-    write_private(layout.go_ahead_file(name), "")
+    write_private(layout.start_gate_file(name), "")
 
 
-def boot(spec_file: str, log: int) -> str:
+def run_boot_script(spec_file: str, log: int) -> str:
     """Run `deploy/nodes/boot.py` with stderr on the descriptor `log`, and return its output. Raises BootError."""
-    limit_s = time_limits.step_s(BOOT_TIMEOUT_S)
+    limit_s = time_limits.step_timeout_s(BOOT_TIMEOUT_S)
     try:
         done = subprocess.run(
-            [sys.executable, "-I", "-S", BOOT, spec_file],
+            [sys.executable, "-I", "-S", BOOT_SCRIPT, spec_file],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=log,
@@ -308,37 +325,37 @@ def boot(spec_file: str, log: int) -> str:
     return done.stdout
 
 
-def start(
+def start_node(
     layout: Layout,
     config: ClusterConfig,
     topology: Topology,
     node: NodeConfig,
-    boot: Callable[[str, int], str] = boot,
+    boot: Callable[[str, int], str] = run_boot_script,
 ) -> int:
     """Boot a node whose network and certificates exist, and return its PID 1's host PID. Raises BootError."""
-    folder = layout.node(node.name)
-    os.makedirs(f"{layout.logs}/{node.name}", mode=0o755, exist_ok=True)
+    folder = layout.node_dir(node.name)
+    os.makedirs(f"{layout.log_dir}/{node.name}", mode=0o755, exist_ok=True)
     os.makedirs(f"{folder}/manifests", mode=0o700, exist_ok=True)
     group = layout.node_cgroup(node.name)
     try:
-        disks.ensure(disks.of_node(layout, node.name), node.disk_bytes)
+        disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)
         for mount in node.mounts:
             if not os.path.exists(mount.source):
                 os.makedirs(mount.source, exist_ok=True)
-        for service in CONTROLLED:
-            fault_controls.ensure(layout.controls_file(f"{node.name}/{service}"))
-        cgroups.empty(group)
-        loop_devices.detach(disks.of_node(layout, node.name))
-        folders = cgroups.make(group, cpus=node.cpus, memory_bytes=node.memory_bytes)
-        if not config.has_own_cni and config.is_on_lan:
-            folders += cgroups.make_for_bpf(group)
+        for service in FAULT_CONTROLLED_SERVICES:
+            fault_controls.ensure_controls_file(layout.fault_controls_file(f"{node.name}/{service}"))
+        cgroups.kill_and_remove(group)
+        loop_devices.detach_loop_devices(disks.node_data_dir(layout, node.name))
+        folders = cgroups.create_cgroup(group, cpus=node.cpus, memory_bytes=node.memory_bytes)
+        if not config.has_builtin_cni and config.is_on_lan:
+            folders += cgroups.create_bpf_cgroup(group)
     except (OSError, netns.CommandError) as error:
         raise BootError(f"{node.name}: cannot prepare its disk, cgroup or fault controls: {error}") from None
     spec_file = f"{folder}/boot.json"
-    spec = json.dumps(boot_spec(layout, config, topology, node, folders), indent=1)
+    spec = json.dumps(build_boot_spec(layout, config, topology, node, folders), indent=1)
     write_private(spec_file, spec)  # it holds registry passwords
-    with open(layout.log(node.name), "ab") as log:
+    with open(layout.log_file(node.name), "ab") as log:
         printed = boot(spec_file, log.fileno())
     if not printed:
-        raise BootError(f"{node.name}: could not boot; see {layout.log(node.name)}")
+        raise BootError(f"{node.name}: could not boot; see {layout.log_file(node.name)}")
     return int(printed)

@@ -19,15 +19,15 @@ from typing import Final
 from argosy.deploy.linux import programs, versions
 from argosy.deploy.linux.versions import Version
 
-CRUN_FOR_ANY_SPEC: Final = (1, 14, 3)
-CONTAINERD_MAY_CLASH: Final = (1, 7)
-CONTAINERD_CLASHES: Final = (2, 0)
-APPARMOR_PROFILES: Final = "/sys/kernel/security/apparmor/policy/profiles"
+MIN_COMPATIBLE_CRUN: Final = (1, 14, 3)
+CONTAINERD_MAY_BREAK_OLD_CRUN: Final = (1, 7)
+CONTAINERD_BREAKS_OLD_CRUN: Final = (2, 0)
+APPARMOR_PROFILES_DIR: Final = "/sys/kernel/security/apparmor/policy/profiles"
 """Has a directory NAME.NUMBER for each loaded profile, and needs no root."""
 
 
 @dataclass(frozen=True)
-class Installed:
+class InstalledRuntimes:
     """The versions on this machine; None stands for a program that is missing or does not run."""
 
     containerd: Version | None
@@ -37,23 +37,29 @@ class Installed:
 
     def __str__(self) -> str:
         found = {"containerd": self.containerd, "crun": self.crun, "runc": self.runc}
-        return ", ".join(f"no {name}" if at is None else f"{name} {versions.text(at)}" for name, at in found.items())
+        return ", ".join(
+            f"no {name}" if at is None else f"{name} {versions.format_version(at)}" for name, at in found.items()
+        )
 
-    def choice(self) -> str | None:
+    def choose_runtime(self) -> str | None:
         """Return the runtime to use, or None if neither can start a pod."""
-        if self._crun_suits(CONTAINERD_MAY_CLASH) and not self.has_crun_profile:
+        if self._crun_suits(CONTAINERD_MAY_BREAK_OLD_CRUN) and not self.has_crun_profile:
             return "crun"
         if self.runc is not None:
             return "runc"
-        return "crun" if self._crun_suits(CONTAINERD_CLASHES) else None
+        return "crun" if self._crun_suits(CONTAINERD_BREAKS_OLD_CRUN) else None
 
     def _crun_suits(self, clash_from: Version) -> bool:
         if self.crun is None:
             return False
-        return self.crun >= CRUN_FOR_ANY_SPEC or (self.containerd or ()) < clash_from
+        return self.crun >= MIN_COMPATIBLE_CRUN or (self.containerd or ()) < clash_from
 
 
-def installed() -> Installed:
+def detect_runtimes() -> InstalledRuntimes:
     """Return the versions of the programs that a node started now would run."""
-    containerd, crun, runc = (versions.of(programs.find(name)) for name in ("containerd", "crun", "runc"))
-    return Installed(containerd, crun, runc, has_crun_profile=bool(glob.glob(f"{APPARMOR_PROFILES}/crun.*")))
+    containerd, crun, runc = (
+        versions.program_version(programs.find_program(name)) for name in ("containerd", "crun", "runc")
+    )
+    return InstalledRuntimes(
+        containerd, crun, runc, has_crun_profile=bool(glob.glob(f"{APPARMOR_PROFILES_DIR}/crun.*"))
+    )

@@ -6,10 +6,10 @@ import contextlib
 import json
 from typing import Any
 
-from argosy.base.places import NODE_STATUS_FILE
+from argosy.base.well_known import NODE_STATUS_FILE
 
 
-def services(root: str) -> list[dict[str, Any]]:
+def read_service_statuses(root: str) -> list[dict[str, Any]]:
     """Return the service statuses that a node's PID 1 reports. `root` is the node's root as seen from the host."""
     try:
         with open(root + NODE_STATUS_FILE, encoding="utf-8") as file:
@@ -19,7 +19,7 @@ def services(root: str) -> list[dict[str, Any]]:
     return found
 
 
-def host_pids(init_pid: int) -> dict[int, int]:
+def map_to_host_pids(init_pid: int) -> dict[int, int]:
     """Map the in-node PIDs of the children of a node's PID 1 to their host PIDs."""
     result = {}
     with contextlib.suppress(OSError), open(f"/proc/{init_pid}/task/{init_pid}/children", encoding="ascii") as file:

@@ -16,49 +16,49 @@ from argosy.deploy.spec.cluster import GATEWAY_FLAG, SNAPSHOTS_FLAG, ClusterConf
 from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
 from argosy.deploy.spec.processes import REGISTRY_PROGRAM
 from argosy.objects import snapshots, storage
-from argosy.objects.endpoint_slice import INGRESS_SLICES
+from argosy.objects.endpoint_slice import INGRESS_SLICE_NAMES
 
-Reference = tuple[str, str, str, str, str]
+ObjectReference = tuple[str, str, str, str, str]
 """Identifies an API object as (group, version, plural, name, namespace)."""
 
 
-class Switch(Protocol):
+class AddonSwitch(Protocol):
     """The part of the configuration that enables an add-on."""
 
-    def is_on(self, config: ClusterConfig) -> bool: ...
+    def is_enabled(self, config: ClusterConfig) -> bool: ...
 
-    def turned(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
+    def set_enabled(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
         """Return a copy of the configuration with the add-on enabled or disabled."""
 
 
 @dataclass(frozen=True)
-class Setting:
+class ConfigFieldSwitch:
     """A switch that is a field of ClusterConfig."""
 
     name: str
-    on: int = True
-    off: int = False
+    enabled_value: int = True
+    disabled_value: int = False
 
-    def is_on(self, config: ClusterConfig) -> bool:
+    def is_enabled(self, config: ClusterConfig) -> bool:
         return bool(getattr(config, self.name))
 
-    def turned(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
-        change: dict[str, Any] = {self.name: self.on if on else self.off}
+    def set_enabled(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
+        change: dict[str, Any] = {self.name: self.enabled_value if on else self.disabled_value}
         return replace(config, **change)
 
 
 @dataclass(frozen=True)
-class ProcessFlag:
+class ProcessFlagSwitch:
     """A switch that is a flag of one kind of process, which restarts when it changes."""
 
     process: str
     flag: str
 
-    def is_on(self, config: ClusterConfig) -> bool:
-        said = [one for given in self._given(config).values() for one in given if one in self._forms]
-        return said[-1:] == [self.flag]
+    def is_enabled(self, config: ClusterConfig) -> bool:
+        matching = [one for given in self._given(config).values() for one in given if one in self._forms]
+        return matching[-1:] == [self.flag]
 
-    def turned(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
+    def set_enabled(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
         given = {
             name: [one for one in flags if one not in self._forms] for name, flags in self._given(config).items()
         }
@@ -78,85 +78,88 @@ class ProcessFlag:
 @dataclass(frozen=True)
 class Addon:
     name: str
-    does: str
-    switch: Switch
+    description: str
+    switch: AddonSwitch
     needs_lan: bool = False
     """Whether it works only in clusters of `argosy up`."""
-    program: str = ""
+    required_program: str = ""
     """The host program that it requires, if any."""
     port: int = 0
     """The port on which it listens in each control-plane group once it is ready."""
-    objects: tuple[Reference, ...] = ()
+    objects: tuple[ObjectReference, ...] = ()
     """The API objects that are deleted with it."""
-    kinds: tuple[str, ...] = ()
+    crd_names: tuple[str, ...] = ()
     """The CRDs that are deleted with it, unless objects of that kind exist."""
     finalizers: tuple[str, ...] = ()
     """The finalizers that it sets, which nothing would remove once it is gone."""
 
-    def is_added(self, config: ClusterConfig) -> bool:
+    def is_enabled(self, config: ClusterConfig) -> bool:
         """Return whether the add-on is enabled. None is on an API-only cluster or on a machine without a control
         plane.
         """
-        return config.has_control_plane and not config.api_only and self.switch.is_on(config)
+        return config.has_control_plane and not config.api_only and self.switch.is_enabled(config)
 
 
 _OF_NGINX: Final = (
-    *(("discovery.k8s.io", "v1", "endpointslices", name, NAMESPACE) for name in INGRESS_SLICES),
+    *(("discovery.k8s.io", "v1", "endpointslices", name, NAMESPACE) for name in INGRESS_SLICE_NAMES),
     ("coordination.k8s.io", "v1", "leases", "argosy-ingress", NAMESPACE),
 )
-GATEWAY: Final = Addon(
+GATEWAY_ADDON: Final = Addon(
     "gateway",
     "serves the Gateway API with nginx",
-    ProcessFlag("ingress", GATEWAY_FLAG),
+    ProcessFlagSwitch("ingress", GATEWAY_FLAG),
     needs_lan=True,
-    program="nginx",
-    objects=((gateway.GROUP, "v1", "gatewayclasses", gateway.CLASS, ""), *_OF_NGINX),
-    kinds=tuple(f"{plural}.{gateway.GROUP}" for plural in gateway.PLURALS.values()),
+    required_program="nginx",
+    objects=((gateway.GROUP, "v1", "gatewayclasses", gateway.GATEWAY_CLASS_NAME, ""), *_OF_NGINX),
+    crd_names=tuple(f"{plural}.{gateway.GROUP}" for plural in gateway.PLURAL_BY_KIND.values()),
 )
-INGRESS: Final = Addon(
+INGRESS_ADDON: Final = Addon(
     "ingress",
     "serves Ingresses with nginx",
-    Setting("ingress"),
+    ConfigFieldSwitch("ingress"),
     needs_lan=True,
-    program="nginx",
+    required_program="nginx",
     port=80,
     objects=(("networking.k8s.io", "v1", "ingressclasses", "nginx", ""), *_OF_NGINX),
 )
-LOAD_BALANCER: Final = Addon(
-    "load-balancer", "gives Services of type LoadBalancer their addresses", Setting("load_balancer")
+LOAD_BALANCER_ADDON: Final = Addon(
+    "load-balancer", "gives Services of type LoadBalancer their addresses", ConfigFieldSwitch("load_balancer")
 )
-METRICS: Final = Addon(
+METRICS_ADDON: Final = Addon(
     "metrics",
     "serves the metrics APIs, for kubectl top and autoscalers",
-    Setting("metrics"),
+    ConfigFieldSwitch("metrics"),
     objects=(
         ("", "v1", "services", METRICS_SERVICE, NAMESPACE),
         ("discovery.k8s.io", "v1", "endpointslices", f"{METRICS_SERVICE}-argosy", NAMESPACE),
     ),
 )
-REGISTRY: Final = Addon(
+REGISTRY_ADDON: Final = Addon(
     "registry",
     "stores images that are pushed to localhost",
-    Setting("local_registry_port", on=LOCAL_REGISTRY_PORT, off=0),
+    ConfigFieldSwitch("local_registry_port", enabled_value=LOCAL_REGISTRY_PORT, disabled_value=0),
     needs_lan=True,
-    program=REGISTRY_PROGRAM,
+    required_program=REGISTRY_PROGRAM,
 )
-SNAPSHOTS: Final = Addon(
+SNAPSHOTS_ADDON: Final = Addon(
     "snapshots",
     "serves VolumeSnapshots for local-path and CSI drivers",
-    ProcessFlag("controllers", SNAPSHOTS_FLAG),
-    objects=((snapshots.GROUP, "v1", snapshots.CLASSES, storage.LOCAL_PATH, ""),),
-    kinds=tuple(f"{each}.{snapshots.GROUP}" for each in (snapshots.SNAPSHOTS, snapshots.CONTENTS, snapshots.CLASSES)),
-    finalizers=(snapshots.SOURCE_PROTECTION, snapshots.BOUND_PROTECTION),
+    ProcessFlagSwitch("controllers", SNAPSHOTS_FLAG),
+    objects=((snapshots.GROUP, "v1", snapshots.CLASSES_PLURAL, storage.LOCAL_PATH_CLASS, ""),),
+    crd_names=tuple(
+        f"{each}.{snapshots.GROUP}"
+        for each in (snapshots.SNAPSHOTS_PLURAL, snapshots.CONTENTS_PLURAL, snapshots.CLASSES_PLURAL)
+    ),
+    finalizers=(snapshots.SNAPSHOT_AS_SOURCE_FINALIZER, snapshots.SNAPSHOT_BOUND_FINALIZER),
 )
-ALL: Final = (
-    GATEWAY,
-    INGRESS,
+ALL_ADDONS: Final = (
+    GATEWAY_ADDON,
+    INGRESS_ADDON,
     Addon(
         "keda",
         "serves KEDA's ScaledObjects and ScaledJobs",
-        ProcessFlag("autoscaler", "--keda-scaling"),
-        kinds=(
+        ProcessFlagSwitch("autoscaler", "--keda-scaling"),
+        crd_names=(
             "scaledobjects.keda.sh",
             "scaledjobs.keda.sh",
             "triggerauthentications.keda.sh",
@@ -164,28 +167,31 @@ ALL: Final = (
         ),
         finalizers=("finalizer.keda.sh",),
     ),
-    LOAD_BALANCER,
-    METRICS,
-    REGISTRY,
+    LOAD_BALANCER_ADDON,
+    METRICS_ADDON,
+    REGISTRY_ADDON,
     Addon(
         "scaled-objects",
         "serves Argosy's own ScaledObjects",
-        ProcessFlag("autoscaler", "--event-driven-scaling"),
-        kinds=("scaledobjects.scaling.argosy.io",),
+        ProcessFlagSwitch("autoscaler", "--event-driven-scaling"),
+        crd_names=("scaledobjects.scaling.argosy.io",),
     ),
-    SNAPSHOTS,
+    SNAPSHOTS_ADDON,
     Addon(
         "vpa",
         "serves VerticalPodAutoscalers",
-        ProcessFlag("autoscaler", "--vertical-pod-autoscaling"),
+        ProcessFlagSwitch("autoscaler", "--vertical-pod-autoscaling"),
         objects=(
             ("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations", "vpa-webhook-config", ""),
             ("coordination.k8s.io", "v1", "leases", "vpa-admission-controller", NAMESPACE),
         ),
-        kinds=("verticalpodautoscalers.autoscaling.k8s.io", "verticalpodautoscalercheckpoints.autoscaling.k8s.io"),
+        crd_names=(
+            "verticalpodautoscalers.autoscaling.k8s.io",
+            "verticalpodautoscalercheckpoints.autoscaling.k8s.io",
+        ),
     ),
 )
-ALIASES: Final = {
+ADDON_ALIASES: Final = {
     "metrics-server": "metrics",
     "local-registry": "registry",
     "ingress-nginx": "ingress",
@@ -196,24 +202,27 @@ ALIASES: Final = {
 """Alternative names used by minikube, the flags of `argosy up` and Helm charts."""
 
 
-def named(names: Iterable[str]) -> Sequence[Addon]:
+def resolve_addons(names: Iterable[str]) -> Sequence[Addon]:
     """Look up add-ons, ignoring case and duplicates. Raises ValueError, listing the valid names."""
-    known = {item.name: item for item in ALL}
+    known = {item.name: item for item in ALL_ADDONS}
     found = {}
     for name in names:
-        own = ALIASES.get(name.lower(), name.lower())
+        own = ADDON_ALIASES.get(name.lower(), name.lower())
         if own not in known:
             raise ValueError(f"unknown add-on {name!r}; available add-ons: {', '.join(known)}")
         found[own] = known[own]
     return list(found.values())
 
 
-def of_flag(process: str, flag: str) -> Addon | None:
+def find_addon_by_flag(process: str, flag: str) -> Addon | None:
     """Return the add-on that a flag of `argosy up --flag` enables, if any."""
-    return next((item for item in ALL if item.switch == ProcessFlag(process, flag)), None)
+    return next((item for item in ALL_ADDONS if item.switch == ProcessFlagSwitch(process, flag)), None)
 
 
-def other_flags(flags: dict[str, list[str]]) -> dict[str, list[str]]:
+def non_addon_flags(flags: dict[str, list[str]]) -> dict[str, list[str]]:
     """Return the flags that do not belong to an add-on, omitting processes that have none left."""
-    found = {process: [one for one in given if of_flag(process, one) is None] for process, given in flags.items()}
+    found = {
+        process: [one for one in given if find_addon_by_flag(process, one) is None]
+        for process, given in flags.items()
+    }
     return {process: given for process, given in found.items() if given}

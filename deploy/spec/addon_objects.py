@@ -9,19 +9,19 @@ import base64
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import family_of
+from argosy.base.ip_families import ip_family
 from argosy.control_plane.ingress.gateway import names as gateway
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import (
-    BUILT_IN,
-    CLIENTS_ANNOTATION,
-    INGRESS_SLICES,
+    BUILT_IN_MANAGER,
+    CLIENT_ADDRESSES_ANNOTATION,
+    INGRESS_SLICE_NAMES,
     MANAGED_BY_LABEL,
-    SERVICE_LABEL,
+    SERVICE_NAME_LABEL,
 )
 from argosy.objects.types import JsonObject
 
-Resource = tuple[str, str, str, JsonObject]
+ResourceObject = tuple[str, str, str, JsonObject]
 """An API object with its resource, as (group, version, plural, object)."""
 NAMESPACE: Final = "kube-system"
 METRICS_SERVICE: Final = "argosy-metrics"
@@ -37,71 +37,77 @@ _OLDER_APIS: Final = (
     "v1beta1.metrics.k8s.io", "v1beta2.custom.metrics.k8s.io", "v1beta1.custom.metrics.k8s.io",
     "v1beta1.external.metrics.k8s.io",
 )  # fmt: skip
-OLDER_METRICS: Final = (
+LEGACY_METRICS_OBJECTS: Final = (
     *(("apiregistration.k8s.io", "v1", "apiservices", name, "") for name in _OLDER_APIS),
     ("discovery.k8s.io", "v1", "endpointslices", "metrics-server-argosy", NAMESPACE),
     ("", "v1", "services", "metrics-server", NAMESPACE),
 )
 """(group, version, plural, name, namespace) of what earlier releases made for the metrics server."""
-OWN_MANAGERS: Final = "argosy-"
+FIELD_MANAGER_PREFIX: Final = "argosy-"
 """The prefix of the field manager names of Argosy's processes."""
-UNOWNED: Final = {"f:metadata", "f:status"}
+NON_CONTENT_FIELDS: Final = {"f:metadata", "f:status"}
 
 
-def is_own(obj: JsonObject) -> bool:
+def is_managed_by_argosy(obj: JsonObject) -> bool:
     """Return whether only Argosy has written the object's content. A Helm chart may have replaced it."""
-    written = [entry for entry in meta.metadata(obj).get("managedFields") or () if entry["fieldsV1"].keys() - UNOWNED]
-    return all(str(entry.get("manager")).startswith(OWN_MANAGERS) for entry in written)
+    written = [
+        entry
+        for entry in meta.metadata(obj).get("managedFields") or ()
+        if entry["fieldsV1"].keys() - NON_CONTENT_FIELDS
+    ]
+    return all(str(entry.get("manager")).startswith(FIELD_MANAGER_PREFIX) for entry in written)
 
 
-def is_older_metrics(obj: JsonObject, authority: str) -> bool:
-    """Return whether a metrics object in `OLDER_METRICS` was created by an earlier Argosy release, and is not a
-    user's replacement.
+def is_legacy_metrics_object(obj: JsonObject, ca_pem: str) -> bool:
+    """Return whether a metrics object in `LEGACY_METRICS_OBJECTS` was created by an earlier Argosy release, and is
+    not a user's replacement.
     """
     spec = obj.get("spec") or {}
     if obj["kind"] == "APIService":
-        return bool(spec.get("caBundle") == base64.b64encode(authority.encode()).decode())
+        return bool(spec.get("caBundle") == base64.b64encode(ca_pem.encode()).decode())
     return not spec.get("selector")
 
 
-def ingress_class() -> Resource:
+def build_ingress_class() -> ResourceObject:
     """Return the default IngressClass, which `control_plane.ingress` serves."""
-    from argosy.kinds.networking.ingress import DEFAULT_CLASS  # imports every kind, which slows the CLI
+    from argosy.kinds.networking.ingress import DEFAULT_CLASS_ANNOTATION  # imports every kind, which slows the CLI
 
-    metadata = {"name": "nginx", "annotations": {DEFAULT_CLASS: "true"}}
+    metadata = {"name": "nginx", "annotations": {DEFAULT_CLASS_ANNOTATION: "true"}}
     obj = {"kind": "IngressClass", "metadata": metadata, "spec": {"controller": "argosy.dev/ingress-nginx"}}
     return "networking.k8s.io", "v1", "ingressclasses", {"apiVersion": "networking.k8s.io/v1", **obj}
 
 
-def gateway_class() -> Resource:
+def build_gateway_class() -> ResourceObject:
     """Return the GatewayClass that `control_plane.ingress` serves."""
     obj = {
         "kind": "GatewayClass",
-        "metadata": {"name": gateway.CLASS},
-        "spec": {"controllerName": gateway.CONTROLLER},
+        "metadata": {"name": gateway.GATEWAY_CLASS_NAME},
+        "spec": {"controllerName": gateway.CONTROLLER_NAME},
     }
     return gateway.GROUP, "v1", "gatewayclasses", {"apiVersion": f"{gateway.GROUP}/v1", **obj}
 
 
-def ingress_addresses(listening: Sequence[str], dialling: Sequence[str], family_at: int = 0) -> Resource:
+def build_ingress_endpoint_slice(
+    listen_ips: Sequence[str], client_ips: Sequence[str], family_index: int = 0
+) -> ResourceObject:
     """Return the EndpointSlice by which network policies find the ingress, which has no Service.
 
-    A slice holds one IP family. `family_at` is 1 for the cluster's second.
+    A slice holds one IP family. `family_index` is 1 for the cluster's second.
     """
     metadata: JsonObject = {
-        "name": INGRESS_SLICES[family_at],
+        "name": INGRESS_SLICE_NAMES[family_index],
         "namespace": NAMESPACE,
-        "labels": {MANAGED_BY_LABEL: BUILT_IN},
-        "annotations": {CLIENTS_ANNOTATION: ",".join(dialling)},
+        "labels": {MANAGED_BY_LABEL: BUILT_IN_MANAGER},
+        "annotations": {CLIENT_ADDRESSES_ANNOTATION: ",".join(client_ips)},
     }
     ports = [{"name": name, "port": port, "protocol": "TCP"} for name, port in (("http", 80), ("https", 443))]
-    endpoints = [{"addresses": [address], "conditions": {"ready": True}} for address in listening]
-    obj = {"metadata": metadata, "addressType": family_of(listening[0]), "endpoints": endpoints, "ports": ports}
+    endpoints = [{"addresses": [address], "conditions": {"ready": True}} for address in listen_ips]
+    obj = {"metadata": metadata, "addressType": ip_family(listen_ips[0]), "endpoints": endpoints, "ports": ports}
     slice_ = {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", **obj}
     return "discovery.k8s.io", "v1", "endpointslices", slice_
 
 
-def service(name: str, addresses: Sequence[str], port: int, target_port: int) -> list[Resource]:
+def build_service_objects(name: str, addresses: Sequence[str], port: int, target_port: int) -> list[ResourceObject]:
     """Return a Service and its EndpointSlice, given the addresses of the control-plane groups."""
     ports = [{"name": "https", "port": target_port, "protocol": "TCP"}]
     labels = {"k8s-app": name}
@@ -124,11 +130,11 @@ def service(name: str, addresses: Sequence[str], port: int, target_port: int) ->
                     "name": f"{name}-argosy",
                     "namespace": NAMESPACE,
                     "labels": {
-                        SERVICE_LABEL: name,
-                        MANAGED_BY_LABEL: BUILT_IN,
+                        SERVICE_NAME_LABEL: name,
+                        MANAGED_BY_LABEL: BUILT_IN_MANAGER,
                     },
                 },
-                "addressType": family_of(addresses[0]),
+                "addressType": ip_family(addresses[0]),
                 "endpoints": [{"addresses": [address], "conditions": {"ready": True}} for address in addresses],
                 "ports": ports,
             },
@@ -136,6 +142,6 @@ def service(name: str, addresses: Sequence[str], port: int, target_port: int) ->
     ]
 
 
-def metrics(addresses: Sequence[str]) -> list[Resource]:
+def build_metrics_objects(addresses: Sequence[str]) -> list[ResourceObject]:
     """Return the metrics server's Service and EndpointSlice."""
-    return service(METRICS_SERVICE, addresses, 443, METRICS_PORT)
+    return build_service_objects(METRICS_SERVICE, addresses, 443, METRICS_PORT)

@@ -15,14 +15,14 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
 from argosy.base.errors import UserError
-from argosy.base.ip_families import Family, family_of, host_port
-from argosy.base.places import RUN_ROOT, STATE_ROOT, which
+from argosy.base.ip_families import IpFamily, ip_family, join_host_port
+from argosy.base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
     CLUSTER_DOMAIN,
     DNS_SERVICE_IP,
-    HOST_NAME,
+    HOST_NAME_PATTERN,
     LAN_CIDR,
     SERVICE_CIDR,
     Layout,
@@ -32,14 +32,14 @@ from argosy.files import atomic_file
 
 LOOPBACK: Final = "127.0.0.1"
 YEAR_S: Final = 365 * 86400.0
-MAX_NODE_NAME: Final = 52
+MAX_NODE_NAME_LENGTH: Final = 52
 """The longest node name that fits `system:node:NAME` into a certificate's 64-character common name."""
-_TAKEN_NAME: Final = re.compile(
+_RESERVED_NAME: Final = re.compile(
     r"(etcd|cp|apiserver|controllers|scheduler|metrics|autoscaler|ingress|dns)-\d+|lan|uplink|hollow-nodes|.*-relay"
     r"|local-registry|failover-1"
 )
 """Matches the names of other components, which share the output of `argosy status` with the nodes."""
-CNIS: Final = ("auto", "vxlan", "none")
+CNI_MODES: Final = ("auto", "vxlan", "none")
 PROXY_MODES: Final = ("iptables", "nftables", "none")
 GATEWAY_FLAG: Final = "--gateway-api"
 SNAPSHOTS_FLAG: Final = "--volume-snapshots"
@@ -51,11 +51,12 @@ class ConfigError(UserError):
 
 def check_node_name(name: str) -> str:
     """Validate a node name. Raises ValueError if it is malformed or reserved."""
-    if len(name) > MAX_NODE_NAME or not HOST_NAME.fullmatch(name):
+    if len(name) > MAX_NODE_NAME_LENGTH or not HOST_NAME_PATTERN.fullmatch(name):
         raise ValueError(
-            f"{name!r}: expected a host name of 1 to {MAX_NODE_NAME} lower-case letters, digits, dashes and dots"
+            f"{name!r}: expected a host name of 1 to {MAX_NODE_NAME_LENGTH} lower-case letters, digits, dashes and "
+            "dots"
         )
-    if _TAKEN_NAME.fullmatch(name):
+    if _RESERVED_NAME.fullmatch(name):
         raise ValueError(f"{name!r}: this name is reserved for another cluster component")
     return name
 
@@ -94,7 +95,7 @@ class NodeConfig:
     """Whether it is being removed. It stays in the configuration until cleanup is complete."""
 
     @property
-    def is_wanted(self) -> bool:
+    def should_run(self) -> bool:
         """Whether the node should be running."""
         return not self.crashed and not self.leaving
 
@@ -118,7 +119,7 @@ class NodeGroupConfig:
 
 
 @dataclass(frozen=True)
-class StoreConfig:
+class EtcdMemberConfig:
     """One etcd member."""
 
     number: int
@@ -133,7 +134,7 @@ class StoreConfig:
 
 
 @dataclass(frozen=True)
-class Endpoint:
+class ControlPlaneEndpoint:
     """The shared API address of a cluster that can have control planes on several machines."""
 
     host: str
@@ -143,7 +144,7 @@ class Endpoint:
     """Whether it is a virtual IP that moves between control planes, not the user's load balancer or DNS name."""
 
     def __str__(self) -> str:
-        return host_port(self.host, self.port)
+        return join_host_port(self.host, self.port)
 
 
 @dataclass(frozen=True)
@@ -155,7 +156,7 @@ class ClusterConfig:
 
     name: str
     stores: int = 3
-    store_members: tuple[StoreConfig, ...] = ()
+    store_members: tuple[EtcdMemberConfig, ...] = ()
     """The etcd members once membership has changed. Empty means `stores` founding members."""
     apiservers: int = 1
     api_only: bool = False
@@ -202,7 +203,7 @@ class ClusterConfig:
     """This machine's address if the components use the host's network, or empty for a private LAN."""
     second_address: str = ""
     """This machine's address in the second IP family of a dual-stack cluster."""
-    endpoint: Endpoint | None = None
+    endpoint: ControlPlaneEndpoint | None = None
     """If set, this is one of several control planes, and runs one etcd member on the host's network."""
     store_peers: tuple[str, ...] = ()
     """For a control plane that joined, the etcd members that it found, as NAME=HOST:PORT."""
@@ -231,17 +232,17 @@ class ClusterConfig:
     """Further flags by process kind (`apiserver`, `controllers`, …) or by one process's name (`etcd-1`)."""
 
     @property
-    def pod_ranges(self) -> tuple[str, ...]:
+    def pod_cidrs(self) -> tuple[str, ...]:
         return tuple(self.cluster_cidr.split(","))
 
     @property
-    def service_ranges(self) -> tuple[str, ...]:
+    def service_cidrs(self) -> tuple[str, ...]:
         return tuple(self.service_cidr.split(","))
 
     @property
-    def families(self) -> tuple[Family, ...]:
+    def ip_families(self) -> tuple[IpFamily, ...]:
         """The cluster's IP families. The primary one, that of the first Service CIDR, comes first."""
-        return tuple(map(family_of, self.service_ranges))
+        return tuple(map(ip_family, self.service_cidrs))
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -259,29 +260,29 @@ class ClusterConfig:
         return self.apiservers > 0
 
     @property
-    def gateway(self) -> bool:
+    def has_gateway_api(self) -> bool:
         """Whether the ingress process serves the Gateway API."""
         return GATEWAY_FLAG in self.flags.get("ingress", ())
 
     @property
-    def snapshots(self) -> bool:
+    def has_volume_snapshots(self) -> bool:
         """Whether the controller manager serves VolumeSnapshots."""
         return SNAPSHOTS_FLAG in self.flags.get("controllers", ())
 
     @property
     def has_nginx(self) -> bool:
         """Whether the ingress process runs, for Ingresses or for Gateways."""
-        return self.ingress or self.gateway
+        return self.ingress or self.has_gateway_api
 
     @property
-    def has_own_cni(self) -> bool:
+    def has_builtin_cni(self) -> bool:
         """Whether Argosy provides pod addresses, routes and network policies."""
         return self.cni != "none"
 
     @property
     def has_proxy(self) -> bool:
         """Whether nodes run the proxy process, for Services or for the pod network."""
-        return self.has_own_cni or self.proxy_mode != "none"
+        return self.has_builtin_cni or self.proxy_mode != "none"
 
     @property
     def is_on_lan(self) -> bool:
@@ -291,19 +292,19 @@ class ClusterConfig:
     @property
     def api_address(self) -> str:
         """HOST:PORT by which other machines reach the API of `argosy server`."""
-        return str(self.endpoint or host_port(self.address, self.port))
+        return str(self.endpoint or join_host_port(self.address, self.port))
 
     @property
-    def members_of_store(self) -> tuple[StoreConfig, ...]:
+    def etcd_members(self) -> tuple[EtcdMemberConfig, ...]:
         founders = tuple(range(1, self.stores + 1))
-        return self.store_members or tuple(StoreConfig(number, founders) for number in founders)
+        return self.store_members or tuple(EtcdMemberConfig(number, founders) for number in founders)
 
-    def with_stores(self, members: Iterable[StoreConfig]) -> ClusterConfig:
+    def with_etcd_members(self, members: Iterable[EtcdMemberConfig]) -> ClusterConfig:
         """Return a copy with these etcd members."""
         found = tuple(sorted(members, key=lambda item: item.number))
         return replace(self, stores=len(found), store_members=found)
 
-    def node(self, name: str) -> NodeConfig:
+    def get_node(self, name: str) -> NodeConfig:
         """Look up a node by name. Raises ConfigError if there is no such node."""
         for node in self.nodes:
             if node.name == name:
@@ -311,7 +312,7 @@ class ClusterConfig:
         names = ", ".join(node.name for node in self.nodes) or "none"
         raise ConfigError(f"cluster {self.name!r} has no node {name!r}; its nodes: {names}")
 
-    def agent_flags(self, node: NodeConfig) -> list[str]:
+    def kubelet_flags(self, node: NodeConfig) -> list[str]:
         """Return the user's flags for a node's kubelet. Later flags win."""
         return [*self.kubelet, *node.flags, *self.flags.get("agent", ())]
 
@@ -322,10 +323,10 @@ class ClusterConfig:
         return replace(self, nodes=(*self.nodes, node))
 
     def without_node(self, name: str) -> ClusterConfig:
-        self.node(name)
+        self.get_node(name)
         return replace(self, nodes=tuple(node for node in self.nodes if node.name != name))
 
-    def next_node(self, name: str = "", *, cpus: float, memory_bytes: int, disk_bytes: int = 0) -> NodeConfig:
+    def allocate_node(self, name: str = "", *, cpus: float, memory_bytes: int, disk_bytes: int = 0) -> NodeConfig:
         """Return a new node with the lowest free number. Raises ConfigError or ValueError for a taken or bad name."""
         numbers = {node.number for node in self.nodes}
         number = next(candidate for candidate in range(1, 255) if candidate not in numbers)
@@ -335,9 +336,9 @@ class ClusterConfig:
         return NodeConfig(name, number, cpus, memory_bytes, disk_bytes)
 
 
-def save(config: ClusterConfig, layout: Layout) -> None:
+def save_config(config: ClusterConfig, layout: Layout) -> None:
     """Write the configuration atomically."""
-    os.makedirs(layout.state, mode=0o700, exist_ok=True)
+    os.makedirs(layout.state_dir, mode=0o700, exist_ok=True)
     written = asdict(config)
     later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
     for name, usual in (
@@ -356,49 +357,51 @@ def save(config: ClusterConfig, layout: Layout) -> None:
     atomic_file.write(layout.config_file, json.dumps(written, indent=1).encode(), 0o644)
 
 
-def load(layout: Layout) -> ClusterConfig | None:
+def load_config(layout: Layout) -> ClusterConfig | None:
     """Return the saved configuration, or None if there is none. Raises ConfigError if it is unreadable."""
     try:
-        if (marker := restore_marker.abandoned(layout)) and not marker.has_all_files:
+        if (marker := restore_marker.find_interrupted_restore(layout)) and not marker.has_all_files:
             raise ConfigError(
                 f"the restore of cluster {layout.name!r} was interrupted; "
-                f"run `argosy restore {marker.file}{which(layout.name)}` again to finish it, "
-                f"or `argosy down{which(layout.name)}` to remove the cluster"
+                f"run `argosy restore {marker.file}{cluster_name_flag(layout.name)}` again to finish it, "
+                f"or `argosy down{cluster_name_flag(layout.name)}` to remove the cluster"
             )
         with open(layout.config_file, "rb") as file:
-            return parse(file.read())
+            return parse_config(file.read())
     except FileNotFoundError:
         return None
     except PermissionError:
         raise ConfigError(f"cluster {layout.name!r} belongs to root; run the command with sudo") from None
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise ConfigError(
-            f"{layout.config_file} cannot be read ({error}); `argosy down{which(layout.name)}` removes it"
+            f"{layout.config_file} cannot be read ({error}); `argosy down{cluster_name_flag(layout.name)}` removes it"
         ) from None
 
 
-def parse(written: bytes) -> ClusterConfig:
+def parse_config(written: bytes) -> ClusterConfig:
     """Decode a saved configuration. Raises ValueError, TypeError or KeyError if it is malformed."""
     read: dict[str, Any] = json.loads(written)
     read["nodes"] = tuple(_node(node) for node in read["nodes"])
     read["node_groups"] = tuple(NodeGroupConfig(**_with_tuples(group)) for group in read.get("node_groups", ()))
-    read["store_members"] = tuple(StoreConfig(**_with_tuples(item)) for item in read.get("store_members", ()))
+    read["store_members"] = tuple(EtcdMemberConfig(**_with_tuples(item)) for item in read.get("store_members", ()))
     read["port_mappings"] = tuple(PortMapping(**item) for item in read.get("port_mappings", ()))
-    read["endpoint"] = Endpoint(**read["endpoint"]) if read.get("endpoint") else None
+    read["endpoint"] = ControlPlaneEndpoint(**read["endpoint"]) if read.get("endpoint") else None
     return ClusterConfig(**_with_tuples(read))
 
 
-def current(layout: Layout) -> ClusterConfig:
+def require_config(layout: Layout) -> ClusterConfig:
     """Return the configuration of an existing cluster. Raises ConfigError if there is none."""
-    config = load(layout)
+    config = load_config(layout)
     if config is None:
-        others = [name for name in clusters() if name != layout.name]
+        others = [name for name in list_clusters() if name != layout.name]
         there = f"; existing clusters: {', '.join(others)}" if others else ""
         if os.geteuid() != 0:
             raise ConfigError(
                 f"you have no cluster {layout.name!r}{there}; clusters with nodes belong to root, so try sudo"
             )
-        raise ConfigError(f"there is no cluster {layout.name!r}{there}; `argosy up{which(layout.name)}` creates one")
+        raise ConfigError(
+            f"there is no cluster {layout.name!r}{there}; `argosy up{cluster_name_flag(layout.name)}` creates one"
+        )
     return config
 
 
@@ -411,7 +414,7 @@ def _with_tuples(read: dict[str, Any]) -> dict[str, Any]:
     return {key: tuple(value) if isinstance(value, list) else value for key, value in read.items()}
 
 
-def clusters() -> list[str]:
+def list_clusters() -> list[str]:
     """Return the names of the clusters that have a state or run directory on this machine."""
     found: set[str] = set()
     for folder in (STATE_ROOT, RUN_ROOT):

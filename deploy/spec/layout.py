@@ -12,19 +12,19 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.base.ip_families import IPV4
-from argosy.base.places import DEFAULT_NAME as DEFAULT_NAME
-from argosy.base.places import HOLLOW_LABEL as HOLLOW_LABEL
-from argosy.base.places import LOGS_ROOT, RUN_ROOT, STATE_ROOT
+from argosy.base.well_known import DEFAULT_CLUSTER_NAME as DEFAULT_CLUSTER_NAME
+from argosy.base.well_known import HOLLOW_LABEL as HOLLOW_LABEL
+from argosy.base.well_known import LOGS_ROOT, RUN_ROOT, STATE_ROOT
 
 NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
-HOST_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
-MAX_CLUSTER_NAME: Final = 38
+HOST_NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
+MAX_CLUSTER_NAME_LENGTH: Final = 38
 """The longest cluster name that is still a valid node name with kind's `-control-plane` suffix."""
 
 LAN_CIDR: Final = "10.77.0.0/16"
-"""The LAN of a machine's first cluster. `argosy.deploy.network.ranges` assigns others to further clusters."""
+"""The LAN of a machine's first cluster. `argosy.deploy.network.lan_cidrs` assigns others to further clusters."""
 LAN_PREFIX_BITS: Final = 16
-GATEWAY: Final = "10.77.0.1"
+LAN_GATEWAY_IP: Final = "10.77.0.1"
 MACHINE_IP: Final = "10.77.0.2"
 """The source address that pods see for connections from the host."""
 CLUSTER_CIDR: Final = "10.244.0.0/16"
@@ -39,7 +39,7 @@ DNS_SERVICE_IP: Final = "10.96.0.10"
 LOAD_BALANCER_POOL: Final = "10.77.200.0/24"
 """The LAN addresses for LoadBalancer Services."""
 CLUSTER_DOMAIN: Final = "cluster.local"
-UPLINK: Final = "tap0"
+UPLINK_DEVICE: Final = "tap0"
 """The LAN's device for outbound access."""
 UPLINK_DNS: Final = "10.0.2.3"
 UPLINK_DNS_IPV6: Final = "fd00::3"
@@ -48,7 +48,7 @@ ETCD_CLIENT_PORT: Final = 2379
 ETCD_PEER_PORT: Final = 2380
 API_PORT: Final = 6443
 API_GRPC_PORT: Final = 6444
-AGENT_PORT: Final = 10250
+KUBELET_PORT: Final = 10250
 CONTROLLERS_PORT: Final = 10257
 EXTERNALGRPC_PORT: Final = 8086
 SCHEDULER_PORT: Final = 10259
@@ -66,11 +66,11 @@ MAX_MEMBERS: Final = 250
 MAX_SEGMENTS: Final = 9
 """The maximum number of subnets on a LAN. The second uses 10.77.8.0/24, and the last 10.77.15.0/24."""
 FIRST_HOLLOW_IP: Final = "10.77.16.1"
-HOLLOW_RANGE: Final = "10.77.16.0/20"
+HOLLOW_NODE_CIDR: Final = "10.77.16.0/20"
 MAX_HOLLOW_NODES: Final = 3500
 """The limit on hollow nodes. Each takes a /24 of the wide pod CIDR, which must also fit the real nodes."""
-GO_AHEAD: Final = "go-ahead"
-"""The base name of `Layout.go_ahead_file`, which a node sees in a different directory."""
+START_GATE_FILE: Final = "go-ahead"
+"""The base name of `Layout.start_gate_file`, which a node sees in a different directory."""
 
 
 def check_name(name: str) -> str:
@@ -85,39 +85,39 @@ def check_name(name: str) -> str:
 
 def check_cluster_name(name: str) -> str:
     """Validate a cluster name. As in kind, it may contain dots, for version numbers. Raises ValueError."""
-    if len(name) > MAX_CLUSTER_NAME or not HOST_NAME.fullmatch(name):
+    if len(name) > MAX_CLUSTER_NAME_LENGTH or not HOST_NAME_PATTERN.fullmatch(name):
         raise ValueError(
-            f"{name!r}: a name has 1 to {MAX_CLUSTER_NAME} lower-case letters, digits, dashes and dots; "
+            f"{name!r}: a name has 1 to {MAX_CLUSTER_NAME_LENGTH} lower-case letters, digits, dashes and dots; "
             "each part between dots begins and ends with a letter or digit"
         )
     return name
 
 
-def on(lan: str, address: str) -> str:
+def translate_to_lan(lan: str, address: str) -> str:
     """Translate an address or CIDR from the default LAN, 10.77.0.0/16, to `lan`."""
     return ".".join(lan.split(".")[:2] + address.split(".")[2:])
 
 
-def lan_ipv6(lan: str) -> str:
+def lan_ipv6_cidr(lan: str) -> str:
     """Return a LAN's IPv6 CIDR, which mirrors the IPv4 one: 10.77.0.0/16 has fd00:10:77::/48."""
     return str(ipaddress.IPv6Network("fd00:{}:{}::/48".format(*lan.split("."))))
 
 
-def twin(address: str, family: str) -> str:
+def address_in_family(address: str, family: str) -> str:
     """Return a LAN address in the given family: 10.77.3.1 becomes fd00:10:77::3:1, and a /24 becomes a /120."""
-    return _twin("fd00:{}:{}::{}:{}", address, family)
+    return _to_family("fd00:{}:{}::{}:{}", address, family)
 
 
-def routed_twin(address: str, family: str) -> str:
+def routed_address_in_family(address: str, family: str) -> str:
     """Return an off-link LAN address in the given family: 10.77.4.1 becomes fd00:10:77:4::1.
 
     ARP responds for every address of a host, but neighbour discovery only for those on the link. These addresses
     therefore lie outside the link's /64, and the LAN's router has routes to them.
     """
-    return _twin("fd00:{}:{}:{}::{}", address, family)
+    return _to_family("fd00:{}:{}:{}::{}", address, family)
 
 
-def _twin(pattern: str, address: str, family: str) -> str:
+def _to_family(pattern: str, address: str, family: str) -> str:
     if family == IPV4:
         return address
     host, _, bits = address.partition("/")
@@ -125,31 +125,31 @@ def _twin(pattern: str, address: str, family: str) -> str:
     return f"{found}/{int(bits) + 96}" if bits else str(found)
 
 
-def store_ip(number: int, lan: str = LAN_CIDR) -> str:
-    return on(lan, f"10.77.1.{number}")
+def etcd_ip(number: int, lan: str = LAN_CIDR) -> str:
+    return translate_to_lan(lan, f"10.77.1.{number}")
 
 
-def control_ip(number: int, lan: str = LAN_CIDR) -> str:
-    return on(lan, f"10.77.2.{number}")
+def control_plane_ip(number: int, lan: str = LAN_CIDR) -> str:
+    return translate_to_lan(lan, f"10.77.2.{number}")
 
 
 def ingress_client_ip(number: int, lan: str = LAN_CIDR) -> str:
     """Return an ingress's source address towards pods, which network policies distinguish from the API server's."""
-    return on(lan, f"10.77.4.{number}")
+    return translate_to_lan(lan, f"10.77.4.{number}")
 
 
-def gateway_range(number: int, lan: str = LAN_CIDR) -> str:
+def gateway_api_cidr(number: int, lan: str = LAN_CIDR) -> str:
     """Return the CIDR on which a control-plane group serves Gateways."""
-    return on(lan, f"10.77.{100 + number}.0/24")
+    return translate_to_lan(lan, f"10.77.{100 + number}.0/24")
 
 
 def node_ip(number: int, lan: str = LAN_CIDR, segments: int = 1) -> str:
     """Return a node's LAN address. Nodes are assigned to segments round-robin."""
     further = (number - 1) % segments
-    return on(lan, f"10.77.{7 + further if further else 3}.{number}")
+    return translate_to_lan(lan, f"10.77.{7 + further if further else 3}.{number}")
 
 
-def store_name(number: int) -> str:
+def etcd_member_name(number: int) -> str:
     return f"etcd-{number}"
 
 
@@ -165,174 +165,174 @@ class Layout:
     # ---- files
 
     @property
-    def state(self) -> str:
+    def state_dir(self) -> str:
         return f"{STATE_ROOT}/{self.name}"
 
     @property
-    def run(self) -> str:
+    def run_dir(self) -> str:
         return f"{RUN_ROOT}/{self.name}"
 
     @property
-    def logs(self) -> str:
+    def log_dir(self) -> str:
         return f"{LOGS_ROOT}/{self.name}"
 
     @property
-    def pki(self) -> str:
-        return f"{self.state}/pki"
+    def pki_dir(self) -> str:
+        return f"{self.state_dir}/pki"
 
     @property
     def config_file(self) -> str:
         """The cluster's `argosy.deploy.spec.cluster.ClusterConfig` as JSON."""
-        return f"{self.state}/cluster.json"
+        return f"{self.state_dir}/cluster.json"
 
     @property
     def kubeconfigs_file(self) -> str:
         """The list of kubeconfigs that hold the administrator's certificate."""
-        return f"{self.state}/kubeconfigs.json"
+        return f"{self.state_dir}/kubeconfigs.json"
 
     @property
-    def planes_file(self) -> str:
+    def control_planes_file(self) -> str:
         """The list of control planes, as last reported by etcd."""
-        return f"{self.state}/planes.json"
+        return f"{self.state_dir}/planes.json"
 
     @property
     def children_file(self) -> str:
         """The PID and start time of every child, from which a new supervisor adopts them."""
-        return f"{self.run}/children.json"
+        return f"{self.run_dir}/children.json"
 
     @property
     def lock_file(self) -> str:
         """The lock for commands that change the cluster. It is outside the run directory, which they may delete."""
-        return f"{os.path.dirname(self.run)}/.{self.name}.lock"
+        return f"{os.path.dirname(self.run_dir)}/.{self.name}.lock"
 
     @property
     def renewal_lock_file(self) -> str:
         """The lock held around `lock_file` during certificate renewal, so that commands wait instead of failing."""
-        return f"{os.path.dirname(self.run)}/.{self.name}.renewal"
+        return f"{os.path.dirname(self.run_dir)}/.{self.name}.renewal"
 
     @property
     def supervisor_lock(self) -> str:
         """The lock that the supervisor holds, which contains its PID."""
-        return f"{self.run}/supervisor.lock"
+        return f"{self.run_dir}/supervisor.lock"
 
     @property
     def pid_file(self) -> str:
         """The supervisor's PID file for systemd, which removes it."""
-        return f"{self.run}/supervisor.pid"
+        return f"{self.run_dir}/supervisor.pid"
 
     @property
     def starting_file(self) -> str:
         """The file that identifies a starting supervisor until its control socket is open."""
-        return f"{self.run}/starting.json"
+        return f"{self.run_dir}/starting.json"
 
     @property
     def control_socket(self) -> str:
-        return f"{self.run}/control.sock"
+        return f"{self.run_dir}/control.sock"
 
     @property
-    def store_socket(self) -> str:
+    def etcd_socket(self) -> str:
         """The socket for reading an API-only cluster's etcd, which has no network address."""
-        return f"{self.run}/store.sock"
+        return f"{self.run_dir}/store.sock"
 
     @property
     def node_groups_socket(self) -> str:
         """The socket on which the autoscaler requests nodes."""
-        return f"{self.run}/node-groups.sock"
+        return f"{self.run_dir}/node-groups.sock"
 
     @property
-    def chaos(self) -> str:
+    def chaos_dir(self) -> str:
         """The directory of the fault journal."""
-        return f"{self.run}/chaos"
+        return f"{self.run_dir}/chaos"
 
-    def controls(self, process: str) -> str:
+    def fault_controls_path(self, process: str) -> str:
         """Return the directory of a node's fault control files, or the path prefix of another process's."""
-        return f"{self.run}/controls/{process}"
+        return f"{self.run_dir}/controls/{process}"
 
-    def controls_file(self, process: str) -> str:
+    def fault_controls_file(self, process: str) -> str:
         """Return the file through which faults reach a process's clock and disk (argosy.daemon.fault_controls)."""
-        return f"{self.controls(process)}.ctl"
+        return f"{self.fault_controls_path(process)}.ctl"
 
     def hold_file(self, process: str) -> str:
         """Return the file that exists while a fault keeps a process from starting."""
-        return f"{self.controls(process)}.hold"
+        return f"{self.fault_controls_path(process)}.hold"
 
-    def go_ahead_file(self, node: str) -> str:
+    def start_gate_file(self, node: str) -> str:
         """Return the file that must exist before a node's kubelet and proxy start."""
-        return f"{self.controls(node)}/{GO_AHEAD}"
+        return f"{self.fault_controls_path(node)}/{START_GATE_FILE}"
 
     @property
-    def recording(self) -> str:
+    def recording_dir(self) -> str:
         """The directory of the recording in progress (argosy.recording)."""
-        return f"{self.state}/recording"
+        return f"{self.state_dir}/recording"
 
     @property
-    def images(self) -> str:
-        return f"{self.state}/images"
+    def images_dir(self) -> str:
+        return f"{self.state_dir}/images"
 
     @property
-    def loaded_images(self) -> str:
+    def loaded_images_dir(self) -> str:
         """The directory of the image archives that users have loaded."""
-        return f"{self.images}/loaded"
+        return f"{self.images_dir}/loaded"
 
     @property
-    def registry(self) -> str:
+    def registry_dir(self) -> str:
         """The local registry's storage directory."""
-        return f"{self.state}/registry"
+        return f"{self.state_dir}/registry"
 
     @property
-    def registry_key(self) -> str:
+    def registry_key_file(self) -> str:
         """The key with which nodes pull from registries on the host's loopback."""
-        return f"{self.run}/registry.key"
+        return f"{self.run_dir}/registry.key"
 
-    def registry_config(self, port: int) -> str:
+    def registry_config_file(self, port: int) -> str:
         """Return the registry's configuration file. The port is in its name so that changing it forces a restart."""
-        return f"{self.run}/registry-{port}.yml"
+        return f"{self.run_dir}/registry-{port}.yml"
 
     def api_socket(self, number: int = 1) -> str:
-        return f"{self.run}/api.sock" if number == 1 else f"{self.run}/api-{number}.sock"
+        return f"{self.run_dir}/api.sock" if number == 1 else f"{self.run_dir}/api-{number}.sock"
 
     def api_sockets(self, apiservers: int) -> list[str]:
         return [self.api_socket(number) for number in range(1, apiservers + 1)]
 
     def endpoints_file(self, process: str) -> str:
         """Return the file in which an API server saves etcd's endpoints once they differ from its flags."""
-        return f"{self.state}/{process}.endpoints"
+        return f"{self.state_dir}/{process}.endpoints"
 
-    def store(self, name: str) -> str:
-        return f"{self.state}/stores/{name}"
+    def etcd_data_dir(self, name: str) -> str:
+        return f"{self.state_dir}/stores/{name}"
 
-    def node(self, node: str) -> str:
-        return f"{self.state}/nodes/{node}"
+    def node_dir(self, node: str) -> str:
+        return f"{self.state_dir}/nodes/{node}"
 
-    def node_pki(self, node: str) -> str:
-        """Return the PKI directory of a joined node, which it sees as `argosy.deploy.nodes.node.OWN_PKI`."""
-        return f"{self.node(node)}/var/lib/kubelet/pki"
+    def node_pki_dir(self, node: str) -> str:
+        """Return the PKI directory of a joined node, which it sees as `argosy.deploy.nodes.node.KUBELET_PKI_DIR`."""
+        return f"{self.node_dir(node)}/var/lib/kubelet/pki"
 
-    def ingress(self, number: int) -> str:
+    def ingress_dir(self, number: int) -> str:
         """Return the directory for the nginx configuration and certificates of one control-plane group."""
-        return f"{self.run}/ingress-{number}"
+        return f"{self.run_dir}/ingress-{number}"
 
-    def log(self, process: str) -> str:
+    def log_file(self, process: str) -> str:
         """Return the log file of a process named as in `argosy status`, such as `etcd-1` or `node-1/agent`."""
-        return f"{self.logs}/{process}.log"
+        return f"{self.log_dir}/{process}.log"
 
-    def error_log(self, process: str) -> str:
+    def error_log_file(self, process: str) -> str:
         """Return the file that captures a process's stdout and stderr."""
-        return f"{self.logs}/{process}.err"
+        return f"{self.log_dir}/{process}.err"
 
     # ---- namespaces and control groups
 
     @property
-    def prefix(self) -> str:
+    def netns_prefix(self) -> str:
         """The prefix of this cluster's network namespace names."""
         return f"argosy-{self.name}-"
 
-    def namespace(self, member: str) -> str:
+    def netns_name(self, member: str) -> str:
         """Return the network namespace of a member such as `lan`, `etcd-1`, `cp-1` or `node-1`."""
-        return self.prefix + member
+        return self.netns_prefix + member
 
-    def namespace_path(self, member: str) -> str:
-        return f"/run/netns/{self.namespace(member)}"
+    def netns_path(self, member: str) -> str:
+        return f"/run/netns/{self.netns_name(member)}"
 
     @property
     def cgroup(self) -> str:
@@ -343,7 +343,7 @@ class Layout:
         return f"{self.cgroup}/{node}"
 
 
-def member_of(namespace: str) -> tuple[str, str]:
+def parse_netns_name(namespace: str) -> tuple[str, str]:
     """Split a namespace name into cluster and member. Raises ValueError if it is not Argosy's.
 
     Cluster names may contain dashes, so the member is recognized by its known forms.

@@ -6,9 +6,9 @@ import ipaddress
 import re
 from dataclasses import dataclass
 
-from argosy.base.ip_families import url_host
+from argosy.base.ip_families import format_url_host
 
-_WRITTEN = re.compile(
+_MAPPING_PATTERN = re.compile(
     r"(?:(?P<address>[0-9.]+|\[[0-9A-Fa-f:]+\]):)?(?P<host>[0-9]{1,9}):(?P<port>[0-9]{1,9})"
     r"(?:/(?P<protocol>[A-Za-z]+))?(?:@(?P<node>.+))?"
 )
@@ -26,15 +26,15 @@ class PortMapping:
     protocol: str = "TCP"
 
     def __str__(self) -> str:
-        """Format the mapping as `parse` accepts it, omitting defaults."""
-        address = "" if self.address == "127.0.0.1" else f"{url_host(self.address)}:"
+        """Format the mapping as `parse_port_mapping` accepts it, omitting defaults."""
+        address = "" if self.address == "127.0.0.1" else f"{format_url_host(self.address)}:"
         protocol = "" if self.protocol == "TCP" else f"/{self.protocol.lower()}"
         return f"{address}{self.host_port}:{self.port}{protocol}{'@' if self.node else ''}{self.node}"
 
 
-def parse(text: str) -> PortMapping:
+def parse_port_mapping(text: str) -> PortMapping:
     """Parse `[ADDRESS:]HOST_PORT:PORT[/PROTOCOL][@NODE]`, with IPv6 in brackets. Raises ValueError if invalid."""
-    found = _WRITTEN.fullmatch(text)
+    found = _MAPPING_PATTERN.fullmatch(text)
     if found is None:
         raise ValueError(f"-p {text}: expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE], such as 8080:30080")
     written = (found["address"] or "127.0.0.1").strip("[]")

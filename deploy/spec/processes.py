@@ -1,7 +1,7 @@
 """Computes the control plane's processes: their command lines and where they run.
 
-The supervisor starts what `control_plane` lists. The processes inside a node are listed by
-`argosy.deploy.nodes.node.services`.
+The supervisor starts what `control_plane_processes` lists. The processes inside a node are listed by
+`argosy.deploy.nodes.node.build_service_specs`.
 """
 
 from __future__ import annotations
@@ -12,45 +12,45 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import IPV6, host_port
-from argosy.deploy.spec import external_store
+from argosy.base.ip_families import IPV6, join_host_port
+from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import (
-    AGENT_PORT,
     CONTROLLERS_PORT,
     EXTERNALGRPC_PORT,
     HOLLOW_LABEL,
+    KUBELET_PORT,
     LOAD_BALANCER_POOL,
     SCHEDULER_PORT,
-    UPLINK,
+    UPLINK_DEVICE,
     Layout,
-    on,
+    translate_to_lan,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.topology import (
-    HOST_SOCKET,
-    INGRESS_SOCKET,
-    RELAY_SOCKET,
-    ControlPlace,
-    DnsPlace,
-    StorePlace,
+    HOST_SOCKET_NAME,
+    INGRESS_SOCKET_NAME,
+    RELAY_SOCKET_PREFIX,
+    ControlPlaneLocation,
+    DnsLocation,
+    EtcdMemberLocation,
     Topology,
     first_hollow_ips,
     lan_addresses,
-    port_socket,
+    port_socket_name,
 )
 
 NODE_PORT_RANGE: Final = "30000-32767"
 HTTP_PORT: Final = 80
 HTTPS_PORT: Final = 443
 """The ingress's HTTPS port."""
-REGISTRY: Final = "local-registry"
+REGISTRY_PROCESS_NAME: Final = "local-registry"
 REGISTRY_PROGRAM: Final = "docker-registry"
 
 
 @dataclass(frozen=True)
-class Probe:
+class TlsProbe:
     """A health check: a TLS handshake with this address, made from the process's network namespace."""
 
     host: str
@@ -62,7 +62,7 @@ class Probe:
 
 
 @dataclass(frozen=True)
-class Process:
+class ProcessSpec:
     """One process that the supervisor keeps running."""
 
     name: str
@@ -77,40 +77,40 @@ class Process:
     """The startup stage. Stage 0 starts first because the others wait for it."""
     stop_order: int = 0
     """The shutdown order, lowest first. Nodes have 1 (`argosy.deploy.supervisor`)."""
-    rotates: bool = True
+    rotates_own_log: bool = True
     """Whether it rotates its own log. Otherwise the supervisor does."""
-    probe: Probe | None = None
+    probe: TlsProbe | None = None
 
 
-def is_own(spec: Process) -> bool:
+def is_argosy_process(spec: ProcessSpec) -> bool:
     """Return whether this is an Argosy process, and so accepts Argosy's common flags."""
     return spec.arguments[0] == sys.executable
 
 
-LEARNS: Final = "--etcd-members-file"
+ETCD_MEMBERS_FILE_FLAG: Final = "--etcd-members-file"
 """The flag that marks an API server which tracks etcd membership. Earlier releases lack it."""
-SUPERVISOR: Final = "argosy.deploy.supervisor"
-FORMER_SUPERVISOR: Final = "deploy.supervisor"
+SUPERVISOR_MODULE: Final = "argosy.deploy.supervisor"
+LEGACY_SUPERVISOR_MODULE: Final = "deploy.supervisor"
 """The supervisor's module name in the release before all code moved into one package."""
 
 
 def is_supervisor(line: Sequence[str], cluster: str) -> bool:
     """Return whether a command line is that of the cluster's supervisor, under either module name."""
     at = line.index("--name") + 1 if "--name" in line else len(line)
-    return line[at : at + 1] == [cluster] and (SUPERVISOR in line or FORMER_SUPERVISOR in line)
+    return line[at : at + 1] == [cluster] and (SUPERVISOR_MODULE in line or LEGACY_SUPERVISOR_MODULE in line)
 
 
-def python(module: str, *flags: str) -> tuple[str, ...]:
+def python_command(module: str, *flags: str) -> tuple[str, ...]:
     return (sys.executable, "-m", module, *flags)
 
 
-def control_plane(layout: Layout, config: ClusterConfig, topology: Topology) -> list[Process]:
+def control_plane_processes(layout: Layout, config: ClusterConfig, topology: Topology) -> list[ProcessSpec]:
     """Return all of the cluster's processes outside its nodes, in startup order."""
-    result = [_store(layout, config, topology, item) for item in topology.stores]
-    if config.endpoint is not None and config.members_of_store[0].leaving:
+    result = [_etcd(layout, config, topology, item) for item in topology.etcd_members]
+    if config.endpoint is not None and config.etcd_members[0].leaving:
         return result  # the other machines take over while this etcd member still votes
     result += _relay(layout, config, topology)
-    groups = list(enumerate(topology.control, start=1))
+    groups = list(enumerate(topology.control_planes, start=1))
     result += [_api_server(layout, config, topology, item, number) for number, item in groups]
     for number, item in groups:
         result.append(_controllers(layout, config, topology, item, number))
@@ -131,57 +131,64 @@ def control_plane(layout: Layout, config: ClusterConfig, topology: Topology) -> 
 def etcd_addresses(config: ClusterConfig, topology: Topology) -> list[str]:
     """Return the `host:port` of each etcd member that API servers connect to."""
     if config.etcd_servers:
-        return [f"{host}:{port}" for host, port in map(external_store.address, config.etcd_servers)]
-    return [host_port(item.ip, item.client_port) for item in topology.stores if item.serves]
+        return [f"{host}:{port}" for host, port in map(external_etcd.parse_etcd_url, config.etcd_servers)]
+    return [join_host_port(item.ip, item.client_port) for item in topology.etcd_members if item.is_serving]
 
 
 def _log(layout: Layout, name: str) -> tuple[str, str]:
-    return ("--log-file", layout.log(name))
+    return ("--log-file", layout.log_file(name))
 
 
-def _further(config: ClusterConfig, kind: str, name: str) -> list[str]:
+def _extra_flags(config: ClusterConfig, kind: str, name: str) -> list[str]:
     """Return the user's extra flags for this kind of process, followed by those for this instance."""
     return [*config.flags.get(kind, []), *config.flags.get(name, [])]
 
 
-def _store(layout: Layout, config: ClusterConfig, topology: Topology, item: StorePlace) -> Process:
+def _etcd(layout: Layout, config: ClusterConfig, topology: Topology, item: EtcdMemberLocation) -> ProcessSpec:
     name = item.name
-    return Process(
+    return ProcessSpec(
         name,
         "etcd",
-        python(
+        python_command(
             "argosy.etcd",
-            *("--name", name, "--data-dir", layout.store(name)),
-            *("--listen-client", host_port(item.ip, item.client_port)),
-            *("--listen-peer", host_port(item.ip, item.peer_port)),
-            *("--initial-cluster", ",".join(item.cluster), "--cluster-token", f"argosy-{config.name}"),
-            *(("--initial-cluster-state", "existing") if item.joins else ()),
-            *("--ca", f"{layout.pki}/etcd-ca.crt", "--certificate", f"{layout.pki}/{name}.crt"),
-            *("--key", f"{layout.pki}/{name}.key", *_log(layout, name), *_further(config, "etcd", name)),
+            *("--name", name, "--data-dir", layout.etcd_data_dir(name)),
+            *("--listen-client", join_host_port(item.ip, item.client_port)),
+            *("--listen-peer", join_host_port(item.ip, item.peer_port)),
+            *("--initial-cluster", ",".join(item.initial_cluster), "--cluster-token", f"argosy-{config.name}"),
+            *(("--initial-cluster-state", "existing") if item.joins_existing else ()),
+            *("--ca", f"{layout.pki_dir}/etcd-ca.crt", "--certificate", f"{layout.pki_dir}/{name}.crt"),
+            *("--key", f"{layout.pki_dir}/{name}.key", *_log(layout, name), *_extra_flags(config, "etcd", name)),
         ),
         namespace=item.namespace,
         stage=0,
         stop_order=4,
-        probe=Probe(item.ip, item.client_port, f"{layout.pki}/apiserver-etcd-client", f"{layout.pki}/etcd-ca.crt"),
+        probe=TlsProbe(
+            item.ip, item.client_port, f"{layout.pki_dir}/apiserver-etcd-client", f"{layout.pki_dir}/etcd-ca.crt"
+        ),
     )
 
 
-def _relay(layout: Layout, config: ClusterConfig, topology: Topology) -> list[Process]:
+def _relay(layout: Layout, config: ClusterConfig, topology: Topology) -> list[ProcessSpec]:
     """Return the relay through which API servers reach an external etcd on the host's loopback, if needed."""
-    sockets = tuple(name for name in topology.sockets if name.startswith(RELAY_SOCKET))
+    sockets = tuple(name for name in topology.sockets if name.startswith(RELAY_SOCKET_PREFIX))
     if not sockets:
         return []
     name = "etcd-relay"
-    targets = ",".join(f"{host}:{port}" for host, port in external_store.on_loopback(config.etcd_servers))
-    arguments = python("argosy.deploy.network.relay", "--targets", targets, *_log(layout, name))
-    return [Process(name, "relay", arguments, sockets=sockets, stage=0, stop_order=4)]
+    targets = ",".join(f"{host}:{port}" for host, port in external_etcd.loopback_endpoints(config.etcd_servers))
+    arguments = python_command("argosy.deploy.network.relay", "--targets", targets, *_log(layout, name))
+    return [ProcessSpec(name, "relay", arguments, sockets=sockets, stage=0, stop_order=4)]
 
 
 def _api_server(
-    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int
-) -> Process:
-    name, ip, pki = f"apiserver-{number}", item.ip, layout.pki
-    store = ["--etcd-servers", ",".join(etcd_addresses(config, topology)), LEARNS, layout.endpoints_file(name)]
+    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlaneLocation, number: int
+) -> ProcessSpec:
+    name, ip, pki = f"apiserver-{number}", item.ip, layout.pki_dir
+    store = [
+        "--etcd-servers",
+        ",".join(etcd_addresses(config, topology)),
+        ETCD_MEMBERS_FILE_FLAG,
+        layout.endpoints_file(name),
+    ]
     if config.etcd_servers:
         if config.etcd_servers[0].startswith("https://"):
             store += ["--etcd-ca", f"{pki}/external-etcd-ca.crt"]
@@ -190,18 +197,18 @@ def _api_server(
     else:
         store += ["--etcd-ca", f"{pki}/etcd-ca.crt", "--etcd-certificate", f"{pki}/apiserver-etcd-client.crt"]
         store += ["--etcd-key", f"{pki}/apiserver-etcd-client.key"]
-    grpc = [host_port(ip, item.grpc_port), f"unix:{layout.api_socket(number)}"]
+    grpc = [join_host_port(ip, item.grpc_port), f"unix:{layout.api_socket(number)}"]
     several = []
     if config.endpoint is not None:
         # Use only the local etcd member, which shares this machine's fate. A remote one could be dead.
         several = ["--no-etcd-follow-members", "--endpoint-lease-s", "0"]
         if config.endpoint.is_virtual:
             several += ["--listen", f"floating:{config.endpoint}"]
-            grpc.append(f"floating:{host_port(config.endpoint.host, item.grpc_port)}")
-    return Process(
+            grpc.append(f"floating:{join_host_port(config.endpoint.host, item.grpc_port)}")
+    return ProcessSpec(
         name,
         "apiserver",
-        python(
+        python_command(
             "argosy.control_plane.apiserver",
             *store,
             *("--listen-grpc", ",".join(grpc), *several),
@@ -213,47 +220,47 @@ def _api_server(
             *("--proxy-client-certificate", f"{pki}/front-proxy-client.crt"),
             *("--proxy-client-key", f"{pki}/front-proxy-client.key"),
             *("--requestheader-client-ca", f"{pki}/front-proxy-ca.crt"),
-            *("--recording-part", f"{layout.recording}/{name}"),
+            *("--recording-part", f"{layout.recording_dir}/{name}"),
             *("--service-account-key", f"{pki}/sa.key", "--service-cidr", config.service_cidr),
-            *("--node-port-range", NODE_PORT_RANGE, *_log(layout, name), *_further(config, "apiserver", name)),
+            *("--node-port-range", NODE_PORT_RANGE, *_log(layout, name), *_extra_flags(config, "apiserver", name)),
         ),
         namespace=item.namespace,
-        sockets=(HOST_SOCKET, item.name),
+        sockets=(HOST_SOCKET_NAME, item.name),
         stage=0,
         stop_order=3,
-        probe=Probe(ip, item.port, f"{pki}/admin", f"{pki}/ca.crt"),
+        probe=TlsProbe(ip, item.port, f"{pki}/admin", f"{pki}/ca.crt"),
     )
 
 
 def _client(
-    layout: Layout, config: ClusterConfig, topology: Topology, nearest: ControlPlace, name: str, kind: str
+    layout: Layout, config: ClusterConfig, topology: Topology, nearest: ControlPlaneLocation, name: str, kind: str
 ) -> list[str]:
     """Return the flags for a client of the API servers, listing its own group's server first."""
-    order = sorted(topology.control, key=lambda other: (other != nearest, other.name))
-    servers = ",".join(host_port(other.ip, other.grpc_port) for other in order)
+    order = sorted(topology.control_planes, key=lambda other: (other != nearest, other.name))
+    servers = ",".join(join_host_port(other.ip, other.grpc_port) for other in order)
     return [
-        *("--api-servers", servers, "--ca", f"{layout.pki}/ca.crt"),
-        *("--certificate", f"{layout.pki}/{kind}.crt", "--key", f"{layout.pki}/{kind}.key"),
+        *("--api-servers", servers, "--ca", f"{layout.pki_dir}/ca.crt"),
+        *("--certificate", f"{layout.pki_dir}/{kind}.crt", "--key", f"{layout.pki_dir}/{kind}.key"),
         *_log(layout, name),
-        *_further(config, kind, name),
+        *_extra_flags(config, kind, name),
     ]
 
 
 def _controllers(
-    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int
-) -> Process:
-    name, pki = f"controllers-{number}", layout.pki
-    pools = ",".join(lan_addresses(config, on(config.lan, LOAD_BALANCER_POOL)))
-    return Process(
+    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlaneLocation, number: int
+) -> ProcessSpec:
+    name, pki = f"controllers-{number}", layout.pki_dir
+    pools = ",".join(lan_addresses(config, translate_to_lan(config.lan, LOAD_BALANCER_POOL)))
+    return ProcessSpec(
         name,
         "controllers",
-        python(
+        python_command(
             "argosy.control_plane.controllers",
             *("--cluster-cidr", config.cluster_cidr, "--service-cluster-ip-range", config.service_cidr),
             *("--service-account-key", f"{pki}/sa.key", "--root-ca", f"{pki}/ca.crt"),
             *("--cluster-signing-certificate", f"{pki}/ca.crt", "--cluster-signing-key", f"{pki}/ca.key"),
-            *_unproven(config),
-            *_told_at(layout, item, CONTROLLERS_PORT),
+            *_unproven_address_flags(config),
+            *_serving_flags(layout, item, CONTROLLERS_PORT),
             *(("--load-balancer-pool", pools) if config.is_on_lan else ()),
             *(() if config.load_balancer else ("--no-load-balancer",)),
             *_client(layout, config, topology, item, name, "controllers"),
@@ -262,14 +269,14 @@ def _controllers(
     )
 
 
-def _unproven(config: ClusterConfig) -> tuple[str, ...]:
+def _unproven_address_flags(config: ClusterConfig) -> tuple[str, ...]:
     """Return the flag that keeps nodes from getting certificates that could impersonate the API server.
 
     Behind a load balancer, nodes appear at unknown addresses that clients may also connect to, so all are listed.
     """
     found = [name for name in config.api_names if _is_address(name)]
     if config.endpoint is not None:
-        everything = ["0.0.0.0/0", "::/0"] if IPV6 in config.families else ["0.0.0.0/0"]
+        everything = ["0.0.0.0/0", "::/0"] if IPV6 in config.ip_families else ["0.0.0.0/0"]
         found += [config.endpoint.host] if config.endpoint.is_virtual else everything
     return ("--unproven-addresses", ",".join(found)) if found else ()
 
@@ -282,107 +289,122 @@ def _is_address(host: str) -> bool:
     return True
 
 
-def _scheduler(layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int) -> Process:
+def _scheduler(
+    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlaneLocation, number: int
+) -> ProcessSpec:
     name = f"scheduler-{number}"
-    told = _told_at(layout, item, SCHEDULER_PORT)
+    serving = _serving_flags(layout, item, SCHEDULER_PORT)
     identity = name if config.endpoint is None else f"{name}_{item.ip}"
-    flags = ("--identity", identity, *told, *_client(layout, config, topology, item, name, "scheduler"))
-    arguments = python("argosy.control_plane.scheduler", *flags)
-    return Process(name, "scheduler", arguments, namespace=item.namespace)
+    flags = ("--identity", identity, *serving, *_client(layout, config, topology, item, name, "scheduler"))
+    arguments = python_command("argosy.control_plane.scheduler", *flags)
+    return ProcessSpec(name, "scheduler", arguments, namespace=item.namespace)
 
 
-def _told_at(layout: Layout, item: ControlPlace, port: int) -> tuple[str, ...]:
+def _serving_flags(layout: Layout, item: ControlPlaneLocation, port: int) -> tuple[str, ...]:
     """Return the flags that serve a process's metrics and health on upstream's port."""
-    shown = f"{layout.pki}/components"
+    certificate = f"{layout.pki_dir}/components"
     return (
         "--listen",
-        host_port(item.ip, port),
+        join_host_port(item.ip, port),
         "--server-certificate",
-        f"{shown}.crt",
+        f"{certificate}.crt",
         "--server-key",
-        f"{shown}.key",
+        f"{certificate}.key",
     )
 
 
-def _metrics(layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int) -> Process:
-    name, pki = f"metrics-{number}", layout.pki
-    arguments = python(
+def _metrics(
+    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlaneLocation, number: int
+) -> ProcessSpec:
+    name, pki = f"metrics-{number}", layout.pki_dir
+    arguments = python_command(
         "argosy.control_plane.metrics",
-        *("--listen", host_port(item.ip, METRICS_PORT), "--server-certificate", f"{pki}/metrics-server.crt"),
+        *("--listen", join_host_port(item.ip, METRICS_PORT), "--server-certificate", f"{pki}/metrics-server.crt"),
         *("--server-key", f"{pki}/metrics-server.key"),
         *_client(layout, config, topology, item, name, "metrics"),
     )
-    probe = Probe(item.ip, METRICS_PORT, f"{pki}/admin", f"{pki}/ca.crt")
-    return Process(name, "metrics", arguments, namespace=item.namespace, probe=probe)
+    probe = TlsProbe(item.ip, METRICS_PORT, f"{pki}/admin", f"{pki}/ca.crt")
+    return ProcessSpec(name, "metrics", arguments, namespace=item.namespace, probe=probe)
 
 
 def _autoscaler(
-    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int
-) -> Process:
-    name, pki = f"autoscaler-{number}", layout.pki
+    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlaneLocation, number: int
+) -> ProcessSpec:
+    name, pki = f"autoscaler-{number}", layout.pki_dir
     flags = [
-        *("--webhook-listen", host_port(item.ip, WEBHOOK_PORT)),
+        *("--webhook-listen", join_host_port(item.ip, WEBHOOK_PORT)),
         *("--webhook-certificate", f"{pki}/vpa-webhook.crt", "--webhook-key", f"{pki}/vpa-webhook.key"),
         *(("--node-provider", f"unix:{layout.node_groups_socket}") if config.node_groups else ()),
         *(_externalgrpc(layout, item) if config.serves_externalgrpc else ()),
         *_client(layout, config, topology, item, name, "autoscaler"),
     ]
-    return Process(name, "autoscaler", python("argosy.control_plane.autoscaler", *flags), namespace=item.namespace)
+    return ProcessSpec(
+        name, "autoscaler", python_command("argosy.control_plane.autoscaler", *flags), namespace=item.namespace
+    )
 
 
-def _externalgrpc(layout: Layout, item: ControlPlace) -> tuple[str, ...]:
-    files = f"{layout.pki}/externalgrpc"
+def _externalgrpc(layout: Layout, item: ControlPlaneLocation) -> tuple[str, ...]:
+    files = f"{layout.pki_dir}/externalgrpc"
     return (
-        *("--externalgrpc-listen", host_port(item.ip, EXTERNALGRPC_PORT), "--externalgrpc-ca", f"{files}-ca.crt"),
+        *(
+            "--externalgrpc-listen",
+            join_host_port(item.ip, EXTERNALGRPC_PORT),
+            "--externalgrpc-ca",
+            f"{files}-ca.crt",
+        ),
         *("--externalgrpc-certificate", f"{files}-server.crt", "--externalgrpc-key", f"{files}-server.key"),
     )
 
 
 def _ingress(
-    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int
-) -> list[Process]:
+    layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlaneLocation, number: int
+) -> list[ProcessSpec]:
     if not config.has_nginx:
         return []
-    name, ranges = f"ingress-{number}", [cidr for other in topology.control for cidr in other.gateway_ranges]
-    gateways = ("--gateway-ranges", ",".join(ranges), "--own-gateway-range", ",".join(item.gateway_ranges))
-    arguments = python(
+    name, ranges = f"ingress-{number}", [cidr for other in topology.control_planes for cidr in other.gateway_cidrs]
+    gateways = ("--gateway-ranges", ",".join(ranges), "--own-gateway-range", ",".join(item.gateway_cidrs))
+    arguments = python_command(
         "argosy.control_plane.ingress",
-        *("--listen", ",".join(item.ips), "--folder", layout.ingress(number)),
-        *("--publish-address", ",".join(ip for other in topology.control for ip in other.ips)),
-        # nginx binds to one address only: with two, the LAN's routes choose (`NetworkMember.dials_from`).
+        *("--listen", ",".join(item.ips), "--folder", layout.ingress_dir(number)),
+        *("--publish-address", ",".join(ip for other in topology.control_planes for ip in other.ips)),
+        # nginx binds to one address only: with two, the LAN's routes choose (`NetworkMember.nginx_source_ips`).
         *(("--client-address", *item.ingress_client_ips) if len(item.ingress_client_ips) == 1 else ()),
         *(("--local-domain", local_domain(config)) if config.ingress_port else ()),
         *(() if config.ingress else ("--no-ingresses",)),
-        *(gateways if config.gateway else ()),
+        *(gateways if config.has_gateway_api else ()),
         *_client(layout, config, topology, item, name, "ingress"),
     )
-    return [Process(name, "ingress", arguments, namespace=item.namespace)]
+    return [ProcessSpec(name, "ingress", arguments, namespace=item.namespace)]
 
 
-def _hollow_nodes(layout: Layout, config: ClusterConfig, topology: Topology) -> Process:
+def _hollow_nodes(layout: Layout, config: ClusterConfig, topology: Topology) -> ProcessSpec:
     """Return the hollow nodes' process. They are tainted if there are real nodes, so pods must opt in.
 
     They listen only on a LAN. On the host's network, they would listen on all of its addresses.
     """
-    name, first = "hollow-nodes", topology.control[0]
-    port = AGENT_PORT if config.is_on_lan else 0
+    name, first = "hollow-nodes", topology.control_planes[0]
+    port = KUBELET_PORT if config.is_on_lan else 0
     flags = [
         *("--count", str(config.hollow_nodes), "--first-ip", ",".join(first_hollow_ips(config))),
         *("--labels", HOLLOW_LABEL),
         *(("--taints", f"{HOLLOW_LABEL}:NoSchedule") if config.nodes or config.node_groups else ()),
-        *("--listen-port", str(port), "--server-certificate", f"{layout.pki}/hollow-server.crt"),
-        *("--server-key", f"{layout.pki}/hollow-server.key"),
+        *("--listen-port", str(port), "--server-certificate", f"{layout.pki_dir}/hollow-server.crt"),
+        *("--server-key", f"{layout.pki_dir}/hollow-server.key"),
         *_client(layout, config, topology, first, name, "hollow"),
     ]
-    return Process(name, "hollow", python("argosy.node_agent.hollow.nodes", *flags), namespace=first.namespace)
+    return ProcessSpec(
+        name, "hollow", python_command("argosy.node_agent.hollow.nodes", *flags), namespace=first.namespace
+    )
 
 
-def _published(layout: Layout, config: ClusterConfig, topology: Topology) -> list[Process]:
+def _published(layout: Layout, config: ClusterConfig, topology: Topology) -> list[ProcessSpec]:
     """Return the relays that forward published host ports into the LAN."""
-    mapped = {port_socket(item): _target(config, topology, item) for item in config.port_mappings}
+    mapped = {port_socket_name(item): _target(config, topology, item) for item in config.port_mappings}
     found = [_port_relay(layout, "port-relay", mapped)] if mapped else []
-    if INGRESS_SOCKET in topology.sockets:
-        found.append(_port_relay(layout, "ingress-relay", {INGRESS_SOCKET: _edge(topology, HTTP_PORT)}))
+    if INGRESS_SOCKET_NAME in topology.sockets:
+        found.append(
+            _port_relay(layout, "ingress-relay", {INGRESS_SOCKET_NAME: _ingress_target(topology, HTTP_PORT)})
+        )
     return found
 
 
@@ -391,69 +413,69 @@ def local_domain(config: ClusterConfig) -> str:
     return f"{config.name}.localhost"
 
 
-def _port_relay(layout: Layout, name: str, targets: Mapping[str, str]) -> Process:
+def _port_relay(layout: Layout, name: str, targets: Mapping[str, str]) -> ProcessSpec:
     """Return a relay process for `targets`, which maps socket names to destinations."""
     flags = ("--targets", ",".join(targets.values()), "--cluster", layout.name, *_log(layout, name))
-    arguments = python("argosy.deploy.network.relay", *flags)
-    return Process(name, "relay", arguments, namespace=layout.namespace_path("lan"), sockets=tuple(targets))
+    arguments = python_command("argosy.deploy.network.relay", *flags)
+    return ProcessSpec(name, "relay", arguments, namespace=layout.netns_path("lan"), sockets=tuple(targets))
 
 
 def _target(config: ClusterConfig, topology: Topology, mapping: PortMapping) -> str:
     """Return a mapping's relay target. A named node is tried before the ingress, as a pod may use that `hostPort`."""
-    if not leads_to_ingress(config, mapping):
+    if not is_ingress_mapping(config, mapping):
         return f"@{mapping.node}:{mapping.port}"
-    return (f"@{mapping.node}|" if mapping.node else "") + _edge(topology, mapping.port)
+    return (f"@{mapping.node}|" if mapping.node else "") + _ingress_target(topology, mapping.port)
 
 
-def _edge(topology: Topology, port: int) -> str:
+def _ingress_target(topology: Topology, port: int) -> str:
     """Return a relay target for any group's ingress. The HTTP one also takes TLS, as they share a host port."""
-    hosts = "|".join(item.ip for item in topology.control)
+    hosts = "|".join(item.ip for item in topology.control_planes)
     return f"{hosts}:{port}" + (f"/{HTTPS_PORT}" if port == HTTP_PORT else "")
 
 
-def leads_to_ingress(config: ClusterConfig, mapping: PortMapping) -> bool:
+def is_ingress_mapping(config: ClusterConfig, mapping: PortMapping) -> bool:
     """Return whether a mapping goes to the ingress, which takes TCP ports 80 and 443 if it is enabled."""
     return config.ingress and mapping.protocol == "TCP" and mapping.port in (HTTP_PORT, HTTPS_PORT)
 
 
-def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsPlace) -> Process:
+def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsLocation) -> ProcessSpec:
     name = "dns-1"
     upstream = ["--upstream", ",".join(item.upstream)] if item.upstream else []
-    arguments = python(
+    arguments = python_command(
         "argosy.control_plane.dns",
-        *("--listen", host_port(item.ip, item.port), "--cluster-domain", config.cluster_domain, *upstream),
-        *("--metrics-bind-address", host_port(item.ip, item.metrics_port)),
-        *_client(layout, config, topology, topology.control[0], name, "dns"),
+        *("--listen", join_host_port(item.ip, item.port), "--cluster-domain", config.cluster_domain, *upstream),
+        *("--metrics-bind-address", join_host_port(item.ip, item.metrics_port)),
+        *_client(layout, config, topology, topology.control_planes[0], name, "dns"),
     )
-    return Process(name, "dns", arguments, namespace=item.namespace, stop_order=2)
+    return ProcessSpec(name, "dns", arguments, namespace=item.namespace, stop_order=2)
 
 
-def _failover(layout: Layout, config: ClusterConfig, topology: Topology) -> Process:
+def _failover(layout: Layout, config: ClusterConfig, topology: Topology) -> ProcessSpec:
     name, endpoint = "failover-1", config.endpoint
-    arguments = python(
+    arguments = python_command(
         "argosy.deploy.failover",
         *("--name", layout.name, "--address", config.address, "--port", str(config.port)),
         *(("--virtual-ip", endpoint.host) if endpoint is not None and endpoint.is_virtual else ()),
-        *_client(layout, config, topology, topology.control[0], name, "failover"),
+        *_client(layout, config, topology, topology.control_planes[0], name, "failover"),
     )
-    return Process(name, "failover", arguments)
+    return ProcessSpec(name, "failover", arguments)
 
 
-def _registry(layout: Layout, config: ClusterConfig) -> list[Process]:
+def _registry(layout: Layout, config: ClusterConfig) -> list[ProcessSpec]:
     """Return the local registry's process, if enabled. It uses the host's network, from which images are pushed."""
     if not config.local_registry_port:
         return []
-    arguments = (REGISTRY_PROGRAM, "serve", layout.registry_config(config.local_registry_port))
-    return [Process(REGISTRY, "registry", arguments, rotates=False)]
+    arguments = (REGISTRY_PROGRAM, "serve", layout.registry_config_file(config.local_registry_port))
+    return [ProcessSpec(REGISTRY_PROCESS_NAME, "registry", arguments, rotates_own_log=False)]
 
 
-def _uplink(layout: Layout, config: ClusterConfig) -> list[Process]:
+def _uplink(layout: Layout, config: ClusterConfig) -> list[ProcessSpec]:
     """Return the slirp4netns process, which gives the LAN outbound access without changing the host's network."""
     if not config.uplink:
         return []
     arguments = (
         *("slirp4netns", "--configure", "--mtu=1500", "--disable-host-loopback", "--netns-type=path"),
-        *(("--enable-ipv6",) if IPV6 in config.families else ()),
-        *(layout.namespace_path("lan"), UPLINK),
+        *(("--enable-ipv6",) if IPV6 in config.ip_families else ()),
+        *(layout.netns_path("lan"), UPLINK_DEVICE),
     )
-    return [Process("uplink", "uplink", arguments, stop_order=5, rotates=False)]
+    return [ProcessSpec("uplink", "uplink", arguments, stop_order=5, rotates_own_log=False)]

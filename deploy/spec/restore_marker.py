@@ -19,7 +19,7 @@ from argosy.files import atomic_file, open_files
 
 
 @dataclass(frozen=True)
-class Marker:
+class RestoreMarker:
     file: str = "FILE"
     """The backup's path, for messages."""
     digest: str = ""
@@ -27,33 +27,33 @@ class Marker:
     has_all_files: bool = False
 
 
-def path(layout: Layout) -> str:
+def marker_path(layout: Layout) -> str:
     """Return the marker's path."""
-    return f"{layout.state}/restoring.json"
+    return f"{layout.state_dir}/restoring.json"
 
 
-def read(layout: Layout) -> Marker | None:
+def read_marker(layout: Layout) -> RestoreMarker | None:
     """Return the marker, if there is one. Raises OSError."""
     try:
-        with open(path(layout), "rb") as file:
-            return Marker(**json.load(file))
+        with open(marker_path(layout), "rb") as file:
+            return RestoreMarker(**json.load(file))
     except FileNotFoundError:
         return None
     except (ValueError, TypeError):
-        return Marker()
+        return RestoreMarker()
 
 
-def write(layout: Layout, marker: Marker) -> None:
+def write_marker(layout: Layout, marker: RestoreMarker) -> None:
     """Write the marker durably. Raises OSError."""
-    atomic_file.write(path(layout), json.dumps(asdict(marker)).encode(), 0o600)
+    atomic_file.write(marker_path(layout), json.dumps(asdict(marker)).encode(), 0o600)
 
 
 @contextlib.contextmanager
-def running(layout: Layout) -> Iterator[None]:
+def hold_restore_lock(layout: Layout) -> Iterator[None]:
     """Lock the state directory during the block, which shows other code, in this process too, that a restore is
     running. Raises OSError.
     """
-    with open_files.opened(layout.state, os.O_RDONLY) as directory:
+    with open_files.open_descriptor(layout.state_dir, os.O_RDONLY) as directory:
         fcntl.flock(directory, fcntl.LOCK_EX)
         try:
             yield
@@ -61,20 +61,20 @@ def running(layout: Layout) -> Iterator[None]:
             fcntl.flock(directory, fcntl.LOCK_UN)  # a forked process may still have the descriptor
 
 
-def abandoned(layout: Layout) -> Marker | None:
+def find_interrupted_restore(layout: Layout) -> RestoreMarker | None:
     """Return the marker of a `restore` that is no longer running. Raises OSError."""
-    if not os.path.exists(path(layout)):
+    if not os.path.exists(marker_path(layout)):
         return None
-    with contextlib.suppress(BlockingIOError), open_files.opened(layout.state, os.O_RDONLY) as directory:
+    with contextlib.suppress(BlockingIOError), open_files.open_descriptor(layout.state_dir, os.O_RDONLY) as directory:
         fcntl.flock(directory, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        return read(layout)
+        return read_marker(layout)
     return None
 
 
-def dismiss(layout: Layout) -> None:
+def clear_interrupted_restore(layout: Layout) -> None:
     """Remove the marker of an interrupted restore that had written all files, because another command now starts the
     cluster. Raises OSError.
     """
-    marker = abandoned(layout)
+    marker = find_interrupted_restore(layout)
     if marker is not None and marker.has_all_files:
-        atomic_file.remove(path(layout))
+        atomic_file.remove(marker_path(layout))

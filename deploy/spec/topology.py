@@ -11,8 +11,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from argosy.base.ip_families import IPV4, IPV6, host_port
-from argosy.deploy.spec import external_store
+from argosy.base.ip_families import IPV4, IPV6, join_host_port
+from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import (
     API_GRPC_PORT,
@@ -22,35 +22,35 @@ from argosy.deploy.spec.layout import (
     ETCD_CLIENT_PORT,
     ETCD_PEER_PORT,
     FIRST_HOLLOW_IP,
-    HOLLOW_RANGE,
+    HOLLOW_NODE_CIDR,
     UPLINK_DNS,
     UPLINK_DNS_IPV6,
     Layout,
-    control_ip,
-    gateway_range,
+    address_in_family,
+    control_plane_ip,
+    etcd_ip,
+    etcd_member_name,
+    gateway_api_cidr,
     ingress_client_ip,
     node_ip,
-    on,
-    routed_twin,
-    store_ip,
-    store_name,
-    twin,
+    routed_address_in_family,
+    translate_to_lan,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
 
-HOST_SOCKET: Final = "host"
-RELAY_SOCKET: Final = "relay-"
+HOST_SOCKET_NAME: Final = "host"
+RELAY_SOCKET_PREFIX: Final = "relay-"
 """The name prefix of the etcd relay's sockets in each control-plane group (`argosy.deploy.network.relay`)."""
-INGRESS_SOCKET: Final = "ingress"
+INGRESS_SOCKET_NAME: Final = "ingress"
 """The name of the host socket that is relayed to the ingress."""
-PORT_SOCKET: Final = "port-"
+PORT_SOCKET_PREFIX: Final = "port-"
 """The name prefix of the host sockets that are relayed to node ports."""
 LOOPBACK: Final = "127.0.0.1"
 MACHINE_DNS_PORT: Final = 10053
 """The DNS port on the host's network. The host's own resolver may be using 53."""
 MACHINE_DNS_METRICS_PORT: Final = 10153
 """The DNS metrics port on the host's network. The host may run a CoreDNS on 9153."""
-STORE_PORT_STEP: Final = 10
+ETCD_PORT_STEP: Final = 10
 """The distance between the ports of etcd members that share an address."""
 
 
@@ -62,14 +62,14 @@ class NetworkMember:
     ip: str
     """The member's address, always IPv4 on a LAN. In an IPv6 cluster, it also has the matching IPv6 address."""
     is_node: bool = False
-    further_ips: tuple[str, ...] = ()
+    extra_ips: tuple[str, ...] = ()
     """Additional addresses and CIDRs that belong to it."""
-    dials_from: tuple[str, ...] = ()
+    nginx_source_ips: tuple[str, ...] = ()
     """The source addresses for nginx's connections to pods, if routes must select them."""
 
 
 @dataclass(frozen=True)
-class StorePlace:
+class EtcdMemberLocation:
     """The location of an etcd member."""
 
     name: str
@@ -77,27 +77,27 @@ class StorePlace:
     client_port: int
     peer_port: int
     namespace: str
-    cluster: tuple[str, ...] = ()
+    initial_cluster: tuple[str, ...] = ()
     """The members at its first start, including itself, as NAME=HOST:PORT."""
-    joins: bool = False
+    joins_existing: bool = False
     """Whether it was added to an existing etcd cluster."""
-    serves: bool = True
+    is_serving: bool = True
     """Whether API servers use it."""
 
 
 @dataclass(frozen=True)
-class ControlPlace:
+class ControlPlaneLocation:
     """The location of a control-plane group: an API server with its controllers and scheduler."""
 
     name: str
     ips: tuple[str, ...]
-    """Its addresses, one per IP family, like `ingress_client_ips` and `gateway_ranges`."""
+    """Its addresses, one per IP family, like `ingress_client_ips` and `gateway_cidrs`."""
     port: int
     grpc_port: int
     namespace: str
     ingress_client_ips: tuple[str, ...] = ()
     """The source addresses of its ingress, or empty if it has none."""
-    gateway_ranges: tuple[str, ...] = ()
+    gateway_cidrs: tuple[str, ...] = ()
     """The CIDRs for its Gateways, or empty if it serves none."""
 
     @property
@@ -117,7 +117,7 @@ class Listener:
 
 
 @dataclass(frozen=True)
-class DnsPlace:
+class DnsLocation:
     """The location of the cluster's DNS server, and the `upstream` resolvers for external names."""
 
     ip: str
@@ -128,7 +128,7 @@ class DnsPlace:
 
 
 @dataclass(frozen=True)
-class NodePlace:
+class NodeLocation:
     """The network location and resolver settings of a node."""
 
     ips: tuple[str, ...]
@@ -136,10 +136,10 @@ class NodePlace:
     namespace: str
     nameservers: tuple[str, ...]
     """The nameservers in its resolv.conf."""
-    search: tuple[str, ...] = ()
+    search_domains: tuple[str, ...] = ()
     """The search domains in its resolv.conf."""
     resolver_options: tuple[str, ...] = ()
-    hosts: str = ""
+    etc_hosts: str = ""
     """The text of its /etc/hosts."""
 
     @property
@@ -152,118 +152,123 @@ class NodePlace:
 class Topology:
     """The locations of all of a cluster's components on this machine."""
 
-    stores: tuple[StorePlace, ...] = ()
-    control: tuple[ControlPlace, ...] = ()
+    etcd_members: tuple[EtcdMemberLocation, ...] = ()
+    control_planes: tuple[ControlPlaneLocation, ...] = ()
     sockets: dict[str, Listener] = field(default_factory=dict)
-    dns: DnsPlace | None = None
-    nodes: dict[str, NodePlace] = field(default_factory=dict)
-    servers: tuple[str, ...] = ()
+    dns: DnsLocation | None = None
+    nodes: dict[str, NodeLocation] = field(default_factory=dict)
+    api_servers: tuple[str, ...] = ()
     """The API servers' gRPC addresses, as nodes connect to them."""
-    members: tuple[NetworkMember, ...] = ()
+    network_members: tuple[NetworkMember, ...] = ()
     """The members to attach to the network before processes start. Crashed nodes are left out."""
 
 
 @dataclass(frozen=True)
-class Surroundings:
-    """The host's resolver settings, read once by `argosy.deploy.network.machine_network.surroundings`."""
+class HostDnsConfig:
+    """The host's resolver settings, read once by `argosy.deploy.network.machine_network.read_host_dns_config`."""
 
     nameservers: tuple[str, ...] = ()
     """The nameservers that programs on the host use."""
     reachable_nameservers: tuple[str, ...] = ()
     """The nameservers that pods can reach, which excludes a stub resolver on loopback."""
-    hosts: str = f"{LOOPBACK} localhost\n"
-    search: tuple[str, ...] = ()
+    etc_hosts: str = f"{LOOPBACK} localhost\n"
+    search_domains: tuple[str, ...] = ()
     """The host's DNS search domains."""
     resolver_options: tuple[str, ...] = ()
 
 
-def port_socket(mapping: PortMapping) -> str:
+def port_socket_name(mapping: PortMapping) -> str:
     """Return the socket name for a published port."""
-    return f"{PORT_SOCKET}{mapping.address}:{mapping.host_port}/{mapping.protocol}"
+    return f"{PORT_SOCKET_PREFIX}{mapping.address}:{mapping.host_port}/{mapping.protocol}"
 
 
-def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroundings()) -> Topology:
+def build_lan_topology(layout: Layout, config: ClusterConfig, host_dns: HostDnsConfig = HostDnsConfig()) -> Topology:
     """Return the topology of `argosy up`, on a private LAN."""
 
     def routed(address: str) -> tuple[str, ...]:
-        return tuple(routed_twin(address, family) for family in config.families)
+        return tuple(routed_address_in_family(address, family) for family in config.ip_families)
 
     control = tuple(
-        ControlPlace(
+        ControlPlaneLocation(
             name=f"cp-{number}",
-            ips=lan_addresses(config, control_ip(number, config.lan)),
+            ips=lan_addresses(config, control_plane_ip(number, config.lan)),
             port=API_PORT,
             grpc_port=API_GRPC_PORT,
-            namespace=layout.namespace_path(f"cp-{number}"),
+            namespace=layout.netns_path(f"cp-{number}"),
             ingress_client_ips=routed(ingress_client_ip(number, config.lan)) if config.has_nginx else (),
-            gateway_ranges=routed(gateway_range(number, config.lan)) if config.gateway else (),
+            gateway_cidrs=routed(gateway_api_cidr(number, config.lan)) if config.has_gateway_api else (),
         )
         for number in range(1, config.apiservers + 1)
     )
     stores = _stores(
         config,
-        lambda number: StorePlace(
-            name=store_name(number),
-            ip=store_ip(number, config.lan),
+        lambda number: EtcdMemberLocation(
+            name=etcd_member_name(number),
+            ip=etcd_ip(number, config.lan),
             client_port=ETCD_CLIENT_PORT,
             peer_port=ETCD_PEER_PORT,
-            namespace=layout.namespace_path(store_name(number)),
+            namespace=layout.netns_path(etcd_member_name(number)),
         ),
     )
     upstream = (UPLINK_DNS,) if config.uplink else ()
     # Pods with dnsPolicy Default use the node's resolvers, and cannot reach the first without IPv4.
-    resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.families else upstream
+    resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.ip_families else upstream
     nodes = {
-        item.name: NodePlace(
+        item.name: NodeLocation(
             ips=(ips := lan_addresses(config, node_ip(item.number, config.lan, config.segments))),
-            namespace=layout.namespace_path(item.name),
+            namespace=layout.netns_path(item.name),
             # Without an uplink, lookups must fail at once instead of timing out.
             nameservers=resolvers or (LOOPBACK,),
-            search=config.dns_search or (around.search if upstream else ()),
-            resolver_options=around.resolver_options if upstream else (),
-            hosts=_localhost(config) + _hosts(ips, item.name),
+            search_domains=config.dns_search or (host_dns.search_domains if upstream else ()),
+            resolver_options=host_dns.resolver_options if upstream else (),
+            etc_hosts=_localhost(config) + _hosts(ips, item.name),
         )
         for item in config.nodes
     }
     return Topology(
-        stores=stores,
-        control=control,
+        etcd_members=stores,
+        control_planes=control,
         sockets=_sockets_on_lan(config, control),
-        dns=DnsPlace(control[0].ip, DNS_PORT, control[0].namespace, upstream) if control else None,
+        dns=DnsLocation(control[0].ip, DNS_PORT, control[0].namespace, upstream) if control else None,
         nodes=nodes,
-        servers=tuple(host_port(item.ip, item.grpc_port) for item in control),
-        members=(
+        api_servers=tuple(join_host_port(item.ip, item.grpc_port) for item in control),
+        network_members=(
             *(NetworkMember(item.name, item.ip) for item in stores),
             *(_control_member(config, item, number) for number, item in enumerate(control, start=1)),
-            *(node_member(config, item) for item in config.nodes if item.is_wanted),
+            *(node_network_member(config, item) for item in config.nodes if item.should_run),
         ),
     )
 
 
 def lan_addresses(config: ClusterConfig, address: str) -> tuple[str, ...]:
     """Convert an IPv4 address or CIDR of the LAN into each of the cluster's IP families."""
-    return tuple(twin(address, family) for family in config.families)
+    return tuple(address_in_family(address, family) for family in config.ip_families)
 
 
 def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
     """Return the first hollow node's addresses. The others count up from there."""
-    return tuple(routed_twin(on(config.lan, FIRST_HOLLOW_IP), family) for family in config.families)
+    return tuple(
+        routed_address_in_family(translate_to_lan(config.lan, FIRST_HOLLOW_IP), family)
+        for family in config.ip_families
+    )
 
 
-def node_member(config: ClusterConfig, node: NodeConfig) -> NetworkMember:
+def node_network_member(config: ClusterConfig, node: NodeConfig) -> NetworkMember:
     return NetworkMember(node.name, config.address or node_ip(node.number, config.lan, config.segments), is_node=True)
 
 
-def _control_member(config: ClusterConfig, control: ControlPlace, number: int) -> NetworkMember:
-    further = (*control.ingress_client_ips, *control.gateway_ranges)
-    if number == 1 and config.hollow_nodes and IPV6 in config.families:
-        further += (routed_twin(on(config.lan, HOLLOW_RANGE), IPV6),)
-    dials_from = control.ingress_client_ips if len(config.families) > 1 else ()
-    return NetworkMember(control.name, control_ip(number, config.lan), further_ips=further, dials_from=dials_from)
+def _control_member(config: ClusterConfig, control: ControlPlaneLocation, number: int) -> NetworkMember:
+    further = (*control.ingress_client_ips, *control.gateway_cidrs)
+    if number == 1 and config.hollow_nodes and IPV6 in config.ip_families:
+        further += (routed_address_in_family(translate_to_lan(config.lan, HOLLOW_NODE_CIDR), IPV6),)
+    dials_from = control.ingress_client_ips if len(config.ip_families) > 1 else ()
+    return NetworkMember(
+        control.name, control_plane_ip(number, config.lan), extra_ips=further, nginx_source_ips=dials_from
+    )
 
 
 def _localhost(config: ClusterConfig) -> str:
-    return _hosts((LOOPBACK, "::1") if IPV6 in config.families else (LOOPBACK,), "localhost")
+    return _hosts((LOOPBACK, "::1") if IPV6 in config.ip_families else (LOOPBACK,), "localhost")
 
 
 def _hosts(addresses: Sequence[str], name: str) -> str:
@@ -271,50 +276,52 @@ def _hosts(addresses: Sequence[str], name: str) -> str:
     return "".join(f"{address} {name}\n" for address in addresses)
 
 
-def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlace]) -> dict[str, Listener]:
+def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlaneLocation]) -> dict[str, Listener]:
     """Return the listening sockets of the API servers and the relays."""
-    sockets = {HOST_SOCKET: Listener("", config.listen_address, config.port)} if control else {}
+    sockets = {HOST_SOCKET_NAME: Listener("", config.listen_address, config.port)} if control else {}
     sockets |= {item.name: Listener(item.namespace, item.ip, item.port) for item in control}
     for item in control:
-        for _, port in external_store.on_loopback(config.etcd_servers):
-            sockets[f"{RELAY_SOCKET}{item.name}-{port}"] = Listener(item.namespace, LOOPBACK, port)
+        for _, port in external_etcd.loopback_endpoints(config.etcd_servers):
+            sockets[f"{RELAY_SOCKET_PREFIX}{item.name}-{port}"] = Listener(item.namespace, LOOPBACK, port)
     if control and config.ingress and config.ingress_port:
-        sockets[INGRESS_SOCKET] = Listener("", LOOPBACK, config.ingress_port)
+        sockets[INGRESS_SOCKET_NAME] = Listener("", LOOPBACK, config.ingress_port)
     for mapping in config.port_mappings:
-        sockets[port_socket(mapping)] = Listener("", mapping.address, mapping.host_port, mapping.protocol)
+        sockets[port_socket_name(mapping)] = Listener("", mapping.address, mapping.host_port, mapping.protocol)
     return sockets
 
 
-def _stores(config: ClusterConfig, at: Callable[[int], StorePlace]) -> tuple[StorePlace, ...]:
+def _stores(config: ClusterConfig, at: Callable[[int], EtcdMemberLocation]) -> tuple[EtcdMemberLocation, ...]:
     """Return the locations of the etcd members. `at` locates any member number, even a removed one."""
     return tuple(
         replace(
             at(item.number),
-            cluster=tuple(f"{other.name}={host_port(other.ip, other.peer_port)}" for other in map(at, item.cluster)),
-            joins=item.joins,
-            serves=item.serves,
+            initial_cluster=tuple(
+                f"{other.name}={join_host_port(other.ip, other.peer_port)}" for other in map(at, item.cluster)
+            ),
+            joins_existing=item.joins,
+            is_serving=item.serves,
         )
-        for item in config.members_of_store
+        for item in config.etcd_members
     )
 
 
-def _stores_on_machine(config: ClusterConfig) -> tuple[StorePlace, ...]:
+def _stores_on_machine(config: ClusterConfig) -> tuple[EtcdMemberLocation, ...]:
     """Return the local etcd members: all of them on loopback, or just one if there are several control planes."""
     if config.endpoint is not None:
-        (own,) = config.members_of_store
-        name = store_name(own.number)
-        cluster = (*config.store_peers, f"{name}={host_port(config.address, ETCD_PEER_PORT)}")
+        (own,) = config.etcd_members
+        name = etcd_member_name(own.number)
+        cluster = (*config.store_peers, f"{name}={join_host_port(config.address, ETCD_PEER_PORT)}")
         if not config.store_peers:
             # A founder's data directory is tied to its initial member names. Removed ones are never contacted.
             former = [number for number in own.cluster if number != own.number]
-            cluster += tuple(f"{store_name(number)}={LOOPBACK}:{_peer_port(number)}" for number in former)
-        return (StorePlace(name, config.address, ETCD_CLIENT_PORT, ETCD_PEER_PORT, "", cluster, own.joins),)
+            cluster += tuple(f"{etcd_member_name(number)}={LOOPBACK}:{_peer_port(number)}" for number in former)
+        return (EtcdMemberLocation(name, config.address, ETCD_CLIENT_PORT, ETCD_PEER_PORT, "", cluster, own.joins),)
     return _stores(
         config,
-        lambda number: StorePlace(
-            name=store_name(number),
+        lambda number: EtcdMemberLocation(
+            name=etcd_member_name(number),
             ip=LOOPBACK,
-            client_port=ETCD_CLIENT_PORT + STORE_PORT_STEP * (number - 1),
+            client_port=ETCD_CLIENT_PORT + ETCD_PORT_STEP * (number - 1),
             peer_port=_peer_port(number),
             namespace="",
         ),
@@ -322,34 +329,36 @@ def _stores_on_machine(config: ClusterConfig) -> tuple[StorePlace, ...]:
 
 
 def _peer_port(number: int) -> int:
-    return ETCD_PEER_PORT + STORE_PORT_STEP * (number - 1)
+    return ETCD_PEER_PORT + ETCD_PORT_STEP * (number - 1)
 
 
-def on_machine(config: ClusterConfig, around: Surroundings) -> Topology:
+def build_host_topology(config: ClusterConfig, host_dns: HostDnsConfig) -> Topology:
     """Return the topology of `argosy server` or `argosy join`, on the host's network at `config.address`."""
     address, port = config.address, config.port
-    control = (ControlPlace("cp-1", config.addresses, port, port + 1, ""),) if config.apiservers else ()
-    dns = DnsPlace(address, MACHINE_DNS_PORT, "", around.nameservers, MACHINE_DNS_METRICS_PORT)
+    control = (ControlPlaneLocation("cp-1", config.addresses, port, port + 1, ""),) if config.apiservers else ()
+    dns = DnsLocation(address, MACHINE_DNS_PORT, "", host_dns.nameservers, MACHINE_DNS_METRICS_PORT)
     nodes = {
-        item.name: NodePlace(
+        item.name: NodeLocation(
             ips=config.addresses,
             namespace="",
-            nameservers=around.reachable_nameservers or (LOOPBACK,),
-            search=config.dns_search or around.search,
-            resolver_options=around.resolver_options,
-            hosts=around.hosts + _hosts(config.addresses, item.name),
+            nameservers=host_dns.reachable_nameservers or (LOOPBACK,),
+            search_domains=config.dns_search or host_dns.search_domains,
+            resolver_options=host_dns.resolver_options,
+            etc_hosts=host_dns.etc_hosts + _hosts(config.addresses, item.name),
         )
         for item in config.nodes
     }
-    servers = tuple(host_port(item.ip, item.grpc_port) for item in control)
+    servers = tuple(join_host_port(item.ip, item.grpc_port) for item in control)
     if config.endpoint is not None:
-        servers = (host_port(config.endpoint.host, config.endpoint.port + 1),)
+        servers = (join_host_port(config.endpoint.host, config.endpoint.port + 1),)
     return Topology(
-        stores=_stores_on_machine(config),
-        control=control,
-        sockets={HOST_SOCKET: Listener("", LOOPBACK, port), "cp-1": Listener("", address, port)} if control else {},
+        etcd_members=_stores_on_machine(config),
+        control_planes=control,
+        sockets={HOST_SOCKET_NAME: Listener("", LOOPBACK, port), "cp-1": Listener("", address, port)}
+        if control
+        else {},
         dns=dns if control else None,
         nodes=nodes,
-        servers=config.api_servers or servers,
-        members=tuple(node_member(config, item) for item in config.nodes if item.is_wanted),
+        api_servers=config.api_servers or servers,
+        network_members=tuple(node_network_member(config, item) for item in config.nodes if item.should_run),
     )

@@ -10,7 +10,7 @@ from argosy.daemon.flags import parse
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.supervisor.listening_sockets import CannotListen
+from argosy.deploy.supervisor.listening_sockets import ListenError
 from argosy.deploy.supervisor.supervisor import AlreadyRunning, Config, Supervisor
 from argosy.deploy.supervisor.zygote import Zygote
 
@@ -21,14 +21,14 @@ def main(zygote: Zygote | None = None) -> None:
     """Run the supervisor. Without a zygote, every process is started with exec instead of being forked."""
     flags = parse(Config, "argosy.deploy.supervisor", "Supervise a cluster's processes.")
     logs.setup(flags.log_level, flags.log_file)
-    time_limits.extend(flags.wait_s)
+    time_limits.extend_timeouts(flags.wait_s)
     try:
         layout = Layout(flags.name)
-        config = cluster.load(layout)
+        config = cluster.load_config(layout)
         if config is None:
             sys.exit(f"there is no cluster {flags.name!r}: {layout.config_file} is missing")
         asyncio.run(Supervisor(config, layout, zygote).run())
-    except (AlreadyRunning, CannotListen, ValueError, cluster.ConfigError) as error:
+    except (AlreadyRunning, ListenError, ValueError, cluster.ConfigError) as error:
         log.error("cannot start the supervisor", error=error)
         sys.exit(str(error))
 

@@ -12,17 +12,17 @@ from typing import Any
 
 from argosy import logs
 from argosy.deploy.linux import children
-from argosy.deploy.linux.children import Running
+from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.unit import Unit
 
 log = logs.get("deploy.adoption")
 
 
-def note(layout: Layout, units: Mapping[str, Unit]) -> None:
+def save_children(layout: Layout, units: Mapping[str, Unit]) -> None:
     """Atomically save the list of running children."""
     found = {
-        name: {"pid": unit.running.pid, "ticks": unit.running.ticks, "fds": dict(unit.running.fds)}
+        name: {"pid": unit.running.pid, "ticks": unit.running.start_ticks, "fds": dict(unit.running.listen_fds)}
         for name, unit in units.items()
         if unit.running is not None
     }
@@ -35,7 +35,7 @@ def note(layout: Layout, units: Mapping[str, Unit]) -> None:
         log.warning("cannot save the list of processes; a new supervisor would restart some of them", error=error)
 
 
-def adoptable(layout: Layout) -> dict[str, Running]:
+def find_adoptable_children(layout: Layout) -> dict[str, RunningProcess]:
     """Return the previous supervisor's children that are still running."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
@@ -44,7 +44,7 @@ def adoptable(layout: Layout) -> dict[str, Running]:
         return {}
     result = {}
     for name, item in read.items():
-        running = children.watch(int(item["pid"]), ticks=int(item["ticks"]), fds=item["fds"])
+        running = children.adopt_process(int(item["pid"]), ticks=int(item["ticks"]), fds=item["fds"])
         if running is not None:
             log.info("adopted", process=name, pid=running.pid)
             result[name] = running

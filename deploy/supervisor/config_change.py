@@ -17,28 +17,30 @@ LOCK_TIMEOUT_S: Final = 5.0
 LOCK_POLL_S: Final = 0.05
 
 
-class BusyError(UserError):
+class ConfigBusyError(UserError):
     """The configuration cannot be changed right now. The message says why."""
 
 
-def current(layout: Layout) -> ClusterConfig:
-    """Load the configuration. Raises BusyError if the cluster is being removed, or ConfigError."""
-    found = cluster.load(layout)
+def load_current_config(layout: Layout) -> ClusterConfig:
+    """Load the configuration. Raises ConfigBusyError if the cluster is being removed, or ConfigError."""
+    found = cluster.load_config(layout)
     if found is None:
-        raise BusyError("the cluster is being removed")
+        raise ConfigBusyError("the cluster is being removed")
     return found
 
 
-async def amend(layout: Layout, edit: Callable[[ClusterConfig], ClusterConfig]) -> None:
-    """Apply `edit` to the configuration and save it. Raises BusyError, ConfigError, OSError or `edit`'s error."""
+async def update_config(layout: Layout, edit: Callable[[ClusterConfig], ClusterConfig]) -> None:
+    """Apply `edit` to the configuration and save it. Raises ConfigBusyError, ConfigError, OSError or `edit`'s
+    error.
+    """
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + LOCK_TIMEOUT_S
     while True:
         try:
-            with locks.hold(layout.lock_file, wait=False):
-                await asyncio.to_thread(launch.prepare, edit(current(layout)), layout)
+            with locks.hold_file_lock(layout.lock_file, wait=False):
+                await asyncio.to_thread(launch.write_cluster_files, edit(load_current_config(layout)), layout)
             return
         except BlockingIOError:
             if loop.time() >= deadline_s:
-                raise BusyError("an argosy command is changing the cluster") from None
+                raise ConfigBusyError("an argosy command is changing the cluster") from None
             await asyncio.sleep(LOCK_POLL_S)

@@ -14,10 +14,10 @@ import socket
 import sys
 from typing import Final
 
+from argosy.daemon import fast_imports
 from argosy.daemon import fork as forked
-from argosy.daemon import loading
 
-_OF_SUPERVISORS: Final = ("argosy.deploy.supervisor.status", "argosy.client", "argosy.wire.http2.network")
+_SHARED_MODULES: Final = ("argosy.deploy.supervisor.status", "argosy.client", "argosy.wire.http2.network")
 """Modules that both the supervisor and the zygote need, imported once before the fork."""
 
 
@@ -25,11 +25,11 @@ def main() -> None:
     link = socket.socket(fileno=os.dup(0))
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
-    with loading.quickly():
+    with fast_imports.fast_imports():
         from argosy.deploy.supervisor import __main__ as supervisor
         from argosy.deploy.supervisor import zygote
 
-        for module in _OF_SUPERVISORS:
+        for module in _SHARED_MODULES:
             importlib.import_module(module)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     pid = os.fork()
@@ -40,16 +40,16 @@ def main() -> None:
     theirs.close()
     with link, link.makefile("rb") as rest:
         outputs = socket.recv_fds(link, 1, 1)[1]
-        told = rest.read()
-    if not told:
+        payload = rest.read()
+    if not payload:
         return
-    order = json.loads(told)
+    order = json.loads(payload)
     for number in (1, 2):
         os.dup2(outputs[0], number)
     os.close(outputs[0])
     os.environ.clear()
     os.environ.update(order["environment"])
-    forked.take(order["arguments"])
+    forked.adopt_command_line(order["arguments"])
     supervisor.main(zygote.Zygote(ours, pid))
 
 

@@ -21,9 +21,9 @@ from argosy.deploy.nodes import node
 from argosy.deploy.spec.layout import Layout
 from argosy.tasks import background
 
-CHECK_S: Final = 5.0
+CHECK_PERIOD_S: Final = 5.0
 MAX_BACKOFF_S: Final = 300.0
-MAX_HOLD_S: Final = 30.0
+MAX_KUBELET_DELAY_S: Final = 30.0
 """After this long the kubelet starts even though images are still being imported."""
 
 log = logs.get("deploy.image_sync")
@@ -46,18 +46,20 @@ class ImageSync:
         """Hold the node's kubelet back if the node has missed a load or a removal."""
         if await asyncio.to_thread(self._is_behind, name):
             self._held.add(name)
-            node.keep_back(self._layout, name)
+            node.block_kubelet_start(self._layout, name)
 
-    def let_go(self, name: str) -> None:
+    def allow_kubelet_start(self, name: str) -> None:
         """Let the node's kubelet start as soon as the node has its images. Raises OSError."""
         self._allowed.add(name)
         if name not in self._held:
-            node.let_go(self._layout, name)
+            node.allow_kubelet_start(self._layout, name)
 
     def start(self, name: str) -> None:
         """Start syncing a node that has just booted or was adopted."""
         self.stop(name)
-        self._tasks[name] = background.keep_running(functools.partial(self._keep, name), f"images of {name}")
+        self._tasks[name] = background.spawn_restarting(
+            functools.partial(self._sync_forever, name), f"images of {name}"
+        )
 
     def stop(self, name: str) -> None:
         """Stop syncing a node that has ended."""
@@ -69,18 +71,18 @@ class ImageSync:
         for name in list(self._tasks):
             self.stop(name)
 
-    async def _keep(self, name: str) -> None:
+    async def _sync_forever(self, name: str) -> None:
         loop, stopped = asyncio.get_running_loop(), threading.Event()
-        timer = loop.call_later(MAX_HOLD_S, self._release, name)
-        backoff_s, is_due = CHECK_S, True
+        timer = loop.call_later(MAX_KUBELET_DELAY_S, self._release, name)
+        backoff_s, is_due = CHECK_PERIOD_S, True
         try:
             while True:
                 try:
                     if is_due or await loop.run_in_executor(self._pool, self._is_behind, name):
                         await loop.run_in_executor(
-                            self._pool, image_loading.converge, self._layout, [name], stopped.is_set
+                            self._pool, image_loading.sync_node_images, self._layout, [name], stopped.is_set
                         )
-                    backoff_s, is_due = CHECK_S, False
+                    backoff_s, is_due = CHECK_PERIOD_S, False
                 except Exception as error:
                     backoff_s, is_due = min(backoff_s * 2, MAX_BACKOFF_S), True
                     log.error("cannot sync a node's images", node=name, error=error, retry_s=backoff_s)
@@ -95,12 +97,12 @@ class ImageSync:
             return
         try:
             if name in self._allowed:
-                node.let_go(self._layout, name)
+                node.allow_kubelet_start(self._layout, name)
             self._held.discard(name)
         except OSError as error:
             log.error("cannot let a node's kubelet start", node=name, error=error)
 
     def _is_behind(self, name: str) -> bool:
         with contextlib.suppress(catalog.CatalogError, OSError):
-            return node_sync.is_behind(self._layout, catalog.read(self._layout.loaded_images), name)
+            return node_sync.is_out_of_date(self._layout, catalog.read_catalog(self._layout.loaded_images_dir), name)
         return True  # the sync reports the error

@@ -12,15 +12,15 @@ from dataclasses import astuple
 
 from argosy import logs
 from argosy.base.errors import UserError
-from argosy.base.ip_families import host_port
+from argosy.base.ip_families import join_host_port
 from argosy.deploy.linux import children, netns
-from argosy.deploy.linux.children import Running
+from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.spec.topology import Listener
 
 log = logs.get("deploy.listening_sockets")
 
 
-class CannotListen(UserError):
+class ListenError(UserError):
     """A port of the cluster is in use; the message names it."""
 
 
@@ -30,22 +30,22 @@ class ListeningSockets:
     def __init__(self) -> None:
         self._sockets: dict[str, socket.socket] = {}
 
-    def of(self, names: Iterable[str]) -> dict[str, socket.socket]:
+    def get_sockets(self, names: Iterable[str]) -> dict[str, socket.socket]:
         return {name: self._sockets[name] for name in names}
 
-    def moved(self, wanted: Mapping[str, Listener]) -> set[str]:
+    def names_with_changed_port(self, wanted: Mapping[str, Listener]) -> set[str]:
         """Return the names of the sockets whose port has changed."""
         ports = {name: sock.getsockname()[1] for name, sock in self._sockets.items()}
         return {name for name, item in wanted.items() if ports.get(name, item.port) != item.port}
 
-    def open(self, wanted: Mapping[str, Listener], adoptable: Mapping[str, Running]) -> None:
+    def reconcile(self, wanted: Mapping[str, Listener], adoptable: Mapping[str, RunningProcess]) -> None:
         """Close unwanted sockets, and retrieve missing ones from adopted processes or create them. Raises
-        CannotListen.
+        ListenError.
         """
         self.close(self._sockets.keys() - wanted.keys())
         for name, listener in wanted.items():
             if name not in self._sockets:
-                self._sockets[name] = _taken_back(name, adoptable) or _made(listener)
+                self._sockets[name] = _recover_socket(name, adoptable) or _create_socket(listener)
 
     def close(self, names: Iterable[str]) -> None:
         for name in names:
@@ -55,11 +55,11 @@ class ListeningSockets:
         self.close(list(self._sockets))
 
 
-def _taken_back(name: str, adoptable: Mapping[str, Running]) -> socket.socket | None:
+def _recover_socket(name: str, adoptable: Mapping[str, RunningProcess]) -> socket.socket | None:
     for running in adoptable.values():
-        if name in running.fds:
+        if name in running.listen_fds:
             try:
-                return children.take_socket(running, name)
+                return children.duplicate_socket(running, name)
             except OSError as error:
                 log.warning(
                     "cannot recover a listening socket from an adopted process",
@@ -70,8 +70,10 @@ def _taken_back(name: str, adoptable: Mapping[str, Running]) -> socket.socket | 
     return None
 
 
-def _made(listener: Listener) -> socket.socket:
+def _create_socket(listener: Listener) -> socket.socket:
     try:
-        return netns.listening(*astuple(listener))
+        return netns.open_listener(*astuple(listener))
     except OSError as error:
-        raise CannotListen(f"cannot listen on {host_port(listener.ip, listener.port)}: {error.strerror}") from None
+        raise ListenError(
+            f"cannot listen on {join_host_port(listener.ip, listener.port)}: {error.strerror}"
+        ) from None

@@ -13,51 +13,51 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.recording.file import Line
+from argosy.recording.file import RecordingLine
 
-MOST_BYTES: Final = 128 << 10
+MAX_BYTES_PER_POLL: Final = 128 << 10
 """The most bytes read from one log per poll. Earlier output is skipped."""
-MOST_OPEN: Final = 256
-SETTLED_S: Final = 1.0
+MAX_OPEN_FILES: Final = 256
+MTIME_SETTLE_S: Final = 1.0
 """The age after which any further change to a directory is sure to change its mtime."""
 _LOG: Final = re.compile(r".*/([^_/]+)_([^_/]+)_([^_/]+)/([^/]+)/(\d+)\.log")
 """NAMESPACE_POD_UID/CONTAINER/RESTART.log"""
 
-Entries = list[tuple[str, int, bool]]
+DirectoryEntries = list[tuple[str, int, bool]]
 """A directory listing: each entry's path, inode, and whether it is a directory."""
 
 
 @dataclass
 class _Tail:
-    whose: Line
+    container: RecordingLine
     offset_bytes: int = 0
     fd: int | None = None
 
 
-class LogTails:
+class ContainerLogTailer:
     def __init__(self) -> None:
         self._tails: dict[tuple[str, int], _Tail] = {}
         """The tails by path and inode, so that a rotated log counts as a new one."""
-        self._listings: dict[str, tuple[float, Entries]] = {}
+        self._listings: dict[str, tuple[float, DirectoryEntries]] = {}
         self._open = 0
         self._read_s: float | None = None
 
-    def read(self, folders: Iterable[str], now_s: float) -> Iterator[Line]:
+    def read_new_output(self, directories: Iterable[str], now_s: float) -> Iterator[RecordingLine]:
         """Yield `output` lines for new data in the nodes' `var/log/pods`, and a `gap` where data was skipped."""
         known, self._listings = self._listings, {}
-        found = {log: None for folder in folders for log in self._logs(folder, 2, known, now_s)}
+        found = {log: None for directory in directories for log in self._logs(directory, 2, known, now_s)}
         for path, inode in found:
             if (path, inode) not in self._tails and (match := _LOG.fullmatch(path)):
                 namespace, pod, uid, container, restart = match.groups()
-                whose = {"pod": f"{namespace}/{pod}", "uid": uid, "container": container, "restart": int(restart)}
-                self._tails[path, inode] = _Tail(whose)
+                source = {"pod": f"{namespace}/{pod}", "uid": uid, "container": container, "restart": int(restart)}
+                self._tails[path, inode] = _Tail(source)
         for log, tail in list(self._tails.items()):
             is_there = log in found
             if tail.fd is None and is_there:
                 tail.fd = _open(log[0])
                 self._open += tail.fd is not None
-            yield from self._news(tail, now_s)
-            if not is_there or self._open > MOST_OPEN:
+            yield from self._read_new_lines(tail, now_s)
+            if not is_there or self._open > MAX_OPEN_FILES:
                 self._close(tail)
             if not is_there:
                 del self._tails[log]
@@ -75,38 +75,38 @@ class LogTails:
             self._open -= 1
 
     def _logs(
-        self, folder: str, depth: int, known: dict[str, tuple[float, Entries]], now_s: float
+        self, directory: str, depth: int, known: dict[str, tuple[float, DirectoryEntries]], now_s: float
     ) -> Iterator[tuple[str, int]]:
         try:
-            changed_s = os.stat(folder).st_mtime
-            listed_s, entries = known.get(folder, (None, []))
+            changed_s = os.stat(directory).st_mtime
+            listed_s, entries = known.get(directory, (None, []))
             if listed_s != changed_s:
-                with os.scandir(folder) as listed:
+                with os.scandir(directory) as listed:
                     entries = [(item.path, item.inode(), item.is_dir(follow_symlinks=False)) for item in listed]
         except OSError:
             return
-        if now_s - changed_s > SETTLED_S:
-            self._listings[folder] = changed_s, entries
+        if now_s - changed_s > MTIME_SETTLE_S:
+            self._listings[directory] = changed_s, entries
         for path, inode, is_folder in entries:
             if is_folder and depth:
                 yield from self._logs(path, depth - 1, known, now_s)
             elif not is_folder and not depth:
                 yield path, inode
 
-    def _news(self, tail: _Tail, now_s: float) -> Iterator[Line]:
+    def _read_new_lines(self, tail: _Tail, now_s: float) -> Iterator[RecordingLine]:
         if tail.fd is None or (size_bytes := os.fstat(tail.fd).st_size) <= tail.offset_bytes:
             return
-        start = max(tail.offset_bytes, size_bytes - MOST_BYTES)
+        start = max(tail.offset_bytes, size_bytes - MAX_BYTES_PER_POLL)
         data = os.pread(tail.fd, size_bytes - start, start)
         first = data.find(b"\n") + 1 if start > tail.offset_bytes else 0
         if start > tail.offset_bytes and self._read_s is not None:
-            whose = f"container {tail.whose['container']} of pod {tail.whose['pod']}"
-            text = f"{start + first - tail.offset_bytes} bytes are missing from the log of {whose}: it grew too fast"
+            source = f"container {tail.container['container']} of pod {tail.container['pod']}"
+            text = f"{start + first - tail.offset_bytes} bytes are missing from the log of {source}: it grew too fast"
             yield {"type": "gap", "t": now_s, "since": self._read_s, "what": "logs", "text": text}
         end = data.rfind(b"\n") + 1
         tail.offset_bytes = start + end
         if end > first:
-            yield {"type": "output", "t": now_s, **tail.whose, "text": data[first:end].decode(errors="replace")}
+            yield {"type": "output", "t": now_s, **tail.container, "text": data[first:end].decode(errors="replace")}
 
 
 def _open(path: str) -> int | None:

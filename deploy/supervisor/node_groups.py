@@ -17,8 +17,8 @@ from argosy import logs
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, NodeGroupConfig
 from argosy.deploy.spec.layout import MAX_MEMBERS, Layout
 from argosy.deploy.supervisor import config_change
-from argosy.deploy.supervisor.node_groups_service import GroupsError, methods
-from argosy.deploy.supervisor.unit import FAILED_STARTS, State, Unit
+from argosy.deploy.supervisor.node_groups_service import NodeGroupError, build_rpc_methods
+from argosy.deploy.supervisor.unit import CRASH_LOOP_RESTARTS, Unit, UnitState
 from argosy.host import architecture, real_host
 from argosy.objects import generate, quantity
 from argosy.scheduling.taints import parse_taint
@@ -36,7 +36,7 @@ GROUP_LABEL: Final = "argosy.dev/node-group"
 
 
 class LocalNodeGroups:
-    """Implements `node_groups_service.Groups` with the supervisor's nodes. Call `serve`, then `close`."""
+    """Implements `node_groups_service.NodeGroupProvider` with the supervisor's nodes. Call `serve`, then `close`."""
 
     def __init__(
         self,
@@ -59,7 +59,7 @@ class LocalNodeGroups:
         path = self._layout.node_groups_socket
         with contextlib.suppress(FileNotFoundError):
             os.unlink(path)
-        self._server = await GrpcNetwork().serve(f"unix:{path}", methods(self))
+        self._server = await GrpcNetwork().serve(f"unix:{path}", build_rpc_methods(self))
 
     async def close(self) -> None:
         if self._server is not None:
@@ -70,29 +70,35 @@ class LocalNodeGroups:
 
     # ---- what is asked
 
-    async def groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
+    async def list_groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
         config = self._config()
         return [
-            (group.name, group.min_size, group.max_size, len(_staying(config, group.name)), template(group))
+            (
+                group.name,
+                group.min_size,
+                group.max_size,
+                len(_remaining_nodes(config, group.name)),
+                build_node_template(group),
+            )
             for group in config.node_groups
         ]
 
-    async def instances(self, group: str) -> Sequence[pb.Instance]:
+    async def list_instances(self, group: str) -> Sequence[pb.Instance]:
         config = self._config()
         self._group(config, group)
         return [self._instance(item) for item in config.nodes if item.group == group]
 
-    async def increase(self, group: str, count: int) -> None:
+    async def increase_size(self, group: str, count: int) -> None:
         def grow(config: ClusterConfig) -> ClusterConfig:
             found = self._group(config, group)
-            there = len(_staying(config, group))
+            there = len(_remaining_nodes(config, group))
             if there + count > found.max_size:
-                raise GroupsError(f"size increase too large, desired: {there + count} max: {found.max_size}")
+                raise NodeGroupError(f"size increase too large, desired: {there + count} max: {found.max_size}")
             if len(config.nodes) + count > MAX_MEMBERS:
-                raise GroupsError(f"a cluster on one machine can have at most {MAX_MEMBERS} nodes")
+                raise NodeGroupError(f"a cluster on one machine can have at most {MAX_MEMBERS} nodes")
             for _ in range(count):
-                name = f"node-{group}-{generate.suffix(self._host.rng)}"
-                node = config.next_node(name, cpus=found.cpus, memory_bytes=found.memory_bytes)
+                name = f"node-{group}-{generate.random_suffix(self._host.rng)}"
+                node = config.allocate_node(name, cpus=found.cpus, memory_bytes=found.memory_bytes)
                 labels = (*found.labels, f"{GROUP_LABEL}={group}")
                 config = config.with_node(replace(node, group=group, labels=labels, taints=found.taints))
                 new.append(name)
@@ -101,29 +107,29 @@ class LocalNodeGroups:
         new: list[str] = []
         await self._change(grow)
         log.info("adding nodes", group=group, nodes=",".join(new))
-        self._spawn(self._take_effect())
+        self._spawn(self._apply_config())
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         def shrunk(config: ClusterConfig) -> ClusterConfig:
             found = self._group(config, group)
-            staying = {item.name: item for item in _staying(config, group)}
+            staying = {item.name: item for item in _remaining_nodes(config, group)}
             for name in names:
                 if name not in staying:
-                    raise GroupsError(f"{name} is not a node of group {group}")
+                    raise NodeGroupError(f"{name} is not a node of group {group}")
             started = [name for name in names if self._has_started(name)]
             if started and len(staying) - len(names) < found.min_size:
-                raise GroupsError(f"min size reached, nodes will not be deleted: {found.min_size}")
+                raise NodeGroupError(f"min size reached, nodes will not be deleted: {found.min_size}")
             for name in names:
                 config = config.with_node(replace(staying[name], leaving=True))
             return config
 
         await self._change(shrunk)
         log.info("removing nodes", group=group, nodes=",".join(names))
-        self._spawn(self._take_effect())
+        self._spawn(self._apply_config())
 
-    async def decrease_target(self, group: str, count: int) -> None:
+    async def decrease_target_size(self, group: str, count: int) -> None:
         self._group(self._config(), group)
-        raise GroupsError(
+        raise NodeGroupError(
             f"cannot decrease the target size of group {group} by {count}: all requested nodes already exist"
         )
 
@@ -131,17 +137,17 @@ class LocalNodeGroups:
 
     def _config(self) -> ClusterConfig:
         with _reported_errors():
-            return config_change.current(self._layout)
+            return config_change.load_current_config(self._layout)
 
     def _group(self, config: ClusterConfig, name: str) -> NodeGroupConfig:
         for group in config.node_groups:
             if group.name == name:
                 return group
-        raise GroupsError(f"there is no node group {name!r}")
+        raise NodeGroupError(f"there is no node group {name!r}")
 
     def _has_started(self, name: str) -> bool:
         unit = self._units.get(name)
-        return unit is not None and unit.state is State.RUNNING
+        return unit is not None and unit.state is UnitState.RUNNING
 
     def _instance(self, item: NodeConfig) -> pb.Instance:
         from argosy.pb import node_groups_pb2 as pb
@@ -152,23 +158,23 @@ class LocalNodeGroups:
             instance.state = pb.Instance.DELETING
         elif item.crashed or self._has_started(item.name):
             instance.state = pb.Instance.RUNNING
-        elif unit is not None and unit.restarts >= FAILED_STARTS and unit.exit.startswith("not started"):
+        elif unit is not None and unit.restarts >= CRASH_LOOP_RESTARTS and unit.last_exit.startswith("not started"):
             instance.error_class = pb.Instance.OTHER
             instance.error_code = "NotStarted"
-            instance.error_message = unit.exit
+            instance.error_message = unit.last_exit
         return instance
 
     async def _change(self, edit: Callable[[ClusterConfig], ClusterConfig]) -> None:
-        """Apply `edit` to the configuration. Raises GroupsError or OSError."""
+        """Apply `edit` to the configuration. Raises NodeGroupError or OSError."""
         with _reported_errors():
-            await config_change.amend(self._layout, edit)
+            await config_change.update_config(self._layout, edit)
 
     def _spawn(self, work: Any) -> None:
         task = background.spawn(work, "node group change")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _take_effect(self) -> None:
+    async def _apply_config(self) -> None:
         try:
             await self._reload()
         except Exception as error:
@@ -181,24 +187,24 @@ def _reported_errors() -> Iterator[None]:
     """Translate errors from reading or changing the configuration into GroupsError."""
     try:
         yield
-    except config_change.BusyError as error:
-        raise GroupsError(str(error), busy=True) from None
+    except config_change.ConfigBusyError as error:
+        raise NodeGroupError(str(error), busy=True) from None
     except ConfigError as error:
-        raise GroupsError(str(error)) from None
+        raise NodeGroupError(str(error)) from None
 
 
-def _staying(config: ClusterConfig, group: str) -> list[NodeConfig]:
+def _remaining_nodes(config: ClusterConfig, group: str) -> list[NodeConfig]:
     return [item for item in config.nodes if item.group == group and not item.leaving]
 
 
-def template(group: NodeGroupConfig) -> dict[str, Any]:
+def build_node_template(group: NodeGroupConfig) -> dict[str, Any]:
     """Return the Node that a new member of the group will register."""
     disk = os.statvfs("/var/lib")
     capacity = {
-        "cpu": quantity.of_milli(round(group.cpus * 1000)),
-        "memory": quantity.of_bytes(group.memory_bytes),
+        "cpu": quantity.format_milli(round(group.cpus * 1000)),
+        "memory": quantity.format_bytes(group.memory_bytes),
         "pods": MAX_PODS,
-        "ephemeral-storage": quantity.of_bytes(disk.f_blocks * disk.f_frsize // 1024 * 1024),
+        "ephemeral-storage": quantity.format_bytes(disk.f_blocks * disk.f_frsize // 1024 * 1024),
     }
     labels = {"kubernetes.io/os": "linux", "kubernetes.io/arch": architecture(), GROUP_LABEL: group.name}
     labels |= dict(label.split("=", 1) for label in group.labels)

@@ -16,33 +16,33 @@ from argosy.base.errors import UserError
 from argosy.pb import node_groups_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, RpcError, Unary
 
-SERVICE: Final = "/argosy.v1.NodeGroups/"
+METHOD_PREFIX: Final = "/argosy.v1.NodeGroups/"
 
 
-class GroupsError(UserError):
+class NodeGroupError(UserError):
     """A node group request failed. `busy` means that a retry may succeed soon."""
 
     def __init__(self, message: str, *, busy: bool = False) -> None:
         super().__init__(message)
-        self.busy = busy
+        self.is_retryable = busy
 
 
-class Groups(Protocol):
-    """A provider of node groups. Any method may raise GroupsError."""
+class NodeGroupProvider(Protocol):
+    """A provider of node groups. Any method may raise NodeGroupError."""
 
-    async def groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
+    async def list_groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
         """Return each group's name, minimum size, maximum size, target size and template Node."""
 
-    async def instances(self, group: str) -> Sequence[pb.Instance]: ...
+    async def list_instances(self, group: str) -> Sequence[pb.Instance]: ...
 
-    async def increase(self, group: str, count: int) -> None: ...
+    async def increase_size(self, group: str, count: int) -> None: ...
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None: ...
 
-    async def decrease_target(self, group: str, count: int) -> None: ...
+    async def decrease_target_size(self, group: str, count: int) -> None: ...
 
 
-def methods(groups: Groups) -> Methods:
+def build_rpc_methods(groups: NodeGroupProvider) -> Methods:
     async def refresh(_body: bytes) -> Message:
         return pb.RefreshResponse()
 
@@ -56,17 +56,17 @@ def methods(groups: Groups) -> Methods:
                     target_size=target,
                     template_json=json.dumps(template).encode(),
                 )
-                for name, least, most, target, template in await groups.groups()
+                for name, least, most, target, template in await groups.list_groups()
             ]
         )
 
     async def instances(body: bytes) -> Message:
-        return pb.InstancesResponse(instances=await groups.instances(pb.InstancesRequest.FromString(body).group))
+        return pb.InstancesResponse(instances=await groups.list_instances(pb.InstancesRequest.FromString(body).group))
 
     async def increase(body: bytes) -> Message:
         request = pb.IncreaseRequest.FromString(body)
         _check_count(request.count)
-        await groups.increase(request.group, request.count)
+        await groups.increase_size(request.group, request.count)
         return pb.IncreaseResponse()
 
     async def delete_nodes(body: bytes) -> Message:
@@ -77,7 +77,7 @@ def methods(groups: Groups) -> Methods:
     async def decrease_target(body: bytes) -> Message:
         request = pb.DecreaseTargetRequest.FromString(body)
         _check_count(request.count)
-        await groups.decrease_target(request.group, request.count)
+        await groups.decrease_target_size(request.group, request.count)
         return pb.DecreaseTargetResponse()
 
     handlers = {
@@ -88,7 +88,7 @@ def methods(groups: Groups) -> Methods:
         "DeleteNodes": delete_nodes,
         "DecreaseTarget": decrease_target,
     }
-    return Methods({SERVICE + name: _answering(handler) for name, handler in handlers.items()})
+    return Methods({METHOD_PREFIX + name: _wrap_handler(handler) for name, handler in handlers.items()})
 
 
 def _check_count(count: int) -> None:
@@ -96,14 +96,14 @@ def _check_count(count: int) -> None:
         raise RpcError(Code.INVALID_ARGUMENT, f"the number of nodes must be positive, not {count}")
 
 
-def _answering(handler: Callable[[bytes], Awaitable[Message]]) -> Unary:
+def _wrap_handler(handler: Callable[[bytes], Awaitable[Message]]) -> Unary:
     async def answer(body: bytes, _call: Call) -> bytes:
         try:
             return (await handler(body)).SerializeToString()
         except DecodeError:
             raise RpcError(Code.INVALID_ARGUMENT, "cannot decode the request") from None
-        except GroupsError as error:
-            code = Code.ABORTED if error.busy else Code.FAILED_PRECONDITION
+        except NodeGroupError as error:
+            code = Code.ABORTED if error.is_retryable else Code.FAILED_PRECONDITION
             raise RpcError(code, str(error)) from None
 
     return answer

@@ -26,10 +26,10 @@ from argosy.tasks import background
 
 log = logs.get("deploy.node_removal")
 
-RETRY_S: Final = 1.0
+RETRY_DELAY_S: Final = 1.0
 
 
-class NodeRemovals:
+class NodeRemover:
     """Runs one task per leaving node. After `close`, unfinished nodes stay marked as leaving."""
 
     def __init__(self, layout: Layout, reload: Callable[[], Awaitable[None]], clear: Callable[[str], None]) -> None:
@@ -39,11 +39,13 @@ class NodeRemovals:
         self._clear = clear
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
-    def attend(self, config: ClusterConfig) -> None:
+    def start_pending_removals(self, config: ClusterConfig) -> None:
         """Start removing each leaving node that has no task yet."""
         for item in config.nodes:
             if item.leaving and item.name not in self._tasks:
-                task = background.keep_running(functools.partial(self._depart, item.name), f"removal of {item.name}")
+                task = background.spawn_restarting(
+                    functools.partial(self._remove_node, item.name), f"removal of {item.name}"
+                )
                 self._tasks[item.name] = task
                 task.add_done_callback(lambda _, name=item.name: self._tasks.pop(name, None))  # type: ignore[misc]
 
@@ -53,18 +55,18 @@ class NodeRemovals:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _depart(self, name: str) -> None:
+    async def _remove_node(self, name: str) -> None:
         """Remove a node, retrying until it succeeds."""
         while True:
             try:
                 await self._reload()
                 await asyncio.to_thread(self._remove_traces, name)
                 await self._delete_object(name)
-                await config_change.amend(self._layout, lambda config: config.without_node(name))
+                await config_change.update_config(self._layout, lambda config: config.without_node(name))
                 await self._reload()
-            except (ApiError, ConfigError, config_change.BusyError, netns.CommandError, OSError) as error:
+            except (ApiError, ConfigError, config_change.ConfigBusyError, netns.CommandError, OSError) as error:
                 log.warning("cannot remove node; will retry", node=name, error=error)
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(RETRY_DELAY_S)
             else:
                 log.info("removed node", node=name)
                 return
@@ -72,7 +74,7 @@ class NodeRemovals:
     async def _delete_object(self, name: str) -> None:
         from argosy.deploy.lifecycle import bring_up  # imported late, as startup needs no API client
 
-        api = bring_up.client(self._layout, config_change.current(self._layout))
+        api = bring_up.create_client(self._layout, config_change.load_current_config(self._layout))
         try:
             await bring_up.delete_node(api, name)
         finally:
@@ -82,14 +84,14 @@ class NodeRemovals:
         """Delete a node's disk, files and cgroup. Raises CommandError or OSError while any is still in use."""
         # Clear it again, in case the previous supervisor died before the node exited.
         self._clear(name)
-        loop_devices.detach(disks.of_node(self._layout, name))
-        disks.release(disks.of_node(self._layout, name))
-        image_loading.forget_node(self._layout, name)
+        loop_devices.detach_loop_devices(disks.node_data_dir(self._layout, name))
+        disks.delete_disk(disks.node_data_dir(self._layout, name))
+        image_loading.forget_node_images(self._layout, name)
         with contextlib.suppress(FileNotFoundError):
-            shutil.rmtree(self._layout.node(name))
-        for path in (self._layout.controls_file(name), self._layout.hold_file(name)):
+            shutil.rmtree(self._layout.node_dir(name))
+        for path in (self._layout.fault_controls_file(name), self._layout.hold_file(name)):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(path)
         group = self._layout.node_cgroup(name)
-        if not cgroups.remove(group):
+        if not cgroups.remove_cgroup(group):
             raise BlockingIOError(f"processes in cgroup {group} have not exited yet")

@@ -15,33 +15,33 @@ from argosy import logs
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import Process
+from argosy.deploy.spec.processes import ProcessSpec
 
-END_S = 10.0
+KILL_TIMEOUT_S = 10.0
 
 log = logs.get("deploy.orphans")
 
 
-def end(layout: Layout, specs: Iterable[Process], adoptees: Collection[int]) -> None:
+def kill_orphans(layout: Layout, specs: Iterable[ProcessSpec], adoptees: Collection[int]) -> None:
     """Kill the processes that match `specs`, except `adoptees` and their children, and wait until they exit."""
     marks = [_mark(spec) for spec in specs]
     # Include the zygote: it may be about to fork, and a new fork still has the zygote's command line.
-    marks.append(("--log-file", layout.error_log("zygote")))
+    marks.append(("--log-file", layout.error_log_file("zygote")))
 
     def gone() -> bool:
         pids = [pid for pid in _pids() if pid not in adoptees and _is_marked(pid, marks)]
-        pids = [pid for pid in pids if children.parent(pid) not in adoptees]
+        pids = [pid for pid in pids if children.read_parent_pid(pid) not in adoptees]
         for pid in pids:
             log.warning("killed an unrecorded process of the previous supervisor", pid=pid)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         return not pids
 
-    if not wait_until(gone, time_limits.attempt_s(END_S)):
+    if not wait_until(gone, time_limits.attempt_timeout_s(KILL_TIMEOUT_S)):
         log.error("processes of the previous supervisor did not exit")
 
 
-def _mark(spec: Process) -> Sequence[str]:
+def _mark(spec: ProcessSpec) -> Sequence[str]:
     """Return the arguments that uniquely identify a process, even if another release started it."""
     if "--log-file" not in spec.arguments:
         return spec.arguments
@@ -54,7 +54,7 @@ def _pids() -> list[int]:
 
 
 def _is_marked(pid: int, marks: Iterable[Sequence[str]]) -> bool:
-    line = children.command_line(pid)
-    return children.start_ticks(pid) != 0 and any(
+    line = children.read_command_line(pid)
+    return children.read_start_ticks(pid) != 0 and any(
         list(mark) == line[at : at + len(mark)] for mark in marks for at in range(len(line)) if line[at] == mark[0]
     )

@@ -11,20 +11,20 @@ from typing import Final
 import msgspec
 
 from argosy.deploy.linux import cgroups
-from argosy.deploy.nodes.services import host_pids, services
+from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.supervisor.log_tails import LogTails
+from argosy.deploy.supervisor.log_tails import ContainerLogTailer
 from argosy.deploy.supervisor.unit import Unit
-from argosy.recording import switch
-from argosy.recording.file import Line, encode
-from argosy.recording.folder import LOGS, MACHINE
-from argosy.recording.part import Part
+from argosy.recording import control_socket
+from argosy.recording.file import RecordingLine, encode_line
+from argosy.recording.part import PartWriter
+from argosy.recording.recording_dir import LOGS_PART, MACHINE_PART
 from argosy.tasks import background
 
-LOGS_S: Final = 1.0
-SERVICES_EVERY: Final = 2
-USAGE_EVERY: Final = 5
+LOG_POLL_PERIOD_S: Final = 1.0
+POLLS_PER_SERVICE_CHECK: Final = 2
+POLLS_PER_USAGE_SAMPLE: Final = 5
 """The number of log polls between usage samples. Sampling is most of a recording's cost in an idle cluster."""
 
 
@@ -35,14 +35,14 @@ class Recorder:
         self._layout = layout
         self._units = units
         self._config = config
-        self._machine = Part(f"{layout.recording}/{MACHINE}", flush_s=0)
-        self._machine.state = self._state
-        self._logs = Part(f"{layout.recording}/{LOGS}", flush_s=0)
-        self._tails = LogTails()
+        self._machine = PartWriter(f"{layout.recording_dir}/{MACHINE_PART}", flush_s=0)
+        self._machine.state_provider = self._state
+        self._logs = PartWriter(f"{layout.recording_dir}/{LOGS_PART}", flush_s=0)
+        self._tails = ContainerLogTailer()
         self._sampling: asyncio.Task[None] | None = None
-        self._processes: dict[str, Line] = {}
+        self._processes: dict[str, RecordingLine] = {}
         """The last line recorded for each process."""
-        self._faults: dict[str, Line] = {}
+        self._faults: dict[str, RecordingLine] = {}
         """The active faults."""
         self._seen_units: dict[str, Unit] = {}
         """The known units, including removed ones whose exit is not recorded yet."""
@@ -53,8 +53,8 @@ class Recorder:
 
     async def run(self) -> None:
         """Serve recording requests until cancelled."""
-        self._look()
-        server = await switch.serve(self._layout.recording, MACHINE, self._called)
+        self._sync_recording_state()
+        server = await control_socket.serve(self._layout.recording_dir, MACHINE_PART, self._handle_request)
         try:
             await asyncio.Event().wait()
         finally:
@@ -62,32 +62,32 @@ class Recorder:
                 server.close()
             self._end()
 
-    async def _called(self, line: bytes) -> bool:
-        if line and self._machine.is_on:
+    async def _handle_request(self, line: bytes) -> bool:
+        if line and self._machine.is_recording:
             self._fault(msgspec.json.decode(line))
             return True
-        self._look()
+        self._sync_recording_state()
         return not self._machine.is_failing
 
-    def _look(self) -> None:
-        if self._machine.is_on:
+    def _sync_recording_state(self) -> None:
+        if self._machine.is_recording:
             self._read_logs()
             self._read_services()
-        begins = self._machine.look()
-        self._logs.look()
-        if begins or not self._machine.is_on:
+        begins = self._machine.reload_settings()
+        self._logs.reload_settings()
+        if begins or not self._machine.is_recording:
             self._end()
         if begins:
             self._begin()
 
     def _begin(self) -> None:
-        from argosy.deploy.chaos import fault, inject, recorded
+        from argosy.deploy.chaos import fault, fault_recording, inject
 
         with contextlib.suppress(fault.FaultError):
-            for item in inject.active(self._layout):
-                self._fault({**recorded.line(item, "begun"), "t": self._machine.clock.now()})
-        self.note_units()
-        self._sampling = background.keep_running(self._sample, "recording samples")
+            for item in inject.list_active_faults(self._layout):
+                self._fault({**fault_recording.build_fault_record(item, "begun"), "t": self._machine.clock.now()})
+        self.record_unit_changes()
+        self._sampling = background.spawn_restarting(self._sample, "recording samples")
 
     def _end(self) -> None:
         if self._sampling is not None:
@@ -98,23 +98,23 @@ class Recorder:
 
     def _state(self) -> Iterator[bytes]:
         now_s = self._machine.clock.now()
-        return (encode({**line, "t": now_s}) for line in (*self._processes.values(), *self._faults.values()))
+        return (encode_line({**line, "t": now_s}) for line in (*self._processes.values(), *self._faults.values()))
 
     async def _sample(self) -> None:
-        found = cgroups.hierarchies()
+        found = cgroups.list_hierarchies()
         for round_ in itertools.count():
             self._read_logs()
-            if round_ % SERVICES_EVERY == 0:
+            if round_ % POLLS_PER_SERVICE_CHECK == 0:
                 self._read_services()
-            if round_ % USAGE_EVERY == 1 or not round_:  # a CPU rate needs two samples
+            if round_ % POLLS_PER_USAGE_SAMPLE == 1 or not round_:  # a CPU rate needs two samples
                 self._read_usage(found)
-            await asyncio.sleep(LOGS_S)
+            await asyncio.sleep(LOG_POLL_PERIOD_S)
 
     # ---- processes and faults
 
-    def note_units(self) -> None:
+    def record_unit_changes(self) -> None:
         """Record the processes and nodes that have started or exited since the last call."""
-        if not self._machine.is_on:
+        if not self._machine.is_recording:
             return
         nodes = {item.name: item for item in self._config().nodes}
         for name, item in nodes.items():
@@ -125,8 +125,8 @@ class Recorder:
         self._seen_units.update(self._units)
         for name, unit in list(self._seen_units.items()):
             is_node = name in nodes or self._processes.get(name, {}).get("node", False)
-            if unit.pid or unit.exit:
-                self._process(name, unit.pid, unit.exit, is_node=is_node)
+            if unit.pid or unit.last_exit:
+                self._process(name, unit.pid, unit.last_exit, is_node=is_node)
             if not unit.pid and is_node:
                 for inner in [inner for inner in self._processes if inner.startswith(f"{name}/")]:
                     self._process(inner, 0, "with its node")
@@ -136,14 +136,14 @@ class Recorder:
     def _read_services(self) -> None:
         """Poll the services inside each node, whose PID 1 sends no notifications."""
         for node, node_pid in self._running_nodes():
-            for service in services(f"/proc/{node_pid}/root"):
+            for service in read_service_statuses(f"/proc/{node_pid}/root"):
                 name = f"{node}/{service['name']}"
                 if self._inner_pids.get(name) == (node_pid, service["pid"]):
                     continue
                 self._inner_pids[name] = node_pid, service["pid"]
                 if name in self._processes:
                     self._process(name, 0, service["exit"])
-                if pid := host_pids(node_pid).get(service["pid"], 0):
+                if pid := map_to_host_pids(node_pid).get(service["pid"], 0):
                     self._process(name, pid, "")
 
     def _running_nodes(self) -> list[tuple[str, int]]:
@@ -160,27 +160,27 @@ class Recorder:
             {"state": "running", "pid": pid} if pid else {"state": "ended", "pid": known.get("pid"), "exit": ended}
         )
         self._processes[name] = line
-        self._machine.add(encode(line))
+        self._machine.add(encode_line(line))
 
-    def _fault(self, line: Line) -> None:
+    def _fault(self, line: RecordingLine) -> None:
         if line["state"] == "begun":
             self._faults[line["id"]] = line
         else:
             self._faults.pop(line["id"], None)
-        self._machine.add(encode(line))
+        self._machine.add(encode_line(line))
 
     # ---- nodes
 
     def _read_logs(self) -> None:
-        folders = [f"{self._layout.node(item.name)}/var/log/pods" for item in self._config().nodes]
-        for line in self._tails.read(folders, self._logs.clock.now()):
-            self._logs.add(encode(line))
+        folders = [f"{self._layout.node_dir(item.name)}/var/log/pods" for item in self._config().nodes]
+        for line in self._tails.read_new_output(folders, self._logs.clock.now()):
+            self._logs.add(encode_line(line))
 
     def _read_usage(self, found: list[cgroups.Hierarchy]) -> None:
         before, self._cpu_s, nodes = self._cpu_s, {}, {}
         for name, _ in self._running_nodes():
             try:
-                cpu_s, memory_bytes = cgroups.usage(self._layout.node_cgroup(name), found)
+                cpu_s, memory_bytes = cgroups.read_usage(self._layout.node_cgroup(name), found)
             except (OSError, ValueError, LookupError):
                 continue
             now_s = self._machine.clock.monotonic()
@@ -189,4 +189,4 @@ class Recorder:
                 then_s, used_s = before[name]
                 nodes[name] = {"cpu": round(max(0.0, cpu_s - used_s) / (now_s - then_s), 4), "memory": memory_bytes}
         if nodes:
-            self._machine.add(encode({"type": "usage", "t": self._machine.clock.now(), "nodes": nodes}))
+            self._machine.add(encode_line({"type": "usage", "t": self._machine.clock.now(), "nodes": nodes}))

@@ -13,48 +13,48 @@ from collections.abc import Mapping, Sequence
 from argosy import logs
 from argosy.daemon import fault_controls
 from argosy.daemon import fork as forked
-from argosy.daemon.flags import FAULT_CONTROLS
+from argosy.daemon.flags import FAULT_CONTROLS_FLAG
 from argosy.deploy.linux import children
-from argosy.deploy.linux.children import Running
+from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.nodes import node
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import Process
-from argosy.deploy.supervisor.zygote import IN_NODES, Zygote
+from argosy.deploy.spec.processes import ProcessSpec
+from argosy.deploy.supervisor.zygote import NODE_MODULES, Zygote
 
 log = logs.get("deploy.spawner")
 
 
 class Spawner:
     def __init__(self, layout: Layout, zygote: Zygote | None) -> None:
-        self.environment = children.environment()
+        self.environment = children.child_environment()
         """The environment of every process."""
         self._layout = layout
         self._zygote = zygote
 
-    def plan(self, specs: Sequence[Process], *, with_nodes: bool) -> None:
+    def preload_modules(self, specs: Sequence[ProcessSpec], *, with_nodes: bool) -> None:
         """Send the zygote the modules to preload, in startup order."""
         if self._zygote is None:
             return
-        own = [spec for spec in specs if processes.is_own(spec)]
+        own = [spec for spec in specs if processes.is_argosy_process(spec)]
         modules = [
-            *(forked.module_of(spec.arguments) for spec in own if spec.stage == 0),
-            *(IN_NODES if with_nodes else ()),
-            *(forked.module_of(spec.arguments) for spec in own if spec.stage > 0),
+            *(forked.module_from_command(spec.arguments) for spec in own if spec.stage == 0),
+            *(NODE_MODULES if with_nodes else ()),
+            *(forked.module_from_command(spec.arguments) for spec in own if spec.stage > 0),
         ]
-        self._zygote.plan(self._layout.error_log("zygote"), list(dict.fromkeys(modules)))
+        self._zygote.preload_modules(self._layout.error_log_file("zygote"), list(dict.fromkeys(modules)))
 
-    async def end_zygote(self) -> None:
+    async def stop_zygote(self) -> None:
         """Stop the zygote, freeing its memory and letting later starts use the currently installed code."""
         zygote, self._zygote = self._zygote, None
         if zygote is not None:
             await asyncio.to_thread(zygote.close)
 
-    def spawn(self, spec: Process, sockets: Mapping[str, socket.socket]) -> Running:
+    def spawn(self, spec: ProcessSpec, sockets: Mapping[str, socket.socket]) -> RunningProcess:
         """Start a process, by forking the zygote if possible. Raises SpawnError on failure."""
         line = (*spec.arguments, *self._controls(spec))
-        output, zygote = self.output(spec), self._zygote
-        if zygote is not None and processes.is_own(spec):
+        output, zygote = self.output_path(spec), self._zygote
+        if zygote is not None and processes.is_argosy_process(spec):
             try:
                 return zygote.spawn(line, namespace=spec.namespace, log=output, sockets=sockets)
             except children.SpawnError as error:
@@ -63,24 +63,24 @@ class Spawner:
             line, namespace=spec.namespace, log=output, sockets=sockets, environment=self.environment
         )
 
-    def boot(self, spec_file: str, errors: int) -> str:
+    def boot_node(self, spec_file: str, errors: int) -> str:
         """Boot a node, by forking the zygote if possible, and return the boot's output. Raises BootError."""
         zygote = self._zygote
         if zygote is not None:
             try:
-                return zygote.boot(spec_file, errors)
+                return zygote.boot_node(spec_file, errors)
             except children.SpawnError as error:
                 log.warning("cannot fork from the zygote; using exec", node=spec_file, error=error)
-        return node.boot(spec_file, errors)
+        return node.run_boot_script(spec_file, errors)
 
-    def output(self, spec: Process) -> str:
+    def output_path(self, spec: ProcessSpec) -> str:
         """Return the file for a process's stdout and stderr, which is its log unless it writes its own."""
-        return self._layout.error_log(spec.name) if spec.rotates else self._layout.log(spec.name)
+        return self._layout.error_log_file(spec.name) if spec.rotates_own_log else self._layout.log_file(spec.name)
 
-    def _controls(self, spec: Process) -> tuple[str, ...]:
+    def _controls(self, spec: ProcessSpec) -> tuple[str, ...]:
         """Return the flags through which clock and disk faults reach an Argosy process."""
-        if not processes.is_own(spec):
+        if not processes.is_argosy_process(spec):
             return ()
-        path = self._layout.controls_file(spec.name)
-        fault_controls.ensure(path)
-        return (FAULT_CONTROLS, path)
+        path = self._layout.fault_controls_file(spec.name)
+        fault_controls.ensure_controls_file(path)
+        return (FAULT_CONTROLS_FLAG, path)

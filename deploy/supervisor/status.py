@@ -15,22 +15,22 @@ from typing import TYPE_CHECKING, Any, Final
 
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.nodes import containerd
-from argosy.deploy.nodes.services import host_pids, services
+from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
 from argosy.deploy.spec.cluster import NodeConfig
-from argosy.deploy.spec.layout import AGENT_PORT
-from argosy.deploy.spec.processes import Probe
-from argosy.deploy.supervisor.unit import STEADY_S, State
+from argosy.deploy.spec.layout import KUBELET_PORT
+from argosy.deploy.spec.processes import TlsProbe
+from argosy.deploy.supervisor.unit import BACKOFF_RESET_S, UnitState
 
 if TYPE_CHECKING:
     from argosy.deploy.supervisor.supervisor import Supervisor
 
 PROBE_TIMEOUT_S: Final = 2.0
-NOT_WELL: Final = "not well"
-ENDED: Final = "certificate ended"
+UNHEALTHY: Final = "not well"
+CERTIFICATE_EXPIRED: Final = "certificate ended"
 _HAS_EXPIRED: Final = 10
 """OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED."""
 LOG_TAIL_BYTES: Final = 64 << 10
-ERROR_LINE: Final = re.compile(r"\S+ \S+ E (.*)")
+ERROR_LINE_PATTERN: Final = re.compile(r"\S+ \S+ E (.*)")
 """Matches an error line in the format of `argosy.logs`."""
 TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
@@ -57,79 +57,81 @@ class ProcessReport:
     """A two-word description of the problem, if it is unhealthy."""
 
 
-async def report(supervisor: Supervisor, memory: bool = True) -> dict[str, Any]:
+async def collect_status(supervisor: Supervisor, memory: bool = True) -> dict[str, Any]:
     """Return the status of all processes and configured nodes.
 
     Frequent callers should turn off `memory`, for which the kernel walks every page of each process.
     """
-    lines = [_line("supervisor", os.getpid(), State.RUNNING.value, "", 0, "")]
+    lines = [_line("supervisor", os.getpid(), UnitState.RUNNING.value, "", 0, "")]
     units = sorted(supervisor.units.items())
     probes = []
     for name, unit in units:
-        spec = supervisor.specs.get(name)
+        spec = supervisor.process_specs.get(name)
         probe = spec.probe if spec is not None else None
         probes.append(_problem(spec.namespace if spec else "", probe, unit.pid))
     problems = await asyncio.gather(*probes)
-    later = {*supervisor.specs, *(item.name for item in supervisor.config.nodes)} - {name for name, _ in units}
-    lines += [_line(name, 0, State.WAITING.value, NOT_WELL, 0, "") for name in sorted(later)]
+    later = {*supervisor.process_specs, *(item.name for item in supervisor.config.nodes)} - {
+        name for name, _ in units
+    }
+    lines += [_line(name, 0, UnitState.WAITING.value, UNHEALTHY, 0, "") for name in sorted(later)]
     for (name, unit), problem in zip(units, problems, strict=True):
-        line = _line(name, unit.pid, unit.state.value, problem, unit.restarts, unit.exit)
-        if unit.exit.startswith("code ") and unit.exit != "code 0" and line.up_s < STEADY_S:
-            line = replace(line, reason=await asyncio.to_thread(last_error, supervisor.layout.log(name)))
+        line = _line(name, unit.pid, unit.state.value, problem, unit.restarts, unit.last_exit)
+        if unit.last_exit.startswith("code ") and unit.last_exit != "code 0" and line.up_s < BACKOFF_RESET_S:
+            line = replace(line, reason=await asyncio.to_thread(read_last_error, supervisor.layout.log_file(name)))
         lines.append(line)
     for item in supervisor.config.nodes:
         unit_of_node = supervisor.units.get(item.name)
         if unit_of_node is not None and unit_of_node.pid:
-            lines += await _inside(supervisor, item, unit_of_node.pid)
+            lines += await _node_service_reports(supervisor, item, unit_of_node.pid)
     if memory:
-        lines = [replace(line, pss_bytes=pss_bytes(line.pid)) for line in lines]
+        lines = [replace(line, pss_bytes=read_pss_bytes(line.pid)) for line in lines]
     nodes = [{**asdict(item), "ip": supervisor.topology.nodes[item.name].ip} for item in supervisor.config.nodes]
     return {"name": supervisor.config.name, "processes": [asdict(line) for line in lines], "nodes": nodes}
 
 
-async def brief(supervisor: Supervisor) -> dict[str, Any]:
-    """Return a cheap subset of `report`, for polling whether startup has finished.
+async def collect_startup_status(supervisor: Supervisor) -> dict[str, Any]:
+    """Return a cheap subset of `collect_status`, for polling whether startup has finished.
 
     It checks the newest processes first, stops at the first unhealthy one, and does not measure memory.
     """
     config = supervisor.config
     down = {item.name for item in config.nodes if item.crashed or item.leaving}
     lines = []
-    for name in {*supervisor.specs, *(item.name for item in config.nodes)} - {*supervisor.units, *down}:
-        lines.append(ProcessReport(name, 0, State.WAITING.value, healthy=False))
+    for name in {*supervisor.process_specs, *(item.name for item in config.nodes)} - {*supervisor.units, *down}:
+        lines.append(ProcessReport(name, 0, UnitState.WAITING.value, healthy=False))
     for name, unit in reversed(list(supervisor.units.items())):  # copied because it changes while we await
         if not all(line.healthy for line in lines):
             break
         if name not in down:
-            spec = supervisor.specs.get(name)
+            spec = supervisor.process_specs.get(name)
             namespace, probe = (spec.namespace, spec.probe) if spec else ("", None)
-            problem = await _problem(namespace, probe, unit.pid, time_limits.attempt_s(PROBE_TIMEOUT_S))
-            lines.append(_line(name, unit.pid, unit.state.value, problem, unit.restarts, unit.exit))
+            problem = await _problem(namespace, probe, unit.pid, time_limits.attempt_timeout_s(PROBE_TIMEOUT_S))
+            lines.append(_line(name, unit.pid, unit.state.value, problem, unit.restarts, unit.last_exit))
     return {"processes": [asdict(line) for line in lines], "nodes": [asdict(item) for item in config.nodes]}
 
 
-async def _inside(supervisor: Supervisor, item: NodeConfig, pid: int) -> list[ProcessReport]:
+async def _node_service_reports(supervisor: Supervisor, item: NodeConfig, pid: int) -> list[ProcessReport]:
     """Return the status of the services inside a node, with their host PIDs."""
     path = f"/proc/{pid}/root"
-    outer = host_pids(pid)
+    outer = map_to_host_pids(pid)
     result = []
-    for service in services(path):
+    for service in read_service_statuses(path):
         name, host_pid = service["name"], outer.get(service["pid"], 0)
-        problem = "" if host_pid else NOT_WELL
+        problem = "" if host_pid else UNHEALTHY
         if host_pid and name == "containerd":
-            answers = await asyncio.to_thread(netns.accepts_unix, path + containerd.SOCKET)
-            problem = "" if answers else NOT_WELL
+            answers = await asyncio.to_thread(netns.is_unix_socket_open, path + containerd.SOCKET_PATH)
+            problem = "" if answers else UNHEALTHY
         elif host_pid and name == "agent":
             here = supervisor.topology.nodes[item.name]
-            probe = Probe(here.ip, AGENT_PORT, *_identity(supervisor, item))
+            probe = TlsProbe(here.ip, KUBELET_PORT, *_identity(supervisor, item))
             problem = await _problem(here.namespace, probe, host_pid)
-        state = State.RUNNING if host_pid else State.WAITING
+        state = UnitState.RUNNING if host_pid else UnitState.WAITING
         line = _line(f"{item.name}/{name}", host_pid, state.value, problem, service["restarts"], service["exit"])
         result.append(line)
     return result
 
 
-def last_error(path: str) -> str:
+def read_last_error(path: str) -> str:
     """Return the last error near the end of a log, without its time and level, or an empty string."""
     try:
         with open(path, "rb") as file:
@@ -137,33 +139,33 @@ def last_error(path: str) -> str:
             lines = file.read().decode(errors="replace").splitlines()
     except OSError:
         return ""
-    return next((found[1] for line in reversed(lines) if (found := ERROR_LINE.fullmatch(line))), "")
+    return next((found[1] for line in reversed(lines) if (found := ERROR_LINE_PATTERN.fullmatch(line))), "")
 
 
 def _identity(supervisor: Supervisor, item: NodeConfig) -> tuple[str, str]:
     """Return the client identity and CA for probing a kubelet. A joined machine has only the node's own."""
     layout = supervisor.layout
     if supervisor.config.has_control_plane:
-        return f"{layout.pki}/apiserver-kubelet-client", f"{layout.pki}/ca.crt"
-    return f"{layout.node_pki(item.name)}/agent", f"{layout.node(item.name)}/pki/ca.crt"
+        return f"{layout.pki_dir}/apiserver-kubelet-client", f"{layout.pki_dir}/ca.crt"
+    return f"{layout.node_pki_dir(item.name)}/agent", f"{layout.node_dir(item.name)}/pki/ca.crt"
 
 
 def _line(name: str, pid: int, state: str, problem: str, restarts: int, ended: str) -> ProcessReport:
-    cpu_s, up_s = times(pid) if pid else (0.0, 0.0)
+    cpu_s, up_s = read_cpu_and_uptime(pid) if pid else (0.0, 0.0)
     healthy = not problem and pid != 0
     return ProcessReport(
         name, pid, state, healthy, restarts=restarts, exit=ended, cpu_s=cpu_s, up_s=up_s, problem=problem
     )
 
 
-def pss_bytes(pid: int) -> int:
+def read_pss_bytes(pid: int) -> int:
     """Return a process's proportional set size, or 0 if it has exited."""
     with contextlib.suppress(OSError, StopIteration), open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
         return int(next(line for line in file if line.startswith("Pss:")).split()[1]) << 10
     return 0
 
 
-def times(pid: int) -> tuple[float, float]:
+def read_cpu_and_uptime(pid: int) -> tuple[float, float]:
     """Return a process's CPU time and uptime in seconds, or zeros if it has exited."""
     cpu_s, up_s = 0.0, 0.0
     with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as stat, open("/proc/uptime", "rb") as uptime:
@@ -173,16 +175,16 @@ def times(pid: int) -> tuple[float, float]:
     return round(cpu_s, 2), round(up_s, 2)
 
 
-async def _problem(namespace: str, probe: Probe | None, pid: int, timeout_s: float = PROBE_TIMEOUT_S) -> str:
+async def _problem(namespace: str, probe: TlsProbe | None, pid: int, timeout_s: float = PROBE_TIMEOUT_S) -> str:
     """Return a process's health problem, or an empty string if it is healthy."""
     if not pid:
-        return NOT_WELL
+        return UNHEALTHY
     if probe is None:
         return ""
     return await asyncio.to_thread(_tls_problem, namespace, probe, timeout_s)
 
 
-def _tls_problem(namespace: str, probe: Probe, timeout_s: float = PROBE_TIMEOUT_S) -> str:
+def _tls_problem(namespace: str, probe: TlsProbe, timeout_s: float = PROBE_TIMEOUT_S) -> str:
     """Return an empty string if a server completes a TLS handshake with a cluster certificate, or else the problem.
 
     A TCP connection is not enough, because a hung process still accepts those.
@@ -200,8 +202,8 @@ def _tls_problem(namespace: str, probe: Probe, timeout_s: float = PROBE_TIMEOUT_
                 return ""
 
     try:
-        return netns.inside(namespace, shake) if namespace else shake()
+        return netns.run_in_namespace(namespace, shake) if namespace else shake()
     except ssl.SSLCertVerificationError as error:
-        return ENDED if error.verify_code == _HAS_EXPIRED else NOT_WELL
+        return CERTIFICATE_EXPIRED if error.verify_code == _HAS_EXPIRED else UNHEALTHY
     except OSError:
-        return NOT_WELL
+        return UNHEALTHY

@@ -29,39 +29,39 @@ from argosy.deploy.config import loopback_registries
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.credentials import renewal
 from argosy.deploy.linux import cgroups, children, netns, time_limits
-from argosy.deploy.linux.children import Running
-from argosy.deploy.network.network import network_of, topology_of
+from argosy.deploy.linux.children import RunningProcess
+from argosy.deploy.network.network import build_network, build_topology
 from argosy.deploy.network.registry_gateway import RegistryGateway
 from argosy.deploy.nodes import disks, node
 from argosy.deploy.spec import cluster, node_stop, processes
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import Process
-from argosy.deploy.spec.topology import node_member
+from argosy.deploy.spec.processes import ProcessSpec
+from argosy.deploy.spec.topology import node_network_member
 from argosy.deploy.supervisor import adoption, orphans
 from argosy.deploy.supervisor.image_sync import ImageSync
 from argosy.deploy.supervisor.listening_sockets import ListeningSockets
-from argosy.deploy.supervisor.node_removal import NodeRemovals
+from argosy.deploy.supervisor.node_removal import NodeRemover
 from argosy.deploy.supervisor.recorder import Recorder
 from argosy.deploy.supervisor.spawner import Spawner
-from argosy.deploy.supervisor.unit import FAILED_STARTS, Hooks, Unit
+from argosy.deploy.supervisor.unit import CRASH_LOOP_RESTARTS, Unit, UnitHooks
 from argosy.deploy.supervisor.zygote import Zygote
-from argosy.files.log_rotation import rotate
+from argosy.files.log_rotation import rotate_if_too_large
 from argosy.host import real_host
 from argosy.tasks import background
 
 if TYPE_CHECKING:
     from argosy.deploy.supervisor.node_groups import LocalNodeGroups
 
-STOP_S: Final = 5.0
+STOP_TIMEOUT_S: Final = 5.0
 REMOVE_GRACE_S: Final = 1.0
 """The grace period before SIGKILL when the cluster's state is being deleted anyway."""
-HOUSEKEEPING_S: Final = 30.0
+HOUSEKEEPING_PERIOD_S: Final = 30.0
 NODE_STOP_ORDER: Final = 1
 """Nodes stop after the controllers, which would evict their pods, and before DNS, the API servers and etcd."""
-CHANGING: Final = ("relay", "autoscaler", "controllers", "ingress", "registry")
+RECONFIGURABLE_KINDS: Final = ("relay", "autoscaler", "controllers", "ingress", "registry")
 """The kinds of process that are restarted when their flags or ports change in a running cluster."""
-STAGE_S: Final = 10.0
+STAGE_TIMEOUT_S: Final = 10.0
 STAGE_POLL_S: Final = 0.02
 
 log = logs.get("deploy.supervisor")
@@ -79,7 +79,7 @@ class AlreadyRunning(UserError):
     """Another supervisor is already running for this cluster."""
 
 
-def _store_of(api_server: Process) -> str:
+def _etcd_servers_of(api_server: ProcessSpec) -> str:
     """Return the etcd endpoints on an API server's command line."""
     return api_server.arguments[api_server.arguments.index("--etcd-servers") + 1]
 
@@ -91,15 +91,15 @@ class Supervisor:
         self.config = config
         """The configuration as last read. It is replaced, never mutated."""
         self.layout = layout
-        self.topology = topology_of(layout, config)
+        self.topology = build_topology(layout, config)
         """The topology of `config`."""
-        self.network = network_of(layout, config)
+        self.network = build_network(layout, config)
         self.units: dict[str, Unit] = {}
         """The supervised processes and nodes by name, whether or not they are running."""
-        self.specs = self._specs()
+        self.process_specs = self._specs()
         """The desired processes. The desired nodes are in `config`."""
         self.sockets = ListeningSockets()
-        self.steps: list[tuple[str, float]] = []
+        self.startup_steps: list[tuple[str, float]] = []
         """The startup steps, each with the seconds elapsed when it finished."""
         self._stopping = asyncio.Event()
         self._removing = False
@@ -107,7 +107,7 @@ class Supervisor:
         self._reconciling = asyncio.Lock()
         """Serializes reconciliations. A configuration read during one is applied by the next."""
         self._begun_s = 0.0
-        self._node_removals = NodeRemovals(layout, self._bring_about, self._clear_node)
+        self._node_removals = NodeRemover(layout, self._reload_config, self._clear_node)
         self._spawner = Spawner(layout, zygote)
         self._images = ImageSync(layout)
         self._recorder = Recorder(layout, self.units, lambda: self.config)
@@ -122,7 +122,7 @@ class Supervisor:
         lock = self._lock()
         children.become_subreaper()
         if self.config.is_on_lan:
-            self._registries = RegistryGateway(self.config.name, loopback_registries.ensure_key(self.layout))
+            self._registries = RegistryGateway(self.config.name, loopback_registries.ensure_gateway_key(self.layout))
         server = await control_socket.serve(
             self.layout,
             {
@@ -134,34 +134,34 @@ class Supervisor:
             },
         )
         # It runs to the very end, because the recording includes the processes' exits.
-        recording = background.keep_running(self._recorder.run, "recorder")
+        recording = background.spawn_restarting(self._recorder.run, "recorder")
         tasks = []
         groups: LocalNodeGroups | None = None
         try:
-            adoptable = adoption.adoptable(self.layout)
+            adoptable = adoption.find_adoptable_children(self.layout)
             adoptees = {item.pid for item in adoptable.values()}
-            await asyncio.to_thread(orphans.end, self.layout, self.specs.values(), adoptees)
+            await asyncio.to_thread(orphans.kill_orphans, self.layout, self.process_specs.values(), adoptees)
             if adoptable:
-                await self._spawner.end_zygote()
-            self._spawner.plan(list(self.specs.values()), with_nodes=bool(self.config.nodes))
+                await self._spawner.stop_zygote()
+            self._spawner.preload_modules(list(self.process_specs.values()), with_nodes=bool(self.config.nodes))
             groups = await self._serve_groups()
             await self._reconcile(adoptable)
-            self._node_removals.attend(self.config)
-            tasks.append(background.keep_running(self._housekeeping, "housekeeping"))
+            self._node_removals.start_pending_removals(self.config)
+            tasks.append(background.spawn_restarting(self._housekeeping, "housekeeping"))
             renewing = functools.partial(
-                renewal.keep, self.layout, self.config, real_host().clock, self._spawner.environment
+                renewal.renew_periodically, self.layout, self.config, real_host().clock, self._spawner.environment
             )
-            tasks.append(background.keep_running(renewing, "certificate renewal"))
+            tasks.append(background.spawn_restarting(renewing, "certificate renewal"))
             if self.config.is_on_lan and self.config.uplink:
                 from argosy.deploy.network.cluster_isolation import ClusterIsolation
 
-                isolation = ClusterIsolation(self.layout, self.config.lan, ipv6=IPV6 in self.config.families)
-                tasks.append(background.keep_running(isolation.run, "cluster isolation"))
+                isolation = ClusterIsolation(self.layout, self.config.lan, ipv6=IPV6 in self.config.ip_families)
+                tasks.append(background.spawn_restarting(isolation.run, "cluster isolation"))
             if self.config.has_control_plane:
-                from argosy.deploy.network.routes import Routes
+                from argosy.deploy.network.routes import PodRouteReconciler
 
-                routes = functools.partial(Routes, self.layout, self.network, self.config)
-                tasks.append(background.keep_running(lambda: routes().run(), "routes"))
+                routes = functools.partial(PodRouteReconciler, self.layout, self.network, self.config)
+                tasks.append(background.spawn_restarting(lambda: routes().run(), "routes"))
             await self._stopping.wait()
         finally:
             for task in tasks:
@@ -171,7 +171,7 @@ class Supervisor:
             await self._node_removals.close()
             await self._shut_down()
             self._images.close()
-            await self._spawner.end_zygote()
+            await self._spawner.stop_zygote()
             recording.cancel()
             server.close()
             for path in (self.layout.control_socket, self.layout.children_file, self.layout.pid_file):
@@ -181,32 +181,32 @@ class Supervisor:
 
     # ---- requests
 
-    async def _ping(self, request: Mapping[str, Any]) -> control_socket.Answer:
-        return {"pid": os.getpid(), "steps": self.steps, "stopping": self._stopping.is_set()}
+    async def _ping(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
+        return {"pid": os.getpid(), "steps": self.startup_steps, "stopping": self._stopping.is_set()}
 
-    async def _status(self, request: Mapping[str, Any]) -> control_socket.Answer:
-        from argosy.deploy.supervisor.status import brief, report
+    async def _status(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
+        from argosy.deploy.supervisor.status import collect_startup_status, collect_status
 
         if request.get("brief"):
-            return await brief(self)
-        return {**await report(self, bool(request.get("memory", True))), "steps": self.steps}
+            return await collect_startup_status(self)
+        return {**await collect_status(self, bool(request.get("memory", True))), "steps": self.startup_steps}
 
-    async def _failing(self, request: Mapping[str, Any]) -> control_socket.Answer:
+    async def _failing(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
         """Return the crash-looping units and their last exits. This is polled during startup, so it must be cheap."""
         units = self.units.values()
-        return {unit.name: unit.exit for unit in units if not unit.pid and unit.restarts >= FAILED_STARTS}
+        return {unit.name: unit.last_exit for unit in units if not unit.pid and unit.restarts >= CRASH_LOOP_RESTARTS}
 
-    async def _reload(self, request: Mapping[str, Any]) -> control_socket.Answer:
-        await self._bring_about()
+    async def _reload(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
+        await self._reload_config()
         return {}
 
-    async def _bring_about(self) -> None:
+    async def _reload_config(self) -> None:
         """Reload the configuration and reconcile the cluster with it."""
-        found = cluster.load(self.layout)
+        found = cluster.load_config(self.layout)
         if found is None:
             raise cluster.ConfigError("the cluster's configuration file is missing")
-        self.config, self.topology = found, topology_of(self.layout, found)
-        self._node_removals.attend(found)
+        self.config, self.topology = found, build_topology(self.layout, found)
+        self._node_removals.start_pending_removals(found)
         await self._reconcile({})
 
     async def _serve_groups(self) -> LocalNodeGroups | None:
@@ -215,107 +215,113 @@ class Supervisor:
             return None
         from argosy.deploy.supervisor.node_groups import LocalNodeGroups
 
-        groups = LocalNodeGroups(self.layout, self.units, self._bring_about)
+        groups = LocalNodeGroups(self.layout, self.units, self._reload_config)
         await groups.serve()
         return groups
 
-    async def _stop(self, request: Mapping[str, Any]) -> control_socket.Answer:
+    async def _stop(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
         self._removing = self._removing or bool(request.get("remove"))
         if self._removing and self._stopping.is_set():
             for name in self.units.keys() & {item.name for item in self.config.nodes}:
-                self.units[name].send(signal.SIGINT)  # cut short the pods' graceful shutdown
+                self.units[name].send_signal(signal.SIGINT)  # cut short the pods' graceful shutdown
         self._stopping.set()
         return {"pid": os.getpid()}
 
     # ---- what there is to be
 
-    def _specs(self) -> dict[str, Process]:
-        return {item.name: item for item in processes.control_plane(self.layout, self.config, self.topology)}
+    def _specs(self) -> dict[str, ProcessSpec]:
+        return {
+            item.name: item for item in processes.control_plane_processes(self.layout, self.config, self.topology)
+        }
 
-    async def _reconcile(self, adoptable: Mapping[str, Running]) -> None:
+    async def _reconcile(self, adoptable: Mapping[str, RunningProcess]) -> None:
         """Reconcile the cluster with its configuration, adopting the running processes in `adoptable`."""
         async with self._reconciling:
-            nodes = {item.name: item for item in self.config.nodes if item.is_wanted}
-            before, self.specs = self.specs, self._specs()
-            moved = self.sockets.moved(self.topology.sockets)
-            for name, spec in self.specs.items():
+            nodes = {item.name: item for item in self.config.nodes if item.should_run}
+            before, self.process_specs = self.process_specs, self._specs()
+            moved = self.sockets.names_with_changed_port(self.topology.sockets)
+            for name, spec in self.process_specs.items():
                 is_other = spec != before.get(name) or moved & set(spec.sockets)
-                if spec.kind in CHANGING and name in self.units and is_other:
+                if spec.kind in RECONFIGURABLE_KINDS and name in self.units and is_other:
                     await self._remove(name)
             self.sockets.close(moved)
-            for name in [name for name in self.units if name not in nodes and name not in self.specs]:
+            for name in [name for name in self.units if name not in nodes and name not in self.process_specs]:
                 await self._remove(name)
                 if name in before and before[name].kind == "etcd":
                     await asyncio.to_thread(self.network.remove_member, name)
             for name, running in adoptable.items():
-                if name not in nodes and name not in self.specs:
-                    running.kill(signal.SIGKILL)
-            await asyncio.to_thread(self.network.ensure, self.topology.members)
+                if name not in nodes and name not in self.process_specs:
+                    running.send_signal(signal.SIGKILL)
+            await asyncio.to_thread(self.network.ensure_members, self.topology.network_members)
             await asyncio.to_thread(self._reassert_faults)
             self._step("network")
-            self.sockets.open(self.topology.sockets, adoptable)
+            self.sockets.reconcile(self.topology.sockets, adoptable)
             for name in nodes.keys() & adoptable.keys():
-                await self._lead_pulls(name)
+                await self._open_registry_gateway(name)
                 self._images.start(name)
             await self._start_staged(nodes, adoptable)
             await self._renew_older_api_servers(before)
 
-    async def _renew_older_api_servers(self, before: Mapping[str, Process]) -> None:
+    async def _renew_older_api_servers(self, before: Mapping[str, ProcessSpec]) -> None:
         """Restart, one at a time, the API servers from an earlier release if etcd's membership has changed.
 
         They do not track membership themselves. Their sockets stay open during the restart.
         """
-        for name, spec in self.specs.items():
+        for name, spec in self.process_specs.items():
             former = before.get(name)
-            if spec.kind != "apiserver" or former is None or _store_of(former) == _store_of(spec):
+            if spec.kind != "apiserver" or former is None or _etcd_servers_of(former) == _etcd_servers_of(spec):
                 continue
-            if (pid := self.units[name].pid) and processes.LEARNS not in children.command_line(pid):
+            if (pid := self.units[name].pid) and processes.ETCD_MEMBERS_FILE_FLAG not in children.read_command_line(
+                pid
+            ):
                 await self._remove(name)
-                self._begin(name, spec.stop_order, self._process_hooks(spec), {})
+                self._start_unit(name, spec.stop_order, self._process_hooks(spec), {})
                 path = self.layout.api_socket(int(name.rpartition("-")[2]))
-                await self._until(functools.partial(netns.accepts_unix, path))
+                await self._wait_for_stage(functools.partial(netns.is_unix_socket_open, path))
 
-    async def _start_staged(self, nodes: Mapping[str, NodeConfig], adoptable: Mapping[str, Running]) -> None:
+    async def _start_staged(self, nodes: Mapping[str, NodeConfig], adoptable: Mapping[str, RunningProcess]) -> None:
         """Start the missing processes and nodes in dependency order.
 
         Any order would work, but startup is limited by the CPU time of Python imports, so dependencies go first.
         """
-        first = [spec for spec in self.specs.values() if spec.stage == 0]
-        later = [spec for spec in self.specs.values() if spec.stage > 0]
+        first = [spec for spec in self.process_specs.values() if spec.stage == 0]
+        later = [spec for spec in self.process_specs.values() if spec.stage > 0]
         fresh = any(spec.name not in self.units and spec.name not in adoptable for spec in first)
         for spec in first:
-            self._begin(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
+            self._start_unit(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
         self._step("etcd and API server started")
         booting = [name for name in nodes if name not in self.units]
         for name in booting:
             if fresh and name not in adoptable:
-                node.keep_back(self.layout, name)
-            self._begin(name, NODE_STOP_ORDER, self._node_hooks(nodes[name]), adoptable)
+                node.block_kubelet_start(self.layout, name)
+            self._start_unit(name, NODE_STOP_ORDER, self._node_hooks(nodes[name]), adoptable)
         self._step("nodes started")
         if fresh and self.config.has_control_plane:
-            await self._until(self._api_answers)
+            await self._wait_for_stage(self._is_api_up)
         for name in booting:
-            self._images.let_go(name)
+            self._images.allow_kubelet_start(name)
         for spec in later:
-            self._begin(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
+            self._start_unit(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
         self._step("control plane started")
 
-    async def _until(self, condition: Callable[[], bool]) -> None:
+    async def _wait_for_stage(self, condition: Callable[[], bool]) -> None:
         """Poll `condition` for a limited time, so that a hung stage cannot block the later ones."""
         loop = asyncio.get_running_loop()
-        deadline_s = loop.time() + time_limits.attempt_s(STAGE_S)
+        deadline_s = loop.time() + time_limits.attempt_timeout_s(STAGE_TIMEOUT_S)
         while not await asyncio.to_thread(condition):
             if loop.time() >= deadline_s or self._stopping.is_set():
                 return
             await asyncio.sleep(STAGE_POLL_S)
 
-    def _api_answers(self) -> bool:
-        return netns.accepts_unix(self.layout.api_socket())
+    def _is_api_up(self) -> bool:
+        return netns.is_unix_socket_open(self.layout.api_socket())
 
-    def _begin(self, name: str, stop_order: int, hooks: Hooks, adoptable: Mapping[str, Running]) -> None:
+    def _start_unit(
+        self, name: str, stop_order: int, hooks: UnitHooks, adoptable: Mapping[str, RunningProcess]
+    ) -> None:
         if name not in self.units:
             self.units[name] = Unit(name, stop_order, hooks, self._save_children)
-            self.units[name].begin(adoptable.get(name))
+            self.units[name].start(adoptable.get(name))
 
     async def _remove(self, name: str) -> None:
         """Stop and forget a unit: with SIGKILL for a crashed node, and gracefully otherwise.
@@ -324,24 +330,24 @@ class Supervisor:
         """
         unit = self.units.pop(name)
         crashed = any(item.name == name and item.crashed for item in self.config.nodes)
-        gentle = signal.SIGTERM if name in self.specs else signal.SIGINT
-        await unit.stop(signal.SIGKILL if crashed else gentle, STOP_S)
+        gentle = signal.SIGTERM if name in self.process_specs else signal.SIGINT
+        await unit.stop(signal.SIGKILL if crashed else gentle, STOP_TIMEOUT_S)
         self._save_children()
 
     # ---- how things start and end
 
-    def _process_hooks(self, first: Process) -> Hooks:
-        async def start() -> Running:
-            spec = self.specs.get(first.name, first)  # its flags may have changed
+    def _process_hooks(self, first: ProcessSpec) -> UnitHooks:
+        async def start() -> RunningProcess:
+            spec = self.process_specs.get(first.name, first)  # its flags may have changed
             if spec.kind == "etcd" and self.config.store_disk_bytes:
-                folder = disks.of_store(self.layout, spec.name)
-                await asyncio.to_thread(disks.ensure, folder, self.config.store_disk_bytes)
-            return await asyncio.to_thread(self._spawner.spawn, spec, self.sockets.of(spec.sockets))
+                folder = disks.etcd_data_dir(self.layout, spec.name)
+                await asyncio.to_thread(disks.ensure_disk, folder, self.config.store_disk_bytes)
+            return await asyncio.to_thread(self._spawner.spawn, spec, self.sockets.get_sockets(spec.sockets))
 
         async def ended() -> None:
             return None
 
-        return Hooks(start, ended, lambda: self._is_held(first.name))
+        return UnitHooks(start, ended, lambda: self._is_held(first.name))
 
     def _is_held(self, name: str) -> bool:
         """Return whether a fault is keeping this unit down."""
@@ -349,27 +355,29 @@ class Supervisor:
 
     def _reassert_faults(self) -> None:
         """Reapply link faults, which a member loses when it is reattached to the LAN."""
-        if not os.path.isdir(self.layout.chaos):
+        if not os.path.isdir(self.layout.chaos_dir):
             return
         from argosy.deploy.chaos import fault, links
 
         try:
-            links.reassert(self.layout, self.config)
+            links.reapply_link_faults(self.layout, self.config)
         except (fault.FaultError, netns.CommandError, OSError) as error:
             log.error("cannot reapply network faults", error=error)
 
-    def _node_hooks(self, item: NodeConfig) -> Hooks:
+    def _node_hooks(self, item: NodeConfig) -> UnitHooks:
         topology = self.topology
 
-        async def start() -> Running:
-            await asyncio.to_thread(self.network.ensure, [node_member(self.config, item)])
+        async def start() -> RunningProcess:
+            await asyncio.to_thread(self.network.ensure_members, [node_network_member(self.config, item)])
             await asyncio.to_thread(self._reassert_faults)
-            await self._lead_pulls(item.name)
+            await self._open_registry_gateway(item.name)
             await self._images.before_boot(item.name)
-            pid = await asyncio.to_thread(node.start, self.layout, self.config, topology, item, self._spawner.boot)
-            running = children.watch(pid)
+            pid = await asyncio.to_thread(
+                node.start_node, self.layout, self.config, topology, item, self._spawner.boot_node
+            )
+            running = children.adopt_process(pid)
             if running is None:
-                raise node.BootError(f"{item.name} exited immediately; see {self.layout.log(item.name)}")
+                raise node.BootError(f"{item.name} exited immediately; see {self.layout.log_file(item.name)}")
             self._images.start(item.name)
             return running
 
@@ -377,27 +385,27 @@ class Supervisor:
             self._images.stop(item.name)
             # Remove what a machine loses at power-off: its processes and its network.
             if self._registries is not None:
-                self._registries.close(item.name)
+                self._registries.close_node(item.name)
             await asyncio.to_thread(self._clear_node, item.name)
 
         group = self.layout.node_cgroup(item.name)
-        return Hooks(start, ended, lambda: self._is_held(item.name), lambda: cgroups.kill(group))
+        return UnitHooks(start, ended, lambda: self._is_held(item.name), lambda: cgroups.kill_processes(group))
 
-    async def _lead_pulls(self, name: str) -> None:
+    async def _open_registry_gateway(self, name: str) -> None:
         if self._registries is not None:
-            await self._registries.open(name, self.layout.namespace_path(name))
+            await self._registries.listen_on_node(name, self.layout.netns_path(name))
 
     def _clear_node(self, name: str) -> None:
         group = self.layout.node_cgroup(name)
-        left = cgroups.pids(group)
-        cgroups.kill(group)
+        left = cgroups.list_pids(group)
+        cgroups.kill_processes(group)
         children.reap_orphans(left)
         self.network.remove_member(name)
 
     # ---- living on
 
     def _lock(self) -> int:
-        os.makedirs(self.layout.run, mode=0o700, exist_ok=True)
+        os.makedirs(self.layout.run_dir, mode=0o700, exist_ok=True)
         fd = os.open(self.layout.supervisor_lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -411,17 +419,17 @@ class Supervisor:
         return fd
 
     def _save_children(self) -> None:
-        adoption.note(self.layout, self.units)
-        self._recorder.note_units()
+        adoption.save_children(self.layout, self.units)
+        self._recorder.record_unit_changes()
 
     async def _housekeeping(self) -> None:
         while True:
-            await asyncio.sleep(HOUSEKEEPING_S)
-            await self._spawner.end_zygote()
-            paths = [self._spawner.output(spec) for spec in self.specs.values()]
-            for path in (*paths, *(self.layout.log(item.name) for item in self.config.nodes)):
+            await asyncio.sleep(HOUSEKEEPING_PERIOD_S)
+            await self._spawner.stop_zygote()
+            paths = [self._spawner.output_path(spec) for spec in self.process_specs.values()]
+            for path in (*paths, *(self.layout.log_file(item.name) for item in self.config.nodes)):
                 try:
-                    await asyncio.to_thread(rotate, path)
+                    await asyncio.to_thread(rotate_if_too_large, path)
                 except OSError as error:
                     log.warning("cannot rotate a log", path=path, error=error)
 
@@ -434,12 +442,12 @@ class Supervisor:
         for unit in self.units.values():
             groups.setdefault(max(least, unit.stop_order), []).append(unit)
         for _, group in sorted(groups.items()):
-            await asyncio.gather(*(unit.stop(*self._ending(unit.name)) for unit in group))
+            await asyncio.gather(*(unit.stop(*self._stop_signal_and_grace(unit.name)) for unit in group))
         self.sockets.close_all()
         await asyncio.to_thread(self._clear_all)
         log.info("stopped")
 
-    def _ending(self, name: str) -> tuple[signal.Signals, float]:
+    def _stop_signal_and_grace(self, name: str) -> tuple[signal.Signals, float]:
         """Return the signal that stops a unit and its grace period before SIGKILL.
 
         If etcd's data is being deleted, etcd and the API servers are killed, as they would only wait for their
@@ -447,18 +455,18 @@ class Supervisor:
         """
         is_node = any(item.name == name for item in self.config.nodes)
         if self._removing:
-            spec = self.specs.get(name)
+            spec = self.process_specs.get(name)
             is_stored = not self.config.etcd_servers and spec is not None and spec.kind in ("apiserver", "etcd")
             gentle = signal.SIGINT if is_node else signal.SIGTERM
             return signal.SIGKILL if is_stored else gentle, REMOVE_GRACE_S
-        return signal.SIGTERM, node_stop.most_s(self.config) if is_node else STOP_S
+        return signal.SIGTERM, node_stop.node_shutdown_timeout_s(self.config) if is_node else STOP_TIMEOUT_S
 
     def _clear_all(self) -> None:
         self.network.remove()
         for item in self.config.nodes:
-            cgroups.kill(self.layout.node_cgroup(item.name))
-        if not cgroups.remove(self.layout.cgroup):
+            cgroups.kill_processes(self.layout.node_cgroup(item.name))
+        if not cgroups.remove_cgroup(self.layout.cgroup):
             log.warning("some cgroups are still in use", group=self.layout.cgroup)
 
     def _step(self, name: str) -> None:
-        self.steps.append((name, round(asyncio.get_running_loop().time() - self._begun_s, 3)))
+        self.startup_steps.append((name, round(asyncio.get_running_loop().time() - self._begun_s, 3)))

@@ -17,26 +17,26 @@ import subprocess
 import sys
 from typing import Final
 
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux import cgroup_moves, children
-from argosy.deploy.linux.children import Running
+from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import adoption
 
-START: Final = (sys.executable, "-P", "-m", "argosy.cli", "start", "--wait", "2m", "--name")
-RETRY_PAUSES_S: Final = (5.0, 30.0, 120.0)
+START_COMMAND: Final = (sys.executable, "-P", "-m", "argosy.cli", "start", "--wait", "2m", "--name")
+RETRY_DELAYS_S: Final = (5.0, 30.0, 120.0)
 """The delay before each retry of `argosy start`, while the supervisor runs but the cluster is not ready."""
-INTERRUPTED_START_S: Final = 20.0
-POLL_S: Final = 0.1
+INTERRUPTED_START_TIMEOUT_S: Final = 20.0
+POLL_PERIOD_S: Final = 0.1
 
 
 class _StopRequested(BaseException):
     """systemd has sent SIGTERM."""
 
 
-class Service:
+class SystemdService:
     def __init__(self, layout: Layout, notify_socket: str) -> None:
         self._layout = layout
         self._notify_socket = notify_socket
@@ -47,31 +47,31 @@ class Service:
         children.become_subreaper()
         try:
             signal.signal(signal.SIGTERM, _request_stop)
-            return self._keep()
+            return self._supervise()
         except _StopRequested:
             # `argosy service remove` deletes the unit file first, and leaves the cluster running.
             if os.path.exists(systemd.unit_path(self._layout)):
                 self._stop_cluster()
             return 0
 
-    def _keep(self) -> int:
+    def _supervise(self) -> int:
         is_ready = self._supervisor_pid() != 0 or self._start_cluster()
-        supervisor = children.watch(self._supervisor_pid())
+        supervisor = children.adopt_process(self._supervisor_pid())
         self._claim_processes()
         if supervisor is None:
             return 1
         # From here on the unit is active even if the cluster is not ready: its supervisor goes on trying, and only
         # an active unit would be stopped in order.
-        for pause_s in RETRY_PAUSES_S:
+        for delay_s in RETRY_DELAYS_S:
             if is_ready:
                 break
-            self._notify(f"The cluster is not ready yet. Checking again in {pause_s:g} s.")
-            if _exits(supervisor, pause_s):
+            self._notify(f"The cluster is not ready yet. Checking again in {delay_s:g} s.")
+            if _wait_for_exit(supervisor, delay_s):
                 return self._exit_code(supervisor)
             is_ready = self._start_cluster()
-        not_ready = f"The cluster was not ready; see `argosy status{which(self._layout.name)}`."
+        not_ready = f"The cluster was not ready; see `argosy status{cluster_name_flag(self._layout.name)}`."
         self._notify("The cluster is running." if is_ready else not_ready)
-        _exits(supervisor)
+        _wait_for_exit(supervisor)
         return self._exit_code(supervisor)
 
     def _supervisor_pid(self) -> int:
@@ -79,7 +79,9 @@ class Service:
 
     def _start_cluster(self) -> bool:
         """Run `argosy start`, whose output goes to the journal, and return whether it succeeded."""
-        with subprocess.Popen([*START, self._layout.name], env={**os.environ, "PYTHONUNBUFFERED": "1"}) as command:
+        with subprocess.Popen(
+            [*START_COMMAND, self._layout.name], env={**os.environ, "PYTHONUNBUFFERED": "1"}
+        ) as command:
             try:
                 return command.wait() == 0
             except _StopRequested:
@@ -89,12 +91,12 @@ class Service:
     def _claim_processes(self) -> None:
         """Move the cluster's processes into this unit's cgroup. Nodes stay in the cgroups that hold their limits."""
         roots = {self._supervisor_pid()}
-        for running in adoption.adoptable(self._layout).values():
+        for running in adoption.find_adoptable_children(self._layout).values():
             roots.add(running.pid)
             os.close(running.pidfd)
-        cgroup_moves.pull_trees(roots - {0}, except_group=self._layout.cgroup)
+        cgroup_moves.adopt_process_trees(roots - {0}, except_group=self._layout.cgroup)
 
-    def _exit_code(self, supervisor: Running) -> int:
+    def _exit_code(self, supervisor: RunningProcess) -> int:
         ending = supervisor.reap()
         # Only a parent learns the exit code, but a supervisor that is killed leaves its socket behind.
         is_orderly = not os.path.exists(self._layout.control_socket) if ending == "unknown" else ending == "code 0"
@@ -104,11 +106,13 @@ class Service:
     def _stop_cluster(self) -> None:
         """Stop the cluster in order. systemd's TimeoutStopSec bounds the wait."""
         # An interrupted `argosy start` may have left a supervisor that is still loading its modules.
-        wait_until(lambda: self._supervisor_pid() != 0 or not _has_children(), INTERRUPTED_START_S, POLL_S)
-        supervisor = children.watch(self._supervisor_pid())
+        wait_until(
+            lambda: self._supervisor_pid() != 0 or not _has_children(), INTERRUPTED_START_TIMEOUT_S, POLL_PERIOD_S
+        )
+        supervisor = children.adopt_process(self._supervisor_pid())
         if supervisor is not None:
-            supervisor.kill(signal.SIGTERM)
-            _exits(supervisor)
+            supervisor.send_signal(signal.SIGTERM)
+            _wait_for_exit(supervisor)
 
     def _notify(self, status: str) -> None:
         """Tell systemd that the unit has started, and what `systemctl status` should show (sd_notify(3))."""
@@ -122,7 +126,7 @@ def _request_stop(*_: object) -> None:
     raise _StopRequested
 
 
-def _exits(process: Running, timeout_s: float | None = None) -> bool:
+def _wait_for_exit(process: RunningProcess, timeout_s: float | None = None) -> bool:
     return bool(select.select([process.pidfd], [], [], timeout_s)[0])
 
 
@@ -134,4 +138,4 @@ def _has_children() -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(Service(Layout(sys.argv[1]), os.environ.pop("NOTIFY_SOCKET")).run())
+    sys.exit(SystemdService(Layout(sys.argv[1]), os.environ.pop("NOTIFY_SOCKET")).run())

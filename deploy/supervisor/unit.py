@@ -14,22 +14,22 @@ from enum import Enum
 from typing import Final
 
 from argosy import logs
-from argosy.base.errors import message_of
-from argosy.deploy.linux.children import Running
+from argosy.base.errors import describe_error
+from argosy.deploy.linux.children import RunningProcess
 from argosy.tasks import background
 
-BACKOFF_FIRST_S: Final = 0.1
-BACKOFF_LAST_S: Final = 10.0
-STEADY_S: Final = 10.0
+INITIAL_BACKOFF_S: Final = 0.1
+MAX_BACKOFF_S: Final = 10.0
+BACKOFF_RESET_S: Final = 10.0
 """The uptime after which the backoff is reset."""
-FAILED_STARTS: Final = 3
+CRASH_LOOP_RESTARTS: Final = 3
 """The number of restarts after which a unit that is down is reported as failing. Restarts continue."""
 HOLD_POLL_S: Final = 0.1
 
 log = logs.get("deploy.unit")
 
 
-class State(Enum):
+class UnitState(Enum):
     STARTING = "starting"
     RUNNING = "running"
     WAITING = "waiting"
@@ -37,37 +37,37 @@ class State(Enum):
 
 
 @dataclass(frozen=True)
-class Hooks:
+class UnitHooks:
     """The callbacks that differ between a process and a node."""
 
-    start: Callable[[], Awaitable[Running]]
+    start: Callable[[], Awaitable[RunningProcess]]
     """Starts the process or node. After any exception, the start is retried with backoff."""
-    ended: Callable[[], Awaitable[None]]
+    on_exit: Callable[[], Awaitable[None]]
     """Called after the process or node exits, before any restart."""
-    held: Callable[[], bool] = lambda: False
+    is_held_down: Callable[[], bool] = lambda: False
     """Returns whether an injected fault is keeping the process or node down."""
-    killed: Callable[[], object] = lambda: None
+    on_kill: Callable[[], object] = lambda: None
     """Called after SIGKILL, to kill whatever the signal alone does not."""
 
 
 class Unit:
     """A supervised process or node. `changed` is called whenever its PID changes."""
 
-    def __init__(self, name: str, stop_order: int, hooks: Hooks, changed: Callable[[], None]) -> None:
+    def __init__(self, name: str, stop_order: int, hooks: UnitHooks, on_pid_change: Callable[[], None]) -> None:
         self.name = name
         self.stop_order = stop_order
-        self.state = State.STARTING
-        self.running: Running | None = None
+        self.state = UnitState.STARTING
+        self.running: RunningProcess | None = None
         """The running process, or None while it is down."""
         self.restarts = 0
         """The restart count. It is never reset, so a poller can detect a restart between two polls."""
-        self.exit = ""
+        self.last_exit = ""
         """How the process last exited, or why it failed to start."""
         self.started_s = 0.0
         self._hooks = hooks
-        self._changed = changed
+        self._changed = on_pid_change
         self._wanted = True
-        self._backoff_s = BACKOFF_FIRST_S
+        self._backoff_s = INITIAL_BACKOFF_S
         self._stop_signal = signal.SIGTERM
         """The signal to send if `stop` was called while the process was still starting."""
         self._task: asyncio.Task[None] | None = None
@@ -76,12 +76,12 @@ class Unit:
     def pid(self) -> int:
         return self.running.pid if self.running is not None else 0
 
-    def begin(self, adopted: Running | None = None) -> None:
+    def start(self, adopted: RunningProcess | None = None) -> None:
         """Start supervising, taking over the running process `adopted` if given."""
         self.running = adopted
-        self._task = background.keep_running(self._keep, self.name)
+        self._task = background.spawn_restarting(self._supervise, self.name)
 
-    def send(self, number: signal.Signals) -> None:
+    def send_signal(self, number: signal.Signals) -> None:
         """Send a signal to the process, if it is running."""
         if self.running is not None:
             self._signal(self.running, number)
@@ -94,7 +94,7 @@ class Unit:
             return
         if self.running is not None:
             self._signal(self.running, number)
-        elif self.state in (State.WAITING, State.STOPPED):
+        elif self.state in (UnitState.WAITING, UnitState.STOPPED):
             self._task.cancel()
         _, pending = await asyncio.wait([self._task], timeout=grace_s)
         if pending:
@@ -106,57 +106,57 @@ class Unit:
                 self._signal(self.running, signal.SIGKILL)
             await asyncio.wait([self._task])
 
-    def _signal(self, running: Running, number: signal.Signals) -> None:
-        running.kill(number)
+    def _signal(self, running: RunningProcess, number: signal.Signals) -> None:
+        running.send_signal(number)
         if number == signal.SIGKILL:
-            self._hooks.killed()
+            self._hooks.on_kill()
 
-    async def _keep(self) -> None:
+    async def _supervise(self) -> None:
         """Restart the process whenever it is down. If this fails, the next call resumes with the running process."""
         loop = asyncio.get_running_loop()
         try:
             while self._wanted or self.running is not None:
-                while self.running is None and self._hooks.held():
-                    self.state = State.WAITING
+                while self.running is None and self._hooks.is_held_down():
+                    self.state = UnitState.WAITING
                     await asyncio.sleep(HOLD_POLL_S)
-                self.state, attempted_s = State.STARTING, loop.time()
+                self.state, attempted_s = UnitState.STARTING, loop.time()
                 if self.running is None:
                     try:
                         self.running = await self._hooks.start()
                     except Exception as error:
-                        self.exit = f"not started: {message_of(error)}"
+                        self.last_exit = f"not started: {describe_error(error)}"
                         log.error("cannot start", process=self.name, error=error)
                 if self.running is not None:
                     await self._watch(self.running)
                 if not self._wanted:
                     return
-                if loop.time() - max(self.started_s, attempted_s) >= STEADY_S:
-                    self._backoff_s = BACKOFF_FIRST_S
-                pause_s, self._backoff_s = self._backoff_s, min(self._backoff_s * 2, BACKOFF_LAST_S)
-                self.state = State.WAITING
-                await asyncio.sleep(pause_s)
+                if loop.time() - max(self.started_s, attempted_s) >= BACKOFF_RESET_S:
+                    self._backoff_s = INITIAL_BACKOFF_S
+                delay_s, self._backoff_s = self._backoff_s, min(self._backoff_s * 2, MAX_BACKOFF_S)
+                self.state = UnitState.WAITING
+                await asyncio.sleep(delay_s)
                 self.restarts += 1
         finally:
-            self.state = State.STOPPED
+            self.state = UnitState.STOPPED
 
-    async def _watch(self, running: Running) -> None:
+    async def _watch(self, running: RunningProcess) -> None:
         loop = asyncio.get_running_loop()
         self.started_s = loop.time()
-        self.state = State.RUNNING
+        self.state = UnitState.RUNNING
         self._changed()
         if not self._wanted:
-            running.kill(self._stop_signal)
+            running.send_signal(self._stop_signal)
         ended = asyncio.Event()
         loop.add_reader(running.pidfd, ended.set)
         try:
             await ended.wait()
         finally:
             loop.remove_reader(running.pidfd)
-        self.exit = running.reap()
+        self.last_exit = running.reap()
         self.running = None
         self._changed()
-        (log.info if not self._wanted else log.warning)("ended", process=self.name, exit=self.exit)
+        (log.info if not self._wanted else log.warning)("ended", process=self.name, exit=self.last_exit)
         try:
-            await self._hooks.ended()
+            await self._hooks.on_exit()
         except Exception as error:
             log.error("cannot clean up after the process exited", process=self.name, error=error)

@@ -26,19 +26,19 @@ from typing import Final, NoReturn
 
 from argosy.base import syscalls
 from argosy.daemon import fork as forked
-from argosy.daemon.loading import without_authorities
+from argosy.daemon.fast_imports import hide_system_ca_certs
 from argosy.deploy.linux import children, time_limits
-from argosy.deploy.linux.children import Running, SpawnError
+from argosy.deploy.linux.children import RunningProcess, SpawnError
 from argosy.deploy.nodes import boot
 
-ANSWER_S: Final = 30.0
+RESPONSE_TIMEOUT_S: Final = 30.0
 """The timeout for the zygote's response. Importing a module can take seconds on a busy machine."""
-QUIET_S: Final = 0.02
+PRELOAD_DELAY_S: Final = 0.02
 """How long to wait for another fork request before preloading the next module."""
-LARGEST: Final = 1 << 16
-MOST_FDS: Final = 16
-BOOT: Final = "argosy.deploy.nodes.boot"
-IN_NODES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.node_agent.init")
+MAX_MESSAGE_BYTES: Final = 1 << 16
+MAX_FDS: Final = 16
+BOOT_MODULE: Final = "argosy.deploy.nodes.boot"
+NODE_MODULES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.node_agent.init")
 
 
 class Zygote:
@@ -49,7 +49,7 @@ class Zygote:
         self._lock = threading.Lock()
         self._link, self._pid = link, pid
 
-    def plan(self, log: str, modules: Sequence[str]) -> None:
+    def preload_modules(self, log: str, modules: Sequence[str]) -> None:
         """Send the zygote its log file and the modules to preload while idle. Call this before the first fork.
 
         Errors are ignored here, because the first fork then fails too.
@@ -59,7 +59,7 @@ class Zygote:
 
     def spawn(
         self, arguments: Sequence[str], *, namespace: str, log: str, sockets: Mapping[str, socket.socket]
-    ) -> Running:
+    ) -> RunningProcess:
         """Fork a `python -m MODULE FLAG…`, like `children.spawn`. Raises SpawnError, at once if a fork has failed."""
         with ExitStack() as opened:
             try:
@@ -69,39 +69,41 @@ class Zygote:
                     fds.append(opened.enter_context(open(namespace, "rb")).fileno())
                 fds += [sock.fileno() for sock in sockets.values()]
             except OSError as error:
-                raise SpawnError(f"{forked.module_of(arguments)}: {error}") from None
-            return self._fork(arguments, [forked.module_of(arguments)], fds, list(sockets), bool(namespace))
+                raise SpawnError(f"{forked.module_from_command(arguments)}: {error}") from None
+            return self._fork(arguments, [forked.module_from_command(arguments)], fds, list(sockets), bool(namespace))
 
-    def boot(self, spec_file: str, log: int) -> str:
-        """Boot a node from a fork, like `argosy.deploy.nodes.node.boot`. Raises SpawnError."""
+    def boot_node(self, spec_file: str, log: int) -> str:
+        """Boot a node from a fork, like `argosy.deploy.nodes.node.run_boot_script`. Raises SpawnError."""
         reader, writer = os.pipe()
         with open(reader, encoding="ascii") as answer:
             try:
-                running = self._fork([sys.executable, "-m", BOOT, spec_file], IN_NODES, [writer, log], [], False)
+                running = self._fork(
+                    [sys.executable, "-m", BOOT_MODULE, spec_file], NODE_MODULES, [writer, log], [], False
+                )
             finally:
                 os.close(writer)
-            if not select.select([running.pidfd], [], [], time_limits.step_s(ANSWER_S))[0]:
-                running.kill(signal.SIGKILL)
+            if not select.select([running.pidfd], [], [], time_limits.step_timeout_s(RESPONSE_TIMEOUT_S))[0]:
+                running.send_signal(signal.SIGKILL)
                 select.select([running.pidfd], [], [])
             running.reap()
             return answer.read()
 
     def _fork(
         self, arguments: Sequence[str], loads: Sequence[str], fds: Sequence[int], names: Sequence[str], enters: bool
-    ) -> Running:
+    ) -> RunningProcess:
         """Request a fork. `fds` holds stdout, stderr, a network namespace if `enters`, and the sockets of `names`."""
         order = json.dumps({"arguments": arguments, "loads": loads, "enters": enters}).encode()
         with self._lock:
             try:
-                self._link.settimeout(time_limits.step_s(ANSWER_S))
+                self._link.settimeout(time_limits.step_timeout_s(RESPONSE_TIMEOUT_S))
                 socket.send_fds(self._link, [order], fds)
-                answer = json.loads(self._link.recv(LARGEST))
+                answer = json.loads(self._link.recv(MAX_MESSAGE_BYTES))
                 pid = int(answer["pid"])
                 numbers = dict(zip(names, answer["sockets"], strict=True))
-                return Running(pid, children.start_ticks(pid), syscalls.pidfd_open(pid), numbers)
+                return RunningProcess(pid, children.read_start_ticks(pid), syscalls.pidfd_open(pid), numbers)
             except (OSError, ValueError, KeyError) as error:
                 self._end()
-                raise SpawnError(f"{forked.module_of(arguments)}: cannot fork: {error!r}") from None
+                raise SpawnError(f"{forked.module_from_command(arguments)}: cannot fork: {error!r}") from None
 
     def close(self) -> None:
         """Stop the zygote. The processes that it forked keep running."""
@@ -123,22 +125,22 @@ def _clear_attribute_cache() -> None:
     clear()
 
 
-def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
+def serve_fork_requests(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
     """Fork once per request. Return the command line in each fork, and None in the zygote when the link closes."""
     waiting, pause_s, prepared = deque(modules), 0.0, 0
     while True:
         while waiting and not select.select([link], [], [], pause_s)[0]:
             pause_s = 0.0
             _load(waiting.popleft())
-        data, fds, _, _ = socket.recv_fds(link, LARGEST, MOST_FDS)
+        data, fds, _, _ = socket.recv_fds(link, MAX_MESSAGE_BYTES, MAX_FDS)
         if not data:
             return None
         order = json.loads(data)
         if "ahead" in order:
             waiting = deque([*waiting, *order["ahead"]])
-            _belong_to(order["log"], fds[0])
+            _redirect_output(order["log"], fds[0])
             continue
-        pause_s = QUIET_S
+        pause_s = PRELOAD_DELAY_S
         for module in order["loads"]:
             # The module will run as __main__, so it must not be in sys.modules already.
             sys.modules.pop(_load(module), None)
@@ -154,7 +156,7 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
             os.dup2(fds[0], 1)
             os.dup2(fds[1], 2)
             if order["enters"]:
-                syscalls.enter_network(fds[2])
+                syscalls.enter_network_namespace(fds[2])
             for fd in fds[: len(fds) - len(sockets)]:
                 os.close(fd)
             arguments: list[str] = order["arguments"]
@@ -164,10 +166,10 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
         link.send(json.dumps({"pid": pid, "sockets": sockets}).encode())
 
 
-def _belong_to(log: str, output: int) -> None:
+def _redirect_output(log: str, output: int) -> None:
     """Redirect output to the log and show its path in the command line, by which cleanup finds the zygote."""
     os.setsid()
-    forked.show([sys.executable, "-m", __name__, "--log-file", log])
+    forked.set_proc_cmdline([sys.executable, "-m", __name__, "--log-file", log])
     for number in (1, 2):
         os.dup2(output, number)
     os.close(output)
@@ -176,7 +178,7 @@ def _belong_to(log: str, output: int) -> None:
 @functools.cache
 def _load(module: str) -> str:
     """Import a module, or the package's `__main__` if it has one, and return the imported name."""
-    with without_authorities():
+    with hide_system_ca_certs():
         is_package = hasattr(importlib.import_module(module), "__path__")
         name = f"{module}.__main__" if is_package and importlib.util.find_spec(f"{module}.__main__") else module
         importlib.import_module(name)
@@ -205,9 +207,9 @@ def _fork_orphan() -> int:
 def run(link: socket.socket, modules: Sequence[str]) -> NoReturn:
     """Run the zygote, preloading `modules`. In each fork, run the requested program instead."""
     gc.disable()
-    arguments = serve(link, modules)
-    if arguments is not None and forked.module_of(arguments) == BOOT:
+    arguments = serve_fork_requests(link, modules)
+    if arguments is not None and forked.module_from_command(arguments) == BOOT_MODULE:
         arguments = boot.main(arguments[-1], execute=False)
     if arguments is not None:
-        forked.become(arguments)
-    forked.leave(None)
+        forked.run_as_main(arguments)
+    forked.exit_without_teardown(None)

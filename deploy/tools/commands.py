@@ -11,11 +11,18 @@ from typing import Any
 
 import typer.main
 
-from argosy.cli.app import COMMANDS, app_of
-from argosy.cli.help_layout import ALIASES, COMMAND_HEADINGS, FLAG_HEADINGS, GroupedFlags, grouped, summary
+from argosy.cli.app import COMMANDS, build_app
+from argosy.cli.help_layout import (
+    ALIASES,
+    COMMAND_HEADINGS,
+    FLAG_HEADINGS,
+    GroupedFlagsCommand,
+    first_paragraph,
+    group_by_heading,
+)
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
-HEAD = """\
+OUTPUT_PATH = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
+PAGE_HEADER = """\
 # Commands
 
 This page lists every command with its arguments and flags. `argosy help COMMAND` shows the same text in the terminal.
@@ -29,12 +36,12 @@ _IN_WORDS = re.compile(r"\s*\[default: ([^]]*)\]")
 """Matches a default that a help text spells out, because the parameter's own default value does not express it."""
 
 
-def page() -> str:
+def render_page() -> str:
     """Return the text of docs/reference/cli.md."""
-    group: Any = typer.main.get_command(app_of())
-    headings = grouped(COMMANDS, COMMAND_HEADINGS, "Other commands")
+    group: Any = typer.main.get_command(build_app())
+    headings = group_by_heading(COMMANDS, COMMAND_HEADINGS, "Other commands")
     index = "".join(
-        f"| {heading} | [{name}](#argosy-{name}) | {_plain(summary(group.commands[name].help))} |\n"
+        f"| {heading} | [{name}](#argosy-{name}) | {_plain(first_paragraph(group.commands[name].help))} |\n"
         for heading, names in headings.items()
         for name in names
     )
@@ -43,7 +50,9 @@ def page() -> str:
         for name, words in ALIASES.items()
     )
     sections = [text for name in chain(*headings.values()) for text in _sections(group.commands[name], "argosy")]
-    return f"{HEAD}| Topic | Command | Description |\n|---|---|---|\n{index}\n{aliases}\n" + "\n".join(sections)
+    return f"{PAGE_HEADER}| Topic | Command | Description |\n|---|---|---|\n{index}\n{aliases}\n" + "\n".join(
+        sections
+    )
 
 
 def _sections(command: Any, above: str) -> Iterator[str]:
@@ -61,12 +70,12 @@ def _sections(command: Any, above: str) -> Iterator[str]:
     arguments = [item for item in parameters if item.param_type_name == "argument"]
     usage = " ".join([name, *(["[FLAGS]"] if len(parameters) > len(arguments) else []), *map(_metavar, arguments)])
     yield f"{text}\n    {usage}\n"
-    if not isinstance(command, GroupedFlags):
+    if not isinstance(command, GroupedFlagsCommand):
         yield from [_table(parameters)] if parameters else []
         return
     flags = {max(item.opts, key=len): item for item in parameters if item not in arguments}
     yield from [_table(arguments)] if arguments else []
-    for heading, names in grouped(flags, FLAG_HEADINGS, "Other options").items():
+    for heading, names in group_by_heading(flags, FLAG_HEADINGS, "Other options").items():
         yield f"**{heading}**\n\n{_table([flags[name] for name in names])}"
 
 
@@ -110,5 +119,5 @@ def _plain(text: str | None) -> str:
 
 
 if __name__ == "__main__":
-    PAGE.write_text(page(), encoding="utf-8")
-    print(f"Wrote {PAGE}.")
+    OUTPUT_PATH.write_text(render_page(), encoding="utf-8")
+    print(f"Wrote {OUTPUT_PATH}.")

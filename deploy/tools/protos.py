@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-SOURCES = (
+PROTO_FILES = (
     "argosy/v1/api.proto",
     "argosy/v1/node_groups.proto",
     "autoscaler/externalgrpc.proto",
@@ -45,7 +45,7 @@ def generate(out: Path) -> None:
     from grpc_tools import protoc
 
     out.mkdir(parents=True, exist_ok=True)
-    for source in SOURCES:
+    for source in PROTO_FILES:
         path = ROOT / "proto" / source
         arguments = ["protoc", f"-I{path.parent}", f"--python_out={out}", f"--pyi_out={out}", str(path)]
         code = protoc.main(arguments)

@@ -12,15 +12,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/reference/python-api.md"
-MODULES = ("argosy", "argosy.testing", "argosy.chaos", "argosy.aggregated")
-INTERNAL = {
+OUTPUT_PATH = Path(__file__).resolve().parents[2] / "docs/reference/python-api.md"
+PUBLIC_MODULES = ("argosy", "argosy.testing", "argosy.chaos", "argosy.aggregated")
+INTERNAL_MEMBERS = {
     *("Client.call", "Client.stream", "Client.write_options", "Client.pause"),
     *("Resource.client", "Resource.target", "Resource.pause", "Cluster.skips", "Cluster.records"),
     "Fault.as_json",
 }
 """Members that lack a leading underscore only because other modules of Argosy use them."""
-HEAD = """\
+PAGE_HEADER = """\
 # Python API
 
 This page defines Argosy's public Python API: a name is public if it is listed here. Everything else is internal and
@@ -30,7 +30,7 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 @dataclass(frozen=True)
-class Entry:
+class ApiEntry:
     """One public name or member."""
 
     name: str
@@ -39,12 +39,12 @@ class Entry:
     is_field: bool = False
 
 
-def page() -> str:
+def render_page() -> str:
     """Return the text of docs/reference/python-api.md."""
-    parts = [HEAD.rstrip()]
-    for module in MODULES:
+    parts = [PAGE_HEADER.rstrip()]
+    for module in PUBLIC_MODULES:
         parts += [f"## `{module}`", _docstring(_parse(module)).partition("\n\nPYTEST_DONT_REWRITE")[0]]
-        for entry in entries(module):
+        for entry in public_entries(module):
             if entry.is_field:
                 item = f"- `{entry.signature}`" + (
                     f": {' '.join(entry.docstring.split())}" if entry.docstring else ""
@@ -57,7 +57,7 @@ def page() -> str:
     return "\n\n".join(parts) + "\n"
 
 
-def entries(module: str) -> Iterator[Entry]:
+def public_entries(module: str) -> Iterator[ApiEntry]:
     """Yield each name in a module's `__all__`, followed by its members. pytest's hooks are left out."""
     imports = (node for node in ast.walk(_parse(module)) if isinstance(node, ast.ImportFrom))
     sources = {alias.name: str(node.module) for node in imports for alias in node.names}
@@ -68,18 +68,18 @@ def entries(module: str) -> Iterator[Entry]:
         node = next((each for each in body if _name(each) == name), None)
         if node is None:
             submodule = _parse(f"{sources[name]}.{name}")
-            yield Entry(name, "", _docstring(submodule))
+            yield ApiEntry(name, "", _docstring(submodule))
             yield from _methods(name, submodule.body)
         elif isinstance(node, ast.ClassDef):
             yield from _class(node)
         elif isinstance(node, _Function):
-            yield Entry(name, _signature(node), _docstring(node))
+            yield ApiEntry(name, _signature(node), _docstring(node))
         else:
             # Ruff formats complete statements in Markdown too, and wants double quotes.
-            yield Entry(name, ast.unparse(node).replace("'", '"'), _text_after(node, body))
+            yield ApiEntry(name, ast.unparse(node).replace("'", '"'), _text_after(node, body))
 
 
-def _class(node: ast.ClassDef) -> Iterator[Entry]:
+def _class(node: ast.ClassDef) -> Iterator[ApiEntry]:
     bases = ", ".join(map(ast.unparse, node.bases))
     signature, docstring = f"class {node.name}" + (f"({bases})" if bases else ""), _docstring(node)
     fields = [
@@ -89,22 +89,22 @@ def _class(node: ast.ClassDef) -> Iterator[Entry]:
         if isinstance(init, _Function) and init.name == "__init__":
             signature += "\n" + _signature(init)
             docstring = f"{docstring}\n\n{_docstring(init)}".rstrip() if docstring else ""
-    yield Entry(node.name, signature, docstring)
+    yield ApiEntry(node.name, signature, docstring)
     for field, text in fields:
         if _is_public(node.name, field):
             shown = _name(field) if bases == "Enum" else ast.unparse(field)
-            yield Entry(f"{node.name}.{_name(field)}", shown, text, is_field=True)
+            yield ApiEntry(f"{node.name}.{_name(field)}", shown, text, is_field=True)
     yield from _methods(node.name, node.body)
 
 
-def _methods(owner: str, body: list[ast.stmt]) -> Iterator[Entry]:
+def _methods(owner: str, body: list[ast.stmt]) -> Iterator[ApiEntry]:
     for node in body:
         if isinstance(node, _Function) and _is_public(owner, node):
-            yield Entry(f"{owner}.{node.name}", _signature(node), _docstring(node))
+            yield ApiEntry(f"{owner}.{node.name}", _signature(node), _docstring(node))
 
 
 def _is_public(owner: str, node: ast.stmt) -> bool:
-    return not _name(node).startswith("_") and f"{owner}.{_name(node)}" not in INTERNAL
+    return not _name(node).startswith("_") and f"{owner}.{_name(node)}" not in INTERNAL_MEMBERS
 
 
 def _signature(node: _Function) -> str:
@@ -137,4 +137,4 @@ def _parse(module: str) -> ast.Module:
 
 
 if __name__ == "__main__":
-    PAGE.write_text(page(), encoding="utf-8")
+    OUTPUT_PATH.write_text(render_page(), encoding="utf-8")

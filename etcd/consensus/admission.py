@@ -4,7 +4,7 @@ A write that a member acknowledged may exist on no other running member. If that
 it could form a majority with a lagging member, and the write would be lost. So on every link, members exchange the
 data directory identities that they have recorded for each other (argosy.etcd.storage.identity), and each records a
 peer's identity on disk before it acts on any message from that peer. A member that is known under another identity is
-ignored, and exits with `DiskLost` when it finds out.
+ignored, and exits with `DataDirMismatchError` when it finds out.
 
 A data directory that has never voted is new. Its member waits until enough peers know its identity to form a majority
 with it. Peers that are new themselves admit it at once. Peers that have voted first wait, however long it takes, for
@@ -44,106 +44,114 @@ from argosy import logs
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.membership import Membership
 from argosy.etcd.consensus.raft import Raft
-from argosy.etcd.errors import StoreError
-from argosy.etcd.storage.identity import BEFORE, IdentityFile
-from argosy.etcd.storage.marks import RENEW_S, Mark, Marks, has_made
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.storage.identity import LEGACY_IDENTITY, IdentityFile
+from argosy.etcd.storage.marks import MARK_PERIOD_S, FreshnessMark, MarksFile, could_have_made_mark
 
 log = logs.get("etcd.admission")
 
-RETRY_S = 0.2
-PATIENCE_S = 5.0
+RETRY_DELAY_S = 0.2
+WAIT_WARNING_DELAY_S = 5.0
 """How long a new member waits to be admitted before it logs why it is waiting."""
 
 
-class DiskLost(Exception):
+class DataDirMismatchError(Exception):
     """Peers know this member by a different data directory than the one it was started with."""
 
 
-class Standing(Enum):
+class AdmissionState(Enum):
     ADMITTED = "admitted"
     WAITING = "waiting"
     """No known member has met the peer, and a majority without the peer has yet to confirm that."""
     REFUSED = "refused"
 
 
-class Removed(Exception):
+class MemberRemovedError(Exception):
     """This member was removed from the cluster."""
 
 
 @dataclass(frozen=True)
-class Folder:
+class DataDirectory:
     """A member's data directory, with the identity and the marks by which peers recognise it."""
 
     path: str
     identity: IdentityFile
-    marks: Marks
+    marks: MarksFile
 
 
 @dataclass(frozen=True)
 class AdmissionCallbacks:
-    greet: Callable[[str, messages.Introduction], object]
+    send_introduction: Callable[[str, messages.Introduction], object]
     """Sends an introduction to a peer."""
-    majority_answers: Callable[[], Awaitable[None]]
-    """Returns once a leader has heard from a majority since the call. Raises StoreError on failure."""
+    wait_for_quorum: Callable[[], Awaitable[None]]
+    """Returns once a leader has heard from a majority since the call. Raises EtcdError on failure."""
     spawn: Callable[[Coroutine[object, object, None]], object]
     fail: Callable[[BaseException], None]
     """Stops this member with a fatal error."""
 
 
-class Admission:
+class PeerAdmission:
     """Filters peer messages before they reach Raft, and starts Raft once this member is admitted."""
 
     def __init__(
-        self, label: str, folder: Folder, membership: Membership, raft: Raft, callbacks: AdmissionCallbacks
+        self, label: str, data_dir: DataDirectory, membership: Membership, raft: Raft, callbacks: AdmissionCallbacks
     ) -> None:
-        """`label` is the member's human-readable name. Peers may use a different one (`Membership.own`)."""
-        self._name = membership.own
+        """`label` is the member's human-readable name. Peers may use a different one (`Membership.own_key`)."""
+        self._name = membership.own_key
         self._label = label
-        self._folder = folder.path
+        self._data_dir = data_dir.path
         self._membership = membership
-        self._identity = folder.identity
-        self._marks = folder.marks
+        self._identity = data_dir.identity
+        self._marks = data_dir.marks
         self._marked: tuple[int, int] | None = None
         """The Raft term and commit index at the time of the last mark."""
         self._next_mark_s = 0.0
         self._raft = raft
-        self._greet = callbacks.greet
-        self._majority_answers = callbacks.majority_answers
+        self._greet = callbacks.send_introduction
+        self._majority_answers = callbacks.wait_for_quorum
         self._spawn = callbacks.spawn
         self._fail = callbacks.fail
         self._linked: dict[str, None] = {}
-        self._said: dict[str, messages.Introduction] = {}
-        self._standings: dict[str, Standing] = {}
+        self._introductions: dict[str, messages.Introduction] = {}
+        self._standings: dict[str, AdmissionState] = {}
         self._welcomes: dict[str, None] = {}
         """The peers that have recorded this member's identity."""
         self._vetted: dict[str, None] = {}
-        self._told: dict[str, str] = {}
+        self._logged_rejections: dict[str, str] = {}
         """The rejected identity last logged for each peer, so that a peer in a restart loop is logged once."""
-        self._farewells: dict[str, None] = {}
+        self._removal_notices: dict[str, None] = {}
         """The peers that have reported that this member was removed."""
         if raft.term or not self._others:
-            raft.begin()
+            raft.start()
         else:
-            asyncio.get_running_loop().call_later(PATIENCE_S, self._explain)
+            asyncio.get_running_loop().call_later(WAIT_WARNING_DELAY_S, self._explain)
 
     @property
     def _others(self) -> list[str]:
-        return self._membership.others
+        return self._membership.peer_keys
 
-    def older(self) -> list[str]:
+    def outdated_peers(self) -> list[str]:
         """Return the connected peers whose release does not support membership changes."""
-        said = self._said
-        return [name for name in self._linked if name not in said or said[name].release < messages.RELEASE]
+        introductions = self._introductions
+        return [
+            name
+            for name in self._linked
+            if name not in introductions or introductions[name].release < messages.FEATURE_LEVEL
+        ]
 
-    def changed(self) -> None:
+    def reintroduce(self) -> None:
         """Send all peers a new introduction, after a membership change or a new mark."""
-        if self._membership.has_folder_of_another(self._label):
-            self._fail(DiskLost(f"the data directory {self._folder} belongs to a member other than {self._label}"))
+        if self._membership.has_foreign_data_dir(self._label):
+            self._fail(
+                DataDirMismatchError(
+                    f"the data directory {self._data_dir} belongs to a member other than {self._label}"
+                )
+            )
             return
         for peer in list(self._linked):
             self._introduce(peer)
 
-    def mark(self) -> None:
+    def renew_mark_if_due(self) -> None:
         """Create a new mark (a token by which peers detect a stale copy of the data directory) if one is due. Call
         this periodically.
         Only a member that takes part in Raft creates marks, so an older copy can never catch up on the marks it
@@ -152,182 +160,188 @@ class Admission:
         memory = (self._raft.term, self._raft.commit_index)
         now = asyncio.get_running_loop().time()
         if now >= self._next_mark_s and memory != self._marked and self._raft.leader and self._others:
-            self._next_mark_s, self._marked = now + RENEW_S, memory
-            self._marks.renew(self.changed)
+            self._next_mark_s, self._marked = now + MARK_PERIOD_S, memory
+            self._marks.create_mark(self.reintroduce)
 
     def _explain(self) -> None:
-        if not self._raft.begun:
+        if not self._raft.is_started:
             log.warning(
                 "this member's data directory is new, so it waits for other members to admit it; members with data "
                 "do so once a majority is running without it",
-                folder=self._folder,
+                folder=self._data_dir,
                 linked=",".join(self._linked),
             )
 
-    def connected(self, peer: str) -> None:
+    def on_connected(self, peer: str) -> None:
         self._linked[peer] = None
-        self._raft.set_older(peer, True)  # until its introduction reports its release
-        self._raft.connected(peer)
+        self._raft.set_peer_outdated(peer, True)  # until its introduction reports its release
+        self._raft.on_connected(peer)
         self._introduce(peer)
 
-    def disconnected(self, peer: str) -> None:
+    def on_disconnected(self, peer: str) -> None:
         self._linked.pop(peer, None)
         self._standings.pop(peer, None)
-        self._said.pop(peer, None)
-        self._raft.disconnected(peer)
+        self._introductions.pop(peer, None)
+        self._raft.on_disconnected(peer)
 
-    def passes(self, peer: str, message: messages.Any) -> bool:
+    def filter_message(self, peer: str, message: messages.PeerMessage) -> bool:
         """Handle admission messages, and return whether the caller should act on the message.
 
         Raises msgspec.DecodeError if an introduction is malformed.
         """
         if isinstance(message, messages.Hello):
-            self._hear(peer, messages.introduction(message))
+            self._handle_introduction(peer, messages.decode_introduction(message))
             return False
-        if isinstance(message, messages.Gone):
-            self._leave(peer, message.voters)
+        if isinstance(message, messages.RemovalNotice):
+            self._handle_removal_notice(peer, message.voters)
             return False
         if peer not in self._standings:
             # The peer runs a release without identities: later releases send their introduction first.
             if self._is_outdated(peer, 0):
                 return False
-            self._standings[peer] = Standing.ADMITTED
+            self._standings[peer] = AdmissionState.ADMITTED
             self._welcome(peer)
-        return self._raft.begun and self._standings[peer] is Standing.ADMITTED
+        return self._raft.is_started and self._standings[peer] is AdmissionState.ADMITTED
 
     def _introduce(self, peer: str) -> None:
         identity = self._identity
         introduction = messages.Introduction(
-            *(identity.own, identity.inherited, self._raft.begun, identity.known_peers),
-            *(messages.RELEASE, self._membership.table.version, self._membership.table_contacts()),
-            *(self._marks.own, self._marks.met),
+            *(identity.local_identity, identity.predates_identities, self._raft.is_started, identity.known_peers),
+            *(messages.FEATURE_LEVEL, self._membership.table.version, self._membership.table_contacts()),
+            *(self._marks.local_marks, self._marks.peer_marks),
         )
         self._greet(peer, introduction)
 
     def _is_outdated(self, peer: str, release: int) -> bool:
         """Return whether a peer's release is too old for the changed membership, and cut the peer off if so."""
-        is_older = release < messages.RELEASE
-        self._raft.set_older(peer, is_older)
+        is_older = release < messages.FEATURE_LEVEL
+        self._raft.set_peer_outdated(peer, is_older)
         if not is_older or not self._membership.table.version:
             return False
-        if self._standings.get(peer) is not Standing.REFUSED:
-            self._standings[peer] = Standing.REFUSED
-            self._raft.disconnected(peer)
+        if self._standings.get(peer) is not AdmissionState.REFUSED:
+            self._standings[peer] = AdmissionState.REFUSED
+            self._raft.on_disconnected(peer)
             log.error("ignoring a member whose release does not support membership changes", peer=peer)
         return True
 
-    def _leave(self, peer: str, voters: int) -> None:
+    def _handle_removal_notice(self, peer: str, voters: int) -> None:
         """Record a peer's removal notice, and stop once a majority of the remaining voters has sent one.
 
         Until then, members that have not applied the removal may still need this member's vote.
         """
-        self._farewells[peer] = None
-        if 2 * len(self._farewells) > voters:
+        self._removal_notices[peer] = None
+        if 2 * len(self._removal_notices) > voters:
             self._fail(
-                Removed(
-                    f"{self._label} was removed from the cluster; its data directory {self._folder} is no longer "
+                MemberRemovedError(
+                    f"{self._label} was removed from the cluster; its data directory {self._data_dir} is no longer "
                     "usable"
                 )
             )
 
-    def _hear(self, peer: str, introduction: messages.Introduction) -> None:
+    def _handle_introduction(self, peer: str, introduction: messages.Introduction) -> None:
         identity = self._identity
         cluster = introduction.met.get(self._name)
-        self._said[peer] = introduction
-        if cluster is not None and cluster != identity.own and (cluster != BEFORE or not identity.inherited):
-            if self._is_stranger(peer) and 2 * sum(map(self._is_stranger, self._said)) <= len(self._others):
-                self._judge(peer)
+        self._introductions[peer] = introduction
+        if (
+            cluster is not None
+            and cluster != identity.local_identity
+            and (cluster != LEGACY_IDENTITY or not identity.predates_identities)
+        ):
+            if self._is_stranger(peer) and 2 * sum(map(self._is_stranger, self._introductions)) <= len(self._others):
+                self._evaluate_peer(peer)
             else:
-                self._fail(DiskLost(_advice(self._label, self._folder, peer)))
+                self._fail(DataDirMismatchError(_wrong_directory_message(self._label, self._data_dir, peer)))
             return
-        shown = introduction.marked.get(identity.own)
-        if shown is not None and not has_made(self._marks.own, shown):
-            self._fail(DiskLost(_older(self._label, self._folder, peer)))
+        shown = introduction.marked.get(identity.local_identity)
+        if shown is not None and not could_have_made_mark(self._marks.local_marks, shown):
+            self._fail(DataDirMismatchError(_stale_copy_message(self._label, self._data_dir, peer)))
             return
-        self._membership.hear(introduction.version, introduction.contacts)
+        self._membership.learn_contacts(introduction.version, introduction.contacts)
         if self._is_outdated(peer, introduction.release):
             return
-        self._meet({name: other for name, other in introduction.met.items() if name in self._others and name != peer})
+        self._record_identities(
+            {name: other for name, other in introduction.met.items() if name in self._others and name != peer}
+        )
         self._learn(introduction.marked)
-        self._judge(peer)
-        if cluster == identity.own:
+        self._evaluate_peer(peer)
+        if cluster == identity.local_identity:
             self._welcome(peer)
 
     def _is_stranger(self, peer: str) -> bool:
         """Return whether this member and the peer each know the other under a different identity."""
-        introduction, own = self._said[peer], self._identity
+        introduction, own = self._introductions[peer], self._identity
         former, cluster = own.known_peers.get(peer), introduction.met.get(self._name)
-        return bool(former and cluster) and former != introduction.identity and cluster != own.own
+        return bool(former and cluster) and former != introduction.identity and cluster != own.local_identity
 
-    def _learn(self, marked: Mapping[str, Mark]) -> None:
+    def _learn(self, marked: Mapping[str, FreshnessMark]) -> None:
         """Record newer marks that a peer has seen, and check the members that they belong to again."""
-        known, met = self._identity.known_peers.values(), self._marks.met
+        known, met = self._identity.known_peers.values(), self._marks.peer_marks
         new = {
             identity: mark
             for identity, mark in marked.items()
             if identity in known and (identity not in met or met[identity].number < mark.number)
         }
         if new:
-            self._marks.meet(new, known)
-            for peer, introduction in list(self._said.items()):
+            self._marks.record_peer_marks(new, known)
+            for peer, introduction in list(self._introductions.items()):
                 if introduction.identity in new and peer in self._standings:
-                    self._judge(peer)
+                    self._evaluate_peer(peer)
 
-    def _meet(self, identities: dict[str, str]) -> None:
+    def _record_identities(self, identities: dict[str, str]) -> None:
         """Record the identities that are new to this member on disk, and pass them on to all peers."""
         met = self._identity.known_peers
-        new = {name: other for name, other in identities.items() if other != BEFORE and not met.get(name)}
+        new = {name: other for name, other in identities.items() if other != LEGACY_IDENTITY and not met.get(name)}
         if not new:
             return
         try:
-            self._identity.meet(new)
+            self._identity.record_peers(new)
         except OSError as error:
             self._fail(error)
             return
         for peer in list(self._linked):
             self._introduce(peer)
         for peer in new:
-            if peer in self._said:
-                self._judge(peer)
+            if peer in self._introductions:
+                self._evaluate_peer(peer)
 
-    def _judge(self, peer: str) -> None:
-        introduction, former = self._said[peer], self._identity.known_peers.get(peer)
+    def _evaluate_peer(self, peer: str) -> None:
+        introduction, former = self._introductions[peer], self._identity.known_peers.get(peer)
         if former == introduction.identity:
-            standing = Standing.ADMITTED if self._recalls(introduction) else Standing.REFUSED
+            standing = AdmissionState.ADMITTED if self._has_known_mark(introduction) else AdmissionState.REFUSED
         elif former is None and not introduction.begun and self._raft.term:
-            standing = Standing.WAITING
-        elif former is None or (former == BEFORE and introduction.inherited):
-            self._meet({peer: introduction.identity})
+            standing = AdmissionState.WAITING
+        elif former is None or (former == LEGACY_IDENTITY and introduction.inherited):
+            self._record_identities({peer: introduction.identity})
             return
         else:
-            standing = Standing.REFUSED
+            standing = AdmissionState.REFUSED
         before = self._standings.get(peer)
         self._standings[peer] = standing
         if standing is before:
             return
-        if standing is Standing.ADMITTED:
+        if standing is AdmissionState.ADMITTED:
             if before is not None:
-                self._raft.connected(peer)
+                self._raft.on_connected(peer)
             return
-        self._raft.disconnected(peer)
-        if standing is Standing.WAITING:
+        self._raft.on_disconnected(peer)
+        if standing is AdmissionState.WAITING:
             if peer not in self._vetted:
                 self._vetted[peer] = None
                 self._spawn(self._vet(peer))
-        elif self._told.get(peer) != introduction.identity:
-            self._told[peer] = introduction.identity
+        elif self._logged_rejections.get(peer) != introduction.identity:
+            self._logged_rejections[peer] = introduction.identity
             log.error("ignoring a member that came back with a different data directory", peer=peer)
 
-    def _recalls(self, introduction: messages.Introduction) -> bool:
+    def _has_known_mark(self, introduction: messages.Introduction) -> bool:
         """Return whether a peer can show its last known mark. If it has a newer one, record that."""
         identity, marks = introduction.identity, introduction.marks
         if marks is None:
             return True
-        shown = self._marks.met.get(identity)
-        if shown is not None and not has_made(marks, shown):
+        shown = self._marks.peer_marks.get(identity)
+        if shown is not None and not could_have_made_mark(marks, shown):
             return False
         if marks and marks[-1] != shown:
-            self._marks.meet({identity: marks[-1]}, self._identity.known_peers.values())
+            self._marks.record_peer_marks({identity: marks[-1]}, self._identity.known_peers.values())
         return True
 
     async def _vet(self, peer: str) -> None:
@@ -336,38 +350,41 @@ class Admission:
         In a two-member cluster no other member can have met the peer, so it is admitted at once.
         """
         try:
-            while self._standings.get(peer) is Standing.WAITING:
-                identity = self._said[peer].identity
+            while self._standings.get(peer) is AdmissionState.WAITING:
+                identity = self._introductions[peer].identity
                 try:
                     if self._others != [peer]:
                         await self._majority_answers()
-                except StoreError:
-                    await asyncio.sleep(RETRY_S)
+                except EtcdError:
+                    await asyncio.sleep(RETRY_DELAY_S)
                     continue
-                if self._standings.get(peer) is Standing.WAITING and self._said[peer].identity == identity:
+                if (
+                    self._standings.get(peer) is AdmissionState.WAITING
+                    and self._introductions[peer].identity == identity
+                ):
                     log.info("admitted a new member", peer=peer)
-                    self._meet({peer: identity})
+                    self._record_identities({peer: identity})
         finally:
             del self._vetted[peer]
 
     def _welcome(self, peer: str) -> None:
         self._welcomes[peer] = None
-        if not self._raft.begun and 2 * (1 + len(self._welcomes)) > 1 + len(self._others):
-            self._raft.begin()
+        if not self._raft.is_started and 2 * (1 + len(self._welcomes)) > 1 + len(self._others):
+            self._raft.start()
             for other in list(self._linked):
                 self._introduce(other)
 
 
-def _older(name: str, folder: str, peer: str) -> str:
+def _stale_copy_message(name: str, data_dir: str, peer: str) -> str:
     return (
-        f"{peer} has seen a later state of {name} than the one in {folder}: this directory is an older copy, or "
+        f"{peer} has seen a later state of {name} than the one in {data_dir}: this directory is an older copy, or "
         f"another copy is running elsewhere. {_remedy(name)}"
     )
 
 
-def _advice(name: str, folder: str, peer: str) -> str:
+def _wrong_directory_message(name: str, data_dir: str, peer: str) -> str:
     return (
-        f"{peer} knows {name} by a different data directory than {folder}: this one is new, or a copy without the "
+        f"{peer} knows {name} by a different data directory than {data_dir}: this one is new, or a copy without the "
         f"file `identity`. {_remedy(name)}"
     )
 

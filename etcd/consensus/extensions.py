@@ -7,20 +7,20 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
 from argosy.etcd import errors
-from argosy.etcd.errors import StoreError
+from argosy.etcd.errors import EtcdError
 
-QUESTION: Final = "extensions"
+PROBE_REQUEST: Final = "extensions"
 """The peer request that probes for support. Older releases reject it."""
 
 
-async def require(names: Iterable[str], ask: Callable[[str], Awaitable[int]]) -> None:
+async def require_extension_support(names: Iterable[str], probe: Callable[[str], Awaitable[int]]) -> None:
     """Check that all the named members support the newer command kinds. Raises a StoreError that names the first one
     that does not confirm this.
     """
     others = list(names)
-    found = await asyncio.gather(*map(ask, others), return_exceptions=True)
+    found = await asyncio.gather(*map(probe, others), return_exceptions=True)
     for name, answer in zip(others, found, strict=True):
-        if isinstance(answer, StoreError):
-            raise errors.needs_member(name)
+        if isinstance(answer, EtcdError):
+            raise errors.member_support_unconfirmed(name)
         if isinstance(answer, BaseException):
             raise answer

@@ -12,37 +12,39 @@ import asyncio
 import contextlib
 from typing import Final
 
-from argosy.etcd.consensus.syncobj import Engine, RaftNode
+from argosy.etcd.consensus.syncobj import RaftEngine, RaftNode
 from argosy.etcd.storage.wal import WalFailed
 
-PATIENCE_S: Final = 0.004
+SEND_TO_ALL_DELAY_S: Final = 0.004
 """How long the leader waits for the first followers before it sends the entries to all."""
 
 
-class FanOut:
+class ReplicationFanOut:
     """Sends the leader's new entries and commit notifications to the followers."""
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, engine: RaftEngine) -> None:
         self._engine = engine
         self._late: asyncio.TimerHandle | None = None
         self._is_slow = False
-        """Whether the last commit exceeded `PATIENCE_S`. If so, entries go to all followers until one is in time."""
-        self._askers: set[RaftNode] = set()
+        """Whether the last commit exceeded `SEND_TO_ALL_DELAY_S`. If so, entries go to all followers until one is in
+        time.
+        """
+        self._forwarders: set[RaftNode] = set()
         """The followers that have forwarded commands since the last commit."""
 
-    def asked_by(self, follower: RaftNode) -> None:
-        self._askers.add(follower)
+    def record_forwarder(self, follower: RaftNode) -> None:
+        self._forwarders.add(follower)
 
-    def logged(self) -> None:
+    def on_entries_appended(self) -> None:
         """Send the entries that the leader has just appended. Raises WalFailed if the log has failed."""
         if self._is_slow:
             self._engine.send_to_all()
         else:
-            self._engine.send_entries(self._engine.quickest())
+            self._engine.send_entries(self._engine.fastest_voters())
         if self._late is None:
-            self._late = asyncio.get_running_loop().call_later(PATIENCE_S, self._overdue)
+            self._late = asyncio.get_running_loop().call_later(SEND_TO_ALL_DELAY_S, self._overdue)
 
-    def committed(self, *, is_all: bool) -> None:
+    def on_commit(self, *, is_all: bool) -> None:
         """Notify the followers that the commit index rose. `is_all` means that it reached the end of the log.
 
         A follower that a message wakes may take the leader's CPU. So followers with waiting clients are notified
@@ -52,10 +54,10 @@ class FanOut:
         if self._late is not None:
             self._late.cancel()
             self._is_slow, self._late = False, None
-        askers, self._askers = self._askers, set()
+        forwarders, self._forwarders = self._forwarders, set()
         if is_all:
-            self._engine.send_entries(self._engine.followers & askers)
-            asyncio.get_running_loop().call_soon(self._tell_all_but, askers)
+            self._engine.send_entries(self._engine.followers & forwarders)
+            asyncio.get_running_loop().call_soon(self._notify_all_except, forwarders)
         else:
             self._engine.send_to_all()
 
@@ -63,14 +65,14 @@ class FanOut:
         """Send any deferred notifications, in case the leader is stopping in the middle of a step."""
         if self._late is not None:
             self._late.cancel()
-        self._tell_all_but(set())
+        self._notify_all_except(set())
 
     def _overdue(self) -> None:
         was_slow, self._is_slow, self._late = self._is_slow, True, None
         if not was_slow:
-            self._tell_all_but(set())
+            self._notify_all_except(set())
 
-    def _tell_all_but(self, told: set[RaftNode]) -> None:
+    def _notify_all_except(self, notified: set[RaftNode]) -> None:
         if self._engine.is_leader:
             with contextlib.suppress(WalFailed):  # the WAL has already reported this, and the member is stopping
-                self._engine.send_entries(self._engine.followers - told)
+                self._engine.send_entries(self._engine.followers - notified)

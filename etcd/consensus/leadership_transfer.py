@@ -10,12 +10,12 @@ from argosy import logs
 from argosy.etcd import errors
 from argosy.etcd.consensus.membership import Membership
 from argosy.etcd.consensus.raft import Raft
-from argosy.etcd.consensus.read_index import TIMEOUT_S
+from argosy.etcd.consensus.read_index import READ_TIMEOUT_S
 
 log = logs.get("etcd.leadership_transfer")
 
-HAND_OVER_S: Final = 0.5
-RETRY_S: Final = 0.02
+TRANSFER_TIMEOUT_S: Final = 0.5
+RETRY_DELAY_S: Final = 0.02
 
 
 class LeadershipTransfer:
@@ -29,7 +29,7 @@ class LeadershipTransfer:
         self._stopped = stopped
         self._kick = kick
 
-    async def move(self, target_id: int) -> None:
+    async def move_leader(self, target_id: int) -> None:
         """Transfer leadership to the voter with this ID, for the MoveLeader RPC.
 
         Raises StoreError if the target is not a voter, this member is not the leader, or the transfer times out.
@@ -39,15 +39,15 @@ class LeadershipTransfer:
             raise errors.bad_transferee()
         if not self._raft.is_leader:
             raise errors.not_leader()
-        if name != self._membership.own and not await self._transfer(name, TIMEOUT_S):
-            raise errors.timed_out()
+        if name != self._membership.own_key and not await self._transfer(name, READ_TIMEOUT_S):
+            raise errors.request_timed_out()
 
-    async def hand_over(self) -> None:
+    async def transfer_to_any_voter(self) -> None:
         """Transfer leadership to any other voter, before this leader stops or is removed."""
         for name in self._membership.voters:
             if self._stopped() or not self._raft.is_leader:
                 return
-            if name != self._membership.own and await self._transfer(name, HAND_OVER_S):
+            if name != self._membership.own_key and await self._transfer(name, TRANSFER_TIMEOUT_S):
                 log.info("transferred leadership", to=name)
 
     async def _transfer(self, name: str, within_s: float) -> bool:
@@ -59,9 +59,9 @@ class LeadershipTransfer:
                 if loop.time() > deadline:
                     return False
                 if self._raft.is_leader:
-                    self._raft.transfer(name)
+                    self._raft.transfer_leadership(name)
                 self._kick()
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(RETRY_DELAY_S)
             return True
         finally:
-            self._raft.resume()
+            self._raft.resume_proposals()

@@ -12,12 +12,12 @@ import msgspec
 
 from argosy import logs
 from argosy.etcd import errors
-from argosy.etcd.config import address_of
+from argosy.etcd.config import peer_url_to_address
 from argosy.etcd.consensus import messages
-from argosy.etcd.errors import StoreError
+from argosy.etcd.errors import EtcdError
 from argosy.etcd.state import members
-from argosy.etcd.state.machine import Machine
-from argosy.etcd.state.members import Contact, Row, Table
+from argosy.etcd.state.machine import StateMachine
+from argosy.etcd.state.members import MemberEntry, MemberTable, PeerContact
 from argosy.etcd.storage.identity import IdentityFile, MemberIdentity
 
 log = logs.get("etcd.membership")
@@ -29,15 +29,15 @@ class Membership:
     identity: IdentityFile
     """Must be set before a membership change is applied."""
 
-    def __init__(self, member: MemberIdentity, machine: Machine, on_change: Callable[[], None]) -> None:
+    def __init__(self, member: MemberIdentity, machine: StateMachine, on_change: Callable[[], None]) -> None:
         """`on_change` is called after every change of `table` or `contacts`."""
-        self.own = member.key
+        self.own_key = member.key
         self._member = member
         self._machine = machine
         self._on_change = on_change
-        self._founders = Table(member.founders)
-        self._heard_version = member.contacts_version
-        self._heard: Mapping[str, Contact] = member.contacts
+        self._founders = MemberTable(member.founders)
+        self._learned_version = member.contacts_version
+        self._learned: Mapping[str, PeerContact] = member.contacts
         """The members in a table learned from a peer, which is newer than ours if we were down or are joining."""
         self.voters: list[str] = []
         self.learners: list[str] = []
@@ -46,99 +46,103 @@ class Membership:
         self._count()
 
     @property
-    def table(self) -> Table:
+    def table(self) -> MemberTable:
         return self._machine.members if self._machine.members is not None else self._founders
 
     @property
-    def others(self) -> list[str]:
+    def peer_keys(self) -> list[str]:
         """The members that this one should be connected to."""
-        return [key for key in self.contacts() if key != self.own]
+        return [key for key in self.contacts() if key != self.own_key]
 
     def _count(self) -> None:
         """Recompute the voter and learner lists, which are cached because every read uses them."""
         self.voters = [row.key for row in self.table.voters]
         self.learners = [row.key for row in self.table.rows if row.is_learner]
-        self.is_learner = self.own not in self.voters
+        self.is_learner = self.own_key not in self.voters
 
-    def id_of(self, key: str) -> int:
+    def member_id(self, key: str) -> int:
         """Return the ID of the member with this key, or 0 if there is none."""
         return next((row.id for row in self.table.rows if row.key == key), 0)
 
-    def has_folder_of_another(self, name: str) -> bool:
+    def has_foreign_data_dir(self, name: str) -> bool:
         """Return whether `name` is a different member than the one that this data directory belongs to.
 
         That happens when the directory was copied or flags were mixed up.
         """
         names = {row.key: (row.name, row.certificate) for row in self.table.rows}
-        own = names.pop(self.own, ("", ""))
+        own = names.pop(self.own_key, ("", ""))
         return any(own) and name not in own and any(name in other for other in names.values())
 
-    def table_contacts(self) -> dict[str, Contact]:
+    def table_contacts(self) -> dict[str, PeerContact]:
         return {row.key: row.contact for row in self.table.rows}
 
-    def contacts(self) -> dict[str, Contact]:
+    def contacts(self) -> dict[str, PeerContact]:
         """Return the contact details of all known members, including this one."""
         found = self.table_contacts()
-        if self._heard_version > self.table.version:
+        if self._learned_version > self.table.version:
             gone = [key for _, key in self.table.removed]
-            found |= {key: contact for key, contact in self._heard.items() if key not in gone}
+            found |= {key: contact for key, contact in self._learned.items() if key not in gone}
         return found
 
-    def farewells(self) -> dict[str, bytes]:
+    def removal_notices(self) -> dict[str, bytes]:
         """Return the encoded removal notice for each removed member, by key. Only voters send these."""
         voters = self.table.voters
-        if all(row.key != self.own for row in voters):
+        if all(row.key != self.own_key for row in voters):
             return {}
-        message = messages.encode(messages.Gone(len(voters)))
+        message = messages.encode(messages.RemovalNotice(len(voters)))
         return {key: message for _, key in self.table.removed}
 
-    def hear(self, version: int, contacts: Mapping[str, Contact]) -> None:
+    def learn_contacts(self, version: int, contacts: Mapping[str, PeerContact]) -> None:
         """Adopt the contacts from a peer's member table if it is newer than any seen so far."""
-        if version > max(self.table.version, self._heard_version):
-            self._heard_version, self._heard = version, contacts
+        if version > max(self.table.version, self._learned_version):
+            self._learned_version, self._learned = version, contacts
             self._on_change()
 
-    def found(self, question: messages.Find) -> messages.Found:
-        """Look up the identity of an added member for its `Find` request."""
+    def find_added_member(self, request: messages.IdentityRequest) -> messages.IdentityResponse:
+        """Look up the identity of an added member for its `IdentityRequest` request."""
         for row in self.table.rows:
-            if question.address in map(address_of, row.peer_urls) and row.certificate in ("", question.name):
-                return messages.Found(
+            if request.address in map(peer_url_to_address, row.peer_urls) and row.certificate in ("", request.name):
+                return messages.IdentityResponse(
                     "", self._member.cluster_id, row.id, row.key, self.table.version, self.table_contacts()
                 )
-        return messages.Found(f"no member {question.name} with the peer address {question.address} was added")
+        return messages.IdentityResponse(
+            f"no member {request.name} with the peer address {request.address} was added"
+        )
 
-    def apply(self, data: bytes, index: int, term: int) -> StoreError | int:
+    def apply_change(self, data: bytes, index: int, term: int) -> EtcdError | int:
         """Apply a committed membership change, and return its index or the error that rejected it.
 
         Raises OSError if the change cannot be recorded in the data directory.
         """
         try:
-            change = members.decode(data)
+            change = members.decode_change(data)
             self._machine.change_members(change)
         except msgspec.DecodeError as error:
             log.error("a committed membership change is malformed; every member skips it", error=error)
-            return StoreError(errors.INTERNAL, f"etcdserver: {error}")
-        except StoreError as error:
+            return EtcdError(errors.INTERNAL, f"etcdserver: {error}")
+        except EtcdError as error:
             return error
         if index > self._member.changed_index:
-            self._note(msgspec.structs.replace(self._member, changed_index=index, changed_term=term))
+            self._persist(msgspec.structs.replace(self._member, changed_index=index, changed_term=term))
         self._count()
-        log.info("membership changed", version=self.table.version, members=",".join(map(_shown, self.table.rows)))
+        log.info(
+            "membership changed", version=self.table.version, members=",".join(map(_format_member, self.table.rows))
+        )
         self._on_change()
         return index
 
-    def restored(self) -> None:
+    def on_snapshot_restored(self) -> None:
         """Adopt the member table of a restored snapshot. Raises OSError if it cannot be recorded on disk."""
         if self._machine.members is not None:
-            self._note(self._member)
+            self._persist(self._member)
         self._count()
         self._on_change()
 
-    def _note(self, member: MemberIdentity) -> None:
+    def _persist(self, member: MemberIdentity) -> None:
         self._member = member
-        self.identity.settle(member, [key for _, key in self.table.removed])
+        self.identity.record_member(member, [key for _, key in self.table.removed])
 
 
-def _shown(row: Row) -> str:
+def _format_member(row: MemberEntry) -> str:
     name = row.name or row.certificate or "unnamed"
     return f"{name}({row.id:x}{', learner' if row.is_learner else ''})"

@@ -11,11 +11,11 @@ from collections.abc import Mapping
 
 import msgspec
 
-from argosy.etcd.state.members import Contact
-from argosy.etcd.storage.marks import Mark
+from argosy.etcd.state.members import PeerContact
+from argosy.etcd.storage.marks import FreshnessMark
 
 MAX_FRAME_BYTES = 32 << 20
-PROTOCOL = 1
+PROTOCOL_VERSION = 1
 
 
 class Message(msgspec.Struct, tag_field="type", forbid_unknown_fields=True):
@@ -31,7 +31,7 @@ class Hello(Message, tag="hello"):
     to: str
 
 
-RELEASE = 2
+FEATURE_LEVEL = 2
 """The level of peer features that this release supports. Level 1 has no membership changes."""
 
 
@@ -50,15 +50,15 @@ class Introduction(msgspec.Struct):
     release: int = 1
     version: int = 0
     """The number of membership changes that the sender has applied."""
-    contacts: dict[str, Contact] = {}
+    contacts: dict[str, PeerContact] = {}
     """The members after those changes. A member that was down for long may know none of the current ones."""
-    marks: tuple[Mark, ...] | None = None
+    marks: tuple[FreshnessMark, ...] | None = None
     """The marks of the sender's data directory (argosy.etcd.storage.marks), or None if its release has no marks."""
-    marked: Mapping[str, Mark] = {}
+    marked: Mapping[str, FreshnessMark] = {}
     """The latest mark that each other member has shown, by data directory identity."""
 
 
-class Find(Message, tag="find"):
+class IdentityRequest(Message, tag="find"):
     """A newly added member's request for its identity, sent instead of Hello."""
 
     name: str
@@ -66,24 +66,24 @@ class Find(Message, tag="find"):
     """The peer address with which the member was added."""
 
 
-class Found(Message, tag="found"):
-    """The identity of a newly added member, sent in response to `Find`. The connection is then closed."""
+class IdentityResponse(Message, tag="found"):
+    """The identity of a newly added member, sent in response to `IdentityRequest`. The connection is then closed."""
 
     error: str
     cluster_id: int = 0
     member_id: int = 0
     key: str = ""
     version: int = 0
-    contacts: dict[str, Contact] = {}
+    contacts: dict[str, PeerContact] = {}
 
 
-class Gone(Message, tag="gone"):
+class RemovalNotice(Message, tag="gone"):
     """A notice to a removed member from a peer that has applied the removal, with the number of remaining voters."""
 
     voters: int
 
 
-class Beat(Message, tag="beat"):
+class KeepAlive(Message, tag="beat"):
     """A keep-alive for an idle link."""
 
 
@@ -95,7 +95,7 @@ class AppendEntries(Message, tag="append_entries"):
     prevLogTerm: int | None
 
 
-class Install(Message, tag="install"):
+class InstallSnapshot(Message, tag="install"):
     """A chunk of a snapshot (Raft's InstallSnapshot). `serialized` is (data, is first, is last)."""
 
     term: int
@@ -150,7 +150,7 @@ class Pong(Message, tag="pong"):
     number: int
 
 
-class Ask(Message, tag="ask"):
+class PeerRequest(Message, tag="ask"):
     """A follower's request to the leader.
 
     `what` is `read_index` (the argument is the follower's term), or `keep_alive` or `left_ms` (it is a lease ID).
@@ -161,22 +161,24 @@ class Ask(Message, tag="ask"):
     argument: int
 
 
-class Answer(Message, tag="answer"):
+class PeerResponse(Message, tag="answer"):
     number: int
     ok: bool
     value: int
     error: str
 
 
-class Reconfigure(Message, tag="change"):
+class MemberChangeRequest(Message, tag="change"):
     """A membership change that a follower forwards to the leader."""
 
     number: int
     change: bytes
 
 
-class Reconfigured(Message, tag="changed"):
-    """The response to `Reconfigure`: the index at which the change was applied, or an error code and message."""
+class MemberChangeResponse(Message, tag="changed"):
+    """The response to `MemberChangeRequest`: the index at which the change was applied, or an error code and
+    message.
+    """
 
     number: int
     index: int
@@ -184,11 +186,11 @@ class Reconfigured(Message, tag="changed"):
     error: str = ""
 
 
-Any = (
+PeerMessage = (
     Hello
-    | Beat
+    | KeepAlive
     | AppendEntries
-    | Install
+    | InstallSnapshot
     | RequestVote
     | ResponseVote
     | NextNodeIdx
@@ -197,17 +199,17 @@ Any = (
     | TimeoutNow
     | Ping
     | Pong
-    | Ask
-    | Answer
-    | Find
-    | Found
-    | Gone
-    | Reconfigure
-    | Reconfigured
+    | PeerRequest
+    | PeerResponse
+    | IdentityRequest
+    | IdentityResponse
+    | RemovalNotice
+    | MemberChangeRequest
+    | MemberChangeResponse
 )
-RAFT = (
+RAFT_MESSAGE_TYPES = (
     AppendEntries,
-    Install,
+    InstallSnapshot,
     RequestVote,
     ResponseVote,
     NextNodeIdx,
@@ -216,14 +218,14 @@ RAFT = (
     TimeoutNow,
 )
 
-QUIET = (AppendEntries, NextNodeIdx)
+NO_TICK_MESSAGE_TYPES = (AppendEntries, NextNodeIdx)
 """The message types that need no Raft tick when they change nothing."""
 
-_decoder: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(Any)
+_decoder: msgspec.msgpack.Decoder[PeerMessage] = msgspec.msgpack.Decoder(PeerMessage)
 _encoder = msgspec.msgpack.Encoder()
 
 
-def decode(data: bytes | memoryview) -> Any:
+def decode(data: bytes | memoryview) -> PeerMessage:
     """Decode a peer message. Raises msgspec.DecodeError (or ValidationError) if it matches no message type."""
     return _decoder.decode(data)
 
@@ -232,19 +234,19 @@ def encode(message: Message | dict[str, object]) -> bytes:
     return _encoder.encode(message)
 
 
-def introduction(hello: Hello) -> Introduction:
+def decode_introduction(hello: Hello) -> Introduction:
     """Decode the introduction that a Hello carries. Raises msgspec.DecodeError if it is malformed."""
     return msgspec.json.decode(hello.to, type=Introduction)
 
 
-def introduce(cluster_id: int, name: str, introduction: Introduction) -> bytes:
-    return encode(Hello(PROTOCOL, cluster_id, name, msgspec.json.encode(introduction).decode()))
+def encode_introduction(cluster_id: int, name: str, introduction: Introduction) -> bytes:
+    return encode(Hello(PROTOCOL_VERSION, cluster_id, name, msgspec.json.encode(introduction).decode()))
 
 
-def to_raft(message: Any) -> dict[str, object]:
+def to_pysyncobj(message: PeerMessage) -> dict[str, object]:
     """Convert a message to the dict that pysyncobj expects."""
     result = msgspec.structs.asdict(message)
-    if isinstance(message, Install):
+    if isinstance(message, InstallSnapshot):
         result["type"] = "append_entries"
     else:
         result["type"] = message.__struct_config__.tag
@@ -253,7 +255,7 @@ def to_raft(message: Any) -> dict[str, object]:
     return result
 
 
-def from_raft(message: dict[str, object]) -> dict[str, object]:
+def from_pysyncobj(message: dict[str, object]) -> dict[str, object]:
     """Convert a pysyncobj dict to its wire form. Raises ValueError for split entries, which the protocol lacks."""
     kind = message["type"]
     if kind == "append_entries":

@@ -10,50 +10,50 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.peers import Peers, Traffic
+from argosy.etcd.consensus.peers import PeerTraffic, PeerTransport
 from argosy.host import Clock
 from argosy.wire.histogram import Histogram
 
-EVERY_S: Final = 5.0
-BOUNDS_S: Final = tuple(0.0001 * 2**power for power in range(16))
+PROBE_PERIOD_S: Final = 5.0
+RTT_BUCKETS_S: Final = tuple(0.0001 * 2**power for power in range(16))
 """etcd's histogram buckets (rafthttp `metrics.go`)."""
 
 
 class PeerMetrics:
     """One member's peer metrics. Only one round of probes is outstanding at a time."""
 
-    def __init__(self, clock: Clock, peers: Peers, id_of: Callable[[str], int]) -> None:
+    def __init__(self, clock: Clock, peers: PeerTransport, id_of: Callable[[str], int]) -> None:
         """`id_of` maps a member's name to its ID."""
-        self.round_trips = Histogram(BOUNDS_S, ("To",))
+        self.round_trips = Histogram(RTT_BUCKETS_S, ("To",))
         """Round-trip times in seconds, labelled with the peer's ID."""
         self._clock = clock
         self._peers = peers
         self._id_of = id_of
         self._number = 0
-        self._asked_s = -EVERY_S
+        self._probed_s = -PROBE_PERIOD_S
 
-    def traffic(self) -> Mapping[str, Traffic]:
+    def traffic(self) -> Mapping[str, PeerTraffic]:
         """Return the traffic counters by peer ID."""
-        return {self._shown(name): traffic for name, traffic in self._peers.traffic.items()}
+        return {self._hex_id(name): traffic for name, traffic in self._peers.traffic.items()}
 
-    def ask(self, term: int, names: Sequence[str]) -> None:
+    def probe_peers(self, term: int, names: Sequence[str]) -> None:
         """Probe the peers if it is time to, and drop the metrics of removed members. Call this periodically."""
         now_s = self._clock.monotonic()
-        if now_s - self._asked_s < EVERY_S:
+        if now_s - self._probed_s < PROBE_PERIOD_S:
             return
-        self._asked_s = now_s
+        self._probed_s = now_s
         self._number -= 1
         ping = messages.encode(messages.Ping(term, self._number))
         for name in names:
             self._peers.send(name, ping)
-        for gone in set(self.round_trips.counts()) - {(self._shown(name),) for name in names}:
-            self.round_trips.forget(*gone)
+        for gone in set(self.round_trips.counts()) - {(self._hex_id(name),) for name in names}:
+            self.round_trips.remove_row(*gone)
 
-    def answered(self, name: str, number: int) -> None:
+    def record_pong(self, name: str, number: int) -> None:
         """Record the round-trip time of the latest probe. Earlier probes are ignored: a link that slow is closed."""
         if number == self._number:
-            self.round_trips.observe(self._clock.monotonic() - self._asked_s, self._shown(name))
+            self.round_trips.observe(self._clock.monotonic() - self._probed_s, self._hex_id(name))
 
-    def _shown(self, name: str) -> str:
+    def _hex_id(self, name: str) -> str:
         """Return a member's ID in hexadecimal, as etcd prints it."""
         return f"{self._id_of(name):x}"

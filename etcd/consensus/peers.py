@@ -1,10 +1,10 @@
 """The peer transport: one TCP connection per pair of members, with mutual TLS and length-prefixed msgpack.
 
-The member with the greater name dials. The other dials too if there is no link after `PATIENCE_S`, because no peer
-dials a member that was removed while it was down. A link is up once both sides have sent Hello with the same cluster
-ID and each has verified the name in the other's certificate. A link that is silent for `SILENT_S`, or whose peer
-stops reading, is closed and dialled again. `Peers` is the seam: the simulator has its own implementation
-(argosy.etcd.consensus.sim_peers).
+The member with the greater name dials. The other dials too if there is no link after `FALLBACK_DIAL_DELAY_S`, because
+no peer dials a member that was removed while it was down. A link is up once both sides have sent Hello with the same
+cluster ID and each has verified the name in the other's certificate. A link that is silent for `IDLE_TIMEOUT_S`, or
+whose peer stops reading, is closed and dialled again. `PeerTransport` is the seam: the simulator has its own
+implementation (argosy.etcd.consensus.sim_peers).
 """
 
 from __future__ import annotations
@@ -18,26 +18,26 @@ from typing import Any, Protocol
 import msgspec
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.etcd.consensus import messages
-from argosy.etcd.state.members import Contact
+from argosy.etcd.state.members import PeerContact
 from argosy.tasks import background
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.renewed_tls import ReloadingTlsContext
 
 log = logs.get("etcd.peers")
 
-SILENT_S = 4.0
-BEAT_S = 1.0
-REDIAL_S = (0.05, 1.0)
+IDLE_TIMEOUT_S = 4.0
+KEEP_ALIVE_PERIOD_S = 1.0
+REDIAL_BACKOFF_S = (0.05, 1.0)
 DIAL_TIMEOUT_S = 3.0
-PATIENCE_S = 3.0
+FALLBACK_DIAL_DELAY_S = 3.0
 MAX_BUFFER_BYTES = 64 << 20
 CONGESTED_BYTES = 4 << 20
-MAX_TOLD = 32
-_HEAD_BYTES = 4
+MAX_REMEMBERED_WARNINGS = 32
+_HEADER_BYTES = 4
 
 
-class Traffic:
+class PeerTraffic:
     """Counters of the traffic to and from one peer since this member started."""
 
     __slots__ = ("failures", "received_bytes", "sent_bytes")
@@ -48,36 +48,40 @@ class Traffic:
         """The number of messages dropped because there was no link or the peer was not reading."""
 
 
-class Links(Protocol):
+class PeerSender(Protocol):
     """Ordered message delivery to the other members. Messages are lost when a link breaks."""
 
     def send(self, peer: str, data: bytes) -> bool:
         """Send one encoded message. Return False if there is no link to the peer."""
 
-    def hold(self, peer: str, data: bytes) -> None:
+    def send_deferred(self, peer: str, data: bytes) -> None:
         """Buffer a message until the next `send`, to avoid waking the peer for it alone."""
 
 
-class Peers(Links, Protocol):
+class PeerTransport(PeerSender, Protocol):
     """The peer transport: message delivery, and the management of the links."""
 
     @property
-    def traffic(self) -> Mapping[str, Traffic]:
+    def traffic(self) -> Mapping[str, PeerTraffic]:
         """The traffic counters by peer name. Empty if the implementation does not count."""
 
-    on_find: Callable[[messages.Find], messages.Found]
+    on_identity_request: Callable[[messages.IdentityRequest], messages.IdentityResponse]
     """Handles the identity requests of newly added members."""
 
-    def identify(self, name: str, cluster_id: int) -> None:
+    def set_identity(self, name: str, cluster_id: int) -> None:
         """Set this member's name and cluster ID if they differ from its flags. Call this before `start`."""
 
-    def meet(self, contacts: Mapping[str, Contact], gone: Mapping[str, bytes]) -> None:
-        """Set the members to keep links to. A member in `gone` is sent its removal notice when it connects."""
+    def set_members(self, contacts: Mapping[str, PeerContact], removal_notices: Mapping[str, bytes]) -> None:
+        """Set the members to keep links to. A member in `removal_notices` is sent its removal notice when it
+        connects.
+        """
 
     async def listen(self) -> None:
         """Accept peer connections, even if there are no peers yet. Raises OSError if the address cannot be bound."""
 
-    async def find(self, name: str, address: str, question: messages.Find) -> messages.Found:
+    async def request_identity(
+        self, name: str, address: str, request: messages.IdentityRequest
+    ) -> messages.IdentityResponse:
         """Ask the member at `address` for this member's identity.
 
         Raises OSError or TimeoutError if it is unreachable, and ValueError if its certificate or response is wrong.
@@ -85,30 +89,30 @@ class Peers(Links, Protocol):
 
     async def start(
         self,
-        on_message: Callable[[str, messages.Any], None],
+        on_message: Callable[[str, messages.PeerMessage], None],
         on_up: Callable[[str], None],
         on_down: Callable[[str], None],
     ) -> None:
         """Start listening and dialling the peers. Raises OSError if the address cannot be bound."""
 
-    def congested(self, peer: str) -> bool:
+    def is_congested(self, peer: str) -> bool:
         """Return whether the peer reads more slowly than we write, in which case optional data should wait."""
 
     async def stop(self) -> None: ...
 
 
-class TlsFiles:
+class PeerTlsContexts:
     """This member's TLS contexts. One certificate is used for serving and dialling, including after renewal."""
 
     def __init__(self, ca: str, certificate: str, key: str) -> None:
         """Load the PEM files. Raises OSError or ssl.SSLError if they are unreadable or invalid."""
-        self.server = RenewedContext(ssl.PROTOCOL_TLS_SERVER)
+        self.server = ReloadingTlsContext(ssl.PROTOCOL_TLS_SERVER)
         self.server.verify_mode = ssl.CERT_REQUIRED
-        self.client = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.client = ReloadingTlsContext(ssl.PROTOCOL_TLS_CLIENT)
         self.client.check_hostname = False  # the member's name is checked instead, in Link
         for context in (self.server, self.client):
             context.load_verify_locations(ca)
-            context.show(certificate, key)
+            context.load_and_watch_cert(certificate, key)
             context.minimum_version = ssl.TLSVersion.TLSv1_3
 
 
@@ -120,16 +124,16 @@ def certificate_names(certificate: Mapping[str, Any] | None) -> list[str]:
     return names + [value for key, value in certificate.get("subjectAltName", ()) if key == "DNS"]
 
 
-class Link(asyncio.Protocol):
+class PeerConnection(asyncio.Protocol):
     """One peer connection. `peer` names the dialled member; on the accepting side it is empty until Hello arrives."""
 
-    def __init__(self, owner: TcpPeers, peer: str) -> None:
+    def __init__(self, owner: TcpPeerTransport, peer: str) -> None:
         self.peer = peer
-        self.ready = False
+        self.is_ready = False
         self.was_refused = False
         """Whether the peer reported that this member was removed."""
-        self.heard = owner.now()
-        self.traffic = Traffic()
+        self.last_received_s = owner.now()
+        self.traffic = PeerTraffic()
         """Replaced by the peer's counters once the peer is known."""
         self.closed = asyncio.get_running_loop().create_future()
         self._owner = owner
@@ -144,24 +148,26 @@ class Link(asyncio.Protocol):
             self._hello()
 
     def data_received(self, data: bytes) -> None:
-        self.heard = self._owner.now()
+        self.last_received_s = self._owner.now()
         self.traffic.received_bytes += len(data)
         buffer = self._buffer
         buffer += data
         offset = 0
         try:
-            while len(buffer) - offset >= _HEAD_BYTES:
-                size = int.from_bytes(buffer[offset : offset + _HEAD_BYTES], "little")
+            while len(buffer) - offset >= _HEADER_BYTES:
+                size = int.from_bytes(buffer[offset : offset + _HEADER_BYTES], "little")
                 if size > messages.MAX_FRAME_BYTES:
                     raise ValueError(f"a message of {size} bytes is too large")
-                end = offset + _HEAD_BYTES + size
+                end = offset + _HEADER_BYTES + size
                 if len(buffer) < end:
                     break
-                message = messages.decode(bytes(buffer[offset + _HEAD_BYTES : end]))
+                message = messages.decode(bytes(buffer[offset + _HEADER_BYTES : end]))
                 offset = end
                 self._receive(message)
         except (msgspec.DecodeError, ValueError) as error:
-            self._owner.tell("closing a link: bad message", peer=self._owner.shown(self.peer), error=error)
+            self._owner.warn_once(
+                "closing a link: bad message", peer=self._owner.display_name(self.peer), error=error
+            )
             self.abort()
             return
         if offset:
@@ -170,19 +176,19 @@ class Link(asyncio.Protocol):
     def connection_lost(self, error: Exception | None) -> None:
         if not self.closed.done():
             self.closed.set_result(None)
-        self._owner.link_lost(self)
+        self._owner.on_link_lost(self)
 
     def write(self, data: bytes) -> None:
         if self._transport is not None:
-            frames, self._held = b"".join((self._held, len(data).to_bytes(_HEAD_BYTES, "little"), data)), b""
+            frames, self._held = b"".join((self._held, len(data).to_bytes(_HEADER_BYTES, "little"), data)), b""
             self.traffic.sent_bytes += len(frames)
             self._transport.write(frames)
 
-    def hold(self, data: bytes) -> None:
-        self._held += len(data).to_bytes(_HEAD_BYTES, "little") + data
+    def write_deferred(self, data: bytes) -> None:
+        self._held += len(data).to_bytes(_HEADER_BYTES, "little") + data
 
     @property
-    def connected(self) -> bool:
+    def is_connected(self) -> bool:
         """Whether the TLS handshake has completed."""
         return self._transport is not None
 
@@ -193,7 +199,7 @@ class Link(asyncio.Protocol):
         if self._transport is not None:
             self._transport.abort()
 
-    def end(self, last: bytes = b"") -> None:
+    def close(self, last: bytes = b"") -> None:
         """Send `last`, if given, and close the connection once all data is flushed."""
         if last:
             self.write(last)
@@ -202,34 +208,34 @@ class Link(asyncio.Protocol):
 
     def _hello(self) -> None:
         owner = self._owner
-        hello = messages.Hello(messages.PROTOCOL, owner.cluster_id, owner.name, self.peer)
+        hello = messages.Hello(messages.PROTOCOL_VERSION, owner.cluster_id, owner.name, self.peer)
         self.write(messages.encode(hello))
 
-    def _receive(self, message: messages.Any) -> None:
+    def _receive(self, message: messages.PeerMessage) -> None:
         owner = self._owner
-        if self.ready:
+        if self.is_ready:
             owner.on_message(self.peer, message)
             return
-        if self.peer and isinstance(message, messages.Gone):
+        if self.peer and isinstance(message, messages.RemovalNotice):
             self._check_certificate(self.peer, owner.certificates.get(self.peer, self.peer))
             self.was_refused = True
             owner.on_message(self.peer, message)
             return
-        if isinstance(message, messages.Find) and not self.peer:
+        if isinstance(message, messages.IdentityRequest) and not self.peer:
             self._check_certificate(message.name, message.name)
-            self.end(messages.encode(owner.on_find(message)))
+            self.close(messages.encode(owner.on_identity_request(message)))
             return
         if not isinstance(message, messages.Hello):
             raise ValueError("the first message is not Hello")
-        if message.name in owner.gone and message.cluster_id == owner.cluster_id:
-            self.end(owner.gone[message.name])
+        if message.name in owner.removal_notices and message.cluster_id == owner.cluster_id:
+            self.close(owner.removal_notices[message.name])
             return
         self._check(message)
         if not self.peer:
             self.peer = message.name
             self._hello()
-        self.ready = True
-        self._owner.link_ready(self)
+        self.is_ready = True
+        self._owner.on_link_ready(self)
 
     def _check(self, hello: messages.Hello) -> None:
         owner = self._owner
@@ -237,7 +243,7 @@ class Link(asyncio.Protocol):
             raise ValueError(
                 f"{hello.name} belongs to cluster {hello.cluster_id:x}, but this member to {owner.cluster_id:x}"
             )
-        if hello.protocol != messages.PROTOCOL:
+        if hello.protocol != messages.PROTOCOL_VERSION:
             raise ValueError(f"{hello.name} speaks protocol {hello.protocol}")
         if hello.to != owner.name or hello.name == owner.name:
             raise ValueError(f"{hello.name} expects {hello.to} at the address of {owner.name}")
@@ -264,11 +270,11 @@ class Link(asyncio.Protocol):
             raise ValueError(f"{peer} presented a certificate for {names}")
 
 
-class TcpPeers:
-    """The implementation of `Peers` over TCP."""
+class TcpPeerTransport:
+    """The implementation of `PeerTransport` over TCP."""
 
     def __init__(
-        self, name: str, cluster_id: int, listen: str, addresses: Mapping[str, str], tls: TlsFiles | None
+        self, name: str, cluster_id: int, listen: str, addresses: Mapping[str, str], tls: PeerTlsContexts | None
     ) -> None:
         """`addresses` has the `host:port` of every member, including this one. `listen` is the address to bind."""
         self.name = name
@@ -276,34 +282,36 @@ class TcpPeers:
         self.addresses = dict(addresses)
         self.certificates = {name: name for name in addresses}
         """The name that each member's certificate must have."""
-        self.gone: Mapping[str, bytes] = {}
+        self.removal_notices: Mapping[str, bytes] = {}
         self.tls = tls
-        self.traffic = {other: Traffic() for other in addresses if other != name}
-        self.on_find: Callable[[messages.Find], messages.Found] = lambda question: messages.Found("not ready")
-        self.on_message: Callable[[str, messages.Any], None] = lambda peer, message: None
+        self.traffic = {other: PeerTraffic() for other in addresses if other != name}
+        self.on_identity_request: Callable[[messages.IdentityRequest], messages.IdentityResponse] = lambda request: (
+            messages.IdentityResponse("not ready")
+        )
+        self.on_message: Callable[[str, messages.PeerMessage], None] = lambda peer, message: None
         self._on_up: Callable[[str], None] = lambda peer: None
         self._on_down: Callable[[str], None] = lambda peer: None
         self._listen = listen
-        self._links: dict[str, Link] = {}
+        self._links: dict[str, PeerConnection] = {}
         self._server: asyncio.Server | None = None
         self._dials: dict[str, asyncio.Task[None]] = {}
         self._watching: asyncio.Task[None] | None = None
-        self._beat = messages.encode(messages.Beat())
-        self._accepted: dict[Link, None] = {}
-        self._told: dict[str, None] = {}
+        self._beat = messages.encode(messages.KeepAlive())
+        self._accepted: dict[PeerConnection, None] = {}
+        self._warned: dict[str, None] = {}
         """The warnings already logged since a link last came up."""
 
-    def tell(self, what: str, **fields: object) -> None:
+    def warn_once(self, what: str, **fields: object) -> None:
         """Log a warning only once, because a rejected peer keeps reconnecting."""
         text = f"{what} {fields}"
-        if text in self._told:
+        if text in self._warned:
             return
-        if len(self._told) >= MAX_TOLD:
-            del self._told[next(iter(self._told))]
-        self._told[text] = None
+        if len(self._warned) >= MAX_REMEMBERED_WARNINGS:
+            del self._warned[next(iter(self._warned))]
+        self._warned[text] = None
         log.warning(what, **fields)
 
-    def shown(self, peer: str) -> str:
+    def display_name(self, peer: str) -> str:
         """Return a peer's human-readable name. Internally, added members are named by their IDs."""
         return self.certificates.get(peer) or peer
 
@@ -312,7 +320,7 @@ class TcpPeers:
 
     async def start(
         self,
-        on_message: Callable[[str, messages.Any], None],
+        on_message: Callable[[str, messages.PeerMessage], None],
         on_up: Callable[[str], None],
         on_down: Callable[[str], None],
     ) -> None:
@@ -328,24 +336,26 @@ class TcpPeers:
         host, _, port = self._listen.rpartition(":")
         context = self.tls.server if self.tls is not None else None
         self._server = await loop.create_server(self._accept, host.strip("[]"), int(port), ssl=context)
-        self._watching = background.essential(self._watch(), "peer watchdog")
+        self._watching = background.spawn_essential(self._watch(), "peer watchdog")
 
-    def identify(self, name: str, cluster_id: int) -> None:
+    def set_identity(self, name: str, cluster_id: int) -> None:
         self.name, self.cluster_id = name, cluster_id
 
-    def meet(self, contacts: Mapping[str, Contact], gone: Mapping[str, bytes]) -> None:
+    def set_members(self, contacts: Mapping[str, PeerContact], removal_notices: Mapping[str, bytes]) -> None:
         self.addresses = {name: contact.address for name, contact in contacts.items()}
         self.certificates = {name: contact.certificate for name, contact in contacts.items()}
-        self.gone = gone
-        self.traffic = {name: self.traffic.get(name) or Traffic() for name in contacts if name != self.name}
+        self.removal_notices = removal_notices
+        self.traffic = {name: self.traffic.get(name) or PeerTraffic() for name in contacts if name != self.name}
         for name in [name for name in self._dials if name not in contacts]:
             self._dials.pop(name).cancel()
         for name in [name for name in self._links if name not in contacts]:
-            self._links[name].end(gone.get(name, b""))
+            self._links[name].close(removal_notices.get(name, b""))
         if self._server is not None:
             self._dial_all()
 
-    async def find(self, name: str, address: str, question: messages.Find) -> messages.Found:
+    async def request_identity(
+        self, name: str, address: str, request: messages.IdentityRequest
+    ) -> messages.IdentityResponse:
         host, _, port = address.rpartition(":")
         context = self.tls.client if self.tls is not None else None
         async with asyncio.timeout(DIAL_TIMEOUT_S):
@@ -354,19 +364,19 @@ class TcpPeers:
                 names = certificate_names(writer.get_extra_info("peercert"))
                 if self.tls is not None and name not in names:
                     raise ValueError(f"{name} presented a certificate for {names}")
-                data = messages.encode(question)
-                writer.write(len(data).to_bytes(_HEAD_BYTES, "little") + data)
-                size = int.from_bytes(await reader.readexactly(_HEAD_BYTES), "little")
+                data = messages.encode(request)
+                writer.write(len(data).to_bytes(_HEADER_BYTES, "little") + data)
+                size = int.from_bytes(await reader.readexactly(_HEADER_BYTES), "little")
                 if size > messages.MAX_FRAME_BYTES:
                     raise ValueError(f"a message of {size} bytes is too large")
-                answer = messages.decode(await reader.readexactly(size))
+                response = messages.decode(await reader.readexactly(size))
             except EOFError:
                 raise ValueError(f"{name} did not respond; it may run an older release") from None
             finally:
                 writer.close()
-        if not isinstance(answer, messages.Found):
+        if not isinstance(response, messages.IdentityResponse):
             raise ValueError(f"{name} sent an unexpected response")
-        return answer
+        return response
 
     def send(self, peer: str, data: bytes) -> bool:
         link = self._links.get(peer)
@@ -374,16 +384,16 @@ class TcpPeers:
             self._failed(peer)
             return False
         if link.buffered_bytes() > MAX_BUFFER_BYTES:
-            log.warning("closing a link: the peer is not reading", peer=self.shown(peer))
+            log.warning("closing a link: the peer is not reading", peer=self.display_name(peer))
             link.abort()
             self._failed(peer)
             return False
         link.write(data)
         return True
 
-    def hold(self, peer: str, data: bytes) -> None:
+    def send_deferred(self, peer: str, data: bytes) -> None:
         if (link := self._links.get(peer)) is not None:
-            link.hold(data)
+            link.write_deferred(data)
         else:
             self._failed(peer)
 
@@ -391,7 +401,7 @@ class TcpPeers:
         if peer in self.traffic:
             self.traffic[peer].failures += 1
 
-    def congested(self, peer: str) -> bool:
+    def is_congested(self, peer: str) -> bool:
         link = self._links.get(peer)
         return link is None or link.buffered_bytes() > CONGESTED_BYTES
 
@@ -406,7 +416,7 @@ class TcpPeers:
         if tasks:
             await asyncio.wait(tasks)
 
-    def link_ready(self, link: Link) -> None:
+    def on_link_ready(self, link: PeerConnection) -> None:
         old = self._links.get(link.peer)
         self._links[link.peer] = link
         link.traffic = self.traffic.get(link.peer, link.traffic)
@@ -414,26 +424,26 @@ class TcpPeers:
         if old is not None:
             old.abort()
             self._on_down(link.peer)
-        self._told.clear()
-        log.info("link up", peer=self.shown(link.peer))
+        self._warned.clear()
+        log.info("link up", peer=self.display_name(link.peer))
         self._on_up(link.peer)
 
-    def link_lost(self, link: Link) -> None:
+    def on_link_lost(self, link: PeerConnection) -> None:
         self._accepted.pop(link, None)
         if self._links.get(link.peer) is link:
             del self._links[link.peer]
-            log.info("link down", peer=self.shown(link.peer))
+            log.info("link down", peer=self.display_name(link.peer))
             self._on_down(link.peer)
 
-    def _accept(self) -> Link:
-        link = Link(self, "")
+    def _accept(self) -> PeerConnection:
+        link = PeerConnection(self, "")
         self._accepted[link] = None
         return link
 
     def _dial_all(self) -> None:
         for name in self.addresses:
             if name != self.name and name not in self._dials:
-                self._dials[name] = background.keep_running(functools.partial(self._dial, name), f"dial {name}")
+                self._dials[name] = background.spawn_restarting(functools.partial(self._dial, name), f"dial {name}")
 
     async def _until_missed(self, peer: str) -> None:
         """Wait until there is no link to the peer and it is this member's turn to dial."""
@@ -443,56 +453,56 @@ class TcpPeers:
             elif self.name > peer:
                 return
             else:
-                await asyncio.sleep(PATIENCE_S)
+                await asyncio.sleep(FALLBACK_DIAL_DELAY_S)
                 if peer not in self._links:
                     return
 
     async def _dial(self, peer: str) -> None:
         loop = asyncio.get_running_loop()
-        wait = REDIAL_S[0]
+        wait = REDIAL_BACKOFF_S[0]
         last_error = ""
         while True:
             await self._until_missed(peer)
             host, _, port = self.addresses[peer].rpartition(":")
-            link: Link | None = None
+            link: PeerConnection | None = None
             try:
                 context = self.tls.client if self.tls is not None else None
                 # Not wait_for: in Python 3.11 it loses a cancellation that arrives just as the dial finishes.
                 async with asyncio.timeout(DIAL_TIMEOUT_S):
                     _, link = await loop.create_connection(
-                        lambda: Link(self, peer), host.strip("[]"), int(port), ssl=context
+                        lambda: PeerConnection(self, peer), host.strip("[]"), int(port), ssl=context
                     )
                 assert link is not None
                 await link.closed
                 # With TLS 1.3 the client's handshake completes before the server checks its certificate.
                 text = ""
-                if not link.ready and not link.was_refused:
+                if not link.is_ready and not link.was_refused:
                     text = "the peer closed the connection before Hello; it may not trust this member's certificate"
             except (OSError, TimeoutError) as error:
-                text = f"{type(error).__name__}: {message_of(error)}"
+                text = f"{type(error).__name__}: {describe_error(error)}"
             if text and text != last_error:
-                log.info("cannot reach a peer yet", peer=self.shown(peer), error=text)
+                log.info("cannot reach a peer yet", peer=self.display_name(peer), error=text)
             last_error = text
-            wait = REDIAL_S[0] if link is not None and link.ready else min(wait * 2, REDIAL_S[1])
+            wait = REDIAL_BACKOFF_S[0] if link is not None and link.is_ready else min(wait * 2, REDIAL_BACKOFF_S[1])
             await asyncio.sleep(wait)
 
     async def _watch(self) -> None:
         """Keep idle links alive and close silent ones, including connections that never send Hello."""
         while True:
-            await asyncio.sleep(BEAT_S)
+            await asyncio.sleep(KEEP_ALIVE_PERIOD_S)
             for link in [*self._links.values(), *self._accepted]:
-                if self.now() - link.heard > SILENT_S:
+                if self.now() - link.last_received_s > IDLE_TIMEOUT_S:
                     self._close_silent(link)
-                elif link.ready:
+                elif link.is_ready:
                     link.write(self._beat)
 
-    def _close_silent(self, link: Link) -> None:
-        if link.connected:
-            log.info("closing a silent link", peer=self.shown(link.peer))
+    def _close_silent(self, link: PeerConnection) -> None:
+        if link.is_connected:
+            log.info("closing a silent link", peer=self.display_name(link.peer))
             link.abort()
             return
         # asyncio does not report which handshakes failed or why. Repeated failures are logged once.
         self._accepted.pop(link, None)
-        self.tell(
+        self.warn_once(
             "an incoming TLS handshake failed; the peer's certificate or this member's may belong to another cluster"
         )

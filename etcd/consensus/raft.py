@@ -12,26 +12,26 @@ from collections.abc import Sequence
 
 from argosy import logs
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.fan_out import FanOut
-from argosy.etcd.consensus.peers import Links
+from argosy.etcd.consensus.fan_out import ReplicationFanOut
+from argosy.etcd.consensus.peers import PeerSender
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import (
     DENIED,
     MAX_COMMAND_BYTES,
-    Callback,
-    Engine,
+    ProposalCallback,
     RaftCallbacks,
+    RaftEngine,
     RaftMembers,
     RaftNode,
     RaftStorage,
-    alias,
+    alias_property,
 )
 from argosy.etcd.storage.wal import WalFailed
 from argosy.host import Host
 
 log = logs.get("etcd.raft")
 
-UNHURRIED_S = 0.02
+LAZY_FLUSH_DELAY_S = 0.02
 """How long a follower batches entries that are already committed before it writes them to disk."""
 
 
@@ -45,26 +45,28 @@ class Raft:
         heartbeat_s: float,
         storage: RaftStorage,
         callbacks: RaftCallbacks,
-        links: Links,
+        links: PeerSender,
     ) -> None:
-        """The node is inactive until `begin`. If it has peers, call `tick` every `heartbeat_s` and when `due`."""
-        self.name = members.own
-        self.begun = False
+        """The node is inactive until `start`. If it has peers, call `tick` every `heartbeat_s` and when
+        `needs_tick`.
+        """
+        self.name = members.local
+        self.is_started = False
         self._wal = storage.wal
         self._clock = host.clock
         self._target = ""
         """The target of the leadership transfer in progress."""
-        self._denials: list[Callback] = []
+        self._denials: list[ProposalCallback] = []
         """The callbacks of rejected proposals, which are called at the next tick."""
         self._nodes: dict[str, RaftNode] = {}
         """Every node seen so far, by name."""
         self._founder = min(members.voters, default="")
         """The member that starts the first election of a new cluster."""
         self._guard = RaftGuard(storage.wal, links, host.clock, heartbeat_s)
-        self._engine = Engine(
+        self._engine = RaftEngine(
             host,
             RaftMembers(
-                self._node(members.own),
+                self._node(members.local),
                 [self._node(name) for name in members.voters],
                 [self._node(name) for name in members.learners],
             ),
@@ -74,8 +76,8 @@ class Raft:
             self._guard.send,
         )
         self._guard.engine = self._engine
-        self._fan_out = FanOut(self._engine)
-        self._unhurried: asyncio.TimerHandle | None = None
+        self._fan_out = ReplicationFanOut(self._engine)
+        self._lazy_flush: asyncio.TimerHandle | None = None
 
     def _node(self, name: str) -> RaftNode:
         node = self._nodes.get(name)
@@ -84,50 +86,52 @@ class Raft:
         return node
 
     @property
-    def single(self) -> bool:
+    def is_single_member(self) -> bool:
         """Whether this is the only member."""
         return self._engine.is_alone
 
-    term: int = alias("_engine.term")
-    commit_index: int = alias("_engine.commit_index")
-    applied_index: int = alias("_engine.applied_index")
-    is_leader: bool = alias("_engine.is_leader")
-    leader: str = alias("_engine.leader")
+    term: int = alias_property("_engine.term")
+    commit_index: int = alias_property("_engine.commit_index")
+    applied_index: int = alias_property("_engine.applied_index")
+    is_leader: bool = alias_property("_engine.is_leader")
+    leader: str = alias_property("_engine.leader")
     """The name of the last known leader, or "" if there is none."""
 
     @property
-    def term_is_committed(self) -> bool:
+    def has_commit_in_term(self) -> bool:
         """Whether an entry of the current term is committed. Only then is a leader's commit index current."""
         return self._wal.term_at(self.commit_index) == self.term
 
     @property
-    def due(self) -> bool:
+    def needs_tick(self) -> bool:
         """Whether a tick now would have work to do besides checking timers."""
         engine, wal = self._engine, self._wal
         commit_index = engine.commit_index
         return bool(
-            (wal.buffered and (self._unhurried is None or self._is_awaited()))
+            (wal.needs_flush and (self._lazy_flush is None or self._is_awaited()))
             or engine.applied_index < commit_index
-            or (wal.last_index > commit_index and engine.is_leader and engine.at_majority(commit_index + 1))
+            or (wal.last_index > commit_index and engine.is_leader and engine.is_on_majority(commit_index + 1))
         )
 
     @property
-    def rests(self) -> bool:
+    def is_idle_single_member(self) -> bool:
         """Whether this is the only member and it has nothing to do until the next request."""
-        return self.single and self.is_leader and self._wal.idle and self._engine.is_idle()
+        return self.is_single_member and self.is_leader and self._wal.is_idle and self._engine.is_idle()
 
-    def waits_s(self) -> float | None:
-        """Return how long a follower needs no tick, unless it becomes `due`, loses a link or changes its role."""
-        return self._engine.waits_s()
+    def follower_idle_s(self) -> float | None:
+        """Return how long a follower needs no tick, unless it becomes `needs_tick`, loses a link or changes its
+        role.
+        """
+        return self._engine.follower_idle_s()
 
     def tick(self) -> None:
         """Run one Raft step, then write the log. A sole voter steps only when its whole log is on disk."""
-        if self._wal.failed is not None or not self.begun:
+        if self._wal.failure is not None or not self.is_started:
             return
         denials, self._denials = self._denials, []
         for callback in denials:
             callback(None, DENIED)
-        if self._engine.is_sole_voter and not self._wal.idle:
+        if self._engine.is_sole_voter and not self._wal.is_idle:
             self._wal.flush()
             return
         try:
@@ -149,17 +153,17 @@ class Raft:
         if engine.is_alone or not engine.is_leader:
             return
         if engine.commit_index > commit_index:
-            self._fan_out.committed(is_all=engine.commit_index == wal.last_index)
+            self._fan_out.on_commit(is_all=engine.commit_index == wal.last_index)
         elif wal.last_index > last_index:
-            self._fan_out.logged()
+            self._fan_out.on_entries_appended()
 
     def _write(self) -> None:
-        if not self._wal.buffered:
+        if not self._wal.needs_flush:
             return
         if self._is_awaited():
             self._flush()
-        elif self._unhurried is None:
-            self._unhurried = asyncio.get_running_loop().call_later(UNHURRIED_S, self._flush)
+        elif self._lazy_flush is None:
+            self._lazy_flush = asyncio.get_running_loop().call_later(LAZY_FLUSH_DELAY_S, self._flush)
 
     def _is_awaited(self) -> bool:
         """Return whether a commit may depend on this member's disk. Committed entries are already on a majority.
@@ -167,107 +171,107 @@ class Raft:
         A membership change is always written at once, because it defines the majority after a restart.
         """
         engine, wal = self._engine, self._wal
-        has_change = bool(wal.changes) and wal.changes[-1] > wal.durable
+        has_change = bool(wal.member_change_indexes) and wal.member_change_indexes[-1] > wal.durable_index
         return wal.last_index > engine.commit_index or engine.is_leader or has_change
 
     def _flush(self) -> None:
-        if self._unhurried is not None:
-            self._unhurried.cancel()
-            self._unhurried = None
+        if self._lazy_flush is not None:
+            self._lazy_flush.cancel()
+            self._lazy_flush = None
         self._wal.flush()
 
     def close(self) -> None:
         """Stop sending and writing. Call this while the links are still open."""
         self._fan_out.close()
-        if self._unhurried is not None:
-            self._unhurried.cancel()
+        if self._lazy_flush is not None:
+            self._lazy_flush.cancel()
 
-    def durable(self) -> None:
+    def on_log_synced(self) -> None:
         """Handle the completion of a log sync by releasing the acknowledgements that waited for it."""
-        self._guard.durable()
+        self._guard.on_log_synced()
 
-    def propose(self, command: bytes, callback: Callback) -> None:
+    def propose(self, command: bytes, callback: ProposalCallback) -> None:
         """Propose a command.
 
         The callback gets `(results, 0)` once the command is applied here, or `(None, reason)` on failure. It may also
         never be called.
         """
         assert len(command) <= MAX_COMMAND_BYTES
-        if self._guard.refuses:
+        if self._guard.is_rejecting_proposals:
             self._denials.append(callback)
             return
         self._engine.propose(command, callback)
 
-    def propose_change(self, change: bytes, callback: Callback) -> bool:
+    def propose_change(self, change: bytes, callback: ProposalCallback) -> bool:
         """Propose a membership change, with a callback as in `propose`.
 
         Return False if this member may not propose one now. Raises WalFailed if the log has failed.
         """
-        return not self._guard.refuses and self._engine.propose_change(change, callback)
+        return not self._guard.is_rejecting_proposals and self._engine.propose_change(change, callback)
 
     def set_members(self, voters: Sequence[str], learners: Sequence[str]) -> None:
         """Set the members that receive the log and the voters that count towards a majority."""
         self._engine.set_members([self._node(name) for name in voters], [self._node(name) for name in learners])
 
-    def progress(self, peer: str) -> float:
+    def replication_progress(self, peer: str) -> float:
         """Return the fraction of the leader's log that a peer holds, from 0 to 1. Call this only on the leader."""
         return (self._engine.match_index(self._node(peer)) or 0) / self._wal.last_index
 
-    def set_older(self, peer: str, is_older: bool) -> None:
+    def set_peer_outdated(self, peer: str, is_outdated: bool) -> None:
         """Record whether a peer's release lacks membership changes. Such a peer is not sent any."""
-        self._guard.set_older(peer, is_older)
+        self._guard.set_peer_outdated(peer, is_outdated)
 
-    def receive(self, peer: str, message: messages.Any) -> None:
+    def receive(self, peer: str, message: messages.PeerMessage) -> None:
         """Handle a Raft message from a peer."""
-        if self._wal.failed is not None:
+        if self._wal.failure is not None:
             return
         node = self._node(peer)
         if isinstance(message, messages.ApplyCommand):
-            self._fan_out.asked_by(node)
+            self._fan_out.record_forwarder(node)
         try:
             self._guard.receive(node, message)
         except WalFailed as error:
             log.error("raft stopped", error=error)
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Start taking part in Raft."""
-        self.begun = True
+        self.is_started = True
         self._engine.postpone_election()
-        self._found()
+        self._start_first_election()
 
-    def connected(self, peer: str) -> None:
-        self._engine.connected(self._node(peer))
-        self._found()
+    def on_connected(self, peer: str) -> None:
+        self._engine.on_connected(self._node(peer))
+        self._start_first_election()
 
-    def _found(self) -> None:
+    def _start_first_election(self) -> None:
         """Start a new cluster's first election at once: there are no logs to compare and no earlier leader."""
-        if self.term == 0 and self.name == self._founder and self._engine.hears_majority():
+        if self.term == 0 and self.name == self._founder and self._engine.is_connected_to_majority():
             self._engine.elect_now()
 
-    def disconnected(self, peer: str) -> None:
+    def on_disconnected(self, peer: str) -> None:
         if peer == self.leader:
             self._engine.hasten_election()
-        self._guard.disconnected(peer)
-        self._engine.disconnected(self._node(peer))
+        self._guard.on_disconnected(peer)
+        self._engine.on_disconnected(self._node(peer))
 
-    def compact(self) -> None:
+    def request_snapshot(self) -> None:
         """Take a snapshot at the next tick."""
-        self._engine.compact()
+        self._engine.request_snapshot()
 
-    def transfer(self, peer: str) -> bool:
+    def transfer_leadership(self, peer: str) -> bool:
         """Ask a member to take over leadership. Return False if it has not caught up yet.
 
-        Call this repeatedly until another member leads, then call `resume`. From the first call, proposals are
-        rejected for at most one election timeout, so that the target can catch up and its log stays recent enough to
-        win (Raft dissertation 3.10).
+        Call this repeatedly until another member leads, then call `resume_proposals`. From the first call, proposals
+        are rejected for at most one election timeout, so that the target can catch up and its log stays recent enough
+        to win (Raft dissertation 3.10).
         """
         if peer != self._target:
             self._target = peer
-            self._guard.refuses_until_s = self._clock.monotonic() + self._engine.election_s
+            self._guard.reject_proposals_until_s = self._clock.monotonic() + self._engine.max_election_timeout_s
             return False
-        return self._engine.hand_over(self._node(peer))
+        return self._engine.transfer_leadership(self._node(peer))
 
-    def resume(self) -> None:
+    def resume_proposals(self) -> None:
         """Accept proposals again after a leadership transfer, whether or not it succeeded."""
         self._target = ""
-        self._guard.refuses_until_s = 0.0
+        self._guard.reject_proposals_until_s = 0.0

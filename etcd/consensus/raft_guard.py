@@ -1,7 +1,7 @@
 """Enforces Raft's safety rules around pysyncobj: which votes and acknowledgements count, and when to send them.
 
-Every message between `syncobj.Engine` and the peer links passes through here (`Raft.receive`, `Engine`'s `send`). The
-rules are:
+Every message between `syncobj.RaftEngine` and the peer links passes through here (`Raft.receive`, `RaftEngine`'s
+`send`). The rules are:
 - A follower's "success" is held until its log is on disk, and carries the term in which it was created. The leader
   drops those of other terms and defers those beyond its own durable index, so that a committed entry is on disk on a
   majority.
@@ -21,38 +21,38 @@ from __future__ import annotations
 from typing import Any
 
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.peers import Links
-from argosy.etcd.consensus.syncobj import DENIED, Engine, RaftNode
-from argosy.etcd.storage.entries import MEMBERS
+from argosy.etcd.consensus.peers import PeerSender
+from argosy.etcd.consensus.syncobj import DENIED, RaftEngine, RaftNode
+from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE
 from argosy.etcd.storage.wal import Wal
 from argosy.host import Clock
 
-SILENT_BEATS = 4.5
+MAX_UNANSWERED_HEARTBEATS = 4.5
 """How many heartbeats a follower with nothing new to report leaves unanswered. A leader gives up after 20."""
 
 Acknowledgement = dict[str, Any]
 """A follower's response to entries: pysyncobj's `next_node_idx` message."""
 _NO_SUCCESS = ("", 0, 0)
-_CHANGE = bytes((MEMBERS,))
+_CHANGE = bytes((MEMBER_CHANGE_ENTRY_TYPE,))
 
 
 class RaftGuard:
     """Filters, delays and rewrites the messages between the Raft engine and the peer links."""
 
-    engine: Engine
+    engine: RaftEngine
 
-    def __init__(self, wal: Wal, links: Links, clock: Clock, heartbeat_s: float) -> None:
+    def __init__(self, wal: Wal, links: PeerSender, clock: Clock, heartbeat_s: float) -> None:
         """The caller must set `engine` before any message is sent or received."""
         self._wal = wal
-        self._send, self._hold = links.send, links.hold
+        self._send, self._hold = links.send, links.send_deferred
         self._clock = clock
         self._heartbeat_s = heartbeat_s
-        self.refuses_until_s = 0.0
+        self.reject_proposals_until_s = 0.0
         """Until this monotonic time the leader rejects commands, because a leadership transfer is in progress."""
         self._last_success: tuple[str, int, int] = _NO_SUCCESS
         """The peer, term and next index of the last successful acknowledgement that was sent."""
         self._last_success_s = 0.0
-        self._answers: list[tuple[str, Acknowledgement]] = []
+        self._deferred_acks: list[tuple[str, Acknowledgement]] = []
         """This member's acknowledgements that wait for its log to be synced, in order."""
         self._successes: dict[str, messages.NextNodeIdx] = {}
         """On the leader, each follower's latest acknowledgement that is ahead of the leader's durable index."""
@@ -63,15 +63,15 @@ class RaftGuard:
 
     def send(self, node: RaftNode, message: dict[str, Any]) -> bool:
         """Send, defer or suppress a message from the engine. Return False if it cannot be sent."""
-        if self._wal.failed is not None or (node.id in self._older and _has_change(message)):
+        if self._wal.failure is not None or (node.id in self._older and _has_change(message)):
             return False
         if message["type"] == "next_node_idx":
             if self._match_index is not None:
                 message["next_node_idx"] = min(message["next_node_idx"], self._match_index + 1)
             message["term"] = self.engine.term
-            undurable = message["success"] and message["next_node_idx"] - 1 > self._wal.durable
-            if undurable or self._answers:
-                self._answers.append((node.id, message))
+            undurable = message["success"] and message["next_node_idx"] - 1 > self._wal.durable_index
+            if undurable or self._deferred_acks:
+                self._deferred_acks.append((node.id, message))
                 return True
             if self._repeats(node.id, message):
                 return True
@@ -79,55 +79,55 @@ class RaftGuard:
             # The log position of a forwarded command is useless without the entry, which is sent soon.
             self._hold(node.id, messages.encode(message))
             return True
-        return self._send(node.id, messages.encode(messages.from_raft(message)))
+        return self._send(node.id, messages.encode(messages.from_pysyncobj(message)))
 
-    def set_older(self, peer: str, is_older: bool) -> None:
-        if is_older:
+    def set_peer_outdated(self, peer: str, is_outdated: bool) -> None:
+        if is_outdated:
             self._older[peer] = None
         else:
             self._older.pop(peer, None)
 
     @property
-    def refuses(self) -> bool:
-        return self._clock.monotonic() < self.refuses_until_s and self.engine.is_leader
+    def is_rejecting_proposals(self) -> bool:
+        return self._clock.monotonic() < self.reject_proposals_until_s and self.engine.is_leader
 
-    def _repeats(self, peer: str, answer: Acknowledgement) -> bool:
+    def _repeats(self, peer: str, ack: Acknowledgement) -> bool:
         """Return whether the same acknowledgement was sent recently. If not, record it as sent.
 
         While entries await their commit it is repeated sooner, in case it was lost with a connection.
         """
-        success = (peer, answer["term"], answer["next_node_idx"]) if answer["success"] else _NO_SUCCESS
+        success = (peer, ack["term"], ack["next_node_idx"]) if ack["success"] else _NO_SUCCESS
         now = self._clock.monotonic()
-        if answer["success"] and success == self._last_success:
-            waits = answer["next_node_idx"] - 1 > (self.engine.leader_commit_index or 0)
-            if now - self._last_success_s < (0.5 if waits else SILENT_BEATS) * self._heartbeat_s:
+        if ack["success"] and success == self._last_success:
+            waits = ack["next_node_idx"] - 1 > (self.engine.leader_commit_index or 0)
+            if now - self._last_success_s < (0.5 if waits else MAX_UNANSWERED_HEARTBEATS) * self._heartbeat_s:
                 return True
         self._last_success, self._last_success_s = success, now
         return False
 
-    def durable(self) -> None:
+    def on_log_synced(self) -> None:
         """Send and count the acknowledgements that waited for the log's durable index to rise."""
-        durable = self._wal.durable
+        durable = self._wal.durable_index
         ready = 0
-        for _, answer in self._answers:
-            if answer["success"] and answer["next_node_idx"] - 1 > durable:
+        for _, ack in self._deferred_acks:
+            if ack["success"] and ack["next_node_idx"] - 1 > durable:
                 break
             ready += 1
-        answers, self._answers = self._answers[:ready], self._answers[ready:]
-        for at, (peer, answer) in enumerate(answers):
-            if at + 1 < ready and _covers(answers[at + 1], (peer, answer)):
+        acks, self._deferred_acks = self._deferred_acks[:ready], self._deferred_acks[ready:]
+        for at, (peer, ack) in enumerate(acks):
+            if at + 1 < ready and _covers(acks[at + 1], (peer, ack)):
                 continue
-            self._repeats(peer, answer)
-            self._send(peer, messages.encode(answer))
+            self._repeats(peer, ack)
+            self._send(peer, messages.encode(ack))
         for peer in list(self._successes):
             self.receive(RaftNode(peer), self._successes.pop(peer))
 
-    def receive(self, node: RaftNode, message: messages.Any) -> None:
+    def receive(self, node: RaftNode, message: messages.PeerMessage) -> None:
         engine = self.engine
         if isinstance(message, messages.NextNodeIdx):
             if message.term != engine.term or engine.match_index(node) is None:
                 return
-            if message.success and message.next_node_idx - 1 > self._wal.durable:
+            if message.success and message.next_node_idx - 1 > self._wal.durable_index:
                 last = self._successes.get(node.id)
                 if last is None or last.term != message.term or last.next_node_idx < message.next_node_idx:
                     self._successes[node.id] = message
@@ -137,17 +137,19 @@ class RaftGuard:
                 return
         if isinstance(message, messages.ResponseVote) and self._refuses_vote(node):
             return
-        if isinstance(message, messages.ApplyCommand) and (self.refuses or message.command[:1] == _CHANGE):
+        if isinstance(message, messages.ApplyCommand) and (
+            self.is_rejecting_proposals or message.command[:1] == _CHANGE
+        ):
             denial = messages.ApplyCommandResponse(message.request_id, error=DENIED)
             self._send(node.id, messages.encode(denial))
             return
         if self._is_routine(node, message):
             return
-        decoded = messages.to_raft(message)
+        decoded = messages.to_pysyncobj(message)
         self._match_index = None
         if isinstance(message, messages.AppendEntries) and message.term >= engine.term:
-            self.strip(decoded)
-        elif isinstance(message, messages.Install) and message.term >= engine.term:
+            self.strip_known_entries(decoded)
+        elif isinstance(message, messages.InstallSnapshot) and message.term >= engine.term:
             decoded["commit_index"] = min(message.commit_index, engine.commit_index)
             alive = messages.NextNodeIdx(message.term, 0, False, False)
             self._send(node.id, messages.encode(alive))
@@ -164,7 +166,7 @@ class RaftGuard:
         """
         return not self.engine.is_voter(node)
 
-    def _is_routine(self, node: RaftNode, message: messages.Any) -> bool:
+    def _is_routine(self, node: RaftNode, message: messages.PeerMessage) -> bool:
         """Try the fast path for the leader's most common messages, and return whether it handled this one.
 
         It covers entries, heartbeats and commit notifications that continue exactly where the follower's log ends.
@@ -176,10 +178,10 @@ class RaftGuard:
             and message.term == engine.term
             and message.prevLogIdx == wal.last_index
             and message.prevLogTerm == wal.last_term
-            and engine.follow(node, message.commit_index, message.entries)
+            and engine.watch(node, message.commit_index, message.entries)
         )
 
-    def strip(self, message: dict[str, Any]) -> None:
+    def strip_known_entries(self, message: dict[str, Any]) -> None:
         """Remove the entries that the log already has from a message, and clamp its commit index."""
         wal = self._wal
         previous, entries = message["prevLogIdx"], message["entries"]
@@ -200,10 +202,10 @@ class RaftGuard:
             message["entries"] = entries[same:]
             message["prevLogIdx"], message["prevLogTerm"] = entries[same - 1][1], entries[same - 1][2]
 
-    def disconnected(self, peer: str) -> None:
+    def on_disconnected(self, peer: str) -> None:
         self._successes.pop(peer, None)
         self._last_success = _NO_SUCCESS
-        self._answers = [(to, answer) for to, answer in self._answers if to != peer]
+        self._deferred_acks = [(to, ack) for to, ack in self._deferred_acks if to != peer]
 
 
 def _has_change(message: dict[str, Any]) -> bool:

@@ -21,18 +21,18 @@ from argosy.etcd import errors
 from argosy.etcd.consensus import messages
 from argosy.etcd.state.machine import Waiter
 
-TIMEOUT_S = 5.0
-PATIENCE_S = 0.002
+READ_TIMEOUT_S = 5.0
+PING_ALL_DELAY_S = 0.002
 """How long a round waits for the first members it pinged before it pings the rest."""
 
 
-class Rounds:
+class ReadIndexRounds:
     """Lets concurrent reads share ReadIndex rounds. Each gets the result of a round that began after it called
     `join`.
     """
 
     def __init__(self, begin: Callable[[], None]) -> None:
-        """`begin` starts a round. The owner calls `end` when the round is over."""
+        """`begin` starts a round. The owner calls `complete` when the round is over."""
         self._begin = begin
         self._running: list[Waiter[int]] = []
         """The waiters that arrived before the current round began."""
@@ -46,23 +46,23 @@ class Rounds:
         """How long the current round has been running, or 0 if there is none."""
         return asyncio.get_running_loop().time() - self._since if self._active else 0.0
 
-    def again(self) -> None:
+    def restart(self) -> None:
         """Restart the current round, because the response it waits for is outdated or lost."""
         if self._active:
             self._begin()
 
     def join(self) -> asyncio.Future[int]:
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        self.add(future)
+        self.add_waiter(future)
         return future
 
-    def add(self, waiter: Waiter[int]) -> None:
+    def add_waiter(self, waiter: Waiter[int]) -> None:
         """Register a waiter for the next round, like `join` but without creating a future."""
         self._next.append(waiter)
         if not self._active:
             self._start()
 
-    def end(self, index: int | None, error: errors.StoreError | None = None) -> None:
+    def complete(self, index: int | None, error: errors.EtcdError | None = None) -> None:
         """Complete the current round with an index, or fail it with `error` if `index` is None."""
         if not self._active:
             return
@@ -86,7 +86,7 @@ class Rounds:
         self._begin()
 
 
-class Quorum:
+class LeadershipCheck:
     """Confirms leadership with numbered rounds of pings. A round is complete when a majority has responded.
 
     Only as many members as needed are pinged, starting with the last one to respond. The rest follow after a delay.
@@ -100,38 +100,38 @@ class Quorum:
         self._number = 0
         """The current round's number. A pong with another number predates the round and proves nothing."""
         self._term = 0
-        self._heard: dict[str, None] = {}
+        self._responded: dict[str, None] = {}
         self._last = ""
         """The peer whose pong completed the previous round."""
         self._late: asyncio.TimerHandle | None = None
 
-    def begin(self, term: int, others: Iterable[str]) -> None:
+    def start_round(self, term: int, others: Iterable[str]) -> None:
         """Start a new round. `others` are all voters except the leader."""
         self._stop_waiting()
         rest = sorted(others, key=lambda name: name != self._last)
         self._need = (len(rest) + 1) // 2
         self._number += 1
         self._term = term
-        self._heard.clear()
+        self._responded.clear()
         ping = messages.encode(messages.Ping(term, self._number))
-        asked = 0
-        while rest and asked < self._need:
-            asked += self._send(rest.pop(0), ping)
+        pinged = 0
+        while rest and pinged < self._need:
+            pinged += self._send(rest.pop(0), ping)
         if rest:
-            self._late = asyncio.get_running_loop().call_later(PATIENCE_S, self._ask, rest, ping)
+            self._late = asyncio.get_running_loop().call_later(PING_ALL_DELAY_S, self._ping, rest, ping)
 
-    def pong(self, peer: str, term: int, number: int) -> bool:
+    def record_pong(self, peer: str, term: int, number: int) -> bool:
         """Record a pong, and return whether it completes the round."""
-        if number != self._number or term != self._term or peer in self._heard:
+        if number != self._number or term != self._term or peer in self._responded:
             return False
-        self._heard[peer] = None
-        if len(self._heard) != self._need:
+        self._responded[peer] = None
+        if len(self._responded) != self._need:
             return False
         self._last = peer
         self._stop_waiting()
         return True
 
-    def _ask(self, names: list[str], ping: bytes) -> None:
+    def _ping(self, names: list[str], ping: bytes) -> None:
         self._late = None
         for name in names:
             self._send(name, ping)
@@ -153,24 +153,24 @@ class AppliedWaiters:
         loop = asyncio.get_running_loop()
         future: asyncio.Future[None] = loop.create_future()
         self._count += 1
-        heappush(self._heap, (index, self._count, future, loop.time() + TIMEOUT_S))
+        heappush(self._heap, (index, self._count, future, loop.time() + READ_TIMEOUT_S))
         return future
 
-    def advance(self, applied: int) -> None:
+    def notify_applied(self, applied: int) -> None:
         while self._heap and self._heap[0][0] <= applied:
             future = heappop(self._heap)[2]
             if not future.done():
                 future.set_result(None)
 
-    def sweep(self) -> None:
+    def expire_overdue(self) -> None:
         """Fail the futures that have waited too long. Call this periodically."""
         now = asyncio.get_running_loop().time()
         for _, _, future, deadline in self._heap:
             if deadline <= now:
-                time_out(future)
+                fail_with_timeout(future)
 
 
-def time_out(future: asyncio.Future[Any]) -> None:
+def fail_with_timeout(future: asyncio.Future[Any]) -> None:
     """Fail a future with etcd's timeout error, unless it is already done."""
     if not future.done():
-        future.set_exception(errors.timed_out())
+        future.set_exception(errors.request_timed_out())

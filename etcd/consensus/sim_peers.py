@@ -13,21 +13,23 @@ from functools import partial
 
 from argosy import logs
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.peers import Traffic
-from argosy.etcd.state.members import Contact
-from argosy.wire.memory import Exchange, MemoryHost, MemoryServer
+from argosy.etcd.consensus.peers import PeerTraffic
+from argosy.etcd.state.members import PeerContact
+from argosy.wire.memory import MemoryCall, MemoryHost, MemoryServer
 from argosy.wire.rpc import Code, Methods, RpcError
 
 log = logs.get("etcd.sim_peers")
 
-METHOD = "/argosy.etcd.Peers/Listen"
-REDIAL_S = 0.2
-MAX_QUEUED = 20_000
-CONGESTED = 64
+LISTEN_METHOD = "/argosy.etcd.Peers/Listen"
+REDIAL_DELAY_S = 0.2
+MAX_QUEUED_MESSAGES = 20_000
+CONGESTED_MESSAGES = 64
 
 
-class RpcPeers:
-    """The implementation of `peers.Peers` over a MemoryNetwork. A link is up while each side reads from the other."""
+class MemoryPeerTransport:
+    """The implementation of `peers.PeerTransport` over a MemoryNetwork. A link is up while each side reads from the
+    other.
+    """
 
     def __init__(self, network: MemoryHost, name: str, cluster_id: int, addresses: Mapping[str, str]) -> None:
         self._network = network
@@ -37,18 +39,20 @@ class RpcPeers:
         self._own_address = self._addresses[name]
         self._server: MemoryServer | None = None
         self._stopped = False
-        self._outboxes: dict[str, Exchange] = {}
-        self._inboxes: dict[str, Exchange] = {}
+        self._outboxes: dict[str, MemoryCall] = {}
+        self._inboxes: dict[str, MemoryCall] = {}
         self._held: dict[str, list[bytes]] = {}
-        self._hearing: dict[str, bool] = {}
+        self._is_receiving: dict[str, bool] = {}
         self._up: dict[str, bool] = {}
-        self.traffic: Mapping[str, Traffic] = {}
+        self.traffic: Mapping[str, PeerTraffic] = {}
         self._gone: Mapping[str, bytes] = {}
-        self.on_find: Callable[[messages.Find], messages.Found] = lambda question: messages.Found("not ready")
+        self.on_identity_request: Callable[[messages.IdentityRequest], messages.IdentityResponse] = lambda request: (
+            messages.IdentityResponse("not ready")
+        )
 
     async def start(
         self,
-        on_message: Callable[[str, messages.Any], None],
+        on_message: Callable[[str, messages.PeerMessage], None],
         on_up: Callable[[str], None],
         on_down: Callable[[str], None],
     ) -> None:
@@ -61,83 +65,85 @@ class RpcPeers:
     async def listen(self) -> None:
         if self._server is None:
             self._server = await self._network.serve(self._own_address, Methods({}, {}))
-            self._server.fed[METHOD] = self._serve
+            self._server.callback_handlers[LISTEN_METHOD] = self._serve
 
-    def identify(self, name: str, cluster_id: int) -> None:
+    def set_identity(self, name: str, cluster_id: int) -> None:
         self._name, self._cluster_id = name, cluster_id
 
-    def meet(self, contacts: Mapping[str, Contact], gone: Mapping[str, bytes]) -> None:
-        former, self._gone = self._addresses, gone
+    def set_members(self, contacts: Mapping[str, PeerContact], removal_notices: Mapping[str, bytes]) -> None:
+        former, self._gone = self._addresses, removal_notices
         self._addresses = {name: contact.address for name, contact in contacts.items()}
         for name in former:
             if name not in contacts:
-                if name in gone:
-                    self.send(name, gone[name])
+                if name in removal_notices:
+                    self.send(name, removal_notices[name])
                 if (outbox := self._outboxes.get(name)) is not None:
                     self._close(name, outbox)
                 if (inbox := self._inboxes.pop(name, None)) is not None:
-                    inbox.client_done()
-                    self._hearing[name] = False
+                    inbox.close_client_side()
+                    self._is_receiving[name] = False
                     self._change(name)
         for name in contacts:
             if name not in former and name != self._name and self._server is not None:
                 self._listen(name)
 
-    async def find(self, name: str, address: str, question: messages.Find) -> messages.Found:
-        answer: asyncio.Future[messages.Any] = asyncio.get_running_loop().create_future()
+    async def request_identity(
+        self, name: str, address: str, request: messages.IdentityRequest
+    ) -> messages.IdentityResponse:
+        response: asyncio.Future[messages.PeerMessage] = asyncio.get_running_loop().create_future()
 
         def take(data: bytes) -> None:
-            if not answer.done():
-                answer.set_result(messages.decode(data))
+            if not response.done():
+                response.set_result(messages.decode(data))
 
         def lose() -> None:
-            if not answer.done():
-                answer.set_exception(OSError(f"{name} is unreachable"))
+            if not response.done():
+                response.set_exception(OSError(f"{name} is unreachable"))
 
-        inbox = self._network.listen(address, METHOD, messages.encode(question), take, lose)
+        inbox = self._network.open_callback_stream(address, LISTEN_METHOD, messages.encode(request), take, lose)
         try:
-            found = await answer
+            found = await response
         finally:
-            inbox.client_done()
-        assert isinstance(found, messages.Found)
+            inbox.close_client_side()
+        assert isinstance(found, messages.IdentityResponse)
         return found
 
     def send(self, peer: str, data: bytes) -> bool:
         outbox = self._outboxes.get(peer)
         if outbox is None or not self._up.get(peer, False):
             return False
-        if outbox.under_way >= MAX_QUEUED:
+        if outbox.messages_in_flight >= MAX_QUEUED_MESSAGES:
             self._close(peer, outbox)
             return False
         for held in self._held.pop(peer, ()):
-            outbox.put(held)
-        return outbox.put(data)
+            outbox.send_response(held)
+        return outbox.send_response(data)
 
-    def hold(self, peer: str, data: bytes) -> None:
+    def send_deferred(self, peer: str, data: bytes) -> None:
         if self._up.get(peer, False):
             self._held.setdefault(peer, []).append(data)
 
-    def congested(self, peer: str) -> bool:
+    def is_congested(self, peer: str) -> bool:
         outbox = self._outboxes.get(peer)
-        return outbox is None or outbox.under_way > CONGESTED
+        return outbox is None or outbox.messages_in_flight > CONGESTED_MESSAGES
 
     async def stop(self) -> None:
         self._stopped = True
         for peer, outbox in list(self._outboxes.items()):
             self._close(peer, outbox)
         for inbox in self._inboxes.values():
-            inbox.client_done()
+            inbox.close_client_side()
         if self._server is not None:
             await self._server.stop(0)
 
-    def _serve(self, request: bytes, outbox: Exchange) -> None:
+    def _serve(self, request: bytes, outbox: MemoryCall) -> None:
         hello = messages.decode(request)
-        if isinstance(hello, messages.Find):
-            outbox.put(messages.encode(self.on_find(hello)))
+        if isinstance(hello, messages.IdentityRequest):
+            outbox.send_response(messages.encode(self.on_identity_request(hello)))
             return
         assert isinstance(hello, messages.Hello)
         if hello.name in self._gone and hello.cluster_id == self._cluster_id:
-            outbox.put(self._gone[hello.name])
+            outbox.send_response(self._gone[hello.name])
             return
         if hello.cluster_id != self._cluster_id or hello.to != self._name or hello.name not in self._addresses:
             outbox.finish(RpcError(Code.PERMISSION_DENIED, "not a member of this cluster"))
@@ -146,11 +152,11 @@ class RpcPeers:
         if old is not None:
             self._close(hello.name, old)
         self._outboxes[hello.name] = outbox
-        outbox.on_gone = lambda: self._close(hello.name, outbox)
-        outbox.put(b"")
+        outbox.on_disconnect = lambda: self._close(hello.name, outbox)
+        outbox.send_response(b"")
         self._change(hello.name)
 
-    def _close(self, peer: str, outbox: Exchange) -> None:
+    def _close(self, peer: str, outbox: MemoryCall) -> None:
         outbox.finish()
         if self._outboxes.get(peer) is outbox:
             del self._outboxes[peer]
@@ -159,9 +165,11 @@ class RpcPeers:
     def _listen(self, peer: str) -> None:
         if self._stopped or self._network.dead or peer not in self._addresses:
             return
-        hello = messages.encode(messages.Hello(messages.PROTOCOL, self._cluster_id, self._name, peer))
+        hello = messages.encode(messages.Hello(messages.PROTOCOL_VERSION, self._cluster_id, self._name, peer))
         take, lose = partial(self._take, peer), partial(self._lose, peer)
-        self._inboxes[peer] = self._network.listen(self._addresses[peer], METHOD, hello, take, lose)
+        self._inboxes[peer] = self._network.open_callback_stream(
+            self._addresses[peer], LISTEN_METHOD, hello, take, lose
+        )
 
     def _take(self, peer: str, data: bytes) -> None:
         if self._stopped or peer not in self._addresses:
@@ -169,19 +177,19 @@ class RpcPeers:
         if data:
             self._on_message(peer, messages.decode(data))
         else:
-            self._hearing[peer] = True
+            self._is_receiving[peer] = True
             self._change(peer)
 
     def _lose(self, peer: str) -> None:
         if self._stopped:
             return
         log.debug("link lost", peer=peer)
-        self._hearing[peer] = False
+        self._is_receiving[peer] = False
         self._change(peer)
-        asyncio.get_running_loop().call_later(REDIAL_S, self._listen, peer)
+        asyncio.get_running_loop().call_later(REDIAL_DELAY_S, self._listen, peer)
 
     def _change(self, peer: str) -> None:
-        up = self._hearing.get(peer, False) and peer in self._outboxes
+        up = self._is_receiving.get(peer, False) and peer in self._outboxes
         if up != self._up.get(peer, False):
             self._up[peer] = up
             self._held.pop(peer, None)

@@ -1,6 +1,6 @@
 """Wraps pysyncobj, which provides Raft's election and commit rules. No other module imports it.
 
-`Engine` is one member's Raft state. It exposes what `argosy.etcd.consensus.raft` and `raft_guard` need, because
+`RaftEngine` is one member's Raft state. It exposes what `argosy.etcd.consensus.raft` and `raft_guard` need, because
 pysyncobj keeps most of that private. Names with `_SyncObj__` are the library's private attributes, and
 tests/unit/etcd/consensus/test_syncobj.py checks that the installed version has them all. For speed, work that runs
 for every command or tick is one method rather than a getter per field.
@@ -24,8 +24,8 @@ from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
-from argosy.etcd.storage.entries import MEMBERS, Entry
-from argosy.etcd.storage.snapshot import Snapshots
+from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE, LogEntry
+from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal
 from argosy.host import Host, Rng
 
@@ -35,7 +35,7 @@ socket.inet_ntop = _socket.inet_ntop
 
 SUCCESS: int = FAIL_REASON.SUCCESS
 DENIED: int = FAIL_REASON.REQUEST_DENIED
-NEVER_APPENDED: tuple[int, ...] = (
+NEVER_APPENDED_CODES: tuple[int, ...] = (
     FAIL_REASON.QUEUE_FULL,
     FAIL_REASON.MISSING_LEADER,
     FAIL_REASON.NOT_LEADER,
@@ -47,7 +47,7 @@ MAX_COMMAND_BYTES = 11 << 20
 _BATCH_BYTES = MAX_COMMAND_BYTES + 2
 """The most bytes sent in one message. An entry (its command plus one byte) must be shorter, or it is pickled."""
 _NEVER = 1 << 60
-LINK_LOST = 0.4
+LINK_LOST_TIMEOUT_FRACTION = 0.4
 """The fraction of the election timeout to wait after the link to the leader has closed."""
 _COMMAND: int = library._COMMAND_TYPE.REGULAR
 """The first byte of an entry that holds a command."""
@@ -56,11 +56,11 @@ EMPTY_ENTRY = bytes((library._COMMAND_TYPE.NO_OP,))
 _FOLLOWER: int = library._RAFT_STATE.FOLLOWER
 _LEADER: int = library._RAFT_STATE.LEADER
 
-Callback = Callable[[Any, int], None]
+ProposalCallback = Callable[[Any, int], None]
 N = TypeVar("N")
 
 
-def alias(path: str) -> Any:
+def alias_property(path: str) -> Any:
     """Return a property that reads another attribute without a Python call. A write does about 100 such reads."""
     return property(attrgetter(path))
 
@@ -68,7 +68,7 @@ def alias(path: str) -> Any:
 class RaftNode(Node):  # type: ignore[misc]  # pysyncobj ships no types
     """A node whose hash does not depend on PYTHONHASHSEED, so that sets of nodes iterate deterministically."""
 
-    id: str = alias("_id")
+    id: str = alias_property("_id")
 
     def __init__(self, name: str) -> None:
         super().__init__(name)
@@ -85,7 +85,7 @@ class RaftNode(Node):  # type: ignore[misc]  # pysyncobj ships no types
 class RaftMembers(Generic[N]):
     """This member, the voters and the learners at startup, either as names or as nodes."""
 
-    own: N
+    local: N
     voters: Sequence[N]
     learners: Sequence[N]
 
@@ -95,7 +95,7 @@ class RaftStorage:
     """A member's WAL and snapshot, loaded and consistent with each other."""
 
     wal: Wal
-    snapshots: Snapshots
+    snapshots: SnapshotManager
     has_snapshot: bool
 
 
@@ -107,7 +107,7 @@ class RaftCallbacks:
     """Applies a committed command. The return value becomes the proposal's result."""
     apply_change: Callable[[bytes, int, int], object]
     """Applies a committed membership change, given with its index and term. It must call `set_members`."""
-    on_role: Callable[[], None]
+    on_role_change: Callable[[], None]
     """Called after every change of Raft role."""
 
 
@@ -138,11 +138,11 @@ class _Random:
 class _SnapshotPath(str):
     """A stand-in for pysyncobj's dump file name. The library only checks whether the file exists."""
 
-    snapshots: Snapshots
+    snapshots: SnapshotManager
 
 
 class _Sender(Transport):  # type: ignore[misc]
-    """pysyncobj's transport, used only for sending. Incoming messages go to `Engine.receive`."""
+    """pysyncobj's transport, used only for sending. Incoming messages go to `RaftEngine.receive`."""
 
     ready = True
 
@@ -151,7 +151,7 @@ class _Sender(Transport):  # type: ignore[misc]
         self.send = send
 
 
-def _serializer(path: _SnapshotPath, *unused: object) -> Snapshots:
+def _serializer(path: _SnapshotPath, *unused: object) -> SnapshotManager:
     return path.snapshots
 
 
@@ -164,7 +164,7 @@ def _exchange_globals(host: Host) -> None:
     library.random = _Random(host.rng)
 
 
-class Engine(SyncObj):  # type: ignore[misc]
+class RaftEngine(SyncObj):  # type: ignore[misc]
     """One member's Raft state and the steps that change it.
 
     Some private pysyncobj methods that run for every command and tick are overridden with shortcuts, where they
@@ -187,9 +187,9 @@ class Engine(SyncObj):  # type: ignore[misc]
         callbacks: RaftCallbacks,
         send: Callable[[RaftNode, dict[str, Any]], bool],
     ) -> None:
-        """`send` is called with messages in pysyncobj's format (see `messages.from_raft`)."""
+        """`send` is called with messages in pysyncobj's format (see `messages.from_pysyncobj`)."""
         _exchange_globals(host)
-        own, voters, learners = members.own, members.voters, members.learners
+        own, voters, learners = members.local, members.voters, members.learners
         wal, snapshots = storage.wal, storage.snapshots
         self._monotonic = host.clock.monotonic
         self._wal = wal
@@ -209,18 +209,18 @@ class Engine(SyncObj):  # type: ignore[misc]
         self.resigned_term = -1
         """The term in which this member stepped down as leader because it was removed."""
         is_alone = list(voters) == [own] and not learners
-        conf = _configuration(_times(is_alone, heartbeat_s), heartbeat_s, storage, callbacks.on_role)
+        conf = _configuration(_times(is_alone, heartbeat_s), heartbeat_s, storage, callbacks.on_role_change)
         super().__init__(own, [node for node in voters if node != own], conf, transport=_Sender(send))
         self._poller = _NoSockets()
-        wal.committed = lambda: self.commit_index
-        snapshots.applied = lambda: self.applied_index
+        wal.get_commit_index = lambda: self.commit_index
+        snapshots.get_applied_index = lambda: self.applied_index
         self.set_members(voters, learners)
 
     # State
 
-    term: int = alias("_SyncObj__raftCurrentTerm")
-    commit_index: int = alias("_SyncObj__raftCommitIndex")
-    applied_index: int = alias("_SyncObj__raftLastApplied")
+    term: int = alias_property("_SyncObj__raftCurrentTerm")
+    commit_index: int = alias_property("_SyncObj__raftCommitIndex")
+    applied_index: int = alias_property("_SyncObj__raftLastApplied")
 
     @property
     def leader_commit_index(self) -> int | None:
@@ -245,12 +245,12 @@ class Engine(SyncObj):  # type: ignore[misc]
             return ""
         return str(node.id)
 
-    def at_majority(self, index: int) -> bool:
+    def is_on_majority(self, index: int) -> bool:
         """Return whether a majority has acknowledged the log up to `index`. Call this only on the leader."""
         indexes = self._SyncObj__raftMatchIndex
         return bool(2 * (1 + sum([indexes[node] >= index for node in self._SyncObj__otherNodes])) > self._voters)
 
-    def hears_majority(self) -> bool:
+    def is_connected_to_majority(self) -> bool:
         return 2 * (1 + len(self._SyncObj__otherNodes & self._SyncObj__connectedNodes)) > self._voters
 
     @property
@@ -267,7 +267,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         index: int | None = self._SyncObj__raftMatchIndex.get(node)
         return index
 
-    def quickest(self) -> list[RaftNode]:
+    def fastest_voters(self) -> list[RaftNode]:
         """Return as many connected voters as the leader needs for a majority, preferring recently fast ones."""
         linked = self._SyncObj__otherNodes & self._SyncObj__connectedNodes
         return sorted(linked, key=lambda node: -self._in_time.get(node, 0))[: self._voters // 2]
@@ -285,7 +285,7 @@ class Engine(SyncObj):  # type: ignore[misc]
                 return False
         return not self._SyncObj__commandsQueue._FastQueue__queue and self._is_undisturbed()
 
-    def waits_s(self) -> float | None:
+    def follower_idle_s(self) -> float | None:
         """Return how long an idle follower needs no tick if it receives nothing. Return None in any other state."""
         if self._SyncObj__raftState != _FOLLOWER or self.resigned_term == self.term or not self.is_idle():
             return None
@@ -311,10 +311,10 @@ class Engine(SyncObj):  # type: ignore[misc]
         else:
             self._onTick(0)
 
-    def propose(self, command: bytes, callback: Callback) -> None:
+    def propose(self, command: bytes, callback: ProposalCallback) -> None:
         self._applyCommand(command, callback, _COMMAND)
 
-    def propose_change(self, change: bytes, callback: Callback) -> bool:
+    def propose_change(self, change: bytes, callback: ProposalCallback) -> bool:
         """Append a membership change at once. Return False if this member may not do so now.
 
         It must be the leader, have applied an entry of its own term, and have applied all earlier changes. Then
@@ -325,11 +325,11 @@ class Engine(SyncObj):  # type: ignore[misc]
         if (
             not self.is_leader
             or wal.term_at(self.applied_index) != self.term
-            or (wal.changes and wal.changes[-1] > self.applied_index)
+            or (wal.member_change_indexes and wal.member_change_indexes[-1] > self.applied_index)
         ):
             return False
         index = wal.last_index + 1
-        wal.add(bytes((MEMBERS,)) + change, index, self.term)
+        wal.add(bytes((MEMBER_CHANGE_ENTRY_TYPE,)) + change, index, self.term)
         self._SyncObj__commandsWaitingCommit[index].append((self.term, callback))
         self._SyncObj__sendAppendEntries()
         return True
@@ -352,9 +352,9 @@ class Engine(SyncObj):  # type: ignore[misc]
         self._SyncObj__otherNodes, self._SyncObj__readonlyNodes = set(others), set(guests)
         self.followers = {*others, *guests}
         """The members to which this one sends its log when it is the leader."""
-        self._snapshots.cluster = {own, *others, *guests}
+        self._snapshots.cluster_nodes = {own, *others, *guests}
         self.conf.__dict__.update(times := _times(self.is_alone, self._heartbeat_s))
-        self.election_s = times["raftMaxTimeout"]
+        self.max_election_timeout_s = times["raftMaxTimeout"]
         """The maximum election timeout."""
         if self.is_leader and not self._is_voter:
             self.resigned_term = self.term
@@ -374,8 +374,8 @@ class Engine(SyncObj):  # type: ignore[misc]
                 self._snapshots.cancelTransmisstion(node)
                 continue
             index = next_indexes[node]
-            previous_term, entries = wal.term_at(index - 1), wal.recent_from(index)
-            if previous_term is None or entries is None or (len(entries) > 1 and _is_much(entries)):
+            previous_term, entries = wal.term_at(index - 1), wal.cached_entries_from(index)
+            if previous_term is None or entries is None or (len(entries) > 1 and _exceeds_batch(entries)):
                 self._SyncObj__sendAppendEntries()
                 return
             next_indexes[node] = wal.last_index + 1
@@ -393,10 +393,10 @@ class Engine(SyncObj):  # type: ignore[misc]
         """Handle a message in pysyncobj's format. Raises WalFailed if the log has failed."""
         self._SyncObj__onMessageReceived(peer, message)
 
-    def connected(self, peer: RaftNode) -> None:
+    def on_connected(self, peer: RaftNode) -> None:
         self._SyncObj__onNodeConnected(peer)
 
-    def disconnected(self, peer: RaftNode) -> None:
+    def on_disconnected(self, peer: RaftNode) -> None:
         self._SyncObj__onNodeDisconnected(peer)
 
     def acknowledge(self, follower: RaftNode, index: int) -> None:
@@ -413,7 +413,7 @@ class Engine(SyncObj):  # type: ignore[misc]
                 self._in_time[follower] = index
         self._SyncObj__lastResponseTime[follower] = self._monotonic()
 
-    def follow(self, leader: RaftNode, commit_index: int, entries: Sequence[Entry]) -> bool:
+    def watch(self, leader: RaftNode, commit_index: int, entries: Sequence[LogEntry]) -> bool:
         """Append a leader's entries at the end of the log, take its commit index and acknowledge them.
 
         Return False, having done nothing, unless this member follows that leader and no transfer is in progress.
@@ -443,20 +443,20 @@ class Engine(SyncObj):  # type: ignore[misc]
 
         A live leader reconnects and is heard within two heartbeats, so a fraction of the usual timeout is enough.
         """
-        soon_s = self._monotonic() + LINK_LOST * self._SyncObj__generateRaftTimeout()
+        soon_s = self._monotonic() + LINK_LOST_TIMEOUT_FRACTION * self._SyncObj__generateRaftTimeout()
         self._SyncObj__raftElectionDeadline = min(self._SyncObj__raftElectionDeadline, soon_s)
 
     def elect_now(self) -> None:
         """Start an election at the next tick."""
         self._SyncObj__raftElectionDeadline = 0.0
 
-    def hand_over(self, to: RaftNode) -> bool:
+    def transfer_leadership(self, to: RaftNode) -> bool:
         """Ask a member to take over leadership. Return False if it does not hold the whole log."""
         reasons: list[int] = []
         self.transferLeadership(to, lambda _, reason: reasons.append(reason))
         return reasons == [SUCCESS]
 
-    def compact(self) -> None:
+    def request_snapshot(self) -> None:
         """Take a snapshot at the next tick."""
         self.forceLogCompaction()
 
@@ -466,7 +466,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         """Apply an entry: a command, a membership change, or a new leader's no-op."""
         if entry[0] == _COMMAND:
             return self._apply(entry[1:])
-        if entry[0] == MEMBERS:
+        if entry[0] == MEMBER_CHANGE_ENTRY_TYPE:
             index = self.applied_index + 1
             return self._apply_change(entry[1:], index, self._wal.term_at(index) or 0)
         return None
@@ -487,7 +487,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         """Become leader. A sole voter syncs its first entry, which is committed at once and sent to learners."""
         SyncObj._SyncObj__onBecomeLeader(self)
         if self.is_sole_voter and not self.is_alone:
-            self._wal.persist()
+            self._wal.sync_or_fail()
 
     def _checkCommandsToApply(self) -> None:
         if self._SyncObj__commandsQueue._FastQueue__queue:
@@ -507,7 +507,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         return self._wal.last_index
 
 
-def _is_much(entries: Sequence[Entry]) -> bool:
+def _exceeds_batch(entries: Sequence[LogEntry]) -> bool:
     return sum([len(entry[0]) for entry in entries]) >= _BATCH_BYTES
 
 

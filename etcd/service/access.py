@@ -14,85 +14,89 @@ from functools import lru_cache
 from google.protobuf.message import DecodeError
 
 from argosy.etcd import errors
-from argosy.etcd.service.store import Store, has_alarm
-from argosy.etcd.state.machine import Kind
-from argosy.etcd.state.users import Users
+from argosy.etcd.service.store import EtcdBackend, has_alarm
+from argosy.etcd.state.machine import CommandKind
+from argosy.etcd.state.users import AuthStore
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 from argosy.wire.rpc import Call
 
 
-class Access:
+class AccessControl:
     """Authenticates and authorises client calls for the etcd services."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: EtcdBackend) -> None:
         self._store = store
 
-    def propose(self, kind: Kind, request: bytes, call: Call) -> Awaitable[bytes]:
-        """Propose a client's command as its user. Raises StoreError on failure, at once or when awaited."""
+    def propose(self, kind: CommandKind, request: bytes, call: Call) -> Awaitable[bytes]:
+        """Propose a client's command as its user. Raises EtcdError on failure, at once or when awaited."""
         store = self._store
         if len(request) > store.limits.request_bytes:
-            raise errors.too_large()
-        if store.machine.alarms and (kind < Kind.ALARM or kind == Kind.ANY_TXN) and has_alarm(store, pb.CORRUPT):
-            raise errors.corrupt()
-        if not store.machine.users.enabled:
+            raise errors.request_too_large()
+        if (
+            store.state_machine.alarms
+            and (kind < CommandKind.ALARM or kind == CommandKind.ANY_TXN)
+            and has_alarm(store, pb.CORRUPT)
+        ):
+            raise errors.corrupt_cluster()
+        if not store.state_machine.users.enabled:
             return store.propose(kind, request)
         return self._propose_as_user(kind, request, call)
 
-    async def _propose_as_user(self, kind: Kind, request: bytes, call: Call) -> bytes:
-        await self.settle(call)
+    async def _propose_as_user(self, kind: CommandKind, request: bytes, call: Call) -> bytes:
+        await self.wait_for_token(call)
         try:
             name = self._allowed_user(kind, request, call)
-        except errors.StoreError:
+        except errors.EtcdError:
             # This member may not yet have applied a permission grant, or the disabling of authentication.
             await self._store.read_barrier()
-            if not self._store.machine.users.enabled:
+            if not self._store.state_machine.users.enabled:
                 return await self._store.propose(kind, request)
             name = self._allowed_user(kind, request, call)
-        asked = users_pb2.AsUser(name=name, kind=kind, request=request)
-        return await self._store.propose(Kind.AS_USER, asked.SerializeToString())
+        command = users_pb2.AsUser(name=name, kind=kind, request=request)
+        return await self._store.propose(CommandKind.AS_USER, command.SerializeToString())
 
-    def _allowed_user(self, kind: Kind, request: bytes, call: Call) -> str:
-        """Return the caller's user name. Raises StoreError if that user may not run the command."""
-        name = self.user(call)
+    def _allowed_user(self, kind: CommandKind, request: bytes, call: Call) -> str:
+        """Return the caller's user name. Raises EtcdError if that user may not run the command."""
+        name = self.authenticate(call)
         try:
-            self._store.machine.check(name, kind, request)
+            self._store.state_machine.check_permission(name, kind, request)
         except DecodeError:
-            raise errors.malformed("request") from None
+            raise errors.malformed_request("request") from None
         return name
 
-    async def settle(self, call: Call) -> None:
+    async def wait_for_token(self, call: Call) -> None:
         """Catch up with the leader if the call's token is unknown here, since its login may not be applied yet.
 
-        Await this before calling `user`. Raises StoreError if the read barrier fails.
+        Await this before calling `authenticate`. Raises EtcdError if the read barrier fails.
         """
         token = _token(call)
-        if token and self._store.machine.users.enabled and token not in self._store.tokens:
+        if token and self._store.state_machine.users.enabled and token not in self._store.tokens:
             await self._store.read_barrier()
 
-    def users(self, call: Call) -> tuple[Users, str] | None:
+    def auth_context(self, call: Call) -> tuple[AuthStore, str] | None:
         """Return the user database and the caller's name, or None if authentication is disabled.
 
-        Raises StoreError if the token is invalid.
+        Raises EtcdError if the token is invalid.
         """
-        users = self._store.machine.users
-        return (users, self.user(call)) if users.enabled else None
+        users = self._store.state_machine.users
+        return (users, self.authenticate(call)) if users.enabled else None
 
     def require_user(self, call: Call) -> None:
-        """Raise StoreError if authentication is enabled and the caller is not a known user."""
-        if asks := self.users(call):
-            asks[0].require_known(asks[1])
+        """Raise EtcdError if authentication is enabled and the caller is not a known user."""
+        if auth := self.auth_context(call):
+            auth[0].require_known_user(auth[1])
 
     def require_root(self, call: Call) -> None:
-        """Raise StoreError if authentication is enabled and the caller lacks the `root` role."""
-        if asks := self.users(call):
-            asks[0].require_root(asks[1])
+        """Raise EtcdError if authentication is enabled and the caller lacks the `root` role."""
+        if auth := self.auth_context(call):
+            auth[0].require_root(auth[1])
 
-    def user(self, call: Call) -> str:
-        """Return the caller's user name, or "" without credentials. Raises StoreError if the token is invalid."""
+    def authenticate(self, call: Call) -> str:
+        """Return the caller's user name, or "" without credentials. Raises EtcdError if the token is invalid."""
         if token := _token(call):
-            found = self._store.tokens.use(token, self._store.clock.monotonic())
-            if found is None or not self._store.machine.users.is_valid(*found):
+            found = self._store.tokens.authenticate(token, self._store.clock.monotonic())
+            if found is None or not self._store.state_machine.users.is_login_valid(*found):
                 raise errors.invalid_token()
             return found[0]
         return _common_name(call.peer_certificate) if call.peer_certificate else ""

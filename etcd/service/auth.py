@@ -9,36 +9,36 @@ from typing import Final
 from google.protobuf.message import Message
 
 from argosy.etcd import errors
-from argosy.etcd.errors import StoreError
-from argosy.etcd.service.access import Access
-from argosy.etcd.service.passwords import Passwords
-from argosy.etcd.service.store import Store, parse, to_rpc
-from argosy.etcd.state.machine import Kind
-from argosy.etcd.state.tokens import digest
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.service.access import AccessControl
+from argosy.etcd.service.passwords import PasswordHasher
+from argosy.etcd.service.store import EtcdBackend, parse_request, to_rpc_error
+from argosy.etcd.state.machine import CommandKind
+from argosy.etcd.state.tokens import hash_token
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 from argosy.wire.rpc import Call, Methods, Unary
 
 TOKEN_BYTES: Final = 16
-TRIES: Final = 5
+MAX_LOGIN_ATTEMPTS: Final = 5
 _CHANGES: Final = {
-    "AuthEnable": (Kind.AUTH_ENABLE, pb.AuthEnableRequest),
-    "AuthDisable": (Kind.AUTH_DISABLE, pb.AuthDisableRequest),
-    "UserDelete": (Kind.USER_DELETE, pb.AuthUserDeleteRequest),
-    "UserGrantRole": (Kind.USER_GRANT_ROLE, pb.AuthUserGrantRoleRequest),
-    "UserRevokeRole": (Kind.USER_REVOKE_ROLE, pb.AuthUserRevokeRoleRequest),
-    "RoleAdd": (Kind.ROLE_ADD, pb.AuthRoleAddRequest),
-    "RoleDelete": (Kind.ROLE_DELETE, pb.AuthRoleDeleteRequest),
-    "RoleGrantPermission": (Kind.ROLE_GRANT_PERMISSION, pb.AuthRoleGrantPermissionRequest),
-    "RoleRevokePermission": (Kind.ROLE_REVOKE_PERMISSION, pb.AuthRoleRevokePermissionRequest),
+    "AuthEnable": (CommandKind.AUTH_ENABLE, pb.AuthEnableRequest),
+    "AuthDisable": (CommandKind.AUTH_DISABLE, pb.AuthDisableRequest),
+    "UserDelete": (CommandKind.USER_DELETE, pb.AuthUserDeleteRequest),
+    "UserGrantRole": (CommandKind.USER_GRANT_ROLE, pb.AuthUserGrantRoleRequest),
+    "UserRevokeRole": (CommandKind.USER_REVOKE_ROLE, pb.AuthUserRevokeRoleRequest),
+    "RoleAdd": (CommandKind.ROLE_ADD, pb.AuthRoleAddRequest),
+    "RoleDelete": (CommandKind.ROLE_DELETE, pb.AuthRoleDeleteRequest),
+    "RoleGrantPermission": (CommandKind.ROLE_GRANT_PERMISSION, pb.AuthRoleGrantPermissionRequest),
+    "RoleRevokePermission": (CommandKind.ROLE_REVOKE_PERMISSION, pb.AuthRoleRevokePermissionRequest),
 }
 
 
 class AuthService:
-    def __init__(self, store: Store, access: Access) -> None:
+    def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
-        self._passwords = Passwords(store.rng)
+        self._passwords = PasswordHasher(store.rng)
 
     def methods(self) -> Methods:
         calls: dict[str, Callable[[bytes, Call], Awaitable[bytes]]] = {
@@ -54,109 +54,111 @@ class AuthService:
             "RoleGet": self._role,
             "RoleList": self._roles,
         }
-        return Methods({f"/etcdserverpb.Auth/{name}": _answering(call) for name, call in calls.items()})
+        return Methods({f"/etcdserverpb.Auth/{name}": _translate_errors(call) for name, call in calls.items()})
 
     # Changes
 
-    async def _change(self, kind: Kind, message: type[Message], data: bytes, call: Call) -> bytes:
-        parse(message, data)
+    async def _change(self, kind: CommandKind, message: type[Message], data: bytes, call: Call) -> bytes:
+        parse_request(message, data)
         return await self._propose(kind, data, call)
 
-    async def _propose(self, kind: Kind, data: bytes, call: Call) -> bytes:
-        await self._store.require_extensions()
+    async def _propose(self, kind: CommandKind, data: bytes, call: Call) -> bytes:
+        await self._store.require_extension_support()
         return await self._access.propose(kind, data, call)
 
     async def _add_user(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.AuthUserAddRequest, data)
-        await self._access.settle(call)
+        request = parse_request(pb.AuthUserAddRequest, data)
+        await self._access.wait_for_token(call)
         self._access.require_root(call)
-        digest = "" if request.options.no_password else await self._passwords.digest(request.password)
+        digest = "" if request.options.no_password else await self._passwords.hash_password(request.password)
         request.password, request.hashedPassword = "", digest
-        return await self._propose(Kind.USER_ADD, request.SerializeToString(), call)
+        return await self._propose(CommandKind.USER_ADD, request.SerializeToString(), call)
 
     async def _change_password(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.AuthUserChangePasswordRequest, data)
-        await self._access.settle(call)
+        request = parse_request(pb.AuthUserChangePasswordRequest, data)
+        await self._access.wait_for_token(call)
         self._access.require_root(call)
-        digest = await self._passwords.digest(request.password) if request.password else ""  # no password matches ""
+        digest = (
+            await self._passwords.hash_password(request.password) if request.password else ""
+        )  # no password matches ""
         request.password, request.hashedPassword = "", digest
-        return await self._propose(Kind.USER_CHANGE_PASSWORD, request.SerializeToString(), call)
+        return await self._propose(CommandKind.USER_CHANGE_PASSWORD, request.SerializeToString(), call)
 
     async def _login(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.AuthenticateRequest, data)
+        request = parse_request(pb.AuthenticateRequest, data)
         store = self._store
-        for _ in range(TRIES):
+        for _ in range(MAX_LOGIN_ATTEMPTS):
             await store.read_barrier()
-            users = store.machine.users
+            users = store.state_machine.users
             if not users.enabled:
                 raise errors.auth_not_enabled()
             revision = users.revision
-            if not await self._passwords.matches(request.password, users.digest(request.name)):
+            if not await self._passwords.verify_password(request.password, users.password_digest(request.name)):
                 raise errors.login_failed()
             token = store.rng.token(TOKEN_BYTES).hex()
-            login = users_pb2.Login(name=request.name, token=digest(token), revision=revision)
+            login = users_pb2.Login(name=request.name, token=hash_token(token), revision=revision)
             try:
-                header = await store.propose(Kind.LOGIN, login.SerializeToString())
-            except StoreError as error:
-                if error.message != errors.old_revision().message:
+                header = await store.propose(CommandKind.LOGIN, login.SerializeToString())
+            except EtcdError as error:
+                if error.message != errors.auth_revision_old().message:
                     raise
                 continue  # the password was changed meanwhile
             return header + pb.AuthenticateResponse(token=token).SerializeToString()
-        raise errors.old_revision()
+        raise errors.auth_revision_old()
 
     # Reading
 
     async def _status(self, data: bytes, call: Call) -> bytes:
         """Report whether authentication is enabled. This needs no token: clients use it to see if they need one."""
-        parse(pb.AuthStatusRequest, data)
+        parse_request(pb.AuthStatusRequest, data)
         await self._store.read_barrier()
-        users = self._store.machine.users
-        return self._answer(pb.AuthStatusResponse(enabled=users.enabled, authRevision=users.revision))
+        users = self._store.state_machine.users
+        return self._encode_response(pb.AuthStatusResponse(enabled=users.enabled, authRevision=users.revision))
 
     async def _user(self, data: bytes, call: Call) -> bytes:
         """Return a user's roles. Users may read their own; reading others requires `root`."""
-        name = parse(pb.AuthUserGetRequest, data).name
+        name = parse_request(pb.AuthUserGetRequest, data).name
         await self._store.read_barrier()
-        asks = self._access.users(call)
-        if asks and asks[1] != name:
-            asks[0].require_root(asks[1])
-        return self._answer(pb.AuthUserGetResponse(roles=self._store.machine.users.roles_of(name)))
+        auth = self._access.auth_context(call)
+        if auth and auth[1] != name:
+            auth[0].require_root(auth[1])
+        return self._encode_response(pb.AuthUserGetResponse(roles=self._store.state_machine.users.roles_of(name)))
 
     async def _users(self, data: bytes, call: Call) -> bytes:
-        parse(pb.AuthUserListRequest, data)
+        parse_request(pb.AuthUserListRequest, data)
         await self._store.read_barrier()
         self._access.require_root(call)
-        return self._answer(pb.AuthUserListResponse(users=self._store.machine.users.names()))
+        return self._encode_response(pb.AuthUserListResponse(users=self._store.state_machine.users.user_names()))
 
     async def _role(self, data: bytes, call: Call) -> bytes:
         """Return a role's permissions. Users may read the roles that they have; other roles require `root`."""
-        role = parse(pb.AuthRoleGetRequest, data).role
+        role = parse_request(pb.AuthRoleGetRequest, data).role
         await self._store.read_barrier()
-        users = self._store.machine.users
-        asks = self._access.users(call)
-        if asks:
-            users.require_known(asks[1])
-            if role not in users.roles_of(asks[1]):
-                users.require_root(asks[1])
-        return self._answer(pb.AuthRoleGetResponse(perm=users.permissions_of(role)))
+        users = self._store.state_machine.users
+        auth = self._access.auth_context(call)
+        if auth:
+            users.require_known_user(auth[1])
+            if role not in users.roles_of(auth[1]):
+                users.require_root(auth[1])
+        return self._encode_response(pb.AuthRoleGetResponse(perm=users.permissions_of(role)))
 
     async def _roles(self, data: bytes, call: Call) -> bytes:
-        parse(pb.AuthRoleListRequest, data)
+        parse_request(pb.AuthRoleListRequest, data)
         await self._store.read_barrier()
         self._access.require_root(call)
-        return self._answer(pb.AuthRoleListResponse(roles=self._store.machine.users.role_names()))
+        return self._encode_response(pb.AuthRoleListResponse(roles=self._store.state_machine.users.role_names()))
 
-    def _answer(self, body: Message) -> bytes:
-        return self._store.machine.header() + body.SerializeToString()
+    def _encode_response(self, body: Message) -> bytes:
+        return self._store.state_machine.encode_header() + body.SerializeToString()
 
 
-def _answering(call: Unary) -> Unary:
+def _translate_errors(call: Unary) -> Unary:
     """Wrap a handler so that it translates StoreError to RpcError."""
 
-    async def handler(data: bytes, asked: Call) -> bytes:
+    async def handler(data: bytes, context: Call) -> bytes:
         try:
-            return await call(data, asked)
-        except StoreError as error:
-            raise to_rpc(error) from None
+            return await call(data, context)
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
 
     return handler

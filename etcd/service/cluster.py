@@ -4,15 +4,22 @@ from __future__ import annotations
 
 from google.protobuf.message import Message
 
-from argosy.etcd.errors import StoreError
-from argosy.etcd.service.store import MemberInfo, Store, parse, to_rpc
-from argosy.etcd.state.members import ADD, PROMOTE, REMOVE, UPDATE, MemberChange, check_urls
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.service.store import EtcdBackend, MemberInfo, parse_request, to_rpc_error
+from argosy.etcd.state.members import (
+    MEMBER_ADD,
+    MEMBER_PROMOTE,
+    MEMBER_REMOVE,
+    MEMBER_UPDATE,
+    MemberChange,
+    validate_peer_urls,
+)
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Call, Methods
 
 
 class ClusterService:
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: EtcdBackend) -> None:
         self._store = store
 
     def methods(self) -> Methods:
@@ -27,55 +34,55 @@ class ClusterService:
         )
 
     async def member_list(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.MemberListRequest, data)
+        request = parse_request(pb.MemberListRequest, data)
         if request.linearizable:
             try:
                 await self._store.read_barrier()
-            except StoreError as error:
-                raise to_rpc(error) from None
-        return self._answer(pb.MemberListResponse(members=self._members()))
+            except EtcdError as error:
+                raise to_rpc_error(error) from None
+        return self._encode_response(pb.MemberListResponse(members=self._members()))
 
     async def member_add(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.MemberAddRequest, data)
+        request = parse_request(pb.MemberAddRequest, data)
         member_id = int.from_bytes(self._store.rng.token(8), "big") or 1
         try:
-            urls = check_urls(tuple(request.peerURLs))
+            urls = validate_peer_urls(tuple(request.peerURLs))
             await self._store.change_members(
-                MemberChange(ADD, member_id, urls, request.isLearner, request.certificate)
+                MemberChange(MEMBER_ADD, member_id, urls, request.isLearner, request.certificate)
             )
-        except StoreError as error:
-            raise to_rpc(error) from None
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
         added = pb.Member(ID=member_id, peerURLs=urls, isLearner=request.isLearner)
-        return self._answer(pb.MemberAddResponse(member=added, members=self._members()))
+        return self._encode_response(pb.MemberAddResponse(member=added, members=self._members()))
 
     async def member_remove(self, data: bytes, call: Call) -> bytes:
-        await self._change(MemberChange(REMOVE, parse(pb.MemberRemoveRequest, data).ID))
-        return self._answer(pb.MemberRemoveResponse(members=self._members()))
+        await self._change(MemberChange(MEMBER_REMOVE, parse_request(pb.MemberRemoveRequest, data).ID))
+        return self._encode_response(pb.MemberRemoveResponse(members=self._members()))
 
     async def member_update(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.MemberUpdateRequest, data)
+        request = parse_request(pb.MemberUpdateRequest, data)
         try:
-            urls = check_urls(tuple(request.peerURLs))
-        except StoreError as error:
-            raise to_rpc(error) from None
-        await self._change(MemberChange(UPDATE, request.ID, urls))
-        return self._answer(pb.MemberUpdateResponse(members=self._members()))
+            urls = validate_peer_urls(tuple(request.peerURLs))
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
+        await self._change(MemberChange(MEMBER_UPDATE, request.ID, urls))
+        return self._encode_response(pb.MemberUpdateResponse(members=self._members()))
 
     async def member_promote(self, data: bytes, call: Call) -> bytes:
-        await self._change(MemberChange(PROMOTE, parse(pb.MemberPromoteRequest, data).ID))
-        return self._answer(pb.MemberPromoteResponse(members=self._members()))
+        await self._change(MemberChange(MEMBER_PROMOTE, parse_request(pb.MemberPromoteRequest, data).ID))
+        return self._encode_response(pb.MemberPromoteResponse(members=self._members()))
 
     async def _change(self, change: MemberChange) -> None:
         try:
             await self._store.change_members(change)
-        except StoreError as error:
-            raise to_rpc(error) from None
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
 
     def _members(self) -> list[pb.Member]:
         return [_encoded(member) for member in self._store.members()]
 
-    def _answer(self, answer: Message) -> bytes:
-        return self._store.machine.header() + answer.SerializeToString()
+    def _encode_response(self, response: Message) -> bytes:
+        return self._store.state_machine.encode_header() + response.SerializeToString()
 
 
 def _encoded(member: MemberInfo) -> pb.Member:

@@ -16,12 +16,12 @@ from typing import Final
 from argosy.etcd import errors
 from argosy.etcd.service.kv import KvService
 from argosy.etcd.service.lease import LeaseService
-from argosy.etcd.service.store import Store, to_rpc
+from argosy.etcd.service.store import EtcdBackend, to_rpc_error
 from argosy.pb import etcd_pb2 as pb
 from argosy.tasks import background
 from argosy.wire.rpc import Call, RpcError
 
-LEASE_TTL_S: Final = 60
+DEFAULT_LEASE_TTL_S: Final = 60
 """The TTL of the lease that is granted when the caller supplies none."""
 
 
@@ -37,22 +37,22 @@ class Contender:
     value: bytes
 
 
-class Contenders:
+class ContenderQueue:
     """The queue operations that locks and elections share. All methods raise RpcError on failure."""
 
-    def __init__(self, store: Store, kv: KvService, leases: LeaseService) -> None:
+    def __init__(self, store: EtcdBackend, kv: KvService, leases: LeaseService) -> None:
         self._store = store
         self._kv = kv
         self._leases = leases
         self._leaving: set[asyncio.Task[None]] = set()
 
-    async def stand(self, name: bytes, lease: int, value: bytes, call: Call) -> Contender:
+    async def enqueue(self, name: bytes, lease: int, value: bytes, call: Call) -> Contender:
         """Join the queue by creating the lease's key, or return the key if it already exists."""
         if not lease:
-            grant = pb.LeaseGrantRequest(TTL=LEASE_TTL_S).SerializeToString()
+            grant = pb.LeaseGrantRequest(TTL=DEFAULT_LEASE_TTL_S).SerializeToString()
             lease = pb.LeaseGrantResponse.FromString(await self._leases.grant(grant, call)).ID
         key = b"%b/%x" % (name, lease & (1 << 64) - 1)
-        answer = await self.txn(
+        response = await self.txn(
             pb.TxnRequest(
                 compare=[pb.Compare(key=key, target=pb.Compare.CREATE)],
                 success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=value, lease=lease))],
@@ -60,38 +60,38 @@ class Contenders:
             ),
             call,
         )
-        if answer.succeeded:
-            return Contender(key, answer.header.revision, lease, answer.header, value)
-        found = answer.responses[0].response_range.kvs[0]
-        return Contender(key, found.create_revision, lease, answer.header, found.value)
+        if response.succeeded:
+            return Contender(key, response.header.revision, lease, response.header, value)
+        found = response.responses[0].response_range.kvs[0]
+        return Contender(key, found.create_revision, lease, response.header, found.value)
 
-    async def wait(self, name: bytes, own: Contender, call: Call) -> None:
+    async def wait_for_turn(self, name: bytes, contender: Contender, call: Call) -> None:
         """Wait until no earlier key is left. On cancellation or failure, delete the contender's own key."""
         try:
-            while before := await self.last(name, own.revision - 1, call):
-                async with aclosing(self.events(before.kvs[0].key, b"", before.header.revision + 1)) as events:
+            while before := await self.newest_key_until(name, contender.revision - 1, call):
+                async with aclosing(self.watch_events(before.kvs[0].key, b"", before.header.revision + 1)) as events:
                     async for event in events:
                         if event.type == pb.Event.DELETE:
                             break
         except (RpcError, asyncio.CancelledError):
-            task = background.spawn(self._leave(own, call), "leave election")
+            task = background.spawn(self._leave(contender, call), "leave election")
             self._leaving.add(task)
             task.add_done_callback(self._leaving.discard)
             raise
 
-    async def _leave(self, own: Contender, call: Call) -> None:
+    async def _leave(self, contender: Contender, call: Call) -> None:
         try:
-            await self.txn(owned(own.key, own.revision, _delete(own.key)), call)
+            await self.txn(txn_if_owner(contender.key, contender.revision, _delete(contender.key)), call)
         except RpcError:
             return  # the key is deleted anyway when its lease expires
 
-    async def first(self, name: bytes, call: Call) -> pb.RangeResponse:
+    async def oldest_key(self, name: bytes, call: Call) -> pb.RangeResponse:
         """Return the oldest key under a name. The response has no keys if the queue is empty."""
-        return await self.range(_of(name, pb.RangeRequest.ASCEND), call)
+        return await self.range(_edge_key_request(name, pb.RangeRequest.ASCEND), call)
 
-    async def last(self, name: bytes, until: int, call: Call) -> pb.RangeResponse | None:
+    async def newest_key_until(self, name: bytes, until: int, call: Call) -> pb.RangeResponse | None:
         """Return the newest key created at or before revision `until`, or None if there is none."""
-        request = _of(name, pb.RangeRequest.DESCEND)
+        request = _edge_key_request(name, pb.RangeRequest.DESCEND)
         request.max_create_revision = until
         found = await self.range(request, call) if until > 0 else None
         return found if found is not None and found.kvs else None
@@ -102,23 +102,23 @@ class Contenders:
     async def txn(self, request: pb.TxnRequest, call: Call) -> pb.TxnResponse:
         return pb.TxnResponse.FromString(await self._kv.txn(request.SerializeToString(), call))
 
-    async def events(self, key: bytes, range_end: bytes, revision: int) -> AsyncGenerator[pb.Event, None]:
+    async def watch_events(self, key: bytes, range_end: bytes, revision: int) -> AsyncGenerator[pb.Event, None]:
         """Yield the events of a key range from `revision` on. The iterator ends if that revision is compacted."""
-        stream = self._store.hub.stream()
+        stream = self._store.watch_hub.open_stream()
         try:
-            stream.create(pb.WatchCreateRequest(key=key, range_end=range_end, start_revision=revision))
-            while (message := await stream.next()) is not None:
-                answer = pb.WatchResponse.FromString(message)
-                if answer.canceled:
+            stream.create_watch(pb.WatchCreateRequest(key=key, range_end=range_end, start_revision=revision))
+            while (message := await stream.next_response()) is not None:
+                response = pb.WatchResponse.FromString(message)
+                if response.canceled:
                     return
-                for event in answer.events:
+                for event in response.events:
                     yield event
-            raise to_rpc(errors.stopped())
+            raise to_rpc_error(errors.server_stopped())
         finally:
             stream.close()
 
 
-def owned(key: bytes, revision: int, then: pb.RequestOp) -> pb.TxnRequest:
+def txn_if_owner(key: bytes, revision: int, then: pb.RequestOp) -> pb.TxnRequest:
     """Build a transaction that runs `then` only if the key is still the one created at `revision`."""
     condition = pb.Compare(key=key, target=pb.Compare.CREATE, create_revision=revision)
     return pb.TxnRequest(compare=[condition], success=[then])
@@ -128,7 +128,7 @@ def _delete(key: bytes) -> pb.RequestOp:
     return pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
 
 
-def _of(name: bytes, order: pb.RangeRequest.SortOrder) -> pb.RangeRequest:
+def _edge_key_request(name: bytes, order: pb.RangeRequest.SortOrder) -> pb.RangeRequest:
     """Build a request for the oldest or the newest key under a name, depending on `order`."""
     return pb.RangeRequest(
         key=name + b"/", range_end=name + b"0", limit=1, sort_order=order, sort_target=pb.RangeRequest.CREATE

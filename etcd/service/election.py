@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 
-from argosy.etcd.service.contenders import Contenders, owned
-from argosy.etcd.service.store import parse
+from argosy.etcd.service.contenders import ContenderQueue, txn_if_owner
+from argosy.etcd.service.store import parse_request
 from argosy.pb import election_pb2 as pb
 from argosy.pb import etcd_pb2
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class ElectionService:
-    def __init__(self, contenders: Contenders) -> None:
+    def __init__(self, contenders: ContenderQueue) -> None:
         self._contenders = contenders
 
     def methods(self) -> Methods:
@@ -28,27 +28,27 @@ class ElectionService:
         )
 
     async def campaign(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.CampaignRequest, data)
-        own = await self._contenders.stand(request.name, request.lease, request.value, call)
-        leader = pb.LeaderKey(name=request.name, key=own.key, rev=own.revision, lease=own.lease)
-        if own.value != request.value:
+        request = parse_request(pb.CampaignRequest, data)
+        contender = await self._contenders.enqueue(request.name, request.lease, request.value, call)
+        leader = pb.LeaderKey(name=request.name, key=contender.key, rev=contender.revision, lease=contender.lease)
+        if contender.value != request.value:
             await self._put(leader, request.value, call)
-        await self._contenders.wait(request.name, own, call)
-        return pb.CampaignResponse(header=own.header, leader=leader).SerializeToString()
+        await self._contenders.wait_for_turn(request.name, contender, call)
+        return pb.CampaignResponse(header=contender.header, leader=leader).SerializeToString()
 
     async def proclaim(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.ProclaimRequest, data)
-        answer = await self._put(_leader(request), request.value, call)
-        return pb.ProclaimResponse(header=answer.header).SerializeToString()
+        request = parse_request(pb.ProclaimRequest, data)
+        response = await self._put(_leader(request), request.value, call)
+        return pb.ProclaimResponse(header=response.header).SerializeToString()
 
     async def resign(self, data: bytes, call: Call) -> bytes:
-        leader = _leader(parse(pb.ResignRequest, data))
+        leader = _leader(parse_request(pb.ResignRequest, data))
         then = etcd_pb2.RequestOp(request_delete_range=etcd_pb2.DeleteRangeRequest(key=leader.key))
-        answer = await self._contenders.txn(owned(leader.key, leader.rev, then), call)
-        return pb.ResignResponse(header=answer.header).SerializeToString()
+        response = await self._contenders.txn(txn_if_owner(leader.key, leader.rev, then), call)
+        return pb.ResignResponse(header=response.header).SerializeToString()
 
     async def leader(self, data: bytes, call: Call) -> bytes:
-        found = await self._contenders.first(parse(pb.LeaderRequest, data).name, call)
+        found = await self._contenders.oldest_key(parse_request(pb.LeaderRequest, data).name, call)
         if not found.kvs:
             raise RpcError(Code.UNKNOWN, "election: no leader")
         return pb.LeaderResponse(header=found.header, kv=found.kvs[0]).SerializeToString()
@@ -56,15 +56,15 @@ class ElectionService:
     async def observe(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         """Stream each leader and each value it proclaims, skipping leaders replaced before they could be sent."""
         async for data in requests:
-            name = parse(pb.LeaderRequest, data).name
+            name = parse_request(pb.LeaderRequest, data).name
             while True:
-                found = await self._contenders.first(name, call)
+                found = await self._contenders.oldest_key(name, call)
                 if found.kvs:
                     yield pb.LeaderResponse(header=found.header, kv=found.kvs[0]).SerializeToString()
                     keys, awaited = (found.kvs[0].key, b""), etcd_pb2.Event.DELETE
                 else:
                     keys, awaited = (name + b"/", name + b"0"), etcd_pb2.Event.PUT
-                async with aclosing(self._contenders.events(*keys, found.header.revision + 1)) as events:
+                async with aclosing(self._contenders.watch_events(*keys, found.header.revision + 1)) as events:
                     async for event in events:
                         if event.type == awaited:
                             break
@@ -73,10 +73,12 @@ class ElectionService:
 
     async def _put(self, leader: pb.LeaderKey, value: bytes, call: Call) -> etcd_pb2.TxnResponse:
         put = etcd_pb2.PutRequest(key=leader.key, value=value, lease=leader.lease)
-        answer = await self._contenders.txn(owned(leader.key, leader.rev, etcd_pb2.RequestOp(request_put=put)), call)
-        if not answer.succeeded:
+        response = await self._contenders.txn(
+            txn_if_owner(leader.key, leader.rev, etcd_pb2.RequestOp(request_put=put)), call
+        )
+        if not response.succeeded:
             raise RpcError(Code.UNKNOWN, "election: not leader")
-        return answer
+        return response
 
 
 def _leader(request: pb.ProclaimRequest | pb.ResignRequest) -> pb.LeaderKey:

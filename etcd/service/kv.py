@@ -10,19 +10,19 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
-from argosy.etcd.errors import StoreError
-from argosy.etcd.service.access import Access
-from argosy.etcd.service.store import Store, parse, read, require_room, to_rpc
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.service.access import AccessControl
+from argosy.etcd.service.store import EtcdBackend, parse_request, parse_request_with, require_free_space, to_rpc_error
 from argosy.etcd.state import range as ranges
 from argosy.etcd.state import write_requests
-from argosy.etcd.state.machine import Kind
-from argosy.etcd.state.permissions import require_txn
+from argosy.etcd.state.machine import CommandKind
+from argosy.etcd.state.permissions import check_txn_permission
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Call, Methods
 
 
 class KvService:
-    def __init__(self, store: Store, access: Access) -> None:
+    def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
 
@@ -38,33 +38,33 @@ class KvService:
         )
 
     async def range(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.RangeRequest, data)
+        request = parse_request(pb.RangeRequest, data)
         try:
-            ranges.check(request)
+            ranges.validate_range_request(request)
             if not request.serializable:
                 await self._store.read_barrier()
-            machine = self._store.machine
+            machine = self._store.state_machine
             if machine.users.enabled:
-                await self._access.settle(call)
-                machine.users.require_read(self._access.user(call), request.key, request.range_end)
+                await self._access.wait_for_token(call)
+                machine.users.require_read(self._access.authenticate(call), request.key, request.range_end)
             return machine.range(request)
-        except StoreError as error:
-            raise to_rpc(error) from None
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
 
     async def put(self, data: bytes, call: Call) -> bytes:
         try:
-            write_requests.check_put(parse(pb.PutRequest, data))
-            require_room(self._store)
-            return await self._access.propose(Kind.PUT, data, call)
-        except StoreError as error:
-            raise to_rpc(error) from None
+            write_requests.check_put(parse_request(pb.PutRequest, data))
+            require_free_space(self._store)
+            return await self._access.propose(CommandKind.PUT, data, call)
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
 
     async def delete_range(self, data: bytes, call: Call) -> bytes:
         try:
-            write_requests.check_delete(parse(pb.DeleteRangeRequest, data))
-            return await self._access.propose(Kind.DELETE_RANGE, data, call)
-        except StoreError as error:
-            raise to_rpc(error) from None
+            write_requests.check_delete(parse_request(pb.DeleteRangeRequest, data))
+            return await self._access.propose(CommandKind.DELETE_RANGE, data, call)
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
 
     async def txn(self, data: bytes, call: Call) -> bytes:
         try:
@@ -72,39 +72,41 @@ class KvService:
             if plan.is_readonly:
                 if not plan.is_serializable:
                     await self._store.read_barrier()
-                machine = self._store.machine
+                machine = self._store.state_machine
                 if machine.users.enabled:
-                    await self._access.settle(call)
-                    require_txn(machine.users, machine.leases, self._access.user(call), plan)
+                    await self._access.wait_for_token(call)
+                    check_txn_permission(machine.users, machine.leases, self._access.authenticate(call), plan)
                 return machine.read_txn(plan)
-            if plan.puts:
-                require_room(self._store)
-            if kind == Kind.ANY_TXN:
-                await self._store.require_extensions()
+            if plan.has_put:
+                require_free_space(self._store)
+            if kind == CommandKind.ANY_TXN:
+                await self._store.require_extension_support()
             return await self._access.propose(kind, data, call)
-        except StoreError as error:
-            raise to_rpc(error) from None
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
 
-    def _plan(self, data: bytes) -> tuple[Kind, write_requests.TxnPlan]:
-        """Parse a transaction, and return its command kind and its plan. Raises StoreError if it is invalid.
+    def _plan(self, data: bytes) -> tuple[CommandKind, write_requests.TxnPlan]:
+        """Parse a transaction, and return its command kind and its plan. Raises EtcdError if it is invalid.
 
         The kind is ANY_TXN if the transaction uses features that older releases reject.
         """
-        most = self._store.limits.txn_ops
+        max_ops = self._store.limits.txn_ops
         try:
-            plan = read(write_requests.read_txn, data, "TxnRequest")
-        except StoreError:
-            return Kind.ANY_TXN, read(partial(write_requests.read_any_txn, most=most), data, "TxnRequest")
-        if most < write_requests.MAX_TXN_OPS:
-            read(partial(write_requests.read_any_txn, most=most), data, "TxnRequest")
-        return Kind.TXN, plan
+            plan = parse_request_with(write_requests.parse_txn, data, "TxnRequest")
+        except EtcdError:
+            return CommandKind.ANY_TXN, parse_request_with(
+                partial(write_requests.parse_extended_txn, max_ops=max_ops), data, "TxnRequest"
+            )
+        if max_ops < write_requests.MAX_TXN_OPS:
+            parse_request_with(partial(write_requests.parse_extended_txn, max_ops=max_ops), data, "TxnRequest")
+        return CommandKind.TXN, plan
 
     async def compact(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.CompactionRequest, data)
+        request = parse_request(pb.CompactionRequest, data)
         try:
-            answer = await self._access.propose(Kind.COMPACT, data, call)
-        except StoreError as error:
-            raise to_rpc(error) from None
+            response = await self._access.propose(CommandKind.COMPACT, data, call)
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
         if request.physical:
             done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
@@ -112,6 +114,6 @@ class KvService:
                 if not done.done():
                     done.set_result(None)
 
-            self._store.dropper.when_idle(finish)
+            self._store.compactor.call_when_done(finish)
             await done
-        return answer
+        return response

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from argosy.etcd.errors import UNKNOWN
-from argosy.etcd.service.contenders import Contenders
+from argosy.etcd.service.contenders import ContenderQueue
 from argosy.etcd.service.kv import KvService
-from argosy.etcd.service.store import parse
+from argosy.etcd.service.store import parse_request
 from argosy.pb import etcd_pb2, lock_pb2
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class LockService:
-    def __init__(self, contenders: Contenders, kv: KvService) -> None:
+    def __init__(self, contenders: ContenderQueue, kv: KvService) -> None:
         self._contenders = contenders
         self._kv = kv
 
@@ -19,17 +19,17 @@ class LockService:
         return Methods({"/v3lockpb.Lock/Lock": self.lock, "/v3lockpb.Lock/Unlock": self.unlock})
 
     async def lock(self, data: bytes, call: Call) -> bytes:
-        request = parse(lock_pb2.LockRequest, data)
-        own = await self._contenders.stand(request.name, request.lease, b"", call)
-        await self._contenders.wait(request.name, own, call)
-        found = await self._contenders.range(etcd_pb2.RangeRequest(key=own.key), call)
-        if not found.kvs or found.kvs[0].create_revision != own.revision:
+        request = parse_request(lock_pb2.LockRequest, data)
+        contender = await self._contenders.enqueue(request.name, request.lease, b"", call)
+        await self._contenders.wait_for_turn(request.name, contender, call)
+        found = await self._contenders.range(etcd_pb2.RangeRequest(key=contender.key), call)
+        if not found.kvs or found.kvs[0].create_revision != contender.revision:
             raise RpcError(Code(UNKNOWN), "mutex: session is expired")
-        return lock_pb2.LockResponse(header=found.header, key=own.key).SerializeToString()
+        return lock_pb2.LockResponse(header=found.header, key=contender.key).SerializeToString()
 
     async def unlock(self, data: bytes, call: Call) -> bytes:
-        request = etcd_pb2.DeleteRangeRequest(key=parse(lock_pb2.UnlockRequest, data).key)
-        answer = etcd_pb2.DeleteRangeResponse.FromString(
+        request = etcd_pb2.DeleteRangeRequest(key=parse_request(lock_pb2.UnlockRequest, data).key)
+        response = etcd_pb2.DeleteRangeResponse.FromString(
             await self._kv.delete_range(request.SerializeToString(), call)
         )
-        return lock_pb2.UnlockResponse(header=answer.header).SerializeToString()
+        return lock_pb2.UnlockResponse(header=response.header).SerializeToString()

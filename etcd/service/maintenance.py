@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 
-from argosy.etcd.errors import StoreError
-from argosy.etcd.service.access import Access
-from argosy.etcd.service.store import VERSION, Store, alarm_name, parse, to_rpc
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.service.access import AccessControl
+from argosy.etcd.service.store import ETCD_VERSION, EtcdBackend, alarm_name, parse_request, to_rpc_error
 from argosy.etcd.snapshot_file.buckets import MemberRecord
-from argosy.etcd.snapshot_file.save import pieces
-from argosy.etcd.state.machine import Kind, alarm_body
+from argosy.etcd.snapshot_file.save import stream_snapshot
+from argosy.etcd.state.machine import CommandKind, encode_alarm_response
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class MaintenanceService:
-    def __init__(self, store: Store, access: Access) -> None:
+    def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
 
@@ -28,86 +28,91 @@ class MaintenanceService:
                 "/etcdserverpb.Maintenance/Hash": self.hash,
                 "/etcdserverpb.Maintenance/HashKV": self.hash_kv,
                 "/etcdserverpb.Maintenance/MoveLeader": self.move_leader,
-                "/etcdserverpb.Maintenance/Downgrade": self.refuse,
+                "/etcdserverpb.Maintenance/Downgrade": self.reject_unsupported,
             },
             {"/etcdserverpb.Maintenance/Snapshot": self.snapshot},
         )
 
     async def status(self, data: bytes, call: Call) -> bytes:
-        parse(pb.StatusRequest, data)
+        parse_request(pb.StatusRequest, data)
         store = self._store
-        commit, applied = store.raft_index()
-        in_use = store.machine.history.size_bytes
-        errors = [f"memberID:{member} alarm:{alarm_name(kind)} " for member, kind in store.machine.alarms]
-        answer = pb.StatusResponse(
-            version=VERSION,
+        commit, applied = store.raft_indexes()
+        in_use = store.state_machine.history.size_bytes
+        errors = [f"memberID:{member} alarm:{alarm_name(kind)} " for member, kind in store.state_machine.alarms]
+        response = pb.StatusResponse(
+            version=ETCD_VERSION,
             dbSize=store.disk_bytes() or in_use,
             dbSizeInUse=in_use,
             leader=store.leader_id(),
             raftIndex=commit,
             raftAppliedIndex=applied,
-            raftTerm=store.machine.raft_term,
-            errors=errors + store.problems(),
+            raftTerm=store.state_machine.raft_term,
+            errors=errors + store.status_errors(),
             isLearner=store.is_learner(),
             dbSizeQuota=store.limits.quota_bytes,
         )
-        return store.machine.header() + answer.SerializeToString()
+        return store.state_machine.encode_header() + response.SerializeToString()
 
     async def alarm(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.AlarmRequest, data)
-        machine = self._store.machine
+        request = parse_request(pb.AlarmRequest, data)
+        machine = self._store.state_machine
         if request.action not in pb.AlarmRequest.AlarmAction.values() or request.alarm not in pb.AlarmType.values():
             raise RpcError(Code.INVALID_ARGUMENT, "etcdserver: unknown alarm or action")
         if request.action == pb.AlarmRequest.GET:
             wanted = [kind for kind in machine.alarms if request.alarm in (pb.NONE, kind[1])]
-            return machine.header() + alarm_body(wanted)
+            return machine.encode_header() + encode_alarm_response(wanted)
         try:
             if request.action == pb.AlarmRequest.ACTIVATE and request.alarm == pb.NONE:
                 self._access.require_root(call)
-                return machine.header()  # not proposed, because members of earlier releases would store an alarm
-            return await self._access.propose(Kind.ALARM, data, call)
-        except StoreError as error:
-            raise to_rpc(error) from None
+                return (
+                    machine.encode_header()
+                )  # not proposed, because members of earlier releases would store an alarm
+            return await self._access.propose(CommandKind.ALARM, data, call)
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
 
     async def defragment(self, data: bytes, call: Call) -> bytes:
         """Do nothing: the state is in memory and WAL segments are deleted whole, so nothing fragments."""
-        parse(pb.DefragmentRequest, data)
-        return self._store.machine.header()
+        parse_request(pb.DefragmentRequest, data)
+        return self._store.state_machine.encode_header()
 
     async def hash(self, data: bytes, call: Call) -> bytes:
-        parse(pb.HashRequest, data)
-        return self._store.machine.header() + pb.HashResponse(hash=self._store.machine.hash(0)).SerializeToString()
+        parse_request(pb.HashRequest, data)
+        return (
+            self._store.state_machine.encode_header()
+            + pb.HashResponse(hash=self._store.state_machine.hash_kv(0)).SerializeToString()
+        )
 
     async def hash_kv(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.HashKVRequest, data)
-        machine = self._store.machine
+        request = parse_request(pb.HashKVRequest, data)
+        machine = self._store.state_machine
         try:
-            checksum = machine.hash(request.revision)
-        except StoreError as error:
-            raise to_rpc(error) from None
-        answer = pb.HashKVResponse(
+            checksum = machine.hash_kv(request.revision)
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
+        response = pb.HashKVResponse(
             hash=checksum,
-            compact_revision=machine.history.compacted,
+            compact_revision=machine.history.compacted_revision,
             hash_revision=request.revision if request.revision > 0 else machine.history.revision,
         )
-        return machine.header() + answer.SerializeToString()
+        return machine.encode_header() + response.SerializeToString()
 
     async def move_leader(self, data: bytes, call: Call) -> bytes:
-        request = parse(pb.MoveLeaderRequest, data)
+        request = parse_request(pb.MoveLeaderRequest, data)
         try:
             await self._store.move_leader(request.targetID)
-        except StoreError as error:
-            raise to_rpc(error) from None
-        return self._store.machine.header()
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
+        return self._store.state_machine.encode_header()
 
     async def snapshot(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         """Stream this member's state. This works without a leader, which is when a backup is needed most."""
         async for request in requests:
-            parse(pb.SnapshotRequest, request)
+            parse_request(pb.SnapshotRequest, request)
         store = self._store
         members = [MemberRecord(item.id, item.name, item.peer_urls, item.client_urls) for item in store.members()]
-        async for left, piece in pieces(store.machine, store.raft_index()[1], members):
+        async for left, piece in stream_snapshot(store.state_machine, store.raft_indexes()[1], members):
             yield pb.SnapshotResponse(remaining_bytes=left, blob=piece).SerializeToString()
 
-    async def refuse(self, data: bytes, call: Call) -> bytes:
+    async def reject_unsupported(self, data: bytes, call: Call) -> bytes:
         raise RpcError(Code.UNIMPLEMENTED, f"etcdserver: {call.method.rpartition('/')[2]} is not supported")

@@ -14,27 +14,27 @@ from typing import Final
 from argosy.etcd import errors
 from argosy.host import Rng
 
-AT_ONCE: Final = 2
-MAX_WAITING: Final = 256
+MAX_CONCURRENT_HASHES: Final = 2
+MAX_QUEUED_HASHES: Final = 256
 SALT_BYTES: Final = 16
 _COST: Final = 1 << 14
 _BLOCK: Final = 8
 
 
-class Passwords:
+class PasswordHasher:
     """Hashes and verifies passwords with limited concurrency."""
 
     def __init__(self, rng: Rng) -> None:
         self._rng = rng
-        self._turn = asyncio.Semaphore(AT_ONCE)
+        self._turn = asyncio.Semaphore(MAX_CONCURRENT_HASHES)
         self._waiting = 0
 
-    async def digest(self, password: str) -> str:
+    async def hash_password(self, password: str) -> str:
         """Return a salted digest of a password. Raises StoreError if too many requests are waiting."""
         salt = self._rng.token(SALT_BYTES)
         return _text(salt, await self._derive(password, salt))
 
-    async def matches(self, password: str, digest: str) -> bool:
+    async def verify_password(self, password: str, digest: str) -> bool:
         """Return whether a password matches a digest. Raises StoreError if too many requests are waiting.
 
         An empty digest takes just as long, so that timing does not reveal which users exist.
@@ -44,7 +44,7 @@ class Passwords:
         return hmac.compare_digest(found.encode(), digest.encode())
 
     async def _derive(self, password: str, salt: bytes) -> bytes:
-        if self._waiting >= MAX_WAITING:
+        if self._waiting >= MAX_QUEUED_HASHES:
             raise errors.too_many_requests()
         self._waiting += 1
         try:

@@ -6,12 +6,12 @@ from collections.abc import AsyncIterator, Iterable
 
 from google.protobuf.descriptor import FileDescriptor
 
-from argosy.etcd.service.store import parse
+from argosy.etcd.service.store import parse_request
 from argosy.pb import POOL, election_pb2, etcd_pb2, health_pb2, lock_pb2
 from argosy.pb import reflection_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods
 
-SERVED = (etcd_pb2, lock_pb2, election_pb2, health_pb2, pb)
+SERVED_PROTO_MODULES = (etcd_pb2, lock_pb2, election_pb2, health_pb2, pb)
 """The protobuf modules whose services a member serves."""
 
 
@@ -20,22 +20,26 @@ class ReflectionService:
         """Return the handlers for v1 and for the identical v1alpha, which older tools use."""
         versions = ("v1", "v1alpha")
         return Methods(
-            {}, {f"/grpc.reflection.{name}.ServerReflection/ServerReflectionInfo": self.info for name in versions}
+            {},
+            {
+                f"/grpc.reflection.{name}.ServerReflection/ServerReflectionInfo": self.server_reflection_info
+                for name in versions
+            },
         )
 
-    async def info(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
+    async def server_reflection_info(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         async for data in requests:
-            request = parse(pb.ServerReflectionRequest, data)
-            answer = _answer(request)
-            answer.valid_host = request.host
-            answer.original_request.CopyFrom(request)
-            yield answer.SerializeToString()
+            request = parse_request(pb.ServerReflectionRequest, data)
+            response = _build_response(request)
+            response.valid_host = request.host
+            response.original_request.CopyFrom(request)
+            yield response.SerializeToString()
 
 
-def _answer(request: pb.ServerReflectionRequest) -> pb.ServerReflectionResponse:
+def _build_response(request: pb.ServerReflectionRequest) -> pb.ServerReflectionResponse:
     kind = request.WhichOneof("message_request")
     if kind == "list_services":
-        names = sorted(name for module in SERVED for name in _services(module.DESCRIPTOR))
+        names = sorted(name for module in SERVED_PROTO_MODULES for name in _services(module.DESCRIPTOR))
         found = pb.ListServiceResponse(service=[pb.ServiceResponse(name=name) for name in names])
         return pb.ServerReflectionResponse(list_services_response=found)
     try:

@@ -12,26 +12,26 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
 from typing import Final, cast
 
 from argosy.etcd import errors
-from argosy.etcd.service.store import Store, to_rpc
+from argosy.etcd.service.store import EtcdBackend, to_rpc_error
 from argosy.tasks import background
 from argosy.wire.rpc import Call, Methods, Stream, Unary
 
-KEY: Final = "hasleader"
-WANTED: Final = "true"
+REQUIRE_LEADER_KEY: Final = "hasleader"
+REQUIRE_LEADER_VALUE: Final = "true"
 
 
 class LeaderGuard:
     """Enforces `hasleader` on calls. `leaderless_s` is how long streams survive without a leader."""
 
-    def __init__(self, store: Store, leaderless_s: float) -> None:
+    def __init__(self, store: EtcdBackend, leaderless_s: float) -> None:
         self._store = store
         self._leaderless_s = leaderless_s
-        self._streams: dict[_Running, None] = {}
+        self._streams: dict[_GuardedStream, None] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._lost_at: float | None = None
         """When the absence of a leader was first noticed."""
 
-    def methods(self, methods: Methods) -> Methods:
+    def wrap_methods(self, methods: Methods) -> Methods:
         """Wrap the methods in the leader check. Calls without `hasleader` get no extra task or generator."""
         return Methods(
             {name: self._unary(handler) for name, handler in methods.unary.items()},
@@ -40,7 +40,7 @@ class LeaderGuard:
 
     def _unary(self, handler: Unary) -> Unary:
         def guarded(request: bytes, call: Call) -> Awaitable[bytes]:
-            if call.metadata.get(KEY) == WANTED:
+            if call.metadata.get(REQUIRE_LEADER_KEY) == REQUIRE_LEADER_VALUE:
                 self._require()
             return handler(request, call)
 
@@ -48,27 +48,31 @@ class LeaderGuard:
 
     def _stream(self, handler: Stream) -> Stream:
         def guarded(requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-            answers = handler(requests, call)
-            return self._while_led(answers) if call.metadata.get(KEY) == WANTED else answers
+            responses = handler(requests, call)
+            return (
+                self._while_led(responses)
+                if call.metadata.get(REQUIRE_LEADER_KEY) == REQUIRE_LEADER_VALUE
+                else responses
+            )
 
         return guarded
 
     def _require(self) -> None:
         if not self._store.leader_id():
-            raise to_rpc(errors.no_leader())
+            raise to_rpc_error(errors.no_leader())
 
-    async def _while_led(self, answers: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    async def _while_led(self, responses: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
         self._require()
-        running = _Running()
+        running = _GuardedStream()
         self._streams[running] = None
         if self._timer is None:
             self._check()
         try:
-            async with contextlib.aclosing(cast("AsyncGenerator[bytes, None]", answers)):
-                while (message := await running.next(answers)) is not None:
+            async with contextlib.aclosing(cast("AsyncGenerator[bytes, None]", responses)):
+                while (message := await running.next(responses)) is not None:
                     yield message
                     if running.lost:
-                        raise to_rpc(errors.no_leader())
+                        raise to_rpc_error(errors.no_leader())
         finally:
             del self._streams[running]
 
@@ -90,22 +94,22 @@ class LeaderGuard:
         self._timer = loop.call_later(again_s, self._check)
 
 
-class _Running:
+class _GuardedStream:
     """One guarded stream. Its task is interrupted only while it waits for the handler's next message."""
 
     def __init__(self) -> None:
         self.lost = False
         self._waiting: asyncio.Task[object] | None = None
 
-    async def next(self, answers: AsyncIterator[bytes]) -> bytes | None:
+    async def next(self, responses: AsyncIterator[bytes]) -> bytes | None:
         """Return the next message, or None at the end of the stream. Raises RpcError if the leader is lost."""
         task = self._waiting = asyncio.current_task()
         try:
-            return await anext(answers, None)
+            return await anext(responses, None)
         except asyncio.CancelledError:
             if not self.lost or task is None or task.uncancel():
                 raise
-            raise to_rpc(errors.no_leader()) from None
+            raise to_rpc_error(errors.no_leader()) from None
         finally:
             self._waiting = None
 

@@ -9,9 +9,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
 from typing import Final, cast
 
-from argosy.etcd.errors import StoreError
-from argosy.etcd.service.access import Access
-from argosy.etcd.service.store import to_rpc
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.service.access import AccessControl
+from argosy.etcd.service.store import to_rpc_error
 from argosy.wire.rpc import Call, Methods, Stream, Unary
 
 _ROOT: Final = {
@@ -22,19 +22,19 @@ _ROOT: Final = {
 _USER: Final = {"/etcdserverpb.Maintenance/": ("Status", "Alarm"), "/etcdserverpb.Cluster/": ("MemberList",)}
 """The calls that any user may make. Changing an alarm also requires `root` (argosy.etcd.state.machine)."""
 
-Require = Callable[[Call], Awaitable[None]]
+PermissionCheck = Callable[[Call], Awaitable[None]]
 
 
-def restrict(methods: Methods, access: Access) -> Methods:
+def add_permission_checks(methods: Methods, access: AccessControl) -> Methods:
     """Return the methods with the restricted ones wrapped in their permission check."""
     unary, stream = dict(methods.unary), dict(methods.stream)
 
     async def root(call: Call) -> None:
-        await access.settle(call)
+        await access.wait_for_token(call)
         access.require_root(call)
 
     async def user(call: Call) -> None:
-        await access.settle(call)
+        await access.wait_for_token(call)
         access.require_user(call)
 
     for table, require in ((_ROOT, root), (_USER, user)):
@@ -46,25 +46,25 @@ def restrict(methods: Methods, access: Access) -> Methods:
     return Methods(unary, stream, methods.largest)
 
 
-def _unary(handler: Unary, require: Require) -> Unary:
+def _unary(handler: Unary, require: PermissionCheck) -> Unary:
     async def guarded(request: bytes, call: Call) -> bytes:
         try:
             await require(call)
-        except StoreError as error:
-            raise to_rpc(error) from None
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
         return await handler(request, call)
 
     return guarded
 
 
-def _stream(handler: Stream, require: Require) -> Stream:
+def _stream(handler: Stream, require: PermissionCheck) -> Stream:
     async def guarded(requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         try:
             await require(call)
-        except StoreError as error:
-            raise to_rpc(error) from None
-        async with aclosing(cast("AsyncGenerator[bytes, None]", handler(requests, call))) as answers:
-            async for answer in answers:
-                yield answer
+        except EtcdError as error:
+            raise to_rpc_error(error) from None
+        async with aclosing(cast("AsyncGenerator[bytes, None]", handler(requests, call))) as responses:
+            async for response in responses:
+                yield response
 
     return guarded

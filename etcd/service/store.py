@@ -1,4 +1,6 @@
-"""What all etcd services share: the `Store` protocol, request parsing, and the translation of errors to gRPC."""
+"""What all etcd services share: the `EtcdBackend` protocol, request parsing, and the translation of errors to
+gRPC.
+"""
 
 from __future__ import annotations
 
@@ -9,21 +11,21 @@ from typing import Protocol, TypeVar
 from google.protobuf.message import DecodeError, Message
 
 from argosy.etcd import errors
-from argosy.etcd.config import Limits
-from argosy.etcd.errors import StoreError
-from argosy.etcd.state.compaction import Dropper
-from argosy.etcd.state.machine import Kind, Machine, Waiter
+from argosy.etcd.config import RequestLimits
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.state.compaction import Compactor
+from argosy.etcd.state.machine import CommandKind, StateMachine, Waiter
 from argosy.etcd.state.members import MemberChange
-from argosy.etcd.state.tokens import Tokens
+from argosy.etcd.state.tokens import AuthTokens
 from argosy.etcd.state.watch_hub import WatchHub
-from argosy.etcd.storage.sync_times import SyncTimes
+from argosy.etcd.storage.sync_times import WalLatencyMetrics
 from argosy.host import Clock, Rng
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.histogram import Histogram
 from argosy.wire.rpc import Code, RpcError
-from argosy.wire.served_calls import ServedCalls
+from argosy.wire.served_calls import ServerCallStats
 
-VERSION = "3.5.21"
+ETCD_VERSION = "3.5.21"
 """The etcd version reported to clients, which use it to detect features such as reliable progress requests."""
 
 M = TypeVar("M", bound=Message)
@@ -41,7 +43,7 @@ class MemberInfo:
     is_learner: bool = False
 
 
-class Traffic(Protocol):
+class PeerTraffic(Protocol):
     """Counters of the traffic to and from one peer since this member started."""
 
     @property
@@ -60,67 +62,67 @@ class PeerMetrics(Protocol):
     def round_trips(self) -> Histogram:
         """Round-trip times in seconds."""
 
-    def traffic(self) -> Mapping[str, Traffic]: ...
+    def traffic(self) -> Mapping[str, PeerTraffic]: ...
 
 
-class Store(Protocol):
+class EtcdBackend(Protocol):
     """What the gRPC services need from an etcd member: its state machine, and safe ways to read and change it.
     Implemented in argosy.etcd.member and argosy.etcd.local.
     """
 
     @property
-    def machine(self) -> Machine: ...
+    def state_machine(self) -> StateMachine: ...
     @property
-    def hub(self) -> WatchHub: ...
+    def watch_hub(self) -> WatchHub: ...
     @property
-    def dropper(self) -> Dropper: ...
+    def compactor(self) -> Compactor: ...
     @property
     def clock(self) -> Clock: ...
     @property
     def rng(self) -> Rng: ...
     @property
-    def tokens(self) -> Tokens: ...
+    def tokens(self) -> AuthTokens: ...
     @property
-    def limits(self) -> Limits: ...
+    def limits(self) -> RequestLimits: ...
 
-    async def propose(self, kind: Kind, request: bytes) -> bytes:
+    async def propose(self, kind: CommandKind, request: bytes) -> bytes:
         """Replicate and apply a command, and return its encoded response.
 
-        Raises StoreError on failure. If the code is UNAVAILABLE, the command may still be applied.
+        Raises EtcdError on failure. If the code is UNAVAILABLE, the command may still be applied.
         """
 
-    def propose_for(self, kind: Kind, request: bytes, waiter: Waiter[bytes]) -> None:
-        """Propose a command and pass its result to `waiter`. Raises StoreError if it is rejected at once."""
+    def propose_with_waiter(self, kind: CommandKind, request: bytes, waiter: Waiter[bytes]) -> None:
+        """Propose a command and pass its result to `waiter`. Raises EtcdError if it is rejected at once."""
 
-    async def require_extensions(self) -> None:
-        """Raise StoreError unless every member supports the command kinds that older releases skip."""
+    async def require_extension_support(self) -> None:
+        """Raise EtcdError unless every member supports the command kinds that older releases skip."""
 
     async def read_barrier(self) -> None:
-        """Wait until this member has applied all earlier commits. Raises StoreError (UNAVAILABLE) if it cannot."""
+        """Wait until this member has applied all earlier commits. Raises EtcdError (UNAVAILABLE) if it cannot."""
 
-    def confirm(self, then: Callable[[bool], None]) -> None:
+    def check_up_to_date(self, then: Callable[[bool], None]) -> None:
         """Check without a task whether this member has applied all earlier commits, and pass the result to `then`.
 
         If it is False, the caller can fall back to `read_barrier`.
         """
 
     async def keep_alive(self, lease_id: int) -> int:
-        """Renew a lease and return its TTL in seconds, or 0 if it does not exist. Raises StoreError on failure."""
+        """Renew a lease and return its TTL in seconds, or 0 if it does not exist. Raises EtcdError on failure."""
 
-    async def lease_left_s(self, lease_id: int) -> float:
-        """Return the remaining TTL of an existing lease in seconds. Raises StoreError on failure."""
+    async def remaining_ttl_s(self, lease_id: int) -> float:
+        """Return the remaining TTL of an existing lease in seconds. Raises EtcdError on failure."""
 
     def members(self) -> list[MemberInfo]: ...
     def is_learner(self) -> bool:
         """Return whether this member is a learner, which receives the log but does not vote."""
 
     async def change_members(self, change: MemberChange) -> None:
-        """Make a membership change and wait until it is applied here. Raises StoreError on failure."""
+        """Make a membership change and wait until it is applied here. Raises EtcdError on failure."""
 
     def leader_id(self) -> int:
         """Return the leader's member ID, or 0 if no leader is known."""
 
-    def raft_index(self) -> tuple[int, int]:
+    def raft_indexes(self) -> tuple[int, int]:
         """Return the commit index and the applied index."""
 
     @property
@@ -128,11 +130,11 @@ class Store(Protocol):
         """The number of leader changes that this member has seen."""
 
     @property
-    def sync_times(self) -> SyncTimes | None:
+    def sync_times(self) -> WalLatencyMetrics | None:
         """The WAL's sync latencies, or None if there is no WAL."""
 
     @property
-    def calls(self) -> ServedCalls:
+    def call_metrics(self) -> ServerCallStats:
         """Counters of the client calls that were served."""
 
     @property
@@ -143,33 +145,33 @@ class Store(Protocol):
         """Return the size of the data directory, or 0 if there is none."""
 
     async def move_leader(self, target_id: int) -> None:
-        """Transfer leadership to the member with this ID. Raises StoreError on failure."""
+        """Transfer leadership to the member with this ID. Raises EtcdError on failure."""
 
-    def problems(self) -> list[str]:
+    def status_errors(self) -> list[str]:
         """Return the errors to report in the Status response."""
 
 
-def parse(message: type[M], data: bytes) -> M:
+def parse_request(message: type[M], data: bytes) -> M:
     """Decode a request. Raises RpcError when it is malformed."""
-    return read(message.FromString, data, message.__name__)
+    return parse_request_with(message.FromString, data, message.__name__)
 
 
-def read(reader: Callable[[bytes], R], data: bytes, what: str) -> R:
+def parse_request_with(reader: Callable[[bytes], R], data: bytes, what: str) -> R:
     """Decode a request with `reader`, turning DecodeError into RpcError. Other exceptions propagate."""
     try:
         return reader(data)
     except DecodeError:
-        raise to_rpc(errors.malformed(what)) from None
+        raise to_rpc_error(errors.malformed_request(what)) from None
 
 
-def require_room(store: Store) -> None:
-    """Raise StoreError if a NOSPACE alarm is active. Call this for requests that add data."""
-    if store.machine.alarms and has_alarm(store, pb.NOSPACE):
+def require_free_space(store: EtcdBackend) -> None:
+    """Raise EtcdError if a NOSPACE alarm is active. Call this for requests that add data."""
+    if store.state_machine.alarms and has_alarm(store, pb.NOSPACE):
         raise errors.no_space()
 
 
-def has_alarm(store: Store, wanted: pb.AlarmType) -> bool:
-    return any(kind == wanted for _, kind in store.machine.alarms)
+def has_alarm(store: EtcdBackend, wanted: pb.AlarmType) -> bool:
+    return any(kind == wanted for _, kind in store.state_machine.alarms)
 
 
 def alarm_name(kind: int) -> str:
@@ -177,11 +179,11 @@ def alarm_name(kind: int) -> str:
     return pb.AlarmType.Name(kind) if kind in pb.AlarmType.values() else "UNKNOWN"
 
 
-def to_rpc(error: StoreError) -> RpcError:
+def to_rpc_error(error: EtcdError) -> RpcError:
     return RpcError(Code(error.code), error.message)
 
 
-async def failing(error: RpcError) -> AsyncIterator[bytes]:
+async def failing_stream(error: RpcError) -> AsyncIterator[bytes]:
     """Return a stream that fails with `error` before it yields anything."""
     nothing: tuple[bytes, ...] = ()
     for message in nothing:

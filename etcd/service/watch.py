@@ -6,16 +6,16 @@ import asyncio
 from collections.abc import AsyncIterator
 
 from argosy.etcd import errors
-from argosy.etcd.errors import StoreError
-from argosy.etcd.service.access import Access
-from argosy.etcd.service.store import Store, parse, to_rpc
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.service.access import AccessControl
+from argosy.etcd.service.store import EtcdBackend, parse_request, to_rpc_error
 from argosy.etcd.state.watch_hub import WatchStream
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class WatchService:
-    def __init__(self, store: Store, access: Access) -> None:
+    def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
 
@@ -23,15 +23,15 @@ class WatchService:
         return Methods({}, {"/etcdserverpb.Watch/Watch": self.watch})
 
     async def watch(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-        stream = self._store.hub.stream()
+        stream = self._store.watch_hub.open_stream()
         reader = asyncio.get_running_loop().create_task(self._read(requests, stream, call))
         try:
-            while (message := await stream.next()) is not None:
+            while (message := await stream.next_response()) is not None:
                 yield message
             if reader.done() and not reader.cancelled() and reader.exception() is not None:
                 await reader
             # Streams close only when the member stops. An error makes clients reconnect; a clean end would be final.
-            raise to_rpc(errors.stopped())
+            raise to_rpc_error(errors.server_stopped())
         finally:
             reader.cancel()
             stream.close()
@@ -40,12 +40,12 @@ class WatchService:
         """Handle the client's requests. A bad one ends the stream; as in etcd, a half-close keeps the watches."""
         try:
             async for data in requests:
-                request = parse(pb.WatchRequest, data)
+                request = parse_request(pb.WatchRequest, data)
                 kind = request.WhichOneof("request_union")
                 if kind == "create_request":
                     await self._create(request.create_request, stream, call)
                 elif kind == "cancel_request":
-                    stream.cancel(request.cancel_request.watch_id)
+                    stream.cancel_watch(request.cancel_request.watch_id)
                 elif kind == "progress_request":
                     stream.request_progress()
         except RpcError:
@@ -54,14 +54,14 @@ class WatchService:
 
     async def _create(self, request: pb.WatchCreateRequest, stream: WatchStream, call: Call) -> None:
         try:
-            await self._access.settle(call)
-            if asks := self._access.users(call):
-                asks[0].require_read(asks[1], request.key or b"\0", request.range_end)
-        except StoreError as error:
-            stream.refuse(_status(error))
+            await self._access.wait_for_token(call)
+            if auth := self._access.auth_context(call):
+                auth[0].require_read(auth[1], request.key or b"\0", request.range_end)
+        except EtcdError as error:
+            stream.reject_watch(_status(error))
         else:
-            stream.create(request)
+            stream.create_watch(request)
 
 
-def _status(error: StoreError) -> str:
+def _status(error: EtcdError) -> str:
     return RpcError(Code(error.code), error.message).as_in_go()

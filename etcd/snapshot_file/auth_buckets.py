@@ -10,45 +10,49 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from argosy.etcd.snapshot_file.bolt_reader import NotBolt
+from argosy.etcd.snapshot_file.bolt_reader import InvalidBoltFileError
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import stored_pb2, users_pb2
 
-AUTH: Final = b"auth"
-AUTH_USERS: Final = b"authUsers"
-AUTH_ROLES: Final = b"authRoles"
-OWN: Final = b"argosy"
+AUTH_BUCKET: Final = b"auth"
+USERS_BUCKET: Final = b"authUsers"
+ROLES_BUCKET: Final = b"authRoles"
+ARGOSY_BUCKET: Final = b"argosy"
 """The bucket that only Argosy reads and writes."""
-ENABLED: Final = b"authEnabled"
-REVISION: Final = b"authRevision"
+AUTH_ENABLED_KEY: Final = b"authEnabled"
+AUTH_REVISION_KEY: Final = b"authRevision"
 _USERS: Final = b"users"
 
-Pairs = list[tuple[bytes, bytes]]
+KeyValuePairs = list[tuple[bytes, bytes]]
 
 
-def tables(saved: bytes) -> dict[bytes, Pairs]:
-    """Build the auth buckets from the output of `argosy.etcd.state.users.Users.save`."""
+def build_auth_buckets(saved: bytes) -> dict[bytes, KeyValuePairs]:
+    """Build the auth buckets from the output of `argosy.etcd.state.users.AuthStore.serialize`."""
     if not saved:
-        return {AUTH: [], AUTH_USERS: [], AUTH_ROLES: []}
+        return {AUTH_BUCKET: [], USERS_BUCKET: [], ROLES_BUCKET: []}
     found = users_pb2.Users.FromString(saved)
     return {
-        AUTH: [(ENABLED, bytes((found.enabled,))), (REVISION, found.revision.to_bytes(8, "big"))],
-        AUTH_USERS: [(user.name.encode(), _user(user)) for user in found.users],
-        AUTH_ROLES: [(role.name.encode(), _role(role)) for role in found.roles],
-        OWN: [(_USERS, saved)],
+        AUTH_BUCKET: [
+            (AUTH_ENABLED_KEY, bytes((found.enabled,))),
+            (AUTH_REVISION_KEY, found.revision.to_bytes(8, "big")),
+        ],
+        USERS_BUCKET: [(user.name.encode(), _user(user)) for user in found.users],
+        ROLES_BUCKET: [(role.name.encode(), _role(role)) for role in found.roles],
+        ARGOSY_BUCKET: [(_USERS, saved)],
     }
 
 
-def read(bucket: Callable[[bytes], Iterable[tuple[bytes, bytes]]]) -> bytes:
+def read_auth_state(bucket: Callable[[bytes], Iterable[tuple[bytes, bytes]]]) -> bytes:
     """Return the input for `Users.load`, or b"" if the file has no users that Argosy can restore.
 
-    Raises NotBolt if upstream etcd enabled authentication, because dropping the users would expose protected keys.
+    Raises InvalidBoltFileError if upstream etcd enabled authentication, because dropping the users would expose
+    protected keys.
     """
-    auth, own = dict(bucket(AUTH)), dict(bucket(OWN)).get(_USERS, b"")
-    if own and users_pb2.Users.FromString(own).revision == int.from_bytes(auth.get(REVISION, b""), "big"):
+    auth, own = dict(bucket(AUTH_BUCKET)), dict(bucket(ARGOSY_BUCKET)).get(_USERS, b"")
+    if own and users_pb2.Users.FromString(own).revision == int.from_bytes(auth.get(AUTH_REVISION_KEY, b""), "big"):
         return own
-    if auth.get(ENABLED) == b"\x01":
-        raise NotBolt(
+    if auth.get(AUTH_ENABLED_KEY) == b"\x01":
+        raise InvalidBoltFileError(
             "it has authentication enabled by upstream etcd, whose password hashes Argosy's etcd cannot verify"
         )
     return b""

@@ -13,24 +13,24 @@ from typing import Final
 
 PAGE_BYTES: Final = 4096
 """The page size that is written. Files from machines with larger pages can be read too."""
-META_PAGES: Final = 2
+META_PAGE_COUNT: Final = 2
 MAGIC: Final = 0xED0CDAED
-VERSION: Final = 2
+FORMAT_VERSION: Final = 2
 
-BRANCH: Final = 0x01
-LEAF: Final = 0x02
-META: Final = 0x04
-FREE_LIST: Final = 0x10
-IS_BUCKET: Final = 0x01
+BRANCH_PAGE_FLAG: Final = 0x01
+LEAF_PAGE_FLAG: Final = 0x02
+META_PAGE_FLAG: Final = 0x04
+FREELIST_PAGE_FLAG: Final = 0x10
+BUCKET_LEAF_FLAG: Final = 0x01
 """The flag of a leaf element whose value is a bucket."""
 
-PAGE: Final = struct.Struct("<QHHI")
+PAGE_HEADER: Final = struct.Struct("<QHHI")
 """A page header: page number, kind, element count, number of overflow pages."""
 LEAF_ELEMENT: Final = struct.Struct("<IIII")
 """A leaf element: flags, key offset from this element, key size, size of the value that follows the key."""
 BRANCH_ELEMENT: Final = struct.Struct("<IIQ")
 """A branch element: key offset from this element, key size, child page number."""
-BUCKET: Final = struct.Struct("<QQ")
+BUCKET_HEADER: Final = struct.Struct("<QQ")
 """A bucket header: root page, sequence. A root of 0 means that the bucket's only page follows inline."""
 META_BODY: Final = struct.Struct("<IIIIQQQQQ")
 """A meta page: magic, version, page size, flags, root bucket, freelist page, page count, transaction ID."""

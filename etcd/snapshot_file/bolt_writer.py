@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from argosy.etcd.snapshot_file import bolt
 
-_FREE_LIST_PAGE = bolt.META_PAGES
+_FREE_LIST_PAGE = bolt.META_PAGE_COUNT
 _FIRST_PAGE = _FREE_LIST_PAGE + 1
 _ELEMENT_BYTES = bolt.LEAF_ELEMENT.size
 """The size of a leaf element, and also of a branch element."""
@@ -39,34 +39,36 @@ class _Page:
 
     def encode(self, kind: int, flags: int = 0) -> bytes:
         elements = self.elements
-        parts = [bolt.PAGE.pack(self.number, kind, len(elements), self.pages - 1)]
-        place = len(elements) * _ELEMENT_BYTES
+        parts = [bolt.PAGE_HEADER.pack(self.number, kind, len(elements), self.pages - 1)]
+        offset = len(elements) * _ELEMENT_BYTES
         for key, value in elements:
-            if kind == bolt.LEAF:
-                parts.append(bolt.LEAF_ELEMENT.pack(flags, place, len(key), len(value)))
-                place += len(value)
+            if kind == bolt.LEAF_PAGE_FLAG:
+                parts.append(bolt.LEAF_ELEMENT.pack(flags, offset, len(key), len(value)))
+                offset += len(value)
             else:
-                parts.append(bolt.BRANCH_ELEMENT.pack(place, len(key), int.from_bytes(value, "little")))
-            place += len(key) - _ELEMENT_BYTES
+                parts.append(bolt.BRANCH_ELEMENT.pack(offset, len(key), int.from_bytes(value, "little")))
+            offset += len(key) - _ELEMENT_BYTES
         for key, value in elements:
             parts.append(key)
-            if kind == bolt.LEAF:
+            if kind == bolt.LEAF_PAGE_FLAG:
                 parts.append(value)
         return b"".join(parts).ljust(self.pages * bolt.PAGE_BYTES, b"\0")
 
 
 class BoltWriter:
-    """Writes a bbolt file. Exhaust `measure`, then `pages`. Both are generators, so the caller sets the pace."""
+    """Writes a bbolt file. Exhaust `compute_layout`, then `iter_pages`. Both are generators, so the caller sets the
+    pace.
+    """
 
     def __init__(self, buckets: Sequence[Bucket], transaction: int = 1) -> None:
         """`buckets` must be sorted by name."""
         self.size_bytes = 0
-        """The size of the file, which is known once `measure` has finished."""
+        """The size of the file, which is known once `compute_layout` has finished."""
         self._buckets = buckets
         self._transaction = transaction
         self._roots: list[tuple[bytes, bytes]] = []
 
-    def measure(self) -> Iterator[None]:
+    def compute_layout(self) -> Iterator[None]:
         """Compute the layout, yielding once per page."""
         end = _FIRST_PAGE
         for bucket in self._buckets:
@@ -74,39 +76,41 @@ class BoltWriter:
             for page, _ in _tree(bucket.pairs(), end):
                 root, end = page.number, page.number + page.pages
                 yield
-            self._roots.append((bucket.name, bolt.BUCKET.pack(root, 0)))
+            self._roots.append((bucket.name, bolt.BUCKET_HEADER.pack(root, 0)))
         for page, _ in _tree(self._roots, end):
             self._root, end = page.number, page.number + page.pages
         self._end = end
         self.size_bytes = end * bolt.PAGE_BYTES
 
-    def pages(self) -> Iterator[bytes]:
-        """Yield the file in chunks of one or more pages. Raises ValueError if a bucket changed since `measure`."""
-        for number in range(bolt.META_PAGES):
+    def iter_pages(self) -> Iterator[bytes]:
+        """Yield the file in chunks of one or more pages. Raises ValueError if a bucket changed since
+        `compute_layout`.
+        """
+        for number in range(bolt.META_PAGE_COUNT):
             yield self._meta(number)
-        yield bolt.PAGE.pack(_FREE_LIST_PAGE, bolt.FREE_LIST, 0, 0).ljust(bolt.PAGE_BYTES, b"\0")
+        yield bolt.PAGE_HEADER.pack(_FREE_LIST_PAGE, bolt.FREELIST_PAGE_FLAG, 0, 0).ljust(bolt.PAGE_BYTES, b"\0")
         end = _FIRST_PAGE
         for bucket, (_, root) in zip(self._buckets, self._roots, strict=True):
             for page, kind in _tree(bucket.pairs(), end):
                 end = page.number + page.pages
                 yield page.encode(kind)
-            if bolt.BUCKET.pack(page.number, 0) != root:
+            if bolt.BUCKET_HEADER.pack(page.number, 0) != root:
                 raise ValueError(f"bucket {bucket.name.decode()} has changed while it was written")
         for page, kind in _tree(self._roots, end):
-            yield page.encode(kind, bolt.IS_BUCKET)
+            yield page.encode(kind, bolt.BUCKET_LEAF_FLAG)
 
     def _meta(self, number: int) -> bytes:
         body = bolt.META_BODY.pack(
-            *(bolt.MAGIC, bolt.VERSION, bolt.PAGE_BYTES, 0),
+            *(bolt.MAGIC, bolt.FORMAT_VERSION, bolt.PAGE_BYTES, 0),
             *(self._root, 0, _FREE_LIST_PAGE, self._end, self._transaction - 1 + number),
         )
-        head = bolt.PAGE.pack(number, bolt.META, 0, 0)
+        head = bolt.PAGE_HEADER.pack(number, bolt.META_PAGE_FLAG, 0, 0)
         return (head + body + bolt.checksum(body)).ljust(bolt.PAGE_BYTES, b"\0")
 
 
 def _tree(pairs: Iterable[tuple[bytes, bytes]], start: int) -> Iterator[tuple[_Page, int]]:
     """Yield the pages of a tree with their kinds, numbered from `start`: the leaves first, the root last."""
-    kind = bolt.LEAF
+    kind = bolt.LEAF_PAGE_FLAG
     while True:
         above: list[tuple[bytes, bytes]] = []
         for page in _filled(pairs, start, kind):
@@ -116,19 +120,19 @@ def _tree(pairs: Iterable[tuple[bytes, bytes]], start: int) -> Iterator[tuple[_P
             yield page, kind
         if len(above) <= 1:
             return
-        pairs, kind = above, bolt.BRANCH
+        pairs, kind = above, bolt.BRANCH_PAGE_FLAG
 
 
 def _filled(pairs: Iterable[tuple[bytes, bytes]], number: int, kind: int) -> Iterator[_Page]:
     """Pack the pairs into consecutive pages, each as full as possible. No pairs produce one empty page."""
     elements: list[tuple[bytes, bytes]] = []
-    size_bytes = bolt.PAGE.size
+    size_bytes = bolt.PAGE_HEADER.size
     for key, value in pairs:
-        needed = _ELEMENT_BYTES + len(key) + (len(value) if kind == bolt.LEAF else 0)
+        needed = _ELEMENT_BYTES + len(key) + (len(value) if kind == bolt.LEAF_PAGE_FLAG else 0)
         if elements and size_bytes + needed > bolt.PAGE_BYTES:
             page = _Page(number, elements, size_bytes)
             yield page
-            number, elements, size_bytes = number + page.pages, [], bolt.PAGE.size
+            number, elements, size_bytes = number + page.pages, [], bolt.PAGE_HEADER.size
         elements.append((key, value))
         size_bytes += needed
     yield _Page(number, elements, size_bytes)

@@ -13,26 +13,26 @@ import msgspec
 
 from argosy.etcd.snapshot_file import auth_buckets
 from argosy.etcd.snapshot_file.bolt_writer import Bucket
-from argosy.etcd.state.machine import alarm_member
+from argosy.etcd.state.machine import build_alarm_member
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import stored_pb2
 
-ALARM: Final = b"alarm"
-KEY: Final = b"key"
-LEASE: Final = b"lease"
-MEMBERS: Final = b"members"
-META: Final = b"meta"
+ALARM_BUCKET: Final = b"alarm"
+KEY_BUCKET: Final = b"key"
+LEASE_BUCKET: Final = b"lease"
+MEMBERS_BUCKET: Final = b"members"
+META_BUCKET: Final = b"meta"
 _EMPTY: Final = (b"cluster", b"members_removed")
 """Buckets that etcd expects to exist. They are written empty."""
 
-REVISION: Final = struct.Struct(">QcQ")
+REVISION_KEY_STRUCT: Final = struct.Struct(">QcQ")
 """A key in the `key` bucket: the revision, `_`, and the change's position within that revision."""
-NUMBER: Final = struct.Struct(">Q")
-SEPARATOR: Final = b"_"
-TOMBSTONE: Final = b"t"
+UINT64_STRUCT: Final = struct.Struct(">Q")
+REVISION_SEPARATOR: Final = b"_"
+TOMBSTONE_SUFFIX: Final = b"t"
 """The key suffix that marks a deletion."""
-SCHEDULED_COMPACTION: Final = b"scheduledCompactRev"
-FINISHED_COMPACTION: Final = b"finishedCompactRev"
+SCHEDULED_COMPACTION_KEY: Final = b"scheduledCompactRev"
+FINISHED_COMPACTION_KEY: Final = b"finishedCompactRev"
 
 
 class MemberRecord(NamedTuple):
@@ -44,10 +44,10 @@ class MemberRecord(NamedTuple):
     client_urls: Sequence[str]
 
 
-class State(NamedTuple):
+class SnapshotMetadata(NamedTuple):
     """Everything in a snapshot file except the keys."""
 
-    compacted: int
+    compacted_revision: int
     raft_index: int
     raft_term: int
     leases: Sequence[tuple[int, int]]
@@ -56,24 +56,24 @@ class State(NamedTuple):
     """Pairs of member ID and AlarmType."""
     members: Sequence[MemberRecord]
     users: bytes = b""
-    """The output of `argosy.etcd.state.users.Users.save`."""
+    """The output of `argosy.etcd.state.users.AuthStore.serialize`."""
 
 
-def buckets(state: State, versions: Callable[[], Iterable[bytes]]) -> list[Bucket]:
+def build_buckets(state: SnapshotMetadata, versions: Callable[[], Iterable[bytes]]) -> list[Bucket]:
     """Build all buckets. Each call of `versions` must return every encoded KeyValue in revision order."""
     tables: dict[bytes, list[tuple[bytes, bytes]]] = {
         **{name: [] for name in _EMPTY},
-        **auth_buckets.tables(state.users),
-        ALARM: [(_alarm(member, kind), b"") for member, kind in state.alarms],
-        LEASE: [(_number(number), _lease(number, ttl_s)) for number, ttl_s in state.leases],
-        MEMBERS: [(b"%x" % member.id, _member(member)) for member in state.members],
-        META: [(b"consistent_index", _number(state.raft_index)), (b"term", _number(state.raft_term))],
+        **auth_buckets.build_auth_buckets(state.users),
+        ALARM_BUCKET: [(_alarm(member, kind), b"") for member, kind in state.alarms],
+        LEASE_BUCKET: [(_number(number), _lease(number, ttl_s)) for number, ttl_s in state.leases],
+        MEMBERS_BUCKET: [(b"%x" % member.id, _member(member)) for member in state.members],
+        META_BUCKET: [(b"consistent_index", _number(state.raft_index)), (b"term", _number(state.raft_term))],
     }
-    if state.compacted:
-        revision = REVISION.pack(state.compacted, SEPARATOR, 0)
-        tables[META] += [(FINISHED_COMPACTION, revision), (SCHEDULED_COMPACTION, revision)]
+    if state.compacted_revision:
+        revision = REVISION_KEY_STRUCT.pack(state.compacted_revision, REVISION_SEPARATOR, 0)
+        tables[META_BUCKET] += [(FINISHED_COMPACTION_KEY, revision), (SCHEDULED_COMPACTION_KEY, revision)]
     found = [Bucket(name, sorted(pairs).copy) for name, pairs in tables.items()]
-    return sorted([*found, Bucket(KEY, lambda: _changes(versions()))], key=lambda bucket: bucket.name)
+    return sorted([*found, Bucket(KEY_BUCKET, lambda: _changes(versions()))], key=lambda bucket: bucket.name)
 
 
 def _changes(versions: Iterable[bytes]) -> Iterator[tuple[bytes, bytes]]:
@@ -82,20 +82,20 @@ def _changes(versions: Iterable[bytes]) -> Iterator[tuple[bytes, bytes]]:
         kv = pb.KeyValue.FromString(encoded)
         number = number + 1 if kv.mod_revision == last else 0
         last = kv.mod_revision
-        revision = REVISION.pack(last, SEPARATOR, number)
+        revision = REVISION_KEY_STRUCT.pack(last, REVISION_SEPARATOR, number)
         if kv.version:
             yield revision, encoded
         else:
-            yield revision + TOMBSTONE, pb.KeyValue(key=kv.key).SerializeToString()
+            yield revision + TOMBSTONE_SUFFIX, pb.KeyValue(key=kv.key).SerializeToString()
 
 
 def _number(value: int) -> bytes:
     """Encode a 64-bit integer as big-endian. It may be negative, as lease IDs can be."""
-    return NUMBER.pack(value & (1 << 64) - 1)
+    return UINT64_STRUCT.pack(value & (1 << 64) - 1)
 
 
 def _alarm(member: int, kind: int) -> bytes:
-    return alarm_member(member, kind).SerializeToString()
+    return build_alarm_member(member, kind).SerializeToString()
 
 
 def _lease(number: int, ttl_s: int) -> bytes:

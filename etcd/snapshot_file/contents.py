@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from google.protobuf.message import DecodeError
 
 from argosy.etcd.snapshot_file import auth_buckets, buckets
-from argosy.etcd.snapshot_file.bolt_reader import BoltReader, NotBolt
-from argosy.etcd.state.item import Item
+from argosy.etcd.snapshot_file.bolt_reader import BoltReader, InvalidBoltFileError
+from argosy.etcd.state.key_version import KeyVersion
 from argosy.host import File
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import stored_pb2
@@ -35,7 +35,7 @@ class _Change:
     key: bytes
 
 
-class Contents:
+class SnapshotFileContents:
     """The contents of one snapshot file, which must not change while it is in use."""
 
     def __init__(self, file: File, path: str, *, without_digest: bool = False) -> None:
@@ -51,84 +51,88 @@ class Contents:
             if has_digest:
                 _check_digest(file, size_bytes - _DIGEST_BYTES)
             elif not without_digest:
-                raise NotBolt("it ends without the SHA-256 that `etcdctl snapshot save` appends")
-            self.users = auth_buckets.read(self._bolt.bucket)
-            self.compacted = self._find_compacted()
+                raise InvalidBoltFileError("it ends without the SHA-256 that `etcdctl snapshot save` appends")
+            self.users = auth_buckets.read_auth_state(self._bolt.iter_bucket)
+            self.compacted_revision = self._find_compacted()
             self.leases = self._find_leases()
             self.alarms = self._find_alarms()
             self.revision = self._find_revision()
-        except (NotBolt, DecodeError, struct.error) as error:
+        except (InvalidBoltFileError, DecodeError, struct.error) as error:
             raise BadSnapshotFile(f"{path}: {error}") from None
 
-    def bump(self, revisions: int) -> None:
+    def bump_revision(self, revisions: int) -> None:
         """Advance the revision by `revisions` and mark everything up to there as compacted.
 
         Clients that were watching, or that know revisions newer than the file, are then forced to list again.
         """
         self.revision += revisions
-        self.compacted = self.revision
+        self.compacted_revision = self.revision
 
     def versions(self) -> Iterator[bytes]:
         """Yield the versions for `History.load`. Raises BadSnapshotFile if the file is damaged, or OSError."""
         try:
             yield from self._versions()
-        except (NotBolt, DecodeError, struct.error) as error:
+        except (InvalidBoltFileError, DecodeError, struct.error) as error:
             raise BadSnapshotFile(f"{self._path}: {error}") from None
 
     def _versions(self) -> Iterator[bytes]:
         last: dict[bytes, int] = {}
         """For each key that exists at the compacted revision, the number of its last change up to there."""
         for change in self._changes():
-            if change.revision > self.compacted:
+            if change.revision > self.compacted_revision:
                 break
             if change.is_tombstone:
                 last.pop(change.key, None)
             else:
                 last[change.key] = change.number
         for change in self._changes():
-            if change.revision >= self.compacted or last.get(change.key) == change.number:
+            if change.revision >= self.compacted_revision or last.get(change.key) == change.number:
                 yield change.encoded
 
     def _changes(self) -> Iterator[_Change]:
-        for number, (place, encoded) in enumerate(self._bolt.bucket(buckets.KEY)):
-            revision, separator, _ = buckets.REVISION.unpack_from(place)
-            mark = place[buckets.REVISION.size :]
-            if separator != buckets.SEPARATOR or mark not in (b"", buckets.TOMBSTONE):
-                raise NotBolt(f"{place!r} is not a valid revision key")
+        for number, (position, encoded) in enumerate(self._bolt.iter_bucket(buckets.KEY_BUCKET)):
+            revision, separator, _ = buckets.REVISION_KEY_STRUCT.unpack_from(position)
+            mark = position[buckets.REVISION_KEY_STRUCT.size :]
+            if separator != buckets.REVISION_SEPARATOR or mark not in (b"", buckets.TOMBSTONE_SUFFIX):
+                raise InvalidBoltFileError(f"{position!r} is not a valid revision key")
             kv = pb.KeyValue.FromString(encoded)
             if not kv.key:
                 continue  # `etcdutl snapshot restore --bump-revision` writes an entry without a key
             if mark:
-                encoded = Item.tombstone(kv.key, revision).encoded
+                encoded = KeyVersion.tombstone(kv.key, revision).encoded
             elif kv.mod_revision != revision or not 0 < kv.create_revision <= revision or kv.version <= 0:
-                raise NotBolt(f"the version at revision {revision} is damaged")
+                raise InvalidBoltFileError(f"the version at revision {revision} is damaged")
             yield _Change(number, revision, bool(mark), encoded, kv.key)
 
     def _find_revision(self) -> int:
         """Return the revision of the last change or, if that is higher, the compacted revision, as etcd does."""
-        place = self._bolt.last(buckets.KEY)
-        return max(1, self.compacted, buckets.REVISION.unpack_from(place)[0] if place else 0)
+        position = self._bolt.last_key(buckets.KEY_BUCKET)
+        return max(
+            1, self.compacted_revision, buckets.REVISION_KEY_STRUCT.unpack_from(position)[0] if position else 0
+        )
 
     def _find_compacted(self) -> int:
         """Return the compacted revision. A compaction that was only scheduled counts as finished."""
-        meta = dict(self._bolt.bucket(buckets.META))
-        names = (buckets.SCHEDULED_COMPACTION, buckets.FINISHED_COMPACTION)
-        return max([buckets.REVISION.unpack_from(meta[name])[0] for name in names if name in meta], default=0)
+        meta = dict(self._bolt.iter_bucket(buckets.META_BUCKET))
+        names = (buckets.SCHEDULED_COMPACTION_KEY, buckets.FINISHED_COMPACTION_KEY)
+        return max(
+            [buckets.REVISION_KEY_STRUCT.unpack_from(meta[name])[0] for name in names if name in meta], default=0
+        )
 
     def _find_leases(self) -> list[tuple[int, int]]:
-        found = [stored_pb2.Lease.FromString(value) for _, value in self._bolt.bucket(buckets.LEASE)]
+        found = [stored_pb2.Lease.FromString(value) for _, value in self._bolt.iter_bucket(buckets.LEASE_BUCKET)]
         return [(lease.ID, lease.TTL) for lease in found]
 
     def _find_alarms(self) -> list[tuple[int, int]]:
         """Return the alarms except NOSPACE, which says nothing about the machine that restores the file."""
-        found = [pb.AlarmMember.FromString(key) for key, _ in self._bolt.bucket(buckets.ALARM)]
+        found = [pb.AlarmMember.FromString(key) for key, _ in self._bolt.iter_bucket(buckets.ALARM_BUCKET)]
         return [(alarm.memberID, int(alarm.alarm)) for alarm in found if alarm.alarm != pb.NOSPACE]
 
 
 def _check_digest(file: File, size_bytes: int) -> None:
-    """Raise NotBolt unless the SHA-256 at the end of the file matches its first `size_bytes`."""
+    """Raise InvalidBoltFileError unless the SHA-256 at the end of the file matches its first `size_bytes`."""
     digest = hashlib.sha256()
-    for place in range(0, size_bytes, _PIECE_BYTES):
-        digest.update(file.pread(min(_PIECE_BYTES, size_bytes - place), place))
+    for position in range(0, size_bytes, _PIECE_BYTES):
+        digest.update(file.pread(min(_PIECE_BYTES, size_bytes - position), position))
     if digest.digest() != file.pread(_DIGEST_BYTES, size_bytes):
-        raise NotBolt("it is damaged: its SHA-256 does not match")
+        raise InvalidBoltFileError("it is damaged: its SHA-256 does not match")

@@ -9,20 +9,20 @@ from __future__ import annotations
 from argosy import logs
 from argosy.etcd.config import Config
 from argosy.etcd.consensus.syncobj import EMPTY_ENTRY
-from argosy.etcd.snapshot_file.contents import BadSnapshotFile, Contents
-from argosy.etcd.storage.entries import Entry
-from argosy.etcd.storage.snapshot import EXTENDED, PLAIN, Head, write
+from argosy.etcd.snapshot_file.contents import BadSnapshotFile, SnapshotFileContents
+from argosy.etcd.storage.entries import LogEntry
+from argosy.etcd.storage.snapshot import EXTENDED_FORMAT, PLAIN_FORMAT, SnapshotHeader, write_snapshot
 from argosy.etcd.storage.wal import Wal
-from argosy.etcd.storage.writers import Done, Work
+from argosy.etcd.storage.writers import DiskJob, DoneCallback
 from argosy.host import Disk
 
 log = logs.get("etcd.restore")
 
-MOST_REVISIONS = 1 << 62
+MAX_INITIAL_REVISION = 1 << 62
 """The highest revision to start from. Revisions are signed 64-bit integers and need room to grow."""
 
 
-def begin(disk: Disk, config: Config, wal: Wal) -> None:
+def restore_initial_snapshot(disk: Disk, config: Config, wal: Wal) -> None:
     """Restore `config.initial_snapshot` if it is set and the log is still empty.
 
     An interrupted restore is repeated at the next start. Raises BadSnapshotFile if the file is invalid, or OSError.
@@ -35,48 +35,48 @@ def begin(disk: Disk, config: Config, wal: Wal) -> None:
         return
     file = disk.open(path)
     try:
-        contents = Contents(file, path, without_digest=config.skip_hash_check)
-        if not 0 <= config.bump_revision <= MOST_REVISIONS - contents.revision:
+        contents = SnapshotFileContents(file, path, without_digest=config.skip_hash_check)
+        if not 0 <= config.bump_revision <= MAX_INITIAL_REVISION - contents.revision:
             raise BadSnapshotFile(f"{path}: --bump-revision {config.bump_revision} is out of range")
         if config.bump_revision:
-            contents.bump(config.bump_revision)
-        entries: list[Entry] = [(EMPTY_ENTRY, 1, 0), (EMPTY_ENTRY, 2, 0)]
-        head = Head(
-            format=EXTENDED if contents.users else PLAIN,
+            contents.bump_revision(config.bump_revision)
+        entries: list[LogEntry] = [(EMPTY_ENTRY, 1, 0), (EMPTY_ENTRY, 2, 0)]
+        head = SnapshotHeader(
+            format=EXTENDED_FORMAT if contents.users else PLAIN_FORMAT,
             cluster_id=config.cluster_id(),
             last=entries[1],
             prev=entries[0],
             revision=contents.revision,
-            compacted=contents.compacted,
+            compacted=contents.compacted_revision,
             leases=contents.leases,
             alarms=contents.alarms,
             client_urls=[],
             users=contents.users,
         )
-        folder = f"{config.data_dir}/snapshot"
-        write(disk, f"{folder}/writing.tmp", head, contents)
+        directory = f"{config.data_dir}/snapshot"
+        write_snapshot(disk, f"{directory}/writing.tmp", head, contents)
     finally:
         file.close()
-    disk.rename(f"{folder}/writing.tmp", f"{folder}/snapshot")
-    disk.sync_dir(folder)
+    disk.rename(f"{directory}/writing.tmp", f"{directory}/snapshot")
+    disk.sync_dir(directory)
     wal.reset(entries)
     log.info("restored the initial snapshot", file=path, revision=contents.revision)
 
 
-def begin_folder(disk: Disk, config: Config) -> None:
+def restore_data_dir(disk: Disk, config: Config) -> None:
     """Restore the initial snapshot for a member that is not running.
 
     Raises BadSnapshotFile if the file is invalid, WalCorrupt if an existing log is damaged, or OSError.
     """
-    for folder in ("", "/wal", "/snapshot"):
-        disk.makedirs(config.data_dir + folder)
-    wal = Wal(disk, f"{config.data_dir}/wal", config.owner_id(), _at_once, segment_bytes=config.segment_bytes)
+    for directory in ("", "/wal", "/snapshot"):
+        disk.makedirs(config.data_dir + directory)
+    wal = Wal(disk, f"{config.data_dir}/wal", config.wal_owner_id(), _at_once, segment_bytes=config.segment_bytes)
     try:
-        begin(disk, config, wal)
+        restore_initial_snapshot(disk, config, wal)
     finally:
         wal.close()
 
 
-def _at_once(work: Work, done: Done) -> None:
+def _at_once(work: DiskJob, done: DoneCallback) -> None:
     work()
     done(None)

@@ -13,35 +13,35 @@ from typing import TypeVar
 
 from argosy.etcd.snapshot_file import buckets
 from argosy.etcd.snapshot_file.bolt_writer import BoltWriter
-from argosy.etcd.state.machine import Machine
+from argosy.etcd.state.machine import StateMachine
 
-PIECE_BYTES = 256 << 10
+CHUNK_BYTES = 256 << 10
 _MEASURED_PAGES = 1000
 """How many pages are measured per thread call, so that a stopping member does not wait long."""
 
 T = TypeVar("T")
 
 
-async def pieces(
-    machine: Machine, raft_index: int, members: list[buckets.MemberRecord]
+async def stream_snapshot(
+    machine: StateMachine, raft_index: int, members: list[buckets.MemberRecord]
 ) -> AsyncIterator[tuple[int, bytes]]:
     """Yield the snapshot as pairs of the number of bytes remaining and the next chunk."""
     capture = machine.history.capture()
-    state = buckets.State(
-        compacted=machine.history.compacted,
+    state = buckets.SnapshotMetadata(
+        compacted_revision=machine.history.compacted_revision,
         raft_index=raft_index,
         raft_term=machine.raft_term,
-        leases=[(lease.id, lease.ttl_s) for lease in machine.leases.all()],
+        leases=[(lease.id, lease.ttl_s) for lease in machine.leases.list_leases()],
         alarms=list(machine.alarms),
         members=members,
-        users=machine.users.save(),
+        users=machine.users.serialize(),
     )
-    writer = BoltWriter(buckets.buckets(state, capture.versions))
-    measuring = writer.measure()
+    writer = BoltWriter(buckets.build_buckets(state, capture.versions))
+    measuring = writer.compute_layout()
     while await asyncio.to_thread(_advance, measuring):
         pass
     digest = hashlib.sha256()
-    left, pages = writer.size_bytes + digest.digest_size, writer.pages()
+    left, pages = writer.size_bytes + digest.digest_size, writer.iter_pages()
     while piece := await asyncio.to_thread(_join, pages):
         digest.update(piece)
         left -= len(piece)
@@ -57,7 +57,7 @@ def _advance(steps: Iterator[None]) -> bool:
 def _join(pages: Iterator[bytes]) -> bytes:
     found: list[bytes] = []
     size_bytes = 0
-    while size_bytes < PIECE_BYTES and (page := next(pages, b"")):
+    while size_bytes < CHUNK_BYTES and (page := next(pages, b"")):
         found.append(page)
         size_bytes += len(page)
     return b"".join(found)

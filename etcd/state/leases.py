@@ -25,7 +25,7 @@ class Lease:
         self.keys: dict[bytes, None] = {}
 
 
-class Leases:
+class LeaseTable:
     """The replicated lease state, which is the same on every member."""
 
     def __init__(self) -> None:
@@ -34,7 +34,7 @@ class Leases:
     def get(self, lease_id: int) -> Lease | None:
         return self._leases.get(lease_id)
 
-    def all(self) -> Collection[Lease]:
+    def list_leases(self) -> Collection[Lease]:
         return self._leases.values()
 
     def require(self, lease_id: int) -> Lease:
@@ -61,7 +61,7 @@ class Leases:
         del self._leases[lease_id]
         return lease
 
-    def move(self, key: bytes, old_id: int, new_id: int) -> None:
+    def move_key(self, key: bytes, old_id: int, new_id: int) -> None:
         """Move a key from one lease to another. An ID of 0 means no lease."""
         if old_id == new_id:
             return
@@ -80,34 +80,34 @@ class Leases:
                 lease.keys[key] = None
 
 
-class LeaseClock:
+class LeaseDeadlines:
     """The deadline of each lease, on the leader's monotonic clock."""
 
-    def __init__(self, leases: Leases) -> None:
+    def __init__(self, leases: LeaseTable) -> None:
         self._leases = leases
         self._deadlines: dict[int, float] = {}
         self._queue: list[tuple[float, int]] = []
 
-    def promote(self, now: float) -> None:
+    def reset_all(self, now: float) -> None:
         """Reset every lease to its full TTL, because this member has become the leader."""
         self._deadlines.clear()
         self._queue.clear()
-        for lease in self._leases.all():
+        for lease in self._leases.list_leases():
             self._set(lease, now)
 
-    def touch(self, lease_id: int, now: float) -> None:
+    def renew(self, lease_id: int, now: float) -> None:
         """Restart a lease's TTL after a grant or a keep-alive. Unknown leases are ignored."""
         lease = self._leases.get(lease_id)
         if lease is not None:
             self._set(lease, now)
 
-    def left_s(self, lease_id: int, now: float) -> float:
+    def remaining_ttl_s(self, lease_id: int, now: float) -> float:
         """Return the seconds left, negative if overdue. A lease without a deadline yet has its full TTL."""
         lease = self._leases.get(lease_id)
         full = 0.0 if lease is None else float(lease.ttl_s)
         return self._deadlines.get(lease_id, now + full) - now
 
-    def take_expired(self, now: float) -> list[int]:
+    def pop_expired(self, now: float) -> list[int]:
         """Return the IDs of the leases to revoke now. Each is returned once per grant, touch or retry."""
         result = []
         while self._queue and self._queue[0][0] <= now:
@@ -118,13 +118,13 @@ class LeaseClock:
                 result.append(lease_id)
         return result
 
-    def retry(self, lease_id: int, at: float) -> None:
-        """Make `take_expired` return the lease again from time `at` on, in case its revocation fails."""
+    def reschedule_expiry(self, lease_id: int, at: float) -> None:
+        """Make `pop_expired` return the lease again from time `at` on, in case its revocation fails."""
         if self._leases.get(lease_id) is not None:
             self._deadlines[lease_id] = at
             heappush(self._queue, (at, lease_id))
 
-    def next_s(self, now: float) -> float | None:
+    def next_expiry_in_s(self, now: float) -> float | None:
         """Return the seconds until the next deadline, or None if there is none."""
         return max(0.0, self._queue[0][0] - now) if self._queue else None
 
@@ -132,6 +132,6 @@ class LeaseClock:
         deadline = now + lease.ttl_s
         self._deadlines[lease.id] = deadline
         heappush(self._queue, (deadline, lease.id))
-        if len(self._queue) > 64 + 4 * len(self._leases.all()):
+        if len(self._queue) > 64 + 4 * len(self._leases.list_leases()):
             self._deadlines = {each: at for each, at in self._deadlines.items() if self._leases.get(each) is not None}
             self._queue = sorted((when, lease_id) for lease_id, when in self._deadlines.items())

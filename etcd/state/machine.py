@@ -16,27 +16,32 @@ from typing import Protocol, TypeVar, cast
 from google.protobuf.message import DecodeError, Message
 
 from argosy.etcd import errors
-from argosy.etcd.errors import StoreError
+from argosy.etcd.errors import EtcdError
 from argosy.etcd.state import protobuf
 from argosy.etcd.state import range as ranges
-from argosy.etcd.state.changes import RECENT_BYTES
+from argosy.etcd.state.changes import DEFAULT_RECENT_BYTES
 from argosy.etcd.state.compaction import check_compaction
-from argosy.etcd.state.history import History
-from argosy.etcd.state.item import Item
-from argosy.etcd.state.leases import Leases
-from argosy.etcd.state.members import REMOVE, MemberChange, Table
-from argosy.etcd.state.permissions import require_delete, require_lease, require_put, require_txn
-from argosy.etcd.state.txn import Writer
-from argosy.etcd.state.users import Users
-from argosy.etcd.state.write_requests import TxnPlan, check_delete, check_put, read_any_txn, read_txn
+from argosy.etcd.state.history import MvccHistory
+from argosy.etcd.state.key_version import KeyVersion
+from argosy.etcd.state.leases import LeaseTable
+from argosy.etcd.state.members import MEMBER_REMOVE, MemberChange, MemberTable
+from argosy.etcd.state.permissions import (
+    check_delete_permission,
+    check_lease_permission,
+    check_put_permission,
+    check_txn_permission,
+)
+from argosy.etcd.state.txn import WriteTxn
+from argosy.etcd.state.users import AuthStore
+from argosy.etcd.state.write_requests import TxnPlan, check_delete, check_put, parse_extended_txn, parse_txn
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 
 
-class Kind(enum.IntEnum):
+class CommandKind(enum.IntEnum):
     """The type of a command. The numbers are stored in logs and snapshots, so never reuse one.
 
-    Releases with a storage format below 3 skip kinds from 20 on: see `Machine.is_extended`.
+    Releases with a storage format below 3 skip kinds from 20 on: see `StateMachine.uses_extended_commands`.
     """
 
     PUT = 1
@@ -65,11 +70,17 @@ class Kind(enum.IntEnum):
     ROLE_REVOKE_PERMISSION = 33
 
 
-LAST_WRITE = int(Kind.TXN)
+LAST_PLAIN_WRITE_KIND = int(CommandKind.TXN)
 """Kinds up to this one are plain writes, after which a member only has to respond."""
-EXTENDED = int(Kind.ANY_TXN)
+FIRST_EXTENDED_KIND = int(CommandKind.ANY_TXN)
 """The first kind that older releases skip."""
-_WITHOUT_USER = (Kind.AS_USER, Kind.LOGIN, Kind.LEASE_REVOKE, Kind.ALARM, Kind.MEMBER)
+_WITHOUT_USER = (
+    CommandKind.AS_USER,
+    CommandKind.LOGIN,
+    CommandKind.LEASE_REVOKE,
+    CommandKind.ALARM,
+    CommandKind.MEMBER,
+)
 """The kinds that need no AS_USER wrapper, because they name their own user or members propose them."""
 
 
@@ -80,130 +91,140 @@ class Waiter(Protocol[A_contra]):
     """The receiver of an operation's result: a future, or a cheaper object with the same methods."""
 
     def done(self) -> bool: ...
-    def set_result(self, answer: A_contra, /) -> None: ...
-    def set_exception(self, error: StoreError, /) -> None: ...
+    def set_result(self, response: A_contra, /) -> None: ...
+    def set_exception(self, error: EtcdError, /) -> None: ...
 
 
 M = TypeVar("M", bound=Message)
-Handler = Callable[[bytes], bytes]
+CommandHandler = Callable[[bytes], bytes]
 
 
-class Machine:
+class StateMachine:
     """One member's copy of the keys, leases, users, alarms and member table."""
 
-    def __init__(self, cluster_id: int = 1, member_id: int = 1, recent_bytes: int = RECENT_BYTES) -> None:
+    def __init__(self, cluster_id: int = 1, member_id: int = 1, recent_bytes: int = DEFAULT_RECENT_BYTES) -> None:
         """The newest `recent_bytes` of changes are kept uncompressed."""
-        self.history = History(recent_bytes)
-        self.leases = Leases()
-        self.users = Users()
-        self.is_extended = False
+        self.history = MvccHistory(recent_bytes)
+        self.leases = LeaseTable()
+        self.users = AuthStore()
+        self.uses_extended_commands = False
         """Whether a command that older releases skip was applied. If so, they must not open this data again."""
         self.alarms: dict[tuple[int, int], None] = {}
         """(member id, AlarmType) pairs, in the order they were raised."""
         self.client_urls: dict[int, tuple[str, ...]] = {}
         """The client URLs that each member has published, by member ID."""
-        self.members: Table | None = None
+        self.members: MemberTable | None = None
         """The member table. It is None until the first membership change; until then the flags define the members."""
         self.raft_term = 0
-        self.identify(cluster_id, member_id)
-        self._apply: dict[int, Handler] = {
-            Kind.PUT: self._put,
-            Kind.DELETE_RANGE: self._delete_range,
-            Kind.TXN: self._txn,
-            Kind.COMPACT: self._compact,
-            Kind.LEASE_GRANT: self._lease_grant,
-            Kind.LEASE_REVOKE: self._lease_revoke,
-            Kind.ALARM: self._alarm,
-            Kind.MEMBER: self._member,
-            Kind.ANY_TXN: self._any_txn,
-            Kind.AS_USER: self._as_user,
-            Kind.LOGIN: self._login,
-            Kind.AUTH_ENABLE: self._changing(pb.AuthEnableRequest, self.users.enable),
-            Kind.AUTH_DISABLE: self._changing(pb.AuthDisableRequest, self.users.disable),
-            Kind.USER_ADD: self._changing(pb.AuthUserAddRequest, self.users.add_user),
-            Kind.USER_DELETE: self._changing(pb.AuthUserDeleteRequest, self.users.delete_user),
-            Kind.USER_CHANGE_PASSWORD: self._changing(pb.AuthUserChangePasswordRequest, self.users.change_password),
-            Kind.USER_GRANT_ROLE: self._changing(pb.AuthUserGrantRoleRequest, self.users.grant_role),
-            Kind.USER_REVOKE_ROLE: self._changing(pb.AuthUserRevokeRoleRequest, self.users.revoke_role),
-            Kind.ROLE_ADD: self._changing(pb.AuthRoleAddRequest, self.users.add_role),
-            Kind.ROLE_DELETE: self._changing(pb.AuthRoleDeleteRequest, self.users.delete_role),
-            Kind.ROLE_GRANT_PERMISSION: self._changing(pb.AuthRoleGrantPermissionRequest, self.users.grant),
-            Kind.ROLE_REVOKE_PERMISSION: self._changing(pb.AuthRoleRevokePermissionRequest, self.users.revoke),
+        self.set_ids(cluster_id, member_id)
+        self._apply: dict[int, CommandHandler] = {
+            CommandKind.PUT: self._put,
+            CommandKind.DELETE_RANGE: self._delete_range,
+            CommandKind.TXN: self._txn,
+            CommandKind.COMPACT: self._compact,
+            CommandKind.LEASE_GRANT: self._lease_grant,
+            CommandKind.LEASE_REVOKE: self._lease_revoke,
+            CommandKind.ALARM: self._alarm,
+            CommandKind.MEMBER: self._member,
+            CommandKind.ANY_TXN: self._any_txn,
+            CommandKind.AS_USER: self._as_user,
+            CommandKind.LOGIN: self._login,
+            CommandKind.AUTH_ENABLE: self._changing(pb.AuthEnableRequest, self.users.enable),
+            CommandKind.AUTH_DISABLE: self._changing(pb.AuthDisableRequest, self.users.disable),
+            CommandKind.USER_ADD: self._changing(pb.AuthUserAddRequest, self.users.add_user),
+            CommandKind.USER_DELETE: self._changing(pb.AuthUserDeleteRequest, self.users.delete_user),
+            CommandKind.USER_CHANGE_PASSWORD: self._changing(
+                pb.AuthUserChangePasswordRequest, self.users.change_password
+            ),
+            CommandKind.USER_GRANT_ROLE: self._changing(pb.AuthUserGrantRoleRequest, self.users.grant_role),
+            CommandKind.USER_REVOKE_ROLE: self._changing(pb.AuthUserRevokeRoleRequest, self.users.revoke_role),
+            CommandKind.ROLE_ADD: self._changing(pb.AuthRoleAddRequest, self.users.add_role),
+            CommandKind.ROLE_DELETE: self._changing(pb.AuthRoleDeleteRequest, self.users.delete_role),
+            CommandKind.ROLE_GRANT_PERMISSION: self._changing(
+                pb.AuthRoleGrantPermissionRequest, self.users.grant_permission
+            ),
+            CommandKind.ROLE_REVOKE_PERMISSION: self._changing(
+                pb.AuthRoleRevokePermissionRequest, self.users.revoke_permission
+            ),
         }
 
-    def identify(self, cluster_id: int, member_id: int) -> None:
+    def set_ids(self, cluster_id: int, member_id: int) -> None:
         """Set the cluster and member IDs that go into every response header."""
         self.cluster_id = cluster_id
         self.member_id = member_id
-        self._identity = b"\x08" + protobuf.varint(cluster_id) + b"\x10" + protobuf.varint(member_id) + b"\x18"
+        self._identity = (
+            b"\x08" + protobuf.encode_varint(cluster_id) + b"\x10" + protobuf.encode_varint(member_id) + b"\x18"
+        )
 
-    def header(self, revision: int | None = None) -> bytes:
-        """Return the encoded `header` field with which every response starts."""
-        content = self._identity + protobuf.varint(self.history.revision if revision is None else revision)
+    def encode_header(self, revision: int | None = None) -> bytes:
+        """Return the encoded `encode_header` field with which every response starts."""
+        content = self._identity + protobuf.encode_varint(self.history.revision if revision is None else revision)
         if self.raft_term:
-            content += b"\x20" + protobuf.varint(self.raft_term)
+            content += b"\x20" + protobuf.encode_varint(self.raft_term)
         return b"\x0a%c%b" % (len(content), content)  # four varints take under 128 bytes, so the length is one byte
 
     def apply(self, kind: int, request: bytes) -> bytes:
-        """Apply one command and return its encoded response. If it raises StoreError, no data has changed."""
-        if kind >= EXTENDED:
-            self.is_extended = True
+        """Apply one command and return its encoded response. If it raises EtcdError, no data has changed."""
+        if kind >= FIRST_EXTENDED_KIND:
+            self.uses_extended_commands = True
         if self.users.enabled and kind not in _WITHOUT_USER:
-            raise errors.user_empty()  # authentication was enabled after the command was proposed
+            raise errors.user_name_empty()  # authentication was enabled after the command was proposed
         try:
             return self._handler(kind)(request)
         except DecodeError:
-            raise errors.malformed("command") from None
+            raise errors.malformed_request("command") from None
 
-    def _handler(self, kind: int) -> Handler:
+    def _handler(self, kind: int) -> CommandHandler:
         handler = self._apply.get(kind)
         if handler is None:
-            raise errors.UnknownCommand(kind)
+            raise errors.UnknownCommandError(kind)
         return handler
 
-    def _changing(self, message: type[M], change: Callable[[M], None]) -> Handler:
+    def _changing(self, message: type[M], change: Callable[[M], None]) -> CommandHandler:
         """Build the handler of a command that changes users or roles."""
 
         def handler(data: bytes) -> bytes:
             change(message.FromString(data))
-            return self.header()
+            return self.encode_header()
 
         return handler
 
     def range(self, request: pb.RangeRequest) -> bytes:
-        """Return the encoded RangeResponse. Raises StoreError for a compacted or future revision."""
+        """Return the encoded RangeResponse. Raises EtcdError for a compacted or future revision."""
         revision = self.history.revision
-        return self.header(revision) + ranges.body(self.history, request, revision)
+        return self.encode_header(revision) + ranges.encode_range_response(self.history, request, revision)
 
     def read_txn(self, plan: TxnPlan) -> bytes:
-        """Run a read-only transaction and return its response. Raises StoreError for an unavailable revision."""
-        answer = Writer(self.history, self.leases).txn(plan)
-        return self.header() + answer
+        """Run a read-only transaction and return its response. Raises EtcdError for an unavailable revision."""
+        response = WriteTxn(self.history, self.leases).txn(plan)
+        return self.encode_header() + response
 
-    def check(self, name: str, kind: int, request: bytes) -> None:
-        """Raise StoreError unless the user may run this command now. Raises DecodeError if it is malformed."""
+    def check_permission(self, name: str, kind: int, request: bytes) -> None:
+        """Raise EtcdError unless the user may run this command now. Raises DecodeError if it is malformed."""
         users, leases = self.users, self.leases
-        if kind == Kind.PUT:
-            require_put(users, leases, name, pb.PutRequest.FromString(request))
-        elif kind == Kind.DELETE_RANGE:
-            require_delete(users, name, pb.DeleteRangeRequest.FromString(request))
-        elif kind in (Kind.TXN, Kind.ANY_TXN):
-            require_txn(users, leases, name, (read_txn if kind == Kind.TXN else read_any_txn)(request))
-        elif kind == Kind.LEASE_REVOKE:
-            require_lease(users, leases, name, pb.LeaseRevokeRequest.FromString(request).ID)
-        elif kind in (Kind.LEASE_GRANT, Kind.COMPACT):
-            users.require_known(name)
+        if kind == CommandKind.PUT:
+            check_put_permission(users, leases, name, pb.PutRequest.FromString(request))
+        elif kind == CommandKind.DELETE_RANGE:
+            check_delete_permission(users, name, pb.DeleteRangeRequest.FromString(request))
+        elif kind in (CommandKind.TXN, CommandKind.ANY_TXN):
+            check_txn_permission(
+                users, leases, name, (parse_txn if kind == CommandKind.TXN else parse_extended_txn)(request)
+            )
+        elif kind == CommandKind.LEASE_REVOKE:
+            check_lease_permission(users, leases, name, pb.LeaseRevokeRequest.FromString(request).ID)
+        elif kind in (CommandKind.LEASE_GRANT, CommandKind.COMPACT):
+            users.require_known_user(name)
         else:
             users.require_root(name)
 
-    def hash(self, revision: int) -> int:
-        """Return the CRC of all uncompacted versions up to `revision`. Raises StoreError if it is unavailable."""
+    def hash_kv(self, revision: int) -> int:
+        """Return the CRC of all uncompacted versions up to `revision`. Raises EtcdError if it is unavailable."""
         ranges.check_revision(self.history, revision, self.history.revision)
         until = revision if revision > 0 else self.history.revision
-        checksum = zlib.crc32(b"%d" % self.history.compacted)
+        checksum = zlib.crc32(b"%d" % self.history.compacted_revision)
         for version in self.history.capture().versions():
-            item = Item.decode(version)
-            if item.mod_revision <= until and (item.version or item.mod_revision > self.history.compacted):
+            item = KeyVersion.decode(version)
+            if item.mod_revision <= until and (item.version or item.mod_revision > self.history.compacted_revision):
                 checksum = zlib.crc32(version, checksum)
         return checksum
 
@@ -213,64 +234,64 @@ class Machine:
         old = history.current.get(key)
         has_options = request.lease or request.prev_kv or request.ignore_value or request.ignore_lease
         if key and not has_options and (old is None or not old.lease):
-            # Fast path: with nothing to validate and no lease involved, this takes half the time of a `Writer`.
+            # Fast path: with nothing to validate and no lease involved, this takes half the time of a `WriteTxn`.
             history.revision = revision = history.revision + 1
             created, version = (old.create_revision, old.version + 1) if old is not None else (revision, 1)
-            history.put(Item.make(key, request.value, created, revision, version, 0))
-            return self.header(revision)
+            history.put(KeyVersion.build(key, request.value, created, revision, version, 0))
+            return self.encode_header(revision)
         check_put(request)
-        writer = Writer(history, self.leases)
+        writer = WriteTxn(history, self.leases)
         writer.check_put(request)
-        answer = writer.put(request)
-        return self.header(writer.commit()) + answer
+        response = writer.put(request)
+        return self.encode_header(writer.commit()) + response
 
     def _delete_range(self, data: bytes) -> bytes:
         request = pb.DeleteRangeRequest.FromString(data)
         check_delete(request)
-        writer = Writer(self.history, self.leases)
-        answer = writer.delete(request)
-        return self.header(writer.commit()) + answer
+        writer = WriteTxn(self.history, self.leases)
+        response = writer.delete(request)
+        return self.encode_header(writer.commit()) + response
 
     def _txn(self, data: bytes) -> bytes:
-        plan = read_txn(data)
-        writer = Writer(self.history, self.leases)
-        answer = writer.txn(plan)
-        return self.header(writer.commit()) + answer
+        plan = parse_txn(data)
+        writer = WriteTxn(self.history, self.leases)
+        response = writer.txn(plan)
+        return self.encode_header(writer.commit()) + response
 
     def _any_txn(self, data: bytes) -> bytes:
-        writer = Writer(self.history, self.leases)
-        answer = writer.txn(read_any_txn(data))
-        return self.header(writer.commit()) + answer
+        writer = WriteTxn(self.history, self.leases)
+        response = writer.txn(parse_extended_txn(data))
+        return self.encode_header(writer.commit()) + response
 
     def _as_user(self, data: bytes) -> bytes:
-        asked = users_pb2.AsUser.FromString(data)
+        command = users_pb2.AsUser.FromString(data)
         if self.users.enabled:
-            self.check(asked.name, asked.kind, asked.request)
-        return self._handler(asked.kind)(asked.request)
+            self.check_permission(command.name, command.kind, command.request)
+        return self._handler(command.kind)(command.request)
 
     def _login(self, data: bytes) -> bytes:
         self.users.check_login(users_pb2.Login.FromString(data))
-        return self.header()
+        return self.encode_header()
 
     def _compact(self, data: bytes) -> bytes:
         revision = pb.CompactionRequest.FromString(data).revision
         check_compaction(self.history, revision)
         self.history.compact(revision)
-        return self.header()
+        return self.encode_header()
 
     def _lease_grant(self, data: bytes) -> bytes:
         request = pb.LeaseGrantRequest.FromString(data)
         lease = self.leases.grant(request.ID, request.TTL)
-        answer = pb.LeaseGrantResponse(ID=lease.id, TTL=lease.ttl_s).SerializeToString()
-        return self.header() + answer
+        response = pb.LeaseGrantResponse(ID=lease.id, TTL=lease.ttl_s).SerializeToString()
+        return self.encode_header() + response
 
     def _lease_revoke(self, data: bytes) -> bytes:
         lease = self.leases.require(pb.LeaseRevokeRequest.FromString(data).ID)
-        writer = Writer(self.history, self.leases)
+        writer = WriteTxn(self.history, self.leases)
         for key in sorted(lease.keys):
             writer.delete_key(key)
         self.leases.remove(lease.id)
-        return self.header(writer.commit())
+        return self.encode_header(writer.commit())
 
     def _alarm(self, data: bytes) -> bytes:
         request = pb.AlarmRequest.FromString(data)
@@ -287,7 +308,7 @@ class Machine:
             ]
             for alarm in changed:
                 del self.alarms[alarm]
-        return self.header() + alarm_body(changed)
+        return self.encode_header() + encode_alarm_response(changed)
 
     def _member(self, data: bytes) -> bytes:
         member = pb.Member.FromString(data)
@@ -295,31 +316,31 @@ class Machine:
             self.members.get(member.ID)
             self.members = self.members.named(member.ID, member.name)
         self.client_urls[member.ID] = tuple(member.clientURLs)
-        return self.header()
+        return self.encode_header()
 
     def change_members(self, change: MemberChange) -> None:
-        """Apply a membership change. If it raises StoreError, nothing has changed."""
-        table = self.members if self.members is not None else Table(change.founders)
+        """Apply a membership change. If it raises EtcdError, nothing has changed."""
+        table = self.members if self.members is not None else MemberTable(change.founders)
         self.members = table.changed(change)
-        self.is_extended = True
-        if change.kind == REMOVE:
+        self.uses_extended_commands = True
+        if change.kind == MEMBER_REMOVE:
             self.client_urls.pop(change.id, None)
             self.alarms = {alarm: None for alarm in self.alarms if alarm[0] != change.id}
 
 
-def alarm_body(alarms: list[tuple[int, int]]) -> bytes:
+def encode_alarm_response(alarms: list[tuple[int, int]]) -> bytes:
     """Encode an AlarmResponse without its header."""
-    return pb.AlarmResponse(alarms=[alarm_member(*alarm) for alarm in alarms]).SerializeToString()
+    return pb.AlarmResponse(alarms=[build_alarm_member(*alarm) for alarm in alarms]).SerializeToString()
 
 
-def alarm_member(member: int, kind: int) -> pb.AlarmMember:
+def build_alarm_member(member: int, kind: int) -> pb.AlarmMember:
     """Build an AlarmMember, even for an alarm type that this release does not know."""
     return pb.AlarmMember(memberID=member, alarm=cast("pb.AlarmType", kind))
 
 
-def unwrap(kind: int, request: bytes) -> tuple[int, bytes]:
+def unwrap_user_command(kind: int, request: bytes) -> tuple[int, bytes]:
     """Return the kind and payload inside an AS_USER command. Other commands are returned unchanged."""
-    if kind != Kind.AS_USER:
+    if kind != CommandKind.AS_USER:
         return kind, request
-    asked = users_pb2.AsUser.FromString(request)
-    return asked.kind, asked.request
+    command = users_pb2.AsUser.FromString(request)
+    return command.kind, command.request

@@ -13,18 +13,18 @@ from typing import Final
 import msgspec
 
 from argosy.etcd import errors
-from argosy.etcd.config import address_of
+from argosy.etcd.config import peer_url_to_address
 
-ADD: Final = 1
-REMOVE: Final = 2
-UPDATE: Final = 3
-PROMOTE: Final = 4
+MEMBER_ADD: Final = 1
+MEMBER_REMOVE: Final = 2
+MEMBER_UPDATE: Final = 3
+MEMBER_PROMOTE: Final = 4
 """The kinds of membership change. The numbers are stored in the log, so never reuse one."""
 MAX_LEARNERS: Final = 1
 """The most learners at a time, which is etcd's default."""
 
 
-class Contact(msgspec.Struct, array_like=True, frozen=True):
+class PeerContact(msgspec.Struct, array_like=True, frozen=True):
     """The details needed to connect to a member."""
 
     address: str
@@ -33,7 +33,7 @@ class Contact(msgspec.Struct, array_like=True, frozen=True):
     """The name that the member's certificate must have, or "" while it is unknown."""
 
 
-class Row(msgspec.Struct, array_like=True, frozen=True):
+class MemberEntry(msgspec.Struct, array_like=True, frozen=True):
     """One member in the table."""
 
     id: int
@@ -47,8 +47,8 @@ class Row(msgspec.Struct, array_like=True, frozen=True):
     """The name that the member's certificate must have. If empty, the first member to join under it sets it."""
 
     @property
-    def contact(self) -> Contact:
-        return Contact(address_of(self.peer_urls[0]) if self.peer_urls else "", self.certificate)
+    def contact(self) -> PeerContact:
+        return PeerContact(peer_url_to_address(self.peer_urls[0]) if self.peer_urls else "", self.certificate)
 
 
 class MemberChange(msgspec.Struct, array_like=True, frozen=True):
@@ -59,58 +59,58 @@ class MemberChange(msgspec.Struct, array_like=True, frozen=True):
     peer_urls: tuple[str, ...] = ()
     is_learner: bool = False
     certificate: str = ""
-    founders: tuple[Row, ...] = ()
+    founders: tuple[MemberEntry, ...] = ()
     """The initial members. Only the first change, which creates the table, needs them."""
 
 
-class Table(msgspec.Struct, array_like=True, frozen=True):
+class MemberTable(msgspec.Struct, array_like=True, frozen=True):
     """All members in the order in which they joined, and the members that were removed."""
 
-    rows: tuple[Row, ...]
+    rows: tuple[MemberEntry, ...]
     removed: tuple[tuple[int, str], ...] = ()
     """The ID and the key of each removed member."""
     version: int = 0
     """The number of changes applied so far."""
 
-    def get(self, member_id: int) -> Row:
-        """Return the member with this ID. Raises StoreError if there is none."""
+    def get(self, member_id: int) -> MemberEntry:
+        """Return the member with this ID. Raises EtcdError if there is none."""
         for row in self.rows:
             if row.id == member_id:
                 return row
         raise errors.member_not_found()
 
     @property
-    def voters(self) -> tuple[Row, ...]:
+    def voters(self) -> tuple[MemberEntry, ...]:
         return tuple(row for row in self.rows if not row.is_learner)
 
-    def changed(self, change: MemberChange) -> Table:
-        """Return the table after a change. Raises StoreError if the change is invalid for this table."""
+    def changed(self, change: MemberChange) -> MemberTable:
+        """Return the table after a change. Raises EtcdError if the change is invalid for this table."""
         rows, removed = self.rows, self.removed
-        if change.kind == ADD:
+        if change.kind == MEMBER_ADD:
             rows = (*rows, self._new(change))
         else:
             old = self.get(change.id)
-            if change.kind == REMOVE:
+            if change.kind == MEMBER_REMOVE:
                 removed = (*removed, (old.id, old.key))
                 rows = tuple(row for row in rows if row is not old)
-            elif change.kind == UPDATE:
+            elif change.kind == MEMBER_UPDATE:
                 self._check_urls(change.peer_urls, old)
                 rows = _replaced(rows, old, msgspec.structs.replace(old, peer_urls=change.peer_urls))
-            elif change.kind == PROMOTE:
+            elif change.kind == MEMBER_PROMOTE:
                 if not old.is_learner:
                     raise errors.member_not_learner()
                 rows = _replaced(rows, old, msgspec.structs.replace(old, is_learner=False))
             else:
-                raise errors.StoreError(
+                raise errors.EtcdError(
                     errors.UNIMPLEMENTED, f"etcdserver: unknown kind of membership change {change.kind}"
                 )
-        return Table(rows, removed, self.version + 1)
+        return MemberTable(rows, removed, self.version + 1)
 
-    def named(self, member_id: int, name: str) -> Table:
+    def named(self, member_id: int, name: str) -> MemberTable:
         """Return the table with a member's published name filled in."""
         for row in self.rows:
             if row.id == member_id and row.name != name:
-                return Table(
+                return MemberTable(
                     _replaced(
                         self.rows, row, msgspec.structs.replace(row, name=name, certificate=row.certificate or name)
                     ),
@@ -119,7 +119,7 @@ class Table(msgspec.Struct, array_like=True, frozen=True):
                 )
         return self
 
-    def _new(self, change: MemberChange) -> Row:
+    def _new(self, change: MemberChange) -> MemberEntry:
         if any(member_id == change.id for member_id, _ in self.removed):
             raise errors.member_not_found()
         if any(row.id == change.id for row in self.rows):
@@ -128,20 +128,20 @@ class Table(msgspec.Struct, array_like=True, frozen=True):
         if change.is_learner and sum(row.is_learner for row in self.rows) >= MAX_LEARNERS:
             raise errors.too_many_learners()
         key = f"{change.id:x}"
-        return Row(change.id, key, "", change.peer_urls, change.is_learner, change.certificate)
+        return MemberEntry(change.id, key, "", change.peer_urls, change.is_learner, change.certificate)
 
-    def _check_urls(self, urls: tuple[str, ...], own: Row | None) -> None:
+    def _check_urls(self, urls: tuple[str, ...], own: MemberEntry | None) -> None:
         taken = [url for row in self.rows if row is not own for url in row.peer_urls]
         if any(url in taken for url in urls):
             raise errors.peer_url_exists()
 
 
-def _replaced(rows: tuple[Row, ...], old: Row, new: Row) -> tuple[Row, ...]:
+def _replaced(rows: tuple[MemberEntry, ...], old: MemberEntry, new: MemberEntry) -> tuple[MemberEntry, ...]:
     return tuple(new if row is old else row for row in rows)
 
 
-def check_urls(urls: tuple[str, ...]) -> tuple[str, ...]:
-    """Return peer URLs sorted. Raises StoreError unless there are some and each is just scheme, host and port."""
+def validate_peer_urls(urls: tuple[str, ...]) -> tuple[str, ...]:
+    """Return peer URLs sorted. Raises EtcdError unless there are some and each is just scheme, host and port."""
     for url in urls:
         scheme, separator, address = url.partition("://")
         host, colon, port = address.rpartition(":")
@@ -156,10 +156,10 @@ _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final[msgspec.msgpack.Decoder[MemberChange]] = msgspec.msgpack.Decoder(MemberChange)
 
 
-def encode(change: MemberChange) -> bytes:
+def encode_change(change: MemberChange) -> bytes:
     return _encoder.encode(change)
 
 
-def decode(data: bytes) -> MemberChange:
+def decode_change(data: bytes) -> MemberChange:
     """Decode a membership change. Raises msgspec.DecodeError if it is malformed."""
     return _decoder.decode(data)

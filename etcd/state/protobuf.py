@@ -10,7 +10,7 @@ from functools import lru_cache
 
 
 @lru_cache(2048)  # lengths and versions recur often, and a revision is encoded several times in a row
-def varint(number: int) -> bytes:
+def encode_varint(number: int) -> bytes:
     """Encode a non-negative integer as a base-128 varint."""
     if 1 << 14 <= number < 1 << 21:  # most revisions are in this range, and it is twice as fast without a loop
         return b"%c%c%c" % (number & 127 | 128, number >> 7 & 127 | 128, number >> 14)
@@ -22,16 +22,16 @@ def varint(number: int) -> bytes:
     return bytes(parts)
 
 
-def signed(number: int) -> bytes:
+def encode_int64(number: int) -> bytes:
     """Encode the value of an int64 field. Negative numbers take ten bytes."""
-    return varint(number if number >= 0 else number + (1 << 64))
+    return encode_varint(number if number >= 0 else number + (1 << 64))
 
 
-def tag(field: int, *, delimited: bool) -> bytes:
+def encode_tag(field: int, *, delimited: bool) -> bytes:
     """Encode a field's tag. Set `delimited` for bytes, strings and messages; otherwise the value is a varint."""
-    return varint(field << 3 | (2 if delimited else 0))
+    return encode_varint(field << 3 | (2 if delimited else 0))
 
 
-def message(prefix: bytes, encoded: bytes) -> bytes:
+def encode_delimited(prefix: bytes, encoded: bytes) -> bytes:
     """Encode a length-delimited field whose tag bytes are `prefix`."""
-    return prefix + varint(len(encoded)) + encoded
+    return prefix + encode_varint(len(encoded)) + encoded

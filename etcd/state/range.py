@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from argosy.etcd import errors
 from argosy.etcd.state import protobuf
-from argosy.etcd.state.history import History
-from argosy.etcd.state.item import Item
+from argosy.etcd.state.history import MvccHistory
+from argosy.etcd.state.key_version import KeyVersion
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import count_within
 
@@ -16,7 +16,7 @@ _MORE = b"\x18\x01"
 _COUNT = b"\x20"
 
 
-def interval(key: bytes, range_end: bytes) -> tuple[bytes, bytes | None]:
+def key_interval(key: bytes, range_end: bytes) -> tuple[bytes, bytes | None]:
     """Convert a request's key range to [start, end).
 
     An empty `range_end` means a single key. A zero byte means all keys from `key` on, and the end is then None.
@@ -28,7 +28,7 @@ def interval(key: bytes, range_end: bytes) -> tuple[bytes, bytes | None]:
     return key, range_end
 
 
-def check(request: pb.RangeRequest) -> None:
+def validate_range_request(request: pb.RangeRequest) -> None:
     """Raise StoreError if the request has no key or an invalid sort option."""
     if not request.key:
         raise errors.empty_key()
@@ -36,15 +36,15 @@ def check(request: pb.RangeRequest) -> None:
         raise errors.invalid_sort()
 
 
-def check_revision(history: History, revision: int, current: int) -> None:
+def check_revision(history: MvccHistory, revision: int, current: int) -> None:
     """Raise StoreError if `revision` is compacted or greater than `current`."""
     if revision > current:
         raise errors.future_revision()
-    if 0 < revision < history.compacted:
-        raise errors.compacted()
+    if 0 < revision < history.compacted_revision:
+        raise errors.revision_compacted()
 
 
-def body(history: History, request: pb.RangeRequest, current: int) -> bytes:
+def encode_range_response(history: MvccHistory, request: pb.RangeRequest, current: int) -> bytes:
     """Encode the RangeResponse without its header. A request without a revision reads at `current`.
 
     Raises StoreError for a compacted or future revision.
@@ -57,18 +57,18 @@ def body(history: History, request: pb.RangeRequest, current: int) -> bytes:
         if item is None:
             return b""
         if not request.count_only and not request.limit and _plain(request) and not request.keys_only:
-            return protobuf.message(_KV, item.encoded) + b"\x20\x01"
+            return protobuf.encode_delimited(_KV, item.encoded) + b"\x20\x01"
         items, count = [item], 1
     else:
-        start, end = interval(request.key, request.range_end)
+        start, end = key_interval(request.key, request.range_end)
         if end is not None and end <= start:
             return b""
         if request.count_only and at is None:
-            count = history.count(start, end)
-            return _COUNT + protobuf.varint(count) if count else b""
+            count = history.count_keys(start, end)
+            return _COUNT + protobuf.encode_varint(count) if count else b""
         items, count = _collect(history, request, start, end, at)
     if not count or request.count_only:
-        return _COUNT + protobuf.varint(count) if count else b""
+        return _COUNT + protobuf.encode_varint(count) if count else b""
     return _encode(_select(items, request), count, request)
 
 
@@ -85,18 +85,18 @@ def _plain(request: pb.RangeRequest) -> bool:
 
 
 def _collect(
-    history: History, request: pb.RangeRequest, start: bytes, end: bytes | None, at: int | None
-) -> tuple[list[Item], int]:
+    history: MvccHistory, request: pb.RangeRequest, start: bytes, end: bytes | None, at: int | None
+) -> tuple[list[KeyVersion], int]:
     if at is not None:
-        items = history.items_at(start, end, at)
+        items = history.versions_at(start, end, at)
         return items, len(items)
     if request.limit > 0 and _plain(request):
-        return history.items(start, end, request.limit + 1), history.count(start, end)
-    items = history.items(start, end)
+        return history.live_versions(start, end, request.limit + 1), history.count_keys(start, end)
+    items = history.live_versions(start, end)
     return items, len(items)
 
 
-_TARGETS: dict[int, Callable[[Item], bytes | int]] = {
+_TARGETS: dict[int, Callable[[KeyVersion], bytes | int]] = {
     pb.RangeRequest.KEY: lambda item: item.key,
     pb.RangeRequest.VERSION: lambda item: item.version,
     pb.RangeRequest.CREATE: lambda item: item.create_revision,
@@ -105,7 +105,7 @@ _TARGETS: dict[int, Callable[[Item], bytes | int]] = {
 }
 
 
-def _select(items: list[Item], request: pb.RangeRequest) -> list[Item]:
+def _select(items: list[KeyVersion], request: pb.RangeRequest) -> list[KeyVersion]:
     if _plain(request):
         return items
     if request.min_mod_revision:
@@ -117,12 +117,12 @@ def _select(items: list[Item], request: pb.RangeRequest) -> list[Item]:
     if request.max_create_revision:
         items = [item for item in items if item.create_revision <= request.max_create_revision]
     if request.sort_target or request.sort_order == pb.RangeRequest.DESCEND:
-        target: Callable[[Item], bytes | int] = _TARGETS[request.sort_target]
+        target: Callable[[KeyVersion], bytes | int] = _TARGETS[request.sort_target]
         items = sorted(items, key=target, reverse=request.sort_order == pb.RangeRequest.DESCEND)
     return items
 
 
-def _encode(items: list[Item], count: int, request: pb.RangeRequest) -> bytes:
+def _encode(items: list[KeyVersion], count: int, request: pb.RangeRequest) -> bytes:
     more = 0 < request.limit < len(items)
     if more:
         items = items[: request.limit]
@@ -132,23 +132,23 @@ def _encode(items: list[Item], count: int, request: pb.RangeRequest) -> bytes:
     parts = []
     if request.keys_only:
         for item in items:
-            parts.append(protobuf.message(_KV, _without_value(item)))
+            parts.append(protobuf.encode_delimited(_KV, _without_value(item)))
     else:
-        varint = protobuf.varint
+        varint = protobuf.encode_varint
         for item in items:
             encoded = item.encoded
             parts += (_KV, varint(len(encoded)), encoded)
     if more:
         parts.append(_MORE)
-    parts += (_COUNT, protobuf.varint(count))
+    parts += (_COUNT, protobuf.encode_varint(count))
     return b"".join(parts)
 
 
-def _size(item: Item) -> int:
+def _size(item: KeyVersion) -> int:
     return len(item.encoded)
 
 
-def _without_value(item: Item) -> bytes:
+def _without_value(item: KeyVersion) -> bytes:
     return pb.KeyValue(
         key=item.key,
         create_revision=item.create_revision,

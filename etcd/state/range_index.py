@@ -43,7 +43,7 @@ class RangeIndex(Generic[G]):
             self._join(last)
         self._join(first)
 
-    def find(self, key: bytes) -> list[G]:
+    def find_containing(self, key: bytes) -> list[G]:
         """Return the values of all ranges that contain `key`."""
         found = list(self._cover[bisect_right(self._bounds, key) - 1])
         exact = self._exact.get(key)

@@ -29,7 +29,7 @@ class RangeSet:
                 end = ends[last - 1]
         starts[first:last], ends[first:last] = [start], [end]
 
-    def contain(self, start: bytes, end: bytes | None) -> bool:
+    def contains_range(self, start: bytes, end: bytes | None) -> bool:
         """Return whether every key of the range is in the set."""
         at = bisect_right(self._starts, start) - 1
         if at < 0:

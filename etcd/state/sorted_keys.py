@@ -9,7 +9,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterable, Iterator
 
-CHUNK_KEYS = 1024
+MAX_KEYS_PER_CHUNK = 1024
 
 
 class SortedKeys:
@@ -18,7 +18,7 @@ class SortedKeys:
     def __init__(self, keys: Iterable[bytes] = ()) -> None:
         """`keys` must be distinct."""
         ordered = sorted(keys)
-        half = CHUNK_KEYS // 2
+        half = MAX_KEYS_PER_CHUNK // 2
         self._chunks = [ordered[start : start + half] for start in range(0, len(ordered), half)]
         self._last = [chunk[-1] for chunk in self._chunks]
         self._size = len(ordered)
@@ -37,7 +37,7 @@ class SortedKeys:
         chunk = self._chunks[at]
         insort(chunk, key)
         self._last[at] = chunk[-1]
-        if len(chunk) > CHUNK_KEYS:
+        if len(chunk) > MAX_KEYS_PER_CHUNK:
             half = len(chunk) // 2
             self._chunks.insert(at + 1, chunk[half:])
             del chunk[half:]
@@ -56,7 +56,7 @@ class SortedKeys:
             del self._chunks[at]
             del self._last[at]
 
-    def between(self, start: bytes, end: bytes | None) -> Iterator[bytes]:
+    def iter_range(self, start: bytes, end: bytes | None) -> Iterator[bytes]:
         """Yield the keys in [start, end), or from `start` on if `end` is None. Do not modify the set meanwhile."""
         at = bisect_left(self._last, start)
         if at == len(self._chunks):
@@ -72,7 +72,7 @@ class SortedKeys:
             at += 1
 
     def count(self, start: bytes, end: bytes | None) -> int:
-        """Count the keys that `between` would yield."""
+        """Count the keys that `iter_range` would yield."""
         if end is not None and end <= start:
             return 0
         low, high = self._position(start), (len(self._chunks), 0) if end is None else self._position(end)

@@ -11,16 +11,16 @@ from typing import Final
 
 from argosy.pb import users_pb2
 
-IDLE_S: Final = 300.0
+TOKEN_IDLE_TIMEOUT_S: Final = 300.0
 MAX_TOKENS: Final = 100_000
 """Beyond this many tokens, the least recently used one is evicted."""
 
 
-def digest(token: str) -> bytes:
+def hash_token(token: str) -> bytes:
     return hashlib.sha256(token.encode()).digest()
 
 
-class Tokens:
+class AuthTokens:
     """One member's known tokens. All times come from a monotonic clock."""
 
     def __init__(self) -> None:
@@ -31,19 +31,19 @@ class Tokens:
         """Record the token of an applied login, and evict expired and excess tokens."""
         while self._known:
             oldest = next(iter(self._known))
-            if len(self._known) < MAX_TOKENS and self._known[oldest][2] > now - IDLE_S:
+            if len(self._known) < MAX_TOKENS and self._known[oldest][2] > now - TOKEN_IDLE_TIMEOUT_S:
                 break
             del self._known[oldest]
         self._known[login.token] = (login.name, login.revision, now)
 
     def __contains__(self, token: str) -> bool:
-        return digest(token) in self._known
+        return hash_token(token) in self._known
 
-    def use(self, token: str, now: float) -> tuple[str, int] | None:
+    def authenticate(self, token: str, now: float) -> tuple[str, int] | None:
         """Mark a token as used and return its user and login revision, or None if it is unknown or expired."""
-        key = digest(token)
+        key = hash_token(token)
         found = self._known.pop(key, None)
-        if found is None or found[2] <= now - IDLE_S:
+        if found is None or found[2] <= now - TOKEN_IDLE_TIMEOUT_S:
             return None
         self._known[key] = (found[0], found[1], now)
         return found[0], found[1]

@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator
 from argosy.etcd import errors
 from argosy.etcd.state import protobuf
 from argosy.etcd.state import range as ranges
-from argosy.etcd.state.history import History
-from argosy.etcd.state.item import Item
-from argosy.etcd.state.leases import Leases
+from argosy.etcd.state.history import MvccHistory
+from argosy.etcd.state.key_version import KeyVersion
+from argosy.etcd.state.leases import LeaseTable
 from argosy.etcd.state.write_requests import TxnPlan
 from argosy.pb import etcd_pb2 as pb
 
@@ -28,7 +28,7 @@ _OP_DELETE = b"\x1a"
 _OP_TXN = b"\x22"
 
 
-def compares(history: History, conditions: Iterable[pb.Compare]) -> bool:
+def evaluate_compares(history: MvccHistory, conditions: Iterable[pb.Compare]) -> bool:
     """Return whether all comparisons hold at the current revision."""
     for condition in conditions:  # noqa: SIM110  # a generator for the usual one costs as much as comparing
         if not _compare(history, condition):
@@ -36,7 +36,7 @@ def compares(history: History, conditions: Iterable[pb.Compare]) -> bool:
     return True
 
 
-_NOTHING = Item(b"", 0, 0, 0, 0, b"")
+_NOTHING = KeyVersion(b"", 0, 0, 0, 0, b"")
 _VERSION, _CREATE, _MOD, _VALUE, _LEASE = (
     int(pb.Compare.CompareTarget.Value(name)) for name in ("VERSION", "CREATE", "MOD", "VALUE", "LEASE")
 )
@@ -46,10 +46,10 @@ _EQUAL, _GREATER, _LESS, _NOT_EQUAL = (
 """Cached, because looking them up on the message class costs more than the comparison itself."""
 
 
-def _compare(history: History, condition: pb.Compare) -> bool:
+def _compare(history: MvccHistory, condition: pb.Compare) -> bool:
     if condition.range_end:
-        start, end = ranges.interval(condition.key, condition.range_end)
-        items = history.items(start, end)
+        start, end = ranges.key_interval(condition.key, condition.range_end)
+        items = history.live_versions(start, end)
         if items:
             return all(_holds(condition, item) for item in items)
         item = None
@@ -62,7 +62,7 @@ def _compare(history: History, condition: pb.Compare) -> bool:
     return _holds(condition, item)
 
 
-def _holds(condition: pb.Compare, item: Item) -> bool:
+def _holds(condition: pb.Compare, item: KeyVersion) -> bool:
     target = condition.target
     if target == _VALUE:
         value, wanted = item.value, condition.value
@@ -89,10 +89,10 @@ def _holds(condition: pb.Compare, item: Item) -> bool:
     return sign != 0 if result == _NOT_EQUAL else True
 
 
-class Writer:
+class WriteTxn:
     """One write operation. All of its changes get the next revision."""
 
-    def __init__(self, history: History, leases: Leases) -> None:
+    def __init__(self, history: MvccHistory, leases: LeaseTable) -> None:
         self._history = history
         self._leases = leases
         self._next = history.revision + 1
@@ -121,39 +121,39 @@ class Writer:
         key, value, lease = request.key, request.value, request.lease
         old = self._history.current.get(key)
         if old is None:
-            item = Item.make(key, value, self._next, self._next, 1, lease)
+            item = KeyVersion.build(key, value, self._next, self._next, 1, lease)
         else:
             if request.ignore_value:
                 value = old.value
             if request.ignore_lease:
                 lease = old.lease
-            item = Item.make(key, value, old.create_revision, self._next, old.version + 1, lease)
+            item = KeyVersion.build(key, value, old.create_revision, self._next, old.version + 1, lease)
         self._history.put(item)
         self._changed = True
         if lease or (old is not None and old.lease):
-            self._leases.move(key, old.lease if old is not None else 0, lease)
-        return protobuf.message(_PREV_KV, old.encoded) if request.prev_kv and old is not None else b""
+            self._leases.move_key(key, old.lease if old is not None else 0, lease)
+        return protobuf.encode_delimited(_PREV_KV, old.encoded) if request.prev_kv and old is not None else b""
 
     def delete(self, request: pb.DeleteRangeRequest) -> bytes:
         """Delete a key range and return the DeleteRangeResponse without its header."""
         if request.range_end:
-            start, end = ranges.interval(request.key, request.range_end)
-            keys = [item.key for item in self._history.items(start, end)]
+            start, end = ranges.key_interval(request.key, request.range_end)
+            keys = [item.key for item in self._history.live_versions(start, end)]
         else:
             keys = [request.key] if request.key in self._history.current else []
         olds = [self.delete_key(key) for key in keys]
         if not olds:
             return b""
-        parts = [_DELETED, protobuf.varint(len(olds))]
+        parts = [_DELETED, protobuf.encode_varint(len(olds))]
         if request.prev_kv:
-            parts += [protobuf.message(_PREV_KVS, old.encoded) for old in olds]
+            parts += [protobuf.encode_delimited(_PREV_KVS, old.encoded) for old in olds]
         return b"".join(parts)
 
-    def delete_key(self, key: bytes) -> Item:
+    def delete_key(self, key: bytes) -> KeyVersion:
         old = self._history.delete(key, self._next)
         self._changed = True
         if old.lease:
-            self._leases.move(key, old.lease, 0)
+            self._leases.move_key(key, old.lease, 0)
         return old
 
     def txn(self, plan: TxnPlan) -> bytes:
@@ -164,33 +164,33 @@ class Writer:
         return self._run(plan, iter(path))
 
     def _decide(self, plan: TxnPlan, path: list[bool]) -> None:
-        succeeded = compares(self._history, plan.conditions)
+        succeeded = evaluate_compares(self._history, plan.conditions)
         path.append(succeeded)
-        for kind, asked in plan.success if succeeded else plan.failure:
+        for kind, operation in plan.success if succeeded else plan.failure:
             if kind == "txn":
-                self._decide(asked, path)
+                self._decide(operation, path)
 
     def _check(self, plan: TxnPlan, path: Iterator[bool]) -> None:
-        for kind, asked in plan.success if next(path) else plan.failure:
+        for kind, operation in plan.success if next(path) else plan.failure:
             if kind == "range":
-                ranges.check_revision(self._history, asked.revision, self._history.revision)
+                ranges.check_revision(self._history, operation.revision, self._history.revision)
             elif kind == "put":
-                self.check_put(asked)
+                self.check_put(operation)
             elif kind == "txn":
-                self._check(asked, path)
+                self._check(operation, path)
 
     def _run(self, plan: TxnPlan, path: Iterator[bool]) -> bytes:
         succeeded = next(path)
         parts = [_SUCCEEDED] if succeeded else []
-        for kind, asked in plan.success if succeeded else plan.failure:
+        for kind, operation in plan.success if succeeded else plan.failure:
             if kind == "range":
-                field, answer = _OP_RANGE, ranges.body(self._history, asked, self.revision)
+                field, response = _OP_RANGE, ranges.encode_range_response(self._history, operation, self.revision)
             elif kind == "put":
-                field, answer = _OP_PUT, self.put(asked)
+                field, response = _OP_PUT, self.put(operation)
             elif kind == "delete":
-                field, answer = _OP_DELETE, self.delete(asked)
+                field, response = _OP_DELETE, self.delete(operation)
             else:
-                field, answer = _OP_TXN, self._run(asked, path)
-            header = protobuf.message(b"\x0a", b"\x18" + protobuf.varint(self.revision))
-            parts.append(protobuf.message(_RESPONSES, protobuf.message(field, header + answer)))
+                field, response = _OP_TXN, self._run(operation, path)
+            header = protobuf.encode_delimited(b"\x0a", b"\x18" + protobuf.encode_varint(self.revision))
+            parts.append(protobuf.encode_delimited(_RESPONSES, protobuf.encode_delimited(field, header + response)))
         return b"".join(parts)

@@ -12,14 +12,14 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.etcd import errors
-from argosy.etcd.state.range import interval
+from argosy.etcd.state.range import key_interval
 from argosy.etcd.state.range_set import RangeSet
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 
-ROOT: Final = "root"
+ROOT_NAME: Final = "root"
 """The name of the user that must exist to enable authentication, and of the role that may do everything."""
-MAX_NAMES: Final = 10_000
+MAX_USERS_OR_ROLES: Final = 10_000
 """The most users, and the most roles. All of them must fit into a snapshot's header."""
 
 Permissions = dict[tuple[bytes, bytes], int]
@@ -28,16 +28,16 @@ Permissions = dict[tuple[bytes, bytes], int]
 
 @dataclass
 class User:
-    digest: str
+    password_digest: str
     """The password's digest, or "" if there is no password."""
     no_password: bool
-    since: int
+    password_revision: int
     """The revision at which the password was set. Tokens from earlier revisions are invalid."""
     roles: set[str] = field(default_factory=set)
 
 
-class Users:
-    """The users and roles. A method that changes them raises StoreError on failure, and then changes nothing."""
+class AuthStore:
+    """The users and roles. A method that changes them raises EtcdError on failure, and then changes nothing."""
 
     def __init__(self) -> None:
         self.enabled = False
@@ -47,80 +47,80 @@ class Users:
         """The revision at which authentication was last enabled."""
         self._users: dict[str, User] = {}
         self._roles: dict[str, Permissions] = {}
-        self._held: dict[str, tuple[RangeSet, RangeSet]] = {}
+        self._range_cache: dict[str, tuple[RangeSet, RangeSet]] = {}
         """The cache of each user's readable and writable key ranges."""
 
     # Reading
 
-    def names(self) -> list[str]:
+    def user_names(self) -> list[str]:
         return sorted(self._users)
 
     def role_names(self) -> list[str]:
         return sorted(self._roles)
 
     def roles_of(self, name: str) -> list[str]:
-        """Return a user's roles. Raises StoreError if the user does not exist."""
+        """Return a user's roles. Raises EtcdError if the user does not exist."""
         return sorted(self._user(name).roles)
 
     def permissions_of(self, role: str) -> list[pb.Permission]:
-        """Return a role's permissions. Raises StoreError if the role does not exist."""
+        """Return a role's permissions. Raises EtcdError if the role does not exist."""
         found = self._role(role)
-        if role == ROOT:
+        if role == ROOT_NAME:
             return [pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")]
         return _messages(found)
 
-    def digest(self, name: str) -> str:
+    def password_digest(self, name: str) -> str:
         """Return a user's password digest, or "" if the user has no password or does not exist."""
         user = self._users.get(name)
-        return user.digest if user is not None else ""
+        return user.password_digest if user is not None else ""
 
-    def is_valid(self, name: str, revision: int) -> bool:
+    def is_login_valid(self, name: str, revision: int) -> bool:
         """Return whether a login whose password was checked at `revision` is still valid."""
         user = self._users.get(name)
-        return user is not None and revision >= user.since and revision >= self._since
+        return user is not None and revision >= user.password_revision and revision >= self._since
 
     # Authorisation
 
     def is_root(self, name: str) -> bool:
         user = self._users.get(name)
-        return user is not None and ROOT in user.roles
+        return user is not None and ROOT_NAME in user.roles
 
-    def require_known(self, name: str) -> None:
-        """Raise StoreError if the name is empty or the user does not exist."""
+    def require_known_user(self, name: str) -> None:
+        """Raise EtcdError if the name is empty or the user does not exist."""
         if not name:
-            raise errors.user_empty()
+            raise errors.user_name_empty()
         if name not in self._users:
             raise errors.permission_denied()
 
     def require_root(self, name: str) -> None:
-        """Raise StoreError unless the user exists and has the `root` role."""
-        self.require_known(name)
+        """Raise EtcdError unless the user exists and has the `root` role."""
+        self.require_known_user(name)
         if not self.is_root(name):
             raise errors.permission_denied()
 
     def require_read(self, name: str, key: bytes, range_end: bytes = b"") -> None:
-        """Raise StoreError unless the user may read the whole key range."""
+        """Raise EtcdError unless the user may read the whole key range."""
         self._require(name, 0, key, range_end)
 
     def require_write(self, name: str, key: bytes, range_end: bytes = b"") -> None:
-        """Raise StoreError unless the user may write the whole key range."""
+        """Raise EtcdError unless the user may write the whole key range."""
         self._require(name, 1, key, range_end)
 
     def _require(self, name: str, which: int, key: bytes, range_end: bytes) -> None:
-        self.require_known(name)
+        self.require_known_user(name)
         if self.is_root(name):
             return
-        held = self._held.get(name)
+        held = self._range_cache.get(name)
         if held is None:
-            held = self._held[name] = self._join(name)
-        if not held[which].contain(*interval(key, range_end)):
+            held = self._range_cache[name] = self._join(name)
+        if not held[which].contains_range(*key_interval(key, range_end)):
             raise errors.permission_denied()
 
     def _join(self, name: str) -> tuple[RangeSet, RangeSet]:
         granted = [one for role in self._users[name].roles for one in self._roles.get(role, {}).items()]
 
         def ranges(unwanted: int) -> RangeSet:
-            return RangeSet(interval(*keys) for keys, kind in granted if kind != unwanted)
+            return RangeSet(key_interval(*keys) for keys, kind in granted if kind != unwanted)
 
         return ranges(pb.Permission.WRITE), ranges(pb.Permission.READ)
 
@@ -129,9 +129,9 @@ class Users:
     def enable(self, request: pb.AuthEnableRequest) -> None:
         if self.enabled:
             return
-        if ROOT not in self._users:
+        if ROOT_NAME not in self._users:
             raise errors.root_user_missing()
-        if not self.is_root(ROOT):
+        if not self.is_root(ROOT_NAME):
             raise errors.root_role_missing()
         self.enabled = True
         self._since = self.revision
@@ -143,7 +143,7 @@ class Users:
 
     def add_user(self, request: pb.AuthUserAddRequest) -> None:
         if not request.name:
-            raise errors.user_empty()
+            raise errors.user_name_empty()
         if request.name in self._users:
             raise errors.user_exists()
         _require_room(self._users)
@@ -153,8 +153,8 @@ class Users:
         self._users[request.name] = User(digest, no_password, self.revision)
 
     def delete_user(self, request: pb.AuthUserDeleteRequest) -> None:
-        if self.enabled and request.name == ROOT:
-            raise errors.invalid_management()
+        if self.enabled and request.name == ROOT_NAME:
+            raise errors.invalid_auth_management()
         self._user(request.name)
         del self._users[request.name]
         self._changed()
@@ -162,21 +162,21 @@ class Users:
     def change_password(self, request: pb.AuthUserChangePasswordRequest) -> None:
         user = self._user(request.name)
         self._changed()
-        user.since = self.revision
+        user.password_revision = self.revision
         if not user.no_password:
-            user.digest = request.hashedPassword
+            user.password_digest = request.hashedPassword
 
     def grant_role(self, request: pb.AuthUserGrantRoleRequest) -> None:
         user = self._user(request.user)
-        if request.role != ROOT:
+        if request.role != ROOT_NAME:
             self._role(request.role)
         if request.role not in user.roles:
             user.roles.add(request.role)
             self._changed()
 
     def revoke_role(self, request: pb.AuthUserRevokeRoleRequest) -> None:
-        if self.enabled and request.name == request.role == ROOT:
-            raise errors.invalid_management()
+        if self.enabled and request.name == request.role == ROOT_NAME:
+            raise errors.invalid_auth_management()
         user = self._user(request.name)
         if request.role not in user.roles:
             raise errors.role_not_granted()
@@ -185,7 +185,7 @@ class Users:
 
     def add_role(self, request: pb.AuthRoleAddRequest) -> None:
         if not request.name:
-            raise errors.role_empty()
+            raise errors.role_name_empty()
         if request.name in self._roles:
             raise errors.role_exists()
         _require_room(self._roles)
@@ -193,48 +193,48 @@ class Users:
         self._changed()
 
     def delete_role(self, request: pb.AuthRoleDeleteRequest) -> None:
-        if self.enabled and request.role == ROOT:
-            raise errors.invalid_management()
+        if self.enabled and request.role == ROOT_NAME:
+            raise errors.invalid_auth_management()
         self._role(request.role)
         del self._roles[request.role]
         for user in self._users.values():
             user.roles.discard(request.role)
         self._changed()
 
-    def grant(self, request: pb.AuthRoleGrantPermissionRequest) -> None:
+    def grant_permission(self, request: pb.AuthRoleGrantPermissionRequest) -> None:
         if not request.HasField("perm"):
             raise errors.permission_not_given()
         perm = request.perm
-        start, end = interval(perm.key, perm.range_end)
+        start, end = key_interval(perm.key, perm.range_end)
         if not start or (end is not None and end <= start) or perm.permType not in pb.Permission.Type.values():
-            raise errors.invalid_management()
+            raise errors.invalid_auth_management()
         self._role(request.name)[perm.key, perm.range_end] = perm.permType
         self._changed()
 
-    def revoke(self, request: pb.AuthRoleRevokePermissionRequest) -> None:
+    def revoke_permission(self, request: pb.AuthRoleRevokePermissionRequest) -> None:
         if self._role(request.role).pop((request.key, request.range_end), None) is None:
             raise errors.permission_not_granted()
         self._changed()
 
     def check_login(self, login: users_pb2.Login) -> None:
-        """Raise StoreError if authentication is disabled or the login's password check is out of date."""
+        """Raise EtcdError if authentication is disabled or the login's password check is out of date."""
         if not self.enabled:
             raise errors.auth_not_enabled()
-        if not self.is_valid(login.name, login.revision):
-            raise errors.old_revision()
+        if not self.is_login_valid(login.name, login.revision):
+            raise errors.auth_revision_old()
 
     # Snapshots
 
-    def save(self) -> bytes:
+    def serialize(self) -> bytes:
         """Serialise the state for `load`. The result is empty if nothing has ever changed."""
         if self.revision == 1:
             return b""
         users = [
             users_pb2.User(
                 name=name,
-                digest=user.digest,
+                digest=user.password_digest,
                 no_password=user.no_password,
-                since=user.since,
+                since=user.password_revision,
                 roles=sorted(user.roles),
             )
             for name, user in self._users.items()
@@ -246,7 +246,7 @@ class Users:
         return saved.SerializeToString()
 
     def load(self, saved: bytes) -> None:
-        """Restore the output of `save`. Raises google.protobuf.message.DecodeError if it is malformed."""
+        """Restore the output of `serialize`. Raises google.protobuf.message.DecodeError if it is malformed."""
         found = users_pb2.Users.FromString(saved)
         self.enabled = found.enabled
         self.revision = max(found.revision, 1)
@@ -255,11 +255,11 @@ class Users:
         self._roles = {
             role.name: {(one.key, one.range_end): one.permType for one in role.permissions} for role in found.roles
         }
-        self._held.clear()
+        self._range_cache.clear()
 
     def _changed(self) -> None:
         self.revision += 1
-        self._held.clear()
+        self._range_cache.clear()
 
     def _user(self, name: str) -> User:
         user = self._users.get(name)
@@ -282,7 +282,7 @@ def _messages(held: Permissions) -> list[pb.Permission]:
 
 
 def _require_room(names: Sized) -> None:
-    if len(names) >= MAX_NAMES:
-        raise errors.StoreError(
-            errors.RESOURCE_EXHAUSTED, f"etcdserver: more than {MAX_NAMES} users or roles are not supported"
+    if len(names) >= MAX_USERS_OR_ROLES:
+        raise errors.EtcdError(
+            errors.RESOURCE_EXHAUSTED, f"etcdserver: more than {MAX_USERS_OR_ROLES} users or roles are not supported"
         )

@@ -1,10 +1,10 @@
 """Delivers every change, in revision order, to all watchers of its key.
 
-After each batch of commands the owner calls `WatchHub.advance`. It finds the watched ranges of each changed key
-(argosy.etcd.state.range_index), encodes each range's events once, and queues those bytes on every stream that watches
-the range. A watcher whose stream has too much queued, or that starts at an older revision, is "behind" (etcd's
-"unsynced"): it leaves the fan-out and reads the history in chunks, at its stream's pace, until it has caught up. A
-revision is never split across responses, except into marked fragments if the client asked for them.
+After each batch of commands the owner calls `WatchHub.dispatch_changes`. It finds the watched ranges of each changed
+key (argosy.etcd.state.range_index), encodes each range's events once, and queues those bytes on every stream that
+watches the range. A watcher whose stream has too much queued, or that starts at an older revision, is "behind"
+(etcd's "unsynced"): it leaves the fan-out and reads the history in chunks, at its stream's pace, until it has caught
+up. A revision is never split across responses, except into marked fragments if the client asked for them.
 """
 
 from __future__ import annotations
@@ -15,19 +15,19 @@ from collections.abc import Callable, Iterable
 
 from argosy.etcd import errors
 from argosy.etcd.state import protobuf
-from argosy.etcd.state.history import History
-from argosy.etcd.state.item import Item
-from argosy.etcd.state.range import interval
+from argosy.etcd.state.history import MvccHistory
+from argosy.etcd.state.key_version import KeyVersion
+from argosy.etcd.state.range import key_interval
 from argosy.etcd.state.range_index import RangeIndex
 from argosy.pb import etcd_pb2 as pb
 
 MAX_QUEUED_BYTES = 4 << 20
 """Beyond this a stream's watchers fall behind instead of growing its queue."""
 CHUNK_BYTES = 1 << 20
-CHUNK_CHANGES = 2000
-MAX_WATCHERS = 10_000
-PROGRESS_ID = -1
-INVALID_ID = -1
+CATCH_UP_CHANGES = 2000
+MAX_WATCHERS_PER_STREAM = 10_000
+PROGRESS_WATCH_ID = -1
+INVALID_WATCH_ID = -1
 
 _EVENT = b"\x5a"
 _KV = b"\x12"
@@ -56,8 +56,8 @@ class Watcher:
     def __init__(self, stream: WatchStream, watch_id: int, request: pb.WatchCreateRequest) -> None:
         self.stream = stream
         self.id = watch_id
-        self._id_field = _WATCH_ID + protobuf.signed(watch_id) if watch_id else b""
-        self.range = interval(request.key or b"\0", request.range_end)
+        self._id_field = _WATCH_ID + protobuf.encode_int64(watch_id) if watch_id else b""
+        self.range = key_interval(request.key or b"\0", request.range_end)
         self.variant = (
             request.prev_kv,
             pb.WatchCreateRequest.NOPUT in request.filters,
@@ -68,10 +68,10 @@ class Watcher:
         self.quiet = False
         self.next_revision = 0
         """The first revision that this watcher has not seen."""
-        self.group: Group | None = None
+        self.group: WatcherGroup | None = None
         """The watcher's group while it is in the fan-out. Otherwise it is behind and in its stream's `_behind`."""
 
-    def messages(self, header: bytes, events: list[bytes]) -> list[bytes]:
+    def build_responses(self, header: bytes, events: list[bytes]) -> list[bytes]:
         """Build the response for the events of whole revisions, split into fragments if requested and needed."""
         start = header + self._id_field
         if not self.fragment or sum(map(len, events)) <= CHUNK_BYTES:
@@ -87,29 +87,29 @@ class Watcher:
         return [b"".join((start, _FRAGMENT, *part)) for part in parts[:-1]] + [b"".join((start, *parts[-1]))]
 
 
-class Group:
+class WatcherGroup:
     """The watchers of one key range that are up to date."""
 
     def __init__(self, hub: WatchHub, key: tuple[bytes, bytes | None]) -> None:
         self.key = key
         self.watchers: dict[Watcher, None] = {}
-        self.pending: list[Item] = []
-        """The changes to fan out. It is empty except while `WatchHub.advance` runs."""
+        self.pending: list[KeyVersion] = []
+        """The changes to fan out. It is empty except while `WatchHub.dispatch_changes` runs."""
         self._hub = hub
 
     def flush(self) -> None:
         items, self.pending = self.pending, []
         first = items[0].mod_revision
-        header = self._hub.header()
+        header = self._hub.encode_header()
         chunks: dict[tuple[bool, bool, bool], list[list[bytes]]] = {}
         for watcher in list(self.watchers):
             if watcher.next_revision > first:
                 seen = watcher.next_revision
-                own = self._hub.encode([item for item in items if item.mod_revision >= seen], watcher.variant)
+                own = self._hub.encode_events([item for item in items if item.mod_revision >= seen], watcher.variant)
             else:
                 found = chunks.get(watcher.variant)
                 if found is None:
-                    found = chunks[watcher.variant] = self._hub.encode(items, watcher.variant)
+                    found = chunks[watcher.variant] = self._hub.encode_events(items, watcher.variant)
                 own = found
             if own:
                 watcher.stream.deliver(watcher, header, own, first)
@@ -118,28 +118,28 @@ class Group:
 class WatchHub:
     """All watches of one member."""
 
-    def __init__(self, history: History, header: Callable[[int], bytes]) -> None:
+    def __init__(self, history: MvccHistory, header: Callable[[int], bytes]) -> None:
         """`header` encodes a response header for a revision."""
         self.history = history
         self.revision = history.revision
         """The revision up to which all changes have been fanned out."""
         self.streams: dict[WatchStream, None] = {}
         self._encode_header = header
-        self._groups: dict[tuple[bytes, bytes | None], Group] = {}
-        self._index: RangeIndex[Group] = RangeIndex()
+        self._groups: dict[tuple[bytes, bytes | None], WatcherGroup] = {}
+        self._index: RangeIndex[WatcherGroup] = RangeIndex()
         self._position = history.changes.end
         """The number of the first change that has not been fanned out."""
 
-    def stream(self) -> WatchStream:
+    def open_stream(self) -> WatchStream:
         """Create a client stream. The caller must `close` it."""
         stream = WatchStream(self)
         self.streams[stream] = None
         return stream
 
-    def header(self) -> bytes:
+    def encode_header(self) -> bytes:
         return self._encode_header(self.revision)
 
-    def advance(self) -> None:
+    def dispatch_changes(self) -> None:
         """Fan out the changes applied since the last call. Call this after applying, before anything else runs."""
         history = self.history
         if history.revision == self.revision:
@@ -148,39 +148,39 @@ class WatchHub:
         self.revision = history.revision
         if not self._groups:
             return
-        touched: dict[Group, None] = {}
-        find = self._index.find
-        for item in history.changes.between(start, self._position):
+        touched: dict[WatcherGroup, None] = {}
+        find = self._index.find_containing
+        for item in history.changes.iter_range(start, self._position):
             for group in find(item.key):
                 group.pending.append(item)
                 touched[group] = None
         for group in touched:
             group.flush()
 
-    def reset(self) -> None:
+    def resync_watchers(self) -> None:
         """Make all watchers catch up from their positions, after a snapshot has replaced the history."""
         head = self.revision + 1
         self.revision = self.history.revision
         self._position = self.history.changes.end
         for group in list(self._groups.values()):
             for watcher in list(group.watchers):
-                watcher.stream.fall_behind(watcher, max(watcher.next_revision, head))
+                watcher.stream.mark_unsynced(watcher, max(watcher.next_revision, head))
 
-    def progress_tick(self) -> None:
+    def send_progress(self) -> None:
         """Send a progress notification to watchers that asked for them and had no events since the last tick."""
         for stream in list(self.streams):
-            stream.progress_tick()
+            stream.send_progress()
 
-    def join(self, watcher: Watcher) -> None:
+    def add_synced_watcher(self, watcher: Watcher) -> None:
         key = watcher.range
         group = self._groups.get(key)
         if group is None:
-            group = self._groups[key] = Group(self, key)
+            group = self._groups[key] = WatcherGroup(self, key)
             self._index.add(*key, group)
         group.watchers[watcher] = None
         watcher.group = group
 
-    def leave(self, watcher: Watcher) -> None:
+    def remove_synced_watcher(self, watcher: Watcher) -> None:
         group = watcher.group
         if group is None:
             return
@@ -190,7 +190,7 @@ class WatchHub:
             del self._groups[group.key]
             self._index.remove(*group.key, group)
 
-    def encode(self, items: Iterable[Item], variant: tuple[bool, bool, bool]) -> list[list[bytes]]:
+    def encode_events(self, items: Iterable[KeyVersion], variant: tuple[bool, bool, bool]) -> list[list[bytes]]:
         """Encode events in chunks of about CHUNK_BYTES at most, never splitting a revision."""
         prev_kv, no_put, no_delete = variant
         chunks: list[list[bytes]] = []
@@ -199,14 +199,14 @@ class WatchHub:
         for item in items:
             if no_delete if item.version == 0 else no_put:
                 continue
-            content = protobuf.message(_KV, item.encoded)
+            content = protobuf.encode_delimited(_KV, item.encoded)
             if item.version == 0:
                 content = _DELETE + content
-            if prev_kv and item.mod_revision > self.history.compacted:
+            if prev_kv and item.mod_revision > self.history.compacted_revision:
                 before = self.history.get(item.key, item.mod_revision - 1)
                 if before is not None:
-                    content += protobuf.message(_PREV_KV, before.encoded)
-            event = protobuf.message(_EVENT, content)
+                    content += protobuf.encode_delimited(_PREV_KV, before.encoded)
+            event = protobuf.encode_delimited(_EVENT, content)
             if size >= CHUNK_BYTES and item.mod_revision != revision:
                 chunks.append([])
                 size = 0
@@ -218,14 +218,14 @@ class WatchHub:
     def catch_up(self, watcher: Watcher) -> list[bytes]:
         """Return the next responses for a watcher that is behind. It rejoins the fan-out if it has caught up."""
         changes = self.history.changes
-        start = changes.at(watcher.next_revision)
-        end = min(start + CHUNK_CHANGES, changes.end)
+        start = changes.first_at_revision(watcher.next_revision)
+        end = min(start + CATCH_UP_CHANGES, changes.end)
         if end < changes.end:
-            end = changes.at(changes.revision(end - 1) + 1)
+            end = changes.first_at_revision(changes.revision_of(end - 1) + 1)
         low, high = watcher.range
-        wanted: list[Item] = []
+        wanted: list[KeyVersion] = []
         size, revision = 0, 0
-        for number, item in enumerate(changes.between(start, end), start):
+        for number, item in enumerate(changes.iter_range(start, end), start):
             if size > MAX_QUEUED_BYTES and item.mod_revision != revision:
                 end = number
                 break
@@ -235,17 +235,19 @@ class WatchHub:
                 size += len(item.encoded)
         if end == changes.end:
             watcher.next_revision = max(watcher.next_revision, self.revision + 1)
-            watcher.stream.caught_up(watcher)
+            watcher.stream.mark_synced(watcher)
         else:
-            watcher.next_revision = changes.revision(end)
-        header = self.header()
+            watcher.next_revision = changes.revision_of(end)
+        header = self.encode_header()
         return [
-            message for events in self.encode(wanted, watcher.variant) for message in watcher.messages(header, events)
+            message
+            for events in self.encode_events(wanted, watcher.variant)
+            for message in watcher.build_responses(header, events)
         ]
 
 
 class WatchStream:
-    """One client's watch stream. Requests arrive as method calls, and responses are taken with `next`."""
+    """One client's watch stream. Requests arrive as method calls, and responses are taken with `next_response`."""
 
     def __init__(self, hub: WatchHub) -> None:
         self._hub = hub
@@ -260,17 +262,17 @@ class WatchStream:
         """Whether the client has requested progress. The response must wait until no watcher is behind."""
         self._closed = False
         self._waiter: asyncio.Future[None] | None = None
-        """The future on which `next` waits while there is nothing to send."""
+        """The future on which `next_response` waits while there is nothing to send."""
 
     @property
-    def watchers(self) -> int:
+    def watcher_count(self) -> int:
         """The number of watchers on this stream."""
         return len(self._watchers)
 
-    def create(self, request: pb.WatchCreateRequest) -> None:
+    def create_watch(self, request: pb.WatchCreateRequest) -> None:
         """Create a watch and queue the response, which may be a rejection."""
         if request.start_revision < 0:
-            self.refuse(errors.compacted().message)
+            self.reject_watch(errors.revision_compacted().message)
             return
         watch_id = request.watch_id
         if not watch_id:
@@ -278,15 +280,17 @@ class WatchStream:
                 self._next_id += 1
             watch_id = self._next_id
         elif watch_id in self._watchers:
-            self.refuse("mvcc: duplicate watch ID provided on the WatchStream")
+            self.reject_watch("mvcc: duplicate watch ID provided on the WatchStream")
             return
         watcher = Watcher(self, watch_id, request)
         low, high = watcher.range
         if high is not None and high <= low:
-            self.refuse("mvcc: watcher range is empty")
+            self.reject_watch("mvcc: watcher range is empty")
             return
-        if len(self._watchers) >= MAX_WATCHERS:
-            self.refuse(f"etcdserver: more than {MAX_WATCHERS} watchers on one stream are not supported")
+        if len(self._watchers) >= MAX_WATCHERS_PER_STREAM:
+            self.reject_watch(
+                f"etcdserver: more than {MAX_WATCHERS_PER_STREAM} watchers on one stream are not supported"
+            )
             return
         if not request.watch_id:
             self._next_id += 1
@@ -295,12 +299,12 @@ class WatchStream:
         head = self._hub.revision + 1
         watcher.next_revision = request.start_revision if request.start_revision > 0 else head
         if watcher.next_revision >= head:
-            self._hub.join(watcher)
+            self._hub.add_synced_watcher(watcher)
         else:
             self._behind[watcher] = None
             self._wake()
 
-    def cancel(self, watch_id: int) -> None:
+    def cancel_watch(self, watch_id: int) -> None:
         """Cancel a watch. As in etcd, an unknown ID is ignored."""
         watcher = self._watchers.get(watch_id)
         if watcher is not None:
@@ -312,7 +316,7 @@ class WatchStream:
         self._progress_wanted = True
         self._wake()
 
-    def progress_tick(self) -> None:
+    def send_progress(self) -> None:
         is_idle = not self._out  # read first, so that one watcher's notification does not suppress the next one's
         for watcher in self._watchers.values():
             if watcher.progress_notify:
@@ -329,7 +333,7 @@ class WatchStream:
         self._hub.streams.pop(self, None)
         self._wake()
 
-    async def next(self) -> bytes | None:
+    async def next_response(self) -> bytes | None:
         """Wait for the next response. Return None once the stream is closed."""
         while not self._closed:
             if self._out:
@@ -344,7 +348,7 @@ class WatchStream:
             if self._progress_wanted:
                 self._progress_wanted = False
                 if not any(map(self._is_ahead, self._watchers.values())):
-                    self._respond(pb.WatchResponse(watch_id=PROGRESS_ID))
+                    self._respond(pb.WatchResponse(watch_id=PROGRESS_WATCH_ID))
                 continue
             self._waiter = asyncio.get_running_loop().create_future()
             await self._waiter
@@ -353,23 +357,23 @@ class WatchStream:
     def deliver(self, watcher: Watcher, header: bytes, chunks: list[list[bytes]], first_revision: int) -> None:
         """Queue a watcher's events from `first_revision` on, or let it fall behind if the queue is full."""
         if self._out_bytes > MAX_QUEUED_BYTES:
-            self.fall_behind(watcher, max(first_revision, watcher.next_revision))
+            self.mark_unsynced(watcher, max(first_revision, watcher.next_revision))
             return
         watcher.quiet = False
         watcher.next_revision = self._hub.revision + 1
         for events in chunks:
-            for message in watcher.messages(header, events):
+            for message in watcher.build_responses(header, events):
                 self._push(message)
 
-    def fall_behind(self, watcher: Watcher, revision: int) -> None:
+    def mark_unsynced(self, watcher: Watcher, revision: int) -> None:
         watcher.next_revision = revision
-        self._hub.leave(watcher)
+        self._hub.remove_synced_watcher(watcher)
         self._behind[watcher] = None
         self._wake()
 
-    def caught_up(self, watcher: Watcher) -> None:
+    def mark_synced(self, watcher: Watcher) -> None:
         self._behind.pop(watcher, None)
-        self._hub.join(watcher)
+        self._hub.add_synced_watcher(watcher)
 
     def _is_ahead(self, watcher: Watcher) -> bool:
         """Return whether a watcher starts in the future. A progress notification would make it resume too early."""
@@ -377,9 +381,9 @@ class WatchStream:
 
     def _read_history(self) -> None:
         watcher = next(iter(self._behind))
-        if watcher.next_revision < self._hub.history.compacted:
+        if watcher.next_revision < self._hub.history.compacted_revision:
             self._forget(watcher)
-            compacted = self._hub.history.compacted
+            compacted = self._hub.history.compacted_revision
             self._respond(pb.WatchResponse(watch_id=watcher.id, canceled=True, compact_revision=compacted))
             return
         for message in self._hub.catch_up(watcher):
@@ -392,14 +396,14 @@ class WatchStream:
     def _forget(self, watcher: Watcher) -> None:
         self._watchers.pop(watcher.id, None)
         self._behind.pop(watcher, None)
-        self._hub.leave(watcher)
+        self._hub.remove_synced_watcher(watcher)
 
-    def refuse(self, reason: str) -> None:
+    def reject_watch(self, reason: str) -> None:
         """Queue the response that rejects a request to create a watch."""
-        self._respond(pb.WatchResponse(watch_id=INVALID_ID, created=True, canceled=True, cancel_reason=reason))
+        self._respond(pb.WatchResponse(watch_id=INVALID_WATCH_ID, created=True, canceled=True, cancel_reason=reason))
 
     def _respond(self, response: pb.WatchResponse) -> None:
-        self._push(self._hub.header() + response.SerializeToString())
+        self._push(self._hub.encode_header() + response.SerializeToString())
 
     def _push(self, message: bytes) -> None:
         self._out.append(message)

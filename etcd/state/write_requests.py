@@ -18,11 +18,11 @@ from argosy.etcd.state.range_set import RangeSet
 from argosy.pb import etcd_pb2 as pb
 
 MAX_TXN_OPS = 128
-KEPT_PLANS = 512
-KEPT_BYTES = 4 << 10
+PLAN_CACHE_SIZE = 512
+MAX_CACHED_REQUEST_BYTES = 4 << 10
 """The size above which a transaction's parsed plan is not cached."""
 
-Operation = tuple[Literal["range", "put", "delete", "txn"], Any]
+TxnOperation = tuple[Literal["range", "put", "delete", "txn"], Any]
 """An operation's kind, with its RangeRequest, PutRequest, DeleteRangeRequest or `TxnPlan`."""
 
 
@@ -31,27 +31,32 @@ class TxnPlan:
     """A parsed and validated transaction. Plans are cached and shared, so they must not be modified."""
 
     conditions: Sequence[pb.Compare]
-    success: tuple[Operation, ...]
-    failure: tuple[Operation, ...]
+    success: tuple[TxnOperation, ...]
+    failure: tuple[TxnOperation, ...]
 
     @property
-    def operations(self) -> tuple[Operation, ...]:
+    def operations(self) -> tuple[TxnOperation, ...]:
         return self.success + self.failure
 
     @property
     def is_readonly(self) -> bool:
         """Whether no branch can write."""
-        return all(kind == "range" or (kind == "txn" and asked.is_readonly) for kind, asked in self.operations)
+        return all(
+            kind == "range" or (kind == "txn" and operation.is_readonly) for kind, operation in self.operations
+        )
 
     @property
     def is_serializable(self) -> bool:
         """Whether all reads of a read-only transaction are serializable, so that it needs no read barrier."""
-        return all(asked.is_serializable if kind == "txn" else asked.serializable for kind, asked in self.operations)
+        return all(
+            operation.is_serializable if kind == "txn" else operation.serializable
+            for kind, operation in self.operations
+        )
 
     @property
-    def puts(self) -> bool:
+    def has_put(self) -> bool:
         """Whether any branch contains a put, and so may need space."""
-        return any(kind == "put" or (kind == "txn" and asked.puts) for kind, asked in self.operations)
+        return any(kind == "put" or (kind == "txn" and operation.has_put) for kind, operation in self.operations)
 
 
 def check_put(request: pb.PutRequest) -> None:
@@ -70,26 +75,26 @@ def check_delete(request: pb.DeleteRangeRequest) -> None:
         raise errors.empty_key()
 
 
-def read_txn(data: bytes) -> TxnPlan:
+def parse_txn(data: bytes) -> TxnPlan:
     """Parse an encoded TxnRequest. Raises StoreError if it is invalid, and DecodeError if it is malformed."""
-    return _kept(data) if len(data) <= KEPT_BYTES else _read(data)
+    return _read_cached(data) if len(data) <= MAX_CACHED_REQUEST_BYTES else _read(data)
 
 
-def read_any_txn(data: bytes, most: int = sys.maxsize) -> TxnPlan:
-    """Parse a TxnRequest with up to `most` operations, without the stricter duplicate check of older releases."""
-    return _read(data, most, is_strict=False)
+def parse_extended_txn(data: bytes, max_ops: int = sys.maxsize) -> TxnPlan:
+    """Parse a TxnRequest with up to `max_ops` operations, without the stricter duplicate check of older releases."""
+    return _read(data, max_ops, is_strict=False)
 
 
-def _read(data: bytes, most: int = MAX_TXN_OPS, *, is_strict: bool = True) -> TxnPlan:
+def _read(data: bytes, max_ops: int = MAX_TXN_OPS, *, is_strict: bool = True) -> TxnPlan:
     request = pb.TxnRequest.FromString(data)
-    plan = _plan(request, most)
+    plan = _plan(request, max_ops)
     for branch, ops in ((plan.success, request.success), (plan.failure, request.failure)):
         if len(branch) > 1 or (branch and branch[0][0] == "txn"):
             _check_intervals(ops, is_strict)
     return plan
 
 
-_kept = lru_cache(KEPT_PLANS)(_read)
+_read_cached = lru_cache(PLAN_CACHE_SIZE)(_read)
 
 
 def _plan(request: pb.TxnRequest, budget: int) -> TxnPlan:
@@ -107,10 +112,10 @@ def _plan(request: pb.TxnRequest, budget: int) -> TxnPlan:
     return TxnPlan(tuple(conditions), then, otherwise)
 
 
-def _operation(op: pb.RequestOp, budget: int) -> Operation:
+def _operation(op: pb.RequestOp, budget: int) -> TxnOperation:
     kind = op.WhichOneof("request")
     if kind == "request_range":
-        ranges.check(op.request_range)
+        ranges.validate_range_request(op.request_range)
         return "range", op.request_range
     if kind == "request_put":
         check_put(op.request_put)
@@ -123,13 +128,13 @@ def _operation(op: pb.RequestOp, budget: int) -> Operation:
     raise errors.key_not_found()
 
 
-def _check_intervals(ops: Iterable[pb.RequestOp], is_strict: bool) -> tuple[set[bytes], Intervals]:
+def _check_intervals(ops: Iterable[pb.RequestOp], is_strict: bool) -> tuple[set[bytes], KeyIntervals]:
     """Return the keys put and the ranges deleted. Raises StoreError if a key is put twice, or put and deleted.
 
     The two branches of a nested transaction are mutually exclusive, so they may overlap. As in etcd, an open-ended
     delete is not counted, unless `is_strict` is set.
     """
-    deletes: Intervals = []
+    deletes: KeyIntervals = []
     puts: set[bytes] = set()
     nested = []
     own = []
@@ -137,7 +142,7 @@ def _check_intervals(ops: Iterable[pb.RequestOp], is_strict: bool) -> tuple[set[
         kind = op.WhichOneof("request")
         if kind == "request_delete_range":
             if is_strict or op.request_delete_range.range_end != b"\0":
-                deletes.append(ranges.interval(op.request_delete_range.key, op.request_delete_range.range_end))
+                deletes.append(ranges.key_interval(op.request_delete_range.key, op.request_delete_range.range_end))
         elif kind == "request_txn":
             nested.append(op.request_txn)
         elif kind == "request_put":
@@ -147,17 +152,17 @@ def _check_intervals(ops: Iterable[pb.RequestOp], is_strict: bool) -> tuple[set[
         then_puts, then_deletes = _check_intervals(txn.success, is_strict)
         else_puts, else_deletes = _check_intervals(txn.failure, is_strict)
         both = then_puts | else_puts
-        if both & puts or any(deleted.contain(key, key + b"\0") for key in both):
+        if both & puts or any(deleted.contains_range(key, key + b"\0") for key in both):
             raise errors.duplicate_key()
         puts |= both
         for interval in then_deletes + else_deletes:
             deletes.append(interval)
             deleted.add(*interval)
     for key in own:
-        if key in puts or deleted.contain(key, key + b"\0"):
+        if key in puts or deleted.contains_range(key, key + b"\0"):
             raise errors.duplicate_key()
         puts.add(key)
     return puts, deletes
 
 
-Intervals = list[tuple[bytes, "bytes | None"]]
+KeyIntervals = list[tuple[bytes, "bytes | None"]]

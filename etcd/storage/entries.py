@@ -1,7 +1,7 @@
 """The in-memory index of the Raft log: recent entries are held whole, older ones by their location on disk.
 
 Old entries are read to catch up a lagging follower and to replay the log at startup. Both read forwards, so those
-entries are returned in chunks of about `PIECE_BYTES`. All other callers need only their terms.
+entries are returned in chunks of about `READ_CHUNK_BYTES`. All other callers need only their terms.
 """
 
 from __future__ import annotations
@@ -9,17 +9,17 @@ from __future__ import annotations
 from array import array
 from typing import overload
 
-RECENT_BYTES = 8 << 20
-PIECE_BYTES = 8 << 20
+DEFAULT_RECENT_BYTES = 8 << 20
+READ_CHUNK_BYTES = 8 << 20
 
-Entry = tuple[bytes, int, int]
+LogEntry = tuple[bytes, int, int]
 """A log entry in pysyncobj's format: command, index, term."""
-MEMBERS = 2
+MEMBER_CHANGE_ENTRY_TYPE = 2
 """The first byte of a membership change entry. The number is pysyncobj's."""
-_MEMBERS = bytes([MEMBERS])
+_MEMBERS = bytes([MEMBER_CHANGE_ENTRY_TYPE])
 
 
-class Entries:
+class LogIndex:
     """Consecutive log entries, addressed by position from 0. The subclass `Wal` adds the disk I/O."""
 
     def __init__(self, recent_bytes: int) -> None:
@@ -31,16 +31,16 @@ class Entries:
         self._recent_bytes = recent_bytes
         self._terms = array("Q")
         self._sizes = array("Q")
-        self._places = array("Q")
+        self._locations = array("Q")
         """Each entry's location on disk, or 0 if it has not been written yet."""
-        self._recent: list[Entry] = []
+        self._recent: list[LogEntry] = []
         self._recent_size = 0
-        self._first: Entry | None = None
+        self._first: LogEntry | None = None
         """A cache of the entry at position 0, which pysyncobj reads constantly."""
-        self.changes: list[int] = []
+        self.member_change_indexes: list[int] = []
         """The indexes of the membership change entries."""
 
-    def _read(self, place: int, size_bytes: int) -> bytes:
+    def _read(self, location: int, size_bytes: int) -> bytes:
         """Read an entry's command from its location on disk, which is always greater than 0."""
         raise NotImplementedError
 
@@ -54,7 +54,7 @@ class Entries:
         at = index - self.first_index
         return self._terms[at] if 0 <= at < len(self._terms) else None
 
-    def recent_from(self, index: int) -> list[Entry] | None:
+    def cached_entries_from(self, index: int) -> list[LogEntry] | None:
         """Return the entries from `index` on, possibly none. Return None if they are not all in memory."""
         at = len(self._recent) - (self.last_index + 1 - index)
         return self._recent[at:] if at >= 0 else None
@@ -63,11 +63,11 @@ class Entries:
         return len(self._terms)
 
     @overload
-    def __getitem__(self, at: int) -> Entry: ...
+    def __getitem__(self, at: int) -> LogEntry: ...
     @overload
-    def __getitem__(self, at: slice) -> list[Entry]: ...
-    def __getitem__(self, at: int | slice) -> Entry | list[Entry]:
-        """Return an entry or a slice. A slice may stop after `PIECE_BYTES`, but not before its second entry."""
+    def __getitem__(self, at: slice) -> list[LogEntry]: ...
+    def __getitem__(self, at: int | slice) -> LogEntry | list[LogEntry]:
+        """Return an entry or a slice. A slice may stop after `READ_CHUNK_BYTES`, but not before its second entry."""
         if at == -1 and self._recent:
             return self._recent[-1]
         if at == 0 and self._first is not None:
@@ -81,50 +81,50 @@ class Entries:
         if at >= on_disk:
             entry = self._recent[at - on_disk]
         else:
-            entry = self._read(self._places[at], self._sizes[at]), self.first_index + at, self._terms[at]
+            entry = self._read(self._locations[at], self._sizes[at]), self.first_index + at, self._terms[at]
         if at == 0:
             self._first = entry
         return entry
 
-    def append(self, entry: Entry, place: int = 0) -> None:
+    def append(self, entry: LogEntry, location: int = 0) -> None:
         if not self._terms:
             self.first_index = entry[1]
         self._terms.append(entry[2])
         self.last_index, self.last_term = self.first_index + len(self._terms) - 1, entry[2]
         self._sizes.append(len(entry[0]))
-        self._places.append(place)
+        self._locations.append(location)
         self._recent.append(entry)
         self._recent_size += len(entry[0])
         if entry[0][:1] == _MEMBERS:
-            self.changes.append(entry[1])
+            self.member_change_indexes.append(entry[1])
         if self._recent_size > self._recent_bytes:
-            self._leave_to_disk()
+            self._evict()
 
-    def wrote(self, index: int, term: int, place: int) -> None:
+    def record_location(self, index: int, term: int, location: int) -> None:
         """Record an entry's location on disk, unless it has since been truncated or replaced in another term."""
         if self.term_at(index) == term:
-            self._places[index - self.first_index] = place
+            self._locations[index - self.first_index] = location
 
-    def cut(self, at: int) -> None:
+    def truncate_from(self, at: int) -> None:
         """Remove the entries from position `at` on."""
         on_disk = len(self._terms) - len(self._recent)
         del self._recent[max(at - on_disk, 0) :]
-        del self._terms[at:], self._sizes[at:], self._places[at:]
-        while self.changes and self.changes[-1] >= self.first_index + at:
-            self.changes.pop()
+        del self._terms[at:], self._sizes[at:], self._locations[at:]
+        while self.member_change_indexes and self.member_change_indexes[-1] >= self.first_index + at:
+            self.member_change_indexes.pop()
         self._changed()
 
-    def drop(self, count: int) -> None:
+    def drop_first(self, count: int) -> None:
         """Remove the first `count` entries."""
         on_disk = len(self._terms) - len(self._recent)
         del self._recent[: max(count - on_disk, 0)]
-        del self._terms[:count], self._sizes[:count], self._places[:count]
+        del self._terms[:count], self._sizes[:count], self._locations[:count]
         self.first_index += count
-        while self.changes and self.changes[0] < self.first_index:
-            del self.changes[0]
+        while self.member_change_indexes and self.member_change_indexes[0] < self.first_index:
+            del self.member_change_indexes[0]
         self._changed()
 
-    def fitting(self, end: int, size_bytes: int) -> int:
+    def first_position_within(self, end: int, size_bytes: int) -> int:
         """Return the lowest position from which the entries before `end` total at most `size_bytes`."""
         while end > 0 and self._sizes[end - 1] <= size_bytes:
             end -= 1
@@ -139,22 +139,22 @@ class Entries:
         else:
             self.first_index = self.last_index = self.last_term = 0
 
-    def _piece(self, start: int, stop: int) -> list[Entry]:
-        found: list[Entry] = []
+    def _piece(self, start: int, stop: int) -> list[LogEntry]:
+        found: list[LogEntry] = []
         size = 0
-        while start < stop and (len(found) < 2 or size < PIECE_BYTES):
+        while start < stop and (len(found) < 2 or size < READ_CHUNK_BYTES):
             found.append(self[start])
             size += self._sizes[start]
             start += 1
         return found
 
-    def _leave_to_disk(self) -> None:
+    def _evict(self) -> None:
         """Evict the oldest written commands from memory, a quarter at a time as each eviction shifts the rest."""
         first = len(self._terms) - len(self._recent)
         count = 0
         while (
             count < len(self._recent) - 1
-            and self._places[first + count]
+            and self._locations[first + count]
             and 4 * self._recent_size > 3 * self._recent_bytes
         ):
             self._recent_size -= len(self._recent[count][0])

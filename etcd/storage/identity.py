@@ -14,12 +14,12 @@ from collections.abc import Container
 
 import msgspec
 
-from argosy.etcd.state.members import Contact, Row
+from argosy.etcd.state.members import MemberEntry, PeerContact
 from argosy.etcd.storage import slots
 from argosy.etcd.storage.wal import Wal
 from argosy.host import Disk, Rng
 
-BEFORE = ""
+LEGACY_IDENTITY = ""
 """The identity recorded for a peer that predates identities. It matches any directory with data from that time."""
 
 
@@ -32,9 +32,9 @@ class MemberIdentity(msgspec.Struct, forbid_unknown_fields=True, frozen=True, om
     member_id: int
     key: str
     """The member's name in the peer protocol."""
-    founders: tuple[Row, ...] = ()
+    founders: tuple[MemberEntry, ...] = ()
     """The members according to the flags, before the first membership change. Empty for an added member."""
-    contacts: dict[str, Contact] = {}
+    contacts: dict[str, PeerContact] = {}
     """For an added member, the peers that it learned of when it joined."""
     contacts_version: int = 0
     changed_index: int = 0
@@ -48,13 +48,13 @@ class MemberIdentity(msgspec.Struct, forbid_unknown_fields=True, frozen=True, om
         earlier ones. So is the last if it was applied here. That matters because the removed member is gone, and the
         old majority may never form again.
         """
-        known = wal.changes[-2] if len(wal.changes) > 1 else 1
+        known = wal.member_change_indexes[-2] if len(wal.member_change_indexes) > 1 else 1
         if self.changed_index and wal.term_at(self.changed_index) == self.changed_term:
             known = max(known, self.changed_index)
         return known
 
 
-class FolderIdentity(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
+class DataDirIdentity(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     """The content of one slot of the file, stored as JSON."""
 
     number: int
@@ -74,32 +74,32 @@ class IdentityFile:
     def __init__(
         self,
         disk: Disk,
-        folder: str,
+        data_dir: str,
         others: list[str],
         has_data: bool,
         rng: Rng,
         member: MemberIdentity | None = None,
     ) -> None:
-        """Load the file, or create it with `member`. A new file is durable once the caller syncs `folder`.
+        """Load the file, or create it with `member`. A new file is durable once the caller syncs `data_dir`.
 
         Raises WalCorrupt if it cannot be decoded, or OSError.
         """
-        path = f"{folder}/identity"
+        path = f"{data_dir}/identity"
         self._file = disk.open(path, create=True)
-        found = slots.read(self._file, path, FolderIdentity)
+        found = slots.read_latest_slot(self._file, path, DataDirIdentity)
         if found is None:
-            met = dict.fromkeys(others, BEFORE) if has_data else {}
-            found = FolderIdentity(0, rng.token(16).hex(), has_data, met, member)
-            slots.clear(self._file)
-            slots.write(self._file, found)
+            met = dict.fromkeys(others, LEGACY_IDENTITY) if has_data else {}
+            found = DataDirIdentity(0, rng.token(16).hex(), has_data, met, member)
+            slots.init_slots(self._file)
+            slots.write_slot(self._file, found)
         self._identity = found
 
     @property
-    def own(self) -> str:
+    def local_identity(self) -> str:
         return self._identity.own
 
     @property
-    def inherited(self) -> bool:
+    def predates_identities(self) -> bool:
         return self._identity.inherited
 
     @property
@@ -107,35 +107,35 @@ class IdentityFile:
         """The recorded identities by member name. Do not modify the result."""
         return self._identity.met
 
-    def meet(self, identities: dict[str, str]) -> None:
+    def record_peers(self, identities: dict[str, str]) -> None:
         """Record peers' identities. Raises OSError if the write fails."""
         self._change(met={**self._identity.met, **identities})
 
-    def settle(self, member: MemberIdentity, gone: Container[str]) -> None:
+    def record_member(self, member: MemberIdentity, removed: Container[str]) -> None:
         """Record this member's identity and forget those of removed members. Raises OSError if the write fails."""
-        met = {name: other for name, other in self._identity.met.items() if name not in gone}
+        met = {name: other for name, other in self._identity.met.items() if name not in removed}
         self._change(met=met, member=member)
 
     def _change(self, **fields: object) -> None:
         new = msgspec.structs.replace(self._identity, number=self._identity.number + 1, **fields)
-        slots.write(self._file, new)
+        slots.write_slot(self._file, new)
         self._identity = new
 
     def close(self) -> None:
         self._file.close()
 
 
-def read_member(disk: Disk, folder: str) -> MemberIdentity | None:
+def read_member_identity(disk: Disk, data_dir: str) -> MemberIdentity | None:
     """Return the stored member identity, or None if the directory is new or the flags identify the member.
 
     Raises WalCorrupt if the file cannot be decoded, or OSError.
     """
-    path = f"{folder}/identity"
+    path = f"{data_dir}/identity"
     if not disk.exists(path):
         return None
     file = disk.open(path)
     try:
-        found = slots.read(file, path, FolderIdentity)
+        found = slots.read_latest_slot(file, path, DataDirIdentity)
     finally:
         file.close()
     return found.member if found is not None else None

@@ -3,26 +3,26 @@
 from __future__ import annotations
 
 from argosy import logs
-from argosy.etcd.storage.snapshot import Head, position
+from argosy.etcd.storage.snapshot import SnapshotHeader, boundary_entries
 from argosy.etcd.storage.wal import Wal, WalCorrupt
 
 log = logs.get("etcd.recovery")
 
 
-def fit(wal: Wal, head: Head | None) -> None:
+def align_wal_with_snapshot(wal: Wal, header: SnapshotHeader | None) -> None:
     """Trim the log to the snapshot, or restart it from a snapshot that the leader sent.
 
     Raises WalCorrupt if there is a gap between them.
     """
-    if head is None:
+    if header is None:
         if wal.first_index > 1:
             raise WalCorrupt(f"the log begins at entry {wal.first_index}, and there is no snapshot before it")
         return
-    prev, last = position(head)
+    prev, last = boundary_entries(header)
     if not len(wal) or wal.first_index > last[1]:
         raise WalCorrupt(f"the snapshot ends at entry {last[1]}, the log begins at {wal.first_index}")
     if wal.term_at(last[1]) == last[2] and wal.term_at(prev[1]) == prev[2]:
-        wal.trim(prev[1])
+        wal.trim_before(prev[1])
         return
     behind = last[1] + 1 - wal.first_index if wal.term_at(last[1]) == last[2] else len(wal)
     kept = [wal[at] for at in range(behind, len(wal))]

@@ -19,7 +19,7 @@ _HEAD: Final = struct.Struct("<II")
 """A slot's header: the length and the CRC-32 of its data."""
 
 
-class Numbered(Protocol):
+class SlotValue(Protocol):
     """A msgspec.Struct with a write counter, which is stored as JSON."""
 
     @property
@@ -27,15 +27,15 @@ class Numbered(Protocol):
         """The write counter. The slot with the higher number is current."""
 
 
-N = TypeVar("N", bound=Numbered)
+N = TypeVar("N", bound=SlotValue)
 
 
-def clear(file: File) -> None:
+def init_slots(file: File) -> None:
     """Allocate both slots and fill them with zeros."""
     file.pwrite(bytes(2 * SLOT_BYTES), 0)
 
 
-def write(file: File, value: Numbered) -> None:
+def write_slot(file: File, value: SlotValue) -> None:
     """Write a value to its slot and sync it. Raises OSError if it is too large or the write fails."""
     data = msgspec.json.encode(value)
     if _HEAD.size + len(data) > SLOT_BYTES:
@@ -45,7 +45,7 @@ def write(file: File, value: Numbered) -> None:
     file.datasync()
 
 
-def read(file: File, path: str, kind: type[N]) -> N | None:
+def read_latest_slot(file: File, path: str, kind: type[N]) -> N | None:
     """Return the newest complete value, or None if there is none. Raises WalCorrupt if it cannot be decoded."""
     found: list[Any] = []
     for at in (0, 1):

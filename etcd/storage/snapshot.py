@@ -2,7 +2,7 @@
 
 A snapshot file is a sequence of checksummed frames: a header with the Raft position, revision, leases and alarms,
 then the key versions in revision order, then an end marker. It takes effect once it is synced and renamed and its
-directory is synced; only then may WAL segments be deleted. argosy.etcd.consensus.syncobj passes `Snapshots` to
+directory is synced; only then may WAL segments be deleted. argosy.etcd.consensus.syncobj passes `SnapshotManager` to
 pysyncobj in place of its Serializer (hence the camelCase methods), so nothing is forked or unpickled. Sending one to
 a follower is Raft's InstallSnapshot.
 """
@@ -18,17 +18,17 @@ import msgspec
 from google.protobuf.message import DecodeError
 
 from argosy import logs
-from argosy.etcd.state.changes import RECENT_BYTES
-from argosy.etcd.state.history import History
-from argosy.etcd.state.machine import Machine
-from argosy.etcd.state.members import Table
-from argosy.etcd.storage.entries import Entry
-from argosy.etcd.storage.writers import Submit
+from argosy.etcd.state.changes import DEFAULT_RECENT_BYTES
+from argosy.etcd.state.history import MvccHistory
+from argosy.etcd.state.machine import StateMachine
+from argosy.etcd.state.members import MemberTable
+from argosy.etcd.storage.entries import LogEntry
+from argosy.etcd.storage.writers import SubmitDiskJob
 from argosy.host import Disk, File
 
 log = logs.get("etcd.snapshot")
 
-PLAIN, EXTENDED = 1, 2
+PLAIN_FORMAT, EXTENDED_FORMAT = 1, 2
 """The file formats. Older releases reject EXTENDED, which is used once a command that they skip was applied."""
 CHUNK_BYTES = 256 << 10
 _FRAME = struct.Struct("<II")
@@ -40,13 +40,13 @@ class SnapshotCorrupt(Exception):
     """A snapshot file is damaged, has an unknown format or belongs to another cluster."""
 
 
-class Head(msgspec.Struct, array_like=True):
+class SnapshotHeader(msgspec.Struct, array_like=True):
     """The first frame of a snapshot. Releases that know only format 1 ignore the fields after `client_urls`."""
 
     format: int
     cluster_id: int
-    last: Entry
-    prev: Entry
+    last: LogEntry
+    prev: LogEntry
     revision: int
     compacted: int
     leases: list[tuple[int, int]]
@@ -54,11 +54,11 @@ class Head(msgspec.Struct, array_like=True):
     client_urls: list[tuple[int, tuple[str, ...]]]
     users: bytes = b""
     """The users, roles and permissions (argosy.etcd.state.users)."""
-    members: Table | None = None
+    members: MemberTable | None = None
     """The member table, or None while the flags define the members."""
 
 
-class End(msgspec.Struct, array_like=True):
+class SnapshotTrailer(msgspec.Struct, array_like=True):
     """The last frame of a snapshot, with the number of versions before it."""
 
     items: int
@@ -67,36 +67,37 @@ class End(msgspec.Struct, array_like=True):
 class LoadedSnapshot:
     """A snapshot that has been read and validated."""
 
-    def __init__(self, head: Head, history: History) -> None:
-        self.head = head
+    def __init__(self, header: SnapshotHeader, history: MvccHistory) -> None:
+        self.header = header
         self._history = history
 
-    def restore(self, machine: Machine) -> None:
+    def restore(self, machine: StateMachine) -> None:
         """Replace the machine's state with this snapshot. Call this only once."""
-        head = self.head
-        machine.history.become(self._history)
+        header = self.header
+        machine.history.replace_with(self._history)
         attached = [(item.key, item.lease) for item in machine.history.current.values() if item.lease]
-        machine.leases.restore(head.leases, attached)
-        machine.alarms = dict.fromkeys(head.alarms)
-        machine.client_urls = dict(head.client_urls)
-        machine.users.load(head.users)
-        machine.members = head.members
-        machine.is_extended = head.format == EXTENDED
+        machine.leases.restore(header.leases, attached)
+        machine.alarms = dict.fromkeys(header.alarms)
+        machine.client_urls = dict(header.client_urls)
+        machine.users.load(header.users)
+        machine.members = header.members
+        machine.uses_extended_commands = header.format == EXTENDED_FORMAT
 
 
-def read(disk: Disk, path: str, cluster_id: int, recent_bytes: int = RECENT_BYTES) -> LoadedSnapshot:
+def read_snapshot(disk: Disk, path: str, cluster_id: int, recent_bytes: int = DEFAULT_RECENT_BYTES) -> LoadedSnapshot:
     """Read a snapshot file. Raises SnapshotCorrupt if it is invalid, and OSError if it is missing or unreadable."""
     file = disk.open(path)
     try:
         frames = _frames(path, file)
-        head = msgspec.msgpack.decode(next(frames, b""), type=Head)
-        if head.format not in (PLAIN, EXTENDED) or head.cluster_id != cluster_id:
+        header = msgspec.msgpack.decode(next(frames, b""), type=SnapshotHeader)
+        if header.format not in (PLAIN_FORMAT, EXTENDED_FORMAT) or header.cluster_id != cluster_id:
             raise SnapshotCorrupt(
-                f"{path}: has an unknown format or belongs to another cluster ({head.format}, {head.cluster_id:x})"
+                f"{path}: has an unknown format or belongs to another cluster ({header.format}, "
+                f"{header.cluster_id:x})"
             )
-        history = History(recent_bytes)
-        history.load(head.revision, head.compacted, _versions(path, frames))
-        return LoadedSnapshot(head, history)
+        history = MvccHistory(recent_bytes)
+        history.load(header.revision, header.compacted, _versions(path, frames))
+        return LoadedSnapshot(header, history)
     except (msgspec.DecodeError, DecodeError, ValueError) as error:
         raise SnapshotCorrupt(f"{path}: {error}") from None
     finally:
@@ -107,7 +108,7 @@ def _versions(path: str, frames: Iterator[bytes]) -> Iterator[bytes]:
     count = 0
     for frame in frames:
         if frame[:1] == b"\x91":
-            if msgspec.msgpack.decode(frame, type=End).items != count:
+            if msgspec.msgpack.decode(frame, type=SnapshotTrailer).items != count:
                 raise SnapshotCorrupt(f"{path}: items are missing")
             return
         versions = msgspec.msgpack.decode(frame, type=tuple[int, list[bytes]])[1]
@@ -120,8 +121,8 @@ def _frames(path: str, file: File) -> Iterator[bytes]:
     offset = 0
     size = file.size()
     while offset < size:
-        head = file.pread(_FRAME.size, offset)
-        length, crc = _FRAME.unpack(head) if len(head) == _FRAME.size else (0, 0)
+        header = file.pread(_FRAME.size, offset)
+        length, crc = _FRAME.unpack(header) if len(header) == _FRAME.size else (0, 0)
         data = file.pread(length, offset + _FRAME.size) if length <= _MAX_FRAME_BYTES else b""
         if not length or len(data) != length or zlib.crc32(data) != crc:
             raise SnapshotCorrupt(f"{path}: the frame at offset {offset} is damaged")
@@ -129,17 +130,17 @@ def _frames(path: str, file: File) -> Iterator[bytes]:
         offset += _FRAME.size + length
 
 
-class Versions(Protocol):
+class VersionSource(Protocol):
     def versions(self) -> Iterator[bytes]:
         """Yield the encoded versions in the order of `Capture.versions`."""
 
 
-def write(disk: Disk, path: str, head: Head, capture: Versions) -> int:
+def write_snapshot(disk: Disk, path: str, header: SnapshotHeader, capture: VersionSource) -> int:
     """Write and sync a snapshot file, and return its size. Raises OSError if the write fails."""
     file = disk.open(path, create=True)
     try:
         file.truncate(0)
-        offset = _append(file, 0, msgspec.msgpack.encode(head))
+        offset = _append(file, 0, msgspec.msgpack.encode(header))
         count = size = 0
         batch: list[bytes] = []
         for version in capture.versions():
@@ -151,7 +152,7 @@ def write(disk: Disk, path: str, head: Head, capture: Versions) -> int:
                 batch, size = [], 0
         if batch:
             offset = _append(file, offset, msgspec.msgpack.encode((0, batch)))
-        offset = _append(file, offset, msgspec.msgpack.encode(End(count)))
+        offset = _append(file, offset, msgspec.msgpack.encode(SnapshotTrailer(count)))
         file.datasync()
         return offset
     finally:
@@ -163,17 +164,17 @@ def _append(file: File, offset: int, data: bytes) -> int:
     return offset + _FRAME.size + len(data)
 
 
-class Snapshots:
+class SnapshotManager:
     """Manages the snapshot on disk, the one being written, and transfers to and from other members."""
 
-    def __init__(self, disk: Disk, path: str, cluster_id: int, machine: Machine, submit: Submit) -> None:
+    def __init__(self, disk: Disk, path: str, cluster_id: int, machine: StateMachine, submit: SubmitDiskJob) -> None:
         """`path` is a directory used only for snapshots. `submit` runs disk work in a thread or inline."""
-        self.congested: Callable[[object], bool] = lambda node: False
-        self.applied: Callable[[], int] = lambda: 0
+        self.is_congested: Callable[[object], bool] = lambda node: False
+        self.get_applied_index: Callable[[], int] = lambda: 0
         self.on_restored: Callable[[], None] = lambda: None
-        self.cluster: set[object] = set()
+        self.cluster_nodes: set[object] = set()
         self.size_bytes = 0
-        self.is_extended = False
+        self.has_extended_format = False
         """Whether the snapshot on disk has the format that older releases reject."""
         self._disk = disk
         self._directory = path
@@ -186,13 +187,13 @@ class Snapshots:
         """pysyncobj's ID of the snapshot being written, or of the last one."""
         self._generation = 0
         """Counts the snapshots received from the leader. A local one begun before that is stale and is discarded."""
-        self._head: Head | None = None
+        self._head: SnapshotHeader | None = None
         self._outgoing: dict[object, tuple[File, int]] = {}
         """The open file and the offset of each outgoing transfer, by member. A new snapshot restarts them."""
         self._incoming: tuple[File, int] | None = None
         disk.makedirs(path)
 
-    def load(self) -> Head | None:
+    def load(self) -> SnapshotHeader | None:
         """Restore the machine from the snapshot at startup, and return its header, or None if there is none.
 
         Raises SnapshotCorrupt if the file is invalid, or OSError.
@@ -203,9 +204,9 @@ class Snapshots:
         if not self._disk.exists(self._file):
             return None
         loaded = self._read(self._file)
-        self.is_extended = loaded.head.format == EXTENDED
+        self.has_extended_format = loaded.header.format == EXTENDED_FORMAT
         self._restore(loaded)
-        return loaded.head
+        return loaded.header
 
     # pysyncobj's Serializer
 
@@ -220,26 +221,26 @@ class Snapshots:
             self._state = _NOT_SERIALIZING
         return state, self._id
 
-    def serialize(self, data: tuple[object, Entry, Entry, object], snapshot_id: int) -> None:
+    def serialize(self, data: tuple[object, LogEntry, LogEntry, object], snapshot_id: int) -> None:
         """Start writing a snapshot. pysyncobj calls this when exactly the entries up to `data[1]` are applied."""
         if self._state == _SERIALIZING:
             return
         machine = self._machine
         history = machine.history
         _, last, prev, _ = data
-        leases = [(lease.id, lease.ttl_s) for lease in machine.leases.all()]
+        leases = [(lease.id, lease.ttl_s) for lease in machine.leases.list_leases()]
         capture = history.capture()
-        head = Head(
-            format=EXTENDED if machine.is_extended else PLAIN,
+        header = SnapshotHeader(
+            format=EXTENDED_FORMAT if machine.uses_extended_commands else PLAIN_FORMAT,
             cluster_id=self._cluster_id,
             last=last,
             prev=prev,
             revision=history.revision,
-            compacted=history.compacted,
+            compacted=history.compacted_revision,
             leases=leases,
             alarms=list(machine.alarms),
             client_urls=list(machine.client_urls.items()),
-            users=machine.users.save(),
+            users=machine.users.serialize(),
             members=machine.members,
         )
         self._state = _SERIALIZING
@@ -248,15 +249,15 @@ class Snapshots:
         temporary = f"{self._directory}/writing.tmp"
 
         def work() -> None:
-            write(self._disk, temporary, head, capture)
+            write_snapshot(self._disk, temporary, header, capture)
 
         def done(error: BaseException | None) -> None:
             self._state = _FAILED
             if error is None and generation == self._generation:
                 try:
-                    self._publish(temporary, head)
+                    self._publish(temporary, header)
                     self._state = _SUCCESS
-                    log.debug("snapshot written", index=head.last[1], bytes=self.size_bytes)
+                    log.debug("snapshot written", index=header.last[1], bytes=self.size_bytes)
                 except OSError as caught:
                     error = caught
             if error is not None:
@@ -264,15 +265,15 @@ class Snapshots:
 
         self._submit(work, done)
 
-    def deserialize(self) -> tuple[None, Entry, Entry, set[object]]:
+    def deserialize(self) -> tuple[None, LogEntry, LogEntry, set[object]]:
         """Return the Raft position of the snapshot that `load` or `setTransmissionData` has just restored."""
-        head, self._head = self._head, None
-        assert head is not None
-        return None, head.last, head.prev, self.cluster
+        header, self._head = self._head, None
+        assert header is not None
+        return None, header.last, header.prev, self.cluster_nodes
 
     def getTransmissionData(self, node: object) -> tuple[bytes, bool, bool] | None:
         """Return the next snapshot chunk for a lagging follower, or None if none can be sent now."""
-        if self._state == _SERIALIZING or self.congested(node) or not self._disk.exists(self._file):
+        if self._state == _SERIALIZING or self.is_congested(node) or not self._disk.exists(self._file):
             return None
         found = self._outgoing.get(node)
         file, offset = found if found is not None else (self._disk.open(self._file), 0)
@@ -317,24 +318,24 @@ class Snapshots:
 
     def _accept(self, path: str) -> bool:
         loaded = self._read(path)
-        if loaded.head.last[1] <= self.applied():
+        if loaded.header.last[1] <= self.get_applied_index():
             return False
         self._generation += 1
-        self._publish(path, loaded.head)
-        log.info("installed a snapshot from the leader", index=loaded.head.last[1], revision=loaded.head.revision)
+        self._publish(path, loaded.header)
+        log.info("installed a snapshot from the leader", index=loaded.header.last[1], revision=loaded.header.revision)
         self._restore(loaded)
         return True
 
     def _read(self, path: str) -> LoadedSnapshot:
-        return read(self._disk, path, self._cluster_id, self._machine.history.changes.recent_bytes)
+        return read_snapshot(self._disk, path, self._cluster_id, self._machine.history.changes.recent_bytes)
 
     def _restore(self, loaded: LoadedSnapshot) -> None:
-        self._head = loaded.head
+        self._head = loaded.header
         loaded.restore(self._machine)
         self.on_restored()
 
-    def _publish(self, path: str, head: Head) -> None:
-        self.is_extended = head.format == EXTENDED
+    def _publish(self, path: str, header: SnapshotHeader) -> None:
+        self.has_extended_format = header.format == EXTENDED_FORMAT
         self._disk.rename(path, self._file)
         self._disk.sync_dir(self._directory)
         file = self._disk.open(self._file)
@@ -349,6 +350,6 @@ class Snapshots:
             self._incoming = None
 
 
-def position(head: Head) -> list[Entry]:
+def boundary_entries(header: SnapshotHeader) -> list[LogEntry]:
     """Return the two entries with which the log begins after this snapshot."""
-    return [cast(Entry, tuple(head.prev)), cast(Entry, tuple(head.last))]
+    return [cast(LogEntry, tuple(header.prev)), cast(LogEntry, tuple(header.last))]

@@ -3,9 +3,9 @@
 pysyncobj uses it as its Journal (argosy.etcd.consensus.syncobj), through `add`, `clear` and the camelCase methods.
 These change the log in memory (argosy.etcd.storage.entries) and buffer the records. After each step, `Raft.tick`
 calls `flush`, which has a writer (argosy.etcd.storage.writers) write one group with one pwrite and one fdatasync. The
-next group builds up meanwhile, so a slow disk gets larger groups, not more. When a group is on disk, `durable` rises
-and `on_durable` releases the waiting acknowledgements (argosy.etcd.consensus.raft_guard). Memory is ahead of the
-disk, and no index above `durable` may be acknowledged.
+next group builds up meanwhile, so a slow disk gets larger groups, not more. When a group is on disk, `durable_index`
+rises and `on_durable` releases the waiting acknowledgements (argosy.etcd.consensus.raft_guard). Memory is ahead of
+the disk, and no index above `durable_index` may be acknowledged.
 
 The files are append-only: truncated entries stay, and a later record cancels them. So a crash can tear only the last
 group, whose remains are erased. A bad record followed by a later group was once durable. That is corruption, and the
@@ -26,8 +26,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from argosy import logs
-from argosy.etcd.storage.entries import RECENT_BYTES, Entries, Entry
-from argosy.etcd.storage.writers import Submit
+from argosy.etcd.storage.entries import DEFAULT_RECENT_BYTES, LogEntry, LogIndex
+from argosy.etcd.storage.writers import SubmitDiskJob
 from argosy.host import Disk, File
 
 log = logs.get("etcd.wal")
@@ -50,7 +50,7 @@ class WalCorrupt(Exception):
     """The log on disk is damaged beyond a torn tail, or belongs to another cluster."""
 
 
-class OtherOwner(WalCorrupt):
+class WalOwnerMismatch(WalCorrupt):
     """The log belongs to another member or cluster, or was created with different flags."""
 
 
@@ -64,11 +64,11 @@ class Segment:
     path: str
     file: File
     capacity: int
-    before: int
+    max_earlier_index: int
     """No entry of an earlier segment has a higher index."""
 
-    def place(self, offset: int) -> int:
-        """Return the location by which `Entries` refers to the record at `offset`."""
+    def location_of(self, offset: int) -> int:
+        """Return the location by which `LogIndex` refers to the record at `offset`."""
         return self.number << 32 | offset
 
 
@@ -83,7 +83,7 @@ class _SyncGroup:
     """The log's last index when the group was created."""
     entries: list[tuple[int, int, int]]
     """Index, term and offset in `data` of each entry's record."""
-    place: int = 0
+    location: int = 0
     """The location at which the group was written."""
 
 
@@ -98,7 +98,7 @@ class _Record:
     size: int
 
 
-class Wal(Entries):
+class Wal(LogIndex):
     """The write-ahead log. The camelCase methods are pysyncobj's Journal protocol. Use it from one thread only."""
 
     def __init__(
@@ -106,11 +106,11 @@ class Wal(Entries):
         disk: Disk,
         path: str,
         owner_id: int,
-        submit: Submit,
+        submit: SubmitDiskJob,
         *,
         segment_bytes: int = SEGMENT_BYTES,
         retain_bytes: int = 0,
-        recent_bytes: int = RECENT_BYTES,
+        recent_bytes: int = DEFAULT_RECENT_BYTES,
     ) -> None:
         """Open or create the log in the directory `path`. Raises WalCorrupt if it is damaged, or OSError.
 
@@ -119,18 +119,18 @@ class Wal(Entries):
         loop with the exception raised, if any.
         """
         super().__init__(recent_bytes)
-        self.durable = 0
+        self.durable_index = 0
         """The index up to which the current log is on disk. Truncation lowers it."""
         self.on_durable: Callable[[], None] = lambda: None
         self.on_failure: Callable[[BaseException], None] = lambda error: None
-        self.committed: Callable[[], int] = lambda: 0
+        self.get_commit_index: Callable[[], int] = lambda: 0
         """Returns the commit index. Entries up to it must never be truncated."""
         self.known_commit_index = 1
         """The index that is known to be committed after a restart."""
-        self.failed: BaseException | None = None
+        self.failure: BaseException | None = None
         """The error that failed the log. There is no retry, as a failed fsync leaves the disk state unknown."""
         self.since_snapshot_bytes = 0
-        self.syncs = 0
+        self.sync_count = 0
         self._disk = disk
         self._path = path
         self._owner_id = owner_id
@@ -145,7 +145,7 @@ class Wal(Entries):
         """The number of the last group created. Consecutive numbers distinguish a torn tail from a hole."""
         self._epoch = 0
         """Incremented on each truncation. A group from an earlier epoch may hold replaced entries, so it does not
-        raise `durable`; the group with the truncation record does.
+        raise `durable_index`; the group with the truncation record does.
         """
         self._buffer: list[tuple[int, int, int, bytes]] = []
         self._buffered_bytes = 0
@@ -157,17 +157,17 @@ class Wal(Entries):
         self._term, self._vote, self._slot = 0, "", 0
         self._vote_file = self._open_vote()
         self._load()
-        self.durable = self.last_index
+        self.durable_index = self.last_index
 
     # Reading
 
     @property
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         """Whether nothing is buffered and nothing is being written."""
         return not self._buffer and not self._busy
 
     @property
-    def buffered(self) -> bool:
+    def needs_flush(self) -> bool:
         """Whether records are waiting for `flush` and the writer is free to take them."""
         return bool(self._buffer) and not self._busy
 
@@ -182,40 +182,40 @@ class Wal(Entries):
         self._record(_ENTRY, index, term, command)
 
     def clear(self) -> None:
-        self.cut(0)
+        self.truncate_from(0)
         self._cut(0)
         self._record(_CLEAR, 0, 0, b"")
 
     def deleteEntriesFrom(self, at: int) -> None:
         if at < len(self):
             index = self.first_index + at
-            if index <= self.committed():
+            if index <= self.get_commit_index():
                 error = OSError(
                     f"a leader is truncating committed entries from index {index} on; the cluster is inconsistent"
                 )
                 self._fail(error)
                 raise WalFailed(str(error))
-            self.cut(at)
+            self.truncate_from(at)
             self._cut(index - 1)
             self._record(_TRUNCATE, index, 0, b"")
 
     def deleteEntriesTo(self, at: int) -> None:
         """Drop the entries before position `at`, which a durable snapshot covers, except the last `retain_bytes`."""
-        self.drop(self.fitting(at, self._retain_bytes))
+        self.drop_first(self.first_position_within(at, self._retain_bytes))
         self._drop_segments()
 
-    def reset(self, entries: list[Entry]) -> None:
+    def reset(self, entries: list[LogEntry]) -> None:
         """Replace the whole log with a snapshot's entries and sync it. Raises OSError if the write fails."""
         self.clear()
         for entry in entries:
             self.add(*entry)
         self.sync()
 
-    def trim(self, index: int) -> None:
+    def trim_before(self, index: int) -> None:
         """Drop the in-memory entries before `index`, so that the log matches the snapshot at startup."""
         at = index - self.first_index
         if at > 0:
-            self.drop(at)
+            self.drop_first(at)
 
     def setCurrentTerm(self, term: int, vote: str | None) -> None:
         """Store and sync the term and the vote, before the vote is sent. Raises WalFailed if the write fails."""
@@ -250,7 +250,7 @@ class Wal(Entries):
 
     def flush(self) -> None:
         """Pass the buffered records to the writer as one group. If it is busy, they join the next group."""
-        if not self._buffer or self._busy or self.failed is not None:
+        if not self._buffer or self._busy or self.failure is not None:
             return
         group = self._take()
         self._busy = True
@@ -272,7 +272,7 @@ class Wal(Entries):
             self._write(group)
             self._synced(group)
 
-    def persist(self) -> None:
+    def sync_or_fail(self) -> None:
         """Write the buffer synchronously, treating an error as fatal. Raises WalFailed on failure."""
         try:
             self.sync()
@@ -287,17 +287,17 @@ class Wal(Entries):
         self._vote_file.close()
 
     def _synced(self, group: _SyncGroup) -> None:
-        """Record that a group is on disk. It raises `durable` only if the log has not been truncated since."""
-        self.syncs += 1
+        """Record that a group is on disk. It raises `durable_index` only if the log has not been truncated since."""
+        self.sync_count += 1
         for index, term, offset in group.entries:
-            self.wrote(index, term, group.place + offset)
-        if group.epoch == self._epoch and group.last > self.durable:
-            self.durable = group.last
+            self.record_location(index, term, group.location + offset)
+        if group.epoch == self._epoch and group.last > self.durable_index:
+            self.durable_index = group.last
         self.on_durable()
 
     def _cut(self, last: int) -> None:
         self._epoch += 1
-        self.durable = min(self.durable, last)
+        self.durable_index = min(self.durable_index, last)
 
     def _record(self, kind: int, index: int, term: int, data: bytes) -> None:
         self._buffer.append((kind, index, term, data))
@@ -322,10 +322,10 @@ class Wal(Entries):
             offset += _RECORD_BYTES + len(data)
         return _SyncGroup(b"".join(parts), self._epoch, self.last_index, entries)
 
-    def _read(self, place: int, size_bytes: int) -> bytes:
+    def _read(self, location: int, size_bytes: int) -> bytes:
         """Read an entry's command from disk. Raises WalFailed if the record is unreadable or damaged."""
-        segment = self._segments[(place >> 32) - self._segments[0].number]
-        offset = place & 0xFFFFFFFF
+        segment = self._segments[(location >> 32) - self._segments[0].number]
+        offset = location & 0xFFFFFFFF
         try:
             record = _parse(segment.file.pread(_RECORD_BYTES + size_bytes, offset), 0)
             if record is None:
@@ -336,8 +336,8 @@ class Wal(Entries):
         return record.data
 
     def _fail(self, error: BaseException) -> None:
-        if self.failed is None:
-            self.failed = error
+        if self.failure is None:
+            self.failure = error
             log.error("the write-ahead log failed; this member stops", error=error)
             self.on_failure(error)
 
@@ -349,7 +349,7 @@ class Wal(Entries):
             segment = self._begin_segment(segment.number + 1, size)
         segment.file.pwrite(group.data, self._offset)
         segment.file.datasync()
-        group.place = segment.place(self._offset)
+        group.location = segment.location_of(self._offset)
         self._offset += size
         self._written_last = max(self._written_last, group.last)
 
@@ -379,7 +379,7 @@ class Wal(Entries):
 
     def _drop_segments(self) -> None:
         """Delete the segments whose entries all precede the log's first index. The last segment always stays."""
-        while len(self._segments) > 1 and self._segments[1].before < self.first_index:
+        while len(self._segments) > 1 and self._segments[1].max_earlier_index < self.first_index:
             segment = self._segments.pop(0)
             segment.file.close()
             try:
@@ -448,7 +448,7 @@ class Wal(Entries):
         if zlib.crc32(data[8:24]) != struct.unpack_from("<I", data, 24)[0]:
             raise WalCorrupt(f"{path}: the segment's header is damaged")
         if owner_id != self._owner_id:
-            raise OtherOwner(
+            raise WalOwnerMismatch(
                 f"{path} was created with a different --name, --initial-cluster or --cluster-token. Start this "
                 "member with the original values. Change members with `etcdctl member`, not with flags; a new "
                 "member needs an empty data directory"
@@ -465,7 +465,7 @@ class Wal(Entries):
 class _Loader:
     """Replays segments into a log's entries, and distinguishes a torn tail from corruption."""
 
-    def __init__(self, entries: Entries, first_segment: int) -> None:
+    def __init__(self, entries: LogIndex, first_segment: int) -> None:
         self._entries = entries
         self.group: int | None = 0 if first_segment == 1 else None
         """The number of the last complete group. It starts as None if the log's first segments were deleted."""
@@ -490,10 +490,10 @@ class _Loader:
                     self._replay(segment, at, ready)
                 pending.clear()
                 complete = offset
-        self._look_behind(path, data, complete)
+        self._check_tail(path, data, complete)
         return complete
 
-    def _look_behind(self, path: str, data: bytes, offset: int) -> None:
+    def _check_tail(self, path: str, data: bytes, offset: int) -> None:
         """Raise WalCorrupt unless the last complete group is followed only by zeros or by one torn group."""
         remains: int | None = None
         at = data.find(_MAGIC, offset)
@@ -511,14 +511,14 @@ class _Loader:
     def _replay(self, segment: Segment, offset: int, record: _Record) -> None:
         entries = self._entries
         if record.kind == _CLEAR:
-            entries.cut(0)
+            entries.truncate_from(0)
         elif record.kind == _TRUNCATE:
-            entries.cut(max(record.index - entries.first_index, 0))
+            entries.truncate_from(max(record.index - entries.first_index, 0))
         elif record.kind == _ENTRY:
             if len(entries) and record.index != entries.last_index + 1:
                 found = f"entry {record.index} at offset {offset}"
                 raise WalCorrupt(f"{segment.path}: {found} follows {entries.last_index}")
-            entries.append((record.data, record.index, record.term), segment.place(offset))
+            entries.append((record.data, record.index, record.term), segment.location_of(offset))
             self.high = max(self.high, record.index)
         else:
             raise WalCorrupt(f"{segment.path}: unknown record type {record.kind} at offset {offset}")

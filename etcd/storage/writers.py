@@ -8,9 +8,9 @@ from collections import deque
 from collections.abc import Callable
 from queue import SimpleQueue
 
-Work = Callable[[], None]
-Done = Callable[["BaseException | None"], None]
-Submit = Callable[[Work, Done], None]
+DiskJob = Callable[[], None]
+DoneCallback = Callable[["BaseException | None"], None]
+SubmitDiskJob = Callable[[DiskJob, DoneCallback], None]
 """Runs work in submission order, then calls `done` on the event loop with the exception raised, if any."""
 
 
@@ -19,11 +19,11 @@ class ThreadWriter:
 
     def __init__(self, call_soon_threadsafe: Callable[..., object]) -> None:
         self._call_soon = call_soon_threadsafe
-        self._queue: SimpleQueue[tuple[Work, Done] | None] = SimpleQueue()
+        self._queue: SimpleQueue[tuple[DiskJob, DoneCallback] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="wal", daemon=True)
         self._thread.start()
 
-    def submit(self, work: Work, done: Done) -> None:
+    def submit(self, work: DiskJob, done: DoneCallback) -> None:
         self._queue.put((work, done))
 
     def stop(self) -> None:
@@ -49,10 +49,10 @@ class LoopWriter:
 
     def __init__(self, delay_s: Callable[[], float]) -> None:
         self._delay_s = delay_s
-        self._queue: deque[tuple[Work, Done]] = deque()
+        self._queue: deque[tuple[DiskJob, DoneCallback]] = deque()
         self._timer: asyncio.TimerHandle | None = None
 
-    def submit(self, work: Work, done: Done) -> None:
+    def submit(self, work: DiskJob, done: DoneCallback) -> None:
         self._queue.append((work, done))
         self._arm()
 

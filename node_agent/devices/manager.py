@@ -11,15 +11,15 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from argosy.host import Clock
-from argosy.node_agent.devices import grant, inventory
-from argosy.node_agent.devices.grant import Grant, Grants
-from argosy.node_agent.devices.inventory import Ids
+from argosy.node_agent.devices import allocation, inventory
+from argosy.node_agent.devices.allocation import DeviceAllocation, PodDeviceAllocations
+from argosy.node_agent.devices.inventory import DeviceIds
 from argosy.node_agent.devices.plugins import DevicePlugins
 from argosy.node_agent.topology import requests
-from argosy.node_agent.topology.hints import Hint, Nodes, Unexpected
+from argosy.node_agent.topology.hints import NumaNodeSet, TopologyHint, UnexpectedAdmissionError
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
-from argosy.scheduling.devices.claims import extended_mappings
+from argosy.scheduling.devices.claims import extended_resource_mappings
 from argosy.wire.histogram import Histogram
 from argosy.wire.rpc import Network
 
@@ -28,152 +28,185 @@ if TYPE_CHECKING:
 
 
 class DeviceManager:
-    def __init__(self, folder: str, network: Network, clock: Clock, changed: Callable[[str], None]) -> None:
-        """Create the manager. `changed` is called with a resource's name when its plugin or devices change."""
-        self.plugins = DevicePlugins(folder, network, clock, changed)
+    def __init__(self, directory: str, network: Network, clock: Clock, on_change: Callable[[str], None]) -> None:
+        """Create the manager. `on_change` is called with a resource's name when its plugin or devices change."""
+        self.plugins = DevicePlugins(directory, network, clock, on_change)
         self._clock = clock
-        self.held: Grants = {}
-        self.allocations = Histogram(labels=("resource_name",))
+        self.pod_devices: PodDeviceAllocations = {}
+        self.allocation_duration = Histogram(labels=("resource_name",))
         """The duration of the plugins' Allocate calls, in seconds."""
 
     # Node capacity
 
-    def offer(self, told: Mapping[str, str]) -> dict[str, tuple[int, int]]:
+    def device_capacity(self, node_capacity: Mapping[str, str]) -> dict[str, tuple[int, int]]:
         """Return the capacity and allocatable count of each resource.
 
-        A resource whose plugin has expired reports zero, and is dropped once the Node's capacity (`told`) shows that.
+        A resource whose plugin has expired reports zero, and is dropped once the Node's capacity (`node_capacity`)
+        shows that.
         """
         found = {}
-        for resource, source in list(self.plugins.sources.items()):
+        for resource, source in list(self.plugins.resources.items()):
             if not self.plugins.has_expired(resource):
-                found[resource] = (len(source.devices), len(source.usable))
-            elif told.get(resource, "0") != "0":
+                found[resource] = (len(source.devices), len(source.usable_devices))
+            elif node_capacity.get(resource, "0") != "0":
                 found[resource] = (0, 0)
             else:
-                del self.plugins.sources[resource]
+                del self.plugins.resources[resource]
         return found
 
-    def _in_use(self, resource: str) -> Ids:
-        own = (resources.get(resource) for pod in self.held.values() for resources in pod.values())
+    def _in_use(self, resource: str) -> DeviceIds:
+        own = (resources.get(resource) for pod in self.pod_devices.values() for resources in pod.values())
         return frozenset(name for each in own if each is not None for name in each.devices)
 
     # Admission
 
-    def _asked(self, pod: JsonObject, container: JsonObject | None) -> dict[str, int]:
+    def _requested_counts(self, pod: JsonObject, container: JsonObject | None) -> dict[str, int]:
         """Return the requested count of each plugin resource, except those backed by a ResourceClaim."""
-        claimed = {(item.get("containerName"), item.get("resourceName")) for item in extended_mappings(pod)}
+        claimed = {(item.get("containerName"), item.get("resourceName")) for item in extended_resource_mappings(pod)}
 
         def of(item: JsonObject) -> dict[str, int]:
             limits = (item.get("resources") or {}).get("limits") or {}
-            names = [name for name in limits if name in self.plugins.sources and (item["name"], name) not in claimed]
-            return {name: count for name in names if (count := quantity.value(limits[name])) > 0}
+            names = [
+                name for name in limits if name in self.plugins.resources and (item["name"], name) not in claimed
+            ]
+            return {name: count for name in names if (count := quantity.parse_value(limits[name])) > 0}
 
-        return requests.asked(pod, container, of) if self.plugins.sources else {}
+        return requests.requested_amounts(pod, container, of) if self.plugins.resources else {}
 
-    def wants(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
-        return bool(self._asked(pod, container))
+    def needs_allocation(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
+        return bool(self._requested_counts(pod, container))
 
-    def _supply(self, pod: JsonObject, resource: str) -> tuple[Ids, Ids]:
+    def _supply(self, pod: JsonObject, resource: str) -> tuple[DeviceIds, DeviceIds]:
         """Return the healthy devices that are free, and those reusable from the pod's init containers."""
-        usable = frozenset(self.plugins.sources[resource].usable)
-        own = self.held.get(meta.uid(pod), {})
+        usable = frozenset(self.plugins.resources[resource].usable_devices)
+        own = self.pod_devices.get(meta.uid(pod), {})
         held = {name: resources[resource].devices for name, resources in own.items() if resource in resources}
-        return usable - self._in_use(resource), usable & requests.reusable(pod, held)
+        return usable - self._in_use(resource), usable & requests.reusable_from_init(pod, held)
 
-    def hints(self, pod: JsonObject, container: JsonObject | None, machine: Nodes) -> list[list[Hint]]:
+    def topology_hints(
+        self, pod: JsonObject, container: JsonObject | None, machine: NumaNodeSet
+    ) -> list[list[TopologyHint]]:
         found = (
-            inventory.hints(self.plugins.sources[resource].devices, *self._supply(pod, resource), count, machine)
-            for resource, count in self._asked(pod, container).items()
+            inventory.device_topology_hints(
+                self.plugins.resources[resource].devices, *self._supply(pod, resource), count, machine
+            )
+            for resource, count in self._requested_counts(pod, container).items()
         )
         return [hints for hints in found if hints is not None]
 
-    def lacking(self, pod: JsonObject, container: JsonObject) -> dict[str, int]:
-        has = self.of_container(meta.uid(pod), container["name"])
-        return {resource: count for resource, count in self._asked(pod, container).items() if resource not in has}
+    def unallocated_counts(self, pod: JsonObject, container: JsonObject) -> dict[str, int]:
+        has = self.container_allocations(meta.uid(pod), container["name"])
+        return {
+            resource: count
+            for resource, count in self._requested_counts(pod, container).items()
+            if resource not in has
+        }
 
-    async def assign(self, pod: JsonObject, container: JsonObject, hint: Hint) -> None:
+    async def assign(self, pod: JsonObject, container: JsonObject, hint: TopologyHint) -> None:
         """Allocate the devices that the container still lacks.
 
-        Calls must not overlap. Raises Unexpected on failure.
+        Calls must not overlap. Raises UnexpectedAdmissionError on failure.
         """
-        for resource, count in self.lacking(pod, container).items():
-            client, devices = self._client(resource), self.plugins.sources[resource].usable
-            ids = await client.settle(inventory.choice(resource, devices, *self._supply(pod, resource), count, hint))
-            given = Grant({name: devices[name].nodes for name in ids}, await self._allocate(resource, client, ids))
-            self.held.setdefault(meta.uid(pod), {}).setdefault(container["name"], {})[resource] = given
+        for resource, count in self.unallocated_counts(pod, container).items():
+            client, devices = self._client(resource), self.plugins.resources[resource].usable_devices
+            ids = await client.finalize_selection(
+                inventory.select_devices(resource, devices, *self._supply(pod, resource), count, hint)
+            )
+            given = DeviceAllocation(
+                {name: devices[name].numa_nodes for name in ids}, await self._allocate(resource, client, ids)
+            )
+            self.pod_devices.setdefault(meta.uid(pod), {}).setdefault(container["name"], {})[resource] = given
 
     def _client(self, resource: str) -> PluginClient:
-        """Return the client of the resource's plugin. Raises Unexpected if it has no usable devices."""
-        source = self.plugins.sources.get(resource)
-        if source is None or source.client is None or not source.usable:
-            raise Unexpected(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
+        """Return the client of the resource's plugin. Raises UnexpectedAdmissionError if it has no usable devices."""
+        source = self.plugins.resources.get(resource)
+        if source is None or source.client is None or not source.usable_devices:
+            raise UnexpectedAdmissionError(
+                f"no healthy devices present; cannot allocate unhealthy devices {resource}"
+            )
         return source.client
 
     async def _allocate(self, resource: str, client: PluginClient, ids: list[str]) -> bytes:
-        with self.allocations.timed(self._clock, resource):
+        with self.allocation_duration.time_block(self._clock, resource):
             return await client.allocate(ids)
 
     # Container start
 
-    def of_container(self, pod_uid: str, container_name: str) -> dict[str, Grant]:
-        return self.held.get(pod_uid, {}).get(container_name, {})
+    def container_allocations(self, pod_uid: str, container_name: str) -> dict[str, DeviceAllocation]:
+        return self.pod_devices.get(pod_uid, {}).get(container_name, {})
 
-    def answers(self, pod_uid: str, container_name: str) -> list[bytes]:
-        return [each.answer for each in self.of_container(pod_uid, container_name).values() if each.answer]
+    def allocate_responses(self, pod_uid: str, container_name: str) -> list[bytes]:
+        return [
+            each.allocate_response
+            for each in self.container_allocations(pod_uid, container_name).values()
+            if each.allocate_response
+        ]
 
-    def node_restarted(self) -> None:
-        for resources in (resources for pod in self.held.values() for resources in pod.values()):
-            resources.update({resource: replace(each, answer=None) for resource, each in resources.items()})
+    def on_node_reboot(self) -> None:
+        for resources in (resources for pod in self.pod_devices.values() for resources in pod.values()):
+            resources.update(
+                {resource: replace(each, allocate_response=None) for resource, each in resources.items()}
+            )
 
     def is_stale(self, pod_uid: str, container_name: str) -> bool:
         """Return whether the node has rebooted since the container's devices were allocated."""
-        return any(each.answer is None for each in self.of_container(pod_uid, container_name).values())
+        return any(
+            each.allocate_response is None for each in self.container_allocations(pod_uid, container_name).values()
+        )
 
-    async def renew(self, pod_uid: str, container_name: str) -> None:
-        """Call Allocate again for the container's stale devices. Raises Unexpected on failure."""
-        resources = self.of_container(pod_uid, container_name)
+    async def reallocate_stale(self, pod_uid: str, container_name: str) -> None:
+        """Call Allocate again for the container's stale devices. Raises UnexpectedAdmissionError on failure."""
+        resources = self.container_allocations(pod_uid, container_name)
         for resource, each in list(resources.items()):
-            if each.answer is None:
+            if each.allocate_response is None:
                 client = self._client(resource)
-                if not each.devices.keys() <= self.plugins.sources[resource].usable.keys():
+                if not each.devices.keys() <= self.plugins.resources[resource].usable_devices.keys():
                     lost = "previously allocated devices are no longer healthy"
-                    raise Unexpected(f"{lost}; cannot allocate unhealthy devices {resource}")
-                resources[resource] = replace(each, answer=await self._allocate(resource, client, list(each.devices)))
+                    raise UnexpectedAdmissionError(f"{lost}; cannot allocate unhealthy devices {resource}")
+                resources[resource] = replace(
+                    each, allocate_response=await self._allocate(resource, client, list(each.devices))
+                )
 
     async def pre_start(self, pod_uid: str, container_name: str) -> None:
-        """Call PreStartContainer, skipping disconnected plugins as upstream does. Raises Unexpected on failure."""
-        for resource, each in self.of_container(pod_uid, container_name).items():
-            source = self.plugins.sources.get(resource)
+        """Call PreStartContainer, skipping disconnected plugins as upstream does. Raises UnexpectedAdmissionError on
+        failure.
+        """
+        for resource, each in self.container_allocations(pod_uid, container_name).items():
+            source = self.plugins.resources.get(resource)
             if source is not None and source.client is not None:
                 await source.client.pre_start(each.devices)
 
     # Reporting
 
-    def holders(self, resource: str) -> list[str]:
+    def pods_using(self, resource: str) -> list[str]:
         """Return the UIDs of the pods that hold devices of `resource`."""
-        return [uid for uid, pod in self.held.items() if any(resource in resources for resources in pod.values())]
+        return [
+            uid for uid, pod in self.pod_devices.items() if any(resource in resources for resources in pod.values())
+        ]
 
-    def health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
+    def device_health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
         """Return the pod's `allocatedResourcesStatus` entries by container name."""
 
-        def entry(resource: str, each: Grant) -> JsonObject:
+        def entry(resource: str, each: DeviceAllocation) -> JsonObject:
             listed = [{"resourceID": name, "health": self._health(resource, name)} for name in sorted(each.devices)]
             return {"name": resource, "resources": listed}
 
-        pod = self.held.get(pod_uid, {})
+        pod = self.pod_devices.get(pod_uid, {})
         return {name: [entry(*item) for item in sorted(resources.items())] for name, resources in pod.items()}
 
     def _health(self, resource: str, name: str) -> str:
-        source = self.plugins.sources.get(resource)
+        source = self.plugins.resources.get(resource)
         if source is None or source.client is None or name not in source.devices:
             return "Unknown"
         return "Healthy" if source.devices[name].healthy else "Unhealthy"
 
-    def state(self) -> JsonObject:
-        return grant.written(self.held, {resource: each.usable for resource, each in self.plugins.sources.items()})
+    def to_checkpoint(self) -> JsonObject:
+        return allocation.encode_checkpoint(
+            self.pod_devices, {resource: each.usable_devices for resource, each in self.plugins.resources.items()}
+        )
 
     def restore(self, state: JsonObject) -> None:
         """Restore allocations from a checkpoint. Lookup and parse errors propagate if it is corrupt."""
-        self.held, resources = grant.read(state)
+        self.pod_devices, resources = allocation.decode_checkpoint(state)
         for resource in resources:
-            self.plugins.expect(resource)
+            self.plugins.add_expected_resource(resource)

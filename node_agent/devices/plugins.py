@@ -16,11 +16,11 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.host import Clock
 from argosy.node_agent.devices.inventory import Device
-from argosy.node_agent.plugins.plugin import Plugin, PluginError
-from argosy.node_agent.topology.hints import Unexpected
+from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
+from argosy.node_agent.topology.hints import UnexpectedAdmissionError
 from argosy.tasks import background
 from argosy.wire.rpc import Call, Code, Methods, Network, RpcError
 
@@ -29,24 +29,24 @@ if TYPE_CHECKING:
 
 log = logs.get("node_agent.devices.plugins")
 
-TYPE: Final = "DevicePlugin"
-VERSION: Final = "v1beta1"
-GRACE_S: Final = 300.0
+PLUGIN_TYPE: Final = "DevicePlugin"
+API_VERSION: Final = "v1beta1"
+DISCONNECT_GRACE_PERIOD_S: Final = 300.0
 """How long a resource keeps its capacity, with nothing allocatable, after its plugin has gone."""
 
 
 @dataclass
-class Source:
+class PluginResource:
     """The plugin and devices behind one resource."""
 
     devices: dict[str, Device] = field(default_factory=dict)
     """The devices by ID, as the plugin last reported them."""
     client: PluginClient | None = None
-    gone_at: float = 0.0
+    disconnected_at: float = 0.0
     """The monotonic time at which the plugin disconnected. Meaningless while there is a client."""
 
     @property
-    def usable(self) -> dict[str, Device]:
+    def usable_devices(self) -> dict[str, Device]:
         """The healthy devices, or none while the plugin is disconnected."""
         return {name: device for name, device in self.devices.items() if device.healthy and self.client is not None}
 
@@ -54,33 +54,33 @@ class Source:
 class DevicePlugins:
     """The node's device plugins. It is also the registry's handler for the plugin type DevicePlugin."""
 
-    def __init__(self, folder: str, network: Network, clock: Clock, changed: Callable[[str], None]) -> None:
-        """Start with no plugins. `changed` is called with a resource's name when its plugin or devices change."""
-        self._folder = folder
+    def __init__(self, directory: str, network: Network, clock: Clock, on_change: Callable[[str], None]) -> None:
+        """Start with no plugins. `on_change` is called with a resource's name when its plugin or devices change."""
+        self._directory = directory
         self._network = network
         self._clock = clock
-        self._changed = changed
-        self.sources: dict[str, Source] = {}
+        self._changed = on_change
+        self.resources: dict[str, PluginResource] = {}
         self.registrations: Counter[tuple[str]] = Counter()
         self._following: dict[str, asyncio.Task[None]] = {}
 
-    def expect(self, resource: str) -> None:
+    def add_expected_resource(self, resource: str) -> None:
         """Remember a resource from the checkpoint, so that pods do not run without it while its plugin is
         disconnected.
         """
-        self.sources.setdefault(resource, Source(gone_at=self._clock.monotonic()))
+        self.resources.setdefault(resource, PluginResource(disconnected_at=self._clock.monotonic()))
 
     def has_expired(self, resource: str) -> bool:
-        source = self.sources[resource]
-        return source.client is None and self._clock.monotonic() - source.gone_at > GRACE_S
+        source = self.resources[resource]
+        return source.client is None and self._clock.monotonic() - source.disconnected_at > DISCONNECT_GRACE_PERIOD_S
 
     async def run(self) -> None:
         """Serve registrations until cancelled. Raises OSError if the socket cannot be created."""
         try:
-            os.makedirs(self._folder, mode=0o750, exist_ok=True)
-            _remove_sockets(self._folder)
+            os.makedirs(self._directory, mode=0o750, exist_ok=True)
+            _remove_sockets(self._directory)
             methods = Methods({"/v1beta1.Registration/Register": self._register_by_call})
-            server = await self._network.serve(f"unix:{self._folder}/kubelet.sock", methods)
+            server = await self._network.serve(f"unix:{self._directory}/kubelet.sock", methods)
             try:
                 await asyncio.Event().wait()
             finally:
@@ -94,7 +94,9 @@ class DevicePlugins:
         from argosy.pb.device_plugin_pb2 import RegisterRequest
 
         request = RegisterRequest.FromString(message)
-        plugin = Plugin(TYPE, request.resource_name, f"{self._folder}/{request.endpoint}", (request.version,))
+        plugin = PluginInfo(
+            PLUGIN_TYPE, request.resource_name, f"{self._directory}/{request.endpoint}", (request.version,)
+        )
         try:
             self.validate(plugin)
             await self.register(plugin)
@@ -103,18 +105,18 @@ class DevicePlugins:
             raise RpcError(Code.UNKNOWN, str(error)) from None
         return b""
 
-    def validate(self, plugin: Plugin) -> None:
-        from argosy.kinds.resource_lists import is_extended
+    def validate(self, plugin: PluginInfo) -> None:
+        from argosy.kinds.resource_lists import is_extended_resource
 
-        if VERSION not in plugin.versions:
+        if API_VERSION not in plugin.versions:
             raise PluginError(
                 f'requested API version "{", ".join(plugin.versions)}" is not supported by kubelet. '
-                f'Supported version is ["{VERSION}"]'
+                f'Supported version is ["{API_VERSION}"]'
             )
-        if not is_extended(plugin.name):
+        if not is_extended_resource(plugin.name):
             raise PluginError(f'the ResourceName "{plugin.name}" is invalid')
 
-    async def register(self, plugin: Plugin) -> None:
+    async def register(self, plugin: PluginInfo) -> None:
         """Connect to a plugin, replacing any earlier one for the same resource."""
         from argosy.node_agent.devices.plugin_client import PluginClient
 
@@ -124,10 +126,10 @@ class DevicePlugins:
             undo.push_async_callback(client.close)
             try:
                 await client.connect()
-            except Unexpected as error:
+            except UnexpectedAdmissionError as error:
                 raise PluginError(error.cause) from None
             undo.pop_all()
-        source = self.sources.setdefault(plugin.name, Source())
+        source = self.resources.setdefault(plugin.name, PluginResource())
         source.client = client
         if plugin.name in self._following:
             self._following[plugin.name].cancel()
@@ -135,36 +137,36 @@ class DevicePlugins:
         self._following[plugin.name] = background.spawn(following, f"devices {plugin.name}")
         log.info("device plugin registered", resource=plugin.name, endpoint=plugin.endpoint)
 
-    async def deregister(self, plugin: Plugin) -> None:
-        source = self.sources.get(plugin.name)
+    async def deregister(self, plugin: PluginInfo) -> None:
+        source = self.resources.get(plugin.name)
         if source is not None and source.client is not None and source.client.endpoint == plugin.endpoint:
             self._following[plugin.name].cancel()
-            self._lose(plugin.name, source, "its socket was removed")
+            self._mark_disconnected(plugin.name, source, "its socket was removed")
 
-    async def _follow(self, resource: str, source: Source, client: PluginClient) -> None:
+    async def _follow(self, resource: str, source: PluginResource, client: PluginClient) -> None:
         """Track the plugin's device list. As upstream, an ended stream is not reopened: the plugin must register
         again.
         """
         try:
-            async for source.devices in client.lists():
+            async for source.devices in client.list_and_watch():
                 self._changed(resource)
-            self._lose(resource, source, "it closed the ListAndWatch stream")
-        except Unexpected as error:
-            self._lose(resource, source, error.cause)
+            self._mark_disconnected(resource, source, "it closed the ListAndWatch stream")
+        except UnexpectedAdmissionError as error:
+            self._mark_disconnected(resource, source, error.cause)
         except Exception as error:  # Devices that are no longer tracked must not stay allocatable.
-            self._lose(resource, source, message_of(error))
+            self._mark_disconnected(resource, source, describe_error(error))
             raise
         finally:
             await client.close()
 
-    def _lose(self, resource: str, source: Source, why: str) -> None:
+    def _mark_disconnected(self, resource: str, source: PluginResource, why: str) -> None:
         log.warning("device plugin disconnected", resource=resource, why=why)
-        source.client, source.gone_at = None, self._clock.monotonic()
+        source.client, source.disconnected_at = None, self._clock.monotonic()
         self._changed(resource)
 
 
-def _remove_sockets(folder: str) -> None:
-    for name in os.listdir(folder):
+def _remove_sockets(directory: str) -> None:
+    for name in os.listdir(directory):
         with contextlib.suppress(FileNotFoundError):
-            if stat.S_ISSOCK(os.stat(f"{folder}/{name}").st_mode):
-                os.unlink(f"{folder}/{name}")
+            if stat.S_ISSOCK(os.stat(f"{directory}/{name}").st_mode):
+                os.unlink(f"{directory}/{name}")

@@ -11,15 +11,15 @@ from typing import Final
 
 from argosy import logs
 from argosy.node_agent.pod.claim_interface import ClaimError, PreparedDevice
-from argosy.node_agent.pod.images.pull_records import Store
+from argosy.node_agent.pod.images.pull_records import CheckpointStore
 
 log = logs.get("node_agent.dra.checkpoint")
 
-KIND: Final = "claims"
+CHECKPOINT_KIND: Final = "claims"
 
 
 @dataclass
-class Record:
+class ClaimRecord:
     namespace: str
     name: str
     uid: str
@@ -32,14 +32,14 @@ class Record:
         return f"{self.namespace}/{self.name}"
 
 
-class Checkpoint:
-    def __init__(self, store: Store) -> None:
+class ClaimCheckpoint:
+    def __init__(self, store: CheckpointStore) -> None:
         self._store = store
-        self.records: dict[str, Record] = {}
-        for name, kept in store.load(KIND).items():
+        self.records: dict[str, ClaimRecord] = {}
+        for name, kept in store.load(CHECKPOINT_KIND).items():
             try:
                 devices = [PreparedDevice(**device) for device in kept["devices"]]
-                record = Record(
+                record = ClaimRecord(
                     kept["namespace"], kept["name"], kept["uid"], kept["drivers"], kept["pod_uids"], devices
                 )
             except (KeyError, TypeError):
@@ -47,16 +47,16 @@ class Checkpoint:
             else:
                 self.records[record.key] = record
 
-    def of_pod(self, pod_uid: str) -> list[Record]:
+    def records_for_pod(self, pod_uid: str) -> list[ClaimRecord]:
         return [record for record in self.records.values() if pod_uid in record.pod_uids]
 
-    def keep(self, record: Record) -> None:
+    def save(self, record: ClaimRecord) -> None:
         """Save the record, or remove it if it has no pods.
 
         Raises ClaimError, changing nothing, if the write fails.
         """
         try:
-            self._store.keep(KIND, record.key, asdict(record) if record.pod_uids else None)
+            self._store.save(CHECKPOINT_KIND, record.key, asdict(record) if record.pod_uids else None)
         except OSError as error:
             raise ClaimError(f"checkpoint ResourceClaim state: {error}") from None
         self.records[record.key] = record

@@ -8,8 +8,8 @@ from typing import Final, TypeVar
 from google.protobuf.message import DecodeError, Message
 
 from argosy.host import Clock
-from argosy.node_agent.dra.checkpoint import Record
-from argosy.node_agent.dra.health import UNKNOWN, Report
+from argosy.node_agent.dra.checkpoint import ClaimRecord
+from argosy.node_agent.dra.health import HEALTH_UNKNOWN, HealthReport
 from argosy.node_agent.pod.claim_interface import ClaimError, PreparedDevice
 from argosy.pb import dra_health_pb2 as health_pb
 from argosy.pb import dra_pb2 as pb
@@ -17,11 +17,11 @@ from argosy.scheduling.devices.pools import DeviceId
 from argosy.wire.histogram import Histogram
 from argosy.wire.rpc import Channel, Code, RpcError
 
-TIMEOUT_S: Final = 45.0
-WATCH_HEALTH: Final = "/v1alpha1.DRAResourceHealth/NodeWatchResources"
+CALL_TIMEOUT_S: Final = 45.0
+HEALTH_WATCH_METHOD: Final = "/v1alpha1.DRAResourceHealth/NodeWatchResources"
 _HEALTH: Final = {health_pb.HEALTHY: "Healthy", health_pb.UNHEALTHY: "Unhealthy"}
 M = TypeVar("M", bound=Message)
-Outcome = TypeVar("Outcome", pb.NodePrepareResourceResponse, pb.NodeUnprepareResourceResponse)
+ClaimResult = TypeVar("ClaimResult", pb.NodePrepareResourceResponse, pb.NodeUnprepareResourceResponse)
 
 
 def _code_name(code: Code) -> str:
@@ -29,7 +29,7 @@ def _code_name(code: Code) -> str:
     return {Code.OK: "OK", Code.CANCELLED: "Canceled"}.get(code) or code.name.title().replace("_", "")
 
 
-class Connection:
+class DriverConnection:
     def __init__(self, driver: str, service: str, channel: Channel, clock: Clock, calls: Histogram) -> None:
         """Create the client. `service` is the name that the driver registered, such as `v1.DRAPlugin`."""
         self.driver = driver
@@ -38,21 +38,21 @@ class Connection:
         self._service = f"/k8s.io.kubelet.pkg.apis.dra.{service}/"
         self._clock, self._calls = clock, calls
 
-    async def prepare(self, records: Sequence[Record]) -> dict[str, list[PreparedDevice]]:
+    async def prepare(self, records: Sequence[ClaimRecord]) -> dict[str, list[PreparedDevice]]:
         """Prepare the claims and return their devices by claim UID. Raises ClaimError on failure."""
         method, request = "NodePrepareResources", pb.NodePrepareResourcesRequest(claims=_claims(records))
-        answer = await self._call(method, request, pb.NodePrepareResourcesResponse)
-        _check(method, records, answer.claims)
-        return {uid: [self._device(item) for item in result.devices] for uid, result in answer.claims.items()}
+        response = await self._call(method, request, pb.NodePrepareResourcesResponse)
+        _check(method, records, response.claims)
+        return {uid: [self._device(item) for item in result.devices] for uid, result in response.claims.items()}
 
-    async def unprepare(self, records: Sequence[Record]) -> None:
+    async def unprepare(self, records: Sequence[ClaimRecord]) -> None:
         """Call NodeUnprepareResources for the claims. Raises ClaimError on failure."""
         method, request = "NodeUnprepareResources", pb.NodeUnprepareResourcesRequest(claims=_claims(records))
         _check(method, records, (await self._call(method, request, pb.NodeUnprepareResourcesResponse)).claims)
 
-    async def health(self) -> AsyncIterator[list[tuple[DeviceId, Report, int]]]:
+    async def watch_health(self) -> AsyncIterator[list[tuple[DeviceId, HealthReport, int]]]:
         """Yield batches of health reports, each with its timeout in seconds. Raises RpcError if the stream fails."""
-        async for body in self.channel.stream(WATCH_HEALTH, b""):
+        async for body in self.channel.stream(HEALTH_WATCH_METHOD, b""):
             try:
                 devices = health_pb.NodeWatchResourcesResponse.FromString(body).devices
             except DecodeError as error:
@@ -60,7 +60,7 @@ class Connection:
             yield [
                 (
                     (self.driver, item.device.pool_name, item.device.device_name),
-                    Report(_HEALTH.get(item.health, UNKNOWN), item.message),
+                    HealthReport(_HEALTH.get(item.health, HEALTH_UNKNOWN), item.message),
                     item.health_check_timeout_seconds,
                 )
                 for item in devices
@@ -71,11 +71,13 @@ class Connection:
         names = list(item.cdi_device_ids)
         return PreparedDevice(self.driver, item.pool_name, item.device_name, item.share_id, names, requests)
 
-    async def _call(self, method: str, request: Message, answer: type[M]) -> M:
+    async def _call(self, method: str, request: Message, response: type[M]) -> M:
         begun_s, code = self._clock.monotonic(), Code.OK
         try:
-            body = await self.channel.unary(self._service + method, request.SerializeToString(), timeout_s=TIMEOUT_S)
-            return answer.FromString(body)
+            body = await self.channel.unary(
+                self._service + method, request.SerializeToString(), timeout_s=CALL_TIMEOUT_S
+            )
+            return response.FromString(body)
         except RpcError as error:
             code = error.code
             raise ClaimError(f"{method}: rpc error: code = {_code_name(code)} desc = {error.message}") from None
@@ -86,11 +88,11 @@ class Connection:
             self._calls.observe(took_s, self.driver, _code_name(code), self._service + method)
 
 
-def _claims(records: Sequence[Record]) -> list[pb.Claim]:
+def _claims(records: Sequence[ClaimRecord]) -> list[pb.Claim]:
     return [pb.Claim(namespace=record.namespace, uid=record.uid, name=record.name) for record in records]
 
 
-def _check(method: str, records: Sequence[Record], outcomes: Mapping[str, Outcome]) -> None:
+def _check(method: str, records: Sequence[ClaimRecord], outcomes: Mapping[str, ClaimResult]) -> None:
     names = {record.uid: record.name for record in records}
     for uid, outcome in outcomes.items():
         if uid not in names:

@@ -10,31 +10,33 @@ from argosy.node_agent.pod.claim_interface import PreparedDevice
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices.pools import DeviceId
 
-TIMEOUT_S: Final = 30
+DEFAULT_REPORT_TTL_S: Final = 30
 MAX_MESSAGE_BYTES: Final = 1024
 MAX_DEVICES: Final = 1 << 16
-UNKNOWN: Final = "Unknown"
+HEALTH_UNKNOWN: Final = "Unknown"
 
 
-class Report(NamedTuple):
+class HealthReport(NamedTuple):
     health: str
     message: str = ""
 
 
 class DeviceHealth:
-    def __init__(self, changed: Callable[[DeviceId], None]) -> None:
-        self._changed = changed
-        self._reports: dict[DeviceId, tuple[Report, asyncio.TimerHandle]] = {}
+    def __init__(self, on_change: Callable[[DeviceId], None]) -> None:
+        self._changed = on_change
+        self._reports: dict[DeviceId, tuple[HealthReport, asyncio.TimerHandle]] = {}
 
-    def put(self, device: DeviceId, report: Report, timeout_s: int) -> None:
+    def record_report(self, device: DeviceId, report: HealthReport, timeout_s: int) -> None:
         before = self._reports.get(device)
         if before is not None:
             before[1].cancel()
         elif len(self._reports) >= MAX_DEVICES:
             return
         if len(data := report.message.encode()) > MAX_MESSAGE_BYTES:
-            report = Report(report.health, data[: MAX_MESSAGE_BYTES - 3].decode(errors="ignore") + "...")
-        expiry = asyncio.get_running_loop().call_later(timeout_s if timeout_s > 0 else TIMEOUT_S, self.forget, device)
+            report = HealthReport(report.health, data[: MAX_MESSAGE_BYTES - 3].decode(errors="ignore") + "...")
+        expiry = asyncio.get_running_loop().call_later(
+            timeout_s if timeout_s > 0 else DEFAULT_REPORT_TTL_S, self.forget, device
+        )
         self._reports[device] = report, expiry
         if before is None or before[0] != report:
             self._changed(device)
@@ -51,6 +53,6 @@ class DeviceHealth:
     def status(self, device: PreparedDevice) -> JsonObject:
         """Return the device's health as a ResourceHealth object."""
         own = (device.driver, device.pool, device.device)
-        report = self._reports[own][0] if own in self._reports else Report(UNKNOWN)
+        report = self._reports[own][0] if own in self._reports else HealthReport(HEALTH_UNKNOWN)
         status = {"resourceID": device.cdi_ids[0] if device.cdi_ids else "/".join(own), "health": report.health}
         return {**status, "message": report.message} if report.message else status

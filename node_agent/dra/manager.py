@@ -15,40 +15,40 @@ from dataclasses import replace
 
 from argosy.client import Client
 from argosy.host import Clock
-from argosy.node_agent.dra.checkpoint import Checkpoint, Record
-from argosy.node_agent.dra.drivers import PLUGIN_TYPE, Drivers
+from argosy.node_agent.dra.checkpoint import ClaimCheckpoint, ClaimRecord
+from argosy.node_agent.dra.drivers import PLUGIN_TYPE, DriverRegistry
 from argosy.node_agent.dra.health import DeviceHealth
 from argosy.node_agent.plugins.registry import PluginRegistry
-from argosy.node_agent.pod.claim_interface import ClaimError, Claims, PreparedClaim, PreparedDevice
-from argosy.node_agent.pod.images.pull_records import Store
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.pod.claim_interface import ClaimError, ClaimPreparer, PreparedClaim, PreparedDevice
+from argosy.node_agent.pod.images.pull_records import CheckpointStore
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
 
 
-class DraManager(Claims):
+class DraManager(ClaimPreparer):
     def __init__(
         self,
         node_name: str,
         client: Client,
         clock: Clock,
         plugins: PluginRegistry,
-        store: Store,
-        metrics: AgentMetrics,
+        store: CheckpointStore,
+        metrics: KubeletMetrics,
         wake: Callable[[str], None],
     ) -> None:
         """Create the manager. `wake` triggers a sync of the pod with the given UID."""
         self._claims, self._clock, self._metrics, self._wake = client.resourceclaims, clock, metrics, wake
-        self._checkpoint = Checkpoint(store)
+        self._checkpoint = ClaimCheckpoint(store)
         self._prepared: set[str] = set()
         """The keys of the prepared claims."""
         self._waiting: set[str] = set()
         """The UIDs of pods whose last attempt failed."""
         self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
         self._health = DeviceHealth(self._health_changed)
-        self.drivers = Drivers(
+        self.drivers = DriverRegistry(
             node_name,
             plugins.network,
             client.resourceslices,
@@ -56,9 +56,9 @@ class DraManager(Claims):
             clock,
             metrics.dra_calls,
             health=self._health,
-            came=self._driver_came,
+            on_registered=self._on_driver_registered,
         )
-        plugins.handle(PLUGIN_TYPE, lambda: self.drivers)
+        plugins.add_handler(PLUGIN_TYPE, lambda: self.drivers)
         metrics.claims_in_use = self._in_use
 
     async def prepare(self, pod: JsonObject) -> None:
@@ -68,33 +68,33 @@ class DraManager(Claims):
             wanted = await self._fetch(pod)
             for driver in {driver for record in wanted for driver in record.drivers}:
                 self.drivers.get(driver)  # Never checkpoint a claim that no driver could unprepare.
-            async with self._holding(wanted):
-                records = [self._note(record, meta.uid(pod)) for record in wanted]
+            async with self._lock_claims(wanted):
+                records = [self._add_pod_to_claim(record, meta.uid(pod)) for record in wanted]
                 await self._prepare([record for record in records if record.key not in self._prepared])
 
-    async def _fetch(self, pod: JsonObject) -> list[Record]:
+    async def _fetch(self, pod: JsonObject) -> list[ClaimRecord]:
         """Fetch the pod's claims. Raises ClaimError if one is missing or the pod may not use it."""
-        wanted = list(claims.entries(pod))
-        if name := claims.extended_claim(pod):
-            wanted.append(claims.Entry("", name))
-        records: dict[str, Record] = {}
+        wanted = list(claims.pod_resource_claims(pod))
+        if name := claims.extended_resource_claim_name(pod):
+            wanted.append(claims.PodResourceClaim("", name))
+        records: dict[str, ClaimRecord] = {}
         for entry in wanted:
-            if entry.claim is None:
-                raise ClaimError(claims.not_created(pod))
+            if entry.claim_name is None:
+                raise ClaimError(claims.not_created_message(pod))
             try:
-                claim = await self._claims.get(entry.claim, namespace=meta.namespace(pod))
+                claim = await self._claims.get(entry.claim_name, namespace=meta.namespace(pod))
             except ApiError as error:
-                raise ClaimError(f"fetch ResourceClaim {entry.claim}: {error.message}") from None
-            if complaint := claims.not_owned(pod, entry, claim):
+                raise ClaimError(f"fetch ResourceClaim {entry.claim_name}: {error.message}") from None
+            if complaint := claims.ownership_error(pod, entry, claim):
                 raise ClaimError(complaint)
             if not claims.is_reserved_for(claim, pod):
-                who, what = f"{meta.name(pod)} ({meta.uid(pod)})", f"{entry.claim} ({meta.uid(claim)})"
+                who, what = f"{meta.name(pod)} ({meta.uid(pod)})", f"{entry.claim_name} ({meta.uid(claim)})"
                 raise ClaimError(f"pod {who} is not allowed to use ResourceClaim {what}")
-            drivers = sorted({result["driver"] for result in claims.results(claims.allocation(claim))})
-            records[entry.claim] = Record(meta.namespace(pod), entry.claim, meta.uid(claim), drivers)
+            drivers = sorted({result["driver"] for result in claims.allocation_results(claims.allocation(claim))})
+            records[entry.claim_name] = ClaimRecord(meta.namespace(pod), entry.claim_name, meta.uid(claim), drivers)
         return list(records.values())
 
-    def _note(self, wanted: Record, pod_uid: str) -> Record:
+    def _add_pod_to_claim(self, wanted: ClaimRecord, pod_uid: str) -> ClaimRecord:
         """Add the pod to the claim's checkpoint. Raises ClaimError on a UID conflict or a failed write."""
         record = self._checkpoint.records.get(wanted.key, wanted)
         if record.uid != wanted.uid:
@@ -102,36 +102,36 @@ class DraManager(Claims):
             raise ClaimError(f"{old} still exists (previous pod force-deleted?!)")
         if pod_uid not in record.pod_uids:
             record = replace(record, pod_uids=[*record.pod_uids, pod_uid])
-            self._checkpoint.keep(record)
+            self._checkpoint.save(record)
         return record
 
-    async def _prepare(self, records: Sequence[Record]) -> None:
+    async def _prepare(self, records: Sequence[ClaimRecord]) -> None:
         devices: dict[str, list[PreparedDevice]] = {record.uid: [] for record in records}
         for driver, own in _by_driver(records):
             for uid, listed in (await self.drivers.get(driver).prepare(own)).items():
                 devices[uid] += listed
         for record in records:
-            self._checkpoint.keep(replace(record, devices=devices[record.uid]))
+            self._checkpoint.save(replace(record, devices=devices[record.uid]))
             self._prepared.add(record.key)
 
     async def unprepare(self, pod_uid: str) -> None:
         self._waiting.discard(pod_uid)
-        if not self.holds(pod_uid):
+        if not self.has_prepared_claims(pod_uid):
             return
         with self._attempt(pod_uid, "Unprepare"):
-            async with self._holding(self._checkpoint.of_pod(pod_uid)):
-                records = self._checkpoint.of_pod(pod_uid)
+            async with self._lock_claims(self._checkpoint.records_for_pod(pod_uid)):
+                records = self._checkpoint.records_for_pod(pod_uid)
                 last = [record for record in records if record.pod_uids == [pod_uid]]
                 self._prepared.difference_update(record.key for record in last)
                 for driver, own in _by_driver(last):
                     await self.drivers.get(driver).unprepare(own)
                 for record in records:
-                    self._checkpoint.keep(
+                    self._checkpoint.save(
                         replace(record, pod_uids=[uid for uid in record.pod_uids if uid != pod_uid])
                     )
 
     @contextlib.asynccontextmanager
-    async def _holding(self, records: Iterable[Record]) -> AsyncIterator[None]:
+    async def _lock_claims(self, records: Iterable[ClaimRecord]) -> AsyncIterator[None]:
         """Lock the claims, so that no pod joins one that is being unprepared."""
         async with contextlib.AsyncExitStack() as stack:
             for key in sorted(record.key for record in records):
@@ -151,12 +151,12 @@ class DraManager(Claims):
         finally:
             self._metrics.dra_operations.observe(self._clock.monotonic() - begun_s, failed, f"{verb}Resources")
 
-    def _driver_came(self) -> None:
+    def _on_driver_registered(self) -> None:
         for uid in self._waiting:
             self._wake(uid)
 
-    def holds(self, pod_uid: str) -> bool:
-        return bool(self._checkpoint.of_pod(pod_uid))
+    def has_prepared_claims(self, pod_uid: str) -> bool:
+        return bool(self._checkpoint.records_for_pod(pod_uid))
 
     def pod_uids(self) -> list[str]:
         return list({uid: None for record in self._checkpoint.records.values() for uid in record.pod_uids})
@@ -167,7 +167,7 @@ class DraManager(Claims):
 
     # Containers' devices
 
-    def of_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
+    def claims_for_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
         requests: dict[str, list[str]] = {}
         for _, name, request in _uses(pod, container):
             requests.setdefault(name, []).append(request)
@@ -182,7 +182,7 @@ class DraManager(Claims):
         for _, name, _ in _uses(pod, container):
             if self._record(pod, name) is None:
                 raise ClaimError(f"ResourceClaim {name} is not prepared on this node")
-        devices = [device for claim in self.of_container(pod, container) for device in claim.devices]
+        devices = [device for claim in self.claims_for_container(pod, container) for device in claim.devices]
         return list(dict.fromkeys(name for device in devices for name in device.cdi_ids))
 
     def add_health(self, pod: JsonObject, status: JsonObject) -> None:
@@ -199,7 +199,7 @@ class DraManager(Claims):
             if listed:
                 own["allocatedResourcesStatus"] = [*own.get("allocatedResourcesStatus", ()), *listed]
 
-    def _record(self, pod: JsonObject, name: str) -> Record | None:
+    def _record(self, pod: JsonObject, name: str) -> ClaimRecord | None:
         record = self._checkpoint.records.get(f"{meta.namespace(pod)}/{name}")
         return record if record is not None and meta.uid(pod) in record.pod_uids else None
 
@@ -210,7 +210,7 @@ class DraManager(Claims):
                     self._wake(uid)
 
 
-def _by_driver(records: Sequence[Record]) -> Iterator[tuple[str, list[Record]]]:
+def _by_driver(records: Sequence[ClaimRecord]) -> Iterator[tuple[str, list[ClaimRecord]]]:
     for driver in sorted({driver for record in records for driver in record.drivers}):
         yield driver, [record for record in records if driver in record.drivers]
 
@@ -222,15 +222,15 @@ def _uses(pod: JsonObject, container: JsonObject) -> Iterator[tuple[str, str, st
     """
     if not claims.has_claims(pod):
         return
-    names = {entry.name: entry.claim for entry in claims.entries(pod)}
+    names = {entry.name: entry.claim_name for entry in claims.pod_resource_claims(pod)}
     for use in (container.get("resources") or {}).get("claims") or ():
         if name := names.get(use["name"]):
             yield use["name"], name, use.get("request") or ""
-    for mapping in claims.extended_mappings(pod):
+    for mapping in claims.extended_resource_mappings(pod):
         if mapping["containerName"] == container["name"]:
-            yield "", claims.extended_claim(pod), mapping["requestName"]
+            yield "", claims.extended_resource_claim_name(pod), mapping["requestName"]
 
 
-def _devices(record: Record, requests: Sequence[str]) -> list[PreparedDevice]:
+def _devices(record: ClaimRecord, requests: Sequence[str]) -> list[PreparedDevice]:
     bases = {request.partition("/")[0] for request in requests}
     return [device for device in record.devices if "" in bases or not device.requests or bases & set(device.requests)]

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from argosy.node_agent.config import Config
-from argosy.node_agent.node.node_status import Level
+from argosy.node_agent.node.node_status import SignalLevel
 from argosy.node_agent.runtime.interface import Image
 
 
@@ -27,9 +27,9 @@ class ImageRecords:
     """When each image was first seen and last used, by id. Times are monotonic seconds."""
 
     records: dict[str, _Record] = field(default_factory=dict)
-    has_looked: bool = False
+    has_scanned: bool = False
 
-    def seen(self, images: Iterable[Image], used: Iterable[str], now_s: float) -> None:
+    def record_usage(self, images: Iterable[Image], used: Iterable[str], now_s: float) -> None:
         """Record the images present and their use.
 
         `used` holds the IDs, tags and digests that containers refer to.
@@ -37,9 +37,9 @@ class ImageRecords:
         names = set(used)
         there = {image.id: image for image in images}
         # Images found by the first scan may be of any age.
-        first_s = now_s if self.has_looked else -math.inf
+        first_s = now_s if self.has_scanned else -math.inf
         self.records = {id_: self.records.get(id_) or _Record(first_s, 0.0) for id_ in there}
-        self.has_looked = True
+        self.has_scanned = True
         for id_, image in there.items():
             if is_used(image, names):
                 self.records[id_].used_s = now_s
@@ -65,7 +65,7 @@ def is_used(image: Image, names: set[str]) -> bool:
     return bool({image.id, *image.tags, *image.digests} & names)
 
 
-def to_free(level: Level, high_percent: float, low_percent: float) -> int:
+def bytes_to_free(level: SignalLevel, high_percent: float, low_percent: float) -> int:
     """Return the number of bytes to free, which is 0 below the high threshold."""
     if level.capacity <= 0:
         return 0
@@ -75,7 +75,7 @@ def to_free(level: Level, high_percent: float, low_percent: float) -> int:
     return max(0, int(level.capacity * (100 - low_percent) / 100) - level.available)
 
 
-def enough(images: Sequence[Image], wanted_bytes: int) -> list[Image]:
+def select_images_to_delete(images: Sequence[Image], wanted_bytes: int) -> list[Image]:
     """Return the shortest prefix of `images` that frees `wanted_bytes`, or all of them if none does."""
     result: list[Image] = []
     freed = 0
@@ -87,7 +87,7 @@ def enough(images: Sequence[Image], wanted_bytes: int) -> list[Image]:
     return result
 
 
-def too_little(level: Level, freed_bytes: int) -> str:
+def gc_failure_message(level: SignalLevel, freed_bytes: int) -> str:
     """Return the event message for a garbage collection that freed too little."""
     size, units = float(level.capacity), ["B", "KiB", "MiB", "GiB", "TiB"]
     while size >= 1024 and len(units) > 1:
@@ -100,7 +100,7 @@ def too_little(level: Level, freed_bytes: int) -> str:
     )
 
 
-def check(config: Config) -> None:
+def validate_gc_flags(config: Config) -> None:
     """Validate the image GC flags. Raises ValueError if one is out of range."""
     high, low = config.image_gc_high_threshold, config.image_gc_low_threshold
     if config.minimum_image_ttl_s < 0:

@@ -16,28 +16,28 @@ import orjson
 
 from argosy import logs
 from argosy.client import Client
-from argosy.daemon.exposition import CONTENT_TYPE, process, text
+from argosy.daemon.exposition import CONTENT_TYPE, process_metrics, render_body
 from argosy.daemon.status_server import MAX_CONNECTIONS, NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.host import Clock
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.kubelet_api import cadvisor, metrics
-from argosy.node_agent.kubelet_api.access import Access
+from argosy.node_agent.kubelet_api.access import AccessChecker
 from argosy.node_agent.kubelet_api.summary import resource_metrics
-from argosy.node_agent.kubelet_api.usage import ContainerUsage, PodUsage, Usages
+from argosy.node_agent.kubelet_api.usage import ContainerUsage, PodUsage, UsageSnapshot
+from argosy.node_agent.machine.cgroup_usage import CgroupUsage
 from argosy.node_agent.machine.cgroups import NodeUsage
-from argosy.node_agent.machine.group_usage import GroupUsage
 from argosy.node_agent.network.command import CommandError, run
 
 log = logs.get("node_agent.hollow.hollow_server")
 
-NODE_CONNECTIONS: Final = 5
+CONNECTIONS_PER_NODE: Final = 5
 """Connections allowed per node. Collectors keep theirs open: metrics-server one per node, Prometheus one per path."""
-NOTHING: Final = GroupUsage(0, 0, 0, 0, 0, 0, 0, 0, 0)
-Agents = Callable[[str], tuple[str, NodeAgent | None]]
+ZERO_USAGE: Final = CgroupUsage(0, 0, 0, 0, 0, 0, 0, 0, 0)
+KubeletLookup = Callable[[str], tuple[str, NodeAgent | None]]
 """Maps an address to the node's name and its kubelet (None if powered off). Raises KeyError for unknown addresses."""
 
 
-async def take_addresses(first: str, count: int) -> None:
+async def route_addresses_locally(first: str, count: int) -> None:
     """Route `count` addresses starting at `first` to this network namespace. Raises CommandError on failure."""
     begin = ipaddress.ip_address(first)
     for block in ipaddress.summarize_address_range(begin, begin + count - 1):
@@ -58,7 +58,7 @@ class HollowServer:
         addresses: AddressBlock,
         port: int,
         tls: Callable[[], ssl.SSLContext],
-        agents: Agents,
+        agents: KubeletLookup,
         client: Client,
         clock: Clock,
     ) -> None:
@@ -66,37 +66,39 @@ class HollowServer:
         self._agents = agents
         self._client = client
         self._clock = clock
-        self._access: dict[str, Access] = {}
+        self._access: dict[str, AccessChecker] = {}
         """The access checkers of the nodes that have received a request, by node name."""
         listen = f"[::]:{port}" if ":" in addresses.first else f"0.0.0.0:{port}"
-        self.server = StatusServer(listen, self.answer, tls, MAX_CONNECTIONS + NODE_CONNECTIONS * addresses.count)
+        self.server = StatusServer(
+            listen, self.handle_request, tls, MAX_CONNECTIONS + CONNECTIONS_PER_NODE * addresses.count
+        )
 
     async def run(self) -> None:
         """Route the nodes' addresses here and serve until cancelled."""
         try:
-            await take_addresses(self._addresses.first, self._addresses.count)
+            await route_addresses_locally(self._addresses.first, self._addresses.count)
         except CommandError as error:
             log.warning("cannot route the hollow nodes' addresses, so their kubelet API is unavailable", error=error)
             return
         await self.server.run()
 
-    async def answer(self, request: StatusRequest) -> StatusResponse:
+    async def handle_request(self, request: StatusRequest) -> StatusResponse:
         try:
-            name, agent = self._agents(request.address)
+            name, agent = self._agents(request.local_address)
         except KeyError:
             return NOT_FOUND
         if agent is None:
             return StatusResponse(503, b"this node is powered off\n")
         access = self._access.get(name)
         if access is None:
-            access = self._access[name] = Access(name, self._clock, self._client)
+            access = self._access[name] = AccessChecker(name, self._clock, self._client)
         authorization = request.headers.get("authorization", "")
-        refused = await access.refusal(request.certificate, authorization, "GET", request.path)
+        refused = await access.check_request(request.certificate, authorization, "GET", request.path)
         if refused is not None:
             return StatusResponse(refused[0], f"{refused[1]}\n".encode())
-        return self._tell(name, agent, request.path.rstrip("/"))
+        return self._serve_path(name, agent, request.path.rstrip("/"))
 
-    def _tell(self, name: str, agent: NodeAgent, path: str) -> StatusResponse:
+    def _serve_path(self, name: str, agent: NodeAgent, path: str) -> StatusResponse:
         match path:
             case "/healthz":
                 return StatusResponse(200, b"ok")
@@ -104,34 +106,43 @@ class HollowServer:
                 pods = {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": list(agent.pods.list())}
                 return StatusResponse(200, orjson.dumps(pods), "application/json")
             case "/metrics":
-                own = [*metrics.state(name, agent.relister), *metrics.work(agent.machine.metrics)]
-                return StatusResponse(200, text([*own, *process()]), CONTENT_TYPE)
+                own = [
+                    *metrics.running_pod_metrics(name, agent.relister),
+                    *metrics.operation_metrics(agent.machine.metrics),
+                ]
+                return StatusResponse(200, render_body([*own, *process_metrics()]), CONTENT_TYPE)
             case "/metrics/cadvisor":
-                capacity, system = agent.machine.facts.capacity(), agent.machine.facts.system()
-                found = cadvisor.families(pretended(agent, self._clock), capacity.cpus, capacity.memory_bytes, system)
-                return StatusResponse(200, text(found), CONTENT_TYPE)
+                capacity, system = agent.machine.facts.capacity(), agent.machine.facts.system_info()
+                found = cadvisor.metric_families(
+                    simulated_usage(agent, self._clock), capacity.cpus, capacity.memory_bytes, system
+                )
+                return StatusResponse(200, render_body(found), CONTENT_TYPE)
             case "/metrics/resource":
-                found = resource_metrics(pretended(agent, self._clock), NodeUsage(0, 0))
-                return StatusResponse(200, text(found), CONTENT_TYPE)
+                found = resource_metrics(simulated_usage(agent, self._clock), NodeUsage(0, 0))
+                return StatusResponse(200, render_body(found), CONTENT_TYPE)
             case "/metrics/probes":
-                return StatusResponse(200, text(metrics.probes(agent.context.probes.metrics)), CONTENT_TYPE)
+                return StatusResponse(
+                    200, render_body(metrics.probe_metrics(agent.context.probes.metrics)), CONTENT_TYPE
+                )
         return NOT_FOUND
 
 
-def pretended(agent: NodeAgent, clock: Clock) -> Usages:
+def simulated_usage(agent: NodeAgent, clock: Clock) -> UsageSnapshot:
     pods = []
     for uid, worker in agent.pods.workers.items():
-        state, group = worker.observer.last, f"/kubepods/pod{uid}"
+        state, group = worker.observer.last_state, f"/kubepods/pod{uid}"
         if state.ready_sandbox is not None:
             containers = tuple(
-                ContainerUsage(item.id, item.name, item.image, item.started_at, f"{group}/{item.id}", NOTHING)
-                for item in state.running()
+                ContainerUsage(item.id, item.name, item.image, item.started_at, f"{group}/{item.id}", ZERO_USAGE)
+                for item in state.running_containers()
             )
-            pods.append(PodUsage(worker.pod, group, NOTHING, state.ready_sandbox.id, {}, containers))
-    return Usages(clock.now(), "/", NOTHING, {}, tuple(pods))
+            pods.append(PodUsage(worker.pod, group, ZERO_USAGE, state.ready_sandbox.id, {}, containers))
+    return UsageSnapshot(clock.now(), "/", ZERO_USAGE, {}, tuple(pods))
 
 
-def by_address(first: str, nodes: Mapping[int, tuple[str, Callable[[], NodeAgent | None]]]) -> Agents:
+def build_kubelet_lookup(
+    first: str, nodes: Mapping[int, tuple[str, Callable[[], NodeAgent | None]]]
+) -> KubeletLookup:
     """Return a lookup of nodes by address. The keys of `nodes` are offsets from the address `first`."""
     begin = int(ipaddress.ip_address(first))
 

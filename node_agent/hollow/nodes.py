@@ -28,27 +28,27 @@ from argosy.daemon.flags import option, parse
 from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config as AgentConfig
-from argosy.node_agent.hollow.hollow_agent import hollow_agent
-from argosy.node_agent.hollow.hollow_server import AddressBlock, HollowServer, by_address
+from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
+from argosy.node_agent.hollow.hollow_server import AddressBlock, HollowServer, build_kubelet_lookup
 from argosy.node_agent.hollow.shared_informers import SharedInformers
-from argosy.node_agent.runtime.fake import PREFIX, FakeRuntime
-from argosy.node_agent.volumes.local_path import LocalPath, Nodes
+from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX, FakeRuntime
+from argosy.node_agent.volumes.local_path import LocalPathProvisioner, NodeScope
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network, Tls
-from argosy.wire.server_tls import server_context
+from argosy.wire.server_tls import optional_client_auth_context
 
 log = logs.get("node_agent.hollow.nodes")
 
-DOWN = PREFIX + "down"
-STARTING = 40
+POWER_OFF_ANNOTATION = FAKE_ANNOTATION_PREFIX + "down"
+MAX_CONCURRENT_STARTS = 40
 """How many nodes register concurrently. More would only wait for each other's writes and waste requests."""
-START_PATIENCE_S = 10.0
-CALLS = 150
+START_TIMEOUT_S = 10.0
+MAX_CONCURRENT_API_CALLS = 150
 """The limit on concurrent API calls across all nodes. It is below the number that the API server queues per user."""
-RESTART_S = 1.0
-NEW_OBJECTS = 200_000
+RESTART_DELAY_S = 1.0
+GC_ALLOCATION_THRESHOLD = 200_000
 """Allocations between runs of the cycle collector. It is high because each pod is hundreds of long-lived objects."""
 
 
@@ -85,7 +85,7 @@ class HollowNode:
         self._started = asyncio.Event()
         self._host, self._client, self._shared = host, client, shared
         self._runtime = FakeRuntime(
-            host, lifetime_s=lambda pod, container: lifetime_s(shared.pod(pod), container, config.job_s)
+            host, lifetime_s=lambda pod, container: container_lifetime_s(shared.pod(pod), container, config.job_s)
         )
         self._config = AgentConfig(
             node_name=self.name,
@@ -98,22 +98,26 @@ class HollowNode:
             register_with_taints=config.taints,
         )
         self._node = shared.nodes(self.name)
-        self._node.add_handler(added=self._look, updated=lambda _old, new: self._look(new), deleted=self._look)
+        self._node.add_handler(
+            added=self._on_node_change,
+            updated=lambda _old, new: self._on_node_change(new),
+            deleted=self._on_node_change,
+        )
         self._has_power = True
         self._switched = asyncio.Event()
 
-    def _look(self, node: JsonObject) -> None:
+    def _on_node_change(self, node: JsonObject) -> None:
         if conditions.is_true(node, "Ready"):
             self._started.set()
-        has_power = meta.annotations(node).get(DOWN) != "true"
+        has_power = meta.annotations(node).get(POWER_OFF_ANNOTATION) != "true"
         if has_power != self._has_power:
             self._has_power = has_power
             self._switched.set()
 
-    async def started(self) -> None:
-        """Wait until the node has been Ready, but at most `START_PATIENCE_S`."""
+    async def wait_ready(self) -> None:
+        """Wait until the node has been Ready, but at most `START_TIMEOUT_S`."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(START_PATIENCE_S):
+            async with asyncio.timeout(START_TIMEOUT_S):
                 await self._started.wait()
 
     async def run(self) -> None:
@@ -132,7 +136,7 @@ class HollowNode:
 
     async def _run_agent(self) -> None:
         while True:
-            agent = hollow_agent(
+            agent = build_hollow_kubelet(
                 self.name,
                 self._config.node_ip,
                 self._host,
@@ -150,10 +154,10 @@ class HollowNode:
                 log.exception("hollow node's kubelet failed, restarting it", node=self.name)
             finally:
                 self.agent = None
-            await asyncio.sleep(RESTART_S)
+            await asyncio.sleep(RESTART_DELAY_S)
 
 
-def lifetime_s(pod: JsonObject | None, container: str, job_s: float) -> float | None:
+def container_lifetime_s(pod: JsonObject | None, container: str, job_s: float) -> float | None:
     """Return the seconds until the container exits by itself, or None if it runs until stopped."""
     if pod is None:
         return None
@@ -163,48 +167,48 @@ def lifetime_s(pod: JsonObject | None, container: str, job_s: float) -> float | 
     return job_s if meta.spec(pod).get("restartPolicy", "Always") != "Always" else None
 
 
-class NoFolder:
+class HollowVolumeDirectory:
     """A fake local-path directory whose volumes hold no data."""
 
     def path_for(self, claim: JsonObject) -> str:
         return f"/hollow/pvc-{meta.uid(claim)}"
 
-    def make(self, path: str) -> None:
+    def create(self, path: str) -> None:
         """Do nothing, since the directory is never read."""
 
     def remove(self, path: str) -> None:
         """Do nothing, since no directory was created."""
 
-    def check(self, path: str) -> None:
+    def validate_path(self, path: str) -> None:
         """Accept any path."""
 
-    def mark(self, path: str) -> None:
+    def mark_pending(self, path: str) -> None:
         """Do nothing, since no directory can be left behind."""
 
-    unmark = mark
+    clear_pending = mark_pending
 
-    def marked(self) -> list[str]:
+    def pending_paths(self) -> list[str]:
         return []
 
 
-def hollow_volumes(names: frozenset[str], host: Host, client: Client) -> LocalPath:
+def build_hollow_provisioner(names: frozenset[str], host: Host, client: Client) -> LocalPathProvisioner:
     """Return one local-path provisioner for all the named nodes."""
 
     async def at_once(job: Callable[[], None]) -> None:
         job()
 
-    return LocalPath(Nodes("!=", names.__contains__), NoFolder(), host, client, at_once)
+    return LocalPathProvisioner(NodeScope("!=", names.__contains__), HollowVolumeDirectory(), host, client, at_once)
 
 
-def server_of(config: Config, nodes: Sequence[HollowNode], host: Host, client: Client) -> HollowServer:
+def build_hollow_server(config: Config, nodes: Sequence[HollowNode], host: Host, client: Client) -> HollowServer:
     def agent_of(node: HollowNode) -> Callable[[], NodeAgent | None]:
         return lambda: node.agent
 
     def tls() -> ssl.SSLContext:
-        return server_context(config.server_certificate, config.server_key, config.ca)
+        return optional_client_auth_context(config.server_certificate, config.server_key, config.ca)
 
     first = config.first_ip.partition(",")[0]
-    agents = by_address(first, {number: (node.name, agent_of(node)) for number, node in enumerate(nodes)})
+    agents = build_kubelet_lookup(first, {number: (node.name, agent_of(node)) for number, node in enumerate(nodes)})
     addresses = AddressBlock(first, config.count)
     return HollowServer(addresses, config.listen_port, tls, agents, client, host.clock)
 
@@ -213,28 +217,28 @@ async def run(config: Config, host: Host, client: Client) -> None:
     """Run all hollow nodes until cancelled."""
     shared = SharedInformers(client, host)
     nodes = [HollowNode(number, config, host, client, shared) for number in range(1, config.count + 1)]
-    starting = asyncio.Semaphore(STARTING)
+    starting = asyncio.Semaphore(MAX_CONCURRENT_STARTS)
 
     async def start(node: HollowNode) -> None:
         async with starting:
             group.create_task(node.run())
-            await node.started()
+            await node.wait_ready()
 
     async with asyncio.TaskGroup() as group:
         group.create_task(shared.run())
         if config.listen_port:
-            group.create_task(server_of(config, nodes, host, client).run())
-        group.create_task(hollow_volumes(frozenset(node.name for node in nodes), host, client).run())
+            group.create_task(build_hollow_server(config, nodes, host, client).run())
+        group.create_task(build_hollow_provisioner(frozenset(node.name for node in nodes), host, client).run())
         for node in nodes:
             group.create_task(start(node))
 
 
-class ModestClient(Client):
+class ConcurrencyLimitedClient(Client):
     """A client that limits concurrent calls, because the API server throttles all hollow nodes as one user."""
 
     def __init__(self, network: Network, addresses: Sequence[str], tls: Tls | None) -> None:
         super().__init__(network, addresses, tls, field_manager="kubelet")
-        self._places = asyncio.Semaphore(CALLS)
+        self._places = asyncio.Semaphore(MAX_CONCURRENT_API_CALLS)
 
     async def call(self, method: str, request: bytes, *, read: bool) -> bytes:
         async with self._places:
@@ -243,7 +247,7 @@ class ModestClient(Client):
 
 async def main(config: Config) -> None:
     tls = Tls.load(config.ca, config.certificate, config.key) if config.ca else None
-    client = ModestClient(Http2Network(), config.api_servers, tls)
+    client = ConcurrencyLimitedClient(Http2Network(), config.api_servers, tls)
     running = asyncio.create_task(run(config, real_host(), client))
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, running.cancel)
@@ -262,7 +266,7 @@ if __name__ == "__main__":
         "Run many hollow nodes, which only simulate their pods, in one process.",
     )
     logs.setup(settings.log_level, settings.log_file)
-    process_memory.search_seldom(NEW_OBJECTS)
+    process_memory.reduce_gc_frequency(GC_ALLOCATION_THRESHOLD)
     try:
         uvloop.run(main(settings))
     except (OSError, ValueError) as error:

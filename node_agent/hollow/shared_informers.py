@@ -8,14 +8,14 @@ from collections.abc import Callable
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Handler, Informer
-from argosy.node_agent.node.informers import AnyInformer, service_essence
+from argosy.node_agent.node.informers import AnyInformer, strip_service
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-PART_INDEX = "part"
+VIEW_INDEX = "part"
 
 
-class Part:
+class InformerView:
     """An informer-like view of the objects under one index value of a shared informer."""
 
     def __init__(self, whole: SharedInformer, value: str) -> None:
@@ -30,10 +30,10 @@ class Part:
 
     def get(self, key: str) -> JsonObject | None:
         found = self._whole.informer.get(key)
-        return found if found is not None and self._whole.value(found) == self._value else None
+        return found if found is not None and self._whole.index_value(found) == self._value else None
 
     def list(self) -> list[JsonObject]:
-        return self._whole.informer.by_index(PART_INDEX, self._value)
+        return self._whole.informer.by_index(VIEW_INDEX, self._value)
 
     def add_handler(
         self,
@@ -56,27 +56,27 @@ class Part:
         """Deliver events to the handlers until cancelled."""
         await self._whole.informer.wait_synced()
         for obj in self.list():
-            self.added(obj)
-        self._whole.join(self._value, self)
+            self.on_add(obj)
+        self._whole.add_view(self._value, self)
         self._synced.set()
         try:
             await asyncio.get_running_loop().create_future()
         finally:
-            self._whole.leave(self._value, self)
+            self._whole.remove_view(self._value, self)
 
     # Callbacks from the shared informer
 
-    def added(self, obj: JsonObject) -> None:
+    def on_add(self, obj: JsonObject) -> None:
         for handler in self._handlers:
             if handler.added is not None:
                 handler.added(obj)
 
-    def updated(self, old: JsonObject, new: JsonObject) -> None:
+    def on_update(self, old: JsonObject, new: JsonObject) -> None:
         for handler in self._handlers:
             if handler.updated is not None:
                 handler.updated(old, new)
 
-    def deleted(self, obj: JsonObject) -> None:
+    def on_delete(self, obj: JsonObject) -> None:
         for handler in self._handlers:
             if handler.deleted is not None:
                 handler.deleted(obj)
@@ -89,31 +89,31 @@ class SharedInformer:
 
     def __init__(self, informer: Informer, value: Callable[[JsonObject], str]) -> None:
         self.informer = informer
-        self.value = value
-        self._parts: dict[str, dict[Part, None]] = {}
-        informer.add_index(PART_INDEX, lambda obj: (value(obj),))
+        self.index_value = value
+        self._parts: dict[str, dict[InformerView, None]] = {}
+        informer.add_index(VIEW_INDEX, lambda obj: (value(obj),))
         informer.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
 
-    def join(self, value: str, part: Part) -> None:
+    def add_view(self, value: str, part: InformerView) -> None:
         self._parts.setdefault(value, {})[part] = None
 
-    def leave(self, value: str, part: Part) -> None:
+    def remove_view(self, value: str, part: InformerView) -> None:
         del self._parts[value][part]
 
     def _added(self, obj: JsonObject) -> None:
-        for part in self._parts.get(self.value(obj), ()):
-            part.added(obj)
+        for part in self._parts.get(self.index_value(obj), ()):
+            part.on_add(obj)
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
-        for part in self._parts.get(self.value(new), ()):
-            part.updated(old, new)
+        for part in self._parts.get(self.index_value(new), ()):
+            part.on_update(old, new)
 
     def _deleted(self, obj: JsonObject) -> None:
-        for part in self._parts.get(self.value(obj), ()):
-            part.deleted(obj)
+        for part in self._parts.get(self.index_value(obj), ()):
+            part.on_delete(obj)
 
 
-class NoInformer:
+class EmptyInformer:
     """An empty informer for objects that hollow nodes fetch on demand. It never reports changes."""
 
     has_synced = False
@@ -148,20 +148,20 @@ class SharedInformers:
         bound = Informer(client.pods.lean(), host, fields="spec.nodeName!=")
         self._pods = SharedInformer(bound, lambda pod: str(meta.spec(pod).get("nodeName") or ""))
         self._nodes = SharedInformer(Informer(client.nodes.lean(), host), meta.name)
-        services = Informer(client.services, host, transform=service_essence)
+        services = Informer(client.services, host, transform=strip_service)
         self._services = SharedInformer(services, lambda _service: "")
 
     def pods(self, node: str) -> AnyInformer:
-        return Part(self._pods, node)
+        return InformerView(self._pods, node)
 
     def nodes(self, node: str) -> AnyInformer:
-        return Part(self._nodes, node)
+        return InformerView(self._nodes, node)
 
     def services(self) -> AnyInformer:
-        return Part(self._services, "")
+        return InformerView(self._services, "")
 
-    def single(self, plural: str, namespace: str, name: str) -> AnyInformer:
-        return NoInformer()
+    def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
+        return EmptyInformer()
 
     def pod(self, key: str) -> JsonObject | None:
         """Return a pod on any node by `namespace/name`."""

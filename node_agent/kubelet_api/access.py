@@ -12,23 +12,23 @@ from typing import Any, Final
 from argosy import logs
 from argosy.client import Client
 from argosy.daemon.reviews import (
-    KUBELET_CLIENT,
-    MASTERS,
-    AccessReviews,
-    TokenReviews,
+    KUBELET_CLIENT_USER,
+    MASTERS_GROUP,
+    AccessReviewer,
+    TokenReviewer,
     User,
     bearer_token,
-    of_certificate,
+    user_from_certificate,
 )
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
 
 log = logs.get("node_agent.kubelet_api.access")
 
-TOKEN_S: Final = 120.0
+TOKEN_CACHE_TTL_S: Final = 120.0
 """How long a token review is cached (`authentication.webhook.cacheTTL`)."""
-ALLOWED_S: Final = 300.0
-DENIED_S: Final = 30.0
+AUTHORIZED_CACHE_TTL_S: Final = 300.0
+UNAUTHORIZED_CACHE_TTL_S: Final = 30.0
 UNAUTHORIZED: Final = "Unauthorized"
 
 _VERBS: Final = {"GET": "get", "POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
@@ -44,20 +44,22 @@ _SUBRESOURCES: Final = {
 """The subresources for each first path segment. Permission for any one of them is enough."""
 
 
-def subresources(path: str) -> tuple[str, ...]:
+def subresources_for_path(path: str) -> tuple[str, ...]:
     """Return the Node subresources that grant access to `path`, parsing it as the server does."""
     return _SUBRESOURCES.get(path.strip("/").partition("/")[0], ("proxy",))
 
 
-class Access:
+class AccessChecker:
     """Checks requests to the kubelet API. Without a client, only administrators and the API server are allowed."""
 
     def __init__(self, node_name: str, clock: Clock, client: Client | None = None) -> None:
         self._node_name = node_name
-        self._tokens = TokenReviews(client, clock, TOKEN_S) if client else None
-        self._rights = AccessReviews(client, clock, ALLOWED_S, DENIED_S) if client else None
+        self._tokens = TokenReviewer(client, clock, TOKEN_CACHE_TTL_S) if client else None
+        self._rights = (
+            AccessReviewer(client, clock, AUTHORIZED_CACHE_TTL_S, UNAUTHORIZED_CACHE_TTL_S) if client else None
+        )
 
-    async def refusal(
+    async def check_request(
         self, certificate: Mapping[str, Any] | None, authorization: str, method: str, path: str
     ) -> tuple[int, str] | None:
         """Return (HTTP status, message) if the request is denied, else None. TLS must have verified `certificate`."""
@@ -68,14 +70,16 @@ class Access:
             user = None
         if user is None:
             return 401, UNAUTHORIZED
-        if MASTERS in user.groups or user.name == KUBELET_CLIENT:  # Works even while the API server is down.
+        if (
+            MASTERS_GROUP in user.groups or user.name == KUBELET_CLIENT_USER
+        ):  # Works even while the API server is down.
             return None
-        verb, parts = _VERBS.get(method, ""), subresources(path)
+        verb, parts = _VERBS.get(method, ""), subresources_for_path(path)
         asked = f"user={user.name}, verb={verb}, resource=nodes"
         for part in parts:
             attributes = {"verb": verb, "version": "v1", "resource": "nodes", "subresource": part}
             try:
-                allowed = await self._may(user, {**attributes, "name": self._node_name})
+                allowed = await self._is_authorized(user, {**attributes, "name": self._node_name})
             except ApiError as error:
                 log.warning("SubjectAccessReview failed", user=user.name, error=error.message)
                 return 500, f"Authorization error ({asked}, subresource={part})"
@@ -83,14 +87,14 @@ class Access:
                 return None
         return 403, f"Forbidden ({asked}, subresource(s)=[{' '.join(parts)}])"
 
-    async def _may(self, user: User, attributes: Mapping[str, str]) -> bool:
+    async def _is_authorized(self, user: User, attributes: Mapping[str, str]) -> bool:
         """Return whether a SubjectAccessReview allows the request. Raises ApiError if the review fails."""
-        return self._rights is not None and (await self._rights.resource(user, attributes))[0]
+        return self._rights is not None and (await self._rights.authorize_resource(user, attributes))[0]
 
     async def _user(self, certificate: Mapping[str, Any] | None, authorization: str) -> User | None:
         """Return the authenticated user, or None. Raises ApiError if the token review fails."""
-        named = of_certificate(certificate.get("subject")) if certificate else None
+        named = user_from_certificate(certificate.get("subject")) if certificate else None
         if named is not None:
             return named
         token = bearer_token(authorization)
-        return await self._tokens.user(token) if token and self._tokens else None
+        return await self._tokens.authenticate(token) if token and self._tokens else None

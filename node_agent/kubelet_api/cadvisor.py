@@ -10,28 +10,28 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
-from argosy.daemon.exposition import Lines, braces, family, head
-from argosy.node_agent.kubelet_api.usage import Traffic, Usages
-from argosy.node_agent.machine.group_usage import GroupUsage, Limits, Transfers
+from argosy.daemon.exposition import MetricLines, format_labels, header_lines, render_family
+from argosy.node_agent.kubelet_api.usage import InterfaceStats, UsageSnapshot
+from argosy.node_agent.machine.cgroup_usage import CgroupDetails, CgroupUsage, DiskIoStats
 from argosy.node_agent.node.node_status import SystemInfo
 from argosy.objects import meta
 
-LABELS: Final = ("container", "id", "image", "name", "namespace", "pod")
-Value = float | None
+CONTAINER_LABELS: Final = ("container", "id", "image", "name", "namespace", "pod")
+SampleValue = float | None
 
 _S: Final = 1e9
 
 
-def _throttled(limits: Limits) -> Value:
+def _throttled(limits: CgroupDetails) -> SampleValue:
     """Return the throttled periods, or None for a cgroup without a CPU limit, which has no periods."""
-    return limits.throttled_periods if limits.periods else None
+    return limits.throttled_periods if limits.cfs_periods else None
 
 
-def _throttled_s(limits: Limits) -> Value:
-    return limits.throttled_ns / _S if limits.periods else None
+def _throttled_s(limits: CgroupDetails) -> SampleValue:
+    return limits.throttled_ns / _S if limits.cfs_periods else None
 
 
-_GROUPS: Final[tuple[tuple[str, str, str, Callable[[GroupUsage], Value]], ...]] = (
+_GROUPS: Final[tuple[tuple[str, str, str, Callable[[CgroupUsage], SampleValue]], ...]] = (
     ("memory_usage_bytes", "gauge", "Memory in use, including caches", lambda it: it.memory_bytes),
     ("memory_working_set_bytes", "gauge", "Memory without inactive caches", lambda it: it.working_set_bytes),
     ("memory_rss", "gauge", "Anonymous memory, bytes", lambda it: it.rss_bytes),
@@ -39,23 +39,23 @@ _GROUPS: Final[tuple[tuple[str, str, str, Callable[[GroupUsage], Value]], ...]] 
     ("memory_mapped_file", "gauge", "Mapped files, bytes", lambda it: it.mapped_bytes),
     ("memory_swap", "gauge", "Swap in use, bytes", lambda it: it.swap_bytes),
 )
-_LIMITS: Final[tuple[tuple[str, str, str, Callable[[Limits], Value]], ...]] = (
+_LIMITS: Final[tuple[tuple[str, str, str, Callable[[CgroupDetails], SampleValue]], ...]] = (
     ("cpu_user_seconds_total", "counter", "CPU time in user mode, seconds", lambda it: it.user_ns / _S),
     ("cpu_system_seconds_total", "counter", "CPU time in the kernel, seconds", lambda it: it.system_ns / _S),
-    ("cpu_cfs_periods_total", "counter", "Elapsed enforcement period intervals", lambda it: it.periods or None),
+    ("cpu_cfs_periods_total", "counter", "Elapsed enforcement period intervals", lambda it: it.cfs_periods or None),
     ("cpu_cfs_throttled_periods_total", "counter", "Throttled period intervals", _throttled),
     ("cpu_cfs_throttled_seconds_total", "counter", "Time throttled, seconds", _throttled_s),
-    ("oom_events_total", "counter", "Processes killed by the OOM killer", lambda it: it.out_of_memory),
-    ("spec_memory_limit_bytes", "gauge", "Memory limit; 0: none", lambda it: it.memory_bytes),
+    ("oom_events_total", "counter", "Processes killed by the OOM killer", lambda it: it.oom_kills),
+    ("spec_memory_limit_bytes", "gauge", "Memory limit; 0: none", lambda it: it.memory_limit_bytes),
     ("threads", "gauge", "Threads running in the container", lambda it: it.threads),
 )
-_DISKS: Final[tuple[tuple[str, str, Callable[[Transfers], int]], ...]] = (
+_DISKS: Final[tuple[tuple[str, str, Callable[[DiskIoStats], int]], ...]] = (
     ("fs_reads_total", "Reads from disks", lambda it: it.reads),
     ("fs_reads_bytes_total", "Bytes read from disks", lambda it: it.read_bytes),
     ("fs_writes_total", "Writes to disks", lambda it: it.writes),
     ("fs_writes_bytes_total", "Bytes written to disks", lambda it: it.written_bytes),
 )
-_NETWORK: Final[tuple[tuple[str, str, Callable[[Traffic], int]], ...]] = (
+_NETWORK: Final[tuple[tuple[str, str, Callable[[InterfaceStats], int]], ...]] = (
     ("network_receive_bytes_total", "Bytes received", lambda it: it.received_bytes),
     ("network_receive_packets_total", "Packets received", lambda it: it.received_packets),
     ("network_receive_errors_total", "Errors while receiving", lambda it: it.receive_errors),
@@ -67,18 +67,20 @@ _NETWORK: Final[tuple[tuple[str, str, Callable[[Traffic], int]], ...]] = (
 )
 
 
-def families(found: Usages, cpus: float, memory_bytes: int, system: SystemInfo) -> Iterator[Lines]:
+def metric_families(
+    usages: UsageSnapshot, cpus: float, memory_bytes: int, system: SystemInfo
+) -> Iterator[MetricLines]:
     """Yield the metric families. `cpus` and `memory_bytes` are the node's capacity."""
     names = {"boot_id": system.boot_id, "machine_id": system.machine_id, "system_uuid": system.system_uuid}
     for name, about, number in (
         ("machine_cpu_cores", "Number of logical CPU cores.", cpus),
         ("machine_memory_bytes", "Amount of memory installed on the machine.", memory_bytes),
     ):
-        yield family("gauge", name, about, {tuple(names.values()): number}, tuple(names))
-    at = round(found.at * 1000)
-    groups, networks, started = _labelled(found)
+        yield render_family("gauge", name, about, {tuple(names.values()): number}, tuple(names))
+    at = round(usages.measured_at * 1000)
+    groups, networks, started = _labelled(usages)
     name = "container_cpu_usage_seconds_total"
-    lines = head(name, "counter", "CPU time, seconds")
+    lines = header_lines(name, "counter", "CPU time, seconds")
     yield lines + [f'{name}{{{labels},cpu="total"}} {usage.cpu_ns / _S} {at}' for labels, usage in groups]
     for short, kind, about, of_group in _GROUPS:
         found_now = [(labels, of_group(usage)) for labels, usage in groups]
@@ -88,42 +90,42 @@ def families(found: Usages, cpus: float, memory_bytes: int, system: SystemInfo) 
         yield _lines(short, kind, about, [(labels, of_limits(limits)) for labels, limits in limited], at)
     for short, about, of_disk in _DISKS:
         name = f"container_{short}"
-        yield head(name, "counter", about) + [
+        yield header_lines(name, "counter", about) + [
             f'{name}{{{labels},device="{device}"}} {of_disk(disk)} {at}'
             for labels, limits in limited
             for device, disk in limits.disks.items()
         ]
     for short, about, of_link in _NETWORK:
         name = f"container_{short}"
-        yield head(name, "counter", about) + [
+        yield header_lines(name, "counter", about) + [
             f"{name}{{{labels}}} {of_link(traffic)} {at}" for labels, traffic in networks
         ]
     name = "container_start_time_seconds"
-    lines = head(name, "gauge", "Start time since the Unix epoch, seconds")
+    lines = header_lines(name, "gauge", "Start time since the Unix epoch, seconds")
     yield lines + [f"{name}{{{labels}}} {value} {at}" for labels, value in started]
 
 
-def _lines(short: str, kind: str, about: str, values: Iterable[tuple[str, Value]], at: int) -> Lines:
+def _lines(short: str, kind: str, about: str, values: Iterable[tuple[str, SampleValue]], at: int) -> MetricLines:
     name = f"container_{short}"
     samples = [f"{name}{{{labels}}} {value} {at}" for labels, value in values if value is not None]
-    return [*head(name, kind, about), *samples]
+    return [*header_lines(name, kind, about), *samples]
 
 
 def _labelled(
-    found: Usages,
-) -> tuple[list[tuple[str, GroupUsage]], list[tuple[str, Traffic]], list[tuple[str, float]]]:
+    usages: UsageSnapshot,
+) -> tuple[list[tuple[str, CgroupUsage]], list[tuple[str, InterfaceStats]], list[tuple[str, float]]]:
     """Return the cgroups, interfaces and start times, each with its labels rendered once for all metrics."""
-    node = _labels(id_=found.node_group)
-    groups = [(node, found.node)] if found.node is not None else []
-    networks = [(f'{node},interface="{name}"', traffic) for name, traffic in found.interfaces.items()]
+    node = _labels(id_=usages.node_cgroup_path)
+    groups = [(node, usages.node)] if usages.node is not None else []
+    networks = [(f'{node},interface="{name}"', traffic) for name, traffic in usages.interfaces.items()]
     started: list[tuple[str, float]] = []
-    for pod in found.pods:
+    for pod in usages.pods:
         names = meta.namespace(pod.pod), meta.name(pod.pod)
-        groups.append((_labels(*names, id_=pod.group), pod.usage))
-        sandbox = _labels(*names, id_=f"{pod.group}/{pod.sandbox_id}", name=pod.sandbox_id)
+        groups.append((_labels(*names, id_=pod.cgroup_path), pod.usage))
+        sandbox = _labels(*names, id_=f"{pod.cgroup_path}/{pod.sandbox_id}", name=pod.sandbox_id)
         networks += [(f'{sandbox},interface="{name}"', traffic) for name, traffic in pod.interfaces.items()]
         for item in pod.containers:
-            labels = _labels(*names, id_=item.group, container=item.name, image=item.image, name=item.id)
+            labels = _labels(*names, id_=item.cgroup_path, container=item.name, image=item.image, name=item.id)
             groups.append((labels, item.usage))
             started.append((labels, item.started_at))
     return groups, networks, started
@@ -133,4 +135,4 @@ def _labels(
     namespace: str = "", pod: str = "", *, id_: str, container: str = "", image: str = "", name: str = ""
 ) -> str:
     """Render the labels without braces, because some metrics append another label."""
-    return braces(LABELS, (container, id_, image, name, namespace, pod))[1:-1]
+    return format_labels(CONTAINER_LABELS, (container, id_, image, name, namespace, pod))[1:-1]

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from argosy.node_agent.config import Config
-from argosy.node_agent.kubelet_api.access import ALLOWED_S, DENIED_S, TOKEN_S
+from argosy.node_agent.kubelet_api.access import AUTHORIZED_CACHE_TTL_S, TOKEN_CACHE_TTL_S, UNAUTHORIZED_CACHE_TTL_S
 from argosy.node_agent.topology import settings
 from argosy.objects import quantity
 from argosy.objects.types import JsonObject
 
 
-def document(config: Config) -> JsonObject:
+def build_configz(config: Config) -> JsonObject:
     address, _, port = config.listen.rpartition(":")
     return {
         "kubeletconfig": {
@@ -24,14 +24,14 @@ def document(config: Config) -> JsonObject:
             "port": int(port or 0),
             "authentication": {
                 "x509": {"clientCAFile": config.client_ca},
-                "webhook": {"enabled": True, "cacheTTL": duration(TOKEN_S)},
+                "webhook": {"enabled": True, "cacheTTL": format_go_duration(TOKEN_CACHE_TTL_S)},
                 "anonymous": {"enabled": False},
             },
             "authorization": {
                 "mode": "Webhook",
                 "webhook": {
-                    "cacheAuthorizedTTL": duration(ALLOWED_S),
-                    "cacheUnauthorizedTTL": duration(DENIED_S),
+                    "cacheAuthorizedTTL": format_go_duration(AUTHORIZED_CACHE_TTL_S),
+                    "cacheUnauthorizedTTL": format_go_duration(UNAUTHORIZED_CACHE_TTL_S),
                 },
             },
             "rotateCertificates": config.rotate_certificates,
@@ -45,8 +45,8 @@ def document(config: Config) -> JsonObject:
             "imagePullCredentialsVerificationPolicy": config.image_pull_credentials_verification_policy,
             "preloadedImagesVerificationAllowlist": list(config.preloaded_images_verification_allowlist),
             "staticPodPath": config.pod_manifest_path,
-            "fileCheckFrequency": duration(config.file_check_frequency),
-            "httpCheckFrequency": duration(config.http_check_frequency),
+            "fileCheckFrequency": format_go_duration(config.file_check_frequency),
+            "httpCheckFrequency": format_go_duration(config.http_check_frequency),
             "maxPods": config.max_pods,
             **_managers(config),
             "cgroupDriver": "cgroupfs",
@@ -54,30 +54,30 @@ def document(config: Config) -> JsonObject:
             "containerRuntimeEndpoint": config.runtime_endpoint,
             "containerLogMaxSize": str(config.container_log_max_bytes),
             "containerLogMaxFiles": config.container_log_max_files,
-            "nodeStatusUpdateFrequency": duration(config.node_status_update_s),
-            "nodeStatusReportFrequency": duration(config.node_status_report_s),
+            "nodeStatusUpdateFrequency": format_go_duration(config.node_status_update_s),
+            "nodeStatusReportFrequency": format_go_duration(config.node_status_report_s),
             "nodeLeaseDurationSeconds": config.node_lease_duration_s,
-            "imageMinimumGCAge": duration(config.minimum_image_ttl_s),
+            "imageMinimumGCAge": format_go_duration(config.minimum_image_ttl_s),
             "imageGCHighThresholdPercent": round(config.image_gc_high_threshold),
             "imageGCLowThresholdPercent": round(config.image_gc_low_threshold),
             "evictionHard": _signals(config.eviction_hard, "<"),
             "evictionSoft": _signals(config.eviction_soft, "<"),
             "evictionSoftGracePeriod": _signals(config.eviction_soft_grace_period, "="),
             "evictionMaxPodGracePeriod": config.eviction_max_pod_grace_period,
-            "evictionPressureTransitionPeriod": duration(config.pressure_transition_s),
+            "evictionPressureTransitionPeriod": format_go_duration(config.pressure_transition_s),
             "enableSystemLogHandler": True,
         }
     }
 
 
 def _managers(config: Config) -> JsonObject:
-    by_node = settings.read(config).reserved_memory
+    by_node = settings.parse_settings(config).reserved_memory
     fields = {
         "kubeReserved": _signals(config.kube_reserved, "="),
         "systemReserved": _signals(config.system_reserved, "="),
         "reservedSystemCPUs": config.reserved_cpus,
         "reservedMemory": [
-            {"numaNode": node, "limits": {name: quantity.of_bytes(size) for name, size in amounts.items()}}
+            {"numaNode": node, "limits": {name: quantity.format_bytes(size) for name, size in amounts.items()}}
             for node, amounts in by_node.items()
         ],
         "cpuManagerPolicy": config.cpu_manager_policy,
@@ -90,7 +90,7 @@ def _managers(config: Config) -> JsonObject:
     return {name: value for name, value in fields.items() if value}
 
 
-def duration(seconds: float) -> str:
+def format_go_duration(seconds: float) -> str:
     """Format a duration as Go does, such as `2m0s`."""
     minutes, rest = divmod(seconds, 60)
     hours, minutes = divmod(int(minutes), 60)

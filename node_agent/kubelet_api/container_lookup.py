@@ -12,24 +12,31 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy.node_agent.runtime.interface import NOT_FOUND, Container, ContainerStatus, RuntimeFailure, Sandbox, State
+from argosy.node_agent.runtime.interface import (
+    NOT_FOUND,
+    Container,
+    ContainerState,
+    ContainerStatus,
+    RuntimeFailure,
+    Sandbox,
+)
 from argosy.objects.types import JsonObject
 
-PATIENCE_S: Final = 10.0
+POD_SYNC_TIMEOUT_S: Final = 10.0
 """How long a request waits for a newly started kubelet to learn its pods."""
 
 
 class KnownPods(Protocol):
     """A source of the pods that are bound to this node."""
 
-    async def wait_known(self) -> None: ...
+    async def wait_synced(self) -> None: ...
 
     def get(self, namespace: str, name: str) -> JsonObject | None: ...
 
     def list(self) -> Sequence[JsonObject]: ...
 
 
-class Containers(Protocol):
+class ContainerLister(Protocol):
     """The part of the runtime that finds containers."""
 
     async def list_containers(self, pod_uid: str = "") -> list[Container]: ...
@@ -58,11 +65,11 @@ class ContainerRef:
 class ContainerLookup:
     """Finds pods and containers. Methods raise LookupFailure, or RuntimeFailure if the runtime is unavailable."""
 
-    def __init__(self, pods: KnownPods, runtime: Containers) -> None:
+    def __init__(self, pods: KnownPods, runtime: ContainerLister) -> None:
         self._pods = pods
         self._runtime = runtime
 
-    async def pods(self) -> Sequence[JsonObject]:
+    async def list_pods(self) -> Sequence[JsonObject]:
         await self._wait_known()
         return self._pods.list()
 
@@ -71,7 +78,7 @@ class ContainerLookup:
         sandboxes = {item.id: item for item in await self._runtime.list_sandboxes() if item.ready}
         containers: dict[str, list[JsonObject]] = {id_: [] for id_ in sandboxes}
         for item in await self._runtime.list_containers():
-            if item.state is State.RUNNING and item.sandbox_id in containers:
+            if item.state is ContainerState.RUNNING and item.sandbox_id in containers:
                 status = await self._runtime.container_status(item.id)
                 containers[item.sandbox_id].append({"name": item.name, "image": status.image, "resources": {}})
         return [
@@ -83,31 +90,35 @@ class ContainerLookup:
             for item in sandboxes.values()
         ]
 
-    async def pod(self, namespace: str, name: str, uid: str = "") -> JsonObject:
+    async def find_pod(self, namespace: str, name: str, uid: str = "") -> JsonObject:
         await self._wait_known()
         pod = self._pods.get(namespace, name)
         if pod is None or (uid and pod["metadata"].get("uid") != uid):
             raise LookupFailure(404, f'pod "{name}" does not exist')
         return pod
 
-    async def running(self, namespace: str, name: str, uid: str, container: str) -> ContainerRef:
+    async def find_running_container(self, namespace: str, name: str, uid: str, container: str) -> ContainerRef:
         """Return the running container to exec in or attach to."""
-        pod = await self.pod(namespace, name, uid)
+        pod = await self.find_pod(namespace, name, uid)
         found = await self._attempts(pod, container)
         ref = await self._ref(found[0]) if found else None
         if ref is None or not ref.running:
             raise LookupFailure(500, f'container not found ("{container}")')
         return ref
 
-    async def log_source(self, namespace: str, name: str, container: str, *, previous: bool) -> ContainerRef:
+    async def find_log_source(self, namespace: str, name: str, container: str, *, previous: bool) -> ContainerRef:
         """Return the container whose log is requested: the latest that ran, or the one before if `previous`."""
-        pod = await self.pod(namespace, name)
+        pod = await self.find_pod(namespace, name)
         spec = pod.get("spec") or {}
         kinds = ("containers", "initContainers", "ephemeralContainers")
         if container not in {item["name"] for kind in kinds for item in spec.get(kind) or ()}:
             raise LookupFailure(404, f'container "{container}" not found in pod "{name}"')
         found = await self._attempts(pod, container)
-        ran = [item for item in found if item.state in (State.RUNNING, State.EXITED, State.UNKNOWN)]
+        ran = [
+            item
+            for item in found
+            if item.state in (ContainerState.RUNNING, ContainerState.EXITED, ContainerState.UNKNOWN)
+        ]
         if previous:
             earlier = self._earlier(pod, container, ran)
             if earlier is None:
@@ -121,9 +132,9 @@ class ContainerLookup:
             raise LookupFailure(400, f'container "{container}" in pod "{name}" is waiting to start: {reason}')
         return _with_log(await self._ref(ran[0]))
 
-    async def sandbox(self, namespace: str, name: str, uid: str) -> str:
+    async def find_sandbox_id(self, namespace: str, name: str, uid: str) -> str:
         """Return the ID of the pod's running sandbox."""
-        pod = await self.pod(namespace, name, uid)
+        pod = await self.find_pod(namespace, name, uid)
         ready = [item for item in await self._runtime.list_sandboxes(_uid(pod)) if item.ready]
         if not ready:
             raise LookupFailure(500, f'pod "{name}" is not running')
@@ -131,14 +142,14 @@ class ContainerLookup:
 
     async def is_running(self, container_id: str) -> bool:
         try:
-            return (await self._runtime.container_status(container_id)).state is State.RUNNING
+            return (await self._runtime.container_status(container_id)).state is ContainerState.RUNNING
         except RuntimeFailure:
             return False
 
     async def _wait_known(self) -> None:
         try:
-            async with asyncio.timeout(PATIENCE_S):
-                await self._pods.wait_known()
+            async with asyncio.timeout(POD_SYNC_TIMEOUT_S):
+                await self._pods.wait_synced()
         except TimeoutError:
             raise LookupFailure(503, "the kubelet has not yet received its pods from the API server") from None
 
@@ -155,10 +166,10 @@ class ContainerLookup:
         for item in ran:
             if wanted and item.id == wanted:
                 return item
-        current_over = bool(ran) and ran[0].state is not State.RUNNING
+        current_over = bool(ran) and ran[0].state is not ContainerState.RUNNING
         restarts = current_over and "waiting" in (status.get("state") or {})
         candidates = ran if restarts else ran[1:]
-        return next((item for item in candidates if item.state is not State.RUNNING), None)
+        return next((item for item in candidates if item.state is not ContainerState.RUNNING), None)
 
     async def _ref(self, container: Container) -> ContainerRef:
         try:
@@ -167,7 +178,7 @@ class ContainerLookup:
             if failure.reason == NOT_FOUND:
                 raise LookupFailure(500, f'container not found ("{container.name}")') from None
             raise
-        return ContainerRef(container.id, status.log_path, status.state is State.RUNNING)
+        return ContainerRef(container.id, status.log_path, status.state is ContainerState.RUNNING)
 
 
 def _with_log(ref: ContainerRef) -> ContainerRef:

@@ -1,6 +1,6 @@
 """The kubelet's `/healthz`, served on its API and on a separate plain HTTP port for local clients.
 
-Follows pkg/kubelet/server/server.go. The kubelet is unhealthy if no relist has succeeded for `STALE_S`.
+Follows pkg/kubelet/server/server.go. The kubelet is unhealthy if no relist has succeeded for `MAX_RELIST_AGE_S`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse
 from argosy.host import Clock
 from argosy.node_agent.runtime.relister import Relister
 
-STALE_S: Final = 180.0
+MAX_RELIST_AGE_S: Final = 180.0
 """The kubelet is unhealthy if its last successful relist is older than this (pkg/kubelet/pleg, `relistThreshold`)."""
 
 
@@ -22,20 +22,20 @@ class Healthz:
         self._clock = clock
         self.metrics = HealthMetrics()
 
-    def answer(self) -> tuple[int, str]:
+    def check_health(self) -> tuple[int, str]:
         """Return the HTTP status and body. A kubelet that has just started counts as healthy."""
-        seen_at = self._relister.healthy_at
-        is_well = seen_at is None or self._clock.monotonic() - seen_at < STALE_S
-        self.metrics.observe("ping", "healthz", is_well=True)
+        seen_at = self._relister.last_success_at
+        is_well = seen_at is None or self._clock.monotonic() - seen_at < MAX_RELIST_AGE_S
+        self.metrics.observe("ping", "healthz", is_healthy=True)
         if self.metrics.observe("syncloop", "healthz", is_well):
             return 200, "ok"
         return 500, "[+]ping ok\n[-]syncloop failed: reason withheld\nhealthz check failed"
 
-    def server(self, address: str) -> StatusServer:
+    def build_server(self, address: str) -> StatusServer:
         async def answer(request: StatusRequest) -> StatusResponse:
             if request.path != "/healthz":
                 return NOT_FOUND
-            code, said = self.answer()
-            return StatusResponse(code, said.encode())
+            code, body = self.check_health()
+            return StatusResponse(code, body.encode())
 
         return StatusServer(address, answer)

@@ -14,9 +14,9 @@ from urllib.parse import quote
 
 from argosy.node_agent.kubelet_api.container_lookup import LookupFailure
 
-ROOT: Final = "/var/log"
+HOST_LOG_DIR: Final = "/var/log"
 CHUNK_BYTES: Final = 1 << 18
-_GONE: Final = "404 page not found"
+_NOT_FOUND_MESSAGE: Final = "404 page not found"
 
 
 class LogFile:
@@ -39,7 +39,7 @@ class LogFile:
         return chunk
 
 
-def find(path: str, root: str = ROOT) -> LogFile | str:
+def open_host_log(path: str, root: str = HOST_LOG_DIR) -> LogFile | str:
     """Return the file or HTML directory listing at `path` under `root`. Raises LookupFailure for a bad path."""
     parts = [part for part in path.split("/") if part not in ("", ".")]
     if ".." in parts or "\0" in path:
@@ -48,17 +48,17 @@ def find(path: str, root: str = ROOT) -> LogFile | str:
         # O_NONBLOCK keeps a FIFO without a writer from blocking the open.
         fd = os.open(os.path.join(root, *parts), os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
-        raise LookupFailure(404, _GONE) from None
+        raise LookupFailure(404, _NOT_FOUND_MESSAGE) from None
     keep = False
     try:
         base, real = os.path.realpath(root), os.readlink(f"/proc/self/fd/{fd}")
         found = os.fstat(fd)
         if real != base and not real.startswith(base + "/"):
-            raise LookupFailure(404, _GONE)
+            raise LookupFailure(404, _NOT_FOUND_MESSAGE)
         if stat.S_ISDIR(found.st_mode):
-            return _page(fd)
+            return _render_listing(fd)
         if not stat.S_ISREG(found.st_mode):
-            raise LookupFailure(404, _GONE)
+            raise LookupFailure(404, _NOT_FOUND_MESSAGE)
         keep = True
         return LogFile(fd, found.st_size)
     finally:
@@ -66,7 +66,7 @@ def find(path: str, root: str = ROOT) -> LogFile | str:
             os.close(fd)
 
 
-def _page(fd: int) -> str:
+def _render_listing(fd: int) -> str:
     """Render a directory listing as Go's file server does, because clients parse its links."""
     with os.scandir(fd) as entries:
         names = sorted(item.name + ("/" if item.is_dir() else "") for item in entries)

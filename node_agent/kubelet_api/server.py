@@ -16,23 +16,23 @@ from typing import TYPE_CHECKING, Final, Protocol
 import orjson
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.client import Client
 from argosy.daemon.exposition import CONTENT_TYPE
-from argosy.daemon.status_server import readable
+from argosy.daemon.status_server import wait_readable
 from argosy.host import Host
 from argosy.node_agent.kubelet_api import host_logs
-from argosy.node_agent.kubelet_api.access import Access
-from argosy.node_agent.kubelet_api.container_lookup import ContainerLookup, Containers, KnownPods, LookupFailure
+from argosy.node_agent.kubelet_api.access import AccessChecker
+from argosy.node_agent.kubelet_api.container_lookup import ContainerLister, ContainerLookup, KnownPods, LookupFailure
 from argosy.node_agent.kubelet_api.healthz import Healthz
-from argosy.node_agent.kubelet_api.statistics import Statistics
-from argosy.node_agent.kubelet_api.streams import Streams, target
-from argosy.node_agent.runtime.container_log import BadOptions, parse_options, read_log
+from argosy.node_agent.kubelet_api.statistics import StatsProvider
+from argosy.node_agent.kubelet_api.streams import StreamingRuntime, parse_streaming_url
+from argosy.node_agent.runtime.container_log import InvalidLogOptions, parse_options, read_log
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.objects.types import JsonObject
 from argosy.streaming import http1, remotecommand
-from argosy.streaming.pipe import relay, take_over
-from argosy.wire.server_tls import server_context
+from argosy.streaming.pipe import hijack_connection, relay
+from argosy.wire.server_tls import optional_client_auth_context
 
 if TYPE_CHECKING:
     from aiohttp import web
@@ -50,7 +50,7 @@ UPGRADE_HEADERS: Final = (
 )
 
 
-class Settings(Protocol):
+class ServerSettings(Protocol):
     """The part of the kubelet's config that the server reads."""
 
     @property
@@ -68,14 +68,14 @@ class KubeletServer:
 
     def __init__(
         self,
-        config: Settings,
+        config: ServerSettings,
         host: Host,
-        runtime: Containers,
+        runtime: ContainerLister,
         pods: KnownPods,
-        streams: Streams,
+        streams: StreamingRuntime,
         node_name: str = "",
         *,
-        statistics: Statistics | None = None,
+        statistics: StatsProvider | None = None,
         client: Client | None = None,
         health: Healthz | None = None,
     ) -> None:
@@ -85,8 +85,8 @@ class KubeletServer:
         self._lookup = ContainerLookup(pods, runtime)
         self._streams = streams
         self._node_name = node_name
-        self._access = Access(node_name, host.clock, client)
-        self._found = statistics
+        self._access = AccessChecker(node_name, host.clock, client)
+        self._stats = statistics
         self._health = health
         self.address: tuple[str, int] = ("", 0)
         self.listening = asyncio.Event()
@@ -94,7 +94,7 @@ class KubeletServer:
     async def run(self) -> None:
         host, _, port = self._config.listen.rpartition(":")
         config = self._config
-        context = server_context(config.server_certificate, config.server_key, config.client_ca)
+        context = optional_client_auth_context(config.server_certificate, config.server_key, config.client_ca)
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         listener = socket.create_server((host.strip("[]"), int(port)), family=family, backlog=128)
         listener.setblocking(False)
@@ -102,7 +102,7 @@ class KubeletServer:
         try:
             self.address = listener.getsockname()[:2]
             self.listening.set()
-            await readable(listener)
+            await wait_readable(listener)
             from aiohttp import web
 
             server = web.Server(
@@ -120,14 +120,14 @@ class KubeletServer:
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
         certificate = request.transport.get_extra_info("peercert") if request.transport else None
         authorization = request.headers.get("Authorization", "")
-        refused = await self._access.refusal(certificate, authorization, request.method, request.path)
+        refused = await self._access.check_request(certificate, authorization, request.method, request.path)
         if refused is not None:
             return _text(*refused)
         try:
             return await self._route(request)
         except LookupFailure as failure:
             return _text(failure.code, failure.message)
-        except (BadOptions, ValueError) as error:
+        except (InvalidLogOptions, ValueError) as error:
             return _text(400, str(error))
         except RuntimeFailure as failure:
             return _text(500, failure.message)
@@ -148,23 +148,23 @@ class KubeletServer:
             return _text(405, "method not allowed")
         match parts:
             case ["healthz"]:
-                return _text(*(self._health.answer() if self._health else (200, "ok")))
+                return _text(*(self._health.check_health() if self._health else (200, "ok")))
             case ["pods"]:
-                return _pods(await self._lookup.pods())
+                return _pods(await self._lookup.list_pods())
             case ["runningpods"]:
                 return _pods(await self._lookup.running_pods())
-            case ["configz"] if self._found is not None:
-                return _json(self._found.config())
+            case ["configz"] if self._stats is not None:
+                return _json(self._stats.configz())
             case ["logs", *rest]:
                 return await self._host_logs(request, "/".join(rest))
             case ["metrics", "slis"] if self._health is not None:
-                return _metrics(self._health.metrics.text())
+                return _metrics(self._health.metrics.render())
             case ["stats" | "metrics", *_]:
                 return await self._statistics(parts)
         return _text(404, "404 page not found")
 
     async def _statistics(self, parts: list[str]) -> web.StreamResponse:
-        found = self._found
+        found = self._stats
         if found is None:
             return _text(404, "404 page not found")
         try:
@@ -172,15 +172,15 @@ class KubeletServer:
                 case ["stats", "summary"]:
                     return _json(await found.summary())
                 case ["metrics"]:
-                    return _metrics(await found.agent())
+                    return _metrics(await found.kubelet_metrics())
                 case ["metrics", "cadvisor"]:
-                    return _metrics(await found.cadvisor())
+                    return _metrics(await found.cadvisor_metrics())
                 case ["metrics", "resource"]:
-                    return _metrics(await found.resource())
+                    return _metrics(await found.resource_metrics())
                 case ["metrics", "probes"]:
-                    return _metrics(found.probes())
+                    return _metrics(found.probe_metrics())
         except OSError as error:
-            return _text(500, f"cannot read the node's resource usage: {message_of(error)}")
+            return _text(500, f"cannot read the node's resource usage: {describe_error(error)}")
         return _text(404, "404 page not found")
 
     async def _host_logs(self, request: web.BaseRequest, path: str) -> web.StreamResponse:
@@ -188,7 +188,7 @@ class KubeletServer:
 
         if request.query_string:
             raise LookupFailure(400, "node log queries are not supported; request a log file by its path")
-        found = await asyncio.to_thread(host_logs.find, path)
+        found = await asyncio.to_thread(host_logs.open_host_log, path)
         if isinstance(found, str):
             return web.Response(text=found, content_type="text/html")
         with found:
@@ -207,7 +207,7 @@ class KubeletServer:
             return _text(404, "404 page not found")
         options = parse_options(_query(request), self._host.clock.now())
         namespace, pod, container = parts
-        ref = await self._lookup.log_source(namespace, pod, container, previous=options.previous)
+        ref = await self._lookup.find_log_source(namespace, pod, container, previous=options.previous)
         response = web.StreamResponse(headers={"Content-Type": "text/plain"})
         response.enable_chunked_encoding()
         await response.prepare(request)
@@ -224,11 +224,11 @@ class KubeletServer:
         ref, options = await self._container(request, parts)
         if not options.command:
             return _text(400, "you must specify at least 1 command")
-        return await self._pass_on(request, await self._streams.exec(ref, options))
+        return await self._proxy_stream(request, await self._streams.exec(ref, options))
 
     async def _attach(self, request: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         ref, options = await self._container(request, parts)
-        return await self._pass_on(request, await self._streams.attach(ref, options))
+        return await self._proxy_stream(request, await self._streams.attach(ref, options))
 
     async def _container(self, request: web.BaseRequest, parts: list[str]) -> tuple[str, remotecommand.ExecOptions]:
         """Return the container ID and stream options for a request to `/exec/NAMESPACE/POD[/UID]/CONTAINER`."""
@@ -237,10 +237,10 @@ class KubeletServer:
         uid = parts[2] if len(parts) == 4 else ""
         values = _query(request)
         names = {"input": "stdin", "output": "stdout", "error": "stderr"}
-        options = remotecommand.options({names.get(name, name): found for name, found in values.items()})
+        options = remotecommand.parse_exec_options({names.get(name, name): found for name, found in values.items()})
         if not (options.stdin or options.stdout or options.stderr):
             raise LookupFailure(400, "you must specify at least 1 of stdin, stdout, stderr")
-        ref = await self._lookup.running(parts[0], parts[1], uid, parts[-1])
+        ref = await self._lookup.find_running_container(parts[0], parts[1], uid, parts[-1])
         return ref.id, options
 
     async def _port_forward(self, request: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
@@ -251,36 +251,36 @@ class KubeletServer:
         ports = [int(text) for text in texts if text]
         if any(not 0 < port < 65_536 for port in ports):
             raise LookupFailure(400, "ports must be between 1 and 65535")
-        sandbox = await self._lookup.sandbox(parts[0], parts[1], parts[2] if len(parts) == 3 else "")
-        return await self._pass_on(request, await self._streams.port_forward(sandbox, ports))
+        sandbox = await self._lookup.find_sandbox_id(parts[0], parts[1], parts[2] if len(parts) == 3 else "")
+        return await self._proxy_stream(request, await self._streams.port_forward(sandbox, ports))
 
-    async def _pass_on(self, request: web.BaseRequest, url: str) -> web.StreamResponse:
+    async def _proxy_stream(self, request: web.BaseRequest, url: str) -> web.StreamResponse:
         """Send the same upgrade request to the runtime, and relay between the two connections."""
         if "upgrade" not in request.headers.get("Connection", "").lower():
             return _text(400, "Upgrade request required")
-        where, path = target(url)
+        where, path = parse_streaming_url(url)
         headers = [(name, value) for name, value in request.headers.items() if name.lower() in UPGRADE_HEADERS]
-        answer = await http1.send(where, request.method, path, headers)
-        if answer.status != 101:
-            text = await answer.text()
-            answer.close()
-            return _text(answer.status if answer.status >= 400 else 502, text)
+        response = await http1.send(where, request.method, path, headers)
+        if response.status != 101:
+            text = await response.error_text()
+            response.close()
+            return _text(response.status if response.status >= 400 else 502, text)
         transport = request.transport
         if transport is None:
-            answer.close()
+            response.close()
             raise http1.HttpFailure("the client disconnected")
-        client = take_over(transport, request.protocol)
+        client = hijack_connection(transport, request.protocol)
         try:
             kept = {
                 name: value
-                for name, value in answer.headers
+                for name, value in response.headers
                 if name in UPGRADE_HEADERS or name == "sec-websocket-accept"
             }
-            await client.write(http1.head(101, "Switching Protocols", kept))
-            await relay(client, answer.pipe())
+            await client.write(http1.encode_response_headers(101, "Switching Protocols", kept))
+            await relay(client, response.pipe())
         finally:
             client.close()
-            answer.close()
+            response.close()
         return _connection_taken()
 
 

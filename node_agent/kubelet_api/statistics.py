@@ -12,28 +12,34 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.daemon.api_calls import ApiCalls
-from argosy.daemon.exposition import Lines, process, text
+from argosy.daemon.api_calls import ApiCallMetrics
+from argosy.daemon.exposition import MetricLines, process_metrics, render_body
 from argosy.host import Clock
 from argosy.node_agent.config import Config
 from argosy.node_agent.kubelet_api import cadvisor, configz, metrics
-from argosy.node_agent.kubelet_api.summary import NodeIdentity, Storage, VolumeSpace, resource_metrics, summary
-from argosy.node_agent.kubelet_api.usage import UsageReader, Usages
+from argosy.node_agent.kubelet_api.summary import (
+    NodeIdentity,
+    StorageStats,
+    VolumeStats,
+    build_summary,
+    resource_metrics,
+)
+from argosy.node_agent.kubelet_api.usage import UsageReader, UsageSnapshot
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.node.node_status import Capacity, SystemInfo
 from argosy.node_agent.pod.context import PodContext
-from argosy.node_agent.pod.machine_interfaces import Space
+from argosy.node_agent.pod.machine_interfaces import FilesystemStats
 from argosy.node_agent.pod.manager import PodManager
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.runtime.relister import Relister
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-WINDOW_S: Final = 1.0
+MIN_RATE_WINDOW_S: Final = 1.0
 """The shortest interval over which a rate is computed."""
-FRESH_S: Final = 10.0
-OLD_S: Final = 120.0
-HELD_S: Final = 60.0
+BASELINE_REFRESH_S: Final = 10.0
+MAX_BASELINE_AGE_S: Final = 120.0
+DISK_USAGE_CACHE_TTL_S: Final = 60.0
 """How long the disk usage of containers and emptyDirs is cached, as measuring is slow (`volumeStatsAggPeriod`)."""
 
 
@@ -50,29 +56,34 @@ class MachineStats:
 
 
 @dataclass(frozen=True)
-class OwnStats:
+class KubeletStats:
     """The sources of metrics about the kubelet itself."""
 
     relister: Relister
-    calls: ApiCalls
+    api_calls: ApiCallMetrics
     renew_errors: Mapping[str, int]
     """The number of failed certificate renewals, keyed by `client` and `server`."""
-    further: Callable[[], Iterable[Lines]] = tuple
+    extra_metrics: Callable[[], Iterable[MetricLines]] = tuple
     """Returns the metrics of components that only a real node has."""
 
 
-class Statistics:
+class StatsProvider:
     """Builds the responses of the statistics and metrics endpoints. Methods may raise OSError or RuntimeFailure."""
 
     def __init__(
-        self, config: Config, context: PodContext, pods: PodManager, machine: MachineStats, own: OwnStats
+        self,
+        config: Config,
+        context: PodContext,
+        pods: PodManager,
+        machine: MachineStats,
+        kubelet_stats: KubeletStats,
     ) -> None:
         self._config = config
         self._context = context
         self._clock: Clock = context.host.clock
         self._pods = pods
         self._machine = machine
-        self._own = own
+        self._own = kubelet_stats
         groups = machine.cgroups
         self._usage = UsageReader(self._clock, groups.reader, groups, groups.root, self._workers)
         self._last: tuple[float, Mapping[str, int]] | None = None
@@ -85,107 +96,124 @@ class Statistics:
     def _workers(self) -> list[PodWorker]:
         return list(self._pods.workers.values())
 
-    def config(self) -> JsonObject:
-        return configz.document(self._config)
+    def configz(self) -> JsonObject:
+        return configz.build_configz(self._config)
 
-    async def cadvisor(self) -> bytes:
+    async def cadvisor_metrics(self) -> bytes:
         found, machine = await self._usage.read(), self._machine
         cpus = self._config.node_cpus or machine.capacity.cpus
         memory = self._config.node_memory_bytes or machine.capacity.memory_bytes
-        return await asyncio.to_thread(lambda: text(cadvisor.families(found, cpus, memory, machine.system)))
+        return await asyncio.to_thread(
+            lambda: render_body(cadvisor.metric_families(found, cpus, memory, machine.system))
+        )
 
-    async def resource(self) -> bytes:
+    async def resource_metrics(self) -> bytes:
         found = await self._usage.read(brief=True)
-        return text(resource_metrics(found, self._machine.cgroups.usage()))
+        return render_body(resource_metrics(found, self._machine.cgroups.usage()))
 
-    async def agent(self) -> bytes:
+    async def kubelet_metrics(self) -> bytes:
         config = self._config
         pods = [worker.pod for worker in self._workers() if worker.is_active]
 
-        def slow() -> list[Lines]:
+        def slow() -> list[MetricLines]:
             files = {"client": config.certificate, "server": config.server_certificate}
-            return list(metrics.certificates(files, self._clock.now(), self._own.renew_errors))
+            return list(metrics.certificate_metrics(files, self._clock.now(), self._own.renew_errors))
 
-        await self._context.volumes.measure()
-        slowly = [*metrics.volumes(pods, self._context.volumes), *await asyncio.to_thread(slow)]
-        quickly = [*metrics.state(config.node_name, self._own.relister), *metrics.work(self._context.metrics)]
-        return text([*quickly, *slowly, *self._own.calls.families(), *self._own.further(), *process()])
+        await self._context.volumes.refresh_usage()
+        slowly = [*metrics.volume_metrics(pods, self._context.volumes), *await asyncio.to_thread(slow)]
+        quickly = [
+            *metrics.running_pod_metrics(config.node_name, self._own.relister),
+            *metrics.operation_metrics(self._context.metrics),
+        ]
+        return render_body(
+            [
+                *quickly,
+                *slowly,
+                *self._own.api_calls.metric_families(),
+                *self._own.extra_metrics(),
+                *process_metrics(),
+            ]
+        )
 
-    def probes(self) -> bytes:
-        return text(metrics.probes(self._context.probes.metrics))
+    def probe_metrics(self) -> bytes:
+        return render_body(metrics.probe_metrics(self._context.probes.metrics))
 
     async def summary(self) -> JsonObject:
         found, nano_cores = await self._rates()
         config, machine = self._config, self._machine
         memory = config.node_memory_bytes or machine.capacity.memory_bytes
         facts = NodeIdentity(config.node_name, memory, machine.booted_at)
-        return summary(facts, found, nano_cores, await self._storage())
+        return build_summary(facts, found, nano_cores, await self._storage())
 
-    async def _rates(self) -> tuple[Usages, Mapping[str, int]]:
+    async def _rates(self) -> tuple[UsageSnapshot, Mapping[str, int]]:
         """Return the current usage, and each cgroup's nanocores since a baseline that is at least a second old."""
-        if self._last is None or self._clock.now() - self._last[0] > OLD_S:
-            self._last = _processor_time(await self._usage.read())
+        if self._last is None or self._clock.now() - self._last[0] > MAX_BASELINE_AGE_S:
+            self._last = _cpu_times(await self._usage.read())
         at, before = self._last
-        await asyncio.sleep(max(0.0, at + WINDOW_S - self._clock.now()))
+        await asyncio.sleep(max(0.0, at + MIN_RATE_WINDOW_S - self._clock.now()))
         found = await self._usage.read()
-        now, after = _processor_time(found)
-        spent_s = max(WINDOW_S, now - at)
-        if spent_s > FRESH_S:
+        now, after = _cpu_times(found)
+        spent_s = max(MIN_RATE_WINDOW_S, now - at)
+        if spent_s > BASELINE_REFRESH_S:
             self._last = now, after
-        return found, rates(before, after, spent_s)
+        return found, compute_rates(before, after, spent_s)
 
-    async def _storage(self) -> Storage:
+    async def _storage(self) -> StorageStats:
         context, workers = self._context, [worker for worker in self._workers() if worker.is_active]
         now = self._clock.monotonic()
-        if self._layers is None or now - self._layers[0] >= HELD_S:
+        if self._layers is None or now - self._layers[0] >= DISK_USAGE_CACHE_TTL_S:
             # The runtime takes a second for a hundred containers.
             stats = await context.runtime.container_stats()
             self._layers = now, {item.id: item.writable_bytes for item in stats}
         layers = self._layers[1]
-        self._held = {uid: item for uid, item in self._held.items() if now - item[0] < HELD_S}
+        self._held = {uid: item for uid, item in self._held.items() if now - item[0] < DISK_USAGE_CACHE_TTL_S}
         for worker in workers:
             if worker.uid not in self._held:
                 self._held[worker.uid] = now, await context.volumes.usage_bytes(worker.pod)
-        await context.volumes.measure()
+        await context.volumes.refresh_usage()
         images = await self._machine.image_bytes()
 
-        def slow() -> Storage:
-            return Storage(
-                Space.of(os.statvfs(self._config.root_dir)),
-                replace(Space.of(os.statvfs(self._config.image_dir)), used_bytes=images, inodes_used=None),
+        def slow() -> StorageStats:
+            return StorageStats(
+                FilesystemStats.from_statvfs(os.statvfs(self._config.root_dir)),
+                replace(
+                    FilesystemStats.from_statvfs(os.statvfs(self._config.image_dir)),
+                    used_bytes=images,
+                    inodes_used=None,
+                ),
                 {worker.uid: list(self._volumes(worker.pod)) for worker in workers},
                 layers,
                 {
                     (worker.uid, name): context.files.log_bytes(worker.pod, name)
                     for worker in workers
-                    for name in {item.name for item in worker.observer.last.containers}
+                    for name in {item.name for item in worker.observer.last_state.containers}
                 },
                 {uid: sum(sizes.values()) for uid, (_, sizes) in self._held.items()},
             )
 
         return await asyncio.to_thread(slow)
 
-    def _volumes(self, pod: JsonObject) -> Iterator[VolumeSpace]:
+    def _volumes(self, pod: JsonObject) -> Iterator[VolumeStats]:
         volumes = {volume["name"]: volume for volume in meta.spec(pod).get("volumes") or ()}
         _, sizes = self._held.get(meta.uid(pod), (0.0, {}))
-        for place in self._context.volumes.places(pod):
-            if found := place.space:
-                claim = metrics.claim_of(pod, volumes[place.name])
+        for place in self._context.volumes.locations(pod):
+            if found := place.usage:
+                claim = metrics.pvc_name(pod, volumes[place.name])
                 if not claim and not place.has_driver:
                     # The volume shares its filesystem, so the filesystem's usage is not its own.
                     found = replace(found, used_bytes=sizes.get(place.name), inodes_used=None)
-                yield VolumeSpace(place.name, found, claim)
+                yield VolumeStats(place.name, found, claim)
 
 
-def rates(before: Mapping[str, int], after: Mapping[str, int], spent_s: float) -> dict[str, int]:
+def compute_rates(before: Mapping[str, int], after: Mapping[str, int], spent_s: float) -> dict[str, int]:
     """Return each cgroup's increase per second, omitting cgroups that are new or whose counter was reset."""
     spent = {group: ns - before[group] for group, ns in after.items() if group in before}
     return {group: round(ns / spent_s) for group, ns in spent.items() if ns >= 0}
 
 
-def _processor_time(found: Usages) -> tuple[float, dict[str, int]]:
-    groups = {found.node_group: found.node.cpu_ns} if found.node is not None else {}
+def _cpu_times(found: UsageSnapshot) -> tuple[float, dict[str, int]]:
+    groups = {found.node_cgroup_path: found.node.cpu_ns} if found.node is not None else {}
     for pod in found.pods:
-        groups[pod.group] = pod.usage.cpu_ns
-        groups |= {item.group: item.usage.cpu_ns for item in pod.containers}
-    return found.at, groups
+        groups[pod.cgroup_path] = pod.usage.cpu_ns
+        groups |= {item.cgroup_path: item.usage.cpu_ns for item in pod.containers}
+    return found.measured_at, groups

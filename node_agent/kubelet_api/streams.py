@@ -17,16 +17,16 @@ from argosy.streaming.http1 import Target
 from argosy.streaming.remotecommand import ExecOptions
 
 M = TypeVar("M", bound=Message)
-TIMEOUT_S = 30.0
+CRI_TIMEOUT_S = 30.0
 
 
 class CriCalls(Protocol):
     """The part of `node_agent.runtime.cri.CriRuntime` that makes raw CRI calls."""
 
-    async def call(self, method: str, request: Message, answer: type[M], *, timeout_s: float) -> M: ...
+    async def call(self, method: str, request: Message, response_type: type[M], *, timeout_s: float) -> M: ...
 
 
-class Streams(Protocol):
+class StreamingRuntime(Protocol):
     """A source of streaming URLs, each good for one upgraded connection. Failed calls raise RuntimeFailure."""
 
     async def exec(self, container_id: str, options: ExecOptions) -> str: ...
@@ -49,7 +49,7 @@ class CriStreams:
             stdout=options.stdout,
             stderr=options.stderr and not options.tty,
         )
-        return (await self._runtime.call("Exec", request, pb.ExecResponse, timeout_s=TIMEOUT_S)).url
+        return (await self._runtime.call("Exec", request, pb.ExecResponse, timeout_s=CRI_TIMEOUT_S)).url
 
     async def attach(self, container_id: str, options: ExecOptions) -> str:
         request = pb.AttachRequest(
@@ -59,14 +59,14 @@ class CriStreams:
             stdout=options.stdout,
             stderr=options.stderr and not options.tty,
         )
-        return (await self._runtime.call("Attach", request, pb.AttachResponse, timeout_s=TIMEOUT_S)).url
+        return (await self._runtime.call("Attach", request, pb.AttachResponse, timeout_s=CRI_TIMEOUT_S)).url
 
     async def port_forward(self, sandbox_id: str, ports: Sequence[int]) -> str:
         request = pb.PortForwardRequest(pod_sandbox_id=sandbox_id, port=ports)
-        return (await self._runtime.call("PortForward", request, pb.PortForwardResponse, timeout_s=TIMEOUT_S)).url
+        return (await self._runtime.call("PortForward", request, pb.PortForwardResponse, timeout_s=CRI_TIMEOUT_S)).url
 
 
-def target(url: str) -> tuple[Target, str]:
+def parse_streaming_url(url: str) -> tuple[Target, str]:
     """Split a streaming URL into its target and path. Raises RuntimeFailure unless it is plain HTTP."""
     parts = urlsplit(url)
     if parts.scheme != "http" or not parts.hostname:

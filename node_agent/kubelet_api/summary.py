@@ -8,36 +8,36 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from argosy.daemon.exposition import Lines, family, head
-from argosy.node_agent.kubelet_api.usage import PodUsage, Traffic, Usages
+from argosy.daemon.exposition import MetricLines, header_lines, render_family
+from argosy.node_agent.kubelet_api.usage import InterfaceStats, PodUsage, UsageSnapshot
+from argosy.node_agent.machine.cgroup_usage import CgroupUsage
 from argosy.node_agent.machine.cgroups import NodeUsage
-from argosy.node_agent.machine.group_usage import GroupUsage
-from argosy.node_agent.pod.machine_interfaces import Space
+from argosy.node_agent.pod.machine_interfaces import FilesystemStats
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class VolumeSpace:
+class VolumeStats:
     name: str
-    space: Space
-    claim: str = ""
+    space: FilesystemStats
+    pvc_name: str = ""
 
 
 @dataclass(frozen=True)
-class Storage:
+class StorageStats:
     """The usage of the node's disks."""
 
-    root: Space
-    images: Space
-    volumes: Mapping[str, Sequence[VolumeSpace]] = field(default_factory=dict)
+    node_fs: FilesystemStats
+    image_fs: FilesystemStats
+    volumes: Mapping[str, Sequence[VolumeStats]] = field(default_factory=dict)
     """The usage of volumes, by pod UID."""
-    layers: Mapping[str, int] = field(default_factory=dict)
+    writable_layer_bytes: Mapping[str, int] = field(default_factory=dict)
     """The bytes in writable layers, by container ID."""
-    logs: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    log_bytes: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """The bytes in logs, by pod UID and container name."""
-    ephemeral: Mapping[str, int] = field(default_factory=dict)
+    empty_dir_bytes: Mapping[str, int] = field(default_factory=dict)
     """Bytes of emptyDirs on disk, by pod uid."""
 
 
@@ -48,41 +48,43 @@ class NodeIdentity:
     started_at: float
 
 
-def summary(facts: NodeIdentity, found: Usages, nano_cores: Mapping[str, int], storage: Storage) -> JsonObject:
+def build_summary(
+    facts: NodeIdentity, usage_stats: UsageSnapshot, nano_cores: Mapping[str, int], storage: StorageStats
+) -> JsonObject:
     """Return the Summary document. `nano_cores` holds each cgroup's recent CPU usage rate."""
-    time = rfc3339(found.at)
+    time = rfc3339(usage_stats.measured_at)
     node: JsonObject = {"nodeName": facts.name, "startTime": rfc3339(facts.started_at)}
-    if found.node is not None:
-        node |= _group(found.node, time, nano_cores.get(found.node_group))
-        node["memory"]["availableBytes"] = max(0, facts.memory_bytes - found.node.working_set_bytes)
-    node |= _network(found.interfaces, time)
-    node["fs"] = _space(storage.root, time)
-    node["runtime"] = {"imageFs": _space(storage.images, time), "containerFs": _space(storage.images, time)}
-    return {"node": node, "pods": [_pod(pod, time, nano_cores, storage) for pod in found.pods]}
+    if usage_stats.node is not None:
+        node |= _group(usage_stats.node, time, nano_cores.get(usage_stats.node_cgroup_path))
+        node["memory"]["availableBytes"] = max(0, facts.memory_bytes - usage_stats.node.working_set_bytes)
+    node |= _network(usage_stats.interfaces, time)
+    node["fs"] = _space(storage.node_fs, time)
+    node["runtime"] = {"imageFs": _space(storage.image_fs, time), "containerFs": _space(storage.image_fs, time)}
+    return {"node": node, "pods": [_pod(pod, time, nano_cores, storage) for pod in usage_stats.pods]}
 
 
-def _pod(found: PodUsage, time: str, nano_cores: Mapping[str, int], storage: Storage) -> JsonObject:
-    pod, uid = found.pod, meta.uid(found.pod)
-    containers, used = [], storage.ephemeral.get(uid, 0)
-    for item in found.containers:
-        layer, logs = storage.layers.get(item.id), storage.logs.get((uid, item.name), 0)
+def _pod(usage_stats: PodUsage, time: str, nano_cores: Mapping[str, int], storage: StorageStats) -> JsonObject:
+    pod, uid = usage_stats.pod, meta.uid(usage_stats.pod)
+    containers, used = [], storage.empty_dir_bytes.get(uid, 0)
+    for item in usage_stats.containers:
+        layer, logs = storage.writable_layer_bytes.get(item.id), storage.log_bytes.get((uid, item.name), 0)
         used += (layer or 0) + logs
         containers.append(
             {
                 "name": item.name,
                 "startTime": rfc3339(item.started_at),
-                **_group(item.usage, time, nano_cores.get(item.group)),
-                "rootfs": _space(_part(storage.images, layer), time),
-                "logs": _space(_part(storage.root, logs), time),
+                **_group(item.usage, time, nano_cores.get(item.cgroup_path)),
+                "rootfs": _space(_part(storage.image_fs, layer), time),
+                "logs": _space(_part(storage.node_fs, logs), time),
             }
         )
     result: JsonObject = {
         "podRef": {"name": meta.name(pod), "namespace": meta.namespace(pod), "uid": uid},
         "startTime": meta.status(pod).get("startTime"),
         "containers": containers,
-        **_group(found.usage, time, nano_cores.get(found.group)),
-        **_network(found.interfaces, time),
-        "ephemeral-storage": _space(_part(storage.root, used), time),
+        **_group(usage_stats.usage, time, nano_cores.get(usage_stats.cgroup_path)),
+        **_network(usage_stats.interfaces, time),
+        "ephemeral-storage": _space(_part(storage.node_fs, used), time),
     }
     volumes = [_volume(item, meta.namespace(pod), time) for item in storage.volumes.get(uid, ())]
     if volumes:
@@ -90,7 +92,7 @@ def _pod(found: PodUsage, time: str, nano_cores: Mapping[str, int], storage: Sto
     return result
 
 
-def _group(usage: GroupUsage, time: str, nano_cores: int | None) -> JsonObject:
+def _group(usage: CgroupUsage, time: str, nano_cores: int | None) -> JsonObject:
     cpu = {"time": time, "usageCoreNanoSeconds": usage.cpu_ns}
     if nano_cores is not None:
         cpu["usageNanoCores"] = nano_cores
@@ -102,15 +104,15 @@ def _group(usage: GroupUsage, time: str, nano_cores: int | None) -> JsonObject:
         "pageFaults": usage.page_faults,
         "majorPageFaults": usage.major_page_faults,
     }
-    if usage.limits is not None and usage.limits.memory_bytes:
-        memory["availableBytes"] = max(0, usage.limits.memory_bytes - usage.working_set_bytes)
-    found: JsonObject = {"cpu": cpu, "memory": memory}
+    if usage.limits is not None and usage.limits.memory_limit_bytes:
+        memory["availableBytes"] = max(0, usage.limits.memory_limit_bytes - usage.working_set_bytes)
+    usage_stats: JsonObject = {"cpu": cpu, "memory": memory}
     if usage.swap_bytes is not None:
-        found["swap"] = {"time": time, "swapUsageBytes": usage.swap_bytes}
-    return found
+        usage_stats["swap"] = {"time": time, "swapUsageBytes": usage.swap_bytes}
+    return usage_stats
 
 
-def _network(interfaces: Mapping[str, Traffic], time: str) -> JsonObject:
+def _network(interfaces: Mapping[str, InterfaceStats], time: str) -> JsonObject:
     """Return the network stats. The first interface is the default one, like upstream's `eth0`."""
     rows = [
         {
@@ -125,13 +127,13 @@ def _network(interfaces: Mapping[str, Traffic], time: str) -> JsonObject:
     return {"network": {"time": time, **rows[0], "interfaces": rows}} if rows else {}
 
 
-def _part(space: Space, used_bytes: int | None) -> Space:
+def _part(space: FilesystemStats, used_bytes: int | None) -> FilesystemStats:
     """Return the stats of something that uses `used_bytes` of a shared filesystem."""
     return replace(space, used_bytes=used_bytes, inodes_used=None)
 
 
-def _space(space: Space, time: str) -> JsonObject:
-    found = {
+def _space(space: FilesystemStats, time: str) -> JsonObject:
+    usage_stats = {
         "time": time,
         "availableBytes": space.available_bytes,
         "capacityBytes": space.capacity_bytes,
@@ -139,21 +141,21 @@ def _space(space: Space, time: str) -> JsonObject:
         "inodes": space.inodes,
     }
     if space.used_bytes is not None:
-        found["usedBytes"] = space.used_bytes
+        usage_stats["usedBytes"] = space.used_bytes
     if space.inodes_used is not None:
-        found["inodesUsed"] = space.inodes_used
-    return found
+        usage_stats["inodesUsed"] = space.inodes_used
+    return usage_stats
 
 
-def _volume(item: VolumeSpace, namespace: str, time: str) -> JsonObject:
-    claim = {"pvcRef": {"name": item.claim, "namespace": namespace}} if item.claim else {}
+def _volume(item: VolumeStats, namespace: str, time: str) -> JsonObject:
+    claim = {"pvcRef": {"name": item.pvc_name, "namespace": namespace}} if item.pvc_name else {}
     return {"name": item.name, **_space(item.space, time), **claim}
 
 
-def resource_metrics(found: Usages, node: NodeUsage) -> Iterator[Lines]:
+def resource_metrics(usage_stats: UsageSnapshot, node: NodeUsage) -> Iterator[MetricLines]:
     """Yield the `/metrics/resource` families that metrics-server reads (pkg/kubelet/metrics/collectors)."""
-    at = round(found.at * 1000)
-    names = [(pod, f'namespace="{meta.namespace(pod.pod)}",pod="{meta.name(pod.pod)}"') for pod in found.pods]
+    at = round(usage_stats.measured_at * 1000)
+    names = [(pod, f'namespace="{meta.namespace(pod.pod)}",pod="{meta.name(pod.pod)}"') for pod in usage_stats.pods]
     pods = [(f"{{{labels}}}", pod.usage) for pod, labels in names]
     items = [(f'{{container="{item.name}",{labels}}}', item) for pod, labels in names for item in pod.containers]
     for scope, groups in (
@@ -163,19 +165,24 @@ def resource_metrics(found: Usages, node: NodeUsage) -> Iterator[Lines]:
     ):
         name = f"{scope}_cpu_usage_seconds_total"
         seconds = [f"{name}{labels} {cpu_ns / 1e9} {at}" for labels, cpu_ns, _ in groups]
-        yield [*head(name, "counter", f"Cumulative cpu time consumed by the {scope} in core-seconds"), *seconds]
+        yield [
+            *header_lines(name, "counter", f"Cumulative cpu time consumed by the {scope} in core-seconds"),
+            *seconds,
+        ]
         name = f"{scope}_memory_working_set_bytes"
         memory = [f"{name}{labels} {working_set} {at}" for labels, _, working_set in groups]
-        yield [*head(name, "gauge", f"Current working set of the {scope} in bytes"), *memory]
+        yield [*header_lines(name, "gauge", f"Current working set of the {scope} in bytes"), *memory]
     for scope, swapped in (
         ("container", [(labels, item.usage.swap_bytes) for labels, item in items]),
-        ("node", [("", found.node.swap_bytes)] if found.node is not None else []),
+        ("node", [("", usage_stats.node.swap_bytes)] if usage_stats.node is not None else []),
         ("pod", [(labels, usage.swap_bytes) for labels, usage in pods]),
     ):
         name = f"{scope}_swap_usage_bytes"
         swap = [f"{name}{labels} {used} {at}" for labels, used in swapped if used is not None]
-        yield [*head(name, "gauge", f"Current swap usage of the {scope} in bytes"), *swap]
+        yield [*header_lines(name, "gauge", f"Current swap usage of the {scope} in bytes"), *swap]
     name = "container_start_time_seconds"
     starts = [f"{name}{labels} {item.started_at} {at}" for labels, item in items]
-    yield [*head(name, "gauge", "Start time of the container since unix epoch in seconds"), *starts]
-    yield family("gauge", "resource_scrape_error", "1 if there was an error while getting container metrics", 0)
+    yield [*header_lines(name, "gauge", "Start time of the container since unix epoch in seconds"), *starts]
+    yield render_family(
+        "gauge", "resource_scrape_error", "1 if there was an error while getting container metrics", 0
+    )

@@ -13,21 +13,21 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.host import Clock
-from argosy.node_agent.machine.group_usage import GroupReader, GroupUsage
-from argosy.node_agent.pod.machine_interfaces import Cgroups
+from argosy.node_agent.machine.cgroup_usage import CgroupReader, CgroupUsage
+from argosy.node_agent.pod.machine_interfaces import PodCgroups
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.objects import meta
 from argosy.objects.pod_qos import qos_class
 from argosy.objects.types import JsonObject
 
-NET_DEV: Final = "/proc/{pid}/net/dev"
+NET_DEV_PATH: Final = "/proc/{pid}/net/dev"
 _UNCOUNTED: Final = ("lo",)
 _PODS_LINKS: Final = ("veth", "cni")
 """Name prefixes of the interfaces that lead to the node's pods. Their traffic does not count as the node's."""
 
 
 @dataclass(frozen=True)
-class Traffic:
+class InterfaceStats:
     """The counters of one network interface since its creation."""
 
     received_bytes: int
@@ -46,33 +46,33 @@ class ContainerUsage:
     name: str
     image: str
     started_at: float
-    group: str
-    usage: GroupUsage
+    cgroup_path: str
+    usage: CgroupUsage
 
 
 @dataclass(frozen=True)
 class PodUsage:
     pod: JsonObject
-    group: str
-    usage: GroupUsage
+    cgroup_path: str
+    usage: CgroupUsage
     """The usage of everything that runs in the pod."""
     sandbox_id: str
-    interfaces: Mapping[str, Traffic]
+    interfaces: Mapping[str, InterfaceStats]
     """The traffic by interface. Empty for a host-network pod, whose share is not counted separately."""
     containers: tuple[ContainerUsage, ...]
 
 
 @dataclass(frozen=True)
-class Usages:
-    at: float
-    node_group: str
-    node: GroupUsage | None
-    interfaces: Mapping[str, Traffic]
+class UsageSnapshot:
+    measured_at: float
+    node_cgroup_path: str
+    node: CgroupUsage | None
+    interfaces: Mapping[str, InterfaceStats]
     pods: tuple[PodUsage, ...]
 
 
 @dataclass(frozen=True)
-class _Wanted:
+class _PodSnapshot:
     """A snapshot, taken from its worker, of a pod whose usage is to be read."""
 
     pod: JsonObject
@@ -85,8 +85,8 @@ class UsageReader:
     def __init__(
         self,
         clock: Clock,
-        groups: GroupReader,
-        cgroups: Cgroups,
+        groups: CgroupReader,
+        cgroups: PodCgroups,
         node_group: str,
         workers: Callable[[], Iterable[PodWorker]],
     ) -> None:
@@ -96,40 +96,40 @@ class UsageReader:
         self._cgroups = cgroups
         self._node_group = node_group
 
-    async def read(self, *, brief: bool = False) -> Usages:
+    async def read(self, *, brief: bool = False) -> UsageSnapshot:
         """Read the current usage, skipping pods that are vanishing. `brief` omits pod networks and limits."""
         wanted = [
-            self._wanted(worker) for worker in self._workers() if worker.observer.last.ready_sandbox is not None
+            self._wanted(worker) for worker in self._workers() if worker.observer.last_state.ready_sandbox is not None
         ]
         return await asyncio.to_thread(self._read, wanted, brief)
 
-    def _wanted(self, worker: PodWorker) -> _Wanted:
-        pod, state = worker.pod, worker.observer.last
+    def _wanted(self, worker: PodWorker) -> _PodSnapshot:
+        pod, state = worker.pod, worker.observer.last_state
         sandbox = state.ready_sandbox
-        return _Wanted(
+        return _PodSnapshot(
             pod,
-            self._cgroups.parent(worker.uid, qos_class(pod)),
+            self._cgroups.pod_cgroup_path(worker.uid, qos_class(pod)),
             sandbox.id if sandbox is not None else "",
-            [(item.id, item.name, item.image, item.started_at) for item in state.running()],
+            [(item.id, item.name, item.image, item.started_at) for item in state.running_containers()],
         )
 
-    def _read(self, wanted: list[_Wanted], brief: bool) -> Usages:
+    def _read(self, wanted: list[_PodSnapshot], brief: bool) -> UsageSnapshot:
         pods = []
         for item in wanted:
             with contextlib.suppress(OSError, ValueError, KeyError):
                 pods.append(self._pod(item, brief))
         links = {
             name: traffic
-            for name, traffic in traffic_of(NET_DEV.format(pid="self")).items()
+            for name, traffic in read_interface_stats(NET_DEV_PATH.format(pid="self")).items()
             if not name.startswith(_PODS_LINKS)
         }
-        node: GroupUsage | None = None
+        node: CgroupUsage | None = None
         # On cgroup v2, a real machine's root cgroup has no usage figures of its own.
         with contextlib.suppress(OSError, ValueError, KeyError):
             node = self._groups.read(self._node_group, limits=not brief)
-        return Usages(self._clock.now(), self._node_group or "/", node, links, tuple(pods))
+        return UsageSnapshot(self._clock.now(), self._node_group or "/", node, links, tuple(pods))
 
-    def _pod(self, item: _Wanted, brief: bool) -> PodUsage:
+    def _pod(self, item: _PodSnapshot, brief: bool) -> PodUsage:
         """Read one pod's usage. Raises OSError if its cgroup cannot be read."""
         containers = []
         for id_, name, image, started_at in item.containers:
@@ -138,23 +138,23 @@ class UsageReader:
                 containers.append(
                     ContainerUsage(id_, name, image, started_at, group, self._groups.read(group, limits=not brief))
                 )
-        interfaces: dict[str, Traffic] = {}
+        interfaces: dict[str, InterfaceStats] = {}
         if not brief and not meta.spec(item.pod).get("hostNetwork"):
             with contextlib.suppress(OSError, ValueError):
-                pids = self._groups.processes(f"{item.group}/{item.sandbox_id}")
-                interfaces = traffic_of(NET_DEV.format(pid=pids[0])) if pids else {}
+                pids = self._groups.list_pids(f"{item.group}/{item.sandbox_id}")
+                interfaces = read_interface_stats(NET_DEV_PATH.format(pid=pids[0])) if pids else {}
         usage = self._groups.read(item.group)
         return PodUsage(item.pod, item.group, usage, item.sandbox_id, interfaces, tuple(containers))
 
 
-def traffic_of(path: str) -> dict[str, Traffic]:
+def read_interface_stats(path: str) -> dict[str, InterfaceStats]:
     """Parse a `/proc/PID/net/dev` into traffic by interface, without loopback. Raises OSError or ValueError."""
-    found: dict[str, Traffic] = {}
+    found: dict[str, InterfaceStats] = {}
     with open(path, encoding="ascii") as file:
         lines = file.read().splitlines()[2:]
     for line in lines:
         name, _, rest = line.partition(":")
         values = [int(word) for word in rest.split()]
         if name.strip() not in _UNCOUNTED:
-            found[name.strip()] = Traffic(*values[:4], *values[8:12])
+            found[name.strip()] = InterfaceStats(*values[:4], *values[8:12])
     return found

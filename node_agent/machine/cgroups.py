@@ -19,20 +19,20 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
 from argosy import logs
-from argosy.node_agent.machine.group_usage import GroupReader
-from argosy.node_agent.pod_spec.resources import PERIOD_US, PodLimits, cpu_shares
+from argosy.node_agent.machine.cgroup_usage import CgroupReader
+from argosy.node_agent.pod_spec.resources import CFS_PERIOD_US, PodCgroupLimits, cpu_shares
 from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED
 
 log = logs.get("node_agent.machine.cgroups")
 
-MOUNTINFO = "/proc/self/mountinfo"
-_QOS_FOLDERS = {GUARANTEED: "", BURSTABLE: "burstable", BEST_EFFORT: "besteffort"}
-HOLDERS = ("containerd-shim", "conmon")
+MOUNTINFO_PATH = "/proc/self/mountinfo"
+_QOS_DIRS = {GUARANTEED: "", BURSTABLE: "burstable", BEST_EFFORT: "besteffort"}
+SHIM_PROCESS_NAMES = ("containerd-shim", "conmon")
 """The shim process names of containerd and CRI-O, truncated as the kernel stores them."""
 _CONTROLLERS = ("cpu", "memory", "pids", "cpuset", "io", "hugetlb")
 
 
-def hierarchies(mountinfo: str) -> tuple[dict[str, str], bool]:
+def parse_cgroup_mounts(mountinfo: str) -> tuple[dict[str, str], bool]:
     """Return the mount points by controller, and whether the machine is pure cgroup v2.
 
     The key `unified` is the v2 hierarchy, and `name=…` keys are named hierarchies.
@@ -56,7 +56,7 @@ def hierarchies(mountinfo: str) -> tuple[dict[str, str], bool]:
     return found, bool(unified) and "memory" not in found and "cpu" not in found
 
 
-Timed = Callable[[str], AbstractContextManager[None]]
+OperationTimer = Callable[[str], AbstractContextManager[None]]
 """Returns a context manager that times an operation: `create`, `update` or `destroy`."""
 
 
@@ -71,20 +71,22 @@ class NodeUsage:
 
 
 class NodeCgroups:
-    def __init__(self, root: str, mountinfo: str | None = None, timed: Timed = lambda _: nullcontext()) -> None:
+    def __init__(
+        self, root: str, mountinfo: str | None = None, timed: OperationTimer = lambda _: nullcontext()
+    ) -> None:
         """Find the hierarchies in `mountinfo`, by default /proc/self/mountinfo. Raises OSError if that is unreadable.
 
         `timed` measures the operations on pods' cgroups.
         """
         self._timed = timed
         if mountinfo is None:
-            with open(MOUNTINFO, encoding="utf-8") as file:
+            with open(MOUNTINFO_PATH, encoding="utf-8") as file:
                 mountinfo = file.read()
-        self._mounts, self.is_v2 = hierarchies(mountinfo)
+        self._mounts, self.is_v2 = parse_cgroup_mounts(mountinfo)
         self._root = "/" + root.strip("/") if root.strip("/") else ""
         self._base = f"{self._root}/kubepods"
-        self.reader = GroupReader(self._mounts, is_v2=self.is_v2)
-        self._made: dict[str, PodLimits] = {}
+        self.reader = CgroupReader(self._mounts, is_v2=self.is_v2)
+        self._made: dict[str, PodCgroupLimits] = {}
         self._weights: dict[str, int] = {}
         self._pods_limit_bytes = 0
 
@@ -93,20 +95,20 @@ class NodeCgroups:
         """The node's own cgroup; empty if it is the root cgroup."""
         return self._root
 
-    def container_files(self) -> dict[str, str]:
+    def container_cgroup_settings(self) -> dict[str, str]:
         """Return the extra {file: content} settings for each container's cgroup, which exist only on v2.
 
         An OOM kill takes down the whole container, which is upstream's default.
         """
         return {"memory.oom.group": "1"} if self.is_v2 else {}
 
-    def parent(self, pod_uid: str, qos: str) -> str:
-        return "/".join(part for part in (self._base, _QOS_FOLDERS[qos], f"pod{pod_uid}") if part)
+    def pod_cgroup_path(self, pod_uid: str, qos: str) -> str:
+        return "/".join(part for part in (self._base, _QOS_DIRS[qos], f"pod{pod_uid}") if part)
 
-    def make(self, pod_uid: str, qos: str, limits: PodLimits) -> None:
+    def ensure_pod_cgroup(self, pod_uid: str, qos: str, limits: PodCgroupLimits) -> None:
         if self._made.get(pod_uid) == limits:
             return
-        path = self.parent(pod_uid, qos)
+        path = self.pod_cgroup_path(pod_uid, qos)
         with self._timed("update" if pod_uid in self._made else "create"):
             if self.is_v2:
                 self._make_v2(path, limits)
@@ -115,7 +117,7 @@ class NodeCgroups:
             self._limit_huge_pages(path, limits)
         self._made[pod_uid] = limits
 
-    def limit_pods(self, memory_bytes: int) -> None:
+    def set_pods_memory_limit(self, memory_bytes: int) -> None:
         """Limit the total memory of all pods, to protect the reserved memory. Raises OSError on failure."""
         mount, file = ("unified", "memory.max") if self.is_v2 else ("memory", "memory.limit_in_bytes")
         os.makedirs(self._mounts[mount] + self._base, exist_ok=True)
@@ -124,7 +126,7 @@ class NodeCgroups:
         _write(self._mounts[mount] + self._base, file, memory_bytes)
         self._pods_limit_bytes = memory_bytes
 
-    def pods_room_bytes(self) -> int | None:
+    def pods_available_bytes(self) -> int | None:
         """Return the bytes left under the pods' total limit, or None without one. Raises OSError or ValueError."""
         if not self._pods_limit_bytes:
             return None
@@ -137,57 +139,57 @@ class NodeCgroups:
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""
         mount, file = ("unified", "memory.current") if self.is_v2 else ("memory", "memory.usage_in_bytes")
-        return _number(os.path.join(self._mounts[mount] + self.parent(pod_uid, qos), container_id, file))
+        return _number(os.path.join(self._mounts[mount] + self.pod_cgroup_path(pod_uid, qos), container_id, file))
 
-    def processes(self, pod_uid: str, qos: str) -> int:
+    def pid_count(self, pod_uid: str, qos: str) -> int:
         """Return the number of PIDs that the pod uses, one per thread, or 0 if it has no cgroup."""
         mount = self._mounts.get("unified" if self.is_v2 else "pids")
         if mount is not None:
             with contextlib.suppress(OSError):
-                return _number(f"{mount}{self.parent(pod_uid, qos)}/pids.current")
+                return _number(f"{mount}{self.pod_cgroup_path(pod_uid, qos)}/pids.current")
         # Without the pids controller, only processes can be counted, not threads.
         return len(self.pids(pod_uid))
 
-    def weigh(self, burstable_milli: int) -> None:
+    def update_qos_weights(self, burstable_milli: int) -> None:
         """Set the CPU weights of the QoS cgroups. BestEffort gets the minimum."""
         mount = self._mounts.get("unified" if self.is_v2 else "cpu")
         if mount is None:
             return
         for qos, milli in ((BURSTABLE, burstable_milli), (BEST_EFFORT, 0)):
             shares = cpu_shares(milli)
-            folder = f"{mount}{self._base}/{_QOS_FOLDERS[qos]}"
-            if self._weights.get(qos) == shares or not os.path.isdir(folder):
+            directory = f"{mount}{self._base}/{_QOS_DIRS[qos]}"
+            if self._weights.get(qos) == shares or not os.path.isdir(directory):
                 continue
             if self.is_v2:
-                _write(folder, "cpu.weight", _weight(shares))
+                _write(directory, "cpu.weight", _weight(shares))
             else:
-                _write(folder, "cpu.shares", shares)
+                _write(directory, "cpu.shares", shares)
             self._weights[qos] = shares
 
-    def folders(self, pod_uid: str) -> list[str]:
+    def pod_cgroup_dirs(self, pod_uid: str) -> list[str]:
         """Return the pod's existing cgroup directories in every hierarchy."""
         mounts = dict.fromkeys(self._mounts.values())
-        found = [mount + self.parent(pod_uid, qos) for mount in mounts for qos in _QOS_FOLDERS]
-        return [folder for folder in found if os.path.isdir(folder)]
+        found = [mount + self.pod_cgroup_path(pod_uid, qos) for mount in mounts for qos in _QOS_DIRS]
+        return [directory for directory in found if os.path.isdir(directory)]
 
     def remove(self, pod_uid: str) -> None:
         """Remove the pod's cgroups, first killing what is left in them (upstream `tryKillingCgroupProcesses`)."""
         self._made.pop(pod_uid, None)
         with self._timed("destroy"):
-            for folder in self.folders(pod_uid):
-                _kill_tree(folder)
-            for folder in self.folders(pod_uid):
-                _remove_tree(folder)
+            for directory in self.pod_cgroup_dirs(pod_uid):
+                _kill_tree(directory)
+            for directory in self.pod_cgroup_dirs(pod_uid):
+                _remove_tree(directory)
 
     def pids(self, pod_uid: str, container_id: str = "") -> list[int]:
         """Return the live processes of a pod, or of one of its containers."""
-        folders = [os.path.join(folder, container_id) for folder in self.folders(pod_uid)]
+        folders = [os.path.join(directory, container_id) for directory in self.pod_cgroup_dirs(pod_uid)]
         return sorted({pid for folder in folders for path, _, _ in os.walk(folder) for pid in _processes(path)})
 
     def kill(self, pod_uid: str, container_id: str = "") -> None:
         """Kill the processes of a pod or container, and their shims, since a hung shim blocks the runtime."""
         pids = self.pids(pod_uid, container_id)
-        for pid in dict.fromkeys([*pids, *filter(None, map(_holder, pids))]):
+        for pid in dict.fromkeys([*pids, *filter(None, map(_shim_pid, pids))]):
             log.warning("killing a process that the container runtime cannot stop", pid=pid, uid=pod_uid)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -198,11 +200,11 @@ class NodeCgroups:
         The v2 root cgroup has no memory.current, so if that is the node's cgroup, memory is read from /proc.
         """
         if self.is_v2:
-            folder = self._mounts["unified"] + self._root
-            cpu = _pairs(f"{folder}/cpu.stat")["usage_usec"] * 1000
-            if not os.path.exists(f"{folder}/memory.current"):
+            directory = self._mounts["unified"] + self._root
+            cpu = _pairs(f"{directory}/cpu.stat")["usage_usec"] * 1000
+            if not os.path.exists(f"{directory}/memory.current"):
                 return NodeUsage(cpu, _used_of_machine())
-            return NodeUsage(cpu, _working_set(folder, "memory.current", "inactive_file"))
+            return NodeUsage(cpu, _working_set(directory, "memory.current", "inactive_file"))
         cpu = _number(f"{self._mounts['cpuacct']}{self._root}/cpuacct.usage")
         memory = self._mounts["memory"] + self._root
         return NodeUsage(cpu, _working_set(memory, "memory.usage_in_bytes", "total_inactive_file"))
@@ -210,46 +212,46 @@ class NodeCgroups:
     def pod_uids(self) -> list[str]:
         uids: dict[str, None] = {}
         for mount in dict.fromkeys(self._mounts.values()):
-            for folder in _QOS_FOLDERS.values():
+            for directory in _QOS_DIRS.values():
                 try:
-                    names = os.listdir(os.path.join(mount + self._base, folder))
+                    names = os.listdir(os.path.join(mount + self._base, directory))
                 except (FileNotFoundError, NotADirectoryError):
                     continue
                 uids.update((name[3:], None) for name in names if name.startswith("pod") and len(name) > 3)
         return list(uids)
 
-    def _make_v1(self, path: str, limits: PodLimits) -> None:
+    def _make_v1(self, path: str, limits: PodCgroupLimits) -> None:
         for controller in ("cpu", "memory", "pids"):
             mount = self._mounts.get(controller)
             if mount is None:
                 continue
-            folder = mount + path
-            os.makedirs(folder, exist_ok=True)
+            directory = mount + path
+            os.makedirs(directory, exist_ok=True)
             if controller == "cpu":
-                _write(folder, "cpu.shares", limits.cpu_shares)
+                _write(directory, "cpu.shares", limits.cpu_shares)
                 if limits.cpu_quota_us:
-                    _write(folder, "cpu.cfs_period_us", PERIOD_US)
-                _write(folder, "cpu.cfs_quota_us", limits.cpu_quota_us or -1)
+                    _write(directory, "cpu.cfs_period_us", CFS_PERIOD_US)
+                _write(directory, "cpu.cfs_quota_us", limits.cpu_quota_us or -1)
             elif controller == "memory":
-                _write(folder, "memory.limit_in_bytes", limits.memory_limit_bytes or -1)
+                _write(directory, "memory.limit_in_bytes", limits.memory_limit_bytes or -1)
 
-    def _make_v2(self, path: str, limits: PodLimits) -> None:
+    def _make_v2(self, path: str, limits: PodCgroupLimits) -> None:
         mount = self._mounts["unified"]
-        folder = mount + path
-        os.makedirs(folder, exist_ok=True)
+        directory = mount + path
+        os.makedirs(directory, exist_ok=True)
         self._enable(mount, os.path.dirname(path))
-        _write(folder, "cpu.weight", _weight(limits.cpu_shares))
-        _write(folder, "cpu.max", f"{limits.cpu_quota_us or 'max'} {PERIOD_US}")
-        _write(folder, "memory.max", limits.memory_limit_bytes or "max")
+        _write(directory, "cpu.weight", _weight(limits.cpu_shares))
+        _write(directory, "cpu.max", f"{limits.cpu_quota_us or 'max'} {CFS_PERIOD_US}")
+        _write(directory, "memory.max", limits.memory_limit_bytes or "max")
 
-    def _limit_huge_pages(self, path: str, limits: PodLimits) -> None:
+    def _limit_huge_pages(self, path: str, limits: PodCgroupLimits) -> None:
         mount, file = ("unified", "max") if self.is_v2 else ("hugetlb", "limit_in_bytes")
         for size, limit in limits.huge_pages:
-            folder = self._mounts.get(mount, "") + path
+            directory = self._mounts.get(mount, "") + path
             if mount in self._mounts:
-                os.makedirs(folder, exist_ok=True)
-            if mount in self._mounts and os.path.exists(f"{folder}/hugetlb.{size}.{file}"):
-                _write(folder, f"hugetlb.{size}.{file}", limit)
+                os.makedirs(directory, exist_ok=True)
+            if mount in self._mounts and os.path.exists(f"{directory}/hugetlb.{size}.{file}"):
+                _write(directory, f"hugetlb.{size}.{file}", limit)
             else:
                 log.warning("cannot limit huge pages: the hugetlb cgroup controller is not mounted", group=path)
 
@@ -257,16 +259,16 @@ class NodeCgroups:
         """Enable the controllers in every cgroup from the root down to `path`."""
         steps = [part for part in path.split("/") if part]
         for depth in range(len(steps) + 1):
-            folder = "/".join((mount, *steps[:depth]))
+            directory = "/".join((mount, *steps[:depth]))
             for controller in _CONTROLLERS:
                 try:
-                    _write(folder, "cgroup.subtree_control", f"+{controller}")
+                    _write(directory, "cgroup.subtree_control", f"+{controller}")
                 except OSError as error:
-                    log.debug("cannot enable cgroup controller", folder=folder, controller=controller, error=error)
+                    log.debug("cannot enable cgroup controller", folder=directory, controller=controller, error=error)
 
 
-def _working_set(folder: str, usage: str, inactive: str) -> int:
-    return max(0, _number(f"{folder}/{usage}") - _pairs(f"{folder}/memory.stat").get(inactive, 0))
+def _working_set(directory: str, usage: str, inactive: str) -> int:
+    return max(0, _number(f"{directory}/{usage}") - _pairs(f"{directory}/memory.stat").get(inactive, 0))
 
 
 def _used_of_machine() -> int:
@@ -291,40 +293,40 @@ def _weight(shares: int) -> int:
     return 1 + (shares - 2) * 9999 // 262142
 
 
-def _write(folder: str, name: str, value: object) -> None:
-    with open(os.path.join(folder, name), "w", encoding="ascii") as file:
+def _write(directory: str, name: str, value: object) -> None:
+    with open(os.path.join(directory, name), "w", encoding="ascii") as file:
         file.write(str(value))
 
 
-def _kill_tree(folder: str) -> None:
-    for path, _, _ in os.walk(folder):
+def _kill_tree(directory: str) -> None:
+    for path, _, _ in os.walk(directory):
         for pid in _processes(path):
             log.warning("killing a leftover process in a pod's cgroup", pid=pid, folder=path)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 
 
-def _processes(folder: str) -> list[int]:
+def _processes(directory: str) -> list[int]:
     """Return a cgroup's PIDs, except those outside this node's PID namespace, which show as 0."""
     # Reading a cgroup that is being removed fails with ENODEV.
-    with contextlib.suppress(OSError), open(f"{folder}/cgroup.procs", encoding="ascii") as file:
+    with contextlib.suppress(OSError), open(f"{directory}/cgroup.procs", encoding="ascii") as file:
         return [pid for pid in map(int, file) if pid > 0]
     return []
 
 
-def _holder(pid: int) -> int:
+def _shim_pid(pid: int) -> int:
     """Return the PID of the process's parent if that is a runtime shim, else 0."""
     with contextlib.suppress(OSError):
         with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as file:
             parent = int(file.read().rpartition(")")[2].split()[1])
         with open(f"/proc/{parent}/comm", encoding="utf-8", errors="replace") as file:
-            return parent if file.read().strip() in HOLDERS else 0
+            return parent if file.read().strip() in SHIM_PROCESS_NAMES else 0
     return 0
 
 
-def _remove_tree(folder: str) -> None:
+def _remove_tree(directory: str) -> None:
     """Remove a cgroup tree from the leaves up. Raises OSError if a cgroup still has processes."""
-    for path, _, _ in os.walk(folder, topdown=False):
+    for path, _, _ in os.walk(directory, topdown=False):
         try:
             os.rmdir(path)
         except FileNotFoundError:

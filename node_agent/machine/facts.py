@@ -10,8 +10,15 @@ from argosy.host import architecture
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine import hardware
 from argosy.node_agent.machine.cgroups import NodeCgroups
-from argosy.node_agent.node.node_status import Capacity, Level, SystemInfo
-from argosy.node_agent.node.pressure import IMAGEFS, IMAGEFS_INODES, MEMORY, NODEFS, NODEFS_INODES, PIDS
+from argosy.node_agent.node.node_status import Capacity, SignalLevel, SystemInfo
+from argosy.node_agent.node.pressure import (
+    IMAGEFS_INODES_SIGNAL,
+    IMAGEFS_SIGNAL,
+    MEMORY_SIGNAL,
+    NODEFS_INODES_SIGNAL,
+    NODEFS_SIGNAL,
+    PID_SIGNAL,
+)
 
 
 def _read(path: str) -> str:
@@ -35,7 +42,7 @@ def boot_id() -> str:
     return f"{kernel}-{started}" if kernel else started
 
 
-def booted_at() -> float:
+def node_boot_time() -> float:
     """Return the node's boot time in Unix seconds, which is when this PID namespace's init started."""
     stat, machine = _read("/proc/1/stat"), _read("/proc/stat")
     fields = stat[stat.rfind(")") + 2 :].split()
@@ -43,7 +50,7 @@ def booted_at() -> float:
     return int(boot) + (int(fields[19]) / os.sysconf("SC_CLK_TCK") if len(fields) > 19 else 0.0)
 
 
-def meminfo() -> dict[str, int]:
+def read_meminfo() -> dict[str, int]:
     """Return the values of /proc/meminfo in bytes."""
     result: dict[str, int] = {}
     for line in _read("/proc/meminfo").splitlines():
@@ -54,7 +61,7 @@ def meminfo() -> dict[str, int]:
     return result
 
 
-def throttle_counters(processors: str = "/sys/devices/system/cpu") -> list[str]:
+def thermal_throttle_dirs(processors: str = "/sys/devices/system/cpu") -> list[str]:
     """Return the CPUs' thermal throttle directories, which are a side channel on other workloads."""
     return sorted(glob.glob(f"{glob.escape(processors)}/cpu[0-9]*/thermal_throttle"))
 
@@ -75,32 +82,40 @@ class MachineFacts:
     def capacity(self) -> Capacity:
         cpus = float(len(os.sched_getaffinity(0)))
         stat = os.statvfs(self._existing(self._config.root_dir))
-        return Capacity(cpus, meminfo().get("MemTotal", 0), stat.f_blocks * stat.f_frsize, hardware.pools())
+        return Capacity(
+            cpus, read_meminfo().get("MemTotal", 0), stat.f_blocks * stat.f_frsize, hardware.read_huge_page_pools()
+        )
 
-    def signals(self) -> dict[str, Level]:
+    def eviction_signals(self) -> dict[str, SignalLevel]:
         root, images = self._existing(self._config.root_dir), self._existing(self._config.image_dir)
-        found = {MEMORY: self._memory(), PIDS: _free_pids()}
-        for path, room, inodes in ((root, NODEFS, NODEFS_INODES), (images, IMAGEFS, IMAGEFS_INODES)):
+        found = {MEMORY_SIGNAL: self._memory(), PID_SIGNAL: _free_pids()}
+        for path, room, inodes in (
+            (root, NODEFS_SIGNAL, NODEFS_INODES_SIGNAL),
+            (images, IMAGEFS_SIGNAL, IMAGEFS_INODES_SIGNAL),
+        ):
             stat = os.statvfs(path)
-            found[room] = Level(stat.f_bavail * stat.f_frsize, stat.f_blocks * stat.f_frsize)
+            found[room] = SignalLevel(stat.f_bavail * stat.f_frsize, stat.f_blocks * stat.f_frsize)
             if stat.f_files:
                 # Some filesystems allocate inodes on demand and report a total of zero.
-                found[inodes] = Level(stat.f_favail, stat.f_files)
+                found[inodes] = SignalLevel(stat.f_favail, stat.f_files)
         return found
 
-    def _memory(self) -> Level:
+    def _memory(self) -> SignalLevel:
         """Return the memory available to the node's cgroup, or the kernel's figure if cgroups cannot be read."""
-        machine = meminfo()
+        machine = read_meminfo()
         whole = self._config.node_memory_bytes or machine.get("MemTotal", 0)
         # Huge pages are not charged to any cgroup's memory, yet they are unavailable for other use.
         huge = machine.get("Hugetlb", 0) * whole // machine.get("MemTotal", whole)
         try:
-            room, of_pods = whole - huge - self._cgroups.usage().working_set_bytes, self._cgroups.pods_room_bytes()
-            return Level(max(0, room if of_pods is None else min(room, of_pods)), whole)
+            room, of_pods = (
+                whole - huge - self._cgroups.usage().working_set_bytes,
+                self._cgroups.pods_available_bytes(),
+            )
+            return SignalLevel(max(0, room if of_pods is None else min(room, of_pods)), whole)
         except (OSError, ValueError, KeyError):
-            return Level(machine.get("MemAvailable", whole), whole)
+            return SignalLevel(machine.get("MemAvailable", whole), whole)
 
-    def system(self) -> SystemInfo:
+    def system_info(self) -> SystemInfo:
         return self._system
 
     def has_apparmor(self) -> bool:
@@ -109,7 +124,7 @@ class MachineFacts:
         return is_enabled and os.path.exists("/sys/kernel/security/apparmor")
 
     def masked_paths(self) -> list[str]:
-        return throttle_counters()
+        return thermal_throttle_dirs()
 
     def _existing(self, path: str) -> str:
         while path != "/" and not os.path.exists(path):
@@ -117,13 +132,13 @@ class MachineFacts:
         return path
 
 
-def _free_pids() -> Level:
+def _free_pids() -> SignalLevel:
     most = _read("/proc/sys/kernel/pid_max").strip()
     words = _read("/proc/loadavg").split()
     running = words[3].partition("/")[2] if len(words) > 3 else ""
     if not most.isdigit() or not running.isdigit():
-        return Level(1, 1)
-    return Level(max(0, int(most) - int(running)), int(most))
+        return SignalLevel(1, 1)
+    return SignalLevel(max(0, int(most) - int(running)), int(most))
 
 
 def _pretty_name(os_release: str) -> str:
@@ -134,17 +149,17 @@ def _pretty_name(os_release: str) -> str:
     return "Linux"
 
 
-class BootMark:
+class BootIdFile:
     """A file that records the boot in which this node's kubelet last ran."""
 
     def __init__(self, root_dir: str) -> None:
         self._root_dir = root_dir
         self._path = os.path.join(root_dir, "boot-id")
 
-    def is_new(self) -> bool:
+    def has_rebooted(self) -> bool:
         return _read(self._path).strip() != boot_id()
 
-    def remember(self) -> None:
+    def record_boot(self) -> None:
         os.makedirs(self._root_dir, mode=0o750, exist_ok=True)
         # In place, so that it needs no new block: on a full disk the kubelet must still get to delete pods.
         with open(os.open(self._path, os.O_WRONLY | os.O_CREAT, 0o644), "w", encoding="utf-8") as file:

@@ -15,32 +15,37 @@ import shutil
 from collections.abc import Sequence
 
 from argosy import logs
-from argosy.node_agent.config import IDS_PER_POD
-from argosy.node_agent.machine.id_ranges import RECORD, IdRanges
+from argosy.node_agent.config import USER_IDS_PER_POD
+from argosy.node_agent.machine.id_ranges import MAPPINGS_FILE_NAME, IdRangeAllocator
 from argosy.node_agent.machine.log_links import LogLinks, link_name
-from argosy.node_agent.pod_spec.dns import hosts_file, parse_resolv_conf
-from argosy.node_agent.pod_spec.environment import ConfigError
-from argosy.node_agent.runtime.container_log import Formatter, LogOptions
-from argosy.node_agent.runtime.interface import ContainerStatus, Dns, IdRange, Mount
+from argosy.node_agent.pod_spec.dns import parse_resolv_conf, render_hosts_file
+from argosy.node_agent.pod_spec.environment import ContainerConfigError
+from argosy.node_agent.runtime.container_log import LogFormatter, LogOptions
+from argosy.node_agent.runtime.interface import ContainerStatus, DnsConfig, IdRange, Mount
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.machine.files")
 
-MAX_MESSAGE_BYTES = 4096
-FALLBACK_BYTES = 2048
-FALLBACK_LINES = 80
+MAX_TERMINATION_MESSAGE_BYTES = 4096
+MAX_LOG_FALLBACK_BYTES = 2048
+MAX_LOG_FALLBACK_LINES = 80
 DEFAULT_TERMINATION_PATH = "/dev/termination-log"
-SWEEPS = 6
+LOG_RETENTION_SWEEPS = 6
 """How many cleanup sweeps a deleted pod's logs survive, so that log collectors can finish: a minute, as upstream."""
 
 
 class NodeFiles:
     def __init__(
-        self, root_dir: str, pod_log_dir: str, cluster_domain: str, resolv_conf: str, ids_per_pod: int = IDS_PER_POD
+        self,
+        root_dir: str,
+        pod_log_dir: str,
+        cluster_domain: str,
+        resolv_conf: str,
+        ids_per_pod: int = USER_IDS_PER_POD,
     ) -> None:
         self._pods = os.path.join(root_dir, "pods")
-        self._ids = IdRanges(self._pods, ids_per_pod)
+        self._ids = IdRangeAllocator(self._pods, ids_per_pod)
         self._logs = pod_log_dir
         self._ended: dict[str, int] = {}
         """The sweeps remaining for each pod of which only logs are left."""
@@ -48,13 +53,13 @@ class NodeFiles:
         self._cluster_domain = cluster_domain
         self._resolv_conf = resolv_conf
 
-    def prepare(self, pod: JsonObject) -> str:
+    def create_directories(self, pod: JsonObject) -> str:
         self._ended.pop(meta.uid(pod), None)  # A static pod may return with the same UID.
         os.makedirs(self._pods, mode=0o750, exist_ok=True)
         os.makedirs(os.path.join(self._pods, meta.uid(pod)), mode=0o750, exist_ok=True)
-        folder = self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod))
-        os.makedirs(folder, mode=0o755, exist_ok=True)
-        return folder
+        directory = self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod))
+        os.makedirs(directory, mode=0o755, exist_ok=True)
+        return directory
 
     def container_mounts(
         self, pod: JsonObject, container: JsonObject, attempt: int, pod_ips: Sequence[str]
@@ -86,20 +91,20 @@ class NodeFiles:
         # Running containers have this very file mounted. Truncating it first would leave it empty on a full disk.
         with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644), "w", encoding="utf-8") as file:
             os.fchmod(file.fileno(), 0o644)
-            file.write(hosts_file(pod, pod_ips, self._cluster_domain, node_hosts))
+            file.write(render_hosts_file(pod, pod_ips, self._cluster_domain, node_hosts))
             file.truncate()
         return path
 
     def termination_message(self, pod: JsonObject, container: JsonObject | None, status: ContainerStatus) -> str:
-        text = _head(self._message_file(pod, status.name, status.attempt), MAX_MESSAGE_BYTES)
+        text = _head(self._message_file(pod, status.name, status.attempt), MAX_TERMINATION_MESSAGE_BYTES)
         policy = (container or {}).get("terminationMessagePolicy")
         if not text and status.exit_code != 0 and policy == "FallbackToLogsOnError":
             return _last_lines(status.log_path)
         return text
 
     def last_attempt(self, pod: JsonObject, container_name: str) -> int:
-        folder = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
-        numbers = [int(name[:-4]) for name in _names(folder) if name.endswith(".log") and name[:-4].isdigit()]
+        directory = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
+        numbers = [int(name[:-4]) for name in _names(directory) if name.endswith(".log") and name[:-4].isdigit()]
         return max(numbers, default=-1)
 
     def link_log(self, pod: JsonObject, container_name: str, container_id: str, log_path: str) -> None:
@@ -107,16 +112,16 @@ class NodeFiles:
         self._links.add(log_path, name)
 
     def log_bytes(self, pod: JsonObject, container_name: str) -> int:
-        folder = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
+        directory = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
         total = 0
-        for name in _names(folder):
+        for name in _names(directory):
             try:
-                total += os.lstat(os.path.join(folder, name)).st_blocks * 512
+                total += os.lstat(os.path.join(directory, name)).st_blocks * 512
             except FileNotFoundError:
                 continue
         return total
 
-    def allocation(self, uid: str) -> JsonObject | None:
+    def load_allocation(self, uid: str) -> JsonObject | None:
         try:
             with open(self._allocation_file(uid), encoding="utf-8") as file:
                 content = json.load(file)
@@ -127,7 +132,7 @@ class NodeFiles:
             return None
         return content if isinstance(content, dict) else None
 
-    def keep_allocation(self, uid: str, content: JsonObject) -> None:
+    def save_allocation(self, uid: str, content: JsonObject) -> None:
         path = self._allocation_file(uid)
         os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
         with open(f"{path}.new", "w", encoding="utf-8") as file:
@@ -138,51 +143,57 @@ class NodeFiles:
         return os.path.join(self._pods, uid, "allocation.json")
 
     def id_range(self, uid: str) -> IdRange:
-        return self._ids.of(uid)
+        return self._ids.get_or_allocate(uid)
 
-    def node_dns(self) -> Dns:
+    def node_dns(self) -> DnsConfig:
         if not self._resolv_conf:
-            return Dns(("127.0.0.1",))  # As upstream. With none, the runtime would copy the node's.
+            return DnsConfig(("127.0.0.1",))  # As upstream. With none, the runtime would copy the node's.
         try:
             with open(self._resolv_conf, encoding="utf-8", errors="replace") as file:
                 return parse_resolv_conf(file.read(64 << 10))
         except OSError as error:
-            raise ConfigError(
+            raise ContainerConfigError(
                 f"open {self._resolv_conf}: {error.strerror}; create that file on the node, or set resolvConf to "
                 "another file, or to an empty string to use none"
             ) from None
 
-    def forget_attempt(self, pod: JsonObject, container_name: str, attempt: int) -> None:
-        folder = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
-        self._links.drop(os.path.join(folder, f"{attempt}.log"))
-        for name in _names(folder):
+    def delete_attempt_log(self, pod: JsonObject, container_name: str, attempt: int) -> None:
+        directory = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
+        self._links.remove(os.path.join(directory, f"{attempt}.log"))
+        for name in _names(directory):
             if name == f"{attempt}.log" or name.startswith(f"{attempt}.log."):
-                _unlink(os.path.join(folder, name))
+                _unlink(os.path.join(directory, name))
         _unlink(self._message_file(pod, container_name, attempt))
 
-    def sweep(self) -> None:
+    def remove_expired_logs(self) -> None:
         for uid in list(self._ended):
             self._ended[uid] -= 1
             if self._ended[uid] > 0:
                 continue
             for name in self._log_folders(uid):
-                self._links.drop_pod(os.path.join(self._logs, name))
+                self._links.remove_pod_links(os.path.join(self._logs, name))
                 shutil.rmtree(os.path.join(self._logs, name), ignore_errors=True)
             del self._ended[uid]
 
     def remove(self, uid: str) -> None:
         if self._log_folders(uid):
-            self._ended.setdefault(uid, SWEEPS)
-        folder = os.path.join(self._pods, uid)
-        shutil.rmtree(os.path.join(folder, "containers"), ignore_errors=True)
-        for name in ("etc-hosts", "allocation.json", "allocation.json.new", RECORD, f"{RECORD}.new"):
-            _unlink(os.path.join(folder, name))
+            self._ended.setdefault(uid, LOG_RETENTION_SWEEPS)
+        directory = os.path.join(self._pods, uid)
+        shutil.rmtree(os.path.join(directory, "containers"), ignore_errors=True)
+        for name in (
+            "etc-hosts",
+            "allocation.json",
+            "allocation.json.new",
+            MAPPINGS_FILE_NAME,
+            f"{MAPPINGS_FILE_NAME}.new",
+        ):
+            _unlink(os.path.join(directory, name))
         try:
-            os.rmdir(folder)
+            os.rmdir(directory)
         except FileNotFoundError:
             return
         except OSError as error:
-            log.warning("cannot remove pod directory", folder=folder, error=error)
+            log.warning("cannot remove pod directory", folder=directory, error=error)
 
     def pod_uids(self) -> list[str]:
         uids = [name.rpartition("_")[2] for name in _names(self._logs) if name.count("_") >= 2]
@@ -198,9 +209,9 @@ class NodeFiles:
         return os.path.join(self._pods, meta.uid(pod), "containers", container_name, f"termination-{attempt}")
 
 
-def _names(folder: str) -> list[str]:
+def _names(directory: str) -> list[str]:
     try:
-        return sorted(os.listdir(folder))
+        return sorted(os.listdir(directory))
     except FileNotFoundError:
         return []
 
@@ -225,9 +236,11 @@ def _last_lines(path: str) -> str:
     try:
         with open(path, "rb") as file:
             size = os.fstat(file.fileno()).st_size
-            file.seek(max(0, size - (FALLBACK_LINES << 10)))
+            file.seek(max(0, size - (MAX_LOG_FALLBACK_LINES << 10)))
             lines = file.read().splitlines()
     except OSError:
         return ""
-    formatter = Formatter(LogOptions())
-    return b"".join(map(formatter.show, lines[-FALLBACK_LINES:]))[-FALLBACK_BYTES:].decode("utf-8", "replace")
+    formatter = LogFormatter(LogOptions())
+    return b"".join(map(formatter.format_line, lines[-MAX_LOG_FALLBACK_LINES:]))[-MAX_LOG_FALLBACK_BYTES:].decode(
+        "utf-8", "replace"
+    )

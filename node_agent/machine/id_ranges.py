@@ -11,25 +11,27 @@ import json
 import os
 from typing import Final
 
-from argosy.node_agent.config import IDS_PER_POD
-from argosy.node_agent.pod_spec.environment import ConfigError
+from argosy.node_agent.config import USER_IDS_PER_POD
+from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.runtime.interface import IdRange
 
-RECORD: Final = "userns"
-OWNER: Final = "kubelet"
+MAPPINGS_FILE_NAME: Final = "userns"
+SUBID_USER: Final = "kubelet"
 """The user whose entries in /etc/subuid and /etc/subgid restrict the IDs to allocate."""
-NO_ID: Final = (1 << 32) - 1
+INVALID_ID: Final = (1 << 32) - 1
 """The invalid ID. The kernel rejects any range that includes it."""
 
 
-class IdRanges:
-    def __init__(self, pods_folder: str, length: int = IDS_PER_POD, etc: str = "/etc") -> None:
-        self._pods = pods_folder
+class IdRangeAllocator:
+    def __init__(self, pods_dir: str, length: int = USER_IDS_PER_POD, etc: str = "/etc") -> None:
+        self._pods = pods_dir
         self._length = length
         self._etc = etc
 
-    def of(self, uid: str) -> IdRange:
-        """Return the pod's permanent range, allocating it if needed. Raises ConfigError or OSError on failure."""
+    def get_or_allocate(self, uid: str) -> IdRange:
+        """Return the pod's permanent range, allocating it if needed. Raises ContainerConfigError or OSError on
+        failure.
+        """
         found = self._recorded(uid)
         if found is None:
             found = self._free(uid)
@@ -37,7 +39,7 @@ class IdRanges:
         return found
 
     def _recorded(self, uid: str) -> IdRange | None:
-        path = os.path.join(self._pods, uid, RECORD)
+        path = os.path.join(self._pods, uid, MAPPINGS_FILE_NAME)
         try:
             with open(path, encoding="utf-8") as file:
                 (mapping,) = json.load(file)["uidMappings"]
@@ -46,7 +48,7 @@ class IdRanges:
             return None
         except (ValueError, KeyError, TypeError):
             # Its unknown range may be in use, so no other can be allocated safely.
-            raise ConfigError(f"invalid user namespace mappings file {path}: delete the pod {uid}") from None
+            raise ContainerConfigError(f"invalid user namespace mappings file {path}: delete the pod {uid}") from None
 
     def _free(self, uid: str) -> IdRange:
         """Find a free range.
@@ -55,15 +57,15 @@ class IdRanges:
         """
         allowed, length = self._allowed(), self._length
         taken = [found for other in os.listdir(self._pods) if (found := self._recorded(other))]
-        count = min(allowed.length, NO_ID - allowed.host_id) // length
+        count = min(allowed.length, INVALID_ID - allowed.host_id) // length
         first = int.from_bytes(hashlib.sha256(uid.encode()).digest()[:4])
         for step in range(count):
             start = allowed.host_id + (first + step) % count * length
             if not any(start < other.host_id + other.length and other.host_id < start + length for other in taken):
                 return IdRange(start, length)
-        raise ConfigError(
+        raise ContainerConfigError(
             f"could not find an empty slot to allocate a user namespace: all {count} ID ranges of the node are in "
-            f"use; give {OWNER} more IDs in {self._etc}/subuid and {self._etc}/subgid"
+            f"use; give {SUBID_USER} more IDs in {self._etc}/subuid and {self._etc}/subgid"
         )
 
     def _allowed(self) -> IdRange:
@@ -72,14 +74,16 @@ class IdRanges:
         """
         users, groups = self._subordinate("subuid"), self._subordinate("subgid")
         if not users and not groups:
-            return IdRange(self._length, NO_ID - self._length)
+            return IdRange(self._length, INVALID_ID - self._length)
         where = f"{self._etc}/subuid and {self._etc}/subgid"
         if users != groups or len(users) != 1:
-            raise ConfigError(f"{where} must each have exactly one line for {OWNER}, and the two must be identical")
+            raise ContainerConfigError(
+                f"{where} must each have exactly one line for {SUBID_USER}, and the two must be identical"
+            )
         (found,) = users
         if found.host_id < self._length or found.host_id % self._length or found.length % self._length:
-            raise ConfigError(
-                f"{where}: the first ID and the count for {OWNER} must be nonzero multiples of {self._length}"
+            raise ContainerConfigError(
+                f"{where}: the first ID and the count for {SUBID_USER} must be nonzero multiples of {self._length}"
             )
         return found
 
@@ -87,16 +91,16 @@ class IdRanges:
         path = os.path.join(self._etc, name)
         try:
             with open(path, encoding="utf-8-sig", errors="replace") as file:
-                rows = [line.strip().split(":") for line in file if line.strip().startswith(f"{OWNER}:")]
+                rows = [line.strip().split(":") for line in file if line.strip().startswith(f"{SUBID_USER}:")]
             return [IdRange(int(first), int(count)) for _, first, count in rows]
         except FileNotFoundError:
             return []
         except ValueError:
-            raise ConfigError(f"{path}: expected a line of the form {OWNER}:FIRST:COUNT") from None
+            raise ContainerConfigError(f"{path}: expected a line of the form {SUBID_USER}:FIRST:COUNT") from None
 
     def _record(self, uid: str, found: IdRange) -> None:
         mappings = [{"hostId": found.host_id, "containerId": 0, "length": found.length}]
-        path = os.path.join(self._pods, uid, RECORD)
+        path = os.path.join(self._pods, uid, MAPPINGS_FILE_NAME)
         with open(f"{path}.new", "w", encoding="utf-8") as file:
             json.dump({"uidMappings": mappings, "gidMappings": mappings}, file)
             file.flush()

@@ -11,7 +11,7 @@ from typing import Final
 
 from argosy import logs
 
-SUFFIX: Final = ".log"
+LOG_SUFFIX: Final = ".log"
 MAX_NAME_BYTES: Final = 255
 """The maximum length of a file name on Linux filesystems."""
 
@@ -20,22 +20,22 @@ log = logs.get("node_agent.machine.log_links")
 
 def link_name(pod: str, namespace: str, container: str, container_id: str) -> str:
     """Return the link's file name, truncated before the suffix if it is too long."""
-    return f"{pod}_{namespace}_{container}-{container_id}"[: MAX_NAME_BYTES - len(SUFFIX)] + SUFFIX
+    return f"{pod}_{namespace}_{container}-{container_id}"[: MAX_NAME_BYTES - len(LOG_SUFFIX)] + LOG_SUFFIX
 
 
 class LogLinks:
     """The container log symlinks in one directory, which is scanned once to find them and remove dangling ones."""
 
-    def __init__(self, folder: str) -> None:
-        self._folder = folder
+    def __init__(self, directory: str) -> None:
+        self._folder = directory
         self._found: dict[str, dict[str, str]] | None = None
         """The link names, by pod log directory and then by the log's path below it."""
 
     def add(self, log_path: str, name: str) -> None:
         """Link to a log if it exists. Idempotent. A failure is only logged, so that it stops no container."""
-        folder, own = _split(log_path)
+        directory, own = _split(log_path)
         links = self._links()
-        if links.get(folder, {}).get(own) == name or not os.path.exists(log_path):
+        if links.get(directory, {}).get(own) == name or not os.path.exists(log_path):
             return
         try:
             os.makedirs(self._folder, mode=0o755, exist_ok=True)
@@ -45,18 +45,18 @@ class LogLinks:
         except OSError as error:
             log.warning("cannot create container log symlink", link=name, error=error)
             return
-        links.setdefault(folder, {})[own] = name
+        links.setdefault(directory, {})[own] = name
 
-    def drop(self, log_path: str) -> None:
+    def remove(self, log_path: str) -> None:
         """Remove the link to one log. Raises OSError on failure."""
-        folder, own = _split(log_path)
-        name = self._links().get(folder, {}).pop(own, "")
+        directory, own = _split(log_path)
+        name = self._links().get(directory, {}).pop(own, "")
         if name:
             _unlink(os.path.join(self._folder, name))
 
-    def drop_pod(self, log_folder: str) -> None:
+    def remove_pod_links(self, log_dir: str) -> None:
         """Remove the links to all logs in a pod's log directory. Raises OSError on failure."""
-        for name in self._links().pop(log_folder, {}).values():
+        for name in self._links().pop(log_dir, {}).values():
             _unlink(os.path.join(self._folder, name))
 
     def _links(self) -> dict[str, dict[str, str]]:
@@ -72,8 +72,8 @@ class LogLinks:
             if not os.path.islink(path):
                 continue
             if os.path.exists(path):
-                folder, own = _split(os.readlink(path))
-                self._found.setdefault(folder, {})[own] = name
+                directory, own = _split(os.readlink(path))
+                self._found.setdefault(directory, {})[own] = name
             else:
                 _unlink(path)
         return self._found
@@ -82,8 +82,8 @@ class LogLinks:
 def _split(log_path: str) -> tuple[str, str]:
     """Split a log path into the pod's directory and CONTAINER/N.log."""
     container, number = os.path.split(log_path)
-    folder, name = os.path.split(container)
-    return folder, f"{name}/{number}"
+    directory, name = os.path.split(container)
+    return directory, f"{name}/{number}"
 
 
 def _unlink(path: str) -> None:

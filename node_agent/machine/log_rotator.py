@@ -24,7 +24,7 @@ class LogRotator:
         self._unsure: set[str] = set()
         """The containers whose logs the runtime may or may not have reopened."""
 
-    async def keep(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
+    async def rotate_if_needed(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
         path = container.log_path
         if not path:
             return
@@ -37,14 +37,14 @@ class LogRotator:
                 await asyncio.to_thread(_drop_oldest, path, max(1, self._max_files - 2))
                 await self._rotate(container, reopen)
                 await asyncio.to_thread(_drop_oldest, path, self._max_files - 1)
-                await asyncio.to_thread(rotated_logs.pack, path)
+                await asyncio.to_thread(rotated_logs.compress_rotated_logs, path)
         except (RuntimeFailure, OSError) as error:
             log.warning("cannot rotate container log, will retry", container=container.name, error=error)
 
     async def _rotate(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
         """Rename the log and have the runtime reopen it. Raises RuntimeFailure or OSError on failure."""
         path = container.log_path
-        moved = f"{path}.{max(rotated_logs.old_logs(path), default=0) + 1}"
+        moved = f"{path}.{max(rotated_logs.list_rotated_logs(path), default=0) + 1}"
         os.rename(path, moved)
         try:
             await reopen(container.id)
@@ -65,7 +65,7 @@ class LogRotator:
 
 def _drop_oldest(path: str, kept: int) -> None:
     """Delete all but the newest `kept` rotated logs. Raises OSError."""
-    old = rotated_logs.old_logs(path)
+    old = rotated_logs.list_rotated_logs(path)
     for number in list(old)[: max(0, len(old) - kept)]:
         os.unlink(old[number])
 

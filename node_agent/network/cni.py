@@ -12,14 +12,14 @@ import json
 import os
 from collections.abc import Sequence
 
-from argosy.base.places import POD_BRIDGE
+from argosy.base.well_known import POD_BRIDGE
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.objects.types import JsonObject
 
-FILE_NAME = "10-argosy.conflist"
+CONFLIST_FILE_NAME = "10-argosy.conflist"
 
 
-def conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:
+def build_conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:
     """Return the CNI conflist for the pod CIDRs. Raises ValueError if one is malformed."""
     networks = [ipaddress.ip_network(cidr) for cidr in pod_cidrs]
     routes = [{"dst": "0.0.0.0/0" if network.version == 4 else "::/0"} for network in networks]
@@ -45,10 +45,10 @@ def conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:
     return {"cniVersion": "0.4.0", "name": NETWORK_NAME, "plugins": [bridge, portmap, bandwidth]}
 
 
-def write(conf_dir: str, content: JsonObject) -> bool:
+def write_conflist(conf_dir: str, content: JsonObject) -> bool:
     """Replace the configuration atomically, and return whether it changed. Raises OSError on failure."""
     text = json.dumps(content, indent=2) + "\n"
-    path = os.path.join(conf_dir, FILE_NAME)
+    path = os.path.join(conf_dir, CONFLIST_FILE_NAME)
     try:
         with open(path, encoding="utf-8") as file:
             if file.read() == text:
@@ -63,12 +63,12 @@ def write(conf_dir: str, content: JsonObject) -> bool:
     return True
 
 
-def leases(data_dir: str) -> dict[str, str]:
+def read_ip_leases(data_dir: str) -> dict[str, str]:
     """Return host-local's leases as sandbox IDs by address."""
-    folder = os.path.join(data_dir, NETWORK_NAME)
+    directory = os.path.join(data_dir, NETWORK_NAME)
     found: dict[str, str] = {}
     try:
-        names = os.listdir(folder)
+        names = os.listdir(directory)
     except FileNotFoundError:
         return found
     for name in names:
@@ -78,14 +78,14 @@ def leases(data_dir: str) -> dict[str, str]:
             continue
         with (
             contextlib.suppress(FileNotFoundError),
-            open(os.path.join(folder, name), encoding="utf-8", errors="replace") as file,
+            open(os.path.join(directory, name), encoding="utf-8", errors="replace") as file,
         ):
             lines = file.read(4096).split()
             found[name] = lines[0] if lines else ""
     return found
 
 
-def free(data_dir: str, address: str) -> None:
+def release_ip_lease(data_dir: str, address: str) -> None:
     """Delete an address's lease if it exists. Raises OSError on failure."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(os.path.join(data_dir, NETWORK_NAME, address))

@@ -12,11 +12,11 @@ from collections import deque
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 
-TIMEOUT_S: Final = 180.0
-SHOWN_CHARS: Final = 2000
-WRITERS: Final[deque[int]] = deque(maxlen=16)
+COMMAND_TIMEOUT_S: Final = 180.0
+MAX_STDERR_CHARS: Final = 2000
+RECENT_WRITER_PIDS: Final[deque[int]] = deque(maxlen=16)
 """The PIDs of the latest commands that this process ran to write rules, so that its own changes can be recognized."""
 
 
@@ -32,11 +32,11 @@ async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int
     try:
         done = await asyncio.to_thread(_run, arguments, text)
     except OSError as error:
-        raise CommandError(f"{arguments[0]}: {message_of(error)}") from None
+        raise CommandError(f"{arguments[0]}: {describe_error(error)}") from None
     except subprocess.TimeoutExpired:
-        raise CommandError(f"{arguments[0]}: still running after {TIMEOUT_S:.0f} s") from None
+        raise CommandError(f"{arguments[0]}: still running after {COMMAND_TIMEOUT_S:.0f} s") from None
     if done.returncode not in allowed:
-        message = done.stderr.decode(errors="replace").strip()[:SHOWN_CHARS]
+        message = done.stderr.decode(errors="replace").strip()[:MAX_STDERR_CHARS]
         raise CommandError(f"{' '.join(arguments)}: exit code {done.returncode}: {message}")
     return done.stdout.decode(errors="replace")
 
@@ -46,9 +46,9 @@ def _run(arguments: Sequence[str], text: str) -> subprocess.CompletedProcess[byt
     pipe = subprocess.PIPE
     with subprocess.Popen(list(arguments), stdin=pipe, stdout=pipe, stderr=pipe) as process:
         if text:
-            WRITERS.append(process.pid)  # Before it has its input, and so before it can change anything.
+            RECENT_WRITER_PIDS.append(process.pid)  # Before it has its input, and so before it can change anything.
         try:
-            stdout, stderr = process.communicate(text.encode(), timeout=TIMEOUT_S)
+            stdout, stderr = process.communicate(text.encode(), timeout=COMMAND_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             process.kill()
             raise

@@ -12,16 +12,16 @@ from pathlib import Path
 from typing import Final
 
 from argosy import logs
-from argosy.pod_network.condition import with_fix
+from argosy.pod_network.condition import format_problem
 
 log = logs.get("node_agent.network.health")
 
-POLL_S: Final = 2.0
+POLL_INTERVAL_S: Final = 2.0
 MAX_MESSAGE_CHARS: Final = 4000
-FORWARDING: Final = {"IPv4": "net.ipv4.ip_forward", "IPv6": "net.ipv6.conf.all.forwarding"}
+FORWARDING_SYSCTLS: Final = {"IPv4": "net.ipv4.ip_forward", "IPv6": "net.ipv6.conf.all.forwarding"}
 
 
-class NetworkHealth:
+class NetworkProblemReporter:
     """Writes the node's current network problems to a file that the kubelet reads."""
 
     def __init__(self, path: str, families: Sequence[str], sources: Sequence[Callable[[], Sequence[str]]]) -> None:
@@ -33,7 +33,7 @@ class NetworkHealth:
     async def run(self) -> None:
         written = None
         while True:
-            await asyncio.sleep(POLL_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
             problems = [
                 *forwarding_problems(self._families),
                 *(item for source in self._sources for item in source()),
@@ -55,8 +55,8 @@ def forwarding_problems(families: Sequence[str]) -> list[str]:
     """Report forwarding that was turned off. It is not turned on again: the administrator may have had a reason."""
     problems = []
     for family in families:
-        name = FORWARDING[family]
+        name = FORWARDING_SYSCTLS[family]
         with contextlib.suppress(OSError):
             if Path("/proc/sys", *name.split(".")).read_bytes().strip() == b"0":
-                problems.append(with_fix(f"{family} forwarding is off", f"sysctl -w {name}=1"))
+                problems.append(format_problem(f"{family} forwarding is off", f"sysctl -w {name}=1"))
     return problems

@@ -14,55 +14,57 @@ from typing import Final
 from argosy import logs
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
-from argosy.pod_network.firewall.watch import ANYTHING, Change
+from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 
 log = logs.get("node_agent.network.host_ports")
 
-SETTLE_S: Final = 1.5
+SETTLE_DELAY_S: Final = 1.5
 """How long to wait before restoring rules. The portmap plugin works in steps, so a half-removed mapping looks
 flushed.
 """
-MAPPINGS: Final = "CNI-HOSTPORT-DNAT"
-SHARED_CHAINS: Final = (MAPPINGS, "CNI-HOSTPORT-SETMARK", "CNI-HOSTPORT-MASQ")
-BUILT_IN: Final = ("PREROUTING", "OUTPUT", "POSTROUTING")
+HOSTPORT_DNAT_CHAIN: Final = "CNI-HOSTPORT-DNAT"
+SHARED_CHAINS: Final = (HOSTPORT_DNAT_CHAIN, "CNI-HOSTPORT-SETMARK", "CNI-HOSTPORT-MASQ")
+BUILT_IN_CHAINS: Final = ("PREROUTING", "OUTPUT", "POSTROUTING")
 _MAPPING: Final = re.compile(rf'dnat name: \\?"{NETWORK_NAME}\\?" id: \\?"([^"\\]+).* -j (CNI-DN-\S+)')
 
-Rules = dict[str, list[str]]
+RulesByChain = dict[str, list[str]]
 """The `-A` lines of each chain that exists."""
 
 
-class HostPorts:
+class HostPortRestorer:
     """Restores the hostPort rules of one IP family when another program flushes them."""
 
     def __init__(self, iptables: str, sandboxes: Callable[[], Collection[str]]) -> None:
         """Use the given `iptables` command. `sandboxes` returns the IDs of the sandboxes that hold an IP address."""
         self._iptables = iptables
         self._sandboxes = sandboxes
-        self._known: Rules = {}
-        self._due = asyncio.Event()
+        self._known: RulesByChain = {}
+        self._sync_needed = asyncio.Event()
 
-    def notice(self, change: Change) -> None:
+    def on_ruleset_change(self, change: RulesetChange) -> None:
         """Schedule a check if the change may concern a mapping."""
-        is_shared = change == ANYTHING or (change.table == "nat" and change.chain in BUILT_IN and bool(self._known))
+        is_shared = change == UNKNOWN_CHANGE or (
+            change.table == "nat" and change.chain in BUILT_IN_CHAINS and bool(self._known)
+        )
         if is_shared or change.chain.startswith(("CNI-HOSTPORT-", "CNI-DN-")):
-            self._due.set()
+            self._sync_needed.set()
 
     async def run(self) -> None:
         while True:
-            self._due.clear()
+            self._sync_needed.clear()
             try:
                 await self.sync()
             except (CommandError, OSError) as error:
                 log.warning("cannot restore hostPort rules", error=error)
-                self._due.set()
-            await self._due.wait()
-            await asyncio.sleep(SETTLE_S / 3)
+                self._sync_needed.set()
+            await self._sync_needed.wait()
+            await asyncio.sleep(SETTLE_DELAY_S / 3)
 
     async def sync(self) -> None:
         """Restore running pods' missing rules, then remember the current ones. Raises CommandError or OSError."""
         present = await self._read()
         if self._repairs(present):
-            await asyncio.sleep(SETTLE_S)
+            await asyncio.sleep(SETTLE_DELAY_S)
             if lines := self._repairs(await self._read()):
                 log.info("restoring hostPort rules")
                 script = "\n".join(["*nat", *lines, "COMMIT", ""])
@@ -72,24 +74,24 @@ class HostPorts:
         if not self._repairs(present):
             self._known = present
 
-    async def _read(self) -> Rules:
+    async def _read(self) -> RulesByChain:
         """Read the plugin's chains one by one: the whole table also holds the rules of every Service."""
-        found = await self._list([MAPPINGS])
+        found = await self._list([HOSTPORT_DNAT_CHAIN])
         if found or self._known:
             mapped = [*_mappings(found).values(), *_mappings(self._known).values()]
-            found |= await self._list({*SHARED_CHAINS[1:], *BUILT_IN, *(chain for _, chain in mapped)})
+            found |= await self._list({*SHARED_CHAINS[1:], *BUILT_IN_CHAINS, *(chain for _, chain in mapped)})
         return found
 
-    async def _list(self, chains: Collection[str]) -> Rules:
+    async def _list(self, chains: Collection[str]) -> RulesByChain:
         found = {}
         for chain in chains:
             with contextlib.suppress(CommandError):  # The chain does not exist.
                 lines = (await run([self._iptables, "-w", "5", "-t", "nat", "-S", chain])).splitlines()
-                ours = " -j CNI-HOSTPORT-" if chain in BUILT_IN else ""
+                ours = " -j CNI-HOSTPORT-" if chain in BUILT_IN_CHAINS else ""
                 found[chain] = [line for line in lines if line.startswith("-A ") and ours in line]
         return found
 
-    def _repairs(self, present: Rules) -> list[str]:
+    def _repairs(self, present: RulesByChain) -> list[str]:
         """Return the `iptables-restore` lines that bring back the mappings of running pods."""
         mappings = _mappings(self._known)
         running = self._sandboxes() if mappings else ()
@@ -102,9 +104,9 @@ class HostPorts:
         }
         if not kept:
             return []
-        wanted = {chain: self._known.get(chain, []) for chain in (*BUILT_IN, *SHARED_CHAINS, *kept.values())}
-        wanted[MAPPINGS] = list(kept)
-        declared = [f":{chain} - [0:0]" for chain in wanted if chain not in present and chain not in BUILT_IN]
+        wanted = {chain: self._known.get(chain, []) for chain in (*BUILT_IN_CHAINS, *SHARED_CHAINS, *kept.values())}
+        wanted[HOSTPORT_DNAT_CHAIN] = list(kept)
+        declared = [f":{chain} - [0:0]" for chain in wanted if chain not in present and chain not in BUILT_IN_CHAINS]
         lines: list[str] = []
         for chain, rules in wanted.items():
             found = present.get(chain, [])
@@ -114,6 +116,8 @@ class HostPorts:
         return [*declared, *lines]
 
 
-def _mappings(rules: Rules) -> dict[str, tuple[str, str]]:
+def _mappings(rules: RulesByChain) -> dict[str, tuple[str, str]]:
     """Return the sandbox and the chain of each rule that leads to a pod of our network."""
-    return {line: (found[1], found[2]) for line in rules.get(MAPPINGS, ()) if (found := _MAPPING.search(line))}
+    return {
+        line: (found[1], found[2]) for line in rules.get(HOSTPORT_DNAT_CHAIN, ()) if (found := _MAPPING.search(line))
+    }

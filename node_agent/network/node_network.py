@@ -9,10 +9,10 @@ from collections.abc import Iterable, Sequence
 from argosy import logs
 from argosy.node_agent.config import Config
 from argosy.node_agent.network import cni
-from argosy.node_agent.network.former_range import drop_former_gateways
 from argosy.node_agent.network.link import link_mtu
+from argosy.node_agent.network.stale_pod_cidr import remove_stale_gateways
 from argosy.pod_network import tunnel
-from argosy.pod_network.kernel import USUAL_MTU
+from argosy.pod_network.kernel import DEFAULT_MTU
 from argosy.pod_network.plan import tunnel_mtu
 
 log = logs.get("node_agent.network.node_network")
@@ -28,22 +28,22 @@ class CniNetwork:
         has_tunnel = self._has_tunnel()
         mtu = self._config.pod_mtu or self._mtu(pod_cidrs, has_tunnel=has_tunnel)
         try:
-            content = cni.conflist(pod_cidrs, self._config.cni_data_dir, mtu)
+            content = cni.build_conflist(pod_cidrs, self._config.cni_data_dir, mtu)
         except ValueError as error:
             raise OSError(f"pod CIDR: {error}") from None
         os.makedirs(self._config.cni_data_dir, exist_ok=True)
         os.chmod(self._config.cni_data_dir, 0o700)  # any user who can open host-local's lock can hold it
-        if cni.write(self._config.cni_conf_dir, content):
-            drop_former_gateways(pod_cidrs)
+        if cni.write_conflist(self._config.cni_conf_dir, content):
+            remove_stale_gateways(pod_cidrs)
         self._pod_cidrs, self._had_tunnel = pod_cidrs, has_tunnel
 
-    def follow_tunnel(self) -> None:
+    def sync_tunnel_mtu(self) -> None:
         """Reconfigure if the tunnel changed. Running pods keep their MTU and rely on TCP MSS clamping and ICMP."""
         if self._pod_cidrs and self._has_tunnel() != self._had_tunnel:
             self.configure(self._pod_cidrs)
 
     def _has_tunnel(self) -> bool:
-        return self._config.tunnel_expected or tunnel.is_there()
+        return self._config.tunnel_expected or tunnel.tunnel_exists()
 
     def _mtu(self, pod_cidrs: Sequence[str], *, has_tunnel: bool) -> int:
         address = self._config.node_ips[0]
@@ -51,12 +51,12 @@ class CniNetwork:
         if not has_tunnel:
             return mtu
         version = ipaddress.ip_address(address).version
-        return tunnel_mtu(mtu or USUAL_MTU, version, carries_ipv6=any(":" in cidr for cidr in pod_cidrs))
+        return tunnel_mtu(mtu or DEFAULT_MTU, version, carries_ipv6=any(":" in cidr for cidr in pod_cidrs))
 
-    def held(self) -> dict[str, str]:
-        return cni.leases(self._config.cni_data_dir)
+    def leases(self) -> dict[str, str]:
+        return cni.read_ip_leases(self._config.cni_data_dir)
 
-    def free(self, addresses: Iterable[str]) -> None:
+    def release(self, addresses: Iterable[str]) -> None:
         for address in addresses:
-            cni.free(self._config.cni_data_dir, address)
+            cni.release_ip_lease(self._config.cni_data_dir, address)
             log.info("released leaked pod IP", address=address)

@@ -7,13 +7,13 @@ import contextlib
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-MIN_INTERVAL_S: Final = 1.0
+MIN_REPAIR_INTERVAL_S: Final = 1.0
 """Bounds the work when another program removes rules again and again."""
-REPORT_AT_PAUSE_S: Final = 2.0
+REPORT_AFTER_BACKOFF_S: Final = 2.0
 """Once the backoff after failed writes has grown to this, the node reports that its network is unavailable."""
 
 
-class Damage:
+class RuleLossDetector:
     """Collects reports that another program removed netfilter rules, for the one task that restores them."""
 
     def __init__(self) -> None:
@@ -26,16 +26,16 @@ class Damage:
         self._is_certain = self._is_certain or is_certain
         self._reported.set()
 
-    async def wait(self, timeout_s: float, intact: Callable[[], Awaitable[bool]]) -> bool:
+    async def wait(self, timeout_s: float, is_intact: Callable[[], Awaitable[bool]]) -> bool:
         """Wait for a report or the timeout, and return whether rules are missing. Unless a report was certain, call
-        `intact` to check.
+        `is_intact` to check.
         """
         loop = asyncio.get_running_loop()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 await self._reported.wait()
                 await asyncio.sleep(max(0.0, self._next_s - loop.time()))
-        self._next_s = loop.time() + MIN_INTERVAL_S
+        self._next_s = loop.time() + MIN_REPAIR_INTERVAL_S
         self._reported.clear()
         is_certain, self._is_certain = self._is_certain, False
-        return is_certain or not await intact()
+        return is_certain or not await is_intact()

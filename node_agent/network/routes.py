@@ -8,18 +8,18 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from argosy.base.places import REAL_NODES
+from argosy.base.well_known import REAL_NODES_SELECTOR
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.pod_network.plan import peer_at, peer_of
+from argosy.pod_network.plan import build_peer, peer_from_node
 from argosy.pod_network.pod_routes import PodRoutes
 
 
-def _essence(node: JsonObject) -> JsonObject:
+def _strip_node(node: JsonObject) -> JsonObject:
     """Strip a Node down to the fields that routes need."""
     metadata = {"name": meta.name(node), "uid": meta.uid(node), "resourceVersion": meta.resource_version(node)}
     status = {"addresses": meta.status(node).get("addresses")}
@@ -31,25 +31,25 @@ class NodeRoutes:
 
     def __init__(
         self,
-        own_name: str,
+        node_name: str,
         host: Host,
         client: Client,
         routes: PodRoutes,
         *,
         is_machine: bool = False,
-        failed: Callable[[str], None] = lambda _: None,
+        on_failure: Callable[[str], None] = lambda _: None,
     ) -> None:
-        """Set up the watches. `failed` is called with the reason when routes are incomplete.
+        """Set up the watches. `on_failure` is called with the reason when routes are incomplete.
 
         On a single machine, the LAN's router connects the control plane to pods. On several (`is_machine`), each
         control plane is a tunnel endpoint.
         """
-        self._own_name = own_name
+        self._own_name = node_name
         self._routes = routes
         self._is_machine = is_machine
-        self._failed = failed
+        self._failed = on_failure
         self._planes: set[str] = set()
-        self._informers = [Informer(client.nodes, host, labels=REAL_NODES, transform=_essence)]
+        self._informers = [Informer(client.nodes, host, labels=REAL_NODES_SELECTOR, transform=_strip_node)]
         self._informers[0].add_handler(
             added=self._on_node,
             updated=lambda _, new: self._on_node(new),
@@ -66,14 +66,14 @@ class NodeRoutes:
                 group.create_task(informer.run())
             for informer in self._informers:
                 await informer.wait_synced()
-            await self._routes.run(self._failed, looks_after=self._is_machine)
+            await self._routes.run(self._failed, always_resync=self._is_machine)
 
     def _on_node(self, node: JsonObject) -> None:
         if meta.name(node) != self._own_name:
-            self._routes.set_peer(meta.name(node), peer_of(node))
+            self._routes.set_peer(meta.name(node), peer_from_node(node))
 
     def _on_api(self, endpoint_slice: JsonObject) -> None:
         planes = {address for item in endpoint_slice.get("endpoints") or () for address in item["addresses"]}
         for address in planes ^ self._planes:
-            self._routes.set_peer(f"control-plane/{address}", peer_at([address]) if address in planes else None)
+            self._routes.set_peer(f"control-plane/{address}", build_peer([address]) if address in planes else None)
         self._planes = planes

@@ -15,30 +15,30 @@ from dataclasses import dataclass, field, replace
 from typing import Final, Literal, TypeVar
 
 from argosy.network_policy import built_in_peers
-from argosy.network_policy.built_in_peers import BuiltIn
-from argosy.network_policy.policy import LAST_PORT, Block, NamedPort, Peer, Pod, Policy, Ports, Rule
+from argosy.network_policy.built_in_peers import BuiltInComponent
+from argosy.network_policy.policy import MAX_PORT, IpBlock, NamedPort, Pod, PodPeer, Policy, PolicyPort, Rule
 
 T = TypeVar("T")
 Direction = Literal["from", "to"]
 """The pod's end of the traffic: `from` is its egress, `to` its ingress."""
 DIRECTIONS: Final[tuple[Direction, ...]] = ("from", "to")
-Members = Peer | NamedPort
+SetDefinition = PodPeer | NamedPort
 """A set's content: a peer's addresses, or the address and port of every pod that has a named port."""
-NOTHING: Final[frozenset[tuple[str, int]]] = frozenset()
+NO_ELEMENTS: Final[frozenset[tuple[str, int]]] = frozenset()
 
 
 @dataclass(frozen=True)
-class Match:
+class AllowRule:
     """A rule that allows the packets that match all of its set fields."""
 
-    peer: Peer | Block | None = None
+    peer: PodPeer | IpBlock | None = None
     protocol: str = ""
     ports: tuple[tuple[int, int], ...] = ()
     """Non-overlapping port ranges; empty means any port."""
-    named: NamedPort | None = None
+    named_port: NamedPort | None = None
 
 
-Chain = tuple[Match, ...]
+Chain = tuple[AllowRule, ...]
 """A pod's matches for one direction. Packets that none allows are dropped."""
 
 
@@ -46,13 +46,13 @@ Chain = tuple[Match, ...]
 class DesiredRules:
     """The complete desired state of a node's policy rules."""
 
-    verdicts: Mapping[Direction, Mapping[str, Chain]] = field(default_factory=dict)
+    chains_by_address: Mapping[Direction, Mapping[str, Chain]] = field(default_factory=dict)
     """The chains by direction and pod address. An address without one is not isolated in that direction."""
-    sets: Mapping[Members, frozenset[tuple[str, int]]] = field(default_factory=dict)
+    sets: Mapping[SetDefinition, frozenset[tuple[str, int]]] = field(default_factory=dict)
     """Each set's (address, port or 0) elements. An unchanged set is the same object as before."""
-    known: frozenset[str] = frozenset()
+    local_pod_ips: frozenset[str] = frozenset()
     """The addresses of this node's pods."""
-    hold: bool = False
+    block_unknown_ips: bool = False
     """Whether to block unknown addresses, because a pod that a policy selects has no address yet."""
 
 
@@ -63,18 +63,18 @@ class PolicyCompiler:
         """All pods in the cluster by namespace, since any of them may be a peer."""
         self._namespaces: dict[str, Mapping[str, str]] = {}
         self._policies: dict[str, dict[str, Policy]] = {}
-        self._built_in: dict[str, BuiltIn] = {}
+        self._built_in: dict[str, BuiltInComponent] = {}
         self._local: dict[str, dict[str, Pod]] = {}
         """The pods on this node, which are the only ones with chains."""
         self._chains: dict[str, dict[Direction, Chain]] = {}
         """The chains of each isolated local pod."""
         self._stale: dict[str, Pod | None] = {}
         """The local pods whose chains the next `desired_rules` must rebuild; None for a deleted pod."""
-        self._members: dict[Members, dict[str, frozenset[tuple[str, int]]]] = {}
+        self._members: dict[SetDefinition, dict[str, frozenset[tuple[str, int]]]] = {}
         """The elements of each set in use, by pod. They are updated on each pod change, so only a new set needs a
         scan.
         """
-        self._sets: dict[Members, frozenset[tuple[str, int]]] = {}
+        self._sets: dict[SetDefinition, frozenset[tuple[str, int]]] = {}
         """Each set's combined elements. A changed set is dropped and rebuilt on demand."""
 
     def set_pod(self, key: str, pod: Pod | None) -> None:
@@ -96,13 +96,13 @@ class PolicyCompiler:
         else:
             self._namespaces[name] = labels
         for members in self._members:
-            if isinstance(members, Peer) and members.namespaces is not None:
+            if isinstance(members, PodPeer) and members.namespaces is not None:
                 for key, pod in self._pods.get(name, {}).items():
                     self._enter(members, key, pod)
         if any(item.identity.namespace == name for item in self._built_in.values()):
             self._all_stale()
 
-    def set_built_in(self, name: str, found: BuiltIn | None) -> None:
+    def set_built_in_peer(self, name: str, found: BuiltInComponent | None) -> None:
         if found == self._built_in.get(name):
             return
         if found is None:
@@ -142,7 +142,7 @@ class PolicyCompiler:
                     verdicts[direction].update(dict.fromkeys(pod.addresses, chain))
         for members in self._members:
             if members not in self._sets:
-                self._sets[members] = NOTHING.union(*self._members[members].values())
+                self._sets[members] = NO_ELEMENTS.union(*self._members[members].values())
         return DesiredRules(verdicts, dict(self._sets), frozenset(addresses), hold)
 
     def _chains_of(self, pod: Pod) -> dict[Direction, Chain]:
@@ -157,31 +157,35 @@ class PolicyCompiler:
                     match
                     for rules in isolating
                     for rule in rules
-                    for match in (*matches_of(rule, direction, pod), *self._built_in_matches(rule, direction, pod))
+                    for match in (*compile_rule(rule, direction, pod), *self._built_in_matches(rule, direction, pod))
                 ]
                 found[direction] = tuple(dict.fromkeys(matches))
         return found
 
-    def _built_in_matches(self, rule: Rule, direction: Direction, pod: Pod) -> list[Match]:
+    def _built_in_matches(self, rule: Rule, direction: Direction, pod: Pod) -> list[AllowRule]:
         """Return the rule's matches for built-in peers, which are not pods."""
-        result: list[Match] = []
+        result: list[AllowRule] = []
         for item in self._built_in.values():
             labels = self._namespaces.get(item.identity.namespace)
             if direction == "to":
-                blocks = built_in_peers.clients(rule.peers or (), item, labels)
-                result += matches_of(replace(rule, peers=tuple(blocks)), direction, pod) if blocks else []
+                blocks = built_in_peers.allowed_source_blocks(rule.peers or (), item, labels)
+                result += compile_rule(replace(rule, peers=tuple(blocks)), direction, pod) if blocks else []
             else:
                 result += [
-                    Match(built_in_peers.host(served.address), served.protocol, ((served.number, served.number),))
-                    for served in built_in_peers.allowed(rule, item, labels)
+                    AllowRule(
+                        built_in_peers.single_address_block(served.address),
+                        served.protocol,
+                        ((served.number, served.number),),
+                    )
+                    for served in built_in_peers.allowed_egress_ports(rule, item, labels)
                 ]
         return result
 
     def _use_sets(self) -> None:
         """Create the sets that the chains refer to, and drop all others."""
-        used: dict[Members, None] = {}
+        used: dict[SetDefinition, None] = {}
         for chain in dict.fromkeys(chain for chains in self._chains.values() for chain in chains.values()):
-            used.update(dict.fromkeys(members_of(chain)))
+            used.update(dict.fromkeys(referenced_sets(chain)))
         for members in [members for members in self._members if members not in used]:
             del self._members[members]
             self._sets.pop(members, None)
@@ -192,15 +196,15 @@ class PolicyCompiler:
                     for key, pod in self._pods.get(namespace, {}).items():
                         self._enter(members, key, pod)
 
-    def _spaces(self, members: Members) -> Iterable[str]:
+    def _spaces(self, members: SetDefinition) -> Iterable[str]:
         if isinstance(members, NamedPort):
             return list(self._pods)
         return [members.namespace] if members.namespaces is None else list(self._namespaces)
 
-    def _enter(self, members: Members, key: str, pod: Pod | None) -> None:
+    def _enter(self, members: SetDefinition, key: str, pod: Pod | None) -> None:
         """Update a pod's elements in a set."""
-        found = self._elements(members, pod) if pod is not None else NOTHING
-        if found == self._members[members].get(key, NOTHING):
+        found = self._elements(members, pod) if pod is not None else NO_ELEMENTS
+        if found == self._members[members].get(key, NO_ELEMENTS):
             return
         self._sets.pop(members, None)
         if found:
@@ -208,7 +212,7 @@ class PolicyCompiler:
         else:
             self._members[members].pop(key, None)
 
-    def _elements(self, members: Members, pod: Pod) -> frozenset[tuple[str, int]]:
+    def _elements(self, members: SetDefinition, pod: Pod) -> frozenset[tuple[str, int]]:
         if isinstance(members, NamedPort):
             asked = (members.protocol, members.name)
             numbers = [port.number for port in pod.ports if (port.protocol, port.name) == asked]
@@ -219,15 +223,15 @@ class PolicyCompiler:
             labels = self._namespaces.get(pod.namespace)
             inside = labels is not None and members.namespaces.matches(labels)
         if not inside or not members.pods.matches(pod.labels):
-            return NOTHING
+            return NO_ELEMENTS
         return frozenset((address, 0) for address in pod.addresses)
 
 
-def matches_of(rule: Rule, direction: Direction, pod: Pod) -> list[Match]:
+def compile_rule(rule: Rule, direction: Direction, pod: Pod) -> list[AllowRule]:
     """Return a rule's matches for one pod. Named ports refer to the destination pod's ports."""
-    peers: Iterable[Peer | Block | None] = (None,) if rule.peers is None else rule.peers
+    peers: Iterable[PodPeer | IpBlock | None] = (None,) if rule.peers is None else rule.peers
     if rule.ports is None:
-        return [Match(peer) for peer in peers]
+        return [AllowRule(peer) for peer in peers]
     ranges: dict[str, list[tuple[int, int]]] = {}
     named: list[NamedPort] = []
     for port in rule.ports:
@@ -237,24 +241,24 @@ def matches_of(rule: Rule, direction: Direction, pod: Pod) -> list[Match]:
             named.append(NamedPort(port.protocol, port.name))
         else:
             ranges.setdefault(port.protocol, []).extend(_numbers(port, pod))
-    found: list[Match] = []
+    found: list[AllowRule] = []
     for peer in peers:
         for protocol, pairs in ranges.items():
-            merged = merge(pairs)
-            if (0, LAST_PORT) in merged:
-                found.append(Match(peer, protocol))
+            merged = merge_port_ranges(pairs)
+            if (0, MAX_PORT) in merged:
+                found.append(AllowRule(peer, protocol))
             elif merged:
-                found.append(Match(peer, protocol, merged))
-        found += [Match(peer, port.protocol, named=port) for port in named]
+                found.append(AllowRule(peer, protocol, merged))
+        found += [AllowRule(peer, port.protocol, named_port=port) for port in named]
     return found
 
 
-def _numbers(port: Ports, pod: Pod) -> list[tuple[int, int]]:
+def _numbers(port: PolicyPort, pod: Pod) -> list[tuple[int, int]]:
     asked = (port.protocol, port.name)
     return [(item.number, item.number) for item in pod.ports if (item.protocol, item.name) == asked]
 
 
-def merge(ranges: Iterable[tuple[int, int]]) -> tuple[tuple[int, int], ...]:
+def merge_port_ranges(ranges: Iterable[tuple[int, int]]) -> tuple[tuple[int, int], ...]:
     """Merge overlapping and adjacent ranges, because nftables rejects overlaps."""
     merged: list[tuple[int, int]] = []
     for first, last in sorted(ranges):
@@ -265,12 +269,12 @@ def merge(ranges: Iterable[tuple[int, int]]) -> tuple[tuple[int, int], ...]:
     return tuple(merged)
 
 
-def members_of(chain: Chain) -> list[Members]:
-    peers: list[Members] = [match.peer for match in chain if isinstance(match.peer, Peer)]
-    return peers + [match.named for match in chain if match.named is not None]
+def referenced_sets(chain: Chain) -> list[SetDefinition]:
+    peers: list[SetDefinition] = [match.peer for match in chain if isinstance(match.peer, PodPeer)]
+    return peers + [match.named_port for match in chain if match.named_port is not None]
 
 
-def digest(text: str) -> str:
+def short_hash(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 

@@ -14,62 +14,62 @@ from argosy import logs
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
-from argosy.network_policy.built_in_peers import built_in_of
-from argosy.network_policy.policy import pod_of, policy_of, slim
+from argosy.network_policy.built_in_peers import parse_built_in_component
+from argosy.network_policy.policy import parse_pod, parse_policy, strip_unused_pod_fields
 from argosy.node_agent.network.command import CommandError
-from argosy.node_agent.network.repair import REPORT_AT_PAUSE_S, Damage
+from argosy.node_agent.network.repair import REPORT_AFTER_BACKOFF_S, RuleLossDetector
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
-from argosy.node_agent.network_policy.policy_table import TABLE, PolicyTable
+from argosy.node_agent.network_policy.policy_table import NFT_TABLE, PolicyTable
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import BUILT_IN, MANAGED_BY_LABEL
+from argosy.objects.endpoint_slice import BUILT_IN_MANAGER, MANAGED_BY_LABEL
 from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
-from argosy.pod_network.firewall.guard import cannot_restore
-from argosy.pod_network.firewall.watch import ANYTHING, Change
+from argosy.pod_network.firewall.guard import restore_failure_message
+from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 
 log = logs.get("node_agent.network_policy.enforcer")
 
-GATHER_S: Final = 0.01
+BATCH_DELAY_S: Final = 0.01
 """The delay that batches simultaneous changes into one write."""
 RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 30.0
-LOOK_AFTER_S: Final = 30.0
+VERIFY_INTERVAL_S: Final = 30.0
 """How often the table is checked in case a change went unnoticed."""
 
 
-class Enforcer:
+class PolicyEnforcer:
     """Enforces the policies of one node until `run` is cancelled."""
 
     def __init__(self, node: str, host: Host, client: Client, table: PolicyTable) -> None:
         self._table = table
         self._compiler = PolicyCompiler(node)
         self._wake = asyncio.Event()
-        self._damage = Damage()
+        self._damage = RuleLossDetector()
         self._is_damaged = False
         self.problems: list[str] = []
         """Why the rules cannot be written, once that has failed repeatedly."""
-        self._wanted = asyncio.Event()
+        self._policy_seen = asyncio.Event()
         """Set once any policy has been seen."""
         self._policies = Informer(client.networkpolicies, host)
-        self._pods = Informer(client.pods, host, transform=slim)
+        self._pods = Informer(client.pods, host, transform=strip_unused_pod_fields)
         self._namespaces = Informer(client.namespaces, host)
         # Only kube-system is trusted, because these slices decide which addresses policies allow.
-        managed = f"{MANAGED_BY_LABEL}={BUILT_IN}"
+        managed = f"{MANAGED_BY_LABEL}={BUILT_IN_MANAGER}"
         self._built_in = Informer(client.endpointslices, host, namespace="kube-system", labels=managed)
         self._follow(self._policies, self._on_policy)
         self._follow(self._built_in, self._on_built_in)
         self._follow(
-            self._pods, lambda obj, gone: self._compiler.set_pod(meta.key(obj), None if gone else pod_of(obj))
+            self._pods, lambda obj, gone: self._compiler.set_pod(meta.key(obj), None if gone else parse_pod(obj))
         )
         self._follow(
             self._namespaces,
             lambda obj, gone: self._compiler.set_namespace(meta.name(obj), None if gone else dict(meta.labels(obj))),
         )
 
-    def notice(self, change: Change) -> None:
+    def on_ruleset_change(self, change: RulesetChange) -> None:
         """Schedule a rewrite of the policy table if the netfilter change removed part of it."""
-        if change == ANYTHING or (change.is_removal and f"{change.family} {change.table}" == TABLE):
-            self._damage.report(is_certain=change != ANYTHING)
+        if change == UNKNOWN_CHANGE or (change.is_removal and f"{change.family} {change.table}" == NFT_TABLE):
+            self._damage.report(is_certain=change != UNKNOWN_CHANGE)
 
     def _follow(self, informer: Informer, change: Callable[[JsonObject, bool], None]) -> None:
         def changed(obj: JsonObject, gone: bool) -> None:
@@ -83,9 +83,9 @@ class Enforcer:
         )
 
     def _on_policy(self, obj: JsonObject, gone: bool) -> None:
-        self._wanted.set()
+        self._policy_seen.set()
         try:
-            policy = None if gone else policy_of(obj)
+            policy = None if gone else parse_policy(obj)
         except (SelectorError, ValueError, TypeError, KeyError, AttributeError):
             log.exception("ignoring invalid NetworkPolicy", policy=meta.key(obj))
             policy = None
@@ -93,28 +93,28 @@ class Enforcer:
 
     def _on_built_in(self, obj: JsonObject, gone: bool) -> None:
         try:
-            found = None if gone else built_in_of(obj)
+            found = None if gone else parse_built_in_component(obj)
         except (ValueError, TypeError, KeyError, AttributeError):
             log.exception("ignoring invalid EndpointSlice", slice=meta.key(obj))
             found = None
-        self._compiler.set_built_in(meta.name(obj), found)
+        self._compiler.set_built_in_peer(meta.name(obj), found)
 
     async def run(self) -> None:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._policies.run())
             await self._policies.wait_synced()
-            if not self._wanted.is_set():
-                await self._forget_the_past()
-                await self._wanted.wait()
+            if not self._policy_seen.is_set():
+                await self._remove_stale_rules()
+                await self._policy_seen.wait()
             informers = (self._pods, self._namespaces, self._built_in)
             for informer in informers:
                 group.create_task(informer.run())
             for informer in informers:
                 await informer.wait_synced()
-            group.create_task(self._look_after())
+            group.create_task(self._verify_table())
             await self._loop()
 
-    async def _forget_the_past(self) -> None:
+    async def _remove_stale_rules(self) -> None:
         """Remove a previous process's rules, in case their policies were deleted while none was running."""
         try:
             await self._table.remove()
@@ -126,25 +126,25 @@ class Enforcer:
         self._wake.set()
         while True:
             await self._wake.wait()
-            await asyncio.sleep(GATHER_S)
+            await asyncio.sleep(BATCH_DELAY_S)
             self._wake.clear()
-            if self._is_damaged:  # Only here, between writes: one in progress would undo `forget`.
+            if self._is_damaged:  # Only here, between writes: one in progress would undo `invalidate`.
                 self._is_damaged = False
-                self._table.forget()
+                self._table.invalidate()
             try:
                 await self._table.apply(self._compiler.desired_rules())
                 pause_s, self.problems = RETRY_MIN_S, []
             except CommandError as error:
                 log.error("cannot apply NetworkPolicy rules, retrying", error=error, pause_s=pause_s)
-                if pause_s >= REPORT_AT_PAUSE_S:
-                    self.problems = [cannot_restore("the rules of NetworkPolicies", error)]
+                if pause_s >= REPORT_AFTER_BACKOFF_S:
+                    self.problems = [restore_failure_message("the rules of NetworkPolicies", error)]
                 self._wake.set()
                 await asyncio.sleep(pause_s)
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
 
-    async def _look_after(self) -> None:
+    async def _verify_table(self) -> None:
         while True:
-            if await self._damage.wait(LOOK_AFTER_S, self._table.intact):
+            if await self._damage.wait(VERIFY_INTERVAL_S, self._table.is_intact):
                 log.info("rewriting all rules", reason="rules were removed by another program")
                 self._is_damaged = True
                 self._wake.set()

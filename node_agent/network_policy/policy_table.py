@@ -10,74 +10,76 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from argosy.base.places import POD_BRIDGE
-from argosy.network_policy.policy import Block, Peer
+from argosy.base.well_known import POD_BRIDGE
+from argosy.network_policy.policy import IpBlock, PodPeer
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network_policy.compiler import (
     DIRECTIONS,
+    AllowRule,
     Chain,
     DesiredRules,
     Direction,
-    Match,
-    Members,
-    digest,
+    SetDefinition,
+    short_hash,
 )
 
-TABLE: Final = "inet argosy-policy"
-FAMILIES: Final = ((4, "ip", "ipv4_addr"), (6, "ip6", "ipv6_addr"))
-PEER_FIELD: Final[Mapping[Direction, str]] = {"from": "daddr", "to": "saddr"}
-OWN_FIELD: Final[Mapping[Direction, str]] = {"from": "saddr", "to": "daddr"}
-NEIGHBOURS: Final = "nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert"
+NFT_TABLE: Final = "inet argosy-policy"
+IP_FAMILIES: Final = ((4, "ip", "ipv4_addr"), (6, "ip6", "ipv6_addr"))
+PEER_ADDRESS_FIELD: Final[Mapping[Direction, str]] = {"from": "daddr", "to": "saddr"}
+POD_ADDRESS_FIELD: Final[Mapping[Direction, str]] = {"from": "saddr", "to": "daddr"}
+NEIGHBOR_DISCOVERY_TYPES: Final = "nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert"
 
-Contents = dict[str, dict[str, str]]
+ElementsBySet = dict[str, dict[str, str]]
 """The elements of each set or map. A set's values are empty strings."""
 
 
-def frame() -> list[str]:
+def render_empty_table() -> list[str]:
     """Return the statements that recreate the table without any pod."""
-    lines = [f"add table {TABLE}", f"delete table {TABLE}", f"add table {TABLE}"]
-    rules = ["ct state established,related accept", f"icmpv6 type {{ {NEIGHBOURS} }} accept"]
-    for number, ip, kind in FAMILIES:
-        lines.append(f"add set {TABLE} self-{number} {{ type {kind} . {kind}; }}")
-        lines.append(f"add set {TABLE} known-{number} {{ type {kind}; }}")
-        lines += [f"add map {TABLE} {direction}-{number} {{ type {kind} : verdict; }}" for direction in DIRECTIONS]
+    lines = [f"add table {NFT_TABLE}", f"delete table {NFT_TABLE}", f"add table {NFT_TABLE}"]
+    rules = ["ct state established,related accept", f"icmpv6 type {{ {NEIGHBOR_DISCOVERY_TYPES} }} accept"]
+    for number, ip, kind in IP_FAMILIES:
+        lines.append(f"add set {NFT_TABLE} self-{number} {{ type {kind} . {kind}; }}")
+        lines.append(f"add set {NFT_TABLE} known-{number} {{ type {kind}; }}")
+        lines += [
+            f"add map {NFT_TABLE} {direction}-{number} {{ type {kind} : verdict; }}" for direction in DIRECTIONS
+        ]
         rules.append(f"{ip} saddr . {ip} daddr @self-{number} accept")
     rules.append("jump hold")
     for direction in DIRECTIONS:
-        rules += [f"{ip} {OWN_FIELD[direction]} vmap @{direction}-{number}" for number, ip, _ in FAMILIES]
-    lines.append(f"add chain {TABLE} hold")
-    lines.append(f"add chain {TABLE} forward {{ type filter hook forward priority -5; }}")
-    return lines + [f"add rule {TABLE} forward {rule}" for rule in rules]
+        rules += [f"{ip} {POD_ADDRESS_FIELD[direction]} vmap @{direction}-{number}" for number, ip, _ in IP_FAMILIES]
+    lines.append(f"add chain {NFT_TABLE} hold")
+    lines.append(f"add chain {NFT_TABLE} forward {{ type filter hook forward priority -5; }}")
+    return lines + [f"add rule {NFT_TABLE} forward {rule}" for rule in rules]
 
 
-def hold_rules() -> list[str]:
+def render_unknown_ip_rules() -> list[str]:
     """Return the rules that drop traffic of addresses on the bridge that are not known yet."""
-    rules = [f'iifname "{POD_BRIDGE}" {ip} saddr != @known-{number} drop' for number, ip, _ in FAMILIES]
-    return rules + [f'oifname "{POD_BRIDGE}" {ip} daddr != @known-{number} drop' for number, ip, _ in FAMILIES]
+    rules = [f'iifname "{POD_BRIDGE}" {ip} saddr != @known-{number} drop' for number, ip, _ in IP_FAMILIES]
+    return rules + [f'oifname "{POD_BRIDGE}" {ip} daddr != @known-{number} drop' for number, ip, _ in IP_FAMILIES]
 
 
-def set_name(members: Members, family: int) -> str:
-    if isinstance(members, Peer):
+def nft_set_name(members: SetDefinition, family: int) -> str:
+    if isinstance(members, PodPeer):
         text = f"{members.namespace}|{members.pods}|{members.namespaces}|{members.namespaces is None}"
-        return f"peer-{digest(text)}-{family}"
-    return f"port-{digest(f'{members.protocol} {members.name}')}-{family}"
+        return f"peer-{short_hash(text)}-{family}"
+    return f"port-{short_hash(f'{members.protocol} {members.name}')}-{family}"
 
 
-def rules_of(match: Match, direction: Direction) -> list[str]:
+def render_allow_rule(match: AllowRule, direction: Direction) -> list[str]:
     """Return a match's rules, one per IP family where it depends on addresses."""
-    if match.peer is None and match.named is None:
+    if match.peer is None and match.named_port is None:
         return [" ".join([*_ports(match), "return"])]
     rules: list[str] = []
-    for number, ip, _ in FAMILIES:
+    for number, ip, _ in IP_FAMILIES:
         parts: list[str] = []
-        if isinstance(match.peer, Block):
-            if match.peer.family != number:
+        if isinstance(match.peer, IpBlock):
+            if match.peer.ip_version != number:
                 continue
-            parts += _block(match.peer, ip, PEER_FIELD[direction])
+            parts += _block(match.peer, ip, PEER_ADDRESS_FIELD[direction])
         elif match.peer is not None:
-            parts.append(f"{ip} {PEER_FIELD[direction]} @{set_name(match.peer, number)}")
-        if match.named is not None:
-            name = set_name(match.named, number)
+            parts.append(f"{ip} {PEER_ADDRESS_FIELD[direction]} @{nft_set_name(match.peer, number)}")
+        if match.named_port is not None:
+            name = nft_set_name(match.named_port, number)
             parts.append(f"{ip} daddr . {match.protocol.lower()} dport @{name}")
         else:
             parts += _ports(match)
@@ -85,15 +87,15 @@ def rules_of(match: Match, direction: Direction) -> list[str]:
     return rules
 
 
-def _block(block: Block, ip: str, field: str) -> list[str]:
+def _block(block: IpBlock, ip: str, field: str) -> list[str]:
     whole = "meta nfproto ipv4" if ip == "ip" else "meta nfproto ipv6"
     parts = [whole if block.cidr.endswith("/0") else f"{ip} {field} {block.cidr}"]
-    if block.excepted:
-        parts.append(f"{ip} {field} != {{ {', '.join(block.excepted)} }}")
+    if block.except_cidrs:
+        parts.append(f"{ip} {field} != {{ {', '.join(block.except_cidrs)} }}")
     return parts
 
 
-def _ports(match: Match) -> list[str]:
+def _ports(match: AllowRule) -> list[str]:
     if not match.protocol:
         return []
     protocol = match.protocol.lower()
@@ -104,70 +106,75 @@ def _ports(match: Match) -> list[str]:
 
 
 class PolicyTableState:
-    """Tracks the table's content in the kernel, so that `change` can return only the difference."""
+    """Tracks the table's content in the kernel, so that `diff_to` can return only the difference."""
 
     def __init__(self) -> None:
-        self._sets: dict[Members, frozenset[tuple[str, int]]] = {}
+        self._sets: dict[SetDefinition, frozenset[tuple[str, int]]] = {}
         """Compared by identity, since the compiler passes the same object while a set is unchanged."""
         self._chains: dict[str, None] = {}
-        self._maps: Contents = {}
+        self._maps: ElementsBySet = {}
         self._hold = False
         self._names: dict[tuple[Direction, Chain], tuple[str, list[str]]] = {}
         """A cache of the names and rules of the chains in use, which are slow to build."""
 
-    def change(self, wanted: DesiredRules) -> list[str]:
-        """Return the statements that reach `wanted`, ordered so that no set or chain is missing while in use."""
-        new, changed, gone = self._change_sets(wanted.sets)
-        maps, chains = self._maps_of(wanted)
+    def diff_to(self, desired: DesiredRules) -> list[str]:
+        """Return the statements that reach `desired`, ordered so that no set or chain is missing while in use."""
+        new, changed, gone = self._change_sets(desired.sets)
+        maps, chains = self._maps_of(desired)
         lines = new + changed
         for name, rules in chains.items():
             if name not in self._chains:
-                lines.append(f"add chain {TABLE} {name}")
-                lines += [f"add rule {TABLE} {name} {rule}" for rule in rules]
+                lines.append(f"add chain {NFT_TABLE} {name}")
+                lines += [f"add rule {NFT_TABLE} {name} {rule}" for rule in rules]
         for name, elements in maps.items():
-            lines += change_elements(name, self._maps.get(name, {}), elements)
+            lines += render_element_changes(name, self._maps.get(name, {}), elements)
         old = [name for name in self._chains if name not in chains]
-        lines += [f"flush chain {TABLE} {name}" for name in old] + [f"delete chain {TABLE} {name}" for name in old]
+        lines += [f"flush chain {NFT_TABLE} {name}" for name in old] + [
+            f"delete chain {NFT_TABLE} {name}" for name in old
+        ]
         lines += gone
-        if wanted.hold != self._hold:
-            lines.append(f"flush chain {TABLE} hold")
-            lines += [f"add rule {TABLE} hold {rule}" for rule in (hold_rules() if wanted.hold else ())]
-        self._sets, self._maps, self._hold = dict(wanted.sets), maps, wanted.hold
+        if desired.block_unknown_ips != self._hold:
+            lines.append(f"flush chain {NFT_TABLE} hold")
+            lines += [
+                f"add rule {NFT_TABLE} hold {rule}"
+                for rule in (render_unknown_ip_rules() if desired.block_unknown_ips else ())
+            ]
+        self._sets, self._maps, self._hold = dict(desired.sets), maps, desired.block_unknown_ips
         self._chains = dict.fromkeys(chains)
         return lines
 
     def _change_sets(
-        self, wanted: Mapping[Members, frozenset[tuple[str, int]]]
+        self, desired: Mapping[SetDefinition, frozenset[tuple[str, int]]]
     ) -> tuple[list[str], list[str], list[str]]:
         new: list[str] = []
         changed: list[str] = []
-        for members, elements in wanted.items():
+        for members, elements in desired.items():
             old = self._sets.get(members)
             if old is elements:
                 continue
-            for number, _, kind in FAMILIES:
-                name = set_name(members, number)
+            for number, _, kind in IP_FAMILIES:
+                name = nft_set_name(members, number)
                 if old is None:
-                    key = kind if isinstance(members, Peer) else f"{kind} . inet_service"
-                    new.append(f"add set {TABLE} {name} {{ type {key}; }}")
+                    key = kind if isinstance(members, PodPeer) else f"{kind} . inet_service"
+                    new.append(f"add set {NFT_TABLE} {name} {{ type {key}; }}")
                 before, after = _texts(old or (), number), _texts(elements, number)
-                changed += change_elements(name, before, after)
-        gone = [members for members in self._sets if members not in wanted]
-        old_names = [set_name(members, number) for members in gone for number in (4, 6)]
-        return new, changed, [f"delete set {TABLE} {name}" for name in old_names]
+                changed += render_element_changes(name, before, after)
+        gone = [members for members in self._sets if members not in desired]
+        old_names = [nft_set_name(members, number) for members in gone for number in (4, 6)]
+        return new, changed, [f"delete set {NFT_TABLE} {name}" for name in old_names]
 
-    def _maps_of(self, wanted: DesiredRules) -> tuple[Contents, dict[str, list[str]]]:
-        maps: Contents = {}
+    def _maps_of(self, desired: DesiredRules) -> tuple[ElementsBySet, dict[str, list[str]]]:
+        maps: ElementsBySet = {}
         chains: dict[str, list[str]] = {}
         names: dict[tuple[Direction, Chain], tuple[str, list[str]]] = {}
-        for number, _, _ in FAMILIES:
-            addresses = [address for address in sorted(wanted.known) if family_of(address) == number]
+        for number, _, _ in IP_FAMILIES:
+            addresses = [address for address in sorted(desired.local_pod_ips) if ip_version(address) == number]
             maps[f"known-{number}"] = dict.fromkeys(addresses, "")
             maps[f"self-{number}"] = dict.fromkeys([f"{address} . {address}" for address in addresses], "")
             for direction in DIRECTIONS:
                 elements = maps.setdefault(f"{direction}-{number}", {})
-                for address, chain in wanted.verdicts.get(direction, {}).items():
-                    if family_of(address) != number:
+                for address, chain in desired.chains_by_address.get(direction, {}).items():
+                    if ip_version(address) != number:
                         continue
                     key = (direction, chain)
                     name, rules = names[key] = names.get(key) or self._names.get(key) or _chain(direction, chain)
@@ -178,25 +185,25 @@ class PolicyTableState:
 
 
 def _chain(direction: Direction, chain: Chain) -> tuple[str, list[str]]:
-    rules = [rule for match in chain for rule in rules_of(match, direction)] + ["drop"]
-    return f"{direction}-{digest(chr(10).join(rules))}", rules
+    rules = [rule for match in chain for rule in render_allow_rule(match, direction)] + ["drop"]
+    return f"{direction}-{short_hash(chr(10).join(rules))}", rules
 
 
 def _texts(elements: Iterable[tuple[str, int]], family: int) -> dict[str, str]:
-    found = sorted(item for item in elements if family_of(item[0]) == family)
+    found = sorted(item for item in elements if ip_version(item[0]) == family)
     return {f"{address} . {port}" if port else address: "" for address, port in found}
 
 
-def family_of(address: str) -> int:
+def ip_version(address: str) -> int:
     return 6 if ":" in address else 4
 
 
-def change_elements(name: str, old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:
+def render_element_changes(name: str, old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:
     """Return the statements that delete, then add elements. A changed value needs both."""
     gone = [key for key in old if new.get(key) != old[key]]
     come = [f"{key} : {value}" if value else key for key, value in new.items() if old.get(key) != value]
-    lines = [f"delete element {TABLE} {name} {{ {', '.join(gone)} }}"] if gone else []
-    return lines + ([f"add element {TABLE} {name} {{ {', '.join(come)} }}"] if come else [])
+    lines = [f"delete element {NFT_TABLE} {name} {{ {', '.join(gone)} }}"] if gone else []
+    return lines + ([f"add element {NFT_TABLE} {name} {{ {', '.join(come)} }}"] if come else [])
 
 
 class PolicyTable:
@@ -207,33 +214,33 @@ class PolicyTable:
         self._nft = [*prefix, "nft"]
         self._held: PolicyTableState | None = None
 
-    async def apply(self, wanted: DesiredRules) -> None:
+    async def apply(self, desired: DesiredRules) -> None:
         """Apply the rules atomically, rewriting the whole table at first and after a failure.
 
         May raise CommandError.
         """
         held, lines = self._held, []
         if held is None:
-            held, lines = PolicyTableState(), frame()
-        lines += held.change(wanted)
+            held, lines = PolicyTableState(), render_empty_table()
+        lines += held.diff_to(desired)
         if not lines:
             return
         self._held = None
         await run([*self._nft, "-f", "-"], "\n".join(lines) + "\n")
         self._held = held
 
-    async def intact(self) -> bool:
+    async def is_intact(self) -> bool:
         try:
-            found = await run([*self._nft, "list", "chain", *TABLE.split(), "forward"])
+            found = await run([*self._nft, "list", "chain", *NFT_TABLE.split(), "forward"])
         except CommandError:
             return False
         return "jump hold" in found
 
-    def forget(self) -> None:
+    def invalidate(self) -> None:
         """Make the next `apply` rewrite the whole table."""
         self._held = None
 
     async def remove(self) -> None:
         """Delete the table if it exists. Raises CommandError on failure."""
         self._held = None
-        await run([*self._nft, "-f", "-"], f"add table {TABLE}\ndelete table {TABLE}\n")
+        await run([*self._nft, "-f", "-"], f"add table {NFT_TABLE}\ndelete table {NFT_TABLE}\n")

@@ -21,14 +21,14 @@ from argosy.objects.errors import ApiError
 
 log = logs.get("node_agent.node.certificates")
 
-RENEW_AT: Final = 0.7
-RENEW_SPREAD: Final = 0.2
+RENEW_AT_LIFETIME_FRACTION: Final = 0.7
+RENEW_JITTER_FRACTION: Final = 0.2
 """A certificate is renewed at a random 70 to 90 % of its lifetime, so that nodes do not all renew at once."""
-LOOK_MAX_S: Final = 3600.0
+MAX_CHECK_INTERVAL_S: Final = 3600.0
 POLL_MIN_S: Final = 0.2
 POLL_MAX_S: Final = 5.0
-ANSWER_TIMEOUT_S: Final = 900.0
-RETRY_S: Final = 10.0
+APPROVAL_TIMEOUT_S: Final = 900.0
+RETRY_DELAY_S: Final = 10.0
 
 
 @dataclass(frozen=True)
@@ -41,44 +41,48 @@ class CertificateFile:
     hosts: tuple[str, ...] = ()
 
 
-class NodeCertificates:
-    """Rotates the certificates until `run` is cancelled. `serving` is set once a serving certificate exists."""
+class CertificateRotator:
+    """Rotates the certificates until `run` is cancelled. `has_serving_certificate` is set once a serving certificate
+    exists.
+    """
 
     def __init__(self, config: Config, host: Host, client: Client, registered: asyncio.Event) -> None:
-        self._user = requests.node_user(config.node_name)
+        self._user = requests.node_user_name(config.node_name)
         self._host = host
         self._requests = client.resource(requests.GROUP, "v1", requests.PLURAL)
         self._registered = registered
-        self._client = CertificateFile(requests.CLIENT, config.certificate, config.key)
+        self._client = CertificateFile(requests.KUBELET_CLIENT_SIGNER, config.certificate, config.key)
         names = (config.node_name, *config.node_ips)
-        self._serving = CertificateFile(requests.SERVING, config.server_certificate, config.server_key, names)
-        self._share = RENEW_AT + RENEW_SPREAD * host.rng.random()
-        self.serving = asyncio.Event()
-        self.errors: dict[str, int] = {}
+        self._serving = CertificateFile(
+            requests.KUBELET_SERVING_SIGNER, config.server_certificate, config.server_key, names
+        )
+        self._share = RENEW_AT_LIFETIME_FRACTION + RENEW_JITTER_FRACTION * host.rng.random()
+        self.has_serving_certificate = asyncio.Event()
+        self.renew_errors: dict[str, int] = {}
         """The number of failed renewals, keyed by `client` and `server`."""
 
     async def run(self) -> None:
         if await self._usable(self._serving):
-            self.serving.set()
+            self.has_serving_certificate.set()
         # The serving certificate is approved against the Node's addresses.
         await self._registered.wait()
         while True:
-            pauses_s = [await self._keep(item) for item in (self._client, self._serving)]
-            self.serving.set()
-            await asyncio.sleep(min(LOOK_MAX_S, *pauses_s))
+            pauses_s = [await self._renew_if_due(item) for item in (self._client, self._serving)]
+            self.has_serving_certificate.set()
+            await asyncio.sleep(min(MAX_CHECK_INTERVAL_S, *pauses_s))
 
-    async def _keep(self, item: CertificateFile) -> float:
+    async def _renew_if_due(self, item: CertificateFile) -> float:
         """Renew the certificate if it is due, and return the seconds until the next attempt."""
         while (left_s := await self._left_s(item)) <= 0:
             try:
                 await self._renew(item)
-            except (ApiError, requests.Refused, OSError) as error:
+            except (ApiError, requests.CsrRejected, OSError) as error:
                 log.warning("certificate was not issued", signer=item.signer, error=error)
                 kind = "client" if item is self._client else "server"
-                self.errors[kind] = self.errors.get(kind, 0) + 1
+                self.renew_errors[kind] = self.renew_errors.get(kind, 0) + 1
                 if await self._usable(item):
-                    return RETRY_S
-                await asyncio.sleep(RETRY_S * (0.5 + self._host.rng.random()))
+                    return RETRY_DELAY_S
+                await asyncio.sleep(RETRY_DELAY_S * (0.5 + self._host.rng.random()))
         return left_s
 
     async def _left_s(self, item: CertificateFile) -> float:
@@ -94,22 +98,22 @@ class NodeCertificates:
         return span is not None and self._host.clock.now() < span[1]
 
     async def _renew(self, item: CertificateFile) -> None:
-        """Request a certificate and save it. Raises ApiError, Refused or OSError on failure."""
+        """Request a certificate and save it. Raises ApiError, CsrRejected or OSError on failure."""
         request = await asyncio.to_thread(_request, item, self._user)
-        obj = await self._requests.create(requests.new(item.signer, request))
-        certificate = await self._answer(meta.name(obj))
+        obj = await self._requests.create(requests.build_csr(item.signer, request))
+        certificate = await self._wait_for_certificate(meta.name(obj))
         await asyncio.to_thread(_write, item.certificate, certificate)
         log.info("certificate issued", signer=item.signer, request=meta.name(obj))
 
-    async def _answer(self, name: str) -> bytes:
+    async def _wait_for_certificate(self, name: str) -> bytes:
         clock = self._host.clock
-        deadline_s = clock.monotonic() + ANSWER_TIMEOUT_S
+        deadline_s = clock.monotonic() + APPROVAL_TIMEOUT_S
         pause_s = POLL_MIN_S
         while True:
             await asyncio.sleep(pause_s)
             pause_s = min(POLL_MAX_S, pause_s * 1.5)
             try:
-                certificate = requests.answer(await self._requests.get(name))
+                certificate = requests.issued_certificate(await self._requests.get(name))
             except ApiError as error:
                 if error.code == 404 or clock.monotonic() >= deadline_s:
                     raise
@@ -117,7 +121,7 @@ class NodeCertificates:
             if certificate is not None:
                 return certificate
             if clock.monotonic() >= deadline_s:
-                raise requests.Refused(f"{name} was not approved within {ANSWER_TIMEOUT_S:.0f} s")
+                raise requests.CsrRejected(f"{name} was not approved within {APPROVAL_TIMEOUT_S:.0f} s")
 
 
 # The functions below import the cryptography package lazily: in a thread, and only on a joined node.

@@ -1,7 +1,7 @@
 """The kubelet's informers: its pods, its Node, the Services, and the objects that its pods refer to.
 
-A real kubelet has its own watches (`OwnInformers`). The many hollow nodes of one process share one watch per resource
-(`hollow/shared_informers.py`).
+A real kubelet has its own watches (`DedicatedInformers`). The many hollow nodes of one process share one watch per
+resource (`hollow/shared_informers.py`).
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ class AnyInformer(Protocol):
     async def run(self) -> None: ...
 
 
-class Informers(Protocol):
-    """Creates informers. A kubelet calls each method once, and `single` once per referenced object."""
+class InformerFactory(Protocol):
+    """Creates informers. A kubelet calls each method once, and `single_object` once per referenced object."""
 
     def pods(self, node: str) -> AnyInformer:
         """Return an informer for the pods bound to the node."""
@@ -50,11 +50,11 @@ class Informers(Protocol):
 
     def services(self) -> AnyInformer: ...
 
-    def single(self, plural: str, namespace: str, name: str) -> AnyInformer:
+    def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
         """Return an informer for one ConfigMap, Secret or PVC."""
 
 
-class OwnInformers:
+class DedicatedInformers:
     """Informers for a single kubelet, limited to what a node may read."""
 
     def __init__(self, client: Client, host: Host) -> None:
@@ -68,14 +68,14 @@ class OwnInformers:
         return Informer(self._client.nodes, self._host, fields=f"metadata.name={node}")
 
     def services(self) -> AnyInformer:
-        return Informer(self._client.services, self._host, transform=service_essence)
+        return Informer(self._client.services, self._host, transform=strip_service)
 
-    def single(self, plural: str, namespace: str, name: str) -> AnyInformer:
+    def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
         source = self._client.resource("", "v1", plural)
         return Informer(source, self._host, namespace=namespace, fields=f"metadata.name={name}")
 
 
-def service_essence(service: JsonObject) -> JsonObject:
+def strip_service(service: JsonObject) -> JsonObject:
     """Strip a Service down to the fields that environment variables need."""
     spec = meta.spec(service)
     kept = {"name": meta.name(service), "namespace": meta.namespace(service), "uid": meta.uid(service)}

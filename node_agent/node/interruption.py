@@ -12,22 +12,22 @@ from typing import Final
 
 from argosy import logs
 from argosy.client import Client
-from argosy.lookup.instance_metadata import Metadata, MetadataError
+from argosy.lookup.instance_metadata import MetadataError, MetadataService
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.node.interruption")
 
-POLL_S: Final = 2.0
+POLL_INTERVAL_S: Final = 2.0
 """The polling interval, well within the shortest notice of 30 s."""
 
 
-class Interruption:
+class SpotInterruptionHandler:
     def __init__(
         self,
         node: str,
-        metadata: Metadata,
+        metadata: MetadataService,
         client: Client,
         pods: Callable[[], Iterable[JsonObject]],
         warn: Callable[[str, str], None],
@@ -51,23 +51,23 @@ class Interruption:
                 log.warning("cannot cordon the node, retrying", error=error.message)
             else:
                 break
-            await asyncio.sleep(POLL_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
         while True:
-            await asyncio.gather(*(self._evict(pod) for pod in self._pods() if _is_evicted(pod)))
-            await asyncio.sleep(POLL_S)
+            await asyncio.gather(*(self._evict(pod) for pod in self._pods() if _should_evict(pod)))
+            await asyncio.sleep(POLL_INTERVAL_S)
 
     async def _notice(self) -> str:
-        told = ""
+        last_error = ""
         while True:
             try:
-                if notice := await self._metadata.notice():
+                if notice := await self._metadata.termination_notice():
                     return notice
-                told = ""
+                last_error = ""
             except MetadataError as error:
-                if str(error) != told:
-                    told = str(error)
-                    log.warning("cannot poll for spot interruption notices", error=told)
-            await asyncio.sleep(POLL_S)
+                if str(error) != last_error:
+                    last_error = str(error)
+                    log.warning("cannot poll for spot interruption notices", error=last_error)
+            await asyncio.sleep(POLL_INTERVAL_S)
 
     async def _evict(self, pod: JsonObject) -> None:
         name, namespace = meta.name(pod), meta.namespace(pod)
@@ -83,7 +83,7 @@ class Interruption:
             log.info("cannot evict pod, will retry", pod=meta.key(pod), error=error.message)
 
 
-def _is_evicted(pod: JsonObject) -> bool:
+def _should_evict(pod: JsonObject) -> bool:
     """Return whether to evict the pod. A DaemonSet's pod is skipped, since it would only be recreated."""
     is_daemon = any(owner.get("kind") == "DaemonSet" for owner in meta.metadata(pod).get("ownerReferences") or ())
     return not (is_daemon or meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed"))

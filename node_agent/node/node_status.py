@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from argosy.base.places import RELEASE
+from argosy.base.well_known import KUBERNETES_VERSION
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.runtime.interface import Image, RuntimeHealth
@@ -18,13 +18,13 @@ from argosy.node_agent.topology import settings
 from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.pod_network.condition import BLOCKED, NETWORK_UNAVAILABLE, RESTORED, blocked_message
-from argosy.pod_network.other_cni import KERNEL_LACKS
+from argosy.pod_network.condition import BLOCKED_REASON, NETWORK_UNAVAILABLE, RESTORED_REASON, blocked_message
+from argosy.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
 from argosy.scheduling.taints import parse_taint
 
-KUBELET_VERSION = f"v{RELEASE[0]}.{RELEASE[1]}.0"
+KUBELET_VERSION = f"v{KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}.0"
 """The reported version, which is that of the Kubernetes API that Argosy implements."""
-MAX_IMAGES = 50
+MAX_REPORTED_IMAGES = 50
 DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
 """The features that the Node declares, sorted. The scheduler keeps pods that need one off nodes without it
 (KEP-5328).
@@ -32,7 +32,7 @@ DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
 
 
 @dataclass(frozen=True)
-class Pressure:
+class NodePressure:
     """The node's pressure conditions."""
 
     memory: bool = False
@@ -40,20 +40,20 @@ class Pressure:
     pids: bool = False
 
 
-class Lasting:
+class PressureDebouncer:
     """Keeps reporting a pressure condition for a while after it ends, so that a node at its limit does not flap."""
 
     def __init__(self, transition_s: float) -> None:
         self._transition_s = transition_s
         self._seen_at: dict[str, float] = {}
 
-    def __call__(self, pressure: Pressure, now: float) -> Pressure:
+    def __call__(self, pressure: NodePressure, now: float) -> NodePressure:
         """Return the conditions to report, given the measured `pressure` at the monotonic time `now`."""
         for name in ("memory", "disk", "pids"):
             if getattr(pressure, name):
                 self._seen_at[name] = now
         result = {name: at == now or now - at < self._transition_s for name, at in self._seen_at.items()}
-        return Pressure(result.get("memory", False), result.get("disk", False), result.get("pids", False))
+        return NodePressure(result.get("memory", False), result.get("disk", False), result.get("pids", False))
 
 
 @dataclass(frozen=True)
@@ -67,7 +67,7 @@ class SystemInfo:
 
 
 @dataclass(frozen=True)
-class Level:
+class SignalLevel:
     """The current available amount and the capacity of a resource."""
 
     available: int
@@ -83,15 +83,15 @@ class Capacity:
     """Bytes by resource, such as `hugepages-2Mi`. They are included in `memory_bytes`."""
 
 
-class Facts(Protocol):
+class MachineInfoProvider(Protocol):
     """A source of facts about the machine."""
 
     def capacity(self) -> Capacity: ...
 
-    def signals(self) -> Mapping[str, Level]:
+    def eviction_signals(self) -> Mapping[str, SignalLevel]:
         """Return the current levels by eviction signal (pressure.py). Raises OSError if they cannot be read."""
 
-    def system(self) -> SystemInfo: ...
+    def system_info(self) -> SystemInfo: ...
 
     def has_apparmor(self) -> bool: ...
 
@@ -100,13 +100,13 @@ class Facts(Protocol):
 
 
 @dataclass(frozen=True)
-class Present:
+class NodeState:
     """The node's current state."""
 
     now: float
     ready: bool
     not_ready_message: str
-    pressure: Pressure
+    pressure: NodePressure
     runtime_version: str
     """The runtime's name and version, such as containerd://1.6.20."""
     images: Sequence[Image] = field(default_factory=tuple)
@@ -119,11 +119,11 @@ class Present:
 def capacity_list(config: Config, capacity: Capacity) -> dict[str, str]:
     """Return the Node's capacity. Configured amounts are enforced by the cgroup that the node runs in."""
     return {
-        "cpu": quantity.of_milli(round((config.node_cpus or capacity.cpus) * 1000)),
-        "memory": quantity.of_bytes(config.node_memory_bytes or capacity.memory_bytes),
+        "cpu": quantity.format_milli(round((config.node_cpus or capacity.cpus) * 1000)),
+        "memory": quantity.format_bytes(config.node_memory_bytes or capacity.memory_bytes),
         "pods": str(config.max_pods),
-        "ephemeral-storage": quantity.of_bytes(capacity.storage_bytes // 1024 * 1024),
-        **{name: quantity.of_bytes(size_bytes) for name, size_bytes in capacity.huge_pages.items()},
+        "ephemeral-storage": quantity.format_bytes(capacity.storage_bytes // 1024 * 1024),
+        **{name: quantity.format_bytes(size_bytes) for name, size_bytes in capacity.huge_pages.items()},
     }
 
 
@@ -133,11 +133,13 @@ def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
     A node with a share of its machine's memory loses the same share of the huge pages. Reserved CPUs count only as
     far as they leave the machine fewer CPUs than the node offers.
     """
-    given, found = settings.read(config), capacity_list(config, capacity)
+    given, found = settings.parse_settings(config), capacity_list(config, capacity)
     reserved = dict(given.reserved)
     if given.reserved_cpus:
         left_milli = round(capacity.cpus * 1000) - 1000 * len(given.reserved_cpus)
-        reserved["cpu"] = quantity.parse(quantity.of_milli(max(0, quantity.milli(found["cpu"]) - left_milli)))
+        reserved["cpu"] = quantity.parse(
+            quantity.format_milli(max(0, quantity.parse_milli(found["cpu"]) - left_milli))
+        )
     if given.reserved_memory:
         reserved["memory"] = quantity.parse(given.reserved_memory_bytes)
     for name, amount in reserved.items():
@@ -147,12 +149,12 @@ def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
     if huge_bytes := sum(capacity.huge_pages.values()):
         share = min(1.0, (config.node_memory_bytes or capacity.memory_bytes) / capacity.memory_bytes)
         lost_bytes = math.ceil(huge_bytes * share / (1 << 20)) << 20
-        found["memory"] = quantity.of_bytes(max(0, quantity.value(found["memory"]) - lost_bytes))
+        found["memory"] = quantity.format_bytes(max(0, quantity.parse_value(found["memory"]) - lost_bytes))
     return found
 
 
 @dataclass(frozen=True)
-class Offer:
+class NodeResources:
     """A node's capacity and allocatable amounts by resource."""
 
     capacity: Mapping[str, str]
@@ -176,7 +178,7 @@ def node_labels(config: Config, arch: str) -> dict[str, str]:
     return labels
 
 
-def new_node(config: Config, arch: str, *, takes_drivers: bool) -> JsonObject:
+def build_node(config: Config, arch: str, *, supports_csi: bool) -> JsonObject:
     """Return the Node to register. Raises ValueError for a malformed --node-labels or --register-with-taints."""
     try:
         taints = [parse_taint(text) for text in config.register_with_taints]
@@ -189,32 +191,34 @@ def new_node(config: Config, arch: str, *, takes_drivers: bool) -> JsonObject:
             "name": config.node_name,
             "labels": node_labels(config, arch),
             "annotations": {
-                **({storage.CONTROLLER_ATTACHES: "true"} if takes_drivers else {}),
-                **({KERNEL_LACKS: ",".join(config.kernel_lacks)} if config.kernel_lacks else {}),
+                **({storage.CONTROLLER_ATTACH_ANNOTATION: "true"} if supports_csi else {}),
+                **({MISSING_FEATURES_ANNOTATION: ",".join(config.kernel_lacks)} if config.kernel_lacks else {}),
             },
         },
         "spec": {key: value for key, value in (("providerID", config.provider_id), ("taints", taints)) if value},
     }
 
 
-def node_status(config: Config, old: JsonObject, offer: Offer, system: SystemInfo, present: Present) -> JsonObject:
+def build_node_status(
+    config: Config, old: JsonObject, resources: NodeResources, system: SystemInfo, state: NodeState
+) -> JsonObject:
     """Return the whole status. `old` supplies transition times and the resources that others wrote."""
     extended = dict(old.get("capacity") or {})
-    if any(map(huge_pages.page_bytes, offer.capacity)):
+    if any(map(huge_pages.page_size_bytes, resources.capacity)):
         # Drop the huge page sizes that the machine no longer has.
-        extended = {name: value for name, value in extended.items() if not huge_pages.page_bytes(name)}
+        extended = {name: value for name, value in extended.items() if not huge_pages.page_size_bytes(name)}
     addresses = [{"type": "InternalIP", "address": ip} for ip in config.node_ips]
     status: JsonObject = {
         "addresses": [*addresses, {"type": "Hostname", "address": config.node_name}],
-        "capacity": {**extended, **offer.capacity},
-        "allocatable": {**extended, **offer.allocatable},
+        "capacity": {**extended, **resources.capacity},
+        "allocatable": {**extended, **resources.allocatable},
         "nodeInfo": {
             "machineID": system.machine_id,
             "systemUUID": system.system_uuid,
             "bootID": system.boot_id,
             "kernelVersion": system.kernel,
             "osImage": system.os_image,
-            "containerRuntimeVersion": present.runtime_version,
+            "containerRuntimeVersion": state.runtime_version,
             "kubeletVersion": KUBELET_VERSION,
             "kubeProxyVersion": "",
             "operatingSystem": "linux",
@@ -222,13 +226,13 @@ def node_status(config: Config, old: JsonObject, offer: Offer, system: SystemInf
         },
         "images": [
             {"names": [*image.digests, *image.tags], "sizeBytes": image.size_bytes}
-            for image in sorted(present.images, key=lambda item: (-item.size_bytes, item.id))[:MAX_IMAGES]
+            for image in sorted(state.images, key=lambda item: (-item.size_bytes, item.id))[:MAX_REPORTED_IMAGES]
         ],
-        "conditions": _conditions(old, present),
+        "conditions": _conditions(old, state),
         "declaredFeatures": list(DECLARED_FEATURES),
     }
-    if present.runtime is not None:
-        status |= _features(old, present.runtime)
+    if state.runtime is not None:
+        status |= _features(old, state.runtime)
     port = config.listen.rpartition(":")[2]
     if port.isdecimal():
         status["daemonEndpoints"] = {"kubeletEndpoint": {"Port": int(port)}}
@@ -249,9 +253,9 @@ def _features(old: JsonObject, runtime: RuntimeHealth) -> JsonObject:
     return {key: value for key, value in found.items() if value or key in old}
 
 
-def _conditions(old: JsonObject, present: Present) -> list[JsonObject]:
-    at = rfc3339(present.now)
-    pressure = present.pressure
+def _conditions(old: JsonObject, state: NodeState) -> list[JsonObject]:
+    at = rfc3339(state.now)
+    pressure = state.pressure
     found = [
         _pressure("MemoryPressure", pressure.memory, at, "InsufficientMemory", "insufficient memory available",
                   "SufficientMemory", "sufficient memory available"),
@@ -260,14 +264,16 @@ def _conditions(old: JsonObject, present: Present) -> list[JsonObject]:
         _pressure("PIDPressure", pressure.pids, at, "InsufficientPID", "insufficient PID available",
                   "SufficientPID", "sufficient PID available"),
     ]  # fmt: skip
-    if present.ready:
-        found.append(conditions.make("Ready", True, at, "KubeletReady", "kubelet is posting ready status"))
+    if state.ready:
+        found.append(conditions.new_condition("Ready", True, at, "KubeletReady", "kubelet is posting ready status"))
     else:
-        found.append(conditions.make("Ready", False, at, "KubeletNotReady", present.not_ready_message))
-    if present.network_problem:
-        found.append(conditions.make(NETWORK_UNAVAILABLE, True, at, BLOCKED, present.network_problem))
+        found.append(conditions.new_condition("Ready", False, at, "KubeletNotReady", state.not_ready_message))
+    if state.network_problem:
+        found.append(conditions.new_condition(NETWORK_UNAVAILABLE, True, at, BLOCKED_REASON, state.network_problem))
     elif blocked_message({"status": old}):  # Other CNI plugins set this condition too; theirs is left alone.
-        found.append(conditions.make(NETWORK_UNAVAILABLE, False, at, RESTORED, "pods can reach the network"))
+        found.append(
+            conditions.new_condition(NETWORK_UNAVAILABLE, False, at, RESTORED_REASON, "pods can reach the network")
+        )
     result: list[JsonObject] = list(old.get("conditions") or [])
     for condition in found:
         result = conditions.with_condition(result, {**condition, "lastHeartbeatTime": at})
@@ -278,10 +284,10 @@ def _pressure(
     type_: str, pressed: bool, at: str, bad: str, bad_message: str, good: str, good_message: str
 ) -> JsonObject:
     reason, message = (bad, bad_message) if pressed else (good, good_message)
-    return conditions.make(type_, pressed, at, f"KubeletHas{reason}", f"kubelet has {message}")
+    return conditions.new_condition(type_, pressed, at, f"KubeletHas{reason}", f"kubelet has {message}")
 
 
-def same_but_heartbeats(left: JsonObject, right: JsonObject) -> bool:
+def is_equal_ignoring_heartbeats(left: JsonObject, right: JsonObject) -> bool:
     def bare(status: JsonObject) -> JsonObject:
         shown = [
             {key: value for key, value in item.items() if key != "lastHeartbeatTime"}

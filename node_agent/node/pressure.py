@@ -10,27 +10,27 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.node_agent.node.node_status import Level, Pressure
+from argosy.node_agent.node.node_status import NodePressure, SignalLevel
 from argosy.node_agent.pod_spec.resources import SYSTEM_CRITICAL_PRIORITY
 from argosy.objects import durations, meta, quantity
 from argosy.objects.pod_qos import BEST_EFFORT, qos_class
 from argosy.objects.types import JsonObject
 from argosy.scheduling import taints
 
-MEMORY: Final = "memory.available"
-NODEFS, NODEFS_INODES = "nodefs.available", "nodefs.inodesFree"
-IMAGEFS, IMAGEFS_INODES = "imagefs.available", "imagefs.inodesFree"
-PIDS: Final = "pid.available"
-SIGNALS: Final = {
-    MEMORY: "memory",
-    NODEFS: "ephemeral-storage",
-    NODEFS_INODES: "inodes",
-    IMAGEFS: "ephemeral-storage",
-    IMAGEFS_INODES: "inodes",
-    PIDS: "pids",
+MEMORY_SIGNAL: Final = "memory.available"
+NODEFS_SIGNAL, NODEFS_INODES_SIGNAL = "nodefs.available", "nodefs.inodesFree"
+IMAGEFS_SIGNAL, IMAGEFS_INODES_SIGNAL = "imagefs.available", "imagefs.inodesFree"
+PID_SIGNAL: Final = "pid.available"
+RESOURCE_BY_SIGNAL: Final = {
+    MEMORY_SIGNAL: "memory",
+    NODEFS_SIGNAL: "ephemeral-storage",
+    NODEFS_INODES_SIGNAL: "inodes",
+    IMAGEFS_SIGNAL: "ephemeral-storage",
+    IMAGEFS_INODES_SIGNAL: "inodes",
+    PID_SIGNAL: "pids",
 }
 """Maps each eviction signal to the resource that it measures."""
-DISKS: Final = (NODEFS, NODEFS_INODES, IMAGEFS, IMAGEFS_INODES)
+DISK_SIGNALS: Final = (NODEFS_SIGNAL, NODEFS_INODES_SIGNAL, IMAGEFS_SIGNAL, IMAGEFS_INODES_SIGNAL)
 
 
 @dataclass(frozen=True)
@@ -43,11 +43,13 @@ class Threshold:
     grace_s: float = 0.0
     """How long the threshold must be met before a pod is evicted; 0 for a hard threshold."""
 
-    def value(self, level: Level) -> int:
+    def value(self, level: SignalLevel) -> int:
         return int(level.capacity * self.percent / 100) if self.percent else self.amount
 
 
-def thresholds(hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[str] = ()) -> tuple[Threshold, ...]:
+def parse_thresholds(
+    hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[str] = ()
+) -> tuple[Threshold, ...]:
     """Parse thresholds such as `memory.available<100Mi` or `nodefs.available<10%`.
 
     Grace periods look like `memory.available=1m30s`. Raises ValueError, naming the invalid entry.
@@ -55,12 +57,12 @@ def thresholds(hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[st
     periods: dict[str, float] = {}
     for text in grace:
         signal, equals, period = text.partition("=")
-        if not equals or signal not in SIGNALS:
+        if not equals or signal not in RESOURCE_BY_SIGNAL:
             raise ValueError(
                 f"--eviction-soft-grace-period {text}: expected SIGNAL=DURATION, where SIGNAL is one of "
-                f"{', '.join(SIGNALS)}"
+                f"{', '.join(RESOURCE_BY_SIGNAL)}"
             )
-        periods[signal] = durations.parse_go(period)
+        periods[signal] = durations.parse_go_duration(period)
     result = [_threshold(text, "--eviction-hard", 0.0) for text in hard]
     for text in soft:
         found = _threshold(text, "--eviction-soft", 0.0)
@@ -73,30 +75,34 @@ def thresholds(hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[st
 
 def _threshold(text: str, flag: str, grace_s: float) -> Threshold:
     signal, less, value = text.partition("<")
-    if not less or signal not in SIGNALS:
-        raise ValueError(f"{flag} {text}: expected SIGNAL<VALUE, where SIGNAL is one of {', '.join(SIGNALS)}")
+    if not less or signal not in RESOURCE_BY_SIGNAL:
+        raise ValueError(
+            f"{flag} {text}: expected SIGNAL<VALUE, where SIGNAL is one of {', '.join(RESOURCE_BY_SIGNAL)}"
+        )
     if value.endswith("%"):
         percent = float(value.removesuffix("%"))
         if not 0 <= percent < 100:
             raise ValueError(f"{flag} {text}: the percentage must be at least 0% and below 100%")
         return Threshold(signal, percent=percent, grace_s=grace_s)
-    return Threshold(signal, amount=quantity.value(value), grace_s=grace_s)
+    return Threshold(signal, amount=quantity.parse_value(value), grace_s=grace_s)
 
 
-def thresholds_met(found: Iterable[Threshold], levels: Mapping[str, Level]) -> list[Threshold]:
+def thresholds_met(found: Iterable[Threshold], levels: Mapping[str, SignalLevel]) -> list[Threshold]:
     """Return the thresholds that are met, with memory first because it is the most urgent."""
     below = [
         item
         for item in found
         if item.signal in levels and levels[item.signal].available < item.value(levels[item.signal])
     ]
-    return sorted(below, key=lambda item: (item.signal != MEMORY, item.signal != PIDS))
+    return sorted(below, key=lambda item: (item.signal != MEMORY_SIGNAL, item.signal != PID_SIGNAL))
 
 
-def pressure(short: Iterable[Threshold]) -> Pressure:
+def pressure_conditions(met_thresholds: Iterable[Threshold]) -> NodePressure:
     """Return the pressure conditions for the thresholds that are met."""
-    signals = {item.signal for item in short}
-    return Pressure(memory=MEMORY in signals, disk=bool(signals & set(DISKS)), pids=PIDS in signals)
+    signals = {item.signal for item in met_thresholds}
+    return NodePressure(
+        memory=MEMORY_SIGNAL in signals, disk=bool(signals & set(DISK_SIGNALS)), pids=PID_SIGNAL in signals
+    )
 
 
 def is_critical(pod: JsonObject) -> bool:
@@ -106,7 +112,7 @@ def is_critical(pod: JsonObject) -> bool:
     return int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
 
 
-def refusal(pod: JsonObject, pressure: Pressure) -> str:
+def rejection_message(pod: JsonObject, pressure: NodePressure) -> str:
     """Return why a node under pressure rejects the pod, or "" if it is admitted."""
     if is_critical(pod) or not (pressure.memory or pressure.disk or pressure.pids):
         return ""

@@ -15,17 +15,17 @@ from argosy.node_agent.config import Config
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.node_status import (
-    Facts,
-    Lasting,
-    Offer,
-    Present,
-    Pressure,
+    MachineInfoProvider,
+    NodePressure,
+    NodeResources,
+    NodeState,
+    PressureDebouncer,
     allocatable_list,
+    build_node,
+    build_node_status,
     capacity_list,
-    new_node,
+    is_equal_ignoring_heartbeats,
     node_labels,
-    node_status,
-    same_but_heartbeats,
 )
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, RuntimeHealth, image_names
 from argosy.node_agent.runtime.relister import Relister
@@ -33,13 +33,13 @@ from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
-from argosy.pod_network.condition import read_message
-from argosy.pod_network.other_cni import KERNEL_LACKS
+from argosy.pod_network.condition import read_message_file
+from argosy.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
 
 log = logs.get("node_agent.node.registration")
 
 LEASE_NAMESPACE = "kube-node-lease"
-RUNTIME_GRACE_S = 30.0
+RUNTIME_DOWN_GRACE_S = 30.0
 """The node becomes NotReady once the runtime has not responded for this long."""
 NOT_READY_POLL_S = 0.1
 CNI_POLL_S = 1.0
@@ -48,9 +48,9 @@ RETRY_MIN_S = 0.1
 RETRY_MAX_S = 7.0
 REGISTER_RETRY_MAX_S = 1.0
 """Kept short, so that a node starting together with its API server registers promptly."""
-FRESH_S = 10.0
-IMAGES_PERIOD_S = 300.0
-LOADING_S = 30.0
+NODE_FETCH_TIMEOUT_S = 10.0
+IMAGE_LIST_INTERVAL_S = 300.0
+PINNED_IMAGES_TIMEOUT_S = 30.0
 """How long a starting node waits for its pinned images. No registry has them, so earlier pods would fail."""
 
 
@@ -60,16 +60,16 @@ class StatusSources:
 
     runtime: Runtime
     relister: Relister
-    facts: Facts
+    facts: MachineInfoProvider
     network_problem: Callable[[], str]
     """Returns why pods cannot get addresses, or "" if they can."""
-    takes_drivers: bool = True
+    supports_csi: bool = True
     """False for a hollow node, to which no CSI driver may attach a real volume."""
-    devices: Callable[[Mapping[str, str]], Mapping[str, tuple[int, int]]] = lambda _told: {}
+    device_capacity: Callable[[Mapping[str, str]], Mapping[str, tuple[int, int]]] = lambda _told: {}
     """Returns the capacity and allocatable of device plugin resources, given the Node's current capacity."""
 
 
-class Registration:
+class NodeStatusManager:
     """Maintains the Node. `run()` updates the status and `run_lease()` renews the lease, both until cancelled."""
 
     def __init__(
@@ -90,16 +90,16 @@ class Registration:
         self._runtime = sources.runtime
         self._relister = sources.relister
         self._facts = sources.facts
-        self._thresholds = pressure.thresholds(
+        self._thresholds = pressure.parse_thresholds(
             config.eviction_hard, config.eviction_soft, config.eviction_soft_grace_period
         )
-        self._lasting = Lasting(config.pressure_transition_s)
-        self.pressure = Pressure()
+        self._debounce_pressure = PressureDebouncer(config.pressure_transition_s)
+        self.pressure = NodePressure()
         """The pressure conditions that the node reports."""
         self._network_problem = sources.network_problem
-        self._takes_drivers = sources.takes_drivers
+        self._takes_drivers = sources.supports_csi
         self._recorder = recorder
-        self._devices = sources.devices
+        self._devices = sources.device_capacity
         self._size = sources.facts.capacity()
         self.capacity = capacity_list(config, self._size)
         self.allocatable = allocatable_list(config, self._size)
@@ -114,7 +114,7 @@ class Registration:
         self._images_at: float | None = None
         self._version = ""
         self._runtime_health: RuntimeHealth | None = None
-        self._answered: JsonObject | None = None
+        self._last_write_result: JsonObject | None = None
         """The Node that the API server returned for the last write."""
         self._written: JsonObject = {}
         self._written_at: float | None = None
@@ -124,36 +124,36 @@ class Registration:
         self.on_deleted: Callable[[], None] = lambda: None
         """Called when the Node is found to be deleted, before it is recreated."""
 
-    def node(self) -> JsonObject | None:
+    def cached_node(self) -> JsonObject | None:
         return self._informer.get(self._config.node_name)
 
-    async def fresh_node(self) -> JsonObject | None:
+    async def fetch_node(self) -> JsonObject | None:
         """Fetch the Node from the API server, falling back to the cached one on failure."""
         try:
-            async with asyncio.timeout(FRESH_S):
+            async with asyncio.timeout(NODE_FETCH_TIMEOUT_S):
                 return await self._nodes.get(self._config.node_name)
         except (ApiError, TimeoutError) as error:
             log.warning("cannot get the Node, using the cached copy", error=error)
-            return self.node()
+            return self.cached_node()
 
-    def reference(self) -> JsonObject:
+    def node_reference(self) -> JsonObject:
         """Return the Node reference for events. As upstream, the node's name serves as its UID."""
         name = self._config.node_name
         return {"apiVersion": "v1", "kind": "Node", "name": name, "uid": name}
 
-    def look_now(self) -> None:
+    def request_update(self) -> None:
         """Trigger a status update."""
         self._poke.set()
 
-    async def shut_down(self) -> None:
+    async def report_shutdown(self) -> None:
         """Report that the node is shutting down. Raises ApiError if the status cannot be written."""
         self.shutting_down = True
         message = "Shutdown manager detected shutdown event"
-        self._recorder.event(self.reference(), "Normal", "NodeShutdown", message)
+        self._recorder.event(self.node_reference(), "Normal", "NodeShutdown", message)
         if self.registered.is_set():
             await self._update()
 
-    def held_for_lost(self, node: JsonObject) -> bool:
+    def is_marked_unknown(self, node: JsonObject) -> bool:
         """Return whether the node controller marked this ready node Unknown, which a status update must correct."""
         found = conditions.get(node, "Ready")
         return self.ready and found is not None and found["status"] == "Unknown"
@@ -164,18 +164,20 @@ class Registration:
         It is fetched first, so a kubelet that a policy or webhook forbids to create Nodes can still use its existing
         one.
         """
-        node = self._answered = await self._register()
-        boot_id = self._facts.system().boot_id
+        node = self._last_write_result = await self._register()
+        boot_id = self._facts.system_info().boot_id
         if (meta.status(node).get("nodeInfo") or {}).get("bootID") not in (None, "", boot_id):
             message = f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}"
-            self._recorder.event(self.reference(), "Warning", "Rebooted", message)
+            self._recorder.event(self.node_reference(), "Warning", "Rebooted", message)
         self.registered.set()
         return node
 
     async def _register(self) -> JsonObject:
-        wanted = new_node(self._config, self._facts.system().architecture, takes_drivers=self._takes_drivers)
-        present = await self._present()
-        wanted["status"] = node_status(self._config, {}, self._offer({}), self._facts.system(), present)
+        wanted = build_node(self._config, self._facts.system_info().architecture, supports_csi=self._takes_drivers)
+        present = await self._current_state()
+        wanted["status"] = build_node_status(
+            self._config, {}, self._node_resources({}), self._facts.system_info(), present
+        )
         pause_s = RETRY_MIN_S
         while True:
             try:
@@ -188,7 +190,7 @@ class Registration:
                 self._made = node
                 self._written, self._written_at = wanted["status"], self._host.clock.monotonic()
                 log.info("node registered", node=self._config.node_name)
-                self._recorder.event(self.reference(), "Normal", "Starting", "Starting kubelet.")
+                self._recorder.event(self.node_reference(), "Normal", "Starting", "Starting kubelet.")
                 return node
             except ApiError as error:
                 log.warning("cannot register the node, retrying", code=error.code, error=error.message)
@@ -197,14 +199,16 @@ class Registration:
 
     async def _reconcile_node(self) -> JsonObject:
         node = await self._nodes.get(self._config.node_name)
-        labels = node_labels(self._config, self._facts.system().architecture)
+        labels = node_labels(self._config, self._facts.system_info().architecture)
         changed = {key: value for key, value in labels.items() if meta.labels(node).get(key) != value}
         patch: JsonObject = {"metadata": {"labels": changed}} if changed else {}
         lacks = ",".join(self._config.kernel_lacks)
-        if meta.annotations(node).get(KERNEL_LACKS, "") != lacks:
-            patch.setdefault("metadata", {})["annotations"] = {KERNEL_LACKS: lacks or None}
-        if self._takes_drivers and storage.CONTROLLER_ATTACHES not in meta.annotations(node):
-            patch.setdefault("metadata", {}).setdefault("annotations", {})[storage.CONTROLLER_ATTACHES] = "true"
+        if meta.annotations(node).get(MISSING_FEATURES_ANNOTATION, "") != lacks:
+            patch.setdefault("metadata", {})["annotations"] = {MISSING_FEATURES_ANNOTATION: lacks or None}
+        if self._takes_drivers and storage.CONTROLLER_ATTACH_ANNOTATION not in meta.annotations(node):
+            patch.setdefault("metadata", {}).setdefault("annotations", {})[storage.CONTROLLER_ATTACH_ANNOTATION] = (
+                "true"
+            )
         if self._config.provider_id and not meta.spec(node).get("providerID"):
             patch["spec"] = {"providerID": self._config.provider_id}
         return await self._nodes.patch(self._config.node_name, patch) if patch else node
@@ -221,7 +225,7 @@ class Registration:
                 if not self.ready:
                     is_broken = self._runtime_health is not None and self._runtime_health.sandbox_problem
                     may_last = self._config.other_cni or is_broken
-                    is_late = may_last and self._host.clock.monotonic() - self._begun_s > LOADING_S
+                    is_late = may_last and self._host.clock.monotonic() - self._begun_s > PINNED_IMAGES_TIMEOUT_S
                     # The Node's next change wakes us.
                     is_told = not self._config.other_cni and self._network_problem()
                     wait_s = min(wait_s, CNI_POLL_S if is_late or is_told else NOT_READY_POLL_S)
@@ -239,35 +243,41 @@ class Registration:
                 pass
 
     async def _update(self) -> None:
-        present = await self._present()
+        present = await self._current_state()
         if present.ready != self.ready:
             log.info("node readiness changed", ready=present.ready, why=present.not_ready_message)
             reason = "NodeReady" if present.ready else "NodeNotReady"
             message = f"Node {self._config.node_name} status is now: {reason}"
-            self._recorder.event(self.reference(), "Normal", reason, message)
+            self._recorder.event(self.node_reference(), "Normal", reason, message)
         self.ready = present.ready
         node = self._newest()
         old = meta.status(node) if node else {}
-        status = node_status(self._config, old, self._offer(old), self._facts.system(), present)
+        status = build_node_status(self._config, old, self._node_resources(old), self._facts.system_info(), present)
         now = self._host.clock.monotonic()
         fresh = self._written_at is not None and now - self._written_at < self._config.node_status_report_s
-        if fresh and same_but_heartbeats(status, self._written) and (node is None or self._kept(old, status)):
+        if (
+            fresh
+            and is_equal_ignoring_heartbeats(status, self._written)
+            and (node is None or self._conditions_unchanged(old, status))
+        ):
             return
         change = dict(status)
         for side in ("capacity", "allocatable"):
             change[side] = {**dict.fromkeys(old.get(side) or {}), **status[side]}
-        self._answered = await self._nodes.patch(self._config.node_name, {"status": change}, subresource="status")
+        self._last_write_result = await self._nodes.patch(
+            self._config.node_name, {"status": change}, subresource="status"
+        )
         self._written, self._written_at = status, now
 
-    def _offer(self, old: JsonObject) -> Offer:
+    def _node_resources(self, old: JsonObject) -> NodeResources:
         if (pages := self._facts.capacity().huge_pages) != self._size.huge_pages:
             self._size = replace(self._size, huge_pages=pages)
             self.capacity = capacity_list(self._config, self._size)
             self.allocatable.update(allocatable_list(self._config, self._size))
         devices = self._devices(old.get("capacity") or {}).items()
-        return Offer(
-            {**self.capacity, **{name: quantity.canonical(whole) for name, (whole, _) in devices}},
-            {**self.allocatable, **{name: quantity.canonical(usable) for name, (_, usable) in devices}},
+        return NodeResources(
+            {**self.capacity, **{name: quantity.canonicalize(whole) for name, (whole, _) in devices}},
+            {**self.allocatable, **{name: quantity.canonicalize(usable) for name, (_, usable) in devices}},
         )
 
     def _newest(self) -> JsonObject | None:
@@ -275,26 +285,26 @@ class Registration:
 
         The informer may predate that write. Building on it would revert the write, and so on back and forth forever.
         """
-        found = [node for node in (self._answered, self.node()) if node is not None]
+        found = [node for node in (self._last_write_result, self.cached_node()) if node is not None]
         return max(found, key=lambda node: int(meta.resource_version(node) or 0), default=None)
 
-    def _kept(self, old: JsonObject, status: JsonObject) -> bool:
+    def _conditions_unchanged(self, old: JsonObject, status: JsonObject) -> bool:
         """Return whether the server still has our condition statuses. The node controller may set them to Unknown."""
         theirs = {item.get("type"): item.get("status") for item in old.get("conditions") or []}
         return all(theirs.get(item["type"]) == item["status"] for item in status["conditions"])
 
-    async def _present(self) -> Present:
+    async def _current_state(self) -> NodeState:
         ready, message = await self._health()
         now_s = self._host.clock.monotonic()
         try:
-            short = pressure.thresholds_met(self._thresholds, self._facts.signals())
-            self.pressure = self._lasting(pressure.pressure(short), now_s)
+            short = pressure.thresholds_met(self._thresholds, self._facts.eviction_signals())
+            self.pressure = self._debounce_pressure(pressure.pressure_conditions(short), now_s)
         except OSError as error:
             log.warning("cannot read eviction signals", error=error)
-        return Present(
+        return NodeState(
             *(self._host.clock.now(), ready, message, self.pressure, self._version, self._images),
             runtime=self._runtime_health,
-            network_problem=read_message(self._config.network_problem_file),
+            network_problem=read_message_file(self._config.network_problem_file),
         )
 
     async def _health(self) -> tuple[bool, str]:
@@ -305,11 +315,15 @@ class Registration:
             self._version = f"{name}://{version}"
             health = self._runtime_health = await self._runtime.health()
             now = self._host.clock.monotonic()
-            if self._images_at is None or now - self._images_at > IMAGES_PERIOD_S or self._missing_parts():
+            if (
+                self._images_at is None
+                or now - self._images_at > IMAGE_LIST_INTERVAL_S
+                or self._missing_images_message()
+            ):
                 self._images, self._images_at = await self._runtime.list_images(), now
         except RuntimeFailure as failure:
-            last = self._relister.healthy_at
-            if self.ready and last is not None and self._host.clock.monotonic() - last < RUNTIME_GRACE_S:
+            last = self._relister.last_success_at
+            if self.ready and last is not None and self._host.clock.monotonic() - last < RUNTIME_DOWN_GRACE_S:
                 return True, ""
             return False, f"container runtime is down: {failure.message}"
         if not health.runtime_ready:
@@ -317,24 +331,24 @@ class Registration:
         unready = "" if health.network_ready else f"container runtime network not ready: {health.message}"
         self.runtime_network_problem = unready
         if self._config.other_cni:  # Report the CNI last, as the launcher waits for everything else.
-            problem = self._missing_parts() or health.sandbox_problem or unready
+            problem = self._missing_images_message() or health.sandbox_problem or unready
         else:
-            problem = unready or self._network_problem() or self._missing_parts() or health.sandbox_problem
+            problem = unready or self._network_problem() or self._missing_images_message() or health.sandbox_problem
         return not problem, problem
 
     async def wait_for_images(self) -> None:
         """Wait until the pinned images are loaded or the node gives up on them. Used for pods that start before the
         node is Ready.
         """
-        while self._missing_parts():
+        while self._missing_images_message():
             with contextlib.suppress(RuntimeFailure):
                 self._images = await self._runtime.list_images()
-            if self._missing_parts():
+            if self._missing_images_message():
                 await asyncio.sleep(RETRY_MIN_S)
 
-    def _missing_parts(self) -> str:
+    def _missing_images_message(self) -> str:
         """Return a message naming the images that a starting node still waits for, or ""."""
-        if self.ready or self._host.clock.monotonic() - self._begun_s > LOADING_S:
+        if self.ready or self._host.clock.monotonic() - self._begun_s > PINNED_IMAGES_TIMEOUT_S:
             return ""
         present = {tag for image in self._images for tag in image.tags}
         missing = [name for name in self._config.pinned_images if present.isdisjoint(image_names(name))]

@@ -11,38 +11,40 @@ from collections.abc import Callable
 
 from google.protobuf.message import DecodeError
 
-from argosy.node_agent.plugins.plugin import Plugin, PluginError, PluginHandler
+from argosy.node_agent.plugins.plugin import PluginError, PluginHandler, PluginInfo
 from argosy.pb import plugin_registration_pb2 as pb
 from argosy.wire.rpc import Channel, RpcError
 
-SERVICE = "/pluginregistration.Registration/"
-ANSWER_S = 10.0
+GRPC_SERVICE_PATH = "/pluginregistration.Registration/"
+CALL_TIMEOUT_S = 10.0
 
 
-async def shake_hands(
+async def register_plugin(
     channel: Channel, socket: str, handler_of: Callable[[str], PluginHandler | None]
-) -> tuple[Plugin, PluginHandler]:
+) -> tuple[PluginInfo, PluginHandler]:
     """Register the plugin behind a socket, and return it with its handler. Raises PluginError on failure."""
     try:
-        info = pb.PluginInfo.FromString(await channel.unary(SERVICE + "GetInfo", b"", timeout_s=ANSWER_S))
+        info = pb.PluginInfo.FromString(
+            await channel.unary(GRPC_SERVICE_PATH + "GetInfo", b"", timeout_s=CALL_TIMEOUT_S)
+        )
     except (RpcError, DecodeError) as error:
         raise PluginError(f"failed to get plugin info using RPC GetInfo at socket {socket}, err: {error}") from None
-    plugin = Plugin(info.type, info.name, info.endpoint or socket, tuple(info.supported_versions))
+    plugin = PluginInfo(info.type, info.name, info.endpoint or socket, tuple(info.supported_versions))
     try:
         handler = await _register(plugin, socket, handler_of(plugin.type))
     except PluginError as error:
         with contextlib.suppress(RpcError):  # node-driver-registrar exits on this without responding.
-            await _tell(channel, f"RegisterPlugin error -- {error}")
+            await _notify_registration_status(channel, f"RegisterPlugin error -- {error}")
         raise
     try:
-        await _tell(channel, "")
+        await _notify_registration_status(channel, "")
     except RpcError as error:
         await handler.deregister(plugin)
         raise PluginError(f"failed to send registration status at socket {socket}, err: {error}") from None
     return plugin, handler
 
 
-async def _register(plugin: Plugin, socket: str, handler: PluginHandler | None) -> PluginHandler:
+async def _register(plugin: PluginInfo, socket: str, handler: PluginHandler | None) -> PluginHandler:
     if handler is None:
         raise PluginError(f"no handler registered for plugin type: {plugin.type} at socket {socket}")
     try:
@@ -56,6 +58,8 @@ async def _register(plugin: Plugin, socket: str, handler: PluginHandler | None) 
     return handler
 
 
-async def _tell(channel: Channel, error: str) -> None:
+async def _notify_registration_status(channel: Channel, error: str) -> None:
     status = pb.RegistrationStatus(plugin_registered=not error, error=error)
-    await channel.unary(SERVICE + "NotifyRegistrationStatus", status.SerializeToString(), timeout_s=ANSWER_S)
+    await channel.unary(
+        GRPC_SERVICE_PATH + "NotifyRegistrationStatus", status.SerializeToString(), timeout_s=CALL_TIMEOUT_S
+    )

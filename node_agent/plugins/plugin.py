@@ -11,7 +11,7 @@ class PluginError(Exception):
 
 
 @dataclass(frozen=True)
-class Plugin:
+class PluginInfo:
     """A plugin's description from its registration."""
 
     type: str
@@ -25,11 +25,11 @@ class Plugin:
 class PluginHandler(Protocol):
     """Handles one plugin type. Calls for one socket are sequential; those for different sockets may overlap."""
 
-    def validate(self, plugin: Plugin) -> None:
+    def validate(self, plugin: PluginInfo) -> None:
         """Check the plugin's name and versions. Raises PluginError if it is unsupported."""
 
-    async def register(self, plugin: Plugin) -> None:
+    async def register(self, plugin: PluginInfo) -> None:
         """Register the plugin. Raises PluginError on failure, keeping no state for it."""
 
-    async def deregister(self, plugin: Plugin) -> None:
+    async def deregister(self, plugin: PluginInfo) -> None:
         """Deregister a plugin whose socket was removed or replaced. Not called when the kubelet exits."""

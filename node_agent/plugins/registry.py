@@ -14,24 +14,24 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from argosy import logs
-from argosy.node_agent.plugins.folder_watch import FolderWatch
-from argosy.node_agent.plugins.plugin import Plugin, PluginError, PluginHandler
+from argosy.node_agent.plugins.directory_watch import DirectoryWatch
+from argosy.node_agent.plugins.plugin import PluginError, PluginHandler, PluginInfo
 from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.plugins.registry")
 
-FOLDER = "plugins_registry"
+REGISTRY_DIR_NAME = "plugins_registry"
 RETRY_MIN_S = 0.1
 """The first retry delay. It is short because a socket appears just before its server listens."""
 RETRY_MAX_S = 120.0
 
-Identity = tuple[int, int]
+SocketIdentity = tuple[int, int]
 """A socket's inode and modification time. The inode alone is not enough, as a successor may reuse it."""
 
 
 @dataclass
 class _Socket:
-    identity: Identity | None
+    identity: SocketIdentity | None
     """None if the socket is gone."""
     changed: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -41,11 +41,11 @@ class PluginRegistry:
         self.network = network
         """The network that handlers use to dial their plugins at `unix:PATH`."""
         self._root_dir = root_dir
-        self._folder = os.path.join(root_dir, FOLDER)
+        self._folder = os.path.join(root_dir, REGISTRY_DIR_NAME)
         self._handlers: dict[str, Callable[[], PluginHandler]] = {}
         self._sockets: dict[str, _Socket] = {}
 
-    def handle(self, type_: str, handler: Callable[[], PluginHandler]) -> None:
+    def add_handler(self, type_: str, handler: Callable[[], PluginHandler]) -> None:
         """Set the handler factory for a plugin type. It is called only when such a plugin appears, to allow lazy
         imports.
         """
@@ -54,10 +54,10 @@ class PluginRegistry:
     async def run(self) -> None:
         """Watch the directory and register plugins until cancelled."""
         self._make_folders()
-        with contextlib.closing(FolderWatch()) as watch:
+        with contextlib.closing(DirectoryWatch()) as watch:
             async with asyncio.TaskGroup() as tasks:
                 while True:
-                    found = self._look(watch)
+                    found = self._scan_sockets(watch)
                     for path in found:
                         if path not in self._sockets:
                             self._sockets[path] = _Socket(found[path])
@@ -74,18 +74,18 @@ class PluginRegistry:
         This happens only once, because recreating them would keep a node's directory from being removed.
         """
         try:
-            for folder in (self._folder, os.path.join(self._root_dir, "plugins")):
-                os.makedirs(folder, mode=0o750, exist_ok=True)
+            for directory in (self._folder, os.path.join(self._root_dir, "plugins")):
+                os.makedirs(directory, mode=0o750, exist_ok=True)
         except OSError as error:
             log.warning("cannot create the plugin directories", error=error)
 
-    def _look(self, watch: FolderWatch) -> dict[str, Identity]:
-        found: dict[str, Identity] = {}
+    def _scan_sockets(self, watch: DirectoryWatch) -> dict[str, SocketIdentity]:
+        found: dict[str, SocketIdentity] = {}
         pending = [self._folder]
         while pending:
-            folder = pending.pop()
-            watch.add(folder)
-            for path, status in _entries(folder):
+            directory = pending.pop()
+            watch.add(directory)
+            for path, status in _entries(directory):
                 if stat.S_ISDIR(status.st_mode):
                     pending.append(path)
                 elif stat.S_ISSOCK(status.st_mode):
@@ -105,12 +105,12 @@ class PluginRegistry:
                 await _deregister(*registered)
         del self._sockets[path]
 
-    async def _register(self, path: str) -> tuple[Plugin, PluginHandler] | None:
-        from argosy.node_agent.plugins.handshake import shake_hands  # Lazy: most nodes never need its messages.
+    async def _register(self, path: str) -> tuple[PluginInfo, PluginHandler] | None:
+        from argosy.node_agent.plugins.handshake import register_plugin  # Lazy: most nodes never need its messages.
 
         channel = self.network.dial(f"unix:{path}")
         try:
-            plugin, handler = await shake_hands(channel, path, self._handler)
+            plugin, handler = await register_plugin(channel, path, self._handler)
         except PluginError as error:
             log.warning("cannot register plugin", socket=path, error=error)
         except Exception:
@@ -126,7 +126,7 @@ class PluginRegistry:
         return self._handlers[type_]() if type_ in self._handlers else None
 
 
-async def _deregister(plugin: Plugin, handler: PluginHandler) -> None:
+async def _deregister(plugin: PluginInfo, handler: PluginHandler) -> None:
     try:
         await handler.deregister(plugin)
         log.info("plugin deregistered", type=plugin.type, name=plugin.name)
@@ -134,10 +134,10 @@ async def _deregister(plugin: Plugin, handler: PluginHandler) -> None:
         log.exception("plugin handler failed", name=plugin.name)
 
 
-def _entries(folder: str) -> list[tuple[str, os.stat_result]]:
+def _entries(directory: str) -> list[tuple[str, os.stat_result]]:
     """List a directory, skipping hidden or vanished entries and symlinks to directories, which may form a loop."""
     found = []
-    with contextlib.suppress(OSError), os.scandir(folder) as entries:
+    with contextlib.suppress(OSError), os.scandir(directory) as entries:
         for entry in entries:
             with contextlib.suppress(OSError):
                 if not entry.name.startswith(".") and not (entry.is_symlink() and entry.is_dir()):

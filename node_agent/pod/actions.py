@@ -11,14 +11,14 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 
 from argosy.node_agent.pod_spec.containers import is_sidecar
-from argosy.node_agent.runtime.interface import HASH_ANNOTATION, ContainerStatus, State
+from argosy.node_agent.runtime.interface import HASH_ANNOTATION, ContainerState, ContainerStatus
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import generate, meta, restarts
 from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class Kill:
+class ContainerToKill:
     """A container to stop, with the message for its event."""
 
     container: ContainerStatus
@@ -27,21 +27,23 @@ class Kill:
 
 @dataclass(frozen=True)
 class PodActions:
-    """The actions that `PodRunner` must take now. `reset` always comes alone; the rest is computed afterwards."""
+    """The actions that `PodRunner` must take now. `containers_to_reset` always comes alone; the rest is computed
+    afterwards.
+    """
 
     kill_pod: bool = False
     """Stop every container and the sandbox. Without `create_sandbox`, the pod has finished."""
     create_sandbox: bool = False
     sandbox_attempt: int = 0
     """The attempt number of the sandbox to create; 0 for a pod's first."""
-    kill: Sequence[Kill] = ()
-    init: Sequence[JsonObject] = ()
+    containers_to_kill: Sequence[ContainerToKill] = ()
+    init_to_start: Sequence[JsonObject] = ()
     """Init containers (and sidecars) to start now."""
-    start: Sequence[JsonObject] = ()
+    containers_to_start: Sequence[JsonObject] = ()
     """Main containers to start now."""
-    ephemeral: Sequence[JsonObject] = ()
+    ephemeral_to_start: Sequence[JsonObject] = ()
     """Ephemeral containers to start now."""
-    reset: Sequence[ContainerStatus] = ()
+    containers_to_reset: Sequence[ContainerStatus] = ()
     """Containers to remove, running or not, for RestartAllContainers. Those that triggered it come last."""
     initialized: bool = False
     """Whether the init containers have completed, so that main containers may start."""
@@ -51,10 +53,10 @@ class PodActions:
 class ContainerHealth:
     """Probe results and pending resize restarts, by container ID."""
 
-    failed: Mapping[str, str] = field(default_factory=dict)
+    failed_probes: Mapping[str, str] = field(default_factory=dict)
     """The containers to kill, each with the probe that failed: `liveness` or `startup`."""
     started: Mapping[str, bool] = field(default_factory=dict)
-    resized: Mapping[str, str] = field(default_factory=dict)
+    resize_restarts: Mapping[str, str] = field(default_factory=dict)
     """The containers that must restart to apply a resize, each with its event message."""
 
 
@@ -76,35 +78,40 @@ def _hash(name: str, image: str) -> str:
 def should_restart(pod: JsonObject, container: JsonObject, status: ContainerStatus | None) -> bool:
     if status is None:
         return True
-    if status.state is State.RUNNING:
+    if status.state is ContainerState.RUNNING:
         return False
-    return status.state in (State.CREATED, State.UNKNOWN) or restarts_after(pod, container, status.exit_code)
+    return status.state in (ContainerState.CREATED, ContainerState.UNKNOWN) or should_restart_on_exit(
+        pod, container, status.exit_code
+    )
 
 
-def restarts_after(pod: JsonObject, container: JsonObject, exit_code: int) -> bool:
+def should_restart_on_exit(pod: JsonObject, container: JsonObject, exit_code: int) -> bool:
     """Return whether the container restarts after `exit_code`, by its first matching rule or else its policy."""
-    return restarts.restarts_after(meta.spec(pod), container, exit_code)
+    return restarts.should_restart(meta.spec(pod), container, exit_code)
 
 
-def _to_reset(containers: Sequence[JsonObject], seen: PodState) -> tuple[ContainerStatus, ...]:
+def _to_reset(containers: Sequence[JsonObject], pod_state: PodState) -> tuple[ContainerStatus, ...]:
     """Return all container instances to remove if an exit code triggered RestartAllContainers, else nothing."""
     sources = [
         status
         for container in containers
-        if (status := seen.active(container["name"])) is not None
-        and status.state is State.EXITED
-        and restarts.rule_action(container, status.exit_code) == restarts.RESTART_ALL
+        if (status := pod_state.current_container(container["name"])) is not None
+        and status.state is ContainerState.EXITED
+        and restarts.matching_rule_action(container, status.exit_code) == restarts.RESTART_ALL_ACTION
     ]
     if not sources:
         return ()
     names = [container["name"] for container in reversed(containers)]
-    others = [status for name in names for status in seen.history(name) if status not in sources]
+    others = [status for name in names for status in pod_state.container_history(name) if status not in sources]
     return (*others, *sources)
 
 
-def is_initialized(pod: JsonObject, seen: PodState) -> bool:
+def is_initialized(pod: JsonObject, pod_state: PodState) -> bool:
     """Return whether init has completed in this sandbox, even if the init containers have since been removed."""
-    return any(seen.active(container["name"]) is not None for container in meta.spec(pod).get("containers") or [])
+    return any(
+        pod_state.current_container(container["name"]) is not None
+        for container in meta.spec(pod).get("containers") or []
+    )
 
 
 def _may_restart(pod: JsonObject) -> bool:
@@ -112,81 +119,87 @@ def _may_restart(pod: JsonObject) -> bool:
     return any(restart_policy(pod, item) != "Never" or item.get("restartPolicyRules") for item in containers)
 
 
-def compute_actions(pod: JsonObject, seen: PodState, health: ContainerHealth) -> PodActions:
+def compute_actions(pod: JsonObject, pod_state: PodState, health: ContainerHealth) -> PodActions:
     spec = meta.spec(pod)
     inits: list[JsonObject] = spec.get("initContainers") or []
     mains: list[JsonObject] = spec.get("containers") or []
-    if _sandbox_lost(pod, seen):
-        return _anew(pod, seen, inits, mains)
-    reset = _to_reset([*inits, *mains], seen)
+    if _sandbox_lost(pod, pod_state):
+        return _actions_for_new_sandbox(pod, pod_state, inits, mains)
+    reset = _to_reset([*inits, *mains], pod_state)
     if reset:
-        return PodActions(reset=reset)
-    ephemeral = tuple(item for item in spec.get("ephemeralContainers") or [] if seen.latest(item["name"]) is None)
-    init = replace(_init_step(pod, seen, health, inits), ephemeral=ephemeral)
+        return PodActions(containers_to_reset=reset)
+    ephemeral = tuple(
+        item for item in spec.get("ephemeralContainers") or [] if pod_state.latest_container(item["name"]) is None
+    )
+    init = replace(_init_step(pod, pod_state, health, inits), ephemeral_to_start=ephemeral)
     if init.kill_pod or not init.initialized:
         return init
-    kill, start, kept = list(init.kill), [], 0
+    kill, start, kept = list(init.containers_to_kill), [], 0
     for container in mains:
-        status = seen.active(container["name"])
-        if status is None or status.state is not State.RUNNING:
-            if should_restart(pod, container, status or _before(pod, container, seen)):
+        status = pod_state.current_container(container["name"])
+        if status is None or status.state is not ContainerState.RUNNING:
+            if should_restart(pod, container, status or _before(pod, container, pod_state)):
                 start.append(container)
-                if status is not None and status.state is State.UNKNOWN:
+                if status is not None and status.state is ContainerState.UNKNOWN:
                     kill.append(
-                        Kill(status, f"Container {status.name} is in unknown state, try killing it before restart")
+                        ContainerToKill(
+                            status, f"Container {status.name} is in unknown state, try killing it before restart"
+                        )
                     )
             continue
-        message, restart = _trouble(pod, container, status, health)
+        message, restart = _kill_reason(pod, container, status, health)
         if not message:
             kept += 1
             continue
         if restart:
             start.append(container)
-        kill.append(Kill(status, message))
+        kill.append(ContainerToKill(status, message))
     if kept == 0 and not start:
         return PodActions(kill_pod=True, initialized=True)
-    return replace(init, kill=tuple(kill), start=tuple(start))
+    return replace(init, containers_to_kill=tuple(kill), containers_to_start=tuple(start))
 
 
-def _sandbox_lost(pod: JsonObject, seen: PodState) -> bool:
-    sandbox = seen.ready_sandbox
-    if sandbox is None or sum(1 for item in seen.sandboxes if item.ready) > 1:
+def _sandbox_lost(pod: JsonObject, pod_state: PodState) -> bool:
+    sandbox = pod_state.ready_sandbox
+    if sandbox is None or sum(1 for item in pod_state.sandboxes if item.ready) > 1:
         return True
     host_network = bool(meta.spec(pod).get("hostNetwork"))
     return sandbox.host_network != host_network or (not host_network and not sandbox.ips)
 
 
-def _anew(pod: JsonObject, seen: PodState, inits: list[JsonObject], mains: list[JsonObject]) -> PodActions:
+def _actions_for_new_sandbox(
+    pod: JsonObject, pod_state: PodState, inits: list[JsonObject], mains: list[JsonObject]
+) -> PodActions:
     """Return the actions for a pod without a usable sandbox: stop what is left, and start over if work remains."""
-    attempt = seen.sandbox.attempt + 1 if seen.sandbox else 0
-    if not _may_restart(pod) and attempt and seen.containers:
+    attempt = pod_state.sandbox.attempt + 1 if pod_state.sandbox else 0
+    if not _may_restart(pod) and attempt and pod_state.containers:
         return PodActions(kill_pod=True)
     left = [
         container
         for container in mains
-        if (status := seen.latest(container["name"])) is None
-        or status.state is not State.EXITED
+        if (status := pod_state.latest_container(container["name"])) is None
+        or status.state is not ContainerState.EXITED
         or should_restart(pod, container, status)
     ]
     if not left:
         return PodActions(kill_pod=True, initialized=True)
     first = tuple(inits[:1])
     if first:
-        return PodActions(kill_pod=True, create_sandbox=True, sandbox_attempt=attempt, init=first)
+        return PodActions(kill_pod=True, create_sandbox=True, sandbox_attempt=attempt, init_to_start=first)
     return PodActions(
-        kill_pod=True, create_sandbox=True, sandbox_attempt=attempt, start=tuple(left), initialized=True
+        kill_pod=True, create_sandbox=True, sandbox_attempt=attempt, containers_to_start=tuple(left), initialized=True
     )
 
 
-def _before(pod: JsonObject, container: JsonObject, seen: PodState) -> ContainerStatus | None:
+def _before(pod: JsonObject, container: JsonObject, pod_state: PodState) -> ContainerStatus | None:
     """Return the container's exit in an earlier sandbox if its policy forbids a restart, else None."""
-    status = seen.latest(container["name"])
-    if status is not None and status.state is State.EXITED and not should_restart(pod, container, status):
+    status = pod_state.latest_container(container["name"])
+    if status is not None and status.state is ContainerState.EXITED and not should_restart(pod, container, status):
         return status
     return None
 
 
-def _trouble(
+def _kill_reason(
     pod: JsonObject, container: JsonObject, status: ContainerStatus, health: ContainerHealth
 ) -> tuple[str, bool]:
     """Return why a running container must stop ("" if it need not), and whether to restart it. Sidecars always
@@ -197,47 +210,49 @@ def _trouble(
     if expected and expected != container_hash(container):
         return f"Container {name} definition changed, will be restarted", True
     restart = restart_policy(pod, container) != "Never"
-    failed = health.failed.get(status.id)
+    failed = health.failed_probes.get(status.id)
     if failed:
         return f"Container {name} failed {failed} probe" + (", will be restarted" if restart else ""), restart
-    resized = health.resized.get(status.id, "")
+    resized = health.resize_restarts.get(status.id, "")
     return resized, bool(resized)
 
 
-def _init_step(pod: JsonObject, seen: PodState, health: ContainerHealth, inits: list[JsonObject]) -> PodActions:
+def _init_step(pod: JsonObject, pod_state: PodState, health: ContainerHealth, inits: list[JsonObject]) -> PodActions:
     """Return the next init step. Each init container must complete first, or, if it is a sidecar, start."""
-    begun = is_initialized(pod, seen)
-    kill: list[Kill] = []
+    begun = is_initialized(pod, pod_state)
+    kill: list[ContainerToKill] = []
     start: list[JsonObject] = []
     for container in inits:
-        status = seen.active(container["name"])
+        status = pod_state.current_container(container["name"])
         if is_sidecar(container):
-            if status is None or status.state is not State.RUNNING:
-                if status is not None and status.state is State.UNKNOWN:
-                    kill.append(Kill(status, f"Init container {status.name} is in unknown state, try killing it"))
+            if status is None or status.state is not ContainerState.RUNNING:
+                if status is not None and status.state is ContainerState.UNKNOWN:
+                    kill.append(
+                        ContainerToKill(status, f"Init container {status.name} is in unknown state, try killing it")
+                    )
                 start.append(container)
                 if not begun:
-                    return PodActions(kill=tuple(kill), init=tuple(start))
+                    return PodActions(containers_to_kill=tuple(kill), init_to_start=tuple(start))
                 continue
-            message, _ = _trouble(pod, container, status, health)
+            message, _ = _kill_reason(pod, container, status, health)
             if message:
-                kill.append(Kill(status, message))
+                kill.append(ContainerToKill(status, message))
                 start.append(container)
             if not begun and (message or not health.started.get(status.id, False)):
-                return PodActions(kill=tuple(kill), init=tuple(start))
+                return PodActions(containers_to_kill=tuple(kill), init_to_start=tuple(start))
             continue
         if begun:
             continue
-        if status is None or status.state is State.CREATED:
-            return PodActions(kill=tuple(kill), init=(*start, container))
-        if status.state is State.RUNNING:
-            return PodActions(kill=tuple(kill), init=tuple(start))
-        if status.state is State.EXITED and status.exit_code == 0:
+        if status is None or status.state is ContainerState.CREATED:
+            return PodActions(containers_to_kill=tuple(kill), init_to_start=(*start, container))
+        if status.state is ContainerState.RUNNING:
+            return PodActions(containers_to_kill=tuple(kill), init_to_start=tuple(start))
+        if status.state is ContainerState.EXITED and status.exit_code == 0:
             continue
-        lost = status.state is State.UNKNOWN and restart_policy(pod, container) == "Never"
+        lost = status.state is ContainerState.UNKNOWN and restart_policy(pod, container) == "Never"
         if lost or not should_restart(pod, container, status):
             return PodActions(kill_pod=True)
-        if status.state is State.UNKNOWN:
-            kill.append(Kill(status, f"Init container {status.name} is in unknown state, try killing it"))
-        return PodActions(kill=tuple(kill), init=(*start, container))
-    return PodActions(kill=tuple(kill), init=tuple(start), initialized=True)
+        if status.state is ContainerState.UNKNOWN:
+            kill.append(ContainerToKill(status, f"Init container {status.name} is in unknown state, try killing it"))
+        return PodActions(containers_to_kill=tuple(kill), init_to_start=(*start, container))
+    return PodActions(containers_to_kill=tuple(kill), init_to_start=tuple(start), initialized=True)

@@ -8,31 +8,31 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from argosy.node_agent.pod_spec import sysctls
-from argosy.node_agent.pod_spec.resources import shortage
+from argosy.node_agent.pod_spec.resources import find_insufficient_resource
 from argosy.node_agent.pod_spec.security import has_strict_groups
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, ports, taints
 
-BUILT_IN = ("cpu", "memory", "pods", "ephemeral-storage")
-NO_APPARMOR = ("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
+BUILT_IN_RESOURCES = ("cpu", "memory", "pods", "ephemeral-storage")
+NO_APPARMOR_REJECTION = ("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
 OS_LABEL = "kubernetes.io/os"
 
 
-def with_extended(allocatable: Mapping[str, str], node: JsonObject | None) -> dict[str, str]:
+def add_extended_resources(allocatable: Mapping[str, str], node: JsonObject | None) -> dict[str, str]:
     """Return `allocatable` plus the extended resources that others, such as administrators, wrote to the Node's
     status.
     """
     amounts = (meta.status(node).get("allocatable") or {}) if node is not None else {}
-    return {**{name: str(value) for name, value in amounts.items() if name not in BUILT_IN}, **allocatable}
+    return {**{name: str(value) for name, value in amounts.items() if name not in BUILT_IN_RESOURCES}, **allocatable}
 
 
-def admit(
+def check_admission(
     pod: JsonObject,
     others: Iterable[JsonObject],
     allocatable: Mapping[str, str],
     node: JsonObject | None,
-    allowed_sysctls: Mapping[str, str] = sysctls.SAFE,
+    allowed_sysctls: Mapping[str, str] = sysctls.SAFE_SYSCTLS,
 ) -> tuple[str, str] | None:
     """Return (reason, message) if the pod is rejected, else None. `others` are the admitted pods that still run."""
     if meta.labels(pod).get(OS_LABEL, "linux") != "linux":
@@ -44,11 +44,11 @@ def admit(
     if has_strict_groups(pod) and not (meta.status(node or {}).get("features") or {}).get("supplementalGroupsPolicy"):
         policy = "SupplementalGroupsPolicy"
         return f"{policy}NotSupported", f"{policy}=Strict is not supported in this node"
-    forbidden = sysctls.refusal(pod, allowed_sysctls)
+    forbidden = sysctls.rejection_message(pod, allowed_sysctls)
     if forbidden:
-        return sysctls.FORBIDDEN, forbidden
+        return sysctls.FORBIDDEN_REASON, forbidden
     running = list(others)
-    lack = shortage(pod, running, with_extended(allocatable, node))
+    lack = find_insufficient_resource(pod, running, add_extended_resources(allocatable, node))
     if lack is not None:
         message = (
             f"Node didn't have enough resource: {lack['resource']}, "
@@ -58,19 +58,19 @@ def admit(
     return _failed_predicate(pod, running, node)
 
 
-def is_for(pod: JsonObject, node: JsonObject) -> bool:
+def matches_node_affinity(pod: JsonObject, node: JsonObject) -> bool:
     """Return whether the node matches the pod's node selector and affinity."""
-    return node_affinity.matches(pod, meta.labels(node), meta.name(node))
+    return node_affinity.node_matches_pod(pod, meta.labels(node), meta.name(node))
 
 
 def _failed_predicate(
     pod: JsonObject, running: Iterable[JsonObject], node: JsonObject | None
 ) -> tuple[str, str] | None:
     """Return (reason, message) for a failed scheduler predicate. This catches pods that bypassed the scheduler."""
-    if node is not None and not is_for(pod, node):
+    if node is not None and not matches_node_affinity(pod, node):
         return _refusal("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     used = [port for other in running for port in ports.host_ports(other)]
-    if ports.any_conflict(ports.host_ports(pod), used):
+    if ports.has_port_conflict(ports.host_ports(pod), used):
         return _refusal("NodePorts", "node(s) didn't have free ports for the requested pod ports")
     if node is not None and not meta.is_static(pod):
         found = taints.first_untolerated(

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
-from argosy.node_agent.pod_spec.resources import PodLimits
+from argosy.node_agent.pod_spec.resources import PodCgroupLimits
 from argosy.node_agent.runtime.interface import ContainerConfig, Resources
 from argosy.objects.types import JsonObject
 
@@ -18,36 +18,38 @@ class AssignmentError(Exception):
 
 
 @dataclass(frozen=True)
-class AgentHooks:
+class KubeletCallbacks:
     """The callbacks through which the resource managers query and notify the kubelet."""
 
-    holders: Callable[[], Collection[str] | None]
+    active_pod_uids: Callable[[], Collection[str] | None]
     """Returns the UIDs of pods that are running or being admitted, or None until all pods are known."""
-    wake: Callable[[str], None]
+    wake_pod: Callable[[str], None]
     """Triggers a pod's sync after something in its status has changed."""
-    fail: Callable[[str, str, str], None]
+    fail_pod: Callable[[str, str, str], None]
     """Fails a pod permanently, given its UID, a reason and a message."""
-    offer_changed: Callable[[], None]
+    on_capacity_change: Callable[[], None]
     """Triggers a Node status update after the device capacity has changed."""
 
 
-class Assignments:
+class ResourceAssigner:
     """Exclusive resource assignments. This base class assigns nothing and is used by hollow nodes."""
 
-    def attach(self, node: AgentHooks) -> None:
+    def set_callbacks(self, node: KubeletCallbacks) -> None:
         """Connect the kubelet's callbacks. Must be called before any other method."""
 
     async def run(self) -> None:
         """Run background work until cancelled, or return if there is none."""
 
-    def node_restarted(self) -> None:
+    def on_node_reboot(self) -> None:
         """Handle a node reboot, after which no earlier container runs. Raises OSError if saving the state fails."""
 
-    def offer(self, told: Mapping[str, str]) -> dict[str, tuple[int, int]]:
-        """Return device capacity and allocatable by resource. `told` is the capacity in the Node's current status."""
+    def device_capacity(self, node_capacity: Mapping[str, str]) -> dict[str, tuple[int, int]]:
+        """Return device capacity and allocatable by resource. `node_capacity` is the capacity in the Node's current
+        status.
+        """
         return {}
 
-    def decided(self) -> dict[str, str]:
+    def allocatable_overrides(self) -> dict[str, str]:
         """Return allocatable overrides, so that a stale Node status cannot reject a pod that `assign` accepted."""
         return {}
 
@@ -61,35 +63,35 @@ class Assignments:
     def release(self, pod_uid: str) -> None:
         """Release the resources of a pod that was rejected after all."""
 
-    def collect(self) -> None:
+    def release_ended_pods(self) -> None:
         """Release the resources of any pods that have ended."""
 
-    def resize_refusal(self, pod: JsonObject, granted: JsonObject) -> str:
+    def infeasible_resize_reason(self, pod: JsonObject, granted: JsonObject) -> str:
         """Return why the pod's requested resize is infeasible, or "" if it is feasible."""
         return ""
 
-    def pod_limits(self, pod_uid: str, limits: PodLimits) -> PodLimits:
+    def adjust_pod_limits(self, pod_uid: str, limits: PodCgroupLimits) -> PodCgroupLimits:
         """Return the pod's cgroup limits, adjusted for its exclusive resources."""
         return limits
 
-    def resources(self, pod_uid: str, container_name: str, resources: Resources) -> Resources:
+    def adjust_resources(self, pod_uid: str, container_name: str, resources: Resources) -> Resources:
         """Return the container's resources, adjusted for its assigned CPUs and memory."""
         return resources
 
-    async def prepare(self, pod: JsonObject, container: JsonObject) -> None:
+    async def prepare_container(self, pod: JsonObject, container: JsonObject) -> None:
         """Prepare the container's resources before each start. Raises AssignmentError on failure."""
 
-    def environment(self, pod_uid: str, container_name: str) -> dict[str, str]:
+    def device_environment(self, pod_uid: str, container_name: str) -> dict[str, str]:
         """Return the environment variables that device plugins set for the container."""
         return {}
 
-    def equip(self, pod_uid: str, config: ContainerConfig) -> ContainerConfig:
+    def apply_to_config(self, pod_uid: str, config: ContainerConfig) -> ContainerConfig:
         """Return the container config with its devices, CPUs and memory added."""
         return config
 
-    def started(self, container_id: str, config: ContainerConfig) -> None:
+    def on_container_started(self, container_id: str, config: ContainerConfig) -> None:
         """Record a started container. The shared CPU pool may have changed while it was being created."""
 
-    def health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
+    def device_health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
         """Return the pod's `allocatedResourcesStatus` entries by container name."""
         return {}

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-INITIAL_S = 10.0
-MAX_S = 300.0
+INITIAL_DELAY_S = 10.0
+MAX_DELAY_S = 300.0
 
 
 @dataclass(frozen=True)
@@ -18,7 +18,7 @@ class _Entry:
 
 
 class Backoff:
-    def __init__(self, initial_s: float = INITIAL_S, max_s: float = MAX_S) -> None:
+    def __init__(self, initial_s: float = INITIAL_DELAY_S, max_s: float = MAX_DELAY_S) -> None:
         self._initial_s = initial_s
         self._max_s = max_s
         self._entries: dict[str, _Entry] = {}
@@ -28,14 +28,14 @@ class Backoff:
         entry = self._entries.get(key)
         return entry.delay_s if entry else 0.0
 
-    def wait_s(self, key: str, failed_at: float, now: float) -> float:
+    def remaining_s(self, key: str, failed_at: float, now: float) -> float:
         """Return the seconds left to wait after a failure at `failed_at`, or 0 if the delay has passed."""
         entry = self._entries.get(key)
         if entry is None or self._expired(entry, failed_at):
             return 0.0
         return max(0.0, failed_at + entry.delay_s - now)
 
-    def failed(self, key: str, at: float) -> None:
+    def record_failure(self, key: str, at: float) -> None:
         """Record a failure. The delay doubles, or starts over if there was no recent failure."""
         entry = self._entries.get(key)
         if entry is None or self._expired(entry, at):
@@ -50,7 +50,7 @@ class Backoff:
         return at - entry.updated_at > 2 * self._max_s
 
 
-def text(seconds: float) -> str:
+def format_go_duration(seconds: float) -> str:
     """Format seconds as Go prints a duration: `10s`, `2m40s`, `5m0s`."""
     whole = int(seconds)
     if whole < 60:

@@ -30,7 +30,7 @@ class PreparedClaim:
     devices: Sequence[PreparedDevice]
 
 
-class Claims:
+class ClaimPreparer:
     """The devices of ResourceClaims. This base class, used by hollow nodes, runs pods without calling any driver."""
 
     async def prepare(self, pod: JsonObject) -> None:
@@ -39,7 +39,7 @@ class Claims:
     async def unprepare(self, pod_uid: str) -> None:
         """Unprepare the claims of a pod that has fully stopped. Idempotent. Raises ClaimError on failure."""
 
-    def holds(self, pod_uid: str) -> bool:
+    def has_prepared_claims(self, pod_uid: str) -> bool:
         """Return whether the pod has claims to unprepare."""
         return False
 
@@ -47,7 +47,7 @@ class Claims:
         """Return the UIDs of all pods that have claims to unprepare."""
         return []
 
-    def of_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
+    def claims_for_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
         """Return the claims that the container uses, each with the devices of the requests that it uses."""
         return ()
 

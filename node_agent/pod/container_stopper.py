@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from argosy import logs
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.hooks import HookError, run_handler
-from argosy.node_agent.pod_spec.containers import field_path, find_container, is_sidecar
+from argosy.node_agent.pod_spec.containers import container_field_path, find_container, is_sidecar
 from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, ContainerStatus, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
@@ -23,24 +23,24 @@ log = logs.get("node_agent.pod.container_stopper")
 
 MIN_GRACE_S = 2
 """The minimum time between SIGTERM and SIGKILL, however little of the grace period is left."""
-KILLS = 5
-KILL_S = 0.1
+MAX_KILL_ATTEMPTS = 5
+KILL_POLL_INTERVAL_S = 0.1
 """The delay between checks or attempts while waiting for processes to exit or release a volume."""
-PATIENCE_S = 10.0
+FORCE_KILL_AFTER_S = 10.0
 """If the runtime still cannot stop a pod this long after its grace period, the kubelet kills its processes directly.
 """
-CONFIRM_POLLS = 20
-"""For how many polls, KILL_S apart, a container's state must be missing to count as lost."""
+STATE_LOST_POLLS = 20
+"""For how many polls, KILL_POLL_INTERVAL_S apart, a container's state must be missing to count as lost."""
 
 
-class StateLost(RuntimeFailure):
+class ContainerStateLost(RuntimeFailure):
     """The OCI runtime has lost a container's state, so the runtime will never be able to stop it."""
 
     def __init__(self, container_id: str) -> None:
         super().__init__(f"the OCI runtime has lost the state of {container_id[:12]}; killing the pod without it")
 
 
-class Stopper:
+class ContainerStopper:
     def __init__(self, context: PodContext) -> None:
         self._context = context
         self._pre_stopped: dict[str, None] = {}
@@ -55,9 +55,11 @@ class Stopper:
         self, pod: JsonObject, status: ContainerStatus, grace_s: int, pod_ips: Sequence[str], message: str
     ) -> None:
         """Stop one container within `grace_s`, with `message` as the event text. Raises RuntimeFailure on failure."""
-        await self._insist(pod, self._end(pod, status, grace_s, pod_ips, message), grace_s, status.id)
+        await self._stop_or_force_kill(pod, self._end(pod, status, grace_s, pod_ips, message), grace_s, status.id)
 
-    async def _insist(self, pod: JsonObject, ending: Awaitable[None], grace_s: int, container_id: str = "") -> None:
+    async def _stop_or_force_kill(
+        self, pod: JsonObject, ending: Awaitable[None], grace_s: int, container_id: str = ""
+    ) -> None:
         """Kill what the runtime cannot stop, so that the next attempt finds it dead. Raises RuntimeFailure."""
         context, uid = self._context, meta.uid(pod)
         since_s = context.host.clock.monotonic() if self._failing_since_s is None else self._failing_since_s
@@ -68,9 +70,10 @@ class Stopper:
             # A runtime that is down has not refused anything, and the pod still gets its grace period afterwards.
             self._failing_since_s = None if failure.reason == UNAVAILABLE else since_s
             is_overdue = (
-                failure.reason != UNAVAILABLE and context.host.clock.monotonic() - since_s > grace_s + PATIENCE_S
+                failure.reason != UNAVAILABLE
+                and context.host.clock.monotonic() - since_s > grace_s + FORCE_KILL_AFTER_S
             )
-            if is_overdue or failure.reason == TIMEOUT or isinstance(failure, StateLost):
+            if is_overdue or failure.reason == TIMEOUT or isinstance(failure, ContainerStateLost):
                 self._failing_since_s = None
                 context.cgroups.kill(uid, container_id)
                 context.shims.kill([item.id for item in await context.runtime.list_sandboxes(uid)], failure.message)
@@ -78,20 +81,20 @@ class Stopper:
         self._failing_since_s = None
 
     async def _has_lost_state(self, container_id: str) -> bool:
-        for _ in range(CONFIRM_POLLS):
+        for _ in range(STATE_LOST_POLLS):
             if not self._context.shims.has_lost_state(container_id):
                 return False
-            await asyncio.sleep(KILL_S)
+            await asyncio.sleep(KILL_POLL_INTERVAL_S)
         return True
 
     async def _terminate_directly(self, container_id: str, grace_s: int) -> None:
         """Send a container SIGTERM and wait out its grace period, without the runtime's help."""
         shims = self._context.shims
-        shims.terminate(container_id)
-        for _ in range(round(grace_s / KILL_S)):
+        shims.terminate_container(container_id)
+        for _ in range(round(grace_s / KILL_POLL_INTERVAL_S)):
             if not shims.init_pid(container_id):
                 return
-            await asyncio.sleep(KILL_S)
+            await asyncio.sleep(KILL_POLL_INTERVAL_S)
 
     async def kill_leftovers(self, pod: JsonObject) -> None:
         """Kill the processes of a stopped pod that the runtime has lost track of.
@@ -99,11 +102,11 @@ class Stopper:
         Raises RuntimeFailure while any is alive: the pod must not be reported as gone, nor lose its volumes.
         """
         cgroups, uid = self._context.cgroups, meta.uid(pod)
-        for _ in range(KILLS):
+        for _ in range(MAX_KILL_ATTEMPTS):
             if not cgroups.pids(uid):
                 return
             cgroups.kill(uid)
-            await asyncio.sleep(KILL_S)
+            await asyncio.sleep(KILL_POLL_INTERVAL_S)
         if pids := cgroups.pids(uid):
             raise RuntimeFailure(
                 f"{len(pids)} of the pod's processes survived SIGKILL, such as PID {pids[0]} on its node"
@@ -120,7 +123,7 @@ class Stopper:
     ) -> None:
         """Run the preStop hook, wait for the `after` events, then stop the container, within the grace period."""
         container = find_container(pod, status.name)
-        path = field_path(pod, container) if container else ""
+        path = container_field_path(pod, container) if container else ""
         text = message or f"Stopping container {status.name}"
         self._context.recorder.event(pod, "Normal", "Killing", text, field_path=path)
         clock = self._context.host.clock
@@ -135,7 +138,7 @@ class Stopper:
         left_s = max(MIN_GRACE_S, int(deadline - clock.monotonic()))
         if await self._has_lost_state(status.id):
             await self._terminate_directly(status.id, left_s)
-            raise StateLost(status.id)
+            raise ContainerStateLost(status.id)
         await self._context.runtime.stop_container(status.id, left_s)
         log.info("container stopped", pod=meta.key(pod), container=status.name, id=status.id[:12], grace_s=left_s)
 
@@ -155,26 +158,28 @@ class Stopper:
         except HookError as error:
             log.warning("preStop hook failed", pod=meta.key(pod), container=status.name, error=error)
             # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
-            path = field_path(pod, container)
+            path = container_field_path(pod, container)
             self._context.recorder.event(pod, "Warning", "FailedPreStopHook", "PreStopHook failed", field_path=path)
 
-    async def stop_each(self, pod: JsonObject, containers: Sequence[ContainerStatus], pod_ips: Sequence[str]) -> None:
+    async def kill_containers(
+        self, pod: JsonObject, containers: Sequence[ContainerStatus], pod_ips: Sequence[str]
+    ) -> None:
         """Stop the containers concurrently, without hooks and with minimal grace.
 
         Raises RuntimeFailure on failure.
         """
-        await self._insist(pod, _all([self._end(pod, status, 0, pod_ips) for status in containers]), 0)
+        await self._stop_or_force_kill(pod, _all([self._end(pod, status, 0, pod_ips) for status in containers]), 0)
 
-    async def stop_all(self, pod: JsonObject, seen: PodState, grace_s: int) -> None:
+    async def stop_pod(self, pod: JsonObject, pod_state: PodState, grace_s: int) -> None:
         """Stop the whole pod. Raises RuntimeFailure on failure.
 
         All preStop hooks run concurrently. The main containers stop first, then the sidecars in reverse order, then
         the sandboxes.
         """
-        await self._insist(pod, self._end_all(pod, seen, grace_s), grace_s)
+        await self._stop_or_force_kill(pod, self._end_all(pod, pod_state, grace_s), grace_s)
 
-    async def _end_all(self, pod: JsonObject, seen: PodState, grace_s: int) -> None:
-        running = seen.running()
+    async def _end_all(self, pod: JsonObject, pod_state: PodState, grace_s: int) -> None:
+        running = pod_state.running_containers()
         ended = {status.name: asyncio.Event() for status in running}
         before = [container["name"] for container in meta.spec(pod).get("containers") or []]
         turns: dict[str, list[asyncio.Event]] = {}
@@ -185,31 +190,31 @@ class Stopper:
 
         async def end(status: ContainerStatus) -> None:
             try:
-                await self._end(pod, status, grace_s, seen.ips, after=turns.get(status.name, ()))
-            except StateLost:
+                await self._end(pod, status, grace_s, pod_state.ips, after=turns.get(status.name, ()))
+            except ContainerStateLost:
                 ended[status.name].set()
                 raise
             ended[status.name].set()
 
         await _all([end(status) for status in running])
-        for sandbox in seen.sandboxes:
+        for sandbox in pod_state.sandboxes:
             if await self._has_lost_state(sandbox.id):
-                raise StateLost(sandbox.id)
+                raise ContainerStateLost(sandbox.id)
             await self._context.runtime.stop_sandbox(sandbox.id)
         await self.kill_leftovers(pod)
 
 
-async def clear(step: Callable[[str], Awaitable[None] | None], pod_uid: str, what: str) -> OSError | None:
+async def run_cleanup_step(step: Callable[[str], Awaitable[None] | None], pod_uid: str, what: str) -> OSError | None:
     """Run one cleanup step with retries. A lasting error is returned, not raised, and housekeeping retries later."""
     problem: OSError | None = None
-    for _ in range(KILLS):
+    for _ in range(MAX_KILL_ATTEMPTS):
         try:
             taking = step(pod_uid)
             if taking is not None:
                 await taking
         except OSError as error:
             problem = error
-            await asyncio.sleep(KILL_S)
+            await asyncio.sleep(KILL_POLL_INTERVAL_S)
         else:
             return None
     log.warning("pod cleanup step failed, will retry", what=what, uid=pod_uid, error=problem)

@@ -12,20 +12,20 @@ from dataclasses import dataclass, field
 from argosy.client import Resource
 from argosy.events import EventRecorder
 from argosy.host import Host
-from argosy.node_agent.pod.assignments import Assignments
-from argosy.node_agent.pod.claim_interface import Claims
+from argosy.node_agent.pod.assignments import ResourceAssigner
+from argosy.node_agent.pod.claim_interface import ClaimPreparer
 from argosy.node_agent.pod.images.image_manager import ImageManager
-from argosy.node_agent.pod.machine_interfaces import Cgroups, PodFiles, Volumes
+from argosy.node_agent.pod.machine_interfaces import PodCgroups, PodFiles, PodVolumeManager
 from argosy.node_agent.pod.probes.probe_manager import ProbeManager
-from argosy.node_agent.pod_spec.environment import Lookup
-from argosy.node_agent.pod_spec.sysctls import SAFE
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.pod_spec.environment import ObjectGetter
+from argosy.node_agent.pod_spec.sysctls import SAFE_SYSCTLS
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import Runtime
-from argosy.node_agent.runtime.shims import Shims
+from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
 
-PARALLEL_SANDBOXES = 8
+MAX_PARALLEL_SANDBOX_STARTS = 8
 
 
 @dataclass(frozen=True)
@@ -39,12 +39,12 @@ class PodSettings:
     memory_bytes: int = 0
     """The node's memory, used to compute OOM scores."""
     allocatable: Mapping[str, str] = field(default_factory=dict)
-    allowed_sysctls: Mapping[str, str] = field(default_factory=lambda: SAFE)
+    allowed_sysctls: Mapping[str, str] = field(default_factory=lambda: SAFE_SYSCTLS)
     masked_paths: Sequence[str] = ()
     """Machine-specific paths to hide from containers, in addition to the defaults."""
     user_namespaces_handler: str = ""
     runtime_name: str = "containerd"
-    dead_containers_kept: int = 1
+    max_dead_containers: int = 1
     """How many dead instances to keep per container name, for `logs --previous` and lastState."""
 
 
@@ -53,24 +53,24 @@ class PodContext:
     host: Host
     settings: PodSettings
     runtime: Runtime
-    volumes: Volumes
+    volumes: PodVolumeManager
     files: PodFiles
-    cgroups: Cgroups
+    cgroups: PodCgroups
     http: HttpClient
     images: ImageManager
     probes: ProbeManager
     recorder: EventRecorder
     pods: Resource
     """The API client for pods."""
-    lookup: Lookup
+    get_object: ObjectGetter
     services: Callable[[], Sequence[JsonObject] | None]
     """Returns all Services, or None until they have been listed once."""
     network_problem: Callable[[], str]
     """Returns why pods cannot get an IP address yet, or "" if they can."""
     has_apparmor: Callable[[], bool]
-    assignments: Assignments = field(default_factory=Assignments)
-    shims: Shims = field(default_factory=Shims)
-    claims: Claims = field(default_factory=Claims)
-    metrics: AgentMetrics = field(default_factory=AgentMetrics)
-    sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(PARALLEL_SANDBOXES))
+    assignments: ResourceAssigner = field(default_factory=ResourceAssigner)
+    shims: ShimManager = field(default_factory=ShimManager)
+    claims: ClaimPreparer = field(default_factory=ClaimPreparer)
+    metrics: KubeletMetrics = field(default_factory=KubeletMetrics)
+    sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(MAX_PARALLEL_SANDBOX_STARTS))
     """Limits how many sandboxes are created concurrently."""

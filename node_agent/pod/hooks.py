@@ -26,7 +26,7 @@ class HookError(Exception):
     """A lifecycle handler failed."""
 
 
-def port_number(container: JsonObject, port: object) -> int:
+def resolve_port(container: JsonObject, port: object) -> int:
     """Resolve a probe's or hook's port, given as a number or a port name. Raises ValueError for an unknown name."""
     if isinstance(port, int):
         return port
@@ -39,15 +39,15 @@ def port_number(container: JsonObject, port: object) -> int:
     raise ValueError(f'couldn\'t find port: "{text}" in container "{container["name"]}"')
 
 
-def url_of(action: JsonObject, port: int, default_host: str) -> str:
+def build_url(action: JsonObject, port: int, default_host: str) -> str:
     host = str(action.get("host") or default_host)
     shown = f"[{host}]" if ":" in host else host
-    path = encoded(str(action.get("path") or "/"))
+    path = encode_url_path(str(action.get("path") or "/"))
     scheme = str(action.get("scheme") or "HTTP").lower()
     return f"{scheme}://{shown}:{port}{path if path.startswith('/') else '/' + path}"
 
 
-def encoded(path: str) -> str:
+def encode_url_path(path: str) -> str:
     """Percent-encode a path and its optional query, keeping existing escapes (upstream `formatURL`)."""
     name, mark, query = path.partition("#")[0].partition("?")
     if _NO_ESCAPE.search(name):
@@ -55,7 +55,7 @@ def encoded(path: str) -> str:
     return quote(name, safe=f"{_PATH_CHARS}%") + mark + quote(query, safe=f'{_PATH_CHARS}%?[]|^`{{}}"<>\\')
 
 
-def headers_of(action: JsonObject, user_agent: str) -> dict[str, str]:
+def build_headers(action: JsonObject, user_agent: str) -> dict[str, str]:
     """Return the request headers by name. An entry with an empty value removes a default header."""
     result = {"user-agent": user_agent, "accept": "*/*"}
     for header in action.get("httpHeaders") or []:
@@ -67,12 +67,12 @@ def headers_of(action: JsonObject, user_agent: str) -> dict[str, str]:
     return result
 
 
-async def _ask(
+async def _send_http_hook(
     context: PodContext, pod: JsonObject, action: JsonObject, container: JsonObject, pod_ips: Sequence[str]
 ) -> None:
     """Send an HTTP hook's request; any response is a success. Raises HttpError, or ValueError for a bad port."""
-    url = url_of(action, port_number(container, action.get("port")), pod_ips[0] if pod_ips else "")
-    headers = headers_of(action, USER_AGENT)
+    url = build_url(action, resolve_port(container, action.get("port")), pod_ips[0] if pod_ips else "")
+    headers = build_headers(action, USER_AGENT)
     try:
         await context.http.send(Request("GET", url, headers), timeout_s=HTTP_TIMEOUT_S, max_body_bytes=10 << 10)
     except HttpError as error:
@@ -106,7 +106,7 @@ async def run_handler(
             raise HookError(f"command '{' '.join(command)}' exited with {result.exit_code}: {output}")
     elif handler.get("httpGet"):
         try:
-            await _ask(context, pod, handler["httpGet"], container, pod_ips)
+            await _send_http_hook(context, pod, handler["httpGet"], container, pod_ips)
         except (HttpError, ValueError) as error:
             raise HookError(f"HTTP lifecycle hook failed - error: {error}") from None
     elif handler.get("sleep"):

@@ -9,21 +9,21 @@ from __future__ import annotations
 from enum import Enum
 from typing import Protocol
 
-from argosy.node_agent.pod.container_stopper import Stopper
+from argosy.node_agent.pod.container_stopper import ContainerStopper
 from argosy.node_agent.pod.context import PodContext
-from argosy.node_agent.pod.resize.resizer import Resizer
+from argosy.node_agent.pod.resize.resizer import PodResizer
 from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
-from argosy.node_agent.pod.status.reporter import Reporter
+from argosy.node_agent.pod.status.reporter import PodStatusReporter
 from argosy.node_agent.pod.status.updater import StatusUpdater
-from argosy.node_agent.runtime.observer import Observer
+from argosy.node_agent.runtime.observer import PodStateReader
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 DEFAULT_GRACE_S = 30
-TERMINAL = ("Succeeded", "Failed")
+TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
-class Stage(Enum):
+class PodStage(Enum):
     """A pod's lifecycle stage on this node. It only moves forward."""
 
     NEW = "new"
@@ -35,7 +35,7 @@ class Stage(Enum):
     """Nothing of the pod is left on the node. Its object may still be waiting for finalizers."""
 
 
-class Neighbours(Protocol):
+class PodAdmitter(Protocol):
     """Makes the admission and resize decisions that depend on the node's other pods. `PodManager` implements it."""
 
     async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
@@ -44,7 +44,7 @@ class Neighbours(Protocol):
         None is valid only until the caller next awaits, so the caller must mark the pod as accepted before then.
         """
 
-    def judge_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
+    def check_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
         """Return (Deferred or Infeasible, message) if the node cannot fit the pod's resize, else None."""
 
     def retry_resizes(self) -> None:
@@ -52,18 +52,20 @@ class Neighbours(Protocol):
 
 
 class LocalPod:
-    def __init__(self, context: PodContext, neighbours: Neighbours, pod: JsonObject) -> None:
+    def __init__(self, context: PodContext, admitter: PodAdmitter, pod: JsonObject) -> None:
         self.context = context
-        self.neighbours = neighbours
+        self.admitter = admitter
         self.uid = meta.uid(pod)
-        self.stage = Stage.ACCEPTED if meta.status(pod).get("startTime") else Stage.NEW
+        self.stage = PodStage.ACCEPTED if meta.status(pod).get("startTime") else PodStage.NEW
         """A pod with a start time was already admitted, perhaps by a previous kubelet, and skips admission."""
-        self.reporter = (MirrorReporter if meta.is_static(pod) else Reporter)(context.pods, context.host, pod)
+        self.reporter = (MirrorReporter if meta.is_static(pod) else PodStatusReporter)(
+            context.pods, context.host, pod
+        )
         """Holds the newest Pod object. No other copy is kept, as it would go stale."""
-        self.observer = Observer(context.runtime, self.uid, context.settings.host_ips)
-        self.resizer = Resizer(context, pod, accepted=self.stage is Stage.ACCEPTED)
-        self.status = StatusUpdater(context, self.reporter, self.resizer, is_new=self.stage is Stage.NEW)
-        self.stopper = Stopper(context)
+        self.observer = PodStateReader(context.runtime, self.uid, context.settings.host_ips)
+        self.resizer = PodResizer(context, pod, accepted=self.stage is PodStage.ACCEPTED)
+        self.status = StatusUpdater(context, self.reporter, self.resizer, is_new=self.stage is PodStage.NEW)
+        self.stopper = ContainerStopper(context)
         """Shared by the runner and the terminator, so that no preStop hook runs twice."""
 
     @property
@@ -72,9 +74,9 @@ class LocalPod:
         return self.resizer.allocated_pod(self.reporter.pod)
 
     @property
-    def is_over(self) -> bool:
+    def is_terminal(self) -> bool:
         """Whether the pod has Succeeded or Failed according to the newest local status, written or not."""
-        return meta.status(self.reporter.local).get("phase") in TERMINAL
+        return meta.status(self.reporter.pod_with_status).get("phase") in TERMINAL_PHASES
 
     @property
     def grace_s(self) -> int:

@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from argosy.node_agent.pod_spec.environment import Surroundings
-from argosy.node_agent.pod_spec.resources import PodLimits
-from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, FileSystem, IdRange, Mount
+from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
+from argosy.node_agent.pod_spec.resources import PodCgroupLimits
+from argosy.node_agent.runtime.interface import ContainerStatus, Device, DnsConfig, FilesystemMount, IdRange, Mount
 from argosy.objects.types import JsonObject
 
-Warn = Callable[[str, str], None]
+WarningRecorder = Callable[[str, str], None]
 """Records a warning event for the pod, given a reason and a message."""
 
 
@@ -45,12 +45,12 @@ class VolumeError(Exception):
         self.rejection = rejection
         """The reason with which the pod must fail, or "" if it should wait."""
 
-    def told(self) -> str:
+    def event_message(self) -> str:
         return f'{self.step} failed for volume "{self.volume}" : {self.message}'
 
 
 @dataclass(frozen=True)
-class Space:
+class FilesystemStats:
     """A filesystem's capacity, and how much of it the measured volume, layer or log uses."""
 
     available_bytes: int
@@ -61,14 +61,14 @@ class Space:
     inodes_used: int | None = None
 
     @classmethod
-    def of(cls, fs: os.statvfs_result) -> Space:
+    def from_statvfs(cls, fs: os.statvfs_result) -> FilesystemStats:
         free, whole = fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize
         used = (fs.f_blocks - fs.f_bfree) * fs.f_frsize
         return cls(free, whole, fs.f_files, fs.f_ffree, used, fs.f_files - fs.f_ffree)
 
 
 @dataclass(frozen=True)
-class VolumePlace:
+class VolumeLocation:
     """The location of one of a pod's volumes."""
 
     name: str
@@ -78,29 +78,33 @@ class VolumePlace:
     """The path on the node; empty until the volume is set up."""
     has_driver: bool = False
     """Whether usage is reported by a CSI driver rather than read from the filesystem."""
-    space: Space | None = None
+    usage: FilesystemStats | None = None
     """The last measured usage, or None if it is unknown."""
 
 
-class Volumes(Protocol):
+class PodVolumeManager(Protocol):
     """Manages pods' volumes. `set_up` is idempotent and refreshes their contents."""
 
     async def run(self) -> None:
         """Run any background work until cancelled."""
 
-    async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
+    async def set_up(
+        self, pod: JsonObject, runtime_info: PodRuntimeInfo, warn: WarningRecorder | None = None
+    ) -> None:
         """Set up the pod's volumes, reporting slow operations to `warn`. Raises VolumeError on failure."""
 
-    def places(self, pod: JsonObject) -> Sequence[VolumePlace]:
+    def locations(self, pod: JsonObject) -> Sequence[VolumeLocation]:
         """Return the location of each volume that the pod's containers use."""
 
-    async def measure(self) -> None:
-        """Refresh the usage that `places` reports, skipping drivers and filesystems that do not respond quickly."""
+    async def refresh_usage(self) -> None:
+        """Refresh the usage that `locations` reports, skipping drivers and filesystems that do not respond
+        quickly.
+        """
 
-    def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
+    def mount_image(self, pod: JsonObject, name: str, files: FilesystemMount) -> None:
         """Mount an image's files as an `image` volume. Raises OSError on failure."""
 
-    async def reach(self, pod: JsonObject, container: JsonObject) -> None:
+    async def wait_responsive(self, pod: JsonObject, container: JsonObject) -> None:
         """Wait for the volumes that `mounts` inspects to respond, as a file server may be down.
 
         Raises VolumeError.
@@ -112,16 +116,16 @@ class Volumes(Protocol):
     def devices(self, pod: JsonObject, container: JsonObject) -> list[Device]:
         """Return the container's volumeDevices as runtime devices. Raises VolumeError if one cannot be resolved."""
 
-    def read(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
+    def read_file(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
         """Read a small file from a volume, or return None if it does not exist. Raises VolumeError on failure."""
 
     async def usage_bytes(self, pod: JsonObject) -> Mapping[str, int]:
         """Return the disk usage of the pod's emptyDirs by volume name. Raises OSError if measuring fails."""
 
-    def refresh_s(self, pod: JsonObject) -> float | None:
+    def next_refresh_s(self, pod: JsonObject) -> float | None:
         """Return the seconds until `set_up` must run again to refresh tokens, or None if it need not."""
 
-    async def release(self, pod_uid: str, warn: Warn) -> None:
+    async def release_csi_volumes(self, pod_uid: str, warn: WarningRecorder) -> None:
         """Release the pod's CSI volumes and wait until that is done, reporting failures to `warn`."""
 
     async def tear_down(self, pod_uid: str) -> None:
@@ -134,7 +138,7 @@ class Volumes(Protocol):
 class PodFiles(Protocol):
     """Manages a pod's files other than volumes: log directories, the hosts file and termination messages."""
 
-    def prepare(self, pod: JsonObject) -> str:
+    def create_directories(self, pod: JsonObject) -> str:
         """Create the pod's directories and return its log directory. Raises OSError on failure."""
 
     def container_mounts(
@@ -156,42 +160,42 @@ class PodFiles(Protocol):
     def id_range(self, uid: str) -> IdRange:
         """Return the ID range of the pod's user namespace, reserved until `remove`. Raises ConfigError or OSError."""
 
-    def node_dns(self) -> Dns:
+    def node_dns(self) -> DnsConfig:
         """Return the node's resolver configuration. Raises ConfigError if it cannot be read."""
 
-    def forget_attempt(self, pod: JsonObject, container_name: str, attempt: int) -> None:
+    def delete_attempt_log(self, pod: JsonObject, container_name: str, attempt: int) -> None:
         """Delete a removed container's log."""
 
-    def allocation(self, uid: str) -> JsonObject | None:
+    def load_allocation(self, uid: str) -> JsonObject | None:
         """Return the pod's allocation checkpoint, or None if it is missing or unreadable."""
 
-    def keep_allocation(self, uid: str, content: JsonObject) -> None:
+    def save_allocation(self, uid: str, content: JsonObject) -> None:
         """Write the pod's allocation checkpoint atomically. Raises OSError on failure."""
 
     def remove(self, uid: str) -> None:
         """Remove the files of a deleted pod. Its logs are removed a few sweeps later."""
 
-    def sweep(self) -> None:
+    def remove_expired_logs(self) -> None:
         """Remove the expired logs of deleted pods. Call it about every ten seconds. Raises OSError on failure."""
 
     def pod_uids(self) -> list[str]:
         """Return the UIDs of the pods that have files on this machine."""
 
 
-class Cgroups(Protocol):
-    def parent(self, pod_uid: str, qos: str) -> str:
+class PodCgroups(Protocol):
+    def pod_cgroup_path(self, pod_uid: str, qos: str) -> str:
         """Return the pod's cgroup, which is the parent of its containers' cgroups."""
 
-    def make(self, pod_uid: str, qos: str, limits: PodLimits) -> None:
+    def ensure_pod_cgroup(self, pod_uid: str, qos: str, limits: PodCgroupLimits) -> None:
         """Create the pod's cgroup if needed and apply its limits. Raises OSError on failure."""
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""
 
-    def processes(self, pod_uid: str, qos: str) -> int:
+    def pid_count(self, pod_uid: str, qos: str) -> int:
         """Return the number of PIDs that the pod uses, one per thread, or 0 if it has no cgroup."""
 
-    def weigh(self, burstable_milli: int) -> None:
+    def update_qos_weights(self, burstable_milli: int) -> None:
         """Set the Burstable cgroup's CPU weight from its pods' total millicores. Raises OSError on failure."""
 
     def pids(self, pod_uid: str, container_id: str = "") -> list[int]:

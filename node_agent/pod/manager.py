@@ -9,18 +9,18 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from argosy import logs
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.informers import AnyInformer
-from argosy.node_agent.node.registration import Registration
+from argosy.node_agent.node.registration import NodeStatusManager
 from argosy.node_agent.pod import admission, preemption, shutdown
-from argosy.node_agent.pod.admission import with_extended
+from argosy.node_agent.pod.admission import add_extended_resources
 from argosy.node_agent.pod.claim_interface import ClaimError
-from argosy.node_agent.pod.container_stopper import clear
+from argosy.node_agent.pod.container_stopper import run_cleanup_step
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
-from argosy.node_agent.pod.status.pod_status import Failure
-from argosy.node_agent.pod.status.status_patch import is_echo
+from argosy.node_agent.pod.status.pod_status import PodFailure
+from argosy.node_agent.pod.status.status_patch import is_own_status_update
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec import security
-from argosy.node_agent.pod_spec.resources import shortage
+from argosy.node_agent.pod_spec.resources import find_insufficient_resource
 from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
 from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.runtime.shield import finish_despite_cancel
@@ -28,14 +28,14 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import INFEASIBLE, RESIZE_PENDING
+from argosy.scheduling.resources import RESIZE_INFEASIBLE, RESIZE_PENDING
 from argosy.tasks import background
 
 log = logs.get("node_agent.pod.manager")
 
-HOUSEKEEPING_S = 60.0
+HOUSEKEEPING_INTERVAL_S = 60.0
 PREEMPTION_POLL_S = 0.2
-END_S = 20.0
+WORKER_STOP_TIMEOUT_S = 20.0
 """How long shutdown waits for runtime calls. It is bounded so that the next kubelet renews the lease in time."""
 
 
@@ -44,14 +44,16 @@ class PodManager:
         self,
         context: PodContext,
         informer: AnyInformer,
-        registration: Registration,
-        hands_over: bool = False,
+        registration: NodeStatusManager,
+        can_reschedule: bool = False,
     ) -> None:
-        """Manage the pods from `informer`. `hands_over` says that other nodes can run them when this one stops."""
+        """Manage the pods from `informer`. `can_reschedule` says that other nodes can run them when this one
+        stops.
+        """
         self._context = context
         self._informer = informer
         self._registration = registration
-        self._hands_over = hands_over
+        self._hands_over = can_reschedule
         self._workers: dict[str, PodWorker] = {}
         """The workers by pod UID. A finished one stays while its object exists, or the next event would restart the
         pod.
@@ -64,9 +66,11 @@ class PodManager:
         """Set once the first list of this node's pods has arrived."""
         self._static_changed: Callable[[], None] | None = None
 
-    def leave_static_pods_to(self, changed: Callable[[], None]) -> None:
-        """Leave static pods and their mirrors to the caller. `changed` is called whenever a worker finishes."""
-        self._static_changed = changed
+    def delegate_static_pods(self, on_worker_done: Callable[[], None]) -> None:
+        """Leave static pods and their mirrors to the caller. `on_worker_done` is called whenever a worker
+        finishes.
+        """
+        self._static_changed = on_worker_done
 
     @property
     def workers(self) -> Mapping[str, PodWorker]:
@@ -83,35 +87,41 @@ class PodManager:
             worker.wake()
 
     async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
-        node = self._registration.node()
-        if node is not None and not admission.is_for(pod, node):
+        node = self._registration.cached_node()
+        if node is not None and not admission.matches_node_affinity(pod, node):
             # The scheduler may have seen a new label before this kubelet has.
-            node = await self._registration.fresh_node()
+            node = await self._registration.fetch_node()
         if pressure.is_critical(pod):
             await self._make_room(pod, node)
         refused = await self._context.assignments.assign(pod)
-        if refused is None and (refused := self._refusal(pod, node, self._others(pod))):
+        if refused is None and (refused := self._check_admission(pod, node, self._others(pod))):
             self._context.assignments.release(meta.uid(pod))
         return refused
 
-    def holders(self) -> set[str] | None:
+    def active_pod_uids(self) -> set[str] | None:
         """Return the UIDs of pods that are running or being admitted, or None until all pods are known."""
         if not self._known.is_set():
             return None
-        return {uid for uid, each in self._workers.items() if each.has_object and not each.is_over and not each.ended}
+        return {
+            uid
+            for uid, each in self._workers.items()
+            if each.has_object and not each.is_terminal and not each.is_removed
+        }
 
-    def fail(self, uid: str, reason: str, message: str) -> None:
+    def fail_pod(self, uid: str, reason: str, message: str) -> None:
         """Fail a pod that was admitted but cannot run after all."""
         if uid in self._workers:
-            self._workers[uid].evict(Failure(reason, message))
+            self._workers[uid].evict(PodFailure(reason, message))
 
     async def _make_room(self, pod: JsonObject, node: JsonObject | None) -> None:
         """Preempt other pods for a critical pod, if it lacks only resources and preemption would free enough."""
-        allocatable = with_extended(self._context.settings.allocatable, node)
-        failure = Failure(preemption.REASON, preemption.MESSAGE, preemption.DISRUPTION)
-        while lack := shortage(pod, others := self._others(pod), allocatable):
-            victims = preemption.victims(pod, others, allocatable) or []
-            if not victims or self._refusal(pod, node, [other for other in others if other not in victims]):
+        allocatable = add_extended_resources(self._context.settings.allocatable, node)
+        failure = PodFailure(
+            preemption.PREEMPTION_REASON, preemption.PREEMPTION_MESSAGE, preemption.DISRUPTION_MESSAGE
+        )
+        while lack := find_insufficient_resource(pod, others := self._others(pod), allocatable):
+            victims = preemption.select_victims(pod, others, allocatable) or []
+            if not victims or self._check_admission(pod, node, [other for other in others if other not in victims]):
                 return
             workers = [self._workers[meta.uid(victim)] for victim in victims]
             for worker in workers:
@@ -121,19 +131,19 @@ class PodManager:
             while any(worker.has_object and worker.is_active for worker in workers):  # noqa: ASYNC110  # seldom
                 await asyncio.sleep(PREEMPTION_POLL_S)
 
-    def _refusal(
+    def _check_admission(
         self, pod: JsonObject, node: JsonObject | None, others: Sequence[JsonObject]
     ) -> tuple[str, str] | None:
         if self._registration.shutting_down:
-            return shutdown.NOT_ADMITTED
-        refused = pressure.refusal(pod, self._registration.pressure)
+            return shutdown.SHUTDOWN_REJECTION
+        refused = pressure.rejection_message(pod, self._registration.pressure)
         if refused:
             return "Evicted", refused
         if security.needs_apparmor(pod) and not self._context.has_apparmor():
-            return admission.NO_APPARMOR
+            return admission.NO_APPARMOR_REJECTION
         settings = self._context.settings
-        allocatable = {**settings.allocatable, **self._context.assignments.decided()}
-        return admission.admit(pod, others, allocatable, node, settings.allowed_sysctls)
+        allocatable = {**settings.allocatable, **self._context.assignments.allocatable_overrides()}
+        return admission.check_admission(pod, others, allocatable, node, settings.allowed_sysctls)
 
     def _others(self, pod: JsonObject) -> list[JsonObject]:
         """Return the other admitted pods that still run, with their allocated resources.
@@ -147,22 +157,22 @@ class PodManager:
             if worker.has_object and worker.is_active and worker.uid != meta.uid(pod)
         ]
 
-    def judge_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
+    def check_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
         """Return (Deferred or Infeasible, message) if the node cannot fit the pod's resize, else None."""
         assignments = self._context.assignments
-        if never := assignments.resize_refusal(pod, granted):
-            return INFEASIBLE, never
-        allocatable = with_extended(self._context.settings.allocatable, self._registration.node())
-        allocatable.update(assignments.decided())
-        return allocation.refusal(pod, granted, self._others(pod), allocatable)
+        if never := assignments.infeasible_resize_reason(pod, granted):
+            return RESIZE_INFEASIBLE, never
+        allocatable = add_extended_resources(self._context.settings.allocatable, self._registration.cached_node())
+        allocatable.update(assignments.allocatable_overrides())
+        return allocation.check_resize_fit(pod, granted, self._others(pod), allocatable)
 
     def retry_resizes(self) -> None:
         """Retry pending resizes in upstream's order (`sortPendingResizes`), after resources may have been freed."""
-        self._context.assignments.collect()
+        self._context.assignments.release_ended_pods()
         waiting = [worker for worker in self._workers.values() if worker.resizer.pending is not None]
         for worker in sorted(waiting, key=_resize_rank):
             try:
-                worker.reconsider()
+                worker.retry_resize()
             except OSError as error:
                 log.warning("cannot allocate pod resize yet", pod=meta.key(worker.pod), error=error)
 
@@ -174,24 +184,24 @@ class PodManager:
             await self._informer.wait_synced()
             self._known.set()
             while True:
-                self._context.assignments.collect()
+                self._context.assignments.release_ended_pods()
                 await relister.relist()
-                await self._clear(relister)
-                await asyncio.sleep(HOUSEKEEPING_S if self._cleared else 1.0)
+                await self._clean_up_orphans(relister)
+                await asyncio.sleep(HOUSEKEEPING_INTERVAL_S if self._cleared else 1.0)
         finally:
             await self._end_workers()
 
     @finish_despite_cancel
     async def _end_workers(self) -> None:
-        """Cancel all workers and wait up to `END_S` for their runtime calls to finish."""
+        """Cancel all workers and wait up to `WORKER_STOP_TIMEOUT_S` for their runtime calls to finish."""
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(END_S):
+            async with asyncio.timeout(WORKER_STOP_TIMEOUT_S):
                 await asyncio.shield(asyncio.gather(*tasks, return_exceptions=True))
 
-    async def _clear(self, relister: Relister) -> None:
+    async def _clean_up_orphans(self, relister: Relister) -> None:
         """Stop pods that run without an API object, and remove what deleted pods left behind.
 
         The informer's first list may come from a lagging server, so a fresh list confirms that a pod is really gone.
@@ -214,13 +224,13 @@ class PodManager:
         for sandbox in relister.sandboxes:
             uids[sandbox.uid] = None
             if sandbox.uid not in existing and not (sandbox.is_static and self._static_changed):
-                self.end_orphan(sandbox)
+                self.terminate_orphan(sandbox)
         for uid in left:
             if uid in self._workers or uid in uids or uid in existing:
                 continue
-            await clear(context.cgroups.remove, uid, "cgroup")
+            await run_cleanup_step(context.cgroups.remove, uid, "cgroup")
             try:
-                await context.runtime.close_images(uid)
+                await context.runtime.release_image_volumes(uid)
                 await context.volumes.tear_down(uid)
                 context.files.remove(uid)
                 await context.claims.unprepare(uid)
@@ -228,11 +238,11 @@ class PodManager:
             except (OSError, RuntimeFailure, ClaimError) as error:
                 log.warning("cannot clean up orphaned pod", uid=uid, error=error)
 
-    def end_orphan(self, sandbox: Sandbox) -> None:
+    def terminate_orphan(self, sandbox: Sandbox) -> None:
         """Terminate a sandbox's pod unless a worker already manages it."""
         if sandbox.uid not in self._workers:
             log.info("terminating orphaned pod that has no API object", pod=f"{sandbox.namespace}/{sandbox.name}")
-            self.begin(_skeleton(sandbox.namespace, sandbox.name, sandbox.uid), has_object=False)
+            self.start_worker(_skeleton(sandbox.namespace, sandbox.name, sandbox.uid), has_object=False)
 
     # Informer handlers
 
@@ -242,28 +252,30 @@ class PodManager:
             return
         if uid in self._workers:
             self._workers[uid].update(pod)
-        elif not self._registration.shutting_down or shutdown.ends_for_good(pod, hands_over=self._hands_over):
-            self.begin(pod)
+        elif not self._registration.shutting_down or shutdown.should_fail_on_shutdown(
+            pod, can_reschedule=self._hands_over
+        ):
+            self.start_worker(pod)
 
     def _updated(self, old: JsonObject, pod: JsonObject) -> None:
         worker = self._workers.get(meta.uid(pod))
-        if worker is not None and is_echo(old, pod):
+        if worker is not None and is_own_status_update(old, pod):
             # Our own status write needs no sync. If another client wrote these fields, the reporter corrects them.
-            worker.reporter.observed(pod)
+            worker.reporter.observe(pod)
         else:
             self._added(pod)
 
     def _deleted(self, pod: JsonObject) -> None:
         worker = self._workers.get(meta.uid(pod))
         if worker is not None:
-            worker.object_gone()
-            if worker.ended:
+            worker.on_object_deleted()
+            if worker.is_removed:
                 self._drop(worker)
 
-    def begin(self, pod: JsonObject, *, has_object: bool = True) -> PodWorker:
+    def start_worker(self, pod: JsonObject, *, has_object: bool = True) -> PodWorker:
         worker = PodWorker(self._context, self, pod, has_object=has_object)
         self._workers[worker.uid] = worker
-        task = background.essential(worker.run(), f"worker {worker.uid}")
+        task = background.spawn_essential(worker.run(), f"worker {worker.uid}")
         self._tasks[worker.uid] = task
         task.add_done_callback(lambda _: self._done(worker))
         return worker
@@ -271,7 +283,7 @@ class PodManager:
     def _done(self, worker: PodWorker) -> None:
         self._tasks.pop(worker.uid, None)
         self.retry_resizes()
-        if worker.reporter.gone:
+        if worker.reporter.is_gone:
             self._drop(worker)
         if self._static_changed:
             self._static_changed()
@@ -282,30 +294,30 @@ class PodManager:
 
     # For the HTTPS API
 
-    async def wait_known(self) -> None:
+    async def wait_synced(self) -> None:
         """Wait until the first list of this node's pods has arrived."""
         await self._known.wait()
 
-    async def active(self) -> Sequence[JsonObject]:
+    async def active_pods(self) -> Sequence[JsonObject]:
         """Return the admitted pods that have not finished, with their allocated resources."""
         await self._known.wait()
         return [worker.pod for worker in self._workers.values() if worker.has_object and worker.is_active]
 
     def list(self) -> list[JsonObject]:
         """Return every pod on this node, with its newest status."""
-        return [worker.reporter.local for worker in self._workers.values() if not worker.ended]
+        return [worker.reporter.pod_with_status for worker in self._workers.values() if not worker.is_removed]
 
     def get(self, namespace: str, name: str) -> JsonObject | None:
         """Return the newest pod with this name, preferring a successor to a deleted pod that is still terminating."""
         for worker in reversed(tuple(self._workers.values())):
-            if not worker.ended and meta.namespace(worker.pod) == namespace and meta.name(worker.pod) == name:
-                return worker.reporter.local
+            if not worker.is_removed and meta.namespace(worker.pod) == namespace and meta.name(worker.pod) == name:
+                return worker.reporter.pod_with_status
         return None
 
 
 def _resize_rank(worker: PodWorker) -> tuple[int, bool, str]:
     """Return the sort key: highest priority first, then Guaranteed before Burstable, then longest wait."""
-    pod = worker.reporter.local
+    pod = worker.reporter.pod_with_status
     since = str((conditions.get(pod, RESIZE_PENDING) or {}).get("lastTransitionTime") or "~")
     return -int(meta.spec(pod).get("priority") or 0), qos_class(pod) != GUARANTEED, since
 

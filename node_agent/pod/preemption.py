@@ -11,20 +11,22 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from argosy.node_agent.node.pressure import is_critical
-from argosy.node_agent.pod_spec.resources import is_cluster_wide, pod_amount, resource_names
+from argosy.node_agent.pod_spec.resources import is_cluster_wide, pod_total_nano, resource_names
 from argosy.objects import meta, quantity
 from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
 
-REASON: Final = "Preempting"
-MESSAGE: Final = "Preempted in order to admit critical pod"
-DISRUPTION: Final = "Pod was preempted by Kubelet to accommodate a critical pod."
+PREEMPTION_REASON: Final = "Preempting"
+PREEMPTION_MESSAGE: Final = "Preempted in order to admit critical pod"
+DISRUPTION_MESSAGE: Final = "Pod was preempted by Kubelet to accommodate a critical pod."
 
-Lack = Mapping[str, int]
+ResourceShortfall = Mapping[str, int]
 """The missing amount of each resource, in nano units."""
 
 
-def victims(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]) -> list[JsonObject] | None:
+def select_victims(
+    pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]
+) -> list[JsonObject] | None:
     """Return the pods to evict, or None if `pod` would not fit even after evicting every candidate.
 
     A QoS class loses pods only for what evicting all pods of the lower classes cannot free.
@@ -41,7 +43,7 @@ def victims(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[
     return chosen
 
 
-def _lack(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]) -> Lack:
+def _lack(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]) -> ResourceShortfall:
     found = {}
     for resource in ("pods", "cpu", "memory", *resource_names([pod])):
         if _takes(pod, resource) and not is_cluster_wide(resource, allocatable):
@@ -50,14 +52,14 @@ def _lack(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[st
     return _without(found, ())
 
 
-def _without(lack: Lack, gone: Iterable[JsonObject]) -> Lack:
+def _without(lack: ResourceShortfall, gone: Iterable[JsonObject]) -> ResourceShortfall:
     """Return what is still missing after the pods in `gone` have ended."""
     pods = list(gone)
     left = {resource: nano - sum(_takes(pod, resource) for pod in pods) for resource, nano in lack.items()}
     return {resource: nano for resource, nano in left.items() if nano > 0}
 
 
-def _fewest(pods: Sequence[JsonObject], lack: Lack) -> list[JsonObject]:
+def _fewest(pods: Sequence[JsonObject], lack: ResourceShortfall) -> list[JsonObject]:
     """Greedily pick the pod that leaves the least missing until nothing is. Ties go to the smaller pod."""
 
     def rank(pod: JsonObject) -> tuple[float, int, int]:
@@ -73,7 +75,7 @@ def _fewest(pods: Sequence[JsonObject], lack: Lack) -> list[JsonObject]:
 
 
 def _takes(pod: JsonObject, resource: str) -> int:
-    return 10**9 if resource == "pods" else pod_amount(pod, resource)
+    return 10**9 if resource == "pods" else pod_total_nano(pod, resource)
 
 
 def _outranks(pod: JsonObject, other: JsonObject) -> bool:

@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from argosy import logs
 from argosy.client import Client
 from argosy.node_agent.node.informers import AnyInformer
-from argosy.node_agent.pod_spec.containers import named_containers
-from argosy.node_agent.pod_spec.environment import CONFIG_MAP, RUNTIME_CLASS, SECRET
+from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
+from argosy.node_agent.pod_spec.environment import CONFIG_MAP_RESOURCE, RUNTIME_CLASS_RESOURCE, SECRET_RESOURCE
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339
@@ -23,38 +23,38 @@ from argosy.tasks import background
 
 log = logs.get("node_agent.pod.referenced_objects")
 
-CLAIM = "persistentvolumeclaims"
+PVC_RESOURCE = "persistentvolumeclaims"
 
-Key = tuple[str, str, str]
+ObjectKey = tuple[str, str, str]
 """An object's (resource, namespace, name). The resource is configmaps, secrets or persistentvolumeclaims."""
 
 
-def references(pod: JsonObject) -> list[Key]:
+def referenced_object_keys(pod: JsonObject) -> list[ObjectKey]:
     """Return every ConfigMap, Secret and PVC that the pod refers to."""
-    found: dict[Key, None] = {}
+    found: dict[ObjectKey, None] = {}
     namespace = meta.namespace(pod)
 
     def add(kind: str, name: object) -> None:
         if name:
             found[kind, namespace, str(name)] = None
 
-    for container in named_containers(pod):
+    for container in containers_including_ephemeral(pod):
         for source in container.get("envFrom") or []:
-            add(CONFIG_MAP, (source.get("configMapRef") or {}).get("name"))
-            add(SECRET, (source.get("secretRef") or {}).get("name"))
+            add(CONFIG_MAP_RESOURCE, (source.get("configMapRef") or {}).get("name"))
+            add(SECRET_RESOURCE, (source.get("secretRef") or {}).get("name"))
         for variable in container.get("env") or []:
             origin = variable.get("valueFrom") or {}
-            add(CONFIG_MAP, (origin.get("configMapKeyRef") or {}).get("name"))
-            add(SECRET, (origin.get("secretKeyRef") or {}).get("name"))
+            add(CONFIG_MAP_RESOURCE, (origin.get("configMapKeyRef") or {}).get("name"))
+            add(SECRET_RESOURCE, (origin.get("secretKeyRef") or {}).get("name"))
     for volume in meta.spec(pod).get("volumes") or []:
-        add(CONFIG_MAP, (volume.get("configMap") or {}).get("name"))
-        add(SECRET, (volume.get("secret") or {}).get("secretName"))
+        add(CONFIG_MAP_RESOURCE, (volume.get("configMap") or {}).get("name"))
+        add(SECRET_RESOURCE, (volume.get("secret") or {}).get("secretName"))
         for source in (volume.get("projected") or {}).get("sources") or []:
-            add(CONFIG_MAP, (source.get("configMap") or {}).get("name"))
-            add(SECRET, (source.get("secret") or {}).get("name"))
-        add(CLAIM, storage.pod_claim_name(pod, volume))
+            add(CONFIG_MAP_RESOURCE, (source.get("configMap") or {}).get("name"))
+            add(SECRET_RESOURCE, (source.get("secret") or {}).get("name"))
+        add(PVC_RESOURCE, storage.pod_pvc_name(pod, volume))
     for secret in meta.spec(pod).get("imagePullSecrets") or []:
-        add(SECRET, secret.get("name"))
+        add(SECRET_RESOURCE, secret.get("name"))
     return list(found)
 
 
@@ -70,25 +70,26 @@ class ReferencedObjects:
     def __init__(
         self,
         client: Client,
-        follow: Callable[[str, str, str], AnyInformer],
-        changed: Callable[[str], None],
+        informer_factory: Callable[[str, str, str], AnyInformer],
+        on_change: Callable[[str], None],
         labels: Callable[[], Mapping[str, str]],
     ) -> None:
-        """Create the cache. `follow` builds the informer for one object from its plural, namespace and name.
+        """Create the cache. `informer_factory` builds the informer for one object from its plural, namespace and
+        name.
 
-        `changed` is called with the UID of each pod that uses a changed object. `labels` returns the node's labels.
+        `on_change` is called with the UID of each pod that uses a changed object. `labels` returns the node's labels.
         """
         self._labels = labels
         self._client = client
-        self._follow = follow
-        self._changed = changed
-        self._watched: dict[Key, _Watched] = {}
-        self._held: dict[str, list[Key]] = {}
+        self._follow = informer_factory
+        self._changed = on_change
+        self._watched: dict[ObjectKey, _Watched] = {}
+        self._held: dict[str, list[ObjectKey]] = {}
 
-    def hold(self, pod: JsonObject) -> None:
+    def register_pod(self, pod: JsonObject) -> None:
         """Watch the objects that the pod refers to."""
         uid = meta.uid(pod)
-        wanted = references(pod)
+        wanted = referenced_object_keys(pod)
         for key in self._held.get(uid, []):
             if key not in wanted:
                 self._unuse(key, uid)
@@ -96,14 +97,14 @@ class ReferencedObjects:
             self._watch(key).users[uid] = None
         self._held[uid] = wanted
 
-    def release(self, pod_uid: str) -> None:
+    def unregister_pod(self, pod_uid: str) -> None:
         for key in self._held.pop(pod_uid, []):
             self._unuse(key, pod_uid)
 
-    def keep_only(self, pod_uids: Iterable[str]) -> None:
+    def retain_pods(self, pod_uids: Iterable[str]) -> None:
         wanted = dict.fromkeys(pod_uids)
         for uid in [uid for uid in self._held if uid not in wanted]:
-            self.release(uid)
+            self.unregister_pod(uid)
 
     async def close(self) -> None:
         tasks = [item.task for item in self._watched.values()]
@@ -124,7 +125,7 @@ class ReferencedObjects:
             if found is not None:
                 return found
         try:
-            group = "node.k8s.io" if kind == RUNTIME_CLASS else ""
+            group = "node.k8s.io" if kind == RUNTIME_CLASS_RESOURCE else ""
             return await self._client.resource(group, "v1", kind).get(name, namespace=namespace)
         except ApiError as error:
             if error.code == 404:
@@ -132,15 +133,15 @@ class ReferencedObjects:
             raise
 
     async def config_map(self, namespace: str, name: str) -> JsonObject | None:
-        return await self.get(CONFIG_MAP, namespace, name)
+        return await self.get(CONFIG_MAP_RESOURCE, namespace, name)
 
     async def secret(self, namespace: str, name: str) -> JsonObject | None:
-        return await self.get(SECRET, namespace, name)
+        return await self.get(SECRET_RESOURCE, namespace, name)
 
-    async def claim(self, namespace: str, name: str) -> JsonObject | None:
-        return await self.get(CLAIM, namespace, name)
+    async def pvc(self, namespace: str, name: str) -> JsonObject | None:
+        return await self.get(PVC_RESOURCE, namespace, name)
 
-    async def volume(self, name: str) -> JsonObject | None:
+    async def persistent_volume(self, name: str) -> JsonObject | None:
         try:
             return await self._client.persistentvolumes.get(name)
         except ApiError as error:
@@ -161,17 +162,17 @@ class ReferencedObjects:
             spec["audiences"] = [audience]
         request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {}, "spec": spec}
         accounts = self._client.serviceaccounts
-        answer = await accounts.create(request, namespace=meta.namespace(pod), name=account, subresource="token")
-        status = meta.status(answer)
+        response = await accounts.create(request, namespace=meta.namespace(pod), name=account, subresource="token")
+        status = meta.status(response)
         return str(status["token"]), parse_rfc3339(status["expirationTimestamp"])
 
-    def _watch(self, key: Key) -> _Watched:
+    def _watch(self, key: ObjectKey) -> _Watched:
         found = self._watched.get(key)
         if found is not None:
             return found
         kind, namespace, name = key
         informer = self._follow(kind, namespace, name)
-        task = background.essential(informer.run(), f"watch {kind} {namespace}/{name}")
+        task = background.spawn_essential(informer.run(), f"watch {kind} {namespace}/{name}")
         watched = self._watched[key] = _Watched(informer, task)
 
         def tell(_obj: JsonObject) -> None:
@@ -181,7 +182,7 @@ class ReferencedObjects:
         informer.add_handler(added=tell, updated=lambda _old, new: tell(new), deleted=tell)
         return watched
 
-    def _unuse(self, key: Key, pod_uid: str) -> None:
+    def _unuse(self, key: ObjectKey, pod_uid: str) -> None:
         watched = self._watched.get(key)
         if watched is None:
             return

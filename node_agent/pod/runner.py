@@ -1,6 +1,6 @@
 """Reconciles one pod's sandbox and containers with its spec, a step at a time (upstream `SyncPod`).
 
-`PodWorker` calls `advance` in each sync of a pod that should run. The actions are computed from the runtime's state
+`PodWorker` calls `sync_pod` in each sync of a pod that should run. The actions are computed from the runtime's state
 (`actions.py`), carried out, and computed again. No plan is carried over, because it would be wrong as soon as a
 container died or the kubelet restarted.
 
@@ -14,17 +14,17 @@ from dataclasses import replace
 
 from argosy import logs
 from argosy.node_agent.pod import backoff
-from argosy.node_agent.pod.actions import ContainerHealth, Kill, PodActions, compute_actions
+from argosy.node_agent.pod.actions import ContainerHealth, ContainerToKill, PodActions, compute_actions
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.local_pod import LocalPod
 from argosy.node_agent.pod.machine_interfaces import VolumeError
-from argosy.node_agent.pod.starter import Starter, StartError
-from argosy.node_agent.pod.status.pod_status import Failure, Waiting, ends_as_told
+from argosy.node_agent.pod.starter import ContainerStarter, StartError
+from argosy.node_agent.pod.status.pod_status import PodFailure, WaitingState, reported_terminations
 from argosy.node_agent.pod.terminator import PodTerminator
-from argosy.node_agent.pod_spec.containers import field_path, find_container
-from argosy.node_agent.pod_spec.environment import ConfigError
-from argosy.node_agent.pod_spec.security import has_own_users
-from argosy.node_agent.runtime.interface import ContainerStatus, RuntimeFailure, SandboxConfig, State
+from argosy.node_agent.pod_spec.containers import container_field_path, find_container
+from argosy.node_agent.pod_spec.environment import ContainerConfigError
+from argosy.node_agent.pod_spec.security import has_user_namespace
+from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, RuntimeFailure, SandboxConfig
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -33,11 +33,11 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.runner")
 
-IDLE_S = 60.0
+IDLE_RESYNC_S = 60.0
 """The resync period of an idle pod, in case an event was lost."""
 RETRY_MIN_S = 0.5
 RETRY_MAX_S = 10.0
-QUIET_RETRIES = 4
+VOLUME_RETRIES_BEFORE_EVENT = 4
 
 
 class PodRunner:
@@ -45,7 +45,7 @@ class PodRunner:
         self._local = local
         self._context = local.context
         self._terminator = terminator
-        self._starter = Starter(local.context)
+        self._starter = ContainerStarter(local.context)
         self._crashes = backoff.Backoff()
         """The crash backoff by container name. A restart for a resize does not count."""
         self._started: dict[str, float] = {}
@@ -59,7 +59,7 @@ class PodRunner:
         self._volume_failures = 0
         """The number of consecutive failures to set up volumes."""
 
-    async def advance(self, seen: PodState) -> float:
+    async def sync_pod(self, pod_state: PodState) -> float:
         """Sync the pod and return the seconds until the next sync (0.0 if work remains). Raises RuntimeFailure or
         OSError.
         """
@@ -69,111 +69,115 @@ class PodRunner:
         is_alone = meta.is_static(pod) and context.services() is None
         if not meta.spec(pod).get("hostNetwork") and not is_alone:
             missing = context.network_problem()
-            if missing and seen.ready_sandbox is None:
+            if missing and pod_state.ready_sandbox is None:
                 local.warn("NetworkNotReady", f"network is not ready: {missing}")
                 return RETRY_MIN_S
-        limits = context.assignments.pod_limits(local.uid, local.resizer.limits(pod, seen))
-        context.cgroups.make(local.uid, qos_class(pod), limits)
-        log_directory = context.files.prepare(pod)
+        limits = context.assignments.adjust_pod_limits(local.uid, local.resizer.cgroup_limits(pod, pod_state))
+        context.cgroups.ensure_pod_cgroup(local.uid, qos_class(pod), limits)
+        log_directory = context.files.create_directories(pod)
         try:
-            await context.volumes.set_up(pod, self._starter.surroundings(pod, seen.ips), local.warn)
-            self._volume_failures, local.status.blocked = 0, None
-        except ConfigError as error:
+            await context.volumes.set_up(pod, self._starter.runtime_info(pod, pod_state.ips), local.warn)
+            self._volume_failures, local.status.sandbox_error = 0, None
+        except ContainerConfigError as error:
             log.info("pod is not ready to start", pod=meta.key(pod), error=error)
-            local.status.update(seen)
+            local.status.update(pod_state)
             return RETRY_MIN_S
         except VolumeError as error:
             if error.rejection:
-                return await self._reject(seen, error)
+                return await self._reject(pod_state, error)
             if not error.stale:
-                return self._volume_failed(seen, error)
-            self._volume_complaint(error)
-        context.probes.sync(pod, seen)
-        resize_s = await local.resizer.carry_out(local.reporter.pod, seen)
-        todo = compute_actions(pod, seen, self._health(seen))
-        retry_s = await self._carry_out(todo, seen, log_directory)
-        if todo.create_sandbox and has_own_users(pod):
+                return self._volume_failed(pod_state, error)
+            self._report_volume_error(error)
+        context.probes.sync(pod, pod_state)
+        resize_s = await local.resizer.apply_resize(local.reporter.pod, pod_state)
+        todo = compute_actions(pod, pod_state, self._health(pod_state))
+        retry_s = await self._carry_out(todo, pod_state, log_directory)
+        if todo.create_sandbox and has_user_namespace(pod):
             context.metrics.user_namespace_starts += 1
             context.metrics.user_namespace_errors += retry_s is not None
-        seen = await local.observer.look()
-        context.probes.sync(pod, seen)
-        await self._prune(seen)
-        await self._give_devices_back(seen)
-        local.status.update(seen)
-        if local.is_over:
+        pod_state = await local.observer.refresh()
+        context.probes.sync(pod, pod_state)
+        await self._prune(pod_state)
+        await self._unprepare_claims(pod_state)
+        local.status.update(pod_state)
+        if local.is_terminal:
             return 0.0
-        again = compute_actions(pod, seen, self._health(seen))
-        if retry_s is None and resize_s is None and (_asks(again) or local.resizer.is_over(local.reporter.pod, seen)):
+        again = compute_actions(pod, pod_state, self._health(pod_state))
+        if (
+            retry_s is None
+            and resize_s is None
+            and (_has_actions(again) or local.resizer.is_applied(local.reporter.pod, pod_state))
+        ):
             return 0.0
-        delays = [IDLE_S, context.volumes.refresh_s(pod), retry_s, resize_s]
+        delays = [IDLE_RESYNC_S, context.volumes.next_refresh_s(pod), retry_s, resize_s]
         return min(delay for delay in delays if delay is not None)
 
-    async def _reject(self, seen: PodState, error: VolumeError) -> float:
+    async def _reject(self, pod_state: PodState, error: VolumeError) -> float:
         self._local.warn(error.rejection, error.message)
-        self._context.metrics.rejected(error.rejection)
-        failure = Failure(error.rejection, f"Pod was rejected: {error.message}")
-        await self._terminator.fail(seen, failure, self._local.grace_s)
+        self._context.metrics.record_rejection(error.rejection)
+        failure = PodFailure(error.rejection, f"Pod was rejected: {error.message}")
+        await self._terminator.fail(pod_state, failure, self._local.grace_s)
         return 0.0
 
-    async def _give_devices_back(self, seen: PodState) -> None:
+    async def _unprepare_claims(self, pod_state: PodState) -> None:
         """Unprepare a finished pod's claims before its terminal status frees the devices. May raise ClaimError."""
         local = self._local
-        if self._context.claims.holds(local.uid):
-            todo = compute_actions(local.pod, seen, self._health(seen))
-            if todo.kill_pod and not todo.create_sandbox and not seen.running():
-                await self._terminator.stop_all(seen, local.grace_s)
+        if self._context.claims.has_prepared_claims(local.uid):
+            todo = compute_actions(local.pod, pod_state, self._health(pod_state))
+            if todo.kill_pod and not todo.create_sandbox and not pod_state.running_containers():
+                await self._terminator.stop_pod(pod_state, local.grace_s)
                 await self._context.claims.unprepare(local.uid)
 
-    def _volume_failed(self, seen: PodState, error: VolumeError) -> float:
-        message = self._volume_complaint(error)
+    def _volume_failed(self, pod_state: PodState, error: VolumeError) -> float:
+        message = self._report_volume_error(error)
         if message:
-            self._local.status.blocked = ("FailedMount", message)
-        self._local.status.update(seen)
+            self._local.status.sandbox_error = ("FailedMount", message)
+        self._local.status.update(pod_state)
         if error.final:
-            return backoff.MAX_S
+            return backoff.MAX_DELAY_S
         return min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._volume_failures - 1, 8))
 
-    def _volume_complaint(self, error: VolumeError) -> str:
+    def _report_volume_error(self, error: VolumeError) -> str:
         """Record an event for a volume error and return its message, or "" if the error may still be transient."""
         self._volume_failures += 1
-        if error.quiet and self._volume_failures <= QUIET_RETRIES:
+        if error.quiet and self._volume_failures <= VOLUME_RETRIES_BEFORE_EVENT:
             return ""
-        message = error.told()
+        message = error.event_message()
         self._local.warn(error.reason, message)
         log.info("volume is not ready", pod=meta.key(self._local.pod), volume=error.volume, error=error.message)
         return message
 
-    def _health(self, seen: PodState) -> ContainerHealth:
+    def _health(self, pod_state: PodState) -> ContainerHealth:
         local = self._local
         health = self._context.probes.health(local.uid)
-        resized = local.resizer.must_restart(local.reporter.pod, seen)
-        return replace(health, resized=resized) if resized else health
+        resized = local.resizer.containers_to_restart(local.reporter.pod, pod_state)
+        return replace(health, resize_restarts=resized) if resized else health
 
-    async def _carry_out(self, todo: PodActions, seen: PodState, log_directory: str) -> float | None:
+    async def _carry_out(self, todo: PodActions, pod_state: PodState, log_directory: str) -> float | None:
         """Carry out the actions.
 
         Return the seconds until a backoff or retry is due, or None if nothing is waiting.
         """
         local = self._local
-        if todo.reset:
-            return await self._begin_anew(todo.reset, seen)
+        if todo.containers_to_reset:
+            return await self._restart_all_containers(todo.containers_to_reset, pod_state)
         if todo.kill_pod:
-            if todo.create_sandbox and seen.sandbox is not None:
-                wait_s = self._sandboxes.wait_s("", self._sandbox_at, self._context.host.clock.now())
+            if todo.create_sandbox and pod_state.sandbox is not None:
+                wait_s = self._sandboxes.remaining_s("", self._sandbox_at, self._context.host.clock.now())
                 if wait_s > 0:
                     return wait_s
                 message = "Pod sandbox changed, it will be killed and re-created."
                 self._context.recorder.event(local.pod, "Normal", "SandboxChanged", message)
-            if seen.sandboxes:
-                await self._terminator.stop_all(seen, local.grace_s)
-                seen = await local.observer.look()
+            if pod_state.sandboxes:
+                await self._terminator.stop_pod(pod_state, local.grace_s)
+                pod_state = await local.observer.refresh()
             if not todo.create_sandbox:
                 return None
-        for kill in todo.kill:
-            await self._kill(kill, seen)
-        if todo.kill:
-            seen = await local.observer.look()
-        config = await self._sandbox_config(todo, seen, log_directory)
+        for kill in todo.containers_to_kill:
+            await self._kill(kill, pod_state)
+        if todo.containers_to_kill:
+            pod_state = await local.observer.refresh()
+        config = await self._sandbox_config(todo, pod_state, log_directory)
         if config is None:
             return RETRY_MAX_S
         if todo.create_sandbox:
@@ -183,58 +187,64 @@ class PodRunner:
             self._sandbox_failures = 0
             self._sandbox_at = self._context.host.clock.now()
             if todo.sandbox_attempt:
-                self._sandboxes.failed("", self._sandbox_at)
-            seen = await local.observer.look()
-            local.status.update(seen)
-        sandbox = seen.ready_sandbox
+                self._sandboxes.record_failure("", self._sandbox_at)
+            pod_state = await local.observer.refresh()
+            local.status.update(pod_state)
+        sandbox = pod_state.ready_sandbox
         if sandbox is None:
             return RETRY_MIN_S
         delays: list[float] = []
-        for container in (*todo.ephemeral, *todo.init, *todo.start):
-            delay_s = await self._start(container, sandbox.id, config, seen)
+        for container in (*todo.ephemeral_to_start, *todo.init_to_start, *todo.containers_to_start):
+            delay_s = await self._start(container, sandbox.id, config, pod_state)
             if delay_s is not None:
                 delays.append(delay_s)
         return min(delays) if delays else None
 
-    async def _begin_anew(self, containers: Sequence[ContainerStatus], seen: PodState) -> float | None:
+    async def _restart_all_containers(
+        self, containers: Sequence[ContainerStatus], pod_state: PodState
+    ) -> float | None:
         """Remove all containers for RestartAllContainers, after the crash backoff of the last one, which triggered
         it.
         """
         local, status = self._local, self._local.status
         source, now = containers[-1], self._context.host.clock.now()
-        wait_s = self._crashes.wait_s(source.name, source.finished_at, now)
+        wait_s = self._crashes.remaining_s(source.name, source.finished_at, now)
         if wait_s > 0:
             self._crash_loop(find_container(local.pod, source.name) or {}, self._crashes.delay_s(source.name))
             return wait_s
-        self._crashes.failed(source.name, now)
+        self._crashes.record_failure(source.name, now)
         log.info("restarting all containers", pod=meta.key(local.pod), container=source.name, code=source.exit_code)
-        status.update(seen, restarting=True)
-        running = [item for item in containers if item in seen.running()]
-        await local.stopper.stop_each(local.pod, running, seen.ips)
-        seen = await local.observer.look()
-        status.update(seen, restarting=True)
-        status.removed = ends_as_told(local.reporter.local)
+        status.update(pod_state, restarting=True)
+        running = [item for item in containers if item in pod_state.running_containers()]
+        await local.stopper.kill_containers(local.pod, running, pod_state.ips)
+        pod_state = await local.observer.refresh()
+        status.update(pod_state, restarting=True)
+        status.removed_containers = reported_terminations(local.reporter.pod_with_status)
         for container in containers:
             # Keep this attempt's log for `logs --previous`, and delete the one before.
             await self._remove(container, container.attempt - 1)
         status.waiting.clear()
         self._started.clear()
-        status.update(await local.observer.look())
+        status.update(await local.observer.refresh())
         return None
 
     async def _remove(self, container: ContainerStatus, log_attempt: int) -> None:
         """Remove a dead container and the log of the given attempt."""
         local = self._local
         await self._context.runtime.remove_container(container.id)
-        self._context.files.forget_attempt(local.pod, container.name, log_attempt)
+        self._context.files.delete_attempt_log(local.pod, container.name, log_attempt)
         local.status.forget(container.id)
         local.stopper.forget(container.id)
 
-    async def _sandbox_config(self, todo: PodActions, seen: PodState, log_directory: str) -> SandboxConfig | None:
-        attempt = todo.sandbox_attempt if todo.create_sandbox or seen.sandbox is None else seen.sandbox.attempt
+    async def _sandbox_config(
+        self, todo: PodActions, pod_state: PodState, log_directory: str
+    ) -> SandboxConfig | None:
+        attempt = (
+            todo.sandbox_attempt if todo.create_sandbox or pod_state.sandbox is None else pod_state.sandbox.attempt
+        )
         try:
             return await self._starter.sandbox_config(self._local.pod, attempt, log_directory)
-        except (ConfigError, ApiError) as error:
+        except (ContainerConfigError, ApiError) as error:
             self._local.warn("FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
             return None
 
@@ -256,35 +266,37 @@ class PodRunner:
         log.info("sandbox created", pod=key, id=sandbox_id[:12], attempt=config.attempt)
         return True
 
-    async def _kill(self, kill: Kill, seen: PodState) -> None:
+    async def _kill(self, kill: ContainerToKill, pod_state: PodState) -> None:
         local, grace_s = self._local, self._local.grace_s
         container = find_container(local.pod, kill.container.name)
         failures = self._context.probes.failures(local.uid)
         if container is not None and kill.container.id in failures:
             probe = container.get(f"{failures[kill.container.id]}Probe") or {}
             grace_s = int(probe.get("terminationGracePeriodSeconds") or grace_s)
-        await local.stopper.stop(local.pod, kill.container, grace_s, seen.ips, kill.message)
-        if kill.container.id in local.resizer.must_restart(local.reporter.pod, seen):
+        await local.stopper.stop(local.pod, kill.container, grace_s, pod_state.ips, kill.message)
+        if kill.container.id in local.resizer.containers_to_restart(local.reporter.pod, pod_state):
             self._crashes.forget(kill.container.name)
 
     async def _start(
-        self, container: JsonObject, sandbox_id: str, config: SandboxConfig, seen: PodState
+        self, container: JsonObject, sandbox_id: str, config: SandboxConfig, pod_state: PodState
     ) -> float | None:
         """Start a container unless it is in backoff. Return the seconds to wait, or None if it started."""
         local, name = self._local, container["name"]
         now = self._context.host.clock.now()
-        latest = seen.latest(name)
-        ended_at = latest.finished_at if latest and latest.state is State.EXITED else self._started.get(name)
+        latest = pod_state.latest_container(name)
+        ended_at = latest.finished_at if latest and latest.state is ContainerState.EXITED else self._started.get(name)
         if ended_at is not None:
-            wait_s = self._crashes.wait_s(name, ended_at, now)
+            wait_s = self._crashes.remaining_s(name, ended_at, now)
             if wait_s > 0:
                 self._crash_loop(container, self._crashes.delay_s(name))
                 return wait_s
-            self._crashes.failed(name, now)
+            self._crashes.record_failure(name, now)
         try:
-            container_id = await self._starter.start(local.reporter.local, container, sandbox_id, config, seen)
+            container_id = await self._starter.start(
+                local.reporter.pod_with_status, container, sandbox_id, config, pod_state
+            )
         except StartError as error:
-            local.status.waiting[name] = Waiting(error.reason, error.message)
+            local.status.waiting[name] = WaitingState(error.reason, error.message)
             log.info("container is waiting", pod=meta.key(local.pod), container=name, reason=error.reason)
             return error.retry_s
         self._started[name] = now
@@ -295,31 +307,39 @@ class PodRunner:
     def _crash_loop(self, container: JsonObject, delay_s: float) -> None:
         name, pod, waiting = container["name"], self._local.pod, self._local.status.waiting
         shown = f"{meta.name(pod)}_{meta.namespace(pod)}({self._local.uid})"
-        message = f"back-off {backoff.text(delay_s)} restarting failed container={name} pod={shown}"
+        message = f"back-off {backoff.format_go_duration(delay_s)} restarting failed container={name} pod={shown}"
         before = waiting.get(name)
-        waiting[name] = Waiting("CrashLoopBackOff", message)
+        waiting[name] = WaitingState("CrashLoopBackOff", message)
         if before is None or before.reason != "CrashLoopBackOff":
             event = f"Back-off restarting failed container {name} in pod {shown}"
-            self._context.recorder.event(pod, "Warning", "BackOff", event, field_path=field_path(pod, container))
+            self._context.recorder.event(
+                pod, "Warning", "BackOff", event, field_path=container_field_path(pod, container)
+            )
 
-    async def _prune(self, seen: PodState) -> None:
+    async def _prune(self, pod_state: PodState) -> None:
         """Remove dead containers beyond those kept for their logs, and sandboxes that hold nothing."""
-        names = dict.fromkeys(item.name for item in seen.containers)
+        names = dict.fromkeys(item.name for item in pod_state.containers)
         kept: dict[str, None] = {}
         for name in names:
-            dead = [item for item in seen.history(name) if item.state is State.EXITED]
-            latest = seen.latest(name)
-            allowance = self._context.settings.dead_containers_kept + (1 if dead and latest is dead[0] else 0)
+            dead = [item for item in pod_state.container_history(name) if item.state is ContainerState.EXITED]
+            latest = pod_state.latest_container(name)
+            allowance = self._context.settings.max_dead_containers + (1 if dead and latest is dead[0] else 0)
             for item in dead[allowance:]:
                 await self._remove(item, item.attempt)
-            kept.update((item.id, None) for item in seen.history(name) if item not in dead[allowance:])
-        holding = {seen.sandbox_of.get(container_id) for container_id in kept}
-        for sandbox in seen.sandboxes[1:]:
+            kept.update((item.id, None) for item in pod_state.container_history(name) if item not in dead[allowance:])
+        holding = {pod_state.sandbox_by_container.get(container_id) for container_id in kept}
+        for sandbox in pod_state.sandboxes[1:]:
             if not sandbox.ready and sandbox.id not in holding:
                 await self._context.runtime.remove_sandbox(sandbox.id)
 
 
-def _asks(todo: PodActions) -> bool:
+def _has_actions(todo: PodActions) -> bool:
     return bool(
-        todo.reset or todo.kill_pod or todo.create_sandbox or todo.kill or todo.init or todo.start or todo.ephemeral
+        todo.containers_to_reset
+        or todo.kill_pod
+        or todo.create_sandbox
+        or todo.containers_to_kill
+        or todo.init_to_start
+        or todo.containers_to_start
+        or todo.ephemeral_to_start
     )

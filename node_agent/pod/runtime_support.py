@@ -10,19 +10,19 @@ import posixpath
 from dataclasses import replace
 
 from argosy.node_agent.pod.context import PodContext
-from argosy.node_agent.pod_spec.environment import ConfigError
-from argosy.node_agent.pod_spec.security import asks_recursive, has_own_users
+from argosy.node_agent.pod_spec.environment import ContainerConfigError
+from argosy.node_agent.pod_spec.security import has_user_namespace, is_recursive_read_only
 from argosy.node_agent.runtime import interface as rt
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-async def with_users(context: PodContext, pod: JsonObject, config: rt.SandboxConfig) -> rt.SandboxConfig:
+async def add_user_namespace(context: PodContext, pod: JsonObject, config: rt.SandboxConfig) -> rt.SandboxConfig:
     """Add a user namespace to the sandbox config if the pod requests one.
 
-    Raises ConfigError if the runtime does not support it. OSError and RuntimeFailure propagate.
+    Raises ContainerConfigError if the runtime does not support it. OSError and RuntimeFailure propagate.
     """
-    if not has_own_users(pod):
+    if not has_user_namespace(pod):
         return config
     able = [item.name for item in (await context.runtime.health()).handlers if item.user_namespaces]
     if not config.handler and context.settings.user_namespaces_handler in able:
@@ -32,29 +32,37 @@ async def with_users(context: PodContext, pod: JsonObject, config: rt.SandboxCon
         advice = "the node needs at least containerd 2.0 and runc 1.2"
         if others := [name for name in able if name]:
             advice = f"use a RuntimeClass whose handler is {' or '.join(others)}"
-        raise ConfigError(f"can't set `spec.hostUsers: false`, {who} does not support user namespaces: {advice}")
-    return replace(config, security=replace(config.security, users=context.files.id_range(meta.uid(pod))))
+        raise ContainerConfigError(
+            f"can't set `spec.hostUsers: false`, {who} does not support user namespaces: {advice}"
+        )
+    return replace(
+        config, security=replace(config.security, user_namespace_ids=context.files.id_range(meta.uid(pod)))
+    )
 
 
-async def fitted(
+async def apply_runtime_features(
     context: PodContext, container: JsonObject, config: rt.ContainerConfig, sandbox: rt.SandboxConfig
 ) -> rt.ContainerConfig:
     """Apply the sandbox's user namespace and `recursiveReadOnly` to the config.
 
-    Raises ConfigError or RuntimeFailure.
+    Raises ContainerConfigError or RuntimeFailure.
     """
-    config = replace(config, security=replace(config.security, users=sandbox.security.users))
-    asking = [entry for entry in container.get("volumeMounts") or () if asks_recursive(entry)]
+    config = replace(
+        config, security=replace(config.security, user_namespace_ids=sandbox.security.user_namespace_ids)
+    )
+    asking = [entry for entry in container.get("volumeMounts") or () if is_recursive_read_only(entry)]
     if not asking:
         return config
     handlers = (await context.runtime.health()).handlers
     if any(item.name == sandbox.handler and item.recursive_read_only for item in handlers):
         paths = {posixpath.join("/", entry["mountPath"]) for entry in asking}
         mounts = [replace(mount, is_recursive=mount.container_path in paths) for mount in config.mounts]
-        return replace(config, mounts=mounts, annotations={**config.annotations, rt.RECURSIVE_ANNOTATION: "true"})
+        return replace(
+            config, mounts=mounts, annotations={**config.annotations, rt.RECURSIVE_READ_ONLY_ANNOTATION: "true"}
+        )
     for entry in asking:
         if entry["recursiveReadOnly"] == "Enabled":
-            raise ConfigError(
+            raise ContainerConfigError(
                 f'volume "{entry["name"]}" requested recursive read-only mode, but it is not supported by the '
                 "runtime: the node needs containerd 2.0 or newer; use IfPossible to run without it"
             )

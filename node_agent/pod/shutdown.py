@@ -1,8 +1,8 @@
 """Graceful node shutdown: terminates the node's pods within a bounded time, critical pods last.
 
-The reasons and messages follow upstream (pkg/kubelet/nodeshutdown/nodeshutdown_manager.go). `ends_for_good` decides
-which pods fail and which restart with the node. `NodeAgent.shut_down` runs it when the node's PID 1 is signalled to
-stop.
+The reasons and messages follow upstream (pkg/kubelet/nodeshutdown/nodeshutdown_manager.go). `should_fail_on_shutdown`
+decides which pods fail and which restart with the node. `NodeAgent.shut_down` runs it when the node's PID 1 is
+signalled to stop.
 """
 
 from __future__ import annotations
@@ -15,59 +15,59 @@ from typing import TYPE_CHECKING, Final
 
 from argosy import logs
 from argosy.node_agent.config import Config
-from argosy.node_agent.pod.images.pull_records import Store
+from argosy.node_agent.pod.images.pull_records import CheckpointStore
 from argosy.node_agent.pod_spec.resources import SYSTEM_CRITICAL_PRIORITY
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.objects import durations, meta
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.node_agent.pod.worker import PodWorker
 
-REASON: Final = "Terminated"
-MESSAGE: Final = "Pod was terminated in response to imminent node shutdown."
-NOT_ADMITTED: Final = ("NodeShutdown", "Pod was rejected as the node is shutting down.")
-KILL_S: Final = 2.0
+SHUTDOWN_REASON: Final = "Terminated"
+SHUTDOWN_MESSAGE: Final = "Pod was terminated in response to imminent node shutdown."
+SHUTDOWN_REJECTION: Final = ("NodeShutdown", "Pod was rejected as the node is shutting down.")
+KILL_TIMEOUT_S: Final = 2.0
 """Extra time after the grace period to kill the remaining containers and report their status."""
-STAYING: Final = ("DaemonSet", "Node")
+NODE_BOUND_OWNER_KINDS: Final = ("DaemonSet", "Node")
 """Controller kinds whose pods are tied to their node and are not replaced elsewhere."""
-RECORD: Final = ("graceful_shutdown", "last")
-"""The kind and name under which a `Store` holds the times of the last shutdown."""
+CHECKPOINT_KEY: Final = ("graceful_shutdown", "last")
+"""The kind and name under which a `CheckpointStore` holds the times of the last shutdown."""
 
 log = logs.get("node_agent.pod.shutdown")
 
 
 @dataclass(frozen=True)
-class NodeStop:
+class ShutdownTermination:
     """How to terminate a pod whose node is shutting down."""
 
     grace_s: int
-    for_good: bool
+    mark_failed: bool
     """Whether the pod is marked Failed. Otherwise it restarts with the node."""
 
 
-def recall_times(store: Store, metrics: AgentMetrics) -> None:
+def load_shutdown_times(store: CheckpointStore, metrics: KubeletMetrics) -> None:
     """Load the last shutdown's times into the metrics, since it is usually the next kubelet that gets scraped."""
-    kind, name = RECORD
+    kind, name = CHECKPOINT_KEY
     match store.load(kind).get(name):
         case {"start_s": int(start_s) | float(start_s), "end_s": int(end_s) | float(end_s)}:
             metrics.shutdown_start_s, metrics.shutdown_end_s = start_s, end_s
 
 
-def note_times(store: Store, metrics: AgentMetrics, start_s: float, end_s: float = 0.0) -> None:
+def save_shutdown_times(store: CheckpointStore, metrics: KubeletMetrics, start_s: float, end_s: float = 0.0) -> None:
     """Record the shutdown's times. A failed write is only logged, so that it does not block the shutdown."""
     metrics.shutdown_start_s, metrics.shutdown_end_s = start_s, end_s
     try:
-        store.keep(*RECORD, {"start_s": start_s, "end_s": end_s})
+        store.save(*CHECKPOINT_KEY, {"start_s": start_s, "end_s": end_s})
     except OSError as error:
         log.warning("cannot save the node shutdown times", error=error)
 
 
-def periods(config: Config) -> tuple[float, float]:
+def parse_grace_periods(config: Config) -> tuple[float, float]:
     """Return the grace periods in seconds for regular and critical pods. Raises ValueError for invalid flags."""
     whole, critical = config.shutdown_grace_period, config.shutdown_grace_period_critical_pods
-    whole_s = durations.parse_go(whole)
-    critical_s = durations.parse_go(critical) if critical else whole_s / 3
+    whole_s = durations.parse_go_duration(whole)
+    critical_s = durations.parse_go_duration(critical) if critical else whole_s / 3
     if not 0 <= critical_s <= whole_s:
         raise ValueError(
             f"--shutdown-grace-period {whole} is less than --shutdown-grace-period-critical-pods {critical}"
@@ -75,34 +75,36 @@ def periods(config: Config) -> tuple[float, float]:
     return whole_s - critical_s, critical_s
 
 
-def ends_for_good(pod: JsonObject, *, hands_over: bool) -> bool:
+def should_fail_on_shutdown(pod: JsonObject, *, can_reschedule: bool) -> bool:
     """Return whether a pod stopped by node shutdown is marked Failed, rather than restarting with the node.
 
-    Failing a pod lets its controller replace it; a pod without a controller would not be replaced. `hands_over` is
-    False when the whole cluster stops: no node can take over then, so pods restart in place where they can.
+    Failing a pod lets its controller replace it; a pod without a controller would not be replaced. `can_reschedule`
+    is False when the whole cluster stops: no node can take over then, so pods restart in place where they can.
     """
     policy = meta.spec(pod).get("restartPolicy") or "Always"
     controller = meta.controller_of(pod)
-    if controller is None or controller.get("kind") in STAYING:
+    if controller is None or controller.get("kind") in NODE_BOUND_OWNER_KINDS:
         return bool(policy == "Never")
-    return hands_over or policy != "Always"
+    return can_reschedule or policy != "Always"
 
 
-async def end_pods(workers: Mapping[str, PodWorker], periods_s: tuple[float, float], *, hands_over: bool) -> None:
+async def terminate_pods(
+    workers: Mapping[str, PodWorker], periods_s: tuple[float, float], *, can_reschedule: bool
+) -> None:
     """Terminate regular pods, then critical ones, waiting for each group at most its entry in `periods_s`."""
     for period_s, is_critical in zip(periods_s, (False, True), strict=True):
         group = [worker for worker in workers.values() if _is_critical(worker.pod) == is_critical]
         ending = [
-            worker.end_with_node(
+            worker.stop_for_node_shutdown(
                 int(min(period_s, meta.spec(worker.pod).get("terminationGracePeriodSeconds", period_s))),
-                for_good=ends_for_good(worker.pod, hands_over=hands_over),
+                mark_failed=should_fail_on_shutdown(worker.pod, can_reschedule=can_reschedule),
             )
             for worker in group
-            if not worker.ended
+            if not worker.is_removed
         ]
         log.info("terminating pods for node shutdown", count=len(ending), critical=is_critical, within_s=period_s)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(period_s + KILL_S):
+            async with asyncio.timeout(period_s + KILL_TIMEOUT_S):
                 await asyncio.gather(*ending)
 
 

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.assignments import AssignmentError
@@ -22,12 +22,18 @@ from argosy.node_agent.pod.images.image_manager import ImageError
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.pod.status.pod_status import restart_count
 from argosy.node_agent.pod_spec import huge_pages
-from argosy.node_agent.pod_spec.containers import all_containers, field_path
+from argosy.node_agent.pod_spec.containers import container_field_path, init_and_main_containers
 from argosy.node_agent.pod_spec.dns import pod_dns, sandbox_hostname
-from argosy.node_agent.pod_spec.environment import RUNTIME_CLASS, ConfigError, Surroundings, environment, expand
+from argosy.node_agent.pod_spec.environment import (
+    RUNTIME_CLASS_RESOURCE,
+    ContainerConfigError,
+    PodRuntimeInfo,
+    build_environment,
+    expand_variables,
+)
 from argosy.node_agent.pod_spec.resources import container_resources
-from argosy.node_agent.pod_spec.security import container_security, sandbox_security, share_target
-from argosy.node_agent.pod_spec.sysctls import with_dots
+from argosy.node_agent.pod_spec.security import container_security, join_target_pid_namespace, sandbox_security
+from argosy.node_agent.pod_spec.sysctls import normalize_name
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.node_agent.runtime.shield import finish_despite_cancel
@@ -38,36 +44,38 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.starter")
 
-RETRY_S = 5.0
+RETRY_DELAY_S = 5.0
 POST_START_GRACE_S = 2
 
 
 class StartError(Exception):
     """A container failed to start. `reason` is its waiting reason, and `retry_s` the delay before a retry."""
 
-    def __init__(self, reason: str, message: str, retry_s: float = RETRY_S) -> None:
+    def __init__(self, reason: str, message: str, retry_s: float = RETRY_DELAY_S) -> None:
         super().__init__(message)
         self.reason = reason
         self.message = message
         self.retry_s = retry_s
 
 
-def pod_labels(pod: JsonObject) -> dict[str, str]:
+def sandbox_labels(pod: JsonObject) -> dict[str, str]:
     return {
         **meta.labels(pod),
         rt.POD_NAME_LABEL: meta.name(pod),
         rt.POD_NAMESPACE_LABEL: meta.namespace(pod),
         rt.POD_UID_LABEL: meta.uid(pod),
-        rt.STATIC_LABEL: str(meta.is_static(pod)).lower(),
+        rt.STATIC_POD_LABEL: str(meta.is_static(pod)).lower(),
     }
 
 
-class Starter:
+class ContainerStarter:
     def __init__(self, context: PodContext) -> None:
         self._context = context
 
     async def sandbox_config(self, pod: JsonObject, attempt: int, log_directory: str) -> rt.SandboxConfig:
-        """Build the pod's sandbox config. Raises ConfigError, ApiError, OSError or RuntimeFailure on failure."""
+        """Build the pod's sandbox config. Raises ContainerConfigError, ApiError, OSError or RuntimeFailure on
+        failure.
+        """
         spec, settings = meta.spec(pod), self._context.settings
         host_network = bool(spec.get("hostNetwork"))
         ports = [
@@ -77,7 +85,7 @@ class Starter:
                 int(port["hostPort"]),
                 str(port.get("hostIP") or ""),
             )
-            for container in all_containers(pod)
+            for container in init_and_main_containers(pod)
             for port in container.get("ports") or []
             if port.get("hostPort") and not host_network
         ]
@@ -92,58 +100,58 @@ class Starter:
             attempt=attempt,
             hostname="" if host_network else sandbox_hostname(pod, settings.cluster_domain),
             log_directory=log_directory,
-            cgroup_parent=self._context.cgroups.parent(meta.uid(pod), qos_class(pod)),
+            cgroup_parent=self._context.cgroups.pod_cgroup_path(meta.uid(pod), qos_class(pod)),
             dns=dns,
             ports=tuple(ports),
-            labels=pod_labels(pod),
+            labels=sandbox_labels(pod),
             annotations=dict(meta.annotations(pod)),
-            sysctls={with_dots(item["name"]): str(item["value"]) for item in security.get("sysctls") or []},
+            sysctls={normalize_name(item["name"]): str(item["value"]) for item in security.get("sysctls") or []},
             security=sandbox_security(pod),
             handler=await self._handler(pod),
         )
-        return await runtime_support.with_users(self._context, pod, config)
+        return await runtime_support.add_user_namespace(self._context, pod, config)
 
     async def _handler(self, pod: JsonObject) -> str:
         name = str(meta.spec(pod).get("runtimeClassName") or "")
         if not name:
             return ""
-        found = await self._context.lookup(RUNTIME_CLASS, "", name)
+        found = await self._context.get_object(RUNTIME_CLASS_RESOURCE, "", name)
         if found is None:
-            raise ConfigError(f'RuntimeClass "{name}" not found')
+            raise ContainerConfigError(f'RuntimeClass "{name}" not found')
         return str(found.get("handler", ""))
 
-    def surroundings(self, pod: JsonObject, pod_ips: Sequence[str]) -> Surroundings:
+    def runtime_info(self, pod: JsonObject, pod_ips: Sequence[str]) -> PodRuntimeInfo:
         """Return the IPs, node resources and Services that the pod's environment and volumes may refer to.
-        Raises ConfigError until Services have been listed, except for static pods.
+        Raises ContainerConfigError until Services have been listed, except for static pods.
         """
         settings = self._context.settings
         services = self._context.services()
         if services is None and not meta.is_static(pod):
-            raise ConfigError("services have not yet been read at least once, cannot construct envvars")
+            raise ContainerConfigError("services have not yet been read at least once, cannot construct envvars")
         ips = settings.host_ips if meta.spec(pod).get("hostNetwork") else pod_ips
-        return Surroundings(ips, settings.host_ips, settings.allocatable, services or ())
+        return PodRuntimeInfo(ips, settings.host_ips, settings.allocatable, services or ())
 
     async def start(
-        self, pod: JsonObject, container: JsonObject, sandbox_id: str, sandbox: rt.SandboxConfig, seen: PodState
+        self, pod: JsonObject, container: JsonObject, sandbox_id: str, sandbox: rt.SandboxConfig, pod_state: PodState
     ) -> str:
         """Start a container and return its ID. Raises StartError, or RuntimeFailure if the runtime is unavailable."""
-        path = field_path(pod, container)
+        path = container_field_path(pod, container)
         try:
-            image = await self._context.images.ensure(pod, container, sandbox, path)
+            image = await self._context.images.ensure_image(pod, container, sandbox, path)
             await self._mount_images(pod, container, sandbox)
         except ImageError as error:
             raise StartError(error.reason, error.message, error.retry_s) from None
-        attempt = self._attempt(pod, container, seen)
+        attempt = self._attempt(pod, container, pod_state)
         try:
-            await self._context.assignments.prepare(pod, container)
-            config = await self._config(pod, container, attempt, image, seen)
-            config = self._context.assignments.equip(meta.uid(pod), config)
-            config = await runtime_support.fitted(self._context, container, config, sandbox)
-        except (AssignmentError, ConfigError, ApiError, ClaimError, VolumeError, OSError) as error:
-            self._warn(pod, "Failed", f"Error: {message_of(error)}", path)
-            raise StartError("CreateContainerConfigError", message_of(error)) from None
+            await self._context.assignments.prepare_container(pod, container)
+            config = await self._config(pod, container, attempt, image, pod_state)
+            config = self._context.assignments.apply_to_config(meta.uid(pod), config)
+            config = await runtime_support.apply_runtime_features(self._context, container, config, sandbox)
+        except (AssignmentError, ContainerConfigError, ApiError, ClaimError, VolumeError, OSError) as error:
+            self._warn(pod, "Failed", f"Error: {describe_error(error)}", path)
+            raise StartError("CreateContainerConfigError", describe_error(error)) from None
         container_id = await self._launch(pod, config, sandbox_id, sandbox, path)
-        await self._post_start(pod, container, container_id, seen.ips, path)
+        await self._post_start(pod, container, container_id, pod_state.ips, path)
         return container_id
 
     @finish_despite_cancel
@@ -162,7 +170,7 @@ class Starter:
                 raise
             self._warn(pod, "Failed", f"Error: {failure.message}", path)
             raise StartError(step, failure.message) from None
-        self._context.assignments.started(container_id, config)
+        self._context.assignments.on_container_started(container_id, config)
         self._context.files.link_log(pod, config.name, container_id, f"{sandbox.log_directory}/{config.log_path}")
         self._context.recorder.event(pod, "Normal", "Started", "Container started", field_path=path)
         return container_id
@@ -179,23 +187,23 @@ class Starter:
             if not source or name not in mounted:
                 continue
             wanted = {"image": source.get("reference"), "imagePullPolicy": source.get("pullPolicy")}
-            image = await context.images.ensure(pod, wanted, sandbox, "")
+            image = await context.images.ensure_image(pod, wanted, sandbox, "")
             try:
-                files = await context.runtime.open_image(image.id, meta.uid(pod), name)
+                files = await context.runtime.prepare_image_volume(image.id, meta.uid(pod), name)
                 context.volumes.mount_image(pod, name, files)
             except (rt.RuntimeFailure, OSError) as error:
                 if isinstance(error, rt.RuntimeFailure) and error.reason == rt.UNAVAILABLE:
                     raise
-                message = f'failed to mount image volume "{name}": {message_of(error)}'
-                self._warn(pod, "Failed", f"Error: {message}", field_path(pod, container))
+                message = f'failed to mount image volume "{name}": {describe_error(error)}'
+                self._warn(pod, "Failed", f"Error: {message}", container_field_path(pod, container))
                 raise StartError("CreateContainerError", message) from None
 
     def _warn(self, pod: JsonObject, reason: str, message: str, path: str) -> None:
         self._context.recorder.event(pod, "Warning", reason, message, field_path=path)
 
-    def _attempt(self, pod: JsonObject, container: JsonObject, seen: PodState) -> int:
+    def _attempt(self, pod: JsonObject, container: JsonObject, pod_state: PodState) -> int:
         """Return the next attempt number, based on the runtime, or else on the pod's status or the log files."""
-        latest = seen.latest(container["name"])
+        latest = pod_state.latest_container(container["name"])
         if latest is not None:
             return restart_count(latest) + 1
         status = meta.status(pod)
@@ -207,15 +215,17 @@ class Starter:
         return self._context.files.last_attempt(pod, container["name"]) + 1
 
     async def _config(
-        self, pod: JsonObject, container: JsonObject, attempt: int, image: rt.Image, seen: PodState
+        self, pod: JsonObject, container: JsonObject, attempt: int, image: rt.Image, pod_state: PodState
     ) -> rt.ContainerConfig:
-        name, pod_ips = container["name"], seen.ips
+        name, pod_ips = container["name"], pod_state.ips
         if (container.get("lifecycle") or {}).get("stopSignal"):
-            raise ConfigError("lifecycle.stopSignal is not supported on this node")
-        files = functools.partial(self._context.volumes.read, pod)
-        env = await environment(pod, container, self.surroundings(pod, pod_ips), self._context.lookup, files)
-        values = {**self._context.assignments.environment(meta.uid(pod), name), **dict(env)}
-        await self._context.volumes.reach(pod, container)
+            raise ContainerConfigError("lifecycle.stopSignal is not supported on this node")
+        files = functools.partial(self._context.volumes.read_file, pod)
+        env = await build_environment(
+            pod, container, self.runtime_info(pod, pod_ips), self._context.get_object, files
+        )
+        values = {**self._context.assignments.device_environment(meta.uid(pod), name), **dict(env)}
+        await self._context.volumes.wait_responsive(pod, container)
         mounts = self._context.volumes.mounts(pod, container, values)
         mounted = {mount.container_path for mount in mounts}
         for mount in self._context.files.container_mounts(pod, container, attempt, pod_ips):
@@ -230,8 +240,8 @@ class Starter:
             attempt=attempt,
             image=image.id,
             user_image=str(container.get("image", "")),
-            command=[expand(str(word), values) for word in container.get("command") or []],
-            args=[expand(str(word), values) for word in container.get("args") or []],
+            command=[expand_variables(str(word), values) for word in container.get("command") or []],
+            args=[expand_variables(str(word), values) for word in container.get("args") or []],
             working_dir=str(container.get("workingDir") or ""),
             env=list(values.items()),
             mounts=mounts,
@@ -250,14 +260,14 @@ class Starter:
                     container.get("terminationMessagePath") or "/dev/termination-log"
                 ),
                 rt.TERMINATION_POLICY_ANNOTATION: str(container.get("terminationMessagePolicy") or "File"),
-                rt.GRACE_ANNOTATION: str(lifetime),
+                rt.GRACE_PERIOD_ANNOTATION: str(lifetime),
             },
             log_path=f"{name}/{attempt}.log",
             stdin=bool(container.get("stdin")),
             stdin_once=bool(container.get("stdinOnce")),
             tty=bool(container.get("tty")),
             resources=self._resources(pod, container),
-            security=share_target(security, container, seen),
+            security=join_target_pid_namespace(security, container, pod_state),
         )
 
     def _resources(self, pod: JsonObject, container: JsonObject) -> rt.Resources:

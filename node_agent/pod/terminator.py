@@ -17,9 +17,9 @@ import contextlib
 
 from argosy import logs
 from argosy.node_agent.pod import shutdown
-from argosy.node_agent.pod.container_stopper import clear
-from argosy.node_agent.pod.local_pod import LocalPod, Stage
-from argosy.node_agent.pod.status.pod_status import Failure, ready_as_told
+from argosy.node_agent.pod.container_stopper import run_cleanup_step
+from argosy.node_agent.pod.local_pod import LocalPod, PodStage
+from argosy.node_agent.pod.status.pod_status import PodFailure, reported_readiness
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
@@ -34,124 +34,126 @@ class PodTerminator:
         self._context = local.context
         self._cleared = False
         """Whether only dead containers and logs remain of a finished pod, so that later syncs have nothing to do."""
-        self._news = asyncio.Event()
+        self._runtime_changed = asyncio.Event()
         """Set on runtime events. The worker's event is not checked during a sync, which here waits for containers to
         stop.
         """
 
     def wake(self) -> None:
-        self._news.set()
+        self._runtime_changed.set()
 
-    async def stop_all(self, seen: PodState, grace_s: int) -> None:
+    async def stop_pod(self, pod_state: PodState, grace_s: int) -> None:
         """Stop the containers and sandboxes, reporting readiness meanwhile. Raises RuntimeFailure on failure."""
-        telling = background.spawn(self._tell_readiness(seen), f"readiness {self._local.uid}")
+        reporting = background.spawn(self._report_readiness(pod_state), f"readiness {self._local.uid}")
         try:
-            await self._local.stopper.stop_all(self._local.pod, seen, grace_s)
+            await self._local.stopper.stop_pod(self._local.pod, pod_state, grace_s)
         finally:
-            telling.cancel()
-            await asyncio.gather(telling, return_exceptions=True)
+            reporting.cancel()
+            await asyncio.gather(reporting, return_exceptions=True)
 
-    async def _tell_readiness(self, seen: PodState) -> None:
+    async def _report_readiness(self, pod_state: PodState) -> None:
         """Report the terminating pod's readiness until cancelled.
 
         It serves until it turns unready, and still gets traffic if all of a Service's pods are terminating.
         """
         local, probes = self._local, self._context.probes
-        told = ready_as_told(local.reporter.local)
+        reported = reported_readiness(local.reporter.pod_with_status)
         while True:
-            self._news.clear()
-            probes.sync(local.pod, seen)
-            probes.ending(local.uid)
-            ready = dict(probes.ready(local.uid))
-            if ready != told and seen.running():
-                local.status.update(seen, ending=True)
-            told = ready
-            await self._news.wait()
+            self._runtime_changed.clear()
+            probes.sync(local.pod, pod_state)
+            probes.stop_liveness_and_startup(local.uid)
+            ready = dict(probes.readiness_results(local.uid))
+            if ready != reported and pod_state.running_containers():
+                local.status.update(pod_state, ending=True)
+            reported = ready
+            await self._runtime_changed.wait()
             with contextlib.suppress(RuntimeFailure):
-                seen = await local.observer.look()
+                pod_state = await local.observer.refresh()
 
-    async def fail(self, seen: PodState, failure: Failure, grace_s: int) -> None:
+    async def fail(self, pod_state: PodState, failure: PodFailure, grace_s: int) -> None:
         """Stop a pod and mark it Failed permanently. Its object remains."""
         local = self._local
         local.status.failure = failure
-        await self.stop_all(seen, grace_s)
+        await self.stop_pod(pod_state, grace_s)
         await self._context.claims.unprepare(local.uid)
-        local.status.update(await local.observer.look(), terminal=True)
-        local.neighbours.retry_resizes()
+        local.status.update(await local.observer.refresh(), terminal=True)
+        local.admitter.retry_resizes()
 
-    async def end_with_node(self, seen: PodState, stop: shutdown.NodeStop) -> None:
+    async def stop_for_node_shutdown(self, pod_state: PodState, stop: shutdown.ShutdownTermination) -> None:
         """Stop the pod for a node shutdown, and wait until its status is written before the kubelet exits."""
         local = self._local
-        if local.stage is Stage.NEW:
+        if local.stage is PodStage.NEW:
             return
-        await self.stop_all(seen, stop.grace_s)
-        if stop.for_good:
-            local.status.failure = Failure(shutdown.REASON, shutdown.MESSAGE, disruption=shutdown.MESSAGE)
-        local.status.update(await local.observer.look(), terminal=stop.for_good)
-        await local.reporter.written()
-        if stop.for_good:
+        await self.stop_pod(pod_state, stop.grace_s)
+        if stop.mark_failed:
+            local.status.failure = PodFailure(
+                shutdown.SHUTDOWN_REASON, shutdown.SHUTDOWN_MESSAGE, disruption_message=shutdown.SHUTDOWN_MESSAGE
+            )
+        local.status.update(await local.observer.refresh(), terminal=stop.mark_failed)
+        await local.reporter.wait_written()
+        if stop.mark_failed:
             # Release the volumes while their drivers still run, as the replacement pod on another node waits for
             # them.
-            await self._context.volumes.release(local.uid, local.warn)
+            await self._context.volumes.release_csi_volumes(local.uid, local.warn)
 
-    async def clear(self, seen: PodState) -> None:
+    async def clean_up_finished(self, pod_state: PodState) -> None:
         """Remove everything but the dead containers and logs of a finished pod whose object still exists."""
         local = self._local
         if self._cleared:
-            if self._context.assignments.health(local.uid):
-                local.status.update(seen, terminal=True)
+            if self._context.assignments.device_health(local.uid):
+                local.status.update(pod_state, terminal=True)
             return
-        if seen.running() or any(sandbox.ready for sandbox in seen.sandboxes):
-            await self.stop_all(seen, local.grace_s)
-            seen = await local.observer.look()
+        if pod_state.running_containers() or any(sandbox.ready for sandbox in pod_state.sandboxes):
+            await self.stop_pod(pod_state, local.grace_s)
+            pod_state = await local.observer.refresh()
         else:
             await local.stopper.kill_leftovers(local.pod)
         self._context.probes.forget(local.uid)
-        if local.stage is not Stage.REJECTED:
-            local.status.update(seen, terminal=True)
-            local.neighbours.retry_resizes()
+        if local.stage is not PodStage.REJECTED:
+            local.status.update(pod_state, terminal=True)
+            local.admitter.retry_resizes()
         await self._tear_down_volumes()
-        await clear(self._context.cgroups.remove, local.uid, "cgroup")
+        await run_cleanup_step(self._context.cgroups.remove, local.uid, "cgroup")
         await self._context.claims.unprepare(local.uid)
         self._cleared = True
 
-    async def free_disk(self) -> None:
+    async def remove_dead_containers(self) -> None:
         """Remove a finished pod's dead containers and logs. Raises RuntimeFailure or OSError on failure."""
         local = self._local
-        if not self._cleared or not local.observer.last.containers:
+        if not self._cleared or not local.observer.last_state.containers:
             return
-        for container in local.observer.last.containers:
+        for container in local.observer.last_state.containers:
             await self._context.runtime.remove_container(container.id)
-            self._context.files.forget_attempt(local.pod, container.name, container.attempt)
-        await local.observer.look()
+            self._context.files.delete_attempt_log(local.pod, container.name, container.attempt)
+        await local.observer.refresh()
 
     async def remove(self) -> None:
         """Report a stopped pod's final status, remove it from the node, and delete its object."""
         local, context = self._local, self._context
         await context.claims.unprepare(local.uid)
-        seen = await local.observer.look()
-        if not local.reporter.gone:
-            if local.stage is not Stage.REJECTED:
-                local.status.update(seen, terminal=True)
-                local.neighbours.retry_resizes()
-            await local.reporter.written()
+        pod_state = await local.observer.refresh()
+        if not local.reporter.is_gone:
+            if local.stage is not PodStage.REJECTED:
+                local.status.update(pod_state, terminal=True)
+                local.admitter.retry_resizes()
+            await local.reporter.wait_written()
         context.probes.forget(local.uid)
         await self._tear_down_volumes()
-        for container in seen.containers:
+        for container in pod_state.containers:
             await context.runtime.remove_container(container.id)
-        for sandbox in seen.sandboxes:
+        for sandbox in pod_state.sandboxes:
             await context.runtime.remove_sandbox(sandbox.id)
-        await clear(context.cgroups.remove, local.uid, "cgroup")
+        await run_cleanup_step(context.cgroups.remove, local.uid, "cgroup")
         context.files.remove(local.uid)
         context.images.forget(local.uid)
-        await local.reporter.delete()
+        await local.reporter.delete_pod()
         log.info("pod terminated and removed", pod=meta.key(local.pod), uid=local.uid)
 
     async def _tear_down_volumes(self) -> None:
         local = self._local
-        await self._context.volumes.release(local.uid, local.warn)
-        problem = await clear(self._context.volumes.tear_down, local.uid, "volumes")
+        await self._context.volumes.release_csi_volumes(local.uid, local.warn)
+        problem = await run_cleanup_step(self._context.volumes.tear_down, local.uid, "volumes")
         if problem is not None:
             local.warn("FailedUnMount", f"UnmountVolume.TearDown failed, will retry : {problem}")
         if any(volume.get("image") for volume in meta.spec(local.pod).get("volumes") or ()):
-            await self._context.runtime.close_images(local.uid)
+            await self._context.runtime.release_image_volumes(local.uid)

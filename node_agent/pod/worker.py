@@ -19,16 +19,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.context import PodContext
-from argosy.node_agent.pod.local_pod import DEFAULT_GRACE_S, LocalPod, Neighbours, Stage
-from argosy.node_agent.pod.resize.allocation import grows
-from argosy.node_agent.pod.runner import IDLE_S, RETRY_MAX_S, RETRY_MIN_S, PodRunner
-from argosy.node_agent.pod.status.pod_status import Failure, rejected_status
+from argosy.node_agent.pod.local_pod import DEFAULT_GRACE_S, LocalPod, PodAdmitter, PodStage
+from argosy.node_agent.pod.resize.allocation import has_larger_requests
+from argosy.node_agent.pod.runner import IDLE_RESYNC_S, RETRY_MAX_S, RETRY_MIN_S, PodRunner
+from argosy.node_agent.pod.status.pod_status import PodFailure, rejected_status
 from argosy.node_agent.pod.terminator import PodTerminator
-from argosy.node_agent.runtime.interface import RuntimeFailure, State
+from argosy.node_agent.runtime.interface import ContainerState, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
@@ -37,10 +37,12 @@ from argosy.tasks import background
 
 log = logs.get("node_agent.pod.worker")
 
-TOLD_AFTER_S = 4 * RETRY_MIN_S
+REPORT_AFTER_BACKOFF_S = 4 * RETRY_MIN_S
 """The retry delay at which a failure is reported (the third in a row), so that a runtime restart goes unreported."""
 EVICTION_GRACE_S = 1
-OVERDUE = Failure("DeadlineExceeded", "Pod was active on the node longer than the specified deadline")
+DEADLINE_EXCEEDED_FAILURE = PodFailure(
+    "DeadlineExceeded", "Pod was active on the node longer than the specified deadline"
+)
 
 
 @dataclass(frozen=True)
@@ -54,12 +56,12 @@ class Termination:
 class Eviction:
     """The eviction of a pod, which is marked Failed while its object remains."""
 
-    failure: Failure
+    failure: PodFailure
     grace_s: int
 
 
 @dataclass
-class Pass:
+class RunningSync:
     """A sync in progress."""
 
     task: asyncio.Task[float]
@@ -78,12 +80,12 @@ class Pass:
 
 class PodWorker:
     def __init__(
-        self, context: PodContext, neighbours: Neighbours, pod: JsonObject, *, has_object: bool = True
+        self, context: PodContext, admitter: PodAdmitter, pod: JsonObject, *, has_object: bool = True
     ) -> None:
         """Create the worker. A pod without an object is an orphan found in the runtime, and is only terminated."""
         self._context = context
-        self._neighbours = neighbours
-        self._local = LocalPod(context, neighbours, pod)
+        self._admitter = admitter
+        self._local = LocalPod(context, admitter, pod)
         self.uid = self._local.uid
         self.reporter = self._local.reporter
         self.observer = self._local.observer
@@ -94,13 +96,13 @@ class PodWorker:
         """Whether the pod still exists in the API. The scheduler counts only such pods."""
         self._eviction: Eviction | None = None
         """Never cleared. The first eviction sets the reason, and a later one can only shorten the grace period."""
-        self._node_stop: shutdown.NodeStop | None = None
+        self._node_stop: shutdown.ShutdownTermination | None = None
         """Never cleared, because the node comes back with a new kubelet."""
         self._stopped = asyncio.Event()
         """Set once the pod has been stopped for the node shutdown."""
         self._wake = asyncio.Event()
         """Triggers a sync. It is cleared before each one, so that an event during a sync causes another."""
-        self._pass_under_way: Pass | None = None
+        self._running_sync: RunningSync | None = None
         self._steady = False
         """Whether the last sync completed, so that the state it observed can be relied on."""
         self._retry_s = RETRY_MIN_S
@@ -114,18 +116,18 @@ class PodWorker:
         return self._local.pod
 
     @property
-    def ended(self) -> bool:
-        return self._local.stage is Stage.ENDED
+    def is_removed(self) -> bool:
+        return self._local.stage is PodStage.ENDED
 
     @property
     def is_active(self) -> bool:
         """Whether the pod is admitted and not finished, so that its requests count."""
-        return self._local.stage is Stage.ACCEPTED and not self._local.is_over
+        return self._local.stage is PodStage.ACCEPTED and not self._local.is_terminal
 
     @property
-    def is_over(self) -> bool:
+    def is_terminal(self) -> bool:
         """Whether the pod has Succeeded or Failed."""
-        return self._local.is_over
+        return self._local.is_terminal
 
     @property
     def grace_s(self) -> int:
@@ -134,17 +136,17 @@ class PodWorker:
     # Notifications from other components
 
     def update(self, pod: JsonObject) -> None:
-        self.reporter.observed(pod)
+        self.reporter.observe(pod)
         self._changed()
 
-    def object_gone(self) -> None:
+    def on_object_deleted(self) -> None:
         """Terminate the pod, because its object was removed from the API."""
         self.has_object = False
         self.reporter.stop_reporting()
         self._changed()
 
     def evict(
-        self, failure: Failure, grace_s: int = EVICTION_GRACE_S, annotations: dict[str, str] | None = None
+        self, failure: PodFailure, grace_s: int = EVICTION_GRACE_S, annotations: dict[str, str] | None = None
     ) -> None:
         """Start evicting the pod, which will be marked Failed. `annotations` are added to the event."""
         before = self._eviction
@@ -155,44 +157,50 @@ class PodWorker:
         elif before.grace_s <= grace_s:
             return
         self._eviction = Eviction(before.failure if before else failure, grace_s)
-        if self._pass_under_way is not None and self._pass_under_way.termination is None:
-            self._pass_under_way.interrupt()
+        if self._running_sync is not None and self._running_sync.termination is None:
+            self._running_sync.interrupt()
         self._changed()
 
-    async def end_with_node(self, grace_s: int, *, for_good: bool) -> None:
+    async def stop_for_node_shutdown(self, grace_s: int, *, mark_failed: bool) -> None:
         """Stop the pod for a node shutdown, and wait until that is done and its status is written."""
-        self._node_stop = shutdown.NodeStop(grace_s, for_good)
-        if self._pass_under_way is not None:
-            self._pass_under_way.interrupt()
+        self._node_stop = shutdown.ShutdownTermination(grace_s, mark_failed)
+        if self._running_sync is not None:
+            self._running_sync.interrupt()
         self._wake.set()
         await self._stopped.wait()
 
-    async def free_disk(self) -> None:
+    async def remove_dead_containers(self) -> None:
         """Remove a finished pod's containers and logs under disk pressure. Raises RuntimeFailure or OSError on
         failure.
         """
-        await self._terminator.free_disk()
+        await self._terminator.remove_dead_containers()
 
-    def has_started(self, states: Mapping[str, object]) -> bool:
+    def is_in_sync_with(self, states: Mapping[str, object]) -> bool:
         """Return whether a relist shows exactly what the last sync left running, so that no sync is needed."""
-        if not self._steady or self._termination() or meta.status(self.reporter.local).get("phase") != "Running":
+        if (
+            not self._steady
+            or self._termination()
+            or meta.status(self.reporter.pod_with_status).get("phase") != "Running"
+        ):
             return False
-        seen = self.observer.last
-        living: dict[str, object] = {item.id: True for item in seen.sandboxes if item.ready}
-        return states == living | {item.id: item.state for item in seen.containers if item.state is State.RUNNING}
+        pod_state = self.observer.last_state
+        living: dict[str, object] = {item.id: True for item in pod_state.sandboxes if item.ready}
+        return states == living | {
+            item.id: item.state for item in pod_state.containers if item.state is ContainerState.RUNNING
+        }
 
     def wake(self) -> None:
         self._wake.set()
         self._terminator.wake()
 
-    def reconsider(self) -> None:
+    def retry_resize(self) -> None:
         """Retry a pending resize after another pod released resources. Raises OSError if checkpointing fails."""
-        if self._pass_under_way is None and self._steady and self._termination() is None and self.is_active:
-            self.resizer.consider(self.reporter.pod, self.observer.last, self._neighbours.judge_resize)
+        if self._running_sync is None and self._steady and self._termination() is None and self.is_active:
+            self.resizer.try_allocate_resize(self.reporter.pod, self.observer.last_state, self._admitter.check_resize)
         self._wake.set()
 
     def _changed(self) -> None:
-        under_way = self._pass_under_way
+        under_way = self._running_sync
         if under_way is not None and not under_way.stopped and under_way.termination != self._termination():
             under_way.interrupt()
         self._wake.set()
@@ -216,15 +224,15 @@ class PodWorker:
 
     async def run(self) -> None:
         """Sync the pod until it has been removed or the task is cancelled. Failed syncs are retried."""
-        reporting = background.keep_running(self.reporter.run, f"status {self.uid}")
+        reporting = background.spawn_restarting(self.reporter.run, f"status {self.uid}")
         try:
             while True:
                 self._wake.clear()
                 node_stops = self._node_stop is not None
-                delay_s = await self._guarded_pass()
+                delay_s = await self._guarded_sync()
                 if node_stops and self._steady:
                     self._stopped.set()
-                if self.ended:
+                if self.is_removed:
                     return
                 try:
                     async with asyncio.timeout(delay_s):
@@ -236,15 +244,15 @@ class PodWorker:
             reporting.cancel()
             await asyncio.gather(reporting, return_exceptions=True)
 
-    async def _guarded_pass(self) -> float:
+    async def _guarded_sync(self) -> float:
         """Run one sync, handling its errors, and return the seconds until the next is due."""
         termination = self._termination()
-        task = asyncio.get_running_loop().create_task(self._pass(termination), name=f"pod {self.uid}")
-        under_way = self._pass_under_way = Pass(task, termination)
-        operation = "kill" if termination else "create" if self._local.stage is Stage.NEW else "sync"
+        task = asyncio.get_running_loop().create_task(self._sync(termination), name=f"pod {self.uid}")
+        under_way = self._running_sync = RunningSync(task, termination)
+        operation = "kill" if termination else "create" if self._local.stage is PodStage.NEW else "sync"
         self._steady = False
         try:
-            with self._context.metrics.passes.timed(self._context.host.clock, operation):
+            with self._context.metrics.pod_syncs.time_block(self._context.host.clock, operation):
                 delay_s = await task
         except asyncio.CancelledError:
             worker = asyncio.current_task()
@@ -253,90 +261,96 @@ class PodWorker:
             return 0.0
         except RuntimeFailure as failure:
             log.warning("runtime call failed", pod=meta.key(self.pod), error=failure.message)
-            self._complain(f"error determining status: {failure.message}")
+            self._report_failure(f"error determining status: {failure.message}")
         except ClaimError as error:
             log.warning("cannot unprepare dynamic resources", pod=meta.key(self.pod), error=error)
-            self._complain(str(error))
+            self._report_failure(str(error))
         except OSError as error:
             log.warning("node operation failed", pod=meta.key(self.pod), error=error)
-            self._complain(f"error preparing pod: {message_of(error)}")
+            self._report_failure(f"error preparing pod: {describe_error(error)}")
         except Exception as error:
             log.exception("pod sync failed", pod=meta.key(self.pod))
-            self._complain(f"internal error of the kubelet: {message_of(error)}")
+            self._report_failure(f"internal error of the kubelet: {describe_error(error)}")
         else:
             self._retry_s, self._steady = RETRY_MIN_S, True
             return delay_s
         finally:
-            self._pass_under_way = None
+            self._running_sync = None
             task.cancel()
         pause_s = self._retry_s * (0.5 + self._context.host.rng.random())
         self._retry_s = min(RETRY_MAX_S, self._retry_s * 2)
         return pause_s
 
-    def _complain(self, message: str) -> None:
+    def _report_failure(self, message: str) -> None:
         """Report a lasting failure once, but each time for a pod that is stuck terminating, since Events expire."""
-        if self._retry_s == TOLD_AFTER_S or (self._retry_s > TOLD_AFTER_S and self._termination() is not None):
+        if self._retry_s == REPORT_AFTER_BACKOFF_S or (
+            self._retry_s > REPORT_AFTER_BACKOFF_S and self._termination() is not None
+        ):
             self._local.warn("FailedSync", message)
 
-    async def _pass(self, termination: Termination | None) -> float:
+    async def _sync(self, termination: Termination | None) -> float:
         """Sync the pod once.
 
         Deletion takes precedence, then cleanup of a finished pod, node shutdown, and running.
         """
-        local, seen = self._local, await self.observer.look()
+        local, pod_state = self._local, await self.observer.refresh()
         if termination is not None:
-            await self._terminate(seen, termination.grace_s)
-            return IDLE_S
-        if local.stage is Stage.REJECTED or local.is_over:
-            await self._terminator.clear(seen)
-            return IDLE_S
+            await self._terminate(pod_state, termination.grace_s)
+            return IDLE_RESYNC_S
+        if local.stage is PodStage.REJECTED or local.is_terminal:
+            await self._terminator.clean_up_finished(pod_state)
+            return IDLE_RESYNC_S
         if self._node_stop is not None:
-            await self._terminator.end_with_node(seen, self._node_stop)
-            return IDLE_S
-        if local.stage is Stage.NEW:
-            refused = await self._neighbours.admit(self.pod)
+            await self._terminator.stop_for_node_shutdown(pod_state, self._node_stop)
+            return IDLE_RESYNC_S
+        if local.stage is PodStage.NEW:
+            refused = await self._admitter.admit(self.pod)
             if refused is not None:
                 return self._reject(*refused)
-            self.resizer.admitted(self.reporter.pod)
-            local.stage = Stage.ACCEPTED
-            local.status.update(seen)
+            self.resizer.allocate_initial(self.reporter.pod)
+            local.stage = PodStage.ACCEPTED
+            local.status.update(pod_state)
         before = self.pod
-        if self.resizer.consider(self.reporter.pod, seen, self._neighbours.judge_resize) and grows(before, self.pod):
-            self._neighbours.retry_resizes()
+        if self.resizer.try_allocate_resize(
+            self.reporter.pod, pod_state, self._admitter.check_resize
+        ) and has_larger_requests(before, self.pod):
+            self._admitter.retry_resizes()
         if self._eviction is not None:
-            await self._terminator.fail(seen, self._eviction.failure, self._eviction.grace_s)
+            await self._terminator.fail(pod_state, self._eviction.failure, self._eviction.grace_s)
             return 0.0
         overdue_s = self._overdue_s()
         if overdue_s is not None and overdue_s <= 0:
-            self._context.recorder.event(self.pod, "Normal", OVERDUE.reason, OVERDUE.message)
-            await self._terminator.fail(seen, OVERDUE, local.grace_s)
+            self._context.recorder.event(
+                self.pod, "Normal", DEADLINE_EXCEEDED_FAILURE.reason, DEADLINE_EXCEEDED_FAILURE.message
+            )
+            await self._terminator.fail(pod_state, DEADLINE_EXCEEDED_FAILURE, local.grace_s)
             return 0.0
-        delay_s = await self._runner.advance(seen)
+        delay_s = await self._runner.sync_pod(pod_state)
         return delay_s if overdue_s is None else min(delay_s, overdue_s)
 
     def _overdue_s(self) -> float | None:
         """Return the seconds left until activeDeadlineSeconds, or None if no deadline applies."""
         deadline_s = meta.spec(self.pod).get("activeDeadlineSeconds")
-        started = meta.status(self.reporter.local).get("startTime")
+        started = meta.status(self.reporter.pod_with_status).get("startTime")
         if deadline_s is None or not started:
             return None
         return parse_rfc3339(started) + float(deadline_s) - self._context.host.clock.now()
 
     def _reject(self, reason: str, message: str) -> float:
-        self._local.stage = Stage.REJECTED
+        self._local.stage = PodStage.REJECTED
         self._local.warn(reason, message)
-        self._context.metrics.rejected(reason)
+        self._context.metrics.record_rejection(reason)
         log.info("pod rejected", pod=meta.key(self.pod), reason=reason)
         self.reporter.report(
             rejected_status(self.pod, reason, f"Pod was rejected: {message}", self._context.host.clock.now())
         )
-        return IDLE_S
+        return IDLE_RESYNC_S
 
-    async def _terminate(self, seen: PodState, grace_s: int) -> None:
-        if self._eviction is not None and not self._local.is_over:
+    async def _terminate(self, pod_state: PodState, grace_s: int) -> None:
+        if self._eviction is not None and not self._local.is_terminal:
             self._local.status.failure = self._eviction.failure
-        await self._terminator.stop_all(seen, grace_s)
-        if self._pass_under_way is not None:
-            self._pass_under_way.stopped = True
+        await self._terminator.stop_pod(pod_state, grace_s)
+        if self._running_sync is not None:
+            self._running_sync.stopped = True
         await self._terminator.remove()
-        self._local.stage = Stage.ENDED
+        self._local.stage = PodStage.ENDED

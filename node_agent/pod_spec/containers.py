@@ -6,14 +6,14 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-def all_containers(pod: JsonObject) -> list[JsonObject]:
+def init_and_main_containers(pod: JsonObject) -> list[JsonObject]:
     spec = meta.spec(pod)
     return [*(spec.get("initContainers") or []), *(spec.get("containers") or [])]
 
 
-def named_containers(pod: JsonObject) -> list[JsonObject]:
+def containers_including_ephemeral(pod: JsonObject) -> list[JsonObject]:
     """Return all containers, including ephemeral ones, which do not count towards the pod's resources."""
-    return [*all_containers(pod), *(meta.spec(pod).get("ephemeralContainers") or [])]
+    return [*init_and_main_containers(pod), *(meta.spec(pod).get("ephemeralContainers") or [])]
 
 
 def is_sidecar(container: JsonObject) -> bool:
@@ -22,10 +22,10 @@ def is_sidecar(container: JsonObject) -> bool:
 
 
 def find_container(pod: JsonObject, name: str) -> JsonObject | None:
-    return next((item for item in named_containers(pod) if item["name"] == name), None)
+    return next((item for item in containers_including_ephemeral(pod) if item["name"] == name), None)
 
 
-def field_path(pod: JsonObject, container: JsonObject) -> str:
+def container_field_path(pod: JsonObject, container: JsonObject) -> str:
     """Return the container's field path for events, such as `spec.containers{app}`."""
     for field in ("containers", "initContainers", "ephemeralContainers"):
         if any(item["name"] == container["name"] for item in meta.spec(pod).get(field) or []):

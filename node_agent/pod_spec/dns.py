@@ -6,12 +6,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from argosy.node_agent.runtime.interface import Dns
+from argosy.node_agent.runtime.interface import DnsConfig
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-MAX_SERVERS = 3
-MAX_SEARCHES = 32
+MAX_NAMESERVERS = 3
+MAX_SEARCH_DOMAINS = 32
 MAX_SEARCH_CHARS = 2048
 """The maximum length of the whole search list, including spaces."""
 MAX_DOMAIN_CHARS = 253
@@ -21,7 +21,7 @@ HOSTS_HEADER = "# Kubernetes-managed hosts file.\n"
 HOST_NETWORK_HEADER = "# Kubernetes-managed hosts file (host network).\n"
 
 
-def parse_resolv_conf(text: str) -> Dns:
+def parse_resolv_conf(text: str) -> DnsConfig:
     servers: list[str] = []
     searches: list[str] = []
     options: dict[str, str] = {}
@@ -35,21 +35,23 @@ def parse_resolv_conf(text: str) -> Dns:
             searches = [word.removesuffix(".") for word in words[1:] if word != "."]
         elif words[0] == "options":
             options |= {_option(word)[0]: word for word in words[1:]}
-    return Dns(tuple(servers), tuple(searches), tuple(options.values()))
+    return DnsConfig(tuple(servers), tuple(searches), tuple(options.values()))
 
 
-def pod_dns(pod: JsonObject, node: Dns, cluster_dns: Sequence[str], cluster_domain: str) -> tuple[Dns, list[str]]:
+def pod_dns(
+    pod: JsonObject, node: DnsConfig, cluster_dns: Sequence[str], cluster_domain: str
+) -> tuple[DnsConfig, list[str]]:
     """Return the pod's resolver config from dnsPolicy and dnsConfig, and event messages for any omitted entries."""
     spec = meta.spec(pod)
     policy = spec.get("dnsPolicy") or "ClusterFirst"
     if policy == "ClusterFirst" and spec.get("hostNetwork"):
         policy = "Default"
     if policy == "None":
-        base = Dns()
+        base = DnsConfig()
     elif policy in ("ClusterFirst", "ClusterFirstWithHostNet") and cluster_dns:
         namespace = meta.namespace(pod)
         searches = [f"{namespace}.svc.{cluster_domain}", f"svc.{cluster_domain}", cluster_domain]
-        base = Dns(tuple(cluster_dns), (*searches, *node.searches), ("ndots:5",))
+        base = DnsConfig(tuple(cluster_dns), (*searches, *node.searches), ("ndots:5",))
     else:
         base = node
     extra = spec.get("dnsConfig") or {}
@@ -58,15 +60,15 @@ def pod_dns(pod: JsonObject, node: Dns, cluster_dns: Sequence[str], cluster_doma
     options: dict[str, str] = dict(_option(option) for option in base.options)
     for option in extra.get("options") or []:
         options[option["name"]] = str(option.get("value") or "")
-    result = Dns(
-        tuple(servers)[:MAX_SERVERS],
+    result = DnsConfig(
+        tuple(servers)[:MAX_NAMESERVERS],
         _within_limits(names),
         tuple(f"{name}:{value}" if value else name for name, value in options.items()),
     )
     return result, list(_omissions(result, len(servers), len(names)))
 
 
-def _omissions(found: Dns, servers: int, searches: int) -> Iterator[str]:
+def _omissions(found: DnsConfig, servers: int, searches: int) -> Iterator[str]:
     if len(found.servers) < servers:
         yield (
             "Nameserver limits were exceeded, some nameservers have been omitted, the applied nameserver line is: "
@@ -81,7 +83,7 @@ def _omissions(found: Dns, servers: int, searches: int) -> Iterator[str]:
 
 def _within_limits(searches: Iterable[str]) -> tuple[str, ...]:
     """Return as many search domains as fit within resolv.conf's limits."""
-    found = [domain for domain in list(searches)[:MAX_SEARCHES] if len(domain) <= MAX_DOMAIN_CHARS]
+    found = [domain for domain in list(searches)[:MAX_SEARCH_DOMAINS] if len(domain) <= MAX_DOMAIN_CHARS]
     while len(" ".join(found)) > MAX_SEARCH_CHARS:
         found.pop()
     return tuple(found)
@@ -113,7 +115,7 @@ def sandbox_hostname(pod: JsonObject, cluster_domain: str) -> str:
     return hostname(pod)
 
 
-def hosts_file(pod: JsonObject, pod_ips: Sequence[str], cluster_domain: str, node_hosts: str) -> str:
+def render_hosts_file(pod: JsonObject, pod_ips: Sequence[str], cluster_domain: str, node_hosts: str) -> str:
     """Return the pod's /etc/hosts. A host-network pod gets the node's file plus its hostAliases."""
     aliases = _aliases(meta.spec(pod).get("hostAliases") or [])
     if meta.spec(pod).get("hostNetwork"):

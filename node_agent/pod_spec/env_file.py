@@ -6,7 +6,7 @@ single-quoted, may span lines, and are taken literally.
 
 from __future__ import annotations
 
-BLANKS = " \t"
+WHITESPACE_CHARS = " \t"
 
 
 def read_variable(text: str, name: str) -> str | None:
@@ -14,18 +14,18 @@ def read_variable(text: str, name: str) -> str | None:
     lines = [line.removesuffix("\r") for line in text.split("\n")]
     index = 0
     while index < len(lines):
-        first, line = index, lines[index].lstrip(BLANKS)
+        first, line = index, lines[index].lstrip(WHITESPACE_CHARS)
         index += 1
         if not line or line.startswith("#"):
             continue
         found, equals, value = line.partition("=")
         if not equals:
             raise _broken(first, "missing '='")
-        if not found.rstrip(BLANKS):
+        if not found.rstrip(WHITESPACE_CHARS):
             raise _broken(first, "empty variable name")
-        if found != found.rstrip(BLANKS):
+        if found != found.rstrip(WHITESPACE_CHARS):
             raise _broken(first, "whitespace before '=' is not allowed")
-        if value.startswith(tuple(BLANKS)):  # As in a shell, this is an empty value.
+        if value.startswith(tuple(WHITESPACE_CHARS)):  # As in a shell, this is an empty value.
             if found == name:
                 return ""
             continue
@@ -40,7 +40,7 @@ def read_variable(text: str, name: str) -> str | None:
             parts.append(lines[index])
             index += 1
         parts[-1], _, rest = parts[-1].partition("'")
-        if rest.lstrip(BLANKS) and not rest.lstrip(BLANKS).startswith("#"):
+        if rest.lstrip(WHITESPACE_CHARS) and not rest.lstrip(WHITESPACE_CHARS).startswith("#"):
             raise _broken(index - 1, "unexpected content after closing quote")
         if found == name:
             return "\n".join(parts)

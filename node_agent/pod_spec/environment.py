@@ -12,32 +12,32 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from argosy.node_agent.pod_spec.env_file import read_variable
-from argosy.node_agent.pod_spec.field_refs import FieldError, field_value, resource_value
+from argosy.node_agent.pod_spec.field_refs import DownwardApiError, resolve_field_ref, resolve_resource_field_ref
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-CONFIG_MAP = "configmaps"
-SECRET = "secrets"  # noqa: S105  # a resource's name
-RUNTIME_CLASS = "runtimeclasses"
+CONFIG_MAP_RESOURCE = "configmaps"
+SECRET_RESOURCE = "secrets"  # noqa: S105  # a resource's name
+RUNTIME_CLASS_RESOURCE = "runtimeclasses"
 
-Lookup = Callable[[str, str, str], Awaitable[JsonObject | None]]
+ObjectGetter = Callable[[str, str, str], Awaitable[JsonObject | None]]
 """Fetches an object by (resource, namespace, name), or returns None if it does not exist. May raise ApiError."""
 
 
 FileReader = Callable[[str, str], bytes | None]
-"""Reads a file by (volume, path), or returns None if it does not exist. May raise ConfigError."""
+"""Reads a file by (volume, path), or returns None if it does not exist. May raise ContainerConfigError."""
 
 
-def no_files(volume: str, path: str) -> bytes | None:
+def null_file_reader(volume: str, path: str) -> bytes | None:
     return None
 
 
-class ConfigError(Exception):
+class ContainerConfigError(Exception):
     """A container cannot be configured: the pod waits with CreateContainerConfigError and this message."""
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class PodRuntimeInfo:
     """The facts about a pod's node and network that can be exposed to its containers."""
 
     pod_ips: Sequence[str]
@@ -47,7 +47,7 @@ class Surroundings:
     """The Services to choose from. A pod sees those of its namespace, and default/kubernetes."""
 
 
-def expand(text: str, values: Mapping[str, str]) -> str:
+def expand_variables(text: str, values: Mapping[str, str]) -> str:
     """Replace $(NAME) by its value; an unknown name stays as it is, $$ is a dollar sign."""
     parts: list[str] = []
     at = 0
@@ -69,8 +69,8 @@ def expand(text: str, values: Mapping[str, str]) -> str:
             at = dollar + 1
 
 
-def data_of(obj: JsonObject, secret: bool) -> dict[str, bytes]:
-    """Return the decoded data of a ConfigMap or Secret. Raises ConfigError on invalid base64."""
+def decode_data(obj: JsonObject, secret: bool) -> dict[str, bytes]:
+    """Return the decoded data of a ConfigMap or Secret. Raises ContainerConfigError on invalid base64."""
     try:
         result: dict[str, bytes] = {}
         if secret:
@@ -82,7 +82,7 @@ def data_of(obj: JsonObject, secret: bool) -> dict[str, bytes]:
         for key, value in (obj.get("binaryData") or {}).items():
             result[key] = base64.b64decode(value, validate=True)
     except binascii.Error as error:
-        raise ConfigError(f"{meta.key(obj)}: {error}") from None
+        raise ContainerConfigError(f"{meta.key(obj)}: {error}") from None
     return result
 
 
@@ -115,16 +115,20 @@ def service_variables(services: Iterable[JsonObject]) -> dict[str, str]:
     return result
 
 
-async def environment(
-    pod: JsonObject, container: JsonObject, around: Surroundings, lookup: Lookup, files: FileReader = no_files
+async def build_environment(
+    pod: JsonObject,
+    container: JsonObject,
+    runtime_info: PodRuntimeInfo,
+    lookup: ObjectGetter,
+    files: FileReader = null_file_reader,
 ) -> list[tuple[str, str]]:
-    """Return the container's variables in order. Raises ConfigError for a bad reference, or ApiError if a lookup
-    fails.
+    """Return the container's variables in order. Raises ContainerConfigError for a bad reference, or ApiError if a
+    lookup fails.
     """
     linked = meta.spec(pod).get("enableServiceLinks", True)
     visible = [
         service
-        for service in around.services
+        for service in runtime_info.services
         if meta.key(service) == "default/kubernetes" or (linked and meta.namespace(service) == meta.namespace(pod))
     ]
     services = service_variables(visible)
@@ -136,7 +140,7 @@ async def environment(
         if file is not None:
             value = _from_file(file, files)
         else:
-            value = await _value(pod, container, variable, around, lookup, {**services, **values})
+            value = await _value(pod, container, variable, runtime_info, lookup, {**services, **values})
         if value is not None:
             values[variable["name"]] = value
     for name, value in services.items():
@@ -148,9 +152,12 @@ def _valid_name(name: str) -> bool:
     return bool(name) and "=" not in name and all(" " <= char <= "~" for char in name)
 
 
-async def _from_source(pod: JsonObject, source: JsonObject, lookup: Lookup) -> dict[str, str]:
+async def _from_source(pod: JsonObject, source: JsonObject, lookup: ObjectGetter) -> dict[str, str]:
     prefix = str(source.get("prefix") or "")
-    for field, kind, label in (("configMapRef", CONFIG_MAP, "configmap"), ("secretRef", SECRET, "secret")):
+    for field, kind, label in (
+        ("configMapRef", CONFIG_MAP_RESOURCE, "configmap"),
+        ("secretRef", SECRET_RESOURCE, "secret"),
+    ):
         reference = source.get(field)
         if reference is None:
             continue
@@ -158,39 +165,46 @@ async def _from_source(pod: JsonObject, source: JsonObject, lookup: Lookup) -> d
         if found is None:
             if reference.get("optional"):
                 return {}
-            raise ConfigError(f'{label} "{reference["name"]}" not found')
-        content = data_of(found, kind == SECRET)
+            raise ContainerConfigError(f'{label} "{reference["name"]}" not found')
+        content = decode_data(found, kind == SECRET_RESOURCE)
         return {
             prefix + key: value.decode("utf-8", "surrogateescape")
             for key, value in content.items()
             if _valid_name(prefix + key)
         }
-    raise ConfigError(f"envFrom source is not supported: {', '.join(sorted(source)) or 'empty'}")
+    raise ContainerConfigError(f"envFrom source is not supported: {', '.join(sorted(source)) or 'empty'}")
 
 
 async def _value(
     pod: JsonObject,
     container: JsonObject,
     variable: JsonObject,
-    around: Surroundings,
-    lookup: Lookup,
+    runtime_info: PodRuntimeInfo,
+    lookup: ObjectGetter,
     values: Mapping[str, str],
 ) -> str | None:
     """Return the variable's value, or None if an optional key is missing."""
     source = variable.get("valueFrom")
     if not source:
-        return expand(str(variable.get("value") or ""), values)
+        return expand_variables(str(variable.get("value") or ""), values)
     try:
         if "fieldRef" in source:
-            return field_value(pod, source["fieldRef"]["fieldPath"], around.pod_ips, around.host_ips)
+            return resolve_field_ref(
+                pod, source["fieldRef"]["fieldPath"], runtime_info.pod_ips, runtime_info.host_ips
+            )
         if "resourceFieldRef" in source:
-            return resource_value(pod, source["resourceFieldRef"], container["name"], around.allocatable)
-    except FieldError as error:
-        raise ConfigError(str(error)) from None
-    for field, kind, label in (("configMapKeyRef", CONFIG_MAP, "ConfigMap"), ("secretKeyRef", SECRET, "Secret")):
+            return resolve_resource_field_ref(
+                pod, source["resourceFieldRef"], container["name"], runtime_info.allocatable
+            )
+    except DownwardApiError as error:
+        raise ContainerConfigError(str(error)) from None
+    for field, kind, label in (
+        ("configMapKeyRef", CONFIG_MAP_RESOURCE, "ConfigMap"),
+        ("secretKeyRef", SECRET_RESOURCE, "Secret"),
+    ):
         if field in source:
             return await _key(pod, source[field], kind, label, lookup)
-    raise ConfigError(f"env valueFrom is not supported: {', '.join(sorted(source))}")
+    raise ContainerConfigError(f"env valueFrom is not supported: {', '.join(sorted(source))}")
 
 
 def _from_file(reference: JsonObject, files: FileReader) -> str | None:
@@ -199,23 +213,23 @@ def _from_file(reference: JsonObject, files: FileReader) -> str | None:
     try:
         value = None if content is None else read_variable(content.decode("utf-8", "surrogateescape"), name)
     except ValueError as error:
-        raise ConfigError(f"couldn't parse env file {where}: {error}") from None
+        raise ContainerConfigError(f"couldn't parse env file {where}: {error}") from None
     if value is None and not reference.get("optional"):
-        raise ConfigError(f'environment variable key "{name}" not found in file "{where}"')
+        raise ContainerConfigError(f'environment variable key "{name}" not found in file "{where}"')
     return value
 
 
-async def _key(pod: JsonObject, reference: JsonObject, kind: str, label: str, lookup: Lookup) -> str | None:
+async def _key(pod: JsonObject, reference: JsonObject, kind: str, label: str, lookup: ObjectGetter) -> str | None:
     name, key = reference["name"], reference["key"]
     optional = bool(reference.get("optional"))
     found = await lookup(kind, meta.namespace(pod), name)
     if found is None:
         if optional:
             return None
-        raise ConfigError(f'{label.lower()} "{name}" not found')
-    content = data_of(found, kind == SECRET).get(key)
+        raise ContainerConfigError(f'{label.lower()} "{name}" not found')
+    content = decode_data(found, kind == SECRET_RESOURCE).get(key)
     if content is None:
         if optional:
             return None
-        raise ConfigError(f"couldn't find key {key} in {label} {meta.namespace(pod)}/{name}")
+        raise ContainerConfigError(f"couldn't find key {key} in {label} {meta.namespace(pod)}/{name}")
     return content.decode("utf-8", "surrogateescape")

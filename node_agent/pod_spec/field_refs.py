@@ -5,20 +5,20 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from argosy.node_agent.pod_spec.containers import all_containers
-from argosy.node_agent.pod_spec.resources import amount, limit_of
+from argosy.node_agent.pod_spec.containers import init_and_main_containers
+from argosy.node_agent.pod_spec.resources import effective_limit, resource_quantity
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 
 _SUBSCRIPT = re.compile(r"(metadata\.(?:labels|annotations))\['(.*)'\]")
 
 
-class FieldError(Exception):
+class DownwardApiError(Exception):
     """A downward API reference names an unsupported field or resource, or an unknown container."""
 
 
-def field_value(pod: JsonObject, path: str, pod_ips: Sequence[str], host_ips: Sequence[str]) -> str:
-    """Return the value of a fieldRef. Raises FieldError if the path is unsupported."""
+def resolve_field_ref(pod: JsonObject, path: str, pod_ips: Sequence[str], host_ips: Sequence[str]) -> str:
+    """Return the value of a fieldRef. Raises DownwardApiError if the path is unsupported."""
     subscript = _SUBSCRIPT.fullmatch(path)
     if subscript:
         values = meta.labels(pod) if subscript[1].endswith("labels") else meta.annotations(pod)
@@ -40,7 +40,7 @@ def field_value(pod: JsonObject, path: str, pod_ips: Sequence[str], host_ips: Se
     if path in ("metadata.labels", "metadata.annotations"):
         values = meta.labels(pod) if path.endswith("labels") else meta.annotations(pod)
         return format_map(values)
-    raise FieldError(f"unsupported fieldPath: {path}")
+    raise DownwardApiError(f"unsupported fieldPath: {path}")
 
 
 def format_map(values: Mapping[str, str]) -> str:
@@ -53,21 +53,26 @@ def _quote(text: str) -> str:
     return '"' + "".join(escapes.get(char, char) for char in text) + '"'
 
 
-def resource_value(
+def resolve_resource_field_ref(
     pod: JsonObject, reference: JsonObject, default_container: str, allocatable: Mapping[str, str]
 ) -> str:
     """Return the value of a resourceFieldRef in units of its divisor, rounded up.
 
-    A missing limit defaults to the pod's, then to the node's allocatable. Raises FieldError for a bad reference.
+    A missing limit defaults to the pod's, then to the node's allocatable. Raises DownwardApiError for a bad
+    reference.
     """
     name = str(reference.get("containerName") or default_container)
-    container = next((item for item in all_containers(pod) if item["name"] == name), None)
+    container = next((item for item in init_and_main_containers(pod) if item["name"] == name), None)
     if container is None:
-        raise FieldError(f"container {name} not found")
+        raise DownwardApiError(f"container {name} not found")
     which, _, resource = str(reference.get("resource", "")).partition(".")
     if which not in ("limits", "requests") or not resource:
-        raise FieldError(f"unsupported container resource : {reference.get('resource', '')}")
-    found = limit_of(pod, container, resource) if which == "limits" else amount(container, which, resource)
+        raise DownwardApiError(f"unsupported container resource : {reference.get('resource', '')}")
+    found = (
+        effective_limit(pod, container, resource)
+        if which == "limits"
+        else resource_quantity(container, which, resource)
+    )
     if (found is None or found.nano == 0) and which == "limits":
         found = quantity.parse(allocatable.get(resource, "0"))
     divisor = quantity.parse(reference.get("divisor") or "1")

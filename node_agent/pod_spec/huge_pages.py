@@ -5,27 +5,31 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from argosy.node_agent.pod_spec.containers import all_containers
+from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 
-PREFIX: Final = "hugepages-"
-MEDIUM: Final = "HugePages"
+RESOURCE_PREFIX: Final = "hugepages-"
+HUGE_PAGES_MEDIUM: Final = "HugePages"
 
 
-def page_bytes(resource: str) -> int:
+def page_size_bytes(resource: str) -> int:
     """Return the page size of a huge pages resource, or 0 for any other resource."""
     try:
-        return max(0, quantity.value(resource.removeprefix(PREFIX))) if resource.startswith(PREFIX) else 0
+        return (
+            max(0, quantity.parse_value(resource.removeprefix(RESOURCE_PREFIX)))
+            if resource.startswith(RESOURCE_PREFIX)
+            else 0
+        )
     except ValueError:
         return 0
 
 
 def resource_name(size_bytes: int) -> str:
-    return PREFIX + quantity.of_bytes(size_bytes)
+    return RESOURCE_PREFIX + quantity.format_bytes(size_bytes)
 
 
-def kernel_name(size_bytes: int) -> str:
+def cgroup_size_name(size_bytes: int) -> str:
     """Return the page size as cgroups and runtimes name it, such as `2MB`."""
     unit, shift = next(each for each in (("GB", 30), ("MB", 20), ("KB", 10), ("B", 0)) if size_bytes >> each[1])
     return f"{size_bytes >> shift}{unit}"
@@ -35,7 +39,7 @@ def _amounts(holder: JsonObject) -> dict[int, int]:
     """Return the requested bytes by page size. Requests and limits of huge pages are always equal."""
     resources = holder.get("resources") or {}
     amounts = {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
-    return {size: quantity.value(text) for name, text in amounts.items() if (size := page_bytes(name))}
+    return {size: quantity.parse_value(text) for name, text in amounts.items() if (size := page_size_bytes(name))}
 
 
 def container_limits(
@@ -43,19 +47,21 @@ def container_limits(
 ) -> tuple[tuple[str, int], ...]:
     """Return (kernel name, bytes) for each page size on the node: the container's limit, the pod's, or 0."""
     asked = {**_amounts(meta.spec(pod)), **_amounts(container)}
-    sizes = [size for name, text in allocatable.items() if (size := page_bytes(name)) and quantity.value(text)]
-    return tuple((kernel_name(size), asked.get(size, 0)) for size in sizes)
+    sizes = [
+        size for name, text in allocatable.items() if (size := page_size_bytes(name)) and quantity.parse_value(text)
+    ]
+    return tuple((cgroup_size_name(size), asked.get(size, 0)) for size in sizes)
 
 
-def is_medium(medium: str) -> bool:
-    return medium == MEDIUM or medium.startswith(f"{MEDIUM}-")
+def is_huge_pages_medium(medium: str) -> bool:
+    return medium == HUGE_PAGES_MEDIUM or medium.startswith(f"{HUGE_PAGES_MEDIUM}-")
 
 
 def medium_page_bytes(pod: JsonObject, medium: str) -> int:
     """Return an emptyDir's page size. Raises ValueError unless the pod requests exactly one matching size."""
-    sizes = {size for holder in (meta.spec(pod), *all_containers(pod)) for size in _amounts(holder)}
-    if medium != MEDIUM:
-        sizes &= {page_bytes(PREFIX + medium.partition("-")[2])}
+    sizes = {size for holder in (meta.spec(pod), *init_and_main_containers(pod)) for size in _amounts(holder)}
+    if medium != HUGE_PAGES_MEDIUM:
+        sizes &= {page_size_bytes(RESOURCE_PREFIX + medium.partition("-")[2])}
     if len(sizes) > 1:
         raise ValueError(f"medium: {medium} can't be used if container requests multiple huge page sizes")
     if not sizes:

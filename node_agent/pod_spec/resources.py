@@ -6,25 +6,25 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from argosy.node_agent.pod_spec import huge_pages
-from argosy.node_agent.pod_spec.containers import all_containers, is_sidecar
+from argosy.node_agent.pod_spec.containers import init_and_main_containers, is_sidecar
 from argosy.node_agent.runtime.interface import Resources
 from argosy.objects import meta, quantity
-from argosy.objects.pod_peak import pod_peak
+from argosy.objects.effective_resources import effective_resources
 from argosy.objects.pod_qos import BEST_EFFORT, GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
 
-PERIOD_US = 100_000
+CFS_PERIOD_US = 100_000
 MIN_QUOTA_US = 1_000
-MIN_SHARES = 2
-MAX_SHARES = 262_144
+MIN_CPU_SHARES = 2
+MAX_CPU_SHARES = 262_144
 GUARANTEED_OOM_SCORE = -997
 BEST_EFFORT_OOM_SCORE = 1000
 SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
 
 
 @dataclass(frozen=True)
-class PodLimits:
+class PodCgroupLimits:
     """The settings of a pod's own cgroup. 0 means unlimited."""
 
     cpu_shares: int
@@ -34,7 +34,7 @@ class PodLimits:
     """The limits in bytes by kernel page size name, for the sizes that the pod requests."""
 
 
-def amount(container: JsonObject, which: str, resource: str) -> quantity.Quantity | None:
+def resource_quantity(container: JsonObject, which: str, resource: str) -> quantity.Quantity | None:
     """Return a container's request or limit (`which`). A missing request defaults to the limit, as in the API."""
     resources = container.get("resources") or {}
     values = resources.get(which) or {}
@@ -43,29 +43,29 @@ def amount(container: JsonObject, which: str, resource: str) -> quantity.Quantit
     return quantity.parse(values[resource]) if resource in values else None
 
 
-def limit_of(pod: JsonObject, container: JsonObject, resource: str) -> quantity.Quantity | None:
+def effective_limit(pod: JsonObject, container: JsonObject, resource: str) -> quantity.Quantity | None:
     """Return the container's limit, or else the pod's, because programs size themselves by their own cgroup."""
-    own = amount(container, "limits", resource)
-    return own if own is not None and own.nano > 0 else amount(meta.spec(pod), "limits", resource)
+    own = resource_quantity(container, "limits", resource)
+    return own if own is not None and own.nano > 0 else resource_quantity(meta.spec(pod), "limits", resource)
 
 
-def pod_amount(pod: JsonObject, resource: str, which: str = "requests") -> int:
+def pod_total_nano(pod: JsonObject, resource: str, which: str = "requests") -> int:
     """Return the pod's peak request or limit for a resource, in nano units."""
 
     def read(listed: Mapping[str, object]) -> dict[str, int]:
         return {resource: quantity.parse(listed[resource]).nano} if resource in listed else {}
 
     def of_container(container: JsonObject) -> dict[str, int]:
-        found = amount(container, which, resource)
+        found = resource_quantity(container, which, resource)
         return {resource: found.nano} if found else {}
 
-    return pod_peak(pod, which, read, of_container).get(resource, 0)
+    return effective_resources(pod, which, read, of_container).get(resource, 0)
 
 
 def resource_names(pods: Iterable[JsonObject]) -> list[str]:
     names: dict[str, None] = {}
     for pod in pods:
-        for container in (*all_containers(pod), meta.spec(pod)):
+        for container in (*init_and_main_containers(pod), meta.spec(pod)):
             for values in (container.get("resources") or {}).values():
                 if isinstance(values, dict):
                     names.update(dict.fromkeys(values))
@@ -73,12 +73,12 @@ def resource_names(pods: Iterable[JsonObject]) -> list[str]:
 
 
 def cpu_shares(milli: int) -> int:
-    return min(MAX_SHARES, max(MIN_SHARES, milli * 1024 // 1000))
+    return min(MAX_CPU_SHARES, max(MIN_CPU_SHARES, milli * 1024 // 1000))
 
 
 def cpu_quota_us(milli: int) -> int:
     """Convert millicores to a CFS quota in microseconds, or 0 for no limit."""
-    return max(MIN_QUOTA_US, milli * PERIOD_US // 1000) if milli > 0 else 0
+    return max(MIN_QUOTA_US, milli * CFS_PERIOD_US // 1000) if milli > 0 else 0
 
 
 def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> int:
@@ -94,7 +94,7 @@ def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) ->
         return BEST_EFFORT_OOM_SCORE
 
     def asked(item: JsonObject) -> int:
-        request = amount(item, "requests", "memory")
+        request = resource_quantity(item, "requests", "memory")
         return request.value if request else 0
 
     spec, wanted = meta.spec(pod), asked(container)
@@ -111,44 +111,44 @@ def _unassigned_bytes(pod: JsonObject) -> int:
     if own is None:
         return 0
     containers = {"spec": {key: value for key, value in spec.items() if key not in ("resources", "overhead")}}
-    left_nano = quantity.parse(own).nano - pod_amount(containers, "memory")
-    return max(0, left_nano) // 10**9 // len(all_containers(pod))
+    left_nano = quantity.parse(own).nano - pod_total_nano(containers, "memory")
+    return max(0, left_nano) // 10**9 // len(init_and_main_containers(pod))
 
 
 def container_resources(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> Resources:
-    limit, memory = limit_of(pod, container, "cpu"), limit_of(pod, container, "memory")
-    request = amount(container, "requests", "cpu") or limit
+    limit, memory = effective_limit(pod, container, "cpu"), effective_limit(pod, container, "memory")
+    request = resource_quantity(container, "requests", "cpu") or limit
     quota = cpu_quota_us(limit.milli if limit else 0)
     return Resources(
         cpu_shares=cpu_shares(request.milli if request else 0),
         cpu_quota_us=quota,
-        cpu_period_us=PERIOD_US if quota else 0,
+        cpu_period_us=CFS_PERIOD_US if quota else 0,
         memory_limit_bytes=memory.value if memory else 0,
         oom_score_adj=oom_score(pod, container, node_memory_bytes),
     )
 
 
-def pod_limits(pod: JsonObject) -> PodLimits:
+def pod_limits(pod: JsonObject) -> PodCgroupLimits:
     """Return the pod's cgroup settings. A limit applies only if the pod sets it or every container has one."""
 
     def limited(resource: str) -> bool:
         if ((meta.spec(pod).get("resources") or {}).get("limits") or {}).get(resource) is not None:
             return True
-        found = [amount(container, "limits", resource) for container in all_containers(pod)]
+        found = [resource_quantity(container, "limits", resource) for container in init_and_main_containers(pod)]
         return bool(found) and all(item is not None and item.nano > 0 for item in found)
 
     def whole(nano: int, unit: int) -> int:
         return -(-nano // unit)
 
-    milli = whole(pod_amount(pod, "cpu"), 10**6)
-    quota = cpu_quota_us(whole(pod_amount(pod, "cpu", "limits"), 10**6)) if limited("cpu") else 0
-    memory = whole(pod_amount(pod, "memory", "limits"), 10**9) if limited("memory") else 0
+    milli = whole(pod_total_nano(pod, "cpu"), 10**6)
+    quota = cpu_quota_us(whole(pod_total_nano(pod, "cpu", "limits"), 10**6)) if limited("cpu") else 0
+    memory = whole(pod_total_nano(pod, "memory", "limits"), 10**9) if limited("memory") else 0
     pages = tuple(
-        (huge_pages.kernel_name(size), whole(pod_amount(pod, name, "limits"), 10**9))
+        (huge_pages.cgroup_size_name(size), whole(pod_total_nano(pod, name, "limits"), 10**9))
         for name in resource_names([pod])
-        if (size := huge_pages.page_bytes(name))
+        if (size := huge_pages.page_size_bytes(name))
     )
-    return PodLimits(cpu_shares(milli), quota, memory, pages)
+    return PodCgroupLimits(cpu_shares(milli), quota, memory, pages)
 
 
 def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:
@@ -158,11 +158,13 @@ def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:
 
 def _of_node(pod: JsonObject, resource: str) -> int:
     """Return the pod's request against the node, which is 0 for an extended resource backed by a ResourceClaim."""
-    by_claim = any(mapping["resourceName"] == resource for mapping in claims.extended_mappings(pod))
-    return 0 if by_claim else pod_amount(pod, resource)
+    by_claim = any(mapping["resourceName"] == resource for mapping in claims.extended_resource_mappings(pod))
+    return 0 if by_claim else pod_total_nano(pod, resource)
 
 
-def shortage(pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]) -> JsonObject | None:
+def find_insufficient_resource(
+    pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]
+) -> JsonObject | None:
     """Return {"resource", "requested", "used", "capacity"} if `pod` does not fit beside `others`, else None."""
     running = list(others)
     capacity = int(allocatable.get("pods", "110"))

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-FORBIDDEN = "SysctlForbidden"
-SAFE = {
+FORBIDDEN_REASON = "SysctlForbidden"
+SAFE_SYSCTLS = {
     "kernel.shm_rmid_forced": "ipc",
     "net.ipv4.ip_local_port_range": "net",
     "net.ipv4.tcp_syncookies": "net",
@@ -32,14 +32,14 @@ _NAMESPACED = {"kernel.sem": "ipc", "kernel.shm": "ipc", "kernel.msg": "ipc", "f
 _PATTERN = re.compile(r"[a-z0-9](?:[-_a-z0-9]*[a-z0-9])?(?:[./][a-z0-9]+(?:[-_][a-z0-9]+)*)*(?:[._/]?\*)?")
 
 
-def allowlist(patterns: Iterable[str]) -> dict[str, str]:
+def build_allowlist(patterns: Iterable[str]) -> dict[str, str]:
     """Return the safe sysctls plus the administrator's `patterns`, which are names or prefixes followed by `*`.
 
     Raises ValueError if a pattern is malformed or not namespaced.
     """
-    result = dict(SAFE)
+    result = dict(SAFE_SYSCTLS)
     for text in patterns:
-        pattern = with_dots(text)
+        pattern = normalize_name(text)
         if not _PATTERN.fullmatch(pattern):
             raise ValueError(f"--allowed-unsafe-sysctls: {text!r} is not a sysctl name or a prefix ending in *")
         namespace = next((value for name, value in _NAMESPACED.items() if pattern.startswith(name)), None)
@@ -51,18 +51,20 @@ def allowlist(patterns: Iterable[str]) -> dict[str, str]:
     return result
 
 
-def with_dots(name: str) -> str:
+def normalize_name(name: str) -> str:
     """Convert a name with slashes, such as `net/ipv4/conf/eth0.1/x`, to dotted form by swapping dots and slashes."""
     first = next((char for char in name if char in "./"), ".")
     return name if first == "." else name.translate(str.maketrans("/.", "./"))
 
 
-def refusal(pod: JsonObject, allowed: Mapping[str, str]) -> str:
-    """Return why the pod's sysctls are forbidden, or "" if they are allowed. `allowed` comes from `allowlist`."""
+def rejection_message(pod: JsonObject, allowed: Mapping[str, str]) -> str:
+    """Return why the pod's sysctls are forbidden, or "" if they are allowed. `allowed` comes from
+    `build_allowlist`.
+    """
     spec = meta.spec(pod)
     shared = {"net": spec.get("hostNetwork"), "ipc": spec.get("hostIPC")}
     for sysctl in (spec.get("securityContext") or {}).get("sysctls") or []:
-        name = with_dots(str(sysctl.get("name", "")))
+        name = normalize_name(str(sysctl.get("name", "")))
         namespace = allowed.get(name) or next(
             (value for key, value in allowed.items() if key.endswith("*") and name.startswith(key[:-1])), None
         )

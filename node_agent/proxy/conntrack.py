@@ -19,20 +19,20 @@ from argosy.node_agent.proxy.service_ports import ServicePort
 
 log = logs.get("node_agent.proxy.conntrack")
 
-MAX_COMMANDS: Final = 512
+MAX_DELETE_COMMANDS: Final = 512
 """The limit when each deletion needs its own process. Further entries expire by themselves (30 to 120 s)."""
 
-Deletion = tuple[str, ...]
+DeleteArgs = tuple[str, ...]
 """Arguments of one `conntrack -D`."""
 
 
-def deletions(old: Iterable[ServicePort], new: Iterable[ServicePort]) -> list[Deletion]:
+def find_stale_entries(old: Iterable[ServicePort], new: Iterable[ServicePort]) -> list[DeleteArgs]:
     """Return the deletions needed when one Service's ports change from `old` to `new`."""
     old, new = tuple(old), tuple(new)
     return [*_udp(old, new), *_lost_connections(old, new)]
 
 
-def _lost_connections(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[Deletion]:
+def _lost_connections(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[DeleteArgs]:
     """Return deletions for pending TCP connections to new external addresses.
 
     Connections already translated to an endpoint have a different --reply-src and are kept.
@@ -47,10 +47,10 @@ def _lost_connections(old: Sequence[ServicePort], new: Sequence[ServicePort]) ->
     ]
 
 
-def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[Deletion]:
+def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[DeleteArgs]:
     before = {(port.name, port.family): port for port in old if port.protocol == "udp"}
     after = {(port.name, port.family): port for port in new if port.protocol == "udp"}
-    result: dict[Deletion, None] = {}
+    result: dict[DeleteArgs, None] = {}
     for key, port in before.items():
         now = after.get(key)
         alive = _endpoints(now) if now else set()
@@ -68,39 +68,39 @@ def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[Deletio
 
 def _endpoints(port: ServicePort) -> set[tuple[str, int]]:
     """Return the serving (IP, port) pairs. The port matters because a targetPort change keeps the IP."""
-    return {(endpoint.ip, endpoint.port) for endpoint in port.serving}
+    return {(endpoint.ip, endpoint.port) for endpoint in port.serving_endpoints}
 
 
-def _start(port: ServicePort) -> Deletion:
+def _start(port: ServicePort) -> DeleteArgs:
     return ("-D", "-f", "ipv4" if port.family == "IPv4" else "ipv6", "-p", port.protocol)
 
 
-def _destinations(port: ServicePort) -> list[Deletion]:
+def _destinations(port: ServicePort) -> list[DeleteArgs]:
     start = _start(port)
     ips = (port.cluster_ip, *port.external_ips, *port.load_balancer_ips)
-    result: list[Deletion] = [(*start, "--orig-dst", ip, "--dport", str(port.port)) for ip in ips]
+    result: list[DeleteArgs] = [(*start, "--orig-dst", ip, "--dport", str(port.port)) for ip in ips]
     if port.node_port:
         result.append((*start, "--dport", str(port.node_port)))
     return result
 
 
-class Conntrack:
+class ConntrackCleaner:
     """Deletes conntrack entries. Without the `conntrack` tool, it warns once and does nothing."""
 
     def __init__(self, prefix: Sequence[str] = ()) -> None:
         self._command = [*prefix, "conntrack"]
         self._missing = False
 
-    async def forget(self, entries: Sequence[Deletion]) -> None:
+    async def delete_entries(self, entries: Sequence[DeleteArgs]) -> None:
         try:
             await run([*self._command, "--load-file", "-"], "".join(" ".join(each) + "\n" for each in entries))
         except CommandError:
             await self._one_by_one(entries)  # Needed before conntrack 1.4.7.
 
-    async def _one_by_one(self, entries: Sequence[Deletion]) -> None:
-        if len(entries) > MAX_COMMANDS:
+    async def _one_by_one(self, entries: Sequence[DeleteArgs]) -> None:
+        if len(entries) > MAX_DELETE_COMMANDS:
             log.warning("too many stale conntrack entries; the rest are left to expire", entries=len(entries))
-        for arguments in entries[:MAX_COMMANDS]:
+        for arguments in entries[:MAX_DELETE_COMMANDS]:
             if self._missing:
                 return
             try:

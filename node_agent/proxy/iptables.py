@@ -1,8 +1,8 @@
 """Applies Service rules incrementally with iptables (`--proxy-mode=iptables`).
 
 The Proxy calls `sync` with the changed Services, and `sync_all` at first, after a failure, or when the periodic
-`intact` check fails. The backend is iptables-nft, or iptables-legacy if the machine has only that; both take the same
-input.
+`is_intact` check fails. The backend is iptables-nft, or iptables-legacy if the machine has only that; both take the
+same input.
 """
 
 from __future__ import annotations
@@ -14,32 +14,32 @@ from typing import Final, Protocol
 from argosy import logs
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import iptables_restore, iptables_rules
-from argosy.node_agent.proxy.service_ports import Family, NodeFacts, ServicePort
+from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ServicePort
 
 log = logs.get("node_agent.proxy.iptables")
 
-Services = Mapping[str, Sequence[ServicePort]]
+PortsByService = Mapping[str, Sequence[ServicePort]]
 """The ports of all IP families, by Service `namespace/name`."""
 
 
-class Applier(Protocol):
+class RuleApplier(Protocol):
     """Writes Service rules to the kernel."""
 
-    async def sync_all(self, services: Services, node: NodeFacts) -> None:
+    async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
         """Write all rules and remove stale ones. Raises CommandError on failure."""
 
-    async def sync(self, changed: Services, node: NodeFacts) -> None:
+    async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
         """Write the changed Services; no ports means deleted. After a CommandError, `sync_all` must be called."""
 
-    async def intact(self) -> bool:
+    async def is_intact(self) -> bool:
         """Return whether the rules are still present, since another program may have flushed them."""
 
 
-class Iptables:
+class IptablesApplier:
     """The iptables applier for one IP family."""
 
     def __init__(
-        self, family: Family = "IPv4", prefix: Sequence[str] = (), which: Callable[[str], str | None] = shutil.which
+        self, family: IpFamily = "IPv4", prefix: Sequence[str] = (), which: Callable[[str], str | None] = shutil.which
     ) -> None:
         """Create the applier. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
         self._family: Final = family
@@ -48,28 +48,28 @@ class Iptables:
         self._restore = [*prefix, f"{name}{kind}-restore", "--noflush", "-w", "5"]
         self._save = [*prefix, f"{name}{kind}-save"]
         self._list = [*prefix, f"{name}{kind}", "-w", "5"]
-        self._applied: dict[str, iptables_rules.Fragment] = {}
-        self._frame: Mapping[iptables_rules.Chain, iptables_rules.Lines] = {}
+        self._applied: dict[str, iptables_rules.ServiceRules] = {}
+        self._frame: Mapping[iptables_rules.Chain, iptables_rules.RuleLines] = {}
 
-    async def sync_all(self, services: Services, node: NodeFacts) -> None:
+    async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
         wanted = {key: self._fragment(ports, node) for key, ports in services.items()}
         saved = await run(self._save)
-        frame = iptables_rules.frame(self._family, node)
+        frame = iptables_rules.build_base_rules(self._family, node)
         self._frame = frame.chains
         try:
-            await run(self._restore, iptables_restore.full(frame, wanted.values(), saved))
+            await run(self._restore, iptables_restore.render_full_sync(frame, wanted.values(), saved))
         except CommandError:
             self._applied = {}
             raise
-        self._applied = {key: piece for key, piece in wanted.items() if piece != iptables_rules.EMPTY}
+        self._applied = {key: piece for key, piece in wanted.items() if piece != iptables_rules.NO_RULES}
 
-    async def sync(self, changed: Services, node: NodeFacts) -> None:
+    async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
         wanted = {key: self._fragment(ports, node) for key, ports in changed.items()}
-        text = iptables_restore.change((self._applied.get(key), piece) for key, piece in wanted.items())
+        text = iptables_restore.render_changes((self._applied.get(key), piece) for key, piece in wanted.items())
         if text:
             await run(self._restore, text)
         for key, piece in wanted.items():
-            if piece == iptables_rules.EMPTY:
+            if piece == iptables_rules.NO_RULES:
                 self._applied.pop(key, None)
             else:
                 self._applied[key] = piece
@@ -77,7 +77,7 @@ class Iptables:
     def rule_counts(self) -> dict[tuple[str, ...], float]:
         """Return the number of rules in our chains, by family and table."""
         counts: dict[tuple[str, ...], float] = {(self._family, table): 0 for table in iptables_restore.TABLES}
-        for shared in (self._frame, *(piece.lines for piece in self._applied.values())):
+        for shared in (self._frame, *(piece.shared_chain_rules for piece in self._applied.values())):
             for (table, _), rules in shared.items():
                 counts[self._family, table] += len(rules)
         counts[self._family, "nat"] += sum(
@@ -85,13 +85,13 @@ class Iptables:
         )
         return counts
 
-    async def intact(self) -> bool:
+    async def is_intact(self) -> bool:
         """Return whether the canary chain exists and every built-in chain still jumps to our chains."""
-        jumps = iptables_rules.frame(self._family, NodeFacts("")).jumps
+        jumps = iptables_rules.build_base_rules(self._family, ProxyNodeInfo("")).jumps
         listed = ""
         try:
             await run([*self._list, "-t", "nat", "-S", "KUBE-PROXY-CANARY"])
-            for table, chain in sorted({(jump.table, jump.builtin) for jump in jumps}):
+            for table, chain in sorted({(jump.table, jump.builtin_chain) for jump in jumps}):
                 listed += f"*{table}\n" + await run([*self._list, "-t", table, "-S", chain])
         except CommandError:
             return False
@@ -100,28 +100,30 @@ class Iptables:
     async def remove(self) -> None:
         """Remove all of our rules."""
         saved = await run(self._save)
-        text = iptables_restore.remove(iptables_rules.frame(self._family, NodeFacts("")), saved)
+        text = iptables_restore.render_removal(
+            iptables_rules.build_base_rules(self._family, ProxyNodeInfo("")), saved
+        )
         if text:
             await run(self._restore, text)
         self._applied = {}
 
-    def _fragment(self, ports: Sequence[ServicePort], node: NodeFacts) -> iptables_rules.Fragment:
-        return iptables_rules.fragment([port for port in ports if port.family == self._family], node)
+    def _fragment(self, ports: Sequence[ServicePort], node: ProxyNodeInfo) -> iptables_rules.ServiceRules:
+        return iptables_rules.build_service_rules([port for port in ports if port.family == self._family], node)
 
 
-class BothFamilies:
+class DualStackApplier:
     """Combines the appliers of the cluster's IP families. A failure in one does not block the other."""
 
-    def __init__(self, appliers: Sequence[Applier]) -> None:
+    def __init__(self, appliers: Sequence[RuleApplier]) -> None:
         self._appliers = appliers
 
-    async def sync_all(self, services: Services, node: NodeFacts) -> None:
+    async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
         await self._each(lambda applier: applier.sync_all(services, node))
 
-    async def sync(self, changed: Services, node: NodeFacts) -> None:
+    async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
         await self._each(lambda applier: applier.sync(changed, node))
 
-    async def _each(self, write: Callable[[Applier], Awaitable[None]]) -> None:
+    async def _each(self, write: Callable[[RuleApplier], Awaitable[None]]) -> None:
         failures: list[CommandError] = []
         for applier in self._appliers:
             try:
@@ -131,8 +133,8 @@ class BothFamilies:
         if failures:
             raise failures[0]
 
-    async def intact(self) -> bool:
+    async def is_intact(self) -> bool:
         for applier in self._appliers:
-            if not await applier.intact():
+            if not await applier.is_intact():
                 return False
         return True

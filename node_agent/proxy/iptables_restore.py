@@ -10,7 +10,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.node_agent.proxy.iptables_rules import EMPTY, OWNED_PREFIXES, Chain, Fragment, Frame, Jump, Lines
+from argosy.node_agent.proxy.iptables_rules import (
+    NO_RULES,
+    SERVICE_CHAIN_PREFIXES,
+    BaseRules,
+    Chain,
+    JumpRule,
+    RuleLines,
+    ServiceRules,
+)
 
 TABLES: Final = ("filter", "nat")
 """The tables in commit order, so that a reject rule is removed before its Service's chain appears."""
@@ -35,15 +43,15 @@ class _Table:
         return lines
 
 
-def change(pairs: Iterable[tuple[Fragment | None, Fragment | None]]) -> str:
+def render_changes(pairs: Iterable[tuple[ServiceRules | None, ServiceRules | None]]) -> str:
     """Return the input that turns the old fragments into the new ones, or "" if nothing differs."""
     tables = {name: _Table() for name in TABLES}
     for old, new in pairs:
-        _change(tables, old or EMPTY, new or EMPTY)
+        _change(tables, old or NO_RULES, new or NO_RULES)
     return _text(tables)
 
 
-def _change(tables: Mapping[str, _Table], old: Fragment, new: Fragment) -> None:
+def _change(tables: Mapping[str, _Table], old: ServiceRules, new: ServiceRules) -> None:
     nat = tables["nat"]
     for name, rules in new.chains.items():
         if old.chains.get(name) != rules:
@@ -51,50 +59,50 @@ def _change(tables: Mapping[str, _Table], old: Fragment, new: Fragment) -> None:
     for name in old.chains:
         if name not in new.chains:
             nat.dropped[name] = None
-    for chain in {**old.lines, **new.lines}:
-        before, after = old.lines.get(chain, ()), new.lines.get(chain, ())
+    for chain in {**old.shared_chain_rules, **new.shared_chain_rules}:
+        before, after = old.shared_chain_rules.get(chain, ()), new.shared_chain_rules.get(chain, ())
         shared = tables[chain[0]].shared
         shared.extend(f"-I {chain[1]} {rule}" for rule in after if rule not in before)
         shared.extend(f"-D {chain[1]} {rule}" for rule in before if rule not in after)
 
 
-def full(frame: Frame, fragments: Iterable[Fragment], saved: str) -> str:
+def render_full_sync(frame: BaseRules, fragments: Iterable[ServiceRules], saved: str) -> str:
     """Return the input that rewrites all rules, whatever was there. `saved` is `iptables-save` output."""
     tables = {name: _Table() for name in TABLES}
     shared: dict[Chain, list[str]] = {}
     for piece in fragments:
         for name, rules in piece.chains.items():
             _write(tables["nat"], name, rules)
-        for chain, lines in piece.lines.items():
+        for chain, lines in piece.shared_chain_rules.items():
             shared.setdefault(chain, []).extend(lines)
     for chain, last in frame.chains.items():
         _write(tables[chain[0]], chain[1], (*shared.get(chain, ()), *last))
     nat = tables["nat"]
-    for name in saved_chains(saved).get("nat", ()):
-        if name.startswith(OWNED_PREFIXES) and name not in nat.declared:
+    for name in parse_saved_chains(saved).get("nat", ()):
+        if name.startswith(SERVICE_CHAIN_PREFIXES) and name not in nat.declared:
             nat.dropped[name] = None
     for jump in missing_jumps(frame.jumps, saved):
-        tables[jump.table].shared.append(f"-I {jump.builtin} {jump.rule}")
+        tables[jump.table].shared.append(f"-I {jump.builtin_chain} {jump.rule}")
     return _text(tables)
 
 
-def missing_jumps(jumps: Iterable[Jump], saved: str) -> list[Jump]:
+def missing_jumps(jumps: Iterable[JumpRule], saved: str) -> list[JumpRule]:
     """Return the jumps that are not in this `iptables-save` output."""
-    present = saved_jumps(saved)
-    return [jump for jump in jumps if (jump.table, jump.builtin, _essence(jump.rule)) not in present]
+    present = parse_saved_jumps(saved)
+    return [jump for jump in jumps if (jump.table, jump.builtin_chain, _normalize_rule(jump.rule)) not in present]
 
 
-def remove(frame: Frame, saved: str) -> str:
+def render_removal(frame: BaseRules, saved: str) -> str:
     """Return the input that removes all of our rules and chains, for a mode change or node shutdown."""
     tables = {name: _Table() for name in TABLES}
-    present = saved_jumps(saved)
+    present = parse_saved_jumps(saved)
     for jump in frame.jumps:
-        if (jump.table, jump.builtin, _essence(jump.rule)) in present:
-            tables[jump.table].rules.append(f"-D {jump.builtin} {jump.rule}")
+        if (jump.table, jump.builtin_chain, _normalize_rule(jump.rule)) in present:
+            tables[jump.table].rules.append(f"-D {jump.builtin_chain} {jump.rule}")
     ours = set(frame.chains)
-    for table, names in saved_chains(saved).items():
+    for table, names in parse_saved_chains(saved).items():
         for name in names:
-            if (table, name) in ours or (table == "nat" and name.startswith(OWNED_PREFIXES)):
+            if (table, name) in ours or (table == "nat" and name.startswith(SERVICE_CHAIN_PREFIXES)):
                 tables[table].dropped[name] = None
     return _text(tables)
 
@@ -109,7 +117,7 @@ def _text(tables: Mapping[str, _Table]) -> str:
     return "\n".join(lines) + "\n" if lines else ""
 
 
-def saved_chains(saved: str) -> dict[str, Lines]:
+def parse_saved_chains(saved: str) -> dict[str, RuleLines]:
     """Return the chain names by table from `iptables-save` output."""
     result: dict[str, list[str]] = {}
     table = ""
@@ -121,7 +129,7 @@ def saved_chains(saved: str) -> dict[str, Lines]:
     return {name: tuple(chains) for name, chains in result.items()}
 
 
-def saved_jumps(saved: str) -> set[tuple[str, str, str]]:
+def parse_saved_jumps(saved: str) -> set[tuple[str, str, str]]:
     """Return (table, chain, normalized rule) for each rule outside the KUBE- chains."""
     result = set()
     table = ""
@@ -130,11 +138,11 @@ def saved_jumps(saved: str) -> set[tuple[str, str, str]]:
             table = line[1:].strip()
         elif line.startswith("-A ") and not line.startswith("-A KUBE-"):
             _, chain, rule = (*line.split(" ", 2), "")[:3]
-            result.add((table, chain, _essence(rule)))
+            result.add((table, chain, _normalize_rule(rule)))
     return result
 
 
-def _essence(rule: str) -> str:
+def _normalize_rule(rule: str) -> str:
     """Strip a rule's comment and extra spaces, for comparison with `iptables-save` output."""
     words = rule.split('"')
     text = "".join(words[0::2]) if len(words) > 1 else rule

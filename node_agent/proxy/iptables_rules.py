@@ -1,7 +1,7 @@
 """Pure functions that turn `ServicePort`s into iptables chains.
 
 The layout and names are kube-proxy's (`pkg/proxy/iptables/proxier.go`), so the usual debugging knowledge applies. One
-Service's rules form a `Fragment`: its own chains, plus lines in shared chains. Those lines match different
+Service's rules form a `ServiceRules`: its own chains, plus lines in shared chains. Those lines match different
 destinations, so their order does not matter and a change stays incremental: `iptables_restore.py` turns the
 difference of two fragments into `iptables-restore` input.
 
@@ -17,52 +17,52 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.node_agent.proxy.service_ports import Endpoint, Family, NodeFacts, ServicePort
+from argosy.node_agent.proxy.service_ports import Endpoint, IpFamily, ProxyNodeInfo, ServicePort
 
 MASQUERADE_MARK: Final = "0x4000"
-NAT_SERVICES: Final = ("nat", "KUBE-SERVICES")
-NAT_NODE_PORTS: Final = ("nat", "KUBE-NODEPORTS")
-FILTER_SERVICES: Final = ("filter", "KUBE-SERVICES")
-FILTER_EXTERNAL: Final = ("filter", "KUBE-EXTERNAL-SERVICES")
-FILTER_FIREWALL: Final = ("filter", "KUBE-PROXY-FIREWALL")
-OWNED_PREFIXES: Final = ("KUBE-SVC-", "KUBE-SVL-", "KUBE-SEP-", "KUBE-EXT-", "KUBE-FW-")
+NAT_SERVICES_CHAIN: Final = ("nat", "KUBE-SERVICES")
+NAT_NODE_PORTS_CHAIN: Final = ("nat", "KUBE-NODEPORTS")
+FILTER_SERVICES_CHAIN: Final = ("filter", "KUBE-SERVICES")
+FILTER_EXTERNAL_CHAIN: Final = ("filter", "KUBE-EXTERNAL-SERVICES")
+FILTER_FIREWALL_CHAIN: Final = ("filter", "KUBE-PROXY-FIREWALL")
+SERVICE_CHAIN_PREFIXES: Final = ("KUBE-SVC-", "KUBE-SVL-", "KUBE-SEP-", "KUBE-EXT-", "KUBE-FW-")
 """The name prefixes of per-Service nat chains. Unknown chains with these prefixes are stale."""
 
 Chain = tuple[str, str]
 """A chain's (table, name)."""
-Lines = tuple[str, ...]
+RuleLines = tuple[str, ...]
 """Rules without their `-A CHAIN`."""
 
 
 @dataclass(frozen=True)
-class Fragment:
+class ServiceRules:
     """The iptables rules that one Service adds to a node."""
 
-    chains: Mapping[str, Lines] = field(default_factory=dict)
+    chains: Mapping[str, RuleLines] = field(default_factory=dict)
     """The Service's own chains in the nat table."""
-    lines: Mapping[Chain, Lines] = field(default_factory=dict)
+    shared_chain_rules: Mapping[Chain, RuleLines] = field(default_factory=dict)
     """The Service's lines in shared chains."""
 
 
-EMPTY: Final = Fragment()
+NO_RULES: Final = ServiceRules()
 
 
 @dataclass(frozen=True)
-class Jump:
+class JumpRule:
     """A rule in a built-in chain that leads to ours."""
 
     table: str
-    builtin: str
+    builtin_chain: str
     rule: str
 
 
 @dataclass(frozen=True)
-class Frame:
+class BaseRules:
     """The rules that exist regardless of Services."""
 
-    chains: Mapping[Chain, Lines]
+    chains: Mapping[Chain, RuleLines]
     """The chains that are rewritten whole. In shared chains, these lines come after those of the Services."""
-    jumps: Sequence[Jump]
+    jumps: Sequence[JumpRule]
 
 
 def _hash(*parts: str) -> str:
@@ -77,13 +77,13 @@ def endpoint_chain(port: ServicePort, endpoint: Endpoint) -> str:
     return "KUBE-SEP-" + _hash(port.name, port.protocol, endpoint.address)
 
 
-def frame(family: Family, node: NodeFacts) -> Frame:
+def build_base_rules(family: IpFamily, node: ProxyNodeInfo) -> BaseRules:
     """Return the chains and jumps that every node has."""
     unused = '-m comment --comment "cluster IP or port that no service has" '
     mark = f"{MASQUERADE_MARK}/{MASQUERADE_MARK}"
-    chains: dict[Chain, Lines] = {
-        NAT_SERVICES: _to_node_ports(family, node),
-        NAT_NODE_PORTS: (),
+    chains: dict[Chain, RuleLines] = {
+        NAT_SERVICES_CHAIN: _to_node_ports(family, node),
+        NAT_NODE_PORTS_CHAIN: (),
         ("nat", "KUBE-MARK-MASQ"): (f"-j MARK --or-mark {MASQUERADE_MARK}",),
         ("nat", "KUBE-POSTROUTING"): (
             f"-m mark ! --mark {mark} -j RETURN",
@@ -91,9 +91,9 @@ def frame(family: Family, node: NodeFacts) -> Frame:
             '-m comment --comment "kubernetes service traffic requiring SNAT" -j MASQUERADE --random-fully',
         ),
         ("nat", "KUBE-PROXY-CANARY"): (),
-        FILTER_SERVICES: tuple(f"{unused}-d {cidr} -j DROP" for cidr in node.service_ranges(family)),
-        FILTER_EXTERNAL: (),
-        FILTER_FIREWALL: (),
+        FILTER_SERVICES_CHAIN: tuple(f"{unused}-d {cidr} -j DROP" for cidr in node.service_cidrs_for(family)),
+        FILTER_EXTERNAL_CHAIN: (),
+        FILTER_FIREWALL_CHAIN: (),
         ("filter", "KUBE-NODE-PORTS"): (),
         ("filter", "KUBE-FORWARD"): (
             *(["-m conntrack --ctstate INVALID -j DROP"] if node.drops_invalid else []),
@@ -108,36 +108,38 @@ def frame(family: Family, node: NodeFacts) -> Frame:
     external = '-m comment --comment "kubernetes externally-visible service portals" '
     firewall = '-m comment --comment "kubernetes load balancer firewall" '
     jumps = [
-        Jump("nat", "PREROUTING", portals + "-j KUBE-SERVICES"),
-        Jump("nat", "OUTPUT", portals + "-j KUBE-SERVICES"),
-        Jump("nat", "POSTROUTING", '-m comment --comment "kubernetes postrouting rules" -j KUBE-POSTROUTING'),
-        Jump("filter", "FORWARD", '-m comment --comment "kubernetes forwarding rules" -j KUBE-FORWARD'),
-        Jump("filter", "INPUT", '-m comment --comment "kubernetes health check service ports" -j KUBE-NODE-PORTS'),
-        *(Jump("filter", builtin, new + portals + "-j KUBE-SERVICES") for builtin in ("FORWARD", "OUTPUT")),
+        JumpRule("nat", "PREROUTING", portals + "-j KUBE-SERVICES"),
+        JumpRule("nat", "OUTPUT", portals + "-j KUBE-SERVICES"),
+        JumpRule("nat", "POSTROUTING", '-m comment --comment "kubernetes postrouting rules" -j KUBE-POSTROUTING'),
+        JumpRule("filter", "FORWARD", '-m comment --comment "kubernetes forwarding rules" -j KUBE-FORWARD'),
+        JumpRule(
+            "filter", "INPUT", '-m comment --comment "kubernetes health check service ports" -j KUBE-NODE-PORTS'
+        ),
+        *(JumpRule("filter", builtin, new + portals + "-j KUBE-SERVICES") for builtin in ("FORWARD", "OUTPUT")),
         # OUTPUT is included as in upstream's nftables mode, though not its iptables mode. Otherwise the node's own
         # packets to an address routed to it would return as martians and be dropped instead of rejected.
         *(
-            Jump("filter", builtin, new + external + "-j KUBE-EXTERNAL-SERVICES")
+            JumpRule("filter", builtin, new + external + "-j KUBE-EXTERNAL-SERVICES")
             for builtin in ("INPUT", "FORWARD", "OUTPUT")
         ),
         *(
-            Jump("filter", builtin, new + firewall + "-j KUBE-PROXY-FIREWALL")
+            JumpRule("filter", builtin, new + firewall + "-j KUBE-PROXY-FIREWALL")
             for builtin in ("INPUT", "OUTPUT", "FORWARD")
         ),
-        *(Jump("filter", builtin, "-j KUBE-FIREWALL") for builtin in ("INPUT", "OUTPUT")),
+        *(JumpRule("filter", builtin, "-j KUBE-FIREWALL") for builtin in ("INPUT", "OUTPUT")),
     ]
-    return Frame(chains, jumps)
+    return BaseRules(chains, jumps)
 
 
-def _to_node_ports(family: Family, node: NodeFacts) -> Lines:
+def _to_node_ports(family: IpFamily, node: ProxyNodeInfo) -> RuleLines:
     note = '-m comment --comment "kubernetes service nodeports; NOTE: this must be the last rule in this chain" '
     # IPv6 has no route_localnet, so a connection to loopback would hang.
     everywhere = "! -d ::1/128 " if family == "IPv6" else ""
-    where = [f"-d {cidr} " for cidr in node.node_port_ranges(family)] or [everywhere]
+    where = [f"-d {cidr} " for cidr in node.node_port_cidrs_for(family)] or [everywhere]
     return tuple(f"{note}{each}-m addrtype --dst-type LOCAL -j KUBE-NODEPORTS" for each in where)
 
 
-def _martians(family: Family) -> Lines:
+def _martians(family: IpFamily) -> RuleLines:
     """Return the rule that keeps other hosts from reaching localhost, which route_localnet would allow."""
     if family == "IPv6":
         return ()
@@ -147,19 +149,19 @@ def _martians(family: Family) -> Lines:
     )
 
 
-def fragment(ports: Sequence[ServicePort], node: NodeFacts) -> Fragment:
+def build_service_rules(ports: Sequence[ServicePort], node: ProxyNodeInfo) -> ServiceRules:
     """Return the rules for all of one Service's ports in one family."""
     writer = _Writer(node)
     for port in ports:
         writer.add(port)
-    return Fragment(
+    return ServiceRules(
         {name: tuple(lines) for name, lines in writer.chains.items()},
         {chain: tuple(lines) for chain, lines in writer.lines.items()},
     )
 
 
 class _Writer:
-    def __init__(self, node: NodeFacts) -> None:
+    def __init__(self, node: ProxyNodeInfo) -> None:
         self._node = node
         self.chains: dict[str, list[str]] = {}
         self.lines: dict[Chain, list[str]] = {}
@@ -171,27 +173,29 @@ class _Writer:
         self._refuse(port)
         if not port.has_endpoints:
             return
-        cluster_used = bool(port.cluster_endpoints) and (not port.internal_local or port.external)
-        local_used = bool(port.local_endpoints) and (port.internal_local or port.external_local)
-        internal_chain = local_chain if port.internal_local else service_chain
+        cluster_used = bool(port.cluster_endpoints) and (not port.internal_policy_local or port.is_external)
+        local_used = bool(port.local_endpoints) and (port.internal_policy_local or port.external_policy_local)
+        internal_chain = local_chain if port.internal_policy_local else service_chain
         if port.internal_endpoints:
-            self._line(NAT_SERVICES, f"{_note(port, 'cluster IP')}{_to(port, port.cluster_ip)} -j {internal_chain}")
-        if port.external:
+            self._line(
+                NAT_SERVICES_CHAIN, f"{_comment(port, 'cluster IP')}{_to(port, port.cluster_ip)} -j {internal_chain}"
+            )
+        if port.is_external:
             self._external(port, service_chain if cluster_used else "", local_chain if local_used else "")
             for ip in port.external_ips:
-                self._line(NAT_SERVICES, f"{_note(port, 'external IP')}{_to(port, ip)} -j {external_chain}")
+                self._line(NAT_SERVICES_CHAIN, f"{_comment(port, 'external IP')}{_to(port, ip)} -j {external_chain}")
             target = firewall_chain if port.source_ranges else external_chain
             for ip in port.load_balancer_ips:
-                self._line(NAT_SERVICES, f"{_note(port, 'loadbalancer IP')}{_to(port, ip)} -j {target}")
+                self._line(NAT_SERVICES_CHAIN, f"{_comment(port, 'loadbalancer IP')}{_to(port, ip)} -j {target}")
             if port.node_port:
                 match = f"-p {port.protocol} -m {port.protocol} --dport {port.node_port}"
-                self._line(NAT_NODE_PORTS, f"{_note(port)}{match} -j {external_chain}")
+                self._line(NAT_NODE_PORTS_CHAIN, f"{_comment(port)}{match} -j {external_chain}")
             if port.load_balancer_ips and port.source_ranges:
                 self._source_ranges(port, firewall_chain, external_chain)
         if cluster_used:
-            self._choose(port, service_chain, port.cluster_endpoints, masquerade=not port.internal_local)
+            self._choose(port, service_chain, port.cluster_endpoints, masquerade=not port.internal_policy_local)
         if local_used:
-            self._choose(port, local_chain, port.local_endpoints, masquerade=port.internal_local)
+            self._choose(port, local_chain, port.local_endpoints, masquerade=port.internal_policy_local)
         used = (port.cluster_endpoints if cluster_used else ()) + (port.local_endpoints if local_used else ())
         for endpoint in used:
             self._endpoint(port, endpoint)
@@ -205,58 +209,61 @@ class _Writer:
         else:
             verdict, reason = "DROP", "has no local endpoints"
         if not port.internal_endpoints:
-            self._line(FILTER_SERVICES, f"{_note(port, reason)}{_to(port, port.cluster_ip)} -j {verdict}")
+            self._line(FILTER_SERVICES_CHAIN, f"{_comment(port, reason)}{_to(port, port.cluster_ip)} -j {verdict}")
         if not port.external_endpoints:
             for ip in port.external_ips + port.load_balancer_ips:
-                self._line(FILTER_EXTERNAL, f"{_note(port, reason)}{_to(port, ip)} -j {verdict}")
+                self._line(FILTER_EXTERNAL_CHAIN, f"{_comment(port, reason)}{_to(port, ip)} -j {verdict}")
             if port.node_port:
                 match = f"-m addrtype --dst-type LOCAL -p {port.protocol} -m {port.protocol} --dport {port.node_port}"
-                self._line(FILTER_EXTERNAL, f"{_note(port, reason)}{match} -j {verdict}")
+                self._line(FILTER_EXTERNAL_CHAIN, f"{_comment(port, reason)}{match} -j {verdict}")
 
     def _external(self, port: ServicePort, service_chain: str, local_chain: str) -> None:
         lines = self.chains.setdefault(f"KUBE-EXT-{service_hash(port)}", [])
-        if not port.external_local:
-            lines.append(f"{_note(port, 'external destinations')}-j KUBE-MARK-MASQ")
+        if not port.external_policy_local:
+            lines.append(f"{_comment(port, 'external destinations')}-j KUBE-MARK-MASQ")
             if service_chain:
                 lines.append(f"-j {service_chain}")
             return
         cidr = self._node.local_cidr(port.family)
         if service_chain:
             if cidr:
-                lines.append(f"{_note(port, 'pod traffic')}-s {cidr} -j {service_chain}")
-            lines.append(f"{_note(port, 'LOCAL traffic')}-m addrtype --src-type LOCAL -j KUBE-MARK-MASQ")
-            lines.append(f"{_note(port, 'LOCAL traffic')}-m addrtype --src-type LOCAL -j {service_chain}")
+                lines.append(f"{_comment(port, 'pod traffic')}-s {cidr} -j {service_chain}")
+            lines.append(f"{_comment(port, 'LOCAL traffic')}-m addrtype --src-type LOCAL -j KUBE-MARK-MASQ")
+            lines.append(f"{_comment(port, 'LOCAL traffic')}-m addrtype --src-type LOCAL -j {service_chain}")
         if local_chain:
             lines.append(f"-j {local_chain}")
 
     def _source_ranges(self, port: ServicePort, firewall_chain: str, external_chain: str) -> None:
         lines = self.chains.setdefault(firewall_chain, [])
-        lines.extend(f"{_note(port, 'loadbalancer IP')}-s {cidr} -j {external_chain}" for cidr in port.source_ranges)
+        lines.extend(
+            f"{_comment(port, 'loadbalancer IP')}-s {cidr} -j {external_chain}" for cidr in port.source_ranges
+        )
         for ip in port.load_balancer_ips:
-            note = _note(port, f"traffic not accepted by {firewall_chain}")
-            self._line(FILTER_FIREWALL, f"{note}{_to(port, ip)} -j DROP")
+            note = _comment(port, f"traffic not accepted by {firewall_chain}")
+            self._line(FILTER_FIREWALL_CHAIN, f"{note}{_to(port, ip)} -j DROP")
 
     def _choose(self, port: ServicePort, chain: str, endpoints: Sequence[Endpoint], *, masquerade: bool) -> None:
         lines = self.chains.setdefault(chain, [])
         cidr = self._node.cluster_cidr(port.family)
         if masquerade and cidr:
-            lines.append(f"{_note(port, 'cluster IP')}! -s {cidr} {_to(port, port.cluster_ip)} -j KUBE-MARK-MASQ")
+            lines.append(f"{_comment(port, 'cluster IP')}! -s {cidr} {_to(port, port.cluster_ip)} -j KUBE-MARK-MASQ")
         if port.affinity_s:
             for endpoint in endpoints:
                 target = endpoint_chain(port, endpoint)
                 recent = f"-m recent --name {target} --rcheck --seconds {port.affinity_s} --reap"
-                lines.append(f"{_note(port)}{recent} -j {target}")
+                lines.append(f"{_comment(port)}{recent} -j {target}")
         for number, endpoint in enumerate(endpoints):
             left = len(endpoints) - number
             chance = f"-m statistic --mode random --probability {1 / left:.10f} " if left > 1 else ""
-            lines.append(f"{_note(port, '-> ' + endpoint.address)}{chance}-j {endpoint_chain(port, endpoint)}")
+            lines.append(f"{_comment(port, '-> ' + endpoint.address)}{chance}-j {endpoint_chain(port, endpoint)}")
 
     def _endpoint(self, port: ServicePort, endpoint: Endpoint) -> None:
         chain = endpoint_chain(port, endpoint)
         recent = f"-m recent --name {chain} --set " if port.affinity_s else ""
         self.chains[chain] = [
-            f"{_note(port)}-s {endpoint.ip} -j KUBE-MARK-MASQ",
-            f"{_note(port)}{recent}-p {port.protocol} -m {port.protocol} -j DNAT --to-destination {endpoint.address}",
+            f"{_comment(port)}-s {endpoint.ip} -j KUBE-MARK-MASQ",
+            f"{_comment(port)}{recent}-p {port.protocol} -m {port.protocol} -j DNAT --to-destination "
+            f"{endpoint.address}",
         ]
 
     def _line(self, chain: Chain, rule: str) -> None:
@@ -267,6 +274,6 @@ def _to(port: ServicePort, ip: str) -> str:
     return f"-d {ip} -p {port.protocol} -m {port.protocol} --dport {port.port}"
 
 
-def _note(port: ServicePort, text: str = "") -> str:
+def _comment(port: ServicePort, text: str = "") -> str:
     comment = f"{port.name} {text}" if text else port.name
     return f'-m comment --comment "{comment}" '

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
-from argosy.base.ip_families import IPV6, family_of
-from argosy.base.places import TUNNEL
+from argosy.base.ip_families import IPV6, ip_family
+from argosy.base.well_known import VXLAN_DEVICE
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
@@ -26,19 +26,19 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
-from argosy.wire import floating
+from argosy.wire import floating_ip
 
 log = logs.get("node_agent.proxy.lb_announcer")
 
 BALANCER_INDEX: Final = "balancer"
-ANY: Final = "*"
+ANY_NODE_INDEX_VALUE: Final = "*"
 """The index value shared by all Services that use our load balancers."""
-LABEL: Final = "lb"
+ADDRESS_LABEL: Final = "lb"
 """The address label, shown by `ip` as DEVICE:lb, by which a previous proxy's addresses are found."""
-LABEL_CHARS: Final = 15
-METRIC: Final = 184
+MAX_LABEL_CHARS: Final = 15
+IPV6_ADDRESS_METRIC: Final = 184
 """The metric that marks our IPv6 addresses, which cannot have labels."""
-RENEWALS: Final = 4
+RENEWALS_PER_LEASE: Final = 4
 """The number of renewals per lease duration."""
 FIRST_TIMEOUT_S: Final = 1.0
 FIRST_RETRY_S: Final = 0.1
@@ -47,46 +47,46 @@ MAX_DOUBLINGS: Final = 8
 them.
 """
 
-Run = Callable[[Sequence[str], str], Awaitable[str]]
+CommandRunner = Callable[[Sequence[str], str], Awaitable[str]]
 
 
-def by_balancer(service: JsonObject) -> Iterable[str]:
-    if not lb.is_ours(service):
+def index_by_announcing_node(service: JsonObject) -> Iterable[str]:
+    if not lb.is_managed_by_argosy(service):
         return ()
-    node, leaving = lb.node(service)
-    return (ANY,) if leaving or not node else (ANY, node)
+    node, leaving = lb.assigned_node(service)
+    return (ANY_NODE_INDEX_VALUE,) if leaving or not node else (ANY_NODE_INDEX_VALUE, node)
 
 
 def balancer_addresses(services: Iterable[JsonObject]) -> list[str]:
     """Return the sorted load balancer addresses of the Services."""
-    return sorted({address for service in services for address in lb.addresses(service)})
+    return sorted({address for service in services for address in lb.ingress_ips(service)})
 
 
 def _alone(address: str) -> str:
-    return f"{address}/{128 if family_of(address) == IPV6 else 32}"
+    return f"{address}/{128 if ip_family(address) == IPV6 else 32}"
 
 
-class LanAddresses:
+class LoadBalancerAddressManager:
     """Manages the load balancer addresses on this node's LAN interface."""
 
-    def __init__(self, node_ip: str, run: Run = command.run) -> None:
+    def __init__(self, node_ip: str, run: CommandRunner = command.run) -> None:
         self._node_ip = node_ip
         self._run = run
         self._device = ""
 
-    async def hold(self, addresses: Sequence[str], life_s: int) -> None:
-        """Add or refresh the addresses with a lifetime of `life_s`. Raises CommandError on failure."""
+    async def assign(self, addresses: Sequence[str], lifetime_s: int) -> None:
+        """Add or refresh the addresses with a lifetime of `container_lifetime_s`. Raises CommandError on failure."""
         device = await self._find()
-        four = f"label {device}:{LABEL} valid_lft {life_s} preferred_lft {life_s}"
+        four = f"label {device}:{ADDRESS_LABEL} valid_lft {lifetime_s} preferred_lft {lifetime_s}"
         # Deprecate it at once, so that it is not used as a source. The lease makes duplicate detection unnecessary.
-        six = f"metric {METRIC} nodad noprefixroute valid_lft {life_s} preferred_lft 0"
+        six = f"metric {IPV6_ADDRESS_METRIC} nodad noprefixroute valid_lft {lifetime_s} preferred_lft 0"
         lines = [
-            f"addr replace {_alone(ip)} dev {device} {six if family_of(ip) == IPV6 else four}" for ip in addresses
+            f"addr replace {_alone(ip)} dev {device} {six if ip_family(ip) == IPV6 else four}" for ip in addresses
         ]
         if lines:
             await self._run(["ip", "-batch", "-"], "\n".join(lines) + "\n")
 
-    async def drop(self, addresses: Sequence[str]) -> None:
+    async def release(self, addresses: Sequence[str]) -> None:
         """Remove the addresses. Raises CommandError if any remains."""
         device = await self._find()
         lines = [f"addr del {_alone(ip)} dev {device}" for ip in addresses]
@@ -103,26 +103,28 @@ class LanAddresses:
         """Return the load balancer addresses on the interface. Raises CommandError on failure."""
         device = await self._find()
         found = json.loads(await self._run(["ip", "-json", "addr", "show", "dev", device], "") or "[]")
-        label = f"{device}:{LABEL}"
+        label = f"{device}:{ADDRESS_LABEL}"
         return {
             str(item["local"])
             for link in found
             for item in link["addr_info"]
-            if item.get("label") == label or (item.get("prefixlen"), item.get("metric")) == (128, METRIC)
+            if item.get("label") == label or (item.get("prefixlen"), item.get("metric")) == (128, IPV6_ADDRESS_METRIC)
         }
 
     async def announce(self, addresses: Sequence[str]) -> None:
         """Announce the addresses' new owner to neighbours and switches, on a best-effort basis."""
-        floating.announce(await self._find(), addresses)
+        floating_ip.announce_addresses(await self._find(), addresses)
 
     async def _find(self) -> str:
         """Return the interface that has the node's own address."""
         if not self._device:
             found = json.loads(await self._run(["ip", "-json", "addr", "show"], "") or "[]")
             for link in found:
-                if link["ifname"] != TUNNEL and any(item.get("local") == self._node_ip for item in link["addr_info"]):
+                if link["ifname"] != VXLAN_DEVICE and any(
+                    item.get("local") == self._node_ip for item in link["addr_info"]
+                ):
                     name = str(link["ifname"])
-                    if len(name) + 1 + len(LABEL) > LABEL_CHARS:
+                    if len(name) + 1 + len(ADDRESS_LABEL) > MAX_LABEL_CHARS:
                         raise command.CommandError(f"interface {name}: its name is too long to add an address label")
                     self._device = name
                     break
@@ -149,7 +151,7 @@ class LoadBalancerAnnouncer:
         client: Client,
         services: Informer,
         nodes: Informer,
-        addresses: LanAddresses,
+        addresses: LoadBalancerAddressManager,
     ) -> None:
         """Create the announcer. It adds an index to `services`; `nodes` must contain this node."""
         self._node = lease.node
@@ -161,13 +163,13 @@ class LoadBalancerAnnouncer:
         self._addresses = addresses
         self._held: set[str] = set()
         self._wake = asyncio.Event()
-        services.add_index(BALANCER_INDEX, by_balancer)
+        services.add_index(BALANCER_INDEX, index_by_announcing_node)
         services.add_handler(added=self._changed, updated=self._updated, deleted=self._changed)
 
     async def run(self) -> None:
         await self._services.wait_synced()
         await self._nodes.wait_synced()
-        period_s, failures, took_s = self._lease_s / RENEWALS, 0, 0.0
+        period_s, failures, took_s = self._lease_s / RENEWALS_PER_LEASE, 0, 0.0
         try:
             while True:
                 wait_s = min(FIRST_RETRY_S * 2 ** (failures - 1), period_s) if failures else period_s
@@ -188,17 +190,20 @@ class LoadBalancerAnnouncer:
                     failures, took_s = 0, self._host.clock.monotonic() - started_s
         finally:
             with contextlib.suppress(command.CommandError):
-                await self._addresses.drop(sorted(self._held))
+                await self._addresses.release(sorted(self._held))
 
     def _is_needed(self) -> bool:
-        return bool(self._held or self._services.by_index(BALANCER_INDEX, ANY))
+        return bool(self._held or self._services.by_index(BALANCER_INDEX, ANY_NODE_INDEX_VALUE))
 
     def _changed(self, service: JsonObject) -> None:
-        if lb.is_ours(service):
+        if lb.is_managed_by_argosy(service):
             self._wake.set()
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
-        if (lb.node(old), lb.addresses(old)) != (lb.node(new), lb.addresses(new)) or not self._held:
+        if (lb.assigned_node(old), lb.ingress_ips(old)) != (
+            lb.assigned_node(new),
+            lb.ingress_ips(new),
+        ) or not self._held:
             self._changed(new)
 
     async def _step(self) -> None:
@@ -208,15 +213,15 @@ class LoadBalancerAnnouncer:
         names = balancer_addresses(self._services.by_index(BALANCER_INDEX, self._node))
         seen = self._services.resource_version
         present = await self._addresses.assigned_addresses()
-        await self._addresses.drop(sorted(present - set(names)))
+        await self._addresses.release(sorted(present - set(names)))
         self._held = set(names)
         begun_s = self._host.clock.monotonic()
         await self._renew(names, seen)
         # Count whole seconds from before the renewal, so that the address always expires before the lease.
-        life_s = int(begun_s + self._lease_s - lb.FENCE_S - self._host.clock.monotonic())
-        if life_s < 1:
+        lifetime_s = int(begun_s + self._lease_s - lb.FENCING_MARGIN_S - self._host.clock.monotonic())
+        if lifetime_s < 1:
             return
-        await self._addresses.hold(names, life_s)
+        await self._addresses.assign(names, lifetime_s)
         fresh = [name for name in names if name not in present]
         if fresh:
             log.info("announcing load balancer addresses", addresses=",".join(fresh))
@@ -229,7 +234,7 @@ class LoadBalancerAnnouncer:
         metadata: JsonObject = {
             "name": name,
             "namespace": lb.LEASE_NAMESPACE,
-            "annotations": {lb.HELD_ANNOTATION: ",".join(names), lb.SEEN_ANNOTATION: seen},
+            "annotations": {lb.HELD_ADDRESSES_ANNOTATION: ",".join(names), lb.OBSERVED_VERSION_ANNOTATION: seen},
         }
         node = self._nodes.get(self._node)
         if node is not None:

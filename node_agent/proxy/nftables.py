@@ -13,36 +13,36 @@ from typing import Final
 from argosy import logs
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import nftables_rules
-from argosy.node_agent.proxy.iptables import Services
-from argosy.node_agent.proxy.service_ports import Family, NodeFacts, ServicePort
+from argosy.node_agent.proxy.iptables import PortsByService
+from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ServicePort
 
 log = logs.get("node_agent.proxy.nftables")
 
 
-class Nftables:
+class NftablesApplier:
     """The nftables applier for one IP family."""
 
-    def __init__(self, family: Family = "IPv4", prefix: Sequence[str] = ()) -> None:
+    def __init__(self, family: IpFamily = "IPv4", prefix: Sequence[str] = ()) -> None:
         """Create the applier. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
         self._family: Final = family
         self._nft = [*prefix, "nft"]
-        self._table = ("ip" if family == "IPv4" else "ip6", nftables_rules.TABLE)
+        self._table = ("ip" if family == "IPv4" else "ip6", nftables_rules.TABLE_NAME)
         self._held = nftables_rules.ServiceTableState(family)
 
-    async def sync_all(self, services: Services, node: NodeFacts) -> None:
+    async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
         """Rewrite the whole table, keeping only the session affinity sets."""
         held = nftables_rules.ServiceTableState(self._family)
         pieces = {key: self._piece(ports, node) for key, ports in services.items()}
-        lines = nftables_rules.frame(self._family, node) + held.change(pieces)
-        remembered = [name for piece in pieces.values() for name in piece.sets]
+        lines = nftables_rules.render_base_rules(self._family, node) + held.diff_to(pieces)
+        remembered = [name for piece in pieces.values() for name in piece.affinity_sets]
         found = await self._present() if remembered else []
         try:
-            await self._apply(nftables_rules.emptied(self._family, found, remembered) + lines)
+            await self._apply(nftables_rules.render_table_reset(self._family, found, remembered) + lines)
         except CommandError as error:
             if not found:
                 raise
             log.warning("cannot preserve session affinity, recreating the nftables table", error=error)
-            await self._apply(nftables_rules.emptied(self._family, (), ()) + lines)
+            await self._apply(nftables_rules.render_table_reset(self._family, (), ()) + lines)
         self._held = held
 
     async def _present(self) -> list[Mapping[str, Mapping[str, object]]]:
@@ -61,12 +61,12 @@ class Nftables:
                 return [item for item in found if any(item.get(kind, {}).get("table") == table for kind in kinds)]
         return []
 
-    async def sync(self, changed: Services, node: NodeFacts) -> None:
-        lines = self._held.change({key: self._piece(ports, node) for key, ports in changed.items()})
+    async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
+        lines = self._held.diff_to({key: self._piece(ports, node) for key, ports in changed.items()})
         if lines:
             await self._apply(lines)
 
-    async def intact(self) -> bool:
+    async def is_intact(self) -> bool:
         try:
             found = await run([*self._nft, "list", "chain", *self._table, "nat-prerouting"])
         except CommandError:
@@ -80,5 +80,5 @@ class Nftables:
     async def _apply(self, lines: Sequence[str]) -> None:
         await run([*self._nft, "-f", "-"], "\n".join(lines) + "\n")
 
-    def _piece(self, ports: Sequence[ServicePort], node: NodeFacts) -> nftables_rules.Piece:
-        return nftables_rules.piece([port for port in ports if port.family == self._family], node)
+    def _piece(self, ports: Sequence[ServicePort], node: ProxyNodeInfo) -> nftables_rules.ServiceRules:
+        return nftables_rules.build_service_rules([port for port in ports if port.family == self._family], node)

@@ -13,39 +13,41 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.node_agent.proxy.iptables_rules import service_hash
-from argosy.node_agent.proxy.service_ports import Endpoint, Family, NodeFacts, ServicePort
+from argosy.node_agent.proxy.service_ports import Endpoint, IpFamily, ProxyNodeInfo, ServicePort
 
-TABLE: Final = "kube-proxy"
-MARK: Final = "ct mark set ct mark or 0x4000"
-Elements = Mapping[str, Mapping[str, str]]
+TABLE_NAME: Final = "kube-proxy"
+MASQUERADE_MARK_STATEMENT: Final = "ct mark set ct mark or 0x4000"
+ElementsByMap = Mapping[str, Mapping[str, str]]
 """The keys and values of each map or set. A set's values are empty strings."""
 
 
 @dataclass(frozen=True)
-class Piece:
+class ServiceRules:
     """One Service's contribution to the table."""
 
-    elements: Elements = field(default_factory=dict)
+    elements: ElementsByMap = field(default_factory=dict)
     chains: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    sets: Mapping[str, str] = field(default_factory=dict)
+    affinity_sets: Mapping[str, str] = field(default_factory=dict)
     """The Service's own session affinity sets, with their definitions."""
-    sizes: frozenset[tuple[str, int]] = frozenset()
+    selection_chains: frozenset[tuple[str, int]] = frozenset()
     """The shared selection chains that it uses, as (`vip` or `port`, number of endpoints)."""
 
 
-EMPTY: Final = Piece()
+NO_RULES: Final = ServiceRules()
 
 
-def size_chain(kind: str, size: int) -> str:
+def selection_chain_name(kind: str, size: int) -> str:
     return f"{kind}-{size}"
 
 
-def emptied(family: Family, found: Sequence[Mapping[str, Mapping[str, object]]], kept: Iterable[str]) -> list[str]:
+def render_table_reset(
+    family: IpFamily, found: Sequence[Mapping[str, Mapping[str, object]]], kept: Iterable[str]
+) -> list[str]:
     """Return the statements that empty the table except for the `kept` session affinity sets.
 
     `found` is nft's JSON listing of the table. If it is empty, the table is recreated.
     """
-    table = f"{'ip' if family == 'IPv4' else 'ip6'} {TABLE}"
+    table = f"{'ip' if family == 'IPv4' else 'ip6'} {TABLE_NAME}"
     if not found:
         return [f"add table {table}", f"delete table {table}", f"add table {table}"]
     names = {kind: [str(item[kind]["name"]) for item in found if kind in item] for kind in ("chain", "map", "set")}
@@ -58,32 +60,32 @@ def emptied(family: Family, found: Sequence[Mapping[str, Mapping[str, object]]],
     return lines + [f"delete set {table} {name}" for name in names["set"] if name not in keep]
 
 
-def frame(family: Family, node: NodeFacts) -> list[str]:
+def render_base_rules(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
     """Return the statements that fill an empty table with the rules that exist regardless of Services."""
     ip = "ip" if family == "IPv4" else "ip6"
     address = "ipv4_addr" if family == "IPv4" else "ipv6_addr"
-    table = f"{ip} {TABLE}"
+    table = f"{ip} {TABLE_NAME}"
     cidr = node.cluster_cidr(family)
     target = f"{ip} daddr . meta l4proto . th dport"
     lines = _maps(table, address)
     chains: dict[str, list[str]] = {
         "find": [
-            *([f"{ip} saddr != {cidr} {target} @cluster-ips {MARK}"] if cidr else []),
-            f"{target} @external-ips {MARK}",
-            f"{target} @local-ips fib saddr type local {MARK}",
+            *([f"{ip} saddr != {cidr} {target} @cluster-ips {MASQUERADE_MARK_STATEMENT}"] if cidr else []),
+            f"{target} @external-ips {MASQUERADE_MARK_STATEMENT}",
+            f"{target} @local-ips fib saddr type local {MASQUERADE_MARK_STATEMENT}",
             f"{target} vmap @services",
             *(f"{where}fib daddr type local jump find-port" for where in _with_node_ports(family, node)),
         ],
         "find-port": [
-            f"meta l4proto . th dport @external-ports {MARK}",
-            f"meta l4proto . th dport @local-ports fib saddr type local {MARK}",
+            f"meta l4proto . th dport @external-ports {MASQUERADE_MARK_STATEMENT}",
+            f"meta l4proto . th dport @local-ports fib saddr type local {MASQUERADE_MARK_STATEMENT}",
             "meta l4proto . th dport vmap @nodeports",
         ],
         "refuse": ["reject"],
         "refusing": [
             f"ct state new {target} vmap @refused",
             f"ct state new {ip} daddr @cluster-addresses reject",
-            *(f"ct state new {ip} daddr {cidr} drop" for cidr in node.service_ranges(family)),
+            *(f"ct state new {ip} daddr {cidr} drop" for cidr in node.service_cidrs_for(family)),
             "ct state new fib daddr type local meta l4proto . th dport vmap @refused-ports",
         ],
         "guard": [f"ct state new {target} vmap @firewall"],
@@ -113,10 +115,10 @@ def frame(family: Family, node: NodeFacts) -> list[str]:
     return lines
 
 
-def _with_node_ports(family: Family, node: NodeFacts) -> list[str]:
+def _with_node_ports(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
     """Return matches for the addresses that serve NodePorts. IPv6 loopback does not; see iptables_rules.py."""
     ip, everywhere = ("ip", "") if family == "IPv4" else ("ip6", "ip6 daddr != ::1 ")
-    return [f"{ip} daddr {cidr} " for cidr in node.node_port_ranges(family)] or [everywhere]
+    return [f"{ip} daddr {cidr} " for cidr in node.node_port_cidrs_for(family)] or [everywhere]
 
 
 def _maps(table: str, address: str) -> list[str]:
@@ -146,14 +148,14 @@ def _maps(table: str, address: str) -> list[str]:
     return lines
 
 
-def _martians(family: Family) -> list[str]:
+def _martians(family: IpFamily) -> list[str]:
     """Return the rule that keeps other hosts from reaching localhost; see iptables_rules.py."""
     if family == "IPv6":
         return []
     return ["ip saddr != 127.0.0.0/8 ip daddr 127.0.0.0/8 ct state new ct status & dnat == 0 drop"]
 
 
-def choosing(family: Family, kind: str, size: int) -> list[str]:
+def render_selection_rules(family: IpFamily, kind: str, size: int) -> list[str]:
     """Return the rules of the chain that picks one of `size` endpoints."""
     ip = "ip" if family == "IPv4" else "ip6"
     key = f"{ip} daddr . meta l4proto . th dport" if kind == "vip" else "meta l4proto . th dport"
@@ -163,16 +165,16 @@ def choosing(family: Family, kind: str, size: int) -> list[str]:
     return rules
 
 
-def piece(ports: Sequence[ServicePort], node: NodeFacts) -> Piece:
+def build_service_rules(ports: Sequence[ServicePort], node: ProxyNodeInfo) -> ServiceRules:
     """Return the contribution of all of one Service's ports in one family."""
     writer = _Writer(node)
     for port in ports:
         writer.add(port)
-    return Piece(writer.elements, writer.chains, writer.sets, frozenset(writer.sizes))
+    return ServiceRules(writer.elements, writer.chains, writer.sets, frozenset(writer.sizes))
 
 
 class _Writer:
-    def __init__(self, node: NodeFacts) -> None:
+    def __init__(self, node: ProxyNodeInfo) -> None:
         self._node = node
         self.elements: dict[str, dict[str, str]] = {}
         self.chains: dict[str, list[str]] = {}
@@ -207,8 +209,8 @@ class _Writer:
 
     def _outside(self, port: ServicePort, kind: str, key: str) -> None:
         suffix = "ips" if kind == "vip" else "ports"
-        self._put(("local-" if port.external_local else "external-") + suffix, key)
-        if not port.external_local:
+        self._put(("local-" if port.external_policy_local else "external-") + suffix, key)
+        if not port.external_policy_local:
             if port.cluster_endpoints:
                 self._lead(port, kind, key, port.cluster_endpoints)
             return
@@ -234,7 +236,7 @@ class _Writer:
             self._put(first, key, f"goto {self._own_chain(port, which, endpoints)}")
             return
         self.sizes.add((kind, len(endpoints)))
-        self._put(first, key, f"goto {size_chain(kind, len(endpoints))}")
+        self._put(first, key, f"goto {selection_chain_name(kind, len(endpoints))}")
         for index, endpoint in enumerate(endpoints):
             self._put(f"{kind}-endpoints", f"{key} . {index}", f"{endpoint.ip} . {endpoint.port}")
 
@@ -280,57 +282,66 @@ class _Writer:
 class ServiceTableState:
     """Tracks the table's content. Elements are reference-counted, since Services may share an endpoint."""
 
-    def __init__(self, family: Family) -> None:
+    def __init__(self, family: IpFamily) -> None:
         self._family: Final = family
-        self._table = f"{'ip' if family == 'IPv4' else 'ip6'} {TABLE}"
-        self._pieces: dict[str, Piece] = {}
+        self._table = f"{'ip' if family == 'IPv4' else 'ip6'} {TABLE_NAME}"
+        self._pieces: dict[str, ServiceRules] = {}
         self._shared: dict[tuple[str, str], int] = {}
         self._sizes: set[tuple[str, int]] = set()
 
-    def change(self, wanted: Mapping[str, Piece]) -> list[str]:
-        """Return the statements that bring these Services to `wanted`, and record that as the new state."""
-        before = {key: self._pieces.get(key, EMPTY) for key in wanted}
+    def diff_to(self, desired: Mapping[str, ServiceRules]) -> list[str]:
+        """Return the statements that bring these Services to `desired`, and record that as the new state."""
+        before = {key: self._pieces.get(key, NO_RULES) for key in desired}
         removed: dict[str, dict[str, str]] = {}
         added: dict[str, dict[str, str]] = {}
-        for key, new in wanted.items():
+        for key, new in desired.items():
             self._elements(before[key].elements, new.elements, removed, added)
-        lines = self._sizes_for(wanted.values())
+        lines = self._sizes_for(desired.values())
         gone_chains: dict[str, None] = {}
         gone_sets: dict[str, None] = {}
         bodies: list[str] = []
-        for key, new in wanted.items():
+        for key, new in desired.items():
             old = before[key]
-            lines += [f"add set {self._table} {name} {{ {kind} }}" for name, kind in _fresh(old.sets, new.sets)]
+            lines += [
+                f"add set {self._table} {name} {{ {kind} }}"
+                for name, kind in _fresh(old.affinity_sets, new.affinity_sets)
+            ]
             changed = [name for name, rules in new.chains.items() if old.chains.get(name) != rules]
             lines += [f"add chain {self._table} {name}" for name in changed]
             bodies += [f"flush chain {self._table} {name}" for name in changed if name in old.chains]
             bodies += [f"add rule {self._table} {name} {rule}" for name in changed for rule in new.chains[name]]
             gone_chains.update(dict.fromkeys(name for name in old.chains if name not in new.chains))
-            gone_sets.update(dict.fromkeys(name for name in old.sets if name not in new.sets))
+            gone_sets.update(dict.fromkeys(name for name in old.affinity_sets if name not in new.affinity_sets))
         lines += bodies
         lines += [self._statement("delete", name, keys) for name, keys in removed.items() if keys]
         lines += [self._statement("add", name, keys) for name, keys in added.items() if keys]
         lines += [f"flush chain {self._table} {name}" for name in gone_chains]
         lines += [f"delete chain {self._table} {name}" for name in gone_chains]
         lines += [f"delete set {self._table} {name}" for name in gone_sets]
-        for key, new in wanted.items():
-            if new == EMPTY:
+        for key, new in desired.items():
+            if new == NO_RULES:
                 self._pieces.pop(key, None)
             else:
                 self._pieces[key] = new
         return lines
 
-    def _sizes_for(self, pieces: Iterable[Piece]) -> list[str]:
+    def _sizes_for(self, pieces: Iterable[ServiceRules]) -> list[str]:
         lines: list[str] = []
-        for kind, size in sorted({item for found in pieces for item in found.sizes} - self._sizes):
+        for kind, size in sorted({item for found in pieces for item in found.selection_chains} - self._sizes):
             self._sizes.add((kind, size))
-            chain = size_chain(kind, size)
+            chain = selection_chain_name(kind, size)
             lines.append(f"add chain {self._table} {chain}")
-            lines += [f"add rule {self._table} {chain} {rule}" for rule in choosing(self._family, kind, size)]
+            lines += [
+                f"add rule {self._table} {chain} {rule}" for rule in render_selection_rules(self._family, kind, size)
+            ]
         return lines
 
     def _elements(
-        self, old: Elements, new: Elements, removed: dict[str, dict[str, str]], added: dict[str, dict[str, str]]
+        self,
+        old: ElementsByMap,
+        new: ElementsByMap,
+        removed: dict[str, dict[str, str]],
+        added: dict[str, dict[str, str]],
     ) -> None:
         """Diff the elements, counting references to each key. The last writer sets a key's value."""
         for name in {**old, **new}:

@@ -13,37 +13,37 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from argosy import logs
-from argosy.base.ip_families import of_family
+from argosy.base.ip_families import first_in_family
 from argosy.client import Client
 from argosy.daemon.flags import option
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.node_agent.network.command import CommandError
-from argosy.node_agent.network.repair import REPORT_AT_PAUSE_S, Damage
+from argosy.node_agent.network.repair import REPORT_AFTER_BACKOFF_S, RuleLossDetector
 from argosy.node_agent.proxy import conntrack, service_ports
-from argosy.node_agent.proxy.conntrack import Conntrack, Deletion
-from argosy.node_agent.proxy.iptables import Applier
-from argosy.node_agent.proxy.lb_announcer import LanAddresses, LoadBalancerAnnouncer, NodeLease
+from argosy.node_agent.proxy.conntrack import ConntrackCleaner, DeleteArgs
+from argosy.node_agent.proxy.iptables import RuleApplier
+from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager, LoadBalancerAnnouncer, NodeLease
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
-from argosy.node_agent.proxy.service_health import HealthChecks
-from argosy.node_agent.proxy.service_ports import Family, NodeFacts, ServicePort
+from argosy.node_agent.proxy.service_health import ServiceHealthServer
+from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, ServicePort
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import SERVICE_LABEL, service_key
+from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL, service_key
 from argosy.objects.types import JsonObject
-from argosy.pod_network.firewall.guard import cannot_restore
+from argosy.pod_network.firewall.guard import restore_failure_message
 
 log = logs.get("node_agent.proxy.proxy")
 
-GATHER_S: Final = 0.01
+BATCH_DELAY_S: Final = 0.01
 """The delay that batches simultaneous changes into one write."""
-RANGES_S: Final = 1.0
+SERVICE_CIDR_WAIT_S: Final = 1.0
 """How long the first sync waits for ServiceCIDRs, which an older API server may refuse to list."""
 RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 30.0
-FAMILIES: Final[tuple[Family, ...]] = ("IPv4", "IPv6")
-LARGE_ENDPOINTS: Final = 1000
+IP_FAMILIES: Final[tuple[IpFamily, ...]] = ("IPv4", "IPv6")
+LARGE_CLUSTER_ENDPOINTS: Final = 1000
 """Above this many endpoints, periodic full syncs are skipped because they delay changes too long."""
-BY_SERVICE: Final = "service"
+SERVICE_INDEX: Final = "service"
 
 
 @dataclass(frozen=True)
@@ -93,18 +93,18 @@ class Config:
         return tuple(filter(None, self.node_ip.split(",")))
 
     @property
-    def families(self) -> tuple[Family, ...]:
+    def families(self) -> tuple[IpFamily, ...]:
         """The IP families for which rules are written."""
         known = (*self.cluster_cidr, *self.node_ips)
-        return tuple(family for family in FAMILIES if of_family(known, family))
+        return tuple(family for family in IP_FAMILIES if first_in_family(known, family))
 
     @property
-    def patience_s(self) -> float:
+    def health_timeout_s(self) -> float:
         """How long a change may stay unwritten before the proxy is unhealthy."""
         return 2 * self.sync_period_s
 
 
-class Proxy:
+class ServiceProxy:
     """One node's service proxy, which runs until `run` is cancelled."""
 
     def __init__(
@@ -112,11 +112,11 @@ class Proxy:
         config: Config,
         host: Host,
         client: Client,
-        applier: Applier,
+        applier: RuleApplier,
         *,
-        tracker: Conntrack | None = None,
-        health: HealthChecks | None = None,
-        addresses: LanAddresses | None = None,
+        tracker: ConntrackCleaner | None = None,
+        health: ServiceHealthServer | None = None,
+        addresses: LoadBalancerAddressManager | None = None,
         liberal: bool = False,
     ) -> None:
         """Create the proxy. Without `addresses`, this node announces no load balancer addresses.
@@ -126,20 +126,20 @@ class Proxy:
         self._config = config
         self._host = host
         self._applier = applier
-        self._conntrack = tracker or Conntrack()
-        self._health = health or HealthChecks()
+        self._conntrack = tracker or ConntrackCleaner()
+        self._health = health or ServiceHealthServer()
         slim = meta.without_managed_fields
         self._services = Informer(client.services, host, transform=slim)
         self._slices = Informer(
             client.endpointslices,
             host,
-            labels=f"{SERVICE_LABEL},!{service_ports.HEADLESS_LABEL}",
-            indexes={BY_SERVICE: lambda obj: (service_key(obj),)},
+            labels=f"{SERVICE_NAME_LABEL},!{service_ports.HEADLESS_LABEL}",
+            indexes={SERVICE_INDEX: lambda obj: (service_key(obj),)},
             transform=slim,
         )
         self._nodes = Informer(client.nodes, host, fields=f"metadata.name={config.node_name}", transform=slim)
         self._service_cidrs = Informer(client.servicecidrs, host, transform=slim)
-        self._node = NodeFacts(
+        self._node = ProxyNodeInfo(
             config.node_name,
             config.cluster_cidr,
             addresses=config.node_ips,
@@ -148,7 +148,7 @@ class Proxy:
         )
         self._dirty: dict[str, None] = {}
         """Services that changed since the last sync began."""
-        self._everything = True
+        self._needs_full_sync = True
         """Whether a full sync is needed: at first, after a failure, and when the node's facts change."""
         self._wake = asyncio.Event()
         self._ports: dict[str, tuple[ServicePort, ...]] = {}
@@ -160,17 +160,17 @@ class Proxy:
                 *(host, client, self._services, self._nodes, addresses),
             )
         self.metrics = ProxyMetrics(host.clock, config.families)
-        self._health.proxy_is_well = lambda: self.metrics.keeps_up(config.patience_s)
-        self.damage = Damage()
+        self._health.is_proxy_healthy = lambda: self.metrics.is_up_to_date(config.health_timeout_s)
+        self.rule_loss = RuleLossDetector()
         self.problems: list[str] = []
         """Why the rules cannot be written, once that has failed repeatedly."""
-        self.syncs = 0
+        self.sync_count = 0
         """The number of successful syncs, for tests and logs."""
 
     async def run(self) -> None:
         for informer, handler in ((self._services, meta.key), (self._slices, service_key)):
             self._watch(informer, handler)
-        changed = self.metrics.slice_changed
+        changed = self.metrics.record_slice_change
         self._slices.add_handler(added=changed, updated=lambda _, new: changed(new))
         self._nodes.add_handler(added=self._on_node, updated=lambda _, new: self._on_node(new))
         self._service_cidrs.add_handler(
@@ -181,7 +181,7 @@ class Proxy:
         async with asyncio.TaskGroup() as group:
             for informer in (self._services, self._slices, self._nodes, self._service_cidrs):
                 group.create_task(informer.run())
-            group.create_task(self._look_after())
+            group.create_task(self._verify_rules())
             if self._balancer is not None:
                 group.create_task(self._balancer.run())
             try:
@@ -189,7 +189,7 @@ class Proxy:
                 await self._slices.wait_synced()
                 await self._nodes.wait_synced()
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(RANGES_S):
+                    async with asyncio.timeout(SERVICE_CIDR_WAIT_S):
                         await self._service_cidrs.wait_synced()
                 await self._loop()
             finally:
@@ -208,7 +208,7 @@ class Proxy:
     def _touch(self, key: str) -> None:
         if key:
             self._dirty[key] = None
-            self.metrics.to_write()
+            self.metrics.record_pending_change()
             self._wake.set()
 
     def _on_node(self, node: JsonObject) -> None:
@@ -223,51 +223,54 @@ class Proxy:
         ranges = sorted({cidr for item in self._service_cidrs.list() for cidr in meta.spec(item).get("cidrs") or ()})
         self._set_facts(replace(self._node, service_cidrs=tuple(ranges)))
 
-    def _set_facts(self, facts: NodeFacts) -> None:
+    def _set_facts(self, facts: ProxyNodeInfo) -> None:
         if facts != self._node:
             self._node = facts
-            self._all_again()
+            self._request_full_sync()
 
-    def _all_again(self) -> None:
-        self._everything = True
-        self.metrics.to_write()
+    def _request_full_sync(self) -> None:
+        self._needs_full_sync = True
+        self.metrics.record_pending_change()
         self._wake.set()
 
-    async def _look_after(self) -> None:
+    async def _verify_rules(self) -> None:
         """Trigger a full sync when another program removes our rules, and periodically in small clusters."""
         last = self._host.clock.monotonic()
         while True:
-            is_damaged = await self.damage.wait(self._config.sync_period_s, self._is_intact)
+            is_damaged = await self.rule_loss.wait(self._config.sync_period_s, self._is_intact)
             now = self._host.clock.monotonic()
             due = now - last >= self._config.full_sync_period_s and not self._is_large()
             if due or is_damaged:
                 log.info("rewriting all rules", reason="period" if due else "rules were removed by another program")
                 last = now
-                self._all_again()
-            await self._health.retry()
+                self._request_full_sync()
+            await self._health.retry_failed_ports()
 
     async def _is_intact(self) -> bool:
-        return not self.syncs or await self._applier.intact()
+        return not self.sync_count or await self._applier.is_intact()
 
     def _is_large(self) -> bool:
-        return sum(len(port.cluster_endpoints) for ports in self._ports.values() for port in ports) > LARGE_ENDPOINTS
+        return (
+            sum(len(port.cluster_endpoints) for ports in self._ports.values() for port in ports)
+            > LARGE_CLUSTER_ENDPOINTS
+        )
 
     async def _loop(self) -> None:
         pause_s = RETRY_MIN_S
         self._wake.set()
         while True:
             await self._wake.wait()
-            await asyncio.sleep(GATHER_S)
+            await asyncio.sleep(BATCH_DELAY_S)
             self._wake.clear()
-            if not (self._everything or self._dirty):
+            if not (self._needs_full_sync or self._dirty):
                 continue
             try:
                 await self._sync()
             except CommandError as error:
                 log.error("cannot write Service rules, retrying", error=error, pause_s=pause_s)
-                if pause_s >= REPORT_AT_PAUSE_S:
-                    self.problems = [cannot_restore("the rules of Services", error)]
-                self._all_again()
+                if pause_s >= REPORT_AFTER_BACKOFF_S:
+                    self.problems = [restore_failure_message("the rules of Services", error)]
+                self._request_full_sync()
                 await asyncio.sleep(pause_s)
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
             else:
@@ -275,8 +278,8 @@ class Proxy:
                 await asyncio.sleep(self._config.min_sync_period_s)
 
     async def _sync(self) -> None:
-        begun = self.metrics.begin()
-        everything, self._everything = self._everything, False
+        begun = self.metrics.start_sync()
+        everything, self._needs_full_sync = self._needs_full_sync, False
         dirty, self._dirty = self._dirty, {}
         keys = self._services.keys() if everything else list(dirty)
         wanted = {key: self._resolve(key) for key in keys}
@@ -288,19 +291,19 @@ class Proxy:
             touched = {key: ports for key, ports in wanted.items() if ports != ports_of.get(key, ())}
             if touched:
                 await self._applier.sync(touched, self._node)
-        stale: list[Deletion] = []
+        stale: list[DeleteArgs] = []
         for key in touched:
             ports = wanted.get(key, ())
-            stale += conntrack.deletions(ports_of.get(key, ()), ports)
+            stale += conntrack.find_stale_entries(ports_of.get(key, ()), ports)
             if ports:
                 ports_of[key] = ports
             else:
                 ports_of.pop(key, None)
-        self.syncs += 1
-        self.metrics.written(begun, all_of_it=not (self._everything or self._dirty))
+        self.sync_count += 1
+        self.metrics.finish_sync(begun, is_caught_up=not (self._needs_full_sync or self._dirty))
         log.debug("rules written", everything=everything, services=len(touched))
         if stale:
-            await self._conntrack.forget(stale)
+            await self._conntrack.delete_entries(stale)
         for key in touched:
             await self._check_health(key, ports_of.get(key, ()))
 
@@ -313,9 +316,9 @@ class Proxy:
         service = self._services.get(key)
         if service is None:
             return ()
-        slices = self._slices.by_index(BY_SERVICE, key)
+        slices = self._slices.by_index(SERVICE_INDEX, key)
         result: list[ServicePort] = []
-        for family in FAMILIES:
+        for family in IP_FAMILIES:
             try:
                 result += service_ports.service_ports(service, slices, self._node, family)
             except (KeyError, TypeError, ValueError, AttributeError):
@@ -327,5 +330,7 @@ class Proxy:
         spec = service["spec"] if service else {}
         number = spec.get("healthCheckNodePort") if spec.get("externalTrafficPolicy") == "Local" else None
         # A pod with two addresses is one endpoint.
-        local = max(len({ip for port in ports if port.family == each for ip in port.ready_here}) for each in FAMILIES)
-        await self._health.set(key, number if isinstance(number, int) else 0, local)
+        local = max(
+            len({ip for port in ports if port.family == each for ip in port.ready_local_ips}) for each in IP_FAMILIES
+        )
+        await self._health.update_service(key, number if isinstance(number, int) else 0, local)

@@ -11,8 +11,8 @@ from typing import Final
 
 import orjson
 
-from argosy.daemon.api_calls import ApiCalls
-from argosy.daemon.exposition import CONTENT_TYPE, process, text
+from argosy.daemon.api_calls import ApiCallMetrics
+from argosy.daemon.exposition import CONTENT_TYPE, process_metrics, render_body
 from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.host import Clock
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
@@ -20,50 +20,54 @@ from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-LEAVING: Final = "ToBeDeletedByClusterAutoscaler"
+TO_BE_DELETED_TAINT: Final = "ToBeDeletedByClusterAutoscaler"
 
 
-class ProxyStatus:
+class ProxyStatusEndpoints:
     def __init__(
         self,
         mode: str,
-        patience_s: float,
+        health_timeout_s: float,
         clock: Clock,
         metrics: ProxyMetrics,
         node: Callable[[], JsonObject | None],
-        calls: ApiCalls,
+        calls: ApiCallMetrics,
     ) -> None:
-        """Create the endpoints. The proxy is unhealthy if a change waits longer than `patience_s`."""
+        """Create the endpoints. The proxy is unhealthy if a change waits longer than `health_timeout_s`."""
         self._mode = mode
-        self._patience_s = patience_s
+        self._health_timeout_s = health_timeout_s
         self._clock = clock
         self._metrics = metrics
         self._node = node
         self._calls = calls
 
-    def servers(self, healthz: str, metrics: str) -> list[StatusServer]:
+    def build_servers(self, healthz: str, metrics: str) -> list[StatusServer]:
         """Return the servers for these addresses, skipping an empty one."""
-        found = ((healthz, self.health), (metrics, self.metrics))
+        found = ((healthz, self.serve_health), (metrics, self.serve_metrics))
         return [StatusServer(address, answer) for address, answer in found if address]
 
-    async def health(self, request: StatusRequest) -> StatusResponse:
+    async def serve_health(self, request: StatusRequest) -> StatusResponse:
         """Serve health. A node being removed fails /healthz, so that load balancers avoid it, but passes /livez."""
         if request.path not in ("/healthz", "/livez"):
             return NOT_FOUND
         eligible = self._is_staying()
-        well = self._metrics.keeps_up(self._patience_s) and (eligible or request.path == "/livez")
+        is_healthy = self._metrics.is_up_to_date(self._health_timeout_s) and (eligible or request.path == "/livez")
         body = {
-            "lastUpdated": rfc3339(self._metrics.written_at),
+            "lastUpdated": rfc3339(self._metrics.last_sync_at),
             "currentTime": rfc3339(self._clock.now()),
             "nodeEligible": eligible,
         }
-        return StatusResponse(200 if well else 503, orjson.dumps(body), "application/json")
+        return StatusResponse(200 if is_healthy else 503, orjson.dumps(body), "application/json")
 
-    async def metrics(self, request: StatusRequest) -> StatusResponse:
+    async def serve_metrics(self, request: StatusRequest) -> StatusResponse:
         match request.path:
             case "/metrics":
                 return StatusResponse(
-                    200, text([*self._metrics.families(), *self._calls.families(), *process()]), CONTENT_TYPE
+                    200,
+                    render_body(
+                        [*self._metrics.metric_families(), *self._calls.metric_families(), *process_metrics()]
+                    ),
+                    CONTENT_TYPE,
                 )
             case "/proxyMode":
                 return StatusResponse(200, self._mode.encode())
@@ -76,4 +80,4 @@ class ProxyStatus:
         if node is None:
             return True
         taints = meta.spec(node).get("taints") or ()
-        return not meta.is_deleting(node) and all(taint.get("key") != LEAVING for taint in taints)
+        return not meta.is_deleting(node) and all(taint.get("key") != TO_BE_DELETED_TAINT for taint in taints)

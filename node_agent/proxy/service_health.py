@@ -17,11 +17,11 @@ from argosy import logs
 
 log = logs.get("node_agent.proxy.service_health")
 
-REQUEST_BYTES: Final = 8192
+MAX_REQUEST_BYTES: Final = 8192
 REQUEST_TIMEOUT_S: Final = 5.0
 
 
-class HealthChecks:
+class ServiceHealthServer:
     """Runs one listener for each Service that has a healthCheckNodePort."""
 
     def __init__(self, address: str = "") -> None:
@@ -30,28 +30,28 @@ class HealthChecks:
         self._local: dict[str, int] = {}
         self._servers: dict[str, tuple[int, asyncio.Server]] = {}
         self._lock = asyncio.Lock()
-        self.unopened: dict[str, int] = {}
+        self.failed_ports: dict[str, int] = {}
         """The ports that could not be opened, by Service."""
-        self.proxy_is_well: Callable[[], bool] = lambda: True
+        self.is_proxy_healthy: Callable[[], bool] = lambda: True
 
     @property
     def ports(self) -> Mapping[str, int]:
         return {key: port for key, (port, _) in self._servers.items()}
 
-    async def set(self, key: str, port: int, local: int) -> None:
+    async def update_service(self, key: str, port: int, local_endpoints: int) -> None:
         """Set the port and local endpoint count of the Service `namespace/name`. Port 0 closes its listener."""
         async with self._lock:
-            await self._set(key, port, local)
+            await self._set(key, port, local_endpoints)
 
-    async def retry(self) -> None:
+    async def retry_failed_ports(self) -> None:
         """Open the ports that could not be opened."""
         async with self._lock:
-            for key, port in list(self.unopened.items()):
+            for key, port in list(self.failed_ports.items()):
                 await self._set(key, port, self._local[key])
 
-    async def _set(self, key: str, port: int, local: int) -> None:
-        self._local[key] = local
-        self.unopened.pop(key, None)
+    async def _set(self, key: str, port: int, local_endpoints: int) -> None:
+        self._local[key] = local_endpoints
+        self.failed_ports.pop(key, None)
         current = self._servers.get(key)
         if current and current[0] != port:
             del self._servers[key]
@@ -62,11 +62,11 @@ class HealthChecks:
         elif current is None:
             try:
                 server = await asyncio.start_server(
-                    functools.partial(self._answer, key), self._address, port, limit=REQUEST_BYTES
+                    functools.partial(self._handle_connection, key), self._address, port, limit=MAX_REQUEST_BYTES
                 )
             except OSError as error:
                 log.warning("health check port cannot be opened", service=key, port=port, error=error)
-                self.unopened[key] = port
+                self.failed_ports[key] = port
                 return
             self._servers[key] = (port, server)
 
@@ -75,30 +75,30 @@ class HealthChecks:
             server.close()
         self._servers.clear()
 
-    async def _answer(self, key: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _handle_connection(self, key: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_S):
                 await reader.readuntil(b"\r\n\r\n")
-                writer.write(self.response(key))
+                writer.write(self.build_response(key))
                 await writer.drain()
         except (OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
             pass
         finally:
             writer.close()
 
-    def response(self, key: str) -> bytes:
-        local, well = self._local.get(key, 0), self.proxy_is_well()
+    def build_response(self, key: str) -> bytes:
+        local_endpoints, is_healthy = self._local.get(key, 0), self.is_proxy_healthy()
         namespace, _, name = key.partition("/")
         body = orjson.dumps(
             {
                 "service": {"namespace": namespace, "name": name},
-                "localEndpoints": local,
-                "serviceProxyHealthy": well,
+                "localEndpoints": local_endpoints,
+                "serviceProxyHealthy": is_healthy,
             }
         )
-        status = b"200 OK" if local and well else b"503 Service Unavailable"
+        status = b"200 OK" if local_endpoints and is_healthy else b"503 Service Unavailable"
         return (
             b"HTTP/1.1 " + status + b"\r\nContent-Type: application/json\r\nX-Content-Type-Options: nosniff\r\n"
-            b"X-Load-Balancing-Endpoint-Weight: " + str(local).encode() + b"\r\n"
+            b"X-Load-Balancing-Endpoint-Weight: " + str(local_endpoints).encode() + b"\r\n"
             b"Connection: close\r\nContent-Length: " + str(len(body)).encode() + b"\r\n\r\n" + body
         )

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import Family as Family
-from argosy.base.ip_families import canonical, host_port
+from argosy.base.ip_families import IpFamily as IpFamily
+from argosy.base.ip_families import canonical_host, join_host_port
 from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject
@@ -22,12 +22,12 @@ HEADLESS_LABEL: Final = "service.kubernetes.io/headless"
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 PROTOCOLS: Final = ("TCP", "UDP", "SCTP")
 AFFINITY_DEFAULT_S: Final = 10_800
-NOBODY: Final = {"IPv4": "0.0.0.0/32", "IPv6": "::/128"}
+MATCH_NOTHING_CIDR: Final = {"IPv4": "0.0.0.0/32", "IPv6": "::/128"}
 """A source CIDR that matches no client."""
 
 
 @dataclass(frozen=True)
-class NodeFacts:
+class ProxyNodeInfo:
     """The facts about the node that its rules depend on."""
 
     name: str
@@ -45,24 +45,24 @@ class NodeFacts:
     drops_invalid: bool = True
     """Whether to drop forwarded packets that conntrack marks invalid. False if conntrack is set to be liberal."""
 
-    def service_ranges(self, family: Family) -> list[str]:
-        return [cidr for cidr in self.service_cidrs if family_of(cidr) == family]
+    def service_cidrs_for(self, family: IpFamily) -> list[str]:
+        return [cidr for cidr in self.service_cidrs if ip_family(cidr) == family]
 
-    def node_port_ranges(self, family: Family) -> list[str]:
+    def node_port_cidrs_for(self, family: IpFamily) -> list[str]:
         """Return the family's NodePort CIDRs. As upstream, none means all addresses, even if the other family has
         some.
         """
-        return [cidr for cidr in self.node_port_cidrs if family_of(cidr) == family]
+        return [cidr for cidr in self.node_port_cidrs if ip_family(cidr) == family]
 
-    def cluster_cidr(self, family: Family) -> str:
-        return next((cidr for cidr in self.cluster_cidrs if family_of(cidr) == family), "")
+    def cluster_cidr(self, family: IpFamily) -> str:
+        return next((cidr for cidr in self.cluster_cidrs if ip_family(cidr) == family), "")
 
-    def local_cidr(self, family: Family) -> str:
+    def local_cidr(self, family: IpFamily) -> str:
         """Return the CIDR of this node's own pods.
 
         Other nodes' pods count as external: if they were forwarded to a third node, its reply would bypass this one.
         """
-        own = next((cidr for cidr in self.pod_cidrs if family_of(cidr) == family), "")
+        own = next((cidr for cidr in self.pod_cidrs if ip_family(cidr) == family), "")
         return own or self.cluster_cidr(family)
 
 
@@ -75,7 +75,7 @@ class Endpoint:
 
     @property
     def address(self) -> str:
-        return host_port(self.ip, self.port)
+        return join_host_port(self.ip, self.port)
 
 
 @dataclass(frozen=True)
@@ -84,7 +84,7 @@ class ServicePort:
 
     name: str
     """`namespace/service:port`, without the colon when the port has no name."""
-    family: Family
+    family: IpFamily
     protocol: str
     """`tcp`, `udp` or `sctp`."""
     cluster_ip: str
@@ -96,14 +96,14 @@ class ServicePort:
     """The CIDRs allowed to reach the load balancer addresses; empty means all."""
     affinity_s: int = 0
     """Seconds that a client stays with its endpoint; 0: no affinity."""
-    internal_local: bool = False
-    external_local: bool = False
+    internal_policy_local: bool = False
+    external_policy_local: bool = False
     cluster_endpoints: tuple[Endpoint, ...] = ()
     local_endpoints: tuple[Endpoint, ...] = ()
     """The endpoints on this node, if a Local traffic policy needs them."""
-    ready_here: tuple[str, ...] = ()
+    ready_local_ips: tuple[str, ...] = ()
     """Addresses of ready endpoints on this node, for the health check port: draining ones do not count there."""
-    serving: tuple[Endpoint, ...] = ()
+    serving_endpoints: tuple[Endpoint, ...] = ()
     """For UDP, the endpoints on which existing flows may stay, regardless of traffic policies and hints."""
 
     @property
@@ -112,19 +112,19 @@ class ServicePort:
 
     @property
     def internal_endpoints(self) -> tuple[Endpoint, ...]:
-        return self.local_endpoints if self.internal_local else self.cluster_endpoints
+        return self.local_endpoints if self.internal_policy_local else self.cluster_endpoints
 
     @property
     def external_endpoints(self) -> tuple[Endpoint, ...]:
-        return self.local_endpoints if self.external_local else self.cluster_endpoints
+        return self.local_endpoints if self.external_policy_local else self.cluster_endpoints
 
     @property
-    def external(self) -> bool:
+    def is_external(self) -> bool:
         """Whether the port is reachable from outside the cluster."""
         return bool(self.node_port or self.external_ips or self.load_balancer_ips)
 
 
-def family_of(address: str) -> Family | None:
+def ip_family(address: str) -> IpFamily | None:
     """Return the IP family of an address or CIDR, or None if it is neither."""
     try:
         version = ipaddress.ip_network(address, strict=False).version
@@ -142,7 +142,7 @@ def node_port_cidrs(given: Sequence[str], node_ips: Sequence[str]) -> tuple[str,
         raise ValueError(f"--nodeport-addresses={','.join(given)}: expected CIDRs, or `primary` by itself") from None
 
 
-def ignored(service: JsonObject) -> bool:
+def should_skip_service(service: JsonObject) -> bool:
     """Return whether the Service is headless, an ExternalName, or handled by another proxy."""
     spec = service.get("spec") or {}
     labels = service["metadata"].get("labels") or {}
@@ -155,13 +155,13 @@ def ignored(service: JsonObject) -> bool:
 
 
 def service_ports(
-    service: JsonObject, slices: Iterable[JsonObject], node: NodeFacts, family: Family
+    service: JsonObject, slices: Iterable[JsonObject], node: ProxyNodeInfo, family: IpFamily
 ) -> tuple[ServicePort, ...]:
     """Return a Service's ports in one family, or none if it has no cluster IP in that family."""
-    if ignored(service):
+    if should_skip_service(service):
         return ()
     spec = service["spec"]
-    cluster_ip = next((ip for ip in _cluster_ips(spec) if family_of(ip) == family), "")
+    cluster_ip = next((ip for ip in _cluster_ips(spec) if ip_family(ip) == family), "")
     if not cluster_ip:
         return ()
     own = [piece for piece in slices if piece.get("addressType") == family]
@@ -186,26 +186,26 @@ def _service_port(
     port: JsonObject,
     cluster_ip: str,
     slices: Sequence[JsonObject],
-    node: NodeFacts,
-    family: Family,
+    node: ProxyNodeInfo,
+    family: IpFamily,
 ) -> ServicePort:
     external_ips = tuple(
-        dict.fromkeys(canonical(ip) for ip in spec.get("externalIPs") or () if family_of(ip) == family)
+        dict.fromkeys(canonical_host(ip) for ip in spec.get("externalIPs") or () if ip_family(ip) == family)
     )
     ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     balancer_ips = tuple(
-        canonical(str(item["ip"]))
+        canonical_host(str(item["ip"]))
         for item in ingress
-        if item.get("ip") and item.get("ipMode") != "Proxy" and family_of(str(item["ip"])) == family
+        if item.get("ip") and item.get("ipMode") != "Proxy" and ip_family(str(item["ip"])) == family
     )
     node_port = _port(port.get("nodePort"))
     external = bool(node_port or external_ips or balancer_ips)
     internal_local = spec.get("internalTrafficPolicy") == "Local"
     external_local = external and spec.get("externalTrafficPolicy") == "Local"
-    everyone = endpoints(slices, str(port.get("name") or ""), protocol, node)
+    everyone = collect_endpoints(slices, str(port.get("name") or ""), protocol, node)
     local: tuple[Endpoint, ...] = ()
     if internal_local or external_local:
-        local = usable([item for item in everyone if item.endpoint.local])
+        local = select_endpoints([item for item in everyone if item.endpoint.local])
     return ServicePort(
         name=name,
         family=family,
@@ -217,29 +217,33 @@ def _service_port(
         load_balancer_ips=balancer_ips,
         source_ranges=_source_ranges(service, balancer_ips, node, family),
         affinity_s=_affinity_s(spec),
-        internal_local=internal_local,
-        external_local=external_local,
-        cluster_endpoints=usable(everyone, node),
+        internal_policy_local=internal_local,
+        external_policy_local=external_local,
+        cluster_endpoints=select_endpoints(everyone, node),
         local_endpoints=local,
-        ready_here=tuple(item.endpoint.ip for item in everyone if item.ready and item.endpoint.local)
+        ready_local_ips=tuple(item.endpoint.ip for item in everyone if item.ready and item.endpoint.local)
         if spec.get("externalTrafficPolicy") == "Local"
         else (),
-        serving=tuple(item.endpoint for item in everyone if item.ready or item.draining) if protocol == "UDP" else (),
+        serving_endpoints=tuple(item.endpoint for item in everyone if item.ready or item.draining)
+        if protocol == "UDP"
+        else (),
     )
 
 
-def _source_ranges(service: JsonObject, addresses: Sequence[str], node: NodeFacts, family: Family) -> tuple[str, ...]:
+def _source_ranges(
+    service: JsonObject, addresses: Sequence[str], node: ProxyNodeInfo, family: IpFamily
+) -> tuple[str, ...]:
     """Return the allowed source CIDRs. The annotation counts only for our own load balancers.
 
     For those, these rules are the only firewall, so a family without CIDRs of its own is blocked. Upstream's proxy
     leaves it open for the cloud to block.
     """
     given = [text.strip() for text in service["spec"].get("loadBalancerSourceRanges") or ()]
-    if not given and load_balancer.is_ours(service):
-        given = load_balancer.annotated_ranges(service)
-    ranges = tuple(cidr for cidr in given if family_of(cidr) == family)
-    if given and not ranges and load_balancer.is_ours(service):
-        return (NOBODY[family],)
+    if not given and load_balancer.is_managed_by_argosy(service):
+        given = load_balancer.annotated_source_ranges(service)
+    ranges = tuple(cidr for cidr in given if ip_family(cidr) == family)
+    if given and not ranges and load_balancer.is_managed_by_argosy(service):
+        return (MATCH_NOTHING_CIDR[family],)
     networks = (ipaddress.ip_network(cidr, strict=False) for cidr in ranges)
     if any(ipaddress.ip_address(own) in network for network in networks for own in node.addresses):
         # A node that holds the address uses it as the source of its own connections.
@@ -248,29 +252,31 @@ def _source_ranges(service: JsonObject, addresses: Sequence[str], node: NodeFact
 
 
 @dataclass(frozen=True)
-class Candidate:
+class EndpointInfo:
     """An endpoint with its conditions and hints from the EndpointSlice."""
 
     endpoint: Endpoint
     ready: bool
     draining: bool
     """Terminating but still serving."""
-    zones: tuple[str, ...] = ()
-    nodes: tuple[str, ...] = ()
+    zone_hints: tuple[str, ...] = ()
+    node_hints: tuple[str, ...] = ()
     """The topology hints: the nodes that should use this endpoint."""
     terminating: bool = False
 
     @property
-    def rank(self) -> tuple[bool, bool]:
+    def dedup_priority(self) -> tuple[bool, bool]:
         """The rank that picks one of several endpoints with the same IP, as when a new pod reuses a terminating pod's
         IP.
         """
         return not self.terminating, self.ready
 
 
-def endpoints(slices: Iterable[JsonObject], port_name: str, protocol: str, node: NodeFacts) -> list[Candidate]:
+def collect_endpoints(
+    slices: Iterable[JsonObject], port_name: str, protocol: str, node: ProxyNodeInfo
+) -> list[EndpointInfo]:
     """Return every endpoint of one port, deduplicated by address and sorted."""
-    found: dict[tuple[str, int], Candidate] = {}
+    found: dict[tuple[str, int], EndpointInfo] = {}
     for piece in slices:
         for port in piece.get("ports") or ():
             number = _port(port.get("port"))
@@ -283,22 +289,22 @@ def endpoints(slices: Iterable[JsonObject], port_name: str, protocol: str, node:
                     continue
                 key = (candidate.endpoint.ip, number)
                 earlier = found.get(key)
-                if earlier is None or candidate.rank > earlier.rank:
+                if earlier is None or candidate.dedup_priority > earlier.dedup_priority:
                     found[key] = candidate
     return [found[key] for key in sorted(found)]
 
 
-def _candidate(item: JsonObject, port: int, node: NodeFacts) -> Candidate | None:
+def _candidate(item: JsonObject, port: int, node: ProxyNodeInfo) -> EndpointInfo | None:
     addresses = item.get("addresses") or ()
-    if not addresses or family_of(str(addresses[0])) is None:
+    if not addresses or ip_family(str(addresses[0])) is None:
         return None
     conditions = item.get("conditions") or {}
     ready = is_ready(item)
     serving = conditions.get("serving")
     serving = ready if serving is None else bool(serving)
     hints = item.get("hints") or {}
-    return Candidate(
-        Endpoint(canonical(str(addresses[0])), port, bool(node.name) and item.get("nodeName") == node.name),
+    return EndpointInfo(
+        Endpoint(canonical_host(str(addresses[0])), port, bool(node.name) and item.get("nodeName") == node.name),
         ready,
         serving and bool(conditions.get("terminating")),
         tuple(str(zone.get("name")) for zone in hints.get("forZones") or ()),
@@ -307,7 +313,7 @@ def _candidate(item: JsonObject, port: int, node: NodeFacts) -> Candidate | None
     )
 
 
-def usable(candidates: Sequence[Candidate], node: NodeFacts | None = None) -> tuple[Endpoint, ...]:
+def select_endpoints(candidates: Sequence[EndpointInfo], node: ProxyNodeInfo | None = None) -> tuple[Endpoint, ...]:
     """Return the endpoints that get traffic: the ready ones, filtered by hints, or else draining ones (KEP-1669)."""
     ready = [item for item in candidates if item.ready]
     if not ready:
@@ -317,14 +323,14 @@ def usable(candidates: Sequence[Candidate], node: NodeFacts | None = None) -> tu
     return tuple(item.endpoint for item in ready)
 
 
-def _by_hints(ready: list[Candidate], node: NodeFacts) -> list[Candidate]:
+def _by_hints(ready: list[EndpointInfo], node: ProxyNodeInfo) -> list[EndpointInfo]:
     """Filter by topology hints, but only if every endpoint has one and at least one matches this node."""
-    if all(item.nodes for item in ready):
-        near = [item for item in ready if node.name in item.nodes]
+    if all(item.node_hints for item in ready):
+        near = [item for item in ready if node.name in item.node_hints]
         if near:
             return near
-    if node.zone and all(item.zones for item in ready):
-        near = [item for item in ready if node.zone in item.zones]
+    if node.zone and all(item.zone_hints for item in ready):
+        near = [item for item in ready if node.zone in item.zone_hints]
         if near:
             return near
     return ready
@@ -340,7 +346,7 @@ def _affinity_s(spec: JsonObject) -> int:
 
 def _cluster_ips(spec: JsonObject) -> list[str]:
     ips = spec.get("clusterIPs") or [spec.get("clusterIP")]
-    return [canonical(str(ip)) for ip in ips if ip]
+    return [canonical_host(str(ip)) for ip in ips if ip]
 
 
 def _port(value: object) -> int:

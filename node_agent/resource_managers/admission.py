@@ -9,22 +9,22 @@ from typing import TYPE_CHECKING, Final
 
 from argosy.host import Clock
 from argosy.node_agent.devices.manager import DeviceManager
-from argosy.node_agent.resource_managers.policies import Policies
+from argosy.node_agent.resource_managers.policies import ResourcePolicies
 from argosy.node_agent.topology import requests, settings
-from argosy.node_agent.topology.hints import ANYWHERE, Hint, Refusal
+from argosy.node_agent.topology.hints import NO_PREFERENCE, AdmissionError, TopologyHint
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.histogram import Histogram
 
 if TYPE_CHECKING:
-    from argosy.node_agent.topology.cpu_policy import StaticCpus
-    from argosy.node_agent.topology.memory_policy import StaticMemory
+    from argosy.node_agent.topology.cpu_policy import StaticCpuPolicy
+    from argosy.node_agent.topology.memory_policy import StaticMemoryPolicy
 
-ADMISSION_BOUNDS_MS: Final = tuple(0.05 * 2**step for step in range(15))
+ADMISSION_BUCKETS_MS: Final = tuple(0.05 * 2**step for step in range(15))
 
 
-class Admission:
-    def __init__(self, policies: Policies, devices: DeviceManager, clock: Clock) -> None:
+class ResourceAdmission:
+    def __init__(self, policies: ResourcePolicies, devices: DeviceManager, clock: Clock) -> None:
         self._policies = policies
         self._devices = devices
         self._clock = clock
@@ -34,57 +34,63 @@ class Admission:
         self.aligned: Counter[tuple[str, str]] = Counter()
         """The number of aligned allocations by boundary, such as `numa_node`, and scope."""
         self.not_aligned: Counter[tuple[str, str]] = Counter()
-        self.durations_ms = Histogram(ADMISSION_BOUNDS_MS)
+        self.durations_ms = Histogram(ADMISSION_BUCKETS_MS)
 
-    def concerns(self, pod: JsonObject) -> bool:
+    def needs_exclusive_resources(self, pod: JsonObject) -> bool:
         """Return whether the pod needs any exclusive resources."""
         managers = (self._devices, self._policies.cpus, self._policies.memory)
-        return any(manager is not None and manager.wants(pod) for manager in managers)
+        return any(manager is not None and manager.needs_allocation(pod) for manager in managers)
 
     async def admit(self, pod: JsonObject) -> None:
         """Assign resources to a pod that has none. Calls for pods that need exclusive resources must not overlap.
-        Raises Refusal on failure, which may leave a partial assignment.
+        Raises AdmissionError on failure, which may leave a partial assignment.
         """
         begun_s = self._clock.monotonic()
         try:
             with self._counted("topology"):
-                for_all = self._hint(pod, None) if self._policies.by_pod else None
-                for container in requests.in_order(pod):
-                    await self.serve(pod, container, for_all or self._hint(pod, container))
+                for_all = self._hint(pod, None) if self._policies.is_pod_scope else None
+                for container in requests.containers_in_start_order(pod):
+                    await self.assign_container(pod, container, for_all or self._hint(pod, container))
         finally:
             self.durations_ms.observe((self._clock.monotonic() - begun_s) * 1000)
 
     async def readmit(self, pod: JsonObject) -> None:
-        """Complete the assignment of a pod admitted by a previous kubelet, keeping what it has. May raise Refusal."""
-        for container in requests.in_order(pod):
-            await self.serve(pod, container)
+        """Complete the assignment of a pod admitted by a previous kubelet, keeping what it has. May raise
+        AdmissionError.
+        """
+        for container in requests.containers_in_start_order(pod):
+            await self.assign_container(pod, container)
 
-    def _hint(self, pod: JsonObject, container: JsonObject | None) -> Hint:
-        """Return the merged topology hint for a container, or for the pod if it is None. May raise Refusal."""
+    def _hint(self, pod: JsonObject, container: JsonObject | None) -> TopologyHint:
+        """Return the merged topology hint for a container, or for the pod if it is None. May raise AdmissionError."""
         topology = self._policies.topology
         if topology is None:
-            return ANYWHERE
-        offers = self._devices.hints(pod, container, frozenset(topology.layout.numa))
+            return NO_PREFERENCE
+        offers = self._devices.topology_hints(pod, container, frozenset(topology.layout.numa_nodes))
         for policy in (self._policies.cpus, self._policies.memory):
-            offers += policy.hints(pod, container) if policy is not None else ()
+            offers += policy.topology_hints(pod, container) if policy is not None else ()
         scope = "pod" if container is None else "container"
         with self._aligning("numa_node", scope, is_promised=topology.name == "single-numa-node"):
-            return topology.decide(offers)
+            return topology.merge_hints(offers)
 
-    def lacks(self, pod: JsonObject, container: JsonObject) -> bool:
+    def has_unassigned_resources(self, pod: JsonObject, container: JsonObject) -> bool:
         """Return whether the container needs resources that it has not been assigned."""
         pinning = (self._policies.cpus, self._policies.memory)
-        return bool(self._devices.lacking(pod, container)) or any(_is_due(each, pod, container) for each in pinning)
+        return bool(self._devices.unallocated_counts(pod, container)) or any(
+            _is_due(each, pod, container) for each in pinning
+        )
 
-    async def serve(self, pod: JsonObject, container: JsonObject, hint: Hint = ANYWHERE) -> None:
-        """Assign the resources that the container lacks. Raises Refusal if that is impossible."""
+    async def assign_container(
+        self, pod: JsonObject, container: JsonObject, hint: TopologyHint = NO_PREFERENCE
+    ) -> None:
+        """Assign the resources that the container lacks. Raises AdmissionError if that is impossible."""
         await self._devices.assign(pod, container, hint)
         cpus, memory = self._policies.cpus, self._policies.memory
         if cpus is not None and _is_due(cpus, pod, container):
-            whole_cores = settings.FULL_CORES in cpus.options
+            whole_cores = settings.FULL_PCPUS_ONLY_OPTION in cpus.options
             with self._counted("cpu"), self._aligning("physical_cpu", "container", is_promised=whole_cores):
                 cpus.assign(pod, container, hint)
-            caches = {cpus.layout.cpus[number].cache for number in cpus.held[meta.uid(pod)][container["name"]]}
+            caches = {cpus.layout.cpus[number].cache for number in cpus.assignments[meta.uid(pod)][container["name"]]}
             self.aligned["uncore_cache", "container"] += len(caches) == 1
         if memory is not None and _is_due(memory, pod, container):
             with self._counted("memory"):
@@ -95,7 +101,7 @@ class Admission:
         self.requests[manager] += 1
         try:
             yield
-        except Refusal:
+        except AdmissionError:
             self.errors[manager] += 1
             raise
 
@@ -103,13 +109,13 @@ class Admission:
     def _aligning(self, boundary: str, scope: str, *, is_promised: bool) -> Iterator[None]:
         try:
             yield
-        except Refusal:
+        except AdmissionError:
             self.not_aligned[boundary, scope] += is_promised
             raise
         self.aligned[boundary, scope] += is_promised
 
 
-def _is_due(policy: StaticCpus | StaticMemory | None, pod: JsonObject, container: JsonObject) -> bool:
-    if policy is None or container["name"] in policy.held.get(meta.uid(pod), {}):
+def _is_due(policy: StaticCpuPolicy | StaticMemoryPolicy | None, pod: JsonObject, container: JsonObject) -> bool:
+    if policy is None or container["name"] in policy.assignments.get(meta.uid(pod), {}):
         return False
-    return policy.wants(pod, container)
+    return policy.needs_allocation(pod, container)

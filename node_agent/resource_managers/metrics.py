@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.daemon.exposition import Lines, family, histogram
+from argosy.daemon.exposition import MetricLines, render_family, render_histogram
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 
 _COUNTED: Final = {
@@ -22,17 +22,19 @@ _BOUNDARIES: Final = (
 )
 
 
-def families(managers: ResourceManagers) -> Iterator[Lines]:
+def metric_families(managers: ResourceManagers) -> Iterator[MetricLines]:
     admission, devices, cpus = managers.admission, managers.devices, managers.policies.cpus
     name, about = "kubelet_device_plugin_registration_total", "Device plugin registrations."
-    yield family("counter", name, about, devices.plugins.registrations, ("resource_name",))
+    yield render_family("counter", name, about, devices.plugins.registrations, ("resource_name",))
     about = "Duration in seconds of device plugin Allocate calls."
-    yield histogram("kubelet_device_plugin_alloc_duration_seconds", about, devices.allocations)
+    yield render_histogram("kubelet_device_plugin_alloc_duration_seconds", about, devices.allocation_duration)
     for manager, (name, about) in _COUNTED.items():
-        yield family("counter", f"kubelet_{name}_requests_total", f"{about}.", admission.requests[manager])
-        yield family("counter", f"kubelet_{name}_errors_total", f"{about}: failures.", admission.errors[manager])
+        yield render_family("counter", f"kubelet_{name}_requests_total", f"{about}.", admission.requests[manager])
+        yield render_family(
+            "counter", f"kubelet_{name}_errors_total", f"{about}: failures.", admission.errors[manager]
+        )
     about = "Duration in milliseconds of the topology manager's admission."
-    yield histogram("kubelet_topology_manager_admission_duration_ms", about, admission.durations_ms)
+    yield render_histogram("kubelet_topology_manager_admission_duration_ms", about, admission.durations_ms)
     for name, about, counts in (
         ("count", "Containers and pods whose resources are aligned to the boundary.", admission.aligned),
         (
@@ -43,12 +45,14 @@ def families(managers: ResourceManagers) -> Iterator[Lines]:
     ):
         values = {key: counts[key] for key in _BOUNDARIES}
         name = f"kubelet_container_aligned_compute_resources_{name}"
-        yield family("counter", name, about, values, ("boundary", "scope"))
-    free = cpus.free if cpus is not None else frozenset()
+        yield render_family("counter", name, about, values, ("boundary", "scope"))
+    free = cpus.free_cpus if cpus is not None else frozenset()
     exclusive = [cpus.layout.cpus[number] for number in cpus.allocatable - free] if cpus is not None else []
     about = "Shared CPUs that are not reserved, in millicores."
-    yield family("gauge", "kubelet_cpu_manager_shared_pool_size_millicores", about, len(free) * 1000)
-    yield family("gauge", "kubelet_cpu_manager_exclusive_cpu_allocation_count", "Exclusive CPUs.", len(exclusive))
+    yield render_family("gauge", "kubelet_cpu_manager_shared_pool_size_millicores", about, len(free) * 1000)
+    yield render_family(
+        "gauge", "kubelet_cpu_manager_exclusive_cpu_allocation_count", "Exclusive CPUs.", len(exclusive)
+    )
     by_node = Counter((str(cpu.numa),) for cpu in exclusive)
     about = "Exclusive CPUs by NUMA node."
-    yield family("gauge", "kubelet_cpu_manager_allocation_per_numa", about, by_node, ("numa_node",))
+    yield render_family("gauge", "kubelet_cpu_manager_allocation_per_numa", about, by_node, ("numa_node",))

@@ -4,23 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from argosy.node_agent.pod.claim_interface import Claims, PreparedClaim
+from argosy.node_agent.pod.claim_interface import ClaimPreparer, PreparedClaim
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.node_agent.topology import requests
-from argosy.node_agent.topology.hints import Nodes
-from argosy.node_agent.topology.memory_policy import Block
+from argosy.node_agent.topology.hints import NumaNodeSet
+from argosy.node_agent.topology.memory_policy import MemoryBlock
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.pb import pod_resources_pb2 as pb
 from argosy.wire.rpc import Code, RpcError
 
 
-def listed(managers: ResourceManagers, claims: Claims, pods: Iterable[JsonObject]) -> bytes:
+def build_list_response(managers: ResourceManagers, claims: ClaimPreparer, pods: Iterable[JsonObject]) -> bytes:
     found = [_pod(managers, claims, pod) for pod in pods]
     return pb.ListPodResourcesResponse(pod_resources=found).SerializeToString()
 
 
-def one(managers: ResourceManagers, claims: Claims, pods: Iterable[JsonObject], message: bytes) -> bytes:
+def build_get_response(
+    managers: ResourceManagers, claims: ClaimPreparer, pods: Iterable[JsonObject], message: bytes
+) -> bytes:
     """Return the serialized response to a Get request. Raises RpcError if the pod is unknown."""
     request = pb.GetPodResourcesRequest.FromString(message)
     for pod in pods:
@@ -29,11 +31,11 @@ def one(managers: ResourceManagers, claims: Claims, pods: Iterable[JsonObject], 
     raise RpcError(Code.UNKNOWN, f"pod {request.pod_name} in namespace {request.pod_namespace} not found")
 
 
-def allocatable(managers: ResourceManagers) -> bytes:
+def build_allocatable_response(managers: ResourceManagers) -> bytes:
     cpus, memory = managers.policies.cpus, managers.policies.memory
     devices = {
-        resource: {name: device.nodes for name, device in source.usable.items()}
-        for resource, source in managers.devices.plugins.sources.items()
+        resource: {name: device.numa_nodes for name, device in source.usable_devices.items()}
+        for resource, source in managers.devices.plugins.resources.items()
     }
     return pb.AllocatableResourcesResponse(
         devices=_devices(devices),
@@ -42,21 +44,21 @@ def allocatable(managers: ResourceManagers) -> bytes:
     ).SerializeToString()
 
 
-def _pod(managers: ResourceManagers, claims: Claims, pod: JsonObject) -> pb.PodResources:
+def _pod(managers: ResourceManagers, claims: ClaimPreparer, pod: JsonObject) -> pb.PodResources:
     """Return a pod's resources, omitting regular init containers, whose resources later containers reuse."""
-    uid, passing, memory = meta.uid(pod), requests.passing(pod), managers.policies.memory
-    blocks = memory.held.get(uid, {}) if memory is not None else {}
+    uid, passing, memory = meta.uid(pod), requests.non_sidecar_init_names(pod), managers.policies.memory
+    blocks = memory.assignments.get(uid, {}) if memory is not None else {}
     found = pb.PodResources(name=meta.name(pod), namespace=meta.namespace(pod))
-    for container in requests.in_order(pod):
+    for container in requests.containers_in_start_order(pod):
         name = container["name"]
         if name not in passing:
-            grants = managers.devices.of_container(uid, name)
+            grants = managers.devices.container_allocations(uid, name)
             found.containers.add(
                 name=name,
                 devices=_devices({resource: grant.devices for resource, grant in grants.items()}),
                 cpu_ids=sorted(managers.exclusive_cpus(uid, name)),
                 memory=_memory(blocks.get(name, ())),
-                dynamic_resources=[_claim(claim) for claim in claims.of_container(pod, container)],
+                dynamic_resources=[_claim(claim) for claim in claims.claims_for_container(pod, container)],
             )
     return found
 
@@ -65,7 +67,7 @@ def _topology(nodes: Iterable[int]) -> pb.TopologyInfo:
     return pb.TopologyInfo(nodes=[pb.NUMANode(ID=node) for node in sorted(nodes)])
 
 
-def _devices(by_resource: Mapping[str, Mapping[str, Nodes]]) -> list[pb.ContainerDevices]:
+def _devices(by_resource: Mapping[str, Mapping[str, NumaNodeSet]]) -> list[pb.ContainerDevices]:
     """Return one entry per device and NUMA node."""
     return [
         pb.ContainerDevices(resource_name=resource, device_ids=[name], topology=_topology([node]) if nodes else None)
@@ -75,9 +77,9 @@ def _devices(by_resource: Mapping[str, Mapping[str, Nodes]]) -> list[pb.Containe
     ]
 
 
-def _memory(blocks: Iterable[Block]) -> list[pb.ContainerMemory]:
+def _memory(blocks: Iterable[MemoryBlock]) -> list[pb.ContainerMemory]:
     return [
-        pb.ContainerMemory(memory_type=block.resource, size=block.size_bytes, topology=_topology(block.nodes))
+        pb.ContainerMemory(memory_type=block.resource, size=block.size_bytes, topology=_topology(block.numa_nodes))
         for block in blocks
     ]
 

@@ -9,21 +9,21 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Final
 
-from argosy.daemon.exposition import Lines, family
-from argosy.node_agent.pod.claim_interface import Claims
+from argosy.daemon.exposition import MetricLines, render_family
+from argosy.node_agent.pod.claim_interface import ClaimPreparer
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.objects.types import JsonObject
 from argosy.tasks import background
 from argosy.wire.rpc import Call, Methods, Network, RpcError
 
-SERVICE: Final = "/v1.PodResourcesLister/"
-METHODS: Final = {"List": "list", "Get": "get", "GetAllocatableResources": "get_allocatable"}
+GRPC_SERVICE_PATH: Final = "/v1.PodResourcesLister/"
+METRIC_NAME_BY_METHOD: Final = {"List": "list", "Get": "get", "GetAllocatableResources": "get_allocatable"}
 """The methods, each with its name in metrics."""
 
 
 class PodResourcesServer:
     def __init__(
-        self, managers: ResourceManagers, claims: Claims, active: Callable[[], Awaitable[Sequence[JsonObject]]]
+        self, managers: ResourceManagers, claims: ClaimPreparer, active: Callable[[], Awaitable[Sequence[JsonObject]]]
     ) -> None:
         """Create the server. `active` returns the admitted pods that have not finished."""
         self._managers = managers
@@ -34,41 +34,43 @@ class PodResourcesServer:
 
     async def run(self, root_dir: str, network: Network) -> None:
         """Serve until cancelled. If the socket cannot be created, as on a full disk, that is retried."""
-        await background.restarting(lambda: self._serve(root_dir, network), "pod resources server")
+        await background.run_with_restarts(lambda: self._serve(root_dir, network), "pod resources server")
 
     async def _serve(self, root_dir: str, network: Network) -> None:
         path = f"{root_dir}/pod-resources/kubelet.sock"
         os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
         with contextlib.suppress(FileNotFoundError):
             os.unlink(path)
-        server = await network.serve(f"unix:{path}", Methods({SERVICE + name: self._answer for name in METHODS}))
+        server = await network.serve(
+            f"unix:{path}", Methods({GRPC_SERVICE_PATH + name: self._handle_call for name in METRIC_NAME_BY_METHOD})
+        )
         try:
             await asyncio.Event().wait()
         finally:
             await server.stop(0)
 
-    async def _answer(self, message: bytes, call: Call) -> bytes:
+    async def _handle_call(self, message: bytes, call: Call) -> bytes:
         from argosy.node_agent.resource_managers import pod_resources  # Lazy: most nodes never need it.
 
-        method = call.method.removeprefix(SERVICE)
+        method = call.method.removeprefix(GRPC_SERVICE_PATH)
         self._requests[method] += 1
         if method == "GetAllocatableResources":
-            return pod_resources.allocatable(self._managers)
+            return pod_resources.build_allocatable_response(self._managers)
         pods = await self._active()
         if method == "List":
-            return pod_resources.listed(self._managers, self._claims, pods)
+            return pod_resources.build_list_response(self._managers, self._claims, pods)
         try:
-            return pod_resources.one(self._managers, self._claims, pods, message)
+            return pod_resources.build_get_response(self._managers, self._claims, pods, message)
         except RpcError:
             self._errors[method] += 1
             raise
 
-    def families(self) -> Iterator[Lines]:
-        def counter(name: str, about: str, count: int) -> Lines:
+    def metric_families(self) -> Iterator[MetricLines]:
+        def counter(name: str, about: str, count: int) -> MetricLines:
             name = f"kubelet_pod_resources_endpoint_{name}"
-            return family("counter", name, about, {("v1",): count} if count else {}, ("server_api_version",))
+            return render_family("counter", name, about, {("v1",): count} if count else {}, ("server_api_version",))
 
         yield counter("requests_total", "Requests to the pod-resources API.", self._requests.total())
-        for method, name in METHODS.items():
+        for method, name in METRIC_NAME_BY_METHOD.items():
             yield counter(f"requests_{name}", f"Calls of {method}.", self._requests[method])
             yield counter(f"errors_{name}", f"Calls of {method} that failed.", self._errors[method])

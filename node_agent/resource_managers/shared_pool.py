@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final
 
 from argosy import logs
-from argosy.node_agent.runtime.interface import Resources, Runtime, RuntimeFailure, State
+from argosy.node_agent.runtime.interface import ContainerState, Resources, Runtime, RuntimeFailure
 
 log = logs.get("node_agent.resource_managers.shared_pool")
 
@@ -18,33 +18,33 @@ RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 10.0
 
 
-class SharedPool:
+class CpusetReconciler:
     def __init__(self, runtime: Runtime, cpus_of: Callable[[str, str], str]) -> None:
         """Create the reconciler. `cpus_of` returns a container's cpuset, given its pod's UID and its name."""
         self._runtime = runtime
         self._cpus_of = cpus_of
         self._applied: dict[str, str] = {}
         """The applied cpusets by container ID. A new kubelet starts with none, and so updates every container."""
-        self._due = asyncio.Event()
-        self._due.set()
+        self._sync_needed = asyncio.Event()
+        self._sync_needed.set()
 
-    def changed(self) -> None:
-        self._due.set()
+    def request_sync(self) -> None:
+        self._sync_needed.set()
 
-    def started(self, container_id: str, cpus: str) -> None:
+    def on_container_started(self, container_id: str, cpus: str) -> None:
         self._applied[container_id] = cpus
-        self._due.set()
+        self._sync_needed.set()
 
     async def run(self) -> None:
         """Apply cpuset changes until cancelled."""
         pause_s = RETRY_MIN_S
         while True:
-            await self._due.wait()
-            self._due.clear()
+            await self._sync_needed.wait()
+            self._sync_needed.clear()
             if await self._apply():
                 pause_s = RETRY_MIN_S
             else:
-                self._due.set()
+                self._sync_needed.set()
                 await asyncio.sleep(pause_s)
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
 
@@ -52,7 +52,7 @@ class SharedPool:
         """Update the containers' cpusets, and return whether all updates succeeded."""
         known, is_done = set(self._applied), True
         try:
-            running = [item for item in await self._runtime.list_containers() if item.state is State.RUNNING]
+            running = [item for item in await self._runtime.list_containers() if item.state is ContainerState.RUNNING]
         except RuntimeFailure as failure:
             log.info("cannot list containers to update their cpusets, will retry", error=failure.message)
             return False

@@ -12,15 +12,15 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.resource_managers.state_file")
 
 
-class Stateful(Protocol):
-    def state(self) -> JsonObject: ...
+class Checkpointable(Protocol):
+    def to_checkpoint(self) -> JsonObject: ...
 
     def restore(self, state: JsonObject) -> None:
         """Restore the whole state, or nothing if it is corrupt."""
 
 
 class StateFile:
-    def __init__(self, path: str, manager: Stateful, *, always: bool = True) -> None:
+    def __init__(self, path: str, manager: Checkpointable, *, always: bool = True) -> None:
         """Restore the manager from the file. Unless `always`, no file is written until the state first changes.
 
         Upstream's kubelet refuses to start with a corrupt file. This one continues, and assigns its pods' resources
@@ -28,7 +28,7 @@ class StateFile:
         """
         self._path = path
         self._manager = manager
-        self._written: JsonObject | None = None if always else manager.state()
+        self._written: JsonObject | None = None if always else manager.to_checkpoint()
         try:
             with open(path, encoding="utf-8") as file:
                 self._written = json.load(file)
@@ -43,7 +43,7 @@ class StateFile:
 
     def save(self) -> None:
         """Write the state atomically if it has changed. Raises OSError on failure."""
-        state = self._manager.state()
+        state = self._manager.to_checkpoint()
         if state == self._written:
             return
         os.makedirs(os.path.dirname(self._path), mode=0o750, exist_ok=True)

@@ -12,13 +12,13 @@ from typing import Final
 
 from argosy.wire.histogram import Histogram
 
-POD_START_BOUNDS: Final = (
+POD_START_BUCKETS: Final = (
     *(0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600),
 )
-VOLUME_BOUNDS: Final = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
-CALL_BOUNDS: Final = tuple(round(0.005 * 2.5**step, 9) for step in range(14))
-DRA_BOUNDS: Final = tuple(round(0.1 * 400 ** (step / 14), 9) for step in range(15))
-REJECTIONS: Final = (
+VOLUME_OPERATION_BUCKETS: Final = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
+RUNTIME_CALL_BUCKETS: Final = tuple(round(0.005 * 2.5**step, 9) for step in range(14))
+DRA_OPERATION_BUCKETS: Final = tuple(round(0.1 * 400 ** (step / 14), 9) for step in range(15))
+KNOWN_REJECTION_REASONS: Final = (
     *("OutOfcpu", "OutOfmemory", "OutOfephemeral-storage", "OutOfpods", "Evicted", "NodeShutdown", "AppArmor"),
     *("PodOSNotSupported", "PodOSSelectorNodeLabelDoesNotMatch", "SupplementalGroupsPolicyNotSupported"),
     *("SysctlForbidden", "UnexpectedAdmissionError", "TopologyAffinityError", "VolumeAttachmentLimitExceeded"),
@@ -26,7 +26,7 @@ REJECTIONS: Final = (
 """The rejection reasons that get their own label value (upstream `admissionRejectionReasons`)."""
 
 
-class AgentMetrics:
+class KubeletMetrics:
     """One kubelet's metrics.
 
     Durations are in seconds, with the buckets and labels of pkg/kubelet/metrics/metrics.go.
@@ -35,20 +35,22 @@ class AgentMetrics:
     def __init__(self) -> None:
         self.relists = Histogram()
         self.relist_intervals = Histogram()
-        self.passes = Histogram(labels=("operation_type",))
+        self.pod_syncs = Histogram(labels=("operation_type",))
         """The duration of pod syncs."""
-        self.pod_starts = Histogram(POD_START_BOUNDS)
+        self.pod_starts = Histogram(POD_START_BUCKETS)
         """The time from the kubelet first seeing a pod until it ran."""
-        self.pod_start_totals = Histogram(POD_START_BOUNDS)
+        self.pod_start_totals = Histogram(POD_START_BUCKETS)
         """The time from a pod's creation until all its containers ran."""
-        self.pod_start_slis = Histogram(POD_START_BOUNDS)
+        self.pod_start_slis = Histogram(POD_START_BUCKETS)
         """The total start time minus image pulls and init containers, for stateless pods only."""
         self.cgroups = Histogram(labels=("operation_type",))
-        self.volumes = Histogram(VOLUME_BOUNDS, ("migrated", "operation_name", "status", "volume_plugin"))
-        self.csi_calls = Histogram(VOLUME_BOUNDS, ("driver_name", "grpc_status_code", "method_name", "migrated"))
-        self.runtime_calls = Histogram(CALL_BOUNDS, ("operation_type",))
-        self.dra_operations = Histogram(DRA_BOUNDS, ("is_error", "operation_name"))
-        self.dra_calls = Histogram(DRA_BOUNDS, ("driver_name", "grpc_status_code", "method_name"))
+        self.volumes = Histogram(VOLUME_OPERATION_BUCKETS, ("migrated", "operation_name", "status", "volume_plugin"))
+        self.csi_calls = Histogram(
+            VOLUME_OPERATION_BUCKETS, ("driver_name", "grpc_status_code", "method_name", "migrated")
+        )
+        self.runtime_calls = Histogram(RUNTIME_CALL_BUCKETS, ("operation_type",))
+        self.dra_operations = Histogram(DRA_OPERATION_BUCKETS, ("is_error", "operation_name"))
+        self.dra_calls = Histogram(DRA_OPERATION_BUCKETS, ("driver_name", "grpc_status_code", "method_name"))
         self.claims_in_use: Callable[[], Counter[tuple[str]]] = Counter
         """Returns the number of ResourceClaims in use, by driver."""
         self.runtime_errors: dict[tuple[str], int] = {}
@@ -66,20 +68,20 @@ class AgentMetrics:
         self.provider_calls = Histogram(labels=("plugin_name",))
         """The duration of credential provider runs."""
         self.provider_errors: Counter[tuple[str]] = Counter()
-        self.provider_config = ""
+        self.provider_config_hash = ""
         """The hash of the credential provider config; empty without providers."""
         self.shutdown_start_s = self.shutdown_end_s = 0.0
         """The Unix times of the last graceful shutdown's start and end; 0 if that has not happened."""
 
-    def rejected(self, reason: str) -> None:
-        if reason not in REJECTIONS:
+    def record_rejection(self, reason: str) -> None:
+        if reason not in KNOWN_REJECTION_REASONS:
             reason = "OutOfExtendedResources" if reason.startswith("OutOf") else "Other"
         self.rejections[(reason,)] += 1
 
-    def runtime_call(self, operation: str, seconds: float, *, failed: bool) -> None:
+    def record_runtime_call(self, operation: str, seconds: float, *, failed: bool) -> None:
         self.runtime_calls.observe(seconds, operation)
         if failed:
             self.runtime_errors[(operation,)] = self.runtime_errors.get((operation,), 0) + 1
 
-    def evicted(self, signal: str) -> None:
+    def record_eviction(self, signal: str) -> None:
         self.evictions[(signal,)] = self.evictions.get((signal,), 0) + 1

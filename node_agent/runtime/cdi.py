@@ -20,14 +20,14 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.runtime.cdi")
 
-FOLDERS: Final = ("/etc/cdi", "/var/run/cdi")
+SPEC_DIRS: Final = ("/etc/cdi", "/var/run/cdi")
 """The spec directories. A device in a later one overrides the same device in an earlier one."""
 MAX_FILE_BYTES: Final = 4 << 20
 _EDITS: Final = ("env", "mounts", "deviceNodes", "additionalGids")
 _PROPAGATIONS: Final = {
-    **dict.fromkeys(("private", "rprivate"), rt.Propagation.PRIVATE),
-    **dict.fromkeys(("slave", "rslave"), rt.Propagation.HOST_TO_CONTAINER),
-    **dict.fromkeys(("shared", "rshared"), rt.Propagation.BIDIRECTIONAL),
+    **dict.fromkeys(("private", "rprivate"), rt.MountPropagation.PRIVATE),
+    **dict.fromkeys(("slave", "rslave"), rt.MountPropagation.HOST_TO_CONTAINER),
+    **dict.fromkeys(("shared", "rshared"), rt.MountPropagation.BIDIRECTIONAL),
 }
 _NODE_TYPES: Final = {"b": stat.S_IFBLK, "c": stat.S_IFCHR, "u": stat.S_IFCHR}
 _OPTIONS: Final = frozenset(("bind", "rbind", "ro", "rw", *_PROPAGATIONS))
@@ -41,19 +41,19 @@ class _Described:
     own: JsonObject
 
 
-def is_built_in(runtime_name: str, version: str) -> bool:
+def has_native_support(runtime_name: str, version: str) -> bool:
     """Return whether the runtime handles CDI itself. containerd 1.7 can, but has it disabled by default."""
     return runtime_name != "containerd" or not version.lstrip("v").startswith("1.")
 
 
-def inject(config: rt.ContainerConfig, folders: Sequence[str] = FOLDERS) -> rt.ContainerConfig:
+def inject_devices(config: rt.ContainerConfig, spec_dirs: Sequence[str] = SPEC_DIRS) -> rt.ContainerConfig:
     """Return the config with its CDI devices' edits applied. Raises RuntimeFailure if one cannot be."""
     names = list(dict.fromkeys(config.cdi_devices))
-    known, remarks = _describe(folders, names)
+    known, remarks = _describe(spec_dirs, names)
     if unknown := [name for name in names if name not in known]:
         raise _failure("; ".join([f"unresolvable CDI devices {', '.join(unknown)}", *remarks]))
     files: set[str] = set()
-    made = os.path.join(folders[-1], ".nodes")
+    made = os.path.join(spec_dirs[-1], ".nodes")
     for name in names:
         device = known[name]
         try:
@@ -72,13 +72,13 @@ def _failure(detail: str) -> rt.RuntimeFailure:
     return rt.RuntimeFailure(f"CDI device injection failed: {detail}")
 
 
-def _describe(folders: Sequence[str], names: Sequence[str]) -> tuple[dict[str, _Described], list[str]]:
+def _describe(spec_dirs: Sequence[str], names: Sequence[str]) -> tuple[dict[str, _Described], list[str]]:
     """Return the named devices that have a spec, and the problems that may explain the missing ones."""
     known: dict[str, _Described] = {}
     remarks: list[str] = []
-    for folder in folders:
+    for directory in spec_dirs:
         here: dict[str, list[_Described]] = {}
-        for name, device in _devices_in(folder, remarks):
+        for name, device in _devices_in(directory, remarks):
             if name in names:
                 here.setdefault(name, []).append(device)
         for name, devices in here.items():
@@ -89,12 +89,12 @@ def _describe(folders: Sequence[str], names: Sequence[str]) -> tuple[dict[str, _
     return known, remarks
 
 
-def _devices_in(folder: str, remarks: list[str]) -> Iterator[tuple[str, _Described]]:
+def _devices_in(directory: str, remarks: list[str]) -> Iterator[tuple[str, _Described]]:
     """Yield the devices in a directory's specs. Broken files are noted and skipped, so they block no other driver."""
-    for entry in sorted(os.listdir(folder)) if os.path.isdir(folder) else ():
+    for entry in sorted(os.listdir(directory)) if os.path.isdir(directory) else ():
         if not entry.endswith((".json", ".yaml")):
             continue
-        file = os.path.join(folder, entry)
+        file = os.path.join(directory, entry)
         try:
             spec = _read(file)
             common = spec.get("containerEdits") or {}
@@ -163,15 +163,17 @@ def _mount(mount: JsonObject) -> rt.Mount:
         raise ValueError(_needs_runtime(f"the mount option {others[0]}"))
     os.stat(mount["hostPath"])  # Fail if missing, or containerd would create a directory.
     shared = [_PROPAGATIONS[option] for option in options if option in _PROPAGATIONS]
-    return rt.Mount(mount["containerPath"], mount["hostPath"], "ro" in options, (rt.Propagation.PRIVATE, *shared)[-1])
+    return rt.Mount(
+        mount["containerPath"], mount["hostPath"], "ro" in options, (rt.MountPropagation.PRIVATE, *shared)[-1]
+    )
 
 
-def _make_node(node: JsonObject, folder: str) -> str:
+def _make_node(node: JsonObject, directory: str) -> str:
     """Create a device file with the type and numbers in `node`, and return its path."""
     major, minor, uid, gid = (int(node.get(field) or 0) for field in ("major", "minor", "uid", "gid"))
     mode = _NODE_TYPES[node["type"]] | int(node.get("fileMode") or 0o666) & 0o777
-    path = os.path.join(folder, f"{mode:o}-{major}-{minor}-{uid}-{gid}")
-    os.makedirs(folder, mode=0o700, exist_ok=True)
+    path = os.path.join(directory, f"{mode:o}-{major}-{minor}-{uid}-{gid}")
+    os.makedirs(directory, mode=0o700, exist_ok=True)
     if not os.path.exists(path):
         os.mknod(path, mode, os.makedev(major, minor))
     os.chown(path, uid, gid)

@@ -11,17 +11,17 @@ import json
 import os
 from typing import Final
 
-FOLDER: Final = "/var/lib/cni/results"
+RESULT_CACHE_DIR: Final = "/var/lib/cni/results"
 NETWORK_NAME: Final = "argosy"
 """The name of Argosy's own pod network."""
-COMPLAINT: Final = "cached result"
+CACHE_ERROR_TEXT: Final = "cached result"
 """The text that identifies this problem in the runtime's error message."""
 
 
-def drop_broken(sandbox_id: str) -> bool:
+def remove_corrupt_results(sandbox_id: str) -> bool:
     """Delete the sandbox's corrupt cache files, and return whether there were any. May raise OSError."""
     found = False
-    for path in glob.glob(f"{glob.escape(FOLDER)}/*{glob.escape(sandbox_id)}*"):
+    for path in glob.glob(f"{glob.escape(RESULT_CACHE_DIR)}/*{glob.escape(sandbox_id)}*"):
         with open(path, "rb") as file:
             content = file.read()
         try:

@@ -22,10 +22,10 @@ MAX_LINE_BYTES: Final = 1 << 20
 """Longer runs without a line break are split into lines."""
 POLL_MIN_S: Final = 0.02
 POLL_MAX_S: Final = 0.25
-ALIVE_CHECK_S: Final = 0.5
+RUNNING_CHECK_INTERVAL_S: Final = 0.5
 
 
-class BadOptions(ValueError):
+class InvalidLogOptions(ValueError):
     """The log options are invalid. The message says which."""
 
 
@@ -45,7 +45,7 @@ class LogOptions:
 
 
 def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions:
-    """Parse log options from a query. Raises BadOptions if they are invalid."""
+    """Parse log options from a query. Raises InvalidLogOptions if they are invalid."""
 
     def one(name: str) -> str:
         return (values.get(name) or ("",))[-1]
@@ -53,7 +53,7 @@ def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions
     def flag(name: str) -> bool:
         text = one(name).lower()
         if text not in ("", "true", "false", "1", "0", "t", "f"):
-            raise BadOptions(f"{name} must be true or false")
+            raise InvalidLogOptions(f"{name} must be true or false")
         return text in ("true", "1", "t")
 
     def number(name: str, least: int) -> int | None:
@@ -63,23 +63,23 @@ def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions
         try:
             value = int(text)
         except ValueError:
-            raise BadOptions(f"{name} must be a number") from None
+            raise InvalidLogOptions(f"{name} must be a number") from None
         if value < least:
-            raise BadOptions(f"{name} must be at least {least}")
+            raise InvalidLogOptions(f"{name} must be at least {least}")
         return value
 
     since_seconds = number("sinceSeconds", 1)
     since = None if since_seconds is None else now - since_seconds
     if one("sinceTime"):
         if since is not None:
-            raise BadOptions("at most one of sinceTime or sinceSeconds may be specified")
+            raise InvalidLogOptions("at most one of sinceTime or sinceSeconds may be specified")
         try:
             since = parse_rfc3339(one("sinceTime"))
         except ValueError:
-            raise BadOptions("sinceTime must be an RFC 3339 time") from None
+            raise InvalidLogOptions("sinceTime must be an RFC 3339 time") from None
     stream = one("stream").lower()
     if stream not in ("", "all", "stdout", "stderr"):
-        raise BadOptions("stream must be All, Stdout or Stderr")
+        raise InvalidLogOptions("stream must be All, Stdout or Stderr")
     return LogOptions(
         follow=flag("follow"),
         previous=flag("previous"),
@@ -91,7 +91,7 @@ def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions
     )
 
 
-class Formatter:
+class LogFormatter:
     """Converts CRI log lines to output, applying the options. It does no I/O."""
 
     def __init__(self, options: LogOptions) -> None:
@@ -102,11 +102,11 @@ class Formatter:
         self._late_enough = options.since_s is None
 
     @property
-    def full(self) -> bool:
+    def is_limit_reached(self) -> bool:
         """Whether limitBytes has been reached."""
         return self._left == 0
 
-    def show(self, line: bytes) -> bytes:
+    def format_line(self, line: bytes) -> bytes:
         """Return the output for one line, given without its newline. Lines not in CRI format are passed through."""
         parts = line.split(b" ", 3)
         if len(parts) < 3 or parts[1] not in (b"stdout", b"stderr"):
@@ -189,13 +189,13 @@ async def read_log(
     try:
         if options.tail_lines is not None:
             reader.offset = tail_offset(reader.fd, options.tail_lines)
-        formatter = Formatter(options)
+        formatter = LogFormatter(options)
         while True:
             if text := reader.read(formatter):
                 yield text
                 await asyncio.sleep(0)
             elif not reader.more:
-                if not options.follow or formatter.full:
+                if not options.follow or formatter.is_limit_reached:
                     break
                 following = await _wait(reader, path, running)
                 if following is None:
@@ -203,7 +203,7 @@ async def read_log(
                 elif following is not reader:
                     os.close(reader.fd)
                     reader = following
-            if formatter.full:
+            if formatter.is_limit_reached:
                 break
         if text := reader.last(formatter):
             yield text
@@ -222,7 +222,7 @@ class _Reader:
         self.more = True
         self._rest = b""
 
-    def read(self, formatter: Formatter) -> bytes:
+    def read(self, formatter: LogFormatter) -> bytes:
         """Return the next lines' output. It may be empty; `more` says whether the file had more data."""
         data = os.pread(self.fd, CHUNK_BYTES, self.offset)
         self.more = bool(data)
@@ -231,12 +231,12 @@ class _Reader:
         if len(self._rest) > MAX_LINE_BYTES:
             lines.append(self._rest)
             self._rest = b""
-        return b"".join(formatter.show(line) for line in lines)
+        return b"".join(formatter.format_line(line) for line in lines)
 
-    def last(self, formatter: Formatter) -> bytes:
+    def last(self, formatter: LogFormatter) -> bytes:
         """Return the output for a final line that has no newline."""
         rest, self._rest = self._rest, b""
-        return formatter.show(rest) if rest else b""
+        return formatter.format_line(rest) if rest else b""
 
 
 async def _wait(reader: _Reader, path: str, running: Callable[[], Awaitable[bool]]) -> _Reader | None:
@@ -244,10 +244,10 @@ async def _wait(reader: _Reader, path: str, running: Callable[[], Awaitable[bool
 
     Return this reader, a reader for the next log file, or None if the container has stopped.
     """
-    pause_s, waited_s = POLL_MIN_S, ALIVE_CHECK_S
+    pause_s, waited_s = POLL_MIN_S, RUNNING_CHECK_INTERVAL_S
     while True:
         alive = True
-        if waited_s >= ALIVE_CHECK_S:
+        if waited_s >= RUNNING_CHECK_INTERVAL_S:
             alive, waited_s = await running(), 0.0
         size = os.fstat(reader.fd).st_size
         if size != reader.offset:
@@ -255,8 +255,8 @@ async def _wait(reader: _Reader, path: str, running: Callable[[], Awaitable[bool
                 reader.offset = 0
             return reader
         # A reader that lags must pass through every rotated log.
-        own = reader.number or rotated_logs.number_of(reader.fd, path)
-        number, successor = rotated_logs.successor(reader.fd, path, own)
+        own = reader.number or rotated_logs.rotation_number(reader.fd, path)
+        number, successor = rotated_logs.find_next_log(reader.fd, path, own)
         if successor:
             await asyncio.sleep(POLL_MIN_S)  # The runtime may still be writing the last line.
             if os.fstat(reader.fd).st_size > reader.offset:

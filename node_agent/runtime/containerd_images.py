@@ -9,20 +9,20 @@ from __future__ import annotations
 import json
 from typing import Final
 
-from argosy.node_agent.runtime.interface import UNSUPPORTED, FileSystem, RuntimeFailure
+from argosy.node_agent.runtime.interface import UNSUPPORTED, FilesystemMount, RuntimeFailure
 from argosy.pb import containerd_snapshots_pb2 as pb
 from argosy.pb import cri_pb2
 from argosy.wire.rpc import Channel, Code, RpcError
 
-SNAPSHOTS: Final = "/containerd.services.snapshots.v1.Snapshots/"
-NAMESPACE: Final = {"containerd-namespace": "k8s.io"}
-PLUGIN: Final = "io.containerd.snapshotter.v1."
-KEEP_LABEL: Final = "containerd.io/gc.root"
+SNAPSHOTS_SERVICE: Final = "/containerd.services.snapshots.v1.Snapshots/"
+NAMESPACE_METADATA: Final = {"containerd-namespace": "k8s.io"}
+SNAPSHOTTER_PLUGIN_PREFIX: Final = "io.containerd.snapshotter.v1."
+GC_ROOT_LABEL: Final = "containerd.io/gc.root"
 POD_LABEL: Final = "argosy.dev/pod-uid"
-TIMEOUT_S: Final = 15.0
+CALL_TIMEOUT_S: Final = 15.0
 
 
-def layers_of(status: cri_pb2.ImageStatusResponse) -> str:
+def image_chain_id(status: cri_pb2.ImageStatusResponse) -> str:
     """Return the image's chain ID from a verbose status. Raises RuntimeFailure if the runtime reports none."""
     try:
         return str(json.loads(status.info["info"])["chainID"])
@@ -30,25 +30,25 @@ def layers_of(status: cri_pb2.ImageStatusResponse) -> str:
         raise RuntimeFailure("this container runtime does not mount images", UNSUPPORTED) from None
 
 
-def snapshotter_of(usage: cri_pb2.ImageFsInfoResponse) -> str:
+def snapshotter_name(usage: cri_pb2.ImageFsInfoResponse) -> str:
     """Return the snapshotter's name, taken from its directory. Raises RuntimeFailure if there is none."""
     for item in usage.image_filesystems:
         folder = item.fs_id.mountpoint.rstrip("/").rpartition("/")[2]
-        if folder.startswith(PLUGIN):
-            return folder.removeprefix(PLUGIN)
+        if folder.startswith(SNAPSHOTTER_PLUGIN_PREFIX):
+            return folder.removeprefix(SNAPSHOTTER_PLUGIN_PREFIX)
     raise RuntimeFailure("this container runtime does not mount images", UNSUPPORTED)
 
 
-class Snapshots:
+class SnapshotsClient:
     def __init__(self, channel: Channel, snapshotter: str) -> None:
         self._channel = channel
         self._snapshotter = snapshotter
 
-    async def view(self, layers: str, pod_uid: str, volume: str) -> FileSystem:
+    async def create_view(self, layers: str, pod_uid: str, volume: str) -> FilesystemMount:
         """Create or reuse a view of the layers for a pod's volume. Raises RpcError on failure."""
         key = f"argosy-{pod_uid}-{volume}"
         request = pb.ViewSnapshotRequest(snapshotter=self._snapshotter, key=key, parent=layers)
-        request.labels[KEEP_LABEL] = "argosy"
+        request.labels[GC_ROOT_LABEL] = "argosy"
         request.labels[POD_LABEL] = pod_uid
         try:
             body = await self._call("View", request.SerializeToString())
@@ -58,9 +58,9 @@ class Snapshots:
             again = pb.MountsRequest(snapshotter=self._snapshotter, key=key)
             body = await self._call("Mounts", again.SerializeToString())
         (mount,) = pb.MountsResponse.FromString(body).mounts
-        return FileSystem(mount.type, mount.source, tuple(mount.options))
+        return FilesystemMount(mount.type, mount.source, tuple(mount.options))
 
-    async def remove(self, pod_uid: str) -> None:
+    async def remove_pod_views(self, pod_uid: str) -> None:
         """Remove all of a pod's views. Raises RpcError on failure."""
         for key in await self._names(f'labels."{POD_LABEL}"=={pod_uid}'):
             removal = pb.RemoveSnapshotRequest(snapshotter=self._snapshotter, key=key)
@@ -70,7 +70,7 @@ class Snapshots:
                 if error.code is not Code.NOT_FOUND:
                     raise
 
-    async def any_being_unpacked(self) -> bool:
+    async def is_unpacking(self) -> bool:
         """Return whether containerd is unpacking a layer, which it does in an `extract-` snapshot. May raise
         RpcError.
         """
@@ -79,9 +79,13 @@ class Snapshots:
     async def _names(self, query: str) -> list[str]:
         request = pb.ListSnapshotsRequest(snapshotter=self._snapshotter, filters=[query])
         found: list[str] = []
-        async for body in self._channel.stream(SNAPSHOTS + "List", request.SerializeToString(), metadata=NAMESPACE):
+        async for body in self._channel.stream(
+            SNAPSHOTS_SERVICE + "List", request.SerializeToString(), metadata=NAMESPACE_METADATA
+        ):
             found += [item.name for item in pb.ListSnapshotsResponse.FromString(body).info]
         return found
 
     async def _call(self, method: str, request: bytes) -> bytes:
-        return await self._channel.unary(SNAPSHOTS + method, request, timeout_s=TIMEOUT_S, metadata=NAMESPACE)
+        return await self._channel.unary(
+            SNAPSHOTS_SERVICE + method, request, timeout_s=CALL_TIMEOUT_S, metadata=NAMESPACE_METADATA
+        )

@@ -16,19 +16,19 @@ from google.protobuf.message import DecodeError, Message
 from argosy.node_agent.runtime import cdi, cni_results, containerd_images, pod_link
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import (
-    container_config_message,
-    container_from,
-    handler_from,
-    image_from,
-    resources_message,
-    sandbox_config_message,
-    sandbox_from,
-    sandbox_status_from,
-    stats_from,
-    status_from,
+    container_config_to_proto,
+    container_from_proto,
+    container_status_from_proto,
+    handler_from_proto,
+    image_from_proto,
+    resources_to_proto,
+    sandbox_config_to_proto,
+    sandbox_from_proto,
+    sandbox_status_from_proto,
+    stats_from_proto,
 )
-from argosy.node_agent.runtime.pull_progress import while_it_moves
-from argosy.node_agent.runtime.shield import finish_despite_cancel, left_running
+from argosy.node_agent.runtime.pull_progress import await_unless_stalled
+from argosy.node_agent.runtime.shield import continue_in_background, finish_despite_cancel
 from argosy.pb import containerd_events_pb2 as events_pb
 from argosy.pb import cri_pb2 as pb
 from argosy.wire.rpc import Channel, Code, RpcError
@@ -65,16 +65,16 @@ def _failure(error: RpcError) -> rt.RuntimeFailure:
 class CriRuntime:
     """A CRI client. The caller remains responsible for closing `channel`."""
 
-    def __init__(self, channel: Channel, group_files: Mapping[str, str] | None = None) -> None:
-        """Create the client. `group_files` are cgroup v2 {file: content} settings for every container."""
+    def __init__(self, channel: Channel, cgroup_settings: Mapping[str, str] | None = None) -> None:
+        """Create the client. `cgroup_settings` are cgroup v2 {file: content} settings for every container."""
         self._channel = channel
-        self._group_files = group_files or {}
+        self._group_files = cgroup_settings or {}
 
     async def call(
         self,
         method: str,
         request: Message,
-        answer: type[M],
+        response_type: type[M],
         *,
         timeout_s: float | None,
         service: str = RUNTIME_SERVICE,
@@ -82,7 +82,7 @@ class CriRuntime:
         """Make one CRI call. Also used for Exec, Attach and PortForward. Raises RuntimeFailure on failure."""
         try:
             body = await self._channel.unary(service + method, request.SerializeToString(), timeout_s=timeout_s)
-            return answer.FromString(body)
+            return response_type.FromString(body)
         except RpcError as error:
             raise _failure(error) from None
         except DecodeError as error:
@@ -104,7 +104,7 @@ class CriRuntime:
             "RuntimeReady" in conditions and conditions["RuntimeReady"].status,
             "NetworkReady" in conditions and conditions["NetworkReady"].status,
             ", ".join(broken),
-            tuple(handler_from(item) for item in sorted(got.runtime_handlers, key=lambda item: item.name)),
+            tuple(handler_from_proto(item) for item in sorted(got.runtime_handlers, key=lambda item: item.name)),
             got.features.supplemental_groups_policy if got.HasField("features") else None,
         )
 
@@ -113,55 +113,57 @@ class CriRuntime:
         if pod_uid:
             request.filter.label_selector[rt.POD_UID_LABEL] = pod_uid
         got = await self.call("ListPodSandbox", request, pb.ListPodSandboxResponse, timeout_s=READ_TIMEOUT_S)
-        return [sandbox_from(item) for item in got.items]
+        return [sandbox_from_proto(item) for item in got.items]
 
     async def sandbox_status(self, sandbox_id: str) -> rt.Sandbox:
         request = pb.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id)
         got = await self.call("PodSandboxStatus", request, pb.PodSandboxStatusResponse, timeout_s=READ_TIMEOUT_S)
-        return sandbox_status_from(got.status)
+        return sandbox_status_from_proto(got.status)
 
     @finish_despite_cancel
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
-        request = pb.RunPodSandboxRequest(config=sandbox_config_message(config), runtime_handler=config.handler)
+        request = pb.RunPodSandboxRequest(config=sandbox_config_to_proto(config), runtime_handler=config.handler)
         got = await self.call("RunPodSandbox", request, pb.RunPodSandboxResponse, timeout_s=SANDBOX_TIMEOUT_S)
-        await asyncio.to_thread(pod_link.mend, got.pod_sandbox_id)
+        await asyncio.to_thread(pod_link.fix_pod_interface, got.pod_sandbox_id)
         return got.pod_sandbox_id
 
     @finish_despite_cancel
     async def stop_sandbox(self, sandbox_id: str) -> None:
         request = pb.StopPodSandboxRequest(pod_sandbox_id=sandbox_id)
         try:
-            await self._stubborn("StopPodSandbox", request, pb.StopPodSandboxResponse, CALL_TIMEOUT_S)
+            await self._call_with_retries("StopPodSandbox", request, pb.StopPodSandboxResponse, CALL_TIMEOUT_S)
         except rt.RuntimeFailure as failure:
-            if cni_results.COMPLAINT not in failure.message or not cni_results.drop_broken(sandbox_id):
+            if cni_results.CACHE_ERROR_TEXT not in failure.message or not cni_results.remove_corrupt_results(
+                sandbox_id
+            ):
                 raise
-            await self._stubborn("StopPodSandbox", request, pb.StopPodSandboxResponse, CALL_TIMEOUT_S)
+            await self._call_with_retries("StopPodSandbox", request, pb.StopPodSandboxResponse, CALL_TIMEOUT_S)
 
     @finish_despite_cancel
     async def remove_sandbox(self, sandbox_id: str) -> None:
         request = pb.RemovePodSandboxRequest(pod_sandbox_id=sandbox_id)
-        await self._stubborn("RemovePodSandbox", request, pb.RemovePodSandboxResponse, CALL_TIMEOUT_S)
+        await self._call_with_retries("RemovePodSandbox", request, pb.RemovePodSandboxResponse, CALL_TIMEOUT_S)
 
     async def list_containers(self, pod_uid: str = "") -> list[rt.Container]:
         request = pb.ListContainersRequest()
         if pod_uid:
             request.filter.label_selector[rt.POD_UID_LABEL] = pod_uid
         got = await self.call("ListContainers", request, pb.ListContainersResponse, timeout_s=READ_TIMEOUT_S)
-        return [container_from(item) for item in got.containers]
+        return [container_from_proto(item) for item in got.containers]
 
     async def container_status(self, container_id: str) -> rt.ContainerStatus:
         request = pb.ContainerStatusRequest(container_id=container_id)
         got = await self.call("ContainerStatus", request, pb.ContainerStatusResponse, timeout_s=READ_TIMEOUT_S)
-        return status_from(got.status)
+        return container_status_from_proto(got.status)
 
     @finish_despite_cancel
     async def create_container(self, sandbox_id: str, config: rt.ContainerConfig, sandbox: rt.SandboxConfig) -> str:
-        if config.cdi_devices and not cdi.is_built_in(*await self.version()):
-            config = cdi.inject(config)
+        if config.cdi_devices and not cdi.has_native_support(*await self.version()):
+            config = cdi.inject_devices(config)
         request = pb.CreateContainerRequest(
             pod_sandbox_id=sandbox_id,
-            config=container_config_message(config, self._group_files),
-            sandbox_config=sandbox_config_message(sandbox),
+            config=container_config_to_proto(config, self._group_files),
+            sandbox_config=sandbox_config_to_proto(sandbox),
         )
         got = await self.call("CreateContainer", request, pb.CreateContainerResponse, timeout_s=CALL_TIMEOUT_S)
         return got.container_id
@@ -173,26 +175,26 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def update_container(self, container_id: str, resources: rt.Resources) -> None:
-        request = pb.UpdateContainerResourcesRequest(container_id=container_id, linux=resources_message(resources))
-        answer = pb.UpdateContainerResourcesResponse
-        await self.call("UpdateContainerResources", request, answer, timeout_s=CALL_TIMEOUT_S)
+        request = pb.UpdateContainerResourcesRequest(container_id=container_id, linux=resources_to_proto(resources))
+        response_type = pb.UpdateContainerResourcesResponse
+        await self.call("UpdateContainerResources", request, response_type, timeout_s=CALL_TIMEOUT_S)
 
-    @left_running
+    @continue_in_background
     async def stop_container(self, container_id: str, timeout_s: int) -> None:
         request = pb.StopContainerRequest(container_id=container_id, timeout=timeout_s)
-        await self._stubborn("StopContainer", request, pb.StopContainerResponse, timeout_s + CALL_TIMEOUT_S)
+        await self._call_with_retries("StopContainer", request, pb.StopContainerResponse, timeout_s + CALL_TIMEOUT_S)
 
     @finish_despite_cancel
     async def remove_container(self, container_id: str) -> None:
         request = pb.RemoveContainerRequest(container_id=container_id)
-        await self._stubborn("RemoveContainer", request, pb.RemoveContainerResponse, CALL_TIMEOUT_S)
+        await self._call_with_retries("RemoveContainer", request, pb.RemoveContainerResponse, CALL_TIMEOUT_S)
 
     @finish_despite_cancel
     async def reopen_log(self, container_id: str) -> None:
         request = pb.ReopenContainerLogRequest(container_id=container_id)
         await self.call("ReopenContainerLog", request, pb.ReopenContainerLogResponse, timeout_s=READ_TIMEOUT_S)
 
-    @left_running
+    @continue_in_background
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> rt.ExecResult:
         request = pb.ExecSyncRequest(container_id=container_id, cmd=list(command), timeout=max(1, int(timeout_s)))
         got = await self.call("ExecSync", request, pb.ExecSyncResponse, timeout_s=timeout_s + READ_TIMEOUT_S)
@@ -216,14 +218,14 @@ class CriRuntime:
         if sandbox_id:
             request.filter.pod_sandbox_id = sandbox_id
         got = await self.call("ListContainerStats", request, pb.ListContainerStatsResponse, timeout_s=STATS_TIMEOUT_S)
-        return [stats_from(item) for item in got.stats]
+        return [stats_from_proto(item) for item in got.stats]
 
     async def image_status(self, image: str) -> rt.Image | None:
         request = pb.ImageStatusRequest(image=pb.ImageSpec(image=image))
         got = await self.call(
             "ImageStatus", request, pb.ImageStatusResponse, timeout_s=READ_TIMEOUT_S, service=IMAGE_SERVICE
         )
-        return image_from(got.image) if got.HasField("image") else None
+        return image_from_proto(got.image) if got.HasField("image") else None
 
     async def list_images(self) -> list[rt.Image]:
         got = await self.call(
@@ -233,14 +235,14 @@ class CriRuntime:
             timeout_s=READ_TIMEOUT_S,
             service=IMAGE_SERVICE,
         )
-        return [image_from(item) for item in got.images]
+        return [image_from_proto(item) for item in got.images]
 
     async def pull_image(
         self,
         image: str,
-        auth: rt.Auth | None,
+        auth: rt.RegistryAuth | None,
         sandbox: rt.SandboxConfig | None,
-        stands: Callable[[float], None] = lambda _still_s: None,
+        on_no_progress: Callable[[float], None] = lambda _still_s: None,
     ) -> str:
         request = pb.PullImageRequest(image=pb.ImageSpec(image=image))
         if auth is not None:
@@ -249,9 +251,9 @@ class CriRuntime:
             request.auth.server_address = auth.server
             request.auth.identity_token = auth.identity_token
         if sandbox is not None:
-            request.sandbox_config.CopyFrom(sandbox_config_message(sandbox))
+            request.sandbox_config.CopyFrom(sandbox_config_to_proto(sandbox))
         call = self.call("PullImage", request, pb.PullImageResponse, timeout_s=None, service=IMAGE_SERVICE)
-        got = await while_it_moves(call, self._channel, self._is_unpacking, stands)
+        got = await await_unless_stalled(call, self._channel, self._is_unpacking, on_no_progress)
         return got.image_ref
 
     @finish_despite_cancel
@@ -262,21 +264,21 @@ class CriRuntime:
         )
 
     @finish_despite_cancel
-    async def open_image(self, image_id: str, pod_uid: str, volume: str) -> rt.FileSystem:
+    async def prepare_image_volume(self, image_id: str, pod_uid: str, volume: str) -> rt.FilesystemMount:
         request = pb.ImageStatusRequest(image=pb.ImageSpec(image=image_id), verbose=True)
         status = await self.call(
             "ImageStatus", request, pb.ImageStatusResponse, timeout_s=READ_TIMEOUT_S, service=IMAGE_SERVICE
         )
-        layers, snapshots = containerd_images.layers_of(status), await self._snapshots()
+        layers, snapshots = containerd_images.image_chain_id(status), await self._snapshots()
         try:
-            return await snapshots.view(layers, pod_uid, volume)
+            return await snapshots.create_view(layers, pod_uid, volume)
         except RpcError as error:
             raise _failure(error) from None
 
     @finish_despite_cancel
-    async def close_images(self, pod_uid: str) -> None:
+    async def release_image_volumes(self, pod_uid: str) -> None:
         try:
-            await (await self._snapshots()).remove(pod_uid)
+            await (await self._snapshots()).remove_pod_views(pod_uid)
         except RpcError as error:
             raise _failure(error) from None
         except rt.RuntimeFailure as failure:
@@ -284,11 +286,11 @@ class CriRuntime:
                 raise
 
     async def _is_unpacking(self) -> bool:
-        return await (await self._snapshots()).any_being_unpacked()
+        return await (await self._snapshots()).is_unpacking()
 
-    async def _snapshots(self) -> containerd_images.Snapshots:
-        return containerd_images.Snapshots(
-            self._channel, containerd_images.snapshotter_of(await self._image_file_systems())
+    async def _snapshots(self) -> containerd_images.SnapshotsClient:
+        return containerd_images.SnapshotsClient(
+            self._channel, containerd_images.snapshotter_name(await self._image_file_systems())
         )
 
     async def image_bytes(self) -> int:
@@ -319,11 +321,13 @@ class CriRuntime:
         except DecodeError as error:
             raise rt.RuntimeFailure(f"cannot decode the runtime's event: {error}") from None
 
-    async def _stubborn(self, method: str, request: Message, answer: type[M], timeout_s: float) -> None:
+    async def _call_with_retries(
+        self, method: str, request: Message, response_type: type[M], timeout_s: float
+    ) -> None:
         """Make a stop or remove call, treating NotFound as success and retrying a broken shim connection."""
         for attempt in range(STOP_ATTEMPTS):
             try:
-                await self.call(method, request, answer, timeout_s=timeout_s)
+                await self.call(method, request, response_type, timeout_s=timeout_s)
             except rt.RuntimeFailure as failure:
                 if failure.reason == rt.NOT_FOUND:
                     return

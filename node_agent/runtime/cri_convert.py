@@ -10,25 +10,25 @@ from argosy.pb import cri_pb2 as pb
 _NS_PER_S = 1_000_000_000
 _PROTOCOLS = {"TCP": pb.TCP, "UDP": pb.UDP, "SCTP": pb.SCTP}
 _NAMESPACES = {
-    rt.Namespace.POD: pb.POD,
-    rt.Namespace.CONTAINER: pb.CONTAINER,
-    rt.Namespace.NODE: pb.NODE,
-    rt.Namespace.TARGET: pb.TARGET,
+    rt.NamespaceMode.POD: pb.POD,
+    rt.NamespaceMode.CONTAINER: pb.CONTAINER,
+    rt.NamespaceMode.NODE: pb.NODE,
+    rt.NamespaceMode.TARGET: pb.TARGET,
 }
 _PROFILES = {
-    rt.Profile.RUNTIME_DEFAULT: pb.SecurityProfile.RuntimeDefault,
-    rt.Profile.UNCONFINED: pb.SecurityProfile.Unconfined,
-    rt.Profile.LOCALHOST: pb.SecurityProfile.Localhost,
+    rt.ProfileType.RUNTIME_DEFAULT: pb.SecurityProfile.RuntimeDefault,
+    rt.ProfileType.UNCONFINED: pb.SecurityProfile.Unconfined,
+    rt.ProfileType.LOCALHOST: pb.SecurityProfile.Localhost,
 }
 _PROPAGATIONS = {
-    rt.Propagation.PRIVATE: pb.PROPAGATION_PRIVATE,
-    rt.Propagation.HOST_TO_CONTAINER: pb.PROPAGATION_HOST_TO_CONTAINER,
-    rt.Propagation.BIDIRECTIONAL: pb.PROPAGATION_BIDIRECTIONAL,
+    rt.MountPropagation.PRIVATE: pb.PROPAGATION_PRIVATE,
+    rt.MountPropagation.HOST_TO_CONTAINER: pb.PROPAGATION_HOST_TO_CONTAINER,
+    rt.MountPropagation.BIDIRECTIONAL: pb.PROPAGATION_BIDIRECTIONAL,
 }
 _STATES = {
-    pb.CONTAINER_CREATED: rt.State.CREATED,
-    pb.CONTAINER_RUNNING: rt.State.RUNNING,
-    pb.CONTAINER_EXITED: rt.State.EXITED,
+    pb.CONTAINER_CREATED: rt.ContainerState.CREATED,
+    pb.CONTAINER_RUNNING: rt.ContainerState.RUNNING,
+    pb.CONTAINER_EXITED: rt.ContainerState.EXITED,
 }
 
 
@@ -40,12 +40,12 @@ def _profile(profile: rt.SecurityProfile) -> pb.SecurityProfile:
     return pb.SecurityProfile(profile_type=_PROFILES[profile.type], localhost_ref=profile.localhost_ref)
 
 
-def _mappings(security: rt.Security) -> list[pb.IDMapping]:
-    users = security.users
+def _mappings(security: rt.SecurityContext) -> list[pb.IDMapping]:
+    users = security.user_namespace_ids
     return [pb.IDMapping(host_id=users.host_id, container_id=0, length=users.length)] if users else []
 
 
-def _namespaces(security: rt.Security) -> pb.NamespaceOption:
+def _namespaces(security: rt.SecurityContext) -> pb.NamespaceOption:
     mappings = _mappings(security)
     return pb.NamespaceOption(
         network=_NAMESPACES[security.network],
@@ -56,7 +56,7 @@ def _namespaces(security: rt.Security) -> pb.NamespaceOption:
     )
 
 
-def sandbox_config_message(config: rt.SandboxConfig) -> pb.PodSandboxConfig:
+def sandbox_config_to_proto(config: rt.SandboxConfig) -> pb.PodSandboxConfig:
     security = config.security
     context = pb.LinuxSandboxSecurityContext(
         namespace_options=_namespaces(security),
@@ -99,7 +99,7 @@ def sandbox_config_message(config: rt.SandboxConfig) -> pb.PodSandboxConfig:
     return message
 
 
-def _security_message(security: rt.Security) -> pb.LinuxContainerSecurityContext:
+def _security_message(security: rt.SecurityContext) -> pb.LinuxContainerSecurityContext:
     message = pb.LinuxContainerSecurityContext(
         capabilities=pb.Capability(
             add_capabilities=list(security.add_capabilities), drop_capabilities=list(security.drop_capabilities)
@@ -130,7 +130,7 @@ def _selinux(label: rt.SELinuxLabel) -> pb.SELinuxOption:
     return pb.SELinuxOption(user=label.user, role=label.role, type=label.type, level=label.level)
 
 
-def resources_message(resources: rt.Resources) -> pb.LinuxContainerResources:
+def resources_to_proto(resources: rt.Resources) -> pb.LinuxContainerResources:
     return pb.LinuxContainerResources(
         cpu_period=resources.cpu_period_us,
         cpu_quota=resources.cpu_quota_us,
@@ -143,11 +143,11 @@ def resources_message(resources: rt.Resources) -> pb.LinuxContainerResources:
     )
 
 
-def container_config_message(
-    config: rt.ContainerConfig, group_files: Mapping[str, str] | None = None
+def container_config_to_proto(
+    config: rt.ContainerConfig, cgroup_settings: Mapping[str, str] | None = None
 ) -> pb.ContainerConfig:
-    resources = resources_message(config.resources)
-    resources.unified.update(group_files or {})
+    resources = resources_to_proto(config.resources)
+    resources.unified.update(cgroup_settings or {})
     return pb.ContainerConfig(
         metadata=pb.ContainerMetadata(name=config.name, attempt=config.attempt),
         image=pb.ImageSpec(image=config.image, user_specified_image=config.user_image),
@@ -185,7 +185,7 @@ def container_config_message(
     )
 
 
-def sandbox_from(item: pb.PodSandbox) -> rt.Sandbox:
+def sandbox_from_proto(item: pb.PodSandbox) -> rt.Sandbox:
     return rt.Sandbox(
         item.id,
         item.metadata.name,
@@ -194,11 +194,11 @@ def sandbox_from(item: pb.PodSandbox) -> rt.Sandbox:
         item.metadata.attempt,
         item.state == pb.SANDBOX_READY,
         _seconds(item.created_at),
-        is_static=item.labels.get(rt.STATIC_LABEL) == "true",
+        is_static=item.labels.get(rt.STATIC_POD_LABEL) == "true",
     )
 
 
-def sandbox_status_from(item: pb.PodSandboxStatus) -> rt.Sandbox:
+def sandbox_status_from_proto(item: pb.PodSandboxStatus) -> rt.Sandbox:
     ips = [item.network.ip] if item.network.ip else []
     ips += [more.ip for more in item.network.additional_ips if more.ip]
     return rt.Sandbox(
@@ -214,25 +214,25 @@ def sandbox_status_from(item: pb.PodSandboxStatus) -> rt.Sandbox:
     )
 
 
-def container_from(item: pb.Container) -> rt.Container:
+def container_from_proto(item: pb.Container) -> rt.Container:
     return rt.Container(
         item.id,
         item.pod_sandbox_id,
         item.metadata.name,
         item.labels.get(rt.POD_UID_LABEL, ""),
         item.metadata.attempt,
-        _STATES.get(item.state, rt.State.UNKNOWN),
+        _STATES.get(item.state, rt.ContainerState.UNKNOWN),
         _seconds(item.created_at),
     )
 
 
-def status_from(item: pb.ContainerStatus) -> rt.ContainerStatus:
+def container_status_from_proto(item: pb.ContainerStatus) -> rt.ContainerStatus:
     user = item.user.linux
     return rt.ContainerStatus(
         item.id,
         item.metadata.name,
         item.metadata.attempt,
-        _STATES.get(item.state, rt.State.UNKNOWN),
+        _STATES.get(item.state, rt.ContainerState.UNKNOWN),
         _seconds(item.created_at),
         _seconds(item.started_at),
         _seconds(item.finished_at),
@@ -248,17 +248,17 @@ def status_from(item: pb.ContainerStatus) -> rt.ContainerStatus:
     )
 
 
-def handler_from(item: pb.RuntimeHandler) -> rt.Handler:
-    return rt.Handler(item.name, item.features.user_namespaces, item.features.recursive_read_only_mounts)
+def handler_from_proto(item: pb.RuntimeHandler) -> rt.RuntimeHandler:
+    return rt.RuntimeHandler(item.name, item.features.user_namespaces, item.features.recursive_read_only_mounts)
 
 
-def image_from(item: pb.Image) -> rt.Image:
+def image_from_proto(item: pb.Image) -> rt.Image:
     uid = item.uid.value if item.HasField("uid") else None
     tags, digests = tuple(item.repo_tags), tuple(item.repo_digests)
     return rt.Image(item.id, tags, digests, item.size, uid, item.username, item.pinned)
 
 
-def stats_from(item: pb.ContainerStats) -> rt.ContainerStats:
+def stats_from_proto(item: pb.ContainerStats) -> rt.ContainerStats:
     labels = item.attributes.labels
     return rt.ContainerStats(
         item.attributes.id,

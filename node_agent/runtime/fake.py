@@ -24,14 +24,14 @@ from dataclasses import dataclass, replace
 
 from argosy.host import Host
 from argosy.node_agent.runtime import interface as rt
-from argosy.node_agent.runtime.shield import finish_despite_cancel, left_running
+from argosy.node_agent.runtime.shield import continue_in_background, finish_despite_cancel
 from argosy.objects.types import JsonObject
 
-PREFIX = "fake.argosy.dev/"
-NUMBERS = ("exit-after-s", "exit-code", "stop-after-s")
+FAKE_ANNOTATION_PREFIX = "fake.argosy.dev/"
+NUMERIC_ANNOTATIONS = ("exit-after-s", "exit-code", "stop-after-s")
 MAX_EVENTS = 1000
-LOOK_S = 10.0
-STUCK_S = 120.0
+STALLED_PULL_REPORT_INTERVAL_S = 10.0
+STUCK_STOP_DELAY_S = 120.0
 SIGTERM_EXIT_CODE = 143
 SIGKILL_EXIT_CODE = 137
 START_ERROR_EXIT_CODE = 128
@@ -40,7 +40,7 @@ IMAGE_USER = 65532
 
 
 @dataclass(frozen=True)
-class FakeTimes:
+class FakeLatencies:
     """How long the calls of a hollow runtime take, in seconds."""
 
     sandbox_s: float = 0.1
@@ -58,16 +58,18 @@ class _FakeContainer:
     timer: asyncio.TimerHandle | None = None
 
     def setting(self, name: str) -> str:
-        key = PREFIX + name
+        key = FAKE_ANNOTATION_PREFIX + name
         return self.annotations.get(f"{key}.{self.row.name}", self.annotations.get(key, ""))
 
     def check(self) -> None:
         """Raise RuntimeFailure if an annotation requests a create failure or is malformed."""
         if self.setting("create") == "fail":
             raise rt.RuntimeFailure("failed to create containerd task: told to fail")
-        for name in NUMBERS:
+        for name in NUMERIC_ANNOTATIONS:
             if not re.fullmatch(r"\d{0,9}(\.\d{1,3})?", self.setting(name)):
-                raise rt.RuntimeFailure(f"annotation {PREFIX}{name}: {self.setting(name)!r} is not a number")
+                raise rt.RuntimeFailure(
+                    f"annotation {FAKE_ANNOTATION_PREFIX}{name}: {self.setting(name)!r} is not a number"
+                )
 
 
 class FakeRuntime:
@@ -76,16 +78,16 @@ class FakeRuntime:
         host: Host,
         *,
         images: Sequence[str] = (),
-        times: FakeTimes | None = None,
+        times: FakeLatencies | None = None,
         lifetime_s: Callable[[str, str], float | None] = lambda _pod, _container: None,
     ) -> None:
-        """Create the runtime. `lifetime_s` sets when a container without an annotation exits.
+        """Create the runtime. `container_lifetime_s` sets when a container without an annotation exits.
 
         It takes the pod's `NAMESPACE/NAME` and the container's name, and returns seconds, or None for never.
         """
         self._host = host
         self._lifetime_s = lifetime_s
-        self.times = times or FakeTimes()
+        self.times = times or FakeLatencies()
         self._sandboxes: dict[str, tuple[rt.Sandbox, rt.SandboxConfig]] = {}
         self._sandbox_rows: dict[str, rt.Sandbox] = {}
         """The sandboxes as lists show them, without network details."""
@@ -94,26 +96,28 @@ class FakeRuntime:
         self._listeners: list[asyncio.Queue[str]] = []
         self._count = 0
         self._ranges: list[ipaddress.IPv4Network | ipaddress.IPv6Network] = []
-        self.held: dict[str, str] = {}
+        self.ip_leases: dict[str, str] = {}
         """Sandbox IDs by address. As in containerd, an address is taken before its sandbox is listed."""
         self.is_up = True
         """If False, every call fails as if containerd were dead, while containers keep running."""
-        self.cut_off: list[str] = []
+        self.cancelled_calls: list[str] = []
         """The calls that were cancelled midway, after which a real runtime would leak processes, mounts or addresses.
         """
-        self.kept: dict[str, JsonObject] = {}
+        self.pod_checkpoints: dict[str, JsonObject] = {}
         """The per-pod checkpoints, by UID, that a real node keeps on disk across kubelet restarts."""
-        self.handlers: Sequence[rt.Handler] = (rt.Handler("", user_namespaces=True, recursive_read_only=True),)
+        self.handlers: Sequence[rt.RuntimeHandler] = (
+            rt.RuntimeHandler("", user_namespaces=True, recursive_read_only=True),
+        )
         """The runtime handlers. Leave it empty to simulate containerd 1."""
-        self.refuse_update = ""
+        self.update_error = ""
         """The error with which container updates fail; empty to let them succeed."""
-        self.private: dict[str, rt.Auth] = {}
+        self.private_images: dict[str, rt.RegistryAuth] = {}
         """The credentials that private images require, by image."""
-        self.stuck: list[str] = []
+        self.stuck_containers: list[str] = []
         """Ids of containers that the runtime cannot stop."""
-        self.stalled: list[str] = []
+        self.stalled_images: list[str] = []
         """Images whose pull never ends."""
-        self.execs: dict[str, rt.ExecResult] = {}
+        self.exec_results: dict[str, rt.ExecResult] = {}
         """The exec results by space-joined command. Other commands succeed with no output."""
         for image in images:
             self._add_image(image)
@@ -125,7 +129,7 @@ class FakeRuntime:
     def _free_address(self, network: ipaddress.IPv4Network | ipaddress.IPv6Network) -> str:
         """Return the first free address in the network. Raises RuntimeFailure if there is none."""
         for address in map(str, itertools.islice(network.hosts(), 1, None)):
-            if address not in self.held:
+            if address not in self.ip_leases:
                 return address
         raise rt.RuntimeFailure("no pod address is left")
 
@@ -137,7 +141,7 @@ class FakeRuntime:
         self._sandboxes.clear()
         self._sandbox_rows.clear()
         self._containers.clear()
-        self.held.clear()
+        self.ip_leases.clear()
 
     def sandboxes(self) -> list[rt.Sandbox]:
         """Return all sandboxes, for tests to compare with the API."""
@@ -176,14 +180,14 @@ class FakeRuntime:
     @finish_despite_cancel
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
         self._check()
-        host_network = config.security.network is rt.Namespace.NODE
+        host_network = config.security.network is rt.NamespaceMode.NODE
         ips: tuple[str, ...] = ()
         sandbox_id = self._new_id("s")
         if not host_network:
             if not self._ranges:
                 raise rt.RuntimeFailure("no pod address is left")
             ips = tuple(map(self._free_address, self._ranges))
-            self.held.update(dict.fromkeys(ips, sandbox_id))
+            self.ip_leases.update(dict.fromkeys(ips, sandbox_id))
         await self._work("run_sandbox", self.times.sandbox_s)
         sandbox = rt.Sandbox(
             sandbox_id,
@@ -195,7 +199,7 @@ class FakeRuntime:
             self._host.clock.now(),
             ips,
             host_network,
-            config.labels.get(rt.STATIC_LABEL) == "true",
+            config.labels.get(rt.STATIC_POD_LABEL) == "true",
         )
         self._put_sandbox(sandbox, config)
         return sandbox_id
@@ -232,12 +236,14 @@ class FakeRuntime:
         container_id = self._new_id("c")
         now = self._host.clock.now()
         image = self._images.get(config.user_image) or self._images.get(f"{config.user_image}:latest")
-        row = rt.Container(container_id, sandbox_id, config.name, sandbox.uid, config.attempt, rt.State.CREATED, now)
+        row = rt.Container(
+            container_id, sandbox_id, config.name, sandbox.uid, config.attempt, rt.ContainerState.CREATED, now
+        )
         status = rt.ContainerStatus(
             container_id,
             config.name,
             config.attempt,
-            rt.State.CREATED,
+            rt.ContainerState.CREATED,
             now,
             0.0,
             0.0,
@@ -265,9 +271,9 @@ class FakeRuntime:
             self._exit(container_id, START_ERROR_EXIT_CODE, "StartError")
             raise
         container = self._container(container_id)
-        if container.row.state is not rt.State.CREATED:
+        if container.row.state is not rt.ContainerState.CREATED:
             raise rt.RuntimeFailure("container is not in created state")
-        self._put(container, rt.State.RUNNING, started_at=self._host.clock.now())
+        self._put(container, rt.ContainerState.RUNNING, started_at=self._host.clock.now())
         sandbox, exit_after_s = self._sandboxes[container.row.sandbox_id][0], container.setting("exit-after-s")
         after_s = (
             float(exit_after_s)
@@ -279,29 +285,29 @@ class FakeRuntime:
             container.timer = asyncio.get_running_loop().call_later(
                 after_s, self._exit, container_id, code, "Completed" if code == 0 else "Error"
             )
-        self._tell(container_id)
+        self._emit_event(container_id)
 
     @finish_despite_cancel
     async def update_container(self, container_id: str, resources: rt.Resources) -> None:
         self._check()
         container = self._container(container_id)
-        if self.refuse_update or container.row.state is not rt.State.RUNNING:
-            raise rt.RuntimeFailure(self.refuse_update or "container is not running")
-        said = {name: value for name, value in vars(resources).items() if value}
-        container.config = replace(container.config, resources=replace(container.config.resources, **said))
+        if self.update_error or container.row.state is not rt.ContainerState.RUNNING:
+            raise rt.RuntimeFailure(self.update_error or "container is not running")
+        updates = {name: value for name, value in vars(resources).items() if value}
+        container.config = replace(container.config, resources=replace(container.config.resources, **updates))
 
     def resources(self, container_id: str) -> rt.Resources:
         """Return a container's current resources, for tests."""
         return self._container(container_id).config.resources
 
-    @left_running
+    @continue_in_background
     async def stop_container(self, container_id: str, timeout_s: int) -> None:
         self._check()
         container = self._containers.get(container_id)
-        if container is None or container.row.state is rt.State.EXITED:
+        if container is None or container.row.state is rt.ContainerState.EXITED:
             return
-        if container_id in self.stuck:
-            await asyncio.sleep(timeout_s + STUCK_S)
+        if container_id in self.stuck_containers:
+            await asyncio.sleep(timeout_s + STUCK_STOP_DELAY_S)
             raise rt.RuntimeFailure("context deadline exceeded", rt.TIMEOUT)
         wanted_s = float(container.setting("stop-after-s") or 0)
         await asyncio.sleep(min(wanted_s, float(timeout_s)))
@@ -320,19 +326,19 @@ class FakeRuntime:
         self._check()
         self._container(container_id)
 
-    @left_running
+    @continue_in_background
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> rt.ExecResult:
         self._check()
-        if self._container(container_id).row.state is not rt.State.RUNNING:
+        if self._container(container_id).row.state is not rt.ContainerState.RUNNING:
             raise rt.RuntimeFailure("container is not running")
-        return self.execs.get(" ".join(command), rt.ExecResult(0, b"", b""))
+        return self.exec_results.get(" ".join(command), rt.ExecResult(0, b"", b""))
 
     async def container_stats(self) -> list[rt.ContainerStats]:
         self._check()
         now = self._host.clock.now()
         result: list[rt.ContainerStats] = []
         for container_id, item in self._containers.items():
-            if item.row.state is rt.State.RUNNING:
+            if item.row.state is rt.ContainerState.RUNNING:
                 sandbox = self._sandboxes[item.row.sandbox_id][0]
                 result.append(
                     rt.ContainerStats(container_id, item.row.name, sandbox.uid, sandbox.name, now, 0, 0, 0, 0)
@@ -351,19 +357,19 @@ class FakeRuntime:
     async def pull_image(
         self,
         image: str,
-        auth: rt.Auth | None,
+        auth: rt.RegistryAuth | None,
         sandbox: rt.SandboxConfig | None,
-        stands: Callable[[float], None] = lambda _still_s: None,
+        on_no_progress: Callable[[float], None] = lambda _still_s: None,
     ) -> str:
         self._check()
-        if image in self.stalled:
-            for still_s in itertools.count(LOOK_S, LOOK_S):
-                await asyncio.sleep(LOOK_S)
-                stands(still_s)
+        if image in self.stalled_images:
+            for still_s in itertools.count(STALLED_PULL_REPORT_INTERVAL_S, STALLED_PULL_REPORT_INTERVAL_S):
+                await asyncio.sleep(STALLED_PULL_REPORT_INTERVAL_S)
+                on_no_progress(still_s)
         await self._work("pull_image", self.times.pull_s)
-        if image in self.private and self.private[image] != auth:
+        if image in self.private_images and self.private_images[image] != auth:
             raise rt.RuntimeFailure(f'failed to resolve reference "{image}": 401 Unauthorized')
-        if sandbox is not None and sandbox.annotations.get(PREFIX + "pull") == "fail":
+        if sandbox is not None and sandbox.annotations.get(FAKE_ANNOTATION_PREFIX + "pull") == "fail":
             raise rt.RuntimeFailure(f'failed to resolve reference "{image}": not found', rt.NOT_FOUND)
         self._add_image(image)
         return self._images[image].id
@@ -373,11 +379,11 @@ class FakeRuntime:
         self._check()
         self._images = {name: image for name, image in self._images.items() if image.id != image_id}
 
-    async def open_image(self, image_id: str, pod_uid: str, volume: str) -> rt.FileSystem:
+    async def prepare_image_volume(self, image_id: str, pod_uid: str, volume: str) -> rt.FilesystemMount:
         self._check()
-        return rt.FileSystem("", "", ())
+        return rt.FilesystemMount("", "", ())
 
-    async def close_images(self, pod_uid: str) -> None:
+    async def release_image_volumes(self, pod_uid: str) -> None:
         self._check()
 
     async def events(self) -> AsyncIterator[str]:
@@ -395,7 +401,7 @@ class FakeRuntime:
         try:
             await asyncio.sleep(seconds)
         except asyncio.CancelledError:
-            self.cut_off.append(call)
+            self.cancelled_calls.append(call)
             raise
 
     def _check(self) -> None:
@@ -430,7 +436,7 @@ class FakeRuntime:
     def _put(
         self,
         container: _FakeContainer,
-        state: rt.State,
+        state: rt.ContainerState,
         *,
         started_at: float | None = None,
         finished_at: float = 0.0,
@@ -449,18 +455,18 @@ class FakeRuntime:
 
     def _exit(self, container_id: str, exit_code: int, reason: str) -> None:
         container = self._containers.get(container_id)
-        if container is None or container.row.state is rt.State.EXITED:
+        if container is None or container.row.state is rt.ContainerState.EXITED:
             return
         if container.timer is not None:
             container.timer.cancel()
         self._put(
             container,
-            rt.State.EXITED,
+            rt.ContainerState.EXITED,
             finished_at=self._host.clock.now(),
             exit_code=exit_code,
             reason=reason or ("Completed" if exit_code == 0 else "Error"),
         )
-        self._tell(container_id)
+        self._emit_event(container_id)
 
     def _end_sandbox(self, sandbox_id: str, exit_code: int) -> None:
         sandbox, config = self._sandboxes[sandbox_id]
@@ -470,11 +476,11 @@ class FakeRuntime:
             if container.row.sandbox_id == sandbox_id:
                 self._exit(container_id, exit_code, "Error")
         for ip in sandbox.ips:
-            self.held.pop(ip, None)
+            self.ip_leases.pop(ip, None)
         self._put_sandbox(replace(sandbox, ready=False), config)
-        self._tell(sandbox_id)
+        self._emit_event(sandbox_id)
 
-    def _tell(self, identifier: str) -> None:
+    def _emit_event(self, identifier: str) -> None:
         """Send an event to all listeners. One that lags loses it, and catches up at its next relist."""
         for queue in self._listeners:
             if not queue.full():

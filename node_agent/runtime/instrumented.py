@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.daemon.api_calls import ToldChannel
+from argosy.daemon.api_calls import ObservedChannel
 from argosy.host import Clock
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.wire.rpc import Channel, RpcError
 
-OPERATIONS: Final = {
+OPERATION_BY_METHOD: Final = {
     "Version": "version",
     "Status": "status",
     "CreateContainer": "create_container",
@@ -41,12 +41,12 @@ OPERATIONS: Final = {
 }
 
 
-def instrumented(channel: Channel, clock: Clock, metrics: AgentMetrics) -> Channel:
+def instrument_channel(channel: Channel, clock: Clock, metrics: KubeletMetrics) -> Channel:
     """Wrap the channel so that its CRI calls are measured. Other containerd calls are not."""
 
     def tell(method: str, _address: str, error: RpcError | None, seconds: float) -> None:
-        operation = OPERATIONS.get(method.rpartition("/")[2])
+        operation = OPERATION_BY_METHOD.get(method.rpartition("/")[2])
         if operation is not None:
-            metrics.runtime_call(operation, seconds, failed=error is not None)
+            metrics.record_runtime_call(operation, seconds, failed=error is not None)
 
-    return ToldChannel(channel, "", clock, tell)
+    return ObservedChannel(channel, "", clock, tell)

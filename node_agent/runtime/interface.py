@@ -19,9 +19,9 @@ HASH_ANNOTATION = "io.kubernetes.container.hash"
 RESTART_COUNT_ANNOTATION = "io.kubernetes.container.restartCount"
 TERMINATION_PATH_ANNOTATION = "io.kubernetes.container.terminationMessagePath"
 TERMINATION_POLICY_ANNOTATION = "io.kubernetes.container.terminationMessagePolicy"
-STATIC_LABEL = "argosy.io/static-pod"
-RECURSIVE_ANNOTATION = "argosy.io/recursive-read-only"
-GRACE_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod"
+STATIC_POD_LABEL = "argosy.io/static-pod"
+RECURSIVE_READ_ONLY_ANNOTATION = "argosy.io/recursive-read-only"
+GRACE_PERIOD_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod"
 
 
 class RuntimeFailure(Exception):
@@ -39,7 +39,7 @@ UNSUPPORTED = "Unsupported"
 TIMEOUT = "Timeout"
 
 
-class Namespace(Enum):
+class NamespaceMode(Enum):
     """The owner of the Linux namespace that a container joins."""
 
     POD = 0
@@ -49,20 +49,20 @@ class Namespace(Enum):
     """The namespace of the container `target_id`."""
 
 
-class State(Enum):
+class ContainerState(Enum):
     CREATED = 0
     RUNNING = 1
     EXITED = 2
     UNKNOWN = 3
 
 
-class Profile(Enum):
+class ProfileType(Enum):
     RUNTIME_DEFAULT = 0
     UNCONFINED = 1
     LOCALHOST = 2
 
 
-class Propagation(Enum):
+class MountPropagation(Enum):
     PRIVATE = 0
     HOST_TO_CONTAINER = 1
     BIDIRECTIONAL = 2
@@ -70,7 +70,7 @@ class Propagation(Enum):
 
 @dataclass(frozen=True)
 class SecurityProfile:
-    type: Profile = Profile.RUNTIME_DEFAULT
+    type: ProfileType = ProfileType.RUNTIME_DEFAULT
     localhost_ref: str = ""
 
 
@@ -84,7 +84,7 @@ class PortMapping:
 
 
 @dataclass(frozen=True)
-class Dns:
+class DnsConfig:
     servers: Sequence[str] = ()
     searches: Sequence[str] = ()
     options: Sequence[str] = ()
@@ -95,7 +95,7 @@ class Mount:
     container_path: str
     host_path: str
     readonly: bool = False
-    propagation: Propagation = Propagation.PRIVATE
+    propagation: MountPropagation = MountPropagation.PRIVATE
     is_recursive: bool = False
     """Whether its submounts are read-only too."""
 
@@ -145,7 +145,7 @@ class SELinuxLabel:
 
 
 @dataclass(frozen=True)
-class Security:
+class SecurityContext:
     """The identity and privileges of a container's processes."""
 
     privileged: bool = False
@@ -157,17 +157,17 @@ class Security:
     no_new_privileges: bool = False
     add_capabilities: Sequence[str] = ()
     drop_capabilities: Sequence[str] = ()
-    seccomp: SecurityProfile = SecurityProfile(Profile.UNCONFINED)
+    seccomp: SecurityProfile = SecurityProfile(ProfileType.UNCONFINED)
     apparmor: SecurityProfile | None = None
     selinux: SELinuxLabel | None = None
     """The SELinux label. As upstream, it has no effect if the kernel or runtime lacks SELinux."""
     masked_paths: Sequence[str] = ()
     readonly_paths: Sequence[str] = ()
-    network: Namespace = Namespace.POD
-    pid: Namespace = Namespace.CONTAINER
-    ipc: Namespace = Namespace.POD
+    network: NamespaceMode = NamespaceMode.POD
+    pid: NamespaceMode = NamespaceMode.CONTAINER
+    ipc: NamespaceMode = NamespaceMode.POD
     target_id: str = ""
-    users: IdRange | None = None
+    user_namespace_ids: IdRange | None = None
     """The user namespace's ID range, which also maps mounts. None uses the node's user namespace."""
     strict_groups: bool = False
     """Whether to ignore the supplemental groups in the image's /etc/group."""
@@ -182,12 +182,12 @@ class SandboxConfig:
     hostname: str
     log_directory: str
     cgroup_parent: str
-    dns: Dns | None
+    dns: DnsConfig | None
     ports: Sequence[PortMapping] = ()
     labels: Mapping[str, str] = field(default_factory=dict)
     annotations: Mapping[str, str] = field(default_factory=dict)
     sysctls: Mapping[str, str] = field(default_factory=dict)
-    security: Security = Security()
+    security: SecurityContext = SecurityContext()
     handler: str = ""
     """The RuntimeClass's handler; empty: the runtime's default."""
 
@@ -216,7 +216,7 @@ class ContainerConfig:
     stdin_once: bool = False
     tty: bool = False
     resources: Resources = Resources()
-    security: Security = Security()
+    security: SecurityContext = SecurityContext()
 
 
 @dataclass(frozen=True)
@@ -243,7 +243,7 @@ class Container:
     name: str
     pod_uid: str
     attempt: int
-    state: State
+    state: ContainerState
     created_at: float
 
 
@@ -252,7 +252,7 @@ class ContainerStatus:
     id: str
     name: str
     attempt: int
-    state: State
+    state: ContainerState
     created_at: float
     started_at: float
     finished_at: float
@@ -282,7 +282,7 @@ class Image:
 
 
 @dataclass(frozen=True)
-class FileSystem:
+class FilesystemMount:
     """The arguments for mount(2)."""
 
     type: str
@@ -305,7 +305,7 @@ class ExecResult:
 
 
 @dataclass(frozen=True)
-class Handler:
+class RuntimeHandler:
     """A runtime handler and its features. The default handler's name is empty."""
 
     name: str
@@ -321,7 +321,7 @@ class RuntimeHealth:
     network_ready: bool
     message: str = ""
     """Why `runtime_ready` or `network_ready` is false."""
-    handlers: Sequence[Handler] = ()
+    handlers: Sequence[RuntimeHandler] = ()
     """The runtime handlers, which containerd reports from 2.0 on."""
     strict_groups: bool | None = None
     """Whether `supplementalGroupsPolicy` is supported; None if the runtime reports no features."""
@@ -335,7 +335,7 @@ class ContainerStats:
     name: str
     pod_uid: str
     pod_name: str
-    at: float
+    measured_at: float
     cpu_nanoseconds: int
     working_set_bytes: int
     rss_bytes: int
@@ -343,7 +343,7 @@ class ContainerStats:
 
 
 @dataclass(frozen=True)
-class Auth:
+class RegistryAuth:
     username: str = ""
     password: str = ""
     server: str = ""
@@ -403,19 +403,23 @@ class Runtime(Protocol):
     async def pull_image(
         self,
         image: str,
-        auth: Auth | None,
+        auth: RegistryAuth | None,
         sandbox: SandboxConfig | None,
-        stands: Callable[[float], None] = lambda _still_s: None,
+        on_no_progress: Callable[[float], None] = lambda _still_s: None,
     ) -> str:
-        """Pull an image and return its reference. While it is stalled, `stands` is called with the seconds so far."""
+        """Pull an image and return its reference. While it is stalled, `on_no_progress` is called with the seconds so
+        far.
+        """
 
     async def remove_image(self, image_id: str) -> None:
         """Remove the image with all its tags. Idempotent."""
 
-    async def open_image(self, image_id: str, pod_uid: str, volume: str) -> FileSystem:
-        """Expose an image's files for a volume. They remain until `close_images`, even if the image is deleted."""
+    async def prepare_image_volume(self, image_id: str, pod_uid: str, volume: str) -> FilesystemMount:
+        """Expose an image's files for a volume. They remain until `release_image_volumes`, even if the image is
+        deleted.
+        """
 
-    async def close_images(self, pod_uid: str) -> None:
+    async def release_image_volumes(self, pod_uid: str) -> None:
         """Release the files of a pod's image volumes. Idempotent."""
 
     def events(self) -> AsyncIterator[str]:

@@ -16,33 +16,33 @@ from argosy.node_agent.runtime.interface import Runtime, RuntimeFailure
 
 log = logs.get("node_agent.runtime.leaked_addresses")
 
-LOOK_S: Final = 300.0
+CHECK_INTERVAL_S: Final = 300.0
 
 
 class AddressLeases(Protocol):
     """The address leases of this node's pods."""
 
-    def held(self) -> Mapping[str, str]:
+    def leases(self) -> Mapping[str, str]:
         """Return the sandbox ID for each leased address. Raises OSError on failure."""
 
-    def free(self, addresses: Iterable[str]) -> None:
+    def release(self, addresses: Iterable[str]) -> None:
         """Release the addresses. Raises OSError on failure."""
 
 
-async def leaked_addresses(runtime: Runtime, addresses: AddressLeases) -> dict[str, str]:
+async def find_leaked_addresses(runtime: Runtime, addresses: AddressLeases) -> dict[str, str]:
     """Return the leases whose sandbox does not exist. Raises RuntimeFailure or OSError on failure."""
     there = {sandbox.id for sandbox in await runtime.list_sandboxes()}
-    return {address: owner for address, owner in addresses.held().items() if owner not in there}
+    return {address: owner for address, owner in addresses.leases().items() if owner not in there}
 
 
 async def free_leaked_addresses(runtime: Runtime, addresses: AddressLeases) -> None:
     """Periodically free the addresses that had no sandbox in two consecutive checks, until cancelled."""
     before: dict[str, str] = {}
     while True:
-        await asyncio.sleep(LOOK_S)
+        await asyncio.sleep(CHECK_INTERVAL_S)
         try:
-            now = await leaked_addresses(runtime, addresses)
-            addresses.free(dict(now.items() & before.items()))
+            now = await find_leaked_addresses(runtime, addresses)
+            addresses.release(dict(now.items() & before.items()))
             before = now
         except (RuntimeFailure, OSError) as error:
             log.warning("cannot release leaked pod IPs, will retry", error=error)

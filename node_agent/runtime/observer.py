@@ -5,12 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from argosy.base.ip_families import family_of
-from argosy.node_agent.runtime.interface import NOT_FOUND, ContainerStatus, Runtime, RuntimeFailure, Sandbox, State
-from argosy.node_agent.runtime.pod_state import PodState, observe
+from argosy.base.ip_families import ip_family
+from argosy.node_agent.runtime.interface import (
+    NOT_FOUND,
+    ContainerState,
+    ContainerStatus,
+    Runtime,
+    RuntimeFailure,
+    Sandbox,
+)
+from argosy.node_agent.runtime.pod_state import PodState, build_pod_state
 
 
-class Observer:
+class PodStateReader:
     def __init__(self, runtime: Runtime, pod_uid: str, host_ips: Sequence[str] = ()) -> None:
         """Create the observer.
 
@@ -21,10 +28,10 @@ class Observer:
         self._host_ips = tuple(host_ips)
         self._containers: dict[str, ContainerStatus] = {}
         self._sandboxes: dict[str, Sandbox] = {}
-        self.last = PodState()
+        self.last_state = PodState()
         """The most recently observed state."""
 
-    async def look(self) -> PodState:
+    async def refresh(self) -> PodState:
         """Return the pod's current state. Raises RuntimeFailure if a runtime call fails."""
         sandboxes: list[Sandbox] = []
         for row in await self._runtime.list_sandboxes(self._uid):
@@ -47,7 +54,7 @@ class Observer:
         sandbox_of: dict[str, str] = {}
         for item in await self._runtime.list_containers(self._uid):
             status = self._containers.get(item.id)
-            if status is None or status.state is not item.state or item.state is State.UNKNOWN:
+            if status is None or status.state is not item.state or item.state is ContainerState.UNKNOWN:
                 try:
                     status = await self._runtime.container_status(item.id)
                 except RuntimeFailure as failure:
@@ -58,12 +65,12 @@ class Observer:
             sandbox_of[item.id] = item.sandbox_id
         self._sandboxes = {item.id: item for item in sandboxes}
         self._containers = {item.id: item for item in containers}
-        self.last = observe(sandboxes, containers, sandbox_of)
-        return self.last
+        self.last_state = build_pod_state(sandboxes, containers, sandbox_of)
+        return self.last_state
 
     def _in_order(self, sandbox: Sandbox) -> Sandbox:
         """Sort the sandbox's addresses so that the node's primary IP family comes first."""
         if len(sandbox.ips) < 2 or not self._host_ips:
             return sandbox
-        primary = family_of(self._host_ips[0])
-        return replace(sandbox, ips=tuple(sorted(sandbox.ips, key=lambda ip: family_of(ip) != primary)))
+        primary = ip_family(self._host_ips[0])
+        return replace(sandbox, ips=tuple(sorted(sandbox.ips, key=lambda ip: ip_family(ip) != primary)))

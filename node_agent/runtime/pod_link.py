@@ -20,33 +20,35 @@ from argosy.node_agent.runtime import cni_results
 
 log = logs.get("node_agent.runtime.pod_link")
 
-LINK: Final = "eth0"
-QUEUE_PACKETS: Final = 1000
+POD_INTERFACE: Final = "eth0"
+TX_QUEUE_LENGTH: Final = 1000
 """The transmit queue length in packets, which is the kernel's default."""
 _SIOCSIFTXQLEN: Final = 0x8943
 
 
-def mend(sandbox_id: str) -> None:
+def fix_pod_interface(sandbox_id: str) -> None:
     """Fix the interface of a sandbox in Argosy's own network, leaving others alone. Failures are only logged."""
     try:
-        with open(f"{cni_results.FOLDER}/{cni_results.NETWORK_NAME}-{sandbox_id}-{LINK}", "rb") as file:
+        with open(
+            f"{cni_results.RESULT_CACHE_DIR}/{cni_results.NETWORK_NAME}-{sandbox_id}-{POD_INTERFACE}", "rb"
+        ) as file:
             links = json.load(file)["result"]["interfaces"]
         path = next(link["sandbox"] for link in links if link.get("sandbox"))
         with ThreadPoolExecutor(1) as pool:  # A disposable thread, as it enters the namespace.
-            pool.submit(_mend_within, path).result()
+            pool.submit(_fix_in_namespace, path).result()
     except FileNotFoundError:
         return
     except (OSError, ValueError, KeyError, StopIteration) as error:
         log.warning("cannot adjust the pod's network interface", id=sandbox_id[:12], error=error)
 
 
-def _mend_within(namespace: str) -> None:
+def _fix_in_namespace(namespace: str) -> None:
     with open(namespace, "rb") as file:
-        syscalls.enter_network(file.fileno())
+        syscalls.enter_network_namespace(file.fileno())
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-        fcntl.ioctl(sock, _SIOCSIFTXQLEN, struct.pack("16si20x", LINK.encode(), QUEUE_PACKETS))
+        fcntl.ioctl(sock, _SIOCSIFTXQLEN, struct.pack("16si20x", POD_INTERFACE.encode(), TX_QUEUE_LENGTH))
     with (
         contextlib.suppress(FileNotFoundError),
-        open(f"/proc/sys/net/ipv6/conf/{LINK}/keep_addr_on_down", "w", encoding="ascii") as setting,
+        open(f"/proc/sys/net/ipv6/conf/{POD_INTERFACE}/keep_addr_on_down", "w", encoding="ascii") as setting,
     ):
         setting.write("1")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from argosy.node_agent.runtime.interface import ContainerStatus, Sandbox, State
+from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, Sandbox
 
 
 @dataclass(frozen=True)
@@ -13,7 +13,7 @@ class PodState:
     sandboxes: Sequence[Sandbox] = ()
     containers: Sequence[ContainerStatus] = ()
     """The containers of all the pod's sandboxes."""
-    sandbox_of: Mapping[str, str] = field(default_factory=dict)
+    sandbox_by_container: Mapping[str, str] = field(default_factory=dict)
     """The sandbox ID of each container, by container ID."""
 
     @property
@@ -33,28 +33,32 @@ class PodState:
         ready = self.ready_sandbox
         return ready.ips if ready else ()
 
-    def history(self, name: str) -> list[ContainerStatus]:
+    def container_history(self, name: str) -> list[ContainerStatus]:
         """Return every instance of the named container, newest first."""
         return [container for container in self.containers if container.name == name]
 
-    def latest(self, name: str) -> ContainerStatus | None:
+    def latest_container(self, name: str) -> ContainerStatus | None:
         return next((container for container in self.containers if container.name == name), None)
 
-    def active(self, name: str) -> ContainerStatus | None:
+    def current_container(self, name: str) -> ContainerStatus | None:
         """Return the newest instance of the named container in the ready sandbox."""
         sandbox = self.ready_sandbox
         if sandbox is None:
             return None
         for container in self.containers:
-            if container.name == name and self.sandbox_of.get(container.id) == sandbox.id:
+            if container.name == name and self.sandbox_by_container.get(container.id) == sandbox.id:
                 return container
         return None
 
-    def running(self) -> list[ContainerStatus]:
-        return [container for container in self.containers if container.state in (State.RUNNING, State.UNKNOWN)]
+    def running_containers(self) -> list[ContainerStatus]:
+        return [
+            container
+            for container in self.containers
+            if container.state in (ContainerState.RUNNING, ContainerState.UNKNOWN)
+        ]
 
 
-def observe(
+def build_pod_state(
     sandboxes: Sequence[Sandbox], containers: Sequence[ContainerStatus], sandbox_of: Mapping[str, str]
 ) -> PodState:
     """Build a PodState, sorting sandboxes and containers newest first."""

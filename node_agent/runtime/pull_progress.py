@@ -18,24 +18,24 @@ from argosy.pb import containerd_events_pb2 as events_pb
 from argosy.wire.rpc import Channel, Code, RpcError
 
 DOWNLOADS_METHOD = "/containerd.services.content.v1.Content/ListStatuses"
-DOWNLOADS_OF = {"containerd-namespace": "k8s.io"}
+NAMESPACE_METADATA = {"containerd-namespace": "k8s.io"}
 CALL_TIMEOUT_S = 15.0
-LOOK_S = 10.0
-STALL_S = 300.0
+PROGRESS_POLL_INTERVAL_S = 10.0
+STALLED_DOWNLOAD_TIMEOUT_S = 300.0
 """A download stalled for this long is aborted and retried (containerd 1.7's own limit)."""
-SILENCE_S = 900.0
+NO_ACTIVITY_TIMEOUT_S = 900.0
 """How long a pull may last while nothing is downloading, as with an unresponsive registry or a hung runtime."""
 
 T = TypeVar("T")
-Unpacking = Callable[[], Awaitable[bool]]
+UnpackingCheck = Callable[[], Awaitable[bool]]
 """Returns whether layers are being unpacked. May raise RuntimeFailure or RpcError."""
 
 
-async def downloads(channel: Channel) -> dict[str, int] | None:
+async def active_downloads(channel: Channel) -> dict[str, int] | None:
     """Return the bytes received for each active download, or None if the runtime does not report them."""
     request = events_pb.ListStatusesRequest().SerializeToString()
     try:
-        body = await channel.unary(DOWNLOADS_METHOD, request, timeout_s=CALL_TIMEOUT_S, metadata=DOWNLOADS_OF)
+        body = await channel.unary(DOWNLOADS_METHOD, request, timeout_s=CALL_TIMEOUT_S, metadata=NAMESPACE_METADATA)
         return {item.ref: item.offset for item in events_pb.ListStatusesResponse.FromString(body).statuses}
     except RpcError as error:
         return None if error.code is Code.UNIMPLEMENTED else {}
@@ -43,34 +43,38 @@ async def downloads(channel: Channel) -> dict[str, int] | None:
         return {}
 
 
-async def while_it_moves(
-    call: Coroutine[Any, Any, T], channel: Channel, unpacking: Unpacking, stands: Callable[[float], None]
+async def await_unless_stalled(
+    call: Coroutine[Any, Any, T], channel: Channel, unpacking: UnpackingCheck, on_no_progress: Callable[[float], None]
 ) -> T:
-    """Await a pull, calling `stands` with the seconds of any stall. Raises RuntimeFailure if it stalls too long."""
+    """Await a pull, calling `on_no_progress` with the seconds of any stall. Raises RuntimeFailure if it stalls too
+    long.
+    """
     task = asyncio.get_running_loop().create_task(call)
     try:
         before: dict[str, int] = {}
         still_s = 0.0
-        while still_s < (STALL_S if before else SILENCE_S):
+        while still_s < (STALLED_DOWNLOAD_TIMEOUT_S if before else NO_ACTIVITY_TIMEOUT_S):
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(LOOK_S):
+                async with asyncio.timeout(PROGRESS_POLL_INTERVAL_S):
                     return await asyncio.shield(task)
-            now = await downloads(channel)
+            now = await active_downloads(channel)
             if now is None:
-                still_s = min(still_s + LOOK_S, STALL_S - LOOK_S)
-                stands(still_s)
+                still_s = min(
+                    still_s + PROGRESS_POLL_INTERVAL_S, STALLED_DOWNLOAD_TIMEOUT_S - PROGRESS_POLL_INTERVAL_S
+                )
+                on_no_progress(still_s)
                 continue
             moves = now != before or (not now and await _is_unpacking(unpacking))
-            still_s = 0.0 if moves else still_s + LOOK_S
+            still_s = 0.0 if moves else still_s + PROGRESS_POLL_INTERVAL_S
             before = now
             if not moves:
-                stands(still_s)
+                on_no_progress(still_s)
         raise rt.RuntimeFailure(f"image pull made no progress for {still_s:.0f} s", rt.TIMEOUT)
     finally:
         task.cancel()
 
 
-async def _is_unpacking(unpacking: Unpacking) -> bool:
+async def _is_unpacking(unpacking: UnpackingCheck) -> bool:
     try:
         return await unpacking()
     except (rt.RuntimeFailure, RpcError):

@@ -11,19 +11,26 @@ from dataclasses import dataclass, replace
 
 from argosy import logs
 from argosy.host import Host
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
-from argosy.node_agent.runtime.interface import UNSUPPORTED, Container, Runtime, RuntimeFailure, Sandbox, State
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
+from argosy.node_agent.runtime.interface import (
+    UNSUPPORTED,
+    Container,
+    ContainerState,
+    Runtime,
+    RuntimeFailure,
+    Sandbox,
+)
 from argosy.tasks import background
 
 log = logs.get("node_agent.runtime.relister")
 
-WITHOUT_EVENTS_S = 1.0
-SETTLE_S = (0.005, 0.05, 0.2, 1.0)
+RELIST_WITHOUT_EVENTS_S = 1.0
+RELIST_DELAYS_S = (0.005, 0.05, 0.2, 1.0)
 """The relist delays after an event, since containerd reports an exit before its CRI plugin has seen it."""
 EVENTS_RETRY_S = 1.0
-MAX_AWAITED = 10_000
+MAX_PENDING_EVENTS = 10_000
 
-Snapshot = dict[str, dict[str, object]]
+RuntimeSnapshot = dict[str, dict[str, object]]
 """The states of each pod's sandboxes and containers, by pod UID and ID."""
 
 
@@ -39,7 +46,9 @@ class _Awaited:
 
     def seen(self, state: object) -> bool:
         """Return whether `state` reflects the events. After both a start and an exit, only a stopped state does."""
-        return state != self.before and (self.events < 2 or state not in (State.CREATED, State.RUNNING, True))
+        return state != self.before and (
+            self.events < 2 or state not in (ContainerState.CREATED, ContainerState.RUNNING, True)
+        )
 
 
 class Relister:
@@ -48,18 +57,18 @@ class Relister:
         runtime: Runtime,
         host: Host,
         period_s: float,
-        changed: Callable[[str], None],
-        metrics: AgentMetrics | None = None,
+        on_change: Callable[[str], None],
+        metrics: KubeletMetrics | None = None,
     ) -> None:
-        """Create the relister. `changed` is called with the UID of each pod whose state changed."""
-        self._metrics = metrics or AgentMetrics()
+        """Create the relister. `on_change` is called with the UID of each pod whose state changed."""
+        self._metrics = metrics or KubeletMetrics()
         self._begun_s: float | None = None
         """When the last list was begun, on the monotonic clock."""
         self._runtime = runtime
         self._host = host
         self._period_s = period_s
-        self._changed = changed
-        self._snapshot: Snapshot = {}
+        self._changed = on_change
+        self._snapshot: RuntimeSnapshot = {}
         self._states: dict[str, object] = {}
         """The snapshot's states by ID alone, which is all that events carry."""
         self._awaited: dict[str, _Awaited] = {}
@@ -67,7 +76,7 @@ class Relister:
         self._notice = asyncio.Event()
         self._flowing = False
         """Whether the event stream works, so that relists can be infrequent."""
-        self.healthy_at: float | None = None
+        self.last_success_at: float | None = None
         """The monotonic time of the last successful relist."""
         self.error = ""
         """Why the last relist failed. If set, `containers` and `sandboxes` are stale and must not be relied on."""
@@ -76,12 +85,12 @@ class Relister:
 
     async def run(self) -> None:
         """Relist periodically and after events, until cancelled."""
-        listening = background.keep_running(self._listen, "runtime events")
+        listening = background.spawn_restarting(self._listen, "runtime events")
         try:
             while True:
                 await self.relist()
                 try:
-                    async with asyncio.timeout(self._period_s if self._flowing else WITHOUT_EVENTS_S):
+                    async with asyncio.timeout(self._period_s if self._flowing else RELIST_WITHOUT_EVENTS_S):
                         await self._notice.wait()
                 except TimeoutError:
                     continue
@@ -91,19 +100,19 @@ class Relister:
             listening.cancel()
             await asyncio.gather(listening, return_exceptions=True)
 
-    def states_of(self, pod_uid: str) -> Mapping[str, object]:
+    def pod_states(self, pod_uid: str) -> Mapping[str, object]:
         """Return a pod's states by ID from the last relist: readiness for a sandbox, State for a container."""
         return self._snapshot.get(pod_uid, {})
 
     async def _settle(self) -> None:
         """Relist until every event is reflected or has used up its retries."""
         while self._awaited:
-            await asyncio.sleep(SETTLE_S[min(each.lists for each in self._awaited.values())])
+            await asyncio.sleep(RELIST_DELAYS_S[min(each.lists for each in self._awaited.values())])
             await self.relist()
             self._awaited = {
                 id_: replace(each, lists=each.lists + 1)
                 for id_, each in self._awaited.items()
-                if not each.seen(self._states.get(id_)) and each.lists + 1 < len(SETTLE_S)
+                if not each.seen(self._states.get(id_)) and each.lists + 1 < len(RELIST_DELAYS_S)
             }
 
     async def relist(self) -> None:
@@ -123,18 +132,18 @@ class Relister:
         if self.error:
             log.info("container runtime is responding again")
         self.error = ""
-        self.healthy_at = self._host.clock.monotonic()
-        self._metrics.relists.observe(self.healthy_at - begun_s)
-        snapshot: Snapshot = {}
+        self.last_success_at = self._host.clock.monotonic()
+        self._metrics.relists.observe(self.last_success_at - begun_s)
+        snapshot: RuntimeSnapshot = {}
         for sandbox in self.sandboxes:
             snapshot.setdefault(sandbox.uid, {})[sandbox.id] = sandbox.ready
         for container in self.containers:
             snapshot.setdefault(container.pod_uid, {})[container.id] = container.state
-        changed = [uid for uid, state in snapshot.items() if self._snapshot.get(uid) != state]
-        changed += [uid for uid in self._snapshot if uid not in snapshot]
+        on_change = [uid for uid, state in snapshot.items() if self._snapshot.get(uid) != state]
+        on_change += [uid for uid in self._snapshot if uid not in snapshot]
         self._snapshot = snapshot
         self._states = {id_: state for states in snapshot.values() for id_, state in states.items()}
-        for uid in changed:
+        for uid in on_change:
             self._changed(uid)
 
     async def _listen(self) -> None:
@@ -145,7 +154,7 @@ class Relister:
                     awaited = self._awaited.get(id_)
                     if awaited is not None:
                         self._awaited[id_] = replace(awaited, events=awaited.events + 1, lists=0)
-                    elif len(self._awaited) < MAX_AWAITED:
+                    elif len(self._awaited) < MAX_PENDING_EVENTS:
                         self._awaited[id_] = _Awaited(self._states.get(id_))
                     self._notice.set()
             except RuntimeFailure as failure:

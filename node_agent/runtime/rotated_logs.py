@@ -14,12 +14,12 @@ from typing import Final
 
 from argosy.files import atomic_file
 
-PACKED: Final = ".gz"
+COMPRESSED_SUFFIX: Final = ".gz"
 _GONE: Final = " (deleted)"
 """The suffix that the kernel adds to the name of an open file that was deleted."""
 
 
-def old_logs(log_path: str) -> dict[int, str]:
+def list_rotated_logs(log_path: str) -> dict[int, str]:
     """Return the rotated logs by number, oldest first. Raises OSError if the directory cannot be listed."""
     folder, base = os.path.split(log_path)
     found: dict[int, str] = {}
@@ -33,34 +33,36 @@ def old_logs(log_path: str) -> dict[int, str]:
 
 def _number(name: str, base: str) -> int:
     """Return a file's rotation number, or 0 if it is not a rotated log."""
-    text = name.removeprefix(base + ".").removesuffix(PACKED)
+    text = name.removeprefix(base + ".").removesuffix(COMPRESSED_SUFFIX)
     return int(text) if name.startswith(base + ".") and text.isdecimal() else 0
 
 
-def pack(log_path: str) -> None:
+def compress_rotated_logs(log_path: str) -> None:
     """Compress all rotated logs but the newest, which is read most. Raises OSError on failure."""
-    for path in list(old_logs(log_path).values())[:-1]:
-        if path.endswith(PACKED):
+    for path in list(list_rotated_logs(log_path).values())[:-1]:
+        if path.endswith(COMPRESSED_SUFFIX):
             continue
         with (
             open(path, "rb") as source,
-            atomic_file.replacing(path + PACKED, os.fstat(source.fileno()).st_mode & 0o777, suffix=".tmp") as packed,
+            atomic_file.open_for_replace(
+                path + COMPRESSED_SUFFIX, os.fstat(source.fileno()).st_mode & 0o777, suffix=".tmp"
+            ) as packed,
             gzip.open(packed, "wb") as target,
         ):
             shutil.copyfileobj(source, target)
         os.unlink(path)
 
 
-def number_of(fd: int, log_path: str) -> int:
+def rotation_number(fd: int, log_path: str) -> int:
     """Return an open log's rotation number, even if it was since compressed or deleted, or 0 if not rotated."""
     name = os.readlink(f"/proc/self/fd/{fd}").removesuffix(_GONE)
     return _number(os.path.basename(name), os.path.basename(log_path))
 
 
-def successor(fd: int, log_path: str, number: int) -> tuple[int, str]:
+def find_next_log(fd: int, log_path: str, number: int) -> tuple[int, str]:
     """Return (number, path) of the log that follows the open one. The path is empty if there is none yet."""
     if number:
-        for other, path in old_logs(log_path).items():
+        for other, path in list_rotated_logs(log_path).items():
             if other > number:
                 return other, path
     try:
@@ -72,7 +74,7 @@ def successor(fd: int, log_path: str, number: int) -> tuple[int, str]:
 
 def open_log(path: str) -> int:
     """Return a file descriptor for the log's uncompressed text. Raises OSError or EOFError on failure."""
-    if not path.endswith(PACKED):
+    if not path.endswith(COMPRESSED_SUFFIX):
         return os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     with gzip.open(path, "rb") as source, tempfile.TemporaryFile(dir=os.path.dirname(path)) as plain:
         shutil.copyfileobj(source, plain)

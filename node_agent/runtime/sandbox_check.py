@@ -25,12 +25,12 @@ from argosy.wire.rpc import Channel
 
 log = logs.get("node_agent.runtime.sandbox_check")
 
-UID: Final = "argosy-sandbox-check"
-POLL_S: Final = 0.05
+CHECK_SANDBOX_UID: Final = "argosy-sandbox-check"
+POLL_INTERVAL_S: Final = 0.05
 FIRST_RETRY_S: Final = 0.25
 MAX_RETRY_S: Final = 10.0
 """The maximum backoff, and the minimum time between two checks of a working runtime."""
-PENDING: Final = "container runtime not ready: it has not started a sandbox yet"
+PENDING_MESSAGE: Final = "container runtime not ready: it has not started a sandbox yet"
 
 _OF_OCI_RUNTIME: Final = re.compile(r"OCI runtime|failed to (create|start) (shim|containerd task)|shim binary")
 _SHORTAGE: Final = re.compile(
@@ -39,10 +39,10 @@ _SHORTAGE: Final = re.compile(
 
 
 @dataclass(frozen=True)
-class Settings:
+class SandboxCheckSettings:
     """The node settings that the sandbox check needs."""
 
-    file: str
+    result_file: str
     """The file that stores the check's result. It must not survive a reboot."""
     image: str
     """The sandbox image. The check waits until it has been loaded, because containerd would otherwise try to pull it.
@@ -61,8 +61,8 @@ def _is_broken(failure: rt.RuntimeFailure) -> bool:
 class SandboxCheck:
     """Starts a test sandbox to verify that the runtime works. `run` keeps `problem` and `handler` up to date."""
 
-    def __init__(self, runtime: rt.Runtime, settings: Settings) -> None:
-        self.problem = PENDING
+    def __init__(self, runtime: rt.Runtime, settings: SandboxCheckSettings) -> None:
+        self.problem = PENDING_MESSAGE
         """Why the node is not Ready; empty if sandboxes start."""
         self.handler = ""
         """The handler that works; empty for the default one."""
@@ -74,11 +74,11 @@ class SandboxCheck:
         self._version: tuple[str, str] | None = None
         # A kubelet that restarts must not make its node NotReady for a moment.
         with contextlib.suppress(OSError, ValueError, KeyError):
-            kept = json.loads(Path(settings.file).read_text("utf-8"))
+            kept = json.loads(Path(settings.result_file).read_text("utf-8"))
             self.problem, self.handler, self._failures = kept["problem"], kept["handler"], kept["failures"]
             self._has_passed = not self.problem
 
-    def note(self, failure: rt.RuntimeFailure) -> None:
+    def record_failure(self, failure: rt.RuntimeFailure) -> None:
         """Schedule another check if a pod's sandbox failure may have been caused by the OCI runtime."""
         self._is_suspect = self._is_suspect or _is_broken(failure)
 
@@ -87,17 +87,17 @@ class SandboxCheck:
         retry_s = FIRST_RETRY_S
         while True:
             try:
-                is_tried = await self.sync()
+                is_tried = await self.check_if_needed()
             except (rt.RuntimeFailure, OSError) as error:
                 log.debug("the sandbox check will be retried", error=error)
-                is_tried = self.problem != PENDING
+                is_tried = self.problem != PENDING_MESSAGE
             if is_tried:
                 await asyncio.sleep(retry_s if self.problem else MAX_RETRY_S)
                 retry_s = min(2 * retry_s, MAX_RETRY_S)
             else:
-                await asyncio.sleep(POLL_S if self.problem == PENDING else MAX_RETRY_S)
+                await asyncio.sleep(POLL_INTERVAL_S if self.problem == PENDING_MESSAGE else MAX_RETRY_S)
 
-    async def sync(self) -> bool:
+    async def check_if_needed(self) -> bool:
         """Start a test sandbox if a check is needed, and return whether one was attempted. Raises RuntimeFailure or
         OSError.
         """
@@ -141,16 +141,16 @@ class SandboxCheck:
 
     async def _start(self, handler: str, attempt: int) -> rt.RuntimeFailure | None:
         config = rt.SandboxConfig(
-            name=UID,
+            name=CHECK_SANDBOX_UID,
             namespace="kube-system",
-            uid=UID,
+            uid=CHECK_SANDBOX_UID,
             attempt=attempt,
             hostname="",
             log_directory="",
             cgroup_parent=self._settings.cgroup_parent,
             dns=None,
-            labels={rt.POD_UID_LABEL: UID},
-            security=rt.Security(network=rt.Namespace.NODE),
+            labels={rt.POD_UID_LABEL: CHECK_SANDBOX_UID},
+            security=rt.SecurityContext(network=rt.NamespaceMode.NODE),
             handler=handler,
         )
         try:
@@ -160,15 +160,15 @@ class SandboxCheck:
         return None
 
     async def _remove_sandboxes(self) -> None:
-        for sandbox in await self._runtime.list_sandboxes(UID):
+        for sandbox in await self._runtime.list_sandboxes(CHECK_SANDBOX_UID):
             await self._runtime.stop_sandbox(sandbox.id)
             await self._runtime.remove_sandbox(sandbox.id)
 
     def _write(self) -> None:
-        new = Path(f"{self._settings.file}.new")
+        new = Path(f"{self._settings.result_file}.new")
         outcome = {"problem": self.problem, "handler": self.handler, "failures": self._failures}
         new.write_text(json.dumps(outcome), "utf-8")
-        os.rename(new, self._settings.file)
+        os.rename(new, self._settings.result_file)
 
 
 class CheckedRuntime(CriRuntime):
@@ -182,11 +182,11 @@ class CheckedRuntime(CriRuntime):
         return replace(await super().health(), sandbox_problem=self.check.problem)
 
     async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:
-        return [sandbox for sandbox in await super().list_sandboxes(pod_uid) if sandbox.uid != UID]
+        return [sandbox for sandbox in await super().list_sandboxes(pod_uid) if sandbox.uid != CHECK_SANDBOX_UID]
 
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
         try:
             return await super().run_sandbox(replace(config, handler=config.handler or self.check.handler))
         except rt.RuntimeFailure as failure:
-            self.check.note(failure)
+            self.check.record_failure(failure)
             raise

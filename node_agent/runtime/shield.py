@@ -41,7 +41,7 @@ def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
             except Exception as error:
                 if cancelled is None:
                     raise
-                _log_unheard(method.__name__, error)
+                _log_orphaned_error(method.__name__, error)
                 break
         if cancelled is not None:
             raise cancelled
@@ -50,7 +50,7 @@ def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
     return call
 
 
-def left_running(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
+def continue_in_background(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
     """Let a cancelled caller leave at once while the call continues. Use it for calls that may take long."""
 
     @functools.wraps(method)
@@ -62,13 +62,13 @@ def left_running(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
             return await asyncio.shield(task)
         except asyncio.CancelledError:
             task.add_done_callback(
-                lambda _: _log_unheard(method.__name__, None if task.cancelled() else task.exception())
+                lambda _: _log_orphaned_error(method.__name__, None if task.cancelled() else task.exception())
             )
             raise
 
     return call
 
 
-def _log_unheard(name: str, error: BaseException | None) -> None:
+def _log_orphaned_error(name: str, error: BaseException | None) -> None:
     if error is not None:
         log.warning("call failed after its caller was cancelled", call=name, error=error)

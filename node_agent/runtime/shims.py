@@ -18,11 +18,11 @@ from typing import Final
 
 from argosy import logs
 
-NAMESPACE: Final = "k8s.io"
-SHIM: Final = "containerd-shim-runc-v2"
+CONTAINERD_NAMESPACE: Final = "k8s.io"
+SHIM_BINARY: Final = "containerd-shim-runc-v2"
 SANDBOX_ANNOTATION: Final = "io.kubernetes.cri.sandbox-id"
 DEFAULT_OCI_ROOT: Final = "/run/containerd/runc"
-STATE_FILES: Final = {"crun": "status", "runc": "state.json"}
+STATE_FILE_BY_OCI_RUNTIME: Final = {"crun": "status", "runc": "state.json"}
 """The file that each OCI runtime keeps for a container. The layout of other runtimes is not known."""
 
 log = logs.get("node_agent.runtime.shims")
@@ -36,10 +36,10 @@ class Shim:
     """Whether a container, or a call to the OCI runtime, is running."""
 
 
-class Shims:
+class ShimManager:
     """Inspects and kills the container runtime's shims. This base class has none, and is used by hollow nodes."""
 
-    def running(self) -> list[Shim]:
+    def list_running(self) -> list[Shim]:
         """Return the shims of this node's pods."""
         return []
 
@@ -54,7 +54,7 @@ class Shims:
         """Return the pid of a container's first process, or 0 if it has exited."""
         return 0
 
-    def terminate(self, container_id: str) -> None:
+    def terminate_container(self, container_id: str) -> None:
         """Send SIGTERM to a container's first process, bypassing the runtime."""
         if pid := self.init_pid(container_id):
             with contextlib.suppress(ProcessLookupError):
@@ -62,28 +62,28 @@ class Shims:
 
     def kill(self, sandbox_ids: Collection[str], reason: str) -> None:
         """Kill the shims of these sandboxes."""
-        for shim in self.running():
+        for shim in self.list_running():
             if shim.sandbox_id in sandbox_ids:
                 log.warning("killing a shim", sandbox=shim.sandbox_id[:12], pid=shim.pid, reason=reason)
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(shim.pid, signal.SIGKILL)
 
 
-class ContainerdShims(Shims):
+class ContainerdShims(ShimManager):
     """The shims of the containerd that listens at `endpoint`, as `/proc` and its state directory show them."""
 
     def __init__(self, endpoint: str) -> None:
         self._socket = os.path.normpath("/" + endpoint.removeprefix("unix:").lstrip("/"))
-        self._bundles = f"{os.path.dirname(self._socket)}/io.containerd.runtime.v2.task/{NAMESPACE}"
+        self._bundles = f"{os.path.dirname(self._socket)}/io.containerd.runtime.v2.task/{CONTAINERD_NAMESPACE}"
 
-    def running(self) -> list[Shim]:
+    def list_running(self) -> list[Shim]:
         parents, candidates = set(), []
         for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
             name, _, rest = _read(f"/proc/{pid}/stat").partition("(")[2].rpartition(")")
             fields = rest.split()
             if fields and fields[0] != "Z":
                 parents.add(int(fields[1]))
-                if name == SHIM[:15]:  # The kernel keeps 15 characters.
+                if name == SHIM_BINARY[:15]:  # The kernel keeps 15 characters.
                     candidates.append(pid)
         return [Shim(pid, sandbox_id, pid in parents) for pid in candidates if (sandbox_id := self._sandbox_of(pid))]
 
@@ -91,15 +91,15 @@ class ContainerdShims(Shims):
         bundle = f"{self._bundles}/{container_id}"
         try:
             options = json.loads(_read(f"{bundle}/options.json"))
-            state_file = STATE_FILES[os.path.basename(options.get("binary_name") or "runc")]
-            state = f"{options.get('root') or DEFAULT_OCI_ROOT}/{NAMESPACE}/{container_id}/{state_file}"
+            state_file = STATE_FILE_BY_OCI_RUNTIME[os.path.basename(options.get("binary_name") or "runc")]
+            state = f"{options.get('root') or DEFAULT_OCI_ROOT}/{CONTAINERD_NAMESPACE}/{container_id}/{state_file}"
             if os.path.exists(state) or not os.path.exists(f"{bundle}/init.pid"):
                 return False
             sandbox_id = json.loads(_read(f"{bundle}/config.json"))["annotations"][SANDBOX_ANNOTATION]
         except (ValueError, KeyError):
             return False
         # A bundle without a shim is only what a failed cleanup has left.
-        return any(shim.sandbox_id == sandbox_id for shim in self.running())
+        return any(shim.sandbox_id == sandbox_id for shim in self.list_running())
 
     def init_pid(self, container_id: str) -> int:
         pid = _read(f"{self._bundles}/{container_id}/init.pid").strip()
@@ -110,7 +110,7 @@ class ContainerdShims(Shims):
         """Return the sandbox of one of our shims; empty for those of Docker or another cluster on this machine."""
         words = _read(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
         flags = dict(pairwise(words))
-        if os.path.basename(words[0]) != SHIM or flags.get("-namespace") != NAMESPACE:
+        if os.path.basename(words[0]) != SHIM_BINARY or flags.get("-namespace") != CONTAINERD_NAMESPACE:
             return ""
         if words[-1] in ("start", "delete"):  # containerd also runs the program to start a shim and to clean up.
             return ""

@@ -10,23 +10,23 @@ import itertools
 import statistics
 from collections.abc import Iterable, Iterator, Sequence
 
-from argosy.node_agent.topology.hints import Unexpected
-from argosy.node_agent.topology.layout import Layout
+from argosy.node_agent.topology.hints import UnexpectedAdmissionError
+from argosy.node_agent.topology.layout import MachineTopology
 
-Cpus = frozenset[int]
+CpuSet = frozenset[int]
 
 
 class _Choice:
-    def __init__(self, layout: Layout, free: Cpus, count: int) -> None:
-        """Start a selection of `count` CPUs. Raises Unexpected if too few are free."""
+    def __init__(self, layout: MachineTopology, free: CpuSet, count: int) -> None:
+        """Start a selection of `count` CPUs. Raises UnexpectedAdmissionError if too few are free."""
         if count > len(free):
-            raise Unexpected(
+            raise UnexpectedAdmissionError(
                 f"not enough cpus available to satisfy request: requested={count}, available={len(free)}"
             )
         self._layout = layout
         self._count = count
         self.free = free
-        self.taken: Cpus = frozenset()
+        self.taken: CpuSet = frozenset()
         sockets, numa = (len(self._parts(layout.cpus, level)) for level in ("socket", "numa"))
         self.levels = ("numa", "socket") if sockets >= numa else ("socket", "numa")
         """The NUMA and socket levels, the larger first."""
@@ -82,8 +82,8 @@ class _Choice:
                 return
 
 
-def packed(layout: Layout, free: Cpus, count: int, *, by_cache: bool = False) -> Cpus:
-    """Return `count` CPUs, packed as tightly as possible. Raises Unexpected if too few are free."""
+def take_packed_cpus(layout: MachineTopology, free: CpuSet, count: int, *, by_cache: bool = False) -> CpuSet:
+    """Return `count` CPUs, packed as tightly as possible. Raises UnexpectedAdmissionError if too few are free."""
     choice = _Choice(layout, free, count)
     choice.take_whole(choice.levels[0])
     choice.take_whole(*choice.levels)
@@ -94,17 +94,17 @@ def packed(layout: Layout, free: Cpus, count: int, *, by_cache: bool = False) ->
     return choice.taken
 
 
-def distributed(layout: Layout, free: Cpus, count: int, step: int) -> Cpus:
+def take_distributed_cpus(layout: MachineTopology, free: CpuSet, count: int, step: int) -> CpuSet:
     """Return `count` CPUs spread evenly, in units of `step`, over as few NUMA nodes as possible.
 
-    Of several options, it picks the one that leaves the nodes most balanced, and falls back to `packed` if there is
-    none. Raises Unexpected if too few CPUs are free.
+    Of several options, it picks the one that leaves the nodes most balanced, and falls back to `take_packed_cpus` if
+    there is none. Raises UnexpectedAdmissionError if too few CPUs are free.
     """
     choice = _Choice(layout, free, count)
     if count == 0 or count % step:
-        return packed(layout, free, count)
+        return take_packed_cpus(layout, free, count)
     nodes = choice.parts(*choice.levels[: choice.levels.index("numa") + 1])
-    room = {node: len(free & layout.on([node])) for node in nodes}
+    room = {node: len(free & layout.cpus_on_nodes([node])) for node in nodes}
 
     def imbalance(shares: dict[int, int]) -> float:
         return round(statistics.pstdev(left - shares.get(node, 0) for node, left in room.items()), 3)
@@ -113,8 +113,10 @@ def distributed(layout: Layout, free: Cpus, count: int, step: int) -> Cpus:
         ways = (way for some in itertools.combinations(nodes, size) for way in _shares(some, room, count, step))
         best = min(ways, key=imbalance, default=None)
         if best is not None:
-            return frozenset().union(*(packed(layout, free & layout.on([node]), best[node]) for node in best))
-    return packed(layout, free, count)
+            return frozenset().union(
+                *(take_packed_cpus(layout, free & layout.cpus_on_nodes([node]), best[node]) for node in best)
+            )
+    return take_packed_cpus(layout, free, count)
 
 
 def _shares(nodes: Sequence[int], room: dict[int, int], count: int, step: int) -> Iterator[dict[int, int]]:

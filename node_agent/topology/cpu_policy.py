@@ -5,85 +5,95 @@ Containers of Guaranteed pods that request whole CPUs get them exclusively, and 
 
 from __future__ import annotations
 
-from argosy.node_agent.pod_spec.resources import amount
+from argosy.node_agent.pod_spec.resources import resource_quantity
 from argosy.node_agent.topology import cpu_choice, requests, settings
-from argosy.node_agent.topology.cpu_choice import Cpus
-from argosy.node_agent.topology.hints import Hint, Nodes, Refusal, hints_for
-from argosy.node_agent.topology.layout import Layout, format_list, parse_list
+from argosy.node_agent.topology.cpu_choice import CpuSet
+from argosy.node_agent.topology.hints import AdmissionError, NumaNodeSet, TopologyHint, generate_hints
+from argosy.node_agent.topology.layout import MachineTopology, format_cpuset, parse_cpuset
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-def exclusive_count(pod: JsonObject, container: JsonObject | None = None) -> int:
+def exclusive_cpu_count(pod: JsonObject, container: JsonObject | None = None) -> int:
     """Return the number of exclusive CPUs for a container, or for the pod's peak if `container` is None."""
 
     def of(item: JsonObject) -> dict[str, int]:
-        request = amount(item, "requests", "cpu")
+        request = resource_quantity(item, "requests", "cpu")
         return {"cpu": request.value if request is not None and request.milli % 1000 == 0 else 0}
 
-    return requests.asked(pod, container, of).get("cpu", 0) if requests.is_pinned(pod) else 0
+    return (
+        requests.requested_amounts(pod, container, of).get("cpu", 0)
+        if requests.can_have_exclusive_resources(pod)
+        else 0
+    )
 
 
-class StaticCpus:
-    def __init__(self, layout: Layout, given: settings.Settings) -> None:
+class StaticCpuPolicy:
+    def __init__(self, layout: MachineTopology, manager_settings: settings.ResourceManagerSettings) -> None:
         """Reserve the system's CPUs. Raises ValueError if this machine cannot meet the reservation."""
         self.layout = layout
-        self.options = given.cpu_options
+        self.options = manager_settings.cpu_options
         self._all = frozenset(layout.cpus)
-        count = len(given.reserved_cpus) or given.reserved["cpu"].value
-        if not given.reserved_cpus <= self._all or count > len(self._all):
-            asked = f"CPUs {format_list(given.reserved_cpus)}" if given.reserved_cpus else f"{count} CPUs"
-            raise ValueError(f"{asked} cannot be reserved: this machine has {format_list(self._all)}")
-        self._reserved = given.reserved_cpus or self._choose(self._all, count)
+        count = len(manager_settings.reserved_cpus) or manager_settings.reserved["cpu"].value
+        if not manager_settings.reserved_cpus <= self._all or count > len(self._all):
+            asked = (
+                f"CPUs {format_cpuset(manager_settings.reserved_cpus)}"
+                if manager_settings.reserved_cpus
+                else f"{count} CPUs"
+            )
+            raise ValueError(f"{asked} cannot be reserved: this machine has {format_cpuset(self._all)}")
+        self._reserved = manager_settings.reserved_cpus or self._choose(self._all, count)
         self.allocatable = self._all - self._reserved
-        if settings.STRICT_RESERVATION in self.options and not self.allocatable:
-            raise ValueError(f"all CPUs are reserved, and {settings.STRICT_RESERVATION} leaves none for pods")
-        self.held: dict[str, dict[str, Cpus]] = {}
+        if settings.STRICT_RESERVATION_OPTION in self.options and not self.allocatable:
+            raise ValueError(f"all CPUs are reserved, and {settings.STRICT_RESERVATION_OPTION} leaves none for pods")
+        self.assignments: dict[str, dict[str, CpuSet]] = {}
         """The exclusive CPUs by pod UID and container name."""
 
     @property
-    def free(self) -> Cpus:
+    def free_cpus(self) -> CpuSet:
         """The CPUs still available for exclusive use."""
-        return self.allocatable.difference(*(cpus for pod in self.held.values() for cpus in pod.values()))
+        return self.allocatable.difference(*(cpus for pod in self.assignments.values() for cpus in pod.values()))
 
     @property
-    def shared(self) -> Cpus:
+    def shared_cpus(self) -> CpuSet:
         """The shared pool. If no CPU is free, it includes the reserved ones even under strict reservation."""
-        free = self.free
-        return free if free and settings.STRICT_RESERVATION in self.options else free | self._reserved
+        free = self.free_cpus
+        return free if free and settings.STRICT_RESERVATION_OPTION in self.options else free | self._reserved
 
-    def wants(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
-        return exclusive_count(pod, container) > 0
+    def needs_allocation(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
+        return exclusive_cpu_count(pod, container) > 0
 
-    def hints(self, pod: JsonObject, container: JsonObject | None) -> list[list[Hint]]:
-        count = exclusive_count(pod, container)
+    def topology_hints(self, pod: JsonObject, container: JsonObject | None) -> list[list[TopologyHint]]:
+        count = exclusive_cpu_count(pod, container)
         if not count:
             return []
-        reusable = requests.reusable(pod, self.held.get(meta.uid(pod), {}))
-        usable = self.free | reusable
+        reusable = requests.reusable_from_init(pod, self.assignments.get(meta.uid(pod), {}))
+        usable = self.free_cpus | reusable
 
-        def holds(nodes: Nodes) -> bool:
-            there = self.layout.on(nodes)
+        def holds(nodes: NumaNodeSet) -> bool:
+            there = self.layout.cpus_on_nodes(nodes)
             return reusable <= there and len(usable & there) >= count
 
         nodes = {cpu.numa for cpu in self.layout.cpus.values()}
-        return [hints_for(nodes, lambda some: len(self.layout.on(some)) >= count, holds)]
+        return [generate_hints(nodes, lambda some: len(self.layout.cpus_on_nodes(some)) >= count, holds)]
 
-    def assign(self, pod: JsonObject, container: JsonObject, hint: Hint) -> None:
-        """Assign exclusive CPUs to a container for which `wants` is true. Raises Refusal if that is impossible."""
-        count, uid = exclusive_count(pod, container), meta.uid(pod)
-        usable = self.free | requests.reusable(pod, self.held.get(uid, {}))
-        if settings.FULL_CORES in self.options:
+    def assign(self, pod: JsonObject, container: JsonObject, hint: TopologyHint) -> None:
+        """Assign exclusive CPUs to a container for which `needs_allocation` is true. Raises AdmissionError if that is
+        impossible.
+        """
+        count, uid = exclusive_cpu_count(pod, container), meta.uid(pod)
+        usable = self.free_cpus | requests.reusable_from_init(pod, self.assignments.get(uid, {}))
+        if settings.FULL_PCPUS_ONLY_OPTION in self.options:
             usable = self._whole_cores(usable, count)
-        near = usable & self.layout.on(hint.nodes or ())
+        near = usable & self.layout.cpus_on_nodes(hint.numa_nodes or ())
         chosen = self._choose(near, min(count, len(near)))
         chosen |= self._choose(usable - chosen, count - len(chosen))
-        self.held.setdefault(uid, {})[container["name"]] = chosen
+        self.assignments.setdefault(uid, {})[container["name"]] = chosen
 
-    def _whole_cores(self, usable: Cpus, count: int) -> Cpus:
+    def _whole_cores(self, usable: CpuSet, count: int) -> CpuSet:
         """Return `usable` without the siblings of reserved CPUs.
 
-        Raises Refusal if whole cores cannot supply `count`.
+        Raises AdmissionError if whole cores cannot supply `count`.
         """
         threads, cpus = self.layout.threads_per_core, self.layout.cpus
         reserved_cores = {cpus[number].core for number in self._reserved}
@@ -97,21 +107,27 @@ class StaticCpus:
             )
         else:
             return whole
-        raise Refusal("SMTAlignmentError", f"SMT Alignment Error: {why}")
+        raise AdmissionError("SMTAlignmentError", f"SMT Alignment Error: {why}")
 
-    def _choose(self, free: Cpus, count: int) -> Cpus:
-        if settings.DISTRIBUTE in self.options:
-            step = self.layout.threads_per_core if settings.FULL_CORES in self.options else 1
-            return cpu_choice.distributed(self.layout, free, count, step)
-        return cpu_choice.packed(self.layout, free, count, by_cache=settings.BY_CACHE in self.options)
+    def _choose(self, free: CpuSet, count: int) -> CpuSet:
+        if settings.DISTRIBUTE_CPUS_OPTION in self.options:
+            step = self.layout.threads_per_core if settings.FULL_PCPUS_ONLY_OPTION in self.options else 1
+            return cpu_choice.take_distributed_cpus(self.layout, free, count, step)
+        return cpu_choice.take_packed_cpus(
+            self.layout, free, count, by_cache=settings.ALIGN_BY_CACHE_OPTION in self.options
+        )
 
-    def state(self) -> JsonObject:
+    def to_checkpoint(self) -> JsonObject:
         """Return the state in the format of upstream's `cpu_manager_state`."""
-        entries = {uid: {name: format_list(cpus) for name, cpus in pod.items()} for uid, pod in self.held.items()}
-        return {"policyName": "static", "defaultCpuSet": format_list(self.shared), "entries": entries}
+        entries = {
+            uid: {name: format_cpuset(cpus) for name, cpus in pod.items()} for uid, pod in self.assignments.items()
+        }
+        return {"policyName": "static", "defaultCpuSet": format_cpuset(self.shared_cpus), "entries": entries}
 
     def restore(self, state: JsonObject) -> None:
         """Restore the state, dropping pods whose CPUs are now gone or reserved. Parse errors propagate."""
         entries = state.get("entries") or {}
-        found = {uid: {name: parse_list(text) for name, text in pod.items()} for uid, pod in entries.items()}
-        self.held = {uid: pod for uid, pod in found.items() if all(cpus <= self.allocatable for cpus in pod.values())}
+        found = {uid: {name: parse_cpuset(text) for name, text in pod.items()} for uid, pod in entries.items()}
+        self.assignments = {
+            uid: pod for uid, pod in found.items() if all(cpus <= self.allocatable for cpus in pod.values())
+        }

@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.node_agent.topology.layout import Layout
+from argosy.node_agent.topology.layout import MachineTopology
 
-Nodes = frozenset[int]
+NumaNodeSet = frozenset[int]
 """A set of NUMA nodes."""
 
 
-class Refusal(Exception):
+class AdmissionError(Exception):
     """A pod's resources cannot be allocated."""
 
     def __init__(self, reason: str, message: str) -> None:
@@ -26,7 +26,7 @@ class Refusal(Exception):
         self.message = message
 
 
-class Unexpected(Refusal):
+class UnexpectedAdmissionError(AdmissionError):
     """Upstream's UnexpectedAdmissionError: any other failure to allocate for a pod that the scheduler thought would
     fit.
     """
@@ -37,35 +37,35 @@ class Unexpected(Refusal):
 
 
 @dataclass(frozen=True)
-class Hint:
-    nodes: Nodes | None
+class TopologyHint:
+    numa_nodes: NumaNodeSet | None
     """The NUMA nodes; None means any."""
     preferred: bool
     """Whether this uses no more nodes than an empty machine would need."""
 
 
-ANYWHERE: Final = Hint(None, preferred=False)
+NO_PREFERENCE: Final = TopologyHint(None, preferred=False)
 
 
-def subsets(nodes: Iterable[int]) -> Iterator[Nodes]:
+def non_empty_subsets(nodes: Iterable[int]) -> Iterator[NumaNodeSet]:
     """Yield all non-empty subsets of the nodes, smallest first."""
     listed = sorted(nodes)
     for size in range(1, len(listed) + 1):
         yield from map(frozenset, itertools.combinations(listed, size))
 
 
-def hints_for(
-    nodes: Iterable[int], could_hold: Callable[[Nodes], bool], holds: Callable[[Nodes], bool]
-) -> list[Hint]:
+def generate_hints(
+    nodes: Iterable[int], fits_when_empty: Callable[[NumaNodeSet], bool], fits_now: Callable[[NumaNodeSet], bool]
+) -> list[TopologyHint]:
     """Return a topology hint for each subset of the NUMA `nodes` in which the request fits now.
-    A hint is preferred if it has as few nodes as the request would need on an empty machine (`could_hold`).
+    A hint is preferred if it has as few nodes as the request would need on an empty machine (`fits_when_empty`).
     """
-    sets = list(subsets(nodes))
-    least = next((len(each) for each in sets if could_hold(each)), len(sets[-1]) if sets else 0)
-    return [Hint(each, len(each) == least) for each in sets if holds(each)]
+    sets = list(non_empty_subsets(nodes))
+    least = next((len(each) for each in sets if fits_when_empty(each)), len(sets[-1]) if sets else 0)
+    return [TopologyHint(each, len(each) == least) for each in sets if fits_now(each)]
 
 
-def width(nodes: Nodes) -> tuple[int, int]:
+def narrowness_key(nodes: NumaNodeSet) -> tuple[int, int]:
     """Return a sort key that prefers fewer nodes, then lower node numbers."""
     return len(nodes), sum(1 << node for node in nodes)
 
@@ -75,50 +75,56 @@ class TopologyPolicy:
     """A topology manager policy: `best-effort`, `restricted` or `single-numa-node`."""
 
     name: str
-    layout: Layout
+    layout: MachineTopology
     prefers_closest: bool = False
 
-    def decide(self, offers: Sequence[Sequence[Hint]]) -> Hint:
-        """Merge each resource's hints into the best one. Raises Refusal if the policy cannot be satisfied."""
-        offers = [offer or [ANYWHERE] for offer in offers]
+    def merge_hints(self, hints_by_resource: Sequence[Sequence[TopologyHint]]) -> TopologyHint:
+        """Merge each resource's hints into the best one. Raises AdmissionError if the policy cannot be satisfied."""
+        hints_by_resource = [offer or [NO_PREFERENCE] for offer in hints_by_resource]
         if self.name == "single-numa-node":
-            offers = [[hint for hint in offer if hint.preferred and len(hint.nodes or ()) == 1] for offer in offers]
-        best = self._best(offers)
+            hints_by_resource = [
+                [hint for hint in offer if hint.preferred and len(hint.numa_nodes or ()) == 1]
+                for offer in hints_by_resource
+            ]
+        best = self._best(hints_by_resource)
         if not best.preferred and self.name != "best-effort":
-            raise Refusal("TopologyAffinityError", "Resources cannot be allocated with Topology locality")
-        if self.name == "single-numa-node" and best.nodes == frozenset(self.layout.numa):
-            return Hint(None, preferred=True)
+            raise AdmissionError("TopologyAffinityError", "Resources cannot be allocated with Topology locality")
+        if self.name == "single-numa-node" and best.numa_nodes == frozenset(self.layout.numa_nodes):
+            return TopologyHint(None, preferred=True)
         return best
 
-    def _best(self, offers: Sequence[Sequence[Hint]]) -> Hint:
+    def _best(self, hints_by_resource: Sequence[Sequence[TopologyHint]]) -> TopologyHint:
         # Merge one resource at a time and deduplicate: the full product of three on 8 nodes has 16 million entries.
-        merged = {Hint(None, preferred=True)}
-        for offer in offers:
+        merged = {TopologyHint(None, preferred=True)}
+        for offer in hints_by_resource:
             merged = {_both(left, right) for left in merged for right in offer}
-        whole = frozenset(self.layout.numa)
-        found = [(whole if hint.nodes is None else hint.nodes, hint.preferred) for hint in merged]
-        needed = max((min((len(hint.nodes or ()) for hint in offer), default=0) for offer in offers), default=0)
+        whole = frozenset(self.layout.numa_nodes)
+        found = [(whole if hint.numa_nodes is None else hint.numa_nodes, hint.preferred) for hint in merged]
+        needed = max(
+            (min((len(hint.numa_nodes or ()) for hint in offer), default=0) for offer in hints_by_resource), default=0
+        )
 
-        def rank(candidate: tuple[Nodes, bool]) -> tuple[float, ...]:
+        def rank(candidate: tuple[NumaNodeSet, bool]) -> tuple[float, ...]:
             """Rank preferred hints first. Of the rest, prefer the widest resource's node count, then fewer, then
             more.
             """
             nodes, preferred = candidate
             miss = (0, 0) if preferred else (len(nodes) > needed, abs(len(nodes) - needed))
-            return (not preferred, *miss, len(nodes), self._distance(nodes), *width(nodes))
+            return (not preferred, *miss, len(nodes), self._distance(nodes), *narrowness_key(nodes))
 
-        return Hint(*min((each for each in found if each[0]), key=rank, default=(whole, False)))
+        return TopologyHint(*min((each for each in found if each[0]), key=rank, default=(whole, False)))
 
-    def _distance(self, nodes: Nodes) -> float:
+    def _distance(self, nodes: NumaNodeSet) -> float:
         if not self.prefers_closest or self.name == "single-numa-node":
             return 0.0
         return (
-            sum(self.layout.numa[one].distances.get(other, 0) for one in nodes for other in nodes) / len(nodes) ** 2
+            sum(self.layout.numa_nodes[one].distances.get(other, 0) for one in nodes for other in nodes)
+            / len(nodes) ** 2
         )
 
 
-def _both(left: Hint, right: Hint) -> Hint:
+def _both(left: TopologyHint, right: TopologyHint) -> TopologyHint:
     preferred = left.preferred and right.preferred
-    if left.nodes is None or right.nodes is None:
-        return Hint(right.nodes if left.nodes is None else left.nodes, preferred)
-    return Hint(left.nodes & right.nodes, preferred and left.nodes == right.nodes)
+    if left.numa_nodes is None or right.numa_nodes is None:
+        return TopologyHint(right.numa_nodes if left.numa_nodes is None else left.numa_nodes, preferred)
+    return TopologyHint(left.numa_nodes & right.numa_nodes, preferred and left.numa_nodes == right.numa_nodes)

@@ -34,21 +34,21 @@ class NumaNode:
 
 
 @dataclass(frozen=True)
-class Layout:
+class MachineTopology:
     cpus: Mapping[int, Cpu]
-    numa: Mapping[int, NumaNode]
+    numa_nodes: Mapping[int, NumaNode]
 
     @property
     def threads_per_core(self) -> int:
         return len(self.cpus) // len({cpu.core for cpu in self.cpus.values()})
 
-    def on(self, nodes: Iterable[int]) -> frozenset[int]:
+    def cpus_on_nodes(self, nodes: Iterable[int]) -> frozenset[int]:
         """Return the CPUs of these NUMA nodes."""
         wanted = set(nodes)
         return frozenset(number for number, cpu in self.cpus.items() if cpu.numa in wanted)
 
 
-def parse_list(text: str) -> frozenset[int]:
+def parse_cpuset(text: str) -> frozenset[int]:
     """Parse a kernel list of CPUs or NUMA nodes, such as `0-2,5`. Raises ValueError if it is malformed."""
     found: set[int] = set()
     for part in filter(None, "".join(text.split()).split(",")):
@@ -59,7 +59,7 @@ def parse_list(text: str) -> frozenset[int]:
     return frozenset(found)
 
 
-def format_list(numbers: Iterable[int]) -> str:
+def format_cpuset(numbers: Iterable[int]) -> str:
     parts = []
     for _, pairs in itertools.groupby(enumerate(sorted(numbers)), key=lambda pair: pair[1] - pair[0]):
         run = [number for _, number in pairs]

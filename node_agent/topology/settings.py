@@ -8,23 +8,28 @@ from typing import Final
 
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod_spec import huge_pages
-from argosy.node_agent.topology.layout import parse_list
+from argosy.node_agent.topology.layout import parse_cpuset
 from argosy.objects import booleans, quantity
 
-RESERVABLE: Final = ("cpu", "memory", "ephemeral-storage")
-FULL_CORES: Final = "full-pcpus-only"
-DISTRIBUTE: Final = "distribute-cpus-across-numa"
-STRICT_RESERVATION: Final = "strict-cpu-reservation"
-BY_CACHE: Final = "prefer-align-cpus-by-uncorecache"
-CPU_OPTIONS: Final = (FULL_CORES, DISTRIBUTE, STRICT_RESERVATION, BY_CACHE)
+RESERVABLE_RESOURCES: Final = ("cpu", "memory", "ephemeral-storage")
+FULL_PCPUS_ONLY_OPTION: Final = "full-pcpus-only"
+DISTRIBUTE_CPUS_OPTION: Final = "distribute-cpus-across-numa"
+STRICT_RESERVATION_OPTION: Final = "strict-cpu-reservation"
+ALIGN_BY_CACHE_OPTION: Final = "prefer-align-cpus-by-uncorecache"
+CPU_OPTIONS: Final = (
+    FULL_PCPUS_ONLY_OPTION,
+    DISTRIBUTE_CPUS_OPTION,
+    STRICT_RESERVATION_OPTION,
+    ALIGN_BY_CACHE_OPTION,
+)
 """The options that upstream's kubelet supports without enabling a feature gate."""
-CLOSEST: Final = "prefer-closest-numa-nodes"
-MOST_NODES: Final = "max-allowable-numa-nodes"
-MOST_NODES_DEFAULT: Final = 8
+PREFER_CLOSEST_OPTION: Final = "prefer-closest-numa-nodes"
+MAX_NUMA_NODES_OPTION: Final = "max-allowable-numa-nodes"
+DEFAULT_MAX_NUMA_NODES: Final = 8
 
 
 @dataclass(frozen=True)
-class Settings:
+class ResourceManagerSettings:
     reserved: Mapping[str, quantity.Quantity]
     """The sum of `--kube-reserved` and `--system-reserved`."""
     reserved_cpus: frozenset[int]
@@ -34,22 +39,22 @@ class Settings:
     cpu_options: frozenset[str]
     """The CPU policy options that are enabled."""
     prefers_closest: bool
-    most_numa_nodes: int
+    max_numa_nodes: int
 
     @property
     def reserved_memory_bytes(self) -> int:
         return sum(amounts.get("memory", 0) for amounts in self.reserved_memory.values())
 
 
-def read(config: Config) -> Settings:
+def parse_settings(config: Config) -> ResourceManagerSettings:
     """Parse the flags. Raises ValueError, naming the invalid flag."""
     reserved: dict[str, quantity.Quantity] = {}
     for flag, items in (("--kube-reserved", config.kube_reserved), ("--system-reserved", config.system_reserved)):
-        for name, text in _pairs(flag, items, RESERVABLE).items():
+        for name, text in _pairs(flag, items, RESERVABLE_RESOURCES).items():
             amount = _amount(flag, name, text)
             reserved[name] = reserved[name] + amount if name in reserved else amount
     try:
-        reserved_cpus = parse_list(config.reserved_cpus)
+        reserved_cpus = parse_cpuset(config.reserved_cpus)
     except ValueError as error:
         raise ValueError(f"--reserved-cpus: {error}") from None
     if (
@@ -62,7 +67,9 @@ def read(config: Config) -> Settings:
             "systemReserved"
         )
     closest, most = _topology_options(config)
-    return Settings(reserved, reserved_cpus, _reserved_memory(config), _cpu_options(config), closest, most)
+    return ResourceManagerSettings(
+        reserved, reserved_cpus, _reserved_memory(config), _cpu_options(config), closest, most
+    )
 
 
 def _cpu_options(config: Config) -> frozenset[str]:
@@ -71,20 +78,23 @@ def _cpu_options(config: Config) -> frozenset[str]:
     if given and config.cpu_manager_policy != "static":
         raise ValueError(f"{flag} require the static policy: set cpuManagerPolicy, too")
     found = frozenset(name for name, text in given.items() if _is_on(flag, name, text))
-    if {BY_CACHE, DISTRIBUTE} <= found:
-        raise ValueError(f"static policy options {BY_CACHE} and {DISTRIBUTE} can not be used at the same time")
+    if {ALIGN_BY_CACHE_OPTION, DISTRIBUTE_CPUS_OPTION} <= found:
+        raise ValueError(
+            f"static policy options {ALIGN_BY_CACHE_OPTION} and {DISTRIBUTE_CPUS_OPTION} can not be used at the "
+            "same time"
+        )
     return found
 
 
 def _topology_options(config: Config) -> tuple[bool, int]:
     flag = "--topology-manager-policy-options"
-    given = _pairs(flag, config.topology_manager_policy_options, (CLOSEST, MOST_NODES))
+    given = _pairs(flag, config.topology_manager_policy_options, (PREFER_CLOSEST_OPTION, MAX_NUMA_NODES_OPTION))
     if given and config.topology_manager_policy == "none":
         raise ValueError(f"{flag} require a policy other than none: set topologyManagerPolicy, too")
-    most = given.get(MOST_NODES, str(MOST_NODES_DEFAULT))
-    if not most.isdecimal() or int(most) < MOST_NODES_DEFAULT:
-        raise ValueError(f"{flag}: {MOST_NODES}={most}: must be {MOST_NODES_DEFAULT} or more")
-    return _is_on(flag, CLOSEST, given.get(CLOSEST, "false")), int(most)
+    most = given.get(MAX_NUMA_NODES_OPTION, str(DEFAULT_MAX_NUMA_NODES))
+    if not most.isdecimal() or int(most) < DEFAULT_MAX_NUMA_NODES:
+        raise ValueError(f"{flag}: {MAX_NUMA_NODES_OPTION}={most}: must be {DEFAULT_MAX_NUMA_NODES} or more")
+    return _is_on(flag, PREFER_CLOSEST_OPTION, given.get(PREFER_CLOSEST_OPTION, "false")), int(most)
 
 
 def _reserved_memory(config: Config) -> dict[int, dict[str, int]]:
@@ -97,7 +107,7 @@ def _reserved_memory(config: Config) -> dict[int, dict[str, int]]:
         amounts = found.setdefault(int(node), {})
         for item in rest.split(","):
             name, _, text = item.strip().partition("=")
-            if name in amounts or (name != "memory" and not huge_pages.page_bytes(name)):
+            if name in amounts or (name != "memory" and not huge_pages.page_size_bytes(name)):
                 raise ValueError(
                     f"{flag} {part}: {name!r}: expected memory or hugepages-SIZE, each at most once per NUMA node"
                 )
@@ -118,9 +128,9 @@ def _pairs(flag: str, items: Sequence[str], known: Sequence[str]) -> dict[str, s
 
 
 def _is_on(flag: str, name: str, text: str) -> bool:
-    if text not in (*booleans.TRUE, *booleans.FALSE):
+    if text not in (*booleans.TRUE_STRINGS, *booleans.FALSE_STRINGS):
         raise ValueError(f"{flag}: {name}={text}: expected true or false")
-    return text in booleans.TRUE
+    return text in booleans.TRUE_STRINGS
 
 
 def _amount(flag: str, name: str, text: str) -> quantity.Quantity:

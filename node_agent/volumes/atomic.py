@@ -13,40 +13,40 @@ import os
 import shutil
 from dataclasses import replace
 
-from argosy.node_agent.volumes.source import Entry, Payload
+from argosy.node_agent.volumes.source import Payload, ProjectedFile
 from argosy.objects.times import rfc3339
 
-DATA = "..data"
+DATA_LINK_NAME = "..data"
 _NEW_DATA = "..data_tmp"
 
 
 def is_written(volume: str) -> bool:
     """Return whether this or a previous kubelet has written the volume's contents."""
-    return os.path.islink(os.path.join(volume, DATA))
+    return os.path.islink(os.path.join(volume, DATA_LINK_NAME))
 
 
-def read(volume: str) -> dict[str, Entry]:
+def read_payload(volume: str) -> dict[str, ProjectedFile]:
     """Return the volume's current files."""
     try:
-        current = os.path.join(volume, os.readlink(os.path.join(volume, DATA)))
+        current = os.path.join(volume, os.readlink(os.path.join(volume, DATA_LINK_NAME)))
     except OSError:
         return {}
-    found: dict[str, Entry] = {}
-    for folder, _, names in os.walk(current):
+    found: dict[str, ProjectedFile] = {}
+    for directory, _, names in os.walk(current):
         for name in names:
-            path = os.path.join(folder, name)
+            path = os.path.join(directory, name)
             with open(path, "rb") as file:
                 status = os.fstat(file.fileno())
-                found[os.path.relpath(path, current)] = Entry(
+                found[os.path.relpath(path, current)] = ProjectedFile(
                     file.read(), status.st_mode & 0o7777, status.st_uid if status.st_uid != os.geteuid() else 0
                 )
     return found
 
 
-def write(volume: str, payload: Payload, group: int | None, now: float) -> bool:
+def write_payload(volume: str, payload: Payload, group: int | None, now: float) -> bool:
     """Make the volume hold exactly `payload`, and return whether anything changed. Raises OSError on failure."""
     wanted = {path: _with_group(entry, group) for path, entry in payload.items()}
-    if is_written(volume) and read(volume) == wanted:
+    if is_written(volume) and read_payload(volume) == wanted:
         _link_names(volume, wanted)  # A previous kubelet may have died before linking.
         return False
     os.makedirs(volume, mode=0o777, exist_ok=True)
@@ -60,19 +60,19 @@ def write(volume: str, payload: Payload, group: int | None, now: float) -> bool:
     _own_folder(fresh, group)
     for path, entry in wanted.items():
         _write_file(fresh, path, entry, group)
-    old = _link_target(os.path.join(volume, DATA))
+    old = _link_target(os.path.join(volume, DATA_LINK_NAME))
     temporary = os.path.join(volume, _NEW_DATA)
     if os.path.lexists(temporary):
         os.unlink(temporary)
     os.symlink(name, temporary)
-    os.rename(temporary, os.path.join(volume, DATA))
+    os.rename(temporary, os.path.join(volume, DATA_LINK_NAME))
     _link_names(volume, wanted)
     if old and old != name:
         shutil.rmtree(os.path.join(volume, old), ignore_errors=True)
     return True
 
 
-def _with_group(entry: Entry, group: int | None) -> Entry:
+def _with_group(entry: ProjectedFile, group: int | None) -> ProjectedFile:
     return entry if group is None else replace(entry, mode=entry.mode | 0o440)
 
 
@@ -83,13 +83,13 @@ def _own_folder(path: str, group: int | None) -> None:
         os.chmod(path, 0o2775)  # noqa: S103
 
 
-def _write_file(base: str, path: str, entry: Entry, group: int | None) -> None:
-    folder = base
+def _write_file(base: str, path: str, entry: ProjectedFile, group: int | None) -> None:
+    directory = base
     for part in path.split("/")[:-1]:
-        folder = os.path.join(folder, part)
-        if not os.path.isdir(folder):
-            os.mkdir(folder)
-            _own_folder(folder, group)
+        directory = os.path.join(directory, part)
+        if not os.path.isdir(directory):
+            os.mkdir(directory)
+            _own_folder(directory, group)
     with open(os.path.join(base, path), "wb") as file:
         file.write(entry.content)
         if group is not None or entry.user:
@@ -113,6 +113,6 @@ def _link_names(volume: str, payload: Payload) -> None:
     for name, user in names.items():
         path = os.path.join(volume, name)
         if not os.path.islink(path):
-            os.symlink(os.path.join(DATA, name), path)
+            os.symlink(os.path.join(DATA_LINK_NAME, name), path)
             if user:
                 os.lchown(path, user, -1)

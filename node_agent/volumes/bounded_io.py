@@ -14,36 +14,38 @@ from typing import Any, Final, ParamSpec, TypeVar
 P = ParamSpec("P")
 T = TypeVar("T")
 
-ANSWER_S: Final = 10.0
-MAX_PATHS: Final = 64
+FILESYSTEM_TIMEOUT_S: Final = 10.0
+MAX_PENDING_CALLS: Final = 64
 """The maximum number of pending calls. Further ones fail."""
 
-_asked: Final[dict[tuple[object, ...], asyncio.Future[Any]]] = {}
+_pending_calls: Final[dict[tuple[object, ...], asyncio.Future[Any]]] = {}
 """The pending calls by path, function and arguments."""
 
 
-async def ask(path: str, limit_s: float, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-    """Run `call` on `path` in a thread, sharing an identical pending call. Raises OSError after `limit_s`."""
-    question = (path, call, *args, *sorted(kwargs.items()))
-    pending = _asked.get(question)
+async def call_with_timeout(
+    path: str, timeout_s: float, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs
+) -> T:
+    """Run `call` on `path` in a thread, sharing an identical pending call. Raises OSError after `timeout_s`."""
+    call_key = (path, call, *args, *sorted(kwargs.items()))
+    pending = _pending_calls.get(call_key)
     if pending is None:
-        if len(_asked) >= MAX_PATHS:
+        if len(_pending_calls) >= MAX_PENDING_CALLS:
             raise OSError(errno.EBUSY, "too many file systems are not responding", path)
-        pending = _asked[question] = _start(path, question, lambda: call(*args, **kwargs))
+        pending = _pending_calls[call_key] = _start(path, call_key, lambda: call(*args, **kwargs))
     try:
-        async with asyncio.timeout(limit_s):
+        async with asyncio.timeout(timeout_s):
             result: T = await asyncio.shield(pending)
             return result
     except TimeoutError:
         raise OSError(errno.ETIMEDOUT, "the file system is not responding", path) from None
 
 
-def _start(path: str, question: tuple[object, ...], call: Callable[[], T]) -> asyncio.Future[T]:
+def _start(path: str, call_key: tuple[object, ...], call: Callable[[], T]) -> asyncio.Future[T]:
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
 
     def settle(result: T | None, error: Exception | None) -> None:
-        _asked.pop(question, None)
+        _pending_calls.pop(call_key, None)
         if future.done():
             return
         if error is None:
@@ -62,9 +64,9 @@ def _start(path: str, question: tuple[object, ...], call: Callable[[], T]) -> as
         if not loop.is_closed():
             loop.call_soon_threadsafe(settle, result, error)
 
-    _aside(run, path)
+    _start_thread(run, path)
     return future
 
 
-def _aside(run: Callable[[], None], path: str) -> None:
+def _start_thread(run: Callable[[], None], path: str) -> None:
     threading.Thread(target=run, name=f"look at {path}", daemon=True).start()

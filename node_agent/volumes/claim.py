@@ -10,171 +10,181 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from argosy.node_agent.pod_spec.containers import named_containers
+from argosy.node_agent.pod_spec.containers import containers_including_ephemeral
 from argosy.node_agent.volumes import local_disk, mount_options, nfs
-from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
-from argosy.node_agent.volumes.csi import claim_growth
-from argosy.node_agent.volumes.host_path import provide
-from argosy.node_agent.volumes.ownership import give_to_group
-from argosy.node_agent.volumes.source import Setting, is_read_only
+from argosy.node_agent.volumes.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy.node_agent.volumes.csi import pvc_resize
+from argosy.node_agent.volumes.host_path import ensure_host_path
+from argosy.node_agent.volumes.ownership import apply_fs_group
+from argosy.node_agent.volumes.source import VolumeContext, is_read_only
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import volume_binding as matching
 
 
-class _Claimed:
+class _PvcBackedVolume:
     """The logic shared by the two PVC-based sources."""
 
-    folder = "kubernetes.io~local-volume"
+    plugin_dir = "kubernetes.io~local-volume"
 
-    async def _path(self, setting: Setting, name: str, *, own: bool) -> str:
-        """Set up the PVC's volume and return its path. If `own`, the PVC must have been created for this pod."""
-        space = meta.namespace(setting.pod)
-        claim = await setting.objects.claim(space, name)
+    async def _path(self, context: VolumeContext, name: str, *, is_ephemeral: bool) -> str:
+        """Set up the PVC's volume and return its path. If `is_ephemeral`, the PVC must have been created for this
+        pod.
+        """
+        space = meta.namespace(context.pod)
+        claim = await context.objects.pvc(space, name)
         if claim is None:
-            raise setting.error(f'error processing PVC {space}/{name}: persistentvolumeclaim "{name}" not found')
-        problem = _unusable(claim, setting.pod, own=own)
+            raise context.error(f'error processing PVC {space}/{name}: persistentvolumeclaim "{name}" not found')
+        problem = _unusable(claim, context.pod, is_ephemeral=is_ephemeral)
         if problem:
-            raise setting.error(f"error processing PVC {space}/{name}: {problem}")
-        volume = await setting.objects.volume(str(meta.spec(claim)["volumeName"]))
+            raise context.error(f"error processing PVC {space}/{name}: {problem}")
+        volume = await context.objects.persistent_volume(str(meta.spec(claim)["volumeName"]))
         if volume is None or not matching.is_bound_to(volume, claim):
             volume_name = meta.spec(claim)["volumeName"]
-            raise setting.error(f'error processing PVC {space}/{name}: PV "{volume_name}" is not bound to it')
-        _check_use(setting, volume)
+            raise context.error(f'error processing PVC {space}/{name}: PV "{volume_name}" is not bound to it')
+        _check_use(context, volume)
         if storage.csi_source(volume):
-            return await setting.by_driver(claim, volume)
+            return await context.set_up_via_csi(claim, volume)
         is_block = storage.volume_mode(volume) == "Block"
-        path = await (_local_device(setting, volume) if is_block else self._provide(setting, volume))
-        if "local" in meta.spec(volume) and storage.growth_state(claim) in claim_growth.OUR_TURN:
-            await _grow_local(setting, claim, volume, path)
+        path = await (_local_device(context, volume) if is_block else self._provide(context, volume))
+        if "local" in meta.spec(volume) and storage.resize_status(claim) in pvc_resize.NODE_RESIZE_STATES:
+            await _grow_local(context, claim, volume, path)
         return path
 
-    async def _provide(self, setting: Setting, volume: JsonObject) -> str:
+    async def _provide(self, context: VolumeContext, volume: JsonObject) -> str:
         spec, name = meta.spec(volume), meta.name(volume)
-        (kind,) = storage.source_names(spec) or ("",)
-        options = mount_options.of_volume(volume)
+        (kind,) = storage.volume_source_names(spec) or ("",)
+        options = mount_options.pv_mount_options(volume)
         if kind == "nfs":
-            return await nfs.mount(setting, spec[kind], options)
+            return await nfs.mount_export(context, spec[kind], options)
         if kind == "local":
-            return await _local_files(setting, spec[kind], options)
+            return await _local_files(context, spec[kind], options)
         if kind != "hostPath":
             what = f"volume source {kind} of PersistentVolume {name!r}"
-            raise setting.error(f"{what} is not supported on this node", final=True)
+            raise context.error(f"{what} is not supported on this node", final=True)
         if options:
-            raise setting.error("Mount options are not supported for this volume type")
+            raise context.error("Mount options are not supported for this volume type")
         path = str(spec[kind].get("path", ""))
-        complaint = _outside(path) or await ask(path, ANSWER_S, provide, path, str(spec[kind].get("type") or ""))
+        complaint = _outside(path) or await call_with_timeout(
+            path, FILESYSTEM_TIMEOUT_S, ensure_host_path, path, str(spec[kind].get("type") or "")
+        )
         if complaint:
-            raise setting.error(complaint)
+            raise context.error(complaint)
         return path
 
 
-class ClaimVolume(_Claimed):
-    field = "persistentVolumeClaim"
+class PvcVolume(_PvcBackedVolume):
+    source_field = "persistentVolumeClaim"
 
-    async def set_up(self, setting: Setting) -> str:
-        return await self._path(setting, str(setting.volume[self.field].get("claimName", "")), own=False)
-
-
-class EphemeralVolume(_Claimed):
-    field = "ephemeral"
-
-    async def set_up(self, setting: Setting) -> str:
-        name = storage.ephemeral_claim_name(setting.pod, setting.volume)
-        return await self._path(setting, name, own=True)
+    async def set_up(self, context: VolumeContext) -> str:
+        return await self._path(
+            context, str(context.volume[self.source_field].get("claimName", "")), is_ephemeral=False
+        )
 
 
-def _unusable(claim: JsonObject, pod: JsonObject, *, own: bool) -> str:
+class EphemeralVolume(_PvcBackedVolume):
+    source_field = "ephemeral"
+
+    async def set_up(self, context: VolumeContext) -> str:
+        name = storage.ephemeral_pvc_name(context.pod, context.volume)
+        return await self._path(context, name, is_ephemeral=True)
+
+
+def _unusable(claim: JsonObject, pod: JsonObject, *, is_ephemeral: bool) -> str:
     """Return why the pod may not use the PVC, or "". One being deleted stays usable while it is protected."""
-    if own and not storage.is_owned_by(claim, pod):
+    if is_ephemeral and not storage.is_owned_by(claim, pod):
         return f"PVC {meta.key(claim)} was not created for pod {meta.key(pod)} (pod is not owner)"
     started = any(item.get("containerID") for item in meta.status(pod).get("containerStatuses") or ())
-    if meta.is_deleting(claim) and not started and storage.PVC_PROTECTION not in meta.finalizers(claim):
+    if meta.is_deleting(claim) and not started and storage.PVC_PROTECTION_FINALIZER not in meta.finalizers(claim):
         return "PVC is being deleted"
     if meta.status(claim).get("phase") != "Bound" or not meta.spec(claim).get("volumeName"):
         return "PVC is not bound"
     return ""
 
 
-def _check_use(setting: Setting, volume: JsonObject) -> None:
+def _check_use(context: VolumeContext, volume: JsonObject) -> None:
     """Raise VolumeError if the volume's node affinity or volume mode does not suit this node and pod."""
     name, mode = meta.name(volume), storage.volume_mode(volume)
-    labels = setting.objects.node_labels()
-    node = matching.NodeView(labels.get(storage.HOSTNAME, ""), labels)
-    if not matching.node_fits(volume, node):
-        raise setting.error(f'MountVolume.NodeAffinity check failed for volume "{name}": no matching node')
+    labels = context.objects.node_labels()
+    node = matching.NodeTopology(labels.get(storage.HOSTNAME_LABEL, ""), labels)
+    if not matching.matches_node_affinity(volume, node):
+        raise context.error(f'MountVolume.NodeAffinity check failed for volume "{name}": no matching node')
     field = "volumeMounts" if mode == "Block" else "volumeDevices"
-    for container in named_containers(setting.pod):
-        if any(entry["name"] == setting.name for entry in container.get(field) or ()):
-            raise setting.error(f"volume {setting.name} has volumeMode {mode}, but is specified in {field}")
+    for container in containers_including_ephemeral(context.pod):
+        if any(entry["name"] == context.name for entry in container.get(field) or ()):
+            raise context.error(f"volume {context.name} has volumeMode {mode}, but is specified in {field}")
 
 
-async def _local_files(setting: Setting, source: JsonObject, options: list[str]) -> str:
+async def _local_files(context: VolumeContext, source: JsonObject, options: list[str]) -> str:
     """Set up a local directory or disk and return its path. Raises VolumeError, OSError or ValueError on failure."""
     path = str(source.get("path", ""))
     if _outside(path):
-        raise setting.error(_outside(path))
-    if await ask(path, ANSWER_S, Path(path).is_block_device):
-        await local_disk.mount(setting, path, str(source.get("fsType") or ""), options)
-        await _share(setting, path, setting.path)
-        return setting.path
-    if not await ask(path, ANSWER_S, os.path.isdir, path):
-        is_there = await ask(path, ANSWER_S, os.path.exists, path)
-        raise setting.error(f'path "{path}" {"is not a directory or block device" if is_there else "does not exist"}')
-    await _share(setting, path, path)
+        raise context.error(_outside(path))
+    if await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, Path(path).is_block_device):
+        await local_disk.format_and_mount(context, path, str(source.get("fsType") or ""), options)
+        await _share(context, path, context.path)
+        return context.path
+    if not await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, os.path.isdir, path):
+        is_there = await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, os.path.exists, path)
+        raise context.error(f'path "{path}" {"is not a directory or block device" if is_there else "does not exist"}')
+    await _share(context, path, path)
     if not options:
         return path
-    mount_options.bind(path, setting.path, mount_options.flags(options))
-    return setting.path
+    mount_options.bind_with_flags(path, context.path, mount_options.parse_mount_flags(options))
+    return context.path
 
 
-async def _grow_local(setting: Setting, claim: JsonObject, volume: JsonObject, files: str) -> None:
+async def _grow_local(context: VolumeContext, claim: JsonObject, volume: JsonObject, files: str) -> None:
     """Finish expanding a local volume: resize a disk's filesystem, then update the PVC's status.
 
     A directory has no size of its own. Raises VolumeError, OSError or ApiError on failure.
     """
-    links, spec = setting.links, meta.spec(volume)
-    if links is None or is_read_only(setting.volume):
+    links, spec = context.links, meta.spec(volume)
+    if links is None or is_read_only(context.volume):
         return
     source = str(spec["local"]["path"])
-    if storage.volume_mode(volume) != "Block" and await ask(source, ANSWER_S, Path(source).is_block_device):
-        await local_disk.grow(setting, source, str(spec["local"].get("fsType") or ""), files)
+    if storage.volume_mode(volume) != "Block" and await call_with_timeout(
+        source, FILESYSTEM_TIMEOUT_S, Path(source).is_block_device
+    ):
+        await local_disk.expand_filesystem(context, source, str(spec["local"].get("fsType") or ""), files)
     size = storage.allocated_size(claim) or str(spec["capacity"]["storage"])
     try:
-        await claim_growth.write(links, claim, claim_growth.finished(claim, size))
+        await pvc_resize.patch_pvc_status(links, claim, pvc_resize.resize_finished_patch(claim, size))
     except ApiError as error:
         if error.code != 409:
             raise
         return  # The PVC's update triggers another sync.
-    claim_growth.tell(links, setting.pod, claim, f'succeeded for volume "{meta.name(volume)}" {links.node_name}')
+    pvc_resize.record_resize_event(
+        links, context.pod, claim, f'succeeded for volume "{meta.name(volume)}" {links.node_name}'
+    )
 
 
-async def _share(setting: Setting, source: str, files: str) -> None:
+async def _share(context: VolumeContext, source: str, files: str) -> None:
     """Apply only the first pod's fsGroup, since a later one would take the files away from a running pod."""
-    uid, group = meta.uid(setting.pod), setting.fs_group
-    users = setting.local_users.setdefault(source, {})
+    uid, group = meta.uid(context.pod), context.fs_group
+    users = context.local_users.setdefault(source, {})
     users[uid] = group
-    if group is None or not setting.is_new or is_read_only(setting.volume):
+    if group is None or not context.is_new or is_read_only(context.volume):
         return
     first, its_group = next(iter(users.items()))
-    owner = (await ask(files, ANSWER_S, os.stat, files)).st_gid
+    owner = (await call_with_timeout(files, FILESYSTEM_TIMEOUT_S, os.stat, files)).st_gid
     if first == uid or its_group == group != owner:  # The first pod may not have finished.
-        await give_to_group(setting, files, group)
-    elif owner != group and setting.warn is not None:
-        message = f"The requested fsGroup is {group}, but the volume {setting.name} has GID {owner}."
-        setting.warn("AlreadyMountedVolume", f"{message} The volume may not be shareable.")
+        await apply_fs_group(context, files, group)
+    elif owner != group and context.warn is not None:
+        message = f"The requested fsGroup is {group}, but the volume {context.name} has GID {owner}."
+        context.warn("AlreadyMountedVolume", f"{message} The volume may not be shareable.")
 
 
-async def _local_device(setting: Setting, volume: JsonObject) -> str:
+async def _local_device(context: VolumeContext, volume: JsonObject) -> str:
     """Return the path of a local block volume. Raises VolumeError if it is not a block device, or OSError."""
     spec = meta.spec(volume)
     if "local" not in spec:
-        (kind,) = storage.source_names(spec) or ("",)
-        raise setting.error(f"volumeMode Block is not supported for volume source {kind}", final=True)
+        (kind,) = storage.volume_source_names(spec) or ("",)
+        raise context.error(f"volumeMode Block is not supported for volume source {kind}", final=True)
     path = str(spec["local"].get("path", ""))
-    if _outside(path) or await ask(path, ANSWER_S, provide, path, "BlockDevice"):
-        raise setting.error(_outside(path) or f'path "{path}" is not a block device')
+    if _outside(path) or await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, ensure_host_path, path, "BlockDevice"):
+        raise context.error(_outside(path) or f'path "{path}" is not a block device')
     return path
 
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from argosy.node_agent.volumes.payload_store import store
+from argosy.node_agent.volumes.payload_store import write_volume_payload
 from argosy.node_agent.volumes.payloads import config_map_payload, default_mode
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.source import VolumeContext
 
 
 class ConfigMapVolume:
-    field = "configMap"
-    folder = "kubernetes.io~configmap"
+    source_field = "configMap"
+    plugin_dir = "kubernetes.io~configmap"
 
-    async def set_up(self, setting: Setting) -> str:
-        source = setting.volume[self.field]
-        payload = await config_map_payload(setting, source, default_mode(source))
-        return store(setting, payload, in_memory=False)
+    async def set_up(self, context: VolumeContext) -> str:
+        source = context.volume[self.source_field]
+        payload = await config_map_payload(context, source, default_mode(source))
+        return write_volume_payload(context, payload, in_memory=False)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from argosy.node_agent.volumes.payload_store import store
+from argosy.node_agent.volumes.payload_store import write_volume_payload
 from argosy.node_agent.volumes.payloads import default_mode, downward_payload
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.source import VolumeContext
 
 
 class DownwardApiVolume:
-    field = "downwardAPI"
-    folder = "kubernetes.io~downward-api"
+    source_field = "downwardAPI"
+    plugin_dir = "kubernetes.io~downward-api"
 
-    async def set_up(self, setting: Setting) -> str:
-        source = setting.volume[self.field]
-        return store(setting, downward_payload(setting, source, default_mode(source)), in_memory=True)
+    async def set_up(self, context: VolumeContext) -> str:
+        source = context.volume[self.source_field]
+        return write_volume_payload(context, downward_payload(context, source, default_mode(source)), in_memory=True)

@@ -7,40 +7,42 @@ import os
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.pod_spec.resources import pod_limits
 from argosy.node_agent.volumes import mounts
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.source import VolumeContext
 from argosy.objects import quantity
 
 
 class EmptyDirVolume:
-    field = "emptyDir"
-    folder = "kubernetes.io~empty-dir"
+    source_field = "emptyDir"
+    plugin_dir = "kubernetes.io~empty-dir"
 
-    async def set_up(self, setting: Setting) -> str:
-        """Create the volume. A Memory volume's mount enforces its size; on disk, `StorageLimits` does."""
-        source = setting.volume.get(self.field) or {}
+    async def set_up(self, context: VolumeContext) -> str:
+        """Create the volume. A Memory volume's mount enforces its size; on disk, `StorageLimitEnforcer` does."""
+        source = context.volume.get(self.source_field) or {}
         medium = str(source.get("medium") or "")
-        if huge_pages.is_medium(medium):
-            return _in_huge_pages(setting, medium)
+        if huge_pages.is_huge_pages_medium(medium):
+            return _in_huge_pages(context, medium)
         if medium not in ("", "Memory"):
-            raise setting.error(f"emptyDir medium {medium!r} is not supported on this node", final=True)
+            raise context.error(f"emptyDir medium {medium!r} is not supported on this node", final=True)
         in_memory = medium == "Memory"
-        if setting.is_new or not _is_there(setting.path, in_memory=in_memory):
-            make(setting.path, setting.fs_group, in_memory=in_memory, size_bytes=_most_bytes(setting))
-        return setting.path
+        if context.is_new or not _is_there(context.path, in_memory=in_memory):
+            create_empty_dir(
+                context.path, context.fs_group, in_memory=in_memory, size_bytes=_memory_limit_bytes(context)
+            )
+        return context.path
 
 
-def _in_huge_pages(setting: Setting, medium: str) -> str:
+def _in_huge_pages(context: VolumeContext, medium: str) -> str:
     """Mount a hugetlbfs volume, limited by `sizeLimit` and by the pod's huge page limit."""
-    if not os.path.ismount(setting.path):
+    if not os.path.ismount(context.path):
         try:
-            page_bytes = huge_pages.medium_page_bytes(setting.pod, medium)
+            page_bytes = huge_pages.medium_page_bytes(context.pod, medium)
         except ValueError as error:
-            raise setting.error(str(error), final=True) from None
-        os.makedirs(setting.path, exist_ok=True)
-        size_bytes = quantity.value(setting.volume[EmptyDirVolume.field].get("sizeLimit") or 0)
-        mounts.hugetlbfs(setting.path, page_bytes, size_bytes)
-        own(setting.path, setting.fs_group)
-    return setting.path
+            raise context.error(str(error), final=True) from None
+        os.makedirs(context.path, exist_ok=True)
+        size_bytes = quantity.parse_value(context.volume[EmptyDirVolume.source_field].get("sizeLimit") or 0)
+        mounts.mount_hugetlbfs(context.path, page_bytes, size_bytes)
+        set_permissions(context.path, context.fs_group)
+    return context.path
 
 
 def _is_there(path: str, *, in_memory: bool) -> bool:
@@ -48,23 +50,26 @@ def _is_there(path: str, *, in_memory: bool) -> bool:
     return os.path.ismount(path) if in_memory else os.path.isdir(path)
 
 
-def _most_bytes(setting: Setting) -> int:
+def _memory_limit_bytes(context: VolumeContext) -> int:
     """Return the smallest of the volume's, pod's and node's memory limits, or 0 if there is none."""
-    said = (setting.volume.get(EmptyDirVolume.field) or {}).get("sizeLimit"), setting.around.allocatable.get("memory")
-    limits = [quantity.value(text) for text in said if text]
-    limits.append(pod_limits(setting.pod).memory_limit_bytes)
+    limit_texts = (
+        (context.volume.get(EmptyDirVolume.source_field) or {}).get("sizeLimit"),
+        context.runtime_info.allocatable.get("memory"),
+    )
+    limits = [quantity.parse_value(text) for text in limit_texts if text]
+    limits.append(pod_limits(context.pod).memory_limit_bytes)
     return min((limit for limit in limits if limit > 0), default=0)
 
 
-def make(path: str, group: int | None, *, in_memory: bool, size_bytes: int) -> None:
+def create_empty_dir(path: str, group: int | None, *, in_memory: bool, size_bytes: int) -> None:
     """Create the directory, mounting a tmpfs on it if `in_memory`. Raises OSError on failure."""
     os.makedirs(path, exist_ok=True)
     if in_memory and not os.path.ismount(path):
-        mounts.tmpfs(path, size_bytes=size_bytes, mode=0o1777)
-    own(path, group)
+        mounts.mount_tmpfs(path, size_bytes=size_bytes, mode=0o1777)
+    set_permissions(path, group)
 
 
-def own(path: str, group: int | None) -> None:
+def set_permissions(path: str, group: int | None) -> None:
     """Make the directory world-writable, and setgid if there is a `group`. A tmpfs stays sticky, as upstream."""
     found = os.stat(path)
     sticky = found.st_mode & 0o1000
@@ -75,12 +80,12 @@ def own(path: str, group: int | None) -> None:
         os.chmod(path, 0o2777 | sticky)  # noqa: S103
 
 
-def disk_bytes(folder: str) -> int:
+def disk_usage_bytes(directory: str) -> int:
     """Return a tree's usage on its own filesystem, counting hard links once and skipping files that vanish."""
-    device = os.lstat(folder).st_dev
+    device = os.lstat(directory).st_dev
     seen: set[int] = set()
     total = 0
-    pending = [folder]
+    pending = [directory]
     while pending:
         try:
             entries = list(os.scandir(pending.pop()))

@@ -6,8 +6,8 @@ import os
 import stat
 from collections.abc import Callable
 
-from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy.node_agent.volumes.source import VolumeContext
 
 _CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
     "Directory": (stat.S_ISDIR, "a directory"),
@@ -20,23 +20,23 @@ _CREATED = {"DirectoryOrCreate": "Directory", "FileOrCreate": "File"}
 
 
 class HostPathVolume:
-    field = "hostPath"
-    folder = "kubernetes.io~host-path"
+    source_field = "hostPath"
+    plugin_dir = "kubernetes.io~host-path"
 
-    async def set_up(self, setting: Setting) -> str:
-        source = setting.volume[self.field]
+    async def set_up(self, context: VolumeContext) -> str:
+        source = context.volume[self.source_field]
         path, type_ = str(source["path"]), str(source.get("type") or "")
         if not path.startswith("/") or ".." in path.split("/"):
-            raise setting.error(f"hostPath {path!r} must be absolute, without '..'", final=True)
+            raise context.error(f"hostPath {path!r} must be absolute, without '..'", final=True)
         if type_ not in ("", *_CHECKS, *_CREATED):
-            raise setting.error(f"hostPath type {type_!r} is not supported", final=True)
-        complaint = await ask(path, ANSWER_S, provide, path, type_)
+            raise context.error(f"hostPath type {type_!r} is not supported", final=True)
+        complaint = await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, ensure_host_path, path, type_)
         if complaint:
-            raise setting.error(complaint)
+            raise context.error(complaint)
         return path
 
 
-def provide(path: str, type_: str) -> str:
+def ensure_host_path(path: str, type_: str) -> str:
     """Create the path if its type requires, then check it. Return an error message or "". May raise OSError."""
     if type_ in ("", "DirectoryOrCreate") and not os.path.lexists(path):
         os.makedirs(path, mode=0o755)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.source import VolumeContext
 
 
 class ImageVolume:
-    field = "image"
-    folder = "kubernetes.io~image"
+    source_field = "image"
+    plugin_dir = "kubernetes.io~image"
 
-    async def set_up(self, setting: Setting) -> str:
-        os.makedirs(setting.path, exist_ok=True)
-        return setting.path
+    async def set_up(self, context: VolumeContext) -> str:
+        os.makedirs(context.path, exist_ok=True)
+        return context.path

@@ -15,10 +15,10 @@ from typing import Final
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.runtime.shield import finish_despite_cancel
 from argosy.node_agent.volumes import mounts
-from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
-from argosy.node_agent.volumes.source import Setting, is_read_only
+from argosy.node_agent.volumes.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy.node_agent.volumes.source import VolumeContext, is_read_only
 
-DEFAULT_TYPE: Final = "ext4"
+DEFAULT_FS_TYPE: Final = "ext4"
 _FORMAT_FLAGS: Final = {"ext3": ("-F", "-m0"), "ext4": ("-F", "-m0"), "xfs": ("-f",)}
 _NOTHING_FOUND: Final = 2
 """blkid's exit code when it finds nothing on the device."""
@@ -30,34 +30,34 @@ _turns: Final[weakref.WeakValueDictionary[int, asyncio.Lock]] = weakref.WeakValu
 
 
 @finish_despite_cancel
-async def mount(setting: Setting, device: str, fs_type: str, options: Sequence[str]) -> None:
+async def format_and_mount(context: VolumeContext, device: str, fs_type: str, options: Sequence[str]) -> None:
     """Mount the device at `setting.path` unless it already is. Raises VolumeError or OSError on failure."""
-    if mounts.is_mounted(setting.path):
+    if mounts.is_mounted(context.path):
         return
-    fs_type = fs_type or DEFAULT_TYPE
+    fs_type = fs_type or DEFAULT_FS_TYPE
     if not re.fullmatch(r"[a-z][a-z0-9]*", fs_type):
-        raise setting.error(f"fsType {fs_type!r} is not a file system name such as ext4 or xfs", final=True)
+        raise context.error(f"fsType {fs_type!r} is not a file system name such as ext4 or xfs", final=True)
     try:
         async with _turns.setdefault(os.stat(device).st_rdev, asyncio.Lock()):
-            if await ask(device, ANSWER_S, _is_idle, device):
-                await _prepare(device, fs_type, read_only="ro" in options or is_read_only(setting.volume))
-            os.makedirs(setting.path, mode=0o750, exist_ok=True)
-            await run(["mount", "-t", fs_type, "-o", ",".join(options) or "defaults", device, setting.path])
+            if await call_with_timeout(device, FILESYSTEM_TIMEOUT_S, _is_idle, device):
+                await _prepare(device, fs_type, read_only="ro" in options or is_read_only(context.volume))
+            os.makedirs(context.path, mode=0o750, exist_ok=True)
+            await run(["mount", "-t", fs_type, "-o", ",".join(options) or "defaults", device, context.path])
     except CommandError as error:
-        raise setting.error(f"local: failed to mount device {device} (fstype: {fs_type}): {error}") from None
+        raise context.error(f"local: failed to mount device {device} (fstype: {fs_type}): {error}") from None
 
 
-async def grow(setting: Setting, device: str, fs_type: str, mounted_at: str) -> None:
+async def expand_filesystem(context: VolumeContext, device: str, fs_type: str, mounted_at: str) -> None:
     """Grow the mounted filesystem to the device's size. Raises VolumeError on failure."""
-    fs_type = fs_type or DEFAULT_TYPE
+    fs_type = fs_type or DEFAULT_FS_TYPE
     if fs_type not in ("ext3", "ext4", "xfs"):
-        raise setting.error(
+        raise context.error(
             f"local: cannot expand a file system of type {fs_type}; only ext3, ext4 and xfs are supported"
         )
     try:
         await run(["xfs_growfs", "-d", mounted_at] if fs_type == "xfs" else ["resize2fs", device])
     except CommandError as error:
-        raise setting.error(f"local: failed to expand the file system of {device}: {error}") from None
+        raise context.error(f"local: failed to expand the file system of {device}: {error}") from None
 
 
 def _is_idle(device: str) -> bool:

@@ -40,20 +40,20 @@ _INHERITED: Final = os.ST_RDONLY | os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC
 """The flags inherited from the source mount. They have the same values in statvfs(3) and mount(2)."""
 
 
-def split(options: Iterable[str] | None) -> list[str]:
+def split_options(options: Iterable[str] | None) -> list[str]:
     """Split items that hold several comma-separated options, as in fstab."""
     return [option.strip() for item in options or () for option in item.split(",") if option.strip()]
 
 
-def of_volume(volume: JsonObject) -> list[str]:
+def pv_mount_options(volume: JsonObject) -> list[str]:
     """Return a PersistentVolume's mount options. The legacy annotation takes precedence over the field."""
     noted = meta.annotations(volume).get(_OLD_OPTIONS)
-    return split(meta.spec(volume).get("mountOptions") if noted is None else [noted])
+    return split_options(meta.spec(volume).get("mountOptions") if noted is None else [noted])
 
 
-def flags(options: Iterable[str] | None) -> int:
+def parse_mount_flags(options: Iterable[str] | None) -> int:
     """Return the mount(2) flags; the last of conflicting options wins. Raises ValueError, naming unsupported ones."""
-    given = split(options)
+    given = split_options(options)
     unknown = [option for option in given if option not in _OPTIONS]
     if unknown:
         known = "ro, nosuid, nodev, noexec, nosymfollow, noatime, nodiratime, relatime and strictatime"
@@ -67,9 +67,9 @@ def flags(options: Iterable[str] | None) -> int:
     return result
 
 
-def bind(source: str, target: str, wanted: int) -> None:
+def bind_with_flags(source: str, target: str, mount_flags: int) -> None:
     """Bind-mount `source` if needed and set its flags, keeping the source's restrictions. May raise OSError."""
     os.makedirs(target, mode=0o750, exist_ok=True)
     if not mounts.is_mounted(target):
-        mounts.bind(source, target)
-    mounts.set_flags(target, wanted | os.statvfs(source).f_flag & _INHERITED)
+        mounts.bind_mount(source, target)
+    mounts.set_flags(target, mount_flags | os.statvfs(source).f_flag & _INHERITED)

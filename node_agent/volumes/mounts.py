@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from argosy.base.syscalls import checked, libc
+from argosy.base.syscalls import check_libc_result, libc
 
 MS_RDONLY = 1
 MS_NOSUID = 2
@@ -18,24 +18,26 @@ MNT_DETACH = 2
 CLONE_FS = 0x200
 
 
-def tmpfs(path: str, *, size_bytes: int = 0, mode: int = 0o777) -> None:
+def mount_tmpfs(path: str, *, size_bytes: int = 0, mode: int = 0o777) -> None:
     """Mount an empty tmpfs on a directory. Raises OSError on failure."""
     options = f"mode={mode:o}" + (f",size={size_bytes}" if size_bytes else "")
-    checked(libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()), path)
+    check_libc_result(libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()), path)
 
 
-def hugetlbfs(path: str, page_bytes: int, size_bytes: int = 0) -> None:
+def mount_hugetlbfs(path: str, page_bytes: int, size_bytes: int = 0) -> None:
     """Mount an empty hugetlbfs on a directory. Raises OSError on failure."""
     options = f"pagesize={page_bytes}" + (f",size={size_bytes}" if size_bytes else "")
-    checked(libc.mount(b"nodev", os.fsencode(path), b"hugetlbfs", MS_NOSUID | MS_NODEV, options.encode()), path)
+    check_libc_result(
+        libc.mount(b"nodev", os.fsencode(path), b"hugetlbfs", MS_NOSUID | MS_NODEV, options.encode()), path
+    )
 
 
-def bind(source: str, target: str) -> None:
+def bind_mount(source: str, target: str) -> None:
     """Bind-mount `source` recursively at `target`. Raises OSError on failure."""
-    checked(libc.mount(os.fsencode(source), os.fsencode(target), None, MS_BIND | MS_REC, None), target)
+    check_libc_result(libc.mount(os.fsencode(source), os.fsencode(target), None, MS_BIND | MS_REC, None), target)
 
 
-def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> None:
+def mount_read_only(kind: str, source: str, target: str, options: Sequence[str]) -> None:
     """Mount a filesystem read-only, with fstab-style options. Raises OSError on failure."""
     flags, data = 0, []
     for option in options:
@@ -44,7 +46,7 @@ def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> No
         else:
             data.append(option)
     if flags & MS_BIND:
-        bind(source, target)
+        bind_mount(source, target)
     else:
         _mount_layers(kind, source, target, flags, data)
     set_flags(target, MS_RDONLY | MS_NOSUID | MS_NODEV)
@@ -52,7 +54,7 @@ def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> No
 
 def set_flags(target: str, flags: int) -> None:
     """Set the flags of one mount, not of its filesystem. Raises OSError on failure."""
-    checked(libc.mount(None, os.fsencode(target), None, MS_REMOUNT | MS_BIND | flags, None), target)
+    check_libc_result(libc.mount(None, os.fsencode(target), None, MS_REMOUNT | MS_BIND | flags, None), target)
 
 
 _FLAGS = {"ro": MS_RDONLY, "bind": MS_BIND, "rbind": MS_BIND}
@@ -66,14 +68,14 @@ def _mount_layers(kind: str, source: str, target: str, flags: int, data: list[st
         if name == "lowerdir" and ":" in value:
             folders = value.split(":")
             base = os.path.commonpath(folders)
-            data[index] = "lowerdir=" + ":".join(os.path.relpath(folder, base) for folder in folders)
+            data[index] = "lowerdir=" + ":".join(os.path.relpath(directory, base) for directory in folders)
 
     def mount() -> None:
-        checked(libc.unshare(CLONE_FS), target)
+        check_libc_result(libc.unshare(CLONE_FS), target)
         if base:
             os.chdir(base)
         options = ",".join(data).encode()
-        checked(libc.mount(os.fsencode(source), os.fsencode(target), kind.encode(), flags, options), target)
+        check_libc_result(libc.mount(os.fsencode(source), os.fsencode(target), kind.encode(), flags, options), target)
 
     # Use a separate thread, so that only its working directory changes.
     with ThreadPoolExecutor(1) as pool:
@@ -82,12 +84,12 @@ def _mount_layers(kind: str, source: str, target: str, flags: int, data: list[st
 
 def unmount(path: str) -> None:
     """Detach a mount, busy or not. Raises OSError."""
-    checked(libc.umount2(os.fsencode(path), MNT_DETACH), path)
+    check_libc_result(libc.umount2(os.fsencode(path), MNT_DETACH), path)
 
 
-def mounted_under(folder: str) -> list[str]:
-    """Return the mount points under `folder`, deepest first."""
-    prefix = os.path.realpath(folder).rstrip("/") + "/"
+def mount_points_under(directory: str) -> list[str]:
+    """Return the mount points under `directory`, deepest first."""
+    prefix = os.path.realpath(directory).rstrip("/") + "/"
     with open("/proc/self/mountinfo", "rb") as file:
         points = [line.split(b" ")[4] for line in file]
     names = [os.fsdecode(point.decode("unicode_escape").encode("latin-1")) for point in points]
@@ -97,10 +99,10 @@ def mounted_under(folder: str) -> list[str]:
 def is_mounted(path: str) -> bool:
     """Return whether `path` is a mount point, including the same-device bind mounts that os.path.ismount misses."""
     point = os.path.realpath(path)
-    return point in mounted_under(os.path.dirname(point))
+    return point in mount_points_under(os.path.dirname(point))
 
 
-def unmount_all(folder: str) -> None:
-    """Unmount everything under `folder`. Raises OSError on failure."""
-    for point in mounted_under(folder):
+def unmount_all(directory: str) -> None:
+    """Unmount everything under `directory`. Raises OSError on failure."""
+    for point in mount_points_under(directory):
         unmount(point)

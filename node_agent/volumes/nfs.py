@@ -14,61 +14,61 @@ from collections.abc import Iterable
 from typing import Final
 
 from argosy.node_agent.volumes import mount_options, mounts
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.source import VolumeContext
 from argosy.objects.types import JsonObject
 
-FOLDER: Final = "kubernetes.io~nfs"
-MOUNT_S: Final = 150.0
+PLUGIN_DIR_NAME: Final = "kubernetes.io~nfs"
+MOUNT_TIMEOUT_S: Final = 150.0
 """The timeout for the mount command, which is longer than the two minutes after which mount.nfs gives up by itself.
 """
-HELPERS: Final = "/sbin:/sbin/fs.d:/sbin/fs:/usr/sbin"
-FILE_SYSTEMS: Final = "/proc/filesystems"
+MOUNT_HELPER_SEARCH_PATH: Final = "/sbin:/sbin/fs.d:/sbin/fs:/usr/sbin"
+PROC_FILESYSTEMS: Final = "/proc/filesystems"
 MAX_OUTPUT_CHARS: Final = 1000
 
 
 class NfsVolume:
-    field = "nfs"
-    folder = FOLDER
+    source_field = "nfs"
+    plugin_dir = PLUGIN_DIR_NAME
 
-    async def set_up(self, setting: Setting) -> str:
-        return await mount(setting, setting.volume[self.field])
+    async def set_up(self, context: VolumeContext) -> str:
+        return await mount_export(context, context.volume[self.source_field])
 
 
-def arguments(export: JsonObject, options: Iterable[str], target: str) -> list[str]:
+def build_mount_arguments(export: JsonObject, options: Iterable[str], target: str) -> list[str]:
     """Return the arguments for mount(8). Raises ValueError for an invalid server or the option `bg`."""
     server = str(export.get("server", "")).strip()
     if server.startswith("-"):
         raise ValueError(f"nfs server {server!r} is not a host name or address")
     if ":" in server and not server.startswith("["):
         server = f"[{server}]"
-    given = [*mount_options.split(options), *(["ro"] if export.get("readOnly") else [])]
+    given = [*mount_options.split_options(options), *(["ro"] if export.get("readOnly") else [])]
     if "bg" in given:
         raise ValueError("mountOptions bg is not supported: the pod would start without its volume")
     return ["-t", "nfs", *(["-o", ",".join(given)] if given else []), f"{server}:{export.get('path', '')}", target]
 
 
-async def mount(setting: Setting, export: JsonObject, options: Iterable[str] = ()) -> str:
+async def mount_export(context: VolumeContext, export: JsonObject, options: Iterable[str] = ()) -> str:
     """Mount the export and return its path on the node. Raises VolumeError, OSError or ValueError on failure."""
-    folder, name = os.path.split(setting.path)
-    target = os.path.join(os.path.dirname(folder), FOLDER, name)
+    directory, name = os.path.split(context.path)
+    target = os.path.join(os.path.dirname(directory), PLUGIN_DIR_NAME, name)
     if _is_mounted(target):
         return target
-    words = arguments(export, options, target)
+    mount_args = build_mount_arguments(export, options, target)
     os.makedirs(target, mode=0o750, exist_ok=True)
-    outcome, output = await _run(words)
+    outcome, output = await _run(mount_args)
     if _is_mounted(target):
         return target
-    said = f"Mounting command: mount\nMounting arguments: {' '.join(words)}\nOutput: {output}"
-    raise setting.error(f"{_lacking()}mount failed: {outcome}\n{said}")
+    details = f"Mounting command: mount\nMounting arguments: {' '.join(mount_args)}\nOutput: {output}"
+    raise context.error(f"{_lacking()}mount failed: {outcome}\n{details}")
 
 
 def _is_mounted(target: str) -> bool:
     """Return whether `target` is mounted, without accessing it, since its server may be down."""
-    folder, name = os.path.split(target)
-    return os.path.join(os.path.realpath(folder), name) in mounts.mounted_under(folder)
+    directory, name = os.path.split(target)
+    return os.path.join(os.path.realpath(directory), name) in mounts.mount_points_under(directory)
 
 
-async def _run(words: list[str]) -> tuple[str, str]:
+async def _run(mount_args: list[str]) -> tuple[str, str]:
     """Run mount and return its outcome and error output. Raises OSError if it cannot be started.
 
     The process never outlives this call, or it could mount into a directory that is being emptied.
@@ -76,17 +76,17 @@ async def _run(words: list[str]) -> tuple[str, str]:
     pipe, nothing = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     starting = asyncio.create_task(
         asyncio.create_subprocess_exec(
-            "mount", *words, stdin=nothing, stdout=nothing, stderr=pipe, start_new_session=True
+            "mount", *mount_args, stdin=nothing, stdout=nothing, stderr=pipe, start_new_session=True
         )
     )
     try:
         # If cancelled during startup, asyncio would kill mount but not its helper.
         process = await asyncio.shield(starting)
-        async with asyncio.timeout(MOUNT_S):
+        async with asyncio.timeout(MOUNT_TIMEOUT_S):
             _, output = await process.communicate()
         return f"exit status {process.returncode}", output.decode(errors="replace").strip()[:MAX_OUTPUT_CHARS]
     except TimeoutError:
-        return f"timed out after {MOUNT_S:.0f} s", ""
+        return f"timed out after {MOUNT_TIMEOUT_S:.0f} s", ""
     finally:
         process = await starting
         if process.returncode is None:
@@ -100,9 +100,9 @@ def _lacking() -> str:
 
     Call it after a mount, which loads the module.
     """
-    with open(FILE_SYSTEMS, encoding="ascii") as file:
+    with open(PROC_FILESYSTEMS, encoding="ascii") as file:
         has_client = "nfs" in file.read().split()
     lacks = [] if has_client else ["a kernel with the NFS client (the module nfs)"]
-    if shutil.which("mount.nfs", path=HELPERS) is None:
+    if shutil.which("mount.nfs", path=MOUNT_HELPER_SEARCH_PATH) is None:
         lacks.append("mount.nfs (the package nfs-common, or nfs-utils)")
     return f"this node lacks {' and '.join(lacks)}: " if lacks else ""

@@ -13,20 +13,20 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.host import Clock
-from argosy.node_agent.machine.machine import NodeLinks, ObjectSource
-from argosy.node_agent.pod.machine_interfaces import Space, VolumeError, VolumePlace, Warn
-from argosy.node_agent.pod_spec.environment import Surroundings, expand
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
-from argosy.node_agent.runtime.interface import Device, FileSystem, Mount, Propagation
+from argosy.node_agent.machine.machine import NodeContext, ObjectSource
+from argosy.node_agent.pod.machine_interfaces import FilesystemStats, VolumeError, VolumeLocation, WarningRecorder
+from argosy.node_agent.pod_spec.environment import PodRuntimeInfo, expand_variables
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
+from argosy.node_agent.runtime.interface import Device, FilesystemMount, Mount, MountPropagation
 from argosy.node_agent.volumes import atomic, mounts, nfs, subpath
-from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
-from argosy.node_agent.volumes.csi.source import DEVICES, VOLUMES, CsiOnDemand
-from argosy.node_agent.volumes.empty_dir import disk_bytes
-from argosy.node_agent.volumes.source import Setting, Source, is_read_only
-from argosy.node_agent.volumes.sources import ALL
-from argosy.node_agent.volumes.tokens import Tokens
+from argosy.node_agent.volumes.bounded_io import FILESYSTEM_TIMEOUT_S, call_with_timeout
+from argosy.node_agent.volumes.csi.source import POD_DEVICES_DIR, POD_VOLUMES_DIR, LazyCsiManager
+from argosy.node_agent.volumes.empty_dir import disk_usage_bytes
+from argosy.node_agent.volumes.source import VolumeContext, VolumePlugin, is_read_only
+from argosy.node_agent.volumes.sources import VOLUME_PLUGINS
+from argosy.node_agent.volumes.tokens import TokenCache
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -37,29 +37,29 @@ if TYPE_CHECKING:
 log = logs.get("node_agent.volumes.node_volumes")
 
 _PROPAGATIONS = {
-    "": Propagation.PRIVATE,
-    "None": Propagation.PRIVATE,
-    "HostToContainer": Propagation.HOST_TO_CONTAINER,
-    "Bidirectional": Propagation.BIDIRECTIONAL,
+    "": MountPropagation.PRIVATE,
+    "None": MountPropagation.PRIVATE,
+    "HostToContainer": MountPropagation.HOST_TO_CONTAINER,
+    "Bidirectional": MountPropagation.BIDIRECTIONAL,
 }
 READ_ONLY_SOURCES = ("configMap", "secret", "downwardAPI", "projected", "image")
-MEASURE_S = 2.0
+USAGE_TIMEOUT_S = 2.0
 
 
-def source_of(volume: JsonObject) -> Source:
+def find_volume_plugin(volume: JsonObject) -> VolumePlugin:
     """Return the volume's source implementation. Raises VolumeError if it is unsupported."""
     fields = [field for field in volume if field != "name"]
     if not fields:
         fields = ["emptyDir"]
-    for source in ALL:
-        if source.field == fields[0]:
+    for source in VOLUME_PLUGINS:
+        if source.source_field == fields[0]:
             return source
     message = f"volume source {fields[0]} is not supported on this node"
     raise VolumeError(str(volume.get("name", "")), message, final=True)
 
 
-def _plugin(source: Source) -> str:
-    return source.folder.replace("~", "/")
+def _plugin(source: VolumePlugin) -> str:
+    return source.plugin_dir.replace("~", "/")
 
 
 def _has_begun(pod: JsonObject) -> bool:
@@ -75,22 +75,22 @@ class _FileSystems:
     def __init__(self, paths: Callable[[], list[str]]) -> None:
         self._paths = paths
         self._wanted: list[str] = []
-        self.spaces: dict[str, Space] = {}
+        self.spaces: dict[str, FilesystemStats] = {}
         """The usage by path, for the volumes that responded in the last round."""
 
     async def measure(self) -> None:
         self._wanted = self._paths()
         try:
-            self.spaces = await ask("volumes", MEASURE_S, self._ask_each) if self._wanted else {}
+            self.spaces = await call_with_timeout("volumes", USAGE_TIMEOUT_S, self._ask_each) if self._wanted else {}
         except OSError:
             self.spaces = {}
 
-    def _ask_each(self) -> dict[str, Space]:
+    def _ask_each(self) -> dict[str, FilesystemStats]:
         found = {}
         for path in self._wanted:
             with contextlib.suppress(OSError):
                 if not stat.S_ISBLK(os.stat(path).st_mode):
-                    found[path] = Space.of(os.statvfs(path))
+                    found[path] = FilesystemStats.from_statvfs(os.statvfs(path))
         return found
 
 
@@ -100,17 +100,17 @@ class NodeVolumes:
         root_dir: str,
         objects: ObjectSource,
         clock: Clock,
-        metrics: AgentMetrics | None = None,
-        csi: CsiOnDemand | None = None,
-        links: NodeLinks | None = None,
+        metrics: KubeletMetrics | None = None,
+        csi: LazyCsiManager | None = None,
+        links: NodeContext | None = None,
     ) -> None:
         self._links = links
         self._csi = csi
-        self._metrics = metrics or AgentMetrics()
+        self._metrics = metrics or KubeletMetrics()
         self._pods = os.path.join(root_dir, "pods")
         self._objects = objects
         self._clock = clock
-        self._tokens = Tokens(objects, clock)
+        self._tokens = TokenCache(objects, clock)
         self._paths: dict[tuple[str, str], str] = {}
         """Paths on the node by pod uid and volume name."""
         self._local_users: dict[str, dict[str, int | None]] = {}
@@ -121,22 +121,24 @@ class NodeVolumes:
         if self._csi is not None:
             await self._csi.run()
 
-    async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
+    async def set_up(
+        self, pod: JsonObject, runtime_info: PodRuntimeInfo, warn: WarningRecorder | None = None
+    ) -> None:
         """Set up the pod's volumes. One that cannot be refreshed keeps its old contents, and the pod continues."""
         stale: VolumeError | None = None
         for volume in storage.used_volumes(pod):
-            source = source_of(volume)
+            source = find_volume_plugin(volume)
             name, uid = str(volume["name"]), meta.uid(pod)
-            path = os.path.join(self._pods, uid, "volumes", source.folder, name)
+            path = os.path.join(self._pods, uid, "volumes", source.plugin_dir, name)
             if (uid, name) not in self._paths and atomic.is_written(path):
                 self._paths[uid, name] = path
             is_new = (uid, name) not in self._paths and not _has_begun(pod)
             node = (self._objects, self._tokens, self._clock)
-            setting = Setting(
-                pod, volume, path, around, *node, is_new, warn, self._csi, self._local_users, self._links
+            context = VolumeContext(
+                pod, volume, path, runtime_info, *node, is_new, warn, self._csi, self._local_users, self._links
             )
             try:
-                self._paths[uid, name] = await self._one(source, setting)
+                self._paths[uid, name] = await self._one(source, context)
             except VolumeError as error:
                 if not self._paths.get((uid, name)):
                     raise
@@ -144,62 +146,62 @@ class NodeVolumes:
         if stale is not None:
             raise stale
 
-    async def _one(self, source: Source, setting: Setting) -> str:
+    async def _one(self, source: VolumePlugin, context: VolumeContext) -> str:
         """Set up one volume and return its path. Raises VolumeError on any failure."""
         begun_s, status = self._clock.monotonic(), "fail-unknown"
         try:
-            path = await source.set_up(setting)
+            path = await source.set_up(context)
             status = "success"
             return path
         except ApiError as error:
             quiet = error.code in (403, 503)
-            raise VolumeError(setting.name, error.message, quiet=quiet) from None
+            raise VolumeError(context.name, error.message, quiet=quiet) from None
         except (OSError, ValueError) as error:
-            raise VolumeError(setting.name, message_of(error)) from None
+            raise VolumeError(context.name, describe_error(error)) from None
         finally:
             spent_s = self._clock.monotonic() - begun_s
-            if self._of_driver(meta.uid(setting.pod), setting.name) is None:
+            if self._of_driver(meta.uid(context.pod), context.name) is None:
                 self._metrics.volumes.observe(spent_s, "false", "volume_mount", status, _plugin(source))
 
     @property
     def _manager(self) -> CsiManager | None:
         return self._csi.manager if self._csi is not None else None
 
-    def _of_driver(self, pod_uid: str, name: str) -> VolumePlace | None:
-        return self._manager.place(pod_uid, name) if self._manager is not None else None
+    def _of_driver(self, pod_uid: str, name: str) -> VolumeLocation | None:
+        return self._manager.location(pod_uid, name) if self._manager is not None else None
 
-    async def measure(self) -> None:
-        by_drivers = [self._manager.measure()] if self._manager is not None else []
+    async def refresh_usage(self) -> None:
+        by_drivers = [self._manager.refresh_usage()] if self._manager is not None else []
         await asyncio.gather(*by_drivers, *(each.measure() for each in self._file_systems))
 
     def _measurable(self, *, of_servers: bool) -> list[str]:
         paths = {path for key, path in self._paths.items() if path and self._of_driver(*key) is None}
-        return sorted(path for path in paths if (f"/{nfs.FOLDER}/" in path) == of_servers)
+        return sorted(path for path in paths if (f"/{nfs.PLUGIN_DIR_NAME}/" in path) == of_servers)
 
-    def places(self, pod: JsonObject) -> list[VolumePlace]:
+    def locations(self, pod: JsonObject) -> list[VolumeLocation]:
         found = []
         for volume in storage.used_volumes(pod):
             name = str(volume["name"])
             with contextlib.suppress(VolumeError):
                 path = self._paths.get((meta.uid(pod), name), "")
                 space = next(filter(None, (each.spaces.get(path) for each in self._file_systems)), None)
-                own = VolumePlace(name, _plugin(source_of(volume)), path, space=space)
+                own = VolumeLocation(name, _plugin(find_volume_plugin(volume)), path, usage=space)
                 found.append(self._of_driver(meta.uid(pod), name) or own)
         return found
 
-    def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
+    def mount_image(self, pod: JsonObject, name: str, files: FilesystemMount) -> None:
         path = self._paths[meta.uid(pod), name]
         if not mounts.is_mounted(path):
-            mounts.read_only(files.type, files.source, path, files.options)
+            mounts.mount_read_only(files.type, files.source, path, files.options)
 
-    async def reach(self, pod: JsonObject, container: JsonObject) -> None:
+    async def wait_responsive(self, pod: JsonObject, container: JsonObject) -> None:
         for entry in container.get("volumeMounts") or []:
             path = self._paths.get((meta.uid(pod), str(entry["name"])))
             if path and (entry.get("subPath") or entry.get("subPathExpr")):
                 try:
-                    await ask(path, ANSWER_S, os.statvfs, path)  # No cache answers statvfs.
+                    await call_with_timeout(path, FILESYSTEM_TIMEOUT_S, os.statvfs, path)  # No cache answers statvfs.
                 except OSError as error:
-                    message = f"failed to prepare subPath for volumeMount: {message_of(error)}"
+                    message = f"failed to prepare subPath for volumeMount: {describe_error(error)}"
                     raise VolumeError(str(entry["name"]), message) from None
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
@@ -210,7 +212,7 @@ class NodeVolumes:
             base = self._paths.get((meta.uid(pod), name))
             if not base or name not in volumes:
                 raise VolumeError(name, f'volume "{name}" is not set up')
-            source = source_of(volumes[name]).field
+            source = find_volume_plugin(volumes[name]).source_field
             written = source in READ_ONLY_SOURCES
             read_only = written or bool(entry.get("readOnly")) or is_read_only(volumes[name])
             host_path = base
@@ -242,7 +244,7 @@ class NodeVolumes:
     def _sub_path(self, entry: JsonObject, env: Mapping[str, str]) -> str:
         path = str(entry.get("subPath") or "")
         if entry.get("subPathExpr"):
-            path = expand(str(entry["subPathExpr"]), env)
+            path = expand_variables(str(entry["subPathExpr"]), env)
             if "$(" in path:
                 raise VolumeError(str(entry["name"]), f"subPathExpr names a variable that is not set: {path}")
         if path.startswith("/") or ".." in path.split("/"):
@@ -260,15 +262,15 @@ class NodeVolumes:
         *,
         create: bool,
     ) -> str:
-        folder = os.path.join(self._pods, meta.uid(pod), "volume-subpaths", volume, str(container["name"]))
-        target = os.path.join(folder, str(index))
+        directory = os.path.join(self._pods, meta.uid(pod), "volume-subpaths", volume, str(container["name"]))
+        target = os.path.join(directory, str(index))
         try:
-            subpath.expose(base, relative, target, create=create)
+            subpath.bind_subpath(base, relative, target, create=create)
         except subpath.SubPathError as error:
             raise VolumeError(volume, f"failed to prepare subPath for volumeMount: {error}") from None
         return target
 
-    def read(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
+    def read_file(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
         base = self._paths.get((meta.uid(pod), volume))
         if not base:
             raise VolumeError(volume, f'volume "{volume}" is not set up')
@@ -282,14 +284,18 @@ class NodeVolumes:
         found: dict[str, int] = {}
         for volume in meta.spec(pod).get("volumes") or []:
             path = self._paths.get((meta.uid(pod), str(volume["name"])))
-            if path and source_of(volume).field == "emptyDir" and not (volume.get("emptyDir") or {}).get("medium"):
-                found[str(volume["name"])] = await asyncio.to_thread(disk_bytes, path)
+            if (
+                path
+                and find_volume_plugin(volume).source_field == "emptyDir"
+                and not (volume.get("emptyDir") or {}).get("medium")
+            ):
+                found[str(volume["name"])] = await asyncio.to_thread(disk_usage_bytes, path)
         return found
 
-    def refresh_s(self, pod: JsonObject) -> float | None:
+    def next_refresh_s(self, pod: JsonObject) -> float | None:
         return self._tokens.renew_in_s(meta.uid(pod))
 
-    async def release(self, pod_uid: str, warn: Warn) -> None:
+    async def release_csi_volumes(self, pod_uid: str, warn: WarningRecorder) -> None:
         self._leave_local(pod_uid)
         if self._manager is not None:
             await self._hide_sub_paths(pod_uid)
@@ -303,14 +309,14 @@ class NodeVolumes:
 
     async def _hide_sub_paths(self, pod_uid: str) -> None:
         """Unmount the pod's subPaths, which would keep CSI volumes busy. `_delete` reports any that are stuck."""
-        folder = os.path.join(self._pods, pod_uid, "volume-subpaths")
+        directory = os.path.join(self._pods, pod_uid, "volume-subpaths")
         with contextlib.suppress(OSError):
-            await asyncio.to_thread(lambda: mounts.unmount_all(folder) if os.path.isdir(folder) else None)
+            await asyncio.to_thread(lambda: mounts.unmount_all(directory) if os.path.isdir(directory) else None)
 
     async def tear_down(self, pod_uid: str) -> None:
         if self._manager is not None:
             await self._hide_sub_paths(pod_uid)
-            self._manager.let_go(pod_uid)
+            self._manager.start_unpublishing(pod_uid)
         self._leave_local(pod_uid)
         self._tokens.forget(pod_uid)
         for key in [key for key in self._paths if key[0] == pod_uid]:
@@ -324,23 +330,23 @@ class NodeVolumes:
             return []
 
 
-def _delete(folder: str) -> None:
+def _delete(directory: str) -> None:
     """Unmount and delete as much of a pod's volumes as possible, which may be slow. Raises OSError if any remain."""
-    if not os.path.isdir(folder):
+    if not os.path.isdir(directory):
         return
-    for path in (os.path.join(folder, name) for name in (VOLUMES, DEVICES)):
+    for path in (os.path.join(directory, name) for name in (POD_VOLUMES_DIR, POD_DEVICES_DIR)):
         if os.path.isdir(path) and (names := os.listdir(path)):
             raise OSError(f"not yet unpublished by their CSI drivers: {', '.join(sorted(names))}")
-    mounts.unmount_all(folder)
-    left = mounts.mounted_under(folder)
+    mounts.unmount_all(directory)
+    left = mounts.mount_points_under(directory)
     if left:
         raise OSError(f"still mounted: {', '.join(left)}")
     stuck: list[BaseException] = []
     for name in ("volumes", "volumeDevices", "volume-subpaths"):
-        path = os.path.join(folder, name)
+        path = os.path.join(directory, name)
         if os.path.isdir(path):
             shutil.rmtree(path, onerror=lambda _call, _path, info: stuck.append(info[1]))
     if stuck:
         raise stuck[0]
-    if not os.listdir(folder):
-        os.rmdir(folder)
+    if not os.listdir(directory):
+        os.rmdir(directory)

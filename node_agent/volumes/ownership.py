@@ -6,31 +6,33 @@ import asyncio
 import os
 import stat
 
-from argosy.node_agent.volumes.bounded_io import ask
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.bounded_io import call_with_timeout
+from argosy.node_agent.volumes.source import VolumeContext
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-OWN_S = 3600.0
+OWNERSHIP_TIMEOUT_S = 3600.0
 """The timeout for changing a volume's ownership. It is long because there may be millions of files."""
-OWN_QUIETLY_S = 30.0
+SLOW_OWNERSHIP_WARNING_S = 30.0
 
 
 def _change_policy(pod: JsonObject) -> str:
     return str((meta.spec(pod).get("securityContext") or {}).get("fsGroupChangePolicy") or "Always")
 
 
-async def give_to_group(setting: Setting, path: str, group: int) -> None:
+async def apply_fs_group(context: VolumeContext, path: str, group: int) -> None:
     """Apply the fsGroup in a thread, with a warning event if it is slow. Raises OSError on failure."""
 
     def tell() -> None:
-        if setting.warn is not None:
+        if context.warn is not None:
             message = f"Setting volume ownership for {path} is taking longer than expected, "
-            setting.warn("VolumePermissionChangeInProgress", message + "consider using OnRootMismatch")
+            context.warn("VolumePermissionChangeInProgress", message + "consider using OnRootMismatch")
 
-    telling = asyncio.get_running_loop().call_later(OWN_QUIETLY_S, tell)
+    telling = asyncio.get_running_loop().call_later(SLOW_OWNERSHIP_WARNING_S, tell)
     try:
-        await ask(path, OWN_S, own_tree, path, group, _change_policy(setting.pod))
+        await call_with_timeout(
+            path, OWNERSHIP_TIMEOUT_S, set_volume_ownership, path, group, _change_policy(context.pod)
+        )
     finally:
         telling.cancel()
 
@@ -39,7 +41,7 @@ def _is_owned(status: os.stat_result, group: int) -> bool:
     return status.st_gid == group and status.st_mode & 0o2070 == 0o2070
 
 
-def own_tree(path: str, group: int, policy: str) -> None:
+def set_volume_ownership(path: str, group: int, policy: str) -> None:
     """Make a tree owned, readable and writable by a group (upstream `SetVolumeOwnership`).
 
     Symlinks are not followed, since a container may have created them. Raises OSError on failure.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from argosy.node_agent.pod_spec.environment import ConfigError, data_of
-from argosy.node_agent.pod_spec.field_refs import FieldError, field_value, resource_value
-from argosy.node_agent.volumes.source import DEFAULT_MODE, Entry, Setting, checked_path
+from argosy.node_agent.pod_spec.environment import ContainerConfigError, decode_data
+from argosy.node_agent.pod_spec.field_refs import DownwardApiError, resolve_field_ref, resolve_resource_field_ref
+from argosy.node_agent.volumes.source import DEFAULT_FILE_MODE, ProjectedFile, VolumeContext, validate_relative_path
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -16,76 +16,84 @@ DEFAULT_TOKEN_EXPIRATION_S = 3600
 
 def default_mode(source: JsonObject) -> int:
     mode = source.get("defaultMode")
-    return DEFAULT_MODE if mode is None else int(mode)
+    return DEFAULT_FILE_MODE if mode is None else int(mode)
 
 
-def pick_keys(
-    setting: Setting, content: Mapping[str, bytes], source: JsonObject, mode: int, what: str
-) -> dict[str, Entry]:
+def project_keys(
+    context: VolumeContext, content: Mapping[str, bytes], source: JsonObject, mode: int, what: str
+) -> dict[str, ProjectedFile]:
     """Return files for all keys, or for the source's `items`. Raises VolumeError if a required key is missing."""
     items: list[JsonObject] = source.get("items") or []
     if not items:
-        return {key: Entry(value, mode) for key, value in content.items()}
-    result: dict[str, Entry] = {}
+        return {key: ProjectedFile(value, mode) for key, value in content.items()}
+    result: dict[str, ProjectedFile] = {}
     for item in items:
         value = content.get(item["key"])
         if value is None:
             if source.get("optional"):
                 continue
-            raise setting.error(f"references non-existent {what} key: {item['key']}")
+            raise context.error(f"references non-existent {what} key: {item['key']}")
         own: Any = item.get("mode")
-        result[checked_path(setting, item["path"])] = Entry(value, mode if own is None else int(own))
+        result[validate_relative_path(context, item["path"])] = ProjectedFile(
+            value, mode if own is None else int(own)
+        )
     return result
 
 
-async def config_map_payload(setting: Setting, source: JsonObject, mode: int) -> dict[str, Entry]:
-    found = await setting.objects.config_map(meta.namespace(setting.pod), str(source.get("name", "")))
+async def config_map_payload(context: VolumeContext, source: JsonObject, mode: int) -> dict[str, ProjectedFile]:
+    found = await context.objects.config_map(meta.namespace(context.pod), str(source.get("name", "")))
     if found is None:
         if source.get("optional"):
             return {}
-        raise setting.error(f'configmap "{source.get("name", "")}" not found')
-    return pick_keys(setting, _data(setting, found, False), source, mode, "config")
+        raise context.error(f'configmap "{source.get("name", "")}" not found')
+    return project_keys(context, _data(context, found, False), source, mode, "config")
 
 
-async def secret_payload(setting: Setting, source: JsonObject, mode: int, name: str) -> dict[str, Entry]:
-    found = await setting.objects.secret(meta.namespace(setting.pod), name)
+async def secret_payload(
+    context: VolumeContext, source: JsonObject, mode: int, name: str
+) -> dict[str, ProjectedFile]:
+    found = await context.objects.secret(meta.namespace(context.pod), name)
     if found is None:
         if source.get("optional"):
             return {}
-        raise setting.error(f'secret "{name}" not found')
-    return pick_keys(setting, _data(setting, found, True), source, mode, "secret")
+        raise context.error(f'secret "{name}" not found')
+    return project_keys(context, _data(context, found, True), source, mode, "secret")
 
 
-def _data(setting: Setting, obj: JsonObject, secret: bool) -> dict[str, bytes]:
+def _data(context: VolumeContext, obj: JsonObject, secret: bool) -> dict[str, bytes]:
     try:
-        return data_of(obj, secret)
-    except ConfigError as error:
-        raise setting.error(str(error)) from None
+        return decode_data(obj, secret)
+    except ContainerConfigError as error:
+        raise context.error(str(error)) from None
 
 
-def downward_payload(setting: Setting, source: JsonObject, mode: int) -> dict[str, Entry]:
-    result: dict[str, Entry] = {}
+def downward_payload(context: VolumeContext, source: JsonObject, mode: int) -> dict[str, ProjectedFile]:
+    result: dict[str, ProjectedFile] = {}
     for item in source.get("items") or []:
         try:
             if item.get("fieldRef"):
-                around = setting.around
-                text = field_value(setting.pod, item["fieldRef"]["fieldPath"], around.pod_ips, around.host_ips)
+                around = context.runtime_info
+                text = resolve_field_ref(context.pod, item["fieldRef"]["fieldPath"], around.pod_ips, around.host_ips)
             elif item.get("resourceFieldRef"):
-                text = resource_value(setting.pod, item["resourceFieldRef"], "", setting.around.allocatable)
+                text = resolve_resource_field_ref(
+                    context.pod, item["resourceFieldRef"], "", context.runtime_info.allocatable
+                )
             else:
-                raise setting.error("downwardAPI item has neither fieldRef nor resourceFieldRef", final=True)
-        except FieldError as error:
-            raise setting.error(str(error), final=True) from None
+                raise context.error("downwardAPI item has neither fieldRef nor resourceFieldRef", final=True)
+        except DownwardApiError as error:
+            raise context.error(str(error), final=True) from None
         own: Any = item.get("mode")
-        result[checked_path(setting, item["path"])] = Entry(text.encode(), mode if own is None else int(own))
+        result[validate_relative_path(context, item["path"])] = ProjectedFile(
+            text.encode(), mode if own is None else int(own)
+        )
     return result
 
 
-async def token_payload(setting: Setting, source: JsonObject, mode: int) -> dict[str, Entry]:
+async def token_payload(context: VolumeContext, source: JsonObject, mode: int) -> dict[str, ProjectedFile]:
     """Return the token's file. It is private to the pod's user and fsGroup if either is set."""
     expiration_s = int(source.get("expirationSeconds") or DEFAULT_TOKEN_EXPIRATION_S)
-    token = await setting.tokens.get(setting.pod, str(source.get("audience") or ""), expiration_s)
-    user = setting.fs_user
-    if setting.fs_group is not None or user is not None:
+    token = await context.tokens.get(context.pod, str(source.get("audience") or ""), expiration_s)
+    user = context.fs_user
+    if context.fs_group is not None or user is not None:
         mode = 0o600
-    return {checked_path(setting, str(source["path"])): Entry(token.encode(), mode, user or 0)}
+    return {validate_relative_path(context, str(source["path"])): ProjectedFile(token.encode(), mode, user or 0)}

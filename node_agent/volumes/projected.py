@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.node_agent.volumes.payload_store import store
+from argosy.node_agent.volumes.payload_store import write_volume_payload
 from argosy.node_agent.volumes.payloads import (
     config_map_payload,
     default_mode,
@@ -10,27 +10,27 @@ from argosy.node_agent.volumes.payloads import (
     secret_payload,
     token_payload,
 )
-from argosy.node_agent.volumes.source import Entry, Setting
+from argosy.node_agent.volumes.source import ProjectedFile, VolumeContext
 
 
 class ProjectedVolume:
-    field = "projected"
-    folder = "kubernetes.io~projected"
+    source_field = "projected"
+    plugin_dir = "kubernetes.io~projected"
 
-    async def set_up(self, setting: Setting) -> str:
-        projected = setting.volume[self.field]
+    async def set_up(self, context: VolumeContext) -> str:
+        projected = context.volume[self.source_field]
         mode = default_mode(projected)
-        payload: dict[str, Entry] = {}
+        payload: dict[str, ProjectedFile] = {}
         for source in projected.get("sources") or []:
             if source.get("configMap"):
-                payload |= await config_map_payload(setting, source["configMap"], mode)
+                payload |= await config_map_payload(context, source["configMap"], mode)
             elif source.get("secret"):
-                payload |= await secret_payload(setting, source["secret"], mode, str(source["secret"]["name"]))
+                payload |= await secret_payload(context, source["secret"], mode, str(source["secret"]["name"]))
             elif source.get("downwardAPI"):
-                payload |= downward_payload(setting, source["downwardAPI"], mode)
+                payload |= downward_payload(context, source["downwardAPI"], mode)
             elif source.get("serviceAccountToken"):
-                payload |= await token_payload(setting, source["serviceAccountToken"], mode)
+                payload |= await token_payload(context, source["serviceAccountToken"], mode)
             else:
                 kind = ", ".join(sorted(source)) or "empty"
-                raise setting.error(f"projected volume source {kind} is not supported on this node", final=True)
-        return store(setting, payload, in_memory=True)
+                raise context.error(f"projected volume source {kind} is not supported on this node", final=True)
+        return write_volume_payload(context, payload, in_memory=True)

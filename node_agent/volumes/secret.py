@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from argosy.node_agent.volumes.payload_store import store
+from argosy.node_agent.volumes.payload_store import write_volume_payload
 from argosy.node_agent.volumes.payloads import default_mode, secret_payload
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.source import VolumeContext
 
 
 class SecretVolume:
-    field = "secret"
-    folder = "kubernetes.io~secret"
+    source_field = "secret"
+    plugin_dir = "kubernetes.io~secret"
 
-    async def set_up(self, setting: Setting) -> str:
-        source = setting.volume[self.field]
-        payload = await secret_payload(setting, source, default_mode(source), str(source.get("secretName", "")))
-        return store(setting, payload, in_memory=True)
+    async def set_up(self, context: VolumeContext) -> str:
+        source = context.volume[self.source_field]
+        payload = await secret_payload(context, source, default_mode(source), str(source.get("secretName", "")))
+        return write_volume_payload(context, payload, in_memory=True)

@@ -7,19 +7,19 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from argosy.host import Clock
-from argosy.node_agent.machine.machine import NodeLinks, ObjectSource
-from argosy.node_agent.pod.machine_interfaces import VolumeError, Warn
-from argosy.node_agent.pod_spec.containers import all_containers
-from argosy.node_agent.pod_spec.environment import Surroundings
-from argosy.node_agent.volumes.tokens import Tokens
+from argosy.node_agent.machine.machine import NodeContext, ObjectSource
+from argosy.node_agent.pod.machine_interfaces import VolumeError, WarningRecorder
+from argosy.node_agent.pod_spec.containers import init_and_main_containers
+from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
+from argosy.node_agent.volumes.tokens import TokenCache
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-DEFAULT_MODE = 0o644
+DEFAULT_FILE_MODE = 0o644
 
 
 @dataclass(frozen=True)
-class Entry:
+class ProjectedFile:
     """One file of a volume that the kubelet writes."""
 
     content: bytes
@@ -28,29 +28,29 @@ class Entry:
     """The UID of the file's owner."""
 
 
-Payload = Mapping[str, Entry]
+Payload = Mapping[str, ProjectedFile]
 """Files by path relative to the volume."""
 
 
 @dataclass(frozen=True)
-class Setting:
+class VolumeContext:
     """One volume of one pod, with the dependencies that its source may use."""
 
     pod: JsonObject
     volume: JsonObject
     path: str
     """The volume's directory on the node."""
-    around: Surroundings
+    runtime_info: PodRuntimeInfo
     objects: ObjectSource
-    tokens: Tokens
+    tokens: TokenCache
     clock: Clock
     is_new: bool = True
     """Whether no container has used the volume yet. Afterwards, its owners and modes are left to the pod."""
-    warn: Warn | None = None
+    warn: WarningRecorder | None = None
     csi: CsiVolumes | None = None
     local_users: dict[str, dict[str, int | None]] = field(default_factory=dict)
     """For each `local` volume's path, the UIDs and fsGroups of the pods that use it, in order of arrival."""
-    links: NodeLinks | None = None
+    links: NodeContext | None = None
 
     @property
     def name(self) -> str:
@@ -65,13 +65,15 @@ class Setting:
     def fs_user(self) -> int | None:
         """The user that all containers run as, if the pod's spec sets the same for all (upstream `FsUserFrom`)."""
         outer = (meta.spec(self.pod).get("securityContext") or {}).get("runAsUser")
-        users = {(item.get("securityContext") or {}).get("runAsUser", outer) for item in all_containers(self.pod)}
+        users = {
+            (item.get("securityContext") or {}).get("runAsUser", outer) for item in init_and_main_containers(self.pod)
+        }
         return next(iter(users)) if len(users) == 1 else None
 
     def error(self, message: str, *, final: bool = False) -> VolumeError:
         return VolumeError(self.name, message, final=final)
 
-    async def by_driver(self, claim: JsonObject | None, volume: JsonObject | None) -> str:
+    async def set_up_via_csi(self, claim: JsonObject | None, volume: JsonObject | None) -> str:
         """Set up the volume through its CSI driver and return its path. Raises VolumeError on failure."""
         if self.csi is None:
             raise self.error("volume source csi is not supported on this node", final=True)
@@ -79,17 +81,17 @@ class Setting:
 
 
 class CsiVolumes(Protocol):
-    async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
+    async def set_up(self, context: VolumeContext, claim: JsonObject | None, volume: JsonObject | None) -> str:
         """Publish a PVC's PersistentVolume, or an inline volume if both are None, and return its path."""
 
 
-class Source(Protocol):
-    field: str
+class VolumePlugin(Protocol):
+    source_field: str
     """The volume's field, such as configMap."""
-    folder: str
+    plugin_dir: str
     """The plugin's directory name, as upstream spells it."""
 
-    async def set_up(self, setting: Setting) -> str:
+    async def set_up(self, context: VolumeContext) -> str:
         """Set up or refresh the volume and return its path on the node.
 
         May raise VolumeError, ApiError or OSError.
@@ -104,9 +106,9 @@ def is_read_only(volume: JsonObject) -> bool:
     return any((volume.get(kind) or {}).get("readOnly") for kind in ("persistentVolumeClaim", "csi", "nfs"))
 
 
-def checked_path(setting: Setting, path: str) -> str:
+def validate_relative_path(context: VolumeContext, path: str) -> str:
     """Return the normalized relative path. Raises VolumeError if it could escape the volume."""
     parts = path.split("/")
     if not path or path.startswith("/") or ".." in parts or parts[0].startswith(".."):
-        raise setting.error(f"invalid path {path!r}: must be relative, without '..'")
+        raise context.error(f"invalid path {path!r}: must be relative, without '..'")
     return "/".join(part for part in parts if part not in ("", "."))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.node_agent.volumes.claim import ClaimVolume, EphemeralVolume
+from argosy.node_agent.volumes.claim import EphemeralVolume, PvcVolume
 from argosy.node_agent.volumes.config_map import ConfigMapVolume
 from argosy.node_agent.volumes.csi.source import InlineCsiVolume
 from argosy.node_agent.volumes.downward_api import DownwardApiVolume
@@ -12,9 +12,9 @@ from argosy.node_agent.volumes.image import ImageVolume
 from argosy.node_agent.volumes.nfs import NfsVolume
 from argosy.node_agent.volumes.projected import ProjectedVolume
 from argosy.node_agent.volumes.secret import SecretVolume
-from argosy.node_agent.volumes.source import Source
+from argosy.node_agent.volumes.source import VolumePlugin
 
-ALL: tuple[Source, ...] = (
+VOLUME_PLUGINS: tuple[VolumePlugin, ...] = (
     ConfigMapVolume(),
     DownwardApiVolume(),
     EmptyDirVolume(),
@@ -22,7 +22,7 @@ ALL: tuple[Source, ...] = (
     HostPathVolume(),
     ImageVolume(),
     InlineCsiVolume(),
-    ClaimVolume(),
+    PvcVolume(),
     NfsVolume(),
     ProjectedVolume(),
     SecretVolume(),

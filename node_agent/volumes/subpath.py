@@ -11,7 +11,7 @@ import stat
 
 from argosy.node_agent.volumes import mounts
 
-MAX_LINKS = 40
+MAX_SYMLINKS = 40
 MAX_READ_BYTES = 1 << 20
 
 
@@ -46,7 +46,7 @@ def open_inside(base: str, relative: str, *, create: bool) -> int:
                 target = os.readlink("", dir_fd=step)
                 os.close(step)
                 links += 1
-                if target.startswith("/") or links > MAX_LINKS:
+                if target.startswith("/") or links > MAX_SYMLINKS:
                     raise SubPathError(f"subPath {relative!r} leads out of the volume")
                 pending.extend([word for word in target.split("/") if word not in ("", ".")][::-1])
                 continue
@@ -95,7 +95,7 @@ def read_inside(base: str, relative: str) -> bytes | None:
         os.close(descriptor)
 
 
-def expose(base: str, relative: str, target: str, *, create: bool) -> None:
+def bind_subpath(base: str, relative: str, target: str, *, create: bool) -> None:
     """Bind-mount `relative` of the volume at `target`. Raises SubPathError, OSError."""
     descriptor = open_inside(base, relative, create=create)
     try:
@@ -110,6 +110,6 @@ def expose(base: str, relative: str, target: str, *, create: bool) -> None:
             if os.path.isdir(target):
                 os.rmdir(target)
             os.close(os.open(target, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC, 0o640))
-        mounts.bind(f"/proc/self/fd/{descriptor}", target)
+        mounts.bind_mount(f"/proc/self/fd/{descriptor}", target)
     finally:
         os.close(descriptor)

@@ -10,9 +10,9 @@ from argosy.node_agent.machine.machine import ObjectSource
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-RENEW_AT = 0.8
+RENEW_AT_LIFETIME_FRACTION = 0.8
 MAX_AGE_S = 24 * 3600.0
-RETRY_S = 30.0
+RETRY_DELAY_S = 30.0
 
 log = logs.get("node_agent.volumes.tokens")
 
@@ -24,7 +24,7 @@ class Token:
     expires_at: float
 
 
-class Tokens:
+class TokenCache:
     def __init__(self, objects: ObjectSource, clock: Clock) -> None:
         self._objects = objects
         self._clock = clock
@@ -32,9 +32,9 @@ class Tokens:
 
     async def get(self, pod: JsonObject, audience: str, expiration_s: int) -> str:
         """Return a valid token. Raises ApiError if the request fails and no usable one is cached."""
-        return (await self.held(pod, audience, expiration_s)).text
+        return (await self.get_with_expiry(pod, audience, expiration_s)).text
 
-    async def held(self, pod: JsonObject, audience: str, expiration_s: int) -> Token:
+    async def get_with_expiry(self, pod: JsonObject, audience: str, expiration_s: int) -> Token:
         """Return a valid token with its renewal and expiry times."""
         key = (meta.uid(pod), audience, expiration_s)
         now = self._clock.now()
@@ -44,13 +44,13 @@ class Tokens:
         try:
             text, expires_at = await self._objects.token(pod, audience, expiration_s)
         except Exception as error:
-            if held is not None and now < held.expires_at - RETRY_S:
+            if held is not None and now < held.expires_at - RETRY_DELAY_S:
                 log.warning("cannot renew a service account token, keeping the old one", error=error)
-                self._tokens[key] = Token(held.text, now + RETRY_S, held.expires_at)
+                self._tokens[key] = Token(held.text, now + RETRY_DELAY_S, held.expires_at)
                 return held
             raise
         life_s = max(0.0, expires_at - now)
-        self._tokens[key] = Token(text, now + min(life_s * RENEW_AT, MAX_AGE_S), expires_at)
+        self._tokens[key] = Token(text, now + min(life_s * RENEW_AT_LIFETIME_FRACTION, MAX_AGE_S), expires_at)
         return self._tokens[key]
 
     def renew_in_s(self, pod_uid: str) -> float | None:

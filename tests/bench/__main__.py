@@ -36,7 +36,7 @@ import traceback
 
 from argosy.testing import CommandFailed
 from tests.bench.bench import Bench, CannotMeasure
-from tests.bench.table import Table, machine
+from tests.bench.table import Table, machine_info
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
@@ -60,7 +60,7 @@ def main() -> int:
     if unknown:
         parser.error(f"unknown benchmark {', '.join(sorted(unknown))}; choose from {', '.join(NAMES)}")
     out = sys.stderr if given.json == "-" else sys.stdout
-    facts = machine()
+    facts = machine_info()
     print("  ".join(f"{key}: {value}" for key, value in facts.items() if value), end="\n\n", file=out, flush=True)
     results: dict[str, object] = {}
     failed = False

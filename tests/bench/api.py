@@ -12,45 +12,45 @@ from pathlib import Path
 
 from argosy.testing import Cluster
 from tests.bench import peers
-from tests.bench.bench import Bench, median, need
-from tests.bench.rest import Server, collection
+from tests.bench.bench import Bench, median, require_programs
+from tests.bench.rest import Server, configmaps_path
 from tests.bench.table import Cell, Table
 from tests.ports import free_ports
 
 ROUNDS = 3
 WRITES = ((1, 200), (32, 1000))
 """(requests at once, objects that are created, changed and deleted in a round)"""
-GETS = 3
+GETS_PER_OBJECT = 3
 """The number of GET requests for each object."""
 FILL_AT_ONCE = 32
-SPACES = {"few": 500, "some": 2_500, "many": 10_000, "rest": 12_000}
+CONFIGMAPS_BY_NAMESPACE = {"few": 500, "some": 2_500, "many": 10_000, "rest": 12_000}
 """ConfigMaps by namespace."""
 LISTS = (("few", 0), ("many", 0), ("some", 500), ("", 500))
 """(namespace, or all of them; limit of a page)"""
-LISTED = 20_000
+OBJECTS_PER_ROUND = 20_000
 """So many objects are read in a round."""
-FORMS = {
+ACCEPT_HEADERS = {
     "JSON": "application/json",
     "protobuf": "application/vnd.kubernetes.protobuf",
     "table": "application/json;as=Table;g=meta.k8s.io;v=v1",
 }
 """The response formats requested by curl, Go clients and `kubectl get`."""
-QUIET = ("controllers-1", "autoscaler-1", "scheduler-1", "metrics-1", "dns-1")
+STOPPED_PROCESSES = ("controllers-1", "autoscaler-1", "scheduler-1", "metrics-1", "dns-1")
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    with prepared(bench) as servers:
+    with start_servers(bench) as servers:
         yield _objects(servers)
         yield _lists(servers)
         yield _memory(servers)
 
 
 @contextlib.contextmanager
-def prepared(bench: Bench) -> Iterator[list[Server]]:
+def start_servers(bench: Bench) -> Iterator[list[Server]]:
     """Start Argosy's API server and, if available, kube-apiserver, and yield them in that order."""
-    need("h2load", "kubectl")
-    bench.need_root()
-    programs = peers.folder()
+    require_programs("h2load", "kubectl")
+    bench.require_root()
+    programs = peers.programs_dir()
     with contextlib.ExitStack() as stack:
         servers = [Server("argosy", *stack.enter_context(_argosy(bench)), bench.folder)]
         if programs is not None:
@@ -68,18 +68,18 @@ def _argosy(bench: Bench) -> Iterator[tuple[Cluster, tuple[int, int]]]:
     try:
         flags = ("--no-uplink", "--nodes", "0", "--stores", "1", "--port", str(free_ports(1)[0]))
         cluster.argosy("up", *flags, timeout_s=120.0)
-        cluster.argosy("chaos kill", *QUIET, "--hold")
+        cluster.argosy("chaos kill", *STOPPED_PROCESSES, "--hold")
         processes = cluster.processes()
         yield cluster, (processes["apiserver-1"].pid, processes["etcd-1"].pid)
     finally:
         cluster.argosy("down", timeout_s=60.0)
 
 
-def compared(title: str, columns: Sequence[str], servers: Sequence[Server]) -> Table:
+def comparison_table(title: str, columns: Sequence[str], servers: Sequence[Server]) -> Table:
     return Table(title, (*columns, *(server.name for server in servers), *("ratio" for _ in servers[1:])))
 
 
-def in_turn(servers: Sequence[Server], measure: Callable[[Server], Sequence[float]]) -> list[list[Cell]]:
+def measure_alternately(servers: Sequence[Server], measure: Callable[[Server], Sequence[float]]) -> list[list[Cell]]:
     """Measure the servers alternately. For each figure, return their medians and the median ratio of the first server
     to each other one.
     """
@@ -92,17 +92,19 @@ def in_turn(servers: Sequence[Server], measure: Callable[[Server], Sequence[floa
 
 
 def _objects(servers: Sequence[Server]) -> Table:
-    table = compared("API server, ConfigMaps per second by REST", ("call", "at once"), servers)
+    table = comparison_table("API server, ConfigMaps per second by REST", ("call", "at once"), servers)
     for at_once, count in WRITES:
 
         def measure(server: Server, at_once: int = at_once, count: int = count) -> Sequence[float]:
             created = server.create(count, at_once)
-            paths = [f"{collection()}/{name}" for name in server.names(count)]
-            read = server.rate(paths, GETS * count, at_once)
-            updated = server.rate(paths, count, at_once, "PATCH", {"data": {"key": "w" * 256}})
-            return created, read, updated, server.rate(paths, count, at_once, "DELETE")
+            paths = [f"{configmaps_path()}/{name}" for name in server.names(count)]
+            read = server.measure_rate(paths, GETS_PER_OBJECT * count, at_once)
+            updated = server.measure_rate(paths, count, at_once, "PATCH", {"data": {"key": "w" * 256}})
+            return created, read, updated, server.measure_rate(paths, count, at_once, "DELETE")
 
-        for call, cells in zip(("create", "get", "update", "delete"), in_turn(servers, measure), strict=True):
+        for call, cells in zip(
+            ("create", "get", "update", "delete"), measure_alternately(servers, measure), strict=True
+        ):
             table.add(call, at_once, *cells)
     table.notes.append("all requests on one connection of HTTP/2; updates are merge patches")
     return table
@@ -110,7 +112,7 @@ def _objects(servers: Sequence[Server]) -> Table:
 
 def _lists(servers: Sequence[Server]) -> Table:
     for server in servers:
-        for namespace, count in SPACES.items():
+        for namespace, count in CONFIGMAPS_BY_NAMESPACE.items():
             server.cluster.kubectl("create", "namespace", namespace)
             server.create(count, FILL_AT_ONCE, namespace)
     return compare_lists(servers)
@@ -118,21 +120,28 @@ def _lists(servers: Sequence[Server]) -> Table:
 
 def compare_lists(servers: Sequence[Server]) -> Table:
     """Compare the servers' list rates for the ConfigMaps that `_lists` created."""
-    table = compared("API server, lists of ConfigMaps per second by REST", ("objects", "listed", "as"), servers)
+    table = comparison_table(
+        "API server, lists of ConfigMaps per second by REST", ("objects", "listed", "as"), servers
+    )
     for namespace, limit in LISTS:
-        there = SPACES.get(namespace) or sum(SPACES.values())
-        path = collection(namespace) + (f"?limit={limit}" if limit else "")
+        there = CONFIGMAPS_BY_NAMESPACE.get(namespace) or sum(CONFIGMAPS_BY_NAMESPACE.values())
+        path = configmaps_path(namespace) + (f"?limit={limit}" if limit else "")
 
-        def measure(server: Server, path: str = path, count: int = LISTED // (limit or there)) -> Sequence[float]:
-            return [server.rate([path], count, accept=accept) for accept in FORMS.values()]
+        def measure(
+            server: Server, path: str = path, count: int = OBJECTS_PER_ROUND // (limit or there)
+        ) -> Sequence[float]:
+            return [server.measure_rate([path], count, accept=accept) for accept in ACCEPT_HEADERS.values()]
 
-        for form, cells in zip(FORMS, in_turn(servers, measure), strict=True):
+        for form, cells in zip(ACCEPT_HEADERS, measure_alternately(servers, measure), strict=True):
             table.add(there, limit or there, form, *cells)
     return table
 
 
 def _memory(servers: Sequence[Server]) -> Table:
-    table = Table(f"memory (PSS, MiB) with {sum(SPACES.values()):,} ConfigMaps", ("server", "API server", "store"))
+    table = Table(
+        f"memory (PSS, MiB) with {sum(CONFIGMAPS_BY_NAMESPACE.values()):,} ConfigMaps",
+        ("server", "API server", "store"),
+    )
     for server in servers:
         table.add(server.name, *server.memory_mib())
     return table

@@ -11,7 +11,7 @@ from functools import partial
 
 from tests.bench import api, pod_writes, usage
 from tests.bench.bench import Bench, median
-from tests.bench.rest import Server, collection
+from tests.bench.rest import Server, configmaps_path
 from tests.bench.table import Table
 
 CREATES = ((1, 300), (32, 2000))
@@ -23,7 +23,7 @@ PODS = 1000
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    with api.prepared(bench) as servers:
+    with api.start_servers(bench) as servers:
         yield from _rest(servers)
         yield asyncio.run(_pods(servers[0]))
 
@@ -34,14 +34,18 @@ def _rest(servers: Sequence[Server]) -> Iterator[Table]:
         server.create(LISTED, api.FILL_AT_ONCE, "few")
     loads: dict[tuple[str, int], tuple[int, Callable[[Server], float]]] = {}
     for form in ("JSON", "protobuf"):
-        ask = partial(Server.rate, paths=[collection("few")], count=LISTS, at_once=LISTS_AT_ONCE, gzip=False)
-        loads[f"list of {LISTED}, {form}", LISTS_AT_ONCE] = LISTS, partial(ask, accept=api.FORMS[form])
+        ask = partial(
+            Server.measure_rate, paths=[configmaps_path("few")], count=LISTS, at_once=LISTS_AT_ONCE, gzip=False
+        )
+        loads[f"list of {LISTED}, {form}", LISTS_AT_ONCE] = LISTS, partial(ask, accept=api.ACCEPT_HEADERS[form])
     for at_once, count in CREATES:
         loads["create", at_once] = count, partial(Server.create, count=count, at_once=at_once)
-    rates = api.compared("API server, requests for ConfigMaps per second by REST", ("call", "at once"), servers)
-    costs = api.compared("its processor time for each, µs", ("call", "at once"), servers)
+    rates = api.comparison_table(
+        "API server, requests for ConfigMaps per second by REST", ("call", "at once"), servers
+    )
+    costs = api.comparison_table("its processor time for each, µs", ("call", "at once"), servers)
     for row, (count, load) in loads.items():
-        rate, cost = api.in_turn(servers, partial(_rate_and_cost, load, count))
+        rate, cost = api.measure_alternately(servers, partial(_rate_and_cost, load, count))
         rates.add(*row, *rate)
         costs.add(*row, *cost)
     yield from (rates, costs)
@@ -70,6 +74,6 @@ async def _pods(server: Server) -> Table:
 
 
 def _cpu_s(server: Server) -> float:
-    found = usage.read(server.pids[0])
+    found = usage.read_process(server.pids[0])
     assert found is not None
     return found.cpu_s

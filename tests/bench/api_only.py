@@ -16,7 +16,7 @@ ROUNDS = 5
 
 
 @dataclass
-class Taken:
+class StartupSamples:
     """What each start took."""
 
     seconds: list[float] = field(default_factory=list)
@@ -25,14 +25,14 @@ class Taken:
 
 def measure(bench: Bench) -> Iterator[Table]:
     """Measure each way to start an API server, alternating so that machine load affects all equally."""
-    programs = peers.folder()
+    programs = peers.programs_dir()
     ways: dict[str, Callable[[int], tuple[float, int]]] = {
         "argosy up --api-only": lambda number: _argosy(bench, number),
         "argosy up --api-only --in-memory": lambda number: _argosy(bench, number, "--in-memory"),
     }
     if programs is not None:
         ways["kube-apiserver and etcd"] = lambda number: _peer(programs, bench.folder / f"peer-{number}")
-    taken = {name: Taken() for name in ways}
+    taken = {name: StartupSamples() for name in ways}
     for number in range(ROUNDS):
         for name, start in ways.items():
             seconds, pss_bytes = start(number)
@@ -68,4 +68,4 @@ def _peer(programs: Path, files: Path) -> tuple[float, int]:
 def _memory(pids: Sequence[int]) -> int:
     """Return the processes' total PSS in bytes, after waiting for them to finish loading."""
     time.sleep(3)
-    return sum(found.pss_bytes for pid in pids if (found := usage.read(pid, memory=True)) is not None)
+    return sum(found.pss_bytes for pid in pids if (found := usage.read_process(pid, memory=True)) is not None)

@@ -30,7 +30,7 @@ class CannotMeasure(Exception):
 
 
 @dataclass(frozen=True)
-class Start:
+class StartupTiming:
     """How long one `argosy up` took, from the command to its end."""
 
     wall_s: float
@@ -52,19 +52,19 @@ class Bench:
         """The temporary directory, which is removed at the end of the run."""
         return self._folder
 
-    def need_root(self) -> None:
+    def require_root(self) -> None:
         if os.geteuid() != 0:
             raise CannotMeasure("a real cluster needs root")
 
     def cluster(self) -> Cluster:
         """The cluster of 3 nodes and 3 store members, started if it is not there."""
         if self._cluster is None:
-            self.need_root()
+            self.require_root()
             self.start()
         assert self._cluster is not None
         return self._cluster
 
-    def start(self, *flags: str) -> Start:
+    def start(self, *flags: str) -> StartupTiming:
         """Replace the current cluster with a new one, passing `flags` to `argosy up`."""
         self.stop()
         cluster = Cluster(self.name, self._folder / "kubeconfig", shutil.which("kubectl") or "kubectl")
@@ -75,9 +75,9 @@ class Bench:
         wall_s = time.monotonic() - begun
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         command_s = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-        running_s = usage.cpu_s(usage.tree(self.supervisor_pid()).values())
+        running_s = usage.cpu_s(usage.read_process_tree(self.supervisor_pid()).values())
         steps = {match["what"]: float(match["seconds"]) for match in STEP.finditer(printed)}
-        return Start(wall_s, command_s + running_s, steps)
+        return StartupTiming(wall_s, command_s + running_s, steps)
 
     def supervisor_pid(self) -> int:
         return self.cluster().processes()["supervisor"].pid
@@ -93,20 +93,20 @@ class Bench:
         finally:
             shutil.rmtree(self._folder, ignore_errors=True)
 
-    def in_node(self, node: str, *command: str) -> list[str]:
+    def node_command(self, node: str, *command: str) -> list[str]:
         """The command line that runs `command` in a node's network."""
         pid = self.cluster().processes()[node].pid
         return ["nsenter", f"--net=/proc/{pid}/ns/net", *command]
 
 
-def need(*programs: str) -> None:
+def require_programs(*programs: str) -> None:
     """Raises CannotMeasure naming what is not installed."""
     missing = [name for name in programs if shutil.which(name) is None]
     if missing:
         raise CannotMeasure(f"not installed: {', '.join(missing)} (deploy/install.sh installs what there is)")
 
 
-def until(check: Callable[[], bool], what: str, timeout_s: float = 60.0, poll_s: float = 0.02) -> None:
+def wait_until(check: Callable[[], bool], what: str, timeout_s: float = 60.0, poll_s: float = 0.02) -> None:
     """Poll until `check` returns true. Raise CannotMeasure on timeout."""
     deadline = time.monotonic() + timeout_s
     while not check():
@@ -125,7 +125,7 @@ def quantile(values: Sequence[float], share: float) -> float:
     return ordered[min(len(ordered) - 1, int(share * len(ordered)))]
 
 
-def python(module: str, *flags: str) -> list[str]:
+def python_command(module: str, *flags: str) -> list[str]:
     return [sys.executable, "-m", module, *flags]
 
 

@@ -11,18 +11,18 @@ from collections.abc import Iterator
 
 from tests.bench.bench import Bench, CannotMeasure
 from tests.bench.table import Table
-from tests.spike.chain import FLAGS, Run, start_cluster
-from tests.spike.ways import OnCpu
+from tests.spike.chain import FLAGS, SpikeRun, start_cluster
+from tests.spike.strategies import CpuScaling
 
 RATE = 40.0
 LOAD_S = 25.0
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    bench.need_root()
+    bench.require_root()
     cluster = start_cluster(shutil.which("kubectl") or "kubectl")
     try:
-        timeline = Run(cluster, OnCpu(), RATE, LOAD_S).go()
+        timeline = SpikeRun(cluster, CpuScaling(), RATE, LOAD_S).go()
     finally:
         cluster.stop()
     outcome = timeline.outcome

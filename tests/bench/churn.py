@@ -24,7 +24,7 @@ AIM_MIB = 100.0
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    bench.need_root()
+    bench.require_root()
     bench.start("--nodes", "0", "--hollow-nodes", "3", "--stores", "1")
     table = Table(
         "the API server's memory while one application a second is created and one is deleted",
@@ -47,7 +47,9 @@ async def _churn(bench: Bench, table: Table) -> None:
                 await _delete(api, number - LIVE_APPS)
             if number % 60 == 0:
                 writes = int((await api.namespaces.list()).resource_version)
-                table.add(number // 60, writes, usage.read(pid, memory=True).pss_bytes / (1 << 20), _rss_mib(pid))
+                table.add(
+                    number // 60, writes, usage.read_process(pid, memory=True).pss_bytes / (1 << 20), _rss_mib(pid)
+                )
 
 
 def _rss_mib(pid: int) -> float:

@@ -13,7 +13,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from argosy.testing import Cluster
 from tests.bench import usage
-from tests.bench.bench import Bench, until
+from tests.bench.bench import Bench, wait_until
 from tests.bench.table import Table
 
 NODES = 500
@@ -21,12 +21,12 @@ PODS = 2000
 EVENTS_OF_A_POD = 4
 """Scheduled, Pulled, Created, Started; a node's first pod has Pulling, too."""
 WRITES = ("POST", "PUT", "PATCH", "DELETE")
-SHOWN = 0.02
+MIN_REPORTED_PER_POD = 0.02
 """What a pod causes less often than this, or costs in milliseconds, has no row."""
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    bench.need_root()
+    bench.require_root()
     bench.start("--nodes", "0", "--hollow-nodes", str(NODES))
     cluster = bench.cluster()
     # The supervisor is charged with its ended children, which have nothing to do with these pods.
@@ -40,20 +40,20 @@ def measure(bench: Bench) -> Iterator[Table]:
     def has_all_events() -> bool:
         return (_writes(cluster) - written)["POST", "events"] >= EVENTS_OF_A_POD * PODS + NODES
 
-    until(has_all_events, "all events of the pods are written", poll_s=0.5)
+    wait_until(has_all_events, "all events of the pods are written", poll_s=0.5)
     told_s, used_in_all = time.monotonic() - begun, _cpu_s(pids)
 
     table = Table(f"a Deployment of {PODS:,} pods on {NODES} hollow nodes", ("", "all ready", "all events written"))
     table.add("seconds", ready_s, told_s)
     for name in pids:
         costs_ms = [1000 * (after[name] - used[name]) / PODS for after in (used_until_ready, used_in_all)]
-        if costs_ms[-1] >= SHOWN:
+        if costs_ms[-1] >= MIN_REPORTED_PER_POD:
             table.add(f"processor ms a pod, {name}", *costs_ms)
     yield table
 
     table = Table("writes meanwhile", ("verb", "resource", "a pod"))
     for (verb, resource), count in (_writes(cluster) - written).most_common():
-        if count / PODS >= SHOWN:
+        if count / PODS >= MIN_REPORTED_PER_POD:
             table.add(verb, resource, count / PODS)
     yield table
 
@@ -71,4 +71,4 @@ def _writes(cluster: Cluster) -> Counter[tuple[str, str]]:
 
 
 def _cpu_s(pids: dict[str, int]) -> dict[str, float]:
-    return {name: found.cpu_s if (found := usage.read(pid)) else 0.0 for name, pid in pids.items()}
+    return {name: found.cpu_s if (found := usage.read_process(pid)) else 0.0 for name, pid in pids.items()}

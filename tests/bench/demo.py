@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from argosy.testing import Cluster, run
-from tests.bench.bench import EXAMPLES, Bench, need, until
+from tests.bench.bench import EXAMPLES, Bench, require_programs, wait_until
 from tests.bench.table import Table
 
 AIM_S = 15.0
@@ -17,16 +17,18 @@ ASKER = str(Path(__file__).with_name("asker.py"))
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    need("kubectl")
+    require_programs("kubectl")
     cluster = bench.cluster()
-    inside = {node: bench.in_node(node, sys.executable, "-I", "-S", ASKER) for node in ("node-1", "node-2", "node-3")}
+    inside = {
+        node: bench.node_command(node, sys.executable, "-I", "-S", ASKER) for node in ("node-1", "node-2", "node-3")
+    }
     begun = time.monotonic()
     cluster.kubectl("create", "namespace", NAMESPACE)
     try:
         for name in ("api-server.yaml", "api-server-services.yaml"):
             cluster.kubectl("apply", "-f", str(EXAMPLES / name))
         applied_s = time.monotonic() - begun
-        until(lambda: _ready(cluster) == 3, "3 pods Ready", 120.0, poll_s=0.05)
+        wait_until(lambda: _ready(cluster) == 3, "3 pods Ready", 120.0, poll_s=0.05)
         ready_s = time.monotonic() - begun
         service = cluster.get("service", "api-server", "-n", NAMESPACE)["spec"]
         url = f"http://{service['clusterIP']}:{service['ports'][0]['port']}/"

@@ -19,7 +19,7 @@ from tests.bench.table import Table
 
 NAMESPACE = "bench-hpa"
 COUNT = 4
-APART_S = 2.5
+STAGGER_S = 2.5
 AIM_S = 20.0
 LIMIT_S = 90.0
 POLL_S = 0.2
@@ -35,7 +35,7 @@ def measure(bench: Bench) -> Iterator[Table]:
         cluster.eventually(lambda: cluster.get("serviceaccount", "default", "-n", NAMESPACE), what="service account")
         for name in names:
             cluster.apply(_deployment(name), _autoscaler(name))
-            time.sleep(APART_S)
+            time.sleep(STAGGER_S)
         for name in names:
             # Its first numbers are there: what is measured is a change.
             cluster.wait(f"hpa/{name}", "condition=ScalingActive", "-n", NAMESPACE, timeout_s=LIMIT_S)
@@ -49,7 +49,7 @@ def measure(bench: Bench) -> Iterator[Table]:
     table.add("the metrics API shows the change, replicas asked for", median(after), max(after), AIM_S)
     table.add("the pod gets busy, the metrics API shows it", median(seen), max(seen), None)
     table.add("the pod gets busy, replicas asked for", median(asked), max(asked), None)
-    table.notes.append(f"{COUNT} workloads, {APART_S} s apart; metrics server and autoscaler look each 15 s")
+    table.notes.append(f"{COUNT} workloads, {STAGGER_S} s apart; metrics server and autoscaler look each 15 s")
     yield table
 
 
@@ -103,7 +103,7 @@ async def _react(cluster: Cluster, names: list[str]) -> list[tuple[float, float]
                     cluster.kubectl, "exec", "-n", NAMESPACE, f"deployment/{name}", "--", "sh", "-c", "echo >/tmp/go"
                 )
                 began[name] = time.monotonic()
-                await asyncio.sleep(APART_S)
+                await asyncio.sleep(STAGGER_S)
             seen, asked = await metrics, await replicas
         return [(seen[name] - began[name], asked[name] - began[name]) for name in names]
     finally:
@@ -117,7 +117,7 @@ async def _metrics_seen(api: Client, waiting: set[str]) -> dict[str, float]:
     while waiting:
         for item in (await metrics.list(namespace=NAMESPACE)).items:
             name = meta.name(item).rpartition("-")[0].rpartition("-")[0]
-            milli = sum(quantity.milli(each["usage"]["cpu"]) for each in item["containers"])
+            milli = sum(quantity.parse_milli(each["usage"]["cpu"]) for each in item["containers"])
             if name in waiting and milli > REQUEST_MILLI * 0.55:
                 waiting.discard(name)
                 result[name] = time.monotonic()

@@ -25,10 +25,10 @@ def measure(bench: Bench) -> Iterator[Table]:
     names = {process.pid: process.name for process in cluster.processes().values() if process.pid}
     root = next(pid for pid, name in names.items() if name == "supervisor")
     time.sleep(SETTLE_S)
-    before = usage.tree(root)
+    before = usage.read_process_tree(root)
     begun = time.monotonic()
     time.sleep(QUIET_S)
-    after = usage.tree(root, memory=True)
+    after = usage.read_process_tree(root, memory=True)
     yield _table(names, before, after, time.monotonic() - begun)
 
 

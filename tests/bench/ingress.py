@@ -19,7 +19,7 @@ from pathlib import Path
 from argosy.objects.types import JsonObject
 from argosy.testing import Cluster
 from tests.bench import usage
-from tests.bench.bench import EXAMPLES, Bench, CannotMeasure, median, need, terminate, until
+from tests.bench.bench import EXAMPLES, Bench, CannotMeasure, median, require_programs, terminate, wait_until
 from tests.bench.table import Table
 
 NAMESPACE = "bench-ingress"
@@ -54,8 +54,8 @@ WORKERS = 2
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    bench.need_root()
-    need("nginx", "h2load", "kubectl")
+    bench.require_root()
+    require_programs("nginx", "h2load", "kubectl")
     bench.start("--nodes", "2", "--stores", "1", "--ingress")
     cluster = bench.cluster()
     cluster.kubectl("create", "namespace", NAMESPACE)
@@ -98,19 +98,19 @@ def _compare(bench: Bench, cluster: Cluster, pods: _Pods, peer_port: int) -> Tab
     spent_s = dict.fromkeys(("plain", "ingress"), 0.0)
     with _peer(bench, addresses, ip, peer_port) as peer:
         for way, address in to.items():
-            until(lambda address=address: _asked(cluster, url, address), f"{way} {address} answers")  # type: ignore[misc]
+            wait_until(lambda address=address: _responds(cluster, url, address), f"{way} {address} answers")  # type: ignore[misc]
         edges = {"plain": peer.pid, "ingress": cluster.processes()["ingress-1"].pid}
         for number in range(pods.rounds):
             rates = {}
             # Neighbours on the machine weigh on all three alike, or nearly, when they take turns.
             for way in list(to)[number % 3 :] + list(to)[: number % 3]:
                 edge = edges.get(way)
-                before = usage.tree(edge) if edge else {}
+                before = usage.read_process_tree(edge) if edge else {}
                 load = _load(cluster, url, to[way], pods.requests)
                 rates[way] = load.rate
                 failed[way] += load.failed
                 if edge:
-                    spent_s[way] += usage.cpu_s(usage.tree(edge).values()) - usage.cpu_s(before.values())
+                    spent_s[way] += usage.cpu_s(usage.read_process_tree(edge).values()) - usage.cpu_s(before.values())
             ratios.append(rates["ingress"] / rates["plain"])
             table.add(number + 1, rates["pod"], rates["plain"], rates["ingress"], ratios[-1], None)
     table.add("median", None, None, None, median(ratios), AIM)
@@ -182,7 +182,7 @@ def _peer(bench: Bench, pods: Sequence[str], ip: str, port: int) -> Iterator[sub
     # Left to itself it would hold a pod for dead for ten seconds that once refused a connection.
     servers = " ".join(f"server {pod} max_fails=0;" for pod in pods)
     file.write_text(PEER.format(workers=WORKERS, folder=folder, servers=servers, ip=ip, port=port))
-    command = bench.in_node("ingress-1", "nginx", "-p", str(folder), "-c", str(file), "-g", "daemon off;")
+    command = bench.node_command("ingress-1", "nginx", "-p", str(folder), "-c", str(file), "-g", "daemon off;")
     process = subprocess.Popen(command)
     try:
         yield process
@@ -193,13 +193,13 @@ def _peer(bench: Bench, pods: Sequence[str], ip: str, port: int) -> Iterator[sub
         os.rmdir(folder)
 
 
-def _outside(cluster: Cluster, *command: str) -> list[str]:
+def _lan_command(cluster: Cluster, *command: str) -> list[str]:
     """Return the command line that runs `command` on the LAN, where the cluster's clients are."""
     return ["nsenter", f"--net=/run/netns/argosy-{cluster.name}-lan", *command]
 
 
-def _asked(cluster: Cluster, url: str, address: str) -> bool:
-    command = _outside(cluster, "curl", "-sf", "-o", "/dev/null", "--connect-to", f"::{address}", url)
+def _responds(cluster: Cluster, url: str, address: str) -> bool:
+    command = _lan_command(cluster, "curl", "-sf", "-o", "/dev/null", "--connect-to", f"::{address}", url)
     return subprocess.run(command, check=False).returncode == 0
 
 
@@ -213,7 +213,7 @@ class _Load:
 def _load(cluster: Cluster, url: str, address: str, requests: int) -> _Load:
     begun = time.monotonic()
     load = ("h2load", "--h1", "-n", str(requests), "-c", str(CONNECTIONS), "--connect-to", address, url)
-    printed = subprocess.run(_outside(cluster, *load), capture_output=True, text=True, check=True).stdout
+    printed = subprocess.run(_lan_command(cluster, *load), capture_output=True, text=True, check=True).stdout
     taken_s = time.monotonic() - begun
     found = re.search(r"(\d+) 2xx", printed)
     if found is None or not int(found[1]):

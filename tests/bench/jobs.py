@@ -25,9 +25,9 @@ def measure(bench: Bench) -> Iterator[Table]:
     cluster.kubectl("create", "namespace", NAMESPACE)
     try:
         cluster.eventually(lambda: cluster.get("serviceaccount", "default", "-n", NAMESPACE), what="service account")
-        before = usage.cpu_s(usage.tree(bench.supervisor_pid()).values())
+        before = usage.cpu_s(usage.read_process_tree(bench.supervisor_pid()).values())
         created_s, done_s, jobs, pods = asyncio.run(_run(cluster))
-        busy_s = usage.cpu_s(usage.tree(bench.supervisor_pid()).values()) - before
+        busy_s = usage.cpu_s(usage.read_process_tree(bench.supervisor_pid()).values()) - before
     finally:
         cluster.kubectl("delete", "namespace", NAMESPACE, "--wait=true", timeout_s=180.0)
     table = Table(f"{COUNT} Jobs of one short pod each on 3 nodes", ("", "seconds", "aim"))

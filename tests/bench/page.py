@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from argosy.ui import page as pages
 from tests.bench.bench import Bench, median, quantile
 from tests.bench.table import Table
-from tests.page.browser import chromium, opened, slider
-from tests.page.recordings import large
+from tests.page.browser import launch_chromium, open_page, slider
+from tests.page.recordings import build_large_recording
 
 NODES, PODS = 1_000, 10_000
 OPENINGS = 5
@@ -38,11 +38,11 @@ DRAG = """async (moves) => {
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    lines, html = large(NODES, PODS).lines, bench.folder / "recording.html"
+    lines, html = build_large_recording(NODES, PODS).lines, bench.folder / "recording.html"
     began = time.monotonic()
-    pages.write(lines, html)
+    pages.write_recording_html(lines, html)
     written_s = time.monotonic() - began
-    with chromium() as browser, opened(browser, html.as_uri(), 2000, 1100) as page:
+    with launch_chromium() as browser, open_page(browser, html.as_uri(), 2000, 1100) as page:
         page.add_init_script(DRAWN)
         openings = []
         for _ in range(OPENINGS):
@@ -54,7 +54,7 @@ def measure(bench: Bench) -> Iterator[Table]:
         frames = page.evaluate(DRAG, MOVES)
         assert float(slider(page).get_attribute("aria-valuenow")) < 1, "the drag did not move the time"
     table = Table(f"The page of {NODES:,} nodes and {PODS:,} pods, {len(lines):,} lines", ("", "figure", "aim"))
-    table.add("page without data, kB", len(pages.served().encode()) / 1000, 300)
+    table.add("page without data, kB", len(pages.render_empty_page().encode()) / 1000, 300)
     table.add("page with them, kB", html.stat().st_size / 1000, None)
     table.add("writing it, s", written_s, None)
     table.add("opened to drawn, ms: median", median(openings), 1000)

@@ -17,15 +17,15 @@ import yaml
 
 from argosy.testing import Cluster
 from argosy.wire import pki
-from argosy.wire.http import trusting_context
-from tests.bench.bench import CannotMeasure, terminate, until
+from argosy.wire.http import insecure_tls_context
+from tests.bench.bench import CannotMeasure, terminate, wait_until
 from tests.ports import free_ports
 
 TOKEN = "bench"
 START_S = 60.0
 
 
-def folder() -> Path | None:
+def programs_dir() -> Path | None:
     """Return the directory of upstream's binaries, or None if PEERS is unset. Raise CannotMeasure if one is
     missing.
     """
@@ -45,7 +45,7 @@ def kube_apiserver(programs: Path, files: Path) -> Iterator[tuple[Cluster, tuple
     client, peer, port = free_ports(3)
     store, address = f"http://127.0.0.1:{client}", f"https://127.0.0.1:{port}"
     _write_etcd(files, store, f"http://127.0.0.1:{peer}")
-    private, public = pki.key_pair()
+    private, public = pki.generate_signing_keys()
     (files / "private.pem").write_bytes(private)
     (files / "public.pem").write_bytes(public)
     (files / "tokens").write_text(f'{TOKEN},admin,admin,"system:masters"\n')
@@ -62,7 +62,7 @@ def kube_apiserver(programs: Path, files: Path) -> Iterator[tuple[Cluster, tuple
         running.append(_spawn([str(programs / "etcdx"), str(files / "etcd.yaml")], files / "etcd.log"))
         running.append(_spawn(server, files / "kube-apiserver.log"))
         cluster = Cluster("peer", _write_kubeconfig(files, address), "kubectl")
-        until(lambda: _is_ready(address, files, running[1]), "kube-apiserver is ready", START_S)
+        wait_until(lambda: _is_ready(address, files, running[1]), "kube-apiserver is ready", START_S)
         yield cluster, (running[1].pid, running[0].pid)
     finally:
         terminate(running)
@@ -99,7 +99,7 @@ def _is_ready(address: str, files: Path, process: subprocess.Popen[bytes]) -> bo
         raise CannotMeasure(f"kube-apiserver ended: {(files / 'kube-apiserver.log').read_text()[-500:]}")
     request = urllib.request.Request(f"{address}/readyz", headers={"Authorization": f"Bearer {TOKEN}"})
     try:
-        with urllib.request.urlopen(request, context=trusting_context(), timeout=5) as answer:
+        with urllib.request.urlopen(request, context=insecure_tls_context(), timeout=5) as answer:
             return answer.read() == b"ok"
     except OSError:
         return False

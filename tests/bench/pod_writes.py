@@ -53,7 +53,7 @@ class PodWrites:
             "binding": self._bind,
             "first status": self._begin,
             "later status": self._run,
-            "event": self._tell,
+            "event": self._create_event,
         }
 
     async def _create(self, _number: int) -> None:
@@ -94,7 +94,7 @@ class PodWrites:
             field_manager="kubelet",
         )
 
-    async def _tell(self, number: int) -> None:
+    async def _create_event(self, number: int) -> None:
         made, node = self._made[number], f"node-{number % NODES}"
         pod = {"apiVersion": "v1", "kind": "Pod", "namespace": NAMESPACE, "name": made["name"], "uid": made["uid"]}
         await self._events.create(

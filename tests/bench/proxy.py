@@ -8,10 +8,10 @@ import time
 from collections.abc import Iterator
 
 from argosy.node_agent.proxy import service_ports
-from argosy.node_agent.proxy.iptables import Iptables
-from argosy.node_agent.proxy.nftables import Nftables
-from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
-from tests.bench.bench import Bench, median, need
+from argosy.node_agent.proxy.iptables import IptablesApplier
+from argosy.node_agent.proxy.nftables import NftablesApplier
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
+from tests.bench.bench import Bench, median, require_programs
 from tests.bench.table import Table
 
 SERVICES = 1000
@@ -19,12 +19,12 @@ ENDPOINTS = 10
 CHANGES = 10
 KUBE_PROXY = {"iptables": (6.3, 0.1), "nftables": (0.38, 0.26)}
 """Seconds for all and for one change, as ARCHITECTURE.md has them."""
-NODE = NodeFacts("node-1", ("10.244.0.0/16",))
+NODE = ProxyNodeInfo("node-1", ("10.244.0.0/16",))
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    bench.need_root()
-    need("ip", "nft", "iptables")
+    bench.require_root()
+    require_programs("ip", "nft", "iptables")
     table = Table(
         f"proxy: {SERVICES:,} services with {ENDPOINTS} endpoints each, seconds",
         ("mode", "all at once", "kube-proxy", "one change (median)", "kube-proxy, one"),
@@ -41,7 +41,7 @@ async def _measure(mode: str, namespace: str) -> tuple[float, float]:
     subprocess.run(["ip", "netns", "add", namespace], check=True)
     try:
         prefix = ["nsenter", f"--net=/run/netns/{namespace}"]
-        applier = (Nftables if mode == "nftables" else Iptables)(prefix=prefix)
+        applier = (NftablesApplier if mode == "nftables" else IptablesApplier)(prefix=prefix)
         begun = time.monotonic()
         await applier.sync_all({f"bench/s-{number}": _ports(number, ENDPOINTS) for number in range(SERVICES)}, NODE)
         whole_s = time.monotonic() - begun

@@ -18,7 +18,7 @@ from functools import partial
 
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
-from argosy.recording.part import FLUSH_S
+from argosy.recording.part import FLUSH_INTERVAL_S
 from argosy.testing import Cluster
 from tests.bench.bench import Bench
 from tests.bench.table import Table
@@ -41,7 +41,7 @@ def measure(bench: Bench) -> Iterator[Table]:
         for clients in (1, 8):
             table.add(f"writes, {clients} at once", *_compare(twins, partial(_write, twins, clients), 24))
         yield table
-    bench.need_root()
+    bench.require_root()
     with _twins(api_only=False) as twins:
         table = _table("3 nodes and 3 store members")
         for cluster in twins:
@@ -85,7 +85,7 @@ def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) ->
             time.sleep(SETTLE_S)
             before = {twin: {name: _cpu_ms(pid) for name, pid in own.items()} for twin, own in pids.items()}
             work()
-            time.sleep(1.2 * FLUSH_S)  # the last lines are written
+            time.sleep(1.2 * FLUSH_INTERVAL_S)  # the last lines are written
             for twin, own in pids.items():
                 taken_ms = {name: _cpu_ms(pid) - before[twin][name] for name, pid in own.items()}
                 writers_ms = sum(taken_ms.get(name, 0.0) for name in WRITERS)

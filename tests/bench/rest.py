@@ -18,7 +18,7 @@ from typing import Any
 import yaml
 
 from argosy.testing import Cluster
-from argosy.wire.http import trusting_context
+from argosy.wire.http import insecure_tls_context
 from tests.bench import usage
 from tests.bench.bench import CannotMeasure
 
@@ -27,7 +27,7 @@ LABELS = {"bench": "yes"}
 SILENT_S = 60.0
 
 
-def collection(namespace: str = NAMESPACE) -> str:
+def configmaps_path(namespace: str = NAMESPACE) -> str:
     """The path of a namespace's ConfigMaps, or of all."""
     return f"/api/v1/namespaces/{namespace}/configmaps" if namespace else "/api/v1/configmaps"
 
@@ -54,25 +54,27 @@ class Server:
         self._address = yaml.safe_load(self.cluster.kubeconfig.read_text())["clusters"][0]["cluster"]["server"]
 
     def names(self, count: int) -> list[str]:
-        listed = json.loads(self.cluster.kubectl("get", "--raw", f"{collection()}?limit={count}"))
+        listed = json.loads(self.cluster.kubectl("get", "--raw", f"{configmaps_path()}?limit={count}"))
         return [item["metadata"]["name"] for item in listed["items"]]
 
     @contextlib.contextmanager
     def watch(self, path: str) -> Iterator[Iterable[bytes]]:
         """The lines of a watch, undecoded."""
         request = urllib.request.Request(self._address + path, headers={"Authorization": f"Bearer {self._token}"})
-        with urllib.request.urlopen(request, context=trusting_context(), timeout=SILENT_S) as answer:
+        with urllib.request.urlopen(request, context=insecure_tls_context(), timeout=SILENT_S) as answer:
             yield answer
 
     def memory_mib(self) -> list[float]:
-        found = [usage.read(pid, memory=True) for pid in self.pids]
+        found = [usage.read_process(pid, memory=True) for pid in self.pids]
         return [item.pss_bytes / (1 << 20) for item in found if item is not None]
 
     def create(self, count: int, at_once: int, namespace: str = NAMESPACE) -> float:
         obj = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "c-", "labels": LABELS}}
-        return self.rate([collection(namespace)], count, at_once, "POST", {**obj, "data": {"key": "v" * 256}})
+        return self.measure_rate(
+            [configmaps_path(namespace)], count, at_once, "POST", {**obj, "data": {"key": "v" * 256}}
+        )
 
-    def rate(
+    def measure_rate(
         self,
         paths: Sequence[str],
         count: int,

@@ -20,7 +20,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.testing import Cluster
 from tests.bench import peers, usage
-from tests.bench.bench import Bench, CannotMeasure, median, need
+from tests.bench.bench import Bench, CannotMeasure, median, require_programs
 from tests.bench.rest import Server
 from tests.bench.table import Table
 from tests.ports import free_ports
@@ -31,14 +31,18 @@ ROUNDS = 3
 AT_ONCE = 32
 WARM_UP_PODS = 50
 ROUND_S = 60.0
-QUIET = ("controllers-1", "autoscaler-1", "metrics-1", "dns-1")
+STOPPED_PROCESSES = ("controllers-1", "autoscaler-1", "metrics-1", "dns-1")
 
-AMOUNTS = {"cpu": "32", "memory": "64Gi", "pods": "110", "ephemeral-storage": "100Gi"}
+NODE_CAPACITY = {"cpu": "32", "memory": "64Gi", "pods": "110", "ephemeral-storage": "100Gi"}
 NODE: JsonObject = {
     "apiVersion": "v1",
     "kind": "Node",
     "metadata": {"generateName": "node-"},
-    "status": {"capacity": AMOUNTS, "allocatable": AMOUNTS, "conditions": [{"type": "Ready", "status": "True"}]},
+    "status": {
+        "capacity": NODE_CAPACITY,
+        "allocatable": NODE_CAPACITY,
+        "conditions": [{"type": "Ready", "status": "True"}],
+    },
 }
 POD: JsonObject = {
     "apiVersion": "v1",
@@ -61,14 +65,14 @@ class Stack:
 
     def cpu_s(self) -> list[float]:
         """Return the CPU seconds used by the API server, etcd and the scheduler."""
-        found = [usage.read(pid) for pid in (*self.server.pids, self.scheduler_pid)]
+        found = [usage.read_process(pid) for pid in (*self.server.pids, self.scheduler_pid)]
         return [item.cpu_s for item in found if item is not None]
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    need("h2load", "kubectl")
-    bench.need_root()
-    programs = peers.folder()
+    require_programs("h2load", "kubectl")
+    bench.require_root()
+    programs = peers.programs_dir()
     with contextlib.ExitStack() as running:
         stacks = [running.enter_context(_argosy(bench))]
         if programs is not None:
@@ -78,7 +82,7 @@ def measure(bench: Bench) -> Iterator[Table]:
         there = 0
         for nodes in NODES:
             for stack in stacks:
-                stack.server.rate(["/api/v1/nodes"], nodes - there, AT_ONCE, "POST", NODE)
+                stack.server.measure_rate(["/api/v1/nodes"], nodes - there, AT_ONCE, "POST", NODE)
                 _round(stack, f"warm-{nodes}", WARM_UP_PODS)
             there = nodes
             yield _compare(stacks, nodes)
@@ -107,7 +111,7 @@ def _round(stack: Stack, namespace: str, count: int) -> list[float]:
         placed = f"{pods}?watch=1&fieldSelector=spec.nodeName%21%3D"
         bound = threads.submit(_until_seen, server, placed, count, version)
         before, begun = stack.cpu_s(), time.monotonic()
-        server.rate([pods], count, AT_ONCE, "POST", POD)
+        server.measure_rate([pods], count, AT_ONCE, "POST", POD)
         bound_s = bound.result() - begun
     events = f"/api/v1/namespaces/{namespace}/events?watch=1&fieldSelector=reason%3DScheduled"
     told_s = _until_seen(server, events, count) - begun
@@ -143,7 +147,7 @@ def _argosy(bench: Bench) -> Iterator[Stack]:
     try:
         flags = ("--no-uplink", "--nodes", "0", "--stores", "1", "--port", str(free_ports(1)[0]))
         cluster.argosy("up", *flags, timeout_s=120.0)
-        cluster.argosy("chaos kill", *QUIET, "--hold")
+        cluster.argosy("chaos kill", *STOPPED_PROCESSES, "--hold")
         pids = {name: process.pid for name, process in cluster.processes().items()}
         server = Server("argosy", cluster, (pids["apiserver-1"], pids["etcd-1"]), bench.folder)
         yield Stack(server, pids["scheduler-1"])

@@ -58,7 +58,7 @@ def _shown(cell: Cell) -> str:
     return f"{cell:,}" if isinstance(cell, int) else cell
 
 
-def version(*command: str) -> str:
+def program_version(*command: str) -> str:
     """The first line that a program says of itself; empty where it is not installed."""
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=10, check=False)
@@ -67,7 +67,7 @@ def version(*command: str) -> str:
     return (done.stdout or done.stderr).partition("\n")[0].strip()
 
 
-def machine() -> dict[str, Cell]:
+def machine_info() -> dict[str, Cell]:
     """Return the hardware, software versions and load average that affect the results."""
     model = ""
     with open("/proc/cpuinfo", encoding="utf-8") as file:
@@ -81,7 +81,7 @@ def machine() -> dict[str, Cell]:
         "memory GiB": round(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / (1 << 30), 1),
         "kernel": platform.release(),
         "python": platform.python_version(),
-        "etcd": version("etcd", "--version"),
-        "containerd": version("containerd", "--version"),
+        "etcd": program_version("etcd", "--version"),
+        "containerd": program_version("containerd", "--version"),
         "load before (1 min)": round(os.getloadavg()[0], 2),
     }

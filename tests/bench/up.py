@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from tests.bench.bench import Bench, Start, median
+from tests.bench.bench import Bench, StartupTiming, median
 from tests.bench.table import Table
 
 HOLLOW_NODES = 500
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    bench.need_root()
+    bench.require_root()
     yield _table(bench, rounds=5, aim_s=3.0)
     yield _table(bench, "--hollow-nodes", str(HOLLOW_NODES), rounds=3, aim_s=8.0)
     bench.stop()  # other benches want no hollow nodes
 
 
 def _table(bench: Bench, *flags: str, rounds: int, aim_s: float) -> Table:
-    starts: list[Start] = [bench.start(*flags) for _ in range(rounds)]
+    starts: list[StartupTiming] = [bench.start(*flags) for _ in range(rounds)]
     table = Table(
         f"{' '.join(('argosy up', *flags))}: 3 store members, 3 nodes, to all nodes Ready (median of {rounds})",
         ("", "seconds", "aim at most"),

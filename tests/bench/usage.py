@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
-RUNTIME = ("containerd", "containerd-shim", "runc", "crun", "ctr", "pause")
+RUNTIME_COMMANDS = ("containerd", "containerd-shim", "runc", "crun", "ctr", "pause")
 """Commands that are not ours."""
 
 
@@ -23,10 +23,10 @@ class Usage:
 
     @property
     def is_runtime(self) -> bool:
-        return self.command.startswith(RUNTIME)
+        return self.command.startswith(RUNTIME_COMMANDS)
 
 
-def read(pid: int, *, memory: bool = False) -> Usage | None:
+def read_process(pid: int, *, memory: bool = False) -> Usage | None:
     """Return a process's resource usage, or None if it has exited."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
@@ -48,19 +48,19 @@ def _pss(pid: int) -> int:
     return 0
 
 
-def tree(root: int, *, memory: bool = False) -> dict[int, Usage]:
+def read_process_tree(root: int, *, memory: bool = False) -> dict[int, Usage]:
     """Return the resource usage of a process and all its descendants, by PID."""
     found = {}
     children: dict[int, list[int]] = {}
     for name in os.listdir("/proc"):
-        if name.isdigit() and (usage := read(int(name))) is not None:
+        if name.isdigit() and (usage := read_process(int(name))) is not None:
             found[usage.pid] = usage
             children.setdefault(usage.parent, []).append(usage.pid)
     result: dict[int, Usage] = {}
     waiting = [root]
     while waiting:
         pid = waiting.pop()
-        usage = (read(pid, memory=True) if memory else found.get(pid)) or found.get(pid)
+        usage = (read_process(pid, memory=True) if memory else found.get(pid)) or found.get(pid)
         if usage is not None:
             result[pid] = usage
             waiting += children.get(pid, [])

@@ -27,9 +27,9 @@ def measure(bench: Bench) -> Iterator[Table]:
             ("watchers", "writes/s", "events/s", "API server cpu-s"),
         )
         for watchers in WATCHERS:
-            before = usage.read(server)
+            before = usage.read_process(server)
             seconds = asyncio.run(_fan_out(cluster.client, watchers))
-            after = usage.read(server)
+            after = usage.read_process(server)
             assert before is not None and after is not None
             cpu_s = after.cpu_s - before.cpu_s
             table.add(watchers, WRITES / seconds, watchers * WRITES / seconds, cpu_s)

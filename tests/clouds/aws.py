@@ -16,18 +16,18 @@ from xml.sax.saxutils import escape
 from werkzeug import Request, Response
 from werkzeug.test import EnvironBuilder
 
-from tests.clouds.loopback import NO_LOOKUPS, Handler, as_json, served
+from tests.clouds.loopback import ISOLATED_SDK_ENV, Handler, json_response, serve_on_loopback
 
 REGION, ZONE = "eu-west-1", "eu-west-1a"
 ENVIRONMENT = {
-    **NO_LOOKUPS,
+    **ISOLATED_SDK_ENV,
     "AWS_ACCESS_KEY_ID": "testing",
     "AWS_SECRET_ACCESS_KEY": "testing",
     "AWS_MAX_ATTEMPTS": "1",
 }
 DISCOVERY = "asg:tag=k8s.io/cluster-autoscaler/enabled,cluster=shop"
-OURS = {"k8s.io/cluster-autoscaler/enabled": "", "cluster": "shop"}
-HINT = "k8s.io/cluster-autoscaler/node-template/"
+DISCOVERY_TAGS = {"k8s.io/cluster-autoscaler/enabled": "", "cluster": "shop"}
+TEMPLATE_TAG_PREFIX = "k8s.io/cluster-autoscaler/node-template/"
 NO_CAPACITY = (
     "We currently do not have sufficient m5.large capacity in the Availability Zone you requested (eu-west-1a). "
     "Launching EC2 instance failed."
@@ -39,10 +39,10 @@ NO_QUOTA = (
 
 
 @contextlib.contextmanager
-def running() -> Iterator[Aws]:
+def run_fake_aws() -> Iterator[Aws]:
     with mock.patch.dict(os.environ, {**ENVIRONMENT, "MOTO_EC2_LOAD_DEFAULT_AMIS": "false"}):
         cloud = Aws()
-        with served(cloud.answer) as cloud.url:
+        with serve_on_loopback(cloud.answer) as cloud.url:
             try:
                 yield cloud
             finally:
@@ -90,7 +90,9 @@ class Aws:
 
     # ---- what its user does
 
-    def add(self, name: str, size: int = 0, tags: dict[str, str] = OURS, user_data: str = "", **more: Any) -> None:
+    def add(
+        self, name: str, size: int = 0, tags: dict[str, str] = DISCOVERY_TAGS, user_data: str = "", **more: Any
+    ) -> None:
         data = {"ImageId": "ami-12345678", "InstanceType": more.pop("kind", "m5.large")}
         data["UserData"] = base64.b64encode(user_data.encode()).decode()
         self.ec2.create_launch_template(LaunchTemplateName=name, LaunchTemplateData=data)
@@ -215,9 +217,9 @@ class Aws:
                 return Response(status=401)
             if request.path == "/latest/dynamic/instance-identity/document":
                 place = {"region": REGION, "availabilityZone": ZONE}
-                return as_json({"instanceId": instance, "instanceType": "m5.large", **place})
+                return json_response({"instanceId": instance, "instanceType": "m5.large", **place})
             if request.path == "/latest/meta-data/spot/instance-action" and instance in self.noticed:
-                return as_json({"action": "terminate", "time": "2026-09-18T08:22:00Z"})
+                return json_response({"action": "terminate", "time": "2026-09-18T08:22:00Z"})
             return Response(status=404)
 
         return answer

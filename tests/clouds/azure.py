@@ -16,13 +16,13 @@ from werkzeug import Request, Response
 
 from argosy.host import real_host
 from argosy.wire import pki
-from tests.clouds.loopback import NO_LOOKUPS, Handler, as_json, page, served
+from tests.clouds.loopback import ISOLATED_SDK_ENV, Handler, json_response, paginate, serve_on_loopback
 
 SUBSCRIPTION, RESOURCE_GROUP, TENANT, LOCATION = "0000-1111", "Shop-RG", "2222-3333", "westeurope"
 SETS = f"/subscriptions/{SUBSCRIPTION}/resourceGroups/{{}}/providers/Microsoft.Compute/virtualMachineScaleSets"
 DISCOVERY = "label:cluster=shop"
-OURS = {"cluster": "shop", "min": "0", "max": "5"}
-HINT = "k8s.io_cluster-autoscaler_node-template_"
+DISCOVERY_TAGS = {"cluster": "shop", "min": "0", "max": "5"}
+TEMPLATE_TAG_PREFIX = "k8s.io_cluster-autoscaler_node-template_"
 SIZES = {
     "Standard_B1s": {"vCPUs": "1", "MemoryGB": "0.75"},
     "Standard_D2s_v5": {"vCPUs": "2", "MemoryGB": "8", "CpuArchitectureType": "x64"},
@@ -32,14 +32,14 @@ QUOTA = "Operation could not be completed as it results in exceeding approved st
 
 
 @contextlib.contextmanager
-def running(folder: Path) -> Iterator[Azure]:
+def run_fake_azure(folder: Path) -> Iterator[Azure]:
     cloud = Azure(folder / "ca.crt")
-    authority = pki.Authority.create("azure", real_host())
+    authority = pki.CertificateAuthority.create("azure", real_host())
     cloud.ca_file.write_bytes(authority.certificate)
     authority.issue("management", hosts=["127.0.0.1"], server=True).write(f"{folder}/server")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "server.crt", folder / "server.key")
-    with served(cloud.answer, tls=tls) as cloud.url:
+    with serve_on_loopback(cloud.answer, tls=tls) as cloud.url:
         yield cloud
 
 
@@ -61,7 +61,7 @@ class Azure:
 
     def config(self) -> dict[str, Any]:
         environment = {
-            **NO_LOOKUPS,
+            **ISOLATED_SDK_ENV,
             "AZURE_AUTHORITY_HOST": self.url,
             "AZURE_TENANT_ID": TENANT,
             "AZURE_CLIENT_ID": "testing",
@@ -74,7 +74,12 @@ class Azure:
     # ---- what its user does
 
     def add(
-        self, name: str, size: int = 0, tags: dict[str, str] = OURS, kind: str = "Standard_D2s_v5", **more: Any
+        self,
+        name: str,
+        size: int = 0,
+        tags: dict[str, str] = DISCOVERY_TAGS,
+        kind: str = "Standard_D2s_v5",
+        **more: Any,
     ) -> None:
         """Add a scale set, with `more` as additional properties."""
         profile = {"storageProfile": {"osDisk": {"diskSizeGB": 50}}, "priority": more.pop("priority", "Regular")}
@@ -143,9 +148,9 @@ class Azure:
         login = f"{self.url}/{TENANT}"
         if request.path == f"/{TENANT}/v2.0/.well-known/openid-configuration":
             endpoints = {f"{name}_endpoint": f"{login}/{name}" for name in ("authorization", "token")}
-            return as_json({**endpoints, "issuer": f"{login}/v2.0"})
+            return json_response({**endpoints, "issuer": f"{login}/v2.0"})
         if request.path == f"/{TENANT}/token" and request.form["client_secret"] == "testing":
-            return as_json({"access_token": "testing", "token_type": "Bearer", "expires_in": 3600})
+            return json_response({"access_token": "testing", "token_type": "Bearer", "expires_in": 3600})
         if request.headers.get("Authorization") != "Bearer testing":
             return _error(401, "AuthenticationFailed", "Authentication failed.")
         self.requests.append(request.path)
@@ -162,13 +167,13 @@ class Azure:
             case ("GET",):
                 return self._page(request, [self._set(name) for name in self.sets])
             case "GET", name:
-                return as_json(self._set(name))
+                return json_response(self._set(name))
             case "PATCH", name:
                 if self._is_over_quota:
                     return _error(409, "OperationNotAllowed", QUOTA)
                 if not self.operation_error:
                     self.set_target(name, request.get_json()["sku"]["capacity"])
-                return as_json(self._set(name), **operation)
+                return json_response(self._set(name), **operation)
             case "POST", name, "delete":
                 for number in request.get_json()["instanceIds"]:
                     self.members[name][f"{name}_{number}"]["properties"]["provisioningState"] = "Deleting"
@@ -176,10 +181,10 @@ class Azure:
             case "GET", name, "virtualMachines" if request.args["$expand"] == "instanceView":
                 return self._page(request, list(self.members[name].values()))
             case "GET", name, "virtualMachines", number:
-                return as_json(self.members[name.lower()][f"{name.lower()}_{number}"])
+                return json_response(self.members[name.lower()][f"{name.lower()}_{number}"])
             case "GET", "operations", "1":
                 failed = {"status": "Failed", "error": {"code": self.operation_error, "message": "It did not work."}}
-                return as_json(failed if self.operation_error else {"status": "Succeeded"})
+                return json_response(failed if self.operation_error else {"status": "Succeeded"})
             case "GET", "subscriptions", *_, "skus":
                 return self._page(request, [{"resourceType": "disks", "name": "Premium_LRS"}, *map(_sku, SIZES)])
         raise KeyError(path)
@@ -188,9 +193,9 @@ class Azure:
         return {**self.sets[name], "sku": {**self.sets[name]["sku"], "capacity": self.target(name)}}
 
     def _page(self, request: Request, items: list[Any]) -> Response:
-        value, following = page(items, request.args.get("skip"))
+        value, following = paginate(items, request.args.get("skip"))
         link = f"{request.base_url}?$expand=instanceView&skip={following}"
-        return as_json({"value": value, **({"nextLink": link} if following else {})})
+        return json_response({"value": value, **({"nextLink": link} if following else {})})
 
     def metadata(self, instance: str) -> Handler:
         def answer(request: Request) -> Response:
@@ -198,14 +203,14 @@ class Azure:
                 return Response(status=400)
             if request.path == "/metadata/scheduledevents":
                 events = [{"EventType": "Preempt", "Resources": [name]} for name in self.noticed]
-                return as_json({"Events": [{"EventType": "Freeze", "Resources": [instance]}, *events]})
+                return json_response({"Events": [{"EventType": "Freeze", "Resources": [instance]}, *events]})
             if request.path != "/metadata/instance/compute":
                 return Response(status=404)
             name, _, number = instance.rpartition("_")
             resource_id = self._all()[instance]["id"].replace(RESOURCE_GROUP.upper(), RESOURCE_GROUP)
             own = {"name": instance, "osProfile": {"computerName": f"{name}{int(number):06X}"}}
             place = {"location": LOCATION, "zone": "2", "vmSize": self.sets[name]["sku"]["name"]}
-            return as_json({**own, **place, "resourceId": resource_id})
+            return json_response({**own, **place, "resourceId": resource_id})
 
         return answer
 
@@ -216,4 +221,4 @@ def _sku(name: str) -> dict[str, Any]:
 
 
 def _error(status: int, code: str, message: str, **headers: str) -> Response:
-    return as_json({"error": {"code": code, "message": message}}, status, **headers)
+    return json_response({"error": {"code": code, "message": message}}, status, **headers)

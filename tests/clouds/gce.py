@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from werkzeug import Request, Response
 
-from tests.clouds.loopback import NO_LOOKUPS, Handler, as_json, page, served
+from tests.clouds.loopback import ISOLATED_SDK_ENV, Handler, json_response, paginate, serve_on_loopback
 
 PROJECT, ZONE = "shop-1", "europe-west1-b"
 BASE = f"https://www.googleapis.com/compute/v1/projects/{PROJECT}"
@@ -34,9 +34,9 @@ def _key() -> str:
 
 
 @contextlib.contextmanager
-def running(folder: Path) -> Iterator[Gce]:
+def run_fake_gce(folder: Path) -> Iterator[Gce]:
     cloud = Gce(folder / "key.json")
-    with served(cloud.answer) as cloud.url:
+    with serve_on_loopback(cloud.answer) as cloud.url:
         account = {"client_email": f"scaler@{PROJECT}.test", "token_uri": f"{cloud.url}/token", "project_id": PROJECT}
         cloud.key_file.write_text(json.dumps({"type": "service_account", "private_key": _key(), **account}))
         yield cloud
@@ -56,7 +56,7 @@ class Gce:
         self._numbers = itertools.count(1)
 
     def config(self) -> dict[str, Any]:
-        environment = {**NO_LOOKUPS, "GOOGLE_APPLICATION_CREDENTIALS": str(self.key_file)}
+        environment = {**ISOLATED_SDK_ENV, "GOOGLE_APPLICATION_CREDENTIALS": str(self.key_file)}
         return {"project": PROJECT, "endpoint": self.url, "environment": environment}
 
     # ---- what its user does
@@ -113,7 +113,7 @@ class Gce:
 
     def answer(self, request: Request) -> Response:
         if request.path == "/token":
-            return as_json({"access_token": "testing", "expires_in": 3600})
+            return json_response({"access_token": "testing", "expires_in": 3600})
         if not request.headers.get("Authorization", "").startswith("Bearer "):
             return _error(401, "required", "Login Required.")
         path = request.path.removeprefix(f"/compute/v1/projects/{PROJECT}/").removeprefix(f"zones/{ZONE}/")
@@ -121,7 +121,7 @@ class Gce:
         if self._refusal is not None:
             return self._refusal
         try:
-            return as_json(self._route(request, re.sub(r"^(global|regions/[^/]+)/", "", path).split("/")))
+            return json_response(self._route(request, re.sub(r"^(global|regions/[^/]+)/", "", path).split("/")))
         except KeyError:
             return _error(404, "notFound", f"The resource '{path}' was not found")
 
@@ -129,7 +129,7 @@ class Gce:
         token = request.args.get("pageToken")
         match request.method, *path:
             case "GET", "aggregated", "instanceGroupManagers":
-                groups, following = page(list(self.groups.values()), token)
+                groups, following = paginate(list(self.groups.values()), token)
                 scopes: dict[str, Any] = {"zones/us-east1-b": {"warning": {"code": "NO_RESULTS_ON_PAGE"}}}
                 for group in groups:
                     scope = f"regions/{group['region']}" if "region" in group else f"zones/{ZONE}"
@@ -137,7 +137,7 @@ class Gce:
                     listed.append({**group, "targetSize": self.target(group["name"])})
                 return {"items": scopes, "nextPageToken": following}
             case "POST", "instanceGroupManagers", name, "listManagedInstances":
-                members, following = page(list(self.members[name].values()), token)
+                members, following = paginate(list(self.members[name].values()), token)
                 return {"managedInstances": members, "nextPageToken": following}
             case "POST", "instanceGroupManagers", name, "resize":
                 if not self.operation_error:
@@ -177,4 +177,4 @@ class Gce:
 
 def _error(status: int, reason: str, message: str) -> Response:
     errors = [{"domain": "global", "reason": reason, "message": message}]
-    return as_json({"error": {"code": status, "message": message, "errors": errors}}, status)
+    return json_response({"error": {"code": status, "message": message, "errors": errors}}, status)

@@ -15,7 +15,7 @@ from werkzeug.serving import make_server
 
 from argosy.deploy.linux import netns
 
-NO_LOOKUPS = {
+ISOLATED_SDK_ENV = {
     "AWS_EC2_METADATA_DISABLED": "true",
     "AWS_CONFIG_FILE": "/dev/null",
     "AWS_SHARED_CREDENTIALS_FILE": "/dev/null",
@@ -28,10 +28,12 @@ Handler = Callable[[Request], Any]
 
 
 @contextlib.contextmanager
-def served(handler: Handler, namespace: str = "", tls: ssl.SSLContext | None = None, port: int = 0) -> Iterator[str]:
+def serve_on_loopback(
+    handler: Handler, namespace: str = "", tls: ssl.SSLContext | None = None, port: int = 0
+) -> Iterator[str]:
     """Serve `handler` on loopback and yield its URL. `namespace` is the path of a network namespace to listen in."""
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
-    with netns.within(namespace) if namespace else contextlib.nullcontext():
+    with netns.enter_namespace(namespace) if namespace else contextlib.nullcontext():
         server = make_server("127.0.0.1", port, Request.application(handler), threaded=True, ssl_context=tls)
     thread = threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True)
     thread.start()
@@ -42,12 +44,12 @@ def served(handler: Handler, namespace: str = "", tls: ssl.SSLContext | None = N
         thread.join()
 
 
-def as_json(body: Any, status: int = 200, **headers: str) -> Response:
+def json_response(body: Any, status: int = 200, **headers: str) -> Response:
     named = {key.replace("_", "-"): value for key, value in headers.items()}
     return Response(orjson.dumps(body), status, named, content_type="application/json")
 
 
-def page(items: list[Any], token: str | None, size: int = 2) -> tuple[list[Any], str]:
+def paginate(items: list[Any], token: str | None, size: int = 2) -> tuple[list[Any], str]:
     """Return one page of items and the next page's token, which is empty after the last page."""
     at = int(token or 0)
     return items[at : at + size], str(at + size) if at + size < len(items) else ""

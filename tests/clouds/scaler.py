@@ -9,10 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import Group, Instance, Offer, read
+from argosy.control_plane.autoscaler.nodes.provider import (
+    Instance,
+    NodeGroup,
+    ProviderSnapshot,
+    read_provider_snapshot,
+)
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.host import real_host
-from tests.clock import HandClock
+from tests.clock import ManualClock
 from tests.clouds import aws, azure, gce
 
 DISCOVERY = {"aws": aws.DISCOVERY, "gce": gce.DISCOVERY, "azure": azure.DISCOVERY}
@@ -26,15 +31,15 @@ class Scaler:
         (folder / "cloud.json").write_text(json.dumps(cloud.config()))
         flags = flags or {"node_group_auto_discovery": (DISCOVERY[name],)}
         config = Config(api_servers=(), cloud_provider=name, cloud_config=f"{folder}/cloud.json", **flags)
-        self.clock = HandClock()
+        self.clock = ManualClock()
         self.provider: Any = open_provider(config, replace(real_host(), clock=self.clock))
         self.prefix = f"{gce.ZONE}/" if name == "gce" else ""
 
-    def look(self, after_s: float = 60.0) -> Offer:
+    def look(self, after_s: float = 60.0) -> ProviderSnapshot:
         self.clock.time_s += after_s
-        return asyncio.run(read(self.provider))
+        return asyncio.run(read_provider_snapshot(self.provider))
 
-    def group(self, name: str) -> Group:
+    def group(self, name: str) -> NodeGroup:
         return self.look().groups[self.prefix + name]
 
     def problem(self, name: str) -> str:
@@ -47,7 +52,7 @@ class Scaler:
         asyncio.run(self.provider.increase(self.prefix + name, count))
 
     def decrease(self, name: str, count: int) -> None:
-        asyncio.run(self.provider.decrease_target(self.prefix + name, count))
+        asyncio.run(self.provider.decrease_target_size(self.prefix + name, count))
 
     def delete(self, name: str, *instances: str) -> None:
         asyncio.run(self.provider.delete_nodes(self.prefix + name, instances))

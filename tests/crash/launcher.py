@@ -24,8 +24,8 @@ from typing import Any
 import argosy
 from argosy.base import syscalls
 from argosy.cli.app import COMMANDS
-from argosy.wire.http import StreamHttp
-from argosy.wire.http2.caller import Caller
+from argosy.wire.http import StreamHttpClient
+from argosy.wire.http2.caller import Http2Channel
 
 PRODUCT = os.path.dirname(argosy.__file__)
 PATH_ARGUMENT = {
@@ -116,7 +116,7 @@ class Steps:
 
     def watch_requests(self) -> None:
         """Make steps of control socket requests, and of API and etcd writes."""
-        unary, send = Caller.unary, StreamHttp.send
+        unary, send = Http2Channel.unary, StreamHttpClient.send
 
         def around(method: Any) -> Any:
             def sending(link: socket.socket, data: Any, *rest: Any) -> Any:
@@ -130,18 +130,18 @@ class Steps:
 
             return sending
 
-        async def calling(caller: Caller, method: str, *rest: Any, **named: Any) -> bytes:
+        async def calling(caller: Http2Channel, method: str, *rest: Any, **named: Any) -> bytes:
             if not method.rpartition("/")[2].startswith(READING_CALLS):
                 self.reach("call", method)
             return await unary(caller, method, *rest, **named)
 
-        async def requesting(client: StreamHttp, request: Any, **named: Any) -> Any:
+        async def requesting(client: StreamHttpClient, request: Any, **named: Any) -> Any:
             if request.method != "GET":
                 self.reach("request", request.url)
             return await send(client, request, **named)
 
         socket.socket.sendall, socket.socket.sendmsg = around(socket.socket.sendall), around(socket.socket.sendmsg)
-        Caller.unary, StreamHttp.send = calling, requesting
+        Http2Channel.unary, StreamHttpClient.send = calling, requesting
 
 
 def _is_state(path: Any) -> bool:
@@ -188,7 +188,7 @@ def _run(words: Sequence[str], settings: Settings, environment: dict[str, str]) 
         with contextlib.suppress(OSError):
             os.set_inheritable(fd, fd <= 2)
     if settings.namespace:
-        syscalls.enter_network(os.open(settings.namespace, os.O_RDONLY))
+        syscalls.enter_network_namespace(os.open(settings.namespace, os.O_RDONLY))
     for name, value in settings.constants.items():
         module, _, constant = name.partition(":")
         setattr(importlib.import_module(module), constant, value)

@@ -16,11 +16,11 @@ import yaml
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import user_kubeconfigs
 from argosy.deploy.lifecycle.store import store_members
-from argosy.deploy.lifecycle.store.cluster_service import Store
+from argosy.deploy.lifecycle.store.cluster_service import EtcdClusterClient
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.network.network import topology_of
-from argosy.deploy.spec.layout import AGENT_PORT
+from argosy.deploy.network.network import build_topology
+from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.host import real_host
 from argosy.recording import file as recording_file
 from argosy.testing import run
@@ -53,7 +53,12 @@ NOT_SWEPT = {
 
 
 def kubectl(site: Site, *words: str) -> str:
-    line = [clients.newest(), f"--kubeconfig={site.kubeconfig}", f"--cache-dir={site.directory}/cache", *words]
+    line = [
+        clients.newest_kubectl(),
+        f"--kubeconfig={site.kubeconfig}",
+        f"--cache-dir={site.directory}/cache",
+        *words,
+    ]
     return run(line).stdout
 
 
@@ -63,14 +68,14 @@ def exec_works(site: Site) -> None:
 
 
 def kubelet_listens(site: Site) -> None:
-    assert netns.accepts(site.namespace, site.values["address"], AGENT_PORT)
+    assert netns.is_port_open(site.namespace, site.values["address"], KUBELET_PORT)
 
 
 def await_healthy(site: Site) -> None:
     """Wait until a process that a fault has ended runs again, which takes longer each time."""
 
     def is_healthy() -> bool:
-        return all(item["healthy"] for item in launch.status(site.layout, memory=False)["processes"])
+        return all(item["healthy"] for item in launch.get_status(site.layout, memory=False)["processes"])
 
     assert wait_until(is_healthy, 120.0, poll_s=0.2)
 
@@ -84,13 +89,13 @@ def remove_output(site: Site) -> None:
 
 def is_readable_recording(site: Site) -> bool:
     path = Path(site.values["out"], "saved")
-    return path.exists() and list(recording_file.read(path))[-1]["type"] == "end"
+    return path.exists() and list(recording_file.read_recording(path))[-1]["type"] == "end"
 
 
 def faults(site: Site) -> object:
     """Return the faults that Argosy lists, and their effects as the machine shows them."""
     listed = [item["what"] for item in json.loads(site.ask("chaos", "status", "-o", "json")[1])["faults"]]
-    lan = ["ip", "netns", "exec", site.layout.namespace("lan")]
+    lan = ["ip", "netns", "exec", site.layout.netns_name("lan")]
     shown = "".join(
         subprocess.run([*lan, *line], capture_output=True, text=True, check=False).stdout
         for line in (("nft", "--stateless", "list", "ruleset"), ("tc", "qdisc"), ("bridge", "link"))
@@ -98,12 +103,12 @@ def faults(site: Site) -> object:
     rules = sorted(re.findall(r"drop|netem|tbf|d-[\w-]+(?=:)", shown))
     controls = {
         path.name: path.read_bytes()
-        for path in Path(site.layout.controls("")).glob("*.*")
+        for path in Path(site.layout.fault_controls_path("")).glob("*.*")
         if path.suffix == ".hold" or any(path.read_bytes())
     }
-    pids = {item["name"]: item["pid"] for item in launch.status(site.layout, memory=False)["processes"]}
+    pids = {item["name"]: item["pid"] for item in launch.get_status(site.layout, memory=False)["processes"]}
     paused = bool(pids["scheduler-1"]) and "(stopped)" in _read(f"/proc/{pids['scheduler-1']}/status")
-    fillers = len(list(Path(site.layout.store("etcd-1")).glob(".argosy-chaos-fill*")))
+    fillers = len(list(Path(site.layout.etcd_data_dir("etcd-1")).glob(".argosy-chaos-fill*")))
     return listed, rules, controls, paused, fillers
 
 
@@ -119,10 +124,10 @@ def etcd_members(site: Site) -> list[tuple[str, bool]]:
     """Return each member's peer URL, and whether it is a learner, as etcd lists them."""
     found: list[tuple[str, bool]] = []
 
-    async def ask(store: Store) -> None:
-        found.extend((member.peerURLs[0], member.isLearner) for member in await store.members())
+    async def ask(store: EtcdClusterClient) -> None:
+        found.extend((member.peerURLs[0], member.isLearner) for member in await store.list_members())
 
-    store_members._ask(site.layout, topology_of(site.layout, launch.current(site.layout)), ask)
+    store_members._call_etcd(site.layout, build_topology(site.layout, launch.require_config(site.layout)), ask)
     return sorted(found)
 
 
@@ -147,12 +152,12 @@ def unit(site: Site) -> object:
 
 def age_certificates(site: Site) -> None:
     """Make two certificates due for renewal, by replacing them with ones whose life is nearly over."""
-    authority = pki.Authority(pki.KeyPair.read(f"{site.layout.pki}/ca"), real_host())
+    authority = pki.CertificateAuthority(pki.KeyPair.read(f"{site.layout.pki_dir}/ca"), real_host())
     for name, user in (("admin", "kubernetes-admin"), ("dns", "system:kube-dns")):
-        path = f"{site.layout.pki}/{name}"
+        path = f"{site.layout.pki_dir}/{name}"
         key = pki.KeyPair.read(path).key
-        authority.issue(user, organizations=["system:masters"], key=key, life_s=100.0).write(path)
-    user_kubeconfigs.renew(site.layout)
+        authority.issue(user, organizations=["system:masters"], key=key, lifetime_s=100.0).write(path)
+    user_kubeconfigs.update_admin_certificate(site.layout)
 
 
 def certificates_are_renewed(site: Site) -> None:
@@ -160,14 +165,14 @@ def certificates_are_renewed(site: Site) -> None:
     copy = base64.b64decode(user["user"]["client-certificate-data"])
     for certificate in (
         copy,
-        *(pki.KeyPair.read(f"{site.layout.pki}/{name}").certificate for name in ("admin", "dns")),
+        *(pki.KeyPair.read(f"{site.layout.pki_dir}/{name}").certificate for name in ("admin", "dns")),
     ):
         begin_s, end_s = pki.validity(certificate)
         assert end_s - begin_s > 86_400
 
 
 def unpack_stored(site: Site) -> None:
-    shutil.copytree(site.directory / "in" / "cluster", site.layout.state, symlinks=True)
+    shutil.copytree(site.directory / "in" / "cluster", site.layout.state_dir, symlinks=True)
 
 
 def _read(path: str) -> str:

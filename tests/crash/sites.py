@@ -16,9 +16,9 @@ from typing import Any
 import yaml
 from typer.testing import CliRunner
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.base.errors import UserError
-from argosy.cli.app import app_of
+from argosy.cli.app import build_app
 from argosy.deploy.images import node_images
 from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
 from argosy.deploy.linux import netns
@@ -26,7 +26,7 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
-from argosy.recording import folder as recording_folder
+from argosy.recording import recording_dir as recording_folder
 from tests.crash import launcher
 from tests.e2e import host
 
@@ -60,7 +60,12 @@ class Site:
         words = shlex.split(line.format(**self.values))
         if words[0] == "-m":
             settings["module"], words = words[1], [*words[2:], self.name]
-        own = {**places.SAFE, "KUBECONFIG": str(self.kubeconfig), places.NAME_VARIABLE: self.name, **self.environment}
+        own = {
+            **well_known.SAFE_PATH_ENV,
+            "KUBECONFIG": str(self.kubeconfig),
+            well_known.CLUSTER_NAME_ENV_VAR: self.name,
+            **self.environment,
+        }
         output = self.directory / "output"
         settings |= {"namespace": self.namespace, "environment": own, "constants": self.constants}
         code = launcher.launch(words, launcher.Settings(str(self.trace), str(output), **settings))
@@ -78,7 +83,7 @@ class Site:
     def ask(self, *words: str) -> tuple[int, str]:
         """Run a command that changes nothing in this process, which is quicker. Return its exit code and output."""
         with self._inside():
-            result = CliRunner().invoke(app_of(words[:1]), words, env={places.NAME_VARIABLE: self.name})
+            result = CliRunner().invoke(build_app(words[:1]), words, env={well_known.CLUSTER_NAME_ENV_VAR: self.name})
         assert isinstance(result.exception, UserError | SystemExit | None), result.exception
         return result.exit_code, result.stdout
 
@@ -90,23 +95,26 @@ class Site:
     def state(self) -> State:
         """Return what a user can see of the cluster, without what differs from one run to the next."""
         found: State = {"listed as": self.listed_as(), "written": self._written()}
-        if (config := cluster.load(self.layout)) is None:
+        if (config := cluster.load_config(self.layout)) is None:
             return found
         found["configuration"] = re.sub(r'"(lan|port)": [^,]*', "", Path(self.layout.config_file).read_text())
-        found["directories"] = [_names(f"{self.layout.state}/{part}") for part in ("nodes", "stores")]
-        found["recorded"] = recording_folder.in_force(self.layout.recording) is not None
+        found["directories"] = [_names(f"{self.layout.state_dir}/{part}") for part in ("nodes", "stores")]
+        found["recorded"] = recording_folder.read_active_settings(self.layout.recording_dir) is not None
         if found["listed as"] == "running":
             with self._inside():
-                report = launch.status(self.layout, memory=False)
+                report = launch.get_status(self.layout, memory=False)
                 found["processes"] = sorted(item["name"] for item in report["processes"] if "/" not in item["name"])
                 found |= asyncio.run(self._objects(config))
         return found
 
-    def litter(self) -> list[str]:
+    def leftovers(self) -> list[str]:
         """Return what a finished command must not leave: temporary files, and any trace of a removed cluster."""
         if not os.path.exists(self.layout.config_file):
-            return host.traces(self.name)
-        directories = [self.values["out"], *(f"{self.layout.state}/{part}" for part in ("", "pki", "images/loaded"))]
+            return host.find_leftovers(self.name)
+        directories = [
+            self.values["out"],
+            *(f"{self.layout.state_dir}/{part}" for part in ("", "pki", "images/loaded")),
+        ]
         return [name for directory in directories for name in _names(directory) if TEMPORARY.fullmatch(name)]
 
     def _written(self) -> list[str]:
@@ -116,11 +124,11 @@ class Site:
         return names
 
     async def _objects(self, config: ClusterConfig) -> State:
-        images = await node_images.images(cluster_nodes.runtime_sockets(self.layout))
+        images = await node_images.list_node_images(cluster_nodes.runtime_sockets(self.layout))
         found: State = {"images": {node: sorted(n for one in has for n in one.names) for node, has in images.items()}}
         if not config.has_control_plane:
             return found
-        async with bring_up.client(self.layout, config) as api:
+        async with bring_up.create_client(self.layout, config) as api:
             for plural in LISTED:
                 found[plural] = sorted(map(meta.name, (await getattr(api, plural).list()).items))
             found["configmaps"] = sorted(map(meta.name, (await api.configmaps.list(labels="test")).items))
@@ -129,7 +137,7 @@ class Site:
         return found
 
     def _inside(self) -> contextlib.AbstractContextManager[object]:
-        return netns.within(self.namespace) if self.namespace else contextlib.nullcontext()
+        return netns.enter_namespace(self.namespace) if self.namespace else contextlib.nullcontext()
 
 
 def _names(directory: str) -> list[str]:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 MAX_TURNS = 2
 """A loop is interrupted before its first turn and between two turns. Further turns leave the same kind of state."""
-MAX_ALIKE = 12
+MAX_SIMILAR_STEPS = 12
 """Of more such operations in one directory, as for certificates, only the first two and the last two are tried."""
 
 
@@ -60,11 +60,11 @@ def kill_points(steps: Sequence[Step], *, with_locks: bool = False) -> list[Step
     alike: dict[tuple[str, str], list[Step]] = {}
     for step in points:
         alike.setdefault((step.kind, os.path.dirname(step.target) or step.target), []).append(step)
-    skipped = {step.id for group in alike.values() if len(group) > MAX_ALIKE for step in group[2:-2]}
+    skipped = {step.id for group in alike.values() if len(group) > MAX_SIMILAR_STEPS for step in group[2:-2]}
     return [step for step in points if step.id not in skipped]
 
 
-def spread(points: Sequence[Step], count: int) -> list[Step]:
+def sample_evenly(points: Sequence[Step], count: int) -> list[Step]:
     """Return up to `count` points at even distances, away from the ends."""
     if count >= len(points):
         return list(points)

@@ -42,7 +42,7 @@ class Scenario:
     def __str__(self) -> str:
         return self.label or self.line
 
-    def state(self, site: Site) -> State:
+    def to_checkpoint(self, site: Site) -> State:
         found = site.state()
         found["observed"] = None if found["listed as"] in UNFINISHED else self.observe(site)
         return {key: value for key, value in found.items() if key not in self.ignored}
@@ -56,16 +56,16 @@ def perform(site: Site, actions: Sequence[Action]) -> None:
 def sweep(site: Site, scenario: Scenario, max_points: int) -> str:
     """Interrupt the command at up to `max_points` of its kill points. Return a summary."""
     perform(site, scenario.prepare)
-    before = scenario.state(site)
+    before = scenario.to_checkpoint(site)
     site.run(scenario.line)
     traced = steps.read(site.trace)
     scenario.verify(site)
-    after = scenario.state(site)
+    after = scenario.to_checkpoint(site)
     perform(site, scenario.undo)
     # Lock files matter only where nothing may be left.
     every = steps.kill_points(traced, with_locks=after["listed as"] == "absent")
     assert every, "the command has no side effect that the launcher sees"
-    points = steps.spread(every, max_points)
+    points = steps.sample_evenly(every, max_points)
     reached = 0
     for number, point in enumerate(points):
         # Python does nothing between SIGTERM and its end, so that is SIGKILL again. Ctrl-C runs the error handlers.
@@ -99,20 +99,20 @@ def _interrupt(
         assert site.ask("backup", f"{site.values['out']}/between")[0] != 0, "a half-changed cluster was backed up"
         if by_start and not scenario.line.startswith("down"):
             site.run("start")
-            between = scenario.state(site)
+            between = scenario.to_checkpoint(site)
             assert between in states, _difference("`start` has not finished the change", between, after)
     elif listed_as in UNFINISHED:
         assert site.ask("status")[0] != 0, f"status reports success on a cluster that is listed as {listed_as}"
     elif scenario.reports and (listed_as != "running" or site.ask("status")[0] == 0):
-        between = scenario.state(site)
+        between = scenario.to_checkpoint(site)
         is_whole = _without_files(between) in map(_without_files, states)
         assert is_whole, _difference("a half-changed cluster looks complete", between, after)
     if killed.returncode != 0 and (between != after or before == after):
         site.run(scenario.line)
     scenario.verify(site)
-    end = scenario.state(site)
+    end = scenario.to_checkpoint(site)
     assert end == after, _difference("running it again has not finished it", end, after)
-    assert killed.returncode == 0 or between == after or not site.litter(), site.litter()
+    assert killed.returncode == 0 or between == after or not site.leftovers(), site.leftovers()
     return is_reached
 
 

@@ -12,19 +12,19 @@ from pathlib import Path
 
 import pytest
 
-CACHE = Path("/var/cache/argosy-tests")
+CACHE_DIR = Path("/var/cache/argosy-tests")
 
 
 @functools.cache
-def debian() -> str:
+def debian_kubectl() -> str:
     """Return the path of Debian's kubectl (1.20), and download it first if it is not cached.
 
     The package is unpacked instead of installed, because it conflicts with other kubectl packages.
     """
-    binary = CACHE / "debian" / "kubectl"
+    binary = CACHE_DIR / "debian" / "kubectl"
     if not binary.exists():
         binary.parent.mkdir(parents=True, exist_ok=True)
-        with open(CACHE / "lock", "w") as lock:
+        with open(CACHE_DIR / "lock", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             if not binary.exists():
                 _download(binary)
@@ -32,7 +32,7 @@ def debian() -> str:
 
 
 def _download(binary: Path) -> None:
-    with tempfile.TemporaryDirectory(dir=CACHE) as directory:
+    with tempfile.TemporaryDirectory(dir=CACHE_DIR) as directory:
         command = ["apt-get", "download", "-q", "-o", "APT::Sandbox::User=root", "kubernetes-client"]
         done = subprocess.run(command, cwd=directory, check=False, capture_output=True, text=True)
         if done.returncode != 0:
@@ -43,7 +43,7 @@ def _download(binary: Path) -> None:
 
 
 @functools.cache
-def installed() -> tuple[str, ...]:
+def installed_kubectls() -> tuple[str, ...]:
     """Every kubectl of this machine, oldest first: beside the one on PATH, and `kubectl.1.NN` in its folder."""
     found: dict[str, Path] = {}
     on_path = shutil.which("kubectl")
@@ -53,23 +53,23 @@ def installed() -> tuple[str, ...]:
             found[path.name] = path
         if not found:
             found["kubectl"] = Path(on_path)
-    return tuple(sorted((str(path) for path in found.values()), key=minor))
+    return tuple(sorted((str(path) for path in found.values()), key=kubectl_minor_version))
 
 
 @functools.cache
-def newest() -> str:
+def newest_kubectl() -> str:
     """Return the newest installed kubectl, or Debian's if none is installed."""
-    return installed()[-1] if installed() else debian()
+    return installed_kubectls()[-1] if installed_kubectls() else debian_kubectl()
 
 
-def need(version: int, why: str) -> None:
+def require_kubectl_version(version: int, why: str) -> None:
     """Skip the test unless kubectl 1.`version` or newer is installed. `why` names the feature that needs it."""
-    if minor(newest()) < version:
-        pytest.skip(f"{why}: needs kubectl 1.{version}, here is 1.{minor(newest())}")
+    if kubectl_minor_version(newest_kubectl()) < version:
+        pytest.skip(f"{why}: needs kubectl 1.{version}, here is 1.{kubectl_minor_version(newest_kubectl())}")
 
 
 @functools.cache
-def minor(binary: str) -> int:
+def kubectl_minor_version(binary: str) -> int:
     """Return a kubectl binary's minor version, such as 27 for 1.27."""
     command = [binary, "version", "--client", "-o", "json"]
     said = json.loads(subprocess.run(command, check=True, capture_output=True, text=True).stdout)

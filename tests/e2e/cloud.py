@@ -15,24 +15,28 @@ from pathlib import Path
 
 from argosy.testing import Cluster
 from tests.clouds import aws
-from tests.clouds.loopback import served
+from tests.clouds.loopback import serve_on_loopback
 from tests.e2e import clients
-from tests.e2e.machines import ARGOSY, Machine, segment
+from tests.e2e.machines import ARGOSY, Machine, create_machines
 
 GROUP = "burst"
 METADATA_PORT = 8169
 """On each machine's own loopback."""
-TAGS = {**aws.OURS, f"{aws.HINT}label/pool": GROUP, f"{aws.HINT}taint/spot": "true:PreferNoSchedule"}
-NODE = ("--node-label", f"pool={GROUP}", "--node-taint", "spot=true:PreferNoSchedule")
+TAGS = {
+    **aws.DISCOVERY_TAGS,
+    f"{aws.TEMPLATE_TAG_PREFIX}label/pool": GROUP,
+    f"{aws.TEMPLATE_TAG_PREFIX}taint/spot": "true:PreferNoSchedule",
+}
+NODE_FLAGS = ("--node-label", f"pool={GROUP}", "--node-taint", "spot=true:PreferNoSchedule")
 
 
-class Site:
+class CloudSite:
     """A test cloud: a control plane machine, one permanent node, and spare machines to launch as instances."""
 
     def __init__(self, cloud: aws.Aws, machines: dict[int, Machine], folder: Path, url: str) -> None:
         self.cloud, self.folder = cloud, folder
         self.server, self.base, *self._spare = machines.values()
-        self.cluster = Cluster(self.server.name, self.server.kubeconfig, clients.newest())
+        self.cluster = Cluster(self.server.name, self.server.kubeconfig, clients.newest_kubectl())
         self.running: dict[str, tuple[Machine, contextlib.ExitStack]] = {}
         self.launched: list[str] = []
         self.errors: list[Exception] = []
@@ -51,11 +55,11 @@ class Site:
         join = next(line.split()[1:] for line in printed.splitlines() if "argosy join" in line)
         self.base.argosy(*join, "--node-name", "base", "--node-cpus", str(base_cpus))
         metadata = ("--metadata-url", f"http://127.0.0.1:{METADATA_PORT}")
-        script = self.server.argosy("token", "create", "--start-script", "aws", *metadata, *NODE)
+        script = self.server.argosy("token", "create", "--start-script", "aws", *metadata, *NODE_FLAGS)
         self.cloud.add(GROUP, tags=TAGS, user_data=script, MaxSize=len(self._spare))
 
     def kubectl(self, *arguments: str) -> str:
-        return self.server.run(clients.newest(), *arguments).stdout
+        return self.server.run(clients.newest_kubectl(), *arguments).stdout
 
     def nodes(self) -> dict[str, dict]:
         return {node["metadata"]["name"]: node for node in self.cluster.get("nodes")["items"]}
@@ -67,7 +71,7 @@ class Site:
         path = f"PATH={self.folder}:{os.environ['PATH']}"
         machine.run("env", path, f"ARGOSY_CLUSTER={machine.name}", str(script))
 
-    def follow(self, ending: threading.Event) -> None:
+    def sync_machines(self, ending: threading.Event) -> None:
         """Start and stop machines to match the fake API's instances, until `ending` is set."""
         try:
             while not ending.wait(0.5):
@@ -80,7 +84,9 @@ class Site:
                     self._spare.append(self.running.pop(instance)[0])
                 for instance in [name for name in wanted if name not in self.running]:
                     machine, metadata = self.running[instance] = self._spare.pop(0), contextlib.ExitStack()
-                    metadata.enter_context(served(self.cloud.metadata(instance), machine.path, port=METADATA_PORT))
+                    metadata.enter_context(
+                        serve_on_loopback(self.cloud.metadata(instance), machine.path, port=METADATA_PORT)
+                    )
                     self.launched.append(instance)
                     self.boot(machine)
         except Exception as error:
@@ -91,14 +97,14 @@ class Site:
 
 
 @contextlib.contextmanager
-def site(folder: Path, spare: int) -> Iterator[Site]:
+def run_cloud_site(folder: Path, spare: int) -> Iterator[CloudSite]:
     with (
-        segment("cl", 2 + spare, folder) as machines,
-        aws.running() as cloud,
-        served(cloud.answer, machines[1].path) as url,
+        create_machines("cl", 2 + spare, folder) as machines,
+        aws.run_fake_aws() as cloud,
+        serve_on_loopback(cloud.answer, machines[1].path) as url,
     ):
-        made, ending = Site(cloud, machines, folder, url), threading.Event()
-        thread = threading.Thread(target=made.follow, args=(ending,))
+        made, ending = CloudSite(cloud, machines, folder, url), threading.Event()
+        thread = threading.Thread(target=made.sync_machines, args=(ending,))
         thread.start()
         try:
             yield made

@@ -7,10 +7,10 @@ import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.testing import Cluster, run
 
-PROGRAM = """
+BATCH_PROGRAM = """
 import json, os, sys, tempfile
 from argosy.cli import main
 from argosy.deploy.lifecycle import cleanup
@@ -34,26 +34,28 @@ for line in lines:
 """
 
 
-class Done(NamedTuple):
+class CommandResult(NamedTuple):
     """The exit code and output of one command."""
 
     code: int
-    printed: str
-    said: str
-    exists: bool
+    stdout: str
+    stderr: str
+    cluster_exists: bool
     """Whether the machine has anything of the cluster after it."""
 
 
-def line(name: str, *commands: Sequence[str]) -> list[str]:
-    """Build the command line that runs `commands` on the cluster `name`. Parse its output with `results`."""
-    return [sys.executable, "-c", PROGRAM, json.dumps([name, *commands])]
+def build_batch_command(name: str, *commands: Sequence[str]) -> list[str]:
+    """Build the command line that runs `commands` on the cluster `name`. Parse its output with `parse_results`."""
+    return [sys.executable, "-c", BATCH_PROGRAM, json.dumps([name, *commands])]
 
 
-def results(printed: str) -> list[Done]:
-    return [Done(*json.loads(answer)) for answer in printed.splitlines()]
+def parse_results(printed: str) -> list[CommandResult]:
+    return [CommandResult(*json.loads(answer)) for answer in printed.splitlines()]
 
 
-def in_turn(cluster: Cluster, *commands: str) -> list[Done]:
+def run_in_sequence(cluster: Cluster, *commands: str) -> list[CommandResult]:
     """Run commands in order and return their results. Arguments must not contain spaces."""
-    made = line(cluster.name, *(command.split() for command in commands))
-    return results(run(made, environment={**places.SAFE, "KUBECONFIG": str(cluster.kubeconfig)}).stdout)
+    made = build_batch_command(cluster.name, *(command.split() for command in commands))
+    return parse_results(
+        run(made, environment={**well_known.SAFE_PATH_ENV, "KUBECONFIG": str(cluster.kubeconfig)}).stdout
+    )

@@ -16,45 +16,51 @@ from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster
 from tests.e2e import clients, namespaces
-from tests.e2e.registry import HOST, KNOWN_PORT, PASSWORD, PRIVATE_PORT, PUBLIC_PORT, USER
+from tests.e2e.registry import HOST, PASSWORD, PRECONFIGURED_PORT, PRIVATE_PORT, PUBLIC_PORT, USER
 from tests.ports import free_ports
 from tests.root import ROOT
 
 EXAMPLES = ROOT / "deploy" / "examples"
 PROVIDERS = ROOT / "tests" / "e2e" / "providers"
-BALANCING = ("test_api_only.py", "test_backup.py", "test_ci_jobs.py", "test_crash_safety.py", "test_runtimes.py")
+FIRST_SESSION_FILES = (
+    "test_api_only.py",
+    "test_backup.py",
+    "test_ci_jobs.py",
+    "test_crash_safety.py",
+    "test_runtimes.py",
+)
 """These start their own clusters but run in the first session, so that both sessions take equally long."""
 
 
-def shares(item: pytest.Item) -> bool:
+def uses_shared_cluster(item: pytest.Item) -> bool:
     """Whether a test runs on the shared cluster."""
     return "cluster" in getattr(item, "fixturenames", ())
 
 
-def is_apart(item: pytest.Item) -> bool:
+def is_in_second_session(item: pytest.Item) -> bool:
     """Return whether a test belongs to the second session.
 
     That session has the tests that start their own clusters or need three etcd members, and the network tests.
     """
     folder, file = item.path.parent.name, item.path.name
-    if file in BALANCING:
+    if file in FIRST_SESSION_FILES:
         return False
-    return not shares(item) or (folder in ("cluster", "faults", "network") and file != "test_docs.py")
+    return not uses_shared_cluster(item) or (folder in ("cluster", "faults", "network") and file != "test_docs.py")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     # Run shared-cluster tests last, and crash tests last of all, so that their leftovers affect no other test.
-    items.sort(key=lambda item: (shares(item), item.path.name in ("test_crashes.py", "test_page.py")))
+    items.sort(key=lambda item: (uses_shared_cluster(item), item.path.name in ("test_crashes.py", "test_page.py")))
     for item in items:
         if "/e2e/" in str(item.path):
             item.add_marker(pytest.mark.e2e)
-            if is_apart(item):
+            if is_in_second_session(item):
                 item.add_marker(pytest.mark.apart)
 
 
 @pytest.fixture(scope="session")
 def cluster_kubectl() -> str:
-    return clients.newest()
+    return clients.newest_kubectl()
 
 
 @pytest.fixture(scope="session")
@@ -66,7 +72,7 @@ def published() -> tuple[int, int]:
 @pytest.fixture(scope="session")
 def registries(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Write a k3s-style registries.yaml with a password and two mirrors, the first of which is down."""
-    known = f"{HOST}:{KNOWN_PORT}"
+    known = f"{HOST}:{PRECONFIGURED_PORT}"
     mirror = {"endpoint": [f"http://{HOST}:1", f"http://{known}"], "rewrite": {"^(.*)$": "cache/$1"}}
     given = {
         "mirrors": {"mirrored.test": mirror},
@@ -82,7 +88,7 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
     """Return the shared cluster's flags, which shorten timeouts to seconds and add registries on the LAN.
     The first session has only one etcd member, because none of its tests injects etcd faults.
     """
-    is_second = any(shares(item) and item.get_closest_marker("apart") for item in request.session.items)
+    is_second = any(uses_shared_cluster(item) and item.get_closest_marker("apart") for item in request.session.items)
     return [
         *("--stores", "3" if is_second else "1"),
         *("--ingress", "-p", f"{published[0]}:{published[1]}"),
@@ -120,7 +126,7 @@ def unrecorded(cluster: Cluster) -> Iterator[None]:
 
 
 @dataclass
-class Demo:
+class DemoApp:
     """The Deployment `api-server`, its pods Ready, with its Services."""
 
     cluster: Cluster
@@ -149,19 +155,19 @@ class Demo:
         return self.cluster.get("service", "api-server", "-n", self.namespace)["spec"]["ports"][0]["port"]
 
 
-def in_node(cluster: Cluster, node: str, *command: str) -> list[str]:
+def command_in_node(cluster: Cluster, node: str, *command: str) -> list[str]:
     """The command line that runs `command` in a node's network namespace."""
     pid = cluster.processes()[node].pid
     return ["nsenter", f"--net=/proc/{pid}/ns/net", *command]
 
 
 @pytest.fixture(scope="session")
-def demo(cluster: Cluster) -> Demo:
+def demo(cluster: Cluster) -> DemoApp:
     namespaces.create(cluster, "production")
     for name in ("api-server.yaml", "api-server-services.yaml"):
         cluster.kubectl("apply", "-f", str(EXAMPLES / name))
     cluster.wait("deployment/api-server", "condition=Available", "-n", "production", timeout_s=90)
-    result = Demo(cluster)
+    result = DemoApp(cluster)
     cluster.eventually(lambda: len(result.ready_pods()), equals=3)
     return result
 
@@ -177,7 +183,7 @@ def redis_image(cluster: Cluster) -> str:
     return "redis:7"
 
 
-class Load:
+class LoadGenerator:
     """Requests at a steady rate, each on a new connection, from inside a node, until `finish`."""
 
     def __init__(self, command: list[str]) -> None:
@@ -191,11 +197,11 @@ class Load:
 
 @pytest.fixture
 def load(cluster: Cluster) -> Iterator[object]:
-    running: list[Load] = []
+    running: list[LoadGenerator] = []
 
-    def start(node: str, url: str, rate: int = 200) -> Load:
+    def start(node: str, url: str, rate: int = 200) -> LoadGenerator:
         script = str(ROOT / "tests" / "load.py")
-        running.append(Load(in_node(cluster, node, sys.executable, script, url, str(rate))))
+        running.append(LoadGenerator(command_in_node(cluster, node, sys.executable, script, url, str(rate))))
         return running[-1]
 
     yield start

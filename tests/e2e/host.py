@@ -13,7 +13,7 @@ from pathlib import Path
 FOLDERS = ("/var/lib/argosy", "/run/argosy")
 
 
-def processes(name: str) -> list[int]:
+def find_cluster_pids(name: str) -> list[int]:
     """Processes that are in the cluster's control groups or name its folders on their command line."""
     found = []
     for entry in Path("/proc").iterdir():
@@ -28,9 +28,9 @@ def processes(name: str) -> list[int]:
     return sorted(found)
 
 
-def traces(name: str) -> list[str]:
+def find_leftovers(name: str) -> list[str]:
     """List everything of a cluster on the host except its logs. The list is empty after `argosy down`."""
-    found = [f"process {pid}" for pid in processes(name)]
+    found = [f"process {pid}" for pid in find_cluster_pids(name)]
     with contextlib.suppress(FileNotFoundError):
         found += [f"namespace {item}" for item in os.listdir("/run/netns") if item.startswith(f"argosy-{name}-")]
     links = json.loads(subprocess.run(["ip", "-json", "link"], capture_output=True, check=True).stdout)
@@ -45,7 +45,7 @@ def traces(name: str) -> list[str]:
     return found
 
 
-def forget_boot(name: str) -> None:
+def simulate_reboot(name: str) -> None:
     """Remove a stopped cluster's network namespaces and /run directory, as a reboot would."""
     for item in os.listdir("/run/netns"):
         if item.startswith(f"argosy-{name}-"):
@@ -53,7 +53,7 @@ def forget_boot(name: str) -> None:
     shutil.rmtree(f"/run/argosy/{name}")
 
 
-def network() -> str:
+def snapshot_network() -> str:
     """The host's own links, addresses, routes and rules: no cluster may change them.
 
     Each cluster's own link is among its traces.

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from argosy.deploy.spec import cluster as configuration
-from argosy.deploy.spec.layout import Layout, on
+from argosy.deploy.spec.layout import Layout, translate_to_lan
 from argosy.testing import Cluster
 
 
 def address(cluster: Cluster, first: str) -> str:
     """Translate an address in 10.77.0.0/16, the first cluster's LAN, to this cluster's LAN."""
-    return on(configuration.current(Layout(cluster.name)).lan, first)
+    return translate_to_lan(configuration.require_config(Layout(cluster.name)).lan, first)

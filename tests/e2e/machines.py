@@ -23,13 +23,13 @@ from argosy.deploy.spec.layout import Layout
 from argosy.host import RealRng
 from argosy.testing import run
 from tests.e2e import commands
-from tests.e2e.commands import Done
+from tests.e2e.commands import CommandResult
 
 GATEWAY = "10.9.0.254"
 """The machines' default gateway, which has routes to machines but not to pods."""
-FAR_GATEWAY = "10.9.1.254"
+SECOND_SUBNET_GATEWAY = "10.9.1.254"
 ARGOSY = [sys.executable, "-m", "argosy.cli"]
-SETTINGS = ("ip_forward", "conf/all/route_localnet")
+SYSCTL_NAMES = ("ip_forward", "conf/all/route_localnet")
 
 
 @dataclass
@@ -41,12 +41,12 @@ class Machine:
     name: str
     """The name of the cluster on this machine."""
     kubeconfig: Path
-    is_far: bool = False
+    is_in_second_subnet: bool = False
     """Whether the machine is in the second subnet, which the switch routes to."""
 
     @property
     def ip(self) -> str:
-        return f"10.9.{int(self.is_far)}.{self.number}"
+        return f"10.9.{int(self.is_in_second_subnet)}.{self.number}"
 
     @property
     def layout(self) -> Layout:
@@ -54,7 +54,7 @@ class Machine:
 
     @property
     def path(self) -> str:
-        return f"{netns.FOLDER}/{self.namespace}"
+        return f"{netns.NETNS_DIR}/{self.namespace}"
 
     def run(self, *command: str, check: bool = True, timeout_s: float = 180.0) -> subprocess.CompletedProcess[str]:
         line = ["nsenter", f"--net={self.path}", "--", *command]
@@ -63,37 +63,37 @@ class Machine:
     def argosy(self, *arguments: str) -> str:
         return self.run(*ARGOSY, *arguments, "--name", self.name).stdout
 
-    def refused(self, *arguments: str) -> str:
+    def argosy_expecting_error(self, *arguments: str) -> str:
         """Run an `argosy` command that must fail, and return its stderr."""
         done = self.run(*ARGOSY, *arguments, "--name", self.name, check=False)
         assert done.returncode == 1, done.stdout + done.stderr
         return done.stderr
 
-    def in_turn(self, *lines: Sequence[str]) -> list[Done]:
-        return commands.results(self.run(*commands.line(self.name, *lines)).stdout)
+    def run_in_sequence(self, *lines: Sequence[str]) -> list[CommandResult]:
+        return commands.parse_results(self.run(*commands.build_batch_command(self.name, *lines)).stdout)
 
-    def plug(self, state: str) -> None:
+    def set_link_state(self, state: str) -> None:
         """Set this machine's port on the switch `up` or `down`."""
-        netns.batch([f"link set v{self.number} {state}"], self.namespace.rpartition("-")[0] + "-0")
+        netns.run_ip_batch([f"link set v{self.number} {state}"], self.namespace.rpartition("-")[0] + "-0")
 
-    def die(self) -> None:
+    def power_off(self) -> None:
         """Disconnect the machine and then kill its processes, so that peers never see its connections close."""
-        self.plug("down")
+        self.set_link_state("down")
         for name in self.clusters():
             layout = Layout(name)
-            while pids := cleanup.processes(layout):
+            while pids := cleanup.find_cluster_pids(layout):
                 for pid in pids:
                     with contextlib.suppress(ProcessLookupError):
                         os.kill(pid, signal.SIGKILL)
 
     def clusters(self) -> list[str]:
         """Return the names of this machine's clusters, which all start with its `name`."""
-        return [name for name in cluster.clusters() if name.startswith(self.name)]
+        return [name for name in cluster.list_clusters() if name.startswith(self.name)]
 
-    def settings(self) -> list[str]:
-        return [self.run("cat", f"/proc/sys/net/ipv4/{name}").stdout for name in SETTINGS]
+    def read_sysctls(self) -> list[str]:
+        return [self.run("cat", f"/proc/sys/net/ipv4/{name}").stdout for name in SYSCTL_NAMES]
 
-    def network(self) -> dict[str, str]:
+    def snapshot_network(self) -> dict[str, str]:
         """Return the machine's links, routes, and Argosy-related iptables and nftables rules."""
         saved = self.run("sh", "-c", "iptables-save; ip6tables-save; nft list tables").stdout
         lines = [
@@ -108,7 +108,7 @@ class Machine:
 
 
 @contextlib.contextmanager
-def segment(prefix: str, count: int, folder: Path, far: Collection[int] = ()) -> Iterator[dict[int, Machine]]:
+def create_machines(prefix: str, count: int, folder: Path, far: Collection[int] = ()) -> Iterator[dict[int, Machine]]:
     """Yield `count` machines numbered from 1, with those in `far` on a second subnet. Remove their clusters at
     exit.
     """
@@ -124,29 +124,29 @@ def segment(prefix: str, count: int, folder: Path, far: Collection[int] = ()) ->
     switch = f"{prefix}-0"
     namespaces = [switch, *(item.namespace for item in machines.values())]
     try:
-        netns.batch([f"netns add {name}" for name in namespaces])
-        gateways = (GATEWAY, FAR_GATEWAY) if far else (GATEWAY,)
+        netns.run_ip_batch([f"netns add {name}" for name in namespaces])
+        gateways = (GATEWAY, SECOND_SUBNET_GATEWAY) if far else (GATEWAY,)
         for at, gateway in enumerate(gateways):
             commands = [f"link add br{at} type bridge", f"addr add {gateway}/24 dev br{at}", f"link set br{at} up"]
-            netns.batch(commands, switch)
-        netns.set_sysctls(f"{netns.FOLDER}/{switch}", {"ipv4/ip_forward": "1"} if far else {})
+            netns.run_ip_batch(commands, switch)
+        netns.set_sysctls(f"{netns.NETNS_DIR}/{switch}", {"ipv4/ip_forward": "1"} if far else {})
         for item in machines.values():
             cable = f"v{item.number}"
-            netns.batch([f"link add {cable} type veth peer name eth0 netns {item.namespace}"], switch)
-            netns.batch([f"link set {cable} master br{int(item.is_far)} up"], switch)
+            netns.run_ip_batch([f"link add {cable} type veth peer name eth0 netns {item.namespace}"], switch)
+            netns.run_ip_batch([f"link set {cable} master br{int(item.is_in_second_subnet)} up"], switch)
             own = [
                 f"addr add {item.ip}/24 dev eth0",
                 "link set eth0 up",
-                f"route add default via {gateways[item.is_far]}",
+                f"route add default via {gateways[item.is_in_second_subnet]}",
             ]
-            netns.batch(["link set lo up", *own], item.namespace)
+            netns.run_ip_batch(["link set lo up", *own], item.namespace)
         yield machines
     finally:
         for item in reversed(machines.values()):
             for name in item.clusters():
-                with netns.within(item.path):
-                    cleanup.remove(Layout(name))
-        netns.batch([f"netns del {name}" for name in namespaces], force=True)
+                with netns.enter_namespace(item.path):
+                    cleanup.remove_cluster(Layout(name))
+        netns.run_ip_batch([f"netns del {name}" for name in namespaces], force=True)
 
 
 def deployment(name: str, replicas: int = 2) -> list[dict]:

@@ -21,9 +21,9 @@ from tests.e2e.machines import Machine, deployment
 
 VIRTUAL_IP = "10.9.0.100"
 ADDRESS = f"{VIRTUAL_IP}:6443"
-PACE_S = 0.02
-WRITES = "/api/v1/namespaces/default/configmaps"
-ASKING = """
+REQUEST_INTERVAL_S = 0.02
+CONFIG_MAPS_PATH = "/api/v1/namespaces/default/configmaps"
+REQUEST_LOOP_SCRIPT = """
 while [ ! -e /tmp/stop ]; do
     wget -qO /dev/null http://web/ && cut -d " " -f 1 /proc/uptime || echo lost
     usleep 50000
@@ -34,10 +34,10 @@ rm /tmp/stop"""
 
 def cluster_of(plane: Machine) -> Cluster:
     """Return a cluster handle that uses this control plane's Unix socket on the machines' shared disk."""
-    return Cluster(plane.name, plane.kubeconfig, clients.newest())
+    return Cluster(plane.name, plane.kubeconfig, clients.newest_kubectl())
 
 
-def join_line(plane: Machine, *flags: str) -> list[str]:
+def create_join_arguments(plane: Machine, *flags: str) -> list[str]:
     """Create a token and return the arguments of the `argosy join` command that is printed for it."""
     return shlex.split(plane.argosy("token", "create", *flags))[1:]
 
@@ -51,7 +51,7 @@ def start_web(plane: Machine) -> str:
     return str(cluster.get("service", "web")["spec"]["clusterIP"])
 
 
-def served_by(plane: Machine) -> dict[str, list[str]]:
+def control_plane_endpoints(plane: Machine) -> dict[str, list[str]]:
     """The endpoints of the Services that control planes serve."""
     slices = cluster_of(plane).get("endpointslices", "-A")["items"]
     found = {item["metadata"]["labels"].get("kubernetes.io/service-name"): item["endpoints"] for item in slices}
@@ -59,65 +59,65 @@ def served_by(plane: Machine) -> dict[str, list[str]]:
     return {name: sorted(endpoint["addresses"][0] for endpoint in found.get(name, ())) for name in names}
 
 
-def await_served_by(planes: Sequence[Machine]) -> None:
+def wait_for_endpoints(planes: Sequence[Machine]) -> None:
     wanted = dict.fromkeys(("kubernetes", "kube-dns", "argosy-metrics"), sorted(item.ip for item in planes))
     cluster_of(planes[0]).eventually(
-        lambda: served_by(planes[0]), equals=wanted, what="the control planes' endpoints"
+        lambda: control_plane_endpoints(planes[0]), equals=wanted, what="the control planes' endpoints"
     )
 
 
-def holder(planes: Sequence[Machine]) -> Machine:
+def virtual_ip_holder(planes: Sequence[Machine]) -> Machine:
     (found,) = (item for item in planes if f" {VIRTUAL_IP}/" in item.run("ip", "-4", "addr").stdout)
     return found
 
 
-def tls_of(plane: Machine, identity: str = "admin") -> ssl.SSLContext:
-    pki = plane.layout.pki
+def build_tls_context(plane: Machine, identity: str = "admin") -> ssl.SSLContext:
+    pki = plane.layout.pki_dir
     context = ssl.create_default_context(cafile=f"{pki}/ca.crt")
     context.load_cert_chain(f"{pki}/{identity}.crt", f"{pki}/{identity}.key")
     return context
 
 
 @dataclass
-class Tally:
+class RequestStats:
     """The response times and failure count of one kind of request."""
 
     answered_s: list[float] = field(default_factory=list)
     failed: int = 0
 
     @property
-    def pause_s(self) -> float:
+    def longest_gap_s(self) -> float:
         """The longest time without an answer."""
         return max(after - before for before, after in itertools.pairwise(self.answered_s))
 
     def __str__(self) -> str:
-        return f"{len(self.answered_s)} answered, {self.failed} not, longest pause {self.pause_s:.1f} s"
+        return f"{len(self.answered_s)} answered, {self.failed} not, longest pause {self.longest_gap_s:.1f} s"
 
 
-class Load:
+class FailoverLoad:
     """Writes at the cluster's one address, and requests through a Service: from a node, and by name from a pod."""
 
     def __init__(self, node: Machine, plane: Machine, service_ip: str, host: str = VIRTUAL_IP) -> None:
         """Prepare the load. `plane` must be a control plane that stays up."""
-        self.writes, self.requests = Tally(), Tally()
+        self.writes, self.requests = RequestStats(), RequestStats()
         self.acknowledged: list[str] = []
-        self.by_name = Tally()
+        self.by_name = RequestStats()
         self._node, self._cluster, self._service_ip = node, cluster_of(plane), service_ip
-        self._api = HTTPSConnection(host, 6443, timeout=2.0, context=tls_of(plane))
+        self._api = HTTPSConnection(host, 6443, timeout=2.0, context=build_tls_context(plane))
         self._ended = threading.Event()
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         pod = self._cluster.get("pods", "-l", "app=web")["items"][0]["metadata"]["name"]
-        self._cluster.exec(pod, "sh", "-c", f"mkdir -p /tmp; ({ASKING}) >/tmp/asked 2>/dev/null &")
+        self._cluster.exec(pod, "sh", "-c", f"mkdir -p /tmp; ({REQUEST_LOOP_SCRIPT}) >/tmp/asked 2>/dev/null &")
         kinds = ((self._write, self.writes), (self._request, self.requests))
         threads = [threading.Thread(target=self._repeat, args=kind) for kind in kinds]
         for thread in threads:
             thread.start()
         try:
-            self.await_more()
+            self.wait_for_more_writes()
             yield
-            self.await_more()
+            self.wait_for_more_writes()
         finally:
             self._ended.set()
             for thread in threads:
@@ -125,22 +125,22 @@ class Load:
             self._api.close()
         ending = "touch /tmp/stop; while [ -e /tmp/stop ]; do usleep 50000; done; cat /tmp/asked"
         asked = self._cluster.exec(pod, "sh", "-c", ending).split()
-        self.by_name = Tally([float(item) for item in asked if item != "lost"], asked.count("lost"))
+        self.by_name = RequestStats([float(item) for item in asked if item != "lost"], asked.count("lost"))
 
-    def await_more(self) -> None:
+    def wait_for_more_writes(self) -> None:
         wanted = len(self.acknowledged) + 30
-        assert wait_until(lambda: len(self.acknowledged) >= wanted, 60.0, PACE_S), "writes do not go on"
+        assert wait_until(lambda: len(self.acknowledged) >= wanted, 60.0, REQUEST_INTERVAL_S), "writes do not go on"
 
-    def check(self) -> None:
+    def assert_nothing_lost(self) -> None:
         """Assert that no acknowledged write was lost and that no Service request failed."""
         there = {item["metadata"]["name"] for item in self._cluster.get("configmaps")["items"]}
         print(f"writes: {self.writes}; requests: {self.requests}; by name: {self.by_name}")
         assert not set(self.acknowledged) - there
         assert (self.requests.failed, self.by_name.failed) == (0, 0)
 
-    def _repeat(self, attempt: Callable[[], bool], tally: Tally) -> None:
-        with netns.within(self._node.path):
-            while not self._ended.wait(PACE_S):
+    def _repeat(self, attempt: Callable[[], bool], tally: RequestStats) -> None:
+        with netns.enter_namespace(self._node.path):
+            while not self._ended.wait(REQUEST_INTERVAL_S):
                 try:
                     is_answered = attempt()
                 except (OSError, HTTPException):
@@ -153,7 +153,7 @@ class Load:
     def _write(self) -> bool:
         body = json.dumps({"metadata": {"generateName": "written-"}})
         try:
-            self._api.request("POST", WRITES, body, {"content-type": "application/json"})
+            self._api.request("POST", CONFIG_MAPS_PATH, body, {"content-type": "application/json"})
             answer = self._api.getresponse()
             content = answer.read()
         except (OSError, HTTPException):

@@ -10,12 +10,14 @@ from argosy.testing import Cluster
 from argosy.wire import pki
 
 
-def serve(cluster: Cluster, space: str, name: str, program: Path, ports: dict[int, int], folder: Path) -> bytes:
+def deploy_program(
+    cluster: Cluster, space: str, name: str, program: Path, ports: dict[int, int], folder: Path
+) -> bytes:
     """Run `program` as a Deployment with a Service and a ServiceAccount, and return its serving certificate's CA.
     `ports` maps Service ports to pod ports. The program's arguments are /tls, which holds tls.crt and tls.key, and
     the pod's ports. It can use only the standard library.
     """
-    own = pki.Authority.create(f"{name}-ca", real_host())
+    own = pki.CertificateAuthority.create(f"{name}-ca", real_host())
     own.issue(name, hosts=[f"{name}.{space}.svc"], server=True).write(str(folder / "server"))
     pair = (f"--cert={folder}/server.crt", f"--key={folder}/server.key")
     cluster.kubectl("create", "secret", "tls", "tls", "-n", space, *pair)
@@ -37,7 +39,7 @@ def serve(cluster: Cluster, space: str, name: str, program: Path, ports: dict[in
     return own.certificate
 
 
-def interpreter(*further: str) -> tuple[str, list[dict], list[dict]]:
+def python_mounts(*further: str) -> tuple[str, list[dict], list[dict]]:
     """Return Python's path and the mounts and volumes that give a container Python and the `further` directories."""
     folders = {"/usr": "/usr", "/lib": "/usr/lib", "/lib64": "/usr/lib64"}
     folders |= {path: path for path in (sys.base_prefix, *further) if not path.startswith("/usr/")}
@@ -49,7 +51,7 @@ def interpreter(*further: str) -> tuple[str, list[dict], list[dict]]:
 
 
 def _pod(name: str, program: str, ports: list[int]) -> dict:
-    python, mounts, volumes = interpreter()
+    python, mounts, volumes = python_mounts()
     container = {
         "name": name,
         "image": "busybox",

@@ -19,23 +19,23 @@ from argosy.control_plane.aggregated.calls import ApiResource, Call, GroupVersio
 from argosy.control_plane.aggregated.identity import Trust
 from argosy.control_plane.aggregated.server import AggregatedServer
 from argosy.host import RealClock, RealRng
-from argosy.kinds.columns import text
+from argosy.kinds.columns import text_column
 from argosy.kinds.kind import NAME_COLUMN
 from argosy.objects import errors
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Tls
 
 GROUP, VERSION = "flavours.example.org", "v1"
-GIANT_BYTES = 64 << 20
+OVERSIZED_RESPONSE_BYTES = 64 << 20
 
 
-def answered(review: dict, allowed: bool, **response: object) -> bytes:
+def build_review_response(review: dict, allowed: bool, **response: object) -> bytes:
     made = {"uid": review["request"]["uid"], "allowed": allowed, **response}
     body = json.dumps({"apiVersion": review["apiVersion"], "kind": "AdmissionReview", "response": made}).encode()
     return b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n" % len(body) + body
 
 
-async def behave(path: str, body: bytes, writer: asyncio.StreamWriter) -> bytes:
+async def handle_webhook(path: str, body: bytes, writer: asyncio.StreamWriter) -> bytes:
     """Return the raw HTTP response of the webhook at `path`. Some paths misbehave on purpose."""
     review = json.loads(body)
     if path == "/label":
@@ -43,14 +43,16 @@ async def behave(path: str, body: bytes, writer: asyncio.StreamWriter) -> bytes:
         labels = {**(obj["metadata"].get("labels") or {}), "hooked": "yes"}
         patch = [{"op": "add", "path": "/metadata/labels", "value": labels}]
         encoded = base64.b64encode(json.dumps(patch).encode()).decode()
-        return answered(review, True, patch=encoded, patchType="JSONPatch", warnings=["labelled by a webhook"])
+        return build_review_response(
+            review, True, patch=encoded, patchType="JSONPatch", warnings=["labelled by a webhook"]
+        )
     if path == "/deny":
-        return answered(review, False, status={"code": 403, "message": "not today"})
+        return build_review_response(review, False, status={"code": 403, "message": "not today"})
     if path == "/slow":
         await asyncio.sleep(60)
     if path == "/giant":
-        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % GIANT_BYTES)
-        for _ in range(GIANT_BYTES >> 20):
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % OVERSIZED_RESPONSE_BYTES)
+        for _ in range(OVERSIZED_RESPONSE_BYTES >> 20):
             writer.write(b"[" * (1 << 20))
             await writer.drain()
     return b"this is no HTTP\r\n\r\n"
@@ -63,7 +65,7 @@ async def serve_webhooks(address: str, context: ssl.SSLContext) -> asyncio.Serve
                 first, *lines = (await reader.readuntil(b"\r\n\r\n")).decode().split("\r\n")
                 headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines)}
                 body = await reader.readexactly(int(headers.get("content-length", 0)))
-                writer.write(await behave(first.split(" ")[1].partition("?")[0], body, writer))
+                writer.write(await handle_webhook(first.split(" ")[1].partition("?")[0], body, writer))
                 await writer.drain()
         except (ConnectionError, asyncio.IncompleteReadError, ssl.SSLError):
             writer.close()
@@ -72,7 +74,7 @@ async def serve_webhooks(address: str, context: ssl.SSLContext) -> asyncio.Serve
     return await asyncio.start_server(handle, host, int(port), ssl=context)
 
 
-class Flavours:
+class FlavourStorage:
     """In-memory storage for the aggregated API, with the UIDs, revisions and watches that garbage collection
     needs.
     """
@@ -148,12 +150,12 @@ async def main(folder: str, api: str, webhook_address: str, aggregated_address: 
         verbs=("create", "delete", "get", "list", "watch"),
         singular="flavour",
         short_names=("fl",),
-        columns=(NAME_COLUMN, text("Taste", "taste")),
+        columns=(NAME_COLUMN, text_column("Taste", "taste")),
     )
     clock = RealClock()
     server = AggregatedServer(
         [GroupVersion(GROUP, VERSION, [resource])],
-        Flavours().handle,  # type: ignore[arg-type]
+        FlavourStorage().handle,  # type: ignore[arg-type]
         Trust(client, clock),
         Access(client, clock),
         clock,

@@ -14,29 +14,29 @@ from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.images import oci
 from argosy.deploy.linux import netns
 from argosy.testing import Cluster
-from tests.image_archives import archived
+from tests.image_archives import read_tar_files
 
-PUBLIC_PORT, PRIVATE_PORT, KNOWN_PORT = 5000, 5001, 5002
+PUBLIC_PORT, PRIVATE_PORT, PRECONFIGURED_PORT = 5000, 5001, 5002
 """Registry ports. Nodes are configured with the password of the last one."""
 HOST = "198.51.100.1"
 """A TEST-NET-2 address, which can be fixed before the cluster's LAN CIDR is known."""
-MACHINE = f"/proc/{os.getpid()}/ns/net"
+HOST_NETNS = f"/proc/{os.getpid()}/ns/net"
 """This machine's own network namespace."""
 USER, PASSWORD = "ali", "sesame"
 PASSWORD_BCRYPT = "$2a$05$abcdefghijklmnopqrstuuKcS.CYWVYVaLiiCKrrc0A5s3mGesJ9O"
 
 
-class Pusher:
+class RegistryClient:
     """A client of the registry on a port of loopback."""
 
-    def __init__(self, port: int, namespace: str = MACHINE, *, private: bool = False) -> None:
+    def __init__(self, port: int, namespace: str = HOST_NETNS, *, private: bool = False) -> None:
         self._namespace, self._host, self._port = namespace, "127.0.0.1", port
         token = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
         self._headers = {"Authorization": f"Basic {token}"} if private else {}
 
     def push(self, repository: str, tag: str, image: oci.Image) -> str:
         """Store an image; gives its manifest's digest."""
-        blobs = archived(oci.archive([image]))
+        blobs = read_tar_files(oci.build_archive([image]))
         (entry,) = json.loads(blobs["index.json"])["manifests"]
         manifest = blobs[f"blobs/sha256/{entry['digest'].partition(':')[2]}"]
         described = json.loads(manifest)
@@ -44,15 +44,15 @@ class Pusher:
         def send() -> None:
             for part in (described["config"], *described["layers"]):
                 content = blobs[f"blobs/sha256/{part['digest'].partition(':')[2]}"]
-                where = self._ask("POST", f"/v2/{repository}/blobs/uploads/").headers["Location"]
+                where = self._request("POST", f"/v2/{repository}/blobs/uploads/").headers["Location"]
                 where = where.partition(f":{self._port}")[2] or where
-                self._ask("PUT", f"{where}&digest={part['digest']}", content, "application/octet-stream")
-            self._ask("PUT", f"/v2/{repository}/manifests/{tag}", manifest, described["mediaType"])
+                self._request("PUT", f"{where}&digest={part['digest']}", content, "application/octet-stream")
+            self._request("PUT", f"/v2/{repository}/manifests/{tag}", manifest, described["mediaType"])
 
-        netns.inside(self._namespace, send)
+        netns.run_in_namespace(self._namespace, send)
         return str(entry["digest"])
 
-    def _ask(self, method: str, path: str, body: bytes = b"", kind: str = "") -> http.client.HTTPResponse:
+    def _request(self, method: str, path: str, body: bytes = b"", kind: str = "") -> http.client.HTTPResponse:
         connection = http.client.HTTPConnection(self._host, self._port, timeout=20)
         connection.request(method, path, body, {**self._headers, **({"Content-Type": kind} if kind else {})})
         answer = connection.getresponse()
@@ -62,7 +62,7 @@ class Pusher:
         return answer
 
 
-class Registry(Pusher):
+class Registry(RegistryClient):
     """A docker-registry process in the cluster's LAN namespace, or on the loopback of `namespace`.
     All nodes route through the LAN namespace. With `private`, the registry requires a password.
     """
@@ -72,7 +72,7 @@ class Registry(Pusher):
         super().__init__(port or (PRIVATE_PORT if private else PUBLIC_PORT), namespace, private=private)
         if not namespace:
             self._namespace, self._host = f"/run/netns/argosy-{cluster.name}-lan", HOST
-            netns.batch([f"addr replace {HOST}/32 dev lo"], f"argosy-{cluster.name}-lan")
+            netns.run_ip_batch([f"addr replace {HOST}/32 dev lo"], f"argosy-{cluster.name}-lan")
         config: dict[str, Any] = {
             "version": 0.1,
             "log": {"level": "error"},
@@ -85,7 +85,7 @@ class Registry(Pusher):
         (folder / "config.yml").write_text(json.dumps(config))
         line = ["nsenter", f"--net={self._namespace}", "docker-registry", "serve", str(folder / "config.yml")]
         self._process = subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        cluster.eventually(lambda: netns.accepts(self._namespace, self._host, self._port))
+        cluster.eventually(lambda: netns.is_port_open(self._namespace, self._host, self._port))
 
     def stop(self) -> None:
         self._process.kill()
@@ -94,10 +94,10 @@ class Registry(Pusher):
 
 def image(name: str, word: str) -> oci.Image:
     """Build a busybox image named `name` whose /word file contains `word`."""
-    busybox = next(Path(path) for path in builtin_images.BUSYBOX if Path(path).exists())
+    busybox = next(Path(path) for path in builtin_images.BUSYBOX_PATHS if Path(path).exists())
     layer = oci.Layer(
         files={"bin/busybox": (busybox.read_bytes(), 0o755), "word": (word.encode(), 0o644)},
-        folders={"bin": 0o755, "tmp": 0o1777},
+        directories={"bin": 0o755, "tmp": 0o1777},
         links={"bin/sh": "busybox", "bin/sleep": "busybox", "bin/cat": "busybox"},
     )
-    return oci.Image([name], [layer.tar()], {"Cmd": ["/bin/sleep", "3600"], "Env": ["PATH=/bin"]})
+    return oci.Image([name], [layer.to_tar()], {"Cmd": ["/bin/sleep", "3600"], "Env": ["PATH=/bin"]})

@@ -13,12 +13,12 @@ from argosy.objects.errors import ApiError
 from argosy.testing import Cluster
 
 NAMESPACE = "default"
-PAUSE_S = 0.1
+WRITE_INTERVAL_S = 0.1
 """The delay between a writer's writes. The tests measure correctness, not throughput."""
 
 
 @dataclass(frozen=True)
-class Acknowledged:
+class AcknowledgedWrite:
     """One write that the API server answered with success."""
 
     name: str
@@ -28,24 +28,24 @@ class Acknowledged:
     """On `time.monotonic`."""
 
 
-class Stream:
+class WriteStream:
     """ConfigMaps created one after the other by several writers, each of a name of its own, from a thread.
 
     with Stream(cluster, "label") as stream: …; afterwards `stream.lost()` is what was acknowledged and is not there.
     """
 
-    def __init__(self, cluster: Cluster, label: str, writers: int = 4, pause_s: float = PAUSE_S) -> None:
+    def __init__(self, cluster: Cluster, label: str, writers: int = 4, pause_s: float = WRITE_INTERVAL_S) -> None:
         self._cluster = cluster
         self._label = label
         self._writers = writers
         self._pause_s = pause_s
         self._stop = threading.Event()
         self._thread = threading.Thread(target=lambda: asyncio.run(self._write()))
-        self.acknowledged: list[Acknowledged] = []
+        self.acknowledged: list[AcknowledgedWrite] = []
         self.refused: list[str] = []
         """Errors of writes that were not acknowledged."""
 
-    def __enter__(self) -> Stream:
+    def __enter__(self) -> WriteStream:
         self._thread.start()
         return self
 
@@ -56,7 +56,7 @@ class Stream:
         self._stop.set()
         self._thread.join()
 
-    def flows(self, more: int = 20) -> None:
+    def wait_for_writes(self, more: int = 20) -> None:
         """Wait until `more` writes that begin from now on are acknowledged."""
         begun = time.monotonic()
 
@@ -67,12 +67,12 @@ class Stream:
 
         self._cluster.eventually(enough, timeout_s=60, what="writes go on")
 
-    def pause_s(self, since_s: float) -> float:
+    def longest_gap_s(self, since_s: float) -> float:
         """The longest time without an acknowledgement from `since_s` (on `time.monotonic`) on."""
         times = [since_s, *(write.done_s for write in self.acknowledged if write.done_s > since_s)]
         return max(after - before for before, after in itertools.pairwise(times))
 
-    def lost(self) -> list[str]:
+    def find_lost_writes(self) -> list[str]:
         """Return the names of acknowledged writes that are missing or have a different value."""
 
         async def listed() -> dict[str, str]:
@@ -114,7 +114,7 @@ class Stream:
                 )
             except ApiError as error:
                 self.refused.append(str(error))
-                await asyncio.sleep(PAUSE_S)
+                await asyncio.sleep(WRITE_INTERVAL_S)
             else:
-                self.acknowledged.append(Acknowledged(name, value, begun_s, time.monotonic()))
+                self.acknowledged.append(AcknowledgedWrite(name, value, begun_s, time.monotonic()))
                 await asyncio.sleep(self._pause_s)

@@ -8,7 +8,9 @@ from collections.abc import Iterator
 from argosy.testing import Cluster, run
 from tests.e2e import namespaces
 
-SERVE = "mkdir -p /www && hostname >/www/index.html && cp /www/index.html /www/a && exec httpd -f -p 8080 -h /www"
+SERVER_SCRIPT = (
+    "mkdir -p /www && hostname >/www/index.html && cp /www/index.html /www/a && exec httpd -f -p 8080 -h /www"
+)
 
 
 @contextlib.contextmanager
@@ -25,7 +27,7 @@ def deployment(space: str, name: str = "web", replicas: int = 2) -> dict:
         "name": "web",
         "image": "busybox",
         "imagePullPolicy": "IfNotPresent",
-        "command": ["/bin/sh", "-c", SERVE],
+        "command": ["/bin/sh", "-c", SERVER_SCRIPT],
         "ports": [{"name": "http", "containerPort": 8080}],
         "readinessProbe": {"httpGet": {"path": "/", "port": "http"}, "periodSeconds": 1},
         "lifecycle": {"preStop": {"exec": {"command": ["sleep", "2"]}}},
@@ -55,6 +57,6 @@ def service(space: str, name: str = "web", **spec: object) -> dict:
     }
 
 
-def on_lan(cluster: Cluster, *command: str, member: str = "lan") -> str:
+def run_on_lan(cluster: Cluster, *command: str, member: str = "lan") -> str:
     """Run a command in a network namespace of the cluster's LAN and return its output."""
     return run(["nsenter", f"--net=/run/netns/argosy-{cluster.name}-{member}", *command]).stdout

@@ -14,7 +14,7 @@ import time
 import traceback
 from pathlib import Path
 
-from tests.history.play import play
+from tests.history.play import run_seed
 
 
 def main() -> int:
@@ -29,7 +29,7 @@ def main() -> int:
     for seed in range(int(first), int(last or first) + 1):
         folder, begun_s = Path(tempfile.mkdtemp(prefix=f"history-{seed}-")), time.monotonic()
         try:
-            outcome = play(seed, folder, options.rounds)
+            outcome = run_seed(seed, folder, options.rounds)
         except Exception:
             traceback.print_exc()
             said, is_well = "failed", False

@@ -12,20 +12,20 @@ from random import Random
 
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import RpcError
-from tests.history.group import FOUNDERS, LOST_DISK, NAMES, PEER_PORT, Group, Member
+from tests.history.group import INITIAL_MEMBERS, LOST_DISK_EXIT_CODE, NAMES, PEER_PORT, Group, Member
 
-PAUSE_S = 0.2
-CALL_S = 10.0
-KNOWS_NOBODY = "if none of those is left, replace"
+RETRY_DELAY_S = 0.2
+CALL_TIMEOUT_S = 10.0
+UNKNOWN_PEERS_MESSAGE = "if none of those is left, replace"
 """Part of the message that a member logs when only unknown peers contact it."""
 
 
-class Operator:
+class MembershipChanger:
     def __init__(self, group: Group, random: Random) -> None:
         self._group = group
         self._random = random
         self.kinds: Mapping[str, Callable[[], Awaitable[bool]]] = {
-            "added as a learner, promoted": self._learn,
+            "added as a learner, promoted": self._add_learner,
             "added as a voter": self._join,
             "removed": self._remove,
             "the leader removed": self._remove_leader,
@@ -35,12 +35,12 @@ class Operator:
         self.leaving: set[str] = set()
         """The members being replaced, which faults must leave alone."""
 
-    def fits(self, kind: str) -> bool:
+    def can_apply(self, kind: str) -> bool:
         """Return whether a change keeps the cluster at three to five members, so that one may always fail."""
         count = len(self._group.members)
         if "added" in kind:
             return count < len(NAMES)
-        return count > len(FOUNDERS) or "removed" not in kind
+        return count > len(INITIAL_MEMBERS) or "removed" not in kind
 
     async def members(self) -> dict[str, pb.Member]:
         """Return the members by name, from a linearizable read."""
@@ -48,9 +48,11 @@ class Operator:
             name = self._random.choice(list(self._group.members))
             with contextlib.suppress(RpcError):
                 request = pb.MemberListRequest(linearizable=True)
-                answer = await self._group.ask(name, "Cluster/MemberList", request, pb.MemberListResponse, 3.0)
+                answer = await self._group.call_member(
+                    name, "Cluster/MemberList", request, pb.MemberListResponse, 3.0
+                )
                 return {_name(member): member for member in answer.members}
-            await asyncio.sleep(PAUSE_S)
+            await asyncio.sleep(RETRY_DELAY_S)
 
     async def _ask(
         self,
@@ -62,10 +64,10 @@ class Operator:
         """
         name = self._random.choice(list(self._group.members))
         with contextlib.suppress(RpcError):
-            await self._group.ask(name, f"Cluster/{method}", request, pb.MemberListResponse, CALL_S)
-        await asyncio.sleep(PAUSE_S)
+            await self._group.call_member(name, f"Cluster/{method}", request, pb.MemberListResponse, CALL_TIMEOUT_S)
+        await asyncio.sleep(RETRY_DELAY_S)
 
-    async def _learn(self) -> bool:
+    async def _add_learner(self) -> bool:
         return await self._add(self._free(), is_learner=True)
 
     async def _join(self) -> bool:
@@ -75,34 +77,34 @@ class Operator:
         return self._random.choice([name for name in NAMES if name not in self._group.members])
 
     async def _add(self, name: str, *, is_learner: bool) -> bool:
-        self._group.empty(name)
+        self._group.wipe_disk(name)
         url = f"https://{Member(name).address}:{PEER_PORT}"
         while name not in (members := await self.members()):
             await self._ask("MemberAdd", pb.MemberAddRequest(peerURLs=[url], isLearner=is_learner))
         assert members[name].isLearner == is_learner
-        self._group.begin(Member(name, cluster=tuple(members)))
+        self._group.supervise(Member(name, cluster=tuple(members)))
         while (member := (await self.members())[name]).isLearner or not member.clientURLs:
             if member.isLearner:
                 await self._ask("MemberPromote", pb.MemberPromoteRequest(ID=member.ID))
-            await asyncio.sleep(PAUSE_S)
+            await asyncio.sleep(RETRY_DELAY_S)
         return True
 
     async def _remove(self) -> bool:
         leader = await self._group.leader()
-        await self._take_out(self._random.choice([name for name in self._group.members if name != leader]))
+        await self._remove_and_wait(self._random.choice([name for name in self._group.members if name != leader]))
         return True
 
     async def _remove_leader(self) -> bool:
         """Remove the leader. Return False if it had already lost leadership."""
         leader = await self._group.leader()
-        return "transferring leadership before" in await self._take_out(leader)
+        return "transferring leadership before" in await self._remove_and_wait(leader)
 
-    async def _take_out(self, name: str) -> str:
+    async def _remove_and_wait(self, name: str) -> str:
         """Remove a member, wait for it to exit by itself, and return what it logged meanwhile."""
         member, begun = self._group.members[name], self._group.log(name).stat().st_size
         await self._forget(name)
-        while not member.ends or member.ends[-1]:
-            await asyncio.sleep(PAUSE_S)
+        while not member.exit_codes or member.exit_codes[-1]:
+            await asyncio.sleep(RETRY_DELAY_S)
         said = self._group.log(name).read_text()[begun:]
         assert "was removed from the cluster" in said
         return said
@@ -121,12 +123,15 @@ class Operator:
         old = self._group.members[name]
         self.leaving.add(name)
         await self._group.kill(name)
-        self._group.empty(name)
-        old.codes.add(LOST_DISK)
+        self._group.wipe_disk(name)
+        old.allowed_exit_codes.add(LOST_DISK_EXIT_CODE)
         begun = self._group.log(name).stat().st_size
         self._group.revive(name)
-        while old.ends[-1] != LOST_DISK and KNOWS_NOBODY not in self._group.log(name).read_text()[begun:]:
-            await asyncio.sleep(PAUSE_S)
+        while (
+            old.exit_codes[-1] != LOST_DISK_EXIT_CODE
+            and UNKNOWN_PEERS_MESSAGE not in self._group.log(name).read_text()[begun:]
+        ):
+            await asyncio.sleep(RETRY_DELAY_S)
         await self._group.kill(name)
         await self._forget(name)
         del self._group.members[name]

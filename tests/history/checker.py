@@ -16,17 +16,19 @@ from tests.history.model import Event, History, Operation
 
 Log = Mapping[int, Mapping[str, str | None]]
 """The changes of each revision."""
-MOST = 20
+MAX_REPORTED_PER_CHECK = 20
 """The maximum number of violations that one check reports."""
 
 
-def problems(history: History) -> list[str]:
+def find_violations(history: History) -> list[str]:
     """Return the consistency violations in a history, or an empty list if it is valid."""
     log, found = _merged(history.watches)
     found += _watch_problems(history, log)
     for check in (_writes, _reads, _order):
         said = list(check(history.operations, log))
-        found += said[:MOST] + ([f"… and {len(said) - MOST} more"] if len(said) > MOST else [])
+        found += said[:MAX_REPORTED_PER_CHECK] + (
+            [f"… and {len(said) - MAX_REPORTED_PER_CHECK} more"] if len(said) > MAX_REPORTED_PER_CHECK else []
+        )
     return found
 
 

@@ -13,28 +13,28 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from random import Random
 
 from argosy.daemon import fault_controls
-from argosy.daemon.fault_controls import Controls
+from argosy.daemon.fault_controls import FaultSettings
 from argosy.etcd.storage import slots
-from argosy.etcd.storage.marks import Notes
+from argosy.etcd.storage.marks import MarksFileContent
 from argosy.host import RealDisk
 from argosy.pb import etcd_pb2 as pb
-from argosy.wire.http import HttpError, Request, StreamHttp
+from argosy.wire.http import HttpError, Request, StreamHttpClient
 from argosy.wire.rpc import RpcError
 from tests import processes
-from tests.history.group import CLIENT_PORT, LOST_DISK, Group, Member
+from tests.history.group import CLIENT_PORT, LOST_DISK_EXIT_CODE, Group, Member
 
-LONGEST_S = 2.0
+MAX_FAULT_DURATION_S = 2.0
 """How long a fault lasts at most, once its effect has been observed."""
-PATIENCE_S = 20.0
-POWER_CUTS = 3
+WAIT_TIMEOUT_S = 20.0
+MAX_POWER_CUT_ATTEMPTS = 3
 """Several attempts are allowed because a busy machine may have no unsynced data to lose."""
-SLOW_S = 0.05
+SYNC_DELAY_S = 0.05
 DAY_S = 86400.0
-DISK_FULL = {1, 4}
+DISK_FULL_EXIT_CODES = {1, 4}
 """Exit codes of members whose disk refuses."""
 
 
-class Faults:
+class FaultInjector:
     """Injects faults into any member except those in `leaving`."""
 
     def __init__(self, group: Group, random: Random, leaving: set[str]) -> None:
@@ -54,48 +54,48 @@ class Faults:
             "an older copy runs elsewhere": self._runs_twice,
         }
 
-    def _there(self) -> list[Member]:
+    def _eligible_members(self) -> list[Member]:
         return [member for name, member in self._group.members.items() if name not in self._leaving]
 
     async def _victim(self) -> str:
         """Pick the member to disrupt, usually the leader."""
-        there = [member.name for member in self._there()]
+        there = [member.name for member in self._eligible_members()]
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(WAIT_TIMEOUT_S):
                 leader = await self._group.leader()
                 if leader in there and self._random.random() < 0.6:
                     return leader
         return self._random.choice(there)
 
-    async def _last(self) -> None:
-        await asyncio.sleep(self._random.uniform(0.2, LONGEST_S))
+    async def _hold_fault(self) -> None:
+        await asyncio.sleep(self._random.uniform(0.2, MAX_FAULT_DURATION_S))
 
     async def _killed(self) -> bool:
         member = self._group.members[await self._victim()]
         await self._group.kill(member.name)
-        await asyncio.sleep(self._random.uniform(0, LONGEST_S))
+        await asyncio.sleep(self._random.uniform(0, MAX_FAULT_DURATION_S))
         self._group.revive(member.name)
-        return member.ends[-1] == -signal.SIGKILL
+        return member.exit_codes[-1] == -signal.SIGKILL
 
     async def _power_cut(self) -> bool:
         """Cut power to all members during slow syncs, so that there is unsynced data to lose."""
         group = self._group
 
         async def all_serve() -> bool:
-            return all(map(group.has_served, self._there()))
+            return all(map(group.has_served, self._eligible_members()))
 
-        for _ in range(POWER_CUTS):
-            await self._within(all_serve)
-            members = self._there()
+        for _ in range(MAX_POWER_CUT_ATTEMPTS):
+            await self._wait_until(all_serve)
+            members = self._eligible_members()
             names = [member.name for member in members]
             with contextlib.ExitStack() as stack:
                 for name in names:
-                    stack.enter_context(self._controlled(name, Controls(sync_s=2 * SLOW_S)))
+                    stack.enter_context(self._controlled(name, FaultSettings(sync_delay_s=2 * SYNC_DELAY_S)))
                 await asyncio.sleep(0.5)
                 has_lost = await group.kill(*names, power=True)
             group.revive(*names)
             if has_lost:
-                return all(member.ends[-1] == -signal.SIGKILL for member in members)
+                return all(member.exit_codes[-1] == -signal.SIGKILL for member in members)
         return False
 
     async def _paused(self) -> bool:
@@ -105,7 +105,7 @@ class Faults:
             return False
         process.send_signal(signal.SIGSTOP)
         try:
-            await self._last()
+            await self._hold_fault()
             is_silent = not await self._answers(name)
             return is_silent and processes.state(process.pid) == "T"
         finally:
@@ -113,7 +113,7 @@ class Faults:
 
     async def _answers(self, name: str) -> bool:
         try:
-            await self._group.ask(name, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, 0.5)
+            await self._group.call_member(name, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, 0.5)
         except RpcError:
             return False
         return True
@@ -125,36 +125,36 @@ class Faults:
         deaf = {} if hears else {name: others}
         deaf |= {} if is_heard else dict.fromkeys(others, (name,))
         for one, sources in deaf.items():
-            group.lan.deafen(one, sources)
+            group.lan.drop_packets_from(one, sources)
         try:
-            await self._last()
-            return any(group.lan.unheard(one) for one in deaf)
+            await self._hold_fault()
+            return any(group.lan.dropped_packets(one) for one in deaf)
         finally:
             for one in deaf:
-                group.lan.deafen(one, ())
+                group.lan.drop_packets_from(one, ())
 
     async def _disk_full(self) -> bool:
         """Fill a member's disk. The member must raise an alarm that blocks writes, or exit."""
         member = self._group.members[await self._victim()]
-        member.codes |= DISK_FULL
-        ended = len(member.ends)
-        with self._controlled(member.name, Controls(disk_full=True)):
-            is_seen = await self._within(lambda: self._is_alarmed(ended=member.ends[ended:]))
-            await self._last()
-        return is_seen and await self._within(self._is_calm)
+        member.allowed_exit_codes |= DISK_FULL_EXIT_CODES
+        ended = len(member.exit_codes)
+        with self._controlled(member.name, FaultSettings(disk_full=True)):
+            is_seen = await self._wait_until(lambda: self._is_alarmed(ended=member.exit_codes[ended:]))
+            await self._hold_fault()
+        return is_seen and await self._wait_until(self._is_calm)
 
     async def _is_alarmed(self, ended: list[int] | tuple[()] = ()) -> bool:
         request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
         name = self._random.choice(list(self._group.members))
-        answer = await self._group.ask(name, "Maintenance/Alarm", request, pb.AlarmResponse)
-        return bool(answer.alarms) or bool(DISK_FULL.intersection(ended))
+        answer = await self._group.call_member(name, "Maintenance/Alarm", request, pb.AlarmResponse)
+        return bool(answer.alarms) or bool(DISK_FULL_EXIT_CODES.intersection(ended))
 
     async def _is_calm(self) -> bool:
         return not await self._is_alarmed()
 
-    async def _within(self, check: Callable[[], Awaitable[bool]]) -> bool:
+    async def _wait_until(self, check: Callable[[], Awaitable[bool]]) -> bool:
         """Poll `check`, retrying on errors, and return whether it became true in time."""
-        deadline_s = time.monotonic() + PATIENCE_S
+        deadline_s = time.monotonic() + WAIT_TIMEOUT_S
         while time.monotonic() < deadline_s:
             with contextlib.suppress(RpcError, HttpError):
                 if await check():
@@ -167,7 +167,7 @@ class Faults:
         name = await self._victim()
 
         async def slow_syncs() -> int:
-            answer = await StreamHttp().send(
+            answer = await StreamHttpClient().send(
                 Request("GET", f"https://{Member(name).address}:{CLIENT_PORT}/metrics"),
                 timeout_s=2.0,
                 tls=self._group.http,
@@ -184,9 +184,9 @@ class Faults:
         async def is_slower() -> bool:
             return await slow_syncs() > before + 3
 
-        with self._controlled(name, Controls(sync_s=SLOW_S)):
-            is_seen = await self._within(is_slower)
-            await self._last()
+        with self._controlled(name, FaultSettings(sync_delay_s=SYNC_DELAY_S)):
+            is_seen = await self._wait_until(is_slower)
+            await self._hold_fault()
         return is_seen
 
     async def _clock_wrong(self) -> bool:
@@ -200,15 +200,17 @@ class Faults:
         begun = os.path.getsize(group.log(name))
 
         async def is_stamped() -> bool:
-            status = await group.ask(name, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse)
+            status = await group.call_member(name, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse)
             if status.leader != status.header.member_id:
                 request = pb.MoveLeaderRequest(targetID=status.header.member_id)
-                await group.ask(await group.leader(), "Maintenance/MoveLeader", request, pb.MoveLeaderResponse)
+                await group.call_member(
+                    await group.leader(), "Maintenance/MoveLeader", request, pb.MoveLeaderResponse
+                )
             return any(line.startswith(day) for line in group.log(name).read_text()[begun:].splitlines())
 
-        with self._controlled(name, Controls(skew_s=skew_s)):
-            is_seen = await self._within(is_stamped)
-            await self._last()
+        with self._controlled(name, FaultSettings(clock_skew_s=skew_s)):
+            is_seen = await self._wait_until(is_stamped)
+            await self._hold_fault()
         return is_seen
 
     async def _runs_twice(self) -> bool:
@@ -222,15 +224,15 @@ class Faults:
         async def is_older() -> bool:
             return self._last_mark(member.name) > first + 1
 
-        if not await self._within(is_older):
+        if not await self._wait_until(is_older):
             return False
         self._group.start(copy)
         assert copy.process is not None
         try:
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(WAIT_TIMEOUT_S):
                 while copy.process.poll() is None:
                     await asyncio.sleep(0.1)
-            return copy.process.returncode == LOST_DISK
+            return copy.process.returncode == LOST_DISK_EXIT_CODE
         except TimeoutError:
             return False
         finally:
@@ -238,16 +240,16 @@ class Faults:
             copy.process.wait()
 
     def _last_mark(self, name: str) -> int:
-        path = f"{self._group.data(name)}/marks"
+        path = f"{self._group.data_dir(name)}/marks"
         with contextlib.suppress(FileNotFoundError), contextlib.closing(RealDisk().open(path)) as file:
-            if (notes := slots.read(file, path, Notes)) is not None and notes.own:
+            if (notes := slots.read_latest_slot(file, path, MarksFileContent)) is not None and notes.own:
                 return notes.own[-1].number
         return 0
 
     @contextlib.contextmanager
-    def _controlled(self, name: str, controls: Controls) -> Iterator[None]:
-        fault_controls.write(self._group.controls(name), controls)
+    def _controlled(self, name: str, controls: FaultSettings) -> Iterator[None]:
+        fault_controls.write_faults(self._group.controls_path(name), controls)
         try:
             yield
         finally:
-            fault_controls.write(self._group.controls(name), Controls())
+            fault_controls.write_faults(self._group.controls_path(name), FaultSettings())

@@ -24,7 +24,7 @@ from argosy.daemon import fault_controls
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from argosy.wire.rpc import Channel, RpcError, Tls, wait_ready
 from tests.history.lan import GATEWAY, Lan, address
 from tests.root import ROOT
@@ -34,21 +34,21 @@ M = TypeVar("M", bound=Message)
 
 NAMES = ("m1", "m2", "m3", "m4", "m5")
 """Who may be a member; there are addresses for so many."""
-FOUNDERS = NAMES[:3]
-ELSEWHERE = "elsewhere"
+INITIAL_MEMBERS = NAMES[:3]
+COPY_HOST = "elsewhere"
 """A sixth host, for running a second copy of a member."""
-PLACES = (*NAMES, ELSEWHERE)
+HOSTS = (*NAMES, COPY_HOST)
 CLIENT_PORT, PEER_PORT = 2379, 2380
-SMALL = ("--segment-bytes=200000", "--snapshot-bytes=50000", "--retain-bytes=20000", "--recent-bytes=20000")
+SMALL_LOG_FLAGS = ("--segment-bytes=200000", "--snapshot-bytes=50000", "--retain-bytes=20000", "--recent-bytes=20000")
 """Small limits, so that a 30 s run takes several snapshots and a lagging member receives one."""
 READ = pb.RangeRequest(key=b"any").SerializeToString()
-JOINING_S = 30.0
-LOST_DISK = 5
+JOIN_TIMEOUT_S = 30.0
+LOST_DISK_EXIT_CODE = 5
 """The exit code of a member that is known by another folder."""
-BEGINNING = """
+SITECUSTOMIZE = """
 import struct, time
 import argosy.etcd.consensus.admission
-argosy.etcd.consensus.admission.RENEW_S = 1.0
+argosy.etcd.consensus.admission.MARK_PERIOD_S = 1.0
 true, path = time.time, {path!r}
 def wrong():
     with open(path, "rb") as file:
@@ -69,21 +69,21 @@ class Member:
     place: str = ""
     """The host that provides the member's address and directory. Defaults to the member's name."""
     port: int = PEER_PORT
-    cluster: tuple[str, ...] = FOUNDERS
+    cluster: tuple[str, ...] = INITIAL_MEMBERS
     """The members listed in its --initial-cluster flag."""
     process: subprocess.Popen[bytes] | None = None
     holds: int = 0
     """The number of faults that are keeping the member stopped."""
-    codes: set[int] = field(default_factory=lambda: {-signal.SIGKILL})
+    allowed_exit_codes: set[int] = field(default_factory=lambda: {-signal.SIGKILL})
     """The expected exit codes, after which the member is restarted."""
-    ends: list[int] = field(default_factory=list)
+    exit_codes: list[int] = field(default_factory=list)
     """The exit codes of its earlier processes."""
-    log_begins: int = 0
+    log_offset: int = 0
     """The offset in the log file at which the current process started."""
 
     @property
     def address(self) -> str:
-        return address(PLACES, self.place or self.name)
+        return address(HOSTS, self.place or self.name)
 
 
 class Group:
@@ -95,8 +95,8 @@ class Group:
         self._plant = plant
         self.members: dict[str, Member] = {}
         """The members that should be running."""
-        self.lan = Lan(PLACES)
-        self._authority = Authority.create("history", real_host())
+        self.lan = Lan(HOSTS)
+        self._authority = CertificateAuthority.create("history", real_host())
         (folder / "ca.crt").write_bytes(self._authority.certificate)
         self._issue("client", GATEWAY)
         files = [str(folder / name) for name in ("ca.crt", "client.crt", "client.key")]
@@ -112,9 +112,9 @@ class Group:
             network = Http2Network()
             for name in NAMES:
                 self.channels[name] = network.dial(f"{Member(name).address}:{CLIENT_PORT}", self.tls)
-            for name in FOUNDERS:
-                self.begin(Member(name))
-            keeping = asyncio.create_task(self._keep())
+            for name in INITIAL_MEMBERS:
+                self.supervise(Member(name))
+            keeping = asyncio.create_task(self._restart_exited())
             work = asyncio.ensure_future(body())
             try:
                 await asyncio.wait({keeping, work}, return_when=asyncio.FIRST_COMPLETED)
@@ -128,7 +128,7 @@ class Group:
                 for channel in self.channels.values():
                     await channel.close()
 
-        with self.lan.made():
+        with self.lan.create():
             try:
                 return asyncio.run(main())
             finally:
@@ -143,16 +143,16 @@ class Group:
         path = str(self.folder / name)
         self._authority.issue(name, hosts=[name, address], server=True).write(path)
 
-    def controls(self, name: str) -> str:
+    def controls_path(self, name: str) -> str:
         return str(self.folder / f"{name}.faults")
 
     def log(self, name: str) -> Path:
         return self.folder / f"{name}.log"
 
-    def data(self, name: str) -> Path:
+    def data_dir(self, name: str) -> Path:
         return self.folder / name
 
-    def begin(self, member: Member) -> None:
+    def supervise(self, member: Member) -> None:
         """Start a member and keep restarting it from now on."""
         self._issue(member.name, member.address)
         self.members[member.name] = member
@@ -161,54 +161,60 @@ class Group:
     def start(self, member: Member) -> None:
         """Start a member's process once."""
         name, place, folder = member.name, member.place or member.name, self.folder
-        fault_controls.ensure(self.controls(place))
+        fault_controls.ensure_controls_file(self.controls_path(place))
         site = folder / f"{place}.site"
         site.mkdir(exist_ok=True)
-        (site / "sitecustomize.py").write_text(BEGINNING.format(path=self.controls(place)) + self._plant)
+        (site / "sitecustomize.py").write_text(SITECUSTOMIZE.format(path=self.controls_path(place)) + self._plant)
         peers = ",".join(f"{one}={self.peer(one, member)}" for one in member.cluster)
         line = [
             *("nsenter", f"--net={self.lan.path(place)}", sys.executable, "-m", "etcd", "--name", name),
-            *("--data-dir", str(self.data(place)), "--record-disk", str(self.shadow(place)), *SMALL),
+            *(
+                "--data-dir",
+                str(self.data_dir(place)),
+                "--record-disk",
+                str(self.synced_dir(place)),
+                *SMALL_LOG_FLAGS,
+            ),
             *("--listen-client", f"{member.address}:{CLIENT_PORT}"),
             *("--listen-peer", f"{member.address}:{member.port}"),
-            *("--initial-cluster", peers, "--fault-controls", self.controls(place)),
+            *("--initial-cluster", peers, "--fault-controls", self.controls_path(place)),
             *("--ca", f"{folder}/ca.crt", "--certificate", f"{folder}/{name}.crt", "--key", f"{folder}/{name}.key"),
-            *(() if member.cluster is FOUNDERS else ("--initial-cluster-state", "existing")),
+            *(() if member.cluster is INITIAL_MEMBERS else ("--initial-cluster-state", "existing")),
         ]
         environment = {**os.environ, "PYTHONPATH": f"{site}:{ROOT}"}
         with self.log(place).open("ab") as log:
-            member.log_begins = log.tell()
+            member.log_offset = log.tell()
             member.process = subprocess.Popen(line, cwd=ROOT, env=environment, stdout=log, stderr=log)
 
     def copy(self, member: Member) -> Member | None:
-        """Copy a member's data to `ELSEWHERE` and return a member of the same name there, or None if it is not
+        """Copy a member's data to `COPY_HOST` and return a member of the same name there, or None if it is not
         serving.
         """
         if member.process is None or not self.has_served(member):
             return None
-        self.empty(ELSEWHERE)
+        self.wipe_disk(COPY_HOST)
         member.process.send_signal(signal.SIGSTOP)
         try:
-            shutil.copytree(self.data(member.name), self.data(ELSEWHERE))
+            shutil.copytree(self.data_dir(member.name), self.data_dir(COPY_HOST))
         finally:
             member.process.send_signal(signal.SIGCONT)
-        return Member(member.name, ELSEWHERE, cluster=member.cluster)
+        return Member(member.name, COPY_HOST, cluster=member.cluster)
 
     def peer(self, name: str, member: Member) -> str:
         """Return the peer address of the member `name`, for use in the flags of `member`."""
         found = member if name == member.name else self.members.get(name, Member(name))
         return f"{found.address}:{found.port}"
 
-    def shadow(self, name: str) -> Path:
+    def synced_dir(self, name: str) -> Path:
         """Return the directory that holds only a member's synced data, as after a power failure."""
         return self.folder / f"{name}.synced"
 
-    def empty(self, place: str) -> None:
+    def wipe_disk(self, place: str) -> None:
         """Delete a host's data, as if its disk were replaced."""
-        for folder in (self.data(place), self.shadow(place)):
+        for folder in (self.data_dir(place), self.synced_dir(place)):
             shutil.rmtree(folder, ignore_errors=True)
 
-    async def _keep(self) -> None:
+    async def _restart_exited(self) -> None:
         """Restart members that have exited. Raise AssertionError on an unexpected exit code, as for corrupt data."""
         while True:
             for member in list(self.members.values()):
@@ -216,11 +222,13 @@ class Group:
                 if code is None:
                     continue
                 member.process = None
-                member.ends.append(code)
+                member.exit_codes.append(code)
                 if code == 0:
                     del self.members[member.name]
                     continue
-                assert code in member.codes, f"{member.name} ended with {code}: see {self.log(member.name)}"
+                assert code in member.allowed_exit_codes, (
+                    f"{member.name} ended with {code}: see {self.log(member.name)}"
+                )
             for member in self.members.values():
                 if member.process is None and not member.holds:
                     self.start(member)
@@ -245,7 +253,7 @@ class Group:
         return any(lost)
 
     def _lose_unsynced(self, name: str) -> bool:
-        data, synced = self.data(name), self.shadow(name)
+        data, synced = self.data_dir(name), self.synced_dir(name)
         shutil.rmtree(synced / ".inodes")
         kept = {path.relative_to(synced): path.read_bytes() for path in synced.rglob("*") if path.is_file()}
         had = {
@@ -259,7 +267,7 @@ class Group:
 
     def has_served(self, member: Member) -> bool:
         """Return whether the member's current process has started serving."""
-        return b"serving name=" in self.log(member.name).read_bytes()[member.log_begins :]
+        return b"serving name=" in self.log(member.name).read_bytes()[member.log_offset :]
 
     def revive(self, *names: str) -> None:
         for name in names:
@@ -268,23 +276,27 @@ class Group:
 
     # What members say
 
-    async def ask(self, name: str, method: str, request: Message, answer: type[M], timeout_s: float = 2.0) -> M:
+    async def call_member(
+        self, name: str, method: str, request: Message, answer: type[M], timeout_s: float = 2.0
+    ) -> M:
         """Call a gRPC method on a member and return the response. Raise RpcError on failure."""
         data = await self.channels[name].unary(
             f"/etcdserverpb.{method}", request.SerializeToString(), timeout_s=timeout_s
         )
         return answer.FromString(data)
 
-    async def joins(self, name: str) -> None:
+    async def wait_until_serving(self, name: str) -> None:
         """Return once it serves, as one of a majority."""
-        await wait_ready(self.channels[name], "/etcdserverpb.KV/Range", READ, timeout_s=JOINING_S)
+        await wait_ready(self.channels[name], "/etcdserverpb.KV/Range", READ, timeout_s=JOIN_TIMEOUT_S)
 
     async def leader(self) -> str:
         """Wait until a member reports that it is the leader, and return its name."""
         while True:
             for name in list(self.members):
                 with contextlib.suppress(RpcError):
-                    status = await self.ask(name, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, 1.0)
+                    status = await self.call_member(
+                        name, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, 1.0
+                    )
                     if status.leader == status.header.member_id:
                         return name
             await asyncio.sleep(0.1)

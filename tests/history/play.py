@@ -10,16 +10,16 @@ from random import Random
 import msgspec
 
 from argosy.pb import etcd_pb2 as pb
-from tests.history.changes import Operator
-from tests.history.checker import problems
-from tests.history.faults import Faults
-from tests.history.group import FOUNDERS, Group
+from tests.history.changes import MembershipChanger
+from tests.history.checker import find_violations
+from tests.history.faults import FaultInjector
+from tests.history.group import INITIAL_MEMBERS, Group
 from tests.history.recorder import Recorder
 
 CLIENTS = 9
-TRIES = 4
+MAX_FAULT_ATTEMPTS = 4
 """A fault with no visible effect is retried, because it may have hit a member that was leaving."""
-STEP_S = 120.0
+CHANGE_TIMEOUT_S = 120.0
 """A change of members takes this at most, whatever befalls them."""
 
 
@@ -46,7 +46,7 @@ class Outcome(msgspec.Struct):
         )
 
 
-def play(seed: int, folder: Path, rounds: int = 1, plant: str = "") -> Outcome:
+def run_seed(seed: int, folder: Path, rounds: int = 1, plant: str = "") -> Outcome:
     """Run every fault and membership change once per round, in an order chosen by the seed.
 
     `plant` is Python code that each member runs at startup. Raise AssertionError if a fault has no effect or a member
@@ -56,24 +56,24 @@ def play(seed: int, folder: Path, rounds: int = 1, plant: str = "") -> Outcome:
     return group.play(lambda: _play(group, Random(seed), rounds))
 
 
-class Played:
+class FaultLog:
     """A timestamped log of the faults and membership changes applied."""
 
     def __init__(self) -> None:
         self.begun_s = asyncio.get_running_loop().time()
         self.lines: list[str] = []
 
-    def note(self, kind: str) -> None:
+    def record(self, kind: str) -> None:
         self.lines.append(f"{asyncio.get_running_loop().time() - self.begun_s:5.1f} s: {kind}")
 
 
 async def _play(group: Group, random: Random, rounds: int) -> Outcome:
     recorder = Recorder(list(group.channels.values()), random.random())
-    operator = Operator(group, random)
-    faults = Faults(group, random, operator.leaving)
-    for name in FOUNDERS:  # whose disk is lost before it has joined, nobody could tell from a new one
-        await group.joins(name)
-    played = Played()
+    operator = MembershipChanger(group, random)
+    faults = FaultInjector(group, random, operator.leaving)
+    for name in INITIAL_MEMBERS:  # whose disk is lost before it has joined, nobody could tell from a new one
+        await group.wait_until_serving(name)
+    played = FaultLog()
     recording = asyncio.create_task(recorder.run(CLIENTS))
     try:
         for _ in range(rounds):
@@ -83,14 +83,14 @@ async def _play(group: Group, random: Random, rounds: int) -> Outcome:
     finally:
         recording.cancel()
     assert recorder.compactions, "nothing was compacted"
-    found = problems(history) + await _differences(group, history.last_revision)
+    found = find_violations(history) + await _differences(group, history.last_revision)
     done = sorted(operation.done / 1e9 for operation in history.operations if operation.done)
     pause_s, since_s = max((after - before, before) for before, after in pairwise(done))
     counts = (len(history.operations), len(done), history.last_revision)
     return Outcome(found, played.lines, *counts, pause_s, since_s - played.begun_s)
 
 
-async def _round(operator: Operator, faults: Faults, random: Random, played: Played) -> None:
+async def _round(operator: MembershipChanger, faults: FaultInjector, random: Random, played: FaultLog) -> None:
     """One change after the other, each with some of the faults meanwhile."""
     changes, kinds = list(operator.kinds), list(faults.kinds)
     random.shuffle(changes)
@@ -98,34 +98,34 @@ async def _round(operator: Operator, faults: Faults, random: Random, played: Pla
 
     async def change(kind: str) -> None:
         if await operator.kinds[kind]():
-            played.note(kind)
+            played.record(kind)
             if kind in changes:
                 changes.remove(kind)
 
     while changes:
-        fitting = [kind for kind in (*changes, *operator.kinds) if operator.fits(kind)]
+        fitting = [kind for kind in (*changes, *operator.kinds) if operator.can_apply(kind)]
         share = -(-len(kinds) // len(changes))
         meanwhile, kinds = kinds[:share], kinds[share:]
-        async with asyncio.timeout(STEP_S):
-            await asyncio.gather(change(fitting[0]), _suffer(faults, random, meanwhile, played))
+        async with asyncio.timeout(CHANGE_TIMEOUT_S):
+            await asyncio.gather(change(fitting[0]), _inject_faults(faults, random, meanwhile, played))
 
 
-async def _suffer(faults: Faults, random: Random, kinds: list[str], played: Played) -> None:
+async def _inject_faults(faults: FaultInjector, random: Random, kinds: list[str], played: FaultLog) -> None:
     for kind in kinds:
         await asyncio.sleep(random.random())
-        for _ in range(TRIES):
+        for _ in range(MAX_FAULT_ATTEMPTS):
             if await faults.kinds[kind]():
                 break
         else:
             raise AssertionError(f"{kind}: it did nothing")
-        played.note(kind)
+        played.record(kind)
 
 
 async def _differences(group: Group, revision: int) -> list[str]:
     """Compare the members' data hashes at a revision, and report any difference."""
     hashes = {}
     for name in list(group.members):
-        await group.joins(name)
+        await group.wait_until_serving(name)
         request = pb.HashKVRequest(revision=revision)
-        hashes[name] = (await group.ask(name, "Maintenance/HashKV", request, pb.HashKVResponse, 20.0)).hash
+        hashes[name] = (await group.call_member(name, "Maintenance/HashKV", request, pb.HashKVResponse, 20.0)).hash
     return [f"members differ: {hashes}"] if len(set(hashes.values())) > 1 else []

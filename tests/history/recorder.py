@@ -17,7 +17,7 @@ from tests.history.model import Event, History, Operation
 
 KEYS = tuple(f"/history/{letter}" for letter in "abcde")
 TIMEOUT_S = 2.0
-PAUSE_S = 0.02
+OPERATION_INTERVAL_S = 0.02
 """Between two operations of a client: what is done during faults is tested, not how much."""
 COMPACT_S = 3.0
 KEPT_REVISIONS = 200
@@ -92,7 +92,7 @@ class Recorder:
                 await self._read(channel, self._random.sample(KEYS, 2), stale=choice > 0.95)
             if len(self.operations) > before and not self.operations[before].done:
                 current += 1
-            await asyncio.sleep(self._random.random() * 2 * PAUSE_S)
+            await asyncio.sleep(self._random.random() * 2 * OPERATION_INTERVAL_S)
 
     async def _write(self, channel: Channel, keys: Sequence[str], *, conditional: bool) -> None:
         """Write new values to the keys. If `conditional`, require the first key to be as last seen, and sometimes

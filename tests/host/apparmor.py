@@ -7,7 +7,7 @@ from typing import Any
 from tests.host.clusters import Cluster, pod
 
 DEFAULT = "cri-containerd.apparmor.d (enforce)"
-OWN = "deny-secret (enforce)"
+CUSTOM_PROFILE_LABEL = "deny-secret (enforce)"
 PROFILE = """\
 profile deny-secret flags=(attach_disconnected) {
   file,
@@ -29,14 +29,14 @@ sleep 86400 & wait
 ANNOTATION = "container.apparmor.security.beta.kubernetes.io/main"
 
 
-def probing(name: str, **fields: Any) -> dict[str, Any]:
+def probe_pod(name: str, **fields: Any) -> dict[str, Any]:
     return pod(name, command=["sh", "-c", PROBE], **fields)
 
 
-def confined(name: str, kind: str, profile: str = "", **context: Any) -> dict[str, Any]:
+def confined_pod(name: str, kind: str, profile: str = "", **context: Any) -> dict[str, Any]:
     choice = {"type": kind, **({"localhostProfile": profile} if profile else {})}
     # With this capability, only AppArmor keeps a container from mounting.
-    return probing(
+    return probe_pod(
         name, securityContext={"appArmorProfile": choice, "capabilities": {"add": ["SYS_ADMIN"]}, **context}
     )
 
@@ -45,13 +45,13 @@ def assert_profiles_are_enforced(cluster: Cluster) -> None:
     vm = cluster.vm
     vm.run("apparmor_parser --replace", stdin=PROFILE.encode())
     cluster.apply(
-        probing("unspecified", securityContext={"capabilities": {"add": ["SYS_ADMIN"]}}),
-        confined("default", "RuntimeDefault"),
-        confined("no-escalation", "RuntimeDefault", allowPrivilegeEscalation=False, capabilities={}),
-        confined("unconfined", "Unconfined"),
-        confined("localhost", "Localhost", "deny-secret"),
-        confined("missing", "Localhost", "not-loaded"),
-        probing("annotated", metadata={"annotations": {ANNOTATION: "localhost/deny-secret"}}),
+        probe_pod("unspecified", securityContext={"capabilities": {"add": ["SYS_ADMIN"]}}),
+        confined_pod("default", "RuntimeDefault"),
+        confined_pod("no-escalation", "RuntimeDefault", allowPrivilegeEscalation=False, capabilities={}),
+        confined_pod("unconfined", "Unconfined"),
+        confined_pod("localhost", "Localhost", "deny-secret"),
+        confined_pod("missing", "Localhost", "not-loaded"),
+        probe_pod("annotated", metadata={"annotations": {ANNOTATION: "localhost/deny-secret"}}),
     )
     # Without a profile of its own, a container inherits the runtime's, which is only a name.
     expected = {
@@ -59,8 +59,8 @@ def assert_profiles_are_enforced(cluster: Cluster) -> None:
         "default": [DEFAULT, "wrote", "no mount"],
         "no-escalation": [DEFAULT, "wrote", "no mount"],
         "unconfined": ["runc (unconfined)", "wrote", "mounted"],
-        "localhost": [OWN, "no write", "no mount"],
-        "annotated": [OWN, "no write", "no mount"],
+        "localhost": [CUSTOM_PROFILE_LABEL, "no write", "no mount"],
+        "annotated": [CUSTOM_PROFILE_LABEL, "no write", "no mount"],
     }
     cluster.wait_ready(*expected)
     logs = f"kubectl logs --prefix -l 'app in ({','.join(expected)})' | grep report:"

@@ -17,10 +17,10 @@ import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
-from argosy.deploy.images.debian import cache_folder
+from argosy.deploy.images.debian import cache_dir
 from tests.root import ROOT
 
-CACHE = cache_folder() / "test-host"
+CACHE = cache_dir() / "test-host"
 SUITE = "trixie"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 PACKAGES = (
@@ -45,7 +45,7 @@ exec chroot "$root" "$@"
 """
 
 
-def say(text: str) -> None:
+def print_step(text: str) -> None:
     print(f"== {text}", flush=True)
 
 
@@ -91,7 +91,7 @@ def debian_mirror() -> str:
     return mirrors[0]
 
 
-def cached(name: str, inputs: object, build: Callable[[Path], None]) -> Path:
+def build_cached(name: str, inputs: object, build: Callable[[Path], None]) -> Path:
     """Return the directory that `build` makes. It is built again, replacing the old one, when `inputs` change."""
     path = CACHE / f"{name}-{hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:12]}"
     if not path.exists():
@@ -105,7 +105,7 @@ def cached(name: str, inputs: object, build: Callable[[Path], None]) -> Path:
 
 
 def bootstrap_debian(root: Path) -> None:
-    say(f"Installing Debian {SUITE} into {CACHE}")
+    print_step(f"Installing Debian {SUITE} into {CACHE}")
     run(
         *("unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", f"--keyring={KEYRING}"),
         *(f"--include={','.join(PACKAGES)}", "--dpkgopt=force-unsafe-io", SUITE, root, debian_mirror()),
@@ -129,10 +129,10 @@ def copy_wheel(root: Path) -> str:
 
 def install_argosy() -> Path:
     """Return a root file system with the working tree installed as docs/getting-started/install.md describes."""
-    debian = cached("debian", [SUITE, PACKAGES], bootstrap_debian)
+    debian = build_cached("debian", [SUITE, PACKAGES], bootstrap_debian)
 
     def install_dependencies(root: Path) -> None:
-        say("Installing Argosy's dependencies")
+        print_step("Installing Argosy's dependencies")
         run("cp", "-a", debian, root)
         (root / "etc/hosts").touch()
         chroot(root, "python3", "-m", "venv", VENV)
@@ -141,14 +141,14 @@ def install_argosy() -> Path:
 
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     requirements = [*project["dependencies"], *project["optional-dependencies"]["cluster"]]
-    root = cached("argosy", [debian.name, requirements], install_dependencies)
-    say("Installing the working tree")
+    root = build_cached("argosy", [debian.name, requirements], install_dependencies)
+    print_step("Installing the working tree")
     chroot(root, f"{VENV}/bin/pip", "install", "--force-reinstall", "--no-deps", copy_wheel(root))
     chroot(root, "argosy", "setup", "--yes")
     return root
 
 
 def write_disk(root: Path, disk: Path) -> None:
-    say("Writing the disk")
+    print_step("Writing the disk")
     disk.unlink(missing_ok=True)
     run("mke2fs", "-q", "-t", "ext4", "-E", "lazy_itable_init=0", "-d", root, disk, DISK_SIZE)

@@ -83,7 +83,7 @@ class Vm:
         """QEMU's process ID, or 0 if it is not running."""
         with contextlib.suppress(FileNotFoundError):
             pid = int(self._pid_file.read_text())
-            return pid if str(self._pid_file) in children.command_line(pid) else 0
+            return pid if str(self._pid_file) in children.read_command_line(pid) else 0
         return 0
 
     def start(self) -> None:
@@ -97,7 +97,7 @@ class Vm:
         image.write_disk(root, disk)
         port = os.environ.get("VM_SSH_PORT") or str(free_ports(1)[0])
         self._port_file.write_text(port)
-        image.say("Booting the VM")
+        image.print_step("Booting the VM")
         image.run(
             *("qemu-system-x86_64", "-machine", "q35", "-accel", "tcg,thread=multi", "-cpu", "Nehalem"),
             *("-smp", str(min(4, os.cpu_count() or 1)), "-m", "4G", "-nodefaults", "-display", "none"),

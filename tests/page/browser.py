@@ -21,7 +21,7 @@ FLAGS = (
 
 
 @contextlib.contextmanager
-def chromium() -> Iterator[Browser]:
+def launch_chromium() -> Iterator[Browser]:
     """Launch Chromium for the block. `asyncio.run` fails inside it, because Playwright's event loop counts as
     running.
     """
@@ -34,7 +34,7 @@ def chromium() -> Iterator[Browser]:
 
 
 @contextlib.contextmanager
-def opened(browser: Browser, url: str, width: int = 2000, height: int = 900, **options: object) -> Iterator[Page]:
+def open_page(browser: Browser, url: str, width: int = 2000, height: int = 900, **options: object) -> Iterator[Page]:
     """Open a page for the block. Fail afterwards if it logged to the console, requested another URL or is too
     wide.
     """
@@ -70,7 +70,7 @@ def slider(page: Page) -> Locator:
     return page.get_by_role("slider", name="Time")
 
 
-def now(page: Page) -> float:
+def slider_time(page: Page) -> float:
     return float(slider(page).get_attribute("aria-valuenow"))
 
 
@@ -78,7 +78,7 @@ def inspector(page: Page) -> Locator:
     return page.get_by_role("complementary", name="Object")
 
 
-def view(page: Page, name: str) -> Locator:
+def open_view(page: Page, name: str) -> Locator:
     """Opens one of the main views, at any width."""
     if inspector(page).count():
         page.get_by_role("button", name="Close the object").click()
@@ -86,8 +86,8 @@ def view(page: Page, name: str) -> Locator:
     return page.get_by_role("main").get_by_role("tabpanel", name=name)
 
 
-def side(page: Page) -> Locator:
+def side_pane(page: Page) -> Locator:
     """Return the side pane: the left pane on a wide page, or the first view on a narrow one."""
     if page.viewport_size["width"] >= 900:
         return page.get_by_role("complementary", name="What happened")
-    return view(page, re.compile("Cause|Not ready"))
+    return open_view(page, re.compile("Cause|Not ready"))

@@ -11,7 +11,7 @@ from pathlib import Path
 from PIL import Image
 from playwright.sync_api import expect
 
-from tests.page.browser import chromium, inspector, opened
+from tests.page.browser import inspector, launch_chromium, open_page
 from tests.root import ROOT
 
 
@@ -22,7 +22,7 @@ def main(picture: str) -> None:
         html = next(Path(folder).glob("*/recording.html"), None)
         if html is None:
             sys.exit(f"the test left no page:\n{done.stdout}{done.stderr}")
-        with chromium() as browser, opened(browser, html.as_uri(), 1400, 860) as page:
+        with launch_chromium() as browser, open_page(browser, html.as_uri(), 1400, 860) as page:
             inspector(page).get_by_role("tab", name="History").click()
             expect(inspector(page).get_by_role("insertion").first).to_be_visible()
             shot = Image.open(io.BytesIO(page.screenshot())).convert("RGB")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.kinds import KINDS
 from argosy.recording import patches
 
-BEGAN = 1_800_000_000.0
+START_TIME_S = 1_800_000_000.0
 CONTROLLERS = "system:kube-controller-manager"
 READY = [{"type": "Ready", "status": "True"}]
 RUNNING = {
@@ -28,7 +28,7 @@ CRASHING = {
 }
 
 
-class Run:
+class RecordingBuilder:
     """Builds a recording by hand. Times are seconds since its start and must be given in order."""
 
     def __init__(self, title: str = "a run") -> None:
@@ -37,7 +37,7 @@ class Run:
         self.add(0, "recording", version=1, cluster="argosy", title=title)
 
     def add(self, t: float, type_: str, **fields: object) -> None:
-        self.lines.append({"type": type_, "t": BEGAN + t, **fields})
+        self.lines.append({"type": type_, "t": START_TIME_S + t, **fields})
 
     def create(self, t: float, kind: str, name: str, by: str = "me", *, owner: str = "", **fields: object) -> str:
         """Record an object's creation and return its key. At time 0 it already existed. Unknown kinds go in
@@ -62,7 +62,7 @@ class Run:
         return key
 
     def patch(self, t: float, key: str, by: str = "me", **patch: object) -> None:
-        self.objects[key] = patches.apply(self.objects[key], patch)
+        self.objects[key] = patches.apply_merge_patch(self.objects[key], patch)
         self._change(t, key, "update", by, patch=patch)
 
     def delete(self, t: float, key: str, by: str = "me") -> None:
@@ -90,9 +90,9 @@ class Run:
         self.add(t, "change", key=key, rev=len(self.lines), op=op, user=by, manager=manager, **fields)
 
 
-def large(nodes: int, pods: int) -> Run:
+def build_large_recording(nodes: int, pods: int) -> RecordingBuilder:
     """In a minute all pods of 50 ReplicaSets are created and start; then a few crash and a few nodes are lost."""
-    run = Run(f"{nodes:,} nodes, {pods:,} pods")
+    run = RecordingBuilder(f"{nodes:,} nodes, {pods:,} pods")
     hosts = [run.node(f"node-{number}") for number in range(nodes)]
     size = {"replicas": pods // 50}
     spec = {**size, "selector": {"matchLabels": {"app": "shop"}}}

@@ -12,25 +12,35 @@ from playwright.sync_api import Browser, Page, expect
 
 from argosy.recording import file
 from argosy.ui import page as pages
-from tests.page.browser import WIDTHS, argosy_ui, chromium, inspector, now, opened, side, slider, view
-from tests.page.recordings import CRASHING, Run, large
+from tests.page.browser import (
+    WIDTHS,
+    argosy_ui,
+    inspector,
+    launch_chromium,
+    open_page,
+    open_view,
+    side_pane,
+    slider,
+    slider_time,
+)
+from tests.page.recordings import CRASHING, RecordingBuilder, build_large_recording
 
 MARKUP = "</script><img src=x onerror=alert(1)><!-- \u2028 Grüße 日本"
 
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    with chromium() as started:
+    with launch_chromium() as started:
         yield started
 
 
-def url_of(run: Run, folder: Path) -> str:
-    pages.write(run.lines, folder / "recording.html")
+def url_of(run: RecordingBuilder, folder: Path) -> str:
+    pages.write_recording_html(run.lines, folder / "recording.html")
     return (folder / "recording.html").as_uri()
 
 
-def crash() -> Run:
-    run = Run("test_it")
+def crash() -> RecordingBuilder:
+    run = RecordingBuilder("test_it")
     run.node("node-1")
     run.begin()
     settings = run.create(1, "ConfigMap", "settings", "installer", data={"mode": "safe"})
@@ -56,19 +66,19 @@ def at(page: Page, t: float) -> None:
 
 @pytest.mark.parametrize("width", WIDTHS)
 def test_ui_opens_at_the_failure_with_the_cause_first(browser: Browser, url: str, width: int) -> None:
-    with opened(browser, url, width) as page:
+    with open_page(browser, url, width) as page:
         at(page, 8)
         cause = page.get_by_role("article").first
         expect(cause).to_be_in_viewport()
         expect(cause).to_contain_text("unknown mode")
-        expect(side(page)).to_contain_text("pod/shop is not ready")
+        expect(side_pane(page)).to_contain_text("pod/shop is not ready")
         cause.get_by_role("button", name="Pod shop").click()
         expect(inspector(page)).to_contain_text("CrashLoopBackOff")
         expect(inspector(page).locator("li[aria-current=true]")).to_contain_text("unknown mode")
 
 
 def test_inspector_shows_an_objects_diff_and_author_at_any_time(browser: Browser, url: str) -> None:
-    with opened(browser, f"{url}#t=4.5&object=configmaps/default/settings") as page:
+    with open_page(browser, f"{url}#t=4.5&object=configmaps/default/settings") as page:
         shown = inspector(page)
         expect(shown).to_contain_text("Changed at 4.00 s by tuner")
         expect(shown.get_by_role("deletion")).to_have_text("mode: safe")
@@ -83,7 +93,7 @@ def test_inspector_shows_an_objects_diff_and_author_at_any_time(browser: Browser
 
 
 def test_yaml_view_round_trips_and_its_diff_gives_the_next_version(browser: Browser, tmp_path: Path) -> None:
-    run = Run()
+    run = RecordingBuilder()
     odd = [
         "",
         "no",
@@ -103,22 +113,22 @@ def test_yaml_view_round_trips_and_its_diff_gives_the_next_version(browser: Brow
     key = run.create(1, "Widget", "w", spec={**spec, "named": [{"name": "a", "v": 1}, {"name": "b"}]})
     before = run.objects[key]
     run.patch(2, key, spec={"kind": [1], "lists": None, "named": [{"name": "a", "v": True}, {"name": "c"}]})
-    with opened(browser, f"{url_of(run, tmp_path)}#t=2&object={key}&tab=yaml") as page:
+    with open_page(browser, f"{url_of(run, tmp_path)}#t=2&object={key}&tab=yaml") as page:
         expect(inspector(page).get_by_role("insertion").first).to_be_visible()
         for left_out, version in (("ins", before), ("del", run.objects[key])):
             assert yaml.safe_load("\n".join(page.locator(f".code:not({left_out})").all_text_contents())) == version
 
 
 def test_timeline_is_dragged_played_and_zoomed(browser: Browser, url: str) -> None:
-    with opened(browser, url) as page:
+    with open_page(browser, url) as page:
         box = slider(page).bounding_box()
         page.mouse.move(box["x"] + box["width"] * 0.7, box["y"] + 8)
         page.mouse.down()
         page.mouse.move(box["x"] + box["width"] * 0.3, box["y"] - 50, steps=3)
         page.mouse.up()
         expect(page.get_by_role("button", name="Pod shop, Running").first).to_be_visible()
-        assert now(page) == pytest.approx(3, abs=0.02)
-        expect(side(page)).to_contain_text("Everything is ready")
+        assert slider_time(page) == pytest.approx(3, abs=0.02)
+        expect(side_pane(page)).to_contain_text("Everything is ready")
         page.get_by_role("button", name="Zoom in").click()
         expect(page.locator(".tick").first).to_have_text(re.compile(r"^1\.\d s"))
         page.get_by_label("Speed").select_option("16")
@@ -128,8 +138,8 @@ def test_timeline_is_dragged_played_and_zoomed(browser: Browser, url: str) -> No
 
 
 def test_links_and_back_button_restore_view_and_time(browser: Browser, url: str) -> None:
-    with opened(browser, f"{url}#view=overview", permissions=["clipboard-read", "clipboard-write"]) as page:
-        changes = view(page, "Changes")
+    with open_page(browser, f"{url}#view=overview", permissions=["clipboard-read", "clipboard-write"]) as page:
+        changes = open_view(page, "Changes")
         changes.get_by_role("button", name="4.00 s").click()
         changes.get_by_role("button", name="ConfigMap settings").first.click()
         page.get_by_role("button", name="Copy a link").click()
@@ -138,21 +148,21 @@ def test_links_and_back_button_restore_view_and_time(browser: Browser, url: str)
         page.go_back()
         expect(inspector(page)).to_be_hidden()
         at(page, 4)
-    with opened(browser, link) as page:
+    with open_page(browser, link) as page:
         at(page, 4)
         expect(page.get_by_role("tab", name="Changes")).to_have_attribute("aria-selected", "true")
         expect(inspector(page)).to_contain_text("by tuner")
 
 
 def test_invalid_link_opens_the_end_of_the_recording(browser: Browser, url: str) -> None:
-    with opened(browser, f"{url}#t=soon&view=none&object=pods/gone&tab=%") as page:
+    with open_page(browser, f"{url}#t=soon&view=none&object=pods/gone&tab=%") as page:
         at(page, 10)
         expect(page.get_by_role("tabpanel", name="Overview")).to_contain_text("node-1")
 
 
 @pytest.mark.parametrize("width", WIDTHS)
 def test_keyboard_navigation(browser: Browser, url: str, width: int) -> None:
-    with opened(browser, f"{url}#view=overview", width) as page:
+    with open_page(browser, f"{url}#view=overview", width) as page:
         keys, pod = page.keyboard, page.get_by_role("button", name="Pod shop, CrashLoopBackOff").first
         for _ in range(40):
             keys.press("Tab")
@@ -175,14 +185,14 @@ def test_keyboard_navigation(browser: Browser, url: str, width: int) -> None:
 
 def test_theme_follows_the_system_and_the_toggle(browser: Browser, url: str) -> None:
     light, dark = "rgb(246, 247, 249)", "rgb(18, 21, 27)"
-    with opened(browser, url, color_scheme="dark") as page:
+    with open_page(browser, url, color_scheme="dark") as page:
         expect(page.locator("body")).to_have_css("background-color", dark)
         page.get_by_role("button", name="Switch between light and dark").click()
         expect(page.locator("body")).to_have_css("background-color", light)
 
 
 def test_markup_in_recorded_data_is_escaped(browser: Browser, tmp_path: Path) -> None:
-    run = Run(MARKUP)
+    run = RecordingBuilder(MARKUP)
     run.add(0, "step", id=1, state="begun", name=MARKUP)
     pod = run.pod(1, MARKUP, metadata={"labels": {MARKUP: MARKUP}})
     run.log(2, pod, MARKUP)
@@ -190,10 +200,10 @@ def test_markup_in_recorded_data_is_escaped(browser: Browser, tmp_path: Path) ->
     run.create(3, "Event", "e", involvedObject=about, type="Warning", reason=MARKUP, message=MARKUP)
     run.add(4, "fault", id="1", state="begun", kind="kill", targets=[], text=MARKUP)
     run.fail(5, MARKUP)
-    with opened(browser, url_of(run, tmp_path)) as page:
+    with open_page(browser, url_of(run, tmp_path)) as page:
         expect(page.get_by_role("heading", level=1)).to_have_text(MARKUP)
         for name in ("Overview", "Objects", "Changes", "Events", "Logs"):
-            expect(view(page, name)).to_contain_text(MARKUP)
+            expect(open_view(page, name)).to_contain_text(MARKUP)
         page.get_by_role("main").get_by_role("button", name="Grüße").click()
         inspector(page).get_by_role("tab", name="YAML").click()
         expect(inspector(page).get_by_role("group", name="YAML")).to_contain_text("</script><img src=x")
@@ -212,7 +222,7 @@ def test_content_security_policy_blocks_network_requests(browser: Browser, url: 
 
 
 def test_large_cluster_node_map_works_by_mouse_and_keyboard(browser: Browser, tmp_path: Path) -> None:
-    with opened(browser, url_of(large(20, 100), tmp_path)) as page:
+    with open_page(browser, url_of(build_large_recording(20, 100), tmp_path)) as page:
         expect(page.get_by_role("main")).to_contain_text("1 node NotReady19 nodes Ready1 pod CrashLoopBackOff")
         tiles = page.get_by_role("application", name="Map of 20 nodes")
         tiles.click(position={"x": 8, "y": 8})
@@ -223,15 +233,15 @@ def test_large_cluster_node_map_works_by_mouse_and_keyboard(browser: Browser, tm
 
 
 def test_empty_recording_shows_empty_views(browser: Browser, tmp_path: Path) -> None:
-    with opened(browser, url_of(Run(), tmp_path)) as page:
+    with open_page(browser, url_of(RecordingBuilder(), tmp_path)) as page:
         for name in ("Objects", "Changes", "Events", "Logs", "Overview"):
-            expect(view(page, name)).to_contain_text("No ")
+            expect(open_view(page, name)).to_contain_text("No ")
 
 
 def test_argosy_ui_serves_a_recording_with_a_token(browser: Browser, tmp_path: Path) -> None:
-    file.write(tmp_path / "run.jsonl.gz", crash().lines)
+    file.write_recording(tmp_path / "run.jsonl.gz", crash().lines)
     with argosy_ui(str(tmp_path / "run.jsonl.gz")) as address:
-        with opened(browser, address) as page:
+        with open_page(browser, address) as page:
             at(page, 8)
             assert "token" not in page.url
             page.reload()

@@ -10,9 +10,9 @@ from pathlib import Path
 from tests.root import ROOT
 
 FENCE = re.compile(r"```console( kubectl 1\.(?P<kubectl>\d+))?")
-CUT = "…"
+ELLIPSIS = "…"
 """Alone on its line, where a long output is cut."""
-NEWEST = 1000
+NEWEST_KUBECTL_MINOR = 1000
 """A kubectl minor version high enough to run every block."""
 
 
@@ -27,11 +27,11 @@ class Step:
     @property
     def is_draft(self) -> bool:
         """Whether the expected output is still a placeholder: a pattern, a lone ellipsis or nothing."""
-        lines = [line.strip() for line in self.shown if line.strip() not in ("", CUT)]
-        return not lines or any(CUT in line for line in lines)
+        lines = [line.strip() for line in self.shown if line.strip() not in ("", ELLIPSIS)]
+        return not lines or any(ELLIPSIS in line for line in lines)
 
 
-def steps(text: str, kubectl: int = NEWEST) -> Iterator[Step]:
+def parse_steps(text: str, kubectl: int = NEWEST_KUBECTL_MINOR) -> Iterator[Step]:
     """Yield the commands of a page's console blocks, skipping blocks that need a newer kubectl than 1.`kubectl`."""
     inside, number, command = False, 0, ""
     shown: list[str] = []
@@ -51,7 +51,7 @@ def steps(text: str, kubectl: int = NEWEST) -> Iterator[Step]:
             shown.append(line)
 
 
-def pasted(text: str, outputs: Mapping[Step, Sequence[str]]) -> str:
+def replace_outputs(text: str, outputs: Mapping[Step, Sequence[str]]) -> str:
     """Return the page's text with the given steps' outputs replaced."""
     lines = text.split("\n")
     for step in sorted(outputs, key=lambda step: step.line, reverse=True):

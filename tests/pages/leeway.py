@@ -7,7 +7,7 @@ without groups is optional.
 _APPLIED = r"^\S+/web (created)$"
 """Another test may have left it."""
 
-LEEWAY: dict[str, tuple[str, ...]] = {
+VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
     "addons": (r"^(?:registry|scaled-objects|vpa) +(no)",),  # the shared cluster may have them
     "audit": (r'"requestURI":"[^"?]*([^"]*)".*"userAgent":"([^"]*)".*/reason":("")',),  # a slow one says more
     "autoscaling": (

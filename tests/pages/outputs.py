@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from tests.pages.blocks import CUT
+from tests.pages.blocks import ELLIPSIS
 
 _AGE = r"\d+[smhd](?:\d+[smh])?"
 _REPEATED = rf"(?: \(x\d+ over {_AGE}\))?"
@@ -59,7 +59,9 @@ Span = tuple[int, int, str]
 """Begin, end, and an expression for what may stand there."""
 
 
-def missing(shown: Sequence[str], printed: str, command: str = "", leeway: Sequence[str] = ()) -> str | None:
+def first_missing_line(
+    shown: Sequence[str], printed: str, command: str = "", leeway: Sequence[str] = ()
+) -> str | None:
     """The first line of `shown` that was not printed; None if all were.
 
     Lines come in their order, the rows of a table in any; others may come between, as the cluster is shared.
@@ -68,7 +70,7 @@ def missing(shown: Sequence[str], printed: str, command: str = "", leeway: Seque
     head: list[re.Match[str]] = []
     first, taken = 0, {-1}
     for line in (_OF_NAMESPACE.sub("", line.rstrip()) for line in shown):
-        if line.strip() in ("", CUT):
+        if line.strip() in ("", ELLIPSIS):
             head = head if line else []
             continue
         if _PROGRESS.fullmatch(line) or any(_frees(pattern, line) for pattern in leeway):
@@ -98,7 +100,7 @@ def _varying(line: str, head: Sequence[re.Match[str]], command: str, leeway: Seq
         for found in re.finditer(pattern, line):
             groups = range(1, found.re.groups + 1)
             yield from ((*found.span(group), ".*") for group in groups if found[group] is not None)
-    if CUT in line:
+    if ELLIPSIS in line:
         return
     columns = {cell.start() for cell in head if cell[0] in VARYING_COLUMNS}
     for cell in _CELL.finditer(line):
@@ -126,10 +128,10 @@ def _expression(line: str, spans: Sequence[Span]) -> re.Pattern[str]:
         parts += [_literal(line[at:begin]), f"(?:{instead})"]
         at = end
     whole = "".join(parts) + _literal(line[at:])
-    return re.compile(whole if CUT in line else f"^{whole}$")
+    return re.compile(whole if ELLIPSIS in line else f"^{whole}$")
 
 
 def _literal(text: str) -> str:
     """Columns are as wide as their longest cell; `…` in a draft is any text."""
-    drafted = re.split(rf"\s*{CUT}\s*", text)
+    drafted = re.split(rf"\s*{ELLIPSIS}\s*", text)
     return ".*".join(r"\s+".join(map(re.escape, re.split(r"\s+", part))) for part in drafted)

@@ -12,13 +12,13 @@ from pathlib import Path
 from argosy.testing import BRIEF, Cluster, run
 from tests.e2e import clients
 from tests.pages import blocks, outputs
-from tests.pages.leeway import LEEWAY
+from tests.pages.leeway import VARYING_BY_PAGE
 from tests.root import ROOT
 
 TIMEOUT_S = 90.0
 
 
-def environment(cluster: Cluster, folder: Path) -> dict[str, str]:
+def reader_environment(cluster: Cluster, folder: Path) -> dict[str, str]:
     """Return the environment for a page's commands: all tools target this cluster, and `PWD`, under `folder`, has the
     examples.
     """
@@ -39,18 +39,18 @@ def environment(cluster: Cluster, folder: Path) -> dict[str, str]:
     return {**os.environ, **BRIEF, **own, "PATH": f"{tools}:{os.environ['PATH']}"}
 
 
-def type_page(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
+def run_page(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
     """Run a page's commands and raise AssertionError at the first mismatch. With PASTE=1, fill in draft outputs."""
     text = page.read_text(encoding="utf-8")
     seen: dict[blocks.Step, list[str]] = {}
     try:
-        for step in blocks.steps(text, clients.minor(cluster.kubectl_binary)):
+        for step in blocks.parse_steps(text, clients.kubectl_minor_version(cluster.kubectl_binary)):
             printed = _type(cluster, typed, page, step)
             if step.is_draft:
                 seen[step] = [line.expandtabs().rstrip() for line in printed.lstrip("\n").rstrip().splitlines()]
     finally:
         if os.environ.get("PASTE") and seen:
-            page.write_text(blocks.pasted(text, seen), encoding="utf-8")
+            page.write_text(blocks.replace_outputs(text, seen), encoding="utf-8")
 
 
 def _type(cluster: Cluster, typed: dict[str, str], page: Path, step: blocks.Step) -> str:
@@ -62,12 +62,12 @@ def _type(cluster: Cluster, typed: dict[str, str], page: Path, step: blocks.Step
             ["bash", "-c", step.command], cwd=typed["PWD"], env=typed, stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_S, check=False,
         )  # fmt: skip
-        said.append(as_a_reader_sees(done.stdout, cluster.name, typed["PWD"]))
+        said.append(normalize_output(done.stdout, cluster.name, typed["PWD"]))
         # What cannot be done twice complains of that from then on, which hides why the first time would not do.
         told = said[-1] if said[0] == said[-1] else f"{said[-1]}\nand at first:\n{said[0]}"
-        lacking = outputs.missing(step.shown, said[-1], step.command, LEEWAY.get(page.stem, ()))
+        lacking = outputs.first_missing_line(step.shown, said[-1], step.command, VARYING_BY_PAGE.get(page.stem, ()))
         assert lacking is None, f"no line like\n{lacking}\nin:\n{told}"
-        says_something = any(line.strip(f" {blocks.CUT}") for line in step.shown)
+        says_something = any(line.strip(f" {blocks.ELLIPSIS}") for line in step.shown)
         assert done.returncode == 0 or says_something, f"exit code {done.returncode}:\n{told}"
         return True
 
@@ -75,7 +75,7 @@ def _type(cluster: Cluster, typed: dict[str, str], page: Path, step: blocks.Step
     return said[-1]
 
 
-def as_a_reader_sees(printed: str, cluster: str, folder: str) -> str:
+def normalize_output(printed: str, cluster: str, folder: str) -> str:
     """Rewrite output as if the cluster had the default name and the command ran in root's home directory."""
     name = rf"{re.escape(cluster)}\b"
     printed = re.sub(rf" --name[ =]{name}", "", printed.replace(folder, "/root"))

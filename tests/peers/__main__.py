@@ -21,12 +21,12 @@ from pathlib import Path
 from typing import Any
 
 from tests.peers import custom_life, manifests
-from tests.peers.comparison import PATCHES, TABLE, Comparison, Parted, Server
-from tests.peers.objects import SEEDS, Changes, Schemas, named
+from tests.peers.comparison import PATCHES, TABLE, Comparison, Server, StatusMismatch
+from tests.peers.objects import SEEDS, ObjectMutator, Schemas, instantiate_seed
 
-SPACE = "peers"
+NAMESPACE = "peers"
 AT_ONCE = 8
-SCALED = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
+SCALABLE_KINDS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
 DELETIONS = ("", "", "propagationPolicy=Background", "propagationPolicy=Never", "dryRun=All", "orphanDependents=true")
 JSON_PATCH = "application/json-patch+json"
 QUERIES = ("", "", "", "fieldValidation=Strict", "dryRun=All", "fieldValidation=Ignore&dryRun=All")
@@ -37,36 +37,38 @@ SELECTORS = (
 """Of a list, good and bad; what other cases made is not in it."""
 
 
-async def life(
+async def run_case(
     comparison: Comparison, schemas: Schemas, paths: dict[tuple[str, str], str], seeds: list[Any], case: int
 ) -> None:
     """Take one random object through its lifecycle on both servers."""
     rng = random.Random(case)
-    changes = Changes(schemas, rng)
+    changes = ObjectMutator(schemas, rng)
     seed = rng.choice(seeds)
     if seed["kind"] == "Custom":
-        with contextlib.suppress(Parted):
-            await custom_life.live(comparison, case, SPACE)
+        with contextlib.suppress(StatusMismatch):
+            await custom_life.run_crd_case(comparison, case, NAMESPACE)
         return
-    obj = named(seed, f"c{case}", SPACE)
-    path = paths[obj["apiVersion"], obj["kind"]].replace("{namespace}", SPACE)
+    obj = instantiate_seed(seed, f"c{case}", NAMESPACE)
+    path = paths[obj["apiVersion"], obj["kind"]].replace("{namespace}", NAMESPACE)
     item = f"{path}/{obj['metadata']['name']}"
-    with contextlib.suppress(Parted):
-        await changes_of(comparison, changes, obj, path, item, case)
-    await comparison.clear(item)
+    with contextlib.suppress(StatusMismatch):
+        await compare_operations(comparison, changes, obj, path, item, case)
+    await comparison.delete_object(item)
 
 
-async def changes_of(
-    comparison: Comparison, changes: Changes, obj: dict[str, Any], path: str, item: str, case: int
+async def compare_operations(
+    comparison: Comparison, changes: ObjectMutator, obj: dict[str, Any], path: str, item: str, case: int
 ) -> None:
-    """Create, read, patch, list and delete an object on both servers. Raise `Parted` if their status codes differ."""
+    """Create, read, patch, list and delete an object on both servers. Raise `StatusMismatch` if their status codes
+    differ.
+    """
     rng, kind = changes.rng, obj["kind"]
     ask, query = comparison.ask, rng.choice(QUERIES)
     first = changes.apply(obj, rng.choice((0, 1, 1, 2, 3)))
     if (await ask(case, f"create {kind}", "POST", f"{path}?{query}", first)).status != 201 or "dryRun" in query:
         await ask(case, f"create {kind}", "POST", path, obj)
     if kind == "CustomResourceDefinition":
-        await comparison.established(item)
+        await comparison.wait_established(item)
     await ask(case, f"get {kind}", "GET", item)
     await ask(case, f"table {kind}", "GET", item, accept=TABLE)
     for name, content in PATCHES.items():
@@ -77,7 +79,7 @@ async def changes_of(
     await ask(case, f"replace {kind}", "PUT", f"{item}?{query}", changes.apply(obj, 2))
     if status := changes.status(obj):
         await ask(case, f"status {kind}", "PATCH", f"{item}/status", status, PATCHES["merge"])
-    if kind in SCALED:
+    if kind in SCALABLE_KINDS:
         scale = {"spec": {"replicas": rng.choice((0, 3, -1, None, "a"))}}
         await ask(case, f"scale {kind}", "PATCH", f"{item}/scale", scale, PATCHES["merge"])
     await ask(case, f"get {kind}", "GET", item)
@@ -87,7 +89,7 @@ async def changes_of(
     await ask(case, f"delete {kind}", "DELETE", f"{item}?gracePeriodSeconds=0&{rng.choice(DELETIONS)}")
 
 
-async def known(ours: Server, peer: Server) -> tuple[Schemas, dict[tuple[str, str], str]]:
+async def discover_api(ours: Server, peer: Server) -> tuple[Schemas, dict[tuple[str, str], str]]:
     """Return the OpenAPI schemas, and the creation path of each kind that upstream serves."""
     listed = (await ours.ask("GET", "/openapi/v3")).body["paths"]
     names = [name for name in listed if re.fullmatch(r"api/v1|apis/[^/]+/v[^/]+", name)]
@@ -110,19 +112,19 @@ async def run(given: argparse.Namespace) -> int:
     ours, peer = Server.connect(given.ours), Server.connect(given.peer)
     comparison = Comparison(ours, peer)
     try:
-        schemas, paths = await known(ours, peer)
+        schemas, paths = await discover_api(ours, peer)
         for server in (ours, peer):
-            await server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": SPACE}})
+            await server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
             account = {"metadata": {"name": "default"}}
-            await server.ask("POST", f"/api/v1/namespaces/{SPACE}/serviceaccounts", account)
+            await server.ask("POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", account)
         if given.manifests:
-            await manifests.play(comparison, paths, Path(given.manifests))
+            await manifests.compare_manifests(comparison, paths, Path(given.manifests))
             given.requests = 0
         cases = iter(range(given.seed, 1 << 40))
 
         async def play() -> None:
             while comparison.asked < given.requests:
-                await life(comparison, schemas, paths, seeds, next(cases))
+                await run_case(comparison, schemas, paths, seeds, next(cases))
 
         await asyncio.gather(*(play() for _ in range(min(AT_ONCE, given.requests))))
     finally:

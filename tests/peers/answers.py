@@ -7,11 +7,13 @@ import re
 from dataclasses import dataclass
 from typing import Any
 
-OWN = frozenset(("uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "controller-uid"))
+SERVER_SPECIFIC_FIELDS = frozenset(
+    ("uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "controller-uid")
+)
 """Fields whose values depend on the server or the time."""
-GIVEN = frozenset(("clusterIP", "clusterIPs", "nodePort", "healthCheckNodePort"))
+ALLOCATED_FIELDS = frozenset(("clusterIP", "clusterIPs", "nodePort", "healthCheckNodePort"))
 """Fields allocated from a range. Only whether they are set is compared."""
-OWN_WORDS = frozenset(
+IGNORED_FIELDS = frozenset(
     (
         *(("managedFields", "time"), ("columnDefinitions", "description")),
         ("metadata", "selfLink"),  # nobody stores it, but upstream tells who only tries what they said
@@ -19,15 +21,15 @@ OWN_WORDS = frozenset(
         *(("status", "typeChecking"), ("status", "observedGeneration")),  # of policies, by a controller of upstream's
     )
 )
-OF_CONTROLLERS = frozenset(
+IGNORED_MANAGERS = frozenset(
     ("api-priority-and-fairness-config-consumer-v1", "validatingadmissionpolicy-status-controller")
 )
 """They write the same by other means."""
-FORGOTTEN = "certificates.k8s.io/v1"
+UNTRACKED_API_VERSION = "certificates.k8s.io/v1"
 """The API version for whose objects upstream keeps no managedFields."""
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 """An annotation that upstream's tables lack, as they are made from internal objects."""
-OF_OPENSHIFT = {
+OPENSHIFT_CA_SOURCE = {
     "configMap": {
         "name": "openshift-service-ca.crt",
         "items": [{"key": "service-ca.crt", "path": "service-ca.crt"}],
@@ -35,11 +37,11 @@ OF_OPENSHIFT = {
 }
 """In the volume of a pod's token: the peer at hand may be OpenShift's build. So the differences that a refused update
 of a pod tells are not compared either: it counts other lines."""
-BY_FLAG = "disallowed by cluster policy"
+PRIVILEGED_DENIED_MESSAGE = "disallowed by cluster policy"
 """Privileged containers, unless the peer was started with --allow-privileged."""
 UNSUPPORTED = "not supported here"
 """Part of the warning that Argosy gives for fields that it stores but does not act on."""
-STRICT_MOMENT = 'cannot parse "Z" as ".000000"'
+MICROTIME_PARSE_ERROR = 'cannot parse "Z" as ".000000"'
 """Argosy takes moments without fractions of a second where upstream wants six digits."""
 _UID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 _CELL = re.compile(r"\d+s|(?<=:)3\d{4}(?=/)|10(\.\d+){3}|20\d\d-\d\d-\d\dT\d\d:\d\d:\d\dZ|(kubernetes-)?admin")
@@ -66,18 +68,19 @@ _TEXTS: tuple[tuple[re.Pattern[str], str], ...] = (
 
 
 @dataclass(frozen=True)
-class Answer:
+class Response:
     status: int
     warnings: tuple[str, ...]
     body: Any
 
 
-def comparable(value: Any, name: str = "") -> Any:
+def normalize(value: Any, name: str = "") -> Any:
     if isinstance(value, dict):
         found = {
-            key: "(own)" if key in OWN else comparable(item, key)
+            key: "(own)" if key in SERVER_SPECIFIC_FIELDS else normalize(item, key)
             for key, item in value.items()
-            if (name, key) not in OWN_WORDS and item is not None  # as good as nothing, which Go writes now and then
+            if (name, key) not in IGNORED_FIELDS
+            and item is not None  # as good as nothing, which Go writes now and then
             if (key, item) != ("continue", "") and not _tells_more(item)
         }
         if found.get("managedFields") == {}:
@@ -90,12 +93,12 @@ def comparable(value: Any, name: str = "") -> Any:
             isinstance(item, dict) and isinstance(item.get("type"), str) for item in value
         ):
             value = sorted(value, key=lambda item: item["type"])  # written by several controllers
-        return [comparable(item, name) for item in value if item != OF_OPENSHIFT]
-    if name in GIVEN and value not in ("", "None", None, 0):
+        return [normalize(item, name) for item in value if item != OPENSHIFT_CA_SOURCE]
+    if name in ALLOCATED_FIELDS and value not in ("", "None", None, 0):
         return "(given)"
     if name == "cells" and isinstance(value, str):
         return _CELL.sub("(own)", _UID.sub("(uid)", value))
-    return comparable_text(value) if isinstance(value, str) else value
+    return normalize_text(value) if isinstance(value, str) else value
 
 
 def _by_manager(entries: list[Any]) -> Any:
@@ -108,7 +111,7 @@ def _by_manager(entries: list[Any]) -> Any:
     return {
         " ".join(item.get(key, "") for key in keys): item.get("fieldsV1")
         for item in entries
-        if item and item.get("manager") not in OF_CONTROLLERS and item.get("apiVersion") != FORGOTTEN
+        if item and item.get("manager") not in IGNORED_MANAGERS and item.get("apiVersion") != UNTRACKED_API_VERSION
     }
 
 
@@ -119,7 +122,7 @@ def _tells_more(causes: Any) -> bool:
     )
 
 
-def comparable_text(text: str) -> str:
+def normalize_text(text: str) -> str:
     for pattern, instead in _TEXTS:
         text = pattern.sub(instead, text)
     text = _QUOTED.sub(lambda found: _sorted(found[0]), text)
@@ -130,7 +133,7 @@ def comparable_text(text: str) -> str:
 def _sorted(quoted: str) -> str:
     """An object within a message, whose fields come in any order."""
     try:
-        return json.dumps(comparable(json.loads(json.loads(quoted))), sort_keys=True)
+        return json.dumps(normalize(json.loads(json.loads(quoted))), sort_keys=True)
     except ValueError:
         return quoted
 
@@ -158,9 +161,9 @@ class Difference:
     """`ours | theirs`"""
 
 
-def compare(ours: Answer, theirs: Answer) -> list[Difference]:
+def compare(ours: Response, theirs: Response) -> list[Difference]:
     """Return the differences between two responses. If the status codes differ, report only that."""
-    if STRICT_MOMENT in message(theirs) or (theirs.status == 500 and message(ours) == message(theirs)):
+    if MICROTIME_PARSE_ERROR in message(theirs) or (theirs.status == 500 and message(ours) == message(theirs)):
         return []  # the latter are a client's faults, which upstream takes for its own
     if ours.status != theirs.status:
         refused = theirs if theirs.status >= 400 else ours
@@ -170,16 +173,16 @@ def compare(ours: Answer, theirs: Answer) -> list[Difference]:
     warnings = [text for text in ours.warnings if UNSUPPORTED not in text]
     if warnings != list(theirs.warnings):
         found.append(f"warnings: {warnings} | {list(theirs.warnings)}")
-    bodies = comparable(ours.body), comparable(theirs.body)
+    bodies = normalize(ours.body), normalize(theirs.body)
     if isinstance(bodies[0], dict):
-        _forgive(bodies[0])
+        _drop_extra_fields(bodies[0])
     causes = [_causes(body) for body in bodies]
     if all(causes):
         return [*map(_difference, found), *_compare_causes(*causes)]
     return [_difference(text) for text in found + differences(*bodies)]
 
 
-def _forgive(body: dict[str, Any]) -> None:
+def _drop_extra_fields(body: dict[str, Any]) -> None:
     """Remove, in place, the harmless extra fields that only Argosy returns."""
     if body.get("kind") == "Scale" and body["spec"] == {"replicas": 0}:
         body["spec"] = {}  # upstream leaves the number out, which clients take for none as well
@@ -193,7 +196,7 @@ def _forgive(body: dict[str, Any]) -> None:
             del row["object"]["metadata"]["annotations"]
 
 
-def message(answer: Answer) -> str:
+def message(answer: Response) -> str:
     return str(answer.body.get("message", "") if isinstance(answer.body, dict) else answer.body)
 
 
@@ -202,7 +205,7 @@ def _causes(body: Any) -> dict[str, set[str]]:
     found: dict[str, set[str]] = {}
     details = body.get("details") if isinstance(body, dict) and body.get("kind") == "Status" else None
     for cause in (details or {}).get("causes") or ():
-        if BY_FLAG not in cause.get("message", ""):
+        if PRIVILEGED_DENIED_MESSAGE not in cause.get("message", ""):
             found.setdefault(cause.get("field", ""), set()).add(f"{cause.get('reason')} {cause.get('message')}")
     return found
 

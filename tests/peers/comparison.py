@@ -14,7 +14,7 @@ import aiohttp
 import yaml
 
 from argosy.objects import conditions
-from tests.peers.answers import Answer, compare
+from tests.peers.answers import Response, compare
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 PATCHES = {
@@ -40,11 +40,11 @@ class Server:
         if "token" in user:
             headers["Authorization"] = f"Bearer {user['token']}"
         if "client-certificate-data" in user:
-            load(context, user)
+            load_client_certificate(context, user)
         session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=context), headers=headers)
         return cls(session, cluster["server"])
 
-    async def ask(self, method: str, path: str, body: Any = None, content: str = "", accept: str = "") -> Answer:
+    async def ask(self, method: str, path: str, body: Any = None, content: str = "", accept: str = "") -> Response:
         headers = {"Accept": accept or "application/json", "Content-Type": content or "application/json"}
         text = (
             body
@@ -57,17 +57,17 @@ class Server:
                 said = await answer.read()
                 warnings = tuple(answer.headers.getall("Warning", ()))
         except aiohttp.ServerDisconnectedError:
-            return Answer(0, (), "the server hung up")  # as kube-apiserver does where it panics
+            return Response(0, (), "the server hung up")  # as kube-apiserver does where it panics
         try:
-            return Answer(answer.status, warnings, json.loads(said))
+            return Response(answer.status, warnings, json.loads(said))
         except ValueError:
-            return Answer(answer.status, warnings, said.decode(errors="replace"))
+            return Response(answer.status, warnings, said.decode(errors="replace"))
 
     async def close(self) -> None:
         await self._session.close()
 
 
-def load(context: ssl.SSLContext, user: dict[str, str]) -> None:
+def load_client_certificate(context: ssl.SSLContext, user: dict[str, str]) -> None:
     """Load a kubeconfig user's client certificate through a temporary file, because `ssl` accepts only files."""
     import tempfile
 
@@ -86,14 +86,14 @@ class Comparison:
 
     async def ask(
         self, case: int | str, what: str, *request: Any, versions: dict[Server, str] | None = None, **more: Any
-    ) -> Answer:
+    ) -> Response:
         """Send a request to both servers, record differences and return upstream's response.
 
-        Raise `Parted` if the status codes differ, since all later responses would too. `versions` gives the body's
-        resourceVersion for each server.
+        Raise `StatusMismatch` if the status codes differ, since all later responses would too. `versions` gives the
+        body's resourceVersion for each server.
         """
 
-        def ask(server: Server) -> Awaitable[Answer]:
+        def ask(server: Server) -> Awaitable[Response]:
             if versions is None:
                 return server.ask(*request, **more)
             method, path, body = request
@@ -110,10 +110,10 @@ class Comparison:
                 if ours.status != theirs.status:
                     print(f"  {json.dumps(request[2:])[:1500]}", flush=True)
         if ours.status != theirs.status:
-            raise Parted
+            raise StatusMismatch
         return theirs
 
-    async def established(self, item: str) -> None:
+    async def wait_established(self, item: str) -> None:
         """Wait until both servers have established a CRD or rejected its names."""
         for server in (self.ours, self.peer):
             for _ in range(100):
@@ -125,12 +125,12 @@ class Comparison:
                     break
                 await asyncio.sleep(0.05)
 
-    async def clear(self, item: str) -> None:
+    async def delete_object(self, item: str) -> None:
         """Delete an object from both servers, so that a later run starts clean."""
         for server in (self.ours, self.peer):
             await server.ask("PATCH", item, {"metadata": {"finalizers": None}}, PATCHES["merge"])
             await server.ask("DELETE", f"{item}?gracePeriodSeconds=0&propagationPolicy=Background")
 
 
-class Parted(Exception):
+class StatusMismatch(Exception):
     """The two servers returned different status codes for the same request."""

@@ -10,7 +10,7 @@ Schema = dict[str, Any]
 
 GROUP = "example.com"
 FIELDS = ("a", "b", "c", "d", "e")
-DEEPEST = 3
+MAX_DEPTH = 3
 TEXTS = ("a", "b", "abc", "", "A b", "10.1.2.3", "2026-01-02T03:04:05Z", "10m", "x" * 9)
 FORMATS = ("date-time", "ipv4", "duration", "byte", "email", "uuid", "date", "unheard")
 NUMBERS = (0, 1, 2, 5, -1, 1.5, 2**31)
@@ -21,7 +21,7 @@ EMBEDDED: dict[str, Any] = {
 }
 
 
-class Definitions:
+class CrdGenerator:
     """Generates CRDs and their objects from one seeded random source."""
 
     def __init__(self, rng: random.Random) -> None:
@@ -70,7 +70,7 @@ class Definitions:
 
     def schema(self, depth: int) -> Schema:
         make = self.rng.choice((self._scalar, self._scalar, self._special, self._array, self._object))
-        schema = self._scalar(depth) if depth >= DEEPEST else make(depth)
+        schema = self._scalar(depth) if depth >= MAX_DEPTH else make(depth)
         if self._often(0.15):
             schema["nullable"] = True
         if self._often(0.2):

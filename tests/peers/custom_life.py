@@ -8,24 +8,26 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from tests.peers.comparison import PATCHES, TABLE, Comparison, Parted
-from tests.peers.custom import GROUP, Definitions
+from tests.peers.comparison import PATCHES, TABLE, Comparison, StatusMismatch
+from tests.peers.custom import GROUP, CrdGenerator
 
 OBJECTS = 6
 MODES = ("", "?fieldValidation=Strict", "?fieldValidation=Ignore", "?dryRun=All")
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 
-async def live(comparison: Comparison, case: int, space: str) -> None:
-    """Create a random CRD and exercise its objects on both servers. Raise `Parted` if their status codes differ."""
+async def run_crd_case(comparison: Comparison, case: int, space: str) -> None:
+    """Create a random CRD and exercise its objects on both servers. Raise `StatusMismatch` if their status codes
+    differ.
+    """
     rng = random.Random(case)
-    made = Definitions(rng)
+    made = CrdGenerator(rng)
     crd = made.definition(f"c{case}")
     item = f"{DEFINITIONS}/{crd['metadata']['name']}"
     try:
         if (await comparison.ask(case, "create definition", "POST", DEFINITIONS, crd)).status != 201:
             return
-        await comparison.established(item)
+        await comparison.wait_established(item)
         await comparison.ask(case, "get definition", "GET", item)
         plural, versions = crd["spec"]["names"]["plural"], crd["spec"]["versions"]
         where = f"namespaces/{space}/{plural}" if crd["spec"]["scope"] == "Namespaced" else plural
@@ -38,7 +40,7 @@ async def live(comparison: Comparison, case: int, space: str) -> None:
             await _object(comparison, case, made.rng, new, paths, at, f"o{number}")
         await comparison.ask(case, "list custom", "GET", paths[-1])
     finally:
-        await comparison.clear(item)
+        await comparison.delete_object(item)
 
 
 async def _served(comparison: Comparison, path: str) -> None:
@@ -63,7 +65,7 @@ async def _object(
     async def ask(what: str, *request: Any, **more: Any) -> int:
         try:
             return (await comparison.ask(case, f"{what} custom", *request, **more)).status
-        except Parted:
+        except StatusMismatch:
             return 0
 
     for _ in range(3):

@@ -17,14 +17,14 @@ from typing import Any
 
 import yaml
 
-from tests.peers.comparison import PATCHES, TABLE, Comparison, Parted
+from tests.peers.comparison import PATCHES, TABLE, Comparison, StatusMismatch
 
-DEFINITION = "CustomResourceDefinition"
-LARGEST = 1 << 20
+CRD_KIND = "CustomResourceDefinition"
+MAX_FILE_BYTES = 1 << 20
 AT_ONCE = 8
 _BETWEEN = re.compile(r"^---(?:\s.*)?$", re.MULTILINE)
 _VERSION = re.compile(r"/v[^/]+/")
-KEPT = ("Namespace", "APIService")
+NEVER_CREATED_KINDS = ("Namespace", "APIService")
 """Without controllers a namespace never ends, and an API that is not there is asked for ever."""
 
 
@@ -40,11 +40,11 @@ class Manifest:
         return str(self.object["kind"])
 
 
-def read(folder: Path) -> list[Manifest]:
+def read_manifests(folder: Path) -> list[Manifest]:
     """Read the manifests under a directory in file order, without duplicates."""
     found: dict[str, Manifest] = {}
     for path in sorted(path for ending in ("yaml", "yml") for path in folder.rglob(f"*.{ending}")):
-        if path.is_file() and path.stat().st_size <= LARGEST:
+        if path.is_file() and path.stat().st_size <= MAX_FILE_BYTES:
             text = path.read_text(encoding="utf-8", errors="replace")
             for number, part in enumerate(_BETWEEN.split(text)):
                 for each in _objects(f"{path.relative_to(folder)}#{number}", part):
@@ -66,12 +66,12 @@ def _objects(place: str, text: str) -> Iterator[Manifest]:
         yield Manifest(place, text, obj)
 
 
-async def play(comparison: Comparison, paths: dict[tuple[str, str], str], folder: Path) -> None:
+async def compare_manifests(comparison: Comparison, paths: dict[tuple[str, str], str], folder: Path) -> None:
     """Send every manifest in a directory to both servers. `paths` gives the creation path of each built-in kind."""
-    manifests = read(folder)
+    manifests = read_manifests(folder)
     print(f"{len(manifests)} objects", flush=True)
-    definitions = [each for each in manifests if each.kind == DEFINITION]
-    others = [each for each in manifests if each.kind != DEFINITION]
+    definitions = [each for each in manifests if each.kind == CRD_KIND]
+    others = [each for each in manifests if each.kind != CRD_KIND]
     spaces = _Spaces(comparison)
     locks: collections.defaultdict[str, asyncio.Lock] = collections.defaultdict(asyncio.Lock)
     made: dict[str, None] = {}
@@ -87,13 +87,13 @@ async def play(comparison: Comparison, paths: dict[tuple[str, str], str], folder
         path = path.replace("{namespace}", space)
         item = f"{path}/{manifest.object['metadata']['name']}"
         async with locks[_VERSION.sub("/", item, count=1)]:
-            with contextlib.suppress(Parted):
+            with contextlib.suppress(StatusMismatch):
                 await _life(comparison, manifest, path, item)
-            if manifest.kind == DEFINITION:
+            if manifest.kind == CRD_KIND:
                 made[item] = None
                 _add_paths(paths, manifest.object)
-            elif manifest.kind not in KEPT:
-                await comparison.clear(item)
+            elif manifest.kind not in NEVER_CREATED_KINDS:
+                await comparison.delete_object(item)
 
     for group in (definitions, others):
         waiting = iter(group)
@@ -104,18 +104,21 @@ async def play(comparison: Comparison, paths: dict[tuple[str, str], str], folder
 
         await asyncio.gather(*(work() for _ in range(AT_ONCE)))
     for item in made:
-        await comparison.clear(item)
+        await comparison.delete_object(item)
 
 
 async def _life(comparison: Comparison, manifest: Manifest, path: str, item: str) -> None:
-    """Create, read and apply one manifest on both servers. Raise `Parted` if their status codes differ."""
+    """Create, read and apply one manifest on both servers. Raise `StatusMismatch` if their status codes differ."""
     kind, place, ask = manifest.kind, manifest.place, comparison.ask
     as_yaml = "application/yaml"
     await ask(place, f"strict {kind}", "POST", f"{path}?fieldValidation=Strict&dryRun=All", manifest.text, as_yaml)
-    if kind in KEPT or (await ask(place, f"create {kind}", "POST", path, manifest.text, as_yaml)).status != 201:
+    if (
+        kind in NEVER_CREATED_KINDS
+        or (await ask(place, f"create {kind}", "POST", path, manifest.text, as_yaml)).status != 201
+    ):
         return
-    if kind == DEFINITION:
-        await comparison.established(item)
+    if kind == CRD_KIND:
+        await comparison.wait_established(item)
     await ask(place, f"get {kind}", "GET", item)
     await ask(place, f"table {kind}", "GET", item, accept=TABLE)
     query = "fieldManager=a&force=true"

@@ -15,7 +15,7 @@ Schema = dict[str, Any]
 SEEDS = yaml.safe_load(Path(__file__).with_name("seeds.yaml").read_text(encoding="utf-8"))
 UNTOUCHED = {"resourceVersion", "managedFields", "selfLink"}
 """Of metadata: what no client changes by hand."""
-DEEPEST = 7
+MAX_DEPTH = 7
 WORDS = ("a", "b", "web", "a.example.com", "/x", "", "Always", "None", "A b", "ä", "10.1.2.3", "tcp", "x" * 64)
 QUANTITIES = ("1", "100m", "1Gi", "0", "-1", "1.5", "much", "1e3")
 TIMES = ("2026-01-02T03:04:05Z", "yesterday")
@@ -35,11 +35,11 @@ class Schemas:
             for item in part.get("x-kubernetes-group-version-kind", ()):
                 self._kinds[item["group"], item["version"], item["kind"]] = part
 
-    def of(self, obj: dict[str, Any]) -> Schema:
+    def for_object(self, obj: dict[str, Any]) -> Schema:
         group, _, version = obj["apiVersion"].rpartition("/")
         return self._kinds[group, version, obj["kind"]]
 
-    def whole(self, schema: Schema) -> Schema:
+    def resolve_ref(self, schema: Schema) -> Schema:
         """Return the schema that a `$ref` points to, or the schema itself if it has none."""
         for part in (schema, *schema.get("allOf", ())):
             if "$ref" in part:
@@ -47,7 +47,7 @@ class Schemas:
         return schema
 
 
-class Changes:
+class ObjectMutator:
     """Mutates objects at random from one seed, so that a case can be replayed by its number."""
 
     def __init__(self, schemas: Schemas, rng: random.Random) -> None:
@@ -57,9 +57,11 @@ class Changes:
     def apply(self, obj: dict[str, Any], times: int) -> dict[str, Any]:
         changed = copy.deepcopy(obj)
         for _ in range(times):
-            fields = sorted(changed.keys() - {"apiVersion", "kind"} | self._schemas.of(obj)["properties"].keys())
+            fields = sorted(
+                changed.keys() - {"apiVersion", "kind"} | self._schemas.for_object(obj)["properties"].keys()
+            )
             name = self.rng.choice([item for item in fields if item not in ("apiVersion", "kind", "status")])
-            schema = self._schemas.of(obj)["properties"].get(name, {})
+            schema = self._schemas.for_object(obj)["properties"].get(name, {})
             changed[name] = self._change(changed.get(name), schema, 0)
         metadata = changed.get("metadata")
         changed["metadata"] = {**(metadata if isinstance(metadata, dict) else {}), **_identity(obj)}
@@ -70,7 +72,7 @@ class Changes:
 
     def status(self, obj: dict[str, Any]) -> dict[str, Any] | None:
         """A patch of a status; None for a kind without one."""
-        schema = self._schemas.of(obj)["properties"].get("status")
+        schema = self._schemas.for_object(obj)["properties"].get("status")
         return None if schema is None else {"status": self.new(schema, 0)}
 
     def operations(self, obj: dict[str, Any]) -> list[dict[str, Any]]:
@@ -86,7 +88,7 @@ class Changes:
 
     def _change(self, value: Any, schema: Schema, depth: int) -> Any:
         """One place in `value`, or below it."""
-        schema = self._schemas.whole(schema)
+        schema = self._schemas.resolve_ref(schema)
         if isinstance(value, dict) and value and self.rng.random() < 0.9:
             return self._change_field(value, schema, depth)
         if isinstance(value, list) and value and self.rng.random() < 0.9:
@@ -115,7 +117,7 @@ class Changes:
 
     def new(self, schema: Schema, depth: int) -> Any:
         """A value that fits its schema, mostly."""
-        schema = self._schemas.whole(schema)
+        schema = self._schemas.resolve_ref(schema)
         pick = self.rng.choice
         if self.rng.random() < 0.03:
             return pick((None, 1, "a", [], {}, True))
@@ -142,7 +144,7 @@ class Changes:
         if "properties" not in schema:
             inner = schema.get("additionalProperties", {"type": "string"})
             return {self.rng.choice(WORDS): self.new(inner, depth + 1) for _ in range(self.rng.randrange(3))}
-        if depth >= DEEPEST:
+        if depth >= MAX_DEPTH:
             return {}
         chosen = [name for name in schema["properties"] if self.rng.random() < 2 / len(schema["properties"])]
         names = sorted({*schema.get("required", ()), *chosen})
@@ -153,7 +155,7 @@ def _identity(obj: dict[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in obj["metadata"].items() if key in ("name", "namespace")}
 
 
-def named(seed: dict[str, Any], name: str, space: str) -> dict[str, Any]:
+def instantiate_seed(seed: dict[str, Any], name: str, space: str) -> dict[str, Any]:
     text = json.dumps(seed).replace("KNAME", name.capitalize()).replace("NAME", name).replace("SPACE", space)
     made: dict[str, Any] = json.loads(text)
     return made

@@ -21,14 +21,14 @@ import traceback
 from tests.sim import faults, planted_bugs
 from tests.sim.pool import Job, Pool, WorkerDied, encode
 from tests.sim.recording import Recording
-from tests.sim.scenario import Outcome, draw, play, warm_up
+from tests.sim.scenario import Outcome, faults_for_seed, run_seed, warm_up
 from tests.sim.trace import Trace
 
 
-def one(seed: int, messages: bool, plant: str, path: str) -> int:
+def run_one_seed(seed: int, messages: bool, plant: str, path: str) -> int:
     with tempfile.TemporaryDirectory() as folder:
         recording = Recording(folder, seed) if path else None
-        outcome = outcome_of(seed, plant, Trace(print, messages, recording))
+        outcome = run_with_bug(seed, plant, Trace(print, messages, recording))
         if recording is not None:
             recording.save(path, outcome.virtual_s)
     print(summary(outcome))
@@ -43,7 +43,7 @@ def summary(outcome: Outcome) -> str:
     )
 
 
-def many(seeds: range, workers: int, plant: str, replays: int) -> int:
+def run_seeds(seeds: range, workers: int, plant: str, replays: int) -> int:
     """`replays`: so many of them are played a second time, with another hash seed, and must be the same runs."""
     failed: list[int] = []
     with Pool(workers) as pool:
@@ -64,24 +64,24 @@ def many(seeds: range, workers: int, plant: str, replays: int) -> int:
     return 1 if failed else 0
 
 
-def cover(seeds: range) -> list[int]:
+def covering_seeds(seeds: range) -> list[int]:
     """Choose seeds that together include every kind of fault, greedily taking the one that adds most."""
     chosen: list[int] = []
     missing = set(faults.ALL)
     while missing:
-        chosen.append(max(seeds, key=lambda seed: len(missing.intersection(draw(seed)))))
-        missing.difference_update(draw(chosen[-1]))
+        chosen.append(max(seeds, key=lambda seed: len(missing.intersection(faults_for_seed(seed)))))
+        missing.difference_update(faults_for_seed(chosen[-1]))
     return chosen
 
 
-def outcome_of(seed: int, plant: str, trace: Trace | None = None) -> Outcome:
+def run_with_bug(seed: int, plant: str, trace: Trace | None = None) -> Outcome:
     if not plant:
-        return play(seed, trace)
+        return run_seed(seed, trace)
     bug = planted_bugs.plant(plant)
-    return play(seed, trace, bug.kinds, only_faults=bug.after_faults, parts=bug.parts)
+    return run_seed(seed, trace, bug.kinds, only_faults=bug.after_faults, parts=bug.parts)
 
 
-def work() -> int:
+def run_worker() -> int:
     """For tests.sim.pool. A process per job, forked from one that has compiled schemas and bootstrapped a cluster:
     each begins in the same state, and its garbage goes with it."""
     warm_up()
@@ -93,7 +93,7 @@ def work() -> int:
         if child == 0:
             try:
                 seed, _, plant = line.strip().partition(" ")
-                print(encode(outcome_of(int(seed), plant)), flush=True)
+                print(encode(run_with_bug(int(seed), plant)), flush=True)
                 os._exit(0)
             except BaseException:
                 traceback.print_exc()
@@ -124,14 +124,14 @@ def main() -> int:
         first, _, last = arguments.seeds.partition("-")
         seeds = range(int(first), int(last or first) + 1)
         if arguments.cover:
-            print(*cover(seeds))
+            print(*covering_seeds(seeds))
             return 0
-        return many(seeds, arguments.workers, arguments.plant, arguments.replays)
+        return run_seeds(seeds, arguments.workers, arguments.plant, arguments.replays)
     if arguments.worker:
-        return work()
+        return run_worker()
     if arguments.seed is None:
         parser.error("specify a seed or --seeds FIRST-LAST")
-    return one(arguments.seed, arguments.messages, arguments.plant, arguments.recording)
+    return run_one_seed(arguments.seed, arguments.messages, arguments.plant, arguments.recording)
 
 
 if __name__ == "__main__":

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 import orjson
 
 from argosy.client import Client
-from argosy.etcd.state.item import Item
+from argosy.etcd.state.key_version import KeyVersion
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.types import JsonObject
 from tests.sim.clients import writers
-from tests.sim.clients.writers import Book
+from tests.sim.clients.writers import WriteHistory
 from tests.sim.world import NODES, World
 
 PODS = b"/registry/pods/default/"
@@ -20,7 +20,7 @@ SLICES = b"/registry/discovery.k8s.io/endpointslices/default/web"
 ENDPOINTS = b"/registry/endpoints/default/web"
 
 
-def writes(world: World, book: Book) -> None:
+def check_writes(world: World, book: WriteHistory) -> None:
     """Check that acknowledged writes are in the ledger at their revisions, that no others appear, and that deletions
     last.
     """
@@ -32,7 +32,7 @@ def writes(world: World, book: Book) -> None:
             item = ledger.changes.get(attempt.revision, {}).get(writers.PREFIX + attempt.name.encode())
             if item is None or not item.version or _value(item) != attempt.value:
                 world.violation(f"acknowledged and lost: {attempt}")
-    newest: dict[bytes, Item] = {}
+    newest: dict[bytes, KeyVersion] = {}
     written: dict[str, int] = {}
     for item in ledger.items(writers.PREFIX):
         if item.version:
@@ -43,7 +43,9 @@ def writes(world: World, book: Book) -> None:
             world.violation(f"{name} is back although its deletion was acknowledged")
 
 
-def _check_write(world: World, book: Book, old: Item | None, item: Item, written: dict[str, int]) -> None:
+def _check_write(
+    world: World, book: WriteHistory, old: KeyVersion | None, item: KeyVersion, written: dict[str, int]
+) -> None:
     value, revision = _value(item), item.mod_revision
     name = item.key[len(writers.PREFIX) :].decode()
     attempt = book.attempts.get(value)
@@ -61,7 +63,7 @@ def _check_write(world: World, book: Book, old: Item | None, item: Item, written
     written[value] = revision
 
 
-def pods(world: World) -> None:
+def check_pods(world: World) -> None:
     """Check that no pod changes node, no node is overcommitted, and every endpoint address belonged to its pod."""
     nodes: dict[str, str] = {}
     addresses: dict[tuple[str, str], None] = {}
@@ -86,7 +88,7 @@ def pods(world: World) -> None:
                     world.violation(f"{key!r} has {address} at {item.mod_revision}, which pod {uid} never had")
 
 
-def _check_node(world: World, nodes: dict[str, str], pod: JsonObject, item: Item) -> None:
+def _check_node(world: World, nodes: dict[str, str], pod: JsonObject, item: KeyVersion) -> None:
     name = str(meta.spec(pod).get("nodeName") or "") if pod else ""
     if name and nodes.setdefault(meta.uid(pod), name) != name:
         world.violation(f"{item.key!r} was bound to {nodes[meta.uid(pod)]}, then to {name}")
@@ -123,7 +125,7 @@ def _targets(obj: JsonObject) -> Iterator[tuple[str, str]]:
             yield entry["targetRef"]["uid"], entry["ip"]
 
 
-async def at_rest(client: Client, world: World, desired: JsonObject) -> str:
+async def describe_unconverged(client: Client, world: World, desired: JsonObject) -> str:
     """Describe how the cluster differs from the desired state, or return "" if it has converged."""
     found = (await client.resource("", "v1", "nodes").list()).items
     healthy = [node for node in found if conditions.is_true(node, "Ready") and not meta.spec(node).get("taints")]
@@ -176,7 +178,9 @@ def _pod_state(world: World, pod: JsonObject, desired: JsonObject) -> str:
     return "" if real == [pod["status"]["podIP"]] else f"says {pod['status']['podIP']}, has {real}"
 
 
-async def caches(client: Client, world: World, watched: dict[str, dict[str, JsonObject]], plural: str) -> None:
+async def check_watch_caches(
+    client: Client, world: World, watched: dict[str, dict[str, JsonObject]], plural: str
+) -> None:
     """Copies kept by watches are what a quorum read gives. `watched` is objects by watcher and name."""
     found = {
         meta.name(item): item for item in (await client.resource("", "v1", plural).list(namespace="default")).items
@@ -187,17 +191,17 @@ async def caches(client: Client, world: World, watched: dict[str, dict[str, Json
             world.violation(f"{watcher} has other {plural} than the store: {different}")
 
 
-def members(world: World) -> bool:
+def have_members_converged(world: World) -> bool:
     """Return whether all etcd members have applied the same index. Report a violation if their states then differ."""
     found = list(world.members.values())
     if len(found) < 3 or not all(member.is_open for member in found):
         return False
     if len({member.raft.applied_index for member in found}) > 1:
         return False
-    if len({member.machine.hash(0) for member in found}) > 1:
+    if len({member.state_machine.hash_kv(0) for member in found}) > 1:
         world.violation("the members' states differ")
     return True
 
 
-def _value(item: Item) -> str:
+def _value(item: KeyVersion) -> str:
     return writers.value_of(orjson.loads(item.value))

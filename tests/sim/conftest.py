@@ -36,7 +36,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     pool.__enter__()
     pool.submit(*(Job(seed) for seed in dict.fromkeys((*seeds, *replays))))
     for bug in bugs:
-        pool.search(planted_bugs.jobs(bug), planted_bugs.ALL[bug].is_seen)
+        pool.search(planted_bugs.jobs(bug), planted_bugs.ALL[bug].is_detected)
     # Last, as each needs a worker of its own.
     pool.submit(*(Job(seed, hash_seed=1) for seed in replays))
 

@@ -147,7 +147,7 @@ async def slow_disk(world: World) -> None:
     world.disk_s[host] = 0.05 + world.rng.random()
     world.trace.line("slow disk", host=host, write_s=world.disk_s[host])
     await _pause(world, CUT_S)
-    world.disk_s[host] = sim_member.DISK_S
+    world.disk_s[host] = sim_member.DEFAULT_DISK_LATENCY_S
     world.trace.line("fast disk", host=host)
 
 

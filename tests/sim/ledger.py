@@ -10,25 +10,25 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator
 from itertools import islice
 
-from argosy.etcd.state.history import History
-from argosy.etcd.state.item import Item
+from argosy.etcd.state.history import MvccHistory
+from argosy.etcd.state.key_version import KeyVersion
 
 FIRST_REVISION = 2
 
 
 class Ledger:
     def __init__(self, violation: Callable[[str], None]) -> None:
-        self.changes: dict[int, dict[bytes, Item]] = {}
+        self.changes: dict[int, dict[bytes, KeyVersion]] = {}
         self._sorted: list[int] = []
         self._violation = violation
-        self._read_up_to: dict[str, tuple[History, int]] = {}
+        self._read_up_to: dict[str, tuple[MvccHistory, int]] = {}
 
     @property
     def revision(self) -> int:
         order = self._order()
         return order[-1] if order else FIRST_REVISION - 1
 
-    def read(self, member: str, history: History) -> None:
+    def read(self, member: str, history: MvccHistory) -> None:
         """Take what the member has applied since the last call."""
         known, up_to = self._read_up_to.get(member, (history, 0))
         if known is not history:
@@ -36,7 +36,7 @@ class Ledger:
         if history.revision == up_to:
             return
         changes = self.changes
-        for item in history.changes.between(history.changes.at(up_to + 1), history.changes.end):
+        for item in history.changes.iter_range(history.changes.first_at_revision(up_to + 1), history.changes.end):
             at = changes.get(item.mod_revision)
             if at is None:
                 changes[item.mod_revision] = {item.key: item}
@@ -46,7 +46,7 @@ class Ledger:
                 self._violation(f"{member} has another {item.key!r} at revision {item.mod_revision} than was there")
         self._read_up_to[member] = (history, history.revision)
 
-    def items(self, prefix: bytes = b"", after: int = 0, up_to: int | None = None) -> Iterator[Item]:
+    def items(self, prefix: bytes = b"", after: int = 0, up_to: int | None = None) -> Iterator[KeyVersion]:
         """Changes under a prefix in revision order, from `after` exclusively to `up_to` inclusively."""
         order = self._order()
         for revision in islice(order, bisect_right(order, after), None):

@@ -9,7 +9,7 @@ from argosy.objects.errors import ApiError
 from tests.sim.world import World
 
 
-async def insist(world: World, what: str, attempt: Callable[[], Awaitable[object]]) -> None:
+async def retry_until_done(world: World, what: str, attempt: Callable[[], Awaitable[object]]) -> None:
     """Retry a request until it succeeds. A 404 or 409 counts as success, since an earlier attempt may have taken
     effect.
     """
@@ -29,7 +29,7 @@ async def insist(world: World, what: str, attempt: Callable[[], Awaitable[object
         await asyncio.sleep(0.5)
 
 
-async def until(world: World, what: str, check: Callable[[], Awaitable[str]]) -> bool:
+async def wait_until(world: World, what: str, check: Callable[[], Awaitable[str]]) -> bool:
     """Poll with growing intervals until `check` returns "". On timeout, report a violation and return False."""
     loop = asyncio.get_running_loop()
     begun_s = loop.time()

@@ -12,16 +12,16 @@ from typing import Any
 
 from argosy.control_plane.apiserver.pipeline.allocate import services
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
-from argosy.control_plane.autoscaler.nodes.down.removal import Removal
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
+from argosy.control_plane.autoscaler.nodes.down.removal import NodeRemoval
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.control_plane.controllers.job.cron_job import CronJobController
 from argosy.control_plane.controllers.statefulset.controller import StatefulSetController
 from argosy.etcd import sim_member
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.raft_guard import RaftGuard
-from argosy.etcd.consensus.reads import Reads
-from argosy.etcd.consensus.syncobj import Engine
+from argosy.etcd.consensus.reads import LinearizableReads
+from argosy.etcd.consensus.syncobj import RaftEngine
 from argosy.etcd.state import watch_hub
 from argosy.etcd.storage.wal import Wal
 from argosy.host import SeededRng
@@ -32,8 +32,8 @@ from argosy.objects.types import JsonObject
 from tests.sim import faults, virtual
 from tests.sim.faults import Fault
 from tests.sim.pool import Job
-from tests.sim.scenario import PARTS, Outcome, Part
-from tests.sim.workloads.cronjobs import Crons
+from tests.sim.scenario import WORKLOADS, Outcome, Workload
+from tests.sim.workloads.cronjobs import CronJobWorkload
 from tests.sim.workloads.sets import Workloads
 from tests.sim.world import World
 from tests.unit.etcd.resending import acknowledge_and_resend
@@ -41,33 +41,33 @@ from tests.unit.etcd.resending import acknowledge_and_resend
 
 def stock_truncation() -> None:
     """pysyncobj's own: a leader resends entries, and a follower cuts off everything behind the first of them."""
-    Engine.acknowledge = acknowledge_and_resend  # type: ignore[method-assign]
-    RaftGuard.strip = lambda self, message: None  # type: ignore[method-assign]
+    RaftEngine.acknowledge = acknowledge_and_resend  # type: ignore[method-assign]
+    RaftGuard.strip_known_entries = lambda self, message: None  # type: ignore[method-assign]
 
 
 def lost_store_event() -> None:
     """The store's fan-out forgets one change in 200."""
     rng = SeededRng("lost")
-    flush = watch_hub.Group.flush
+    flush = watch_hub.WatcherGroup.flush
 
-    def forgetful(self: watch_hub.Group) -> None:
+    def forgetful(self: watch_hub.WatcherGroup) -> None:
         self.pending = [item for item in self.pending if rng.random() > 0.005]
         if self.pending:
             flush(self)
 
-    watch_hub.Group.flush = forgetful  # type: ignore[method-assign]
+    watch_hub.WatcherGroup.flush = forgetful  # type: ignore[method-assign]
 
 
 def lost_api_event() -> None:
     """The API server's watch cache forgets to tell a watcher of one change in 200."""
     rng = SeededRng("lost")
-    push = Watcher.push
+    push = CacheWatcher.push
 
-    def forgetful(self: Watcher, change: Any) -> None:
+    def forgetful(self: CacheWatcher, change: Any) -> None:
         if rng.random() > 0.005:
             push(self, change)
 
-    Watcher.push = forgetful  # type: ignore[method-assign]
+    CacheWatcher.push = forgetful  # type: ignore[method-assign]
 
 
 def repeated_store_event() -> None:
@@ -83,8 +83,8 @@ def repeated_store_event() -> None:
 
 def early_acknowledgement() -> None:
     """What is only buffered counts as on disk."""
-    sim_member.DISK_S = 0.3
-    Wal.durable = property(lambda self: self.last_index, lambda self, value: None)  # type: ignore[assignment]
+    sim_member.DEFAULT_DISK_LATENCY_S = 0.3
+    Wal.durable_index = property(lambda self: self.last_index, lambda self, value: None)  # type: ignore[assignment]
 
 
 def lone_majority() -> None:
@@ -102,15 +102,15 @@ def lone_majority() -> None:
 
 def unconfirmed_reads() -> None:
     """A leader answers reads without asking whether it still leads."""
-    begin = Reads._begin
+    begin = LinearizableReads._begin
 
-    def alone(self: Reads) -> None:
-        if self._raft.is_leader and self._raft.term_is_committed:
-            self.rounds.end(self._raft.commit_index)
+    def alone(self: LinearizableReads) -> None:
+        if self._raft.is_leader and self._raft.has_commit_in_term:
+            self.rounds.complete(self._raft.commit_index)
         else:
             begin(self)
 
-    Reads._begin = alone  # type: ignore[method-assign]
+    LinearizableReads._begin = alone  # type: ignore[method-assign]
 
 
 def lying_disk() -> None:
@@ -118,7 +118,7 @@ def lying_disk() -> None:
     virtual._SimFile.datasync = lambda self: None  # type: ignore[method-assign]
 
 
-def second_of_an_ordinal() -> None:
+def duplicate_ordinal() -> None:
     """The StatefulSet controller does not wait until a pod is gone from its node before it makes the next."""
     reconcile = StatefulSetController.reconcile
 
@@ -138,14 +138,14 @@ def forgotten_dependents() -> None:
     GarbageCollector._gone = lambda self, uid: None  # type: ignore[method-assign]
 
 
-def kept_watch() -> None:
+def leaked_watch() -> None:
     """The API server's watch cache keeps watchers whose clients are gone."""
-    ResourceCache.unwatch = lambda self, watcher: None  # type: ignore[method-assign]
+    ResourceCache.remove_watcher = lambda self, watcher: None  # type: ignore[method-assign]
 
 
-def kept_claim() -> None:
+def leaked_service_allocation() -> None:
     """Addresses and ports of a deleted Service are not given back."""
-    services.ServiceAllocator.plan_delete = lambda self, obj: services.NO_CLAIMS  # type: ignore[method-assign]
+    services.ServiceAllocator.plan_delete = lambda self, obj: services.NO_ALLOCATIONS  # type: ignore[method-assign]
 
 
 def overlapping_runs() -> None:
@@ -161,10 +161,10 @@ def overlapping_runs() -> None:
 def undrained_node() -> None:
     """The node autoscaler takes a node away with the pods that are on it."""
 
-    async def none(self: Removal) -> None:
+    async def none(self: NodeRemoval) -> None:
         """Nothing is evicted."""
 
-    Removal._drain = none  # type: ignore[method-assign]
+    NodeRemoval._drain = none  # type: ignore[method-assign]
 
 
 @dataclass(frozen=True)
@@ -174,14 +174,14 @@ class Bug:
     """Text that a violation must contain, because a run may also fail just for being short."""
     kinds: tuple[Fault, ...] = faults.ALL
     """The faults to inject."""
-    parts: tuple[Callable[[World], Part], ...] = ()
+    parts: tuple[Callable[[World], Workload], ...] = ()
     """The workloads to run in addition to the Deployment."""
     seeds: Sequence[int] = range(1, 11)
     """The seeds to try. At least one must detect the bug."""
     after_faults: int = 4
     """The number of faults after which the run ends."""
 
-    def is_seen(self, outcome: Outcome) -> bool:
+    def is_detected(self, outcome: Outcome) -> bool:
         return any(self.shows in violation for violation in outcome.violations)
 
 
@@ -198,16 +198,22 @@ ALL: dict[str, Bug] = {
     ),
     "unconfirmed-reads": Bug(unconfirmed_reads, "was acknowledged", (faults.isolate_leader,)),
     "lying-disk": Bug(lying_disk, "WalCorrupt", (faults.all_stores_crash, faults.rolling_store_crash)),
-    "kept-watch": Bug(kept_watch, "without a call", seeds=range(3, 13), after_faults=2),
-    "second-of-an-ordinal": Bug(second_of_an_ordinal, "run at the same time", parts=(Workloads,), seeds=range(4, 14)),
+    "kept-watch": Bug(leaked_watch, "without a call", seeds=range(3, 13), after_faults=2),
+    "second-of-an-ordinal": Bug(duplicate_ordinal, "run at the same time", parts=(Workloads,), seeds=range(4, 14)),
     "forgotten-dependents": Bug(
         forgotten_dependents, "is left of", parts=(Workloads,), seeds=range(4, 14), after_faults=1
     ),
-    "kept-claim": Bug(kept_claim, "belongs to no Service", parts=(Crons,), seeds=range(4, 14), after_faults=2),
-    "overlapping-runs": Bug(
-        overlapping_runs, "run at the same time", parts=(Crons,), seeds=range(2, 12), after_faults=5
+    "kept-claim": Bug(
+        leaked_service_allocation,
+        "belongs to no Service",
+        parts=(CronJobWorkload,),
+        seeds=range(4, 14),
+        after_faults=2,
     ),
-    "undrained-node": Bug(undrained_node, "which was there before", parts=PARTS, seeds=range(0, 130, 13)),
+    "overlapping-runs": Bug(
+        overlapping_runs, "run at the same time", parts=(CronJobWorkload,), seeds=range(2, 12), after_faults=5
+    ),
+    "undrained-node": Bug(undrained_node, "which was there before", parts=WORKLOADS, seeds=range(0, 130, 13)),
 }
 
 

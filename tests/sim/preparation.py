@@ -8,17 +8,17 @@ from __future__ import annotations
 from functools import cache
 
 from tests.sim import virtual
-from tests.sim.patience import until
+from tests.sim.patience import wait_until
 from tests.sim.trace import Trace
 from tests.sim.virtual import SimDisk
 from tests.sim.world import STORES, World
 
-AGO_S = 60.0
+BOOTSTRAP_AGE_S = 60.0
 """By the clocks of the seeds that begin with them."""
 
 
 @cache
-def disks() -> dict[str, SimDisk]:
+def bootstrapped_disks() -> dict[str, SimDisk]:
     """Return a bootstrapped disk for each etcd member. Do not call it on a running loop. Raise RuntimeError if
     bootstrapping fails.
     """
@@ -27,7 +27,7 @@ def disks() -> dict[str, SimDisk]:
         trace = Trace()
         trace.begin()
         world = World(0, trace)
-        world.skews_s = dict.fromkeys(world.hosts, -AGO_S)
+        world.skews_s = dict.fromkeys(world.hosts, -BOOTSTRAP_AGE_S)
         await world.start(*STORES, *world.apis)
         namespaces = world.client("preparer").resource("", "v1", "namespaces")
 
@@ -35,7 +35,7 @@ def disks() -> dict[str, SimDisk]:
             return "" if (await namespaces.list()).items else "no namespaces"
 
         try:
-            if not await until(world, "the API server did not start", served):
+            if not await wait_until(world, "the API server did not start", served):
                 raise RuntimeError("; ".join(world.violations))
         finally:
             await world.close()

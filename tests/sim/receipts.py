@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable
 
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.etcd.state.item import Item
+from argosy.etcd.state.key_version import KeyVersion
 from tests.sim.ledger import Ledger
 
 METHODS = frozenset(f"/argosy.v1.Api/{verb}" for verb in ("Create", "Update", "Patch"))
@@ -17,7 +17,7 @@ _REVISION = re.compile(rb'"metadata":\{"resourceVersion":"(\d+)"')
 _OBJECT = b'{"apiVersion":'
 
 
-class Receipts:
+class AcknowledgedWrites:
     def __init__(self) -> None:
         self._answers: dict[int, bytes] = {}
         """By revision: an update that changes nothing is answered with an old one."""
@@ -27,7 +27,7 @@ class Receipts:
         """Acknowledged writes so far."""
         return len(self._answers)
 
-    def take(self, answer: bytes) -> None:
+    def record(self, answer: bytes) -> None:
         """Record a response to one of METHODS if it holds an object rather than an error."""
         found = _REVISION.search(answer)
         if found is not None:
@@ -41,8 +41,8 @@ class Receipts:
                 violation(f"acknowledged and lost at {revision}: {answer[:300]!r}")
 
 
-def _is_answer(item: Item, revision: int, answer: bytes) -> bool:
+def _is_answer(item: KeyVersion, revision: int, answer: bytes) -> bool:
     """A write may delete, when it takes the last finalizer; addresses and ports are written along with a Service."""
     if not item.version:
         return True
-    return item.value.startswith(_OBJECT) and codec.splice(item.value, revision) in answer
+    return item.value.startswith(_OBJECT) and codec.insert_resource_version(item.value, revision) in answer

@@ -9,8 +9,8 @@ import asyncio
 import itertools
 from collections.abc import Awaitable, Mapping
 
-from argosy.recording import file, folder, follower
-from argosy.recording.part import Part
+from argosy.recording import file, follower, recording_dir
+from argosy.recording.part import PartWriter
 from tests.sim.virtual import EPOCH_S, VirtualClock
 
 NO_LIMIT_BYTES = 1 << 40
@@ -22,14 +22,14 @@ class Recording:
     def __init__(self, path: str, seed: int) -> None:
         self._path = path
         self._title = f"seed {seed}"
-        self._lines: list[file.Line] = []
+        self._lines: list[file.RecordingLine] = []
         self._ids = itertools.count(1)
         self._running: set[str] = set()
-        folder.begin(path, folder.Settings("simulation", EPOCH_S, NO_LIMIT_BYTES))
+        recording_dir.start_recording(path, recording_dir.RecordingSettings("simulation", EPOCH_S, NO_LIMIT_BYTES))
 
-    def part(self, name: str) -> Part:
+    def part(self, name: str) -> PartWriter:
         """With a clock of its own, which no fault skews."""
-        return Part(f"{self._path}/{name}", VirtualClock(asyncio.get_running_loop()), flush_s=0)
+        return PartWriter(f"{self._path}/{name}", VirtualClock(asyncio.get_running_loop()), flush_s=0)
 
     def process(self, name: str, ended: str = "") -> None:
         if ended and name not in self._running:
@@ -44,7 +44,7 @@ class Recording:
         await breaking
         self._add("fault", state="healed", **said)
 
-    def hear(self, what: str, pairs: Mapping[str, object]) -> None:
+    def add_trace_line(self, what: str, pairs: Mapping[str, object]) -> None:
         """A line of the trace."""
         text = what + "".join(f" {key}={value}" for key, value in pairs.items())
         self._add("log", source="simulator", text=text)
@@ -54,8 +54,10 @@ class Recording:
             self._add("step", state="failed", message=what.removeprefix("VIOLATION "), **step)
 
     def save(self, target: str, virtual_s: float) -> None:
-        settings = folder.Settings("simulation", EPOCH_S, NO_LIMIT_BYTES, ended_s=EPOCH_S + virtual_s)
-        file.write(target, follower.whole(self._path, settings, title=self._title, further=self._lines))
+        settings = recording_dir.RecordingSettings("simulation", EPOCH_S, NO_LIMIT_BYTES, ended_s=EPOCH_S + virtual_s)
+        file.write_recording(
+            target, follower.read_merged_recording(self._path, settings, title=self._title, extra_lines=self._lines)
+        )
 
     def _add(self, type_: str, **fields: object) -> None:
         self._lines.append({"type": type_, "t": EPOCH_S + asyncio.get_running_loop().time(), **fields})

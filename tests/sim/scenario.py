@@ -1,6 +1,6 @@
 """One seed: a cluster, clients that write and watch, a user who changes the Deployment, and faults all the while.
 
-`play(seed)` runs it and says what was wrong, if anything. At least 10 virtual minutes, 5 faults and 1,000
+`run_seed(seed)` runs it and says what was wrong, if anything. At least 10 virtual minutes, 5 faults and 1,000
 acknowledged writes; afterwards everything heals, and has to become what was asked for.
 """
 
@@ -17,16 +17,16 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from tests.sim import checks, faults, preparation, remains, virtual
-from tests.sim.clients.readers import Floor, MemberClient
+from tests.sim.clients.readers import MemberClient, ReadHistory
 from tests.sim.clients.watchers import ApiWatcher, EtcdWatcher
-from tests.sim.clients.writers import Book, Writer, to_the_beat
+from tests.sim.clients.writers import WriteHistory, Writer, wait_for_next_burst
 from tests.sim.faults import Fault
-from tests.sim.patience import insist, until
+from tests.sim.patience import retry_until_done, wait_until
 from tests.sim.trace import Trace
 from tests.sim.virtual import SimDisk
-from tests.sim.workloads.autoscaling import Elastic
-from tests.sim.workloads.cronjobs import Crons
-from tests.sim.workloads.sets import Ordinals, Workloads
+from tests.sim.workloads.autoscaling import AutoscalingWorkload
+from tests.sim.workloads.cronjobs import CronJobWorkload
+from tests.sim.workloads.sets import DuplicatePodChecker, Workloads
 from tests.sim.world import IMAGE, NODES, STORES, World
 
 WRITES = 1000
@@ -35,7 +35,7 @@ DURATION_S = 600.0
 WRITERS = 6
 WRITE_PAUSE_S = 9.0
 CENSUS_AFTER_S = 5.0
-IN_THE_MIDST_S = 0.03
+WRITE_IN_FLIGHT_S = 0.03
 """Writes that began together are on their way that long."""
 FRESH_EVERY = 5
 """Seeds divisible by this begin with empty disks, the others with tests.sim.preparation's."""
@@ -102,9 +102,9 @@ class User:
 
     async def begin(self) -> None:
         body = deployment(self.desired["replicas"], self.desired["version"])
-        await insist(self._world, "create", lambda: self._deployments.create(body))
+        await retry_until_done(self._world, "create", lambda: self._deployments.create(body))
         services = self._client.resource("", "v1", "services")
-        await insist(self._world, "create", lambda: services.create(service()))
+        await retry_until_done(self._world, "create", lambda: services.create(service()))
 
     async def run(self) -> None:
         rng = self._world.rng
@@ -118,14 +118,16 @@ class User:
             else:
                 await self._unready(3 + 20 * rng.random())
                 continue
-            await self.ask()
+            await self.apply_desired_state()
 
-    async def ask(self) -> None:
+    async def apply_desired_state(self) -> None:
         """Patch in the whole desired state, which also completes any interrupted change."""
         wanted = deployment(self.desired["replicas"], self.desired["version"])
         self._world.trace.line("wanted", **self.desired)
         patch = {"spec": {"replicas": wanted["spec"]["replicas"], "template": wanted["spec"]["template"]}}
-        await insist(self._world, "patch", lambda: self._deployments.patch("web", patch, namespace="default"))
+        await retry_until_done(
+            self._world, "patch", lambda: self._deployments.patch("web", patch, namespace="default")
+        )
 
     async def _unready(self, for_s: float) -> None:
         try:
@@ -141,33 +143,33 @@ class User:
     async def _mark(self, name: str, ready: str) -> None:
         self._world.trace.line("mark", pod=name, ready=ready)
         patch = {"metadata": {"annotations": {UNREADY: ready}}}
-        await insist(self._world, "mark", lambda: self._pods.patch(name, patch, namespace="default"))
+        await retry_until_done(self._world, "mark", lambda: self._pods.patch(name, patch, namespace="default"))
 
     async def settle(self) -> None:
         """Apply the final desired state and make all pods ready again."""
-        await self.ask()
+        await self.apply_desired_state()
         found: list[JsonObject] = []
 
         async def look() -> None:
             found[:] = (await self._pods.list(namespace="default")).items
 
-        await insist(self._world, "list", look)
+        await retry_until_done(self._world, "list", look)
         for pod in found:
             if meta.annotations(pod).get(UNREADY) == "false":
                 await self._mark(meta.name(pod), "true")
 
 
-def pick(rng: Rng, number: int, kinds: tuple[Fault, ...] = faults.ALL) -> Fault:
+def pick_fault(rng: Rng, number: int, kinds: tuple[Fault, ...] = faults.ALL) -> Fault:
     return rng.choice(faults.STORE_FAULTS if number == 0 and kinds is faults.ALL else kinds)
 
 
-def draw(seed: int) -> tuple[Fault, ...]:
+def faults_for_seed(seed: int) -> tuple[Fault, ...]:
     """The faults of a whole seed, whatever else happens in it: a change of the product leaves them as they are."""
     rng = SeededRng(f"faults{seed}")
-    return tuple(pick(rng, number) for number in range(FAULTS))
+    return tuple(pick_fault(rng, number) for number in range(FAULTS))
 
 
-class Part(Protocol):
+class Workload(Protocol):
     """An additional workload that uses the cluster during the faults."""
 
     async def begin(self) -> None: ...
@@ -185,7 +187,7 @@ class Part(Protocol):
         """Check the workload's invariants against the ledger."""
 
 
-PARTS: tuple[Callable[[World], Part], ...] = (Workloads, Crons, Elastic)
+WORKLOADS: tuple[Callable[[World], Workload], ...] = (Workloads, CronJobWorkload, AutoscalingWorkload)
 
 
 class Scenario:
@@ -196,21 +198,21 @@ class Scenario:
         kinds: tuple[Fault, ...],
         disks: Mapping[str, SimDisk] | None,
         only_faults: int = 0,
-        parts: tuple[Callable[[World], Part], ...] = (),
+        parts: tuple[Callable[[World], Workload], ...] = (),
     ) -> None:
         self._kinds = kinds
         self._least = (only_faults, 0, 0.0) if only_faults else (FAULTS, WRITES, DURATION_S)
-        self.world = World(seed, trace, twins=seed % 2 == 1, elastic=Elastic in parts, disks=disks)
+        self.world = World(seed, trace, twins=seed % 2 == 1, elastic=AutoscalingWorkload in parts, disks=disks)
         if only_faults:
             self.world.patience_s = SHORT_PATIENCE_S
         self._chance = self.world.rng if only_faults else SeededRng(f"faults{seed}")
-        self.book = Book()
+        self.book = WriteHistory()
         self.faults = 0
         world = self.world
         self._client: Client = world.client("checker")
         self._user = User(world)
         self._more = tuple(part(world) for part in parts)
-        self._ordinals = [Ordinals(world)] if Workloads in parts else []
+        self._ordinals = [DuplicatePodChecker(world)] if Workloads in parts else []
         self._base: dict[str, int] = {}
         one = world.rng.choice(STORES)
         self._etcd_watchers = [EtcdWatcher(world, "watch-one", (one,)), EtcdWatcher(world, "watch-any", STORES)]
@@ -222,7 +224,7 @@ class Scenario:
             ApiWatcher(world, "watch-slices", (), "discovery.k8s.io", "endpointslices"),
         ]
         self._watchers: tuple[EtcdWatcher | ApiWatcher, ...] = (*self._etcd_watchers, *self._api_watchers)
-        self._floor = Floor()
+        self._floor = ReadHistory()
         self._readers = [MemberClient(world, member, self._floor) for member in STORES]
         self._writers = [Writer(world, f"writer-{number}", self.book) for number in range(WRITERS)]
 
@@ -230,16 +232,16 @@ class Scenario:
         world, loop = self.world, asyncio.get_running_loop()
         await world.start()
         try:
-            if not await until(world, "the cluster did not start", self._nodes_ready):
+            if not await wait_until(world, "the cluster did not start", self._nodes_ready):
                 return
             await self._user.begin()
             for part in self._more:
                 await part.begin()
             busy = [loop.create_task(client.run()) for client in (*self._watchers, *self._readers, *self._ordinals)]
             writing = [loop.create_task(one.run(WRITE_PAUSE_S)) for one in self._writers]
-            if await until(world, "the replicas did not come", self._at_rest):
+            if await wait_until(world, "the replicas did not come", self._at_rest):
                 await asyncio.sleep(CENSUS_AFTER_S)
-                self._base = remains.census(world)
+                self._base = remains.count_open_watches_and_calls(world)
                 await self._break()
                 await self._heal(writing)
             for task in (*busy, *writing):
@@ -253,7 +255,7 @@ class Scenario:
     async def warm_up(self) -> None:
         await self.world.start()
         try:
-            await until(self.world, "the cluster did not start", self._nodes_ready)
+            await wait_until(self.world, "the cluster did not start", self._nodes_ready)
         finally:
             await self.world.close()
 
@@ -266,10 +268,10 @@ class Scenario:
         while self.faults < least_faults or world.receipts.count < least_writes or loop.time() < duration_s - 150:
             await asyncio.sleep(5 + 25 * world.rng.random())
             if world.rng.random() < 0.5:
-                await to_the_beat()
-                await asyncio.sleep(IN_THE_MIDST_S * world.rng.random())
+                await wait_for_next_burst()
+                await asyncio.sleep(WRITE_IN_FLIGHT_S * world.rng.random())
             if self.faults < least_faults:
-                fault = pick(self._chance, self.faults, self._kinds)
+                fault = pick_fault(self._chance, self.faults, self._kinds)
                 self.faults += 1
                 world.trace.line("fault", kind=fault.__name__)
                 breaking = fault(world)
@@ -299,48 +301,50 @@ class Scenario:
         await self._user.settle()
         for part in self._more:
             await part.settle()
-        if not await until(world, "no convergence", self._at_rest):
+        if not await wait_until(world, "no convergence", self._at_rest):
             return
         for task in writing:
             task.cancel()
         await asyncio.gather(*writing, return_exceptions=True)
-        await until(world, "the members did not converge", self._converged)
+        await wait_until(world, "the members did not converge", self._converged)
         left_s = self._least[2] - asyncio.get_running_loop().time()
         await asyncio.sleep(max(left_s, 0.0))
-        if not await until(world, "no convergence in the end", self._at_rest):
+        if not await wait_until(world, "no convergence in the end", self._at_rest):
             return
-        await until(world, "something is left", self._nothing_left)
-        await until(world, "watches are behind", self._watches_at_head)
+        await wait_until(world, "something is left", self._nothing_left)
+        await wait_until(world, "watches are behind", self._watches_at_head)
         await self._check()
 
     async def _check(self) -> None:
         world = self.world
-        checks.writes(world, self.book)
+        checks.check_writes(world, self.book)
         world.receipts.check(world.ledger, world.violation)
-        checks.pods(world)
+        checks.check_pods(world)
         for part in self._more:
             part.check()
         self._floor.check(world)
         for watcher in self._watchers:
             watcher.check(world.ledger)
         maps = {one.name: one.objects for one in self._api_watchers if "maps" in one.name or "api" in one.name}
-        await checks.caches(self._client, world, maps, "configmaps")
+        await checks.check_watch_caches(self._client, world, maps, "configmaps")
 
     async def _nodes_ready(self) -> str:
         found = (await self._client.resource("", "v1", "nodes").list()).items
         return "" if len(found) == len(NODES) else f"{len(found)} nodes"
 
     async def _at_rest(self) -> str:
-        said = await checks.at_rest(self._client, self.world, self._user.desired)
+        said = await checks.describe_unconverged(self._client, self.world, self._user.desired)
         for part in self._more:
             said = said or await part.at_rest()
         return said
 
     async def _nothing_left(self) -> str:
-        return remains.orphans(self.world) or remains.grown(self._base, remains.census(self.world))
+        return remains.find_orphan(self.world) or remains.describe_growth(
+            self._base, remains.count_open_watches_and_calls(self.world)
+        )
 
     async def _converged(self) -> str:
-        return "" if checks.members(self.world) else "not as far"
+        return "" if checks.have_members_converged(self.world) else "not as far"
 
     async def _watches_at_head(self) -> str:
         self.world.observe()
@@ -349,23 +353,23 @@ class Scenario:
 
 def warm_up() -> None:
     """Run a cluster until its nodes register, so that once-per-process loading and compiling is done."""
-    disks = preparation.disks()
+    disks = preparation.bootstrapped_disks()
 
     async def main() -> None:
         trace = Trace()
         trace.begin()
-        await Scenario(0, trace, faults.ALL, disks, parts=PARTS).warm_up()
+        await Scenario(0, trace, faults.ALL, disks, parts=WORKLOADS).warm_up()
 
     virtual.run(main())
 
 
-def play(
+def run_seed(
     seed: int,
     trace: Trace | None = None,
     kinds: tuple[Fault, ...] = faults.ALL,
     *,
     only_faults: int = 0,
-    parts: tuple[Callable[[World], Part], ...] | None = None,
+    parts: tuple[Callable[[World], Workload], ...] | None = None,
 ) -> Outcome:
     """Run one seed to its end, or to where something is known to be wrong.
 
@@ -373,9 +377,9 @@ def play(
     `parts` are used beside the Deployment; by default the seed decides.
     """
     if parts is None:
-        parts = () if seed % WORKLOADS_EVERY else PARTS
+        parts = () if seed % WORKLOADS_EVERY else WORKLOADS
     trace = trace or Trace()
-    disks = preparation.disks() if seed % FRESH_EVERY else None
+    disks = preparation.bootstrapped_disks() if seed % FRESH_EVERY else None
 
     async def main() -> tuple[Scenario, float]:
         trace.begin()

@@ -10,7 +10,7 @@ import pytest
 
 from tests.sim import faults, planted_bugs
 from tests.sim.pool import Job, Pool
-from tests.sim.scenario import DURATION_S, FAULTS, WRITES, draw
+from tests.sim.scenario import DURATION_S, FAULTS, WRITES, faults_for_seed
 
 pytestmark = pytest.mark.timeout(1200)
 
@@ -31,7 +31,7 @@ def test_seed(pool: Pool, seed: int) -> None:
 
 
 def test_the_seeds_have_every_kind_of_fault() -> None:
-    assert {fault for seed in SEEDS for fault in draw(seed)} == set(faults.ALL)
+    assert {fault for seed in SEEDS for fault in faults_for_seed(seed)} == set(faults.ALL)
 
 
 @pytest.mark.parametrize("seed", REPLAYED)
@@ -43,5 +43,5 @@ def test_replay(pool: Pool, seed: int) -> None:
 @pytest.mark.parametrize("bug", planted_bugs.ALL)
 def test_planted(pool: Pool, bug: str) -> None:
     """A planted bug is caught by one of its seeds."""
-    seen = (planted_bugs.ALL[bug].is_seen(pool.result(job)) for job in planted_bugs.jobs(bug))
+    seen = (planted_bugs.ALL[bug].is_detected(pool.result(job)) for job in planted_bugs.jobs(bug))
     assert any(seen), f"no seed notices {bug}"

@@ -53,10 +53,10 @@ class Trace:
         if self._show is not None:
             self._show(text)
         if self.recording is not None:
-            self.recording.hear(what, pairs)
+            self.recording.add_trace_line(what, pairs)
 
     def message(self, source: str, target: str, method: str, data: bytes) -> None:
-        """A message was sent: `argosy.wire.memory.Observer`."""
+        """A message was sent: `argosy.wire.memory.MessageObserver`."""
         self.messages += 1
         now = self._loop.time()
         self._pending.append((now, source, target, method, zlib.crc32(data)))

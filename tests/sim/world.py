@@ -33,7 +33,7 @@ from argosy.etcd.member import Member
 from argosy.etcd.state import write_requests
 from argosy.etcd.storage.wal import WalFailed
 from argosy.host import Host, SeededRng
-from argosy.node_agent.hollow.hollow_agent import hollow_agent
+from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
 from argosy.node_agent.runtime.fake import FakeRuntime
 from argosy.wire.memory import MemoryNetwork
 from tests.sim import receipts
@@ -62,7 +62,7 @@ PATIENCE_S = 300.0
 MAX_VIOLATIONS = 20
 KEPT_PLANS = 8192
 """As many transactions as a seed has: three stores apply each, and again after each of their crashes."""
-write_requests._kept = lru_cache(KEPT_PLANS)(write_requests._read)
+write_requests._read_cached = lru_cache(KEPT_PLANS)(write_requests._read)
 AUTOSCALING: dict[str, Any] = {
     "node_provider": "unix:/cloud",
     "scale_down_utilization_threshold": 1.0,
@@ -88,7 +88,7 @@ _HEAD_BYTES = 32
 """Of a message between members: its type and, in an AppendEntries, its term."""
 
 
-class Tracebacks(logging.Handler):
+class LoggedExceptionHandler(logging.Handler):
     """An unexpected exception that some part caught and logged is a bug all the same."""
 
     def __init__(self, violation: Callable[[str], None]) -> None:
@@ -128,7 +128,7 @@ class World:
         self.hosts = (*STORES, *self.apis, *self.controllers, *self.schedulers, *self.autoscalers, *NODES)
         self._addresses = {name: f"10.77.3.{number}" for number, name in enumerate(NODES, 1)}
         self.disks = {name: disks[name].copy() if disks else SimDisk() for name in STORES}
-        self.disk_s = dict.fromkeys(STORES, sim_member.DISK_S)
+        self.disk_s = dict.fromkeys(STORES, sim_member.DEFAULT_DISK_LATENCY_S)
         """How long a write to a store's disk takes."""
         self.clocks: dict[str, VirtualClock] = {}
         self.skews_s: dict[str, float] = {}
@@ -139,7 +139,7 @@ class World:
         self.patience_s = PATIENCE_S
         self.violations: list[str] = []
         self.ledger = Ledger(self.violation)
-        self.receipts = receipts.Receipts()
+        self.receipts = receipts.AcknowledgedWrites()
         self.leaders: dict[int, str] = {}
         """Who led in each Raft term."""
         self._seen_heads: dict[tuple[str, bytes], None] = {}
@@ -147,7 +147,7 @@ class World:
         self.boots = 0
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._observer: asyncio.Task[None] | None = None
-        self._tracebacks = Tracebacks(self.violation)
+        self._tracebacks = LoggedExceptionHandler(self.violation)
 
     def violation(self, text: str) -> None:
         if len(self.violations) < MAX_VIOLATIONS:
@@ -177,7 +177,7 @@ class World:
         for name in list(self._tasks):
             await self.crash(name)
 
-    def runs(self, name: str) -> bool:
+    def is_running(self, name: str) -> bool:
         return name in self._tasks
 
     def boot(self, name: str) -> None:
@@ -273,7 +273,9 @@ class World:
                 recent_bytes=64 << 10,
                 heartbeat_interval_s=HEARTBEAT_S,
             )
-            member = self.members[name] = sim_member.sim_member(store, host, network, lambda: self.disk_s[name])
+            member = self.members[name] = sim_member.create_sim_member(
+                store, host, network, lambda: self.disk_s[name]
+            )
             return member.run
         if name in self.apis:
             api = ApiConfig(
@@ -285,7 +287,7 @@ class World:
             )
             trusted = User("kubernetes-admin", ("system:masters",))
             part = self.trace.recording and self.trace.recording.part(name)
-            server = self.servers[name] = ApiServer(api, host, network, trusted=trusted, part=part)
+            server = self.servers[name] = ApiServer(api, host, network, default_grpc_user=trusted, part=part)
             return server.run
         if name in self.controllers:
             manager = ControllersConfig(
@@ -304,7 +306,7 @@ class World:
             )
             return AutoscalerManager(autoscaler, host, self.client(name)).run
         runtime = self.runtimes.setdefault(name, FakeRuntime(host, images=[IMAGE]))
-        return hollow_agent(name, self._addresses[name], host, self.client(name), runtime).run
+        return build_hollow_kubelet(name, self._addresses[name], host, self.client(name), runtime).run
 
     # What is seen of it
 
@@ -325,13 +327,13 @@ class World:
     def observe(self) -> None:
         """Bring the ledger up to date. Compaction leaves minutes for it."""
         for name, member in self.members.items():
-            self.ledger.read(name, member.machine.history)
+            self.ledger.read(name, member.state_machine.history)
 
     def _observe_message(self, source: str, target: str, method: str, data: bytes) -> None:
         self.trace.message(source, target, method, data)
         if method in receipts.METHODS and source in self.apis:
-            self.receipts.take(data)
-        if method == sim_peers.METHOD and (head := (source, data[:_HEAD_BYTES])) not in self._seen_heads:
+            self.receipts.record(data)
+        if method == sim_peers.LISTEN_METHOD and (head := (source, data[:_HEAD_BYTES])) not in self._seen_heads:
             self._seen_heads[head] = None
             self._observe_leader(source, data)
 

@@ -15,25 +15,25 @@ import sys
 from pathlib import Path
 
 from tests.e2e import clients
-from tests.spike.chain import Run, start_cluster
+from tests.spike.chain import SpikeRun, start_cluster
 from tests.spike.picture import svg, text
+from tests.spike.strategies import ScalingStrategy, Skipped, all_strategies
 from tests.spike.timeline import Timeline, comparison
-from tests.spike.ways import Skipped, Way, all_ways
 
 
-def run(way: Way, rate: float, load_s: float) -> Timeline:
+def run(way: ScalingStrategy, rate: float, load_s: float) -> Timeline:
     """Raises Skipped."""
-    way.need()
-    cluster = start_cluster(clients.newest())
+    way.check_prerequisites()
+    cluster = start_cluster(clients.newest_kubectl())
     try:
-        return Run(cluster, way, rate, load_s).go()
+        return SpikeRun(cluster, way, rate, load_s).go()
     finally:
         cluster.stop()
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.spike", description=__doc__.partition("\n")[0])
-    ways = all_ways()
+    ways = all_strategies()
     for way in ways:
         parser.add_argument(f"--{way.name}", action="append_const", dest="names", const=way.name, help=way.title)
     parser.add_argument("--load-s", type=float, default=60.0, help="seconds of load")

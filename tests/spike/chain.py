@@ -11,8 +11,8 @@ from typing import Any
 from argosy.testing import Cluster
 from tests.root import ROOT
 from tests.spike.observer import Observer
-from tests.spike.timeline import Outcome, Second, Timeline
-from tests.spike.ways import Way
+from tests.spike.strategies import ScalingStrategy
+from tests.spike.timeline import LoadSample, Outcome, Timeline
 
 FLAGS = (
     *("--node-cpus", "0.9", "--node-group", "burst=0:2,cpus=1,memory=1Gi"),
@@ -27,8 +27,8 @@ FLAGS = (
 )
 QUIET_S = 3.0
 """So much of how it was before is in the picture."""
-BACK_S = 120.0
-LOOK_S = 1.0
+SCALE_DOWN_TIMEOUT_S = 120.0
+POLL_S = 1.0
 """The load says every second how it goes."""
 LOAD_BEGINS_S = 60.0
 LOAD_ENDS_S = 120.0
@@ -38,9 +38,15 @@ def start_cluster(kubectl: str) -> Cluster:
     return Cluster.start(nodes=1, stores=1, flags=FLAGS, kubectl=kubectl)
 
 
-class Run:
+class SpikeRun:
     def __init__(
-        self, cluster: Cluster, way: Way, rate: float, load_s: float, least_requests: int = 0, network: str = ""
+        self,
+        cluster: Cluster,
+        way: ScalingStrategy,
+        rate: float,
+        load_s: float,
+        least_requests: int = 0,
+        network: str = "",
     ) -> None:
         """With `least_requests` the load ends as soon as all that follows it is there and so many are answered.
         It comes from the namespace at the path `network`, or else from node-1."""
@@ -61,7 +67,7 @@ class Run:
             observer.wait(lambda _: False, timeout_s=QUIET_S)
             self._way.before_load(self._cluster, observer, self._load_s)
             self._under_load()
-            observer.wait(timeline.is_back, timeout_s=BACK_S)
+            observer.wait(timeline.is_scaled_down, timeout_s=SCALE_DOWN_TIMEOUT_S)
         finally:
             observer.stop()
         return timeline
@@ -86,7 +92,7 @@ class Run:
             assert self._begun.wait(LOAD_BEGINS_S), "the load did not begin"
             timeline.load_from_s = observer.now_s()
             while (left_s := timeline.load_from_s + self._load_s - observer.now_s()) > 0 and not self._is_enough():
-                if observer.wait(lambda _: process.poll() is not None, timeout_s=min(left_s, LOOK_S)):
+                if observer.wait(lambda _: process.poll() is not None, timeout_s=min(left_s, POLL_S)):
                     break
             timeline.load_to_s = observer.now_s()
             process.stdin.close()
@@ -99,16 +105,16 @@ class Run:
     def _is_enough(self) -> bool:
         timeline, least = self._observer.timeline, self._least_requests
         is_spread = any(second.doing > 1 for second in timeline.seconds)
-        return 0 < least < sum(second.done for second in timeline.seconds) and timeline.has_risen() and is_spread
+        return 0 < least < sum(second.done for second in timeline.seconds) and timeline.has_scaled_up() and is_spread
 
     def _read(self, lines: Sequence[str]) -> None:
         for line in lines:
             self._begun.set()
-            take(self._observer.timeline, json.loads(line), self._observer.now_s())
+            record_load_report(self._observer.timeline, json.loads(line), self._observer.now_s())
         self._begun.set()
 
 
-def take(timeline: Timeline, said: dict[str, Any], at_s: float) -> None:
+def record_load_report(timeline: Timeline, said: dict[str, Any], at_s: float) -> None:
     """Add a load generator's report to the timeline: one second's figures, or the totals if it has `seconds`."""
     if "seconds" in said:
         timeline.outcome = Outcome(
@@ -116,7 +122,7 @@ def take(timeline: Timeline, said: dict[str, Any], at_s: float) -> None:
         )
         return
     timeline.seconds.append(
-        Second(
+        LoadSample(
             at_s,
             done=said["answered"],
             failed=said["failed"],

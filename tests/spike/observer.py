@@ -14,11 +14,11 @@ from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.spike.timeline import State, Timeline
 
-NODES_ASKED = "size set to"
+SCALE_UP_MESSAGE = "size set to"
 """In the events ScaledUpGroup of the node autoscaler: the provider took it."""
 
 
-def state_of(
+def summarize_state(
     at_s: float, deployment: JsonObject | None, pods: list[JsonObject], nodes: list[JsonObject], asked: int
 ) -> State:
     """Summarize the cluster's state, ignoring terminating pods because they take no new work."""
@@ -130,9 +130,9 @@ class Observer:
         asked = sum(
             int(item.get("count") or 1)
             for item in self._objects["events"].values()
-            if NODES_ASKED in item.get("message", "")
+            if SCALE_UP_MESSAGE in item.get("message", "")
         )
-        state = state_of(
+        state = summarize_state(
             self.now_s(),
             next(iter(self._objects["deployments"].values()), None),
             list(self._objects["pods"].values()),

@@ -6,7 +6,7 @@ import itertools
 from collections.abc import Callable, Sequence
 from html import escape
 
-from tests.spike.timeline import Second, State, Timeline
+from tests.spike.timeline import LoadSample, State, Timeline
 
 BARS = " ▁▂▃▄▅▆▇█"
 WIDTH = 72
@@ -16,7 +16,7 @@ COLOURS = ("#3366cc", "#cc3333", "#996633", "#339944", "#996600", "#663399")
 Points = list[tuple[float, float]]
 """(seconds since the run began, value from then on)"""
 
-OF_LOAD: tuple[tuple[str, Callable[[Second], float]], ...] = (
+OF_LOAD: tuple[tuple[str, Callable[[LoadSample], float]], ...] = (
     ("done/s", lambda item: item.done),
     ("p99 ms", lambda item: item.p99_ms),
     ("queued", lambda item: item.queued),

@@ -14,7 +14,7 @@ import sys
 
 from redis.asyncio import Redis
 
-from tests.load import Tally, take_precedence
+from tests.load import RequestStats, raise_cpu_priority
 
 PORT = 6379
 AT_ONCE = 1000
@@ -26,7 +26,7 @@ class Queue:
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
         self.begun: dict[str, float] = {}
-        self.whole, self.second = Tally(), Tally()
+        self.whole, self.second = RequestStats(), RequestStats()
 
     async def put(self, count: int) -> None:
         now = asyncio.get_running_loop().time()
@@ -50,7 +50,7 @@ class Queue:
     async def report(self) -> None:
         queued = await self._redis.llen("jobs")
         print(json.dumps({**self.second.as_json(), "queued": queued}), flush=True)
-        self.second = Tally()
+        self.second = RequestStats()
 
 
 async def main(host: str, rate: float, patience_s: float) -> None:
@@ -86,5 +86,5 @@ if __name__ == "__main__":
     parser.add_argument("rate", type=float, help="items a second")
     parser.add_argument("--patience-s", type=float, default=90.0)
     given = parser.parse_args()
-    take_precedence()
+    raise_cpu_priority()
     asyncio.run(main(given.host, given.rate, given.patience_s))

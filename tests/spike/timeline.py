@@ -35,7 +35,7 @@ class State:
 
 
 @dataclass(frozen=True)
-class Second:
+class LoadSample:
     """The load generator's figures for one second."""
 
     at_s: float
@@ -85,7 +85,7 @@ class Timeline:
     """One run. `states` are in order, the first is how it was before anything happened."""
 
     states: list[State] = field(default_factory=list)
-    seconds: list[Second] = field(default_factory=list)
+    seconds: list[LoadSample] = field(default_factory=list)
     load_from_s: float = 0.0
     load_to_s: float = 0.0
     outcome: Outcome | None = None
@@ -95,16 +95,16 @@ class Timeline:
         return self.states[0]
 
     @property
-    def most(self) -> int:
+    def peak_replicas(self) -> int:
         """The most pods that were asked for while there was load. Averages still rise a little after its end."""
         return max(item.wanted for item in self.states if item is self.first or item.at_s <= self.load_to_s)
 
-    def is_back(self, state: State) -> bool:
+    def is_scaled_down(self, state: State) -> bool:
         """As many pods and nodes as at the start."""
         first = self.first
         return state.wanted <= first.wanted and state.ready <= first.ready and state.nodes <= first.nodes
 
-    def has_risen(self) -> bool:
+    def has_scaled_up(self) -> bool:
         """Whether, under load, all pods that were asked for are Ready, on more nodes, and have had a second to answer
         requests in."""
         first, last = self.first, self.states[-1]
@@ -128,7 +128,7 @@ class Timeline:
 
     def lag(self) -> list[Step]:
         """Return the delay of each scaling step, in the order of the comparison's columns."""
-        first, most = self.first, self.most
+        first, most = self.first, self.peak_replicas
         up = self.load_from_s
         return [
             Step("scaler asks for more", self._since(up, lambda item: item.wanted > first.wanted)),
@@ -136,13 +136,13 @@ class Timeline:
             Step("node Ready", self._since(up, lambda item: item.nodes > first.nodes)),
             Step("first new pod Ready", self._since(up, lambda item: item.ready > first.ready)),
             Step("all asked-for pods Ready", self._since(up, lambda item: item.ready >= most > first.wanted)),
-            Step("back to the start", self._since(self.load_to_s, self.is_back, after_s=self.load_to_s)),
+            Step("back to the start", self._since(self.load_to_s, self.is_scaled_down, after_s=self.load_to_s)),
         ]
 
     def steps(self) -> list[Step]:
         """Return the steps of `lag` together with the finer ones between and after them."""
         lag, up, down = self.lag(), self.load_from_s, self.load_to_s
-        first, most = self.first, self.most
+        first, most = self.first, self.peak_replicas
         all_do = next((item.at_s - up for item in self.seconds if item.doing >= most > first.wanted), None)
         after = [
             Step("after the load: fewer pods asked for", self._since(down, lambda item: item.wanted < most, down)),

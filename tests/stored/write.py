@@ -47,10 +47,10 @@ EXAMPLES = (
 )
 SMALL_STORE = {"snapshot-bytes": 400_000, "retain-bytes": 100_000, "segment-bytes": 500_000}
 """So that there are snapshots and several segments."""
-LEFT_OUT = ("cluster/images", "node-1/boot.json", "lib/containerd", "LOCK")
+EXCLUDED_PATHS = ("cluster/images", "node-1/boot.json", "lib/containerd", "LOCK")
 NOT_STORED = ("metrics.k8s.io", "custom.metrics.k8s.io", "external.metrics.k8s.io")
 """Groups that the metrics server answers for, once it runs."""
-SEALING = {
+ENCRYPTION_CONFIG = {
     "apiVersion": "apiserver.config.k8s.io/v1",
     "kind": "EncryptionConfiguration",
     "resources": [
@@ -72,7 +72,7 @@ def read(api: HTTPSConnection, path: str) -> dict:
     return json.loads(body)
 
 
-def lists(api: HTTPSConnection) -> list[str]:
+def list_paths(api: HTTPSConnection) -> list[str]:
     """The path of every list that the API server has, each kind in its preferred version."""
     groups = [group for group in read(api, "/apis")["groups"] if group["name"] not in NOT_STORED]
     found = []
@@ -88,7 +88,7 @@ def objects(cluster: Cluster) -> dict[str, list[dict]]:
     context = ssl.create_default_context(cafile=str(pki / "ca.crt"))
     context.load_cert_chain(str(pki / "admin.crt"), str(pki / "admin.key"))
     with contextlib.closing(HTTPSConnection("127.0.0.1", PORT, timeout=60, context=context)) as api:
-        return {path: read(api, path)["items"] for path in lists(api)}
+        return {path: read(api, path)["items"] for path in list_paths(api)}
 
 
 def fill(cluster: Cluster) -> None:
@@ -115,7 +115,7 @@ def fill(cluster: Cluster) -> None:
 def main() -> None:
     target = Path(__file__).with_name(f"format-{sys.argv[1]}.tar.xz")
     ENCRYPTION.parent.mkdir(mode=0o700, exist_ok=True)
-    ENCRYPTION.write_text(json.dumps(SEALING))
+    ENCRYPTION.write_text(json.dumps(ENCRYPTION_CONFIG))
     flags = ["--port", str(PORT), "--flag", f"apiserver:--encryption-provider-config={ENCRYPTION}"]
     flags += ["--flag", "autoscaler:--vertical-pod-autoscaling", "--flag", "autoscaler:--event-driven-scaling"]
     kubelet = ENCRYPTION.with_name("kubelet.yaml")
@@ -134,9 +134,9 @@ def main() -> None:
             archive.add(
                 cluster.state,
                 "cluster",
-                filter=lambda item: None if item.name.endswith(LEFT_OUT) else item,
+                filter=lambda item: None if item.name.endswith(EXCLUDED_PATHS) else item,
             )
-            for name, content in (("objects.json", last), ("encryption.json", SEALING)):
+            for name, content in (("objects.json", last), ("encryption.json", ENCRYPTION_CONFIG)):
                 data = json.dumps(content, sort_keys=True, ensure_ascii=False).encode()
                 entry = tarfile.TarInfo(name)
                 entry.size = len(data)

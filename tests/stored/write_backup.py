@@ -20,8 +20,8 @@ VOLUME_FILE = "nodes/node-1/var/lib/local-path/volume/file"
 
 def builds() -> list[oci.Image]:
     """Return two builds of `IMAGE` in the order in which they are loaded."""
-    images = [oci.Image([IMAGE], [oci.Layer(files={"version": (word, 0o644)}).tar()], {}) for word in (b"a", b"b")]
-    return sorted(images, key=lambda image: oci.digest(oci.archive([image])), reverse=True)
+    images = [oci.Image([IMAGE], [oci.Layer(files={"version": (word, 0o644)}).to_tar()], {}) for word in (b"a", b"b")]
+    return sorted(images, key=lambda image: oci.digest(oci.build_archive([image])), reverse=True)
 
 
 def main() -> None:
@@ -30,7 +30,7 @@ def main() -> None:
     try:
         with tempfile.TemporaryDirectory() as directory:
             for image in builds():
-                Path(directory, "image.tar").write_bytes(oci.archive([image]))
+                Path(directory, "image.tar").write_bytes(oci.build_archive([image]))
                 cluster.argosy("image load", f"{directory}/image.tar")
             cluster.kubectl("create", "configmap", "known", "--from-literal=a=b")
             file = cluster.state / VOLUME_FILE

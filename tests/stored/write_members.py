@@ -15,7 +15,7 @@ from pathlib import Path
 from argosy.pb import etcd_pb2 as pb
 from tests.sim import virtual
 from tests.sim.virtual import SimDisk
-from tests.unit.etcd.changing_cluster import Changing, Operator
+from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 FOUNDERS = ("m1",)
 KNOWN = {"m2": ("m1", "m2"), "m3": ("m1", "m2", "m3"), "m4": ("m2", "m3", "m4")}
@@ -25,8 +25,8 @@ KEYS = [f"k{number:03}" for number in range(200)]
 
 
 async def write() -> dict[str, SimDisk]:
-    cluster = Changing(1, FOUNDERS)
-    await cluster.until_agreed(1)
+    cluster = ReconfigurableCluster(1, FOUNDERS)
+    await cluster.wait_for_agreement(1)
     operator = Operator(cluster, "operator")
     for name in ("m2", "m3"):
         await operator.add(name)
@@ -36,11 +36,11 @@ async def write() -> dict[str, SimDisk]:
     await operator.remove("m1")
     while len(await operator.members()) < 3:
         request = pb.MemberAddRequest(peerURLs=["http://m4:2380"], isLearner=True)
-        await operator.ask("MemberAdd", request.SerializeToString())
-    cluster.known["m4"] = KNOWN["m4"]
+        await operator.try_call("MemberAdd", request.SerializeToString())
+    cluster.initial_clusters["m4"] = KNOWN["m4"]
     cluster.boot("m4")
-    await cluster.until_agreed(3)
-    assert cluster.known == KNOWN
+    await cluster.wait_for_agreement(3)
+    assert cluster.initial_clusters == KNOWN
     await cluster.kill(*KNOWN)
     return {name: cluster.disks[name] for name in KNOWN}
 

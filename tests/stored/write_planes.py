@@ -11,27 +11,27 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from tests.e2e.machines import segment
-from tests.e2e.planes import VIRTUAL_IP, cluster_of, join_line
+from tests.e2e.machines import create_machines
+from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments
 
 NAMES = ("stored-plane-1", "stored-plane-2", "stored-plane-3")
 KEPT = "kept"
 
 
 def write(target: Path, folder: Path) -> None:
-    with segment("stored", len(NAMES), folder) as machines:
+    with create_machines("stored", len(NAMES), folder) as machines:
         for machine, name in zip(machines.values(), NAMES, strict=True):
             machine.name = name
         first, *others = machines.values()
         first.argosy("server", "--virtual-ip", VIRTUAL_IP, "--flag", "etcd:--segment-bytes=500000")
-        line = join_line(first, "--server")
+        line = create_join_arguments(first, "--server")
         for machine in others:
             machine.argosy(*line)
         cluster_of(first).apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": KEPT}})
         with tarfile.open(target, "w:xz", preset=9) as archive:
             for machine in machines.values():
                 machine.argosy("stop")
-                archive.add(machine.layout.state, machine.name, filter=_is_kept)
+                archive.add(machine.layout.state_dir, machine.name, filter=_is_kept)
 
 
 def _is_kept(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:

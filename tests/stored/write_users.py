@@ -41,7 +41,7 @@ async def write(folder: Path) -> None:
         ("Auth/AuthEnable", pb.AuthEnableRequest()),
     ):
         await channel.unary(f"/etcdserverpb.{method}", request.SerializeToString(), timeout_s=10)
-    while not member._snapshots.is_extended:
+    while not member._snapshots.has_extended_format:
         await asyncio.sleep(0.05)
     member.stop()
     await running

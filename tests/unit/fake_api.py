@@ -8,8 +8,8 @@ from typing import Any
 
 from argosy.client import Event, EventType, ObjectList
 from argosy.objects import meta
-from argosy.sdk.builtin_resources import Builtin, BuiltinResources
-from argosy.sdk.traffic import Traffic
+from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
+from argosy.sdk.traffic import WriteTracker
 
 
 class FakeSource:
@@ -24,7 +24,7 @@ class FakeSource:
         obj = {**obj, "metadata": {"uid": "u", **obj["metadata"], "resourceVersion": str(self.version)}}
         known = meta.key(obj) in self.objects
         self.objects[meta.key(obj)] = obj
-        self._tell(Event(EventType.MODIFIED if known else EventType.ADDED, obj))
+        self._notify_watchers(Event(EventType.MODIFIED if known else EventType.ADDED, obj))
 
     async def create(self, obj: dict[str, Any]) -> dict[str, Any]:
         self.put(obj)
@@ -34,9 +34,9 @@ class FakeSource:
         self.version += 1
         obj = self.objects.pop(key)
         metadata = {**obj["metadata"], "resourceVersion": str(self.version)}
-        self._tell(Event(EventType.DELETED, {**obj, "metadata": metadata}))
+        self._notify_watchers(Event(EventType.DELETED, {**obj, "metadata": metadata}))
 
-    def _tell(self, event: Event) -> None:
+    def _notify_watchers(self, event: Event) -> None:
         for watcher in self._watchers:
             watcher.put_nowait(event)
 
@@ -62,11 +62,11 @@ class FakeSource:
 class FakeApi(BuiltinResources):
     """Takes the place of argosy.client.Client."""
 
-    pods = Builtin()
+    pods = BuiltinResourceAttribute()
 
     def __init__(self) -> None:
         self._sources: dict[str, FakeSource] = {}
-        self.traffic = Traffic()
+        self.traffic = WriteTracker()
 
     def resource(self, group: str, version: str, plural: str) -> FakeSource:
         return self._sources.setdefault(plural, FakeSource(plural))

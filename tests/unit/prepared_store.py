@@ -6,7 +6,7 @@ import asyncio
 
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.host import Host, SeededRng
 from argosy.objects import meta
 from argosy.wire.memory import MemoryNetwork
@@ -21,23 +21,23 @@ class PreparedStores:
         self._revision = 0
         self._versions: list[bytes] = []
 
-    async def new(self, host: Host) -> LocalStore:
+    async def new(self, host: Host) -> InProcessEtcd:
         if not self._revision:
-            history = (await _set_up(Host(host.clock, SeededRng("prepared"), host.disk))).machine.history
+            history = (await _set_up(Host(host.clock, SeededRng("prepared"), host.disk))).state_machine.history
             self._revision, self._versions = history.revision, list(history.capture().versions())
-        store = LocalStore(host)
-        store.machine.history.load(self._revision, 0, self._versions)
-        store.hub.advance()
+        store = InProcessEtcd(host)
+        store.state_machine.history.load(self._revision, 0, self._versions)
+        store.watch_hub.dispatch_changes()
         return store
 
 
-async def _set_up(host: Host) -> LocalStore:
+async def _set_up(host: Host) -> InProcessEtcd:
     """Run an API server with default options until it has bootstrapped, and return its store."""
-    store, network = LocalStore(host), MemoryNetwork(SeededRng("prepared"))
+    store, network = InProcessEtcd(host), MemoryNetwork(SeededRng("prepared"))
     await network.host("store").serve(STORE, store.methods())
     server = ApiServer(Config(etcd_servers=(STORE,), listen_grpc=(API,)), host, network.host("api"))
     running = asyncio.create_task(server.run())
-    schemas = server.parts.resources.require("flowcontrol.apiserver.k8s.io", "flowschemas").cache
+    schemas = server.components.resources.require("flowcontrol.apiserver.k8s.io", "flowschemas").cache
     while not server.ready.is_set() or not all(meta.status(entry.obj) for entry in schemas.entries()):
         assert not running.done()
         await asyncio.sleep(0.01)

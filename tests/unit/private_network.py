@@ -15,20 +15,20 @@ ADDRESS, ADDRESS_IPV6 = "10.9.0.2", "fd00:9::2"
 
 
 @contextlib.contextmanager
-def entered() -> Iterator[None]:
+def enter_namespace() -> Iterator[None]:
     """Run this thread, and the threads and programs that it starts, in a new namespace."""
     if os.geteuid() != 0:
         pytest.skip("needs root")
     name = "rules-" + RealRng().token(3).hex()
-    netns.batch([f"netns add {name}"])
+    netns.run_ip_batch([f"netns add {name}"])
     try:
-        with netns.within(f"{netns.FOLDER}/{name}"):
+        with netns.enter_namespace(f"{netns.NETNS_DIR}/{name}"):
             addresses = [f"addr add {ADDRESS}/24 dev eth0", f"addr add {ADDRESS_IPV6}/64 dev eth0 nodad"]
-            netns.batch(["link add eth0 type bridge", *addresses, "link set eth0 up"])
+            netns.run_ip_batch(["link add eth0 type bridge", *addresses, "link set eth0 up"])
             yield
     finally:
-        netns.batch([f"netns del {name}"])
+        netns.run_ip_batch([f"netns del {name}"])
 
 
 def shell(script: str) -> str:
-    return netns.tool(["sh", "-ec", script])
+    return netns.run_command(["sh", "-ec", script])

@@ -27,16 +27,16 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from argosy.control_plane.apiserver.edges.streaming import routes
-from argosy.control_plane.apiserver.edges.streaming.dial import Dialer
+from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.host import real_host
-from argosy.node_agent.hollow.hollow_agent import hollow_config
+from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.kubelet_api.server import KubeletServer
-from argosy.node_agent.runtime.interface import Container, ContainerStatus, RuntimeFailure, Sandbox, State
+from argosy.node_agent.runtime.interface import Container, ContainerState, ContainerStatus, RuntimeFailure, Sandbox
 from argosy.objects.errors import ApiError
 from argosy.streaming import http1, remotecommand
 from argosy.streaming.pipe import StreamPipe
 from argosy.streaming.remotecommand import ExecOptions
-from argosy.streaming.session import Closed, Session, Stream
+from argosy.streaming.session import SpdySession, Stream, StreamClosed
 
 
 class Pki:
@@ -102,14 +102,14 @@ class ProcessRuntime:
         self.resizes: list[bytes] = []
         self.attached: asyncio.Queue[bytes] = asyncio.Queue()
 
-    def add(self, name: str, attempt: int, state: State, log_path: str = "") -> None:
+    def add(self, name: str, attempt: int, state: ContainerState, log_path: str = "") -> None:
         identity = f"{name}-{attempt}"
         self.containers.append(Container(identity, "sandbox", name, "uid-1", attempt, state, float(attempt)))
         self.logs[identity] = log_path
 
     def exit(self, name: str) -> None:
         self.containers = [
-            Container(item.id, "sandbox", name, "uid-1", item.attempt, State.EXITED, 0.0)
+            Container(item.id, "sandbox", name, "uid-1", item.attempt, ContainerState.EXITED, 0.0)
             if item.name == name
             else item
             for item in self.containers
@@ -165,18 +165,19 @@ class ProcessRuntime:
             first, *lines = head.split("\r\n")
             kind, options = self._requests.pop(first.split(" ")[1].strip("/"))
             offered = [line.split(": ")[1] for line in lines if line.lower().startswith("x-stream-protocol-version")]
-            chosen = remotecommand.choose(
-                remotecommand.split_offers(offered), (*remotecommand.SPDY_PROTOCOLS, remotecommand.PORT_FORWARD)
+            chosen = remotecommand.negotiate_protocol(
+                remotecommand.split_protocols(offered),
+                (*remotecommand.SPDY_PROTOCOLS, remotecommand.PORT_FORWARD_PROTOCOL),
             )
             headers = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": chosen}
-            writer.write(http1.head(101, "Switching Protocols", headers))
-            session = Session(StreamPipe(reader, writer), client=False)
+            writer.write(http1.encode_response_headers(101, "Switching Protocols", headers))
+            session = SpdySession(StreamPipe(reader, writer), client=False)
             running = asyncio.ensure_future(session.run())
             try:
                 await {"exec": self._exec, "attach": self._attach, "forward": self._forward}[kind](
                     session, options, chosen
                 )
-            except Closed:
+            except StreamClosed:
                 """The client went."""
             finally:
                 await session.close()
@@ -185,7 +186,7 @@ class ProcessRuntime:
             writer.close()
             self._tasks.discard(task)
 
-    async def _streams(self, session: Session, options: ExecOptions) -> dict[str, Stream]:
+    async def _streams(self, session: SpdySession, options: ExecOptions) -> dict[str, Stream]:
         streams: dict[str, Stream] = {}
         while len(streams) < len(options.channels()):
             stream = await session.accept()
@@ -193,7 +194,7 @@ class ProcessRuntime:
             streams[stream.headers["streamtype"]] = stream
         return streams
 
-    async def _exec(self, session: Session, options: ExecOptions, protocol: str) -> None:
+    async def _exec(self, session: SpdySession, options: ExecOptions, protocol: str) -> None:
         streams = await self._streams(session, options)
         process = await asyncio.create_subprocess_exec(
             *options.command,
@@ -219,12 +220,12 @@ class ProcessRuntime:
         await asyncio.gather(*pumps, return_exceptions=True)
         closed.cancel()
         status = remotecommand.exit_status(code)
-        if protocol == remotecommand.V4:
+        if protocol == remotecommand.PROTOCOL_V4:
             await streams["error"].write(orjson.dumps(status))
         elif code:
             await streams["error"].write(str(status["message"]).encode())
         for stream in streams.values():
-            await stream.end()
+            await stream.close_write()
 
     async def _resize(self, stream: Stream) -> None:
         with contextlib.suppress(OSError):
@@ -243,22 +244,22 @@ class ProcessRuntime:
             if stream is not None:
                 await stream.write(data)
 
-    async def _attach(self, session: Session, options: ExecOptions, protocol: str) -> None:
+    async def _attach(self, session: SpdySession, options: ExecOptions, protocol: str) -> None:
         streams = await self._streams(session, options)
         while not session.closed.is_set():
             data = await self.attached.get()
             if not data:
                 break
             await streams["stdout"].write(data)
-        await streams["error"].write(orjson.dumps(remotecommand.success()))
+        await streams["error"].write(orjson.dumps(remotecommand.success_status()))
         for stream in streams.values():
-            await stream.end()
+            await stream.close_write()
 
-    async def _forward(self, session: Session, options: ExecOptions, protocol: str) -> None:
+    async def _forward(self, session: SpdySession, options: ExecOptions, protocol: str) -> None:
         """Each connection is an error stream and a data stream with the same requestid."""
         while (stream := await session.accept()) is not None:
             if stream.headers["streamtype"] == "error":
-                await stream.end()
+                await stream.close_write()
                 continue
             self._tasks.add(asyncio.ensure_future(self._one_forward(stream)))
 
@@ -273,18 +274,18 @@ class ProcessRuntime:
         task = asyncio.ensure_future(up())
         while data := await reader.read(8192):
             await stream.write(data)
-        await stream.end()
+        await stream.close_write()
         task.cancel()
         writer.close()
 
 
-class OnePod:
+class SinglePodSource:
     def __init__(self, pod: dict[str, Any]) -> None:
         self.pod = pod
         self.known = asyncio.Event()
         self.known.set()
 
-    async def wait_known(self) -> None:
+    async def wait_synced(self) -> None:
         await self.known.wait()
 
     def get(self, namespace: str, name: str) -> dict[str, Any] | None:
@@ -302,7 +303,7 @@ class StreamPath:
     runtime: ProcessRuntime
     pod: dict[str, Any]
     node: dict[str, Any]
-    dialer: Dialer
+    dialer: KubeletDialer
     kubelet: KubeletServer
     known: asyncio.Event
     """Whether the node knows its pods."""
@@ -311,7 +312,7 @@ class StreamPath:
     context: ssl.SSLContext
 
 
-def the_pod() -> dict[str, Any]:
+def build_pod() -> dict[str, Any]:
     return {
         "kind": "Pod",
         "apiVersion": "v1",
@@ -330,10 +331,10 @@ def stream_path(test: Callable[[StreamPath], Awaitable[None]]) -> None:
 async def _within(folder: Path, test: Callable[[StreamPath], Awaitable[None]]) -> None:
     pki = Pki(folder)
     serving = pki.issue("system:node:node-1", "system:nodes", "127.0.0.1")
-    runtime, pod = ProcessRuntime(), the_pod()
-    runtime.add("app", 0, State.RUNNING, str(folder / "app.log"))
+    runtime, pod = ProcessRuntime(), build_pod()
+    runtime.add("app", 0, ContainerState.RUNNING, str(folder / "app.log"))
     await runtime.start()
-    config = hollow_config(
+    config = build_hollow_config(
         "node-1",
         "127.0.0.1",
         listen="127.0.0.1:0",
@@ -341,7 +342,7 @@ async def _within(folder: Path, test: Callable[[StreamPath], Awaitable[None]]) -
         server_key=serving[1],
         client_ca=pki.ca,
     )
-    pods = OnePod(pod)
+    pods = SinglePodSource(pod)
     kubelet = KubeletServer(config, real_host(), runtime, pods, runtime, "node-1")
     serving_task = asyncio.ensure_future(kubelet.run())
     await kubelet.listening.wait()
@@ -353,7 +354,7 @@ async def _within(folder: Path, test: Callable[[StreamPath], Awaitable[None]]) -
         },
     }
     try:
-        async with edge(pki, pod, node) as path:
+        async with run_api_server_endpoint(pki, pod, node) as path:
             await test(StreamPath(runtime, pod, node, path.dialer, kubelet, pods.known, pki, path.url, path.context))
     finally:
         await runtime.stop()
@@ -362,29 +363,31 @@ async def _within(folder: Path, test: Callable[[StreamPath], Awaitable[None]]) -
 
 
 @dataclass
-class Edge:
+class ApiServerEndpoint:
     """The API server's end of the streaming path."""
 
-    dialer: Dialer
+    dialer: KubeletDialer
     pki: Pki
     url: str
     context: ssl.SSLContext
 
 
 @contextlib.asynccontextmanager
-async def edge(pki: Pki, pod: dict[str, Any], node: dict[str, Any]) -> AsyncIterator[Edge]:
+async def run_api_server_endpoint(
+    pki: Pki, pod: dict[str, Any], node: dict[str, Any]
+) -> AsyncIterator[ApiServerEndpoint]:
     """An HTTPS server with the streaming routes, and just enough of the rest for kubectl."""
     client = pki.issue("kube-apiserver-kubelet-client")
     serving = pki.issue("kube-apiserver", ip="127.0.0.1")
-    dialer = Dialer(pki.ca, *client)
+    dialer = KubeletDialer(pki.ca, *client)
 
     async def handle(request: web.BaseRequest) -> web.StreamResponse:
         parts = request.path.strip("/").split("/")
         try:
             if len(parts) == 7:
                 where = node if pod["spec"].get("nodeName") else None
-                return await routes.handle(request, pod, where, parts[6], dialer)
-            body, code = answer_of(request.path, pod), 200
+                return await routes.serve_pod_stream(request, pod, where, parts[6], dialer)
+            body, code = fake_api_response(request.path, pod), 200
         except ApiError as error:
             body, code = error.status, error.code
         return web.Response(body=orjson.dumps(body), status=code, content_type="application/json")
@@ -398,12 +401,12 @@ async def edge(pki: Pki, pod: dict[str, Any], node: dict[str, Any]) -> AsyncIter
     context = ssl.create_default_context(cafile=pki.ca)
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # The default from Python 3.13 on; Go clients are not strict.
     try:
-        yield Edge(dialer, pki, f"https://127.0.0.1:{runner.addresses[0][1]}", context)
+        yield ApiServerEndpoint(dialer, pki, f"https://127.0.0.1:{runner.addresses[0][1]}", context)
     finally:
         await runner.cleanup()
 
 
-def answer_of(path: str, pod: dict[str, Any]) -> dict[str, Any]:
+def fake_api_response(path: str, pod: dict[str, Any]) -> dict[str, Any]:
     """Return the fake response to a request that kubectl makes before it streams."""
     known: dict[str, dict[str, Any]] = {
         "/version": {"major": "1", "minor": "33", "gitVersion": "v1.33.0"},
@@ -438,7 +441,7 @@ class Kubectl:
         return process.returncode, out, err.decode()
 
 
-def clients() -> list[str]:
+def kubectl_binaries() -> list[str]:
     """kubectl itself, and the versions that lie beside it."""
     found = shutil.which("kubectl")
     if not found:

@@ -52,7 +52,7 @@ def names_in(node: ast.AST) -> set[str]:
     return {name_of(each) for each in ast.walk(node)} - {"", "self"}
 
 
-def results_taken(function: ast.AST) -> set[str]:
+def awaited_names(function: ast.AST) -> set[str]:
     """Return the names whose outcome the function takes, so that their failure is raised."""
     taken, flows = set(), []
     for node in ast.walk(function):
@@ -71,7 +71,7 @@ def results_taken(function: ast.AST) -> set[str]:
     return taken
 
 
-def unsupervised(source: str) -> Iterator[str]:
+def find_unsupervised(source: str) -> Iterator[str]:
     """Yield the functions that start a thread, or a task that they do not await and that no TaskGroup holds."""
     tree = ast.parse(source)
     members = [member for node in tree.body for member in (node.body if isinstance(node, ast.ClassDef) else [node])]
@@ -88,7 +88,7 @@ def unsupervised(source: str) -> Iterator[str]:
             while not isinstance(statement, ast.stmt):
                 statement = parents[statement]
             kept_in = names_in(statement) - names_in(call)
-            if name_of(call.func) in THREADS or not kept_in & results_taken(function):
+            if name_of(call.func) in THREADS or not kept_in & awaited_names(function):
                 yield getattr(function, "name", "<module>")
 
 
@@ -116,7 +116,10 @@ def possibly_empty_messages(source: str) -> Iterator[int]:
 def test_every_task_and_thread_is_supervised() -> None:
     starts = re.compile(rf"\b({'|'.join(TASKS | THREADS)})\(")
     found = {
-        f"{path}:{name}" for path, text in sources().items() if starts.search(text) for name in unsupervised(text)
+        f"{path}:{name}"
+        for path, text in sources().items()
+        if starts.search(text)
+        for name in find_unsupervised(text)
     }
     assert sorted(found - REVIEWED.keys()) == [], "await these, or use argosy.tasks.background or a TaskGroup"
     assert sorted(REVIEWED.keys() - found) == [], "these start nothing any more: remove them from REVIEWED"
@@ -126,7 +129,7 @@ def test_no_error_is_shown_as_an_empty_string() -> None:
     catches = re.compile(rf"({'|'.join(OFTEN_EMPTY | EMPTY_WHEN_AWAITED)}).* as \w+:")
     texts = {path: text for path, text in sources().items() if catches.search(text)}
     found = [f"{path}:{line}" for path, text in texts.items() for line in possibly_empty_messages(text)]
-    assert found == [], "use argosy.base.errors.message_of(error)"
+    assert found == [], "use argosy.base.errors.describe_error(error)"
 
 
 @pytest.mark.parametrize(
@@ -145,7 +148,7 @@ def test_no_error_is_shown_as_an_empty_string() -> None:
     ],
 )
 def test_the_task_rule_tells_supervised_from_unsupervised(body: str, is_supervised: bool) -> None:
-    assert list(unsupervised(f"async def start(): {body}")) == ([] if is_supervised else ["start"])
+    assert list(find_unsupervised(f"async def start(): {body}")) == ([] if is_supervised else ["start"])
 
 
 @pytest.mark.parametrize(

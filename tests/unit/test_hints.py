@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.base import places
+from argosy.base import well_known
 from tests.root import ROOT
 
 ADVICE = re.compile(
@@ -16,7 +16,7 @@ ADVICE = re.compile(
     r"|(?:node|addons|store|image|export|chaos|token|service) [a-z]+)(?P<rest>[^`\n]*)"
 )
 NAMED = re.compile(r"--name|\{(\w+\.)?(_?which|its_flag)\b")
-OF_NO_CLUSTER = {
+EXEMPT_FILES = {
     "argosy/cli/clusters/clusters.py": "there is none",
     "argosy/cli/machines/setup.py": "there is none",
     "argosy/ui/actions.py": "adds the name to every command that it spells",
@@ -34,7 +34,7 @@ OF_NO_CLUSTER = {
 """Files whose messages name commands without a cluster, and why."""
 
 
-def texts(node: ast.AST) -> Iterator[str]:
+def iter_strings(node: ast.AST) -> Iterator[str]:
     """Strings with their `{expressions}`, but for docstrings and the help of flags."""
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
         return
@@ -50,25 +50,27 @@ def texts(node: ast.AST) -> Iterator[str]:
         yield "".join(parts)
     else:
         for child in ast.iter_child_nodes(node):
-            yield from texts(child)
+            yield from iter_strings(child)
 
 
-def unnamed(source: str) -> list[str]:
-    found = (advice for text in texts(ast.parse(source)) for advice in ADVICE.finditer(text))
+def hints_without_cluster(source: str) -> list[str]:
+    found = (advice for text in iter_strings(ast.parse(source)) for advice in ADVICE.finditer(text))
     return [advice[0] for advice in found if not NAMED.search(advice["rest"])]
 
 
 def test_scanner_finds_hints_without_a_cluster_name() -> None:
-    assert unnamed('print(f"`argosy chaos heal {id}` heals {which(name)}")') == ["argosy chaos heal {id}"]
-    assert unnamed('"""`argosy down`"""\nprint(f"`{own_name()} down{places.which(name)}`")') == []
+    assert hints_without_cluster('print(f"`argosy chaos heal {id}` heals {which(name)}")') == [
+        "argosy chaos heal {id}"
+    ]
+    assert hints_without_cluster('"""`argosy down`"""\nprint(f"`{own_name()} down{places.which(name)}`")') == []
 
 
 def test_every_command_hint_names_its_cluster() -> None:
-    """`argosy.base.places.which` gives what is to be added."""
+    """`argosy.base.well_known.cluster_name_flag` gives what is to be added."""
     files = [file for folder in ("argosy", "deploy", "etcd") for file in (ROOT / folder).rglob("*.py")]
-    found = {str(file.relative_to(ROOT)): unnamed(file.read_text(encoding="utf-8")) for file in files}
-    assert not {file: advice for file, advice in found.items() if advice and file not in OF_NO_CLUSTER}
-    assert not [file for file in OF_NO_CLUSTER if not found[file]]
+    found = {str(file.relative_to(ROOT)): hints_without_cluster(file.read_text(encoding="utf-8")) for file in files}
+    assert not {file: advice for file, advice in found.items() if advice and file not in EXEMPT_FILES}
+    assert not [file for file in EXEMPT_FILES if not found[file]]
 
 
 @pytest.mark.parametrize(
@@ -80,4 +82,4 @@ def test_the_default_is_named_where_a_variable_names_another(
     cluster: str, variable: str, added: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("ARGOSY_CLUSTER", variable)
-    assert places.which(cluster) == added
+    assert well_known.cluster_name_flag(cluster) == added

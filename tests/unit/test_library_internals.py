@@ -14,7 +14,7 @@ import pytest
 from aiohttp import StreamReader, web
 from aiohttp.http import RawRequestMessage
 
-from argosy.control_plane.apiserver.edges.rest.http2 import StreamLink
+from argosy.control_plane.apiserver.edges.rest.http2 import StreamProtocolAdapter
 from argosy.etcd.consensus import syncobj
 from tests.root import ROOT
 
@@ -86,7 +86,7 @@ def test_an_http2_stream_has_all_that_aiohttp_reads_from_a_connection(user: type
         if isinstance(node, ast.Attribute) and ast.unparse(node.value) in ("protocol", "self._protocol")
     }
     read -= {"max_field_size", "max_headers"}  # For multipart bodies, which the API does not take.
-    assert read and {name for name in read if not hasattr(StreamLink, name)} == set()
+    assert read and {name for name in read if not hasattr(StreamProtocolAdapter, name)} == set()
 
 
 def test_pysyncobj_has_the_private_members_that_raft_uses() -> None:

@@ -17,7 +17,7 @@ import pytest
 
 from argosy import former_names
 
-FORMER = ("etcd", "control_plane", "node_agent", "deploy")
+FORMER_PACKAGES = ("etcd", "control_plane", "node_agent", "deploy")
 DOCUMENTED = {
     "argosy.client": """
         Client.from_cluster(name, patience_s) Client.from_kubeconfig(path, context, patience_s)
@@ -94,7 +94,7 @@ def python(folder: Path, *arguments: str, **environment: str) -> subprocess.Comp
 @pytest.mark.parametrize("as_folders", [False, True], ids=["files", "folders"])
 def test_projects_own_modules_are_not_shadowed(tmp_path: Path, as_folders: bool) -> None:
     (tmp_path / "test_mine.py").write_text(TESTS)
-    for name in FORMER:
+    for name in FORMER_PACKAGES:
         if as_folders:
             (tmp_path / name).mkdir()
         (tmp_path / (f"{name}/__init__.py" if as_folders else f"{name}.py")).write_text("MINE = 1\n")

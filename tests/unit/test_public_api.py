@@ -91,7 +91,7 @@ def test_a_former_name_gives_the_same_module(former: str, current: str) -> None:
 
 def test_former_names_work_without_the_pth_file() -> None:
     program = "from argosy import places; import argosy.errors as errors; print(places.__name__, errors.__name__)"
-    assert run_python(program, "-S", "-Werror") == "argosy.base.places argosy.base.errors\n"
+    assert run_python(program, "-S", "-Werror") == "argosy.base.well_known argosy.base.errors\n"
 
 
 def test_names_that_moved_to_break_import_cycles_are_still_in_their_old_modules() -> None:

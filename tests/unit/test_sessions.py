@@ -11,7 +11,7 @@ from tests.__main__ import SESSIONS
 from tests.root import ROOT
 
 
-def chosen(path: Path, arguments: Sequence[str]) -> bool:
+def is_in_session(path: Path, arguments: Sequence[str]) -> bool:
     """Whether a session has the tests of a file, or those with its marker."""
     folders = [item for item in arguments if item.startswith("tests/")]
     left_out = [item.removeprefix("--ignore=") for item in arguments if item.startswith("--ignore=")]
@@ -24,12 +24,12 @@ def test_every_test_is_in_one_session() -> None:
     for path in files:
         if path.is_relative_to("tests/host"):
             continue  # These need a VM, and run in `make test-host`.
-        having = [arguments for arguments in SESSIONS.values() if chosen(path, arguments)]
+        having = [arguments for arguments in SESSIONS.values() if is_in_session(path, arguments)]
         markers = sorted(item[item.index("-m") + 1] if "-m" in item else "" for item in having)
         assert markers in (["apart", "not apart"], [""]), path
 
 
-def line(folder: Path, checks: tuple[str, ...] = (), **sessions: list[str]) -> list[str]:
+def build_runner_command(folder: Path, checks: tuple[str, ...] = (), **sessions: list[str]) -> list[str]:
     """Build a command that runs these sessions. Each test is given as a body that may create the file `tried`."""
     arguments = {}
     for name, bodies in sessions.items():
@@ -49,15 +49,15 @@ ENVIRONMENT = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
 
 
 def run_sessions(*arguments, **sessions) -> subprocess.CompletedProcess[str]:
-    command = line(*arguments, **sessions)
+    command = build_runner_command(*arguments, **sessions)
     return subprocess.run(command, cwd=ROOT, env=ENVIRONMENT, capture_output=True, text=True, check=False)
 
 
-ONCE = "assert tried.exists() or tried.touch()"
+FAILS_ONCE = "assert tried.exists() or tried.touch()"
 
 
 def test_flaky_test_is_retried_and_reported(tmp_path: Path) -> None:
-    done = run_sessions(tmp_path, shaky=["pass", ONCE], bad=["assert 1 == 2"])
+    done = run_sessions(tmp_path, shaky=["pass", FAILS_ONCE], bad=["assert 1 == 2"])
     assert done.returncode == 1
     unsteady = [line for line in done.stdout.splitlines() if "UNSTEADY" in line]
     assert unsteady == ["shaky | UNSTEADY test_shaky.py::test_1: failed beside others, passed alone"]
@@ -65,7 +65,7 @@ def test_flaky_test_is_retried_and_reported(tmp_path: Path) -> None:
 
 
 def test_many_failures_are_not_treated_as_flaky(tmp_path: Path) -> None:
-    done = run_sessions(tmp_path, shaky=[ONCE] * 4)
+    done = run_sessions(tmp_path, shaky=[FAILS_ONCE] * 4)
     assert done.returncode == 1
     assert "UNSTEADY" not in done.stdout
 
@@ -78,7 +78,7 @@ def test_failing_check_fails_the_run(tmp_path: Path) -> None:
 
 def test_runner_can_be_stopped_when_started_in_the_background(tmp_path: Path) -> None:
     """Such a process ignores the signal by which sessions are stopped, and so do those that it starts."""
-    command = line(tmp_path, long=["tried.touch(); __import__('threading').Event().wait()"])
+    command = build_runner_command(tmp_path, long=["tried.touch(); __import__('threading').Event().wait()"])
     ignoring = ("sh", "-c", 'trap "" INT; exec "$@"', "sh")
     running = subprocess.Popen([*ignoring, *command], cwd=ROOT, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True)
     while not (tmp_path / "test_long.py.0").exists():

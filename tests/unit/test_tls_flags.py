@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from argosy.daemon import flags
-from argosy.deploy.spec import external_store
+from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.cluster import ConfigError
 from argosy.etcd.config import Config
 from argosy.etcd.member import Member
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from argosy.wire.rpc import RpcError, Tls, wait_ready
 from tests.ports import free_ports
 from tests.unit.deploy.spec.test_processes import CONFIGS
@@ -102,11 +102,11 @@ def test_no_certificate_or_key_is_taken_alone(process: str) -> None:
 
 def test_etcd_tls_files_without_etcd_servers_are_rejected() -> None:
     with pytest.raises(ConfigError, match="need https://"):
-        external_store.check([], external_store.Files(ca="ca.crt"), uplink=True)
+        external_etcd.validate_external_etcd([], external_etcd.EtcdTlsFiles(ca="ca.crt"), uplink=True)
 
 
 def test_etcd_without_a_client_ca_serves_only_tls_to_any_client(tmp_path: Path) -> None:
-    authority = Authority.create("test", real_host())
+    authority = CertificateAuthority.create("test", real_host())
     authority.issue("m1", hosts=["127.0.0.1"], server=True).write(str(tmp_path / "m1"))
     client, peer = free_ports(2)
     config = Config(

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 KubeletConfigOption = Annotated[str, typer.Option(help="Path to a KubeletConfiguration file.")]
 
 
-def read(path: str) -> tuple[str, ...]:
+def read_kubelet_flags(path: str) -> tuple[str, ...]:
     """Convert a KubeletConfiguration file to kubelet flags, and print a note for each setting that has no effect.
     Raises ValueError with the line and field of an invalid setting.
     """
@@ -21,7 +21,7 @@ def read(path: str) -> tuple[str, ...]:
     from argosy.deploy.config import file, kubelet
 
     try:
-        flags, notes = kubelet.of_file(file.single(path))
+        flags, notes = kubelet.flags_from_document(file.read_single_document(path))
     except OSError as error:
         raise ValueError(f"--kubelet-config {path}: {error.strerror or error}") from None
     for note in notes:
@@ -29,17 +29,17 @@ def read(path: str) -> tuple[str, ...]:
     return flags
 
 
-def check(config: ClusterConfig, node: NodeConfig) -> None:
+def check_kubelet_settings(config: ClusterConfig, node: NodeConfig) -> None:
     """Raise ValueError if the node's kubelet would fail to start with its settings on this machine."""
-    flags = config.agent_flags(node)
+    flags = config.kubelet_flags(node)
     if not flags:
         return
-    from argosy.daemon.flags import read_some
+    from argosy.daemon.flags import parse_partial
     from argosy.node_agent.config import Config
     from argosy.node_agent.resource_managers import policies
 
     size = [f"--node-cpus={node.cpus}", f"--node-memory-bytes={node.memory_bytes}"]
     try:
-        policies.of_machine(Config(**read_some(Config, [*size, *flags])))
+        policies.build_machine_policies(Config(**parse_partial(Config, [*size, *flags])))
     except ValueError as error:
         raise ValueError(f"settings of {node.name}: {error}") from None

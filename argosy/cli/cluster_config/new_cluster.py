@@ -5,21 +5,21 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from argosy.cli.cluster_config import address_ranges, flag_values, kubelet_file, node_groups, process_flags
+from argosy.cli.cluster_config import cidrs, flag_values, kubelet_file, node_groups, process_flags
 
 if TYPE_CHECKING:
-    from argosy.cli.cluster_config.up_options import Options
+    from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.deploy.config.file_settings import FileSettings, NodeSettings
     from argosy.deploy.spec.cluster import ClusterConfig
 
 
-def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterConfig:
+def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, uplink: bool) -> ClusterConfig:
     """Build a new cluster's configuration. Raises ValueError that names the invalid flag."""
     from argosy.deploy.spec import port_mapping
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS
 
-    nodes = node_list(options, wanted)
+    nodes = resolve_node_settings(options, file_settings)
     stores = 3 if options.stores is None else options.stores
     apiservers = 1 if options.apiservers is None else options.apiservers
     hollow_nodes = options.hollow_nodes or 0
@@ -28,7 +28,7 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
     if options.in_memory:
         raise ValueError("--in-memory requires --api-only: a cluster with nodes is stored on disk")
     external = tuple(url for url in options.etcd_servers.split(",") if url)
-    flag_values.check_stores(stores, external)
+    flag_values.check_etcd_member_count(stores, external)
     if not 1 <= apiservers <= 5:
         raise ValueError(f"--apiservers {apiservers}: must be between 1 and 5")
     if not 0 <= len(nodes) <= MAX_MEMBERS:
@@ -45,7 +45,7 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
     result = ClusterConfig(
         options.name,
         stores=0 if external else stores,
-        store_disk_bytes=0 if external else flag_values.disk_size(options.store_disk, "--store-disk"),
+        store_disk_bytes=0 if external else flag_values.parse_disk_size(options.store_disk, "--store-disk"),
         apiservers=apiservers,
         hollow_nodes=hollow_nodes,
         proxy_mode=proxy_mode,
@@ -53,36 +53,42 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         segments=segments,
         ingress=ingress,
         ingress_port=options.ingress_port,
-        local_registry_port=flag_values.local_registry_port(options.local_registry, options.local_registry_port),
+        local_registry_port=flag_values.choose_local_registry_port(
+            options.local_registry, options.local_registry_port
+        ),
         uplink=uplink,
         etcd_servers=external,
         etcd_identity=bool(options.etcd_certificate),
-        port_mappings=tuple(map(port_mapping.parse, options.publish or ())),
+        port_mappings=tuple(map(port_mapping.parse_port_mapping, options.publish or ())),
         registries=registries,
-        flags=process_flags.read(options.flag or []),
-        manifests=flag_values.manifest_paths(options.manifests or []),
+        flags=process_flags.parse_process_flags(options.flag or []),
+        manifests=flag_values.resolve_manifest_paths(options.manifests or []),
     )
-    result = address_ranges.chosen(replace(result, **wanted.cluster), options.ip_family, wanted.cluster, len(nodes))
-    result = flag_values.with_addons(result, gateway=options.gateway, snapshots=options.snapshots)
+    result = cidrs.assign_cidrs(
+        replace(result, **file_settings.cluster_fields), options.ip_family, file_settings.cluster_fields, len(nodes)
+    )
+    result = flag_values.enable_addons(result, gateway=options.gateway, snapshots=options.snapshots)
     if options.kubelet_config:
-        result = replace(result, kubelet=kubelet_file.read(options.kubelet_config))
+        result = replace(result, kubelet=kubelet_file.read_kubelet_flags(options.kubelet_config))
     for node in nodes:
-        cpus, memory_bytes = flag_values.node_size(
+        cpus, memory_bytes = flag_values.parse_node_size(
             options.node_cpus or node.cpus, options.node_memory or node.memory, len(nodes)
         )
-        disk_bytes = flag_values.disk_size(options.node_disk or node.disk, "--node-disk")
-        made = result.next_node(node.name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
-        made = replace(made, labels=node.labels, taints=node.taints, mounts=node.mounts, flags=node.flags)
-        kubelet_file.check(result, made)
+        disk_bytes = flag_values.parse_disk_size(options.node_disk or node.disk, "--node-disk")
+        made = result.allocate_node(node.name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
+        made = replace(made, labels=node.labels, taints=node.taints, mounts=node.mounts, flags=node.kubelet_flags)
+        kubelet_file.check_kubelet_settings(result, made)
         result = result.with_node(made)
-    _check_named(result)
-    groups = node_groups.node_groups(options.node_group or [], len(nodes))
+    _check_flag_targets(result)
+    groups = node_groups.parse_node_groups(options.node_group or [], len(nodes))
     for group in groups:
-        kubelet_file.check(result, NodeConfig(f"the group {group.name}", 0, group.cpus, group.memory_bytes))
+        kubelet_file.check_kubelet_settings(
+            result, NodeConfig(f"the group {group.name}", 0, group.cpus, group.memory_bytes)
+        )
     return replace(result, node_groups=groups)
 
 
-def _check_named(config: ClusterConfig) -> None:
+def _check_flag_targets(config: ClusterConfig) -> None:
     """Raise ValueError if `--flag` names a numbered process that the cluster does not have."""
     for process in config.flags:
         kind, _, number = process.rpartition("-")
@@ -91,13 +97,13 @@ def _check_named(config: ClusterConfig) -> None:
             raise ValueError(f"--flag {process}:…: there is no {process}; the cluster has {most} of that kind")
 
 
-def node_list(options: Options, wanted: FileSettings) -> tuple[NodeSettings, ...]:
+def resolve_node_settings(options: UpOptions, file_settings: FileSettings) -> tuple[NodeSettings, ...]:
     """Return the file's nodes, truncated or padded to the count in `--nodes`. Raises ValueError if it is negative."""
     from argosy.deploy.config.file_settings import NodeSettings
 
     if options.nodes is None:
-        return (NodeSettings(),) * 3 if wanted.nodes is None else wanted.nodes
+        return (NodeSettings(),) * 3 if file_settings.nodes is None else file_settings.nodes
     if options.nodes < 0:
         raise ValueError(f"--nodes {options.nodes}: must be between 0 and 250")
-    named = (wanted.nodes or ())[: options.nodes]
+    named = (file_settings.nodes or ())[: options.nodes]
     return named + (NodeSettings(),) * (options.nodes - len(named))

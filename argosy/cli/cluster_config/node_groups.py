@@ -8,35 +8,35 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import NodeGroupConfig
 
-FORM = "NAME=MIN:MAX[,cpus=1,memory=1Gi,labels=a=b;c=d,taints=k=v:NoSchedule]"
-HELP = f"Add an autoscaled node group, as {FORM}. Can be repeated."
+NODE_GROUP_SYNTAX = "NAME=MIN:MAX[,cpus=1,memory=1Gi,labels=a=b;c=d,taints=k=v:NoSchedule]"
+NODE_GROUP_HELP = f"Add an autoscaled node group, as {NODE_GROUP_SYNTAX}. Can be repeated."
 MAX_NAME_CHARS = 20
 
 
-def node_groups(given: list[str], nodes: int) -> tuple[NodeGroupConfig, ...]:
+def parse_node_groups(given: list[str], nodes: int) -> tuple[NodeGroupConfig, ...]:
     """Parse all `--node-group` values. Raises ValueError for an invalid or duplicate group.
 
     `nodes` is the number of other nodes that share the host's memory.
     """
     found: dict[str, NodeGroupConfig] = {}
     for text in given:
-        group = node_group(text, nodes)
+        group = parse_node_group(text, nodes)
         if group.name in found:
             raise ValueError(f"--node-group {text}: duplicate group name {group.name!r}")
         found[group.name] = group
     return tuple(found.values())
 
 
-def _number(text: str) -> float:
+def _parse_cpus(text: str) -> float:
     try:
         return float(text)
     except ValueError:
         raise ValueError(f"cpus={text}: expected a number") from None
 
 
-def node_group(text: str, nodes: int) -> NodeGroupConfig:
+def parse_node_group(text: str, nodes: int) -> NodeGroupConfig:
     """Parse one `--node-group` value. Raises ValueError if it is invalid."""
-    from argosy.cli.cluster_config.flag_values import node_size
+    from argosy.cli.cluster_config.flag_values import parse_node_size
     from argosy.deploy.config import checks
     from argosy.deploy.spec.cluster import NodeGroupConfig
     from argosy.deploy.spec.layout import MAX_MEMBERS, check_name
@@ -45,7 +45,7 @@ def node_group(text: str, nodes: int) -> NodeGroupConfig:
     name, equals, sizes = parts[0].partition("=")
     match = re.fullmatch(r"(\d{1,4}):(\d{1,4})", sizes)
     if not equals or match is None:
-        raise ValueError(f"--node-group {text}: expected {FORM}")
+        raise ValueError(f"--node-group {text}: expected {NODE_GROUP_SYNTAX}")
     try:
         check_name(name)
     except ValueError as error:
@@ -64,9 +64,11 @@ def node_group(text: str, nodes: int) -> NodeGroupConfig:
             )
         options[key] = value
     try:
-        cpus, memory_bytes = node_size(_number(options.get("cpus", "0")), options.get("memory", ""), nodes + most)
-        labels = tuple(checks.own_label(label) for label in _split_names(options.get("labels", "")))
-        taints = tuple(checks.taint(taint) for taint in _split_names(options.get("taints", "")))
+        cpus, memory_bytes = parse_node_size(
+            _parse_cpus(options.get("cpus", "0")), options.get("memory", ""), nodes + most
+        )
+        labels = tuple(checks.validate_kubelet_label(label) for label in _split_names(options.get("labels", "")))
+        taints = tuple(checks.validate_taint(taint) for taint in _split_names(options.get("taints", "")))
     except ValueError as error:
         raise ValueError(f"--node-group {text}: {error}") from None
     return NodeGroupConfig(name, least, most, cpus, memory_bytes, labels, taints)

@@ -16,7 +16,7 @@ SchedulerConfigOption = Annotated[
 ]
 
 
-def install(
+def install_scheduler_config(
     path: str, layout: Layout, config: ClusterConfig, before_change: Callable[[], None] = lambda: None
 ) -> ClusterConfig:
     """Store the scheduler configuration and return a config that uses it. An empty path changes nothing.
@@ -28,17 +28,17 @@ def install(
     from argosy.deploy.lifecycle import scheduler_config
 
     settings = scheduler_config.read(path, config, layout)
-    for note in settings.notes:
+    for note in settings.warnings:
         print(f"Note: {note}")
-    if not scheduler_config.is_kept(settings, layout):
+    if not scheduler_config.matches_saved(settings, layout):
         before_change()
-        scheduler_config.keep(settings, layout)
-    return scheduler_config.with_flag(config, layout)
+        scheduler_config.save(settings, layout)
+    return scheduler_config.add_config_flag(config, layout)
 
 
-def check_same(path: str, layout: Layout, config: ClusterConfig) -> None:
+def check_unchanged(path: str, layout: Layout, config: ClusterConfig) -> None:
     """Raise ValueError if a file is given and the existing cluster does not use the same scheduler configuration."""
     if path:
         from argosy.deploy.lifecycle import scheduler_config
 
-        scheduler_config.check_same(path, config, layout)
+        scheduler_config.check_unchanged(path, config, layout)

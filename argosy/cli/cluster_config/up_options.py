@@ -8,13 +8,19 @@ from typing import Annotated
 import typer
 
 from argosy.cli.cluster_config import flag_values, node_groups
-from argosy.cli.cluster_config.address_ranges import IpFamilyOption
+from argosy.cli.cluster_config.cidrs import IpFamilyOption
 from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
-from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, KubeconfigOption, WaitOption, known_clusters
+from argosy.cli.options import (
+    CLUSTER_NAME_ENV_VAR,
+    DEFAULT_NAME,
+    KubeconfigOption,
+    WaitOption,
+    complete_cluster_names,
+)
 
 
-def _not_empty(context: typer.Context, name: str) -> str:
+def _reject_empty_name(context: typer.Context, name: str) -> str:
     """Raise ValueError for an explicitly empty `--name`, which usually comes from an unset shell variable."""
     source = context.get_parameter_source("name")
     if not name and source is not None and source.name != "DEFAULT":
@@ -23,15 +29,15 @@ def _not_empty(context: typer.Context, name: str) -> str:
 
 
 @dataclass(frozen=True)
-class Options:
+class UpOptions:
     """The flags of `argosy up`. None or an empty value means not given, so an existing cluster keeps its setting."""
 
     name: Annotated[
         str,
         typer.Option(
-            envvar=NAME_VARIABLE,
-            autocompletion=known_clusters,
-            callback=_not_empty,
+            envvar=CLUSTER_NAME_ENV_VAR,
+            autocompletion=complete_cluster_names,
+            callback=_reject_empty_name,
             help=f"Name of the cluster. [default: {DEFAULT_NAME}]",
         ),
     ] = ""
@@ -78,7 +84,7 @@ class Options:
         int | None, typer.Option(help="Number of routed subnets to spread the nodes over, round-robin. [default: 1]")
     ] = None
     ip_family: IpFamilyOption = ""
-    node_group: Annotated[list[str] | None, typer.Option(help=node_groups.HELP)] = None
+    node_group: Annotated[list[str] | None, typer.Option(help=node_groups.NODE_GROUP_HELP)] = None
     hollow_nodes: Annotated[
         int | None,
         typer.Option(help="Number of simulated nodes for scale tests. They run no containers. [default: 0]"),

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, own_name
+from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 from argosy.cli.progress import Progress
 
 
@@ -42,10 +42,10 @@ def backup(
         raise ValueError(f"expected one backup file, got {', '.join(words)}")
     name = names[0] if names else name
     layout = Layout(name)
-    with transitions.changing(layout):
-        config = launch.current(layout)
-        create.check(config, with_disks=with_disks)
+    with transitions.begin_change(layout):
+        config = launch.require_config(layout)
+        create.check_can_back_up(config, with_disks=with_disks)
         with Progress().step(f"cluster {name!r} is saved"):
-            size_bytes = create.take(layout, config, file, with_disks=with_disks)
-    again = f"`{own_name()} restore {file} --name NEW`"
+            size_bytes = create.create_backup(layout, config, file, with_disks=with_disks)
+    again = f"`{program_name()} restore {file} --name NEW`"
     print(f"Wrote {file} ({size_bytes / (1 << 20):.1f} MiB). Run {again} to create a cluster from it.")

@@ -7,15 +7,15 @@ from typing import Annotated
 
 import typer
 
-from argosy.base.places import context_name
-from argosy.cli.table import table
+from argosy.base.well_known import context_name
+from argosy.cli.table import print_table
 
 
 def register(app: typer.Typer) -> None:
-    app.command("clusters")(clusters)
+    app.command("clusters")(list_clusters)
 
 
-def clusters(
+def list_clusters(
     output: Annotated[str, typer.Option("-o", "--output", help="Output format: text, json or name.")] = "text",
 ) -> None:
     """List the clusters on this machine."""
@@ -24,13 +24,15 @@ def clusters(
     if output not in ("text", "json", "name"):
         raise ValueError(f"--output {output}: must be text, json or name")
     if output == "name":
-        print("".join(f"{name}\n" for name in cluster.clusters()), end="")
+        print("".join(f"{name}\n" for name in cluster.list_clusters()), end="")
         return
-    found = [_describe(name) for name in cluster.clusters()]
+    found = [_describe(name) for name in cluster.list_clusters()]
     if output == "json":
         print(json.dumps(found, indent=1))
     elif found:
-        table([("NAME", "STATE", "NODES", "STORES", "CONTEXT"), *(tuple(map(str, item.values())) for item in found)])
+        print_table(
+            [("NAME", "STATE", "NODES", "STORES", "CONTEXT"), *(tuple(map(str, item.values())) for item in found)]
+        )
     else:
         print("No clusters found. Run `argosy up` to create one.")
 
@@ -44,12 +46,12 @@ def _describe(name: str) -> dict[str, str | int]:
 
     layout = Layout(name)
     try:
-        config = cluster.load(layout)
+        config = cluster.load_config(layout)
     except cluster.ConfigError:
         config = None
     if config is None:
         state = "leftovers"
-    elif unfinished.interrupted(layout) or restore_marker.abandoned(layout):
+    elif unfinished.list_interrupted(layout) or restore_marker.find_interrupted_restore(layout):
         state = "interrupted"
     elif not launch.is_running(layout):
         state = "stopped"

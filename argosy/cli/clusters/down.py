@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption
 from argosy.cli.progress import Progress
 
@@ -41,20 +41,22 @@ def down(
 
     layout = Layout(name)
     is_root = os.geteuid() == 0
-    with unfinished.Change(layout) as change:
+    with unfinished.ChangeTracker(layout) as change:
         if os.path.exists(layout.config_file):
             with contextlib.suppress(OSError):  # A full disk must not keep a cluster from being removed.
                 change.begin("down")
         if is_root:
-            _leave_others(layout, force=force)
-            systemd.remove(layout)
-        if cleanup.exists(layout):
-            with launch.changing(layout), Progress().step(f"cluster {name!r} is removed"):
-                launch.stop(layout)
-            print(f"Its logs are in {layout.logs}.")
+            _leave_etcd_cluster(layout, force=force)
+            systemd.remove_unit(layout)
+        if cleanup.has_any_remains(layout):
+            with launch.lock_cluster(layout), Progress().step(f"cluster {name!r} is removed"):
+                launch.delete_cluster(layout)
+            print(f"Its logs are in {layout.log_dir}.")
         else:
             if os.path.exists(layout.lock_file) or os.path.exists(layout.renewal_lock_file):
-                with launch.changing(layout):  # Releasing the lock removes the files that a killed command has left.
+                with launch.lock_cluster(
+                    layout
+                ):  # Releasing the lock removes the files that a killed command has left.
                     pass
             print(
                 f"There is no cluster {name!r}."
@@ -62,34 +64,34 @@ def down(
                 else f"You have no cluster {name!r}. If root created it, try sudo."
             )
     # This comes last, so that a broken kubeconfig cannot prevent the deletion.
-    user_kubeconfigs.remove(os.environ, name)
+    user_kubeconfigs.remove_cluster_context(os.environ, name)
 
 
-def _leave_others(layout: Layout, *, force: bool) -> None:
+def _leave_etcd_cluster(layout: Layout, *, force: bool) -> None:
     """Take this control plane out of etcd, so that the others do not lose quorum when it is deleted.
 
-    Raises StoreError if that fails, unless `force` is set.
+    Raises EtcdMembershipError if that fails, unless `force` is set.
     """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.spec import cluster
 
     try:
-        config = cluster.load(layout)
+        config = cluster.load_config(layout)
     except cluster.ConfigError:
         return
     if config is None or config.endpoint is None:
         return
-    from argosy.deploy.lifecycle.store import planes
-    from argosy.deploy.lifecycle.store.cluster_service import StoreError
+    from argosy.deploy.lifecycle.store import control_planes
+    from argosy.deploy.lifecycle.store.cluster_service import EtcdMembershipError
 
-    forget = f"`argosy store remove {config.address}{which(layout.name)}` on another control plane"
+    forget = f"`argosy store remove {config.address}{cluster_name_flag(layout.name)}` on another control plane"
     try:
-        with launch.changing(layout):
-            if planes.leave(layout, config):
+        with launch.lock_cluster(layout):
+            if control_planes.leave_cluster(layout, config):
                 print("The other control planes continue without this one.")
-    except (StoreError, OSError) as error:
+    except (EtcdMembershipError, OSError) as error:
         if not force:
-            raise StoreError(
+            raise EtcdMembershipError(
                 f"this control plane cannot leave the cluster cleanly: {error}; use --force to remove it anyway"
             ) from None
         print(f"Note: {error}. If the cluster is still in use, run {forget} to remove this one from it.")

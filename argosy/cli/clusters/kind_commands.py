@@ -10,7 +10,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Final, NoReturn
 
-from argosy.cli.options import own_name
+from argosy.cli.options import program_name
 
 _FLAGS: Final = {
     "create cluster": ("--config", "--image", "--wait", "--kubeconfig", "--retain"),
@@ -25,7 +25,7 @@ _FLAGS: Final = {
 """The flags of each kind command, in addition to --name, --quiet and --verbosity."""
 _SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters")
 _WITH_ARGUMENTS: Final = ("delete clusters", "load docker-image", "load image-archive")
-VERBS: Final = frozenset(command.split()[0] for command in _FLAGS)
+KIND_VERBS: Final = frozenset(command.split()[0] for command in _FLAGS)
 
 
 class _Parser(argparse.ArgumentParser):
@@ -33,19 +33,22 @@ class _Parser(argparse.ArgumentParser):
         raise ValueError(message)
 
 
-def hint(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
-    """Return a message with the Argosy equivalent of a kind command line, which starts with one of `VERBS`."""
+def suggest_equivalent(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
+    """Return a message with the Argosy equivalent of a kind command line, which starts with one of `KIND_VERBS`."""
     verb, command = arguments[0], " ".join(arguments[:2])
     if command not in _FLAGS:
         return _overview(arguments)
     try:
-        given = _parsed(command, arguments[2:])
+        given = _parse_arguments(command, arguments[2:])
     except ValueError as error:
-        return f"there is no command {verb!r}, and this is not a valid kind command either ({error}). {_ours(verb)}"
+        return (
+            f"there is no command {verb!r}, and this is not a valid kind command either ({error}). "
+            f"{_list_equivalents(verb)}"
+        )
     given.name = given.name or environment.get("KIND_CLUSTER_NAME", "")
     lines = [
         f"`{command}` is a kind command. The Argosy equivalent is:",
-        *(f"    {line}" for line in _translated(command, given)),
+        *(f"    {line}" for line in _translate(command, given)),
     ]
     if getattr(given, "retain", False):
         lines.append("--retain is not needed: a cluster that fails to start stays until it is removed.")
@@ -55,19 +58,21 @@ def hint(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
 
 
 def _overview(arguments: Sequence[str]) -> str:
-    text = f"there is no command {arguments[0]!r}. {_ours(arguments[0])}"
+    text = f"there is no command {arguments[0]!r}. {_list_equivalents(arguments[0])}"
     if arguments[0] != "load" and set(arguments[1:]) - {"-h", "--help"}:
         text += f"\nTo work with objects in a cluster, use kubectl:\n    {shlex.join(['kubectl', *arguments])}"
     return text
 
 
-def _ours(verb: str) -> str:
+def _list_equivalents(verb: str) -> str:
     commands = [command for command in _FLAGS if command.split()[0] == verb]
-    lines = [f"\n    kind {command:20}{_translated(command, _parsed(command, ()))[0]}" for command in commands]
+    lines = [
+        f"\n    kind {command:20}{_translate(command, _parse_arguments(command, ()))[0]}" for command in commands
+    ]
     return f"Equivalents of kind commands:{''.join(lines)}"
 
 
-def _parsed(command: str, arguments: Sequence[str]) -> argparse.Namespace:
+def _parse_arguments(command: str, arguments: Sequence[str]) -> argparse.Namespace:
     """Parse the arguments of a kind command. Raises ValueError if they are invalid."""
     parser = _Parser(add_help=False, allow_abbrev=False)
     parser.add_argument("-n", "--name", default="")
@@ -81,10 +86,10 @@ def _parsed(command: str, arguments: Sequence[str]) -> argparse.Namespace:
             parser.add_argument(flag, action="append", default=[])
     if command in _WITH_ARGUMENTS:
         parser.add_argument("arguments", nargs="*")
-    return parser.parse_intermixed_args(_plain_switches(arguments))
+    return parser.parse_intermixed_args(_normalize_switches(arguments))
 
 
-def _plain_switches(arguments: Sequence[str]) -> list[str]:
+def _normalize_switches(arguments: Sequence[str]) -> list[str]:
     """Rewrite Go-style boolean flags for argparse: `--retain=true` becomes `--retain`, and `=false` is dropped."""
     result = []
     for argument in arguments:
@@ -96,11 +101,11 @@ def _plain_switches(arguments: Sequence[str]) -> list[str]:
     return result
 
 
-def _translated(command: str, given: argparse.Namespace) -> list[str]:
+def _translate(command: str, given: argparse.Namespace) -> list[str]:
     """Return the Argosy shell commands that are equivalent to a kind command."""
 
     def line(*words: str, name: str = given.name) -> str:
-        return shlex.join([own_name(), *words, *(["--name", name] if name else [])])
+        return shlex.join([program_name(), *words, *(["--name", name] if name else [])])
 
     def flags(*names: str) -> list[str]:
         return [

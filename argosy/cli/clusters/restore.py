@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, own_name
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, program_name
 from argosy.cli.progress import Progress
 
 
@@ -26,8 +26,8 @@ def restore(
     """
     import asyncio
 
-    from argosy.base.places import which
-    from argosy.cli.cluster_config.up_options import Options
+    from argosy.base.well_known import cluster_name_flag
+    from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.cli.clusters.up import up
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.backup import restore
@@ -37,29 +37,30 @@ def restore(
 
     layout = Layout(name)
     with (
-        launch.changing(layout),
+        launch.lock_cluster(layout),
         Progress().step("the cluster's files are restored"),
-        restore.opened(file, layout) as backup,
+        restore.open_backup(file, layout) as backup,
     ):
-        ports = restore.restore(backup, layout).port_mappings
+        ports = restore.restore_files(backup, layout).port_mappings
     if ports:
         print(f"Published ports (they may differ from the original's): -p {' -p '.join(map(str, ports))}.")
     begun = RealClock().now()
     try:
-        with restore_marker.running(layout):
-            up(Options(name))
-            config = launch.current(layout)
+        with restore_marker.hold_restore_lock(layout):
+            up(UpOptions(name))
+            config = launch.require_config(layout)
             if config.nodes:
                 with Progress().step("every node has reported its status"):
-                    asyncio.run(restore.await_agents(layout, config, begun))
+                    asyncio.run(restore.wait_for_node_leases(layout, config, begun))
                 # `up` only warns about a loaded image that a node lacks.
-                image_loading.converge(
-                    layout, [node.name for node in config.nodes if node.is_wanted and not node.group]
+                image_loading.sync_node_images(
+                    layout, [node.name for node in config.nodes if node.should_run and not node.group]
                 )
-            restore.finish(layout)
+            restore.mark_restore_finished(layout)
     except KeyboardInterrupt:
         print(
-            f"\nAll files of cluster {name!r} are restored. Run `{own_name()} start{which(name)}` to start it.",
+            f"\nAll files of cluster {name!r} are restored. Run `{program_name()} start{cluster_name_flag(name)}` "
+            "to start it.",
             file=sys.stderr,
         )
         raise

@@ -13,10 +13,10 @@ def register(app: typer.Typer) -> None:
 
 def start(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Start a stopped cluster."""
-    from argosy.cli.cluster_config.up_options import Options
+    from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.cli.clusters.up import up
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.spec.layout import Layout
 
-    launch.current(Layout(name))
-    up(Options(name))
+    launch.require_config(Layout(name))
+    up(UpOptions(name))

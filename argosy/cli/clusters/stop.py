@@ -6,7 +6,7 @@ import os
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, own_name
+from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 from argosy.cli.progress import Progress
 
 
@@ -19,27 +19,27 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
 
     Objects, volumes and images are kept. Pods get up to 30 seconds to terminate.
     """
-    from argosy.base.places import which
+    from argosy.base.well_known import cluster_name_flag
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
     was_running = launch.is_running(layout)
-    if os.geteuid() == 0 and systemd.keeps(layout):
+    if os.geteuid() == 0 and systemd.is_managed_by_systemd(layout):
         # Stop the unit before taking the lock, because the unit holds the lock while it starts.
         with Progress().step(f"{systemd.unit_name(layout)} is stopped"):
-            systemd.stop(layout)
-    with transitions.changing(layout, unfinished.FINISHED_BY_UP):
-        config = launch.current(layout)
-        if not launch.is_running(layout) and cleanup.recorded_children(layout):
+            systemd.stop_unit(layout)
+    with transitions.begin_change(layout, unfinished.COMMANDS_FINISHED_BY_UP):
+        config = launch.require_config(layout)
+        if not launch.is_running(layout) and cleanup.recorded_child_pids(layout):
             # The supervisor was killed, and its children live on. A new one adopts them and stops them in order.
             transitions.start_supervisor(layout)
         if launch.is_running(layout):
             with Progress().step(f"cluster {name!r} is stopped"):
-                launch.halt(layout)
+                launch.stop_cluster(layout)
         elif not was_running:
             print(f"Cluster {name!r} is not running.")
             return
     again = "to start it again" if not config.in_memory else "to start it again, empty: its data was in memory"
-    print(f"Run `{own_name()} start{which(name)}` {again}.")
+    print(f"Run `{program_name()} start{cluster_name_flag(name)}` {again}.")

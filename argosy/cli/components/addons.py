@@ -8,43 +8,46 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, WaitOption, check_output
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, WaitOption, is_json_output
 from argosy.cli.progress import Progress
-from argosy.cli.table import table
+from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
 
-NamesArgument = Annotated[
+AddonNamesArgument = Annotated[
     list[str], typer.Argument(metavar="ADDON…", help="Add-on names, as shown by `argosy addons list`.")
 ]
 
 
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Manage add-ons such as the ingress controller.", no_args_is_help=True)
-    group.command("list")(list_)
-    group.command("add")(add)
-    group.command("remove")(remove)
-    for theirs, command in (("enable", add), ("disable", remove)):  # minikube's names for them
+    group.command("list")(list_addons)
+    group.command("add")(add_addons)
+    group.command("remove")(remove_addons)
+    for theirs, command in (("enable", add_addons), ("disable", remove_addons)):  # minikube's names for them
         group.command(theirs, hidden=True)(command)
     app.add_typer(group, name="addons")
 
 
-def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
+def list_addons(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
     """List the add-ons and show which are enabled."""
     from argosy.deploy.spec import addon_list, cluster
     from argosy.deploy.spec.layout import Layout
 
-    as_json, config = check_output(output), cluster.current(Layout(name))
-    found = [{"name": item.name, "added": item.is_added(config), "does": item.does} for item in addon_list.ALL]
+    as_json, config = is_json_output(output), cluster.require_config(Layout(name))
+    found = [
+        {"name": item.name, "added": item.is_enabled(config), "does": item.description}
+        for item in addon_list.ALL_ADDONS
+    ]
     if as_json:
         print(json.dumps(found, indent=1))
         return
     lines = [(str(item["name"]), "yes" if item["added"] else "no", str(item["does"])) for item in found]
-    table([("ADDON", "ADDED", "WHAT IT DOES"), *lines])
+    print_table([("ADDON", "ADDED", "WHAT IT DOES"), *lines])
 
 
-def add(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
+def add_addons(names: AddonNamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Enable add-ons and wait until they are ready.
 
     It is not an error if an add-on is already enabled.
@@ -52,21 +55,21 @@ def add(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption 
     from argosy.deploy.lifecycle import addons
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.host_access import reachability
-    from argosy.deploy.spec.addon_list import INGRESS, REGISTRY, named
+    from argosy.deploy.spec.addon_list import INGRESS_ADDON, REGISTRY_ADDON, resolve_addons
     from argosy.deploy.spec.layout import Layout
 
-    wanted, layout, progress = named(names), Layout(name), Progress()
+    wanted, layout, progress = resolve_addons(names), Layout(name), Progress()
     with (
-        transitions.changing(layout, unfinished.ADDONS) as change,
+        transitions.begin_change(layout, unfinished.ADDON_COMMANDS) as change,
         progress.step(f"{', '.join(item.name for item in wanted)} added"),
     ):
-        config = addons.add(layout, wanted, change)
-    if INGRESS in wanted or REGISTRY in wanted:
-        reachability.tell(layout, config)
-    _say_others(layout)
+        config = addons.add_addons(layout, wanted, change)
+    if INGRESS_ADDON in wanted or REGISTRY_ADDON in wanted:
+        reachability.print_access_info(layout, config)
+    _print_other_planes_hint(layout)
 
 
-def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
+def remove_addons(names: AddonNamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Disable add-ons and delete what they installed.
 
     Objects that you created are kept and listed.
@@ -75,23 +78,23 @@ def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOpti
     from argosy.deploy.lifecycle import addons, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
-    from argosy.deploy.spec.addon_list import named
+    from argosy.deploy.spec.addon_list import resolve_addons
     from argosy.deploy.spec.layout import Layout
 
-    unwanted, layout, progress = named(names), Layout(name), Progress()
+    unwanted, layout, progress = resolve_addons(names), Layout(name), Progress()
     with (
-        transitions.changing(layout, unfinished.ADDONS) as change,
+        transitions.begin_change(layout, unfinished.ADDON_COMMANDS) as change,
         progress.step(f"{', '.join(item.name for item in unwanted)} removed"),
     ):
-        stays = addons.remove(layout, unwanted, change)
-        user_kubeconfigs.forget_kinds(os.environ, api_url(launch.current(layout)))
+        stays = addons.remove_addons(layout, unwanted, change)
+        user_kubeconfigs.clear_discovery_cache(os.environ, api_url(launch.require_config(layout)))
     if stays:
         print(f"Your objects were kept, but Argosy no longer acts on them: {', '.join(stays)}.")
-    _say_others(layout)
+    _print_other_planes_hint(layout)
 
 
-def _say_others(layout: Layout) -> None:
+def _print_other_planes_hint(layout: Layout) -> None:
     from argosy.deploy.spec import cluster
 
-    if cluster.current(layout).endpoint is not None:
+    if cluster.require_config(layout).endpoint is not None:
         print("This changed only this control plane. Run the same command on the others.")

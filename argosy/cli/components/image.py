@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output
 from argosy.cli.progress import Progress
-from argosy.cli.table import table
+from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
 
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Load, list, remove and build container images.", no_args_is_help=True)
-    group.command("list")(list_)
-    group.command("load")(load)
-    group.command("remove")(remove)
-    group.command("from-packages")(from_packages)
+    group.command("list")(list_images)
+    group.command("load")(load_images)
+    group.command("remove")(remove_images)
+    group.command("from-packages")(build_from_packages)
     app.add_typer(group, name="image")
 
 
-def load(
+def load_images(
     sources: Annotated[
         list[str],
         typer.Argument(
@@ -55,7 +55,7 @@ def load(
             _load(layout, source, source, node or ())
 
 
-def remove(
+def remove_images(
     images: Annotated[list[str], typer.Argument(metavar="IMAGE…", help="Image names, such as my-app:1.")],
     name: NameOption = DEFAULT_NAME,
     node: Annotated[list[str] | None, typer.Option(help="Remove only from this node. Can be repeated.")] = None,
@@ -69,10 +69,10 @@ def remove(
 
     _check_nodes(name)
     with Progress().step(f"{len(images)} image(s) removed"):
-        changes.remove(Layout(name), images, node or ())
+        changes.remove_images(Layout(name), images, node or ())
 
 
-def list_(
+def list_images(
     name: NameOption = DEFAULT_NAME,
     node: Annotated[list[str] | None, typer.Option(help="List only this node's images. Can be repeated.")] = None,
     output: OutputOption = "text",
@@ -84,9 +84,9 @@ def list_(
     from argosy.deploy.lifecycle import cluster_nodes
     from argosy.deploy.spec.layout import Layout
 
-    as_json = check_output(output)
+    as_json = is_json_output(output)
     _check_nodes(name)
-    found = asyncio.run(node_images.images(cluster_nodes.runtime_sockets(Layout(name), node or ())))
+    found = asyncio.run(node_images.list_node_images(cluster_nodes.runtime_sockets(Layout(name), node or ())))
     if as_json:
         nodes = [{"name": one, "images": [asdict(image) for image in images]} for one, images in found.items()]
         print(json.dumps({"nodes": nodes}, indent=1))
@@ -101,26 +101,26 @@ def list_(
         everywhere = len(nodes_) == len(found) > 1
         size = f"{size_bytes / (1 << 20):.1f} MiB"
         lines.append((called, short_id, size, f"all {len(found)}" if everywhere else ", ".join(nodes_)))
-    table(lines)
+    print_table(lines)
 
 
 def _load(layout: Layout, source: str, label: str, nodes: Sequence[str] = ()) -> None:
     """Load one source, and print notes about its images under `label`."""
     from argosy.deploy.lifecycle.image_loading import changes
 
-    changes.load(layout, source, nodes, lambda note: print(f"{label}: {note}", file=sys.stderr))
+    changes.load_from_source(layout, source, nodes, lambda note: print(f"{label}: {note}", file=sys.stderr))
 
 
 def _check_nodes(name: str) -> None:
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.spec.layout import Layout
 
-    config = launch.current(Layout(name))
+    config = launch.require_config(Layout(name))
     if not config.nodes and not config.node_groups:
         raise ValueError(f"cluster {name!r} has no nodes on this machine; load images on the machines that joined it")
 
 
-def from_packages(
+def build_from_packages(
     image: Annotated[str, typer.Argument(metavar="NAME[:TAG]", help="Name of the new image.")],
     packages: Annotated[list[str], typer.Argument(help="Debian packages to include, along with their dependencies.")],
     command: Annotated[
@@ -154,12 +154,12 @@ def from_packages(
         raise ValueError("no destination for the image: pass --load or --output FILE")
     if load:
         _check_nodes(name)
-    spec = package_image.PackageImage(
+    spec = package_image.PackageImageSpec(
         image, packages, shlex.split(command), user, expose or (), env or (), writable or (), without or ()
     )
     progress = Progress()
-    with progress.step(f"{package_image.full_name(image)} built"):
-        archive = package_image.build(spec)
+    with progress.step(f"{package_image.normalize_image_name(image)} built"):
+        archive = package_image.build_image(spec)
     if output is not None:
         with progress.step(f"{output} written"):
             shutil.copyfile(archive, output)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.cli.cluster_config import kubelet_file
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, check_root
 from argosy.cli.progress import Progress
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 NodeArgument = Annotated[str, typer.Argument(help="Name of the node.", metavar="NODE")]
 READY_TIMEOUT_S = 60.0
-_IN_NODE = re.compile(r"([^/.:][^/:]*):(.+)", re.DOTALL)
+_NODE_PATH = re.compile(r"([^/.:][^/:]*):(.+)", re.DOTALL)
 
 
 def register(app: typer.Typer) -> None:
@@ -41,7 +41,7 @@ def list_(name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.spec import cluster
     from argosy.deploy.spec.layout import Layout
 
-    for node in cluster.current(Layout(name)).nodes:
+    for node in cluster.require_config(Layout(name)).nodes:
         print(node.name)
 
 
@@ -63,28 +63,32 @@ def add(
     wait: WaitOption = "",
 ) -> None:
     """Add a node and wait until it is Ready."""
-    from argosy.cli.cluster_config.flag_values import disk_size, node_size
+    from argosy.cli.cluster_config.flag_values import parse_disk_size, parse_node_size
     from argosy.deploy.lifecycle import cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec.cluster import NodeConfig
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
-    with transitions.changing(layout, ["node add"]) as change:
-        config = launch.current(layout)
-        cpus, memory_bytes = node_size(node_cpus, node_memory, len(config.nodes) + 1)
-        disk_bytes = disk_size(node_disk, "--node-disk")
-        flags = kubelet_file.read(kubelet_config)
-        kubelet_file.check(config, NodeConfig(node or "the new node", 0, cpus, memory_bytes, flags=flags))
+    with transitions.begin_change(layout, ["node add"]) as change:
+        config = launch.require_config(layout)
+        cpus, memory_bytes = parse_node_size(node_cpus, node_memory, len(config.nodes) + 1)
+        disk_bytes = parse_disk_size(node_disk, "--node-disk")
+        flags = kubelet_file.read_kubelet_flags(kubelet_config)
+        kubelet_file.check_kubelet_settings(
+            config, NodeConfig(node or "the new node", 0, cpus, memory_bytes, flags=flags)
+        )
         # Without a name, running the command again must finish the node that it began, and not add another.
-        begun = {record.subject for record in unfinished.interrupted(layout, ["node add"])}
+        begun = {record.subject for record in unfinished.list_interrupted(layout, ["node add"])}
         node = node or min(begun, default="")
         if node not in begun or all(item.name != node for item in config.nodes):
-            new = cluster_nodes.new_node(config, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
+            new = cluster_nodes.build_node_config(
+                config, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes
+            )
             node, config = new.name, config.with_node(replace(new, flags=flags))
         transitions.check_running(layout)
         change.begin("node add", node)
-        launch.reload(config, layout)
+        launch.apply_config(config, layout)
         _wait_ready(layout, node)
 
 
@@ -101,30 +105,30 @@ def remove(
     The node is stopped, and its Node object and disk are deleted. For a machine that joined, only the Node object is
     deleted. If the drain times out, the node is kept.
     """
-    from argosy.cli.options import seconds
+    from argosy.cli.options import parse_duration_flag
     from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec.layout import Layout
 
-    layout, progress, timeout_s = Layout(name), Progress(), seconds(timeout, "--timeout")
-    config = launch.current(layout)
+    layout, progress, timeout_s = Layout(name), Progress(), parse_duration_flag(timeout, "--timeout")
+    config = launch.require_config(layout)
     if not config.has_control_plane:
-        raise ValueError(f"run `argosy down{which(name)}` to make this machine leave the cluster")
-    unfinished.check(layout, (*unfinished.NODE_STATES, "node remove"))
-    is_begun = any(record.subject == node for record in unfinished.left(layout))
+        raise ValueError(f"run `argosy down{cluster_name_flag(name)}` to make this machine leave the cluster")
+    unfinished.check_not_interrupted(layout, (*unfinished.NODE_STATE_COMMANDS, "node remove"))
+    is_begun = any(record.subject == node for record in unfinished.list_unfinished(layout))
     own = next((item for item in config.nodes if item.name == node), None)
     if config.is_on_lan and not is_begun:
-        config.node(node)
+        config.get_node(node)
     transitions.check_running(layout)
     # The lock is not held throughout: a drain can take minutes, and the supervisor needs it to forget the node.
-    with unfinished.Change(layout) as change:
+    with unfinished.ChangeTracker(layout) as change:
         change.begin("node remove", node, flags=["--force"] if force else ["--timeout", timeout])
-        if not force and (own.is_wanted if own else not config.is_on_lan):
+        if not force and (own.should_run if own else not config.is_on_lan):
             with progress.step(f"node {node} is drained"):
                 _drain(layout, node, timeout_s)
         with progress.step(f"node {node} is removed"):
             if config.is_on_lan:
-                with launch.changing(layout):
+                with launch.lock_cluster(layout):
                     cluster_nodes.remove_node(layout, node)
                 cluster_nodes.await_removed(layout, node)
             else:
@@ -135,7 +139,7 @@ def _drain(layout: Layout, node: str, timeout_s: float) -> None:
     from argosy.deploy.lifecycle import drain as draining
 
     try:
-        _with_api(layout, lambda api: draining.drain(api, node, timeout_s))
+        _with_api(layout, lambda api: draining.drain_node(api, node, timeout_s))
     except draining.DrainError as error:
         raise draining.DrainError(f"{error}; use --force to remove it anyway") from None
 
@@ -149,7 +153,7 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
-    with _switching(layout, "node crash", node), Progress().step(f"node {node} crashed"):
+    with _changing_power_state(layout, "node crash", node), Progress().step(f"node {node} crashed"):
         cluster_nodes.crash_node(layout, node)
 
 
@@ -159,19 +163,19 @@ def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption 
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
-    with _switching(layout, "node start", node):
+    with _changing_power_state(layout, "node start", node):
         cluster_nodes.start_node(layout, node)
         _wait_ready(layout, node)
 
 
 @contextlib.contextmanager
-def _switching(layout: Layout, command: str, node: str) -> Iterator[None]:
-    """Lock the cluster and record that a node is being switched on or off. Raises ConfigError, NotRunning."""
+def _changing_power_state(layout: Layout, command: str, node: str) -> Iterator[None]:
+    """Lock the cluster and record that a node is being switched on or off. Raises ConfigError, NotRunningError."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
 
-    with transitions.changing(layout, unfinished.NODE_STATES) as change:
-        launch.current(layout).node(node)
+    with transitions.begin_change(layout, unfinished.NODE_STATE_COMMANDS) as change:
+        launch.require_config(layout).get_node(node)
         transitions.check_running(layout)
         change.begin(command, node)
         yield
@@ -191,7 +195,7 @@ def exec_(
     from argosy.deploy.lifecycle import node_commands
     from argosy.deploy.spec.layout import Layout
 
-    node_commands.execute(Layout(name), node, command)
+    node_commands.exec_in_node(Layout(name), node, command)
 
 
 def cp(
@@ -208,23 +212,24 @@ def cp(
     from argosy.deploy.lifecycle import node_commands
     from argosy.deploy.spec.layout import Layout
 
-    from_node, to_node = _IN_NODE.fullmatch(source), _IN_NODE.fullmatch(target)
+    from_node, to_node = _NODE_PATH.fullmatch(source), _NODE_PATH.fullmatch(target)
     inside = from_node or to_node
     here = target if from_node else source
     if inside is None or (from_node and to_node) or not here:
         raise ValueError("one argument must be NODE:PATH and the other a local path (write ./a:b if it has a colon)")
     if here == "-":
         raise ValueError(
-            f"- is not supported; to stream an archive, use `argosy node exec{which(name)} {inside[1]} -- tar …`"
+            f"- is not supported; to stream an archive, use `argosy node exec{cluster_name_flag(name)} {inside[1]} "
+            "-- tar …`"
         )
-    node_commands.copy(Layout(name), inside[1], here=here, there=inside[2], inwards=from_node is None)
+    node_commands.copy_files(Layout(name), inside[1], host_path=here, node_path=inside[2], to_node=from_node is None)
 
 
-def _awaited(layout: Layout) -> str:
+def _target_state(layout: Layout) -> str:
     from argosy.cli.startup import other_cni
     from argosy.deploy.lifecycle import launch
 
-    return other_cni.awaited(launch.current(layout))
+    return other_cni.target_node_state(launch.require_config(layout))
 
 
 def _wait_ready(layout: Layout, node: str) -> None:
@@ -234,23 +239,23 @@ def _wait_ready(layout: Layout, node: str) -> None:
     from argosy.deploy.lifecycle.crash_safety import node_boots
 
     async def wait(api: Client) -> None:
-        await node_boots.wait_ready(api, layout, launch.current(layout), [node], READY_TIMEOUT_S)
+        await node_boots.wait_for_nodes_ready(api, layout, launch.require_config(layout), [node], READY_TIMEOUT_S)
         await processes.wait_pods(api, layout, [node])
 
-    with Progress().step(f"node {node} is {_awaited(layout)}"):
-        image_loading.converge(layout, [node])
+    with Progress().step(f"node {node} is {_target_state(layout)}"):
+        image_loading.sync_node_images(layout, [node])
         _with_api(layout, wait)
 
 
-def _with_api(layout: Layout, ask: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
+def _with_api(layout: Layout, request: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
     import asyncio
 
     from argosy.deploy.lifecycle import bring_up, launch
 
     async def run() -> T:
-        api = bring_up.client(layout, launch.current(layout))
+        api = bring_up.create_client(layout, launch.require_config(layout))
         try:
-            return await ask(api)
+            return await request(api)
         finally:
             await api.close()
 

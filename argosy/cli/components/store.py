@@ -28,8 +28,8 @@ def add(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
 
     The member becomes a voter once it has caught up.
     """
-    layout, member = _change(name, "store add", "", "an etcd member is added")
-    _say(layout, f"{member} joined etcd")
+    layout, member = _change_membership(name, "store add", "", "an etcd member is added")
+    _print_result(layout, f"{member} joined etcd")
 
 
 def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
@@ -38,8 +38,8 @@ def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     The last member cannot be removed. In a cluster with several control planes, use this to remove a control plane
     that is gone.
     """
-    layout, _ = _change(name, "store remove", member, f"etcd member {member} is removed")
-    _say(layout, f"{member} is gone")
+    layout, _ = _change_membership(name, "store remove", member, f"etcd member {member} is removed")
+    _print_result(layout, f"{member} is gone")
 
 
 def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
@@ -47,42 +47,42 @@ def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
 
     Use this when a member has lost its data or needs to start over.
     """
-    layout, _ = _change(name, "store replace", member, f"etcd member {member} is replaced")
-    _say(layout, f"{member} has caught up")
+    layout, _ = _change_membership(name, "store replace", member, f"etcd member {member} is replaced")
+    _print_result(layout, f"{member} has caught up")
 
 
-def _change(name: str, command: str, member: str, step: str) -> tuple[Layout, str]:
+def _change_membership(name: str, command: str, member: str, step: str) -> tuple[Layout, str]:
     """Run or resume an etcd membership change. Return the cluster's layout and the member's name."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
-    from argosy.deploy.lifecycle.store import planes, store_members
-    from argosy.deploy.spec.layout import Layout, store_name
+    from argosy.deploy.lifecycle.store import control_planes, store_members
+    from argosy.deploy.spec.layout import Layout, etcd_member_name
 
     check_root()
     layout = Layout(name)
-    finishes = [command] if command == "store add" else unfinished.STORE
-    with transitions.changing(layout, finishes) as change, Progress().step(step):
-        config = launch.current(layout)
+    finishes = [command] if command == "store add" else unfinished.ETCD_MEMBER_COMMANDS
+    with transitions.begin_change(layout, finishes) as change, Progress().step(step):
+        config = launch.require_config(layout)
         if config.endpoint is not None and command == "store remove":
-            planes.forget(layout, config, member)  # This is a single write to etcd.
+            control_planes.remove_dead_plane(layout, config, member)  # This is a single write to etcd.
             return layout, member
-        store_members.check(config)
+        store_members.check_members_changeable(config)
         if not member:
-            begun = unfinished.interrupted(layout, [command])
-            member = begun[0].subject if begun else store_name(store_members.next_number(config))
-        elif not unfinished.find(layout, command, member):
+            begun = unfinished.list_interrupted(layout, [command])
+            member = begun[0].subject if begun else etcd_member_name(store_members.next_member_number(config))
+        elif not unfinished.find_unfinished(layout, command, member):
             store_members.check_removable(config, member)
         transitions.check_running(layout)
         change.begin(command, member)
-        store_members.finish(layout, command, member)
+        store_members.run_member_command(layout, command, member)
     return layout, member
 
 
-def _say(layout: Layout, done: str) -> None:
+def _print_result(layout: Layout, done: str) -> None:
     """Print the result of a change, and how many member failures etcd now tolerates."""
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.store import planes, store_members
+    from argosy.deploy.lifecycle.store import control_planes, store_members
 
-    config = launch.current(layout)
-    count = config.stores if config.endpoint is None else len(planes.current(layout, config))
-    print(f"{done}; etcd has {store_members.tolerance(count)}.")
+    config = launch.require_config(layout)
+    count = config.stores if config.endpoint is None else len(control_planes.fetch_planes(layout, config))
+    print(f"{done}; etcd has {store_members.describe_fault_tolerance(count)}.")

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.places import which
-from argosy.cli.options import DEFAULT_NAME, NameOption, seconds
-from argosy.cli.table import table
+from argosy.base.well_known import cluster_name_flag
+from argosy.cli.options import DEFAULT_NAME, NameOption, parse_duration_flag
+from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
-    from argosy.deploy.lifecycle.store.store_reader import StoreReader
+    from argosy.deploy.lifecycle.store.store_reader import EtcdReader
     from argosy.pb import etcd_pb2 as pb
 
 PrefixArgument = Annotated[
@@ -30,14 +30,16 @@ _ALWAYS_CHANGING = ("metadata.managedFields",)
 def keys(prefix: PrefixArgument = "", name: NameOption = DEFAULT_NAME) -> None:
     """List keys with their create and modify revisions."""
 
-    async def work(store: StoreReader) -> None:
+    async def work(store: EtcdReader) -> None:
         rows = [
-            (_text(item.key), str(item.create_revision), str(item.mod_revision), str(item.version))
+            (_printable(item.key), str(item.create_revision), str(item.mod_revision), str(item.version))
             async for item in store.keys(os.fsencode(prefix))
         ]
         if not rows:
-            raise ValueError(f"no key begins with {prefix!r}; run `argosy store keys{which(name)}` to list all keys")
-        table([("KEY", "CREATED", "MODIFIED", "WRITES"), *rows])
+            raise ValueError(
+                f"no key begins with {prefix!r}; run `argosy store keys{cluster_name_flag(name)}` to list all keys"
+            )
+        print_table([("KEY", "CREATED", "MODIFIED", "WRITES"), *rows])
 
     _read(name, work)
 
@@ -52,13 +54,13 @@ def get(
 ) -> None:
     """Print a key's value, indenting it if it is JSON."""
 
-    async def work(store: StoreReader) -> None:
-        value = (await _existing(store, key, name, revision)).value
+    async def work(store: EtcdReader) -> None:
+        value = (await _get_existing(store, key, name, revision)).value
         if raw:
             sys.stdout.buffer.write(value)
         else:
-            parsed = _parsed(value)
-            print(_text(value) if parsed is None else json.dumps(parsed, indent=2))
+            parsed = _parse_json(value)
+            print(_printable(value) if parsed is None else json.dumps(parsed, indent=2))
 
     _read(name, work)
 
@@ -79,23 +81,25 @@ def watch(
     """
     import asyncio
 
-    from argosy.deploy.lifecycle.store.store_reader import Forgotten
+    from argosy.deploy.lifecycle.store.store_reader import CompactedError
 
-    for_s = seconds(for_, "--for") if for_ else None
+    for_s = parse_duration_flag(for_, "--for") if for_ else None
 
-    async def follow(store: StoreReader, first: int) -> None:
+    async def follow(store: EtcdReader, first: int) -> None:
         while True:
             try:
-                async for event in store.changes(os.fsencode(prefix), first):
-                    print(f"{event.kv.mod_revision}  {describe(event)}", flush=True)
-            except Forgotten as forgotten:
+                async for event in store.watch(os.fsencode(prefix), first):
+                    print(f"{event.kv.mod_revision}  {describe_event(event)}", flush=True)
+            except CompactedError as forgotten:
                 print(f"argosy: {forgotten}; continuing from there", file=sys.stderr)
-                first = forgotten.oldest
+                first = forgotten.oldest_revision
 
-    async def work(store: StoreReader) -> None:
+    async def work(store: EtcdReader) -> None:
         first = await store.revision() + 1
         if since:
-            first = max(int(since), 1) if since.isdecimal() else (await _existing(store, since, name)).create_revision
+            first = (
+                max(int(since), 1) if since.isdecimal() else (await _get_existing(store, since, name)).create_revision
+            )
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(follow(store, first), for_s)
 
@@ -105,9 +109,9 @@ def watch(
 def members(name: NameOption = DEFAULT_NAME) -> None:
     """Show each member's role and Raft progress."""
 
-    async def work(store: StoreReader) -> None:
-        rows = [(member, *_state(status)) for member, status in (await store.statuses()).items()]
-        table([("MEMBER", "ROLE", "TERM", "COMMITTED", "APPLIED", "AT REVISION"), *rows])
+    async def work(store: EtcdReader) -> None:
+        rows = [(member, *_state(status)) for member, status in (await store.member_statuses()).items()]
+        print_table([("MEMBER", "ROLE", "TERM", "COMMITTED", "APPLIED", "AT REVISION"), *rows])
 
     _read(name, work)
 
@@ -120,43 +124,45 @@ def _state(status: pb.StatusResponse | None) -> tuple[str, ...]:
     return (role if status.leader else "no leader", *map(str, numbers))
 
 
-def _read(name: str, work: Callable[[StoreReader], Awaitable[None]]) -> None:
+def _read(name: str, work: Callable[[EtcdReader], Awaitable[None]]) -> None:
     from argosy.deploy.lifecycle.store import store_reader
     from argosy.deploy.spec.layout import Layout
 
     try:
-        store_reader.read(Layout(name), work)
+        store_reader.run_with_reader(Layout(name), work)
         sys.stdout.flush()
     except BrokenPipeError:  # The reader, such as `head`, has closed the pipe.
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)
         signal.raise_signal(signal.SIGPIPE)
 
 
-async def _existing(store: StoreReader, key: str, name: str, revision: int = 0) -> pb.KeyValue:
+async def _get_existing(store: EtcdReader, key: str, name: str, revision: int = 0) -> pb.KeyValue:
     """Read a key from etcd. Raises ValueError if it does not exist at that revision."""
     found = await store.get(os.fsencode(key), revision) if key else None
     if found is None:
         then = f" at revision {revision}" if revision else ""
-        raise ValueError(f"there is no key {key!r}{then}; run `argosy store keys{which(name)}` to list all keys")
+        raise ValueError(
+            f"there is no key {key!r}{then}; run `argosy store keys{cluster_name_flag(name)}` to list all keys"
+        )
     return found
 
 
-def describe(event: pb.Event) -> str:
+def describe_event(event: pb.Event) -> str:
     """Describe a watch event in one line: the operation, the key and the changed fields."""
-    key = _text(event.kv.key)
+    key = _printable(event.kv.key)
     if event.type == event.DELETE:
         return f"deleted  {key}"
     if event.kv.version == 1:
         return f"created  {key}"
     fields = [
         path
-        for path in _differing(_parsed(event.prev_kv.value), _parsed(event.kv.value))
+        for path in _changed_fields(_parse_json(event.prev_kv.value), _parse_json(event.kv.value))
         if path not in _ALWAYS_CHANGING
     ]
-    return f"changed  {key}  {_text(' '.join(fields).encode())}".rstrip()
+    return f"changed  {key}  {_printable(' '.join(fields).encode())}".rstrip()
 
 
-def _differing(old: object, new: object, above: str = "") -> Iterator[str]:
+def _changed_fields(old: object, new: object, above: str = "") -> Iterator[str]:
     """Yield the changed fields up to two levels deep, such as `spec.nodeName`.
 
     `status` is reported as a whole, because many of its fields change at once.
@@ -166,11 +172,11 @@ def _differing(old: object, new: object, above: str = "") -> Iterator[str]:
     for field in {**old, **new}:
         before, after = old.get(field), new.get(field)
         if before != after:
-            inner = [] if above or field == "status" else list(_differing(before, after, f"{field}."))
+            inner = [] if above or field == "status" else list(_changed_fields(before, after, f"{field}."))
             yield from inner or [above + field]
 
 
-def _parsed(value: bytes) -> object:
+def _parse_json(value: bytes) -> object:
     """Parse a value as JSON, or return None if it is not JSON, such as an encrypted Secret."""
     try:
         return json.loads(value)
@@ -178,7 +184,7 @@ def _parsed(value: bytes) -> object:
         return None
 
 
-def _text(data: bytes) -> str:
+def _printable(data: bytes) -> str:
     """Decode bytes for display, escaping any character that could control the terminal."""
     text = data.decode(errors="backslashreplace")
     return "".join(char if char.isprintable() else char.encode("unicode_escape").decode() for char in text)

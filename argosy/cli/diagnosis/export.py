@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.ip_families import host_port
-from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption, no_logs, version_line
+from argosy.base.ip_families import join_host_port
+from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption, no_logs_message, version_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,12 +24,12 @@ API_TIMEOUT_S = 15.0
 
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Export a cluster's logs or kubeconfig.", no_args_is_help=True)
-    group.command("logs")(logs)
-    group.command("kubeconfig")(kubeconfig)
+    group.command("logs")(export_logs)
+    group.command("kubeconfig")(export_kubeconfig)
     app.add_typer(group, name="export")
 
 
-def logs(
+def export_logs(
     folder: Annotated[str, typer.Argument(help="Output directory. It must be empty or not exist yet.")],
     name: NameOption = DEFAULT_NAME,
 ) -> None:
@@ -40,16 +40,16 @@ def logs(
     """
     from argosy.deploy.lifecycle import export
     from argosy.deploy.spec.layout import Layout
-    from argosy.recording.redaction import scrub
+    from argosy.recording.redaction import redact_json
     from argosy.recording.text_redaction import redact_text
 
     layout = Layout(name)
-    if not os.path.isdir(layout.logs) and not os.path.isdir(layout.state):
-        raise FileNotFoundError(no_logs(name))
-    export.make_folder(folder)
+    if not os.path.isdir(layout.log_dir) and not os.path.isdir(layout.state_dir):
+        raise FileNotFoundError(no_logs_message(name))
+    export.create_export_dir(folder)
     parts: dict[str, Callable[[], str]] = {
-        "machine.txt": lambda: export.machine_facts(version_line()),
-        "cluster.json": lambda: export.configuration(layout),
+        "machine.txt": lambda: export.describe_host(version_line()),
+        "cluster.json": lambda: export.redacted_config(layout),
         "status.txt": lambda: _status(name),
         "objects/": lambda: _objects(layout, folder),
         "processes/ and pods/": lambda: _logs(layout, folder),
@@ -65,9 +65,9 @@ def logs(
             if not part.endswith("/"):
                 export.write_file(f"{folder}/{part}", redact_text(text))
         if problems:
-            export.write_file(f"{folder}/missing.json", json.dumps(scrub(problems), indent=1))
+            export.write_file(f"{folder}/missing.json", json.dumps(redact_json(problems), indent=1))
     finally:
-        export.give(folder, os.environ)
+        export.chown_to_sudo_user(folder, os.environ)
     without = f", except for {', '.join(problems)} (see missing.json)" if problems else ""
     print(f"Exported cluster {name!r} to {folder}{without}.")
 
@@ -94,10 +94,10 @@ def _objects(layout: Layout, folder: str) -> str:
     from argosy.deploy.lifecycle import bring_up, export, launch
     from argosy.host import RealClock
 
-    config, found = launch.current(layout), dict[str, "list[JsonObject]"]()
+    config, found = launch.require_config(layout), dict[str, "list[JsonObject]"]()
 
     async def ask() -> None:
-        api = bring_up.client(layout, config)
+        api = bring_up.create_client(layout, config)
         try:
             async with asyncio.timeout(API_TIMEOUT_S):
                 await export.list_objects(api, found)
@@ -114,7 +114,7 @@ def _objects(layout: Layout, folder: str) -> str:
     return ""
 
 
-def kubeconfig(
+def export_kubeconfig(
     context: typer.Context,
     name: NameOption = DEFAULT_NAME,
     internal: Annotated[
@@ -136,11 +136,11 @@ def kubeconfig(
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.credentials import kubeconfig as files
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
-    from argosy.deploy.network.network import topology_of
+    from argosy.deploy.network.network import build_topology
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
-    config = launch.current(layout)
+    config = launch.require_config(layout)
     if not config.has_control_plane:
         raise ValueError(
             f"this machine is only a node of {name!r}; export the kubeconfig on the control plane's machine"
@@ -149,11 +149,11 @@ def kubeconfig(
     if internal:
         if config.api_only:
             raise ValueError(f"--internal: cluster {name!r} is API-only, and its only address is {server}")
-        first = topology_of(layout, config).control[0]
-        server = f"https://{host_port(first.ip, first.port)}"
+        first = build_topology(layout, config).control_planes[0]
+        server = f"https://{join_host_port(first.ip, first.port)}"
     source = context.get_parameter_source("file")
     if merge or (file and source is not None and source.name == "COMMANDLINE"):
-        user_kubeconfigs.publish(os.environ, layout, server)
+        user_kubeconfigs.add_cluster_context(os.environ, layout, server)
         print(f"kubectl's context is {files.context_name(name)!r}{f' in {file}' if file else ''}.")
     else:
-        print(yaml_io.dump(files.entry(name, server, layout), sort_keys=False).decode(), end="")
+        print(yaml_io.dump(files.build_admin_kubeconfig(name, server, layout), sort_keys=False).decode(), end="")

@@ -11,9 +11,9 @@ from typing import Annotated, Final
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, no_logs
+from argosy.cli.options import DEFAULT_NAME, NameOption, no_logs_message
 
-UPSTREAM_NAMES: Final = {
+PROCESS_BY_UPSTREAM_NAME: Final = {
     "kubelet": "agent",
     "kube-proxy": "proxy",
     "kube-apiserver": "apiserver",
@@ -58,10 +58,10 @@ def logs(
     """
     from argosy.deploy.spec.layout import Layout
 
-    folder = Path(Layout(name).logs)
+    folder = Path(Layout(name).log_dir)
     if not folder.is_dir():
-        raise FileNotFoundError(no_logs(name))
-    processes = matching(component, folder)
+        raise FileNotFoundError(no_logs_message(name))
+    processes = find_matching_processes(component, folder)
     there = [path for process in processes for path in _files(process, folder)]
     if not there:
         names = ", ".join(_processes(folder))
@@ -76,7 +76,7 @@ def logs(
     subprocess.run(line, check=False)
 
 
-def matching(component: str, directory: Path) -> list[str]:
+def find_matching_processes(component: str, directory: Path) -> list[str]:
     """Return the processes with a log in `directory` that `component` names.
 
     An exact process name wins. Otherwise upstream's names are translated, and a name without a number or a node
@@ -86,7 +86,7 @@ def matching(component: str, directory: Path) -> list[str]:
         return [component]
     node, _, name = component.rpartition("/")
     kind = _NUMBER.sub("", name)
-    wanted = UPSTREAM_NAMES.get(kind, kind) + name.removeprefix(kind)
+    wanted = PROCESS_BY_UPSTREAM_NAME.get(kind, kind) + name.removeprefix(kind)
     found = []
     for process in _processes(directory):
         its_node, _, its_name = process.rpartition("/")

@@ -8,20 +8,20 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from argosy.base.places import which
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
-from argosy.cli.table import table
+from argosy.base.well_known import cluster_name_flag
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output
+from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from argosy.deploy.lifecycle.store.store_health import Problem
+    from argosy.deploy.lifecycle.store.store_health import EtcdProblem
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
     from argosy.objects.types import JsonObject
 
 
-SPARE = ("UP", "RESTARTS", "PID", "CPUS", "MEMORY", "ADDRESS", "CPU", "STATE")
+DROPPABLE_COLUMNS = ("UP", "RESTARTS", "PID", "CPUS", "MEMORY", "ADDRESS", "CPU", "STATE")
 """The columns to drop on a narrow terminal, in this order."""
 
 
@@ -34,7 +34,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
 
     Each process is listed with its PID, memory and CPU usage.
     """
-    from argosy.cli.faults.report import as_report, show
+    from argosy.cli.faults.report import fault_to_json, print_faults
     from argosy.deploy.chaos import journal
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
@@ -44,42 +44,44 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.host import real_host
     from argosy.objects.times import rfc3339
 
-    as_json = check_output(output)
+    as_json = is_json_output(output)
     layout = Layout(name)
-    config = launch.current(layout)
+    config = launch.require_config(layout)
     if not launch.is_running(layout):
-        unfinished.check(layout)
-    report = launch.status(layout)
-    faults = journal.in_force(layout)
-    report["faults"] = [as_report(fault) for fault in faults]
+        unfinished.check_not_interrupted(layout)
+    report = launch.get_status(layout)
+    faults = journal.list_active_faults(layout)
+    report["faults"] = [fault_to_json(fault) for fault in faults]
     _add_node_states(layout, config, report)
     report["firewall"] = _firewall_problem(config)
-    _add_store(report, store_health.problems(layout, config))
+    _add_etcd_problems(report, store_health.find_problems(layout, config))
     if config.endpoint is not None:
-        from argosy.deploy.lifecycle import plane_states
+        from argosy.deploy.lifecycle import control_plane_states
 
         report["endpoint"] = str(config.endpoint)
-        report["control_planes"] = [asdict(item) for item in plane_states.find(layout, config)]
-    ending = certificates.ending(layout, config, real_host())
+        report["control_planes"] = [
+            asdict(item) for item in control_plane_states.probe_control_planes(layout, config)
+        ]
+    ending = certificates.find_expiring(layout, config, real_host())
     report["ending_certificates"] = {path: rfc3339(end_s) for path, end_s in ending.items()}
     if as_json:
         print(json.dumps(report, indent=1))
     else:
         _print(report)
         _print_network_problems(report)
-        _say_what_ends(report["ending_certificates"])
+        _print_expiring_certificates(report["ending_certificates"])
         if faults:
             print()
-            show(faults, name)
-    unfinished.check(layout)
-    journal.check_settled(layout)
+            print_faults(faults, name)
+    unfinished.check_not_interrupted(layout)
+    journal.check_no_incomplete_faults(layout)
     if transitions.is_stopping(layout):
         raise launch.LaunchError(
-            f"cluster {name!r} is stopping; run `argosy stop{which(name)}` to wait until it has stopped"
+            f"cluster {name!r} is stopping; run `argosy stop{cluster_name_flag(name)}` to wait until it has stopped"
         )
 
 
-def _add_store(report: dict[str, Any], problems: Sequence[Problem]) -> None:
+def _add_etcd_problems(report: dict[str, Any], problems: Sequence[EtcdProblem]) -> None:
     """Add etcd's problems to the report, and mark the affected members unhealthy even if their processes run."""
     report["store"] = [problem.text for problem in problems]
     members = {name for problem in problems for name in problem.members}
@@ -103,7 +105,7 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
         from argosy.deploy.lifecycle import bring_up
         from argosy.objects.errors import ApiError
 
-        api = bring_up.client(layout, config)
+        api = bring_up.create_client(layout, config)
         try:
             async with asyncio.timeout(3.0):
                 for node in (await api.nodes.list()).items:
@@ -123,10 +125,10 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
     states["Unknown"] += max(0, config.hollow_nodes - len(hollow))
     report["hollow_nodes"] = dict(+states)
     if config.has_control_plane and not config.is_on_lan:
-        report["nodes"] += [_machine(node) for _, node in sorted(found.items())]
+        report["nodes"] += [_joined_node_entry(node) for _, node in sorted(found.items())]
 
 
-def _say_what_ends(certificates: dict[str, str]) -> None:
+def _print_expiring_certificates(certificates: dict[str, str]) -> None:
     for path, end in certificates.items():
         what = "A CA certificate" if path.endswith("ca.crt") else "A certificate that was not renewed"
         print(f"\n{what} expires on {end[:10]}: {path}")
@@ -145,7 +147,7 @@ def _state(node: JsonObject | None) -> str:
 def _network_problems(node: JsonObject | None) -> list[dict[str, str]]:
     from argosy.pod_network import condition
 
-    return [{"cause": cause, "fix": fix} for cause, fix in condition.problems(node or {})]
+    return [{"cause": cause, "fix": fix} for cause, fix in condition.network_problems(node or {})]
 
 
 def _firewall_problem(config: ClusterConfig) -> str:
@@ -153,7 +155,7 @@ def _firewall_problem(config: ClusterConfig) -> str:
     from argosy.pod_network.kernel import KernelError
 
     try:
-        return machine_firewall.problem(config)
+        return machine_firewall.describe_blocked_traffic(config)
     except KernelError as error:
         return f"This machine's firewall could not be checked: {error}"
 
@@ -168,9 +170,9 @@ def _print_network_problems(report: dict[str, Any]) -> None:
         print(f"\n{report['firewall']}")
 
 
-def _machine(node: JsonObject) -> dict[str, Any]:
+def _joined_node_entry(node: JsonObject) -> dict[str, Any]:
     """Convert the Node object of a joined machine to an entry of the report."""
-    from argosy.objects.quantity import milli, value
+    from argosy.objects.quantity import parse_milli, parse_value
 
     status = node.get("status") or {}
     capacity = status.get("capacity") or {}
@@ -180,8 +182,8 @@ def _machine(node: JsonObject) -> dict[str, Any]:
         "state": _state(node),
         "network_problems": _network_problems(node),
         "ip": addresses.get("InternalIP", ""),
-        "cpus": milli(capacity.get("cpu", "0")) / 1000,
-        "memory_bytes": value(capacity.get("memory", "0")),
+        "cpus": parse_milli(capacity.get("cpu", "0")) / 1000,
+        "memory_bytes": parse_value(capacity.get("memory", "0")),
         "crashed": False,
     }
 
@@ -191,7 +193,7 @@ def _print_planes(planes: Sequence[dict[str, Any]], endpoint: str) -> None:
     for item in planes:
         holds = endpoint if item["has_virtual_ip"] else "-"
         lines.append((item["address"], item["member"] or "-", item["state"], holds))
-    table(lines)
+    print_table(lines)
     print()
 
 
@@ -221,7 +223,7 @@ def _print(report: dict[str, Any]) -> None:
         )
     memory_bytes = sum(item["pss_bytes"] for item in report["processes"])
     lines.append(("total", "", "", "", "", f"{memory_bytes / (1 << 20):.1f} MiB", "", ""))
-    table(lines, SPARE)
+    print_table(lines, DROPPABLE_COLUMNS)
     for item in report["processes"]:
         if item.get("reason"):
             print(f"\n{item['name']} exited with {item['exit']}: {item['reason']}")
@@ -236,4 +238,4 @@ def _print(report: dict[str, Any]) -> None:
         nodes.append((node["name"], node["state"], node["ip"], f"{node['cpus']:g}", memory))
     for state, count in report.get("hollow_nodes", {}).items():
         nodes.append((f"{count} hollow", state, "", "", ""))
-    table(nodes, SPARE)
+    print_table(nodes, DROPPABLE_COLUMNS)

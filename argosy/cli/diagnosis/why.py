@@ -12,22 +12,29 @@ from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 import typer
 
-from argosy.base import places
-from argosy.cli.options import NAME_VARIABLE, OutputOption, check_output, command_of, known_clusters, seconds
+from argosy.base import well_known
+from argosy.cli.options import (
+    CLUSTER_NAME_ENV_VAR,
+    OutputOption,
+    command_from_dataclass,
+    complete_cluster_names,
+    is_json_output,
+    parse_duration_flag,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from argosy.discovery import ApiResource
     from argosy.why import Explanation
-    from argosy.why.readers import Reader
+    from argosy.why.readers import ApiReader
 
-NOT_WELL: Final = 1
-CANNOT_TELL: Final = 2
+EXIT_UNHEALTHY: Final = 1
+EXIT_CHECK_FAILED: Final = 2
 """The exit codes follow the convention of diff and grep."""
 
 
-class Access(TypedDict):
+class ClusterAccess(TypedDict):
     """The values that suggested commands need in order to reach the same cluster."""
 
     cluster: str
@@ -36,7 +43,7 @@ class Access(TypedDict):
 
 
 @dataclass(frozen=True)
-class Flags:
+class WhyOptions:
     words: Annotated[
         list[str] | None,
         typer.Argument(
@@ -56,8 +63,8 @@ class Flags:
         str,
         typer.Option(
             "--name",
-            envvar=NAME_VARIABLE,
-            autocompletion=known_clusters,
+            envvar=CLUSTER_NAME_ENV_VAR,
+            autocompletion=complete_cluster_names,
             help="Name of the cluster. [default: kubectl's current context]",
             show_default=False,
         ),
@@ -68,10 +75,10 @@ class Flags:
 
 
 def register(app: typer.Typer) -> None:
-    app.command("why")(command_of(Flags, why))
+    app.command("why")(command_from_dataclass(WhyOptions, why))
 
 
-def why(flags: Flags) -> None:
+def why(flags: WhyOptions) -> None:
     """Explain why an object is unhealthy.
 
     The explanation includes the evidence and the command to run next. Without arguments, it covers everything
@@ -80,34 +87,36 @@ def why(flags: Flags) -> None:
     import asyncio
 
     from argosy.objects.errors import ApiError
-    from argosy.why.explanation import plain
+    from argosy.why.explanation import sanitize_line
 
     try:
-        as_json = check_output(flags.output.lower())
-        found, all_well = asyncio.run(_ask(flags))
+        as_json = is_json_output(flags.output.lower())
+        found, healthy_message = asyncio.run(_explain(flags))
     except (ApiError, ValueError, OSError) as error:
-        print(f"argosy: {plain(error.message if isinstance(error, ApiError) else str(error))}", file=sys.stderr)
-        raise typer.Exit(CANNOT_TELL) from None
+        print(
+            f"argosy: {sanitize_line(error.message if isinstance(error, ApiError) else str(error))}", file=sys.stderr
+        )
+        raise typer.Exit(EXIT_CHECK_FAILED) from None
     is_well = all(each.is_well for each in found)
     if as_json:
         print(
             json.dumps({"is_well": is_well, "explanations": [dataclasses.asdict(each) for each in found]}, indent=1)
         )
     else:
-        text = "\n\n".join(map(str, found)) or plain(all_well)
+        text = "\n\n".join(map(str, found)) or sanitize_line(healthy_message)
         print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
     if not is_well:
-        raise typer.Exit(NOT_WELL if any(each.findings for each in found) else CANNOT_TELL)
+        raise typer.Exit(EXIT_UNHEALTHY if any(each.findings for each in found) else EXIT_CHECK_FAILED)
 
 
-async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
+async def _explain(flags: WhyOptions) -> tuple[list[Explanation], str]:
     """Return the explanations, and the message to print if there are none. Raises ApiError, ValueError or OSError."""
     import asyncio
 
     from argosy.why import live
-    from argosy.why.snapshot import kind_name
+    from argosy.why.snapshot import qualified_kind
 
-    timeout_s, targets = seconds(flags.timeout, "--timeout"), _targets(flags.words or ())
+    timeout_s, targets = parse_duration_flag(flags.timeout, "--timeout"), _parse_targets(flags.words or ())
     if timeout_s <= 0:
         raise ValueError(f"--timeout {flags.timeout}: must be greater than zero")
     if flags.everywhere and (flags.namespace or any(name for _, name in targets)):
@@ -115,13 +124,15 @@ async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
     reader, access, own_namespace = _connect(flags)
     namespace = None if flags.everywhere else flags.namespace.strip().lower() or own_namespace
     async with contextlib.aclosing(reader):
-        served = await _served(reader, access, timeout_s)
-        wanted = [(_resource(served, type_), name) for type_, name in targets if (type_, name) != ("all", "")]
+        served = await _discover_resources(reader, access, timeout_s)
+        wanted = [(_find_resource(served, type_), name) for type_, name in targets if (type_, name) != ("all", "")]
         if any(name for _, name in wanted):
             objects = [_stub(resource, name, namespace or "") for resource, name in wanted]
             asking = (live.why(reader, each, timeout_s=timeout_s, **access) for each in objects)
             return list(await asyncio.gather(*asking)), ""
-        kinds = [kind_name(each.api_version, each.kind) for each, _ in wanted] if len(wanted) == len(targets) else []
+        kinds = (
+            [qualified_kind(each.api_version, each.kind) for each, _ in wanted] if len(wanted) == len(targets) else []
+        )
         if kinds and not any(each.namespaced for each, _ in wanted):
             namespace = None
         found = await live.unwell(reader, namespace, kinds=kinds, timeout_s=timeout_s, **access)
@@ -130,7 +141,7 @@ async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
     return found, f"{what} healthy in {where}."
 
 
-def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
+def _parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:
     """Parse the arguments into (type, name) pairs, where an empty name means all. Raises ValueError if malformed."""
     given = [word.strip() for word in words if word.strip()]
     if not any("/" in word for word in given):
@@ -145,29 +156,31 @@ def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
     return [(type_.lower(), name) for type_, name in parts]
 
 
-def _connect(flags: Flags) -> tuple[Reader, Access, str]:
-    """Return a reader for the cluster, its `Access` values and the namespace that kubectl would use."""
+def _connect(flags: WhyOptions) -> tuple[ApiReader, ClusterAccess, str]:
+    """Return a reader for the cluster, its `ClusterAccess` values and the namespace that kubectl would use."""
     from argosy.client import Client
     from argosy.sdk import connection
-    from argosy.why.readers import ClientReader, HttpsReader
+    from argosy.why.readers import GrpcReader, HttpsReader
 
-    path = flags.kubeconfig or places.kubeconfig(os.environ)
-    current, namespaces = connection.contexts(path) if flags.kubeconfig or os.path.exists(path) else ("", {})
+    path = flags.kubeconfig or well_known.kubeconfig_write_path(os.environ)
+    current, namespaces = connection.list_contexts(path) if flags.kubeconfig or os.path.exists(path) else ("", {})
     is_by_name = not (flags.context or flags.kubeconfig) and bool(flags.name or not current)
-    name = flags.name or places.DEFAULT_NAME
-    context = places.context_name(name) if is_by_name else flags.context or current
-    reader: Reader
+    name = flags.name or well_known.DEFAULT_CLUSTER_NAME
+    context = well_known.context_name(name) if is_by_name else flags.context or current
+    reader: ApiReader
     if is_by_name and context not in namespaces:
-        reader = ClientReader(Client.from_cluster(name, patience_s=0))
+        reader = GrpcReader(Client.from_cluster(name, patience_s=0))
     else:
-        login = connection.login(path, context)
+        login = connection.load_context(path, context)
         reader = HttpsReader(login.server, login.tls, login.token)
-    cluster = places.cluster_name(context) or places.DEFAULT_NAME
-    access = Access(cluster=cluster, context="" if context == current else context, kubeconfig=flags.kubeconfig)
+    cluster = well_known.cluster_name_from_context(context) or well_known.DEFAULT_CLUSTER_NAME
+    access = ClusterAccess(
+        cluster=cluster, context="" if context == current else context, kubeconfig=flags.kubeconfig
+    )
     return reader, access, namespaces.get(context) or "default"
 
 
-async def _served(reader: Reader, access: Access, timeout_s: float) -> Sequence[ApiResource]:
+async def _discover_resources(reader: ApiReader, access: ClusterAccess, timeout_s: float) -> Sequence[ApiResource]:
     """Discover the API resources. Raises ValueError if the server is down or rejects the user, otherwise ApiError."""
     import asyncio
 
@@ -179,25 +192,25 @@ async def _served(reader: Reader, access: Access, timeout_s: float) -> Sequence[
             return (await discovery.discover(reader)).resources
     except (ApiError, TimeoutError) as error:
         if isinstance(error, ApiError) and error.code == 401:
-            again = f"argosy export kubeconfig{places.which(access['cluster'])}"
+            again = f"argosy export kubeconfig{well_known.cluster_name_flag(access['cluster'])}"
             raise ValueError(
                 f"the API server rejected the credentials; run `{again}` to get a new kubeconfig"
             ) from None
         if isinstance(error, ApiError) and error.code not in (503, 504):
             raise
-        said = error.message if isinstance(error, ApiError) else f"timed out after {timeout_s:g}s"
-        status = f"argosy status{places.which(access['cluster'])}"
+        reason = error.message if isinstance(error, ApiError) else f"timed out after {timeout_s:g}s"
+        status = f"argosy status{well_known.cluster_name_flag(access['cluster'])}"
         raise ValueError(
-            f"the API server does not respond; run `{status}` to see whether it is running ({said})"
+            f"the API server does not respond; run `{status}` to see whether it is running ({reason})"
         ) from None
 
 
-def _resource(served: Sequence[ApiResource], type_: str) -> ApiResource:
+def _find_resource(served: Sequence[ApiResource], type_: str) -> ApiResource:
     """Find a resource by kind, plural or short name, optionally followed by `.GROUP` or `.VERSION.GROUP`.
 
     Raises ValueError if the cluster does not serve it.
     """
-    from argosy.why.rules.phrases import nearest
+    from argosy.why.rules.phrases import closest_name
 
     short, _, rest = type_.partition(".")
     names: list[str] = []
@@ -206,7 +219,7 @@ def _resource(served: Sequence[ApiResource], type_: str) -> ApiResource:
         if short in own and rest in ("", each.group, f"{each.version}.{each.group}".rstrip(".")):
             return each
         names += own
-    near = nearest(short, names)
+    near = closest_name(short, names)
     guess = f"did you mean {near}?" if near else f"if it is a name, put its type before it: pod/{type_}"
     raise ValueError(f"the cluster has no resource type {type_}; {guess}")
 

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from argosy.base.places import which
-from argosy.cli.faults.report import as_report, show
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output, seconds
+from argosy.base.well_known import cluster_name_flag
+from argosy.cli.faults.report import fault_to_json, print_faults
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.schedule import Step
 
-Targets = Annotated[
+TargetsArgument = Annotated[
     list[str], typer.Argument(help="Components or nodes, as shown by `argosy status`.", metavar="COMPONENT…")
 ]
 ForOption = Annotated[
@@ -38,13 +38,13 @@ def register(app: typer.Typer) -> None:
         "pause": pause,
         "restart": restart,
         "partition": partition,
-        "loss": loss,
-        "delay": delay,
-        "rate": rate,
+        "loss": drop_packets,
+        "delay": add_latency,
+        "rate": limit_bandwidth,
         "fill-disk": fill_disk,
         "slow-disk": slow_disk,
         "skew-clock": skew_clock,
-        "random": random,
+        "random": inject_random_faults,
         "status": status,
         "heal": heal,
     }
@@ -54,7 +54,7 @@ def register(app: typer.Typer) -> None:
 
 
 def kill(
-    targets: Targets,
+    targets: TargetsArgument,
     hold: Annotated[
         bool, typer.Option("--hold", help="Do not restart the component until the fault is healed.")
     ] = False,
@@ -70,7 +70,7 @@ def kill(
 
 
 def pause(
-    targets: Targets, for_: ForOption = "", dry_run: DryRunOption = False, name: NameOption = DEFAULT_NAME
+    targets: TargetsArgument, for_: ForOption = "", dry_run: DryRunOption = False, name: NameOption = DEFAULT_NAME
 ) -> None:
     """Freeze processes or whole nodes with SIGSTOP.
 
@@ -79,7 +79,7 @@ def pause(
     _inject(name, "pause", targets, {}, for_, dry_run)
 
 
-def restart(targets: Targets, dry_run: DryRunOption = False, name: NameOption = DEFAULT_NAME) -> None:
+def restart(targets: TargetsArgument, dry_run: DryRunOption = False, name: NameOption = DEFAULT_NAME) -> None:
     """Restart processes or nodes gracefully with SIGTERM."""
     _inject(name, "restart", targets, {}, "", dry_run)
 
@@ -119,8 +119,8 @@ def partition(
     _inject(name, "partition", [], settings, for_, dry_run)
 
 
-def loss(
-    targets: Targets,
+def drop_packets(
+    targets: TargetsArgument,
     percent: Annotated[float, typer.Option(help="Percentage of packets to drop.")],
     with_: Annotated[
         list[str] | None, typer.Option("--with", help="Drop only the packets exchanged with these components.")
@@ -135,8 +135,8 @@ def loss(
     _inject(name, "loss", targets, settings, for_, dry_run)
 
 
-def delay(
-    targets: Targets,
+def add_latency(
+    targets: TargetsArgument,
     by: Annotated[str, typer.Option(help="Delay to add in each direction, such as 50ms.")],
     jitter: Annotated[str, typer.Option(help="Random variation of the delay, such as 5ms.")] = "",
     one_way: OneWayOption = False,
@@ -146,15 +146,15 @@ def delay(
 ) -> None:
     """Add network latency to components."""
     settings = {
-        "delay_ms": seconds(by, "--by") * 1000,
-        "jitter_ms": seconds(jitter, "--jitter") * 1000 if jitter else 0.0,
+        "delay_ms": parse_duration_flag(by, "--by") * 1000,
+        "jitter_ms": parse_duration_flag(jitter, "--jitter") * 1000 if jitter else 0.0,
         "one_way": one_way,
     }
     _inject(name, "delay", targets, settings, for_, dry_run)
 
 
-def rate(
-    targets: Targets,
+def limit_bandwidth(
+    targets: TargetsArgument,
     to: Annotated[str, typer.Option(help="Bandwidth limit, such as 512kbit or 10mbit.")],
     one_way: OneWayOption = False,
     for_: ForOption = "",
@@ -170,7 +170,7 @@ def rate(
 
 
 def fill_disk(
-    targets: Targets,
+    targets: TargetsArgument,
     percent: Annotated[float, typer.Option(help="Disk usage to reach, in percent.")] = 100.0,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
@@ -184,28 +184,28 @@ def fill_disk(
 
 
 def slow_disk(
-    targets: Targets,
+    targets: TargetsArgument,
     by: Annotated[str, typer.Option(help="Delay to add to each disk sync, such as 200ms.")],
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Slow down the disk syncs of etcd members."""
-    _inject(name, "slow-disk", targets, {"sync_ms": seconds(by, "--by") * 1000}, for_, dry_run)
+    _inject(name, "slow-disk", targets, {"sync_ms": parse_duration_flag(by, "--by") * 1000}, for_, dry_run)
 
 
 def skew_clock(
-    targets: Targets,
+    targets: TargetsArgument,
     by: Annotated[str, typer.Option(help="Clock offset, such as 5m, or -90s to set the clock back.")],
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Shift the wall clock of processes or nodes."""
-    _inject(name, "skew-clock", targets, {"skew_s": seconds(by, "--by")}, for_, dry_run)
+    _inject(name, "skew-clock", targets, {"skew_s": parse_duration_flag(by, "--by")}, for_, dry_run)
 
 
-def random(
+def inject_random_faults(
     seed: Annotated[int, typer.Option(help="Random seed. The same seed produces the same schedule.")],
     duration: Annotated[str, typer.Option(help="How long to keep injecting faults.")] = "60s",
     faults: Annotated[int, typer.Option(help="Number of faults. 0 means one for every 6 seconds.")] = 0,
@@ -234,27 +234,27 @@ def random(
     from argosy.deploy.chaos import inject, runner, schedule
     from argosy.deploy.spec.layout import Layout
 
-    as_json = check_output(output)
-    cluster = inject.cluster_of(Layout(name))
+    as_json = is_json_output(output)
+    cluster = inject.load_cluster(Layout(name))
     cluster.check_supports_faults()
-    options = schedule.Options(
-        seconds(duration, "--duration"),
+    options = schedule.ScheduleOptions(
+        parse_duration_flag(duration, "--duration"),
         faults,
-        tuple(part for part in kinds.split(",") if part) or schedule.USUAL,
+        tuple(part for part in kinds.split(",") if part) or schedule.DEFAULT_KINDS,
         tuple(part for item in exclude or () for part in item.split(",") if part),
         not allow_quorum_loss,
     )
-    steps = schedule.plan(seed, list(cluster.components.values()), options)
+    steps = schedule.plan_schedule(seed, list(cluster.components.values()), options)
     if as_json:
         print(json.dumps({"seed": seed, "steps": [_step(step) for step in steps]}, indent=1), flush=True)
     else:
         print(f"Seed {seed}, {len(steps)} faults in {options.duration_s:g} s:")
         for step in steps:
-            print(runner.line(step), flush=True)
+            print(runner.format_step(step), flush=True)
     if dry_run:
         return
     try:
-        runner.run(cluster, steps, lambda text: print(text, flush=True) if not as_json else None)
+        runner.run_schedule(cluster, steps, lambda text: print(text, flush=True) if not as_json else None)
     except KeyboardInterrupt:
         print("Interrupted; the injected faults are healed.")
     else:
@@ -276,15 +276,15 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.deploy.chaos import inject, journal
     from argosy.deploy.spec.layout import Layout
 
-    as_json = check_output(output)
-    found = inject.active(inject.cluster_of(Layout(name)).layout)
+    as_json = is_json_output(output)
+    found = inject.list_active_faults(inject.load_cluster(Layout(name)).layout)
     if as_json:
-        print(json.dumps({"faults": [as_report(fault) for fault in found]}, indent=1))
+        print(json.dumps({"faults": [fault_to_json(fault) for fault in found]}, indent=1))
     elif found:
-        show(found, name)
+        print_faults(found, name)
     else:
         print("No active faults.")
-    journal.check_settled(Layout(name))
+    journal.check_no_incomplete_faults(Layout(name))
 
 
 def heal(
@@ -299,12 +299,12 @@ def heal(
 ) -> None:
     """Heal some or all of the active faults."""
     from argosy.deploy.chaos import inject
-    from argosy.deploy.chaos.kinds import kind_of
+    from argosy.deploy.chaos.kinds import get_fault_kind
     from argosy.deploy.spec.layout import Layout
 
-    healed = inject.heal(inject.cluster_of(Layout(name)), ids or ())
+    healed = inject.heal_faults(inject.load_cluster(Layout(name)), ids or ())
     for fault in healed:
-        print(f"Healed: {kind_of(fault.kind).describe(fault)}.")
+        print(f"Healed: {get_fault_kind(fault.kind).describe(fault)}.")
     if not healed:
         print("No active faults.")
 
@@ -312,23 +312,23 @@ def heal(
 def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], for_: str, dry_run: bool) -> None:
     from argosy.deploy.chaos import inject
     from argosy.deploy.chaos.fault import Fault
-    from argosy.deploy.chaos.kinds import kind_of
+    from argosy.deploy.chaos.kinds import get_fault_kind
     from argosy.deploy.spec.layout import Layout
 
-    for_s = seconds(for_, "--for") if for_ else 0.0
-    cluster = inject.cluster_of(Layout(name))
+    for_s = parse_duration_flag(for_, "--for") if for_ else 0.0
+    cluster = inject.load_cluster(Layout(name))
     fault = Fault(kind, tuple(targets), settings)
     if dry_run:
-        checked = inject.check(cluster, fault, for_s)
-        print(f"Dry run: {kind_of(kind).describe(checked)}{f', for {for_s:g} s' if for_s else ''}.")
-        for step in kind_of(kind).steps(cluster, checked):
+        checked = inject.validate_fault(cluster, fault, for_s)
+        print(f"Dry run: {get_fault_kind(kind).describe(checked)}{f', for {for_s:g} s' if for_s else ''}.")
+        for step in get_fault_kind(kind).dry_run_steps(cluster, checked):
             print(f"  {step}")
         return
-    fault = inject.inject(cluster, fault, for_s)
-    print(f"{f'Fault {fault.id}: ' if fault.id else ''}{kind_of(kind).describe(fault)}.")
+    fault = inject.inject_fault(cluster, fault, for_s)
+    print(f"{f'Fault {fault.id}: ' if fault.id else ''}{get_fault_kind(kind).describe(fault)}.")
     if fault.id:
         print(
             f"It heals after {for_s:g} s."
             if for_s
-            else f"Run `argosy chaos heal {fault.id}{which(name)}` to heal it."
+            else f"Run `argosy chaos heal {fault.id}{cluster_name_flag(name)}` to heal it."
         )

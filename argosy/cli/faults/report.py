@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from argosy.base.places import which
-from argosy.cli.table import table
+from argosy.base.well_known import cluster_name_flag
+from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.fault import Fault
 
 
-def as_report(fault: Fault) -> dict[str, Any]:
+def fault_to_json(fault: Fault) -> dict[str, Any]:
     """Convert a fault to its entry in the `-o json` output."""
-    from argosy.deploy.chaos.kinds import kind_of
+    from argosy.deploy.chaos.kinds import get_fault_kind
     from argosy.host import RealClock
     from argosy.objects.times import rfc3339
 
@@ -21,16 +21,20 @@ def as_report(fault: Fault) -> dict[str, Any]:
     return {
         "id": fault.id,
         "kind": fault.kind,
-        "what": kind_of(fault.kind).describe(fault),
+        "what": get_fault_kind(fault.kind).describe(fault),
         "since": rfc3339(fault.begun_s),
         "heals_in_s": None if left_s is None else round(left_s, 1),
     }
 
 
-def show(faults: list[Fault], cluster: str) -> None:
+def print_faults(faults: list[Fault], cluster: str) -> None:
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]
-    for item in map(as_report, faults):
+    for item in map(fault_to_json, faults):
         left_s = item["heals_in_s"]
-        heals = f"`argosy chaos heal {item['id']}{which(cluster)}`" if left_s is None else f"in {left_s:.0f} s"
+        heals = (
+            f"`argosy chaos heal {item['id']}{cluster_name_flag(cluster)}`"
+            if left_s is None
+            else f"in {left_s:.0f} s"
+        )
         lines.append((item["id"], item["kind"], item["since"], heals, item["what"]))
-    table(lines)
+    print_table(lines)

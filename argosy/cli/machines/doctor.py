@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 import typer
 
-from argosy.cli.options import OutputOption, check_output
+from argosy.cli.options import OutputOption, is_json_output
 
 if TYPE_CHECKING:
-    from argosy.deploy.machine.checks.result import Result
+    from argosy.deploy.machine.checks.result import CheckResult
 
 
 def register(app: typer.Typer) -> None:
@@ -26,22 +26,24 @@ def doctor(output: OutputOption = "text") -> None:
     The command prints a fix for each problem and changes nothing. It exits with 1 if it finds a problem.
     """
     from argosy.deploy.machine import preflight
-    from argosy.deploy.machine.checks.result import Status
+    from argosy.deploy.machine.checks.result import CheckStatus
 
-    as_json, found = check_output(output), preflight.examine()
+    as_json, found = is_json_output(output), preflight.run_all_checks()
     counts = Counter(result.status for _, result in found)
     if as_json:
         checks = [{"check": name, **asdict(result)} for name, result in found]
-        print(json.dumps({"ok": not counts[Status.PROBLEM], "checks": checks}, indent=1))
+        print(json.dumps({"ok": not counts[CheckStatus.PROBLEM], "checks": checks}, indent=1))
     else:
-        show(found)
-        problems, warnings, skipped = (counts[item] for item in (Status.PROBLEM, Status.WARNING, Status.NOT_CHECKED))
+        print_results(found)
+        problems, warnings, skipped = (
+            counts[item] for item in (CheckStatus.PROBLEM, CheckStatus.WARNING, CheckStatus.NOT_CHECKED)
+        )
         print(f"Problems: {problems}. Warnings: {warnings}. Not checked: {skipped}.")
-    if counts[Status.PROBLEM]:
+    if counts[CheckStatus.PROBLEM]:
         raise typer.Exit(1)
 
 
-def show(found: Sequence[tuple[str, Result]]) -> None:
+def print_results(found: Sequence[tuple[str, CheckResult]]) -> None:
     """Print each result on a line, with its fix below it."""
     for name, result in found:
         print(f"{result.status:<12} {name:<10} {result.message}")

@@ -21,13 +21,13 @@ def envtest_assets(
 
     The command writes kube-apiserver and etcd executables that start Argosy, and adds kubectl if it is installed.
     """
-    from argosy.base import extra
+    from argosy.base import optional_dependencies
     from argosy.deploy.envtest import assets
     from argosy.deploy.machine.kubectl import which
 
-    extra.check()
+    optional_dependencies.require_cluster_extra()
     kubectl = which()
-    assets.write(folder, kubectl)
+    assets.write_assets(folder, kubectl)
     if kubectl is None:
         typer.echo(
             "kubectl was left out because it is not installed; if your suite needs it, install it and run this again",

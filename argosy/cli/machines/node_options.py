@@ -6,18 +6,18 @@ from typing import Annotated
 
 import typer
 
-IgnoreFirewall = Annotated[
+IgnoreFirewallOption = Annotated[
     bool,
     typer.Option("--ignore-firewall", help="Start even if this machine's firewall blocks the cluster's traffic."),
 ]
-Labels = Annotated[
+NodeLabelsOption = Annotated[
     list[str] | None, typer.Option("--node-label", help="Label to put on the Node, as KEY=VALUE. Can be repeated.")
 ]
-Taints = Annotated[
+NodeTaintsOption = Annotated[
     list[str] | None,
     typer.Option("--node-taint", help="Taint to put on the Node, as KEY=VALUE:EFFECT. Can be repeated."),
 ]
-Cloud = Annotated[
+CloudOption = Annotated[
     str,
     typer.Option(
         "--cloud",
@@ -25,13 +25,15 @@ Cloud = Annotated[
         "aws, gce or azure.",
     ),
 ]
-MetadataUrl = Annotated[
+MetadataUrlOption = Annotated[
     str, typer.Option("--metadata-url", help="URL of the cloud's metadata service. [default: http://169.254.169.254]")
 ]
 
 
-def checked(labels: list[str] | None, taints: list[str] | None) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def validate_labels_and_taints(
+    labels: list[str] | None, taints: list[str] | None
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Validate and return the node's labels and taints. Raises ValueError for an invalid one."""
     from argosy.deploy.config import checks
 
-    return tuple(map(checks.own_label, labels or ())), tuple(map(checks.taint, taints or ()))
+    return tuple(map(checks.validate_kubelet_label, labels or ())), tuple(map(checks.validate_taint, taints or ()))

@@ -7,25 +7,25 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.base.places import anew, which
-from argosy.cli.cluster_config import address_ranges, flag_values, scheduler_file
-from argosy.cli.cluster_config.address_ranges import IpFamilyOption
+from argosy.base.well_known import cluster_name_flag, recreate_cluster_hint
+from argosy.cli.cluster_config import cidrs, flag_values, scheduler_file
+from argosy.cli.cluster_config.cidrs import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
-from argosy.cli.help_layout import GroupedFlags
-from argosy.cli.machines.node_options import IgnoreFirewall
-from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, command_of
+from argosy.cli.help_layout import GroupedFlagsCommand
+from argosy.cli.machines.node_options import IgnoreFirewallOption
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, command_from_dataclass
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
-    from argosy.deploy.lifecycle.crash_safety.unfinished import Change
+    from argosy.deploy.lifecycle.crash_safety.unfinished import ChangeTracker
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
 
-DEFAULT_PORT = 6443
+DEFAULT_API_PORT = 6443
 
 
 @dataclass(frozen=True)
-class Options:
+class ServerOptions:
     """The flags of `argosy server`."""
 
     name: NameOption = DEFAULT_NAME
@@ -64,24 +64,24 @@ class Options:
     cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
     flag: flag_values.FlagOption = None
     scheduler_config: SchedulerConfigOption = ""
-    ignore_firewall: IgnoreFirewall = False
+    ignore_firewall: IgnoreFirewallOption = False
     wait: WaitOption = ""
 
 
 def register(app: typer.Typer) -> None:
-    app.command("server", cls=GroupedFlags)(command_of(Options, server))
+    app.command("server", cls=GroupedFlagsCommand)(command_from_dataclass(ServerOptions, start_server))
 
 
-def server(options: Options) -> None:
+def start_server(options: ServerOptions) -> None:
     """Start a control plane that other machines can join.
 
     The command prints the `argosy join` line to run on each node.
     """
-    from argosy.cli.machines.token import join_command, make
+    from argosy.cli.machines.token import create_node_token, join_command
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout
-    from argosy.lookup.instance_metadata import CLOUDS
+    from argosy.lookup.instance_metadata import METADATA_CLIENTS
 
     preflight.check_root()
     name = options.name
@@ -89,32 +89,33 @@ def server(options: Options) -> None:
     if options.join or options.token:
         _join(layout, options, progress)
         return
-    with transitions.changing(layout, unfinished.STARTS) as change:
+    with transitions.begin_change(layout, unfinished.START_COMMANDS) as change:
         config = _start(layout, options, progress, change)
     print(f"The control plane of cluster {name!r} runs on this machine. To add a node, run this on it:")
-    print(f"    {join_command(config, make(layout, config))}")
-    print(f"The token expires in a day; run `argosy token create{which(name)}` to create another.")
+    print(f"    {join_command(config, create_node_token(layout, config))}")
+    print(f"The token expires in a day; run `argosy token create{cluster_name_flag(name)}` to create another.")
     for flag in config.flags.get("autoscaler", ()):
         key, _, cloud = flag.partition("=")
-        if key == "--cloud-provider" and cloud in CLOUDS:
+        if key == "--cloud-provider" and cloud in METADATA_CLIENTS:
             print(
-                f"Run `argosy token create --start-script {cloud}{which(name)}` to print the cloud's startup script."
+                f"Run `argosy token create --start-script {cloud}{cluster_name_flag(name)}` to print the cloud's "
+                "startup script."
             )
     if config.endpoint is not None:
-        print(f"Run `argosy token create --server{which(name)}` to see how to add another control plane.")
+        print(f"Run `argosy token create --server{cluster_name_flag(name)}` to see how to add another control plane.")
 
 
-def _start(layout: Layout, options: Options, progress: Progress, change: Change) -> ClusterConfig:
+def _start(layout: Layout, options: ServerOptions, progress: Progress, change: ChangeTracker) -> ClusterConfig:
     """Create a control plane or update the existing one, start it, and return its configuration."""
     from argosy.cli.cluster_config import endpoint_flags, process_flags
     from argosy.cli.startup import processes, resume
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.machine import preflight
-    from argosy.deploy.spec import cluster, external_store
+    from argosy.deploy.spec import cluster, external_etcd
 
-    files = external_store.Files(options.etcd_ca, options.etcd_certificate, options.etcd_key)
-    existing = cluster.load(layout)
-    preflight.check_server()
+    files = external_etcd.EtcdTlsFiles(options.etcd_ca, options.etcd_certificate, options.etcd_key)
+    existing = cluster.load_config(layout)
+    preflight.check_can_run_control_plane()
     if existing is None:
         config = _new_config(
             options.name,
@@ -122,38 +123,43 @@ def _start(layout: Layout, options: Options, progress: Progress, change: Change)
             ip_family=options.ip_family,
             stores=1 if options.stores is None else options.stores,
             etcd_servers=options.etcd_servers,
-            port=DEFAULT_PORT if options.port is None else options.port,
-            flags=process_flags.read(options.flag or []),
+            port=DEFAULT_API_PORT if options.port is None else options.port,
+            flags=process_flags.parse_process_flags(options.flag or []),
         )
-        external_store.check(config.etcd_servers, files, uplink=True)
+        external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=True)
         config = replace(config, etcd_identity=bool(options.etcd_certificate), cni=options.cni or "auto")
         flag_values.check_pod_network(config.cni)
     else:
-        flag_values.refuse_others(existing, ("--cni", bool(options.cni), options.cni == existing.cni))
+        flag_values.reject_conflicting_flags(existing, ("--cni", bool(options.cni), options.cni == existing.cni))
         _check_same(existing, options)
-        config = replace(existing, flags=process_flags.merged(existing.flags, process_flags.read(options.flag or [])))
-    config = endpoint_flags.with_names(config, options.tls_san or ())
-    config = endpoint_flags.with_endpoint(config, options.virtual_ip, options.endpoint)
+        config = replace(
+            existing,
+            flags=process_flags.merge_process_flags(
+                existing.flags, process_flags.parse_process_flags(options.flag or [])
+            ),
+        )
+    config = endpoint_flags.add_tls_sans(config, options.tls_san or ())
+    config = endpoint_flags.apply_endpoint_flags(config, options.virtual_ip, options.endpoint)
     is_opened = existing is not None and existing.endpoint != config.endpoint
     if existing is None:
         cleanup.remove_leftovers(layout, progress.step)
         preflight.check_server_ports(config)
     elif is_opened:
-        preflight.check_store_ports(config)
+        preflight.check_etcd_ports(config)
     if existing is None or is_opened:
         preflight.check_firewall(config, is_ignored=options.ignore_firewall)
 
     def stop() -> None:
         if existing is not None and launch.is_running(layout):
             with progress.step("the control plane stops for the change"):
-                launch.halt(layout)
+                launch.stop_cluster(layout)
 
-    plan = resume.begin(layout, change, "server", resume.Plan(asdict(files)))
-    config = scheduler_file.install(options.scheduler_config, layout, config, stop)
+    plan = resume.record_start(layout, change, "server", resume.StartPlan(asdict(files)))
+    config = scheduler_file.install_scheduler_config(options.scheduler_config, layout, config, stop)
     if config != existing:
         stop()
-    processes.start(layout, config, progress, plan.etcd_files)
-    processes.wait(layout, config, progress)
+    processes.start_processes(layout, config, progress, plan.etcd_files)
+    processes.wait_for_cluster(layout, config, progress)
     if is_opened:
         print(
             "Note: nodes that already joined connect only to this machine until you run the command below on "
@@ -162,16 +168,16 @@ def _start(layout: Layout, options: Options, progress: Progress, change: Change)
     return config
 
 
-def _join(layout: Layout, options: Options, progress: Progress) -> None:
+def _join(layout: Layout, options: ServerOptions, progress: Progress) -> None:
     """Join a cluster as an additional control plane. Raises ValueError for flags that the cluster determines."""
     from argosy.cli.cluster_config import endpoint_flags, process_flags
-    from argosy.cli.startup import further_plane
+    from argosy.cli.startup import join_control_plane
     from argosy.deploy.join import bootstrap, server_tokens
 
     if not options.join or not options.token:
-        making = f"`argosy token create --server{which(layout.name)}` on a control plane"
+        making = f"`argosy token create --server{cluster_name_flag(layout.name)}` on a control plane"
         raise ValueError(f"--join and --token must be used together: run {making} to print both")
-    for item in fields(Options):
+    for item in fields(ServerOptions):
         is_own = item.name in (
             "name",
             "advertise_address",
@@ -186,26 +192,26 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
             raise ValueError(
                 f"--{item.name.replace('_', '-')} cannot be combined with --join, which takes it from the cluster"
             )
-    wanted = further_plane.Wanted(
+    wanted = join_control_plane.JoinOptions(
         bootstrap.parse_server(options.join),
-        server_tokens.parse(options.token),
+        server_tokens.parse_server_token(options.token),
         options.advertise_address,
-        endpoint_flags.names(options.tls_san or ()),
-        process_flags.read(options.flag or []),
+        endpoint_flags.parse_tls_sans(options.tls_san or ()),
+        process_flags.parse_process_flags(options.flag or []),
         options.ignore_firewall,
     )
-    further_plane.join(layout, wanted, progress)
+    join_control_plane.join(layout, wanted, progress)
 
 
 def _new_config(
     name: str, address: str, *, ip_family: str, stores: int, etcd_servers: str, port: int, flags: dict[str, list[str]]
 ) -> ClusterConfig:
     """Build a new control plane's configuration. Raises ValueError for a bad flag, or NoAddress."""
-    from argosy.deploy.network import machine_network, own_addresses
+    from argosy.deploy.network import host_addresses, machine_network
     from argosy.deploy.spec.cluster import ClusterConfig
 
     external = tuple(url for url in etcd_servers.split(",") if url)
-    flag_values.check_stores(stores, external)
+    flag_values.check_etcd_member_count(stores, external)
     if not 0 < port < 65_535:
         raise ValueError(f"--port {port}: must be between 1 and 65534, because the next port is used too")
     config = ClusterConfig(
@@ -215,28 +221,31 @@ def _new_config(
         etcd_servers=external,
         flags=flags,
     )
-    config = address_ranges.chosen(config, ip_family, {}, 0)
+    config = cidrs.assign_cidrs(config, ip_family, {}, 0)
     try:
-        addresses = own_addresses.known(address, "--advertise-address", family=config.families[0])
-    except machine_network.NoAddress as error:
+        addresses = host_addresses.resolve_host_addresses(
+            address, "--advertise-address", family=config.ip_families[0]
+        )
+    except machine_network.HostAddressError as error:
         advice = "" if address else "; give its address with --advertise-address"
-        raise machine_network.NoAddress(f"{error}{advice}") from None
-    return own_addresses.placed(config, addresses, "--advertise-address", are_given=bool(address))
+        raise machine_network.HostAddressError(f"{error}{advice}") from None
+    return host_addresses.apply_host_addresses(config, addresses, "--advertise-address", are_given=bool(address))
 
 
-def _check_same(existing: ClusterConfig, options: Options) -> None:
+def _check_same(existing: ClusterConfig, options: ServerOptions) -> None:
     """Raise ValueError if the existing cluster is not from `argosy server`, or has another address, port or etcd."""
-    its_flag = which(existing.name)
+    its_flag = cluster_name_flag(existing.name)
     if existing.is_on_lan:
         raise ValueError(
-            f"cluster {existing.name!r} was created on this machine by `argosy up{its_flag}`; {anew(existing.name)}"
+            f"cluster {existing.name!r} was created on this machine by `argosy up{its_flag}`; "
+            f"{recreate_cluster_hint(existing.name)}"
         )
     if not existing.has_control_plane:
         raise ValueError(
             f"this machine is already node {existing.nodes[0].name} of cluster {existing.name!r}; use another "
             f"--name to create a new cluster, or run `argosy down{its_flag}` to leave that one"
         )
-    flag_values.refuse_others(existing, address_ranges.asked_of(existing, options.ip_family))
+    flag_values.reject_conflicting_flags(existing, cidrs.compare_ip_family(existing, options.ip_family))
     others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]
     asked_and_there = {
         "advertise-address": (options.advertise_address if any(others) else None, ",".join(existing.addresses)),

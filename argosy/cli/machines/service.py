@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 from typer.core import TyperGroup
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
-    from argosy.deploy.lifecycle.host_access.service_urls import Carried, Url
+    from argosy.deploy.lifecycle.host_access.service_urls import PortForwardTarget, ServiceUrl
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
 
@@ -33,13 +33,13 @@ def register(app: typer.Typer) -> None:
         help="Get Service URLs, or start a cluster at boot.",
         no_args_is_help=True,
     )
-    group.command("url")(url)
-    group.command("install")(install)
-    group.command("remove")(remove)
+    group.command("url")(print_service_urls)
+    group.command("install")(install_unit)
+    group.command("remove")(remove_unit)
     app.add_typer(group, name="service")
 
 
-def url(
+def print_service_urls(
     service: Annotated[
         str,
         typer.Argument(metavar="NAME", help="Name of a Service or Ingress. Use ingress/NAME to select an Ingress."),
@@ -65,9 +65,9 @@ def url(
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout
 
-    as_json = check_output(output)
+    as_json = is_json_output(output)
     layout = Layout(name)
-    config = launch.current(layout)
+    config = launch.require_config(layout)
     if config.api_only:
         raise ValueError(f"cluster {name!r} is API-only (`up --api-only`), so it has no pods to connect to")
     preflight.check_root()
@@ -75,15 +75,15 @@ def url(
         raise ValueError(
             f"this machine is only a node of cluster {name!r}; run this on the machine that runs `argosy server`"
         )
-    found = asyncio.run(service_urls.find(layout, config, service, namespace, https))
-    carried = [item for item in found if isinstance(item, service_urls.Carried)]
+    found = asyncio.run(service_urls.find_urls(layout, config, service, namespace, https))
+    carried = [item for item in found if isinstance(item, service_urls.PortForwardTarget)]
     if carried:
-        _carry(layout, config, found, as_json)
+        _forward_ports(layout, config, found, as_json)
     else:
-        _show([item for item in found if isinstance(item, service_urls.Url)], as_json)
+        _show([item for item in found if isinstance(item, service_urls.ServiceUrl)], as_json)
 
 
-def _show(urls: Sequence[Url], as_json: bool) -> None:
+def _show(urls: Sequence[ServiceUrl], as_json: bool) -> None:
     """Print the URLs to stdout and the hints to stderr, so that scripts can read the URLs."""
     import json
     import sys
@@ -99,7 +99,9 @@ def _show(urls: Sequence[Url], as_json: bool) -> None:
             print(f"or by hostname: {item.hint}", file=sys.stderr)
 
 
-def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried], as_json: bool) -> None:
+def _forward_ports(
+    layout: Layout, config: ClusterConfig, found: Sequence[ServiceUrl | PortForwardTarget], as_json: bool
+) -> None:
     """Forward local ports to the Service until the command is interrupted. Raises NoUrlError."""
     import asyncio
     import sys
@@ -110,31 +112,31 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
     from argosy.deploy.network import relay
     from argosy.deploy.spec.topology import LOOPBACK
 
-    path = service_urls.way_in(layout, config)
-    urls: list[Url] = []
+    path = service_urls.forwarding_netns(layout, config)
+    urls: list[ServiceUrl] = []
     sockets: dict[int, str] = {}
     for item in found:
-        if isinstance(item, service_urls.Url):
+        if isinstance(item, service_urls.ServiceUrl):
             urls.append(item)
             continue
-        sock: Any = netns.listening("", LOOPBACK, 0, item.protocol)
-        urls.append(service_urls.Url(item.name, f"{item.scheme}://{LOOPBACK}:{sock.getsockname()[1]}"))
+        sock: Any = netns.open_listener("", LOOPBACK, 0, item.protocol)
+        urls.append(service_urls.ServiceUrl(item.name, f"{item.scheme}://{LOOPBACK}:{sock.getsockname()[1]}"))
         sockets[sock.detach()] = item.target
     _show(urls, as_json)
     print("Forwarding until you press Ctrl-C.", file=sys.stderr)
     if path:
         # The listeners stay in the host's network namespace, while new connections start from the node's.
         with open(path, "rb") as file:
-            syscalls.enter_network(file.fileno())
+            syscalls.enter_network_namespace(file.fileno())
     asyncio.run(relay.run(relay.Config(tuple(sockets.values()), tuple(map(str, sockets)))))
 
 
-def install(name: NameOption = DEFAULT_NAME) -> None:
+def install_unit(name: NameOption = DEFAULT_NAME) -> None:
     """Install a systemd unit that starts the cluster at boot.
 
     The unit takes over what `up`, `server` or `join` started on this machine, which keeps running.
     """
-    from argosy.base import places
+    from argosy.base import well_known
     from argosy.deploy.lifecycle import launch, systemd
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.machine import preflight
@@ -142,14 +144,14 @@ def install(name: NameOption = DEFAULT_NAME) -> None:
 
     preflight.check_root()
     layout = Layout(name)
-    launch.current(layout)
-    unfinished.check(layout, unfinished.FINISHED_BY_UP)  # The unit runs `up`.
+    launch.require_config(layout)
+    unfinished.check_not_interrupted(layout, unfinished.COMMANDS_FINISHED_BY_UP)  # The unit runs `up`.
     with Progress().step(f"systemd manages cluster {name!r}"):
-        path = systemd.install(layout, places.kubeconfig(os.environ))
+        path = systemd.install_unit(layout, well_known.kubeconfig_write_path(os.environ))
     print(f"Its unit is {path}.")
 
 
-def remove(name: NameOption = DEFAULT_NAME) -> None:
+def remove_unit(name: NameOption = DEFAULT_NAME) -> None:
     """Remove the cluster's systemd unit.
 
     The cluster keeps running. `argosy down` also removes the unit.
@@ -159,5 +161,5 @@ def remove(name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.spec.layout import Layout
 
     preflight.check_root()
-    removed = systemd.remove(Layout(name))
+    removed = systemd.remove_unit(Layout(name))
     print(f"systemd does not start cluster {name!r}{' any more' if removed else '; there was no unit to remove'}.")

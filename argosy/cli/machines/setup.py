@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.options import own_name
+from argosy.cli.options import program_name
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from argosy.deploy.machine.kubectl import Kubectl
+    from argosy.deploy.machine.kubectl import KubectlBinary
     from argosy.deploy.machine.packages import Distribution
 
 
@@ -30,70 +30,72 @@ def setup(
 
     Existing services are not touched. Services that come with the new packages are not started, now or at boot.
     """
-    from argosy.base import extra
+    from argosy.base import optional_dependencies
     from argosy.deploy.machine import installation, kubectl, packages
     from argosy.deploy.machine.checks import runtime
 
-    extra.check()
-    distribution = packages.distribution()
-    lacking = packages.missing(optional=True, tests=tests)
-    if "runc" not in lacking and "crun" not in lacking and runtime.lacks_runc():
-        lacking.append("runc")
-    names = packages.names(lacking, distribution.family)
+    optional_dependencies.require_cluster_extra()
+    distribution = packages.detect_distribution()
+    missing = packages.missing_requirements(optional=True, tests=tests)
+    if "runc" not in missing and "crun" not in missing and runtime.needs_runc():
+        missing.append("runc")
+    names = packages.package_names(missing, distribution.family)
     copied = _kubectl_to_copy()
     if not names and copied is None:
         _check_host()
         print("Nothing is missing.")
         return
     if names:
-        print(f"{distribution.name} lacks {', '.join(lacking)}.")
+        print(f"{distribution.name} lacks {', '.join(missing)}.")
         if distribution.family != "debian":
-            raise ValueError(_by_hand(names, distribution))
-        print(f"As root: apt-get update && {packages.command(names, distribution.family)}")
+            raise ValueError(_manual_instructions(names, distribution))
+        print(f"As root: apt-get update && {packages.install_command(names, distribution.family)}")
     if copied is not None:
-        print(f"As root: cp {copied.path} {kubectl.TARGET}")
+        print(f"As root: cp {copied.path} {kubectl.INSTALL_PATH}")
     if dry_run:
         return
     if os.geteuid() != 0:
         raise PermissionError("installing needs root: run it with sudo")
-    if not yes and not _agrees():
+    if not yes and not _confirm():
         raise ValueError("cancelled; nothing was changed")
     sys.stdout.flush()
     if names:
-        installation.install(names)
+        installation.install_packages(names)
     if copied is not None:
         kubectl.install(copied)
     _check_host()
-    print(f"Everything is installed. Run `{own_name()} up` to start a cluster.")
+    print(f"Everything is installed. Run `{program_name()} up` to start a cluster.")
 
 
 def _check_host() -> None:
     """Print the problems that packages do not fix. They are not errors, as this may be an image for another host."""
     from argosy.cli.machines import doctor
     from argosy.deploy.machine import preflight
-    from argosy.deploy.machine.checks.result import Status
+    from argosy.deploy.machine.checks.result import CheckStatus
 
-    left = [(name, result) for name, result in preflight.examine() if name != "kubectl"]
-    doctor.show([(name, result) for name, result in left if result.status in (Status.PROBLEM, Status.WARNING)])
+    left = [(name, result) for name, result in preflight.run_all_checks() if name != "kubectl"]
+    doctor.print_results(
+        [(name, result) for name, result in left if result.status in (CheckStatus.PROBLEM, CheckStatus.WARNING)]
+    )
 
 
-def _kubectl_to_copy() -> Kubectl | None:
+def _kubectl_to_copy() -> KubectlBinary | None:
     """Return the kubectl to install, or None if PATH has a recent one or the user must install it by hand."""
     from argosy.deploy.machine import kubectl
 
-    found = kubectl.on_path()
+    found = kubectl.find_on_path()
     if found is not None and found.is_new_enough:
         return None
     state = f"{found.path} is 1.{found.minor}" if found is not None else "there is none"
-    print(f"kubectl 1.{kubectl.LEAST_MINOR} or newer is needed, and {state}.")
-    is_own = found is not None and found.path == kubectl.TARGET
-    if not is_own and (own := kubectl.own()) is not None:
+    print(f"kubectl 1.{kubectl.MIN_MINOR_VERSION} or newer is needed, and {state}.")
+    is_own = found is not None and found.path == kubectl.INSTALL_PATH
+    if not is_own and (own := kubectl.find_packaged()) is not None:
         return own
-    print(f"To install it, see {kubectl.INSTRUCTIONS}")
+    print(f"To install it, see {kubectl.INSTALL_DOCS_URL}")
     return None
 
 
-def _by_hand(names: Collection[str], distribution: Distribution) -> str:
+def _manual_instructions(names: Collection[str], distribution: Distribution) -> str:
     """Return manual installation instructions for a distribution on which Argosy is untested."""
     from argosy.deploy.machine import packages
 
@@ -101,11 +103,11 @@ def _by_hand(names: Collection[str], distribution: Distribution) -> str:
         return f"Argosy is untested on {distribution.name}. On Debian the packages are: {' '.join(names)}"
     return (
         f"Argosy is untested on {distribution.name}. This should install what it needs; then run this again:\n    "
-        f"{packages.command(names, distribution.family)}"
+        f"{packages.install_command(names, distribution.family)}"
     )
 
 
-def _agrees() -> bool:
+def _confirm() -> bool:
     """Ask for confirmation, with yes as the default. Raises ValueError if stdin is at its end."""
     try:
         return input("Continue? [Y/n] ").strip().lower() in ("", "y", "yes")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy.cli.machines import node_options
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output
 
 if TYPE_CHECKING:
     from argosy.deploy.join.server_tokens import ServerToken
@@ -17,18 +17,18 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
 
-DAY_S = 86_400.0
+DEFAULT_TTL_S = 86_400.0
 
 
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Manage the tokens that machines join with.", no_args_is_help=True)
-    group.command("create")(create)
-    group.command("list")(list_)
-    group.command("delete")(delete)
+    group.command("create")(create_token)
+    group.command("list")(list_tokens)
+    group.command("delete")(delete_token)
     app.add_typer(group, name="token")
 
 
-def create(
+def create_token(
     name: NameOption = DEFAULT_NAME,
     ttl: Annotated[
         str,
@@ -54,58 +54,62 @@ def create(
             help="git+URL or wheel URL that the startup script installs Argosy from if the machine image lacks it."
         ),
     ] = "",
-    metadata_url: node_options.MetadataUrl = "",
-    node_label: node_options.Labels = None,
-    node_taint: node_options.Taints = None,
+    metadata_url: node_options.MetadataUrlOption = "",
+    node_label: node_options.NodeLabelsOption = None,
+    node_taint: node_options.NodeTaintsOption = None,
 ) -> None:
     """Create a token and print the join command."""
     from argosy.deploy.join import start_script as script
     from argosy.lookup import instance_metadata
 
-    labels, taints = node_options.checked(node_label, node_taint)
+    labels, taints = node_options.validate_labels_and_taints(node_label, node_taint)
     if start_script:
-        instance_metadata.check(start_script, metadata_url or instance_metadata.URL)
+        instance_metadata.validate_cloud_and_url(start_script, metadata_url or instance_metadata.DEFAULT_METADATA_URL)
         if server:
             raise ValueError("--start-script (for nodes) cannot be combined with --server (for a control plane)")
     elif install_from or metadata_url or labels or taints:
         raise ValueError("--install-from, --metadata-url, --node-label and --node-taint need --start-script")
-    layout, config = _server(name)
+    layout, config = _load_control_plane(name)
     if start_script:
         about = description or f"start script for {start_script}"
-        lasting = make(layout, config, ttl_s=_seconds(ttl or "0"), description=about)
+        script_token = create_node_token(layout, config, ttl_s=_seconds(ttl or "0"), description=about)
         lines = [
-            (config.api_address, "--token", str(lasting)),
+            (config.api_address, "--token", str(script_token)),
             ("--cloud", start_script, *(("--metadata-url", metadata_url) if metadata_url else ())),
             *(("--node-label", label) for label in labels),
             *(("--node-taint", taint) for taint in taints),
         ]
-        print(script.text(lines, install_from), end="")
+        print(script.render_script(lines, install_from), end="")
     elif server:
-        token = _make_for_servers(layout, config, _seconds(ttl or "2h"), description)
+        token = _create_server_token(layout, config, _seconds(ttl or "2h"), description)
         print(f"argosy server --join {shlex.quote(config.api_address)} --token {token}")
     else:
-        print(join_command(config, make(layout, config, ttl_s=_seconds(ttl or "24h"), description=description)))
+        print(
+            join_command(
+                config, create_node_token(layout, config, ttl_s=_seconds(ttl or "24h"), description=description)
+            )
+        )
 
 
-def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
+def list_tokens(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
     """List the tokens, without their secrets."""
     import asyncio
 
     from argosy.deploy.join import tokens
     from argosy.deploy.lifecycle import bring_up
 
-    as_json = check_output(output)
+    as_json = is_json_output(output)
 
-    layout, config = _server(name)
+    layout, config = _load_control_plane(name)
 
     async def ask() -> list[TokenInfo]:
-        api = bring_up.client(layout, config)
+        api = bring_up.create_client(layout, config)
         try:
             return await tokens.list_tokens(api)
         finally:
             await api.close()
 
-    from argosy.cli.table import table
+    from argosy.cli.table import print_table
     from argosy.host import RealClock
 
     found, now_s = asyncio.run(ask()), RealClock().now()
@@ -113,12 +117,14 @@ def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> Non
         print(json.dumps([_as_json(item) for item in found], indent=1))
         return
     lines = [("TOKEN", "LEFT", "FOR", "DESCRIPTION")]
-    lines += [(one.token_id, _time_left(one.expires_s, now_s), _whom(one), one.description or "-") for one in found]
-    table(lines)
+    lines += [
+        (one.token_id, _time_left(one.expires_s, now_s), _token_purpose(one), one.description or "-") for one in found
+    ]
+    print_table(lines)
 
 
-def _whom(token: TokenInfo) -> str:
-    return "servers" if token.is_for_servers else "nodes"
+def _token_purpose(token: TokenInfo) -> str:
+    return "servers" if token.is_control_plane_token else "nodes"
 
 
 def _as_json(token: TokenInfo) -> dict[str, str | None]:
@@ -126,10 +132,15 @@ def _as_json(token: TokenInfo) -> dict[str, str | None]:
     from argosy.objects import times
 
     expires = None if token.expires_s is None else times.rfc3339(token.expires_s)
-    return {"token": token.token_id, "expires": expires, "for": _whom(token), "description": token.description}
+    return {
+        "token": token.token_id,
+        "expires": expires,
+        "for": _token_purpose(token),
+        "description": token.description,
+    }
 
 
-def delete(
+def delete_token(
     token: Annotated[str, typer.Argument(help="Token ID, or the whole token.")], name: NameOption = DEFAULT_NAME
 ) -> None:
     """Revoke a token.
@@ -141,12 +152,12 @@ def delete(
     from argosy.deploy.join import tokens
     from argosy.deploy.lifecycle import bring_up
 
-    layout, config = _server(name)
+    layout, config = _load_control_plane(name)
 
     async def act() -> None:
-        api = bring_up.client(layout, config)
+        api = bring_up.create_client(layout, config)
         try:
-            await tokens.delete(api, token, name)
+            await tokens.delete_token(api, token, name)
         finally:
             await api.close()
 
@@ -154,7 +165,9 @@ def delete(
     print(f"Token {token.partition('.')[0]} is deleted.")
 
 
-def make(layout: Layout, config: ClusterConfig, *, ttl_s: float = DAY_S, description: str = "") -> JoinToken:
+def create_node_token(
+    layout: Layout, config: ClusterConfig, *, ttl_s: float = DEFAULT_TTL_S, description: str = ""
+) -> JoinToken:
     """Create a join token for nodes. Raises ApiError."""
     import asyncio
 
@@ -162,24 +175,24 @@ def make(layout: Layout, config: ClusterConfig, *, ttl_s: float = DAY_S, descrip
     from argosy.deploy.lifecycle import bring_up
     from argosy.host import real_host
 
-    with open(f"{layout.pki}/ca.crt", "rb") as file:
-        authority = file.read()
+    with open(f"{layout.pki_dir}/ca.crt", "rb") as file:
+        ca_pem = file.read()
 
     async def act() -> JoinToken:
-        api = bring_up.client(layout, config)
+        api = bring_up.create_client(layout, config)
         try:
-            return await tokens.create(api, real_host(), authority, ttl_s=ttl_s, description=description)
+            return await tokens.create_token(api, real_host(), ca_pem, ttl_s=ttl_s, description=description)
         finally:
             await api.close()
 
     return asyncio.run(act())
 
 
-def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, description: str) -> ServerToken:
+def _create_server_token(layout: Layout, config: ClusterConfig, ttl_s: float, description: str) -> ServerToken:
     """Create a join token for control planes. Raises ValueError, StoreError, TokenError or ApiError."""
     import asyncio
 
-    from argosy.base.places import which
+    from argosy.base.well_known import cluster_name_flag
     from argosy.deploy.join import server_tokens
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.credentials import handover
@@ -187,14 +200,17 @@ def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, descr
 
     if config.endpoint is None:
         raise ValueError(
-            f"--server: several control planes need a shared endpoint; first run `argosy server{which(config.name)} "
+            "--server: several control planes need a shared endpoint; first run `argosy "
+            f"server{cluster_name_flag(config.name)} "
             "--virtual-ip ADDRESS`, or use `--endpoint HOST` for a load balancer"
         )
-    bundle = handover.pack(layout, config)
+    bundle = handover.build_join_bundle(layout, config)
 
     async def act() -> ServerToken:
-        async with bring_up.client(layout, config) as api:
-            return await server_tokens.create(api, real_host(), bundle, ttl_s=ttl_s, description=description)
+        async with bring_up.create_client(layout, config) as api:
+            return await server_tokens.create_server_token(
+                api, real_host(), bundle, ttl_s=ttl_s, description=description
+            )
 
     return asyncio.run(act())
 
@@ -204,14 +220,14 @@ def join_command(config: ClusterConfig, token: JoinToken) -> str:
     return f"argosy join {shlex.quote(config.api_address)} --token {token}"
 
 
-def _server(name: str) -> tuple[Layout, ClusterConfig]:
+def _load_control_plane(name: str) -> tuple[Layout, ClusterConfig]:
     """Return the cluster's layout and config. Raises ValueError unless it is a control plane that can be joined."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
-    config = launch.current(layout)
+    config = launch.require_config(layout)
     if config.is_on_lan or config.api_only:
         raise ValueError(
             f"cluster {name!r} is local to this machine; machines can only join a cluster that `argosy server` "
@@ -219,7 +235,9 @@ def _server(name: str) -> tuple[Layout, ClusterConfig]:
         )
     if not config.has_control_plane:
         raise ValueError(f"this machine is only a node of {name!r}; manage tokens on the control plane's machine")
-    unfinished.check(layout, ("node remove", *unfinished.STORE, *unfinished.ADDONS))
+    unfinished.check_not_interrupted(
+        layout, ("node remove", *unfinished.ETCD_MEMBER_COMMANDS, *unfinished.ADDON_COMMANDS)
+    )
     return layout, config
 
 
@@ -227,7 +245,7 @@ def _seconds(ttl: str) -> float:
     """Parse `--ttl` into seconds. Raises ValueError if it is malformed or negative."""
     from argosy.objects import durations
 
-    seconds = durations.parse_go(ttl)
+    seconds = durations.parse_go_duration(ttl)
     if seconds < 0:
         raise ValueError(f"--ttl {ttl}: must not be negative")
     return seconds
@@ -238,4 +256,4 @@ def _time_left(expires_s: float | None, now_s: float) -> str:
 
     if expires_s is None:
         return "forever"
-    return "expired" if expires_s <= now_s else durations.human(expires_s - now_s)
+    return "expired" if expires_s <= now_s else durations.human_duration(expires_s - now_s)

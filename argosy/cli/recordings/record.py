@@ -8,19 +8,19 @@ from typing import Annotated
 
 import typer
 
-from argosy.base.places import which
-from argosy.cli.options import DEFAULT_NAME, NameOption, own_name
+from argosy.base.well_known import cluster_name_flag
+from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 
 
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Record a cluster's activity and save it to a file.", no_args_is_help=True)
-    group.command("start")(start)
-    group.command("stop")(stop)
-    group.command("save")(save)
+    group.command("start")(start_recording)
+    group.command("stop")(stop_recording)
+    group.command("save")(save_recording)
     app.add_typer(group, name="record")
 
 
-def start(
+def start_recording(
     name: NameOption = DEFAULT_NAME,
     limit: Annotated[
         str, typer.Option(help="Maximum disk space to use. The oldest data is dropped first.")
@@ -30,25 +30,29 @@ def start(
 
     The new recording replaces a stopped one, and continues when the cluster restarts.
     """
-    from argosy.cli.cluster_config.flag_values import size
+    from argosy.cli.cluster_config.flag_values import parse_size
     from argosy.deploy.lifecycle import launch, recording
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec.layout import Layout
 
-    layout, limit_bytes = Layout(name), size(limit, "--limit")
-    launch.current(layout)
-    with unfinished.Change(layout) as change:
-        is_resumed = bool(unfinished.interrupted(layout, ["record start"]))
+    layout, limit_bytes = Layout(name), parse_size(limit, "--limit")
+    launch.require_config(layout)
+    with unfinished.ChangeTracker(layout) as change:
+        is_resumed = bool(unfinished.list_interrupted(layout, ["record start"]))
         change.begin("record start")
         is_begun = recording.start(layout, limit_bytes) or is_resumed
     if not is_begun:
         raise ValueError(
-            f"cluster {name!r} is already being recorded; run `{own_name()} record stop{which(name)}` to stop"
+            f"cluster {name!r} is already being recorded; run `{program_name()} record "
+            f"stop{cluster_name_flag(name)}` to stop"
         )
-    print(f"Cluster {name!r} is being recorded. Run `{own_name()} record save FILE{which(name)}` to save it.")
+    print(
+        f"Cluster {name!r} is being recorded. Run `{program_name()} record save FILE{cluster_name_flag(name)}` to "
+        "save it."
+    )
 
 
-def stop(name: NameOption = DEFAULT_NAME) -> None:
+def stop_recording(name: NameOption = DEFAULT_NAME) -> None:
     """Stop recording.
 
     You can still save the recording until you start the next one.
@@ -58,14 +62,14 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.spec.layout import Layout
 
     was_on = recording.stop(Layout(name))
-    unfinished.discard(Layout(name), ["record start"])
+    unfinished.discard_records(Layout(name), ["record start"])
     if was_on:
-        print(f"Recording stopped. Run `{own_name()} record save FILE{which(name)}` to save it.")
+        print(f"Recording stopped. Run `{program_name()} record save FILE{cluster_name_flag(name)}` to save it.")
     else:
         print(f"Cluster {name!r} is not being recorded.")
 
 
-def save(
+def save_recording(
     file: Annotated[
         str, typer.Argument(help="File to create, which must not exist. It is compressed if its name ends in .gz.")
     ],
@@ -83,7 +87,7 @@ def save(
         raise ValueError(f"{file} already exists; choose another name")
     # The temporary name keeps the final suffix, which decides whether the file is compressed.
     partial = os.path.join(os.path.dirname(file), f".partial-{os.path.basename(file)}")
-    with atomic_file.renamed(partial, file):
+    with atomic_file.rename_on_success(partial, file):
         recording.save(Layout(name), partial)
-        export.give(partial, os.environ)
-    print(f"Wrote {file}. Run `{own_name()} recording show {shlex.quote(file)}` to see a summary.")
+        export.chown_to_sudo_user(partial, os.environ)
+    print(f"Wrote {file}. Run `{program_name()} recording show {shlex.quote(file)}` to see a summary.")

@@ -8,33 +8,33 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from argosy.cli.options import seconds
+from argosy.cli.options import parse_duration_flag
 
 if TYPE_CHECKING:
     from argosy.recording.history import History
 
-_SPACES: Final = ("-n", "-A")
+_NAMESPACE_FLAGS: Final = ("-n", "-A")
 VERBS: Final = {
     "": ("print_summary", ()),
-    "get": ("print_objects", ("--at", "-o", "-l", *_SPACES)),
-    "events": ("print_events", ("--at", "-o", *_SPACES)),
+    "get": ("print_objects", ("--at", "-o", "-l", *_NAMESPACE_FLAGS)),
+    "events": ("print_events", ("--at", "-o", *_NAMESPACE_FLAGS)),
     "logs": ("print_logs", ("--at", "-n", "-c", "-p")),
-    "why": ("print_explanations", ("--at", *_SPACES)),
-    "changes": ("print_changes", ("--from", "--to", *_SPACES)),
-    "diff": ("print_diff", ("--from", "--to", *_SPACES)),
+    "why": ("print_explanations", ("--at", *_NAMESPACE_FLAGS)),
+    "changes": ("print_changes", ("--from", "--to", *_NAMESPACE_FLAGS)),
+    "diff": ("print_diff", ("--from", "--to", *_NAMESPACE_FLAGS)),
 }
 """Maps each verb to its function in `views` and the flags that it accepts."""
-ROUNDING_S: Final = 0.0005
+TIME_TOLERANCE_S: Final = 0.0005
 """Times are printed in whole milliseconds. This margin lets a printed time find what happened at it."""
 
 
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Inspect a saved recording without a cluster.", no_args_is_help=True)
-    group.command("show")(show)
+    group.command("show")(show_recording)
     app.add_typer(group, name="recording")
 
 
-def show(
+def show_recording(
     file: Annotated[str, typer.Argument(help="Recording from `argosy record save`, a failed test or envtest.")],
     words: Annotated[
         list[str] | None,
@@ -69,7 +69,7 @@ def show(
     Show the state at one point in time (the end by default), or what changed between two points.
     """
     from argosy.cli.recordings import views
-    from argosy.recording.file import read, reporting_damage
+    from argosy.recording.file import read_recording, translate_corruption_errors
     from argosy.recording.history import History
 
     verb, *rest = words or [""]
@@ -83,37 +83,37 @@ def show(
             raise ValueError(
                 f"{flag} can only be used with {', '.join(verbs)}" + (f", not with {verb}" if verb else "")
             )
-    history = History(read(file))
-    at_s = _moment(history, at or to, "--at" if at else "--to") if at or to else history.end_s
-    from_s = _moment(history, from_, "--from") if from_ else history.start_s
-    if from_s > at_s + ROUNDING_S:
+    history = History(read_recording(file))
+    at_s = _parse_time(history, at or to, "--at" if at else "--to") if at or to else history.end_s
+    from_s = _parse_time(history, from_, "--from") if from_ else history.start_s
+    if from_s > at_s + TIME_TOLERANCE_S:
         raise ValueError(f"--from {from_} is later than --to {to}")
     space = "" if all_namespaces else namespace or None
-    asked = views.Question(history, rest, at_s, from_s, space, output, selector, container, previous)
+    query = views.RecordingQuery(history, rest, at_s, from_s, space, output, selector, container, previous)
     if verb:
         _warn_of_gaps(history, from_s if "--from" in takes else at_s, at_s, "logs" if verb == "logs" else "objects")
-    with reporting_damage(file):
-        getattr(views, view)(asked)
+    with translate_corruption_errors(file):
+        getattr(views, view)(query)
 
 
-def _moment(history: History, text: str, flag: str) -> float:
+def _parse_time(history: History, text: str, flag: str) -> float:
     """Convert an offset from the start, or from the end if negative, to a timestamp.
 
     Raises ValueError if it is malformed or outside the recording.
     """
-    offset_s = float(text) if re.fullmatch(r"-?\d+(\.\d+)?", text) else seconds(text, flag)
+    offset_s = float(text) if re.fullmatch(r"-?\d+(\.\d+)?", text) else parse_duration_flag(text, flag)
     length_s = history.end_s - history.start_s
-    if abs(offset_s) > length_s + ROUNDING_S:
+    if abs(offset_s) > length_s + TIME_TOLERANCE_S:
         raise ValueError(f"{flag} {text}: the recording is only {length_s:.3f}s long")
     t = (history.end_s if offset_s < 0 else history.start_s) + offset_s
-    return t + ROUNDING_S if offset_s else t
+    return t + TIME_TOLERANCE_S if offset_s else t
 
 
 def _warn_of_gaps(history: History, from_s: float, to_s: float, what: str) -> None:
-    from argosy.why.explanation import plain
+    from argosy.why.explanation import sanitize_line
 
     for line in history.lines:
         is_gap = line["type"] == "gap" and line["what"] == what
         if is_gap and line["since"] < to_s and (from_s <= line["t"] or what == "logs"):
             since_s, until_s = (max(0.0, t - history.start_s) for t in (line["since"], line["t"]))
-            print(f"Gap from {since_s:.3f}s to {until_s:.3f}s: {plain(line['text'])}", file=sys.stderr)
+            print(f"Gap from {since_s:.3f}s to {until_s:.3f}s: {sanitize_line(line['text'])}", file=sys.stderr)

@@ -11,11 +11,11 @@ from argosy.control_plane.apiserver.pipeline.crd import columns
 from argosy.kinds.kind import Kind
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.recording.history import DEFINITIONS, History
+from argosy.recording.history import CRD_RESOURCE, History
 
 
 @dataclass(frozen=True)
-class Choice:
+class ObjectSelection:
     """The objects of one kind that a command line selects."""
 
     kind: Kind
@@ -24,34 +24,34 @@ class Choice:
 
     @property
     def resource(self) -> str:
-        return resource_of(self.kind)
+        return qualified_resource_name(self.kind)
 
-    def key(self, namespace: str, name: str) -> str:
+    def object_key(self, namespace: str, name: str) -> str:
         return f"{self.resource}/{namespace}/{name}" if self.kind.namespaced else f"{self.resource}/{name}"
 
-    def has(self, key: str, namespace: str) -> bool:
+    def matches(self, key: str, namespace: str) -> bool:
         """Return whether the object with this key is selected. An empty namespace matches all namespaces."""
         resource, *space, name = key.split("/")
         is_there = not namespace or space in ([], [namespace])
         return resource == self.resource and is_there and (not self.names or name in self.names)
 
 
-def resource_of(kind: Kind) -> str:
+def qualified_resource_name(kind: Kind) -> str:
     return f"{kind.plural}.{kind.group}" if kind.group else kind.plural
 
 
-def known(history: History, t: float) -> list[Kind]:
+def known_kinds(history: History, t: float) -> list[Kind]:
     """Return the built-in kinds and those of every recorded CRD, as of time `t` or else in its last state."""
-    found = [kind for kind in kinds.ALL if not kind.virtual]
+    found = [kind for kind in kinds.BUILTIN_KINDS if not kind.virtual]
     for key in history.all_keys():
-        if key.startswith(f"{DEFINITIONS}/"):
-            moments = (t, *(line["t"] for line in reversed(history.lines_of(key))))
-            if definition := next(filter(None, (history.object(key, moment) for moment in moments)), None):
-                found.append(_custom(meta.spec(definition)))
+        if key.startswith(f"{CRD_RESOURCE}/"):
+            moments = (t, *(line["t"] for line in reversed(history.lines_for_key(key))))
+            if crd := next(filter(None, (history.object_at(key, moment) for moment in moments)), None):
+                found.append(_kind_from_crd(meta.spec(crd)))
     return found
 
 
-def _custom(spec: JsonObject) -> Kind:
+def _kind_from_crd(spec: JsonObject) -> Kind:
     """Build the kind for a CRD's storage version, which is the version that gets recorded."""
     version, names = next(item for item in spec["versions"] if item.get("storage")), spec["names"]
     return Kind(
@@ -63,34 +63,38 @@ def _custom(spec: JsonObject) -> Kind:
         namespaced=spec["scope"] == "Namespaced",
         short_names=tuple(names.get("shortNames") or ()),
         categories=tuple(names.get("categories") or ()),
-        columns=columns.columns(version),
+        columns=columns.printer_columns(version),
         custom=True,
     )
 
 
-def choose(words: Sequence[str], among: Sequence[Kind]) -> list[Choice]:
+def parse_selections(words: Sequence[str], available: Sequence[Kind]) -> list[ObjectSelection]:
     """Parse `pods,svc`, `pods NAME…` or `pod/NAME…`. Raises ValueError for bad syntax or an unknown type."""
     pairs = [word.partition("/") for word in words]
     if not any(slash for _, slash, _ in pairs):
-        return [Choice(kind, tuple(words[1:])) for word in words[0].split(",") for kind in _named(word, among)]
+        return [
+            ObjectSelection(kind, tuple(words[1:]))
+            for word in words[0].split(",")
+            for kind in _resolve_kinds(word, available)
+        ]
     if not all(name and "/" not in name for _, _, name in pairs):
         raise ValueError(f"{' '.join(words)}: name objects either as `pods NAME NAME` or as `pod/NAME pod/NAME`")
     names: dict[str, list[str]] = {}
     for word, _, name in pairs:
-        for kind in _named(word, among):
-            names.setdefault(resource_of(kind), []).append(name)
-    by_resource = {resource_of(kind): kind for kind in among}
-    return [Choice(by_resource[resource], tuple(listed)) for resource, listed in names.items()]
+        for kind in _resolve_kinds(word, available):
+            names.setdefault(qualified_resource_name(kind), []).append(name)
+    by_resource = {qualified_resource_name(kind): kind for kind in available}
+    return [ObjectSelection(by_resource[resource], tuple(listed)) for resource, listed in names.items()]
 
 
-def _named(word: str, among: Sequence[Kind]) -> list[Kind]:
+def _resolve_kinds(word: str, available: Sequence[Kind]) -> list[Kind]:
     """Return the kind with this name, or the kinds in a category such as `all`. Raises ValueError if unknown."""
     name, _, group = word.lower().partition(".")
-    for kind in among:
+    for kind in available:
         groups = ("", kind.group, f"{kind.version}.{kind.group}")
         if name in (kind.plural, kind.singular, kind.kind.lower(), *kind.short_names) and group in groups:
             return [kind]
-    if members := [kind for kind in among if word.lower() in kind.categories]:
+    if members := [kind for kind in available if word.lower() in kind.categories]:
         return members
-    near = difflib.get_close_matches(name, [kind.plural for kind in among], n=1)
+    near = difflib.get_close_matches(name, [kind.plural for kind in available], n=1)
     raise ValueError(f"the recording has no resource type {word!r}" + (f"; did you mean {near[0]}?" if near else ""))

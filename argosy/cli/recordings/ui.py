@@ -17,16 +17,16 @@ import typer
 from argosy.cli.options import DEFAULT_NAME, NameOption
 
 if TYPE_CHECKING:
-    from argosy.ui.actions import Actions
-    from argosy.ui.feed import Feed
-    from argosy.ui.server import Server
+    from argosy.ui.actions import ClusterActions
+    from argosy.ui.feed import TimelineFeed
+    from argosy.ui.server import UiServer
 
 
 def register(app: typer.Typer) -> None:
-    app.command("ui")(ui)
+    app.command("ui")(serve_ui)
 
 
-def ui(
+def serve_ui(
     context: typer.Context,
     recording: Annotated[
         str, typer.Argument(help="Recording to open. By default, show the running cluster.", metavar="[FILE]")
@@ -46,7 +46,7 @@ def ui(
     The UI is served until you press Ctrl-C.
     """
     from argosy.recording import file
-    from argosy.ui.feed import Feed
+    from argosy.ui.feed import TimelineFeed
 
     if recording and getattr(context.get_parameter_source("name"), "name", "") == "COMMANDLINE":
         raise ValueError("a recording cannot be combined with --name, which selects a running cluster")
@@ -63,8 +63,12 @@ def ui(
     # Shut down cleanly on each of these signals, so that a recording started by this command is stopped.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
-    with file.reporting_damage(recording):
-        source = contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name)
+    with file.translate_corruption_errors(recording):
+        source = (
+            contextlib.nullcontext((TimelineFeed.from_recording(file.read_recording(recording)), None))
+            if recording
+            else _live(name)
+        )
     with (
         source as (feed, actions),
         _listen(port, feed, actions) as server,
@@ -83,15 +87,15 @@ def _write_html(recording: str, html: str) -> None:
     from argosy.recording.redaction import RecordingRedactor
     from argosy.ui import page
 
-    with file.reporting_damage(recording):
+    with file.translate_corruption_errors(recording):
         # Recordings from earlier releases were redacted less, and an HTML file is meant to be shared.
-        page.write(RecordingRedactor().redact(file.read(recording)), html)
+        page.write_recording_html(RecordingRedactor().redact(file.read_recording(recording)), html)
     if os.path.isfile(html) and not os.path.islink(html):
-        export.give(html, os.environ)
+        export.chown_to_sudo_user(html, os.environ)
 
 
 @contextlib.contextmanager
-def _live(name: str) -> Iterator[tuple[Feed, Actions]]:
+def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
     """Follow the cluster's recording. If the cluster is not being recorded, record it for the duration."""
     from argosy.base.errors import UserError
     from argosy.cli.startup.processes import api_url
@@ -100,19 +104,19 @@ def _live(name: str) -> Iterator[tuple[Feed, Actions]]:
     from argosy.deploy.spec import cluster
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
-    from argosy.recording.follower import Follower
-    from argosy.ui.actions import Actions
-    from argosy.ui.feed import Feed
+    from argosy.recording.follower import RecordingFollower
+    from argosy.ui.actions import ClusterActions
+    from argosy.ui.feed import TimelineFeed
 
-    layout, feed, stop = Layout(name), Feed(), threading.Event()
-    config = cluster.current(layout)
+    layout, feed, stop = Layout(name), TimelineFeed(), threading.Event()
+    config = cluster.require_config(layout)
     is_ours = recording.start(layout)
     try:
         with tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder:
-            kubeconfig.merge(f"{folder}/kubeconfig", kubeconfig.entry(name, api_url(config), layout))
-            read = Follower(layout.recording).read
-            threading.Thread(target=feed.follow, args=(read, RealClock(), stop), daemon=True).start()
-            yield feed, Actions(name, f"{folder}/kubeconfig", has_faults=not config.api_only)
+            kubeconfig.merge(f"{folder}/kubeconfig", kubeconfig.build_admin_kubeconfig(name, api_url(config), layout))
+            read = RecordingFollower(layout.recording_dir).read_new_lines
+            threading.Thread(target=feed.follow_recording, args=(read, RealClock(), stop), daemon=True).start()
+            yield feed, ClusterActions(name, f"{folder}/kubeconfig", has_faults=not config.api_only)
     finally:
         stop.set()
         if is_ours:
@@ -120,11 +124,11 @@ def _live(name: str) -> Iterator[tuple[Feed, Actions]]:
                 recording.stop(layout)
 
 
-def _listen(port: int, feed: Feed, actions: Actions | None) -> Server:
-    from argosy.ui.server import Server
+def _listen(port: int, feed: TimelineFeed, actions: ClusterActions | None) -> UiServer:
+    from argosy.ui.server import UiServer
 
     try:
-        return Server(port, feed, actions)
+        return UiServer(port, feed, actions)
     except OSError as error:
         if error.errno not in (errno.EADDRINUSE, errno.EACCES):
             raise

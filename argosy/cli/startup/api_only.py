@@ -7,18 +7,19 @@ from collections.abc import Mapping
 from dataclasses import fields
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy.base import extra, places
-from argosy.cli.cluster_config import address_ranges, changes, flag_values, process_flags, scheduler_file
-from argosy.cli.options import own_name
+from argosy.base import optional_dependencies, well_known
+from argosy.cli.cluster_config import changes, flag_values, process_flags, scheduler_file
+from argosy.cli.cluster_config import cidrs as address_ranges
+from argosy.cli.options import program_name
 from argosy.cli.progress import Progress
 from argosy.cli.startup import processes
 
 if TYPE_CHECKING:
-    from argosy.cli.cluster_config.up_options import Options
+    from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
 
-TAKEN: Final = {
+API_ONLY_FLAGS: Final = {
     "name",
     "api_only",
     "in_memory",
@@ -35,101 +36,107 @@ TAKEN: Final = {
 """The flags of `argosy up` that apply to an API-only cluster."""
 
 
-def configured(
-    layout: Layout, options: Options, existing: ClusterConfig | None, ranges: Mapping[str, Any]
+def resolve_config(
+    layout: Layout, options: UpOptions, existing: ClusterConfig | None, cidrs: Mapping[str, Any]
 ) -> ClusterConfig:
     """Return the configuration of a new or existing API-only cluster. Raises ValueError for a bad or conflicting
     flag.
-    `ranges` holds the pod and Service CIDRs from a configuration file.
+    `cidrs` holds the pod and Service CIDRs from a configuration file.
     """
-    extra.check()
+    optional_dependencies.require_cluster_extra()
     if existing is None:
-        return scheduler_file.install(options.scheduler_config, layout, _new_config(options, ranges))
-    _check_same(existing, options, ranges)
-    scheduler_file.check_same(options.scheduler_config, layout, existing)
+        return scheduler_file.install_scheduler_config(options.scheduler_config, layout, _new_config(options, cidrs))
+    _check_same(existing, options, cidrs)
+    scheduler_file.check_unchanged(options.scheduler_config, layout, existing)
     return existing
 
 
-def await_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -> None:
-    """Report that the cluster is running. After an interrupted start, first wait until it is ready or raise NotUp."""
+def report_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -> None:
+    """Report that the cluster is running. After an interrupted start, first wait until it is ready or raise
+    StartupTimeoutError.
+    """
     if is_resumed:
         _await_ready(layout, config)
     print(f"Cluster {layout.name!r} is running.")
 
 
-def start(layout: Layout, config: ClusterConfig, new: Options | None, default_port: int) -> None:
+def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_port: int) -> None:
     """Start the cluster's process. `new` has the flags if the cluster is new. Raises ValueError, LaunchError."""
     from argosy.deploy.lifecycle import audit, cleanup, launch
-    from argosy.deploy.lifecycle.api_only import Starting
+    from argosy.deploy.lifecycle.api_only import PendingControlPlane
     from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 
     progress = Progress()
-    starting = Starting(layout)
+    starting = PendingControlPlane(layout)
     try:
         with progress.step("certificates and configuration"):
             if new is not None:
-                config = audit.install(new.audit_policy, layout, config)
+                config = audit.install_policy(new.audit_policy, layout, config)
                 config = launch.reserve_port(config, layout, new.port, default_port)
             starting.prepare(config)
-            user_kubeconfigs.publish(os.environ, layout, f"https://127.0.0.1:{config.port}")
+            user_kubeconfigs.add_cluster_context(os.environ, layout, f"https://127.0.0.1:{config.port}")
         with progress.step("the API server is ready"):
-            starting.finish()
+            starting.start_and_wait()
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
                 _await_ready(layout, config)
     except BaseException:
         starting.cancel()
         if not os.path.exists(layout.config_file):
-            cleanup.remove(layout)
+            cleanup.remove_cluster(layout)
         raise
-    context, which = kubeconfig.context_name(layout.name), places.which(layout.name)
-    print(f"Cluster {layout.name!r} is up after {progress.total_s():.1f} s; kubectl context {context!r}.")
+    context, which = kubeconfig.context_name(layout.name), well_known.cluster_name_flag(layout.name)
+    print(f"Cluster {layout.name!r} is up after {progress.elapsed_s():.1f} s; kubectl context {context!r}.")
     print("It runs no containers. Try:")
     print("    kubectl api-resources")
-    print(f"    {own_name()} down{which}")
+    print(f"    {program_name()} down{which}")
 
 
-def _check_same(existing: ClusterConfig, options: Options, ranges: Mapping[str, Any]) -> None:
+def _check_same(existing: ClusterConfig, options: UpOptions, cidrs: Mapping[str, Any]) -> None:
     """Raise ValueError for the first flag that conflicts with the existing cluster."""
     _check_flags(options)
-    flag_values.refuse_others(
+    flag_values.reject_conflicting_flags(
         existing,
         ("--in-memory", options.in_memory, existing.in_memory),
         ("--hollow-nodes", options.hollow_nodes is not None, options.hollow_nodes == existing.hollow_nodes),
-        address_ranges.asked_of(existing, options.ip_family),
+        address_ranges.compare_ip_family(existing, options.ip_family),
         *(
-            (address_ranges.FIELDS[key], True, value == getattr(existing, key))
-            for key, value in address_ranges.as_stored(ranges).items()
+            (address_ranges.CIDR_FIELDS[key], True, value == getattr(existing, key))
+            for key, value in address_ranges.normalize_cidrs(cidrs).items()
         ),
         ("--port", options.port != 0, options.port == existing.port),
-        ("--flag", bool(options.flag), changes.has_flags(existing, process_flags.read(options.flag or []))),
+        (
+            "--flag",
+            bool(options.flag),
+            changes.has_flags(existing, process_flags.parse_process_flags(options.flag or [])),
+        ),
     )
 
 
 def _await_ready(layout: Layout, config: ClusterConfig) -> None:
-    """Wait for the API server and the hollow nodes. Raises NotUp."""
+    """Wait for the API server and the hollow nodes. Raises StartupTimeoutError."""
     import asyncio
 
     from argosy.deploy.lifecycle import bring_up
 
     async def wait() -> None:
-        async with bring_up.client(layout, config) as api:
-            await bring_up.wait_api(api, layout.api_sockets(1), processes.READY_TIMEOUT_S)
+        async with bring_up.create_client(layout, config) as api:
+            await bring_up.wait_for_api_server(api, layout.api_sockets(1), processes.READY_TIMEOUT_S)
             if config.hollow_nodes:
-                await bring_up.wait_hollow_nodes(api, config.hollow_nodes, processes.HOLLOW_TIMEOUT_S)
+                await bring_up.wait_hollow_nodes(api, config.hollow_nodes, processes.HOLLOW_NODES_TIMEOUT_S)
 
     asyncio.run(wait())
 
 
-def _check_flags(options: Options) -> None:
+def _check_flags(options: UpOptions) -> None:
     """Raise ValueError for the first given flag that requires nodes."""
     for item in fields(options):
-        if item.name not in TAKEN and getattr(options, item.name) != item.default:
+        if item.name not in API_ONLY_FLAGS and getattr(options, item.name) != item.default:
             flag = "--" + item.name.replace("_", "-")
             raise ValueError(f"{flag} needs a cluster with nodes, so it cannot be combined with --api-only")
 
 
-def _new_config(options: Options, ranges: Mapping[str, Any]) -> ClusterConfig:
+def _new_config(options: UpOptions, cidrs: Mapping[str, Any]) -> ClusterConfig:
     """Build a new API-only cluster's configuration. Raises ValueError that names the invalid flag."""
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import MAX_HOLLOW_NODES
@@ -146,6 +153,6 @@ def _new_config(options: Options, ranges: Mapping[str, Any]) -> ClusterConfig:
         in_memory=options.in_memory,
         hollow_nodes=hollow_nodes,
         address=LOOPBACK,
-        flags=process_flags.read(options.flag or []),
+        flags=process_flags.parse_process_flags(options.flag or []),
     )
-    return address_ranges.chosen(config, options.ip_family, ranges, 0)
+    return address_ranges.assign_cidrs(config, options.ip_family, cidrs, 0)

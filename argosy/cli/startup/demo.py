@@ -6,8 +6,8 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from argosy.base import places
-from argosy.cli.options import own_name
+from argosy.base import well_known
+from argosy.cli.options import program_name
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
@@ -16,58 +16,62 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
     from argosy.objects.types import JsonObject
 
-NAMESPACE = "production"
-TIMEOUT_S = 120.0
-EXAMPLES = Path(places.PACKAGES, "argosy", "deploy", "examples")
-FILES = ("api-server.yaml", "api-server-services.yaml")
-PLURALS = {"Namespace": ("", "v1", "namespaces"), "Deployment": ("apps", "v1", "deployments")}
-PLURALS["Service"] = ("", "v1", "services")
+DEMO_NAMESPACE = "production"
+READY_TIMEOUT_S = 120.0
+EXAMPLES_DIR = Path(well_known.IMPORT_ROOT, "argosy", "deploy", "examples")
+DEMO_MANIFESTS = ("api-server.yaml", "api-server-services.yaml")
+RESOURCE_BY_KIND = {"Namespace": ("", "v1", "namespaces"), "Deployment": ("apps", "v1", "deployments")}
+RESOURCE_BY_KIND["Service"] = ("", "v1", "services")
 
 
 def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
-    """Create the demo's objects, wait for its pods and print commands to try. Raises NotUp or ApiError."""
+    """Create the demo's objects, wait for its pods and print commands to try. Raises StartupTimeoutError or
+    ApiError.
+    """
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.credentials import kubeconfig
 
     async def show() -> None:
-        api = bring_up.client(layout, config)
+        api = bring_up.create_client(layout, config)
         try:
             for obj in _objects():
                 await _ensure(api, obj)
             with progress.step("the demo's 3 pods are Ready"):
-                await bring_up.until(lambda: _ready(api), "the demo's pods are not Ready", TIMEOUT_S)
+                await bring_up.retry_until_done(lambda: _ready(api), "the demo's pods are not Ready", READY_TIMEOUT_S)
         finally:
             await api.close()
 
     asyncio.run(show())
     context = kubeconfig.context_name(layout.name)
-    which = places.which(layout.name)
-    crash = f"    {own_name()} node crash {config.nodes[-1].name}{which}\n" if len(config.nodes) > 1 else ""
+    which = well_known.cluster_name_flag(layout.name)
+    crash = f"    {program_name()} node crash {config.nodes[-1].name}{which}\n" if len(config.nodes) > 1 else ""
     print(
         f"""
-Up after {progress.total_s():.1f} s. kubectl's context is {context!r}. Try:
+Up after {progress.elapsed_s():.1f} s. kubectl's context is {context!r}. Try:
     kubectl get pods -n production -o wide
     kubectl set image -n production deployment/api-server api=myregistry/api:v2.2.0
     kubectl rollout status -n production deployment/api-server
     kubectl exec -n production deployment/api-server -- wget -qO- http://api-server.production
-{crash}    {own_name()} status{which}
-    {own_name()} down{which}"""
+{crash}    {program_name()} status{which}
+    {program_name()} down{which}"""
     )
 
 
 def _objects() -> list[JsonObject]:
     from argosy import yaml_io
 
-    found: list[Any] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}]
-    for name in FILES:
-        found += [document.data for document in yaml_io.parse((EXAMPLES / name).read_bytes()) if document.data]
+    found: list[Any] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": DEMO_NAMESPACE}}]
+    for name in DEMO_MANIFESTS:
+        found += [
+            document.data for document in yaml_io.parse_documents((EXAMPLES_DIR / name).read_bytes()) if document.data
+        ]
     return found
 
 
 async def _ensure(api: Client, obj: JsonObject) -> None:
     from argosy.objects.errors import ApiError
 
-    group, version, plural = PLURALS[obj["kind"]]
+    group, version, plural = RESOURCE_BY_KIND[obj["kind"]]
     try:
         await api.resource(group, version, plural).create(obj)
     except ApiError as error:
@@ -76,5 +80,5 @@ async def _ensure(api: Client, obj: JsonObject) -> None:
 
 
 async def _ready(api: Client) -> bool | None:
-    deployment = await api.deployments.get("api-server", namespace=NAMESPACE)
+    deployment = await api.deployments.get("api-server", namespace=DEMO_NAMESPACE)
     return True if deployment.get("status", {}).get("readyReplicas", 0) >= deployment["spec"]["replicas"] else None

@@ -14,25 +14,25 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
 
 
-def read(paths: Sequence[str]) -> Sequence[Manifest]:
+def read_manifests(paths: Sequence[str]) -> Sequence[Manifest]:
     """Read the manifests at the given paths. Raises ManifestError, ValueError or OSError."""
     if not paths:
         return ()
     from argosy.cli.cluster_config import flag_values
     from argosy.deploy.lifecycle import manifests
 
-    return manifests.read(flag_values.manifest_paths(list(paths)))
+    return manifests.read(flag_values.resolve_manifest_paths(list(paths)))
 
 
-def read_again(config: ClusterConfig) -> Sequence[Manifest]:
+def read_saved_manifests(config: ClusterConfig) -> Sequence[Manifest]:
     """Read the manifests of an earlier `up`. A path that no longer exists is skipped with a note."""
     for path in config.manifests:
         if not os.path.exists(path):
             print(f"Note: the manifests at {path} no longer exist, so they are not applied.")
-    return read([path for path in config.manifests if os.path.exists(path)])
+    return read_manifests([path for path in config.manifests if os.path.exists(path)])
 
 
-def apply(layout: Layout, config: ClusterConfig, found: Sequence[Manifest], progress: Progress) -> None:
+def apply_manifests(layout: Layout, config: ClusterConfig, found: Sequence[Manifest], progress: Progress) -> None:
     """Apply the manifests, unless they are unchanged since they were last applied. Raises ManifestError."""
     if not found:
         return
@@ -44,7 +44,7 @@ def apply(layout: Layout, config: ClusterConfig, found: Sequence[Manifest], prog
         return
 
     async def run() -> None:
-        api = bring_up.client(layout, config)
+        api = bring_up.create_client(layout, config)
         try:
             await manifests.apply(api, layout, found)
         finally:

@@ -4,36 +4,36 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from argosy.base.places import which
-from argosy.cli.options import own_name
+from argosy.base.well_known import cluster_name_flag
+from argosy.cli.options import program_name
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
 
 
-def awaited(config: ClusterConfig) -> str:
+def target_node_state(config: ClusterConfig) -> str:
     """Return the node state that startup waits for, as worded in progress messages."""
-    return "Ready" if config.has_own_cni else "waiting for a CNI plugin"
+    return "Ready" if config.has_builtin_cni else "waiting for a CNI plugin"
 
 
-def say_what_is_left(config: ClusterConfig) -> None:
-    if config.has_own_cni and config.proxy_mode != "none":
+def print_remaining_steps(config: ClusterConfig) -> None:
+    if config.has_builtin_cni and config.proxy_mode != "none":
         return
     from argosy.deploy.linux import cgroups
-    from argosy.deploy.network.network import topology_of
+    from argosy.deploy.network.network import build_topology
     from argosy.deploy.spec.layout import Layout
-    from argosy.pod_network import other_cni
+    from argosy.pod_network import third_party_cni
 
-    if not config.has_own_cni:
+    if not config.has_builtin_cni:
         print(f"Nodes become Ready once a CNI plugin runs on them. The pod CIDR is {config.cluster_cidr}.")
         print("    kubectl apply -f MANIFEST    # flannel's, Calico's, Cilium's, or your own")
-        print(f"    {own_name()} why{which(config.name)}    # what is still missing")
-        for name in other_cni.kernel_lacks():
-            print(f"Note: this kernel lacks {other_cni.described(name)}.")
-        if config.is_on_lan and all(item.version == 1 for item in cgroups.hierarchies()):
+        print(f"    {program_name()} why{cluster_name_flag(config.name)}    # what is still missing")
+        for name in third_party_cni.detect_missing_features():
+            print(f"Note: this kernel lacks {third_party_cni.describe_feature(name)}.")
+        if config.is_on_lan and all(item.version == 1 for item in cgroups.list_hierarchies()):
             how = "mount cgroup2 on /sys/fs/cgroup/unified and start the cluster again"
             print(f"Note: Cilium and calico-bpf.yaml would attach programs to this whole machine; for them, {how}.")
     if config.proxy_mode == "none":
-        places = topology_of(Layout(config.name), config).control
+        places = build_topology(Layout(config.name), config).control_planes
         where = f": give yours the API server's own address, {places[0].ip}, port {places[0].port}" if places else ""
         print(f"Note: no Service works until a proxy runs, not even `kubernetes`{where}.")

@@ -10,8 +10,8 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
-from argosy.base.ip_families import host_port
-from argosy.base.places import which as which
+from argosy.base.ip_families import join_host_port
+from argosy.base.well_known import cluster_name_flag as cluster_name_flag
 from argosy.cli.progress import Progress
 from argosy.cli.startup import other_cni
 from argosy.deploy.linux import time_limits
@@ -21,56 +21,55 @@ if TYPE_CHECKING:
     from concurrent.futures import Future
 
     from argosy.client import Client
-    from argosy.deploy.lifecycle.head_start import HeadStart
-    from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
-    from argosy.deploy.spec.external_store import Files
+    from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
+    from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
+    from argosy.deploy.spec.external_etcd import EtcdTlsFiles
     from argosy.deploy.spec.layout import Layout
 
 READY_TIMEOUT_S = time_limits.DEFAULT_WAIT_S
-HOLLOW_TIMEOUT_S = 600.0
-SUPERVISED_S = 1.0
+HOLLOW_NODES_TIMEOUT_S = 600.0
+SUPERVISOR_POLL_S = 1.0
 
 
-def start(
+def start_processes(
     layout: Layout,
     config: ClusterConfig,
     progress: Progress,
-    files: Files | None = None,
+    files: EtcdTlsFiles | None = None,
     *,
     is_changed: bool = False,
-    begun: HeadStart | None = None,
+    prestarted: PrestartedSupervisor | None = None,
 ) -> None:
     """Start the cluster's processes and write the built-in images to disk. Reconfigure a running cluster if
-    `is_changed`.
-    `files` are the credentials of an external etcd. `begun` is a prestarted process that becomes the supervisor if
-    one is needed.
+    `is_changed`. `files` are the credentials of an external etcd. `prestarted` is a prestarted process that becomes
+    the supervisor if one is needed.
     """
     from argosy.deploy.lifecycle import image_loading, launch, upgrade
     from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.nodes import node
-    from argosy.deploy.spec import external_store
+    from argosy.deploy.spec import external_etcd
 
-    running = not upgrade.end_former_supervisor(layout) and launch.is_running(layout)
+    running = not upgrade.kill_legacy_supervisor(layout) and launch.is_running(layout)
     with progress.step("certificates and configuration"):
-        launch.prepare(config, layout)
+        launch.write_cluster_files(config, layout)
         if files is not None:
-            external_store.install(layout, files)
+            external_etcd.install_tls_files(layout, files)
         if config.has_control_plane:
-            user_kubeconfigs.publish(os.environ, layout, api_url(config))
+            user_kubeconfigs.add_cluster_context(os.environ, layout, api_url(config))
     if not running:
-        published_ports.check_start(layout, config)
-        with progress.step(f"{_parts(config)} start"):
-            transitions.start_supervisor(layout, begun)
+        published_ports.check_ports_before_start(layout, config)
+        with progress.step(f"{_describe_components(config)} start"):
+            transitions.start_supervisor(layout, prestarted)
     elif is_changed:
         from argosy.deploy.lifecycle import registry_update
 
         with progress.step("the changes are applied"):
-            launch.reload(config, layout)
-            registry_update.renew(layout, config)
+            launch.apply_config(config, layout)
+            registry_update.update_node_registries(layout, config)
     if config.nodes or config.node_groups:
-        image_loading.ensure_builtin(layout)
+        image_loading.ensure_builtin_archive(layout)
         node.compile_packages()
 
 
@@ -79,10 +78,10 @@ def api_url(config: ClusterConfig) -> str:
     if config.endpoint is not None:
         return f"https://{config.endpoint}"
     is_everywhere = config.listen_address in ("0.0.0.0", "::")  # noqa: S104  # compared
-    return "https://" + host_port("127.0.0.1" if is_everywhere else config.listen_address, config.port)
+    return "https://" + join_host_port("127.0.0.1" if is_everywhere else config.listen_address, config.port)
 
 
-def _parts(config: ClusterConfig) -> str:
+def _describe_components(config: ClusterConfig) -> str:
     """Describe the components that start, for the progress message."""
     if not config.has_control_plane:
         return "the node's container runtime, kubelet and proxy"
@@ -91,11 +90,13 @@ def _parts(config: ClusterConfig) -> str:
     return "etcd and control plane"
 
 
-def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float = READY_TIMEOUT_S) -> None:
+def wait_for_cluster(
+    layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float = READY_TIMEOUT_S
+) -> None:
     """Wait until the API server responds, this machine's nodes are Ready and all other processes run.
 
-    Images are loaded in the meantime. Raises NotUp on timeout, and LaunchError if the supervisor exits or a process
-    keeps crashing.
+    Images are loaded in the meantime. Raises StartupTimeoutError on timeout, and LaunchError if the supervisor exits
+    or a process keeps crashing.
     """
     import asyncio
     import threading
@@ -105,16 +106,16 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.host_access import reachability
 
-    ready_s = time_limits.step_s(ready_s)
+    ready_s = time_limits.step_timeout_s(ready_s)
     if config.endpoint is not None:
-        from argosy.deploy.lifecycle.store import planes
+        from argosy.deploy.lifecycle.store import control_planes
 
-        is_new = not config.members_of_store[0].serves
+        is_new = not config.etcd_members[0].serves
         with progress.step("its etcd member has caught up") if is_new else contextlib.nullcontext():
-            planes.settle(layout, config)
+            control_planes.finish_member_setup(layout, config)
     failed = threading.Event()
     with ThreadPoolExecutor(max_workers=1) as pool:
-        loading = pool.submit(image_loading.converge, layout, _own_nodes(config), failed.is_set)
+        loading = pool.submit(image_loading.sync_node_images, layout, _nodes_to_wait_for(config), failed.is_set)
         try:
             asyncio.run(_wait_supervised(layout, config, progress, ready_s, loading))
         except BaseException:
@@ -126,14 +127,14 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
             # One image that does not fit must not keep a cluster from starting.
             print(f"Warning: {error}.", file=sys.stderr)
     with progress.step("every process runs"):
-        launch.await_well(layout)
-        local_registry.await_answer(layout, config)
-    reachability.tell(layout, config)
+        launch.wait_until_healthy(layout)
+        local_registry.wait_until_ready(layout, config)
+    reachability.print_access_info(layout, config)
     if config.endpoint is not None:
         _await_endpoint(layout, config.endpoint, progress)
 
 
-def _await_endpoint(layout: Layout, endpoint: Endpoint, progress: Progress) -> None:
+def _await_endpoint(layout: Layout, endpoint: ControlPlaneEndpoint, progress: Progress) -> None:
     """Wait for the virtual IP to respond, or raise LaunchError.
 
     An unreachable load balancer only causes a note, because it may be set up later.
@@ -143,12 +144,12 @@ def _await_endpoint(layout: Layout, endpoint: Endpoint, progress: Progress) -> N
     from argosy.deploy.linux.polling import wait_until
 
     def answers() -> bool:
-        return all(netns.accepts("", endpoint.host, port) for port in (endpoint.port, endpoint.port + 1))
+        return all(netns.is_port_open("", endpoint.host, port) for port in (endpoint.port, endpoint.port + 1))
 
     if endpoint.is_virtual:
         with progress.step(f"{endpoint} is reachable"):
-            if not wait_until(answers, time_limits.step_s(launch.WELL_S), launch.FRUGAL_POLL_S):
-                logs = f"`argosy logs failover-1{which(layout.name)}`"
+            if not wait_until(answers, time_limits.step_timeout_s(launch.HEALTHY_TIMEOUT_S), launch.SLOW_POLL_S):
+                logs = f"`argosy logs failover-1{cluster_name_flag(layout.name)}`"
                 raise launch.LaunchError(f"{endpoint} is not reachable; see {logs} for the reason")
     elif not answers():
         print(f"Note: {endpoint} and the next port must forward to the control planes, but do not yet.")
@@ -163,8 +164,8 @@ async def _wait_supervised(
 
     async def supervised() -> None:
         while True:
-            await asyncio.sleep(SUPERVISED_S)
-            await asyncio.to_thread(launch.check_supervised, layout)
+            await asyncio.sleep(SUPERVISOR_POLL_S)
+            await asyncio.to_thread(launch.check_for_crashes, layout)
             if loading.done():  # Without the built-in images no sandbox starts.
                 with contextlib.suppress(image_loading.LoadedImagesFailed):
                     loading.result()
@@ -184,24 +185,24 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
     from argosy.deploy.lifecycle import addons, bring_up
     from argosy.deploy.lifecycle.crash_safety import node_boots
 
-    names = _own_nodes(config)
-    api = bring_up.client(layout, config)
+    names = _nodes_to_wait_for(config)
+    api = bring_up.create_client(layout, config)
     try:
         if config.has_control_plane:
             with progress.step("the API server is ready"):
-                await bring_up.wait_api(api, layout.api_sockets(config.apiservers), ready_s)
-            await bring_up.ensure_objects(api, layout, config)
+                await bring_up.wait_for_api_server(api, layout.api_sockets(config.apiservers), ready_s)
+            await bring_up.ensure_builtin_objects(api, layout, config)
         if names:
             what = f"{len(names)} nodes are" if len(names) > 1 else f"node {names[0]} is"
-            with progress.step(f"{what} {other_cni.awaited(config)}"):
-                await node_boots.wait_ready(api, layout, config, names, ready_s)
+            with progress.step(f"{what} {other_cni.target_node_state(config)}"):
+                await node_boots.wait_for_nodes_ready(api, layout, config, names, ready_s)
             if config.has_control_plane:
-                await bring_up.ensure_labels(api, config)
+                await bring_up.ensure_node_labels(api, config)
             await wait_pods(api, layout, names)
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
-                await bring_up.wait_hollow_nodes(api, config.hollow_nodes, max(HOLLOW_TIMEOUT_S, ready_s))
-        if config.gateway:
+                await bring_up.wait_hollow_nodes(api, config.hollow_nodes, max(HOLLOW_NODES_TIMEOUT_S, ready_s))
+        if config.has_gateway_api:
             with progress.step("Gateways are served"):
                 await addons.await_gateway_class(api, layout)
     finally:
@@ -212,14 +213,15 @@ async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> None:
     """Wait until the pods of nodes that have booted run again, and name those that take too long."""
     from argosy.deploy.lifecycle.crash_safety import node_boots
 
-    if late := await node_boots.wait_pods(api, layout, names):
+    if late := await node_boots.wait_for_restarted_pods(api, layout, names):
         shown = ", ".join(late[:3]) + (" and others" if late[3:] else "")
         print(
-            f"Note: these pods are not running again yet: {shown}. Run `argosy why -A{which(layout.name)}` to "
+            f"Note: these pods are not running again yet: {shown}. Run `argosy why "
+            f"-A{cluster_name_flag(layout.name)}` to "
             "see why."
         )
 
 
-def _own_nodes(config: ClusterConfig) -> list[str]:
+def _nodes_to_wait_for(config: ClusterConfig) -> list[str]:
     """Return the names of the nodes to wait for, which excludes crashed nodes and autoscaled ones."""
-    return [node.name for node in config.nodes if node.is_wanted and not node.group]
+    return [node.name for node in config.nodes if node.should_run and not node.group]

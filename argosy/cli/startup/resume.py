@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import unfinished
-from argosy.deploy.spec.external_store import Files
+from argosy.deploy.spec.external_etcd import EtcdTlsFiles
 
 if TYPE_CHECKING:
     from argosy.cli.progress import Progress
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Plan:
+class StartPlan:
     """The steps of a cluster start that the saved configuration does not describe.
     If the start is interrupted, the next one inherits these steps, even without the same flags.
     """
@@ -41,15 +41,15 @@ class Plan:
     """Whether a running cluster must be reconfigured."""
 
     @property
-    def etcd_files(self) -> Files:
-        return Files(**self.files)
+    def etcd_files(self) -> EtcdTlsFiles:
+        return EtcdTlsFiles(**self.files)
 
 
-def begin(layout: Layout, change: unfinished.Change, command: str, plan: Plan) -> Plan:
+def record_start(layout: Layout, change: unfinished.ChangeTracker, command: str, plan: StartPlan) -> StartPlan:
     """Record that a cluster start has begun, and return `plan` plus the steps that an interrupted start left."""
     plan = replace(plan, files={key: os.path.abspath(path) for key, path in plan.files.items() if path})
-    unset = asdict(Plan())
-    for record in unfinished.left(layout, unfinished.STARTS):
+    unset = asdict(StartPlan())
+    for record in unfinished.list_unfinished(layout, unfinished.START_COMMANDS):
         # What made a start fail is not inherited, as it would make every later one fail.
         earlier = {"is_changed": record.details.get("is_changed", False)} if record.failed else record.details
         plan = replace(plan, **{key: value for key, value in earlier.items() if getattr(plan, key) == unset[key]})
@@ -57,33 +57,36 @@ def begin(layout: Layout, change: unfinished.Change, command: str, plan: Plan) -
     return plan
 
 
-def is_joining(layout: Layout, ca_file: str, token: JoinToken) -> bool:
+def has_unfinished_join(layout: Layout, ca_file: str, token: JoinToken) -> bool:
     """Return whether this machine has an unfinished start in the cluster that the token is for."""
     from argosy.deploy.join import tokens
 
-    return bool(unfinished.left(layout, unfinished.STARTS)) and tokens.pin_of(Path(ca_file).read_bytes()) == token.pin
+    return (
+        bool(unfinished.list_unfinished(layout, unfinished.START_COMMANDS))
+        and tokens.compute_ca_hash(Path(ca_file).read_bytes()) == token.ca_hash
+    )
 
 
-def finish_members(layout: Layout, config: ClusterConfig, progress: Progress) -> ClusterConfig:
+def finish_member_changes(layout: Layout, config: ClusterConfig, progress: Progress) -> ClusterConfig:
     """Finish interrupted node and etcd member changes that would block the start. Return the updated config."""
-    if unfinished.interrupted(layout, (*unfinished.NODE_STATES, "node remove")):
+    if unfinished.list_interrupted(layout, (*unfinished.NODE_STATE_COMMANDS, "node remove")):
         control_socket.call(layout, "reload")
-    for record in unfinished.interrupted(layout, unfinished.STORE):
+    for record in unfinished.list_interrupted(layout, unfinished.ETCD_MEMBER_COMMANDS):
         from argosy.deploy.lifecycle.store import store_members
 
-        with progress.step(f"the interrupted `{record}` is finished"), unfinished.Change(layout) as change:
+        with progress.step(f"the interrupted `{record}` is finished"), unfinished.ChangeTracker(layout) as change:
             change.begin(record.command, record.subject)
-            store_members.finish(layout, record.command, record.subject)
-        config = launch.current(layout)
+            store_members.run_member_command(layout, record.command, record.subject)
+        config = launch.require_config(layout)
     return config
 
 
-def finish_others(layout: Layout) -> None:
+def rerun_interrupted_commands(layout: Layout) -> None:
     """Run the other interrupted commands again. The cluster is up, and the caller no longer holds its lock."""
-    for record in unfinished.interrupted(layout, ("node remove", *unfinished.ADDONS)):
+    for record in unfinished.list_interrupted(layout, ("node remove", *unfinished.ADDON_COMMANDS)):
         print(f"Finishing the interrupted `{record}`.", flush=True)
         words = [*record.command.split(), record.subject, *record.details.get("flags", ()), "--name", layout.name]
         if subprocess.run([sys.executable, "-m", "argosy.cli", *words], check=False).returncode:
             raise launch.LaunchError(f"cluster {layout.name!r} is up, but `{record}` has failed; run it again")
     # The configuration fully describes these commands' results, and the start has already waited for them.
-    unfinished.discard(layout, unfinished.NODE_STATES)
+    unfinished.discard_records(layout, unfinished.NODE_STATE_COMMANDS)

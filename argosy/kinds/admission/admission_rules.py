@@ -17,14 +17,14 @@ GROUP: Final = "admissionregistration.k8s.io"
 FAILURE_POLICIES: Final = ("Fail", "Ignore")
 MATCH_POLICIES: Final = ("Equivalent", "Exact")
 OPERATIONS: Final = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
-SCOPES: Final = ("*", "Cluster", "Namespaced")
-MAX_CONDITIONS: Final = 64
-SELECTORS: Final = ("namespaceSelector", "objectSelector")
+RULE_SCOPES: Final = ("*", "Cluster", "Namespaced")
+MAX_MATCH_CONDITIONS: Final = 64
+SELECTOR_FIELDS: Final = ("namespaceSelector", "objectSelector")
 
 
 def default_selectors(matching: JsonObject) -> None:
     """Default missing namespace and object selectors, in place, to match everything."""
-    for key in SELECTORS:
+    for key in SELECTOR_FIELDS:
         if matching.get(key) is None:
             matching[key] = {}
 
@@ -35,7 +35,7 @@ def default_scopes(rules: Sequence[JsonObject] | None) -> None:
             rule["scope"] = "*"
 
 
-def default_match(matching: JsonObject | None) -> None:
+def default_match_resources(matching: JsonObject | None) -> None:
     """Apply the defaults to a MatchResources in place."""
     if matching is None:
         return
@@ -46,12 +46,12 @@ def default_match(matching: JsonObject | None) -> None:
         default_scopes(matching.get(key))
 
 
-def validate_match(matching: JsonObject, path: str) -> list[FieldError]:
+def validate_match_resources(matching: JsonObject, path: str) -> list[FieldError]:
     """Validate a MatchResources that has already been defaulted."""
     failures: list[FieldError] = []
     if matching.get("matchPolicy") not in MATCH_POLICIES:
         failures.append(not_supported(f"{path}.matchPolicy", matching.get("matchPolicy"), MATCH_POLICIES))
-    for key in SELECTORS:
+    for key in SELECTOR_FIELDS:
         failures += label_rules.validate_selector(matching.get(key), f"{path}.{key}")
     for key in ("resourceRules", "excludeResourceRules"):
         for index, rule in enumerate(matching.get(key) or ()):
@@ -74,26 +74,26 @@ def validate_rule(rule: JsonObject, path: str) -> list[FieldError]:
     """Validate a RuleWithOperations."""
     failures: list[FieldError] = []
     operations = rule.get("operations") or []
-    failures += _validate_words(operations, f"{path}.operations", "operations")
+    failures += _validate_wildcard_list(operations, f"{path}.operations", "operations")
     for index, operation in enumerate(operations):
         if operation not in OPERATIONS:
             failures.append(not_supported(f"{path}.operations[{index}]", operation, OPERATIONS))
-    failures += _validate_words(rule.get("apiGroups") or [], f"{path}.apiGroups", "API groups")
+    failures += _validate_wildcard_list(rule.get("apiGroups") or [], f"{path}.apiGroups", "API groups")
     versions = rule.get("apiVersions") or []
-    failures += _validate_words(versions, f"{path}.apiVersions", "API versions")
+    failures += _validate_wildcard_list(versions, f"{path}.apiVersions", "API versions")
     failures += [required(f"{path}.apiVersions[{i}]") for i, version in enumerate(versions) if not version]
     failures += _validate_resources(rule.get("resources") or [], f"{path}.resources")
     scope = rule.get("scope")
-    if scope is not None and scope not in SCOPES:
-        failures.append(not_supported(f"{path}.scope", scope, SCOPES))
+    if scope is not None and scope not in RULE_SCOPES:
+        failures.append(not_supported(f"{path}.scope", scope, RULE_SCOPES))
     return failures
 
 
-def _validate_words(words: Sequence[str], path: str, what: str) -> list[FieldError]:
-    if not words:
+def _validate_wildcard_list(values: Sequence[str], path: str, what: str) -> list[FieldError]:
+    if not values:
         return [required(path)]
-    if len(words) > 1 and "*" in words:
-        return [invalid_value(path, list(words), f"if '*' is present, must not specify other {what}")]
+    if len(values) > 1 and "*" in values:
+        return [invalid_value(path, list(values), f"if '*' is present, must not specify other {what}")]
     return []
 
 
@@ -128,13 +128,13 @@ def _validate_resources(resources: Sequence[str], path: str) -> list[FieldError]
     return failures
 
 
-def validate_conditions(conditions: Sequence[JsonObject], path: str) -> list[FieldError]:
+def validate_match_conditions(conditions: Sequence[JsonObject], path: str) -> list[FieldError]:
     """Validate match conditions for unique names and non-empty expressions. An admission plugin compiles them."""
     failures: list[FieldError] = []
-    if len(conditions) > MAX_CONDITIONS:
-        failures.append(too_many(path, len(conditions), MAX_CONDITIONS))
+    if len(conditions) > MAX_MATCH_CONDITIONS:
+        failures.append(too_many(path, len(conditions), MAX_MATCH_CONDITIONS))
     seen: set[str] = set()
-    for index, condition in enumerate(conditions[:MAX_CONDITIONS]):
+    for index, condition in enumerate(conditions[:MAX_MATCH_CONDITIONS]):
         name = condition.get("name") or ""
         if not name:
             failures.append(required(f"{path}[{index}].name"))

@@ -15,10 +15,10 @@ from argosy.objects import meta
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-POLICIES: Final = "mutatingadmissionpolicies"
+MUTATING_POLICIES_PLURAL: Final = "mutatingadmissionpolicies"
 OPERATIONS: Final = ("*", "CONNECT", "CREATE", "UPDATE")
-REINVOCATION: Final = ("IfNeeded", "Never")
-PATCHES: Final = {"ApplyConfiguration": "applyConfiguration", "JSONPatch": "jsonPatch"}
+REINVOCATION_POLICIES: Final = ("IfNeeded", "Never")
+FIELD_BY_PATCH_TYPE: Final = {"ApplyConfiguration": "applyConfiguration", "JSONPatch": "jsonPatch"}
 """The field that each patchType requires."""
 
 
@@ -35,8 +35,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
     reinvocation = spec.get("reinvocationPolicy")
     if not reinvocation:
         failures.append(required("spec.reinvocationPolicy"))
-    elif reinvocation not in REINVOCATION:
-        failures.append(not_supported("spec.reinvocationPolicy", reinvocation, REINVOCATION))
+    elif reinvocation not in REINVOCATION_POLICIES:
+        failures.append(not_supported("spec.reinvocationPolicy", reinvocation, REINVOCATION_POLICIES))
     return failures
 
 
@@ -58,10 +58,10 @@ def _validate_mutation(mutation: JsonObject, path: str) -> list[FieldError]:
     kind = mutation.get("patchType")
     if not kind:
         return [required(f"{path}.patchType")]
-    if kind not in PATCHES:
-        return [not_supported(f"{path}.patchType", kind, list(PATCHES))]
+    if kind not in FIELD_BY_PATCH_TYPE:
+        return [not_supported(f"{path}.patchType", kind, list(FIELD_BY_PATCH_TYPE))]
     failures: list[FieldError] = []
-    for other, key in PATCHES.items():
+    for other, key in FIELD_BY_PATCH_TYPE.items():
         given, at = mutation.get(key), f"{path}.{key}"
         if other != kind:
             if given is not None:
@@ -78,7 +78,7 @@ MUTATING_ADMISSION_POLICY = Kind(
     group=GROUP,
     version="v1",
     kind="MutatingAdmissionPolicy",
-    plural=POLICIES,
+    plural=MUTATING_POLICIES_PLURAL,
     singular="mutatingadmissionpolicy",
     namespaced=False,
     categories=("api-extensions",),
@@ -87,13 +87,13 @@ MUTATING_ADMISSION_POLICY = Kind(
     has_generation=True,
     unconditional_update=False,
     columns=(
-        columns.computed(
+        columns.computed_column(
             "Mutations",
             lambda obj: len(meta.spec(obj).get("mutations") or ()),
             kind="integer",
             description="How many mutations the policy has.",
         ),
-        policy_rules.PARAM_KIND,
+        policy_rules.PARAM_KIND_COLUMN,
         AGE_COLUMN,
     ),
 )

@@ -15,7 +15,7 @@ from argosy.objects import meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-BINDINGS: Final = "mutatingadmissionpolicybindings"
+MUTATING_BINDINGS_PLURAL: Final = "mutatingadmissionpolicybindings"
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
@@ -29,7 +29,7 @@ MUTATING_ADMISSION_POLICY_BINDING = Kind(
     group=GROUP,
     version="v1",
     kind="MutatingAdmissionPolicyBinding",
-    plural=BINDINGS,
+    plural=MUTATING_BINDINGS_PLURAL,
     singular="mutatingadmissionpolicybinding",
     namespaced=False,
     categories=("api-extensions",),

@@ -18,7 +18,7 @@ from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-NOT_FOUND_ACTIONS: Final = ("Deny", "Allow")
+PARAM_NOT_FOUND_ACTIONS: Final = ("Deny", "Allow")
 _IDENTIFIER: Final = re.compile(r"[_a-zA-Z][_a-zA-Z0-9]*")
 _RESERVED: Final = frozenset(
     (
@@ -32,11 +32,11 @@ def default_policy(obj: JsonObject) -> None:
     spec = obj["spec"] = obj.get("spec") or {}
     if spec.get("failurePolicy") is None:
         spec["failurePolicy"] = "Fail"
-    admission_rules.default_match(spec.get("matchConstraints"))
+    admission_rules.default_match_resources(spec.get("matchConstraints"))
 
 
 def default_binding(obj: JsonObject) -> None:
-    admission_rules.default_match(meta.spec(obj).get("matchResources"))
+    admission_rules.default_match_resources(meta.spec(obj).get("matchResources"))
 
 
 def validate_policy(spec: JsonObject) -> list[FieldError]:
@@ -50,10 +50,10 @@ def validate_policy(spec: JsonObject) -> list[FieldError]:
     if matching is None:
         failures.append(required("spec.matchConstraints"))
     else:
-        failures += admission_rules.validate_match(matching, "spec.matchConstraints")
+        failures += admission_rules.validate_match_resources(matching, "spec.matchConstraints")
         if not matching.get("resourceRules"):
             failures.append(required("spec.matchConstraints.resourceRules"))
-    failures += admission_rules.validate_conditions(spec.get("matchConditions") or [], "spec.matchConditions")
+    failures += admission_rules.validate_match_conditions(spec.get("matchConditions") or [], "spec.matchConditions")
     for index, variable in enumerate(spec.get("variables") or ()):
         failures += _validate_variable(variable, f"spec.variables[{index}]")
     return failures
@@ -69,21 +69,21 @@ def _validate_param_kind(reference: JsonObject, path: str) -> list[FieldError]:
     elif "/" in group:
         failures.append(invalid_value(at, written, f"unexpected GroupVersion string: {written}"))
     else:
-        if group and (found := names.check_subdomain(group)):
+        if group and (found := names.check_dns_subdomain(group)):
             failures.append(invalid_value(at, group, ",".join(found)))
         if not version:
             failures.append(invalid_value(at, written, "version must be specified"))
-        elif found := names.check_label_1035(version):
+        elif found := names.check_dns1035_label(version):
             failures.append(invalid_value(at, version, ",".join(found)))
     if not kind:
         failures.append(required(f"{path}.kind"))
-    elif found := names.check_label_1035(kind.lower()):
+    elif found := names.check_dns1035_label(kind.lower()):
         detail = "may have mixed case, but should otherwise match: " + ",".join(found)
         failures.append(invalid_value(f"{path}.kind", kind, detail))
     return failures
 
 
-def is_identifier(name: str) -> bool:
+def is_cel_identifier(name: str) -> bool:
     """Return whether `name` is a valid CEL identifier and not a reserved word."""
     return _IDENTIFIER.fullmatch(name) is not None and name not in _RESERVED
 
@@ -93,7 +93,7 @@ def _validate_variable(variable: JsonObject, path: str) -> list[FieldError]:
     failures: list[FieldError] = []
     if not name.strip():
         failures.append(required(f"{path}.name", "name is not specified"))
-    elif not is_identifier(name):
+    elif not is_cel_identifier(name):
         failures.append(invalid_value(f"{path}.name", name, "must be a valid CEL identifier"))
     if not str(variable.get("expression") or "").strip():
         failures.append(required(f"{path}.expression", "expression is not specified"))
@@ -103,13 +103,15 @@ def _validate_variable(variable: JsonObject, path: str) -> list[FieldError]:
 def validate_binding(spec: JsonObject) -> list[FieldError]:
     """Validate a binding's policyName, paramRef and matchResources."""
     policy = str(spec.get("policyName") or "")
-    failures = [invalid_value("spec.policyName", policy, text) for text in names.check_subdomain(policy) if policy]
+    failures = [
+        invalid_value("spec.policyName", policy, text) for text in names.check_dns_subdomain(policy) if policy
+    ]
     if not policy:
         failures.append(required("spec.policyName"))
     if spec.get("paramRef") is not None:
         failures += _validate_reference(spec["paramRef"], "spec.paramRef")
     if spec.get("matchResources") is not None:
-        failures += admission_rules.validate_match(spec["matchResources"], "spec.matchResources")
+        failures += admission_rules.validate_match_resources(spec["matchResources"], "spec.matchResources")
     return failures
 
 
@@ -128,30 +130,30 @@ def _validate_reference(reference: JsonObject, path: str) -> list[FieldError]:
     action = reference.get("parameterNotFoundAction")
     if not action:
         failures.append(required(f"{path}.parameterNotFoundAction"))
-    elif action not in NOT_FOUND_ACTIONS:
-        failures.append(not_supported(f"{path}.parameterNotFoundAction", action, NOT_FOUND_ACTIONS))
+    elif action not in PARAM_NOT_FOUND_ACTIONS:
+        failures.append(not_supported(f"{path}.parameterNotFoundAction", action, PARAM_NOT_FOUND_ACTIONS))
     return failures
 
 
-def _shown_param_kind(obj: JsonObject) -> str:
+def _format_param_kind(obj: JsonObject) -> str:
     reference = meta.spec(obj).get("paramKind")
-    return f"{reference.get('apiVersion')}/{reference.get('kind')}" if reference else columns.UNSET
+    return f"{reference.get('apiVersion')}/{reference.get('kind')}" if reference else columns.UNSET_CELL
 
 
-def _shown_parameters(obj: JsonObject) -> str:
+def _format_param_ref(obj: JsonObject) -> str:
     reference = meta.spec(obj).get("paramRef")
     if not reference:
-        return columns.UNSET
+        return columns.UNSET_CELL
     if reference.get("name"):
         return f"{reference.get('namespace') or '*'}/{reference['name']}"
-    return columns.label_selector(reference.get("selector"))
+    return columns.format_selector(reference.get("selector"))
 
 
-PARAM_KIND: Final = columns.computed(
-    "ParamKind", _shown_param_kind, description="The kind of the policy's parameters."
+PARAM_KIND_COLUMN: Final = columns.computed_column(
+    "ParamKind", _format_param_kind, description="The kind of the policy's parameters."
 )
 BINDING_COLUMNS: Final = (
-    columns.text("PolicyName", "spec", "policyName", description="The policy that the binding applies."),
-    columns.computed("ParamRef", _shown_parameters, description="Reference to the policy's parameters."),
+    columns.text_column("PolicyName", "spec", "policyName", description="The policy that the binding applies."),
+    columns.computed_column("ParamRef", _format_param_ref, description="Reference to the policy's parameters."),
     AGE_COLUMN,
 )

@@ -15,13 +15,20 @@ from argosy.kinds import columns
 from argosy.kinds.admission import policy_rules
 from argosy.kinds.admission.admission_rules import GROUP
 from argosy.kinds.condition_rules import validate_conditions
-from argosy.kinds.kind import AGE_COLUMN, OWN_METADATA, Kind, empty_status, keep_status, status_subresource
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    CLIENT_METADATA_FIELDS,
+    Kind,
+    preserve_status,
+    reset_status,
+    status_subresource,
+)
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-POLICIES: Final = "validatingadmissionpolicies"
-REASONS: Final = ("Forbidden", "Invalid", "RequestEntityTooLarge")
+VALIDATING_POLICIES_PLURAL: Final = "validatingadmissionpolicies"
+FAILURE_REASONS: Final = ("Forbidden", "Invalid", "RequestEntityTooLarge")
 MAX_AUDIT_ANNOTATIONS: Final = 20
 MAX_AUDIT_EXPRESSION_BYTES: Final = 5 << 10
 _LINES: Final = re.compile(r"[\n\r]")
@@ -54,8 +61,8 @@ def _validate_validation(validation: JsonObject, path: str) -> list[FieldError]:
     elif _LINES.search(message.strip()):
         failures.append(invalid_value(f"{path}.message", message, "must not contain line breaks"))
     reason = validation.get("reason")
-    if reason is not None and reason not in REASONS:
-        failures.append(not_supported(f"{path}.reason", reason, REASONS))
+    if reason is not None and reason not in FAILURE_REASONS:
+        failures.append(not_supported(f"{path}.reason", reason, FAILURE_REASONS))
     return failures
 
 
@@ -100,7 +107,7 @@ VALIDATING_ADMISSION_POLICY = Kind(
     group=GROUP,
     version="v1",
     kind="ValidatingAdmissionPolicy",
-    plural=POLICIES,
+    plural=VALIDATING_POLICIES_PLURAL,
     singular="validatingadmissionpolicy",
     namespaced=False,
     categories=("api-extensions",),
@@ -108,19 +115,19 @@ VALIDATING_ADMISSION_POLICY = Kind(
     default=policy_rules.default_policy,
     validate=validate,
     validate_status_update=validate_status,
-    prepare_create=empty_status,
-    prepare_update=keep_status,
-    status_keeps_metadata=OWN_METADATA,
+    prepare_create=reset_status,
+    prepare_update=preserve_status,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
     has_generation=True,
     unconditional_update=False,
     columns=(
-        columns.computed(
+        columns.computed_column(
             "Validations",
             lambda obj: len(meta.spec(obj).get("validations") or ()),
             kind="integer",
             description="How many validations the policy has.",
         ),
-        policy_rules.PARAM_KIND,
+        policy_rules.PARAM_KIND_COLUMN,
         AGE_COLUMN,
     ),
 )

@@ -15,8 +15,8 @@ from argosy.objects import meta
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, repeated, required
 from argosy.objects.types import JsonObject
 
-BINDINGS: Final = "validatingadmissionpolicybindings"
-ACTIONS: Final = ("Audit", "Deny", "Warn")
+VALIDATING_BINDINGS_PLURAL: Final = "validatingadmissionpolicybindings"
+VALIDATION_ACTIONS: Final = ("Audit", "Deny", "Warn")
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
@@ -30,8 +30,8 @@ def _validate_actions(actions: Sequence[str], path: str) -> list[FieldError]:
     failures: list[FieldError] = []
     again = repeated(actions)
     for index, action in enumerate(actions):
-        if action not in ACTIONS:
-            failures.append(not_supported(f"{path}[{index}]", action, ACTIONS))
+        if action not in VALIDATION_ACTIONS:
+            failures.append(not_supported(f"{path}[{index}]", action, VALIDATION_ACTIONS))
         if index in again:
             failures.append(duplicate(f"{path}[{index}]", action))
     if "Deny" in actions and "Warn" in actions:
@@ -49,7 +49,7 @@ VALIDATING_ADMISSION_POLICY_BINDING = Kind(
     group=GROUP,
     version="v1",
     kind="ValidatingAdmissionPolicyBinding",
-    plural=BINDINGS,
+    plural=VALIDATING_BINDINGS_PLURAL,
     singular="validatingadmissionpolicybinding",
     namespaced=False,
     categories=("api-extensions",),

@@ -18,10 +18,10 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, repeated, required
 from argosy.objects.types import JsonObject
 
-MUTATING: Final = "mutatingwebhookconfigurations"
-VALIDATING: Final = "validatingwebhookconfigurations"
-NO_SIDE_EFFECTS: Final = ("None", "NoneOnDryRun")
-REINVOCATION: Final = ("IfNeeded", "Never")
+MUTATING_WEBHOOKS_PLURAL: Final = "mutatingwebhookconfigurations"
+VALIDATING_WEBHOOKS_PLURAL: Final = "validatingwebhookconfigurations"
+ALLOWED_SIDE_EFFECTS: Final = ("None", "NoneOnDryRun")
+REINVOCATION_POLICIES: Final = ("IfNeeded", "Never")
 REVIEW_VERSIONS: Final = ("v1", "v1beta1")
 
 
@@ -67,14 +67,14 @@ def _validate_hook(hook: JsonObject, path: str) -> list[FieldError]:
     for key, choices in (
         ("failurePolicy", FAILURE_POLICIES),
         ("matchPolicy", MATCH_POLICIES),
-        ("reinvocationPolicy", REINVOCATION),
-        ("sideEffects", NO_SIDE_EFFECTS),
+        ("reinvocationPolicy", REINVOCATION_POLICIES),
+        ("sideEffects", ALLOWED_SIDE_EFFECTS),
     ):
         value = hook.get(key)
         if value is not None and value not in choices:
             failures.append(not_supported(f"{path}.{key}", value, choices))
     if hook.get("sideEffects") is None:
-        failures.append(required(f"{path}.sideEffects", f"must specify one of {', '.join(NO_SIDE_EFFECTS)}"))
+        failures.append(required(f"{path}.sideEffects", f"must specify one of {', '.join(ALLOWED_SIDE_EFFECTS)}"))
     timeout = hook.get("timeoutSeconds")
     if timeout is not None and not 1 <= timeout <= 30:
         detail = "the timeout value must be between 1 and 30 seconds"
@@ -82,14 +82,16 @@ def _validate_hook(hook: JsonObject, path: str) -> list[FieldError]:
     for key in ("namespaceSelector", "objectSelector"):
         failures += label_rules.validate_selector(hook.get(key), f"{path}.{key}")
     failures += webhook_client_config.validate(hook.get("clientConfig") or {}, f"{path}.clientConfig")
-    failures += admission_rules.validate_conditions(hook.get("matchConditions") or [], f"{path}.matchConditions")
+    failures += admission_rules.validate_match_conditions(
+        hook.get("matchConditions") or [], f"{path}.matchConditions"
+    )
     return failures + _validate_versions(hook.get("admissionReviewVersions") or [], f"{path}.admissionReviewVersions")
 
 
 def _validate_name(name: str, path: str) -> list[FieldError]:
     if not name:
         return [required(path)]
-    failures = [invalid_value(path, name, text) for text in names.check_subdomain(name)]
+    failures = [invalid_value(path, name, text) for text in names.check_dns_subdomain(name)]
     if not failures and name.count(".") < 2:
         detail = "should be a domain with at least three segments separated by dots"
         failures.append(invalid_value(path, name, detail))
@@ -106,14 +108,14 @@ def _validate_versions(versions: Sequence[Any], path: str) -> list[FieldError]:
         if index in again:
             failures.append(invalid_value(f"{path}[{index}]", version, "duplicate version"))
             continue
-        failures += [invalid_value(f"{path}[{index}]", version, text) for text in names.check_label_1035(version)]
+        failures += [invalid_value(f"{path}[{index}]", version, text) for text in names.check_dns1035_label(version)]
     if not any(version in REVIEW_VERSIONS for version in versions):
         failures.append(invalid_value(path, list(versions), f"must include at least one of {choices}"))
     return failures
 
 
 _COLUMNS: Final = (
-    columns.computed(
+    columns.computed_column(
         "Webhooks", lambda obj: len(obj.get("webhooks") or ()), kind="integer", description="Number of webhooks."
     ),
     AGE_COLUMN,
@@ -123,7 +125,7 @@ MUTATING_WEBHOOK_CONFIGURATION = Kind(
     group=GROUP,
     version="v1",
     kind="MutatingWebhookConfiguration",
-    plural=MUTATING,
+    plural=MUTATING_WEBHOOKS_PLURAL,
     singular="mutatingwebhookconfiguration",
     namespaced=False,
     categories=("api-extensions",),
@@ -137,7 +139,7 @@ VALIDATING_WEBHOOK_CONFIGURATION = Kind(
     group=GROUP,
     version="v1",
     kind="ValidatingWebhookConfiguration",
-    plural=VALIDATING,
+    plural=VALIDATING_WEBHOOKS_PLURAL,
     singular="validatingwebhookconfiguration",
     namespaced=False,
     categories=("api-extensions",),

@@ -30,7 +30,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 def _controller(obj: JsonObject) -> str:
     owner = meta.controller_of(obj)
     if owner is None:
-        return columns.NONE
+        return columns.NONE_CELL
     group = str(owner.get("apiVersion", "")).rpartition("/")[0]
     kind = str(owner.get("kind", "")).lower()
     return f"{kind}.{group}/{owner.get('name')}" if group else f"{kind}/{owner.get('name')}"
@@ -46,8 +46,8 @@ CONTROLLER_REVISION = Kind(
     validate=validate,
     validate_update=validate_update,
     columns=(
-        columns.computed("Controller", _controller, description="The object that owns the revision."),
-        columns.count("Revision", "revision", description="The revision number."),
+        columns.computed_column("Controller", _controller, description="The object that owns the revision."),
+        columns.number_as_text_column("Revision", "revision", description="The revision number."),
         AGE_COLUMN,
     ),
 )

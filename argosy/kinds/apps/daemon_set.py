@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from argosy.kinds import columns, workload
-from argosy.kinds.kind import AGE_COLUMN, Kind, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
 from argosy.kinds.label_rules import validate_selector
 from argosy.kinds.pod.defaults import default_template
 from argosy.objects import meta, selectors
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-HISTORY_LIMIT = 10
-TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+DEFAULT_HISTORY_LIMIT = 10
+TEMPLATE_GENERATION_ANNOTATION = "deprecated.daemonset.template.generation"
 """The annotation that counts changes to the pod template, because apps/v1 has no field for that."""
-STATUS_COUNTS = (
+STATUS_COUNT_FIELDS = (
     "currentNumberScheduled",
     "numberMisscheduled",
     "desiredNumberScheduled",
@@ -43,22 +43,22 @@ def default(obj: JsonObject) -> None:
             if rolling.get(field) is None:
                 rolling[field] = value
     if spec.get("revisionHistoryLimit") is None:
-        spec["revisionHistoryLimit"] = HISTORY_LIMIT
+        spec["revisionHistoryLimit"] = DEFAULT_HISTORY_LIMIT
     default_template(spec)
-    if TEMPLATE_GENERATION not in meta.annotations(obj):
+    if TEMPLATE_GENERATION_ANNOTATION not in meta.annotations(obj):
         # Upstream sets this during conversion, so a field manager that omits the annotation still owns it.
         _set_template_generation(obj, 0)
 
 
 def template_generation(obj: JsonObject) -> int:
     """Return the template generation from its annotation, or 0 if that is missing or not a number."""
-    text = meta.annotations(obj).get(TEMPLATE_GENERATION, "")
+    text = meta.annotations(obj).get(TEMPLATE_GENERATION_ANNOTATION, "")
     return int(text) if isinstance(text, str) and text.isascii() and text.isdigit() else 0
 
 
 def _set_template_generation(obj: JsonObject, number: int) -> None:
     metadata = obj.setdefault("metadata", {})
-    metadata["annotations"] = {**(metadata.get("annotations") or {}), TEMPLATE_GENERATION: str(number)}
+    metadata["annotations"] = {**(metadata.get("annotations") or {}), TEMPLATE_GENERATION_ANNOTATION: str(number)}
 
 
 def prepare_create(obj: JsonObject) -> None:
@@ -69,10 +69,10 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    keep_status(new, old)
+    preserve_status(new, old)
     changed = meta.spec(new).get("template") != meta.spec(old).get("template")
     number = template_generation(old) + changed
-    if number or TEMPLATE_GENERATION in meta.annotations(new):
+    if number or TEMPLATE_GENERATION_ANNOTATION in meta.annotations(new):
         _set_template_generation(new, number)
 
 
@@ -85,13 +85,13 @@ def _validate_strategy(strategy: JsonObject) -> list[FieldError]:
     path += ".rollingUpdate"
     if rolling is None:
         return [required(path)]
-    away, surge = rolling.get("maxUnavailable"), rolling.get("maxSurge")
-    errors = workload.validate_step(away, f"{path}.maxUnavailable", most_percent=100)
-    errors += workload.validate_step(surge, f"{path}.maxSurge", most_percent=100)
-    has_away, has_surge = not workload.is_nothing(away), not workload.is_nothing(surge)
-    if has_away and has_surge:
+    unavailable, surge = rolling.get("maxUnavailable"), rolling.get("maxSurge")
+    errors = workload.validate_int_or_percent(unavailable, f"{path}.maxUnavailable", max_percent=100)
+    errors += workload.validate_int_or_percent(surge, f"{path}.maxSurge", max_percent=100)
+    has_unavailable, has_surge = not workload.is_zero(unavailable), not workload.is_zero(surge)
+    if has_unavailable and has_surge:
         errors.append(invalid_value(f"{path}.maxSurge", surge, "may not be set when maxUnavailable is non-zero"))
-    elif not has_away and not has_surge:
+    elif not has_unavailable and not has_surge:
         errors.append(required(f"{path}.maxUnavailable", "cannot be 0 when maxSurge is 0"))
     return errors
 
@@ -101,20 +101,20 @@ def _validate_pods(spec: JsonObject) -> list[FieldError]:
     selector, template = spec.get("selector"), spec.get("template") or {}
     errors = validate_selector(selector, "spec.selector")
     labels = (template.get("metadata") or {}).get("labels")
-    if not errors and (selector is None or not selectors.from_object(selector).matches(labels or {})):
+    if not errors and (selector is None or not selectors.from_label_selector(selector).matches(labels or {})):
         detail = "`selector` does not match template `labels`"
         errors.append(invalid_value("spec.template.metadata.labels", labels, detail))
     if selector is not None and not selector.get("matchLabels") and not selector.get("matchExpressions"):
         errors.append(invalid_value("spec.selector", selector, "empty selector is invalid for daemonset"))
-    return errors + workload.validate_pods(template, "DaemonSet")
+    return errors + workload.validate_pod_template(template, "DaemonSet")
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors = _validate_pods(spec)
-    errors += workload.not_negative(spec, "minReadySeconds")
+    errors += workload.validate_non_negative(spec, "minReadySeconds")
     errors += _validate_strategy(spec.get("updateStrategy") or {})
-    return errors + workload.not_negative(spec, "revisionHistoryLimit")
+    return errors + workload.validate_non_negative(spec, "revisionHistoryLimit")
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -127,15 +127,15 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     status = new.get("status") or {}
     errors = [
-        invalid_value(f"status.{field}", status[field], workload.NOT_NEGATIVE)
-        for field in STATUS_COUNTS
+        invalid_value(f"status.{field}", status[field], workload.NON_NEGATIVE_MESSAGE)
+        for field in STATUS_COUNT_FIELDS
         if (status.get(field) or 0) < 0
     ]
-    return errors + workload.collisions_decremented(new, old)
+    return errors + workload.validate_collision_count(new, old)
 
 
 def _node_selector(obj: JsonObject) -> str:
-    return columns.labels(((meta.spec(obj).get("template") or {}).get("spec") or {}).get("nodeSelector"))
+    return columns.format_labels(((meta.spec(obj).get("template") or {}).get("spec") or {}).get("nodeSelector"))
 
 
 DAEMON_SET = Kind(
@@ -150,22 +150,26 @@ DAEMON_SET = Kind(
     subresources=(status_subresource("apps", "v1", "DaemonSet"),),
     default=default,
     validate=validate,
-    warnings=workload.warn_of_template,
+    warnings=workload.get_pod_template_warnings,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     columns=(
-        columns.number("Desired", "status", "desiredNumberScheduled", description="Nodes that should run a pod."),
-        columns.number(
+        columns.integer_column(
+            "Desired", "status", "desiredNumberScheduled", description="Nodes that should run a pod."
+        ),
+        columns.integer_column(
             "Current", "status", "currentNumberScheduled", description="Nodes that should run a pod and do."
         ),
-        columns.number("Ready", "status", "numberReady", description="Nodes whose pod is ready."),
-        columns.number(
+        columns.integer_column("Ready", "status", "numberReady", description="Nodes whose pod is ready."),
+        columns.integer_column(
             "Up-to-date", "status", "updatedNumberScheduled", description="Nodes whose pod has the current template."
         ),
-        columns.number("Available", "status", "numberAvailable", description="Nodes whose pod is available."),
-        columns.computed("Node Selector", _node_selector, description="Labels of the nodes that should run a pod."),
+        columns.integer_column("Available", "status", "numberAvailable", description="Nodes whose pod is available."),
+        columns.computed_column(
+            "Node Selector", _node_selector, description="Labels of the nodes that should run a pod."
+        ),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS,
     ),

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from argosy.kinds import columns, workload
-from argosy.kinds.kind import AGE_COLUMN, Kind, keep_status, scale_subresource, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, scale_subresource, status_subresource
 from argosy.kinds.pod.defaults import default_template
 from argosy.objects import intstr
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-HISTORY_LIMIT = 10
-PROGRESS_DEADLINE_S = 600
-STEP = "25%"
+DEFAULT_HISTORY_LIMIT = 10
+DEFAULT_PROGRESS_DEADLINE_S = 600
+DEFAULT_SURGE_AND_UNAVAILABLE = "25%"
 
 
 def default(obj: JsonObject) -> None:
@@ -20,8 +20,8 @@ def default(obj: JsonObject) -> None:
         spec = obj["spec"] = {}
     for field, value in (
         ("replicas", 1),
-        ("revisionHistoryLimit", HISTORY_LIMIT),
-        ("progressDeadlineSeconds", PROGRESS_DEADLINE_S),
+        ("revisionHistoryLimit", DEFAULT_HISTORY_LIMIT),
+        ("progressDeadlineSeconds", DEFAULT_PROGRESS_DEADLINE_S),
     ):
         if spec.get(field) is None:
             spec[field] = value
@@ -36,7 +36,7 @@ def default(obj: JsonObject) -> None:
             rolling = strategy["rollingUpdate"] = {}
         for field in ("maxUnavailable", "maxSurge"):
             if rolling.get(field) is None:
-                rolling[field] = STEP
+                rolling[field] = DEFAULT_SURGE_AND_UNAVAILABLE
     default_template(spec)
 
 
@@ -55,20 +55,20 @@ def _validate_strategy(strategy: JsonObject) -> list[FieldError]:
         return [not_supported("spec.strategy", strategy, ["Recreate", "RollingUpdate"])]
     if rolling is None:
         return [required(path, "this should be defaulted and never be nil")]
-    surge, away = rolling.get("maxSurge"), rolling.get("maxUnavailable")
-    errors = workload.validate_step(away, f"{path}.maxUnavailable")
-    errors += workload.validate_step(surge, f"{path}.maxSurge")
-    if (intstr.percent(away) or 0) > 100:
-        errors.append(invalid_value(f"{path}.maxUnavailable", away, "must not be greater than 100%"))
-    if workload.is_nothing(away) and workload.is_nothing(surge):
+    surge, unavailable = rolling.get("maxSurge"), rolling.get("maxUnavailable")
+    errors = workload.validate_int_or_percent(unavailable, f"{path}.maxUnavailable")
+    errors += workload.validate_int_or_percent(surge, f"{path}.maxSurge")
+    if (intstr.parse_percent(unavailable) or 0) > 100:
+        errors.append(invalid_value(f"{path}.maxUnavailable", unavailable, "must not be greater than 100%"))
+    if workload.is_zero(unavailable) and workload.is_zero(surge):
         detail = "may not be 0 when `maxSurge` is 0"
-        errors.append(invalid_value(f"{path}.maxUnavailable", away, detail))
+        errors.append(invalid_value(f"{path}.maxUnavailable", unavailable, detail))
     return errors
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = workload.not_negative(
+    errors = workload.validate_non_negative(
         spec, "replicas", "minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"
     )
     errors += workload.validate_selector_and_template(spec)
@@ -87,7 +87,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _ready(obj: JsonObject) -> str:
-    return f"{columns.number_at(obj, 'status', 'readyReplicas')}/{columns.number_at(obj, 'spec', 'replicas')}"
+    return f"{columns.get_int(obj, 'status', 'readyReplicas')}/{columns.get_int(obj, 'spec', 'replicas')}"
 
 
 DEPLOYMENT = Kind(
@@ -102,19 +102,19 @@ DEPLOYMENT = Kind(
     subresources=(scale_subresource(), status_subresource("apps", "v1", "Deployment")),
     default=default,
     validate=validate,
-    warnings=workload.warn,
+    warnings=workload.get_warnings,
     validate_update=validate_update,
-    validate_status_update=workload.check_status("updatedReplicas", "readyReplicas", "availableReplicas"),
+    validate_status_update=workload.make_status_validator("updatedReplicas", "readyReplicas", "availableReplicas"),
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
-        columns.computed("Ready", _ready, description="Ready pods out of desired pods."),
-        columns.computed("Up-to-date", lambda obj: columns.number_at(obj, "status", "updatedReplicas")),
-        columns.computed("Available", lambda obj: columns.number_at(obj, "status", "availableReplicas")),
+        columns.computed_column("Ready", _ready, description="Ready pods out of desired pods."),
+        columns.computed_column("Up-to-date", lambda obj: columns.get_int(obj, "status", "updatedReplicas")),
+        columns.computed_column("Available", lambda obj: columns.get_int(obj, "status", "availableReplicas")),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS,
     ),
     has_generation=True,
-    generation_counts="annotations",
-    status_keeps_metadata=("labels",),
+    generation_metadata_field="annotations",
+    status_readonly_metadata=("labels",),
 )

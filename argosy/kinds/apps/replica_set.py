@@ -6,7 +6,7 @@ from argosy.kinds import columns, workload
 from argosy.kinds.kind import (
     AGE_COLUMN,
     Kind,
-    keep_status,
+    preserve_status,
     scale_subresource,
     status_subresource,
 )
@@ -30,7 +30,9 @@ def prepare_create(obj: JsonObject) -> None:
 
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    return workload.not_negative(spec, "replicas", "minReadySeconds") + workload.validate_selector_and_template(spec)
+    return workload.validate_non_negative(
+        spec, "replicas", "minReadySeconds"
+    ) + workload.validate_selector_and_template(spec)
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -52,15 +54,15 @@ REPLICA_SET = Kind(
     subresources=(scale_subresource(), status_subresource("apps", "v1", "ReplicaSet")),
     default=default,
     validate=validate,
-    warnings=workload.warn,
+    warnings=workload.get_warnings,
     validate_update=validate_update,
     validate_status_update=workload.validate_status_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
-        columns.number("Desired", "spec", "replicas", description="Desired number of pods."),
-        columns.number("Current", "status", "replicas", description="Current number of pods."),
-        columns.number("Ready", "status", "readyReplicas", description="Number of ready pods."),
+        columns.integer_column("Desired", "spec", "replicas", description="Desired number of pods."),
+        columns.integer_column("Current", "status", "replicas", description="Current number of pods."),
+        columns.integer_column("Ready", "status", "readyReplicas", description="Number of ready pods."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS,
     ),

@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 from argosy.kinds import columns, volume_claim_spec, workload
-from argosy.kinds.kind import AGE_COLUMN, Kind, add_missing, keep_status, scale_subresource, status_subresource
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    Kind,
+    make_backfill_hook,
+    preserve_status,
+    scale_subresource,
+    status_subresource,
+)
 from argosy.kinds.pod.defaults import default_template
-from argosy.kinds.pod.volume_warnings import of_claim
+from argosy.kinds.pod.volume_warnings import get_pvc_warnings
 from argosy.objects import intstr, meta, names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-HISTORY_LIMIT = 10
-CHANGEABLE = (
+DEFAULT_HISTORY_LIMIT = 10
+MUTABLE_SPEC_FIELDS = (
     "replicas",
     "ordinals",
     "template",
@@ -20,8 +27,8 @@ CHANGEABLE = (
     "persistentVolumeClaimRetentionPolicy",
     "minReadySeconds",
 )
-STATUS_COUNTS = ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas")
-COLLISIONS = ("observedGeneration", "collisionCount")
+STATUS_COUNT_FIELDS = ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas")
+OTHER_COUNTER_FIELDS = ("observedGeneration", "collisionCount")
 
 
 def default(obj: JsonObject) -> None:
@@ -31,7 +38,7 @@ def default(obj: JsonObject) -> None:
     for field, value in (
         ("podManagementPolicy", "OrderedReady"),
         ("replicas", 1),
-        ("revisionHistoryLimit", HISTORY_LIMIT),
+        ("revisionHistoryLimit", DEFAULT_HISTORY_LIMIT),
     ):
         if spec.get(field) in (None, ""):
             spec[field] = value
@@ -86,16 +93,16 @@ def _validate_strategy(strategy: JsonObject) -> list[FieldError]:
     if rolling is None:
         return []
     errors: list[FieldError] = []
-    partition, away = rolling.get("partition"), rolling.get("maxUnavailable")
+    partition, unavailable = rolling.get("partition"), rolling.get("maxUnavailable")
     if isinstance(partition, int) and partition < 0:
-        errors.append(invalid_value(f"{path}.rollingUpdate.partition", partition, workload.NOT_NEGATIVE))
-    if away is not None:
+        errors.append(invalid_value(f"{path}.rollingUpdate.partition", partition, workload.NON_NEGATIVE_MESSAGE))
+    if unavailable is not None:
         where = f"{path}.rollingUpdate.maxUnavailable"
-        errors += workload.validate_step(away, where)
-        if away == 0 or intstr.percent(away) == 0:
-            errors.append(invalid_value(where, away, "cannot be 0"))
-        if (intstr.percent(away) or 0) > 100:
-            errors.append(invalid_value(where, away, "must not be greater than 100%"))
+        errors += workload.validate_int_or_percent(unavailable, where)
+        if unavailable == 0 or intstr.parse_percent(unavailable) == 0:
+            errors.append(invalid_value(where, unavailable, "cannot be 0"))
+        if (intstr.parse_percent(unavailable) or 0) > 100:
+            errors.append(invalid_value(where, unavailable, "must not be greater than 100%"))
     return errors
 
 
@@ -106,7 +113,7 @@ def _validate_claims(spec: JsonObject) -> list[FieldError]:
     return errors
 
 
-def claim_volumes(spec: JsonObject) -> list[JsonObject]:
+def build_pvc_volumes(spec: JsonObject) -> list[JsonObject]:
     """Return the pod volumes for volumeClaimTemplates. The PVC names are placeholders, as each pod has its own."""
     claims = dict.fromkeys(meta.name(claim) for claim in spec.get("volumeClaimTemplates") or ())
     return [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in claims]
@@ -126,10 +133,10 @@ def validate(obj: JsonObject) -> list[FieldError]:
         if retention and retention.get(field) not in ("Retain", "Delete"):
             path = f"spec.persistentVolumeClaimRetentionPolicy.{field}"
             errors.append(not_supported(path, retention.get(field), ["Retain", "Delete"]))
-    errors += workload.not_negative(spec, "replicas", "minReadySeconds")
+    errors += workload.validate_non_negative(spec, "replicas", "minReadySeconds")
     start = (spec.get("ordinals") or {}).get("start")
     if isinstance(start, int) and start < 0:
-        errors.append(invalid_value("spec.ordinals.start", start, workload.NOT_NEGATIVE))
+        errors.append(invalid_value("spec.ordinals.start", start, workload.NON_NEGATIVE_MESSAGE))
     template = spec.get("template") or {}
     # The controller overwrites hostname and subdomain, so the template's values are not validated.
     pods = {key: value for key, value in meta.spec(template).items() if key not in ("hostname", "subdomain")}
@@ -137,8 +144,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
         {**spec, "template": {**template, "spec": pods}},
         "statefulset",
         "StatefulSet",
-        volumes=claim_volumes(spec),
-        broken="",
+        volumes=build_pvc_volumes(spec),
+        selector_error="",
     )
 
 
@@ -147,48 +154,50 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors, service = _validate_claims(spec), spec.get("serviceName")
     if service:
-        errors += [invalid_value("spec.serviceName", service, text) for text in names.check_label(service)]
+        errors += [invalid_value("spec.serviceName", service, text) for text in names.check_dns_label(service)]
     return errors
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     changed = {**(new.get("spec") or {})}
     before = old.get("spec") or {}
-    for field in CHANGEABLE:
+    for field in MUTABLE_SPEC_FIELDS:
         changed.pop(field, None)
-    if changed == {key: value for key, value in before.items() if key not in CHANGEABLE}:
+    if changed == {key: value for key, value in before.items() if key not in MUTABLE_SPEC_FIELDS}:
         return []
-    quoted = [f"'{field}'" for field in CHANGEABLE]
+    quoted = [f"'{field}'" for field in MUTABLE_SPEC_FIELDS]
     allowed = f"{', '.join(quoted[:-1])} and {quoted[-1]}"
     return [forbidden_field("spec", f"updates to statefulset spec for fields other than {allowed} are forbidden")]
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     status = new.get("status") or {}
-    counts = {field: status.get(field) or 0 for field in (*STATUS_COUNTS, *COLLISIONS)}
+    counts = {field: status.get(field) or 0 for field in (*STATUS_COUNT_FIELDS, *OTHER_COUNTER_FIELDS)}
     errors = [
-        invalid_value(f"status.{field}", value, workload.NOT_NEGATIVE) for field, value in counts.items() if value < 0
+        invalid_value(f"status.{field}", value, workload.NON_NEGATIVE_MESSAGE)
+        for field, value in counts.items()
+        if value < 0
     ]
     errors += [
         invalid_value(f"status.{field}", counts[field], "cannot be greater than status.replicas")
-        for field in STATUS_COUNTS[1:]
+        for field in STATUS_COUNT_FIELDS[1:]
         if counts[field] > counts["replicas"]
     ]
     if counts["availableReplicas"] > counts["readyReplicas"]:
         detail = "cannot be greater than status.readyReplicas"
         errors.append(invalid_value("status.availableReplicas", counts["availableReplicas"], detail))
-    return errors + workload.collisions_decremented(new, old)
+    return errors + workload.validate_collision_count(new, old)
 
 
 def _ready(obj: JsonObject) -> str:
-    return f"{columns.number_at(obj, 'status', 'readyReplicas')}/{columns.number_at(obj, 'spec', 'replicas')}"
+    return f"{columns.get_int(obj, 'status', 'readyReplicas')}/{columns.get_int(obj, 'spec', 'replicas')}"
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     spec = meta.spec(obj)
-    found = workload.warn_of_template(obj)
+    found = workload.get_pod_template_warnings(obj)
     for index, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
-        found += of_claim(meta.spec(claim), f"spec.volumeClaimTemplates[{index}]")
+        found += get_pvc_warnings(meta.spec(claim), f"spec.volumeClaimTemplates[{index}]")
     if int(spec.get("revisionHistoryLimit") or 0) < 0:
         text = "a negative value retains all historical revisions; a value >= 0 is recommended"
         found.append(f"spec.revisionHistoryLimit: {text}")
@@ -205,20 +214,20 @@ STATEFUL_SET = Kind(
     short_names=("sts",),
     categories=("all",),
     subresources=(scale_subresource(), status_subresource("apps", "v1", "StatefulSet")),
-    complete=add_missing("serviceName", str, "spec"),
+    backfill=make_backfill_hook("serviceName", str, "spec"),
     default=default,
     validate=validate,
     validate_create=validate_create,
-    warnings=warn,
+    warnings=get_warnings,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
-        columns.computed("Ready", _ready, description="Ready pods out of desired pods."),
+        columns.computed_column("Ready", _ready, description="Ready pods out of desired pods."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS[:2],
     ),
     has_generation=True,
-    name_validator=lambda name: "; ".join(names.check_label(name)),
+    name_validator=lambda name: "; ".join(names.check_dns_label(name)),
 )

@@ -7,7 +7,7 @@ import binascii
 import re
 
 from argosy.kinds import columns
-from argosy.kinds.kind import AGE_COLUMN, Kind, Subresource, empty_status, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, Subresource, preserve_status, reset_status, status_subresource
 from argosy.objects import durations, names
 from argosy.objects.errors import (
     FieldError,
@@ -22,11 +22,11 @@ from argosy.objects.types import JsonObject
 
 GROUP = "certificates.k8s.io"
 MIN_EXPIRATION_S = 600
-DECISIONS = ("Approved", "Denied", "Failed")
-HIDDEN = "<certificate data>"
+FINAL_CONDITION_TYPES = ("Approved", "Denied", "Failed")
+REDACTED_CERTIFICATE = "<certificate data>"
 """The placeholder that error messages show instead of a certificate."""
 _PEM_BLOCK = re.compile(rb"-----BEGIN ([^-\n]+)-----\r?\n(.*?)-----END \1-----", re.DOTALL)
-USAGES = frozenset(
+KEY_USAGES = frozenset(
     {
         "signing", "digital signature", "content commitment", "key encipherment", "key agreement",
         "data encipherment", "cert sign", "crl sign", "encipher only", "decipher only", "any", "server auth",
@@ -47,8 +47,8 @@ def _validate_signer(name: str) -> list[FieldError]:
                 path, name, "must be a fully qualified domain and path of the form 'example.com/signer-name'"
             )
         ]
-    complaints = names.check_subdomain(domain) + names.check_segments(domain)
-    return [invalid_value(path, domain, text) for text in complaints]
+    problems = names.check_dns_subdomain(domain) + names.check_domain_segments(domain)
+    return [invalid_value(path, domain, text) for text in problems]
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
@@ -66,8 +66,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
         errors.append(required("spec.usages"))
     again = repeated(usages)
     for index, usage in enumerate(usages):
-        if usage not in USAGES:
-            errors.append(not_supported(f"spec.usages[{index}]", usage, sorted(USAGES)))
+        if usage not in KEY_USAGES:
+            errors.append(not_supported(f"spec.usages[{index}]", usage, sorted(KEY_USAGES)))
         if index in again:
             errors.append(duplicate(f"spec.usages[{index}]", usage))
     errors += _validate_signer(spec.get("signerName", ""))
@@ -88,14 +88,14 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 def _validate_conditions(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate changed conditions: types must be unique, and Approved, Denied and Failed can only be True."""
-    listed = columns.items_at(new, "status", "conditions")
-    if listed == columns.items_at(old, "status", "conditions"):
+    listed = columns.get_list(new, "status", "conditions")
+    if listed == columns.get_list(old, "status", "conditions"):
         return []
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, item in enumerate(listed):
         path, type_, status = f"status.conditions[{index}]", item.get("type") or "", item.get("status") or ""
-        allowed = ("True",) if type_ in DECISIONS else ("False", "True", "Unknown")
+        allowed = ("True",) if type_ in FINAL_CONDITION_TYPES else ("False", "True", "Unknown")
         if not type_:
             errors.append(required(f"{path}.type"))
         if not status:
@@ -115,7 +115,7 @@ def _validate_decisions(new: JsonObject, old: JsonObject, *, may_decide: bool) -
     """
     errors = _validate_conditions(new, old)
     before, after = _types(old), _types(new)
-    for kind in DECISIONS:
+    for kind in FINAL_CONDITION_TYPES:
         if kind in before - after:
             detail = f'updates may not remove a condition of type "{kind}"'
             errors.append(forbidden_field("status.conditions", detail))
@@ -135,17 +135,20 @@ def validate_approval(new: JsonObject, old: JsonObject) -> list[FieldError]:
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate a /status update. It cannot change an issued certificate, and only /approval can approve or deny."""
     errors = _validate_decisions(new, old, may_decide=False)
-    certificate, issued = columns.at(new, "status", "certificate"), columns.at(old, "status", "certificate")
+    certificate, issued = (
+        columns.get_path(new, "status", "certificate"),
+        columns.get_path(old, "status", "certificate"),
+    )
     if certificate == issued:
         return errors
     if issued:
         errors.append(forbidden_field("status.certificate", "updates may not modify existing certificate content"))
-    elif certificate and (complaint := _certificate_complaint(str(certificate))):
-        errors.append(invalid_value("status.certificate", HIDDEN, complaint))
+    elif certificate and (problem := _certificate_error(str(certificate))):
+        errors.append(invalid_value("status.certificate", REDACTED_CERTIFICATE, problem))
     return errors
 
 
-def _certificate_complaint(text: str) -> str:
+def _certificate_error(text: str) -> str:
     """Return why a base64-encoded PEM certificate chain is invalid, or an empty string if it is valid."""
     try:
         blocks = _PEM_BLOCK.findall(base64.b64decode(text))
@@ -160,20 +163,20 @@ def _certificate_complaint(text: str) -> str:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    keep_status(new, old)
+    preserve_status(new, old)
     new["spec"] = old.get("spec")
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
     """Preserve existing Approved and Denied conditions, discarding any edits to them."""
-    held = {item.get("type"): item for item in columns.items_at(old, "status", "conditions")}
-    for index, item in enumerate(columns.items_at(new, "status", "conditions")):
+    held = {item.get("type"): item for item in columns.get_list(old, "status", "conditions")}
+    for index, item in enumerate(columns.get_list(new, "status", "conditions")):
         if item.get("type") in ("Approved", "Denied") and item.get("type") in held:
             new["status"]["conditions"][index] = held[item["type"]]
 
 
 def _types(obj: JsonObject) -> set[str]:
-    return {item.get("type", "") for item in columns.items_at(obj, "status", "conditions")}
+    return {item.get("type", "") for item in columns.get_list(obj, "status", "conditions")}
 
 
 def _condition(obj: JsonObject) -> str:
@@ -181,12 +184,12 @@ def _condition(obj: JsonObject) -> str:
     word = "Denied" if "Denied" in types else "Approved" if "Approved" in types else "Pending"
     if "Failed" in types:
         word += ",Failed"
-    return word + ",Issued" if columns.at(obj, "status", "certificate") else word
+    return word + ",Issued" if columns.get_path(obj, "status", "certificate") else word
 
 
 def _duration(obj: JsonObject) -> str:
-    seconds = columns.at(obj, "spec", "expirationSeconds")
-    return durations.human(seconds) if isinstance(seconds, int) else columns.NONE
+    seconds = columns.get_path(obj, "spec", "expirationSeconds")
+    return durations.human_duration(seconds) if isinstance(seconds, int) else columns.NONE_CELL
 
 
 CERTIFICATE_SIGNING_REQUEST = Kind(
@@ -206,15 +209,17 @@ CERTIFICATE_SIGNING_REQUEST = Kind(
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     validate_subresources={"approval": validate_approval},
-    prepare_create=empty_status,
+    prepare_create=reset_status,
     prepare_update=prepare_update,
     prepare_status_update=prepare_status_update,
     columns=(
         AGE_COLUMN,
-        columns.text("SignerName", "spec", "signerName", description="The requested signer."),
-        columns.text("Requestor", "spec", "username", description="The user that created the request."),
-        columns.computed("RequestedDuration", _duration, description="The requested lifetime of the certificate."),
-        columns.computed("Condition", _condition, description="Approval and issuance status."),
+        columns.text_column("SignerName", "spec", "signerName", description="The requested signer."),
+        columns.text_column("Requestor", "spec", "username", description="The user that created the request."),
+        columns.computed_column(
+            "RequestedDuration", _duration, description="The requested lifetime of the certificate."
+        ),
+        columns.computed_column("Condition", _condition, description="Approval and issuance status."),
     ),
-    fields={"spec.signerName": lambda obj: columns.text_at(obj, "spec", "signerName")},
+    fields={"spec.signerName": lambda obj: columns.get_str(obj, "spec", "signerName")},
 )

@@ -19,5 +19,5 @@ CLUSTER_ROLE = Kind(
     validate=rbac.validate_cluster_role,
     allow_create_on_update=True,
     name_is_path_segment=True,
-    columns=(columns.created("When the role was created."),),
+    columns=(columns.created_at_column("When the role was created."),),
 )

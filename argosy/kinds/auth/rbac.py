@@ -86,7 +86,7 @@ def _validate_subject(subject: JsonObject, namespaced: bool, path: str) -> list[
     group = subject.get("apiGroup", "")
     if kind == "ServiceAccount":
         if name:
-            errors += [invalid_value(f"{path}.name", name, text) for text in names.check_subdomain(name)]
+            errors += [invalid_value(f"{path}.name", name, text) for text in names.check_dns_subdomain(name)]
         if group:
             errors.append(not_supported(f"{path}.apiGroup", group, [""]))
         if not namespaced and not subject.get("namespace"):
@@ -131,24 +131,26 @@ def validate_binding_update(new: JsonObject, old: JsonObject) -> list[FieldError
 
 
 def _role(obj: JsonObject) -> str:
-    return f"{columns.text_at(obj, 'roleRef', 'kind')}/{columns.text_at(obj, 'roleRef', 'name')}"
+    return f"{columns.get_str(obj, 'roleRef', 'kind')}/{columns.get_str(obj, 'roleRef', 'name')}"
 
 
 def _subjects(obj: JsonObject, kind: str) -> str:
-    found = [item for item in columns.items_at(obj, "subjects") if item.get("kind") == kind]
+    found = [item for item in columns.get_list(obj, "subjects") if item.get("kind") == kind]
     if kind == "ServiceAccount":
         return ", ".join(f"{item.get('namespace', '')}/{item.get('name', '')}" for item in found)
     return ", ".join(str(item.get("name", "")) for item in found)
 
 
 BINDING_COLUMNS = (
-    columns.computed("Role", _role, description="The role that is bound."),
+    columns.computed_column("Role", _role, description="The role that is bound."),
     AGE_COLUMN,
-    columns.computed("Users", lambda obj: _subjects(obj, "User"), priority=1, description="Users bound to the role."),
-    columns.computed(
+    columns.computed_column(
+        "Users", lambda obj: _subjects(obj, "User"), priority=1, description="Users bound to the role."
+    ),
+    columns.computed_column(
         "Groups", lambda obj: _subjects(obj, "Group"), priority=1, description="Groups bound to the role."
     ),
-    columns.computed(
+    columns.computed_column(
         "ServiceAccounts",
         lambda obj: _subjects(obj, "ServiceAccount"),
         priority=1,

@@ -6,8 +6,8 @@ HPAs are stored as autoscaling/v2 and converted for autoscaling/v1. Upstream: pk
 from __future__ import annotations
 
 from argosy.kinds import columns, resource_lists
-from argosy.kinds.autoscaling.horizontal_pod_autoscaler_v1 import V1
-from argosy.kinds.kind import AGE_COLUMN, Kind, keep_status, status_subresource
+from argosy.kinds.autoscaling.horizontal_pod_autoscaler_v1 import HPA_V1
+from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
 from argosy.objects import names, quantity
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
@@ -15,16 +15,18 @@ from argosy.objects.types import JsonObject
 DEFAULT_CPU_PERCENT = 80
 MAX_STABILIZATION_S = 3600
 MAX_PERIOD_S = 1800
-SOURCES = {
+FIELD_BY_METRIC_TYPE = {
     "ContainerResource": "containerResource",
     "External": "external",
     "Object": "object",
     "Pods": "pods",
     "Resource": "resource",
 }
-BY_SOURCE = {SOURCES[kind]: kind for kind in ("Object", "External", "Pods", "Resource", "ContainerResource")}
-SHOWN_METRICS = 2
-TARGET = ("spec", "scaleTargetRef")
+METRIC_TYPE_BY_FIELD = {
+    FIELD_BY_METRIC_TYPE[kind]: kind for kind in ("Object", "External", "Pods", "Resource", "ContainerResource")
+}
+MAX_PRINTED_METRICS = 2
+SCALE_TARGET_PATH = ("spec", "scaleTargetRef")
 _POSITIVE = "must be positive"
 
 
@@ -59,20 +61,20 @@ def _rules(given: JsonObject | None, defaults: JsonObject) -> JsonObject:
 
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    least, most = spec.get("minReplicas"), spec.get("maxReplicas", 0)
+    minimum, maximum = spec.get("minReplicas"), spec.get("maxReplicas", 0)
     errors: list[FieldError] = []
-    if least is not None and least < 1:
-        errors.append(invalid_value("spec.minReplicas", least, "must be greater than or equal to 1"))
-    if most == 0:
+    if minimum is not None and minimum < 1:
+        errors.append(invalid_value("spec.minReplicas", minimum, "must be greater than or equal to 1"))
+    if maximum == 0:
         errors.append(required("spec.maxReplicas", "must be set and greater than 0"))
-    elif most < 0:
-        errors.append(invalid_value("spec.maxReplicas", most, "must be greater than or equal to 1"))
-    if least is not None and most < least:
-        errors.append(invalid_value("spec.maxReplicas", most, "must be greater than or equal to `minReplicas`"))
-    errors += _reference("spec.scaleTargetRef", spec.get("scaleTargetRef") or {})
+    elif maximum < 0:
+        errors.append(invalid_value("spec.maxReplicas", maximum, "must be greater than or equal to 1"))
+    if minimum is not None and maximum < minimum:
+        errors.append(invalid_value("spec.maxReplicas", maximum, "must be greater than or equal to `minReplicas`"))
+    errors += _validate_reference("spec.scaleTargetRef", spec.get("scaleTargetRef") or {})
     for index, metric in enumerate(spec.get("metrics") or ()):
-        errors += _metric(f"spec.metrics[{index}]", metric)
-    if least == 0 and not any(metric.get("type") in ("Object", "External") for metric in spec.get("metrics") or ()):
+        errors += _validate_metric(f"spec.metrics[{index}]", metric)
+    if minimum == 0 and not any(metric.get("type") in ("Object", "External") for metric in spec.get("metrics") or ()):
         detail = "must specify at least one Object or External metric to support scaling to zero replicas"
         errors.append(forbidden_field("spec.metrics", detail))
     for name, rules in (spec.get("behavior") or {}).items():
@@ -88,17 +90,17 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate the apiVersions of the scale target and described objects, except those that `old` already had."""
     errors: list[FieldError] = []
-    version = columns.text_at(new, *TARGET, "apiVersion")
-    if not old or version != columns.text_at(old, *TARGET, "apiVersion"):
-        may_be_core = columns.text_at(new, *TARGET, "kind") == "ReplicationController"
-        complaints = _version_complaints(version, may_be_core)
+    version = columns.get_str(new, *SCALE_TARGET_PATH, "apiVersion")
+    if not old or version != columns.get_str(old, *SCALE_TARGET_PATH, "apiVersion"):
+        may_be_core = columns.get_str(new, *SCALE_TARGET_PATH, "kind") == "ReplicationController"
+        complaints = _api_version_errors(version, may_be_core)
         errors += [invalid_value("spec.scaleTargetRef.apiVersion", version, text) for text in complaints]
-    before = {_describe(metric) for metric in columns.items_at(old, "spec", "metrics")}
-    for index, metric in enumerate(columns.items_at(new, "spec", "metrics")):
-        version = _describe(metric)
+    before = {_described_api_version(metric) for metric in columns.get_list(old, "spec", "metrics")}
+    for index, metric in enumerate(columns.get_list(new, "spec", "metrics")):
+        version = _described_api_version(metric)
         path = f"spec.metrics[{index}].object.describedObject.apiVersion"
         if version not in before:
-            errors += [invalid_value(path, version, text) for text in _version_complaints(version, True)]
+            errors += [invalid_value(path, version, text) for text in _api_version_errors(version, True)]
     return errors
 
 
@@ -111,11 +113,11 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
     ]
 
 
-def _describe(metric: JsonObject) -> str:
-    return columns.text_at(metric, "object", "describedObject", "apiVersion")
+def _described_api_version(metric: JsonObject) -> str:
+    return columns.get_str(metric, "object", "describedObject", "apiVersion")
 
 
-def _version_complaints(version: str, may_be_core: bool) -> list[str]:
+def _api_version_errors(version: str, may_be_core: bool) -> list[str]:
     if version.count("/") > 1:
         return [f"unexpected GroupVersion string: {version}"]
     if not may_be_core and not version.rpartition("/")[0]:
@@ -123,7 +125,7 @@ def _version_complaints(version: str, may_be_core: bool) -> list[str]:
     return []
 
 
-def _reference(path: str, reference: JsonObject) -> list[FieldError]:
+def _validate_reference(path: str, reference: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     for field in ("kind", "name"):
         text = reference.get(field) or ""
@@ -134,31 +136,33 @@ def _reference(path: str, reference: JsonObject) -> list[FieldError]:
     return errors
 
 
-def _metric(path: str, metric: JsonObject) -> list[FieldError]:
+def _validate_metric(path: str, metric: JsonObject) -> list[FieldError]:
     """Validate that a metric sets exactly the source that its type names. Of several, only the first is validated."""
     kind = metric.get("type") or ""
     errors: list[FieldError] = []
     if not kind:
         errors.append(required(f"{path}.type", "must specify a metric source type"))
-    if kind not in SOURCES:
-        errors.append(not_supported(f"{path}.type", kind, sorted(SOURCES)))
-    field = SOURCES.get(kind)
-    given = [source for source in BY_SOURCE if metric.get(source) is not None]
+    if kind not in FIELD_BY_METRIC_TYPE:
+        errors.append(not_supported(f"{path}.type", kind, sorted(FIELD_BY_METRIC_TYPE)))
+    field = FIELD_BY_METRIC_TYPE.get(kind)
+    given = [source for source in METRIC_TYPE_BY_FIELD if metric.get(source) is not None]
     if field is not None and field not in given:
         errors.append(required(f"{path}.{field}", "must populate information for the given metric source"))
     if len(given) != 1:
         detail = "must populate the given metric source only"
         errors += [forbidden_field(f"{path}.{other}", detail) for other in given if other != field]
-    return errors + (_source(f"{path}.{given[0]}", BY_SOURCE[given[0]], metric[given[0]]) if given else [])
+    return errors + (
+        _validate_source(f"{path}.{given[0]}", METRIC_TYPE_BY_FIELD[given[0]], metric[given[0]]) if given else []
+    )
 
 
-def _source(path: str, kind: str, source: JsonObject) -> list[FieldError]:
+def _validate_source(path: str, kind: str, source: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     if kind in ("Resource", "ContainerResource"):
         if not source.get("name"):
             errors.append(required(f"{path}.name", "must specify a resource name"))
         if kind == "ContainerResource":
-            errors += _container(path, source)
+            errors += _validate_container(path, source)
     else:
         name = (source.get("metric") or {}).get("name") or ""
         if not name:
@@ -166,21 +170,21 @@ def _source(path: str, kind: str, source: JsonObject) -> list[FieldError]:
         else:
             errors += [invalid_value(f"{path}.metric.name", name, text) for text in names.check_path_segment(name)]
     if kind == "Object":
-        errors += _reference(f"{path}.describedObject", source.get("describedObject") or {})
+        errors += _validate_reference(f"{path}.describedObject", source.get("describedObject") or {})
     target = source.get("target") or {}
-    return errors + _target(f"{path}.target", target) + _check_value(f"{path}.target", kind, target)
+    return errors + _validate_target(f"{path}.target", target) + _check_value(f"{path}.target", kind, target)
 
 
-def _container(path: str, source: JsonObject) -> list[FieldError]:
+def _validate_container(path: str, source: JsonObject) -> list[FieldError]:
     """Validate the resource name and container name of a ContainerResource metric."""
-    errors = resource_lists.validate_container_name(source["name"], f"{path}.name") if source.get("name") else []
+    errors = resource_lists.validate_container_resource(source["name"], f"{path}.name") if source.get("name") else []
     container = source.get("container") or ""
     if not container:
         return [*errors, required(f"{path}.container", "must specify a container")]
-    return errors + [invalid_value(f"{path}.container", container, text) for text in names.check_label(container)]
+    return errors + [invalid_value(f"{path}.container", container, text) for text in names.check_dns_label(container)]
 
 
-def _target(path: str, target: JsonObject) -> list[FieldError]:
+def _validate_target(path: str, target: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     kind = target.get("type") or ""
     if not kind:
@@ -190,7 +194,7 @@ def _target(path: str, target: JsonObject) -> list[FieldError]:
     errors += [
         invalid_value(f"{path}.{field}", target[field], _POSITIVE)
         for field in ("value", "averageValue")
-        if target.get(field) is not None and quantity.milli(target[field]) <= 0
+        if target.get(field) is not None and quantity.parse_milli(target[field]) <= 0
     ]
     percent = target.get("averageUtilization")
     if percent is not None and percent < 1:
@@ -239,7 +243,7 @@ def _scaling_rules(path: str, rules: JsonObject) -> list[FieldError]:
     if select is not None and select not in ("Max", "Min", "Disabled"):
         errors.append(not_supported(f"{path}.selectPolicy", select, ("Disabled", "Max", "Min")))
     tolerance = rules.get("tolerance")
-    if tolerance is not None and quantity.milli(tolerance) < 0:
+    if tolerance is not None and quantity.parse_milli(tolerance) < 0:
         errors.append(invalid_value(f"{path}.tolerance", tolerance, "must be greater or equal to zero"))
     policies = rules.get("policies") or []
     if not policies:
@@ -262,42 +266,42 @@ def _target_column(obj: JsonObject) -> str:
 
     Upstream: formatHPAMetrics in pkg/printers/internalversion.
     """
-    metrics = columns.items_at(obj, "spec", "metrics")
+    metrics = columns.get_list(obj, "spec", "metrics")
     if not metrics:
-        return columns.NONE
-    statuses = columns.items_at(obj, "status", "currentMetrics")
+        return columns.NONE_CELL
+    statuses = columns.get_list(obj, "status", "currentMetrics")
     shown = [
         _one_target(metric, statuses[index] if index < len(statuses) else {})
-        for index, metric in enumerate(metrics[:SHOWN_METRICS])
+        for index, metric in enumerate(metrics[:MAX_PRINTED_METRICS])
     ]
     text = ", ".join(shown)
-    return f"{text} + {len(metrics) - SHOWN_METRICS} more..." if len(metrics) > SHOWN_METRICS else text
+    return f"{text} + {len(metrics) - MAX_PRINTED_METRICS} more..." if len(metrics) > MAX_PRINTED_METRICS else text
 
 
 def _one_target(metric: JsonObject, status: JsonObject) -> str:
     kind = metric.get("type", "")
-    field = SOURCES.get(kind, "")
+    field = FIELD_BY_METRIC_TYPE.get(kind, "")
     source = metric.get(field) or {}
     target = source.get("target") or {}
     current = (status.get(field) or {}).get("current") or {}
     name = f"{source.get('name', '')}: " if kind in ("Resource", "ContainerResource") else ""
     if target.get("averageValue") is not None:
         average = " (avg)" if kind in ("Object", "External") else ""
-        return f"{name}{current.get('averageValue', columns.UNKNOWN)}/{target['averageValue']}{average}"
+        return f"{name}{current.get('averageValue', columns.UNKNOWN_CELL)}/{target['averageValue']}{average}"
     if target.get("averageUtilization") is not None:
         now = current.get("averageUtilization")
-        return f"{name}{columns.UNKNOWN if now is None else f'{now}%'}/{target['averageUtilization']}%"
-    return f"{name}{current.get('value', columns.UNKNOWN)}/{target.get('value', columns.UNKNOWN)}"
+        return f"{name}{columns.UNKNOWN_CELL if now is None else f'{now}%'}/{target['averageUtilization']}%"
+    return f"{name}{current.get('value', columns.UNKNOWN_CELL)}/{target.get('value', columns.UNKNOWN_CELL)}"
 
 
 def _reference_column(obj: JsonObject) -> str:
-    reference = columns.at(obj, "spec", "scaleTargetRef")
-    return f"{columns.text_at(reference, 'kind')}/{columns.text_at(reference, 'name')}"
+    reference = columns.get_path(obj, "spec", "scaleTargetRef")
+    return f"{columns.get_str(reference, 'kind')}/{columns.get_str(reference, 'name')}"
 
 
-def _least(obj: JsonObject) -> str:
-    value = columns.at(obj, "spec", "minReplicas")
-    return columns.UNSET if value is None else str(value)
+def _min_replicas_column(obj: JsonObject) -> str:
+    value = columns.get_path(obj, "spec", "minReplicas")
+    return columns.UNSET_CELL if value is None else str(value)
 
 
 HORIZONTAL_POD_AUTOSCALER = Kind(
@@ -310,20 +314,22 @@ HORIZONTAL_POD_AUTOSCALER = Kind(
     short_names=("hpa",),
     categories=("all",),
     subresources=(status_subresource("autoscaling", "v2", "HorizontalPodAutoscaler"),),
-    versions=(V1,),
+    other_versions=(HPA_V1,),
     default=default,
     validate=validate,
     validate_create=validate_create,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
-        columns.computed("Reference", _reference_column, description="The workload that is scaled."),
-        columns.computed("Targets", _target_column, description="Current and target value of each metric."),
-        columns.computed("MinPods", _least, description="Minimum number of replicas."),
-        columns.count("MaxPods", "spec", "maxReplicas", description="Maximum number of replicas."),
-        columns.count("Replicas", "status", "currentReplicas", description="Last observed number of replicas."),
+        columns.computed_column("Reference", _reference_column, description="The workload that is scaled."),
+        columns.computed_column("Targets", _target_column, description="Current and target value of each metric."),
+        columns.computed_column("MinPods", _min_replicas_column, description="Minimum number of replicas."),
+        columns.number_as_text_column("MaxPods", "spec", "maxReplicas", description="Maximum number of replicas."),
+        columns.number_as_text_column(
+            "Replicas", "status", "currentReplicas", description="Last observed number of replicas."
+        ),
         AGE_COLUMN,
     ),
 )

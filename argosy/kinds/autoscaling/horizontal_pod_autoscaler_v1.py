@@ -8,23 +8,23 @@ from __future__ import annotations
 
 import json
 
-from argosy.kinds.kind import Version
+from argosy.kinds.kind import ServedVersion
 from argosy.objects.types import JsonObject
 
 _PREFIX = "autoscaling.alpha.kubernetes.io/"
-METRICS = _PREFIX + "metrics"
-CURRENT_METRICS = _PREFIX + "current-metrics"
-CONDITIONS = _PREFIX + "conditions"
-BEHAVIOR = _PREFIX + "behavior"
+METRICS_ANNOTATION = _PREFIX + "metrics"
+CURRENT_METRICS_ANNOTATION = _PREFIX + "current-metrics"
+CONDITIONS_ANNOTATION = _PREFIX + "conditions"
+BEHAVIOR_ANNOTATION = _PREFIX + "behavior"
 _SOURCES = ("object", "pods", "resource", "containerResource", "external")
 
 # The v1 field names for target values and current values, keyed by their v2 names.
-_WANTED = {
+_TARGET_FIELDS = {
     "value": "targetValue",
     "averageValue": "targetAverageValue",
     "averageUtilization": "targetAverageUtilization",
 }
-_CURRENT = {
+_CURRENT_FIELDS = {
     "value": "currentValue",
     "averageValue": "currentAverageValue",
     "averageUtilization": "currentAverageUtilization",
@@ -41,50 +41,58 @@ def from_storage(obj: JsonObject) -> JsonObject:
         if percent is not None and "targetCPUUtilizationPercentage" not in spec:
             spec["targetCPUUtilizationPercentage"] = percent
         else:
-            others.append(_old_form(metric, "target", _WANTED))
-    _note(annotations, METRICS, others)
-    _note(annotations, BEHAVIOR, spec.pop("behavior", None))
+            others.append(_metric_to_v1(metric, "target", _TARGET_FIELDS))
+    _set_json_annotation(annotations, METRICS_ANNOTATION, others)
+    _set_json_annotation(annotations, BEHAVIOR_ANNOTATION, spec.pop("behavior", None))
     current = []
     for metric in status.pop("currentMetrics", None) or ():
         percent = _cpu_percent(metric, "current")
         if percent is not None:
             status["currentCPUUtilizationPercentage"] = percent
-        current.append(_old_form(metric, "current", _CURRENT))
-    _note(annotations, CURRENT_METRICS, current)
-    _note(annotations, CONDITIONS, status.pop("conditions", None))
+        current.append(_metric_to_v1(metric, "current", _CURRENT_FIELDS))
+    _set_json_annotation(annotations, CURRENT_METRICS_ANNOTATION, current)
+    _set_json_annotation(annotations, CONDITIONS_ANNOTATION, status.pop("conditions", None))
     if "status" in obj:
         status.setdefault("currentReplicas", 0)
         status.setdefault("desiredReplicas", 0)
-    return _with(obj, spec, status, annotations, "autoscaling/v1")
+    return _build_hpa(obj, spec, status, annotations, "autoscaling/v1")
 
 
 def to_storage(obj: JsonObject) -> JsonObject:
     """Convert an HPA from autoscaling/v1 to autoscaling/v2. As upstream, drop annotations that cannot be parsed."""
     spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
     annotations = dict((obj.get("metadata") or {}).get("annotations") or {})
-    metrics = [_new_form(metric, "target", _WANTED) for metric in _noted_list(annotations, METRICS)]
+    metrics = [
+        _metric_to_v2(metric, "target", _TARGET_FIELDS)
+        for metric in _pop_list_annotation(annotations, METRICS_ANNOTATION)
+    ]
     percent = spec.pop("targetCPUUtilizationPercentage", None)
     if percent is not None:
         target = {"type": "Utilization", "averageUtilization": percent}
         metrics.insert(0, {"type": "Resource", "resource": {"name": "cpu", "target": target}})
     if metrics:
         spec["metrics"] = metrics
-    behavior = _annotation_json(annotations, BEHAVIOR)
+    behavior = _annotation_json(annotations, BEHAVIOR_ANNOTATION)
     if isinstance(behavior, dict):
         spec["behavior"] = behavior
-    current = [_new_form(metric, "current", _CURRENT) for metric in _noted_list(annotations, CURRENT_METRICS)]
+    current = [
+        _metric_to_v2(metric, "current", _CURRENT_FIELDS)
+        for metric in _pop_list_annotation(annotations, CURRENT_METRICS_ANNOTATION)
+    ]
     percent = status.pop("currentCPUUtilizationPercentage", None)
     if percent is not None and not any(_cpu_percent(metric, "current") is not None for metric in current):
         current.append({"type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": percent}}})
     if current:
         status["currentMetrics"] = current
-    conditions = _noted_list(annotations, CONDITIONS)
+    conditions = _pop_list_annotation(annotations, CONDITIONS_ANNOTATION)
     if conditions:
         status["conditions"] = conditions
-    return _with(obj, spec, status, annotations, "autoscaling/v2")
+    return _build_hpa(obj, spec, status, annotations, "autoscaling/v2")
 
 
-def _with(obj: JsonObject, spec: JsonObject, status: JsonObject, annotations: JsonObject, version: str) -> JsonObject:
+def _build_hpa(
+    obj: JsonObject, spec: JsonObject, status: JsonObject, annotations: JsonObject, version: str
+) -> JsonObject:
     metadata = {key: value for key, value in (obj.get("metadata") or {}).items() if key != "annotations"}
     if annotations:
         metadata["annotations"] = annotations
@@ -104,7 +112,7 @@ def _cpu_percent(metric: JsonObject, field: str) -> int | None:
     return percent if isinstance(percent, int) else None
 
 
-def _old_form(metric: JsonObject, field: str, names: dict[str, str]) -> JsonObject:
+def _metric_to_v1(metric: JsonObject, field: str, names: dict[str, str]) -> JsonObject:
     result: JsonObject = {"type": metric.get("type")}
     for source in _SOURCES:
         given = metric.get(source)
@@ -130,7 +138,7 @@ def _old_form(metric: JsonObject, field: str, names: dict[str, str]) -> JsonObje
     return result
 
 
-def _new_form(metric: JsonObject, field: str, names: dict[str, str]) -> JsonObject:
+def _metric_to_v2(metric: JsonObject, field: str, names: dict[str, str]) -> JsonObject:
     result: JsonObject = {"type": metric.get("type")}
     for source in _SOURCES:
         old = metric.get(source)
@@ -155,7 +163,7 @@ def _new_form(metric: JsonObject, field: str, names: dict[str, str]) -> JsonObje
     return result
 
 
-def _note(annotations: JsonObject, key: str, value: object) -> None:
+def _set_json_annotation(annotations: JsonObject, key: str, value: object) -> None:
     annotations.pop(key, None)
     if value:
         annotations[key] = json.dumps(value, separators=(",", ":"))
@@ -169,9 +177,9 @@ def _annotation_json(annotations: JsonObject, key: str) -> object:
         return None
 
 
-def _noted_list(annotations: JsonObject, key: str) -> list[JsonObject]:
+def _pop_list_annotation(annotations: JsonObject, key: str) -> list[JsonObject]:
     found = _annotation_json(annotations, key)
     return [item for item in found if isinstance(item, dict)] if isinstance(found, list) else []
 
 
-V1 = Version("v1", to_storage, from_storage)
+HPA_V1 = ServedVersion("v1", to_storage, from_storage)

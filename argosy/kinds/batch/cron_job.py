@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 
 from argosy.kinds import columns, warnings
-from argosy.kinds.batch.job import default_failure_policy, warn_of_size
+from argosy.kinds.batch.job import default_failure_policy, get_large_job_warnings
 from argosy.kinds.batch.job_validation import validate_spec
-from argosy.kinds.kind import AGE_COLUMN, Column, Kind, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Column, Kind, preserve_status, status_subresource
 from argosy.kinds.pod.defaults import default_template
-from argosy.kinds.pod.warnings import of_template
-from argosy.kinds.workload import NOT_NEGATIVE
+from argosy.kinds.pod.warnings import get_template_warnings
+from argosy.kinds.workload import NON_NEGATIVE_MESSAGE
 from argosy.objects import cron, durations, meta
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-POLICIES = ("Allow", "Forbid", "Replace")
+CONCURRENCY_POLICIES = ("Allow", "Forbid", "Replace")
 MAX_NAME_CHARS = 52
 """Job names are 11 characters longer than the CronJob's name and must fit in a 63-character label."""
 _ZONE_PART = re.compile(r"[A-Za-z._0-9+-]{1,14}", re.ASCII)
@@ -58,7 +58,7 @@ def _validate_zone(name: object) -> list[FieldError]:
         detail = "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones"
         return [invalid_value(path, text, detail)]
     try:
-        cron.zone(text)
+        cron.load_time_zone(text)
     except cron.CronError as error:
         return [invalid_value(path, text, str(error))]
     return []
@@ -76,7 +76,7 @@ def _validate_schedule(text: str) -> list[FieldError]:
     return errors
 
 
-def _without_zone(new: JsonObject, old: JsonObject | None) -> list[FieldError]:
+def _reject_zone_in_schedule(new: JsonObject, old: JsonObject | None) -> list[FieldError]:
     """Reject TZ or CRON_TZ in the schedule, unless the old schedule already used it and timeZone is unset."""
     path, spec = "spec.schedule", new.get("spec") or {}
     text = str(spec.get("schedule") or "")
@@ -96,10 +96,10 @@ def validate(obj: JsonObject) -> list[FieldError]:
     for field in ("startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"):
         value = spec.get(field)
         if isinstance(value, int) and value < 0:
-            errors.append(invalid_value(f"spec.{field}", value, NOT_NEGATIVE))
+            errors.append(invalid_value(f"spec.{field}", value, NON_NEGATIVE_MESSAGE))
     policy = spec.get("concurrencyPolicy")
-    if policy not in POLICIES:
-        errors.append(not_supported("spec.concurrencyPolicy", policy, POLICIES))
+    if policy not in CONCURRENCY_POLICIES:
+        errors.append(not_supported("spec.concurrencyPolicy", policy, CONCURRENCY_POLICIES))
     job, path = (spec.get("jobTemplate") or {}).get("spec") or {}, "spec.jobTemplate.spec"
     errors += validate_spec(job, path)
     if job.get("selector") is not None:
@@ -110,34 +110,34 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
-    errors = _without_zone(obj, None) + _validate_zone((obj.get("spec") or {}).get("timeZone"))
+    errors = _reject_zone_in_schedule(obj, None) + _validate_zone((obj.get("spec") or {}).get("timeZone"))
     if len(meta.name(obj)) > MAX_NAME_CHARS:
         errors.append(invalid_value("metadata.name", meta.name(obj), "must be no more than 52 characters"))
     return errors
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    errors = _without_zone(new, old)
+    errors = _reject_zone_in_schedule(new, old)
     zone = (new.get("spec") or {}).get("timeZone")
     if zone != (old.get("spec") or {}).get("timeZone"):
         errors += _validate_zone(zone)
     return errors
 
 
-def _pods(obj: JsonObject) -> object:
-    return columns.at(obj, "spec", "jobTemplate", "spec", "template", "spec")
+def _pod_spec(obj: JsonObject) -> object:
+    return columns.get_path(obj, "spec", "jobTemplate", "spec", "template", "spec")
 
 
 def _last_schedule(obj: JsonObject, now: float) -> str:
-    last = columns.at(obj, "status", "lastScheduleTime")
-    return durations.age(last, now) if last else columns.NONE
+    last = columns.get_path(obj, "status", "lastScheduleTime")
+    return durations.format_age(last, now) if last else columns.NONE_CELL
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     job = meta.spec(obj).get("jobTemplate") or {}
-    messages = warnings.host_name(meta.name(obj), "Pod names and hostnames")
-    messages += warn_of_size(meta.spec(job), "spec.jobTemplate.spec")
-    return messages + of_template(meta.spec(job).get("template"), "spec.jobTemplate.spec.template.")
+    messages = warnings.get_hostname_warnings(meta.name(obj), "Pod names and hostnames")
+    messages += get_large_job_warnings(meta.spec(job), "spec.jobTemplate.spec")
+    return messages + get_template_warnings(meta.spec(job).get("template"), "spec.jobTemplate.spec.template.")
 
 
 CRON_JOB = Kind(
@@ -152,23 +152,27 @@ CRON_JOB = Kind(
     subresources=(status_subresource("batch", "v1", "CronJob"),),
     default=default,
     validate=validate,
-    warnings=warn,
+    warnings=get_warnings,
     validate_create=validate_create,
     validate_update=validate_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
-        columns.text("Schedule", "spec", "schedule", description="The schedule in cron format."),
-        columns.text("Timezone", "spec", "timeZone", empty=columns.NONE, description="Time zone of the schedule."),
-        columns.computed("Suspend", lambda obj: str(bool(columns.at(obj, "spec", "suspend"))), kind="boolean"),
-        columns.computed("Active", lambda obj: len(columns.items_at(obj, "status", "active")), kind="integer"),
+        columns.text_column("Schedule", "spec", "schedule", description="The schedule in cron format."),
+        columns.text_column(
+            "Timezone", "spec", "timeZone", empty=columns.NONE_CELL, description="Time zone of the schedule."
+        ),
+        columns.computed_column(
+            "Suspend", lambda obj: str(bool(columns.get_path(obj, "spec", "suspend"))), kind="boolean"
+        ),
+        columns.computed_column("Active", lambda obj: len(columns.get_list(obj, "status", "active")), kind="integer"),
         Column("Last Schedule", _last_schedule, description="Time since a Job was last scheduled."),
         AGE_COLUMN,
-        columns.computed("Containers", lambda obj: columns.containers(_pods(obj)), priority=1),
-        columns.computed("Images", lambda obj: columns.images(_pods(obj)), priority=1),
-        columns.computed(
+        columns.computed_column("Containers", lambda obj: columns.format_container_names(_pod_spec(obj)), priority=1),
+        columns.computed_column("Images", lambda obj: columns.format_images(_pod_spec(obj)), priority=1),
+        columns.computed_column(
             "Selector",
-            lambda obj: columns.label_selector(columns.at(obj, "spec", "jobTemplate", "spec", "selector")),
+            lambda obj: columns.format_selector(columns.get_path(obj, "spec", "jobTemplate", "spec", "selector")),
             priority=1,
         ),
     ),

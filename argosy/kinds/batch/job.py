@@ -5,31 +5,38 @@ from __future__ import annotations
 from argosy.kinds import columns, workload
 from argosy.kinds.batch.job_status import validate_status_update
 from argosy.kinds.batch.job_validation import (
-    CONTROLLER_UID,
-    INDEXED,
-    NON_INDEXED,
-    own_labels,
+    CONTROLLER_UID_LABEL,
+    INDEXED_MODE,
+    NON_INDEXED_MODE,
+    build_job_pod_labels,
     validate_generated_selector,
     validate_job_selector,
     validate_spec,
 )
-from argosy.kinds.kind import AGE_COLUMN, Column, Dependents, Kind, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Column, DefaultGcPolicy, Kind, preserve_status, status_subresource
 from argosy.kinds.pod.defaults import default_template
 from argosy.objects import conditions, durations, meta, names
 from argosy.objects.errors import FieldError, invalid_value
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
-BACKOFF_LIMIT = 6
+DEFAULT_BACKOFF_LIMIT = 6
 MAX_INT32 = (1 << 31) - 1
-IMMUTABLE = "field is immutable"
-MANY_INDEXES, MANY_PODS = 100_000, 10_000
-MANY = (
+IMMUTABLE_MESSAGE = "field is immutable"
+WARN_ABOVE_COMPLETIONS, WARN_ABOVE_PARALLELISM = 100_000, 10_000
+LARGE_JOB_WARNING = (
     "In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, "
     "Kubernetes might not be able to track completedIndexes when a big number of indexes fail"
 )
-FIXED = ("selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy")
-SCHEDULING = ("nodeSelector", "tolerations", "schedulingGates")
+IMMUTABLE_SPEC_FIELDS = (
+    "selector",
+    "completionMode",
+    "podFailurePolicy",
+    "backoffLimitPerIndex",
+    "managedBy",
+    "successPolicy",
+)
+SCHEDULING_FIELDS = ("nodeSelector", "tolerations", "schedulingGates")
 
 
 def default(obj: JsonObject) -> None:
@@ -41,8 +48,8 @@ def default(obj: JsonObject) -> None:
     policy = spec.get("podFailurePolicy")
     for field, value in (
         ("parallelism", 1),
-        ("backoffLimit", BACKOFF_LIMIT if spec.get("backoffLimitPerIndex") is None else MAX_INT32),
-        ("completionMode", NON_INDEXED),
+        ("backoffLimit", DEFAULT_BACKOFF_LIMIT if spec.get("backoffLimitPerIndex") is None else MAX_INT32),
+        ("completionMode", NON_INDEXED_MODE),
         ("suspend", False),
         ("manualSelector", False),
         ("podReplacementPolicy", "TerminatingOrFailed" if policy is None else "Failed"),
@@ -76,12 +83,12 @@ def prepare_create(obj: JsonObject) -> None:
     uid = meta.uid(obj)
     metadata = spec["template"]["metadata"] = dict(spec["template"].get("metadata") or {})
     given = metadata.get("labels") or {}
-    metadata["labels"] = {**own_labels(meta.name(obj), uid), **given}
+    metadata["labels"] = {**build_job_pod_labels(meta.name(obj), uid), **given}
     if not meta.labels(obj) or meta.labels(obj) is given:
         # A Job without labels of its own gets the template's labels.
         obj["metadata"] = {**meta.metadata(obj), "labels": dict(metadata["labels"])}
     selector = dict(spec.get("selector") or {})
-    selector["matchLabels"] = {CONTROLLER_UID: uid, **(selector.get("matchLabels") or {})}
+    selector["matchLabels"] = {CONTROLLER_UID_LABEL: uid, **(selector.get("matchLabels") or {})}
     spec["selector"] = selector
 
 
@@ -89,9 +96,9 @@ def validate(obj: JsonObject) -> list[FieldError]:
     spec, name = obj.get("spec") or {}, meta.name(obj)
     errors = validate_generated_selector(obj) + validate_spec(spec, "spec") + validate_job_selector(spec)
     completions = spec.get("completions")
-    if spec.get("completionMode") == INDEXED and isinstance(completions, int) and completions > 0:
+    if spec.get("completionMode") == INDEXED_MODE and isinstance(completions, int) and completions > 0:
         longest = f"{name}-{completions - 1}"
-        if names.check_label(longest):
+        if names.check_dns_label(longest):
             detail = f"will not able to create pod with invalid DNS label: {longest}"
             errors.append(invalid_value("metadata.name", name, detail))
     return errors
@@ -102,20 +109,20 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     if after.get("completions") != before.get("completions"):
         completions = after.get("completions")
-        if after.get("completionMode") != INDEXED:
-            errors.append(invalid_value("spec.completions", completions, IMMUTABLE))
+        if after.get("completionMode") != INDEXED_MODE:
+            errors.append(invalid_value("spec.completions", completions, IMMUTABLE_MESSAGE))
         elif completions is not None and completions != after.get("parallelism"):
             detail = "can only be modified in tandem with spec.parallelism"
             errors.append(invalid_value("spec.completions", completions, detail))
-    for field in FIXED:
+    for field in IMMUTABLE_SPEC_FIELDS:
         if after.get(field) != before.get(field):
-            errors.append(invalid_value(f"spec.{field}", after.get(field), IMMUTABLE))
+            errors.append(invalid_value(f"spec.{field}", after.get(field), IMMUTABLE_MESSAGE))
     path, template, fixed = "spec.template", after.get("template") or {}, before.get("template") or {}
     if before.get("suspend") and _has_no_pods(old):
         path, template = "spec.template.spec", template.get("spec") or {}
         fixed = _with_scheduling(fixed.get("spec") or {}, template)
     if template != fixed:
-        errors.append(invalid_value(path, template, IMMUTABLE))
+        errors.append(invalid_value(path, template, IMMUTABLE_MESSAGE))
     return errors
 
 
@@ -132,9 +139,9 @@ def _with_scheduling(old: JsonObject, new: JsonObject) -> JsonObject:
     KEP-5440).
     """
     result = dict(old)
-    _take(result, new, *SCHEDULING)
+    _copy_fields(result, new, *SCHEDULING_FIELDS)
     affinity, wanted = dict(result.get("affinity") or {}), new.get("affinity")
-    _take(affinity, wanted or {}, "nodeAffinity")
+    _copy_fields(affinity, wanted or {}, "nodeAffinity")
     if affinity or wanted is not None:
         result["affinity"] = affinity
     else:
@@ -144,11 +151,11 @@ def _with_scheduling(old: JsonObject, new: JsonObject) -> JsonObject:
         if [item.get("name") for item in before] == [item.get("name") for item in now] and before:
             result[group] = [dict(item) for item in before]
             for item, other in zip(result[group], now, strict=True):
-                _take(item, other, "resources")
+                _copy_fields(item, other, "resources")
     return result
 
 
-def _take(target: JsonObject, source: JsonObject, *fields: str) -> None:
+def _copy_fields(target: JsonObject, source: JsonObject, *fields: str) -> None:
     for field in fields:
         if field in source:
             target[field] = source[field]
@@ -156,7 +163,7 @@ def _take(target: JsonObject, source: JsonObject, *fields: str) -> None:
             target.pop(field, None)
 
 
-def state(obj: JsonObject) -> str:
+def format_job_status(obj: JsonObject) -> str:
     """Return the value of the Job's Status column."""
     for kind in ("Complete", "Failed"):
         if conditions.is_true(obj, kind):
@@ -170,10 +177,10 @@ def state(obj: JsonObject) -> str:
 
 
 def _completions(obj: JsonObject) -> str:
-    done, wanted = columns.number_at(obj, "status", "succeeded"), columns.at(obj, "spec", "completions")
+    done, wanted = columns.get_int(obj, "status", "succeeded"), columns.get_path(obj, "spec", "completions")
     if wanted is not None:
         return f"{done}/{wanted}"
-    parallelism = columns.number_at(obj, "spec", "parallelism")
+    parallelism = columns.get_int(obj, "spec", "parallelism")
     return f"{done}/1 of {parallelism}" if parallelism > 1 else f"{done}/1"
 
 
@@ -182,16 +189,19 @@ def _duration(obj: JsonObject, now: float) -> str:
     if not status.get("startTime"):
         return ""
     end = parse_rfc3339(status["completionTime"]) if status.get("completionTime") else now
-    return durations.human(end - parse_rfc3339(status["startTime"]))
+    return durations.human_duration(end - parse_rfc3339(status["startTime"]))
 
 
-def warn_of_size(spec: JsonObject, path: str) -> list[str]:
-    many = int(spec.get("completions") or 0) > MANY_INDEXES and int(spec.get("parallelism") or 0) > MANY_PODS
-    return [f"{path}: {MANY}"] if many and spec.get("completionMode") == INDEXED else []
+def get_large_job_warnings(spec: JsonObject, path: str) -> list[str]:
+    many = (
+        int(spec.get("completions") or 0) > WARN_ABOVE_COMPLETIONS
+        and int(spec.get("parallelism") or 0) > WARN_ABOVE_PARALLELISM
+    )
+    return [f"{path}: {LARGE_JOB_WARNING}"] if many and spec.get("completionMode") == INDEXED_MODE else []
 
 
-def warn(obj: JsonObject) -> list[str]:
-    return warn_of_size(meta.spec(obj), "spec") + workload.warn(obj)
+def get_warnings(obj: JsonObject) -> list[str]:
+    return get_large_job_warnings(meta.spec(obj), "spec") + workload.get_warnings(obj)
 
 
 JOB = Kind(
@@ -205,23 +215,25 @@ JOB = Kind(
     subresources=(status_subresource("batch", "v1", "Job"),),
     default=default,
     validate=validate,
-    warnings=warn,
+    warnings=get_warnings,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
-    dependents=Dependents.ORPHANED,
+    default_gc_policy=DefaultGcPolicy.ORPHANED,
     delete_warning=(
         "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them "
         "or set propagationPolicy=Orphan to suppress this warning"
     ),
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
-        columns.computed("Status", state, description="Status of the Job."),
-        columns.computed("Completions", _completions, description="Succeeded pods out of desired completions."),
+        columns.computed_column("Status", format_job_status, description="Status of the Job."),
+        columns.computed_column(
+            "Completions", _completions, description="Succeeded pods out of desired completions."
+        ),
         Column("Duration", _duration, description="How long the Job ran, or has been running."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS,
     ),
-    fields={"status.successful": lambda obj: str(columns.number_at(obj, "status", "succeeded"))},
+    fields={"status.successful": lambda obj: str(columns.get_int(obj, "status", "succeeded"))},
     has_generation=True,
 )

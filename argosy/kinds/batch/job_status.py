@@ -5,14 +5,14 @@ The status needs validation because external controllers write it for Jobs that 
 
 from __future__ import annotations
 
-from argosy.kinds.batch.job_validation import INDEXED
-from argosy.kinds.workload import NOT_NEGATIVE
+from argosy.kinds.batch.job_validation import INDEXED_MODE
+from argosy.kinds.workload import NON_NEGATIVE_MESSAGE
 from argosy.objects import conditions, intervals
 from argosy.objects.errors import CauseType, FieldError, duplicate, invalid_value, required
 from argosy.objects.types import JsonObject
 
-COUNTS = ("active", "succeeded", "failed", "ready", "terminating")
-TERMINAL = ("Failed", "Complete", "FailureTarget")
+STATUS_COUNT_FIELDS = ("active", "succeeded", "failed", "ready", "terminating")
+TERMINAL_CONDITIONS = ("Failed", "Complete", "FailureTarget")
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -21,10 +21,10 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
     # Tolerate errors that the old status has too. A spec change, such as resizing an elastic Job, can cause them.
     known = {str(error) for error in _validate({**new, "status": before})}
     errors = [error for error in _validate(new) if str(error) not in known]
-    for kind in TERMINAL:
+    for kind in TERMINAL_CONDITIONS:
         if conditions.is_true(old, kind) and not conditions.is_true(new, kind):
-            errors.append(_conditions(f"cannot disable the terminal {kind}=True condition"))
-    is_elastic = spec.get("completionMode") == INDEXED and spec.get("completions") == spec.get("parallelism")
+            errors.append(_conditions_error(f"cannot disable the terminal {kind}=True condition"))
+    is_elastic = spec.get("completionMode") == INDEXED_MODE and spec.get("completions") == spec.get("parallelism")
     for field in ("failed", "succeeded"):
         # An elastic Job loses completed indexes when it is scaled down.
         if field == "succeeded" and is_elastic:
@@ -40,7 +40,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
     if before.get("startTime") not in (None, began) and not spec.get("suspend") and (was, now) != ("True", "False"):
         errors.append(invalid_value("status.startTime", began, "field is immutable for unsuspended job once set"))
     if conditions.is_true(old, "SuccessCriteriaMet") and not conditions.is_true(new, "SuccessCriteriaMet"):
-        errors.append(_conditions("cannot disable the SuccessCriteriaMet=True condition"))
+        errors.append(_conditions_error("cannot disable the SuccessCriteriaMet=True condition"))
     return errors
 
 
@@ -50,14 +50,14 @@ def _validate(job: JsonObject) -> list[FieldError]:
     return errors + _validate_indexes(job.get("spec") or {}, status)
 
 
-def _conditions(detail: str) -> FieldError:
+def _conditions_error(detail: str) -> FieldError:
     return FieldError(CauseType.INVALID, "status.conditions", f"Invalid value: {detail}")
 
 
 def _validate_counts(status: JsonObject) -> list[FieldError]:
     errors = [
-        invalid_value(f"status.{field}", status[field], NOT_NEGATIVE)
-        for field in COUNTS
+        invalid_value(f"status.{field}", status[field], NON_NEGATIVE_MESSAGE)
+        for field in STATUS_COUNT_FIELDS
         if isinstance(status.get(field), int) and status[field] < 0
     ]
     seen: set[str] = set()
@@ -86,7 +86,7 @@ def _validate_conditions(job: JsonObject, status: JsonObject) -> list[FieldError
         (met and failed, "cannot set SuccessCriteriaMet=True and Failed=true conditions"),
         (met and target, "cannot set SuccessCriteriaMet=True and FailureTarget=true conditions"),
     ]
-    errors = [_conditions(detail) for wrong, detail in found if wrong]
+    errors = [_conditions_error(detail) for wrong, detail in found if wrong]
     began, ended = status.get("startTime"), status.get("completionTime")
     if ended and not complete:
         detail = "cannot set completionTime when there is no Complete=True condition"
@@ -126,10 +126,10 @@ def _validate_indexes(spec: JsonObject, status: JsonObject) -> list[FieldError]:
         if completions is None or not text or (field == "failedIndexes" and spec.get("backoffLimitPerIndex") is None):
             continue
         try:
-            intervals.check(text, completions)
+            intervals.validate_and_count(text, completions)
         except intervals.IntervalError as error:
             errors.append(invalid_value(f"status.{field}", text, f"error parsing {field}: {error}"))
-    if done and spec.get("completionMode") != INDEXED:
+    if done and spec.get("completionMode") != INDEXED_MODE:
         detail = "cannot set non-empty completedIndexes when non-indexed completion mode"
         errors.append(invalid_value("status.completedIndexes", done, detail))
     if failed is not None and spec.get("backoffLimitPerIndex") is None:

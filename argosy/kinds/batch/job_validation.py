@@ -7,30 +7,30 @@ from collections.abc import Mapping
 from argosy.kinds.domain_prefixed_path import validate_prefixed_path
 from argosy.kinds.label_rules import validate_selector
 from argosy.kinds.pod.validation import validate_template
-from argosy.kinds.workload import NOT_NEGATIVE
+from argosy.kinds.workload import NON_NEGATIVE_MESSAGE
 from argosy.objects import intervals, names, selectors
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, required, too_long, too_many
 from argosy.objects.types import JsonObject
 
-INDEXED = "Indexed"
-NON_INDEXED = "NonIndexed"
+INDEXED_MODE = "Indexed"
+NON_INDEXED_MODE = "NonIndexed"
 MAX_PARALLELISM = 100_000
 MAX_FAILED_INDEXES = 100_000
-MANY_COMPLETIONS = 100_000
-MAX_FOR_MANY = 10_000
+COMPLETIONS_SOFT_LIMIT = 100_000
+HIGH_COMPLETIONS_MAX_PODS = 10_000
 """The cap on parallelism and maxFailedIndexes for large Jobs.
 
-It applies to a Job that sets backoffLimitPerIndex and has more than `MANY_COMPLETIONS` completions.
+It applies to a Job that sets backoffLimitPerIndex and has more than `COMPLETIONS_SOFT_LIMIT` completions.
 """
-MAX_RULES = 20
+MAX_POLICY_RULES = 20
 MAX_EXIT_CODES = 255
-MAX_PATTERNS = 20
-MAX_MANAGER_CHARS = 63
+MAX_CONDITION_PATTERNS = 20
+MAX_MANAGED_BY_CHARS = 63
 MAX_INDEXES_BYTES = 64 << 10
-ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
-OPERATORS = ("In", "NotIn")
-STATUSES = ("False", "True", "Unknown")
-COUNTS = (
+FAILURE_POLICY_ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
+EXIT_CODE_OPERATORS = ("In", "NotIn")
+CONDITION_STATUSES = ("False", "True", "Unknown")
+NON_NEGATIVE_FIELDS = (
     "parallelism",
     "completions",
     "activeDeadlineSeconds",
@@ -44,8 +44,8 @@ COUNTS = (
 def validate_spec(spec: JsonObject, path: str) -> list[FieldError]:
     """Validate a JobSpec except for its selector, which a CronJob's template does not have."""
     errors = [
-        invalid_value(f"{path}.{field}", spec[field], NOT_NEGATIVE)
-        for field in COUNTS
+        invalid_value(f"{path}.{field}", spec[field], NON_NEGATIVE_MESSAGE)
+        for field in NON_NEGATIVE_FIELDS
         if isinstance(spec.get(field), int) and spec[field] < 0
     ]
     if spec.get("maxFailedIndexes") is not None and spec.get("backoffLimitPerIndex") is None:
@@ -65,20 +65,20 @@ def validate_spec(spec: JsonObject, path: str) -> list[FieldError]:
 
 def _validate_manager(name: str, path: str) -> list[FieldError]:
     errors = validate_prefixed_path(name, path)
-    return errors + ([too_long(path, MAX_MANAGER_CHARS)] if len(name) > MAX_MANAGER_CHARS else [])
+    return errors + ([too_long(path, MAX_MANAGED_BY_CHARS)] if len(name) > MAX_MANAGED_BY_CHARS else [])
 
 
 def _validate_mode(spec: JsonObject, path: str) -> list[FieldError]:
     mode = spec.get("completionMode")
     per_index, most_failed = spec.get("backoffLimitPerIndex"), spec.get("maxFailedIndexes")
-    if mode is None or mode == NON_INDEXED:
+    if mode is None or mode == NON_INDEXED_MODE:
         return [
             invalid_value(f"{path}.{field}", value, "requires indexed completion mode")
             for field, value in (("backoffLimitPerIndex", per_index), ("maxFailedIndexes", most_failed))
             if value is not None
         ]
-    if mode != INDEXED:
-        return [not_supported(f"{path}.completionMode", mode, (NON_INDEXED, INDEXED))]
+    if mode != INDEXED_MODE:
+        return [not_supported(f"{path}.completionMode", mode, (NON_INDEXED_MODE, INDEXED_MODE))]
     errors: list[FieldError] = []
     completions, parallelism = spec.get("completions"), spec.get("parallelism")
 
@@ -87,19 +87,22 @@ def _validate_mode(spec: JsonObject, path: str) -> list[FieldError]:
             errors.append(invalid_value(f"{path}.{field}", value, f"must be less than or equal to {why}"))
 
     if completions is None:
-        errors.append(required(f"{path}.completions", f"when completion mode is {INDEXED}"))
-    mode_text = f"{MAX_PARALLELISM} when completion mode is {INDEXED}"
+        errors.append(required(f"{path}.completions", f"when completion mode is {INDEXED_MODE}"))
+    mode_text = f"{MAX_PARALLELISM} when completion mode is {INDEXED_MODE}"
     bounded("parallelism", parallelism, MAX_PARALLELISM, mode_text)
     if completions is not None:
         bounded("maxFailedIndexes", most_failed, completions, "completions")
     bounded("maxFailedIndexes", most_failed, MAX_FAILED_INDEXES, str(MAX_FAILED_INDEXES))
-    if completions is not None and completions > MANY_COMPLETIONS and per_index is not None:
+    if completions is not None and completions > COMPLETIONS_SOFT_LIMIT and per_index is not None:
         if most_failed is None:
-            detail = f"must be specified when completions is above {MANY_COMPLETIONS}"
+            detail = f"must be specified when completions is above {COMPLETIONS_SOFT_LIMIT}"
             errors.append(required(f"{path}.maxFailedIndexes", detail))
-        many = f"{MAX_FOR_MANY} when completions are above {MANY_COMPLETIONS} and used with backoff limit per index"
-        bounded("parallelism", parallelism, MAX_FOR_MANY, many)
-        bounded("maxFailedIndexes", most_failed, MAX_FOR_MANY, many)
+        many = (
+            f"{HIGH_COMPLETIONS_MAX_PODS} when completions are above {COMPLETIONS_SOFT_LIMIT} and used with "
+            "backoff limit per index"
+        )
+        bounded("parallelism", parallelism, HIGH_COMPLETIONS_MAX_PODS, many)
+        bounded("maxFailedIndexes", most_failed, HIGH_COMPLETIONS_MAX_PODS, many)
     return errors
 
 
@@ -130,7 +133,7 @@ def _choice(value: object, choices: tuple[str, ...], path: str) -> list[FieldErr
 
 def _validate_failure_policy(spec: JsonObject, pod: JsonObject, path: str) -> list[FieldError]:
     rules = spec["podFailurePolicy"].get("rules") or []
-    errors = [too_many(path, len(rules), MAX_RULES)] if len(rules) > MAX_RULES else []
+    errors = [too_many(path, len(rules), MAX_POLICY_RULES)] if len(rules) > MAX_POLICY_RULES else []
     containers = {item.get("name") for group in ("containers", "initContainers") for item in pod.get(group) or ()}
     for index, rule in enumerate(rules):
         where, action = f"{path}[{index}]", rule.get("action")
@@ -139,36 +142,40 @@ def _validate_failure_policy(spec: JsonObject, pod: JsonObject, path: str) -> li
             detail = "requires the backoffLimitPerIndex to be set"
             errors.append(invalid_value(f"{where}.action", action, detail))
         else:
-            errors += _choice(action, ACTIONS, f"{where}.action")
+            errors += _choice(action, FAILURE_POLICY_ACTIONS, f"{where}.action")
         if codes is not None:
             errors += _validate_exit_codes(codes, containers, f"{where}.onExitCodes")
         if patterns:
             errors += _validate_patterns(patterns, f"{where}.onPodConditions")
         if codes is not None and patterns:
-            errors.append(_whole(where, "specifying both OnExitCodes and OnPodConditions is not supported"))
+            errors.append(
+                _invalid_without_value(where, "specifying both OnExitCodes and OnPodConditions is not supported")
+            )
         if codes is None and not patterns:
-            errors.append(_whole(where, "specifying one of OnExitCodes and OnPodConditions is required"))
+            errors.append(
+                _invalid_without_value(where, "specifying one of OnExitCodes and OnPodConditions is required")
+            )
     return errors
 
 
-def _whole(path: str, detail: str) -> FieldError:
+def _invalid_without_value(path: str, detail: str) -> FieldError:
     """Return an "Invalid value" error that omits the value, as upstream's message does."""
     found = invalid_value(path, "", detail)
     return FieldError(found.cause, path, f"Invalid value: {detail}")
 
 
 def _validate_patterns(patterns: list[JsonObject], path: str) -> list[FieldError]:
-    errors = [too_many(path, len(patterns), MAX_PATTERNS)] if len(patterns) > MAX_PATTERNS else []
+    errors = [too_many(path, len(patterns), MAX_CONDITION_PATTERNS)] if len(patterns) > MAX_CONDITION_PATTERNS else []
     for index, pattern in enumerate(patterns):
         kind = str(pattern.get("type") or "")
         errors += [invalid_value(f"{path}[{index}].type", kind, text) for text in names.check_qualified_name(kind)]
-        errors += _choice(pattern.get("status"), STATUSES, f"{path}[{index}].status")
+        errors += _choice(pattern.get("status"), CONDITION_STATUSES, f"{path}[{index}].status")
     return errors
 
 
 def _validate_exit_codes(codes: JsonObject, containers: set[object], path: str) -> list[FieldError]:
     operator, name, values = codes.get("operator"), codes.get("containerName"), codes.get("values") or []
-    errors = _choice(operator, OPERATORS, f"{path}.operator")
+    errors = _choice(operator, EXIT_CODE_OPERATORS, f"{path}.operator")
     if name is not None and name not in containers:
         detail = "must be one of the container or initContainer names in the pod template"
         errors.append(invalid_value(f"{path}.containerName", name, detail))
@@ -191,14 +198,14 @@ def _validate_exit_codes(codes: JsonObject, containers: set[object], path: str) 
 
 def _validate_success_policy(spec: JsonObject, path: str) -> list[FieldError]:
     policy = spec["successPolicy"]
-    if spec.get("completionMode") != INDEXED:
+    if spec.get("completionMode") != INDEXED_MODE:
         return [invalid_value(path, policy, "requires indexed completion mode")]
     rules, errors = policy.get("rules") or [], []
     if not rules:
         detail = "at least one rules must be specified when the successPolicy is specified"
         errors.append(required(f"{path}.rules", detail))
-    if len(rules) > MAX_RULES:
-        errors.append(too_many(f"{path}.rules", len(rules), MAX_RULES))
+    if len(rules) > MAX_POLICY_RULES:
+        errors.append(too_many(f"{path}.rules", len(rules), MAX_POLICY_RULES))
     completions = spec.get("completions") or 0
     for index, rule in enumerate(rules):
         errors += _validate_success_rule(rule, completions, f"{path}.rules[{index}]")
@@ -217,13 +224,13 @@ def _validate_success_rule(rule: JsonObject, completions: int, path: str) -> lis
         if len(indexes) > MAX_INDEXES_BYTES:
             errors.append(too_long(where, MAX_INDEXES_BYTES))
         try:
-            named = intervals.check(indexes, completions)
+            named = intervals.validate_and_count(indexes, completions)
         except intervals.IntervalError as error:
             errors.append(invalid_value(where, indexes, f"error parsing succeededIndexes: {error}"))
     if count is not None:
         where, limit = f"{path}.succeededCount", "must be less than or equal to"
         if count < 0:
-            errors.append(invalid_value(where, count, NOT_NEGATIVE))
+            errors.append(invalid_value(where, count, NON_NEGATIVE_MESSAGE))
         if count > completions:
             detail = f"{limit} {completions} (the number of specified completions)"
             errors.append(invalid_value(where, count, detail))
@@ -233,19 +240,19 @@ def _validate_success_rule(rule: JsonObject, completions: int, path: str) -> lis
     return errors
 
 
-CONTROLLER_UID = "batch.kubernetes.io/controller-uid"
-JOB_NAME = "batch.kubernetes.io/job-name"
-LEGACY_CONTROLLER_UID = "controller-uid"
-LEGACY_JOB_NAME = "job-name"
+CONTROLLER_UID_LABEL = "batch.kubernetes.io/controller-uid"
+JOB_NAME_LABEL = "batch.kubernetes.io/job-name"
+LEGACY_CONTROLLER_UID_LABEL = "controller-uid"
+LEGACY_JOB_NAME_LABEL = "job-name"
 
 
-def own_labels(name: str, uid: str) -> dict[str, str]:
+def build_job_pod_labels(name: str, uid: str) -> dict[str, str]:
     """Return the generated labels that identify a Job's pods."""
     return {
-        LEGACY_CONTROLLER_UID: uid,
-        LEGACY_JOB_NAME: name,
-        CONTROLLER_UID: uid,
-        JOB_NAME: name,
+        LEGACY_CONTROLLER_UID_LABEL: uid,
+        LEGACY_JOB_NAME_LABEL: name,
+        CONTROLLER_UID_LABEL: uid,
+        JOB_NAME_LABEL: name,
     }
 
 
@@ -256,7 +263,7 @@ def validate_generated_selector(obj: Mapping[str, JsonObject]) -> list[FieldErro
     if selector is None or spec.get("manualSelector"):
         return []
     errors: list[FieldError] = []
-    wanted = own_labels(metadata.get("name", ""), metadata.get("uid", ""))
+    wanted = build_job_pod_labels(metadata.get("name", ""), metadata.get("uid", ""))
     for key, value in wanted.items():
         where, detail = f"spec.template.metadata.labels[{key}]", f"must be '{value}'"
         if key not in (labels or {}):
@@ -286,6 +293,6 @@ def _template_labels(spec: JsonObject) -> dict[str, str] | None:
 def _selects(selector: JsonObject | None, labels: Mapping[str, str]) -> bool:
     """Return whether the selector matches. Return True if it is invalid, as that is reported elsewhere."""
     try:
-        return selectors.from_object(selector).matches(labels)
+        return selectors.from_label_selector(selector).matches(labels)
     except selectors.SelectorError:
         return True

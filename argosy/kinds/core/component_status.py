@@ -8,7 +8,7 @@ from __future__ import annotations
 from argosy.kinds.kind import Column, Kind
 from argosy.objects.types import JsonObject
 
-_SHOWN = {"True": "Healthy", "False": "Unhealthy"}
+_HEALTH_BY_STATUS = {"True": "Healthy", "False": "Unhealthy"}
 
 
 def _condition(obj: JsonObject) -> JsonObject:
@@ -18,7 +18,7 @@ def _condition(obj: JsonObject) -> JsonObject:
 
 
 def _health(obj: JsonObject, _now: float) -> object:
-    return _SHOWN.get(_condition(obj).get("status", ""), "Unknown")
+    return _HEALTH_BY_STATUS.get(_condition(obj).get("status", ""), "Unknown")
 
 
 def _message(obj: JsonObject, _now: float) -> object:
@@ -44,5 +44,5 @@ COMPONENT_STATUS = Kind(
         Column("Error", _error, description="Error of the component conditions"),
     ),
     virtual=True,
-    deprecation="v1 ComponentStatus is deprecated in v1.19+",
+    deprecation_warning="v1 ComponentStatus is deprecated in v1.19+",
 )

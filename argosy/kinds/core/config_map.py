@@ -8,8 +8,8 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, are_enough, forbidden_field, invalid_value, too_long
 from argosy.objects.types import JsonObject
 
-MAX_BYTES = 1 << 20
-IMMUTABLE_COMPLAINT = "field is immutable when `immutable` is set"
+MAX_DATA_BYTES = 1 << 20
+IMMUTABLE_MESSAGE = "field is immutable when `immutable` is set"
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
@@ -28,17 +28,17 @@ def validate(obj: JsonObject) -> list[FieldError]:
             return errors
         errors += [invalid_value(f"binaryData[{key}]", key, text) for text in names.check_config_key(key)]
         total += len(str(value)) * 3 // 4
-    if total > MAX_BYTES:
-        errors.append(too_long("[]", MAX_BYTES))
+    if total > MAX_DATA_BYTES:
+        errors.append(too_long("[]", MAX_DATA_BYTES))
     return errors
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     if not old.get("immutable"):
         return []
-    errors = [] if new.get("immutable") else [forbidden_field("immutable", IMMUTABLE_COMPLAINT)]
+    errors = [] if new.get("immutable") else [forbidden_field("immutable", IMMUTABLE_MESSAGE)]
     return errors + [
-        forbidden_field(field, IMMUTABLE_COMPLAINT)
+        forbidden_field(field, IMMUTABLE_MESSAGE)
         for field in ("data", "binaryData")
         if (new.get(field) or {}) != (old.get(field) or {})
     ]
@@ -55,7 +55,7 @@ CONFIG_MAP = Kind(
     validate=validate,
     validate_update=validate_update,
     columns=(
-        columns.computed(
+        columns.computed_column(
             "Data",
             lambda obj: len(obj.get("data") or ()) + len(obj.get("binaryData") or ()),
             description="Number of keys.",

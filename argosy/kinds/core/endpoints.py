@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from argosy.base.ip_families import host_port
+from argosy.base.ip_families import join_host_port
 from argosy.kinds import columns, warnings
 from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.objects import names
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-SHOWN = 3
-NO_ADDRESS = "must be a valid IP address"
+MAX_PRINTED_ADDRESSES = 3
+INVALID_IP_MESSAGE = "must be a valid IP address"
 PROTOCOLS = ("SCTP", "TCP", "UDP")
 
 
@@ -25,7 +25,7 @@ def _validate_port(port: JsonObject, path: str, name_needed: bool) -> list[Field
     errors: list[FieldError] = []
     name, number, protocol = port.get("name", ""), port.get("port"), port.get("protocol", "")
     if name:
-        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_label(name)]
+        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_dns_label(name)]
     elif name_needed:
         errors.append(required(f"{path}.name"))
     errors += [invalid_value(f"{path}.port", number, text) for text in names.check_port(number)]
@@ -55,13 +55,13 @@ def validate_address(address: object, path: str) -> list[FieldError]:
     return [invalid_value(path, address, detail)]
 
 
-def validate_host(endpoint: JsonObject, path: str) -> list[FieldError]:
+def validate_host_names(endpoint: JsonObject, path: str) -> list[FieldError]:
     """Validate an endpoint's hostname and nodeName."""
     errors: list[FieldError] = []
     if hostname := endpoint.get("hostname"):
-        errors += [invalid_value(f"{path}.hostname", hostname, text) for text in names.check_label(hostname)]
+        errors += [invalid_value(f"{path}.hostname", hostname, text) for text in names.check_dns_label(hostname)]
     if (node := endpoint.get("nodeName")) is not None:
-        errors += [invalid_value(f"{path}.nodeName", node, text) for text in names.check_subdomain(node)]
+        errors += [invalid_value(f"{path}.nodeName", node, text) for text in names.check_dns_subdomain(node)]
     return errors
 
 
@@ -80,43 +80,43 @@ def validate(obj: JsonObject) -> list[FieldError]:
         if not ready and not waiting:
             errors.append(required(path, "must specify `addresses` or `notReadyAddresses`"))
         for field, addresses in (("addresses", ready), ("notReadyAddresses", waiting)):
-            for place, address in enumerate(addresses):
-                where = f"{path}.{field}[{place}]"
+            for position, address in enumerate(addresses):
+                where = f"{path}.{field}[{position}]"
                 found = validate_address(address.get("ip", ""), f"{where}.ip")
-                if any(NO_ADDRESS in error.message for error in found):
+                if any(INVALID_IP_MESSAGE in error.message for error in found):
                     found.append(
-                        invalid_value(f"{where}.ip", address.get("ip", ""), NO_ADDRESS)
+                        invalid_value(f"{where}.ip", address.get("ip", ""), INVALID_IP_MESSAGE)
                     )  # Upstream also reports this error twice.
-                errors += found + validate_host(address, where)
+                errors += found + validate_host_names(address, where)
         ports = subset.get("ports") or []
-        for place, port in enumerate(ports):
-            errors += _validate_port(port, f"{path}.ports[{place}]", len(ports) > 1)
+        for position, port in enumerate(ports):
+            errors += _validate_port(port, f"{path}.ports[{position}]", len(ports) > 1)
     return errors
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     return [
         text
         for index, subset in enumerate(obj.get("subsets") or ())
         for field in ("addresses", "notReadyAddresses")
-        for place, address in enumerate(subset.get(field) or ())
-        for text in warnings.address(address.get("ip", ""), f"subsets[{index}].{field}[{place}].ip")
+        for position, address in enumerate(subset.get(field) or ())
+        for text in warnings.get_ip_warnings(address.get("ip", ""), f"subsets[{index}].{field}[{position}].ip")
     ]
 
 
 def _format_addresses(obj: JsonObject) -> str:
     subsets = obj.get("subsets") or ()
     if not subsets:
-        return columns.NONE
+        return columns.NONE_CELL
     found: list[str] = []
     for subset in subsets:
         addresses = [str(item.get("ip", "")) for item in subset.get("addresses") or ()]
         ports = subset.get("ports") or ()
         if ports:
-            found += [host_port(address, port.get("port", 0)) for port in ports for address in addresses]
+            found += [join_host_port(address, port.get("port", 0)) for port in ports for address in addresses]
         else:
             found += addresses
-    return columns.cut(found, SHOWN) if found else ""
+    return columns.join_truncated(found, MAX_PRINTED_ADDRESSES) if found else ""
 
 
 ENDPOINTS = Kind(
@@ -129,12 +129,12 @@ ENDPOINTS = Kind(
     short_names=("ep",),
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     allow_create_on_update=True,
-    deprecation="v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
+    deprecation_warning="v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
     columns=(
-        columns.computed("Endpoints", _format_addresses, description="The first addresses, with their ports."),
+        columns.computed_column("Endpoints", _format_addresses, description="The first addresses, with their ports."),
         AGE_COLUMN,
     ),
 )

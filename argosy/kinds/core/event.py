@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from argosy.kinds import columns
-from argosy.kinds.kind import Column, Dependents, FieldGetter, Kind, Version
+from argosy.kinds.kind import Column, DefaultGcPolicy, FieldGetter, Kind, ServedVersion
 from argosy.objects import durations, names
 from argosy.objects.errors import FieldError, invalid_value, required
 from argosy.objects.times import parse_rfc3339, rfc3339_micro
 from argosy.objects.types import JsonObject
 
 EVENTS_GROUP = "events.k8s.io"
-WORD_MAX_BYTES = 128
-NOTE_MAX_BYTES = 1024
+MAX_SHORT_FIELD_BYTES = 128
+MAX_MESSAGE_BYTES = 1024
 
 # Maps events.k8s.io/v1 field names to core/v1 field names. All other fields have the same name in both.
 _RENAMED = {
@@ -25,7 +25,7 @@ _RENAMED = {
 }
 _RENAMED_BACK = {core: new for new, core in _RENAMED.items()}
 
-_KEPT = (
+_IMMUTABLE_FIELDS = (
     "involvedObject", "reason", "message", "source", "firstTimestamp", "lastTimestamp", "count", "type", "action",
     "related", "reportingComponent", "reportingInstance",
 )  # fmt: skip
@@ -38,7 +38,7 @@ def to_storage(obj: JsonObject) -> JsonObject:
     result["apiVersion"] = "v1"
     for field in ("reportingComponent", "reportingInstance"):
         result.setdefault(field, "")
-    if result.get("firstTimestamp") and _moment(result) == parse_rfc3339(result["firstTimestamp"]):
+    if result.get("firstTimestamp") and _event_time(result) == parse_rfc3339(result["firstTimestamp"]):
         result["eventTime"] = None
     return result
 
@@ -78,8 +78,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
     for field in ("reportingInstance", "action", "reason"):
         if not obj.get(field):
             errors.append(required(field))
-        errors += _check_length(obj, field, WORD_MAX_BYTES)
-    return errors + _check_length(obj, "message", NOTE_MAX_BYTES)
+        errors += _check_length(obj, field, MAX_SHORT_FIELD_BYTES)
+    return errors + _check_length(obj, "message", MAX_MESSAGE_BYTES)
 
 
 def _check_length(obj: JsonObject, field: str, limit: int) -> list[FieldError]:
@@ -88,7 +88,7 @@ def _check_length(obj: JsonObject, field: str, limit: int) -> list[FieldError]:
     return [invalid_value(field, "", f"can have at most {limit} characters")]
 
 
-def validate_new_form(obj: JsonObject) -> list[FieldError]:
+def validate_events_v1_create(obj: JsonObject) -> list[FieldError]:
     """Apply the extra rules for events created through events.k8s.io/v1. `obj` and error paths use core/v1 names."""
     errors = _validate_series(obj)
     if not obj.get("eventTime"):
@@ -115,79 +115,79 @@ def _validate_series(obj: JsonObject) -> list[FieldError]:
     return errors
 
 
-def validate_new_form_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+def validate_events_v1_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate an update made through events.k8s.io/v1. Both objects are in core/v1 form."""
     errors = _validate_series(new) if new.get("series") != old.get("series") else []
-    for field in _KEPT:
+    for field in _IMMUTABLE_FIELDS:
         if (new.get(field) or None) != (old.get(field) or None):
             path = "reportingController" if field == "reportingComponent" else field
             errors.append(invalid_value(path, new.get(field), "field is immutable"))
-    if _moment(new) != _moment(old):
+    if _event_time(new) != _event_time(old):
         errors.append(invalid_value("eventTime", new.get("eventTime"), "field is immutable"))
     return errors
 
 
-def _moment(obj: JsonObject) -> float | None:
+def _event_time(obj: JsonObject) -> float | None:
     """Return the parsed eventTime, so that values compare to the microsecond regardless of their formatting."""
     text = obj.get("eventTime")
     return parse_rfc3339(text) if text else None
 
 
 def _first_seen(obj: JsonObject, now: float) -> str:
-    return durations.age(obj.get("firstTimestamp") or obj.get("eventTime"), now)
+    return durations.format_age(obj.get("firstTimestamp") or obj.get("eventTime"), now)
 
 
 def _last_seen(obj: JsonObject, now: float) -> str:
     series = obj.get("series")
     if isinstance(series, dict):
-        return durations.age(series.get("lastObservedTime"), now)
+        return durations.format_age(series.get("lastObservedTime"), now)
     if obj.get("lastTimestamp"):
-        return durations.age(obj["lastTimestamp"], now)
+        return durations.format_age(obj["lastTimestamp"], now)
     return _first_seen(obj, now)
 
 
 def _count(obj: JsonObject) -> int:
     series = obj.get("series")
     if isinstance(series, dict):
-        return columns.number_at(series, "count")
-    return columns.number_at(obj, "count") or 1
+        return columns.get_int(series, "count")
+    return columns.get_int(obj, "count") or 1
 
 
 def _object(obj: JsonObject) -> str:
-    kind = columns.text_at(obj, "involvedObject", "kind").lower()
-    name = columns.text_at(obj, "involvedObject", "name")
+    kind = columns.get_str(obj, "involvedObject", "kind").lower()
+    name = columns.get_str(obj, "involvedObject", "name")
     return f"{kind}/{name}" if name else kind
 
 
 def _source(obj: JsonObject) -> str:
-    component = columns.text_at(obj, "source", "component") or columns.text_at(obj, "reportingComponent")
-    host = columns.text_at(obj, "source", "host") or columns.text_at(obj, "reportingInstance")
+    component = columns.get_str(obj, "source", "component") or columns.get_str(obj, "reportingComponent")
+    host = columns.get_str(obj, "source", "host") or columns.get_str(obj, "reportingInstance")
     return f"{component}, {host}" if host else component
 
 
 def _reporting(obj: JsonObject) -> str:
-    return columns.text_at(obj, "reportingComponent")
+    return columns.get_str(obj, "reportingComponent")
 
 
 def _source_field(obj: JsonObject) -> str:
-    return columns.text_at(obj, "source", "component") or _reporting(obj)
+    return columns.get_str(obj, "source", "component") or _reporting(obj)
 
 
 def _involved_field(field: str) -> FieldGetter:
-    return lambda obj: columns.text_at(obj, "involvedObject", field)
+    return lambda obj: columns.get_str(obj, "involvedObject", field)
 
 
 def _reason(obj: JsonObject) -> str:
-    return columns.text_at(obj, "reason")
+    return columns.get_str(obj, "reason")
 
 
 def _type(obj: JsonObject) -> str:
-    return columns.text_at(obj, "type")
+    return columns.get_str(obj, "type")
 
 
 _REFERENCE = ("kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath")
 
-NEW_FORM = Version(
+EVENTS_V1 = ServedVersion(
     "v1",
     to_storage,
     from_storage,
@@ -198,8 +198,8 @@ NEW_FORM = Version(
         "reportingController": _reporting,
         "type": _type,
     },
-    validate_create=validate_new_form,
-    validate_update=validate_new_form_update,
+    validate_create=validate_events_v1_create,
+    validate_update=validate_events_v1_update,
 )
 
 EVENT = Kind(
@@ -210,31 +210,31 @@ EVENT = Kind(
     singular="event",
     namespaced=True,
     short_names=("ev",),
-    versions=(NEW_FORM,),
+    other_versions=(EVENTS_V1,),
     validate=validate,
     allow_create_on_update=True,
-    dependents=Dependents.NONE,
+    default_gc_policy=DefaultGcPolicy.NONE,
     columns=(
         Column("Last Seen", _last_seen, description="Time since the event last occurred."),
-        columns.text("Type", "type", description="Normal or Warning."),
-        columns.text("Reason", "reason", description="What happened, in one word."),
-        columns.computed("Object", _object, description="The object that the event is about."),
-        columns.text(
+        columns.text_column("Type", "type", description="Normal or Warning."),
+        columns.text_column("Reason", "reason", description="What happened, in one word."),
+        columns.computed_column("Object", _object, description="The object that the event is about."),
+        columns.text_column(
             "Subobject",
             "involvedObject",
             "fieldPath",
             priority=1,
             description="The part of the object that the event is about.",
         ),
-        columns.computed("Source", _source, priority=1, description="The component that reported the event."),
-        columns.computed(
+        columns.computed_column("Source", _source, priority=1, description="The component that reported the event."),
+        columns.computed_column(
             "Message",
-            lambda obj: columns.text_at(obj, "message").strip(),
+            lambda obj: columns.get_str(obj, "message").strip(),
             description="Human-readable description of the event.",
         ),
         Column("First Seen", _first_seen, priority=1, description="Time since the event first occurred."),
-        columns.computed("Count", _count, priority=1, description="Number of times the event occurred."),
-        Column("Name", lambda obj, _now: columns.text_at(obj, "metadata", "name"), priority=1, format="name"),
+        columns.computed_column("Count", _count, priority=1, description="Number of times the event occurred."),
+        Column("Name", lambda obj, _now: columns.get_str(obj, "metadata", "name"), priority=1, format="name"),
     ),
     fields={
         **{f"involvedObject.{name}": _involved_field(name) for name in _REFERENCE},

@@ -10,7 +10,7 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported
 from argosy.objects.types import JsonObject
 
-STRATEGIES: Final = ("OldestEmulationVersion",)
+ELECTION_STRATEGIES: Final = ("OldestEmulationVersion",)
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
@@ -35,7 +35,7 @@ def _check_strategy(strategy: str) -> list[FieldError]:
     path = "spec.strategy.strategy"  # The repeated name matches upstream's error.
     if "/" in strategy:
         return [invalid_value(path, strategy, text) for text in names.check_qualified_name(strategy)]
-    return [] if strategy in STRATEGIES else [not_supported(path, strategy, STRATEGIES)]
+    return [] if strategy in ELECTION_STRATEGIES else [not_supported(path, strategy, ELECTION_STRATEGIES)]
 
 
 _COORDINATED: Final = ("strategy", "preferredHolder")
@@ -70,7 +70,7 @@ LEASE = Kind(
     allow_create_on_update=True,
     unconditional_update=False,
     columns=(
-        columns.text("Holder", "spec", "holderIdentity", description="Identity of the lease holder."),
+        columns.text_column("Holder", "spec", "holderIdentity", description="Identity of the lease holder."),
         AGE_COLUMN,
     ),
 )

@@ -8,9 +8,9 @@ from argosy.objects import names, quantity
 from argosy.objects.errors import FieldError, duplicate, forbidden_field, invalid_value, required
 from argosy.objects.types import JsonObject
 
-LISTS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
-TYPES = ("Container", "PersistentVolumeClaim", "Pod")
-ORDER = (
+RESOURCE_LIST_FIELDS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
+LIMIT_TYPES = ("Container", "PersistentVolumeClaim", "Pod")
+ORDERING_RULES = (
     ("min", "max", "min", "min", ("min", "max")),
     ("min", "defaultRequest", "defaultRequest", "defaultRequest", ("min", "default request")),
     ("defaultRequest", "max", "defaultRequest", "defaultRequest", ("default request", "max")),
@@ -27,8 +27,8 @@ Each entry is (lower field, higher field, field to report, field to quote, both 
 def default(obj: JsonObject) -> None:
     spec = obj.get("spec")
     for item in (spec.get("limits") or ()) if isinstance(spec, dict) else ():
-        for name in LISTS:
-            resource_lists.canonicalise(item.get(name))
+        for name in RESOURCE_LIST_FIELDS:
+            resource_lists.canonicalize_quantities(item.get(name))
         if item.get("type") != "Container":
             continue
         limit = {**(item.get("max") or {}), **(item.get("default") or {})}
@@ -41,16 +41,20 @@ def default(obj: JsonObject) -> None:
 
 def _validate_type(name: str, path: str) -> list[FieldError]:
     errors = [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
-    if not errors and "/" not in name and name not in TYPES:
+    if not errors and "/" not in name and name not in LIMIT_TYPES:
         errors.append(invalid_value(path, name, "must be a standard limit type or fully qualified"))
     return errors
 
 
 def _validate_names(item: JsonObject, path: str) -> list[FieldError]:
     kind = item.get("type", "")
-    check = resource_lists.validate_container_name if kind in ("Container", "Pod") else resource_lists.validate_name
+    check = (
+        resource_lists.validate_container_resource
+        if kind in ("Container", "Pod")
+        else resource_lists.validate_resource_name
+    )
     errors: list[FieldError] = []
-    for field in LISTS:
+    for field in RESOURCE_LIST_FIELDS:
         amounts = item.get(field) or {}
         if kind == "Pod" and field in ("default", "defaultRequest"):
             if amounts:
@@ -66,24 +70,24 @@ def _validate_names(item: JsonObject, path: str) -> list[FieldError]:
 
 def _validate_order(item: JsonObject, name: str, path: str) -> list[FieldError]:
     """Validate that one resource's min, max, defaults and limit-to-request ratio are consistent with each other."""
-    found = {field: _amount(item, field, name) for field in LISTS}
+    found = {field: _amount(item, field, name) for field in RESOURCE_LIST_FIELDS}
     errors: list[FieldError] = []
-    for low, high, field, quoted, text in ORDER:
+    for low, high, field, quoted, text in ORDERING_RULES:
         less, more = found[low], found[high]
         if less is not None and more is not None and more < less:
             detail = f"{text[0]} value {less} is greater than {text[1]} value {more}"
             errors.append(invalid_value(f"{path}.{field}[{name}]", str(found[quoted]), detail))
     ratio, least, most = found["maxLimitRequestRatio"], found["min"], found["max"]
     where = f"{path}.maxLimitRequestRatio[{name}]"
-    if ratio is not None and ratio.nano < quantity.NANO:
+    if ratio is not None and ratio.nano < quantity.NANOS_PER_UNIT:
         errors.append(invalid_value(where, str(ratio), f"ratio {ratio} is less than 1"))
     if ratio is not None and least is not None and most is not None and least.nano:
         limit = most.nano / least.nano
-        if ratio.nano / quantity.NANO > limit:
+        if ratio.nano / quantity.NANOS_PER_UNIT > limit:
             detail = f"ratio {ratio} is greater than max/min = {limit:f}"
             errors.append(invalid_value(where, str(ratio), detail))
     fallback, request = found["default"], found["defaultRequest"]
-    whole = not resource_lists.is_native(name) or name.startswith(resource_lists.HUGE_PAGES_PREFIX)
+    whole = not resource_lists.is_native_resource(name) or name.startswith(resource_lists.HUGE_PAGES_PREFIX)
     if whole and fallback is not None and request is not None and fallback.nano != request.nano:
         detail = f"default value {fallback} must equal to defaultRequest value {request} in {name}"
         errors.append(invalid_value(f"{path}.defaultRequest[{name}]", str(request), detail))
@@ -108,7 +112,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
             errors.append(duplicate(f"{path}.type", kind))
         seen.add(kind)
         errors += _validate_names(item, path)
-        for name in sorted({name for field in LISTS for name in item.get(field) or ()}):
+        for name in sorted({name for field in RESOURCE_LIST_FIELDS for name in item.get(field) or ()}):
             errors += _validate_order(item, name, path)
     return errors
 
@@ -124,5 +128,5 @@ LIMIT_RANGE = Kind(
     default=default,
     validate=validate,
     allow_create_on_update=True,
-    columns=(columns.created("When the range was created."),),
+    columns=(columns.created_at_column("When the range was created."),),
 )

@@ -9,7 +9,7 @@ from argosy.objects.errors import FieldError, invalid_value
 from argosy.objects.types import JsonObject
 
 NAME_LABEL = "kubernetes.io/metadata.name"
-FINALIZER = "kubernetes"
+KUBERNETES_FINALIZER = "kubernetes"
 
 
 def default(obj: JsonObject) -> None:
@@ -27,8 +27,8 @@ def prepare_create(obj: JsonObject) -> None:
     obj["status"] = {"phase": "Active"}
     spec = obj.get("spec") or {}
     finalizers = list(spec.get("finalizers") or ())
-    if FINALIZER not in finalizers:
-        finalizers.append(FINALIZER)
+    if KUBERNETES_FINALIZER not in finalizers:
+        finalizers.append(KUBERNETES_FINALIZER)
     obj["spec"] = {**spec, "finalizers": finalizers}
 
 
@@ -47,7 +47,7 @@ def mark_terminating(obj: JsonObject) -> None:
     obj["status"] = {**meta.status(obj), "phase": "Terminating"}
 
 
-def has_finalizers(obj: JsonObject) -> bool:
+def has_spec_finalizers(obj: JsonObject) -> bool:
     """Return whether spec.finalizers is non-empty. It is cleared through /finalize once the namespace is empty."""
     return bool(meta.spec(obj).get("finalizers"))
 
@@ -57,7 +57,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
     path = "spec.finalizers"
     for name in (obj.get("spec") or {}).get("finalizers") or ():
         errors += [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
-        if "/" not in name and name != FINALIZER:
+        if "/" not in name and name != KUBERNETES_FINALIZER:
             detail = "name is neither a standard finalizer name nor is it fully qualified"
             errors.append(invalid_value(path, name, detail))
     return errors
@@ -73,8 +73,8 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
     return []
 
 
-def _name_complaint(name: str) -> str:
-    return next(iter(names.check_label(name)), "")
+def _name_error(name: str) -> str:
+    return next(iter(names.check_dns_label(name)), "")
 
 
 NAMESPACE = Kind(
@@ -96,17 +96,17 @@ NAMESPACE = Kind(
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     mark_terminating=mark_terminating,
-    deletion_counts=False,
-    holds_deletion=has_finalizers,
+    delete_bumps_generation=False,
+    blocks_deletion=has_spec_finalizers,
     columns=(
-        columns.text(
+        columns.text_column(
             "Status", "status", "phase", description="Active, or Terminating while its contents are deleted."
         ),
         AGE_COLUMN,
     ),
     fields={
-        "status.phase": lambda obj: columns.text_at(obj, "status", "phase"),
-        "name": lambda obj: columns.text_at(obj, "metadata", "name"),
+        "status.phase": lambda obj: columns.get_str(obj, "status", "phase"),
+        "name": lambda obj: columns.get_str(obj, "metadata", "name"),
     },
-    name_validator=_name_complaint,
+    name_validator=_name_error,
 )

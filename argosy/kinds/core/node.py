@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from argosy.kinds import columns, resource_lists
 from argosy.kinds.core.node_validation import validate, validate_status_update, validate_update
-from argosy.kinds.kind import AGE_COLUMN, Column, Kind, keep_status, proxy_subresource, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Column, Kind, preserve_status, proxy_subresource, status_subresource
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
-ROLE_PREFIX = "node-role.kubernetes.io/"
+ROLE_LABEL_PREFIX = "node-role.kubernetes.io/"
 ROLE_LABEL = "kubernetes.io/role"
 
 
-def _settle_cidrs(spec: JsonObject) -> None:
+def _normalize_pod_cidrs(spec: JsonObject) -> None:
     """Make podCIDR the first entry of podCIDRs. If they disagree podCIDR wins, because old clients set only that."""
     first, every = spec.get("podCIDR"), spec.get("podCIDRs") or []
     if first and every[:1] != [first]:
@@ -29,7 +29,7 @@ def prepare_create(node: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    keep_status(new, old)
+    preserve_status(new, old)
     if "configSource" not in meta.spec(old):
         meta.spec(new).pop("configSource", None)
 
@@ -41,12 +41,12 @@ def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
 
 def default(node: JsonObject) -> None:
     if isinstance(node.get("spec"), dict):
-        _settle_cidrs(node["spec"])
+        _normalize_pod_cidrs(node["spec"])
     status = node.get("status")
     if not isinstance(status, dict):
         return
-    resource_lists.canonicalise(status.get("capacity"))
-    resource_lists.canonicalise(status.get("allocatable"))
+    resource_lists.canonicalize_quantities(status.get("capacity"))
+    resource_lists.canonicalize_quantities(status.get("allocatable"))
     if status.get("allocatable") is None and isinstance(status.get("capacity"), dict):
         status["allocatable"] = dict(status["capacity"])
 
@@ -62,29 +62,29 @@ def _status(node: JsonObject) -> str:
 def _roles(node: JsonObject) -> str:
     roles = set()
     for key, value in meta.labels(node).items():
-        if key.startswith(ROLE_PREFIX) and key != ROLE_PREFIX:
-            roles.add(key[len(ROLE_PREFIX) :])
+        if key.startswith(ROLE_LABEL_PREFIX) and key != ROLE_LABEL_PREFIX:
+            roles.add(key[len(ROLE_LABEL_PREFIX) :])
         elif key == ROLE_LABEL and value:
             roles.add(value)
-    return columns.join(sorted(roles))
+    return columns.join_values(sorted(roles))
 
 
 def _address(node: JsonObject, kind: str) -> str:
     for address in meta.status(node).get("addresses") or ():
         if address.get("type") == kind:
             return str(address.get("address", ""))
-    return columns.NONE
+    return columns.NONE_CELL
 
 
 def _unschedulable(node: JsonObject) -> str:
     return "true" if meta.spec(node).get("unschedulable") else "false"
 
 
-def _info(name: str, field: str) -> Column:
-    return columns.text(name, "status", "nodeInfo", field, empty=columns.UNKNOWN, priority=1)
+def _node_info_column(name: str, field: str) -> Column:
+    return columns.text_column(name, "status", "nodeInfo", field, empty=columns.UNKNOWN_CELL, priority=1)
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     if not meta.spec(obj).get("externalID"):
         return []
     return ["spec.externalID: this field is deprecated, and is unused by Kubernetes"]
@@ -101,23 +101,23 @@ NODE = Kind(
     subresources=(proxy_subresource("Node"), status_subresource("", "v1", "Node")),
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     prepare_status_update=prepare_status_update,
     columns=(
-        columns.computed("Status", _status, description="Whether the node is ready and schedulable."),
-        columns.computed("Roles", _roles, description="Roles named by its labels."),
+        columns.computed_column("Status", _status, description="Whether the node is ready and schedulable."),
+        columns.computed_column("Roles", _roles, description="Roles named by its labels."),
         AGE_COLUMN,
-        columns.text("Version", "status", "nodeInfo", "kubeletVersion", description="The kubelet version."),
-        columns.computed("Internal-IP", lambda node: _address(node, "InternalIP"), priority=1),
-        columns.computed("External-IP", lambda node: _address(node, "ExternalIP"), priority=1),
-        _info("OS-Image", "osImage"),
-        _info("Kernel-Version", "kernelVersion"),
-        _info("Container-Runtime", "containerRuntimeVersion"),
+        columns.text_column("Version", "status", "nodeInfo", "kubeletVersion", description="The kubelet version."),
+        columns.computed_column("Internal-IP", lambda node: _address(node, "InternalIP"), priority=1),
+        columns.computed_column("External-IP", lambda node: _address(node, "ExternalIP"), priority=1),
+        _node_info_column("OS-Image", "osImage"),
+        _node_info_column("Kernel-Version", "kernelVersion"),
+        _node_info_column("Container-Runtime", "containerRuntimeVersion"),
     ),
     fields={"spec.unschedulable": _unschedulable},
 )

@@ -18,9 +18,9 @@ from argosy.objects.errors import (
 )
 from argosy.objects.types import JsonObject
 
-EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 MAX_FEATURE_CHARS = 253
-FEATURE_COMPLAINT = (
+INVALID_FEATURE_MESSAGE = (
     "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., MyFeature or "
     "MyFeature/mySubFeature), and contain only alphanumeric characters and slashes"
 )
@@ -34,12 +34,12 @@ def validate_taints(taints: list[JsonObject], path: str) -> list[FieldError]:
         where = f"{path}[{index}]"
         key, value, effect = taint.get("key", ""), taint.get("value", ""), taint.get("effect", "")
         errors += [invalid_value(f"{where}.key", key, text) for text in names.check_qualified_name(key)]
-        if complaints := names.check_label_value(value):
-            errors.append(invalid_value(f"{where}.value", value, ";".join(complaints)))
+        if problems := names.check_label_value(value):
+            errors.append(invalid_value(f"{where}.value", value, ";".join(problems)))
         if not effect:
             errors.append(required(f"{where}.effect"))
-        elif effect not in EFFECTS:
-            errors.append(not_supported(f"{where}.effect", effect, EFFECTS))
+        elif effect not in TAINT_EFFECTS:
+            errors.append(not_supported(f"{where}.effect", effect, TAINT_EFFECTS))
         if (key, effect) in seen:
             error = duplicate(where, taint)
             detail = f"{error.message}: taints must be unique by key and effect pair"
@@ -91,7 +91,7 @@ def _validate_features(features: list[str], path: str) -> list[FieldError]:
         if len(name) > MAX_FEATURE_CHARS:
             errors.append(invalid_value(where, name, f"{wrong}must be no more than {MAX_FEATURE_CHARS} characters"))
         elif not _FEATURE.fullmatch(name):
-            errors.append(invalid_value(where, name, wrong + FEATURE_COMPLAINT))
+            errors.append(invalid_value(where, name, wrong + INVALID_FEATURE_MESSAGE))
         if index and features[index - 1] == name:
             errors.append(duplicate(where, name))
         elif index and features[index - 1] > name:

@@ -5,17 +5,17 @@ from __future__ import annotations
 import posixpath
 
 from argosy.kinds import columns, resource_lists, storage_validation, warnings
-from argosy.kinds.kind import AGE_COLUMN, Kind, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
 from argosy.kinds.pod.affinity_validation import validate_node_selector
-from argosy.kinds.pod.defaults import default_source
-from argosy.kinds.pod.remote_volumes import validate_remote
+from argosy.kinds.pod.defaults import default_volume_source
+from argosy.kinds.pod.remote_volumes import validate_remote_volume
 from argosy.kinds.pod.volume_validation import validate_host_path, validate_no_backsteps
-from argosy.kinds.pod.volume_warnings import old_sources
+from argosy.kinds.pod.volume_warnings import get_removed_source_warnings
 from argosy.objects import meta, storage
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-SOURCES = (
+VOLUME_SOURCES = (
     *("hostPath", "gcePersistentDisk", "awsElasticBlockStore", "glusterfs", "flocker", "nfs", "rbd", "quobyte"),
     *("cephfs", "iscsi", "cinder", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk"),
     *("portworxVolume", "azureDisk", "scaleIO", "local", "storageos", "csi"),
@@ -31,8 +31,8 @@ def default(obj: JsonObject) -> None:
     spec.setdefault("persistentVolumeReclaimPolicy", "Retain")
     if spec.get("volumeMode") is None:
         spec["volumeMode"] = "Filesystem"
-    default_source(spec)
-    resource_lists.canonicalise(spec.get("capacity"))
+    default_volume_source(spec)
+    resource_lists.canonicalize_quantities(spec.get("capacity"))
     status = obj.get("status")
     if isinstance(status, dict):
         status["phase"] = status.get("phase") or "Pending"
@@ -49,10 +49,10 @@ def prepare_create(obj: JsonObject) -> None:
 def prepare_status_update(new: JsonObject, old: JsonObject, now: str) -> None:
     """Set lastPhaseTransitionTime when the phase changes, unless the client set it. Keep the old time if omitted."""
     status, before = new.setdefault("status", {}), meta.status(old)
-    told, then = status.get("lastPhaseTransitionTime"), before.get("lastPhaseTransitionTime")
-    if status.get("phase") != before.get("phase") and told in (None, then):
+    requested, then = status.get("lastPhaseTransitionTime"), before.get("lastPhaseTransitionTime")
+    if status.get("phase") != before.get("phase") and requested in (None, then):
         status["lastPhaseTransitionTime"] = now
-    elif told is None and then:
+    elif requested is None and then:
         status["lastPhaseTransitionTime"] = then
 
 
@@ -73,10 +73,10 @@ def _validate_affinity(affinity: JsonObject) -> list[FieldError]:
 
 
 def _validate_source(spec: JsonObject, parent: str = "spec") -> list[FieldError]:
-    found = storage.source_names(spec)
+    found = storage.volume_source_names(spec)
     if not found:
         return [required(parent, "must specify a volume type")]
-    found.sort(key=SOURCES.index)
+    found.sort(key=VOLUME_SOURCES.index)
     detail = "may not specify more than 1 volume type"
     errors = [
         forbidden_field(f"{parent}.{_INTERNAL.get(name, name)}", detail) for name in found[1:] if name != "flexVolume"
@@ -84,7 +84,7 @@ def _validate_source(spec: JsonObject, parent: str = "spec") -> list[FieldError]
     name = found[0]
     source, path = spec[name], f"{parent}.{_INTERNAL.get(name, name)}"
     for each in {name: None, **({"flexVolume": None} if "flexVolume" in found else {})}:
-        errors += validate_remote(each, spec[each], parent, persistent=True)
+        errors += validate_remote_volume(each, spec[each], parent, persistent=True)
     if name == "csi" and not source.get("volumeHandle"):
         errors.append(required(f"{path}.volumeHandle"))
     if name == "hostPath":
@@ -101,9 +101,9 @@ def _validate_source(spec: JsonObject, parent: str = "spec") -> list[FieldError]
     return errors
 
 
-def validate_inline(spec: JsonObject, path: str) -> list[FieldError]:
+def validate_inline_volume_spec(spec: JsonObject, path: str) -> list[FieldError]:
     """Validate a VolumeAttachment's inlineVolumeSpec, which must be a CSI volume."""
-    errors = storage_validation.validate_access_modes(spec.get("accessModes"), f"{path}.accessModes", needed="")
+    errors = storage_validation.validate_access_modes(spec.get("accessModes"), f"{path}.accessModes", empty_detail="")
     errors += _validate_source(spec, path)
     if not spec.get("csi"):
         errors.append(required(f"{path}.csi"))
@@ -112,7 +112,7 @@ def validate_inline(spec: JsonObject, path: str) -> list[FieldError]:
 
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = storage_validation.validate_access_modes(spec.get("accessModes"), "spec.accessModes", needed="")
+    errors = storage_validation.validate_access_modes(spec.get("accessModes"), "spec.accessModes", empty_detail="")
     errors += _validate_capacity(spec.get("capacity") or {})
     policy = spec.get("persistentVolumeReclaimPolicy")
     if policy and policy not in storage.RECLAIM_POLICIES:
@@ -136,7 +136,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
-    if _source(after) != _source(before):
+    if _immutable_source(after) != _immutable_source(before):
         detail = "spec.persistentvolumesource is immutable after creation"
         errors.append(forbidden_field("spec.persistentvolumesource", detail))
     if after.get("volumeMode") != before.get("volumeMode"):
@@ -149,44 +149,46 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     return errors
 
 
-def _source(spec: JsonObject) -> JsonObject:
+def _immutable_source(spec: JsonObject) -> JsonObject:
     """Return the immutable part of the volume source: all but controllerExpandSecretRef, which can be added later."""
-    found = {name: spec[name] for name in storage.source_names(spec)}
+    found = {name: spec[name] for name in storage.volume_source_names(spec)}
     if "csi" in found:
         found["csi"] = {key: value for key, value in found["csi"].items() if key != "controllerExpandSecretRef"}
     return found
 
 
-def phase(obj: JsonObject) -> str:
+def format_phase(obj: JsonObject) -> str:
     """Return the phase as kubectl shows it, which is `Terminating` during deletion."""
-    return "Terminating" if meta.is_deleting(obj) else columns.text_at(obj, "status", "phase")
+    return "Terminating" if meta.is_deleting(obj) else columns.get_str(obj, "status", "phase")
 
 
 def _claim(obj: JsonObject) -> str:
-    reference = columns.at(obj, "spec", "claimRef")
+    reference = columns.get_path(obj, "spec", "claimRef")
     if not isinstance(reference, dict):
         return ""
     return f"{reference.get('namespace', '')}/{reference.get('name', '')}"
 
 
-OLD_OPTIONS = "volume.beta.kubernetes.io/mount-options"
-UNSAID = ("flocker", "quobyte")
+BETA_MOUNT_OPTIONS_ANNOTATION = "volume.beta.kubernetes.io/mount-options"
+SOURCES_WITHOUT_WARNING = ("flocker", "quobyte")
 """The volume sources for which upstream warns in pods but not in PVs."""
 
 
-def warn(obj: JsonObject) -> list[str]:
-    spec, found = meta.spec(obj), warnings.old_class(meta.metadata(obj))
-    if OLD_OPTIONS in meta.annotations(obj):
+def get_warnings(obj: JsonObject) -> list[str]:
+    spec, found = meta.spec(obj), warnings.get_beta_class_warnings(meta.metadata(obj))
+    if BETA_MOUNT_OPTIONS_ANNOTATION in meta.annotations(obj):
         text = 'deprecated since v1.31; use "mountOptions" attribute instead'
-        found.append(f"metadata.annotations[{OLD_OPTIONS}]: {text}")
+        found.append(f"metadata.annotations[{BETA_MOUNT_OPTIONS_ANNOTATION}]: {text}")
     if spec.get("persistentVolumeReclaimPolicy") == "Recycle":
         text = "Instead, the recommended approach is to use dynamic provisioning."
         found.append(f"spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. {text}")
     required = (spec.get("nodeAffinity") or {}).get("required") or {}
     for index, term in enumerate(required.get("nodeSelectorTerms") or ()):
         path = f"spec.nodeAffinity.required.nodeSelectorTerms[{index}].matchExpressions"
-        found += warnings.old_keys(term.get("matchExpressions"), path)
-    return found + old_sources({key: value for key, value in spec.items() if key not in UNSAID}, "spec")
+        found += warnings.get_deprecated_key_warnings(term.get("matchExpressions"), path)
+    return found + get_removed_source_warnings(
+        {key: value for key, value in spec.items() if key not in SOURCES_WITHOUT_WARNING}, "spec"
+    )
 
 
 PERSISTENT_VOLUME = Kind(
@@ -200,44 +202,46 @@ PERSISTENT_VOLUME = Kind(
     subresources=(status_subresource("", "v1", "PersistentVolume"),),
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     prepare_status_update=prepare_status_update,
     delete_returns_object=True,
-    fields={storage.NODE_FIELD: storage.local_node},
+    fields={storage.PV_NODE_FIELD: storage.local_path_node},
     columns=(
-        columns.text("Capacity", "spec", "capacity", "storage", description="Storage capacity of the volume."),
-        columns.computed(
+        columns.text_column("Capacity", "spec", "capacity", "storage", description="Storage capacity of the volume."),
+        columns.computed_column(
             "Access Modes",
-            lambda obj: storage.short_modes(meta.spec(obj).get("accessModes")),
+            lambda obj: storage.abbreviate_access_modes(meta.spec(obj).get("accessModes")),
             description="How the volume can be mounted.",
         ),
-        columns.text(
+        columns.text_column(
             "Reclaim Policy",
             "spec",
             "persistentVolumeReclaimPolicy",
             description="What happens to the volume when its PVC is deleted.",
         ),
-        columns.computed("Status", phase, description="Phase of the volume, such as Available, Bound or Released."),
-        columns.computed("Claim", _claim, description="The PVC that the volume is bound to."),
-        columns.computed("StorageClass", storage.volume_class, description="StorageClass of the volume."),
-        columns.text(
+        columns.computed_column(
+            "Status", format_phase, description="Phase of the volume, such as Available, Bound or Released."
+        ),
+        columns.computed_column("Claim", _claim, description="The PVC that the volume is bound to."),
+        columns.computed_column("StorageClass", storage.pv_class_name, description="StorageClass of the volume."),
+        columns.text_column(
             "VolumeAttributesClass",
             "spec",
             "volumeAttributesClassName",
-            empty=columns.UNSET,
+            empty=columns.UNSET_CELL,
             description="VolumeAttributesClass of the volume.",
         ),
-        columns.text("Reason", "status", "reason", description="Brief reason for a failure."),
+        columns.text_column("Reason", "status", "reason", description="Brief reason for a failure."),
         AGE_COLUMN,
-        columns.text(
+        columns.text_column(
             "VolumeMode",
             "spec",
             "volumeMode",
-            empty=columns.UNSET,
+            empty=columns.UNSET_CELL,
             priority=1,
             description="Filesystem or Block.",
         ),

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from argosy.kinds import columns, resource_lists, storage_validation, warnings
-from argosy.kinds.core.persistent_volume import phase
-from argosy.kinds.kind import AGE_COLUMN, Kind, keep_status, status_subresource
-from argosy.kinds.pod.volume_warnings import of_claim
+from argosy.kinds.core.persistent_volume import format_phase
+from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
+from argosy.kinds.pod.volume_warnings import get_pvc_warnings
 from argosy.kinds.volume_claim_spec import default_spec, storage_request, validate_spec
 from argosy.objects import meta, names, quantity, storage
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported
 from argosy.objects.types import JsonObject
 
-IMMUTABLE = (
+IMMUTABLE_SPEC_MESSAGE = (
     "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
 )
 RESIZE_STATES = (
@@ -21,7 +21,7 @@ RESIZE_STATES = (
     "NodeResizeInfeasible",
     "NodeResizePending",
 )
-OLD_SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
+LEGACY_DATA_SOURCE_KINDS = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
 _SIZE = "spec.resources.requests.storage"
 
 
@@ -33,7 +33,7 @@ def default(obj: JsonObject) -> None:
     status = obj.get("status")
     if isinstance(status, dict):
         status["phase"] = status.get("phase") or "Pending"
-        resource_lists.canonicalise(status.get("capacity"))
+        resource_lists.canonicalize_quantities(status.get("capacity"))
 
 
 def _normalise_sources(spec: JsonObject) -> None:
@@ -55,7 +55,11 @@ def _drop_sources(spec: JsonObject, before: JsonObject) -> None:
     old, new = spec.get("dataSource"), spec.get("dataSourceRef")
     if isinstance(new, dict) and new.get("namespace"):
         new = spec.pop("dataSourceRef") and None
-    if isinstance(old, dict) and new is None and (old.get("apiGroup") or "", old.get("kind")) not in OLD_SOURCES:
+    if (
+        isinstance(old, dict)
+        and new is None
+        and (old.get("apiGroup") or "", old.get("kind")) not in LEGACY_DATA_SOURCE_KINDS
+    ):
         del spec["dataSource"]
 
 
@@ -66,7 +70,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    keep_status(new, old)
+    preserve_status(new, old)
     _drop_sources(meta.spec(new), meta.spec(old))
     _normalise_sources(meta.spec(new))
 
@@ -75,14 +79,14 @@ def validate(obj: JsonObject) -> list[FieldError]:
     return validate_spec(obj.get("spec") or {}, "spec")
 
 
-def _may_take_class(new: JsonObject, old: JsonObject) -> bool:
+def _can_set_class(new: JsonObject, old: JsonObject) -> bool:
     """Return whether the update validly sets storageClassName for the first time.
 
     This allows a retroactive default class. If the PVC had the beta class annotation, the name must match it.
     """
     given, before = meta.spec(new).get("storageClassName"), meta.spec(old).get("storageClassName")
-    noted = meta.annotations(old).get(storage.BETA_CLASS)
-    return given is not None and before is None and (noted is None or noted == given)
+    annotated = meta.annotations(old).get(storage.BETA_CLASS_ANNOTATION)
+    return given is not None and before is None and (annotated is None or annotated == given)
 
 
 def _validate_attributes_class(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -99,9 +103,9 @@ def _comparable(new: JsonObject, old: JsonObject) -> tuple[JsonObject, JsonObjec
     """Return copies of the new and old specs that differ only if an immutable field changed."""
     after, before = meta.copy_object(meta.spec(new)), meta.copy_object(meta.spec(old))
     may_change: list[str] = [] if before.get("volumeName") else ["volumeName"]
-    if _may_take_class(new, old):
+    if _can_set_class(new, old):
         may_change.append("storageClassName")
-    if columns.text_at(new, "status", "phase") == "Bound":
+    if columns.get_str(new, "status", "phase") == "Bound":
         requests = (after.get("resources") or {}).get("requests")
         if requests is not None and storage_request(before) is not None:
             requests["storage"] = storage_request(before)
@@ -123,27 +127,27 @@ def _without_empty(spec: JsonObject) -> JsonObject:
 
 def _attributes_class(claim: JsonObject) -> str:
     name = meta.spec(claim).get("volumeAttributesClassName")
-    return columns.UNSET if name is None else str(name)
+    return columns.UNSET_CELL if name is None else str(name)
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
-    noted, before = (meta.annotations(item).get(storage.BETA_CLASS) for item in (new, old))
-    upgraded = _may_take_class(new, old) and before is not None and noted is None
-    if noted != before and not upgraded:
-        path = f"metadata.annotations[{storage.BETA_CLASS}]"
-        errors.append(invalid_value(path, noted or "", "field is immutable"))
+    annotated, before = (meta.annotations(item).get(storage.BETA_CLASS_ANNOTATION) for item in (new, old))
+    upgraded = _can_set_class(new, old) and before is not None and annotated is None
+    if annotated != before and not upgraded:
+        path = f"metadata.annotations[{storage.BETA_CLASS_ANNOTATION}]"
+        errors.append(invalid_value(path, annotated or "", "field is immutable"))
     left, right = _comparable(new, old)
     if left != right:
-        errors.append(forbidden_field("spec", IMMUTABLE))
-    errors += _validate_smaller(new, old) + _validate_attributes_class(new, old)
+        errors.append(forbidden_field("spec", IMMUTABLE_SPEC_MESSAGE))
+    errors += _validate_reduced_size(new, old) + _validate_attributes_class(new, old)
     mode = meta.spec(new).get("volumeMode")
     if mode != meta.spec(old).get("volumeMode"):
         errors.append(invalid_value("volumeMode", mode, "field is immutable"))
     return errors
 
 
-def _validate_smaller(new: JsonObject, old: JsonObject) -> list[FieldError]:
+def _validate_reduced_size(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate a reduced storage request. A failed expansion can be reduced, but must stay above status.capacity."""
     try:
         if quantity.compare(storage_request(meta.spec(new)) or 0, storage_request(meta.spec(old)) or 0) >= 0:
@@ -161,7 +165,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
     errors = storage_validation.validate_status_sizes(status.get("capacity"), "status.capacity")
     path = "status.allocatedResources"
     for name, size in sorted((status.get("allocatedResources") or {}).items()):
-        errors += _validate_allocated(name, path) or storage_validation.validate_amount(size, f"{path}[{name}]")
+        errors += _validate_allocated(name, path) or storage_validation.validate_status_size(size, f"{path}[{name}]")
     path = "status.allocatedResourceStatuses"
     for name, state in sorted((status.get("allocatedResourceStatuses") or {}).items()):
         errors += _validate_allocated(name, path)
@@ -173,17 +177,17 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
 def _validate_allocated(name: str, path: str) -> list[FieldError]:
     """Validate the name of an allocated resource, which must be `storage` or have a third-party domain prefix."""
     errors = [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
-    if not errors and resource_lists.is_native(name) and name != "storage":
+    if not errors and resource_lists.is_native_resource(name) and name != "storage":
         return [not_supported(path, name, ["storage"])]
     return errors
 
 
 def _when_bound(obj: JsonObject, value: str) -> str:
-    return value if columns.text_at(obj, "spec", "volumeName") else ""
+    return value if columns.get_str(obj, "spec", "volumeName") else ""
 
 
-def warn(obj: JsonObject) -> list[str]:
-    return [*warnings.old_class(meta.metadata(obj)), *of_claim(meta.spec(obj), "spec")]
+def get_warnings(obj: JsonObject) -> list[str]:
+    return [*warnings.get_beta_class_warnings(meta.metadata(obj)), *get_pvc_warnings(meta.spec(obj), "spec")]
 
 
 PERSISTENT_VOLUME_CLAIM = Kind(
@@ -197,8 +201,8 @@ PERSISTENT_VOLUME_CLAIM = Kind(
     subresources=(status_subresource("", "v1", "PersistentVolumeClaim"),),
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
@@ -206,30 +210,30 @@ PERSISTENT_VOLUME_CLAIM = Kind(
     delete_returns_object=True,
     fields={storage.SELECTED_NODE_FIELD: storage.selected_node},
     columns=(
-        columns.computed("Status", phase, description="Whether the PVC is bound to a volume."),
-        columns.text("Volume", "spec", "volumeName", description="The bound PersistentVolume."),
-        columns.computed(
+        columns.computed_column("Status", format_phase, description="Whether the PVC is bound to a volume."),
+        columns.text_column("Volume", "spec", "volumeName", description="The bound PersistentVolume."),
+        columns.computed_column(
             "Capacity",
-            lambda obj: _when_bound(obj, columns.text_at(obj, "status", "capacity", "storage") or "0"),
+            lambda obj: _when_bound(obj, columns.get_str(obj, "status", "capacity", "storage") or "0"),
             description="Storage capacity of the bound volume.",
         ),
-        columns.computed(
+        columns.computed_column(
             "Access Modes",
-            lambda obj: _when_bound(obj, storage.short_modes(meta.status(obj).get("accessModes"))),
+            lambda obj: _when_bound(obj, storage.abbreviate_access_modes(meta.status(obj).get("accessModes"))),
             description="How the volume can be mounted.",
         ),
-        columns.computed("StorageClass", storage.claim_class, description="The requested StorageClass."),
-        columns.computed(
+        columns.computed_column("StorageClass", storage.pvc_class_name, description="The requested StorageClass."),
+        columns.computed_column(
             "VolumeAttributesClass",
             _attributes_class,
             description="The requested VolumeAttributesClass.",
         ),
         AGE_COLUMN,
-        columns.text(
+        columns.text_column(
             "VolumeMode",
             "spec",
             "volumeMode",
-            empty=columns.UNSET,
+            empty=columns.UNSET_CELL,
             priority=1,
             description="Filesystem or Block.",
         ),

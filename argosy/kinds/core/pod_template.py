@@ -6,7 +6,7 @@ from argosy.kinds import columns
 from argosy.kinds.kind import Kind
 from argosy.kinds.pod.defaults import default_template
 from argosy.kinds.pod.validation import validate_template
-from argosy.kinds.pod.warnings import of_template
+from argosy.kinds.pod.warnings import get_template_warnings
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
@@ -20,8 +20,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def _labels(obj: JsonObject) -> str:
-    pairs = columns.at(obj, "template", "metadata", "labels")
-    return columns.labels(pairs if isinstance(pairs, dict) else None)
+    pairs = columns.get_path(obj, "template", "metadata", "labels")
+    return columns.format_labels(pairs if isinstance(pairs, dict) else None)
 
 
 POD_TEMPLATE = Kind(
@@ -33,11 +33,15 @@ POD_TEMPLATE = Kind(
     namespaced=True,
     default=default,
     validate=validate,
-    warnings=lambda obj: of_template(obj.get("template"), "template."),
+    warnings=lambda obj: get_template_warnings(obj.get("template"), "template."),
     columns=(
-        columns.computed("Containers", lambda obj: columns.containers(columns.at(obj, "template", "spec"))),
-        columns.computed("Images", lambda obj: columns.images(columns.at(obj, "template", "spec"))),
-        columns.computed("Pod Labels", _labels, description="Labels of the pods created from the template."),
+        columns.computed_column(
+            "Containers", lambda obj: columns.format_container_names(columns.get_path(obj, "template", "spec"))
+        ),
+        columns.computed_column(
+            "Images", lambda obj: columns.format_images(columns.get_path(obj, "template", "spec"))
+        ),
+        columns.computed_column("Pod Labels", _labels, description="Labels of the pods created from the template."),
     ),
     has_generation=True,
     delete_returns_object=True,

@@ -13,7 +13,7 @@ from argosy.objects.types import JsonObject
 
 _PODS: Final = frozenset(("pods",))
 _COMPUTE: Final = _PODS | {"cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"}
-SCOPES: Final = {
+RESOURCES_BY_SCOPE: Final = {
     "BestEffort": _PODS,
     "CrossNamespacePodAffinity": _COMPUTE,
     "NotBestEffort": _COMPUTE,
@@ -25,7 +25,7 @@ SCOPES: Final = {
 """The standard resources that each scope can track. Other resources, such as `count/…`, are valid in any scope."""
 _OPPOSITES: Final = (("BestEffort", "NotBestEffort"), ("Terminating", "NotTerminating"))
 _WITH_VALUES: Final = ("PriorityClass", "VolumeAttributesClass")
-STANDARD: Final = frozenset(
+STANDARD_QUOTA_RESOURCES: Final = frozenset(
     (
         *("configmaps", "cpu", "ephemeral-storage", "limits.cpu", "limits.ephemeral-storage", "limits.memory"),
         *("memory", "persistentvolumeclaims", "pods", "replicationcontrollers", "requests.cpu"),
@@ -37,8 +37,8 @@ STANDARD: Final = frozenset(
 _HUGE_PAGES: Final = ("hugepages-", "requests.hugepages-")
 
 
-def is_standard(name: str) -> bool:
-    return name in STANDARD or name.startswith(_HUGE_PAGES)
+def is_standard_quota_resource(name: str) -> bool:
+    return name in STANDARD_QUOTA_RESOURCES or name.startswith(_HUGE_PAGES)
 
 
 def validate(spec: JsonObject) -> list[FieldError]:
@@ -49,9 +49,9 @@ def _validate_list(spec: JsonObject) -> list[FieldError]:
     scopes, path = spec.get("scopes") or [], "spec.scopes"
     errors: list[FieldError] = []
     for scope in scopes:
-        if scope not in SCOPES:
+        if scope not in RESOURCES_BY_SCOPE:
             errors.append(invalid_value(path, scopes, "unsupported scope"))
-        errors += [_misfit(path, scopes)] * _count_misfits(spec, scope)
+        errors += [_unsupported_scope_error(path, scopes)] * _count_untrackable(spec, scope)
     return errors + _validate_pairs(scopes, path, scopes)
 
 
@@ -59,22 +59,22 @@ def _validate_selector(spec: JsonObject) -> list[FieldError]:
     path = "spec.scopeSelector.matchExpressions"
     expressions = (spec.get("scopeSelector") or {}).get("matchExpressions") or []
     errors: list[FieldError] = []
-    misfit = _misfit(path, _selector_value(expressions))
-    for wanted in expressions:
+    unsupported = _unsupported_scope_error(path, _selector_value(expressions))
+    for requirement in expressions:
         if are_enough(errors):
             break
-        scope = wanted.get("scopeName") or ""
-        if scope not in SCOPES:
+        scope = requirement.get("scopeName") or ""
+        if scope not in RESOURCES_BY_SCOPE:
             errors.append(invalid_value(f"{path}.scopeName", scope, "unsupported scope"))
-        errors += [misfit] * _count_misfits(spec, scope)
-        errors += _validate_operator(wanted, scope, path)
+        errors += [unsupported] * _count_untrackable(spec, scope)
+        errors += _validate_operator(requirement, scope, path)
     return errors + _validate_pairs([each.get("scopeName") for each in expressions], path, spec.get("scopes"))
 
 
-def _validate_operator(wanted: JsonObject, scope: str, path: str) -> list[FieldError]:
-    operator, values = wanted.get("operator") or "", wanted.get("values") or []
+def _validate_operator(requirement: JsonObject, scope: str, path: str) -> list[FieldError]:
+    operator, values = requirement.get("operator") or "", requirement.get("values") or []
     errors: list[FieldError] = []
-    if scope in SCOPES and scope not in _WITH_VALUES and operator != "Exists":
+    if scope in RESOURCES_BY_SCOPE and scope not in _WITH_VALUES and operator != "Exists":
         detail = (
             "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, ResourceQuotaScopeNotTerminating, "
             "ResourceQuotaScopeBestEffort, ResourceQuotaScopeNotBestEffort or "
@@ -102,15 +102,15 @@ def _validate_pairs(scopes: list[str], path: str, shown: list[str] | None) -> li
     ]
 
 
-def _count_misfits(spec: JsonObject, scope: str) -> int:
+def _count_untrackable(spec: JsonObject, scope: str) -> int:
     """Return how many of the quota's standard resources cannot be tracked in `scope`."""
-    counted = SCOPES.get(scope)
+    counted = RESOURCES_BY_SCOPE.get(scope)
     if counted is None:
         return 0
-    return sum(1 for name in spec.get("hard") or {} if is_standard(name) and name not in counted)
+    return sum(1 for name in spec.get("hard") or {} if is_standard_quota_resource(name) and name not in counted)
 
 
-def _misfit(path: str, shown: object) -> FieldError:
+def _unsupported_scope_error(path: str, shown: object) -> FieldError:
     return invalid_value(path, shown, "unsupported scope applied to resource")
 
 

@@ -3,7 +3,14 @@
 from __future__ import annotations
 
 from argosy.kinds import columns, workload
-from argosy.kinds.kind import AGE_COLUMN, Dependents, Kind, keep_status, scale_subresource, status_subresource
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    DefaultGcPolicy,
+    Kind,
+    preserve_status,
+    scale_subresource,
+    status_subresource,
+)
 from argosy.kinds.pod.defaults import default_template
 from argosy.objects import meta
 from argosy.objects.errors import FieldError, invalid_value, required
@@ -32,7 +39,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = workload.not_negative(spec, "minReadySeconds", "replicas")
+    errors = workload.validate_non_negative(spec, "minReadySeconds", "replicas")
     selector, template = spec.get("selector"), spec.get("template")
     if not selector:
         errors.append(required("spec.selector"))
@@ -43,7 +50,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
         detail = "`selector` does not match template `labels`"
         given = (template.get("metadata") or {}).get("labels")
         errors.append(invalid_value("spec.template.metadata.labels", given, detail))
-    return errors + workload.validate_pods(template, "ReplicationController")
+    return errors + workload.validate_pod_template(template, "ReplicationController")
 
 
 REPLICATION_CONTROLLER = Kind(
@@ -58,24 +65,24 @@ REPLICATION_CONTROLLER = Kind(
     subresources=(scale_subresource(), status_subresource("", "v1", "ReplicationController")),
     default=default,
     validate=validate,
-    warnings=workload.warn,
+    warnings=workload.get_warnings,
     validate_status_update=workload.validate_status_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
-    dependents=Dependents.ORPHANED,
+    prepare_update=preserve_status,
+    default_gc_policy=DefaultGcPolicy.ORPHANED,
     columns=(
-        columns.number("Desired", "spec", "replicas", description="Desired number of pods."),
-        columns.number("Current", "status", "replicas", description="Current number of pods."),
-        columns.number("Ready", "status", "readyReplicas", description="Number of ready pods."),
+        columns.integer_column("Desired", "spec", "replicas", description="Desired number of pods."),
+        columns.integer_column("Current", "status", "replicas", description="Current number of pods."),
+        columns.integer_column("Ready", "status", "readyReplicas", description="Number of ready pods."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS[:2],
-        columns.computed(
+        columns.computed_column(
             "Selector",
-            lambda obj: columns.labels(meta.spec(obj).get("selector")),
+            lambda obj: columns.format_labels(meta.spec(obj).get("selector")),
             priority=1,
             description="Label selector for the pods.",
         ),
     ),
-    fields={"status.replicas": lambda obj: str(columns.number_at(obj, "status", "replicas"))},
+    fields={"status.replicas": lambda obj: str(columns.get_int(obj, "status", "replicas"))},
     has_generation=True,
 )

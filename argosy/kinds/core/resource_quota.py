@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.kinds import columns, resource_lists
 from argosy.kinds.core import quota_scopes
-from argosy.kinds.kind import AGE_COLUMN, Kind, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
 from argosy.objects import names
 from argosy.objects.errors import FieldError, invalid_value
 from argosy.objects.types import JsonObject
@@ -13,7 +13,7 @@ from argosy.objects.types import JsonObject
 def default(obj: JsonObject) -> None:
     for part, field in (("spec", "hard"), ("status", "hard"), ("status", "used")):
         if isinstance(obj.get(part), dict):
-            resource_lists.canonicalise(obj[part].get(field))
+            resource_lists.canonicalize_quantities(obj[part].get(field))
 
 
 def prepare_create(obj: JsonObject) -> None:
@@ -24,12 +24,12 @@ def _validate_amounts(amounts: JsonObject | None, path: str) -> list[FieldError]
     errors: list[FieldError] = []
     for name, text in sorted((amounts or {}).items()):
         where = f"{path}[{name}]"
-        complaints = names.check_qualified_name(name)
-        if "/" not in name and not quota_scopes.is_standard(name):
-            if not complaints and name != "storage":
-                complaints = [resource_lists.FULLY_QUALIFIED_COMPLAINT]
-            complaints.append("must be a standard resource for quota")
-        errors += [invalid_value(where, name, complaint) for complaint in complaints]
+        problems = names.check_qualified_name(name)
+        if "/" not in name and not quota_scopes.is_standard_quota_resource(name):
+            if not problems and name != "storage":
+                problems = [resource_lists.FULLY_QUALIFIED_MESSAGE]
+            problems.append("must be a standard resource for quota")
+        errors += [invalid_value(where, name, problem) for problem in problems]
         errors += resource_lists.validate_quantity(name, text, where)
     return errors
 
@@ -54,12 +54,12 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
 
 
 def _usage(obj: JsonObject, limits: bool) -> str:
-    hard, used = columns.at(obj, "status", "hard"), columns.at(obj, "status", "used")
+    hard, used = columns.get_path(obj, "status", "hard"), columns.get_path(obj, "status", "used")
     parts = []
     for name in sorted(hard if isinstance(hard, dict) else {}):
         if name.startswith("limits.") is limits:
             amount = used.get(name, "0") if isinstance(used, dict) else "0"
-            parts.append(f"{name}: {amount}/{columns.text_at(hard, name)}")
+            parts.append(f"{name}: {amount}/{columns.get_str(hard, name)}")
     return ", ".join(parts)
 
 
@@ -77,14 +77,14 @@ RESOURCE_QUOTA = Kind(
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
-        columns.computed(
+        columns.computed_column(
             "Request",
             lambda obj: _usage(obj, limits=False),
             description="Usage and quota for resource requests and object counts.",
         ),
-        columns.computed(
+        columns.computed_column(
             "Limit", lambda obj: _usage(obj, limits=True), description="Usage and quota for resource limits."
         ),
         AGE_COLUMN,

@@ -8,16 +8,16 @@ import json
 import re
 
 from argosy.kinds import columns
-from argosy.kinds.core.config_map import IMMUTABLE_COMPLAINT, MAX_BYTES
+from argosy.kinds.core.config_map import IMMUTABLE_MESSAGE, MAX_DATA_BYTES
 from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.objects import names
 from argosy.objects.errors import FieldError, are_enough, forbidden_field, invalid_value, required, too_long
 from argosy.objects.types import JsonObject
 
-SERVICE_ACCOUNT_TOKEN = "kubernetes.io/service-account-token"  # noqa: S105  # a type, not a token
-SERVICE_ACCOUNT_NAME = "kubernetes.io/service-account.name"
-PEM = re.compile(rb"-----BEGIN ([A-Z ]+)-----")
-NEEDED_KEYS = {
+SERVICE_ACCOUNT_TOKEN_TYPE = "kubernetes.io/service-account-token"  # noqa: S105  # a type, not a token
+SERVICE_ACCOUNT_NAME_ANNOTATION = "kubernetes.io/service-account.name"
+PEM_HEADER_PATTERN = re.compile(rb"-----BEGIN ([A-Z ]+)-----")
+REQUIRED_KEYS_BY_TYPE = {
     "kubernetes.io/dockercfg": (".dockercfg",),
     "kubernetes.io/dockerconfigjson": (".dockerconfigjson",),
     "kubernetes.io/ssh-auth": ("ssh-privatekey",),
@@ -48,13 +48,13 @@ def _decoded_bytes(value: object) -> bytes | None:
 def _validate_type(obj: JsonObject) -> list[FieldError]:
     kind, data = obj.get("type"), obj.get("data") or {}
     errors: list[FieldError] = []
-    if kind == SERVICE_ACCOUNT_TOKEN:
+    if kind == SERVICE_ACCOUNT_TOKEN_TYPE:
         annotations = (obj.get("metadata") or {}).get("annotations") or {}
-        if not annotations.get(SERVICE_ACCOUNT_NAME):
-            errors.append(required(f"metadata.annotations[{SERVICE_ACCOUNT_NAME}]"))
+        if not annotations.get(SERVICE_ACCOUNT_NAME_ANNOTATION):
+            errors.append(required(f"metadata.annotations[{SERVICE_ACCOUNT_NAME_ANNOTATION}]"))
     elif kind == "kubernetes.io/basic-auth" and "username" not in data and "password" not in data:
         errors += [required("data[username]"), required("data[password]")]
-    for key in NEEDED_KEYS.get(str(kind), ()):
+    for key in REQUIRED_KEYS_BY_TYPE.get(str(kind), ()):
         if key not in data:
             errors.append(required(f"data[{key}]"))
         elif key.startswith(".dockerc"):
@@ -77,8 +77,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
             errors.append(invalid_value(f"data[{key}]", "<secret contents redacted>", "illegal base64 data"))
         else:
             total += len(decoded)
-    if total > MAX_BYTES:
-        errors.append(too_long("data", MAX_BYTES))
+    if total > MAX_DATA_BYTES:
+        errors.append(too_long("data", MAX_DATA_BYTES))
     return errors + _validate_type(obj)
 
 
@@ -88,18 +88,20 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
         errors.append(invalid_value("type", new.get("type"), "field is immutable"))
     if old.get("immutable"):
         if not new.get("immutable"):
-            errors.append(forbidden_field("immutable", IMMUTABLE_COMPLAINT))
+            errors.append(forbidden_field("immutable", IMMUTABLE_MESSAGE))
         if (new.get("data") or {}) != (old.get("data") or {}):
-            errors.append(forbidden_field("data", IMMUTABLE_COMPLAINT))
+            errors.append(forbidden_field("data", IMMUTABLE_MESSAGE))
     return errors
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     """Return a warning, in Go's wording, if a TLS Secret lacks a PEM certificate or private key."""
     if obj.get("type") != "kubernetes.io/tls":
         return []
     data = obj.get("data") or {}
-    certificate, key = (PEM.findall(_decoded_bytes(data.get(name)) or b"") for name in ("tls.crt", "tls.key"))
+    certificate, key = (
+        PEM_HEADER_PATTERN.findall(_decoded_bytes(data.get(name)) or b"") for name in ("tls.crt", "tls.key")
+    )
     if b"CERTIFICATE" not in certificate:
         if not certificate:
             return ["tls: failed to find any PEM data in certificate input"]
@@ -123,13 +125,13 @@ SECRET = Kind(
     namespaced=True,
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     columns=(
-        columns.text("Type", "type", description="Type of the Secret."),
-        columns.computed("Data", lambda obj: len(obj.get("data") or ()), description="Number of keys."),
+        columns.text_column("Type", "type", description="Type of the Secret."),
+        columns.computed_column("Data", lambda obj: len(obj.get("data") or ()), description="Number of keys."),
         AGE_COLUMN,
     ),
-    fields={"type": lambda obj: columns.text_at(obj, "type")},
+    fields={"type": lambda obj: columns.get_str(obj, "type")},
 )

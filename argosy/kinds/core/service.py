@@ -5,19 +5,19 @@ from __future__ import annotations
 from argosy.kinds import columns, warnings
 from argosy.kinds.core.service_validation import (
     TRAFFIC_POLICIES,
-    WITH_ADDRESS,
-    is_exposed,
+    TYPES_WITH_CLUSTER_IP,
+    is_externally_accessible,
     validate,
     validate_status_update,
     validate_update,
 )
-from argosy.kinds.kind import AGE_COLUMN, Kind, drop_status, keep_status, proxy_subresource, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, drop_status, preserve_status, proxy_subresource, status_subresource
 from argosy.objects import meta, names
 from argosy.objects.types import JsonObject
 
-AFFINITY_TIMEOUT_S = 10800
-OLD_HINTS = "service.kubernetes.io/topology-aware-hints"
-WITH_PORTS = ("NodePort", "LoadBalancer")
+DEFAULT_AFFINITY_TIMEOUT_S = 10800
+TOPOLOGY_HINTS_ANNOTATION = "service.kubernetes.io/topology-aware-hints"
+TYPES_WITH_NODE_PORTS = ("NodePort", "LoadBalancer")
 """The Service types that use node ports."""
 
 
@@ -35,11 +35,11 @@ def default(obj: JsonObject) -> None:
     elif spec["sessionAffinity"] == "ClientIP":
         config = spec.setdefault("sessionAffinityConfig", {}).setdefault("clientIP", {})
         if config.get("timeoutSeconds") is None:
-            config["timeoutSeconds"] = AFFINITY_TIMEOUT_S
+            config["timeoutSeconds"] = DEFAULT_AFFINITY_TIMEOUT_S
     kind = spec["type"]
-    if is_exposed(spec) and not spec.get("externalTrafficPolicy"):
+    if is_externally_accessible(spec) and not spec.get("externalTrafficPolicy"):
         spec["externalTrafficPolicy"] = "Cluster"
-    if kind in WITH_ADDRESS and spec.get("internalTrafficPolicy") is None:
+    if kind in TYPES_WITH_CLUSTER_IP and spec.get("internalTrafficPolicy") is None:
         spec["internalTrafficPolicy"] = "Cluster"
     elif kind == "ExternalName" and spec.get("internalTrafficPolicy") in TRAFFIC_POLICIES:
         del spec["internalTrafficPolicy"]
@@ -50,7 +50,7 @@ def default(obj: JsonObject) -> None:
             port["protocol"] = "TCP"
         if port.get("targetPort") in (None, 0, "") and port.get("port") is not None:
             port["targetPort"] = port["port"]
-    for ingress in columns.items_at(obj, "status", "loadBalancer", "ingress"):
+    for ingress in columns.get_list(obj, "status", "loadBalancer", "ingress"):
         if ingress.get("ip") and not ingress.get("ipMode"):
             ingress["ipMode"] = "VIP"
 
@@ -63,30 +63,30 @@ def prepare_create(obj: JsonObject) -> None:
 def needs_node_ports(spec: JsonObject) -> bool:
     """Return whether every port of the Service needs a node port, even if the spec requests none."""
     wants_none = spec.get("type") == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is False
-    return spec.get("type") in WITH_PORTS and not wants_none
+    return spec.get("type") in TYPES_WITH_NODE_PORTS and not wants_none
 
 
-def has_health_check(spec: JsonObject) -> bool:
+def needs_health_check_port(spec: JsonObject) -> bool:
     """Return whether the Service needs a healthCheckNodePort for load balancers to probe."""
     return spec.get("type") == "LoadBalancer" and spec.get("externalTrafficPolicy") == "Local"
 
 
 def _drop_fields_of_type(new: JsonObject, old: JsonObject) -> None:
     """Drop unchanged fields that only the Service's old type needed (upstream: dropTypeDependentFields)."""
-    if new.get("type") not in WITH_ADDRESS and old.get("type") in WITH_ADDRESS:
+    if new.get("type") not in TYPES_WITH_CLUSTER_IP and old.get("type") in TYPES_WITH_CLUSTER_IP:
         for field in ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"):
             if field in new and (not new[field] or new[field] == old.get(field)):
                 del new[field]
-    if new.get("type") not in WITH_PORTS and old.get("type") in WITH_PORTS:
+    if new.get("type") not in TYPES_WITH_NODE_PORTS and old.get("type") in TYPES_WITH_NODE_PORTS:
         held, ports = {port.get("nodePort") for port in old.get("ports") or ()}, new.get("ports") or ()
         if all(port["nodePort"] in held for port in ports if port.get("nodePort")):
             for port in ports:
                 port.pop("nodePort", None)
     policy_is_same = new.get("externalTrafficPolicy") == old.get("externalTrafficPolicy")
-    if is_exposed(old) and not is_exposed(new) and policy_is_same:
+    if is_externally_accessible(old) and not is_externally_accessible(new) and policy_is_same:
         new.pop("externalTrafficPolicy", None)
     port_is_same = new.get("healthCheckNodePort") == old.get("healthCheckNodePort")
-    if has_health_check(old) and not has_health_check(new) and port_is_same:
+    if needs_health_check_port(old) and not needs_health_check_port(new) and port_is_same:
         new.pop("healthCheckNodePort", None)
     if new.get("type") != "LoadBalancer" and old.get("type") == "LoadBalancer":
         for field in ("allocateLoadBalancerNodePorts", "loadBalancerClass"):
@@ -114,7 +114,7 @@ def _keep_addresses(new: JsonObject, old: JsonObject) -> None:
 
 def _keep_allocations(new: JsonObject, old: JsonObject) -> None:
     """Keep the allocated IPs and node ports that an update omits, if the Service's type still needs them."""
-    if new.get("type") in WITH_ADDRESS and old.get("type") in WITH_ADDRESS:
+    if new.get("type") in TYPES_WITH_CLUSTER_IP and old.get("type") in TYPES_WITH_CLUSTER_IP:
         _keep_addresses(new, old)
     if needs_node_ports(new) and needs_node_ports(old):
         # Match ports by name, so that a port keeps its node port when its number changes.
@@ -124,12 +124,12 @@ def _keep_allocations(new: JsonObject, old: JsonObject) -> None:
             number = node_ports.get(port.get("name"))
             if not port.get("nodePort") and number and number not in used:
                 port["nodePort"] = number
-    if has_health_check(new) and not new.get("healthCheckNodePort") and old.get("healthCheckNodePort"):
+    if needs_health_check_port(new) and not new.get("healthCheckNodePort") and old.get("healthCheckNodePort"):
         new["healthCheckNodePort"] = old["healthCheckNodePort"]
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    keep_status(new, old)
+    preserve_status(new, old)
     if isinstance(new.get("spec"), dict):
         _drop_fields_of_type(new["spec"], meta.spec(old))
         _keep_allocations(new["spec"], meta.spec(old))
@@ -140,25 +140,25 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 def _cluster_ip(obj: JsonObject) -> str:
     spec = meta.spec(obj)
     addresses = spec.get("clusterIPs") or ()
-    return str(addresses[0] if addresses else spec.get("clusterIP") or columns.NONE)
+    return str(addresses[0] if addresses else spec.get("clusterIP") or columns.NONE_CELL)
 
 
 def _external_ip(obj: JsonObject) -> str:
     spec = meta.spec(obj)
     kind, addresses = spec.get("type"), list(spec.get("externalIPs") or ())
     if kind in ("ClusterIP", "NodePort"):
-        return columns.join(addresses)
+        return columns.join_values(addresses)
     if kind == "ExternalName":
         return str(spec.get("externalName", ""))
     if kind == "LoadBalancer":
         balancers = sorted(
             {
                 str(item.get("ip") or item.get("hostname") or "")
-                for item in columns.items_at(obj, "status", "loadBalancer", "ingress")
+                for item in columns.get_list(obj, "status", "loadBalancer", "ingress")
             }
         )
-        return columns.join([*(text for text in balancers if text), *addresses], "<pending>")
-    return columns.UNKNOWN
+        return columns.join_values([*(text for text in balancers if text), *addresses], "<pending>")
+    return columns.UNKNOWN_CELL
 
 
 def _ports(obj: JsonObject) -> str:
@@ -166,17 +166,20 @@ def _ports(obj: JsonObject) -> str:
     for port in meta.spec(obj).get("ports") or ():
         node_port = f":{port['nodePort']}" if port.get("nodePort") else ""
         shown.append(f"{port.get('port')}{node_port}/{port.get('protocol')}")
-    return columns.join(shown)
+    return columns.join_values(shown)
 
 
-def _name_complaint(name: str) -> str:
-    return next(iter(names.check_label(name)), "")
+def _name_error(name: str) -> str:
+    return next(iter(names.check_dns_label(name)), "")
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     spec, found = meta.spec(obj), []
-    if OLD_HINTS in meta.annotations(obj):
-        found.append(f"annotation {OLD_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead")
+    if TOPOLOGY_HINTS_ANNOTATION in meta.annotations(obj):
+        found.append(
+            f"annotation {TOPOLOGY_HINTS_ANNOTATION} is deprecated, please use service.kubernetes.io/topology-mode "
+            "instead"
+        )
     external, balancer = spec.get("externalIPs") or [], spec.get("loadBalancerIP")
     headless, elsewhere = spec.get("clusterIP") == "None", spec.get("type") == "ExternalName"
     if headless:
@@ -185,13 +188,13 @@ def warn(obj: JsonObject) -> list[str]:
         if spec.get("sessionAffinity") != "None":
             found.append("spec.SessionAffinity is ignored for headless services")
     for index, address in enumerate(external):
-        found += warnings.address(address, f"spec.externalIPs[{index}]")
+        found += warnings.get_ip_warnings(address, f"spec.externalIPs[{index}]")
     if external and not headless and not elsewhere:
         found.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
     if balancer:
-        found += warnings.address(balancer, "spec.loadBalancerIP")
+        found += warnings.get_ip_warnings(balancer, "spec.loadBalancerIP")
     for index, cidr in enumerate(spec.get("loadBalancerSourceRanges") or ()):
-        found += warnings.address(cidr, f"spec.loadBalancerSourceRanges[{index}]")
+        found += warnings.get_ip_warnings(cidr, f"spec.loadBalancerSourceRanges[{index}]")
     if elsewhere and external:
         found.append('spec.externalIPs is ignored when spec.type is "ExternalName"')
     if not elsewhere and spec.get("externalName"):
@@ -213,30 +216,32 @@ SERVICE = Kind(
     subresources=(proxy_subresource("Service"), status_subresource("", "v1", "Service")),
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     columns=(
-        columns.text("Type", "spec", "type", description="How the Service is exposed."),
-        columns.computed("Cluster-IP", _cluster_ip, description="IP address of the Service inside the cluster."),
-        columns.computed("External-IP", _external_ip, description="External addresses of the Service."),
-        columns.computed("Port(s)", _ports, description="Ports, with node ports after a colon."),
+        columns.text_column("Type", "spec", "type", description="How the Service is exposed."),
+        columns.computed_column(
+            "Cluster-IP", _cluster_ip, description="IP address of the Service inside the cluster."
+        ),
+        columns.computed_column("External-IP", _external_ip, description="External addresses of the Service."),
+        columns.computed_column("Port(s)", _ports, description="Ports, with node ports after a colon."),
         AGE_COLUMN,
-        columns.computed(
+        columns.computed_column(
             "Selector",
-            lambda obj: columns.labels(meta.spec(obj).get("selector")),
+            lambda obj: columns.format_labels(meta.spec(obj).get("selector")),
             priority=1,
             description="Label selector for the pods.",
         ),
     ),
     fields={
-        "spec.clusterIP": lambda obj: columns.text_at(obj, "spec", "clusterIP"),
-        "spec.type": lambda obj: columns.text_at(obj, "spec", "type"),
+        "spec.clusterIP": lambda obj: columns.get_str(obj, "spec", "clusterIP"),
+        "spec.type": lambda obj: columns.get_str(obj, "spec", "type"),
     },
     allow_create_on_update=True,
     delete_returns_object=True,
-    name_validator=_name_complaint,
+    name_validator=_name_error,
 )

@@ -6,17 +6,17 @@ from argosy.kinds.kind import Kind, Subresource
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-ENFORCE = "kubernetes.io/enforce-mountable-secrets"
+ENFORCE_MOUNTABLE_ANNOTATION = "kubernetes.io/enforce-mountable-secrets"
 
 
-def warn(obj: JsonObject) -> list[str]:
-    if ENFORCE not in meta.annotations(obj):
+def get_warnings(obj: JsonObject) -> list[str]:
+    if ENFORCE_MOUNTABLE_ANNOTATION not in meta.annotations(obj):
         return []
     text = "deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets"
-    return [f"metadata.annotations[{ENFORCE}]: {text}"]
+    return [f"metadata.annotations[{ENFORCE_MOUNTABLE_ANNOTATION}]: {text}"]
 
 
-def keep_names(obj: JsonObject) -> None:
+def strip_secret_references(obj: JsonObject) -> None:
     """Strip Secret references down to their names, because the Secrets are always in the same namespace."""
     if obj.get("secrets"):
         obj["secrets"] = [{"name": item["name"]} if item.get("name") else {} for item in obj["secrets"]]
@@ -31,8 +31,8 @@ SERVICE_ACCOUNT = Kind(
     namespaced=True,
     short_names=("sa",),
     subresources=(Subresource("token", "TokenRequest", "authentication.k8s.io", "v1", ("create",)),),
-    warnings=warn,
-    prepare_create=keep_names,
-    prepare_update=lambda new, _old: keep_names(new),
+    warnings=get_warnings,
+    prepare_create=strip_secret_references,
+    prepare_update=lambda new, _old: strip_secret_references(new),
     delete_returns_object=True,
 )

@@ -7,26 +7,26 @@ from argosy.kinds.core.endpoints import validate_address
 from argosy.kinds.label_rules import validate_labels
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, duplicate, forbidden_field, invalid_value, not_supported, required
-from argosy.objects.load_balancer import RANGES_ANNOTATION, annotated_ranges
+from argosy.objects.load_balancer import SOURCE_RANGES_ANNOTATION, annotated_source_ranges
 from argosy.objects.types import JsonObject
 
-TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
+SERVICE_TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
 PROTOCOLS = ("SCTP", "TCP", "UDP")
 MAX_AFFINITY_TIMEOUT_S = 86400
-WITH_ADDRESS = ("ClusterIP", "NodePort", "LoadBalancer")
+TYPES_WITH_CLUSTER_IP = ("ClusterIP", "NodePort", "LoadBalancer")
 """The Service types that have a cluster IP."""
 NODE_PORT_TYPES = ("NodePort", "LoadBalancer")
-DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
+TRAFFIC_DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
 IP_MODES = ("Proxy", "VIP")
-FAMILIES = ("IPv4", "IPv6")
-FAMILY_POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
+IP_FAMILIES = ("IPv4", "IPv6")
+IP_FAMILY_POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
 TRAFFIC_POLICIES = ("Cluster", "Local")
-FOR_BALANCERS = "may only be used when `type` is 'LoadBalancer'"
-FIXED = "may not change once set"
-TOPOLOGY = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
+LOAD_BALANCER_ONLY_MESSAGE = "may only be used when `type` is 'LoadBalancer'"
+SET_ONCE_MESSAGE = "may not change once set"
+TOPOLOGY_ANNOTATIONS = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
 
 
-def is_exposed(spec: JsonObject) -> bool:
+def is_externally_accessible(spec: JsonObject) -> bool:
     """Return whether the Service is reachable from outside the cluster."""
     kind = spec.get("type")
     return kind in NODE_PORT_TYPES or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
@@ -43,7 +43,7 @@ def _validate_port(port: JsonObject, path: str, only: bool, names_seen: set[str]
         if not only:
             errors.append(required(f"{path}.name"))
     else:
-        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_label(name)]
+        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_dns_label(name)]
         if name in names_seen:
             errors.append(duplicate(f"{path}.name", name))
         names_seen.add(name)
@@ -103,7 +103,7 @@ def _validate_external_name(spec: JsonObject) -> list[FieldError]:
     name = str(spec.get("externalName", "")).removesuffix(".")
     if not name:
         return [*errors, required("spec.externalName")]
-    return errors + [invalid_value("spec.externalName", name, text) for text in names.check_subdomain(name)]
+    return errors + [invalid_value("spec.externalName", name, text) for text in names.check_dns_subdomain(name)]
 
 
 def _validate_cluster_ips(spec: JsonObject) -> list[FieldError]:
@@ -115,14 +115,14 @@ def _validate_cluster_ips(spec: JsonObject) -> list[FieldError]:
         errors.append(invalid_value(path, every, "must be empty when `clusterIP` is not specified"))
     families: list[str] = []
     for index, family in enumerate(spec.get("ipFamilies") or ()):
-        if family not in FAMILIES:
-            errors.append(not_supported(f"spec.ipFamilies[{index}]", family, FAMILIES))
+        if family not in IP_FAMILIES:
+            errors.append(not_supported(f"spec.ipFamilies[{index}]", family, IP_FAMILIES))
         if family in families:
             errors.append(duplicate(f"spec.ipFamilies[{index}]", family))
         families.append(family)
     policy = spec.get("ipFamilyPolicy")
-    if policy is not None and policy not in FAMILY_POLICIES:
-        errors.append(not_supported("spec.ipFamilyPolicy", policy, FAMILY_POLICIES))
+    if policy is not None and policy not in IP_FAMILY_POLICIES:
+        errors.append(not_supported("spec.ipFamilyPolicy", policy, IP_FAMILY_POLICIES))
     for index, address in enumerate(every or ([first] if first else [])):
         if index or address != "None":
             errors += [invalid_value(f"{path}[{index}]", address, text) for text in names.check_ip(address)]
@@ -169,11 +169,11 @@ def _validate_source_ranges(obj: JsonObject, spec: JsonObject) -> list[FieldErro
     path, ranges = "spec.LoadBalancerSourceRanges", spec.get("loadBalancerSourceRanges") or []
     places = [(f"{path}[{index}]", str(cidr).strip()) for index, cidr in enumerate(ranges)]
     if not ranges:
-        if RANGES_ANNOTATION not in meta.annotations(obj):
+        if SOURCE_RANGES_ANNOTATION not in meta.annotations(obj):
             return []
-        path = f"metadata.annotations[{RANGES_ANNOTATION}]"
-        places = [(path, cidr) for cidr in annotated_ranges(obj)]
-    errors = [] if spec.get("type") == "LoadBalancer" else [forbidden_field(path, FOR_BALANCERS)]
+        path = f"metadata.annotations[{SOURCE_RANGES_ANNOTATION}]"
+        places = [(path, cidr) for cidr in annotated_source_ranges(obj)]
+    errors = [] if spec.get("type") == "LoadBalancer" else [forbidden_field(path, LOAD_BALANCER_ONLY_MESSAGE)]
     return errors + [
         invalid_value(where, cidr, complaint) for where, cidr in places for complaint in names.check_cidr(cidr)
     ]
@@ -182,7 +182,7 @@ def _validate_source_ranges(obj: JsonObject, spec: JsonObject) -> list[FieldErro
 def _validate_balancer(spec: JsonObject) -> list[FieldError]:
     if spec.get("type") != "LoadBalancer":
         return [
-            forbidden_field(f"spec.{field}", FOR_BALANCERS)
+            forbidden_field(f"spec.{field}", LOAD_BALANCER_ONLY_MESSAGE)
             for field in ("allocateLoadBalancerNodePorts", "loadBalancerClass")
             if spec.get(field) is not None
         ]
@@ -195,7 +195,7 @@ def _validate_balancer(spec: JsonObject) -> list[FieldError]:
 def _validate_policies(spec: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     kind, external, path = spec.get("type"), spec.get("externalTrafficPolicy"), "spec.externalTrafficPolicy"
-    if external and not is_exposed(spec):
+    if external and not is_externally_accessible(spec):
         errors.append(invalid_value(path, external, "may only be set for externally-accessible services"))
     elif external and external not in TRAFFIC_POLICIES:
         errors.append(not_supported(path, external, TRAFFIC_POLICIES))
@@ -205,7 +205,7 @@ def _validate_policies(spec: JsonObject) -> list[FieldError]:
         errors.append(invalid_value("spec.healthCheckNodePort", number, detail))
     elif number:
         errors += [invalid_value("spec.healthCheckNodePort", number, text) for text in names.check_port(number)]
-    for field, known in (("internalTrafficPolicy", TRAFFIC_POLICIES), ("trafficDistribution", DISTRIBUTIONS)):
+    for field, known in (("internalTrafficPolicy", TRAFFIC_POLICIES), ("trafficDistribution", TRAFFIC_DISTRIBUTIONS)):
         if spec.get(field) not in (None, *known):
             errors.append(not_supported(f"spec.{field}", spec[field], known))
     return errors
@@ -217,14 +217,14 @@ def validate(obj: JsonObject) -> list[FieldError]:
     if kind != "ExternalName" and (errors := _validate_cluster_ips(spec)):
         return errors  # Upstream checks cluster IPs first and reports nothing else if they are invalid.
     errors = []
-    mode, hints = (annotations.get(name) for name in TOPOLOGY)
+    mode, hints = (annotations.get(name) for name in TOPOLOGY_ANNOTATIONS)
     if mode is not None and hints is not None and mode != hints:
-        detail = f"must match annotations[{TOPOLOGY[1]}] when both are specified"
-        errors.append(invalid_value(f"metadata.annotations[{TOPOLOGY[0]}]", mode, detail))
+        detail = f"must match annotations[{TOPOLOGY_ANNOTATIONS[1]}] when both are specified"
+        errors.append(invalid_value(f"metadata.annotations[{TOPOLOGY_ANNOTATIONS[0]}]", mode, detail))
     if not kind:
         errors.append(required("spec.type"))
-    elif kind not in TYPES:
-        errors.append(not_supported("spec.type", kind, TYPES))
+    elif kind not in SERVICE_TYPES:
+        errors.append(not_supported("spec.type", kind, SERVICE_TYPES))
     if kind in NODE_PORT_TYPES and _headless(spec):
         detail = f"may not be set to 'None' for {kind} services"
         errors.append(invalid_value("spec.clusterIPs[0]", "None", detail))
@@ -241,15 +241,15 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     if after.get("type") != "ExternalName" and _validate_cluster_ips(after):
         return []
-    if after.get("type") in WITH_ADDRESS and before.get("type") in WITH_ADDRESS:
+    if after.get("type") in TYPES_WITH_CLUSTER_IP and before.get("type") in TYPES_WITH_CLUSTER_IP:
         if not (_headless(after) and _headless(before)):
-            errors += _check_kept(after, before, "clusterIPs", "primary clusterIP can not be unset")
+            errors += _validate_primary_unchanged(after, before, "clusterIPs", "primary clusterIP can not be unset")
         if not _headless(after) and not _headless(before):
-            errors += _check_kept(after, before, "ipFamilies", "primary ipFamily can not be unset")
+            errors += _validate_primary_unchanged(after, before, "ipFamilies", "primary ipFamily can not be unset")
     balances = after.get("type") == before.get("type") == "LoadBalancer"
     name = after.get("loadBalancerClass")
     if balances and name != before.get("loadBalancerClass"):
-        errors.append(invalid_value("spec.loadBalancerClass", name, FIXED))
+        errors.append(invalid_value("spec.loadBalancerClass", name, SET_ONCE_MESSAGE))
     checks = [spec.get("healthCheckNodePort") for spec in (after, before)]
     local = all(spec.get("externalTrafficPolicy") == "Local" for spec in (after, before))
     if balances and local and checks[0] != checks[1]:
@@ -259,7 +259,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
     """Validate the IPs and hostnames in status.loadBalancer.ingress."""
-    path, found = "status.loadBalancer.ingress", columns.items_at(new, "status", "loadBalancer", "ingress")
+    path, found = "status.loadBalancer.ingress", columns.get_list(new, "status", "loadBalancer", "ingress")
     if found and meta.spec(new).get("type") != "LoadBalancer":
         return [forbidden_field(path, "may only be used when `spec.type` is 'LoadBalancer'")]
     errors: list[FieldError] = []
@@ -274,24 +274,26 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
         if address and mode not in (None, *IP_MODES):
             errors.append(not_supported(f"{where}.ipMode", mode, IP_MODES))
         if host:
-            errors += [invalid_value(f"{where}.hostname", host, text) for text in names.check_subdomain(host)]
+            errors += [invalid_value(f"{where}.hostname", host, text) for text in names.check_dns_subdomain(host)]
             if not names.check_ip(host):
                 errors.append(invalid_value(f"{where}.hostname", host, "must be a DNS name, not an IP address"))
     return errors
 
 
-def _check_kept(after: JsonObject, before: JsonObject, field: str, gone: str) -> list[FieldError]:
+def _validate_primary_unchanged(
+    after: JsonObject, before: JsonObject, field: str, unset_message: str
+) -> list[FieldError]:
     now, then = after.get(field) or [], before.get(field) or []
     path = f"spec.{field}"
     if then and not now:
-        return [invalid_value(f"{path}[0]", None, gone)]
+        return [invalid_value(f"{path}[0]", None, unset_message)]
     if len(now) == len(then):
         return [
-            invalid_value(f"{path}[{index if field == 'clusterIPs' else 0}]", now, FIXED)
+            invalid_value(f"{path}[{index if field == 'clusterIPs' else 0}]", now, SET_ONCE_MESSAGE)
             for index, value in enumerate(then)
             if value != now[index]
         ]
-    errors = [invalid_value(f"{path}[0]", now, FIXED)] if then and now[0] != then[0] else []
+    errors = [invalid_value(f"{path}[0]", now, SET_ONCE_MESSAGE)] if then and now[0] != then[0] else []
     if len(now) < len(then) and after.get("ipFamilyPolicy") != "SingleStack":
         what = "clusterIP" if field == "clusterIPs" else "ipFamily"
         detail = f"must be set to 'SingleStack' when releasing the secondary {what}"

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from argosy.kinds import resource_lists
-from argosy.kinds.devices.device_rules import GROUP, MAX_ITEMS, validate_config, validate_list, validate_selectors
+from argosy.kinds.devices.device_rules import (
+    GROUP,
+    MAX_LIST_ITEMS,
+    validate_list,
+    validate_opaque_config,
+    validate_selectors,
+)
 from argosy.kinds.kind import Kind
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, invalid_value
@@ -13,7 +19,7 @@ from argosy.objects.types import JsonObject
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = meta.spec(obj)
     errors = validate_selectors(spec.get("selectors"), "spec.selectors")
-    errors += validate_list(spec.get("config"), "spec.config", MAX_ITEMS, validate_config)
+    errors += validate_list(spec.get("config"), "spec.config", MAX_LIST_ITEMS, validate_opaque_config)
     extended = spec.get("extendedResourceName")
     if extended is not None and not _is_extended(extended):
         detail = "must be a valid extended resource name"
@@ -23,7 +29,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 def _is_extended(name: str) -> bool:
     """Return whether `name` is an extended resource name that stays valid with the `requests.` prefix of quotas."""
-    return resource_lists.is_extended(name) and not names.check_qualified_name(f"requests.{name}")
+    return resource_lists.is_extended_resource(name) and not names.check_qualified_name(f"requests.{name}")
 
 
 DEVICE_CLASS = Kind(

@@ -7,9 +7,16 @@ from typing import Final
 from argosy.kinds import columns
 from argosy.kinds.condition_rules import validate_conditions
 from argosy.kinds.devices import device_rules, resource_claim_spec
-from argosy.kinds.devices.device_rules import GROUP, MAX_ITEMS, key_of, validate_list
-from argosy.kinds.devices.resource_claim_spec import References, results_of
-from argosy.kinds.kind import AGE_COLUMN, OWN_METADATA, Kind, empty_status, keep_status, status_subresource
+from argosy.kinds.devices.device_rules import GROUP, MAX_LIST_ITEMS, field_key, validate_list
+from argosy.kinds.devices.resource_claim_spec import RequestReferences, get_allocation_results
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    CLIENT_METADATA_FIELDS,
+    Kind,
+    preserve_status,
+    reset_status,
+    status_subresource,
+)
 from argosy.kinds.pod.affinity_validation import validate_node_selector
 from argosy.kinds.storage_validation import validate_driver_name
 from argosy.objects import meta, names
@@ -27,19 +34,19 @@ from argosy.objects.types import JsonObject
 MAX_CONSUMERS: Final = 256
 MAX_CONDITIONS: Final = 8
 MAX_ADDRESSES: Final = 16
-MAX_NETWORK_BYTES: Final = {"interfaceName": 256, "hardwareAddress": 128}
-SOURCES: Final = ("FromClaim", "FromClass")
+MAX_BYTES_BY_NETWORK_FIELD: Final = {"interfaceName": 256, "hardwareAddress": 128}
+CONFIG_SOURCES: Final = ("FromClaim", "FromClass")
 _DEVICE: Final = ("driver", "pool", "device")
 
 
 def default(obj: JsonObject) -> None:
-    resource_claim_spec.default_claim(meta.spec(obj))
-    for result in results_of(obj):
+    resource_claim_spec.default_claim_spec(meta.spec(obj))
+    for result in get_allocation_results(obj):
         resource_claim_spec.default_tolerations(result)
 
 
-def validate_new(obj: JsonObject) -> list[FieldError]:
-    return resource_claim_spec.validate_claim(meta.spec(obj), "spec")
+def validate_create(obj: JsonObject) -> list[FieldError]:
+    return resource_claim_spec.validate_claim_spec(meta.spec(obj), "spec")
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -53,8 +60,8 @@ def drop_released_devices(new: JsonObject, old: JsonObject, _now: str) -> None:
     status = meta.status(new)
     if not status.get("devices"):
         return
-    kept = {_device(item) for item in results_of(new)}
-    gone = {_device(item) for item in results_of(old)} - kept
+    kept = {_device(item) for item in get_allocation_results(new)}
+    gone = {_device(item) for item in get_allocation_results(old)} - kept
     if devices := [item for item in status["devices"] if _device(item) not in gone]:
         status["devices"] = devices
     else:
@@ -64,7 +71,7 @@ def drop_released_devices(new: JsonObject, old: JsonObject, _now: str) -> None:
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     status, before = meta.status(new), meta.status(old)
     consumers, allocation = status.get("reservedFor") or [], status.get("allocation")
-    errors = validate_list(consumers, "status.reservedFor", MAX_CONSUMERS, _validate_consumer, key_of("uid"))
+    errors = validate_list(consumers, "status.reservedFor", MAX_CONSUMERS, _validate_consumer, field_key("uid"))
     if consumers and allocation is None:
         detail = "may not be specified when `allocated` is not set"
         errors.append(forbidden_field("status.reservedFor", detail))
@@ -75,7 +82,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
         if allocation != before["allocation"]:
             errors.append(invalid_value("status.allocation", allocation, "field is immutable"))
     elif allocation is not None:
-        errors += _validate_allocation(allocation, References(meta.spec(new)))
+        errors += _validate_allocation(allocation, RequestReferences(meta.spec(new)))
     return errors + _validate_devices(new)
 
 
@@ -92,23 +99,23 @@ def _share(item: JsonObject) -> tuple[str | None, ...]:
     return (*_device(item), item.get("shareID"))
 
 
-def _validate_allocation(allocation: JsonObject, references: References) -> list[FieldError]:
+def _validate_allocation(allocation: JsonObject, references: RequestReferences) -> list[FieldError]:
     devices, path = allocation.get("devices") or {}, "status.allocation.devices"
 
     def validate_result(item: JsonObject, at: str) -> list[FieldError]:
         errors = references.validate(item.get("request") or "", f"{at}.request")
-        return errors + _validate_device(item, at) + device_rules.validate_binding(item, at)
+        return errors + _validate_device(item, at) + device_rules.validate_binding_conditions(item, at)
 
     def validate_configuration(item: JsonObject, at: str) -> list[FieldError]:
         source, errors = item.get("source"), list[FieldError]()
         if not source:
             errors.append(required(f"{at}.source"))
-        elif source not in SOURCES:
-            errors.append(not_supported(f"{at}.source", source, SOURCES))
-        return errors + references.validate_all(item, at) + device_rules.validate_config(item, at)
+        elif source not in CONFIG_SOURCES:
+            errors.append(not_supported(f"{at}.source", source, CONFIG_SOURCES))
+        return errors + references.validate_request_list(item, at) + device_rules.validate_opaque_config(item, at)
 
-    errors = validate_list(devices.get("results"), f"{path}.results", MAX_ITEMS, validate_result)
-    errors += validate_list(devices.get("config"), f"{path}.config", 2 * MAX_ITEMS, validate_configuration)
+    errors = validate_list(devices.get("results"), f"{path}.results", MAX_LIST_ITEMS, validate_result)
+    errors += validate_list(devices.get("config"), f"{path}.config", 2 * MAX_LIST_ITEMS, validate_configuration)
     if isinstance(allocation.get("nodeSelector"), dict):
         errors += validate_node_selector(allocation["nodeSelector"], "status.allocation.nodeSelector")
     return errors
@@ -118,8 +125,8 @@ def _validate_device(item: JsonObject, path: str) -> list[FieldError]:
     """Validate the fields that identify a device: driver, pool, device and shareID."""
     errors = validate_driver_name(item.get("driver") or "", f"{path}.driver")
     errors += device_rules.validate_pool_name(item.get("pool"), f"{path}.pool")
-    errors += device_rules.validate_label_name(item.get("device"), f"{path}.device")
-    return errors + device_rules.validate_share(item.get("shareID"), f"{path}.shareID")
+    errors += device_rules.validate_dns_label(item.get("device"), f"{path}.device")
+    return errors + device_rules.validate_share_id(item.get("shareID"), f"{path}.shareID")
 
 
 def _validate_devices(claim: JsonObject) -> list[FieldError]:
@@ -127,7 +134,7 @@ def _validate_devices(claim: JsonObject) -> list[FieldError]:
     status = meta.status(claim)
     if not status.get("devices"):
         return []
-    allocated = {_share(item) for item in results_of(claim)}
+    allocated = {_share(item) for item in get_allocation_results(claim)}
 
     def validate_device(item: JsonObject, at: str) -> list[FieldError]:
         errors, conditions = _validate_device(item, at), item.get("conditions") or []
@@ -138,7 +145,7 @@ def _validate_devices(claim: JsonObject) -> list[FieldError]:
             errors.append(too_many(f"{at}.conditions", len(conditions), MAX_CONDITIONS))
         errors += validate_conditions(conditions, f"{at}.conditions")
         if item.get("data") is not None:
-            errors += device_rules.validate_raw(item["data"], f"{at}.data")
+            errors += device_rules.validate_raw_extension(item["data"], f"{at}.data")
         return errors + _validate_network(item.get("networkData") or {}, f"{at}.networkData")
 
     return validate_list(status["devices"], "status.devices", None, validate_device, _share)
@@ -147,11 +154,11 @@ def _validate_devices(claim: JsonObject) -> list[FieldError]:
 def _validate_network(data: JsonObject, path: str) -> list[FieldError]:
     errors = [
         too_long(f"{path}.{field}", most)
-        for field, most in MAX_NETWORK_BYTES.items()
+        for field, most in MAX_BYTES_BY_NETWORK_FIELD.items()
         if len((data.get(field) or "").encode()) > most
     ]
     return errors + validate_list(
-        data.get("ips"), f"{path}.ips", MAX_ADDRESSES, _validate_address, device_rules.itself
+        data.get("ips"), f"{path}.ips", MAX_ADDRESSES, _validate_address, device_rules.identity_key
     )
 
 
@@ -181,15 +188,17 @@ RESOURCE_CLAIM = Kind(
     namespaced=True,
     subresources=(status_subresource(GROUP, "v1", "ResourceClaim"),),
     default=default,
-    validate_create=validate_new,
+    validate_create=validate_create,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
-    prepare_create=empty_status,
-    prepare_update=keep_status,
+    prepare_create=reset_status,
+    prepare_update=preserve_status,
     prepare_status_update=drop_released_devices,
-    status_keeps_metadata=OWN_METADATA,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
     columns=(
-        columns.computed("State", _state, description="Whether the claim is allocated and reserved for a pod."),
+        columns.computed_column(
+            "State", _state, description="Whether the claim is allocated and reserved for a pod."
+        ),
         AGE_COLUMN,
     ),
 )

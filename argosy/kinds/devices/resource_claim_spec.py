@@ -11,13 +11,13 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from argosy.kinds.devices.device_rules import (
-    MAX_ITEMS,
-    itself,
-    key_of,
-    validate_config,
-    validate_fully_qualified,
-    validate_label_name,
+    MAX_LIST_ITEMS,
+    field_key,
+    identity_key,
+    validate_dns_label,
+    validate_fully_qualified_name,
     validate_list,
+    validate_opaque_config,
     validate_selectors,
     validate_toleration,
 )
@@ -25,19 +25,19 @@ from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-MAX_ALTERNATIVES: Final = 8
-MODES: Final = ("All", "ExactCount")
-REFERENCE: Final = (
+MAX_SUBREQUESTS: Final = 8
+ALLOCATION_MODES: Final = ("All", "ExactCount")
+INVALID_REFERENCE_MESSAGE: Final = (
     "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'"
 )
-ONE_CHOICE: Final = "exactly one of `exactly` or `firstAvailable` is required"
-ONE_ATTRIBUTE: Final = (
+ONE_REQUEST_TYPE_MESSAGE: Final = "exactly one of `exactly` or `firstAvailable` is required"
+ONE_ATTRIBUTE_MESSAGE: Final = (
     'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set'
 )
 """Upstream returns this message when neither field is set, despite its wording."""
 
 
-def default_claim(spec: JsonObject) -> None:
+def default_claim_spec(spec: JsonObject) -> None:
     """Apply the defaults in place: each request is for one device, and tolerations use the Equal operator."""
     for request in (spec.get("devices") or {}).get("requests") or ():
         for item in (request.get("exactly"), *(request.get("firstAvailable") or ())):
@@ -55,7 +55,7 @@ def default_tolerations(item: JsonObject) -> None:
         toleration["operator"] = toleration.get("operator") or "Equal"
 
 
-class References:
+class RequestReferences:
     """The valid references to a claim's requests: `request`, and `request/subrequest` for each of its subrequests."""
 
     def __init__(self, spec: JsonObject) -> None:
@@ -65,13 +65,13 @@ class References:
         """Validate that `name` refers to a request or subrequest of the claim."""
         segments = name.split("/")
         if len(segments) > 2:
-            return [invalid_value(path, name, REFERENCE)]
-        errors = [error for segment in segments for error in validate_label_name(segment, path)]
-        return errors if name in self._names else [*errors, invalid_value(path, name, REFERENCE)]
+            return [invalid_value(path, name, INVALID_REFERENCE_MESSAGE)]
+        errors = [error for segment in segments for error in validate_dns_label(segment, path)]
+        return errors if name in self._names else [*errors, invalid_value(path, name, INVALID_REFERENCE_MESSAGE)]
 
-    def validate_all(self, item: JsonObject, path: str) -> list[FieldError]:
+    def validate_request_list(self, item: JsonObject, path: str) -> list[FieldError]:
         """Validate the `requests` list of a constraint or configuration."""
-        return validate_list(item.get("requests"), f"{path}.requests", MAX_ITEMS, self.validate, itself)
+        return validate_list(item.get("requests"), f"{path}.requests", MAX_LIST_ITEMS, self.validate, identity_key)
 
 
 def _references(requests: Sequence[JsonObject]) -> Iterator[str]:
@@ -81,49 +81,51 @@ def _references(requests: Sequence[JsonObject]) -> Iterator[str]:
         yield from (f"{name}/{item.get('name') or ''}" for item in request.get("firstAvailable") or ())
 
 
-def validate_claim(spec: JsonObject, path: str) -> list[FieldError]:
+def validate_claim_spec(spec: JsonObject, path: str) -> list[FieldError]:
     devices, path = spec.get("devices") or {}, f"{path}.devices"
-    references = References(spec)
+    references = RequestReferences(spec)
 
     def validate_constraint(item: JsonObject, at: str) -> list[FieldError]:
-        return references.validate_all(item, at) + _validate_attribute(item, at)
+        return references.validate_request_list(item, at) + _validate_attribute(item, at)
 
     def validate_configuration(item: JsonObject, at: str) -> list[FieldError]:
-        return references.validate_all(item, at) + validate_config(item, at)
+        return references.validate_request_list(item, at) + validate_opaque_config(item, at)
 
     return [
-        *validate_list(devices.get("requests"), f"{path}.requests", MAX_ITEMS, _validate_request, key_of("name")),
-        *validate_list(devices.get("constraints"), f"{path}.constraints", MAX_ITEMS, validate_constraint),
-        *validate_list(devices.get("config"), f"{path}.config", MAX_ITEMS, validate_configuration),
+        *validate_list(
+            devices.get("requests"), f"{path}.requests", MAX_LIST_ITEMS, _validate_request, field_key("name")
+        ),
+        *validate_list(devices.get("constraints"), f"{path}.constraints", MAX_LIST_ITEMS, validate_constraint),
+        *validate_list(devices.get("config"), f"{path}.config", MAX_LIST_ITEMS, validate_configuration),
     ]
 
 
 def _validate_request(request: JsonObject, path: str) -> list[FieldError]:
-    errors = validate_label_name(request.get("name"), f"{path}.name")
+    errors = validate_dns_label(request.get("name"), f"{path}.name")
     exactly, alternatives = request.get("exactly"), request.get("firstAvailable")
     if exactly is not None and alternatives:
-        return [*errors, invalid_value(path, None, f"{ONE_CHOICE}, but multiple fields are set")]
+        return [*errors, invalid_value(path, None, f"{ONE_REQUEST_TYPE_MESSAGE}, but multiple fields are set")]
     if exactly is not None:
         return errors + _validate_choice(exactly, f"{path}.exactly")
     if not alternatives:
-        return [*errors, required(path, ONE_CHOICE)]
+        return [*errors, required(path, ONE_REQUEST_TYPE_MESSAGE)]
     return errors + validate_list(
-        alternatives, f"{path}.firstAvailable", MAX_ALTERNATIVES, _validate_alternative, key_of("name")
+        alternatives, f"{path}.firstAvailable", MAX_SUBREQUESTS, _validate_alternative, field_key("name")
     )
 
 
 def _validate_alternative(item: JsonObject, path: str) -> list[FieldError]:
-    return validate_label_name(item.get("name"), f"{path}.name") + _validate_choice(item, path)
+    return validate_dns_label(item.get("name"), f"{path}.name") + _validate_choice(item, path)
 
 
 def _validate_choice(item: JsonObject, path: str) -> list[FieldError]:
     """Validate the device class, selectors, count and tolerations of an exact request or a subrequest."""
     name, mode, count = item.get("deviceClassName"), item.get("allocationMode"), item.get("count") or 0
     at = f"{path}.deviceClassName"
-    errors = [invalid_value(at, name, text) for text in names.check_subdomain(name)] if name else [required(at)]
+    errors = [invalid_value(at, name, text) for text in names.check_dns_subdomain(name)] if name else [required(at)]
     errors += validate_selectors(item.get("selectors"), f"{path}.selectors")
-    if mode not in MODES:
-        errors.append(not_supported(f"{path}.allocationMode", mode, MODES))
+    if mode not in ALLOCATION_MODES:
+        errors.append(not_supported(f"{path}.allocationMode", mode, ALLOCATION_MODES))
     elif mode == "All" and count:
         detail = "must not be specified when allocationMode is 'All'"
         errors.append(invalid_value(f"{path}.count", count, detail))
@@ -136,16 +138,16 @@ def _validate_attribute(constraint: JsonObject, path: str) -> list[FieldError]:
     for field in ("matchAttribute", "distinctAttribute"):
         name = constraint.get(field)
         if name is not None:
-            return validate_fully_qualified(name, f"{path}.{field}")
-    return [required(path, ONE_ATTRIBUTE)]
+            return validate_fully_qualified_name(name, f"{path}.{field}")
+    return [required(path, ONE_ATTRIBUTE_MESSAGE)]
 
 
-def results_of(claim: JsonObject) -> list[JsonObject]:
+def get_allocation_results(claim: JsonObject) -> list[JsonObject]:
     """Return the claim's allocation results, one for each allocated device."""
     return ((meta.status(claim).get("allocation") or {}).get("devices") or {}).get("results") or []
 
 
-def selectors_of(obj: JsonObject) -> Iterator[tuple[str, str]]:
+def iter_cel_selectors(obj: JsonObject) -> Iterator[tuple[str, str]]:
     """Yield the field path and text of each CEL selector in a DeviceClass, ResourceClaim or ResourceClaimTemplate."""
     if obj.get("kind") == "ResourceSlice":
         return

@@ -12,20 +12,20 @@ from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
-    resource_claim_spec.default_claim(meta.spec(obj).get("spec") or {})
+    resource_claim_spec.default_claim_spec(meta.spec(obj).get("spec") or {})
 
 
-def validate_new(obj: JsonObject) -> list[FieldError]:
+def validate_create(obj: JsonObject) -> list[FieldError]:
     spec = meta.spec(obj)
     errors = validate_template_metadata(spec.get("metadata") or {}, "spec.metadata")
-    return errors + resource_claim_spec.validate_claim(spec.get("spec") or {}, "spec.spec")
+    return errors + resource_claim_spec.validate_claim_spec(spec.get("spec") or {}, "spec.spec")
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Reject any change to the spec, and also report the new spec's other errors."""
     if meta.spec(new) == meta.spec(old):
         return []
-    return [*validate_new(new), invalid_value("spec", meta.spec(new), "field is immutable")]
+    return [*validate_create(new), invalid_value("spec", meta.spec(new), "field is immutable")]
 
 
 RESOURCE_CLAIM_TEMPLATE = Kind(
@@ -37,6 +37,6 @@ RESOURCE_CLAIM_TEMPLATE = Kind(
     delete_returns_object=True,
     namespaced=True,
     default=default,
-    validate_create=validate_new,
+    validate_create=validate_create,
     validate_update=validate_update,
 )

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.kinds import columns
-from argosy.kinds.devices import offered_device
-from argosy.kinds.devices.device_rules import GROUP, key_of, validate_list, validate_pool_name
+from argosy.kinds.devices import device_validation
+from argosy.kinds.devices.device_rules import GROUP, field_key, validate_list, validate_pool_name
 from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.kinds.storage_validation import validate_driver_name
 from argosy.objects import meta
@@ -14,24 +14,26 @@ from argosy.objects.errors import FieldError, invalid_value, required
 from argosy.objects.types import JsonObject
 
 MAX_DEVICES: Final = 128
-MAX_ELABORATE_DEVICES: Final = 64
+MAX_DEVICES_WITH_TAINTS_OR_COUNTERS: Final = 64
 """The lower device limit that applies if any device in the slice has taints or consumes counters."""
 MAX_COUNTER_SETS: Final = 8
-ONE_PLACE: Final = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required"
+ONE_NODE_SELECTION_MESSAGE: Final = (
+    "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required"
+)
 
 
-def drop_unreleased(obj: JsonObject) -> None:
+def prepare_create(obj: JsonObject) -> None:
     for device in meta.spec(obj).get("devices") or ():
-        offered_device.drop_unreleased(device)
+        device_validation.drop_unreleased_fields(device)
 
 
-def drop_unreleased_news(new: JsonObject, old: JsonObject) -> None:
+def prepare_update(new: JsonObject, old: JsonObject) -> None:
     """Drop unreleased fields on update only if the devices changed, so that stored devices keep them."""
     if meta.spec(new).get("devices") != meta.spec(old).get("devices"):
-        drop_unreleased(new)
+        prepare_create(new)
 
 
-def validate_new(obj: JsonObject) -> list[FieldError]:
+def validate_create(obj: JsonObject) -> list[FieldError]:
     return _validate(meta.spec(obj), {})
 
 
@@ -49,25 +51,27 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 def _validate(spec: JsonObject, before: JsonObject) -> list[FieldError]:
     """Validate a slice's spec. The devices are skipped if they are the same as in `before`."""
     errors = validate_driver_name(spec.get("driver") or "", "spec.driver")
-    errors += _validate_pool(spec.get("pool") or {}) + _validate_place(spec)
-    devices, own_place = spec.get("devices"), bool(spec.get("perDeviceNodeSelection"))
+    errors += _validate_pool(spec.get("pool") or {}) + _validate_node_selection(spec)
+    devices, per_device = spec.get("devices"), bool(spec.get("perDeviceNodeSelection"))
     if devices is not None and spec.get("sharedCounters") is not None:
         errors.append(invalid_value("spec", "", "only one of `sharedCounters` or `devices` is allowed"))
     changed = devices != before.get("devices")
     if changed:
         elaborate = any(device.get("taints") or device.get("consumesCounters") for device in devices or ())
-        most = MAX_ELABORATE_DEVICES if elaborate else MAX_DEVICES
-        errors += validate_list(devices, "spec.devices", most, offered_device.validate_device, key_of("name"))
-    if changed or own_place != bool(before.get("perDeviceNodeSelection")):
+        most = MAX_DEVICES_WITH_TAINTS_OR_COUNTERS if elaborate else MAX_DEVICES
+        errors += validate_list(devices, "spec.devices", most, device_validation.validate_device, field_key("name"))
+    if changed or per_device != bool(before.get("perDeviceNodeSelection")):
         for index, device in enumerate(devices or ()):
-            errors += offered_device.validate_own_place(device, f"spec.devices[{index}]", wanted=own_place)
+            errors += device_validation.validate_device_node_selection(
+                device, f"spec.devices[{index}]", per_device=per_device
+            )
     return errors + validate_list(
-        spec.get("sharedCounters"), "spec.sharedCounters", MAX_COUNTER_SETS, _validate_counter_set, key_of("name")
+        spec.get("sharedCounters"), "spec.sharedCounters", MAX_COUNTER_SETS, _validate_counter_set, field_key("name")
     )
 
 
 def _validate_counter_set(item: JsonObject, path: str) -> list[FieldError]:
-    return offered_device.validate_counters(item, "name", path)
+    return device_validation.validate_counters(item, "name", path)
 
 
 def _validate_pool(pool: JsonObject) -> list[FieldError]:
@@ -81,8 +85,8 @@ def _validate_pool(pool: JsonObject) -> list[FieldError]:
     return errors
 
 
-def _validate_place(spec: JsonObject) -> list[FieldError]:
-    fields, errors = offered_device.validate_places(spec, "spec")
+def _validate_node_selection(spec: JsonObject) -> list[FieldError]:
+    fields, errors = device_validation.validate_node_selection(spec, "spec")
     terms = (spec.get("nodeSelector") or {}).get("nodeSelectorTerms") or []
     if "nodeSelector" in fields and len(terms) != 1:
         detail = "must have exactly one node selector term"
@@ -91,10 +95,10 @@ def _validate_place(spec: JsonObject) -> list[FieldError]:
         detail = "must be either unset or set to a non-empty string"
         errors.append(invalid_value("spec.nodeName", "", detail))
     if not fields:
-        errors.append(required("spec", ONE_PLACE))
+        errors.append(required("spec", ONE_NODE_SELECTION_MESSAGE))
     elif len(fields) > 1:
-        shown = offered_device.shown(fields)
-        errors.append(invalid_value("spec", shown, f"{ONE_PLACE}, but multiple fields are set"))
+        shown = device_validation.format_field_set(fields)
+        errors.append(invalid_value("spec", shown, f"{ONE_NODE_SELECTION_MESSAGE}, but multiple fields are set"))
     return errors
 
 
@@ -106,21 +110,21 @@ RESOURCE_SLICE = Kind(
     singular="resourceslice",
     delete_returns_object=True,
     namespaced=False,
-    validate_create=validate_new,
+    validate_create=validate_create,
     validate_update=validate_update,
-    prepare_create=drop_unreleased,
-    prepare_update=drop_unreleased_news,
+    prepare_create=prepare_create,
+    prepare_update=prepare_update,
     has_generation=True,
     fields={
-        "spec.nodeName": lambda obj: columns.text_at(obj, "spec", "nodeName"),
-        "spec.driver": lambda obj: columns.text_at(obj, "spec", "driver"),
+        "spec.nodeName": lambda obj: columns.get_str(obj, "spec", "nodeName"),
+        "spec.driver": lambda obj: columns.get_str(obj, "spec", "driver"),
     },
     columns=(
-        columns.text(
+        columns.text_column(
             "Node", "spec", "nodeName", description="The node that has the devices, if they are node-local."
         ),
-        columns.text("Driver", "spec", "driver", description="The driver that publishes the devices."),
-        columns.text("Pool", "spec", "pool", "name", description="The pool that the devices belong to."),
+        columns.text_column("Driver", "spec", "driver", description="The driver that publishes the devices."),
+        columns.text_column("Pool", "spec", "pool", "name", description="The pool that the devices belong to."),
         AGE_COLUMN,
     ),
 )

@@ -8,34 +8,43 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.kinds import columns, webhook_client_config
-from argosy.kinds.kind import AGE_COLUMN, OWN_METADATA, Kind, empty_status, keep_status, status_subresource
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    CLIENT_METADATA_FIELDS,
+    Kind,
+    preserve_status,
+    reset_status,
+    status_subresource,
+)
 from argosy.objects import conditions, meta, names
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-AVAILABLE: Final = "Available"
+AVAILABLE_CONDITION: Final = "Available"
 LOCAL_REASON: Final = "Local"
 LOCAL_MESSAGE: Final = "Local APIServices are always available"
 MAX_GROUP_PRIORITY: Final = 20_000
 MAX_VERSION_PRIORITY: Final = 1_000
-STATUSES: Final = ("True", "False", "Unknown")
+CONDITION_STATUSES: Final = ("True", "False", "Unknown")
 
 
 def default(obj: JsonObject) -> None:
     service = meta.spec(obj).get("service")
     if service is not None and service.get("port") is None:
-        service["port"] = webhook_client_config.PORT
+        service["port"] = webhook_client_config.DEFAULT_PORT
 
 
 def prepare_create(obj: JsonObject) -> None:
     """Reset the status, and mark a local APIService as Available immediately."""
-    empty_status(obj)
+    reset_status(obj)
     if meta.spec(obj).get("service") is None:
-        obj["status"] = {"conditions": [local_condition(str(meta.metadata(obj).get("creationTimestamp") or ""))]}
+        obj["status"] = {
+            "conditions": [build_local_available_condition(str(meta.metadata(obj).get("creationTimestamp") or ""))]
+        }
 
 
-def local_condition(time: str) -> JsonObject:
-    return conditions.make(AVAILABLE, True, time, LOCAL_REASON, LOCAL_MESSAGE)
+def build_local_available_condition(time: str) -> JsonObject:
+    return conditions.new_condition(AVAILABLE_CONDITION, True, time, LOCAL_REASON, LOCAL_MESSAGE)
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
@@ -49,8 +58,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
     if not group and version != "v1":
         failures.append(required("spec.group", "only v1 may have an empty group and it better be legacy kube"))
     if group:
-        failures += [invalid_value("spec.group", group, text) for text in names.check_subdomain(group)]
-    failures += [invalid_value("spec.version", version, text) for text in names.check_label_1035(version)]
+        failures += [invalid_value("spec.group", group, text) for text in names.check_dns_subdomain(group)]
+    failures += [invalid_value("spec.version", version, text) for text in names.check_dns1035_label(version)]
     priority = spec.get("groupPriorityMinimum") or 0
     if not 0 < priority <= MAX_GROUP_PRIORITY:
         failures.append(invalid_value("spec.groupPriorityMinimum", priority, "must be positive and less than 20000"))
@@ -73,7 +82,7 @@ def _validate_service(spec: JsonObject) -> list[FieldError]:
             failures.append(invalid_value(path, insecure, detail))
         return failures
     failures += [required(f"spec.service.{key}") for key in ("namespace", "name") if not service.get(key)]
-    port = service.get("port", webhook_client_config.PORT)
+    port = service.get("port", webhook_client_config.DEFAULT_PORT)
     if complaints := names.check_port(port):
         failures.append(invalid_value("spec.service.port", port, "port is not valid: " + ", ".join(complaints)))
     if insecure and bundle:
@@ -83,9 +92,9 @@ def _validate_service(spec: JsonObject) -> list[FieldError]:
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
     return [
-        not_supported(f"status.conditions[{index}].status", condition.get("status"), STATUSES)
+        not_supported(f"status.conditions[{index}].status", condition.get("status"), CONDITION_STATUSES)
         for index, condition in enumerate(meta.status(new).get("conditions") or ())
-        if condition.get("status") not in STATUSES
+        if condition.get("status") not in CONDITION_STATUSES
     ]
 
 
@@ -95,7 +104,7 @@ def _service(obj: JsonObject) -> str:
 
 
 def _available(obj: JsonObject) -> str:
-    condition = conditions.get(obj, AVAILABLE)
+    condition = conditions.get(obj, AVAILABLE_CONDITION)
     if condition is None:
         return "Unknown"
     status = str(condition.get("status"))
@@ -115,13 +124,13 @@ API_SERVICE = Kind(
     validate=validate,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
-    status_keeps_metadata=OWN_METADATA,
+    prepare_update=preserve_status,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
     name_is_path_segment=True,
     unconditional_update=False,
     columns=(
-        columns.computed("Service", _service, description="The Service that serves the API group version."),
-        columns.computed("Available", _available, description="Whether the API is available."),
+        columns.computed_column("Service", _service, description="The Service that serves the API group version."),
+        columns.computed_column("Available", _available, description="Whether the API is available."),
         AGE_COLUMN,
     ),
 )

@@ -28,7 +28,7 @@ _SHARED = (
 """Per-version fields, each with the top-level name under which upstream reports errors if all versions agree."""
 
 
-def name_shared(errors: list[FieldError], spec: JsonObject) -> list[FieldError]:
+def rewrite_shared_field_paths(errors: list[FieldError], spec: JsonObject) -> list[FieldError]:
     """Rewrite and deduplicate errors in fields that are the same in all versions, to match upstream's field paths.
 
     For example, an error in the schema of a CRD's only version is reported under `spec.validation`.
@@ -59,7 +59,7 @@ def validate_spec(spec: JsonObject) -> list[FieldError]:
             "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead"
         )
         errors.append(invalid_value("spec.preserveUnknownFields", True, detail))
-    errors += name_shared(_validate_versions(spec.get("versions") or []), spec)
+    errors += rewrite_shared_field_paths(_validate_versions(spec.get("versions") or []), spec)
     given = spec.get("names") or {}
     errors += [
         required(f"spec.names.{name}") for name in ("plural", "singular", "kind", "listKind") if not given.get(name)
@@ -71,9 +71,9 @@ def validate_spec(spec: JsonObject) -> list[FieldError]:
 def _validate_group(group: str) -> list[FieldError]:
     if not group:
         return [required("spec.group")]
-    complaints = names.check_subdomain(group)
-    if complaints:
-        return [invalid_value("spec.group", group, ",".join(complaints))]
+    problems = names.check_dns_subdomain(group)
+    if problems:
+        return [invalid_value("spec.group", group, ",".join(problems))]
     if "." not in group:
         return [invalid_value("spec.group", group, "should be a domain with at least one dot")]
     return []
@@ -86,12 +86,12 @@ def _validate_versions(versions: list[JsonObject]) -> list[FieldError]:
         path = f"spec.versions[{index}]"
         name = version.get("name") or ""
         seen.append(name)
-        complaints = names.check_label_1035(name)
-        if complaints:
-            errors.append(invalid_value(f"{path}.name", name, ",".join(complaints)))
+        problems = names.check_dns1035_label(name)
+        if problems:
+            errors.append(invalid_value(f"{path}.name", name, ",".join(problems)))
             if index == 0 and name:
                 # Upstream also reports the first version's name as spec.version.
-                errors.append(invalid_value("spec.version", name, ",".join(complaints)))
+                errors.append(invalid_value("spec.version", name, ",".join(problems)))
         if not isinstance((version.get("schema") or {}).get("openAPIV3Schema"), dict):
             errors.append(required(f"{path}.schema.openAPIV3Schema"))
         errors += _validate_warning(version, path)
@@ -134,25 +134,25 @@ def validate_names(given: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for name in ("plural", "singular"):
         value = given.get(name) or ""
-        complaints = names.check_label_1035(value) if value else []
-        if complaints:
-            errors.append(invalid_value(f"{path}.{name}", value, ",".join(complaints)))
+        problems = names.check_dns1035_label(value) if value else []
+        if problems:
+            errors.append(invalid_value(f"{path}.{name}", value, ",".join(problems)))
     for name in ("kind", "listKind"):
         value = given.get(name) or ""
-        complaints = names.check_label_1035(value.lower()) if value else []
-        if complaints:
-            detail = "may have mixed case, but should otherwise match: " + ",".join(complaints)
+        problems = names.check_dns1035_label(value.lower()) if value else []
+        if problems:
+            detail = "may have mixed case, but should otherwise match: " + ",".join(problems)
             errors.append(invalid_value(f"{path}.{name}", value, detail))
     for index, value in enumerate(given.get("shortNames") or ()):
-        complaints = names.check_label_1035(value)
-        if complaints:
-            errors.append(invalid_value(f"{path}.shortNames[{index}]", value, ",".join(complaints)))
+        problems = names.check_dns1035_label(value)
+        if problems:
+            errors.append(invalid_value(f"{path}.shortNames[{index}]", value, ",".join(problems)))
     if given.get("kind") and given.get("kind") == given.get("listKind"):
         errors.append(invalid_value(f"{path}.listKind", given["listKind"], "kind and listKind may not be the same"))
     for index, value in enumerate(given.get("categories") or ()):
-        complaints = names.check_label_1035(value)
-        if complaints:
-            errors.append(invalid_value(f"{path}.categories[{index}]", value, ",".join(complaints)))
+        problems = names.check_dns1035_label(value)
+        if problems:
+            errors.append(invalid_value(f"{path}.categories[{index}]", value, ",".join(problems)))
     return errors
 
 
@@ -229,7 +229,7 @@ def _validate_review_versions(versions: list[str], path: str) -> list[FieldError
             errors.append(invalid_value(f"{path}[{index}]", version, "duplicate version"))
             continue
         seen.add(version)
-        errors += [invalid_value(f"{path}[{index}]", version, text) for text in names.check_label_1035(version)]
+        errors += [invalid_value(f"{path}[{index}]", version, text) for text in names.check_dns1035_label(version)]
     if not seen & set(REVIEW_VERSIONS):
         detail = "must include at least one of " + ", ".join(REVIEW_VERSIONS)
         errors.append(invalid_value(path, versions, detail))

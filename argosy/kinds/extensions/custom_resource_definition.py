@@ -11,20 +11,20 @@ from __future__ import annotations
 
 from argosy.kinds import columns, webhook_client_config
 from argosy.kinds.extensions.crd_validation import validate_names, validate_spec
-from argosy.kinds.kind import Dependents, Kind, status_subresource
+from argosy.kinds.kind import DefaultGcPolicy, Kind, status_subresource
 from argosy.objects import conditions, meta
 from argosy.objects.errors import FieldError, invalid_value
 from argosy.objects.types import JsonObject
 
 GROUP = "apiextensions.k8s.io"
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
-ESTABLISHED = "Established"
-NAMES_ACCEPTED = "NamesAccepted"
-TERMINATING = "Terminating"
-WEBHOOK_PORT = 443
-IMMUTABLE = "field is immutable"
-CLIENT_CONFIG = ("spec", "conversion", "webhook", "clientConfig")
-PENDING_DELETION = "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon"
+ESTABLISHED_CONDITION = "Established"
+NAMES_ACCEPTED_CONDITION = "NamesAccepted"
+TERMINATING_CONDITION = "Terminating"
+DEFAULT_WEBHOOK_PORT = 443
+IMMUTABLE_MESSAGE = "field is immutable"
+CLIENT_CONFIG_PATH = ("spec", "conversion", "webhook", "clientConfig")
+PENDING_DELETION_MESSAGE = "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon"
 
 
 def default(obj: JsonObject) -> None:
@@ -37,22 +37,22 @@ def default(obj: JsonObject) -> None:
         names["listKind"] = kind + "List"
     if not spec.get("preserveUnknownFields"):
         spec.pop("preserveUnknownFields", None)
-    for version in columns.items_at(obj, "spec", "versions"):
+    for version in columns.get_list(obj, "spec", "versions"):
         version.setdefault("served", False)
         version.setdefault("storage", False)
     conversion = spec.setdefault("conversion", {})
     if not conversion.get("strategy"):
         conversion["strategy"] = "None"
-    service = columns.at(conversion, "webhook", "clientConfig", "service")
+    service = columns.get_path(conversion, "webhook", "clientConfig", "service")
     if isinstance(service, dict) and not service.get("port"):
-        service["port"] = WEBHOOK_PORT
+        service["port"] = DEFAULT_WEBHOOK_PORT
     if isinstance(obj.get("status"), dict) and not obj["status"].get("storedVersions"):
         _store_version(obj)
 
 
 def storage_version(obj: JsonObject) -> str:
     """Return the name of the CRD's storage version, or an empty string if none is marked."""
-    for version in columns.items_at(obj, "spec", "versions"):
+    for version in columns.get_list(obj, "spec", "versions"):
         if version.get("storage"):
             return str(version.get("name", ""))
     return ""
@@ -83,7 +83,9 @@ def prepare_delete(obj: JsonObject, now: str) -> None:
     finalizers = list(metadata.get("finalizers") or ())
     if CLEANUP_FINALIZER not in finalizers:
         metadata["finalizers"] = [*finalizers, CLEANUP_FINALIZER]
-    condition = conditions.make(TERMINATING, True, now, "InstanceDeletionPending", PENDING_DELETION)
+    condition = conditions.new_condition(
+        TERMINATING_CONDITION, True, now, "InstanceDeletionPending", PENDING_DELETION_MESSAGE
+    )
     status = dict(obj.get("status") or {})
     status["conditions"] = conditions.with_condition(list(status.get("conditions") or ()), condition)
     obj["status"] = status
@@ -91,7 +93,7 @@ def prepare_delete(obj: JsonObject, now: str) -> None:
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
     spec, name = meta.spec(obj), meta.name(obj)
-    if name in ("", f"{columns.text_at(spec, 'names', 'plural')}.{spec.get('group', '')}"):
+    if name in ("", f"{columns.get_str(spec, 'names', 'plural')}.{spec.get('group', '')}"):
         return []
     return [invalid_value("metadata.name", name, 'must be spec.names.plural+"."+spec.group')]
 
@@ -110,7 +112,7 @@ def _validate_stored_versions(obj: JsonObject) -> list[FieldError]:
         return [invalid_value(path, None, "must have at least one stored version")]
     errors: list[FieldError] = []
     served: set[str] = set()
-    for version in columns.items_at(obj, "spec", "versions"):
+    for version in columns.get_list(obj, "spec", "versions"):
         name = str(version.get("name", ""))
         # A later version with a duplicate name does not count as the stored one.
         if version.get("storage") and (name not in stored or name in served):
@@ -130,25 +132,25 @@ def _validate_stored_versions(obj: JsonObject) -> list[FieldError]:
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     immutable: list[tuple[str, ...]] = [("group",), ("names", "plural")]
-    if conditions.is_true(old, ESTABLISHED):
+    if conditions.is_true(old, ESTABLISHED_CONDITION):
         immutable = [("scope",), ("names", "kind"), *immutable]
     for path in immutable:
-        value = columns.at(new, "spec", *path) or ""
-        if value != columns.at(old, "spec", *path):
-            errors.append(invalid_value(".".join(("spec", *path)), value, IMMUTABLE))
-    asks = columns.text_at(new, "spec", "conversion", "strategy") == "Webhook"
-    if asks and has_placeholder(new) and not has_placeholder(old):
+        value = columns.get_path(new, "spec", *path) or ""
+        if value != columns.get_path(old, "spec", *path):
+            errors.append(invalid_value(".".join(("spec", *path)), value, IMMUTABLE_MESSAGE))
+    uses_webhook = columns.get_str(new, "spec", "conversion", "strategy") == "Webhook"
+    if uses_webhook and has_placeholder_ca_bundle(new) and not has_placeholder_ca_bundle(old):
         path_of_old = "spec.conversion.webhookClientConfig.caBundle"
-        bundle = columns.text_at(new, *CLIENT_CONFIG, "caBundle")
+        bundle = columns.get_str(new, *CLIENT_CONFIG_PATH, "caBundle")
         detail = "unable to load root certificates: unable to parse bytes as PEM block"
         errors.append(invalid_value(path_of_old, bundle, detail))
     return errors
 
 
-def has_placeholder(obj: JsonObject) -> bool:
+def has_placeholder_ca_bundle(obj: JsonObject) -> bool:
     """Return whether the conversion webhook's caBundle is still a placeholder, so that conversion cannot work yet."""
-    config = columns.at(obj, *CLIENT_CONFIG)
-    return isinstance(config, dict) and webhook_client_config.is_placeholder(config)
+    config = columns.get_path(obj, *CLIENT_CONFIG_PATH)
+    return isinstance(config, dict) and webhook_client_config.has_placeholder_ca(config)
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
@@ -173,9 +175,9 @@ CUSTOM_RESOURCE_DEFINITION = Kind(
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     prepare_delete=prepare_delete,
-    deletion_counts=False,
-    dependents=Dependents.NONE,
+    delete_bumps_generation=False,
+    default_gc_policy=DefaultGcPolicy.NONE,
     has_generation=True,
     unconditional_update=False,
-    columns=(columns.created("When it was created."),),
+    columns=(columns.created_at_column("When it was created."),),
 )

@@ -11,13 +11,13 @@ from typing import Final
 from argosy.objects.types import JsonObject
 
 GROUP: Final = "flowcontrol.apiserver.k8s.io"
-AUTOUPDATE: Final = "apf.kubernetes.io/autoupdate-spec"
-MANDATORY: Final = ("exempt", "catch-all")
-CONTROLLERS: Final = "User:system:kube-controller-manager"
-SCHEDULER: Final = "User:system:kube-scheduler"
-EVERYONE: Final = ("Group:system:unauthenticated", "Group:system:authenticated")
-SYSTEM_ACCOUNTS: Final = "ServiceAccount:kube-system/*"
-LEASES: Final = "coordination.k8s.io"
+AUTOUPDATE_ANNOTATION: Final = "apf.kubernetes.io/autoupdate-spec"
+MANDATORY_NAMES: Final = ("exempt", "catch-all")
+CONTROLLER_MANAGER_SUBJECT: Final = "User:system:kube-controller-manager"
+SCHEDULER_SUBJECT: Final = "User:system:kube-scheduler"
+ALL_USERS_SUBJECTS: Final = ("Group:system:unauthenticated", "Group:system:authenticated")
+SYSTEM_ACCOUNTS_SUBJECT: Final = "ServiceAccount:kube-system/*"
+LEASE_GROUP: Final = "coordination.k8s.io"
 
 
 def _queue_response(shares: int, lendable: int, queues: int, hand_size: int) -> JsonObject:
@@ -59,7 +59,9 @@ def _rule(verbs: str, group: str, resources: str, *, cluster: bool = False) -> J
     return {**rule, "namespaces": ["*"]}
 
 
-def _schema(level: str, precedence: int, by: str, subjects: tuple[str, ...], *rules: JsonObject) -> JsonObject:
+def _schema(
+    level: str, precedence: int, distinguisher: str, subjects: tuple[str, ...], *rules: JsonObject
+) -> JsonObject:
     """Build a FlowSchema spec. Without `rules`, it matches every request from the subjects."""
     matched: JsonObject = {"subjects": [_subject(text) for text in subjects]}
     resources = [rule for rule in rules if "resources" in rule]
@@ -72,24 +74,28 @@ def _schema(level: str, precedence: int, by: str, subjects: tuple[str, ...], *ru
     if paths:
         matched["nonResourceRules"] = paths
     spec: JsonObject = {"priorityLevelConfiguration": {"name": level}, "matchingPrecedence": precedence}
-    if by:
-        spec["distinguisherMethod"] = {"type": by}
+    if distinguisher:
+        spec["distinguisherMethod"] = {"type": distinguisher}
     return {**spec, "rules": [matched]}
 
 
-_ELECTION: Final = _rule("get create update", LEASES, "leases")
+_ELECTION: Final = _rule("get create update", LEASE_GROUP, "leases")
 _PROBES: Final[JsonObject] = {"verbs": ["get"], "nonResourceURLs": ["/healthz", "/readyz", "/livez"]}
 _ENDPOINT_CONTROLLERS: Final = (
-    CONTROLLERS,
+    CONTROLLER_MANAGER_SUBJECT,
     "ServiceAccount:kube-system/endpoint-controller",
     "ServiceAccount:kube-system/endpointslicemirroring-controller",
 )
 
 FLOW_SCHEMAS: Final[dict[str, JsonObject]] = {
     "exempt": _schema("exempt", 1, "", ("Group:system:masters",)),
-    "probes": _schema("exempt", 2, "", EVERYONE, _PROBES),
+    "probes": _schema("exempt", 2, "", ALL_USERS_SUBJECTS, _PROBES),
     "system-leader-election": _schema(
-        "leader-election", 100, "ByUser", (CONTROLLERS, SCHEDULER, SYSTEM_ACCOUNTS), _ELECTION
+        "leader-election",
+        100,
+        "ByUser",
+        (CONTROLLER_MANAGER_SUBJECT, SCHEDULER_SUBJECT, SYSTEM_ACCOUNTS_SUBJECT),
+        _ELECTION,
     ),
     "endpoint-controller": _schema(
         "workload-high", 150, "ByUser", _ENDPOINT_CONTROLLERS, _rule("get create update", "", "endpoints")
@@ -98,7 +104,7 @@ FLOW_SCHEMAS: Final[dict[str, JsonObject]] = {
         "leader-election",
         200,
         "ByUser",
-        (SYSTEM_ACCOUNTS,),
+        (SYSTEM_ACCOUNTS_SUBJECT,),
         _rule("get create update", "", "endpoints configmaps"),
         _ELECTION,
     ),
@@ -108,24 +114,24 @@ FLOW_SCHEMAS: Final[dict[str, JsonObject]] = {
         "ByUser",
         ("Group:system:nodes",),
         _rule("*", "", "nodes nodes/status", cluster=True),
-        _rule("*", LEASES, "leases"),
+        _rule("*", LEASE_GROUP, "leases"),
     ),
     "system-nodes": _schema("system", 500, "ByUser", ("Group:system:nodes",)),
-    "kube-controller-manager": _schema("workload-high", 800, "ByNamespace", (CONTROLLERS,)),
-    "kube-scheduler": _schema("workload-high", 800, "ByNamespace", (SCHEDULER,)),
-    "kube-system-service-accounts": _schema("workload-high", 900, "ByNamespace", (SYSTEM_ACCOUNTS,)),
+    "kube-controller-manager": _schema("workload-high", 800, "ByNamespace", (CONTROLLER_MANAGER_SUBJECT,)),
+    "kube-scheduler": _schema("workload-high", 800, "ByNamespace", (SCHEDULER_SUBJECT,)),
+    "kube-system-service-accounts": _schema("workload-high", 900, "ByNamespace", (SYSTEM_ACCOUNTS_SUBJECT,)),
     "service-accounts": _schema("workload-low", 9000, "ByUser", ("Group:system:serviceaccounts",)),
-    "global-default": _schema("global-default", 9900, "ByUser", EVERYONE),
-    "catch-all": _schema("catch-all", 10000, "ByUser", EVERYONE),
+    "global-default": _schema("global-default", 9900, "ByUser", ALL_USERS_SUBJECTS),
+    "catch-all": _schema("catch-all", 10000, "ByUser", ALL_USERS_SUBJECTS),
 }
 """The specs of the default FlowSchemas by name, in matching order."""
 
 
-def initial_objects() -> list[JsonObject]:
+def build_default_objects() -> list[JsonObject]:
     """Return all default objects, with the priority levels before the FlowSchemas that refer to them."""
     found: list[JsonObject] = []
     for kind, specs in (("PriorityLevelConfiguration", PRIORITY_LEVELS), ("FlowSchema", FLOW_SCHEMAS)):
         for name, spec in specs.items():
-            metadata = {"name": name, "annotations": {AUTOUPDATE: "true"}}
+            metadata = {"name": name, "annotations": {AUTOUPDATE_ANNOTATION: "true"}}
             found.append({"apiVersion": f"{GROUP}/v1", "kind": kind, "metadata": metadata, "spec": spec})
     return found

@@ -5,17 +5,24 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.kinds import columns
-from argosy.kinds.flowcontrol.flow_defaults import FLOW_SCHEMAS, GROUP, MANDATORY
-from argosy.kinds.kind import AGE_COLUMN, OWN_METADATA, Kind, empty_status, keep_status, status_subresource
+from argosy.kinds.flowcontrol.flow_defaults import FLOW_SCHEMAS, GROUP, MANDATORY_NAMES
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    CLIENT_METADATA_FIELDS,
+    Kind,
+    preserve_status,
+    reset_status,
+    status_subresource,
+)
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, duplicate, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
 MAX_PRECEDENCE: Final = 10_000
 DEFAULT_PRECEDENCE: Final = 1000
-METHODS: Final = ("ByNamespace", "ByUser")
+DISTINGUISHER_METHODS: Final = ("ByNamespace", "ByUser")
 VERBS: Final = ("create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch")
-SUBJECTS: Final = {"ServiceAccount": "serviceAccount", "User": "user", "Group": "group"}
+FIELD_BY_SUBJECT_KIND: Final = {"ServiceAccount": "serviceAccount", "User": "user", "Group": "group"}
 
 
 def default(obj: JsonObject) -> None:
@@ -28,16 +35,16 @@ def validate(obj: JsonObject) -> list[FieldError]:
     name, spec = meta.name(obj), obj.get("spec") or {}
     errors = _validate_precedence(name, spec.get("matchingPrecedence") or 0)
     method = spec.get("distinguisherMethod")
-    if method is not None and method.get("type") not in METHODS:
-        errors.append(not_supported("spec.distinguisherMethod.type", method, METHODS))
+    if method is not None and method.get("type") not in DISTINGUISHER_METHODS:
+        errors.append(not_supported("spec.distinguisherMethod.type", method, DISTINGUISHER_METHODS))
     level, path = (spec.get("priorityLevelConfiguration") or {}).get("name"), "spec.priorityLevelConfiguration.name"
     if level:
-        errors += [invalid_value(path, level, text) for text in names.check_subdomain(level)]
+        errors += [invalid_value(path, level, text) for text in names.check_dns_subdomain(level)]
     else:
         errors.append(required(path, "must reference a priority level"))
     for index, rule in enumerate(spec.get("rules") or ()):
         errors += _validate_rule(rule, f"spec.rules[{index}]")
-    if name in MANDATORY and spec != FLOW_SCHEMAS[name]:
+    if name in MANDATORY_NAMES and spec != FLOW_SCHEMAS[name]:
         errors.append(invalid_value("spec", spec, f"spec of '{name}' must equal the fixed value"))
     return errors + validate_conditions(obj)
 
@@ -70,16 +77,16 @@ def _validate_rule(rule: JsonObject, path: str) -> list[FieldError]:
 
 def _validate_subject(subject: JsonObject, path: str) -> list[FieldError]:
     kind = subject.get("kind", "")
-    if kind not in SUBJECTS:
-        return [not_supported(f"{path}.kind", kind, sorted(SUBJECTS))]
+    if kind not in FIELD_BY_SUBJECT_KIND:
+        return [not_supported(f"{path}.kind", kind, sorted(FIELD_BY_SUBJECT_KIND))]
     errors: list[FieldError] = []
-    field = SUBJECTS[kind]
+    field = FIELD_BY_SUBJECT_KIND[kind]
     named = subject.get(field)
     if named is None:
         errors.append(required(f"{path}.{field}", f"{field} is required when subject kind is '{kind}'"))
     else:
         errors += _validate_named(named, kind, f"{path}.{field}")
-    for other, key in SUBJECTS.items():
+    for other, key in FIELD_BY_SUBJECT_KIND.items():
         if other != kind and subject.get(key) is not None:
             errors.append(forbidden_field(f"{path}.{key}", f"{key} is forbidden when subject kind is not '{other}'"))
     return errors
@@ -91,14 +98,14 @@ def _validate_named(named: JsonObject, kind: str, path: str) -> list[FieldError]
     if kind != "ServiceAccount":
         return errors
     if name and name != "*":
-        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_subdomain(name)]
+        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_dns_subdomain(name)]
     namespace = named.get("namespace") or ""
     if not namespace:
         return [*errors, required(f"{path}.namespace", "must specify namespace for service account")]
-    return errors + [invalid_value(f"{path}.namespace", namespace, text) for text in names.check_label(namespace)]
+    return errors + [invalid_value(f"{path}.namespace", namespace, text) for text in names.check_dns_label(namespace)]
 
 
-def _validate_wild(values: list[str], path: str, empty: str, others: str) -> list[FieldError]:
+def _validate_wildcard_list(values: list[str], path: str, empty: str, others: str) -> list[FieldError]:
     """Validate that a list is not empty and that `*`, if present, is its only item."""
     if not values:
         return [required(path, empty)]
@@ -109,7 +116,7 @@ def _validate_wild(values: list[str], path: str, empty: str, others: str) -> lis
 
 def _validate_verbs(rule: JsonObject, path: str) -> list[FieldError]:
     verbs = rule.get("verbs") or []
-    errors = _validate_wild(verbs, f"{path}.verbs", "verbs must contain at least one value", "verbs")
+    errors = _validate_wildcard_list(verbs, f"{path}.verbs", "verbs must contain at least one value", "verbs")
     if not errors and "*" not in verbs and not set(verbs) <= set(VERBS):
         errors.append(not_supported(f"{path}.verbs", verbs, VERBS))
     return errors
@@ -122,33 +129,35 @@ def _validate_resource_rule(rule: JsonObject, path: str) -> list[FieldError]:
         ("resources", "resource", "resources"),
     ):
         empty = f"resource rules must supply at least one {one}"
-        errors += _validate_wild(rule.get(field) or [], f"{path}.{field}", empty, others)
+        errors += _validate_wildcard_list(rule.get(field) or [], f"{path}.{field}", empty, others)
     spaces = rule.get("namespaces") or []
     if spaces or not rule.get("clusterScope"):
         empty = "resource rules that are not cluster scoped must supply at least one namespace"
-        errors += _validate_wild(spaces, f"{path}.namespaces", empty, "namespaces")
+        errors += _validate_wildcard_list(spaces, f"{path}.namespaces", empty, "namespaces")
     if "*" not in spaces:
         intro = "each member of this list must be '*' or a DNS-1123 label; "
         for index, space in enumerate(spaces):
             where = f"{path}.namespaces[{index}]"
-            errors += [invalid_value(where, space, intro + text) for text in names.check_label(space)]
+            errors += [invalid_value(where, space, intro + text) for text in names.check_dns_label(space)]
     return errors
 
 
 def _validate_path_rule(rule: JsonObject, path: str) -> list[FieldError]:
     urls, where = rule.get("nonResourceURLs") or [], f"{path}.nonResourceURLs"
     errors = _validate_verbs(rule, path)
-    errors += _validate_wild(urls, where, "nonResourceURLs must contain at least one value", "non-resource URLs")
+    errors += _validate_wildcard_list(
+        urls, where, "nonResourceURLs must contain at least one value", "non-resource URLs"
+    )
     if "*" not in urls:
         errors += [
-            invalid_value(f"{where}[{index}]", url, complaint)
+            invalid_value(f"{where}[{index}]", url, problem)
             for index, url in enumerate(urls)
-            if (complaint := _url_complaint(url))
+            if (problem := _url_error(url))
         ]
     return errors
 
 
-def _url_complaint(url: str) -> str:
+def _url_error(url: str) -> str:
     if not url:
         return "must not be empty"
     if not url.startswith("/"):
@@ -178,7 +187,7 @@ def validate_conditions(obj: JsonObject) -> list[FieldError]:
 
 def _dangling(obj: JsonObject) -> str:
     """Return the status of the Dangling condition (True if the priority level is missing), or `?` if absent."""
-    for condition in columns.items_at(obj, "status", "conditions"):
+    for condition in columns.get_list(obj, "status", "conditions"):
         if condition.get("type") == "Dangling":
             return str(condition.get("status"))
     return "?"
@@ -195,33 +204,35 @@ FLOW_SCHEMA = Kind(
     default=default,
     validate=validate,
     validate_status_update=lambda new, _old: validate_conditions(new),
-    prepare_create=empty_status,
-    prepare_update=keep_status,
-    status_keeps_metadata=OWN_METADATA,
+    prepare_create=reset_status,
+    prepare_update=preserve_status,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
     has_generation=True,
     columns=(
-        columns.text(
+        columns.text_column(
             "PriorityLevel",
             "spec",
             "priorityLevelConfiguration",
             "name",
             description="The priority level of matching requests.",
         ),
-        columns.count(
+        columns.number_as_text_column(
             "MatchingPrecedence",
             "spec",
             "matchingPrecedence",
             description="The matching FlowSchema with the lowest value applies.",
         ),
-        columns.text(
+        columns.text_column(
             "DistinguisherMethod",
             "spec",
             "distinguisherMethod",
             "type",
-            empty=columns.NONE,
+            empty=columns.NONE_CELL,
             description="How requests are divided into flows.",
         ),
         AGE_COLUMN,
-        columns.computed("MissingPL", _dangling, description="Whether the referenced priority level is missing."),
+        columns.computed_column(
+            "MissingPL", _dangling, description="Whether the referenced priority level is missing."
+        ),
     ),
 )

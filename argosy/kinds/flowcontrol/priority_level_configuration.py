@@ -6,9 +6,17 @@ import math
 from typing import Final
 
 from argosy.kinds import columns
-from argosy.kinds.flowcontrol.flow_defaults import GROUP, MANDATORY, PRIORITY_LEVELS
+from argosy.kinds.flowcontrol.flow_defaults import GROUP, MANDATORY_NAMES, PRIORITY_LEVELS
 from argosy.kinds.flowcontrol.flow_schema import validate_conditions
-from argosy.kinds.kind import AGE_COLUMN, OWN_METADATA, Column, Kind, empty_status, keep_status, status_subresource
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    CLIENT_METADATA_FIELDS,
+    Column,
+    Kind,
+    preserve_status,
+    reset_status,
+    status_subresource,
+)
 from argosy.objects import meta
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
@@ -56,7 +64,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
             errors += _validate_limited(limited)
     else:
         errors.append(not_supported("spec.type", kind, ("Exempt", "Limited")))
-    if name in MANDATORY and _immutable_part(spec) != _immutable_part(PRIORITY_LEVELS[name]):
+    if name in MANDATORY_NAMES and _immutable_part(spec) != _immutable_part(PRIORITY_LEVELS[name]):
         errors.append(invalid_value("spec", spec, f"spec of '{name}' must equal the fixed value"))
     return errors + validate_conditions(obj)
 
@@ -128,10 +136,10 @@ def _entropy_bits(queues: int, hand: int) -> int:
 
 def _limit(name: str, *path: str, description: str) -> Column:
     def value(obj: JsonObject) -> object:
-        found = columns.at(obj, "spec", "limited", *path)
-        return columns.NONE if found is None else found
+        found = columns.get_path(obj, "spec", "limited", *path)
+        return columns.NONE_CELL if found is None else found
 
-    return columns.computed(name, value, description=description)
+    return columns.computed_column(name, value, description=description)
 
 
 PRIORITY_LEVEL_CONFIGURATION = Kind(
@@ -145,12 +153,12 @@ PRIORITY_LEVEL_CONFIGURATION = Kind(
     default=default,
     validate=validate,
     validate_status_update=lambda new, _old: validate_conditions(new),
-    prepare_create=empty_status,
-    prepare_update=keep_status,
-    status_keeps_metadata=OWN_METADATA,
+    prepare_create=reset_status,
+    prepare_update=preserve_status,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
     has_generation=True,
     columns=(
-        columns.text("Type", "spec", "type", description="Limited or Exempt."),
+        columns.text_column("Type", "spec", "type", description="Limited or Exempt."),
         _limit(
             "NominalConcurrencyShares",
             "nominalConcurrencyShares",

@@ -5,8 +5,14 @@ from __future__ import annotations
 import ipaddress
 
 from argosy.kinds import columns
-from argosy.kinds.core.endpoints import PROTOCOLS, SHOWN, validate_address, validate_app_protocol, validate_host
-from argosy.kinds.kind import AGE_COLUMN, Kind, add_missing
+from argosy.kinds.core.endpoints import (
+    MAX_PRINTED_ADDRESSES,
+    PROTOCOLS,
+    validate_address,
+    validate_app_protocol,
+    validate_host_names,
+)
+from argosy.kinds.kind import AGE_COLUMN, Kind, make_backfill_hook
 from argosy.kinds.label_rules import validate_labels
 from argosy.objects import names
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, required, too_many
@@ -16,8 +22,8 @@ ADDRESS_TYPES = ("FQDN", "IPv4", "IPv6")
 MAX_ENDPOINTS = 1000
 MAX_ADDRESSES = 100
 MAX_PORTS = 20000
-MAX_TOPOLOGY = 16
-MAX_HINTS = 8
+MAX_TOPOLOGY_LABELS = 16
+MAX_TOPOLOGY_HINTS = 8
 
 
 def default(obj: JsonObject) -> None:
@@ -36,7 +42,7 @@ def _validate_ports(ports: list[JsonObject]) -> list[FieldError]:
     for index, port in enumerate(ports):
         path, name = f"ports[{index}]", port.get("name") or ""
         if name:
-            errors += [invalid_value(f"{path}.name", name, text) for text in names.check_label(name)]
+            errors += [invalid_value(f"{path}.name", name, text) for text in names.check_dns_label(name)]
         if name in seen:
             errors.append(duplicate(f"{path}.name", name))
         seen.add(name)
@@ -51,12 +57,12 @@ def _validate_domain(name: str, path: str) -> list[FieldError]:
     if not name:
         return [required(path)]
     domain = name.removesuffix(".")
-    complaints = names.check_subdomain(domain) or names.check_segments(domain)
+    complaints = names.check_dns_subdomain(domain) or names.check_domain_segments(domain)
     return [invalid_value(path, domain, text) for text in complaints]
 
 
-def _validate_address(address: str, kind: str, path: str, place: int) -> list[FieldError]:
-    where = f"{path}[{place}]"
+def _validate_address(address: str, kind: str, path: str, position: int) -> list[FieldError]:
+    where = f"{path}[{position}]"
     if kind == "FQDN":
         return _validate_domain(address, where)
     if kind not in ADDRESS_TYPES:
@@ -69,16 +75,16 @@ def _validate_address(address: str, kind: str, path: str, place: int) -> list[Fi
     return errors
 
 
-def _validate_form(obj: JsonObject, known: frozenset[str] = frozenset()) -> list[FieldError]:
+def _validate_canonical_ips(obj: JsonObject, known: frozenset[str] = frozenset()) -> list[FieldError]:
     """Validate that IP addresses are in canonical form, except for the `known` ones that are already stored."""
     errors = []
     for index, endpoint in enumerate(obj.get("endpoints") or () if obj.get("addressType") != "FQDN" else ()):
-        for place, address in enumerate(endpoint.get("addresses") or ()):
+        for position, address in enumerate(endpoint.get("addresses") or ()):
             if address in known or names.check_ip(address):
                 continue
             usual = str(ipaddress.ip_address(address))
             if usual != address:
-                path = f"endpoints[{index}].addresses[{place}]"
+                path = f"endpoints[{index}].addresses[{position}]"
                 errors.append(invalid_value(path, address, f'must be in canonical form ("{usual}")'))
     return errors
 
@@ -86,10 +92,10 @@ def _validate_form(obj: JsonObject, known: frozenset[str] = frozenset()) -> list
 def _validate_hints(hints: JsonObject, path: str) -> list[FieldError]:
     """Validate an endpoint's topology hints, forZones and forNodes."""
     errors: list[FieldError] = []
-    for field, check in (("forZones", names.check_label_value), ("forNodes", names.check_subdomain)):
+    for field, check in (("forZones", names.check_label_value), ("forNodes", names.check_dns_subdomain)):
         where, items = f"{path}.{field}", hints.get(field) or []
-        if len(items) > MAX_HINTS:
-            return [*errors, too_many(where, len(items), MAX_HINTS)]
+        if len(items) > MAX_TOPOLOGY_HINTS:
+            return [*errors, too_many(where, len(items), MAX_TOPOLOGY_HINTS)]
         seen: set[str] = set()
         for index, item in enumerate(items):
             name = item.get("name") or ""
@@ -117,15 +123,17 @@ def validate(obj: JsonObject) -> list[FieldError]:
             errors.append(required(path, "must contain at least 1 address"))
         elif len(addresses) > MAX_ADDRESSES:
             errors.append(too_many(path, len(addresses), MAX_ADDRESSES))
-        for place, address in enumerate(addresses):
-            errors += _validate_address(address, kind, path, place)
+        for position, address in enumerate(addresses):
+            errors += _validate_address(address, kind, path, position)
         topology = endpoint.get("deprecatedTopology") or {}
-        if len(topology) > MAX_TOPOLOGY:
-            errors.append(too_many(f"{where}.deprecatedTopology", len(topology), MAX_TOPOLOGY))
+        if len(topology) > MAX_TOPOLOGY_LABELS:
+            errors.append(too_many(f"{where}.deprecatedTopology", len(topology), MAX_TOPOLOGY_LABELS))
         errors += validate_labels(topology, f"{where}.deprecatedTopology")
         if endpoint.get("hostname") == "":
-            errors += [invalid_value(f"{where}.hostname", "", text) for text in names.check_label("")]
-        errors += validate_host(endpoint, where) + _validate_hints(endpoint.get("hints") or {}, f"{where}.hints")
+            errors += [invalid_value(f"{where}.hostname", "", text) for text in names.check_dns_label("")]
+        errors += validate_host_names(endpoint, where) + _validate_hints(
+            endpoint.get("hints") or {}, f"{where}.hints"
+        )
     return errors + _validate_ports(obj.get("ports") or [])
 
 
@@ -144,26 +152,26 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     if new.get("addressType") != old.get("addressType"):
         return [invalid_value("addressType", new.get("addressType"), "field is immutable")]
     known = {address for endpoint in old.get("endpoints") or () for address in endpoint.get("addresses") or ()}
-    return _validate_form(new, frozenset(known))
+    return _validate_canonical_ips(new, frozenset(known))
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     return ["spec.addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
 
 
 def _ports(obj: JsonObject) -> str:
     shown = []
-    for port in columns.items_at(obj, "ports"):
+    for port in columns.get_list(obj, "ports"):
         number = port.get("port")
         shown.append(str(number) if number is not None else port.get("name") or "*")
-    return columns.cut(shown, SHOWN) if shown else columns.UNSET
+    return columns.join_truncated(shown, MAX_PRINTED_ADDRESSES) if shown else columns.UNSET_CELL
 
 
 def _endpoints(obj: JsonObject) -> str:
     found = [
-        str(address) for endpoint in columns.items_at(obj, "endpoints") for address in endpoint.get("addresses") or ()
+        str(address) for endpoint in columns.get_list(obj, "endpoints") for address in endpoint.get("addresses") or ()
     ]
-    return columns.cut(found, SHOWN) if found else columns.UNSET
+    return columns.join_truncated(found, MAX_PRINTED_ADDRESSES) if found else columns.UNSET_CELL
 
 
 ENDPOINT_SLICE = Kind(
@@ -173,20 +181,20 @@ ENDPOINT_SLICE = Kind(
     plural="endpointslices",
     singular="endpointslice",
     namespaced=True,
-    complete=add_missing("endpoints", list),
+    backfill=make_backfill_hook("endpoints", list),
     default=default,
     validate=validate,
-    warnings=warn,
-    validate_create=_validate_form,
+    warnings=get_warnings,
+    validate_create=_validate_canonical_ips,
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     validate_update=validate_update,
     has_generation=True,
-    generation_counts="labels",
+    generation_metadata_field="labels",
     columns=(
-        columns.text("AddressType", "addressType", description="IPv4, IPv6 or FQDN."),
-        columns.computed("Ports", _ports, description="The first ports."),
-        columns.computed("Endpoints", _endpoints, description="The first addresses."),
+        columns.text_column("AddressType", "addressType", description="IPv4, IPv6 or FQDN."),
+        columns.computed_column("Ports", _ports, description="The first ports."),
+        columns.computed_column("Endpoints", _endpoints, description="The first addresses."),
         AGE_COLUMN,
     ),
 )

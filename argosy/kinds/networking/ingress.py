@@ -7,22 +7,22 @@ from __future__ import annotations
 
 from argosy.kinds import columns
 from argosy.kinds.domain_prefixed_path import validate_prefixed_path
-from argosy.kinds.kind import AGE_COLUMN, Kind, drop_status, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, drop_status, preserve_status, status_subresource
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required, too_long
 from argosy.objects.types import JsonObject
 
 CLASS_ANNOTATION = "kubernetes.io/ingress.class"
-DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
+DEFAULT_CLASS_ANNOTATION = "ingressclass.kubernetes.io/is-default-class"
 """The annotation that marks an IngressClass as the default for Ingresses without a class."""
 PATH_TYPES = ("Exact", "ImplementationSpecific", "Prefix")
-BAD_SEQUENCES = ("//", "/./", "/../", "%2f", "%2F")
-BAD_ENDINGS = ("/..", "/.")
+INVALID_PATH_SEQUENCES = ("//", "/./", "/../", "%2f", "%2F")
+INVALID_PATH_SUFFIXES = ("/..", "/.")
 MAX_CONTROLLER_CHARS = 250
 
 
-def _host(host: str, path: str) -> list[FieldError]:
-    check = names.check_wildcard_subdomain if "*" in host else names.check_subdomain
+def _validate_host(host: str, path: str) -> list[FieldError]:
+    check = names.check_wildcard_subdomain if "*" in host else names.check_dns_subdomain
     return [invalid_value(path, host, text) for text in check(host)]
 
 
@@ -35,7 +35,7 @@ def _validate_reference(reference: JsonObject, path: str) -> list[FieldError]:
     group = reference.get("apiGroup")
     errors: list[FieldError] = []
     if group is not None:
-        errors += [invalid_value(f"{path}.apiGroup", group, text) for text in names.check_subdomain(group)]
+        errors += [invalid_value(f"{path}.apiGroup", group, text) for text in names.check_dns_subdomain(group)]
     for field in ("kind", "name"):
         value = str(reference.get(field) or "")
         if not value:
@@ -44,7 +44,7 @@ def _validate_reference(reference: JsonObject, path: str) -> list[FieldError]:
     return errors
 
 
-def _backend(backend: JsonObject, path: str) -> list[FieldError]:
+def _validate_backend(backend: JsonObject, path: str) -> list[FieldError]:
     resource, service = backend.get("resource"), backend.get("service")
     if resource is not None and service is not None:
         return [invalid_value(path, "", "cannot set both resource and service backends")]
@@ -57,7 +57,7 @@ def _backend(backend: JsonObject, path: str) -> list[FieldError]:
     if not name:
         errors.append(required(f"{path}.service.name"))
     else:
-        errors += [invalid_value(f"{path}.service.name", name, text) for text in names.check_label(name)]
+        errors += [invalid_value(f"{path}.service.name", name, text) for text in names.check_dns_label(name)]
     port = service.get("port") or {}
     if port.get("name") and port.get("number"):
         errors.append(invalid_value(path, "", "cannot set both port name & port number"))
@@ -72,7 +72,7 @@ def _backend(backend: JsonObject, path: str) -> list[FieldError]:
     return errors
 
 
-def _path(item: JsonObject, where: str) -> list[FieldError]:
+def _validate_path(item: JsonObject, where: str) -> list[FieldError]:
     errors: list[FieldError] = []
     kind, path = item.get("pathType"), str(item.get("path") or "")
     if kind is None:
@@ -85,23 +85,23 @@ def _path(item: JsonObject, where: str) -> list[FieldError]:
     else:
         if not path.startswith("/"):
             errors.append(invalid_value(f"{where}.path", path, "must be an absolute path"))
-        for bad in BAD_SEQUENCES:
+        for bad in INVALID_PATH_SEQUENCES:
             if bad in path:
                 errors.append(invalid_value(f"{where}.path", path, f"must not contain '{bad}'"))
-        for bad in BAD_ENDINGS:
+        for bad in INVALID_PATH_SUFFIXES:
             if path.endswith(bad):
                 errors.append(invalid_value(f"{where}.path", path, f"cannot end with '{bad}'"))
-    return errors + _backend(item.get("backend") or {}, f"{where}.backend")
+    return errors + _validate_backend(item.get("backend") or {}, f"{where}.backend")
 
 
-def _rules(rules: list[JsonObject]) -> list[FieldError]:
+def _validate_rules(rules: list[JsonObject]) -> list[FieldError]:
     errors: list[FieldError] = []
     for index, rule in enumerate(rules):
         where, host = f"spec.rules[{index}]", str(rule.get("host") or "")
         if host:
             if _is_address(host):
                 errors.append(invalid_value(f"{where}.host", host, "must be a DNS name, not an IP address"))
-            errors += _host(host, f"{where}.host")
+            errors += _validate_host(host, f"{where}.host")
         http = rule.get("http")
         if http is None:
             continue
@@ -109,7 +109,7 @@ def _rules(rules: list[JsonObject]) -> list[FieldError]:
         if not paths:
             errors.append(required(f"{where}.http.paths"))
         for place, item in enumerate(paths):
-            errors += _path(item, f"{where}.http.paths[{place}]")
+            errors += _validate_path(item, f"{where}.http.paths[{place}]")
     return errors
 
 
@@ -118,11 +118,12 @@ def validate(obj: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     for index, item in enumerate(spec.get("tls") or ()):
         for place, host in enumerate(item.get("hosts") or ()):
-            errors += _host(str(host), f"spec.tls[{index}].hosts[{place}]")
+            errors += _validate_host(str(host), f"spec.tls[{index}].hosts[{place}]")
         secret = item.get("secretName")
         if secret:
             errors += [
-                invalid_value(f"spec.tls[{index}].secretName", secret, text) for text in names.check_subdomain(secret)
+                invalid_value(f"spec.tls[{index}].secretName", secret, text)
+                for text in names.check_dns_subdomain(secret)
             ]
     rules, backend = spec.get("rules") or [], spec.get("defaultBackend")
     if not rules and backend is None:
@@ -130,11 +131,11 @@ def validate(obj: JsonObject) -> list[FieldError]:
             invalid_value("spec", spec.get("rules"), "either `defaultBackend` or `rules` must be specified")
         )
     if backend is not None:
-        errors += _backend(backend, "spec.defaultBackend")
-    errors += _rules(rules)
+        errors += _validate_backend(backend, "spec.defaultBackend")
+    errors += _validate_rules(rules)
     name = spec.get("ingressClassName")
     if name is not None:
-        errors += [invalid_value("spec.ingressClassName", name, text) for text in names.check_subdomain(name)]
+        errors += [invalid_value("spec.ingressClassName", name, text) for text in names.check_dns_subdomain(name)]
     return errors
 
 
@@ -155,7 +156,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
         if item.get("ip"):
             errors += [invalid_value(f"{where}.ip", item["ip"], text) for text in names.check_ip(item["ip"])]
         if item.get("hostname"):
-            errors += _host(item["hostname"], f"{where}.hostname")
+            errors += _validate_host(item["hostname"], f"{where}.hostname")
             if _is_address(item["hostname"]):
                 detail = "must be a DNS name, not an IP address"
                 errors.append(invalid_value(f"{where}.hostname", item["hostname"], detail))
@@ -167,7 +168,7 @@ def prepare_create(obj: JsonObject) -> None:
     obj["status"] = {"loadBalancer": {}}
 
 
-def class_of(obj: JsonObject) -> str | None:
+def get_ingress_class(obj: JsonObject) -> str | None:
     """Return the Ingress's class from ingressClassName, falling back to the legacy annotation."""
     name = meta.spec(obj).get("ingressClassName")
     return name if name is not None else meta.annotations(obj).get(CLASS_ANNOTATION)
@@ -181,17 +182,17 @@ def _hosts(obj: JsonObject) -> str:
 
 
 def _address(obj: JsonObject) -> str:
-    found = columns.items_at(obj, "status", "loadBalancer", "ingress")
+    found = columns.get_list(obj, "status", "loadBalancer", "ingress")
     return ",".join(str(item.get("ip") or item.get("hostname") or "") for item in found)
 
 
-OLD_CLASS = "kubernetes.io/ingress.class"
+DEPRECATED_CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 
 
-def warn(obj: JsonObject) -> list[str]:
-    if OLD_CLASS not in meta.annotations(obj):
+def get_warnings(obj: JsonObject) -> list[str]:
+    if DEPRECATED_CLASS_ANNOTATION not in meta.annotations(obj):
         return []
-    return [f"annotation \"{OLD_CLASS}\" is deprecated, please use 'spec.ingressClassName' instead"]
+    return [f"annotation \"{DEPRECATED_CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' instead"]
 
 
 INGRESS = Kind(
@@ -204,17 +205,19 @@ INGRESS = Kind(
     short_names=("ing",),
     subresources=(status_subresource("networking.k8s.io", "v1", "Ingress"),),
     validate=validate,
-    warnings=warn,
+    warnings=get_warnings,
     validate_create=validate_create,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     has_generation=True,
     columns=(
-        columns.computed("Class", lambda obj: class_of(obj) or columns.NONE, description="The IngressClass."),
-        columns.computed("Hosts", _hosts, description="Host names that the Ingress matches."),
-        columns.computed("Address", _address, description="Addresses at which the Ingress is served."),
-        columns.computed(
+        columns.computed_column(
+            "Class", lambda obj: get_ingress_class(obj) or columns.NONE_CELL, description="The IngressClass."
+        ),
+        columns.computed_column("Hosts", _hosts, description="Host names that the Ingress matches."),
+        columns.computed_column("Address", _address, description="Addresses at which the Ingress is served."),
+        columns.computed_column(
             "Ports",
             lambda obj: "80, 443" if meta.spec(obj).get("tls") else "80",
             description="Ports on which the Ingress is served.",
@@ -249,7 +252,7 @@ def _validate_parameters(parameters: JsonObject, where: str) -> list[FieldError]
     elif scope == "Namespace" and space is None:
         errors.append(required(f"{where}.namespace", "`parameters.scope` is set to 'Namespace'"))
     elif scope == "Namespace":
-        errors += [invalid_value(f"{where}.namespace", space, text) for text in names.check_label(str(space))]
+        errors += [invalid_value(f"{where}.namespace", space, text) for text in names.check_dns_label(str(space))]
     elif scope == "Cluster" and space is not None:
         errors.append(forbidden_field(f"{where}.namespace", "`parameters.scope` is set to 'Cluster'"))
     return errors
@@ -264,7 +267,7 @@ def _default_class(obj: JsonObject) -> None:
 def _parameters(obj: JsonObject) -> str:
     found = meta.spec(obj).get("parameters")
     if not found:
-        return columns.NONE
+        return columns.NONE_CELL
     group = f".{found['apiGroup']}" if found.get("apiGroup") else ""
     return f"{found.get('kind')}{group}/{found.get('name')}"
 
@@ -281,8 +284,12 @@ INGRESS_CLASS = Kind(
     validate_update=_validate_class_update,
     has_generation=True,
     columns=(
-        columns.text("Controller", "spec", "controller", description="The controller that implements the class."),
-        columns.computed("Parameters", _parameters, description="Reference to the controller's configuration."),
+        columns.text_column(
+            "Controller", "spec", "controller", description="The controller that implements the class."
+        ),
+        columns.computed_column(
+            "Parameters", _parameters, description="Reference to the controller's configuration."
+        ),
         AGE_COLUMN,
     ),
 )

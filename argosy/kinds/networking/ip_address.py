@@ -13,11 +13,11 @@ from argosy.objects.types import JsonObject
 
 GROUP: Final = "networking.k8s.io"
 FAMILY_LABEL: Final = "ipaddress.kubernetes.io/ip-family"
-MANAGED_LABEL: Final = "ipaddress.kubernetes.io/managed-by"
-ALLOCATOR: Final = "ipallocator.k8s.io"
+MANAGED_BY_LABEL: Final = "ipaddress.kubernetes.io/managed-by"
+ALLOCATOR_NAME: Final = "ipallocator.k8s.io"
 
 
-def of_service(address: str, namespace: str, name: str, uid: str, created: str) -> JsonObject:
+def build_service_ip_address(address: str, namespace: str, name: str, uid: str, created: str) -> JsonObject:
     """Build the IPAddress for a Service's cluster IP, as upstream's allocator does."""
     family = f"IPv{ipaddress.ip_address(address).version}"
     return {
@@ -27,13 +27,13 @@ def of_service(address: str, namespace: str, name: str, uid: str, created: str) 
             "name": address,
             "uid": uid,
             "creationTimestamp": created,
-            "labels": {FAMILY_LABEL: family, MANAGED_LABEL: ALLOCATOR},
+            "labels": {FAMILY_LABEL: family, MANAGED_BY_LABEL: ALLOCATOR_NAME},
         },
         "spec": {"parentRef": {"group": "", "resource": "services", "namespace": namespace, "name": name}},
     }
 
 
-def service_of(obj: JsonObject) -> tuple[str, str] | None:
+def get_owner_service(obj: JsonObject) -> tuple[str, str] | None:
     """Return the namespace and name of the Service that owns the IPAddress, or None if the owner is not a Service."""
     parent = meta.spec(obj).get("parentRef") or {}
     if parent.get("group") or parent.get("resource") != "services":
@@ -55,7 +55,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
         return [required(path)]
     errors: list[FieldError] = []
     if parent.get("group"):
-        complaints = names.check_subdomain(parent["group"])
+        complaints = names.check_dns_subdomain(parent["group"])
         errors += [invalid_value(f"{path}.group", parent["group"], text) for text in complaints]
     for field in ("resource", "name", "namespace"):
         value = parent.get(field) or ""
@@ -92,7 +92,7 @@ IP_ADDRESS = Kind(
     validate=validate,
     validate_update=validate_update,
     columns=(
-        columns.computed("ParentRef", _parent, description="The object that the address is allocated to."),
+        columns.computed_column("ParentRef", _parent, description="The object that the address is allocated to."),
         AGE_COLUMN,
     ),
 )

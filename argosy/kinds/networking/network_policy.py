@@ -9,22 +9,22 @@ from __future__ import annotations
 import ipaddress
 
 from argosy.kinds import columns, warnings
-from argosy.kinds.kind import AGE_COLUMN, Kind, add_missing
+from argosy.kinds.kind import AGE_COLUMN, Kind, make_backfill_hook
 from argosy.kinds.label_rules import validate_selector
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
 PROTOCOLS = ("TCP", "UDP", "SCTP")
-TYPES = ("Ingress", "Egress")
-DIRECTIONS = (("ingress", "from"), ("egress", "to"))
+POLICY_TYPES = ("Ingress", "Egress")
+RULE_AND_PEER_FIELDS = (("ingress", "from"), ("egress", "to"))
 
 
 def default(obj: JsonObject) -> None:
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         return
-    for direction, _ in DIRECTIONS:
+    for direction, _ in RULE_AND_PEER_FIELDS:
         for rule in spec.get(direction) or ():
             for port in rule.get("ports") or ():
                 if port.get("protocol") is None:
@@ -33,7 +33,7 @@ def default(obj: JsonObject) -> None:
         spec["policyTypes"] = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
 
 
-def _port(item: JsonObject, where: str) -> list[FieldError]:
+def _validate_port(item: JsonObject, where: str) -> list[FieldError]:
     errors: list[FieldError] = []
     protocol, port, end = item.get("protocol"), item.get("port"), item.get("endPort")
     if protocol is not None and protocol not in PROTOCOLS:
@@ -54,7 +54,7 @@ def _port(item: JsonObject, where: str) -> list[FieldError]:
     return errors
 
 
-def _block(block: JsonObject, where: str) -> list[FieldError]:
+def _validate_ip_block(block: JsonObject, where: str) -> list[FieldError]:
     cidr = block.get("cidr")
     if not cidr:
         return [required(f"{where}.cidr")]
@@ -76,13 +76,13 @@ def _block(block: JsonObject, where: str) -> list[FieldError]:
     return errors
 
 
-def _peer(peer: JsonObject, where: str) -> list[FieldError]:
+def _validate_peer(peer: JsonObject, where: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for field in ("podSelector", "namespaceSelector"):
         errors += validate_selector(peer.get(field), f"{where}.{field}")
     block = peer.get("ipBlock")
     if block is not None:
-        errors += _block(block, f"{where}.ipBlock")
+        errors += _validate_ip_block(block, f"{where}.ipBlock")
     given = sum(peer.get(field) is not None for field in ("podSelector", "namespaceSelector", "ipBlock"))
     if not given:
         errors.append(required(where, "must specify a peer"))
@@ -94,31 +94,31 @@ def _peer(peer: JsonObject, where: str) -> list[FieldError]:
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = meta.spec(obj)
     errors = validate_selector(spec.get("podSelector"), "spec.podSelector")
-    for direction, peers in DIRECTIONS:
+    for direction, peers in RULE_AND_PEER_FIELDS:
         for index, rule in enumerate(spec.get(direction) or ()):
             where = f"spec.{direction}[{index}]"
             for place, port in enumerate(rule.get("ports") or ()):
-                errors += _port(port, f"{where}.ports[{place}]")
+                errors += _validate_port(port, f"{where}.ports[{place}]")
             for place, peer in enumerate(rule.get(peers) or ()):
-                errors += _peer(peer, f"{where}.{peers}[{place}]")
+                errors += _validate_peer(peer, f"{where}.{peers}[{place}]")
     types = spec.get("policyTypes") or []
-    if len(types) > len(TYPES):
+    if len(types) > len(POLICY_TYPES):
         return [*errors, invalid_value("spec.policyTypes", types, "may not specify more than two policyTypes")]
     for index, kind in enumerate(types):
-        if kind not in TYPES:
-            errors.append(not_supported(f"spec.policyTypes[{index}]", kind, TYPES))
+        if kind not in POLICY_TYPES:
+            errors.append(not_supported(f"spec.policyTypes[{index}]", kind, POLICY_TYPES))
     return errors
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     found: list[str] = []
-    for direction, peers in DIRECTIONS:
+    for direction, peers in RULE_AND_PEER_FIELDS:
         for index, rule in enumerate(meta.spec(obj).get(direction) or ()):
             for place, peer in enumerate(rule.get(peers) or ()):
                 path, block = f"spec.{direction}[{index}].{peers}[{place}].ipBlock", peer.get("ipBlock") or {}
-                found += warnings.address(block.get("cidr", ""), f"{path}.cidr")
+                found += warnings.get_ip_warnings(block.get("cidr", ""), f"{path}.cidr")
                 for number, cidr in enumerate(block.get("except") or ()):
-                    found += warnings.address(cidr, f"{path}.except[{number}]")
+                    found += warnings.get_ip_warnings(cidr, f"{path}.except[{number}]")
     return found
 
 
@@ -130,16 +130,16 @@ NETWORK_POLICY = Kind(
     singular="networkpolicy",
     namespaced=True,
     short_names=("netpol",),
-    complete=add_missing("podSelector", dict, "spec"),
+    backfill=make_backfill_hook("podSelector", dict, "spec"),
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     has_generation=True,
     columns=(
-        columns.computed(
+        columns.computed_column(
             "Pod-Selector",
-            lambda obj: columns.label_selector(meta.spec(obj).get("podSelector")),
+            lambda obj: columns.format_selector(meta.spec(obj).get("podSelector")),
             description="Selector for the pods that the policy applies to.",
         ),
         AGE_COLUMN,

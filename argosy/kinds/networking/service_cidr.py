@@ -6,7 +6,14 @@ import ipaddress
 from typing import Final
 
 from argosy.kinds import columns
-from argosy.kinds.kind import AGE_COLUMN, OWN_METADATA, Kind, empty_status, keep_status, status_subresource
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    CLIENT_METADATA_FIELDS,
+    Kind,
+    preserve_status,
+    reset_status,
+    status_subresource,
+)
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, invalid_value, required
 from argosy.objects.types import JsonObject
@@ -14,35 +21,35 @@ from argosy.objects.types import JsonObject
 GROUP: Final = "networking.k8s.io"
 DEFAULT_NAME: Final = "kubernetes"
 """The name of the ServiceCIDR that holds the CIDR configured on the API servers."""
-IMMUTABLE: Final = "field is immutable"
+IMMUTABLE_MESSAGE: Final = "field is immutable"
 
 
-def cidrs(obj: JsonObject) -> list[str]:
+def get_cidrs(obj: JsonObject) -> list[str]:
     return list(meta.spec(obj).get("cidrs") or ())
 
 
-def is_usable(obj: JsonObject) -> bool:
+def can_allocate_ips(obj: JsonObject) -> bool:
     """Return whether new IPs can be allocated: the ServiceCIDR is neither being deleted nor marked as not ready."""
     ready = (item.get("status") for item in meta.status(obj).get("conditions") or () if item.get("type") == "Ready")
     return not meta.is_deleting(obj) and next(ready, "True") == "True"
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
-    ranges, path = cidrs(obj), "spec.cidrs"
+    ranges, path = get_cidrs(obj), "spec.cidrs"
     if not ranges:
         return [required(path, "at least one CIDR required")]
     if len(ranges) > 2:
         return [invalid_value(path, ranges, "may only hold up to 2 values")]
     errors: list[FieldError] = []
     for index, cidr in enumerate(ranges):
-        errors += [invalid_value(f"{path}[{index}]", cidr, text) for text in _complaints(cidr)]
+        errors += [invalid_value(f"{path}[{index}]", cidr, text) for text in _cidr_errors(cidr)]
     if not errors and len({ipaddress.ip_network(cidr).version for cidr in ranges}) < len(ranges):
         detail = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64"
         errors.append(invalid_value(path, ranges, detail))
     return errors
 
 
-def _complaints(cidr: str) -> list[str]:
+def _cidr_errors(cidr: str) -> list[str]:
     found = names.check_cidr(cidr)
     if found:
         return found
@@ -52,14 +59,14 @@ def _complaints(cidr: str) -> list[str]:
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Reject any change to the CIDRs except adding one for the second IP family."""
-    after, before = cidrs(new), cidrs(old)
+    after, before = get_cidrs(new), get_cidrs(old)
     if len(after) == len(before) or (len(before), len(after)) == (1, 2):
         return [
-            invalid_value(f"spec.cidrs[{index}]", after[index], IMMUTABLE)
+            invalid_value(f"spec.cidrs[{index}]", after[index], IMMUTABLE_MESSAGE)
             for index, cidr in enumerate(before)
             if after[index] != cidr
         ]
-    return [invalid_value("spec.cidrs", after, IMMUTABLE)]
+    return [invalid_value("spec.cidrs", after, IMMUTABLE_MESSAGE)]
 
 
 SERVICE_CIDR = Kind(
@@ -72,11 +79,13 @@ SERVICE_CIDR = Kind(
     subresources=(status_subresource(GROUP, "v1", "ServiceCIDR"),),
     validate=validate,
     validate_update=validate_update,
-    prepare_create=empty_status,
-    prepare_update=keep_status,
-    status_keeps_metadata=OWN_METADATA,
+    prepare_create=reset_status,
+    prepare_update=preserve_status,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
     columns=(
-        columns.computed("CIDRs", lambda obj: ",".join(cidrs(obj)), description="The CIDRs, one per IP family."),
+        columns.computed_column(
+            "CIDRs", lambda obj: ",".join(get_cidrs(obj)), description="The CIDRs, one per IP family."
+        ),
         AGE_COLUMN,
     ),
 )

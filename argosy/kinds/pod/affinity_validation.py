@@ -15,13 +15,13 @@ from argosy.objects.errors import (
 )
 from argosy.objects.types import JsonObject
 
-REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
-PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
-EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
-NODE_POLICIES = ("Honor", "Ignore")
+REQUIRED_TERMS = "requiredDuringSchedulingIgnoredDuringExecution"
+PREFERRED_TERMS = "preferredDuringSchedulingIgnoredDuringExecution"
+TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+NODE_INCLUSION_POLICIES = ("Honor", "Ignore")
 
 
-def validate_key(key: str, path: str) -> list[FieldError]:
+def validate_label_key(key: str, path: str) -> list[FieldError]:
     return [invalid_value(path, key, text) for text in names.check_qualified_name(key)]
 
 
@@ -42,7 +42,7 @@ def _validate_node_expression(item: JsonObject, path: str, check_values: bool) -
             )
     else:
         errors.append(invalid_value(f"{path}.operator", operator, "not a valid selector operator"))
-    errors += validate_key(item.get("key", ""), f"{path}.key")
+    errors += validate_label_key(item.get("key", ""), f"{path}.key")
     if check_values:
         for index, value in enumerate(values):
             errors += [
@@ -63,7 +63,9 @@ def _validate_node_field(item: JsonObject, path: str) -> list[FieldError]:
         errors.append(invalid_value(f"{path}.key", key, "not a valid field selector key"))
     else:
         for index, value in enumerate(values):
-            errors += [invalid_value(f"{path}.values[{index}]", value, text) for text in names.check_subdomain(value)]
+            errors += [
+                invalid_value(f"{path}.values[{index}]", value, text) for text in names.check_dns_subdomain(value)
+            ]
     return errors
 
 
@@ -95,10 +97,10 @@ def _validate_weight(weight: object, path: str) -> list[FieldError]:
 
 def _validate_node_affinity(affinity: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
-    if affinity.get(REQUIRED) is not None:
-        errors += validate_node_selector(affinity[REQUIRED], f"{path}.{REQUIRED}")
-    for index, term in enumerate(affinity.get(PREFERRED) or ()):
-        where = f"{path}.{PREFERRED}[{index}]"
+    if affinity.get(REQUIRED_TERMS) is not None:
+        errors += validate_node_selector(affinity[REQUIRED_TERMS], f"{path}.{REQUIRED_TERMS}")
+    for index, term in enumerate(affinity.get(PREFERRED_TERMS) or ()):
+        where = f"{path}.{PREFERRED_TERMS}[{index}]"
         errors += _validate_weight(term.get("weight"), where)
         errors += _validate_node_term(term.get("preference") or {}, f"{where}.preference", check_values=False)
     return errors
@@ -109,19 +111,19 @@ def _validate_pod_term(term: JsonObject, path: str) -> list[FieldError]:
     errors += validate_selector(term.get("labelSelector"), f"{path}.labelSelector")
     errors += validate_selector(term.get("namespaceSelector"), f"{path}.namespaceSelector")
     for name in term.get("namespaces") or ():
-        errors += [invalid_value(f"{path}.namespace", name, text) for text in names.check_label(name)]
+        errors += [invalid_value(f"{path}.namespace", name, text) for text in names.check_dns_label(name)]
     key = term.get("topologyKey", "")
     if not key:
         errors.append(required(f"{path}.topologyKey", "can not be empty"))
-    return errors + validate_key(key, f"{path}.topologyKey")
+    return errors + validate_label_key(key, f"{path}.topologyKey")
 
 
 def _validate_pod_affinity(affinity: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
-    for index, term in enumerate(affinity.get(REQUIRED) or ()):
-        errors += _validate_pod_term(term, f"{path}.{REQUIRED}[{index}]")
-    for index, term in enumerate(affinity.get(PREFERRED) or ()):
-        where = f"{path}.{PREFERRED}[{index}]"
+    for index, term in enumerate(affinity.get(REQUIRED_TERMS) or ()):
+        errors += _validate_pod_term(term, f"{path}.{REQUIRED_TERMS}[{index}]")
+    for index, term in enumerate(affinity.get(PREFERRED_TERMS) or ()):
+        where = f"{path}.{PREFERRED_TERMS}[{index}]"
         errors += _validate_weight(term.get("weight"), where)
         errors += _validate_pod_term(term.get("podAffinityTerm") or {}, f"{where}.podAffinityTerm")
     return errors
@@ -139,7 +141,7 @@ def validate_affinity(affinity: JsonObject | None, path: str) -> list[FieldError
     return errors
 
 
-def validate_spread(constraints: list[JsonObject], path: str) -> list[FieldError]:
+def validate_topology_spread(constraints: list[JsonObject], path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     last = {
         (item.get("topologyKey", ""), item.get("whenUnsatisfiable", "")): at for at, item in enumerate(constraints)
@@ -164,8 +166,8 @@ def validate_spread(constraints: list[JsonObject], path: str) -> list[FieldError
                 detail = f"can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {action}"
                 errors.append(invalid_value(f"{where}.minDomains", domains, detail))
         for field in ("nodeAffinityPolicy", "nodeTaintsPolicy"):
-            if item.get(field) is not None and item[field] not in NODE_POLICIES:
-                errors.append(not_supported(f"{where}.{field}", item[field], NODE_POLICIES))
+            if item.get(field) is not None and item[field] not in NODE_INCLUSION_POLICIES:
+                errors.append(not_supported(f"{where}.{field}", item[field], NODE_INCLUSION_POLICIES))
         errors += validate_selector(item.get("labelSelector"), f"{where}.labelSelector")
         errors += _validate_label_keys(item, where, "matchLabelKeys")
     return errors
@@ -180,7 +182,7 @@ def _validate_label_keys(item: JsonObject, path: str, *fields: str) -> list[Fiel
             errors.append(forbidden_field(where, "must not be specified when labelSelector is not set"))
             continue
         for index, key in enumerate(keys):
-            errors += validate_key(key, f"{where}[{index}]")
+            errors += validate_label_key(key, f"{where}[{index}]")
     return errors + _validate_matched_once(item, path) if item.get("matchLabelKeys") else errors
 
 
@@ -211,7 +213,7 @@ def validate_tolerations(tolerations: list[JsonObject], path: str) -> list[Field
         where = f"{path}[{index}]"
         key, operator, value, effect = (item.get(name) or "" for name in ("key", "operator", "value", "effect"))
         if key:
-            errors += validate_key(key, f"{where}.key")
+            errors += validate_label_key(key, f"{where}.key")
         elif operator != "Exists":
             detail = 'operator must be Exists when `key` is empty, which means "match all values and all keys"'
             errors.append(invalid_value(f"{where}.operator", operator, detail))
@@ -228,6 +230,6 @@ def validate_tolerations(tolerations: list[JsonObject], path: str) -> list[Field
                 errors.append(invalid_value(f"{where}.operator", value, detail))
         else:
             errors.append(not_supported(f"{where}.operator", operator, ["Equal", "Exists"]))
-        if effect and effect not in EFFECTS:
-            errors.append(not_supported(f"{where}.effect", effect, EFFECTS))
+        if effect and effect not in TAINT_EFFECTS:
+            errors.append(not_supported(f"{where}.effect", effect, TAINT_EFFECTS))
     return errors

@@ -10,16 +10,16 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from argosy.kinds.pod.container_validation import each_container, validate_apparmor
-from argosy.kinds.pod.volume_validation import validate_local_path
+from argosy.kinds.pod.container_validation import iter_containers, validate_apparmor
+from argosy.kinds.pod.volume_validation import validate_relative_path
 from argosy.objects import meta
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value
 from argosy.objects.types import JsonObject
 
-DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
-SECCOMP_POD: Final = "seccomp.security.alpha.kubernetes.io/pod"
-SECCOMP_CONTAINER: Final = "container.seccomp.security.alpha.kubernetes.io/"
-APPARMOR: Final = "container.apparmor.security.beta.kubernetes.io/"
+DELETION_COST_ANNOTATION: Final = "controller.kubernetes.io/pod-deletion-cost"
+POD_SECCOMP_ANNOTATION: Final = "seccomp.security.alpha.kubernetes.io/pod"
+CONTAINER_SECCOMP_PREFIX: Final = "container.seccomp.security.alpha.kubernetes.io/"
+APPARMOR_PREFIX: Final = "container.apparmor.security.beta.kubernetes.io/"
 _LOCAL: Final = "localhost/"
 _APPARMOR_TYPES: Final = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
 _SECCOMP_TYPES: Final = {**_APPARMOR_TYPES, "docker/default": "RuntimeDefault"}
@@ -37,8 +37,10 @@ def _is_cost(text: str) -> bool:
     return len(text) < 100 and _COST.fullmatch(text) is not None and -(1 << 31) <= int(text) < 1 << 31
 
 
-def _name_profiles(annotations: Mapping[str, str]) -> bool:
-    return any(key.startswith((SECCOMP_POD, SECCOMP_CONTAINER, APPARMOR)) for key in annotations)
+def _has_profile_annotations(annotations: Mapping[str, str]) -> bool:
+    return any(
+        key.startswith((POD_SECCOMP_ANNOTATION, CONTAINER_SECCOMP_PREFIX, APPARMOR_PREFIX)) for key in annotations
+    )
 
 
 def validate(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
@@ -47,41 +49,43 @@ def validate(annotations: Mapping[str, str], spec: JsonObject, path: str) -> lis
         if key == meta.MIRROR and not spec.get("nodeName"):
             detail = "must set spec.nodeName if mirror pod annotation is set"
             errors.append(invalid_value(f"{path}[{key}]", text, detail))
-        elif key == DELETION_COST and not _is_cost(text):
+        elif key == DELETION_COST_ANNOTATION and not _is_cost(text):
             errors.append(invalid_value(f"{path}[{key}]", text, "must be a 32bit integer"))
-        elif key == SECCOMP_POD or key.startswith(SECCOMP_CONTAINER):
+        elif key == POD_SECCOMP_ANNOTATION or key.startswith(CONTAINER_SECCOMP_PREFIX):
             errors += _validate_seccomp(text, f"{path}.{key}")
-        elif key.startswith(APPARMOR):
-            errors += _validate_apparmor(key.removeprefix(APPARMOR), text, spec, f"{path}[{key}]")
+        elif key.startswith(APPARMOR_PREFIX):
+            errors += _validate_apparmor(key.removeprefix(APPARMOR_PREFIX), text, spec, f"{path}[{key}]")
     return errors
 
 
 def _validate_seccomp(text: str, path: str) -> list[FieldError]:
     if text.startswith(_LOCAL):
-        return validate_local_path(text.removeprefix(_LOCAL), path)
+        return validate_relative_path(text.removeprefix(_LOCAL), path)
     return [] if text in _SECCOMP_TYPES else [invalid_value(path, text, "must be a valid seccomp profile")]
 
 
 def _validate_apparmor(name: str, text: str, spec: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
-    if all(container.get("name") != name for _, container in each_container(spec, "")):
+    if all(container.get("name") != name for _, container in iter_containers(spec, "")):
         errors.append(invalid_value(path, name, "container not found"))
     if text and _profile(text, _APPARMOR_TYPES) is None:
         errors.append(invalid_value(path, text, f'invalid AppArmor profile name: "{text}"'))
     return errors
 
 
-def validate_profiles(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
+def validate_profiles_match(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
     """Validate that a seccomp or AppArmor annotation and its field name the same profile if both are set."""
-    if not _name_profiles(annotations):
+    if not _has_profile_annotations(annotations):
         return []
     shared = spec.get("securityContext") or {}
-    errors = _compare("seccomp", annotations.get(SECCOMP_POD), shared.get("seccompProfile"), path)
-    for where, container in each_container(spec, path):
+    errors = _compare("seccomp", annotations.get(POD_SECCOMP_ANNOTATION), shared.get("seccompProfile"), path)
+    for where, container in iter_containers(spec, path):
         own, name = container.get("securityContext") or {}, container.get("name", "")
-        errors += _compare("seccomp", annotations.get(SECCOMP_CONTAINER + name), own.get("seccompProfile"), where)
+        errors += _compare(
+            "seccomp", annotations.get(CONTAINER_SECCOMP_PREFIX + name), own.get("seccompProfile"), where
+        )
         profile = own.get("appArmorProfile") or shared.get("appArmorProfile")
-        errors += _compare("apparmor", annotations.get(APPARMOR + name), profile, where)
+        errors += _compare("apparmor", annotations.get(APPARMOR_PREFIX + name), profile, where)
     return errors
 
 
@@ -89,10 +93,10 @@ def _compare(what: str, text: str | None, profile: JsonObject | None, path: str)
     if text is None or not profile:
         return []
     field, types = ("seccompProfile", _SECCOMP_TYPES) if what == "seccomp" else ("appArmorProfile", _APPARMOR_TYPES)
-    said, path = _profile(text, types) or {}, f"{path}.securityContext.{field}"
-    if said.get("type") != profile.get("type"):
+    annotated, path = _profile(text, types) or {}, f"{path}.securityContext.{field}"
+    if annotated.get("type") != profile.get("type"):
         return [forbidden_field(f"{path}.type", f"{what} type in annotation and field must match")]
-    if said.get("type") == "Localhost" and said["localhostProfile"] != profile.get("localhostProfile"):
+    if annotated.get("type") == "Localhost" and annotated["localhostProfile"] != profile.get("localhostProfile"):
         return [forbidden_field(f"{path}.localhostProfile", f"{what} profile in annotation and field must match")]
     return []
 
@@ -104,20 +108,20 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
         return []
     errors: list[FieldError] = []
     for key in {**before, **after}:
-        if (key == meta.MIRROR or key.startswith(APPARMOR)) and after.get(key) != before.get(key):
+        if (key == meta.MIRROR or key.startswith(APPARMOR_PREFIX)) and after.get(key) != before.get(key):
             verb = "remove or update" if key in before else "add"
             what = "mirror pod annotation" if key == meta.MIRROR else "AppArmor annotations"
             errors.append(forbidden_field(f"metadata.annotations[{key}]", f"may not {verb} {what}"))
     return errors
 
 
-def adopt_apparmor(pod: JsonObject) -> None:
+def copy_apparmor_to_fields(pod: JsonObject) -> None:
     """Copy a new pod's AppArmor annotations to its containers' appArmorProfile, as kubelets read only the field."""
     annotations, spec = meta.annotations(pod), meta.spec(pod)
-    if not _name_profiles(annotations) or (spec.get("os") or {}).get("name") == "windows":
+    if not _has_profile_annotations(annotations) or (spec.get("os") or {}).get("name") == "windows":
         return
     shared = (spec.get("securityContext") or {}).get("appArmorProfile")
-    for _, container in each_container(spec, ""):
-        profile = _profile(annotations.get(APPARMOR + container.get("name", ""), ""), _APPARMOR_TYPES)
+    for _, container in iter_containers(spec, ""):
+        profile = _profile(annotations.get(APPARMOR_PREFIX + container.get("name", ""), ""), _APPARMOR_TYPES)
         if profile not in (None, shared) and not validate_apparmor(profile, ""):
             container.setdefault("securityContext", {}).setdefault("appArmorProfile", profile)

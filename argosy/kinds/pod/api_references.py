@@ -55,7 +55,7 @@ _PROJECTIONS: Final = {
 }
 
 
-def references(pod: JsonObject, resource: str) -> set[str]:
+def get_referenced_names(pod: JsonObject, resource: str) -> set[str]:
     """Return the names of the pod's Secrets, ConfigMaps, PVCs or ServiceAccount, depending on `resource`.
 
     The result can include the empty string.
@@ -74,7 +74,7 @@ def references(pod: JsonObject, resource: str) -> set[str]:
     if secret:
         found |= {str(item.get("name", "")) for item in spec.get("imagePullSecrets") or ()}
     for volume in spec.get("volumes") or ():
-        found |= _of_volume(volume, secret)
+        found |= _volume_references(volume, secret)
     for field in ("containers", "initContainers", "ephemeralContainers"):
         for container in spec.get(field) or ():
             for source in container.get("envFrom") or ():
@@ -85,7 +85,7 @@ def references(pod: JsonObject, resource: str) -> set[str]:
     return found
 
 
-def _of_volume(volume: JsonObject, secret: bool) -> set[str]:
+def _volume_references(volume: JsonObject, secret: bool) -> set[str]:
     found = {str((volume.get("secret") or {}).get("secretName", "") if secret else "")}
     if not secret:
         found.add(str((volume.get("configMap") or {}).get("name", "")))
@@ -100,20 +100,20 @@ def _of_volume(volume: JsonObject, secret: bool) -> set[str]:
     return found
 
 
-def first_reference(pod: JsonObject) -> str:
+def first_referenced_resource(pod: JsonObject) -> str:
     """Return the resource type of the first API object that the pod references, or an empty string."""
     spec = meta.spec(pod)
     if spec.get("serviceAccountName"):
         return "serviceaccounts"
     for resource in ("secrets", "configmaps"):
-        if any(references(pod, resource)):
+        if any(get_referenced_names(pod, resource)):
             return resource
     if spec.get("resourceClaims"):
         return "resourceclaims"
-    return next((found for volume in spec.get("volumes") or () if (found := _needed_by(volume))), "")
+    return next((found for volume in spec.get("volumes") or () if (found := _volume_dependency(volume))), "")
 
 
-def _needed_by(volume: JsonObject) -> str:
+def _volume_dependency(volume: JsonObject) -> str:
     """Return the resource type that a volume depends on, or an empty string. Unknown sources count as dependent."""
     for source, value in volume.items():
         if source == "name" or source in _LOCAL_VOLUMES or value is None:

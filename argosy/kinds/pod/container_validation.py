@@ -8,9 +8,9 @@ from argosy.kinds import resource_lists
 from argosy.kinds.pod.volume_validation import (
     validate_field_reference,
     validate_file_path,
-    validate_local_path,
     validate_no_backsteps,
     validate_pull_policy,
+    validate_relative_path,
     validate_resource_reference,
 )
 from argosy.objects import names
@@ -29,26 +29,26 @@ from argosy.objects.errors import (
 from argosy.objects.types import JsonObject
 
 PROTOCOLS = ("SCTP", "TCP", "UDP")
-MESSAGE_POLICIES = ("File", "FallbackToLogsOnError")
-ENV_FIELDS = (
+TERMINATION_MESSAGE_POLICIES = ("File", "FallbackToLogsOnError")
+ENV_FIELD_REF_PATHS = (
     "metadata.name", "metadata.namespace", "metadata.uid", "spec.nodeName", "spec.serviceAccountName",
     "status.hostIP", "status.hostIPs", "status.podIP", "status.podIPs",
 )  # fmt: skip
 ENV_SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef")
-PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")
+PROFILE_TYPES = ("Localhost", "RuntimeDefault", "Unconfined")
 """Types of seccomp and AppArmor profiles."""
-PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
-RECURSIVE = ("Disabled", "Enabled", "IfPossible")
-RESTARTS = ("Always", "Never", "OnFailure")
+MOUNT_PROPAGATION_MODES = ("Bidirectional", "HostToContainer", "None")
+RECURSIVE_READ_ONLY_MODES = ("Disabled", "Enabled", "IfPossible")
+RESTART_POLICIES = ("Always", "Never", "OnFailure")
 RESTART_ACTIONS = ("Restart", "RestartAllContainers")
 MAX_PROFILE_BYTES = 4095
-MAX_RULES = 20
+MAX_RESTART_RULES = 20
 MAX_EXIT_CODES = 255
-MAX_ID = (1 << 31) - 1
-ID_MESSAGE = f"must be between 0 and {MAX_ID}, inclusive"
+MAX_UID_OR_GID = (1 << 31) - 1
+ID_RANGE_MESSAGE = f"must be between 0 and {MAX_UID_OR_GID}, inclusive"
 
 
-def each_container(spec: JsonObject, path: str) -> Iterator[tuple[str, JsonObject]]:
+def iter_containers(spec: JsonObject, path: str) -> Iterator[tuple[str, JsonObject]]:
     """Yield the field path and spec of every init, regular and ephemeral container."""
     for group in ("initContainers", "containers", "ephemeralContainers"):
         for index, container in enumerate(spec.get(group) or ()):
@@ -83,7 +83,7 @@ def _validate_ports(ports: list[JsonObject], path: str) -> list[FieldError]:
 
 def _validate_key_reference(reference: JsonObject, path: str) -> list[FieldError]:
     name, key = reference.get("name", ""), reference.get("key", "")
-    errors = [invalid_value(f"{path}.name", name, text) for text in names.check_subdomain(name)]
+    errors = [invalid_value(f"{path}.name", name, text) for text in names.check_dns_subdomain(name)]
     if not key:
         errors.append(required(f"{path}.key"))
     else:
@@ -115,7 +115,7 @@ def _validate_env_source(variable: JsonObject, volumes: Mapping[str, JsonObject]
     for name in found:
         reference, where = source[name], f"{path}.{name}"
         if name == "fieldRef":
-            errors += validate_field_reference(reference, ENV_FIELDS, where)
+            errors += validate_field_reference(reference, ENV_FIELD_REF_PATHS, where)
         elif name == "resourceFieldRef":
             errors += validate_resource_reference(reference, where, in_volume=False)
         elif name in ("configMapKeyRef", "secretKeyRef"):
@@ -154,7 +154,7 @@ def _validate_env(container: JsonObject, volumes: Mapping[str, JsonObject], path
                 errors.append(required(f"{where}.{name}.name"))
             else:
                 errors += [
-                    invalid_value(f"{where}.{name}.name", target, text) for text in names.check_subdomain(target)
+                    invalid_value(f"{where}.{name}.name", target, text) for text in names.check_dns_subdomain(target)
                 ]
         if not found:
             detail = "must specify one of: `configMapRef` or `secretRef`"
@@ -188,12 +188,12 @@ def _validate_mounts(container: JsonObject, volumes: Mapping[str, JsonObject], p
             errors.append(invalid_value(f"{where}.mountPath", point, detail))
         inner, expression = mount.get("subPath", ""), mount.get("subPathExpr", "")
         if inner:
-            errors += validate_local_path(inner, f"{path}.volumeMounts.subPath")
+            errors += validate_relative_path(inner, f"{path}.volumeMounts.subPath")
         if expression:
             if inner:
                 detail = "subPathExpr and subPath are mutually exclusive"
                 errors.append(invalid_value(f"{where}.subPathExpr", expression, detail))
-            errors += validate_local_path(expression, f"{path}.volumeMounts.subPathExpr")
+            errors += validate_relative_path(expression, f"{path}.volumeMounts.subPathExpr")
         errors += _validate_propagation(mount, container, f"{path}.volumeMounts")
     return errors
 
@@ -201,14 +201,14 @@ def _validate_mounts(container: JsonObject, volumes: Mapping[str, JsonObject], p
 def _validate_propagation(mount: JsonObject, container: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     propagation, below = mount.get("mountPropagation"), mount.get("recursiveReadOnly")
-    if propagation is not None and propagation not in PROPAGATIONS:
-        errors.append(not_supported(f"{path}.mountPropagation", propagation, PROPAGATIONS))
+    if propagation is not None and propagation not in MOUNT_PROPAGATION_MODES:
+        errors.append(not_supported(f"{path}.mountPropagation", propagation, MOUNT_PROPAGATION_MODES))
     if propagation == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
         detail = "Bidirectional mount propagation is available only to privileged containers"
         errors.append(forbidden_field(f"{path}.mountPropagation", detail))
     where = f"{path}.recursiveReadOnly"
-    if below not in (None, *RECURSIVE):
-        errors.append(not_supported(where, below, RECURSIVE))
+    if below not in (None, *RECURSIVE_READ_ONLY_MODES):
+        errors.append(not_supported(where, below, RECURSIVE_READ_ONLY_MODES))
     elif below in ("Enabled", "IfPossible"):
         if not mount.get("readOnly"):
             errors.append(forbidden_field(where, "may only be specified when readOnly is true"))
@@ -254,11 +254,11 @@ def _validate_devices(container: JsonObject, volumes: Mapping[str, JsonObject], 
     return errors
 
 
-def validate_ids(context: JsonObject, fields: tuple[str, ...], path: str) -> list[FieldError]:
+def validate_uids_and_gids(context: JsonObject, fields: tuple[str, ...], path: str) -> list[FieldError]:
     return [
-        invalid_value(f"{path}.{field}", context[field], ID_MESSAGE)
+        invalid_value(f"{path}.{field}", context[field], ID_RANGE_MESSAGE)
         for field in fields
-        if isinstance(context.get(field), int) and not 0 <= context[field] <= MAX_ID
+        if isinstance(context.get(field), int) and not 0 <= context[field] <= MAX_UID_OR_GID
     ]
 
 
@@ -269,13 +269,13 @@ def validate_seccomp(profile: JsonObject | None, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     if not kind:
         errors.append(required(f"{path}.type", "type is required when seccompProfile is set"))
-    elif kind not in PROFILES:
-        errors.append(not_supported(f"{path}.type", kind, PROFILES))
+    elif kind not in PROFILE_TYPES:
+        errors.append(not_supported(f"{path}.type", kind, PROFILE_TYPES))
     if kind == "Localhost":
         if local is None:
             errors.append(required(f"{path}.localhostProfile", "must be set when seccomp type is Localhost"))
         else:
-            errors += validate_local_path(local, f"{path}.localhostProfile")
+            errors += validate_relative_path(local, f"{path}.localhostProfile")
     elif local is not None:
         detail = "can only be set when seccomp type is Localhost"
         errors.append(invalid_value(f"{path}.localhostProfile", profile, detail))
@@ -288,8 +288,8 @@ def validate_apparmor(profile: JsonObject | None, path: str) -> list[FieldError]
     kind, local, where = profile.get("type", ""), profile.get("localhostProfile"), f"{path}.localhostProfile"
     if not kind:
         return [required(f"{path}.type", "type is required when appArmorProfile is set")]
-    if kind not in PROFILES:
-        return [not_supported(f"{path}.type", kind, PROFILES)]
+    if kind not in PROFILE_TYPES:
+        return [not_supported(f"{path}.type", kind, PROFILE_TYPES)]
     if kind != "Localhost":
         detail = "can only be set when AppArmor type is Localhost"
         return [] if local is None else [invalid_value(where, local, detail)]
@@ -303,7 +303,7 @@ def validate_apparmor(profile: JsonObject | None, path: str) -> list[FieldError]
 def _validate_security(context: JsonObject | None, path: str) -> list[FieldError]:
     if context is None:
         return []
-    errors = validate_ids(context, ("runAsUser", "runAsGroup"), path)
+    errors = validate_uids_and_gids(context, ("runAsUser", "runAsGroup"), path)
     if context.get("allowPrivilegeEscalation") is False:
         if context.get("privileged"):
             detail = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"
@@ -319,16 +319,16 @@ def _validate_security(context: JsonObject | None, path: str) -> list[FieldError
     return errors + validate_apparmor(context.get("appArmorProfile"), f"{path}.appArmorProfile")
 
 
-def validate_restart(container: JsonObject, path: str) -> list[FieldError]:
+def validate_restart_policy(container: JsonObject, path: str) -> list[FieldError]:
     """Validate a container's restartPolicy and restartPolicyRules, which override the pod's policy (KEP-5307)."""
     errors: list[FieldError] = []
     policy, rules = container.get("restartPolicy"), container.get("restartPolicyRules") or []
     if policy is None and rules:
         errors.append(required(f"{path}.restartPolicy", "must specify restartPolicy when restart rules are used"))
-    elif policy not in (None, *RESTARTS):
-        errors.append(not_supported(f"{path}.restartPolicy", policy, RESTARTS))
-    if len(rules) > MAX_RULES:
-        errors.append(too_many(f"{path}.restartPolicyRules", len(rules), MAX_RULES))
+    elif policy not in (None, *RESTART_POLICIES):
+        errors.append(not_supported(f"{path}.restartPolicy", policy, RESTART_POLICIES))
+    if len(rules) > MAX_RESTART_RULES:
+        errors.append(too_many(f"{path}.restartPolicyRules", len(rules), MAX_RESTART_RULES))
     for index, rule in enumerate(rules):
         where, codes = f"{path}.restartPolicyRules[{index}]", rule.get("exitCodes")
         if rule.get("action") not in RESTART_ACTIONS:
@@ -350,12 +350,12 @@ def validate_container(container: JsonObject, volumes: Mapping[str, JsonObject],
     if not name:
         errors.append(required(f"{path}.name"))
     else:
-        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_label(name)]
+        errors += [invalid_value(f"{path}.name", name, text) for text in names.check_dns_label(name)]
     if not container.get("image"):
         errors.append(required(f"{path}.image"))
     message = container.get("terminationMessagePolicy", "")
-    if message not in MESSAGE_POLICIES:
-        errors.append(not_supported(f"{path}.terminationMessagePolicy", message, MESSAGE_POLICIES))
+    if message not in TERMINATION_MESSAGE_POLICIES:
+        errors.append(not_supported(f"{path}.terminationMessagePolicy", message, TERMINATION_MESSAGE_POLICIES))
     errors += _validate_ports(container.get("ports") or [], f"{path}.ports")
     errors += _validate_env(container, volumes, path)
     errors += _validate_mounts(container, volumes, path) + _validate_devices(container, volumes, path)

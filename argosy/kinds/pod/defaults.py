@@ -8,15 +8,15 @@ from argosy.kinds import resource_lists, volume_claim_spec
 from argosy.kinds.pod import pod_resources
 from argosy.objects.types import JsonObject
 
-TERMINATION_GRACE_S = 30
-DEFAULT_MODE = 0o644
-SCHEDULER = "default-scheduler"
-PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
+DEFAULT_TERMINATION_GRACE_S = 30
+DEFAULT_FILE_MODE = 0o644
+DEFAULT_SCHEDULER_NAME = "default-scheduler"
+PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
 PROBE_DEFAULTS = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
 
 
 # Defaults of volume sources, which apply to both pod volumes and PersistentVolumes.
-SOURCE_DEFAULTS: dict[str, JsonObject] = {
+VOLUME_SOURCE_DEFAULTS: dict[str, JsonObject] = {
     "azureDisk": {"cachingMode": "ReadWrite", "kind": "Shared", "fsType": "ext4", "readOnly": False},
     "iscsi": {"iscsiInterface": "default"},
     "rbd": {"pool": "rbd", "user": "admin", "keyring": "/etc/ceph/keyring"},
@@ -25,18 +25,18 @@ SOURCE_DEFAULTS: dict[str, JsonObject] = {
 _LABEL = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*"
 _HOST = rf"(?:{_LABEL}(?:\.{_LABEL})*|\[[0-9a-fA-F:]+\])(?::[0-9]+)?"
 _PART = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
-IMAGE = re.compile(
+IMAGE_REFERENCE_PATTERN = re.compile(
     rf"(?:{_HOST}/)?{_PART}(?:/{_PART})*(?::(?P<tag>\w[\w.-]{{0,127}}))?(?P<digest>@\w[\w.+-]*:[0-9a-fA-F]{{32,}})?",
     re.ASCII,
 )
 
 
-def pull_policy(image: str) -> str:
+def default_pull_policy(image: str) -> str:
     """Return the default pull policy: Always for the tag `latest` or for neither tag nor digest, else IfNotPresent.
 
     An invalid image reference also gets IfNotPresent.
     """
-    found = IMAGE.fullmatch(image)
+    found = IMAGE_REFERENCE_PATTERN.fullmatch(image)
     if found is None:
         return "IfNotPresent"
     is_latest = found["tag"] == "latest" or not (found["tag"] or found["digest"])
@@ -68,7 +68,7 @@ def default_container(container: JsonObject) -> None:
     _fill(
         container,
         {
-            "imagePullPolicy": pull_policy(str(container.get("image", ""))),
+            "imagePullPolicy": default_pull_policy(str(container.get("image", ""))),
             "terminationMessagePath": "/dev/termination-log",
             "terminationMessagePolicy": "File",
         },
@@ -76,7 +76,7 @@ def default_container(container: JsonObject) -> None:
     container.setdefault("resources", {})
     for port in container.get("ports") or ():
         _fill(port, {"protocol": "TCP"})
-    for name in PROBES:
+    for name in PROBE_FIELDS:
         if isinstance(container.get(name), dict):
             _default_probe(container[name])
     lifecycle = container.get("lifecycle")
@@ -87,8 +87,8 @@ def default_container(container: JsonObject) -> None:
         _default_field_ref(variable.get("valueFrom"))
     requirements = container.get("resources")
     if isinstance(requirements, dict):
-        resource_lists.canonicalise(requirements.get("limits"))
-        resource_lists.canonicalise(requirements.get("requests"))
+        resource_lists.canonicalize_quantities(requirements.get("limits"))
+        resource_lists.canonicalize_quantities(requirements.get("requests"))
 
 
 def _default_field_ref(source: JsonObject | None) -> None:
@@ -105,11 +105,11 @@ def _default_downward(items: object) -> None:
         _default_field_ref(item)
 
 
-def default_source(holder: JsonObject) -> None:
+def default_volume_source(holder: JsonObject) -> None:
     """Apply the volume source defaults shared by pod volumes and PersistentVolumes."""
     if isinstance(holder.get("hostPath"), dict):
         holder["hostPath"].setdefault("type", "")
-    for name, defaults in SOURCE_DEFAULTS.items():
+    for name, defaults in VOLUME_SOURCE_DEFAULTS.items():
         if isinstance(holder.get(name), dict):
             _fill(holder[name], defaults)
 
@@ -119,8 +119,8 @@ def default_volume(volume: JsonObject) -> None:
         volume["emptyDir"] = {}
     for source in ("secret", "configMap", "downwardAPI", "projected"):
         if isinstance(volume.get(source), dict):
-            _fill(volume[source], {"defaultMode": DEFAULT_MODE})
-    default_source(volume)
+            _fill(volume[source], {"defaultMode": DEFAULT_FILE_MODE})
+    default_volume_source(volume)
     if isinstance(volume.get("downwardAPI"), dict):
         _default_downward(volume["downwardAPI"].get("items"))
     if isinstance(volume.get("projected"), dict):
@@ -130,7 +130,7 @@ def default_volume(volume: JsonObject) -> None:
             if isinstance(source_item.get("downwardAPI"), dict):
                 _default_downward(source_item["downwardAPI"].get("items"))
     if isinstance(volume.get("image"), dict):
-        _fill(volume["image"], {"pullPolicy": pull_policy(str(volume["image"].get("reference", "")))})
+        _fill(volume["image"], {"pullPolicy": default_pull_policy(str(volume["image"].get("reference", "")))})
     if isinstance(volume.get("ephemeral"), dict):
         template = volume["ephemeral"].get("volumeClaimTemplate")
         if isinstance(template, dict):
@@ -146,8 +146,8 @@ def default_pod_spec(spec: JsonObject) -> None:
         {
             "dnsPolicy": "ClusterFirst",
             "restartPolicy": "Always",
-            "terminationGracePeriodSeconds": TERMINATION_GRACE_S,
-            "schedulerName": SCHEDULER,
+            "terminationGracePeriodSeconds": DEFAULT_TERMINATION_GRACE_S,
+            "schedulerName": DEFAULT_SCHEDULER_NAME,
         },
     )
     if spec.get("securityContext") is None:
@@ -162,9 +162,9 @@ def default_pod_spec(spec: JsonObject) -> None:
     for group in ("initContainers", "containers", "ephemeralContainers"):
         for container in spec.get(group) or ():
             default_container(container)
-    resource_lists.canonicalise(spec.get("overhead"))
+    resource_lists.canonicalize_quantities(spec.get("overhead"))
     for side in ("limits", "requests"):
-        resource_lists.canonicalise((spec.get("resources") or {}).get(side))
+        resource_lists.canonicalize_quantities((spec.get("resources") or {}).get(side))
     for constraint in spec.get("topologySpreadConstraints") or ():
         for policy, value in (("nodeAffinityPolicy", "Honor"), ("nodeTaintsPolicy", "Ignore")):
             if constraint.get(policy) == "":
@@ -193,7 +193,7 @@ def _requests_from_limits(container: JsonObject) -> None:
     requirements["requests"] = requests
 
 
-def _claim_host_ports(spec: JsonObject) -> None:
+def _default_host_ports(spec: JsonObject) -> None:
     """Default hostPort to containerPort in a hostNetwork pod.
 
     Templates are not defaulted, because their host ports would remain after hostNetwork is turned off.
@@ -207,7 +207,7 @@ def _claim_host_ports(spec: JsonObject) -> None:
                     port["hostPort"] = port.get("containerPort")
 
 
-def _settle_addresses(status: JsonObject) -> None:
+def _normalize_pod_ips(status: JsonObject) -> None:
     """Make podIP the first entry of podIPs. If they disagree podIP wins, because old kubelets set only that."""
     first, every = status.get("podIP"), status.get("podIPs") or []
     if first and (not every or every[0].get("ip") != first):
@@ -218,7 +218,7 @@ def _settle_addresses(status: JsonObject) -> None:
 
 def default_status(pod: JsonObject) -> None:
     if isinstance(pod.get("status"), dict):
-        _settle_addresses(pod["status"])
+        _normalize_pod_ips(pod["status"])
 
 
 def default(pod: JsonObject) -> None:
@@ -229,7 +229,7 @@ def default(pod: JsonObject) -> None:
     if spec.get("enableServiceLinks") is None:
         spec["enableServiceLinks"] = True
     default_pod_spec(spec)
-    _claim_host_ports(spec)
+    _default_host_ports(spec)
     for group in ("initContainers", "containers"):
         for container in spec.get(group) or ():
             _requests_from_limits(container)

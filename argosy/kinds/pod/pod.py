@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.kinds.columns import text_at
+from argosy.kinds.columns import get_str
 from argosy.kinds.kind import FieldGetter, Kind, Subresource, proxy_subresource, status_subresource
 from argosy.kinds.pod import summary as pod_columns
 from argosy.kinds.pod.defaults import default, default_status
@@ -10,12 +10,12 @@ from argosy.kinds.pod.resize import validate_resize
 from argosy.kinds.pod.strategy import grace_period_s, prepare_create, prepare_status_update, prepare_update
 from argosy.kinds.pod.update import validate_status_update, validate_update
 from argosy.kinds.pod.validation import validate, validate_create
-from argosy.kinds.pod.warnings import of_pod
+from argosy.kinds.pod.warnings import get_pod_warnings
 from argosy.objects.types import JsonObject
 
 
 def _field(*path: str) -> FieldGetter:
-    return lambda obj: text_at(obj, *path)
+    return lambda obj: get_str(obj, *path)
 
 
 def _host_network(obj: JsonObject) -> str:
@@ -51,7 +51,7 @@ POD = Kind(
     default=default,
     default_status=default_status,
     validate=validate,
-    warnings=of_pod,
+    warnings=get_pod_warnings,
     validate_create=validate_create,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
@@ -59,8 +59,8 @@ POD = Kind(
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     prepare_status_update=prepare_status_update,
-    status_keeps_metadata=("ownerReferences",),
-    columns=pod_columns.COLUMNS,
+    status_readonly_metadata=("ownerReferences",),
+    columns=pod_columns.POD_COLUMNS,
     fields={
         "spec.nodeName": _field("spec", "nodeName"),
         "spec.host": _field("spec", "nodeName"),

@@ -10,13 +10,13 @@ from typing import Final
 
 from argosy.kinds import resource_lists
 from argosy.objects import quantity
+from argosy.objects.effective_resources import effective_resources
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported
-from argosy.objects.pod_peak import pod_peak
 from argosy.objects.quantity import Quantity
 from argosy.objects.types import JsonObject
 
-COMPUTE: Final = ("cpu", "memory")
-SUPPORTED: Final = ("cpu", resource_lists.HUGE_PAGES_PREFIX, "memory")
+COMPUTE_RESOURCES: Final = ("cpu", "memory")
+POD_LEVEL_RESOURCES: Final = ("cpu", resource_lists.HUGE_PAGES_PREFIX, "memory")
 
 
 def _amounts(listed: Mapping[str, object]) -> dict[str, Quantity]:
@@ -30,63 +30,63 @@ def _amounts(listed: Mapping[str, object]) -> dict[str, Quantity]:
     return found
 
 
-def _together(spec: JsonObject, field: str = "requests") -> dict[str, Quantity]:
+def _container_totals(spec: JsonObject, field: str = "requests") -> dict[str, Quantity]:
     """Return the peak aggregate requests or limits of the pod's containers."""
     containers = {group: spec.get(group) for group in ("containers", "initContainers")}
-    return pod_peak({"spec": containers}, field, _amounts)
+    return effective_resources({"spec": containers}, field, _amounts)
 
 
 def default_requests(spec: JsonObject) -> None:
     """Default pod-level requests in place if there are pod-level limits: to the containers' total, else the limit."""
-    own = spec.get("resources")
-    if isinstance(own, dict) and (own.get("limits") or own.get("requests")):
-        _default_huge_pages(spec, own)
-    limits = own.get("limits") if isinstance(own, dict) else None
-    if not isinstance(own, dict) or not limits:
+    pod_level = spec.get("resources")
+    if isinstance(pod_level, dict) and (pod_level.get("limits") or pod_level.get("requests")):
+        _default_huge_pages(spec, pod_level)
+    limits = pod_level.get("limits") if isinstance(pod_level, dict) else None
+    if not isinstance(pod_level, dict) or not limits:
         return
-    together = {name: str(amount) for name, amount in _together(spec).items() if name in COMPUTE}
+    totals = {name: str(amount) for name, amount in _container_totals(spec).items() if name in COMPUTE_RESOURCES}
     supported = {name: limit for name, limit in limits.items() if _is_supported(name)}
-    requests = {**supported, **together, **(own.get("requests") or {})}
+    requests = {**supported, **totals, **(pod_level.get("requests") or {})}
     if requests:
-        own["requests"] = requests
+        pod_level["requests"] = requests
 
 
-def _default_huge_pages(spec: JsonObject, own: JsonObject) -> None:
+def _default_huge_pages(spec: JsonObject, pod_level: JsonObject) -> None:
     """Default the pod-level limit of each huge page size that the pod does not specify to the containers' total."""
-    for name, amount in _together(spec, "limits").items():
-        if name.startswith(resource_lists.HUGE_PAGES_PREFIX) and name not in (own.get("requests") or {}):
-            own["limits"] = {name: str(amount), **(own.get("limits") or {})}
+    for name, amount in _container_totals(spec, "limits").items():
+        if name.startswith(resource_lists.HUGE_PAGES_PREFIX) and name not in (pod_level.get("requests") or {}):
+            pod_level["limits"] = {name: str(amount), **(pod_level.get("limits") or {})}
 
 
 def _is_supported(name: str) -> bool:
-    return name in COMPUTE or name.startswith(resource_lists.HUGE_PAGES_PREFIX)
+    return name in COMPUTE_RESOURCES or name.startswith(resource_lists.HUGE_PAGES_PREFIX)
 
 
 def _validate_name(name: str, path: str) -> list[FieldError]:
-    errors = resource_lists.validate_name(name, path)
+    errors = resource_lists.validate_resource_name(name, path)
     if errors or _is_supported(name):
         return errors
-    return [not_supported(path, name, SUPPORTED)]
+    return [not_supported(path, name, POD_LEVEL_RESOURCES)]
 
 
 def validate(spec: JsonObject, path: str) -> list[FieldError]:
-    own = spec.get("resources")
-    if not own:
+    pod_level = spec.get("resources")
+    if not pod_level:
         return []
     if (spec.get("os") or {}).get("name") == "windows":
         return [forbidden_field(path, "may not be set for a windows pod")]
-    limits, requests = own.get("limits") or {}, own.get("requests") or {}
+    limits, requests = pod_level.get("limits") or {}, pod_level.get("requests") or {}
     errors: list[FieldError] = []
-    if own.get("claims") is not None:
+    if pod_level.get("claims") is not None:
         errors.append(forbidden_field(f"{path}.claims", "claims may not be set for Resources at pod-level"))
-    errors += resource_lists.validate_requirements(own, path, _validate_name)
-    together = _together(spec)
+    errors += resource_lists.validate_requirements(pod_level, path, _validate_name)
+    totals = _container_totals(spec)
     for name, amount in sorted(_amounts(requests).items()):
-        if name in together and amount < together[name]:
-            detail = f"must be greater than or equal to aggregate container requests of {together[name]}"
+        if name in totals and amount < totals[name]:
+            detail = f"must be greater than or equal to aggregate container requests of {totals[name]}"
             errors.append(invalid_value(f"{path}.requests[{name}]", str(amount), detail))
     most = _amounts(limits)
-    for name, amount in sorted(_together(spec, "limits").items()):
+    for name, amount in sorted(_container_totals(spec, "limits").items()):
         if name.startswith(resource_lists.HUGE_PAGES_PREFIX) and name in most and most[name] < amount:
             detail = f"must be greater than or equal to aggregate container limits of {amount}"
             errors.append(invalid_value(f"{path}.limits[{name}]", str(most[name]), detail))

@@ -6,9 +6,15 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-HANDLERS = ("exec", "httpGet", "tcpSocket", "grpc", "sleep")
-PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
-COUNTS = ("initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold")
+HANDLER_FIELDS = ("exec", "httpGet", "tcpSocket", "grpc", "sleep")
+PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
+NON_NEGATIVE_FIELDS = (
+    "initialDelaySeconds",
+    "timeoutSeconds",
+    "periodSeconds",
+    "successThreshold",
+    "failureThreshold",
+)
 
 
 def validate_port_or_name(port: object, path: str) -> list[FieldError]:
@@ -43,7 +49,7 @@ def _validate_sleep(action: JsonObject, grace_s: int | None, path: str) -> list[
 def validate_handler(handler: JsonObject, grace_s: int | None, path: str) -> list[FieldError]:
     """Validate that a probe or lifecycle hook specifies exactly one action, and that the action is valid."""
     errors: list[FieldError] = []
-    found = [name for name in HANDLERS if handler.get(name) is not None]
+    found = [name for name in HANDLER_FIELDS if handler.get(name) is not None]
     if not found:
         return [required(path, "must specify a handler type")]
     for name in found[1:]:
@@ -64,7 +70,7 @@ def validate_handler(handler: JsonObject, grace_s: int | None, path: str) -> lis
 
 def _validate_probe(probe: JsonObject, grace_s: int | None, path: str) -> list[FieldError]:
     errors = validate_handler(probe, grace_s, path)
-    for field in COUNTS:
+    for field in NON_NEGATIVE_FIELDS:
         value = probe.get(field, 0)
         if isinstance(value, int) and value < 0:
             errors.append(invalid_value(f"{path}.{field}", value, names.NON_NEGATIVE_MESSAGE))
@@ -81,7 +87,7 @@ def validate_probes(container: JsonObject, grace_s: int | None, path: str) -> li
     for hook in ("postStart", "preStop"):
         if lifecycle.get(hook) is not None:
             errors += validate_handler(lifecycle[hook], grace_s, f"{path}.lifecycle.{hook}")
-    for name in PROBES:
+    for name in PROBE_FIELDS:
         probe, where = container.get(name), f"{path}.{name}"
         if probe is None:
             continue

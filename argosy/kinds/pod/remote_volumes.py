@@ -11,7 +11,7 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-NEEDED: Final[Mapping[str, tuple[str, ...]]] = {
+REQUIRED_FIELDS_BY_SOURCE: Final[Mapping[str, tuple[str, ...]]] = {
     "awsElasticBlockStore": ("volumeID",),
     "azureDisk": ("diskName", "diskURI"),
     "azureFile": ("secretName", "shareName"),
@@ -31,7 +31,7 @@ NEEDED: Final[Mapping[str, tuple[str, ...]]] = {
     "storageos": ("volumeName",),
     "vsphereVolume": ("volumePath",),
 }
-MAX_UNIT: Final = 255
+MAX_LUN: Final = 255
 _SHOWN: Final = {"gcePersistentDisk": "persistentDisk"}
 _DISKS: Final = {
     True: (
@@ -62,10 +62,14 @@ _FORMS: Final = {
 """The formats of iSCSI target and initiator names, keyed by their prefix."""
 
 
-def validate_remote(name: str, source: JsonObject, parent: str, *, persistent: bool = False) -> list[FieldError]:
+def validate_remote_volume(
+    name: str, source: JsonObject, parent: str, *, persistent: bool = False
+) -> list[FieldError]:
     """Validate the source `name` of the volume at path `parent`. `persistent` is true for a PersistentVolume."""
     path = f"{parent}.{_SHOWN.get(name, name)}"
-    errors = [required(f"{path}.{field}") for field in NEEDED.get(name, ()) if not source.get(field)]
+    errors = [
+        required(f"{path}.{field}") for field in REQUIRED_FIELDS_BY_SOURCE.get(name, ()) if not source.get(field)
+    ]
     match name:
         case "nfs" if not (source.get("path") or "").startswith("/"):
             errors.append(invalid_value(f"{path}.path", source.get("path") or "", "must be an absolute path"))
@@ -97,7 +101,7 @@ def validate_remote(name: str, source: JsonObject, parent: str, *, persistent: b
 
 def _validate_csi(source: JsonObject, path: str, persistent: bool) -> list[FieldError]:
     errors = validate_driver_name(source.get("driver") or "", f"{path}.driver")
-    checks = {"name": names.check_subdomain, **({"namespace": names.check_label} if persistent else {})}
+    checks = {"name": names.check_dns_subdomain, **({"namespace": names.check_dns_label} if persistent else {})}
     for field in _SECRETS:
         for part, check in checks.items() if source.get(field) is not None else ():
             where, name = f"{path}.{field}.{part}", source[field].get(part)
@@ -131,8 +135,8 @@ def _validate_iscsi(source: JsonObject, path: str, persistent: bool) -> list[Fie
     if source.get("iqn"):
         check("iqn", source["iqn"])
     unit = source.get("lun") or 0
-    if not 0 <= unit <= MAX_UNIT:
-        errors.append(invalid_value(f"{path}.lun", unit, f"must be between 0 and {MAX_UNIT}, inclusive"))
+    if not 0 <= unit <= MAX_LUN:
+        errors.append(invalid_value(f"{path}.lun", unit, f"must be between 0 and {MAX_LUN}, inclusive"))
     secret = source.get("secretRef")
     if secret is None and (source.get("chapAuthDiscovery") or source.get("chapAuthSession")):
         errors.append(required(f"{path}.secretRef"))
@@ -155,6 +159,6 @@ def _validate_fibre_channel(source: JsonObject, path: str) -> list[FieldError]:
         errors.append(invalid_value(f"{path}.targetWWNs", targets, detail))
     if unit is None:
         errors.append(required(f"{path}.lun", "lun is required if targetWWNs is specified"))
-    elif not 0 <= unit <= MAX_UNIT:
-        errors.append(invalid_value(f"{path}.lun", unit, f"must be between 0 and {MAX_UNIT}, inclusive"))
+    elif not 0 <= unit <= MAX_LUN:
+        errors.append(invalid_value(f"{path}.lun", unit, f"must be between 0 and {MAX_LUN}, inclusive"))
     return errors

@@ -13,7 +13,7 @@ from argosy.objects import names
 from argosy.objects.errors import CauseType, FieldError, duplicate, invalid_value, required
 from argosy.objects.types import JsonObject
 
-SOURCES: Final = ("resourceClaimName", "resourceClaimTemplateName")
+CLAIM_SOURCE_FIELDS: Final = ("resourceClaimName", "resourceClaimTemplateName")
 
 
 def validate(spec: JsonObject, path: str) -> list[FieldError]:
@@ -28,43 +28,45 @@ def validate(spec: JsonObject, path: str) -> list[FieldError]:
         elif name in claim_names:
             errors.append(duplicate(f"{where}.name", name))
         else:
-            errors += [invalid_value(f"{where}.name", name, text) for text in names.check_label(name)]
+            errors += [invalid_value(f"{where}.name", name, text) for text in names.check_dns_label(name)]
             claim_names[name] = None
         errors += _validate_source(claim, where)
     own = (spec.get("resources") or {}).get("claims") or ()
-    errors += _validate_asked(own, claim_names, f"{path}.resources.claims")
+    errors += _validate_claim_references(own, claim_names, f"{path}.resources.claims")
     for group in ("initContainers", "containers"):
         for index, container in enumerate(spec.get(group) or ()):
-            asked = (container.get("resources") or {}).get("claims") or ()
-            errors += _validate_asked(asked, claim_names, f"{path}.{group}[{index}].resources.claims")
+            references = (container.get("resources") or {}).get("claims") or ()
+            errors += _validate_claim_references(references, claim_names, f"{path}.{group}[{index}].resources.claims")
     return errors
 
 
 def _validate_source(claim: JsonObject, path: str) -> list[FieldError]:
-    given = [field for field in SOURCES if claim.get(field) is not None]
-    quoted = [f"`{field}`" for field in SOURCES]
+    given = [field for field in CLAIM_SOURCE_FIELDS if claim.get(field) is not None]
+    quoted = [f"`{field}`" for field in CLAIM_SOURCE_FIELDS]
     errors: list[FieldError] = []
     if len(given) > 1:
         errors.append(invalid_value(path, claim, f"at most one of {' or '.join(quoted)} may be specified"))
     elif not given:
         errors.append(invalid_value(path, claim, f"must specify one of: {', '.join(quoted)}"))
     for field in given:
-        complaints = names.check_subdomain(claim[field])
+        complaints = names.check_dns_subdomain(claim[field])
         errors += [invalid_value(f"{path}.{field}", claim[field], text) for text in complaints]
     return errors
 
 
-def _validate_asked(asked: Iterable[JsonObject], claim_names: Iterable[str], path: str) -> Iterator[FieldError]:
+def _validate_claim_references(
+    references: Iterable[JsonObject], claim_names: Iterable[str], path: str
+) -> Iterator[FieldError]:
     """Validate `resources.claims`, which can name either a whole claim or some of its requests, each only once."""
     seen: set[tuple[str, str]] = set()
     seen_names: set[str] = set()
-    for index, item in enumerate(asked):
+    for index, item in enumerate(references):
         where, name, request = f"{path}[{index}]", item.get("name", ""), item.get("request") or ""
         if not name:
             yield required(where)
             continue
         if request:
-            yield from (invalid_value(f"{where}.request", request, text) for text in names.check_label(request))
+            yield from (invalid_value(f"{where}.request", request, text) for text in names.check_dns_label(request))
         if (name, "") in seen or (name, request) in seen or (not request and name in seen_names):
             yield duplicate(where, f"{name}/{request}" if request else name)
         seen.add((name, request))

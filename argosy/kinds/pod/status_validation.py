@@ -12,9 +12,9 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, duplicate, internal_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
-HEALTH: Final = ("Healthy", "Unhealthy", "Unknown")
-STATUS_LISTS: Final = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
-GROUPS: Final = {"containerStatuses": "containers", "initContainerStatuses": "initContainers"}
+DEVICE_HEALTH_STATES: Final = ("Healthy", "Unhealthy", "Unknown")
+CONTAINER_STATUS_FIELDS: Final = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+SPEC_FIELD_BY_STATUS_FIELD: Final = {"containerStatuses": "containers", "initContainerStatuses": "initContainers"}
 """Maps each status list to its spec list, for the container types that can have devices."""
 _MAX_ID: Final = (1 << 31) - 1
 
@@ -39,14 +39,14 @@ def validate_addresses(status: JsonObject) -> list[FieldError]:
     return errors
 
 
-def validate_claims(status: JsonObject, spec: JsonObject) -> list[FieldError]:
+def validate_resource_claim_statuses(status: JsonObject, spec: JsonObject) -> list[FieldError]:
     """Validate that resource claim statuses refer only to the pod's own claims and requested extended resources."""
     errors: list[FieldError] = []
-    asked = {claim.get("name") for claim in spec.get("resourceClaims") or ()}
+    declared = {claim.get("name") for claim in spec.get("resourceClaims") or ()}
     seen: set[str] = set()
     for index, claim in enumerate(status.get("resourceClaimStatuses") or ()):
         path, name, made = f"status.resourceClaimStatuses[{index}]", claim.get("name", ""), "resourceClaimName"
-        if name not in asked:
+        if name not in declared:
             detail = "must match the name of an entry in `spec.resourceClaims`"
             errors.append(invalid_value(f"{path}.name", name, detail))
         if name in seen:
@@ -54,7 +54,7 @@ def validate_claims(status: JsonObject, spec: JsonObject) -> list[FieldError]:
         seen.add(name)
         if made in claim:
             errors += [
-                invalid_value(f"{path}.{made}", claim[made], text) for text in names.check_subdomain(claim[made])
+                invalid_value(f"{path}.{made}", claim[made], text) for text in names.check_dns_subdomain(claim[made])
             ]
     extended = status.get("extendedResourceClaimStatus")
     return errors if extended is None else errors + _validate_extended(extended, spec)
@@ -81,28 +81,30 @@ def _validate_extended(claim: JsonObject, spec: JsonObject) -> list[FieldError]:
                 "spec.containers.resources.requests"
             )
             errors.append(invalid_value(f"{where}.resourceName", resource, detail))
-        errors += [invalid_value(f"{path}.requestName", request, text) for text in names.check_label(request)]
+        errors += [invalid_value(f"{path}.requestName", request, text) for text in names.check_dns_label(request)]
         if key in seen:
             errors += [duplicate(f"{where}.{field}", value) for field, value in zip(fields, key, strict=True)]
         seen.append(key)
     name = claim.get("resourceClaimName") or ""
     if not name:
         return [*errors, required(f"{path}.resourceClaimName")]
-    return errors + [invalid_value(f"{path}.resourceClaimName", name, text) for text in names.check_subdomain(name)]
+    return errors + [
+        invalid_value(f"{path}.resourceClaimName", name, text) for text in names.check_dns_subdomain(name)
+    ]
 
 
-def validate_containers(status: JsonObject, spec: JsonObject) -> list[FieldError]:
+def validate_container_statuses(status: JsonObject, spec: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
-    for field in STATUS_LISTS:
+    for field in CONTAINER_STATUS_FIELDS:
         for index, container in enumerate(status.get(field) or ()):
             path = f"status.{field}[{index}]"
             if user := (container.get("user") or {}).get("linux"):
                 errors += _validate_user(user, f"{path}.user.linux")
-            reported = container.get("allocatedResourcesStatus") if field in GROUPS else None
+            reported = container.get("allocatedResourcesStatus") if field in SPEC_FIELD_BY_STATUS_FIELD else None
             for place, resource in enumerate(reported or ()):
                 where = f"{path}.allocatedResourcesStatus[{place}]"
                 errors += _validate_resource(
-                    resource, container.get("name", ""), spec.get(GROUPS[field]) or (), where
+                    resource, container.get("name", ""), spec.get(SPEC_FIELD_BY_STATUS_FIELD[field]) or (), where
                 )
     return errors
 
@@ -143,8 +145,8 @@ def _validate_resource(
             device.get("health") or "",
             device.get("resourceID", ""),
         )
-        if health not in HEALTH:
-            errors.append(not_supported(f"{where}.health", health, HEALTH))
+        if health not in DEVICE_HEALTH_STATES:
+            errors.append(not_supported(f"{where}.health", health, DEVICE_HEALTH_STATES))
         if identity in seen:
             errors.append(duplicate(f"{where}.resourceID", identity))
         seen.add(identity)

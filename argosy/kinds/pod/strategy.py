@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from argosy.kinds import columns
-from argosy.kinds.kind import Kind, keep_status
-from argosy.kinds.pod.affinity_validation import PREFERRED, REQUIRED
-from argosy.kinds.pod.annotation_rules import adopt_apparmor
-from argosy.kinds.pod.defaults import TERMINATION_GRACE_S
+from argosy.kinds.kind import Kind, preserve_status
+from argosy.kinds.pod.affinity_validation import PREFERRED_TERMS, REQUIRED_TERMS
+from argosy.kinds.pod.annotation_rules import copy_apparmor_to_fields
+from argosy.kinds.pod.defaults import DEFAULT_TERMINATION_GRACE_S
 from argosy.objects import meta
 from argosy.objects.pod_qos import qos_class
 from argosy.objects.types import JsonObject
@@ -26,12 +26,12 @@ _SPECS: Final[Mapping[str, tuple[str, ...]]] = {
 """The path to the PodSpec in each kind that has one."""
 
 
-def drop_unreleased(kind: Kind, obj: JsonObject) -> None:
+def drop_disabled_fields(kind: Kind, obj: JsonObject) -> None:
     """Drop the PodSpec fields of disabled features in place. The field manager that set them still owns them."""
     path = _SPECS.get(kind.kind)
     if path is None or kind.custom:
         return
-    spec = columns.at(obj, *path)
+    spec = columns.get_path(obj, *path)
     if isinstance(spec, dict):
         spec.pop("schedulingGroup", None)  # Behind upstream's GenericWorkload feature gate.
 
@@ -40,9 +40,9 @@ def prepare_create(pod: JsonObject) -> None:
     """Prepare a new pod: normalize its spec, and set its phase to Pending and its immutable QoS class."""
     status: JsonObject = {"phase": "Pending", "qosClass": qos_class(pod)}
     spec = pod.get("spec") or {}
-    _end_in_time(spec)
+    _fix_negative_grace_period(spec)
     _join_label_keys(spec, meta.labels(pod))
-    adopt_apparmor(pod)
+    copy_apparmor_to_fields(pod)
     if spec.get("schedulingGates"):
         status["conditions"] = [
             {
@@ -64,8 +64,8 @@ def _join_label_keys(spec: JsonObject, labels: Mapping[str, str]) -> None:
     terms = list(spec.get("topologySpreadConstraints") or ())
     for name in ("podAffinity", "podAntiAffinity") if spec.get("affinity") else ():
         affinity = spec["affinity"].get(name) or {}
-        terms += affinity.get(REQUIRED) or ()
-        terms += [item.get("podAffinityTerm") or {} for item in affinity.get(PREFERRED) or ()]
+        terms += affinity.get(REQUIRED_TERMS) or ()
+        terms += [item.get("podAffinityTerm") or {} for item in affinity.get(PREFERRED_TERMS) or ()]
     for term in terms:
         selector = term.get("labelSelector")
         if selector is None:
@@ -82,15 +82,15 @@ def _join_label_keys(spec: JsonObject, labels: Mapping[str, str]) -> None:
             selector["matchExpressions"] = present + joined
 
 
-def _end_in_time(spec: JsonObject) -> None:
+def _fix_negative_grace_period(spec: JsonObject) -> None:
     """Replace a negative terminationGracePeriodSeconds with 1, the shortest graceful period."""
     if int(spec.get("terminationGracePeriodSeconds") or 0) < 0:
         spec["terminationGracePeriodSeconds"] = 1
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    keep_status(new, old)
-    _end_in_time(new.get("spec") or {})
+    preserve_status(new, old)
+    _fix_negative_grace_period(new.get("spec") or {})
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
@@ -109,13 +109,13 @@ def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
             condition["observedGeneration"] = generation
 
 
-def grace_period_s(pod: JsonObject, wanted_s: int | None) -> int:
+def grace_period_s(pod: JsonObject, requested_s: int | None) -> int:
     """Return the pod's deletion grace period in seconds, which is 0 if the pod is unscheduled or has finished."""
     if not meta.spec(pod).get("nodeName") or meta.status(pod).get("phase") in ("Succeeded", "Failed"):
         return 0
-    if wanted_s is not None:
-        return wanted_s
+    if requested_s is not None:
+        return requested_s
     period = meta.spec(pod).get("terminationGracePeriodSeconds")
     if period is None:
-        return TERMINATION_GRACE_S
+        return DEFAULT_TERMINATION_GRACE_S
     return 1 if int(period) < 0 else int(period)

@@ -12,12 +12,12 @@ from argosy.kinds.kind import AGE_COLUMN, Column
 from argosy.objects import conditions, durations, meta
 from argosy.objects.types import JsonObject
 
-NODE_LOST = "NodeLost"
+NODE_LOST_REASON = "NodeLost"
 FINAL_PHASES = ("Succeeded", "Failed")
 
 
 @dataclass
-class Summary:
+class PodSummary:
     """The values of one pod's Ready, Status and Restarts columns."""
 
     reason: str
@@ -27,10 +27,10 @@ class Summary:
     last_restart: str = ""
     """The RFC 3339 time of the latest previous container termination, or empty if there was none."""
 
-    def count(self, status: JsonObject) -> None:
+    def add_restarts(self, status: JsonObject) -> None:
         """Add a container's restarts to the summary."""
         self.restarts += int(status.get("restartCount", 0))
-        ended = columns.text_at(status, "lastState", "terminated", "finishedAt")
+        ended = columns.get_str(status, "lastState", "terminated", "finishedAt")
         self.last_restart = max(self.last_restart, ended)
 
 
@@ -42,17 +42,17 @@ def _exit_reason(terminated: JsonObject) -> str:
     return f"ExitCode:{terminated.get('exitCode', 0)}"
 
 
-def _initialising(pod: JsonObject, summary: Summary, sidecars: Summary) -> bool:
+def _initialising(pod: JsonObject, summary: PodSummary, sidecars: PodSummary) -> bool:
     """Summarize the init containers up to the first unfinished one, and return whether there is such a container."""
     spec = meta.spec(pod)
     kept_running = {
         item["name"] for item in spec.get("initContainers") or () if item.get("restartPolicy") == "Always"
     }
     for index, status in enumerate(meta.status(pod).get("initContainerStatuses") or ()):
-        summary.count(status)
+        summary.add_restarts(status)
         sidecar = status.get("name") in kept_running
         if sidecar:
-            sidecars.count(status)
+            sidecars.add_restarts(status)
         state = status.get("state") or {}
         terminated, waiting = state.get("terminated"), state.get("waiting") or {}
         if terminated is not None and terminated.get("exitCode", 0) == 0:
@@ -70,10 +70,10 @@ def _initialising(pod: JsonObject, summary: Summary, sidecars: Summary) -> bool:
     return False
 
 
-def _running(pod: JsonObject, summary: Summary) -> None:
+def _running(pod: JsonObject, summary: PodSummary) -> None:
     has_running = False
     for status in reversed(meta.status(pod).get("containerStatuses") or ()):
-        summary.count(status)
+        summary.add_restarts(status)
         state = status.get("state") or {}
         waiting, terminated = state.get("waiting") or {}, state.get("terminated")
         if waiting.get("reason"):
@@ -87,22 +87,22 @@ def _running(pod: JsonObject, summary: Summary) -> None:
         summary.reason = "Running" if conditions.is_true(pod, "Ready") else "NotReady"
 
 
-def summarise(pod: JsonObject) -> Summary:
+def summarize_pod(pod: JsonObject) -> PodSummary:
     spec, status = meta.spec(pod), meta.status(pod)
     phase = status.get("phase", "")
-    summary = Summary(reason=status.get("reason") or phase)
+    summary = PodSummary(reason=status.get("reason") or phase)
     scheduled = conditions.get(pod, "PodScheduled") or {}
     if scheduled.get("reason") == "SchedulingGated":
         summary.reason = "SchedulingGated"
     summary.total = len(spec.get("containers") or ()) + sum(
         item.get("restartPolicy") == "Always" for item in spec.get("initContainers") or ()
     )
-    sidecars = Summary("")
+    sidecars = PodSummary("")
     if not _initialising(pod, summary, sidecars) or conditions.is_true(pod, "Initialized"):
         summary.restarts, summary.last_restart = sidecars.restarts, sidecars.last_restart
         _running(pod, summary)
     if meta.is_deleting(pod):
-        if status.get("reason") == NODE_LOST:
+        if status.get("reason") == NODE_LOST_REASON:
             summary.reason = "Unknown"
         elif phase not in FINAL_PHASES:
             summary.reason = "Terminating"
@@ -110,53 +110,55 @@ def summarise(pod: JsonObject) -> Summary:
 
 
 def _ready(pod: JsonObject) -> str:
-    summary = summarise(pod)
+    summary = summarize_pod(pod)
     return f"{summary.ready}/{summary.total}"
 
 
 def _restarts(pod: JsonObject, now: float) -> str:
-    summary = summarise(pod)
+    summary = summarize_pod(pod)
     if summary.restarts and summary.last_restart:
-        return f"{summary.restarts} ({durations.age(summary.last_restart, now)} ago)"
+        return f"{summary.restarts} ({durations.format_age(summary.last_restart, now)} ago)"
     return str(summary.restarts)
 
 
 def _ip(pod: JsonObject) -> str:
     addresses = meta.status(pod).get("podIPs") or ()
-    return (addresses[0].get("ip") if addresses else "") or columns.NONE
+    return (addresses[0].get("ip") if addresses else "") or columns.NONE_CELL
 
 
 def _gates(pod: JsonObject) -> str:
     gates = meta.spec(pod).get("readinessGates") or ()
     if not gates:
-        return columns.NONE
+        return columns.NONE_CELL
     passed = sum(conditions.is_true(pod, gate.get("conditionType", "")) for gate in gates)
     return f"{passed}/{len(gates)}"
 
 
-COLUMNS = (
-    columns.computed("Ready", _ready, description="Ready containers out of all containers."),
-    columns.computed("Status", lambda pod: summarise(pod).reason, description="What the pod is doing, in one word."),
+POD_COLUMNS = (
+    columns.computed_column("Ready", _ready, description="Ready containers out of all containers."),
+    columns.computed_column(
+        "Status", lambda pod: summarize_pod(pod).reason, description="What the pod is doing, in one word."
+    ),
     Column("Restarts", _restarts, description="Number of container restarts, and time since the last."),
     AGE_COLUMN,
-    columns.computed("IP", _ip, priority=1, description="Primary IP address of the pod."),
-    columns.text(
+    columns.computed_column("IP", _ip, priority=1, description="Primary IP address of the pod."),
+    columns.text_column(
         "Node",
         "spec",
         "nodeName",
-        empty=columns.NONE,
+        empty=columns.NONE_CELL,
         priority=1,
         description="The node that the pod is assigned to.",
     ),
-    columns.text(
+    columns.text_column(
         "Nominated Node",
         "status",
         "nominatedNodeName",
-        empty=columns.NONE,
+        empty=columns.NONE_CELL,
         priority=1,
         description="The node that the pod is expected to run on after preemption.",
     ),
-    columns.computed(
+    columns.computed_column(
         "Readiness Gates", _gates, priority=1, description="Satisfied readiness gates out of all readiness gates."
     ),
 )

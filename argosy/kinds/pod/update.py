@@ -5,22 +5,22 @@ from __future__ import annotations
 from functools import partial
 
 from argosy.kinds import columns
-from argosy.kinds.pod import annotation_rules, go_form, status_validation
-from argosy.kinds.pod.affinity_validation import REQUIRED
+from argosy.kinds.pod import annotation_rules, spec_diff, status_validation
+from argosy.kinds.pod.affinity_validation import REQUIRED_TERMS
 from argosy.kinds.pod.validation import MAX_INT32
 from argosy.objects import names
 from argosy.objects.errors import CauseType, FieldError, forbidden_field, invalid_value
-from argosy.objects.restarts import may_begin_anew, restarts_after
+from argosy.objects.restarts import has_restart_all_rule, should_restart
 from argosy.objects.types import JsonObject
 
-IMMUTABLE = (
+IMMUTABLE_SPEC_MESSAGE = (
     "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"
     "`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),"
     "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
 )
-OWN_CONDITIONS = ("Initialized", "PodScheduled", "Ready")
-POD_AFFINITIES = ("podAffinity", "podAntiAffinity")
-GROUPS = ("containers", "initContainers")
+SYSTEM_CONDITION_TYPES = ("Initialized", "PodScheduled", "Ready")
+POD_AFFINITY_FIELDS = ("podAffinity", "podAntiAffinity")
+CONTAINER_FIELDS = ("containers", "initContainers")
 
 
 def _check_deadline(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -62,7 +62,7 @@ def _check_gates(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _node_terms(spec: JsonObject) -> list[JsonObject]:
-    return columns.items_at(spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")
+    return columns.get_list(spec, "affinity", "nodeAffinity", REQUIRED_TERMS, "nodeSelectorTerms")
 
 
 def _check_narrowing(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -76,7 +76,7 @@ def _check_narrowing(new: JsonObject, old: JsonObject) -> list[FieldError]:
         detail = "only additions to spec.nodeSelector are allowed (no mutations or deletions)"
         errors.append(invalid_value("spec.nodeSelector", selector or None, detail))
     after, before = _node_terms(new), _node_terms(old)
-    path = f"spec.affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms"
+    path = f"spec.affinity.nodeAffinity.{REQUIRED_TERMS}.nodeSelectorTerms"
     if before and len(before) != len(after):
         detail = "no additions/deletions to non-empty NodeSelectorTerms list are allowed"
         return [*errors, invalid_value(path, after or None, detail)]
@@ -95,10 +95,10 @@ def _is_narrower(new: JsonObject, old: JsonObject) -> bool:
     return all(after[: len(before)] == before for after, before in pairs)
 
 
-def _with_old(new: JsonObject, old: JsonObject) -> JsonObject:
+def _reset_mutable_fields(new: JsonObject, old: JsonObject) -> JsonObject:
     """Return `new` with its mutable fields reset to those of `old`, so that any remaining difference is forbidden."""
     result = dict(new)
-    for group in GROUPS:
+    for group in CONTAINER_FIELDS:
         if group in new:
             result[group] = [
                 {**after, "image": before.get("image")}
@@ -110,7 +110,10 @@ def _with_old(new: JsonObject, old: JsonObject) -> JsonObject:
         fields.append("terminationGracePeriodSeconds")
     if old.get("schedulingGates"):
         fields.append("nodeSelector")
-        if all(columns.at(new, "affinity", name) == columns.at(old, "affinity", name) for name in POD_AFFINITIES):
+        if all(
+            columns.get_path(new, "affinity", name) == columns.get_path(old, "affinity", name)
+            for name in POD_AFFINITY_FIELDS
+        ):
             fields.append("affinity")
     for field in fields:
         if field in old:
@@ -120,8 +123,8 @@ def _with_old(new: JsonObject, old: JsonObject) -> JsonObject:
     return result
 
 
-def _tell_difference(old: JsonObject, new: JsonObject) -> str:
-    return f"Forbidden: {IMMUTABLE}\n{go_form.diff(old, new)}"
+def _format_forbidden_diff(old: JsonObject, new: JsonObject) -> str:
+    return f"Forbidden: {IMMUTABLE_SPEC_MESSAGE}\n{spec_diff.diff_pod_specs(old, new)}"
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
@@ -129,15 +132,15 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     errors = annotation_rules.validate_update(new, old)
     if after == before:
         return errors
-    for group in GROUPS:
+    for group in CONTAINER_FIELDS:
         if len(after.get(group) or ()) != len(before.get(group) or ()):
             return [forbidden_field(f"spec.{group}", "pod updates may not add or remove containers")]
     errors += _check_deadline(after, before) + _check_tolerations(after, before) + _check_gates(after, before)
     if before.get("schedulingGates"):
         errors += _check_narrowing(after, before)
-    kept = _with_old(after, before)
-    if not go_form.is_same(kept, before):
-        message = partial(_tell_difference, before, kept)
+    kept = _reset_mutable_fields(after, before)
+    if not spec_diff.are_specs_equal(kept, before):
+        message = partial(_format_forbidden_diff, before, kept)
         errors.append(FieldError(CauseType.FORBIDDEN, "spec", message))
     return errors
 
@@ -155,7 +158,7 @@ def _check_transitions(new: JsonObject, old: JsonObject, spec: JsonObject, group
         container = containers.get(before.get("name"), {})
         code = ended.get("exitCode", 0)
         if group != "ephemeralContainers" and (
-            restarts_after(spec, container, code) or (code != 0 and spec.get("restartPolicy") == "OnFailure")
+            should_restart(spec, container, code) or (code != 0 and spec.get("restartPolicy") == "OnFailure")
         ):
             continue
         after = now.get(before.get("name"))
@@ -171,7 +174,8 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
     nominated = after.get("nominatedNodeName")
     if nominated and nominated != before.get("nominatedNodeName"):
         errors += [
-            invalid_value("status.nominatedNodeName", nominated, text) for text in names.check_subdomain(nominated)
+            invalid_value("status.nominatedNodeName", nominated, text)
+            for text in names.check_dns_subdomain(nominated)
         ]
         if spec.get("nodeName"):
             detail = "may not be set on pods that are already bound to a node"
@@ -180,7 +184,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
         errors.append(invalid_value("status.qosClass", after.get("qosClass", ""), "field is immutable"))
     if (seen := after.get("observedGeneration", 0)) < 0:
         errors.append(invalid_value("status.observedGeneration", seen, "must be a non-negative integer"))
-    groups = () if spec.get("restartPolicy", "Always") == "Always" or may_begin_anew(spec) else GROUPS
+    groups = () if spec.get("restartPolicy", "Always") == "Always" or has_restart_all_rule(spec) else CONTAINER_FIELDS
     for group in (*groups, "ephemeralContainers"):
         errors += _check_transitions(after, before, spec, group)
     for index, condition in enumerate(after.get("conditions") or ()):
@@ -188,8 +192,10 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
         if (seen := condition.get("observedGeneration", 0)) < 0:
             where = f"status.conditions[{index}].observedGeneration"
             errors.append(invalid_value(where, seen, "must be a non-negative integer"))
-        if kind not in OWN_CONDITIONS:
+        if kind not in SYSTEM_CONDITION_TYPES:
             complaints = names.check_qualified_name(kind)
             errors += [invalid_value(f"status.conditions[{index}].Type", kind, text) for text in complaints]
-    errors += status_validation.validate_addresses(after) + status_validation.validate_claims(after, spec)
-    return errors + status_validation.validate_containers(after, spec)
+    errors += status_validation.validate_addresses(after) + status_validation.validate_resource_claim_statuses(
+        after, spec
+    )
+    return errors + status_validation.validate_container_statuses(after, spec)

@@ -7,23 +7,23 @@ from collections.abc import Mapping
 
 from argosy.kinds import resource_lists
 from argosy.kinds.label_rules import validate_annotations, validate_labels
-from argosy.kinds.pod import annotation_rules, pod_resources, resource_claims, system_validation
+from argosy.kinds.pod import annotation_rules, os_validation, pod_resources, resource_claims
 from argosy.kinds.pod.affinity_validation import (
     validate_affinity,
-    validate_key,
-    validate_spread,
+    validate_label_key,
     validate_tolerations,
+    validate_topology_spread,
 )
 from argosy.kinds.pod.container_validation import (
-    each_container,
+    iter_containers,
     validate_apparmor,
     validate_container,
-    validate_ids,
-    validate_restart,
+    validate_restart_policy,
     validate_seccomp,
+    validate_uids_and_gids,
 )
-from argosy.kinds.pod.probe_validation import PROBES, validate_probes
-from argosy.kinds.pod.resize import validate_policies
+from argosy.kinds.pod.probe_validation import PROBE_FIELDS, validate_probes
+from argosy.kinds.pod.resize import validate_resize_policies
 from argosy.kinds.pod.volume_validation import validate_volumes
 from argosy.objects import meta, names, storage
 from argosy.objects.errors import (
@@ -39,7 +39,7 @@ from argosy.objects.errors import (
 )
 from argosy.objects.types import JsonObject
 
-POLICIES = {
+SECURITY_POLICY_VALUES = {
     "fsGroupChangePolicy": ("Always", "OnRootMismatch"),
     "seLinuxChangePolicy": ("Recursive",),
     "supplementalGroupsPolicy": ("Merge", "Strict"),
@@ -49,14 +49,14 @@ RESTART_POLICIES = ("Always", "OnFailure", "Never")
 DNS_POLICIES = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
 MAX_INT32 = (1 << 31) - 1
 MAX_NAMESERVERS = 3
-MAX_SEARCHES = 32
+MAX_SEARCH_DOMAINS = 32
 MAX_SEARCH_CHARS = 2048
 MAX_SYSCTL_CHARS = 253
-MAX_OVERRIDE_BYTES = 64  # Linux's limit on the length of a hostname.
+MAX_HOSTNAME_OVERRIDE_BYTES = 64  # Linux's limit on the length of a hostname.
 _SYSCTL = re.compile(r"([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?")
 _IPC_SYSCTL = re.compile(r"fs\.mqueue\..*|kernel\.(msg(max|mnb|mni)?|sem|shm(_rmid_forced|all|max|mni)?)")
-NO_SIDECAR = "may not be set for init containers without restartPolicy=Always"
-NOT_IN_EPHEMERAL = (
+SIDECAR_ONLY_MESSAGE = "may not be set for init containers without restartPolicy=Always"
+EPHEMERAL_FORBIDDEN_FIELDS = (
     "ports",
     "livenessProbe",
     "readinessProbe",
@@ -95,13 +95,13 @@ def _validate_main(spec: JsonObject, volumes: Mapping[str, JsonObject], path: st
             errors.append(duplicate(f"{where}.name", name))
         seen.add(name)
         errors += validate_probes(container, grace_s, where)
-        errors += validate_restart(container, where) + _validate_resizing(container, spec, where)
+        errors += validate_restart_policy(container, where) + _validate_resizing(container, spec, where)
     return errors + _host_ports(containers, path)
 
 
 def _validate_resizing(container: JsonObject, spec: JsonObject, path: str) -> list[FieldError]:
     policies, restart = container.get("resizePolicy") or [], str(spec.get("restartPolicy") or "")
-    return validate_policies(policies, restart, f"{path}.resizePolicy")
+    return validate_resize_policies(policies, restart, f"{path}.resizePolicy")
 
 
 def _validate_init(spec: JsonObject, volumes: Mapping[str, JsonObject], path: str) -> list[FieldError]:
@@ -110,7 +110,7 @@ def _validate_init(spec: JsonObject, volumes: Mapping[str, JsonObject], path: st
     for index, container in until_enough(errors, spec.get("initContainers")):
         where, name = f"{path}[{index}]", container.get("name", "")
         errors += validate_container(container, volumes, where)
-        errors += validate_restart(container, where)
+        errors += validate_restart_policy(container, where)
         if name in seen:
             errors.append(duplicate(f"{where}.name", name))
         elif name:
@@ -126,8 +126,8 @@ def _validate_init(spec: JsonObject, volumes: Mapping[str, JsonObject], path: st
                 if item.get("restartPolicy") == "RestartContainer"
             ]
             errors += [
-                forbidden_field(f"{where}.{field}", NO_SIDECAR)
-                for field in ("lifecycle", *PROBES)
+                forbidden_field(f"{where}.{field}", SIDECAR_ONLY_MESSAGE)
+                for field in ("lifecycle", *PROBE_FIELDS)
                 if container.get(field) is not None
             ]
     return errors
@@ -149,7 +149,11 @@ def _validate_ephemeral(spec: JsonObject, volumes: Mapping[str, JsonObject], pat
         target = container.get("targetContainerName")
         if target and target not in others:
             errors.append(field_not_found(f"{where}.targetContainerName", target))
-        errors += [forbidden_field(f"{where}.{field}", detail) for field in NOT_IN_EPHEMERAL if container.get(field)]
+        errors += [
+            forbidden_field(f"{where}.{field}", detail)
+            for field in EPHEMERAL_FORBIDDEN_FIELDS
+            if container.get(field)
+        ]
         for place, mount in enumerate(container.get("volumeMounts") or ()):
             for field in ("subPath", "subPathExpr"):
                 if mount.get(field):
@@ -179,12 +183,12 @@ def _validate_host_users(spec: JsonObject, path: str) -> list[FieldError]:
         detail = "`hostUsers` must be false to use `Unmasked`"
         return [
             invalid_value(f"{where}.securityContext.procMount", "Unmasked", detail)
-            for where, container in each_container(spec, path)
+            for where, container in iter_containers(spec, path)
             if (container.get("securityContext") or {}).get("procMount") == "Unmasked"
         ]
     fields = {"hostNetwork": "hostNetwork", "hostPID": "HostPID", "hostIPC": "HostIPC"}
-    given = [f"{path}.{said}" for field, said in fields.items() if spec.get(field)]
-    given += [f"{where}.volumeDevices" for where, each in each_container(spec, path) if each.get("volumeDevices")]
+    given = [f"{path}.{error_name}" for field, error_name in fields.items() if spec.get(field)]
+    given += [f"{where}.volumeDevices" for where, each in iter_containers(spec, path) if each.get("volumeDevices")]
     return [forbidden_field(where, "when `hostUsers` is false") for where in given]
 
 
@@ -210,8 +214,8 @@ def _validate_dns(spec: JsonObject, path: str) -> list[FieldError]:
         errors.append(invalid_value(f"{where}.nameservers", servers, detail))
     for index, server in enumerate(servers):
         errors += [invalid_value(f"{where}.nameservers[{index}]", server, text) for text in names.check_ip(server)]
-    if len(searches) > MAX_SEARCHES:
-        detail = f"must not have more than {MAX_SEARCHES} search paths"
+    if len(searches) > MAX_SEARCH_DOMAINS:
+        detail = f"must not have more than {MAX_SEARCH_DOMAINS} search paths"
         errors.append(invalid_value(f"{where}.searches", searches, detail))
     if len(" ".join(searches)) > MAX_SEARCH_CHARS:
         detail = f"must not have more than {MAX_SEARCH_CHARS} characters (including spaces) in the search list"
@@ -256,16 +260,16 @@ def _validate_security(context: JsonObject | None, spec: JsonObject, path: str) 
     where = f"{path}.securityContext"
     if context is None:
         return []
-    errors = validate_ids(context, ("fsGroup", "runAsUser", "runAsGroup"), where)
+    errors = validate_uids_and_gids(context, ("fsGroup", "runAsUser", "runAsGroup"), where)
     for index, group in enumerate(context.get("supplementalGroups") or ()):
         errors += [
             FieldError(error.cause, f"{where}.supplementalGroups[{index}]", error.message)
-            for error in validate_ids({"group": group}, ("group",), "")
+            for error in validate_uids_and_gids({"group": group}, ("group",), "")
         ]
     if spec.get("shareProcessNamespace") and spec.get("hostPID"):
         detail = "ShareProcessNamespace and HostPID cannot both be enabled"
         errors.append(invalid_value(f"{where}.shareProcessNamespace", True, detail))
-    for field, known in POLICIES.items():
+    for field, known in SECURITY_POLICY_VALUES.items():
         if context.get(field) not in (None, *known):
             errors.append(not_supported(f"{where}.{field}", context[field], known))
     errors += _validate_sysctls(context, spec, where)
@@ -276,11 +280,11 @@ def _validate_security(context: JsonObject | None, spec: JsonObject, path: str) 
 def _validate_gates(spec: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for index, gate in enumerate(spec.get("readinessGates") or ()):
-        errors += validate_key(gate.get("conditionType", ""), f"{path}.readinessGates[{index}].conditionType")
+        errors += validate_label_key(gate.get("conditionType", ""), f"{path}.readinessGates[{index}].conditionType")
     seen: set[str] = set()
     for index, gate in enumerate(spec.get("schedulingGates") or ()):
         where, name = f"{path}.schedulingGates[{index}]", gate.get("name", "")
-        errors += validate_key(name, where)
+        errors += validate_label_key(name, where)
         if name in seen:
             errors.append(duplicate(where, name))
         seen.add(name)
@@ -296,9 +300,9 @@ def _validate_override(spec: JsonObject, path: str) -> list[FieldError]:
         for field in ("setHostnameAsFQDN", "hostNetwork")
         if spec.get(field)
     ]
-    if len(name) > MAX_OVERRIDE_BYTES:
-        errors.append(too_long(where, MAX_OVERRIDE_BYTES))
-    return errors + [invalid_value(where, name, text) for text in names.check_subdomain(name)]
+    if len(name) > MAX_HOSTNAME_OVERRIDE_BYTES:
+        errors.append(too_long(where, MAX_HOSTNAME_OVERRIDE_BYTES))
+    return errors + [invalid_value(where, name, text) for text in names.check_dns_subdomain(name)]
 
 
 def _validate_names(spec: JsonObject, path: str) -> list[FieldError]:
@@ -307,17 +311,17 @@ def _validate_names(spec: JsonObject, path: str) -> list[FieldError]:
         value = spec.get(field)
         # Only runtimeClassName is a pointer in Go, so only there is an empty string different from unset.
         if value or (value == "" and field == "runtimeClassName"):
-            errors += [invalid_value(f"{path}.{field}", value, text) for text in names.check_subdomain(value)]
+            errors += [invalid_value(f"{path}.{field}", value, text) for text in names.check_dns_subdomain(value)]
     for field in ("hostname", "subdomain"):
         value = spec.get(field)
         if value:
-            errors += [invalid_value(f"{path}.{field}", value, text) for text in names.check_label(value)]
+            errors += [invalid_value(f"{path}.{field}", value, text) for text in names.check_dns_label(value)]
     for index, alias in enumerate(spec.get("hostAliases") or ()):
         where, address = f"{path}.hostAliases[{index}]", alias.get("ip", "")
         errors += [invalid_value(f"{where}.ip", address, text) for text in names.check_ip(address)]
         for place, name in enumerate(alias.get("hostnames") or ()):
             errors += [
-                invalid_value(f"{where}.hostnames[{place}]", name, text) for text in names.check_subdomain(name)
+                invalid_value(f"{where}.hostnames[{place}]", name, text) for text in names.check_dns_subdomain(name)
             ]
     return errors
 
@@ -341,7 +345,9 @@ def validate_spec(spec: JsonObject, path: str, *, is_pod: bool) -> list[FieldErr
     errors += _validate_dns(spec, path) + validate_labels(spec.get("nodeSelector"), f"{path}.nodeSelector")
     errors += _validate_security(spec.get("securityContext"), spec, path)
     errors += validate_affinity(spec.get("affinity"), f"{path}.affinity") + _validate_gates(spec, path)
-    errors += validate_spread(spec.get("topologySpreadConstraints") or [], f"{path}.topologySpreadConstraints")
+    errors += validate_topology_spread(
+        spec.get("topologySpreadConstraints") or [], f"{path}.topologySpreadConstraints"
+    )
     errors += _validate_override(spec, path) + pod_resources.validate(spec, f"{path}.resources")
     errors += resource_claims.validate(spec, path)
     errors += _validate_names(spec, path) + validate_tolerations(spec.get("tolerations") or [], f"{path}.tolerations")
@@ -354,7 +360,7 @@ def validate_spec(spec: JsonObject, path: str, *, is_pod: bool) -> list[FieldErr
         errors.append(required(f"{path}.preemptionPolicy"))
     elif preemption not in (None, "PreemptLowerPriority", "Never"):
         errors.append(not_supported(f"{path}.preemptionPolicy", preemption, ["PreemptLowerPriority", "Never"]))
-    errors += system_validation.validate(spec, path)
+    errors += os_validation.validate(spec, path)
     return errors + resource_lists.validate_requirements({"limits": spec.get("overhead")}, f"{path}.overhead")
 
 
@@ -373,11 +379,11 @@ def _validate_claim_names(pod: JsonObject) -> list[FieldError]:
     for index, volume in enumerate(volumes):
         if not meta.name(pod) or not isinstance(volume.get("ephemeral"), dict):
             continue
-        claim, name = storage.ephemeral_claim_name(pod, volume), volume.get("name", "")
+        claim, name = storage.ephemeral_pvc_name(pod, volume), volume.get("name", "")
         made.add(claim)
         errors += [
             invalid_value(f"spec.volumes[{index}].name", name, f'PVC name "{claim}": {text}')
-            for text in names.check_subdomain(claim)
+            for text in names.check_dns_subdomain(claim)
         ]
     for index, volume in enumerate(volumes if made else ()):
         if (claim := (volume.get("persistentVolumeClaim") or {}).get("claimName", "")) in made:
@@ -416,7 +422,7 @@ def validate_create(pod: JsonObject) -> list[FieldError]:
     if spec.get("nodeName") and spec.get("schedulingGates"):
         detail = "cannot be set until all schedulingGates have been cleared"
         errors.append(forbidden_field("spec.nodeName", detail))
-    return errors + annotation_rules.validate_profiles(meta.annotations(pod), spec, "spec")
+    return errors + annotation_rules.validate_profiles_match(meta.annotations(pod), spec, "spec")
 
 
 def validate_template(template: JsonObject, path: str) -> list[FieldError]:
@@ -426,7 +432,7 @@ def validate_template(template: JsonObject, path: str) -> list[FieldError]:
     errors += validate_annotations(metadata.get("annotations"), f"{path}.annotations")
     errors += annotation_rules.validate(meta.annotations(template), spec, f"{path}.annotations")
     errors += validate_spec(spec, f"{path}.spec", is_pod=False)
-    errors += annotation_rules.validate_profiles(meta.annotations(template), spec, f"{path}.spec")
+    errors += annotation_rules.validate_profiles_match(meta.annotations(template), spec, f"{path}.spec")
     if spec.get("ephemeralContainers"):
         detail = "ephemeral containers not allowed in pod template"
         errors.append(forbidden_field(f"{path}.spec.ephemeralContainers", detail))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from argosy.kinds.label_rules import validate_template_metadata
-from argosy.kinds.pod.remote_volumes import validate_remote
+from argosy.kinds.pod.remote_volumes import validate_remote_volume
 from argosy.kinds.volume_claim_spec import validate_spec as validate_claim_spec
 from argosy.objects import names, quantity
 from argosy.objects.errors import (
@@ -19,26 +19,26 @@ from argosy.objects.errors import (
 )
 from argosy.objects.types import JsonObject
 
-MODE_MESSAGE = "must be a number between 0 and 0777 (octal), both inclusive"
+FILE_MODE_MESSAGE = "must be a number between 0 and 0777 (octal), both inclusive"
 HOST_PATH_TYPES = (
     "", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket",
 )  # fmt: skip
-VOLUME_FIELDS = ("metadata.name", "metadata.namespace", "metadata.uid")
-VOLUME_RESOURCES = (
+VOLUME_FIELD_REF_PATHS = ("metadata.name", "metadata.namespace", "metadata.uid")
+DOWNWARD_API_RESOURCES = (
     "limits.cpu", "limits.ephemeral-storage", "limits.memory",
     "requests.cpu", "requests.ephemeral-storage", "requests.memory",
 )  # fmt: skip
-POD_FIELDS = frozenset(
+DOWNWARD_API_FIELDS = frozenset(
     (
-        *VOLUME_FIELDS, "metadata.annotations", "metadata.labels", "spec.nodeName", "spec.restartPolicy",
+        *VOLUME_FIELD_REF_PATHS, "metadata.annotations", "metadata.labels", "spec.nodeName", "spec.restartPolicy",
         "spec.schedulerName", "spec.serviceAccountName", "status.hostIP", "status.hostIPs", "status.phase",
         "status.podIP", "status.podIPs",
     )
 )  # fmt: skip
 """All pod fields known to the downward API. Volumes and environment variables each support a subset."""
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
-MIN_TOKEN_S = 600
-MAX_TOKEN_S = 1 << 32
+MIN_TOKEN_LIFETIME_S = 600
+MAX_TOKEN_LIFETIME_S = 1 << 32
 
 
 def validate_pull_policy(policy: str, path: str) -> list[FieldError]:
@@ -47,17 +47,17 @@ def validate_pull_policy(policy: str, path: str) -> list[FieldError]:
     return [] if policy in PULL_POLICIES else [not_supported(path, policy, PULL_POLICIES)]
 
 
-def validate_mode(mode: object, path: str) -> list[FieldError]:
+def validate_file_mode(mode: object, path: str) -> list[FieldError]:
     if mode is None or (isinstance(mode, int) and 0 <= mode <= 0o777):
         return []
-    return [invalid_value(path, mode, MODE_MESSAGE)]
+    return [invalid_value(path, mode, FILE_MODE_MESSAGE)]
 
 
 def validate_no_backsteps(text: str, path: str) -> list[FieldError]:
     return [invalid_value(path, text, "must not contain '..'")] if ".." in text.split("/") else []
 
 
-def validate_local_path(text: str, path: str) -> list[FieldError]:
+def validate_relative_path(text: str, path: str) -> list[FieldError]:
     """Validate that a path is relative and has no `..` component."""
     errors = [invalid_value(path, text, "must be a relative path")] if text.startswith("/") else []
     return errors + validate_no_backsteps(text, path)
@@ -65,7 +65,7 @@ def validate_local_path(text: str, path: str) -> list[FieldError]:
 
 def validate_file_path(text: str, path: str) -> list[FieldError]:
     """Validate a relative file path. It must not start with `..`, a prefix that the volume writer reserves."""
-    errors = validate_local_path(text, path)
+    errors = validate_relative_path(text, path)
     if text.startswith("..") and not text.startswith("../"):
         errors.append(invalid_value(path, text, "must not start with '..'"))
     return errors
@@ -81,7 +81,7 @@ def _validate_items(source: JsonObject, path: str) -> list[FieldError]:
             errors.append(required(f"{where}.path"))
         else:
             errors += validate_file_path(item["path"], f"{where}.path")
-        errors += validate_mode(item.get("mode"), f"{where}.mode")
+        errors += validate_file_mode(item.get("mode"), f"{where}.mode")
     return errors
 
 
@@ -99,7 +99,7 @@ def validate_field_reference(reference: JsonObject, allowed: tuple[str, ...], pa
     elif bracket and holder in ("metadata.annotations", "metadata.labels"):
         key = key.lower() if holder == "metadata.annotations" else key
         return [invalid_value(path, key, text) for text in names.check_qualified_name(key)]
-    elif field in POD_FIELDS:
+    elif field in DOWNWARD_API_FIELDS:
         return [] if field in allowed else [not_supported(f"{path}.fieldPath", field, allowed)]
     else:
         why = f"field label {'does not support subscript' if bracket else 'not supported'}: {field}"
@@ -113,14 +113,14 @@ def validate_resource_reference(reference: JsonObject, path: str, *, in_volume: 
     if not name:
         return [required(f"{path}.resource")]
     huge = name.startswith(("requests.hugepages-", "limits.hugepages-"))
-    if name not in VOLUME_RESOURCES and not huge:
-        return [not_supported(f"{path}.resource", name, VOLUME_RESOURCES)]
+    if name not in DOWNWARD_API_RESOURCES and not huge:
+        return [not_supported(f"{path}.resource", name, DOWNWARD_API_RESOURCES)]
     return _validate_divisor(name, reference.get("divisor", "0"), path)
 
 
 def _validate_divisor(name: str, divisor: object, path: str) -> list[FieldError]:
     try:
-        text = quantity.canonical(divisor)
+        text = quantity.canonicalize(divisor)
     except quantity.QuantityError as error:
         return [invalid_value(f"{path}.divisor", divisor, str(error))]
     if text == "0":
@@ -151,7 +151,7 @@ def _validate_downward(source: JsonObject, path: str) -> list[FieldError]:
             errors += validate_file_path(item["path"], f"{where}.path")
         field, resource = item.get("fieldRef"), item.get("resourceFieldRef")
         if field is not None:
-            allowed = (*VOLUME_FIELDS, "metadata.annotations", "metadata.labels")
+            allowed = (*VOLUME_FIELD_REF_PATHS, "metadata.annotations", "metadata.labels")
             errors += validate_field_reference(field, tuple(sorted(allowed)), f"{where}.fieldRef")
             if resource is not None:
                 detail = "fieldRef and resourceFieldRef can not be specified simultaneously"
@@ -160,17 +160,17 @@ def _validate_downward(source: JsonObject, path: str) -> list[FieldError]:
             errors += validate_resource_reference(resource, f"{where}.resourceFieldRef", in_volume=True)
         else:
             errors.append(required(where, "one of fieldRef and resourceFieldRef is required"))
-        errors += validate_mode(item.get("mode"), f"{where}.mode")
+        errors += validate_file_mode(item.get("mode"), f"{where}.mode")
     return errors
 
 
 def _validate_token(source: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     lifetime = source.get("expirationSeconds", 3600)
-    if lifetime < MIN_TOKEN_S:
+    if lifetime < MIN_TOKEN_LIFETIME_S:
         detail = "may not specify a duration less than 10 minutes"
         errors.append(invalid_value(f"{path}.expirationSeconds", lifetime, detail))
-    elif lifetime > MAX_TOKEN_S:
+    elif lifetime > MAX_TOKEN_LIFETIME_S:
         detail = "may not specify a duration larger than 2^32 seconds"
         errors.append(invalid_value(f"{path}.expirationSeconds", lifetime, detail))
     if not source.get("path"):
@@ -181,7 +181,7 @@ def _validate_token(source: JsonObject, path: str) -> list[FieldError]:
 
 
 def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
-    errors = validate_mode(source.get("defaultMode"), f"{path}.defaultMode")
+    errors = validate_file_mode(source.get("defaultMode"), f"{path}.defaultMode")
     files: set[str] = set()
     for index, item in enumerate(source.get("sources") or ()):
         where = f"{path}.sources[{index}]"
@@ -255,11 +255,11 @@ def _validate_source(volume: JsonObject, path: str) -> list[FieldError]:
             field = "secretName" if name == "secret" else "name"
             if not source.get(field):
                 errors.append(required(f"{where}.{field}"))
-            errors += validate_mode(source.get("defaultMode"), f"{where}.defaultMode") + _validate_items(
+            errors += validate_file_mode(source.get("defaultMode"), f"{where}.defaultMode") + _validate_items(
                 source, where
             )
         case "downwardAPI":
-            errors += validate_mode(source.get("defaultMode"), f"{where}.defaultMode")
+            errors += validate_file_mode(source.get("defaultMode"), f"{where}.defaultMode")
             errors += _validate_downward(source, where)
         case "projected":
             errors += _validate_projected(source, where)
@@ -272,7 +272,7 @@ def _validate_source(volume: JsonObject, path: str) -> list[FieldError]:
             errors += validate_pull_policy(source.get("pullPolicy") or "", f"{where}.pullPolicy")
         case _:
             # Sources that Argosy cannot mount are valid here. The kubelet rejects them with an error that names them.
-            errors += validate_remote(name, source, path)
+            errors += validate_remote_volume(name, source, path)
     return errors
 
 
@@ -286,7 +286,7 @@ def validate_volumes(volumes: list[JsonObject], path: str) -> tuple[Mapping[str,
         if not name:
             own.append(required(f"{where}.name"))
         else:
-            own += [invalid_value(f"{where}.name", name, text) for text in names.check_label(name)]
+            own += [invalid_value(f"{where}.name", name, text) for text in names.check_dns_label(name)]
         if name in good:
             own.append(duplicate(f"{where}.name", name))
         if own:

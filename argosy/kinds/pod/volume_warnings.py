@@ -9,7 +9,7 @@ from typing import Final
 from argosy.kinds import warnings
 from argosy.objects.types import JsonObject
 
-GONE: Final = {
+WARNING_BY_REMOVED_SOURCE: Final = {
     "photonPersistentDisk": "deprecated in v1.11, non-functional in v1.16+",
     "gitRepo": "deprecated in v1.11, and disabled by default in v1.33+",
     "scaleIO": "deprecated in v1.16, non-functional in v1.22+",
@@ -20,7 +20,7 @@ GONE: Final = {
     "cephfs": "deprecated in v1.28, non-functional in v1.31+",
     "rbd": "deprecated in v1.28, non-functional in v1.31+",
 }
-MOST: Final = 100
+MAX_OVERLAP_WARNINGS: Final = 100
 """The number of overlaps after which the search stops, because further warnings would not be shown."""
 _WITH_FILES: Final = (
     ("configMap", "ConfigMap", "name"),
@@ -31,30 +31,34 @@ _WITH_FILES: Final = (
 _SHOWN: Final = {"storageos": "storageOS"}
 
 
-def old_sources(holder: JsonObject, path: str) -> list[str]:
-    return [f"{path}.{_SHOWN.get(name, name)}: {text}" for name, text in GONE.items() if holder.get(name) is not None]
+def get_removed_source_warnings(holder: JsonObject, path: str) -> list[str]:
+    return [
+        f"{path}.{_SHOWN.get(name, name)}: {text}"
+        for name, text in WARNING_BY_REMOVED_SOURCE.items()
+        if holder.get(name) is not None
+    ]
 
 
-def of_volumes(volumes: Sequence[JsonObject], path: str) -> list[str]:
+def get_volume_warnings(volumes: Sequence[JsonObject], path: str) -> list[str]:
     found: list[str] = []
     for index, volume in enumerate(volumes):
         where = f"{path}[{index}]"
-        found += old_sources(volume, where)
+        found += get_removed_source_warnings(volume, where)
         template = (volume.get("ephemeral") or {}).get("volumeClaimTemplate")
         if template:
-            found += of_claim(template.get("spec") or {}, f"{where}.ephemeral.volumeClaimTemplate.spec")
+            found += get_pvc_warnings(template.get("spec") or {}, f"{where}.ephemeral.volumeClaimTemplate.spec")
     for volume in volumes:
         found += _overlaps(volume)
     return found
 
 
-def of_claim(spec: JsonObject, path: str) -> list[str]:
+def get_pvc_warnings(spec: JsonObject, path: str) -> list[str]:
     """Return warnings about fractional storage sizes in the spec of a PVC or PVC template."""
     amounts = spec.get("resources") or {}
     return [
         text
         for side in ("requests", "limits")
-        for text in warnings.fractions(amounts.get(side), f"{path}.resources.{side}", "storage")
+        for text in warnings.get_fractional_byte_warnings(amounts.get(side), f"{path}.resources.{side}", "storage")
     ]
 
 
@@ -77,13 +81,13 @@ def _overlaps(volume: JsonObject) -> list[str]:
         source = volume.get(field)
         if source and source.get("items"):
             owner = f'{kind} "{source.get(named, "")}"' if named else kind
-            found += _clashes(f'volume "{name}" ({owner})', _files(source))
+            found += _overlap_warnings(f'volume "{name}" ({owner})', _files(source))
     files: list[_File] = []
     for source in (volume.get("projected") or {}).get("sources") or ():
         if not source:
             found.append(f'volume "{name}" (Projected) has no sources provided')
         files += _projected_files(source)
-    return found + _clashes(f'volume "{name}" (Projected)', files)
+    return found + _overlap_warnings(f'volume "{name}" (Projected)', files)
 
 
 def _projected_files(source: JsonObject) -> list[_File]:
@@ -101,7 +105,7 @@ def _projected_files(source: JsonObject) -> list[_File]:
     return []
 
 
-def _clashes(where: str, files: Sequence[_File]) -> list[str]:
+def _overlap_warnings(where: str, files: Sequence[_File]) -> list[str]:
     """Return warnings for file paths that are equal or nested inside one another."""
     pairs: list[tuple[int, int]] = []
     around: list[tuple[str, int]] = []
@@ -110,7 +114,7 @@ def _clashes(where: str, files: Sequence[_File]) -> list[str]:
         while around and not path.startswith(around[-1][0]):
             around.pop()
         pairs += [(max(index, other), min(index, other)) for _, other in around]
-        if len(pairs) > MOST:
+        if len(pairs) > MAX_OVERLAP_WARNINGS:
             break
         around.append((path, index))
     return [f"{where}: overlapping paths: {files[later]} with {files[earlier]}" for later, earlier in sorted(pairs)]

@@ -6,42 +6,42 @@ from typing import Final
 
 from argosy.kinds import warnings
 from argosy.kinds.pod import volume_warnings
-from argosy.kinds.pod.annotation_rules import APPARMOR, SECCOMP_CONTAINER, SECCOMP_POD
-from argosy.kinds.pod.container_validation import each_container
+from argosy.kinds.pod.annotation_rules import APPARMOR_PREFIX, CONTAINER_SECCOMP_PREFIX, POD_SECCOMP_ANNOTATION
+from argosy.kinds.pod.container_validation import iter_containers
 from argosy.objects import meta, names
 from argosy.objects.types import JsonObject
 
-OLD_ANNOTATIONS: Final = {
+OBSOLETE_ANNOTATIONS: Final = {
     "scheduler.alpha.kubernetes.io/critical-pod": ("v1.16+", "priorityClassName"),
     "security.alpha.kubernetes.io/sysctls": ("v1.11+", "sysctls"),
     "security.alpha.kubernetes.io/unsafe-sysctls": ("v1.11+", "sysctls"),
 }
 """Obsolete annotations, each with the version in which it stopped working and the field that replaces it."""
-BYTES: Final = ("memory", "ephemeral-storage")
-MOST_COMPARED: Final = 30
+BYTE_RESOURCES: Final = ("memory", "ephemeral-storage")
+MAX_PORT_COMPARISONS: Final = 30
 """The maximum number of earlier definitions of the same port and protocol that a port is compared with."""
-NO_SELECTOR: Final = "a null labelSelector results in matching no pod"
+NULL_SELECTOR_MESSAGE: Final = "a null labelSelector results in matching no pod"
 
-Containers = list[tuple[str, JsonObject]]
-
-
-def of_pod(pod: JsonObject) -> list[str]:
-    return [*warnings.host_name(meta.name(pod), "the Pod's hostname"), *of_template(pod, "")]
+ContainersWithPaths = list[tuple[str, JsonObject]]
 
 
-def of_template(template: JsonObject | None, path: str) -> list[str]:
+def get_pod_warnings(pod: JsonObject) -> list[str]:
+    return [*warnings.get_hostname_warnings(meta.name(pod), "the Pod's hostname"), *get_template_warnings(pod, "")]
+
+
+def get_template_warnings(template: JsonObject | None, path: str) -> list[str]:
     """Return the warnings for a pod template. `path` is its field path with a trailing dot, or empty for a pod."""
     template = template or {}
     spec = meta.spec(template)
-    containers = list(each_container(spec, f"{path}spec"))
-    volumes = volume_warnings.of_volumes(spec.get("volumes") or [], f"{path}spec.volumes")
+    containers = list(iter_containers(spec, f"{path}spec"))
+    volumes = volume_warnings.get_volume_warnings(spec.get("volumes") or [], f"{path}spec.volumes")
     return [
         *_nodes(spec, f"{path}spec"),
         *_annotations(template, f"{path}metadata.annotations", containers, is_pod=not path),
         *volumes,
         *_duplicate_keys(spec.get("hostAliases"), f"{path}spec.hostAliases", "ip"),
         *_duplicate_keys(spec.get("imagePullSecrets"), f"{path}spec.imagePullSecrets", "name"),
-        *warnings.fractions(spec.get("overhead"), f"{path}spec.overhead", *BYTES),
+        *warnings.get_fractional_byte_warnings(spec.get("overhead"), f"{path}spec.overhead", *BYTE_RESOURCES),
         *(text for where, container in containers for text in _container(container, where)),
         *_ports(containers),
         *_grace(spec, f"{path}spec"),
@@ -51,27 +51,27 @@ def of_template(template: JsonObject | None, path: str) -> list[str]:
 
 
 def _nodes(spec: JsonObject, path: str) -> list[str]:
-    found = warnings.node_selector(spec.get("nodeSelector"), f"{path}.nodeSelector")
+    found = warnings.get_node_selector_warnings(spec.get("nodeSelector"), f"{path}.nodeSelector")
     affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
     where = f"{path}.affinity.nodeAffinity"
     needed = affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
     for index, term in enumerate(needed.get("nodeSelectorTerms") or ()):
         at = f"{where}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[{index}].matchExpressions"
-        found += warnings.old_keys(term.get("matchExpressions"), at)
+        found += warnings.get_deprecated_key_warnings(term.get("matchExpressions"), at)
     for index, term in enumerate(affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()):
         at = f"{where}.preferredDuringSchedulingIgnoredDuringExecution[{index}].preference.matchExpressions"
         expressions = (term.get("preference") or {}).get("matchExpressions") or []
-        found += warnings.old_keys(expressions, at) + _odd_values(expressions, at)
+        found += warnings.get_deprecated_key_warnings(expressions, at) + _invalid_value_warnings(expressions, at)
     for index, constraint in enumerate(spec.get("topologySpreadConstraints") or ()):
         at, key = f"{path}.topologySpreadConstraints[{index}]", constraint.get("topologyKey", "")
-        if key in warnings.OLD_LABELS:
-            found.append(f"{at}.topologyKey: {key} is {warnings.OLD_LABELS[key]}")
+        if key in warnings.DEPRECATED_NODE_LABELS:
+            found.append(f"{at}.topologyKey: {key} is {warnings.DEPRECATED_NODE_LABELS[key]}")
         if constraint.get("labelSelector") is None:
-            found.append(f"{at}.labelSelector: {NO_SELECTOR}")
+            found.append(f"{at}.labelSelector: {NULL_SELECTOR_MESSAGE}")
     return found
 
 
-def _odd_values(expressions: list[JsonObject], path: str) -> list[str]:
+def _invalid_value_warnings(expressions: list[JsonObject], path: str) -> list[str]:
     """Return warnings for invalid label values, which validation accepts in preferred node affinity."""
     return [
         f"{path}[{index}].values[{place}]: {value} is invalid, {complaint}"
@@ -82,26 +82,28 @@ def _odd_values(expressions: list[JsonObject], path: str) -> list[str]:
     ]
 
 
-def _annotations(template: JsonObject, path: str, containers: Containers, *, is_pod: bool) -> list[str]:
+def _annotations(template: JsonObject, path: str, containers: ContainersWithPaths, *, is_pod: bool) -> list[str]:
     given, security = meta.annotations(template), meta.spec(template).get("securityContext") or {}
     if not given:
         return []
     found = [
         f'{path}[{name}]: non-functional in {since}; use the "{field}" field instead'
-        for name, (since, field) in OLD_ANNOTATIONS.items()
+        for name, (since, field) in OBSOLETE_ANNOTATIONS.items()
         if name in given
     ]
     seccomp = 'non-functional in v1.27+; use the "seccompProfile" field instead'
-    if SECCOMP_POD in given and not security.get("seccompProfile"):
-        found.append(f"{path}[{SECCOMP_POD}]: {seccomp}")
+    if POD_SECCOMP_ANNOTATION in given and not security.get("seccompProfile"):
+        found.append(f"{path}[{POD_SECCOMP_ANNOTATION}]: {seccomp}")
     for _, container in containers:
         own, name = container.get("securityContext") or {}, container.get("name", "")
-        if SECCOMP_CONTAINER + name in given and not own.get("seccompProfile"):
-            found.append(f"{path}[{SECCOMP_CONTAINER}{name}]: {seccomp}")
+        if CONTAINER_SECCOMP_PREFIX + name in given and not own.get("seccompProfile"):
+            found.append(f"{path}[{CONTAINER_SECCOMP_PREFIX}{name}]: {seccomp}")
         has_field = security.get("appArmorProfile") or (own.get("appArmorProfile") and not is_pod)
         # In a pod, the container's field may have been copied from the annotation, so it does not count.
-        if APPARMOR + name in given and not has_field:
-            found.append(f'{path}[{APPARMOR}{name}]: deprecated since v1.30; use the "appArmorProfile" field instead')
+        if APPARMOR_PREFIX + name in given and not has_field:
+            found.append(
+                f'{path}[{APPARMOR_PREFIX}{name}]: deprecated since v1.30; use the "appArmorProfile" field instead'
+            )
     return found
 
 
@@ -118,9 +120,9 @@ def _duplicate_keys(items: list[JsonObject] | None, path: str, key: str) -> list
 
 def _container(container: JsonObject, path: str) -> list[str]:
     amounts, found = container.get("resources") or {}, []
-    for name in BYTES:
+    for name in BYTE_RESOURCES:
         for side in ("limits", "requests"):
-            found += warnings.fractions(amounts.get(side), f"{path}.resources.{side}", name)
+            found += warnings.get_fractional_byte_warnings(amounts.get(side), f"{path}.resources.{side}", name)
     seen: set[str] = set()
     for index, variable in enumerate(container.get("env") or ()):
         name, value = variable.get("name", ""), variable.get("value") or ""
@@ -132,14 +134,14 @@ def _container(container: JsonObject, path: str) -> list[str]:
     return found
 
 
-def _ports(containers: Containers) -> list[str]:
+def _ports(containers: ContainersWithPaths) -> list[str]:
     ports = [
         (f"{path}.ports[{index}]", port)
         for path, container in containers
         for index, port in enumerate(container.get("ports") or ())
     ]
     found: list[str] = []
-    same: dict[tuple[object, object], Containers] = {}
+    same: dict[tuple[object, object], ContainersWithPaths] = {}
     for path, port in ports:
         if port.get("hostIP") and not port.get("hostPort"):
             shown = " ".join(
@@ -149,9 +151,9 @@ def _ports(containers: Containers) -> list[str]:
             found.append(f"{path}: hostIP set without hostPort: {{{shown}}}")
         others = same.setdefault((port.get("containerPort"), port.get("protocol")), [])
         for earlier, other in others:
-            if text := _clash(port, other):
+            if text := _port_conflict(port, other):
                 found.append(f"{path}: {text} port definition with {earlier}")
-        if len(others) < MOST_COMPARED:
+        if len(others) < MAX_PORT_COMPARISONS:
             others.append((path, port))
     first: dict[str, str] = {}
     for path, port in ports:
@@ -162,7 +164,7 @@ def _ports(containers: Containers) -> list[str]:
     return found
 
 
-def _clash(port: JsonObject, other: JsonObject) -> str:
+def _port_conflict(port: JsonObject, other: JsonObject) -> str:
     """Return how two definitions of the same port and protocol conflict, or an empty string if they do not."""
     numbers = port.get("hostPort") or 0, other.get("hostPort") or 0
     addresses = port.get("hostIP") or "", other.get("hostIP") or ""
@@ -187,18 +189,18 @@ def _pod_affinity(spec: JsonObject, path: str) -> list[str]:
         for index, term in enumerate(rules.get("requiredDuringSchedulingIgnoredDuringExecution") or ()):
             if term.get("labelSelector") is None:
                 at = f"{path}.{kind}.requiredDuringSchedulingIgnoredDuringExecution[{index}]"
-                found.append(f"{at}.labelSelector: {NO_SELECTOR}")
+                found.append(f"{at}.labelSelector: {NULL_SELECTOR_MESSAGE}")
         for index, term in enumerate(rules.get("preferredDuringSchedulingIgnoredDuringExecution") or ()):
             if (term.get("podAffinityTerm") or {}).get("labelSelector") is None:
                 at = f"{path}.{kind}.preferredDuringSchedulingIgnoredDuringExecution[{index}]"
-                found.append(f"{at}.podAffinityTerm.labelSelector: {NO_SELECTOR}")
+                found.append(f"{at}.podAffinityTerm.labelSelector: {NULL_SELECTOR_MESSAGE}")
     return found
 
 
 def _addresses(spec: JsonObject, path: str) -> list[str]:
     found: list[str] = []
     for index, server in enumerate((spec.get("dnsConfig") or {}).get("nameservers") or ()):
-        found += warnings.address(server, f"{path}.dnsConfig.nameservers[{index}]")
+        found += warnings.get_ip_warnings(server, f"{path}.dnsConfig.nameservers[{index}]")
     for index, alias in enumerate(spec.get("hostAliases") or ()):
-        found += warnings.address(alias.get("ip", ""), f"{path}.hostAliases[{index}].ip")
+        found += warnings.get_ip_warnings(alias.get("ip", ""), f"{path}.hostAliases[{index}].ip")
     return found

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from argosy.kinds import columns
 from argosy.kinds.condition_rules import validate_conditions
-from argosy.kinds.kind import AGE_COLUMN, Column, Kind, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Column, Kind, preserve_status, status_subresource
 from argosy.kinds.label_rules import validate_selector
 from argosy.objects import intstr
 from argosy.objects.errors import FieldError, invalid_value, not_supported
 from argosy.objects.types import JsonObject
 
-POLICIES = ("AlwaysAllow", "IfHealthyBudget")
-COUNTS = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
+UNHEALTHY_EVICTION_POLICIES = ("AlwaysAllow", "IfHealthyBudget")
+STATUS_COUNT_FIELDS = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
 
 
 def _validate_amount(value: object, path: str) -> list[FieldError]:
     if isinstance(value, int) and not isinstance(value, bool):
         return [] if value >= 0 else [invalid_value(path, value, "must be greater than or equal to 0")]
-    share = intstr.percent(value)
+    share = intstr.parse_percent(value)
     if share is None:
         detail = (
             "a valid percent string must be a numeric string followed by an ending '%' "
@@ -39,25 +39,25 @@ def validate(obj: JsonObject) -> list[FieldError]:
     if most is not None:
         errors += _validate_amount(most, "spec.maxUnavailable")
     policy = spec.get("unhealthyPodEvictionPolicy")
-    if policy is not None and policy not in POLICIES:
-        errors.append(not_supported("spec.unhealthyPodEvictionPolicy", policy, POLICIES))
+    if policy is not None and policy not in UNHEALTHY_EVICTION_POLICIES:
+        errors.append(not_supported("spec.unhealthyPodEvictionPolicy", policy, UNHEALTHY_EVICTION_POLICIES))
     return errors + validate_selector(spec.get("selector"), "spec.selector")
 
 
 def prepare_create(obj: JsonObject) -> None:
-    obj["status"] = dict.fromkeys(COUNTS, 0)
+    obj["status"] = dict.fromkeys(STATUS_COUNT_FIELDS, 0)
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
     conditions = (new.get("status") or {}).get("conditions")
     return validate_conditions(conditions, "status.conditions") + [
         invalid_value(f"status.{name}", number, "must be greater than or equal to 0")
-        for name in COUNTS
+        for name in STATUS_COUNT_FIELDS
         if (number := (new.get("status") or {}).get(name) or 0) < 0
     ]
 
 
-def complete(obj: JsonObject) -> bool:
+def backfill_condition_messages(obj: JsonObject) -> bool:
     lacking = [each for each in (obj.get("status") or {}).get("conditions") or () if "message" not in each]
     for condition in lacking:
         condition["message"] = ""
@@ -66,7 +66,7 @@ def complete(obj: JsonObject) -> bool:
 
 def _amount(field: str) -> Column:
     name = {"minAvailable": "Min Available", "maxUnavailable": "Max Unavailable"}[field]
-    return columns.text(name, "spec", field, empty="N/A")
+    return columns.text_column(name, "spec", field, empty="N/A")
 
 
 POD_DISRUPTION_BUDGET = Kind(
@@ -78,16 +78,16 @@ POD_DISRUPTION_BUDGET = Kind(
     namespaced=True,
     short_names=("pdb",),
     subresources=(status_subresource("policy", "v1", "PodDisruptionBudget"),),
-    complete=complete,
+    backfill=backfill_condition_messages,
     validate=validate,
     validate_status_update=validate_status_update,
     name_is_path_segment=True,
     prepare_create=prepare_create,
-    prepare_update=keep_status,
+    prepare_update=preserve_status,
     columns=(
         _amount("minAvailable"),
         _amount("maxUnavailable"),
-        columns.number(
+        columns.integer_column(
             "Allowed Disruptions",
             "status",
             "disruptionsAllowed",

@@ -9,8 +9,8 @@ from argosy.objects.types import JsonObject
 
 HIGHEST_USER_PRIORITY = 1_000_000_000
 SYSTEM_PREFIX = "system-"
-SYSTEM_CLASSES = {"system-node-critical": 2_000_001_000, "system-cluster-critical": 2_000_000_000}
-POLICIES = ("PreemptLowerPriority", "Never")
+SYSTEM_CLASS_PRIORITIES = {"system-node-critical": 2_000_001_000, "system-cluster-critical": 2_000_000_000}
+PREEMPTION_POLICIES = ("PreemptLowerPriority", "Never")
 
 
 def default(obj: JsonObject) -> None:
@@ -28,7 +28,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
     name = (obj.get("metadata") or {}).get("name", "")
     value = obj.get("value", 0)
     if name.startswith(SYSTEM_PREFIX):
-        if SYSTEM_CLASSES.get(name) != value:
+        if SYSTEM_CLASS_PRIORITIES.get(name) != value:
             detail = (
                 "priority class names with 'system-' prefix are reserved for system use only. error: "
                 f"{name} is not a known system priority class"
@@ -39,8 +39,8 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
         errors.append(forbidden_field("value", detail))
     if obj.get("preemptionPolicy") == "":
         errors.append(required("preemptionPolicy"))
-    elif obj.get("preemptionPolicy") not in POLICIES:
-        errors.append(not_supported("preemptionPolicy", obj.get("preemptionPolicy"), POLICIES))
+    elif obj.get("preemptionPolicy") not in PREEMPTION_POLICIES:
+        errors.append(not_supported("preemptionPolicy", obj.get("preemptionPolicy"), PREEMPTION_POLICIES))
     return errors
 
 
@@ -66,15 +66,15 @@ PRIORITY_CLASS = Kind(
     validate_update=validate_update,
     prepare_create=prepare_create,
     columns=(
-        columns.number("Value", "value", description="The priority that pods of the class get."),
-        columns.computed(
+        columns.integer_column("Value", "value", description="The priority that pods of the class get."),
+        columns.computed_column(
             "Global-Default",
             lambda obj: bool(obj.get("globalDefault")),
             kind="boolean",
             description="Whether this is the default for pods without a PriorityClass.",
         ),
         AGE_COLUMN,
-        columns.text(
+        columns.text_column(
             "PreemptionPolicy",
             "preemptionPolicy",
             description="Whether pods of the class may preempt lower-priority pods.",

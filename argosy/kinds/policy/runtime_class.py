@@ -12,24 +12,24 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, duplicate, invalid_value, repeated, required
 from argosy.objects.types import JsonObject
 
-TOLERATION: Final = ("key", "operator", "value", "effect", "tolerationSeconds")
+TOLERATION_FIELDS: Final = ("key", "operator", "value", "effect", "tolerationSeconds")
 
 
 def default(obj: JsonObject) -> None:
     overhead = obj.get("overhead")
     if isinstance(overhead, dict):
-        resource_lists.canonicalise(overhead.get("podFixed"))
+        resource_lists.canonicalize_quantities(overhead.get("podFixed"))
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
     handler = obj.get("handler", "")
-    errors = [invalid_value("handler", handler, text) for text in names.check_label(handler) if handler]
+    errors = [invalid_value("handler", handler, text) for text in names.check_dns_label(handler) if handler]
     errors += [] if handler else [required("handler")]
     overhead, scheduling = obj.get("overhead") or {}, obj.get("scheduling") or {}
     errors += resource_lists.validate_requirements({"limits": overhead.get("podFixed")}, "overhead")
     errors += validate_labels(scheduling.get("nodeSelector"), "scheduling.nodeSelector")
     tolerations, path = scheduling.get("tolerations") or [], "scheduling.tolerations"
-    again = repeated(tuple(item.get(field) for field in TOLERATION) for item in tolerations)
+    again = repeated(tuple(item.get(field) for field in TOLERATION_FIELDS) for item in tolerations)
     errors += [duplicate(f"{path}[{index}]", tolerations[index]) for index in sorted(again)]
     return errors + validate_tolerations(tolerations, path)
 
@@ -40,9 +40,11 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     return []
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     selector = (obj.get("scheduling") or {}).get("nodeSelector") or {}
-    messages = [warnings.OLD_LABELS[key] for key in sorted(selector) if key in warnings.OLD_LABELS]
+    messages = [
+        warnings.DEPRECATED_NODE_LABELS[key] for key in sorted(selector) if key in warnings.DEPRECATED_NODE_LABELS
+    ]
     return [f"scheduling.nodeSelector: {text}" for text in messages]
 
 
@@ -55,13 +57,13 @@ RUNTIME_CLASS = Kind(
     namespaced=False,
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     allow_create_on_update=True,
     unconditional_update=False,
     columns=(
-        columns.text("Handler", "handler", description="The container runtime handler to use."),
+        columns.text_column("Handler", "handler", description="The container runtime handler to use."),
         AGE_COLUMN,
     ),
 )

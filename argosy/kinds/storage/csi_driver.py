@@ -11,9 +11,9 @@ from argosy.objects import meta
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported
 from argosy.objects.types import JsonObject
 
-GROUP_POLICIES: Final = ("File", "None", "ReadWriteOnceWithFSType")
-MODES: Final = ("Persistent", "Ephemeral")
-DEFAULTS: Final[JsonObject] = {
+FS_GROUP_POLICIES: Final = ("File", "None", "ReadWriteOnceWithFSType")
+LIFECYCLE_MODES: Final = ("Persistent", "Ephemeral")
+SPEC_DEFAULTS: Final[JsonObject] = {
     "attachRequired": True,
     "podInfoOnMount": False,
     "storageCapacity": False,
@@ -21,8 +21,8 @@ DEFAULTS: Final[JsonObject] = {
     "requiresRepublish": False,
     "seLinuxMount": False,
 }
-MIN_TOKEN_S: Final = 600
-MAX_TOKEN_S: Final = 1 << 32
+MIN_TOKEN_LIFETIME_S: Final = 600
+MAX_TOKEN_LIFETIME_S: Final = 1 << 32
 MIN_UPDATE_PERIOD_S: Final = 10
 
 
@@ -30,7 +30,7 @@ def default(obj: JsonObject) -> None:
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
-    for key, value in DEFAULTS.items():
+    for key, value in SPEC_DEFAULTS.items():
         if spec.get(key) is None:
             spec[key] = value
     if not spec.get("volumeLifecycleModes"):
@@ -40,15 +40,15 @@ def default(obj: JsonObject) -> None:
 def validate(obj: JsonObject) -> list[FieldError]:
     spec = meta.spec(obj)
     errors: list[FieldError] = []
-    if spec.get("fsGroupPolicy") not in (None, *GROUP_POLICIES):
-        errors.append(not_supported("spec.fsGroupPolicy", spec["fsGroupPolicy"], GROUP_POLICIES))
+    if spec.get("fsGroupPolicy") not in (None, *FS_GROUP_POLICIES):
+        errors.append(not_supported("spec.fsGroupPolicy", spec["fsGroupPolicy"], FS_GROUP_POLICIES))
     audiences: set[str] = set()
     for index, item in enumerate(spec.get("tokenRequests") or ()):
         errors += _validate_token(item, f"spec.tokenRequests[{index}]", audiences)
     errors += [
-        not_supported("spec.volumeLifecycleModes", mode, MODES)
+        not_supported("spec.volumeLifecycleModes", mode, LIFECYCLE_MODES)
         for mode in spec.get("volumeLifecycleModes") or ()
-        if mode not in MODES
+        if mode not in LIFECYCLE_MODES
     ]
     in_secrets = spec.get("serviceAccountTokenInSecrets")
     if in_secrets is not None and not spec.get("tokenRequests"):
@@ -66,9 +66,9 @@ def _validate_token(item: JsonObject, path: str, audiences: set[str]) -> list[Fi
     if audience in audiences:
         return [duplicate(f"{path}.audience", audience)]
     audiences.add(audience)
-    if life_s is not None and life_s < MIN_TOKEN_S:
+    if life_s is not None and life_s < MIN_TOKEN_LIFETIME_S:
         return [invalid_value(f"{path}.expirationSeconds", life_s, "may not specify a duration less than 10 minutes")]
-    if life_s is not None and life_s > MAX_TOKEN_S:
+    if life_s is not None and life_s > MAX_TOKEN_LIFETIME_S:
         detail = "may not specify a duration larger than 2^32 seconds"
         return [invalid_value(f"{path}.expirationSeconds", life_s, detail)]
     return []
@@ -83,22 +83,22 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     ]
 
 
-UNKNOWN: Final = "preventPodSchedulingIfMissing"
+PREVENT_SCHEDULING_FIELD: Final = "preventPodSchedulingIfMissing"
 """A field that new objects drop, as upstream does by default. Argosy's scheduler never waits for a driver."""
 
 
 def prepare_create(obj: JsonObject) -> None:
-    meta.spec(obj).pop(UNKNOWN, None)
+    meta.spec(obj).pop(PREVENT_SCHEDULING_FIELD, None)
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    if meta.spec(old).get(UNKNOWN) is None:
-        meta.spec(new).pop(UNKNOWN, None)
+    if meta.spec(old).get(PREVENT_SCHEDULING_FIELD) is None:
+        meta.spec(new).pop(PREVENT_SCHEDULING_FIELD, None)
     if meta.spec(new) != meta.spec(old):
         new["metadata"]["generation"] = meta.generation(old) + 1  # A new object has generation 0, which is omitted.
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     spec = meta.spec(obj)
     if not spec.get("tokenRequests") or spec.get("serviceAccountTokenInSecrets") is not None:
         return []
@@ -113,14 +113,14 @@ def _flag(name: str, field: str, description: str) -> Column:
 
     def value(obj: JsonObject) -> bool:
         found = meta.spec(obj).get(field)
-        return bool(DEFAULTS[field] if found is None else found)
+        return bool(SPEC_DEFAULTS[field] if found is None else found)
 
-    return columns.computed(name, value, kind="boolean", description=description)
+    return columns.computed_column(name, value, kind="boolean", description=description)
 
 
 def _audiences(obj: JsonObject) -> str:
     requests = meta.spec(obj).get("tokenRequests")
-    return columns.UNSET if requests is None else ",".join(item.get("audience") or "" for item in requests)
+    return columns.UNSET_CELL if requests is None else ",".join(item.get("audience") or "" for item in requests)
 
 
 CSI_DRIVER = Kind(
@@ -133,7 +133,7 @@ CSI_DRIVER = Kind(
     namespaced=False,
     default=default,
     validate=validate,
-    warnings=warn,
+    warnings=get_warnings,
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     validate_update=validate_update,
@@ -142,15 +142,15 @@ CSI_DRIVER = Kind(
         _flag("AttachRequired", "attachRequired", "Whether its volumes are attached before they are mounted."),
         _flag("PodInfoOnMount", "podInfoOnMount", "Whether the driver receives pod information on mount."),
         _flag("StorageCapacity", "storageCapacity", "Whether the scheduler considers the driver's storage capacity."),
-        columns.computed(
+        columns.computed_column(
             "TokenRequests",
             _audiences,
             description="Audiences of the pod service account tokens that the driver receives.",
         ),
         _flag("RequiresRepublish", "requiresRepublish", "Whether mounted volumes are periodically republished."),
-        columns.computed(
+        columns.computed_column(
             "Modes",
-            lambda obj: columns.join(meta.spec(obj).get("volumeLifecycleModes") or ()),
+            lambda obj: columns.join_values(meta.spec(obj).get("volumeLifecycleModes") or ()),
             description="Volume lifecycle modes that the driver supports.",
         ),
         AGE_COLUMN,

@@ -80,7 +80,7 @@ CSI_NODE = Kind(
     validate_update=validate_update,
     unconditional_update=False,
     columns=(
-        columns.computed(
+        columns.computed_column(
             "Drivers",
             lambda obj: len(meta.spec(obj).get("drivers") or ()),
             kind="integer",

@@ -9,14 +9,14 @@ from argosy.objects import names, quantity
 from argosy.objects.errors import FieldError, invalid_value
 from argosy.objects.types import JsonObject
 
-SIZES = ("capacity", "maximumVolumeSize")
+SIZE_FIELDS = ("capacity", "maximumVolumeSize")
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
     name = obj.get("storageClassName") or ""
     errors = label_rules.validate_selector(obj.get("nodeTopology"), "nodeTopology")
-    errors += [invalid_value("storageClassName", name, text) for text in names.check_subdomain(name)]
-    for field in SIZES:
+    errors += [invalid_value("storageClassName", name, text) for text in names.check_dns_subdomain(name)]
+    for field in SIZE_FIELDS:
         size = obj.get(field)
         if size is None:
             continue
@@ -38,12 +38,12 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     ]
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     topology = obj.get("nodeTopology") or {}
-    old = [key for key in sorted(topology.get("matchLabels") or ()) if key in warnings.OLD_LABELS]
+    old = [key for key in sorted(topology.get("matchLabels") or ()) if key in warnings.DEPRECATED_NODE_LABELS]
     return [
-        *warnings.old_keys(topology.get("matchExpressions"), "nodeTopology.matchExpressions"),
-        *(f"nodeTopology.matchLabels.{key}: {warnings.OLD_LABELS[key]}" for key in old),
+        *warnings.get_deprecated_key_warnings(topology.get("matchExpressions"), "nodeTopology.matchExpressions"),
+        *(f"nodeTopology.matchLabels.{key}: {warnings.DEPRECATED_NODE_LABELS[key]}" for key in old),
     ]
 
 
@@ -55,9 +55,9 @@ CSI_STORAGE_CAPACITY = Kind(
     singular="csistoragecapacity",
     namespaced=True,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     unconditional_update=False,
-    columns=(columns.created("When it was first reported."),),
+    columns=(columns.created_at_column("When it was first reported."),),
 )

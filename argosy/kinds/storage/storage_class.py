@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from argosy.kinds import columns, warnings
 from argosy.kinds.kind import AGE_COLUMN, NAME_COLUMN, Column, Kind
-from argosy.kinds.pod.affinity_validation import validate_key
+from argosy.kinds.pod.affinity_validation import validate_label_key
 from argosy.kinds.storage_validation import validate_parameters, validate_provisioner
 from argosy.objects import meta, storage
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported, repeated, required
 from argosy.objects.types import JsonObject
 
-MODES = (storage.IMMEDIATE, storage.WAIT_FOR_FIRST_CONSUMER)
-POLICIES = ("Delete", "Retain")
+BINDING_MODES = (storage.IMMEDIATE_BINDING, storage.WAIT_FOR_FIRST_CONSUMER)
+RECLAIM_POLICIES = ("Delete", "Retain")
 
 
 def default(obj: JsonObject) -> None:
     if obj.get("reclaimPolicy") is None:
         obj["reclaimPolicy"] = "Delete"
     if obj.get("volumeBindingMode") is None:
-        obj["volumeBindingMode"] = storage.IMMEDIATE
+        obj["volumeBindingMode"] = storage.IMMEDIATE_BINDING
 
 
 def _validate_topologies(terms: list[JsonObject]) -> list[FieldError]:
@@ -33,7 +33,7 @@ def _validate_topologies(terms: list[JsonObject]) -> list[FieldError]:
                 item.get("key", ""),
                 item.get("values") or [],
             )
-            errors += validate_key(key, f"{where}.key")
+            errors += validate_label_key(key, f"{where}.key")
             if key in seen:
                 errors.append(duplicate(f"{where}.key", key))
             seen[key] = frozenset(values)
@@ -50,10 +50,10 @@ def _validate_topologies(terms: list[JsonObject]) -> list[FieldError]:
 def validate(obj: JsonObject) -> list[FieldError]:
     errors = validate_provisioner(obj.get("provisioner") or "", "provisioner")
     errors += validate_parameters(obj.get("parameters") or {})
-    if obj.get("reclaimPolicy") not in (*POLICIES, ""):
-        errors.append(not_supported("reclaimPolicy", obj.get("reclaimPolicy"), POLICIES))
-    if obj.get("volumeBindingMode") not in MODES:
-        errors.append(not_supported("volumeBindingMode", obj.get("volumeBindingMode"), MODES))
+    if obj.get("reclaimPolicy") not in (*RECLAIM_POLICIES, ""):
+        errors.append(not_supported("reclaimPolicy", obj.get("reclaimPolicy"), RECLAIM_POLICIES))
+    if obj.get("volumeBindingMode") not in BINDING_MODES:
+        errors.append(not_supported("volumeBindingMode", obj.get("volumeBindingMode"), BINDING_MODES))
     return errors + _validate_topologies(obj.get("allowedTopologies") or [])
 
 
@@ -72,12 +72,13 @@ def _name(obj: JsonObject) -> str:
     return f"{meta.name(obj)} (default)" if storage.is_default_class(obj) else meta.name(obj)
 
 
-def warn(obj: JsonObject) -> list[str]:
+def get_warnings(obj: JsonObject) -> list[str]:
     return [
-        f"allowedTopologies[{index}].matchLabelExpressions[{place}].key: {warnings.OLD_LABELS[expression['key']]}"
+        f"allowedTopologies[{index}].matchLabelExpressions[{place}].key: "
+        f"{warnings.DEPRECATED_NODE_LABELS[expression['key']]}"
         for index, term in enumerate(obj.get("allowedTopologies") or ())
         for place, expression in enumerate(term.get("matchLabelExpressions") or ())
-        if expression.get("key") in warnings.OLD_LABELS
+        if expression.get("key") in warnings.DEPRECATED_NODE_LABELS
     ]
 
 
@@ -92,17 +93,19 @@ STORAGE_CLASS = Kind(
     short_names=("sc",),
     default=default,
     validate=validate,
-    warnings=warn,
-    warns_always=True,
+    warnings=get_warnings,
+    warn_on_every_update=True,
     validate_update=validate_update,
     columns=(
         Column(NAME_COLUMN.name, lambda obj, _now: _name(obj), format="name", description=NAME_COLUMN.description),
-        columns.text("Provisioner", "provisioner", description="The provisioner that creates the volumes."),
-        columns.text(
+        columns.text_column("Provisioner", "provisioner", description="The provisioner that creates the volumes."),
+        columns.text_column(
             "ReclaimPolicy", "reclaimPolicy", description="What happens to a volume when its PVC is deleted."
         ),
-        columns.text("VolumeBindingMode", "volumeBindingMode", description="When a PVC is provisioned and bound."),
-        columns.computed(
+        columns.text_column(
+            "VolumeBindingMode", "volumeBindingMode", description="When a PVC is provisioned and bound."
+        ),
+        columns.computed_column(
             "AllowVolumeExpansion",
             lambda obj: bool(obj.get("allowVolumeExpansion")),
             description="Whether volumes can be expanded.",

@@ -7,7 +7,7 @@ from typing import Final
 
 from argosy.kinds import columns
 from argosy.kinds.core import persistent_volume
-from argosy.kinds.kind import AGE_COLUMN, OWN_METADATA, Kind, keep_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, CLIENT_METADATA_FIELDS, Kind, preserve_status, status_subresource
 from argosy.kinds.storage_validation import GROUP, validate_driver_name
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, required, too_long
@@ -15,7 +15,7 @@ from argosy.objects.types import JsonObject
 
 MAX_METADATA_BYTES: Final = 256 << 10
 MAX_ERROR_BYTES: Final = 1024
-ONE_SOURCE: Final = "must specify exactly one of inlineVolumeSpec and persistentVolumeName"
+ONE_SOURCE_MESSAGE: Final = "must specify exactly one of inlineVolumeSpec and persistentVolumeName"
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
@@ -23,20 +23,20 @@ def validate(obj: JsonObject) -> list[FieldError]:
     errors = validate_driver_name(spec.get("attacher") or "", "spec.attacher")
     errors += _validate_source(spec.get("source") or {})
     node = spec.get("nodeName") or ""
-    errors += [invalid_value("spec.nodeName", node, text) for text in names.check_subdomain(node)]
+    errors += [invalid_value("spec.nodeName", node, text) for text in names.check_dns_subdomain(node)]
     return errors + validate_status(obj)
 
 
 def _validate_source(source: JsonObject) -> list[FieldError]:
     name, inline, path = source.get("persistentVolumeName"), source.get("inlineVolumeSpec"), "spec.source"
     if name is None and inline is None:
-        return [required(path, ONE_SOURCE)]
+        return [required(path, ONE_SOURCE_MESSAGE)]
     where = f"{path}.persistentVolumeName"
-    errors = [invalid_value(where, name, text) for text in names.check_subdomain(str(name)) if name is not None]
+    errors = [invalid_value(where, name, text) for text in names.check_dns_subdomain(str(name)) if name is not None]
     if name is not None and inline is not None:
-        errors.append(forbidden_field(path, ONE_SOURCE))
+        errors.append(forbidden_field(path, ONE_SOURCE_MESSAGE))
     elif inline is not None:
-        errors += persistent_volume.validate_inline(inline, f"{path}.inlineVolumeSpec")
+        errors += persistent_volume.validate_inline_volume_spec(inline, f"{path}.inlineVolumeSpec")
     elif not name:
         errors.append(required(where, "must specify non empty persistentVolumeName"))
     return errors
@@ -45,8 +45,8 @@ def _validate_source(source: JsonObject) -> list[FieldError]:
 def validate_status(obj: JsonObject) -> list[FieldError]:
     status = meta.status(obj)
     errors: list[FieldError] = []
-    noted = status.get("attachmentMetadata") or {}
-    if sum(len(key.encode()) + len(str(value).encode()) for key, value in noted.items()) > MAX_METADATA_BYTES:
+    metadata = status.get("attachmentMetadata") or {}
+    if sum(len(key.encode()) + len(str(value).encode()) for key, value in metadata.items()) > MAX_METADATA_BYTES:
         errors.append(too_long("status.attachmentMetadata", MAX_METADATA_BYTES))
     for field in ("attachError", "detachError"):
         if len(((status.get(field) or {}).get("message") or "").encode()) > MAX_ERROR_BYTES:
@@ -81,17 +81,19 @@ VOLUME_ATTACHMENT = Kind(
     validate_update=validate_update,
     validate_status_update=lambda new, _old: validate_status(new),
     prepare_create=prepare_create,
-    prepare_update=keep_status,
-    status_keeps_metadata=OWN_METADATA,
+    prepare_update=preserve_status,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
     unconditional_update=False,
     columns=(
         replace(
-            columns.text("Attacher", "spec", "attacher", description="The driver that attaches the volume."),
+            columns.text_column("Attacher", "spec", "attacher", description="The driver that attaches the volume."),
             format="name",
         ),
-        columns.text("PV", "spec", "source", "persistentVolumeName", description="The PersistentVolume to attach."),
-        columns.text("Node", "spec", "nodeName", description="The node to attach the volume to."),
-        columns.computed(
+        columns.text_column(
+            "PV", "spec", "source", "persistentVolumeName", description="The PersistentVolume to attach."
+        ),
+        columns.text_column("Node", "spec", "nodeName", description="The node to attach the volume to."),
+        columns.computed_column(
             "Attached",
             lambda obj: bool(meta.status(obj).get("attached")),
             kind="boolean",

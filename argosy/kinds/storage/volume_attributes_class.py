@@ -37,7 +37,7 @@ VOLUME_ATTRIBUTES_CLASS = Kind(
     validate=validate,
     validate_update=validate_update,
     columns=(
-        columns.text("DriverName", "driverName", description="The CSI driver that the class applies to."),
+        columns.text_column("DriverName", "driverName", description="The CSI driver that the class applies to."),
         AGE_COLUMN,
     ),
 )

@@ -13,23 +13,23 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.places import POD_BRIDGE
+from argosy.base.well_known import POD_BRIDGE
 from argosy.pod_network.firewall import iptables_format, rules
-from argosy.pod_network.firewall.filter_tables import FilterTable, filter_tables
-from argosy.pod_network.kernel import run
+from argosy.pod_network.firewall.filter_tables import FilterTable, read_filter_tables
+from argosy.pod_network.kernel import run_command
 
-Chains = Mapping[str, Sequence[str]]
+RulesByChain = Mapping[str, Sequence[str]]
 """Rules by chain, spelled as `iptables-save` prints them."""
 
-NODE: Final = "NODE"
+NODE_CHAIN_OWNER: Final = "NODE"
 """The part of a chain's name that marks it as a node's. A machine has one node at most."""
-BUILT_IN: Final = ("INPUT", "FORWARD", "OUTPUT")
+BUILT_IN_CHAINS: Final = ("INPUT", "FORWARD", "OUTPUT")
 _UFW_JUMP: Final = re.compile(r"-j ufw6?-")
 _UFW_DEFAULT: Final = re.compile(r"-j ufw6?-after-logging-")
 """From here on ufw logs a packet as blocked and applies its default."""
 
 
-def server_owner(cluster: str) -> str:
+def control_plane_chain_owner(cluster: str) -> str:
     """Return the part of a chain's name that marks it as this cluster's control plane's. It is a hash, because chain
     names must be short.
     """
@@ -49,10 +49,10 @@ class AcceptRules:
     pod_cidrs: Sequence[str]
     ports: Sequence[tuple[str, int]]
     """The protocols and ports on this machine that its own pods may connect to."""
-    own_cni: bool = True
+    uses_builtin_cni: bool = True
     """False if another CNI plugin is used, whose pods are not attached to Argosy's bridge."""
 
-    def wanted(self, version: int) -> dict[str, list[str]]:
+    def desired_rules(self, version: int) -> dict[str, list[str]]:
         """Return the rules for one IP version, by the built-in chain that leads to them."""
         found: dict[str, list[str]] = {}
         for cidr in self.pod_cidrs:
@@ -63,10 +63,10 @@ class AcceptRules:
 
     def _matches(self, cidr: str) -> dict[str, list[str]]:
         source, destination = f"-s {cidr}", f"-d {cidr}"
-        from_pods = f"{source} -i {POD_BRIDGE}" if self.own_cni else source
-        to_pods = f"{destination} -o {POD_BRIDGE}" if self.own_cni else destination
+        from_pods = f"{source} -i {POD_BRIDGE}" if self.uses_builtin_cni else source
+        to_pods = f"{destination} -o {POD_BRIDGE}" if self.uses_builtin_cni else destination
         ports = [f"{from_pods} -p {protocol} -m {protocol} --dport {port}" for protocol, port in self.ports]
-        if self.owner != NODE:
+        if self.owner != NODE_CHAIN_OWNER:
             return {"INPUT": ports, "OUTPUT": [destination]}
         return {
             # DNAT covers Services whose endpoints are in the host's network.
@@ -82,10 +82,10 @@ class AcceptRules:
             "OUTPUT": [destination],
         }
 
-    def applied_to(self, table: FilterTable) -> dict[str, Sequence[str]]:
+    def desired_chains(self, table: FilterTable) -> dict[str, Sequence[str]]:
         """Return the table's chains as they would be with these rules installed, without changing anything."""
         chains = dict(table.chains)
-        for built_in, lines in self.wanted(table.version).items():
+        for built_in, lines in self.desired_rules(table.version).items():
             name = chain_name(self.owner, built_in)
             others = [line for line in chains.get(built_in, ()) if line != f"-j {name}"]
             default = _default_position(others, chains)
@@ -96,11 +96,11 @@ class AcceptRules:
                     chains[built_in] = [*others[:default], f"-j {name}", *others[default:]]
         return chains
 
-    def ensure(self, table: FilterTable) -> bool:
+    def ensure_chains(self, table: FilterTable) -> bool:
         """Add or repair the chains, and return whether anything changed. Raises KernelError."""
-        wanted = self.applied_to(table)
+        wanted = self.desired_chains(table)
         declared, lines = [], []
-        for built_in in BUILT_IN:
+        for built_in in BUILT_IN_CHAINS:
             name = chain_name(self.owner, built_in)
             if wanted.get(name) != table.chains.get(name):
                 declared.append(f":{name} - [0:0]")
@@ -112,24 +112,24 @@ class AcceptRules:
         return bool(lines)
 
 
-def remove(owner: str) -> None:
+def remove_chains(owner: str) -> None:
     """Remove an owner's chains from every filter table. Raises KernelError."""
-    for table in filter_tables():
+    for table in read_filter_tables():
         lines = []
-        for built_in in BUILT_IN:
+        for built_in in BUILT_IN_CHAINS:
             if (name := chain_name(owner, built_in)) in table.chains:
                 lines += [*_jump_deletions(table, built_in, name), f"-F {name}", f"-X {name}"]
         _restore(table, lines)
 
 
-def _default_position(lines: Sequence[str], chains: Chains) -> int:
+def _default_position(lines: Sequence[str], chains: RulesByChain) -> int:
     """Return the index of the first rule that drops whatever is left, or the number of rules if there is none."""
     return next(
         (at for at, line in enumerate(lines) if _UFW_DEFAULT.match(line) or _drops_all(line, chains)), len(lines)
     )
 
 
-def _drops_all(line: str, chains: Chains) -> bool:
+def _drops_all(line: str, chains: RulesByChain) -> bool:
     rule = iptables_format.parse_rule(line, chains)
     return rule is not None and not rule.conditions and rule.verdict == rules.DROP
 
@@ -151,4 +151,4 @@ def _jump_deletions(table: FilterTable, built_in: str, name: str) -> list[str]:
 
 def _restore(table: FilterTable, lines: Sequence[str]) -> None:
     if lines:
-        run([f"{table.tool}-restore", "--noflush", "-w", "5"], ["*filter", *lines, "COMMIT"])
+        run_command([f"{table.tool}-restore", "--noflush", "-w", "5"], ["*filter", *lines, "COMMIT"])

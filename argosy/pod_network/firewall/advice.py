@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from argosy.base.places import POD_BRIDGE
-from argosy.pod_network.firewall.flows import Block
+from argosy.base.well_known import POD_BRIDGE
+from argosy.pod_network.firewall.flows import BlockedFlow
 
 UFW: Final = "ufw"
 FIREWALLD: Final = "firewalld"
@@ -17,22 +17,22 @@ _UFW_MANAGED: Final = re.compile(r"ufw6?-(user|reject|skip-to-policy)-")
 _POLICY: Final = "argosy-pods"
 
 
-def explain(blocks: Sequence[Block]) -> str:
+def describe_blocks(blocks: Sequence[BlockedFlow]) -> str:
     """Return a sentence that names the firewalls and what they block."""
-    firewalls = _unique(map(_firewall, blocks))
+    firewalls = _unique(map(_firewall_name, blocks))
     verb = "blocks" if len(firewalls) == 1 else "block"
     return f"{' and '.join(firewalls)} {verb} {', '.join(_unique(block.flow.description for block in blocks))}"
 
 
-def commands(blocks: Sequence[Block]) -> list[str]:
+def unblock_commands(blocks: Sequence[BlockedFlow]) -> list[str]:
     """Return the shell commands that allow the blocked traffic, without opening anything else to other machines."""
     found = _unique(command for block in blocks for command in _commands(block))
-    return [*found, "firewall-cmd --reload"] if any(_manager(block) == FIREWALLD for block in blocks) else found
+    return [*found, "firewall-cmd --reload"] if any(_managing_tool(block) == FIREWALLD for block in blocks) else found
 
 
-def persistence_note(blocks: Sequence[Block]) -> str:
+def persistence_reminder(blocks: Sequence[BlockedFlow]) -> str:
     """Return a reminder to save the suggested firewall rules if a reboot would lose them, or an empty string."""
-    tools = {block.table.tool for block in blocks if not _manager(block)}
+    tools = {block.table.tool for block in blocks if not _managing_tool(block)}
     places = _unique("/etc/nftables.conf" if tool == "nft" else "your saved iptables rules" for tool in sorted(tools))
     return f"Add the same rules to {' and '.join(places)} so that they survive a reload or reboot." if places else ""
 
@@ -41,7 +41,7 @@ def _unique(items: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(items))
 
 
-def _manager(block: Block) -> str:
+def _managing_tool(block: BlockedFlow) -> str:
     table = block.table
     if table.name == FIREWALLD or "INPUT_ZONES" in table.chains:
         return FIREWALLD
@@ -51,19 +51,21 @@ def _manager(block: Block) -> str:
     return UFW if is_active and is_ufws and table.tool != "nft" else ""
 
 
-def _firewall(block: Block) -> str:
+def _firewall_name(block: BlockedFlow) -> str:
     table = block.table
-    return _manager(block) or (f"nftables table {table.family} {table.name}" if table.tool == "nft" else table.tool)
+    return _managing_tool(block) or (
+        f"nftables table {table.family} {table.name}" if table.tool == "nft" else table.tool
+    )
 
 
-def _commands(block: Block) -> list[str]:
-    manager = _manager(block)
+def _commands(block: BlockedFlow) -> list[str]:
+    manager = _managing_tool(block)
     if manager:
-        return _ufw(block) if manager == UFW else _firewalld(block)
-    return _nft(block) if block.table.tool == "nft" else _iptables(block)
+        return _ufw_commands(block) if manager == UFW else _firewalld_commands(block)
+    return _nft_commands(block) if block.table.tool == "nft" else _iptables_commands(block)
 
 
-def _ufw(block: Block) -> list[str]:
+def _ufw_commands(block: BlockedFlow) -> list[str]:
     flow, pods = block.flow, block.flow.link.pod_cidr
     allow = "prepend allow" if "-user-" in block.chain else "allow"  # The first matching rule wins.
     if flow.port:
@@ -72,7 +74,7 @@ def _ufw(block: Block) -> list[str]:
     return [f"ufw route {allow} in on {POD_BRIDGE} from {pods}", f"ufw route {allow} out on {POD_BRIDGE} to {pods}"]
 
 
-def _firewalld(block: Block) -> list[str]:
+def _firewalld_commands(block: BlockedFlow) -> list[str]:
     """Trust the pod CIDR, as k3s advises. Traffic from other zones to pods needs a policy as well."""
     flow, pods = block.flow, block.flow.link.pod_cidr
     command, family = "firewall-cmd --permanent", f"rule family=ipv{flow.link.version}"
@@ -96,7 +98,7 @@ def _firewalld(block: Block) -> list[str]:
     ]
 
 
-def _nft(block: Block) -> list[str]:
+def _nft_commands(block: BlockedFlow) -> list[str]:
     flow, pods = block.flow, block.flow.link.pod_cidr
     insert = f"nft insert rule {block.table.family} {block.table.name} {block.hook.chain}"
     ip = "ip" if flow.link.version == 4 else "ip6"
@@ -109,7 +111,7 @@ def _nft(block: Block) -> list[str]:
     ]
 
 
-def _iptables(block: Block) -> list[str]:
+def _iptables_commands(block: BlockedFlow) -> list[str]:
     flow, pods = block.flow, block.flow.link.pod_cidr
     insert = f"{block.table.tool} -I {block.hook.chain}"
     if flow.port:

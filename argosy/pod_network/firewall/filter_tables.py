@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Final
 
 from argosy.pod_network.firewall import iptables_format, nftables_format
-from argosy.pod_network.firewall.rules import Table
-from argosy.pod_network.kernel import KernelError, run
+from argosy.pod_network.firewall.rules import FirewallTable
+from argosy.pod_network.kernel import KernelError, run_command
 
-IPTABLES: Final = {4: "iptables", 6: "ip6tables"}
+IPTABLES_COMMAND_BY_VERSION: Final = {4: "iptables", 6: "ip6tables"}
 _LEGACY_NAMES: Final = {4: "/proc/thread-self/net/ip_tables_names", 6: "/proc/thread-self/net/ip6_tables_names"}
-_UNREAD_TABLES: Final = ("argosy", "argosy-policy", "argosy-tunnel", "kube-proxy")
+_SKIPPED_TABLES: Final = ("argosy", "argosy-policy", "argosy-tunnel", "kube-proxy")
 """Argosy's own tables, some of which grow with the cluster."""
 
 
@@ -37,7 +37,7 @@ class FilterTable:
         return not self.tool.endswith("-nft")
 
 
-def legacy_names(version: int) -> list[str]:
+def legacy_table_names(version: int) -> list[str]:
     """Return the iptables-legacy tables in use. Asking iptables-legacy itself would create them."""
     try:
         return Path(_LEGACY_NAMES[version]).read_text(encoding="ascii").split()
@@ -45,41 +45,43 @@ def legacy_names(version: int) -> list[str]:
         return []
 
 
-def filter_tables(versions: Collection[int] = (4, 6)) -> list[FilterTable]:
+def read_filter_tables(versions: Collection[int] = (4, 6)) -> list[FilterTable]:
     """Return the filter tables that an installed iptables can read."""
     found = []
     for version in versions:
-        name = IPTABLES[version]
+        name = IPTABLES_COMMAND_BY_VERSION[version]
         tools = [f"{name}-nft"]
-        if "filter" in legacy_names(version):
+        if "filter" in legacy_table_names(version):
             tools.append(f"{name}-legacy" if shutil.which(f"{name}-legacy") else name)
         for tool in tools:
-            # iptables-nft fails on a table with native nftables rules; `native_tables` reads that one.
+            # iptables-nft fails on a table with native nftables rules; `read_nftables_tables` reads that one.
             with contextlib.suppress(KernelError):
-                saved = run([f"{tool}-save", "-t", "filter"])
-                if (policies := iptables_format.policies(saved)) and (tool != name or "(nf_tables)" not in saved):
-                    found.append(FilterTable(tool, version, policies, iptables_format.chain_lines(saved)))
+                saved = run_command([f"{tool}-save", "-t", "filter"])
+                if (policies := iptables_format.parse_policies(saved)) and (
+                    tool != name or "(nf_tables)" not in saved
+                ):
+                    found.append(FilterTable(tool, version, policies, iptables_format.parse_chain_lines(saved)))
     return found
 
 
-def may_filter(family: str, table: str) -> bool:
+def may_be_host_firewall(family: str, table: str) -> bool:
     """Return whether an nftables table can be part of the host's firewall."""
     is_nat = family != "inet" and table == "nat"
-    return family in ("ip", "ip6", "inet") and not is_nat and table not in _UNREAD_TABLES
+    return family in ("ip", "ip6", "inet") and not is_nat and table not in _SKIPPED_TABLES
 
 
-def native_tables(already_read: Sequence[FilterTable]) -> Iterator[Table]:
+def read_nftables_tables(already_read: Sequence[FilterTable]) -> Iterator[FirewallTable]:
     """Yield the host's nftables tables, without the chains that iptables-nft has already shown."""
     shown = {"ip" if item.version == 4 else "ip6": item.policies for item in already_read if not item.is_legacy}
     try:
-        names = [line.split()[1:3] for line in run(["nft", "list", "tables"]).splitlines()]
+        names = [line.split()[1:3] for line in run_command(["nft", "list", "tables"]).splitlines()]
     except KernelError:
         return
     for family, name in names:
         # A table may be gone by now, and an old nft cannot print everything that a newer one wrote.
         with contextlib.suppress(KernelError, ValueError, KeyError, TypeError):
-            if may_filter(family, name):
-                listed = json.loads(run(["nft", "--json", "list", "table", family, name]))["nftables"]
-                table = nftables_format.table(family, name, listed)
+            if may_be_host_firewall(family, name):
+                listed = json.loads(run_command(["nft", "--json", "list", "table", family, name]))["nftables"]
+                table = nftables_format.build_table(family, name, listed)
                 skipped = shown.get(family, ()) if name == "filter" else ()
                 yield replace(table, hooks=[hook for hook in table.hooks if hook.chain not in skipped])

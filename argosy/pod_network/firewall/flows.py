@@ -6,9 +6,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.base.places import POD_BRIDGE, TUNNEL
+from argosy.base.well_known import POD_BRIDGE, VXLAN_DEVICE
 from argosy.pod_network.firewall import rules
-from argosy.pod_network.firewall.rules import Hook, Packet, Table, Value
+from argosy.pod_network.firewall.rules import BaseChain, FieldValue, FirewallTable, PacketFields
 
 _NEVER_A_PEER: Final = {4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"), 6: ("::/8", "fe00::/7")}
 _EPHEMERAL_PORTS: Final = (32768, 60999)
@@ -17,7 +17,7 @@ _ORDINARY_PORT: Final = 28080
 
 
 @dataclass(frozen=True)
-class Link:
+class NetworkAttachment:
     """How a machine is attached to the cluster in one IP family."""
 
     address: str
@@ -32,11 +32,11 @@ class Link:
 
 
 @dataclass(frozen=True)
-class Flow:
+class TrafficFlow:
     description: str
-    link: Link
+    link: NetworkAttachment
     hook: str
-    packet: Packet
+    packet: PacketFields
     sources: tuple[str, ...] = ()
     """The source CIDRs to open the port to, if the traffic is to a port of this machine."""
     protocol: str = ""
@@ -44,67 +44,71 @@ class Flow:
 
 
 @dataclass(frozen=True)
-class Block:
+class BlockedFlow:
     """A kind of cluster traffic that a firewall is certain to drop."""
 
-    flow: Flow
-    table: Table
-    hook: Hook
+    flow: TrafficFlow
+    table: FirewallTable
+    hook: BaseChain
     chain: str
     """The chain whose rule or policy drops the traffic."""
 
 
-def pod_flows(link: Link) -> list[Flow]:
+def pod_flows(link: NetworkAttachment) -> list[TrafficFlow]:
     """Return the forwarded traffic without which a node's pods have no network."""
-    pods, bridge, outside = [rules.addresses(link.pod_cidr)], [POD_BRIDGE], [link.device, TUNNEL]
+    pods, bridge, outside = [rules.address_interval(link.pod_cidr)], [POD_BRIDGE], [link.device, VXLAN_DEVICE]
     packets = {
         "traffic between pods": _packet(link, saddr=pods, daddr=pods, iifname=bridge, oifname=bridge),
-        "traffic from pods": _packet(link, saddr=pods, daddr=_peers(link), iifname=bridge, oifname=outside),
+        "traffic from pods": _packet(
+            link, saddr=pods, daddr=_possible_peer_addresses(link), iifname=bridge, oifname=outside
+        ),
         "traffic to pods": _packet(link, saddr=pods, daddr=pods, iifname=outside, oifname=bridge),
     }
-    return [Flow(description, link, "forward", packet) for description, packet in packets.items()]
+    return [TrafficFlow(description, link, "forward", packet) for description, packet in packets.items()]
 
 
-def machines_to_pods(link: Link) -> Flow:
+def machines_to_pods_flow(link: NetworkAttachment) -> TrafficFlow:
     """Return the traffic from other machines to pods, such as the API server's calls to webhooks."""
     packet = _packet(
         link,
-        saddr=_peers(link),
-        daddr=[rules.addresses(link.pod_cidr)],
+        saddr=_possible_peer_addresses(link),
+        daddr=[rules.address_interval(link.pod_cidr)],
         iifname=[link.device],
         oifname=[POD_BRIDGE],
         dport=[(_ORDINARY_PORT, _ORDINARY_PORT)],
     )
-    return Flow("traffic from the control plane to pods", link, "forward", packet)
+    return TrafficFlow("traffic from the control plane to pods", link, "forward", packet)
 
 
-def to_port(link: Link, protocol: str, port: int, purpose: str, *, from_pods: bool = False) -> Flow:
+def flow_to_port(
+    link: NetworkAttachment, protocol: str, port: int, purpose: str, *, from_pods: bool = False
+) -> TrafficFlow:
     """Return the connections to a port of this machine, from other machines or from its own pods."""
     packet = _packet(
         link,
-        saddr=[rules.addresses(link.pod_cidr)] if from_pods else _peers(link),
-        daddr=[rules.addresses(link.address)],
+        saddr=[rules.address_interval(link.pod_cidr)] if from_pods else _possible_peer_addresses(link),
+        daddr=[rules.address_interval(link.address)],
         iifname=[POD_BRIDGE if from_pods else link.device],
         l4proto=[protocol],
         dport=[(port, port)],
         addrtype=["local"],
     )
     description = f"port {port}/{protocol} ({purpose}{', for pods' if from_pods else ''})"
-    return Flow(
+    return TrafficFlow(
         description, link, "input", packet, (link.pod_cidr,) if from_pods else link.peer_cidrs, protocol, port
     )
 
 
-def from_peer(flow: Flow, address: str) -> Flow:
+def restrict_to_peer(flow: TrafficFlow, address: str) -> TrafficFlow:
     """Return a copy of a flow that covers only the connections from one machine's address."""
-    packet = {**flow.packet, "saddr": [rules.addresses(address)]}
+    packet = {**flow.packet, "saddr": [rules.address_interval(address)]}
     return replace(flow, description=f"{flow.description} from {address}", packet=packet, sources=(address,))
 
 
-def blocked(flows: Iterable[Flow], tables: Sequence[Table]) -> list[Block]:
+def find_blocked_flows(flows: Iterable[TrafficFlow], tables: Sequence[FirewallTable]) -> list[BlockedFlow]:
     """Return the flows that the firewall tables are certain to drop, once for each chain that drops them."""
     return [
-        Block(flow, table, hook, chain)
+        BlockedFlow(flow, table, hook, chain)
         for flow in flows
         for table in tables
         if table.family in ("inet", "ip" if flow.link.version == 4 else "ip6")
@@ -113,12 +117,12 @@ def blocked(flows: Iterable[Flow], tables: Sequence[Table]) -> list[Block]:
     ]
 
 
-def _peers(link: Link) -> Sequence[Value]:
+def _possible_peer_addresses(link: NetworkAttachment) -> Sequence[FieldValue]:
     """Return every address that another machine may have: a port that is open to some of them is not closed."""
     return rules.addresses_outside(link.version, (link.pod_cidr, link.address, *_NEVER_A_PEER[link.version]))
 
 
-def _packet(link: Link, **fields: Sequence[Value]) -> Packet:
+def _packet(link: NetworkAttachment, **fields: Sequence[FieldValue]) -> PacketFields:
     return {
         "nfproto": [f"ipv{link.version}"],
         "l4proto": ["tcp", "udp"],

@@ -13,20 +13,20 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy import logs
-from argosy.pod_network.condition import with_fix
+from argosy.pod_network.condition import format_problem
 from argosy.pod_network.firewall import advice, flows, inspection
 from argosy.pod_network.firewall.accept_rules import AcceptRules
-from argosy.pod_network.firewall.filter_tables import FilterTable, filter_tables, may_filter
-from argosy.pod_network.firewall.watch import ANYTHING, Change
-from argosy.pod_network.fixed_tables import BRIDGE_TABLE, FixedTable, has_br_netfilter
+from argosy.pod_network.firewall.filter_tables import FilterTable, may_be_host_firewall, read_filter_tables
+from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
+from argosy.pod_network.fixed_tables import BRIDGE_TABLE, StaticNftTable, has_br_netfilter
 from argosy.pod_network.kernel import KernelError
 
 log = logs.get("pod_network.firewall.guard")
 
-GATHER_S: Final = 0.1
+DEBOUNCE_S: Final = 0.1
 """How long to wait for further changes before a check, because a firewall reload makes many in a row."""
 MIN_INTERVAL_S: Final = 1.0
-RETRY_S: Final = 3.0
+RETRY_INTERVAL_S: Final = 3.0
 """The check interval while there is a problem. Failed writes need a retry, and iptables-legacy does not report every
 fix.
 """
@@ -34,10 +34,12 @@ _BUSY_CHAINS: Final = ("KUBE-", "CNI-")
 """These change with Services and pods, and are not part of the host's firewall."""
 
 
-class Guard:
+class FirewallGuard:
     """Restores Argosy's firewall rules when another program removes them. The rules remain after it is cancelled."""
 
-    def __init__(self, accept: AcceptRules, tables: Sequence[FixedTable] = (), node_ips: Sequence[str] = ()) -> None:
+    def __init__(
+        self, accept: AcceptRules, tables: Sequence[StaticNftTable] = (), node_ips: Sequence[str] = ()
+    ) -> None:
         """Set up the guard. With `node_ips`, it also checks that the host's firewall forwards this node's pod
         traffic.
         """
@@ -45,21 +47,21 @@ class Guard:
         self._tables = tables
         self._node_ips = node_ips
         self._versions = sorted({6 if ":" in cidr else 4 for cidr in accept.pod_cidrs})
-        self._due = asyncio.Event()
+        self._check_needed = asyncio.Event()
         self.problems: list[str] = []
         """Why pods cannot reach the network, each with its fix, as of the last check."""
 
-    def notice(self, change: Change) -> None:
+    def handle_rule_change(self, change: RulesetChange) -> None:
         """Schedule a check if a rule change may affect Argosy's tables or the host's firewall."""
         is_ours = any(table.name == f"{change.family} {change.table}" for table in self._tables)
-        is_firewall = may_filter(change.family, change.table) and not change.chain.startswith(_BUSY_CHAINS)
-        if change == ANYTHING or is_ours or is_firewall:
-            self._due.set()
+        is_firewall = may_be_host_firewall(change.family, change.table) and not change.chain.startswith(_BUSY_CHAINS)
+        if change == UNKNOWN_CHANGE or is_ours or is_firewall:
+            self._check_needed.set()
 
     async def run(self) -> None:
         while True:
-            self._due.clear()
-            checking = asyncio.ensure_future(asyncio.to_thread(self.check))
+            self._check_needed.clear()
+            checking = asyncio.ensure_future(asyncio.to_thread(self.restore_and_check))
             try:
                 problems = await asyncio.shield(checking)
             except asyncio.CancelledError:
@@ -70,11 +72,11 @@ class Guard:
             self.problems = problems
             await asyncio.sleep(MIN_INTERVAL_S)
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(RETRY_S if problems else None):
-                    await self._due.wait()
-            await asyncio.sleep(GATHER_S)
+                async with asyncio.timeout(RETRY_INTERVAL_S if problems else None):
+                    await self._check_needed.wait()
+            await asyncio.sleep(DEBOUNCE_S)
 
-    def check(self) -> list[str]:
+    def restore_and_check(self) -> list[str]:
         """Restore any missing rules and tables, and return the problems that remain."""
         problems = []
         for table in self._tables:
@@ -83,11 +85,11 @@ class Guard:
                     log.info("restored an nftables table", table=table.name)
             except KernelError as error:
                 if not (table.name == BRIDGE_TABLE and has_br_netfilter()):
-                    problems.append(cannot_restore(f"the nftables table {table.name}", error))
-        filters = filter_tables(self._versions)
+                    problems.append(restore_failure_message(f"the nftables table {table.name}", error))
+        filters = read_filter_tables(self._versions)
         changed = [table for table in filters if self._add_accept_rules(table)]
         if changed:
-            filters = filter_tables(self._versions)
+            filters = read_filter_tables(self._versions)
         if self._node_ips:
             problems += self._forwarding_problems(filters)
         return problems
@@ -95,7 +97,7 @@ class Guard:
     def _add_accept_rules(self, table: FilterTable) -> bool:
         """Return whether the table changed. A failure is a problem only if traffic then turns out to be blocked."""
         try:
-            is_changed = self._accept.ensure(table)
+            is_changed = self._accept.ensure_chains(table)
         except KernelError as error:
             log.warning("cannot add the rules that accept the cluster's traffic", tool=table.tool, error=error)
             return False
@@ -105,19 +107,19 @@ class Guard:
 
     def _forwarding_problems(self, filters: Sequence[FilterTable]) -> list[str]:
         try:
-            links = inspection.links(self._node_ips, self._accept.pod_cidrs)
+            links = inspection.find_attachments(self._node_ips, self._accept.pod_cidrs)
         except KernelError as error:
             log.warning("cannot check the host's firewall", error=error)
             return self.problems
-        blocks = flows.blocked(
-            [flow for link in links for flow in flows.pod_flows(link)], inspection.firewalls(filters)
+        blocks = flows.find_blocked_flows(
+            [flow for link in links for flow in flows.pod_flows(link)], inspection.read_firewalls(filters)
         )
         if not blocks:
             return []
-        return [with_fix(advice.explain(blocks), "; ".join(advice.commands(blocks)))]
+        return [format_problem(advice.describe_blocks(blocks), "; ".join(advice.unblock_commands(blocks)))]
 
 
-def cannot_restore(what: str, error: Exception) -> str:
+def restore_failure_message(what: str, error: Exception) -> str:
     """Describe rules that the kernel did not accept, and what to do about it."""
     reason = next(iter(str(error).splitlines()), "")
     return (

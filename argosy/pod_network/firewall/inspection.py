@@ -5,42 +5,46 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable, Sequence
 
-from argosy.base.ip_families import family_of, of_family
-from argosy.base.places import TUNNEL
+from argosy.base.ip_families import first_in_family, ip_family
+from argosy.base.well_known import VXLAN_DEVICE
 from argosy.pod_network.firewall import iptables_format
 from argosy.pod_network.firewall.accept_rules import AcceptRules
-from argosy.pod_network.firewall.filter_tables import FilterTable, native_tables
-from argosy.pod_network.firewall.flows import Link
-from argosy.pod_network.firewall.rules import Table
-from argosy.pod_network.kernel import show
+from argosy.pod_network.firewall.filter_tables import FilterTable, read_nftables_tables
+from argosy.pod_network.firewall.flows import NetworkAttachment
+from argosy.pod_network.firewall.rules import FirewallTable
+from argosy.pod_network.kernel import query_json
 
 
-def links(addresses: Iterable[str], pod_cidrs: Sequence[str], peers: Sequence[str] = ()) -> list[Link]:
+def find_attachments(
+    addresses: Iterable[str], pod_cidrs: Sequence[str], peers: Sequence[str] = ()
+) -> list[NetworkAttachment]:
     """Return the device and subnet of each of these addresses that this machine has. Raises KernelError on failure.
     `peers` are the known addresses of other machines, which may be outside this machine's subnet.
     """
-    (devices,) = show("ip", "addr show")
+    (devices,) = query_json("ip", "addr show")
     found = {
         item["local"]: (device["ifname"], ipaddress.ip_network((item["local"], item["prefixlen"]), strict=False))
         for device in devices
-        if device["ifname"] != TUNNEL
+        if device["ifname"] != VXLAN_DEVICE
         for item in device["addr_info"]
         if "local" in item
     }
     result = []
     for address in addresses:
-        if address in found and (pods := of_family(pod_cidrs, family_of(address))):
+        if address in found and (pods := first_in_family(pod_cidrs, ip_family(address))):
             device, subnet = found[address]
-            same_family = [peer for peer in peers if family_of(peer) == family_of(address)]
+            same_family = [peer for peer in peers if ip_family(peer) == ip_family(address)]
             far = [peer for peer in same_family if ipaddress.ip_address(peer) not in subnet]
-            result.append(Link(address, device, (str(subnet), *far), pods))
+            result.append(NetworkAttachment(address, device, (str(subnet), *far), pods))
     return result
 
 
-def firewalls(filters: Sequence[FilterTable], planned: AcceptRules | None = None) -> list[Table]:
+def read_firewalls(filters: Sequence[FilterTable], planned: AcceptRules | None = None) -> list[FirewallTable]:
     """Return the models of these iptables tables and of all nftables tables, as if `planned` were in place."""
     tables = [
-        iptables_format.table(item.tool, item.policies, planned.applied_to(item) if planned else item.chains)
+        iptables_format.build_table(
+            item.tool, item.policies, planned.desired_chains(item) if planned else item.chains
+        )
         for item in filters
     ]
-    return [*tables, *native_tables(filters)]
+    return [*tables, *read_nftables_tables(filters)]

@@ -7,7 +7,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 
 from argosy.pod_network.firewall import rules
-from argosy.pod_network.firewall.rules import UNKNOWN, Condition, Hook, Rule, Table, Value
+from argosy.pod_network.firewall.rules import (
+    UNKNOWN_CONDITION,
+    BaseChain,
+    FieldValue,
+    FirewallTable,
+    MatchCondition,
+    Rule,
+)
 
 SERVICE_MARK: Final = "0x4000/0x4000"
 """The mark that kube-proxy sets on connections to Services, and on no others."""
@@ -22,18 +29,18 @@ _HARMLESS_MODULES: Final = ("tcp", "udp", "multiport", "conntrack", "state", "co
 """These add no condition beyond their options."""
 
 
-def _ports(text: str) -> Value:
+def _ports(text: str) -> FieldValue:
     first, _, last = text.partition(":")
     return int(first), int(last or first)
 
 
-def _interface(text: str) -> Value:
+def _interface(text: str) -> FieldValue:
     return text[:-1] + "*" if text.endswith("+") else text
 
 
-_OPTIONS: Final[Mapping[str, tuple[str, Callable[[str], Value]]]] = {
-    "-s": ("saddr", rules.addresses),
-    "-d": ("daddr", rules.addresses),
+_OPTIONS: Final[Mapping[str, tuple[str, Callable[[str], FieldValue]]]] = {
+    "-s": ("saddr", rules.address_interval),
+    "-d": ("daddr", rules.address_interval),
     "-i": ("iifname", _interface),
     "-o": ("oifname", _interface),
     "-p": ("l4proto", str.lower),
@@ -48,7 +55,7 @@ _OPTIONS: Final[Mapping[str, tuple[str, Callable[[str], Value]]]] = {
 }
 
 
-def chain_lines(saved: str) -> dict[str, list[str]]:
+def parse_chain_lines(saved: str) -> dict[str, list[str]]:
     """Return the rules of each chain, without their `-A CHAIN`."""
     chains: dict[str, list[str]] = {}
     for line in saved.splitlines():
@@ -60,17 +67,17 @@ def chain_lines(saved: str) -> dict[str, list[str]]:
     return chains
 
 
-def policies(saved: str) -> dict[str, str]:
+def parse_policies(saved: str) -> dict[str, str]:
     """Return the policy of each built-in chain, `ACCEPT` or `DROP`."""
     declared = (line[1:].split() for line in saved.splitlines() if line.startswith(":"))
     return {words[0]: words[1] for words in declared if words[1] != "-"}
 
 
-def table(tool: str, policy_of: Mapping[str, str], chains: Mapping[str, Sequence[str]]) -> Table:
-    """Build the model of a filter table from the results of `policies` and `chain_lines`."""
-    hooks = [Hook(chain.lower(), chain, policy.lower()) for chain, policy in policy_of.items()]
+def build_table(tool: str, policy_by_chain: Mapping[str, str], chains: Mapping[str, Sequence[str]]) -> FirewallTable:
+    """Build the model of a filter table from the results of `parse_policies` and `parse_chain_lines`."""
+    hooks = [BaseChain(chain.lower(), chain, policy.lower()) for chain, policy in policy_by_chain.items()]
     parsed = {name: [rule for line in lines if (rule := parse_rule(line, chains))] for name, lines in chains.items()}
-    return Table(tool, "ip6" if tool.startswith("ip6") else "ip", "filter", hooks, parsed)
+    return FirewallTable(tool, "ip6" if tool.startswith("ip6") else "ip", "filter", hooks, parsed)
 
 
 def parse_rule(line: str, chains: Mapping[str, object]) -> Rule | None:
@@ -78,7 +85,7 @@ def parse_rule(line: str, chains: Mapping[str, object]) -> Rule | None:
     try:
         words = shlex.split(line)
     except ValueError:
-        return Rule((UNKNOWN,), rules.ACCEPT)
+        return Rule((UNKNOWN_CONDITION,), rules.ACCEPT)
     at = max((index for index, word in enumerate(words[:-1]) if word in ("-j", "-g")), default=None)
     if at is None:
         return None
@@ -88,23 +95,23 @@ def parse_rule(line: str, chains: Mapping[str, object]) -> Rule | None:
     return Rule(conditions, _VERDICTS[target]) if target in _VERDICTS else None
 
 
-def _conditions(words: Sequence[str]) -> Iterator[Condition]:
+def _conditions(words: Sequence[str]) -> Iterator[MatchCondition]:
     remaining, is_negated = iter(words), False
     for word in remaining:
         if word == "-m":
             if next(remaining, "") not in _HARMLESS_MODULES:
-                yield UNKNOWN
+                yield UNKNOWN_CONDITION
         elif word == "--comment":
             next(remaining, "")
         elif word == "--mark":
             is_ours = next(remaining, "") == SERVICE_MARK
-            yield Condition("state", ("dnat",), is_negated) if is_ours else UNKNOWN
+            yield MatchCondition("state", ("dnat",), is_negated) if is_ours else UNKNOWN_CONDITION
         elif word in _OPTIONS:
             field, parse = _OPTIONS[word]
             try:
-                yield Condition(field, tuple(map(parse, next(remaining, "").split(","))), is_negated)
+                yield MatchCondition(field, tuple(map(parse, next(remaining, "").split(","))), is_negated)
             except ValueError:
-                yield UNKNOWN
+                yield UNKNOWN_CONDITION
         elif word != "!":
-            yield UNKNOWN
+            yield UNKNOWN_CONDITION
         is_negated = word == "!"

@@ -6,9 +6,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from argosy.pod_network.firewall import rules
-from argosy.pod_network.firewall.rules import UNKNOWN, Condition, Hook, Interval, Rule, Table, Value
+from argosy.pod_network.firewall.rules import (
+    UNKNOWN_CONDITION,
+    BaseChain,
+    FieldValue,
+    FirewallTable,
+    Interval,
+    MatchCondition,
+    Rule,
+)
 
-Sets = Mapping[str, Sequence[Any]]
+NamedSets = Mapping[str, Sequence[Any]]
 """The elements of named sets and maps, by `@name`."""
 
 _VERDICTS: Final = {
@@ -24,7 +32,7 @@ _NETWORK_PROTOCOLS: Final = {"ip": "ipv4", "ip6": "ipv6"}
 _TRANSPORT_PROTOCOLS: Final = ("tcp", "udp", "sctp", "dccp", "udplite", "icmp", "icmpv6", "igmp", "esp", "ah")
 
 
-def table(family: str, name: str, listed: Sequence[Mapping[str, Any]]) -> Table:
+def build_table(family: str, name: str, listed: Sequence[Mapping[str, Any]]) -> FirewallTable:
     """Build the model of a table from the `nftables` array of its listing."""
     named = [item[kind] for item in listed for kind in ("set", "map") if kind in item]
     # Packets fill dynamic sets, as for port knocking, so their present elements prove nothing.
@@ -35,15 +43,15 @@ def table(family: str, name: str, listed: Sequence[Mapping[str, Any]]) -> Table:
         if "dormant" in item.get("table", {}).get("flags", ()):
             break
         if (chain := item.get("chain")) and chain.get("type") == "filter":
-            hooks.append(Hook(chain["hook"], chain["name"], chain.get("policy", rules.ACCEPT)))
+            hooks.append(BaseChain(chain["hook"], chain["name"], chain.get("policy", rules.ACCEPT)))
         elif rule := item.get("rule"):
             chains.setdefault(rule["chain"], []).extend(_rules(rule["expr"], sets))
-    return Table("nft", family, name, hooks, chains)
+    return FirewallTable("nft", family, name, hooks, chains)
 
 
-def _rules(statements: Sequence[Any], sets: Sets) -> Iterator[Rule]:
+def _rules(statements: Sequence[Any], sets: NamedSets) -> Iterator[Rule]:
     """Yield the model of one rule; a verdict map becomes one rule for each of its elements."""
-    conditions: list[Condition] = []
+    conditions: list[MatchCondition] = []
     for statement in statements:
         kind, body = next(iter(statement.items())) if isinstance(statement, dict) else ("", statement)
         if kind == "match":
@@ -52,7 +60,7 @@ def _rules(statements: Sequence[Any], sets: Sets) -> Iterator[Rule]:
             data = body["data"]
             elements = sets.get(data) if isinstance(data, str) else data.get("set")
             if elements is None:
-                yield Rule((*conditions, UNKNOWN), rules.ACCEPT)
+                yield Rule((*conditions, UNKNOWN_CONDITION), rules.ACCEPT)
             for key, verdict in elements or ():
                 for rule in _rules([verdict], sets):
                     yield Rule((*conditions, *_conditions(body["key"], "==", key, sets)), rule.verdict, rule.target)
@@ -61,20 +69,20 @@ def _rules(statements: Sequence[Any], sets: Sets) -> Iterator[Rule]:
         elif kind in _VERDICTS:
             yield Rule(tuple(conditions), _VERDICTS[kind])
         elif kind not in _HARMLESS_STATEMENTS:
-            conditions.append(UNKNOWN)
+            conditions.append(UNKNOWN_CONDITION)
 
 
-def _conditions(left: Any, operator: str, right: Any, sets: Sets) -> list[Condition]:
+def _conditions(left: Any, operator: str, right: Any, sets: NamedSets) -> list[MatchCondition]:
     field, implied = _field(left)
     if operator not in ("==", "!=", "in"):
-        return [*implied, UNKNOWN]
+        return [*implied, UNKNOWN_CONDITION]
     try:
-        return [*implied, Condition(field, tuple(_values(field, right, sets)), operator == "!=")]
+        return [*implied, MatchCondition(field, tuple(_values(field, right, sets)), operator == "!=")]
     except (ValueError, KeyError, TypeError):
-        return [*implied, UNKNOWN]
+        return [*implied, UNKNOWN_CONDITION]
 
 
-def _field(left: Any) -> tuple[str, list[Condition]]:
+def _field(left: Any) -> tuple[str, list[MatchCondition]]:
     """Return the field that an expression reads, and what it implies: `tcp dport` matches TCP only."""
     match left:
         case {"meta": {"key": key}}:
@@ -84,16 +92,16 @@ def _field(left: Any) -> tuple[str, list[Condition]]:
         case {"fib": {"result": "type", "flags": ["daddr"] | ["daddr", "iif"]}}:
             return "addrtype", []
         case {"payload": {"protocol": "ip" | "ip6" as protocol, "field": field}}:
-            implied = Condition("nfproto", (_NETWORK_PROTOCOLS[protocol],))
+            implied = MatchCondition("nfproto", (_NETWORK_PROTOCOLS[protocol],))
             return "l4proto" if field in ("protocol", "nexthdr") else field, [implied]
         case {"payload": {"protocol": "th", "field": field}}:
             return field, []
         case {"payload": {"protocol": protocol, "field": field}} if protocol in _TRANSPORT_PROTOCOLS:
-            return field, [Condition("l4proto", (protocol,))]
-    return UNKNOWN.field, []
+            return field, [MatchCondition("l4proto", (protocol,))]
+    return UNKNOWN_CONDITION.field, []
 
 
-def _values(field: str, right: Any, sets: Sets) -> Iterator[Value]:
+def _values(field: str, right: Any, sets: NamedSets) -> Iterator[FieldValue]:
     """Yield the values on the right side of a match. Raises ValueError, KeyError or TypeError for unknown forms."""
     match right:
         case {"set": list(items)} | list(items):
@@ -102,7 +110,7 @@ def _values(field: str, right: Any, sets: Sets) -> Iterator[Value]:
         case {"elem": {"val": value}}:
             yield from _values(field, value, sets)
         case {"prefix": {"addr": address, "len": length}}:
-            yield rules.addresses(f"{address}/{length}")
+            yield rules.address_interval(f"{address}/{length}")
         case {"range": [first, last]}:
             yield _interval(field, first)[0], _interval(field, last)[1]
         case str() if right.startswith("@"):
@@ -118,4 +126,4 @@ def _values(field: str, right: Any, sets: Sets) -> Iterator[Value]:
 
 
 def _interval(field: str, value: Any) -> Interval:
-    return rules.addresses(value) if field in ("saddr", "daddr") else (int(value), int(value))
+    return rules.address_interval(value) if field in ("saddr", "daddr") else (int(value), int(value))

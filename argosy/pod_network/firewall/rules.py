@@ -14,9 +14,9 @@ from typing import Final
 
 Interval = tuple[int, int]
 """The first and the last of a range of ports or addresses."""
-Value = Interval | str
+FieldValue = Interval | str
 """A port or address range, or a string. A string in a condition may contain the wildcard `*`."""
-Packet = Mapping[str, Sequence[Value]]
+PacketFields = Mapping[str, Sequence[FieldValue]]
 """The values that each field of a connection's first packet may have. A missing field may have any value."""
 
 ACCEPT: Final = "accept"
@@ -27,14 +27,14 @@ GOTO: Final = "goto"
 
 
 @dataclass(frozen=True)
-class Condition:
+class MatchCondition:
     """Matches a packet whose field has one of the values."""
 
     field: str
-    values: tuple[Value, ...] = ()
+    values: tuple[FieldValue, ...] = ()
     is_negated: bool = False
 
-    def matches(self, packet: Packet) -> bool | None:
+    def matches(self, packet: PacketFields) -> bool | None:
         """Return whether the packet matches, or None if that depends on something unknown."""
         if self.field not in packet:
             return None
@@ -42,7 +42,7 @@ class Condition:
         result = results.pop() if len(results) == 1 else None
         return None if result is None else result != self.is_negated
 
-    def _contains(self, value: Value) -> bool | None:
+    def _contains(self, value: FieldValue) -> bool | None:
         if isinstance(value, str):
             return any(isinstance(item, str) and fnmatch.fnmatchcase(value, item) for item in self.values)
         first, last = value
@@ -52,19 +52,19 @@ class Condition:
         return None if touched else False
 
 
-UNKNOWN: Final = Condition("unknown")
+UNKNOWN_CONDITION: Final = MatchCondition("unknown")
 
 
 @dataclass(frozen=True)
 class Rule:
-    conditions: tuple[Condition, ...]
+    conditions: tuple[MatchCondition, ...]
     verdict: str
     target: str = ""
     """The chain that a jump or goto leads to."""
 
 
 @dataclass(frozen=True)
-class Hook:
+class BaseChain:
     """A chain that the kernel passes packets to."""
 
     name: str
@@ -74,32 +74,32 @@ class Hook:
 
 
 @dataclass(frozen=True)
-class Table:
+class FirewallTable:
     tool: str
     """The program that manages the table, such as `nft` or `ip6tables-legacy`."""
     family: str
     """The address family: `ip`, `ip6` or `inet`."""
     name: str
-    hooks: Sequence[Hook]
+    hooks: Sequence[BaseChain]
     chains: Mapping[str, Sequence[Rule]]
 
-    def dropping_chain(self, hook: Hook, packet: Packet) -> str:
+    def dropping_chain(self, hook: BaseChain, packet: PacketFields) -> str:
         """Return the chain that drops the packet, or an empty string if the packet may be accepted."""
-        verdict, chain = _Walk(self.chains, packet).best(hook.chain)
+        verdict, chain = _ChainEvaluator(self.chains, packet).best_verdict(hook.chain)
         if verdict == RETURN and hook.policy == DROP:
             return hook.chain
         return chain if verdict == DROP else ""
 
 
-class _Walk:
+class _ChainEvaluator:
     """Finds the most favorable verdict that a packet can get from a chain."""
 
-    def __init__(self, chains: Mapping[str, Sequence[Rule]], packet: Packet) -> None:
+    def __init__(self, chains: Mapping[str, Sequence[Rule]], packet: PacketFields) -> None:
         self._chains = chains
         self._packet = packet
         self._known: dict[str, tuple[str, str]] = {}
 
-    def best(self, chain: str) -> tuple[str, str]:
+    def best_verdict(self, chain: str) -> tuple[str, str]:
         """Return ACCEPT, RETURN or DROP, and the chain that decides."""
         if chain not in self._known:
             self._known[chain] = self._follow(chain)  # The kernel rejects loops between chains.
@@ -111,7 +111,7 @@ class _Walk:
             results = {condition.matches(self._packet) for condition in rule.conditions}
             if False in results:
                 continue
-            verdict, where = self.best(rule.target) if rule.target else (rule.verdict, chain)
+            verdict, where = self.best_verdict(rule.target) if rule.target else (rule.verdict, chain)
             if verdict == ACCEPT:
                 return ACCEPT, where
             if verdict == RETURN and rule.verdict == JUMP:
@@ -122,7 +122,7 @@ class _Walk:
         return RETURN, chain
 
 
-def addresses(text: str) -> Interval:
+def address_interval(text: str) -> Interval:
     """Return the interval of an address or a CIDR. Raises ValueError for anything else."""
     network = ipaddress.ip_network(text, strict=False)
     return int(network.network_address), int(network.broadcast_address)
@@ -131,7 +131,7 @@ def addresses(text: str) -> Interval:
 def addresses_outside(version: int, cidrs: Iterable[str]) -> list[Interval]:
     """Return every address of an IP version that is in none of the CIDRs."""
     gaps, start = [], 0
-    for first, last in sorted(map(addresses, cidrs)):
+    for first, last in sorted(map(address_interval, cidrs)):
         if start < first:
             gaps.append((start, first - 1))
         start = max(start, last + 1)

@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
-from argosy.base.syscalls import checked, libc
-from argosy.pod_network.firewall.filter_tables import legacy_names
+from argosy.base.syscalls import check_libc_result, libc
+from argosy.pod_network.firewall.filter_tables import legacy_table_names
 
 log = logs.get("pod_network.firewall.watch")
 
@@ -50,7 +50,7 @@ _GET_INFO_BYTES: Final = 84
 
 
 @dataclass(frozen=True)
-class Change:
+class RulesetChange:
     family: str
     table: str
     chain: str = ""
@@ -58,7 +58,7 @@ class Change:
     is_removal: bool = False
 
 
-ANYTHING: Final = Change("", "")
+UNKNOWN_CHANGE: Final = RulesetChange("", "")
 """Reported when any rule may have changed, because events were lost or iptables-legacy was used."""
 
 
@@ -69,9 +69,9 @@ class RulesetWatch:
         """Changes by the processes in `own_pids` are ignored. A process's first netlink port is its pid."""
         self._own_pids = own_pids
         self._drops = 0
-        self._handlers: list[Callable[[Change], None]] = []
+        self._handlers: list[Callable[[RulesetChange], None]] = []
 
-    def subscribe(self, handler: Callable[[Change], None]) -> None:
+    def subscribe(self, handler: Callable[[RulesetChange], None]) -> None:
         self._handlers.append(handler)
 
     async def run(self) -> None:
@@ -95,28 +95,28 @@ class RulesetWatch:
                 await asyncio.sleep(LEGACY_POLL_S)
                 before, sizes = sizes, _legacy_sizes()
                 if sizes != before:
-                    self._report(ANYTHING)
+                    self._report(UNKNOWN_CHANGE)
 
     def _read(self, events: socket.socket) -> None:
-        changes: set[Change] = set()
+        changes: set[RulesetChange] = set()
         for _ in range(DATAGRAMS_PER_READ):
             try:
-                changes.update(_changes(events.recv(DATAGRAM_BYTES), self._own_pids))
+                changes.update(_parse_changes(events.recv(DATAGRAM_BYTES), self._own_pids))
             except BlockingIOError:
                 break
         (drops,) = _MEMINFO.unpack(events.getsockopt(socket.SOL_SOCKET, _SO_MEMINFO, _MEMINFO.size))
         if drops != self._drops:
             self._drops = drops
-            changes.add(ANYTHING)
+            changes.add(UNKNOWN_CHANGE)
         for change in changes:
             self._report(change)
 
-    def _report(self, change: Change) -> None:
+    def _report(self, change: RulesetChange) -> None:
         for handler in self._handlers:
             handler(change)
 
 
-def _changes(datagram: bytes, ignored_ports: Container[int]) -> Iterator[Change]:
+def _parse_changes(datagram: bytes, ignored_ports: Container[int]) -> Iterator[RulesetChange]:
     start = 0
     while start + _HEADER.size <= len(datagram):
         length, kind, _, _, port, family = _HEADER.unpack_from(datagram, start)
@@ -126,12 +126,14 @@ def _changes(datagram: bytes, ignored_ports: Container[int]) -> Iterator[Change]
         chain_attribute = _REMOVALS.get(kind, _ADDITIONS.get(kind))
         if chain_attribute is not None and family in _FAMILIES:
             message = datagram[start + _HEADER.size : start + length]
-            chain = _string(message, chain_attribute) if chain_attribute else ""
-            yield Change(_FAMILIES[family], _string(message, _TABLE_ATTRIBUTE), chain, kind in _REMOVALS)
+            chain = _string_attribute(message, chain_attribute) if chain_attribute else ""
+            yield RulesetChange(
+                _FAMILIES[family], _string_attribute(message, _TABLE_ATTRIBUTE), chain, kind in _REMOVALS
+            )
         start += _aligned(max(length, _HEADER.size))
 
 
-def _string(attributes: bytes, wanted: int) -> str:
+def _string_attribute(attributes: bytes, wanted: int) -> str:
     start = 0
     while start + _ATTRIBUTE.size <= len(attributes):
         length, kind = _ATTRIBUTE.unpack_from(attributes, start)
@@ -149,11 +151,11 @@ def _legacy_sizes() -> list[bytes]:
     """Return the number of rules and the offsets of the built-in chains for each iptables-legacy table."""
     found = []
     for version, family, level in ((4, socket.AF_INET, socket.IPPROTO_IP), (6, socket.AF_INET6, socket.IPPROTO_IPV6)):
-        for name in legacy_names(version):
+        for name in legacy_table_names(version):
             with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
                 # This option takes the table's name as input, which socket.getsockopt cannot pass.
                 info = ctypes.create_string_buffer(name.encode(), _GET_INFO_BYTES)
                 size = ctypes.c_uint32(_GET_INFO_BYTES)
-                checked(libc.getsockopt(raw.fileno(), level, _SO_GET_INFO, info, ctypes.byref(size)))
+                check_libc_result(libc.getsockopt(raw.fileno(), level, _SO_GET_INFO, info, ctypes.byref(size)))
                 found.append(info.raw)
     return found

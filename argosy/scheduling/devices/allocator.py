@@ -15,21 +15,21 @@ from typing import Final, NamedTuple
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import capacity, requests
-from argosy.scheduling.devices.claims import MAX_DEVICES
+from argosy.scheduling.devices.claims import MAX_DEVICES_PER_CLAIM
 from argosy.scheduling.devices.pools import Counters, Device, DeviceId, Pool, PoolId
-from argosy.scheduling.devices.requests import AllocationError, Candidate, Cluster, Option
+from argosy.scheduling.devices.requests import AllocationContext, AllocationError, CandidateDevice, RequestOption
 
-MAX_STEPS: Final = 200_000
+MAX_SEARCH_STEPS: Final = 200_000
 """The maximum number of devices that the search tries on one node. That many attempts take about a second."""
 
 
-class TooManySteps(Exception):
+class SearchLimitError(Exception):
     """The search for devices was abandoned because it reached its step limit."""
 
 
-class Pick(NamedTuple):
-    option: Option
-    candidate: Candidate
+class ChosenDevice(NamedTuple):
+    option: RequestOption
+    candidate: CandidateDevice
 
 
 @dataclass
@@ -52,15 +52,15 @@ class _Demand:
     """A request or subrequest with its candidate devices. `claim` is the index of its claim."""
 
     claim: int
-    option: Option
-    candidates: list[Candidate]
+    option: RequestOption
+    candidates: list[CandidateDevice]
     count: int
     constraints: list[_Constraint]
 
 
-def allocate(
-    claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: Cluster, max_steps: int = MAX_STEPS
-) -> list[list[Pick]] | None:
+def allocate_devices(
+    claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: AllocationContext, max_steps: int = MAX_SEARCH_STEPS
+) -> list[list[ChosenDevice]] | None:
     """Return the chosen devices for each claim, or None if the pools cannot satisfy all claims.
 
     Raises AllocationError if a claim cannot be evaluated, and TooManySteps if the search exceeds `max_steps`.
@@ -68,7 +68,9 @@ def allocate(
     return _Search(claims, pools, cluster, max_steps).run()
 
 
-def _demands(number: int, claim: JsonObject, pools: Sequence[Pool], cluster: Cluster) -> list[list[_Demand]]:
+def _demands(
+    number: int, claim: JsonObject, pools: Sequence[Pool], cluster: AllocationContext
+) -> list[list[_Demand]]:
     """Return a demand for each option of each of the claim's requests.
 
     Raises AllocationError if the claim needs too many devices, or a request for all devices cannot be evaluated.
@@ -79,28 +81,36 @@ def _demands(number: int, claim: JsonObject, pools: Sequence[Pool], cluster: Clu
             not item.get("matchAttribute"),
             item.get("requests") or (),
         )
-        for item in requests.wishes(claim).get("constraints") or ()
+        for item in requests.devices_spec(claim).get("constraints") or ()
     ]
 
-    def demand(option: Option) -> _Demand:
-        found = list(requests.candidates(claim, option, pools, cluster))
-        if option.wants_all:
-            found = _all_of(found, pools, f"claim {meta.key(claim)}, request {option.name}")
+    def demand(option: RequestOption) -> _Demand:
+        found = list(requests.candidate_devices(claim, option, pools, cluster))
+        if option.wants_all_devices:
+            found = _devices_for_mode_all(found, pools, f"claim {meta.key(claim)}, request {option.name}")
             count = len(found)
         else:
-            found = [each for each in found if not each.obstacle or (each.error and each.obstacle != requests.IN_USE)]
+            found = [
+                each
+                for each in found
+                if not each.unusable_reason or (each.error and each.unusable_reason != requests.IN_USE)
+            ]
             count = option.spec.get("count") or 1
-        return _Demand(number, option, found, count, [item for item in constraints if option.is_named(item.requests)])
+        return _Demand(
+            number, option, found, count, [item for item in constraints if option.is_covered_by(item.requests)]
+        )
 
-    demands = [[demand(option) for option in options] for options in requests.requests_of(claim)]
+    demands = [[demand(option) for option in options] for options in requests.request_options(claim)]
     least = sum(min(each.count for each in options) for options in demands)
-    if least > MAX_DEVICES:
-        detail = f"number of requested devices {least} exceeds the claim limit of {MAX_DEVICES}"
+    if least > MAX_DEVICES_PER_CLAIM:
+        detail = f"number of requested devices {least} exceeds the claim limit of {MAX_DEVICES_PER_CLAIM}"
         raise AllocationError(f"claim {meta.key(claim)}: {detail}")
     return demands
 
 
-def _all_of(found: Sequence[Candidate], pools: Sequence[Pool], who: str) -> list[Candidate]:
+def _devices_for_mode_all(
+    found: Sequence[CandidateDevice], pools: Sequence[Pool], error_prefix: str
+) -> list[CandidateDevice]:
     """Return the devices that `allocationMode: All` covers, including those that are in use.
 
     Raises AllocationError if a pool is incomplete or invalid, or if a selector failed to evaluate.
@@ -108,35 +118,42 @@ def _all_of(found: Sequence[Candidate], pools: Sequence[Pool], who: str) -> list
     for pool in pools:
         if pool.state:
             name = "/".join(pool.id)
-            raise AllocationError(f"{who}: asks for all devices, but resource pool {name} is currently {pool.state}")
+            raise AllocationError(
+                f"{error_prefix}: asks for all devices, but resource pool {name} is currently {pool.state}"
+            )
     for each in found:
         if each.error:
             raise AllocationError(each.error)
-    return [each for each in found if each.obstacle not in (requests.NOT_SELECTED, requests.TOO_SMALL)]
+    return [each for each in found if each.unusable_reason not in (requests.NOT_SELECTED, requests.TOO_SMALL)]
 
 
 class _Search:
     """A backtracking search. Each generator takes its devices before it yields and releases them when resumed."""
 
-    def __init__(self, claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: Cluster, max_steps: int) -> None:
+    def __init__(
+        self, claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: AllocationContext, max_steps: int
+    ) -> None:
         self._claims = claims
         self._usage = cluster.usage
         self._steps_left = max_steps
         self._requests = [each for at, claim in enumerate(claims) for each in _demands(at, claim, pools, cluster)]
-        self._picks: list[list[Pick]] = [[] for _ in claims]
+        self._picks: list[list[ChosenDevice]] = [[] for _ in claims]
         self._holders: dict[DeviceId, list[int]] = {}
         """For each device, the indexes of the claims that hold it in this search."""
         self._consumed: dict[DeviceId, Counter[str]] = {}
         self._counters: dict[PoolId, Counters] = {}
-        self._likeness: dict[DeviceId, Hashable] = {}
+        self._equivalence_keys: dict[DeviceId, Hashable] = {}
 
-    def run(self) -> list[list[Pick]] | None:
+    def run(self) -> list[list[ChosenDevice]] | None:
         """Run the search. It uses an explicit stack, because a pod's requests can exceed Python's recursion limit."""
-        if any(all(_is_hopeless(each) for each in options) for options in self._requests) and not self._has_errors():
+        if (
+            any(all(_has_too_few_candidates(each) for each in options) for options in self._requests)
+            and not self._has_errors()
+        ):
             return None
         served: list[Iterator[bool]] = []
         while len(served) < len(self._requests):
-            served.append(self._serve(self._requests[len(served)]))
+            served.append(self._satisfy_request(self._requests[len(served)]))
             while not next(served[-1], False):
                 served.pop()
                 if not served:
@@ -146,12 +163,16 @@ class _Search:
     def _has_errors(self) -> bool:
         return any(each.error for options in self._requests for demand in options for each in demand.candidates)
 
-    def _serve(self, options: Sequence[_Demand]) -> Iterator[bool]:
+    def _satisfy_request(self, options: Sequence[_Demand]) -> Iterator[bool]:
         for demand in options:
-            if demand.count and len(self._picks[demand.claim]) + demand.count <= MAX_DEVICES:
-                yield from self._every(demand, 0) if demand.option.wants_all else self._some(demand, 0, demand.count)
+            if demand.count and len(self._picks[demand.claim]) + demand.count <= MAX_DEVICES_PER_CLAIM:
+                yield from (
+                    self._take_all(demand, 0)
+                    if demand.option.wants_all_devices
+                    else self._take_count(demand, 0, demand.count)
+                )
 
-    def _every(self, demand: _Demand, at: int) -> Iterator[bool]:
+    def _take_all(self, demand: _Demand, at: int) -> Iterator[bool]:
         if at == demand.count:
             yield True
             return
@@ -163,10 +184,10 @@ class _Search:
             why = "a claim constraint would not be satisfied"
             raise AllocationError(f"{who}: cannot add device {candidate.device} because {why}")
         self._take(demand, candidate)
-        yield from self._every(demand, at + 1)
-        self._give_back(demand, candidate)
+        yield from self._take_all(demand, at + 1)
+        self._release(demand, candidate)
 
-    def _some(self, demand: _Demand, start: int, needed: int) -> Iterator[bool]:
+    def _take_count(self, demand: _Demand, start: int, needed: int) -> Iterator[bool]:
         if not needed:
             yield True
             return
@@ -179,66 +200,78 @@ class _Search:
             if not self._is_free(demand, candidate) or not all(item.allows(device) for item in demand.constraints):
                 continue
             is_plain = not device.is_shareable and device.id not in self._holders
-            if failed and is_plain and self._like(device) in failed:
+            if failed and is_plain and self._equivalence_key(device) in failed:
                 continue
             self._take(demand, candidate)
-            yield from self._some(demand, at + 1, needed - 1)
-            self._give_back(demand, candidate)
+            yield from self._take_count(demand, at + 1, needed - 1)
+            self._release(demand, candidate)
             if is_plain:
-                failed.add(self._like(device))
+                failed.add(self._equivalence_key(device))
 
-    def _like(self, device: Device) -> Hashable:
+    def _equivalence_key(self, device: Device) -> Hashable:
         """Return a key that is equal for devices that are interchangeable in any solution."""
-        if not self._likeness:
+        if not self._equivalence_keys:
             traits: dict[Device, list[Hashable]] = {}
             for at, demand in enumerate(demand for options in self._requests for demand in options):
                 for each in demand.candidates:
                     values = tuple(each.device.attribute(item.attribute) for item in demand.constraints)
-                    traits.setdefault(each.device, []).append((at, values, each.obstacle, each.error))
+                    traits.setdefault(each.device, []).append((at, values, each.unusable_reason, each.error))
             for other, listed in traits.items():
-                drawn = other.consumes and (other.id[:2], self._usage.is_used(other.id), *other.consumes.items())
-                self._likeness[other.id] = (drawn or (), *listed)
-        return self._likeness[device.id]
+                drawn = other.consumed_counters and (
+                    other.id[:2],
+                    self._usage.is_used(other.id),
+                    *other.consumed_counters.items(),
+                )
+                self._equivalence_keys[other.id] = (drawn or (), *listed)
+        return self._equivalence_keys[device.id]
 
     def _is_held(self, demand: _Demand, device: Device) -> bool:
         """Return whether this search already took an exclusive device. For admin access, only its claim counts."""
         holders = self._holders.get(device.id, ())
-        return bool(holders) and not device.is_shareable and (not demand.option.is_admin or demand.claim in holders)
+        return (
+            bool(holders)
+            and not device.is_shareable
+            and (not demand.option.has_admin_access or demand.claim in holders)
+        )
 
-    def _is_free(self, demand: _Demand, candidate: Candidate) -> bool:
-        """Return whether the demand can take the candidate now. Raises TooManySteps if the step limit is exceeded."""
+    def _is_free(self, demand: _Demand, candidate: CandidateDevice) -> bool:
+        """Return whether the demand can take the candidate now. Raises SearchLimitError if the step limit is
+        exceeded.
+        """
         self._steps_left -= 1
         if self._steps_left < 0:
-            raise TooManySteps
+            raise SearchLimitError
         device = candidate.device
-        if candidate.obstacle or self._is_held(demand, device):
+        if candidate.unusable_reason or self._is_held(demand, device):
             return False
         if device.is_shareable and device.id in self._holders:
-            taken = self._usage.consumed(device.id), self._consumed[device.id]
-            return capacity.has_room(device, candidate.share, *taken)
-        if not self._draws(device):
+            taken = self._usage.consumed_capacity(device.id), self._consumed[device.id]
+            return capacity.has_free_capacity(device, candidate.share, *taken)
+        if not self._consumes_counters(device):
             return True
         left = self._counters_left(candidate.pool)
-        return all(amount <= left[key] for key, amount in device.consumes.items())
+        return all(amount <= left[key] for key, amount in device.consumed_counters.items())
 
-    def _draws(self, device: Device) -> bool:
+    def _consumes_counters(self, device: Device) -> bool:
         """Return whether taking the device consumes shared counters, which only its first holder does."""
-        return bool(device.consumes) and device.id not in self._holders and not self._usage.is_used(device.id)
+        return (
+            bool(device.consumed_counters) and device.id not in self._holders and not self._usage.is_used(device.id)
+        )
 
     def _counters_left(self, pool: Pool) -> Counters:
         if pool.id not in self._counters:
-            self._counters[pool.id] = self._usage.counters_left(pool)
+            self._counters[pool.id] = self._usage.remaining_counters(pool)
         return self._counters[pool.id]
 
-    def _take(self, demand: _Demand, candidate: Candidate) -> None:
+    def _take(self, demand: _Demand, candidate: CandidateDevice) -> None:
         device = candidate.device
         self._count(candidate, 1)
         self._holders.setdefault(device.id, []).append(demand.claim)
         for constraint in demand.constraints:
             constraint.values.append(device.attribute(constraint.attribute))
-        self._picks[demand.claim].append(Pick(demand.option, candidate))
+        self._picks[demand.claim].append(ChosenDevice(demand.option, candidate))
 
-    def _give_back(self, demand: _Demand, candidate: Candidate) -> None:
+    def _release(self, demand: _Demand, candidate: CandidateDevice) -> None:
         self._picks[demand.claim].pop()
         for constraint in demand.constraints:
             constraint.values.pop()
@@ -248,11 +281,11 @@ class _Search:
             del self._holders[candidate.device.id]
         self._count(candidate, -1)
 
-    def _count(self, candidate: Candidate, by: int) -> None:
+    def _count(self, candidate: CandidateDevice, by: int) -> None:
         device = candidate.device
-        if self._draws(device):
+        if self._consumes_counters(device):
             left = self._counters_left(candidate.pool)
-            for key, amount in device.consumes.items():
+            for key, amount in device.consumed_counters.items():
                 left[key] -= by * amount
         if device.is_shareable:
             consumed = self._consumed.setdefault(device.id, Counter())
@@ -260,5 +293,5 @@ class _Search:
                 consumed[name] += by * share.nano
 
 
-def _is_hopeless(demand: _Demand) -> bool:
-    return not demand.option.wants_all and len(demand.candidates) < demand.count
+def _has_too_few_candidates(demand: _Demand) -> bool:
+    return not demand.option.wants_all_devices and len(demand.candidates) < demand.count

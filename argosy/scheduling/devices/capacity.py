@@ -9,19 +9,19 @@ from argosy.objects.quantity import Format, Quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices.pools import Device
 
-Share = dict[str, Quantity]
+CapacityShare = dict[str, Quantity]
 
 
-def share_of(device: Device, asked: Mapping[str, object]) -> Share | None:
+def consumed_capacity(device: Device, requested: Mapping[str, object]) -> CapacityShare | None:
     """Return how much of each capacity a request consumes, or None if even an unused device cannot satisfy it."""
-    capacities = device.offer.get("capacity") or {}
-    if not asked.keys() <= capacities.keys():
+    capacities = device.spec.get("capacity") or {}
+    if not requested.keys() <= capacities.keys():
         return None
-    share: Share = {}
+    share: CapacityShare = {}
     for name, capacity in capacities.items():
         whole, policy = quantity.parse(capacity.get("value", 0)), capacity.get("requestPolicy") or {}
-        if name in asked:
-            amount = _rounded(quantity.parse(asked[name]), policy)
+        if name in requested:
+            amount = _round_up_by_policy(quantity.parse(requested[name]), policy)
         else:
             amount = whole if policy.get("default") is None else quantity.parse(policy["default"])
         if amount is None or not 0 <= amount.nano <= whole.nano:
@@ -30,23 +30,23 @@ def share_of(device: Device, asked: Mapping[str, object]) -> Share | None:
     return share
 
 
-def has_room(device: Device, share: Share, *taken: Mapping[str, int]) -> bool:
+def has_free_capacity(device: Device, share: CapacityShare, *taken: Mapping[str, int]) -> bool:
     return all(
         amount.nano + sum(each.get(name, 0) for each in taken)
-        <= quantity.parse(device.offer["capacity"][name].get("value", 0)).nano
+        <= quantity.parse(device.spec["capacity"][name].get("value", 0)).nano
         for name, amount in share.items()
     )
 
 
-def _rounded(asked: Quantity, policy: JsonObject) -> Quantity | None:
-    if asked.nano < 0:
+def _round_up_by_policy(requested: Quantity, policy: JsonObject) -> Quantity | None:
+    if requested.nano < 0:
         return None
     if values := policy.get("validValues"):
-        return next((value for value in map(quantity.parse, values) if asked <= value), None)
+        return next((value for value in map(quantity.parse, values) if requested <= value), None)
     bounds = {name: quantity.parse(text) for name, text in (policy.get("validRange") or {}).items() if text}
     least, step = bounds.get("min", quantity.ZERO), bounds.get("step", quantity.ZERO).nano
-    if asked < least:
-        asked = least
+    if requested < least:
+        requested = least
     elif step > 0:
-        asked = Quantity(asked.nano + (least.nano - asked.nano) % step, Format.BINARY_SI)
-    return None if "max" in bounds and bounds["max"] < asked else asked
+        requested = Quantity(requested.nano + (least.nano - requested.nano) % step, Format.BINARY_SI)
+    return None if "max" in bounds and bounds["max"] < requested else requested

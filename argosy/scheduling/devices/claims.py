@@ -13,52 +13,52 @@ from argosy.objects.types import JsonObject
 
 FINALIZER: Final = "resource.kubernetes.io/delete-protection"
 """The finalizer on claims that the scheduler has allocated."""
-ENTRY_ANNOTATION: Final = "resource.kubernetes.io/pod-claim-name"
-EXTENDED_ANNOTATION: Final = "resource.kubernetes.io/extended-resource-claim"
+POD_CLAIM_NAME_ANNOTATION: Final = "resource.kubernetes.io/pod-claim-name"
+EXTENDED_RESOURCE_ANNOTATION: Final = "resource.kubernetes.io/extended-resource-claim"
 MAX_CONSUMERS: Final = 256
-MAX_DEVICES: Final = 32
+MAX_DEVICES_PER_CLAIM: Final = 32
 
 
-class Entry(NamedTuple):
+class PodResourceClaim(NamedTuple):
     """One entry of a pod's `spec.resourceClaims`."""
 
     name: str
-    claim: str | None
+    claim_name: str | None
     """The ResourceClaim's name, or None if it has not been created from the template yet."""
-    template: str = ""
+    template_name: str = ""
 
 
-def entries(pod: JsonObject) -> Iterator[Entry]:
+def pod_resource_claims(pod: JsonObject) -> Iterator[PodResourceClaim]:
     """Yield the pod's `spec.resourceClaims`, skipping entries that need no claim according to the pod's status."""
     for item in meta.spec(pod).get("resourceClaims") or ():
         template = item.get("resourceClaimTemplateName")
         if not template:
-            yield Entry(item["name"], item.get("resourceClaimName"))
+            yield PodResourceClaim(item["name"], item.get("resourceClaimName"))
             continue
         statuses = meta.status(pod).get("resourceClaimStatuses") or ()
         made = next((status for status in statuses if status.get("name") == item["name"]), None)
         if made is None or made.get("resourceClaimName"):
-            yield Entry(item["name"], made and made["resourceClaimName"], template)
+            yield PodResourceClaim(item["name"], made and made["resourceClaimName"], template)
 
 
-def extended_claim(pod: JsonObject) -> str:
+def extended_resource_claim_name(pod: JsonObject) -> str:
     """Return the name of the claim the scheduler created for the pod's extended resources, or an empty string."""
     return str((meta.status(pod).get("extendedResourceClaimStatus") or {}).get("resourceClaimName") or "")
 
 
-def extended_mappings(pod: JsonObject) -> list[JsonObject]:
+def extended_resource_mappings(pod: JsonObject) -> list[JsonObject]:
     """Return the mappings from container and extended resource to a request in the pod's extended resource claim."""
     return (meta.status(pod).get("extendedResourceClaimStatus") or {}).get("requestMappings") or []
 
 
 def has_claims(pod: JsonObject) -> bool:
-    return bool(meta.spec(pod).get("resourceClaims") or extended_claim(pod))
+    return bool(meta.spec(pod).get("resourceClaims") or extended_resource_claim_name(pod))
 
 
 def claim_names(pod: JsonObject) -> list[str]:
     """Return the names of all the pod's ResourceClaims that are known so far, without duplicates."""
-    names = [entry.claim for entry in entries(pod)]
-    return [name for name in dict.fromkeys([*names, extended_claim(pod)]) if name]
+    names = [entry.claim_name for entry in pod_resource_claims(pod)]
+    return [name for name in dict.fromkeys([*names, extended_resource_claim_name(pod)]) if name]
 
 
 def claim_keys(pod: JsonObject) -> list[str]:
@@ -66,18 +66,18 @@ def claim_keys(pod: JsonObject) -> list[str]:
     return [f"{meta.namespace(pod)}/{name}" for name in claim_names(pod)] if has_claims(pod) else []
 
 
-def not_created(pod: JsonObject) -> str:
+def not_created_message(pod: JsonObject) -> str:
     return f'pod "{meta.key(pod)}": ResourceClaim not created yet'
 
 
-def not_owned(pod: JsonObject, entry: Entry, claim: JsonObject) -> str:
+def ownership_error(pod: JsonObject, entry: PodResourceClaim, claim: JsonObject) -> str:
     """Return an error message if the entry uses a template but the pod does not own the claim, else `""`."""
-    if not entry.template or meta.is_controlled_by(claim, pod):
+    if not entry.template_name or meta.is_controlled_by(claim, pod):
         return ""
     return f"ResourceClaim {meta.key(claim)} was not created for Pod {meta.key(pod)} (Pod is not owner)"
 
 
-def owned_by(pod: JsonObject) -> list[JsonObject]:
+def pod_owner_references(pod: JsonObject) -> list[JsonObject]:
     """Return the ownerReferences for a claim created for the pod. They do not block the pod's deletion."""
     return [{"apiVersion": "v1", "kind": "Pod", "name": meta.name(pod), "uid": meta.uid(pod), "controller": True}]
 
@@ -86,7 +86,7 @@ def allocation(claim: JsonObject) -> JsonObject | None:
     return meta.status(claim).get("allocation")
 
 
-def results(allocated: JsonObject | None) -> list[JsonObject]:
+def allocation_results(allocated: JsonObject | None) -> list[JsonObject]:
     """Return an allocation's results, one for each allocated device."""
     return ((allocated or {}).get("devices") or {}).get("results") or []
 
@@ -99,7 +99,7 @@ def is_reserved_for(claim: JsonObject, pod: JsonObject) -> bool:
     return any(item.get("uid") == meta.uid(pod) for item in consumers(claim))
 
 
-def with_consumer(claim: JsonObject, pod: JsonObject) -> JsonObject:
+def reserve_for_pod(claim: JsonObject, pod: JsonObject) -> JsonObject:
     consumer = {"resource": "pods", "name": meta.name(pod), "uid": meta.uid(pod)}
     return {**claim, "status": {**meta.status(claim), "reservedFor": [*consumers(claim), consumer]}}
 

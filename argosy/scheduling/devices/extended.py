@@ -12,26 +12,28 @@ from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
 
-IMPLICIT: Final = "deviceclass.resource.kubernetes.io/"
+IMPLICIT_RESOURCE_PREFIX: Final = "deviceclass.resource.kubernetes.io/"
 """The prefix that, followed by a DeviceClass's name, forms the class's implicit extended resource."""
 
 
-def resources_of(classes: Iterable[JsonObject]) -> dict[str, str]:
+def device_classes_by_resource(classes: Iterable[JsonObject]) -> dict[str, str]:
     """Map extended resources to DeviceClass names. In a conflict the newest class wins, then the first by name."""
     found: dict[str, str] = {}
     by_name = sorted(classes, key=meta.name, reverse=True)
     for item in sorted(by_name, key=lambda item: meta.metadata(item).get("creationTimestamp") or ""):
-        found[IMPLICIT + meta.name(item)] = meta.name(item)
+        found[IMPLICIT_RESOURCE_PREFIX + meta.name(item)] = meta.name(item)
         if name := meta.spec(item).get("extendedResourceName"):
             found[name] = meta.name(item)
     return found
 
 
-def is_for(claim: JsonObject, pod: JsonObject) -> bool:
-    return meta.annotations(claim).get(claims.EXTENDED_ANNOTATION) == "true" and meta.is_controlled_by(claim, pod)
+def is_extended_claim_of_pod(claim: JsonObject, pod: JsonObject) -> bool:
+    return meta.annotations(claim).get(claims.EXTENDED_RESOURCE_ANNOTATION) == "true" and meta.is_controlled_by(
+        claim, pod
+    )
 
 
-def claim_for(pod: JsonObject, classes: Mapping[str, str]) -> tuple[JsonObject, list[JsonObject]]:
+def build_extended_claim(pod: JsonObject, classes: Mapping[str, str]) -> tuple[JsonObject, list[JsonObject]]:
     """Build the ResourceClaim for the pod's extended resources in `classes`, and its request mappings."""
     requests: list[JsonObject] = []
     mappings: list[JsonObject] = []
@@ -43,8 +45,8 @@ def claim_for(pod: JsonObject, classes: Mapping[str, str]) -> tuple[JsonObject, 
     metadata = {
         "generateName": f"{meta.name(pod)}-extended-resources-",
         "namespace": meta.namespace(pod),
-        "annotations": {claims.EXTENDED_ANNOTATION: "true"},
-        "ownerReferences": claims.owned_by(pod),
+        "annotations": {claims.EXTENDED_RESOURCE_ANNOTATION: "true"},
+        "ownerReferences": claims.pod_owner_references(pod),
     }
     spec = {"devices": {"requests": sorted(requests, key=lambda request: request["name"])}}
     return {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "metadata": metadata, "spec": spec}, mappings
@@ -57,19 +59,19 @@ def _requests(pod: JsonObject, resource: str) -> tuple[dict[str, int], list[tupl
     for whatever they need beyond that.
     """
     inits = meta.spec(pod).get("initContainers") or []
-    lasting: list[tuple[int, str, str, int]] = []
-    passing: list[tuple[int, str, str, int]] = []
+    long_running: list[tuple[int, str, str, int]] = []
+    init_only: list[tuple[int, str, str, int]] = []
     for index, container in enumerate([*inits, *(meta.spec(pod).get("containers") or ())]):
-        asked = (container.get("resources") or {}).get("requests") or {}
-        if count := quantity.value(asked.get(resource, 0)):
-            request = f"container-{index}-request-{sorted(asked).index(resource)}"
+        requested = (container.get("resources") or {}).get("requests") or {}
+        if count := quantity.parse_value(requested.get(resource, 0)):
+            request = f"container-{index}-request-{sorted(requested).index(resource)}"
             ends = index < len(inits) and container.get("restartPolicy") != "Always"
-            (passing if ends else lasting).append((index, container["name"], request, count))
-    counts = {request: count for _, _, request, count in lasting}
-    uses = [(container, request) for _, container, request, _ in lasting]
+            (init_only if ends else long_running).append((index, container["name"], request, count))
+    counts = {request: count for _, _, request, count in long_running}
+    uses = [(container, request) for _, container, request, _ in long_running]
     lacking: dict[str, int] = {}
-    for index, container, request, count in passing:
-        for later, _, lent, amount in lasting:
+    for index, container, request, count in init_only:
+        for later, _, lent, amount in long_running:
             if later > index and count > 0:
                 uses.append((container, lent))
                 count -= amount

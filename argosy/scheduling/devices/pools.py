@@ -21,37 +21,37 @@ DeviceId = tuple[str, str, str]
 """The driver name, pool name and device name."""
 Counters = dict[tuple[str, str], int]
 """Counter values in nano units, keyed by counter set name and counter name."""
-INCOMPLETE: Final = "being updated"
-INVALID: Final = "invalid"
+POOL_INCOMPLETE: Final = "being updated"
+POOL_INVALID: Final = "invalid"
 
 
-class Place(NamedTuple):
+class NodeScope(NamedTuple):
     """The nodes that can access a device: one named node, those matching a selector, or all if both are empty."""
 
     node: str = ""
-    selector_text: str = ""
+    selector_json: str = ""
 
     @staticmethod
-    def of(item: JsonObject) -> Place:
+    def from_spec(item: JsonObject) -> NodeScope:
         selector = item.get("nodeSelector")
-        return Place(item.get("nodeName") or "", json.dumps(selector, sort_keys=True) if selector else "")
+        return NodeScope(item.get("nodeName") or "", json.dumps(selector, sort_keys=True) if selector else "")
 
     @property
     def selector(self) -> JsonObject:
-        return json.loads(self.selector_text) if self.selector_text else {}
+        return json.loads(self.selector_json) if self.selector_json else {}
 
 
-EVERYWHERE: Final = Place()
+ALL_NODES: Final = NodeScope()
 
 
 @dataclass(eq=False)
 class Device:
     id: DeviceId
-    offer: JsonObject
+    spec: JsonObject
     """The device's entry in its ResourceSlice."""
-    place: Place
-    consumes: Counters
-    selected_by: dict[str, bool | str] = field(default_factory=dict)
+    node_scope: NodeScope
+    consumed_counters: Counters
+    selector_results: dict[str, bool | str] = field(default_factory=dict)
     """A cache of selector results for this device, by CEL expression. A string is an evaluation error."""
 
     def __str__(self) -> str:
@@ -59,11 +59,11 @@ class Device:
 
     @property
     def is_shareable(self) -> bool:
-        return bool(self.offer.get("allowMultipleAllocations"))
+        return bool(self.spec.get("allowMultipleAllocations"))
 
     def attribute(self, name: str) -> tuple[str, object] | None:
         """Return the type and value of a fully qualified attribute, or None. Slices may omit the driver's domain."""
-        attributes = self.offer.get("attributes") or {}
+        attributes = self.spec.get("attributes") or {}
         domain, _, short = name.partition("/")
         found = attributes.get(name) or (attributes.get(short) if domain == self.id[0] else None) or {}
         return next(((sort, value) for sort, value in found.items() if value is not None), None)
@@ -82,26 +82,28 @@ def _counters(sets: Iterable[JsonObject] | None, name_field: str) -> Counters:
     }
 
 
-class Slice:
+class ParsedSlice:
     def __init__(self, obj: JsonObject) -> None:
         spec = meta.spec(obj)
         self.name = meta.name(obj)
         self.pool: PoolId = (spec["driver"], spec["pool"]["name"])
         self.generation: int = spec["pool"].get("generation") or 0
-        self.count: int = spec["pool"].get("resourceSliceCount") or 0
+        self.pool_slice_count: int = spec["pool"].get("resourceSliceCount") or 0
         self.counter_sets: list[str] = [item["name"] for item in spec.get("sharedCounters") or ()]
         self.counters = _counters(spec.get("sharedCounters"), "name")
-        common = None if spec.get("perDeviceNodeSelection") else Place.of(spec)
+        common = None if spec.get("perDeviceNodeSelection") else NodeScope.from_spec(spec)
         self.devices = [
             Device(
                 (*self.pool, offer["name"]),
                 offer,
-                Place.of(offer) if common is None else common,
+                NodeScope.from_spec(offer) if common is None else common,
                 _counters(offer.get("consumesCounters"), "counterSet"),
             )
             for offer in spec.get("devices") or ()
         ]
-        self.places = frozenset(device.place for device in self.devices) if common is None else frozenset([common])
+        self.node_scopes = (
+            frozenset(device.node_scope for device in self.devices) if common is None else frozenset([common])
+        )
 
 
 @dataclass(frozen=True)
@@ -111,15 +113,15 @@ class Pool:
     id: PoolId
     devices: Sequence[Device] = ()
     counters: Mapping[tuple[str, str], int] = field(default_factory=dict)
-    consumers: Sequence[Device] = ()
+    counter_consumers: Sequence[Device] = ()
     """All devices that consume the pool's counters, including those on other nodes."""
     state: str = ""
     """INCOMPLETE or INVALID if the pool is unusable, in which case it has no devices. Otherwise empty."""
-    detail: str = ""
+    state_detail: str = ""
     needs_binding: bool = False
 
 
-def _fault(slices: Sequence[Slice], counters: Counters) -> str:
+def _find_inconsistency(slices: Sequence[ParsedSlice], counters: Counters) -> str:
     """Return an inconsistency across slices, which the API server cannot detect, or an empty string."""
     devices = [device for item in slices for device in item.devices]
     sets = [name for item in slices for name in item.counter_sets]
@@ -129,92 +131,96 @@ def _fault(slices: Sequence[Slice], counters: Counters) -> str:
             if name in seen:
                 return f"duplicate {sort} name {name}"
             seen.add(name)
-    for counter_set, name in (key for device in devices for key in device.consumes if key not in counters):
+    for counter_set, name in (key for device in devices for key in device.consumed_counters if key not in counters):
         if counter_set not in sets:
             return f"counter set {counter_set} not found"
         return f"counter {name} not found in counter set {counter_set}"
     return ""
 
 
-def _pool(slices: Sequence[Slice], places: frozenset[Place]) -> Pool | None:
-    """Build a pool as seen from `places`, or return None if a newer generation no longer covers them."""
-    near = [item for item in slices if item.places & places or item.counter_sets]
+def _build_pool(slices: Sequence[ParsedSlice], scopes: frozenset[NodeScope]) -> Pool | None:
+    """Build a pool as seen from `scopes`, or return None if a newer generation no longer covers them."""
+    near = [item for item in slices if item.node_scopes & scopes or item.counter_sets]
     newest = max(near, key=lambda item: item.generation)
     whole = [item for item in near if item.generation == newest.generation]
-    if len(whole) != newest.count:
+    if len(whole) != newest.pool_slice_count:
         if any(item.generation > newest.generation for item in slices):
             return None
         whole = [item for item in slices if item.generation == newest.generation]
-        if len(whole) != newest.count:
-            return Pool(newest.pool, state=INCOMPLETE, detail=f"it has {len(whole)} of {newest.count} slices")
+        if len(whole) != newest.pool_slice_count:
+            return Pool(
+                newest.pool,
+                state=POOL_INCOMPLETE,
+                state_detail=f"it has {len(whole)} of {newest.pool_slice_count} slices",
+            )
     counters = {key: value for item in whole for key, value in item.counters.items()}
-    if fault := _fault(whole, counters):
-        return Pool(newest.pool, state=INVALID, detail=fault)
+    if fault := _find_inconsistency(whole, counters):
+        return Pool(newest.pool, state=POOL_INVALID, state_detail=fault)
     offered = [device for item in sorted(whole, key=lambda item: item.name) for device in item.devices]
-    devices = [device for device in offered if device.place in places]
-    needs_binding = any(device.offer.get("bindingConditions") for device in devices)
-    consumers = [device for device in offered if device.consumes]
+    devices = [device for device in offered if device.node_scope in scopes]
+    needs_binding = any(device.spec.get("bindingConditions") for device in devices)
+    consumers = [device for device in offered if device.consumed_counters]
     return Pool(newest.pool, devices, counters, consumers, needs_binding=needs_binding)
 
 
-class Pools:
+class PoolIndex:
     """All ResourceSlices, indexed by pool and by the nodes that can access them, for fast lookups by node."""
 
     def __init__(self) -> None:
-        self._slices: dict[str, Slice] = {}
-        self._by_pool: dict[PoolId, dict[str, Slice]] = {}
-        self._by_place: dict[Place, dict[str, Slice]] = {}
-        self._views: dict[PoolId, dict[frozenset[Place], Pool | None]] = {}
-        self.selectors: dict[Place, JsonObject] = {}
-        """The parsed node selector of each `Place` that has one."""
+        self._slices: dict[str, ParsedSlice] = {}
+        self._by_pool: dict[PoolId, dict[str, ParsedSlice]] = {}
+        self._by_scope: dict[NodeScope, dict[str, ParsedSlice]] = {}
+        self._views: dict[PoolId, dict[frozenset[NodeScope], Pool | None]] = {}
+        self.selectors: dict[NodeScope, JsonObject] = {}
+        """The parsed node selector of each `NodeScope` that has one."""
 
-    def put(self, obj: JsonObject) -> set[Place]:
+    def put(self, obj: JsonObject) -> set[NodeScope]:
         """Add or update a ResourceSlice, and return the sets of nodes that the change may affect."""
-        felt, new = self.remove(meta.name(obj)), Slice(obj)
+        affected, new = self.remove(meta.name(obj)), ParsedSlice(obj)
         self._slices[new.name] = new
         self._by_pool.setdefault(new.pool, {})[new.name] = new
         self._views.pop(new.pool, None)
-        for place in new.places:
-            self._by_place.setdefault(place, {})[new.name] = new
-            if place.selector_text:
-                self.selectors[place] = place.selector
-        return felt | self.places_of(new.pool)
+        for scope in new.node_scopes:
+            self._by_scope.setdefault(scope, {})[new.name] = new
+            if scope.selector_json:
+                self.selectors[scope] = scope.selector
+        return affected | self.node_scopes_of_pool(new.pool)
 
-    def remove(self, name: str) -> set[Place]:
+    def remove(self, name: str) -> set[NodeScope]:
         old = self._slices.pop(name, None)
         if old is None:
             return set()
-        felt = self.places_of(old.pool)
+        affected = self.node_scopes_of_pool(old.pool)
         self._views.pop(old.pool, None)
         del self._by_pool[old.pool][name]
         if not self._by_pool[old.pool]:
             del self._by_pool[old.pool]
-        for place in old.places:
-            del self._by_place[place][name]
-            if not self._by_place[place]:
-                del self._by_place[place]
-                self.selectors.pop(place, None)
-        return felt
+        for scope in old.node_scopes:
+            del self._by_scope[scope][name]
+            if not self._by_scope[scope]:
+                del self._by_scope[scope]
+                self.selectors.pop(scope, None)
+        return affected
 
-    def places_of(self, pool: PoolId) -> set[Place]:
-        return {place for item in self._by_pool.get(pool, {}).values() for place in item.places}
+    def node_scopes_of_pool(self, pool: PoolId) -> set[NodeScope]:
+        return {scope for item in self._by_pool.get(pool, {}).values() for scope in item.node_scopes}
 
-    def has_own(self, node_name: str) -> bool:
+    def has_local_devices(self, node_name: str) -> bool:
         """Return whether any slice or device names this node in its nodeName."""
-        return Place(node_name) in self._by_place
+        return NodeScope(node_name) in self._by_scope
 
-    def of_node(self, node_name: str, labels: Mapping[str, str]) -> list[Pool]:
+    def pools_for_node(self, node_name: str, labels: Mapping[str, str]) -> list[Pool]:
         """Return the node's pools in the order to try them. Pools with binding conditions come last."""
-        places = [place for place, wanted in self.selectors.items() if selector_matches(wanted, labels, node_name)]
-        reached: dict[PoolId, set[Place]] = {}
-        for place in (EVERYWHERE, Place(node_name), *places):
-            for item in self._by_place.get(place, {}).values():
-                reached.setdefault(item.pool, set()).add(place)
+        scopes = [scope for scope, wanted in self.selectors.items() if selector_matches(wanted, labels, node_name)]
+        reached: dict[PoolId, set[NodeScope]] = {}
+        for scope in (ALL_NODES, NodeScope(node_name), *scopes):
+            for item in self._by_scope.get(scope, {}).values():
+                reached.setdefault(item.pool, set()).add(scope)
         found = [self._view(pool, frozenset(at)) for pool, at in reached.items()]
         return sorted(filter(None, found), key=lambda pool: (pool.needs_binding, pool.id))
 
-    def _view(self, pool: PoolId, places: frozenset[Place]) -> Pool | None:
+    def _view(self, pool: PoolId, scopes: frozenset[NodeScope]) -> Pool | None:
         views = self._views.setdefault(pool, {})
-        if places not in views:
-            views[places] = _pool(list(self._by_pool[pool].values()), places)
-        return views[places]
+        if scopes not in views:
+            views[scopes] = _build_pool(list(self._by_pool[pool].values()), scopes)
+        return views[scopes]

@@ -10,14 +10,16 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling.devices.pools import Counters, DeviceId, Pool, device_id
 
 
-class Usage:
+class DeviceUsage:
     def __init__(self) -> None:
         self._held: dict[str, list[JsonObject]] = {}
-        self.whole: Counter[DeviceId] = Counter()
-        self.shares: Counter[DeviceId] = Counter()
+        self.exclusive_counts: Counter[DeviceId] = Counter()
+        self.share_counts: Counter[DeviceId] = Counter()
         self._consumed: dict[DeviceId, Counter[str]] = {}
 
-    def put(self, holder: str, results: Sequence[JsonObject]) -> tuple[list[JsonObject], list[JsonObject]]:
+    def set_claim_results(
+        self, holder: str, results: Sequence[JsonObject]
+    ) -> tuple[list[JsonObject], list[JsonObject]]:
         """Replace a claim's allocation results, and return the (old, new) results, or empty lists if nothing changed.
 
         Results with admin access are ignored, because they consume nothing.
@@ -34,7 +36,7 @@ class Usage:
 
     def _count(self, result: JsonObject, by: int) -> None:
         device, is_share = device_id(result), bool(result.get("shareID"))
-        counts = self.shares if is_share else self.whole
+        counts = self.share_counts if is_share else self.exclusive_counts
         counts[device] += by
         if is_share:
             consumed = self._consumed.setdefault(device, Counter())
@@ -46,17 +48,17 @@ class Usage:
                 del self._consumed[device]
 
     def is_used(self, device: DeviceId) -> bool:
-        return device in self.whole or device in self.shares
+        return device in self.exclusive_counts or device in self.share_counts
 
-    def consumed(self, device: DeviceId) -> Mapping[str, int]:
+    def consumed_capacity(self, device: DeviceId) -> Mapping[str, int]:
         """Return the device's consumed capacity in nano units, by capacity name."""
         return self._consumed.get(device, {})
 
-    def counters_left(self, pool: Pool) -> Counters:
+    def remaining_counters(self, pool: Pool) -> Counters:
         """Return the pool's remaining counters. A device consumes counters once, however many claims share it."""
         left = dict(pool.counters)
-        for device in pool.consumers:
+        for device in pool.counter_consumers:
             if self.is_used(device.id):
-                for key, amount in device.consumes.items():
+                for key, amount in device.consumed_counters.items():
                     left[key] -= amount
         return left

@@ -9,60 +9,74 @@ from itertools import islice
 from typing import Final
 
 from argosy.ui.story import suspects
-from argosy.ui.story.suspects import Past, Suspect
-from argosy.ui.story.tracks import Track
-from argosy.ui.story.waits import Wait
-from argosy.why import Reason
+from argosy.ui.story.suspects import HistoryWindow, LikelyCause
+from argosy.ui.story.tracks import TrackedObject
+from argosy.ui.story.unhealthy import UnhealthyObject
+from argosy.why import FindingReason
 
-MAX_OF_A_RULE: Final = 2
+MAX_CAUSES_PER_RULE: Final = 2
 MAX_CAUSES: Final = 5
-_SYMPTOMS: Final = {Reason.NO_CONTROLLER, Reason.CONDITION, Reason.NO_ENDPOINTS, Reason.SUSPENDED}
+_SYMPTOMS: Final = {
+    FindingReason.NO_CONTROLLER,
+    FindingReason.CONDITION,
+    FindingReason.NO_ENDPOINTS,
+    FindingReason.SUSPENDED,
+}
 """Reasons that show that something has not happened but say little about why."""
-_CAUSES: Final = set(Reason) - _SYMPTOMS - {Reason.IN_PROGRESS}
+_CAUSES: Final = set(FindingReason) - _SYMPTOMS - {FindingReason.IN_PROGRESS}
 
 
-def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Track]) -> list[Suspect]:
+def rank_failure_causes(
+    window: HistoryWindow, waits: Sequence[UnhealthyObject], unhealthy_before: Collection[TrackedObject]
+) -> list[LikelyCause]:
     """Return the likely causes of a test's failure, most likely first.
     Objects that were unhealthy before the test began come last, because they may belong to another test. Problems
     that can make objects unhealthy come before the unhealthy objects themselves.
     """
-    fresh = [wait for wait in waits if wait.track not in unwell_before]
-    older = [wait for wait in waits if wait.track in unwell_before]
-    found = _first(
-        suspects.refusals(past, suspects.REPEATED),
-        suspects.fights(past),
-        suspects.churn(past),
-        suspects.faults(past),
-        _waiting(fresh, _CAUSES),
-        suspects.hot_loops(past),
-        suspects.refusals(past),
-        suspects.logged_errors(past),
-        suspects.reverts(past),
-        suspects.unfollowed(past),
-        _waiting(fresh, _SYMPTOMS),
-        _waiting(older, _CAUSES, "It was already unhealthy before the test began."),
+    fresh = [wait for wait in waits if wait.track not in unhealthy_before]
+    older = [wait for wait in waits if wait.track in unhealthy_before]
+    found = _top_causes(
+        suspects.find_rejected_writes(window, suspects.MIN_REPEATS),
+        suspects.find_fighting_writers(window),
+        suspects.find_object_churn(window),
+        suspects.find_recent_faults(window),
+        _causes_from_unhealthy(fresh, _CAUSES),
+        suspects.find_hot_loops(window),
+        suspects.find_rejected_writes(window),
+        suspects.find_logged_errors(window),
+        suspects.find_reverted_edits(window),
+        suspects.find_ignored_spec_changes(window),
+        _causes_from_unhealthy(fresh, _SYMPTOMS),
+        _causes_from_unhealthy(older, _CAUSES, "It was already unhealthy before the test began."),
     )
-    return found or _first(_waiting(waits, {Reason.IN_PROGRESS}))
+    return found or _top_causes(_causes_from_unhealthy(waits, {FindingReason.IN_PROGRESS}))
 
 
-def without_failure(past: Past) -> list[Suspect]:
+def find_anomalies(window: HistoryWindow) -> list[LikelyCause]:
     """Return the problems worth showing even if no test failed: rejected writes, fighting writers and loops."""
-    refusals = suspects.refusals(past, suspects.REPEATED)
-    return _first(refusals, suspects.fights(past), suspects.churn(past), suspects.hot_loops(past))
+    refusals = suspects.find_rejected_writes(window, suspects.MIN_REPEATS)
+    return _top_causes(
+        refusals,
+        suspects.find_fighting_writers(window),
+        suspects.find_object_churn(window),
+        suspects.find_hot_loops(window),
+    )
 
 
-def _first(*rules: Iterable[Suspect]) -> list[Suspect]:
+def _top_causes(*rules: Iterable[LikelyCause]) -> list[LikelyCause]:
     """Return the top suspects, at most one per object, because writers that fight also write in a loop."""
-    found: dict[object, Suspect] = {}
+    found: dict[object, LikelyCause] = {}
     for rule in rules:
-        for suspect in islice(rule, MAX_OF_A_RULE):
+        for suspect in islice(rule, MAX_CAUSES_PER_RULE):
             found.setdefault(suspect.title if suspect.object is None else suspect.object, suspect)
     return list(found.values())[:MAX_CAUSES]
 
 
-def _waiting(waits: Sequence[Wait], reasons: Collection[Reason], *remarks: str) -> Iterator[Suspect]:
+def _causes_from_unhealthy(
+    waits: Sequence[UnhealthyObject], reasons: Collection[FindingReason], *remarks: str
+) -> Iterator[LikelyCause]:
     for wait in waits:
         if wait.finding.reason in reasons:
             text = "\n".join([*remarks, *wait.finding.evidence])
-            tab = "logs" if wait.finding.reason is Reason.CRASH else "yaml"
-            yield Suspect(wait.title, text, wait.culprit.id, tab=tab)
+            tab = "logs" if wait.finding.reason is FindingReason.CRASH else "yaml"
+            yield LikelyCause(wait.title, text, wait.culprit.id, tab=tab)

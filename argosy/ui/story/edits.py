@@ -9,19 +9,19 @@ from typing import Any, Final, NamedTuple
 
 ABSENT: Final = object()
 MAX_VALUE_CHARS: Final = 60
-MAX_TOLD: Final = 2
+MAX_SUMMARY_EDITS: Final = 2
 _BOOKKEEPING: Final = re.compile(
     r"metadata\.(resourceVersion|generation|annotations.*last-(applied-configuration|change-trigger-time))$"
     r"|status\..*(observedGeneration|last(Transition|Update|Heartbeat|Probe)Time)$"
 )
 
-Path = tuple[str | int, ...]
+FieldPath = tuple[str | int, ...]
 
 
-class Edit(NamedTuple):
+class FieldEdit(NamedTuple):
     """A change to one field. `old` is ABSENT if the field was added, and `new` if it was removed."""
 
-    path: Path
+    path: FieldPath
     field: str
     """The path for display, with list items by name: `spec.containers[web].image`."""
     old: Any
@@ -37,11 +37,11 @@ class Edit(NamedTuple):
             return f"{self.field} removed"
         if _is_nested(self.new):
             return f"{self.field} {'added' if self.old is ABSENT else 'changed'}"
-        before = "" if self.old is ABSENT else f"{quoted(self.old)} → "
-        return f"{self.field}: {before}{quoted(self.new)}"
+        before = "" if self.old is ABSENT else f"{format_value(self.old)} → "
+        return f"{self.field}: {before}{format_value(self.new)}"
 
 
-def between(old: Any, new: Any, path: Path = (), field: str = "") -> Iterator[Edit]:
+def diff_fields(old: Any, new: Any, path: FieldPath = (), field: str = "") -> Iterator[FieldEdit]:
     """Yield the edits from `old` to `new`. Adding, removing or reordering list items is one edit of the list."""
     if old is new:
         return
@@ -49,24 +49,24 @@ def between(old: Any, new: Any, path: Path = (), field: str = "") -> Iterator[Ed
         for key in {**old, **new}:
             before, after = old.get(key, ABSENT), new.get(key, ABSENT)
             if before is not after:
-                yield from between(before, after, (*path, key), f"{field}.{key}" if field else key)
+                yield from diff_fields(before, after, (*path, key), f"{field}.{key}" if field else key)
     elif isinstance(old, list) and isinstance(new, list) and _names(old) == _names(new):
         for at, (before, after, name) in enumerate(zip(old, new, _names(new), strict=True)):
-            yield from between(before, after, (*path, at), f"{field}[{name or at}]")
+            yield from diff_fields(before, after, (*path, at), f"{field}[{name or at}]")
     elif old != new or type(old) is not type(new):  # Python treats True and 1 as equal.
-        yield Edit(path, field, old, new)
+        yield FieldEdit(path, field, old, new)
 
 
-def summary(edits: Sequence[Edit]) -> str:
+def summarize_edits(edits: Sequence[FieldEdit]) -> str:
     """Describe the main edits, one per line, such as `spec.replicas: 2 → 5`. Spec edits come first."""
-    told = [edit for edit in edits if not edit.is_bookkeeping]
-    told = told or [edit for edit in edits if edit.field != "metadata.resourceVersion"]
-    told.sort(key=lambda edit: (edit.path[0] != "spec", edit.path[0] == "metadata"))
-    more = f" (+{len(told) - MAX_TOLD} more)" if len(told) > MAX_TOLD else ""
-    return "\n".join(map(str, told[:MAX_TOLD])) + more
+    shown_edits = [edit for edit in edits if not edit.is_bookkeeping]
+    shown_edits = shown_edits or [edit for edit in edits if edit.field != "metadata.resourceVersion"]
+    shown_edits.sort(key=lambda edit: (edit.path[0] != "spec", edit.path[0] == "metadata"))
+    more = f" (+{len(shown_edits) - MAX_SUMMARY_EDITS} more)" if len(shown_edits) > MAX_SUMMARY_EDITS else ""
+    return "\n".join(map(str, shown_edits[:MAX_SUMMARY_EDITS])) + more
 
 
-def quoted(value: Any) -> str:
+def format_value(value: Any) -> str:
     if value is ABSENT:
         return "(unset)"
     is_word = isinstance(value, str) and value.isprintable() and value and " " not in value

@@ -12,18 +12,18 @@ import msgspec
 
 from argosy.recording import file
 from argosy.ui.story.edits import ABSENT
-from argosy.ui.story.tracks import Change
+from argosy.ui.story.tracks import ObjectChange
 
-PACK_BYTES: Final = 512 << 10
+TARGET_PACK_BYTES: Final = 512 << 10
 """A pack's size before compression. One object's changes are never split, so a pack may be larger."""
 
 
-def packed(value: Any) -> str:
+def to_gzip_base64(value: Any) -> str:
     """Encode a value as gzipped JSON in base64, which is safe to embed in HTML."""
-    return base64.b64encode(gzip.compress(file.encode(value), compresslevel=6, mtime=0)).decode()
+    return base64.b64encode(gzip.compress(file.encode_line(value), compresslevel=6, mtime=0)).decode()
 
 
-def pack(changes: Iterable[Change]) -> tuple[list[str], dict[int, int]]:
+def compress_changes(changes: Iterable[ObjectChange]) -> tuple[list[str], dict[int, int]]:
     """Compress the changes into packs, and return them with the index of each object's pack. A pack maps object IDs
     to the field edits of each change.
     """
@@ -31,18 +31,18 @@ def pack(changes: Iterable[Change]) -> tuple[list[str], dict[int, int]]:
     for change in changes:
         by_track[change.track.id].append(_edits(change))
     groups: list[dict[int, msgspec.Raw]] = []
-    places, size = {}, PACK_BYTES
+    pack_indexes, size = {}, TARGET_PACK_BYTES
     for track, versions in by_track.items():
-        if size >= PACK_BYTES:
+        if size >= TARGET_PACK_BYTES:
             groups.append({})
             size = 0
         encoded = msgspec.json.encode(versions)
-        groups[-1][track], places[track] = msgspec.Raw(encoded), len(groups) - 1
+        groups[-1][track], pack_indexes[track] = msgspec.Raw(encoded), len(groups) - 1
         size += len(encoded)
-    return [packed(group) for group in groups], places
+    return [to_gzip_base64(group) for group in groups], pack_indexes
 
 
-def _edits(change: Change) -> list[Any]:
+def _edits(change: ObjectChange) -> list[Any]:
     """Encode a change: `[path, value]` sets a field, `[path]` removes it, and an empty path is the whole object."""
     if change.op != "changed":
         return [[(), None if change.op == "deleted" else change.body]]

@@ -10,29 +10,29 @@ import re
 from typing import Any, Final
 
 from argosy.objects.types import JsonObject
-from argosy.recording.file import Line
+from argosy.recording.file import RecordingLine
 
-GROUPS: Final = ("steps", "faults", "processes", "gaps")
-_TOLD: Final = ("message", "place", "details")
+SPAN_GROUPS: Final = ("steps", "faults", "processes", "gaps")
+_FAILURE_FIELDS: Final = ("message", "place", "details")
 _OWN_CLASS: Final = re.compile(r"^argosy\.[\w.]+: ")
 """Matches the class name of an Argosy exception, which means nothing to the user."""
 
 Span = JsonObject
 
 
-class Spans:
+class SpanTracker:
     def __init__(self) -> None:
-        self.all: dict[str, list[Span]] = {group: [] for group in GROUPS}
-        self._news: dict[str, dict[int, Span]] = {group: {} for group in GROUPS}
+        self.by_group: dict[str, list[Span]] = {group: [] for group in SPAN_GROUPS}
+        self._updated: dict[str, dict[int, Span]] = {group: {} for group in SPAN_GROUPS}
         self._latest: dict[tuple[str, object], Span] = {}
         """The latest span for each group and id or name in the recording."""
-        self._failures: dict[int, Line] = {}
+        self._failures: dict[int, RecordingLine] = {}
 
-    def take_news(self) -> dict[str, list[Span]]:
-        news, self._news = self._news, {group: {} for group in GROUPS}
-        return {group: list(spans.values()) for group, spans in news.items()}
+    def take_updates(self) -> dict[str, list[Span]]:
+        updated, self._updated = self._updated, {group: {} for group in SPAN_GROUPS}
+        return {group: list(spans.values()) for group, spans in updated.items()}
 
-    def step(self, t: float, line: Line) -> None:
+    def record_step(self, t: float, line: RecordingLine) -> None:
         if line["state"] == "begun" or ("steps", line["id"]) not in self._latest:
             parent = self._latest.get(("steps", line.get("parent")))
             place = {"parent": parent["id"], "depth": parent["depth"] + 1} if parent else {"depth": 0}
@@ -42,13 +42,13 @@ class Spans:
         if line["state"] == "failed":
             self._failures[self._latest["steps", line["id"]]["id"]] = line
 
-    def fault(self, t: float, line: Line) -> None:
+    def record_fault(self, t: float, line: RecordingLine) -> None:
         if line["state"] != "healed":
             self._begin("faults", line.get("id"), t, text=line.get("text", ""), tone="fault", targets=line["targets"])
         if line["state"] != "begun":
             self._end("faults", line.get("id"), t)
 
-    def process(self, t: float, line: Line) -> Span | None:
+    def record_process(self, t: float, line: RecordingLine) -> Span | None:
         """Record a process's start or exit. Return its previous span if this line is a restart."""
         name = line["name"]
         before = self._latest.get(("processes", name))
@@ -61,13 +61,13 @@ class Spans:
         self._end("processes", name, t, text=f"exited: {line['exit']}" if line.get("exit") else "exited")
         return None
 
-    def gap(self, since: float, t: float, line: Line) -> None:
+    def record_gap(self, since: float, t: float, line: RecordingLine) -> None:
         self._begin("gaps", None, since, text=line.get("text", ""), tone="idle")
         self._end("gaps", None, t)
 
-    def failure(self) -> JsonObject | None:
+    def first_failure(self) -> JsonObject | None:
         """Return the failure of the first failed test. A failed step in a passing test was expected to fail."""
-        steps = self.all["steps"]
+        steps = self.by_group["steps"]
         test = next((step for step in steps if step["depth"] == 0 and step["tone"] == "bad"), None)
         if test is None:
             return None
@@ -75,20 +75,22 @@ class Spans:
         while (last := self._last_within(path[-1])) and last["tone"] == "bad":
             path.append(last)
         lines = [self._failures[step["id"]] for step in path]
-        told = {name: next(filter(None, (line.get(name) for line in lines)), "") for name in _TOLD}
-        told["message"] = _OWN_CLASS.sub("", told["message"])
-        return {"t": path[-1]["until"], "since": test["t"], **told}
+        failure_fields = {
+            name: next(filter(None, (line.get(name) for line in lines)), "") for name in _FAILURE_FIELDS
+        }
+        failure_fields["message"] = _OWN_CLASS.sub("", failure_fields["message"])
+        return {"t": path[-1]["until"], "since": test["t"], **failure_fields}
 
     def _last_within(self, parent: Span) -> Span | None:
-        return next((step for step in reversed(self.all["steps"]) if step.get("parent") == parent["id"]), None)
+        return next((step for step in reversed(self.by_group["steps"]) if step.get("parent") == parent["id"]), None)
 
     def _begin(self, group: str, key: object, t: float, /, **fields: Any) -> None:
-        span: Span = {"id": len(self.all[group]), "t": t, "until": None, **fields}
-        self.all[group].append(span)
-        self._latest[group, key] = self._news[group][span["id"]] = span
+        span: Span = {"id": len(self.by_group[group]), "t": t, "until": None, **fields}
+        self.by_group[group].append(span)
+        self._latest[group, key] = self._updated[group][span["id"]] = span
 
     def _end(self, group: str, key: object, t: float, **fields: Any) -> None:
         span = self._latest.get((group, key))
         if span is not None and span["until"] is None:
             span.update(fields, until=t)
-            self._news[group][span["id"]] = span
+            self._updated[group][span["id"]] = span

@@ -14,36 +14,36 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.ui.story.edits import Edit, quoted, summary
-from argosy.ui.story.tracks import Change, Track, Tracks, is_built_in
+from argosy.ui.story.edits import FieldEdit, format_value, summarize_edits
+from argosy.ui.story.tracks import ObjectChange, ObjectTracker, TrackedObject, is_system_user
 
 T = TypeVar("T")
-Undoing = tuple[tuple[Change, Edit], tuple[Change, Edit]]
+RevertedEdit = tuple[tuple[ObjectChange, FieldEdit], tuple[ObjectChange, FieldEdit]]
 """An edit, and the edit by another writer that reverted it."""
 
-REPEATED: Final = 3
+MIN_REPEATS: Final = 3
 """The number of occurrences that make a pattern."""
-LOOP_WRITES: Final = 20
-LOOP_PER_S: Final = 2.0
-PATIENCE_S: Final = 1.0
+HOT_LOOP_MIN_WRITES: Final = 20
+HOT_LOOP_MIN_WRITES_PER_S: Final = 2.0
+REACTION_TIMEOUT_S: Final = 1.0
 """How long a controller may take to react to a change."""
-RECENT_S: Final = 30.0
+RECENT_FAULT_S: Final = 30.0
 MAX_EVIDENCE: Final = 4
 _ERROR: Final = re.compile(r"(error|exception)\b|\b(panic|fatal|forbidden|failed)\b|^E\d{4} ", re.IGNORECASE)
 
 
-class Clue(NamedTuple):
+class Evidence(NamedTuple):
     t: float
     text: str
     object: int | None = None
 
 
 @dataclass(frozen=True)
-class Suspect:
+class LikelyCause:
     title: str
     text: str
     object: int | None
-    evidence: Sequence[Clue] = ()
+    evidence: Sequence[Evidence] = ()
     tab: str = "history"
     """The tab of the web UI that shows the most about this cause."""
 
@@ -52,124 +52,133 @@ class Suspect:
 
 
 @dataclass(frozen=True)
-class Past:
+class HistoryWindow:
     """The recorded history that is searched for likely causes, up to time `t`. All but `changes` are in the UI's
     format.
     """
 
     t: float
-    tracks: Tracks
-    changes: Sequence[Change]
+    tracks: ObjectTracker
+    changes: Sequence[ObjectChange]
     refusals: Sequence[JsonObject]
     logs: Sequence[JsonObject]
     faults: Sequence[JsonObject]
 
 
-def refusals(past: Past, least: int = 1) -> Iterator[Suspect]:
+def find_rejected_writes(window: HistoryWindow, min_count: int = 1) -> Iterator[LikelyCause]:
     """Yield rejected writes that never succeeded. Conflicts and NotFound are routine, so they need more repeats."""
-    written = {(change.writer, change.track.key): change.t for change in past.changes}
-    lasting = (each for each in past.refusals if each["t"] > written.get((each["writer"], each["key"]), -1.0))
+    written = {(change.writer, change.track.key): change.t for change in window.changes}
+    lasting = (each for each in window.refusals if each["t"] > written.get((each["writer"], each["key"]), -1.0))
     for same in _grouped(lasting, lambda each: (each["writer"], each["what"], each["code"])):
         last = same[-1]
-        if len(same) >= (2 * REPEATED if last["usual"] else least) and not is_built_in(last["user"]):
+        if len(same) >= (2 * MIN_REPEATS if last["usual"] else min_count) and not is_system_user(last["user"]):
             title = f"The API server rejects requests by {last['writer']} to {last['what']}"
             text = (
                 f"The request was rejected {_times(len(same))} with status {last['code']} and never succeeded "
                 "afterwards."
             )
-            yield Suspect(title, text, last["object"], [Clue(last["t"], last["message"], last["object"])])
+            yield LikelyCause(title, text, last["object"], [Evidence(last["t"], last["message"], last["object"])])
 
 
-def fights(past: Past) -> Iterator[Suspect]:
-    for undone in _undoings(past):
-        if len(undone) >= REPEATED:
+def find_fighting_writers(window: HistoryWindow) -> Iterator[LikelyCause]:
+    for undone in _reverted_edits(window):
+        if len(undone) >= MIN_REPEATS:
             (first, _), (second, edit) = undone[-1]
             title = f"{first.writer} and {second.writer} are fighting over {edit.field}"
             text = (
                 f"They reverted each other's changes {_times(len(undone))} in {second.t - undone[0][0][0].t:.1f} s."
             )
-            writes = {change.t: _clue(change, edit) for pair in undone[-REPEATED:] for change, edit in pair}
-            yield Suspect(title, text, second.track.id, list(writes.values()))
+            writes = {change.t: _clue(change, edit) for pair in undone[-MIN_REPEATS:] for change, edit in pair}
+            yield LikelyCause(title, text, second.track.id, list(writes.values()))
 
 
-def reverts(past: Past) -> Iterator[Suspect]:
-    for undone in _undoings(past):
+def find_reverted_edits(window: HistoryWindow) -> Iterator[LikelyCause]:
+    for undone in _reverted_edits(window):
         (first, _), (second, edit) = undone[-1]
-        if len(undone) < REPEATED and not is_built_in(first.user):
+        if len(undone) < MIN_REPEATS and not is_system_user(first.user):
             title = f"{second.writer} reverted a change by {first.writer} to {edit.field}"
             text = f"The change was reverted after {second.t - first.t:.2f} s."
-            yield Suspect(title, text, second.track.id, [_clue(*each) for each in undone[-1]])
+            yield LikelyCause(title, text, second.track.id, [_clue(*each) for each in undone[-1]])
 
 
-def _undoings(past: Past) -> list[list[Undoing]]:
+def _reverted_edits(window: HistoryWindow) -> list[list[RevertedEdit]]:
     """Return the reverted edits of each object's most contested field."""
-    writes = ((change, edit) for change in past.changes for edit in change.edits if _is_asked_for(change, edit))
-    found: dict[Track, list[Undoing]] = {}
+    writes = ((change, edit) for change in window.changes for edit in change.edits if _is_intentional(change, edit))
+    found: dict[TrackedObject, list[RevertedEdit]] = {}
     for same in _grouped(writes, lambda write: (write[0].track, write[1].path)):
         undone = [
             (one, other)
             for one, other in pairwise(same)
             if one[0].writer != other[0].writer and other[1].new == one[1].old
-            if not (is_built_in(other[0].user) and other[1].path[0] == "metadata")
+            if not (is_system_user(other[0].user) and other[1].path[0] == "metadata")
         ]
         if undone:
             found.setdefault(same[0][0].track, undone)
     return list(found.values())
 
 
-def _is_asked_for(change: Change, edit: Edit) -> bool:
+def _is_intentional(change: ObjectChange, edit: FieldEdit) -> bool:
     """Return whether an edit counts towards a fight. The status of built-in kinds has several writers by design."""
     return not edit.is_bookkeeping and (change.track.is_custom or edit.path[0] != "status")
 
 
-def churn(past: Past) -> Iterator[Suspect]:
+def find_object_churn(window: HistoryWindow) -> Iterator[LikelyCause]:
     """Yield objects that are repeatedly deleted and recreated, or created without end, by name or generateName."""
-    lives = (change for change in past.changes if change.op in ("created", "deleted"))
-    for same in _grouped(lives, lambda change: (change.track.kind, change.track.namespace, _stem(change))):
+    lives = (change for change in window.changes if change.op in ("created", "deleted"))
+    for same in _grouped(lives, lambda change: (change.track.kind, change.track.namespace, _name_pattern(change))):
         again = [(gone, made) for gone, made in pairwise(same) if (gone.op, made.op) == ("deleted", "created")]
-        if len(again) >= REPEATED:
+        if len(again) >= MIN_REPEATS:
             gone, made = again[-1]
-            title = f"{made.track.kind} {_stem(made)} is repeatedly deleted and recreated"
+            title = f"{made.track.kind} {_name_pattern(made)} is repeatedly deleted and recreated"
             text = f"{len(again)} times in {made.t - again[0][0].t:.1f} s."
             clues = [
-                Clue(each.t, f"{each.op} by {each.writer or 'an unknown client'}", each.track.id) for each in same
+                Evidence(each.t, f"{each.op} by {each.writer or 'an unknown client'}", each.track.id) for each in same
             ]
-            yield Suspect(title, text, gone.track.id, clues)
-        elif len(same) >= LOOP_WRITES and not again and same[-1].op == "created" and not is_built_in(same[-1].user):
+            yield LikelyCause(title, text, gone.track.id, clues)
+        elif (
+            len(same) >= HOT_LOOP_MIN_WRITES
+            and not again
+            and same[-1].op == "created"
+            and not is_system_user(same[-1].user)
+        ):
             last = same[-1]
-            title = f"{last.writer} keeps creating {last.track.kind} {_stem(last)}"
-            clues = [Clue(each.t, f"created {each.track.name}", each.track.id) for each in same]
-            yield Suspect(title, f"It created {len(same)} in {last.t - same[0].t:.1f} s.", last.track.id, clues)
+            title = f"{last.writer} keeps creating {last.track.kind} {_name_pattern(last)}"
+            clues = [Evidence(each.t, f"created {each.track.name}", each.track.id) for each in same]
+            yield LikelyCause(title, f"It created {len(same)} in {last.t - same[0].t:.1f} s.", last.track.id, clues)
 
 
-def _stem(change: Change) -> str:
+def _name_pattern(change: ObjectChange) -> str:
     prefix = meta.metadata(change.body).get("generateName")
     is_ordinal = change.track.name.removeprefix(prefix or "").isdigit()
     return f"{prefix}*" if prefix and not is_ordinal else change.track.name
 
 
-def hot_loops(past: Past) -> Iterator[Suspect]:
-    updates = (change for change in past.changes if change.op == "changed" and not is_built_in(change.user))
+def find_hot_loops(window: HistoryWindow) -> Iterator[LikelyCause]:
+    updates = (change for change in window.changes if change.op == "changed" and not is_system_user(change.user))
     for same in _grouped(updates, lambda change: (change.track, change.writer)):
         last, lasted_s = same[-1], same[-1].t - same[0].t
-        if len(same) >= LOOP_WRITES and len(same) >= LOOP_PER_S * lasted_s:
+        if len(same) >= HOT_LOOP_MIN_WRITES and len(same) >= HOT_LOOP_MIN_WRITES_PER_S * lasted_s:
             fields = Counter(edit.field for change in same for edit in change.edits)
             del fields["metadata.resourceVersion"], fields["metadata.generation"]
             field = next((field for field, _ in fields.most_common(1)), "the object")
             title = f"{last.writer} rewrites {field} in a loop"
             text = f"{len(same)} writes in {lasted_s:.1f} s."
-            yield Suspect(title, text, last.track.id, [Clue(each.t, summary(each.edits)) for each in same[-2:]])
+            yield LikelyCause(
+                title, text, last.track.id, [Evidence(each.t, summarize_edits(each.edits)) for each in same[-2:]]
+            )
 
 
-def unfollowed(past: Past) -> Iterator[Suspect]:
+def find_ignored_spec_changes(window: HistoryWindow) -> Iterator[LikelyCause]:
     """Yield custom resource spec changes that owned objects did not follow, or that got no reaction at all."""
-    asked = {change.track: change for change in past.changes if change.track.is_custom and _sets_spec(change)}
-    families: dict[Track | None, list[Change]] = defaultdict(list)
-    for each in past.changes:
-        for head in (each.track, past.tracks.owner_of(each.body)):
+    spec_changes = {
+        change.track: change for change in window.changes if change.track.is_custom and _sets_spec(change)
+    }
+    families: dict[TrackedObject | None, list[ObjectChange]] = defaultdict(list)
+    for each in window.changes:
+        for head in (each.track, window.tracks.find_owner(each.body)):
             families[head].append(each)
-    for track, change in reversed(asked.items()):
-        if past.t - change.t < PATIENCE_S:
+    for track, change in reversed(spec_changes.items()):
+        if window.t - change.t < REACTION_TIMEOUT_S:
             continue
         latest = {each.track: each for each in families[track]}
         stale = (
@@ -177,62 +186,64 @@ def unfollowed(past: Past) -> Iterator[Suspect]:
             for edit in change.edits
             for other in latest.values()
             if edit.path[0] == "spec" and other.track is not track and other.op != "deleted"
-            for field in _holders(other.body, edit)
+            for field in _fields_with_old_value(other.body, edit)
         )
         if found := next(stale, None):
             edit, other, field = found
             title = f"{other.track.kind} {other.track.name} was not updated after {track.kind} {track.name} changed"
-            text = f"Its {field} is still “{quoted(edit.old)}”, {past.t - change.t:.1f} s after the change."
-            last = Clue(other.t, f"{other.writer} last wrote the {other.track.kind}", other.track.id)
-            first = Clue(change.t, f"{change.writer} changed the {track.kind}: {edit}", track.id)
-            yield Suspect(title, text, other.track.id, sorted([first, last]), "yaml")
+            text = f"Its {field} is still “{format_value(edit.old)}”, {window.t - change.t:.1f} s after the change."
+            last = Evidence(other.t, f"{other.writer} last wrote the {other.track.kind}", other.track.id)
+            first = Evidence(change.t, f"{change.writer} changed the {track.kind}: {edit}", track.id)
+            yield LikelyCause(title, text, other.track.id, sorted([first, last]), "yaml")
         elif families[track][-1] is change:
             title = f"Nothing reacted when {track.kind} {track.name} was {change.op}"
-            text = f"Neither it nor any object that it owns changed in the next {past.t - change.t:.1f} s."
-            clue = Clue(change.t, f"{change.writer}: {summary(change.edits) or change.op}")
-            yield Suspect(title, text, track.id, [clue])
+            text = f"Neither it nor any object that it owns changed in the next {window.t - change.t:.1f} s."
+            clue = Evidence(change.t, f"{change.writer}: {summarize_edits(change.edits) or change.op}")
+            yield LikelyCause(title, text, track.id, [clue])
 
 
-def _sets_spec(change: Change) -> bool:
+def _sets_spec(change: ObjectChange) -> bool:
     return change.op == "created" or any(edit.path[0] == "spec" for edit in change.edits)
 
 
-def _holders(value: Any, edit: Edit, field: str = "") -> Iterator[str]:
+def _fields_with_old_value(value: Any, edit: FieldEdit, field: str = "") -> Iterator[str]:
     """Yield the fields that hold the edit's old value. Numbers and booleans count only under the same field name."""
     if isinstance(value, dict):
         for key, item in value.items():
             if field or key not in ("metadata", "status", "kind", "apiVersion"):
-                yield from _holders(item, edit, f"{field}.{key}" if field else key)
+                yield from _fields_with_old_value(item, edit, f"{field}.{key}" if field else key)
     elif isinstance(value, list):
         for at, item in enumerate(value):
-            yield from _holders(item, edit, f"{field}[{at}]")
+            yield from _fields_with_old_value(item, edit, f"{field}[{at}]")
     elif value == edit.old and ((isinstance(value, str) and value) or field.endswith(f".{edit.path[-1]}")):
         yield field
 
 
-def faults(past: Past) -> Iterator[Suspect]:
-    for fault in reversed(past.faults):
-        is_in_force = fault["until"] is None or fault["until"] >= past.t
-        if is_in_force or past.t - fault["until"] <= RECENT_S:
-            node = next(filter(None, (past.tracks.named("Node", "", name) for name in fault["targets"])), None)
+def find_recent_faults(window: HistoryWindow) -> Iterator[LikelyCause]:
+    for fault in reversed(window.faults):
+        is_in_force = fault["until"] is None or fault["until"] >= window.t
+        if is_in_force or window.t - fault["until"] <= RECENT_FAULT_S:
+            node = next(
+                filter(None, (window.tracks.find_by_name("Node", "", name) for name in fault["targets"])), None
+            )
             text = (
                 ("The fault was still active.")
                 if is_in_force
-                else (f"The fault ended {past.t - fault['until']:.1f} s earlier.")
+                else (f"The fault ended {window.t - fault['until']:.1f} s earlier.")
             )
-            clue = Clue(fault["t"], "the fault was injected")
-            yield Suspect(f"Injected fault: {fault['text']}", text, node.id if node else None, [clue])
+            clue = Evidence(fault["t"], "the fault was injected")
+            yield LikelyCause(f"Injected fault: {fault['text']}", text, node.id if node else None, [clue])
 
 
-def logged_errors(past: Past) -> Iterator[Suspect]:
+def find_logged_errors(window: HistoryWindow) -> Iterator[LikelyCause]:
     """Yield each source's most frequent error. The last wins a tie, because a traceback ends with its cause."""
-    errors = (line for line in past.logs if _ERROR.search(line["text"]) and not line["text"].startswith(" "))
+    errors = (line for line in window.logs if _ERROR.search(line["text"]) and not line["text"].startswith(" "))
     for lines in _grouped(errors, lambda line: (line["object"], line["source"])):
         counts = Counter(re.sub(r"\d+", "", line["text"]) for line in lines)
         last = max(reversed(lines), key=lambda line: counts[re.sub(r"\d+", "", line["text"])])
-        source = last["source"] if last["object"] is None else past.tracks.all[last["object"]].name
+        source = last["source"] if last["object"] is None else window.tracks.all[last["object"]].name
         title = f"{source} logged an error {_times(max(counts.values()))}"
-        yield Suspect(title, "", last["object"], [Clue(last["t"], last["text"][:400])], "logs")
+        yield LikelyCause(title, "", last["object"], [Evidence(last["t"], last["text"][:400])], "logs")
 
 
 def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> list[list[T]]:
@@ -243,8 +254,10 @@ def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> list[list[T]]:
     return sorted(groups.values(), key=len, reverse=True)
 
 
-def _clue(change: Change, edit: Edit) -> Clue:
-    return Clue(change.t, f"{change.writer}: {quoted(edit.old)} → {quoted(edit.new)}", change.track.id)
+def _clue(change: ObjectChange, edit: FieldEdit) -> Evidence:
+    return Evidence(
+        change.t, f"{change.writer}: {format_value(edit.old)} → {format_value(edit.new)}", change.track.id
+    )
 
 
 def _times(count: int) -> str:

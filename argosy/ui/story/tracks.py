@@ -9,11 +9,11 @@ from typing import Final, Literal
 from argosy.kinds import KINDS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.recording.file import Line
+from argosy.recording.file import RecordingLine
 from argosy.ui.story import edits
-from argosy.ui.story.edits import Edit
+from argosy.ui.story.edits import FieldEdit
 
-Op = Literal["found", "created", "changed", "deleted"]
+ChangeType = Literal["found", "created", "changed", "deleted"]
 _BUILT_IN: Final = (
     "system:kube-",
     "system:node:",
@@ -21,11 +21,11 @@ _BUILT_IN: Final = (
     "system:apiserver",
     "system:argosy",
 )
-_OPS: Final[dict[str, Op]] = {"create": "created", "update": "changed", "delete": "deleted"}
+_OPS: Final[dict[str, ChangeType]] = {"create": "created", "update": "changed", "delete": "deleted"}
 
 
 @dataclass(eq=False, slots=True)
-class Track:
+class TrackedObject:
     """One object of a recording, tracked by key. An object that is deleted and recreated keeps its entry."""
 
     id: int
@@ -38,14 +38,14 @@ class Track:
     """The object's current content, or None if it does not exist."""
 
     @property
-    def is_routine(self) -> bool:
+    def is_noisy(self) -> bool:
         """Whether the object is written so regularly that its changes mean nothing."""
         return self.kind == "Lease" and not self.is_custom
 
     def as_json(self) -> JsonObject:
         flags = {
             "custom": self.is_custom,
-            "routine": self.is_routine,
+            "routine": self.is_noisy,
             "system": self.namespace == "kube-system" or self.key == "services/default/kubernetes",
         }
         names = {"key": self.key, "kind": self.kind, "namespace": self.namespace, "name": self.name}
@@ -53,51 +53,53 @@ class Track:
 
 
 @dataclass(slots=True)
-class Change:
+class ObjectChange:
     t: float
-    track: Track
-    op: Op
+    track: TrackedObject
+    op: ChangeType
     revision: int
     writer: str
     user: str
     body: JsonObject
     """The object after the change or, for a deletion, its last state."""
-    edits: list[Edit] = field(default_factory=list)
+    edits: list[FieldEdit] = field(default_factory=list)
     """The changed fields. Empty unless `op` is `changed`."""
 
 
-def writer_of(line: Line) -> str:
+def writer_name(line: RecordingLine) -> str:
     """Return the field manager, which distinguishes the programs of one user, or else the user."""
     manager: str = line.get("manager", "")
     return manager if manager not in ("", "unknown") else re.sub("^system:(?=kube-)", "", line.get("user", ""))
 
 
-def is_built_in(user: str) -> bool:
+def is_system_user(user: str) -> bool:
     """Return whether the user is one of the cluster's own components."""
     return user.startswith(_BUILT_IN)
 
 
-class Tracks:
+class ObjectTracker:
     def __init__(self) -> None:
-        self.all: list[Track] = []
-        self.by_key: dict[str, Track] = {}
-        self._by_name: dict[tuple[str, str, str], Track] = {}
-        self._by_uid: dict[str, Track] = {}
+        self.all: list[TrackedObject] = []
+        self.by_key: dict[str, TrackedObject] = {}
+        self._by_name: dict[tuple[str, str, str], TrackedObject] = {}
+        self._by_uid: dict[str, TrackedObject] = {}
 
-    def introduce(self, key: str, obj: JsonObject) -> None:
+    def register(self, key: str, obj: JsonObject) -> None:
         """Start tracking an object in advance, so that earlier lines of the recording can refer to it."""
         track = self.by_key.get(key)
         if track is None:
             kind, group = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[0]
-            is_custom = KINDS.kind(group, kind) is None
-            track = Track(len(self.all), key, kind, meta.namespace(obj), meta.name(obj), is_custom)
+            is_custom = KINDS.get_by_kind(group, kind) is None
+            track = TrackedObject(len(self.all), key, kind, meta.namespace(obj), meta.name(obj), is_custom)
             self.all.append(track)
             self.by_key[key] = track
             self._by_name.setdefault((kind, track.namespace, track.name), track)
         self._by_uid[meta.uid(obj)] = track
 
-    def change(self, t: float, line: Line) -> Change | None:
-        """Apply an `object` or `change` line with its whole object. Return None if it deletes an unknown object."""
+    def apply_change(self, t: float, line: RecordingLine) -> ObjectChange | None:
+        """Apply an `object` or `apply_change` line with its whole object. Return None if it deletes an unknown
+        object.
+        """
         track = self.by_key.get(line["key"])
         if track is None:
             return None
@@ -110,18 +112,18 @@ class Tracks:
             op = "changed"
         elif op == "changed":
             op = "found"
-        found = list(edits.between(old, new)) if op == "changed" else []
-        return Change(t, track, op, line.get("rev", 0), writer_of(line), line.get("user", ""), body, found)
+        found = list(edits.diff_fields(old, new)) if op == "changed" else []
+        return ObjectChange(t, track, op, line.get("rev", 0), writer_name(line), line.get("user", ""), body, found)
 
-    def named(self, kind: str, namespace: str, name: str) -> Track | None:
+    def find_by_name(self, kind: str, namespace: str, name: str) -> TrackedObject | None:
         return self._by_name.get((kind, namespace, name)) or self._by_name.get((kind, "", name))
 
-    def referred_to(self, reference: JsonObject) -> Track | None:
+    def find_by_reference(self, reference: JsonObject) -> TrackedObject | None:
         """Return the tracked object that an Event's or an endpoint's object reference points to."""
         kind, namespace, name = (reference.get(each, "") for each in ("kind", "namespace", "name"))
-        return self._by_uid.get(reference.get("uid") or "none") or self.named(kind, namespace, name)
+        return self._by_uid.get(reference.get("uid") or "none") or self.find_by_name(kind, namespace, name)
 
-    def owner_of(self, obj: JsonObject) -> Track | None:
+    def find_owner(self, obj: JsonObject) -> TrackedObject | None:
         """Return the tracked object that is this object's controller, or else its first owner."""
         owner = meta.controller_of(obj) or next(iter(meta.owner_references(obj)), None)
         return None if owner is None else self._by_uid.get(owner.get("uid") or "none")

@@ -8,12 +8,12 @@ from typing import Final
 
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
-from argosy.why.explanation import Finding, Reason
-from argosy.why.rules.phrases import about, change, count, subject
-from argosy.why.snapshot import Snapshot, event_time, seconds
+from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules.phrases import format_object_name, kubectl_command, pluralize, suggest_spec_change
+from argosy.why.snapshot import Snapshot, last_event_timestamp, to_unix_seconds
 
-LOG_LINES: Final = 8
-SETTLED_S: Final = 60.0
+SHOWN_LOG_LINES: Final = 8
+STABLE_UPTIME_S: Final = 60.0
 """A container that restarted several times counts as crashing until it has run for this long."""
 _EXIT_CODES: Final = {
     0: "success",
@@ -34,34 +34,34 @@ _NO_LOG: Final = "its log is empty"
 _NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
 
 
-def exit_text(ended: JsonObject) -> str:
+def describe_exit(termination: JsonObject) -> str:
     """Describe a container's exit, such as `exit code 127 (command not found)`."""
-    code = ended.get("exitCode", 0)
-    meaning = "OOMKilled" if ended.get("reason") == "OOMKilled" else _EXIT_CODES.get(code) or _SIGNALS.get(code)
+    code = termination.get("exitCode", 0)
+    meaning = "OOMKilled" if termination.get("reason") == "OOMKilled" else _EXIT_CODES.get(code) or _SIGNALS.get(code)
     return f"exit code {code} ({meaning})" if meaning else f"exit code {code}"
 
 
-def state_of(status: JsonObject, name: str, field: str = "state") -> JsonObject | None:
+def get_container_state(status: JsonObject, name: str, field: str = "state") -> JsonObject | None:
     found: JsonObject | None = (status.get(field) or {}).get(name)
     return found
 
 
-def bad_end(status: JsonObject, now: float) -> JsonObject | None:
+def problem_termination(status: JsonObject, now: float) -> JsonObject | None:
     """Return the container's last `terminated` state if that termination is its current problem, or else None. A
     container in a crash loop may be terminated, waiting or briefly running.
     """
-    ended, running = state_of(status, "terminated"), state_of(status, "running")
-    before = state_of(status, "terminated", "lastState")
-    if ended is not None:
-        return ended
+    termination, running = get_container_state(status, "terminated"), get_container_state(status, "running")
+    before = get_container_state(status, "terminated", "lastState")
+    if termination is not None:
+        return termination
     if running is None:
-        reason = (state_of(status, "waiting") or {}).get("reason")
+        reason = (get_container_state(status, "waiting") or {}).get("reason")
         return before if reason in ("CrashLoopBackOff", "RunContainerError") else None
-    is_young = now - seconds(running.get("startedAt")) < SETTLED_S
+    is_young = now - to_unix_seconds(running.get("startedAt")) < STABLE_UPTIME_S
     return before if is_young and (not status.get("ready") or status.get("restartCount", 0) > 1) else None
 
 
-class Container:
+class ContainerDiagnoser:
     """Diagnoses one container of a pod from its spec and status."""
 
     def __init__(
@@ -69,101 +69,114 @@ class Container:
     ) -> None:
         self.snapshot, self.pod, self.spec, self.status = snapshot, pod, spec, status
         self.name = str(spec.get("name", ""))
-        self.title = f"{'init ' if is_init else ''}container {self.name}"
+        self.display_name = f"{'init ' if is_init else ''}container {self.name}"
         self.runs_once = is_init and spec.get("restartPolicy") != "Always"
-        self.waiting = state_of(status, "waiting") or {}
+        self.waiting = get_container_state(status, "waiting") or {}
 
-    def state(self) -> str:
+    def describe_state(self) -> str:
         """Describe the container's state in one line, in kubectl's terms."""
         restarts = self.status.get("restartCount", 0)
-        if (ended := state_of(self.status, "terminated")) is not None:
-            state = f"terminated ({ended.get('reason') or 'no reason given'})"
-        elif state_of(self.status, "running") is not None:
+        if (termination := get_container_state(self.status, "terminated")) is not None:
+            state = f"terminated ({termination.get('reason') or 'no reason given'})"
+        elif get_container_state(self.status, "running") is not None:
             state = "running" if self.status.get("ready") else "running, not ready"
         else:
             state = f"waiting ({self.waiting.get('reason') or 'no reason given'})"
-        return f"{state}, {count(restarts, 'restart')}" if restarts else state
+        return f"{state}, {pluralize(restarts, 'restart')}" if restarts else state
 
-    def finding(self, reason: Reason, cause: str, evidence: list[str], next_step: tuple[str, str]) -> Finding:
-        return Finding(reason, subject(self.pod), f"{self.title} {cause}", tuple(evidence), *next_step)
+    def build_finding(
+        self, reason: FindingReason, cause: str, evidence: list[str], next_step: tuple[str, str]
+    ) -> Finding:
+        return Finding(
+            reason, format_object_name(self.pod), f"{self.display_name} {cause}", tuple(evidence), *next_step
+        )
 
     def has_succeeded(self) -> bool:
-        ended = state_of(self.status, "terminated")
+        termination = get_container_state(self.status, "terminated")
         may_end = self.runs_once or meta.spec(self.pod).get("restartPolicy", "Always") != "Always"
-        return may_end and ended is not None and ended.get("exitCode", 0) == 0
+        return may_end and termination is not None and termination.get("exitCode", 0) == 0
 
-    def crash(self, ended: JsonObject) -> Finding:
-        """Explain why the container terminated. `ended` is the result of `bad_end`."""
+    def explain_termination(self, termination: JsonObject) -> Finding:
+        """Explain why the container terminated. `termination` is the result of `problem_termination`."""
         snapshot, pod = self.snapshot, self.pod
-        state = f"state: {self.state()}"
-        message = str(ended.get("message") or "")
-        if ended.get("reason") in _NOT_STARTED:
-            said = _RUNTIME_PREAMBLE.sub("", message).removesuffix(": unknown")
+        state = f"state: {self.describe_state()}"
+        message = str(termination.get("message") or "")
+        if termination.get("reason") in _NOT_STARTED:
+            runtime_error = _RUNTIME_PREAMBLE.sub("", message).removesuffix(": unknown")
             advice = "fix its command, or use an image that contains the command"
             if any(words in message for words in _NO_CAPABILITY):
                 advice = (
                     "the node's host lacks a capability that the container adds: remove the capability, or "
                     "make the container privileged"
                 )
-            next_step = change(snapshot, pod, advice)
-            return self.finding(Reason.CANNOT_START, "cannot be started", [said, state], next_step)
-        if ended.get("reason") == "OOMKilled":
-            return self._out_of_memory([f"it terminated with {exit_text(ended)}", state, *self._logs()])
+            next_step = suggest_spec_change(snapshot, pod, advice)
+            return self.build_finding(
+                FindingReason.CANNOT_START, "cannot be started", [runtime_error, state], next_step
+            )
+        if termination.get("reason") == "OOMKilled":
+            return self._out_of_memory([f"it terminated with {describe_exit(termination)}", state, *self._logs()])
         for probe in ("liveness", "startup"):
-            if self._was_killed_by(probe, ended):
+            if self._was_killed_by(probe, termination):
                 return self._probe(probe, f"keeps restarting because its {probe} probe fails")
         evidence = [state, f"termination message: {message}" if message else "", *self._logs()]
-        if ended.get("exitCode", 0) == 0:
+        if termination.get("exitCode", 0) == 0:
             cause = "exits with code 0, but is expected to keep running"
-            next_step = change(snapshot, pod, "give it a long-running command, or use a Job")
-            return self.finding(Reason.CRASH, cause, evidence, next_step)
+            next_step = suggest_spec_change(snapshot, pod, "give it a long-running command, or use a Job")
+            return self.build_finding(FindingReason.CRASH, cause, evidence, next_step)
         verb = "failed" if meta.spec(pod).get("restartPolicy") == "Never" else "crashes"
-        next_step = self._read_log() or change(
+        next_step = self._read_log() or suggest_spec_change(
             snapshot, pod, "check its command, arguments and environment variables"
         )
-        return self.finding(Reason.CRASH, f"{verb} with {exit_text(ended)}", evidence, next_step)
+        return self.build_finding(
+            FindingReason.CRASH, f"{verb} with {describe_exit(termination)}", evidence, next_step
+        )
 
-    def unready(self) -> Finding:
+    def explain_not_ready(self) -> Finding:
         """Explain why a running container is not ready."""
-        since = self.snapshot.age((state_of(self.status, "running") or {}).get("startedAt"))
-        follow = "follow its log", about(self.snapshot, "logs", self.pod, "-c", self.name, "--follow")
+        since = self.snapshot.format_age((get_container_state(self.status, "running") or {}).get("startedAt"))
+        follow = "follow its log", kubectl_command(self.snapshot, "logs", self.pod, "-c", self.name, "--follow")
         if self.runs_once:
             evidence = [
                 f"it has been running for {since}, and the other containers are waiting for it",
                 *self._logs(),
             ]
-            return self.finding(Reason.IN_PROGRESS, "has not finished", evidence, follow)
+            return self.build_finding(FindingReason.IN_PROGRESS, "has not finished", evidence, follow)
         probe = "startup" if self.spec.get("startupProbe") and not self.status.get("started") else "readiness"
         if self._failure(probe):
             return self._probe(probe, f"is running, but its {probe} probe fails")
         evidence = [f"it has been running for {since}", self._probe_text(probe), *self._logs()]
         cause = f"is running, but has not passed its {probe} probe yet"
-        return self.finding(Reason.IN_PROGRESS, cause, evidence, follow)
+        return self.build_finding(FindingReason.IN_PROGRESS, cause, evidence, follow)
 
     def _out_of_memory(self, evidence: list[str]) -> Finding:
         limit = ((self.spec.get("resources") or {}).get("limits") or {}).get("memory")
         if not limit:
-            next_step = change(self.snapshot, self.pod, "request the memory that it needs")
+            next_step = suggest_spec_change(self.snapshot, self.pod, "request the memory that it needs")
             cause = "was killed because its pod or its node ran out of memory"
-            return self.finding(Reason.OUT_OF_MEMORY, cause, evidence, next_step)
+            return self.build_finding(FindingReason.OUT_OF_MEMORY, cause, evidence, next_step)
         more = f"--limits=memory={quantity.add(limit, limit)}"
-        next_step = change(self.snapshot, self.pod, "raise the memory limit", "set resources", "-c", self.name, more)
+        next_step = suggest_spec_change(
+            self.snapshot, self.pod, "raise the memory limit", "set resources", "-c", self.name, more
+        )
         cause = f"was killed for using more memory than its limit of {limit}"
-        return self.finding(Reason.OUT_OF_MEMORY, cause, evidence, next_step)
+        return self.build_finding(FindingReason.OUT_OF_MEMORY, cause, evidence, next_step)
 
     def _events(self, reason: str) -> list[JsonObject]:
         return [
             event
-            for event in self.snapshot.events(self.pod, reason)
+            for event in self.snapshot.events_for(self.pod, reason)
             if str(event["involvedObject"].get("fieldPath", "")).endswith(f"{{{self.name}}}")
         ]
 
-    def _was_killed_by(self, probe: str, ended: JsonObject) -> bool:
+    def _was_killed_by(self, probe: str, termination: JsonObject) -> bool:
         # Repeated events are written late or not at all, so an older event suffices for a run killed by a signal.
-        by_signal = ended.get("exitCode") in (137, 143)
+        by_signal = termination.get("exitCode") in (137, 143)
         return bool(self.spec.get(f"{probe}Probe")) and any(
             f"failed {probe} probe" in str(event.get("message"))
-            and (by_signal or seconds(event_time(event)) >= seconds(ended.get("startedAt")))
+            and (
+                by_signal
+                or to_unix_seconds(last_event_timestamp(event)) >= to_unix_seconds(termination.get("startedAt"))
+            )
             for event in self._events("Killing")
         )
 
@@ -172,9 +185,11 @@ class Container:
         return next((each for each in reversed(messages) if each.lower().startswith(probe)), "")
 
     def _probe(self, probe: str, cause: str) -> Finding:
-        evidence = [self._probe_text(probe), self._failure(probe), f"state: {self.state()}", *self._logs()]
-        next_step = change(self.snapshot, self.pod, f"fix the application, or its {probe}Probe if the probe is wrong")
-        return self.finding(Reason.PROBE, cause, evidence, next_step)
+        evidence = [self._probe_text(probe), self._failure(probe), f"state: {self.describe_state()}", *self._logs()]
+        next_step = suggest_spec_change(
+            self.snapshot, self.pod, f"fix the application, or its {probe}Probe if the probe is wrong"
+        )
+        return self.build_finding(FindingReason.PROBE, cause, evidence, next_step)
 
     def _probe_text(self, probe: str) -> str:
         spec = self.spec.get(f"{probe}Probe") or {}
@@ -190,27 +205,29 @@ class Container:
         """Return the advice and command to read the terminated run's log, or None if that is known to be empty."""
         if self._logs() == [_NO_LOG]:
             return None
-        flags = ["--previous"] if state_of(self.status, "terminated") is None else []
-        return "read its full log", about(self.snapshot, "logs", self.pod, "-c", self.name, *flags)
+        flags = ["--previous"] if get_container_state(self.status, "terminated") is None else []
+        return "read its full log", kubectl_command(self.snapshot, "logs", self.pod, "-c", self.name, *flags)
 
     def _logs(self) -> list[str]:
         """Return the log tails of the current and previous runs, or just one if they are identical."""
-        has_run_before = state_of(self.status, "terminated", "lastState") is not None
-        now = self.snapshot.log(self.pod, self.name)
-        before = self.snapshot.log(self.pod, self.name, previous=True) if has_run_before else None
+        has_run_before = get_container_state(self.status, "terminated", "lastState") is not None
+        now = self.snapshot.log_tail(self.pod, self.name)
+        before = self.snapshot.log_tail(self.pod, self.name, previous=True) if has_run_before else None
         lines: list[str] = []
         if before and before != now:
-            lines += ["log of the previous run:", *(f"| {line}" for line in before[-LOG_LINES:])]
+            lines += ["log of the previous run:", *(f"| {line}" for line in before[-SHOWN_LOG_LINES:])]
         if now:
-            lines += ["log:", *(f"| {line}" for line in now[-LOG_LINES:])]
+            lines += ["log:", *(f"| {line}" for line in now[-SHOWN_LOG_LINES:])]
         return lines if lines or now is None else [_NO_LOG]
 
 
-def containers_of(snapshot: Snapshot, pod: JsonObject) -> list[Container]:
+def build_container_diagnosers(snapshot: Snapshot, pod: JsonObject) -> list[ContainerDiagnoser]:
     """Return a diagnoser for each of a pod's containers, in start order."""
     found = []
     for specs, statuses in (("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")):
         by_name = {each.get("name"): each for each in meta.status(pod).get(statuses) or ()}
         for spec in meta.spec(pod).get(specs) or ():
-            found.append(Container(snapshot, pod, spec, by_name.get(spec.get("name"), {}), specs != "containers"))
+            found.append(
+                ContainerDiagnoser(snapshot, pod, spec, by_name.get(spec.get("name"), {}), specs != "containers")
+            )
     return found

@@ -7,8 +7,8 @@ from typing import Final
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.why.explanation import Finding, Reason
-from argosy.why.rules.phrases import about, hint, nearest, subject
+from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules.phrases import closest_name, format_object_name, kubectl_command, suggest_names
 from argosy.why.snapshot import Snapshot
 
 _PREAMBLE: Final = re.compile(r'^.*?(?:Error creating(?: job)?|failed error): |(?:pods|\w+) "[^"]*" is forbidden: ')
@@ -22,62 +22,92 @@ _WEBHOOK: Final = re.compile(
 _CONFIGURATIONS: Final = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 
 
-def finding(snapshot: Snapshot, workload: JsonObject, message: str) -> Finding:
+def explain_create_failure(snapshot: Snapshot, workload: JsonObject, message: str) -> Finding:
     """Explain the `message` of a FailedCreate event or ReplicaFailure condition. `workload` has the template."""
-    said, namespace, name = _PREAMBLE.sub("", message), meta.namespace(workload), subject(workload)
-    edit = about(snapshot, "edit", workload)
-    if found := _QUOTA.search(said):
+    detail, namespace, name = _PREAMBLE.sub("", message), meta.namespace(workload), format_object_name(workload)
+    edit = kubectl_command(snapshot, "edit", workload)
+    if found := _QUOTA.search(detail):
         evidence = (f"one more pod needs {found[2]}; used: {found[3]}; limit: {found[4]}",)
-        command = snapshot.kubectl(namespace, "edit", f"resourcequota/{found[1]}")
+        command = snapshot.kubectl_command(namespace, "edit", f"resourcequota/{found[1]}")
         cause = f"its pods would exceed ResourceQuota {found[1]}"
-        return Finding(Reason.QUOTA, name, cause, evidence, "request fewer resources, or raise the quota", command)
-    if found := _UNSPECIFIED.search(said):
+        return Finding(
+            FindingReason.QUOTA, name, cause, evidence, "request fewer resources, or raise the quota", command
+        )
+    if found := _UNSPECIFIED.search(detail):
         cause = f"ResourceQuota {found[1]} rejects pods that do not specify their resources"
-        return Finding(Reason.QUOTA, name, cause, (found[2],), "set these resources on every container", edit)
-    if found := _SECURITY.search(said):
+        return Finding(FindingReason.QUOTA, name, cause, (found[2],), "set these resources on every container", edit)
+    if found := _SECURITY.search(detail):
         cause = f"its pods violate the Pod Security level {found[1].removesuffix(':latest')} of their namespace"
         violations = tuple(re.split(r"(?<=\)), ", found[2]))
-        return Finding(Reason.POD_SECURITY, name, cause, violations, "fix these violations in its pod template", edit)
-    if found := _ACCOUNT.search(said):
-        names = snapshot.names("ServiceAccount", namespace)
+        return Finding(
+            FindingReason.POD_SECURITY, name, cause, violations, "fix these violations in its pod template", edit
+        )
+    if found := _ACCOUNT.search(detail):
+        names = snapshot.list_names("ServiceAccount", namespace)
         if found[1] in names:
             cause = f"its ServiceAccount {found[1]} was missing, and its controller has not retried yet"
             return Finding(
-                Reason.IN_PROGRESS, name, cause, (), "wait for it", about(snapshot, "get", workload, "--watch")
+                FindingReason.IN_PROGRESS,
+                name,
+                cause,
+                (),
+                "wait for it",
+                kubectl_command(snapshot, "get", workload, "--watch"),
             )
-        near = nearest(found[1], names)
-        next_step = "create it", snapshot.kubectl(namespace, "create", "serviceaccount", found[1])
+        near = closest_name(found[1], names)
+        next_step = "create it", snapshot.kubectl_command(namespace, "create", "serviceaccount", found[1])
         if near:
-            next_step = "if you meant that one, use it", about(snapshot, "set serviceaccount", workload, near)
-        evidence = (hint(found[1], names) if near else "no pod can be created without it",)
-        return Finding(Reason.MISSING, name, f"its ServiceAccount {found[1]} does not exist", evidence, *next_step)
-    if found := _WEBHOOK.search(said):
-        return _webhook(snapshot, workload, found[2], found[3], has_answered=found[1] == "admission")
-    cause = "the API server rejects the objects that it creates"
-    return Finding(Reason.REFUSED, name, cause, (said,), "fix the error above in its template", edit)
-
-
-def _webhook(snapshot: Snapshot, workload: JsonObject, name: str, said: str, *, has_answered: bool) -> Finding:
-    if has_answered:
-        next_step = "fix the error above in its template", about(snapshot, "edit", workload)
+            next_step = (
+                "if you meant that one, use it",
+                kubectl_command(snapshot, "set serviceaccount", workload, near),
+            )
+        evidence = (suggest_names(found[1], names) if near else "no pod can be created without it",)
         return Finding(
-            Reason.WEBHOOK, subject(workload), f"admission webhook {name} denies its pods", (said,), *next_step
+            FindingReason.MISSING, name, f"its ServiceAccount {found[1]} does not exist", evidence, *next_step
         )
-    evidence = [said.removeprefix("failed to call webhook: ")]
-    next_step = "find the webhook's configuration", snapshot.kubectl("", "get", ",".join(_CONFIGURATIONS).lower())
-    for configuration in (each for kind in _CONFIGURATIONS for each in snapshot.all(kind)):
+    if found := _WEBHOOK.search(detail):
+        return _webhook(snapshot, workload, found[2], found[3], has_responded=found[1] == "admission")
+    cause = "the API server rejects the objects that it creates"
+    return Finding(FindingReason.REFUSED, name, cause, (detail,), "fix the error above in its template", edit)
+
+
+def _webhook(snapshot: Snapshot, workload: JsonObject, name: str, detail: str, *, has_responded: bool) -> Finding:
+    if has_responded:
+        next_step = "fix the error above in its template", kubectl_command(snapshot, "edit", workload)
+        return Finding(
+            FindingReason.WEBHOOK,
+            format_object_name(workload),
+            f"admission webhook {name} denies its pods",
+            (detail,),
+            *next_step,
+        )
+    evidence = [detail.removeprefix("failed to call webhook: ")]
+    next_step = (
+        "find the webhook's configuration",
+        snapshot.kubectl_command("", "get", ",".join(_CONFIGURATIONS).lower()),
+    )
+    for configuration in (each for kind in _CONFIGURATIONS for each in snapshot.list_objects(kind)):
         for hook in configuration.get("webhooks") or ():
             if hook.get("name") != name:
                 continue
-            evidence.append(f"it is registered by {subject(configuration)}")
+            evidence.append(f"it is registered by {format_object_name(configuration)}")
             service = (hook.get("clientConfig") or {}).get("service") or {}
-            space, served = service.get("namespace", ""), service.get("name", "")
-            if snapshot.lacks("Service", space, served):
-                advice = f"its Service {space}/{served} does not exist: install it, or remove the webhook"
-                next_step = advice, about(snapshot, "delete", configuration)
+            service_namespace, service_name = service.get("namespace", ""), service.get("name", "")
+            if snapshot.is_known_missing("Service", service_namespace, service_name):
+                advice = (
+                    f"its Service {service_namespace}/{service_name} does not exist: install it, or remove the "
+                    "webhook"
+                )
+                next_step = advice, kubectl_command(snapshot, "delete", configuration)
             elif service:
-                next_step = "diagnose the webhook's Service", snapshot.why(space, f"service/{served}")
+                next_step = (
+                    "diagnose the webhook's Service",
+                    snapshot.why_command(service_namespace, f"service/{service_name}"),
+                )
             else:
-                next_step = "start the webhook's server, or fix its URL", about(snapshot, "edit", configuration)
+                next_step = (
+                    "start the webhook's server, or fix its URL",
+                    kubectl_command(snapshot, "edit", configuration),
+                )
     cause = f"admission webhook {name} is unreachable, so its pods are rejected"
-    return Finding(Reason.WEBHOOK, subject(workload), cause, tuple(evidence), *next_step)
+    return Finding(FindingReason.WEBHOOK, format_object_name(workload), cause, tuple(evidence), *next_step)

@@ -9,9 +9,9 @@ from typing import Final
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.why.explanation import Finding, Reason
-from argosy.why.rules.phrases import Verdict, about, listed, subject
-from argosy.why.snapshot import Snapshot, kind_of
+from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules.phrases import RuleResult, format_list, format_object_name, kubectl_command
+from argosy.why.snapshot import Snapshot, object_kind
 
 _GOOD: Final = (
     *("Ready", "Available", "Healthy", "Synced", "Reconciled", "Succeeded", "Established", "Accepted"),
@@ -31,7 +31,7 @@ _BAD: Final = (
     "Unavailable",
 )
 """The suffixes of condition types that should not be True."""
-SILENT: Final = "it exists and reports no problems"
+NO_PROBLEMS_SUMMARY: Final = "it exists and reports no problems"
 _BAD_PHASES: Final = ("failed", "error", "degraded", "lost")
 
 
@@ -42,57 +42,77 @@ def _is_wrong(condition: JsonObject) -> bool:
     return type_.endswith(_GOOD) and not is_true and condition.get("reason") != "ScalingDisabled"
 
 
-def judge(snapshot: Snapshot, obj: JsonObject) -> Verdict:
+def diagnose_generic(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
     status = obj["status"] if isinstance(obj.get("status"), dict) else {}
     given = status.get("conditions")
     conditions = [each for each in given if isinstance(each, dict)] if isinstance(given, list) else []
-    describe = about(snapshot, "describe", obj)
+    describe = kubectl_command(snapshot, "describe", obj)
     found = []
     for each in filter(_is_wrong, conditions):
         cause = f"{each.get('type')} is {each.get('status')}" + (f": {each['reason']}" if each.get("reason") else "")
         evidence = (str(each.get("message") or ""),)
-        found.append(Finding(Reason.CONDITION, subject(obj), cause, evidence, "see its full status", describe))
+        found.append(
+            Finding(
+                FindingReason.CONDITION, format_object_name(obj), cause, evidence, "see its full status", describe
+            )
+        )
     phase = str(status.get("phase") or "")
     if phase.lower() in _BAD_PHASES and not found:
         evidence = (str(status.get("message") or ""),)
         found.append(
-            Finding(Reason.FAILED, subject(obj), f"its phase is {phase}", evidence, "see its full status", describe)
+            Finding(
+                FindingReason.FAILED,
+                format_object_name(obj),
+                f"its phase is {phase}",
+                evidence,
+                "see its full status",
+                describe,
+            )
         )
     seen = [each.get("observedGeneration") for each in (status, *conditions)]
     newest = max((each for each in seen if isinstance(each, int)), default=None)
     if newest is not None and newest < meta.generation(obj):
         evidence = (f"its generation is {meta.generation(obj)}, but its observedGeneration is {newest}",)
-        next_step = "check that its controller is running", snapshot.why("", "-A")
+        next_step = "check that its controller is running", snapshot.why_command("", "-A")
         cause = "its controller has not acted on its last change"
-        found.append(Finding(Reason.NO_CONTROLLER, subject(obj), cause, evidence, *next_step))
-    summary = listed(f"{each.get('type')}={each.get('status')}" for each in conditions) if conditions else phase
-    if not status and "." in kind_of(obj):
+        found.append(Finding(FindingReason.NO_CONTROLLER, format_object_name(obj), cause, evidence, *next_step))
+    summary = format_list(f"{each.get('type')}={each.get('status')}" for each in conditions) if conditions else phase
+    if not status and "." in object_kind(obj):
         return _without_status(snapshot, obj)
-    return Verdict(summary or SILENT, found)
+    return RuleResult(summary or NO_PROBLEMS_SUMMARY, found)
 
 
-def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:
+def _without_status(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
     """Diagnose a custom resource without a status. Events are the only possible trace of its controller."""
-    events = snapshot.events(obj)
+    events = snapshot.events_for(obj)
     if events and events[-1].get("type") == "Warning":
         evidence = (str(events[-1].get("message") or ""),)
-        next_step = "see all its events", about(snapshot, "describe", obj)
+        next_step = "see all its events", kubectl_command(snapshot, "describe", obj)
         cause = f"its last event is a warning: {events[-1].get('reason')}"
-        return Verdict("it has no status", [Finding(Reason.CONDITION, subject(obj), cause, evidence, *next_step)])
-    if not _ought_to_have_status(snapshot, obj):
-        return Verdict("it exists, and its kind has no status to check")
-    evidence = (f"it was created {snapshot.age(meta.metadata(obj).get('creationTimestamp'))} ago",)
-    next_step = "check that its controller is running", snapshot.why("", "-A")
-    unseen = Finding(Reason.NO_CONTROLLER, subject(obj), "no controller has written its status", evidence, *next_step)
-    return Verdict("it has no status", [unseen], may_be_meant=True)
+        return RuleResult(
+            "it has no status",
+            [Finding(FindingReason.CONDITION, format_object_name(obj), cause, evidence, *next_step)],
+        )
+    if not _has_status_subresource(snapshot, obj):
+        return RuleResult("it exists, and its kind has no status to check")
+    evidence = (f"it was created {snapshot.format_age(meta.metadata(obj).get('creationTimestamp'))} ago",)
+    next_step = "check that its controller is running", snapshot.why_command("", "-A")
+    unseen = Finding(
+        FindingReason.NO_CONTROLLER,
+        format_object_name(obj),
+        "no controller has written its status",
+        evidence,
+        *next_step,
+    )
+    return RuleResult("it has no status", [unseen], may_be_intentional=True)
 
 
-def _defined_kind(definition: JsonObject) -> list[str]:
-    spec = meta.spec(definition)
+def _defined_kind(crd: JsonObject) -> list[str]:
+    spec = meta.spec(crd)
     return [f"{spec['names']['kind']}.{spec['group']}"]
 
 
-def _ought_to_have_status(snapshot: Snapshot, obj: JsonObject) -> bool:
-    definitions = snapshot.index("CustomResourceDefinition", "", _defined_kind).get(kind_of(obj), [])
-    versions = (version for each in definitions[:1] for version in meta.spec(each).get("versions") or ())
+def _has_status_subresource(snapshot: Snapshot, obj: JsonObject) -> bool:
+    crds = snapshot.index("CustomResourceDefinition", "", _defined_kind).get(object_kind(obj), [])
+    versions = (version for each in crds[:1] for version in meta.spec(each).get("versions") or ())
     return any("status" in (version.get("subresources") or ()) for version in versions)

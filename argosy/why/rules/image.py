@@ -6,12 +6,18 @@ import shlex
 from typing import Final
 
 from argosy.objects import meta
-from argosy.why.explanation import Finding, Reason
-from argosy.why.rules.container import Container
-from argosy.why.rules.phrases import about, change, nearest, source_of
-from argosy.why.snapshot import kind_of
+from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules.container import ContainerDiagnoser
+from argosy.why.rules.phrases import closest_name, kubectl_command, pod_template_owner, suggest_spec_change
+from argosy.why.snapshot import object_kind
 
-WAITING: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError")
+IMAGE_WAITING_REASONS: Final = (
+    "ErrImagePull",
+    "ImagePullBackOff",
+    "ErrImageNeverPull",
+    "InvalidImageName",
+    "ImageInspectError",
+)
 _DENIED: Final = ("unauthorized", "authorization failed", "access denied", "403 forbidden", "no basic auth")
 
 
@@ -19,50 +25,52 @@ def _short(image: str) -> str:
     return image.removeprefix("docker.io/").removeprefix("library/")
 
 
-def _on_node(container: Container) -> list[str]:
+def _on_node(container: ContainerDiagnoser) -> list[str]:
     node = container.snapshot.get("Node", "", meta.spec(container.pod).get("nodeName", "")) or {}
     names = (name for image in meta.status(node).get("images") or () for name in image.get("names") or ())
     return [_short(name) for name in names if "@" not in name]
 
 
-def _set_image(container: Container, advice: str, image: str) -> tuple[str, str]:
+def _set_image(container: ContainerDiagnoser, advice: str, image: str) -> tuple[str, str]:
     """Return the advice and command to set the image. Unlike most of a pod's spec, it can be changed in place."""
-    source = source_of(container.snapshot, container.pod)
-    source = container.pod if kind_of(source) == "Job" else source
-    return advice, about(container.snapshot, "set image", source, f"{container.name}={image}")
+    source = pod_template_owner(container.snapshot, container.pod)
+    source = container.pod if object_kind(source) == "Job" else source
+    return advice, kubectl_command(container.snapshot, "set image", source, f"{container.name}={image}")
 
 
-def finding(container: Container) -> Finding:
-    """Explain why a container's image is unavailable. Its waiting reason must be one of `WAITING`, such as
-    ErrImagePull.
+def explain_image_error(container: ContainerDiagnoser) -> Finding:
+    """Explain why a container's image is unavailable. Its waiting reason must be one of `IMAGE_WAITING_REASONS`, such
+    as ErrImagePull.
     """
     snapshot, pod = container.snapshot, container.pod
     image, reason = str(container.spec.get("image", "")), container.waiting.get("reason")
     # The runtime wraps the registry's response in clauses that each repeat the image's name.
-    said = str(container.waiting.get("message") or "")
-    said = said.rpartition("ErrImagePull: ")[2].rpartition(f'{image}": ')[2]
-    evidence = [f"state: {container.state()}", said]
+    message = str(container.waiting.get("message") or "")
+    message = message.rpartition("ErrImagePull: ")[2].rpartition(f'{image}": ')[2]
+    evidence = [f"state: {container.describe_state()}", message]
     if reason == "InvalidImageName":
         next_step = _set_image(container, "fix the image name, which must be lower case", "IMAGE")
-        return container.finding(Reason.IMAGE, f"has an invalid image name: {image}", evidence, next_step)
+        return container.build_finding(
+            FindingReason.IMAGE, f"has an invalid image name: {image}", evidence, next_step
+        )
     cause = f"cannot pull its image {image}"
     if reason == "ErrImageNeverPull":
         cause, evidence = f"needs the image {image}, which is not on its node", evidence[:1]
         evidence.append("imagePullPolicy is Never")
-    there = _on_node(container)
+    node_images = _on_node(container)
     tagged = _short(image if ":" in image.rpartition("/")[2] else f"{image}:latest")
-    if tagged in there and container.spec.get("imagePullPolicy") == "Always":
+    if tagged in node_images and container.spec.get("imagePullPolicy") == "Always":
         evidence.append("the node has this image, but imagePullPolicy is Always, which is the default for :latest")
-        next_step = change(snapshot, pod, "set imagePullPolicy: IfNotPresent")
-    elif any(word in said.lower() for word in _DENIED):
+        next_step = suggest_spec_change(snapshot, pod, "set imagePullPolicy: IfNotPresent")
+    elif any(word in message.lower() for word in _DENIED):
         secrets = [each.get("name", "") for each in meta.spec(pod).get("imagePullSecrets") or ()]
-        absent = [name for name in secrets if snapshot.lacks("Secret", meta.namespace(pod), name)]
+        absent = [name for name in secrets if snapshot.is_known_missing("Secret", meta.namespace(pod), name)]
         evidence += [f"its imagePullSecret {name} does not exist" for name in absent]
         evidence += [] if secrets else ["the pod has no imagePullSecrets"]
         first, slash, _ = image.partition("/")
         server = first if slash and ("." in first or ":" in first or first == "localhost") else "docker.io"
         words = ["create", "secret", "docker-registry", [*absent, "NAME"][0], f"--docker-server={server}"]
-        command = snapshot.kubectl(
+        command = snapshot.kubectl_command(
             meta.namespace(pod), *words, "--docker-username=USER", "--docker-password=PASSWORD"
         )
         next_step = "check the image name; a private image needs a Secret that is listed in imagePullSecrets", command
@@ -71,16 +79,16 @@ def finding(container: Container) -> Finding:
             "check that the local registry is running, and push the image",
             f"docker push {shlex.quote(image)}",
         )
-    elif near := _meant(tagged, there):
+    elif near := _closest_image(tagged, node_images):
         evidence.append(f"the node has {near}")
         next_step = _set_image(container, "if you meant that one, use it", near)
     else:
-        command = f"docker save {shlex.quote(image)} | {snapshot.argosy('image', 'load', '-')}"
+        command = f"docker save {shlex.quote(image)} | {snapshot.argosy_command('image', 'load', '-')}"
         next_step = "check the name and the tag; if you built the image yourself, load it", command
-    return container.finding(Reason.IMAGE, cause, evidence, next_step)
+    return container.build_finding(FindingReason.IMAGE, cause, evidence, next_step)
 
 
-def _meant(image: str, there: list[str]) -> str:
-    others = [each for each in there if each != image]
+def _closest_image(image: str, node_images: list[str]) -> str:
+    others = [each for each in node_images if each != image]
     repository = image.rpartition(":")[0]
-    return nearest(image, others) or next((each for each in others if each.rpartition(":")[0] == repository), "")
+    return closest_name(image, others) or next((each for each in others if each.rpartition(":")[0] == repository), "")

@@ -6,30 +6,39 @@ from typing import Final
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.why.explanation import Finding, Reason
+from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import pod as pod_rules
 from argosy.why.rules import service as service_rules
-from argosy.why.rules.phrases import Verdict, about, hint, listed, merge_patch, nearest, replacement, subject
-from argosy.why.snapshot import Snapshot, event_time, seconds
+from argosy.why.rules.phrases import (
+    RuleResult,
+    closest_name,
+    format_list,
+    format_object_name,
+    json_replace_command,
+    kubectl_command,
+    merge_patch_command,
+    suggest_names,
+)
+from argosy.why.snapshot import Snapshot, last_event_timestamp, to_unix_seconds
 
 _CLASS_ANNOTATION: Final = "kubernetes.io/ingress.class"
 _DEFAULT_CLASS: Final = "ingressclass.kubernetes.io/is-default-class"
 _OWN_CONTROLLER: Final = "argosy.dev/ingress-nginx"
-_SEEN_HERE: Final = ("service ", "there is no service ", "TLS secret ")
+_DIRECTLY_CHECKED_PREFIXES: Final = ("service ", "there is no service ", "TLS secret ")
 """The controller's events about other objects. They outlast the fix, so those objects are checked directly."""
 
 
-def judge(snapshot: Snapshot, ingress: JsonObject) -> Verdict:
+def diagnose_ingress(snapshot: Snapshot, ingress: JsonObject) -> RuleResult:
     entries = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or ()
     addresses = [each.get("ip") or each.get("hostname") for each in entries]
-    found = [] if addresses else [_unserved(snapshot, ingress)]
+    found = [] if addresses else [_no_address_finding(snapshot, ingress)]
     seen = []
     for path, backend in _backends(ingress).items():
         if backend not in seen:
             seen.append(backend)
-            found += _of_backend(snapshot, ingress, path, backend)
+            found += _diagnose_backend(snapshot, ingress, path, backend)
     found += [*_certificates(snapshot, ingress), *_rejections(snapshot, ingress)]
-    return Verdict(f"its address is {listed(addresses)}" if addresses else "it has no address", found)
+    return RuleResult(f"its address is {format_list(addresses)}" if addresses else "it has no address", found)
 
 
 def _class_name(ingress: JsonObject) -> str:
@@ -38,37 +47,56 @@ def _class_name(ingress: JsonObject) -> str:
 
 def _class(snapshot: Snapshot, ingress: JsonObject) -> JsonObject | None:
     name = _class_name(ingress)
-    for each in snapshot.all("IngressClass"):
+    for each in snapshot.list_objects("IngressClass"):
         if meta.name(each) == name if name else meta.annotations(each).get(_DEFAULT_CLASS) == "true":
             return each
     return None
 
 
-def _unserved(snapshot: Snapshot, ingress: JsonObject) -> Finding:
-    name, class_, names = _class_name(ingress), _class(snapshot, ingress), snapshot.names("IngressClass")
-    if class_ is not None or not snapshot.knows("IngressClass"):
+def _no_address_finding(snapshot: Snapshot, ingress: JsonObject) -> Finding:
+    name, class_, names = _class_name(ingress), _class(snapshot, ingress), snapshot.list_names("IngressClass")
+    if class_ is not None or not snapshot.has_fetched("IngressClass"):
         controller = meta.spec(class_ or {}).get("controller")
         evidence = (f"its IngressClass {meta.name(class_)} belongs to controller {controller}" if class_ else "",)
-        next_step = "run that controller, or use another IngressClass", snapshot.kubectl("", "get", "ingressclasses")
+        next_step = (
+            "run that controller, or use another IngressClass",
+            snapshot.kubectl_command("", "get", "ingressclasses"),
+        )
         if controller == _OWN_CONTROLLER:
-            next_step = "if this persists, check that the ingress controller is running", snapshot.argosy("status")
+            next_step = (
+                "if this persists, check that the ingress controller is running",
+                snapshot.argosy_command("status"),
+            )
         return Finding(
-            Reason.NO_CONTROLLER, subject(ingress), "no ingress controller is serving it", evidence, *next_step
+            FindingReason.NO_CONTROLLER,
+            format_object_name(ingress),
+            "no ingress controller is serving it",
+            evidence,
+            *next_step,
         )
     if not names:
         cause, next_step = (
             "the cluster has no ingress controller",
-            ("install one", snapshot.argosy("addons", "add", "ingress")),
+            ("install one", snapshot.argosy_command("addons", "add", "ingress")),
         )
-        return Finding(Reason.NO_CONTROLLER, subject(ingress), cause, ("there is no IngressClass",), *next_step)
+        return Finding(
+            FindingReason.NO_CONTROLLER, format_object_name(ingress), cause, ("there is no IngressClass",), *next_step
+        )
     cause = (
         f"its IngressClass {name} does not exist"
         if name
         else ("it specifies no IngressClass, and there is no default one")
     )
-    command = merge_patch(snapshot, ingress, {"spec": {"ingressClassName": nearest(name, names) or names[0]}})
+    command = merge_patch_command(
+        snapshot, ingress, {"spec": {"ingressClassName": closest_name(name, names) or names[0]}}
+    )
     return Finding(
-        Reason.MISSING, subject(ingress), cause, (hint(name, names),), "use an existing IngressClass", command
+        FindingReason.MISSING,
+        format_object_name(ingress),
+        cause,
+        (suggest_names(name, names),),
+        "use an existing IngressClass",
+        command,
     )
 
 
@@ -82,38 +110,55 @@ def _backends(ingress: JsonObject) -> dict[str, JsonObject]:
     return {f"{path}/service": backend["service"] for path, backend in found.items() if backend.get("service")}
 
 
-def _of_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backend: JsonObject) -> list[Finding]:
+def _diagnose_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backend: JsonObject) -> list[Finding]:
     namespace, name = meta.namespace(ingress), backend.get("name", "")
-    if snapshot.lacks("Service", namespace, name):
-        names = snapshot.names("Service", namespace)
-        next_step = "create it, or use another Service", snapshot.kubectl(namespace, "get", "services")
-        if near := nearest(name, names):
-            next_step = "if you meant that one, use it", replacement(snapshot, ingress, f"{path}/name", near)
+    if snapshot.is_known_missing("Service", namespace, name):
+        names = snapshot.list_names("Service", namespace)
+        next_step = "create it, or use another Service", snapshot.kubectl_command(namespace, "get", "services")
+        if near := closest_name(name, names):
+            next_step = "if you meant that one, use it", json_replace_command(snapshot, ingress, f"{path}/name", near)
         cause = f"its Service {name} does not exist"
-        return [Finding(Reason.MISSING, subject(ingress), cause, (hint(name, names),), *next_step)]
+        return [
+            Finding(
+                FindingReason.MISSING, format_object_name(ingress), cause, (suggest_names(name, names),), *next_step
+            )
+        ]
     service = snapshot.get("Service", namespace, name)
     if service is None:
         return []
-    asked = (backend.get("port") or {}).get("name") or (backend.get("port") or {}).get("number")
+    requested_port = (backend.get("port") or {}).get("name") or (backend.get("port") or {}).get("number")
     ports = meta.spec(service).get("ports") or ()
-    port = next((each for each in ports if asked in (each.get("name"), each.get("port"))), None)
+    port = next((each for each in ports if requested_port in (each.get("name"), each.get("port"))), None)
     found = list(
-        snapshot.cached(("service", namespace, name), lambda: service_rules.judge(snapshot, service)).findings
+        snapshot.cached(
+            ("service", namespace, name), lambda: service_rules.diagnose_service(snapshot, service)
+        ).findings
     )
     if port is None and ports:
         there = [f"{each['port']} ({each['name']})" if each.get("name") else each["port"] for each in ports]
-        command = replacement(snapshot, ingress, f"{path}/port", {"number": ports[0]["port"]})
-        cause, advice = f"its Service {name} has no port {asked}", "use the Service's port, not the pod's"
+        command = json_replace_command(snapshot, ingress, f"{path}/port", {"number": ports[0]["port"]})
+        cause, advice = f"its Service {name} has no port {requested_port}", "use the Service's port, not the pod's"
         found.append(
-            Finding(Reason.PORT, subject(ingress), cause, (f"the Service's ports: {listed(there)}",), advice, command)
+            Finding(
+                FindingReason.PORT,
+                format_object_name(ingress),
+                cause,
+                (f"the Service's ports: {format_list(there)}",),
+                advice,
+                command,
+            )
         )
-    pod = next(filter(pod_rules.is_ready, service_rules.pods_of(snapshot, service)), None)
+    pod = next(filter(pod_rules.is_ready, service_rules.selected_pods(snapshot, service)), None)
     is_ours = meta.spec(_class(snapshot, ingress) or {}).get("controller") == _OWN_CONTROLLER
     if (
         port
         and pod
         and is_ours
-        and (closed := service_rules.entrance(snapshot, pod, port).closed_to_ingress(ingress))
+        and (
+            closed := service_rules.ingress_policy_for_port(snapshot, pod, port).find_blocked_ingress_controller(
+                ingress
+            )
+        )
     ):
         found.append(closed)
     return found
@@ -123,17 +168,17 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
     namespace, found = meta.namespace(ingress), []
     for entry in meta.spec(ingress).get("tls") or ():
         name = entry.get("secretName", "")
-        evidence = f"clients of {listed(entry.get('hosts') or ['this Ingress'])} get an untrusted certificate"
-        if snapshot.lacks("Secret", namespace, name):
-            near = nearest(name, snapshot.names("Secret", namespace))
-            command = snapshot.kubectl(
+        evidence = f"clients of {format_list(entry.get('hosts') or ['this Ingress'])} get an untrusted certificate"
+        if snapshot.is_known_missing("Secret", namespace, name):
+            near = closest_name(name, snapshot.list_names("Secret", namespace))
+            command = snapshot.kubectl_command(
                 namespace, "create", "secret", "tls", name, "--cert=CERT_FILE", "--key=KEY_FILE"
             )
             cause = f"its TLS Secret {name} does not exist"
             found.append(
                 Finding(
-                    Reason.MISSING,
-                    subject(ingress),
+                    FindingReason.MISSING,
+                    format_object_name(ingress),
                     cause,
                     (evidence, near and f"did you mean {near}?"),
                     "create it",
@@ -142,16 +187,22 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
             )
         elif (
             name
-            and (keys := snapshot.keys("Secret", namespace, name)) is not None
+            and (keys := snapshot.data_keys("Secret", namespace, name)) is not None
             and not {"tls.crt", "tls.key"} <= set(keys)
         ):
             next_step = (
                 "delete the Secret, and recreate it with `kubectl create secret tls`",
-                snapshot.kubectl(namespace, "delete", f"secret/{name}"),
+                snapshot.kubectl_command(namespace, "delete", f"secret/{name}"),
             )
             cause = f"its TLS Secret {name} lacks tls.crt or tls.key"
             found.append(
-                Finding(Reason.MISSING, subject(ingress), cause, (f"its keys: {listed(keys)}", evidence), *next_step)
+                Finding(
+                    FindingReason.MISSING,
+                    format_object_name(ingress),
+                    cause,
+                    (f"its keys: {format_list(keys)}", evidence),
+                    *next_step,
+                )
             )
     return found
 
@@ -159,16 +210,20 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
 def _rejections(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
     """Return what the controller has rejected since the Ingress was last changed."""
     writes = [each for each in meta.metadata(ingress).get("managedFields") or () if not each.get("subresource")]
-    changed_s = max((seconds(each.get("time")) for each in writes), default=0.0)
-    said = [
+    changed_s = max((to_unix_seconds(each.get("time")) for each in writes), default=0.0)
+    messages = [
         str(each.get("message"))
-        for each in snapshot.events(ingress, "Rejected")
-        if seconds(event_time(each)) >= changed_s
+        for each in snapshot.events_for(ingress, "Rejected")
+        if to_unix_seconds(last_event_timestamp(each)) >= changed_s
     ]
-    evidence = tuple(each for each in said if not each.startswith(_SEEN_HERE))[-3:]
-    next_step = "fix the errors above", about(snapshot, "edit", ingress)
+    evidence = tuple(each for each in messages if not each.startswith(_DIRECTLY_CHECKED_PREFIXES))[-3:]
+    next_step = "fix the errors above", kubectl_command(snapshot, "edit", ingress)
     return [
         Finding(
-            Reason.REFUSED, subject(ingress), "its controller rejects part of its configuration", evidence, *next_step
+            FindingReason.REFUSED,
+            format_object_name(ingress),
+            "its controller rejects part of its configuration",
+            evidence,
+            *next_step,
         )
     ] * bool(evidence)

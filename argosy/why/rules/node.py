@@ -6,12 +6,12 @@ from typing import Final
 
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
-from argosy.pod_network import other_cni
+from argosy.pod_network import third_party_cni
 from argosy.pod_network.condition import NETWORK_UNAVAILABLE
-from argosy.why.explanation import Finding, Reason
+from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import pod_network
-from argosy.why.rules.phrases import Verdict, count, last_message, named, subject
-from argosy.why.snapshot import Snapshot, event_time
+from argosy.why.rules.phrases import RuleResult, format_kind_name, format_object_name, last_event_message, pluralize
+from argosy.why.snapshot import Snapshot, last_event_timestamp
 
 _PRESSURES: Final = {
     "MemoryPressure": "it is low on memory",
@@ -21,66 +21,89 @@ _PRESSURES: Final = {
 }
 
 
-def is_lost(snapshot: Snapshot, name: str) -> bool:
+def is_node_down(snapshot: Snapshot, name: str) -> bool:
     node = snapshot.get("Node", "", name)
-    return snapshot.lacks("Node", "", name) if node is None else not conditions.is_true(node, "Ready")
+    return snapshot.is_known_missing("Node", "", name) if node is None else not conditions.is_true(node, "Ready")
 
 
-def can_run(snapshot: Snapshot, pod: JsonObject) -> bool:
+def can_run_pod(snapshot: Snapshot, pod: JsonObject) -> bool:
     """Return whether the pod's node, if it has one, can run it. A hostNetwork pod needs no CNI plugin."""
     name = meta.spec(pod).get("nodeName", "")
-    if not name or not is_lost(snapshot, name):
+    if not name or not is_node_down(snapshot, name):
         return True
-    return bool(meta.spec(pod).get("hostNetwork")) and other_cni.is_awaited(snapshot.get("Node", "", name) or {})
+    return bool(meta.spec(pod).get("hostNetwork")) and third_party_cni.is_waiting_for_cni(
+        snapshot.get("Node", "", name) or {}
+    )
 
 
-def lost(snapshot: Snapshot, name: str) -> Finding | None:
+def explain_node_down(snapshot: Snapshot, name: str) -> Finding | None:
     """Return why the named node is missing or not Ready, or None if it is not known to be either."""
-    if not is_lost(snapshot, name):
+    if not is_node_down(snapshot, name):
         return None
     node = snapshot.get("Node", "", name)
     if node is None:
-        next_step = "list the nodes", snapshot.kubectl("", "get", "nodes")
-        return Finding(Reason.NODE, named("Node", name), "it does not exist", (), *next_step)
+        next_step = "list the nodes", snapshot.kubectl_command("", "get", "nodes")
+        return Finding(FindingReason.NODE, format_kind_name("Node", name), "it does not exist", (), *next_step)
     ready = conditions.get(node, "Ready") or {}
-    since = snapshot.age(ready.get("lastTransitionTime"))
+    since = snapshot.format_age(ready.get("lastTransitionTime"))
     evidence = (f"Ready has been {ready.get('status')} for {since}: {ready.get('message', '')}" if ready else "",)
-    if other_cni.is_awaited(node):
-        return pod_network.awaited(snapshot, node, evidence)
+    if third_party_cni.is_waiting_for_cni(node):
+        return pod_network.explain_missing_cni(snapshot, node, evidence)
     if ready.get("status") == "False":
-        next_step = "read the kubelet's log", snapshot.argosy("logs", f"{name}/agent", "--tail", "20")
-        return Finding(Reason.NODE, subject(node), "its kubelet reports that it is not ready", evidence, *next_step)
-    advice = f"check whether it crashed or is unreachable; `{snapshot.argosy('node', 'start', name)}` restarts it"
+        next_step = "read the kubelet's log", snapshot.argosy_command("logs", f"{name}/agent", "--tail", "20")
+        return Finding(
+            FindingReason.NODE,
+            format_object_name(node),
+            "its kubelet reports that it is not ready",
+            evidence,
+            *next_step,
+        )
+    advice = (
+        f"check whether it crashed or is unreachable; `{snapshot.argosy_command('node', 'start', name)}` restarts it"
+    )
     cause = "its kubelet has stopped reporting status" if ready else "its kubelet has never reported status"
-    return Finding(Reason.NODE, subject(node), cause, evidence, advice, snapshot.argosy("status"))
+    return Finding(
+        FindingReason.NODE, format_object_name(node), cause, evidence, advice, snapshot.argosy_command("status")
+    )
 
 
-def judge(snapshot: Snapshot, node: JsonObject) -> Verdict:
+def diagnose_node(snapshot: Snapshot, node: JsonObject) -> RuleResult:
     name = meta.name(node)
-    if gone := lost(snapshot, name):
-        pods = [pod for pod in snapshot.pods_on(name) if meta.status(pod).get("phase") not in ("Succeeded", "Failed")]
-        return Verdict(f"NotReady, with {count(len(pods), 'pod')} on it" if pods else "NotReady", [gone])
-    found = pod_network.blocked(snapshot, node)
+    if gone := explain_node_down(snapshot, name):
+        pods = [
+            pod for pod in snapshot.pods_on_node(name) if meta.status(pod).get("phase") not in ("Succeeded", "Failed")
+        ]
+        return RuleResult(f"NotReady, with {pluralize(len(pods), 'pod')} on it" if pods else "NotReady", [gone])
+    found = pod_network.diagnose_node_network(snapshot, node)
     explained = [NETWORK_UNAVAILABLE] if found else []
     for kind, cause in _PRESSURES.items():
         if conditions.is_true(node, kind) and kind not in explained:
             condition = conditions.get(node, kind) or {}
-            since = snapshot.age(condition.get("lastTransitionTime"))
+            since = snapshot.format_age(condition.get("lastTransitionTime"))
             evidence = (
                 f"{kind} has been True for {since}: {condition.get('message', '')}",
-                last_message(snapshot, node, "EvictionThresholdMet"),
+                last_event_message(snapshot, node, "EvictionThresholdMet"),
             )
-            command = snapshot.kubectl("", "get", "pods", "-A", f"--field-selector=spec.nodeName={name}")
+            command = snapshot.kubectl_command("", "get", "pods", "-A", f"--field-selector=spec.nodeName={name}")
             advice = "it accepts no new pods and may evict running ones; check what is running on it"
-            found.append(Finding(Reason.NODE, subject(node), cause, evidence, advice, command))
+            found.append(Finding(FindingReason.NODE, format_object_name(node), cause, evidence, advice, command))
     if meta.spec(node).get("unschedulable"):
-        next_step = "uncordon it when it should accept pods again", snapshot.kubectl("", "uncordon", name)
+        next_step = "uncordon it when it should accept pods again", snapshot.kubectl_command("", "uncordon", name)
         found.append(
-            Finding(Reason.SUSPENDED, subject(node), "it is cordoned and accepts no new pods", (), *next_step)
+            Finding(
+                FindingReason.SUSPENDED,
+                format_object_name(node),
+                "it is cordoned and accepts no new pods",
+                (),
+                *next_step,
+            )
         )
     summary = "Ready"
-    for event in snapshot.events(node, "FailedValidation", "FailedCreateMirrorPod")[-1:]:
+    for event in snapshot.events_for(node, "FailedValidation", "FailedCreateMirrorPod")[-1:]:
         summary += (
-            f"; {snapshot.age(event_time(event))} ago its kubelet reported a static pod error: {event.get('message')}"
+            f"; {snapshot.format_age(last_event_timestamp(event))} ago its kubelet reported a static pod error: "
+            f"{event.get('message')}"
         )
-    return Verdict(summary, found, may_be_meant=all(each.reason is Reason.SUSPENDED for each in found))
+    return RuleResult(
+        summary, found, may_be_intentional=all(each.reason is FindingReason.SUSPENDED for each in found)
+    )

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import cached_property
 
-from argosy.network_policy.built_in_peers import IDENTITIES, BuiltIn
-from argosy.network_policy.policy import Block, Peer, Policy, Ports, Rule
+from argosy.network_policy.built_in_peers import IDENTITIES_BY_SLICE, BuiltInComponent
+from argosy.network_policy.policy import IpBlock, PodPeer, Policy, PolicyPort, Rule
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import DNS_SLICE, INGRESS_SLICE
+from argosy.objects.endpoint_slice import DNS_SLICE_NAME, INGRESS_SLICE_NAME
 from argosy.objects.types import JsonObject
-from argosy.why.explanation import Finding, Reason
+from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import policy_index
-from argosy.why.rules.phrases import listed, subject
+from argosy.why.rules.phrases import format_list, format_object_name
 from argosy.why.snapshot import Snapshot
 
 
@@ -20,7 +20,7 @@ def _names(policies: Sequence[Policy]) -> list[str]:
     return sorted(meta.split_key(each.key)[1] for each in policies)
 
 
-def _opens(rule: Rule, port: Ports) -> bool:
+def _covers_port(rule: Rule, port: PolicyPort) -> bool:
     """Return whether the rule covers `port`, which is a single port with its name if it has one."""
     return rule.ports is None or any(
         each.protocol == port.protocol
@@ -29,8 +29,8 @@ def _opens(rule: Rule, port: Ports) -> bool:
     )
 
 
-def _peer_text(peer: Peer | Block) -> str:
-    if isinstance(peer, Block):
+def _peer_text(peer: PodPeer | IpBlock) -> str:
+    if isinstance(peer, IpBlock):
         return peer.cidr
     pods = f"pods with {peer.pods}" if str(peer.pods) else "all pods"
     if peer.namespaces is None:
@@ -38,19 +38,19 @@ def _peer_text(peer: Peer | Block) -> str:
     return f"{pods} in namespaces with {peer.namespaces}" if str(peer.namespaces) else f"{pods} in any namespace"
 
 
-def _port_text(port: Ports) -> str:
+def _port_text(port: PolicyPort) -> str:
     numbers = str(port.first) if port.first == port.last else f"{port.first}-{port.last}"
     return f"{port.name or numbers}/{port.protocol}"
 
 
-def _is(snapshot: Snapshot, peer: Peer | Block, built_in: str) -> bool:
+def _may_match_builtin(snapshot: Snapshot, peer: PodPeer | IpBlock, built_in: str) -> bool:
     """Return whether a peer may match the built-in DNS or ingress, which are not pods. Any ipBlock may match."""
-    identity = IDENTITIES[built_in]
-    if isinstance(peer, Block):
+    identity = IDENTITIES_BY_SLICE[built_in]
+    if isinstance(peer, IpBlock):
         return True
     namespace = snapshot.get("Namespace", "", identity.namespace)
     own = {"kubernetes.io/metadata.name": identity.namespace, **identity.namespace_labels}
-    return BuiltIn(identity).is_in(peer, meta.labels(namespace) if namespace else own)
+    return BuiltInComponent(identity).is_selected_by(peer, meta.labels(namespace) if namespace else own)
 
 
 class _Admitted:
@@ -63,16 +63,18 @@ class _Admitted:
 
     @cached_property
     def text(self) -> str:
-        return listed(map(_peer_text, self.peers))
+        return format_list(map(_peer_text, self.peers))
 
     @cached_property
     def is_nobody(self) -> bool:
-        local = [each for each in self.peers if isinstance(each, Peer) and each.namespaces is None]
-        return local == self.peers and not any(self._snapshot.pods(each.namespace, each.pods) for each in local)
+        local = [each for each in self.peers if isinstance(each, PodPeer) and each.namespaces is None]
+        return local == self.peers and not any(
+            self._snapshot.select_pods(each.namespace, each.pods) for each in local
+        )
 
     @cached_property
     def has_ingress(self) -> bool:
-        return any(_is(self._snapshot, each, INGRESS_SLICE) for each in self.peers)
+        return any(_may_match_builtin(self._snapshot, each, INGRESS_SLICE_NAME) for each in self.peers)
 
 
 class _Inbound:
@@ -90,48 +92,48 @@ class _Inbound:
     def ports(self) -> list[str]:
         return [_port_text(port) for rule in self._rules for port in rule.ports or ()]
 
-    def admitted(self, port: Ports) -> _Admitted:
+    def admitted(self, port: PolicyPort) -> _Admitted:
         return self._snapshot.cached((self, port), lambda: self._admitted(port))
 
-    def _admitted(self, port: Ports) -> _Admitted:
-        opening = frozenset(ports for ports, rule in self._by_ports.items() if _opens(rule, port))
+    def _admitted(self, port: PolicyPort) -> _Admitted:
+        opening = frozenset(ports for ports, rule in self._by_ports.items() if _covers_port(rule, port))
         return self._snapshot.cached(
             (self, opening),
             lambda: _Admitted(self._snapshot, [rule for rule in self._rules if rule.ports in opening]),
         )
 
 
-class Entrance:
+class PortIngressPolicy:
     """The peers that may connect to one port of a pod."""
 
-    def __init__(self, snapshot: Snapshot, pod: JsonObject, port: Ports) -> None:
+    def __init__(self, snapshot: Snapshot, pod: JsonObject, port: PolicyPort) -> None:
         self._snapshot, self._pod, self._port = snapshot, pod, port
-        self._inbound = policy_index.derive(snapshot, pod, _Inbound)
+        self._inbound = policy_index.compute_for_pod_policies(snapshot, pod, _Inbound)
         self._admitted = self._inbound.admitted(port)
         self._is_open = not self._inbound.names or self._admitted.is_everyone
         self._peers = self._admitted.peers
-        self._title = f"NetworkPolicy {listed(self._inbound.names)}"
+        self._title = f"NetworkPolicy {format_list(self._inbound.names)}"
 
-    def limit(self) -> str:
+    def describe_allowed_peers(self) -> str:
         """Describe the only peers that are allowed in, or return an empty string if all are."""
         if self._is_open:
             return ""
         none = ", and no such pods exist" if self._admitted.is_nobody else ""
         return f"{self._title} allows traffic only from {self._admitted.text}{none}"
 
-    def closed(self, service: JsonObject) -> Finding | None:
+    def find_blocked_port(self, service: JsonObject) -> Finding | None:
         """Return a finding if no peer is allowed in. Another rule reports port names that do not resolve."""
         if self._is_open or self._peers or not self._port.first:
             return None
         others = self._inbound.ports
-        evidence = f"it allows only {listed(others)}; a policy refers to the pod's port, not the Service's"
+        evidence = f"it allows only {format_list(others)}; a policy refers to the pod's port, not the Service's"
         cause = f"{self._title} blocks all traffic to port {self._port.first} of its pods"
         advice = f"add an ingress rule for port {self._port.first}"
         return self._finding(
             service, cause, evidence if others else "it selects the pods but has no ingress rule", advice
         )
 
-    def closed_to_ingress(self, ingress: JsonObject) -> Finding | None:
+    def find_blocked_ingress_controller(self, ingress: JsonObject) -> Finding | None:
         """Return a finding if some peers are allowed in but Argosy's ingress controller is not."""
         if self._is_open or not self._peers or self._admitted.has_ingress:
             return None
@@ -140,24 +142,29 @@ class Entrance:
         return self._finding(ingress, cause, f"it allows traffic only from {self._admitted.text}", advice)
 
     def _finding(self, obj: JsonObject, cause: str, evidence: str, advice: str) -> Finding:
-        command = self._snapshot.kubectl(meta.namespace(self._pod), "edit", f"networkpolicy/{self._inbound.names[0]}")
-        return Finding(Reason.NETWORK_POLICY, subject(obj), cause, (evidence,), advice, command)
+        command = self._snapshot.kubectl_command(
+            meta.namespace(self._pod), "edit", f"networkpolicy/{self._inbound.names[0]}"
+        )
+        return Finding(FindingReason.NETWORK_POLICY, format_object_name(obj), cause, (evidence,), advice, command)
 
 
-def outward_limit(snapshot: Snapshot, pod: JsonObject) -> str:
+def describe_egress_limits(snapshot: Snapshot, pod: JsonObject) -> str:
     """Describe how policies restrict a pod's egress, or return an empty string if they do not."""
-    return policy_index.derive(snapshot, pod, _outward_limit)
+    return policy_index.compute_for_pod_policies(snapshot, pod, _describe_egress_limits)
 
 
-def _outward_limit(snapshot: Snapshot, selecting: Sequence[Policy]) -> str:
+def _describe_egress_limits(snapshot: Snapshot, selecting: Sequence[Policy]) -> str:
     policies = [each for each in selecting if each.egress is not None]
     rules = [rule for each in policies for rule in each.egress or ()]
     if not policies or Rule(None, None) in rules:
         return ""
-    title = f"NetworkPolicy {listed(_names(policies))}"
+    title = f"NetworkPolicy {format_list(_names(policies))}"
     if not rules:
         return f"{title} blocks all its outgoing traffic, including DNS"
-    to_dns = [rule for rule in rules if _opens(rule, Ports("UDP", 53, 53, "dns"))]
-    if not any(rule.peers is None or any(_is(snapshot, each, DNS_SLICE) for each in rule.peers) for rule in to_dns):
+    to_dns = [rule for rule in rules if _covers_port(rule, PolicyPort("UDP", 53, 53, "dns"))]
+    if not any(
+        rule.peers is None or any(_may_match_builtin(snapshot, each, DNS_SLICE_NAME) for each in rule.peers)
+        for rule in to_dns
+    ):
         return f"{title} blocks its DNS lookups (port 53/UDP)"
     return f"{title} limits its outgoing traffic"

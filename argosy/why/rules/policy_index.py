@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import TypeVar
 
-from argosy.network_policy.policy import Policy, policy_of
+from argosy.network_policy.policy import Policy, parse_policy
 from argosy.objects import meta
 from argosy.objects.selectors import Operator, Requirement, Selector
 from argosy.objects.types import JsonObject
@@ -15,14 +15,18 @@ from argosy.why.snapshot import Snapshot
 T = TypeVar("T")
 
 
-def derive(snapshot: Snapshot, pod: JsonObject, compute: Callable[[Snapshot, Sequence[Policy]], T]) -> T:
+def compute_for_pod_policies(
+    snapshot: Snapshot, pod: JsonObject, compute: Callable[[Snapshot, Sequence[Policy]], T]
+) -> T:
     """Call `compute` with the NetworkPolicies that select the pod, and return its result. The result is cached for
     pods with the same policies.
     """
     if meta.spec(pod).get("hostNetwork"):
         return compute(snapshot, ())
     namespace, labels = meta.namespace(pod), meta.labels(pod)
-    index = snapshot.cached(("policies", namespace), lambda: _Index(snapshot.all("NetworkPolicy", namespace)))
+    index = snapshot.cached(
+        ("policies", namespace), lambda: _Index(snapshot.list_objects("NetworkPolicy", namespace))
+    )
     selectors = snapshot.cached((index, *labels.items()), lambda: index.matching(labels))
     return snapshot.cached((index, compute, selectors), lambda: compute(snapshot, index.policies(selectors)))
 
@@ -31,7 +35,7 @@ class _Index:
     """The policies of one namespace. Each distinct selector is filed under its rarest required label."""
 
     def __init__(self, objects: Sequence[JsonObject]) -> None:
-        self._policies = [policy_of(each) for each in objects]
+        self._policies = [parse_policy(each) for each in objects]
         self._positions: dict[Selector, list[int]] = defaultdict(list)
         for position, policy in enumerate(self._policies):
             self._positions[policy.selector].append(position)

@@ -6,15 +6,25 @@ from collections.abc import Callable, Hashable, ItemsView, Iterator, Mapping
 from functools import partial
 from typing import Final, TypeVar
 
-from argosy.network_policy.policy import Ports
+from argosy.network_policy.policy import PolicyPort
 from argosy.objects import endpoint_slice, meta, selectors
 from argosy.objects.types import JsonObject
-from argosy.why.explanation import Finding, Reason
-from argosy.why.names import Names
+from argosy.why.explanation import Finding, FindingReason
+from argosy.why.names import NameIndex
 from argosy.why.rules import pod as pod_rules
 from argosy.why.rules import pod_network, workload
-from argosy.why.rules.phrases import Verdict, about, count, last_message, listed, nearest, pairs, replacement, subject
-from argosy.why.rules.policies import Entrance
+from argosy.why.rules.phrases import (
+    RuleResult,
+    closest_name,
+    format_labels,
+    format_list,
+    format_object_name,
+    json_replace_command,
+    kubectl_command,
+    last_event_message,
+    pluralize,
+)
+from argosy.why.rules.policies import PortIngressPolicy
 from argosy.why.snapshot import Snapshot
 
 _CONTROLLER: Final = "endpointslice-controller.k8s.io"
@@ -22,16 +32,18 @@ _WORKLOADS: Final = ("Deployment", "StatefulSet", "DaemonSet")
 T = TypeVar("T")
 
 
-def pods_of(snapshot: Snapshot, service: JsonObject) -> list[JsonObject]:
+def selected_pods(snapshot: Snapshot, service: JsonObject) -> list[JsonObject]:
     selector = meta.spec(service).get("selector")
-    pods = snapshot.pods(meta.namespace(service), selectors.from_labels(selector)) if selector else []
-    return _shared(snapshot, service, "pods", lambda: [pod for pod in pods if not pod_rules.is_over(pod)])
+    pods = snapshot.select_pods(meta.namespace(service), selectors.from_labels(selector)) if selector else []
+    return _cached_per_selector(
+        snapshot, service, "pods", lambda: [pod for pod in pods if not pod_rules.is_finished(pod)]
+    )
 
 
-def _shared(snapshot: Snapshot, service: JsonObject, what: Hashable, compute: Callable[[], T]) -> T:
+def _cached_per_selector(snapshot: Snapshot, service: JsonObject, what: Hashable, compute: Callable[[], T]) -> T:
     """Compute something about a Service's pods once for all Services that have the same pods."""
     spec = meta.spec(service)
-    same = meta.namespace(service), pairs(spec.get("selector") or {}), spec.get("publishNotReadyAddresses")
+    same = meta.namespace(service), format_labels(spec.get("selector") or {}), spec.get("publishNotReadyAddresses")
     return snapshot.cached(("pods of a Service", *same, what), compute)
 
 
@@ -51,65 +63,73 @@ def _is_target(declared: JsonObject, port: JsonObject) -> bool:
     return is_named and declared.get("protocol", "TCP") == port.get("protocol", "TCP")
 
 
-def entrance(snapshot: Snapshot, pod: JsonObject, port: JsonObject) -> Entrance:
+def ingress_policy_for_port(snapshot: Snapshot, pod: JsonObject, port: JsonObject) -> PortIngressPolicy:
     """Return the NetworkPolicy ingress rules for the pod port that this Service port targets."""
     declared = next((each for each in _declared(pod) if _is_target(each, port)), {})
     number = declared.get("containerPort") or (target if isinstance(target := _target(port), int) else 0)
-    return Entrance(snapshot, pod, Ports(port.get("protocol", "TCP"), number, number, declared.get("name", "")))
+    return PortIngressPolicy(
+        snapshot, pod, PolicyPort(port.get("protocol", "TCP"), number, number, declared.get("name", ""))
+    )
 
 
-def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, by_hand: bool) -> bool | None:
-    """Return whether any endpoint is ready, or None if unknown. `by_hand` ignores the controller's stale slices."""
-    slices = snapshot.slices(service)
+def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, manual_only: bool) -> bool | None:
+    """Return whether any endpoint is ready, or None if unknown. `manual_only` ignores the controller's stale
+    slices.
+    """
+    slices = snapshot.endpoint_slices(service)
     if slices is None:
         return None
     kept = [
         each
         for each in slices
-        if not by_hand or meta.labels(each).get(endpoint_slice.MANAGED_BY_LABEL) != _CONTROLLER
+        if not manual_only or meta.labels(each).get(endpoint_slice.MANAGED_BY_LABEL) != _CONTROLLER
     ]
     return any(endpoint_slice.is_ready(each) for piece in kept for each in piece.get("endpoints") or ())
 
 
-def judge(snapshot: Snapshot, service: JsonObject) -> Verdict:
+def diagnose_service(snapshot: Snapshot, service: JsonObject) -> RuleResult:
     spec = meta.spec(service)
     if spec.get("type") == "ExternalName":
-        return Verdict(f"it is an alias for {spec.get('externalName')}")
+        return RuleResult(f"it is an alias for {spec.get('externalName')}")
     if meta.key(service) == "default/kubernetes":
-        return Verdict("it is the API server's own Service")
-    pods = pods_of(snapshot, service)
-    has_endpoints = _has_endpoints(snapshot, service, by_hand=not pods)
+        return RuleResult("it is the API server's own Service")
+    pods = selected_pods(snapshot, service)
+    has_endpoints = _has_endpoints(snapshot, service, manual_only=not pods)
     if not pods:
         if has_endpoints or (has_endpoints is None and not spec.get("selector")):
-            return Verdict("its endpoints are not managed by a selector", _no_address(snapshot, service))
-        labels = pairs(spec.get("selector") or {})
-        if labels and not snapshot.knows("Pod", meta.namespace(service), labels=labels):
-            return Verdict("its pods could not be looked up")
-        return Verdict("it has no endpoints", _no_pods(snapshot, service))
+            return RuleResult("its endpoints are not managed by a selector", _no_address(snapshot, service))
+        labels = format_labels(spec.get("selector") or {})
+        if labels and not snapshot.has_fetched("Pod", meta.namespace(service), labels=labels):
+            return RuleResult("its pods could not be looked up")
+        return RuleResult("it has no endpoints", _no_pods(snapshot, service))
     takes_all = spec.get("publishNotReadyAddresses")
-    ready = _shared(snapshot, service, "ready", lambda: [pod for pod in pods if takes_all or pod_rules.is_ready(pod)])
-    summary = f"{len(ready)} of {count(len(pods), 'backend pod')} ready"
+    ready = _cached_per_selector(
+        snapshot, service, "ready", lambda: [pod for pod in pods if takes_all or pod_rules.is_ready(pod)]
+    )
+    summary = f"{len(ready)} of {pluralize(len(pods), 'backend pod')} ready"
     found = [*_wrong_ports(snapshot, service, ready or pods), *_no_address(snapshot, service)]
-    entrances = [entrance(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
-    found += [closed for each in entrances if (closed := each.closed(service))]
-    found += _shared(snapshot, service, "cut off", lambda: pod_network.cut_off(snapshot, ready))
+    port_policies = [ingress_policy_for_port(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
+    found += [closed for each in port_policies if (closed := each.find_blocked_port(service))]
+    found += _cached_per_selector(
+        snapshot, service, "cut off", lambda: pod_network.diagnose_pod_connectivity(snapshot, ready)
+    )
     if not ready:
-        of_pods = _shared(snapshot, service, "findings", lambda: pod_rules.of_many(snapshot, pods))
+        of_pods = _cached_per_selector(snapshot, service, "findings", lambda: pod_rules.diagnose_pods(snapshot, pods))
         found += of_pods or [_not_yet(snapshot, service, "all its pods are terminating")]
     elif has_endpoints is False and not found:
         found.append(_not_yet(snapshot, service, "its endpoints have not been written yet"))
     if found:
-        return Verdict(summary, found)
-    notes = list(dict.fromkeys(each.limit() for each in entrances))
+        return RuleResult(summary, found)
+    notes = list(dict.fromkeys(each.describe_allowed_peers() for each in port_policies))
     if unsure := [_target(each) for each in spec.get("ports") or () if not _is_served(ready[0], each)]:
-        notes.append(f"they do not declare port {listed(unsure)}, so check that they listen there")
-    return Verdict("; ".join(filter(None, [summary, *notes])))
+        notes.append(f"they do not declare port {format_list(unsure)}, so check that they listen there")
+    return RuleResult("; ".join(filter(None, [summary, *notes])))
 
 
 def _not_yet(snapshot: Snapshot, service: JsonObject, cause: str) -> Finding:
-    label = f"{endpoint_slice.SERVICE_LABEL}={meta.name(service)}"
-    command = snapshot.kubectl(meta.namespace(service), "get", "endpointslices", "-l", label, "--watch")
-    return Finding(Reason.IN_PROGRESS, subject(service), cause, (), "watch its endpoints", command)
+    label = f"{endpoint_slice.SERVICE_NAME_LABEL}={meta.name(service)}"
+    command = snapshot.kubectl_command(meta.namespace(service), "get", "endpointslices", "-l", label, "--watch")
+    return Finding(FindingReason.IN_PROGRESS, format_object_name(service), cause, (), "watch its endpoints", command)
 
 
 def _no_address(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
@@ -117,16 +137,16 @@ def _no_address(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     if spec.get("type") != "LoadBalancer" or (meta.status(service).get("loadBalancer") or {}).get("ingress"):
         return []
     class_ = spec.get("loadBalancerClass")
-    said = f"it is handled by load balancer class {class_}" if class_ else ""
-    evidence = (said or last_message(snapshot, service, "SyncLoadBalancerFailed"),)
-    command = snapshot.kubectl(
-        meta.namespace(service), "port-forward", subject(service), f":{spec['ports'][0]['port']}"
+    message = f"it is handled by load balancer class {class_}" if class_ else ""
+    evidence = (message or last_event_message(snapshot, service, "SyncLoadBalancerFailed"),)
+    command = snapshot.kubectl_command(
+        meta.namespace(service), "port-forward", format_object_name(service), f":{spec['ports'][0]['port']}"
     )
     cause = "no load balancer has assigned it an address"
     return [
         Finding(
-            Reason.NO_CONTROLLER,
-            subject(service),
+            FindingReason.NO_CONTROLLER,
+            format_object_name(service),
             cause,
             evidence,
             "in the meantime, reach it with port forwarding",
@@ -166,11 +186,11 @@ def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]
     A pod need not declare its ports, so a number counts as wrong only if some declared port is not targeted.
     """
     ports, found = meta.spec(service).get("ports") or (), []
-    spare = [each for each in _declared(pods[0]) if not any(_is_target(each, port) for port in ports)]
-    distinct = _shared(snapshot, service, "distinct", lambda: _with_distinct_ports(pods))
+    untargeted = [each for each in _declared(pods[0]) if not any(_is_target(each, port) for port in ports)]
+    distinct = _cached_per_selector(snapshot, service, "distinct", lambda: _with_distinct_ports(pods))
     for at, port in enumerate(ports):
         target = _target(port)
-        if any(_is_served(pod, port) for pod in distinct) or (isinstance(target, int) and not spare):
+        if any(_is_served(pod, port) for pod in distinct) or (isinstance(target, int) and not untargeted):
             continue
         what = (
             "is not a port that its pods declare"
@@ -179,15 +199,15 @@ def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]
         )
         cause = f"its targetPort {target} {what}"
         protocol = port.get("protocol", "TCP")
-        meant = [each["containerPort"] for each in spare if each.get("protocol", "TCP") == protocol]
-        next_step = "fix its targetPort or its protocol", about(snapshot, "edit", service)
-        if meant:
+        candidates = [each["containerPort"] for each in untargeted if each.get("protocol", "TCP") == protocol]
+        next_step = "fix its targetPort or its protocol", kubectl_command(snapshot, "edit", service)
+        if candidates:
             next_step = (
-                f"if the pods listen on {meant[0]}, use that as the targetPort",
-                replacement(snapshot, service, f"/spec/ports/{at}/targetPort", meant[0]),
+                f"if the pods listen on {candidates[0]}, use that as the targetPort",
+                json_replace_command(snapshot, service, f"/spec/ports/{at}/targetPort", candidates[0]),
             )
-        evidence = (f"{subject(pods[0])} declares {listed(map(_port_text, _declared(pods[0])))}",)
-        found.append(Finding(Reason.PORT, subject(service), cause, evidence, *next_step))
+        evidence = (f"{format_object_name(pods[0])} declares {format_list(map(_port_text, _declared(pods[0])))}",)
+        found.append(Finding(FindingReason.PORT, format_object_name(service), cause, evidence, *next_step))
     return found
 
 
@@ -208,30 +228,45 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
         cause = "it has no selector and no manually created EndpointSlice"
         next_step = (
             "set a selector that matches its pods",
-            snapshot.kubectl(namespace, "set", "selector", subject(service), "KEY=VALUE"),
+            snapshot.kubectl_command(namespace, "set", "selector", format_object_name(service), "KEY=VALUE"),
         )
-        return [Finding(Reason.NO_ENDPOINTS, subject(service), cause, (), *next_step)]
+        return [Finding(FindingReason.NO_ENDPOINTS, format_object_name(service), cause, (), *next_step)]
     for each in _workloads_with(snapshot, namespace, selector):
         if selector.items() <= _template_labels(each):
             if meta.spec(each).get("replicas") != 0:
                 verdict = snapshot.cached(
-                    ("workload", subject(each), namespace), partial(workload.judge, snapshot, each)
+                    ("workload", format_object_name(each), namespace),
+                    partial(workload.diagnose_workload, snapshot, each),
                 )
                 found = list(verdict.findings)
                 return found or [_not_yet(snapshot, service, "it has no pods yet")]
-            next_step = "scale it up", about(snapshot, "scale", each, "--replicas=1")
-            return [Finding(Reason.NO_ENDPOINTS, subject(service), f"{subject(each)} is scaled to 0", (), *next_step)]
-    cause = f"its selector {pairs(selector)} matches no pod"
-    next_step = "compare it with the pods' labels", snapshot.kubectl(namespace, "get", "pods", "--show-labels")
+            next_step = "scale it up", kubectl_command(snapshot, "scale", each, "--replicas=1")
+            return [
+                Finding(
+                    FindingReason.NO_ENDPOINTS,
+                    format_object_name(service),
+                    f"{format_object_name(each)} is scaled to 0",
+                    (),
+                    *next_step,
+                )
+            ]
+    cause = f"its selector {format_labels(selector)} matches no pod"
+    next_step = (
+        "compare it with the pods' labels",
+        snapshot.kubectl_command(namespace, "get", "pods", "--show-labels"),
+    )
     evidence = ""
     if miss := _near_miss(snapshot, namespace, selector):
-        evidence = f"the closest match is {subject(miss[0])}, with {pairs(miss[1])}"
-        next_step = "if you meant that pod, select it", about(snapshot, "set selector", service, pairs(miss[1]))
-    elif snapshot.knows("Pod", namespace):  # Until then, a near miss may still avoid listing every namespace.
-        matching = snapshot.pods("", selectors.from_labels(selector))
+        evidence = f"the closest match is {format_object_name(miss[0])}, with {format_labels(miss[1])}"
+        next_step = (
+            "if you meant that pod, select it",
+            kubectl_command(snapshot, "set selector", service, format_labels(miss[1])),
+        )
+    elif snapshot.has_fetched("Pod", namespace):  # Until then, a near miss may still avoid listing every namespace.
+        matching = snapshot.select_pods("", selectors.from_labels(selector))
         if others := sorted({meta.namespace(pod) for pod in matching} - {namespace}):
-            evidence = f"pods in {listed(others)} match it, but a Service selects only in its own namespace"
-    return [Finding(Reason.SELECTOR, subject(service), cause, (evidence,), *next_step)]
+            evidence = f"pods in {format_list(others)} match it, but a Service selects only in its own namespace"
+    return [Finding(FindingReason.SELECTOR, format_object_name(service), cause, (evidence,), *next_step)]
 
 
 def _near_miss(
@@ -242,13 +277,15 @@ def _near_miss(
     corrected = []
     for key, value in selector.items():
         rest = {each: selector[each] for each in selector if each != key}
-        known = snapshot.cached(("label values", namespace, key), partial(Names, values.get(key, ())))
-        if near := nearest(value, [each for each in known.around(value.lower()).values() if each != value]):
+        known = snapshot.cached(("label values", namespace, key), partial(NameIndex, values.get(key, ())))
+        if near := closest_name(
+            value, [each for each in known.similar_candidates(value.lower()).values() if each != value]
+        ):
             corrected.append(rest | {key: near})
         corrected += [rest | {other: value} for other in values if other != key and value in values[other]]
     corrected += [{each: selector[each] for each in selector if each != key} for key in selector]
     for labels in filter(None, corrected):
-        for pod in snapshot.pods(namespace, selectors.from_labels(labels)):
-            if not pod_rules.is_over(pod):
+        for pod in snapshot.select_pods(namespace, selectors.from_labels(labels)):
+            if not pod_rules.is_finished(pod):
                 return pod, {key: meta.labels(pod)[key] for key in (*selector, *labels) if key in meta.labels(pod)}
     return None

@@ -4,92 +4,108 @@ from __future__ import annotations
 
 from argosy.objects import conditions, meta, selectors
 from argosy.objects.types import JsonObject
-from argosy.why.explanation import Finding, Reason
+from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import creation
 from argosy.why.rules import pod as pod_rules
-from argosy.why.rules.phrases import Verdict, about, count, last_message, merge_patch, pairs, subject
-from argosy.why.snapshot import Snapshot, kind_of
+from argosy.why.rules.phrases import (
+    RuleResult,
+    format_labels,
+    format_object_name,
+    kubectl_command,
+    last_event_message,
+    merge_patch_command,
+    pluralize,
+)
+from argosy.why.snapshot import Snapshot, object_kind
 
 
 def _labels(workload: JsonObject) -> str:
     selector = meta.spec(workload).get("selector")
-    is_plain = kind_of(workload) == "ReplicationController"
-    return str(selectors.from_labels(selector) if is_plain else selectors.from_object(selector))
+    is_plain = object_kind(workload) == "ReplicationController"
+    return str(selectors.from_labels(selector) if is_plain else selectors.from_label_selector(selector))
 
 
-def _refusal(snapshot: Snapshot, workload: JsonObject, creators: list[JsonObject]) -> list[Finding]:
+def _create_failures(snapshot: Snapshot, workload: JsonObject, creators: list[JsonObject]) -> list[Finding]:
     """Return why a workload's creates are rejected. `creators` holds the workload itself or its ReplicaSets."""
     for each in creators:
         message = (conditions.get(each, "ReplicaFailure") or {}).get("message")
-        if not message and kind_of(each) != "ReplicaSet":
-            events = snapshot.events(each, "FailedCreate", "SuccessfulCreate")
+        if not message and object_kind(each) != "ReplicaSet":
+            events = snapshot.events_for(each, "FailedCreate", "SuccessfulCreate")
             # Pods are created concurrently, so one pod's failure may be listed before another's success.
             newest = [event for event in events if event.get("lastTimestamp") == events[-1].get("lastTimestamp")]
             message = next((event.get("message") for event in newest if event["reason"] == "FailedCreate"), "")
         if message:
-            return [creation.finding(snapshot, workload, str(message))]
+            return [creation.explain_create_failure(snapshot, workload, str(message))]
     return []
 
 
-def _unattended(snapshot: Snapshot, workload: JsonObject) -> Finding:
-    evidence = (f"it was created {snapshot.age(meta.metadata(workload).get('creationTimestamp'))} ago",)
-    next_step = "if this persists, check that the controllers are running", snapshot.argosy("status")
+def _not_yet_reconciled(snapshot: Snapshot, workload: JsonObject) -> Finding:
+    evidence = (f"it was created {snapshot.format_age(meta.metadata(workload).get('creationTimestamp'))} ago",)
+    next_step = "if this persists, check that the controllers are running", snapshot.argosy_command("status")
     return Finding(
-        Reason.IN_PROGRESS, subject(workload), "its controller has not acted on it yet", evidence, *next_step
+        FindingReason.IN_PROGRESS,
+        format_object_name(workload),
+        "its controller has not acted on it yet",
+        evidence,
+        *next_step,
     )
 
 
-def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
+def diagnose_workload(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
     """Diagnose a workload that keeps a number of pods running."""
-    kind, status, labels = kind_of(workload), meta.status(workload), _labels(workload)
-    creators = snapshot.owned(workload, "ReplicaSet", labels) if kind == "Deployment" else [workload]
-    pods = [pod for each in creators for pod in snapshot.owned(each, "Pod", labels)]
+    kind, status, labels = object_kind(workload), meta.status(workload), _labels(workload)
+    creators = snapshot.owned_by(workload, "ReplicaSet", labels) if kind == "Deployment" else [workload]
+    pods = [pod for each in creators for pod in snapshot.owned_by(each, "Pod", labels)]
     is_daemon = kind == "DaemonSet"
     wanted = status.get("desiredNumberScheduled", 0) if is_daemon else meta.spec(workload).get("replicas", 1)
-    live = [pod for pod in pods if not pod_rules.is_over(pod)]
+    live = [pod for pod in pods if not pod_rules.is_finished(pod)]
     ready = sum(map(pod_rules.is_ready, live))
-    if not pods and not snapshot.knows("Pod", meta.namespace(workload), labels=labels):
+    if not pods and not snapshot.has_fetched("Pod", meta.namespace(workload), labels=labels):
         ready = status.get("numberReady" if is_daemon else "readyReplicas", 0)
     updated = status.get("updatedNumberScheduled" if is_daemon else "updatedReplicas", 0)
-    is_rolling = _rolls_by_itself(workload) and (updated < wanted or status.get("replicas", 0) > updated)
-    summary = f"{ready} of {count(wanted, 'pod')} ready" if wanted or ready else "it has 0 desired pods"
+    is_rolling = _has_automatic_rollout(workload) and (updated < wanted or status.get("replicas", 0) > updated)
+    summary = f"{ready} of {pluralize(wanted, 'pod')} ready" if wanted or ready else "it has 0 desired pods"
     # Terminated pods have been or will be replaced, so they matter only while pods are missing.
-    found = pod_rules.of_many(snapshot, live if len(live) >= wanted else pods)
+    found = pod_rules.diagnose_pods(snapshot, live if len(live) >= wanted else pods)
     if kind == "StatefulSet" and is_rolling:
         found = _outdated(snapshot, workload, live) or found
     if len(live) < wanted or is_rolling:
-        found = [*_refusal(snapshot, workload, creators), *found]
+        found = [*_create_failures(snapshot, workload, creators), *found]
     if is_rolling and ready and status.get("replicas", 0) > updated:
-        summary += f", but the rollout is not complete: {count(status['replicas'] - updated, 'old pod')} left"
+        summary += f", but the rollout is not complete: {pluralize(status['replicas'] - updated, 'old pod')} left"
     if (conditions.get(workload, "Progressing") or {}).get("reason") == "ProgressDeadlineExceeded":
         summary += "; its progress deadline has passed"
     if meta.spec(workload).get("paused") and (is_rolling or ready < wanted):
-        next_step = "resume the rollout", about(snapshot, "rollout resume", workload)
-        found.append(Finding(Reason.SUSPENDED, subject(workload), "its rollout is paused", (), *next_step))
+        next_step = "resume the rollout", kubectl_command(snapshot, "rollout resume", workload)
+        found.append(
+            Finding(FindingReason.SUSPENDED, format_object_name(workload), "its rollout is paused", (), *next_step)
+        )
     if found:
-        return Verdict(summary, found)
+        return RuleResult(summary, found)
     if status.get("observedGeneration", 0) < meta.generation(workload):
-        return Verdict(summary, [_unattended(snapshot, workload)])
+        return RuleResult(summary, [_not_yet_reconciled(snapshot, workload)])
     if ready < wanted or is_rolling:
         next_step = (
             "watch its pods",
-            snapshot.kubectl(meta.namespace(workload), "get", "pods", "-l", labels, "--watch"),
+            snapshot.kubectl_command(meta.namespace(workload), "get", "pods", "-l", labels, "--watch"),
         )
         cause = (
             "its pods are still being replaced"
             if ready >= wanted
             else "some of its pods are not created or not ready yet"
         )
-        return Verdict(summary, [Finding(Reason.IN_PROGRESS, subject(workload), cause, (), *next_step)])
+        return RuleResult(
+            summary, [Finding(FindingReason.IN_PROGRESS, format_object_name(workload), cause, (), *next_step)]
+        )
     if is_daemon and not wanted:
-        return Verdict("it has no pods", [_no_node(snapshot, workload)])
-    return Verdict(summary)
+        return RuleResult("it has no pods", [_no_node(snapshot, workload)])
+    return RuleResult(summary)
 
 
-def _rolls_by_itself(workload: JsonObject) -> bool:
+def _has_automatic_rollout(workload: JsonObject) -> bool:
     strategy = meta.spec(workload).get("updateStrategy") or {}
     is_held = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get("partition")
-    return kind_of(workload) in ("Deployment", "StatefulSet", "DaemonSet") and not is_held
+    return object_kind(workload) in ("Deployment", "StatefulSet", "DaemonSet") and not is_held
 
 
 def _outdated(snapshot: Snapshot, stateful_set: JsonObject, pods: list[JsonObject]) -> list[Finding]:
@@ -101,64 +117,82 @@ def _outdated(snapshot: Snapshot, stateful_set: JsonObject, pods: list[JsonObjec
     for pod in broken[:1]:
         if meta.labels(pod).get("controller-revision-hash") != revision:
             cause = "it uses an old template, and a StatefulSet does not replace pods while one is not ready"
-            evidence = tuple(each.cause for each in pod_rules.of_many(snapshot, [pod]))
-            next_step = "delete the pod so that it is recreated from the new template", about(snapshot, "delete", pod)
-            return [Finding(Reason.FAILED, subject(pod), cause, evidence, *next_step)]
+            evidence = tuple(each.cause for each in pod_rules.diagnose_pods(snapshot, [pod]))
+            next_step = (
+                "delete the pod so that it is recreated from the new template",
+                kubectl_command(snapshot, "delete", pod),
+            )
+            return [Finding(FindingReason.FAILED, format_object_name(pod), cause, evidence, *next_step)]
     return []
 
 
 def _no_node(snapshot: Snapshot, daemon_set: JsonObject) -> Finding:
     wanted = meta.spec(meta.spec(daemon_set).get("template") or {}).get("nodeSelector")
-    evidence = (f"its nodeSelector is {pairs(wanted)}" if wanted else "",)
+    evidence = (f"its nodeSelector is {format_labels(wanted)}" if wanted else "",)
     advice = "compare its nodeSelector, affinity and tolerations with the nodes"
-    command = snapshot.kubectl("", "get", "nodes", "--show-labels")
-    return Finding(Reason.UNSCHEDULABLE, subject(daemon_set), "no node is eligible for it", evidence, advice, command)
+    command = snapshot.kubectl_command("", "get", "nodes", "--show-labels")
+    return Finding(
+        FindingReason.UNSCHEDULABLE,
+        format_object_name(daemon_set),
+        "no node is eligible for it",
+        evidence,
+        advice,
+        command,
+    )
 
 
 def _suspended(snapshot: Snapshot, obj: JsonObject) -> Finding:
-    command = merge_patch(snapshot, obj, {"spec": {"suspend": False}})
-    return Finding(Reason.SUSPENDED, subject(obj), "it is suspended", (), "resume it", command)
+    command = merge_patch_command(snapshot, obj, {"spec": {"suspend": False}})
+    return Finding(FindingReason.SUSPENDED, format_object_name(obj), "it is suspended", (), "resume it", command)
 
 
-def judge_job(snapshot: Snapshot, job: JsonObject) -> Verdict:
+def diagnose_job(snapshot: Snapshot, job: JsonObject) -> RuleResult:
     status = meta.status(job)
     if conditions.is_true(job, "Complete") or conditions.is_true(job, "SuccessCriteriaMet"):
-        return Verdict("it is complete")
-    pods = snapshot.owned(job, "Pod", _labels(job))
+        return RuleResult("it is complete")
+    pods = snapshot.owned_by(job, "Pod", _labels(job))
     for type_ in ("Failed", "FailureTarget"):
         if conditions.is_true(job, type_):
             end = conditions.get(job, type_) or {}
             next_step = (
                 "a failed Job does not run again: delete it and apply it again",
-                about(snapshot, "delete", job),
+                kubectl_command(snapshot, "delete", job),
             )
             evidence = (str(end.get("message") or ""),)
             gave_up = Finding(
-                Reason.FAILED, subject(job), f"it has given up: {end.get('reason')}", evidence, *next_step
+                FindingReason.FAILED,
+                format_object_name(job),
+                f"it has given up: {end.get('reason')}",
+                evidence,
+                *next_step,
             )
-            return Verdict(f"it failed: {end.get('reason')}", pod_rules.of_many(snapshot, pods) or [gave_up])
+            return RuleResult(f"it failed: {end.get('reason')}", pod_rules.diagnose_pods(snapshot, pods) or [gave_up])
     if meta.spec(job).get("suspend"):
-        return Verdict("it is not running", [_suspended(snapshot, job)], may_be_meant=True)
-    live = [pod for pod in pods if not pod_rules.is_over(pod)]
+        return RuleResult("it is not running", [_suspended(snapshot, job)], may_be_intentional=True)
+    live = [pod for pod in pods if not pod_rules.is_finished(pod)]
     summary = f"{len(live)} active, {status.get('succeeded', 0)} succeeded, {status.get('failed', 0)} failed"
-    is_running = bool(live) and all(pod_rules.is_well(pod, snapshot.now) for pod in live)
-    found = [] if is_running else pod_rules.of_many(snapshot, pods)
+    is_running = bool(live) and all(pod_rules.is_healthy(pod, snapshot.now) for pod in live)
+    found = [] if is_running else pod_rules.diagnose_pods(snapshot, pods)
     if not live:
-        found = [*_refusal(snapshot, job, [job]), *found]
-    return Verdict(summary, found if found or status.get("startTime") else [_unattended(snapshot, job)])
+        found = [*_create_failures(snapshot, job, [job]), *found]
+    return RuleResult(summary, found if found or status.get("startTime") else [_not_yet_reconciled(snapshot, job)])
 
 
-def judge_cron_job(snapshot: Snapshot, cron_job: JsonObject) -> Verdict:
+def diagnose_cron_job(snapshot: Snapshot, cron_job: JsonObject) -> RuleResult:
     if meta.spec(cron_job).get("suspend"):
-        return Verdict("it is not starting Jobs", [_suspended(snapshot, cron_job)], may_be_meant=True)
-    if found := _refusal(snapshot, cron_job, [cron_job]):
-        return Verdict("it cannot create its Job", found)
-    jobs = sorted(snapshot.owned(cron_job, "Job"), key=lambda job: meta.metadata(job).get("creationTimestamp", ""))
+        return RuleResult("it is not starting Jobs", [_suspended(snapshot, cron_job)], may_be_intentional=True)
+    if found := _create_failures(snapshot, cron_job, [cron_job]):
+        return RuleResult("it cannot create its Job", found)
+    jobs = sorted(snapshot.owned_by(cron_job, "Job"), key=lambda job: meta.metadata(job).get("creationTimestamp", ""))
     if not jobs:
-        if said := last_message(snapshot, cron_job, "InvalidSchedule", "UnparseableSchedule", "UnknownTimeZone"):
-            next_step = "fix the schedule", about(snapshot, "edit", cron_job)
-            unusable = Finding(Reason.FAILED, subject(cron_job), "its schedule is invalid", (said,), *next_step)
-            return Verdict("it is not starting Jobs", [unusable])
-        return Verdict(f"it currently has no Jobs; its schedule is {meta.spec(cron_job).get('schedule')}")
-    last = judge_job(snapshot, jobs[-1])
-    return Verdict(f"{last.summary} (its last Job, {meta.name(jobs[-1])})", last.findings)
+        if message := last_event_message(
+            snapshot, cron_job, "InvalidSchedule", "UnparseableSchedule", "UnknownTimeZone"
+        ):
+            next_step = "fix the schedule", kubectl_command(snapshot, "edit", cron_job)
+            unusable = Finding(
+                FindingReason.FAILED, format_object_name(cron_job), "its schedule is invalid", (message,), *next_step
+            )
+            return RuleResult("it is not starting Jobs", [unusable])
+        return RuleResult(f"it currently has no Jobs; its schedule is {meta.spec(cron_job).get('schedule')}")
+    last = diagnose_job(snapshot, jobs[-1])
+    return RuleResult(f"{last.summary} (its last Job, {meta.name(jobs[-1])})", last.findings)

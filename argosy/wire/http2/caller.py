@@ -15,43 +15,43 @@ import ssl
 from collections.abc import AsyncIterator
 from typing import Any, Final
 
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.tasks import background
-from argosy.wire.http2.client_connection import ClientCall, ClientConnection, Pings
+from argosy.wire.http2.client_connection import ClientCall, ClientConnection, PingPolicy
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
-from argosy.wire.http2.exchange import Exchange
-from argosy.wire.http2.headers import AnswerPart, Fields, grpc_answer, grpc_request
-from argosy.wire.http2.server import identify
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.http2.exchange import Http2Stream
+from argosy.wire.http2.headers import HeaderFields, ResponseHeaders, encode_request_headers, parse_response_headers
+from argosy.wire.http2.server import load_certificate
+from argosy.wire.renewed_tls import ReloadingTlsContext
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, Metadata, RpcError, Tls, requests_failed
 
-CONNECT_S: Final = 5.0
+CONNECT_TIMEOUT_S: Final = 5.0
 """The connect timeout. It is short so that an attempt lost in a partition ends soon after that heals."""
-PAUSE_S: Final = 0.1
-MAX_PAUSE_S: Final = 1.0
-_MAX_HEADS: Final = 64
+INITIAL_BACKOFF_S: Final = 0.1
+MAX_BACKOFF_S: Final = 1.0
+_MAX_CACHED_HEADERS: Final = 64
 
 
-class Caller(ConnectionOwner):
+class Http2Channel(ConnectionOwner):
     """An `argosy.wire.rpc.Channel` on Argosy's own HTTP/2 stack."""
 
     def __init__(self, address: str, tls: Tls | None) -> None:
         """`address` is `host:port` or `unix:PATH`. Raises ssl.SSLError if the TLS credentials are unusable."""
         super().__init__()
         self._address = address
-        self._context = client_context(tls) if tls is not None else None
+        self._context = client_tls_context(tls) if tls is not None else None
         name = "localhost" if address.startswith("unix:") else address
         self._authority = (tls.server_name if tls is not None else "") or name
         # These are containerd and KMS plugins. The kernel reports their exit, so pings are hardly needed.
-        self._pings = Pings(are_rare=address.startswith("unix:") and tls is None)
+        self._pings = PingPolicy(are_rare=address.startswith("unix:") and tls is None)
         self._connection: ClientConnection | None = None
         self._attempt: asyncio.Task[None] | None = None
         self._failure = ""
         """Why the last attempt to connect failed; empty when it did not."""
-        self._pause_s = PAUSE_S
-        self._pause_ends_s = 0.0
-        self._heads: dict[tuple[str, float | None], bytes] = {}
+        self._backoff_s = INITIAL_BACKOFF_S
+        self._backoff_ends_s = 0.0
+        self._header_cache: dict[tuple[str, float | None], bytes] = {}
 
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
@@ -61,16 +61,16 @@ class Caller(ConnectionOwner):
             text = f"Sent message larger than max ({len(request)} vs. {MAX_MESSAGE_BYTES})"
             raise RpcError(Code.RESOURCE_EXHAUSTED, text)
         connection = self._connection
-        if connection is None or not connection.takes_calls or connection.is_full:
-            connection = await self._within(timeout_s)
-        call, loop = connection.begin(), connection.loop
-        call.ask(self._head(method, timeout_s, metadata), request)
+        if connection is None or not connection.accepts_calls or connection.is_full:
+            connection = await self._get_connection_within(timeout_s)
+        call, loop = connection.new_call(), connection.loop
+        call.send_unary_request(self._request_headers(method, timeout_s, metadata), request)
         timer = loop.call_later(timeout_s, _expire, call, connection, loop.time()) if timeout_s is not None else None
         try:
-            answer = await call.next()
-            if answer is None or await call.next() is not None:
+            response = await call.next_message()
+            if response is None or await call.next_message() is not None:
                 raise RpcError(Code.INTERNAL, "expected exactly one response message")
-            return answer
+            return response
         finally:
             call.stop()
             if timer is not None:
@@ -80,16 +80,16 @@ class Caller(ConnectionOwner):
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
     ) -> AsyncIterator[bytes]:
         """Make a streaming call and yield its responses. Raises RpcError if the call fails."""
-        connection = await self._usable()
-        call, sender = connection.begin(), None
-        head = self._head(method, None, metadata)
+        connection = await self._get_connection()
+        call, sender = connection.new_call(), None
+        head = self._request_headers(method, None, metadata)
         if isinstance(requests, bytes):
-            call.ask(head, requests)
+            call.send_unary_request(head, requests)
         else:
-            call.open(head)
+            call.send_headers(head)
             sender = background.spawn(_send(call, requests), "request stream")
         try:
-            while (message := await call.next()) is not None:
+            while (message := await call.next_message()) is not None:
                 yield message
         finally:
             call.stop()
@@ -108,55 +108,57 @@ class Caller(ConnectionOwner):
 
     # ConnectionOwner
 
-    def read(self, fields: Fields) -> AnswerPart:
-        return grpc_answer(fields)
+    def parse_headers(self, fields: HeaderFields) -> ResponseHeaders:
+        return parse_response_headers(fields)
 
-    def accept(self, connection: Connection, stream_id: int, head: Any) -> Exchange | bytes:
+    def accept_stream(self, connection: Connection, stream_id: int, headers: Any) -> Http2Stream | bytes:
         raise NotImplementedError("a server cannot open streams")
 
-    def watch_over(self) -> None:
+    def start_liveness_checks(self) -> None:
         self._checking = None
         if self.connections:
-            super().watch_over()
+            super().start_liveness_checks()
 
     # Connecting
 
-    def _head(self, method: str, timeout_s: float | None, metadata: Metadata | None) -> bytes:
+    def _request_headers(self, method: str, timeout_s: float | None, metadata: Metadata | None) -> bytes:
         key = (method, timeout_s)
-        found = self._heads.get(key) if not metadata else None
+        found = self._header_cache.get(key) if not metadata else None
         if found is None:
             secure = self._context is not None
-            found = grpc_request(method, self._authority, secure=secure, timeout_s=timeout_s, metadata=metadata or {})
-            if not metadata and len(self._heads) < _MAX_HEADS:
-                self._heads[key] = found
+            found = encode_request_headers(
+                method, self._authority, secure=secure, timeout_s=timeout_s, metadata=metadata or {}
+            )
+            if not metadata and len(self._header_cache) < _MAX_CACHED_HEADERS:
+                self._header_cache[key] = found
         return found
 
-    async def _within(self, timeout_s: float | None) -> ClientConnection:
-        """Return `_usable()` within the timeout. Raises RpcError if that fails or takes too long."""
+    async def _get_connection_within(self, timeout_s: float | None) -> ClientConnection:
+        """Return `_get_connection()` within the timeout. Raises RpcError if that fails or takes too long."""
         try:
             async with asyncio.timeout(timeout_s):
-                return await self._usable()
+                return await self._get_connection()
         except TimeoutError:
             raise RpcError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded") from None
 
-    async def _usable(self) -> ClientConnection:
+    async def _get_connection(self) -> ClientConnection:
         """Return a connection with room for another call. Raises RpcError if closed or unable to connect."""
         while True:
             connection = self._connection
             if self.stopping:
                 raise RpcError(Code.CANCELLED, "the channel is closed")
-            if connection is None or not connection.takes_calls:
-                await self._connected()
+            if connection is None or not connection.accepts_calls:
+                await self._ensure_connected()
             elif connection.is_full:
-                await connection.room()
+                await connection.wait_for_capacity()
             else:
                 return connection
 
-    async def _connected(self) -> None:
+    async def _ensure_connected(self) -> None:
         """Connect, sharing one attempt among concurrent callers. Raises RpcError on failure or during backoff."""
         loop = asyncio.get_running_loop()
         if self._attempt is None:
-            if self._failure and loop.time() < self._pause_ends_s:
+            if self._failure and loop.time() < self._backoff_ends_s:
                 raise RpcError(Code.UNAVAILABLE, self._failure)
             self._attempt = background.spawn(self._connect(), "connect")
         await asyncio.wait((self._attempt,))
@@ -166,15 +168,15 @@ class Caller(ConnectionOwner):
     async def _connect(self) -> None:
         loop = asyncio.get_running_loop()
         try:
-            async with asyncio.timeout(CONNECT_S):
+            async with asyncio.timeout(CONNECT_TIMEOUT_S):
                 self._connection = await self._dial(loop)
-            self._failure, self._pause_s = "", PAUSE_S
+            self._failure, self._backoff_s = "", INITIAL_BACKOFF_S
             if self._checking is None:
-                self.watch_over()
+                self.start_liveness_checks()
         except (OSError, TimeoutError) as error:
-            self._failure = f"failed to connect to {self._address}: {message_of(error)}"
-            self._pause_ends_s = loop.time() + self._pause_s
-            self._pause_s = min(2 * self._pause_s, MAX_PAUSE_S)
+            self._failure = f"failed to connect to {self._address}: {describe_error(error)}"
+            self._backoff_ends_s = loop.time() + self._backoff_s
+            self._backoff_s = min(2 * self._backoff_s, MAX_BACKOFF_S)
         finally:
             self._attempt = None
 
@@ -214,21 +216,21 @@ def _keep_alive(transport: asyncio.BaseTransport) -> None:
 async def _send(call: ClientCall, requests: AsyncIterator[bytes]) -> None:
     try:
         async for request in requests:
-            call.say(request)
-            await call.sent()
-        call.hush()
+            call.send_message(request)
+            await call.drain()
+        call.close_send()
     except Exception as error:
-        call.conclude(requests_failed(error))
+        call.end_call(requests_failed(error))
 
 
 def _expire(call: ClientCall, connection: ClientConnection, since_s: float) -> None:
     call.fail(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
-    connection.doubt(since_s)
+    connection.probe_after_timeout(since_s)
 
 
-def client_context(tls: Tls) -> ssl.SSLContext:
+def client_tls_context(tls: Tls) -> ssl.SSLContext:
     """Build a client's TLS context. Raises ssl.SSLError if the credentials are unusable."""
-    context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = ReloadingTlsContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     # As in grpcio, trust a configured CA even if it is an intermediate.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
@@ -238,5 +240,5 @@ def client_context(tls: Tls) -> ssl.SSLContext:
         context.load_default_certs()
     context.set_alpn_protocols(["h2"])
     if tls.certificate:
-        identify(context, tls)
+        load_certificate(context, tls)
     return context

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Final
 
 from argosy.wire.http2 import frames
 from argosy.wire.http2.connection import Connection
-from argosy.wire.http2.exchange import Exchange
+from argosy.wire.http2.exchange import Http2Stream
 from argosy.wire.http2.frames import Http2Error
-from argosy.wire.http2.headers import AnswerPart, HeadTooLong
+from argosy.wire.http2.headers import HeadersTooLarge, ResponseHeaders
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
 
 if TYPE_CHECKING:
@@ -22,12 +22,12 @@ if TYPE_CHECKING:
 
 WINDOW_BYTES: Final = 4 << 20
 """How much of a response the server may send before the caller reads it."""
-CALLS_AT_ONCE: Final = 16
+MAX_CALLS_PER_WRITE: Final = 16
 """The most calls batched into one write. Smaller batches cost more in system calls than they save in latency."""
 MAX_STREAM_ID: Final = (1 << 31) - 1
-DOUBT_S: Final = 1.0
+PING_TIMEOUT_S: Final = 1.0
 """How long a server has to respond to a ping after it was silent for a call's whole timeout."""
-RARE_PINGS_S: Final = 305.0
+RARE_PING_INTERVAL_S: Final = 305.0
 _PREFIX_BYTES: Final = 5
 _RESETS: Final = {
     frames.REFUSED_STREAM: Code.UNAVAILABLE,
@@ -35,7 +35,7 @@ _RESETS: Final = {
     frames.ENHANCE_YOUR_CALM: Code.RESOURCE_EXHAUSTED,
 }
 """The status for each RST_STREAM code (gRPC's `PROTOCOL-HTTP2.md`, Errors). All others are INTERNAL."""
-_HTTP: Final = {
+_CODE_BY_HTTP_STATUS: Final = {
     b"400": Code.INTERNAL,
     b"401": Code.UNAUTHENTICATED,
     b"403": Code.PERMISSION_DENIED,
@@ -47,7 +47,7 @@ _HTTP: Final = {
 }
 
 
-class ClientCall(Exchange):
+class ClientCall(Http2Stream):
     """One outgoing call, with its requests, its responses and its final status."""
 
     _connection: ClientConnection
@@ -64,7 +64,7 @@ class ClientCall(Exchange):
         self._error: RpcError | None = None
         self._changed: asyncio.Future[None] | None = None
 
-    async def next(self) -> bytes | None:
+    async def next_message(self) -> bytes | None:
         """Return the next response message, or None after the last. Raises RpcError if the call failed."""
         while not self._messages:
             if self._is_over:
@@ -75,18 +75,18 @@ class ClientCall(Exchange):
             await self._changed
         message = self._messages.popleft()
         self._held_bytes -= len(message)
-        self.credit()
+        self.replenish_window()
         return message
 
     # Sending
 
-    def ask(self, head: bytes, message: bytes) -> None:
+    def send_unary_request(self, headers: bytes, message: bytes) -> None:
         """Send the headers and the only request message, in one write if flow control allows."""
         connection, size = self._connection, len(message) + _PREFIX_BYTES
         if size > connection.max_frame_bytes or size > connection.window or size > self.window:
-            self.open(head)
-            self.say(message)
-            self.hush()
+            self.send_headers(headers)
+            self.send_message(message)
+            self.close_send()
             return
         connection.window -= size
         self._answered = True
@@ -94,24 +94,24 @@ class ClientCall(Exchange):
         connection.write(
             b"".join(
                 (
-                    *(len(head).to_bytes(3, "big"), b"\1\4", number, head),
+                    *(len(headers).to_bytes(3, "big"), b"\1\4", number, headers),
                     *(size.to_bytes(3, "big"), b"\0\1", number, b"\0", len(message).to_bytes(4, "big"), message),
                 )
             )
         )
-        connection.asked()
+        connection.flush_if_batch_full()
 
-    def open(self, head: bytes) -> None:
+    def send_headers(self, headers: bytes) -> None:
         connection = self._connection
-        connection.write(frames.header_block(self.id, 0, head, connection.max_frame_bytes))
+        connection.write(frames.encode_header_block(self.id, 0, headers, connection.max_frame_bytes))
 
-    def say(self, message: bytes) -> None:
+    def send_message(self, message: bytes) -> None:
         if not self._answered:
-            self.queue(b"\0" + len(message).to_bytes(4, "big") + message)
+            self.queue_data(b"\0" + len(message).to_bytes(4, "big") + message)
 
-    def hush(self) -> None:
+    def close_send(self) -> None:
         """Half-close the stream, because no more requests follow."""
-        self.end(frames.frame(frames.DATA, frames.END_STREAM, self.id))
+        self.end_stream(frames.encode_frame(frames.DATA, frames.END_STREAM, self.id))
 
     def finish(self) -> None:
         """Record that the last request has been sent."""
@@ -123,9 +123,9 @@ class ClientCall(Exchange):
         self.receive_window -= len(data)
         if self.receive_window < 0:
             raise Http2Error(frames.FLOW_CONTROL_ERROR, "the stream's flow control window was exceeded")
-        self.take(data, end)
+        self.consume_data(data, end)
 
-    def take(self, data: bytes, end: bool) -> None:
+    def consume_data(self, data: bytes, end: bool) -> None:
         self._ended = end
         content: bytes | bytearray = data
         if self._partial:
@@ -154,39 +154,40 @@ class ClientCall(Exchange):
         if end:
             self.fail(Code.INTERNAL, "the response ended without a status")
             return
-        self.credit()
+        self.replenish_window()
         if self._messages:
             self._notify()
 
-    def credit(self) -> None:
+    def replenish_window(self) -> None:
         """Extend the receive window. Only complete unread messages count against it, so a large one can finish."""
         size = WINDOW_BYTES - self._held_bytes - self.receive_window
         if self.receive_window < frames.DEFAULT_WINDOW_BYTES // 2 and size > 0 and not self._ended:
             self.receive_window += size
-            self._connection.write(frames.window_update(self.id, size))
+            self._connection.write(frames.encode_window_update(self.id, size))
 
-    def hear(self, part: AnswerPart, end: bool) -> None:
+    def receive_headers(self, part: ResponseHeaders, end: bool) -> None:
         """Handle a header block: the response's headers, its trailers, or a trailers-only response."""
         self._ended = end
         if not end and part.status in (b"200", b""):
             return
         if part.code is None:  # A proxy's error page may follow, which is not a gRPC message.
             self.fail(
-                _HTTP.get(part.status, Code.UNKNOWN), f"expected a gRPC response, got HTTP {part.status.decode()}"
+                _CODE_BY_HTTP_STATUS.get(part.status, Code.UNKNOWN),
+                f"expected a gRPC response, got HTTP {part.status.decode()}",
             )
         elif part.code:
-            self.conclude(RpcError(Code(part.code), part.message, part.metadata))
+            self.end_call(RpcError(Code(part.code), part.message, part.metadata))
         elif self._partial:
             self.fail(Code.INTERNAL, "the response ended in the middle of a message")
         else:
-            self.conclude(None)
+            self.end_call(None)
 
-    def reset(self, code: int) -> None:
+    def handle_reset(self, code: int) -> None:
         """Fail the call because the server sent RST_STREAM."""
         self._answered = self._ended = True
         self.fail(_RESETS.get(code, Code.INTERNAL), f"the server reset the call with code {code}")
 
-    def drop(self) -> None:
+    def abandon(self) -> None:
         self._answered = self._ended = True
         self.fail(Code.UNAVAILABLE, "the connection was lost")
 
@@ -195,9 +196,9 @@ class ClientCall(Exchange):
             self.fail(Code.CANCELLED, "the channel is closed")
 
     def fail(self, code: Code, text: str) -> None:
-        self.conclude(RpcError(code, text))
+        self.end_call(RpcError(code, text))
 
-    def conclude(self, error: RpcError | None) -> None:
+    def end_call(self, error: RpcError | None) -> None:
         """End the call, and reset the stream if it is still open."""
         if self._is_over:
             return
@@ -206,9 +207,9 @@ class ClientCall(Exchange):
         if not (self._answered and self._ended):
             self._answered = self._ended = True
             self._pending.clear()
-            self._connection.write(frames.reset(self.id, frames.CANCEL))
-            self.wake()
-        self._connection.finished(self)
+            self._connection.write(frames.encode_rst_stream(self.id, frames.CANCEL))
+            self.wake_sender()
+        self._connection.remove_stream(self)
         self._notify()
 
     def _notify(self) -> None:
@@ -217,25 +218,25 @@ class ClientCall(Exchange):
 
 
 @dataclass
-class Pings:
+class PingPolicy:
     """The ping policy that all connections to one server share."""
 
     are_rare: bool
-    """Whether to ping only every `RARE_PINGS_S`, which is all that gRPC servers allow by default. At the fourth ping
-    in one silence they end all calls.
+    """Whether to ping only every `RARE_PING_INTERVAL_S`, which is all that gRPC servers allow by default. At the
+    fourth ping in one silence they end all calls.
     """
 
 
 class ClientConnection(Connection):
     """A client's connection, which reuses the framing and flow control of the server's `Connection`."""
 
-    def __init__(self, service: ConnectionOwner, pings: Pings) -> None:
+    def __init__(self, service: ConnectionOwner, pings: PingPolicy) -> None:
         super().__init__(service)
         self._pings = pings
-        self._greeted = True
-        self._most_streams = MAX_STREAM_ID
+        self._preface_received = True
+        self._max_streams = MAX_STREAM_ID
         self._waiting_calls: deque[asyncio.Future[None]] = deque()
-        self._doubted = False
+        self._probing = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.write(frames.PREFACE)
@@ -243,47 +244,47 @@ class ClientConnection(Connection):
 
     def connection_lost(self, error: Exception | None) -> None:
         super().connection_lost(error)
-        self._let_in(len(self._waiting_calls))
+        self._wake_waiting_calls(len(self._waiting_calls))
 
     @property
-    def takes_calls(self) -> bool:
+    def accepts_calls(self) -> bool:
         return not self._closing and self._last_stream_id < MAX_STREAM_ID - 2
 
     @property
     def is_full(self) -> bool:
         """Whether the server's limit on concurrent streams is reached."""
-        return len(self._streams) >= self._most_streams
+        return len(self._streams) >= self._max_streams
 
-    async def room(self) -> None:
+    async def wait_for_capacity(self) -> None:
         """Wait until a call or the connection ends."""
-        place: asyncio.Future[None] = self.loop.create_future()
-        self._waiting_calls.append(place)
-        await place
+        waiter: asyncio.Future[None] = self.loop.create_future()
+        self._waiting_calls.append(waiter)
+        await waiter
 
-    def begin(self) -> ClientCall:
+    def new_call(self) -> ClientCall:
         """Allocate a stream for a new call, without sending anything yet."""
         self._last_stream_id += 2 if self._last_stream_id else 1
         call = ClientCall(self, self._last_stream_id)
         self._streams[call.id] = call
         return call
 
-    def asked(self) -> None:
+    def flush_if_batch_full(self) -> None:
         """Flush once enough calls are buffered, so that the server can work while this client writes more."""
-        if len(self._out) >= CALLS_AT_ONCE:
+        if len(self._out) >= MAX_CALLS_PER_WRITE:
             self._flush()
 
-    def finished(self, stream: Exchange) -> None:
-        super().finished(stream)
+    def remove_stream(self, stream: Http2Stream) -> None:
+        super().remove_stream(stream)
         if self._waiting_calls:
-            self._let_in(1)
+            self._wake_waiting_calls(1)
         if self._closing and not self._streams:
             self.close()
 
-    def _let_in(self, count: int) -> None:
+    def _wake_waiting_calls(self, count: int) -> None:
         while count and self._waiting_calls:
-            place = self._waiting_calls.popleft()
-            if not place.done():
-                place.set_result(None)
+            waiter = self._waiting_calls.popleft()
+            if not waiter.done():
+                waiter.set_result(None)
                 count -= 1
 
     def check_alive(self) -> None:
@@ -292,53 +293,53 @@ class ClientConnection(Connection):
             super().check_alive()
 
     @property
-    def silent_s(self) -> float:
-        return RARE_PINGS_S if self._pings.are_rare else super().silent_s
+    def ping_after_idle_s(self) -> float:
+        return RARE_PING_INTERVAL_S if self._pings.are_rare else super().ping_after_idle_s
 
-    def doubt(self, since_s: float) -> None:
+    def probe_after_timeout(self, since_s: float) -> None:
         """Handle a timed-out call. If nothing arrived since `since_s`, ping, and abort if the silence lasts."""
-        if self._heard_s > since_s or self._doubted or self._closing:
+        if self._last_received_s > since_s or self._probing or self._closing:
             return
-        self._doubted = True
-        self.write(frames.frame(frames.PING, 0, 0, b"argosy-2"))
-        self.loop.call_later(DOUBT_S, self._decide, self.loop.time())
+        self._probing = True
+        self.write(frames.encode_frame(frames.PING, 0, 0, b"argosy-2"))
+        self.loop.call_later(PING_TIMEOUT_S, self._abort_if_silent, self.loop.time())
 
-    def _decide(self, since_s: float) -> None:
-        self._doubted = False
-        if self._heard_s < since_s:
+    def _abort_if_silent(self, since_s: float) -> None:
+        self._probing = False
+        if self._last_received_s < since_s:
             self.abort()
 
     # Incoming frames
 
-    def _head(self, stream_id: int, flags: int, block: bytes) -> None:
+    def _handle_header_block(self, stream_id: int, flags: int, block: bytes) -> None:
         try:
-            part = self._heads.decode(block)
-        except HeadTooLong:
+            part = self._header_decoder.decode(block)
+        except HeadersTooLarge:
             raise Http2Error(frames.ENHANCE_YOUR_CALM, "the headers are too large") from None
         call = self._streams.get(stream_id)
         if isinstance(call, ClientCall):
-            call.hear(part, bool(flags & frames.END_STREAM))
+            call.receive_headers(part, bool(flags & frames.END_STREAM))
 
-    def _other(self, kind: int, flags: int, stream_id: int, payload: bytes) -> None:
+    def _handle_other_frame(self, kind: int, flags: int, stream_id: int, payload: bytes) -> None:
         if kind == frames.RST_STREAM:
             call = self._streams.get(stream_id)
             if isinstance(call, ClientCall):
-                call.reset(int.from_bytes(payload, "big"))
+                call.handle_reset(int.from_bytes(payload, "big"))
         elif kind == frames.GOAWAY:
             self._closing = True
             self._pings.are_rare |= payload[8:] == b"too_many_pings"
             last = int.from_bytes(payload[:4], "big") & MAX_STREAM_ID
             for number, stream in list(self._streams.items()):
                 if number > last:
-                    stream.drop()
+                    stream.abandon()
             if not self._streams:
                 self.close()
         else:
-            super()._other(kind, flags, stream_id, payload)
+            super()._handle_other_frame(kind, flags, stream_id, payload)
 
     def _settings(self, flags: int, payload: bytes) -> None:
         super()._settings(flags, payload)
         if not flags & frames.ACK:
-            self._most_streams = dict(frames.parse_settings(payload)).get(
-                frames.MAX_CONCURRENT_STREAMS, self._most_streams
+            self._max_streams = dict(frames.parse_settings(payload)).get(
+                frames.MAX_CONCURRENT_STREAMS, self._max_streams
             )

@@ -10,15 +10,15 @@ from argosy.wire.rpc import Code, RpcError
 _GZIP: Final = 16 + zlib.MAX_WBITS
 
 
-def unpack(data: bytes, most_bytes: int) -> bytes:
-    """Decompress a message. Raises RpcError if it is invalid, truncated or larger than `most_bytes`."""
+def decompress_message(data: bytes, max_bytes: int) -> bytes:
+    """Decompress a message. Raises RpcError if it is invalid, truncated or larger than `max_bytes`."""
     unpacker = zlib.decompressobj(_GZIP)
     try:
-        content = unpacker.decompress(data, most_bytes + 1)
+        content = unpacker.decompress(data, max_bytes + 1)
     except zlib.error as error:
         raise RpcError(Code.INTERNAL, f"the message is not valid gzip: {error}") from None
-    if len(content) > most_bytes:
-        text = f"Received message larger than max ({len(content)} or more vs. {most_bytes})"
+    if len(content) > max_bytes:
+        text = f"Received message larger than max ({len(content)} or more vs. {max_bytes})"
         raise RpcError(Code.RESOURCE_EXHAUSTED, text)
     if not unpacker.eof:
         raise RpcError(Code.INTERNAL, "the gzip message is truncated")

@@ -1,6 +1,6 @@
 """One client's HTTP/2 connection: its frames, its settings, flow control in both directions, and its streams.
 
-asyncio feeds it bytes, and its owner (`connection_owner`) creates an `Exchange` for each new stream: a call for a
+asyncio feeds it bytes, and its owner (`connection_owner`) creates an `Http2Stream` for each new stream: a call for a
 gRPC server, or a request for the API server's REST port. `client_connection` reuses it for the client side.
 
 Everything that a client can grow is bounded: running and finishing calls, header blocks and unsent responses. A
@@ -19,18 +19,23 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from argosy import logs
 from argosy.wire.http2 import frames
-from argosy.wire.http2.exchange import GATHERED_BYTES, Exchange
+from argosy.wire.http2.exchange import WRITE_BATCH_BYTES, Http2Stream
 from argosy.wire.http2.frames import Http2Error
-from argosy.wire.http2.headers import MAX_HEADER_LIST_BYTES, HeadDecoder, HeadTooLong, refusal
-from argosy.wire.http2.window_probes import WindowProbes
+from argosy.wire.http2.headers import (
+    MAX_HEADER_LIST_BYTES,
+    CachingHeaderDecoder,
+    HeadersTooLarge,
+    encode_error_response,
+)
+from argosy.wire.http2.window_probes import BdpPingDelayer
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
 if TYPE_CHECKING:
     from argosy.wire.http2.connection_owner import ConnectionOwner
 
-MAX_LONG: Final = 8
+MAX_LARGE_REQUESTS: Final = 8
 """How many of a client's calls may be sending a first message larger than the initial window. Others wait."""
-MAX_LONG_ANSWERS: Final = 4
+MAX_LARGE_RESPONSES: Final = 4
 """How many calls with large responses (`Methods.long`) a client may have in flight. Others wait until it has read a
 response.
 """
@@ -41,14 +46,14 @@ MAX_UNSENT_BYTES: Final = 64 << 20
 WRITE_BUFFER_BYTES: Final = 1 << 20
 MAX_CONTROL_FRAMES: Final = 10_000
 """The most PING and SETTINGS acknowledgments that are queued while the client reads nothing."""
-PREFACE_S: Final = 10.0
-SILENT_S: Final = 10.0
+PREFACE_TIMEOUT_S: Final = 10.0
+PING_AFTER_IDLE_S: Final = 10.0
 """A client that has been silent for this long is pinged."""
-PONG_S: Final = 10.0
+PING_TIMEOUT_S: Final = 10.0
 """A client that does not respond to a ping within this time is disconnected."""
 LINGER_S: Final = 1.0
 
-_PING: Final = frames.frame(frames.PING, 0, 0, b"argosy-1")
+_PING: Final = frames.encode_frame(frames.PING, 0, 0, b"argosy-1")
 
 log = logs.get("argosy.wire.http2.connection")
 
@@ -73,31 +78,31 @@ class Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._certificate: bytes | None = None
         self._partial = b""
-        self._greeted = False
-        self._heads = HeadDecoder(service.read)
-        self._streams: dict[int, Exchange] = {}
+        self._preface_received = False
+        self._header_decoder = CachingHeaderDecoder(service.parse_headers)
+        self._streams: dict[int, Http2Stream] = {}
         """The open streams, from their headers until they are finished, reset or lost."""
-        self._blocked: dict[Exchange, None] = {}
+        self._blocked: dict[Http2Stream, None] = {}
         """The streams that have data but no send window, in the order in which they will resume."""
-        self._waiting: dict[Exchange, None] = {}
+        self._waiting: dict[Http2Stream, None] = {}
         """The streams that resume when the connection is no longer `paused`."""
-        self._long: dict[Exchange, None] = {}
-        """The streams that may receive a large message now. At most `MAX_LONG`, to bound memory."""
-        self._long_waiting: dict[Exchange, None] = {}
-        """The streams that wait for a slot in `_long`, in arrival order."""
-        self.answering = asyncio.Semaphore(MAX_LONG_ANSWERS)
+        self._large_requests: dict[Http2Stream, None] = {}
+        """The streams that may receive a large message now. At most `MAX_LARGE_REQUESTS`, to bound memory."""
+        self._large_request_queue: dict[Http2Stream, None] = {}
+        """The streams that wait for a slot in `_large_requests`, in arrival order."""
+        self.large_response_slots = asyncio.Semaphore(MAX_LARGE_RESPONSES)
         self._last_stream_id = 0
         """The highest stream ID that the client opened. Late frames on a lower, closed one are not an error."""
         self._receive_window = CONNECTION_WINDOW_BYTES
         """The connection's receive window, which all streams share."""
         self._block: tuple[int, int, list[bytes]] | None = None
         """The stream ID, flags and fragments of a header block that awaits CONTINUATION frames."""
-        self.has_moved = False
+        self.has_sent_data = False
         """Whether any response data was sent since the last `check_alive`."""
-        self.is_taking = False
+        self.is_peer_reading = False
         """Whether the client accepted response data between the last two checks."""
         self._acknowledged = 0
-        self._taken_s = 0.0
+        self._last_ack_s = 0.0
         """When `check_alive` last saw the client's machine acknowledge data over TCP."""
         self._out: list[bytes] = []
         self._out_bytes = 0
@@ -108,9 +113,9 @@ class Connection(asyncio.Protocol):
         self._closing = False
         self._broken = False
         """Whether the client violated the protocol. Its further data is discarded."""
-        self._heard_s = self.loop.time()
+        self._last_received_s = self.loop.time()
         self._pinged_s: float | None = None
-        self._probes = WindowProbes(self.loop, self.write)
+        self._probes = BdpPingDelayer(self.loop, self.write)
 
     # Lifecycle
 
@@ -128,22 +133,22 @@ class Connection(asyncio.Protocol):
         self.peer = f"{self.peername[0]}:{self.peername[1]}" if isinstance(self.peername, tuple) else "unix"
         increase = CONNECTION_WINDOW_BYTES - frames.DEFAULT_WINDOW_BYTES
         settings = {
-            frames.MAX_CONCURRENT_STREAMS: self._service.most_streams,
+            frames.MAX_CONCURRENT_STREAMS: self._service.max_streams,
             frames.MAX_FRAME_SIZE: MAX_FRAME_BYTES,
             frames.MAX_HEADER_LIST_SIZE: MAX_HEADER_LIST_BYTES,
         }
-        self.write(frames.settings(settings) + frames.window_update(0, increase))
+        self.write(frames.encode_settings(settings) + frames.encode_window_update(0, increase))
 
     def connection_lost(self, error: Exception | None) -> None:
         self._closing = True
         streams, self._streams = list(self._streams.values()), {}
         self._blocked.clear()
         for stream in streams:
-            stream.drop()
+            stream.abandon()
         for waiting in list(self._waiting):
-            waiting.wake()
+            waiting.wake_sender()
         self._service.connections.pop(self, None)
-        self._service.changed()
+        self._service.notify_closed()
 
     def pause_writing(self) -> None:
         self.paused = True
@@ -153,10 +158,10 @@ class Connection(asyncio.Protocol):
         self._control_frames = 0
         waiting, self._waiting = self._waiting, {}
         for stream in waiting:
-            stream.wake()
+            stream.wake_sender()
 
     @property
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         return not self._streams and not self.tasks
 
     @property
@@ -171,10 +176,10 @@ class Connection(asyncio.Protocol):
     def transport_info(self, name: str) -> Any:
         return self._transport.get_extra_info(name) if self._transport is not None else None
 
-    def go_away(self) -> None:
+    def send_goaway(self) -> None:
         """Send GOAWAY for a shutdown. Running calls may finish, and new ones must go to another server."""
         self._closing = True
-        self.write(frames.goaway(self._last_stream_id, frames.NO_ERROR))
+        self.write(frames.encode_goaway(self._last_stream_id, frames.NO_ERROR))
 
     def cancel_all(self) -> None:
         for stream in list(self._streams.values()):
@@ -192,29 +197,29 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
 
     @property
-    def silent_s(self) -> float:
+    def ping_after_idle_s(self) -> float:
         """How long the peer may be silent before it is pinged."""
-        return SILENT_S
+        return PING_AFTER_IDLE_S
 
     def check_alive(self) -> None:
         """Ping a silent peer and disconnect an unresponsive one. This is called every few seconds."""
         now = self.loop.time()
         before, self._acknowledged = self._acknowledged, acknowledged_bytes(self._transport)
         if self._acknowledged > before:
-            self._taken_s = now
+            self._last_ack_s = now
         # While the transport is full, the acknowledged bytes are response data.
-        self.is_taking = self.has_moved or (self.paused and self._taken_s == now)
-        self.has_moved = False
+        self.is_peer_reading = self.has_sent_data or (self.paused and self._last_ack_s == now)
+        self.has_sent_data = False
         for stream in list(self._streams.values()):
-            stream.check_late(now)
-        if not self._greeted:
-            if now - self._heard_s > PREFACE_S:
+            stream.check_timeouts(now)
+        if not self._preface_received:
+            if now - self._last_received_s > PREFACE_TIMEOUT_S:
                 self.abort()
-        elif self._pinged_s is not None and self._heard_s < self._pinged_s:
-            if now - self._pinged_s > PONG_S and now - self._taken_s >= self._service.slowness_s:
+        elif self._pinged_s is not None and self._last_received_s < self._pinged_s:
+            if now - self._pinged_s > PING_TIMEOUT_S and now - self._last_ack_s >= self._service.slow_reader_grace_s:
                 log.info("disconnected a client that did not respond to a ping", peer=self.peer)
                 self.abort()
-        elif now - self._heard_s >= self.silent_s:
+        elif now - self._last_received_s >= self.ping_after_idle_s:
             self._pinged_s = now
             self.write(_PING)
 
@@ -223,16 +228,16 @@ class Connection(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         if self._broken:
             return
-        self._heard_s = self.loop.time()
+        self._last_received_s = self.loop.time()
         self._reading = True
         try:
             if self._partial:
                 data = self._partial + data
                 self._partial = b""
             offset = 0
-            if not self._greeted:
-                offset = self._greet(data)
-            if self._greeted:
+            if not self._preface_received:
+                offset = self._read_preface(data)
+            if self._preface_received:
                 self._partial = data[self._frames(data, offset) :]
         except Http2Error as error:
             self._fail(error)
@@ -240,25 +245,25 @@ class Connection(asyncio.Protocol):
             self._reading = False
             self._flush()
 
-    def _greet(self, data: bytes) -> int:
+    def _read_preface(self, data: bytes) -> int:
         wanted = frames.PREFACE
         if data[: len(wanted)] != wanted[: len(data)]:
             raise Http2Error(frames.PROTOCOL_ERROR, "this port requires HTTP/2")
         if len(data) < len(wanted):
             self._partial = data
             return 0
-        self._greeted = True
+        self._preface_received = True
         return len(wanted)
 
     def _frames(self, data: bytes, offset: int) -> int:
         """Handle each complete frame from `offset` on and return the next offset. Raises Http2Error if invalid."""
         total = len(data)
-        u32 = frames.u32
-        while total - offset >= frames.HEAD_BYTES:
+        u32 = frames.unpack_u32
+        while total - offset >= frames.FRAME_HEADER_BYTES:
             size = u32(data, offset)[0] >> 8
             if size > MAX_FRAME_BYTES:
                 raise Http2Error(frames.FRAME_SIZE_ERROR, f"a frame of {size} bytes is too large")
-            start = offset + frames.HEAD_BYTES
+            start = offset + frames.FRAME_HEADER_BYTES
             end = start + size
             if end > total:
                 break
@@ -273,7 +278,7 @@ class Connection(asyncio.Protocol):
             elif kind == frames.HEADERS:
                 self._headers(flags, stream_id, payload)
             else:
-                self._other(kind, flags, stream_id, payload)
+                self._handle_other_frame(kind, flags, stream_id, payload)
         return offset
 
     def _data(self, flags: int, stream_id: int, payload: bytes) -> None:
@@ -282,7 +287,7 @@ class Connection(asyncio.Protocol):
         if self._receive_window < 0:
             raise Http2Error(frames.FLOW_CONTROL_ERROR, "the connection's flow control window was exceeded")
         if self._receive_window < CONNECTION_WINDOW_BYTES // 2:
-            self.write(frames.window_update(0, CONNECTION_WINDOW_BYTES - self._receive_window))
+            self.write(frames.encode_window_update(0, CONNECTION_WINDOW_BYTES - self._receive_window))
             self._receive_window = CONNECTION_WINDOW_BYTES
         stream = self._streams.get(stream_id)
         if stream is not None:
@@ -296,12 +301,12 @@ class Connection(asyncio.Protocol):
 
     def _headers(self, flags: int, stream_id: int, payload: bytes) -> None:
         payload = frames.strip_padding(flags, payload)
-        if flags & frames.PRIORITISED:
+        if flags & frames.PRIORITY_FLAG:
             if len(payload) < 5:
                 raise Http2Error(frames.FRAME_SIZE_ERROR, "HEADERS is too short for its priority fields")
             payload = payload[5:]
         if flags & frames.END_HEADERS:
-            self._head(stream_id, flags, payload)
+            self._handle_header_block(stream_id, flags, payload)
         else:
             self._block = (stream_id, flags, [payload])
 
@@ -311,17 +316,17 @@ class Connection(asyncio.Protocol):
         _, first, parts = self._block
         parts.append(payload)
         if sum(map(len, parts)) > MAX_HEADER_LIST_BYTES or len(parts) > 64:
-            self._refuse_head(stream_id)
+            self._reject_large_headers(stream_id)
         if flags & frames.END_HEADERS:
             self._block = None
-            self._head(stream_id, first, b"".join(parts))
+            self._handle_header_block(stream_id, first, b"".join(parts))
 
-    def _head(self, stream_id: int, flags: int, block: bytes) -> None:
+    def _handle_header_block(self, stream_id: int, flags: int, block: bytes) -> None:
         """Handle a complete header block, which opens a stream or holds an open stream's trailers."""
         try:
-            head = self._heads.decode(block)
-        except HeadTooLong:
-            self._refuse_head(stream_id)
+            head = self._header_decoder.decode(block)
+        except HeadersTooLarge:
+            self._reject_large_headers(stream_id)
         stream = self._streams.get(stream_id)
         if stream is not None:
             if not flags & frames.END_STREAM:
@@ -335,32 +340,34 @@ class Connection(asyncio.Protocol):
         if not stream_id % 2:
             raise Http2Error(frames.PROTOCOL_ERROR, f"client stream IDs must be odd, got {stream_id}")
         self._last_stream_id = stream_id
-        if self._closing or self._is_laden():
-            self.write(frames.reset(stream_id, frames.REFUSED_STREAM))
+        if self._closing or self._is_overloaded():
+            self.write(frames.encode_rst_stream(stream_id, frames.REFUSED_STREAM))
             return
         self._open(stream_id, head, bool(flags & frames.END_STREAM))
 
-    def _refuse_head(self, stream_id: int) -> NoReturn:
+    def _reject_large_headers(self, stream_id: int) -> NoReturn:
         """Reject oversized headers with 431 and fail the connection, because the HPACK table is out of sync."""
         if stream_id % 2 and stream_id > self._last_stream_id:
             self._last_stream_id = stream_id
-            answer = refusal(431, "Request Header Fields Too Large")
-            self.write(frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, stream_id, answer))
+            response = encode_error_response(431, "Request Header Fields Too Large")
+            self.write(
+                frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, stream_id, response)
+            )
         raise Http2Error(frames.ENHANCE_YOUR_CALM, "the headers are too large")
 
-    def _open(self, stream_id: int, head: Any, ended: bool) -> None:
-        opened = self._service.accept(self, stream_id, head)
+    def _open(self, stream_id: int, headers: Any, ended: bool) -> None:
+        opened = self._service.accept_stream(self, stream_id, headers)
         if isinstance(opened, bytes):
-            self.write(frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, stream_id, opened))
+            self.write(frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, stream_id, opened))
             if not ended:
-                self.write(frames.reset(stream_id, frames.NO_ERROR))
+                self.write(frames.encode_rst_stream(stream_id, frames.NO_ERROR))
             return
         self._streams[stream_id] = opened
         opened.start(ended)
 
-    def _is_laden(self) -> bool:
+    def _is_overloaded(self) -> bool:
         """Return whether the client has reached its limit of streams, handlers or unread response data."""
-        most = self._service.most_streams
+        most = self._service.max_streams
         if len(self._streams) >= most or self.tasks >= 2 * most:
             return True
         if not self._blocked and not self.paused:
@@ -370,23 +377,23 @@ class Connection(asyncio.Protocol):
             unsent += self._transport.get_write_buffer_size()
         return unsent > MAX_UNSENT_BYTES
 
-    def _other(self, kind: int, flags: int, stream_id: int, payload: bytes) -> None:
+    def _handle_other_frame(self, kind: int, flags: int, stream_id: int, payload: bytes) -> None:
         if kind == frames.WINDOW_UPDATE:
             self._window_update(stream_id, payload)
         elif kind == frames.RST_STREAM:
             stream = self._streams.pop(stream_id, None)
             if stream is not None:
                 self._blocked.pop(stream, None)
-                stream.drop()
-                self.give_place(stream)
-                self._service.changed()
+                stream.abandon()
+                self.release_large_slot(stream)
+                self._service.notify_closed()
             elif stream_id > self._last_stream_id or not stream_id:
                 raise Http2Error(frames.PROTOCOL_ERROR, f"RST_STREAM on stream {stream_id}, which is not open")
         elif kind == frames.PING:
             if len(payload) != 8:
                 raise Http2Error(frames.FRAME_SIZE_ERROR, f"invalid PING length: {len(payload)} bytes")
-            if not flags & frames.ACK and not self._probes.holds(payload):
-                self._control(frames.frame(frames.PING, frames.ACK, 0, payload))
+            if not flags & frames.ACK and not self._probes.try_delay_ack(payload):
+                self._control(frames.encode_frame(frames.PING, frames.ACK, 0, payload))
         elif kind == frames.SETTINGS:
             self._settings(flags, payload)
         elif kind == frames.CONTINUATION:
@@ -398,7 +405,7 @@ class Connection(asyncio.Protocol):
     def _window_update(self, stream_id: int, payload: bytes) -> None:
         if len(payload) != 4:
             raise Http2Error(frames.FRAME_SIZE_ERROR, f"invalid WINDOW_UPDATE length: {len(payload)} bytes")
-        size = frames.u32(payload)[0] & 0x7FFFFFFF
+        size = frames.unpack_u32(payload)[0] & 0x7FFFFFFF
         stream = self._streams.get(stream_id)
         if stream_id and stream is None:
             return
@@ -430,7 +437,7 @@ class Connection(asyncio.Protocol):
                 if not frames.DEFAULT_FRAME_BYTES <= value <= frames.MAX_FRAME_BYTES:
                     raise Http2Error(frames.PROTOCOL_ERROR, f"invalid maximum frame size: {value} bytes")
                 self.max_frame_bytes = min(value, MAX_FRAME_BYTES)
-        self._control(frames.frame(frames.SETTINGS, frames.ACK, 0))
+        self._control(frames.encode_frame(frames.SETTINGS, frames.ACK, 0))
         self._pump(list(self._blocked))
 
     def _control(self, data: bytes) -> None:
@@ -447,13 +454,13 @@ class Connection(asyncio.Protocol):
         self._closing = True
         self._block = None
         self._partial = b""
-        if self._greeted:
-            self.write(frames.goaway(self._last_stream_id, error.code, error.reason))
+        if self._preface_received:
+            self.write(frames.encode_goaway(self._last_stream_id, error.code, error.reason))
         self._flush()
         self._broken = True
         streams, self._streams = list(self._streams.values()), {}
         for stream in streams:
-            stream.drop()
+            stream.abandon()
         # Closing now, with unread client data in the socket, would discard what was last written.
         self.loop.call_later(LINGER_S, self.close)
         if self._transport is not None and self._transport.can_write_eof():
@@ -479,60 +486,60 @@ class Connection(asyncio.Protocol):
             if not self._transport.is_closing():
                 self._transport.write(data)
 
-    def moves(self, size: int) -> None:
+    def record_sent_bytes(self, size: int) -> None:
         """Count written response bytes, and flush early if there are many so that the transport can push back."""
-        self.has_moved = True
+        self.has_sent_data = True
         self._out_bytes += size
-        if self._out_bytes >= GATHERED_BYTES:
+        if self._out_bytes >= WRITE_BATCH_BYTES:
             self._flush()
 
-    def blocked(self, stream: Exchange) -> None:
+    def mark_blocked(self, stream: Http2Stream) -> None:
         """Park a stream until the client extends the stream's or the connection's send window."""
         self._blocked[stream] = None
-        self._probes.hurry()
+        self._probes.mark_window_exhausted()
 
-    def _pump(self, streams: list[Exchange]) -> None:
+    def _pump(self, streams: list[Http2Stream]) -> None:
         for stream in streams:
             self._blocked.pop(stream, None)
-            stream.pump()
+            stream.send_pending()
 
-    def wait_for_room(self, stream: Exchange) -> None:
+    def wake_when_writable(self, stream: Http2Stream) -> None:
         """Wake the stream when the transport accepts data again."""
         self._waiting[stream] = None
 
-    def finished(self, stream: Exchange) -> None:
+    def remove_stream(self, stream: Http2Stream) -> None:
         self._streams.pop(stream.id, None)
         self._blocked.pop(stream, None)
-        if self._long:
-            self.give_place(stream)
+        if self._large_requests:
+            self.release_large_slot(stream)
         if self._service.stopping:
-            self._service.changed()
+            self._service.notify_closed()
 
-    def has_place(self, stream: Exchange) -> bool:
+    def acquire_large_slot(self, stream: Http2Stream) -> bool:
         """Try to reserve a slot for receiving a stream's large message, and return whether that succeeded.
-        If not, the stream is queued, and its `credit` is called once a slot is free.
+        If not, the stream is queued, and its `replenish_window` is called once a slot is free.
         """
-        if stream in self._long:
+        if stream in self._large_requests:
             return True
-        if len(self._long) >= MAX_LONG:
-            self._long_waiting[stream] = None
+        if len(self._large_requests) >= MAX_LARGE_REQUESTS:
+            self._large_request_queue[stream] = None
             return False
-        self._long[stream] = None
+        self._large_requests[stream] = None
         return True
 
-    def is_waiting(self, stream: Exchange) -> bool:
-        return stream in self._long_waiting
+    def is_waiting_for_slot(self, stream: Http2Stream) -> bool:
+        return stream in self._large_request_queue
 
-    def give_place(self, stream: Exchange) -> None:
+    def release_large_slot(self, stream: Http2Stream) -> None:
         """Release the slot of a call that ended or got its first message, and admit waiting calls."""
-        self._long_waiting.pop(stream, None)
-        self._long.pop(stream, None)
-        while self._long_waiting and len(self._long) < MAX_LONG:
-            following = next(iter(self._long_waiting))
-            del self._long_waiting[following]
-            following.credit()
+        self._large_request_queue.pop(stream, None)
+        self._large_requests.pop(stream, None)
+        while self._large_request_queue and len(self._large_requests) < MAX_LARGE_REQUESTS:
+            following = next(iter(self._large_request_queue))
+            del self._large_request_queue[following]
+            following.replenish_window()
 
     def task_done(self) -> None:
         self.tasks -= 1
         if self._service.stopping:
-            self._service.changed()
+            self._service.notify_closed()

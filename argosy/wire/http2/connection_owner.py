@@ -9,19 +9,19 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from argosy.wire.http2.connection import Connection
-from argosy.wire.http2.exchange import Exchange
-from argosy.wire.http2.headers import Fields
+from argosy.wire.http2.exchange import Http2Stream
+from argosy.wire.http2.headers import HeaderFields
 
-CHECK_S: Final = 5.0
-CLOSE_S: Final = 1.0
+LIVENESS_INTERVAL_S: Final = 5.0
+CLOSE_TIMEOUT_S: Final = 1.0
 
 
 class ConnectionOwner(ABC):
     """The base class of a server or client that owns HTTP/2 connections."""
 
-    most_streams = 1000
+    max_streams = 1000
     """The limit on concurrent streams per connection."""
-    slowness_s = 0.0
+    slow_reader_grace_s = 0.0
     """How long after its last TCP acknowledgment a client may leave a ping unanswered, because it may still be
     reading.
     """
@@ -33,43 +33,43 @@ class ConnectionOwner(ABC):
         self._changed = asyncio.Event()
 
     @abstractmethod
-    def read(self, fields: Fields) -> Any:
-        """Parse header fields for `accept`, or raise Http2Error. The result is cached for identical blocks."""
+    def parse_headers(self, fields: HeaderFields) -> Any:
+        """Parse header fields for `accept_stream`, or raise Http2Error. The result is cached for identical blocks."""
 
     @abstractmethod
-    def accept(self, connection: Connection, stream_id: int, head: Any) -> Exchange | bytes:
+    def accept_stream(self, connection: Connection, stream_id: int, headers: Any) -> Http2Stream | bytes:
         """Return the handler object for a new stream, or an encoded header block that is the complete response."""
 
-    def watch_over(self) -> None:
-        """Check the connections for silent peers, now and periodically until `end`."""
+    def start_liveness_checks(self) -> None:
+        """Check the connections for silent peers, now and periodically until `shut_down`."""
         # Schedule the next check first, so that it runs even if this one fails.
-        self._checking = asyncio.get_running_loop().call_later(CHECK_S, self.watch_over)
+        self._checking = asyncio.get_running_loop().call_later(LIVENESS_INTERVAL_S, self.start_liveness_checks)
         for connection in list(self.connections):
             connection.check_alive()
 
-    async def end(self, grace_s: float) -> None:
+    async def shut_down(self, grace_s: float) -> None:
         """Refuse new streams, let running ones end for `grace_s`, then cancel them."""
         self.stopping = True
         if self._checking is not None:
             self._checking.cancel()
         for connection in list(self.connections):
-            connection.go_away()
-        await self._until(lambda: all(connection.idle for connection in self.connections), grace_s)
+            connection.send_goaway()
+        await self._wait_until(lambda: all(connection.is_idle for connection in self.connections), grace_s)
         for connection in list(self.connections):
             connection.cancel_all()
-        await self._until(lambda: all(connection.idle for connection in self.connections), CLOSE_S)
+        await self._wait_until(lambda: all(connection.is_idle for connection in self.connections), CLOSE_TIMEOUT_S)
         for connection in list(self.connections):
             connection.close()
-        await self._until(lambda: not self.connections, CLOSE_S)
+        await self._wait_until(lambda: not self.connections, CLOSE_TIMEOUT_S)
         for connection in list(self.connections):
             connection.abort()
-        await self._until(lambda: not self.connections, CLOSE_S)
+        await self._wait_until(lambda: not self.connections, CLOSE_TIMEOUT_S)
 
-    def changed(self) -> None:
+    def notify_closed(self) -> None:
         """Signal that a stream or a connection has ended."""
         self._changed.set()
 
-    async def _until(self, condition: Callable[[], bool], limit_s: float) -> None:
+    async def _wait_until(self, condition: Callable[[], bool], limit_s: float) -> None:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + limit_s
         while not condition() and (left_s := deadline - loop.time()) > 0:

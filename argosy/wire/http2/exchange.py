@@ -16,13 +16,13 @@ from argosy.wire.http2 import frames
 if TYPE_CHECKING:
     from argosy.wire.http2.connection import Connection
 
-GATHERED_BYTES: Final = 64 << 10
+WRITE_BATCH_BYTES: Final = 64 << 10
 """How much response data is passed to the transport at a time, so that TLS's copies stay in the CPU cache."""
-UNREAD_S: Final = 60.0
+UNREAD_TIMEOUT_S: Final = 60.0
 """How long a response may go unread. This is upstream's request timeout, but here any progress restarts it."""
 
 
-class Exchange(ABC):
+class Http2Stream(ABC):
     """The base class of one stream of a `Connection`."""
 
     __slots__ = (
@@ -72,117 +72,117 @@ class Exchange(ABC):
             raise frames.Http2Error(frames.FLOW_CONTROL_ERROR, "the stream's flow control window was exceeded")
         self._ended = end
         if not self._answered:
-            self.take(data, end)
+            self.consume_data(data, end)
 
     @abstractmethod
-    def take(self, data: bytes, end: bool) -> None:
+    def consume_data(self, data: bytes, end: bool) -> None:
         """Consume data from the client. This is called only until the response is complete."""
 
     @abstractmethod
-    def credit(self) -> None:
+    def replenish_window(self) -> None:
         """Extend the receive window, unless much received data is still unread."""
 
     @abstractmethod
-    def drop(self) -> None:
+    def abandon(self) -> None:
         """Abandon the stream, because the client reset it or disconnected."""
 
     @abstractmethod
     def stop(self) -> None:
         """End the handler and the stream, because the server is stopping."""
 
-    def check_late(self, now_s: float) -> None:  # noqa: B027  # not every kind can be late
+    def check_timeouts(self, now_s: float) -> None:  # noqa: B027  # not every kind can be late
         """Enforce the stream's timeouts. This is called every few seconds."""
 
-    def is_unread(self, now_s: float) -> bool:
-        """Return whether pending response data has gone unread for `UNREAD_S`. `check_late` calls this.
+    def is_response_stalled(self, now_s: float) -> bool:
+        """Return whether pending response data has gone unread for `UNREAD_TIMEOUT_S`. `check_timeouts` calls this.
 
         If only the connection is full, progress on any of its streams counts.
         """
         connection = self._connection
         waits = bool(self._pending) or (self._room is not None and not self._room.done())
         has_moved, self._has_moved = self._has_moved, False
-        is_next = connection.is_taking and (self.window > 0 or connection.paused)
+        is_next = connection.is_peer_reading and (self.window > 0 or connection.paused)
         if not waits or has_moved or is_next:
             self._unread_from_s = None
         elif self._unread_from_s is None:
             self._unread_from_s = now_s
-        return self._unread_from_s is not None and now_s - self._unread_from_s >= UNREAD_S
+        return self._unread_from_s is not None and now_s - self._unread_from_s >= UNREAD_TIMEOUT_S
 
-    def cut(self) -> None:
+    def abort_response(self) -> None:
         """Reset the stream, so that the client can see that the response is incomplete."""
         if not self._answered:
             self._answered = self._ended = True
             self._pending.clear()
-            self.wake()
-            self._connection.write(frames.reset(self.id, frames.INTERNAL_ERROR))
-            self._connection.finished(self)
+            self.wake_sender()
+            self._connection.write(frames.encode_rst_stream(self.id, frames.INTERNAL_ERROR))
+            self._connection.remove_stream(self)
 
     # Sending
 
     def pending_bytes(self) -> int:
         return sum(map(len, self._pending))
 
-    def queue(self, data: bytes) -> None:
+    def queue_data(self, data: bytes) -> None:
         self._pending.append(memoryview(data))
-        self.pump()
+        self.send_pending()
 
-    def end(self, last: bytes) -> None:
-        """End the stream with the complete frame `last`, after the queued data."""
+    def end_stream(self, final_frame: bytes) -> None:
+        """End the stream with the complete frame `final_frame`, after the queued data."""
         if not self._answered and self._last is None:
-            self._last = last
-            self.pump()
+            self._last = final_frame
+            self.send_pending()
 
     @property
-    def room_bytes(self) -> int:
+    def sendable_bytes(self) -> int:
         """The number of bytes that could be sent right now."""
         connection = self._connection
         if self._pending or connection.paused:
             return 0
         return max(min(self.window, connection.window), 0)
 
-    async def room(self) -> None:
+    async def wait_writable(self) -> None:
         """Wait until data can be sent or the stream ends."""
-        while not self._answered and not self.room_bytes:
+        while not self._answered and not self.sendable_bytes:
             if self._connection.paused:
-                self._connection.wait_for_room(self)
+                self._connection.wake_when_writable(self)
             else:
-                self._connection.blocked(self)
+                self._connection.mark_blocked(self)
             self._room = self._connection.loop.create_future()
             await self._room
 
-    async def sent(self) -> None:
+    async def drain(self) -> None:
         """Wait until all queued data is sent, so that a slow client slows the handler."""
         while (self._pending or self._connection.paused) and not self._answered:
             if self._connection.paused:
-                self._connection.wait_for_room(self)
+                self._connection.wake_when_writable(self)
             self._room = self._connection.loop.create_future()
             await self._room
 
-    def pump(self) -> None:
+    def send_pending(self) -> None:
         """Send as much pending data as the windows allow. The connection calls this when they grow."""
         connection = self._connection
         pending = self._pending
         while pending:
             first = pending[0]
-            size = min(len(first), GATHERED_BYTES, connection.window, self.window)
+            size = min(len(first), WRITE_BATCH_BYTES, connection.window, self.window)
             if size <= 0:
-                connection.blocked(self)
+                connection.mark_blocked(self)
                 return
             connection.window -= size
             self.window -= size
-            connection.write(frames.data(self.id, first[:size], connection.max_frame_bytes))
-            connection.moves(size)
+            connection.write(frames.encode_data(self.id, first[:size], connection.max_frame_bytes))
+            connection.record_sent_bytes(size)
             self._has_moved = True
             if size == len(first):
                 pending.popleft()
             else:
                 pending[0] = first[size:]
-        self.wake()
+        self.wake_sender()
         if self._last is not None and not self._answered:
             connection.write(self._last)
             self.finish()
 
-    def wake(self) -> None:
+    def wake_sender(self) -> None:
         """Wake a handler that is waiting to send."""
         if self._room is not None and not self._room.done():
             self._room.set_result(None)
@@ -191,8 +191,8 @@ class Exchange(ABC):
         """Close the stream once the response is written, and reset it if the client is still sending."""
         self._answered = True
         if not self._ended:
-            self.refuse_more()
-        self._connection.finished(self)
+            self.stop_peer_sending()
+        self._connection.remove_stream(self)
 
-    def refuse_more(self) -> None:
-        self._connection.write(frames.reset(self.id, frames.NO_ERROR))
+    def stop_peer_sending(self) -> None:
+        self._connection.write(frames.encode_rst_stream(self.id, frames.NO_ERROR))

@@ -6,7 +6,7 @@ import struct
 from typing import Final
 
 PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-HEAD_BYTES: Final = 9
+FRAME_HEADER_BYTES: Final = 9
 
 DATA: Final = 0
 HEADERS: Final = 1
@@ -23,7 +23,7 @@ END_STREAM: Final = 0x1
 ACK: Final = 0x1
 END_HEADERS: Final = 0x4
 PADDED: Final = 0x8
-PRIORITISED: Final = 0x20
+PRIORITY_FLAG: Final = 0x20
 
 MAX_CONCURRENT_STREAMS: Final = 3
 INITIAL_WINDOW_SIZE: Final = 4
@@ -47,7 +47,7 @@ MAX_WINDOW_BYTES: Final = (1 << 31) - 1
 MAX_FRAME_BYTES: Final = (1 << 24) - 1
 
 _SETTING: Final = struct.Struct(">HI")
-u32: Final = struct.Struct(">I").unpack_from
+unpack_u32: Final = struct.Struct(">I").unpack_from
 
 
 class Http2Error(Exception):
@@ -59,35 +59,35 @@ class Http2Error(Exception):
         self.reason = reason
 
 
-def frame(kind: int, flags: int, stream_id: int, payload: bytes | memoryview = b"") -> bytes:
+def encode_frame(kind: int, flags: int, stream_id: int, payload: bytes | memoryview = b"") -> bytes:
     return b"".join((len(payload).to_bytes(3, "big"), bytes((kind, flags)), stream_id.to_bytes(4, "big"), payload))
 
 
-def data(stream_id: int, content: memoryview, most_bytes: int) -> bytes:
-    """Split `content` into DATA frames of at most `most_bytes`, copying it only once."""
-    if len(content) <= most_bytes:
-        return frame(DATA, 0, stream_id, content)
+def encode_data(stream_id: int, content: memoryview, max_bytes: int) -> bytes:
+    """Split `content` into DATA frames of at most `max_bytes`, copying it only once."""
+    if len(content) <= max_bytes:
+        return encode_frame(DATA, 0, stream_id, content)
     rest = bytes((DATA, 0)) + stream_id.to_bytes(4, "big")
     parts: list[bytes | memoryview] = []
-    for start in range(0, len(content), most_bytes):
-        piece = content[start : start + most_bytes]
+    for start in range(0, len(content), max_bytes):
+        piece = content[start : start + max_bytes]
         parts += (len(piece).to_bytes(3, "big") + rest, piece)
     return b"".join(parts)
 
 
-def header_block(stream_id: int, flags: int, block: bytes, most_bytes: int) -> bytes:
-    """Split a header block into HEADERS and CONTINUATION frames of at most `most_bytes`."""
-    if len(block) <= most_bytes:
-        return frame(HEADERS, flags | END_HEADERS, stream_id, block)
-    parts = [frame(HEADERS, flags, stream_id, block[:most_bytes])]
-    for start in range(most_bytes, len(block), most_bytes):
-        last = END_HEADERS if start + most_bytes >= len(block) else 0
-        parts.append(frame(CONTINUATION, last, stream_id, block[start : start + most_bytes]))
+def encode_header_block(stream_id: int, flags: int, block: bytes, max_bytes: int) -> bytes:
+    """Split a header block into HEADERS and CONTINUATION frames of at most `max_bytes`."""
+    if len(block) <= max_bytes:
+        return encode_frame(HEADERS, flags | END_HEADERS, stream_id, block)
+    parts = [encode_frame(HEADERS, flags, stream_id, block[:max_bytes])]
+    for start in range(max_bytes, len(block), max_bytes):
+        last = END_HEADERS if start + max_bytes >= len(block) else 0
+        parts.append(encode_frame(CONTINUATION, last, stream_id, block[start : start + max_bytes]))
     return b"".join(parts)
 
 
-def settings(values: dict[int, int]) -> bytes:
-    return frame(SETTINGS, 0, 0, b"".join(_SETTING.pack(key, value) for key, value in values.items()))
+def encode_settings(values: dict[int, int]) -> bytes:
+    return encode_frame(SETTINGS, 0, 0, b"".join(_SETTING.pack(key, value) for key, value in values.items()))
 
 
 def parse_settings(payload: bytes) -> list[tuple[int, int]]:
@@ -97,17 +97,17 @@ def parse_settings(payload: bytes) -> list[tuple[int, int]]:
     return list(_SETTING.iter_unpack(payload))
 
 
-def window_update(stream_id: int, size: int) -> bytes:
-    return frame(WINDOW_UPDATE, 0, stream_id, size.to_bytes(4, "big"))
+def encode_window_update(stream_id: int, size: int) -> bytes:
+    return encode_frame(WINDOW_UPDATE, 0, stream_id, size.to_bytes(4, "big"))
 
 
-def reset(stream_id: int, code: int) -> bytes:
-    return frame(RST_STREAM, 0, stream_id, code.to_bytes(4, "big"))
+def encode_rst_stream(stream_id: int, code: int) -> bytes:
+    return encode_frame(RST_STREAM, 0, stream_id, code.to_bytes(4, "big"))
 
 
-def goaway(last_stream_id: int, code: int, reason: str = "") -> bytes:
+def encode_goaway(last_stream_id: int, code: int, reason: str = "") -> bytes:
     payload = last_stream_id.to_bytes(4, "big") + code.to_bytes(4, "big") + reason.encode()
-    return frame(GOAWAY, 0, 0, payload)
+    return encode_frame(GOAWAY, 0, 0, payload)
 
 
 def strip_padding(flags: int, payload: bytes) -> bytes:

@@ -24,13 +24,13 @@ from argosy.wire.http2 import huffman
 from argosy.wire.http2.frames import COMPRESSION_ERROR, PROTOCOL_ERROR, Http2Error
 
 H = TypeVar("H")
-Field = tuple[bytes, bytes]
-Fields = Iterable[Field]
+HeaderField = tuple[bytes, bytes]
+HeaderFields = Iterable[HeaderField]
 
 MAX_HEADER_LIST_BYTES: Final = 64 << 10
-_MAX_KEPT: Final = 256
+_MAX_CACHED: Final = 256
 _MAX_UNTIMED: Final = 32
-_MAX_KEPT_BLOCK_BYTES: Final = 4 << 10
+_MAX_CACHED_BLOCK_BYTES: Final = 4 << 10
 _MAX_TIMEOUT_DIGITS: Final = 8
 
 _UNIMPLEMENTED: Final = 12
@@ -56,39 +56,39 @@ _UNITS_S: Final = {"H": 3600.0, "M": 60.0, "S": 1.0, "m": 1e-3, "u": 1e-6, "n": 
 _HOP: Final = frozenset((b"te", b"content-type", b"grpc-timeout", b"grpc-encoding", b"grpc-accept-encoding"))
 
 
-class HeadTooLong(Exception):
+class HeadersTooLarge(Exception):
     """A header list is larger than MAX_HEADER_LIST_BYTES."""
 
 
-class Head(NamedTuple):
+class RequestHeaders(NamedTuple):
     """A request's headers."""
 
     path: str
     metadata: Mapping[str, str | bytes]
     timeout_s: float | None
-    refusal: bytes = b""
+    error_response: bytes = b""
     """The complete response, as a header block, if the request is not gRPC or cannot be served; else empty."""
-    is_packed: bool = False
+    allows_gzip: bool = False
     """Whether messages may be compressed with gzip."""
 
 
-class Decoder(hpack.Decoder):
+class HpackDecoder(hpack.Decoder):
     """An HPACK decoder that uses hpack's tables but does not copy the rest of the block for every field."""
 
-    changes = 0
+    table_version = 0
     """Grows whenever the dynamic table may have changed, and with it the meaning of a header block."""
 
-    def fields(self, data: bytes) -> list[Field]:
+    def decode_fields(self, data: bytes) -> list[HeaderField]:
         """Decode a header block as `decode` does, but to bytes. Raises hpack.HPACKError if it is invalid."""
         try:
             return self._fields(data)
         except IndexError:
             raise hpack.HPACKDecodingError("the header block is truncated or has an invalid index") from None
 
-    def _fields(self, data: bytes) -> list[Field]:
-        fields: list[Field] = []
+    def _fields(self, data: bytes) -> list[HeaderField]:
+        fields: list[HeaderField] = []
         at = size = 0
-        field: Field
+        field: HeaderField
         end, dynamic = len(data), self.header_table.dynamic_entries
         while at < end:
             first = data[at]
@@ -103,7 +103,7 @@ class Decoder(hpack.Decoder):
                 field, at = self._literal(data, at, 6)
                 had_entries = bool(dynamic)
                 self.header_table.add(*field)
-                self.changes += had_entries or bool(dynamic)  # A table of size 0 stays empty.
+                self.table_version += had_entries or bool(dynamic)  # A table of size 0 stays empty.
             elif first < _SIZE_UPDATE:
                 field, at = self._literal(data, at, 4)
             elif fields:
@@ -122,11 +122,11 @@ class Decoder(hpack.Decoder):
         size, at = _number(data, at, 5)
         if size > self.max_allowed_table_size:
             raise hpack.InvalidTableSizeError("the table size exceeds the allowed maximum")
-        self.changes += size != self.header_table_size
+        self.table_version += size != self.header_table_size
         self.header_table_size = size
         return at
 
-    def _literal(self, data: bytes, at: int, bits: int) -> tuple[Field, int]:
+    def _literal(self, data: bytes, at: int, bits: int) -> tuple[HeaderField, int]:
         """Return a literal field and its end offset. Its name may be an index with a prefix of `bits`."""
         index, at = _number(data, at, bits)
         if index:
@@ -149,46 +149,46 @@ def _number(data: bytes, at: int, bits: int) -> tuple[int, int]:
 
 def _text(data: bytes, at: int) -> tuple[bytes, int]:
     """Return a string (RFC 7541, 5.2) and its end offset."""
-    is_packed = data[at] & 0x80
+    is_huffman = data[at] & 0x80
     size, at = _number(data, at, 7)
     end = at + size
     if end > len(data):
         raise hpack.HPACKDecodingError("a string extends past the end of the header block")
     text = data[at:end]
-    return huffman.decode(text) if is_packed and text else text, end
+    return huffman.decode(text) if is_huffman and text else text, end
 
 
-class HeadDecoder(Generic[H]):
+class CachingHeaderDecoder(Generic[H]):
     """Decodes one connection's header blocks with HPACK, and caches the parsed results."""
 
-    def __init__(self, read: Callable[[Fields], H]) -> None:
-        """`read` converts decoded fields to the form that the connection's owner needs."""
-        self._read = read
-        self._decoder = Decoder(MAX_HEADER_LIST_BYTES)
-        self._kept: dict[bytes, H] = {}
+    def __init__(self, parse: Callable[[HeaderFields], H]) -> None:
+        """`parse` converts decoded fields to the form that the connection's owner needs."""
+        self._parse = parse
+        self._decoder = HpackDecoder(MAX_HEADER_LIST_BYTES)
+        self._cache: dict[bytes, H] = {}
 
     def decode(self, block: bytes) -> H:
-        """Decode and parse a header block. Raises HeadTooLong or Http2Error; either leaves the table unusable."""
-        head = self._kept.get(block)
+        """Decode and parse a header block. Raises HeadersTooLarge or Http2Error; either leaves the table unusable."""
+        head = self._cache.get(block)
         if head is not None:
             return head
-        before = self._decoder.changes
+        before = self._decoder.table_version
         try:
-            fields = self._decoder.fields(block)
+            fields = self._decoder.decode_fields(block)
         except hpack.OversizedHeaderListError:
-            raise HeadTooLong from None
+            raise HeadersTooLarge from None
         except hpack.HPACKError as error:
             raise Http2Error(COMPRESSION_ERROR, f"header block: {error}") from None
-        head = self._read(fields)
-        after = self._decoder.changes
-        if before != after or len(self._kept) >= _MAX_KEPT:
-            self._kept.clear()
-        if before == after and len(block) <= _MAX_KEPT_BLOCK_BYTES:
-            self._kept[block] = head
+        head = self._parse(fields)
+        after = self._decoder.table_version
+        if before != after or len(self._cache) >= _MAX_CACHED:
+            self._cache.clear()
+        if before == after and len(block) <= _MAX_CACHED_BLOCK_BYTES:
+            self._cache[block] = head
         return head
 
 
-def grpc_head(fields: Fields) -> Head:
+def parse_request_headers(fields: HeaderFields) -> RequestHeaders:
     """Parse the headers of a gRPC request. Raises Http2Error if a pseudo-header is repeated."""
     timeout: bytes | None = None
     others = []
@@ -197,18 +197,20 @@ def grpc_head(fields: Fields) -> Head:
             timeout = field[1]
         else:
             others.append(field)
-    head = _untimed_head(tuple(others))
-    if timeout is None or head.refusal:
+    head = _parse_without_timeout(tuple(others))
+    if timeout is None or head.error_response:
         return head
     timeout_s = _timeout_s(timeout.decode("latin-1"))
     if timeout_s is None:
         problem = "grpc-timeout must be up to 8 digits followed by one of H, M, S, m, u, n"
-        return Head(head.path, head.metadata, None, ANSWER_HEAD + trailers(_INTERNAL, problem, {}))
-    return Head(head.path, head.metadata, timeout_s, b"", head.is_packed)
+        return RequestHeaders(
+            head.path, head.metadata, None, RESPONSE_HEADERS + encode_trailers(_INTERNAL, problem, {})
+        )
+    return RequestHeaders(head.path, head.metadata, timeout_s, b"", head.allows_gzip)
 
 
 @lru_cache(_MAX_UNTIMED)
-def _untimed_head(fields: tuple[Field, ...]) -> Head:
+def _parse_without_timeout(fields: tuple[HeaderField, ...]) -> RequestHeaders:
     """Parse the headers other than grpc-timeout. This is cached, because Go clients vary only the timeout."""
     pseudo: dict[bytes, bytes] = {}
     metadata: dict[str, str | bytes] = {}
@@ -228,17 +230,21 @@ def _untimed_head(fields: tuple[Field, ...]) -> Head:
             metadata[key] = _binary(value) if key.endswith("-bin") else value.decode("latin-1")
     path = pseudo.get(b":path", b"").decode("latin-1")
     if pseudo.get(b":method") != b"POST":
-        return Head(path, metadata, None, refusal(405, "gRPC requires the POST method"))
+        return RequestHeaders(path, metadata, None, encode_error_response(405, "gRPC requires the POST method"))
     if not content_type.startswith(b"application/grpc"):
-        return Head(path, metadata, None, refusal(415, "gRPC requires content-type application/grpc"))
+        return RequestHeaders(
+            path, metadata, None, encode_error_response(415, "gRPC requires content-type application/grpc")
+        )
     if encoding not in (b"identity", b"gzip"):
         problem = f"compression {encoding.decode('latin-1')!r} is not supported; use gzip or identity"
-        return Head(path, metadata, None, ANSWER_HEAD + trailers(_UNIMPLEMENTED, problem, _ACCEPTED))
-    return Head(path, metadata, None, is_packed=encoding == b"gzip")
+        return RequestHeaders(
+            path, metadata, None, RESPONSE_HEADERS + encode_trailers(_UNIMPLEMENTED, problem, _ACCEPTED)
+        )
+    return RequestHeaders(path, metadata, None, allows_gzip=encoding == b"gzip")
 
 
 @dataclass(frozen=True)
-class AnswerPart:
+class ResponseHeaders:
     """One header block of a response: its headers, its trailers, or both."""
 
     status: bytes
@@ -249,7 +255,7 @@ class AnswerPart:
     metadata: Mapping[str, str | bytes]
 
 
-def grpc_answer(fields: Fields) -> AnswerPart:
+def parse_response_headers(fields: HeaderFields) -> ResponseHeaders:
     status, code, message = b"", None, ""
     metadata: dict[str, str | bytes] = {}
     for name, value in fields:
@@ -262,24 +268,24 @@ def grpc_answer(fields: Fields) -> AnswerPart:
         elif name not in _HOP:
             key = name.decode("latin-1")
             metadata[key] = _binary(value) if key.endswith("-bin") else value.decode("latin-1")
-    return AnswerPart(status, code, message, metadata)
+    return ResponseHeaders(status, code, message, metadata)
 
 
-def grpc_request(
+def encode_request_headers(
     method: str, authority: str, *, secure: bool, timeout_s: float | None, metadata: Mapping[str, str | bytes]
 ) -> bytes:
     """Encode a call's headers. They leave the dynamic table alone, so servers can cache them by their bytes."""
     parts = [
         _POST + (_HTTPS if secure else _HTTP),
-        literal(b":path", method.encode("latin-1")),
-        literal(b":authority", authority.encode("latin-1")),
-        literal(b"te", b"trailers"),
-        literal(b"content-type", b"application/grpc"),
+        encode_literal(b":path", method.encode("latin-1")),
+        encode_literal(b":authority", authority.encode("latin-1")),
+        encode_literal(b"te", b"trailers"),
+        encode_literal(b"content-type", b"application/grpc"),
     ]
     if timeout_s is not None:
         left_ms = max(ceil(1000 * timeout_s), 1)
         text = b"%dm" % left_ms if left_ms < 10**_MAX_TIMEOUT_DIGITS else b"%dS" % min(left_ms // 1000, 10**8 - 1)
-        parts.append(literal(b"grpc-timeout", text))
+        parts.append(encode_literal(b"grpc-timeout", text))
     return b"".join(parts) + _metadata(metadata)
 
 
@@ -298,14 +304,14 @@ def _binary(value: bytes) -> bytes:
         return b""
 
 
-def literal(name: bytes, value: bytes) -> bytes:
+def encode_literal(name: bytes, value: bytes) -> bytes:
     """Encode a literal field with a new name, without indexing or Huffman coding (RFC 7541 §6.2.2)."""
     if len(name) < 127 and len(value) < 127:
         return b"\0%c%b%c%b" % (len(name), name, len(value), value)
-    return b"".join((b"\x00", integer(len(name)), name, integer(len(value)), value))
+    return b"".join((b"\x00", encode_integer(len(name)), name, encode_integer(len(value)), value))
 
 
-def integer(value: int) -> bytes:
+def encode_integer(value: int) -> bytes:
     """Encode an HPACK integer with a 7-bit prefix (RFC 7541 §5.1)."""
     if value < 127:
         return bytes((value,))
@@ -321,15 +327,15 @@ def integer(value: int) -> bytes:
 _STATUS_200: Final = b"\x88"
 """`:status: 200` of HPACK's static table."""
 
-ANSWER_HEAD: Final = _STATUS_200 + literal(b"content-type", b"application/grpc")
-OK_TRAILERS: Final = literal(b"grpc-status", b"0")
+RESPONSE_HEADERS: Final = _STATUS_200 + encode_literal(b"content-type", b"application/grpc")
+OK_TRAILERS: Final = encode_literal(b"grpc-status", b"0")
 
 
-def trailers(code: int, message: str, metadata: Mapping[str, str | bytes]) -> bytes:
+def encode_trailers(code: int, message: str, metadata: Mapping[str, str | bytes]) -> bytes:
     """Encode the trailers that end a call, including `metadata` with its binary values in base64."""
-    parts = [literal(b"grpc-status", b"%d" % code)]
+    parts = [encode_literal(b"grpc-status", b"%d" % code)]
     if message:
-        parts.append(literal(b"grpc-message", quote(message, safe=" !\"#$&'()*+,/:;<=>?@[\\]^`{|}~").encode()))
+        parts.append(encode_literal(b"grpc-message", quote(message, safe=" !\"#$&'()*+,/:;<=>?@[\\]^`{|}~").encode()))
     return b"".join(parts) + _metadata(metadata)
 
 
@@ -337,11 +343,11 @@ def _metadata(metadata: Mapping[str, str | bytes]) -> bytes:
     parts = []
     for key, value in metadata.items():
         raw = base64.b64encode(value).rstrip(b"=") if isinstance(value, bytes) else value.encode("latin-1", "replace")
-        parts.append(literal(key.encode("latin-1", "replace"), raw))
+        parts.append(encode_literal(key.encode("latin-1", "replace"), raw))
     return b"".join(parts)
 
 
-def refusal(status: int, problem: str) -> bytes:
+def encode_error_response(status: int, problem: str) -> bytes:
     """Encode a headers-only HTTP error response to a request that this port cannot serve."""
     fields = ((b":status", b"%d" % status), (b"content-type", b"text/plain"), (b"x-problem", problem.encode()))
-    return b"".join(literal(name, value) for name, value in fields)
+    return b"".join(encode_literal(name, value) for name, value in fields)

@@ -13,11 +13,11 @@ from typing import Final
 from hpack.exceptions import HPACKDecodingError
 from hpack.huffman_table import HUFFMAN_COMPLETE, HUFFMAN_EMIT_SYMBOL, HUFFMAN_FAIL, HUFFMAN_TABLE
 
-BEGINNING_BYTES: Final = 16
-KEPT_BEGINNINGS: Final = 1024
-LONG_BYTES: Final = 100
+CACHED_PREFIX_BYTES: Final = 16
+MAX_CACHED_PREFIXES: Final = 1024
+CACHE_WHOLE_ABOVE_BYTES: Final = 100
 """Longer strings are cached whole. Nearly every path is shorter."""
-LONGEST_KEPT_BYTES: Final = 4 << 10
+MAX_CACHED_STRING_BYTES: Final = 4 << 10
 _Step = tuple[int, bytes]
 """The next state, as an offset into `_steps`, and the decoded text."""
 _steps: Final[dict[int, _Step]] = {}
@@ -28,20 +28,20 @@ _ends: Final = {0}
 
 def decode(data: bytes) -> bytes:
     """Decode a Huffman-coded string. Raises HPACKDecodingError if it is invalid."""
-    return _decode_again(data) if LONG_BYTES < len(data) <= LONGEST_KEPT_BYTES else _decode(data)
+    return _decode_cached(data) if CACHE_WHOLE_ABOVE_BYTES < len(data) <= MAX_CACHED_STRING_BYTES else _decode(data)
 
 
 def _decode(data: bytes) -> bytes:
-    at, text = _begin(data[:BEGINNING_BYTES])
-    if len(data) > BEGINNING_BYTES:
-        at, rest = _walk(at, data[BEGINNING_BYTES:])
+    at, text = _decode_prefix(data[:CACHED_PREFIX_BYTES])
+    if len(data) > CACHED_PREFIX_BYTES:
+        at, rest = _walk(at, data[CACHED_PREFIX_BYTES:])
         text += rest
     if at not in _ends:
         raise HPACKDecodingError("the Huffman-coded string is truncated")
     return text
 
 
-_decode_again = lru_cache(256)(_decode)
+_decode_cached = lru_cache(256)(_decode)
 
 
 def _walk(at: int, data: bytes) -> _Step:
@@ -53,8 +53,8 @@ def _walk(at: int, data: bytes) -> _Step:
     return at, b"".join(parts)
 
 
-@lru_cache(KEPT_BEGINNINGS)
-def _begin(opening: bytes) -> _Step:
+@lru_cache(MAX_CACHED_PREFIXES)
+def _decode_prefix(opening: bytes) -> _Step:
     return _walk(0, opening)
 
 

@@ -6,7 +6,7 @@ fifth of the CPU time, and waiting costs a third.
 
 from __future__ import annotations
 
-from argosy.wire.http2.caller import Caller
+from argosy.wire.http2.caller import Http2Channel
 from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import Channel, Methods, Server, Tls
 
@@ -20,4 +20,4 @@ class Http2Network:
         return server
 
     def dial(self, address: str, tls: Tls | None = None) -> Channel:
-        return Caller(address, tls)
+        return Http2Channel(address, tls)

@@ -11,26 +11,32 @@ from typing import Any, Final
 
 from argosy import logs
 from argosy.base import syscalls
-from argosy.base.errors import message_of
-from argosy.wire import floating
+from argosy.base.errors import describe_error
+from argosy.wire import floating_ip
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
-from argosy.wire.http2.headers import ANSWER_HEAD, Fields, Head, grpc_head, trailers
+from argosy.wire.http2.headers import (
+    RESPONSE_HEADERS,
+    HeaderFields,
+    RequestHeaders,
+    encode_trailers,
+    parse_request_headers,
+)
 from argosy.wire.http2.stream import ServerStream
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.renewed_tls import ReloadingTlsContext
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, Methods, Tls
 
 log = logs.get("argosy.wire.http2.server")
 
-HANDSHAKE_S: Final = 10.0
+HANDSHAKE_TIMEOUT_S: Final = 10.0
 BACKLOG: Final = 1024
-_NOT_FOUND: Final = ANSWER_HEAD + trailers(int(Code.UNIMPLEMENTED), "Method not found!", {})
+_NOT_FOUND: Final = RESPONSE_HEADERS + encode_trailers(int(Code.UNIMPLEMENTED), "Method not found!", {})
 
 
 class Http2Server(ConnectionOwner):
     """An `argosy.wire.rpc.Server` on Argosy's own HTTP/2 stack."""
 
-    protocols: Sequence[str] = ("h2",)
+    alpn_protocols: Sequence[str] = ("h2",)
     """The ALPN protocols that TLS offers, in order of preference."""
 
     def __init__(self, methods: Methods) -> None:
@@ -43,55 +49,57 @@ class Http2Server(ConnectionOwner):
     def address(self) -> str:
         return self._address
 
-    def read(self, fields: Fields) -> Head:
-        return grpc_head(fields)
+    def parse_headers(self, fields: HeaderFields) -> RequestHeaders:
+        return parse_request_headers(fields)
 
-    def accept(self, connection: Connection, stream_id: int, head: Head) -> ServerStream | bytes:
+    def accept_stream(self, connection: Connection, stream_id: int, headers: RequestHeaders) -> ServerStream | bytes:
         methods = self.methods
-        unary = methods.unary.get(head.path)
-        handler = methods.stream.get(head.path) if unary is None else None
-        if head.refusal:
-            return head.refusal
+        unary = methods.unary.get(headers.path)
+        handler = methods.stream.get(headers.path) if unary is None else None
+        if headers.error_response:
+            return headers.error_response
         if unary is None and handler is None:
             return _NOT_FOUND
-        most_bytes, direct = methods.largest.get(head.path, MAX_MESSAGE_BYTES), methods.direct.get(head.path)
-        is_long = head.path in methods.long
-        return ServerStream(connection, stream_id, head, unary, handler, most_bytes, direct, is_long=is_long)
+        max_bytes, direct = methods.largest.get(headers.path, MAX_MESSAGE_BYTES), methods.direct.get(headers.path)
+        is_long = headers.path in methods.long
+        return ServerStream(
+            connection, stream_id, headers, unary, handler, max_bytes, direct, has_large_response=is_long
+        )
 
-    def connection(self) -> asyncio.Protocol:
+    def create_connection(self) -> asyncio.Protocol:
         """Create the protocol object for a newly connected client."""
         return Connection(self)
 
     async def start(self, address: str, tls: Tls | None) -> None:
         """Listen on `host:port`, `floating:host:port` or `unix:PATH`. Raises OSError or ssl.SSLError on failure."""
         loop = asyncio.get_running_loop()
-        context = server_context(tls, self.protocols) if tls is not None else None
-        limit = HANDSHAKE_S if context is not None else None
+        context = server_tls_context(tls, self.alpn_protocols) if tls is not None else None
+        limit = HANDSHAKE_TIMEOUT_S if context is not None else None
         try:
             if address.startswith("unix:"):
                 path = address.removeprefix("unix:")
                 self._server = await loop.create_unix_server(
-                    self.connection, path, ssl=context, ssl_handshake_timeout=limit, backlog=BACKLOG
+                    self.create_connection, path, ssl=context, ssl_handshake_timeout=limit, backlog=BACKLOG
                 )
                 self._address = address
             else:
-                host, _, port = address.removeprefix(floating.PREFIX).rpartition(":")
+                host, _, port = address.removeprefix(floating_ip.FLOATING_PREFIX).rpartition(":")
                 where: dict[str, Any] = {"host": host.strip("[]"), "port": int(port)}
-                if address.startswith(floating.PREFIX):
-                    where = {"sock": floating.bound(host.strip("[]"), int(port))}
+                if address.startswith(floating_ip.FLOATING_PREFIX):
+                    where = {"sock": floating_ip.bind_floating_socket(host.strip("[]"), int(port))}
                 server = await loop.create_server(
-                    self.connection, **where, ssl=context, ssl_handshake_timeout=limit, backlog=BACKLOG
+                    self.create_connection, **where, ssl=context, ssl_handshake_timeout=limit, backlog=BACKLOG
                 )
                 self._server = server
                 self._address = f"{host}:{server.sockets[0].getsockname()[1]}"
         except OSError as error:
-            raise OSError(f"cannot listen on {address}: {message_of(error)}") from None
-        self.watch_over()
+            raise OSError(f"cannot listen on {address}: {describe_error(error)}") from None
+        self.start_liveness_checks()
 
     async def stop(self, grace_s: float) -> None:
         if self._server is not None:
             self._server.close()
-        await self.end(grace_s)
+        await self.shut_down(grace_s)
         if self._address.startswith("unix:"):
             with contextlib.suppress(OSError):
                 os.unlink(self._address.removeprefix("unix:"))
@@ -112,9 +120,9 @@ class _Handshake(ssl.SSLObject):
             raise
 
 
-def server_context(tls: Tls, protocols: Sequence[str]) -> ssl.SSLContext:
+def server_tls_context(tls: Tls, protocols: Sequence[str]) -> ssl.SSLContext:
     """Build a server's TLS context, or raise ssl.SSLError. With `tls.ca`, clients need a certificate from it."""
-    context = RenewedContext(ssl.PROTOCOL_TLS_SERVER)
+    context = ReloadingTlsContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if tls.ca:
         context.sslobject_class = _Handshake
@@ -122,21 +130,21 @@ def server_context(tls: Tls, protocols: Sequence[str]) -> ssl.SSLContext:
         context.load_verify_locations(cadata=tls.ca.decode())
     context.set_alpn_protocols(protocols)
     context.num_tickets = 0  # Clients stay connected, so session resumption is not needed.
-    identify(context, tls)
+    load_certificate(context, tls)
     return context
 
 
-def identify(context: RenewedContext, tls: Tls) -> None:
+def load_certificate(context: ReloadingTlsContext, tls: Tls) -> None:
     """Load the certificate and key into the context. Raises OSError, including ssl.SSLError, on failure."""
     if tls.files is not None:
-        context.show(*tls.files)
+        context.load_and_watch_cert(*tls.files)
         return
-    with in_memory(tls.certificate) as certificate, in_memory(tls.key) as key:
+    with in_memory_file(tls.certificate) as certificate, in_memory_file(tls.key) as key:
         context.load_cert_chain(certificate, key)
 
 
 @contextlib.contextmanager
-def in_memory(content: bytes) -> Iterator[str]:
+def in_memory_file(content: bytes) -> Iterator[str]:
     """Yield the path of an in-memory file with `content`. ssl reads only files, and keys must stay off disk."""
     fd = syscalls.memfd_create("pem")
     try:

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Final
 
 from argosy import logs
 from argosy.wire.http2 import frames
-from argosy.wire.http2.compression import unpack
-from argosy.wire.http2.exchange import Exchange
-from argosy.wire.http2.headers import ANSWER_HEAD, OK_TRAILERS, Head, trailers
+from argosy.wire.http2.compression import decompress_message
+from argosy.wire.http2.exchange import Http2Stream
+from argosy.wire.http2.headers import OK_TRAILERS, RESPONSE_HEADERS, RequestHeaders, encode_trailers
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Direct, RpcError, Stream, Unary
 
 if TYPE_CHECKING:
@@ -22,18 +22,18 @@ if TYPE_CHECKING:
 
 WINDOW_BYTES: Final = 1 << 20
 """How much a client may send on a stream ahead of the handler, after the first message. A first message that exceeds
-HTTP/2's initial window needs one of the connection's slots (`Connection.has_place`).
+HTTP/2's initial window needs one of the connection's slots (`Connection.acquire_large_slot`).
 """
-MESSAGE_S: Final = 34.0
+FIRST_MESSAGE_TIMEOUT_S: Final = 34.0
 """The time limit for receiving the first message, as for REST bodies. A stream may idle before it starts one."""
-LONG_BYTES: Final = 256 << 10
+ZERO_COPY_MIN_BYTES: Final = 256 << 10
 """A larger message is queued separately from its length prefix, to avoid copying it."""
 _PREFIX_BYTES: Final = 5
 
 log = logs.get("argosy.wire.http2.stream")
 
 
-class ServerStream(Exchange):
+class ServerStream(Http2Stream):
     """One gRPC call that is being served."""
 
     __slots__ = (
@@ -58,26 +58,26 @@ class ServerStream(Exchange):
         self,
         connection: Connection,
         stream_id: int,
-        head: Head,
+        headers: RequestHeaders,
         unary: Unary | None,
         stream: Stream | None,
-        most_bytes: int = MAX_MESSAGE_BYTES,
+        max_bytes: int = MAX_MESSAGE_BYTES,
         direct: Direct | None = None,
         *,
-        is_long: bool = False,
+        has_large_response: bool = False,
     ) -> None:
         """Exactly one of `unary` and `stream` is the handler.
 
-        `most_bytes` limits a request message, and `is_long` marks a method whose response may be large.
+        `max_bytes` limits a request message, and `has_large_response` marks a method whose response may be large.
         """
         super().__init__(connection, stream_id)
-        self._most_bytes = most_bytes
+        self._most_bytes = max_bytes
         self._late_from_s: float | None = None
         self._begun = False
         """Whether the first message has arrived, so the handler can vet the client before it sends more."""
         self._direct = direct
-        self._is_long = is_long
-        self._head = head
+        self._is_long = has_large_response
+        self._head = headers
         self._unary = unary
         self._buffer: bytes | bytearray = b""
         self._messages: deque[bytes] = deque()
@@ -89,11 +89,11 @@ class ServerStream(Exchange):
         self._expired = False
         if stream is not None:
             self._start_timer()
-            self._begin(self._run_stream(stream))
+            self._start_handler(self._run_stream(stream))
 
     # Receiving
 
-    def take(self, data: bytes, end: bool) -> None:
+    def consume_data(self, data: bytes, end: bool) -> None:
         if not self._buffer:
             self._buffer = data
         else:
@@ -105,7 +105,7 @@ class ServerStream(Exchange):
         else:
             self._receive_messages()
         if not end:
-            self.credit()
+            self.replenish_window()
 
     def _receive_unary(self, handler: Unary) -> None:
         size = self._message_bytes(0)
@@ -114,17 +114,17 @@ class ServerStream(Exchange):
         if size is None or size + _PREFIX_BYTES != len(self._buffer):
             self.fail(RpcError(Code.INTERNAL, "a unary call must have exactly one complete message"))
             return
-        is_packed, message, self._buffer = self._buffer[0], bytes(self._buffer[_PREFIX_BYTES:]), b""
-        if is_packed:
+        is_compressed, message, self._buffer = self._buffer[0], bytes(self._buffer[_PREFIX_BYTES:]), b""
+        if is_compressed:
             try:
-                message = unpack(message, self._most_bytes)
+                message = decompress_message(message, self._most_bytes)
             except RpcError as error:
                 self.fail(error)
                 return
         self._begun = True
         self._start_timer()
-        if self._direct is None or not self._answer_directly(self._direct, message):
-            self._begin(self._run_unary(handler, message))
+        if self._direct is None or not self._try_direct_handler(self._direct, message):
+            self._start_handler(self._run_unary(handler, message))
 
     def _receive_messages(self) -> None:
         offset = 0
@@ -135,9 +135,9 @@ class ServerStream(Exchange):
             message = bytes(self._buffer[offset + _PREFIX_BYTES : end])
             if self._buffer[offset]:
                 try:
-                    message = unpack(message, self._most_bytes)
+                    message = decompress_message(message, self._most_bytes)
                 except RpcError as error:
-                    self._refuse(error)
+                    self._reject(error)
                     return
             self._messages.append(message)
             self._held_bytes += len(message)
@@ -146,7 +146,7 @@ class ServerStream(Exchange):
             return
         if self._messages and not self._begun:
             self._begun = True
-            self._connection.give_place(self)
+            self._connection.release_large_slot(self)
         self._buffer = self._buffer[offset:] if offset < len(self._buffer) else b""
         if self._ended and self._buffer:
             self.fail(RpcError(Code.INTERNAL, "the request stream ended in the middle of a message"))
@@ -160,60 +160,60 @@ class ServerStream(Exchange):
         buffer = self._buffer
         if len(buffer) < offset + _PREFIX_BYTES:
             return None
-        (size,) = frames.u32(buffer, offset + 1)
+        (size,) = frames.unpack_u32(buffer, offset + 1)
         problem: RpcError | None = None
-        if buffer[offset] and not self._head.is_packed:
+        if buffer[offset] and not self._head.allows_gzip:
             problem = RpcError(Code.UNIMPLEMENTED, "received a compressed message without a grpc-encoding header")
         elif size > self._most_bytes:
             text = f"Received message larger than max ({size} vs. {self._most_bytes})"
             problem = RpcError(Code.RESOURCE_EXHAUSTED, text)
         if problem is not None:
-            self._refuse(problem)
+            self._reject(problem)
             return None
         return int(size)
 
-    def _refuse(self, problem: RpcError) -> None:
+    def _reject(self, problem: RpcError) -> None:
         self._buffer = b""
         self.fail(problem)
         self._cancel()
 
-    def credit(self) -> None:
+    def replenish_window(self) -> None:
         """Extend the receive window, unless much is unread or too many large messages are already arriving."""
-        if not self._begun and (self._fits() or not self._connection.has_place(self)):
+        if not self._begun and (self._fits_receive_window() or not self._connection.acquire_large_slot(self)):
             return
         if self._held_bytes < WINDOW_BYTES // 2 and self.receive_window < WINDOW_BYTES // 2 and not self._ended:
             size, self.receive_window = WINDOW_BYTES - self.receive_window, WINDOW_BYTES
-            self._connection.write(frames.window_update(self.id, size))
+            self._connection.write(frames.encode_window_update(self.id, size))
 
-    def _fits(self) -> bool:
+    def _fits_receive_window(self) -> bool:
         """Return whether the rest of the first message fits in the current receive window."""
         if self._answered or len(self._buffer) < _PREFIX_BYTES:
             return True
-        (size,) = frames.u32(self._buffer, 1)
+        (size,) = frames.unpack_u32(self._buffer, 1)
         return bool(size + _PREFIX_BYTES - len(self._buffer) <= self.receive_window)
 
-    def check_late(self, now_s: float) -> None:
-        if self._unary is not None and self.is_unread(now_s):
+    def check_timeouts(self, now_s: float) -> None:
+        if self._unary is not None and self.is_response_stalled(now_s):
             log.info(
                 "aborted a response that the client is not reading",
                 method=self._head.path,
                 peer=self._connection.peer,
             )
-            self.cut()
+            self.abort_response()
             self._cancel()
             self._stop_timer()
             return
         coming = not self._begun and (self._unary is not None or bool(self._buffer))
-        if not coming or self._answered or self._connection.is_waiting(self):
+        if not coming or self._answered or self._connection.is_waiting_for_slot(self):
             self._late_from_s = None
         elif self._late_from_s is None:
-            self._late_from_s = now_s + MESSAGE_S
+            self._late_from_s = now_s + FIRST_MESSAGE_TIMEOUT_S
         elif now_s >= self._late_from_s:
             self._buffer = b""
             self.fail(RpcError(Code.DEADLINE_EXCEEDED, "timed out waiting for the request"))
             self._cancel()
 
-    def drop(self) -> None:
+    def abandon(self) -> None:
         self._answered = True
         self._pending.clear()
         self._cancel()
@@ -221,7 +221,7 @@ class ServerStream(Exchange):
 
     # The handler
 
-    def _answer_directly(self, direct: Direct, message: bytes) -> bool:
+    def _try_direct_handler(self, direct: Direct, message: bytes) -> bool:
         """Return whether `direct` accepts the call. It counts as a task until done, even if the client leaves."""
         self._connection.tasks += 1
         if direct(message, self._head.metadata, self):
@@ -232,13 +232,13 @@ class ServerStream(Exchange):
     def set_result(self, message: bytes, /) -> None:
         """Send the response of a call that a `Direct` handler accepted."""
         self._connection.task_done()
-        self._answer(message)
+        self._send_unary_response(message)
 
     def set_exception(self, error: RpcError, /) -> None:
         self._connection.task_done()
         self.fail(error)
 
-    def _begin(self, running: Coroutine[object, object, None]) -> None:
+    def _start_handler(self, running: Coroutine[object, object, None]) -> None:
         self._task = self._connection.loop.create_task(running)
         self._task.add_done_callback(self._done)
         self._connection.tasks += 1
@@ -246,7 +246,7 @@ class ServerStream(Exchange):
     def _done(self, task: asyncio.Task[None]) -> None:
         self._connection.task_done()
         if not self._answered and self._last is None:
-            self._cancelled()  # The task was cancelled before it started.
+            self._fail_as_cancelled()  # The task was cancelled before it started.
         if not task.cancelled() and task.exception() is not None:
             log.error("a handler failed while closing", method=self._head.path, error=task.exception())
 
@@ -257,14 +257,14 @@ class ServerStream(Exchange):
     async def _run_unary(self, handler: Unary, message: bytes) -> None:
         try:
             if self._is_long:
-                async with self._connection.answering:
-                    await self.room()
-                    self._answer(await handler(message, self._call()))
-                    await self.sent()
+                async with self._connection.large_response_slots:
+                    await self.wait_writable()
+                    self._send_unary_response(await handler(message, self._call()))
+                    await self.drain()
             else:
-                self._answer(await handler(message, self._call()))
+                self._send_unary_response(await handler(message, self._call()))
         except (Exception, asyncio.CancelledError) as error:
-            self._failed(error)
+            self._fail_with_exception(error)
 
     async def _run_stream(self, handler: Stream) -> None:
         responses = handler(self._requests(), self._call())
@@ -272,7 +272,7 @@ class ServerStream(Exchange):
             async for message in responses:
                 await self._send(message)
         except (Exception, asyncio.CancelledError) as error:
-            self._failed(error)
+            self._fail_with_exception(error)
         else:
             self._end(OK_TRAILERS)
         finally:
@@ -284,24 +284,24 @@ class ServerStream(Exchange):
             while self._messages:
                 message = self._messages.popleft()
                 self._held_bytes -= len(message)
-                self.credit()
+                self.replenish_window()
                 yield message
             if self._ended:
                 return
             self._reader = self._connection.loop.create_future()
             await self._reader
 
-    def _failed(self, error: BaseException) -> None:
+    def _fail_with_exception(self, error: BaseException) -> None:
         """End the call with the status that corresponds to the handler's exception."""
         if isinstance(error, RpcError):
             self.fail(error)
         elif isinstance(error, asyncio.CancelledError):
-            self._cancelled()
+            self._fail_as_cancelled()
         else:
             log.exception("a handler failed", method=self._head.path)
             self.fail(RpcError(Code.UNKNOWN, f"Unexpected {type(error)}: {error}"))
 
-    def _cancelled(self) -> None:
+    def _fail_as_cancelled(self) -> None:
         """End a call that was cancelled by its deadline, its client or the server's shutdown."""
         if self._expired:
             self.fail(RpcError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded"))
@@ -315,7 +315,7 @@ class ServerStream(Exchange):
     def stop(self) -> None:
         self._cancel()
         if self._task is None:
-            self._cancelled()
+            self._fail_as_cancelled()
 
     def _cancel(self) -> None:
         if self._task is not None:
@@ -332,7 +332,7 @@ class ServerStream(Exchange):
 
     # Sending
 
-    def _answer(self, message: bytes) -> None:
+    def _send_unary_response(self, message: bytes) -> None:
         """Send the only response message and the trailers, in one write if flow control allows."""
         if self._answered:
             return
@@ -347,7 +347,7 @@ class ServerStream(Exchange):
         connection.write(
             b"".join(
                 (
-                    *(_ANSWER_HEAD_FRAME, number, ANSWER_HEAD),
+                    *(_RESPONSE_HEADERS_FRAME, number, RESPONSE_HEADERS),
                     *(size.to_bytes(3, "big"), b"\0\0", number, b"\0", (size - _PREFIX_BYTES).to_bytes(4, "big")),
                     message,
                     *(_OK_TRAILERS_FRAME, number, OK_TRAILERS),
@@ -360,33 +360,37 @@ class ServerStream(Exchange):
         """Send one message of a response stream, and wait until it is written."""
         if not self._answered:
             self._queue(message)
-            await self.sent()
+            await self.drain()
 
     def fail(self, error: RpcError) -> None:
         """End the call with an error."""
-        self._end(trailers(int(error.code), error.message, error.metadata))
+        self._end(encode_trailers(int(error.code), error.message, error.metadata))
 
     def _queue(self, message: bytes) -> None:
         if not self._started:
             self._started = True
-            self._connection.write(frames.frame(frames.HEADERS, frames.END_HEADERS, self.id, ANSWER_HEAD))
+            self._connection.write(frames.encode_frame(frames.HEADERS, frames.END_HEADERS, self.id, RESPONSE_HEADERS))
         head = b"\0" + len(message).to_bytes(4, "big")
-        if len(message) < LONG_BYTES:
-            self.queue(head + message)
+        if len(message) < ZERO_COPY_MIN_BYTES:
+            self.queue_data(head + message)
         else:
-            self.queue(head)
-            self.queue(message)
+            self.queue_data(head)
+            self.queue_data(message)
 
     def _end(self, block: bytes) -> None:
         flags = frames.END_HEADERS | frames.END_STREAM
-        self.end(frames.frame(frames.HEADERS, flags, self.id, block if self._started else ANSWER_HEAD + block))
+        self.end_stream(
+            frames.encode_frame(frames.HEADERS, flags, self.id, block if self._started else RESPONSE_HEADERS + block)
+        )
 
     def finish(self) -> None:
         self._stop_timer()
         super().finish()
 
 
-_ANSWER_HEAD_FRAME: Final = len(ANSWER_HEAD).to_bytes(3, "big") + bytes((frames.HEADERS, frames.END_HEADERS))
+_RESPONSE_HEADERS_FRAME: Final = len(RESPONSE_HEADERS).to_bytes(3, "big") + bytes(
+    (frames.HEADERS, frames.END_HEADERS)
+)
 _OK_TRAILERS_FRAME: Final = len(OK_TRAILERS).to_bytes(3, "big") + bytes(
     (frames.HEADERS, frames.END_HEADERS | frames.END_STREAM)
 )

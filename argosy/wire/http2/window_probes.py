@@ -13,12 +13,12 @@ from typing import Final
 
 from argosy.wire.http2 import frames
 
-PROBE: Final = bytes((2, 4, 16, 16, 9, 14, 7, 7))
-HOLD_S: Final = 0.1
-_ANSWER: Final = frames.frame(frames.PING, frames.ACK, 0, PROBE)
+BDP_PING_PAYLOAD: Final = bytes((2, 4, 16, 16, 9, 14, 7, 7))
+ACK_DELAY_S: Final = 0.1
+_ACK_FRAME: Final = frames.encode_frame(frames.PING, frames.ACK, 0, BDP_PING_PAYLOAD)
 
 
-class WindowProbes:
+class BdpPingDelayer:
     """Delays one connection's acknowledgments of the pings with which grpc-go estimates bandwidth."""
 
     __slots__ = ("_held", "_is_narrow", "_loop", "_write")
@@ -30,23 +30,23 @@ class WindowProbes:
         self._is_narrow = False
         """Whether a window was exhausted since the last probe arrived."""
 
-    def holds(self, payload: bytes) -> bool:
+    def try_delay_ack(self, payload: bytes) -> bool:
         """Delay this ping's acknowledgment if possible. Return True if this object will send it later."""
-        if payload != PROBE or self._held is not None:
+        if payload != BDP_PING_PAYLOAD or self._held is not None:
             return False
         if self._is_narrow:
             self._is_narrow = False
             return False
-        self._held = self._loop.call_later(HOLD_S, self._answer)
+        self._held = self._loop.call_later(ACK_DELAY_S, self._send_ack)
         return True
 
-    def hurry(self) -> None:
+    def mark_window_exhausted(self) -> None:
         """Record that a window is exhausted, and acknowledge any held ping now."""
         self._is_narrow = True
         if self._held is not None:
             self._held.cancel()
-            self._answer()
+            self._send_ack()
 
-    def _answer(self) -> None:
+    def _send_ack(self) -> None:
         self._held = None
-        self._write(_ANSWER)
+        self._write(_ACK_FRAME)

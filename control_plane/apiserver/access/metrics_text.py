@@ -9,17 +9,17 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.registry import Collector
 
 if TYPE_CHECKING:
-    from argosy.control_plane.apiserver.access.audit.counters import Counters
+    from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
     from argosy.control_plane.apiserver.access.flow.control import FlowControl
-    from argosy.control_plane.apiserver.access.metrics import Metrics
+    from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 
 
 class _Collector(Collector):
-    def __init__(self, metrics: Metrics) -> None:
+    def __init__(self, metrics: ApiServerMetrics) -> None:
         self._metrics = metrics
 
     def collect(self) -> list[Metric]:
-        from argosy.control_plane.apiserver.access.metrics import BUCKETS
+        from argosy.control_plane.apiserver.access.metrics import LATENCY_BUCKETS_S
 
         metrics = self._metrics
         seconds = HistogramMetricFamily(
@@ -27,7 +27,9 @@ class _Collector(Collector):
         )
         for verb, row in metrics.seconds.items():
             counts = accumulate(row[:-1])
-            seconds.add_metric([verb], list(zip([*map(str, BUCKETS), "+Inf"], counts, strict=True)), row[-1])
+            seconds.add_metric(
+                [verb], list(zip([*map(str, LATENCY_BUCKETS_S), "+Inf"], counts, strict=True)), row[-1]
+            )
         listed = CounterMetricFamily(
             "apiserver_cache_list_returned_objects_total", "Objects returned by list requests"
         )
@@ -35,14 +37,14 @@ class _Collector(Collector):
         return [seconds, listed, *_audit_metrics(metrics.audit), *_flows(metrics.flows)]
 
 
-def _audit_metrics(counters: Counters) -> list[Metric]:
+def _audit_metrics(counters: AuditCounters) -> list[Metric]:
     events = CounterMetricFamily("apiserver_audit_event_total", "Audit events generated")
     events.add_metric([], counters.events)
     lost = CounterMetricFamily("apiserver_audit_error_total", "Audit events lost, by plugin", labels=["plugin"])
-    for plugin, count in counters.errors.items():
+    for plugin, count in counters.lost_by_plugin.items():
         lost.add_metric([plugin], count)
     levels = CounterMetricFamily("apiserver_audit_level_total", "Requests by audit level", labels=["level"])
-    for level, count in counters.levels.items():
+    for level, count in counters.requests_by_level.items():
         levels.add_metric([level], count)
     return [events, lost, levels]
 
@@ -72,5 +74,5 @@ def _flows(control: FlowControl) -> list[Metric]:
     return [seats, executing, waiting, seated, refused]
 
 
-def collector(metrics: Metrics) -> Collector:
+def build_collector(metrics: ApiServerMetrics) -> Collector:
     return _Collector(metrics)

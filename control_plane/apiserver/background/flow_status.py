@@ -9,8 +9,8 @@ import asyncio
 from typing import Final
 
 from argosy import logs
-from argosy.control_plane.apiserver.background import own_writes
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
+from argosy.control_plane.apiserver.background import loopback
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.host import Clock
 from argosy.kinds.flowcontrol.flow_defaults import GROUP
 from argosy.objects import conditions, meta
@@ -18,23 +18,23 @@ from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-FLOW_SCHEMAS: Final = "flowschemas"
-DANGLING: Final = "Dangling"
-MANAGER: Final = "api-priority-and-fairness-config-consumer-v1"
-RETRY_S: Final = 1.0
+FLOW_SCHEMA_RESOURCE: Final = "flowschemas"
+DANGLING_CONDITION: Final = "Dangling"
+FIELD_MANAGER: Final = "api-priority-and-fairness-config-consumer-v1"
+RETRY_DELAY_S: Final = 1.0
 log = logs.get("apiserver.background.flow_status")
 
 
-class FlowStatus:
-    def __init__(self, pipeline: Pipeline, clock: Clock) -> None:
+class FlowSchemaStatusController:
+    def __init__(self, pipeline: RequestPipeline, clock: Clock) -> None:
         self._pipeline = pipeline
         self._clock = clock
-        self._schemas = pipeline.context.resources.require(GROUP, FLOW_SCHEMAS)
+        self._schemas = pipeline.context.resources.require(GROUP, FLOW_SCHEMA_RESOURCE)
         self._levels = pipeline.context.resources.require(GROUP, "prioritylevelconfigurations")
 
     async def run(self) -> None:
         """Reconcile all FlowSchemas after each configuration change, until cancelled."""
-        changed = self._pipeline.flows.changed
+        changed = self._pipeline.flow_control.config_changed
         while True:
             changed.clear()
             try:
@@ -42,7 +42,7 @@ class FlowStatus:
                     await self._reconcile(entry.obj)
             except ApiError as error:
                 log.warning("cannot update a FlowSchema's status; retrying", error=error.message)
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(RETRY_DELAY_S)
             else:
                 await changed.wait()
 
@@ -50,17 +50,17 @@ class FlowStatus:
         """Update a FlowSchema's Dangling condition if needed. Raises ApiError if the write fails."""
         level = meta.spec(schema)["priorityLevelConfiguration"]["name"]
         is_there = self._levels.cache.get(level) is not None
-        new = conditions.make(
-            DANGLING,
+        new = conditions.new_condition(
+            DANGLING_CONDITION,
             not is_there,
             rfc3339(self._clock.now()),
             "Found" if is_there else "NotFound",
             f'This FlowSchema references the PriorityLevelConfiguration object named "{level}" '
             + ("and it exists" if is_there else "but there is no such object"),
         )
-        if conditions.same(conditions.get(schema, DANGLING), new):
+        if conditions.is_same_condition(conditions.get(schema, DANGLING_CONDITION), new):
             return
         status = meta.status(schema)
         status = {**status, "conditions": conditions.with_condition(status.get("conditions") or [], new)}
         changed = {**schema, "status": status}
-        await own_writes.update_if_unchanged(self._pipeline, self._schemas, changed, "status", MANAGER)
+        await loopback.update_if_unchanged(self._pipeline, self._schemas, changed, "status", FIELD_MANAGER)

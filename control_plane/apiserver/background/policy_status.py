@@ -9,25 +9,25 @@ from __future__ import annotations
 from typing import Final
 
 from argosy import logs
-from argosy.control_plane.apiserver.background import own_writes
-from argosy.control_plane.apiserver.pipeline.admission.policies.type_check import warnings
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
+from argosy.control_plane.apiserver.background import loopback
+from argosy.control_plane.apiserver.pipeline.admission.policies.type_check import type_check_policy
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.validating_admission_policy import POLICIES
+from argosy.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 
-MANAGER: Final = "validatingadmissionpolicy-status-controller"
-RETRY_S: Final = 1.0
-IDLE_S: Final = 3600.0
+FIELD_MANAGER: Final = "validatingadmissionpolicy-status-controller"
+RETRY_DELAY_S: Final = 1.0
+IDLE_WAIT_S: Final = 3600.0
 log = logs.get("apiserver.background.policy_status")
 
 
-class PolicyStatus:
-    def __init__(self, pipeline: Pipeline) -> None:
+class PolicyStatusController:
+    def __init__(self, pipeline: RequestPipeline) -> None:
         self._pipeline = pipeline
-        self._served = pipeline.context.resources.require(GROUP, POLICIES)
+        self._served = pipeline.context.resources.require(GROUP, VALIDATING_POLICIES_PLURAL)
         self._pending: dict[str, None] = {}
 
     async def run(self) -> None:
@@ -37,9 +37,9 @@ class PolicyStatus:
     async def _follow(self) -> None:
         """Reconcile changed policies until the cache is reloaded."""
         cache = self._served.cache
-        watcher = Watcher(None)
+        watcher = CacheWatcher(None)
         self._pending.update(dict.fromkeys(entry.key for entry in cache.select()))
-        cache.watch(watcher, ("", ""), None)
+        cache.add_watcher(watcher, ("", ""), None)
         try:
             while not watcher.closed:
                 for name in list(self._pending):
@@ -53,10 +53,10 @@ class PolicyStatus:
                         )
                     else:
                         del self._pending[name]
-                items = await watcher.next(RETRY_S if self._pending else IDLE_S)
+                items = await watcher.next_events(RETRY_DELAY_S if self._pending else IDLE_WAIT_S)
                 self._pending.update(dict.fromkeys(item.entry.key for item in items))
         finally:
-            cache.unwatch(watcher)
+            cache.remove_watcher(watcher)
 
     async def _reconcile(self, name: str) -> None:
         """Type-check a policy whose generation is new and write its status. Raises ApiError if the write fails."""
@@ -67,8 +67,8 @@ class PolicyStatus:
         if generation <= status.get("observedGeneration", 0):
             return
         context = self._pipeline.context
-        found = warnings(meta.spec(entry.obj), context.resources, context.schemas)
+        found = type_check_policy(meta.spec(entry.obj), context.resources, context.schemas)
         checked = {"expressionWarnings": found} if found else {}
         status = {**status, "observedGeneration": generation, "typeChecking": checked}
         changed = {**entry.obj, "status": status}
-        await own_writes.update_if_unchanged(self._pipeline, self._served, changed, "status", MANAGER)
+        await loopback.update_if_unchanged(self._pipeline, self._served, changed, "status", FIELD_MANAGER)

@@ -16,62 +16,62 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline, Result
-from argosy.control_plane.apiserver.pipeline.verbs.field_managers import manager_of
-from argosy.control_plane.apiserver.state.request import Request
-from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED
-from argosy.control_plane.apiserver.state.storage.store import ROOT
+from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
+from argosy.control_plane.apiserver.pipeline.verbs.field_managers import field_manager_name
+from argosy.control_plane.apiserver.state.request import ApiRequest
+from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED_PREFIX
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.recording import redaction
-from argosy.recording.file import encode
-from argosy.recording.part import Part
+from argosy.recording.file import encode_line
+from argosy.recording.part import PartWriter
 
-SECRETS: Final = f"{ROOT}secrets/"
-CATCH_UP_S: Final = 1.0
-MAX_MESSAGE: Final = 2000
+SECRETS_KEY_PREFIX: Final = f"{REGISTRY_PREFIX}secrets/"
+CATCH_UP_TIMEOUT_S: Final = 1.0
+MAX_MESSAGE_CHARS: Final = 2000
 _READS: Final = ("get", "list", "watch")
 _DELETION: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d}\n'
 _CHANGE: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d,"object":%b}\n'
 _AUTHOR: Final = b'{"type":"author","t":%de-6,"rev":%d,%b}\n'
 """Times are written as microseconds with an exponent, because integers format several times faster than floats."""
 _DELETE: Final = pb.Event.DELETE
-_request: ContextVar[Request | None] = ContextVar("recorded request", default=None)
+_request: ContextVar[ApiRequest | None] = ContextVar("recorded request", default=None)
 
 
-class Recorder:
+class ChangeRecorder:
     """Writes one API server's etcd changes and rejected requests to a cluster recording.
     `look` starts or stops recording according to the recording's directory. Load the caches before calling it.
     """
 
-    def __init__(self, pipeline: Pipeline, part: Part, *, is_sealed: bool) -> None:
-        """Create the recorder. `is_sealed` means that values in etcd may be encrypted."""
-        self._is_sealed = is_sealed
+    def __init__(self, pipeline: RequestPipeline, part: PartWriter, *, is_encrypted: bool) -> None:
+        """Create the recorder. `is_encrypted` means that values in etcd may be encrypted."""
+        self._is_encrypted = is_encrypted
         self._pipeline = pipeline
         self._feeder = pipeline.context.feeder
         self._store = pipeline.context.store
         self.part = part
-        part.state = self._state
+        part.state_provider = self._state
         self._now = part.clock.now
         self._changes: list[tuple[float, bytes, int, bytes | None]] = []
         """Pending changes as time, key, revision and value. The value is None for a deletion."""
         self._authors: list[tuple[float, int, bytes]] = []
         """Pending authors. Both lists are formatted only when the part is flushed, which is far cheaper in bulk."""
 
-    def look(self) -> None:
-        if self.part.is_on:
-            self.part.add(encode({"type": "reached", "t": self.part.clock.now(), "rev": self._feeder.revision}))
-        self.part.look()
+    def sync_recording_state(self) -> None:
+        if self.part.is_recording:
+            self.part.add(encode_line({"type": "reached", "t": self.part.clock.now(), "rev": self._feeder.revision}))
+        self.part.reload_settings()
         self._hook()
 
-    async def called(self, _line: bytes) -> bool:
+    async def handle_sync_request(self, _line: bytes) -> bool:
         """Catch up with etcd, start or stop recording as requested, and return False if writing the recording fails.
         If etcd responds in time, the recording includes every write that was acknowledged before the call. This
-        implements `argosy.recording.switch.Look`.
+        implements `argosy.recording.control_socket.NotificationHandler`.
         """
         with contextlib.suppress(ApiError, TimeoutError):
-            await asyncio.wait_for(self._feeder.consistent(), CATCH_UP_S)
-        self.look()
+            await asyncio.wait_for(self._feeder.wait_until_consistent(), CATCH_UP_TIMEOUT_S)
+        self.sync_recording_state()
         return not self.part.is_failing
 
     def close(self) -> None:
@@ -79,57 +79,61 @@ class Recorder:
         self._hook()
 
     def _hook(self) -> None:
-        is_on = self.part.is_on
+        is_on = self.part.is_recording
         self._feeder.listener = self if is_on else None
-        self._store.on_write = self._wrote if is_on else None
-        self._pipeline.witness = self._witness if is_on else None
+        self._store.on_write = self._record_author if is_on else None
+        self._pipeline.recording_hook = self._observe_request if is_on else None
 
     def _state(self) -> Iterator[bytes]:
-        yield encode({"type": "state", "t": self.part.clock.now(), "rev": self._feeder.revision})
+        yield encode_line({"type": "state", "t": self.part.clock.now(), "rev": self._feeder.revision})
         for cache in self._feeder.caches():
             for entry in cache.entries():
-                raw = orjson.dumps(redaction.secret(entry.obj)) if cache.prefix == SECRETS else entry.raw
+                raw = (
+                    orjson.dumps(redaction.redact_secret(entry.obj))
+                    if cache.prefix == SECRETS_KEY_PREFIX
+                    else entry.raw
+                )
                 key = orjson.dumps(cache.prefix + entry.key)
                 yield b'{"type":"object","key":%b,"rev":%d,"object":%b}\n' % (key, entry.revision, _one_line(raw))
 
     # ---- what the feeder tells
 
-    def reloaded(self) -> None:
-        self.part.begin_anew()
+    def on_reload(self) -> None:
+        self.part.restart_from_state()
 
-    def changed(self, events: Sequence[pb.Event]) -> None:
+    def on_events(self, events: Sequence[pb.Event]) -> None:
         was_empty, now_s = not self._changes, self._now()
         for event in events:
             kv = event.kv
             value = None if event.type == _DELETE else kv.value
-            if self._is_sealed:
-                value = self._opened(kv, value)
+            if self._is_encrypted:
+                value = self._decrypt(kv, value)
             self._changes.append((now_s, kv.key, kv.mod_revision, value))
         if was_empty:
-            self.part.add(self._noted_lines)
+            self.part.add(self._drain_pending_lines)
 
-    def _opened(self, kv: pb.KeyValue, value: bytes | None) -> bytes | None:
+    def _decrypt(self, kv: pb.KeyValue, value: bytes | None) -> bytes | None:
         """Return the decrypted value, or b"" if it cannot be decrypted, in which case no client can read it either.
 
         This cannot be deferred, because decrypting records which encryption key the value uses.
         """
         if value is None:
             # Forget it again: decrypting an earlier change may have just recorded its key.
-            self._store.forget(kv.key.decode())
-        elif value.startswith(ENCRYPTED):
+            self._store.forget_key(kv.key.decode())
+        elif value.startswith(ENCRYPTED_PREFIX):
             try:
-                return self._store.stored(kv).value
+                return self._store.decrypt(kv).value
             except ValueError:
                 return b""
         return value
 
-    def _noted_lines(self) -> bytes:
+    def _drain_pending_lines(self) -> bytes:
         lines = []
         for t, raw_key, revision, value in self._changes:
             key = raw_key.decode()
             if value is None:
                 lines.append(_DELETION % (t * 1e6, orjson.dumps(key), revision))
-            elif shown := _shown(key, value):
+            elif shown := _redacted_line(key, value):
                 lines.append(_CHANGE % (t * 1e6, orjson.dumps(key), revision, shown))
         lines += [_AUTHOR % (t * 1e6, revision, author) for t, revision, author in self._authors]
         self._changes, self._authors = [], []
@@ -137,28 +141,32 @@ class Recorder:
 
     # ---- what pipeline and store tell
 
-    async def _witness(self, request: Request, answering: Awaitable[Result]) -> Result:
+    async def _observe_request(
+        self, request: ApiRequest, pending_result: Awaitable[PipelineResult]
+    ) -> PipelineResult:
         token = _request.set(request)
         try:
-            return await answering
+            return await pending_result
         except ApiError as error:
             if error.code == 403 or (request.verb not in _READS and error.code != 404):
-                self._refused(request, error)
+                self._record_rejection(request, error)
             raise
         finally:
             _request.reset(token)
 
-    def _wrote(self, revision: int) -> None:
+    def _record_author(self, revision: int) -> None:
         """Record the author of a revision. The change itself may be recorded earlier, later or by another server."""
         request = _request.get()
         if request is not None:
-            author = _fields_of_author(request.user.name, manager_of(request), request.verb, request.subresource)
+            author = _fields_of_author(
+                request.user.name, field_manager_name(request), request.verb, request.subresource
+            )
             self._authors.append((self._now(), revision, author))
             if len(self._authors) == 1:
-                self.part.add(self._noted_lines)
+                self.part.add(self._drain_pending_lines)
 
-    def _refused(self, request: Request, error: ApiError) -> None:
-        served = request.served
+    def _record_rejection(self, request: ApiRequest, error: ApiError) -> None:
+        served = request.resource
         resource = f"{served.plural}.{served.group}" if served.group else served.plural
         # Errors can quote a Secret or a token from the body. Conflicts and authorization errors never do.
         may_quote = resource in ("secrets", "tokenreviews.authentication.k8s.io") and bool(request.body)
@@ -167,15 +175,15 @@ class Recorder:
             "type": "refusal",
             "t": self.part.clock.now(),
             "user": request.user.name,
-            "manager": manager_of(request),
+            "manager": field_manager_name(request),
             "verb": request.verb,
             "key": f"{resource}/{served.cache_key(request.namespace, request.name)}",
             "subresource": request.subresource,
             "code": error.code,
             "reason": error.reason,
-            "message": redaction.LEFT_OUT if may_quote and not is_plain else error.message[:MAX_MESSAGE],
+            "message": redaction.REDACTED if may_quote and not is_plain else error.message[:MAX_MESSAGE_CHARS],
         }
-        self.part.add(encode(line))
+        self.part.add(encode_line(line))
 
 
 @lru_cache(maxsize=1024)
@@ -183,14 +191,14 @@ def _fields_of_author(user: str, manager: str, verb: str, subresource: str) -> b
     return orjson.dumps({"user": user, "manager": manager, "verb": verb, "subresource": subresource})[1:-1]
 
 
-def _shown(key: str, value: bytes) -> bytes:
+def _redacted_line(key: str, value: bytes) -> bytes:
     """Return the value as one line with Secrets redacted, or b"" if it is not JSON, like a node port allocation."""
     if value[:1] != b"{":
         return b""
-    if not key.startswith(SECRETS):
+    if not key.startswith(SECRETS_KEY_PREFIX):
         return _one_line(value)
     try:
-        return orjson.dumps(redaction.secret(orjson.loads(value)))
+        return orjson.dumps(redaction.redact_secret(orjson.loads(value)))
     except ValueError:
         return b""
 

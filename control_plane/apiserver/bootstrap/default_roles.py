@@ -9,13 +9,21 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.places import OLDER_AGENTS
+from argosy.base.well_known import OLD_KUBELETS_ROLE
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
-from argosy.control_plane.apiserver.bootstrap.role_rules import EVENTS, RBAC, READ, READ_WRITE, WRITE, paths, rule
+from argosy.control_plane.apiserver.bootstrap.role_rules import (
+    RBAC_GROUP,
+    READ_VERBS,
+    READ_WRITE_VERBS,
+    WRITE_EVENTS_RULE,
+    WRITE_VERBS,
+    non_resource_rule,
+    rule,
+)
 from argosy.objects.types import JsonObject
 
 
-def leader(name: str) -> tuple[JsonObject, ...]:
+def leader_election_rules(name: str) -> tuple[JsonObject, ...]:
     return (
         rule("create", "coordination.k8s.io", "leases"),
         rule("get list watch update", "coordination.k8s.io", "leases", name),
@@ -26,33 +34,35 @@ _PUBLIC_PATHS: Final = "/healthz /livez /readyz /version /version/"
 _DISCOVERY_PATHS: Final = f"/api /api/* /apis /apis/* /openapi /openapi/* {_PUBLIC_PATHS}"
 
 CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
-    "cluster-admin": (rule("*", "*", "*"), paths("*", "*")),
-    "system:discovery": (paths("get", _DISCOVERY_PATHS),),
+    "cluster-admin": (rule("*", "*", "*"), non_resource_rule("*", "*")),
+    "system:discovery": (non_resource_rule("get", _DISCOVERY_PATHS),),
     "system:monitoring": (
-        paths("get", f"/flagz /healthz/* /livez/* /metrics /metrics/slis /readyz/* /statusz {_PUBLIC_PATHS}"),
+        non_resource_rule(
+            "get", f"/flagz /healthz/* /livez/* /metrics /metrics/slis /readyz/* /statusz {_PUBLIC_PATHS}"
+        ),
         rule("get", "", "nodes/metrics"),
     ),
     "system:basic-user": (
         rule("create", "authorization.k8s.io", "selfsubjectaccessreviews selfsubjectrulesreviews"),
         rule("create", "authentication.k8s.io", "selfsubjectreviews"),
     ),
-    "system:public-info-viewer": (paths("get", _PUBLIC_PATHS),),
+    "system:public-info-viewer": (non_resource_rule("get", _PUBLIC_PATHS),),
     "system:auth-delegator": (
         rule("create", "authentication.k8s.io", "tokenreviews"),
         rule("create", "authorization.k8s.io", "subjectaccessreviews"),
     ),
     "system:service-account-issuer-discovery": (
-        paths(
+        non_resource_rule(
             "get",
             "/.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/",
         ),
     ),
-    "system:kube-aggregator": (rule(READ, "", "endpoints services"),),
+    "system:kube-aggregator": (rule(READ_VERBS, "", "endpoints services"),),
     "system:node": (
-        EVENTS,
+        WRITE_EVENTS_RULE,
         rule("create", "authentication.k8s.io", "tokenreviews"),
         rule("create", "authorization.k8s.io", "localsubjectaccessreviews subjectaccessreviews"),
-        rule(READ, "", "configmaps nodes pods secrets services"),
+        rule(READ_VERBS, "", "configmaps nodes pods secrets services"),
         rule("get", "", "endpoints persistentvolumeclaims persistentvolumes serviceaccounts"),
         rule("create patch update", "", "nodes"),
         rule("create delete", "", "pods"),
@@ -61,10 +71,10 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get patch update", "", "persistentvolumeclaims/status"),
         rule("create get list watch", "certificates.k8s.io", "certificatesigningrequests"),
         rule("create delete get patch update", "coordination.k8s.io", "leases"),
-        rule(READ, "node.k8s.io", "runtimeclasses"),
+        rule(READ_VERBS, "node.k8s.io", "runtimeclasses"),
         rule("get", "resource.k8s.io", "resourceclaims"),
         rule("deletecollection", "resource.k8s.io", "resourceslices"),
-        rule(READ, "storage.k8s.io", "csidrivers"),
+        rule(READ_VERBS, "storage.k8s.io", "csidrivers"),
         rule("create delete get patch update", "storage.k8s.io", "csinodes"),
         rule("get", "storage.k8s.io", "volumeattachments"),
     ),
@@ -72,28 +82,31 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
     "system:node-problem-detector": (
         rule("get", "", "nodes"),
         rule("patch", "", "nodes/status"),
-        EVENTS,
+        WRITE_EVENTS_RULE,
     ),
     "system:node-proxier": (
         rule("list watch", "", "services endpoints"),
         rule("get list watch", "", "nodes"),
         rule("list watch", "discovery.k8s.io", "endpointslices"),
         rule("list watch", "networking.k8s.io", "servicecidrs"),
-        EVENTS,
+        WRITE_EVENTS_RULE,
     ),
     "system:kubelet-api-admin": (
-        rule(READ, "", "nodes"),
+        rule(READ_VERBS, "", "nodes"),
         rule("proxy", "", "nodes"),
         rule("*", "", "nodes/log nodes/metrics nodes/proxy nodes/stats nodes/configz nodes/healthz nodes/pods"),
     ),
-    "system:heapster": (rule(READ, "", "events namespaces nodes pods"), rule(READ, "extensions", "deployments")),
+    "system:heapster": (
+        rule(READ_VERBS, "", "events namespaces nodes pods"),
+        rule(READ_VERBS, "extensions", "deployments"),
+    ),
     "system:kube-dns": (rule("list watch", "", "endpoints services"),),
-    OLDER_AGENTS: (rule("get list watch", "", "nodes"),),
+    OLD_KUBELETS_ROLE: (rule("get list watch", "", "nodes"),),
     "argosy:dns": (
         rule("list watch", "", "endpoints services pods namespaces nodes"),
         rule("list watch", "discovery.k8s.io", "endpointslices"),
         rule("create get update patch", "coordination.k8s.io", "leases"),
-        EVENTS,
+        WRITE_EVENTS_RULE,
     ),
     "argosy:snapshots": (
         rule("get update", "snapshot.storage.k8s.io", "volumesnapshots"),
@@ -101,18 +114,18 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("update", "snapshot.storage.k8s.io", "volumesnapshots/status volumesnapshotcontents/status"),
     ),
     "argosy:ingress": (
-        EVENTS,
-        *leader("argosy-ingress"),
-        rule(READ, "", "services secrets"),
-        rule(READ, "discovery.k8s.io", "endpointslices"),
-        rule(READ, "networking.k8s.io", "ingresses ingressclasses"),
+        WRITE_EVENTS_RULE,
+        *leader_election_rules("argosy-ingress"),
+        rule(READ_VERBS, "", "services secrets"),
+        rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),
+        rule(READ_VERBS, "networking.k8s.io", "ingresses ingressclasses"),
         rule("patch", "networking.k8s.io", "ingresses/status"),
-        rule(READ, "", "configmaps namespaces"),
-        rule(READ, "gateway.networking.k8s.io", "*"),
+        rule(READ_VERBS, "", "configmaps namespaces"),
+        rule(READ_VERBS, "gateway.networking.k8s.io", "*"),
         rule("patch", "gateway.networking.k8s.io", "*/status"),
     ),
     "argosy:hollow-nodes": (
-        EVENTS,
+        WRITE_EVENTS_RULE,
         rule("create", "authentication.k8s.io", "tokenreviews"),
         rule("create", "authorization.k8s.io", "subjectaccessreviews"),
         rule("create delete get list patch update watch", "", "nodes"),
@@ -130,26 +143,26 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("list watch", "networking.k8s.io", "networkpolicies"),
     ),
     "argosy:metrics": (
-        EVENTS,
+        WRITE_EVENTS_RULE,
         rule("get", "", "nodes/metrics nodes/stats"),
-        rule(READ, "", "nodes pods configmaps"),
-        rule(READ, "discovery.k8s.io", "endpointslices"),
+        rule(READ_VERBS, "", "nodes pods configmaps"),
+        rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),
         rule("list", "", "services namespaces"),
         rule("list", "apps", "deployments statefulsets daemonsets replicasets"),
     ),
     # The scheduler resolves extenders that are addressed by their Service.
-    "argosy:scheduler": (rule(READ, "discovery.k8s.io", "endpointslices"),),
+    "argosy:scheduler": (rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),),
     "argosy:autoscaler": (
-        EVENTS,
-        *leader("argosy-autoscaler"),
+        WRITE_EVENTS_RULE,
+        *leader_election_rules("argosy-autoscaler"),
         rule("get update", "coordination.k8s.io", "leases", "vpa-admission-controller"),
-        rule(READ, "autoscaling", "horizontalpodautoscalers"),
+        rule(READ_VERBS, "autoscaling", "horizontalpodautoscalers"),
         rule("update", "autoscaling", "horizontalpodautoscalers/status"),
         rule("get update", "*", "*/scale"),
-        rule(READ, "", "pods"),
+        rule(READ_VERBS, "", "pods"),
         rule("create get patch", "apiextensions.k8s.io", "customresourcedefinitions"),
         rule("list", "metrics.k8s.io", "pods"),
-        rule(READ, "autoscaling.k8s.io", "verticalpodautoscalers"),
+        rule(READ_VERBS, "autoscaling.k8s.io", "verticalpodautoscalers"),
         rule("update", "autoscaling.k8s.io", "verticalpodautoscalers/status"),
         rule("create delete get list watch", "autoscaling.k8s.io", "verticalpodautoscalercheckpoints"),
         rule("update", "autoscaling.k8s.io", "verticalpodautoscalercheckpoints/status"),
@@ -160,59 +173,63 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("create", "", "pods/eviction"),
         rule("create", "", "pods"),  # Only for dry runs, to see what a new pod would get.
         rule("patch", "", "pods pods/resize"),
-        rule(READ, "scaling.argosy.io", "scaledobjects"),
+        rule(READ_VERBS, "scaling.argosy.io", "scaledobjects"),
         rule("update", "scaling.argosy.io", "scaledobjects/status"),
-        rule(READ, "keda.sh", "scaledobjects scaledjobs triggerauthentications clustertriggerauthentications"),
+        rule(READ_VERBS, "keda.sh", "scaledobjects scaledjobs triggerauthentications clustertriggerauthentications"),
         rule("patch", "keda.sh", "scaledobjects"),
         rule("update", "keda.sh", "scaledobjects/status scaledjobs/status scaledjobs/finalizers"),
         rule("list watch create delete", "batch", "jobs"),
         rule("list watch", "coordination.k8s.io", "leases", "operator.keda.sh"),
-        rule(READ, "discovery.k8s.io", "endpointslices"),
+        rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),
         rule("create", "admissionregistration.k8s.io", "mutatingwebhookconfigurations"),
         rule("get patch", "admissionregistration.k8s.io", "mutatingwebhookconfigurations", "vpa-webhook-config"),
         rule("get list", ("custom.metrics.k8s.io", "external.metrics.k8s.io"), "*"),
         rule("get list watch update delete", "", "nodes"),
-        rule(READ, "", "namespaces persistentvolumeclaims persistentvolumes limitranges"),
-        rule(READ, "storage.k8s.io", "csidrivers csinodes csistoragecapacities storageclasses volumeattachments"),
+        rule(READ_VERBS, "", "namespaces persistentvolumeclaims persistentvolumes limitranges"),
+        rule(
+            READ_VERBS, "storage.k8s.io", "csidrivers csinodes csistoragecapacities storageclasses volumeattachments"
+        ),
         rule("list watch", "apps", "daemonsets"),
-        rule(READ, "policy", "poddisruptionbudgets"),
+        rule(READ_VERBS, "policy", "poddisruptionbudgets"),
     ),
     "system:persistent-volume-provisioner": (
         rule("get list watch create delete", "", "persistentvolumes"),
         rule("get list watch update", "", "persistentvolumeclaims"),
-        rule(READ, "storage.k8s.io", "storageclasses"),
+        rule(READ_VERBS, "storage.k8s.io", "storageclasses"),
         rule("watch", "", "events"),
-        EVENTS,
+        WRITE_EVENTS_RULE,
     ),
     "system:volume-scheduler": (
         rule("get list patch update watch", "", "persistentvolumes"),
-        rule(READ, "storage.k8s.io", "storageclasses"),
+        rule(READ_VERBS, "storage.k8s.io", "storageclasses"),
         rule("get list patch update watch", "", "persistentvolumeclaims"),
     ),
     "system:kube-scheduler": (
-        EVENTS,
-        *leader("kube-scheduler"),
-        rule(READ, "", "nodes namespaces"),
+        WRITE_EVENTS_RULE,
+        *leader_election_rules("kube-scheduler"),
+        rule(READ_VERBS, "", "nodes namespaces"),
         rule("delete get list watch", "", "pods"),
         rule("create", "", "bindings pods/binding"),
         rule("patch update", "", "pods/status"),
-        rule(READ, "", "replicationcontrollers services persistentvolumeclaims persistentvolumes"),
-        rule(READ, ("apps", "extensions"), "replicasets"),
-        rule(READ, "apps", "statefulsets"),
-        rule(READ, "policy", "poddisruptionbudgets"),
+        rule(READ_VERBS, "", "replicationcontrollers services persistentvolumeclaims persistentvolumes"),
+        rule(READ_VERBS, ("apps", "extensions"), "replicasets"),
+        rule(READ_VERBS, "apps", "statefulsets"),
+        rule(READ_VERBS, "policy", "poddisruptionbudgets"),
         rule("create", "authentication.k8s.io", "tokenreviews"),
         rule("create", "authorization.k8s.io", "subjectaccessreviews"),
-        rule(READ, "storage.k8s.io", "csinodes csidrivers csistoragecapacities storageclasses volumeattachments"),
-        rule(READ, "scheduling.k8s.io", "priorityclasses"),
-        rule(READ, "resource.k8s.io", "deviceclasses resourceclaims resourceclaims/status resourceslices"),
+        rule(
+            READ_VERBS, "storage.k8s.io", "csinodes csidrivers csistoragecapacities storageclasses volumeattachments"
+        ),
+        rule(READ_VERBS, "scheduling.k8s.io", "priorityclasses"),
+        rule(READ_VERBS, "resource.k8s.io", "deviceclasses resourceclaims resourceclaims/status resourceslices"),
         rule("create delete patch update", "resource.k8s.io", "resourceclaims"),
         rule("patch update", "resource.k8s.io", "resourceclaims/binding resourceclaims/status"),
         rule("update", "", "pods/finalizers"),
-        rule(READ_WRITE, "coordination.k8s.io", "leasecandidates"),
+        rule(READ_WRITE_VERBS, "coordination.k8s.io", "leasecandidates"),
     ),
     "system:kube-controller-manager": (
-        EVENTS,
-        *leader("kube-controller-manager"),
+        WRITE_EVENTS_RULE,
+        *leader_election_rules("kube-controller-manager"),
         rule("create", "", "secrets serviceaccounts"),
         rule("delete", "", "secrets"),
         rule("get", "", "configmaps namespaces secrets serviceaccounts"),
@@ -242,92 +259,92 @@ _STATUSES: Final = (
     "replicasets/scale replicasets/status statefulsets statefulsets/scale statefulsets/status"
 )
 
-AGGREGATED: Final[dict[str, tuple[str, tuple[JsonObject, ...]]]] = {
+AGGREGATED_ROLES: Final[dict[str, tuple[str, tuple[JsonObject, ...]]]] = {
     "system:aggregate-to-admin": (
         "admin",
         (
             rule("create", "authorization.k8s.io", "localsubjectaccessreviews"),
-            rule(READ_WRITE, RBAC, "rolebindings roles"),
+            rule(READ_WRITE_VERBS, RBAC_GROUP, "rolebindings roles"),
         ),
     ),
     "system:aggregate-to-edit": (
         "edit",
         (
-            rule(READ, "", "pods/attach pods/exec pods/portforward pods/proxy secrets services/proxy"),
+            rule(READ_VERBS, "", "pods/attach pods/exec pods/portforward pods/proxy secrets services/proxy"),
             rule("impersonate", "", "serviceaccounts"),
-            rule(WRITE, "", "pods pods/attach pods/exec pods/portforward pods/proxy"),
+            rule(WRITE_VERBS, "", "pods pods/attach pods/exec pods/portforward pods/proxy"),
             rule("create", "", "pods/eviction"),
             rule("patch update", "", "pods/resize"),
             rule(
-                WRITE,
+                WRITE_VERBS,
                 "",
                 "configmaps events persistentvolumeclaims replicationcontrollers replicationcontrollers/scale "
                 "secrets serviceaccounts services services/proxy",
             ),
             rule("create", "", "serviceaccounts/token"),
-            rule(WRITE, "events.k8s.io", "events"),
-            rule(WRITE, "apps", f"{_WORKLOADS} statefulsets statefulsets/scale"),
-            rule(WRITE, "autoscaling", "horizontalpodautoscalers"),
-            rule(WRITE, "batch", "cronjobs jobs"),
-            rule(WRITE, "extensions", f"{_WORKLOADS} ingresses networkpolicies replicationcontrollers/scale"),
-            rule(WRITE, "policy", "poddisruptionbudgets"),
-            rule(WRITE, "networking.k8s.io", "ingresses networkpolicies"),
-            rule(WRITE, "resource.k8s.io", "resourceclaims resourceclaimtemplates"),
-            rule(READ_WRITE, "coordination.k8s.io", "leases"),
+            rule(WRITE_VERBS, "events.k8s.io", "events"),
+            rule(WRITE_VERBS, "apps", f"{_WORKLOADS} statefulsets statefulsets/scale"),
+            rule(WRITE_VERBS, "autoscaling", "horizontalpodautoscalers"),
+            rule(WRITE_VERBS, "batch", "cronjobs jobs"),
+            rule(WRITE_VERBS, "extensions", f"{_WORKLOADS} ingresses networkpolicies replicationcontrollers/scale"),
+            rule(WRITE_VERBS, "policy", "poddisruptionbudgets"),
+            rule(WRITE_VERBS, "networking.k8s.io", "ingresses networkpolicies"),
+            rule(WRITE_VERBS, "resource.k8s.io", "resourceclaims resourceclaimtemplates"),
+            rule(READ_WRITE_VERBS, "coordination.k8s.io", "leases"),
         ),
     ),
     "system:aggregate-to-view": (
         "view",
         (
             rule(
-                READ,
+                READ_VERBS,
                 "",
                 "configmaps endpoints persistentvolumeclaims persistentvolumeclaims/status pods "
                 "replicationcontrollers replicationcontrollers/scale serviceaccounts services services/status",
             ),
             rule(
-                READ,
+                READ_VERBS,
                 "",
                 "bindings events limitranges namespaces/status pods/log pods/status replicationcontrollers/status "
                 "resourcequotas resourcequotas/status",
             ),
-            rule(READ, "", "namespaces"),
-            rule(READ, "discovery.k8s.io", "endpointslices"),
-            rule(READ, "events.k8s.io", "events"),
-            rule(READ, "apps", _STATUSES),
+            rule(READ_VERBS, "", "namespaces"),
+            rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),
+            rule(READ_VERBS, "events.k8s.io", "events"),
+            rule(READ_VERBS, "apps", _STATUSES),
             rule(
-                READ,
+                READ_VERBS,
                 "extensions",
                 "daemonsets daemonsets/status deployments deployments/scale deployments/status ingresses "
                 "ingresses/status networkpolicies replicasets replicasets/scale replicasets/status "
                 "replicationcontrollers/scale",
             ),
-            rule(READ, "autoscaling", "horizontalpodautoscalers horizontalpodautoscalers/status"),
-            rule(READ, "batch", "cronjobs cronjobs/status jobs jobs/status"),
-            rule(READ, "policy", "poddisruptionbudgets poddisruptionbudgets/status"),
-            rule(READ, "networking.k8s.io", "ingresses ingresses/status networkpolicies"),
-            rule(READ, "resource.k8s.io", "resourceclaims resourceclaims/status resourceclaimtemplates"),
+            rule(READ_VERBS, "autoscaling", "horizontalpodautoscalers horizontalpodautoscalers/status"),
+            rule(READ_VERBS, "batch", "cronjobs cronjobs/status jobs jobs/status"),
+            rule(READ_VERBS, "policy", "poddisruptionbudgets poddisruptionbudgets/status"),
+            rule(READ_VERBS, "networking.k8s.io", "ingresses ingresses/status networkpolicies"),
+            rule(READ_VERBS, "resource.k8s.io", "resourceclaims resourceclaims/status resourceclaimtemplates"),
         ),
     ),
 }
 
 
-def aggregate(name: str) -> list[JsonObject]:
+def initial_aggregated_rules(name: str) -> list[JsonObject]:
     """Return the initial rules of the admin, edit or view ClusterRole. Each includes the next."""
     order = ["admin", "edit", "view"]
     wanted = order[order.index(name) :]
-    return [item for into, rules in AGGREGATED.values() if into in wanted for item in rules]
+    return [item for into, rules in AGGREGATED_ROLES.values() if into in wanted for item in rules]
 
 
-_EVERYONE: Final = "Group:system:authenticated"
-_NOBODY: Final = "Group:system:unauthenticated"
+_AUTHENTICATED: Final = "Group:system:authenticated"
+_UNAUTHENTICATED: Final = "Group:system:unauthenticated"
 
-CLUSTER_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
+CLUSTER_ROLE_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
     "cluster-admin": ("cluster-admin", ("Group:system:masters",)),
     "system:monitoring": ("system:monitoring", ("Group:system:monitoring",)),
-    "system:discovery": ("system:discovery", (_EVERYONE,)),
-    "system:basic-user": ("system:basic-user", (_EVERYONE,)),
-    "system:public-info-viewer": ("system:public-info-viewer", (_EVERYONE, _NOBODY)),
+    "system:discovery": ("system:discovery", (_AUTHENTICATED,)),
+    "system:basic-user": ("system:basic-user", (_AUTHENTICATED,)),
+    "system:public-info-viewer": ("system:public-info-viewer", (_AUTHENTICATED, _UNAUTHENTICATED)),
     "system:node-proxier": ("system:node-proxier", ("User:system:kube-proxy",)),
     "system:kube-controller-manager": ("system:kube-controller-manager", ("User:system:kube-controller-manager",)),
     "system:kube-dns": ("system:kube-dns", ("ServiceAccount:kube-system/kube-dns",)),
@@ -359,7 +376,7 @@ _ELECTIONS: Final = rule("create get list update watch", "coordination.k8s.io", 
 
 ROLES: Final[dict[tuple[str, str], tuple[JsonObject, ...]]] = {
     (_SYSTEM, "extension-apiserver-authentication-reader"): (
-        rule(READ, "", "configmaps", "extension-apiserver-authentication"),
+        rule(READ_VERBS, "", "configmaps", "extension-apiserver-authentication"),
     ),
     (_SYSTEM, "argosy:autoscaler"): (
         rule("create", "", "configmaps"),
@@ -377,18 +394,18 @@ ROLES: Final[dict[tuple[str, str], tuple[JsonObject, ...]]] = {
         rule("get update", "", "configmaps", "kube-controller-manager"),
         _ELECTIONS,
     ),
-    (_SYSTEM, "system:controller:bootstrap-signer"): (rule(READ, "", "secrets"),),
+    (_SYSTEM, "system:controller:bootstrap-signer"): (rule(READ_VERBS, "", "secrets"),),
     (_SYSTEM, "system:controller:cloud-provider"): (rule("create get list watch", "", "configmaps"),),
-    (_SYSTEM, "system:controller:token-cleaner"): (rule("delete get list watch", "", "secrets"), EVENTS),
+    (_SYSTEM, "system:controller:token-cleaner"): (rule("delete get list watch", "", "secrets"), WRITE_EVENTS_RULE),
     ("kube-node-lease", "argosy:load-balancer"): (rule("create get patch", "coordination.k8s.io", "leases"),),
     ("kube-public", "system:controller:bootstrap-signer"): (
-        rule(READ, "", "configmaps"),
+        rule(READ_VERBS, "", "configmaps"),
         rule("update", "", "configmaps", "cluster-info"),
-        EVENTS,
+        WRITE_EVENTS_RULE,
     ),
 }
 
-BINDINGS: Final[dict[tuple[str, str], tuple[str, tuple[str, ...]]]] = {
+ROLE_BINDINGS: Final[dict[tuple[str, str], tuple[str, tuple[str, ...]]]] = {
     (_SYSTEM, "system::extension-apiserver-authentication-reader"): (
         "extension-apiserver-authentication-reader",
         ("User:system:kube-scheduler", "User:system:kube-controller-manager", "User:system:metrics-server"),

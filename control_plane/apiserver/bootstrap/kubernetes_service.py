@@ -13,39 +13,39 @@ from typing import Final
 import orjson
 
 from argosy import logs
-from argosy.control_plane.apiserver.assembly import Parts
-from argosy.control_plane.apiserver.background import own_writes
+from argosy.control_plane.apiserver.assembly import ServerComponents
+from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.config import Config
-from argosy.control_plane.apiserver.state.storage.store import ROOT, Changed
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, RevisionConflict
 from argosy.host import Host
 from argosy.objects import endpoint_slice, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-NAME: Final = "kubernetes"
+SERVICE_NAME: Final = "kubernetes"
 NAMESPACE: Final = "default"
-PREFIX: Final = ROOT + "argosy/apiservers/"
+LEASE_KEY_PREFIX: Final = REGISTRY_PREFIX + "argosy/apiservers/"
 SERVICE_PORT: Final = 443
-ROUND_OF_LEASE: Final = 2 / 3
+LEASE_RENEWAL_FRACTION: Final = 2 / 3
 """The fraction of the lease duration between renewals. Upstream renews a 15 s lease every 10 s."""
-RETRY_S: Final = 1.0
+RETRY_DELAY_S: Final = 1.0
 log = logs.get("apiserver.bootstrap.kubernetes_service")
 
 
-async def ensure_service(parts: Parts, config: Config) -> None:
+async def ensure_service(parts: ServerComponents, config: Config) -> None:
     """Create the Service, if it is missing, with the first IP of the Service CIDR. Raises ApiError on failure."""
-    first = parts.allocator.addresses.configured[0]
+    first = parts.allocator.addresses.configured_ranges[0]
     service: JsonObject = {
         "apiVersion": "v1",
         "kind": "Service",
         "metadata": {
-            "name": NAME,
+            "name": SERVICE_NAME,
             "namespace": NAMESPACE,
             "labels": {"component": "apiserver", "provider": "kubernetes"},
         },
         "spec": {
             "type": "ClusterIP",
-            "clusterIP": first.first(),
+            "clusterIP": first.first_ip(),
             "ipFamilyPolicy": "SingleStack",
             "ipFamilies": [first.family],
             "sessionAffinity": "None",
@@ -54,10 +54,10 @@ async def ensure_service(parts: Parts, config: Config) -> None:
             ],
         },
     }
-    await own_writes.ensure(parts.pipeline, [service])
+    await loopback.create_missing(parts.pipeline, [service])
 
 
-def has_endpoints(config: Config) -> bool:
+def should_publish_endpoint(config: Config) -> bool:
     """Return whether this server adds itself to the endpoints.
 
     Endpoints cannot contain loopback addresses, so a server that advertises one serves only its own machine.
@@ -70,55 +70,57 @@ def has_endpoints(config: Config) -> bool:
 class EndpointReconciler:
     """The reconciler that renews this server's lease and updates the endpoints when the live servers change."""
 
-    def __init__(self, parts: Parts, config: Config, host: Host) -> None:
+    def __init__(self, parts: ServerComponents, config: Config, host: Host) -> None:
         self._parts = parts
         self._config = config
         self._host = host
-        self._key = PREFIX + config.advertise_address
+        self._key = LEASE_KEY_PREFIX + config.advertise_address
         self._revision = 0
         """The last known revision of this server's lease key."""
-        self._signs: dict[str, tuple[int, float]] = {}
+        self._leases: dict[str, tuple[int, float]] = {}
         """By lease key: the last revision seen, and the monotonic time at which it expires."""
         self._left = False
 
     async def run(self) -> None:
-        """Renew the lease and reconcile the endpoints until `leave` is called, then wait to be cancelled."""
+        """Renew the lease and reconcile the endpoints until `remove_own_endpoint` is called, then wait to be
+        cancelled.
+        """
         while not self._left:
-            pause_s = self._config.endpoint_lease_s * ROUND_OF_LEASE
+            delay_s = self._config.endpoint_lease_s * LEASE_RENEWAL_FRACTION
             try:
-                await self._sign_of_life()
-                await self._reconcile(await self._living())
-            except (ApiError, Changed, ValueError) as error:
+                await self._renew_lease()
+                await self._reconcile(await self._live_addresses())
+            except (ApiError, RevisionConflict, ValueError) as error:
                 log.warning("cannot reconcile the kubernetes Service's endpoints", error=error)
-                pause_s = min(pause_s, RETRY_S)
-            await asyncio.sleep(pause_s)
+                delay_s = min(delay_s, RETRY_DELAY_S)
+            await asyncio.sleep(delay_s)
         await asyncio.Event().wait()
 
-    async def leave(self) -> None:
+    async def remove_own_endpoint(self) -> None:
         """Remove this server from the endpoints during a graceful shutdown. Raises ApiError on failure."""
         self._left = True
         stored = await self._parts.store.read(self._key)
         if stored is not None:
             await self._parts.store.remove(self._key, stored.revision)
-            await self._reconcile(await self._living())
+            await self._reconcile(await self._live_addresses())
 
-    async def _sign_of_life(self) -> None:
+    async def _renew_lease(self) -> None:
         value = orjson.dumps({"until": self._host.clock.now() + self._config.endpoint_lease_s})
         try:
             self._revision = await self._parts.store.replace(self._key, value, self._revision)
-        except Changed as found:
+        except RevisionConflict as found:
             # A previous process left the key behind, or the response to an earlier write was lost.
             revision = found.current.revision if found.current is not None else 0
             self._revision = await self._parts.store.replace(self._key, value, revision)
 
-    async def _living(self) -> list[str]:
+    async def _live_addresses(self) -> list[str]:
         """Return the addresses of the servers that renewed their lease recently.
 
         Expiry is measured on this server's clock, because another server's clock may be minutes off.
         """
-        items = [item async for page in self._parts.store.pages(PREFIX) for item in page.items]
+        items = [item async for page in self._parts.store.iter_pages(LEASE_KEY_PREFIX) for item in page.items]
         now_s = self._host.clock.monotonic()
-        before, self._signs = self._signs, {}
+        before, self._leases = self._leases, {}
         found: list[str] = []
         for item in items:
             revision, until_s = before.get(item.key, (0, now_s))
@@ -126,20 +128,20 @@ class EndpointReconciler:
                 # A key seen for the first time may be years old, so only then rely on the writer's timestamp.
                 is_new = bool(revision) or float(orjson.loads(item.value)["until"]) >= self._host.clock.now()
                 until_s = now_s + self._config.endpoint_lease_s if is_new else now_s
-            self._signs[item.key] = (item.revision, until_s)
+            self._leases[item.key] = (item.revision, until_s)
             if until_s > now_s or (item.key == self._key and not self._left):
-                found.append(item.key[len(PREFIX) :])
+                found.append(item.key[len(LEASE_KEY_PREFIX) :])
         return sorted(found)
 
     async def _reconcile(self, addresses: list[str]) -> None:
-        for wanted in endpoint_slice.of_api(addresses, self._config.advertise_port):
+        for wanted in endpoint_slice.build_apiserver_endpoints(addresses, self._config.advertise_port):
             group, _, version = wanted["apiVersion"].rpartition("/")
             served = self._parts.resources.by_kind(group, version, wanted["kind"])
             if served is None:
                 continue
-            entry = served.cache.get(served.cache_key(NAMESPACE, NAME))
+            entry = served.cache.get(served.cache_key(NAMESPACE, SERVICE_NAME))
             if entry is None:
-                await own_writes.ensure(self._parts.pipeline, [wanted])
+                await loopback.create_missing(self._parts.pipeline, [wanted])
                 continue
             same = all(
                 entry.obj.get(key) == wanted[key] for key in ("subsets", "endpoints", "ports") if key in wanted
@@ -147,4 +149,4 @@ class EndpointReconciler:
             if not same:
                 version_now = meta.resource_version(entry.obj)
                 wanted["metadata"]["resourceVersion"] = version_now
-                await own_writes.update(self._parts.pipeline, wanted)
+                await loopback.update(self._parts.pipeline, wanted)

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.background import own_writes
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
+from argosy.control_plane.apiserver.background import loopback
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.objects import storage
 from argosy.objects.types import JsonObject
 
-NAMESPACES: Final = ("default", "kube-system", "kube-public", "kube-node-lease")
+INITIAL_NAMESPACES: Final = ("default", "kube-system", "kube-public", "kube-node-lease")
 
 
-def namespaces() -> list[JsonObject]:
-    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in NAMESPACES]
+def initial_namespaces() -> list[JsonObject]:
+    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in INITIAL_NAMESPACES]
 
 
-def priority_classes() -> list[JsonObject]:
+def system_priority_classes() -> list[JsonObject]:
     """Return the two PriorityClasses for system pods (pkg/apis/scheduling)."""
     found: list[JsonObject] = []
     for name, value, text in (
@@ -37,13 +37,13 @@ def priority_classes() -> list[JsonObject]:
     return found
 
 
-def storage_classes() -> list[JsonObject]:
+def default_storage_classes() -> list[JsonObject]:
     """Return the default StorageClass, whose volumes are directories that the kubelet creates on the pod's node."""
     return [
         {
             "apiVersion": "storage.k8s.io/v1",
             "kind": "StorageClass",
-            "metadata": {"name": storage.LOCAL_PATH, "annotations": {storage.DEFAULT_CLASS: "true"}},
+            "metadata": {"name": storage.LOCAL_PATH_CLASS, "annotations": {storage.DEFAULT_CLASS_ANNOTATION: "true"}},
             "provisioner": storage.LOCAL_PATH_PROVISIONER,
             "allowVolumeExpansion": True,
             "reclaimPolicy": "Delete",
@@ -52,14 +52,14 @@ def storage_classes() -> list[JsonObject]:
     ]
 
 
-async def ensure_storage_class(pipeline: Pipeline) -> None:
+async def ensure_storage_class(pipeline: RequestPipeline) -> None:
     """Create the default StorageClass if it is missing. Raises ApiError if a write fails.
 
     Earlier releases created it without `allowVolumeExpansion`, so that field is added unless it is already set.
     """
-    await own_writes.ensure(pipeline, storage_classes())
+    await loopback.create_missing(pipeline, default_storage_classes())
     served = pipeline.context.resources.storage_resource("storage.k8s.io", "storageclasses")
-    entry = served.cache.get(storage.LOCAL_PATH) if served is not None else None
+    entry = served.cache.get(storage.LOCAL_PATH_CLASS) if served is not None else None
     found = entry.obj if entry is not None else {}
     if found.get("provisioner") == storage.LOCAL_PATH_PROVISIONER and "allowVolumeExpansion" not in found:
-        await own_writes.update(pipeline, {**found, "allowVolumeExpansion": True})
+        await loopback.update(pipeline, {**found, "allowVolumeExpansion": True})

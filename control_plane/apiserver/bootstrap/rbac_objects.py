@@ -8,25 +8,25 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.base.places import OLDER_AGENTS
-from argosy.control_plane.apiserver.access.auth.node_authorizer import NODES
-from argosy.control_plane.apiserver.access.auth.policy_rules import covers
-from argosy.control_plane.apiserver.background import own_writes
+from argosy.base.well_known import OLD_KUBELETS_ROLE
+from argosy.control_plane.apiserver.access.auth.node_authorizer import NODES_GROUP
+from argosy.control_plane.apiserver.access.auth.policy_rules import uncovered_rules
+from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.bootstrap import default_roles
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
-from argosy.control_plane.apiserver.bootstrap.role_rules import RBAC
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.bootstrap.role_rules import RBAC_GROUP
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-AUTOUPDATE: Final = "rbac.authorization.kubernetes.io/autoupdate"
-LABELS: Final = {"kubernetes.io/bootstrapping": "rbac-defaults"}
+AUTOUPDATE_ANNOTATION: Final = "rbac.authorization.kubernetes.io/autoupdate"
+BOOTSTRAP_LABELS: Final = {"kubernetes.io/bootstrapping": "rbac-defaults"}
 
 
-async def ensure(pipeline: Pipeline) -> None:
+async def ensure_default_rbac(pipeline: RequestPipeline) -> None:
     """Create or reconcile all default roles and bindings. Raises ApiError if a write fails."""
-    await own_writes.ensure(pipeline, _rights_of_older_agents(pipeline.context.resources))
+    await loopback.create_missing(pipeline, _legacy_kubelet_bindings(pipeline.context.resources))
     wanted = [*_cluster_roles(), *_cluster_bindings(), *_roles(), *_bindings()]
     missing: list[JsonObject] = []
     for obj in wanted:
@@ -36,27 +36,27 @@ async def ensure(pipeline: Pipeline) -> None:
         entry = served.cache.get(served.cache_key(meta.namespace(obj), meta.name(obj)))
         if entry is None:
             missing.append(obj)
-        elif meta.annotations(entry.obj).get(AUTOUPDATE) == "true":
+        elif meta.annotations(entry.obj).get(AUTOUPDATE_ANNOTATION) == "true":
             changed = _reconcile(entry.obj, obj)
             if changed is not None:
-                await own_writes.update(pipeline, changed)
-    await own_writes.ensure(pipeline, missing)
+                await loopback.update(pipeline, changed)
+    await loopback.create_missing(pipeline, missing)
 
 
-def _rights_of_older_agents(resources: Resources) -> list[JsonObject]:
+def _legacy_kubelet_bindings(resources: ResourceRegistry) -> list[JsonObject]:
     """Return the temporary binding that kubelets of release `9f4c623` need during an upgrade, if any.
 
     Those kubelets read every Node to maintain their routes, and keep running while the control plane is upgraded.
     Such a cluster has Nodes but not yet the role. `argosy up` replaces the kubelets and then deletes the binding.
     """
     roles, nodes = (
-        resources.storage_resource(RBAC, "clusterroles"),
+        resources.storage_resource(RBAC_GROUP, "clusterroles"),
         resources.storage_resource("", "nodes"),
     )
-    if roles is None or nodes is None or roles.cache.get(OLDER_AGENTS) is not None or not len(nodes.cache):
+    if roles is None or nodes is None or roles.cache.get(OLD_KUBELETS_ROLE) is not None or not len(nodes.cache):
         return []
-    reference, subject = _reference("ClusterRole", OLDER_AGENTS), _subject(f"Group:{NODES}")
-    metadata: JsonObject = {"name": OLDER_AGENTS}
+    reference, subject = _reference("ClusterRole", OLD_KUBELETS_ROLE), _subject(f"Group:{NODES_GROUP}")
+    metadata: JsonObject = {"name": OLD_KUBELETS_ROLE}
     return [_object("ClusterRoleBinding", metadata, roleRef=reference, subjects=[subject])]
 
 
@@ -64,7 +64,7 @@ def _reconcile(present: JsonObject, wanted: JsonObject) -> JsonObject | None:
     """Return `present` with its missing rules and subjects added, or None if none are missing."""
     new = dict(present)
     if wanted.get("rules") and not wanted.get("aggregationRule"):
-        lost = covers(present.get("rules") or [], wanted["rules"])
+        lost = uncovered_rules(present.get("rules") or [], wanted["rules"])
         if lost:
             new["rules"] = [*(present.get("rules") or ()), *lost]
     if wanted.get("subjects"):
@@ -78,8 +78,8 @@ def _reconcile(present: JsonObject, wanted: JsonObject) -> JsonObject | None:
 def _meta(name: str, namespace: str = "", labels: dict[str, str] | None = None) -> JsonObject:
     metadata: JsonObject = {
         "name": name,
-        "annotations": {AUTOUPDATE: "true"},
-        "labels": {**LABELS, **(labels or {})},
+        "annotations": {AUTOUPDATE_ANNOTATION: "true"},
+        "labels": {**BOOTSTRAP_LABELS, **(labels or {})},
     }
     if namespace:
         metadata["namespace"] = namespace
@@ -94,7 +94,7 @@ def _cluster_roles() -> list[JsonObject]:
     found = [
         _object("ClusterRole", _meta(name), rules=list(rules)) for name, rules in default_roles.CLUSTER_ROLES.items()
     ]
-    for name, (into, rules) in default_roles.AGGREGATED.items():
+    for name, (into, rules) in default_roles.AGGREGATED_ROLES.items():
         label = {f"rbac.authorization.k8s.io/aggregate-to-{into}": "true"}
         found.append(_object("ClusterRole", _meta(name, labels=label), rules=list(rules)))
     for name, into in (("admin", ""), ("edit", "admin"), ("view", "edit")):
@@ -103,7 +103,10 @@ def _cluster_roles() -> list[JsonObject]:
         rule = {"clusterRoleSelectors": [selector]}
         found.append(
             _object(
-                "ClusterRole", _meta(name, labels=labels), aggregationRule=rule, rules=default_roles.aggregate(name)
+                "ClusterRole",
+                _meta(name, labels=labels),
+                aggregationRule=rule,
+                rules=default_roles.initial_aggregated_rules(name),
             )
         )
     for name, rules in CONTROLLER_ROLES.items():
@@ -132,7 +135,7 @@ def _cluster_bindings() -> list[JsonObject]:
             roleRef=_reference("ClusterRole", role),
             subjects=[_subject(item) for item in subjects],
         )
-        for name, (role, subjects) in default_roles.CLUSTER_BINDINGS.items()
+        for name, (role, subjects) in default_roles.CLUSTER_ROLE_BINDINGS.items()
     ]
     for name in CONTROLLER_ROLES:
         full = f"system:controller:{name}"
@@ -158,5 +161,5 @@ def _bindings() -> list[JsonObject]:
             roleRef=_reference("Role", role),
             subjects=[_subject(item) for item in subjects],
         )
-        for (namespace, name), (role, subjects) in default_roles.BINDINGS.items()
+        for (namespace, name), (role, subjects) in default_roles.ROLE_BINDINGS.items()
     ]

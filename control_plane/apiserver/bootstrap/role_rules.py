@@ -6,11 +6,11 @@ from typing import Final
 
 from argosy.objects.types import JsonObject
 
-READ: Final = "get list watch"
-WRITE: Final = "create delete deletecollection patch update"
-READ_WRITE: Final = f"{READ} {WRITE}"
+READ_VERBS: Final = "get list watch"
+WRITE_VERBS: Final = "create delete deletecollection patch update"
+READ_WRITE_VERBS: Final = f"{READ_VERBS} {WRITE_VERBS}"
 EVENT_GROUPS: Final = ("", "events.k8s.io")
-RBAC: Final = "rbac.authorization.k8s.io"
+RBAC_GROUP: Final = "rbac.authorization.k8s.io"
 
 
 def rule(verbs: str, groups: str | tuple[str, ...], resources: str, names: str = "") -> JsonObject:
@@ -25,8 +25,8 @@ def rule(verbs: str, groups: str | tuple[str, ...], resources: str, names: str =
     return found
 
 
-def paths(verbs: str, urls: str) -> JsonObject:
+def non_resource_rule(verbs: str, urls: str) -> JsonObject:
     return {"nonResourceURLs": urls.split(), "verbs": verbs.split()}
 
 
-EVENTS: Final = rule("create patch update", EVENT_GROUPS, "events")
+WRITE_EVENTS_RULE: Final = rule("create patch update", EVENT_GROUPS, "events")

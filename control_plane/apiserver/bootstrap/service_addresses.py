@@ -7,11 +7,11 @@ release, or after etcd has lost data. Upstream: the controllers `defaultservicec
 from __future__ import annotations
 
 from argosy import logs
-from argosy.control_plane.apiserver.assembly import Parts
-from argosy.control_plane.apiserver.background import own_writes
-from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_PREFIX
-from argosy.control_plane.apiserver.pipeline.allocate.services import held_by
-from argosy.control_plane.apiserver.state.storage.store import Changed
+from argosy.control_plane.apiserver.assembly import ServerComponents
+from argosy.control_plane.apiserver.background import loopback
+from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_ADDRESS_KEY_PREFIX
+from argosy.control_plane.apiserver.pipeline.allocate.services import allocation_keys
+from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
 from argosy.kinds.networking import service_cidr
 from argosy.kinds.networking.ip_address import GROUP
 from argosy.objects import meta
@@ -21,25 +21,25 @@ from argosy.objects.types import JsonObject
 log = logs.get("apiserver.bootstrap.service_addresses")
 
 
-async def ensure(parts: Parts) -> None:
+async def repair_service_addresses(parts: ServerComponents) -> None:
     """Reconcile the default ServiceCIDR and repair missing IPAddresses. Raises ApiError if a write fails."""
-    await _default_range(parts)
+    await _reconcile_default_cidr(parts)
     addresses = parts.allocator.addresses
     for entry in parts.resources.require("", "services").cache.select():
-        for key in sorted(held_by(entry.obj)):
-            address = key.removeprefix(IP_PREFIX)
-            if key.startswith(IP_PREFIX) and not addresses.is_taken(address):
+        for key in sorted(allocation_keys(entry.obj)):
+            address = key.removeprefix(IP_ADDRESS_KEY_PREFIX)
+            if key.startswith(IP_ADDRESS_KEY_PREFIX) and not addresses.is_allocated(address):
                 try:
-                    await parts.store.create(key, addresses.claim(address, entry.obj))
-                except Changed:
+                    await parts.store.create(key, addresses.encode_ip_address(address, entry.obj))
+                except RevisionConflict:
                     continue
                 log.warning(
                     "created the missing IPAddress for a Service's cluster IP", service=entry.key, address=address
                 )
 
 
-async def _default_range(parts: Parts) -> None:
-    wanted = [str(item.network) for item in parts.allocator.addresses.configured]
+async def _reconcile_default_cidr(parts: ServerComponents) -> None:
+    wanted = [str(item.network) for item in parts.allocator.addresses.configured_ranges]
     name = service_cidr.DEFAULT_NAME
     present = parts.resources.require(GROUP, service_cidr.SERVICE_CIDR.plural).cache.get(name)
     obj: JsonObject = {
@@ -49,19 +49,19 @@ async def _default_range(parts: Parts) -> None:
         "spec": {"cidrs": wanted},
     }
     if present is None:
-        await own_writes.ensure(parts.pipeline, [obj])
-    elif service_cidr.cidrs(present.obj) != wanted and not meta.is_deleting(present.obj):
+        await loopback.create_missing(parts.pipeline, [obj])
+    elif service_cidr.get_cidrs(present.obj) != wanted and not meta.is_deleting(present.obj):
         if service_cidr.validate_update(obj, present.obj):
             log.warning("the default ServiceCIDR does not match --service-cidr", name=name, configured=wanted)
-            await own_writes.ensure(parts.pipeline, [_inconsistent(parts, present.obj, wanted)])
+            await loopback.create_missing(parts.pipeline, [_mismatch_event(parts, present.obj, wanted)])
         else:
-            await own_writes.update(parts.pipeline, {**present.obj, "spec": {"cidrs": wanted}})
+            await loopback.update(parts.pipeline, {**present.obj, "spec": {"cidrs": wanted}})
 
 
-def _inconsistent(parts: Parts, present: JsonObject, wanted: list[str]) -> JsonObject:
+def _mismatch_event(parts: ServerComponents, present: JsonObject, wanted: list[str]) -> JsonObject:
     """Return the Event about a mismatched ServiceCIDR. Its name is fixed so that all API servers create only one."""
     now = rfc3339(parts.pipeline.context.host.clock.now())
-    shown, configured = " ".join(service_cidr.cidrs(present)), " ".join(wanted)
+    shown, configured = " ".join(service_cidr.get_cidrs(present)), " ".join(wanted)
     text = f"The default ServiceCIDR [{shown}] does not match the controller flag configurations [{configured}]"
     about = {"name": meta.name(present), "uid": meta.uid(present)}
     return {

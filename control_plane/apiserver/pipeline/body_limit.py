@@ -14,6 +14,6 @@ from argosy.objects import errors
 MAX_BODY_BYTES: Final = 3 << 20
 
 
-def too_large() -> errors.ApiError:
+def body_too_large_error() -> errors.ApiError:
     """Return the 413 error for a request body that exceeds the size limit, in upstream's wording."""
     return errors.too_large(f"Request entity too large: limit is {MAX_BODY_BYTES}")

@@ -10,28 +10,28 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action, action_of
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, attributes_for_request
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.flow.control import FlowControl
-from argosy.control_plane.apiserver.access.metrics import ServedRequests
-from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES, too_large
-from argosy.control_plane.apiserver.pipeline.subresources.dispatch import Subresources
+from argosy.control_plane.apiserver.access.metrics import RequestMetrics
+from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES, body_too_large_error
+from argosy.control_plane.apiserver.pipeline.subresources.dispatch import SubresourceDispatcher
 from argosy.control_plane.apiserver.pipeline.verbs import delete, patch, reads, update, watching
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.pipeline.verbs.create import create
-from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import VirtualKinds
-from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request, WatchAnswer
-from argosy.control_plane.apiserver.state.storage.etcd import ON_WAIT
+from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import VirtualResourceDispatcher
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
+from argosy.control_plane.apiserver.state.storage.etcd import LATENCY_CALLBACK
 from argosy.control_plane.apiserver.types import offload
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 
-Result = ObjectAnswer | ListAnswer | WatchAnswer
-Verb = Callable[[Context, Request], Awaitable[Result]]
+PipelineResult = ObjectResult | ListResult | WatchResult
+VerbHandler = Callable[[HandlerContext, ApiRequest], Awaitable[PipelineResult]]
 
-_VERBS: Final[dict[str, Verb]] = {
-    "get": reads.get,
-    "list": reads.list_,
+_VERBS: Final[dict[str, VerbHandler]] = {
+    "get": reads.get_object,
+    "list": reads.list_objects,
     "watch": watching.watch,
     "create": create,
     "update": update.update,
@@ -41,53 +41,55 @@ _VERBS: Final[dict[str, Verb]] = {
 }
 
 
-class Pipeline:
+class RequestPipeline:
     def __init__(
         self,
-        context: Context,
-        authorization: Authorization,
-        subresources: Subresources,
-        virtual: VirtualKinds,
+        context: HandlerContext,
+        authorization: AuthorizerChain,
+        subresources: SubresourceDispatcher,
+        virtual: VirtualResourceDispatcher,
         flows: FlowControl,
     ) -> None:
-        self.flows = flows
+        self.flow_control = flows
         self.context = context
         self.authorization = authorization
         self._subresources = subresources
         self._virtual = virtual
-        self.served = ServedRequests()
-        self.witness: Callable[[Request, Awaitable[Result]], Awaitable[Result]] | None = None
+        self.request_metrics = RequestMetrics()
+        self.recording_hook: Callable[[ApiRequest, Awaitable[PipelineResult]], Awaitable[PipelineResult]] | None = (
+            None
+        )
         """A hook, set while a recording is on, that awaits each response so that it can observe the outcome."""
 
-    async def call(self, request: Request) -> Result:
+    async def handle(self, request: ApiRequest) -> PipelineResult:
         """Admit a request to a seat, authorize it and run it. A watch holds its seat only until it has started.
 
         Raises ApiError if the request fails, with code 429 if the server is overloaded.
         """
-        offload.begin(request.user.name)
-        action = action_of(request)
-        flow = request.flow = self.flows.flow(action)
-        clock, code, record = self.context.host.clock, 0, request.audit
+        offload.begin_request(request.user.name)
+        action = attributes_for_request(request)
+        flow = request.flow = self.flow_control.classify(action)
+        clock, code, record = self.context.host.clock, 0, request.audit_record
         begun_s = clock.monotonic()
         try:
             try:
-                await self.flows.enter(flow)
+                await self.flow_control.acquire_seat(flow)
             except ApiError as error:
-                self.served.refuse(request, error.code)
+                self.request_metrics.count_termination(request, error.code)
                 raise
             finally:
-                asked_s, begun_s = begun_s, clock.monotonic()
-                self.served.filters.observe(begun_s - asked_s, "priorityandfairness")
+                queued_s, begun_s = begun_s, clock.monotonic()
+                self.request_metrics.filter_latency.observe(begun_s - queued_s, "priorityandfairness")
                 if record is not None:
-                    record.spends("apf-queue-wait", begun_s - asked_s)
-            timing = None if record is None else ON_WAIT.set(partial(record.spends, "etcd"))
+                    record.add_latency("apf-queue-wait", begun_s - queued_s)
+            timing = None if record is None else LATENCY_CALLBACK.set(partial(record.add_latency, "etcd"))
             try:
-                answering = self._call(request, action)
-                result = await (answering if self.witness is None else self.witness(request, answering))
+                pending = self._call(request, action)
+                result = await (pending if self.recording_hook is None else self.recording_hook(request, pending))
             finally:
-                self.flows.leave(flow)
+                self.flow_control.release_seat(flow)
                 if timing is not None:
-                    ON_WAIT.reset(timing)
+                    LATENCY_CALLBACK.reset(timing)
             code = 201 if request.verb == "create" else 200
             return result
         except ApiError as error:
@@ -99,59 +101,61 @@ class Pipeline:
         finally:
             if code:
                 # A request whose client disconnected has no response code and is not counted.
-                self.served.add(request, code, clock.monotonic() - begun_s)
+                self.request_metrics.observe_request(request, code, clock.monotonic() - begun_s)
 
-    async def _call(self, request: Request, action: Action) -> Result:
+    async def _call(self, request: ApiRequest, action: AuthzAttributes) -> PipelineResult:
         self._authorize(request, action)
-        check_supported(request)
+        validate_verb_supported(request)
         if request.read_body is not None:
             request.body = await request.read_body()
         if len(request.body) > MAX_BODY_BYTES:
-            raise too_large()
-        request.size = len(request.body)
-        if request.audit is not None and request.verb == "patch":
-            await offload.run(request.size, partial(request.audit.patches, request.body))
-        served = request.served
-        if served.kind.deprecation:
-            request.warn(served.kind.deprecation)
+            raise body_too_large_error()
+        request.size_bytes = len(request.body)
+        if request.audit_record is not None and request.verb == "patch":
+            await offload.run_offloaded(
+                request.size_bytes, partial(request.audit_record.set_request_patch, request.body)
+            )
+        served = request.resource
+        if served.kind.deprecation_warning:
+            request.warn(served.kind.deprecation_warning)
         if served.kind.virtual:
-            return await self._virtual.call(request)
+            return await self._virtual.dispatch(request)
         if request.subresource:
-            handled = await self._subresources.call(self.context, request)
+            handled = await self._subresources.dispatch(self.context, request)
             if handled is not None:
                 return handled
         return await _VERBS[request.verb](self.context, request)
 
-    def _authorize(self, request: Request, action: Action) -> None:
+    def _authorize(self, request: ApiRequest, action: AuthzAttributes) -> None:
         """Authorize the request and record the time taken. Raises ApiError 403 if it is denied."""
         clock = self.context.host.clock
         begun_s = clock.monotonic()
         try:
-            self.authorization.check(action, request.audit)
+            self.authorization.require_allowed(action, request.audit_record)
         finally:
             seconds = clock.monotonic() - begun_s
-            self.served.filters.observe(seconds, "authorization")
-            if request.audit is not None:
-                request.audit.spends("authorization", seconds)
+            self.request_metrics.filter_latency.observe(seconds, "authorization")
+            if request.audit_record is not None:
+                request.audit_record.add_latency("authorization", seconds)
 
-    async def trusted(self, request: Request) -> Result:
+    async def handle_internal(self, request: ApiRequest) -> PipelineResult:
         """Run the server's own request directly in the verb's handler, with admission but without authorization."""
-        answering = _VERBS[request.verb](self.context, request)
-        return await (answering if self.witness is None else self.witness(request, answering))
+        pending = _VERBS[request.verb](self.context, request)
+        return await (pending if self.recording_hook is None else self.recording_hook(request, pending))
 
 
-def path_not_found() -> errors.ApiError:
+def path_not_found_error() -> errors.ApiError:
     """Return the 404 error for an unknown path in a served group."""
     return errors.status_error(404, "NotFound", "the server could not find the requested resource")
 
 
-def not_allowed() -> errors.ApiError:
+def method_not_allowed_error() -> errors.ApiError:
     """Return the 405 error for a path that does not support the request's method."""
     message = "the server does not allow this method on the requested resource"
     return errors.status_error(405, "MethodNotAllowed", message)
 
 
-def check_named(verb: str, resource: tuple[str, str], name: str, subresource: str) -> None:
+def validate_request_name(verb: str, resource: tuple[str, str], name: str, subresource: str) -> None:
     """Check that a request has an object name exactly when its verb needs one, since authorizers rely on it.
 
     A REST path cannot get this wrong, but the target of a gRPC call can. `resource` is (group, plural). Raises
@@ -165,26 +169,26 @@ def check_named(verb: str, resource: tuple[str, str], name: str, subresource: st
             )
             raise errors.status_error(405, "MethodNotAllowed", message)
         if name:
-            raise not_allowed()
+            raise method_not_allowed_error()
     elif not name and verb != "watch":
         raise errors.not_found(*resource, name)
 
 
-def check_supported(request: Request) -> None:
+def validate_verb_supported(request: ApiRequest) -> None:
     """Raise ApiError 404 or 405 for an unsupported verb or subresource, or 400 for a missing namespace."""
-    served, verb = request.served, request.verb
-    check_named(verb, (served.group, served.plural), request.name, request.subresource)
+    served, verb = request.resource, request.verb
+    validate_request_name(verb, (served.group, served.plural), request.name, request.subresource)
     if request.subresource:
         sub = served.subresource(request.subresource)
         if sub is None and served.kind.custom:
             raise errors.not_found(served.group, served.plural, request.name)
         if sub is None:
-            raise path_not_found()
+            raise path_not_found_error()
         if verb not in sub.verbs:
-            raise not_allowed()
+            raise method_not_allowed_error()
         return
     if verb not in served.kind.verbs:
-        raise not_allowed()
+        raise method_not_allowed_error()
     everywhere = ("list", "watch", "create") if served.kind.virtual else ("list", "watch")
     if served.kind.namespaced and not request.namespace and verb not in everywhere:
         raise errors.bad_request("an empty namespace may not be set when a resource name may be provided")

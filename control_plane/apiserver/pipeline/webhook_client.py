@@ -19,20 +19,20 @@ from urllib.parse import urlsplit
 
 import orjson
 
-from argosy.control_plane.apiserver.state.service_endpoints import Address, ServiceEndpoints
+from argosy.control_plane.apiserver.state.service_endpoints import HostPort, ServiceResolver
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.wire.http import DialError, HttpClient, HttpError, NoTime, Request, Response, verifying_context
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.http import DialError, HttpClient, HttpError, HttpTimeout, Request, Response, verifying_tls_context
+from argosy.wire.renewed_tls import ReloadingTlsContext
 
-MAX_ANSWER_BYTES: Final = 8 << 20
-CONTEXTS_MAX: Final = 200
-SERVICE_PORT: Final = 443
-SHOWN_CHARS: Final = 512
-NO_TIME: Final = "context deadline exceeded"
+MAX_RESPONSE_BYTES: Final = 8 << 20
+MAX_TLS_CONTEXTS: Final = 200
+DEFAULT_WEBHOOK_PORT: Final = 443
+MAX_ERROR_MESSAGE_CHARS: Final = 512
+DEADLINE_EXCEEDED_MESSAGE: Final = "context deadline exceeded"
 
-_REFUSALS: Final = {
+_MESSAGES_BY_STATUS: Final = {
     400: "the server rejected our request for an unknown reason",
     401: "the server has asked for the client to provide credentials",
     404: "the server could not find the requested resource",
@@ -54,21 +54,21 @@ class WebhookError(Exception):
 
 
 @dataclass(frozen=True)
-class _Place:
+class _WebhookTarget:
     url: str
     """The URL shown in messages. Its host is used for the Host header and for certificate verification."""
-    addresses: tuple[Address, ...]
+    addresses: tuple[HostPort, ...]
 
 
-def verifying(bundle: str) -> RenewedContext:
+def tls_context_for_bundle(bundle: str) -> ReloadingTlsContext:
     """Return a TLS context that trusts a base64-encoded PEM bundle. Raises ValueError if it has no certificates."""
     try:
-        return verifying_context(base64.b64decode(bundle, validate=True).decode("ascii"))
+        return verifying_tls_context(base64.b64decode(bundle, validate=True).decode("ascii"))
     except (binascii.Error, UnicodeDecodeError, ssl.SSLError):
         raise ValueError("unable to load root certificates: unable to parse bytes as PEM block") from None
 
 
-class TlsContexts:
+class TlsContextCache:
     """An LRU cache of TLS contexts, keyed by the base64-encoded PEM CA bundle from the API object."""
 
     def __init__(self) -> None:
@@ -78,60 +78,60 @@ class TlsContexts:
         """Return the context for a bundle, where "" means the system's CAs. Raises ValueError if it is invalid."""
         context = self._made.get(bundle)
         if context is None:
-            context = self._made[bundle] = verifying(bundle)
-            if len(self._made) > CONTEXTS_MAX:
+            context = self._made[bundle] = tls_context_for_bundle(bundle)
+            if len(self._made) > MAX_TLS_CONTEXTS:
                 self._made.popitem(last=False)
         self._made.move_to_end(bundle)
         return context
 
 
 class WebhookClient:
-    def __init__(self, http: HttpClient, endpoints: ServiceEndpoints, clock: Clock) -> None:
+    def __init__(self, http: HttpClient, endpoints: ServiceResolver, clock: Clock) -> None:
         self._http = http
         self._endpoints = endpoints
         self._clock = clock
-        self._contexts = TlsContexts()
+        self._contexts = TlsContextCache()
 
     async def post(
-        self, config: JsonObject, body: JsonObject, *, timeout_s: float, max_answer_bytes: int = MAX_ANSWER_BYTES
+        self, config: JsonObject, body: JsonObject, *, timeout_s: float, max_response_bytes: int = MAX_RESPONSE_BYTES
     ) -> JsonObject:
         """Post `body` to the webhook in a `clientConfig` and return its response. Raises WebhookError on failure."""
-        url = url_of(config) + f"?timeout={timeout_s:g}s"
+        url = webhook_url(config) + f"?timeout={timeout_s:g}s"
         try:
             context = self._contexts.get(str(config.get("caBundle") or ""))
         except ValueError as error:
             raise WebhookError(str(error), 500) from None
         try:
-            place = self._place(config, url)
+            target = self._resolve_target(config, url)
         except ApiError as error:
             raise WebhookError(f'Post "{url}": {error.message}') from None
-        response = await self._ask(place, orjson.dumps(body), context, timeout_s, max_answer_bytes)
+        response = await self._send(target, orjson.dumps(body), context, timeout_s, max_response_bytes)
         if response.status < 200 or response.status > 206:
-            raise WebhookError(_refusal(response), min(response.status, 600))
-        if len(response.body) > max_answer_bytes:
-            raise WebhookError(f'Post "{url}": the response is larger than {max_answer_bytes} bytes')
+            raise WebhookError(_error_message(response), min(response.status, 600))
+        if len(response.body) > max_response_bytes:
+            raise WebhookError(f'Post "{url}": the response is larger than {max_response_bytes} bytes')
         try:
-            answer = orjson.loads(response.body)
+            decoded = orjson.loads(response.body)
         except orjson.JSONDecodeError as error:
             raise WebhookError(f"couldn't get version/kind; json parse error: {error}") from None
-        if not isinstance(answer, dict):
+        if not isinstance(decoded, dict):
             raise WebhookError("couldn't get version/kind; json parse error: the response is not an object")
-        return answer
+        return decoded
 
-    def _place(self, config: JsonObject, url: str) -> _Place:
+    def _resolve_target(self, config: JsonObject, url: str) -> _WebhookTarget:
         """Resolve the addresses to dial. Raises ApiError if the webhook's Service has no usable endpoint."""
         service = config.get("service")
         if service is None:
             parts = urlsplit(url)
-            return _Place(url, ((str(parts.hostname), parts.port or SERVICE_PORT),))
-        port = int(service.get("port") or SERVICE_PORT)
+            return _WebhookTarget(url, ((str(parts.hostname), parts.port or DEFAULT_WEBHOOK_PORT),))
+        port = int(service.get("port") or DEFAULT_WEBHOOK_PORT)
         found = self._endpoints.resolve(str(service.get("namespace")), str(service.get("name")), port)
-        return _Place(url, tuple(found))
+        return _WebhookTarget(url, tuple(found))
 
-    async def _ask(
-        self, place: _Place, body: bytes, context: ssl.SSLContext, timeout_s: float, max_answer_bytes: int
+    async def _send(
+        self, target: _WebhookTarget, body: bytes, context: ssl.SSLContext, timeout_s: float, max_response_bytes: int
     ) -> Response:
-        parts = urlsplit(place.url)
+        parts = urlsplit(target.url)
         headers = {
             "Host": parts.netloc,
             "User-Agent": "kube-apiserver-admission",
@@ -139,8 +139,8 @@ class WebhookClient:
             "Content-Type": "application/json",
         }
         ends = self._clock.monotonic() + timeout_s
-        reason = NO_TIME
-        for host, port in place.addresses:
+        reason = DEADLINE_EXCEEDED_MESSAGE
+        for host, port in target.addresses:
             left = ends - self._clock.monotonic()
             if left <= 0:
                 break
@@ -152,27 +152,27 @@ class WebhookClient:
                     request,
                     timeout_s=left,
                     tls=context,
-                    max_body_bytes=max_answer_bytes + 1,
+                    max_body_bytes=max_response_bytes + 1,
                     server_name=str(parts.hostname),
                 )
             except DialError as error:
                 reason = _response_text(error, dialled)
-            except NoTime:
-                reason = NO_TIME
+            except HttpTimeout:
+                reason = DEADLINE_EXCEEDED_MESSAGE
                 break
             except HttpError as error:
                 reason = _response_text(error, dialled)
                 break
-        raise WebhookError(f'Post "{place.url}": {reason}')
+        raise WebhookError(f'Post "{target.url}": {reason}')
 
 
-def url_of(config: JsonObject) -> str:
+def webhook_url(config: JsonObject) -> str:
     """Return the URL of a `clientConfig`, as used in requests and error messages."""
     service = config.get("service")
     if service is None:
         parts = urlsplit(str(config.get("url") or ""))
         return f"{parts.scheme}://{parts.netloc}{_clean(parts.path)}"
-    port = int(service.get("port") or SERVICE_PORT)
+    port = int(service.get("port") or DEFAULT_WEBHOOK_PORT)
     return (
         f"https://{service.get('name')}.{service.get('namespace')}.svc:{port}{_clean(str(service.get('path') or ''))}"
     )
@@ -187,17 +187,17 @@ def _response_text(error: HttpError, url: str) -> str:
     return str(error).removeprefix(f"{url}: ")
 
 
-def _refusal(response: Response) -> str:
+def _error_message(response: Response) -> str:
     """Return the message for an error response: that of its Status, or client-go's text for its status code."""
     try:
         status = orjson.loads(response.body)
     except orjson.JSONDecodeError:
         status = None
     if isinstance(status, dict) and status.get("kind") == "Status" and isinstance(status.get("message"), str):
-        return str(status["message"])[:SHOWN_CHARS]
-    if response.status in _REFUSALS:
-        return _REFUSALS[response.status]
-    text = response.body[:SHOWN_CHARS].decode("utf-8", "replace").strip()
+        return str(status["message"])[:MAX_ERROR_MESSAGE_CHARS]
+    if response.status in _MESSAGES_BY_STATUS:
+        return _MESSAGES_BY_STATUS[response.status]
+    text = response.body[:MAX_ERROR_MESSAGE_CHARS].decode("utf-8", "replace").strip()
     if response.status >= 500:
         shown = orjson.dumps(text or "unknown").decode()
         return f"an error on the server ({shown}) has prevented the request from succeeding"

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from urllib.parse import unquote
 
-KEPT_CHARS = 256
+MAX_CACHED_PATH_CHARS = 256
 NAMESPACE_SUBRESOURCES = ("status", "finalize")
 
 
@@ -24,20 +24,29 @@ class ApiPath:
     watch: bool = False
 
 
-def parse(path: str, *, tails: bool = False) -> ApiPath | None:
+def parse_api_path(path: str, *, allow_extra_segments: bool = False) -> ApiPath | None:
     """Parse a resource path, or return None if it does not name a resource. Short paths are cached.
-    `tails` allows further segments after any subresource, not only after `proxy`, and treats `%2F` as a slash.
+    `allow_extra_segments` allows further segments after any subresource, not only after `proxy`, and treats `%2F` as
+    a slash.
     """
-    return _parse_again(path, tails) if len(path) <= KEPT_CHARS else _parse(path, tails)
+    return (
+        _parse_cached(path, allow_extra_segments)
+        if len(path) <= MAX_CACHED_PATH_CHARS
+        else _parse(path, allow_extra_segments)
+    )
 
 
-def _parse(path: str, tails: bool) -> ApiPath | None:
+def _parse(path: str, allow_extra_segments: bool) -> ApiPath | None:
     """Parse a resource path, or return None if it does not name a resource.
 
-    Normally only `proxy` may be followed by more segments. With `tails`, any subresource may. That mode is for paths
-    that a Go server will read next, so it also treats `%2F` as a slash, as Go does.
+    Normally only `proxy` may be followed by more segments. With `allow_extra_segments`, any subresource may. That
+    mode is for paths that a Go server will read next, so it also treats `%2F` as a slash, as Go does.
     """
-    parts = unquote(path).strip("/").split("/") if tails else [unquote(part) for part in path.strip("/").split("/")]
+    parts = (
+        unquote(path).strip("/").split("/")
+        if allow_extra_segments
+        else [unquote(part) for part in path.strip("/").split("/")]
+    )
     if parts[0] == "api" and len(parts) >= 3:
         group, version, parts = "", parts[1], parts[2:]
     elif parts[0] == "apis" and len(parts) >= 4:
@@ -50,21 +59,21 @@ def _parse(path: str, tails: bool) -> ApiPath | None:
     # Empty segments are allowed only after `proxy`, where the backend interprets them.
     if not parts or not all(parts[: 5 if parts[0] == "namespaces" else 3]):
         return None
-    found = _resource(group, version, parts, tails)
+    found = _resource(group, version, parts, allow_extra_segments)
     return replace(found, watch=True) if watch and found is not None else found
 
 
-_parse_again = lru_cache(1024)(_parse)
+_parse_cached = lru_cache(1024)(_parse)
 
 
-def _resource(group: str, version: str, parts: list[str], tails: bool) -> ApiPath | None:
+def _resource(group: str, version: str, parts: list[str], allow_extra_segments: bool) -> ApiPath | None:
     namespace = ""
     if parts[0] == "namespaces" and len(parts) >= 3 and (group or parts[2] not in NAMESPACE_SUBRESOURCES):
         namespace, parts = parts[1], parts[2:]
     resource, rest = parts[0], parts[1:]
     name = rest[0] if rest else ""
     subresource = rest[1] if len(rest) > 1 else ""
-    if "/".join(rest[2:]) and subresource != "proxy" and not tails:
+    if "/".join(rest[2:]) and subresource != "proxy" and not allow_extra_segments:
         return None
     if len(rest) > 1 and not name:
         return None

@@ -12,7 +12,7 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.kinds.kind import Subresource
 from argosy.objects.types import JsonObject
 
@@ -39,34 +39,34 @@ GROUP_ORDER: Final = (
 )
 
 
-class Discovery:
+class DiscoveryDocuments:
     """Builds discovery documents on demand and caches them until the set of served resources changes."""
 
-    def __init__(self, resources: Resources, address: str) -> None:
+    def __init__(self, resources: ResourceRegistry, address: str) -> None:
         self._resources = resources
         self._address = address
-        self._made: dict[str, bytes] = {}
+        self._cached: dict[str, bytes] = {}
         self._generation = resources.generation
 
     def _refresh(self) -> None:
         if self._generation != self._resources.generation:
             self._generation = self._resources.generation
-            self._made.clear()
+            self._cached.clear()
 
-    def _once(self, name: str, value: JsonObject) -> bytes:
-        body = self._made[name] = orjson.dumps(value)
+    def _encode_and_cache(self, name: str, value: JsonObject) -> bytes:
+        body = self._cached[name] = orjson.dumps(value)
         return body
 
     def groups(self) -> list[tuple[str, Sequence[str]]]:
         """Return the groups other than the core group, with their versions, in upstream's order."""
-        found = self._resources.groups()
+        found = self._resources.versions_by_group()
         builtin = [group for group in GROUP_ORDER if group in found]
         rest = sorted(group for group in found if group not in GROUP_ORDER)
         return [(group, found[group]) for group in (*builtin, *rest) if group]
 
-    def core_versions(self) -> bytes:
+    def core_versions_json(self) -> bytes:
         """Return the body of GET /api."""
-        return self._made.get("/api") or self._once(
+        return self._cached.get("/api") or self._encode_and_cache(
             "/api",
             {
                 "kind": "APIVersions",
@@ -75,10 +75,10 @@ class Discovery:
             },
         )
 
-    def group_list(self) -> bytes:
+    def group_list_json(self) -> bytes:
         """Return the body of GET /apis."""
         self._refresh()
-        return self._made.get("/apis") or self._once(
+        return self._cached.get("/apis") or self._encode_and_cache(
             "/apis",
             {
                 "kind": "APIGroupList",
@@ -87,27 +87,27 @@ class Discovery:
             },
         )
 
-    def group(self, name: str) -> bytes | None:
+    def group_json(self, name: str) -> bytes | None:
         """Return the body of GET /apis/GROUP, or None if the group is not served."""
-        versions = self._resources.groups().get(name)
+        versions = self._resources.versions_by_group().get(name)
         if not name or versions is None:
             return None
         return orjson.dumps({"kind": "APIGroup", "apiVersion": "v1", **_group(name, versions)})
 
-    def resources(self, group: str, version: str) -> bytes | None:
+    def resource_list_json(self, group: str, version: str) -> bytes | None:
         """Return the body of GET /api/v1 or /apis/GROUP/VERSION, or None if the group version is not served."""
         self._refresh()
         key = f"{group}/{version}"
-        if key in self._made:
-            return self._made[key]
-        served = [item for item in self._resources.listed() if (item.group, item.version) == (group, version)]
+        if key in self._cached:
+            return self._cached[key]
+        served = [item for item in self._resources.discoverable() if (item.group, item.version) == (group, version)]
         if not served:
             return None
         listed: list[JsonObject] = []
         for item in sorted(served, key=lambda one: one.plural):
             listed.append(_resource(item))
             listed += [_subresource(item, sub) for sub in sorted(item.kind.subresources, key=lambda one: one.name)]
-        return self._once(
+        return self._encode_and_cache(
             key,
             {
                 "kind": "APIResourceList",
@@ -117,15 +117,15 @@ class Discovery:
             },
         )
 
-    def aggregated(self, core: bool, version: str) -> tuple[bytes, str]:
+    def aggregated_json(self, core: bool, version: str) -> tuple[bytes, str]:
         """Return (body, ETag) of aggregated discovery for /api (if `core`) or /apis. `version` is v2 or v2beta1."""
         self._refresh()
         key = f"aggregated/{core}/{version}"
-        body = self._made.get(key)
+        body = self._cached.get(key)
         if body is None:
-            found = self._resources.groups()
+            found = self._resources.versions_by_group()
             pairs = [("", found.get("", []))] if core else self.groups()
-            body = self._once(
+            body = self._encode_and_cache(
                 key,
                 {
                     "kind": "APIGroupDiscoveryList",
@@ -142,7 +142,9 @@ class Discovery:
             metadata["name"] = group
         result: JsonObject = {"metadata": metadata, "versions": []}
         for version in versions:
-            served = [item for item in self._resources.listed() if (item.group, item.version) == (group, version)]
+            served = [
+                item for item in self._resources.discoverable() if (item.group, item.version) == (group, version)
+            ]
             result["versions"].append(
                 {
                     "version": version,

@@ -8,7 +8,7 @@ MIN_INT64 = -(1 << 63)
 MAX_INT64 = (1 << 63) - 1
 
 
-def boolean(text: str) -> bool:
+def parse_bool(text: str) -> bool:
     """Parse a boolean. Anything but "0" and "false" is true, even an empty string.
 
     Upstream: apimachinery `runtime.Convert_Slice_string_To_bool`.
@@ -16,7 +16,7 @@ def boolean(text: str) -> bool:
     return text.lower() not in ("0", "false")
 
 
-def integer(text: str) -> int:
+def parse_int64(text: str) -> int:
     """Parse a signed 64-bit integer. Raises ApiError 400, with Go's error message, if it is invalid."""
     digits = text[1:] if text[:1] in ("+", "-") else text
     if not digits.isascii() or not digits.isdigit():

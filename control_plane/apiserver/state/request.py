@@ -1,6 +1,6 @@
 """The protocol-independent form of an API request and its result.
 
-REST and gRPC build a `Request`, and the pipeline returns an `ObjectAnswer`, a `ListAnswer` or a `WatchAnswer`.
+REST and gRPC build a `ApiRequest`, and the pipeline returns an `ObjectResult`, a `ListResult` or a `WatchResult`.
 """
 
 from __future__ import annotations
@@ -11,13 +11,13 @@ from enum import Enum
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.control_plane.apiserver.access.audit.record import Record
+    from argosy.control_plane.apiserver.access.audit.record import AuditRecord
     from argosy.control_plane.apiserver.access.flow.priority_level import Flow
 
 MAX_WARNINGS: Final = 256
@@ -80,11 +80,11 @@ NO_WRITE_OPTIONS: Final = WriteOptions()
 
 
 @dataclass(slots=True)
-class Request:
+class ApiRequest:
     user: User
     verb: str
     """One of get, list, watch, create, update, patch, delete and deletecollection."""
-    served: ServedResource
+    resource: ServedResource
     namespace: str = ""
     name: str = ""
     subresource: str = ""
@@ -94,28 +94,28 @@ class Request:
     content_type: str = "application/json"
     patch_type: PatchType | None = None
     options: ListOptions = NO_LIST_OPTIONS
-    write: WriteOptions = NO_WRITE_OPTIONS
+    write_options: WriteOptions = NO_WRITE_OPTIONS
     delete_options: JsonObject | None = None
     """DeleteOptions from the query string. Those in the body override them."""
     user_agent: str = ""
     warnings: list[str] = field(default_factory=list)
     """Warnings for the client, which REST sends as `Warning` headers."""
-    audit: Record | None = None
+    audit_record: AuditRecord | None = None
     """The audit record, or None if the request is not audited."""
-    size: int = 0
+    size_bytes: int = 0
     """The JSON size in bytes of the object involved, as far as known. `offload` moves large ones to a thread."""
     flow: Flow | None = None
     """The priority and fairness flow, set once the request has been matched to a FlowSchema."""
 
     def __post_init__(self) -> None:
-        self.size = max(self.size, len(self.body))
+        self.size_bytes = max(self.size_bytes, len(self.body))
 
     def warn(self, text: str) -> None:
         if len(self.warnings) < MAX_WARNINGS and text not in self.warnings:
             self.warnings.append(text)
 
 
-class ObjectAnswer(NamedTuple):
+class ObjectResult(NamedTuple):
     """A result with one object. `raw` is its JSON, and `code` is the HTTP status code."""
 
     obj: JsonObject
@@ -124,39 +124,39 @@ class ObjectAnswer(NamedTuple):
 
 
 @dataclass(frozen=True)
-class ListAnswer:
-    served: ServedResource
-    entries: Sequence[Entry]
+class ListResult:
+    resource: ServedResource
+    entries: Sequence[CacheEntry]
     resource_version: str
     continue_: str = ""
-    remaining: int | None = None
+    remaining_item_count: int | None = None
 
-    def objects(self) -> Iterator[JsonObject]:
+    def iter_objects(self) -> Iterator[JsonObject]:
         """Iterate over the objects, converted to the requested API version."""
-        served = self.served
-        if served.is_stored_form:
+        served = self.resource
+        if served.is_storage_version:
             return map(attrgetter("obj"), self.entries)
-        convert, version = served.convert, served.api_version
-        return (entry.form(convert, version)[0] for entry in self.entries)
+        convert, version = served.conversion, served.api_version
+        return (entry.in_version(convert, version)[0] for entry in self.entries)
 
-    def texts(self) -> Iterator[bytes]:
+    def iter_json(self) -> Iterator[bytes]:
         """Iterate over the objects' JSON in the requested API version."""
-        served = self.served
-        if served.is_stored_form:
+        served = self.resource
+        if served.is_storage_version:
             return map(attrgetter("raw"), self.entries)
-        convert, version = served.convert, served.api_version
-        return (entry.form(convert, version)[1] for entry in self.entries)
+        convert, version = served.conversion, served.api_version
+        return (entry.in_version(convert, version)[1] for entry in self.entries)
 
 
 @dataclass(frozen=True)
-class WatchAnswer:
-    served: ServedResource
+class WatchResult:
+    resource: ServedResource
     batches: AsyncIterator[Sequence[WatchItem]]
 
 
 class WatchItem(NamedTuple):
     """One watch event: a `CachedEvent`, a bookmark's object or an error's Status."""
 
-    item: CachedEvent | None = None
+    event: CachedEvent | None = None
     bookmark: JsonObject | None = None
     error: JsonObject | None = None

@@ -1,6 +1,6 @@
 """The table of served resources: every kind in every API version, with its etcd key prefix and its watch cache.
 
-It is built from `argosy.kinds.ALL` at startup, and custom resources are added and removed at runtime.
+It is built from `argosy.kinds.BUILTIN_KINDS` at startup, and custom resources are added and removed at runtime.
 """
 
 from __future__ import annotations
@@ -10,40 +10,40 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, Protocol
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.resource_cache import FieldGetter, ResourceCache
-from argosy.control_plane.apiserver.state.storage.store import ROOT
-from argosy.kinds.kind import Kind, Subresource, Version, lacks_nothing
-from argosy.objects.storage import NODE_FIELD, SELECTED_NODE_FIELD
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
+from argosy.kinds.kind import Kind, ServedVersion, Subresource, no_backfill
+from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
 from argosy.objects.types import JsonObject
 
 INDEXED_FIELDS: Final = {
     ("", "pods"): ("spec.nodeName",),
     ("", "persistentvolumeclaims"): (SELECTED_NODE_FIELD,),
-    ("", "persistentvolumes"): (NODE_FIELD,),
+    ("", "persistentvolumes"): (PV_NODE_FIELD,),
 }
 
 
-def prefix_of(kind: Kind) -> str:
+def etcd_key_prefix(kind: Kind) -> str:
     """Return the prefix of a kind's keys in etcd."""
-    return f"{ROOT}{kind.group}/{kind.plural}/" if kind.group else f"{ROOT}{kind.plural}/"
+    return f"{REGISTRY_PREFIX}{kind.group}/{kind.plural}/" if kind.group else f"{REGISTRY_PREFIX}{kind.plural}/"
 
 
-class Custom(Protocol):
+class CustomResourceConverter(Protocol):
     """Converts a custom resource's objects between their stored and served versions (`crd.custom_codec`)."""
 
     terminating: bool
     """True while the CRD is being deleted, when no new objects can be created."""
 
-    async def prepare(self, entries: Iterable[Entry], api_version: str) -> None: ...
+    async def preconvert_entries(self, entries: Iterable[CacheEntry], api_version: str) -> None: ...
 
-    async def view(self, entry: Entry, api_version: str) -> Entry: ...
+    async def convert_entry(self, entry: CacheEntry, api_version: str) -> CacheEntry: ...
 
-    async def shown(self, obj: JsonObject, api_version: str) -> JsonObject: ...
+    async def convert(self, obj: JsonObject, api_version: str) -> JsonObject: ...
 
     async def to_storage(self, obj: JsonObject) -> JsonObject: ...
 
-    def entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> Entry: ...
+    def build_entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> CacheEntry: ...
 
 
 @dataclass(frozen=True)
@@ -53,13 +53,13 @@ class ServedResource:
     kind: Kind
     group: str
     version: str
-    convert: Version | None
+    conversion: ServedVersion | None
     """The conversion from and to the storage version, or None if this is the storage version."""
     cache: ResourceCache
     """The watch cache, shared by all versions. It stays empty for virtual kinds."""
-    custom: Custom | None = None
+    custom_codec: CustomResourceConverter | None = None
     """The codec of a custom resource, whose `kind` describes only this version. None for built-in resources."""
-    listed: bool = True
+    is_discoverable: bool = True
     """Whether discovery lists the resource. False while its CRD awaits the CA bundle of its conversion webhook."""
 
     @cached_property
@@ -67,22 +67,22 @@ class ServedResource:
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @cached_property
-    def is_stored_form(self) -> bool:
+    def is_storage_version(self) -> bool:
         """Whether objects are served unconverted. Never true of custom ones, which may be stored in any version."""
-        return self.convert is None and self.custom is None
+        return self.conversion is None and self.custom_codec is None
 
     @cached_property
     def plural(self) -> str:
         return self.kind.plural
 
     @property
-    def fields(self) -> Mapping[str, FieldGetter]:
+    def selectable_fields(self) -> Mapping[str, FieldGetter]:
         """The field selector labels of this version, with their getters."""
-        if self.convert is not None and self.convert.fields is not None:
-            return self.convert.fields
+        if self.conversion is not None and self.conversion.fields is not None:
+            return self.conversion.fields
         return self.kind.fields
 
-    def store_key(self, namespace: str, name: str) -> str:
+    def etcd_key(self, namespace: str, name: str) -> str:
         return f"{self.cache.prefix}{self.cache_key(namespace, name)}"
 
     def cache_key(self, namespace: str, name: str) -> str:
@@ -96,17 +96,17 @@ class ServedResource:
         return {sub.name: sub for sub in self.kind.subresources}
 
     def to_storage(self, obj: JsonObject) -> JsonObject:
-        if self.convert is None:
+        if self.conversion is None:
             return obj
-        return {**self.convert.to_storage(obj), "apiVersion": self.kind.api_version, "kind": self.kind.kind}
+        return {**self.conversion.to_storage(obj), "apiVersion": self.kind.api_version, "kind": self.kind.kind}
 
     def from_storage(self, obj: JsonObject) -> JsonObject:
-        if self.convert is None:
+        if self.conversion is None:
             return obj
-        return {**self.convert.from_storage(obj), "apiVersion": self.api_version}
+        return {**self.conversion.from_storage(obj), "apiVersion": self.api_version}
 
 
-class Resources:
+class ResourceRegistry:
     """The served resources, keyed by (group, version, plural) and iterated in registration order."""
 
     def __init__(self, kinds: Iterable[Kind]) -> None:
@@ -127,17 +127,21 @@ class Resources:
             for name in INDEXED_FIELDS.get((kind.group, kind.plural), ())
             if name in kind.fields
         }
-        decode = Entry.stored if kind.complete is lacks_nothing else Entry.decoder_with(kind.complete)
-        cache = ResourceCache(prefix_of(kind), fields, decode)
+        decode = (
+            CacheEntry.from_etcd_value
+            if kind.backfill is no_backfill
+            else CacheEntry.completing_decoder(kind.backfill)
+        )
+        cache = ResourceCache(etcd_key_prefix(kind), fields, decode)
         stored = ServedResource(kind, kind.group, kind.version, None, cache)
         self._stored[kind.group, kind.plural] = stored
         self._register(stored)
-        for version in kind.versions:
+        for version in kind.other_versions:
             group = kind.group if version.group is None else version.group
             self._register(ServedResource(kind, group, version.version, version, cache))
         return stored
 
-    def put(self, stored: ServedResource, served: Iterable[ServedResource]) -> None:
+    def put_custom_resource(self, stored: ServedResource, served: Iterable[ServedResource]) -> None:
         """Add or replace a custom resource. The storage version `stored` need not be among the served versions."""
         self.remove(stored.group, stored.plural)
         self._stored[stored.group, stored.plural] = stored
@@ -183,24 +187,24 @@ class Resources:
     def all(self) -> Iterator[ServedResource]:
         return iter(self._table.values())
 
-    def listed(self) -> Iterator[ServedResource]:
-        return (served for served in self._table.values() if served.listed)
+    def discoverable(self) -> Iterator[ServedResource]:
+        return (served for served in self._table.values() if served.is_discoverable)
 
-    def groups(self) -> Mapping[str, Sequence[str]]:
+    def versions_by_group(self) -> Mapping[str, Sequence[str]]:
         """Return the served groups in registration order, each with its versions in Kubernetes' priority order."""
         if self._groups is None:
             found: dict[str, list[str]] = {}
-            for served in self.listed():
+            for served in self.discoverable():
                 versions = found.setdefault(served.group, [])
                 if served.version not in versions:
                     versions.append(served.version)
             for versions in found.values():
-                versions.sort(key=version_rank)
+                versions.sort(key=version_sort_key)
             self._groups = found
         return self._groups
 
 
-def version_rank(version: str) -> tuple[int, int, int]:
+def version_sort_key(version: str) -> tuple[int, int, int]:
     """Return a sort key that orders v2, v1, v1beta2, v1beta1, v1alpha1 (k8s.io/apimachinery `pkg/version`)."""
     body = version.removeprefix("v")
     for stage, word in enumerate(("", "beta", "alpha")):

@@ -9,23 +9,23 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.host import Rng
 from argosy.objects import errors, meta
-from argosy.objects.endpoint_slice import SERVICE_LABEL
+from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.types import JsonObject
 
-Address = tuple[str, int]
+HostPort = tuple[str, int]
 """A host and a port."""
 
 
-class ServiceEndpoints:
-    def __init__(self, resources: Resources, rng: Rng) -> None:
+class ServiceResolver:
+    def __init__(self, resources: ResourceRegistry, rng: Rng) -> None:
         self._services = resources.require("", "services").cache
         self._slices = resources.require("discovery.k8s.io", "endpointslices").cache
         self._rng = rng
 
-    def resolve(self, namespace: str, name: str, port: int) -> list[Address]:
+    def resolve(self, namespace: str, name: str, port: int) -> list[HostPort]:
         """Return all ready addresses of a Service port, rotated to start at a random one.
 
         Raises ApiError 404 if the Service does not exist, and 503 if it has no such port or no ready endpoints.
@@ -36,22 +36,22 @@ class ServiceEndpoints:
         spec = meta.spec(entry.obj)
         if spec.get("type") == "ExternalName":
             return [(str(spec.get("externalName")), port)]
-        wanted = port_name_of(spec, port)
+        wanted = service_port_name(spec, port)
         if wanted is None:
             raise errors.unavailable(f'no service port {port} found for service "{name}"')
-        found = self.addresses(namespace, name, wanted)
+        found = self.ready_addresses(namespace, name, wanted)
         if not found:
             raise errors.unavailable(f'no endpoints available for service "{name}"')
         start = self._rng.randrange(len(found))
         return found[start:] + found[:start]
 
-    def addresses(
+    def ready_addresses(
         self, namespace: str, name: str, port_name: str, accept: Callable[[JsonObject], bool] = bool
-    ) -> list[Address]:
+    ) -> list[HostPort]:
         """Return the addresses of a named Service port, from the ready endpoints for which `accept` is true."""
-        found: list[Address] = []
+        found: list[HostPort] = []
         for entry in self._slices.select(namespace):
-            if meta.labels(entry.obj).get(SERVICE_LABEL) != name or entry.obj.get("addressType") == "FQDN":
+            if meta.labels(entry.obj).get(SERVICE_NAME_LABEL) != name or entry.obj.get("addressType") == "FQDN":
                 continue
             port = _slice_port(entry.obj, port_name)
             if port is not None:
@@ -59,7 +59,7 @@ class ServiceEndpoints:
         return found
 
 
-def port_name_of(spec: JsonObject, number: int) -> str | None:
+def service_port_name(spec: JsonObject, number: int) -> str | None:
     """Return the name of the Service port with this number, or None if there is no such port."""
     for port in spec.get("ports") or ():
         if port.get("port") == number:

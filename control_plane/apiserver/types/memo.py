@@ -11,16 +11,16 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 
-class Memo(dict[K, V]):
+class BoundedCache(dict[K, V]):
     """A dict that is cleared when it is full, so that a hit needs no bookkeeping. Threads may share it."""
 
     __slots__ = ("_most",)
 
-    def __init__(self, most: int) -> None:
+    def __init__(self, max_entries: int) -> None:
         super().__init__()
-        self._most = most
+        self._most = max_entries
 
-    def keep(self, key: K, value: V) -> V:
+    def rotate_if_needed(self, key: K, value: V) -> V:
         """Store `value` under `key` and return it."""
         if len(self) >= self._most:
             self.clear()

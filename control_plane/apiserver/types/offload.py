@@ -25,11 +25,11 @@ from itertools import count
 from typing import Any, Final, TypeVar
 from weakref import WeakValueDictionary
 
-LARGE_BYTES: Final = 32 << 10
+OFFLOAD_MIN_BYTES: Final = 32 << 10
 """Work on less JSON than this runs inline, because it is quicker than waiting for a thread."""
-HUGE_BYTES: Final = 256 << 10
+LONG_JOB_MIN_BYTES: Final = 256 << 10
 """Work on more JSON than this can take seconds, and uses the pool for long jobs."""
-SWITCH_S: Final = 0.00005
+GIL_SWITCH_INTERVAL_S: Final = 0.00005
 """The GIL switch interval, which is how long the event loop waits for a thread whenever both are runnable.
 
 The loop pays it for every 16 KiB of TLS that it reads or writes. At ten times this value, sixty concurrent 2.6 MB
@@ -37,7 +37,7 @@ bodies delay other requests by two seconds.
 """
 
 T = TypeVar("T")
-Piece = tuple[int, int, Future[Any], Callable[[], Any]]
+QueuedJob = tuple[int, int, Future[Any], Callable[[], Any]]
 """A queued job: its request's number, its own number, its future and its function."""
 
 _numbers: Final = count()
@@ -45,7 +45,7 @@ _request: ContextVar[tuple[str, int]] = ContextVar("request", default=("", 0))
 """The user and request number that the current task works for. An empty user is the server itself."""
 
 
-def begin(caller: str) -> None:
+def begin_request(caller: str) -> None:
     """Attribute the current task's offloaded work from now on to a new request by `caller`."""
     _request.set((caller, next(_numbers)))
 
@@ -54,11 +54,11 @@ class FairExecutor:
     """A thread pool that serves callers round-robin rather than in order of submission."""
 
     def __init__(self, name: str, threads: int) -> None:
-        self._threads = ThreadPoolExecutor(threads, name, partial(sys.setswitchinterval, SWITCH_S))
+        self._threads = ThreadPoolExecutor(threads, name, partial(sys.setswitchinterval, GIL_SWITCH_INTERVAL_S))
         self._lock = threading.Lock()
-        self._waiting: dict[str, list[Piece]] = {}
+        self._waiting: dict[str, list[QueuedJob]] = {}
         """A heap of jobs for each caller. The dict's order is the order of their turns."""
-        self._served: set[str] = set()
+        self._running_callers: set[str] = set()
 
     def submit(self, caller: str, request: int, work: Callable[[], T]) -> Future[T]:
         future: Future[T] = Future()
@@ -77,15 +77,15 @@ class FairExecutor:
                 except BaseException as error:
                     future.set_exception(error)
             with self._lock:
-                self._served.remove(caller)
+                self._running_callers.remove(caller)
                 if left := self._waiting.pop(caller):
                     self._waiting[caller] = left
 
-    def _take(self) -> tuple[str, Piece] | None:
+    def _take(self) -> tuple[str, QueuedJob] | None:
         with self._lock:
             for caller, pieces in self._waiting.items():
-                if caller not in self._served:
-                    self._served.add(caller)
+                if caller not in self._running_callers:
+                    self._running_callers.add(caller)
                     return caller, heapq.heappop(pieces)
             return None
 
@@ -94,25 +94,25 @@ _SHORT: Final = FairExecutor("aside", 1)
 _LONG: Final = FairExecutor("aside-long", 2)
 
 
-async def run(size: int, work: Callable[[], T]) -> T:
-    """Run `work` and return its result, in a thread if `size`, the bytes of JSON that it processes, is large.
+async def run_offloaded(size_bytes: int, work: Callable[[], T]) -> T:
+    """Run `work` and return its result, in a thread if `size_bytes`, the bytes of JSON that it processes, is large.
 
     `work` must not modify shared state, and it runs to completion even if the calling task is cancelled.
     """
-    if size < LARGE_BYTES:
+    if size_bytes < OFFLOAD_MIN_BYTES:
         return work()
-    turns = _SHORT if size < HUGE_BYTES else _LONG
+    turns = _SHORT if size_bytes < LONG_JOB_MIN_BYTES else _LONG
     return await asyncio.wrap_future(turns.submit(*_request.get(), work))
 
 
-_lines: Final[WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]] = WeakValueDictionary()
-"""A lock per event loop and caller, kept only while one of the caller's tasks is in `turn`."""
+_turn_locks: Final[WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]] = WeakValueDictionary()
+"""A lock per event loop and caller, kept only while one of the caller's tasks is in `wait_for_turn`."""
 
 
-async def turn(caller: str) -> None:
+async def wait_for_turn(caller: str) -> None:
     """Wait before doing heavy work on the event loop, so that each caller runs one such task per loop iteration.
 
     No lock is held after this returns, so a client that reads slowly blocks no other request.
     """
-    async with _lines.setdefault((asyncio.get_running_loop(), caller), asyncio.Lock()):
+    async with _turn_locks.setdefault((asyncio.get_running_loop(), caller), asyncio.Lock()):
         await asyncio.sleep(0)

@@ -8,16 +8,21 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from argosy.control_plane.autoscaler.clouds import settings, template
-from argosy.control_plane.autoscaler.clouds.provider import TIMEOUT_S, CloudProvider, Failure, Found
-from argosy.control_plane.autoscaler.clouds.template import Hardware, Template
+from argosy.control_plane.autoscaler.clouds.provider import (
+    REQUEST_TIMEOUT_S,
+    CloudGroup,
+    CloudProvider,
+    LaunchFailure,
+)
+from argosy.control_plane.autoscaler.clouds.template import Hardware, NodeTemplate
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
-from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
+from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
 from argosy.host import Host
-from argosy.lookup.instance_metadata import Placement, aws_provider_id
+from argosy.lookup.instance_metadata import InstancePlacement, aws_provider_id
 from argosy.objects.types import JsonObject
 
-NAMES_AT_ONCE: Final = 50
+MAX_NAMES_PER_REQUEST: Final = 50
 MAX_ACTIVITIES: Final = 500
 _STATES: Final = {
     "Pending": InstanceState.CREATING,
@@ -27,23 +32,23 @@ _STATES: Final = {
 """Maps a lifecycle state (the part before any colon) to an instance state. Other states count as running, because an
 instance that appeared to be missing would let the group shrink without a drain.
 """
-_OUTSIDE: Final = ("EnteringStandby", "Standby", "Detaching", "Detached", "Warmed")
+_UNCOUNTED_STATES: Final = ("EnteringStandby", "Standby", "Detaching", "Detached", "Warmed")
 """Lifecycle states of instances that are not part of the desired capacity."""
 _FAILED: Final = ("Failed", "Cancelled")
 _NO_LAUNCH: Final = ("Terminating", "Detaching", "Moving")
 """Activities have no type field, so those that are not launches are recognized by these description prefixes."""
-_BUSY: Final = ("Throttling", "RequestLimitExceeded", "ScalingActivityInProgress", "ResourceContention")
+_TRANSIENT_CODES: Final = ("Throttling", "RequestLimitExceeded", "ScalingActivityInProgress", "ResourceContention")
 
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
     """Create the AWS provider. Raises ValueError if the flags or the cloud config are invalid."""
-    values = settings.load(config, "aws", ("region",))
+    values = settings.load_cloud_config(config, "aws", ("region",))
     if not values["region"]:
         raise ValueError("--cloud-provider aws needs a --cloud-config with a line such as `region: eu-west-1`")
     tags: dict[str, str] = {}
     for spec in config.node_group_auto_discovery:
-        tags |= settings.pairs(spec, "asg:tag=", "asg:tag=KEY,KEY=VALUE")
-    cloud = AutoScalingGroups(values["region"], values["endpoint"], named_groups(config), tags)
+        tags |= settings.parse_discovery_spec(spec, "asg:tag=", "asg:tag=KEY,KEY=VALUE")
+    cloud = AutoScalingGroups(values["region"], values["endpoint"], parse_node_group_specs(config), tags)
     return CloudProvider(cloud, host.clock, config.scan_interval)
 
 
@@ -52,7 +57,7 @@ class AutoScalingGroups:
 
     gpu_label = "k8s.amazonaws.com/accelerator"
 
-    def __init__(self, region: str, endpoint: str, named: Sequence[NamedGroup], tags: Mapping[str, str]) -> None:
+    def __init__(self, region: str, endpoint: str, named: Sequence[NodeGroupSpec], tags: Mapping[str, str]) -> None:
         """Manage the `named` groups and those that have all `tags`. An empty tag value matches any value."""
         self._region = region
         self._endpoint = endpoint
@@ -80,13 +85,16 @@ class AutoScalingGroups:
             raise ProviderError(
                 "no AWS credentials found: attach an IAM role to this machine, or set keys in --cloud-config"
             )
-        limits = botocore.config.Config(connect_timeout=5, read_timeout=TIMEOUT_S, retries={"mode": "standard"})
+        limits = botocore.config.Config(
+            connect_timeout=5, read_timeout=REQUEST_TIMEOUT_S, retries={"mode": "standard"}
+        )
         return session.client(service, endpoint_url=self._endpoint or None, config=limits)
 
-    def find(self) -> list[Found]:
+    def list_groups(self) -> list[CloudGroup]:
         names = list(self._named)
         queries: list[JsonObject] = [
-            {"AutoScalingGroupNames": names[at : at + NAMES_AT_ONCE]} for at in range(0, len(names), NAMES_AT_ONCE)
+            {"AutoScalingGroupNames": names[at : at + MAX_NAMES_PER_REQUEST]}
+            for at in range(0, len(names), MAX_NAMES_PER_REQUEST)
         ]
         if self._tags:
             filters = [
@@ -94,13 +102,13 @@ class AutoScalingGroups:
                 for key, value in self._tags.items()
             ]
             queries.append({"Filters": filters})
-        found = {name: Found.missing(name, f"region {self._region}") for name in names}
+        found = {name: CloudGroup.not_found(name, f"region {self._region}") for name in names}
         for query in queries:
             for page in self._scaling.get_paginator("describe_auto_scaling_groups").paginate(**query):
-                found |= {raw["AutoScalingGroupName"]: self._found(raw) for raw in page["AutoScalingGroups"]}
+                found |= {raw["AutoScalingGroupName"]: self._parse_group(raw) for raw in page["AutoScalingGroups"]}
         return list(found.values())
 
-    def _found(self, raw: JsonObject) -> Found:
+    def _parse_group(self, raw: JsonObject) -> CloudGroup:
         name, least, most, problem = raw["AutoScalingGroupName"], raw["MinSize"], raw["MaxSize"], ""
         if named := self._named.get(name):
             if named.min_size < least or named.max_size > most:
@@ -114,9 +122,9 @@ class AutoScalingGroups:
             problem = "weighted capacity is not supported: its size must count instances"
         if any(item["ProcessName"] == "Launch" for item in raw.get("SuspendedProcesses", ())):
             problem = "its Launch process is suspended"
-        return Found(name, least, most, raw["DesiredCapacity"], raw, problem or raw.get("Status", ""))
+        return CloudGroup(name, least, most, raw["DesiredCapacity"], raw, problem or raw.get("Status", ""))
 
-    def instances(self, group: Found) -> list[Instance]:
+    def list_instances(self, group: CloudGroup) -> list[Instance]:
         return [
             Instance(
                 item["InstanceId"],
@@ -124,10 +132,10 @@ class AutoScalingGroups:
                 aws_provider_id(item["AvailabilityZone"], item["InstanceId"]),
             )
             for item in group.raw.get("Instances", ())
-            if (state := item["LifecycleState"].partition(":")[0]) not in _OUTSIDE
+            if (state := item["LifecycleState"].partition(":")[0]) not in _UNCOUNTED_STATES
         ]
 
-    def failure(self, group: Found, missing: int) -> Failure | None:
+    def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
         last = self._last_launch(group) if missing > 0 else {}
         if last.get("StatusCode") not in _FAILED:
             return None
@@ -136,12 +144,12 @@ class AutoScalingGroups:
         # Activities have only a message and no error code.
         message = last.get("StatusMessage") or last.get("Description", "")
         if re.search(r"(?i)limit ?exceeded|CountExceeded|count exceeded|vCPU limit|quota", message):
-            return Failure(ErrorClass.QUOTA_EXCEEDED, "QuotaExceeded", message)
+            return LaunchFailure(InstanceErrorClass.QUOTA_EXCEEDED, "QuotaExceeded", message)
         if re.search(r"(?i)capacity|SpotMaxPriceTooLow", message):
-            return Failure(ErrorClass.OUT_OF_RESOURCES, "InsufficientCapacity", message)
-        return Failure(ErrorClass.OTHER, "LaunchFailed", message)
+            return LaunchFailure(InstanceErrorClass.OUT_OF_RESOURCES, "InsufficientCapacity", message)
+        return LaunchFailure(InstanceErrorClass.OTHER, "LaunchFailed", message)
 
-    def _last_launch(self, group: Found) -> JsonObject:
+    def _last_launch(self, group: CloudGroup) -> JsonObject:
         """Return the newest launch that has finished, or an empty dictionary.
 
         AWS lists activities in progress first, and a large group can have more than a page of them.
@@ -157,7 +165,7 @@ class AutoScalingGroups:
         )
         return next(launches, {})
 
-    def template(self, group: Found) -> Template:
+    def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         launch = next(iter(_overrides(group.raw)), {})
         if not launch.keys() & {"InstanceType", "InstanceRequirements"}:
             launch = self._launch_data(group.raw, launch.get("LaunchTemplateSpecification"))
@@ -169,20 +177,20 @@ class AutoScalingGroups:
         else:
             raise ValueError("its launch template has no instance type")
         tags = {tag["Key"]: tag.get("Value", "") for tag in group.raw.get("Tags", ())}
-        placement = Placement(kind, self._region, group.raw["AvailabilityZones"][0])
-        return template.build(placement, hardware, template.hints_of_tags(tags))
+        placement = InstancePlacement(kind, self._region, group.raw["AvailabilityZones"][0])
+        return template.build_node_template(placement, hardware, template.parse_template_tags(tags))
 
     def _launch_data(self, raw: JsonObject, override: JsonObject | None) -> JsonObject:
         data: JsonObject
         if name := raw.get("LaunchConfigurationName"):
-            answer = self._scaling.describe_launch_configurations(LaunchConfigurationNames=[name])
-            data = next(iter(answer["LaunchConfigurations"]), {})
+            response = self._scaling.describe_launch_configurations(LaunchConfigurationNames=[name])
+            data = next(iter(response["LaunchConfigurations"]), {})
         else:
             which = override or raw.get("LaunchTemplate") or _mixed(raw)["LaunchTemplateSpecification"]
             key = "LaunchTemplateId" if which.get("LaunchTemplateId") else "LaunchTemplateName"
             versions = [which.get("Version") or "$Default"]
-            answer = self._ec2.describe_launch_template_versions(**{key: which[key]}, Versions=versions)
-            data = answer["LaunchTemplateVersions"][0]["LaunchTemplateData"]
+            response = self._ec2.describe_launch_template_versions(**{key: which[key]}, Versions=versions)
+            data = response["LaunchTemplateVersions"][0]["LaunchTemplateData"]
         return data
 
     def _hardware_of(self, kind: str) -> Hardware:
@@ -197,12 +205,12 @@ class AutoScalingGroups:
             )
         return self._hardware[kind]
 
-    def resize(self, group: Found, size: int) -> None:
+    def resize(self, group: CloudGroup, size: int) -> None:
         if size > group.target_size:
             self._old_launch[group.name] = self._last_launch(group).get("ActivityId", "")
         self._scaling.set_desired_capacity(AutoScalingGroupName=group.name, DesiredCapacity=size, HonorCooldown=False)
 
-    def delete(self, group: Found, instances: Sequence[Instance]) -> None:
+    def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
         for instance in instances:
             self._scaling.terminate_instance_in_auto_scaling_group(
                 InstanceId=instance.name, ShouldDecrementDesiredCapacity=True
@@ -217,15 +225,15 @@ class AutoScalingGroups:
         )
         return all(state == "terminated" for state in pages.search("Reservations[].Instances[].State.Name"))
 
-    def explain(self, error: Exception) -> ProviderError:
+    def translate_error(self, error: Exception) -> ProviderError:
         from botocore import exceptions
 
         if isinstance(error, exceptions.ClientError):
             code = error.response.get("Error", {}).get("Code") or "cloudProviderError"
             status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
-            return ProviderError(str(error), code, busy=code.startswith(_BUSY) or status >= 500)
-        is_away = isinstance(error, exceptions.ConnectionError | exceptions.HTTPClientError)
-        return ProviderError(f"{type(error).__name__}: {error}", busy=is_away)
+            return ProviderError(str(error), code, is_transient=code.startswith(_TRANSIENT_CODES) or status >= 500)
+        is_unreachable = isinstance(error, exceptions.ConnectionError | exceptions.HTTPClientError)
+        return ProviderError(f"{type(error).__name__}: {error}", is_transient=is_unreachable)
 
 
 def _mixed(raw: JsonObject) -> JsonObject:

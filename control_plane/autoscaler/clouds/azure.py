@@ -13,16 +13,21 @@ from dataclasses import replace
 from typing import Any, Final
 
 from argosy.control_plane.autoscaler.clouds import settings, template
-from argosy.control_plane.autoscaler.clouds.provider import TIMEOUT_S, CloudProvider, Failure, Found
-from argosy.control_plane.autoscaler.clouds.template import Hardware, Template
+from argosy.control_plane.autoscaler.clouds.provider import (
+    REQUEST_TIMEOUT_S,
+    CloudGroup,
+    CloudProvider,
+    LaunchFailure,
+)
+from argosy.control_plane.autoscaler.clouds.template import Hardware, NodeTemplate
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
-from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
+from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
 from argosy.host import Host
 from argosy.lookup.instance_metadata import azure_placement, azure_provider_id
 from argosy.objects.types import JsonObject
 
-_LIMITS: Final = {"connection_timeout": 5, "read_timeout": TIMEOUT_S, "retry_total": 0}
+_LIMITS: Final = {"connection_timeout": 5, "read_timeout": REQUEST_TIMEOUT_S, "retry_total": 0}
 """SDK retries are off because they obey a throttled response's delay, which can be many minutes. The next scan
 retries instead.
 """
@@ -32,18 +37,20 @@ _EXAMPLE: Final = "label:KEY=VALUE,min=0,max=10"
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
     """Create the Azure provider. Raises ValueError if the flags or the cloud config are invalid."""
-    values = settings.load(config, "azure", ("subscriptionId", "resourceGroup"))
+    values = settings.load_cloud_config(config, "azure", ("subscriptionId", "resourceGroup"))
     if not values["subscriptionId"] or not values["resourceGroup"]:
         raise ValueError("--cloud-provider azure needs a --cloud-config with subscriptionId and resourceGroup")
     tags: dict[str, str] = {}
     for spec in config.node_group_auto_discovery:
-        tags |= {key.lower(): value for key, value in settings.pairs(spec, "label:", _EXAMPLE).items()}
+        tags |= {key.lower(): value for key, value in settings.parse_discovery_spec(spec, "label:", _EXAMPLE).items()}
     sizes: dict[str, str] = {key: tags.pop(key) for key in ("min", "max") if key in tags}
     for key, text in sizes.items():
-        settings.size(text, f"--node-group-auto-discovery: {key}")
+        settings.parse_group_size(text, f"--node-group-auto-discovery: {key}")
     if config.node_group_auto_discovery and not (tags and all(tags.values())):
         raise ValueError(f"--node-group-auto-discovery needs tags with values, such as {_EXAMPLE}")
-    return CloudProvider(ScaleSets(values, named_groups(config), tags, sizes), host.clock, config.scan_interval)
+    return CloudProvider(
+        ScaleSets(values, parse_node_group_specs(config), tags, sizes), host.clock, config.scan_interval
+    )
 
 
 class ScaleSets:
@@ -54,7 +61,7 @@ class ScaleSets:
     def __init__(
         self,
         values: Mapping[str, str],
-        named: Sequence[NamedGroup],
+        named: Sequence[NodeGroupSpec],
         tags: Mapping[str, str],
         sizes: Mapping[str, str],
     ) -> None:
@@ -66,7 +73,7 @@ class ScaleSets:
         self._tags = tags
         self._sizes = sizes
         self._hardware = functools.cache(self._list_hardware)
-        self._growing: dict[str, Any] = {}
+        self._scale_up_pollers: dict[str, Any] = {}
         """For each scale set, the poller of its last scale-up, which finishes when the machines exist."""
 
     @functools.cached_property
@@ -81,46 +88,48 @@ class ScaleSets:
         credential = DefaultAzureCredential(disable_instance_discovery=bool(self._endpoint), **_LIMITS)
         return ComputeManagementClient(credential, self._subscription, **(other if self._endpoint else {}), **_LIMITS)
 
-    def find(self) -> list[Found]:
-        found = {name: Found.missing(name, f"resource group {self._resource_group}") for name in self._named}
+    def list_groups(self) -> list[CloudGroup]:
+        found = {name: CloudGroup.not_found(name, f"resource group {self._resource_group}") for name in self._named}
         for item in self._client.virtual_machine_scale_sets.list(self._resource_group):
             raw = item.as_dict()
             name, target = raw["name"].lower(), raw.get("sku", {}).get("capacity", 0)
             tags = {key.lower(): value for key, value in (raw.get("tags") or {}).items()}
             if named := self._named.get(name):
-                found[name] = Found(name, named.min_size, named.max_size, target, raw, _problem(raw))
+                found[name] = CloudGroup(name, named.min_size, named.max_size, target, raw, _problem(raw))
             elif self._tags and self._tags.items() <= tags.items():
                 given = {**self._sizes, **tags}
                 try:
-                    least, most = (settings.size(given.get(key, ""), f"its tag {key}") for key in ("min", "max"))
+                    least, most = (
+                        settings.parse_group_size(given.get(key, ""), f"its tag {key}") for key in ("min", "max")
+                    )
                 except ValueError as error:
-                    found[name] = Found(name, 0, 0, target, raw, str(error))
+                    found[name] = CloudGroup(name, 0, 0, target, raw, str(error))
                 else:
-                    found[name] = Found(name, least, most, target, raw, _problem(raw))
+                    found[name] = CloudGroup(name, least, most, target, raw, _problem(raw))
         return list(found.values())
 
-    def instances(self, group: Found) -> list[Instance]:
+    def list_instances(self, group: CloudGroup) -> list[Instance]:
         is_spot = group.raw["properties"].get("virtualMachineProfile", {}).get("priority") == "Spot"
         listed = self._client.virtual_machine_scale_set_vms.list(
             self._resource_group, group.name, expand="instanceView"
         )
         return [_instance(item.as_dict(), is_spot) for item in listed]
 
-    def failure(self, group: Found, missing: int) -> Failure | None:
+    def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
         from azure.core.exceptions import HttpResponseError
 
-        poller = self._growing.get(group.name)
+        poller = self._scale_up_pollers.get(group.name)
         if poller is None or not poller.done():
             return None
-        del self._growing[group.name]
+        del self._scale_up_pollers[group.name]
         try:
             poller.result()
         except HttpResponseError as error:
-            told = self.explain(error)
-            return None if told.busy else _failure(told.code, told.message)
+            provider_error = self.translate_error(error)
+            return None if provider_error.is_transient else _failure(provider_error.code, provider_error.message)
         return None
 
-    def template(self, group: Found) -> Template:
+    def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         raw, size = group.raw, group.raw["sku"]["name"]
         hardware = self._hardware(raw["location"]).get(size.lower())
         if hardware is None:
@@ -128,10 +137,10 @@ class ScaleSets:
         disk = raw["properties"].get("virtualMachineProfile", {}).get("storageProfile", {}).get("osDisk", {})
         # Azure tag names cannot contain a slash, so `_` stands for `/` and `~2` for `_`.
         tags = {key.replace("_", "/").replace("~2", "_"): value for key, value in (raw.get("tags") or {}).items()}
-        return template.build(
+        return template.build_node_template(
             azure_placement(size, raw["location"], min(raw.get("zones") or [""])),
             replace(hardware, disk_bytes=disk.get("diskSizeGB", 0) << 30),
-            template.hints_of_tags(tags),
+            template.parse_template_tags(tags),
         )
 
     def _list_hardware(self, location: str) -> dict[str, Hardware]:
@@ -147,15 +156,15 @@ class ScaleSets:
                 )
         return found
 
-    def resize(self, group: Found, size: int) -> None:
+    def resize(self, group: CloudGroup, size: int) -> None:
         grows = size > group.target_size
         poller = self._client.virtual_machine_scale_sets.begin_update(
             self._resource_group, group.name, {"sku": {**group.raw["sku"], "capacity": size}}, polling=grows
         )
         if grows:
-            self._growing[group.name] = poller
+            self._scale_up_pollers[group.name] = poller
 
-    def delete(self, group: Found, instances: Sequence[Instance]) -> None:
+    def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
         numbers = [item.provider_id.rpartition("/")[2] for item in instances]
         self._client.virtual_machine_scale_sets.begin_delete_instances(
             self._resource_group, group.name, {"instanceIds": numbers}, polling=False
@@ -174,15 +183,17 @@ class ScaleSets:
             return True
         return False
 
-    def explain(self, error: Exception) -> ProviderError:
+    def translate_error(self, error: Exception) -> ProviderError:
         from azure.core.exceptions import HttpResponseError, ServiceRequestError, ServiceResponseError
 
         if isinstance(error, HttpResponseError):
-            status, said = error.status_code or 0, error.error
-            code, message = (said.code, said.message) if said else ("cloudProviderError", error.message)
-            return ProviderError(message, code, busy=status == 429 or status >= 500 or code == "OperationPreempted")
-        is_away = isinstance(error, ServiceRequestError | ServiceResponseError)
-        return ProviderError(f"{type(error).__name__}: {error}", busy=is_away)
+            status, details = error.status_code or 0, error.error
+            code, message = (details.code, details.message) if details else ("cloudProviderError", error.message)
+            return ProviderError(
+                message, code, is_transient=status == 429 or status >= 500 or code == "OperationPreempted"
+            )
+        is_unreachable = isinstance(error, ServiceRequestError | ServiceResponseError)
+        return ProviderError(f"{type(error).__name__}: {error}", is_transient=is_unreachable)
 
 
 def _problem(raw: JsonObject) -> str:
@@ -206,14 +217,16 @@ def _instance(raw: JsonObject, is_spot: bool) -> Instance:
     if provisioning == "failed" and "PowerState/running" not in statuses:
         code = next((code for code in statuses if code.startswith("ProvisioningState/failed/")), "ProvisioningFailed")
         message = statuses.get(code, {}).get("message", "Azure failed to provision the machine")
-        return _failure(code.rpartition("/")[2], message).of(name, provider_id)
+        return _failure(code.rpartition("/")[2], message).to_instance(name, provider_id)
     if is_spot and state is InstanceState.RUNNING and "PowerState/deallocated" in statuses:
-        return Failure(ErrorClass.OUT_OF_RESOURCES, "Evicted", "the spot machine was evicted").of(name, provider_id)
+        return LaunchFailure(
+            InstanceErrorClass.OUT_OF_RESOURCES, "Evicted", "the spot machine was evicted"
+        ).to_instance(name, provider_id)
     return Instance(name, state, provider_id)
 
 
-def _failure(code: str, message: str) -> Failure:
+def _failure(code: str, message: str) -> LaunchFailure:
     if "quota" in f"{code} {message}".lower():
-        return Failure(ErrorClass.QUOTA_EXCEEDED, code, message)
+        return LaunchFailure(InstanceErrorClass.QUOTA_EXCEEDED, code, message)
     is_short = "Allocation" in code or code == "SkuNotAvailable"
-    return Failure(ErrorClass.OUT_OF_RESOURCES if is_short else ErrorClass.OTHER, code, message)
+    return LaunchFailure(InstanceErrorClass.OUT_OF_RESOURCES if is_short else InstanceErrorClass.OTHER, code, message)

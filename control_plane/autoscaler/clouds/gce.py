@@ -14,16 +14,21 @@ from typing import Any, Final
 
 from argosy import yaml_io
 from argosy.control_plane.autoscaler.clouds import settings, template
-from argosy.control_plane.autoscaler.clouds.provider import TIMEOUT_S, CloudProvider, Failure, Found
-from argosy.control_plane.autoscaler.clouds.template import Hardware, Hints, Template
+from argosy.control_plane.autoscaler.clouds.provider import (
+    REQUEST_TIMEOUT_S,
+    CloudGroup,
+    CloudProvider,
+    LaunchFailure,
+)
+from argosy.control_plane.autoscaler.clouds.template import Hardware, NodeTemplate, NodeTemplateHints
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
-from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
+from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
 from argosy.host import Host
 from argosy.lookup.instance_metadata import gce_placement, gce_provider_id
 from argosy.objects.types import JsonObject
 
-_LIMITS: Final = {"retry": None, "timeout": TIMEOUT_S}
+_LIMITS: Final = {"retry": None, "timeout": REQUEST_TIMEOUT_S}
 """SDK retries are off because they would go on for ten minutes. The next scan retries instead."""
 _STATES: Final = {
     **dict.fromkeys(("CREATING", "RECREATING", "CREATING_WITHOUT_RETRIES"), InstanceState.CREATING),
@@ -36,7 +41,7 @@ _EXAMPLE: Final = "mig:namePrefix=workers,min=0,max=10"
 
 
 @dataclass(frozen=True)
-class Discovery:
+class AutoDiscoverySpec:
     prefix: re.Pattern[str]
     min_size: int
     max_size: int
@@ -44,31 +49,31 @@ class Discovery:
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
     """Create the GCE provider. Raises ValueError if the flags or the cloud config are invalid."""
-    values = settings.load(config, "gcp", ("project",))
+    values = settings.load_cloud_config(config, "gcp", ("project",))
     project = values["project"]
     if not project:
         raise ValueError("--cloud-provider gce needs a --cloud-config with a line `project: ID`")
-    named = [_named(group, project) for group in named_groups(config)]
+    named = [_named(group, project) for group in parse_node_group_specs(config)]
     discoveries = [_discovery(spec) for spec in config.node_group_auto_discovery]
     cloud = ManagedInstanceGroups(project, values["endpoint"], named, discoveries)
     return CloudProvider(cloud, host.clock, config.scan_interval)
 
 
-def _named(group: NamedGroup, project: str) -> NamedGroup:
+def _named(group: NodeGroupSpec, project: str) -> NodeGroupSpec:
     match = _GROUP.fullmatch(group.name)
     if match is None or match[1] not in (None, project):
         raise ValueError(f"--nodes {group.name}: expected ZONE/NAME or the URL of a zonal group in project {project}")
     return replace(group, name=f"{match[2]}/{match[3]}")
 
 
-def _discovery(spec: str) -> Discovery:
-    found, flag = settings.pairs(spec, "mig:", _EXAMPLE), f"--node-group-auto-discovery {spec}"
-    least, most = (settings.size(found.pop(key, "0"), f"{flag}: {key}") for key in ("min", "max"))
+def _discovery(spec: str) -> AutoDiscoverySpec:
+    found, flag = settings.parse_discovery_spec(spec, "mig:", _EXAMPLE), f"--node-group-auto-discovery {spec}"
+    least, most = (settings.parse_group_size(found.pop(key, "0"), f"{flag}: {key}") for key in ("min", "max"))
     prefix = found.pop("namePrefix", "")
     if found or not prefix or most < max(1, least):
         raise ValueError(f"{flag}: expected a value like {_EXAMPLE}")
     try:
-        return Discovery(re.compile(f"{prefix}.+"), least, most)
+        return AutoDiscoverySpec(re.compile(f"{prefix}.+"), least, most)
     except re.error as error:
         raise ValueError(f"{flag}: namePrefix is not a valid regular expression: {error}") from None
 
@@ -79,7 +84,7 @@ class ManagedInstanceGroups:
     gpu_label = "cloud.google.com/gke-accelerator"
 
     def __init__(
-        self, project: str, endpoint: str, named: Sequence[NamedGroup], discoveries: Sequence[Discovery]
+        self, project: str, endpoint: str, named: Sequence[NodeGroupSpec], discoveries: Sequence[AutoDiscoverySpec]
     ) -> None:
         self._project = project
         self._endpoint = endpoint
@@ -94,48 +99,50 @@ class ManagedInstanceGroups:
         return getattr(compute_v1, f"{kind}Client")(client_options=options)
 
     def _get(self, kind: str, **request: str) -> JsonObject:
-        return _plain(self._client(kind).get({"project": self._project, **request}, **_LIMITS))
+        return _to_json(self._client(kind).get({"project": self._project, **request}, **_LIMITS))
 
-    def _address(self, group: Found) -> dict[str, Any]:
+    def _address(self, group: CloudGroup) -> dict[str, Any]:
         zone, name = group.name.split("/")
         return {"project": self._project, "zone": zone, "instance_group_manager": name}
 
-    def find(self) -> list[Found]:
-        found = {name: Found.missing(name, f"project {self._project}") for name in self._named}
+    def list_groups(self) -> list[CloudGroup]:
+        found = {name: CloudGroup.not_found(name, f"project {self._project}") for name in self._named}
         request = {"project": self._project}
         for scope, listed in self._client("InstanceGroupManagers").aggregated_list(request, **_LIMITS):
             for item in listed.instance_group_managers:
-                name = f"{_last(scope)}/{item.name}"
+                name = f"{_last_segment(scope)}/{item.name}"
                 discovered = next((one for one in self._discoveries if one.prefix.match(item.name)), None)
                 if sizes := self._named.get(name) or discovered:
-                    raw = _plain(item)
-                    found[name] = Found(name, sizes.min_size, sizes.max_size, item.target_size, raw, _problem(raw))
+                    raw = _to_json(item)
+                    found[name] = CloudGroup(
+                        name, sizes.min_size, sizes.max_size, item.target_size, raw, _problem(raw)
+                    )
         return list(found.values())
 
-    def instances(self, group: Found) -> list[Instance]:
+    def list_instances(self, group: CloudGroup) -> list[Instance]:
         address, found = self._address(group), []
         for item in self._client("InstanceGroupManagers").list_managed_instances(address, **_LIMITS):
-            name = _last(item.instance) or item.name
+            name = _last_segment(item.instance) or item.name
             provider_id = gce_provider_id(self._project, address["zone"], name)
             state, errors = _STATES.get(item.current_action, InstanceState.RUNNING), item.last_attempt.errors.errors
             if errors and state is InstanceState.CREATING and item.instance_status != "RUNNING":
-                found.append(_failure(errors[0].code, errors[0].message).of(name, provider_id))
+                found.append(_failure(errors[0].code, errors[0].message).to_instance(name, provider_id))
             else:
                 found.append(Instance(name, state, provider_id))
         return found
 
-    def failure(self, group: Found, missing: int) -> Failure | None:
+    def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
         """Return None, because GCE lists an instance for every launch, even a failed one."""
         return None
 
-    def template(self, group: Found) -> Template:
+    def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         url, zone = group.raw.get("instanceTemplate", ""), self._address(group)["zone"]
         match = re.search(r"projects/([^/]+)/(?:global|regions/([^/]+))/instanceTemplates/([^/]+)$", url)
         if match is None:
             raise ValueError("it has no instance template")
         which = {"project": match[1], "instance_template": match[3], **({"region": match[2]} if match[2] else {})}
         made = self._get("RegionInstanceTemplates" if match[2] else "InstanceTemplates", **which)["properties"]
-        kind = _last(made["machineType"])
+        kind = _last_segment(made["machineType"])
         machine = self._get("MachineTypes", zone=zone, machine_type=kind)
         attached = sum(item["acceleratorCount"] for item in made.get("guestAccelerators", ()))
         boot: JsonObject = next((disk for disk in made.get("disks", ()) if disk.get("boot")), {})
@@ -147,25 +154,25 @@ class ManagedInstanceGroups:
             disk_bytes=int(boot.get("initializeParams", {}).get("diskSizeGb", 0)) << 30,
         )
         metadata = {item["key"]: item.get("value", "") for item in made.get("metadata", {}).get("items", ())}
-        return template.build(gce_placement(kind, zone), hardware, _hints(metadata.get("kube-env", "")))
+        return template.build_node_template(gce_placement(kind, zone), hardware, _hints(metadata.get("kube-env", "")))
 
-    def resize(self, group: Found, size: int) -> None:
+    def resize(self, group: CloudGroup, size: int) -> None:
         request = {**self._address(group), "size": size}
         self._wait(group, self._client("InstanceGroupManagers").resize_unary(request, **_LIMITS))
 
-    def delete(self, group: Found, instances: Sequence[Instance]) -> None:
+    def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
         request = self._address(group)
         paths = [f"zones/{request['zone']}/instances/{item.name}" for item in instances]
         request["instance_group_managers_delete_instances_request_resource"] = {"instances": paths}
         self._wait(group, self._client("InstanceGroupManagers").delete_instances_unary(request, **_LIMITS))
 
-    def _wait(self, group: Found, operation: Any) -> None:
+    def _wait(self, group: CloudGroup, operation: Any) -> None:
         """Wait for the operation that sets the group's target size. The machines are created or deleted later."""
         if operation.status.name != "DONE":
             request = {"project": self._project, "zone": self._address(group)["zone"], "operation": operation.name}
             operation = self._client("ZoneOperations").wait(request, **_LIMITS)
         for error in operation.error.errors:
-            raise ProviderError(error.message, error.code, busy="RATE" in error.code)
+            raise ProviderError(error.message, error.code, is_transient="RATE" in error.code)
 
     def is_gone(self, provider_id: str) -> bool:
         from google.api_core.exceptions import NotFound
@@ -178,24 +185,26 @@ class ManagedInstanceGroups:
             return True
         return False
 
-    def explain(self, error: Exception) -> ProviderError:
+    def translate_error(self, error: Exception) -> ProviderError:
         from google.api_core.exceptions import GoogleAPICallError
         from google.auth.exceptions import TransportError
 
         if isinstance(error, GoogleAPICallError):
             reason = next((item.get("reason", "") for item in error.errors if isinstance(item, dict)), "")
             busy = "ratelimit" in reason.lower() or error.code == 429 or (error.code or 0) >= 500
-            return ProviderError(error.message, reason or type(error).__name__, busy=busy)
-        return ProviderError(f"{type(error).__name__}: {error}", busy=isinstance(error, OSError | TransportError))
+            return ProviderError(error.message, reason or type(error).__name__, is_transient=busy)
+        return ProviderError(
+            f"{type(error).__name__}: {error}", is_transient=isinstance(error, OSError | TransportError)
+        )
 
 
-def _plain(message: Any) -> JsonObject:
+def _to_json(message: Any) -> JsonObject:
     """Convert an SDK message to the JSON form that the REST reference documents."""
     found: JsonObject = json.loads(type(message).to_json(message))
     return found
 
 
-def _last(url: str) -> str:
+def _last_segment(url: str) -> str:
     return url.rpartition("/")[2]
 
 
@@ -209,21 +218,23 @@ def _problem(raw: JsonObject) -> str:
     return ""
 
 
-def _failure(code: str, message: str) -> Failure:
+def _failure(code: str, message: str) -> LaunchFailure:
     if "QUOTA" in code:
-        return Failure(ErrorClass.QUOTA_EXCEEDED, code, message)
-    is_short = "RESOURCE_POOL_EXHAUSTED" in code or code == "INSUFFICIENT_CAPACITY"
-    return Failure(ErrorClass.OUT_OF_RESOURCES if is_short else ErrorClass.OTHER, code, message)
+        return LaunchFailure(InstanceErrorClass.QUOTA_EXCEEDED, code, message)
+    is_out_of_capacity = "RESOURCE_POOL_EXHAUSTED" in code or code == "INSUFFICIENT_CAPACITY"
+    return LaunchFailure(
+        InstanceErrorClass.OUT_OF_RESOURCES if is_out_of_capacity else InstanceErrorClass.OTHER, code, message
+    )
 
 
-def _hints(kube_env: str) -> Hints:
+def _hints(kube_env: str) -> NodeTemplateHints:
     """Read node hints from an instance template's `kube-env` metadata. Raises ValueError if it is malformed."""
     try:
         variables = yaml_io.load(kube_env, as_written=True) or {}
         own = _pairs(variables.get("AUTOSCALER_ENV_VARS") or "", ";")
     except (yaml_io.YamlError, AttributeError):
         raise ValueError("its template's kube-env is not a YAML mapping") from None
-    return Hints(
+    return NodeTemplateHints(
         _pairs(own.get("node_labels", variables.get("NODE_LABELS") or "")),
         _pairs(own.get("node_taints", variables.get("NODE_TAINTS") or "")),
         _pairs(own.get("extended_resources", "")),

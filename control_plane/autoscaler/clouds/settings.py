@@ -12,18 +12,18 @@ from pathlib import Path
 from typing import Any
 
 from argosy import yaml_io
-from argosy.base import extra
+from argosy.base import optional_dependencies
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE
+from argosy.control_plane.autoscaler.nodes.provider import MAX_GROUP_SIZE
 from argosy.wire.http import parse_url
 
 
-def load(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]:
+def load_cloud_config(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]:
     """Read `keys` and `endpoint` from the cloud config ("" if absent), and export its `environment`.
 
     Raises ValueError if the flags or the file are invalid.
     """
-    extra.check_cloud(extra_name)
+    optional_dependencies.require_cloud_extra(extra_name)
     if not config.nodes and not config.node_group_auto_discovery:
         raise ValueError(f"--cloud-provider {config.cloud_provider} needs --nodes or --node-group-auto-discovery")
     where, known = f"--cloud-config {config.cloud_config}", (*keys, "endpoint")
@@ -70,7 +70,7 @@ def _without_nulls(values: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-def pairs(spec: str, prefix: str, example: str) -> dict[str, str]:
+def parse_discovery_spec(spec: str, prefix: str, example: str) -> dict[str, str]:
     """Parse an auto-discovery spec: `prefix`, then `KEY=VALUE,KEY,…`. Raises ValueError if it is malformed."""
     items = [item.partition("=") for item in spec.strip().removeprefix(prefix).split(",") if item.strip()]
     found = {key.strip(): value.strip() for key, _, value in items}
@@ -79,8 +79,8 @@ def pairs(spec: str, prefix: str, example: str) -> dict[str, str]:
     return found
 
 
-def size(text: str, what: str) -> int:
-    """Parse a node group size. Raises ValueError, naming `what`, unless it is an integer from 0 to MAX_SIZE."""
-    if not text.strip().isdecimal() or int(text) > MAX_SIZE:
+def parse_group_size(text: str, what: str) -> int:
+    """Parse a node group size. Raises ValueError, naming `what`, unless it is an integer from 0 to MAX_GROUP_SIZE."""
+    if not text.strip().isdecimal() or int(text) > MAX_GROUP_SIZE:
         raise ValueError(f"{what} must be a number of machines, not {text!r}")
     return int(text)

@@ -11,13 +11,13 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
-from argosy.lookup.instance_metadata import Placement
+from argosy.lookup.instance_metadata import InstancePlacement
 from argosy.objects import booleans, durations, quantity
 from argosy.objects.types import JsonObject
 
 TAG_PREFIX: Final = "k8s.io/cluster-autoscaler/node-template/"
 MAX_PODS: Final = 110
-EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 
 @dataclass(frozen=True)
@@ -32,7 +32,7 @@ class Hardware:
 
 
 @dataclass(frozen=True)
-class Hints:
+class NodeTemplateHints:
     """The labels, taints, resources and options that are set on a group, as unparsed strings."""
 
     labels: dict[str, str] = field(default_factory=dict)
@@ -43,14 +43,14 @@ class Hints:
 
 
 @dataclass(frozen=True)
-class Template:
+class NodeTemplate:
     node: JsonObject
     options: GroupOptions
 
 
-def hints_of_tags(tags: Mapping[str, str]) -> Hints:
+def parse_template_tags(tags: Mapping[str, str]) -> NodeTemplateHints:
     """Collect the hints from a group's node-template tags. Raises ValueError if such a tag is malformed."""
-    hints = Hints()
+    hints = NodeTemplateHints()
     kinds = {
         "label": hints.labels,
         "taint": hints.taints,
@@ -68,23 +68,27 @@ def hints_of_tags(tags: Mapping[str, str]) -> Hints:
     return hints
 
 
-def build(placement: Placement, hardware: Hardware, hints: Hints) -> Template:
+def build_node_template(placement: InstancePlacement, hardware: Hardware, hints: NodeTemplateHints) -> NodeTemplate:
     """Build the template Node and the group's options. Raises ValueError if a hint is invalid."""
     arch = "arm64" if hardware.is_arm else "amd64"
     labels = {
         **{f"{domain}/os": "linux" for domain in ("kubernetes.io", "beta.kubernetes.io")},
         **{f"{domain}/arch": arch for domain in ("kubernetes.io", "beta.kubernetes.io")},
-        **{key: value for key, value in placement.labels().items() if value},
+        **{key: value for key, value in placement.node_labels().items() if value},
         **hints.labels,
     }
-    capacity = {"cpu": str(hardware.cpus), "memory": quantity.of_bytes(hardware.memory_bytes), "pods": str(MAX_PODS)}
+    capacity = {
+        "cpu": str(hardware.cpus),
+        "memory": quantity.format_bytes(hardware.memory_bytes),
+        "pods": str(MAX_PODS),
+    }
     if hardware.gpus:
         capacity["nvidia.com/gpu"] = str(hardware.gpus)
     if hardware.disk_bytes:
-        capacity["ephemeral-storage"] = quantity.of_bytes(hardware.disk_bytes)
+        capacity["ephemeral-storage"] = quantity.format_bytes(hardware.disk_bytes)
     for name, amount in hints.resources.items():
         try:
-            capacity[name] = quantity.canonical(amount)
+            capacity[name] = quantity.canonicalize(amount)
         except ValueError:
             raise ValueError(f"its resource {name} is {amount!r}, expected a quantity such as 2 or 100Gi") from None
     node = {
@@ -94,46 +98,46 @@ def build(placement: Placement, hardware: Hardware, hints: Hints) -> Template:
         "spec": {"taints": [_taint(key, text) for key, text in hints.taints.items()]},
         "status": {"capacity": capacity, "allocatable": capacity},
     }
-    return Template(node, _options(hints.options))
+    return NodeTemplate(node, _options(hints.options))
 
 
 def _taint(key: str, text: str) -> JsonObject:
     value, _, effect = text.rpartition(":")
-    if effect not in EFFECTS:
-        raise ValueError(f"its taint {key} is {text!r}, expected VALUE:EFFECT with one of {', '.join(EFFECTS)}")
+    if effect not in TAINT_EFFECTS:
+        raise ValueError(f"its taint {key} is {text!r}, expected VALUE:EFFECT with one of {', '.join(TAINT_EFFECTS)}")
     return {"key": key, **({"value": value} if value else {}), "effect": effect}
 
 
-def _share(text: str) -> float:
+def _parse_fraction(text: str) -> float:
     if not 0 <= float(text) <= 1:
         raise ValueError(text)
     return float(text)
 
 
 def _seconds(text: str) -> float:
-    if (seconds := durations.parse_go(text)) < 0:
+    if (seconds := durations.parse_go_duration(text)) < 0:
         raise ValueError(text)
     return seconds
 
 
-def _switch(text: str) -> bool:
-    if text not in (*booleans.TRUE, *booleans.FALSE):
+def _parse_bool(text: str) -> bool:
+    if text not in (*booleans.TRUE_STRINGS, *booleans.FALSE_STRINGS):
         raise ValueError(text)
-    return text in booleans.TRUE
+    return text in booleans.TRUE_STRINGS
 
 
-_WANTED: Final[dict[Callable[[str], Any], str]] = {
-    _share: "a number between 0 and 1",
+_EXPECTED: Final[dict[Callable[[str], Any], str]] = {
+    _parse_fraction: "a number between 0 and 1",
     _seconds: "a duration such as 10m",
-    _switch: "true or false",
+    _parse_bool: "true or false",
 }
 _OPTIONS: Final[dict[str, Callable[[str], Any]]] = {
-    "scale_down_utilization_threshold": _share,
-    "scale_down_gpu_utilization_threshold": _share,
+    "scale_down_utilization_threshold": _parse_fraction,
+    "scale_down_gpu_utilization_threshold": _parse_fraction,
     "scale_down_unneeded_time": _seconds,
     "scale_down_unready_time": _seconds,
     "max_node_provision_time": _seconds,
-    "ignore_daemonsets_utilization": _switch,
+    "ignore_daemonsets_utilization": _parse_bool,
 }
 
 
@@ -148,5 +152,5 @@ def _options(given: Mapping[str, str]) -> GroupOptions:
         try:
             found[name] = _OPTIONS[name](text.lower())
         except ValueError:
-            raise ValueError(f"its option {key} is {text!r}, expected {_WANTED[_OPTIONS[name]]}") from None
+            raise ValueError(f"its option {key} is {text!r}, expected {_EXPECTED[_OPTIONS[name]]}") from None
     return GroupOptions(**found)

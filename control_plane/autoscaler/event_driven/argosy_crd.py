@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.autoscaler.crd import column, definition
+from argosy.control_plane.autoscaler.crd import build_crd, build_printer_column
 from argosy.objects.types import JsonObject
 
 GROUP: Final = "scaling.argosy.io"
@@ -16,8 +16,8 @@ VERSION: Final = "v1alpha1"
 DEFAULT_POLLING_S: Final = 30
 DEFAULT_COOLDOWN_S: Final = 300
 DEFAULT_MAX_REPLICAS: Final = 100
-DEFAULT_WINDOW_S: Final = 300
-MAX_WINDOW_S: Final = 3600
+DEFAULT_STABILIZATION_S: Final = 300
+MAX_STABILIZATION_S: Final = 3600
 
 _COUNT: Final[JsonObject] = {"type": "integer", "format": "int32", "minimum": 0}
 _TEXT: Final[JsonObject] = {"type": "string"}
@@ -36,7 +36,7 @@ def _holder(name: str, schema: JsonObject) -> JsonObject:
     return {"type": "object", "properties": {name: schema}, "default": {}}
 
 
-_WINDOW: Final[JsonObject] = {**_COUNT, "maximum": MAX_WINDOW_S, "default": DEFAULT_WINDOW_S}
+_WINDOW: Final[JsonObject] = {**_COUNT, "maximum": MAX_STABILIZATION_S, "default": DEFAULT_STABILIZATION_S}
 _BEHAVIOR: Final[JsonObject] = _holder("scaleDown", _holder("stabilizationWindowSeconds", _WINDOW))
 _TRIGGER: Final[JsonObject] = {
     "type": "object",
@@ -95,19 +95,19 @@ _STATUS: Final[JsonObject] = {
 }
 
 
-SCALED_OBJECT: Final[JsonObject] = definition(
+SCALED_OBJECT_CRD: Final[JsonObject] = build_crd(
     GROUP,
     VERSION,
     "ScaledObject",
     ("so",),
     {"type": "object", "required": ["spec"], "properties": {"spec": _SPEC, "status": _STATUS}},
     (
-        column("ScaleTargetKind", ".spec.scaleTargetRef.kind"),
-        column("ScaleTargetName", ".spec.scaleTargetRef.name"),
-        column("Min", ".spec.minReplicaCount", "integer"),
-        column("Max", ".spec.maxReplicaCount", "integer"),
-        column("Ready", ".status.conditions[?(@.type=='Ready')].status"),
-        column("Active", ".status.conditions[?(@.type=='Active')].status"),
-        column("Age", ".metadata.creationTimestamp", "date"),
+        build_printer_column("ScaleTargetKind", ".spec.scaleTargetRef.kind"),
+        build_printer_column("ScaleTargetName", ".spec.scaleTargetRef.name"),
+        build_printer_column("Min", ".spec.minReplicaCount", "integer"),
+        build_printer_column("Max", ".spec.maxReplicaCount", "integer"),
+        build_printer_column("Ready", ".status.conditions[?(@.type=='Ready')].status"),
+        build_printer_column("Active", ".status.conditions[?(@.type=='Active')].status"),
+        build_printer_column("Age", ".metadata.creationTimestamp", "date"),
     ),
 )

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.control_plane.autoscaler.crd import column, definition
+from argosy.control_plane.autoscaler.crd import build_crd, build_printer_column
 from argosy.objects.types import JsonObject
 
 GROUP: Final = "keda.sh"
@@ -69,14 +69,14 @@ _ADVANCED: Final = _object(
         ),
     }
 )
-FALLBACKS: Final = (
+FALLBACK_BEHAVIORS: Final = (
     "static", "currentReplicas", "currentReplicasIfHigher", "currentReplicasIfLower", "scalingModifiers",
 )  # fmt: skip
 _FALLBACK: Final = _object(
     {
         "failureThreshold": _count(0),
         "replicas": _count(0),
-        "behavior": {**_enum(*FALLBACKS), "default": "static"},
+        "behavior": {**_enum(*FALLBACK_BEHAVIORS), "default": "static"},
     },
     "failureThreshold",
     "replicas",
@@ -175,7 +175,7 @@ _SCALED_JOB_STATUS: Final = _object(
     {**_TYPES, "lastActiveTime": _TIME, "conditions": _CONDITIONS, "triggersActivity": _ACTIVITY}
 )
 _FROM_KEY: Final = _list(_object(_texts("parameter", "name", "key"), "parameter", "name", "key"))
-OTHER_SOURCES: Final = (
+UNSUPPORTED_AUTH_SOURCES: Final = (
     "awsSecretManager", "azureKeyVault", "boundServiceAccountToken", "gcpSecretManager",
     "hashiCorpVault", "oauth2", "podIdentity",
 )  # fmt: skip
@@ -185,7 +185,7 @@ _AUTHENTICATION: Final = _object(
     {
         "spec": _object(
             {
-                **dict.fromkeys(OTHER_SOURCES, _ANY),
+                **dict.fromkeys(UNSUPPORTED_AUTH_SOURCES, _ANY),
                 "boundServiceAccountToken": _list(_ANY),
                 "filePath": _TEXT,
                 "secretTargetRef": _FROM_KEY,
@@ -200,21 +200,21 @@ _AUTHENTICATION: Final = _object(
 
 
 def _condition_columns(*types: str) -> list[JsonObject]:
-    return [column(type_, f".status.conditions[?(@.type=='{type_}')].status") for type_ in types]
+    return [build_printer_column(type_, f".status.conditions[?(@.type=='{type_}')].status") for type_ in types]
 
 
 _LAST_COLUMNS: Final = (
-    column("Triggers", ".status.triggersTypes"),
-    column("Authentications", ".status.authenticationsTypes"),
-    column("Age", ".metadata.creationTimestamp", "date"),
+    build_printer_column("Triggers", ".status.triggersTypes"),
+    build_printer_column("Authentications", ".status.authenticationsTypes"),
+    build_printer_column("Age", ".metadata.creationTimestamp", "date"),
 )
 _AUTHENTICATION_COLUMNS: Final = (
-    column("PodIdentity", ".spec.podIdentity.provider"),
-    column("Secret", ".spec.secretTargetRef[*].name"),
-    column("Env", ".spec.env[*].name"),
-    column("VaultAddress", ".spec.hashiCorpVault.address"),
-    column("ScaledObjects", ".status.scaledobjects", priority=1),
-    column("ScaledJobs", ".status.scaledjobs", priority=1),
+    build_printer_column("PodIdentity", ".spec.podIdentity.provider"),
+    build_printer_column("Secret", ".spec.secretTargetRef[*].name"),
+    build_printer_column("Env", ".spec.env[*].name"),
+    build_printer_column("VaultAddress", ".spec.hashiCorpVault.address"),
+    build_printer_column("ScaledObjects", ".status.scaledobjects", priority=1),
+    build_printer_column("ScaledJobs", ".status.scaledjobs", priority=1),
 )
 
 
@@ -226,39 +226,39 @@ _RELEASE: Final[JsonObject] = {
 }
 
 
-def _definition(
+def _build_crd(
     kind: str, short: tuple[str, ...], schema: JsonObject, columns: Iterable[JsonObject], scope: str = "Namespaced"
 ) -> JsonObject:
-    return definition(GROUP, VERSION, kind, short, schema, columns, scope=scope, metadata=_RELEASE)
+    return build_crd(GROUP, VERSION, kind, short, schema, columns, scope=scope, metadata=_RELEASE)
 
 
-ALL: Final = (
-    _definition(
+KEDA_CRDS: Final = (
+    _build_crd(
         "ScaledObject",
         ("so",),
         _object({"spec": _SCALED_OBJECT_SPEC, "status": _SCALED_OBJECT_STATUS}, "spec"),
         [
-            column("ScaleTargetKind", ".status.scaleTargetKind"),
-            column("ScaleTargetName", ".spec.scaleTargetRef.name"),
-            column("Min", ".spec.minReplicaCount", "integer"),
-            column("Max", ".spec.maxReplicaCount", "integer"),
+            build_printer_column("ScaleTargetKind", ".status.scaleTargetKind"),
+            build_printer_column("ScaleTargetName", ".spec.scaleTargetRef.name"),
+            build_printer_column("Min", ".spec.minReplicaCount", "integer"),
+            build_printer_column("Max", ".spec.maxReplicaCount", "integer"),
             *_condition_columns("Ready", "Active", "Fallback", "Paused"),
             *_LAST_COLUMNS,
         ],
     ),
-    _definition(
+    _build_crd(
         "ScaledJob",
         ("sj",),
         _object({"spec": _SCALED_JOB_SPEC, "status": _SCALED_JOB_STATUS}, "spec"),
         [
-            column("Min", ".spec.minReplicaCount", "integer"),
-            column("Max", ".spec.maxReplicaCount", "integer"),
+            build_printer_column("Min", ".spec.minReplicaCount", "integer"),
+            build_printer_column("Max", ".spec.maxReplicaCount", "integer"),
             *_condition_columns("Ready", "Active", "Paused"),
             *_LAST_COLUMNS,
         ],
     ),
-    _definition("TriggerAuthentication", ("ta", "triggerauth"), _AUTHENTICATION, _AUTHENTICATION_COLUMNS),
-    _definition(
+    _build_crd("TriggerAuthentication", ("ta", "triggerauth"), _AUTHENTICATION, _AUTHENTICATION_COLUMNS),
+    _build_crd(
         "ClusterTriggerAuthentication",
         ("cta", "clustertriggerauth"),
         _AUTHENTICATION,

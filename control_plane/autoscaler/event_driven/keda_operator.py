@@ -18,25 +18,25 @@ from argosy.objects.times import parse_rfc3339
 
 SCALED_OBJECTS: Final = ResourceName(GROUP, VERSION, "scaledobjects")
 SCALED_JOBS: Final = ResourceName(GROUP, VERSION, "scaledjobs")
-AUTHENTICATIONS: Final = ResourceName(GROUP, VERSION, "triggerauthentications")
-CLUSTER_AUTHENTICATIONS: Final = ResourceName(GROUP, VERSION, "clustertriggerauthentications")
-OPERATOR: Final = "operator.keda.sh"
-OPERATORS: Final = ResourceName(*LEASES[:3], fields=f"metadata.name={OPERATOR}")
+TRIGGER_AUTHENTICATIONS: Final = ResourceName(GROUP, VERSION, "triggerauthentications")
+CLUSTER_TRIGGER_AUTHENTICATIONS: Final = ResourceName(GROUP, VERSION, "clustertriggerauthentications")
+OPERATOR_LEASE_NAME: Final = "operator.keda.sh"
+OPERATOR_LEASES: Final = ResourceName(*LEASES[:3], fields=f"metadata.name={OPERATOR_LEASE_NAME}")
 """Selects the KEDA operator's leader election Lease in any namespace."""
-AWAY_AFTER_S: Final = 60.0
+OPERATOR_TIMEOUT_S: Final = 60.0
 """The operator counts as gone if it has not renewed its Lease for this long. Its leases last 15 s."""
-BRIEFLY_S: Final = 0.5
+CACHE_SYNC_DELAY_S: Final = 0.5
 """The requeue delay while waiting for the informer cache to show a write."""
 
 
-def is_there(operators: Informer, clock: Clock) -> bool:
+def is_keda_operator_running(leases: Informer, clock: Clock) -> bool:
     """Return whether a real KEDA operator is running."""
-    for lease in operators.list():
+    for lease in leases.list():
         spec = meta.spec(lease)
         try:
             renewed_s = parse_rfc3339(str(spec.get("renewTime")))
         except ValueError:
             continue
-        if spec.get("holderIdentity") and clock.now() < renewed_s + AWAY_AFTER_S:
+        if spec.get("holderIdentity") and clock.now() < renewed_s + OPERATOR_TIMEOUT_S:
             return True
     return False

@@ -15,17 +15,17 @@ from argosy.control_plane.autoscaler.horizontal.replica_calculator import Tolera
 from argosy.objects import quantity
 from argosy.objects.types import JsonObject
 
-MAX_REMEMBERED: Final = 4096
+MAX_HISTORY_ENTRIES: Final = 4096
 """The most recommendations or scale events kept per HPA. The longest window, one hour, holds 240 at the default sync
 period.
 """
 
-UP: Final = "scaleUp"
-DOWN: Final = "scaleDown"
+SCALE_UP: Final = "scaleUp"
+SCALE_DOWN: Final = "scaleDown"
 
 
 @dataclass(frozen=True)
-class ReplicasVerdict:
+class NormalizedReplicas:
     """A replica count, with the reasons and messages for the AbleToScale and ScalingLimited conditions."""
 
     replicas: int
@@ -37,90 +37,90 @@ class ReplicasVerdict:
 
 
 @dataclass
-class History:
+class ScalingHistory:
     """One autoscaler's recent recommendations and scale events, as (time, count) pairs with the newest last."""
 
-    recommendations: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_REMEMBERED))
-    added: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_REMEMBERED))
-    removed: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_REMEMBERED))
+    recommendations: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_HISTORY_ENTRIES))
+    scale_up_events: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_HISTORY_ENTRIES))
+    scale_down_events: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_HISTORY_ENTRIES))
 
-    def changed(self, before: int, after: int, now_s: float) -> None:
+    def record_scale_event(self, before: int, after: int, now_s: float) -> None:
         """Record that the target was scaled from `before` to `after` replicas."""
-        (self.added if after > before else self.removed).append((now_s, abs(after - before)))
+        (self.scale_up_events if after > before else self.scale_down_events).append((now_s, abs(after - before)))
 
-    def forget(self, before_s: float) -> None:
+    def drop_before(self, before_s: float) -> None:
         """Drop the entries older than `before_s`."""
-        for each in (self.recommendations, self.added, self.removed):
+        for each in (self.recommendations, self.scale_up_events, self.scale_down_events):
             while each and each[0][0] < before_s:
                 each.popleft()
 
 
 @dataclass(frozen=True)
-class Defaults:
+class BehaviorDefaults:
     """The values used when an HPA's `behavior` does not set them."""
 
     downscale_stabilization_s: float = 300.0
     tolerance: float = 0.1
 
 
-def tolerances(behavior: JsonObject | None, defaults: Defaults) -> Tolerances:
+def get_tolerances(behavior: JsonObject | None, defaults: BehaviorDefaults) -> Tolerances:
     def of(direction: str) -> float:
         given = ((behavior or {}).get(direction) or {}).get("tolerance")
-        return defaults.tolerance if given is None else quantity.milli(given) / 1000
+        return defaults.tolerance if given is None else quantity.parse_milli(given) / 1000
 
-    return Tolerances(of(UP), of(DOWN))
+    return Tolerances(of(SCALE_UP), of(SCALE_DOWN))
 
 
-def longest_window_s(behavior: JsonObject | None, defaults: Defaults) -> float:
+def longest_window_s(behavior: JsonObject | None, defaults: BehaviorDefaults) -> float:
     """Return the longest stabilization window or policy period, which is how much history is needed."""
     result = defaults.downscale_stabilization_s
-    for direction in (UP, DOWN):
+    for direction in (SCALE_UP, SCALE_DOWN):
         rules = (behavior or {}).get(direction) or {}
         periods = [policy.get("periodSeconds") or 0 for policy in rules.get("policies") or ()]
         result = max(result, rules.get("stabilizationWindowSeconds") or 0, *periods, 0)
     return result
 
 
-def normalise(
+def normalize_replicas(
     current: int,
-    wanted: int,
+    desired: int,
     limits: tuple[int, int],
     behavior: JsonObject | None,
-    history: History,
-    defaults: Defaults,
+    history: ScalingHistory,
+    defaults: BehaviorDefaults,
     now_s: float,
-) -> ReplicasVerdict:
-    """Apply stabilization, rate limits and the (min, max) `limits` to `wanted`, and record it in `history`."""
-    history.forget(now_s - longest_window_s(behavior, defaults))
+) -> NormalizedReplicas:
+    """Apply stabilization, rate limits and the (min, max) `limits` to `desired`, and record it in `history`."""
+    history.drop_before(now_s - longest_window_s(behavior, defaults))
     if behavior is None:
-        stable, reason = stabilise(current, wanted, 0.0, defaults.downscale_stabilization_s, history, now_s)
+        stable, reason = stabilize_replicas(current, desired, 0.0, defaults.downscale_stabilization_s, history, now_s)
         return _limit(current, stable, limits, _plain_bounds(current), reason)
-    up, down = behavior.get(UP) or {}, behavior.get(DOWN) or {}
+    up, down = behavior.get(SCALE_UP) or {}, behavior.get(SCALE_DOWN) or {}
     down_s = down.get("stabilizationWindowSeconds")
     windows = (
         float(up.get("stabilizationWindowSeconds") or 0),
         defaults.downscale_stabilization_s if down_s is None else float(down_s),
     )
-    stable, reason = stabilise(current, wanted, *windows, history, now_s)
+    stable, reason = stabilize_replicas(current, desired, *windows, history, now_s)
     bounds = (_lowest(current, down, history, now_s), _highest(current, up, history, now_s))
     return _limit(current, stable, limits, bounds, reason)
 
 
-def stabilise(
-    current: int, wanted: int, up_s: float, down_s: float, history: History, now_s: float
+def stabilize_replicas(
+    current: int, desired: int, up_s: float, down_s: float, history: ScalingHistory, now_s: float
 ) -> tuple[int, tuple[str, str]]:
-    """Apply the stabilization windows to `wanted`, and record it in `history`.
+    """Apply the stabilization windows to `desired`, and record it in `history`.
 
     Scale-up stops at the lowest recent recommendation, and scale-down at the highest. Return the count with the
     reason and message for AbleToScale.
     """
-    up = min([wanted, *(number for at, number in history.recommendations if at > now_s - up_s)])
-    down = max([wanted, *(number for at, number in history.recommendations if at > now_s - down_s)])
-    history.recommendations.append((now_s, wanted))
+    up = min([desired, *(number for at, number in history.recommendations if at > now_s - up_s)])
+    down = max([desired, *(number for at, number in history.recommendations if at > now_s - down_s)])
+    history.recommendations.append((now_s, desired))
     stable = min(max(current, up), down)
-    if stable == wanted:
+    if stable == desired:
         return stable, ("ReadyForNewScale", "recommended size matches current size")
-    if wanted >= current:
+    if desired >= current:
         text = "recent recommendations were lower than current one, applying the lowest recent recommendation"
         return stable, ("ScaleUpStabilized", text)
     text = "recent recommendations were higher than current one, applying the highest recent recommendation"
@@ -133,40 +133,40 @@ def _plain_bounds(current: int) -> tuple[int, int]:
 
 
 def _limit(
-    current: int, wanted: int, limits: tuple[int, int], bounds: tuple[int, int], able: tuple[str, str]
-) -> ReplicasVerdict:
+    current: int, desired: int, limits: tuple[int, int], bounds: tuple[int, int], able: tuple[str, str]
+) -> NormalizedReplicas:
     least, most = limits
     lowest, highest = min(bounds[0], current), max(bounds[1], current)
-    if wanted > current and wanted > min(most, highest):
+    if desired > current and desired > min(most, highest):
         if highest < most:
             text = "the desired replica count is increasing faster than the maximum scale rate"
-            return ReplicasVerdict(highest, *able, True, "ScaleUpLimit", text)
+            return NormalizedReplicas(highest, *able, True, "ScaleUpLimit", text)
         text = "the desired replica count is more than the maximum replica count"
-        return ReplicasVerdict(most, *able, True, "TooManyReplicas", text)
-    if wanted < current and wanted < max(least, lowest):
+        return NormalizedReplicas(most, *able, True, "TooManyReplicas", text)
+    if desired < current and desired < max(least, lowest):
         if lowest > least:
             text = "the desired replica count is decreasing faster than the maximum scale rate"
-            return ReplicasVerdict(lowest, *able, True, "ScaleDownLimit", text)
+            return NormalizedReplicas(lowest, *able, True, "ScaleDownLimit", text)
         text = "the desired replica count is less than the minimum replica count"
-        return ReplicasVerdict(least, *able, True, "TooFewReplicas", text)
-    if wanted > most:
+        return NormalizedReplicas(least, *able, True, "TooFewReplicas", text)
+    if desired > most:
         text = "the desired replica count is more than the maximum replica count"
-        return ReplicasVerdict(most, *able, True, "TooManyReplicas", text)
-    if wanted < least:
+        return NormalizedReplicas(most, *able, True, "TooManyReplicas", text)
+    if desired < least:
         text = "the desired replica count is less than the minimum replica count"
-        return ReplicasVerdict(least, *able, True, "TooFewReplicas", text)
+        return NormalizedReplicas(least, *able, True, "TooFewReplicas", text)
     text = "the desired count is within the acceptable range"
-    return ReplicasVerdict(wanted, *able, False, "DesiredWithinRange", text)
+    return NormalizedReplicas(desired, *able, False, "DesiredWithinRange", text)
 
 
-def _highest(current: int, rules: JsonObject, history: History, now_s: float) -> int:
+def _highest(current: int, rules: JsonObject, history: ScalingHistory, now_s: float) -> int:
     """Return the highest replica count that the scale-up policies currently allow."""
     return _rate_limit(
         current, rules, history, now_s, lambda start, percent: math.ceil(start * (100 + percent) / 100), 1
     )
 
 
-def _lowest(current: int, rules: JsonObject, history: History, now_s: float) -> int:
+def _lowest(current: int, rules: JsonObject, history: ScalingHistory, now_s: float) -> int:
     """Return the lowest replica count that the scale-down policies currently allow."""
     return _rate_limit(current, rules, history, now_s, lambda start, percent: int(start * (100 - percent) / 100), -1)
 
@@ -174,7 +174,7 @@ def _lowest(current: int, rules: JsonObject, history: History, now_s: float) -> 
 def _rate_limit(
     current: int,
     rules: JsonObject,
-    history: History,
+    history: ScalingHistory,
     now_s: float,
     by_percent: Callable[[int, int], int],
     sign: int,
@@ -185,7 +185,7 @@ def _rate_limit(
     proposals = []
     for policy in rules.get("policies") or ():
         since_s = now_s - (policy.get("periodSeconds") or 0)
-        start = current - _sum(history.added, since_s) + _sum(history.removed, since_s)
+        start = current - _sum(history.scale_up_events, since_s) + _sum(history.scale_down_events, since_s)
         value = policy.get("value") or 0
         proposals.append(start + sign * value if policy.get("type") == "Pods" else by_percent(start, value))
     if not proposals:

@@ -10,26 +10,31 @@ import asyncio
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.horizontal.behavior import Defaults, History, normalise, tolerances
-from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetrics, MetricsClient
+from argosy.control_plane.autoscaler.horizontal.behavior import (
+    BehaviorDefaults,
+    ScalingHistory,
+    get_tolerances,
+    normalize_replicas,
+)
+from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient, MetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
     CalculationError,
-    Proposal,
-    Readiness,
+    ReadinessPeriods,
+    ReplicaProposal,
     Tolerances,
-    by_average,
-    by_utilization,
-    by_value,
-    by_value_per_pod,
+    replicas_for_average,
+    replicas_for_utilization,
+    replicas_for_value,
+    replicas_for_value_per_pod,
 )
-from argosy.control_plane.autoscaler.horizontal.status import Status, current_metric
-from argosy.control_plane.autoscaler.status_writer import TRIES, write_status
-from argosy.control_plane.autoscaler.target_ref import UnknownKind, resource_of
+from argosy.control_plane.autoscaler.horizontal.status import HpaStatusBuilder, build_metric_status
+from argosy.control_plane.autoscaler.status_writer import MAX_ATTEMPTS, write_status
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
 from argosy.controller import LABEL_INDEX, Context, Controller, by_labels
-from argosy.kinds.autoscaling.horizontal_pod_autoscaler import SOURCES
+from argosy.kinds.autoscaling.horizontal_pod_autoscaler import FIELD_BY_METRIC_TYPE
 from argosy.lookup.pod_lookup import select_pods
 from argosy.lookup.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
 from argosy.objects import meta, quantity, selectors
@@ -41,7 +46,7 @@ METRIC_TIMEOUT_S: Final = 10.0
 
 
 @dataclass(frozen=True)
-class Target:
+class ScaleTarget:
     """The workload being scaled, with its scale subresource and pods as read in this sync."""
 
     resource: Resource
@@ -59,7 +64,7 @@ class Target:
         Raises ApiError on any other failure, or when the retries run out.
         """
         scale = self.scale
-        for left in reversed(range(TRIES)):
+        for left in reversed(range(MAX_ATTEMPTS)):
             try:
                 new = {**scale, "spec": {**meta.spec(scale), "replicas": replicas}}
                 await self.resource.update(new, subresource="scale")
@@ -74,7 +79,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
     name = "horizontal-pod-autoscaler"
     watches = (HORIZONTAL_POD_AUTOSCALERS, PODS)
     writes = (HORIZONTAL_POD_AUTOSCALERS,)
-    metrics_source: ClassVar[type[ApiMetrics]] = ApiMetrics
+    metrics_source: ClassVar[type[ApiMetricsClient]] = ApiMetricsClient
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
@@ -83,27 +88,27 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
         self._metrics: MetricsClient = self.metrics_source(context.client, self.host.clock, config.metrics_max_age)
-        self._histories: dict[str, History] = {}
+        self._histories: dict[str, ScalingHistory] = {}
         self._selectors: dict[str, selectors.Selector] = {}
-        self._defaults = Defaults(
+        self._defaults = BehaviorDefaults(
             config.horizontal_pod_autoscaler_downscale_stabilization, config.horizontal_pod_autoscaler_tolerance
         )
-        self._readiness = Readiness(
+        self._readiness = ReadinessPeriods(
             config.horizontal_pod_autoscaler_cpu_initialization_period,
             config.horizontal_pod_autoscaler_initial_readiness_delay,
         )
-        self._autoscalers.add_handler(added=self.enqueue, updated=self._changed, deleted=self._gone)
+        self._autoscalers.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
 
     @property
     def workers(self) -> int:
         return self.config.concurrent_horizontal_pod_autoscaler_syncs
 
-    def _changed(self, old: JsonObject, new: JsonObject) -> None:
+    def _on_update(self, old: JsonObject, new: JsonObject) -> None:
         # The controller's own status writes must not cause a sync before the period ends.
         if meta.spec(old) != meta.spec(new):
             self.enqueue(new)
 
-    def _gone(self, obj: JsonObject) -> None:
+    def _on_delete(self, obj: JsonObject) -> None:
         self._histories.pop(meta.key(obj), None)
         self._selectors.pop(meta.key(obj), None)
 
@@ -111,14 +116,14 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         autoscaler = self._autoscalers.get(key)
         if autoscaler is None or meta.is_deleting(autoscaler):
             return None
-        status = Status(autoscaler, self.host.clock.now())
+        status = HpaStatusBuilder(autoscaler, self.host.clock.now())
         try:
             await self._scale(key, autoscaler, status)
         finally:
-            await write_status(self.writer(HORIZONTAL_POD_AUTOSCALERS), autoscaler, status.result())
+            await write_status(self.writer(HORIZONTAL_POD_AUTOSCALERS), autoscaler, status.build())
         return self.config.horizontal_pod_autoscaler_sync_period
 
-    async def _scale(self, key: str, autoscaler: JsonObject, status: Status) -> None:
+    async def _scale(self, key: str, autoscaler: JsonObject, status: HpaStatusBuilder) -> None:
         target = await self._target(key, autoscaler, status)
         if target is None:
             return
@@ -126,14 +131,14 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         least, most = int(spec.get("minReplicas") or 1), int(spec["maxReplicas"])
         behavior = spec.get("behavior")
         current = target.replicas
-        history = self._histories.setdefault(key, History())
+        history = self._histories.setdefault(key, ScalingHistory())
         now_s = self.host.clock.now()
         if not history.recommendations:
             history.recommendations.append((now_s, current))
         status.current = current
         if current == 0:
             message = "scaling is disabled since the replica count of the target is zero"
-            status.condition("ScalingActive", False, "ScalingDisabled", message)
+            status.set_condition("ScalingActive", False, "ScalingDisabled", message)
             status.desired = 0
             return
         if current > most or current < least:
@@ -146,52 +151,52 @@ class HorizontalPodAutoscalerController(Controller[Config]):
                 return
             proposal, metric = found
             reason = f"{metric} above target" if proposal > current else "All metrics below target"
-            verdict = normalise(current, proposal, (least, most), behavior, history, self._defaults, now_s)
-            status.condition("AbleToScale", True, verdict.able_reason, verdict.able_message)
-            status.condition("ScalingLimited", verdict.limited, verdict.limited_reason, verdict.limited_message)
+            verdict = normalize_replicas(current, proposal, (least, most), behavior, history, self._defaults, now_s)
+            status.set_condition("AbleToScale", True, verdict.able_reason, verdict.able_message)
+            status.set_condition("ScalingLimited", verdict.limited, verdict.limited_reason, verdict.limited_message)
             wanted = verdict.replicas
         status.desired = wanted
         if wanted != current:
             await self._rescale(autoscaler, target, wanted, reason, status, history)
 
-    async def _target(self, key: str, autoscaler: JsonObject, status: Status) -> Target | None:
+    async def _target(self, key: str, autoscaler: JsonObject, status: HpaStatusBuilder) -> ScaleTarget | None:
         reference = meta.spec(autoscaler)["scaleTargetRef"]
         space = meta.namespace(autoscaler)
         try:
-            resource = await resource_of(self._client, reference)
+            resource = await resolve_target_resource(self._client, reference)
             scale = await resource.get(str(reference["name"]), namespace=space, subresource="scale")
-        except (ApiError, UnknownKind) as error:
+        except (ApiError, TargetLookupError) as error:
             detail = error.message if isinstance(error, ApiError) else str(error)
             self.events.event(autoscaler, "Warning", "FailedGetScale", detail)
             text = f"the HPA controller was unable to get the target's current scale: {detail}"
-            status.condition("AbleToScale", False, "FailedGetScale", text)
+            status.set_condition("AbleToScale", False, "FailedGetScale", text)
             return None
         text = "the HPA controller was able to get the target's current scale"
-        status.condition("AbleToScale", True, "SucceededGetScale", text)
+        status.set_condition("AbleToScale", True, "SucceededGetScale", text)
         text = str(meta.status(scale).get("selector") or "")
         if not text:
             self.events.event(autoscaler, "Warning", "SelectorRequired", "selector is required")
             message = "the HPA target's scale is missing a selector"
-            status.condition("ScalingActive", False, "InvalidSelector", message)
+            status.set_condition("ScalingActive", False, "InvalidSelector", message)
             return None
         try:
             selector = selectors.parse(text)
         except selectors.SelectorError as error:
             message = f"couldn't convert selector into a corresponding internal selector object: {error}"
             self.events.event(autoscaler, "Warning", "InvalidSelector", message)
-            status.condition("ScalingActive", False, "InvalidSelector", message)
+            status.set_condition("ScalingActive", False, "InvalidSelector", message)
             return None
         self._selectors[key] = selector
         pods = select_pods(self._pods, space, selector)
-        rivals = self._rivals(key, space, pods)
+        rivals = self._overlapping_hpas(key, space, pods)
         if rivals:
             message = f"pods by selector {text} are controlled by multiple HPAs: {' '.join([key, *rivals])}"
             self.events.event(autoscaler, "Warning", "AmbiguousSelector", message)
-            status.condition("ScalingActive", False, "AmbiguousSelector", message)
+            status.set_condition("ScalingActive", False, "AmbiguousSelector", message)
             return None
-        return Target(resource, scale, selector, pods)
+        return ScaleTarget(resource, scale, selector, pods)
 
-    def _rivals(self, key: str, namespace: str, pods: list[JsonObject]) -> list[str]:
+    def _overlapping_hpas(self, key: str, namespace: str, pods: list[JsonObject]) -> list[str]:
         """Return the keys of the other HPAs in the namespace that select any of these pods."""
         prefix = f"{namespace}/"
         return [
@@ -200,33 +205,35 @@ class HorizontalPodAutoscalerController(Controller[Config]):
             if other != key and other.startswith(prefix) and any(selector.matches(meta.labels(pod)) for pod in pods)
         ]
 
-    async def _measure(self, autoscaler: JsonObject, target: Target, status: Status) -> tuple[int, str] | None:
+    async def _measure(
+        self, autoscaler: JsonObject, target: ScaleTarget, status: HpaStatusBuilder
+    ) -> tuple[int, str] | None:
         """Return the highest replica count that any metric calls for, and that metric's name.
 
         Return None if no metric could be computed, or if some failed and the rest would scale down.
         """
         metrics = meta.spec(autoscaler).get("metrics") or []
-        allowed = tolerances(meta.spec(autoscaler).get("behavior"), self._defaults)
+        allowed = get_tolerances(meta.spec(autoscaler).get("behavior"), self._defaults)
         seen: list[JsonObject] = []
         best: tuple[int, str] | None = None
         failures: list[tuple[str, str]] = []
         for metric in metrics:
-            field = SOURCES[metric["type"]]
+            field = FIELD_BY_METRIC_TYPE[metric["type"]]
             try:
                 async with asyncio.timeout(METRIC_TIMEOUT_S):
                     proposal, name = await self._propose(autoscaler, metric["type"], metric[field], target, allowed)
             except (CalculationError, TimeoutError) as error:
                 error = error if error.args else CalculationError(f"no response within {METRIC_TIMEOUT_S:g} s")
-                failures.append((f"FailedGet{metric['type']}Metric", message_of(error)))
+                failures.append((f"FailedGet{metric['type']}Metric", describe_error(error)))
                 self.events.event(autoscaler, "Warning", failures[-1][0], failures[-1][1])
                 continue
-            seen.append(current_metric(metric, field, proposal))
+            seen.append(build_metric_status(metric, field, proposal))
             if best is None or proposal.replicas > best[0]:
                 best = (proposal.replicas, name)
         status.metrics = seen
         if failures and (best is None or best[0] < target.replicas):
             reason, message = failures[0]
-            status.condition(
+            status.set_condition(
                 "ScalingActive", False, reason, f"the HPA was unable to compute the replica count: {message}"
             )
             counts = f"invalid metrics ({len(failures)} invalid out of {len(metrics)}), first error is: {message}"
@@ -235,12 +242,12 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         if best is None:
             return None
         message = f"the HPA was able to successfully calculate a replica count from {best[1]}"
-        status.condition("ScalingActive", True, "ValidMetricFound", message)
+        status.set_condition("ScalingActive", True, "ValidMetricFound", message)
         return best
 
     async def _propose(
-        self, autoscaler: JsonObject, kind: str, source: JsonObject, target: Target, allowed: Tolerances
-    ) -> tuple[Proposal, str]:
+        self, autoscaler: JsonObject, kind: str, source: JsonObject, target: ScaleTarget, allowed: Tolerances
+    ) -> tuple[ReplicaProposal, str]:
         """Return one metric's proposal and display name. Raises CalculationError if it cannot be computed."""
         space, selector, current = meta.namespace(autoscaler), str(target.selector), target.replicas
         wanted = source["target"]
@@ -248,48 +255,52 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         if kind in ("Resource", "ContainerResource"):
             return await self._by_resource(space, source, target, allowed)
         metric = source["metric"]
-        labels = str(selectors.from_object(metric["selector"])) if metric.get("selector") else ""
+        labels = str(selectors.from_label_selector(metric["selector"])) if metric.get("selector") else ""
         per_pod = wanted.get("averageValue")
         if kind == "Pods":
-            samples = await self._metrics.of_pods(space, selector, metric["name"], labels)
-            milli = quantity.milli(per_pod)
-            proposal = by_average(current, milli, "", target.pods, samples, allowed, self._readiness, now_s)
+            samples = await self._metrics.get_pod_metric(space, selector, metric["name"], labels)
+            milli = quantity.parse_milli(per_pod)
+            proposal = replicas_for_average(current, milli, "", target.pods, samples, allowed, self._readiness, now_s)
             return proposal, f"pods metric {metric['name']}"
         if kind == "Object":
             described = source["describedObject"]
             try:
-                found = await resource_of(self._client, described)
-            except UnknownKind as error:
+                found = await resolve_target_resource(self._client, described)
+            except TargetLookupError as error:
                 raise CalculationError(str(error)) from None
             qualified = f"{found.plural}.{found.group}" if found.group else found.plural
-            usage = await self._metrics.of_object(space, qualified, str(described["name"]), metric["name"], labels)
+            usage = await self._metrics.get_object_metric(
+                space, qualified, str(described["name"]), metric["name"], labels
+            )
             name = f"{described['kind']} metric {metric['name']}"
         else:
-            usage = await self._metrics.external(space, metric["name"], labels)
+            usage = await self._metrics.get_external_metric(space, metric["name"], labels)
             name = f"external metric {metric['name']}({labels})"
         if per_pod is not None:
             running = int(meta.status(target.scale).get("replicas") or 0)
-            proposal = by_value_per_pod(running or current, quantity.milli(per_pod), usage, allowed)
+            proposal = replicas_for_value_per_pod(running or current, quantity.parse_milli(per_pod), usage, allowed)
         else:
-            proposal = by_value(current, quantity.milli(wanted["value"]), usage, target.pods, allowed)
+            proposal = replicas_for_value(current, quantity.parse_milli(wanted["value"]), usage, target.pods, allowed)
         return proposal, name
 
     async def _by_resource(
-        self, namespace: str, source: JsonObject, target: Target, allowed: Tolerances
-    ) -> tuple[Proposal, str]:
+        self, namespace: str, source: JsonObject, target: ScaleTarget, allowed: Tolerances
+    ) -> tuple[ReplicaProposal, str]:
         name, container = str(source["name"]), str(source.get("container") or "")
         wanted, now_s = source["target"], self.host.clock.now()
         shown = f"{name} container resource" if container else f"{name} resource"
         percent = wanted.get("averageUtilization")
         try:
-            samples = await self._metrics.resource(namespace, str(target.selector), name, container)
+            samples = await self._metrics.get_resource_metric(namespace, str(target.selector), name, container)
             if percent is None:
-                milli = quantity.milli(wanted["averageValue"])
+                milli = quantity.parse_milli(wanted["averageValue"])
                 return (
-                    by_average(target.replicas, milli, name, target.pods, samples, allowed, self._readiness, now_s),
+                    replicas_for_average(
+                        target.replicas, milli, name, target.pods, samples, allowed, self._readiness, now_s
+                    ),
                     shown,
                 )
-            proposal = by_utilization(
+            proposal = replicas_for_utilization(
                 target.replicas, percent, name, container, target.pods, samples, allowed, self._readiness, now_s
             )
         except CalculationError as error:
@@ -298,7 +309,13 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         return proposal, f"{shown} utilization (percentage of request)"
 
     async def _rescale(
-        self, autoscaler: JsonObject, target: Target, wanted: int, reason: str, status: Status, history: History
+        self,
+        autoscaler: JsonObject,
+        target: ScaleTarget,
+        wanted: int,
+        reason: str,
+        status: HpaStatusBuilder,
+        history: ScalingHistory,
     ) -> None:
         try:
             await target.scale_to(wanted)
@@ -306,11 +323,11 @@ class HorizontalPodAutoscalerController(Controller[Config]):
             message = f"New size: {wanted}; reason: {reason}; error: {error.message}"
             self.events.event(autoscaler, "Warning", "FailedRescale", message)
             text = f"the HPA controller was unable to update the target scale: {error.message}"
-            status.condition("AbleToScale", False, "FailedUpdateScale", text)
+            status.set_condition("AbleToScale", False, "FailedUpdateScale", text)
             status.desired = target.replicas
             return
-        history.changed(target.replicas, wanted, self.host.clock.now())
+        history.record_scale_event(target.replicas, wanted, self.host.clock.now())
         status.scaled = True
         text = f"the HPA controller was able to update the target scale to {wanted}"
-        status.condition("AbleToScale", True, "SucceededRescale", text)
+        status.set_condition("AbleToScale", True, "SucceededRescale", text)
         self.events.event(autoscaler, "Normal", "SuccessfulRescale", f"New size: {wanted}; reason: {reason}")

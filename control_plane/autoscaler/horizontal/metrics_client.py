@@ -19,30 +19,34 @@ from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
 RESOURCE_METRICS: Final = ("metrics.k8s.io", "v1beta1", "pods")
-CUSTOM_METRICS: Final = "/apis/custom.metrics.k8s.io/v1beta2"
-EXTERNAL_METRICS: Final = "/apis/external.metrics.k8s.io/v1beta1"
+CUSTOM_METRICS_PATH: Final = "/apis/custom.metrics.k8s.io/v1beta2"
+EXTERNAL_METRICS_PATH: Final = "/apis/external.metrics.k8s.io/v1beta1"
 DEFAULT_WINDOW_S: Final = 60.0
 
 
 class MetricsClient(Protocol):
     """A source of HPA metrics. Every method raises CalculationError, with the reason, if it has no usable value."""
 
-    async def resource(self, namespace: str, selector: str, resource: str, container: str) -> dict[str, PodMetric]:
+    async def get_resource_metric(
+        self, namespace: str, selector: str, resource: str, container: str
+    ) -> dict[str, PodMetric]:
         """Return a resource's usage by pod name, counting only `container` if that is set."""
 
-    async def of_pods(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]: ...
+    async def get_pod_metric(
+        self, namespace: str, selector: str, metric: str, labels: str
+    ) -> dict[str, PodMetric]: ...
 
-    async def of_object(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
+    async def get_object_metric(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
         """Return an object's metric in thousandths.
 
         `resource` is qualified, as in `deployments.apps` or `services`.
         """
 
-    async def external(self, namespace: str, metric: str, labels: str) -> int:
+    async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
         """Return the sum of all matching series of an external metric, in thousandths."""
 
 
-class ApiMetrics:
+class ApiMetricsClient:
     """The `MetricsClient` that reads metrics through the API server."""
 
     def __init__(self, client: Client, clock: Clock, max_age_s: float = 300.0) -> None:
@@ -50,7 +54,9 @@ class ApiMetrics:
         self._clock = clock
         self._max_age_s = max_age_s
 
-    async def resource(self, namespace: str, selector: str, resource: str, container: str) -> dict[str, PodMetric]:
+    async def get_resource_metric(
+        self, namespace: str, selector: str, resource: str, container: str
+    ) -> dict[str, PodMetric]:
         problem = f"unable to get metrics for resource {resource}: "
         try:
             found = await self._client.resource(*RESOURCE_METRICS).list(namespace=namespace, labels=selector)
@@ -67,34 +73,34 @@ class ApiMetrics:
             raise CalculationError(f"{problem}no metrics returned from resource metrics API")
         return result
 
-    async def of_pods(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]:
+    async def get_pod_metric(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]:
         problem = f"unable to get metric {metric}: "
         query = {"labelSelector": selector, **({"metricLabelSelector": labels} if labels else {})}
-        path = f"{CUSTOM_METRICS}/namespaces/{quote(namespace)}/pods/*/{quote(metric)}?{urlencode(query)}"
+        path = f"{CUSTOM_METRICS_PATH}/namespaces/{quote(namespace)}/pods/*/{quote(metric)}?{urlencode(query)}"
         result = {}
         for item in await self._values(path, problem, "custom metrics API"):
             seconds = item.get("windowSeconds")
             window_s = float(seconds) if isinstance(seconds, int) and seconds > 0 else DEFAULT_WINDOW_S
             result[str((item.get("describedObject") or {}).get("name"))] = PodMetric(
-                _sensible(item.get("value"), problem), _time(item.get("timestamp")), window_s
+                _parse_non_negative(item.get("value"), problem), _time(item.get("timestamp")), window_s
             )
         return result
 
-    async def of_object(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
+    async def get_object_metric(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
         problem = f"unable to get metric {metric}: {resource} on {namespace} {name}/"
         query = f"?{urlencode({'metricLabelSelector': labels})}" if labels else ""
-        path = f"{CUSTOM_METRICS}/namespaces/{quote(namespace)}/{resource}/{quote(name)}/{quote(metric)}{query}"
+        path = f"{CUSTOM_METRICS_PATH}/namespaces/{quote(namespace)}/{resource}/{quote(name)}/{quote(metric)}{query}"
         items = await self._values(path, problem, "custom metrics API")
         if len(items) != 1:
             raise CalculationError(f"{problem}{len(items)} values returned from custom metrics API")
-        return _sensible(items[0].get("value"), problem)
+        return _parse_non_negative(items[0].get("value"), problem)
 
-    async def external(self, namespace: str, metric: str, labels: str) -> int:
+    async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
         problem = f"unable to get external metric {namespace}/{metric}/{labels}: "
         query = f"?{urlencode({'labelSelector': labels})}" if labels else ""
-        path = f"{EXTERNAL_METRICS}/namespaces/{quote(namespace)}/{quote(metric)}{query}"
+        path = f"{EXTERNAL_METRICS_PATH}/namespaces/{quote(namespace)}/{quote(metric)}{query}"
         items = await self._values(path, problem, "external metrics API")
-        return sum(_sensible(item.get("value"), problem) for item in items)
+        return sum(_parse_non_negative(item.get("value"), problem) for item in items)
 
     async def _values(self, path: str, problem: str, api: str) -> list[JsonObject]:
         """Fetch a MetricValueList and return its fresh items. Raises CalculationError if there are none."""
@@ -113,7 +119,10 @@ class ApiMetrics:
         if not items:
             raise CalculationError(f"{problem}no metrics returned from {api}")
         # Report the timestamp, not the age, or every sync would produce a new message and a new event.
-        newest, limit = max(items, key=lambda item: _time(item.get("timestamp"))), durations.human(self._max_age_s)
+        newest, limit = (
+            max(items, key=lambda item: _time(item.get("timestamp"))),
+            durations.human_duration(self._max_age_s),
+        )
         text = f"the metrics returned from {api} are stale: the newest is from {newest.get('timestamp')}"
         raise CalculationError(f"{problem}{text}, more than {limit} ago")
 
@@ -132,18 +141,18 @@ def _usage(item: JsonObject, resource: str, container: str, problem: str) -> int
         if used is None:
             return None
         found = True
-        total += _sensible(used, problem)
+        total += _parse_non_negative(used, problem)
     return total if found else None
 
 
 def _milli(text: object) -> int:
     try:
-        return quantity.milli(text)
+        return quantity.parse_milli(text)
     except (quantity.QuantityError, TypeError):
         return -1
 
 
-def _sensible(value: object, problem: str) -> int:
+def _parse_non_negative(value: object, problem: str) -> int:
     milli = _milli(value)
     if milli < 0:
         raise CalculationError(f"{problem}invalid metric value {value!r}")
@@ -160,6 +169,6 @@ def _time(text: object) -> float:
 def _window(text: object) -> float:
     """Parse a metric's window into seconds. An invalid one counts as 0, so that only the timestamp matters."""
     try:
-        return durations.parse_go(str(text or "0s"))
+        return durations.parse_go_duration(str(text or "0s"))
     except ValueError:
         return 0.0

@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.objects import conditions, meta, quantity
-from argosy.objects.pod_peak import pod_peak, says_for_itself
+from argosy.objects.effective_resources import effective_resources, has_pod_level_resources
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
-NO_PODS: Final = "no pods returned by selector while calculating replica count"
-MISSING_USES_PERCENT: Final = 100
+NO_PODS_MESSAGE: Final = "no pods returned by selector while calculating replica count"
+MISSING_POD_USAGE_PERCENT: Final = 100
 """The assumed usage, as a percentage of its request, of a pod without metrics during scale-down."""
 
 
@@ -42,12 +42,12 @@ class Tolerances:
     up: float = 0.1
     down: float = 0.1
 
-    def cover(self, ratio: float) -> bool:
+    def is_within(self, ratio: float) -> bool:
         return 1.0 - self.down <= ratio <= 1.0 + self.up
 
 
 @dataclass(frozen=True)
-class Readiness:
+class ReadinessPeriods:
     """The periods after a pod starts during which its CPU samples may be ignored."""
 
     cpu_initialization_s: float = 300.0
@@ -55,30 +55,34 @@ class Readiness:
 
 
 @dataclass(frozen=True)
-class Proposal:
+class ReplicaProposal:
     """The replica count that one metric calls for, and the usage that it is based on."""
 
     replicas: int
-    milli: int
-    """The current usage: the total if computed by `by_value`, otherwise per pod."""
-    percent: int | None = None
+    usage_milli: int
+    """The current usage: the total if computed by `replicas_for_value`, otherwise per pod."""
+    utilization_percent: int | None = None
     """The current usage as a percentage of the pods' requests."""
     at_s: float = 0.0
 
 
 @dataclass
-class Groups:
+class PodGroups:
     ready: int = 0
     unready: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
     ignored: list[str] = field(default_factory=list)
 
 
-def group(
-    pods: Sequence[JsonObject], samples: Mapping[str, PodMetric], resource: str, readiness: Readiness, now_s: float
-) -> Groups:
+def classify_pods(
+    pods: Sequence[JsonObject],
+    samples: Mapping[str, PodMetric],
+    resource: str,
+    readiness: ReadinessPeriods,
+    now_s: float,
+) -> PodGroups:
     """Classify pods as ready, unready (pending or still starting), missing a sample, or ignored."""
-    result = Groups()
+    result = PodGroups()
     for pod in pods:
         name = meta.name(pod)
         phase = meta.status(pod).get("phase")
@@ -95,7 +99,7 @@ def group(
     return result
 
 
-def _is_too_young(pod: JsonObject, sample: PodMetric, readiness: Readiness, now_s: float) -> bool:
+def _is_too_young(pod: JsonObject, sample: PodMetric, readiness: ReadinessPeriods, now_s: float) -> bool:
     condition, started = conditions.get(pod, "Ready"), meta.status(pod).get("startTime")
     if condition is None or not started:
         return True
@@ -107,7 +111,7 @@ def _is_too_young(pod: JsonObject, sample: PodMetric, readiness: Readiness, now_
     return is_unready and started_s + readiness.initial_delay_s > changed_s
 
 
-def by_utilization(
+def replicas_for_utilization(
     current: int,
     percent: int,
     resource: str,
@@ -115,9 +119,9 @@ def by_utilization(
     pods: Sequence[JsonObject],
     samples: Mapping[str, PodMetric],
     tolerances: Tolerances,
-    readiness: Readiness,
+    readiness: ReadinessPeriods,
     now_s: float,
-) -> Proposal:
+) -> ReplicaProposal:
     """Compute the proposal for a target utilization, in percent of the pods' requests.
 
     Raises CalculationError if there are no usable samples or a request is missing.
@@ -129,7 +133,7 @@ def by_utilization(
     if requested == 0:
         raise CalculationError("no metrics returned matched known pods")
     used_percent = usage * 100 // requested
-    filled = {name: requests[name] * max(MISSING_USES_PERCENT, percent) // 100 for name in groups.missing}
+    filled = {name: requests[name] * max(MISSING_POD_USAGE_PERCENT, percent) // 100 for name in groups.missing}
     replicas = _decide(
         current,
         groups,
@@ -138,19 +142,19 @@ def by_utilization(
         tolerances,
         lambda milli: sum(milli.values()) * 100 // max(1, sum(requests[name] for name in milli)) / percent,
     )
-    return Proposal(replicas, usage // len(counted), used_percent, _when(counted))
+    return ReplicaProposal(replicas, usage // len(counted), used_percent, _when(counted))
 
 
-def by_average(
+def replicas_for_average(
     current: int,
     target_milli: int,
     resource: str,
     pods: Sequence[JsonObject],
     samples: Mapping[str, PodMetric],
     tolerances: Tolerances,
-    readiness: Readiness,
+    readiness: ReadinessPeriods,
     now_s: float,
-) -> Proposal:
+) -> ReplicaProposal:
     """Compute the proposal for a per-pod average target. `resource` is empty for custom metrics.
 
     Raises CalculationError if there are no usable samples.
@@ -161,41 +165,47 @@ def by_average(
     replicas = _decide(
         current, groups, usage, filled, tolerances, lambda milli: sum(milli.values()) // len(milli) / target_milli
     )
-    return Proposal(replicas, sum(usage.values()) // len(usage), None, _when(counted))
+    return ReplicaProposal(replicas, sum(usage.values()) // len(usage), None, _when(counted))
 
 
-def by_value(
+def replicas_for_value(
     current: int, target_milli: int, usage_milli: int, pods: Sequence[JsonObject], tolerances: Tolerances
-) -> Proposal:
+) -> ReplicaProposal:
     """Compute the proposal for an object or external metric whose target is a total for all pods.
 
     Raises CalculationError if scaling is needed but no pods were found.
     """
     ratio = usage_milli / target_milli
     if current == 0:
-        return Proposal(math.ceil(ratio), usage_milli)
-    if tolerances.cover(ratio):
-        return Proposal(current, usage_milli)
+        return ReplicaProposal(math.ceil(ratio), usage_milli)
+    if tolerances.is_within(ratio):
+        return ReplicaProposal(current, usage_milli)
     if not pods:
-        raise CalculationError(f"unable to calculate ready pods: {NO_PODS}")
+        raise CalculationError(f"unable to calculate ready pods: {NO_PODS_MESSAGE}")
     ready = sum(1 for pod in pods if meta.status(pod).get("phase") == "Running" and conditions.is_true(pod, "Ready"))
-    return Proposal(math.ceil(ratio * ready), usage_milli)
+    return ReplicaProposal(math.ceil(ratio * ready), usage_milli)
 
 
-def by_value_per_pod(current: int, target_milli: int, usage_milli: int, tolerances: Tolerances) -> Proposal:
+def replicas_for_value_per_pod(
+    current: int, target_milli: int, usage_milli: int, tolerances: Tolerances
+) -> ReplicaProposal:
     """Compute the proposal for a single value that is divided among the pods. The result's `milli` is per pod."""
     replicas = current
-    if current == 0 or not tolerances.cover(usage_milli / (target_milli * current)):
+    if current == 0 or not tolerances.is_within(usage_milli / (target_milli * current)):
         replicas = math.ceil(usage_milli / target_milli)
-    return Proposal(replicas, math.ceil(usage_milli / current) if current else 0)
+    return ReplicaProposal(replicas, math.ceil(usage_milli / current) if current else 0)
 
 
 def _group_pods(
-    pods: Sequence[JsonObject], samples: Mapping[str, PodMetric], resource: str, readiness: Readiness, now_s: float
-) -> tuple[Groups, dict[str, PodMetric]]:
+    pods: Sequence[JsonObject],
+    samples: Mapping[str, PodMetric],
+    resource: str,
+    readiness: ReadinessPeriods,
+    now_s: float,
+) -> tuple[PodGroups, dict[str, PodMetric]]:
     if not pods:
-        raise CalculationError(NO_PODS)
-    groups = group(pods, samples, resource, readiness, now_s)
+        raise CalculationError(NO_PODS_MESSAGE)
+    groups = classify_pods(pods, samples, resource, readiness, now_s)
     left_out = {*groups.ignored, *groups.unready}
     names = {meta.name(pod) for pod in pods}
     counted = {name: sample for name, sample in samples.items() if name in names and name not in left_out}
@@ -206,7 +216,7 @@ def _group_pods(
 
 def _decide(
     current: int,
-    groups: Groups,
+    groups: PodGroups,
     usage: dict[str, int],
     filled: Mapping[str, int],
     tolerances: Tolerances,
@@ -220,13 +230,13 @@ def _decide(
     ratio = ratio_of(usage)
     fill_unready = bool(groups.unready) and ratio > 1.0
     if not fill_unready and not groups.missing:
-        return current if tolerances.cover(ratio) else math.ceil(ratio * groups.ready)
+        return current if tolerances.is_within(ratio) else math.ceil(ratio * groups.ready)
     if groups.missing:
         usage = {**usage, **(filled if ratio < 1.0 else dict.fromkeys(groups.missing, 0) if ratio > 1.0 else {})}
     if fill_unready:
         usage = {**usage, **dict.fromkeys(groups.unready, 0)}
     with_all = ratio_of(usage)
-    if tolerances.cover(with_all) or (ratio < 1.0 < with_all) or (with_all < 1.0 < ratio):
+    if tolerances.is_within(with_all) or (ratio < 1.0 < with_all) or (with_all < 1.0 < ratio):
         return current
     replicas = math.ceil(with_all * len(usage))
     if (with_all < 1.0 and replicas > current) or (with_all > 1.0 and replicas < current):
@@ -240,9 +250,9 @@ def _when(samples: Mapping[str, PodMetric]) -> float:
 
 def _request(pod: JsonObject, resource: str, container: str) -> int:
     """Return the request of a pod or one container, in thousandths. Raises CalculationError if it is missing."""
-    if not container and says_for_itself(pod, "requests"):
-        whole = pod_peak(
-            pod, "requests", lambda listed: {name: quantity.milli(text) for name, text in listed.items()}
+    if not container and has_pod_level_resources(pod, "requests"):
+        whole = effective_resources(
+            pod, "requests", lambda listed: {name: quantity.parse_milli(text) for name, text in listed.items()}
         )
         if resource not in whole:
             raise CalculationError(f"missing pod-level request for {resource} in Pod {meta.name(pod)}")
@@ -255,12 +265,12 @@ def _request(pod: JsonObject, resource: str, container: str) -> int:
         if container and item.get("name") != container:
             continue
         found = True
-        asked = ((item.get("resources") or {}).get("requests") or {}).get(resource)
-        if asked is None:
+        request = ((item.get("resources") or {}).get("requests") or {}).get(resource)
+        if request is None:
             raise CalculationError(
                 f"missing request for {resource} in container {item.get('name')} of Pod {meta.name(pod)}"
             )
-        total += quantity.milli(asked)
+        total += quantity.parse_milli(request)
     if container and not found:
         raise CalculationError(f"container {container} not found in Pod {meta.name(pod)}")
     return total

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.autoscaler.horizontal.replica_calculator import Proposal
+from argosy.control_plane.autoscaler.horizontal.replica_calculator import ReplicaProposal
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 
-class Status:
-    """An HPA status that is built up during one sync. `result` returns the finished status."""
+class HpaStatusBuilder:
+    """An HPA status that is built up during one sync. `build` returns the finished status."""
 
     def __init__(self, autoscaler: JsonObject, now_s: float) -> None:
         self._old = meta.status(autoscaler)
@@ -21,11 +21,11 @@ class Status:
         """The current metrics, or None to keep the old ones because nothing was measured."""
         self.scaled = False
 
-    def condition(self, type_: str, status: bool, reason: str, message: str) -> None:
-        condition = conditions.make(type_, status, self._now, reason, message)
+    def set_condition(self, type_: str, status: bool, reason: str, message: str) -> None:
+        condition = conditions.new_condition(type_, status, self._now, reason, message)
         self._conditions = conditions.with_condition(self._conditions, condition)
 
-    def result(self) -> JsonObject:
+    def build(self) -> JsonObject:
         status: JsonObject = {
             "currentReplicas": self.current,
             "desiredReplicas": self.desired,
@@ -38,15 +38,15 @@ class Status:
         return status
 
 
-def current_metric(metric: JsonObject, field: str, proposal: Proposal) -> JsonObject:
+def build_metric_status(metric: JsonObject, field: str, proposal: ReplicaProposal) -> JsonObject:
     """Return the status entry for one spec metric. `field` is its source field, such as `containerResource`."""
     source = metric[field]
     target = source.get("target") or {}
     like = str(target.get("averageValue") or target.get("value") or "")
-    text = format_milli(proposal.milli, is_bytes=source.get("name") == "memory" or like.endswith("i"))
+    text = format_milli(proposal.usage_milli, is_bytes=source.get("name") == "memory" or like.endswith("i"))
     current: JsonObject
-    if proposal.percent is not None:
-        current = {"averageUtilization": proposal.percent, "averageValue": text}
+    if proposal.utilization_percent is not None:
+        current = {"averageUtilization": proposal.utilization_percent, "averageValue": text}
     elif target.get("averageValue") is not None:
         current = {"averageValue": text}
     else:
@@ -57,4 +57,4 @@ def current_metric(metric: JsonObject, field: str, proposal: Proposal) -> JsonOb
 
 def format_milli(milli: int, *, is_bytes: bool) -> str:
     """Format thousandths as a quantity, with a binary suffix if it is a whole number of bytes."""
-    return quantity.of_bytes(milli // 1000) if is_bytes and milli % 1000 == 0 else quantity.of_milli(milli)
+    return quantity.format_bytes(milli // 1000) if is_bytes and milli % 1000 == 0 else quantity.format_milli(milli)

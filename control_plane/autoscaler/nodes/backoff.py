@@ -4,42 +4,42 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 
 
 @dataclass(frozen=True)
-class Pause:
+class BackoffEntry:
     until_s: float
-    last_s: float
+    last_failure_s: float
     """The time of the last failure."""
-    length_s: float
+    duration_s: float
     code: str
     message: str
 
 
-class Backoff:
-    def __init__(self, settings: Settings) -> None:
+class NodeGroupBackoff:
+    def __init__(self, settings: NodeAutoscalerConfig) -> None:
         self._settings = settings
-        self._pauses: dict[str, Pause] = {}
+        self._entries: dict[str, BackoffEntry] = {}
 
-    def fail(self, group: str, now_s: float, code: str, message: str) -> Pause:
+    def record_failure(self, group: str, now_s: float, code: str, message: str) -> BackoffEntry:
         length_s = self._settings.initial_node_group_backoff_duration
-        before = self._pauses.get(group)
+        before = self._entries.get(group)
         if before is not None:
-            length_s = before.length_s
+            length_s = before.duration_s
             if before.until_s < now_s:
-                length_s = min(before.length_s * 2, self._settings.max_node_group_backoff_duration)
-        pause = self._pauses[group] = Pause(now_s + length_s, now_s, length_s, code, message)
-        return pause
+                length_s = min(before.duration_s * 2, self._settings.max_node_group_backoff_duration)
+        entry = self._entries[group] = BackoffEntry(now_s + length_s, now_s, length_s, code, message)
+        return entry
 
-    def succeed(self, group: str) -> None:
-        self._pauses.pop(group, None)
+    def record_success(self, group: str) -> None:
+        self._entries.pop(group, None)
 
-    def current(self, group: str, now_s: float) -> Pause | None:
-        pause = self._pauses.get(group)
-        return pause if pause is not None and now_s < pause.until_s else None
+    def get_active(self, group: str, now_s: float) -> BackoffEntry | None:
+        entry = self._entries.get(group)
+        return entry if entry is not None and now_s < entry.until_s else None
 
-    def forget_old(self, now_s: float) -> None:
+    def remove_stale(self, now_s: float) -> None:
         reset_s = self._settings.node_group_backoff_reset_timeout
-        for group in [name for name, pause in self._pauses.items() if now_s - pause.last_s > reset_s]:
-            del self._pauses[group]
+        for group in [name for name, entry in self._entries.items() if now_s - entry.last_failure_s > reset_s]:
+            del self._entries[group]

@@ -15,35 +15,35 @@ from typing import ClassVar, Final
 
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
 from argosy.control_plane.autoscaler.nodes.cluster_state import (
     ClusterStateRegistry,
     GroupState,
-    as_counted,
-    created_s,
-    is_healthy,
-    is_ready,
+    creation_time_s,
+    is_cluster_healthy,
+    is_node_ready,
+    mark_unready_if_starting,
 )
 from argosy.control_plane.autoscaler.nodes.down import drain
-from argosy.control_plane.autoscaler.nodes.down.shrinking import Shrinking
-from argosy.control_plane.autoscaler.nodes.look import Look
+from argosy.control_plane.autoscaler.nodes.down.actuator import ScaleDownActuator
+from argosy.control_plane.autoscaler.nodes.node_cleanup import OrphanedNodeCleaner
 from argosy.control_plane.autoscaler.nodes.provider import (
     Instance,
     InstanceState,
-    NeedsNodes,
+    NodeLookupUser,
     NodeProvider,
-    Offer,
     ProviderError,
-    read,
+    ProviderSnapshot,
+    read_provider_snapshot,
 )
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.control_plane.autoscaler.nodes.simulation import Simulation
-from argosy.control_plane.autoscaler.nodes.status import NAMESPACE, Report, StatusText, reference
+from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
+from argosy.control_plane.autoscaler.nodes.status import NAMESPACE, ScanReport, StatusRenderer, config_map_reference
 from argosy.control_plane.autoscaler.nodes.up import scale_up
-from argosy.control_plane.autoscaler.nodes.up.growth import Growth
-from argosy.control_plane.autoscaler.nodes.vanished import Vanished
+from argosy.control_plane.autoscaler.nodes.up.orchestrator import ScaleUpOrchestrator
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
+from argosy.control_plane.scheduler.framework.volume_claims import PvcTracker
 from argosy.controller import NODE_INDEX, Context, Controller, Loop, by_node
 from argosy.lookup.resource_names import (
     CONFIG_MAPS,
@@ -51,14 +51,14 @@ from argosy.lookup.resource_names import (
     CSI_NODES,
     CSI_STORAGE_CAPACITIES,
     DAEMON_SETS,
-    DISRUPTION_BUDGETS,
     NAMESPACES,
     NODES,
     PERSISTENT_VOLUME_CLAIMS,
+    PERSISTENT_VOLUMES,
+    POD_DISRUPTION_BUDGETS,
     PODS,
     STORAGE_CLASSES,
     VOLUME_ATTACHMENTS,
-    VOLUMES,
 )
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -86,9 +86,9 @@ class NodeAutoscaler(Controller[Config]):
         NODES,
         NAMESPACES,
         DAEMON_SETS,
-        DISRUPTION_BUDGETS,
+        POD_DISRUPTION_BUDGETS,
         PERSISTENT_VOLUME_CLAIMS,
-        VOLUMES,
+        PERSISTENT_VOLUMES,
         STORAGE_CLASSES,
         CSI_DRIVERS,
         CSI_NODES,
@@ -108,19 +108,19 @@ class NodeAutoscaler(Controller[Config]):
         self._pods.add_index(NODE_INDEX, by_node)
         self._pods.add_index(UNSCHEDULABLE_INDEX, _by_unschedulable)
         self._nodes.add_index(PROVIDER_ID_INDEX, _by_provider_id)
-        if isinstance(self._provider, NeedsNodes):
-            self._provider.use_nodes(self._node_of)
-        claims = VolumeClaims(context.informers, self._pods, context.client, lambda: None)
+        if isinstance(self._provider, NodeLookupUser):
+            self._provider.set_node_lookup(self._node_of)
+        claims = PvcTracker(context.informers, self._pods, context.client, lambda: None)
         self._profile = default_profile(claims=claims)
-        self._status = StatusText()
-        self._vanished = Vanished(self._provider, self.writer(NODES), self.events)
+        self._status = StatusRenderer()
+        self._node_cleaner = OrphanedNodeCleaner(self._provider, self.writer(NODES), self.events)
         self._last_states: dict[str, GroupState] = {}
         """The last known group states, which are reported while the provider is unreachable."""
-        self._growth = Growth(self, self._provider, self.registry)
-        self._shrinking = Shrinking(self, self._provider)
+        self._scale_up = ScaleUpOrchestrator(self, self._provider, self.registry)
+        self._scale_down = ScaleDownActuator(self, self._provider)
         self._problems: dict[str, str] = {}
         """The last problem reported for each group ("" for the whole cluster), so that it is reported only once."""
-        self._log_object = reference(self.config.status_config_map_name)
+        self._log_object = config_map_reference(self.config.status_config_map_name)
 
     async def reconcile(self, key: str) -> float | None:
         return None
@@ -133,7 +133,7 @@ class NodeAutoscaler(Controller[Config]):
 
     async def _scan_forever(self) -> None:
         try:
-            await self._shrinking.tidy()
+            await self._scale_down.remove_stale_taints()
             while True:
                 try:
                     await self.scan()
@@ -141,7 +141,7 @@ class NodeAutoscaler(Controller[Config]):
                     log.warning("node autoscaler scan failed", error=error.message)
                 await asyncio.sleep(self.config.scan_interval)
         finally:
-            await self._shrinking.close()
+            await self._scale_down.close()
             await self._provider.close()
 
     async def scan(self) -> None:
@@ -151,77 +151,81 @@ class NodeAutoscaler(Controller[Config]):
         instances are deleted before new ones are requested, and a scan that scales up does not scale down.
         """
         now_s = self.host.clock.now()
-        report = Report(nodes=list(self._nodes.list()))
+        report = ScanReport(nodes=list(self._nodes.list()))
         try:
-            offer = await read(self._provider)
+            snapshot = await read_provider_snapshot(self._provider)
         except ProviderError as error:
-            self._hold(report, f"the node provider is unavailable: {error.message}")
-            report.states = self._last_states
-            await self._tell(report, now_s)
+            self._suspend_scaling(report, f"the node provider is unavailable: {error.message}")
+            report.group_states = self._last_states
+            await self._write_status(report, now_s)
             return
-        await self._vanished.remove(offer, list(self._nodes.list()), now_s)
-        self._shrinking.collect(offer, now_s)
-        gpu_label = offer.gpu_label
-        report.nodes = [as_counted(node, self.config, gpu_label) for node in self._nodes.list()]
-        states, late = self.registry.look(offer, report.nodes, self._shrinking.going_instances(), now_s)
-        report.states = self._last_states = states
+        await self._node_cleaner.delete_orphaned_nodes(snapshot, list(self._nodes.list()), now_s)
+        self._scale_down.process_finished_removals(snapshot, now_s)
+        gpu_label = snapshot.gpu_label
+        report.nodes = [mark_unready_if_starting(node, self.config, gpu_label) for node in self._nodes.list()]
+        states, late = self.registry.update_groups(
+            snapshot, report.nodes, self._scale_down.instances_being_removed(), now_s
+        )
+        report.group_states = self._last_states = states
         for item in late:
             limit = f"{states[item.group].settings.max_node_provision_time:.0f}s"
             text = f"Nodes added to group {item.group} failed to register within {limit}"
             self.events.event(self._log_object, "Warning", "ScaleUpTimedOut", text)
-        self._say_problems(states)
-        if not is_healthy(report.nodes, self.config, now_s):
-            self._hold(
+        self._report_group_problems(states)
+        if not is_cluster_healthy(report.nodes, self.config, now_s):
+            self._suspend_scaling(
                 report,
                 "too many nodes are not ready: autoscaling is suspended until they become ready or are removed",
             )
-        elif not self.config.scale_up_from_zero and not any(map(is_ready, report.nodes)):
-            self._hold(report, "the cluster has no ready node, and --scale-up-from-zero is off")
-        elif await self._repair(states, offer, now_s):
-            self._shrinking.start_over()
+        elif not self.config.scale_up_from_zero and not any(map(is_node_ready, report.nodes)):
+            self._suspend_scaling(report, "the cluster has no ready node, and --scale-up-from-zero is off")
+        elif await self._repair(states, snapshot, now_s):
+            self._scale_down.reset_unneeded_timers()
         else:
             self._problems.pop("", None)
             await self._scale(report, gpu_label, now_s)
-        pauses = {name: self.registry.backoff.current(name, now_s) for name in states}
-        report.pauses = {name: pause for name, pause in pauses.items() if pause is not None}
-        await self._tell(report, now_s)
+        backoffs = {name: self.registry.backoff.get_active(name, now_s) for name in states}
+        report.backoffs = {name: pause for name, pause in backoffs.items() if pause is not None}
+        await self._write_status(report, now_s)
 
-    async def _scale(self, report: Report, gpu_label: str, now_s: float) -> None:
-        nodes = [node for node in report.nodes if not self._shrinking.is_going(meta.name(node))]
-        going = [node for node in report.nodes if self._shrinking.is_going(meta.name(node))]
-        pods = self._wanting(now_s)
-        look = Look(now_s, nodes, going, report.states, gpu_label, pods, lambda: self._simulation(nodes))
-        grown = await self._growth.grow(look)
-        self._shrinking.pause(grown, now_s + self.config.scale_down_delay_after_add)
-        if grown or any(state.upcoming for state in report.states.values()):
-            report.scale_up = "InProgress"
+    async def _scale(self, report: ScanReport, gpu_label: str, now_s: float) -> None:
+        nodes = [node for node in report.nodes if not self._scale_down.is_being_removed(meta.name(node))]
+        going = [node for node in report.nodes if self._scale_down.is_being_removed(meta.name(node))]
+        pods = self._pending_pods(now_s)
+        cluster = ClusterSnapshot(
+            now_s, nodes, going, report.group_states, gpu_label, pods, lambda: self._simulation(nodes)
+        )
+        grown = await self._scale_up.run_scale_up(cluster)
+        self._scale_down.pause_scale_down(grown, now_s + self.config.scale_down_delay_after_add)
+        if grown or any(state.upcoming_count for state in report.group_states.values()):
+            report.scale_up_status = "InProgress"
         if not grown and self.config.scale_down_enabled:
-            verdict = await self._shrinking.shrink(look)
-            report.kept = verdict.unremovable
+            verdict = await self._scale_down.run_scale_down(cluster)
+            report.unremovable_reasons = verdict.unremovable
             for item in verdict.unneeded.values():
-                report.candidates.setdefault(item.group, []).append(item.name)
+                report.scale_down_candidates.setdefault(item.group, []).append(item.name)
 
     # ---- what is wrong
 
-    def _hold(self, report: Report, problem: str) -> None:
+    def _suspend_scaling(self, report: ScanReport, problem: str) -> None:
         report.healthy, report.problem = False, problem
-        self._shrinking.start_over()
-        self._complain("", problem)
+        self._scale_down.reset_unneeded_timers()
+        self._report_problem("", problem)
 
-    def _complain(self, group: str, problem: str) -> None:
+    def _report_problem(self, group: str, problem: str) -> None:
         if self._problems.get(group) != problem:
             log.warning("node autoscaling is suspended", group=group, problem=problem)
             self.events.event(self._log_object, "Warning", "NodeGroupsHeld", problem)
             self._problems[group] = problem
 
-    def _say_problems(self, states: dict[str, GroupState]) -> None:
+    def _report_group_problems(self, states: dict[str, GroupState]) -> None:
         for name, state in states.items():
             if state.problem:
-                self._complain(name, f"cannot scale node group {name}: {state.problem}")
+                self._report_problem(name, f"cannot scale node group {name}: {state.problem}")
             else:
                 self._problems.pop(name, None)
 
-    async def _repair(self, states: dict[str, GroupState], offer: Offer, now_s: float) -> bool:
+    async def _repair(self, states: dict[str, GroupState], snapshot: ProviderSnapshot, now_s: float) -> bool:
         """Clean up instances that failed or never registered, backing off on failures.
 
         Return whether there were any.
@@ -235,37 +239,39 @@ class NodeAutoscaler(Controller[Config]):
                 code = first.error_code or (first.error_class.value if first.error_class else "Other")
                 count = len(state.failed)
                 text = f"Failed adding {count} nodes to group {name} due to {code}: {first.error_message}"
-                self.registry.failed(name, now_s, code, first.error_message)
+                self.registry.register_failed_scale_up(name, now_s, code, first.error_message)
                 self.events.event(self._log_object, "Warning", "FailedToScaleUpGroup", text)
-            if state.failed or state.overdue:
-                await self._give_up_lost(state, offer.instances[name])
+            if state.failed or state.long_unregistered:
+                await self._delete_lost_instances(state, snapshot.instances[name])
                 found = True
-            if state.not_coming:
+            if state.missing_instances:
                 log.info(
                     "lowering the target size because requested nodes were never created",
                     group=name,
-                    count=state.not_coming,
+                    count=state.missing_instances,
                 )
                 try:
-                    await self._provider.decrease_target(name, state.not_coming)
+                    await self._provider.decrease_target_size(name, state.missing_instances)
                 except ProviderError as error:
                     log.warning("cannot lower the target size", group=name, error=error.message)
                 found = True
         return found
 
-    async def _give_up_lost(self, state: GroupState, instances: Sequence[Instance]) -> None:
+    async def _delete_lost_instances(self, state: GroupState, instances: Sequence[Instance]) -> None:
         name = state.group.name
         if state.group.options.zero_or_max_node_scaling:
-            await self._give_up(name, [item.name for item in instances if item.state is not InstanceState.DELETING])
+            await self._delete_instances(
+                name, [item.name for item in instances if item.state is not InstanceState.DELETING]
+            )
             return
         if state.failed:
-            await self._give_up(name, [item.name for item in state.failed])
-        for instance in state.overdue:
-            if await self._give_up(name, [instance.name]):
+            await self._delete_instances(name, [item.name for item in state.failed])
+        for instance in state.long_unregistered:
+            if await self._delete_instances(name, [instance.name]):
                 text = f"Removed unregistered node {instance.name}"
                 self.events.event(self._log_object, "Normal", "DeleteUnregistered", text)
 
-    async def _give_up(self, group: str, names: Sequence[str]) -> bool:
+    async def _delete_instances(self, group: str, names: Sequence[str]) -> bool:
         try:
             await self._provider.delete_nodes(group, names)
         except ProviderError as error:
@@ -276,30 +282,33 @@ class NodeAutoscaler(Controller[Config]):
 
     # ---- the cluster
 
-    def _wanting(self, now_s: float) -> list[PodInfo]:
+    def _pending_pods(self, now_s: float) -> list[PodInfo]:
         waiting = self._pods.by_index(UNSCHEDULABLE_INDEX, "")
-        born = {meta.uid(pod): created_s(pod, now_s) for pod in waiting}
+        born = {meta.uid(pod): creation_time_s(pod, now_s) for pod in waiting}
         for pod in waiting:
-            if scale_up.delay_s(pod) is None:
-                text = f"the annotation {scale_up.DELAY} is ignored: expected a duration such as 600s"
+            if scale_up.scale_up_delay_s(pod) is None:
+                text = (
+                    f"the annotation {scale_up.SCALE_UP_DELAY_ANNOTATION} is ignored: expected a duration such "
+                    "as 600s"
+                )
                 self.events.event(pod, "Warning", "InvalidScaleUpDelay", text)
-        return scale_up.wanting(waiting, now_s, born, self.config)
+        return scale_up.select_scale_up_pods(waiting, now_s, born, self.config)
 
-    def _simulation(self, nodes: Sequence[JsonObject]) -> Simulation:
+    def _simulation(self, nodes: Sequence[JsonObject]) -> ClusterSimulation:
         placed = [
-            (PodInfo.of(pod), str(meta.spec(pod)["nodeName"]))
+            (PodInfo.from_pod(pod), str(meta.spec(pod)["nodeName"]))
             for pod in self._pods.list()
-            if meta.spec(pod).get("nodeName") and not drain.is_over(pod)
+            if meta.spec(pod).get("nodeName") and not drain.is_finished(pod)
         ]
         spaces = {meta.name(space): meta.labels(space) for space in self.informer(NAMESPACES).list()}
-        return Simulation(filter(is_ready, nodes), placed, spaces, self._profile)
+        return ClusterSimulation(filter(is_node_ready, nodes), placed, spaces, self._profile)
 
     # ---- telling
 
-    async def _tell(self, report: Report, now_s: float) -> None:
+    async def _write_status(self, report: ScanReport, now_s: float) -> None:
         if not self.config.write_status_configmap:
             return
-        config_map = self._status.config_map(self.config.status_config_map_name, report, now_s)
+        config_map = self._status.build_config_map(self.config.status_config_map_name, report, now_s)
         maps = self.writer(CONFIG_MAPS)
         changes = {"metadata": {"annotations": config_map["metadata"]["annotations"]}, "data": config_map["data"]}
         try:

@@ -7,10 +7,16 @@ from typing import Final
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 
-NAMES: Final = ("nvidia.com/gpu", "habana.ai/gaudi", "gpu.intel.com/xe", "amd.com/gpu", "microsoft.com/directx")
+GPU_RESOURCE_NAMES: Final = (
+    "nvidia.com/gpu",
+    "habana.ai/gaudi",
+    "gpu.intel.com/xe",
+    "amd.com/gpu",
+    "microsoft.com/directx",
+)
 
 
-def resource(node: JsonObject) -> str:
+def gpu_resource_name(node: JsonObject) -> str:
     """Return the resource name of the node's allocatable GPUs, or "" if it has none."""
-    offered = resources.allocatable(node)
-    return next((name for name in NAMES if offered.get(name, 0) > 0), "")
+    offered = resources.node_allocatable(node)
+    return next((name for name in GPU_RESOURCE_NAMES if offered.get(name, 0) > 0), "")

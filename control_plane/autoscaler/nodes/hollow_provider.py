@@ -14,7 +14,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, Instance, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider import (
+    Instance,
+    InstanceErrorClass,
+    InstanceState,
+    NodeGroup,
+    ProviderError,
+)
 from argosy.objects.types import JsonObject
 from argosy.tasks import background
 
@@ -23,7 +29,7 @@ def provider_id(instance: str) -> str:
     return f"hollow://{instance}"
 
 
-class Machines(Protocol):
+class MachineRunner(Protocol):
     async def start(self, name: str, template: JsonObject) -> None:
         """Start a node with this name, and return once it has registered."""
 
@@ -32,71 +38,71 @@ class Machines(Protocol):
 
 
 @dataclass
-class Faults:
+class ProviderFaults:
     """The faults that tests can inject. Each stays in effect until it is cleared."""
 
-    away: bool = False
+    unreachable: bool = False
     """Make every call fail as if the provider were unreachable."""
-    refuses: str = ""
+    scale_up_error: str = ""
     """Reject scale-up requests with this message."""
-    cannot_make: ErrorClass | None = None
+    instance_error: InstanceErrorClass | None = None
     """Make new instances fail with this error class."""
-    never_comes: bool = False
+    never_registers: bool = False
     """Report new instances as being created, but never register their nodes."""
-    says_target: int | None = None
+    reported_target_size: int | None = None
     """Report this target size for every group instead of the real one."""
-    keeps: bool = False
+    rejects_deletion: bool = False
     """Reject deletions."""
 
 
 class HollowProvider:
     """A `NodeProvider` that keeps its groups and instances in memory."""
 
-    def __init__(self, machines: Machines, groups: Iterable[Group], start_s: float = 30.0) -> None:
-        self.faults = Faults()
+    def __init__(self, machines: MachineRunner, groups: Iterable[NodeGroup], start_s: float = 30.0) -> None:
+        self.faults = ProviderFaults()
         self.start_s = start_s
-        self.listed = {group.name: group for group in groups}
+        self.groups_by_name = {group.name: group for group in groups}
         self.calls: list[str] = []
         """A log of the calls that changed something, in order."""
         self._machines = machines
-        self._instances: dict[str, dict[str, Instance]] = {name: {} for name in self.listed}
+        self._instances: dict[str, dict[str, Instance]] = {name: {} for name in self.groups_by_name}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._count = 0
 
     async def refresh(self) -> None:
-        self._reach()
+        self._check_reachable()
 
-    async def groups(self) -> Sequence[Group]:
-        self._reach()
-        lie = self.faults.says_target
-        return [group if lie is None else replace(group, target_size=lie) for group in self.listed.values()]
+    async def list_groups(self) -> Sequence[NodeGroup]:
+        self._check_reachable()
+        lie = self.faults.reported_target_size
+        return [group if lie is None else replace(group, target_size=lie) for group in self.groups_by_name.values()]
 
-    async def instances(self, group: str) -> Sequence[Instance]:
-        self._reach()
+    async def list_instances(self, group: str) -> Sequence[Instance]:
+        self._check_reachable()
         return list(self._instances[group].values())
 
-    async def increase(self, group: str, count: int) -> None:
-        self._reach()
-        if self.faults.refuses:
-            raise ProviderError(self.faults.refuses, "RESOURCE_EXHAUSTED")
+    async def increase_size(self, group: str, count: int) -> None:
+        self._check_reachable()
+        if self.faults.scale_up_error:
+            raise ProviderError(self.faults.scale_up_error, "RESOURCE_EXHAUSTED")
         self.calls.append(f"increase {group} {count}")
         self._change_target(group, count)
         for _ in range(count):
             self._count += 1
             name = f"{group}-{self._count}"
             instance = Instance(name, InstanceState.CREATING, provider_id(name))
-            error = self.faults.cannot_make
+            error = self.faults.instance_error
             if error is not None:
                 instance = replace(
                     instance, error_class=error, error_code=error.value, error_message="no capacity is available"
                 )
-            elif not self.faults.never_comes:
-                self._tasks[name] = background.spawn(self._come(group, name), f"hollow node {name}")
+            elif not self.faults.never_registers:
+                self._tasks[name] = background.spawn(self._start_after_delay(group, name), f"hollow node {name}")
             self._instances[group][name] = instance
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
-        self._reach()
-        if self.faults.keeps:
+        self._check_reachable()
+        if self.faults.rejects_deletion:
             raise ProviderError("deletion is not allowed")
         for name in names:
             if name not in self._instances[group]:
@@ -110,8 +116,8 @@ class HollowProvider:
             del self._instances[group][name]
             await self._machines.stop(name)
 
-    async def decrease_target(self, group: str, count: int) -> None:
-        self._reach()
+    async def decrease_target_size(self, group: str, count: int) -> None:
+        self._check_reachable()
         self.calls.append(f"decrease {group} {count}")
         self._change_target(group, -count)
 
@@ -120,15 +126,15 @@ class HollowProvider:
             task.cancel()
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
-    def _reach(self) -> None:
-        if self.faults.away:
-            raise ProviderError("the provider is unreachable", "UNAVAILABLE", busy=True)
+    def _check_reachable(self) -> None:
+        if self.faults.unreachable:
+            raise ProviderError("the provider is unreachable", "UNAVAILABLE", is_transient=True)
 
     def _change_target(self, name: str, by: int) -> None:
-        group = self.listed[name]
-        self.listed[name] = replace(group, target_size=group.target_size + by)
+        group = self.groups_by_name[name]
+        self.groups_by_name[name] = replace(group, target_size=group.target_size + by)
 
-    async def _come(self, group: str, name: str) -> None:
+    async def _start_after_delay(self, group: str, name: str) -> None:
         await asyncio.sleep(self.start_s)
-        await self._machines.start(name, self.listed[group].template or {})
+        await self._machines.start(name, self.groups_by_name[group].template or {})
         self._instances[group][name] = Instance(name, InstanceState.RUNNING, provider_id(name))

@@ -1,7 +1,7 @@
 """The interface to node providers, which manage groups of identical machines, and validation of their data.
 
 It is modelled on upstream's cloudprovider.CloudProvider and NodeGroup. The autoscaler never acts on missing or
-invalid data: `read` records a problem for each group that must not be scaled.
+invalid data: `read_provider_snapshot` records a problem for each group that must not be scaled.
 """
 
 from __future__ import annotations
@@ -12,23 +12,23 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from enum import Enum
 from typing import Final, Protocol, runtime_checkable
 
-from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 
-MAX_SIZE: Final = 100_000
+MAX_GROUP_SIZE: Final = 100_000
 """The largest valid node group size. A larger number is treated as an error."""
 
 
 class ProviderError(Exception):
-    """A provider call failed. `busy` marks a transient failure, which does not count against the group."""
+    """A provider call failed. `is_transient` marks a transient failure, which does not count against the group."""
 
-    def __init__(self, message: str, code: str = "cloudProviderError", *, busy: bool = False) -> None:
+    def __init__(self, message: str, code: str = "cloudProviderError", *, is_transient: bool = False) -> None:
         super().__init__(message)
         self.message = message
         self.code = code
-        self.busy = busy
+        self.is_transient = is_transient
 
 
 class InstanceState(Enum):
@@ -37,7 +37,7 @@ class InstanceState(Enum):
     DELETING = "deleting"
 
 
-class ErrorClass(Enum):
+class InstanceErrorClass(Enum):
     """The reason why an instance could not be created."""
 
     OUT_OF_RESOURCES = "OutOfResource"
@@ -55,7 +55,7 @@ class Instance:
     name: str
     state: InstanceState = InstanceState.RUNNING
     provider_id: str = ""
-    error_class: ErrorClass | None = None
+    error_class: InstanceErrorClass | None = None
     error_code: str = ""
     error_message: str = ""
 
@@ -74,19 +74,19 @@ class GroupOptions:
     zero_or_max_node_scaling: bool | None = None
     """True if the group runs either zero nodes or its maximum. This option has no flag."""
 
-    def over(self, settings: Settings) -> Settings:
+    def apply_to(self, settings: NodeAutoscalerConfig) -> NodeAutoscalerConfig:
         """Return `settings` with this group's overrides applied."""
         own = {name: value for name, value in vars(self).items() if value is not None and hasattr(settings, name)}
         return replace(settings, **own) if own else settings
 
     @staticmethod
-    def of_flags(flags: Settings) -> GroupOptions:
+    def from_flags(flags: NodeAutoscalerConfig) -> GroupOptions:
         """Return the options of a group that has no overrides."""
         return GroupOptions(**{item.name: getattr(flags, item.name, None) for item in fields(GroupOptions)})
 
 
 @dataclass(frozen=True)
-class Group:
+class NodeGroup:
     """A node group.
 
     `template` is the Node that a new member would register. Without one, the group can be scaled up only after it has
@@ -111,24 +111,24 @@ class NodeProvider(Protocol):
     async def refresh(self) -> None:
         """Refresh any cached state. This is called before each scan."""
 
-    async def groups(self) -> Sequence[Group]: ...
+    async def list_groups(self) -> Sequence[NodeGroup]: ...
 
-    async def instances(self, group: str) -> Sequence[Instance]: ...
+    async def list_instances(self, group: str) -> Sequence[Instance]: ...
 
-    async def increase(self, group: str, count: int) -> None:
+    async def increase_size(self, group: str, count: int) -> None:
         """Raise the group's target size by `count`."""
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         """Delete these instances and lower the target size by the same number."""
 
-    async def decrease_target(self, group: str, count: int) -> None:
+    async def decrease_target_size(self, group: str, count: int) -> None:
         """Lower the target size to cancel nodes that were requested but not created. No instance is deleted."""
 
     async def close(self) -> None: ...
 
 
 @runtime_checkable
-class Prices(Protocol):
+class PricingModel(Protocol):
     """An optional provider interface with hourly prices, for the price expander. Failures raise ProviderError."""
 
     async def node_price(self, node: JsonObject) -> float:
@@ -139,18 +139,18 @@ class Prices(Protocol):
 
 
 @runtime_checkable
-class NeedsNodes(Protocol):
+class NodeLookupUser(Protocol):
     """An optional interface for providers that need an instance's Node object, not only its name."""
 
-    def use_nodes(self, find: Callable[[str], JsonObject | None]) -> None:
+    def set_node_lookup(self, find: Callable[[str], JsonObject | None]) -> None:
         """Accept a function that finds a Node by provider ID or, failing that, by name."""
 
 
 @dataclass(frozen=True)
-class Offer:
+class ProviderSnapshot:
     """The groups and instances that the provider reported in one scan."""
 
-    groups: dict[str, Group] = field(default_factory=dict)
+    groups: dict[str, NodeGroup] = field(default_factory=dict)
     instances: dict[str, tuple[Instance, ...]] = field(default_factory=dict)
     problems: dict[str, str] = field(default_factory=dict)
     """The groups that must not be scaled, each with the reason."""
@@ -160,46 +160,46 @@ class Offer:
         return next((group.gpu_label for group in self.groups.values() if group.gpu_label), "")
 
 
-async def read(provider: NodeProvider) -> Offer:
+async def read_provider_snapshot(provider: NodeProvider) -> ProviderSnapshot:
     """Read and validate all groups and instances. Raises ProviderError if the group list is unusable."""
     await provider.refresh()
-    offer = Offer()
-    listed = await provider.groups()
+    snapshot = ProviderSnapshot()
+    listed = await provider.list_groups()
     for group in listed:
-        if group.name in offer.groups:
+        if group.name in snapshot.groups:
             raise ProviderError(f"node group {group.name} is listed twice")
-        offer.groups[group.name] = group
-        problem = group.problem or impossible(group)
+        snapshot.groups[group.name] = group
+        problem = group.problem or validate_group(group)
         if problem:
-            offer.problems[group.name] = problem
-    for name in offer.groups:
+            snapshot.problems[group.name] = problem
+    for name in snapshot.groups:
         try:
-            offer.instances[name] = tuple(await provider.instances(name))
+            snapshot.instances[name] = tuple(await provider.list_instances(name))
         except ProviderError as error:
-            offer.instances[name] = ()
-            offer.problems.setdefault(name, f"its instances are not known: {error.message}")
-    _check_instances(offer)
-    return offer
+            snapshot.instances[name] = ()
+            snapshot.problems.setdefault(name, f"its instances are not known: {error.message}")
+    _check_instances(snapshot)
+    return snapshot
 
 
-def impossible(group: Group) -> str:
+def validate_group(group: NodeGroup) -> str:
     """Return why a group's sizes, options or template are invalid, or "" if they are valid."""
     for name, value in (("minimum", group.min_size), ("maximum", group.max_size), ("target", group.target_size)):
         if isinstance(value, bool) or not isinstance(value, int):
             return f"its {name} size is not an integer: {value}"
-        if not 0 <= value <= MAX_SIZE:
+        if not 0 <= value <= MAX_GROUP_SIZE:
             return f"its {name} size is {value}"
     if group.min_size > group.max_size:
         return f"its minimum size {group.min_size} is above its maximum size {group.max_size}"
     for name, option in asdict(group.options).items():
         if option is not None and not 0 <= option <= (1 if name.endswith("threshold") else math.inf):
             return f"its option {name.replace('_', '-')} is {option}"
-    return "" if group.template is None else _impossible_template(group.template)
+    return "" if group.template is None else _validate_template(group.template)
 
 
-def _impossible_template(template: JsonObject) -> str:
+def _validate_template(template: JsonObject) -> str:
     try:
-        amounts = resources.allocatable(template)
+        amounts = resources.node_allocatable(template)
         meta.labels(template).items()
         taints = [(taint["key"], taint["effect"]) for taint in meta.spec(template).get("taints") or ()]
     except (AttributeError, TypeError, KeyError, ValueError):
@@ -211,17 +211,19 @@ def _impossible_template(template: JsonObject) -> str:
     return ""
 
 
-def _check_instances(offer: Offer) -> None:
+def _check_instances(snapshot: ProviderSnapshot) -> None:
     """Record a problem for groups with unnamed or duplicate instances, and for both groups that share one."""
     owners: dict[str, str] = {}
-    for name, instances in offer.instances.items():
+    for name, instances in snapshot.instances.items():
         for instance in instances:
             if not instance.name:
-                offer.problems.setdefault(name, "an instance has no name")
+                snapshot.problems.setdefault(name, "an instance has no name")
                 continue
             other = owners.setdefault(instance.name, name)
             if other != name:
                 for doubtful in (other, name):
-                    offer.problems.setdefault(doubtful, f"instance {instance.name} is in groups {other} and {name}")
+                    snapshot.problems.setdefault(
+                        doubtful, f"instance {instance.name} is in groups {other} and {name}"
+                    )
         if len({instance.name for instance in instances}) < len(instances):
-            offer.problems.setdefault(name, "an instance is listed twice")
+            snapshot.problems.setdefault(name, "an instance is listed twice")

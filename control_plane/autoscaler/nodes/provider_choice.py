@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE, NodeProvider
+from argosy.control_plane.autoscaler.nodes.provider import MAX_GROUP_SIZE, NodeProvider
 from argosy.host import Host
 
-CLOUD_PROVIDERS: Final[dict[str, str]] = {
+CLOUD_PROVIDER_MODULES: Final[dict[str, str]] = {
     "aws": "argosy.control_plane.autoscaler.clouds.aws",
     "azure": "argosy.control_plane.autoscaler.clouds.azure",
     "gce": "argosy.control_plane.autoscaler.clouds.gce",
@@ -24,16 +24,16 @@ _WIRE: Final = "argosy.control_plane.autoscaler.nodes.wire_provider"
 
 def open_provider(config: Config, host: Host) -> NodeProvider:
     """Open the configured provider. Raises ValueError, naming the flag, if the configuration is invalid."""
-    module = CLOUD_PROVIDERS.get(config.cloud_provider.strip().lower()) if config.cloud_provider else _WIRE
+    module = CLOUD_PROVIDER_MODULES.get(config.cloud_provider.strip().lower()) if config.cloud_provider else _WIRE
     if module is None:
-        names = ", ".join(sorted(CLOUD_PROVIDERS))
+        names = ", ".join(sorted(CLOUD_PROVIDER_MODULES))
         raise ValueError(f"--cloud-provider {config.cloud_provider} is not supported; supported providers: {names}")
     provider: NodeProvider = importlib.import_module(module).open_provider(config, host)
     return provider
 
 
 @dataclass(frozen=True)
-class NamedGroup:
+class NodeGroupSpec:
     """A node group from one `--nodes` flag."""
 
     min_size: int
@@ -41,18 +41,18 @@ class NamedGroup:
     name: str
 
 
-def named_groups(config: Config) -> list[NamedGroup]:
+def parse_node_group_specs(config: Config) -> list[NodeGroupSpec]:
     """Parse the `--nodes` flags. Raises ValueError if one is malformed or conflicts with another."""
-    found: dict[str, NamedGroup] = {}
+    found: dict[str, NodeGroupSpec] = {}
     for text in config.nodes:
         try:
             # The name may be a URL that contains colons.
             least, most, name = text.split(":", 2)
-            group = NamedGroup(int(least), int(most), name.strip())
+            group = NodeGroupSpec(int(least), int(most), name.strip())
         except ValueError:
             raise ValueError(f"--nodes {text}: expected MIN:MAX:NAME, such as 0:10:workers") from None
-        if not group.name or not 0 <= group.min_size <= group.max_size <= MAX_SIZE:
-            raise ValueError(f"--nodes {text}: it needs a name, and sizes with 0 <= MIN <= MAX <= {MAX_SIZE}")
+        if not group.name or not 0 <= group.min_size <= group.max_size <= MAX_GROUP_SIZE:
+            raise ValueError(f"--nodes {text}: it needs a name, and sizes with 0 <= MIN <= MAX <= {MAX_GROUP_SIZE}")
         if found.setdefault(group.name, group) != group:
             raise ValueError(f"--nodes names {group.name} twice, with different sizes")
     return list(found.values())

@@ -12,19 +12,19 @@ from typing import Final
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Mask
-from argosy.control_plane.scheduler.framework.cycle import feasible, rejections
+from argosy.control_plane.scheduler.framework.columns import RowMask
+from argosy.control_plane.scheduler.framework.cycle import explain_rejections, run_filters
 from argosy.control_plane.scheduler.framework.plugins import Profile, default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.control_plane.scheduler.framework.snapshot import MODEL, Snapshot
+from argosy.control_plane.scheduler.framework.snapshot import TEMPLATE_NODE_KEY, Snapshot
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, taints
 
-HOSTNAME: Final = "kubernetes.io/hostname"
+HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
 
 
-class Simulation:
+class ClusterSimulation:
     """A mutable copy of the cluster. Callers must undo any change that they do not want to keep."""
 
     def __init__(
@@ -49,26 +49,26 @@ class Simulation:
     def add_node(self, node: JsonObject, pods: Iterable[JsonObject] = ()) -> None:
         self._snapshot.put_node(node)
         for pod in pods:
-            self._snapshot.put_pod(PodInfo.of(pod), meta.name(node))
+            self._snapshot.put_pod(PodInfo.from_pod(pod), meta.name(node))
 
     def remove_node(self, name: str) -> None:
         """Remove a node and all its pods."""
-        for info in self._snapshot.pods_on(name):
+        for info in self._snapshot.pods_on_node(name):
             self._snapshot.remove_pod(info.uid)
         self._snapshot.remove_node(name)
 
-    def put(self, info: PodInfo, node_name: str) -> None:
+    def add_pod(self, info: PodInfo, node_name: str) -> None:
         self._snapshot.put_pod(info, node_name)
 
-    def take(self, info: PodInfo) -> None:
+    def remove_pod(self, info: PodInfo) -> None:
         self._snapshot.remove_pod(info.uid)
 
     def pods_on(self, name: str) -> list[PodInfo]:
-        return self._snapshot.pods_on(name)
+        return self._snapshot.pods_on_node(name)
 
-    def place(self, info: PodInfo, allowed: Callable[[str], bool] | None = None) -> str:
+    def schedule_pod(self, info: PodInfo, allowed: Callable[[str], bool] | None = None) -> str:
         """Put the pod on the first `allowed` node that it fits, and return that node's name, or "" if none."""
-        mask, _ = feasible(info, self._snapshot, self._profile)
+        mask, _ = run_filters(info, self._snapshot, self._profile)
         for row in np.flatnonzero(mask):
             name = self._snapshot.names[int(row)]
             if allowed is None or allowed(name):
@@ -76,28 +76,28 @@ class Simulation:
                 return name
         return ""
 
-    def fits(self, info: PodInfo, name: str) -> bool:
-        mask, _ = feasible(info, self._snapshot, self._profile)
+    def pod_fits(self, info: PodInfo, name: str) -> bool:
+        mask, _ = run_filters(info, self._snapshot, self._profile)
         row = self._snapshot.rows.get(name)
         return row is not None and bool(mask[row])
 
-    def reasons(self, info: PodInfo, name: str) -> list[str]:
+    def unschedulable_reasons(self, info: PodInfo, name: str) -> list[str]:
         """Return the scheduler's reasons why the pod does not fit on the node."""
         row = self._snapshot.rows[name]
-        _, ruled_out = feasible(info, self._snapshot, self._profile)
-        only: Mask = np.zeros(self._snapshot.columns.capacity, np.bool_)
+        _, ruled_out = run_filters(info, self._snapshot, self._profile)
+        only: RowMask = np.zeros(self._snapshot.columns.capacity, np.bool_)
         only[row] = True
         here = [(place, rows[only[rows]]) for place, rows in ruled_out if only[rows].any()]
         found: Counter[str] = Counter()
-        for rejection in rejections(info, self._snapshot, self._profile, here):
+        for rejection in explain_rejections(info, self._snapshot, self._profile, here):
             for reason, _ in rejection.reasons:
                 found[reason.text] += 1
         return list(found)
 
 
-def fresh_node(template: JsonObject, name: str) -> JsonObject:
+def node_from_template(template: JsonObject, name: str) -> JsonObject:
     """Return a new, empty Node based on `template`, which is an existing Node or the provider's template."""
-    labels = {**meta.labels(template), HOSTNAME: name}
+    labels = {**meta.labels(template), HOSTNAME_LABEL: name}
     kept = meta.spec(template).get("taints")
     spec = {"taints": list(kept)} if kept else {}
     status = {key: meta.status(template).get(key) or {} for key in ("capacity", "allocatable")}
@@ -105,10 +105,10 @@ def fresh_node(template: JsonObject, name: str) -> JsonObject:
         status["allocatable"] = status["capacity"]
     metadata = {"name": name, "labels": labels, "annotations": meta.annotations(template)}
     node = {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec, "status": status}
-    return {**node, MODEL: meta.name(template)}
+    return {**node, TEMPLATE_NODE_KEY: meta.name(template)}
 
 
-def daemon_pods(node: JsonObject, daemon_sets: Sequence[JsonObject]) -> list[JsonObject]:
+def build_daemon_pods(node: JsonObject, daemon_sets: Sequence[JsonObject]) -> list[JsonObject]:
     """Return the DaemonSet pods that would run on a new node."""
     found = []
     for daemon_set in daemon_sets:
@@ -123,7 +123,7 @@ def daemon_pods(node: JsonObject, daemon_sets: Sequence[JsonObject]) -> list[Jso
             },
             "spec": meta.spec(template),
         }
-        if not node_affinity.matches(pod, meta.labels(node), meta.name(node)):
+        if not node_affinity.node_matches_pod(pod, meta.labels(node), meta.name(node)):
             continue
         tolerations = meta.spec(pod).get("tolerations") or ()
         if taints.first_untolerated(meta.spec(node).get("taints") or (), tolerations) is None:

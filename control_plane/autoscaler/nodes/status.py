@@ -7,58 +7,62 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from argosy import yaml_io
-from argosy.control_plane.autoscaler.nodes.backoff import Pause
-from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState, is_ready
+from argosy.control_plane.autoscaler.nodes.backoff import BackoffEntry
+from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState, is_node_ready
 from argosy.objects import meta
-from argosy.objects.times import go_text, rfc3339
+from argosy.objects.times import format_go_time, rfc3339
 from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-system"
-LAST_UPDATED: Final = "cluster-autoscaler.kubernetes.io/last-updated"
+LAST_UPDATED_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/last-updated"
 
 
-def reference(name: str) -> JsonObject:
+def config_map_reference(name: str) -> JsonObject:
     """Return an object reference to a kube-system ConfigMap. Cluster-wide events refer to the status ConfigMap."""
     return {"apiVersion": "v1", "kind": "ConfigMap", "namespace": NAMESPACE, "name": name}
 
 
 @dataclass
-class Report:
+class ScanReport:
     """The outcome of one scan."""
 
     healthy: bool = True
     problem: str = ""
     """The reason why all scaling is suspended, or empty."""
-    scale_up: str = "NoActivity"
-    states: Mapping[str, GroupState] = field(default_factory=dict)
-    pauses: Mapping[str, Pause] = field(default_factory=dict)
-    candidates: dict[str, list[str]] = field(default_factory=dict)
+    scale_up_status: str = "NoActivity"
+    group_states: Mapping[str, GroupState] = field(default_factory=dict)
+    backoffs: Mapping[str, BackoffEntry] = field(default_factory=dict)
+    scale_down_candidates: dict[str, list[str]] = field(default_factory=dict)
     """The names of the unneeded nodes, by group."""
-    kept: Mapping[str, str] = field(default_factory=dict)
+    unremovable_reasons: Mapping[str, str] = field(default_factory=dict)
     """The reason why each other node cannot be removed, by node name."""
     nodes: Sequence[JsonObject] = ()
 
 
-class StatusText:
+class StatusRenderer:
     """Renders the status, and remembers when each part last changed for its lastTransitionTime."""
 
     def __init__(self) -> None:
         self._changed: dict[str, tuple[str, float]] = {}
 
-    def config_map(self, name: str, report: Report, now_s: float) -> JsonObject:
-        text = yaml_io.dump(self.document(report, now_s), sort_keys=False).decode()
+    def build_config_map(self, name: str, report: ScanReport, now_s: float) -> JsonObject:
+        text = yaml_io.dump(self.build_document(report, now_s), sort_keys=False).decode()
         return {
             "apiVersion": "v1",
             "kind": "ConfigMap",
-            "metadata": {"name": name, "namespace": NAMESPACE, "annotations": {LAST_UPDATED: go_text(now_s)}},
+            "metadata": {
+                "name": name,
+                "namespace": NAMESPACE,
+                "annotations": {LAST_UPDATED_ANNOTATION: format_go_time(now_s)},
+            },
             "data": {"status": text},
         }
 
-    def document(self, report: Report, now_s: float) -> dict[str, Any]:
-        candidates = sum(len(names) for names in report.candidates.values())
-        registered = [node for state in report.states.values() for node in state.registered_nodes]
-        unregistered = sum(len(state.unregistered) for state in report.states.values())
-        overdue = sum(len(state.overdue) for state in report.states.values())
+    def build_document(self, report: ScanReport, now_s: float) -> dict[str, Any]:
+        candidates = sum(len(names) for names in report.scale_down_candidates.values())
+        registered = [node for state in report.group_states.values() for node in state.registered_nodes]
+        unregistered = sum(len(state.unregistered) for state in report.group_states.values())
+        overdue = sum(len(state.long_unregistered) for state in report.group_states.values())
         whole = {
             "health": self._part(
                 "health",
@@ -67,30 +71,30 @@ class StatusText:
                 nodeCounts=_counts(report.nodes or registered, 0, 0, unregistered, overdue),
                 **({"reason": report.problem} if report.problem else {}),
             ),
-            "scaleUp": self._part("scaleUp", report.scale_up, now_s),
+            "scaleUp": self._part("scaleUp", report.scale_up_status, now_s),
             "scaleDown": self._part("scaleDown", _down(candidates), now_s, candidates=candidates),
         }
         for part in whole.values():
             if part.get("candidates") == 0:
                 del part["candidates"]
         return {
-            "time": go_text(now_s),
-            "autoscalerStatus": "Running" if report.states else "Initializing",
+            "time": format_go_time(now_s),
+            "autoscalerStatus": "Running" if report.group_states else "Initializing",
             "clusterWide": whole,
-            "nodeGroups": [self._group(name, state, report, now_s) for name, state in report.states.items()],
+            "nodeGroups": [self._group(name, state, report, now_s) for name, state in report.group_states.items()],
         }
 
-    def _group(self, name: str, state: GroupState, report: Report, now_s: float) -> dict[str, Any]:
-        group, names = state.group, list(report.candidates.get(name, ()))
-        pause = report.pauses.get(name)
-        up = "Backoff" if pause else "InProgress" if state.upcoming else "NoActivity"
+    def _group(self, name: str, state: GroupState, report: ScanReport, now_s: float) -> dict[str, Any]:
+        group, names = state.group, list(report.scale_down_candidates.get(name, ()))
+        backoff = report.backoffs.get(name)
+        up = "Backoff" if backoff else "InProgress" if state.upcoming_count else "NoActivity"
         health: dict[str, Any] = {
             "nodeCounts": _counts(
                 state.registered_nodes,
                 len(state.starting),
-                len(state.going),
+                len(state.deleting),
                 len(state.unregistered),
-                len(state.overdue),
+                len(state.long_unregistered),
             ),
             "cloudProviderTarget": group.target_size,
             "minSize": group.min_size,
@@ -98,26 +102,26 @@ class StatusText:
         }
         if state.problem:
             health["reason"] = state.problem
-        info = {"backoffInfo": {"errorCode": pause.code, "errorMessage": pause.message}} if pause else {}
+        info = {"backoffInfo": {"errorCode": backoff.code, "errorMessage": backoff.message}} if backoff else {}
         down: dict[str, Any] = {"candidates": len(names)} if names else {}
         members = [meta.name(node) for node in state.registered_nodes]
-        kept = {name: report.kept[name] for name in members if name in report.kept}
+        kept = {name: report.unremovable_reasons[name] for name in members if name in report.unremovable_reasons}
         if kept:
             down["unremovable"] = kept
-        word = "Unhealthy" if state.problem else "Healthy"
+        status = "Unhealthy" if state.problem else "Healthy"
         return {
             "name": name,
-            "health": self._part(f"{name}/health", word, now_s, **health),
+            "health": self._part(f"{name}/health", status, now_s, **health),
             "scaleUp": self._part(f"{name}/scaleUp", up, now_s, **info),
             "scaleDown": self._part(f"{name}/scaleDown", _down(len(names)), now_s, **down),
         }
 
-    def _part(self, key: str, word: str, now_s: float, **more: object) -> dict[str, Any]:
+    def _part(self, key: str, status: str, now_s: float, **more: object) -> dict[str, Any]:
         before, since_s = self._changed.get(key, ("", now_s))
-        if before != word:
+        if before != status:
             since_s = now_s
-            self._changed[key] = (word, now_s)
-        return {"status": word, **more, "lastProbeTime": rfc3339(now_s), "lastTransitionTime": rfc3339(since_s)}
+            self._changed[key] = (status, now_s)
+        return {"status": status, **more, "lastProbeTime": rfc3339(now_s), "lastTransitionTime": rfc3339(since_s)}
 
 
 def _down(candidates: int) -> str:
@@ -125,12 +129,12 @@ def _down(candidates: int) -> str:
 
 
 def _counts(
-    nodes: Iterable[JsonObject], starting: int, going: int, unregistered: int, overdue: int
+    nodes: Iterable[JsonObject], starting: int, deleting: int, unregistered: int, overdue: int
 ) -> dict[str, Any]:
     listed = list(nodes)
-    ready = sum(is_ready(node) for node in listed)
+    ready = sum(is_node_ready(node) for node in listed)
     registered: dict[str, Any] = {"total": len(listed), "ready": ready, "notStarted": starting}
-    if going:
-        registered["beingDeleted"] = going
+    if deleting:
+        registered["beingDeleted"] = deleting
     registered["unready"] = {"total": max(0, len(listed) - ready - starting), "resourceUnready": 0}
     return {"registered": registered, "longUnregistered": overdue, "unregistered": unregistered}

@@ -5,30 +5,30 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.client import Resource
-from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-TO_BE_DELETED: Final = "ToBeDeletedByClusterAutoscaler"
-DELETION_CANDIDATE: Final = "DeletionCandidateOfClusterAutoscaler"
-CORDONED_WITH: Final = "argosy.dev/cordoned-with-taint"
+TO_BE_DELETED_TAINT: Final = "ToBeDeletedByClusterAutoscaler"
+DELETION_CANDIDATE_TAINT: Final = "DeletionCandidateOfClusterAutoscaler"
+CORDONED_WITH_ANNOTATION: Final = "argosy.dev/cordoned-with-taint"
 """An annotation naming the taint that the node was cordoned with. Removing that taint uncordons the node, whereas an
 administrator's cordon stays.
 """
-TRIES: Final = 5
+MAX_ATTEMPTS: Final = 5
 _STARTUP: Final = (
     "startup-taint.cluster-autoscaler.kubernetes.io/",
     "ignore-taint.cluster-autoscaler.kubernetes.io/",
 )
-_PASSING: Final = (
+_TRANSIENT_PREFIXES: Final = (
     "status-taint.cluster-autoscaler.kubernetes.io/",
     "node.kubernetes.io/",
     "node.cloudprovider.kubernetes.io/",
 )
-_PASSING_KEYS: Final = (
-    TO_BE_DELETED,
-    DELETION_CANDIDATE,
+_TRANSIENT_KEYS: Final = (
+    TO_BE_DELETED_TAINT,
+    DELETION_CANDIDATE_TAINT,
     "cloud.google.com/impending-node-termination",
     "NodeWithImpairedVolumes",
 )
@@ -38,19 +38,19 @@ def has_taint(node: JsonObject, key: str) -> bool:
     return any(taint.get("key") == key for taint in meta.spec(node).get("taints") or ())
 
 
-def is_startup(taint: JsonObject, settings: Settings) -> bool:
+def is_startup_taint(taint: JsonObject, settings: NodeAutoscalerConfig) -> bool:
     key = str(taint.get("key", ""))
     prefixes = (*_STARTUP, *filter(None, settings.startup_taint_prefix))
     return key in settings.startup_taint or key in settings.ignore_taint or key.startswith(prefixes)
 
 
-def with_lasting_taints(node: JsonObject, settings: Settings) -> JsonObject:
+def strip_transient_taints(node: JsonObject, settings: NodeAutoscalerConfig) -> JsonObject:
     """Return the node without transient and startup taints, which a new ready node of its group would not have."""
 
     def lasts(taint: JsonObject) -> bool:
         key = str(taint.get("key", ""))
-        passes = key in _PASSING_KEYS or key in settings.status_taint or key.startswith(_PASSING)
-        return not passes and not is_startup(taint, settings)
+        passes = key in _TRANSIENT_KEYS or key in settings.status_taint or key.startswith(_TRANSIENT_PREFIXES)
+        return not passes and not is_startup_taint(taint, settings)
 
     return {**node, "spec": {**meta.spec(node), "taints": list(filter(lasts, meta.spec(node).get("taints") or ()))}}
 
@@ -59,7 +59,7 @@ async def set_taint(
     nodes: Resource, name: str, key: str, value: str | None, effect: str, *, cordon: bool = False
 ) -> None:
     """Add a taint, or remove it if `value` is None, retrying on conflicts. Raises ApiError on failure."""
-    for attempt in range(TRIES):
+    for attempt in range(MAX_ATTEMPTS):
         node = await nodes.get(name)
         if has_taint(node, key) == (value is not None):
             return
@@ -68,15 +68,15 @@ async def set_taint(
         if value is not None:
             taints.append({"key": key, "value": value, "effect": effect})
             if cordon and not spec.get("unschedulable"):
-                spec["unschedulable"], annotations[CORDONED_WITH] = True, key
-        elif annotations.get(CORDONED_WITH) == key:
+                spec["unschedulable"], annotations[CORDONED_WITH_ANNOTATION] = True, key
+        elif annotations.get(CORDONED_WITH_ANNOTATION) == key:
             spec.pop("unschedulable", None)
-            del annotations[CORDONED_WITH]
+            del annotations[CORDONED_WITH_ANNOTATION]
         try:
             await nodes.update(
                 {**node, "metadata": {**meta.metadata(node), "annotations": annotations}, "spec": spec}
             )
             return
         except ApiError as error:
-            if error.reason != "Conflict" or attempt == TRIES - 1:
+            if error.reason != "Conflict" or attempt == MAX_ATTEMPTS - 1:
                 raise

@@ -9,14 +9,20 @@ import orjson
 from google.protobuf.message import DecodeError
 
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, Instance, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider import (
+    Instance,
+    InstanceErrorClass,
+    InstanceState,
+    NodeGroup,
+    ProviderError,
+)
 from argosy.host import Host
 from argosy.objects.types import JsonObject
 from argosy.pb import node_groups_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Channel, Code, Network, RpcError
 
-SERVICE: Final = "/argosy.v1.NodeGroups/"
+GRPC_SERVICE_PATH: Final = "/argosy.v1.NodeGroups/"
 TIMEOUT_S: Final = 30.0
 _STATES: Final = {
     pb.Instance.RUNNING: InstanceState.RUNNING,
@@ -24,16 +30,16 @@ _STATES: Final = {
     pb.Instance.DELETING: InstanceState.DELETING,
 }
 _ERRORS: Final = {
-    pb.Instance.OUT_OF_RESOURCES: ErrorClass.OUT_OF_RESOURCES,
-    pb.Instance.QUOTA_EXCEEDED: ErrorClass.QUOTA_EXCEEDED,
+    pb.Instance.OUT_OF_RESOURCES: InstanceErrorClass.OUT_OF_RESOURCES,
+    pb.Instance.QUOTA_EXCEEDED: InstanceErrorClass.QUOTA_EXCEEDED,
 }
 
 
-def open_provider(config: Config, _host: Host) -> WireProvider:
-    return WireProvider(Http2Network(), config.node_provider)
+def open_provider(config: Config, _host: Host) -> GrpcNodeProvider:
+    return GrpcNodeProvider(Http2Network(), config.node_provider)
 
 
-class WireProvider:
+class GrpcNodeProvider:
     """A gRPC client that implements `NodeProvider`."""
 
     def __init__(self, network: Network, address: str) -> None:
@@ -43,18 +49,18 @@ class WireProvider:
     async def refresh(self) -> None:
         await self._call("Refresh", pb.RefreshRequest().SerializeToString())
 
-    async def groups(self) -> Sequence[Group]:
+    async def list_groups(self) -> Sequence[NodeGroup]:
         body = await self._call("Groups", pb.NodeGroupsRequest().SerializeToString())
         try:
             found = pb.NodeGroupsResponse.FromString(body).groups
         except DecodeError as error:
             raise ProviderError(f"not a list of node groups: {error}") from None
         return [
-            Group(item.name, item.min_size, item.max_size, item.target_size, _template(item.template_json))
+            NodeGroup(item.name, item.min_size, item.max_size, item.target_size, _template(item.template_json))
             for item in found
         ]
 
-    async def instances(self, group: str) -> Sequence[Instance]:
+    async def list_instances(self, group: str) -> Sequence[Instance]:
         body = await self._call("Instances", pb.InstancesRequest(group=group).SerializeToString())
         try:
             found = pb.InstancesResponse.FromString(body).instances
@@ -62,13 +68,13 @@ class WireProvider:
             raise ProviderError(f"not a list of instances: {error}") from None
         return [_instance(item) for item in found]
 
-    async def increase(self, group: str, count: int) -> None:
+    async def increase_size(self, group: str, count: int) -> None:
         await self._call("Increase", pb.IncreaseRequest(group=group, count=count).SerializeToString())
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         await self._call("DeleteNodes", pb.DeleteNodesRequest(group=group, names=names).SerializeToString())
 
-    async def decrease_target(self, group: str, count: int) -> None:
+    async def decrease_target_size(self, group: str, count: int) -> None:
         await self._call("DecreaseTarget", pb.DecreaseTargetRequest(group=group, count=count).SerializeToString())
 
     async def close(self) -> None:
@@ -76,10 +82,10 @@ class WireProvider:
 
     async def _call(self, method: str, request: bytes) -> bytes:
         try:
-            return await self._channel.unary(SERVICE + method, request, timeout_s=TIMEOUT_S)
+            return await self._channel.unary(GRPC_SERVICE_PATH + method, request, timeout_s=TIMEOUT_S)
         except RpcError as error:
             busy = error.code in (Code.ABORTED, Code.UNAVAILABLE)
-            raise ProviderError(error.message, error.code.name, busy=busy) from None
+            raise ProviderError(error.message, error.code.name, is_transient=busy) from None
 
 
 def _template(text: bytes) -> JsonObject:
@@ -92,6 +98,6 @@ def _template(text: bytes) -> JsonObject:
 
 
 def _instance(item: pb.Instance) -> Instance:
-    error = None if item.error_class == pb.Instance.NONE else _ERRORS.get(item.error_class, ErrorClass.OTHER)
+    error = None if item.error_class == pb.Instance.NONE else _ERRORS.get(item.error_class, InstanceErrorClass.OTHER)
     state = _STATES.get(item.state, InstanceState.RUNNING)
     return Instance(item.name, state, item.provider_id, error, item.error_code, item.error_message)

@@ -20,32 +20,36 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.registration.unserved")
 
-LOOK_S: Final = 60.0
-SERVED_LOOK_S: Final = 600.0
+POLL_INTERVAL_S: Final = 60.0
+SERVED_POLL_INTERVAL_S: Final = 600.0
 """The longer interval used while another controller handles a kind, which may have many objects."""
-REASON: Final = "NotServed"
-KEDA: Final = ("keda.sh", "v1alpha1")
+NOT_SERVED_REASON: Final = "NotServed"
+KEDA_GROUP_VERSION: Final = ("keda.sh", "v1alpha1")
 
 
 @dataclass(frozen=True)
-class Unlooked:
+class MonitoredKind:
     """An upstream kind, and how to detect that it has no controller."""
 
     resource: ResourceName
-    flag: str
+    config_field: str
     """The Config field that enables Argosy's controller for the kind."""
     condition: str
     """The condition that the upstream controller sets on every object, whatever the outcome."""
-    within_s: float
+    timeout_s: float
     """The longest that a controller takes to set `condition`, allowing for one that is still being installed."""
-    what_helps: str
+    hint: str
 
 
 _ADD: Final = "install {}, or run `argosy addons add {}` on the cluster's machine"
-KINDS: Final = (
-    Unlooked(ResourceName(*KEDA, "scaledobjects"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")),
-    Unlooked(ResourceName(*KEDA, "scaledjobs"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")),
-    Unlooked(
+MONITORED_KINDS: Final = (
+    MonitoredKind(
+        ResourceName(*KEDA_GROUP_VERSION, "scaledobjects"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")
+    ),
+    MonitoredKind(
+        ResourceName(*KEDA_GROUP_VERSION, "scaledjobs"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")
+    ),
+    MonitoredKind(
         ResourceName("autoscaling.k8s.io", "v1", "verticalpodautoscalers"),
         "vertical_pod_autoscaling",
         "RecommendationProvided",
@@ -55,55 +59,53 @@ KINDS: Final = (
 )
 
 
-class Unserved(Controller[Config]):
+class UnservedKindReporter(Controller[Config]):
     name = "unserved-autoscalers"
     watches = ()
     """No watches, because the kinds may not exist and a watch would keep retrying."""
-    writes = tuple(kind.resource for kind in KINDS)
+    writes = tuple(kind.resource for kind in MONITORED_KINDS)
 
     def loops(self) -> tuple[Loop, ...]:
-        return (self._look_for_ever,)
+        return (self._poll_forever,)
 
-    async def _look_for_ever(self) -> None:
-        due_s = dict.fromkeys((kind for kind in KINDS if not getattr(self.config, kind.flag)), 0.0)
+    async def _poll_forever(self) -> None:
+        due_s = dict.fromkeys((kind for kind in MONITORED_KINDS if not getattr(self.config, kind.config_field)), 0.0)
         while True:
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
             now_s = self.host.clock.now()
             for kind in due_s:
                 if now_s >= due_s[kind]:
-                    due_s[kind] = now_s + (SERVED_LOOK_S if await self._is_served(kind) else 0.0)
+                    due_s[kind] = now_s + (SERVED_POLL_INTERVAL_S if await self._is_served(kind) else 0.0)
 
-    async def _is_served(self, kind: Unlooked) -> bool:
+    async def _is_served(self, kind: MonitoredKind) -> bool:
         """Report the kind's unhandled objects, and return whether another controller handles any of them."""
         try:
             found = await self.reader(kind.resource).list()
             for item in found.items:
                 if not meta.status(item).get("conditions"):
-                    await self._tell(kind, item)
+                    await self._report_unserved(kind, item)
         except ApiError as error:
             if error.code != 404:
                 log.warning(
                     "cannot check for objects without a controller", kind=kind.resource.plural, error=error.message
                 )
             return False
-        return any(_is_looked_at(item) for item in found.items)
+        return any(_has_controller(item) for item in found.items)
 
-    async def _tell(self, kind: Unlooked, item: JsonObject) -> None:
+    async def _report_unserved(self, kind: MonitoredKind, item: JsonObject) -> None:
         """Set the NotServed condition and emit an event, once the object is old enough.
 
         Raises ApiError on failure.
         """
         now_s = self.host.clock.now()
-        if now_s < parse_rfc3339(str(meta.metadata(item)["creationTimestamp"])) + kind.within_s:
+        if now_s < parse_rfc3339(str(meta.metadata(item)["creationTimestamp"])) + kind.timeout_s:
             return
-        message = (
-            f"no controller handles {kind.resource.plural}.{kind.resource.group} in this cluster: {kind.what_helps}"
-        )
-        said = conditions.make(kind.condition, False, rfc3339(now_s), REASON, message)
-        told = {**item, "status": {**meta.status(item), "conditions": [said]}}
-        await self.writer(kind.resource).update_status(told)
-        self.events.event(item, "Warning", REASON, message)
+        message = f"no controller handles {kind.resource.plural}.{kind.resource.group} in this cluster: {kind.hint}"
+        condition = conditions.new_condition(kind.condition, False, rfc3339(now_s), NOT_SERVED_REASON, message)
+        updated = {**item, "status": {**meta.status(item), "conditions": [condition]}}
+        await self.writer(kind.resource).update_status(updated)
+        self.events.event(item, "Warning", NOT_SERVED_REASON, message)
 
 
-def _is_looked_at(item: JsonObject) -> bool:
-    return any(each.get("reason") != REASON for each in meta.status(item).get("conditions") or ())
+def _has_controller(item: JsonObject) -> bool:
+    return any(each.get("reason") != NOT_SERVED_REASON for each in meta.status(item).get("conditions") or ())

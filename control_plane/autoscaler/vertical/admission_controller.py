@@ -14,9 +14,9 @@ from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.registration.webhook_configuration import register_webhook
-from argosy.control_plane.autoscaler.vertical.admission_webhook import PATH, AdmissionWebhook
-from argosy.control_plane.autoscaler.vertical.recommender import AUTOSCALERS
-from argosy.control_plane.autoscaler.vertical.target_selectors import TargetSelectors
+from argosy.control_plane.autoscaler.vertical.admission_webhook import WEBHOOK_PATH, AdmissionWebhook
+from argosy.control_plane.autoscaler.vertical.recommender import VERTICAL_POD_AUTOSCALERS
+from argosy.control_plane.autoscaler.vertical.target_selectors import TargetSelectorCache
 from argosy.controller import Context, Controller, Loop
 from argosy.host import Clock
 from argosy.lookup.resource_names import LEASES, LIMIT_RANGES
@@ -26,20 +26,20 @@ from argosy.objects.times import parse_rfc3339, rfc3339_micro
 
 log = logs.get("autoscaler.vertical.admission_controller")
 
-LEASE: Final = "vpa-admission-controller"
+LEASE_NAME: Final = "vpa-admission-controller"
 NAMESPACE: Final = "kube-system"
 LEASE_PERIOD_S: Final = 10.0
 LEASE_VALID_S: Final = 60.0
 
 
-async def why_not_admitting(client: Client, clock: Clock) -> str:
+async def check_webhook_lease(client: Client, clock: Clock) -> str:
     """Return why the webhook appears to be down, based on its Lease, or "" if it is running."""
-    where = f"the Lease {NAMESPACE}/{LEASE}"
+    where = f"the Lease {NAMESPACE}/{LEASE_NAME}"
     try:
-        lease = await client.resource(*LEASES[:3]).get(LEASE, namespace=NAMESPACE)
+        lease = await client.resource(*LEASES[:3]).get(LEASE_NAME, namespace=NAMESPACE)
     except ApiError as error:
         if error.code == 404:
-            return f"it has no Lease {NAMESPACE}/{LEASE}"
+            return f"it has no Lease {NAMESPACE}/{LEASE_NAME}"
         return f"{where} cannot be read: {error.message}"
     renewed = str(meta.spec(lease).get("renewTime") or "")
     try:
@@ -51,14 +51,14 @@ async def why_not_admitting(client: Client, clock: Clock) -> str:
 
 class AdmissionController(Controller[Config]):
     name = "vpa-admission"
-    watches = (AUTOSCALERS, LIMIT_RANGES)
+    watches = (VERTICAL_POD_AUTOSCALERS, LIMIT_RANGES)
     writes = (LEASES,)
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
-        targets = TargetSelectors(context.client, self.host.clock)
+        targets = TargetSelectorCache(context.client, self.host.clock)
         self._webhook = AdmissionWebhook(
-            self.informer(AUTOSCALERS).list, targets.of, self.informer(LIMIT_RANGES).list
+            self.informer(VERTICAL_POD_AUTOSCALERS).list, targets.get_selector, self.informer(LIMIT_RANGES).list
         )
 
     async def reconcile(self, key: str) -> float | None:
@@ -73,28 +73,28 @@ class AdmissionController(Controller[Config]):
             self._webhook.serve(config.webhook_listen, config.webhook_certificate, config.webhook_key)
         )
         try:
-            authority = await asyncio.to_thread(Path(config.ca).read_text, "ascii")
+            ca_pem = await asyncio.to_thread(Path(config.ca).read_text, "ascii")
             while not serving.done():
                 # Register every time: an unregistered webhook is never called, so pods would be evicted for nothing.
-                await register_webhook(self._client, f"https://{config.webhook_listen}{PATH}", authority)
-                await self._report()
+                await register_webhook(self._client, f"https://{config.webhook_listen}{WEBHOOK_PATH}", ca_pem)
+                await self._renew_lease()
                 await asyncio.wait([serving], timeout=LEASE_PERIOD_S)
             await serving
         finally:
             serving.cancel()
             await asyncio.gather(serving, return_exceptions=True)
 
-    async def _report(self) -> None:
+    async def _renew_lease(self) -> None:
         resource, now = self.writer(LEASES), rfc3339_micro(self.host.clock.now())
         spec = {"holderIdentity": self.config.identity, "leaseDurationSeconds": int(LEASE_VALID_S), "renewTime": now}
         try:
             try:
-                found = await resource.get(LEASE, namespace=NAMESPACE)
+                found = await resource.get(LEASE_NAME, namespace=NAMESPACE)
                 await resource.update({**found, "spec": spec})
             except ApiError as error:
                 if error.code != 404:
                     raise
-                metadata = {"name": LEASE, "namespace": NAMESPACE}
+                metadata = {"name": LEASE_NAME, "namespace": NAMESPACE}
                 lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
                 await resource.create(lease)
         except ApiError as error:

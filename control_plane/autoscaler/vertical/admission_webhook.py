@@ -11,9 +11,13 @@ from typing import TYPE_CHECKING, Final
 import orjson
 
 from argosy import logs
-from argosy.control_plane.autoscaler.target_ref import UnknownKind
-from argosy.control_plane.autoscaler.vertical.pod_patch import ADMITTING, mode_of, patch
-from argosy.control_plane.autoscaler.vertical.target_selectors import by_age
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError
+from argosy.control_plane.autoscaler.vertical.pod_patch import (
+    WEBHOOK_UPDATE_MODES,
+    build_admission_patch,
+    get_update_mode,
+)
+from argosy.control_plane.autoscaler.vertical.target_selectors import sort_oldest_first
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.server_tls import ServerContext
@@ -25,7 +29,7 @@ if TYPE_CHECKING:
 
 log = logs.get("autoscaler.vertical.admission_webhook")
 
-PATH: Final = "/mutate"
+WEBHOOK_PATH: Final = "/mutate"
 MAX_REVIEW_BYTES: Final = 4 << 20
 
 
@@ -33,18 +37,18 @@ class AdmissionWebhook:
     """The webhook's request handler and server.
 
     `autoscalers` and `ranges` list a namespace's VPAs and LimitRanges. `selector_of` returns a VPA's pod selector or
-    raises UnknownKind.
+    raises TargetLookupError.
     """
 
     def __init__(
         self,
         autoscalers: Callable[[str], Iterable[JsonObject]],
         selector_of: Callable[[JsonObject], Awaitable[Selector]],
-        ranges: Callable[[str], Iterable[JsonObject]] = lambda _namespace: (),
+        limit_ranges: Callable[[str], Iterable[JsonObject]] = lambda _namespace: (),
     ) -> None:
         self._autoscalers = autoscalers
         self._selector_of = selector_of
-        self._ranges = ranges
+        self._ranges = limit_ranges
 
     async def review(self, review: JsonObject) -> JsonObject:
         """Return the response to an AdmissionReview, always allowing the pod.
@@ -63,21 +67,21 @@ class AdmissionWebhook:
 
     async def _operations(self, pod: JsonObject, namespace: str) -> list[JsonObject]:
         labels = meta.labels(pod)
-        for autoscaler in by_age(self._autoscalers(namespace)):
-            if mode_of(autoscaler) not in ADMITTING:
+        for autoscaler in sort_oldest_first(self._autoscalers(namespace)):
+            if get_update_mode(autoscaler) not in WEBHOOK_UPDATE_MODES:
                 continue
             try:
                 selector = await self._selector_of(autoscaler)
-            except UnknownKind:
+            except TargetLookupError:
                 continue
             if selector.matches(labels):
-                return patch(pod, autoscaler, self._ranges(namespace))
+                return build_admission_patch(pod, autoscaler, self._ranges(namespace))
         return []
 
     async def handle(self, request: web.BaseRequest) -> web.Response:
         from aiohttp import web
 
-        if request.method != "POST" or request.path != PATH:
+        if request.method != "POST" or request.path != WEBHOOK_PATH:
             return web.Response(status=404, text="404 page not found\n")
         body = bytearray()
         async for chunk in request.content.iter_any():
@@ -88,10 +92,10 @@ class AdmissionWebhook:
             review = orjson.loads(bytes(body))
             if not isinstance(review, dict):
                 raise ValueError("expected a JSON object")
-            answer = await self.review(review)
+            reply = await self.review(review)
         except ValueError as error:
             return web.Response(status=400, text=f"{error}\n")
-        return web.Response(body=orjson.dumps(answer), content_type="application/json")
+        return web.Response(body=orjson.dumps(reply), content_type="application/json")
 
     async def serve(self, listen: str, certificate: str, key: str) -> None:
         """Serve HTTPS on `listen` (IP:PORT) with the given PEM files until cancelled. Raises OSError on failure."""

@@ -10,38 +10,43 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.control_plane.autoscaler.vertical.recommendation import RESOURCES, format_amount, policy_of, read
+from argosy.control_plane.autoscaler.vertical.recommendation import (
+    RESOURCES,
+    format_amount,
+    get_container_policy,
+    parse_amount,
+)
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-FIELDS: Final = ("upperBound", "target", "lowerBound")
+CAPPED_FIELDS: Final = ("upperBound", "target", "lowerBound")
 """The fields of a container recommendation that are capped."""
 REQUESTS_ONLY: Final = "RequestsOnly"
 
 
 @dataclass(frozen=True)
-class Bounds:
+class LimitRangeBounds:
     """The LimitRange minimums and maximums for a container or a whole pod, in millicores or bytes."""
 
-    least: Mapping[str, int] = field(default_factory=dict)
-    most: Mapping[str, int] = field(default_factory=dict)
+    minimums: Mapping[str, int] = field(default_factory=dict)
+    maximums: Mapping[str, int] = field(default_factory=dict)
 
 
-def bounds(ranges: Iterable[JsonObject], kind: str) -> Bounds:
+def combine_limit_ranges(limit_ranges: Iterable[JsonObject], kind: str) -> LimitRangeBounds:
     """Combine a namespace's LimitRanges into the tightest bounds. `kind` is Container or Pod."""
     least: dict[str, int] = {}
     most: dict[str, int] = {}
-    for item in ranges:
+    for item in limit_ranges:
         for limit in meta.spec(item).get("limits") or ():
             if limit.get("type") != kind:
                 continue
             for name in RESOURCES:
                 if name in (limit.get("min") or {}):
-                    least[name] = max(least.get(name, 0), read(name, limit["min"][name]))
+                    least[name] = max(least.get(name, 0), parse_amount(name, limit["min"][name]))
                 if name in (limit.get("max") or {}):
-                    found = read(name, limit["max"][name])
+                    found = parse_amount(name, limit["max"][name])
                     most[name] = min(most.get(name, found), found)
-    return Bounds(least, most)
+    return LimitRangeBounds(least, most)
 
 
 @dataclass(frozen=True)
@@ -74,32 +79,36 @@ class _Container:
         return before * limit // own if before else limit
 
 
-def fit(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]) -> list[JsonObject]:
-    """Return the VPA's container recommendations capped for this pod. `ranges` are the namespace's LimitRanges."""
+def cap_recommendations(
+    pod: JsonObject, autoscaler: JsonObject, limit_ranges: Iterable[JsonObject]
+) -> list[JsonObject]:
+    """Return the VPA's container recommendations capped for this pod. `limit_ranges` are the namespace's
+    LimitRanges.
+    """
     recommended = (meta.status(autoscaler).get("recommendation") or {}).get("containerRecommendations") or []
-    ranges = list(ranges)
+    limit_ranges = list(limit_ranges)
     containers = {
         str(item["name"]): _Container.of(item) for item in meta.spec(pod).get("containers") or () if item.get("name")
     }
     amounts = {
-        str(item["containerName"]): {part: _amounts(item.get(part)) for part in FIELDS}
+        str(item["containerName"]): {part: _amounts(item.get(part)) for part in CAPPED_FIELDS}
         for item in recommended
         if isinstance(item, dict) and item.get("containerName") in containers
     }
-    together, alone = bounds(ranges, "Pod"), bounds(ranges, "Container")
-    if amounts and (together.least or together.most):
+    together, alone = combine_limit_ranges(limit_ranges, "Pod"), combine_limit_ranges(limit_ranges, "Container")
+    if amounts and (together.minimums or together.maximums):
         # Containers without a recommendation still count toward the pod's total.
         for name, container in containers.items():
             if name not in amounts and container.requests:
-                amounts[name] = {part: dict(container.requests) for part in FIELDS}
-        for part in FIELDS:
+                amounts[name] = {part: dict(container.requests) for part in CAPPED_FIELDS}
+        for part in CAPPED_FIELDS:
             for resource in RESOURCES:
-                _fit_together({name: found[part] for name, found in amounts.items()}, containers, resource, together)
+                _cap_pod_total({name: found[part] for name, found in amounts.items()}, containers, resource, together)
     for name, found in amounts.items():
-        policy = policy_of(meta.spec(autoscaler), name)
-        for part in FIELDS:
+        policy = get_container_policy(meta.spec(autoscaler), name)
+        for part in CAPPED_FIELDS:
             for resource, amount in found[part].items():
-                found[part][resource] = _fit(containers[name], resource, amount, alone, policy)
+                found[part][resource] = _cap_request(containers[name], resource, amount, alone, policy)
     texts = {item.get("containerName"): item for item in recommended if isinstance(item, dict)}
     return [_entry(containers[name], found, texts.get(name, {}), autoscaler) for name, found in amounts.items()]
 
@@ -108,7 +117,7 @@ def _entry(
     container: _Container, found: Mapping[str, Mapping[str, int]], recommended: JsonObject, autoscaler: JsonObject
 ) -> JsonObject:
     """Build a container recommendation, keeping the notation of the value that each amount came from."""
-    policy = policy_of(meta.spec(autoscaler), container.name)
+    policy = get_container_policy(meta.spec(autoscaler), container.name)
     sources = [policy.get("minAllowed"), policy.get("maxAllowed"), *container.texts]
 
     def quantities(part: str) -> JsonObject:
@@ -118,12 +127,14 @@ def _entry(
             for name, amount in found[part].items()
         }
 
-    return {"containerName": container.name, **{part: quantities(part) for part in FIELDS if found[part]}}
+    return {"containerName": container.name, **{part: quantities(part) for part in CAPPED_FIELDS if found[part]}}
 
 
-def _fit(container: _Container, resource: str, amount: int, alone: Bounds, policy: JsonObject) -> int:
+def _cap_request(
+    container: _Container, resource: str, amount: int, alone: LimitRangeBounds, policy: JsonObject
+) -> int:
     """Cap one request. The policy overrides the LimitRange, and with RequestsOnly the limit overrides both."""
-    least, most = alone.least.get(resource, 0), alone.most.get(resource, 0)
+    least, most = alone.minimums.get(resource, 0), alone.maximums.get(resource, 0)
     if least:
         amount = max(amount, least, container.request_for(resource, least) or 0)
     if most:
@@ -131,23 +142,26 @@ def _fit(container: _Container, resource: str, amount: int, alone: Bounds, polic
         amount = amount if highest is None else min(amount, highest)
     for name, choose in (("minAllowed", max), ("maxAllowed", min)):
         text = (policy.get(name) or {}).get(resource)
-        bound = 0 if text is None else read(resource, text)
+        bound = 0 if text is None else parse_amount(resource, text)
         amount = choose(amount, bound) if bound else amount
     limit = container.limits.get(resource)
     return amount if limit is None or policy.get("controlledValues") != REQUESTS_ONLY else min(amount, limit)
 
 
-def _fit_together(
-    recommended: Mapping[str, dict[str, int]], containers: Mapping[str, _Container], resource: str, together: Bounds
+def _cap_pod_total(
+    recommended: Mapping[str, dict[str, int]],
+    containers: Mapping[str, _Container],
+    resource: str,
+    together: LimitRangeBounds,
 ) -> None:
     """Scale all requests of one resource by the same factor, in place, to bring the pod's totals within bounds."""
-    least, most = together.least.get(resource, 0), together.most.get(resource, 0)
-    asked = {
+    least, most = together.minimums.get(resource, 0), together.maximums.get(resource, 0)
+    requested = {
         name: recommended[name].get(resource, 0) if name in recommended else container.requests.get(resource, 0)
         for name, container in containers.items()
     }
-    requests = sum(asked.values())
-    limits = sum(container.limit_for(resource, asked[name]) for name, container in containers.items())
+    requests = sum(requested.values())
+    limits = sum(container.limit_for(resource, requested[name]) for name, container in containers.items())
     if not limits or not requests:
         return
     if requests < least:
@@ -166,4 +180,4 @@ def _fit_together(
 
 
 def _amounts(quantities: JsonObject | None) -> dict[str, int]:
-    return {name: read(name, text) for name, text in (quantities or {}).items() if name in RESOURCES}
+    return {name: parse_amount(name, text) for name, text in (quantities or {}).items() if name in RESOURCES}

@@ -20,70 +20,72 @@ SAMPLES_PER_DAY: Final = 24 * 60
 
 
 @dataclass(frozen=True)
-class MemoryRules:
+class MemoryAggregationConfig:
     """The settings for aggregating memory usage. A container's resource policy can override them."""
 
     interval_s: float = 86_400.0
     """The length of an interval, each of which contributes one peak."""
-    intervals: int = 8
+    interval_count: int = 8
     """A container's history is dropped after this many intervals without a sample."""
-    oom_ratio: float = 1.2
-    """After an OOM kill, the need is assumed to be this multiple of the usage, and at least `oom_bytes` more."""
-    oom_bytes: int = 100 << 20
+    oom_bump_ratio: float = 1.2
+    """After an OOM kill, the need is assumed to be this multiple of the usage, and at least `oom_min_bump_bytes`
+    more.
+    """
+    oom_min_bump_bytes: int = 100 << 20
 
     @property
     def window_s(self) -> float:
-        return self.interval_s * self.intervals
+        return self.interval_s * self.interval_count
 
 
-USUAL: Final = MemoryRules()
+DEFAULT_MEMORY_CONFIG: Final = MemoryAggregationConfig()
 
 
-def memory_rules(policy: JsonObject) -> MemoryRules:
+def parse_memory_config(policy: JsonObject) -> MemoryAggregationConfig:
     """Read the memory settings from a containerPolicies entry. Raises ValueError naming an invalid field."""
     ratio, least = policy.get("oomBumpUpRatio"), policy.get("oomMinBumpUp")
-    if ratio is not None and quantity.milli(ratio) < 1000:
+    if ratio is not None and quantity.parse_milli(ratio) < 1000:
         raise ValueError("oomBumpUpRatio must be greater than or equal to 1.0")
-    if least is not None and quantity.value(least) < 0:
+    if least is not None and quantity.parse_value(least) < 0:
         raise ValueError("oomMinBumpUp must be greater than or equal to 0")
-    return MemoryRules(
-        float(policy.get("memoryAggregationIntervalSeconds") or USUAL.interval_s),
-        int(policy.get("memoryAggregationIntervalCount") or USUAL.intervals),
-        USUAL.oom_ratio if ratio is None else quantity.milli(ratio) / 1000,
-        USUAL.oom_bytes if least is None else quantity.value(least),
+    return MemoryAggregationConfig(
+        float(policy.get("memoryAggregationIntervalSeconds") or DEFAULT_MEMORY_CONFIG.interval_s),
+        int(policy.get("memoryAggregationIntervalCount") or DEFAULT_MEMORY_CONFIG.interval_count),
+        DEFAULT_MEMORY_CONFIG.oom_bump_ratio if ratio is None else quantity.parse_milli(ratio) / 1000,
+        DEFAULT_MEMORY_CONFIG.oom_min_bump_bytes if least is None else quantity.parse_value(least),
     )
 
 
 @dataclass
-class Aggregate:
+class AggregateUsage:
     """The combined usage histograms of all containers with the same name."""
 
     cpu: DecayingHistogram = field(default_factory=lambda: DecayingHistogram(CPU_BUCKETS))
     memory: DecayingHistogram = field(default_factory=lambda: DecayingHistogram(MEMORY_BUCKETS))
-    first_s: float = 0.0
-    """The time of the first CPU sample. `last_s` is the time of the last."""
-    last_s: float = 0.0
-    samples: int = 0
-    rules: MemoryRules = USUAL
+    first_sample_s: float = 0.0
+    """The time of the first CPU sample. `last_sample_s` is the time of the last."""
+    last_sample_s: float = 0.0
+    sample_count: int = 0
+    memory_config: MemoryAggregationConfig = DEFAULT_MEMORY_CONFIG
 
     @property
     def is_empty(self) -> bool:
-        return self.samples == 0
+        return self.sample_count == 0
 
     @property
     def confidence(self) -> float:
         """The amount of history in days, assuming one sample per minute."""
-        return min((self.last_s - self.first_s) / 86_400, self.samples / SAMPLES_PER_DAY)
+        return min((self.last_sample_s - self.first_sample_s) / 86_400, self.sample_count / SAMPLES_PER_DAY)
 
     def add_cpu(self, cores: float, requested_cores: float, at_s: float) -> None:
         self.cpu.add(cores, max(requested_cores, MIN_SAMPLE_WEIGHT), at_s)
-        self.first_s = min(self.first_s or at_s, at_s)
-        self.last_s = max(self.last_s, at_s)
-        self.samples += 1
+        self.first_sample_s = min(self.first_sample_s or at_s, at_s)
+        self.last_sample_s = max(self.last_sample_s, at_s)
+        self.sample_count += 1
 
 
 @dataclass
-class Container:
+class ContainerSampler:
     """The sampling state of one container in one pod."""
 
     cpu_at_s: float = 0.0
@@ -94,15 +96,15 @@ class Container:
     peak_bytes: float = 0.0
     oom_bytes: float = 0.0
 
-    def add_cpu(self, to: Aggregate, cores: float, requested_cores: float, at_s: float) -> bool:
+    def add_cpu(self, aggregate: AggregateUsage, cores: float, requested_cores: float, at_s: float) -> bool:
         """Add a CPU sample. Return False, and ignore it, if it is invalid or no newer than the last one."""
         if at_s <= self.cpu_at_s or not 0 <= cores < math.inf:
             return False
         self.cpu_at_s = at_s
-        to.add_cpu(cores, requested_cores, at_s)
+        aggregate.add_cpu(cores, requested_cores, at_s)
         return True
 
-    def add_memory(self, to: Aggregate, used_bytes: float, at_s: float, *, oom: bool = False) -> bool:
+    def add_memory(self, aggregate: AggregateUsage, used_bytes: float, at_s: float, *, oom: bool = False) -> bool:
         if not 0 <= used_bytes < math.inf or (at_s < self.memory_at_s and not oom):
             return False
         self.memory_at_s = at_s
@@ -113,21 +115,26 @@ class Container:
             if used_bytes <= before:
                 return True
             if before:
-                to.memory.subtract(before, 1.0, self.window_end_s)
+                aggregate.memory.subtract(before, 1.0, self.window_end_s)
         else:
-            intervals = math.floor((at_s - self.window_end_s) / to.rules.interval_s) + 1
-            self.window_end_s += intervals * to.rules.interval_s
+            intervals = math.floor((at_s - self.window_end_s) / aggregate.memory_config.interval_s) + 1
+            self.window_end_s += intervals * aggregate.memory_config.interval_s
             self.peak_bytes = self.oom_bytes = 0.0
-        to.memory.add(used_bytes, 1.0, self.window_end_s)
+        aggregate.memory.add(used_bytes, 1.0, self.window_end_s)
         if oom:
             self.oom_bytes = used_bytes
         else:
             self.peak_bytes = used_bytes
         return True
 
-    def ran_out(self, to: Aggregate, requested_bytes: float, at_s: float) -> bool:
+    def record_oom(self, aggregate: AggregateUsage, requested_bytes: float, at_s: float) -> bool:
         """Record an OOM kill as a sample above the container's peak and request. Return False if it is too old."""
-        if self.memory_at_s and at_s < self.memory_at_s - to.rules.interval_s:
+        if self.memory_at_s and at_s < self.memory_at_s - aggregate.memory_config.interval_s:
             return False
         used = max(requested_bytes, self.peak_bytes)
-        return self.add_memory(to, max(used + to.rules.oom_bytes, used * to.rules.oom_ratio), at_s, oom=True)
+        return self.add_memory(
+            aggregate,
+            max(used + aggregate.memory_config.oom_min_bump_bytes, used * aggregate.memory_config.oom_bump_ratio),
+            at_s,
+            oom=True,
+        )

@@ -10,41 +10,48 @@ from typing import Final
 
 from argosy import logs
 from argosy.client import Resource
-from argosy.control_plane.autoscaler.vertical.update_priority import OBSERVED, UPDATES
+from argosy.control_plane.autoscaler.vertical.update_priority import (
+    OBSERVED_CONTAINERS_ANNOTATION,
+    UPDATES_ANNOTATION,
+)
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.vertical.dry_run")
 
-KEPT: Final = ("labels", "annotations")
-OF_THE_OLD: Final = ("nodeName", "ephemeralContainers")
+COPIED_METADATA_FIELDS: Final = ("labels", "annotations")
+DROPPED_SPEC_FIELDS: Final = ("nodeName", "ephemeralContainers")
 
 
-def anew(pod: JsonObject) -> JsonObject:
+def build_replacement_pod(pod: JsonObject) -> JsonObject:
     """Reconstruct, as far as possible, the pod that this pod's controller would create."""
-    metadata = {key: meta.metadata(pod)[key] for key in KEPT if key in meta.metadata(pod)}
-    notes = {key: text for key, text in meta.annotations(pod).items() if key not in (OBSERVED, UPDATES)}
+    metadata = {key: meta.metadata(pod)[key] for key in COPIED_METADATA_FIELDS if key in meta.metadata(pod)}
+    annotations = {
+        key: text
+        for key, text in meta.annotations(pod).items()
+        if key not in (OBSERVED_CONTAINERS_ANNOTATION, UPDATES_ANNOTATION)
+    }
     return {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {
             **metadata,
-            "annotations": notes,
+            "annotations": annotations,
             "generateName": "vpa-trial-",
             "namespace": meta.namespace(pod),
         },
-        "spec": {key: value for key, value in meta.spec(pod).items() if key not in OF_THE_OLD},
+        "spec": {key: value for key, value in meta.spec(pod).items() if key not in DROPPED_SPEC_FIELDS},
     }
 
 
-async def try_anew(pods: Resource, pod: JsonObject) -> JsonObject | None:
+async def dry_run_replacement(pods: Resource, pod: JsonObject) -> JsonObject | None:
     """Return the pod that would replace this one, or None if the dry run fails.
 
     It can fail because a quota is full or a webhook does not support dry runs.
     """
     try:
-        return await pods.create(anew(pod), namespace=meta.namespace(pod), dry_run=True)
+        return await pods.create(build_replacement_pod(pod), namespace=meta.namespace(pod), dry_run=True)
     except ApiError as error:
         log.debug("dry run of a replacement pod failed", pod=meta.key(pod), error=error.message)
         return None

@@ -11,40 +11,40 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-MAX_EXPONENT: Final = 100
+MAX_DECAY_EXPONENT: Final = 100
 """The most half-lives that a sample may lie after the reference time. Beyond that, the reference time advances."""
 EPSILON: Final = 1e-9
 MAX_CHECKPOINT_WEIGHT: Final = 10_000
 
 
 @dataclass(frozen=True)
-class Buckets:
-    first: float
+class ExponentialBuckets:
+    first_size: float
     """Size of the first bucket."""
-    largest: float
+    max_value: float
     ratio: float = 1.05
 
     @property
     def count(self) -> int:
-        return math.ceil(math.log(self.largest * (self.ratio - 1) / self.first + 1, self.ratio)) + 1
+        return math.ceil(math.log(self.max_value * (self.ratio - 1) / self.first_size + 1, self.ratio)) + 1
 
-    def start(self, bucket: int) -> float:
-        return self.first * (self.ratio**bucket - 1) / (self.ratio - 1)
+    def bucket_start(self, bucket: int) -> float:
+        return self.first_size * (self.ratio**bucket - 1) / (self.ratio - 1)
 
-    def find(self, value: float) -> int:
-        if value < self.first:
+    def find_bucket(self, value: float) -> int:
+        if value < self.first_size:
             return 0
-        bucket = int(math.log(value * (self.ratio - 1) / self.first + 1, self.ratio))
+        bucket = int(math.log(value * (self.ratio - 1) / self.first_size + 1, self.ratio))
         return min(bucket, self.count - 1)
 
 
-CPU_BUCKETS: Final = Buckets(0.01, 1000.0)
-MEMORY_BUCKETS: Final = Buckets(1e7, 1e12)
+CPU_BUCKETS: Final = ExponentialBuckets(0.01, 1000.0)
+MEMORY_BUCKETS: Final = ExponentialBuckets(1e7, 1e12)
 
 
 @dataclass
 class DecayingHistogram:
-    buckets: Buckets
+    buckets: ExponentialBuckets
     half_life_s: float = 86_400.0
     _weights: dict[int, float] = field(default_factory=dict)
     _total: float = 0.0
@@ -55,22 +55,22 @@ class DecayingHistogram:
         return self._total < EPSILON
 
     def add(self, value: float, weight: float, at_s: float) -> None:
-        self._put(self.buckets.find(value), weight * self._growth(at_s))
+        self._put(self.buckets.find_bucket(value), weight * self._growth(at_s))
 
     def subtract(self, value: float, weight: float, at_s: float) -> None:
         """Remove a sample that was added with the same timestamp."""
-        self._put(self.buckets.find(value), -weight * self._growth(at_s))
+        self._put(self.buckets.find_bucket(value), -weight * self._growth(at_s))
 
-    def percentile(self, share: float) -> float:
-        """Return the end of the bucket where the cumulative weight reaches `share`, or 0 without samples."""
+    def percentile(self, fraction: float) -> float:
+        """Return the end of the bucket where the cumulative weight reaches `fraction`, or 0 without samples."""
         if self.is_empty:
             return 0.0
         sum_, last = 0.0, max(self._weights)
         for bucket in sorted(self._weights):
             sum_ += self._weights[bucket]
-            if sum_ >= share * self._total or bucket == last:
+            if sum_ >= fraction * self._total or bucket == last:
                 end = bucket + 1
-                return self.buckets.start(end if end < self.buckets.count else bucket)
+                return self.buckets.bucket_start(end if end < self.buckets.count else bucket)
         raise AssertionError("unreachable")
 
     def checkpoint(self) -> tuple[dict[int, int], float, float]:
@@ -97,7 +97,7 @@ class DecayingHistogram:
         self._reference_s = reference_s
 
     def _growth(self, at_s: float) -> float:
-        if at_s > self._reference_s + self.half_life_s * MAX_EXPONENT or not self._weights:
+        if at_s > self._reference_s + self.half_life_s * MAX_DECAY_EXPONENT or not self._weights:
             self._shift(at_s)
         return float(2.0 ** ((at_s - self._reference_s) / self.half_life_s))
 

@@ -8,39 +8,47 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.control_plane.autoscaler.vertical.capping import REQUESTS_ONLY, fit
-from argosy.control_plane.autoscaler.vertical.recommendation import policy_of, scaled_limits
-from argosy.control_plane.autoscaler.vertical.update_priority import OBSERVED, UPDATES
+from argosy.control_plane.autoscaler.vertical.capping import REQUESTS_ONLY, cap_recommendations
+from argosy.control_plane.autoscaler.vertical.recommendation import get_container_policy, scaled_limits
+from argosy.control_plane.autoscaler.vertical.update_priority import (
+    OBSERVED_CONTAINERS_ANNOTATION,
+    UPDATES_ANNOTATION,
+)
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-ADMITTING: Final = ("Initial", "Recreate", "InPlaceOrRecreate", "InPlace", "Auto")
+WEBHOOK_UPDATE_MODES: Final = ("Initial", "Recreate", "InPlaceOrRecreate", "InPlace", "Auto")
 
 
-def mode_of(autoscaler: JsonObject) -> str:
+def get_update_mode(autoscaler: JsonObject) -> str:
     """Return the VPA's update mode, treating unset and Auto as Recreate."""
     mode = str((meta.spec(autoscaler).get("updatePolicy") or {}).get("updateMode") or "Recreate")
     return "Recreate" if mode == "Auto" else mode
 
 
-def changes(
-    pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]
+def compute_new_resources(
+    pod: JsonObject, autoscaler: JsonObject, limit_ranges: Iterable[JsonObject]
 ) -> dict[int, tuple[JsonObject, JsonObject]]:
-    """Return the new (requests, limits) by container index. `ranges` are the namespace's LimitRanges."""
-    by_name = {item["containerName"]: item for item in fit(pod, autoscaler, ranges)}
+    """Return the new (requests, limits) by container index. `limit_ranges` are the namespace's LimitRanges."""
+    by_name = {item["containerName"]: item for item in cap_recommendations(pod, autoscaler, limit_ranges)}
     result: dict[int, tuple[JsonObject, JsonObject]] = {}
     for index, container in enumerate(meta.spec(pod).get("containers") or []):
         target = by_name.get(container.get("name"), {}).get("target")
         if not target:
             continue
         limits: JsonObject = {}
-        if policy_of(meta.spec(autoscaler), str(container["name"])).get("controlledValues") != REQUESTS_ONLY:
+        if (
+            get_container_policy(meta.spec(autoscaler), str(container["name"])).get("controlledValues")
+            != REQUESTS_ONLY
+        ):
             limits = scaled_limits(container.get("resources") or {}, target)
         result[index] = (target, limits)
     return result
 
 
-def resize(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]) -> JsonObject | None:
+def build_resize_patch(
+    pod: JsonObject, autoscaler: JsonObject, limit_ranges: Iterable[JsonObject]
+) -> JsonObject | None:
     """Return a strategic merge patch for the pod's resize subresource, or None if nothing is recommended."""
     containers = meta.spec(pod).get("containers") or []
     changed = [
@@ -48,23 +56,25 @@ def resize(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]
             "name": containers[index]["name"],
             "resources": {"requests": requests, **({"limits": limits} if limits else {})},
         }
-        for index, (requests, limits) in changes(pod, autoscaler, ranges).items()
+        for index, (requests, limits) in compute_new_resources(pod, autoscaler, limit_ranges).items()
     ]
     return {"metadata": {"uid": meta.uid(pod)}, "spec": {"containers": changed}} if changed else None
 
 
-def patch(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject] = ()) -> list[JsonObject]:
+def build_admission_patch(
+    pod: JsonObject, autoscaler: JsonObject, limit_ranges: Iterable[JsonObject] = ()
+) -> list[JsonObject]:
     """Return the JSON patch operations for a new pod, or none if the VPA only recommends.
 
     The container names are annotated even without a recommendation, so that the updater ignores containers injected
     later.
     """
-    if mode_of(autoscaler) not in ADMITTING:
+    if get_update_mode(autoscaler) not in WEBHOOK_UPDATE_MODES:
         return []
     operations: list[JsonObject] = []
     notes: list[str] = []
     containers: list[JsonObject] = meta.spec(pod).get("containers") or []
-    for index, (target, limits) in changes(pod, autoscaler, ranges).items():
+    for index, (target, limits) in compute_new_resources(pod, autoscaler, limit_ranges).items():
         resources = containers[index].get("resources") or {}
         new = {**resources, "requests": {**(resources.get("requests") or {}), **target}}
         if limits:
@@ -72,9 +82,9 @@ def patch(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject] 
         operations.append({"op": "add", "path": f"/spec/containers/{index}/resources", "value": new})
         changed = [f"{name} request" for name in sorted(target)] + [f"{name} limit" for name in sorted(limits)]
         notes.append(f"container {index}: {', '.join(changed)}")
-    annotations = {OBSERVED: ", ".join(str(item.get("name")) for item in containers)}
+    annotations = {OBSERVED_CONTAINERS_ANNOTATION: ", ".join(str(item.get("name")) for item in containers)}
     if notes:
-        annotations[UPDATES] = f"Pod resources updated by {meta.name(autoscaler)}: {'; '.join(notes)}"
+        annotations[UPDATES_ANNOTATION] = f"Pod resources updated by {meta.name(autoscaler)}: {'; '.join(notes)}"
     return [*_annotate(pod, annotations), *operations]
 
 

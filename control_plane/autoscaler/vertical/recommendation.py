@@ -10,30 +10,32 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.autoscaler.vertical.container_usage import Aggregate
+from argosy.control_plane.autoscaler.vertical.container_usage import AggregateUsage
 from argosy.objects import quantity
 from argosy.objects.types import JsonObject
 
 CPU: Final = "cpu"
 MEMORY: Final = "memory"
 RESOURCES: Final = (CPU, MEMORY)
-ALL_CONTAINERS: Final = "*"
+ALL_CONTAINERS_WILDCARD: Final = "*"
 
 
-def read(resource: str, text: object) -> int:
+def parse_amount(resource: str, text: object) -> int:
     """Parse a quantity into millicores or bytes. Raises QuantityError if it is invalid."""
-    return quantity.milli(text) if resource == CPU else quantity.value(text)
+    return quantity.parse_milli(text) if resource == CPU else quantity.parse_value(text)
 
 
 def format_amount(resource: str, amount: int, *like: object) -> str:
     """Format an amount, reusing an equal value from `like`, or else the notation of the first (such as 200Mi)."""
     texts = [text for text in like if text is not None]
     for text in texts:
-        if read(resource, text) == amount:
+        if parse_amount(resource, text) == amount:
             return str(text)
     if resource == CPU:
-        return quantity.of_milli(amount)
-    return quantity.of_bytes(amount) if texts and str(texts[0]).endswith("i") else quantity.canonical(str(amount))
+        return quantity.format_milli(amount)
+    return (
+        quantity.format_bytes(amount) if texts and str(texts[0]).endswith("i") else quantity.canonicalize(str(amount))
+    )
 
 
 @dataclass(frozen=True)
@@ -49,38 +51,38 @@ class RecommendationSettings:
 
 
 @dataclass(frozen=True)
-class Amounts:
+class ResourceAmounts:
     cpu_milli: int
     memory_bytes: int
 
-    def quantities(self) -> JsonObject:
-        return {name: format_amount(name, self.of(name)) for name in RESOURCES}
+    def to_quantities(self) -> JsonObject:
+        return {name: format_amount(name, self.get_amount(name)) for name in RESOURCES}
 
-    def of(self, resource: str) -> int:
+    def get_amount(self, resource: str) -> int:
         """Return the amount of a resource, in millicores or bytes."""
         return self.cpu_milli if resource == CPU else self.memory_bytes
 
 
 @dataclass(frozen=True)
 class Recommendation:
-    lower: Amounts
-    target: Amounts
-    upper: Amounts
+    lower: ResourceAmounts
+    target: ResourceAmounts
+    upper: ResourceAmounts
 
 
-def recommend(
-    aggregate: Aggregate, containers: int, settings: RecommendationSettings = RecommendationSettings()
+def compute_recommendation(
+    aggregate: AggregateUsage, containers: int, settings: RecommendationSettings = RecommendationSettings()
 ) -> Recommendation:
     """Compute the recommendation for one of a pod's `containers` containers. `aggregate` must not be empty."""
     confidence = max(aggregate.confidence, 1e-9)
     share = 1.0 / max(1, containers)
     least = (settings.pod_min_cpu_milli * share, settings.pod_min_memory_mib * (1 << 20) * share)
 
-    def amounts(percentile: float, multiplier: float) -> Amounts:
+    def amounts(percentile: float, multiplier: float) -> ResourceAmounts:
         factor = (1 + settings.safety_margin) * multiplier
         cpu = aggregate.cpu.percentile(percentile) * 1000 * factor
         memory = aggregate.memory.percentile(percentile) * factor
-        return Amounts(math.ceil(max(cpu, least[0])), math.ceil(max(memory, least[1])))
+        return ResourceAmounts(math.ceil(max(cpu, least[0])), math.ceil(max(memory, least[1])))
 
     # With little history the bounds are wide. After a minute they are about 1/6 and 1,400 times their percentiles;
     # after a week they are close to them.
@@ -91,10 +93,10 @@ def recommend(
     )
 
 
-def policy_of(autoscaler_spec: JsonObject, container: str) -> JsonObject:
+def get_container_policy(autoscaler_spec: JsonObject, container: str) -> JsonObject:
     """Return the resource policy for a container: its own, or else the `*` policy."""
     policies = (autoscaler_spec.get("resourcePolicy") or {}).get("containerPolicies") or []
-    for name in (container, ALL_CONTAINERS):
+    for name in (container, ALL_CONTAINERS_WILDCARD):
         for policy in policies:
             if policy.get("containerName") == name:
                 return dict(policy)
@@ -107,38 +109,40 @@ def controlled_resources(policy: JsonObject) -> tuple[str, ...]:
     return RESOURCES if listed is None else tuple(name for name in RESOURCES if name in listed)
 
 
-def cap(amounts: Amounts, policy: JsonObject) -> JsonObject:
+def cap_to_policy(amounts: ResourceAmounts, policy: JsonObject) -> JsonObject:
     """Return the controlled resources as quantities, clamped to minAllowed and maxAllowed."""
     return {name: text for name, text in _bounds(amounts, policy).items() if name in controlled_resources(policy)}
 
 
-def _bounds(amounts: Amounts, policy: JsonObject) -> JsonObject:
-    return {name: _within(name, amounts.of(name), policy) for name in RESOURCES}
+def _bounds(amounts: ResourceAmounts, policy: JsonObject) -> JsonObject:
+    return {name: _within(name, amounts.get_amount(name), policy) for name in RESOURCES}
 
 
 def _within(name: str, amount: int, policy: JsonObject) -> str:
     least, most = (policy.get("minAllowed") or {}).get(name), (policy.get("maxAllowed") or {}).get(name)
     if least is not None:
-        amount = max(amount, read(name, least))
+        amount = max(amount, parse_amount(name, least))
     if most is not None:
-        amount = min(amount, read(name, most))
+        amount = min(amount, parse_amount(name, most))
     return format_amount(
-        name, amount, *(text for text in (least, most) if text is not None and read(name, text) == amount)
+        name, amount, *(text for text in (least, most) if text is not None and parse_amount(name, text) == amount)
     )
 
 
-def container_recommendation(name: str, found: Recommendation, spec: JsonObject) -> JsonObject | None:
+def build_container_recommendation(name: str, found: Recommendation, spec: JsonObject) -> JsonObject | None:
     """Return a status.recommendation.containerRecommendations entry, or None if the container's mode is Off."""
-    policy = policy_of(spec, name)
+    policy = get_container_policy(spec, name)
     if policy.get("mode") == "Off":
         return None
-    uncapped = {key: text for key, text in found.target.quantities().items() if key in controlled_resources(policy)}
+    uncapped = {
+        key: text for key, text in found.target.to_quantities().items() if key in controlled_resources(policy)
+    }
     return {
         "containerName": name,
-        "lowerBound": cap(found.lower, policy),
-        "target": cap(found.target, policy),
+        "lowerBound": cap_to_policy(found.lower, policy),
+        "target": cap_to_policy(found.target, policy),
         "uncappedTarget": uncapped,
-        "upperBound": cap(found.upper, policy),
+        "upperBound": cap_to_policy(found.upper, policy),
     }
 
 
@@ -151,9 +155,11 @@ def scaled_limits(resources: JsonObject, new_requests: Mapping[str, str]) -> Jso
         if limit is None:
             continue
         request = requests.get(name, limit)
-        before = read(name, request)
+        before = parse_amount(name, request)
         if before <= 0:
             continue
         # Round down, so that a limit within a LimitRange stays within it.
-        result[name] = format_amount(name, read(name, limit) * read(name, text) // before, limit, text)
+        result[name] = format_amount(
+            name, parse_amount(name, limit) * parse_amount(name, text) // before, limit, text
+        )
     return result

@@ -13,18 +13,22 @@ from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.metrics_client import RESOURCE_METRICS
 from argosy.control_plane.autoscaler.status_writer import write_status
-from argosy.control_plane.autoscaler.target_ref import UnknownKind
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.control_plane.autoscaler.vertical import vpa_crds
-from argosy.control_plane.autoscaler.vertical.container_usage import Aggregate, memory_rules
-from argosy.control_plane.autoscaler.vertical.recommendation import container_recommendation, policy_of, recommend
-from argosy.control_plane.autoscaler.vertical.target_selectors import selector_of
+from argosy.control_plane.autoscaler.vertical.container_usage import AggregateUsage, parse_memory_config
+from argosy.control_plane.autoscaler.vertical.recommendation import (
+    build_container_recommendation,
+    compute_recommendation,
+    get_container_policy,
+)
+from argosy.control_plane.autoscaler.vertical.target_selectors import fetch_target_selector
 from argosy.control_plane.autoscaler.vertical.usage_model import (
     UsageModel,
+    build_checkpoint_status,
+    check_pod_metrics,
     checkpoint_name,
-    checkpoint_status,
-    complaint,
-    matching,
-    restore,
+    filter_live_pods,
+    restore_checkpoint,
 )
 from argosy.controller import LABEL_INDEX, Context, Controller, Loop, ResourceName, by_labels
 from argosy.lookup.pod_lookup import select_pods
@@ -36,19 +40,19 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.vertical.recommender")
 
-AUTOSCALERS: Final = ResourceName(vpa_crds.GROUP, vpa_crds.VERSION, "verticalpodautoscalers")
-CHECKPOINTS: Final = ResourceName(vpa_crds.GROUP, vpa_crds.VERSION, "verticalpodautoscalercheckpoints")
+VERTICAL_POD_AUTOSCALERS: Final = ResourceName(vpa_crds.GROUP, vpa_crds.VERSION, "verticalpodautoscalers")
+VPA_CHECKPOINTS: Final = ResourceName(vpa_crds.GROUP, vpa_crds.VERSION, "verticalpodautoscalercheckpoints")
 
-COLLECT_S: Final = 600.0
-NAME: Final = "default"
+CHECKPOINT_GC_INTERVAL_S: Final = 600.0
+RECOMMENDER_NAME: Final = "default"
 """The name of this recommender. VPAs that name a different one are ignored."""
-UNMEASURED: Final = "MetricsMissing"
+METRICS_MISSING_CONDITION: Final = "MetricsMissing"
 """The condition set on a VPA whose pods have missing or invalid metrics."""
 
 
 def _is_ours(autoscaler: JsonObject) -> bool:
-    named = meta.spec(autoscaler).get("recommenders") or [{"name": NAME}]
-    return not meta.is_deleting(autoscaler) and named[0].get("name") == NAME
+    named = meta.spec(autoscaler).get("recommenders") or [{"name": RECOMMENDER_NAME}]
+    return not meta.is_deleting(autoscaler) and named[0].get("name") == RECOMMENDER_NAME
 
 
 def _check(spec: JsonObject) -> None:
@@ -57,17 +61,17 @@ def _check(spec: JsonObject) -> None:
     if any("startupBoost" in each for each in (spec, *policies)):
         raise ValueError("startupBoost is not supported")
     for policy in policies:
-        memory_rules(policy)
+        parse_memory_config(policy)
 
 
 class Recommender(Controller[Config]):
     name = "vpa-recommender"
-    watches = (AUTOSCALERS, PODS)
-    writes = (AUTOSCALERS, CHECKPOINTS)
+    watches = (VERTICAL_POD_AUTOSCALERS, PODS)
+    writes = (VERTICAL_POD_AUTOSCALERS, VPA_CHECKPOINTS)
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
-        self._autoscalers = self.informer(AUTOSCALERS)
+        self._autoscalers = self.informer(VERTICAL_POD_AUTOSCALERS)
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
         self._model = UsageModel()
@@ -91,28 +95,28 @@ class Recommender(Controller[Config]):
 
     async def _round(self) -> None:
         autoscalers = {meta.key(item): item for item in self._autoscalers.list() if _is_ours(item)}
-        self._model.forget_autoscalers(set(autoscalers))
+        self._model.retain_autoscalers(set(autoscalers))
         self._restored &= set(autoscalers)
         measured = await self._measurements(autoscalers)
         seen: set[str] = set()
         for key, autoscaler in autoscalers.items():
             try:
-                await self._one(key, autoscaler, measured, seen)
+                await self._update_vpa(key, autoscaler, measured, seen)
             except ApiError as error:
                 # One VPA's failure must not leave the others without recommendations.
                 log.warning("cannot update the VPA's recommendation", autoscaler=key, error=error.message)
-        self._model.forget_pods(seen)
-        if self.host.clock.monotonic() >= self._collected_s + COLLECT_S:
+        self._model.retain_pods(seen)
+        if self.host.clock.monotonic() >= self._collected_s + CHECKPOINT_GC_INTERVAL_S:
             self._collected_s = self.host.clock.monotonic()
-            await self._collect()
+            await self._delete_orphaned_checkpoints()
 
-    async def _collect(self) -> None:
+    async def _delete_orphaned_checkpoints(self) -> None:
         """Delete the checkpoints of deleted VPAs. Those written by other recommenders have no owner reference."""
         try:
-            for checkpoint in (await self.reader(CHECKPOINTS).list()).items:
+            for checkpoint in (await self.reader(VPA_CHECKPOINTS).list()).items:
                 space = meta.namespace(checkpoint)
                 if self._autoscalers.get(f"{space}/{meta.spec(checkpoint).get('vpaObjectName')}") is None:
-                    await self.writer(CHECKPOINTS).delete(meta.name(checkpoint), namespace=space)
+                    await self.writer(VPA_CHECKPOINTS).delete(meta.name(checkpoint), namespace=space)
         except ApiError as error:
             log.warning("cannot delete old checkpoints, will retry", error=error.message)
 
@@ -129,37 +133,43 @@ class Recommender(Controller[Config]):
             result.update((meta.key(item), item) for item in found.items)
         return result
 
-    async def _one(self, key: str, autoscaler: JsonObject, measured: dict[str, JsonObject], seen: set[str]) -> None:
+    async def _update_vpa(
+        self, key: str, autoscaler: JsonObject, measured: dict[str, JsonObject], seen: set[str]
+    ) -> None:
         if key not in self._restored:
             await self._restore(key, autoscaler)
         status = meta.status(autoscaler)
         current = list(status.get("conditions") or ())
         spec = meta.spec(autoscaler)
         try:
-            self._model.follow(key, lambda name: memory_rules(policy_of(spec, name)), self.host.clock.now())
+            self._model.apply_memory_config(
+                key, lambda name: parse_memory_config(get_container_policy(spec, name)), self.host.clock.now()
+            )
             _check(spec)
-            selector = await selector_of(self._client, autoscaler)
-        except (UnknownKind, ValueError) as error:
-            current = self._say(current, "ConfigUnsupported", True, str(error))
-            await write_status(self.writer(AUTOSCALERS), autoscaler, {**status, "conditions": current})
+            selector = await fetch_target_selector(self._client, autoscaler)
+        except (TargetLookupError, ValueError) as error:
+            current = self._set_condition(current, "ConfigUnsupported", True, str(error))
+            await write_status(self.writer(VERTICAL_POD_AUTOSCALERS), autoscaler, {**status, "conditions": current})
             return
-        current = conditions.without(current, "ConfigUnsupported")
-        pods = matching(select_pods(self._pods, meta.namespace(autoscaler), selector))
+        current = conditions.without_condition(current, "ConfigUnsupported")
+        pods = filter_live_pods(select_pods(self._pods, meta.namespace(autoscaler), selector))
         problem = self._observe(key, pods, measured) or self._unmeasured.get(meta.namespace(autoscaler), "")
         seen.update(meta.uid(pod) for pod in pods)
-        current = self._say(current, "NoPodsMatched", not pods, "" if pods else "No pods match this VPA object")
-        current = self._complain(autoscaler, current, problem)
-        names = self._model.containers_of(key)
+        current = self._set_condition(
+            current, "NoPodsMatched", not pods, "" if pods else "No pods match this VPA object"
+        )
+        current = self._set_metrics_condition(autoscaler, current, problem)
+        names = self._model.sampled_container_names(key)
         found = [
             item for name in names if (item := self._recommendation(key, name, len(names), autoscaler)) is not None
         ]
-        current = self._say(current, "RecommendationProvided", bool(found), "")
+        current = self._set_condition(current, "RecommendationProvided", bool(found), "")
         new: JsonObject = {"conditions": current}
         if found:
             new["recommendation"] = {"containerRecommendations": found}
         elif "recommendation" in status:
             new["recommendation"] = status["recommendation"]
-        await write_status(self.writer(AUTOSCALERS), autoscaler, new)
+        await write_status(self.writer(VERTICAL_POD_AUTOSCALERS), autoscaler, new)
         for name in names:
             await self._save(autoscaler, name)
 
@@ -168,31 +178,33 @@ class Recommender(Controller[Config]):
         problem = ""
         now_s = self.host.clock.now()
         for pod in pods:
-            self._model.observe_ends(key, pod)
+            self._model.record_oom_kills(key, pod)
             found = measured.get(meta.key(pod))
             if found is None:
                 continue
-            wrong = complaint(found, now_s, self.config.metrics_max_age)
+            wrong = check_pod_metrics(found, now_s, self.config.metrics_max_age)
             if wrong:
                 problem = problem or f"the metrics of pod {meta.name(pod)} are ignored: {wrong}"
             else:
-                self._model.observe(key, pod, found)
+                self._model.record_metrics(key, pod, found)
         return problem
 
-    def _complain(self, autoscaler: JsonObject, current: list[JsonObject], problem: str) -> list[JsonObject]:
+    def _set_metrics_condition(
+        self, autoscaler: JsonObject, current: list[JsonObject], problem: str
+    ) -> list[JsonObject]:
         if not problem:
-            return conditions.without(current, UNMEASURED)
+            return conditions.without_condition(current, METRICS_MISSING_CONDITION)
         now = rfc3339(self.host.clock.now())
-        condition = conditions.make(UNMEASURED, True, now, "FailedGetResourceMetric", problem)
-        if not conditions.same(conditions.get(autoscaler, UNMEASURED), condition):
+        condition = conditions.new_condition(METRICS_MISSING_CONDITION, True, now, "FailedGetResourceMetric", problem)
+        if not conditions.is_same_condition(conditions.get(autoscaler, METRICS_MISSING_CONDITION), condition):
             self.events.event(autoscaler, "Warning", "FailedGetResourceMetric", problem)
         return conditions.with_condition(current, condition)
 
     def _recommendation(self, key: str, name: str, containers: int, autoscaler: JsonObject) -> JsonObject | None:
-        found = recommend(self._model.aggregate(key, name), containers)
-        return container_recommendation(name, found, meta.spec(autoscaler))
+        found = compute_recommendation(self._model.get_aggregate(key, name), containers)
+        return build_container_recommendation(name, found, meta.spec(autoscaler))
 
-    def _say(self, current: list[JsonObject], type_: str, status: bool, message: str) -> list[JsonObject]:
+    def _set_condition(self, current: list[JsonObject], type_: str, status: bool, message: str) -> list[JsonObject]:
         if (
             not status
             and conditions.get({"status": {"conditions": current}}, type_) is None
@@ -200,19 +212,19 @@ class Recommender(Controller[Config]):
         ):
             return current
         reason = "NoPodsMatched" if type_ == "NoPodsMatched" and status else ""
-        condition = conditions.make(type_, status, rfc3339(self.host.clock.now()), reason, message)
+        condition = conditions.new_condition(type_, status, rfc3339(self.host.clock.now()), reason, message)
         return conditions.with_condition(current, condition)
 
     async def _restore(self, key: str, autoscaler: JsonObject) -> None:
         """Load the VPA's history from its checkpoints. Raises ApiError if they cannot be listed."""
-        found = await self.reader(CHECKPOINTS).list(namespace=meta.namespace(autoscaler))
+        found = await self.reader(VPA_CHECKPOINTS).list(namespace=meta.namespace(autoscaler))
         for checkpoint in found.items:
             spec = meta.spec(checkpoint)
             if spec.get("vpaObjectName") != meta.name(autoscaler):
                 continue
-            aggregate = Aggregate()
+            aggregate = AggregateUsage()
             try:
-                restore(aggregate, meta.status(checkpoint))
+                restore_checkpoint(aggregate, meta.status(checkpoint))
             except (ValueError, KeyError, TypeError, AttributeError) as error:
                 log.warning("a checkpoint cannot be used", checkpoint=meta.key(checkpoint), error=error)
                 continue
@@ -220,7 +232,9 @@ class Recommender(Controller[Config]):
         self._restored.add(key)
 
     async def _save(self, autoscaler: JsonObject, container: str) -> None:
-        status = checkpoint_status(self._model.aggregate(meta.key(autoscaler), container), self.host.clock.now())
+        status = build_checkpoint_status(
+            self._model.get_aggregate(meta.key(autoscaler), container), self.host.clock.now()
+        )
         name = checkpoint_name(meta.name(autoscaler), container)
         owner = {
             "apiVersion": f"{vpa_crds.GROUP}/{vpa_crds.VERSION}",
@@ -234,7 +248,7 @@ class Recommender(Controller[Config]):
             "metadata": {"name": name, "namespace": meta.namespace(autoscaler), "ownerReferences": [owner]},
             "spec": {"vpaObjectName": meta.name(autoscaler), "containerName": container},
         }
-        resource = self.writer(CHECKPOINTS)
+        resource = self.writer(VPA_CHECKPOINTS)
         try:
             checkpoint = await resource.get(name, namespace=meta.namespace(autoscaler))
         except ApiError as error:

@@ -11,26 +11,26 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from argosy.control_plane.autoscaler.vertical.recommendation import RESOURCES, read
+from argosy.control_plane.autoscaler.vertical.recommendation import RESOURCES, parse_amount
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import DEFERRED, RESIZE_IN_PROGRESS, RESIZE_PENDING
+from argosy.scheduling.resources import RESIZE_DEFERRED, RESIZE_IN_PROGRESS, RESIZE_PENDING
 
-LIFETIME_S: Final = 12 * 3600.0
+MIN_POD_AGE_S: Final = 12 * 3600.0
 """The age below which a pod within its recommended bounds is not updated."""
-SIGNIFICANT_CHANGE: Final = 0.1
-QUICK_OOM_S: Final = 600.0
-DEFERRED_S: Final = 300.0
+MIN_RELATIVE_CHANGE: Final = 0.1
+QUICK_OOM_THRESHOLD_S: Final = 600.0
+RESIZE_DEFERRED_TIMEOUT_S: Final = 300.0
 """How long a node may defer a resize before the pod is evicted instead."""
-IN_PROGRESS_S: Final = 3600.0
-OBSERVED: Final = "vpaObservedContainers"
+RESIZE_IN_PROGRESS_TIMEOUT_S: Final = 3600.0
+OBSERVED_CONTAINERS_ANNOTATION: Final = "vpaObservedContainers"
 """The annotation that lists the containers a pod had when the webhook saw it."""
-UPDATES: Final = "vpaUpdates"
+UPDATES_ANNOTATION: Final = "vpaUpdates"
 """The annotation that describes what the webhook changed."""
 
 
-class InPlace(Enum):
+class InPlaceAction(Enum):
     """The next action for a pod that needs an update and may be resized in place."""
 
     RESIZE = "resize"
@@ -38,27 +38,35 @@ class InPlace(Enum):
     EVICT = "evict"
 
 
-def in_place(pod: JsonObject, now_s: float, *, disruptable: bool, is_only: bool = False) -> InPlace:
+def choose_in_place_action(
+    pod: JsonObject, now_s: float, *, disruptable: bool, never_evict: bool = False
+) -> InPlaceAction:
     """Choose the next action for an in-place update (upstream `CanInPlaceUpdate`).
 
-    `disruptable` means that the workload can spare the pod for a while. `is_only` is the InPlace mode, which waits
-    indefinitely; there EVICT means that the resize is infeasible.
+    `disruptable` means that the workload can spare the pod for a while. `never_evict` is the InPlace mode, which
+    waits indefinitely; there EVICT means that the resize is infeasible.
     """
     pending, progress = conditions.get(pod, RESIZE_PENDING), conditions.get(pod, RESIZE_IN_PROGRESS)
     if meta.status(pod).get("phase") == "Pending" or not disruptable:
-        return InPlace.WAIT
+        return InPlaceAction.WAIT
     if pending is not None:
-        late = pending.get("reason") != DEFERRED or (not is_only and _since(pending, now_s) > DEFERRED_S)
-        return InPlace.EVICT if late else InPlace.WAIT
-    if progress is not None and is_only:
-        return InPlace.WAIT
+        late = pending.get("reason") != RESIZE_DEFERRED or (
+            not never_evict and _since(pending, now_s) > RESIZE_DEFERRED_TIMEOUT_S
+        )
+        return InPlaceAction.EVICT if late else InPlaceAction.WAIT
+    if progress is not None and never_evict:
+        return InPlaceAction.WAIT
     if progress is not None:
         failed = bool(progress.get("reason") or progress.get("message"))
-        return InPlace.EVICT if failed or _since(progress, now_s) > IN_PROGRESS_S else InPlace.WAIT
-    return InPlace.RESIZE
+        return (
+            InPlaceAction.EVICT
+            if failed or _since(progress, now_s) > RESIZE_IN_PROGRESS_TIMEOUT_S
+            else InPlaceAction.WAIT
+        )
+    return InPlaceAction.RESIZE
 
 
-def is_disruptive(pod: JsonObject) -> bool:
+def is_resize_disruptive(pod: JsonObject) -> bool:
     """Return whether a resize may restart one of the pod's containers."""
     containers = meta.spec(pod).get("containers") or ()
     policies = [policy for container in containers for policy in container.get("resizePolicy") or ()]
@@ -73,26 +81,26 @@ def _since(condition: JsonObject, now_s: float) -> float:
 
 
 @dataclass(frozen=True)
-class Priority:
-    outside: bool
+class UpdatePriority:
+    is_outside_bounds: bool
     """True if any request is outside the recommended bounds."""
-    grows: bool
+    needs_scale_up: bool
     """True if any request is below its target."""
-    change: float
+    relative_change: float
     """The sum, over resources, of the relative difference between request and target."""
 
     @property
-    def rank(self) -> tuple[bool, float]:
+    def sort_key(self) -> tuple[bool, float]:
         """The sort key, in descending order. Pods that need more resources come first."""
-        return (self.grows, self.change)
+        return (self.needs_scale_up, self.relative_change)
 
 
-def priority(pod: JsonObject, recommendations: Sequence[JsonObject]) -> Priority:
+def compute_update_priority(pod: JsonObject, recommendations: Sequence[JsonObject]) -> UpdatePriority:
     """Compute a pod's update priority from `recommendations` that are already capped for it.
 
     Containers injected after the webhook ran are ignored, because a recreated pod would get them unchanged.
     """
-    observed = meta.annotations(pod).get(OBSERVED)
+    observed = meta.annotations(pod).get(OBSERVED_CONTAINERS_ANNOTATION)
     by_name = {
         item["containerName"]: item
         for item in recommendations
@@ -121,10 +129,12 @@ def priority(pod: JsonObject, recommendations: Sequence[JsonObject]) -> Priority
             if not now or (lower and now < _amount(name, lower)) or (upper and now > _amount(name, upper)):
                 outside = True
     change = sum(abs(wanted[name] - requested[name]) / max(requested[name], 1) for name in wanted)
-    return Priority(outside, grows, change)
+    return UpdatePriority(outside, grows, change)
 
 
-def is_permitted(pod: JsonObject, recommendations: Sequence[JsonObject], requirements: Sequence[JsonObject]) -> bool:
+def meets_eviction_requirements(
+    pod: JsonObject, recommendations: Sequence[JsonObject], requirements: Sequence[JsonObject]
+) -> bool:
     """Return whether some container meets every evictionRequirement, each for at least one of its resources."""
     by_name = {item["containerName"]: item.get("target") or {} for item in recommendations}
 
@@ -146,14 +156,16 @@ def is_permitted(pod: JsonObject, recommendations: Sequence[JsonObject], require
     return False
 
 
-def should_update(pod: JsonObject, found: Priority, now_s: float, quick_oom_s: float = QUICK_OOM_S) -> bool:
+def should_update(
+    pod: JsonObject, found: UpdatePriority, now_s: float, quick_oom_s: float = QUICK_OOM_THRESHOLD_S
+) -> bool:
     """Return whether the pod should be updated now. `quick_oom_s` is evictAfterOOMSeconds."""
     started = meta.status(pod).get("startTime")
-    if not started or found.change <= 0:
+    if not started or found.relative_change <= 0:
         return False
-    if found.outside or _ran_out_quickly(pod, quick_oom_s):
+    if found.is_outside_bounds or _ran_out_quickly(pod, quick_oom_s):
         return True
-    return now_s >= parse_rfc3339(started) + LIFETIME_S and found.change >= SIGNIFICANT_CHANGE
+    return now_s >= parse_rfc3339(started) + MIN_POD_AGE_S and found.relative_change >= MIN_RELATIVE_CHANGE
 
 
 def _ran_out_quickly(pod: JsonObject, quick_s: float) -> bool:
@@ -167,20 +179,22 @@ def _ran_out_quickly(pod: JsonObject, quick_s: float) -> bool:
     return False
 
 
-def evictable(replicas: int, running: int, evicted: int, tolerance: float = 0.5, least: int = 2) -> int:
+def count_evictable_pods(
+    replicas: int, running: int, evicted: int, tolerance: float = 0.5, min_replicas: int = 2
+) -> int:
     """Return how many more of a workload's pods may be evicted now.
 
     `replicas` is the desired count, `running` the number available, and `evicted` the number already evicted in this
-    round. Nothing is evicted while fewer than `least` are running, so a single replica is evicted only if `least` is
-    1.
+    round. Nothing is evicted while fewer than `min_replicas` are running, so a single replica is evicted only if
+    `min_replicas` is 1.
     """
-    if running < least:
+    if running < min_replicas:
         return 0
     allowed = int(replicas * tolerance) or (1 if running == replicas else 0)
     return max(0, running - (replicas - allowed) - evicted)
 
 
-def amounts(autoscaler: JsonObject) -> dict[tuple[str, str], int]:
+def get_recommended_targets(autoscaler: JsonObject) -> dict[tuple[str, str], int]:
     """Return the recommended targets by (container, resource)."""
     recommended = (meta.status(autoscaler).get("recommendation") or {}).get("containerRecommendations") or ()
     return {
@@ -192,4 +206,4 @@ def amounts(autoscaler: JsonObject) -> dict[tuple[str, str], int]:
 
 
 def _amount(name: str, text: object) -> int:
-    return 0 if text is None else read(name, text)
+    return 0 if text is None else parse_amount(name, text)

@@ -12,25 +12,33 @@ from argosy import logs
 from argosy.client import PatchType
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.status_writer import write_conditions
-from argosy.control_plane.autoscaler.target_ref import UnknownKind, resource_of
-from argosy.control_plane.autoscaler.vertical.admission_controller import why_not_admitting
-from argosy.control_plane.autoscaler.vertical.capping import fit
-from argosy.control_plane.autoscaler.vertical.dry_run import try_anew
-from argosy.control_plane.autoscaler.vertical.pod_patch import ADMITTING, mode_of, resize
-from argosy.control_plane.autoscaler.vertical.recommender import AUTOSCALERS
-from argosy.control_plane.autoscaler.vertical.target_selectors import by_age, selector_of, target_of
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
+from argosy.control_plane.autoscaler.vertical.admission_controller import check_webhook_lease
+from argosy.control_plane.autoscaler.vertical.capping import cap_recommendations
+from argosy.control_plane.autoscaler.vertical.dry_run import dry_run_replacement
+from argosy.control_plane.autoscaler.vertical.pod_patch import (
+    WEBHOOK_UPDATE_MODES,
+    build_resize_patch,
+    get_update_mode,
+)
+from argosy.control_plane.autoscaler.vertical.recommender import VERTICAL_POD_AUTOSCALERS
+from argosy.control_plane.autoscaler.vertical.target_selectors import (
+    fetch_target_selector,
+    get_target_ref,
+    sort_oldest_first,
+)
 from argosy.control_plane.autoscaler.vertical.update_priority import (
-    QUICK_OOM_S,
-    InPlace,
-    amounts,
-    evictable,
-    in_place,
-    is_disruptive,
-    is_permitted,
-    priority,
+    QUICK_OOM_THRESHOLD_S,
+    InPlaceAction,
+    choose_in_place_action,
+    compute_update_priority,
+    count_evictable_pods,
+    get_recommended_targets,
+    is_resize_disruptive,
+    meets_eviction_requirements,
     should_update,
 )
-from argosy.control_plane.autoscaler.vertical.usage_model import matching
+from argosy.control_plane.autoscaler.vertical.usage_model import filter_live_pods
 from argosy.controller import LABEL_INDEX, Context, Controller, Loop, by_labels
 from argosy.lookup.pod_lookup import select_pods
 from argosy.lookup.resource_names import LIMIT_RANGES, PODS
@@ -41,28 +49,30 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.vertical.updater")
 
-IN_PLACE = "InPlaceOrRecreate"
-ONLY_IN_PLACE = "InPlace"
-CHANGING = ("Recreate", IN_PLACE, ONLY_IN_PLACE)
-RESIZED = "vpaInPlaceUpdated"
+IN_PLACE_OR_RECREATE_MODE = "InPlaceOrRecreate"
+IN_PLACE_MODE = "InPlace"
+UPDATING_MODES = ("Recreate", IN_PLACE_OR_RECREATE_MODE, IN_PLACE_MODE)
+RESIZED_ANNOTATION = "vpaInPlaceUpdated"
 """The annotation on pods that the updater has resized in place."""
-HELD = "UpdatesHeld"
+UPDATES_HELD_CONDITION = "UpdatesHeld"
 """The condition set on a VPA whose pods are not being updated, even if they are far from the recommendation."""
-HOLDS = "pods are not evicted or resized, because new pods would not get the recommendation"
-UNCHANGED = "a dry run shows that the admission webhook is not called, or that its changes are reverted"
+UPDATES_HELD_MESSAGE = "pods are not evicted or resized, because new pods would not get the recommendation"
+WEBHOOK_INEFFECTIVE_MESSAGE = (
+    "a dry run shows that the admission webhook is not called, or that its changes are reverted"
+)
 
 
 class Updater(Controller[Config]):
     name = "vpa-updater"
-    watches = (AUTOSCALERS, PODS, LIMIT_RANGES)
-    writes = (PODS, AUTOSCALERS)
+    watches = (VERTICAL_POD_AUTOSCALERS, PODS, LIMIT_RANGES)
+    writes = (PODS, VERTICAL_POD_AUTOSCALERS)
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
-        self._autoscalers = self.informer(AUTOSCALERS)
+        self._autoscalers = self.informer(VERTICAL_POD_AUTOSCALERS)
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
-        self._too_much: dict[str, dict[tuple[str, str], int]] = {}
+        self._infeasible: dict[str, dict[tuple[str, str], int]] = {}
         """In InPlace mode, the recommendation that each pod could not be resized to, by pod UID."""
 
     async def reconcile(self, key: str) -> float | None:
@@ -78,75 +88,82 @@ class Updater(Controller[Config]):
 
     async def _round(self) -> None:
         problem = ""
-        if any(mode_of(item) in ADMITTING for item in self._autoscalers.list()):
-            problem = await why_not_admitting(self._client, self.host.clock)
+        if any(get_update_mode(item) in WEBHOOK_UPDATE_MODES for item in self._autoscalers.list()):
+            problem = await check_webhook_lease(self._client, self.host.clock)
         evicted: set[str] = set()
-        for autoscaler in by_age(self._autoscalers.list()):
+        for autoscaler in sort_oldest_first(self._autoscalers.list()):
             if meta.is_deleting(autoscaler):
                 continue
             try:
                 held = None
-                if mode_of(autoscaler) in ADMITTING:
-                    held = ("AdmissionWebhookAway", f"{HOLDS}: the admission webhook is down, {problem}")
-                    held = held if problem else await self._one(autoscaler, evicted)
-                await self._say(autoscaler, held)
-            except (ApiError, UnknownKind) as error:
+                if get_update_mode(autoscaler) in WEBHOOK_UPDATE_MODES:
+                    held = (
+                        "AdmissionWebhookAway",
+                        f"{UPDATES_HELD_MESSAGE}: the admission webhook is down, {problem}",
+                    )
+                    held = held if problem else await self._update_vpa_pods(autoscaler, evicted)
+                await self._set_held_condition(autoscaler, held)
+            except (ApiError, TargetLookupError) as error:
                 log.warning("pods could not be updated", autoscaler=meta.key(autoscaler), error=error)
-        self._too_much = {uid: found for uid, found in self._too_much.items() if uid in evicted}
+        self._infeasible = {uid: found for uid, found in self._infeasible.items() if uid in evicted}
 
-    async def _say(self, autoscaler: JsonObject, held: tuple[str, str] | None) -> None:
+    async def _set_held_condition(self, autoscaler: JsonObject, held: tuple[str, str] | None) -> None:
         """Set the UpdatesHeld condition to `held` (reason, message), or remove it. Raises ApiError on failure."""
-        condition = conditions.make(HELD, True, rfc3339(self.host.clock.now()), *held) if held else None
+        condition = (
+            conditions.new_condition(UPDATES_HELD_CONDITION, True, rfc3339(self.host.clock.now()), *held)
+            if held
+            else None
+        )
         if (
             held is not None
             and condition is not None
-            and not conditions.same(conditions.get(autoscaler, HELD), condition)
+            and not conditions.is_same_condition(conditions.get(autoscaler, UPDATES_HELD_CONDITION), condition)
         ):
             self.events.event(autoscaler, "Warning", held[0], held[1])
 
         def change(current: list[JsonObject]) -> list[JsonObject]:
             return (
-                conditions.without(current, HELD)
+                conditions.without_condition(current, UPDATES_HELD_CONDITION)
                 if condition is None
                 else conditions.with_condition(current, condition)
             )
 
-        await write_conditions(self.writer(AUTOSCALERS), autoscaler, change)
+        await write_conditions(self.writer(VERTICAL_POD_AUTOSCALERS), autoscaler, change)
 
-    async def _one(self, autoscaler: JsonObject, evicted: set[str]) -> tuple[str, str] | None:
+    async def _update_vpa_pods(self, autoscaler: JsonObject, evicted: set[str]) -> tuple[str, str] | None:
         """Update one VPA's pods, and return a (reason, message) if updates are on hold.
 
         `evicted` holds the UIDs of pods that older VPAs control. They are skipped, and this VPA's pods are added.
         """
         try:
-            selector = await selector_of(self._client, autoscaler)
-        except UnknownKind:
+            selector = await fetch_target_selector(self._client, autoscaler)
+        except TargetLookupError:
             return None  # The recommender reports this error.
-        pods = matching(select_pods(self._pods, meta.namespace(autoscaler), selector))
+        pods = filter_live_pods(select_pods(self._pods, meta.namespace(autoscaler), selector))
         pods = [pod for pod in pods if meta.uid(pod) not in evicted]
         evicted.update(meta.uid(pod) for pod in pods)
-        mode = mode_of(autoscaler)
-        if mode not in CHANGING:
+        mode = get_update_mode(autoscaler)
+        if mode not in UPDATING_MODES:
             return None
         chosen = self._choose(autoscaler, pods)
         if not chosen:
             return None
-        if not await self._helps(autoscaler, chosen[0]):
-            return ("NewPodsUnchanged", f"{HOLDS}: {UNCHANGED}")
+        if not await self._would_recreation_help(autoscaler, chosen[0]):
+            return ("NewPodsUnchanged", f"{UPDATES_HELD_MESSAGE}: {WEBHOOK_INEFFECTIVE_MESSAGE}")
         policy = meta.spec(autoscaler).get("updatePolicy") or {}
         least = int(policy.get("minReplicas") or self.config.vpa_min_replicas)
         ready = {meta.uid(pod) for pod in pods if conditions.is_true(pod, "Ready")}
         # Unready pods, such as one in an OOM crash loop, serve no traffic and do not count as disruptions.
         free = {meta.uid(pod) for pod in pods} - ready if len(pods) >= least else set()
         wanted = await self._target_replicas(autoscaler, len(pods))
-        left = evictable(wanted, len(ready), 0, self.config.vpa_eviction_tolerance, least)
-        if mode == ONLY_IN_PLACE:
-            recommended = amounts(autoscaler)
+        left = count_evictable_pods(wanted, len(ready), 0, self.config.vpa_eviction_tolerance, least)
+        if mode == IN_PLACE_MODE:
+            recommended = get_recommended_targets(autoscaler)
             chosen = [pod for pod in chosen if self._may_fit(pod, recommended)]
             for pod in await self._resize_some(autoscaler, chosen, left, free):
-                self._too_much[meta.uid(pod)] = recommended
+                self._infeasible[meta.uid(pod)] = recommended
             return None
-        if mode == IN_PLACE:
+        if mode == IN_PLACE_OR_RECREATE_MODE:
             chosen = await self._resize_some(autoscaler, chosen, left, free)
         for pod in chosen:
             if left > 0 or meta.uid(pod) in free:
@@ -156,7 +173,7 @@ class Updater(Controller[Config]):
 
     def _may_fit(self, pod: JsonObject, recommended: dict[tuple[str, str], int]) -> bool:
         """Return whether a resize is worth trying: none has failed, or some recommendation has dropped since."""
-        before = self._too_much.get(meta.uid(pod))
+        before = self._infeasible.get(meta.uid(pod))
         return before is None or any(recommended.get(key, amount) < amount for key, amount in before.items())
 
     def _choose(self, autoscaler: JsonObject, pods: list[JsonObject]) -> list[JsonObject]:
@@ -164,25 +181,27 @@ class Updater(Controller[Config]):
         ranges = list(self.informer(LIMIT_RANGES).list(meta.namespace(autoscaler)))
         policy = meta.spec(autoscaler).get("updatePolicy") or {}
         requirements = policy.get("evictionRequirements") or ()
-        quick_oom_s = float(policy.get("evictAfterOOMSeconds") or QUICK_OOM_S)
+        quick_oom_s = float(policy.get("evictAfterOOMSeconds") or QUICK_OOM_THRESHOLD_S)
         chosen: list[tuple[tuple[bool, float], JsonObject]] = []
         for pod in pods:
-            found = fit(pod, autoscaler, ranges)
-            rank = priority(pod, found)
+            found = cap_recommendations(pod, autoscaler, ranges)
+            rank = compute_update_priority(pod, found)
             due = should_update(pod, rank, self.host.clock.now(), quick_oom_s)
-            if due and is_permitted(pod, found, requirements):
-                chosen.append((rank.rank, pod))
+            if due and meets_eviction_requirements(pod, found, requirements):
+                chosen.append((rank.sort_key, pod))
         chosen.sort(key=lambda item: item[0], reverse=True)
         return [pod for _, pod in chosen]
 
-    async def _helps(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
+    async def _would_recreation_help(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
         """Return whether a replacement pod would be closer to the recommendation. Assume so if the dry run fails."""
-        fresh = await try_anew(self.writer(PODS), pod)
+        fresh = await dry_run_replacement(self.writer(PODS), pod)
         if fresh is None:
             return True
         ranges = list(self.informer(LIMIT_RANGES).list(meta.namespace(autoscaler)))
-        now, then = (priority(item, fit(item, autoscaler, ranges)) for item in (pod, fresh))
-        return then.change < now.change
+        now, then = (
+            compute_update_priority(item, cap_recommendations(item, autoscaler, ranges)) for item in (pod, fresh)
+        )
+        return then.relative_change < now.relative_change
 
     async def _resize_some(
         self, autoscaler: JsonObject, pods: list[JsonObject], left: int, free: set[str]
@@ -192,24 +211,24 @@ class Updater(Controller[Config]):
         At most `left` pods may be disrupted, not counting those whose UID is in `free`.
         """
         evicted: list[JsonObject] = []
-        disrupted, is_only = 0, mode_of(autoscaler) == ONLY_IN_PLACE
+        disrupted, is_only = 0, get_update_mode(autoscaler) == IN_PLACE_MODE
         now_s = self.host.clock.now()
         for pod in pods:
             missed = meta.uid(pod) not in free
-            spared = not missed or (self.config.in_place_skip_disruption_budget and not is_disruptive(pod))
-            step = in_place(pod, now_s, disruptable=disrupted < left or spared, is_only=is_only)
-            if step is InPlace.EVICT and meta.uid(pod) in self._too_much:
-                step = InPlace.RESIZE  # The recommendation has dropped since the node rejected the resize.
-            if step is InPlace.RESIZE and await self._resize(autoscaler, pod):
+            spared = not missed or (self.config.in_place_skip_disruption_budget and not is_resize_disruptive(pod))
+            step = choose_in_place_action(pod, now_s, disruptable=disrupted < left or spared, never_evict=is_only)
+            if step is InPlaceAction.EVICT and meta.uid(pod) in self._infeasible:
+                step = InPlaceAction.RESIZE  # The recommendation has dropped since the node rejected the resize.
+            if step is InPlaceAction.RESIZE and await self._resize(autoscaler, pod):
                 disrupted += not spared
-            elif step is not InPlace.WAIT and (is_only or disrupted < left or not missed):
+            elif step is not InPlaceAction.WAIT and (is_only or disrupted < left or not missed):
                 evicted.append(pod)
                 disrupted += missed and not is_only
         return evicted
 
     async def _resize(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
         """Resize a pod. Return False if it can only be recreated; raise ApiError if a retry may succeed."""
-        change = resize(pod, autoscaler, self.informer(LIMIT_RANGES).list(meta.namespace(pod)))
+        change = build_resize_patch(pod, autoscaler, self.informer(LIMIT_RANGES).list(meta.namespace(pod)))
         if change is None:
             return False
         try:
@@ -222,7 +241,7 @@ class Updater(Controller[Config]):
             log.info("a pod cannot be resized", pod=meta.key(pod), error=error.message)
             return False
         self.events.event(pod, "Normal", "InPlaceResizedByVPA", "Pod was resized in place by VPA Updater.")
-        note = {"metadata": {"uid": meta.uid(pod), "annotations": {RESIZED: "true"}}}
+        note = {"metadata": {"uid": meta.uid(pod), "annotations": {RESIZED_ANNOTATION: "true"}}}
         try:
             await self._patch(pod, note)
         except ApiError as error:
@@ -241,8 +260,8 @@ class Updater(Controller[Config]):
 
     async def _target_replicas(self, autoscaler: JsonObject, there: int) -> int:
         """Return the target's desired replicas, or `there` if it has no such field, as for a DaemonSet."""
-        reference = target_of(autoscaler)
-        resource = await resource_of(self._client, reference)
+        reference = get_target_ref(autoscaler)
+        resource = await resolve_target_resource(self._client, reference)
         target = await resource.get(str(reference["name"]), namespace=meta.namespace(autoscaler))
         replicas = meta.spec(target).get("replicas")
         return int(replicas) if isinstance(replicas, int) else there

@@ -10,7 +10,11 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.control_plane.autoscaler.vertical.container_usage import Aggregate, Container, MemoryRules
+from argosy.control_plane.autoscaler.vertical.container_usage import (
+    AggregateUsage,
+    ContainerSampler,
+    MemoryAggregationConfig,
+)
 from argosy.control_plane.autoscaler.vertical.histogram import DecayingHistogram
 from argosy.objects import meta, quantity
 from argosy.objects.times import parse_rfc3339, rfc3339
@@ -20,28 +24,28 @@ CHECKPOINT_VERSION: Final = "v3"
 
 AggregateKey = tuple[str, str]
 """The VPA's `namespace/name` and the container name."""
-RulesOf = Callable[[str], MemoryRules]
+MemoryConfigLookup = Callable[[str], MemoryAggregationConfig]
 """Returns the memory settings for a container name."""
 
 
 @dataclass
 class UsageModel:
-    aggregates: dict[AggregateKey, Aggregate] = field(default_factory=dict)
-    _containers: dict[tuple[str, str], Container] = field(default_factory=dict)
+    aggregates: dict[AggregateKey, AggregateUsage] = field(default_factory=dict)
+    _containers: dict[tuple[str, str], ContainerSampler] = field(default_factory=dict)
     """The sampling state by (pod UID, container name)."""
     _ended: dict[tuple[str, str], str] = field(default_factory=dict)
     """The time of each container's last recorded OOM kill, so that it counts only once."""
-    _rules: dict[str, RulesOf] = field(default_factory=dict)
+    _rules: dict[str, MemoryConfigLookup] = field(default_factory=dict)
     """The memory settings of each VPA, by key."""
 
-    def aggregate(self, autoscaler: str, container: str) -> Aggregate:
+    def get_aggregate(self, autoscaler: str, container: str) -> AggregateUsage:
         key = (autoscaler, container)
         if key not in self.aggregates:
             rules = self._rules.get(autoscaler)
-            self.aggregates[key] = Aggregate(rules=rules(container)) if rules else Aggregate()
+            self.aggregates[key] = AggregateUsage(memory_config=rules(container)) if rules else AggregateUsage()
         return self.aggregates[key]
 
-    def follow(self, autoscaler: str, rules: RulesOf, now_s: float) -> None:
+    def apply_memory_config(self, autoscaler: str, rules: MemoryConfigLookup, now_s: float) -> None:
         """Apply these settings to a VPA, and drop containers that have had no sample for their whole window.
 
         Raises ValueError if the settings are invalid.
@@ -50,39 +54,39 @@ class UsageModel:
         for key, found in list(self.aggregates.items()):
             if key[0] != autoscaler:
                 continue
-            found.rules = rules(key[1])
-            if not found.is_empty and now_s - found.last_s >= found.rules.window_s:
+            found.memory_config = rules(key[1])
+            if not found.is_empty and now_s - found.last_sample_s >= found.memory_config.window_s:
                 del self.aggregates[key]
 
-    def containers_of(self, autoscaler: str) -> list[str]:
+    def sampled_container_names(self, autoscaler: str) -> list[str]:
         """Return the names of the VPA's containers that have samples."""
         return sorted(
             name for (key, name), found in self.aggregates.items() if key == autoscaler and not found.is_empty
         )
 
-    def forget_autoscalers(self, kept: set[str]) -> None:
+    def retain_autoscalers(self, kept: set[str]) -> None:
         self.aggregates = {key: found for key, found in self.aggregates.items() if key[0] in kept}
         self._rules = {key: rules for key, rules in self._rules.items() if key in kept}
 
-    def forget_pods(self, uids: set[str]) -> None:
+    def retain_pods(self, uids: set[str]) -> None:
         self._containers = {key: found for key, found in self._containers.items() if key[0] in uids}
         self._ended = {key: found for key, found in self._ended.items() if key[0] in uids}
 
-    def observe(self, autoscaler: str, pod: JsonObject, measured: JsonObject) -> None:
-        """Add the samples of a PodMetrics that `complaint` has accepted."""
+    def record_metrics(self, autoscaler: str, pod: JsonObject, measured: JsonObject) -> None:
+        """Add the samples of a PodMetrics that `check_pod_metrics` has accepted."""
         at_s = parse_rfc3339(str(measured.get("timestamp")))
         requested = {item["name"]: _request(item, "cpu") for item in meta.spec(pod).get("containers") or ()}
         for item in measured.get("containers") or ():
             name, usage = str(item.get("name")), item.get("usage") or {}
             if name not in requested:
                 continue
-            state = self._containers.setdefault((meta.uid(pod), name), Container())
-            to = self.aggregate(autoscaler, name)
-            cpu, memory = quantity.milli(usage["cpu"]) / 1000, float(quantity.value(usage["memory"]))
+            state = self._containers.setdefault((meta.uid(pod), name), ContainerSampler())
+            to = self.get_aggregate(autoscaler, name)
+            cpu, memory = quantity.parse_milli(usage["cpu"]) / 1000, float(quantity.parse_value(usage["memory"]))
             if state.add_cpu(to, cpu, requested[name], at_s):
                 state.add_memory(to, memory, at_s)
 
-    def observe_ends(self, autoscaler: str, pod: JsonObject) -> None:
+    def record_oom_kills(self, autoscaler: str, pod: JsonObject) -> None:
         """Record the pod's OOM kills, each only once."""
         requested = {item["name"]: _request(item, "memory") for item in meta.spec(pod).get("containers") or ()}
         for status in meta.status(pod).get("containerStatuses") or ():
@@ -92,12 +96,12 @@ class UsageModel:
                 if ended.get("reason") != "OOMKilled" or not at or self._ended.get(key) == at:
                     continue
                 self._ended[key] = at
-                state = self._containers.setdefault(key, Container())
-                to = self.aggregate(autoscaler, key[1])
-                state.ran_out(to, requested.get(key[1], 0.0), parse_rfc3339(at))
+                state = self._containers.setdefault(key, ContainerSampler())
+                to = self.get_aggregate(autoscaler, key[1])
+                state.record_oom(to, requested.get(key[1], 0.0), parse_rfc3339(at))
 
 
-def complaint(measured: JsonObject, now_s: float, max_age_s: float) -> str:
+def check_pod_metrics(measured: JsonObject, now_s: float, max_age_s: float) -> str:
     """Return why a PodMetrics is unusable, or "" if it is valid.
 
     Future timestamps are rejected because, with decaying weights, such a sample would outweigh all later ones.
@@ -112,7 +116,7 @@ def complaint(measured: JsonObject, now_s: float, max_age_s: float) -> str:
     if at_s > now_s + max_age_s:
         return f"the last sample is from {at}, which is in the future"
     for item in measured.get("containers") or ():
-        for name, parsed in (("cpu", quantity.milli), ("memory", quantity.value)):
+        for name, parsed in (("cpu", quantity.parse_milli), ("memory", quantity.parse_value)):
             text = (item.get("usage") or {}).get(name)
             try:
                 sensible = text is not None and parsed(text) >= 0
@@ -129,7 +133,7 @@ def _request(container: JsonObject, resource: str) -> float:
     text = (resources.get("requests") or {}).get(resource, (resources.get("limits") or {}).get(resource))
     if text is None:
         return 0.0
-    return quantity.milli(text) / 1000 if resource == "cpu" else float(quantity.value(text))
+    return quantity.parse_milli(text) / 1000 if resource == "cpu" else float(quantity.parse_value(text))
 
 
 def checkpoint_name(autoscaler: str, container: str) -> str:
@@ -137,28 +141,28 @@ def checkpoint_name(autoscaler: str, container: str) -> str:
     return f"{autoscaler}-{container}"
 
 
-def checkpoint_status(aggregate: Aggregate, now_s: float) -> JsonObject:
+def build_checkpoint_status(aggregate: AggregateUsage, now_s: float) -> JsonObject:
     return {
         "version": CHECKPOINT_VERSION,
         "lastUpdateTime": rfc3339(now_s),
-        "firstSampleStart": rfc3339(aggregate.first_s),
-        "lastSampleStart": rfc3339(aggregate.last_s),
-        "totalSamplesCount": aggregate.samples,
+        "firstSampleStart": rfc3339(aggregate.first_sample_s),
+        "lastSampleStart": rfc3339(aggregate.last_sample_s),
+        "totalSamplesCount": aggregate.sample_count,
         "cpuHistogram": _to_json(aggregate.cpu),
         "memoryHistogram": _to_json(aggregate.memory),
     }
 
 
-def restore(aggregate: Aggregate, status: JsonObject) -> None:
+def restore_checkpoint(aggregate: AggregateUsage, status: JsonObject) -> None:
     """Load a checkpoint's status into `aggregate`, which should be new because a failure leaves it partly filled.
 
     Raises ValueError, KeyError, TypeError or AttributeError if the status is malformed.
     """
     _load(aggregate.cpu, status["cpuHistogram"])
     _load(aggregate.memory, status["memoryHistogram"])
-    aggregate.first_s = parse_rfc3339(status["firstSampleStart"])
-    aggregate.last_s = parse_rfc3339(status["lastSampleStart"])
-    aggregate.samples = int(status["totalSamplesCount"])
+    aggregate.first_sample_s = parse_rfc3339(status["firstSampleStart"])
+    aggregate.last_sample_s = parse_rfc3339(status["lastSampleStart"])
+    aggregate.sample_count = int(status["totalSamplesCount"])
 
 
 def _to_json(histogram: DecayingHistogram) -> JsonObject:
@@ -172,7 +176,7 @@ def _load(histogram: DecayingHistogram, saved: JsonObject) -> None:
     histogram.restore(weights, float(saved.get("totalWeight") or 0.0), parse_rfc3339(saved["referenceTimestamp"]))
 
 
-def matching(pods: Iterable[JsonObject]) -> list[JsonObject]:
+def filter_live_pods(pods: Iterable[JsonObject]) -> list[JsonObject]:
     """Return the pods that are neither being deleted nor finished."""
     return [
         pod

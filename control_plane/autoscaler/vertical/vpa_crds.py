@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.control_plane.autoscaler.crd import column, definition
+from argosy.control_plane.autoscaler.crd import build_crd, build_printer_column
 from argosy.objects.types import JsonObject
 
 GROUP: Final = "autoscaling.k8s.io"
 VERSION: Final = "v1"
-MODES: Final = ("Off", "Initial", "Recreate", "InPlaceOrRecreate", "InPlace", "Auto")
+UPDATE_MODES: Final = ("Off", "Initial", "Recreate", "InPlaceOrRecreate", "InPlace", "Auto")
 
 
 def _object(properties: JsonObject, required: tuple[str, ...] = ()) -> JsonObject:
@@ -64,7 +64,7 @@ _EVICTION_REQUIREMENT: Final = _object(
 _RECOMMENDERS: Final[JsonObject] = {**_list(_object({"name": _TEXT}, ("name",))), "maxItems": 1}
 _UPDATE_POLICY: Final = _object(
     {
-        "updateMode": {"type": "string", "enum": list(MODES)},
+        "updateMode": {"type": "string", "enum": list(UPDATE_MODES)},
         "minReplicas": {"type": "integer", "format": "int32", "minimum": 1},
         "evictAfterOOMSeconds": {"type": "integer", "format": "int32", "minimum": 1},
         "evictionRequirements": _list(_EVICTION_REQUIREMENT),
@@ -93,16 +93,16 @@ _HISTOGRAM: Final = _object(
 )
 
 
-def _definition(kind: str, short: str, schema: JsonObject, columns: Iterable[JsonObject]) -> JsonObject:
+def _build_crd(kind: str, short: str, schema: JsonObject, columns: Iterable[JsonObject]) -> JsonObject:
     # A CRD in a Kubernetes-owned group such as autoscaling.k8s.io must carry an approval annotation.
     approval = {"api-approved.kubernetes.io": "https://github.com/kubernetes/kubernetes/pull/63797"}
-    return definition(GROUP, VERSION, kind, (short,), schema, columns, metadata={"annotations": approval})
+    return build_crd(GROUP, VERSION, kind, (short,), schema, columns, metadata={"annotations": approval})
 
 
 _TARGET_PATH: Final = ".status.recommendation.containerRecommendations[0].target"
 
-ALL: Final = (
-    _definition(
+VPA_CRDS: Final = (
+    _build_crd(
         "VerticalPodAutoscaler",
         "vpa",
         _object(
@@ -126,16 +126,16 @@ ALL: Final = (
             ("spec",),
         ),
         [
-            column("Mode", ".spec.updatePolicy.updateMode"),
-            column("CPU", f"{_TARGET_PATH}.cpu"),
-            column("Mem", f"{_TARGET_PATH}.memory"),
-            column("Provided", ".status.conditions[?(@.type=='RecommendationProvided')].status"),
-            column("Age", ".metadata.creationTimestamp", "date"),
-            column("MinReplicas", ".spec.updatePolicy.minReplicas", "integer", 1),
-            column("OOMSeconds", ".spec.updatePolicy.evictAfterOOMSeconds", "integer", 1),
+            build_printer_column("Mode", ".spec.updatePolicy.updateMode"),
+            build_printer_column("CPU", f"{_TARGET_PATH}.cpu"),
+            build_printer_column("Mem", f"{_TARGET_PATH}.memory"),
+            build_printer_column("Provided", ".status.conditions[?(@.type=='RecommendationProvided')].status"),
+            build_printer_column("Age", ".metadata.creationTimestamp", "date"),
+            build_printer_column("MinReplicas", ".spec.updatePolicy.minReplicas", "integer", 1),
+            build_printer_column("OOMSeconds", ".spec.updatePolicy.evictAfterOOMSeconds", "integer", 1),
         ],
     ),
-    _definition(
+    _build_crd(
         "VerticalPodAutoscalerCheckpoint",
         "vpacheckpoint",
         _object(

@@ -17,12 +17,12 @@ import ipaddress
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
-from argosy.control_plane.controllers.access.service_account import read
+from argosy.control_plane.controllers.access.service_account import read_optional_file
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
-from argosy.control_plane.controllers.common.guarded_delete import delete
-from argosy.lookup.resource_names import CERTIFICATE_REQUESTS, ENDPOINTS, NODES
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
+from argosy.lookup.resource_names import CERTIFICATE_SIGNING_REQUESTS, ENDPOINTS, NODES
 from argosy.objects import conditions, meta
-from argosy.objects.certificate_requests import NODE_PREFIX
+from argosy.objects.certificate_requests import NODE_USER_PREFIX
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
@@ -34,42 +34,42 @@ log = logs.get("controllers.access.certificates")
 
 GROUP: Final = "certificates.k8s.io"
 ACCESS_REVIEWS: Final = ResourceName("authorization.k8s.io", "v1", "subjectaccessreviews")
-ASK_AGAIN_S: Final = 5.0
-AUTOMATIC: Final = "AutoApproved"
+APPROVAL_RETRY_S: Final = 5.0
+AUTO_APPROVED_REASON: Final = "AutoApproved"
 """The reason in the Approved condition of an automatically approved CSR."""
-PENDING_S: Final = 24 * 3600.0
-ANSWERED_S: Final = 3600.0
+PENDING_CSR_TTL_S: Final = 24 * 3600.0
+DECIDED_CSR_TTL_S: Final = 3600.0
 
 
 class CertificateController(Controller):
     name = "certificatesigningrequest-controller"
-    watches = (CERTIFICATE_REQUESTS,)
-    writes = (CERTIFICATE_REQUESTS, ACCESS_REVIEWS)
+    watches = (CERTIFICATE_SIGNING_REQUESTS,)
+    writes = (CERTIFICATE_SIGNING_REQUESTS, ACCESS_REVIEWS)
 
     def __init__(self, context: Context) -> None:
         """Load the signing CA. Raises OSError if its files cannot be read, and ValueError for an invalid CIDR."""
         super().__init__(context)
         self._unproven = [ipaddress.ip_network(item) for item in self.config.unproven_addresses]
-        self._certificate = read(self.config.cluster_signing_certificate)
-        self._key = read(self.config.cluster_signing_key)
+        self._certificate = read_optional_file(self.config.cluster_signing_certificate)
+        self._key = read_optional_file(self.config.cluster_signing_key)
         self._signer: Signer | None = None
-        self._requests = self.informer(CERTIFICATE_REQUESTS)
+        self._requests = self.informer(CERTIFICATE_SIGNING_REQUESTS)
         self.enqueue_changes(self._requests)
 
     async def reconcile(self, key: str) -> float | None:
         obj = self._requests.get(key)
         if obj is None or meta.is_deleting(obj):
             return None
-        left_s = lifetime_left_s(obj, self.host.clock.now())
+        left_s = seconds_until_deletion(obj, self.host.clock.now())
         if left_s <= 0:
-            await delete(self.writer(CERTIFICATE_REQUESTS), obj)
+            await delete_with_uid_check(self.writer(CERTIFICATE_SIGNING_REQUESTS), obj)
             return None
-        if _says(obj, "Failed") or _says(obj, "Denied") or meta.status(obj).get("certificate"):
+        if _has_condition(obj, "Failed") or _has_condition(obj, "Denied") or meta.status(obj).get("certificate"):
             return left_s
-        if _says(obj, "Approved"):
+        if _has_condition(obj, "Approved"):
             await self._sign(obj)
             return left_s
-        return min(left_s, ASK_AGAIN_S) if not await self._approve(obj) else left_s
+        return min(left_s, APPROVAL_RETRY_S) if not await self._approve(obj) else left_s
 
     # Approval.
 
@@ -78,39 +78,42 @@ class CertificateController(Controller):
         from argosy.control_plane.controllers.access import signing
 
         signer = meta.spec(obj).get("signerName")
-        if signer not in (signing.CLIENT_KUBELET, signing.SERVING_KUBELET):
+        if signer not in (signing.KUBELET_CLIENT_SIGNER, signing.KUBELET_SERVING_SIGNER):
             return True
         try:
-            request = signing.parse(obj)
-            signing.check(request, str(signer))
-        except signing.RequestError as error:
+            request = signing.parse_csr(obj)
+            signing.validate_csr(request, str(signer))
+        except signing.InvalidCsrError as error:
             log.info("node CSR needs manual approval", name=meta.name(obj), error=error)
             return True
-        if signer == signing.CLIENT_KUBELET:
+        if signer == signing.KUBELET_CLIENT_SIGNER:
             message = await self._client_message(obj, request)
         else:
             message = await self._serving_message(request)
         if not message:
-            return bool(signer == signing.CLIENT_KUBELET)
+            return bool(signer == signing.KUBELET_CLIENT_SIGNER)
         now = rfc3339(self.host.clock.now())
-        condition = {**conditions.make("Approved", True, now, AUTOMATIC, message), "lastUpdateTime": now}
+        condition = {
+            **conditions.new_condition("Approved", True, now, AUTO_APPROVED_REASON, message),
+            "lastUpdateTime": now,
+        }
         found = conditions.with_condition(meta.status(obj).get("conditions") or (), condition)
         approved = {**obj, "status": {**meta.status(obj), "conditions": found}}
-        await self.writer(CERTIFICATE_REQUESTS).update(approved, subresource="approval")
+        await self.writer(CERTIFICATE_SIGNING_REQUESTS).update(approved, subresource="approval")
         log.info("approved", name=meta.name(obj), subject=request.common_name, asked_by=request.username)
         return True
 
     async def _client_message(self, obj: JsonObject, request: CertificateRequest) -> str:
-        if request.username == request.common_name and await self._may(obj, "selfnodeclient"):
+        if request.username == request.common_name and await self._is_authorized(obj, "selfnodeclient"):
             return "Auto approving self kubelet client certificate after SubjectAccessReview."
-        if await self._may(obj, "nodeclient"):
+        if await self._is_authorized(obj, "nodeclient"):
             return "Auto approving kubelet client certificate after SubjectAccessReview."
         return ""
 
     async def _serving_message(self, request: CertificateRequest) -> str:
         from argosy.control_plane.controllers.access import signing
 
-        name = request.common_name.removeprefix(NODE_PREFIX)
+        name = request.common_name.removeprefix(NODE_USER_PREFIX)
         try:
             node = await self.reader(NODES).get(name)
         except ApiError as error:
@@ -121,7 +124,7 @@ class CertificateController(Controller):
             return ""
         return "Auto approving kubelet serving certificate for the requesting node and its source address."
 
-    async def _may(self, obj: JsonObject, subresource: str) -> bool:
+    async def _is_authorized(self, obj: JsonObject, subresource: str) -> bool:
         spec = meta.spec(obj)
         review = {
             "apiVersion": "authorization.k8s.io/v1",
@@ -141,8 +144,8 @@ class CertificateController(Controller):
                 },
             },
         }
-        answer = await self.writer(ACCESS_REVIEWS).create(review)
-        return bool(meta.status(answer).get("allowed"))
+        response = await self.writer(ACCESS_REVIEWS).create(review)
+        return bool(meta.status(response).get("allowed"))
 
     # Signing.
 
@@ -155,43 +158,43 @@ class CertificateController(Controller):
         if self._signer is None:
             self._signer = signing.Signer(self._certificate, self._key, self.host)
         status = dict(meta.status(obj))
-        asked_s = meta.spec(obj).get("expirationSeconds")
+        requested_s = meta.spec(obj).get("expirationSeconds")
         lifetime_s = self.config.cluster_signing_duration
         try:
-            request = signing.parse(obj)
-            signing.check(request, name)
-            lifetime_s = lifetime_s if asked_s is None else min(lifetime_s, float(asked_s))
-            certificate = self._signer.sign(request, lifetime_s, await self._names(obj, request, name))
-        except signing.RequestError as error:
+            request = signing.parse_csr(obj)
+            signing.validate_csr(request, name)
+            lifetime_s = lifetime_s if requested_s is None else min(lifetime_s, float(requested_s))
+            certificate = self._signer.sign(request, lifetime_s, await self._allowed_addresses(obj, request, name))
+        except signing.InvalidCsrError as error:
             now = rfc3339(self.host.clock.now())
-            condition = conditions.make("Failed", True, now, "SignerValidationFailure", str(error))
+            condition = conditions.new_condition("Failed", True, now, "SignerValidationFailure", str(error))
             found = conditions.with_condition(status.get("conditions") or (), {**condition, "lastUpdateTime": now})
             status["conditions"] = found
         else:
             status["certificate"] = base64.b64encode(certificate).decode()
             log.info("signed", name=meta.name(obj), subject=request.common_name)
-        await self.writer(CERTIFICATE_REQUESTS).update_status({**obj, "status": status})
+        await self.writer(CERTIFICATE_SIGNING_REQUESTS).update_status({**obj, "status": status})
 
-    async def _names(self, obj: JsonObject, request: CertificateRequest, signer: str) -> list[str] | None:
+    async def _allowed_addresses(self, obj: JsonObject, request: CertificateRequest, signer: str) -> list[str] | None:
         """Return the IPs allowed in an auto-approved serving certificate, or None to allow all requested SANs."""
         from argosy.control_plane.controllers.access import signing
 
         approval = conditions.get(obj, "Approved") or {}
-        if signer != signing.SERVING_KUBELET or approval.get("reason") != AUTOMATIC:
+        if signer != signing.KUBELET_SERVING_SIGNER or approval.get("reason") != AUTO_APPROVED_REASON:
             return None
         nodes = (await self.reader(NODES).list()).items
         servers = (await self.reader(ENDPOINTS).list(namespace="default", fields="metadata.name=kubernetes")).items
         subsets = [subset for item in servers for subset in item.get("subsets") or ()]
         control_plane = {item["ip"] for subset in subsets for item in subset.get("addresses") or ()}
-        found = signing.proven_addresses(obj, request, nodes, control_plane)
+        found = signing.verified_addresses(obj, request, nodes, control_plane)
         return [ip for ip in found if not any(ipaddress.ip_address(ip) in item for item in self._unproven)]
 
 
-def _says(obj: JsonObject, type_: str) -> bool:
+def _has_condition(obj: JsonObject, type_: str) -> bool:
     return conditions.is_true(obj, type_)
 
 
-def lifetime_left_s(obj: JsonObject, now: float) -> float:
+def seconds_until_deletion(obj: JsonObject, now: float) -> float:
     """Return the seconds until the CSR is deleted: an hour after approval, denial or failure, or a day if pending."""
     answered = [
         each.get("lastUpdateTime") or each.get("lastTransitionTime")
@@ -200,6 +203,6 @@ def lifetime_left_s(obj: JsonObject, now: float) -> float:
     ]
     stamps = [parse_rfc3339(stamp) for stamp in answered if stamp]
     if stamps:
-        return max(stamps) + ANSWERED_S - now
+        return max(stamps) + DECIDED_CSR_TTL_S - now
     created = meta.metadata(obj).get("creationTimestamp")
-    return (parse_rfc3339(created) if created else now) + PENDING_S - now
+    return (parse_rfc3339(created) if created else now) + PENDING_CSR_TTL_S - now

@@ -16,11 +16,11 @@ from argosy.objects.types import JsonObject
 AGGREGATING_INDEX = "aggregating"
 
 
-def by_aggregation(role: JsonObject) -> list[str]:
+def index_aggregated_roles(role: JsonObject) -> list[str]:
     return [""] if role.get("aggregationRule") else []
 
 
-class ClusterRoleController(Controller):
+class ClusterRoleAggregationController(Controller):
     name = "clusterrole-aggregation-controller"
     watches = (CLUSTER_ROLES,)
     writes = (CLUSTER_ROLES,)
@@ -28,7 +28,7 @@ class ClusterRoleController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._roles = self.informer(CLUSTER_ROLES)
-        self._roles.add_index(AGGREGATING_INDEX, by_aggregation)
+        self._roles.add_index(AGGREGATING_INDEX, index_aggregated_roles)
         self._roles.add_handler(added=self._changed, updated=self._updated, deleted=self._changed)
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -57,7 +57,7 @@ class ClusterRoleController(Controller):
 def _selectors(role: JsonObject) -> list[selectors.Selector]:
     found = (role.get("aggregationRule") or {}).get("clusterRoleSelectors") or ()
     try:
-        return [selectors.from_object(each) for each in found]
+        return [selectors.from_label_selector(each) for each in found]
     except selectors.SelectorError:
         return []
 

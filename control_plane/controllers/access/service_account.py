@@ -11,7 +11,7 @@ import base64
 from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
-from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.lookup.resource_names import NAMESPACES, SERVICE_ACCOUNTS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -25,7 +25,7 @@ RENEW_ANNOTATION: Final = "argosy.dev/renew-token-at"
 TOKEN_LIFETIME_S: Final = 365 * 86400
 """The requested token lifetime. The API server may grant less."""
 MIN_LIFETIME_S: Final = 600.0
-RENEW_AT: Final = 0.8
+RENEWAL_FRACTION: Final = 0.8
 """The fraction of a token's lifetime after which it is renewed."""
 TOKEN_SECRETS: Final = ResourceName("", "v1", "secrets", f"type={TOKEN_TYPE}")
 ACCOUNT_INDEX: Final = "service-account"
@@ -62,7 +62,7 @@ class ServiceAccountController(Controller):
         return None
 
 
-def by_account(secret: JsonObject) -> list[str]:
+def index_by_service_account(secret: JsonObject) -> list[str]:
     """Index a token Secret by the `namespace/name` of its ServiceAccount."""
     name = meta.annotations(secret).get(NAME_ANNOTATION)
     return [f"{meta.namespace(secret)}/{name}"] if secret.get("type") == TOKEN_TYPE and name else []
@@ -78,10 +78,10 @@ class TokenController(Controller):
     def __init__(self, context: Context) -> None:
         """Load the root CA and register the event handlers. Raises OSError if --root-ca cannot be read."""
         super().__init__(context)
-        self._root_ca = read(self.config.root_ca)
+        self._root_ca = read_optional_file(self.config.root_ca)
         self._secrets = self.informer(TOKEN_SECRETS)
         self._accounts = self.informer(SERVICE_ACCOUNTS)
-        self._secrets.add_index(ACCOUNT_INDEX, by_account)
+        self._secrets.add_index(ACCOUNT_INDEX, index_by_service_account)
         self._secrets.add_handler(added=self._secret_changed, updated=lambda _old, new: self._secret_changed(new))
         self._accounts.add_handler(added=self._account_changed, deleted=self._account_changed)
 
@@ -90,7 +90,7 @@ class TokenController(Controller):
         return self.config.concurrent_serviceaccount_token_syncs
 
     def _secret_changed(self, secret: JsonObject) -> None:
-        if by_account(secret):
+        if index_by_service_account(secret):
             self.enqueue(secret)
 
     def _account_changed(self, account: JsonObject) -> None:
@@ -99,19 +99,19 @@ class TokenController(Controller):
 
     async def reconcile(self, key: str) -> float | None:
         secret = self._secrets.get(key)
-        owners = by_account(secret) if secret is not None else []
+        owners = index_by_service_account(secret) if secret is not None else []
         if secret is None or not owners or meta.is_deleting(secret):
             return None
         account = await self._live_account(owners[0])
         wanted_uid = meta.annotations(secret).get(UID_ANNOTATION)
         if account is None or (wanted_uid and wanted_uid != meta.uid(account)):
-            await delete(self.writer(TOKEN_SECRETS), secret)
+            await delete_with_uid_check(self.writer(TOKEN_SECRETS), secret)
             return None
-        change, again_s = await self._change(secret, account)
+        change, requeue_s = await self._build_patch(secret, account)
         if change:
             change["metadata"] |= {"uid": meta.uid(secret), "resourceVersion": meta.resource_version(secret)}
             await self.writer(TOKEN_SECRETS).patch(meta.name(secret), change, namespace=meta.namespace(secret))
-        return again_s
+        return requeue_s
 
     async def _live_account(self, key: str) -> JsonObject | None:
         """Return the ServiceAccount, or None. Confirm a cache miss with the API server, since it deletes a Secret."""
@@ -126,7 +126,7 @@ class TokenController(Controller):
                 return None
             raise
 
-    async def _change(self, secret: JsonObject, account: JsonObject) -> tuple[JsonObject, float | None]:
+    async def _build_patch(self, secret: JsonObject, account: JsonObject) -> tuple[JsonObject, float | None]:
         """Return the Secret's merge patch and the seconds until token renewal (None if we did not issue it)."""
         now = self.host.clock.now()
         data = secret.get("data") or {}
@@ -134,8 +134,8 @@ class TokenController(Controller):
         new: JsonObject = {}
         renew = meta.annotations(secret).get(RENEW_ANNOTATION, "")
         if "token" not in data or (renew and now >= parse_rfc3339(renew)):
-            new["token"], expires_s = await self._token(secret, account)
-            renew = rfc3339(now + RENEW_AT * max(MIN_LIFETIME_S, expires_s - now))
+            new["token"], expires_s = await self._request_token(secret, account)
+            renew = rfc3339(now + RENEWAL_FRACTION * max(MIN_LIFETIME_S, expires_s - now))
             annotations[RENEW_ANNOTATION] = renew
         if self._root_ca and data.get("ca.crt") != _base64(self._root_ca):
             new["ca.crt"] = _base64(self._root_ca)
@@ -143,12 +143,12 @@ class TokenController(Controller):
             new["namespace"] = _base64(meta.namespace(secret).encode())
         if meta.annotations(secret).get(UID_ANNOTATION) != meta.uid(account):
             annotations[UID_ANNOTATION] = meta.uid(account)
-        again_s = max(1.0, parse_rfc3339(renew) - now) if renew else None
+        requeue_s = max(1.0, parse_rfc3339(renew) - now) if renew else None
         if not new and not annotations:
-            return {}, again_s
-        return {"data": new, "metadata": {"annotations": annotations}}, again_s
+            return {}, requeue_s
+        return {"data": new, "metadata": {"annotations": annotations}}, requeue_s
 
-    async def _token(self, secret: JsonObject, account: JsonObject) -> tuple[str, float]:
+    async def _request_token(self, secret: JsonObject, account: JsonObject) -> tuple[str, float]:
         """Request a token bound to the Secret. Return it in base64, with its expiry time in Unix seconds."""
         bound = {"apiVersion": "v1", "kind": "Secret", "name": meta.name(secret), "uid": meta.uid(secret)}
         request = {
@@ -157,16 +157,16 @@ class TokenController(Controller):
             "metadata": {"name": meta.name(account), "namespace": meta.namespace(account)},
             "spec": {"audiences": [], "expirationSeconds": TOKEN_LIFETIME_S, "boundObjectRef": bound},
         }
-        answer = await self.writer(SERVICE_ACCOUNTS).create(
+        response = await self.writer(SERVICE_ACCOUNTS).create(
             request, namespace=meta.namespace(account), name=meta.name(account), subresource="token"
         )
-        status = meta.status(answer)
+        status = meta.status(response)
         expires = status.get("expirationTimestamp")
         expires_s = parse_rfc3339(expires) if expires else self.host.clock.now() + TOKEN_LIFETIME_S
         return _base64(str(status["token"]).encode()), expires_s
 
 
-def read(path: str) -> bytes:
+def read_optional_file(path: str) -> bytes:
     """Return the file's content, or no bytes if the path is empty. Raises OSError if the file cannot be read."""
     if not path:
         return b""

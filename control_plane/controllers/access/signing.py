@@ -21,15 +21,15 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from argosy.host import Host
 from argosy.objects import certificate_requests, conditions, meta
-from argosy.objects.certificate_requests import NODE_PREFIX, NODES_GROUP
+from argosy.objects.certificate_requests import NODE_USER_PREFIX, NODES_GROUP
 from argosy.objects.types import JsonObject
 from argosy.wire import pki
 
-CLIENT: Final = "kubernetes.io/kube-apiserver-client"
-CLIENT_KUBELET: Final = "kubernetes.io/kube-apiserver-client-kubelet"
-SERVING_KUBELET: Final = "kubernetes.io/kubelet-serving"
-SIGNERS: Final = (CLIENT, CLIENT_KUBELET, SERVING_KUBELET)
-SKEW: Final = timedelta(minutes=5)
+API_CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client"
+KUBELET_CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client-kubelet"
+KUBELET_SERVING_SIGNER: Final = "kubernetes.io/kubelet-serving"
+SIGNERS: Final = (API_CLIENT_SIGNER, KUBELET_CLIENT_SIGNER, KUBELET_SERVING_SIGNER)
+CLOCK_SKEW_ALLOWANCE: Final = timedelta(minutes=5)
 MIN_RSA_BITS: Final = 2048
 
 _EXTENDED: Final = {
@@ -39,7 +39,7 @@ _EXTENDED: Final = {
 _KEY_USAGES: Final = frozenset(("digital signature", "key encipherment"))
 
 
-class RequestError(Exception):
+class InvalidCsrError(Exception):
     """A CSR is malformed or breaks the signer's rules. The message explains why."""
 
 
@@ -60,22 +60,22 @@ class CertificateRequest:
     pem: bytes
 
 
-def parse(obj: JsonObject) -> CertificateRequest:
-    """Parse a CSR object. Raises RequestError if spec.request is malformed or its signature is invalid."""
+def parse_csr(obj: JsonObject) -> CertificateRequest:
+    """Parse a CSR object. Raises InvalidCsrError if spec.request is malformed or its signature is invalid."""
     spec = meta.spec(obj)
     try:
         pem = base64.b64decode(spec.get("request", ""), validate=True)
         csr = x509.load_pem_x509_csr(pem)
     except (binascii.Error, ValueError, TypeError) as error:
-        raise RequestError(f"unable to parse request: {error}") from None
+        raise InvalidCsrError(f"unable to parse request: {error}") from None
     if not csr.is_signature_valid:
-        raise RequestError("the request's signature is not valid")
+        raise InvalidCsrError("the request's signature is not valid")
     try:
         names = _names(csr)
     except ValueError as error:
-        raise RequestError(f"unable to parse the request's extensions: {error}") from None
+        raise InvalidCsrError(f"unable to parse the request's extensions: {error}") from None
     return CertificateRequest(
-        _only(csr.subject, NameOID.COMMON_NAME),
+        _single_attribute(csr.subject, NameOID.COMMON_NAME),
         tuple(str(item.value) for item in csr.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)),
         tuple(name.value for name in names if isinstance(name, x509.DNSName)),
         tuple(str(name.value) for name in names if isinstance(name, x509.IPAddress)),
@@ -98,29 +98,29 @@ def _address(text: str) -> x509.GeneralName:
     return x509.IPAddress(ipaddress.ip_address(text))
 
 
-def _only(name: x509.Name, oid: x509.ObjectIdentifier) -> str:
+def _single_attribute(name: x509.Name, oid: x509.ObjectIdentifier) -> str:
     found = name.get_attributes_for_oid(oid)
     return str(found[0].value) if len(found) == 1 else ""
 
 
-def check(request: CertificateRequest, signer: str) -> None:
-    """Validate the request against the signer's rules. Raises RequestError if it breaks one."""
-    if signer == CLIENT:
+def validate_csr(request: CertificateRequest, signer: str) -> None:
+    """Validate the request against the signer's rules. Raises InvalidCsrError if it breaks one."""
+    if signer == API_CLIENT_SIGNER:
         _check_usages(request, {"client auth"}, {"digital signature", "key encipherment"})
         return
     if request.organizations != (NODES_GROUP,):
-        raise RequestError("subject organization is not system:nodes")
-    if not request.common_name.startswith(NODE_PREFIX):
-        raise RequestError("subject common name does not begin with system:node:")
-    if signer == CLIENT_KUBELET:
+        raise InvalidCsrError("subject organization is not system:nodes")
+    if not request.common_name.startswith(NODE_USER_PREFIX):
+        raise InvalidCsrError("subject common name does not begin with system:node:")
+    if signer == KUBELET_CLIENT_SIGNER:
         if request.dns_names or request.ip_addresses or request.has_other_names:
-            raise RequestError("DNS, IP, email and URI subjectAltNames are not allowed")
+            raise InvalidCsrError("DNS, IP, email and URI subjectAltNames are not allowed")
         _check_usages(request, {"client auth", "digital signature"}, {"key encipherment"})
         return
     if request.has_other_names:
-        raise RequestError("email and URI subjectAltNames are not allowed")
+        raise InvalidCsrError("email and URI subjectAltNames are not allowed")
     if not request.dns_names and not request.ip_addresses:
-        raise RequestError("DNS or IP subjectAltName is required")
+        raise InvalidCsrError("DNS or IP subjectAltName is required")
     _check_usages(request, {"server auth", "digital signature"}, {"key encipherment"})
 
 
@@ -128,19 +128,19 @@ def _check_usages(request: CertificateRequest, required: set[str], allowed: set[
     usages = set(request.usages)
     if not required <= usages or not usages <= required | allowed:
         wanted = ", ".join(sorted(required))
-        raise RequestError(f"usages did not match: {wanted} are required, {', '.join(sorted(allowed))} allowed")
+        raise InvalidCsrError(f"usages did not match: {wanted} are required, {', '.join(sorted(allowed))} allowed")
 
 
 def is_own_serving_request(request: CertificateRequest, node: JsonObject | None) -> bool:
     """Return whether the node requested the certificate itself, and only for its own name and reported addresses."""
     if node is None or request.username != request.common_name:
         return False
-    if request.common_name != NODE_PREFIX + meta.name(node):
+    if request.common_name != NODE_USER_PREFIX + meta.name(node):
         return False
     return set(request.dns_names) <= {meta.name(node)} and set(request.ip_addresses) <= _addresses(node)
 
 
-def proven_addresses(
+def verified_addresses(
     obj: JsonObject, request: CertificateRequest, nodes: Iterable[JsonObject], control_plane: Collection[str]
 ) -> list[str]:
     """Return the IP addresses that a node's serving certificate may contain without manual approval.
@@ -149,8 +149,8 @@ def proven_addresses(
     come from the forwarder, so a loopback address, an API server's address or another Ready node's address proves
     nothing.
     """
-    seen = (meta.spec(obj).get("extra") or {}).get(certificate_requests.ADDRESS) or ()
-    others = [node for node in nodes if NODE_PREFIX + meta.name(node) != request.common_name]
+    seen = (meta.spec(obj).get("extra") or {}).get(certificate_requests.SOURCE_ADDRESS_KEY) or ()
+    others = [node for node in nodes if NODE_USER_PREFIX + meta.name(node) != request.common_name]
     taken = {*control_plane, *(ip for node in others if conditions.is_true(node, "Ready") for ip in _addresses(node))}
     return [
         ip
@@ -177,15 +177,15 @@ class Signer:
     def sign(self, request: CertificateRequest, lifetime_s: float, addresses: Sequence[str] | None = None) -> bytes:
         """Return the signed certificate as PEM. It expires no later than the CA's certificate.
 
-        If `addresses` is given, it replaces the requested subject alternative names. Raises RequestError if the
+        If `addresses` is given, it replaces the requested subject alternative names. Raises InvalidCsrError if the
         public key is of an unsupported type or too short.
         """
         csr = x509.load_pem_x509_csr(request.pem)
         public = csr.public_key()
         if not isinstance(public, ec.EllipticCurvePublicKey | rsa.RSAPublicKey):
-            raise RequestError("unsupported public key type: use an RSA or elliptic-curve key")
+            raise InvalidCsrError("unsupported public key type: use an RSA or elliptic-curve key")
         if isinstance(public, rsa.RSAPublicKey) and public.key_size < MIN_RSA_BITS:
-            raise RequestError(f"the RSA key is too short: it must have at least {MIN_RSA_BITS} bits")
+            raise InvalidCsrError(f"the RSA key is too short: it must have at least {MIN_RSA_BITS} bits")
         now = datetime.fromtimestamp(int(self._host.clock.now()), UTC)
         end = min(now + timedelta(seconds=lifetime_s), self._certificate.not_valid_after_utc)
         builder = (
@@ -194,7 +194,7 @@ class Signer:
             .issuer_name(self._certificate.subject)
             .public_key(public)
             .serial_number((int.from_bytes(self._host.rng.token(16), "big") >> 1) | 1)
-            .not_valid_before(max(now - SKEW, self._certificate.not_valid_before_utc))
+            .not_valid_before(max(now - CLOCK_SKEW_ALLOWANCE, self._certificate.not_valid_before_utc))
             .not_valid_after(end)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(x509.ExtendedKeyUsage(_purposes(request.usages)), critical=False)
@@ -203,7 +203,7 @@ class Signer:
             builder = builder.add_extension(_usage(request.usages), critical=True)
         if names := _names(csr) if addresses is None else [_address(ip) for ip in addresses]:
             builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
-        builder = pki.with_issuer(builder, self._certificate)
+        builder = pki.add_authority_key_id(builder, self._certificate)
         return builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 

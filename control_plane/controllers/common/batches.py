@@ -8,14 +8,14 @@ from typing import Final
 
 from argosy.objects.types import JsonObject
 
-LARGEST_BATCH: Final = 64
+MAX_BATCH_SIZE: Final = 64
 """The largest slow-start batch. Larger ones are no faster and delay the binding of the pods created earlier."""
 
-Act = Callable[[JsonObject], Awaitable[Exception | None]]
+ObjectWriter = Callable[[JsonObject], Awaitable[Exception | None]]
 """A function that writes one object and returns the error, or None on success."""
 
 
-async def slow_start(count: int, create: Callable[[], Awaitable[None]]) -> tuple[int, Exception | None]:
+async def slow_start_batch(count: int, create: Callable[[], Awaitable[None]]) -> tuple[int, Exception | None]:
     """Call `create` `count` times in batches of 1, 2, 4, …, and stop after the first batch that has an error.
 
     A persistent failure, such as an exceeded quota, then costs one request instead of thousands. Return the number of
@@ -35,11 +35,11 @@ async def slow_start(count: int, create: Callable[[], Awaitable[None]]) -> tuple
             first = errors[0]
             return successes, first if isinstance(first, Exception) else None
         remaining -= batch
-        batch = min(2 * batch, LARGEST_BATCH)
+        batch = min(2 * batch, MAX_BATCH_SIZE)
     return successes, None
 
 
-async def in_batches(objects: Sequence[JsonObject], act: Act, size: int) -> list[Exception | None]:
+async def run_in_batches(objects: Sequence[JsonObject], act: ObjectWriter, size: int) -> list[Exception | None]:
     """Call `act` on the objects, `size` at a time, and return the results in order."""
     results: list[Exception | None] = []
     for start in range(0, len(objects), size):

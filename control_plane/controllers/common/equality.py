@@ -5,18 +5,18 @@ from __future__ import annotations
 from argosy.objects.types import JsonObject
 
 
-def bare(value: object) -> object:
+def strip_empty_values(value: object) -> object:
     """Return `value` without null or empty parts. Two values are semantically equal if these forms are equal."""
     if isinstance(value, dict):
-        kept = {key: bare(item) for key, item in value.items()}
+        kept = {key: strip_empty_values(item) for key, item in value.items()}
         return {key: item for key, item in kept.items() if item is not None} or None
     if isinstance(value, list):
-        return [bare(item) for item in value] or None
+        return [strip_empty_values(item) for item in value] or None
     return None if value == "" else value
 
 
-def same(a: object, b: object) -> bool:
-    return a == b or bare(a) == bare(b)
+def semantically_equal(a: object, b: object) -> bool:
+    return a == b or strip_empty_values(a) == strip_empty_values(b)
 
 
 def without_zeros(status: JsonObject) -> JsonObject:

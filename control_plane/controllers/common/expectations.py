@@ -13,7 +13,7 @@ from typing import Final
 
 from argosy.host import Clock
 
-TIMEOUT_S: Final = 300.0
+EXPECTATIONS_TIMEOUT_S: Final = 300.0
 
 
 @dataclass
@@ -34,25 +34,25 @@ class Expectations:
         """
         self._open[key] = _Expectation(self._clock.monotonic(), creations, dict.fromkeys(deletions))
 
-    def created(self, key: str) -> None:
+    def observe_creation(self, key: str) -> None:
         """Record that one expected creation was observed or has failed."""
         expectation = self._open.get(key)
         if expectation is not None and expectation.creations > 0:
             expectation.creations -= 1
 
-    def deleted(self, key: str, name: str) -> None:
+    def observe_deletion(self, key: str, name: str) -> None:
         """Record that the deletion of `name` was observed or has failed. Repeated calls have no further effect."""
         expectation = self._open.get(key)
         if expectation is not None:
             expectation.deletions.pop(name, None)
 
-    def satisfied(self, key: str) -> bool:
+    def is_satisfied(self, key: str) -> bool:
         expectation = self._open.get(key)
         if expectation is None:
             return True
         if expectation.creations <= 0 and not expectation.deletions:
             return True
-        return self._clock.monotonic() - expectation.since_s > TIMEOUT_S
+        return self._clock.monotonic() - expectation.since_s > EXPECTATIONS_TIMEOUT_S
 
     def forget(self, key: str) -> None:
         self._open.pop(key, None)

@@ -8,10 +8,13 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 
-async def delete(writer: Resource, obj: JsonObject, *, propagation: str = "", unchanged: bool = False) -> None:
+async def delete_with_uid_check(
+    writer: Resource, obj: JsonObject, *, propagation: str = "", only_if_unchanged: bool = False
+) -> None:
     """Delete the object, ignoring NotFound.
 
-    Raises ApiError for other failures, including a Conflict if `unchanged` is set and the object has been modified.
+    Raises ApiError for other failures, including a Conflict if `only_if_unchanged` is set and the object has been
+    modified.
     """
     try:
         await writer.delete(
@@ -19,7 +22,7 @@ async def delete(writer: Resource, obj: JsonObject, *, propagation: str = "", un
             namespace=meta.namespace(obj),
             propagation=propagation,
             uid=meta.uid(obj),
-            resource_version=meta.resource_version(obj) if unchanged else "",
+            resource_version=meta.resource_version(obj) if only_if_unchanged else "",
         )
     except ApiError as error:
         if error.code != 404:

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from argosy.control_plane.controllers.common.expectations import Expectations
-from argosy.control_plane.controllers.common.ownership import owner_in
+from argosy.control_plane.controllers.common.ownership import find_cached_owner
 from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
 
-class OwnedPods:
+class PodEventHandlers:
     """The pod event handlers for one workload kind. `enqueue` is called with each workload that needs a reconcile."""
 
     def __init__(
@@ -33,11 +33,11 @@ class OwnedPods:
         self._expectations = expectations
         self._enqueue = enqueue
 
-    def follow(self, pods: Informer) -> None:
+    def register(self, pods: Informer) -> None:
         pods.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
 
     def _owner(self, pod: JsonObject) -> JsonObject | None:
-        return owner_in(self._sets, self._kind, pod)
+        return find_cached_owner(self._sets, self._kind, pod)
 
     def _enqueue_adopters(self, pod: JsonObject) -> None:
         labels = meta.labels(pod)
@@ -51,7 +51,7 @@ class OwnedPods:
             return
         owner = self._owner(pod)
         if owner is not None:
-            self._expectations.created(meta.key(owner))
+            self._expectations.observe_creation(meta.key(owner))
             self._enqueue(owner)
         elif meta.controller_of(pod) is None:
             self._enqueue_adopters(pod)
@@ -72,5 +72,5 @@ class OwnedPods:
     def _deleted(self, pod: JsonObject) -> None:
         owner = self._owner(pod)
         if owner is not None:
-            self._expectations.deleted(meta.key(owner), meta.uid(pod))
+            self._expectations.observe_deletion(meta.key(owner), meta.uid(pod))
             self._enqueue(owner)

@@ -16,7 +16,7 @@ from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
 
-def owner_in(owners: Informer, kind: str, obj: JsonObject) -> JsonObject | None:
+def find_cached_owner(owners: Informer, kind: str, obj: JsonObject) -> JsonObject | None:
     """Return the cached object of `kind` that controls `obj`, or None if there is none with the referenced UID."""
     reference = meta.controller_of(obj)
     if reference is None or reference.get("kind") != kind:
@@ -25,7 +25,7 @@ def owner_in(owners: Informer, kind: str, obj: JsonObject) -> JsonObject | None:
     return found if found is not None and meta.uid(found) == reference.get("uid") else None
 
 
-async def claim(
+async def adopt_and_release(
     owner: JsonObject,
     selector: Selector,
     candidates: Iterable[JsonObject],

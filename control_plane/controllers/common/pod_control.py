@@ -36,7 +36,7 @@ class PodControl:
             created = await self._pods.create(pod)
         except ApiError as error:
             if error.namespace_terminating:
-                self._expectations.created(meta.key(owner))
+                self._expectations.observe_creation(meta.key(owner))
                 return
             self._events.event(owner, "Warning", "FailedCreate", f"Error creating: {error.message}")
             raise
@@ -51,7 +51,7 @@ class PodControl:
                 await release(pod)
             await self._pods.delete(meta.name(pod), namespace=meta.namespace(pod), uid=meta.uid(pod))
         except ApiError as error:
-            self._expectations.deleted(meta.key(owner), meta.uid(pod))
+            self._expectations.observe_deletion(meta.key(owner), meta.uid(pod))
             if error.code == 404:
                 return None
             self._events.event(owner, "Warning", "FailedDelete", f"Error deleting: {error.message}")

@@ -13,11 +13,11 @@ from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
-DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
+DELETION_COST_ANNOTATION = "controller.kubernetes.io/pod-deletion-cost"
 _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}
 
 
-def restarts(pod: JsonObject) -> tuple[int, int]:
+def max_restart_counts(pod: JsonObject) -> tuple[int, int]:
     """Return the highest restart count among the regular containers, and the highest among the sidecars."""
     sidecars = [
         item.get("name")
@@ -36,7 +36,7 @@ def restarts(pod: JsonObject) -> tuple[int, int]:
 
 def deletion_cost(pod: JsonObject) -> int:
     try:
-        return int(meta.annotations(pod).get(DELETION_COST, "0"))
+        return int(meta.annotations(pod).get(DELETION_COST_ANNOTATION, "0"))
     except ValueError:
         return 0
 
@@ -48,7 +48,7 @@ def _age_class(since: float | None, now: float) -> int:
     return int(math.log2((now - since) * 1e9))
 
 
-def deletion_order(pods: Sequence[JsonObject], related: Sequence[JsonObject], now: float) -> list[JsonObject]:
+def sort_for_deletion(pods: Sequence[JsonObject], related: Sequence[JsonObject], now: float) -> list[JsonObject]:
     """Return `pods` sorted so that the pod to delete first comes first.
 
     In order of precedence, prefer pods that are unscheduled, are Pending rather than Running, are not ready, have a
@@ -71,7 +71,7 @@ def deletion_order(pods: Sequence[JsonObject], related: Sequence[JsonObject], no
             deletion_cost(pod),
             -crowd.get(node, 0),
             _age_class(ready_since(pod), now),
-            *(-count for count in restarts(pod)),
+            *(-count for count in max_restart_counts(pod)),
             _age_class(parse_rfc3339(created) if created else None, now),
             meta.uid(pod),
         )

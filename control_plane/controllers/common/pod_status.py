@@ -1,4 +1,4 @@
-"""Pod status helpers that the controllers share. Only `write_conditions` and `disrupt` do I/O.
+"""Pod status helpers that the controllers share. Only `write_conditions` and `delete_as_disrupted` do I/O.
 
 Upstream: `pkg/api/v1/pod`, `pkg/controller/controller_utils.go`.
 """
@@ -44,7 +44,7 @@ def ready_since(pod: JsonObject) -> float | None:
     return parse_rfc3339(condition["lastTransitionTime"])
 
 
-def available_in(pod: JsonObject, min_ready_s: int, now: float) -> float | None:
+def seconds_until_available(pod: JsonObject, min_ready_s: int, now: float) -> float | None:
     """Return the seconds until the pod becomes available: 0 if it already is, None if it is not ready."""
     if not is_ready(pod):
         return None
@@ -54,16 +54,18 @@ def available_in(pod: JsonObject, min_ready_s: int, now: float) -> float | None:
     return None if since is None else max(0.0, since + min_ready_s - now)
 
 
-def next_available_s(workload: JsonObject, pods: Iterable[JsonObject], now: float) -> float | None:
+def seconds_until_next_available(workload: JsonObject, pods: Iterable[JsonObject], now: float) -> float | None:
     """Return the seconds until the next ready pod becomes available. No event signals that, so callers requeue."""
     min_ready_s = int(meta.spec(workload).get("minReadySeconds", 0))
-    waits = [wait for pod in pods if (wait := available_in(pod, min_ready_s, now))]
+    waits = [wait for pod in pods if (wait := seconds_until_available(pod, min_ready_s, now))]
     return min(waits) + 0.05 if waits else None
 
 
-def condition(pod: JsonObject, new: JsonObject) -> JsonObject:
+def prepare_condition(pod: JsonObject, new: JsonObject) -> JsonObject:
     """Return the condition `new` ready for writing. Its lastTransitionTime changes only if its status does."""
-    listed = conditions.with_condition(meta.status(pod).get("conditions") or (), conditions.observed(new, pod))
+    listed = conditions.with_condition(
+        meta.status(pod).get("conditions") or (), conditions.with_observed_generation(new, pod)
+    )
     return next(item for item in listed if item["type"] == new["type"])
 
 
@@ -81,11 +83,11 @@ async def write_conditions(writer: Resource, pod: JsonObject, changed: list[Json
     )
 
 
-async def disrupt(writer: Resource, pod: JsonObject, now_s: float, reason: str, message: str) -> None:
+async def delete_as_disrupted(writer: Resource, pod: JsonObject, now_s: float, reason: str, message: str) -> None:
     """Set the pod's DisruptionTarget condition and delete it. Raises ApiError, except for NotFound and Conflict."""
-    new = conditions.make("DisruptionTarget", True, rfc3339(now_s), reason, message)
+    new = conditions.new_condition("DisruptionTarget", True, rfc3339(now_s), reason, message)
     try:
-        await write_conditions(writer, pod, [condition(pod, new)])
+        await write_conditions(writer, pod, [prepare_condition(pod, new)])
         await writer.delete(meta.name(pod), namespace=meta.namespace(pod), uid=meta.uid(pod))
     except ApiError as error:
         if error.code not in (404, 409):

@@ -12,6 +12,6 @@ _OWN_INFORMER: Final = "metadata.name!="
 
 An informer without a selector would be shared with the garbage collector, and would stop when its CRD is deleted.
 """
-SNAPSHOTS: Final = ResourceName(snapshots.GROUP, "v1", snapshots.SNAPSHOTS, _OWN_INFORMER)
-SNAPSHOT_CLASSES: Final = ResourceName(snapshots.GROUP, "v1", snapshots.CLASSES, _OWN_INFORMER)
-SNAPSHOT_CONTENTS: Final = ResourceName(snapshots.GROUP, "v1", snapshots.CONTENTS, _OWN_INFORMER)
+SNAPSHOTS: Final = ResourceName(snapshots.GROUP, "v1", snapshots.SNAPSHOTS_PLURAL, _OWN_INFORMER)
+SNAPSHOT_CLASSES: Final = ResourceName(snapshots.GROUP, "v1", snapshots.CLASSES_PLURAL, _OWN_INFORMER)
+SNAPSHOT_CONTENTS: Final = ResourceName(snapshots.GROUP, "v1", snapshots.CONTENTS_PLURAL, _OWN_INFORMER)

@@ -6,19 +6,19 @@ from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
 
 
-def selector_of(workload: JsonObject) -> selectors.Selector:
+def pod_selector(workload: JsonObject) -> selectors.Selector:
     """Return the workload's pod selector. A missing, empty or invalid selector matches nothing."""
     written = meta.spec(workload).get("selector")
     if workload.get("kind") == "ReplicationController":
         return selectors.from_labels(written) if written else selectors.NOTHING
     try:
-        selector = selectors.from_object(written)
+        selector = selectors.from_label_selector(written)
     except selectors.SelectorError:
         return selectors.NOTHING
-    return selectors.NOTHING if selector.everything else selector
+    return selectors.NOTHING if selector.matches_everything else selector
 
 
-def wanted_replicas(workload: JsonObject) -> int:
+def desired_replicas(workload: JsonObject) -> int:
     """Return spec.replicas, which defaults to 1 if missing or null."""
     replicas = meta.spec(workload).get("replicas")
     return 1 if replicas is None else int(replicas)

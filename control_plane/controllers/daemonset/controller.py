@@ -19,14 +19,18 @@ from argosy.control_plane.controllers.base import (
     by_orphanhood,
 )
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.batches import first_error, slow_start
-from argosy.control_plane.controllers.common.controller_revisions import REVISION_LABEL, RevisionWriter, beyond_limit
+from argosy.control_plane.controllers.common.batches import first_error, slow_start_batch
+from argosy.control_plane.controllers.common.controller_revisions import (
+    REVISION_LABEL,
+    RevisionWriter,
+    revisions_over_limit,
+)
 from argosy.control_plane.controllers.common.equality import without_zeros
-from argosy.control_plane.controllers.common.expectations import TIMEOUT_S, Expectations
-from argosy.control_plane.controllers.common.owned_pods import OwnedPods
-from argosy.control_plane.controllers.common.ownership import claim
+from argosy.control_plane.controllers.common.expectations import EXPECTATIONS_TIMEOUT_S, Expectations
+from argosy.control_plane.controllers.common.owned_pods import PodEventHandlers
+from argosy.control_plane.controllers.common.ownership import adopt_and_release
 from argosy.control_plane.controllers.common.pod_control import PodControl
-from argosy.control_plane.controllers.common.workloads import selector_of
+from argosy.control_plane.controllers.common.workloads import pod_selector
 from argosy.control_plane.controllers.daemonset import plan as daemon_plan
 from argosy.control_plane.controllers.daemonset import pods as daemon_pods
 from argosy.host import Clock
@@ -37,11 +41,11 @@ from argosy.objects.types import JsonObject
 
 BURST_REPLICAS: Final = 250
 """The maximum number of pods to create, and to delete, in one step of a sync."""
-FAILED_BASE_S: Final = 1.0
-FAILED_MAX_S: Final = 900.0
+INITIAL_BACKOFF_S: Final = 1.0
+MAX_BACKOFF_S: Final = 900.0
 
 
-class FailedPods:
+class FailedPodBackoff:
     """The per-node backoff before a failed daemon pod is deleted: 1 s, doubling up to 15 minutes.
 
     Without it, the controller would recreate pods in a hot loop on a node that rejects them.
@@ -49,23 +53,23 @@ class FailedPods:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._pauses: dict[str, dict[str, tuple[float, float]]] = {}
+        self._backoffs: dict[str, dict[str, tuple[float, float]]] = {}
 
-    def left_s(self, owner: str, node: str) -> float:
+    def remaining_s(self, owner: str, node: str) -> float:
         """Return the remaining backoff in seconds, or 0 if the failed pod may be deleted now."""
-        pause_s, since_s = self._pauses.get(owner, {}).get(node, (0.0, 0.0))
-        return max(0.0, since_s + pause_s - self._clock.monotonic())
+        backoff_s, since_s = self._backoffs.get(owner, {}).get(node, (0.0, 0.0))
+        return max(0.0, since_s + backoff_s - self._clock.monotonic())
 
-    def deleted(self, owner: str, node: str) -> None:
+    def record_deletion(self, owner: str, node: str) -> None:
         """Record the deletion of a failed pod and double the backoff, or reset it after a long quiet period."""
         now_s = self._clock.monotonic()
-        pause_s, since_s = self._pauses.setdefault(owner, {}).get(node, (0.0, now_s))
-        quiet = now_s - since_s > 2 * FAILED_MAX_S
-        longer_s = FAILED_BASE_S if quiet or not pause_s else min(FAILED_MAX_S, 2 * pause_s)
-        self._pauses[owner][node] = longer_s, now_s
+        backoff_s, since_s = self._backoffs.setdefault(owner, {}).get(node, (0.0, now_s))
+        quiet = now_s - since_s > 2 * MAX_BACKOFF_S
+        longer_s = INITIAL_BACKOFF_S if quiet or not backoff_s else min(MAX_BACKOFF_S, 2 * backoff_s)
+        self._backoffs[owner][node] = longer_s, now_s
 
     def forget(self, owner: str) -> None:
-        self._pauses.pop(owner, None)
+        self._backoffs.pop(owner, None)
 
 
 class DaemonSetController(Controller):
@@ -77,7 +81,7 @@ class DaemonSetController(Controller):
         super().__init__(context)
         self.expectations = Expectations(self.host.clock)
         self._control = PodControl(self.writer(PODS), self.expectations, self.events)
-        self._failed = FailedPods(self.host.clock)
+        self._failed = FailedPodBackoff(self.host.clock)
         self._sets = self.informer(DAEMON_SETS)
         self._pods = self.informer(PODS)
         self._nodes = self.informer(NODES)
@@ -88,7 +92,7 @@ class DaemonSetController(Controller):
         self._sets.add_handler(
             added=self.enqueue, updated=lambda _old, new: self.enqueue(new), deleted=self._set_deleted
         )
-        OwnedPods(self._sets, "DaemonSet", selector_of, self.expectations, self.enqueue).follow(self._pods)
+        PodEventHandlers(self._sets, "DaemonSet", pod_selector, self.expectations, self.enqueue).register(self._pods)
         self._nodes.add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_added)
 
     @property
@@ -103,7 +107,7 @@ class DaemonSetController(Controller):
 
     def _node_added(self, node: JsonObject) -> None:
         for daemon_set in self._sets.list():
-            if daemon_pods.fit(daemon_set, node).should_continue:
+            if daemon_pods.node_eligibility(daemon_set, node).should_keep_running:
                 self.enqueue(daemon_set)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -111,7 +115,7 @@ class DaemonSetController(Controller):
         if meta.labels(old) == meta.labels(new) and meta.spec(old).get("taints") == meta.spec(new).get("taints"):
             return
         for daemon_set in self._sets.list():
-            if daemon_pods.fit(daemon_set, old) != daemon_pods.fit(daemon_set, new):
+            if daemon_pods.node_eligibility(daemon_set, old) != daemon_pods.node_eligibility(daemon_set, new):
                 self.enqueue(daemon_set)
 
     # Reconciliation.
@@ -123,89 +127,91 @@ class DaemonSetController(Controller):
             return None
         if meta.is_deleting(daemon_set):
             return None
-        selector = selector_of(daemon_set)
-        if selector.nothing:
+        selector = pod_selector(daemon_set)
+        if selector.matches_nothing:
             message = "This daemon set is selecting all pods. A non-empty selector is required."
             self.events.event(daemon_set, "Warning", "SelectingAll", message)
             return None
-        mine = await self._claim(daemon_set, self._pods, PODS)
-        revision, ordered, collisions = await self._bring_history(daemon_set)
+        owned_pods = await self._claim(daemon_set, self._pods, PODS)
+        revision, ordered, collisions = await self._sync_revisions(daemon_set)
         hash_ = meta.labels(revision).get(REVISION_LABEL, meta.name(revision))
-        nodes, pods = self._nodes.list(), daemon_pods.by_node(mine)
+        nodes, pods = self._nodes.list(), daemon_pods.group_by_node(owned_pods)
         now = self.host.clock.now()
         failure: Exception | None = None
-        again_s = pod_status.next_available_s(daemon_set, mine, now)
-        act = self.expectations.satisfied(key)
+        requeue_s = pod_status.seconds_until_next_available(daemon_set, owned_pods, now)
+        act = self.expectations.is_satisfied(key)
         if act:
-            plan = daemon_plan.manage(daemon_set, nodes, pods, hash_, now)
-            wait_s = self._admit_failed(daemon_set, plan)
-            again_s = min((each for each in (again_s, wait_s) if each is not None), default=None)
-            failure = await self._carry_out(key, daemon_set, plan, hash_)
+            plan = daemon_plan.plan_node_coverage(daemon_set, nodes, pods, hash_, now)
+            wait_s = self._plan_finished_pod_deletions(daemon_set, plan)
+            requeue_s = min((each for each in (requeue_s, wait_s) if each is not None), default=None)
+            failure = await self._apply_plan(key, daemon_set, plan, hash_)
             rolling = (meta.spec(daemon_set).get("updateStrategy") or {}).get("type") == "RollingUpdate"
-            if failure is None and rolling and self.expectations.satisfied(key):
-                plan = daemon_plan.rolling_update(daemon_set, nodes, pods, hash_, now)
-                failure = await self._carry_out(key, daemon_set, plan, hash_)
+            if failure is None and rolling and self.expectations.is_satisfied(key):
+                plan = daemon_plan.plan_rolling_update(daemon_set, nodes, pods, hash_, now)
+                failure = await self._apply_plan(key, daemon_set, plan, hash_)
             if failure is None:
-                await self._trim_history(daemon_set, revision, ordered, mine)
+                await self._trim_history(daemon_set, revision, ordered, owned_pods)
         await self._write_status(
-            daemon_set, daemon_plan.status(daemon_set, nodes, pods, hash_, collisions, now, observed=act)
+            daemon_set, daemon_plan.compute_status(daemon_set, nodes, pods, hash_, collisions, now, observed=act)
         )
         if failure is not None:
             raise failure
-        return again_s if self.expectations.satisfied(key) else TIMEOUT_S
+        return requeue_s if self.expectations.is_satisfied(key) else EXPECTATIONS_TIMEOUT_S
 
     async def _claim(self, daemon_set: JsonObject, informer: Informer, resource: ResourceName) -> list[JsonObject]:
         candidates = informer.by_index(CONTROLLER_INDEX, meta.uid(daemon_set))
         candidates += informer.by_index(ORPHAN_INDEX, meta.namespace(daemon_set))
-        return await claim(
-            daemon_set, selector_of(daemon_set), candidates, self.reader(DAEMON_SETS), self.writer(resource)
+        return await adopt_and_release(
+            daemon_set, pod_selector(daemon_set), candidates, self.reader(DAEMON_SETS), self.writer(resource)
         )
 
-    def _admit_failed(self, daemon_set: JsonObject, plan: daemon_plan.DaemonSetPlan) -> float | None:
+    def _plan_finished_pod_deletions(self, daemon_set: JsonObject, plan: daemon_plan.DaemonSetPlan) -> float | None:
         """Add succeeded pods and failed pods past their backoff to `plan.delete`.
 
         Return the seconds until the next backoff expires, or None if no pod is waiting.
         """
         owner, space = meta.uid(daemon_set), meta.namespace(daemon_set)
         waits = []
-        for node, pod in plan.failed:
-            left_s = self._failed.left_s(owner, node)
+        for node, pod in plan.failed_pods:
+            left_s = self._failed.remaining_s(owner, node)
             if left_s > 0:
                 waits.append(left_s)
                 continue
-            self._failed.deleted(owner, node)
+            self._failed.record_deletion(owner, node)
             message = f"Found failed daemon pod {space}/{meta.name(pod)} on node {node}, will try to kill it"
             self.events.event(daemon_set, "Warning", "FailedDaemonPod", message)
-            plan.delete.append(pod)
-        for node, pod in plan.succeeded:
+            plan.pods_to_delete.append(pod)
+        for node, pod in plan.succeeded_pods:
             message = f"Found succeeded daemon pod {space}/{meta.name(pod)} on node {node}, will try to delete it"
             self.events.event(daemon_set, "Normal", "SucceededDaemonPod", message)
-            plan.delete.append(pod)
+            plan.pods_to_delete.append(pod)
         return min(waits, default=None)
 
-    async def _carry_out(
+    async def _apply_plan(
         self, key: str, daemon_set: JsonObject, plan: daemon_plan.DaemonSetPlan, hash_: str
     ) -> Exception | None:
-        nodes, doomed = plan.create_on[:BURST_REPLICAS], plan.delete[:BURST_REPLICAS]
-        if not nodes and not doomed:
+        nodes, to_delete = plan.nodes_needing_pod[:BURST_REPLICAS], plan.pods_to_delete[:BURST_REPLICAS]
+        if not nodes and not to_delete:
             return None
-        self.expectations.expect(key, creations=len(nodes), deletions=[meta.uid(pod) for pod in doomed])
+        self.expectations.expect(key, creations=len(nodes), deletions=[meta.uid(pod) for pod in to_delete])
         waiting = iter(nodes)
-        created, error = await slow_start(
+        created, error = await slow_start_batch(
             len(nodes),
             lambda: self._control.create(daemon_set, daemon_pods.new_pod(daemon_set, next(waiting), hash_)),
         )
         for _ in range(len(nodes) - created):
-            self.expectations.created(key)
-        results = await asyncio.gather(*(self._control.delete(daemon_set, pod) for pod in doomed))
+            self.expectations.observe_creation(key)
+        results = await asyncio.gather(*(self._control.delete(daemon_set, pod) for pod in to_delete))
         return error or first_error(results)
 
     # Revisions and status.
 
-    async def _bring_history(self, daemon_set: JsonObject) -> tuple[JsonObject, list[JsonObject], int]:
+    async def _sync_revisions(self, daemon_set: JsonObject) -> tuple[JsonObject, list[JsonObject], int]:
         revisions = await self._claim(daemon_set, self._revisions, CONTROLLER_REVISIONS)
         writer = RevisionWriter(self.writer(CONTROLLER_REVISIONS), REVISION_LABEL)
-        return await writer.current(daemon_set, revisions, int(meta.status(daemon_set).get("collisionCount") or 0))
+        return await writer.ensure_current_revision(
+            daemon_set, revisions, int(meta.status(daemon_set).get("collisionCount") or 0)
+        )
 
     async def _trim_history(
         self, daemon_set: JsonObject, current: JsonObject, ordered: Sequence[JsonObject], pods: Sequence[JsonObject]
@@ -217,7 +223,7 @@ class DaemonSetController(Controller):
         hashes = {meta.labels(pod).get(REVISION_LABEL) for pod in pods}
         live = [meta.name(each) for each in old if meta.labels(each).get(REVISION_LABEL) in hashes]
         writer = RevisionWriter(self.writer(CONTROLLER_REVISIONS), REVISION_LABEL)
-        for each in beyond_limit(old, live, 0)[:surplus]:
+        for each in revisions_over_limit(old, live, 0)[:surplus]:
             await writer.delete(each)
 
     async def _write_status(self, daemon_set: JsonObject, status: JsonObject) -> None:

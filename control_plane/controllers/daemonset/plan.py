@@ -1,9 +1,9 @@
 """Pure functions that plan a DaemonSet's pod creations and deletions and compute its status.
 
-A sync runs two plans in order. `manage` ensures that every eligible node has a pod, of any revision. Only when that
-leaves nothing pending does `rolling_update` pick old pods to delete: unavailable ones immediately, and available ones
-while fewer than maxUnavailable nodes lack an available pod. With maxSurge, a node gets its new pod first and loses
-the old one when the new one is available.
+A sync runs two plans in order. `plan_node_coverage` ensures that every eligible node has a pod, of any revision. Only
+when that leaves nothing pending does `plan_rolling_update` pick old pods to delete: unavailable ones immediately, and
+available ones while fewer than maxUnavailable nodes lack an available pod. With maxSurge, a node gets its new pod
+first and loses the old one when the new one is available.
 
 Upstream: `pkg/controller/daemon/daemon_controller.go` (podsShouldBeOnNode), `update.go` (rollingUpdate).
 """
@@ -18,25 +18,25 @@ from argosy.control_plane.controllers.daemonset import pods as daemon_pods
 from argosy.objects import intstr, meta
 from argosy.objects.types import JsonObject
 
-ByNode = Mapping[str, Sequence[JsonObject]]
+PodsByNode = Mapping[str, Sequence[JsonObject]]
 
 
 @dataclass
 class DaemonSetPlan:
-    create_on: list[str] = field(default_factory=list)
+    nodes_needing_pod: list[str] = field(default_factory=list)
     """The names of the nodes to create a pod on."""
-    delete: list[JsonObject] = field(default_factory=list)
-    failed: list[tuple[str, JsonObject]] = field(default_factory=list)
+    pods_to_delete: list[JsonObject] = field(default_factory=list)
+    failed_pods: list[tuple[str, JsonObject]] = field(default_factory=list)
     """Failed pods with their node names. They are deleted when their backoff expires."""
-    succeeded: list[tuple[str, JsonObject]] = field(default_factory=list)
+    succeeded_pods: list[tuple[str, JsonObject]] = field(default_factory=list)
     """Succeeded pods with their node names. They are deleted immediately."""
 
 
-def surge(daemon_set: JsonObject, nodes: int) -> int:
+def max_surge(daemon_set: JsonObject, nodes: int) -> int:
     return _step(daemon_set, "maxSurge", nodes)
 
 
-def unavailable(daemon_set: JsonObject, nodes: int) -> int:
+def max_unavailable(daemon_set: JsonObject, nodes: int) -> int:
     return _step(daemon_set, "maxUnavailable", nodes)
 
 
@@ -45,23 +45,25 @@ def _step(daemon_set: JsonObject, name: str, nodes: int) -> int:
     value = (strategy.get("rollingUpdate") or {}).get(name)
     if strategy.get("type") != "RollingUpdate" or value is None:
         return 0
-    return intstr.resolve(value, nodes, round_up=True)
+    return intstr.resolve_int_or_percent(value, nodes, round_up=True)
 
 
-def manage(
-    daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: ByNode, hash_: str, now: float
+def plan_node_coverage(
+    daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: PodsByNode, hash_: str, now: float
 ) -> DaemonSetPlan:
     """Plan which nodes need a pod and which pods are surplus."""
     plan = DaemonSetPlan()
     # The node count is arbitrary: this only checks whether surging is enabled.
-    surging = surge(daemon_set, 100) > 0
+    surging = max_surge(daemon_set, 100) > 0
     for node in nodes:
         _manage_node(plan, daemon_set, node, pods.get(meta.name(node), ()), hash_, surging, now)
     names = {meta.name(node) for node in nodes}
     for name, found in pods.items():
         if name not in names:
             # These pods target a deleted node and were never scheduled, so nothing else would remove them.
-            plan.delete += [pod for pod in found if not meta.spec(pod).get("nodeName") and not meta.is_deleting(pod)]
+            plan.pods_to_delete += [
+                pod for pod in found if not meta.spec(pod).get("nodeName") and not meta.is_deleting(pod)
+            ]
     return plan
 
 
@@ -70,12 +72,12 @@ def _manage_node(
     surging: bool, now: float,
 ) -> None:  # fmt: skip
     name = meta.name(node)
-    fit = daemon_pods.fit(daemon_set, node)
+    fit = daemon_pods.node_eligibility(daemon_set, node)
     if fit.should_run and not pods:
-        plan.create_on.append(name)
+        plan.nodes_needing_pod.append(name)
         return
-    if not fit.should_continue:
-        plan.delete += [pod for pod in pods if not meta.is_deleting(pod)]
+    if not fit.should_keep_running:
+        plan.pods_to_delete += [pod for pod in pods if not meta.is_deleting(pod)]
         return
     running = []
     for pod in pods:
@@ -83,21 +85,21 @@ def _manage_node(
             continue
         phase = pod_status.phase(pod)
         if phase == "Failed":
-            plan.failed.append((name, pod))
+            plan.failed_pods.append((name, pod))
         elif phase == "Succeeded":
-            plan.succeeded.append((name, pod))
+            plan.succeeded_pods.append((name, pod))
         else:
             running.append(pod)
     if not surging:
-        plan.delete += running[1:]
+        plan.pods_to_delete += running[1:]
     elif running:
-        plan.delete += _superfluous(daemon_set, running, hash_, now)
+        plan.pods_to_delete += _surplus_pods(daemon_set, running, hash_, now)
     elif fit.should_run and not any(pod_status.is_terminal(pod) for pod in pods):
         # The node's pods are all terminating, and surging allows an extra one.
-        plan.create_on.append(name)
+        plan.nodes_needing_pod.append(name)
 
 
-def _superfluous(daemon_set: JsonObject, running: Sequence[JsonObject], hash_: str, now: float) -> list[JsonObject]:
+def _surplus_pods(daemon_set: JsonObject, running: Sequence[JsonObject], hash_: str, now: float) -> list[JsonObject]:
     """Return a node's surplus pods during a surge.
 
     The node keeps its oldest updated pod, and also its oldest old pod while that is ready and the new one is
@@ -113,27 +115,28 @@ def _superfluous(daemon_set: JsonObject, running: Sequence[JsonObject], hash_: s
     return extra
 
 
-def rolling_update(
-    daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: ByNode, hash_: str, now: float
+def plan_rolling_update(
+    daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: PodsByNode, hash_: str, now: float
 ) -> DaemonSetPlan:
     """Plan which old pods to delete and, with maxSurge, which nodes get an extra pod."""
-    wanted = [meta.name(node) for node in nodes if daemon_pods.fit(daemon_set, node).should_run]
-    most_away, most_extra = unavailable(daemon_set, len(wanted)), surge(daemon_set, len(wanted))
+    wanted = [meta.name(node) for node in nodes if daemon_pods.node_eligibility(daemon_set, node).should_run]
+    most_away, most_extra = max_unavailable(daemon_set, len(wanted)), max_surge(daemon_set, len(wanted))
     if wanted and not most_away and not most_extra:
         most_away = 1
     # A pod stays on a node that was tainted after it started, but only until the template changes.
     left = sorted({meta.name(node) for node in nodes if pods.get(meta.name(node))}.difference(wanted))
     if most_extra:
-        plan = _surging(daemon_set, wanted, pods, hash_, now, most_extra)
-        plan.delete += _left_behind(daemon_set, wanted, left, pods, hash_, now)
+        plan = _plan_surge(daemon_set, wanted, pods, hash_, now, most_extra)
+        plan.pods_to_delete += _old_pods_on_ineligible_nodes(daemon_set, wanted, left, pods, hash_, now)
         return plan
     plan = DaemonSetPlan()
     away = 0
     candidates = []
     for name in (*wanted, *left):
-        pair = _pair(pods.get(name, ()), hash_)
+        pair = _new_and_old_pod(pods.get(name, ()), hash_)
         if pair is None or (pair[0] is None) == (pair[1] is None):
-            # The node has no pod or too many. `manage` fixes that; until then the node counts as unavailable.
+            # The node has no pod or too many. `plan_node_coverage` fixes that; until then the node counts as
+            # unavailable.
             away += 1
             continue
         new, old = pair
@@ -141,21 +144,21 @@ def rolling_update(
             away += not daemon_pods.is_available(daemon_set, new, now)
         elif old is not None and not daemon_pods.is_available(daemon_set, old, now):
             away += 1
-            plan.delete.append(old)
+            plan.pods_to_delete.append(old)
         elif old is not None:
             candidates.append(old)
-    plan.delete += candidates[: max(0, most_away - away)]
+    plan.pods_to_delete += candidates[: max(0, most_away - away)]
     return plan
 
 
-def _surging(
-    daemon_set: JsonObject, wanted: Sequence[str], pods: ByNode, hash_: str, now: float, most: int
+def _plan_surge(
+    daemon_set: JsonObject, wanted: Sequence[str], pods: PodsByNode, hash_: str, now: float, most: int
 ) -> DaemonSetPlan:
     plan = DaemonSetPlan()
     extra = 0
     candidates = []
     for name in wanted:
-        pair = _pair(pods.get(name, ()), hash_)
+        pair = _new_and_old_pod(pods.get(name, ()), hash_)
         if pair is None:
             extra += 1
             continue
@@ -167,37 +170,37 @@ def _surging(
             if old_serves:
                 candidates.append(name)
             else:
-                plan.create_on.append(name)
+                plan.nodes_needing_pod.append(name)
         elif not old_serves or daemon_pods.is_available(daemon_set, new, now):
-            plan.delete.append(old)
+            plan.pods_to_delete.append(old)
         else:
             extra += 1
-    plan.create_on += candidates[: max(0, most - extra)]
+    plan.nodes_needing_pod += candidates[: max(0, most - extra)]
     return plan
 
 
-def _left_behind(
-    daemon_set: JsonObject, wanted: Sequence[str], left: Sequence[str], pods: ByNode, hash_: str, now: float
+def _old_pods_on_ineligible_nodes(
+    daemon_set: JsonObject, wanted: Sequence[str], left: Sequence[str], pods: PodsByNode, hash_: str, now: float
 ) -> list[JsonObject]:
     """Return the old pods to delete from the nodes in `left`, which get no replacement.
 
     Available pods are deleted only as long as the desired number of available pods remains.
     """
     serving = 0
-    doomed: list[JsonObject] = []
+    to_delete: list[JsonObject] = []
     candidates: list[JsonObject] = []
     for name in left:
-        new, old = _pair(pods[name], hash_) or (None, None)
+        new, old = _new_and_old_pod(pods[name], hash_) or (None, None)
         if old is not None and new is None:
-            (candidates if daemon_pods.is_available(daemon_set, old, now) else doomed).append(old)
+            (candidates if daemon_pods.is_available(daemon_set, old, now) else to_delete).append(old)
     for name in (*wanted, *left) if candidates else ():
-        new, old = _pair(pods.get(name, ()), hash_) or (None, None)
+        new, old = _new_and_old_pod(pods.get(name, ()), hash_) or (None, None)
         pod = old or new
         serving += pod is not None and daemon_pods.is_available(daemon_set, pod, now)
-    return doomed + candidates[: max(0, serving - len(wanted))]
+    return to_delete + candidates[: max(0, serving - len(wanted))]
 
 
-def _pair(pods: Sequence[JsonObject], hash_: str) -> tuple[JsonObject | None, JsonObject | None] | None:
+def _new_and_old_pod(pods: Sequence[JsonObject], hash_: str) -> tuple[JsonObject | None, JsonObject | None] | None:
     """Return a node's (updated pod, old pod), or None if it has more than one of either."""
     staying = [pod for pod in pods if not meta.is_deleting(pod)]
     new = [pod for pod in staying if daemon_pods.is_updated(pod, hash_)]
@@ -207,15 +210,15 @@ def _pair(pods: Sequence[JsonObject], hash_: str) -> tuple[JsonObject | None, Js
     return (new[0] if new else None), (old[0] if old else None)
 
 
-def status(
-    daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: ByNode, hash_: str, collisions: int,
+def compute_status(
+    daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: PodsByNode, hash_: str, collisions: int,
     now: float, *, observed: bool,
 ) -> JsonObject:  # fmt: skip
     """Compute the status from the oldest pod on each node. `observed` is true if this generation was acted on."""
     desired = current = misscheduled = ready = updated = available = 0
     for node in nodes:
         found = pods.get(meta.name(node), ())
-        if not daemon_pods.fit(daemon_set, node).should_run:
+        if not daemon_pods.node_eligibility(daemon_set, node).should_run:
             misscheduled += bool(found)
             continue
         desired += 1

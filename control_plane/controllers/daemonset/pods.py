@@ -11,7 +11,7 @@ from typing import Final
 
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.controller_revisions import REVISION_LABEL
-from argosy.kinds.apps.daemon_set import TEMPLATE_GENERATION
+from argosy.kinds.apps.daemon_set import TEMPLATE_GENERATION_ANNOTATION
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, taints
@@ -27,16 +27,18 @@ _HOST_NETWORK: Final = "node.kubernetes.io/network-unavailable"
 
 
 @dataclass(frozen=True)
-class Fit:
+class NodeEligibility:
     should_run: bool
-    should_continue: bool
+    should_keep_running: bool
     """Whether a pod that is already on the node may keep running."""
 
 
-def tolerations(spec: JsonObject) -> list[JsonObject]:
+def daemon_tolerations(spec: JsonObject) -> list[JsonObject]:
     """Return the template's tolerations plus the standard ones for running on unhealthy or cordoned nodes."""
     result = list(spec.get("tolerations") or ())
-    wanted = [(key, taints.NO_EXECUTE) for key in taints.LOST] + [(key, taints.NO_SCHEDULE) for key in _NO_SCHEDULE]
+    wanted = [(key, taints.NO_EXECUTE) for key in taints.NODE_DOWN_TAINTS] + [
+        (key, taints.NO_SCHEDULE) for key in _NO_SCHEDULE
+    ]
     if spec.get("hostNetwork"):
         wanted.append((_HOST_NETWORK, taints.NO_SCHEDULE))
     for key, effect in wanted:
@@ -46,27 +48,30 @@ def tolerations(spec: JsonObject) -> list[JsonObject]:
     return result
 
 
-def fit(daemon_set: JsonObject, node: JsonObject) -> Fit:
+def node_eligibility(daemon_set: JsonObject, node: JsonObject) -> NodeEligibility:
     template = meta.spec(daemon_set).get("template") or {}
     spec = template.get("spec") or {}
     name = meta.name(node)
     if spec.get("nodeName") not in (None, "", name):
-        return Fit(False, False)
-    if not node_affinity.matches(template, meta.labels(node), name):
-        return Fit(False, False)
+        return NodeEligibility(False, False)
+    if not node_affinity.node_matches_pod(template, meta.labels(node), name):
+        return NodeEligibility(False, False)
     present = meta.spec(node).get("taints") or ()
     if not present:
-        return Fit(True, True)
-    tolerated = tolerations(spec)
+        return NodeEligibility(True, True)
+    tolerated = daemon_tolerations(spec)
     if taints.first_untolerated(present, tolerated) is None:
-        return Fit(True, True)
-    return Fit(False, taints.first_untolerated(present, tolerated, (taints.NO_EXECUTE,)) is None)
+        return NodeEligibility(True, True)
+    return NodeEligibility(False, taints.first_untolerated(present, tolerated, (taints.NO_EXECUTE,)) is None)
 
 
-def affinity_to(affinity: JsonObject | None, node: str) -> JsonObject:
+def pin_affinity_to_node(affinity: JsonObject | None, node: str) -> JsonObject:
     """Return `affinity` with its required node affinity replaced by a match on the node's name."""
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
-    of_nodes = {**((affinity or {}).get("nodeAffinity") or {}), node_affinity.REQUIRED: {"nodeSelectorTerms": [term]}}
+    of_nodes = {
+        **((affinity or {}).get("nodeAffinity") or {}),
+        node_affinity.REQUIRED_FIELD: {"nodeSelectorTerms": [term]},
+    }
     return {**(affinity or {}), "nodeAffinity": of_nodes}
 
 
@@ -87,7 +92,7 @@ def new_pod(daemon_set: JsonObject, node: str, hash_: str) -> JsonObject:
     """Build the pod for `node`. Its node affinity makes the scheduler bind it there."""
     template = meta.spec(daemon_set).get("template") or {}
     labels = {**meta.labels(template), REVISION_LABEL: hash_}
-    generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION)
+    generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION_ANNOTATION)
     if generation is not None:
         labels[GENERATION_LABEL] = generation
     metadata: JsonObject = {
@@ -104,11 +109,15 @@ def new_pod(daemon_set: JsonObject, node: str, hash_: str) -> JsonObject:
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": metadata,
-        "spec": {**spec, "affinity": affinity_to(spec.get("affinity"), node), "tolerations": tolerations(spec)},
+        "spec": {
+            **spec,
+            "affinity": pin_affinity_to_node(spec.get("affinity"), node),
+            "tolerations": daemon_tolerations(spec),
+        },
     }
 
 
-def by_node(pods: Iterable[JsonObject]) -> dict[str, list[JsonObject]]:
+def group_by_node(pods: Iterable[JsonObject]) -> dict[str, list[JsonObject]]:
     """Group pods by node, oldest first. Skip finished pods that are being deleted, so that they get replaced."""
     result: dict[str, list[JsonObject]] = {}
     for pod in pods:
@@ -132,4 +141,4 @@ def is_updated(pod: JsonObject, hash_: str) -> bool:
 
 def is_available(daemon_set: JsonObject, pod: JsonObject, now: float) -> bool:
     min_ready_s = int(meta.spec(daemon_set).get("minReadySeconds", 0))
-    return pod_status.available_in(pod, min_ready_s, now) == 0
+    return pod_status.seconds_until_available(pod, min_ready_s, now) == 0

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
+    MIN_RECONCILE_INTERVAL_S,
     ORPHAN_INDEX,
-    PAUSE_S,
     Context,
     Controller,
     ResourceName,
@@ -22,9 +22,9 @@ from argosy.control_plane.controllers.base import (
 )
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.equality import without_zeros
-from argosy.control_plane.controllers.common.guarded_delete import delete
-from argosy.control_plane.controllers.common.ownership import claim, owner_in
-from argosy.control_plane.controllers.common.workloads import selector_of, wanted_replicas
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
+from argosy.control_plane.controllers.common.ownership import adopt_and_release, find_cached_owner
+from argosy.control_plane.controllers.common.workloads import desired_replicas, pod_selector
 from argosy.control_plane.controllers.deployment import (
     proportional_scaling,
     replica_sets,
@@ -33,7 +33,7 @@ from argosy.control_plane.controllers.deployment import (
     strategy,
 )
 from argosy.control_plane.controllers.deployment import status as deployment_status
-from argosy.control_plane.controllers.deployment.replica_sets import Scale
+from argosy.control_plane.controllers.deployment.replica_sets import ScaleStep
 from argosy.controller import controlled_by
 from argosy.lookup.resource_names import DEPLOYMENTS, PODS, REPLICA_SETS
 from argosy.objects import conditions, generate, meta, selectors
@@ -45,7 +45,7 @@ class DeploymentController(Controller):
     name = "deployment-controller"
     watches = (DEPLOYMENTS, REPLICA_SETS, PODS)
     writes = (DEPLOYMENTS, REPLICA_SETS)
-    pause_s = PAUSE_S
+    pause_s = MIN_RECONCILE_INTERVAL_S
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -66,7 +66,7 @@ class DeploymentController(Controller):
     # Event handlers.
 
     def _owner(self, replica_set: JsonObject) -> JsonObject | None:
-        return owner_in(self._deployments, "Deployment", replica_set)
+        return find_cached_owner(self._deployments, "Deployment", replica_set)
 
     def _set_changed(self, replica_set: JsonObject) -> None:
         owner = self._owner(replica_set)
@@ -75,7 +75,7 @@ class DeploymentController(Controller):
         elif meta.controller_of(replica_set) is None:
             labels = meta.labels(replica_set)
             for deployment in self._deployments.list(meta.namespace(replica_set)) if labels else ():
-                if selector_of(deployment).matches(labels):
+                if pod_selector(deployment).matches(labels):
                     self.enqueue(deployment)
 
     def _set_updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -95,7 +95,7 @@ class DeploymentController(Controller):
             return
         replica_set = self._sets.get(f"{meta.namespace(pod)}/{reference.get('name')}")
         owner = self._owner(replica_set) if replica_set is not None else None
-        if owner is not None and strategy.type_of(owner) == "Recreate":
+        if owner is not None and strategy.strategy_type(owner) == "Recreate":
             self.enqueue(owner)
 
     # Reconciliation.
@@ -104,15 +104,15 @@ class DeploymentController(Controller):
         behind, deployment = self.is_behind(key), self._deployments.get(key)
         if behind or deployment is None:
             return None
-        selector = selectors.from_object(meta.spec(deployment).get("selector"))
-        if selector.everything or selector.nothing:
+        selector = selectors.from_label_selector(meta.spec(deployment).get("selector"))
+        if selector.matches_everything or selector.matches_nothing:
             message = "This deployment is selecting all pods. A non-empty selector is required."
             self.events.event(deployment, "Warning", "SelectingAll", message)
-            await self._observe(deployment)
+            await self._update_observed_generation(deployment)
             return None
         sets = await self._claim(deployment, selector)
         if meta.is_deleting(deployment):
-            new, _ = replica_sets.split(deployment, sets)
+            new, _ = replica_sets.split_new_and_old(deployment, sets)
             return await self._write_status(deployment, sets, new, rollout=False)
         condition = deployment_status.paused_condition(deployment, self.host.clock.now())
         if condition is not None:
@@ -122,17 +122,17 @@ class DeploymentController(Controller):
             return None
         if meta.spec(deployment).get("paused"):
             return await self._rescale(deployment, sets)
-        revision = rollback.asked_for(deployment)
+        revision = rollback.requested_revision(deployment)
         if revision is not None:
             await self._roll_back(deployment, sets, revision)
             return None
         if proportional_scaling.is_scaling_event(deployment, sets):
             return await self._rescale(deployment, sets)
-        if strategy.is_rolling(deployment):
-            return await self._roll(deployment, sets)
+        if strategy.is_rolling_update(deployment):
+            return await self._rolling_update(deployment, sets)
         return await self._recreate(deployment, sets)
 
-    async def _observe(self, deployment: JsonObject) -> None:
+    async def _update_observed_generation(self, deployment: JsonObject) -> None:
         status, generation = meta.status(deployment), meta.generation(deployment)
         if int(status.get("observedGeneration", 0)) < generation:
             seen = {**status, "observedGeneration": generation}
@@ -141,15 +141,17 @@ class DeploymentController(Controller):
     async def _claim(self, deployment: JsonObject, selector: selectors.Selector) -> list[JsonObject]:
         candidates = self._sets.by_index(CONTROLLER_INDEX, meta.uid(deployment))
         candidates += self._sets.by_index(ORPHAN_INDEX, meta.namespace(deployment))
-        return await claim(deployment, selector, candidates, self.reader(DEPLOYMENTS), self.writer(REPLICA_SETS))
+        return await adopt_and_release(
+            deployment, selector, candidates, self.reader(DEPLOYMENTS), self.writer(REPLICA_SETS)
+        )
 
     async def _rescale(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
         """Resize the ReplicaSets without advancing a rollout, after a change of spec.replicas or while paused."""
-        new, old = replica_sets.split(deployment, sets)
+        new, old = replica_sets.split_new_and_old(deployment, sets)
         if new is not None:
-            deployment, new = await self._bring_up_to_date(deployment, new, old)
+            deployment, new = await self._sync_new_set(deployment, new, old)
             sets = [*old, new]
-        for step in proportional_scaling.rescale(deployment, new, old):
+        for step in proportional_scaling.plan_scaling(deployment, new, old):
             sets = await self._scale(deployment, sets, step)
         if meta.spec(deployment).get("paused"):
             await self._trim_history(deployment, old)
@@ -157,19 +159,21 @@ class DeploymentController(Controller):
 
     async def _roll_back(self, deployment: JsonObject, sets: list[JsonObject], revision: int) -> None:
         """Restore the template of `revision`. Later syncs roll it out like any other template change."""
-        planned = rollback.plan(deployment, sets, revision)
+        planned = rollback.plan_rollback(deployment, sets, revision)
         await self.writer(DEPLOYMENTS).update(planned.deployment)
-        self.events.event(deployment, "Normal" if planned.done else "Warning", planned.reason, planned.message)
+        self.events.event(
+            deployment, "Normal" if planned.is_successful else "Warning", planned.reason, planned.message
+        )
 
-    async def _roll(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
-        ensured = await self._ensure_new(deployment, sets)
+    async def _rolling_update(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
+        ensured = await self._ensure_new_set(deployment, sets)
         if ensured is None:
             return None
         deployment, new, sets = ensured
-        target = wanted_replicas(deployment)
-        size = target if wanted_replicas(new) > target else rolling_update.new_set_replicas(deployment, sets, new)
-        if size != wanted_replicas(new):
-            sets = await self._scale(deployment, sets, Scale(new, size))
+        target = desired_replicas(deployment)
+        size = target if desired_replicas(new) > target else rolling_update.new_set_replicas(deployment, sets, new)
+        if size != desired_replicas(new):
+            sets = await self._scale(deployment, sets, ScaleStep(new, size))
             return await self._write_status(deployment, sets, new)
         steps = rolling_update.scale_down_old_sets(deployment, sets, new)
         for step in steps:
@@ -180,18 +184,18 @@ class DeploymentController(Controller):
 
     async def _recreate(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
         """Run one step of the Recreate strategy: wait until all old pods have stopped, then scale up the new set."""
-        new, old = replica_sets.split(deployment, sets)
-        leaving = replica_sets.active(old)
+        new, old = replica_sets.split_new_and_old(deployment, sets)
+        leaving = replica_sets.filter_active(old)
         for each in leaving:
-            sets = await self._scale(deployment, sets, Scale(each, 0))
+            sets = await self._scale(deployment, sets, ScaleStep(each, 0))
         if leaving or self._old_pods_run(old):
             return await self._write_status(deployment, sets, new)
-        ensured = await self._ensure_new(deployment, sets)
+        ensured = await self._ensure_new_set(deployment, sets)
         if ensured is None:
             return None
         deployment, new, sets = ensured
-        if wanted_replicas(new) != wanted_replicas(deployment):
-            sets = await self._scale(deployment, sets, Scale(new, wanted_replicas(deployment)))
+        if desired_replicas(new) != desired_replicas(deployment):
+            sets = await self._scale(deployment, sets, ScaleStep(new, desired_replicas(deployment)))
         elif deployment_status.is_rolled_out(deployment):
             await self._trim_history(deployment, old)
         return await self._write_status(deployment, sets, new)
@@ -202,24 +206,24 @@ class DeploymentController(Controller):
 
     # The new ReplicaSet. Each method returns the Deployment as updated by its own writes.
 
-    async def _ensure_new(
+    async def _ensure_new_set(
         self, deployment: JsonObject, sets: list[JsonObject]
     ) -> tuple[JsonObject, JsonObject, list[JsonObject]] | None:
         """Find or create the new ReplicaSet. Return (Deployment, new set, all sets), or None if not possible yet."""
-        new, old = replica_sets.split(deployment, sets)
+        new, old = replica_sets.split_new_and_old(deployment, sets)
         if new is None:
             created = await self._create(deployment, sets, old)
             if created is None:
                 return None
             deployment, new = created
-        deployment, new = await self._bring_up_to_date(deployment, new, old)
+        deployment, new = await self._sync_new_set(deployment, new, old)
         return deployment, new, [*old, new]
 
-    async def _bring_up_to_date(
+    async def _sync_new_set(
         self, deployment: JsonObject, new: JsonObject, old: list[JsonObject]
     ) -> tuple[JsonObject, JsonObject]:
         """Sync the new ReplicaSet's revision, annotations and minReadySeconds, and the Deployment's revision."""
-        newest = max((replica_sets.revision(each) for each in old), default=0) + 1
+        newest = max((replica_sets.revision_number(each) for each in old), default=0) + 1
         annotations = replica_sets.new_set_annotations(deployment, new, newest)
         change: JsonObject = {}
         if annotations != meta.annotations(new):
@@ -229,15 +233,15 @@ class DeploymentController(Controller):
             change["spec"] = {"minReadySeconds": ready_s}
         if change:
             new = await self._patch(meta.key(deployment), REPLICA_SETS, new, change)
-        revision = annotations[replica_sets.REVISION]
-        if meta.annotations(deployment).get(replica_sets.REVISION) != revision:
+        revision = annotations[replica_sets.REVISION_ANNOTATION]
+        if meta.annotations(deployment).get(replica_sets.REVISION_ANNOTATION) != revision:
             # Use the status subresource, because a regular update of annotations would increment the generation.
-            own = {**meta.annotations(deployment), replica_sets.REVISION: revision}
+            own = {**meta.annotations(deployment), replica_sets.REVISION_ANNOTATION: revision}
             numbered = {**deployment, "metadata": {**meta.metadata(deployment), "annotations": own}}
             deployment = await self._update_status(numbered, meta.status(deployment))
         if conditions.get(deployment, "Progressing") is None:
             message = f'Found new replica set "{meta.name(new)}"'
-            deployment = await self._note_progress(deployment, True, "FoundNewReplicaSet", message)
+            deployment = await self._set_progressing(deployment, True, "FoundNewReplicaSet", message)
         return deployment, new
 
     async def _create(
@@ -254,23 +258,23 @@ class DeploymentController(Controller):
                 return None
             message = f'Failed to create new replica set "{name}": {error.message}'
             self.events.event(deployment, "Warning", "ReplicaSetCreateError", message)
-            await self._note_progress(deployment, False, "ReplicaSetCreateError", message)
+            await self._set_progressing(deployment, False, "ReplicaSetCreateError", message)
             raise
-        if wanted_replicas(created):
-            message = f"Scaled up replica set {name} from 0 to {wanted_replicas(created)}"
+        if desired_replicas(created):
+            message = f"Scaled up replica set {name} from 0 to {desired_replicas(created)}"
             self.events.event(deployment, "Normal", "ScalingReplicaSet", message)
         message = f'Created new replica set "{name}"'
-        return await self._note_progress(deployment, True, "NewReplicaSetCreated", message), created
+        return await self._set_progressing(deployment, True, "NewReplicaSetCreated", message), created
 
     def _new_set(self, deployment: JsonObject, sets: Sequence[JsonObject], old: Sequence[JsonObject]) -> JsonObject:
         spec = meta.spec(deployment)
         template = spec["template"]
         hash_ = generate.template_hash(template, int(meta.status(deployment).get("collisionCount", 0)))
         source = template.get("metadata") or {}
-        labels = {**(source.get("labels") or {}), replica_sets.TEMPLATE_HASH: hash_}
+        labels = {**(source.get("labels") or {}), replica_sets.TEMPLATE_HASH_LABEL: hash_}
         selector = spec["selector"]
-        match_labels = {**(selector.get("matchLabels") or {}), replica_sets.TEMPLATE_HASH: hash_}
-        newest = max((replica_sets.revision(each) for each in old), default=0) + 1
+        match_labels = {**(selector.get("matchLabels") or {}), replica_sets.TEMPLATE_HASH_LABEL: hash_}
+        newest = max((replica_sets.revision_number(each) for each in old), default=0) + 1
         return {
             "apiVersion": "apps/v1",
             "kind": "ReplicaSet",
@@ -300,7 +304,7 @@ class DeploymentController(Controller):
         found = await self.reader(REPLICA_SETS).get(meta.name(replica_set), namespace=meta.namespace(replica_set))
         owner = meta.controller_of(found)
         ours = owner is not None and owner.get("uid") == meta.uid(deployment)
-        if ours and replica_sets.same_template(meta.spec(found)["template"], meta.spec(replica_set)["template"]):
+        if ours and replica_sets.is_same_template(meta.spec(found)["template"], meta.spec(replica_set)["template"]):
             return deployment, found
         status = dict(meta.status(deployment))
         status["collisionCount"] = int(status.get("collisionCount", 0)) + 1
@@ -309,9 +313,9 @@ class DeploymentController(Controller):
 
     # Writes.
 
-    async def _scale(self, deployment: JsonObject, sets: list[JsonObject], step: Scale) -> list[JsonObject]:
+    async def _scale(self, deployment: JsonObject, sets: list[JsonObject], step: ScaleStep) -> list[JsonObject]:
         """Scale one ReplicaSet and return `sets` with the updated object in its place."""
-        target, before = step.replica_set, wanted_replicas(step.replica_set)
+        target, before = step.replica_set, desired_replicas(step.replica_set)
         annotations = replica_sets.replica_annotations(deployment)
         shown = meta.annotations(target)
         if before == step.replicas and all(shown.get(key) == text for key, text in annotations.items()):
@@ -339,13 +343,13 @@ class DeploymentController(Controller):
 
     async def _trim_history(self, deployment: JsonObject, old: Sequence[JsonObject]) -> None:
         writer = self.writer(REPLICA_SETS)
-        expired = replica_sets.expired_history(deployment, old)
-        await asyncio.gather(*(delete(writer, each, unchanged=True) for each in expired))
+        expired = replica_sets.sets_over_history_limit(deployment, old)
+        await asyncio.gather(*(delete_with_uid_check(writer, each, only_if_unchanged=True) for each in expired))
 
-    async def _note_progress(self, deployment: JsonObject, status: bool, reason: str, message: str) -> JsonObject:
-        if deployment_status.deadline_s(deployment) is None:
+    async def _set_progressing(self, deployment: JsonObject, status: bool, reason: str, message: str) -> JsonObject:
+        if deployment_status.progress_deadline_s(deployment) is None:
             return deployment
-        condition = deployment_status.condition("Progressing", status, reason, message, self.host.clock.now())
+        condition = deployment_status.new_condition("Progressing", status, reason, message, self.host.clock.now())
         old = meta.status(deployment).get("conditions") or []
         found = deployment_status.with_condition(old, condition)
         if found == old:
@@ -357,8 +361,8 @@ class DeploymentController(Controller):
         self, deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None, *, rollout: bool = True
     ) -> float | None:
         now = self.host.clock.now()
-        build = deployment_status.rollout if rollout else deployment_status.counts
+        build = deployment_status.compute_rollout_status if rollout else deployment_status.compute_basic_status
         status = build(deployment, sets, new, now)
         if without_zeros(status) != without_zeros(meta.status(deployment)):
             await self._update_status(deployment, status)
-        return deployment_status.check_again_s(deployment, status, now)
+        return deployment_status.next_deadline_check_s(deployment, status, now)

@@ -28,51 +28,55 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from argosy.control_plane.controllers.common.workloads import wanted_replicas
+from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment.replica_sets import (
-    Scale,
-    available,
-    by_creation,
-    total,
-    total_wanted,
+    ScaleStep,
+    available_replicas,
+    sort_by_creation,
+    sum_status_field,
+    total_desired_replicas,
 )
-from argosy.control_plane.controllers.deployment.strategy import is_rolling, limits, min_available
+from argosy.control_plane.controllers.deployment.strategy import (
+    is_rolling_update,
+    min_available,
+    surge_and_unavailable,
+)
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
 def new_set_replicas(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None) -> int:
     """Return the size that the new ReplicaSet may be scaled up to now. `sets` includes `new`."""
-    target, current = wanted_replicas(deployment), 0 if new is None else wanted_replicas(new)
-    if not is_rolling(deployment):
+    target, current = desired_replicas(deployment), 0 if new is None else desired_replicas(new)
+    if not is_rolling_update(deployment):
         return target
-    room = target + limits(deployment)[0] - total_wanted(sets)
+    room = target + surge_and_unavailable(deployment)[0] - total_desired_replicas(sets)
     return current if room <= 0 else current + min(room, target - current)
 
 
-def scale_down_old_sets(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject) -> list[Scale]:
+def scale_down_old_sets(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject) -> list[ScaleStep]:
     """Return the old ReplicaSets to scale down now, with their new sizes. `sets` includes `new`."""
-    old = [each for each in by_creation(sets) if meta.uid(each) != meta.uid(new)]
-    if not total_wanted(old):
+    old = [each for each in sort_by_creation(sets) if meta.uid(each) != meta.uid(new)]
+    if not total_desired_replicas(old):
         return []
     must_be_available = min_available(deployment)
-    new_unavailable = wanted_replicas(new) - available(new)
-    max_scaled_down = total_wanted(sets) - must_be_available - new_unavailable
+    new_unavailable = desired_replicas(new) - available_replicas(new)
+    max_scaled_down = total_desired_replicas(sets) - must_be_available - new_unavailable
     if max_scaled_down <= 0:
         return []
     sizes = _clean_up_unhealthy(old, max_scaled_down)
-    sizes = _scale_down_available(sizes, total(sets, "availableReplicas") - must_be_available)
-    return [Scale(each, size) for each, size in zip(old, sizes, strict=True) if size != wanted_replicas(each)]
+    sizes = _scale_down_available(sizes, sum_status_field(sets, "availableReplicas") - must_be_available)
+    return [ScaleStep(each, size) for each, size in zip(old, sizes, strict=True) if size != desired_replicas(each)]
 
 
 def _clean_up_unhealthy(old: Sequence[JsonObject], max_cleaned_up: int) -> list[int]:
     """Return the sizes of `old` after removing up to `max_cleaned_up` unavailable pods (phase 1)."""
     sizes = []
     for each in old:
-        unhealthy = wanted_replicas(each) - available(each)
+        unhealthy = desired_replicas(each) - available_replicas(each)
         cleaned_up = max(0, min(max_cleaned_up, unhealthy))
         max_cleaned_up -= cleaned_up
-        sizes.append(wanted_replicas(each) - cleaned_up)
+        sizes.append(desired_replicas(each) - cleaned_up)
     return sizes
 
 

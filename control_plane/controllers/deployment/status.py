@@ -8,26 +8,26 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.control_plane.controllers.common.workloads import wanted_replicas
+from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment import replica_sets, strategy
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 NO_DEADLINE: Final = 2**31 - 1
-AVAILABLE: Final = "NewReplicaSetAvailable"
-TIMED_OUT: Final = "ProgressDeadlineExceeded"
-PAUSED: Final = "DeploymentPaused"
+REASON_AVAILABLE: Final = "NewReplicaSetAvailable"
+REASON_TIMED_OUT: Final = "ProgressDeadlineExceeded"
+REASON_PAUSED: Final = "DeploymentPaused"
 
 
-def deadline_s(deployment: JsonObject) -> int | None:
+def progress_deadline_s(deployment: JsonObject) -> int | None:
     value = meta.spec(deployment).get("progressDeadlineSeconds")
     return None if value is None or int(value) == NO_DEADLINE else int(value)
 
 
-def condition(type_: str, status: bool | str, reason: str, message: str, now: float) -> JsonObject:
+def new_condition(type_: str, status: bool | str, reason: str, message: str, now: float) -> JsonObject:
     time = rfc3339(now)
-    return {**conditions.make(type_, status, time, reason, message), "lastUpdateTime": time}
+    return {**conditions.new_condition(type_, status, time, reason, message), "lastUpdateTime": time}
 
 
 def _find(found: Sequence[JsonObject], type_: str) -> JsonObject | None:
@@ -42,33 +42,35 @@ def with_condition(found: Sequence[JsonObject], new: JsonObject) -> list[JsonObj
             return list(found)
         if current.get("status") == new["status"]:
             new = {**new, "lastTransitionTime": current.get("lastTransitionTime", new["lastTransitionTime"])}
-    return [*conditions.without(found, new["type"]), new]
+    return [*conditions.without_condition(found, new["type"]), new]
 
 
-def counts(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None, now: float) -> JsonObject:
+def compute_basic_status(
+    deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None, now: float
+) -> JsonObject:
     """Compute the replica counts and the Available condition. Keep Progressing and ReplicaFailure unchanged."""
-    available = replica_sets.total(sets, "availableReplicas")
+    available = replica_sets.sum_status_field(sets, "availableReplicas")
     old = meta.status(deployment)
     status: JsonObject = {
         "observedGeneration": meta.generation(deployment),
-        "replicas": replica_sets.total(sets, "replicas"),
-        "updatedReplicas": 0 if new is None else replica_sets.total([new], "replicas"),
-        "readyReplicas": replica_sets.total(sets, "readyReplicas"),
+        "replicas": replica_sets.sum_status_field(sets, "replicas"),
+        "updatedReplicas": 0 if new is None else replica_sets.sum_status_field([new], "replicas"),
+        "readyReplicas": replica_sets.sum_status_field(sets, "readyReplicas"),
         "availableReplicas": available,
-        "unavailableReplicas": max(0, replica_sets.total_wanted(sets) - available),
+        "unavailableReplicas": max(0, replica_sets.total_desired_replicas(sets) - available),
     }
     status = {key: value for key, value in status.items() if value}
     if all("terminatingReplicas" in meta.status(each) for each in sets):
-        status["terminatingReplicas"] = replica_sets.total(sets, "terminatingReplicas")
+        status["terminatingReplicas"] = replica_sets.sum_status_field(sets, "terminatingReplicas")
     if old.get("collisionCount"):
         status["collisionCount"] = old["collisionCount"]
-    if available >= wanted_replicas(deployment) - strategy.limits(deployment)[1]:
-        availability = condition(
+    if available >= desired_replicas(deployment) - strategy.surge_and_unavailable(deployment)[1]:
+        availability = new_condition(
             "Available", True, "MinimumReplicasAvailable", "Deployment has minimum availability.", now
         )
     else:
         message = "Deployment does not have minimum availability."
-        availability = condition("Available", False, "MinimumReplicasUnavailable", message, now)
+        availability = new_condition("Available", False, "MinimumReplicasUnavailable", message, now)
     status["conditions"] = with_condition(old.get("conditions") or [], availability)
     return status
 
@@ -79,7 +81,7 @@ def _count(status: JsonObject, field: str) -> int:
 
 def is_complete(deployment: JsonObject, status: JsonObject) -> bool:
     """Return whether all desired pods are updated and available, and no old pods remain."""
-    target = wanted_replicas(deployment)
+    target = desired_replicas(deployment)
     return all(
         _count(status, field) == target for field in ("updatedReplicas", "replicas", "availableReplicas")
     ) and _count(status, "observedGeneration") >= meta.generation(deployment)
@@ -98,33 +100,39 @@ def _subject(deployment: JsonObject, new: JsonObject | None) -> str:
     return f'ReplicaSet "{meta.name(new)}"' if new is not None else f'Deployment "{meta.name(deployment)}"'
 
 
-def rollout(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None, now: float) -> JsonObject:
+def compute_rollout_status(
+    deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None, now: float
+) -> JsonObject:
     """Compute the full status during a rollout, including the Progressing and ReplicaFailure conditions."""
-    status = counts(deployment, sets, new, now)
+    status = compute_basic_status(deployment, sets, new, now)
     found: list[JsonObject] = status["conditions"]
-    if deadline_s(deployment) is None:
-        found = conditions.without(found, "Progressing")
+    if progress_deadline_s(deployment) is None:
+        found = conditions.without_condition(found, "Progressing")
     current = _find(meta.status(deployment).get("conditions") or [], "Progressing")
     settled = (
         _count(status, "replicas") == _count(status, "updatedReplicas")
         and current is not None
-        and current.get("reason") == AVAILABLE
+        and current.get("reason") == REASON_AVAILABLE
     )
-    if deadline_s(deployment) is not None and not settled:
+    if progress_deadline_s(deployment) is not None and not settled:
         subject = _subject(deployment, new)
         if is_complete(deployment, status):
-            progress = condition("Progressing", True, AVAILABLE, f"{subject} has successfully progressed.", now)
+            progress = new_condition(
+                "Progressing", True, REASON_AVAILABLE, f"{subject} has successfully progressed.", now
+            )
             found = with_condition(found, progress)
         elif is_progressing(deployment, status):
-            progress = condition("Progressing", True, "ReplicaSetUpdated", f"{subject} is progressing.", now)
+            progress = new_condition("Progressing", True, "ReplicaSetUpdated", f"{subject} is progressing.", now)
             if current is not None and current.get("status") == "True":
                 progress["lastTransitionTime"] = current.get("lastTransitionTime", progress["lastTransitionTime"])
-            found = [*conditions.without(found, "Progressing"), progress]
+            found = [*conditions.without_condition(found, "Progressing"), progress]
         elif is_timed_out(deployment, status, now):
-            progress = condition("Progressing", False, TIMED_OUT, f"{subject} has timed out progressing.", now)
+            progress = new_condition(
+                "Progressing", False, REASON_TIMED_OUT, f"{subject} has timed out progressing.", now
+            )
             found = with_condition(found, progress)
     failure = _replica_failure(sets, new, now)
-    found = with_condition(found, failure) if failure else conditions.without(found, "ReplicaFailure")
+    found = with_condition(found, failure) if failure else conditions.without_condition(found, "ReplicaFailure")
     return {**status, "conditions": found}
 
 
@@ -133,7 +141,7 @@ def _replica_failure(sets: Sequence[JsonObject], new: JsonObject | None, now: fl
     for each in ordered:
         failed = conditions.get(each, "ReplicaFailure")
         if failed is not None:
-            failure = condition(
+            failure = new_condition(
                 "ReplicaFailure", failed["status"], failed.get("reason", ""), failed.get("message", ""), now
             )
             return {**failure, "lastTransitionTime": failed.get("lastTransitionTime", failure["lastTransitionTime"])}
@@ -142,22 +150,26 @@ def _replica_failure(sets: Sequence[JsonObject], new: JsonObject | None, now: fl
 
 def _deadline_at(deployment: JsonObject, status: JsonObject) -> float | None:
     """Return when the progress deadline expires, or None if no deadline is running."""
-    limit = deadline_s(deployment)
+    limit = progress_deadline_s(deployment)
     current = _find(status.get("conditions") or [], "Progressing")
-    if limit is None or current is None or current.get("reason") in (AVAILABLE, PAUSED, TIMED_OUT):
+    if (
+        limit is None
+        or current is None
+        or current.get("reason") in (REASON_AVAILABLE, REASON_PAUSED, REASON_TIMED_OUT)
+    ):
         return None
     return parse_rfc3339(current.get("lastUpdateTime") or current["lastTransitionTime"]) + limit
 
 
 def is_timed_out(deployment: JsonObject, status: JsonObject, now: float) -> bool:
     current = _find(status.get("conditions") or [], "Progressing")
-    if current is not None and current.get("reason") == TIMED_OUT:
+    if current is not None and current.get("reason") == REASON_TIMED_OUT:
         return True
     at = _deadline_at(deployment, status)
     return at is not None and at < now
 
 
-def check_again_s(deployment: JsonObject, status: JsonObject, now: float) -> float | None:
+def next_deadline_check_s(deployment: JsonObject, status: JsonObject, now: float) -> float | None:
     """Return the seconds until the progress deadline must be checked again, or None if there is no need."""
     if is_complete(deployment, status):
         return None
@@ -167,17 +179,17 @@ def check_again_s(deployment: JsonObject, status: JsonObject, now: float) -> flo
 
 def paused_condition(deployment: JsonObject, now: float) -> JsonObject | None:
     """Return the Progressing condition to set because the Deployment was just paused or resumed, if any."""
-    if deadline_s(deployment) is None:
+    if progress_deadline_s(deployment) is None:
         return None
     current = conditions.get(deployment, "Progressing")
     reason = current.get("reason") if current else None
-    if reason == TIMED_OUT:
+    if reason == REASON_TIMED_OUT:
         return None
     paused = bool(meta.spec(deployment).get("paused"))
-    if paused and reason != PAUSED:
-        return condition("Progressing", "Unknown", PAUSED, "Deployment is paused", now)
-    if not paused and reason == PAUSED:
-        return condition("Progressing", "Unknown", "DeploymentResumed", "Deployment is resumed", now)
+    if paused and reason != REASON_PAUSED:
+        return new_condition("Progressing", "Unknown", REASON_PAUSED, "Deployment is paused", now)
+    if not paused and reason == REASON_PAUSED:
+        return new_condition("Progressing", "Unknown", "DeploymentResumed", "Deployment is resumed", now)
     return None
 
 

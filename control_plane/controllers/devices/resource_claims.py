@@ -21,35 +21,39 @@ from argosy.scheduling.devices import claims
 CLAIM_INDEX: Final = "resource-claims"
 """The index of pods by the ResourceClaims they use."""
 TEMPLATE_INDEX: Final = "awaited-claim-templates"
-MAX_PREFIX: Final = 57
+MAX_PREFIX_CHARS: Final = 57
 """The maximum length of generateName, so that a claim's name with its random suffix fits in a label value."""
 
 
-def is_done(pod: JsonObject) -> bool:
+def is_pod_done(pod: JsonObject) -> bool:
     """Return whether the pod will never run again."""
     return pod_status.is_terminal(pod) or (meta.is_deleting(pod) and not meta.spec(pod).get("nodeName"))
 
 
-def claim_for(pod: JsonObject, entry: str, template: JsonObject) -> JsonObject:
+def build_claim_from_template(pod: JsonObject, entry: str, template: JsonObject) -> JsonObject:
     name, given = meta.name(pod), meta.spec(template)
     prefix = f"{name}-{entry}-"
-    if len(prefix) > MAX_PREFIX:
+    if len(prefix) > MAX_PREFIX_CHARS:
         # A truncated name must not end in a dot.
-        name, part = (text[: len(text) * MAX_PREFIX // len(prefix)].rstrip(".") for text in (name, entry))
+        name, part = (text[: len(text) * MAX_PREFIX_CHARS // len(prefix)].rstrip(".") for text in (name, entry))
         prefix = f"{name}-{part}".lstrip("-")
     metadata = {
         "generateName": prefix,
         "namespace": meta.namespace(pod),
         "labels": meta.labels(given),
-        "annotations": {**meta.annotations(given), claims.ENTRY_ANNOTATION: entry},
-        "ownerReferences": claims.owned_by(pod),
+        "annotations": {**meta.annotations(given), claims.POD_CLAIM_NAME_ANNOTATION: entry},
+        "ownerReferences": claims.pod_owner_references(pod),
     }
     spec = meta.spec(given)
     return {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "metadata": metadata, "spec": spec}
 
 
 def _awaited_templates(pod: JsonObject) -> list[str]:
-    return [f"{meta.namespace(pod)}/{entry.template}" for entry in claims.entries(pod) if entry.claim is None]
+    return [
+        f"{meta.namespace(pod)}/{entry.template_name}"
+        for entry in claims.pod_resource_claims(pod)
+        if entry.claim_name is None
+    ]
 
 
 def _owning_pod(claim: JsonObject) -> JsonObject | None:
@@ -80,7 +84,7 @@ class ResourceClaimController(Controller):
     def _pod_put(self, pod: JsonObject) -> None:
         if not claims.has_claims(pod):
             return
-        if is_done(pod):
+        if is_pod_done(pod):
             self._pod_done(pod)
         else:
             self.queue.add(f"pod:{meta.key(pod)}")
@@ -119,19 +123,19 @@ class ResourceClaimController(Controller):
         if sort == "claim":
             if (claim := self._claims.get(own)) is not None:
                 await self._reconcile_claim(claim)
-        elif (pod := self._pods.get(own)) is not None and not meta.is_deleting(pod) and not is_done(pod):
+        elif (pod := self._pods.get(own)) is not None and not meta.is_deleting(pod) and not is_pod_done(pod):
             await self._reconcile_pod(key, pod)
         return None
 
     async def _reconcile_pod(self, key: str, pod: JsonObject) -> None:
         made, is_placed = [], bool(meta.spec(pod).get("nodeName"))
-        for entry in claims.entries(pod):
-            claim = self._claims.get(f"{meta.namespace(pod)}/{entry.claim}") if entry.claim else None
-            if claim is None or claims.not_owned(pod, entry, claim):
-                if entry.template:
-                    made.append({"name": entry.name, "resourceClaimName": await self._make(key, pod, entry)})
+        for entry in claims.pod_resource_claims(pod):
+            claim = self._claims.get(f"{meta.namespace(pod)}/{entry.claim_name}") if entry.claim_name else None
+            if claim is None or claims.ownership_error(pod, entry, claim):
+                if entry.template_name:
+                    made.append({"name": entry.name, "resourceClaimName": await self._create_claim(key, pod, entry)})
             elif is_placed and claims.allocation(claim) is not None and not claims.is_reserved_for(claim, pod):
-                await self.writer(RESOURCE_CLAIMS).update_status(claims.with_consumer(claim, pod))
+                await self.writer(RESOURCE_CLAIMS).update_status(claims.reserve_for_pod(claim, pod))
         if made:
             written = await self.writer(PODS).patch(
                 meta.name(pod),
@@ -142,22 +146,24 @@ class ResourceClaimController(Controller):
             )
             self.wrote(key, PODS, written)
 
-    async def _make(self, key: str, pod: JsonObject, entry: claims.Entry) -> str:
+    async def _create_claim(self, key: str, pod: JsonObject, entry: claims.PodResourceClaim) -> str:
         """Create the claim for `entry` and return its name. Raises ApiError if that fails.
 
         Reuse a claim that already exists but is not yet recorded in the pod's status.
         """
         for claim in self._claims.by_owner(meta.uid(pod)):
-            if meta.annotations(claim).get(claims.ENTRY_ANNOTATION) == entry.name and meta.is_controlled_by(
+            if meta.annotations(claim).get(claims.POD_CLAIM_NAME_ANNOTATION) == entry.name and meta.is_controlled_by(
                 claim, pod
             ):
                 return meta.name(claim)
-        space, step = meta.namespace(pod), f'resource claim template "{entry.template}"'
+        space, step = meta.namespace(pod), f'resource claim template "{entry.template_name}"'
         try:
-            template = self.informer(RESOURCE_CLAIM_TEMPLATES).get(f"{space}/{entry.template}")
-            template = template or await self.reader(RESOURCE_CLAIM_TEMPLATES).get(entry.template, namespace=space)
+            template = self.informer(RESOURCE_CLAIM_TEMPLATES).get(f"{space}/{entry.template_name}")
+            template = template or await self.reader(RESOURCE_CLAIM_TEMPLATES).get(
+                entry.template_name, namespace=space
+            )
             step = "create ResourceClaim"
-            claim = await self.writer(RESOURCE_CLAIMS).create(claim_for(pod, entry.name, template))
+            claim = await self.writer(RESOURCE_CLAIMS).create(build_claim_from_template(pod, entry.name, template))
         except ApiError as error:
             message = f"PodResourceClaim {entry.name}: {step}: {error.message}"
             self.events.event(pod, "Warning", "FailedResourceClaimCreation", message)
@@ -193,11 +199,11 @@ class ResourceClaimController(Controller):
                 if error.code != 404:
                     raise
                 return False
-        return meta.uid(pod) == consumer["uid"] and not is_done(pod)
+        return meta.uid(pod) == consumer["uid"] and not is_pod_done(pod)
 
     async def _delete_if_orphaned(self, claim: JsonObject) -> None:
         """Delete a claim whose owning pod is done but still exists. The garbage collector handles deleted pods."""
         owner = _owning_pod(claim)
         pod = self._pods.get(f"{meta.namespace(claim)}/{owner['name']}") if owner else None
-        if pod is not None and meta.is_controlled_by(claim, pod) and is_done(pod) and not meta.is_deleting(claim):
-            await guarded_delete.delete(self.writer(RESOURCE_CLAIMS), claim)
+        if pod is not None and meta.is_controlled_by(claim, pod) and is_pod_done(pod) and not meta.is_deleting(claim):
+            await guarded_delete.delete_with_uid_check(self.writer(RESOURCE_CLAIMS), claim)

@@ -20,11 +20,11 @@ from argosy.scheduling.devices import claims
 from argosy.scheduling.taints import NO_EXECUTE
 
 POOL_INDEX: Final = "pool"
-EVICTING_INDEX: Final = "pool-with-evicting-taints"
-EVENT: Final = "DeviceTaintManagerEviction"
+NO_EXECUTE_POOL_INDEX: Final = "pool-with-evicting-taints"
+EVENT_REASON: Final = "DeviceTaintManagerEviction"
 
 
-def _evicting(device: JsonObject) -> list[JsonObject]:
+def _no_execute_taints(device: JsonObject) -> list[JsonObject]:
     return [taint for taint in device.get("taints") or () if taint.get("effect") == NO_EXECUTE]
 
 
@@ -33,11 +33,11 @@ def _pool_of_slice(obj: JsonObject) -> list[str]:
 
 
 def _pool_if_evicting(obj: JsonObject) -> list[str]:
-    return _pool_of_slice(obj) if any(map(_evicting, meta.spec(obj).get("devices") or ())) else []
+    return _pool_of_slice(obj) if any(map(_no_execute_taints, meta.spec(obj).get("devices") or ())) else []
 
 
 def _pools_of_claim(claim: JsonObject) -> list[str]:
-    return [f"{result['driver']}/{result['pool']}" for result in claims.results(claims.allocation(claim))]
+    return [f"{result['driver']}/{result['pool']}" for result in claims.allocation_results(claims.allocation(claim))]
 
 
 def eviction_time(taint: JsonObject, tolerations: Iterable[JsonObject]) -> float | None:
@@ -64,7 +64,7 @@ class DeviceTaintEvictionController(Controller):
         self._pods.add_index(CLAIM_INDEX, claims.claim_keys)
         self._claims.add_index(POOL_INDEX, _pools_of_claim)
         self._slices.add_index(POOL_INDEX, _pool_of_slice)
-        self._slices.add_index(EVICTING_INDEX, _pool_if_evicting)
+        self._slices.add_index(NO_EXECUTE_POOL_INDEX, _pool_if_evicting)
         self._waiting: set[str] = set()
         """The keys of pods that are scheduled for eviction."""
         self._pods.add_handler(added=self._pod_put, updated=lambda _, new: self._pod_put(new), deleted=self._pod_put)
@@ -80,12 +80,12 @@ class DeviceTaintEvictionController(Controller):
             self.enqueue(pod)
 
     def _claim_put(self, claim: JsonObject) -> None:
-        if any(self._slices.is_indexed(EVICTING_INDEX, pool) for pool in _pools_of_claim(claim)):
+        if any(self._slices.is_indexed(NO_EXECUTE_POOL_INDEX, pool) for pool in _pools_of_claim(claim)):
             self._enqueue_users(claim)
 
     def _slice_changed(self, *states: JsonObject) -> None:
         [pool] = _pool_of_slice(states[0])
-        if self._slices.is_indexed(EVICTING_INDEX, pool) or any(map(_pool_if_evicting, states)):
+        if self._slices.is_indexed(NO_EXECUTE_POOL_INDEX, pool) or any(map(_pool_if_evicting, states)):
             for claim in self._claims.by_index(POOL_INDEX, pool):
                 self._enqueue_users(claim)
 
@@ -101,31 +101,33 @@ class DeviceTaintEvictionController(Controller):
         at = min((time for time in self._eviction_times(pod) if time is not None), default=None)
         if at is None:
             if was_waiting:
-                self.events.event(pod, "Normal", EVENT, "Cancelling deletion")
+                self.events.event(pod, "Normal", EVENT_REASON, "Cancelling deletion")
             return None
         if (left_s := at - self.host.clock.now()) > 0:
             self._waiting.add(key)
             return left_s
-        self.events.event(pod, "Normal", EVENT, "Marking for deletion")
+        self.events.event(pod, "Normal", EVENT_REASON, "Marking for deletion")
         message = "Device Taint manager: deleting due to NoExecute taint"
-        await pod_status.disrupt(
+        await pod_status.delete_as_disrupted(
             self.writer(PODS), pod, self.host.clock.now(), "DeletionByDeviceTaintManager", message
         )
         return None
 
     def _eviction_times(self, pod: JsonObject) -> Iterator[float | None]:
         for claim in filter(None, map(self._claims.get, claims.claim_keys(pod))):
-            for result in claims.results(claims.allocation(claim)) if claims.is_reserved_for(claim, pod) else ():
+            for result in (
+                claims.allocation_results(claims.allocation(claim)) if claims.is_reserved_for(claim, pod) else ()
+            ):
                 for taint in self._taints(f"{result['driver']}/{result['pool']}", result["device"]):
                     yield eviction_time(taint, result.get("tolerations") or ())
 
     def _taints(self, pool: str, device_name: str) -> Iterator[JsonObject]:
         """Yield the device's NoExecute taints from the newest generation of its pool."""
-        if not self._slices.is_indexed(EVICTING_INDEX, pool):
+        if not self._slices.is_indexed(NO_EXECUTE_POOL_INDEX, pool):
             return
         specs = [meta.spec(obj) for obj in self._slices.by_index(POOL_INDEX, pool)]
         newest = max(spec["pool"].get("generation") or 0 for spec in specs)
         for spec in specs:
             for device in spec.get("devices") or () if (spec["pool"].get("generation") or 0) == newest else ():
                 if device["name"] == device_name:
-                    yield from _evicting(device)
+                    yield from _no_execute_taints(device)

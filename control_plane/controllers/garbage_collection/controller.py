@@ -15,15 +15,15 @@ from typing import Final
 from argosy import logs
 from argosy.client import Resource
 from argosy.control_plane.controllers.base import Context, Controller, Loop
-from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.garbage_collection.graph import (
-    DELETE,
-    FOREGROUND,
-    ORPHAN,
-    Graph,
+    DELETE_KEY_PREFIX,
+    FOREGROUND_FINALIZER,
+    ORPHAN_FINALIZER,
     GraphNode,
     ObjectIdentity,
-    blocks,
+    OwnershipGraph,
+    blocks_owner_deletion,
 )
 from argosy.discovery import NEWCOMERS, ApiResource, discover
 from argosy.informer import Informer
@@ -33,14 +33,14 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("controllers.garbage_collection.controller")
 
-ABSENT_OWNERS: Final = 500
-ENDED_OWNERS: Final = 5000
-UNKNOWN_KIND_AGAIN_S: Final = 30.0
-UNSEEN_AGAIN_S: Final = 2.0
-DISCOVER_EVERY_S: Final = 30.0
+MAX_ABSENT_OWNERS: Final = 500
+MAX_DELETED_UIDS: Final = 5000
+UNKNOWN_KIND_RETRY_S: Final = 30.0
+UNOBSERVED_RETRY_S: Final = 2.0
+DISCOVERY_INTERVAL_S: Final = 30.0
 """The discovery interval, as upstream. A change to a CRD or an APIService triggers discovery immediately."""
-DISCOVER_AGAIN_S: Final = 1.0
-SYNC_S: Final = 30.0
+DISCOVERY_RETRY_S: Final = 1.0
+CACHE_SYNC_TIMEOUT_S: Final = 30.0
 
 
 class GarbageCollector(Controller):
@@ -52,10 +52,10 @@ class GarbageCollector(Controller):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self.graph = Graph()
+        self.graph = OwnershipGraph()
         self._absent: OrderedDict[ObjectIdentity, None] = OrderedDict()
         """Owners known to be absent, cached so that each is looked up once rather than once per dependent."""
-        self._ended: OrderedDict[str, None] = OrderedDict()
+        self._deleted_uids: OrderedDict[str, None] = OrderedDict()
         """The UIDs of objects whose deletion an informer reported. They are gone, even if their kind is not served.
         """
         self._informer_factory = context.informers
@@ -63,7 +63,7 @@ class GarbageCollector(Controller):
         """All served resources, by group and kind."""
         self._sources: dict[ApiResource, Informer] = {}
         self._changed = asyncio.Event()
-        self._away = False
+        self._discovery_incomplete = False
         """Whether discovery failed for some API group."""
 
     @property
@@ -73,34 +73,36 @@ class GarbageCollector(Controller):
     async def run(self) -> None:
         """Wait for the informers to sync, then run. Foreground and orphan deletion must know every dependent."""
         while not await self._discover():  # noqa: ASYNC110  # there is no event to wait for
-            await asyncio.sleep(DISCOVER_AGAIN_S)
+            await asyncio.sleep(DISCOVERY_RETRY_S)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(SYNC_S):
+            async with asyncio.timeout(CACHE_SYNC_TIMEOUT_S):
                 for source in list(self._sources.values()):
                     await source.wait_synced()
         for kind in NEWCOMERS:
             self._informer_factory.metadata_informer(*kind).add_handler(
-                added=self._definition_changed,
-                updated=lambda _old, new: self._definition_changed(new),
-                deleted=self._definition_changed,
+                added=self._api_changed,
+                updated=lambda _old, new: self._api_changed(new),
+                deleted=self._api_changed,
             )
         await super().run()
 
     def loops(self) -> tuple[Loop, ...]:
-        return (self._keep_discovering,)
+        return (self._discovery_loop,)
 
-    def _definition_changed(self, _definition: JsonObject) -> None:
+    def _api_changed(self, _definition: JsonObject) -> None:
         self._changed.set()
 
-    async def _keep_discovering(self) -> None:
+    async def _discovery_loop(self) -> None:
         """Repeat discovery. Retry sooner, with backoff, while a group fails: a new one may not be serving yet."""
-        pause = DISCOVER_EVERY_S
+        delay_s = DISCOVERY_INTERVAL_S
         while True:
             try:
-                await asyncio.wait_for(self._changed.wait(), pause if self._away else DISCOVER_EVERY_S)
-                pause = DISCOVER_AGAIN_S
+                await asyncio.wait_for(
+                    self._changed.wait(), delay_s if self._discovery_incomplete else DISCOVERY_INTERVAL_S
+                )
+                delay_s = DISCOVERY_RETRY_S
             except TimeoutError:
-                pause = min(2 * pause, DISCOVER_EVERY_S)
+                delay_s = min(2 * delay_s, DISCOVERY_INTERVAL_S)
             self._changed.clear()
             await self._discover()
 
@@ -111,20 +113,20 @@ class GarbageCollector(Controller):
         except ApiError as error:
             log.warning("API discovery failed", error=error.message)
             return False
-        self._away = bool(found.stale)
+        self._discovery_incomplete = bool(found.stale)
         self._kinds = {(each.group, each.kind): each for each in found.resources if "get" in each.verbs}
-        wanted = {each: None for each in found.resources if is_collected(each)}
+        wanted = {each: None for each in found.resources if is_collectable(each)}
         for each in wanted:
             if each not in self._sources:
                 informer = self._informer_factory.metadata_informer(each.group, each.version, each.plural)
                 self._sources[each] = informer
-                self._follow(each, informer)
+                self._watch(each, informer)
         for each in [each for each in self._sources if each not in wanted]:
             if f"{each.group}/{each.version}" not in found.stale:
-                await self._unfollow(each)
+                await self._stop_watching(each)
         return True
 
-    async def _unfollow(self, resource: ApiResource) -> None:
+    async def _stop_watching(self, resource: ApiResource) -> None:
         """Drop a resource that is no longer served from the graph, without treating its objects as deleted."""
         informer = self._sources.pop(resource)
         if all(other.plural != resource.plural or other.group != resource.group for other in self._sources):
@@ -132,33 +134,37 @@ class GarbageCollector(Controller):
                 self._add(self.graph.remove(meta.uid(obj)))
         await self._informer_factory.forget(informer)
 
-    def _follow(self, kind: ApiResource, informer: Informer) -> None:
+    def _watch(self, kind: ApiResource, informer: Informer) -> None:
         def put(obj: JsonObject) -> None:
             identity = ObjectIdentity(kind.api_version, kind.kind, meta.namespace(obj), meta.name(obj), meta.uid(obj))
             self._add(self.graph.put(identity, obj))
-            self._tell_of_foreign_owners(identity, obj)
+            self._report_cross_namespace_owners(identity, obj)
 
         def updated(_old: JsonObject, new: JsonObject) -> None:
             node = self.graph.get(meta.uid(new))
-            if node is None or node.virtual or meta.is_deleting(new) or node.owners != meta.owner_references(new):
+            if node is None or node.is_virtual or meta.is_deleting(new) or node.owners != meta.owner_references(new):
                 put(new)
 
         def removed(obj: JsonObject) -> None:
-            self._ended[meta.uid(obj)] = None
-            if len(self._ended) > ENDED_OWNERS:
-                self._ended.popitem(last=False)
+            self._deleted_uids[meta.uid(obj)] = None
+            if len(self._deleted_uids) > MAX_DELETED_UIDS:
+                self._deleted_uids.popitem(last=False)
             self._gone(meta.uid(obj))
 
         informer.add_handler(added=put, updated=updated, deleted=removed)
 
-    def _tell_of_foreign_owners(self, identity: ObjectIdentity, obj: JsonObject) -> None:
+    def _report_cross_namespace_owners(self, identity: ObjectIdentity, obj: JsonObject) -> None:
         """Record a warning event for each owner in another namespace. Such an owner counts as absent."""
         for reference in meta.owner_references(obj):
             owner = self.graph.get(str(reference.get("uid", "")))
-            if owner is not None and not owner.virtual and owner.identity.namespace not in ("", identity.namespace):
-                self._tell_invalid(identity, reference)
+            if (
+                owner is not None
+                and not owner.is_virtual
+                and owner.identity.namespace not in ("", identity.namespace)
+            ):
+                self._report_invalid_owner(identity, reference)
 
-    def _tell_invalid(self, identity: ObjectIdentity, reference: JsonObject) -> None:
+    def _report_invalid_owner(self, identity: ObjectIdentity, reference: JsonObject) -> None:
         named = (
             f"[{reference.get('apiVersion')}/{reference.get('kind')}, namespace: {identity.namespace}, "
             f"name: {reference.get('name')}, uid: {reference.get('uid')}]"
@@ -178,7 +184,7 @@ class GarbageCollector(Controller):
 
     def _remember_absent(self, identity: ObjectIdentity) -> None:
         self._absent[identity] = None
-        if len(self._absent) > ABSENT_OWNERS:
+        if len(self._absent) > MAX_ABSENT_OWNERS:
             self._absent.popitem(last=False)
 
     async def reconcile(self, key: str) -> float | None:
@@ -186,27 +192,27 @@ class GarbageCollector(Controller):
         node = self.graph.get(uid)
         if node is None:
             return None
-        if action + "/" == DELETE:
+        if action + "/" == DELETE_KEY_PREFIX:
             return await self._attempt_delete(node)
         return await self._orphan_dependents(node)
 
     # Deleting.
 
     async def _attempt_delete(self, node: GraphNode) -> float | None:
-        if node.being_deleted and not node.waits_for_dependents:
+        if node.being_deleted and not node.is_deleting_dependents:
             return None
         resource = self._resource(node.identity.api_version, node.identity.kind)
         if resource is None:
-            return UNKNOWN_KIND_AGAIN_S
-        latest = await self._live(node.identity, resource)
+            return UNKNOWN_KIND_RETRY_S
+        latest = await self._get_live(node.identity, resource)
         if latest is None:
             self._gone(node.identity.uid)
             return None
-        if node.virtual:
+        if node.is_virtual:
             # The object exists. If its kind has an informer, that will report it.
             kind = self._kind(node.identity.api_version, node.identity.kind)
-            return UNSEEN_AGAIN_S if kind is not None and kind in self._sources else None
-        if node.waits_for_dependents:
+            return UNOBSERVED_RETRY_S if kind is not None and kind in self._sources else None
+        if node.is_deleting_dependents:
             return await self._finish_foreground(node, latest, resource)
         references = meta.owner_references(latest)
         if not references or meta.is_deleting(latest):
@@ -222,7 +228,7 @@ class GarbageCollector(Controller):
                 await self._set_owners(latest, resource, [ref for ref in references if ref.get("uid") not in gone])
             return None
         if waiting and node.dependents:
-            if any(each.waits_for_dependents for each in self.graph.dependents(node.identity.uid)):
+            if any(each.is_deleting_dependents for each in self.graph.dependents(node.identity.uid)):
                 # Break a possible cycle of owners that wait for each other.
                 latest = await self._unblock(latest, resource)
             await self._delete(latest, resource, "Foreground")
@@ -236,7 +242,7 @@ class GarbageCollector(Controller):
         Raises ApiError if the owner cannot be read.
         """
         uid = str(reference.get("uid", ""))
-        if uid in self._ended:
+        if uid in self._deleted_uids:
             return "dangling"
         kind = self._kind(str(reference.get("apiVersion", "")), str(reference.get("kind", "")))
         if kind is None:
@@ -244,52 +250,56 @@ class GarbageCollector(Controller):
             log.info("owner kind is not served by the API server", kind=reference.get("kind"), uid=node.identity.uid)
             return "solid"
         if kind.namespaced and not node.identity.namespace:
-            self._tell_invalid(node.identity, reference)
+            self._report_invalid_owner(node.identity, reference)
             return "solid"
         namespace = node.identity.namespace if kind.namespaced else ""
         named = ObjectIdentity(kind.api_version, kind.kind, namespace, str(reference.get("name", "")), uid)
         if named in self._absent:
             return "dangling"
-        owner = await self._live(named, self._client.resource(kind.group, kind.version, kind.plural))
+        owner = await self._get_live(named, self._client.resource(kind.group, kind.version, kind.plural))
         if owner is None:
             self._remember_absent(named)
             return "dangling"
-        if meta.is_deleting(owner) and FOREGROUND in meta.finalizers(owner):
+        if meta.is_deleting(owner) and FOREGROUND_FINALIZER in meta.finalizers(owner):
             return "waiting"
         return "solid"
 
     async def _finish_foreground(self, node: GraphNode, latest: JsonObject, resource: Resource) -> float | None:
-        blocking = [each for each in self.graph.dependents(node.identity.uid) if blocks(each, node.identity.uid)]
+        blocking = [
+            each
+            for each in self.graph.dependents(node.identity.uid)
+            if blocks_owner_deletion(each, node.identity.uid)
+        ]
         if not blocking:
-            await self._remove_finalizer(latest, resource, FOREGROUND)
+            await self._remove_finalizer(latest, resource, FOREGROUND_FINALIZER)
             return None
         for each in blocking:
-            if not each.waits_for_dependents:
-                self.queue.add(DELETE + each.identity.uid)
+            if not each.is_deleting_dependents:
+                self.queue.add(DELETE_KEY_PREFIX + each.identity.uid)
         return None
 
     async def _delete(self, latest: JsonObject, resource: Resource, policy: str) -> None:
-        await delete(resource, latest, propagation=policy, unchanged=True)
+        await delete_with_uid_check(resource, latest, propagation=policy, only_if_unchanged=True)
         log.info("collected", resource=resource.plural, name=meta.key(latest), policy=policy)
 
     # Orphaning.
 
     async def _orphan_dependents(self, node: GraphNode) -> float | None:
         owner = self._resource(node.identity.api_version, node.identity.kind)
-        if owner is None or not node.waits_for_orphans:
+        if owner is None or not node.is_orphaning_dependents:
             return None
         for each in self.graph.dependents(node.identity.uid):
             resource = self._resource(each.identity.api_version, each.identity.kind)
-            latest = await self._live(each.identity, resource) if resource is not None else None
+            latest = await self._get_live(each.identity, resource) if resource is not None else None
             if resource is None or latest is None:
                 continue
             references = meta.owner_references(latest)
             kept = [ref for ref in references if ref.get("uid") != node.identity.uid]
             if kept != references:
                 await self._set_owners(latest, resource, kept)
-        latest = await self._live(node.identity, owner)
+        latest = await self._get_live(node.identity, owner)
         if latest is not None:
-            await self._remove_finalizer(latest, owner, ORPHAN)
+            await self._remove_finalizer(latest, owner, ORPHAN_FINALIZER)
         return None
 
     # Reads and writes.
@@ -309,7 +319,7 @@ class GarbageCollector(Controller):
         found = self._kind(api_version, kind)
         return None if found is None else self._client.resource(found.group, found.version, found.plural)
 
-    async def _live(self, identity: ObjectIdentity, resource: Resource) -> JsonObject | None:
+    async def _get_live(self, identity: ObjectIdentity, resource: Resource) -> JsonObject | None:
         """Read the object from the API server. Return None if it is gone or has a different UID."""
         kind = self._kind(identity.api_version, identity.kind)
         namespace = identity.namespace if kind is not None and kind.namespaced else ""
@@ -322,7 +332,7 @@ class GarbageCollector(Controller):
         return found if meta.uid(found) == identity.uid else None
 
     async def _set_owners(self, latest: JsonObject, resource: Resource, references: list[JsonObject]) -> JsonObject:
-        return await self._change(latest, resource, {"ownerReferences": references or None})
+        return await self._patch_metadata(latest, resource, {"ownerReferences": references or None})
 
     async def _unblock(self, latest: JsonObject, resource: Resource) -> JsonObject:
         references = [{**ref, "blockOwnerDeletion": False} for ref in meta.owner_references(latest)]
@@ -331,9 +341,9 @@ class GarbageCollector(Controller):
     async def _remove_finalizer(self, latest: JsonObject, resource: Resource, finalizer: str) -> None:
         kept = [each for each in meta.finalizers(latest) if each != finalizer]
         if kept != meta.finalizers(latest):
-            await self._change(latest, resource, {"finalizers": kept or None})
+            await self._patch_metadata(latest, resource, {"finalizers": kept or None})
 
-    async def _change(self, latest: JsonObject, resource: Resource, metadata: JsonObject) -> JsonObject:
+    async def _patch_metadata(self, latest: JsonObject, resource: Resource, metadata: JsonObject) -> JsonObject:
         metadata = {**metadata, "uid": meta.uid(latest), "resourceVersion": meta.resource_version(latest)}
         return await resource.patch(meta.name(latest), {"metadata": metadata}, namespace=meta.namespace(latest))
 
@@ -341,12 +351,12 @@ class GarbageCollector(Controller):
 def _policy(obj: JsonObject) -> str:
     """Return the propagation policy that the object's finalizers request, or Background by default."""
     finalizers = meta.finalizers(obj)
-    if ORPHAN in finalizers:
+    if ORPHAN_FINALIZER in finalizers:
         return "Orphan"
-    return "Foreground" if FOREGROUND in finalizers else "Background"
+    return "Foreground" if FOREGROUND_FINALIZER in finalizers else "Background"
 
 
-def is_collected(resource: ApiResource) -> bool:
+def is_collectable(resource: ApiResource) -> bool:
     """Return whether the collector watches this resource. Events are excluded because they expire on their own."""
     return resource.kind != "Event" and {"delete", "list", "watch"} <= resource.verbs
 

@@ -13,11 +13,11 @@ from typing import Final
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-FOREGROUND: Final = "foregroundDeletion"
-ORPHAN: Final = "orphan"
+FOREGROUND_FINALIZER: Final = "foregroundDeletion"
+ORPHAN_FINALIZER: Final = "orphan"
 
-DELETE: Final = "delete/"
-ORPHANS: Final = "orphan/"
+DELETE_KEY_PREFIX: Final = "delete/"
+ORPHAN_KEY_PREFIX: Final = "orphan/"
 """The prefix of a queue key that asks to orphan an object's dependents. The object's UID follows it."""
 
 
@@ -41,24 +41,24 @@ class GraphNode:
     """The object's ownerReferences. Every referenced UID has a node, which may be virtual."""
     dependents: dict[str, None] = field(default_factory=dict)
     """UIDs of the objects that reference this UID, in arrival order. The references are verified on deletion."""
-    virtual: bool = False
+    is_virtual: bool = False
     """Whether the node is known only from owner references, so the object may not exist.
 
     A virtual node has no owners and is removed with its last dependent.
     """
     being_deleted: bool = False
-    waits_for_dependents: bool = False
+    is_deleting_dependents: bool = False
     """Whether the object is in foreground deletion, which ends when no blocking dependent remains."""
-    waits_for_orphans: bool = False
+    is_orphaning_dependents: bool = False
     """Whether the object is being deleted with the orphan policy, which ends when no dependent references it."""
 
 
-def blocks(node: GraphNode, owner_uid: str) -> bool:
+def blocks_owner_deletion(node: GraphNode, owner_uid: str) -> bool:
     """Return whether this dependent blocks the foreground deletion of the owner."""
     return any(ref.get("uid") == owner_uid and ref.get("blockOwnerDeletion") for ref in node.owners)
 
 
-class Graph:
+class OwnershipGraph:
     def __init__(self) -> None:
         self._nodes: dict[str, GraphNode] = {}
 
@@ -80,21 +80,25 @@ class Graph:
         node = self._nodes.get(identity.uid)
         if node is None:
             node = self._nodes[identity.uid] = GraphNode(identity)
-        elif node.virtual:
-            node.identity, node.virtual = identity, False
+        elif node.is_virtual:
+            node.identity, node.is_virtual = identity, False
             # Dependents that reference this UID with another kind, name or namespace have an absent owner.
-            work += [DELETE + each.identity.uid for each in self.dependents(identity.uid) if not _owns(node, each)]
+            work += [
+                DELETE_KEY_PREFIX + each.identity.uid
+                for each in self.dependents(identity.uid)
+                if not _owns(node, each)
+            ]
         work += self._set_owners(node, meta.owner_references(obj))
         finalizers = meta.finalizers(obj)
         node.being_deleted = meta.is_deleting(obj)
-        orphaning = node.being_deleted and ORPHAN in finalizers
-        waiting = node.being_deleted and FOREGROUND in finalizers
-        if orphaning and not node.waits_for_orphans:
-            work.append(ORPHANS + identity.uid)
-        if waiting and not node.waits_for_dependents:
-            work += [DELETE + uid for uid in node.dependents]
-            work.append(DELETE + identity.uid)
-        node.waits_for_orphans, node.waits_for_dependents = orphaning, waiting
+        orphaning = node.being_deleted and ORPHAN_FINALIZER in finalizers
+        waiting = node.being_deleted and FOREGROUND_FINALIZER in finalizers
+        if orphaning and not node.is_orphaning_dependents:
+            work.append(ORPHAN_KEY_PREFIX + identity.uid)
+        if waiting and not node.is_deleting_dependents:
+            work += [DELETE_KEY_PREFIX + uid for uid in node.dependents]
+            work.append(DELETE_KEY_PREFIX + identity.uid)
+        node.is_orphaning_dependents, node.is_deleting_dependents = orphaning, waiting
         return work
 
     def remove(self, uid: str) -> list[str]:
@@ -102,18 +106,18 @@ class Graph:
         node = self._nodes.pop(uid, None)
         if node is None:
             return []
-        work = [DELETE + each for each in node.dependents if each in self._nodes]
+        work = [DELETE_KEY_PREFIX + each for each in node.dependents if each in self._nodes]
         for reference in node.owners:
             work += self._detach(str(reference.get("uid", "")), uid)
         if node.dependents:
             # Dependents still reference it, so keep a virtual node that can be looked up again.
-            self._nodes[uid] = GraphNode(node.identity, dependents=dict(node.dependents), virtual=True)
+            self._nodes[uid] = GraphNode(node.identity, dependents=dict(node.dependents), is_virtual=True)
         return work
 
     def forget_if_unused(self, uid: str) -> None:
         """Drop a virtual node that has no dependents left."""
         node = self._nodes.get(uid)
-        if node is not None and node.virtual and not node.dependents:
+        if node is not None and node.is_virtual and not node.dependents:
             del self._nodes[uid]
 
     def _set_owners(self, node: GraphNode, references: Sequence[JsonObject]) -> list[str]:
@@ -126,7 +130,7 @@ class Graph:
             if each not in old:
                 work += self._attach(node, each, reference)
             elif old[each].get("blockOwnerDeletion") and not reference.get("blockOwnerDeletion"):
-                work += self._nudge(each)
+                work += self._waiting_owner_keys(each)
         for each in old:
             if each not in new:
                 work += self._detach(each, uid)
@@ -143,14 +147,14 @@ class Graph:
                 str(reference.get("name", "")),
                 owner_uid,
             )
-            owner = self._nodes[owner_uid] = GraphNode(named, virtual=True)
+            owner = self._nodes[owner_uid] = GraphNode(named, is_virtual=True)
             owner.dependents[node.identity.uid] = None
-            return [DELETE + owner_uid]
+            return [DELETE_KEY_PREFIX + owner_uid]
         owner.dependents[node.identity.uid] = None
-        if owner.virtual or not _names(reference, owner.identity, namespace):
-            return [DELETE + node.identity.uid]
-        if owner.waits_for_dependents:
-            return [DELETE + node.identity.uid]
+        if owner.is_virtual or not _refers_to(reference, owner.identity, namespace):
+            return [DELETE_KEY_PREFIX + node.identity.uid]
+        if owner.is_deleting_dependents:
+            return [DELETE_KEY_PREFIX + node.identity.uid]
         return []
 
     def _detach(self, owner_uid: str, uid: str) -> list[str]:
@@ -159,24 +163,24 @@ class Graph:
             return []
         owner.dependents.pop(uid, None)
         self.forget_if_unused(owner_uid)
-        return self._nudge(owner_uid)
+        return self._waiting_owner_keys(owner_uid)
 
-    def _nudge(self, owner_uid: str) -> list[str]:
+    def _waiting_owner_keys(self, owner_uid: str) -> list[str]:
         """Return the owner's key if it is in foreground deletion, because one dependent has stopped blocking it."""
         owner = self._nodes.get(owner_uid)
-        return [DELETE + owner_uid] if owner is not None and owner.waits_for_dependents else []
+        return [DELETE_KEY_PREFIX + owner_uid] if owner is not None and owner.is_deleting_dependents else []
 
 
 def _owns(owner: GraphNode, dependent: GraphNode) -> bool:
     """Return whether the dependent's references to the owner's UID match the rest of the owner's identity."""
     return all(
-        _names(ref, owner.identity, dependent.identity.namespace)
+        _refers_to(ref, owner.identity, dependent.identity.namespace)
         for ref in dependent.owners
         if ref.get("uid") == owner.identity.uid
     )
 
 
-def _names(reference: JsonObject, identity: ObjectIdentity, namespace: str) -> bool:
+def _refers_to(reference: JsonObject, identity: ObjectIdentity, namespace: str) -> bool:
     """Return whether a reference from `namespace` matches the object's group, kind, name and namespace."""
     return (
         reference.get("kind") == identity.kind

@@ -24,14 +24,14 @@ log = logs.get("controllers.garbage_collection.pod_gc")
 
 TERMINATED_INDEX: Final = "terminated"
 UNSCHEDULED_INDEX: Final = "terminating-unscheduled"
-ROUND: Final = "round"
+QUEUE_KEY: Final = "round"
 
 
-def by_end(pod: JsonObject) -> list[str]:
+def index_terminated(pod: JsonObject) -> list[str]:
     return [""] if pod_status.is_terminal(pod) else []
 
 
-def by_unscheduled_end(pod: JsonObject) -> list[str]:
+def index_unscheduled_terminating(pod: JsonObject) -> list[str]:
     return [""] if meta.is_deleting(pod) and not meta.spec(pod).get("nodeName") else []
 
 
@@ -45,10 +45,10 @@ class PodGarbageCollector(Controller):
         self._pods = self.informer(PODS)
         self._nodes = self.informer(NODES)
         self._pods.add_index(NODE_INDEX, by_node)
-        self._pods.add_index(TERMINATED_INDEX, by_end)
-        self._pods.add_index(UNSCHEDULED_INDEX, by_unscheduled_end)
+        self._pods.add_index(TERMINATED_INDEX, index_terminated)
+        self._pods.add_index(UNSCHEDULED_INDEX, index_unscheduled_terminating)
         self._missing_since_s: dict[str, float] = {}
-        self.queue.add(ROUND)
+        self.queue.add(QUEUE_KEY)
 
     async def reconcile(self, key: str) -> float | None:
         for collect in (self._terminated, self._out_of_service, self._orphaned, self._unscheduled):
@@ -62,7 +62,7 @@ class PodGarbageCollector(Controller):
         """Delete the finished pods that exceed the threshold."""
         threshold = self.config.terminated_pod_gc_threshold
         finished = self._pods.by_index(TERMINATED_INDEX, "") if threshold > 0 else []
-        for pod in surplus(finished, threshold):
+        for pod in pods_over_threshold(finished, threshold):
             await self._delete(pod, "")
 
     async def _out_of_service(self) -> None:
@@ -110,8 +110,8 @@ class PodGarbageCollector(Controller):
                 changed = []
                 if disruption:
                     now = rfc3339(self.host.clock.now())
-                    new = conditions.make("DisruptionTarget", True, now, "DeletionByPodGC", disruption)
-                    changed = [pod_status.condition(pod, new)]
+                    new = conditions.new_condition("DisruptionTarget", True, now, "DeletionByPodGC", disruption)
+                    changed = [pod_status.prepare_condition(pod, new)]
                 await pod_status.write_conditions(writer, pod, changed, phase="Failed")
             await writer.delete(name, namespace=namespace, grace_period_s=0, uid=meta.uid(pod))
         except ApiError as error:
@@ -121,7 +121,7 @@ class PodGarbageCollector(Controller):
         log.info("garbage-collected pod", pod=meta.key(pod))
 
 
-def surplus(finished: Sequence[JsonObject], threshold: int) -> list[JsonObject]:
+def pods_over_threshold(finished: Sequence[JsonObject], threshold: int) -> list[JsonObject]:
     """Return the pods to delete so that `threshold` remain: evicted pods first, then the oldest."""
     count = len(finished) - threshold
     if count <= 0:

@@ -23,15 +23,20 @@ from argosy.control_plane.controllers.base import (
     by_orphanhood,
 )
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.batches import first_error, in_batches, slow_start
-from argosy.control_plane.controllers.common.expectations import TIMEOUT_S, Expectations
-from argosy.control_plane.controllers.common.ownership import claim
+from argosy.control_plane.controllers.common.batches import first_error, run_in_batches, slow_start_batch
+from argosy.control_plane.controllers.common.expectations import EXPECTATIONS_TIMEOUT_S, Expectations
+from argosy.control_plane.controllers.common.ownership import adopt_and_release
 from argosy.control_plane.controllers.common.pod_control import PodControl
-from argosy.control_plane.controllers.common.workloads import selector_of
+from argosy.control_plane.controllers.common.workloads import pod_selector
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.control_plane.controllers.job import policy as job_policy
 from argosy.control_plane.controllers.job.policy import FailureBackoff
-from argosy.control_plane.controllers.job.status import COMPLETED, JobEnd, JobSync, as_go_writes
+from argosy.control_plane.controllers.job.status import (
+    COMPLETIONS_REACHED,
+    JobOutcome,
+    JobSyncState,
+    omit_empty_status_fields,
+)
 from argosy.lookup.resource_names import JOBS, PODS
 from argosy.objects import conditions, meta, selectors
 from argosy.objects.errors import ApiError
@@ -39,7 +44,7 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.work_queue import WorkQueue, run_workers
 
-MANAGER: Final = "kubernetes.io/job-controller"
+DEFAULT_MANAGED_BY: Final = "kubernetes.io/job-controller"
 """The spec.managedBy value of the Jobs that this controller manages. It is the default."""
 SYNC_BATCH_S: Final = 1.0
 """Pod events are batched for this long before their Job is synced (upstream's SyncJobBatchPeriod)."""
@@ -50,14 +55,14 @@ PARALLEL_WRITES: Final = 50
 
 
 @dataclass
-class Counts:
+class PodCounts:
     """The Job's pod counts as they will be once this sync's writes have taken effect."""
 
     active: int
     ready: int
     terminating: int
 
-    def ended(self, pods: Sequence[JsonObject]) -> None:
+    def record_deletions(self, pods: Sequence[JsonObject]) -> None:
         self.active -= len(pods)
         self.terminating += len(pods)
         self.ready -= sum(pod_status.is_ready(pod) for pod in pods)
@@ -97,7 +102,7 @@ class JobController(Controller):
 
     def _job_updated(self, old: JsonObject, new: JsonObject) -> None:
         if job_pods.is_finished(new):
-            self._forsake(new)
+            self._enqueue_orphaned_pods(new)
         # Batch status-only updates like pod events. Otherwise each short-lived pod would cause its own write.
         if any(part(old) != part(new) for part in (meta.spec, meta.is_deleting)):
             self.enqueue(new)
@@ -106,11 +111,11 @@ class JobController(Controller):
 
     def _job_deleted(self, job: JsonObject) -> None:
         self._forget(meta.key(job))
-        self._forsake(job)
+        self._enqueue_orphaned_pods(job)
 
-    def _forsake(self, job: JsonObject) -> None:
+    def _enqueue_orphaned_pods(self, job: JsonObject) -> None:
         for pod in self._pods.by_index(CONTROLLER_INDEX, meta.uid(job)):
-            if job_pods.is_tracked(pod):
+            if job_pods.has_tracking_finalizer(pod):
                 self._orphans.add(meta.key(pod))
 
     def _forget(self, key: str) -> None:
@@ -131,18 +136,18 @@ class JobController(Controller):
     def _enqueue_adopters(self, pod: JsonObject) -> None:
         labels = meta.labels(pod)
         for job in self._jobs.list(meta.namespace(pod)) if labels else ():
-            if not job_pods.is_finished(job) and selector_of(job).matches(labels):
+            if not job_pods.is_finished(job) and pod_selector(job).matches(labels):
                 self._enqueue_soon(job)
 
     def _pod_added(self, pod: JsonObject) -> None:
         owner = self._owner(pod)
         if owner is not None:
             if meta.is_deleting(pod):
-                self.expectations.deleted(meta.key(owner), meta.uid(pod))
+                self.expectations.observe_deletion(meta.key(owner), meta.uid(pod))
             else:
-                self.expectations.created(meta.key(owner))
+                self.expectations.observe_creation(meta.key(owner))
             self._enqueue_soon(owner)
-            if job_pods.is_finished(owner) and job_pods.is_tracked(pod):
+            if job_pods.is_finished(owner) and job_pods.has_tracking_finalizer(pod):
                 self._orphans.add(meta.key(pod))
             return
         self._maybe_orphan(pod)
@@ -161,8 +166,8 @@ class JobController(Controller):
             return
         key = meta.key(owner)
         if meta.is_deleting(new):
-            self.expectations.deleted(key, meta.uid(new))
-        if not job_pods.is_tracked(new):
+            self.expectations.observe_deletion(key, meta.uid(new))
+        if not job_pods.has_tracking_finalizer(new):
             self._released.get(key, {}).pop(meta.uid(new), None)
         elif job_pods.is_finished(owner):
             self._orphans.add(meta.key(new))
@@ -173,7 +178,7 @@ class JobController(Controller):
         owner = self._owner(pod)
         if owner is not None:
             key = meta.key(owner)
-            self.expectations.deleted(key, meta.uid(pod))
+            self.expectations.observe_deletion(key, meta.uid(pod))
             self._released.get(key, {}).pop(meta.uid(pod), None)
             self._enqueue_soon(owner)
 
@@ -181,25 +186,25 @@ class JobController(Controller):
 
     def _maybe_orphan(self, pod: JsonObject) -> None:
         reference = meta.controller_of(pod)
-        if job_pods.is_tracked(pod) and (reference is None or _is_job(reference)):
+        if job_pods.has_tracking_finalizer(pod) and (reference is None or _is_job(reference)):
             self._orphans.add(meta.key(pod))
 
     async def _release_orphan(self, key: str) -> float | None:
         pod = self._pods.get(key)
-        if pod is None or not job_pods.is_tracked(pod):
+        if pod is None or not job_pods.has_tracking_finalizer(pod):
             return None
         reference = meta.controller_of(pod)
         if reference is not None:
             if not _is_job(reference):
                 return None
             # Read from the API server, because the Job cache may lag behind the pod cache.
-            job = await self._live(meta.namespace(pod), reference)
-            if job is not None and (_is_foreign(job) or not job_pods.is_finished(job)):
+            job = await self._get_live_job(meta.namespace(pod), reference)
+            if job is not None and (_is_externally_managed(job) or not job_pods.is_finished(job)):
                 return None
         await self._patch_finalizer(pod)
         return None
 
-    async def _live(self, namespace: str, reference: JsonObject) -> JsonObject | None:
+    async def _get_live_job(self, namespace: str, reference: JsonObject) -> JsonObject | None:
         try:
             found = await self.reader(JOBS).get(reference["name"], namespace=namespace)
         except ApiError as error:
@@ -215,112 +220,115 @@ class JobController(Controller):
         if job is None:
             self._forget(key)
             return None
-        if _is_foreign(job) or job_pods.is_finished(job):
+        if _is_externally_managed(job) or job_pods.is_finished(job):
             self._backoffs.pop(key, None)
             return None
         if self.is_behind(key):
             return None
-        satisfied = self.expectations.satisfied(key)
+        satisfied = self.expectations.is_satisfied(key)
         pods = await self._claim(job)
         now = self.host.clock.now()
-        view = JobSync(job, pods, self._released.get(key, {}))
-        backoff = self._backoffs.get(key, FailureBackoff()).after(view.new_succeeded, view.new_failed)
-        counts = Counts(
+        view = JobSyncState(job, pods, self._released.get(key, {}))
+        backoff = self._backoffs.get(key, FailureBackoff()).with_finished_pods(view.new_succeeded, view.new_failed)
+        counts = PodCounts(
             len(view.active),
             sum(pod_status.is_ready(pod) for pod in view.active),
             sum(pod_status.is_terminating(pod) for pod in pods),
         )
         if not job_pods.is_suspended(job):
-            self._begin(view, now)
-        end, failure, again_s = view.end(now), None, None
-        deadline_s = view.deadline_in(now) if end is None else None
+            self._start_or_resume(view, now)
+        end, failure, requeue_s = view.find_outcome(now), None, None
+        deadline_s = view.seconds_until_deadline(now) if end is None else None
         if end is not None and not satisfied:
             # There may be pods that the cache does not show yet.
             end = None
         elif end is not None:
-            failure = await self._remove(key, job, view.active, counts, counted=True)
+            failure = await self._delete_pods(key, job, view.active, counts, counted=True)
             if counts.active:
                 end = None
         else:
             if satisfied and not meta.is_deleting(job):
-                again_s, failure = await self._manage(key, view, counts, backoff)
+                requeue_s, failure = await self._manage_pods(key, view, counts, backoff)
             if view.is_complete(counts.active):
-                end = COMPLETED
+                end = COMPLETIONS_REACHED
             elif satisfied and not meta.is_deleting(job) and job_pods.is_suspended(job):
                 self._suspend(view, now)
         if end is not None and view.completions != 0:
             # The last pod may end while the Job is suspended, but a finished Job must have a startTime.
             view.status.setdefault("startTime", rfc3339(now))
         view.status |= {"active": counts.active, "ready": counts.ready, "terminating": counts.terminating}
-        await self._account(key, view, end, backoff)
+        await self._track_finished_pods(key, view, end, backoff)
         if failure is not None:
             raise failure
-        waits = [again_s, deadline_s, None if self.expectations.satisfied(key) else TIMEOUT_S]
+        waits = [requeue_s, deadline_s, None if self.expectations.is_satisfied(key) else EXPECTATIONS_TIMEOUT_S]
         return min((wait for wait in waits if wait is not None), default=None)
 
     async def _claim(self, job: JsonObject) -> list[JsonObject]:
-        selector, space = selector_of(job), meta.namespace(job)
+        selector, space = pod_selector(job), meta.namespace(job)
         own = self._pods.by_index(CONTROLLER_INDEX, meta.uid(job))
         candidates = own + [pod for pod in self._orphans_of(space, selector) if not meta.is_deleting(pod)]
-        return await claim(
-            job, selector, candidates, self.reader(JOBS), self.writer(PODS), finalizer=job_pods.FINALIZER
+        return await adopt_and_release(
+            job, selector, candidates, self.reader(JOBS), self.writer(PODS), finalizer=job_pods.TRACKING_FINALIZER
         )
 
     def _orphans_of(self, space: str, selector: selectors.Selector) -> list[JsonObject]:
-        if not selector.exact:
+        if not selector.required_labels:
             return self._pods.by_index(ORPHAN_INDEX, space)
-        key, value = selector.exact[0]
+        key, value = selector.required_labels[0]
         found = self._pods.by_index(LABEL_INDEX, f"{space}/{key}={value}")
         return [pod for pod in found if meta.controller_of(pod) is None]
 
-    def _begin(self, view: JobSync, now: float) -> None:
+    def _start_or_resume(self, view: JobSyncState, now: float) -> None:
         """Set startTime. Reset it on resume, so that the deadline counts only the time since the last suspension."""
         if view.set_condition("Suspended", False, "JobResumed", "Job resumed", now):
             self.events.event(view.job, "Normal", "Resumed", "Job resumed")
         if conditions.is_true(view.job, "Suspended") or not view.status.get("startTime"):
             view.status["startTime"] = rfc3339(now)
 
-    def _suspend(self, view: JobSync, now: float) -> None:
+    def _suspend(self, view: JobSyncState, now: float) -> None:
         if view.set_condition("Suspended", True, "JobSuspended", "Job suspended", now):
             self.events.event(view.job, "Normal", "Suspended", "Job suspended")
             view.status.pop("startTime", None)
 
     # Creating and deleting pods.
 
-    async def _manage(
-        self, key: str, view: JobSync, counts: Counts, backoff: FailureBackoff
+    async def _manage_pods(
+        self, key: str, view: JobSyncState, counts: PodCounts, backoff: FailureBackoff
     ) -> tuple[float | None, Exception | None]:
         """Create or delete pods to reach the target. Return the remaining backoff in seconds and the first error."""
         job, now = view.job, self.host.clock.now()
-        wanted = 0 if job_pods.is_suspended(job) else view.target_active()
-        doomed = job_pods.too_many(job, view.active, max(0, len(view.active) - wanted), now)[:MAX_PODS_PER_SYNC]
-        if doomed:
-            return None, await self._remove(key, job, doomed, counts, counted=False)
+        wanted = 0 if job_pods.is_suspended(job) else view.desired_active_pods()
+        to_remove = job_pods.pods_to_delete(job, view.active, max(0, len(view.active) - wanted), now)[
+            :MAX_PODS_PER_SYNC
+        ]
+        if to_remove:
+            return None, await self._delete_pods(key, job, to_remove, counts, counted=False)
         missing = wanted - len(view.active)
-        if job_pods.waits_for_failure(job):
+        if job_pods.replaces_only_failed_pods(job):
             missing -= counts.terminating
         missing = min(missing, MAX_PODS_PER_SYNC)
         if missing <= 0:
             return None, None
         limits = self.config.job_pod_failure_backoff, self.config.job_max_pod_failure_backoff
         indexes: list[int | None] = [None] * missing
-        if view.indexed:
+        if view.is_indexed:
             indexes = list(view.pending_indexes(missing))
-        if view.per_index:
+        if view.has_per_index_backoff:
             waits = [
-                job_policy.index_backoff(view.last_failed.get(index or 0)).left_s(now, *limits) for index in indexes
+                job_policy.index_backoff(view.last_failed_pods.get(index or 0)).remaining_s(now, *limits)
+                for index in indexes
             ]
             indexes = [index for index, wait in zip(indexes, waits, strict=True) if not wait]
             if not indexes:
                 return min(waits, default=None), None
         else:
-            wait_s = backoff.left_s(now, *limits)
+            wait_s = backoff.remaining_s(now, *limits)
             if wait_s > 0:
                 return wait_s, None
         return None, await self._create(key, view, indexes, counts)
 
     async def _create(
-        self, key: str, view: JobSync, indexes: Sequence[int | None], counts: Counts
+        self, key: str, view: JobSyncState, indexes: Sequence[int | None], counts: PodCounts
     ) -> Exception | None:
         self.expectations.expect(key, creations=len(indexes))
         queue = iter(indexes)
@@ -328,58 +336,62 @@ class JobController(Controller):
         async def create() -> None:
             index = next(queue)
             extra = None
-            if view.per_index and index is not None:
-                extra = job_policy.failure_annotations(view.job, view.last_failed.get(index))
+            if view.has_per_index_backoff and index is not None:
+                extra = job_policy.failure_annotations(view.job, view.last_failed_pods.get(index))
             await self._control.create(view.job, job_pods.new_pod(view.job, index, extra))
 
-        created, error = await slow_start(len(indexes), create)
+        created, error = await slow_start_batch(len(indexes), create)
         for _ in range(len(indexes) - created):
-            self.expectations.created(key)
+            self.expectations.observe_creation(key)
         counts.active += created
         return error
 
-    async def _remove(
-        self, key: str, job: JsonObject, pods: Sequence[JsonObject], counts: Counts, *, counted: bool
+    async def _delete_pods(
+        self, key: str, job: JsonObject, pods: Sequence[JsonObject], counts: PodCounts, *, counted: bool
     ) -> Exception | None:
         """Delete pods and return the first error. Unless `counted`, remove their tracking finalizer first."""
         self.expectations.expect(key, deletions=[meta.uid(pod) for pod in pods])
 
         async def delete(pod: JsonObject) -> Exception | None:
-            tracked = not counted and job_pods.is_tracked(pod)
+            tracked = not counted and job_pods.has_tracking_finalizer(pod)
             return await self._control.delete(job, pod, self._patch_finalizer if tracked else None)
 
-        results = await in_batches(pods, delete, PARALLEL_WRITES)
-        counts.ended([pod for pod, error in zip(pods, results, strict=True) if error is None])
+        results = await run_in_batches(pods, delete, PARALLEL_WRITES)
+        counts.record_deletions([pod for pod, error in zip(pods, results, strict=True) if error is None])
         return first_error(results)
 
     # Counting finished pods.
 
-    async def _account(self, key: str, view: JobSync, end: JobEnd | None, backoff: FailureBackoff) -> None:
+    async def _track_finished_pods(
+        self, key: str, view: JobSyncState, end: JobOutcome | None, backoff: FailureBackoff
+    ) -> None:
         """Record finished pods in the status, remove their finalizers, then write the updated counts.
 
         Raises ApiError if a write fails.
         """
-        doomed, more = view.note_finished(end)
+        to_remove, more = view.record_finished_pods(end)
         tracked = {meta.uid(pod) for pod in view.pods if view.is_tracked(pod)}
-        view.count_released(tracked)
+        view.flush_uncounted_pods(tracked)
         if end is not None:
-            view.announce(end, self.host.clock.now())
+            view.set_interim_condition(end, self.host.clock.now())
         job = await self._write(key, view.job, view.status)
         present = self._jobs.get(key)
         if present is not None and meta.uid(present) == meta.uid(job):
             self._backoffs[key] = backoff
-        released, failure = await self._release(key, doomed)
-        view.count_released(tracked - released)
-        finished = failure is None and not more and end is not None and view.finish(end, self.host.clock.now())
+        released, failure = await self._remove_finalizers(key, to_remove)
+        view.flush_uncounted_pods(tracked - released)
+        finished = (
+            failure is None and not more and end is not None and view.set_final_condition(end, self.host.clock.now())
+        )
         await self._write(key, job, view.status)
         if failure is not None:
             raise failure
         if finished and end is not None:
-            self._tell_end(view, end)
+            self._record_finish_events(view, end)
 
-    def _tell_end(self, view: JobSync, end: JobEnd) -> None:
+    def _record_finish_events(self, view: JobSyncState, end: JobOutcome) -> None:
         job = view.job
-        if not end.success:
+        if not end.is_success:
             self.events.event(job, "Warning", end.reason, end.message)
             return
         if view.completions is not None and int(view.status.get("succeeded") or 0) > view.completions:
@@ -388,14 +400,14 @@ class JobController(Controller):
         self.events.event(job, "Normal", "Completed", "Job completed")
 
     async def _write(self, key: str, job: JsonObject, status: JsonObject) -> JsonObject:
-        new = as_go_writes(status)
+        new = omit_empty_status_fields(status)
         if new == meta.status(job):
             return job
         stored = await self.writer(JOBS).update_status({**job, "status": new})
         self.wrote(key, JOBS, stored)
         return stored
 
-    async def _release(self, key: str, pods: Sequence[JsonObject]) -> tuple[set[str], Exception | None]:
+    async def _remove_finalizers(self, key: str, pods: Sequence[JsonObject]) -> tuple[set[str], Exception | None]:
         """Remove the pods' tracking finalizers. Return the UIDs for which that succeeded, and the first error."""
         waiting = self._released.setdefault(key, {})
 
@@ -408,13 +420,13 @@ class JobController(Controller):
                 return error
             return None
 
-        results = await in_batches(pods, release, PARALLEL_WRITES)
+        results = await run_in_batches(pods, release, PARALLEL_WRITES)
         gone = {meta.uid(pod) for pod, error in zip(pods, results, strict=True) if error is None}
         return gone, first_error(results)
 
     async def _patch_finalizer(self, pod: JsonObject) -> None:
         """Remove the pod's tracking finalizer. Raises ApiError, except for NotFound."""
-        metadata = {"uid": meta.uid(pod), "$deleteFromPrimitiveList/finalizers": [job_pods.FINALIZER]}
+        metadata = {"uid": meta.uid(pod), "$deleteFromPrimitiveList/finalizers": [job_pods.TRACKING_FINALIZER]}
         try:
             await self.writer(PODS).patch(
                 meta.name(pod), {"metadata": metadata}, namespace=meta.namespace(pod), type=PatchType.STRATEGIC
@@ -429,8 +441,8 @@ def _is_job(reference: JsonObject) -> bool:
     return reference.get("kind") == "Job" and str(reference.get("apiVersion", "")).startswith("batch/")
 
 
-def _is_foreign(job: JsonObject) -> bool:
-    return meta.spec(job).get("managedBy") not in (None, MANAGER)
+def _is_externally_managed(job: JsonObject) -> bool:
+    return meta.spec(job).get("managedBy") not in (None, DEFAULT_MANAGED_BY)
 
 
 def _relevant_state(pod: JsonObject) -> tuple[object, ...]:
@@ -439,7 +451,7 @@ def _relevant_state(pod: JsonObject) -> tuple[object, ...]:
         pod_status.phase(pod),
         pod_status.is_ready(pod),
         meta.is_deleting(pod),
-        job_pods.is_tracked(pod),
+        job_pods.has_tracking_finalizer(pod),
         meta.labels(pod),
-        job_pods.restarts((pod,)),
+        job_pods.total_restarts((pod,)),
     )

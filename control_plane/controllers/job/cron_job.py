@@ -13,7 +13,7 @@ from email.utils import formatdate
 from typing import Final
 
 from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, Controller, by_controller
-from argosy.control_plane.controllers.common.equality import same
+from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.controller import controlled_by
 from argosy.lookup.resource_names import CRON_JOBS, JOBS
@@ -23,13 +23,15 @@ from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
-MANY_MISSED: Final = 100
-LATER_S: Final = 0.1
+MAX_MISSED_SCHEDULES: Final = 100
+REQUEUE_MARGIN_S: Final = 0.1
 """The margin added to a requeue, so that the controller never wakes before the scheduled time."""
-SCHEDULED: Final = "batch.kubernetes.io/cronjob-scheduled-timestamp"
-NEVER: Final = "time difference between two schedules is less than 1 second"
-TOO_MANY: Final = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
-TZ_IN_SCHEDULE: Final = (
+SCHEDULED_TIME_ANNOTATION: Final = "batch.kubernetes.io/cronjob-scheduled-timestamp"
+NEVER_FIRES_MESSAGE: Final = "time difference between two schedules is less than 1 second"
+TOO_MANY_MISSED_MESSAGE: Final = (
+    "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
+)
+TZ_UNSUPPORTED_MESSAGE: Final = (
     "is not officially supported, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ "
     "for more details"
 )
@@ -59,12 +61,12 @@ class CronJobController(Controller):
             return
         # Wait for the new schedule's next time, because its past times do not count as missed.
         try:
-            schedule = schedule_of(new)
+            schedule = parse_schedule(new)
         except CronError:
             message = f"unparseable schedule for cronjob: {after.get('schedule')}"
             self.events.event(new, "Warning", "UnParseableCronJobSchedule", message)
             return
-        wait_s = next_in(schedule, self.host.clock.now())
+        wait_s = seconds_until_next_run(schedule, self.host.clock.now())
         if wait_s is not None:
             self.queue.add_after(meta.key(new), wait_s)
 
@@ -96,7 +98,7 @@ class CronJobController(Controller):
             await self._write(key, cron_job, status)
 
     async def _write(self, key: str, cron_job: JsonObject, status: JsonObject) -> None:
-        if not same(status, meta.status(cron_job)):
+        if not semantically_equal(status, meta.status(cron_job)):
             new = {name: value for name, value in status.items() if value not in ([], None)}
             self.wrote(key, CRON_JOBS, await self.writer(CRON_JOBS).update_status({**cron_job, "status": new}))
 
@@ -108,7 +110,7 @@ class CronJobController(Controller):
             if limit is None:
                 continue
             finished = [job for job in jobs if conditions.is_true(job, kind) and not meta.is_deleting(job)]
-            finished.sort(key=_start_record)
+            finished.sort(key=_start_order)
             for job in finished[: max(0, len(finished) - int(limit))]:
                 await self._delete(cron_job, job, status)
 
@@ -122,7 +124,7 @@ class CronJobController(Controller):
             if error.code != 404:
                 self.events.event(cron_job, "Warning", "FailedDelete", f"Deleted job: {error.message}")
                 return False
-        _drop(status, meta.uid(job))
+        _remove_from_active(status, meta.uid(job))
         self.events.event(cron_job, "Normal", "SuccessfulDelete", f"Deleted job {meta.name(job)}")
         return True
 
@@ -137,7 +139,7 @@ class CronJobController(Controller):
                 continue
             complete = conditions.is_true(job, "Complete")
             if listed:
-                _drop(status, meta.uid(job))
+                _remove_from_active(status, meta.uid(job))
                 message = f"Saw completed job: {name}, condition: {'Complete' if complete else 'Failed'}"
                 self.events.event(cron_job, "Normal", "SawCompletedJob", message)
             ended = meta.status(job).get("completionTime")
@@ -148,7 +150,7 @@ class CronJobController(Controller):
             # Check with the API server, because the cache may not show a newly created Job yet.
             if item.get("uid") not in uids and await self._live(item) is None:
                 self.events.event(cron_job, "Normal", "MissingJob", f"Active job went missing: {item.get('name')}")
-                _drop(status, str(item.get("uid")))
+                _remove_from_active(status, str(item.get("uid")))
 
     async def _live(self, item: JsonObject) -> JsonObject | None:
         try:
@@ -172,34 +174,34 @@ class CronJobController(Controller):
         deadline_s = spec.get("startingDeadlineSeconds")
         if deadline_s is not None:
             since_s = max(since_s, now - float(deadline_s))
-        due = find_due(schedule, since_s, now)
+        due = find_latest_run(schedule, since_s, now)
         if due is None:
-            message = f"invalid schedule: {spec.get('schedule')} : {NEVER}"
+            message = f"invalid schedule: {spec.get('schedule')} : {NEVER_FIRES_MESSAGE}"
             self.events.event(cron_job, "Warning", "InvalidSchedule", message)
             return None
-        if due.many_missed:
-            self.events.event(cron_job, "Warning", "TooManyMissedTimes", TOO_MANY)
-        again_s = next_in(schedule, now)
+        if due.has_too_many_missed:
+            self.events.event(cron_job, "Warning", "TooManyMissedTimes", TOO_MANY_MISSED_MESSAGE)
+        requeue_s = seconds_until_next_run(schedule, now)
         if due.at_s is None:
-            return again_s
+            return requeue_s
         if deadline_s is not None and due.at_s + float(deadline_s) < now:
             shown = formatdate(due.at_s)
             message = f"Missed scheduled time to start a job: {shown.replace('-0000', '+0000')}"
             self.events.event(cron_job, "Warning", "MissSchedule", message)
-            return again_s
+            return requeue_s
         name = job_name(cron_job, due.at_s)
         last = status.get("lastScheduleTime")
         if any(item.get("name") == name for item in status["active"]) or last == rfc3339(due.at_s):
-            return again_s
+            return requeue_s
         policy = spec.get("concurrencyPolicy")
         if policy == "Forbid" and status["active"]:
             message = "Not starting job because prior execution is running and concurrency policy is Forbid"
             self.events.event(cron_job, "Normal", "JobAlreadyActive", message)
-            return again_s
+            return requeue_s
         if policy == "Replace":
             await self._replace(cron_job, status)
         await self._create(cron_job, status, due.at_s)
-        return again_s
+        return requeue_s
 
     def _schedule(self, cron_job: JsonObject) -> Schedule | None:
         """Return the parsed schedule, or None if the CronJob is suspended or its schedule or time zone is invalid."""
@@ -207,7 +209,7 @@ class CronJobController(Controller):
         text, zone = str(spec.get("schedule") or ""), spec.get("timeZone")
         try:
             if zone is not None:
-                cron.zone(str(zone))
+                cron.load_time_zone(str(zone))
         except CronError as error:
             message = f'invalid timeZone: "{zone}": {error}'
             self.events.event(cron_job, "Warning", "UnknownTimeZone", message)
@@ -215,23 +217,23 @@ class CronJobController(Controller):
         if spec.get("suspend"):
             return None
         if "TZ" in text:
-            message = f'CRON_TZ or TZ used in schedule "{text}" {TZ_IN_SCHEDULE}'
+            message = f'CRON_TZ or TZ used in schedule "{text}" {TZ_UNSUPPORTED_MESSAGE}'
             self.events.event(cron_job, "Warning", "UnsupportedSchedule", message)
         try:
-            return schedule_of(cron_job)
+            return parse_schedule(cron_job)
         except CronError as error:
             message = f'unparseable schedule: "{text}" : {error}'
             self.events.event(cron_job, "Warning", "UnparseableSchedule", message)
             return None
 
     async def _replace(self, cron_job: JsonObject, status: JsonObject) -> None:
-        """Delete the active Jobs. Raises ReplaceError or ApiError on failure, so that no new Job is created."""
+        """Delete the active Jobs. Raises JobReplaceError or ApiError on failure, so that no new Job is created."""
         for item in list(status["active"]):
             job = await self._live(item)
             if job is None:
-                _drop(status, str(item.get("uid")))
+                _remove_from_active(status, str(item.get("uid")))
             elif not await self._delete(cron_job, job, status):
-                raise ReplaceError(f"could not replace job {meta.key(job)}")
+                raise JobReplaceError(f"could not replace job {meta.key(job)}")
 
     async def _create(self, cron_job: JsonObject, status: JsonObject, at_s: float) -> None:
         try:
@@ -261,38 +263,38 @@ class CronJobController(Controller):
         status["lastScheduleTime"] = rfc3339(at_s)
 
 
-class ReplaceError(Exception):
+class JobReplaceError(Exception):
     """A running Job could not be deleted under the Replace concurrency policy."""
 
 
 @dataclass(frozen=True)
-class Due:
+class ScheduledRun:
     at_s: float | None
     """The most recent scheduled time in Unix seconds, or None if none has passed yet."""
-    many_missed: bool
+    has_too_many_missed: bool
 
 
-def schedule_of(cron_job: JsonObject) -> Schedule:
+def parse_schedule(cron_job: JsonObject) -> Schedule:
     """Parse the CronJob's schedule in its time zone. Raises CronError if either is invalid."""
     spec = meta.spec(cron_job)
     return cron.parse(str(spec.get("schedule") or ""), str(spec.get("timeZone") or ""))
 
 
-def find_due(schedule: Schedule, since_s: float, now: float) -> Due | None:
+def find_latest_run(schedule: Schedule, since_s: float, now: float) -> ScheduledRun | None:
     """Find the most recent scheduled time after `since_s`. Return None if the schedule never fires."""
-    first = schedule.next(since_s)
-    second = None if first is None else schedule.next(first)
+    first = schedule.next_time(since_s)
+    second = None if first is None else schedule.next_time(first)
     if first is None or second is None:
         return None
     if now < first:
-        return Due(None, False)
+        return ScheduledRun(None, False)
     missed = int(now - first) // max(1, int(second - first)) + 1
-    return Due(schedule.last(since_s, now), missed > MANY_MISSED)
+    return ScheduledRun(schedule.latest_time(since_s, now), missed > MAX_MISSED_SCHEDULES)
 
 
-def next_in(schedule: Schedule, now: float) -> float | None:
-    at = schedule.next(now)
-    return None if at is None else at + LATER_S - now
+def seconds_until_next_run(schedule: Schedule, now: float) -> float | None:
+    at = schedule.next_time(now)
+    return None if at is None else at + REQUEUE_MARGIN_S - now
 
 
 def job_name(cron_job: JsonObject, at_s: float) -> str:
@@ -303,12 +305,12 @@ def new_job(cron_job: JsonObject, at_s: float) -> JsonObject:
     spec = meta.spec(cron_job)
     template = spec.get("jobTemplate") or {}
     source = template.get("metadata") or {}
-    zone = cron.zone(str(spec["timeZone"])) if spec.get("timeZone") else cron.zone("UTC")
+    zone = cron.load_time_zone(str(spec["timeZone"])) if spec.get("timeZone") else cron.load_time_zone("UTC")
     shown = datetime.fromtimestamp(at_s, zone).isoformat()
     metadata: JsonObject = {
         "name": job_name(cron_job, at_s),
         "namespace": meta.namespace(cron_job),
-        "annotations": {**(source.get("annotations") or {}), SCHEDULED: shown.replace("+00:00", "Z")},
+        "annotations": {**(source.get("annotations") or {}), SCHEDULED_TIME_ANNOTATION: shown.replace("+00:00", "Z")},
         "ownerReferences": [meta.owner_reference(cron_job)],
     }
     if source.get("labels"):
@@ -322,10 +324,10 @@ def _earliest(cron_job: JsonObject, status: JsonObject) -> float:
     return parse_rfc3339(stamp) if stamp else 0.0
 
 
-def _start_record(job: JsonObject) -> tuple[bool, str, str]:
+def _start_order(job: JsonObject) -> tuple[bool, str, str]:
     began = meta.status(job).get("startTime")
     return not began, began or "", meta.name(job)
 
 
-def _drop(status: JsonObject, uid: str) -> None:
+def _remove_from_active(status: JsonObject, uid: str) -> None:
     status["active"] = [item for item in status["active"] if item.get("uid") != uid]

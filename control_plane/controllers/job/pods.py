@@ -9,17 +9,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.pod_deletion_order import deletion_order
+from argosy.control_plane.controllers.common.pod_deletion_order import sort_for_deletion
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
-FINALIZER: Final = "batch.kubernetes.io/job-tracking"
-INDEX: Final = "batch.kubernetes.io/job-completion-index"
-FAILURES: Final = "batch.kubernetes.io/job-index-failure-count"
-IGNORED_FAILURES: Final = "batch.kubernetes.io/job-index-ignored-failure-count"
-INDEX_VARIABLE: Final = "JOB_COMPLETION_INDEX"
-MAX_BASE_CHARS: Final = 58
+TRACKING_FINALIZER: Final = "batch.kubernetes.io/job-tracking"
+COMPLETION_INDEX_KEY: Final = "batch.kubernetes.io/job-completion-index"
+FAILURE_COUNT_ANNOTATION: Final = "batch.kubernetes.io/job-index-failure-count"
+IGNORED_FAILURES_ANNOTATION: Final = "batch.kubernetes.io/job-index-ignored-failure-count"
+INDEX_ENV_VAR: Final = "JOB_COMPLETION_INDEX"
+MAX_GENERATE_NAME_CHARS: Final = 58
 """The maximum length of generateName: 63 minus the random suffix."""
 
 
@@ -35,22 +35,22 @@ def is_finished(job: JsonObject) -> bool:
     return conditions.is_true(job, "Complete") or conditions.is_true(job, "Failed")
 
 
-def waits_for_failure(job: JsonObject) -> bool:
+def replaces_only_failed_pods(job: JsonObject) -> bool:
     """Return whether a terminating pod is replaced only after it has reached a terminal phase."""
     spec = meta.spec(job)
     return spec.get("podReplacementPolicy") == "Failed" or spec.get("podFailurePolicy") is not None
 
 
-def is_tracked(pod: JsonObject) -> bool:
-    return FINALIZER in meta.finalizers(pod)
+def has_tracking_finalizer(pod: JsonObject) -> bool:
+    return TRACKING_FINALIZER in meta.finalizers(pod)
 
 
 def completion_index(pod: JsonObject) -> int | None:
-    text = meta.annotations(pod).get(INDEX, "")
+    text = meta.annotations(pod).get(COMPLETION_INDEX_KEY, "")
     return int(text) if text.isascii() and text.isdigit() and len(text) <= 10 else None
 
 
-def has_place(job: JsonObject, pod: JsonObject) -> bool:
+def has_valid_index(job: JsonObject, pod: JsonObject) -> bool:
     """Return whether the pod's completion index is within spec.completions. Always true for a non-indexed Job."""
     if not is_indexed(job):
         return True
@@ -67,10 +67,10 @@ def is_failed(job: JsonObject, pod: JsonObject) -> bool:
     phase = pod_status.phase(pod)
     if phase == "Failed":
         return True
-    return not waits_for_failure(job) and meta.is_deleting(pod) and phase != "Succeeded"
+    return not replaces_only_failed_pods(job) and meta.is_deleting(pod) and phase != "Succeeded"
 
 
-def finished_at(pod: JsonObject) -> float:
+def finish_time(pod: JsonObject) -> float:
     """Return when the pod finished, in Unix seconds.
 
     Use the time its last container ended, or else the time it became unready, was deleted or was created, in that
@@ -104,42 +104,42 @@ def _count(pod: JsonObject, annotation: str) -> int:
     return int(text) if text.isascii() and text.isdigit() and len(text) <= 10 else 0
 
 
-def counted_failures(pod: JsonObject) -> int:
+def index_failure_count(pod: JsonObject) -> int:
     """Return the number of earlier failures of the pod's index, excluding those that the failure policy ignored."""
-    return _count(pod, FAILURES)
+    return _count(pod, FAILURE_COUNT_ANNOTATION)
 
 
-def all_failures(pod: JsonObject) -> int:
-    return _count(pod, FAILURES) + _count(pod, IGNORED_FAILURES)
+def total_index_failures(pod: JsonObject) -> int:
+    return _count(pod, FAILURE_COUNT_ANNOTATION) + _count(pod, IGNORED_FAILURES_ANNOTATION)
 
 
-def too_many(job: JsonObject, active: Sequence[JsonObject], surplus: int, now: float) -> list[JsonObject]:
+def pods_to_delete(job: JsonObject, active: Sequence[JsonObject], surplus: int, now: float) -> list[JsonObject]:
     """Return the active pods to delete.
 
     For an indexed Job these always include pods with an invalid or duplicate index. The pods that have made the least
     progress are then added until there are `surplus` in total.
     """
-    doomed: list[JsonObject] = []
+    to_delete: list[JsonObject] = []
     left = list(active)
     if is_indexed(job):
         left = []
         by_index: dict[int, list[JsonObject]] = {}
         for pod in active:
             index = completion_index(pod)
-            if index is None or not has_place(job, pod):
-                doomed.append(pod)
+            if index is None or not has_valid_index(job, pod):
+                to_delete.append(pod)
             else:
                 by_index.setdefault(index, []).append(pod)
         for index in sorted(by_index):
-            order = deletion_order(by_index[index], (), now)
-            doomed += order[:-1]
+            order = sort_for_deletion(by_index[index], (), now)
+            to_delete += order[:-1]
             left.append(order[-1])
-    if len(doomed) < surplus:
-        doomed += deletion_order(left, (), now)[: surplus - len(doomed)]
-    return doomed
+    if len(to_delete) < surplus:
+        to_delete += sort_for_deletion(left, (), now)[: surplus - len(to_delete)]
+    return to_delete
 
 
-def restarts(pods: Iterable[JsonObject]) -> int:
+def total_restarts(pods: Iterable[JsonObject]) -> int:
     """Return the total container restart count of the Pending and Running pods."""
     return sum(
         int(item.get("restartCount", 0))
@@ -159,7 +159,7 @@ def new_pod(job: JsonObject, index: int | None = None, extra: Mapping[str, str] 
         "generateName": f"{name}-",
         "namespace": meta.namespace(job),
         "ownerReferences": [meta.owner_reference(job)],
-        "finalizers": finalizers if FINALIZER in finalizers else [*finalizers, FINALIZER],
+        "finalizers": finalizers if TRACKING_FINALIZER in finalizers else [*finalizers, TRACKING_FINALIZER],
     }
     for field in ("labels", "annotations"):
         if source.get(field):
@@ -168,23 +168,27 @@ def new_pod(job: JsonObject, index: int | None = None, extra: Mapping[str, str] 
         spec = _with_variable(spec)
     if index is not None:
         suffix = f"-{index}-"
-        metadata["generateName"] = name[: MAX_BASE_CHARS - len(suffix)] + suffix
-        metadata["annotations"] = {**(metadata.get("annotations") or {}), **(extra or {}), INDEX: str(index)}
-        metadata["labels"] = {**(metadata.get("labels") or {}), INDEX: str(index)}
+        metadata["generateName"] = name[: MAX_GENERATE_NAME_CHARS - len(suffix)] + suffix
+        metadata["annotations"] = {
+            **(metadata.get("annotations") or {}),
+            **(extra or {}),
+            COMPLETION_INDEX_KEY: str(index),
+        }
+        metadata["labels"] = {**(metadata.get("labels") or {}), COMPLETION_INDEX_KEY: str(index)}
         spec = {**spec, "hostname": f"{name}-{index}"}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
 def _with_variable(spec: JsonObject) -> JsonObject:
     """Return the pod spec with JOB_COMPLETION_INDEX added to every container that does not already set it."""
-    field = {"apiVersion": "v1", "fieldPath": f"metadata.labels['{INDEX}']"}
-    variable = {"name": INDEX_VARIABLE, "valueFrom": {"fieldRef": field}}
+    field = {"apiVersion": "v1", "fieldPath": f"metadata.labels['{COMPLETION_INDEX_KEY}']"}
+    variable = {"name": INDEX_ENV_VAR, "valueFrom": {"fieldRef": field}}
     result = dict(spec)
     for group in ("containers", "initContainers"):
         if spec.get(group):
             result[group] = [
                 container
-                if any(item.get("name") == INDEX_VARIABLE for item in container.get("env") or ())
+                if any(item.get("name") == INDEX_ENV_VAR for item in container.get("env") or ())
                 else {**container, "env": [*(container.get("env") or ()), variable]}
                 for container in spec[group]
             ]

@@ -15,17 +15,17 @@ from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class FailureVerdict:
+class FailurePolicyResult:
     """The result of applying the pod failure policy to a failed pod."""
 
-    counts: bool = True
+    counts_as_failure: bool = True
     """Whether the failure counts towards the backoff limit."""
     action: str = ""
-    fails_job: str = ""
+    job_failure_message: str = ""
     """The reason why this failure fails the whole Job, or "" if it does not."""
 
 
-def judge(job: JsonObject, pod: JsonObject) -> FailureVerdict:
+def match_failure_policy(job: JsonObject, pod: JsonObject) -> FailurePolicyResult:
     """Return the verdict of the first podFailurePolicy rule that matches the pod. By default the failure counts."""
     policy = meta.spec(job).get("podFailurePolicy") or {}
     per_index = meta.spec(job).get("backoffLimitPerIndex") is not None
@@ -37,9 +37,9 @@ def judge(job: JsonObject, pod: JsonObject) -> FailureVerdict:
         if not what:
             continue
         if action == "FailJob":
-            return FailureVerdict(True, action, f"{what} matching {action} rule at index {number}")
-        return FailureVerdict(action != "Ignore", action)
-    return FailureVerdict()
+            return FailurePolicyResult(True, action, f"{what} matching {action} rule at index {number}")
+        return FailurePolicyResult(action != "Ignore", action)
+    return FailurePolicyResult()
 
 
 def _match(rule: JsonObject, pod: JsonObject) -> str:
@@ -66,17 +66,19 @@ def _matches_code(codes: JsonObject, container: object, code: int) -> bool:
     return (code in (codes.get("values") or ())) == (codes.get("operator") == "In")
 
 
-def index_failed(job: JsonObject, pod: JsonObject) -> bool:
+def is_index_failed(job: JsonObject, pod: JsonObject) -> bool:
     """Return whether the pod's failure makes its whole index fail."""
     if not job_pods.is_failed(job, pod):
         return False
-    verdict = judge(job, pod)
+    verdict = match_failure_policy(job, pod)
     if verdict.action == "FailIndex":
         return True
-    return verdict.counts and job_pods.counted_failures(pod) >= int(meta.spec(job)["backoffLimitPerIndex"])
+    return verdict.counts_as_failure and job_pods.index_failure_count(pod) >= int(
+        meta.spec(job)["backoffLimitPerIndex"]
+    )
 
 
-def success(job: JsonObject, succeeded: Intervals) -> str:
+def match_success_policy(job: JsonObject, succeeded: Intervals) -> str:
     """Return a message that names the first successPolicy rule that is met, or "" if none is."""
     completions = int(meta.spec(job).get("completions") or 0)
     rules = (meta.spec(job).get("successPolicy") or {}).get("rules") or ()
@@ -84,10 +86,10 @@ def success(job: JsonObject, succeeded: Intervals) -> str:
         text, count = rule.get("succeededIndexes"), rule.get("succeededCount")
         if text is not None:
             wanted = intervals.parse(text, completions)
-            done = intervals.common(wanted, succeeded)
-            met = bool(wanted) and done >= (intervals.total(wanted) if count is None else count)
+            done = intervals.count_common(wanted, succeeded)
+            met = bool(wanted) and done >= (intervals.count_indexes(wanted) if count is None else count)
         else:
-            met = count is not None and intervals.total(succeeded) >= count
+            met = count is not None and intervals.count_indexes(succeeded) >= count
         if met:
             return f"Matched rules at index {number}"
     return ""
@@ -98,40 +100,40 @@ class FailureBackoff:
     """A Job's pod failures since its last success. As upstream, this is in memory only and lost on failover."""
 
     failures: int = 0
-    last_s: float = 0.0
+    last_failure_s: float = 0.0
 
-    def after(self, succeeded: Sequence[JsonObject], failed: Sequence[JsonObject]) -> FailureBackoff:
+    def with_finished_pods(self, succeeded: Sequence[JsonObject], failed: Sequence[JsonObject]) -> FailureBackoff:
         """Return the backoff state updated with the newly finished pods."""
-        ends = sorted(job_pods.finished_at(pod) for pod in failed)
+        ends = sorted(job_pods.finish_time(pod) for pod in failed)
         if not succeeded:
             return FailureBackoff(self.failures + len(ends), ends[-1]) if ends else self
-        last_success = max(job_pods.finished_at(pod) for pod in succeeded)
+        last_success = max(job_pods.finish_time(pod) for pod in succeeded)
         later = [end for end in ends if end > last_success]
         return FailureBackoff(len(later), later[-1]) if later else FailureBackoff()
 
-    def left_s(self, now: float, base_s: float, most_s: float) -> float:
-        """Return the seconds until the next pod may be created. The delay doubles from `base_s` up to `most_s`."""
+    def remaining_s(self, now: float, base_s: float, max_s: float) -> float:
+        """Return the seconds until the next pod may be created. The delay doubles from `base_s` up to `max_s`."""
         if not self.failures:
             return 0.0
-        pause_s = min(most_s, base_s * float(1 << min(self.failures - 1, 30)))
-        return max(0.0, self.last_s + pause_s - now)
+        pause_s = min(max_s, base_s * float(1 << min(self.failures - 1, 30)))
+        return max(0.0, self.last_failure_s + pause_s - now)
 
 
 def index_backoff(last_failed: JsonObject | None) -> FailureBackoff:
     """Return the backoff state of one index, derived from its last failed pod."""
     if last_failed is None:
         return FailureBackoff()
-    return FailureBackoff(job_pods.all_failures(last_failed) + 1, job_pods.finished_at(last_failed))
+    return FailureBackoff(job_pods.total_index_failures(last_failed) + 1, job_pods.finish_time(last_failed))
 
 
 def failure_annotations(job: JsonObject, last_failed: JsonObject | None) -> dict[str, str]:
     """Return the annotations that carry an index's failure counts over to its next pod."""
     if last_failed is None:
-        return {job_pods.FAILURES: "0"}
-    counts = judge(job, last_failed).counts
-    counted = job_pods.counted_failures(last_failed) + counts
-    ignored = job_pods.all_failures(last_failed) - job_pods.counted_failures(last_failed) + (not counts)
-    result = {job_pods.FAILURES: str(counted)}
+        return {job_pods.FAILURE_COUNT_ANNOTATION: "0"}
+    counts = match_failure_policy(job, last_failed).counts_as_failure
+    counted = job_pods.index_failure_count(last_failed) + counts
+    ignored = job_pods.total_index_failures(last_failed) - job_pods.index_failure_count(last_failed) + (not counts)
+    result = {job_pods.FAILURE_COUNT_ANNOTATION: str(counted)}
     if ignored:
-        result[job_pods.IGNORED_FAILURES] = str(ignored)
+        result[job_pods.IGNORED_FAILURES_ANNOTATION] = str(ignored)
     return result

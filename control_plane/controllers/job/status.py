@@ -20,12 +20,12 @@ from argosy.objects.intervals import Intervals
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
-MAX_UNCOUNTED: Final = 500
+MAX_UNCOUNTED_PODS: Final = 500
 """The maximum number of pods counted in one step, which keeps their UIDs in the status below 20 KB."""
 
 
 @dataclass(frozen=True)
-class JobEnd:
+class JobOutcome:
     """A condition that ends the Job."""
 
     type: str
@@ -36,24 +36,26 @@ class JobEnd:
     message: str
 
     @property
-    def success(self) -> bool:
+    def is_success(self) -> bool:
         return self.type == "SuccessCriteriaMet"
 
     @property
-    def final(self) -> str:
-        return "Complete" if self.success else "Failed"
+    def final_condition_type(self) -> str:
+        return "Complete" if self.is_success else "Failed"
 
 
-COMPLETED: Final = JobEnd("SuccessCriteriaMet", "CompletionsReached", "Reached expected number of succeeded pods")
+COMPLETIONS_REACHED: Final = JobOutcome(
+    "SuccessCriteriaMet", "CompletionsReached", "Reached expected number of succeeded pods"
+)
 
 
 @dataclass
-class JobSync:
+class JobSyncState:
     """The state of one sync of a Job. `status` is a private copy, which the sync modifies."""
 
     job: JsonObject
     pods: Sequence[JsonObject]
-    released: Container[str]
+    released_uids: Container[str]
     """The UIDs of pods whose finalizer has been removed, although the cache may still show it."""
     status: JsonObject = field(init=False)
     active: list[JsonObject] = field(init=False)
@@ -61,17 +63,17 @@ class JobSync:
     new_failed: list[JsonObject] = field(init=False)
     succeeded: int = field(init=False)
     failed: int = field(init=False)
-    completed: Intervals = intervals.EMPTY
+    completed_indexes: Intervals = intervals.EMPTY
     failed_indexes: Intervals = intervals.EMPTY
-    last_failed: dict[int, JsonObject] = field(default_factory=dict)
+    last_failed_pods: dict[int, JsonObject] = field(default_factory=dict)
     """With backoffLimitPerIndex, the latest pod of each unfinished index. It carries the index's failure count."""
 
     def __post_init__(self) -> None:
         self.status = {**meta.status(self.job), "conditions": list(meta.status(self.job).get("conditions") or ())}
-        noted = self.status.get("uncountedTerminatedPods") or {}
+        uncounted_uids = self.status.get("uncountedTerminatedPods") or {}
         self.status["uncountedTerminatedPods"] = {
-            "succeeded": list(noted.get("succeeded") or ()),
-            "failed": list(noted.get("failed") or ()),
+            "succeeded": list(uncounted_uids.get("succeeded") or ()),
+            "failed": list(uncounted_uids.get("failed") or ()),
         }
         self.active = [pod for pod in self.pods if pod_status.is_active(pod)]
         uncounted = self.uncounted_pods
@@ -79,47 +81,51 @@ class JobSync:
         fresh = [
             pod
             for pod in self.pods
-            if self.is_tracked(pod) and meta.uid(pod) not in done and job_pods.has_place(self.job, pod)
+            if self.is_tracked(pod) and meta.uid(pod) not in done and job_pods.has_valid_index(self.job, pod)
         ]
         self.new_succeeded = [pod for pod in fresh if pod_status.phase(pod) == "Succeeded"]
         self.new_failed = [pod for pod in fresh if job_pods.is_failed(self.job, pod)]
-        counted = sum(job_policy.judge(self.job, pod).counts for pod in self.new_failed)
+        counted = sum(job_policy.match_failure_policy(self.job, pod).counts_as_failure for pod in self.new_failed)
         self.succeeded = self._count("succeeded") + len(self.new_succeeded) + len(uncounted["succeeded"])
         self.failed = self._count("failed") + counted + len(uncounted["failed"])
-        if self.indexed:
+        if self.is_indexed:
             self._count_indexes()
 
     def _count_indexes(self) -> None:
         before = intervals.parse(self.status.get("completedIndexes") or "", self.completions or 0)
-        self.completed = intervals.with_indexes(before, _indexes(self.new_succeeded))
-        self.succeeded = intervals.total(self.completed)
-        if not self.per_index:
+        self.completed_indexes = intervals.with_indexes(before, _indexes(self.new_succeeded))
+        self.succeeded = intervals.count_indexes(self.completed_indexes)
+        if not self.has_per_index_backoff:
             return
-        tracked = [pod for pod in self.pods if self.is_tracked(pod) and job_pods.has_place(self.job, pod)]
+        tracked = [pod for pod in self.pods if self.is_tracked(pod) and job_pods.has_valid_index(self.job, pod)]
         before = intervals.parse(self.status.get("failedIndexes") or "", self.completions or 0)
-        failed = [pod for pod in tracked if job_policy.index_failed(self.job, pod)]
+        failed = [pod for pod in tracked if job_policy.is_index_failed(self.job, pod)]
         # An index that has succeeded in the meantime stays succeeded.
         self.failed_indexes = intervals.with_indexes(
-            before, [index for index in _indexes(failed) if not intervals.has(self.completed, index)]
+            before, [index for index in _indexes(failed) if not intervals.has_index(self.completed_indexes, index)]
         )
         for pod in tracked:
             index = job_pods.completion_index(pod)
-            if index is None or intervals.has(self.completed, index) or intervals.has(self.failed_indexes, index):
+            if (
+                index is None
+                or intervals.has_index(self.completed_indexes, index)
+                or intervals.has_index(self.failed_indexes, index)
+            ):
                 continue
-            last = self.last_failed.get(index)
+            last = self.last_failed_pods.get(index)
             if last is None or _newer(pod, last):
-                self.last_failed[index] = pod
+                self.last_failed_pods[index] = pod
 
     def _count(self, name: str) -> int:
         return int(self.status.get(name) or 0)
 
     @property
-    def indexed(self) -> bool:
+    def is_indexed(self) -> bool:
         return job_pods.is_indexed(self.job)
 
     @property
-    def per_index(self) -> bool:
-        return self.indexed and meta.spec(self.job).get("backoffLimitPerIndex") is not None
+    def has_per_index_backoff(self) -> bool:
+        return self.is_indexed and meta.spec(self.job).get("backoffLimitPerIndex") is not None
 
     @property
     def completions(self) -> int | None:
@@ -128,62 +134,62 @@ class JobSync:
 
     @property
     def uncounted_pods(self) -> JsonObject:
-        noted: JsonObject = self.status["uncountedTerminatedPods"]
-        return noted
+        uncounted_uids: JsonObject = self.status["uncountedTerminatedPods"]
+        return uncounted_uids
 
     def is_tracked(self, pod: JsonObject) -> bool:
-        return job_pods.is_tracked(pod) and meta.uid(pod) not in self.released
+        return job_pods.has_tracking_finalizer(pod) and meta.uid(pod) not in self.released_uids
 
     # Deciding whether the Job ends.
 
-    def end(self, now: float) -> JobEnd | None:
+    def find_outcome(self, now: float) -> JobOutcome | None:
         """Return the condition that ends the Job now, or None if it continues."""
-        return self._end_so_far() or self._limits(now) or self._index_end()
+        return self._decided_outcome() or self._limit_outcome(now) or self._index_outcome()
 
-    def _end_so_far(self) -> JobEnd | None:
+    def _decided_outcome(self) -> JobOutcome | None:
         met = conditions.get({"status": self.status}, "SuccessCriteriaMet")
         if met is not None and met.get("status") == "True":
-            return JobEnd("SuccessCriteriaMet", met.get("reason", ""), met.get("message", ""))
+            return JobOutcome("SuccessCriteriaMet", met.get("reason", ""), met.get("message", ""))
         target = conditions.get({"status": self.status}, "FailureTarget")
         if target is not None and target.get("status") == "True":
-            return JobEnd("Failed", target.get("reason", ""), target.get("message", ""))
+            return JobOutcome("Failed", target.get("reason", ""), target.get("message", ""))
         for pod in self.pods if meta.spec(self.job).get("podFailurePolicy") is not None else ():
             if job_pods.is_failed(self.job, pod):
-                message = job_policy.judge(self.job, pod).fails_job
+                message = job_policy.match_failure_policy(self.job, pod).job_failure_message
                 if message:
-                    return JobEnd("FailureTarget", "PodFailurePolicy", message)
+                    return JobOutcome("FailureTarget", "PodFailurePolicy", message)
         return None
 
-    def _limits(self, now: float) -> JobEnd | None:
+    def _limit_outcome(self, now: float) -> JobOutcome | None:
         limit = int(meta.spec(self.job).get("backoffLimit", 6))
         restarted = -1
         if ((meta.spec(self.job).get("template") or {}).get("spec") or {}).get("restartPolicy") == "OnFailure":
-            restarted = job_pods.restarts(self.pods)
+            restarted = job_pods.total_restarts(self.pods)
         if self.failed > limit or restarted >= max(1, limit):
-            return JobEnd("FailureTarget", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
-        left_s = self.deadline_in(now)
+            return JobOutcome("FailureTarget", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+        left_s = self.seconds_until_deadline(now)
         if left_s is not None and left_s <= 0:
-            return JobEnd("FailureTarget", "DeadlineExceeded", "Job was active longer than specified deadline")
+            return JobOutcome("FailureTarget", "DeadlineExceeded", "Job was active longer than specified deadline")
         return None
 
-    def deadline_in(self, now: float) -> float | None:
+    def seconds_until_deadline(self, now: float) -> float | None:
         """Return the seconds until activeDeadlineSeconds is exceeded, or None if no deadline is running."""
         allowed_s = meta.spec(self.job).get("activeDeadlineSeconds")
         if allowed_s is None or not self.status.get("startTime") or job_pods.is_suspended(self.job):
             return None
         return parse_rfc3339(self.status["startTime"]) + float(allowed_s) - now
 
-    def _index_end(self) -> JobEnd | None:
-        if not self.indexed:
+    def _index_outcome(self) -> JobOutcome | None:
+        if not self.is_indexed:
             return None
-        failed, most = intervals.total(self.failed_indexes), meta.spec(self.job).get("maxFailedIndexes")
-        if self.per_index and most is not None and failed > int(most):
+        failed, most = intervals.count_indexes(self.failed_indexes), meta.spec(self.job).get("maxFailedIndexes")
+        if self.has_per_index_backoff and most is not None and failed > int(most):
             message = "Job has exceeded the specified maximal number of failed indexes"
-            return JobEnd("FailureTarget", "MaxFailedIndexesExceeded", message)
+            return JobOutcome("FailureTarget", "MaxFailedIndexesExceeded", message)
         if failed and failed + self.succeeded >= (self.completions or 0):
-            return JobEnd("FailureTarget", "FailedIndexes", "Job has failed indexes")
-        message = job_policy.success(self.job, self.completed)
-        return JobEnd("SuccessCriteriaMet", "SuccessPolicy", message) if message else None
+            return JobOutcome("FailureTarget", "FailedIndexes", "Job has failed indexes")
+        message = job_policy.match_success_policy(self.job, self.completed_indexes)
+        return JobOutcome("SuccessCriteriaMet", "SuccessPolicy", message) if message else None
 
     def is_complete(self, active: int) -> bool:
         """Return whether no pod is active and spec.completions is reached. A work queue Job needs one success."""
@@ -191,7 +197,7 @@ class JobSync:
             return False
         return self.succeeded > 0 if self.completions is None else self.succeeded >= self.completions
 
-    def target_active(self) -> int:
+    def desired_active_pods(self) -> int:
         """Return how many pods should be active."""
         parallelism = int(meta.spec(self.job).get("parallelism", 1))
         if self.completions is None:
@@ -201,68 +207,74 @@ class JobSync:
     def pending_indexes(self, count: int) -> list[int]:
         """Return up to `count` of the lowest indexes that are neither finished nor running."""
         busy = list(self.active)
-        if job_pods.waits_for_failure(self.job):
+        if job_pods.replaces_only_failed_pods(self.job):
             busy += [pod for pod in self.pods if pod_status.is_terminating(pod)]
         excluded = intervals.with_indexes(
-            intervals.union(self.completed, self.failed_indexes),
-            _indexes([pod for pod in busy if job_pods.has_place(self.job, pod)]),
+            intervals.union(self.completed_indexes, self.failed_indexes),
+            _indexes([pod for pod in busy if job_pods.has_valid_index(self.job, pod)]),
         )
-        return intervals.first_missing(excluded, count, self.completions or 0)
+        return intervals.first_missing_indexes(excluded, count, self.completions or 0)
 
     # Counting finished pods.
 
-    def note_finished(self, end: JobEnd | None) -> tuple[list[JsonObject], bool]:
-        """Record finished pods in the status, up to MAX_UNCOUNTED.
+    def record_finished_pods(self, end: JobOutcome | None) -> tuple[list[JsonObject], bool]:
+        """Record finished pods in the status, up to MAX_UNCOUNTED_PODS.
 
         Return the pods whose finalizer can be removed once the status is written, and whether the limit was reached.
         """
-        pods = sorted(self.pods, key=lambda pod: job_pods.completion_index(pod) or 0) if self.indexed else self.pods
-        noted, doomed, fresh = self.uncounted_pods, [], []
-        counted = {"succeeded": set(noted["succeeded"]), "failed": set(noted["failed"])}
+        pods = (
+            sorted(self.pods, key=lambda pod: job_pods.completion_index(pod) or 0) if self.is_indexed else self.pods
+        )
+        uncounted_uids, to_release, fresh = self.uncounted_pods, [], []
+        counted = {"succeeded": set(uncounted_uids["succeeded"]), "failed": set(uncounted_uids["failed"])}
         before = intervals.parse(self.status.get("completedIndexes") or "", self.completions or 0)
         full = False
         for pod in pods:
             uid, failed = meta.uid(pod), job_pods.is_failed(self.job, pod)
-            if not self.is_tracked(pod) or not self._may_go(pod, failed, end):
+            if not self.is_tracked(pod) or not self._can_remove_finalizer(pod, failed, end):
                 continue
-            doomed.append(pod)
+            to_release.append(pod)
             if pod_status.phase(pod) == "Succeeded" and uid not in counted["failed"]:
                 index = job_pods.completion_index(pod)
-                if not self.indexed:
+                if not self.is_indexed:
                     if uid not in counted["succeeded"]:
-                        noted["succeeded"].append(uid)
-                elif index is not None and job_pods.has_place(self.job, pod) and not intervals.has(before, index):
+                        uncounted_uids["succeeded"].append(uid)
+                elif (
+                    index is not None
+                    and job_pods.has_valid_index(self.job, pod)
+                    and not intervals.has_index(before, index)
+                ):
                     fresh.append(index)
-            elif (failed or (end is not None and not end.success)) and self._counts(pod, counted["failed"]):
-                noted["failed"].append(uid)
-            if len(fresh) + len(noted["succeeded"]) + len(noted["failed"]) >= MAX_UNCOUNTED:
+            elif (failed or (end is not None and not end.is_success)) and self._counts(pod, counted["failed"]):
+                uncounted_uids["failed"].append(uid)
+            if len(fresh) + len(uncounted_uids["succeeded"]) + len(uncounted_uids["failed"]) >= MAX_UNCOUNTED_PODS:
                 full = True
                 break
-        if self.indexed:
+        if self.is_indexed:
             done = intervals.with_indexes(before, fresh)
-            self.status["succeeded"] = intervals.total(done)
-            self.status["completedIndexes"] = intervals.text(done)
-            if self.per_index:
-                self.status["failedIndexes"] = intervals.text(self.failed_indexes)
-        return doomed, full
+            self.status["succeeded"] = intervals.count_indexes(done)
+            self.status["completedIndexes"] = intervals.format_intervals(done)
+            if self.has_per_index_backoff:
+                self.status["failedIndexes"] = intervals.format_intervals(self.failed_indexes)
+        return to_release, full
 
     def _counts(self, pod: JsonObject, counted: Container[str]) -> bool:
         return (
             meta.uid(pod) not in counted
-            and job_pods.has_place(self.job, pod)
-            and job_policy.judge(self.job, pod).counts
+            and job_pods.has_valid_index(self.job, pod)
+            and job_policy.match_failure_policy(self.job, pod).counts_as_failure
         )
 
-    def _may_go(self, pod: JsonObject, failed: bool, end: JobEnd | None) -> bool:
+    def _can_remove_finalizer(self, pod: JsonObject, failed: bool, end: JobOutcome | None) -> bool:
         if meta.is_deleting(self.job) or end is not None or pod_status.phase(pod) == "Succeeded":
             return True
         if not failed:
             return False
         index = job_pods.completion_index(pod)
         # Keep an index's last failed pod until its replacement has taken over the failure count.
-        return index is None or self.last_failed.get(index) is not pod
+        return index is None or self.last_failed_pods.get(index) is not pod
 
-    def count_released(self, tracked: Container[str]) -> None:
+    def flush_uncounted_pods(self, tracked: Container[str]) -> None:
         """Move UIDs from uncountedTerminatedPods to the counters, except those still `tracked` by a finalizer."""
         for name in ("succeeded", "failed"):
             left = [uid for uid in self.uncounted_pods[name] if uid in tracked]
@@ -276,24 +288,24 @@ class JobSync:
     def set_condition(self, type_: str, value: bool, reason: str, message: str, now: float) -> bool:
         """Set a condition and return whether it changed. A missing condition is not added as False."""
         old = conditions.get({"status": self.status}, type_)
-        new = conditions.make(type_, value, rfc3339(now), reason, message)
-        if conditions.same(old, new) or (old is None and not value):
+        new = conditions.new_condition(type_, value, rfc3339(now), reason, message)
+        if conditions.is_same_condition(old, new) or (old is None and not value):
             return False
         new["lastProbeTime"] = new["lastTransitionTime"]
-        self.status["conditions"] = [*conditions.without(self.status["conditions"], type_), new]
+        self.status["conditions"] = [*conditions.without_condition(self.status["conditions"], type_), new]
         return True
 
-    def announce(self, end: JobEnd, now: float) -> None:
+    def set_interim_condition(self, end: JobOutcome, now: float) -> None:
         """Set the interim condition (FailureTarget or SuccessCriteriaMet) before any finalizer is removed."""
         if end.type != "Failed":
             self.set_condition(end.type, True, end.reason, end.message, now)
 
-    def finish(self, end: JobEnd, now: float) -> bool:
+    def set_final_condition(self, end: JobOutcome, now: float) -> bool:
         """Set Complete or Failed once no pod is terminating or uncounted. Return whether it was set."""
         if self.uncounted_pods["succeeded"] or self.uncounted_pods["failed"] or self._count("terminating"):
             return False
-        self.set_condition(end.final, True, end.reason, end.message, now)
-        if end.success:
+        self.set_condition(end.final_condition_type, True, end.reason, end.message, now)
+        if end.is_success:
             self.status["completionTime"] = rfc3339(now)
         return True
 
@@ -303,17 +315,17 @@ def _indexes(pods: Sequence[JsonObject]) -> list[int]:
 
 
 def _newer(pod: JsonObject, last: JsonObject) -> bool:
-    before, after = job_pods.all_failures(last), job_pods.all_failures(pod)
-    return after > before or (after == before and job_pods.finished_at(pod) >= job_pods.finished_at(last))
+    before, after = job_pods.total_index_failures(last), job_pods.total_index_failures(pod)
+    return after > before or (after == before and job_pods.finish_time(pod) >= job_pods.finish_time(last))
 
 
-def as_go_writes(status: JsonObject) -> JsonObject:
+def omit_empty_status_fields(status: JsonObject) -> JsonObject:
     """Return the status as Go serializes it: without zero counts (except `ready`, `terminating`) or empty lists."""
     result = {name: value for name, value in status.items() if value not in (0, "", [])}
     for name in ("ready", "terminating"):
         result[name] = int(status.get(name) or 0)
     if "failedIndexes" in status:
         result["failedIndexes"] = status["failedIndexes"]
-    noted = status.get("uncountedTerminatedPods") or {}
-    result["uncountedTerminatedPods"] = {name: uids for name, uids in noted.items() if uids}
+    uncounted_uids = status.get("uncountedTerminatedPods") or {}
+    result["uncountedTerminatedPods"] = {name: uids for name, uids in uncounted_uids.items() if uids}
     return result

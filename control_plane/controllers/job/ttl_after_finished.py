@@ -6,7 +6,7 @@ Upstream: `pkg/controller/ttlafterfinished`.
 from __future__ import annotations
 
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.lookup.resource_names import JOBS
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339
@@ -28,23 +28,23 @@ class TtlAfterFinishedController(Controller):
         return self.config.concurrent_ttl_after_finished_syncs
 
     def _changed(self, job: JsonObject) -> None:
-        if expires_at(job) is not None:
+        if expiry_time(job) is not None:
             self.enqueue(job)
 
     async def reconcile(self, key: str) -> float | None:
         job = self._jobs.get(key)
-        at = None if job is None else expires_at(job)
+        at = None if job is None else expiry_time(job)
         if job is None or at is None:
             return None
         left_s = at - self.host.clock.now()
         if left_s > 0:
             return left_s
         # Delete only this version of the Job, because the TTL may have been changed since.
-        await delete(self.writer(JOBS), job, propagation="Foreground", unchanged=True)
+        await delete_with_uid_check(self.writer(JOBS), job, propagation="Foreground", only_if_unchanged=True)
         return None
 
 
-def expires_at(job: JsonObject) -> float | None:
+def expiry_time(job: JsonObject) -> float | None:
     """Return when the Job expires, in Unix seconds, or None if it has no TTL, is unfinished or is being deleted."""
     ttl_s = meta.spec(job).get("ttlSecondsAfterFinished")
     if ttl_s is None or meta.is_deleting(job):

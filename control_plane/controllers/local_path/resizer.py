@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.common.holding import follow
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, VOLUMES
+from argosy.control_plane.controllers.common.finalizers import add_change_handler
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES
 from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -18,37 +18,41 @@ from argosy.scheduling.volume_binding import is_bound_to
 RESIZING: Final = "Resizing"
 
 
-def wants_to_grow(claim: JsonObject) -> bool:
+def needs_expansion(claim: JsonObject) -> bool:
     status = meta.status(claim)
     held = (status.get("capacity") or {}).get("storage")
-    return status.get("phase") == "Bound" and held is not None and storage.claim_bytes(claim) > quantity.value(held)
+    return (
+        status.get("phase") == "Bound"
+        and held is not None
+        and storage.pvc_requested_bytes(claim) > quantity.parse_value(held)
+    )
 
 
 class LocalPathResizer(Controller):
     name = "local-path-resizer"
     event_source = storage.LOCAL_PATH_PROVISIONER
-    watches = (PERSISTENT_VOLUME_CLAIMS, VOLUMES)
-    writes = (PERSISTENT_VOLUME_CLAIMS, VOLUMES)
+    watches = (PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES)
+    writes = (PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES)
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        follow(self.informer(PERSISTENT_VOLUME_CLAIMS), self._claim_changed)
+        add_change_handler(self.informer(PERSISTENT_VOLUME_CLAIMS), self._claim_changed)
 
     def _claim_changed(self, claim: JsonObject) -> None:
-        if wants_to_grow(claim):
+        if needs_expansion(claim):
             self.enqueue(claim)
 
     async def reconcile(self, key: str) -> float | None:
         claim = self.informer(PERSISTENT_VOLUME_CLAIMS).get(key)
-        if claim is None or not wants_to_grow(claim):
+        if claim is None or not needs_expansion(claim):
             return None
         name = meta.spec(claim)["volumeName"]
-        volume = self.informer(VOLUMES).get(name) or await self.reader(VOLUMES).get(name)
-        if not storage.local_node(volume) or not is_bound_to(volume, claim):
+        volume = self.informer(PERSISTENT_VOLUMES).get(name) or await self.reader(PERSISTENT_VOLUMES).get(name)
+        if not storage.local_path_node(volume) or not is_bound_to(volume, claim):
             return None
         claims = self.writer(PERSISTENT_VOLUME_CLAIMS)
         size = {"storage": meta.spec(claim)["resources"]["requests"]["storage"]}
-        resizing = conditions.make(RESIZING, True, rfc3339(self.host.clock.now()))
+        resizing = conditions.new_condition(RESIZING, True, rfc3339(self.host.clock.now()))
         begun = {
             "conditions": conditions.with_condition(meta.status(claim).get("conditions") or (), resizing),
             "allocatedResources": size,
@@ -56,10 +60,12 @@ class LocalPathResizer(Controller):
         }
         claim = await claims.update_status({**claim, "status": meta.status(claim) | begun})
         self.events.event(claim, "Normal", RESIZING, f"External resizer is resizing volume {name}")
-        if storage.volume_bytes(volume) < storage.claim_bytes(claim):
-            volume = await self.writer(VOLUMES).update({**volume, "spec": {**meta.spec(volume), "capacity": size}})
+        if storage.pv_capacity_bytes(volume) < storage.pvc_requested_bytes(claim):
+            volume = await self.writer(PERSISTENT_VOLUMES).update(
+                {**volume, "spec": {**meta.spec(volume), "capacity": size}}
+            )
         done = {
-            "conditions": conditions.without(meta.status(claim)["conditions"], RESIZING),
+            "conditions": conditions.without_condition(meta.status(claim)["conditions"], RESIZING),
             "capacity": meta.spec(volume)["capacity"],
             "allocatedResourceStatuses": None,
         }

@@ -24,24 +24,24 @@ from argosy.objects.types import JsonObject
 log = logs.get("controllers.namespace.deletion")
 
 FINALIZER: Final = "kubernetes"
-PAGE_ITEMS: Final = 500
-PARALLEL: Final = 8
-MOST_PATIENCE_S: Final = 8.5
+PAGE_SIZE: Final = 500
+MAX_PARALLEL_DELETES: Final = 8
+MAX_FINALIZER_WAIT_S: Final = 8.5
 
 
 @dataclass
-class Remains:
+class RemainingContent:
     """What remains in a namespace after one round of deletion."""
 
     waited_s: float = 0.0
     """The seconds since the namespace's deletionTimestamp."""
-    counts: dict[str, int] = field(default_factory=dict)
+    object_counts: dict[str, int] = field(default_factory=dict)
     """The number of remaining objects by `resource.group`, as shown in the condition's message."""
-    finalizers: dict[str, int] = field(default_factory=dict)
+    finalizer_counts: dict[str, int] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)
-    undiscovered: str = ""
+    discovery_error: str = ""
     """The discovery error, if any. While it is set, the namespace is not considered empty."""
-    again_s: float = 0.0
+    requeue_s: float = 0.0
     """The seconds until the next check, or 0 if nothing remains."""
 
 
@@ -81,43 +81,43 @@ class NamespaceController(Controller):
         if not meta.is_deleting(namespace) or FINALIZER not in (meta.spec(namespace).get("finalizers") or ()):
             return None
         deleted_s = parse_rfc3339(str(meta.metadata(namespace)["deletionTimestamp"]))
-        remains = Remains(waited_s=self.host.clock.now() - deleted_s)
-        await self._empty(key, remains)
+        remains = RemainingContent(waited_s=self.host.clock.now() - deleted_s)
+        await self._delete_content(key, remains)
         namespace = await self._write_conditions(namespace, remains)
-        if remains.undiscovered:
-            raise RuntimeError(f"namespace {key}: {remains.undiscovered}")
+        if remains.discovery_error:
+            raise RuntimeError(f"namespace {key}: {remains.discovery_error}")
         if remains.errors:
             raise RuntimeError(f"namespace {key}: {'; '.join(remains.errors)}")
-        if remains.again_s:
-            return remains.again_s
+        if remains.requeue_s:
+            return remains.requeue_s
         await self._finalize(namespace)
         return None
 
-    async def _empty(self, namespace: str, remains: Remains) -> None:
+    async def _delete_content(self, namespace: str, remains: RemainingContent) -> None:
         """Delete the pods, and once none are left, all other namespaced objects."""
         try:
             found = await discover(self._client)
         except ApiError as error:
-            remains.undiscovered = error.message
+            remains.discovery_error = error.message
             return
         if found.stale:
-            remains.undiscovered = "unable to retrieve the complete list of server APIs: " + ", ".join(found.stale)
+            remains.discovery_error = "unable to retrieve the complete list of server APIs: " + ", ".join(found.stale)
         content = [each for each in found.resources if each.namespaced and {"delete", "list"} <= each.verbs]
         pods = [each for each in content if not each.group and each.plural == "pods"]
         for each in pods:
-            await self._empty_one(namespace, each, remains)
-        if remains.counts or remains.errors:
+            await self._delete_resource(namespace, each, remains)
+        if remains.object_counts or remains.errors:
             return
         others = [each for each in content if each not in pods]
-        for start in range(0, len(others), PARALLEL):
-            batch = others[start : start + PARALLEL]
-            await asyncio.gather(*(self._empty_one(namespace, kind, remains) for kind in batch))
+        for start in range(0, len(others), MAX_PARALLEL_DELETES):
+            batch = others[start : start + MAX_PARALLEL_DELETES]
+            await asyncio.gather(*(self._delete_resource(namespace, kind, remains) for kind in batch))
 
-    async def _empty_one(self, namespace: str, kind: ApiResource, remains: Remains) -> None:
+    async def _delete_resource(self, namespace: str, kind: ApiResource, remains: RemainingContent) -> None:
         resource = self._client.resource(kind.group, kind.version, kind.plural)
         name = f"{kind.plural}.{kind.group}"
         try:
-            found = await resource.list(namespace=namespace, limit=PAGE_ITEMS)
+            found = await resource.list(namespace=namespace, limit=PAGE_SIZE)
             if not found.items:
                 return
             if "deletecollection" in kind.verbs:
@@ -125,18 +125,18 @@ class NamespaceController(Controller):
             else:
                 for obj in found.items:
                     await resource.delete(meta.name(obj), namespace=namespace, propagation="Background")
-            left = await resource.list(namespace=namespace, limit=PAGE_ITEMS)
+            left = await resource.list(namespace=namespace, limit=PAGE_SIZE)
         except ApiError as error:
             remains.errors.append(f"{name}: {error.message}")
             return
         if left.items:
-            remains.counts[name] = len(left.items) + (left.remaining or 0)
+            remains.object_counts[name] = len(left.items) + (left.remaining or 0)
             for obj in left.items:
                 for finalizer in meta.finalizers(obj):
-                    remains.finalizers[finalizer] = remains.finalizers.get(finalizer, 0) + 1
-            remains.again_s = max(remains.again_s, _patience_s(left.items, remains.waited_s))
+                    remains.finalizer_counts[finalizer] = remains.finalizer_counts.get(finalizer, 0) + 1
+            remains.requeue_s = max(remains.requeue_s, _recheck_delay_s(left.items, remains.waited_s))
 
-    async def _write_conditions(self, namespace: JsonObject, remains: Remains) -> JsonObject:
+    async def _write_conditions(self, namespace: JsonObject, remains: RemainingContent) -> JsonObject:
         found = list(meta.status(namespace).get("conditions") or ())
         for new in deletion_conditions(remains, rfc3339(self.host.clock.now())):
             found = conditions.with_condition(found, new)
@@ -164,7 +164,7 @@ async def _delete_all(resource: Resource, namespace: str) -> None:
     while True:
         try:
             page = await resource.delete_collection(
-                namespace=namespace, propagation="Background", limit=PAGE_ITEMS, continue_=token
+                namespace=namespace, propagation="Background", limit=PAGE_SIZE, continue_=token
             )
         except ApiError as error:
             if error.code != 410:
@@ -175,31 +175,31 @@ async def _delete_all(resource: Resource, namespace: str) -> None:
             return
 
 
-def _patience_s(items: Sequence[JsonObject], waited_s: float) -> float:
+def _recheck_delay_s(items: Sequence[JsonObject], waited_s: float) -> float:
     """Return the seconds to wait before checking the remaining objects again.
 
     Wait about half of the longest grace period. Most finalizers finish within a second and some never do, so for
-    those wait as long as has already passed, up to MOST_PATIENCE_S.
+    those wait as long as has already passed, up to MAX_FINALIZER_WAIT_S.
     """
     grace_s = max(int(meta.metadata(each).get("deletionGracePeriodSeconds") or 0) for each in items)
     if grace_s:
         return grace_s / 2 + 1
-    return min(max(waited_s, 1.0), MOST_PATIENCE_S) if any(meta.finalizers(each) for each in items) else 1.0
+    return min(max(waited_s, 1.0), MAX_FINALIZER_WAIT_S) if any(meta.finalizers(each) for each in items) else 1.0
 
 
-def deletion_conditions(remains: Remains, now: str) -> list[JsonObject]:
+def deletion_conditions(remains: RemainingContent, now: str) -> list[JsonObject]:
     """Return the five conditions of a terminating namespace. Those that are True show what blocks the deletion."""
 
     def condition(type_: str, failed: bool, good: tuple[str, str], bad: tuple[str, str]) -> JsonObject:
         reason, message = bad if failed else good
-        return conditions.make(type_, failed, now, reason, message)
+        return conditions.new_condition(type_, failed, now, reason, message)
 
     return [
         condition(
             "NamespaceDeletionDiscoveryFailure",
-            bool(remains.undiscovered),
+            bool(remains.discovery_error),
             ("ResourcesDiscovered", "All resources successfully discovered"),
-            ("DiscoveryFailed", f"Discovery failed for some groups, 1 failing: {remains.undiscovered}"),
+            ("DiscoveryFailed", f"Discovery failed for some groups, 1 failing: {remains.discovery_error}"),
         ),
         condition(
             "NamespaceDeletionGroupVersionParsingFailure",
@@ -219,21 +219,21 @@ def deletion_conditions(remains: Remains, now: str) -> list[JsonObject]:
         ),
         condition(
             "NamespaceContentRemaining",
-            bool(remains.counts),
+            bool(remains.object_counts),
             ("ContentRemoved", "All content successfully removed"),
             (
                 "SomeResourcesRemain",
-                f"Some resources are remaining: {_format_counts(remains.counts, 'has {} resource')}",
+                f"Some resources are remaining: {_format_counts(remains.object_counts, 'has {} resource')}",
             ),
         ),
         condition(
             "NamespaceFinalizersRemaining",
-            bool(remains.finalizers),
+            bool(remains.finalizer_counts),
             ("ContentHasNoFinalizers", "All content-preserving finalizers finished"),
             (
                 "SomeFinalizersRemain",
                 f"Some content in the namespace has finalizers remaining: "
-                f"{_format_counts(remains.finalizers, 'in {} resource')}",
+                f"{_format_counts(remains.finalizer_counts, 'in {} resource')}",
             ),
         ),
     ]

@@ -27,20 +27,20 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import quota, resources
-from argosy.scheduling.devices.quota_usage import Lookups
+from argosy.scheduling.devices.quota_usage import ObjectLookups
 from argosy.scheduling.quota import Usage
 
-SETTLE_S: Final = 1.0
-SETTLE_MAX_S: Final = 10.0
-DISCOVER_EVERY_S: Final = 30.0
+USAGE_DECREASE_DELAY_S: Final = 1.0
+MAX_DECREASE_DELAY_S: Final = 10.0
+DISCOVERY_INTERVAL_S: Final = 30.0
 """The discovery interval, as upstream. A change to a CRD or an APIService triggers discovery immediately."""
-DISCOVER_AGAIN_S: Final = 1.0
-SYNC_S: Final = 30.0
-WHOLE: Final = {
+DISCOVERY_RETRY_S: Final = 1.0
+CACHE_SYNC_TIMEOUT_S: Final = 30.0
+FULL_OBJECT_RESOURCES: Final = {
     ("", "pods"): PODS,
     ("", "services"): SERVICES,
     ("", "persistentvolumeclaims"): PERSISTENT_VOLUME_CLAIMS,
-    quota.DEVICE_CLAIMS: RESOURCE_CLAIMS,
+    quota.RESOURCE_CLAIMS_RESOURCE: RESOURCE_CLAIMS,
 }
 """The resources whose usage depends on the full object. All others are only counted, so metadata is enough."""
 log = logs.get("controllers.namespace.resource_quota")
@@ -48,7 +48,7 @@ log = logs.get("controllers.namespace.resource_quota")
 
 class ResourceQuotaController(Controller):
     name = "resourcequota-controller"
-    watches = (RESOURCE_QUOTAS, DEVICE_CLASSES, *WHOLE.values())
+    watches = (RESOURCE_QUOTAS, DEVICE_CLASSES, *FULL_OBJECT_RESOURCES.values())
     """The resources always watched. A metadata informer is added for any other resource that a quota names."""
     writes = (RESOURCE_QUOTAS,)
 
@@ -64,23 +64,25 @@ class ResourceQuotaController(Controller):
         quotas.add_handler(added=self.enqueue, updated=self._quota_changed, deleted=self._quota_gone)
         for kind in NEWCOMERS:
             self._informer_factory.metadata_informer(*kind).add_handler(
-                added=self._definition_changed,
-                updated=lambda _old, new: self._definition_changed(new),
-                deleted=self._definition_changed,
+                added=self._api_changed,
+                updated=lambda _old, new: self._api_changed(new),
+                deleted=self._api_changed,
             )
         for resource in (PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS):
-            self.informer(resource).add_handler(updated=self._changed, deleted=self._freed)
+            self.informer(resource).add_handler(updated=self._changed, deleted=self._enqueue_namespace_quotas)
         claims, classes = self.informer(RESOURCE_CLAIMS), self.informer(DEVICE_CLASSES)
-        claims.add_handler(deleted=self._freed)
+        claims.add_handler(deleted=self._enqueue_namespace_quotas)
         classes.add_handler(added=self._class_changed, updated=self._class_changed, deleted=self._class_changed)
-        self._lookups = Lookups(classes.get, self.informer(PODS).get, lambda pod: claims.by_owner(meta.uid(pod)))
+        self._lookups = ObjectLookups(
+            classes.get, self.informer(PODS).get, lambda pod: claims.by_owner(meta.uid(pod))
+        )
 
     @property
     def workers(self) -> int:
         return self.config.concurrent_resource_quota_syncs
 
     def loops(self) -> tuple[Loop, ...]:
-        return (self._resync, self._keep_discovering)
+        return (self._resync, self._discovery_loop)
 
     async def _resync(self) -> None:
         while True:
@@ -88,39 +90,40 @@ class ResourceQuotaController(Controller):
             for obj in self.informer(RESOURCE_QUOTAS).list():
                 self.enqueue(obj)
 
-    def _definition_changed(self, _definition: JsonObject) -> None:
+    def _api_changed(self, _definition: JsonObject) -> None:
         self._undiscovered.set()
 
-    async def _keep_discovering(self) -> None:
+    async def _discovery_loop(self) -> None:
         """Repeat discovery, because resources come and go and a quota may name one before it exists."""
-        pause = DISCOVER_EVERY_S
+        delay_s = DISCOVERY_INTERVAL_S
         while True:
             try:
-                await asyncio.wait_for(self._undiscovered.wait(), pause)
-                pause = DISCOVER_AGAIN_S
+                await asyncio.wait_for(self._undiscovered.wait(), delay_s)
+                delay_s = DISCOVERY_RETRY_S
             except TimeoutError:
-                pause = min(2 * pause, DISCOVER_EVERY_S)
+                delay_s = min(2 * delay_s, DISCOVERY_INTERVAL_S)
             self._undiscovered.clear()
-            if self._named():
+            if self._object_count_names():
                 await self._discover()
-            if not self._lacks_any():
-                pause = DISCOVER_EVERY_S
+            if not self._has_unserved_crd():
+                delay_s = DISCOVERY_INTERVAL_S
 
-    def _named(self) -> list[str]:
+    def _object_count_names(self) -> list[str]:
         """Return the object count names in all quotas, whose resources have to be discovered."""
         return [
             name
             for obj in self.informer(RESOURCE_QUOTAS).list()
             for name in meta.spec(obj).get("hard") or ()
-            if name.startswith("count/") or name in quota.COUNTED_BY_NAME
+            if name.startswith("count/") or name in quota.OBJECT_COUNT_RESOURCES
         ]
 
-    def _lacks_any(self) -> bool:
+    def _has_unserved_crd(self) -> bool:
         """Return whether a quota counts a resource whose CRD exists but that is not served yet."""
         definitions = self._informer_factory.metadata_informer(*NEWCOMERS[0])
-        served = {quota.count_name(*key) for key in self._resources}
+        served = {quota.object_count_name(*key) for key in self._resources}
         return any(
-            name not in served and definitions.get(name.removeprefix("count/")) is not None for name in self._named()
+            name not in served and definitions.get(name.removeprefix("count/")) is not None
+            for name in self._object_count_names()
         )
 
     async def _discover(self) -> None:
@@ -158,11 +161,13 @@ class ResourceQuotaController(Controller):
             return
         now_s = self.host.clock.now()
         if new["kind"] == "Pod":
-            changed = (quota.counts(old, now_s) and not quota.counts(new, now_s)) or _resized(old, new)
+            changed = (quota.pod_uses_quota(old, now_s) and not quota.pod_uses_quota(new, now_s)) or _resized(
+                old, new
+            )
         else:
             changed = meta.spec(old) != meta.spec(new)
-        if changed or quota.moves(new["kind"], old, new):
-            self._freed(new)
+        if changed or quota.update_affects_quota(new["kind"], old, new):
+            self._enqueue_namespace_quotas(new)
 
     def _class_changed(self, *states: JsonObject) -> None:
         """Enqueue the quotas on a DeviceClass's extended resource, because its claims count towards that resource."""
@@ -171,7 +176,7 @@ class ResourceQuotaController(Controller):
             if not names.isdisjoint(meta.spec(found).get("hard") or ()):
                 self.enqueue(found)
 
-    def _freed(self, obj: JsonObject) -> None:
+    def _enqueue_namespace_quotas(self, obj: JsonObject) -> None:
         for found in self.informer(RESOURCE_QUOTAS).list(meta.namespace(obj)):
             self.enqueue(found)
 
@@ -185,37 +190,41 @@ class ResourceQuotaController(Controller):
         if meta.status(obj) == status:
             self._waits_since.pop(key, None)
             return None
-        if quota.lowers(obj, used) and (wait_s := self._settling(key)) > 0:
+        if quota.is_usage_lower(obj, used) and (wait_s := self._decrease_delay_s(key)) > 0:
             return wait_s
         self._waits_since.pop(key, None)
         await self.writer(RESOURCE_QUOTAS).update_status({**obj, "status": status})
         return None
 
-    def _settling(self, key: str) -> float:
+    def _decrease_delay_s(self, key: str) -> float:
         """Return the seconds to wait until recently charged objects must either exist or have been rejected."""
         now = self.host.clock.monotonic()
         since = self._waits_since.setdefault(key, now)
         charged = self._charged_at.get(key, float("-inf"))
-        return min(charged + SETTLE_S, since + SETTLE_MAX_S) - now
+        return min(charged + USAGE_DECREASE_DELAY_S, since + MAX_DECREASE_DELAY_S) - now
 
     async def _count(self, obj: JsonObject, hard: Iterable[str]) -> dict[str, str]:
         names = list(hard)
         usages: list[Usage] = []
         for group, plural in await self._resources_of(names):
             usages += [
-                quota.usage_of(group, plural, each, self.host.clock.now(), self._lookups)
+                quota.object_usage(group, plural, each, self.host.clock.now(), self._lookups)
                 for each in await self._objects(group, plural, meta.namespace(obj))
-                if quota.covers(obj, group, plural, each)
+                if quota.matches_scopes(obj, group, plural, each)
             ]
-        return quota.total(usages, names)
+        return quota.sum_usage(usages, names)
 
     async def _resources_of(self, names: list[str]) -> list[tuple[str, str]]:
         """Return the (group, plural) of each served resource that the names refer to. Others have zero usage."""
-        found = [key for key in WHOLE if any(quota.is_tracked(name, *key) for name in names)]
+        found = [key for key in FULL_OBJECT_RESOURCES if any(quota.counts_toward_quota(name, *key) for name in names)]
         for name in names:
             plural, _, group = name.removeprefix("count/").partition(".")
             key = (group, plural) if name.startswith("count/") else ("", name)
-            if key in WHOLE or key in found or not (name.startswith("count/") or name in quota.COUNTED_BY_NAME):
+            if (
+                key in FULL_OBJECT_RESOURCES
+                or key in found
+                or not (name.startswith("count/") or name in quota.OBJECT_COUNT_RESOURCES)
+            ):
                 continue
             if key not in self._resources:
                 await self._discover()
@@ -224,16 +233,16 @@ class ResourceQuotaController(Controller):
         return found
 
     async def _objects(self, group: str, plural: str, namespace: str) -> Iterable[JsonObject]:
-        whole = WHOLE.get((group, plural))
+        whole = FULL_OBJECT_RESOURCES.get((group, plural))
         if whole is not None:
             return self.informer(whole).list(namespace)
         informer = self._counted.get((group, plural))
         if informer is None:
             version = self._resources[group, plural].version
             informer = self._informer_factory.metadata_informer(group, version, plural)
-            informer.add_handler(deleted=self._freed)
+            informer.add_handler(deleted=self._enqueue_namespace_quotas)
             self._counted[group, plural] = informer
-        await asyncio.wait_for(informer.wait_synced(), SYNC_S)
+        await asyncio.wait_for(informer.wait_synced(), CACHE_SYNC_TIMEOUT_S)
         return informer.list(namespace)
 
 

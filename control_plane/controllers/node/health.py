@@ -33,30 +33,30 @@ CONTROLLED_TAINTS: Final = (*CONDITION_TAINTS.values(), taints.UNSCHEDULABLE)
 
 
 @dataclass
-class _Sign:
+class _Heartbeat:
     heartbeat: object
     renewed: object
     at_s: float
 
 
-class SignsOfLife:
+class HeartbeatTracker:
     """Tracks when each node's last heartbeat was observed."""
 
     def __init__(self, clock: Clock, grace_s: float, startup_grace_s: float) -> None:
         self._clock = clock
         self._grace_s = grace_s
         self._startup_grace_s = startup_grace_s
-        self._signs: dict[str, _Sign] = {}
+        self._heartbeats: dict[str, _Heartbeat] = {}
 
-    def is_lost(self, node: JsonObject, lease: JsonObject | None) -> bool:
+    def is_unreachable(self, node: JsonObject, lease: JsonObject | None) -> bool:
         """Return whether the node's grace period has expired. Call this regularly: it also records heartbeats."""
         now = self._clock.monotonic()
         ready = conditions.get(node, "Ready")
         heartbeat = None if ready is None else (ready.get("lastHeartbeatTime"), ready.get("lastTransitionTime"))
         renewed = None if lease is None else meta.spec(lease).get("renewTime")
-        sign = self._signs.get(meta.uid(node))
+        sign = self._heartbeats.get(meta.uid(node))
         if sign is None:
-            sign = self._signs[meta.uid(node)] = _Sign(heartbeat, renewed, now)
+            sign = self._heartbeats[meta.uid(node)] = _Heartbeat(heartbeat, renewed, now)
         elif (sign.heartbeat, sign.renewed) != (heartbeat, renewed):
             # This controller's own update to Unknown is not a heartbeat.
             ours = ready is not None and ready.get("status") == "Unknown" and sign.renewed == renewed
@@ -67,15 +67,15 @@ class SignsOfLife:
         return now > sign.at_s + grace_s
 
     def forget(self, node: JsonObject) -> None:
-        self._signs.pop(meta.uid(node), None)
+        self._heartbeats.pop(meta.uid(node), None)
 
-    def renew_all(self) -> None:
+    def reset_grace_periods(self) -> None:
         """Restart every node's grace period. Used after all nodes were unreachable at once."""
-        for sign in self._signs.values():
+        for sign in self._heartbeats.values():
             sign.at_s = self._clock.monotonic()
 
 
-def lost_status(node: JsonObject, now: float) -> JsonObject | None:
+def unreachable_status(node: JsonObject, now: float) -> JsonObject | None:
     """Return the status of an unreachable node, with Unknown conditions, or None if it is already set."""
     found = list(meta.status(node).get("conditions") or ())
     changed = False
@@ -89,7 +89,7 @@ def lost_status(node: JsonObject, now: float) -> JsonObject | None:
         if old is None:
             reason, message = "NodeStatusNeverUpdated", "Kubelet never posted node status."
             heartbeat = meta.metadata(node).get("creationTimestamp")
-        new = conditions.make(type_, "Unknown", rfc3339(now), reason, message)
+        new = conditions.new_condition(type_, "Unknown", rfc3339(now), reason, message)
         if heartbeat:
             new["lastHeartbeatTime"] = heartbeat
         found = conditions.with_condition(found, new)
@@ -102,7 +102,7 @@ def ready_status(node: JsonObject) -> str:
     return "" if ready is None else str(ready.get("status"))
 
 
-def taints_of(node: JsonObject) -> list[JsonObject]:
+def node_taints(node: JsonObject) -> list[JsonObject]:
     return meta.spec(node).get("taints") or []
 
 
@@ -110,7 +110,7 @@ def _has(found: Iterable[JsonObject], key: str, effect: str) -> bool:
     return any(each.get("key") == key and each.get("effect") == effect for each in found)
 
 
-def scheduling_taints(node: JsonObject, now: float) -> list[JsonObject]:
+def with_no_schedule_taints(node: JsonObject, now: float) -> list[JsonObject]:
     """Return the node's taints with the NoSchedule ones updated to match its conditions and spec.unschedulable."""
     wanted = []
     for (type_, status), key in CONDITION_TAINTS.items():
@@ -121,7 +121,7 @@ def scheduling_taints(node: JsonObject, now: float) -> list[JsonObject]:
         wanted.append(taints.UNSCHEDULABLE)
     found = [
         each
-        for each in taints_of(node)
+        for each in node_taints(node)
         if each.get("effect") != taints.NO_SCHEDULE
         or each.get("key") not in CONTROLLED_TAINTS
         or each.get("key") in wanted
@@ -132,51 +132,55 @@ def scheduling_taints(node: JsonObject, now: float) -> list[JsonObject]:
     return found
 
 
-def evicting_taint(node: JsonObject) -> str:
+def no_execute_taint_key(node: JsonObject) -> str:
     """Return the key of the NoExecute taint that the node should have, or "" if it is ready or has not reported."""
     return {"False": taints.NOT_READY, "Unknown": taints.UNREACHABLE}.get(ready_status(node), "")
 
 
-def with_evicting_taint(found: Sequence[JsonObject], key: str, now: float) -> list[JsonObject]:
-    """Return `found` with `key` as its only not-ready or unreachable NoExecute taint. An empty key removes both."""
+def with_no_execute_taint(current_taints: Sequence[JsonObject], key: str, now: float) -> list[JsonObject]:
+    """Return `current_taints` with `key` as its only not-ready or unreachable NoExecute taint. An empty key removes
+    both.
+    """
     kept = [
         each
-        for each in found
-        if each.get("effect") != taints.NO_EXECUTE or each.get("key") not in taints.LOST or each.get("key") == key
+        for each in current_taints
+        if each.get("effect") != taints.NO_EXECUTE
+        or each.get("key") not in taints.NODE_DOWN_TAINTS
+        or each.get("key") == key
     ]
     if key and not _has(kept, key, taints.NO_EXECUTE):
         kept.append({"key": key, "effect": taints.NO_EXECUTE, "timeAdded": rfc3339(now)})
     return kept
 
 
-class NodeZone(Enum):
+class ZoneState(Enum):
     NORMAL = "Normal"
     PARTIAL = "PartialDisruption"
     FULL = "FullDisruption"
 
 
-def zone_of(node: JsonObject) -> str:
+def zone_key(node: JsonObject) -> str:
     labels = meta.labels(node)
     return f"{labels.get(REGION_LABEL, '')}:{labels.get(ZONE_LABEL, '')}"
 
 
-def zone_state(statuses: Sequence[str], threshold: float) -> NodeZone:
+def zone_state(statuses: Sequence[str], threshold: float) -> ZoneState:
     """Classify a zone's health from the Ready statuses of its nodes."""
     ready = sum(status == "True" for status in statuses)
     lost = len(statuses) - ready
     if not ready and lost:
-        return NodeZone.FULL
+        return ZoneState.FULL
     if lost > 2 and lost / len(statuses) >= threshold:
-        return NodeZone.PARTIAL
-    return NodeZone.NORMAL
+        return ZoneState.PARTIAL
+    return ZoneState.NORMAL
 
 
-def eviction_rate(state: NodeZone, size: int, rate: float, secondary: float, large: int) -> float:
+def eviction_rate(state: ZoneState, size: int, rate: float, secondary: float, large_zone_size: int) -> float:
     """Return how many nodes per second may be tainted for eviction.
 
     A partially disrupted zone gets a lower rate, because a network partition is more likely than so many node
     failures.
     """
-    if state is not NodeZone.PARTIAL:
+    if state is not ZoneState.PARTIAL:
         return rate
-    return secondary if size > large else 0.0
+    return secondary if size > large_zone_size else 0.0

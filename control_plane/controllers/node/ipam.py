@@ -20,7 +20,7 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("controllers.node.ipam")
 
-MAX_FORMER: Final = 1000
+MAX_REMEMBERED_NODES: Final = 1000
 Cidr = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
@@ -63,7 +63,7 @@ class CidrSet:
         for step in range(-len(former), self._count):
             number = former[step] if step < 0 else (self._next + step) % self._count
             if number not in self._holders:
-                share = self._share(number)
+                share = self._subnet(number)
                 if any(share.overlaps(other) for other in self._reserved):
                     continue
                 self._holders[number] = holder
@@ -80,7 +80,7 @@ class CidrSet:
             del self._holders[number]
         return held
 
-    def _share(self, number: int) -> Cidr:
+    def _subnet(self, number: int) -> Cidr:
         base = int(self.network.network_address) + number * self._size
         return (
             ipaddress.ip_network((base, self._mask_bits))
@@ -115,9 +115,9 @@ class NodeIpamController(Controller):
             )
             for text in config.cluster_cidr
         ]
-        self._former: dict[str, list[tuple[int, ...]]] = {}
+        self._former_subnets: dict[str, list[tuple[int, ...]]] = {}
         """The subnets of deleted nodes, by name. A running kubelet re-registers and should get the same ones."""
-        self._wanting: dict[str, None] = {}
+        self._waiting_nodes: dict[str, None] = {}
         """The nodes that are waiting because no CIDR was free."""
         self._tried: set[str] = set()
         """The holders for which an allocation was attempted, until the cache shows their CIDRs."""
@@ -132,7 +132,7 @@ class NodeIpamController(Controller):
     def _seen(self, node: JsonObject) -> None:
         if not self._sets:
             return
-        if cidrs(node):
+        if pod_cidrs(node):
             self._tried.discard(_holder(node))
             self._occupy(node)
         elif not meta.is_deleting(node):
@@ -140,13 +140,13 @@ class NodeIpamController(Controller):
 
     def _gone(self, node: JsonObject) -> None:
         """Free the deleted node's CIDRs and requeue the waiting nodes immediately, bypassing their backoff."""
-        self._former.pop(meta.name(node), None)
-        self._former[meta.name(node)] = [each.release(_holder(node)) for each in self._sets]
-        if len(self._former) > MAX_FORMER:
-            del self._former[next(iter(self._former))]
-        self._wanting.pop(meta.name(node), None)
+        self._former_subnets.pop(meta.name(node), None)
+        self._former_subnets[meta.name(node)] = [each.release(_holder(node)) for each in self._sets]
+        if len(self._former_subnets) > MAX_REMEMBERED_NODES:
+            del self._former_subnets[next(iter(self._former_subnets))]
+        self._waiting_nodes.pop(meta.name(node), None)
         self._tried.discard(_holder(node))
-        for name in self._wanting:
+        for name in self._waiting_nodes:
             self.queue.add(name)
 
     def _release(self, node: JsonObject) -> None:
@@ -154,7 +154,7 @@ class NodeIpamController(Controller):
             each.release(_holder(node))
 
     def _occupy(self, node: JsonObject) -> None:
-        for text in cidrs(node):
+        for text in pod_cidrs(node):
             try:
                 cidr = ipaddress.ip_network(text)
             except ValueError:
@@ -184,23 +184,23 @@ class NodeIpamController(Controller):
 
     async def reconcile(self, key: str) -> float | None:
         node = self._nodes.get(key)
-        if node is None or cidrs(node) or meta.is_deleting(node):
+        if node is None or pod_cidrs(node) or meta.is_deleting(node):
             return None
         holder, live = _holder(node), node
         # The patch is conditional on resourceVersion. A live read is needed only after an earlier attempt, which may
         # have succeeded without the cache showing it yet.
         if holder in self._tried:
             live = await self.reader(NODES).get(key)
-            if meta.uid(live) != meta.uid(node) or cidrs(live):
+            if meta.uid(live) != meta.uid(node) or pod_cidrs(live):
                 self._seen(live)
                 return None
         self._tried.add(holder)
         self._release(node)
-        former = self._former.get(key) or [()] * len(self._sets)
+        former = self._former_subnets.get(key) or [()] * len(self._sets)
         shares = [each.allocate(holder, had) for each, had in zip(self._sets, former, strict=True)]
         if None in shares:
             self._release(node)
-            self._wanting[key] = None
+            self._waiting_nodes[key] = None
             message = f"Node {key} status is now: CIDRNotAvailable"
             self.events.event(node, "Normal", "CIDRNotAvailable", message)
             raise RuntimeError(f"no free pod CIDR is left for node {key}")
@@ -214,13 +214,13 @@ class NodeIpamController(Controller):
             if error.code in (404, 409, 422):
                 self._release(node)
             raise
-        self._wanting.pop(key, None)
-        self._former.pop(key, None)
+        self._waiting_nodes.pop(key, None)
+        self._former_subnets.pop(key, None)
         log.info("assigned pod CIDRs to node", node=key, cidrs=",".join(texts))
         return None
 
 
-def cidrs(node: JsonObject) -> list[str]:
+def pod_cidrs(node: JsonObject) -> list[str]:
     spec = meta.spec(node)
     single = spec.get("podCIDR")
     return list(spec.get("podCIDRs") or ([single] if single else []))

@@ -38,7 +38,7 @@ class NodeLifecycleController(Controller):
         self._leases = self.informer(LEASES)
         self._pods = self.informer(PODS)
         self._pods.add_index(NODE_INDEX, by_node)
-        self._signs = health.SignsOfLife(
+        self._heartbeats = health.HeartbeatTracker(
             self.host.clock, config.node_monitor_grace_period, config.node_startup_grace_period
         )
         self._waiting: dict[str, dict[str, None]] = {}
@@ -64,13 +64,13 @@ class NodeLifecycleController(Controller):
         self.enqueue(node)
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
-        if _facts(old) != _facts(new):
+        if _relevant_state(old) != _relevant_state(new):
             self.enqueue(new)
 
     def _deleted(self, node: JsonObject) -> None:
         message = f"Node {meta.name(node)} event: Removing Node {meta.name(node)} from Controller"
         self.events.event(_reference(node), "Normal", "RemovingNode", message)
-        self._signs.forget(node)
+        self._heartbeats.forget(node)
         self._stop_waiting(meta.name(node))
 
     def _stop_waiting(self, name: str) -> None:
@@ -81,15 +81,15 @@ class NodeLifecycleController(Controller):
 
     async def _monitor(self) -> None:
         while True:
-            self._judge_zones()
+            self._update_disruption_state()
             for node in self._nodes.list():
                 lease = self._leases.get(f"{LEASE_NAMESPACE}/{meta.name(node)}")
-                if self._signs.is_lost(node, lease) and not meta.is_deleting(node):
-                    await self._mark_lost(node)
+                if self._heartbeats.is_unreachable(node, lease) and not meta.is_deleting(node):
+                    await self._mark_unreachable(node)
             await asyncio.sleep(self.config.node_monitor_period)
 
-    async def _mark_lost(self, node: JsonObject) -> None:
-        status = health.lost_status(node, self.host.clock.now())
+    async def _mark_unreachable(self, node: JsonObject) -> None:
+        status = health.unreachable_status(node, self.host.clock.now())
         if status is None:
             return
         was_ready = conditions.is_true(node, "Ready")
@@ -110,28 +110,28 @@ class NodeLifecycleController(Controller):
         if node is None:
             return None
         now = self.host.clock.now()
-        wanted = health.scheduling_taints(node, now)
-        deserved = health.evicting_taint(node)
+        wanted = health.with_no_schedule_taints(node, now)
+        deserved = health.no_execute_taint_key(node)
         if not deserved or self._disrupted:
-            wanted = health.with_evicting_taint(wanted, "", now)
+            wanted = health.with_no_execute_taint(wanted, "", now)
             self._stop_waiting(key)
-        elif health.with_evicting_taint(wanted, "", now) != wanted:
-            wanted = health.with_evicting_taint(wanted, deserved, now)
+        elif health.with_no_execute_taint(wanted, "", now) != wanted:
+            wanted = health.with_no_execute_taint(wanted, deserved, now)
         elif not meta.is_deleting(node):
-            self._waiting.setdefault(health.zone_of(node), {})[key] = None
+            self._waiting.setdefault(health.zone_key(node), {})[key] = None
         await self._write_taints(node, wanted)
         if deserved == taints.UNREACHABLE:
-            await self._mark_pods(node)
+            await self._mark_pods_not_ready(node)
         return None
 
     async def _write_taints(self, node: JsonObject, wanted: list[JsonObject]) -> None:
-        if wanted == health.taints_of(node):
+        if wanted == health.node_taints(node):
             return
         metadata = {"uid": meta.uid(node), "resourceVersion": meta.resource_version(node)}
         change = {"metadata": metadata, "spec": {"taints": wanted or None}}
         await self.writer(NODES).patch(meta.name(node), change)
 
-    async def _mark_pods(self, node: JsonObject) -> None:
+    async def _mark_pods_not_ready(self, node: JsonObject) -> None:
         """Mark an unreachable node's pods as not ready, which its kubelet cannot do, so Services stop using them."""
         for pod in self._pods.by_index(NODE_INDEX, meta.name(node)):
             ready = conditions.get(pod, "Ready")
@@ -148,30 +148,30 @@ class NodeLifecycleController(Controller):
 
     # Zones and eviction rate limits.
 
-    def _judge_zones(self) -> None:
-        disrupted = self._all_lost(self._zones())
+    def _update_disruption_state(self) -> None:
+        disrupted = self._all_zones_down(self._zones())
         if disrupted == self._disrupted:
             return
         log.warning(
             "no node is ready: pausing evictions" if disrupted else "nodes are ready again: resuming evictions"
         )
         if not disrupted:
-            self._signs.renew_all()
+            self._heartbeats.reset_grace_periods()
         self._disrupted = disrupted
         self._waiting.clear()
         for node in self._nodes.list():
             self.enqueue(node)
 
-    def _all_lost(self, zones: dict[str, list[str]]) -> bool:
+    def _all_zones_down(self, zones: dict[str, list[str]]) -> bool:
         states = [health.zone_state(statuses, self.config.unhealthy_zone_threshold) for statuses in zones.values()]
-        return bool(states) and all(state is health.NodeZone.FULL for state in states)
+        return bool(states) and all(state is health.ZoneState.FULL for state in states)
 
     def _zones(self) -> dict[str, list[str]]:
         zones: dict[str, list[str]] = {}
         for node in self._nodes.list():
             status = health.ready_status(node)
             if status:
-                zones.setdefault(health.zone_of(node), []).append(status)
+                zones.setdefault(health.zone_key(node), []).append(status)
         return zones
 
     async def _evict(self) -> None:
@@ -182,7 +182,7 @@ class NodeLifecycleController(Controller):
             if not any(self._waiting.values()):
                 continue
             statuses = self._zones()
-            if self._disrupted or self._all_lost(statuses):
+            if self._disrupted or self._all_zones_down(statuses):
                 continue
             for zone, waiting in list(self._waiting.items()):
                 await self._evict_one(zone, waiting, statuses.get(zone, []))
@@ -202,12 +202,12 @@ class NodeLifecycleController(Controller):
         name = next(iter(waiting))
         del waiting[name]
         node = self._nodes.get(name)
-        key = health.evicting_taint(node) if node is not None else ""
+        key = health.no_execute_taint_key(node) if node is not None else ""
         if node is None or not key:
             return
         try:
             await self._write_taints(
-                node, health.with_evicting_taint(health.taints_of(node), key, self.host.clock.now())
+                node, health.with_no_execute_taint(health.node_taints(node), key, self.host.clock.now())
             )
         except ApiError as error:
             log.info("cannot add the NoExecute taint to node", node=name, error=error.message)
@@ -217,10 +217,10 @@ class NodeLifecycleController(Controller):
         log.warning("tainted node to evict its pods", node=name, taint=key)
 
 
-def _facts(node: JsonObject) -> tuple[object, ...]:
+def _relevant_state(node: JsonObject) -> tuple[object, ...]:
     """Return the parts of a node that this controller acts on, so that heartbeats do not trigger a reconcile."""
     statuses = [(each.get("type"), each.get("status")) for each in meta.status(node).get("conditions") or ()]
-    return statuses, health.taints_of(node), meta.spec(node).get("unschedulable"), health.zone_of(node)
+    return statuses, health.node_taints(node), meta.spec(node).get("unschedulable"), health.zone_key(node)
 
 
 def _reference(node: JsonObject) -> JsonObject:

@@ -38,28 +38,28 @@ class TaintEvictionController(Controller):
         return 8
 
     def _node_added(self, node: JsonObject) -> None:
-        self._note_taints(node)
-        if evicting(node):
+        self._record_taint_times(node)
+        if no_execute_taints(node):
             self._enqueue_pods(node)
 
     def _node_deleted(self, node: JsonObject) -> None:
         self._first_seen.pop(meta.name(node), None)
 
-    def _note_taints(self, node: JsonObject) -> None:
+    def _record_taint_times(self, node: JsonObject) -> None:
         before = self._first_seen.pop(meta.name(node), {})
         now = rfc3339(self.host.clock.now())
-        timeless = [_identity(taint) for taint in evicting(node) if not taint.get("timeAdded")]
+        timeless = [_identity(taint) for taint in no_execute_taints(node) if not taint.get("timeAdded")]
         if timeless:
             self._first_seen[meta.name(node)] = {identity: before.get(identity, now) for identity in timeless}
 
     def _timed_taints(self, node: JsonObject) -> list[JsonObject]:
         """Return the node's NoExecute taints, with the first-seen time filled in where timeAdded is missing."""
         seen = self._first_seen.get(meta.name(node), {})
-        return [{"timeAdded": seen.get(_identity(taint)), **taint} for taint in evicting(node)]
+        return [{"timeAdded": seen.get(_identity(taint)), **taint} for taint in no_execute_taints(node)]
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
-        self._note_taints(new)
-        if evicting(old) != evicting(new):
+        self._record_taint_times(new)
+        if no_execute_taints(old) != no_execute_taints(new):
             self._enqueue_pods(new)
 
     def _enqueue_pods(self, node: JsonObject) -> None:
@@ -68,7 +68,7 @@ class TaintEvictionController(Controller):
 
     def _pod_added(self, pod: JsonObject) -> None:
         node = self._node(pod)
-        if node is not None and evicting(node):
+        if node is not None and no_execute_taints(node):
             self.enqueue(pod)
 
     def _pod_updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -102,7 +102,9 @@ class TaintEvictionController(Controller):
         self._waiting.pop(key, None)
         self.events.event(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {key}")
         message = "Taint manager: deleting due to NoExecute taint"
-        await pod_status.disrupt(self.writer(PODS), pod, self.host.clock.now(), "DeletionByTaintManager", message)
+        await pod_status.delete_as_disrupted(
+            self.writer(PODS), pod, self.host.clock.now(), "DeletionByTaintManager", message
+        )
         return None
 
 
@@ -110,25 +112,25 @@ def _identity(taint: JsonObject) -> tuple[str, str]:
     return str(taint.get("key", "")), str(taint.get("value") or "")
 
 
-def evicting(node: JsonObject) -> list[JsonObject]:
+def no_execute_taints(node: JsonObject) -> list[JsonObject]:
     return [each for each in meta.spec(node).get("taints") or () if each.get("effect") == taints.NO_EXECUTE]
 
 
-def eviction_time(pod: JsonObject, found: list[JsonObject]) -> float | None:
+def eviction_time(pod: JsonObject, node_taints: list[JsonObject]) -> float | None:
     """Return when to evict the pod, in Unix seconds: 0 for immediately, None for never."""
     tolerations = meta.spec(pod).get("tolerations") or []
     times: list[float] = []
-    for taint in found:
+    for taint in node_taints:
         toleration = next((each for each in tolerations if taints.tolerates(each, taint)), None)
         if toleration is None:
             return 0.0
         seconds = toleration.get("tolerationSeconds")
         if seconds is not None:
-            times.append(_since(pod, taint) + max(0, int(seconds)))
+            times.append(_toleration_start(pod, taint) + max(0, int(seconds)))
     return min(times) if times else None
 
 
-def _since(pod: JsonObject, taint: JsonObject) -> float:
+def _toleration_start(pod: JsonObject, taint: JsonObject) -> float:
     """Return the later of the time the taint was added and the time the pod started on the node."""
     stamps = [
         taint.get("timeAdded"),

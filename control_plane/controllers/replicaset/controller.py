@@ -11,8 +11,8 @@ from typing import ClassVar, Final
 
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
+    MIN_RECONCILE_INTERVAL_S,
     ORPHAN_INDEX,
-    PAUSE_S,
     Context,
     Controller,
     ResourceName,
@@ -20,16 +20,16 @@ from argosy.control_plane.controllers.base import (
     by_orphanhood,
 )
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.batches import first_error, in_batches, slow_start
+from argosy.control_plane.controllers.common.batches import first_error, run_in_batches, slow_start_batch
 from argosy.control_plane.controllers.common.equality import without_zeros
-from argosy.control_plane.controllers.common.expectations import TIMEOUT_S, Expectations
-from argosy.control_plane.controllers.common.owned_pods import OwnedPods
-from argosy.control_plane.controllers.common.ownership import claim
+from argosy.control_plane.controllers.common.expectations import EXPECTATIONS_TIMEOUT_S, Expectations
+from argosy.control_plane.controllers.common.owned_pods import PodEventHandlers
+from argosy.control_plane.controllers.common.ownership import adopt_and_release
 from argosy.control_plane.controllers.common.pod_control import PodControl
-from argosy.control_plane.controllers.common.pod_deletion_order import deletion_order
-from argosy.control_plane.controllers.common.workloads import selector_of, wanted_replicas
-from argosy.control_plane.controllers.replicaset.census import Census, sample
-from argosy.control_plane.controllers.replicaset.pods import new_pod, new_status
+from argosy.control_plane.controllers.common.pod_deletion_order import sort_for_deletion
+from argosy.control_plane.controllers.common.workloads import desired_replicas, pod_selector
+from argosy.control_plane.controllers.replicaset.pod_groups import PodGroupIndex, representative_pod
+from argosy.control_plane.controllers.replicaset.pods import compute_status, new_pod
 from argosy.lookup.resource_names import PODS, REPLICA_SETS, REPLICATION_CONTROLLERS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -43,7 +43,7 @@ class ReplicaSetController(Controller):
     name = "replicaset-controller"
     watches: ClassVar[tuple[ResourceName, ...]] = (REPLICA_SETS, PODS)
     writes: ClassVar[tuple[ResourceName, ...]] = (PODS, REPLICA_SETS)
-    pause_s = PAUSE_S
+    pause_s = MIN_RECONCILE_INTERVAL_S
     kind: ClassVar = "ReplicaSet"
     resource: ClassVar = REPLICA_SETS
 
@@ -59,8 +59,8 @@ class ReplicaSetController(Controller):
         self._sets.add_handler(
             added=self.enqueue, updated=lambda _old, new: self.enqueue(new), deleted=self._set_deleted
         )
-        self._census = Census(self._pods, self.kind)
-        OwnedPods(self._sets, self.kind, selector_of, self.expectations, self.enqueue).follow(self._pods)
+        self._pod_groups = PodGroupIndex(self._pods, self.kind)
+        PodEventHandlers(self._sets, self.kind, pod_selector, self.expectations, self.enqueue).register(self._pods)
 
     @property
     def workers(self) -> int:
@@ -81,53 +81,59 @@ class ReplicaSetController(Controller):
         if replica_set is None:
             self.expectations.forget(key)
             return None
-        satisfied = self.expectations.satisfied(key)
-        mine = await self._claim(replica_set)
-        living = [pods for pods in mine if pod_status.is_active(sample(pods))]
-        active = [(sample(pods), len(pods)) for pods in living]
-        ending = sum(len(pods) for pods in mine if pod_status.is_terminating(sample(pods)))
+        satisfied = self.expectations.is_satisfied(key)
+        owned = await self._claim(replica_set)
+        living = [pods for pods in owned if pod_status.is_active(representative_pod(pods))]
+        active = [(representative_pod(pods), len(pods)) for pods in living]
+        ending = sum(len(pods) for pods in owned if pod_status.is_terminating(representative_pod(pods)))
         failure: Exception | None = None
         if satisfied and not meta.is_deleting(replica_set):
-            failure = await self._manage(key, replica_set, living)
-        await self._write_status(replica_set, new_status(replica_set, active, ending, failure, self.host.clock.now()))
+            failure = await self._manage_replicas(key, replica_set, living)
+        await self._write_status(
+            replica_set, compute_status(replica_set, active, ending, failure, self.host.clock.now())
+        )
         if failure is not None:
             raise failure
-        if not self.expectations.satisfied(key):
-            return TIMEOUT_S
-        return pod_status.next_available_s(replica_set, (pod for pod, _ in active), self.host.clock.now())
+        if not self.expectations.is_satisfied(key):
+            return EXPECTATIONS_TIMEOUT_S
+        return pod_status.seconds_until_next_available(replica_set, (pod for pod, _ in active), self.host.clock.now())
 
     async def _claim(self, replica_set: JsonObject) -> list[Collection[JsonObject]]:
         """Adopt and release pods, and return the set's pods in groups that are valid until the next await."""
-        selector, groups = selector_of(replica_set), self._census.of(replica_set)
+        selector, groups = pod_selector(replica_set), self._pod_groups.groups_of_owner(replica_set)
         orphans = self._pods.by_index(ORPHAN_INDEX, meta.namespace(replica_set))
         orphans = [pod for pod in orphans if selector.matches(meta.labels(pod)) and pod_status.is_active(pod)]
-        if not orphans and all(selector.matches(meta.labels(sample(pods))) for pods in groups):
+        if not orphans and all(selector.matches(meta.labels(representative_pod(pods))) for pods in groups):
             return groups
         candidates = [*chain.from_iterable(groups), *orphans]
-        mine = await claim(replica_set, selector, candidates, self.reader(self.resource), self.writer(PODS))
-        return [(pod,) for pod in mine]
+        owned = await adopt_and_release(
+            replica_set, selector, candidates, self.reader(self.resource), self.writer(PODS)
+        )
+        return [(pod,) for pod in owned]
 
-    async def _manage(
+    async def _manage_replicas(
         self, key: str, replica_set: JsonObject, active: Sequence[Collection[JsonObject]]
     ) -> Exception | None:
         """Create or delete pods. Return the error instead of raising it, so the status can report it first."""
-        wanted, there = wanted_replicas(replica_set), sum(map(len, active))
+        wanted, there = desired_replicas(replica_set), sum(map(len, active))
         missing = min(BURST_REPLICAS, wanted - there)
         if missing > 0:
             self.expectations.expect(key, creations=missing)
             pod = new_pod(replica_set)
-            created, error = await slow_start(missing, lambda: self._control.create(replica_set, pod))
+            created, error = await slow_start_batch(missing, lambda: self._control.create(replica_set, pod))
             for _ in range(missing - created):
-                self.expectations.created(key)
+                self.expectations.observe_creation(key)
             return error
         surplus = min(BURST_REPLICAS, there - wanted)
         if surplus <= 0:
             return None
-        order = deletion_order([*chain.from_iterable(active)], self._related_pods(replica_set), self.host.clock.now())
-        doomed = order[:surplus]
-        self.expectations.expect(key, deletions=[meta.uid(pod) for pod in doomed])
+        order = sort_for_deletion(
+            [*chain.from_iterable(active)], self._related_pods(replica_set), self.host.clock.now()
+        )
+        to_delete = order[:surplus]
+        self.expectations.expect(key, deletions=[meta.uid(pod) for pod in to_delete])
         return first_error(
-            await in_batches(doomed, lambda pod: self._control.delete(replica_set, pod), PARALLEL_DELETES)
+            await run_in_batches(to_delete, lambda pod: self._control.delete(replica_set, pod), PARALLEL_DELETES)
         )
 
     def _related_pods(self, replica_set: JsonObject) -> list[JsonObject]:

@@ -8,16 +8,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.workloads import wanted_replicas
+from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.objects import conditions, meta, selectors
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-Counted = tuple[JsonObject, int]
+PodWithCount = tuple[JsonObject, int]
 """A representative pod and the size of its group."""
 
 
-def total(pods: Iterable[Counted]) -> int:
+def count_pods(pods: Iterable[PodWithCount]) -> int:
     return sum(count for _, count in pods)
 
 
@@ -36,8 +36,8 @@ def new_pod(replica_set: JsonObject) -> JsonObject:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"]}
 
 
-def new_status(
-    replica_set: JsonObject, active: Sequence[Counted], ending: int, failure: Exception | None, now: float
+def compute_status(
+    replica_set: JsonObject, active: Sequence[PodWithCount], terminating: int, failure: Exception | None, now: float
 ) -> JsonObject:
     """Compute the replica counts and the ReplicaFailure condition.
 
@@ -51,21 +51,21 @@ def new_status(
         "fullyLabeledReplicas": sum(count for pod, count in active if labelled.matches(meta.labels(pod))),
         "readyReplicas": sum(count for pod, count in active if pod_status.is_ready(pod)),
         "availableReplicas": sum(
-            count for pod, count in active if pod_status.available_in(pod, min_ready_s, now) == 0
+            count for pod, count in active if pod_status.seconds_until_available(pod, min_ready_s, now) == 0
         ),
     }
     status: JsonObject = {
-        "replicas": total(active),
-        "terminatingReplicas": ending,
+        "replicas": count_pods(active),
+        "terminatingReplicas": terminating,
         "observedGeneration": meta.generation(replica_set),
     }
     status |= {name: count for name, count in counts.items() if count}
     old = meta.status(replica_set).get("conditions") or []
-    kept = conditions.without(old, "ReplicaFailure")
+    kept = conditions.without_condition(old, "ReplicaFailure")
     if failure is not None:
-        reason = "FailedCreate" if total(active) < wanted_replicas(replica_set) else "FailedDelete"
+        reason = "FailedCreate" if count_pods(active) < desired_replicas(replica_set) else "FailedDelete"
         if conditions.get(replica_set, "ReplicaFailure") is None:
-            kept = [*kept, conditions.make("ReplicaFailure", True, rfc3339(now), reason, str(failure))]
+            kept = [*kept, conditions.new_condition("ReplicaFailure", True, rfc3339(now), reason, str(failure))]
         else:
             kept = list(old)
     if kept:

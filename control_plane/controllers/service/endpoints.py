@@ -8,42 +8,42 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.control_plane.controllers.base import PAUSE_S, Context, Controller
+from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, Context, Controller
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.equality import same
-from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.control_plane.controllers.common.equality import semantically_equal
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service.endpointslice import HEADLESS_LABEL
-from argosy.control_plane.controllers.service.trigger_times import TriggerTimes, annotate
+from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker, with_trigger_time
 from argosy.lookup.resource_names import ENDPOINTS, PODS, SERVICES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 MAX_ADDRESSES: Final = 1000
-PAUSE_FOR_A_POD_S: Final = 0.002
+WRITE_DELAY_PER_POD_S: Final = 0.002
 """The delay per pod between two writes of a busy Service's Endpoints. The total is capped at one second.
 
 Every write rebuilds, validates and stores all the addresses, so large Services are written less often. The service
 proxy, DNS and the ingress controller are unaffected because they read EndpointSlices.
 """
-OVER_CAPACITY: Final = "endpoints.kubernetes.io/over-capacity"
+OVER_CAPACITY_ANNOTATION: Final = "endpoints.kubernetes.io/over-capacity"
 MANAGED_BY_LABEL: Final = "endpoints.kubernetes.io/managed-by"
-MANAGER: Final = "endpoint-controller"
+MANAGED_BY_VALUE: Final = "endpoint-controller"
 
 
 class EndpointsController(Controller):
     name = "endpoints-controller"
     watches = (SERVICES, PODS, ENDPOINTS)
     writes = (ENDPOINTS,)
-    pause_s = PAUSE_S
+    pause_s = MIN_RECONCILE_INTERVAL_S
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._services = self.informer(SERVICES)
         self._pods = self.informer(PODS)
         self._endpoints = self.informer(ENDPOINTS)
-        self._times = TriggerTimes()
+        self._times = TriggerTimeTracker()
         self._without_service: dict[str, None] = {}
         """The keys of deleted Services. Their Endpoints are deleted even if this controller did not create them."""
         self._services.add_handler(
@@ -52,7 +52,7 @@ class EndpointsController(Controller):
             deleted=self._service_gone,
         )
         self.enqueue_changes(self._endpoints)
-        service_pods.SelectedPods(self._services, self.enqueue).follow(self._pods)
+        service_pods.PodEventHandlers(self._services, self.enqueue).register(self._pods)
 
     @property
     def workers(self) -> int:
@@ -72,19 +72,19 @@ class EndpointsController(Controller):
             return None
         service, current = self._services.get(key), self._endpoints.get(key)
         if service is None:
-            managed = current is not None and meta.labels(current).get(MANAGED_BY_LABEL) == MANAGER
+            managed = current is not None and meta.labels(current).get(MANAGED_BY_LABEL) == MANAGED_BY_VALUE
             if current is not None and (managed or key in self._without_service):
-                await delete(self.writer(ENDPOINTS), current)
+                await delete_with_uid_check(self.writer(ENDPOINTS), current)
             self._without_service.pop(key, None)
             return None
         if meta.is_deleting(service) or not service_pods.selector_pairs(service):
             return None
-        pods = service_pods.pods_of(service, self._pods)
-        self.queue.slow_down(key, len(pods) * PAUSE_FOR_A_POD_S)
-        wanted = build(service, pods)
-        time = self._times.look(service, pods)
+        pods = service_pods.pods_for_service(service, self._pods)
+        self.queue.slow_down(key, len(pods) * WRITE_DELAY_PER_POD_S)
+        wanted = build_endpoints(service, pods)
+        time = self._times.compute_trigger_time(service, pods)
         if current is None:
-            wanted["metadata"]["annotations"] = annotate(meta.annotations(wanted), time)
+            wanted["metadata"]["annotations"] = with_trigger_time(meta.annotations(wanted), time)
             try:
                 self.wrote(key, ENDPOINTS, await self.writer(ENDPOINTS).create(wanted))
             except ApiError as error:
@@ -94,11 +94,13 @@ class EndpointsController(Controller):
             return None
         if _same(current, wanted):
             return None
-        annotations = {name: text for name, text in meta.annotations(current).items() if name != OVER_CAPACITY}
+        annotations = {
+            name: text for name, text in meta.annotations(current).items() if name != OVER_CAPACITY_ANNOTATION
+        }
         metadata = {
             **meta.metadata(current),
             "labels": meta.labels(wanted),
-            "annotations": annotate({**annotations, **meta.annotations(wanted)}, time),
+            "annotations": with_trigger_time({**annotations, **meta.annotations(wanted)}, time),
         }
         changed = {**current, "metadata": metadata, "subsets": wanted["subsets"]}
         self.wrote(key, ENDPOINTS, await self.writer(ENDPOINTS).update(changed))
@@ -107,25 +109,30 @@ class EndpointsController(Controller):
 
 def _same(current: JsonObject, wanted: JsonObject) -> bool:
     return (
-        same(current.get("subsets"), wanted["subsets"])
+        semantically_equal(current.get("subsets"), wanted["subsets"])
         and meta.labels(current) == meta.labels(wanted)
-        and meta.annotations(current).get(OVER_CAPACITY) == meta.annotations(wanted).get(OVER_CAPACITY)
+        and meta.annotations(current).get(OVER_CAPACITY_ANNOTATION)
+        == meta.annotations(wanted).get(OVER_CAPACITY_ANNOTATION)
     )
 
 
-def build(service: JsonObject, pods: Iterable[JsonObject]) -> JsonObject:
+def build_endpoints(service: JsonObject, pods: Iterable[JsonObject]) -> JsonObject:
     """Build the Endpoints object for the Service's primary IP family."""
-    family = service_pods.families(service)[0]
-    anyway = bool(meta.spec(service).get("publishNotReadyAddresses"))
+    family = service_pods.ip_families(service)[0]
+    publish_unready = bool(meta.spec(service).get("publishNotReadyAddresses"))
     portless = service_pods.is_headless(service) and not meta.spec(service).get("ports")
-    groups: dict[tuple[service_pods.Port, ...], tuple[list[JsonObject], list[JsonObject]]] = {}
+    groups: dict[tuple[service_pods.EndpointPort, ...], tuple[list[JsonObject], list[JsonObject]]] = {}
     count = {True: 0, False: 0}
     shown = []
     for pod in pods:
-        address = service_pods.address(pod, family)
-        ports = service_pods.ports(service, pod)
-        if address and (ports or portless) and service_pods.belongs(pod, include_terminating=anyway):
-            shown.append((anyway or pod_status.is_ready(pod), ports, _address(service, pod, address)))
+        address = service_pods.pod_ip_of_family(pod, family)
+        ports = service_pods.resolve_ports(service, pod)
+        if (
+            address
+            and (ports or portless)
+            and service_pods.should_be_endpoint(pod, include_terminating=publish_unready)
+        ):
+            shown.append((publish_unready or pod_status.is_ready(pod), ports, _address(service, pod, address)))
             count[shown[-1][0]] += 1
     kept_ready, kept_unready = _capacity(count[True], count[False])
     for ready, ports, entry in sorted(shown, key=lambda item: str(item[2]["ip"])):
@@ -149,13 +156,13 @@ def build(service: JsonObject, pods: Iterable[JsonObject]) -> JsonObject:
 
 
 def _object(service: JsonObject, subsets: list[JsonObject], *, truncated: bool) -> JsonObject:
-    labels = {**meta.labels(service), MANAGED_BY_LABEL: MANAGER}
+    labels = {**meta.labels(service), MANAGED_BY_LABEL: MANAGED_BY_VALUE}
     labels.pop(HEADLESS_LABEL, None)
     if service_pods.is_headless(service):
         labels[HEADLESS_LABEL] = ""
     metadata: JsonObject = {"name": meta.name(service), "namespace": meta.namespace(service), "labels": labels}
     if truncated:
-        metadata["annotations"] = {OVER_CAPACITY: "truncated"}
+        metadata["annotations"] = {OVER_CAPACITY_ANNOTATION: "truncated"}
     return {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata, "subsets": subsets}
 
 
@@ -169,7 +176,7 @@ def _address(service: JsonObject, pod: JsonObject, ip: str) -> JsonObject:
     result: JsonObject = {"ip": ip, "targetRef": service_pods.target_reference(pod)}
     if meta.spec(pod).get("nodeName"):
         result["nodeName"] = meta.spec(pod)["nodeName"]
-    hostname = service_pods.hostname(service, pod)
+    hostname = service_pods.endpoint_hostname(service, pod)
     if hostname:
         result["hostname"] = hostname
     return result

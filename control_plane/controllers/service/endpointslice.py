@@ -9,36 +9,36 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import partial
 
-from argosy.control_plane.controllers.base import NODE_INDEX, PAUSE_S, Context, Controller, by_node
+from argosy.control_plane.controllers.base import MIN_RECONCILE_INTERVAL_S, NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan, topology
-from argosy.control_plane.controllers.service.trigger_times import TriggerTimes, annotate
+from argosy.control_plane.controllers.service.trigger_times import TriggerTimeTracker, with_trigger_time
 from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_LABEL, service_key
+from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL, service_key
 from argosy.objects.types import JsonObject
 
-MANAGER = "endpointslice-controller.k8s.io"
+MANAGED_BY_VALUE = "endpointslice-controller.k8s.io"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
-SAME_ZONE = ("PreferSameZone", "PreferClose")
-SAME_NODE = "PreferSameNode"
+SAME_ZONE_DISTRIBUTIONS = ("PreferSameZone", "PreferClose")
+SAME_NODE_DISTRIBUTION = "PreferSameNode"
 SERVICE_INDEX = "service"
-CHECK_AGAIN_S = 1.0
+STALE_CACHE_RETRY_S = 1.0
 
 
-def owner_key(manager: str, slice_: JsonObject) -> list[str]:
+def index_by_owner(manager: str, slice_: JsonObject) -> list[str]:
     """Index a slice by the `namespace/name` of its Service or Endpoints, if `manager` manages it."""
     labels = meta.labels(slice_)
-    if labels.get(MANAGED_BY_LABEL) != manager or SERVICE_LABEL not in labels:
+    if labels.get(MANAGED_BY_LABEL) != manager or SERVICE_NAME_LABEL not in labels:
         return []
     return [service_key(slice_)]
 
 
 def owner_keys(manager: str, versions: Iterable[JsonObject]) -> list[str]:
     """Return the owner keys of a slice's old and new versions. An owner that loses a slice must replace it."""
-    return [key for slice_ in versions for key in owner_key(manager, slice_)]
+    return [key for slice_ in versions for key in index_by_owner(manager, slice_)]
 
 
 class EndpointSliceController(Controller):
@@ -46,7 +46,7 @@ class EndpointSliceController(Controller):
     event_source = "endpoint-slice-controller"
     watches = (SERVICES, PODS, ENDPOINT_SLICES, NODES)
     writes = (ENDPOINT_SLICES,)
-    pause_s = PAUSE_S
+    pause_s = MIN_RECONCILE_INTERVAL_S
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -55,13 +55,13 @@ class EndpointSliceController(Controller):
         self._slices = self.informer(ENDPOINT_SLICES)
         self._nodes = self.informer(NODES)
         self._pods.add_index(NODE_INDEX, by_node)
-        self._slices.add_index(SERVICE_INDEX, partial(owner_key, MANAGER))
-        self._times = TriggerTimes()
-        self._hints = topology.Hints()
+        self._slices.add_index(SERVICE_INDEX, partial(index_by_owner, MANAGED_BY_VALUE))
+        self._times = TriggerTimeTracker()
+        self._hints = topology.TopologyHintTracker()
         self.enqueue_changes(self._services)
         self._services.add_handler(deleted=self._service_deleted)
-        self._selected = service_pods.SelectedPods(self._services, self.enqueue)
-        self._selected.follow(self._pods)
+        self._selected = service_pods.PodEventHandlers(self._services, self.enqueue)
+        self._selected.register(self._pods)
         self._slices.add_handler(
             added=self._slices_changed, updated=self._slices_changed, deleted=self._slices_changed
         )
@@ -81,7 +81,7 @@ class EndpointSliceController(Controller):
         self._hints.forget(meta.key(service))
 
     def _slices_changed(self, *versions: JsonObject) -> None:
-        for key in owner_keys(MANAGER, versions):
+        for key in owner_keys(MANAGED_BY_VALUE, versions):
             self.queue.add(key)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -91,11 +91,11 @@ class EndpointSliceController(Controller):
     def _node_changed(self, node: JsonObject) -> None:
         """Enqueue the Services of the node's pods, whose endpoints depend on the node's existence and zone."""
         for pod in self._pods.by_index(NODE_INDEX, meta.name(node)):
-            self._selected.changed(pod)
+            self._selected.enqueue_services(pod)
 
     def _zones_changed(self, node: JsonObject, now: JsonObject | None) -> None:
         if self._hints.zones.set_node(meta.name(node), now):
-            for key in self._hints.due():
+            for key in self._hints.services_to_update():
                 self.queue.add(key)
 
     async def reconcile(self, key: str) -> float | None:
@@ -105,73 +105,77 @@ class EndpointSliceController(Controller):
         if not service_pods.selector_pairs(service):
             return None
         if self.is_behind(key):
-            return CHECK_AGAIN_S
+            return STALE_CACHE_RETRY_S
         mine = [each for each in self._slices.by_index(SERVICE_INDEX, key) if not meta.is_deleting(each)]
         labels = slice_labels(service)
-        families = service_pods.families(service)
-        pods = service_pods.pods_of(service, self._pods)
-        time = self._times.look(service, pods)
+        families = service_pods.ip_families(service)
+        pods = service_pods.pods_for_service(service, self._pods)
+        time = self._times.compute_trigger_time(service, pods)
         for family in families:
             existing = [each for each in mine if each.get("addressType") == family]
             wanted = self._desired_slices(service, pods, family)
-            if topology.is_auto(service):
-                topology.keep_hints(wanted, existing)
-            steps = slice_plan.plan(existing, wanted, family, self.config.max_endpoints_per_slice)
-            notes = self._hints.settle(service, family, steps, _unplanned(existing, steps))
-            steps.update += [each for each in _unplanned(existing, steps) if not _is_marked(each, service, labels)]
-            await self._carry_out(key, service, labels, steps, time)
-            for note in notes:
-                self.events.event(service, note.type, note.reason, note.message)
+            if topology.is_topology_mode_auto(service):
+                topology.copy_existing_hints(wanted, existing)
+            steps = slice_plan.plan_slices(existing, wanted, family, self.config.max_endpoints_per_slice)
+            hint_events = self._hints.apply_hints(service, family, steps, _unplanned(existing, steps))
+            steps.to_update += [
+                each for each in _unplanned(existing, steps) if not _has_expected_metadata(each, service, labels)
+            ]
+            await self._apply_plan(key, service, labels, steps, time)
+            for event in hint_events:
+                self.events.event(service, event.type, event.reason, event.message)
         for each in mine:
             if each.get("addressType") not in families:
-                await delete(self.writer(ENDPOINT_SLICES), each)
+                await delete_with_uid_check(self.writer(ENDPOINT_SLICES), each)
         return None
 
-    def _desired_slices(self, service: JsonObject, pods: list[JsonObject], family: str) -> slice_plan.Wanted:
+    def _desired_slices(
+        self, service: JsonObject, pods: list[JsonObject], family: str
+    ) -> slice_plan.DesiredEndpoints:
         """Return the desired endpoints. Skip pods on missing nodes, unless publishNotReadyAddresses is set."""
-        anyway = bool(meta.spec(service).get("publishNotReadyAddresses"))
-        wanted: dict[slice_plan.Ports, dict[str, JsonObject]] = {}
+        publish_unready = bool(meta.spec(service).get("publishNotReadyAddresses"))
+        wanted: dict[slice_plan.EndpointPorts, dict[str, JsonObject]] = {}
         for pod in pods:
-            address = service_pods.address(pod, family)
-            if address and service_pods.belongs(pod, include_terminating=True):
-                ports = service_pods.ports(service, pod)
+            address = service_pods.pod_ip_of_family(pod, family)
+            if address and service_pods.should_be_endpoint(pod, include_terminating=True):
+                ports = service_pods.resolve_ports(service, pod)
                 name = meta.spec(pod).get("nodeName", "")
                 node = self._nodes.get(name)
-                if name and node is None and not anyway:
+                if name and node is None and not publish_unready:
                     continue
                 zone = meta.labels(node).get(topology.ZONE_LABEL, "") if node is not None else ""
-                wanted.setdefault(ports, {})[meta.uid(pod)] = endpoint(service, pod, address, zone)
+                wanted.setdefault(ports, {})[meta.uid(pod)] = build_endpoint(service, pod, address, zone)
         return wanted
 
-    async def _carry_out(
+    async def _apply_plan(
         self, key: str, service: JsonObject, labels: dict[str, str], steps: slice_plan.SlicePlan, time: str
     ) -> None:
         writer = self.writer(ENDPOINT_SLICES)
-        for body in steps.create:
+        for body in steps.to_create:
             metadata = {
                 "generateName": f"{meta.name(service)}-",
                 "namespace": meta.namespace(service),
                 "labels": labels,
                 "ownerReferences": [meta.owner_reference(service)],
-                "annotations": annotate({}, time),
+                "annotations": with_trigger_time({}, time),
             }
             slice_ = {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": metadata, **body}
             self.wrote(key, ENDPOINT_SLICES, await writer.create(slice_))
-        for each in steps.update:
-            annotations = annotate(meta.annotations(each), time)
+        for each in steps.to_update:
+            annotations = with_trigger_time(meta.annotations(each), time)
             owned = {"labels": labels, "annotations": annotations, "ownerReferences": [meta.owner_reference(service)]}
             changed = {**each, "metadata": {**meta.metadata(each), **owned}}
             self.wrote(key, ENDPOINT_SLICES, await writer.update(changed))
-        for each in steps.delete:
-            await delete(self.writer(ENDPOINT_SLICES), each)
+        for each in steps.to_delete:
+            await delete_with_uid_check(self.writer(ENDPOINT_SLICES), each)
 
 
 def _unplanned(existing: Iterable[JsonObject], steps: slice_plan.SlicePlan) -> list[JsonObject]:
-    planned = {meta.name(each) for each in [*steps.update, *steps.delete]}
+    planned = {meta.name(each) for each in [*steps.to_update, *steps.to_delete]}
     return [each for each in existing if meta.name(each) not in planned]
 
 
-def _is_marked(slice_: JsonObject, service: JsonObject, labels: dict[str, str]) -> bool:
+def _has_expected_metadata(slice_: JsonObject, service: JsonObject, labels: dict[str, str]) -> bool:
     """Return whether the slice has the right labels and this Service as its owner.
 
     The garbage collector would delete a slice that is still owned by an earlier Service with the same name.
@@ -181,22 +185,22 @@ def _is_marked(slice_: JsonObject, service: JsonObject, labels: dict[str, str]) 
 
 def slice_labels(service: JsonObject) -> dict[str, str]:
     """Return the labels for a Service's slices: its own labels plus the controller's."""
-    reserved = (SERVICE_LABEL, MANAGED_BY_LABEL, HEADLESS_LABEL)
+    reserved = (SERVICE_NAME_LABEL, MANAGED_BY_LABEL, HEADLESS_LABEL)
     labels = {key: value for key, value in meta.labels(service).items() if key not in reserved}
-    labels |= {SERVICE_LABEL: meta.name(service), MANAGED_BY_LABEL: MANAGER}
+    labels |= {SERVICE_NAME_LABEL: meta.name(service), MANAGED_BY_LABEL: MANAGED_BY_VALUE}
     if service_pods.is_headless(service):
         labels[HEADLESS_LABEL] = ""
     return labels
 
 
-def endpoint(service: JsonObject, pod: JsonObject, address: str, zone: str) -> JsonObject:
+def build_endpoint(service: JsonObject, pod: JsonObject, address: str, zone: str) -> JsonObject:
     """Build a pod's endpoint. `serving` is the pod's readiness; `ready` also requires that it is not terminating."""
     serving, terminating = pod_status.is_ready(pod), meta.is_deleting(pod)
-    anyway = bool(meta.spec(service).get("publishNotReadyAddresses"))
+    publish_unready = bool(meta.spec(service).get("publishNotReadyAddresses"))
     result: JsonObject = {
         "addresses": [address],
         "conditions": {
-            "ready": anyway or (serving and not terminating),
+            "ready": publish_unready or (serving and not terminating),
             "serving": serving,
             "terminating": terminating,
         },
@@ -206,7 +210,7 @@ def endpoint(service: JsonObject, pod: JsonObject, address: str, zone: str) -> J
         result["nodeName"] = meta.spec(pod)["nodeName"]
     if zone:
         result["zone"] = zone
-    hostname = service_pods.hostname(service, pod)
+    hostname = service_pods.endpoint_hostname(service, pod)
     if hostname:
         result["hostname"] = hostname
     hints = _hints(service, result)
@@ -220,12 +224,16 @@ def _hints(service: JsonObject, endpoint: JsonObject) -> JsonObject:
 
     The topology-mode annotation (see topology.py) takes precedence.
     """
-    wish = meta.spec(service).get("trafficDistribution")
-    if wish not in (*SAME_ZONE, SAME_NODE) or not endpoint["conditions"]["ready"] or topology.is_auto(service):
+    distribution = meta.spec(service).get("trafficDistribution")
+    if (
+        distribution not in (*SAME_ZONE_DISTRIBUTIONS, SAME_NODE_DISTRIBUTION)
+        or not endpoint["conditions"]["ready"]
+        or topology.is_topology_mode_auto(service)
+    ):
         return {}
     hints: JsonObject = {}
     if endpoint.get("zone"):
         hints["forZones"] = [{"name": endpoint["zone"]}]
-    if wish == SAME_NODE and endpoint.get("nodeName"):
+    if distribution == SAME_NODE_DISTRIBUTION and endpoint.get("nodeName"):
         hints["forNodes"] = [{"name": endpoint["nodeName"]}]
     return hints

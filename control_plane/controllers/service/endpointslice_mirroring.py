@@ -13,25 +13,25 @@ from functools import partial
 from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.common.equality import same
-from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.control_plane.controllers.common.equality import semantically_equal
+from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
 from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan
-from argosy.control_plane.controllers.service.endpointslice import CHECK_AGAIN_S, owner_key, owner_keys
-from argosy.control_plane.controllers.service.trigger_times import ANNOTATION
+from argosy.control_plane.controllers.service.endpointslice import STALE_CACHE_RETRY_S, index_by_owner, owner_keys
+from argosy.control_plane.controllers.service.trigger_times import TRIGGER_TIME_ANNOTATION
 from argosy.lookup.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_LABEL
+from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL
 from argosy.objects.types import JsonObject
 
-MANAGER: Final = "endpointslicemirroring-controller.k8s.io"
-SKIP_LABEL: Final = "endpointslice.kubernetes.io/skip-mirror"
+MANAGED_BY_VALUE: Final = "endpointslicemirroring-controller.k8s.io"
+SKIP_MIRROR_LABEL: Final = "endpointslice.kubernetes.io/skip-mirror"
 LEADER_ANNOTATION: Final = "control-plane.alpha.kubernetes.io/leader"
 """Marks Endpoints that legacy leader election uses as a lock. They hold no addresses."""
-NOT_COPIED: Final = (ANNOTATION, "kubectl.kubernetes.io/last-applied-configuration")
+UNCOPIED_ANNOTATIONS: Final = (TRIGGER_TIME_ANNOTATION, "kubectl.kubernetes.io/last-applied-configuration")
 MIRROR_INDEX: Final = "mirror"
 
-Group = tuple[str, slice_plan.Ports]
+SliceKey = tuple[str, slice_plan.EndpointPorts]
 """The (IP family, ports) pair that identifies one slice."""
 
 
@@ -46,7 +46,7 @@ class EndpointSliceMirroringController(Controller):
         self._endpoints = self.informer(ENDPOINTS)
         self._slices = self.informer(ENDPOINT_SLICES)
         self._services = self.informer(SERVICES)
-        self._slices.add_index(MIRROR_INDEX, partial(owner_key, MANAGER))
+        self._slices.add_index(MIRROR_INDEX, partial(index_by_owner, MANAGED_BY_VALUE))
         self.enqueue_changes(self._endpoints)
         self.enqueue_changes(self._services)
         self._slices.add_handler(
@@ -58,19 +58,19 @@ class EndpointSliceMirroringController(Controller):
         return self.config.mirroring_concurrent_service_endpoint_syncs
 
     def _slices_changed(self, *versions: JsonObject) -> None:
-        for key in owner_keys(MANAGER, versions):
+        for key in owner_keys(MANAGED_BY_VALUE, versions):
             self.queue.add(key)
 
     async def reconcile(self, key: str) -> float | None:
         endpoints, service = self._endpoints.get(key), self._services.get(key)
         existing = [each for each in self._slices.by_index(MIRROR_INDEX, key) if not meta.is_deleting(each)]
-        if endpoints is None or service is None or not is_mirrored(endpoints, service):
+        if endpoints is None or service is None or not should_mirror(endpoints, service):
             for each in existing:
-                await delete(self.writer(ENDPOINT_SLICES), each)
+                await delete_with_uid_check(self.writer(ENDPOINT_SLICES), each)
             return None
         if self.is_behind(key):
-            return CHECK_AGAIN_S
-        groups, skipped = mirror(endpoints, self.config.mirroring_max_endpoints_per_subset)
+            return STALE_CACHE_RETRY_S
+        groups, skipped = group_endpoints(endpoints, self.config.mirroring_max_endpoints_per_subset)
         if skipped:
             most = self.config.mirroring_max_endpoints_per_subset
             message = (
@@ -86,51 +86,51 @@ class EndpointSliceMirroringController(Controller):
         key: str,
         endpoints: JsonObject,
         existing: list[JsonObject],
-        groups: Mapping[Group, list[JsonObject]],
+        groups: Mapping[SliceKey, list[JsonObject]],
     ) -> None:
         """Sync the slices with `groups`. Reuse an obsolete slice of the same family to save a create and a delete."""
-        spare = list(existing)
-        held: dict[Group, JsonObject] = {}
+        unused = list(existing)
+        held: dict[SliceKey, JsonObject] = {}
         for each in existing:
-            group = (str(each.get("addressType", "")), slice_plan.ports_of(each))
+            group = (str(each.get("addressType", "")), slice_plan.parse_ports(each))
             if group in groups and group not in held:
                 held[group] = each
-                spare.remove(each)
+                unused.remove(each)
         for group, wanted in groups.items():
             old = held.get(group)
             if old is None:
-                old = next((each for each in spare if each.get("addressType") == group[0]), None)
+                old = next((each for each in unused if each.get("addressType") == group[0]), None)
                 if old is not None:
-                    spare.remove(old)
-            new = slice_of(endpoints, group, wanted, old)
+                    unused.remove(old)
+            new = build_slice(endpoints, group, wanted, old)
             if old is None:
                 if not meta.is_deleting(endpoints):
                     self.wrote(key, ENDPOINT_SLICES, await self.writer(ENDPOINT_SLICES).create(new))
-            elif not same(_facts(old), _facts(new)):
+            elif not semantically_equal(_comparable_state(old), _comparable_state(new)):
                 self.wrote(key, ENDPOINT_SLICES, await self.writer(ENDPOINT_SLICES).update(new))
-        for each in spare:
-            await delete(self.writer(ENDPOINT_SLICES), each)
+        for each in unused:
+            await delete_with_uid_check(self.writer(ENDPOINT_SLICES), each)
 
 
-def is_mirrored(endpoints: JsonObject, service: JsonObject) -> bool:
+def should_mirror(endpoints: JsonObject, service: JsonObject) -> bool:
     """Return whether to mirror the Endpoints. A Service with a selector gets its slices from another controller."""
     return (
         not service_pods.selector_pairs(service)
-        and meta.labels(endpoints).get(SKIP_LABEL) != "true"
+        and meta.labels(endpoints).get(SKIP_MIRROR_LABEL) != "true"
         and LEADER_ANNOTATION not in meta.annotations(endpoints)
     )
 
 
-def mirror(endpoints: JsonObject, most: int) -> tuple[dict[Group, list[JsonObject]], int]:
+def group_endpoints(endpoints: JsonObject, max_per_subset: int) -> tuple[dict[SliceKey, list[JsonObject]], int]:
     """Return the endpoints by IP family and ports, and how many addresses exceeded the limit per subset."""
-    groups: dict[Group, dict[str, JsonObject]] = {}
+    groups: dict[SliceKey, dict[str, JsonObject]] = {}
     skipped = 0
     for subset in endpoints.get("subsets") or ():
-        ports = slice_plan.ports_of(subset)
+        ports = slice_plan.parse_ports(subset)
         sides = [(address, True) for address in subset.get("addresses") or ()]
         sides += [(address, False) for address in subset.get("notReadyAddresses") or ()]
-        skipped += max(0, len(sides) - most)
-        for address, ready in sides[:most]:
+        skipped += max(0, len(sides) - max_per_subset)
+        for address, ready in sides[:max_per_subset]:
             ip = ipaddress.ip_address(str(address.get("ip")))
             groups.setdefault((f"IPv{ip.version}", ports), {})[str(ip)] = _endpoint(address, str(ip), ready)
     return {group: [found[ip] for ip in sorted(found)] for group, found in groups.items()}, skipped
@@ -144,11 +144,13 @@ def _endpoint(address: JsonObject, ip: str, ready: bool) -> JsonObject:
     return result
 
 
-def slice_of(endpoints: JsonObject, group: Group, wanted: list[JsonObject], old: JsonObject | None) -> JsonObject:
+def build_slice(
+    endpoints: JsonObject, group: SliceKey, wanted: list[JsonObject], old: JsonObject | None
+) -> JsonObject:
     """Build the desired slice, as an update of `old` if that is given."""
     family, ports = group
-    labels = {**meta.labels(endpoints), SERVICE_LABEL: meta.name(endpoints), MANAGED_BY_LABEL: MANAGER}
-    annotations = _without(meta.annotations(endpoints), NOT_COPIED)
+    labels = {**meta.labels(endpoints), SERVICE_NAME_LABEL: meta.name(endpoints), MANAGED_BY_LABEL: MANAGED_BY_VALUE}
+    annotations = _without(meta.annotations(endpoints), UNCOPIED_ANNOTATIONS)
     metadata: JsonObject = {
         **({"generateName": f"{meta.name(endpoints)}-"} if old is None else meta.metadata(old)),
         "namespace": meta.namespace(endpoints),
@@ -170,8 +172,8 @@ def _without(texts: Mapping[str, str], names: Iterable[str]) -> dict[str, str]:
     return {name: text for name, text in texts.items() if name not in names}
 
 
-def _facts(slice_: JsonObject) -> tuple[object, ...]:
+def _comparable_state(slice_: JsonObject) -> tuple[object, ...]:
     shown = sorted(slice_.get("endpoints") or (), key=lambda each: str(each.get("addresses")))
-    ports = [port.as_json() for port in slice_plan.ports_of(slice_)]
+    ports = [port.as_json() for port in slice_plan.parse_ports(slice_)]
     owner = (meta.controller_of(slice_) or {}).get("uid")
     return [shown], ports, meta.labels(slice_), meta.annotations(slice_), owner

@@ -16,23 +16,28 @@ import hashlib
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.base.ip_families import canonical, family_of, of_family
+from argosy.base.ip_families import canonical_host, first_in_family, ip_family
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.service import pods
 from argosy.lookup.resource_names import ENDPOINT_SLICES, LEASES, NODES, SERVICES
 from argosy.objects import booleans, load_balancer, meta
-from argosy.objects.endpoint_slice import by_service
+from argosy.objects.endpoint_slice import index_by_service
 from argosy.objects.errors import ApiError
-from argosy.objects.load_balancer import EXCLUDE_LABEL, FINALIZER, LEASE_NAMESPACE, NODE_ANNOTATION
+from argosy.objects.load_balancer import (
+    ASSIGNED_NODE_ANNOTATION,
+    CLEANUP_FINALIZER,
+    EXCLUDE_NODE_LABEL,
+    LEASE_NAMESPACE,
+)
 from argosy.objects.types import JsonObject
 
 ADDRESS_INDEX: Final = "balancer-address"
 BALANCER_INDEX: Final = "balancer-node"
-LOCAL_INDEX: Final = "slices-of-service"
-ALL_KEY: Final = "all"
-WAITING_KEY: Final = "waiting"
-AGAIN_S: Final = 1.0
-EXHAUSTED_AGAIN_S: Final = 30.0
+SLICE_SERVICE_INDEX: Final = "slices-of-service"
+ALL_BALANCERS_KEY: Final = "all"
+AWAITING_NODE_KEY: Final = "waiting"
+RETRY_DELAY_S: Final = 1.0
+POOL_EXHAUSTED_RETRY_S: Final = 30.0
 
 
 class ServiceLbController(Controller):
@@ -46,59 +51,65 @@ class ServiceLbController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         pools = self.config.load_balancer_pool if self.config.load_balancer else ()
-        self._pools = [load_balancer.Pool(text) for text in pools]
+        self._pools = [load_balancer.AddressPool(text) for text in pools]
         self._services = self.informer(SERVICES)
         self._nodes = self.informer(NODES)
         self._slices = self.informer(ENDPOINT_SLICES)
         self._leases = self.informer(LEASES)
-        self._given: dict[str, str] = {}
+        self._recently_allocated: dict[str, str] = {}
         """The Service key for each newly allocated address, kept until the cache shows the allocation."""
         self._renewed: dict[str, tuple[object, float]] = {}
         """For each node, its Lease's renewTime and when that value was first seen, by this process's clock."""
-        self._services.add_index(ADDRESS_INDEX, load_balancer.addresses)
+        self._services.add_index(ADDRESS_INDEX, load_balancer.ingress_ips)
         self._services.add_index(BALANCER_INDEX, _balancers)
-        self._slices.add_index(LOCAL_INDEX, by_service)
+        self._slices.add_index(SLICE_SERVICE_INDEX, index_by_service)
         self._services.add_handler(
-            added=self._touched, updated=lambda _old, new: self._touched(new), deleted=self._service_gone
+            added=self._service_changed,
+            updated=lambda _old, new: self._service_changed(new),
+            deleted=self._service_gone,
         )
         self._nodes.add_handler(
-            added=lambda _node: self._all(), updated=self._node_changed, deleted=lambda _node: self._all()
+            added=lambda _node: self._enqueue_all(),
+            updated=self._node_changed,
+            deleted=lambda _node: self._enqueue_all(),
         )
         self._slices.add_handler(
             added=self._slice_changed, updated=lambda _old, new: self._slice_changed(new), deleted=self._slice_changed
         )
         self._leases.add_handler(added=self._lease_changed, updated=lambda _old, new: self._lease_changed(new))
 
-    def _touched(self, service: JsonObject) -> None:
-        for address in load_balancer.addresses(service):
-            if self._given.get(address) == meta.key(service):
-                del self._given[address]
-        if meta.spec(service).get("type") == "LoadBalancer" or FINALIZER in meta.finalizers(service):
+    def _service_changed(self, service: JsonObject) -> None:
+        for address in load_balancer.ingress_ips(service):
+            if self._recently_allocated.get(address) == meta.key(service):
+                del self._recently_allocated[address]
+        if meta.spec(service).get("type") == "LoadBalancer" or CLEANUP_FINALIZER in meta.finalizers(service):
             self.enqueue(service)
 
     def _service_gone(self, service: JsonObject) -> None:
         if meta.spec(service).get("type") != "LoadBalancer":
             return
-        self._given = {address: key for address, key in self._given.items() if key != meta.key(service)}
+        self._recently_allocated = {
+            address: key for address, key in self._recently_allocated.items() if key != meta.key(service)
+        }
         # A Service that found the pool exhausted can now get the freed address.
-        self._all()
+        self._enqueue_all()
 
-    def _all(self) -> None:
-        for service in self._services.by_index(BALANCER_INDEX, ALL_KEY):
+    def _enqueue_all(self) -> None:
+        for service in self._services.by_index(BALANCER_INDEX, ALL_BALANCERS_KEY):
             self.enqueue(service)
 
     def _node_changed(self, old: JsonObject, new: JsonObject) -> None:
-        if _usable(old) != _usable(new):
-            self._all()
+        if _is_usable(old) != _is_usable(new):
+            self._enqueue_all()
 
-    def _slice_changed(self, piece: JsonObject) -> None:
-        for key in by_service(piece):
+    def _slice_changed(self, slice_: JsonObject) -> None:
+        for key in index_by_service(slice_):
             service = self._services.get(key)
             if service is not None and meta.spec(service).get("externalTrafficPolicy") == "Local":
-                self._touched(service)
+                self._service_changed(service)
 
     def _lease_changed(self, lease: JsonObject) -> None:
-        node = load_balancer.node_of_lease(meta.name(lease))
+        node = load_balancer.node_from_lease_name(meta.name(lease))
         if not node:
             return
         latest = self._renewed.get(node)
@@ -106,10 +117,10 @@ class ServiceLbController(Controller):
         if latest is None or latest[0] != time:
             self._renewed[node] = (time, self.host.clock.monotonic())
         if latest is None:
-            self._all()
+            self._enqueue_all()
             return
         # The node may have released addresses that another node can now take over.
-        for service in self._services.by_index(BALANCER_INDEX, WAITING_KEY):
+        for service in self._services.by_index(BALANCER_INDEX, AWAITING_NODE_KEY):
             self.enqueue(service)
 
     async def reconcile(self, key: str) -> float | None:
@@ -121,21 +132,23 @@ class ServiceLbController(Controller):
         if not self._pools:
             # Without a pool the Service stays pending, as it does upstream without a cloud provider.
             return None
-        if FINALIZER not in meta.finalizers(service) or not load_balancer.is_ours(service):
+        if CLEANUP_FINALIZER not in meta.finalizers(service) or not load_balancer.is_managed_by_argosy(service):
             self.events.event(service, "Normal", "EnsuringLoadBalancer", "Ensuring load balancer")
-            finalizers = list(dict.fromkeys([*meta.finalizers(service), FINALIZER]))
-            annotations = {NODE_ANNOTATION: meta.annotations(service).get(NODE_ANNOTATION, "")}
+            finalizers = list(dict.fromkeys([*meta.finalizers(service), CLEANUP_FINALIZER]))
+            annotations = {ASSIGNED_NODE_ANNOTATION: meta.annotations(service).get(ASSIGNED_NODE_ANNOTATION, "")}
             await self._patch(service, {"metadata": {"finalizers": finalizers, "annotations": annotations}})
             return None
         addresses = self._addresses_for(service)
         if not addresses:
-            return EXHAUSTED_AGAIN_S
+            return POOL_EXHAUSTED_RETRY_S
         status = {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"} for address in addresses]}}
-        if addresses != load_balancer.addresses(service):
-            if not await self._has_let_go(service):
-                return AGAIN_S
-            self._given.update(dict.fromkeys(addresses, key))
-            await self._patch(service, {"metadata": {"annotations": {NODE_ANNOTATION: ""}}, "status": status})
+        if addresses != load_balancer.ingress_ips(service):
+            if not await self._stop_announcing(service):
+                return RETRY_DELAY_S
+            self._recently_allocated.update(dict.fromkeys(addresses, key))
+            await self._patch(
+                service, {"metadata": {"annotations": {ASSIGNED_NODE_ANNOTATION: ""}}, "status": status}
+            )
             self.events.event(service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer")
             return None
         if meta.status(service)["loadBalancer"] != status["loadBalancer"]:
@@ -150,30 +163,32 @@ class ServiceLbController(Controller):
 
         A PreferDualStack Service skips a family that has no pool.
         """
-        asked, families = str(meta.spec(service).get("loadBalancerIP") or ""), pods.families(service)
+        requested, families = str(meta.spec(service).get("loadBalancerIP") or ""), pods.ip_families(service)
         if meta.spec(service).get("ipFamilyPolicy") == "PreferDualStack":
             families = [each for each in families if any(pool.family == each for pool in self._pools)] or families
-        if asked and not any(asked in pool for pool in self._pools):
-            self._failed(service, f"address {asked} is not in the load balancer pool")
+        if requested and not any(requested in pool for pool in self._pools):
+            self._report_failure(service, f"address {requested} is not in the load balancer pool")
             return ()
-        if asked and family_of(asked) not in families:
-            self._failed(service, f"address {asked} does not match the Service's IP family, {families[0]}")
+        if requested and ip_family(requested) not in families:
+            self._report_failure(
+                service, f"address {requested} does not match the Service's IP family, {families[0]}"
+            )
             return ()
-        found = tuple(self._address_for(service, family, of_family([asked], family)) for family in families)
+        found = tuple(self._address_for(service, family, first_in_family([requested], family)) for family in families)
         return found if all(found) else ()
 
-    def _address_for(self, service: JsonObject, family: str, asked: str) -> str:
+    def _address_for(self, service: JsonObject, family: str, requested: str) -> str:
         """Return the requested address, else the current one, else a free one.
 
         If none is available, record an event and return "".
         """
-        key, present = meta.key(service), of_family(load_balancer.addresses(service), family)
+        key, present = meta.key(service), first_in_family(load_balancer.ingress_ips(service), family)
         pools = [pool for pool in self._pools if pool.family == family]
-        if asked:
-            asked = canonical(asked)
-            if self._is_free(asked, key):
-                return asked
-            self._failed(service, f"address {asked} is already allocated")
+        if requested:
+            requested = canonical_host(requested)
+            if self._is_free(requested, key):
+                return requested
+            self._report_failure(service, f"address {requested} is already allocated")
             return ""
         if any(present in pool for pool in pools) and self._is_free(present, key):
             return present
@@ -182,30 +197,32 @@ class ServiceLbController(Controller):
                 if self._is_free(address, key):
                     return address
         lack = "the load balancer pool has no free addresses"
-        self._failed(service, lack if pools else f"the load balancer pool has no {family} addresses")
+        self._report_failure(service, lack if pools else f"the load balancer pool has no {family} addresses")
         return ""
 
     def _is_free(self, address: str, key: str) -> bool:
-        if self._given.get(address, key) != key:
+        if self._recently_allocated.get(address, key) != key:
             return False
         return all(meta.key(other) == key for other in self._services.by_index(ADDRESS_INDEX, address))
 
-    def _failed(self, service: JsonObject, text: str) -> None:
+    def _report_failure(self, service: JsonObject, text: str) -> None:
         message = f"Error syncing load balancer: failed to ensure load balancer: {text}"
         self.events.event(service, "Warning", "SyncLoadBalancerFailed", message)
 
     async def _release(self, service: JsonObject) -> float | None:
         # An update may have dropped the annotation and kept the finalizer.
         served = bool(self._pools) and not meta.spec(service).get("loadBalancerClass")
-        if FINALIZER not in meta.finalizers(service) or not (served or load_balancer.is_ours(service)):
+        if CLEANUP_FINALIZER not in meta.finalizers(service) or not (
+            served or load_balancer.is_managed_by_argosy(service)
+        ):
             return None
-        if not load_balancer.node(service)[1]:
+        if not load_balancer.assigned_node(service)[1]:
             self.events.event(service, "Normal", "DeletingLoadBalancer", "Deleting load balancer")
-        if not await self._has_let_go(service):
-            return AGAIN_S
-        finalizers = [each for each in meta.finalizers(service) if each != FINALIZER]
+        if not await self._stop_announcing(service):
+            return RETRY_DELAY_S
+        finalizers = [each for each in meta.finalizers(service) if each != CLEANUP_FINALIZER]
         change: JsonObject = {
-            "metadata": {"finalizers": finalizers, "annotations": {NODE_ANNOTATION: None}},
+            "metadata": {"finalizers": finalizers, "annotations": {ASSIGNED_NODE_ANNOTATION: None}},
             "status": {"loadBalancer": {"ingress": None}},
         }
         await self._patch(service, change)
@@ -216,35 +233,35 @@ class ServiceLbController(Controller):
 
     async def _elect(self, service: JsonObject, addresses: Sequence[str]) -> float | None:
         """Elect a node to announce the addresses if there is none, or if the current one is no longer eligible."""
-        present, leaving = load_balancer.node(service)
+        present, leaving = load_balancer.assigned_node(service)
         eligible = self._eligible(service)
         if present and not leaving and present in eligible:
-            return max(AGAIN_S, self._left_s(present))
-        if not await self._has_let_go(service) or any(map(self._holders, addresses)) or not eligible:
-            return AGAIN_S
+            return max(RETRY_DELAY_S, self._lease_remaining_s(present))
+        if not await self._stop_announcing(service) or any(map(self._announcing_nodes, addresses)) or not eligible:
+            return RETRY_DELAY_S
         chosen = max(eligible, key=lambda node: hashlib.sha256(f"{addresses[0]} {node}".encode()).digest())
-        await self._patch(service, {"metadata": {"annotations": {NODE_ANNOTATION: chosen}}})
+        await self._patch(service, {"metadata": {"annotations": {ASSIGNED_NODE_ANNOTATION: chosen}}})
         self.events.event(service, "Normal", "NodeAssigned", f"Node {chosen} announces {' and '.join(addresses)}")
         return None
 
-    async def _has_let_go(self, service: JsonObject) -> bool:
+    async def _stop_announcing(self, service: JsonObject) -> bool:
         """Return whether no node announces the Service any more. If one still may, signal it to stop.
 
         A node has stopped when its Lease has expired, or when it has renewed the Lease after seeing the signal and
         the Lease no longer lists the addresses.
         """
-        node, leaving = load_balancer.node(service)
+        node, leaving = load_balancer.assigned_node(service)
         if not node:
             return True
         if not leaving:
-            await self._patch(service, {"metadata": {"annotations": {NODE_ANNOTATION: f"-{node}"}}})
+            await self._patch(service, {"metadata": {"annotations": {ASSIGNED_NODE_ANNOTATION: f"-{node}"}}})
             return False
         lease = self._leases.get(f"{LEASE_NAMESPACE}/{load_balancer.lease_name(node)}")
-        if lease is None or self._left_s(node) <= 0:
+        if lease is None or self._lease_remaining_s(node) <= 0:
             return True
         if load_balancer.observed_revision(lease) < int(meta.resource_version(service)):
             return False
-        return load_balancer.addresses_of(lease).isdisjoint(load_balancer.addresses(service))
+        return load_balancer.held_addresses(lease).isdisjoint(load_balancer.ingress_ips(service))
 
     def _eligible(self, service: JsonObject) -> list[str]:
         local = meta.spec(service).get("externalTrafficPolicy") == "Local"
@@ -252,28 +269,32 @@ class ServiceLbController(Controller):
         result = []
         for node in self._nodes.list():
             name = meta.name(node)
-            if _usable(node) and self._left_s(name) > 0 and (near is None or name in near):
+            if _is_usable(node) and self._lease_remaining_s(name) > 0 and (near is None or name in near):
                 result.append(name)
         return result
 
     def _nodes_with_endpoints(self, service: JsonObject) -> set[str]:
         return {
             str(item.get("nodeName"))
-            for piece in self._slices.by_index(LOCAL_INDEX, meta.key(service))
-            for item in piece.get("endpoints") or ()
+            for slice_ in self._slices.by_index(SLICE_SERVICE_INDEX, meta.key(service))
+            for item in slice_.get("endpoints") or ()
             if (item.get("conditions") or {}).get("ready") is not False
         }
 
-    def _holders(self, address: str) -> list[str]:
+    def _announcing_nodes(self, address: str) -> list[str]:
         """Return the nodes that may still be announcing the address, for any Service."""
         result = []
         for node in self._renewed:
             lease = self._leases.get(f"{LEASE_NAMESPACE}/{load_balancer.lease_name(node)}")
-            if lease is not None and address in load_balancer.addresses_of(lease) and self._left_s(node) > 0:
+            if (
+                lease is not None
+                and address in load_balancer.held_addresses(lease)
+                and self._lease_remaining_s(node) > 0
+            ):
                 result.append(node)
         return result
 
-    def _left_s(self, node: str) -> float:
+    def _lease_remaining_s(self, node: str) -> float:
         """Return the seconds until the node's Lease expires, counted from when its last renewal was seen here."""
         lease = self._leases.get(f"{LEASE_NAMESPACE}/{load_balancer.lease_name(node)}")
         latest = self._renewed.get(node)
@@ -304,16 +325,18 @@ class ServiceLbController(Controller):
 
 
 def _balancers(service: JsonObject) -> tuple[str, ...]:
-    """Index LoadBalancer Services under `ALL_KEY`, and also under `WAITING_KEY` if they are waiting for a node."""
+    """Index LoadBalancer Services under `ALL_BALANCERS_KEY`, and also under `AWAITING_NODE_KEY` if they are waiting
+    for a node.
+    """
     if meta.spec(service).get("type") != "LoadBalancer":
         return ()
-    node, leaving = load_balancer.node(service)
-    return (ALL_KEY, WAITING_KEY) if leaving or not node else (ALL_KEY,)
+    node, leaving = load_balancer.assigned_node(service)
+    return (ALL_BALANCERS_KEY, AWAITING_NODE_KEY) if leaving or not node else (ALL_BALANCERS_KEY,)
 
 
-def _usable(node: JsonObject) -> bool:
+def _is_usable(node: JsonObject) -> bool:
     """Return whether the node is Ready, not excluded by label and not being removed (upstream's node predicates)."""
-    if meta.labels(node).get(EXCLUDE_LABEL, "false") not in booleans.FALSE or meta.is_deleting(node):
+    if meta.labels(node).get(EXCLUDE_NODE_LABEL, "false") not in booleans.FALSE_STRINGS or meta.is_deleting(node):
         return False
     taints = meta.spec(node).get("taints") or ()
     if any(taint.get("key") == "ToBeDeletedByClusterAutoscaler" for taint in taints):

@@ -19,7 +19,7 @@ from argosy.objects.types import JsonObject
 SELECTOR_INDEX = "selector"
 
 
-class Port(NamedTuple):
+class EndpointPort(NamedTuple):
     """A Service port with its targetPort resolved for one pod."""
 
     name: str
@@ -43,23 +43,23 @@ def selector_pairs(service: JsonObject) -> list[str]:
     return [f"{space}/{key}={value}" for key, value in sorted((spec.get("selector") or {}).items())]
 
 
-def by_selector(service: JsonObject) -> Iterable[str]:
+def index_by_selector(service: JsonObject) -> Iterable[str]:
     """Index a Service by its whole selector and by each prefix of it, with a trailing comma.
 
-    The prefixes let `services_of` find matches without testing all the Services that share one label.
+    The prefixes let `services_for_pod` find matches without testing all the Services that share one label.
     """
     pairs = selector_pairs(service)
     return [*accumulate(f"{pair}," for pair in pairs[:-1]), ",".join(pairs)] if pairs else []
 
 
-def selects(service: JsonObject, pod: JsonObject) -> bool:
+def selects_pod(service: JsonObject, pod: JsonObject) -> bool:
     labels = meta.labels(pod)
     wanted = meta.spec(service).get("selector") or {}
     return bool(wanted) and all(labels.get(key) == value for key, value in wanted.items())
 
 
-def services_of(pod: JsonObject, services: Informer) -> list[JsonObject]:
-    """Return the Services that select the pod. `services` must have `by_selector` as its SELECTOR_INDEX."""
+def services_for_pod(pod: JsonObject, services: Informer) -> list[JsonObject]:
+    """Return the Services that select the pod. `services` must have `index_by_selector` as its SELECTOR_INDEX."""
     space = meta.namespace(pod)
     found: list[JsonObject] = []
     beginnings = [""]
@@ -71,32 +71,32 @@ def services_of(pod: JsonObject, services: Informer) -> list[JsonObject]:
     return found
 
 
-class SelectedPods:
+class PodEventHandlers:
     """Pod event handlers that call `enqueue` for each Service that selects the pod."""
 
     def __init__(self, services: Informer, enqueue: Callable[[JsonObject], None]) -> None:
         self._services = services
         self._enqueue = enqueue
-        services.add_index(SELECTOR_INDEX, by_selector)
+        services.add_index(SELECTOR_INDEX, index_by_selector)
 
-    def follow(self, pods: Informer) -> None:
+    def register(self, pods: Informer) -> None:
         pods.add_index(LABEL_INDEX, by_labels)
-        pods.add_handler(added=self.changed, updated=self._updated, deleted=self.changed)
+        pods.add_handler(added=self.enqueue_services, updated=self._updated, deleted=self.enqueue_services)
 
-    def changed(self, pod: JsonObject) -> None:
+    def enqueue_services(self, pod: JsonObject) -> None:
         """Enqueue the pod's Services, unless the pod has no IP and so appears in no endpoint."""
-        for service in services_of(pod, self._services) if addresses(pod) else ():
+        for service in services_for_pod(pod, self._services) if pod_ips(pod) else ():
             self._enqueue(service)
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
-        if meta.labels(old) != meta.labels(new) or not addresses(new):
-            self.changed(old)
-        elif facts(old) == facts(new):
+        if meta.labels(old) != meta.labels(new) or not pod_ips(new):
+            self.enqueue_services(old)
+        elif endpoint_relevant_fields(old) == endpoint_relevant_fields(new):
             return
-        self.changed(new)
+        self.enqueue_services(new)
 
 
-def pods_of(service: JsonObject, pods: Informer) -> list[JsonObject]:
+def pods_for_service(service: JsonObject, pods: Informer) -> list[JsonObject]:
     """Return the Service's pods, sorted by name. `pods` must have `by_labels` as its LABEL_INDEX.
 
     Only the pods that have the selector's rarest label are scanned.
@@ -105,42 +105,42 @@ def pods_of(service: JsonObject, pods: Informer) -> list[JsonObject]:
     if not pairs:
         return []
     fewest = min((pods.by_index(LABEL_INDEX, pair) for pair in pairs), key=len)
-    return sorted((pod for pod in fewest if selects(service, pod)), key=meta.name)
+    return sorted((pod for pod in fewest if selects_pod(service, pod)), key=meta.name)
 
 
-def addresses(pod: JsonObject) -> list[str]:
+def pod_ips(pod: JsonObject) -> list[str]:
     status = meta.status(pod)
     found = [str(item.get("ip", "")) for item in status.get("podIPs") or ()] or [str(status.get("podIP", ""))]
     return [address for address in found if address]
 
 
-def address(pod: JsonObject, family: str) -> str:
+def pod_ip_of_family(pod: JsonObject, family: str) -> str:
     """Return the pod's address of `family` (IPv4 or IPv6), or "" if it has none."""
     six = family == "IPv6"
-    return next((each for each in addresses(pod) if (":" in each) == six), "")
+    return next((each for each in pod_ips(pod) if (":" in each) == six), "")
 
 
-def belongs(pod: JsonObject, *, include_terminating: bool) -> bool:
+def should_be_endpoint(pod: JsonObject, *, include_terminating: bool) -> bool:
     """Return whether the pod should be listed as an endpoint, ready or not."""
-    if pod_status.is_terminal(pod) or not addresses(pod):
+    if pod_status.is_terminal(pod) or not pod_ips(pod):
         return False
     return include_terminating or not meta.is_deleting(pod)
 
 
-def hostname(service: JsonObject, pod: JsonObject) -> str:
+def endpoint_hostname(service: JsonObject, pod: JsonObject) -> str:
     """Return the pod's hostname if its subdomain is the Service's name, which gives it its own DNS record."""
     spec = meta.spec(pod)
     return str(spec.get("hostname") or "") if spec.get("subdomain") == meta.name(service) else ""
 
 
-def ports(service: JsonObject, pod: JsonObject) -> tuple[Port, ...]:
+def resolve_ports(service: JsonObject, pod: JsonObject) -> tuple[EndpointPort, ...]:
     """Return the Service's ports resolved for the pod, omitting named target ports that the pod does not have."""
-    result: list[Port] = []
+    result: list[EndpointPort] = []
     for item in meta.spec(service).get("ports") or ():
         protocol = str(item.get("protocol", "TCP"))
         number = _target(item, protocol, pod)
         if number is not None:
-            result.append(Port(str(item.get("name", "")), number, protocol, str(item.get("appProtocol", ""))))
+            result.append(EndpointPort(str(item.get("name", "")), number, protocol, str(item.get("appProtocol", ""))))
     return tuple(result)
 
 
@@ -163,11 +163,11 @@ def target_reference(pod: JsonObject) -> JsonObject:
     return {"kind": "Pod", "namespace": meta.namespace(pod), "name": meta.name(pod), "uid": meta.uid(pod)}
 
 
-def facts(pod: JsonObject) -> tuple[object, ...]:
+def endpoint_relevant_fields(pod: JsonObject) -> tuple[object, ...]:
     """Return the pod fields, other than labels, that endpoints depend on. Other changes need no reconcile."""
     spec = meta.spec(pod)
     return (
-        addresses(pod),
+        pod_ips(pod),
         pod_status.is_ready(pod),
         pod_status.is_terminal(pod),
         meta.is_deleting(pod),
@@ -182,7 +182,7 @@ def is_headless(service: JsonObject) -> bool:
     return meta.spec(service).get("clusterIP") == "None"
 
 
-def families(service: JsonObject) -> list[str]:
+def ip_families(service: JsonObject) -> list[str]:
     """Return the Service's IP families, primary first."""
     spec = meta.spec(service)
     found = [str(family) for family in spec.get("ipFamilies") or ()]

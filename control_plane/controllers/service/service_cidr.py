@@ -11,16 +11,16 @@ from typing import Final
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.kinds.networking import ip_address
-from argosy.kinds.networking.service_cidr import cidrs
+from argosy.kinds.networking.service_cidr import get_cidrs
 from argosy.lookup.resource_names import IP_ADDRESSES, SERVICE_CIDRS
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 FINALIZER: Final = "networking.k8s.io/service-cidr-finalizer"
-GRACE_S: Final = 10.0
+DELETION_GRACE_S: Final = 10.0
 """The time for all API servers to see a ServiceCIDR's deletion and for in-flight allocations to finish."""
-BLOCKED: Final = (
+STILL_IN_USE_MESSAGE: Final = (
     "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR"
 )
 log = logs.get("controllers.service.service_cidr")
@@ -35,10 +35,10 @@ class ServiceCidrController(Controller):
         super().__init__(context)
         ranges = self.informer(SERVICE_CIDRS)
         self.enqueue_changes(ranges)
-        ranges.add_handler(added=self._look_at_going, deleted=self._look_at_going)
-        self.informer(IP_ADDRESSES).add_handler(deleted=self._look_at_going)
+        ranges.add_handler(added=self._enqueue_terminating, deleted=self._enqueue_terminating)
+        self.informer(IP_ADDRESSES).add_handler(deleted=self._enqueue_terminating)
 
-    def _look_at_going(self, _obj: JsonObject) -> None:
+    def _enqueue_terminating(self, _obj: JsonObject) -> None:
         """Enqueue all terminating ServiceCIDRs, because the added or deleted object may unblock one."""
         for obj in self.informer(SERVICE_CIDRS).list():
             if meta.is_deleting(obj):
@@ -49,50 +49,53 @@ class ServiceCidrController(Controller):
         if obj is None:
             return None
         if meta.is_deleting(obj):
-            return await self._let_go(obj)
+            return await self._finalize(obj)
         if FINALIZER not in meta.finalizers(obj):
-            obj = await self._finalizers(obj, [*meta.finalizers(obj), FINALIZER])
-        await self._say(obj, True, "", "Kubernetes Service CIDR is ready")
+            obj = await self._set_finalizers(obj, [*meta.finalizers(obj), FINALIZER])
+        await self._set_ready_condition(obj, True, "", "Kubernetes Service CIDR is ready")
         return None
 
-    async def _let_go(self, obj: JsonObject) -> float | None:
+    async def _finalize(self, obj: JsonObject) -> float | None:
         if FINALIZER not in meta.finalizers(obj):
             return None
         if self._is_needed(obj):
-            await self._say(obj, False, "Terminating", BLOCKED)
+            await self._set_ready_condition(obj, False, "Terminating", STILL_IN_USE_MESSAGE)
             return None
-        left_s = parse_rfc3339(meta.metadata(obj)["deletionTimestamp"]) + GRACE_S - self.host.clock.now()
+        left_s = parse_rfc3339(meta.metadata(obj)["deletionTimestamp"]) + DELETION_GRACE_S - self.host.clock.now()
         if left_s > 0:
             return left_s
-        await self._finalizers(obj, [each for each in meta.finalizers(obj) if each != FINALIZER])
+        await self._set_finalizers(obj, [each for each in meta.finalizers(obj) if each != FINALIZER])
         log.info("removed finalizer from unused ServiceCIDR", name=meta.name(obj))
         return None
 
     def _is_needed(self, obj: JsonObject) -> bool:
         """Return whether the ServiceCIDR contains a Service IP that no other non-terminating ServiceCIDR covers."""
-        own = [ipaddress.ip_network(cidr) for cidr in cidrs(obj)]
+        own = [ipaddress.ip_network(cidr) for cidr in get_cidrs(obj)]
         others = [
             ipaddress.ip_network(cidr)
             for other in self.informer(SERVICE_CIDRS).list()
             if meta.name(other) != meta.name(obj) and not meta.is_deleting(other)
-            for cidr in cidrs(other)
+            for cidr in get_cidrs(other)
         ]
         for item in self.informer(IP_ADDRESSES).list():
-            if meta.labels(item).get(ip_address.MANAGED_LABEL) != ip_address.ALLOCATOR:
+            if meta.labels(item).get(ip_address.MANAGED_BY_LABEL) != ip_address.ALLOCATOR_NAME:
                 continue
             address = ipaddress.ip_address(meta.name(item))
             if any(address in each for each in own) and not any(address in each for each in others):
                 return True
         return False
 
-    async def _finalizers(self, obj: JsonObject, finalizers: list[str]) -> JsonObject:
+    async def _set_finalizers(self, obj: JsonObject, finalizers: list[str]) -> JsonObject:
         changed = {**obj, "metadata": {**meta.metadata(obj), "finalizers": finalizers}}
         return await self.writer(SERVICE_CIDRS).update(changed)
 
-    async def _say(self, obj: JsonObject, ready: bool, reason: str, message: str) -> None:
+    async def _set_ready_condition(self, obj: JsonObject, ready: bool, reason: str, message: str) -> None:
         # A meta/v1 condition always has a reason field, even if it is empty.
-        new = {**conditions.make("Ready", ready, rfc3339(self.host.clock.now()), message=message), "reason": reason}
-        if conditions.same(conditions.get(obj, "Ready"), new):
+        new = {
+            **conditions.new_condition("Ready", ready, rfc3339(self.host.clock.now()), message=message),
+            "reason": reason,
+        }
+        if conditions.is_same_condition(conditions.get(obj, "Ready"), new):
             return
         present = meta.status(obj).get("conditions") or []
         status = {**meta.status(obj), "conditions": conditions.with_condition(present, new)}

@@ -14,40 +14,44 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.controllers.service.slice_plan import SlicePlan, Wanted, uid_of
+from argosy.control_plane.controllers.service.slice_plan import DesiredEndpoints, SlicePlan, target_uid
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.types import JsonObject
 
-ANNOTATION: Final = "service.kubernetes.io/topology-mode"
-OLDER_ANNOTATION: Final = "service.kubernetes.io/topology-aware-hints"
+TOPOLOGY_MODE_ANNOTATION: Final = "service.kubernetes.io/topology-mode"
+DEPRECATED_HINTS_ANNOTATION: Final = "service.kubernetes.io/topology-aware-hints"
 """The deprecated annotation that enables hints. It takes precedence over the topology-mode annotation."""
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
-CONTROL_PLANE: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
-FAMILIES: Final = ("IPv4", "IPv6")
-LEAST_ZONES: Final = 2
-OVERLOAD: Final = 0.2
+CONTROL_PLANE_LABELS: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
+IP_FAMILIES: Final = ("IPv4", "IPv6")
+MIN_ZONES: Final = 2
+OVERLOAD_THRESHOLD: Final = 0.2
 """The maximum fraction by which an endpoint's expected load may exceed its fair share."""
-NO_NODE_INFO: Final = "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes"
-TOO_FEW: Final = "Insufficient number of endpoints"
-OVERLOADED: Final = "Unable to allocate minimum required endpoints to each zone without exceeding overload threshold"
-NO_ZONE: Final = "One or more endpoints do not have a zone specified"
+NO_NODE_INFO_MESSAGE: Final = (
+    "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes"
+)
+TOO_FEW_ENDPOINTS_MESSAGE: Final = "Insufficient number of endpoints"
+OVERLOADED_MESSAGE: Final = (
+    "Unable to allocate minimum required endpoints to each zone without exceeding overload threshold"
+)
+NO_ZONE_MESSAGE: Final = "One or more endpoints do not have a zone specified"
 
 
-class Unhinted(Exception):
+class HintsUnavailableError(Exception):
     """Hints cannot be assigned. The message gives the reason in upstream's wording."""
 
 
 @dataclass(frozen=True)
-class Share:
+class ZoneAllocation:
     """The minimum, maximum and ideal number of endpoints for a zone."""
 
-    least: int
-    most: int
+    minimum: int
+    maximum: int
     desired: float
 
 
 @dataclass(frozen=True)
-class Note:
+class HintEvent:
     """An event to record on the Service."""
 
     type: str
@@ -55,12 +59,12 @@ class Note:
     message: str
 
 
-def is_auto(service: JsonObject) -> bool:
+def is_topology_mode_auto(service: JsonObject) -> bool:
     annotations = meta.annotations(service)
-    return annotations.get(OLDER_ANNOTATION, annotations.get(ANNOTATION)) in ("Auto", "auto")
+    return annotations.get(DEPRECATED_HINTS_ANNOTATION, annotations.get(TOPOLOGY_MODE_ANNOTATION)) in ("Auto", "auto")
 
 
-class Zones:
+class ZoneCapacity:
     """The allocatable CPU of each zone, updated incrementally as nodes change."""
 
     def __init__(self) -> None:
@@ -87,9 +91,9 @@ class Zones:
             self._nodes[name] = new
         return True
 
-    def ratios(self) -> dict[str, float]:
+    def cpu_ratios(self) -> dict[str, float]:
         """Return each zone's fraction of the total CPU, or nothing if that is unknown or there is only one zone."""
-        if self._unknown or len(self._milli) < LEAST_ZONES:
+        if self._unknown or len(self._milli) < MIN_ZONES:
             return {}
         total = self._milli.total()
         return {zone: self._milli[zone] / total for zone in sorted(self._milli)}
@@ -100,140 +104,149 @@ def _capacity(node: JsonObject | None) -> tuple[str, int] | None:
     if node is None or not conditions.is_true(node, "Ready"):
         return None
     labels = meta.labels(node)
-    if any(label in labels for label in CONTROL_PLANE):
+    if any(label in labels for label in CONTROL_PLANE_LABELS):
         return None
     cpu = (meta.status(node).get("allocatable") or {}).get("cpu") or 0
-    return labels.get(ZONE_LABEL, ""), quantity.milli(cpu)
+    return labels.get(ZONE_LABEL, ""), quantity.parse_milli(cpu)
 
 
-def shares(ratios: Mapping[str, float], endpoints: int) -> dict[str, Share]:
-    """Return each zone's share of the endpoints. Raises Unhinted if the ratios are unknown or endpoints too few."""
+def allocate_to_zones(ratios: Mapping[str, float], endpoints: int) -> dict[str, ZoneAllocation]:
+    """Return each zone's share of the endpoints. Raises HintsUnavailableError if the ratios are unknown or endpoints
+    too few.
+    """
     if not ratios:
-        raise Unhinted(NO_NODE_INFO)
+        raise HintsUnavailableError(NO_NODE_INFO_MESSAGE)
     counted = f"({endpoints} endpoints, {len(ratios)} zones)"
     if len(ratios) > endpoints:
-        raise Unhinted(f"{TOO_FEW} {counted}")
-    least = {zone: _least(ratio * endpoints) for zone, ratio in ratios.items()}
-    spare = endpoints - sum(least.values())
-    if spare < 0:
-        raise Unhinted(f"{OVERLOADED} {counted}")
+        raise HintsUnavailableError(f"{TOO_FEW_ENDPOINTS_MESSAGE} {counted}")
+    least = {zone: _minimum_endpoints(ratio * endpoints) for zone, ratio in ratios.items()}
+    unassigned = endpoints - sum(least.values())
+    if unassigned < 0:
+        raise HintsUnavailableError(f"{OVERLOADED_MESSAGE} {counted}")
     return {
-        zone: Share(number, number + spare, max(ratios[zone] * endpoints, number)) for zone, number in least.items()
+        zone: ZoneAllocation(number, number + unassigned, max(ratios[zone] * endpoints, number))
+        for zone, number in least.items()
     }
 
 
-def _least(desired: float) -> int:
-    return math.ceil(desired * (1 / (1 + OVERLOAD)))
+def _minimum_endpoints(desired: float) -> int:
+    return math.ceil(desired * (1 / (1 + OVERLOAD_THRESHOLD)))
 
 
 def is_overloaded(hinted: Mapping[str, int], ratios: Mapping[str, float]) -> bool:
     """Return whether some zone has too few hinted endpoints for the current ratios."""
     total = sum(hinted.values())
-    return not ratios or any(hinted.get(zone, 0) < _least(total * ratio) for zone, ratio in ratios.items())
+    return not ratios or any(
+        hinted.get(zone, 0) < _minimum_endpoints(total * ratio) for zone, ratio in ratios.items()
+    )
 
 
-class Hints:
+class TopologyHintTracker:
     """Tracks, by Service and IP family, which Services have hints and which could get them if the nodes change."""
 
     def __init__(self) -> None:
-        self.zones = Zones()
+        self.zones = ZoneCapacity()
         self._hinted: dict[tuple[str, str], Mapping[str, int]] = {}
         """For each hinted Service and family, the number of endpoints per zone."""
         self._waiting: dict[tuple[str, str], int] = {}
         """For each waiting Service and family, the number of ready endpoints."""
 
-    def due(self) -> list[str]:
+    def services_to_update(self) -> list[str]:
         """Return the keys of the Services whose hints must be recomputed for the current nodes."""
-        ratios = self.zones.ratios()
+        ratios = self.zones.cpu_ratios()
         found = [key for (key, _), hinted in self._hinted.items() if is_overloaded(hinted, ratios)]
         return found + [key for (key, _), endpoints in self._waiting.items() if _fits(ratios, endpoints)]
 
     def forget(self, key: str) -> None:
-        for family in FAMILIES:
+        for family in IP_FAMILIES:
             self._hinted.pop((key, family), None)
             self._waiting.pop((key, family), None)
 
-    def settle(
+    def apply_hints(
         self, service: JsonObject, family: str, steps: SlicePlan, unchanged: Sequence[JsonObject]
-    ) -> list[Note]:
+    ) -> list[HintEvent]:
         """Add zone hints to the planned slices or remove them, and return the Events to record on the Service.
         Slices in `unchanged` are added to the plan's updates if their hints change.
         """
         key = meta.key(service)
-        had = any((key, each) in self._hinted for each in FAMILIES)
+        had = any((key, each) in self._hinted for each in IP_FAMILIES)
         self._waiting.pop((key, family), None)
-        if not is_auto(service):
+        if not is_topology_mode_auto(service):
             self._hinted.pop((key, family), None)
             return [_disabled("Topology Aware Hints has been disabled", family)] if had else []
-        slices = [*steps.create, *steps.update, *unchanged]
+        slices = [*steps.to_create, *steps.to_update, *unchanged]
         ready = sum(_is_ready(item) for each in slices for item in _endpoints(each))
         try:
-            self._hinted[key, family] = add_hints(steps, unchanged, shares(self.zones.ratios(), ready))
-        except Unhinted as error:
-            _strip(steps, unchanged)
+            self._hinted[key, family] = add_hints(steps, unchanged, allocate_to_zones(self.zones.cpu_ratios(), ready))
+        except HintsUnavailableError as error:
+            _remove_hints(steps, unchanged)
             self._hinted.pop((key, family), None)
-            if ready >= LEAST_ZONES:
+            if ready >= MIN_ZONES:
                 self._waiting[key, family] = ready
             return [_disabled(str(error), family)]
         message = f"Topology Aware Hints has been enabled, addressType: {family}"
-        return [] if had else [Note("Normal", "TopologyAwareHintsEnabled", message)]
+        return [] if had else [HintEvent("Normal", "TopologyAwareHintsEnabled", message)]
 
 
-def _disabled(why: str, family: str) -> Note:
-    return Note("Warning", "TopologyAwareHintsDisabled", f"{why}, addressType: {family}")
+def _disabled(why: str, family: str) -> HintEvent:
+    return HintEvent("Warning", "TopologyAwareHintsDisabled", f"{why}, addressType: {family}")
 
 
 def _fits(ratios: Mapping[str, float], endpoints: int) -> bool:
     try:
-        return bool(shares(ratios, endpoints))
-    except Unhinted:
+        return bool(allocate_to_zones(ratios, endpoints))
+    except HintsUnavailableError:
         return False
 
 
-def add_hints(steps: SlicePlan, unchanged: Iterable[JsonObject], wanted: Mapping[str, Share]) -> Counter[str]:
+def add_hints(
+    steps: SlicePlan, unchanged: Iterable[JsonObject], wanted: Mapping[str, ZoneAllocation]
+) -> Counter[str]:
     """Add hints to the plan and return the number of endpoints per zone.
 
-    Raises Unhinted, without changing the plan, if a ready endpoint has no zone.
+    Raises HintsUnavailableError, without changing the plan, if a ready endpoint has no zone.
     """
     counts: Counter[str] = Counter()
     outdated = []
     for each in unchanged:
-        found = _kept(each, counts, wanted)
+        found = _reusable_hint_counts(each, counts, wanted)
         if found is None:
             outdated.append(each)
         else:
             counts.update(found)
-    changing = [*steps.create, *steps.update, *outdated]
+    changing = [*steps.to_create, *steps.to_update, *outdated]
     if any(_is_ready(item) and not item.get("zone") for each in changing for item in _endpoints(each)):
-        raise Unhinted(NO_ZONE)
-    steps.update += outdated
+        raise HintsUnavailableError(NO_ZONE_MESSAGE)
+    steps.to_update += outdated
     hinted: list[JsonObject] = []
-    for slices in (steps.create, steps.update):
+    for slices in (steps.to_create, steps.to_update):
         for index, each in enumerate(slices):
-            endpoints = [_hinted(item, str(item.get("zone") or "")) for item in _endpoints(each)]
+            endpoints = [_with_hint(item, str(item.get("zone") or "")) for item in _endpoints(each)]
             slices[index] = {**each, "endpoints": endpoints}
             hinted += (item for item in endpoints if "hints" in item)
     counts.update(str(item["zone"]) for item in hinted)
-    for item, zone in moves(hinted, counts, wanted):
+    for item, zone in plan_reassignments(hinted, counts, wanted):
         item["hints"] = {"forZones": [{"name": zone}]}
         counts[zone] += 1
         counts[str(item["zone"])] -= 1
-    before = len(steps.update) - len(outdated)
-    changed = zip(outdated, steps.update[before:], strict=True)
-    steps.update[before:] = [new for old, new in changed if new["endpoints"] != old["endpoints"]]
+    before = len(steps.to_update) - len(outdated)
+    changed = zip(outdated, steps.to_update[before:], strict=True)
+    steps.to_update[before:] = [new for old, new in changed if new["endpoints"] != old["endpoints"]]
     return counts
 
 
-def keep_hints(wanted: Wanted, existing: Iterable[JsonObject]) -> None:
+def copy_existing_hints(wanted: DesiredEndpoints, existing: Iterable[JsonObject]) -> None:
     """Copy existing hints to the ready endpoints in `wanted`, so that hints alone do not count as a change."""
-    old = {uid_of(item): item["hints"] for each in existing for item in _endpoints(each) if item.get("hints")}
+    old = {target_uid(item): item["hints"] for each in existing for item in _endpoints(each) if item.get("hints")}
     for endpoints in wanted.values():
         for uid, item in endpoints.items():
             if uid in old and _is_ready(item):
                 item["hints"] = old[uid]
 
 
-def _kept(slice_: JsonObject, counts: Mapping[str, int], wanted: Mapping[str, Share]) -> Counter[str] | None:
+def _reusable_hint_counts(
+    slice_: JsonObject, counts: Mapping[str, int], wanted: Mapping[str, ZoneAllocation]
+) -> Counter[str] | None:
     """Return the slice's hint count per zone, or None if its hints must be recomputed."""
     found: Counter[str] = Counter()
     for item in _endpoints(slice_):
@@ -242,12 +255,12 @@ def _kept(slice_: JsonObject, counts: Mapping[str, int], wanted: Mapping[str, Sh
             if not zones or any(zone not in wanted for zone in zones):
                 return None
             found.update(zones)
-    fits = all(number + counts.get(zone, 0) <= wanted[zone].most for zone, number in found.items())
+    fits = all(number + counts.get(zone, 0) <= wanted[zone].maximum for zone, number in found.items())
     return found if fits else None
 
 
-def moves(
-    endpoints: Iterable[JsonObject], counts: Mapping[str, int], wanted: Mapping[str, Share]
+def plan_reassignments(
+    endpoints: Iterable[JsonObject], counts: Mapping[str, int], wanted: Mapping[str, ZoneAllocation]
 ) -> list[tuple[JsonObject, str]]:
     """Return the endpoints to reassign to another zone, each with its new zone."""
     more = {zone: counts.get(zone, 0) - share.desired for zone, share in wanted.items()}
@@ -271,13 +284,13 @@ def moves(
     return result
 
 
-def _strip(steps: SlicePlan, unchanged: Iterable[JsonObject]) -> None:
-    steps.update += [each for each in unchanged if any("hints" in item for item in _endpoints(each))]
-    for slices in (steps.create, steps.update):
-        slices[:] = [{**each, "endpoints": [_hinted(item, "") for item in _endpoints(each)]} for each in slices]
+def _remove_hints(steps: SlicePlan, unchanged: Iterable[JsonObject]) -> None:
+    steps.to_update += [each for each in unchanged if any("hints" in item for item in _endpoints(each))]
+    for slices in (steps.to_create, steps.to_update):
+        slices[:] = [{**each, "endpoints": [_with_hint(item, "") for item in _endpoints(each)]} for each in slices]
 
 
-def _hinted(endpoint: JsonObject, zone: str) -> JsonObject:
+def _with_hint(endpoint: JsonObject, zone: str) -> JsonObject:
     """Return a copy of the endpoint with a hint for `zone`, or without hints if it is unready or `zone` is empty."""
     result = {name: value for name, value in endpoint.items() if name != "hints"}
     return {**result, "hints": {"forZones": [{"name": zone}]}} if zone and _is_ready(endpoint) else result

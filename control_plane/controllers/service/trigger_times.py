@@ -12,25 +12,25 @@ from typing import Final
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
-ANNOTATION: Final = "endpoints.kubernetes.io/last-change-trigger-time"
+TRIGGER_TIME_ANNOTATION: Final = "endpoints.kubernetes.io/last-change-trigger-time"
 
 
-def _of_pod(pod: JsonObject) -> str:
+def _ready_transition_time(pod: JsonObject) -> str:
     ready = conditions.get(pod, "Ready")
     return "" if ready is None else str(ready.get("lastTransitionTime") or "")
 
 
-class TriggerTimes:
+class TriggerTimeTracker:
     """Remembers the timestamps seen in each Service's last sync. They are RFC 3339 strings, compared as text."""
 
     def __init__(self) -> None:
         self._seen: dict[str, tuple[str, dict[str, str]]] = {}
 
-    def look(self, service: JsonObject, pods: Iterable[JsonObject]) -> str:
+    def compute_trigger_time(self, service: JsonObject, pods: Iterable[JsonObject]) -> str:
         """Record the current timestamps and return the earliest that is new since the last call, or "" if none is."""
         key = meta.key(service)
         service_before, pods_before = self._seen.get(key, ("", {}))
-        times = {meta.name(pod): time for pod in pods if (time := _of_pod(pod))}
+        times = {meta.name(pod): time for pod in pods if (time := _ready_transition_time(pod))}
         changed = [time for name, time in times.items() if time > pods_before.get(name, "")]
         created = str(meta.metadata(service).get("creationTimestamp") or "")
         if created > service_before:
@@ -42,7 +42,7 @@ class TriggerTimes:
         self._seen.pop(key, None)
 
 
-def annotate(annotations: dict[str, str], time: str) -> dict[str, str]:
+def with_trigger_time(annotations: dict[str, str], time: str) -> dict[str, str]:
     """Return `annotations` with the trigger time set, or removed if `time` is empty."""
-    rest = {name: text for name, text in annotations.items() if name != ANNOTATION}
-    return {**rest, ANNOTATION: time} if time else rest
+    rest = {name: text for name, text in annotations.items() if name != TRIGGER_TIME_ANNOTATION}
+    return {**rest, TRIGGER_TIME_ANNOTATION: time} if time else rest

@@ -16,19 +16,19 @@ from argosy.control_plane.controllers.base import (
     by_orphanhood,
 )
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.batches import slow_start
+from argosy.control_plane.controllers.common.batches import slow_start_batch
 from argosy.control_plane.controllers.common.controller_revisions import (
     HASH_LABEL,
     RevisionWriter,
-    beyond_limit,
-    in_order,
+    revisions_over_limit,
+    sort_revisions,
 )
 from argosy.control_plane.controllers.common.equality import without_zeros
-from argosy.control_plane.controllers.common.ownership import claim, owner_in
-from argosy.control_plane.controllers.common.workloads import selector_of
+from argosy.control_plane.controllers.common.ownership import adopt_and_release, find_cached_owner
+from argosy.control_plane.controllers.common.workloads import pod_selector
 from argosy.control_plane.controllers.statefulset import plan as stateful_plan
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
-from argosy.control_plane.controllers.statefulset.plan import Action, Revisions, Step
+from argosy.control_plane.controllers.statefulset.plan import PodAction, PodStep, Revisions
 from argosy.lookup.resource_names import CONTROLLER_REVISIONS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -60,7 +60,7 @@ class StatefulSetController(Controller):
     # Event handlers.
 
     def _owner(self, pod: JsonObject) -> JsonObject | None:
-        return owner_in(self._sets, "StatefulSet", pod)
+        return find_cached_owner(self._sets, "StatefulSet", pod)
 
     def _pod_changed(self, pod: JsonObject) -> None:
         owner = self._owner(pod)
@@ -99,26 +99,28 @@ class StatefulSetController(Controller):
         set_ = self._sets.get(key)
         if set_ is None or self.is_behind(key):
             return None
-        selector = selector_of(set_)
-        if selector.nothing:
+        selector = pod_selector(set_)
+        if selector.matches_nothing:
             return None
-        pods = await claim(set_, selector, self._candidates(set_), self.reader(STATEFUL_SETS), self.writer(PODS))
-        revisions, ordered, collisions = await self._bring_history(set_)
+        pods = await adopt_and_release(
+            set_, selector, self._candidates(set_), self.reader(STATEFUL_SETS), self.writer(PODS)
+        )
+        revisions, ordered, collisions = await self._sync_revisions(set_)
         now = self.host.clock.now()
-        plan = stateful_plan.plan(set_, revisions, pods, lambda name: self._claim(set_, name), now)
+        plan = stateful_plan.plan_sync(set_, revisions, pods, lambda name: self._get_pvc(set_, name), now)
         failure: Exception | None = None
         for steps in plan.phases:
             failure = await self._run(key, set_, steps)
             if failure is not None:
                 break
-        gone = plan.updating if failure is None else ()
-        status = stateful_plan.status(set_, revisions, collisions, pods, gone, now)
+        gone = plan.pods_to_update if failure is None else ()
+        status = stateful_plan.compute_status(set_, revisions, collisions, pods, gone, now)
         if without_zeros(status) != without_zeros(meta.status(set_)):
             await self.writer(STATEFUL_SETS).update_status({**set_, "status": status})
         if failure is not None:
             raise failure
         await self._trim_history(set_, revisions, ordered, pods)
-        return pod_status.next_available_s(set_, pods, now)
+        return pod_status.seconds_until_next_available(set_, pods, now)
 
     def _candidates(self, set_: JsonObject) -> list[JsonObject]:
         found = self._pods.by_index(CONTROLLER_INDEX, meta.uid(set_))
@@ -128,21 +130,21 @@ class StatefulSetController(Controller):
             if stateful_pods.is_member(set_, pod)
         ]
 
-    def _claim(self, set_: JsonObject, name: str) -> JsonObject | None:
+    def _get_pvc(self, set_: JsonObject, name: str) -> JsonObject | None:
         return self._claims.get(f"{meta.namespace(set_)}/{name}")
 
     # Revisions.
 
-    async def _bring_history(self, set_: JsonObject) -> tuple[Revisions, list[JsonObject], int]:
+    async def _sync_revisions(self, set_: JsonObject) -> tuple[Revisions, list[JsonObject], int]:
         candidates = self._revisions.by_index(CONTROLLER_INDEX, meta.uid(set_))
         candidates += self._revisions.by_index(ORPHAN_INDEX, meta.namespace(set_))
         writer = self.writer(CONTROLLER_REVISIONS)
-        revisions = await claim(set_, selector_of(set_), candidates, self.reader(STATEFUL_SETS), writer)
+        revisions = await adopt_and_release(set_, pod_selector(set_), candidates, self.reader(STATEFUL_SETS), writer)
         collisions = int(meta.status(set_).get("collisionCount") or 0)
         if meta.is_deleting(set_) and revisions:
-            update, ordered = in_order(revisions)[-1], in_order(revisions)
+            update, ordered = sort_revisions(revisions)[-1], sort_revisions(revisions)
         else:
-            update, ordered, collisions = await RevisionWriter(writer, HASH_LABEL).current(
+            update, ordered, collisions = await RevisionWriter(writer, HASH_LABEL).ensure_current_revision(
                 set_, revisions, collisions
             )
         named = meta.status(set_).get("currentRevision")
@@ -155,65 +157,67 @@ class StatefulSetController(Controller):
         limit = int(meta.spec(set_).get("revisionHistoryLimit", 10))
         if limit < 0:
             return
-        live = [meta.name(revisions.current), meta.name(revisions.update), *map(stateful_pods.revision_of, pods)]
+        live = [meta.name(revisions.current), meta.name(revisions.update), *map(stateful_pods.pod_revision, pods)]
         writer = RevisionWriter(self.writer(CONTROLLER_REVISIONS), HASH_LABEL)
-        for each in beyond_limit(ordered, live, limit):
+        for each in revisions_over_limit(ordered, live, limit):
             await writer.delete(each)
 
     # Executing the plan's steps.
 
-    async def _run(self, key: str, set_: JsonObject, steps: Sequence[Step]) -> Exception | None:
+    async def _run(self, key: str, set_: JsonObject, steps: Sequence[PodStep]) -> Exception | None:
         """Run the steps one by one, or in slow-start batches for Parallel. Stop at the first error and return it."""
         if stateful_pods.is_parallel(set_):
             waiting = iter(steps)
-            _, error = await slow_start(len(steps), lambda: self._do(key, set_, next(waiting)))
+            _, error = await slow_start_batch(len(steps), lambda: self._run_step(key, set_, next(waiting)))
             return error
         for step in steps:
             try:
-                await self._do(key, set_, step)
-            except (ApiError, ClaimBusy) as error:
+                await self._run_step(key, set_, step)
+            except (ApiError, PvcTerminatingError) as error:
                 return error
         return None
 
-    async def _do(self, key: str, set_: JsonObject, step: Step) -> None:
+    async def _run_step(self, key: str, set_: JsonObject, step: PodStep) -> None:
         pod = step.pod
         match step.action:
-            case Action.CREATE:
+            case PodAction.CREATE:
                 await self._create(key, set_, pod)
-            case Action.CLAIMS:
-                if not meta.is_deleting(pod) and stateful_pods.in_range(set_, pod):
+            case PodAction.CLAIMS:
+                if not meta.is_deleting(pod) and stateful_pods.is_ordinal_in_range(set_, pod):
                     await self._create_claims(set_, pod)
-                await self._own_claims(set_, pod)
-            case Action.UPDATE:
+                await self._update_pvc_owners(set_, pod)
+            case PodAction.UPDATE:
                 await self._update(set_, pod)
-            case Action.DELETE:
+            case PodAction.DELETE:
                 await self._delete(set_, pod)
 
     async def _create(self, key: str, set_: JsonObject, pod: JsonObject) -> None:
         try:
             await self._create_claims(set_, pod)
             created = await self.writer(PODS).create(pod)
-        except (ApiError, ClaimBusy) as error:
+        except (ApiError, PvcTerminatingError) as error:
             if isinstance(error, ApiError):
                 if error.namespace_terminating:
                     return
                 if error.reason == "AlreadyExists":
                     raise
-            self._tell_pod("create", set_, pod, error)
+            self._record_pod_event("create", set_, pod, error)
             raise
         self.wrote(key, PODS, created)
-        self._tell_pod("create", set_, pod)
-        for name in stateful_pods.claim_names(set_, pod):
-            self._tell_of_other_controller(set_, created, self._claim(set_, name))
+        self._record_pod_event("create", set_, pod)
+        for name in stateful_pods.pvc_names(set_, pod):
+            self._report_conflicting_owner(set_, created, self._get_pvc(set_, name))
 
     async def _create_claims(self, set_: JsonObject, pod: JsonObject) -> None:
-        """Create the pod's missing PVCs. Raises ClaimBusy if one is terminating, or ApiError if a request fails."""
-        for wanted in stateful_pods.claims(set_, pod):
+        """Create the pod's missing PVCs. Raises PvcTerminatingError if one is terminating, or ApiError if a request
+        fails.
+        """
+        for wanted in stateful_pods.build_pvcs(set_, pod):
             name = meta.name(wanted)
-            found = self._claim(set_, name)
+            found = self._get_pvc(set_, name)
             if found is not None:
                 if meta.is_deleting(found):
-                    raise ClaimBusy(f"pvc {name} is being deleted")
+                    raise PvcTerminatingError(f"pvc {name} is being deleted")
                 continue
             try:
                 await self.writer(PERSISTENT_VOLUME_CLAIMS).create(wanted)
@@ -227,12 +231,12 @@ class StatefulSetController(Controller):
             message = f"Create Claim {name} Pod {meta.name(pod)} in StatefulSet {meta.name(set_)} success"
             self.events.event(set_, "Normal", "SuccessfulCreate", message)
 
-    async def _own_claims(self, set_: JsonObject, pod: JsonObject) -> None:
+    async def _update_pvc_owners(self, set_: JsonObject, pod: JsonObject) -> None:
         """Update the owner references of the pod's PVCs to match the retention policy."""
-        for name in stateful_pods.claim_names(set_, pod):
-            found = self._claim(set_, name)
-            self._tell_of_other_controller(set_, pod, found)
-            owners = None if found is None else stateful_pods.claim_owners(set_, pod, found)
+        for name in stateful_pods.pvc_names(set_, pod):
+            found = self._get_pvc(set_, name)
+            self._report_conflicting_owner(set_, pod, found)
+            owners = None if found is None else stateful_pods.updated_pvc_owners(set_, pod, found)
             if found is None or owners is None:
                 continue
             metadata = {
@@ -251,14 +255,14 @@ class StatefulSetController(Controller):
         """
         change: JsonObject = {}
         if not stateful_pods.identity_matches(set_, pod):
-            labels = stateful_pods.identity_labels(meta.name(pod), stateful_pods.ordinal_of(pod))
+            labels = stateful_pods.identity_labels(meta.name(pod), stateful_pods.pod_ordinal(pod))
             change["metadata"] = {"labels": labels}
         if not stateful_pods.storage_matches(set_, pod):
-            change["spec"] = {"volumes": stateful_pods.volumes(set_, pod)}
+            change["spec"] = {"volumes": stateful_pods.volumes_with_pvcs(set_, pod)}
         try:
             if "spec" in change:
                 await self._create_claims(set_, pod)
-            await self._own_claims(set_, pod)
+            await self._update_pvc_owners(set_, pod)
             if not change:
                 return
             change["metadata"] = {
@@ -267,11 +271,11 @@ class StatefulSetController(Controller):
                 "resourceVersion": meta.resource_version(pod),
             }
             await self.writer(PODS).patch(meta.name(pod), change, namespace=meta.namespace(pod))
-        except (ApiError, ClaimBusy) as error:
+        except (ApiError, PvcTerminatingError) as error:
             if not (isinstance(error, ApiError) and error.reason == "Conflict"):
-                self._tell_pod("update", set_, pod, error)
+                self._record_pod_event("update", set_, pod, error)
             raise
-        self._tell_pod("update", set_, pod)
+        self._record_pod_event("update", set_, pod)
 
     async def _delete(self, set_: JsonObject, pod: JsonObject) -> None:
         try:
@@ -279,11 +283,11 @@ class StatefulSetController(Controller):
         except ApiError as error:
             if error.code in (404, 409):
                 return
-            self._tell_pod("delete", set_, pod, error)
+            self._record_pod_event("delete", set_, pod, error)
             raise
-        self._tell_pod("delete", set_, pod)
+        self._record_pod_event("delete", set_, pod)
 
-    def _tell_of_other_controller(self, set_: JsonObject, pod: JsonObject, found: JsonObject | None) -> None:
+    def _report_conflicting_owner(self, set_: JsonObject, pod: JsonObject, found: JsonObject | None) -> None:
         if found is not None and stateful_pods.has_other_controller(set_, pod, found):
             message = (
                 f"PersistentVolumeClaim {meta.name(found)} has a conflicting OwnerReference that acts as a managing "
@@ -291,7 +295,7 @@ class StatefulSetController(Controller):
             )
             self.events.event(set_, "Warning", "ConflictingController", message)
 
-    def _tell_pod(self, verb: str, set_: JsonObject, pod: JsonObject, error: Exception | None = None) -> None:
+    def _record_pod_event(self, verb: str, set_: JsonObject, pod: JsonObject, error: Exception | None = None) -> None:
         done = f"{verb.title()} Pod {meta.name(pod)} in StatefulSet {meta.name(set_)}"
         if error is None:
             self.events.event(set_, "Normal", f"Successful{verb.title()}", f"{done} successful")
@@ -300,5 +304,5 @@ class StatefulSetController(Controller):
             self.events.event(set_, "Warning", f"Failed{verb.title()}", f"{done} failed error: {text}")
 
 
-class ClaimBusy(Exception):
+class PvcTerminatingError(Exception):
     """A PVC that the pod needs is being deleted."""

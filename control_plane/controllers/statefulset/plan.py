@@ -12,17 +12,17 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 from argosy.control_plane.controllers.common import pod_status
-from argosy.control_plane.controllers.common.controller_revisions import restore
-from argosy.control_plane.controllers.common.workloads import wanted_replicas
+from argosy.control_plane.controllers.common.controller_revisions import apply_revision
+from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
 from argosy.objects import intstr, meta
 from argosy.objects.types import JsonObject
 
-ClaimOf = Callable[[str], JsonObject | None]
+PvcGetter = Callable[[str], JsonObject | None]
 """A function that looks up a PVC by name in the StatefulSet's namespace."""
 
 
-class Action(Enum):
+class PodAction(Enum):
     CREATE = "create"
     """Create the pod's PVCs and then the pod."""
     CLAIMS = "claims"
@@ -33,8 +33,8 @@ class Action(Enum):
 
 
 @dataclass(frozen=True)
-class Step:
-    action: Action
+class PodStep:
+    action: PodAction
     pod: JsonObject
 
 
@@ -42,8 +42,8 @@ class Step:
 class StatefulSetPlan:
     """The steps of one sync. Phases run in order, a phase's steps may run concurrently, and a failure stops them."""
 
-    phases: list[list[Step]] = field(default_factory=list)
-    updating: list[JsonObject] = field(default_factory=list)
+    phases: list[list[PodStep]] = field(default_factory=list)
+    pods_to_update: list[JsonObject] = field(default_factory=list)
     """The pods that the last phase deletes for a rolling update."""
 
 
@@ -53,30 +53,30 @@ class Revisions:
     update: JsonObject
 
 
-def plan(
-    set_: JsonObject, revisions: Revisions, pods: Sequence[JsonObject], claim_of: ClaimOf, now: float
+def plan_sync(
+    set_: JsonObject, revisions: Revisions, pods: Sequence[JsonObject], get_pvc: PvcGetter, now: float
 ) -> StatefulSetPlan:
     """Plan one sync, given the pods that the StatefulSet controls."""
     result = StatefulSetPlan()
     if meta.is_deleting(set_):
         return result
-    replicas, condemned = split(set_, revisions, pods)
+    replicas, condemned = split_replicas_and_condemned(set_, revisions, pods)
     monotonic = not stateful_pods.is_parallel(set_)
-    steps, blocked = _for_replicas(set_, replicas, claim_of, monotonic, now)
+    steps, blocked = _for_replicas(set_, replicas, get_pvc, monotonic, now)
     result.phases.append(steps)
     if blocked:
         return result
-    owners = [Step(Action.CLAIMS, pod) for pod in condemned if not _claims_match(set_, pod, claim_of)]
+    owners = [PodStep(PodAction.CLAIMS, pod) for pod in condemned if not _claims_match(set_, pod, get_pvc)]
     steps, blocked = _for_condemned(set_, replicas, condemned, monotonic, now)
     result.phases += [owners, steps]
     if blocked or (meta.spec(set_).get("updateStrategy") or {}).get("type") == "OnDelete":
         return result
-    result.updating = _to_update(set_, revisions, replicas, now)
-    result.phases.append([Step(Action.DELETE, pod) for pod in result.updating])
+    result.pods_to_update = _to_update(set_, revisions, replicas, now)
+    result.phases.append([PodStep(PodAction.DELETE, pod) for pod in result.pods_to_update])
     return result
 
 
-def split(
+def split_replicas_and_condemned(
     set_: JsonObject, revisions: Revisions, pods: Sequence[JsonObject]
 ) -> tuple[list[JsonObject], list[JsonObject]]:
     """Return a pod for each desired ordinal (newly built if missing), and the surplus pods, highest ordinal first."""
@@ -84,16 +84,16 @@ def split(
     by_ordinal: dict[int, JsonObject] = {}
     condemned = []
     for pod in pods:
-        ordinal = stateful_pods.ordinal_of(pod)
-        if stateful_pods.in_range(set_, pod):
+        ordinal = stateful_pods.pod_ordinal(pod)
+        if stateful_pods.is_ordinal_in_range(set_, pod):
             by_ordinal[ordinal] = pod
         elif ordinal >= 0:
             condemned.append(pod)
     replicas = [
         by_ordinal.get(ordinal) or _new_pod(set_, revisions, ordinal)
-        for ordinal in range(start, start + wanted_replicas(set_))
+        for ordinal in range(start, start + desired_replicas(set_))
     ]
-    return replicas, sorted(condemned, key=stateful_pods.ordinal_of, reverse=True)
+    return replicas, sorted(condemned, key=stateful_pods.pod_ordinal, reverse=True)
 
 
 def _new_pod(set_: JsonObject, revisions: Revisions, ordinal: int) -> JsonObject:
@@ -107,61 +107,63 @@ def _new_pod(set_: JsonObject, revisions: Revisions, ordinal: int) -> JsonObject
     else:
         below = 0
     revision = revisions.current if ordinal < below else revisions.update
-    return stateful_pods.new_pod(restore(set_, revision), ordinal, meta.name(revision))
+    return stateful_pods.new_pod(apply_revision(set_, revision), ordinal, meta.name(revision))
 
 
-def exists(pod: JsonObject) -> bool:
+def is_created(pod: JsonObject) -> bool:
     return bool(meta.uid(pod))
 
 
-def _claims_match(set_: JsonObject, pod: JsonObject, claim_of: ClaimOf) -> bool:
+def _claims_match(set_: JsonObject, pod: JsonObject, get_pvc: PvcGetter) -> bool:
     """Return whether the pod's existing PVCs have the right owners. Only a Pending pod gets missing PVCs back."""
-    found = (claim_of(name) for name in stateful_pods.claim_names(set_, pod))
-    return all(claim is None or stateful_pods.claim_owners(set_, pod, claim) is None for claim in found)
+    found = (get_pvc(name) for name in stateful_pods.pvc_names(set_, pod))
+    return all(claim is None or stateful_pods.updated_pvc_owners(set_, pod, claim) is None for claim in found)
 
 
 def _for_replicas(
-    set_: JsonObject, replicas: Sequence[JsonObject], claim_of: ClaimOf, monotonic: bool, now: float
-) -> tuple[list[Step], bool]:
+    set_: JsonObject, replicas: Sequence[JsonObject], get_pvc: PvcGetter, monotonic: bool, now: float
+) -> tuple[list[PodStep], bool]:
     """Return the steps for the desired replicas, and whether the later phases must wait."""
-    steps: list[Step] = []
+    steps: list[PodStep] = []
     for pod in replicas:
         if pod_status.is_terminal(pod):
             # A finished pod is deleted and then recreated, whatever its exit code.
             if not meta.is_deleting(pod):
-                steps.append(Step(Action.DELETE, pod))
+                steps.append(PodStep(PodAction.DELETE, pod))
             if monotonic:
                 return steps, True
             continue
-        if not exists(pod):
-            found = (claim_of(name) for name in stateful_pods.claim_names(set_, pod))
-            if not any(claim is not None and stateful_pods.is_stale(set_, meta.name(pod), claim) for claim in found):
-                steps.append(Step(Action.CREATE, pod))
+        if not is_created(pod):
+            found = (get_pvc(name) for name in stateful_pods.pvc_names(set_, pod))
+            if not any(
+                claim is not None and stateful_pods.is_stale_pvc(set_, meta.name(pod), claim) for claim in found
+            ):
+                steps.append(PodStep(PodAction.CREATE, pod))
             if monotonic:
                 return steps, True
             continue
         if meta.status(pod).get("phase", "Pending") == "Pending":
-            missing = any(claim_of(name) is None for name in stateful_pods.claim_names(set_, pod))
-            if missing or not _claims_match(set_, pod, claim_of):
-                steps.append(Step(Action.CLAIMS, pod))
+            missing = any(get_pvc(name) is None for name in stateful_pods.pvc_names(set_, pod))
+            if missing or not _claims_match(set_, pod, get_pvc):
+                steps.append(PodStep(PodAction.CLAIMS, pod))
         if monotonic and not stateful_pods.is_available(set_, pod, now):
             return steps, True
         matching = stateful_pods.identity_matches(set_, pod) and stateful_pods.storage_matches(set_, pod)
-        if not meta.is_deleting(pod) and (not matching or not _claims_match(set_, pod, claim_of)):
-            steps.append(Step(Action.UPDATE, pod))
+        if not meta.is_deleting(pod) and (not matching or not _claims_match(set_, pod, get_pvc)):
+            steps.append(PodStep(PodAction.UPDATE, pod))
     return steps, False
 
 
 def _for_condemned(
     set_: JsonObject, replicas: Sequence[JsonObject], condemned: Sequence[JsonObject], monotonic: bool, now: float
-) -> tuple[list[Step], bool]:
+) -> tuple[list[PodStep], bool]:
     """Return the steps that delete surplus pods, and whether the later phases must wait.
 
     Parallel deletes them all at once. OrderedReady deletes the highest ordinal, provided that pod is available or is
     the first unavailable one.
     """
     if not monotonic:
-        return [Step(Action.DELETE, pod) for pod in condemned if not meta.is_deleting(pod)], False
+        return [PodStep(PodAction.DELETE, pod) for pod in condemned if not meta.is_deleting(pod)], False
     if not condemned:
         return [], False
     first = condemned[0]
@@ -170,13 +172,15 @@ def _for_condemned(
     unavailable = [pod for pod in (*replicas, *reversed(condemned)) if not stateful_pods.is_available(set_, pod, now)]
     if not stateful_pods.is_available(set_, first, now) and unavailable and unavailable[0] is not first:
         return [], True
-    return [Step(Action.DELETE, first)], True
+    return [PodStep(PodAction.DELETE, first)], True
 
 
 def max_unavailable(set_: JsonObject) -> int:
     rolling = (meta.spec(set_).get("updateStrategy") or {}).get("rollingUpdate") or {}
     value = rolling.get("maxUnavailable")
-    return 1 if value is None else max(1, intstr.resolve(value, wanted_replicas(set_), round_up=False))
+    return (
+        1 if value is None else max(1, intstr.resolve_int_or_percent(value, desired_replicas(set_), round_up=False))
+    )
 
 
 def _to_update(
@@ -190,19 +194,19 @@ def _to_update(
     """
     rolling = (meta.spec(set_).get("updateStrategy") or {}).get("rollingUpdate") or {}
     partition = int(rolling.get("partition") or 0)
-    away = [not stateful_pods.is_available(set_, pod, now) for pod in replicas]
-    one_by_one, room = rolling.get("maxUnavailable") is None, max_unavailable(set_) - sum(away)
+    unavailable_flags = [not stateful_pods.is_available(set_, pod, now) for pod in replicas]
+    one_by_one, room = rolling.get("maxUnavailable") is None, max_unavailable(set_) - sum(unavailable_flags)
     chosen = []
     for index in range(len(replicas) - 1, partition - 1, -1):
         pod = replicas[index]
-        old = stateful_pods.revision_of(pod) != meta.name(revisions.update)
-        if not exists(pod) or not old or meta.is_deleting(pod) or pod_status.is_terminal(pod):
-            if one_by_one and away[index]:
+        old = stateful_pods.pod_revision(pod) != meta.name(revisions.update)
+        if not is_created(pod) or not old or meta.is_deleting(pod) or pod_status.is_terminal(pod):
+            if one_by_one and unavailable_flags[index]:
                 break
             continue
         if one_by_one:
             return [pod]
-        if away[index]:
+        if unavailable_flags[index]:
             chosen.append(pod)
         elif room > 0:
             chosen.append(pod)
@@ -210,7 +214,7 @@ def _to_update(
     return chosen
 
 
-def status(
+def compute_status(
     set_: JsonObject, revisions: Revisions, collisions: int, pods: Sequence[JsonObject],
     updating: Sequence[JsonObject], now: float,
 ) -> JsonObject:  # fmt: skip
@@ -223,11 +227,11 @@ def status(
     counts = {
         "replicas": len(pods),
         "readyReplicas": len(ready),
-        "availableReplicas": sum(pod_status.available_in(pod, min_ready_s, now) == 0 for pod in ready),
-        "currentReplicas": sum(stateful_pods.revision_of(pod) == current for pod in staying),
-        "updatedReplicas": sum(stateful_pods.revision_of(pod) == update for pod in staying),
+        "availableReplicas": sum(pod_status.seconds_until_available(pod, min_ready_s, now) == 0 for pod in ready),
+        "currentReplicas": sum(stateful_pods.pod_revision(pod) == current for pod in staying),
+        "updatedReplicas": sum(stateful_pods.pod_revision(pod) == update for pod in staying),
     }
-    wanted = wanted_replicas(set_)
+    wanted = desired_replicas(set_)
     rolling = (meta.spec(set_).get("updateStrategy") or {}).get("type") == "RollingUpdate"
     if rolling and counts["updatedReplicas"] == counts["readyReplicas"] == counts["replicas"] == wanted:
         counts["currentReplicas"], current = counts["updatedReplicas"], update

@@ -11,7 +11,7 @@ from typing import Final
 
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.controller_revisions import REVISION_LABEL
-from argosy.control_plane.controllers.common.workloads import wanted_replicas
+from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -31,7 +31,7 @@ def parent_and_ordinal(pod_name: str) -> tuple[str, int]:
     return found["set"], ordinal if ordinal <= _MAX_INT32 else -1
 
 
-def ordinal_of(pod: JsonObject) -> int:
+def pod_ordinal(pod: JsonObject) -> int:
     return parent_and_ordinal(meta.name(pod))[1]
 
 
@@ -43,12 +43,12 @@ def start_ordinal(set_: JsonObject) -> int:
     return int((meta.spec(set_).get("ordinals") or {}).get("start") or 0)
 
 
-def in_range(set_: JsonObject, pod: JsonObject) -> bool:
+def is_ordinal_in_range(set_: JsonObject, pod: JsonObject) -> bool:
     start = start_ordinal(set_)
-    return start <= ordinal_of(pod) < start + wanted_replicas(set_)
+    return start <= pod_ordinal(pod) < start + desired_replicas(set_)
 
 
-def revision_of(pod: JsonObject) -> str:
+def pod_revision(pod: JsonObject) -> str:
     return meta.labels(pod).get(REVISION_LABEL, "")
 
 
@@ -63,38 +63,44 @@ def is_ready(pod: JsonObject) -> bool:
 def is_available(set_: JsonObject, pod: JsonObject, now: float) -> bool:
     """Return whether the pod has been ready for minReadySeconds and is not being deleted."""
     min_ready_s = int(meta.spec(set_).get("minReadySeconds", 0))
-    return is_ready(pod) and not meta.is_deleting(pod) and pod_status.available_in(pod, min_ready_s, now) == 0
+    return (
+        is_ready(pod) and not meta.is_deleting(pod) and pod_status.seconds_until_available(pod, min_ready_s, now) == 0
+    )
 
 
 # PVCs.
 
 
-def claim_name(set_: JsonObject, template: JsonObject, ordinal: int) -> str:
+def pvc_name(set_: JsonObject, template: JsonObject, ordinal: int) -> str:
     return f"{meta.name(template)}-{meta.name(set_)}-{ordinal}"
 
 
-def claim_templates(set_: JsonObject) -> Sequence[JsonObject]:
+def pvc_templates(set_: JsonObject) -> Sequence[JsonObject]:
     return meta.spec(set_).get("volumeClaimTemplates") or ()
 
 
-def claim_names(set_: JsonObject, pod: JsonObject) -> list[str]:
-    return [claim_name(set_, template, ordinal_of(pod)) for template in claim_templates(set_)]
+def pvc_names(set_: JsonObject, pod: JsonObject) -> list[str]:
+    return [pvc_name(set_, template, pod_ordinal(pod)) for template in pvc_templates(set_)]
 
 
-def retention(set_: JsonObject) -> tuple[str, str]:
+def pvc_retention_policy(set_: JsonObject) -> tuple[str, str]:
     """Return the PVC retention policy as (whenDeleted, whenScaled)."""
     policy = meta.spec(set_).get("persistentVolumeClaimRetentionPolicy") or {}
     return policy.get("whenDeleted") or "Retain", policy.get("whenScaled") or "Retain"
 
 
-def claims(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
+def build_pvcs(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
     """Build the pod's PVCs from the volumeClaimTemplates."""
     labels = (meta.spec(set_).get("selector") or {}).get("matchLabels") or {}
-    owners = [meta.owner_reference(set_)] if retention(set_)[0] == "Delete" and in_range(set_, pod) else []
+    owners = (
+        [meta.owner_reference(set_)]
+        if pvc_retention_policy(set_)[0] == "Delete" and is_ordinal_in_range(set_, pod)
+        else []
+    )
     result = []
-    for template in claim_templates(set_):
+    for template in pvc_templates(set_):
         metadata: JsonObject = {
-            "name": claim_name(set_, template, ordinal_of(pod)),
+            "name": pvc_name(set_, template, pod_ordinal(pod)),
             "namespace": meta.namespace(set_),
             "labels": {**meta.labels(template), **labels},
         }
@@ -108,7 +114,7 @@ def claims(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
     return result
 
 
-def claim_owners(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> list[JsonObject] | None:
+def updated_pvc_owners(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> list[JsonObject] | None:
     """Return the owner references that the retention policy requires on the PVC, or None if no change is needed.
 
     A PVC is owned by the StatefulSet if it is to be deleted with it, or by its pod if that was scaled down and
@@ -122,8 +128,8 @@ def claim_owners(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> list[J
         (mine if (each.get("kind"), each.get("name")) in own else others).append(each)
     if any(each.get("uid") != own[each["kind"], each["name"]] for each in mine):
         return None
-    when_deleted, when_scaled = retention(set_)
-    scaled_away = not in_range(set_, pod)
+    when_deleted, when_scaled = pvc_retention_policy(set_)
+    scaled_away = not is_ordinal_in_range(set_, pod)
     wanted: list[JsonObject] = []
     if any(each.get("controller") for each in others):
         pass
@@ -141,12 +147,12 @@ def has_other_controller(set_: JsonObject, pod: JsonObject, claim: JsonObject) -
     """Return whether another controller owns the PVC, which prevents a Delete retention policy from applying."""
     holder = meta.controller_of(claim)
     is_other = holder is not None and holder.get("uid") not in (meta.uid(set_), meta.uid(pod))
-    return is_other and "Delete" in retention(set_)
+    return is_other and "Delete" in pvc_retention_policy(set_)
 
 
-def is_stale(set_: JsonObject, pod_name: str, claim: JsonObject) -> bool:
+def is_stale_pvc(set_: JsonObject, pod_name: str, claim: JsonObject) -> bool:
     """Return whether the PVC is about to be deleted with an earlier pod of this name, so a new pod must wait."""
-    if retention(set_)[1] == "Retain":
+    if pvc_retention_policy(set_)[1] == "Retain":
         return False
     return any(each.get("kind") == "Pod" and each.get("name") == pod_name for each in meta.owner_references(claim))
 
@@ -176,20 +182,20 @@ def new_pod(set_: JsonObject, ordinal: int, revision: str) -> JsonObject:
     if spec.get("serviceName"):
         pod_spec["subdomain"] = spec["serviceName"]
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec}
-    if claim_templates(set_):
-        pod_spec["volumes"] = volumes(set_, pod)
+    if pvc_templates(set_):
+        pod_spec["volumes"] = volumes_with_pvcs(set_, pod)
     return pod
 
 
-def volumes(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
+def volumes_with_pvcs(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
     """Return the pod's volumes plus one per volumeClaimTemplate, which replaces any volume of the same name."""
-    ordinal = ordinal_of(pod)
+    ordinal = pod_ordinal(pod)
     claimed = [
         {
             "name": meta.name(template),
-            "persistentVolumeClaim": {"claimName": claim_name(set_, template, ordinal)},
+            "persistentVolumeClaim": {"claimName": pvc_name(set_, template, ordinal)},
         }
-        for template in claim_templates(set_)
+        for template in pvc_templates(set_)
     ]
     names = {each["name"] for each in claimed}
     return [*claimed, *(each for each in meta.spec(pod).get("volumes") or () if each.get("name") not in names)]
@@ -197,7 +203,7 @@ def volumes(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
 
 def identity_matches(set_: JsonObject, pod: JsonObject) -> bool:
     labels = meta.labels(pod)
-    expected = identity_labels(meta.name(pod), ordinal_of(pod))
+    expected = identity_labels(meta.name(pod), pod_ordinal(pod))
     return is_member(set_, pod) and all(labels.get(key) == value for key, value in expected.items())
 
 
@@ -206,7 +212,7 @@ def storage_matches(set_: JsonObject, pod: JsonObject) -> bool:
         each.get("name"): (each.get("persistentVolumeClaim") or {}).get("claimName")
         for each in meta.spec(pod).get("volumes") or ()
     }
-    ordinal = ordinal_of(pod)
+    ordinal = pod_ordinal(pod)
     return all(
-        found.get(meta.name(template)) == claim_name(set_, template, ordinal) for template in claim_templates(set_)
+        found.get(meta.name(template)) == pvc_name(set_, template, ordinal) for template in pvc_templates(set_)
     )

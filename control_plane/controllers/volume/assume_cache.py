@@ -13,33 +13,33 @@ from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
 CLASS_INDEX: Final = "storage-class"
-KEPT_INDEX: Final = "kept-for-claim"
+CLAIM_REF_INDEX: Final = "kept-for-claim"
 VOLUME_INDEX: Final = "names-volume"
 CLAIM_INDEX: Final = "claims"
-NO_CLASS: Final = "\0unsaid"
+UNSET_CLASS_KEY: Final = "\0unsaid"
 """The index value for PVCs that do not specify a storage class."""
 
 
-def by_volume_class(volume: JsonObject) -> tuple[str, ...]:
+def index_free_pvs_by_class(volume: JsonObject) -> tuple[str, ...]:
     """Index PVs without a claimRef by storage class."""
-    return () if meta.spec(volume).get("claimRef") else (storage.volume_class(volume),)
+    return () if meta.spec(volume).get("claimRef") else (storage.pv_class_name(volume),)
 
 
-def by_kept_claim(volume: JsonObject) -> tuple[str, ...]:
+def index_by_claim_ref(volume: JsonObject) -> tuple[str, ...]:
     """Index a PV by the PVC that it is bound to or reserved for."""
-    key = storage.volume_claim(volume)
+    key = storage.bound_pvc_key(volume)
     return (key,) if key else ()
 
 
-def by_pending_class(claim: JsonObject) -> tuple[str, ...]:
+def index_unbound_pvcs_by_class(claim: JsonObject) -> tuple[str, ...]:
     """Index unbound PVCs by storage class."""
     if storage.is_bound(claim):
         return ()
-    found = storage.claim_class_or_none(claim)
-    return (NO_CLASS if found is None else found,)
+    found = storage.pvc_class_name_or_none(claim)
+    return (UNSET_CLASS_KEY if found is None else found,)
 
 
-def by_named_volume(claim: JsonObject) -> tuple[str, ...]:
+def index_by_volume_name(claim: JsonObject) -> tuple[str, ...]:
     name = meta.spec(claim).get("volumeName")
     return (str(name),) if name else ()
 
@@ -56,7 +56,7 @@ class AssumeCache:
         self.informer = informer
         self._written: dict[str, JsonObject] = {}
 
-    def wrote(self, obj: JsonObject) -> None:
+    def assume(self, obj: JsonObject) -> None:
         self._written[meta.key(obj)] = obj
 
     def get(self, key: str) -> JsonObject | None:

@@ -19,15 +19,15 @@ from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.volume import attachments
 from argosy.control_plane.controllers.volume.attach_metrics import AttachMetrics
-from argosy.control_plane.controllers.volume.attachments import Attachments, Wanted
-from argosy.daemon.exposition import Lines
+from argosy.control_plane.controllers.volume.attachments import AttachmentIndex, DesiredVolume
+from argosy.daemon.exposition import MetricLines
 from argosy.lookup.resource_names import (
     CSI_DRIVERS,
     NODES,
     PERSISTENT_VOLUME_CLAIMS,
+    PERSISTENT_VOLUMES,
     PODS,
     VOLUME_ATTACHMENTS,
-    VOLUMES,
 )
 from argosy.objects import conditions, meta, storage
 from argosy.objects.errors import ApiError
@@ -37,11 +37,11 @@ from argosy.work_queue import WorkQueue
 
 log = logs.get("controllers.volume.attach_detach")
 
-UNMOUNT_WAIT_S: Final = 360.0
+FORCE_DETACH_TIMEOUT_S: Final = 360.0
 """How long an unhealthy node may keep a volume that no pod there needs, before it is detached by force."""
-ATTACH_WAIT_S: Final = 120.0
+ATTACH_TIMEOUT_S: Final = 120.0
 """The time until pods get an attach timeout event, and the interval at which failure events are repeated."""
-SWITCH_WAIT_S: Final = 60.0
+UNNEEDED_ATTACHMENT_GRACE_S: Final = 60.0
 """How long an attachment is kept after its driver stops requiring one, as upstream. A mount may still use it."""
 MAX_RETRY_S: Final = 120.0
 WORKERS: Final = 5
@@ -51,48 +51,48 @@ WORKERS: Final = 5
 class _Progress:
     """The in-memory state of one volume on one node. Its timers start over when the process restarts."""
 
-    wanted_s: float | None = None
+    needed_since_s: float | None = None
     """When pods started waiting for the attachment."""
-    unwanted_s: float | None = None
+    unneeded_since_s: float | None = None
     """When the last pod stopped needing the volume."""
-    detaching_s: float | None = None
+    detaching_since_s: float | None = None
     deleted_uid: str = ""
     """The UID of the most recently deleted VolumeAttachment, whose deletion the cache may not show yet."""
-    told: tuple[object, ...] = ()
-    told_s: float = 0.0
+    last_event: tuple[object, ...] = ()
+    last_event_s: float = 0.0
 
-    def is_going(self, attachment: JsonObject) -> bool:
+    def is_deleting(self, attachment: JsonObject) -> bool:
         return meta.is_deleting(attachment) or meta.uid(attachment) == self.deleted_uid
 
     def is_attached(self, attachment: JsonObject) -> bool:
-        return bool(meta.status(attachment).get("attached")) and not self.is_going(attachment)
+        return bool(meta.status(attachment).get("attached")) and not self.is_deleting(attachment)
 
 
 @dataclass
-class _Pass:
+class _NodeSync:
     """The state of one reconcile of a node."""
 
     name: str
     node: JsonObject
     """The Node object as last seen, or empty if it was never seen."""
     now_s: float
-    again_s: list[float] = field(default_factory=list)
+    requeue_delays_s: list[float] = field(default_factory=list)
     errors: list[ApiError] = field(default_factory=list)
 
 
 class AttachDetachController(Controller):
     name = "persistentvolume-attach-detach-controller"
     event_source = "attachdetach-controller"
-    watches = (PODS, NODES, PERSISTENT_VOLUME_CLAIMS, VOLUMES, CSI_DRIVERS, VOLUME_ATTACHMENTS)
+    watches = (PODS, NODES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, CSI_DRIVERS, VOLUME_ATTACHMENTS)
     writes = (NODES, VOLUME_ATTACHMENTS)
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.queue = WorkQueue(max_s=MAX_RETRY_S, clock=self.host.clock)
-        self._state = state = Attachments(
+        self._state = state = AttachmentIndex(
             pods=self.informer(PODS),
             claims=self.informer(PERSISTENT_VOLUME_CLAIMS),
-            volumes=self.informer(VOLUMES),
+            volumes=self.informer(PERSISTENT_VOLUMES),
             drivers=self.informer(CSI_DRIVERS),
             attachments=self.informer(VOLUME_ATTACHMENTS),
         )
@@ -110,11 +110,11 @@ class AttachDetachController(Controller):
         """Deleted nodes that had volumes in use. Their machines may still be writing to them."""
         self.informer(NODES).add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_gone)
         for resource, nodes in (
-            (PODS, attachments.claiming_node),
-            (PERSISTENT_VOLUME_CLAIMS, lambda claim: state.nodes_of_claim(meta.key(claim))),
-            (VOLUMES, lambda volume: state.nodes_of_volume(volume) if storage.csi_source(volume) else ()),
+            (PODS, attachments.index_pvc_pods_by_node),
+            (PERSISTENT_VOLUME_CLAIMS, lambda claim: state.nodes_using_pvc(meta.key(claim))),
+            (PERSISTENT_VOLUMES, lambda volume: state.nodes_of_volume(volume) if storage.csi_source(volume) else ()),
             (CSI_DRIVERS, lambda driver: state.nodes_of_driver(meta.name(driver))),
-            (VOLUME_ATTACHMENTS, lambda attachment: (attachments.node_of(attachment),)),
+            (VOLUME_ATTACHMENTS, lambda attachment: (attachments.spec_node_name(attachment),)),
         ):
             self._follow(resource, nodes)
 
@@ -122,38 +122,40 @@ class AttachDetachController(Controller):
     def workers(self) -> int:
         return WORKERS
 
-    def metrics(self) -> Iterator[Lines]:
-        return self._metrics.families()
+    def metrics(self) -> Iterator[MetricLines]:
+        return self._metrics.metric_families()
 
     # Event handlers.
 
     def _follow(self, resource: ResourceName, nodes: Callable[[JsonObject], Iterable[str]]) -> None:
         def changed(obj: JsonObject) -> None:
-            self._wake(nodes(obj))
+            self._enqueue_nodes(nodes(obj))
 
         def updated(old: JsonObject, new: JsonObject) -> None:
             if resource is not PODS:
                 changed(new)
             elif nodes(old) != nodes(new):
-                self._wake((attachments.node_of(new),))
+                self._enqueue_nodes((attachments.spec_node_name(new),))
 
         self.informer(resource).add_handler(added=changed, updated=updated, deleted=changed)
 
-    def _wake(self, nodes: Iterable[str]) -> None:
+    def _enqueue_nodes(self, nodes: Iterable[str]) -> None:
         for node in sorted(nodes):
             self.queue.add(node)
 
     def _node_added(self, node: JsonObject) -> None:
         self._gone.pop(meta.name(node), None)
-        if attachments.listed(node) or self._state.concerns(meta.name(node)):
+        if attachments.volumes_attached(node) or self._state.has_pvcs_or_attachments(meta.name(node)):
             self.enqueue(node)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
-        if (attachments.listed(new) or self._state.concerns(meta.name(new))) and _part(old) != _part(new):
+        if (
+            attachments.volumes_attached(new) or self._state.has_pvcs_or_attachments(meta.name(new))
+        ) and _relevant_state(old) != _relevant_state(new):
             self.enqueue(new)
 
     def _node_gone(self, node: JsonObject) -> None:
-        if attachments.in_use(node):
+        if attachments.volumes_in_use(node):
             self._gone[meta.name(node)] = node
             self.enqueue(node)
 
@@ -161,10 +163,10 @@ class AttachDetachController(Controller):
 
     async def reconcile(self, key: str) -> float | None:
         node = self.informer(NODES).get(key) or self._gone.get(key) or {}
-        now = _Pass(key, node, self.host.clock.monotonic())
+        sync = _NodeSync(key, node, self.host.clock.monotonic())
         progress = self._progress.setdefault(key, {})
-        wanted = self._state.wanted(key)
-        found = self._state.on_node(key, [*wanted, *progress, *attachments.listed(node)])
+        wanted = self._state.desired_volumes(key)
+        found = self._state.attachments_on_node(key, [*wanted, *progress, *attachments.volumes_attached(node)])
         for unique in (*wanted, *found):
             progress.setdefault(unique, _Progress())
         for unique in found:
@@ -172,192 +174,203 @@ class AttachDetachController(Controller):
         leaving = {
             unique: forced
             for unique, attachment in found.items()
-            if unique not in wanted and not progress[unique].is_going(attachment)
-            if (forced := self._may_detach(now, unique, progress[unique])) is not None
+            if unique not in wanted and not progress[unique].is_deleting(attachment)
+            if (forced := self._may_detach(sync, unique, progress[unique])) is not None
         }
         ready = [each for each in found if progress[each].is_attached(found[each]) and each not in leaving]
-        live = await self._list_on_node(now, ready, must_ask=bool(leaving))
+        live = await self._update_volumes_attached(sync, ready, force_request=bool(leaving))
         for unique, forced in leaving.items():
             if forced or not self._state.is_needed_by(live, unique):
-                await self._detach(now, unique, found[unique], forced)
-        for unique, want in wanted.items():
-            await self._attach(now, unique, want, found.get(unique))
+                await self._detach(sync, unique, found[unique], forced)
+        for unique, desired in wanted.items():
+            await self._attach(sync, unique, desired, found.get(unique))
         for unique in [each for each in progress if each not in wanted and each not in found]:
-            await self._forget(now, unique)
+            await self._forget(sync, unique)
         if not progress:
             del self._progress[key]
             self._gone.pop(key, None)
-        if now.errors:
-            raise now.errors[0]
-        return min(now.again_s, default=None)
+        if sync.errors:
+            raise sync.errors[0]
+        return min(sync.requeue_delays_s, default=None)
 
-    async def _list_on_node(self, now: _Pass, ready: list[str], *, must_ask: bool) -> JsonObject:
-        """Write the node's `volumesAttached` and return the resulting node. `must_ask` forces a request."""
-        if self.informer(NODES).get(now.name) is None:
-            return now.node
-        if not must_ask and set(ready) == set(attachments.listed(now.node)):
-            return now.node
+    async def _update_volumes_attached(self, sync: _NodeSync, ready: list[str], *, force_request: bool) -> JsonObject:
+        """Write the node's `volumesAttached` and return the resulting node. `force_request` forces a request."""
+        if self.informer(NODES).get(sync.name) is None:
+            return sync.node
+        if not force_request and set(ready) == set(attachments.volumes_attached(sync.node)):
+            return sync.node
         status = {"volumesAttached": [{"name": unique, "devicePath": ""} for unique in sorted(ready)] or None}
-        return await self.writer(NODES).patch(now.name, {"status": status}, subresource="status")
+        return await self.writer(NODES).patch(sync.name, {"status": status}, subresource="status")
 
     # Attaching
 
-    async def _attach(self, now: _Pass, unique: str, want: Wanted, attachment: JsonObject | None) -> None:
-        progress = self._progress[now.name][unique]
-        progress.unwanted_s = None
+    async def _attach(
+        self, sync: _NodeSync, unique: str, desired: DesiredVolume, attachment: JsonObject | None
+    ) -> None:
+        progress = self._progress[sync.name][unique]
+        progress.unneeded_since_s = None
         if attachment is not None and progress.is_attached(attachment):
-            if progress.wanted_s is not None:
-                self._metrics.took("volume_attach", unique, now.now_s - progress.wanted_s)
-                progress.wanted_s, progress.told = None, ()
-                for pod in want.pods:
-                    self._event(pod, "Normal", "SuccessfulAttachVolume", "AttachVolume.Attach succeeded", want, "")
+            if progress.needed_since_s is not None:
+                self._metrics.observe_duration("volume_attach", unique, sync.now_s - progress.needed_since_s)
+                progress.needed_since_s, progress.last_event = None, ()
+                for pod in desired.pods:
+                    self._event(pod, "Normal", "SuccessfulAttachVolume", "AttachVolume.Attach succeeded", desired, "")
             return
         if attachment is None:
-            if self.informer(NODES).get(now.name) is None or not _is_managed(now.node):
+            if self.informer(NODES).get(sync.name) is None or not _is_managed(sync.node):
                 return
-            others = (self._state.holders(unique) | self._holding.get(unique, set())) - {now.name}
-            if others and not storage.is_shared(want.volume):
-                self._holding.get(unique, set()).discard(now.name)
-                self._blocked.setdefault(unique, set()).add(now.name)
-                self._tell_taken(now, unique, want, others)
+            others = (self._state.nodes_with_attachment(unique) | self._holding.get(unique, set())) - {sync.name}
+            if others and not storage.allows_multi_attach(desired.volume):
+                self._holding.get(unique, set()).discard(sync.name)
+                self._blocked.setdefault(unique, set()).add(sync.name)
+                self._report_multi_attach(sync, unique, desired, others)
                 return
-        if progress.wanted_s is None:
-            progress.wanted_s, progress.told = now.now_s, ()
+        if progress.needed_since_s is None:
+            progress.needed_since_s, progress.last_event = sync.now_s, ()
         if attachment is None:
-            progress.detaching_s = None
-            problem = await self._create(now, unique, want)
-        elif progress.is_going(attachment):
+            progress.detaching_since_s = None
+            problem = await self._create(sync, unique, desired)
+        elif progress.is_deleting(attachment):
             problem = "volume attachment is being deleted"
         else:
             problem = (meta.status(attachment).get("attachError") or {}).get("message") or ""
-        left_s = progress.wanted_s + ATTACH_WAIT_S - now.now_s
+        left_s = progress.needed_since_s + ATTACH_TIMEOUT_S - sync.now_s
         if not problem and left_s <= 0:
-            driver, handle = attachments.driver_of(unique), unique.partition("^")[2]
+            driver, handle = attachments.driver_from_unique_name(unique), unique.partition("^")[2]
             problem = f"timed out waiting for external-attacher of {driver} CSI driver to attach volume {handle}"
         if not problem:
-            now.again_s.append(left_s)
-        elif self._is_news(now, unique, want, problem):
-            for pod in want.pods:
-                self._event(pod, "Warning", "FailedAttachVolume", "AttachVolume.Attach failed", want, f": {problem}")
+            sync.requeue_delays_s.append(left_s)
+        elif self._should_report(sync, unique, desired, problem):
+            for pod in desired.pods:
+                self._event(
+                    pod, "Warning", "FailedAttachVolume", "AttachVolume.Attach failed", desired, f": {problem}"
+                )
 
-    async def _create(self, now: _Pass, unique: str, want: Wanted) -> str:
+    async def _create(self, sync: _NodeSync, unique: str, desired: DesiredVolume) -> str:
         """Create the VolumeAttachment. Return an error message, or "" on success."""
-        self._holding.setdefault(unique, set()).add(now.name)
+        self._holding.setdefault(unique, set()).add(sync.name)
         attachment = {
             "apiVersion": "storage.k8s.io/v1",
             "kind": "VolumeAttachment",
-            "metadata": {"name": attachments.attachment_name(unique, now.name)},
+            "metadata": {"name": attachments.attachment_name(unique, sync.name)},
             "spec": {
-                "attacher": attachments.driver_of(unique),
-                "nodeName": now.name,
-                "source": {"persistentVolumeName": meta.name(want.volume)},
+                "attacher": attachments.driver_from_unique_name(unique),
+                "nodeName": sync.name,
+                "source": {"persistentVolumeName": meta.name(desired.volume)},
             },
         }
         try:
             await self.writer(VOLUME_ATTACHMENTS).create(attachment)
         except ApiError as error:
             if error.reason != "AlreadyExists":
-                now.errors.append(error)
+                sync.errors.append(error)
                 return f"{storage.CSI_PLUGIN}: attacher.Attach failed: {error.message}"
         else:
-            log.info("attaching", volume=meta.name(want.volume), node=now.name)
+            log.info("attaching", volume=meta.name(desired.volume), node=sync.name)
         return ""
 
-    def _tell_taken(self, now: _Pass, unique: str, want: Wanted, others: set[str]) -> None:
-        if not self._is_news(now, unique, want, "taken"):
+    def _report_multi_attach(self, sync: _NodeSync, unique: str, desired: DesiredVolume, others: set[str]) -> None:
+        if not self._should_report(sync, unique, desired, "taken"):
             return
-        elsewhere = (self._state.wanted(node).get(unique) for node in sorted(others))
+        elsewhere = (self._state.desired_volumes(node).get(unique) for node in sorted(others))
         users = [pod for each in elsewhere if each is not None for pod in each.pods]
-        for pod in want.pods:
-            self._event(pod, "Warning", "FailedAttachVolume", "Multi-Attach error", want, _taken_by(users, pod))
+        for pod in desired.pods:
+            self._event(
+                pod, "Warning", "FailedAttachVolume", "Multi-Attach error", desired, _multi_attach_detail(users, pod)
+            )
 
-    def _is_news(self, now: _Pass, unique: str, want: Wanted, problem: str) -> bool:
+    def _should_report(self, sync: _NodeSync, unique: str, desired: DesiredVolume, problem: str) -> bool:
         """Return whether to record an event for the problem. Lasting problems are repeated because events expire."""
-        progress, told = self._progress[now.name][unique], (problem, *map(meta.uid, want.pods))
-        is_news = told != progress.told or now.now_s >= progress.told_s + ATTACH_WAIT_S
-        if is_news:
-            progress.told, progress.told_s = told, now.now_s
-        now.again_s.append(progress.told_s + ATTACH_WAIT_S - now.now_s)
-        return is_news
+        progress, event_key = self._progress[sync.name][unique], (problem, *map(meta.uid, desired.pods))
+        is_due = event_key != progress.last_event or sync.now_s >= progress.last_event_s + ATTACH_TIMEOUT_S
+        if is_due:
+            progress.last_event, progress.last_event_s = event_key, sync.now_s
+        sync.requeue_delays_s.append(progress.last_event_s + ATTACH_TIMEOUT_S - sync.now_s)
+        return is_due
 
-    def _event(self, pod: JsonObject, type_: str, reason: str, what: str, want: Wanted, detail: str) -> None:
-        message = f'{what} for volume "{meta.name(want.volume)}" {detail}'
+    def _event(
+        self, pod: JsonObject, type_: str, reason: str, what: str, desired: DesiredVolume, detail: str
+    ) -> None:
+        message = f'{what} for volume "{meta.name(desired.volume)}" {detail}'
         self.events.event({**pod, "apiVersion": "v1", "kind": "Pod"}, type_, reason, message)
 
     # Detaching
 
-    def _may_detach(self, now: _Pass, unique: str, progress: _Progress) -> str | None:
+    def _may_detach(self, sync: _NodeSync, unique: str, progress: _Progress) -> str | None:
         """Return None if the volume must stay attached, "" for a normal detach, or the reason for a forced detach."""
-        progress.wanted_s = None
-        if progress.unwanted_s is None:
-            progress.unwanted_s = now.now_s
-        if not self._state.is_attachable(unique) and (left_s := progress.unwanted_s + SWITCH_WAIT_S - now.now_s) > 0:
-            now.again_s.append(left_s)
+        progress.needed_since_s = None
+        if progress.unneeded_since_s is None:
+            progress.unneeded_since_s = sync.now_s
+        if (
+            not self._state.is_attachable(unique)
+            and (left_s := progress.unneeded_since_s + UNNEEDED_ATTACHMENT_GRACE_S - sync.now_s) > 0
+        ):
+            sync.requeue_delays_s.append(left_s)
             return None
-        if not self._state.is_needed_by(now.node, unique):
+        if not self._state.is_needed_by(sync.node, unique):
             return ""
-        if _is_out_of_service(now.node):
+        if _is_out_of_service(sync.node):
             return "out-of-service"
-        is_healthy = now.name not in self._gone and conditions.is_true(now.node, "Ready")
+        is_healthy = sync.name not in self._gone and conditions.is_true(sync.node, "Ready")
         if is_healthy or self.config.disable_force_detach_on_timeout:
             return None
-        left_s = progress.unwanted_s + UNMOUNT_WAIT_S - now.now_s
+        left_s = progress.unneeded_since_s + FORCE_DETACH_TIMEOUT_S - sync.now_s
         if left_s <= 0:
             return "timeout"
-        now.again_s.append(left_s)
+        sync.requeue_delays_s.append(left_s)
         return None
 
-    async def _detach(self, now: _Pass, unique: str, attachment: JsonObject, forced: str) -> None:
-        if await self._delete(now, unique):
-            progress = self._progress[now.name][unique]
-            progress.detaching_s, progress.deleted_uid = now.now_s, meta.uid(attachment)
-            log.info("detaching", volume=unique, node=now.name, forced=forced or "no")
+    async def _detach(self, sync: _NodeSync, unique: str, attachment: JsonObject, forced: str) -> None:
+        if await self._delete(sync, unique):
+            progress = self._progress[sync.name][unique]
+            progress.detaching_since_s, progress.deleted_uid = sync.now_s, meta.uid(attachment)
+            log.info("detaching", volume=unique, node=sync.name, forced=forced or "no")
             if forced:
-                self._metrics.forced[forced,] += 1
+                self._metrics.forced_detaches[forced,] += 1
 
-    async def _delete(self, now: _Pass, unique: str) -> bool | None:
+    async def _delete(self, sync: _NodeSync, unique: str) -> bool | None:
         """Delete the VolumeAttachment. Return whether it existed, or None if the request failed."""
         try:
-            await self.writer(VOLUME_ATTACHMENTS).delete(attachments.attachment_name(unique, now.name))
+            await self.writer(VOLUME_ATTACHMENTS).delete(attachments.attachment_name(unique, sync.name))
         except ApiError as error:
             if error.code == 404:
                 return False
-            now.errors.append(error)
+            sync.errors.append(error)
             return None
         return True
 
-    async def _forget(self, now: _Pass, unique: str) -> None:
+    async def _forget(self, sync: _NodeSync, unique: str) -> None:
         """Forget a volume that is neither wanted nor attached on this node, and requeue the nodes waiting for it."""
-        progress = self._progress[now.name][unique]
+        progress = self._progress[sync.name][unique]
         # An attachment that was just requested may exist although the cache does not show it.
-        if progress.wanted_s is not None and await self._delete(now, unique) is not False:
-            now.again_s.append(1.0)
+        if progress.needed_since_s is not None and await self._delete(sync, unique) is not False:
+            sync.requeue_delays_s.append(1.0)
             return
-        if progress.detaching_s is not None:
-            self._metrics.took("volume_detach", unique, now.now_s - progress.detaching_s)
-        del self._progress[now.name][unique]
+        if progress.detaching_since_s is not None:
+            self._metrics.observe_duration("volume_detach", unique, sync.now_s - progress.detaching_since_s)
+        del self._progress[sync.name][unique]
         for nodes in (self._holding, self._blocked):
-            nodes.get(unique, set()).discard(now.name)
+            nodes.get(unique, set()).discard(sync.name)
             if not nodes.get(unique):
                 nodes.pop(unique, None)
-        self._wake(self._blocked.get(unique, ()))
+        self._enqueue_nodes(self._blocked.get(unique, ()))
 
 
 def _is_managed(node: JsonObject) -> bool:
-    return storage.CONTROLLER_ATTACHES in meta.annotations(node)
+    return storage.CONTROLLER_ATTACH_ANNOTATION in meta.annotations(node)
 
 
 def _is_out_of_service(node: JsonObject) -> bool:
     return any(taint.get("key") == OUT_OF_SERVICE for taint in meta.spec(node).get("taints") or ())
 
 
-def _part(node: JsonObject) -> tuple[object, ...]:
+def _relevant_state(node: JsonObject) -> tuple[object, ...]:
     """Return the parts of a node that this controller acts on."""
-    volumes = attachments.listed(node), attachments.in_use(node)
+    volumes = attachments.volumes_attached(node), attachments.volumes_in_use(node)
     return volumes, _is_managed(node), conditions.is_true(node, "Ready"), _is_out_of_service(node)
 
 
-def _taken_by(users: list[JsonObject], pod: JsonObject) -> str:
+def _multi_attach_detail(users: list[JsonObject], pod: JsonObject) -> str:
     """Return the Multi-Attach error detail. Pods in other namespaces are counted but not named."""
     names = [meta.name(user) for user in users if meta.namespace(user) == meta.namespace(pod)]
     parts = [f"pod(s) {', '.join(names)}"] if names else []

@@ -14,22 +14,28 @@ from typing import Final
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.volume import assume_cache, binder_metrics
-from argosy.daemon.exposition import Lines
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES, VOLUMES
+from argosy.daemon.exposition import MetricLines
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES
 from argosy.objects import meta, quantity, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import bound_to, claim_reference, find_volume, is_bound_to, mismatch
+from argosy.scheduling.volume_binding import (
+    claim_reference,
+    find_matching_volume,
+    is_bound_to,
+    mismatch_reason,
+    with_claim_ref,
+)
 
 log = logs.get("controllers.volume.binder")
 
-CLAIM: Final = "claim:"
-VOLUME: Final = "volume:"
-RETAINED: Final = ("Released", "Failed")
-OF_VOLUME: Final = ("accessModes", "capacity", "currentVolumeAttributesClassName")
+PVC_KEY_PREFIX: Final = "claim:"
+PV_KEY_PREFIX: Final = "volume:"
+RELEASED_PHASES: Final = ("Released", "Failed")
+STATUS_FIELDS_FROM_PV: Final = ("accessModes", "capacity", "currentVolumeAttributesClassName")
 """The PVC status fields that describe its bound PV."""
-UNSCHEDULED_S: Final = 15.0
+UNSCHEDULED_EVENT_DELAY_S: Final = 15.0
 """The delay before an event reports that a PVC is waiting for its pod to be scheduled."""
 
 
@@ -40,20 +46,24 @@ class VolumeBinder(Controller):
 
     name = "persistentvolume-binder-controller"
     event_source = "persistentvolume-controller"
-    watches = (PERSISTENT_VOLUME_CLAIMS, VOLUMES, STORAGE_CLASSES, PODS)
-    writes = (PERSISTENT_VOLUME_CLAIMS, VOLUMES)
+    watches = (PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STORAGE_CLASSES, PODS)
+    writes = (PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES)
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._claims = assume_cache.AssumeCache(self.informer(PERSISTENT_VOLUME_CLAIMS))
-        self._volumes = assume_cache.AssumeCache(self.informer(VOLUMES))
+        self._volumes = assume_cache.AssumeCache(self.informer(PERSISTENT_VOLUMES))
         self._classes = self.informer(STORAGE_CLASSES)
-        claims, volumes, pods = self.informer(PERSISTENT_VOLUME_CLAIMS), self.informer(VOLUMES), self.informer(PODS)
-        volumes.add_index(assume_cache.CLASS_INDEX, assume_cache.by_volume_class)
-        volumes.add_index(assume_cache.KEPT_INDEX, assume_cache.by_kept_claim)
-        claims.add_index(assume_cache.CLASS_INDEX, assume_cache.by_pending_class)
-        claims.add_index(assume_cache.VOLUME_INDEX, assume_cache.by_named_volume)
-        pods.add_index(assume_cache.CLAIM_INDEX, storage.pod_claim_keys)
+        claims, volumes, pods = (
+            self.informer(PERSISTENT_VOLUME_CLAIMS),
+            self.informer(PERSISTENT_VOLUMES),
+            self.informer(PODS),
+        )
+        volumes.add_index(assume_cache.CLASS_INDEX, assume_cache.index_free_pvs_by_class)
+        volumes.add_index(assume_cache.CLAIM_REF_INDEX, assume_cache.index_by_claim_ref)
+        claims.add_index(assume_cache.CLASS_INDEX, assume_cache.index_unbound_pvcs_by_class)
+        claims.add_index(assume_cache.VOLUME_INDEX, assume_cache.index_by_volume_name)
+        pods.add_index(assume_cache.CLAIM_INDEX, storage.pod_pvc_keys)
         claims.add_handler(
             added=self._claim_changed, updated=lambda _old, new: self._claim_changed(new), deleted=self._claim_gone
         )
@@ -61,20 +71,22 @@ class VolumeBinder(Controller):
         pods.add_handler(added=self._pod_added)
         self._classes.add_handler(added=self._class_changed, updated=lambda _old, new: self._class_changed(new))
 
-    def metrics(self) -> Iterator[Lines]:
-        return binder_metrics.families(self.informer(PERSISTENT_VOLUME_CLAIMS).list(), self.informer(VOLUMES).list())
+    def metrics(self) -> Iterator[MetricLines]:
+        return binder_metrics.metric_families(
+            self.informer(PERSISTENT_VOLUME_CLAIMS).list(), self.informer(PERSISTENT_VOLUMES).list()
+        )
 
     # Event handlers.
 
     def _claim_changed(self, claim: JsonObject) -> None:
-        self.queue.add(CLAIM + meta.key(claim))
+        self.queue.add(PVC_KEY_PREFIX + meta.key(claim))
 
     def _claim_gone(self, claim: JsonObject) -> None:
-        for volume in self.informer(VOLUMES).by_index(assume_cache.KEPT_INDEX, meta.key(claim)):
-            self.queue.add(VOLUME + meta.name(volume))
+        for volume in self.informer(PERSISTENT_VOLUMES).by_index(assume_cache.CLAIM_REF_INDEX, meta.key(claim)):
+            self.queue.add(PV_KEY_PREFIX + meta.name(volume))
 
     def _volume_changed(self, volume: JsonObject) -> None:
-        self.queue.add(VOLUME + meta.name(volume))
+        self.queue.add(PV_KEY_PREFIX + meta.name(volume))
 
     def _volume_updated(self, old: JsonObject, new: JsonObject) -> None:
         """Enqueue the PV, and its previous PVC if the claimRef changed.
@@ -86,8 +98,8 @@ class VolumeBinder(Controller):
             self._volume_gone(old)
 
     def _pod_added(self, pod: JsonObject) -> None:
-        for key in () if meta.spec(pod).get("nodeName") else storage.pod_claim_keys(pod):
-            self.queue.add_after(CLAIM + key, UNSCHEDULED_S)
+        for key in () if meta.spec(pod).get("nodeName") else storage.pod_pvc_keys(pod):
+            self.queue.add_after(PVC_KEY_PREFIX + key, UNSCHEDULED_EVENT_DELAY_S)
 
     def _volume_gone(self, volume: JsonObject) -> None:
         """Enqueue the PVCs that name the PV: the bound one, which is now Lost, and any that requested it by name."""
@@ -95,25 +107,25 @@ class VolumeBinder(Controller):
             self._claim_changed(claim)
 
     def _class_changed(self, storage_class: JsonObject) -> None:
-        self._waiting(meta.name(storage_class))
+        self._enqueue_unbound_pvcs(meta.name(storage_class))
         if storage.is_default_class(storage_class):
-            self._waiting(assume_cache.NO_CLASS)
+            self._enqueue_unbound_pvcs(assume_cache.UNSET_CLASS_KEY)
 
-    def _waiting(self, class_name: str) -> None:
+    def _enqueue_unbound_pvcs(self, class_name: str) -> None:
         """Enqueue the unbound PVCs of a storage class."""
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.CLASS_INDEX, class_name):
             self._claim_changed(claim)
 
     async def reconcile(self, key: str) -> float | None:
-        if key.startswith(VOLUME):
-            volume = self._volumes.get(key.removeprefix(VOLUME))
+        if key.startswith(PV_KEY_PREFIX):
+            volume = self._volumes.get(key.removeprefix(PV_KEY_PREFIX))
             if volume is not None:
                 await self._sync_volume(volume)
             return None
-        claim = self._claims.get(key.removeprefix(CLAIM))
+        claim = self._claims.get(key.removeprefix(PVC_KEY_PREFIX))
         if claim is None or meta.is_deleting(claim):
             return None
-        if storage.BIND_COMPLETED in meta.annotations(claim):
+        if storage.BIND_COMPLETED_ANNOTATION in meta.annotations(claim):
             await self._sync_bound(claim)
         else:
             await self._sync_unbound(claim)
@@ -128,50 +140,50 @@ class VolumeBinder(Controller):
             return
         volume = self._volumes.get(name)
         if volume is None:
-            await self._claim_phase(claim, "Pending")
+            await self._set_pvc_phase(claim, "Pending")
         elif claim_reference(volume) is None:
-            problem = mismatch(volume, claim)
+            problem = mismatch_reason(volume, claim)
             if problem:
                 message = f'Cannot bind to requested volume "{name}": {problem}'
-                self._tell(claim, "Warning", "VolumeMismatch", message)
-                await self._claim_phase(claim, "Pending")
+                self._record_event(claim, "Warning", "VolumeMismatch", message)
+                await self._set_pvc_phase(claim, "Pending")
             else:
                 await self._bind(volume, claim)
         elif is_bound_to(volume, claim):
             await self._bind(volume, claim)
         else:
             message = f'volume "{name}" already bound to a different claim.'
-            self._tell(claim, "Warning", "FailedBinding", message)
-            await self._claim_phase(claim, "Pending")
+            self._record_event(claim, "Warning", "FailedBinding", message)
+            await self._set_pvc_phase(claim, "Pending")
 
     async def _sync_free(self, claim: JsonObject) -> None:
         """Sync a PVC that has no volumeName: bind it to a matching PV, or request dynamic provisioning."""
-        if await self._take_default_class(claim):
+        if await self._assign_default_class(claim):
             return
-        class_name = storage.claim_class(claim)
+        class_name = storage.pvc_class_name(claim)
         storage_class = self._classes.get(class_name) if class_name else None
-        chosen = storage.SELECTED_NODE in meta.annotations(claim)
-        delayed = storage_class is not None and storage.waits_for_consumer(storage_class) and not chosen
+        chosen = storage.SELECTED_NODE_ANNOTATION in meta.annotations(claim)
+        delayed = storage_class is not None and storage.waits_for_first_consumer(storage_class) and not chosen
         candidates = [
-            *self._volumes.by_index(assume_cache.KEPT_INDEX, meta.key(claim)),
+            *self._volumes.by_index(assume_cache.CLAIM_REF_INDEX, meta.key(claim)),
             *self._volumes.by_index(assume_cache.CLASS_INDEX, class_name),
         ]
-        volume = find_volume(claim, candidates, delayed=delayed)
+        volume = find_matching_volume(claim, candidates, delayed=delayed)
         if volume is not None:
             await self._bind(volume, claim)
             return
         if delayed:
-            self._tell_waiting(claim)
+            self._report_waiting_for_pod(claim)
         elif class_name:
             await self._provision(claim, class_name, storage_class)
         else:
             message = "no persistent volumes available for this claim and no storage class is set"
-            self._tell(claim, "Normal", "FailedBinding", message)
-        await self._claim_phase(claim, "Pending")
+            self._record_event(claim, "Normal", "FailedBinding", message)
+        await self._set_pvc_phase(claim, "Pending")
 
-    async def _take_default_class(self, claim: JsonObject) -> bool:
+    async def _assign_default_class(self, claim: JsonObject) -> bool:
         """Assign the default StorageClass to a PVC that has no class (KEP-3333). Return whether it was assigned."""
-        if storage.claim_class_or_none(claim) is not None:
+        if storage.pvc_class_name_or_none(claim) is not None:
             return False
         found = storage.default_class(self._classes.list())
         if found is None:
@@ -180,7 +192,7 @@ class VolumeBinder(Controller):
         await self._write_claim({**claim, "spec": {**meta.spec(claim), "storageClassName": meta.name(found)}})
         return True
 
-    def _tell_waiting(self, claim: JsonObject) -> None:
+    def _report_waiting_for_pod(self, claim: JsonObject) -> None:
         waiting = [
             meta.name(pod)
             for pod in self.informer(PODS).by_index(assume_cache.CLAIM_INDEX, meta.key(claim))
@@ -188,24 +200,24 @@ class VolumeBinder(Controller):
         ]
         if not waiting:
             message = "waiting for first consumer to be created before binding"
-            self._tell(claim, "Normal", "WaitForFirstConsumer", message)
+            self._record_event(claim, "Normal", "WaitForFirstConsumer", message)
         else:
             one = len(waiting) == 1
             message = f"waiting for pod{'' if one else 's'} {','.join(sorted(waiting))} to be scheduled"
-            self._tell(claim, "Normal", "WaitForPodScheduled", message)
+            self._record_event(claim, "Normal", "WaitForPodScheduled", message)
 
     async def _provision(self, claim: JsonObject, class_name: str, storage_class: JsonObject | None) -> None:
         """Request dynamic provisioning by annotating the PVC with the provisioner's name."""
         if storage_class is None:
             message = f'storageclass.storage.k8s.io "{class_name}" not found'
-            self._tell(claim, "Warning", "ProvisioningFailed", message)
+            self._record_event(claim, "Warning", "ProvisioningFailed", message)
             return
         provisioner = str(storage_class.get("provisioner", ""))
         if provisioner.startswith("kubernetes.io/"):
             message = f"no volume plugin matched name: {provisioner}"
-            self._tell(claim, "Warning", "ProvisioningFailed", message)
+            self._record_event(claim, "Warning", "ProvisioningFailed", message)
             return
-        wanted = dict.fromkeys((storage.STORAGE_PROVISIONER, storage.BETA_STORAGE_PROVISIONER), provisioner)
+        wanted = dict.fromkeys((storage.PROVISIONER_ANNOTATION, storage.BETA_PROVISIONER_ANNOTATION), provisioner)
         if any(meta.annotations(claim).get(key) != provisioner for key in wanted):
             await self._write_claim(_annotate(claim, wanted))
         message = (
@@ -213,30 +225,30 @@ class VolumeBinder(Controller):
             "the system administrator. If volume creation is delayed, please verify that the provisioner is running "
             "and correctly registered."
         )
-        self._tell(claim, "Normal", "ExternalProvisioning", message)
+        self._record_event(claim, "Normal", "ExternalProvisioning", message)
 
     async def _sync_bound(self, claim: JsonObject) -> None:
         name = str(meta.spec(claim).get("volumeName") or "")
         volume = self._volumes.get(name) if name else None
         if not name:
             message = "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!"
-            await self._lost(claim, "ClaimLost", message)
+            await self._mark_lost(claim, "ClaimLost", message)
         elif volume is None:
             message = "Bound claim has lost its PersistentVolume. Data on the volume is lost!"
-            await self._lost(claim, "ClaimLost", message)
+            await self._mark_lost(claim, "ClaimLost", message)
         elif claim_reference(volume) is None or is_bound_to(volume, claim):
             await self._bind(volume, claim)
         else:
             message = "Two claims are bound to the same volume, this one is bound incorrectly"
-            await self._lost(claim, "ClaimMisbound", message)
+            await self._mark_lost(claim, "ClaimMisbound", message)
 
-    async def _lost(self, claim: JsonObject, reason: str, message: str) -> None:
+    async def _mark_lost(self, claim: JsonObject, reason: str, message: str) -> None:
         if meta.status(claim).get("phase") != "Lost":
-            self._tell(claim, "Warning", reason, message)
-            status = {key: value for key, value in meta.status(claim).items() if key not in OF_VOLUME}
+            self._record_event(claim, "Warning", reason, message)
+            status = {key: value for key, value in meta.status(claim).items() if key not in STATUS_FIELDS_FROM_PV}
             await self._write_claim_status({**claim, "status": {**status, "phase": "Lost"}})
 
-    async def _claim_phase(self, claim: JsonObject, phase: str) -> None:
+    async def _set_pvc_phase(self, claim: JsonObject, phase: str) -> None:
         newest = self._claims.get(meta.key(claim)) or claim
         if meta.status(newest).get("phase") != phase:
             await self._write_claim_status({**newest, "status": {**meta.status(newest), "phase": phase}})
@@ -244,7 +256,7 @@ class VolumeBinder(Controller):
     # Binding
 
     async def _bind(self, volume: JsonObject, claim: JsonObject) -> None:
-        volume = await self._volume_phase(await self._bind_volume(volume, claim), "Bound")
+        volume = await self._set_pv_phase(await self._bind_volume(volume, claim), "Bound")
         claim = await self._bind_claim(claim, volume)
         status, spec = meta.status(claim), meta.spec(volume)
         wanted = {**status, "phase": "Bound", "accessModes": spec.get("accessModes") or []}
@@ -262,28 +274,32 @@ class VolumeBinder(Controller):
         reference = claim_reference(volume)
         if reference is not None and reference.get("uid") == meta.uid(claim):
             return volume
-        return await self._write_volume(bound_to(volume, claim))
+        return await self._write_volume(with_claim_ref(volume, claim))
 
     async def _bind_claim(self, claim: JsonObject, volume: JsonObject) -> JsonObject:
-        notes = {} if storage.BIND_COMPLETED in meta.annotations(claim) else {storage.BIND_COMPLETED: "yes"}
+        annotations = (
+            {}
+            if storage.BIND_COMPLETED_ANNOTATION in meta.annotations(claim)
+            else {storage.BIND_COMPLETED_ANNOTATION: "yes"}
+        )
         new = claim
         if meta.spec(claim).get("volumeName") != meta.name(volume):
-            notes[storage.BOUND_BY_CONTROLLER] = "yes"
+            annotations[storage.BOUND_BY_CONTROLLER_ANNOTATION] = "yes"
             new = {**claim, "spec": {**meta.spec(claim), "volumeName": meta.name(volume)}}
-        return await self._write_claim(_annotate(new, notes)) if notes else claim
+        return await self._write_claim(_annotate(new, annotations)) if annotations else claim
 
     # PVs
 
     async def _sync_volume(self, volume: JsonObject) -> None:
         reference = claim_reference(volume)
         if reference is None or not reference.get("uid"):
-            volume = await self._volume_phase(volume, "Available")
-            self._offer(volume, reference)
+            volume = await self._set_pv_phase(volume, "Available")
+            self._enqueue_candidate_pvcs(volume, reference)
             return
         claim = await self._claim_of(reference, volume)
         if claim is None:
-            if meta.status(volume).get("phase") not in RETAINED:
-                volume = await self._volume_phase(volume, "Released")
+            if meta.status(volume).get("phase") not in RELEASED_PHASES:
+                volume = await self._set_pv_phase(volume, "Released")
             await self._reclaim(volume)
         elif not meta.spec(claim).get("volumeName"):
             if storage.volume_mode(claim) != storage.volume_mode(volume):
@@ -291,39 +307,39 @@ class VolumeBinder(Controller):
                     "Cannot bind PersistentVolume{} to requested PersistentVolumeClaim{} due to incompatible "
                     "volumeMode."
                 )
-                self._tell(volume, "Warning", "VolumeMismatch", message.format("", f' "{meta.name(claim)}"'))
-                self._tell(claim, "Warning", "VolumeMismatch", message.format(f' "{meta.name(volume)}"', ""))
+                self._record_event(volume, "Warning", "VolumeMismatch", message.format("", f' "{meta.name(claim)}"'))
+                self._record_event(claim, "Warning", "VolumeMismatch", message.format(f' "{meta.name(volume)}"', ""))
                 return
             self._claim_changed(claim)
         elif meta.spec(claim)["volumeName"] == meta.name(volume):
-            await self._volume_phase(volume, "Bound")
+            await self._set_pv_phase(volume, "Bound")
             if not storage.is_bound(claim) or meta.status(claim).get("phase") != "Bound":
                 self._claim_changed(claim)
         elif (
-            storage.PROVISIONED_BY in meta.annotations(volume)
+            storage.PROVISIONED_BY_ANNOTATION in meta.annotations(volume)
             and meta.spec(volume).get("persistentVolumeReclaimPolicy") == "Delete"
         ):
             # It was provisioned for a PVC that has since bound another PV, so it will never be used.
-            if meta.status(volume).get("phase") not in RETAINED:
-                volume = await self._volume_phase(volume, "Released")
+            if meta.status(volume).get("phase") not in RELEASED_PHASES:
+                volume = await self._set_pv_phase(volume, "Released")
             await self._reclaim(volume)
         else:
             await self._unbind(volume)
 
-    def _offer(self, volume: JsonObject, reference: JsonObject | None) -> None:
+    def _enqueue_candidate_pvcs(self, volume: JsonObject, reference: JsonObject | None) -> None:
         """Enqueue the PVCs that may be waiting for this available PV."""
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.VOLUME_INDEX, meta.name(volume)):
             if not storage.is_bound(claim):
                 self._claim_changed(claim)
         if reference is None:
-            self._waiting(storage.volume_class(volume))
+            self._enqueue_unbound_pvcs(storage.pv_class_name(volume))
         else:
-            self.queue.add(CLAIM + storage.reference_key(reference))
+            self.queue.add(PVC_KEY_PREFIX + storage.reference_key(reference))
 
     async def _claim_of(self, reference: JsonObject, volume: JsonObject) -> JsonObject | None:
         """Return the PVC with the claimRef's UID, or None if it is gone. Only the API server can confirm that."""
         claim = self._claims.get(storage.reference_key(reference))
-        if claim is None and meta.status(volume).get("phase") in RETAINED:
+        if claim is None and meta.status(volume).get("phase") in RELEASED_PHASES:
             return None
         if claim is None or meta.uid(claim) != reference["uid"]:
             try:
@@ -339,8 +355,8 @@ class VolumeBinder(Controller):
     async def _reclaim(self, volume: JsonObject) -> None:
         """Mark the PV as Failed if nothing can carry out its reclaim policy. There are no in-tree volume plugins."""
         policy = meta.spec(volume).get("persistentVolumeReclaimPolicy")
-        has_deleter = meta.annotations(volume).get(storage.PROVISIONED_BY) or meta.spec(volume).get("csi")
-        if meta.annotations(volume).get(storage.MIGRATED_TO):
+        has_deleter = meta.annotations(volume).get(storage.PROVISIONED_BY_ANNOTATION) or meta.spec(volume).get("csi")
+        if meta.annotations(volume).get(storage.MIGRATED_TO_ANNOTATION):
             return
         if policy == "Recycle":
             await self._fail(volume, "VolumeFailedRecycle", "No recycler plugin found for the volume!")
@@ -353,57 +369,57 @@ class VolumeBinder(Controller):
 
     async def _fail(self, volume: JsonObject, reason: str, message: str) -> None:
         if meta.status(volume).get("phase") != "Failed":
-            self._tell(volume, "Warning", reason, message)
-            await self._volume_phase(volume, "Failed", message)
+            self._record_event(volume, "Warning", reason, message)
+            await self._set_pv_phase(volume, "Failed", message)
 
     async def _unbind(self, volume: JsonObject) -> None:
         """Unbind a PV whose PVC is bound to another PV. A claimRef that the user set is kept, without its UID."""
         spec = dict(meta.spec(volume))
         new = {**volume, "spec": spec}
-        notes = dict(meta.annotations(volume))
-        if notes.pop(storage.BOUND_BY_CONTROLLER, None) is not None:
+        annotations = dict(meta.annotations(volume))
+        if annotations.pop(storage.BOUND_BY_CONTROLLER_ANNOTATION, None) is not None:
             del spec["claimRef"]
-            new["metadata"] = {**meta.metadata(volume), "annotations": notes}
+            new["metadata"] = {**meta.metadata(volume), "annotations": annotations}
         else:
             spec["claimRef"] = {key: value for key, value in spec["claimRef"].items() if key != "uid"}
-        await self._volume_phase(await self._write_volume(new), "Available")
+        await self._set_pv_phase(await self._write_volume(new), "Available")
 
-    async def _volume_phase(self, volume: JsonObject, phase: str, message: str = "") -> JsonObject:
+    async def _set_pv_phase(self, volume: JsonObject, phase: str, message: str = "") -> JsonObject:
         status = meta.status(volume)
         if status.get("phase") == phase:
             return volume
         new: JsonObject = {"phase": phase, "lastPhaseTransitionTime": rfc3339(self.host.clock.now())}
         if message:
             new["message"] = message
-        written = await self.writer(VOLUMES).update_status({**volume, "status": new})
-        self._volumes.wrote(written)
+        written = await self.writer(PERSISTENT_VOLUMES).update_status({**volume, "status": new})
+        self._volumes.assume(written)
         return written
 
     # Writing
 
     async def _write_volume(self, volume: JsonObject) -> JsonObject:
-        written = await self.writer(VOLUMES).update(volume)
-        self._volumes.wrote(written)
+        written = await self.writer(PERSISTENT_VOLUMES).update(volume)
+        self._volumes.assume(written)
         return written
 
     async def _write_claim(self, claim: JsonObject) -> JsonObject:
         written = await self.writer(PERSISTENT_VOLUME_CLAIMS).update(claim)
-        self._claims.wrote(written)
+        self._claims.assume(written)
         return written
 
     async def _write_claim_status(self, claim: JsonObject) -> JsonObject:
         written = await self.writer(PERSISTENT_VOLUME_CLAIMS).update_status(claim)
-        self._claims.wrote(written)
+        self._claims.assume(written)
         return written
 
-    def _tell(self, obj: JsonObject, type_: str, reason: str, message: str) -> None:
+    def _record_event(self, obj: JsonObject, type_: str, reason: str, message: str) -> None:
         kind = "PersistentVolumeClaim" if meta.namespace(obj) else "PersistentVolume"
         self.events.event({**obj, "apiVersion": "v1", "kind": kind}, type_, reason, message)
 
 
 def _usable_capacity(volume: JsonObject) -> JsonObject:
     """Return the capacity to report on the PVC: the pre-resize one if the PV's file system is not expanded yet."""
-    former = meta.annotations(volume).get(storage.PRE_RESIZE_CAPACITY)
+    former = meta.annotations(volume).get(storage.PRE_RESIZE_CAPACITY_ANNOTATION)
     if former is not None:
         with contextlib.suppress(quantity.QuantityError):
             quantity.parse(former)
@@ -411,7 +427,7 @@ def _usable_capacity(volume: JsonObject) -> JsonObject:
     return meta.spec(volume).get("capacity") or {}
 
 
-def _annotate(obj: JsonObject, notes: dict[str, str]) -> JsonObject:
-    if not notes:
+def _annotate(obj: JsonObject, annotations: dict[str, str]) -> JsonObject:
+    if not annotations:
         return obj
-    return {**obj, "metadata": {**meta.metadata(obj), "annotations": {**meta.annotations(obj), **notes}}}
+    return {**obj, "metadata": {**meta.metadata(obj), "annotations": {**meta.annotations(obj), **annotations}}}

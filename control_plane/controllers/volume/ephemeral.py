@@ -13,10 +13,10 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 
-def claim_for(pod: JsonObject, volume: JsonObject) -> JsonObject:
+def build_ephemeral_pvc(pod: JsonObject, volume: JsonObject) -> JsonObject:
     template = volume["ephemeral"].get("volumeClaimTemplate") or {}
     metadata: JsonObject = {
-        "name": storage.ephemeral_claim_name(pod, volume),
+        "name": storage.ephemeral_pvc_name(pod, volume),
         "namespace": meta.namespace(pod),
         "ownerReferences": [meta.owner_reference({**pod, "apiVersion": "v1", "kind": "Pod"})],
     }
@@ -40,7 +40,7 @@ class EphemeralVolumeController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         pods = self.informer(PODS)
-        pods.add_index(CLAIM_INDEX, storage.pod_claim_keys)
+        pods.add_index(CLAIM_INDEX, storage.pod_pvc_keys)
         pods.add_handler(added=self._pod_added)
         self.informer(PERSISTENT_VOLUME_CLAIMS).add_handler(deleted=self._claim_gone)
 
@@ -59,30 +59,30 @@ class EphemeralVolumeController(Controller):
             return None
         for volume in meta.spec(pod).get("volumes") or ():
             if isinstance(volume.get("ephemeral"), dict):
-                await self._ensure(pod, volume)
+                await self._ensure_pvc(pod, volume)
         return None
 
-    async def _ensure(self, pod: JsonObject, volume: JsonObject) -> None:
+    async def _ensure_pvc(self, pod: JsonObject, volume: JsonObject) -> None:
         """Create the volume's PVC if it is missing.
 
         Raises RuntimeError if the pod does not own the existing PVC of that name, and ApiError if a request fails.
         """
-        name = storage.ephemeral_claim_name(pod, volume)
+        name = storage.ephemeral_pvc_name(pod, volume)
         found = self.informer(PERSISTENT_VOLUME_CLAIMS).get(f"{meta.namespace(pod)}/{name}")
         if found is None:
             try:
-                await self.writer(PERSISTENT_VOLUME_CLAIMS).create(claim_for(pod, volume))
+                await self.writer(PERSISTENT_VOLUME_CLAIMS).create(build_ephemeral_pvc(pod, volume))
             except ApiError as error:
                 if error.reason == "AlreadyExists":
                     found = await self.reader(PERSISTENT_VOLUME_CLAIMS).get(name, namespace=meta.namespace(pod))
                 else:
-                    self._tell(pod, volume, f"create PVC {name}: {error.message}")
+                    self._report_failure(pod, volume, f"create PVC {name}: {error.message}")
                     raise
         if found is not None and not storage.is_owned_by(found, pod):
             problem = f"PVC {meta.key(found)} was not created for pod {meta.key(pod)} (pod is not owner)"
-            self._tell(pod, volume, problem)
+            self._report_failure(pod, volume, problem)
             raise RuntimeError(problem)
 
-    def _tell(self, pod: JsonObject, volume: JsonObject, problem: str) -> None:
+    def _report_failure(self, pod: JsonObject, volume: JsonObject, problem: str) -> None:
         message = f"ephemeral volume {volume['name']}: {problem}"
         self.events.event({**pod, "apiVersion": "v1", "kind": "Pod"}, "Warning", "FailedBinding", message)

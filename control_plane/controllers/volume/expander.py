@@ -23,7 +23,7 @@ class VolumeExpander(Controller):
         self.informer(PERSISTENT_VOLUME_CLAIMS).add_handler(added=self._added, updated=self._updated)
 
     def _added(self, claim: JsonObject) -> None:
-        if storage.is_growing(claim):
+        if storage.needs_expansion(claim):
             self.enqueue(claim)
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -32,7 +32,7 @@ class VolumeExpander(Controller):
 
     async def reconcile(self, key: str) -> float | None:
         claim = self.informer(PERSISTENT_VOLUME_CLAIMS).get(key)
-        if claim is not None and storage.is_growing(claim):
+        if claim is not None and storage.needs_expansion(claim):
             about = {**claim, "apiVersion": "v1", "kind": "PersistentVolumeClaim"}
             message = "waiting for an external controller to expand this PVC"
             self.events.event(about, "Normal", "ExternalExpanding", message)

@@ -12,7 +12,7 @@ from typing import Final
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
-from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, VOLUME_ATTRIBUTES_CLASSES, VOLUMES
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, VOLUME_ATTRIBUTES_CLASSES
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -22,12 +22,12 @@ log = logs.get("controllers.volume.in_use_protection")
 ATTRIBUTES_INDEX: Final = "attributes-classes"
 
 
-def uses(pod: JsonObject, claim: JsonObject) -> bool:
+def pod_uses_pvc(pod: JsonObject, claim: JsonObject) -> bool:
     """Return whether the pod may have the PVC mounted. An unscheduled pod cannot, as no kubelet knows about it."""
     if not meta.spec(pod).get("nodeName"):
         return False
     return any(
-        storage.pod_claim_name(pod, volume) == meta.name(claim)
+        storage.pod_pvc_name(pod, volume) == meta.name(claim)
         and (not volume.get("ephemeral") or (storage.is_owned_by(claim, pod) and not _has_stopped(pod)))
         for volume in meta.spec(pod).get("volumes") or ()
     )
@@ -42,10 +42,10 @@ class _Protection(Controller):
     resource: ResourceName
     finalizer: str
 
-    async def _add(self, obj: JsonObject) -> None:
+    async def _add_finalizer(self, obj: JsonObject) -> None:
         await self._write(obj, [*meta.finalizers(obj), self.finalizer])
 
-    async def _take(self, obj: JsonObject) -> None:
+    async def _remove_finalizer(self, obj: JsonObject) -> None:
         await self._write(obj, [each for each in meta.finalizers(obj) if each != self.finalizer])
         log.info("removed in-use protection finalizer", resource=self.resource.plural, name=meta.key(obj))
 
@@ -65,21 +65,21 @@ class _Protection(Controller):
         protected = self.finalizer in meta.finalizers(obj)
         if meta.is_deleting(obj):
             if protected and not await self._in_use(obj):
-                await self._take(obj)
+                await self._remove_finalizer(obj)
         elif not protected:
-            await self._add(obj)
+            await self._add_finalizer(obj)
         return None
 
     async def _in_use(self, obj: JsonObject) -> bool:
         raise NotImplementedError
 
 
-class ClaimProtection(_Protection):
+class PvcProtectionController(_Protection):
     name = "persistentvolumeclaim-protection-controller"
     watches = (PERSISTENT_VOLUME_CLAIMS, PODS)
     writes = (PERSISTENT_VOLUME_CLAIMS,)
     resource = PERSISTENT_VOLUME_CLAIMS
-    finalizer = storage.PVC_PROTECTION
+    finalizer = storage.PVC_PROTECTION_FINALIZER
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -87,7 +87,7 @@ class ClaimProtection(_Protection):
         self._unused: set[str] = set()
         """The UIDs of terminating PVCs that the last pod list showed as unused, so that one list serves many."""
         pods = self.informer(PODS)
-        pods.add_index(CLAIM_INDEX, storage.pod_claim_keys)
+        pods.add_index(CLAIM_INDEX, storage.pod_pvc_keys)
         pods.add_handler(updated=self._pod_updated, deleted=self._pod_gone)
 
     def _pod_updated(self, _old: JsonObject, new: JsonObject) -> None:
@@ -95,12 +95,12 @@ class ClaimProtection(_Protection):
             self._pod_gone(new)
 
     def _pod_gone(self, pod: JsonObject) -> None:
-        for key in storage.pod_claim_keys(pod):
+        for key in storage.pod_pvc_keys(pod):
             self.queue.add(key)
 
     async def _in_use(self, obj: JsonObject) -> bool:
         """Return whether a pod uses the PVC. The cache may be stale, so the API server must confirm a "no"."""
-        if any(uses(pod, obj) for pod in self.informer(PODS).by_index(CLAIM_INDEX, meta.key(obj))):
+        if any(pod_uses_pvc(pod, obj) for pod in self.informer(PODS).by_index(CLAIM_INDEX, meta.key(obj))):
             return True
         if meta.uid(obj) not in self._unused:
             self._unused = await self._find_unused(meta.namespace(obj))
@@ -116,44 +116,46 @@ class ClaimProtection(_Protection):
         claims = self.informer(PERSISTENT_VOLUME_CLAIMS).list(namespace)
         ending = {meta.key(claim): claim for claim in claims if meta.is_deleting(claim)}
         for pod in (await self.reader(PODS).list(namespace=namespace)).items:
-            for key in storage.pod_claim_keys(pod):
-                if key in ending and uses(pod, ending[key]):
+            for key in storage.pod_pvc_keys(pod):
+                if key in ending and pod_uses_pvc(pod, ending[key]):
                     del ending[key]
         return set(map(meta.uid, ending.values()))
 
 
-class VolumeProtection(_Protection):
+class PvProtectionController(_Protection):
     name = "persistentvolume-protection-controller"
-    watches = (VOLUMES,)
-    writes = (VOLUMES,)
-    resource = VOLUMES
-    finalizer = storage.PV_PROTECTION
+    watches = (PERSISTENT_VOLUMES,)
+    writes = (PERSISTENT_VOLUMES,)
+    resource = PERSISTENT_VOLUMES
+    finalizer = storage.PV_PROTECTION_FINALIZER
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self.enqueue_changes(self.informer(VOLUMES))
+        self.enqueue_changes(self.informer(PERSISTENT_VOLUMES))
 
     async def _in_use(self, obj: JsonObject) -> bool:
         return bool(meta.status(obj).get("phase") == "Bound")
 
 
-class AttributesClassProtection(_Protection):
+class AttributesClassProtectionController(_Protection):
     name = "volumeattributesclass-protection-controller"
-    watches = (VOLUME_ATTRIBUTES_CLASSES, PERSISTENT_VOLUME_CLAIMS, VOLUMES)
+    watches = (VOLUME_ATTRIBUTES_CLASSES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES)
     writes = (VOLUME_ATTRIBUTES_CLASSES,)
     resource = VOLUME_ATTRIBUTES_CLASSES
-    finalizer = storage.VAC_PROTECTION
+    finalizer = storage.VAC_PROTECTION_FINALIZER
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.enqueue_changes(self.informer(VOLUME_ATTRIBUTES_CLASSES))
-        self._users = (self.informer(PERSISTENT_VOLUME_CLAIMS), self.informer(VOLUMES))
+        self._users = (self.informer(PERSISTENT_VOLUME_CLAIMS), self.informer(PERSISTENT_VOLUMES))
         for informer in self._users:
-            informer.add_index(ATTRIBUTES_INDEX, storage.attributes_classes)
-            informer.add_handler(updated=self._let_go, deleted=lambda old: self._let_go(old, {}))
+            informer.add_index(ATTRIBUTES_INDEX, storage.attributes_class_names)
+            informer.add_handler(
+                updated=self._enqueue_released_classes, deleted=lambda old: self._enqueue_released_classes(old, {})
+            )
 
-    def _let_go(self, old: JsonObject, new: JsonObject) -> None:
-        for name in sorted(storage.attributes_classes(old) - storage.attributes_classes(new)):
+    def _enqueue_released_classes(self, old: JsonObject, new: JsonObject) -> None:
+        for name in sorted(storage.attributes_class_names(old) - storage.attributes_class_names(new)):
             self.queue.add(name)
 
     async def _in_use(self, obj: JsonObject) -> bool:

@@ -17,31 +17,31 @@ from argosy.objects import durations
 
 Zones = tuple[str, ...]
 """DNS zone names, in lowercase and without the trailing dot. The root zone is the empty string."""
-ALL: Final[Zones] = ("",)
+ALL_ZONES: Final[Zones] = ("",)
 MAX_TTL_S: Final = (1 << 31) - 1
 
 
-def counted(item: Directive, least: int, most: int | None = None) -> tuple[str, ...]:
-    """Return a directive's arguments, checking that there are exactly `least`, or `least` to `most`."""
-    most = least if most is None else most
-    if not least <= len(item.arguments) <= most:
-        wanted = str(least) if least == most else f"{least} to {most}"
+def require_arguments(item: Directive, minimum: int, maximum: int | None = None) -> tuple[str, ...]:
+    """Return a directive's arguments, checking that there are exactly `minimum`, or `minimum` to `maximum`."""
+    maximum = minimum if maximum is None else maximum
+    if not minimum <= len(item.arguments) <= maximum:
+        wanted = str(minimum) if minimum == maximum else f"{minimum} to {maximum}"
         raise item.error(f"wrong number of arguments: expected {wanted}, got {len(item.arguments)}")
     return item.arguments
 
 
-def unsupported(item: Directive, supported: str) -> CorefileError:
+def unsupported_error(item: Directive, supported: str) -> CorefileError:
     return item.error(f"not supported; use one of: {supported.replace(' ', ', ')}")
 
 
-def zones(item: Directive, words: Sequence[str], otherwise: Zones = ALL) -> Zones:
-    return tuple(zone for word in words for zone in _zones(item, word)) or otherwise
+def parse_zones(item: Directive, words: Sequence[str], default: Zones = ALL_ZONES) -> Zones:
+    return tuple(zone for word in words for zone in _zones(item, word)) or default
 
 
 def _zones(item: Directive, word: str) -> list[str]:
     """Parse one zone argument. A CIDR expands to its reverse zones."""
     if "/" not in word:
-        return [names.normal(word.removesuffix(":53"))]
+        return [names.normalize_name(word.removesuffix(":53"))]
     try:
         network = ipaddress.ip_network(word, strict=False)
     except ValueError:
@@ -53,15 +53,15 @@ def _zones(item: Directive, word: str) -> list[str]:
     return [part.network_address.reverse_pointer.split(".", open_labels)[-1] for part in parts]
 
 
-def number(item: Directive, word: str, least: int = 0, most: int = MAX_TTL_S) -> int:
-    if not (word.isascii() and word.isdigit() and len(word) < 12 and least <= int(word) <= most):
-        raise item.error(f"{word} is not a number from {least} to {most}")
+def parse_number(item: Directive, word: str, minimum: int = 0, maximum: int = MAX_TTL_S) -> int:
+    if not (word.isascii() and word.isdigit() and len(word) < 12 and minimum <= int(word) <= maximum):
+        raise item.error(f"{word} is not a number from {minimum} to {maximum}")
     return int(word)
 
 
-def seconds(item: Directive, word: str) -> float:
+def parse_duration_s(item: Directive, word: str) -> float:
     try:
-        found = durations.parse_go(word)
+        found = durations.parse_go_duration(word)
     except ValueError:
         found = -1.0
     if found < 0:
@@ -69,15 +69,15 @@ def seconds(item: Directive, word: str) -> float:
     return found
 
 
-def rcode(item: Directive, word: str) -> int:
+def parse_rcode(item: Directive, word: str) -> int:
     if word.upper() in RCODES:
         return RCODES.index(word.upper())
     if not word.isdigit():
         raise item.error(f"{word} is not a valid response code, such as NXDOMAIN")
-    return number(item, word, 0, len(RCODES) - 1)
+    return parse_number(item, word, 0, len(RCODES) - 1)
 
 
-def regex(item: Directive, word: str) -> Pattern:
+def parse_regex(item: Directive, word: str) -> Pattern:
     try:
         return compile_pattern(word)
     except PatternError:

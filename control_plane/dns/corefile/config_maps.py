@@ -8,10 +8,10 @@ from argosy.control_plane.dns.corefile.syntax import FOLDER, MAIN
 from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-system"
-NAME: Final = "coredns"
-CUSTOM: Final = "coredns-custom"
+MAIN_CONFIG_MAP: Final = "coredns"
+CUSTOM_CONFIG_MAP: Final = "coredns-custom"
 """The ConfigMap in which k3s and AKS accept additions, so that users need not edit the Corefile."""
-FOLDERS: Final = {NAME: FOLDER, CUSTOM: f"{FOLDER}/custom"}
+MOUNT_DIRECTORIES: Final = {MAIN_CONFIG_MAP: FOLDER, CUSTOM_CONFIG_MAP: f"{FOLDER}/custom"}
 
 # The layout matches kubeadm's Corefile, because users' scripts search for its lines.
 _DEFAULT: Final = """\
@@ -42,13 +42,13 @@ import /etc/coredns/custom/*.server
 _CLUSTER_ONLY: Final = ".:53 {\n kubernetes DOMAIN in-addr.arpa ip6.arpa {\n pods insecure\n }\n}\n"
 
 
-def default(domain: str) -> JsonObject:
-    metadata = {"name": NAME, "namespace": NAMESPACE}
+def default_config_map(domain: str) -> JsonObject:
+    metadata = {"name": MAIN_CONFIG_MAP, "namespace": NAMESPACE}
     data = {"Corefile": _DEFAULT.replace("DOMAIN", domain)}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
 
 
-def cluster_only(domain: str) -> dict[str, str]:
+def cluster_only_corefile(domain: str) -> dict[str, str]:
     """Return a Corefile that serves only cluster names, for a server that starts with an invalid one.
 
     It does not forward, so names that were meant for a special resolver, or to be blocked, do not reach the default
@@ -57,8 +57,12 @@ def cluster_only(domain: str) -> dict[str, str]:
     return {MAIN: _CLUSTER_ONLY.replace("DOMAIN", domain)}
 
 
-def files(found: dict[str, JsonObject]) -> dict[str, str]:
-    """Map the keys of the ConfigMaps in `found` to their text, by the paths they would have in a CoreDNS pod."""
+def files_by_path(config_maps_by_name: dict[str, JsonObject]) -> dict[str, str]:
+    """Map the keys of the ConfigMaps in `config_maps_by_name` to their text, by the paths they would have in a
+    CoreDNS pod.
+    """
     return {
-        f"{FOLDERS[name]}/{key}": text for name, obj in found.items() for key, text in (obj.get("data") or {}).items()
+        f"{MOUNT_DIRECTORIES[name]}/{key}": text
+        for name, obj in config_maps_by_name.items()
+        for key, text in (obj.get("data") or {}).items()
     }

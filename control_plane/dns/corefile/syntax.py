@@ -20,11 +20,11 @@ MAX_DEPTH: Final = 8
 """The maximum nesting depth of blocks and imports."""
 MAX_DIRECTIVES: Final = 100_000
 """The maximum number of directives after imports, which can multiply them."""
-MAX_CHARS: Final = 4 << 20
+MAX_EXPANDED_CHARS: Final = 4 << 20
 """The maximum total length of all directives after imports, which could repeat one long line many times."""
-MAX_PATTERNS: Final = 100
+MAX_IMPORT_PATTERNS: Final = 100
 MAX_PATTERN_CHARS: Final = 253
-MAX_COMPARISONS: Final = 100_000
+MAX_PATTERN_COMPARISONS: Final = 100_000
 _TOKEN: Final = re.compile(r'(?P<end>\n)|#[^\n]*|"(?P<quoted>(?:[^"\\]|\\.)*)"|(?P<word>[^\s#]+)', re.DOTALL)
 _VARIABLE: Final = re.compile(r"\{[$%]\w+%?\}")
 
@@ -37,28 +37,28 @@ class CorefileError(Exception):
 class Directive:
     """One Corefile line, with the block that it opens. For a server block, the words are its zones."""
 
-    words: tuple[str, ...]
+    tokens: tuple[str, ...]
     block: tuple[Directive, ...] | None
-    where: str
+    location: str
     """The source location, as `FILE:LINE`."""
 
     @property
     def name(self) -> str:
-        return self.words[0]
+        return self.tokens[0]
 
     @property
     def arguments(self) -> tuple[str, ...]:
-        return self.words[1:]
+        return self.tokens[1:]
 
     @property
     def options(self) -> tuple[Directive, ...]:
         return self.block or ()
 
     def error(self, message: str) -> CorefileError:
-        return CorefileError(f"{self.where}: {self.name}: {message}")
+        return CorefileError(f"{self.location}: {self.name}: {message}")
 
 
-def path_of(name: str) -> str:
+def resolve_path(name: str) -> str:
     """Return the absolute path of a file that a Corefile refers to."""
     return posixpath.normpath(posixpath.join(FOLDER, name))
 
@@ -113,7 +113,7 @@ def _block(tokens: Iterator[_Token], name: str, depth: int, opened: int = 0) -> 
         elif kind == "{":
             if not words and found and found[-1].block is None:
                 last = found.pop()
-                words, where = list(last.words), last.where
+                words, where = list(last.tokens), last.location
             if not words or depth == MAX_DEPTH:
                 raise CorefileError(f"{name}:{line}: unexpected `{{`: a block cannot start here")
             found.append(Directive(tuple(words), _block(tokens, name, depth + 1, line), where))
@@ -139,9 +139,9 @@ class _Imports:
         self._files = files
         self._snippets: dict[str, tuple[Directive, ...]] = {}
         self._left = MAX_DIRECTIVES
-        self._comparisons_left = MAX_COMPARISONS
+        self._comparisons_left = MAX_PATTERN_COMPARISONS
         self._patterns = 0
-        self._chars_left = MAX_CHARS
+        self._chars_left = MAX_EXPANDED_CHARS
         self._parsed: dict[str, tuple[Directive, ...]] = {}
         self._matched: dict[str, tuple[Directive, ...]] = {}
         """The directives of the files that each pattern matches."""
@@ -150,7 +150,7 @@ class _Imports:
         found: list[Directive] = []
         for item in directives:
             self._left -= 1
-            self._chars_left -= sum(map(len, item.words)) + len(item.words)
+            self._chars_left -= sum(map(len, item.tokens)) + len(item.tokens)
             if self._left < 0 or self._chars_left < 0 or depth > MAX_DEPTH:
                 raise item.error("too many imports, or circular imports")
             if item.name == "import":
@@ -160,7 +160,7 @@ class _Imports:
             elif item.name.startswith("(") and item.name.endswith(")"):
                 self._snippets[item.name[1:-1]] = item.block
             else:
-                found.append(Directive(item.words, self.expand(item.block, depth + 1), item.where))
+                found.append(Directive(item.tokens, self.expand(item.block, depth + 1), item.location))
         return tuple(found)
 
     def _imported(self, item: Directive) -> tuple[Directive, ...]:
@@ -175,7 +175,7 @@ class _Imports:
         return self._matched[wanted]
 
     def _paths(self, item: Directive, wanted: str) -> list[str]:
-        folder, pattern = posixpath.split(exact := path_of(wanted))
+        directory, pattern = posixpath.split(exact := resolve_path(wanted))
         if not set(pattern) & set("*?["):
             if exact not in self._files:
                 raise item.error(
@@ -184,15 +184,15 @@ class _Imports:
             return [exact]
         self._comparisons_left -= len(self._files)
         self._patterns += 1
-        if len(pattern) > MAX_PATTERN_CHARS or self._patterns > MAX_PATTERNS or self._comparisons_left < 0:
+        if len(pattern) > MAX_PATTERN_CHARS or self._patterns > MAX_IMPORT_PATTERNS or self._comparisons_left < 0:
             raise item.error(
-                f"at most {MAX_PATTERNS} different patterns of {MAX_PATTERN_CHARS} characters are supported, "
-                f"and {MAX_COMPARISONS:,} comparisons of a pattern with a file name"
+                f"at most {MAX_IMPORT_PATTERNS} different patterns of {MAX_PATTERN_CHARS} characters are supported, "
+                f"and {MAX_PATTERN_COMPARISONS:,} comparisons of a pattern with a file name"
             )
         return sorted(
             path
             for path in self._files
-            if posixpath.dirname(path) == folder and fnmatch.fnmatchcase(posixpath.basename(path), pattern)
+            if posixpath.dirname(path) == directory and fnmatch.fnmatchcase(posixpath.basename(path), pattern)
         )
 
     def _file(self, path: str) -> tuple[Directive, ...]:

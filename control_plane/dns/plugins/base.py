@@ -12,48 +12,48 @@ from typing import Any
 from argosy.control_plane.dns.coredns_metrics import DnsMetrics
 from argosy.control_plane.dns.corefile.arguments import Zones
 from argosy.control_plane.dns.corefile.syntax import Directive
-from argosy.control_plane.dns.exchange import Exchange
-from argosy.control_plane.dns.upstream import Server, Upstream
+from argosy.control_plane.dns.exchange import QueryContext
+from argosy.control_plane.dns.upstream import UpstreamClient, UpstreamServer
 from argosy.control_plane.dns.wire import Question
-from argosy.control_plane.dns.zone import Zone
+from argosy.control_plane.dns.zone import ClusterZone
 from argosy.host import Host
 
-Handler = Callable[[Exchange, Question], Awaitable[bytes]]
+Handler = Callable[[QueryContext, Question], Awaitable[bytes]]
 """A plugin's query handler. It takes the query's context and question, and returns the response in wire format.
 An earlier plugin may have rewritten the question.
 """
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class PluginEnvironment:
     """The server state that plugins use, which survives Corefile reloads."""
 
     host: Host
-    zone: Zone
+    zone: ClusterZone
     metrics: DnsMetrics
-    upstream: Upstream
-    resolvers: Sequence[Server]
+    upstream: UpstreamClient
+    resolvers: Sequence[UpstreamServer]
     """The resolvers that `/etc/resolv.conf` means in a Corefile."""
-    look_up: Callable[[Exchange, Question, str], Awaitable[bytes]]
+    resolve_name: Callable[[QueryContext, Question, str], Awaitable[bytes]]
     """Resolves another name, with the question's type, through all server blocks."""
     spawn: Callable[[Coroutine[Any, Any, None]], None]
     """Starts a background task that no client waits for."""
 
 
 @dataclass(frozen=True)
-class Setup:
+class PluginSetup:
     """The inputs for building one plugin in one server block."""
 
     directives: Sequence[Directive]
     zones: Zones
     """The zones of the server block."""
-    following: Handler
+    next_handler: Handler
     files: Mapping[str, str]
-    around: Surroundings
+    env: PluginEnvironment
 
-    def only(self) -> Directive:
+    def single_directive(self) -> Directive:
         if len(self.directives) > 1:
             raise self.directives[1].error(
-                f"allowed only once per server block, and already used at {self.directives[0].where}"
+                f"allowed only once per server block, and already used at {self.directives[0].location}"
             )
         return self.directives[0]

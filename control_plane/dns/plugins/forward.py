@@ -8,9 +8,9 @@ from typing import Final
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive
-from argosy.control_plane.dns.exchange import Exchange
-from argosy.control_plane.dns.plugins.base import Handler, Setup, Surroundings
-from argosy.control_plane.dns.upstream import MAX_PENDING, Busy, Server, parse_server
+from argosy.control_plane.dns.exchange import QueryContext
+from argosy.control_plane.dns.plugins.base import Handler, PluginEnvironment, PluginSetup
+from argosy.control_plane.dns.upstream import MAX_PENDING_QUERIES, TooManyQueriesError, UpstreamServer, parse_server
 
 RESOLV_CONF: Final = "/etc/resolv.conf"
 MAX_SERVERS: Final = 15
@@ -20,43 +20,43 @@ _OPTIONS: Final = (
 )
 
 
-def forward(setup: Setup) -> Handler:
+def build_forward_handler(setup: PluginSetup) -> Handler:
     """Chain the `forward` directives, so that the first one whose zone matches handles a query."""
-    handler = setup.following
+    handler = setup.next_handler
     for position, item in enumerate(reversed(setup.directives)):
-        handler = _Forward(item, setup.around, handler, is_last=position == 0)
+        handler = _Forward(item, setup.env, handler, is_last=position == 0)
     return handler
 
 
 class _Forward:
-    def __init__(self, item: Directive, around: Surroundings, following: Handler, *, is_last: bool) -> None:
-        self._around, self._following, self._is_last = around, following, is_last
-        zone, *targets = arguments.counted(item, 2, MAX_SERVERS + 1)
-        self._zones = arguments.zones(item, [zone])
+    def __init__(self, item: Directive, env: PluginEnvironment, next_handler: Handler, *, is_last: bool) -> None:
+        self._env, self._next_handler, self._is_last = env, next_handler, is_last
+        zone, *targets = arguments.require_arguments(item, 2, MAX_SERVERS + 1)
+        self._zones = arguments.parse_zones(item, [zone])
         self._excepted: arguments.Zones = ()
-        self._ways: set[str] = set()
+        self._transport_options: set[str] = set()
         self._policy = "random"
-        self._room = MAX_PENDING
+        self._free_slots = MAX_PENDING_QUERIES
         self._next: list[str] = []
         self._failover: list[str] = []
         self._tls_name = ""
         for option in item.options:
-            self._take(option)
+            self._apply_option(option)
         self._servers = [server for target in targets for server in self._target(item, target)]
         self._turns = itertools.count()
 
-    def _take(self, option: Directive) -> None:
-        match option.words:
+    def _apply_option(self, option: Directive) -> None:
+        match option.tokens:
             case ("except", _, *_):
-                self._excepted += arguments.zones(option, option.arguments)
+                self._excepted += arguments.parse_zones(option, option.arguments)
             case ("force_tcp" | "prefer_udp" as way,):
-                self._ways.add(way)
+                self._transport_options.add(way)
             case ("policy", "random" | "round_robin" | "sequential" as policy):
                 self._policy = policy
             case ("max_concurrent", word):
-                self._room = arguments.number(option, word) or MAX_PENDING
+                self._free_slots = arguments.parse_number(option, word) or MAX_PENDING_QUERIES
             case ("next" | "failover" as name, _, *_):
-                codes = [wire.RCODES[arguments.rcode(option, word)] for word in option.arguments]
+                codes = [wire.RCODES[arguments.parse_rcode(option, word)] for word in option.arguments]
                 (self._next if name == "next" else self._failover).extend(codes)
             case ("tls_servername", name):
                 self._tls_name = name
@@ -65,53 +65,59 @@ class _Forward:
             case ("tls",) | ("max_fails" | "health_check" | "expire", _, *_):
                 pass  # Ignored: no connections are kept, and `Upstream` detects unhealthy servers from real queries.
             case _:
-                raise arguments.unsupported(option, _OPTIONS)
+                raise arguments.unsupported_error(option, _OPTIONS)
 
-    def _target(self, item: Directive, word: str) -> list[Server]:
+    def _target(self, item: Directive, word: str) -> list[UpstreamServer]:
         if word == RESOLV_CONF:
-            return list(self._around.resolvers)
+            return list(self._env.resolvers)
         try:
             if not word.startswith("tls://"):
                 return [parse_server(word.removeprefix("dns://"))]
             address, _, own = word.removeprefix("tls://").partition("%")
             name, _, port = own.partition(":")
-            server = parse_server(address, arguments.number(item, port, 1, 65_535) if port else TLS_PORT)
+            server = parse_server(address, arguments.parse_number(item, port, 1, 65_535) if port else TLS_PORT)
         except ValueError:
             raise item.error(f"invalid upstream {word}: expected IP, IP:PORT, tls://IP or {RESOLV_CONF}") from None
         return [server._replace(tls_name=name or self._tls_name or server.host)]
 
-    async def __call__(self, exchange: Exchange, question: wire.Question) -> bytes:
-        if not names.within(question.normal, self._zones) or names.within(question.normal, self._excepted):
-            return await self._following(exchange, question)
+    async def __call__(self, exchange: QueryContext, question: wire.Question) -> bytes:
+        if not names.is_in_zones(question.normalized_name, self._zones) or names.is_in_zones(
+            question.normalized_name, self._excepted
+        ):
+            return await self._next_handler(exchange, question)
         if not self._servers:
-            return wire.refuse(question, "REFUSED")
+            return wire.error_response(question, "REFUSED")
         try:
-            reply = await self._ask(exchange, question)
-        except Busy:
-            self._around.metrics.rejected += 1
-            return wire.refuse(question, "REFUSED")
+            reply = await self._query_upstreams(exchange, question)
+        except TooManyQueriesError:
+            self._env.metrics.rejected_forwards += 1
+            return wire.error_response(question, "REFUSED")
         if reply is None:
-            return wire.refuse(question, "SERVFAIL")
-        if wire.rcode(reply) in self._next and not self._is_last:
-            return await self._following(exchange, question)
+            return wire.error_response(question, "SERVFAIL")
+        if wire.response_code(reply) in self._next and not self._is_last:
+            return await self._next_handler(exchange, question)
         exchange.plugin = "forward"
         return reply
 
-    async def _ask(self, exchange: Exchange, question: wire.Question) -> bytes | None:
-        """Query the upstreams in policy order; None if none responds. Raises Busy if too many are in flight."""
-        if not self._room:
-            raise Busy
-        count, upstream = len(self._servers), self._around.upstream
+    async def _query_upstreams(self, exchange: QueryContext, question: wire.Question) -> bytes | None:
+        """Query the upstreams in policy order; None if none responds. Raises TooManyQueriesError if too many are in
+        flight.
+        """
+        if not self._free_slots:
+            raise TooManyQueriesError
+        count, upstream = len(self._servers), self._env.upstream
         start = 0
         if self._policy != "sequential":
-            start = self._around.host.rng.randrange(count) if self._policy == "random" else next(self._turns) % count
+            start = self._env.host.rng.randrange(count) if self._policy == "random" else next(self._turns) % count
         servers = self._servers[start:] + self._servers[:start]
-        udp = "force_tcp" not in self._ways and (exchange.udp or "prefer_udp" in self._ways)
-        self._room -= 1
+        udp = "force_tcp" not in self._transport_options and (
+            exchange.is_udp or "prefer_udp" in self._transport_options
+        )
+        self._free_slots -= 1
         try:
-            reply = await upstream.ask(question.data, servers, udp=udp, failover=self._failover)
-            if udp and reply is not None and "prefer_udp" in self._ways and wire.is_truncated(reply):
-                reply = await upstream.ask(question.data, servers, udp=False, failover=self._failover)
+            reply = await upstream.send_query(question.data, servers, udp=udp, failover=self._failover)
+            if udp and reply is not None and "prefer_udp" in self._transport_options and wire.is_truncated(reply):
+                reply = await upstream.send_query(question.data, servers, udp=False, failover=self._failover)
             return reply
         finally:
-            self._room += 1
+            self._free_slots += 1

@@ -16,11 +16,11 @@ from argosy.cel.patterns import Pattern
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive
-from argosy.control_plane.dns.exchange import Exchange
-from argosy.control_plane.dns.message import UNREADABLE, Message
-from argosy.control_plane.dns.plugins.base import Setup
+from argosy.control_plane.dns.exchange import QueryContext
+from argosy.control_plane.dns.message import PARSE_ERRORS, Message
+from argosy.control_plane.dns.plugins.base import PluginSetup
 
-MATCHES: Final = ("exact", "prefix", "suffix", "substring", "regex")
+MATCH_TYPES: Final = ("exact", "prefix", "suffix", "substring", "regex")
 _VALUES: Final = {
     **dict.fromkeys(("CNAME", "DNAME", "NS", "PTR", "SRV"), "target"),
     "MX": "exchange",
@@ -29,55 +29,55 @@ _VALUES: Final = {
 }
 """The attribute of dnspython's record data that holds the name that the record points to."""
 
-Rename = Callable[[str], str | None]
+NameRewriter = Callable[[str], str | None]
 """Returns the new name, or None if the name does not match."""
-Change = Callable[[Message], None]
+ResponseRewriter = Callable[[Message], None]
 
 
 @dataclass
-class _Asked:
+class _RewrittenQuery:
     name: str
     type: str
-    changes: list[Change]
+    changes: list[ResponseRewriter]
     """The changes to apply to the response, in reverse order."""
 
 
-Rule = Callable[[_Asked], bool]
+RewriteRule = Callable[[_RewrittenQuery], bool]
 """Rewrites the query in place and returns whether the rule matched."""
 
 
-class Rewrite:
-    def __init__(self, setup: Setup) -> None:
-        self._following = setup.following
+class RewritePlugin:
+    def __init__(self, setup: PluginSetup) -> None:
+        self._next_handler = setup.next_handler
         self._rules = [_rule(item) for item in setup.directives]
 
-    async def __call__(self, exchange: Exchange, question: wire.Question) -> bytes:
-        asked, applied = _Asked(question.normal + ".", question.type, []), False
+    async def __call__(self, exchange: QueryContext, question: wire.Question) -> bytes:
+        query, applied = _RewrittenQuery(question.normalized_name + ".", question.type, []), False
         for rule, stops in self._rules:
-            if rule(asked):
+            if rule(query):
                 applied = True
                 if stops:
                     break
         if not applied:
-            return await self._following(exchange, question)
+            return await self._next_handler(exchange, question)
         try:
-            other = question.about(names.checked(asked.name), asked.type)
-        except UNREADABLE:
-            return wire.refuse(question, "SERVFAIL")
-        data = await self._following(exchange, other)
+            other = question.with_name_and_type(names.validate_name(query.name), query.type)
+        except PARSE_ERRORS:
+            return wire.error_response(question, "SERVFAIL")
+        data = await self._next_handler(exchange, other)
         try:
             reply = Message.parse(data)
-            for change in reversed(asked.changes):
+            for change in reversed(query.changes):
                 change(reply)
             reply.questions = question.message.questions
-            return reply.pack()
-        except UNREADABLE:
-            return wire.refuse(question, "SERVFAIL")
+            return reply.to_wire()
+        except PARSE_ERRORS:
+            return wire.error_response(question, "SERVFAIL")
 
 
-def _rule(item: Directive) -> tuple[Rule, bool]:
+def _rule(item: Directive) -> tuple[RewriteRule, bool]:
     """Parse a rule, whose words may continue in a block, and return it with whether a match stops processing."""
-    words = [*item.arguments, *(word for option in item.options for word in option.words)]
+    words = [*item.arguments, *(word for option in item.options for word in option.tokens)]
     mode = words.pop(0).lower() if words and words[0].lower() in ("stop", "continue") else "stop"
     field = words.pop(0).lower() if words else ""
     makers = {"name": _name_rule, "type": _type_rule, "ttl": _ttl_rule, "rcode": _rcode_rule}
@@ -90,14 +90,14 @@ def _match(item: Directive, words: list[str], count: int) -> tuple[str, list[str
     """Return the match type and the words after it. With exactly `count` words, the type defaults to exact."""
     if len(words) == count:
         return "exact", words
-    if len(words) < count or words[0].lower() not in MATCHES:
-        raise item.error(f"expected one of {', '.join(MATCHES)}, followed by {count} arguments")
+    if len(words) < count or words[0].lower() not in MATCH_TYPES:
+        raise item.error(f"expected one of {', '.join(MATCH_TYPES)}, followed by {count} arguments")
     return words[0].lower(), words[1:]
 
 
-def _rename(item: Directive, kind: str, old: str, new: str) -> Rename:
+def _rename(item: Directive, kind: str, old: str, new: str) -> NameRewriter:
     if kind == "regex":
-        return partial(_by_regex, arguments.regex(item, old), new)
+        return partial(_by_regex, arguments.parse_regex(item, old), new)
     # CoreDNS appends a dot to both, even when they are only part of a name.
     old, new = (word.lower().removesuffix(".") + "." for word in (old, new))
     match kind:
@@ -119,20 +119,20 @@ def _by_regex(pattern: Pattern, new: str, name: str) -> str | None:
     return new.removesuffix(".") + "."
 
 
-def _name_rule(item: Directive, words: list[str]) -> Rule:
+def _name_rule(item: Directive, words: list[str]) -> RewriteRule:
     kind, (old, new, *rest) = _match(item, words, 2)
     rename = _rename(item, kind, old, new)
     is_auto, changes = _answer_options(item, rest)
 
-    def rule(asked: _Asked) -> bool:
-        before, after = asked.name, rename(asked.name)
+    def rule(query: _RewrittenQuery) -> bool:
+        before, after = query.name, rename(query.name)
         if after is None:
             return False
         if is_auto or kind == "exact":
             back = _rename(item, kind, new, old) if kind == "suffix" else partial(_mapped, after.lower(), before)
-            asked.changes += [partial(_rename_owners, back), partial(_rename_values, back)]
-        asked.name = after.lower()
-        asked.changes += changes
+            query.changes += [partial(_rename_owners, back), partial(_rename_values, back)]
+        query.name = after.lower()
+        query.changes += changes
         return True
 
     return rule
@@ -142,9 +142,9 @@ def _mapped(old: str, new: str, name: str) -> str | None:
     return name.removesuffix(old) + new if name == old or name.endswith("." + old) else None
 
 
-def _answer_options(item: Directive, words: Sequence[str]) -> tuple[bool, list[Change]]:
+def _answer_options(item: Directive, words: Sequence[str]) -> tuple[bool, list[ResponseRewriter]]:
     is_auto = False
-    changes: list[Change] = []
+    changes: list[ResponseRewriter] = []
     while words:
         match [words[0].lower(), *words[1:]]:
             case ["answer", *words] if words:
@@ -161,13 +161,13 @@ def _answer_options(item: Directive, words: Sequence[str]) -> tuple[bool, list[C
     return is_auto, changes
 
 
-def _rename_owners(rename: Rename, reply: Message) -> None:
+def _rename_owners(rename: NameRewriter, reply: Message) -> None:
     for record in reply.records():
         if name := rename(record.name.to_text().lower()):
             record.name = dns.name.from_text(name)
 
 
-def _rename_values(rename: Rename, reply: Message) -> None:
+def _rename_values(rename: NameRewriter, reply: Message) -> None:
     for record in reply.records():
         field = _VALUES.get(wire.type_name(record.type))
         if field is None or isinstance(record.data, bytes):
@@ -176,37 +176,37 @@ def _rename_values(rename: Rename, reply: Message) -> None:
             record.data = record.data.replace(**{field: dns.name.from_text(name)})
 
 
-def _type_rule(item: Directive, words: list[str]) -> Rule:
+def _type_rule(item: Directive, words: list[str]) -> RewriteRule:
     kinds = [word.upper() for word in words]
-    if len(kinds) != 2 or not all(map(wire.is_type, kinds)):
+    if len(kinds) != 2 or not all(map(wire.is_record_type, kinds)):
         raise item.error("`type` needs two record types, such as AAAA A")
 
-    def rule(asked: _Asked) -> bool:
-        if asked.type != kinds[0]:
+    def rule(query: _RewrittenQuery) -> bool:
+        if query.type != kinds[0]:
             return False
-        asked.type = kinds[1]
+        query.type = kinds[1]
         return True
 
     return rule
 
 
-def _answer_rule(item: Directive, kind: str, name: str, change: Change) -> Rule:
+def _answer_rule(item: Directive, kind: str, name: str, change: ResponseRewriter) -> RewriteRule:
     matches = _rename(item, kind, name, name)
 
-    def rule(asked: _Asked) -> bool:
-        if matches(asked.name) is None:
+    def rule(query: _RewrittenQuery) -> bool:
+        if matches(query.name) is None:
             return False
-        asked.changes.append(change)
+        query.changes.append(change)
         return True
 
     return rule
 
 
-def _ttl_rule(item: Directive, words: list[str]) -> Rule:
+def _ttl_rule(item: Directive, words: list[str]) -> RewriteRule:
     kind, rest = _match(item, words, 2)
     low, dash, high = rest[-1].partition("-")
-    least = arguments.number(item, low or "0")
-    most = arguments.number(item, high or str(arguments.MAX_TTL_S), least) if dash else least
+    least = arguments.parse_number(item, low or "0")
+    most = arguments.parse_number(item, high or str(arguments.MAX_TTL_S), least) if dash else least
     if len(rest) != 2:
         raise item.error("`ttl` needs a name and a number or range of seconds")
 
@@ -217,11 +217,11 @@ def _ttl_rule(item: Directive, words: list[str]) -> Rule:
     return _answer_rule(item, kind, rest[0], change)
 
 
-def _rcode_rule(item: Directive, words: list[str]) -> Rule:
+def _rcode_rule(item: Directive, words: list[str]) -> RewriteRule:
     kind, (name, *codes) = _match(item, words, 3)
     if len(codes) != 2:
         raise item.error("`rcode` needs a name and two response codes")
-    old, new = (arguments.rcode(item, code) for code in codes)
+    old, new = (arguments.parse_rcode(item, code) for code in codes)
 
     def change(reply: Message) -> None:
         if reply.rcode == old:

@@ -1,6 +1,6 @@
 """Translates the source IP range and basic auth annotations into nginx directives.
 
-A setting that cannot be honoured is refused through the `Reader`, which makes the route respond with 503.
+A setting that cannot be honoured is refused through the `AnnotationReader`, which makes the route respond with 503.
 """
 
 from __future__ import annotations
@@ -9,32 +9,32 @@ import ipaddress
 import re
 from typing import Final
 
-from argosy.control_plane.ingress.annotations.reader import Reader
-from argosy.control_plane.ingress.secret_files import PASSWORD_MAP, PASSWORDS
+from argosy.control_plane.ingress.annotations.reader import AnnotationReader
+from argosy.control_plane.ingress.secret_files import HTPASSWD_FILE, PASSWORD_MAP_FILE
 
-FILES: Final = {"auth-file": PASSWORDS, "auth-map": PASSWORD_MAP}
+FILE_KIND_BY_SECRET_TYPE: Final = {"auth-file": HTPASSWD_FILE, "auth-map": PASSWORD_MAP_FILE}
 _RANGE: Final = re.compile(r"[0-9a-fA-F.:]+(/[0-9]{1,3})?")
 _REALM: Final = re.compile(r'[^"$\\\x00-\x1f\x7f]*')
 
 
-def read(reader: Reader) -> tuple[str, ...]:
+def parse_access_rules(reader: AnnotationReader) -> tuple[str, ...]:
     lines = [f"deny {item}" for item in _ranges(reader, "denylist-source-range")]
     allowed = "allowlist-source-range"
-    if not reader.text(allowed) and reader.text("whitelist-source-range"):
+    if not reader.get_str(allowed) and reader.get_str("whitelist-source-range"):
         allowed = "whitelist-source-range"
     if ranges := _ranges(reader, allowed):
         lines += [*(f"allow {item}" for item in ranges), "deny all"]
     lines += _password(reader)
-    if reader.choice("satisfy", "all", ("any", "all")) == "any":
+    if reader.get_enum("satisfy", "all", ("any", "all")) == "any":
         lines.append("satisfy any")
     return tuple(lines)
 
 
-def _ranges(reader: Reader, name: str) -> list[str]:
-    text = reader.text(name)
+def _ranges(reader: AnnotationReader, name: str) -> list[str]:
+    text = reader.get_str(name)
     if not text:
-        if reader.has(name) and not name.startswith("whitelist"):
-            reader.refuse(name, "the value is empty")
+        if reader.has_annotation(name) and not name.startswith("whitelist"):
+            reader.reject(name, "the value is empty")
         return []
     result: dict[str, None] = {}
     for item in (part.strip() for part in text.split(",")):
@@ -43,23 +43,23 @@ def _ranges(reader: Reader, name: str) -> list[str]:
                 raise ValueError
             result[str(ipaddress.ip_network(item, strict=False))] = None
         except ValueError:
-            reader.refuse(name, f"{item!r} is not an IP address or CIDR")
+            reader.reject(name, f"{item!r} is not an IP address or CIDR")
             return []
     return sorted(result)
 
 
-def _password(reader: Reader) -> list[str]:
-    kind = reader.text("auth-type")
+def _password(reader: AnnotationReader) -> list[str]:
+    kind = reader.get_str("auth-type")
     if not kind:
         return []
     if kind != "basic":
-        reader.refuse("auth-type", f"{kind!r} is not supported, only basic")
+        reader.reject("auth-type", f"{kind!r} is not supported, only basic")
         return []
-    form = reader.text("auth-secret-type", "auth-file")
-    if form not in FILES:
-        reader.refuse("auth-secret-type", f"{form!r} is not one of {', '.join(FILES)}")
+    form = reader.get_str("auth-secret-type", "auth-file")
+    if form not in FILE_KIND_BY_SECRET_TYPE:
+        reader.reject("auth-secret-type", f"{form!r} is not one of {', '.join(FILE_KIND_BY_SECRET_TYPE)}")
         return []
-    path = reader.file("auth-secret", FILES[form])
-    realm = reader.matching("auth-realm", "", _REALM, "realm: it contains a character that is not allowed")
+    path = reader.get_secret_file("auth-secret", FILE_KIND_BY_SECRET_TYPE[form])
+    realm = reader.get_matching("auth-realm", "", _REALM, "realm: it contains a character that is not allowed")
     # A realm of `off` would disable authentication.
     return [f'auth_basic "{realm if realm != "off" else "off "}"', f"auth_basic_user_file {path}"]

@@ -12,10 +12,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.ingress.annotations.reader import Reader
+from argosy.control_plane.ingress.annotations.reader import AnnotationReader
 from argosy.control_plane.ingress.nginx_text import quote
 
-STAND_INS: Final = 2
+BACKUP_POD_COUNT: Final = 2
 """The number of backup pods for a session. Together with its own pod, they match nginx's number of tries."""
 _NAME: Final = re.compile(r"[A-Za-z0-9_.~-]{1,64}")
 _PATH: Final = re.compile(r"/[\w.~/:-]*", re.ASCII)
@@ -24,7 +24,7 @@ _SECONDS: Final = re.compile(r"0|-?[1-9][0-9]{0,9}")
 
 
 @dataclass(frozen=True)
-class Affinity:
+class AffinityCookie:
     name: str = "INGRESSCOOKIE"
     path: str = ""
     """The cookie's path. If empty, it is derived from the route's path."""
@@ -34,10 +34,10 @@ class Affinity:
 
 
 @dataclass(frozen=True)
-class Sessions:
+class SessionAffinity:
     """The affinity settings of a route. Routes with the same pods and cookie share one set of nginx blocks."""
 
-    cookie: Affinity
+    cookie: AffinityCookie
     path: str
     addresses: tuple[str, ...]
     upstream: str
@@ -47,44 +47,42 @@ class Sessions:
         return _digest(repr(self))
 
 
-def read(reader: Reader) -> Affinity | None:
-    kind = reader.text("affinity")
+def parse_affinity(reader: AnnotationReader) -> AffinityCookie | None:
+    kind = reader.get_str("affinity")
     if not kind:
         return None
     if kind != "cookie":
-        reader.refuse("affinity", f"{kind!r} is not supported, only cookie")
+        reader.reject("affinity", f"{kind!r} is not supported, only cookie")
         return None
-    reader.choice("affinity-mode", "balanced", ("balanced", "persistent"))
+    reader.get_enum("affinity-mode", "balanced", ("balanced", "persistent"))
     attributes = ""
-    age = reader.matching("session-cookie-max-age", "", _SECONDS, "number of seconds")
+    age = reader.get_matching("session-cookie-max-age", "", _SECONDS, "number of seconds")
     # nginx cannot compute a future date for Expires, and browsers prefer Max-Age anyway.
-    age = age or reader.matching("session-cookie-expires", "", _SECONDS, "number of seconds")
+    age = age or reader.get_matching("session-cookie-expires", "", _SECONDS, "number of seconds")
     if age:
         attributes += f"; Max-Age={age}"
-    if domain := reader.matching("session-cookie-domain", "", _DOMAIN, "domain"):
+    if domain := reader.get_matching("session-cookie-domain", "", _DOMAIN, "domain"):
         attributes += f"; Domain={domain}"
-    if same := reader.choice("session-cookie-samesite", "", ("None", "Lax", "Strict")):
+    if same := reader.get_enum("session-cookie-samesite", "", ("None", "Lax", "Strict")):
         attributes += f"; SameSite={same}"
-    if reader.flag("session-cookie-change-on-failure"):
-        reader.complain(
-            "session-cookie-change-on-failure", "not supported: the cookie changes only when its pod is gone"
-        )
-    return Affinity(
-        reader.matching("session-cookie-name", Affinity.name, _NAME, "cookie name"),
-        reader.matching("session-cookie-path", "", _PATH, "path"),
+    if reader.get_bool("session-cookie-change-on-failure"):
+        reader.warn("session-cookie-change-on-failure", "not supported: the cookie changes only when its pod is gone")
+    return AffinityCookie(
+        reader.get_matching("session-cookie-name", AffinityCookie.name, _NAME, "cookie name"),
+        reader.get_matching("session-cookie-path", "", _PATH, "path"),
         attributes,
-        reader.flag("session-cookie-secure"),
+        reader.get_bool("session-cookie-secure"),
     )
 
 
-def default_path(path: str) -> str:
+def default_cookie_path(path: str) -> str:
     """Return the cookie path for a route: its path, cut at the last "/" before any character a cookie cannot have."""
     found = _PATH.match(path)
     whole = found is not None and found[0] == path
     return path if whole else (found[0] if found else "/").rpartition("/")[0] + "/"
 
 
-def blocks(sessions: Sessions, kept_connections: int) -> Iterator[str]:
+def render_affinity_blocks(sessions: SessionAffinity, keepalive_connections: int) -> Iterator[str]:
     """Yield the upstreams and maps that define `$pod_KEY` (the session's pod) and `$cookie_KEY` (its cookie)."""
     key, cookie = sessions.key, sessions.cookie
     pods = {_digest(f"{sessions.upstream} {address}"): address for address in sessions.addresses}
@@ -92,7 +90,7 @@ def blocks(sessions: Sessions, kept_connections: int) -> Iterator[str]:
         yield f"  upstream {key}_{pod} {{"
         yield f"    server {address} max_fails=0;"
         yield from (f"    server {other} backup;" for other in _others(sessions.addresses, number))
-        yield f"    keepalive {kept_connections};"
+        yield f"    keepalive {keepalive_connections};"
         yield "  }"
     name = re.escape(cookie.name)
     yield f"  map $http_cookie $asked_{key} {{"
@@ -113,7 +111,7 @@ def blocks(sessions: Sessions, kept_connections: int) -> Iterator[str]:
 
 def _others(addresses: Sequence[str], number: int) -> list[str]:
     after = [*addresses[number + 1 :], *addresses[:number]]
-    return after[:STAND_INS]
+    return after[:BACKUP_POD_COUNT]
 
 
 def _digest(text: str) -> str:

@@ -12,14 +12,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.ingress.annotations.reader import Reader
+from argosy.control_plane.ingress.annotations.reader import AnnotationReader
 from argosy.control_plane.ingress.nginx_text import quote
 
-METHODS: Final = "GET, PUT, POST, DELETE, PATCH, OPTIONS"
-HEADERS: Final = (
+DEFAULT_ALLOWED_METHODS: Final = "GET, PUT, POST, DELETE, PATCH, OPTIONS"
+DEFAULT_ALLOWED_HEADERS: Final = (
     "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization"
 )
-MAX_AGE_S: Final = 1728000
+DEFAULT_MAX_AGE_S: Final = 1728000
 _ORIGIN: Final = re.compile(r"[a-z]+://(\*\.)?[A-Za-z0-9.-]*(:[0-9]+)?|null")
 _METHODS: Final = re.compile(r"([A-Za-z]+,?\s?)+")
 _HEADERS: Final = re.compile(r"[A-Za-z0-9_, -]*")
@@ -27,7 +27,7 @@ _EXPOSED: Final = re.compile(r"[A-Za-z0-9_, *-]*")
 
 
 @dataclass(frozen=True)
-class Cors:
+class CorsPolicy:
     origins: tuple[str, ...]
     """The allowed origins. Empty means any origin."""
     headers: tuple[tuple[str, str], ...]
@@ -38,27 +38,31 @@ class Cors:
         return hashlib.sha256(repr(self).encode()).hexdigest()[:16]
 
 
-def read(reader: Reader) -> Cors | None:
-    if not reader.flag("enable-cors"):
+def parse_cors(reader: AnnotationReader) -> CorsPolicy | None:
+    if not reader.get_bool("enable-cors"):
         return None
-    origins = [part.strip() for part in reader.text("cors-allow-origin", "*").split(",") if part.strip()]
+    origins = [part.strip() for part in reader.get_str("cors-allow-origin", "*").split(",") if part.strip()]
     wrong = [origin for origin in origins if origin != "*" and not _ORIGIN.fullmatch(origin)]
     for origin in wrong:
-        reader.complain("cors-allow-origin", f"{origin!r} is ignored: expected an origin such as https://example.com")
+        reader.warn("cors-allow-origin", f"{origin!r} is ignored: expected an origin such as https://example.com")
     headers = {
-        "Allow-Methods": reader.matching("cors-allow-methods", METHODS, _METHODS, "list of methods"),
-        "Allow-Headers": reader.matching("cors-allow-headers", HEADERS, _HEADERS, "list of headers"),
-        "Max-Age": str(reader.number("cors-max-age", MAX_AGE_S, most=10**9)),
+        "Allow-Methods": reader.get_matching(
+            "cors-allow-methods", DEFAULT_ALLOWED_METHODS, _METHODS, "list of methods"
+        ),
+        "Allow-Headers": reader.get_matching(
+            "cors-allow-headers", DEFAULT_ALLOWED_HEADERS, _HEADERS, "list of headers"
+        ),
+        "Max-Age": str(reader.get_int("cors-max-age", DEFAULT_MAX_AGE_S, maximum=10**9)),
     }
-    if reader.flag("cors-allow-credentials", True):
+    if reader.get_bool("cors-allow-credentials", True):
         headers["Allow-Credentials"] = "true"
-    if exposed := reader.matching("cors-expose-headers", "", _EXPOSED, "list of headers"):
+    if exposed := reader.get_matching("cors-expose-headers", "", _EXPOSED, "list of headers"):
         headers["Expose-Headers"] = exposed
     named = () if "*" in origins else tuple(origin for origin in origins if origin not in wrong) or ("null",)
-    return Cors(named, tuple(sorted(headers.items())))
+    return CorsPolicy(named, tuple(sorted(headers.items())))
 
 
-def maps(cors: Cors) -> Iterator[str]:
+def render_cors_maps(cors: CorsPolicy) -> Iterator[str]:
     """Yield the nginx maps that define the per-origin variables. None are needed if any origin is allowed."""
     if not cors.origins:
         return
@@ -70,7 +74,7 @@ def maps(cors: Cors) -> Iterator[str]:
         yield f"  map $cors_{cors.key} ${_variable(name)}_{cors.key} {{ default {theirs}; 1 {quote(value)}; }}"
 
 
-def lines(cors: Cors, module: str) -> Iterator[str]:
+def render_cors_directives(cors: CorsPolicy, module: str) -> Iterator[str]:
     """Yield a route's CORS directives. `module` is the nginx module that proxies to the pods."""
     values = [("Allow-Origin", "*"), *cors.headers]
     for name, value in values:

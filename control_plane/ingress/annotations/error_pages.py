@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.ingress.annotations.reader import Reader
+from argosy.control_plane.ingress.annotations.reader import AnnotationReader
 
 _CODES: Final = re.compile(r"[45][0-9]{2}(\s*,\s*[45][0-9]{2})*\s*,?")
 _SERVICE: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
-UNKNOWN: Final = 499
+CLIENT_CLOSED_STATUS: Final = 499
 """nginx reserves this status for clients that disconnected, and allows no error page for it."""
 
 
@@ -22,7 +22,7 @@ class ErrorPages:
 
 
 @dataclass(frozen=True)
-class Pages:
+class ResolvedErrorPages:
     """A route's error page settings, with the Service resolved to an nginx upstream."""
 
     upstream: str
@@ -30,33 +30,35 @@ class Pages:
     ingress: str
 
 
-def read(reader: Reader) -> ErrorPages | None:
-    codes = reader.matching("custom-http-errors", "", _CODES, "list of codes from 400 to 599")
-    service = reader.matching("default-backend", "", _SERVICE, "Service name")
+def parse_error_pages(reader: AnnotationReader) -> ErrorPages | None:
+    codes = reader.get_matching("custom-http-errors", "", _CODES, "list of codes from 400 to 599")
+    service = reader.get_matching("default-backend", "", _SERVICE, "Service name")
     if not service:
         if codes:
-            reader.complain(
+            reader.warn(
                 "custom-http-errors",
                 "has no effect without default-backend; the pods' own error responses are returned",
             )
         return None
     found = dict.fromkeys(int(code) for code in re.findall("[0-9]+", codes))
-    return ErrorPages(service, tuple(code for code in found if code != UNKNOWN))
+    return ErrorPages(service, tuple(code for code in found if code != CLIENT_CLOSED_STATUS))
 
 
-def place(number: int, code: int) -> str:
+def error_location_name(number: int, code: int) -> str:
     """Return the named location that serves the error page for `code`. `number` identifies the route."""
     return f"@error_{number}_{code}"
 
 
-def lines(pages: Pages, number: int, module: str) -> Iterator[str]:
+def render_error_directives(pages: ResolvedErrorPages, number: int, module: str) -> Iterator[str]:
     """Yield a route's error page directives. `module` is the nginx module that proxies to the pods."""
     if pages.codes:
         yield f"{module}_intercept_errors on;"
-    yield from (f"error_page {code} = {place(number, code)};" for code in pages.codes)
+    yield from (f"error_page {code} = {error_location_name(number, code)};" for code in pages.codes)
 
 
-def locations(pages: Pages, number: int, service: tuple[str, str, str], headers: dict[str, str]) -> Iterator[str]:
+def render_error_locations(
+    pages: ResolvedErrorPages, number: int, service: tuple[str, str, str], headers: dict[str, str]
+) -> Iterator[str]:
     """Yield the locations that fetch `/` from the error backend, with headers describing the original request."""
     about = {
         "X-Format": "$http_accept",
@@ -67,7 +69,7 @@ def locations(pages: Pages, number: int, service: tuple[str, str, str], headers:
         "X-Service-Port": service[2],
     }
     for code in pages.codes:
-        yield f"    location {place(number, code)} {{"
+        yield f"    location {error_location_name(number, code)} {{"
         shown = headers | {"X-Code": str(code)} | about
         yield from (f"      proxy_set_header {name} {value};" for name, value in shown.items())
         yield "      rewrite ^ / break;"

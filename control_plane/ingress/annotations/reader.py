@@ -1,7 +1,7 @@
 """Reads an Ingress's annotations as typed values, following ingress-nginx's names and validation.
 
-Each topic's module, such as cors.py, reads its annotations through a `Reader`. The reader collects two kinds of
-problem: warnings, which leave the route served, and rejections, which make the route respond with 503.
+Each topic's module, such as cors.py, reads its annotations through a `AnnotationReader`. The reader collects two
+kinds of problem: warnings, which leave the route served, and rejections, which make the route respond with 503.
 """
 
 from __future__ import annotations
@@ -11,96 +11,96 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
 from argosy.control_plane.ingress.secret_files import SecretFile
-from argosy.objects.booleans import FALSE, TRUE
+from argosy.objects.booleans import FALSE_STRINGS, TRUE_STRINGS
 
-PREFIX: Final = "nginx.ingress.kubernetes.io/"
-REWRITE: Final = PREFIX + "rewrite-target"
-SSL_REDIRECT: Final = PREFIX + "ssl-redirect"
-BODY_SIZE: Final = PREFIX + "proxy-body-size"
-MAX_CHARS: Final = 1000
+ANNOTATION_PREFIX: Final = "nginx.ingress.kubernetes.io/"
+REWRITE_ANNOTATION: Final = ANNOTATION_PREFIX + "rewrite-target"
+SSL_REDIRECT_ANNOTATION: Final = ANNOTATION_PREFIX + "ssl-redirect"
+BODY_SIZE_ANNOTATION: Final = ANNOTATION_PREFIX + "proxy-body-size"
+MAX_VALUE_CHARS: Final = 1000
 """The maximum length of a value that goes into nginx's configuration, where a token is limited to 4096 bytes."""
-MAX_NUMBER: Final = 2_000_000
+MAX_NUMERIC_VALUE: Final = 2_000_000
 """The maximum number of seconds or tries. More would overflow nginx's millisecond values."""
-SIZE: Final = re.compile("[0-9]{1,9}[kKmMgG]?")
+SIZE_PATTERN: Final = re.compile("[0-9]{1,9}[kKmMgG]?")
 """Matches a size. More digits would overflow 64 bits, and nginx would reject the whole shared configuration."""
-BUFFER: Final = re.compile("[0-9]{1,7}|[0-9]{1,4}[kK]|[0-9][mM]")
+BUFFER_SIZE_PATTERN: Final = re.compile("[0-9]{1,7}|[0-9]{1,4}[kK]|[0-9][mM]")
 """Matches a buffer size, which has a tighter limit because every request may allocate that much memory."""
-BOOLEANS: Final = {**dict.fromkeys(TRUE, True), **dict.fromkeys(FALSE, False)}
+BOOLEAN_VALUES: Final = {**dict.fromkeys(TRUE_STRINGS, True), **dict.fromkeys(FALSE_STRINGS, False)}
 
-Files = Callable[[SecretFile], str]
+SecretFileLookup = Callable[[SecretFile], str]
 """A function that returns the path of a file made from a Secret, or "" if the Secret is missing or unusable."""
 
 
-class Reader:
+class AnnotationReader:
     """Reads annotations by their unprefixed names. An invalid value adds a warning and yields the default."""
 
-    def __init__(self, annotations: Mapping[str, str], namespace: str, files: Files) -> None:
+    def __init__(self, annotations: Mapping[str, str], namespace: str, files: SecretFileLookup) -> None:
         self.annotations = annotations
         self.namespace = namespace
         self._files = files
-        self.complaints: list[str] = []
-        self.refusals: dict[str, str] = {}
+        self.warnings: list[str] = []
+        self.rejections: dict[str, str] = {}
         """The reason why each rejected annotation cannot be applied, by full annotation name."""
 
-    def complain(self, name: str, what: str) -> None:
-        self.complaints.append(f"annotation {PREFIX}{name}: {what}")
+    def warn(self, name: str, what: str) -> None:
+        self.warnings.append(f"annotation {ANNOTATION_PREFIX}{name}: {what}")
 
-    def refuse(self, name: str, what: str) -> None:
-        self.refusals.setdefault(PREFIX + name, what)
+    def reject(self, name: str, what: str) -> None:
+        self.rejections.setdefault(ANNOTATION_PREFIX + name, what)
 
-    def has(self, name: str) -> bool:
-        return PREFIX + name in self.annotations
+    def has_annotation(self, name: str) -> bool:
+        return ANNOTATION_PREFIX + name in self.annotations
 
-    def text(self, name: str, default: str = "") -> str:
+    def get_str(self, name: str, default: str = "") -> str:
         """Return the annotation's value without surrounding whitespace, or `default` if that is empty."""
-        return self.annotations.get(PREFIX + name, "").strip() or default
+        return self.annotations.get(ANNOTATION_PREFIX + name, "").strip() or default
 
-    def flag(self, name: str, default: bool = False) -> bool:
-        text = self.text(name)
-        if text and text not in BOOLEANS:
-            self.complain(name, f"{text!r} is neither true nor false")
-        return BOOLEANS.get(text, default)
+    def get_bool(self, name: str, default: bool = False) -> bool:
+        text = self.get_str(name)
+        if text and text not in BOOLEAN_VALUES:
+            self.warn(name, f"{text!r} is neither true nor false")
+        return BOOLEAN_VALUES.get(text, default)
 
-    def number(self, name: str, default: int, least: int = 0, most: int = MAX_NUMBER) -> int:
-        text = self.text(name)
+    def get_int(self, name: str, default: int, minimum: int = 0, maximum: int = MAX_NUMERIC_VALUE) -> int:
+        text = self.get_str(name)
         if not text:
             return default
-        if not re.fullmatch("[0-9]{1,9}", text, re.ASCII) or not least <= int(text) <= most:
-            self.complain(name, f"{text!r} is not a number from {least} to {most}")
+        if not re.fullmatch("[0-9]{1,9}", text, re.ASCII) or not minimum <= int(text) <= maximum:
+            self.warn(name, f"{text!r} is not a number from {minimum} to {maximum}")
             return default
         return int(text)
 
-    def choice(self, name: str, default: str, choices: Collection[str]) -> str:
-        text = self.text(name)
+    def get_enum(self, name: str, default: str, choices: Collection[str]) -> str:
+        text = self.get_str(name)
         if text and text not in choices:
-            self.complain(name, f"{text!r} is not one of {', '.join(choices)}")
+            self.warn(name, f"{text!r} is not one of {', '.join(choices)}")
             return default
         return text or default
 
-    def matching(self, name: str, default: str, pattern: re.Pattern[str], what: str) -> str:
-        text = self.text(name)
-        if text and (len(text) > MAX_CHARS or not pattern.fullmatch(text)):
-            self.complain(name, f"{text[:MAX_CHARS]!r} is not a valid {what}")
+    def get_matching(self, name: str, default: str, pattern: re.Pattern[str], what: str) -> str:
+        text = self.get_str(name)
+        if text and (len(text) > MAX_VALUE_CHARS or not pattern.fullmatch(text)):
+            self.warn(name, f"{text[:MAX_VALUE_CHARS]!r} is not a valid {what}")
             return default
         return text or default
 
-    def file(self, name: str, kind: str) -> str:
+    def get_secret_file(self, name: str, kind: str) -> str:
         """Return the file for the Secret that the annotation names as `secret` or `namespace/secret`.
 
         Reject the annotation and return "" if the Secret is missing, unusable or in another namespace.
         """
-        space, _, secret = self.text(name).rpartition("/")
+        space, _, secret = self.get_str(name).rpartition("/")
         if space not in ("", self.namespace):
-            self.refuse(name, f"secret {space}/{secret} is in another namespace")
+            self.reject(name, f"secret {space}/{secret} is in another namespace")
             return ""
-        path = self.optional_file(name, kind)
+        path = self.get_optional_secret_file(name, kind)
         if not path:
-            self.refuse(name, f"secret {secret!r} is missing or cannot be used")
+            self.reject(name, f"secret {secret!r} is missing or cannot be used")
         return path
 
-    def optional_file(self, name: str, kind: str) -> str:
+    def get_optional_secret_file(self, name: str, kind: str) -> str:
         """Return the file for the Secret that the annotation names, or "" if there is none, without rejecting it."""
-        space, _, secret = self.text(name).rpartition("/")
+        space, _, secret = self.get_str(name).rpartition("/")
         return (
             self._files(SecretFile(kind, self.namespace, secret)) if secret and space in ("", self.namespace) else ""
         )

@@ -11,14 +11,14 @@ from collections.abc import Mapping
 from typing import Final
 
 
-class Support(enum.Enum):
-    DONE = "supported"
+class SupportLevel(enum.Enum):
+    SUPPORTED = "supported"
     IGNORED = "ignored, with an event"
-    REFUSED = "the Ingress returns 503"
-    HOST_REFUSED = "its hosts return 503"
+    REJECTED = "the Ingress returns 503"
+    HOST_REJECTED = "its hosts return 503"
 
 
-_DONE: Final = """
+_SUPPORTED: Final = """
 affinity affinity-mode allowlist-source-range app-root auth-always-set-cookie auth-method auth-realm
 auth-request-redirect auth-response-headers auth-secret auth-secret-type auth-signin auth-signin-redirect-param
 auth-tls-error-page auth-tls-match-cn auth-tls-pass-certificate-to-upstream auth-tls-secret auth-tls-verify-client
@@ -46,13 +46,13 @@ mirror-host mirror-request-body mirror-target opentelemetry-operation-name opent
 service-upstream session-cookie-conditional-samesite-none ssl-ciphers ssl-prefer-server-ciphers
 upstream-hash-by-subset upstream-hash-by-subset-size
 """
-_REFUSED: Final = """
+_REJECTED: Final = """
 auth-proxy-set-headers auth-snippet canary configuration-snippet enable-global-auth enable-modsecurity
 enable-owasp-core-rules modsecurity-snippet modsecurity-transaction-id ssl-passthrough stream-snippet
 """
-SUPPORT: Final[Mapping[str, Support]] = {
-    **dict.fromkeys(_DONE.split(), Support.DONE),
-    **dict.fromkeys(_IGNORED.split(), Support.IGNORED),
-    **dict.fromkeys(_REFUSED.split(), Support.REFUSED),
-    "server-snippet": Support.HOST_REFUSED,
+SUPPORT_BY_ANNOTATION: Final[Mapping[str, SupportLevel]] = {
+    **dict.fromkeys(_SUPPORTED.split(), SupportLevel.SUPPORTED),
+    **dict.fromkeys(_IGNORED.split(), SupportLevel.IGNORED),
+    **dict.fromkeys(_REJECTED.split(), SupportLevel.REJECTED),
+    "server-snippet": SupportLevel.HOST_REJECTED,
 }

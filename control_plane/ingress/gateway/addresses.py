@@ -14,7 +14,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-class Ranges:
+class AddressPool:
     """The CIDRs that Gateway addresses come from. The constructor raises ValueError for an invalid CIDR."""
 
     def __init__(self, texts: Sequence[str]) -> None:
@@ -24,10 +24,10 @@ class Ranges:
     def __str__(self) -> str:
         return ", ".join(map(str, self._networks))
 
-    def addresses(self, slot: int) -> list[str]:
+    def addresses_of_slot(self, slot: int) -> list[str]:
         return [str(network[slot]) for network in self._networks]
 
-    def slot(self, text: str) -> int:
+    def slot_of_address(self, text: str) -> int:
         """Return the slot of an IP address, or 0 if it is not a valid Gateway address."""
         try:
             address = ipaddress.ip_address(text)
@@ -37,7 +37,7 @@ class Ranges:
         return next((offset for offset in offsets if offset in self.slots), 0)
 
 
-def assign(gateways: Sequence[JsonObject], ranges: Ranges) -> dict[str, int | Problem]:
+def assign_address_slots(gateways: Sequence[JsonObject], ranges: AddressPool) -> dict[str, int | Problem]:
     """Return each Gateway's slot, or the reason it has none, by key. `gateways` must be sorted oldest first.
 
     A Gateway keeps the slot that it has. Then those that request a specific address are served, and then the rest.
@@ -45,15 +45,21 @@ def assign(gateways: Sequence[JsonObject], ranges: Ranges) -> dict[str, int | Pr
     found: dict[str, int | Problem] = {}
     holders: dict[int, str] = {}
     for gateway in gateways:
-        held = next((ranges.slot(each["value"]) for each in meta.status(gateway).get("addresses") or ()), 0)
-        if held and held not in holders and all(ranges.slot(each) == held for each in _asked(gateway)):
+        held = next(
+            (ranges.slot_of_address(each["value"]) for each in meta.status(gateway).get("addresses") or ()), 0
+        )
+        if (
+            held
+            and held not in holders
+            and all(ranges.slot_of_address(each) == held for each in _requested_addresses(gateway))
+        ):
             holders[held], found[meta.key(gateway)] = meta.key(gateway), held
     free = (slot for slot in ranges.slots if slot not in holders)
-    for gateway in sorted(gateways, key=lambda each: not _asked(each)):
+    for gateway in sorted(gateways, key=lambda each: not _requested_addresses(each)):
         if meta.key(gateway) in found:
             continue
-        if _asked(gateway):
-            slot = _certain(_asked(gateway), ranges, holders)
+        if _requested_addresses(gateway):
+            slot = _requested_slot(_requested_addresses(gateway), ranges, holders)
         else:
             slot = next(free, 0) or Problem(
                 "AddressNotAssigned", f"all addresses of {ranges} are in use by other Gateways"
@@ -64,17 +70,17 @@ def assign(gateways: Sequence[JsonObject], ranges: Ranges) -> dict[str, int | Pr
     return found
 
 
-def _asked(gateway: JsonObject) -> list[str]:
+def _requested_addresses(gateway: JsonObject) -> list[str]:
     return [each["value"] for each in meta.spec(gateway).get("addresses") or () if each.get("value")]
 
 
-def _certain(asked: Sequence[str], ranges: Ranges, holders: dict[int, str]) -> int | Problem:
-    slot = ranges.slot(asked[0])
-    for address in asked:
-        if not ranges.slot(address):
+def _requested_slot(requested: Sequence[str], ranges: AddressPool, holders: dict[int, str]) -> int | Problem:
+    slot = ranges.slot_of_address(requested[0])
+    for address in requested:
+        if not ranges.slot_of_address(address):
             return Problem("AddressNotUsable", f"{address} is not among the addresses for Gateways, {ranges}")
-        if ranges.slot(address) != slot:
-            return Problem("AddressNotUsable", f"a Gateway cannot have both {asked[0]} and {address}")
+        if ranges.slot_of_address(address) != slot:
+            return Problem("AddressNotUsable", f"a Gateway cannot have both {requested[0]} and {address}")
     if slot in holders:
-        return Problem("AddressNotUsable", f"Gateway {holders[slot]} already uses {asked[0]}")
+        return Problem("AddressNotUsable", f"Gateway {holders[slot]} already uses {requested[0]}")
     return slot

@@ -8,7 +8,7 @@ from typing import Final
 from argosy.control_plane.ingress.backends import ready_addresses
 from argosy.control_plane.ingress.gateway import references
 from argosy.control_plane.ingress.gateway.problems import Problem, ProblemError
-from argosy.control_plane.ingress.gateway.references import Objects
+from argosy.control_plane.ingress.gateway.references import ClusterView
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -18,12 +18,12 @@ _TLS_ONLY: Final = ("kubernetes.io/wss", "https", "wss")
 
 
 @dataclass
-class TlsPolicy:
+class BackendTlsPolicy:
     obj: JsonObject
-    authority: str = ""
+    ca_path: str = ""
     """The path of the PEM file with the trusted CA certificates."""
-    refused: Problem | None = None
-    unresolved: Problem | None = None
+    rejection: Problem | None = None
+    unresolved_ref: Problem | None = None
     gateways: dict[str, JsonObject] = field(default_factory=dict)
     """The Gateways that have a route to the policy's target, by key."""
 
@@ -39,28 +39,30 @@ class Backend:
     addresses: tuple[str, ...]
     """The `IP:PORT` of each ready endpoint."""
     http2: bool = False
-    tls: TlsPolicy | None = None
+    tls: BackendTlsPolicy | None = None
 
 
-class Backends:
+class BackendResolver:
     """Resolves the backends for the routes of one plan."""
 
-    def __init__(self, objects: Objects, system_authority: str) -> None:
-        """Load the BackendTLSPolicies. `system_authority` is the machine's CA bundle file, or "" if it has none."""
+    def __init__(self, objects: ClusterView, system_ca_path: str) -> None:
+        """Load the BackendTLSPolicies. `system_ca_path` is the machine's CA bundle file, or "" if it has none."""
         self._objects = objects
-        self._system_authority = system_authority
-        self.policies: list[TlsPolicy] = []
-        self._by_target: dict[tuple[str, str], list[TlsPolicy]] = {}
+        self._system_authority = system_ca_path
+        self.policies: list[BackendTlsPolicy] = []
+        self._by_target: dict[tuple[str, str], list[BackendTlsPolicy]] = {}
         """The policies by Service and port name ("" for all ports). The first in each list takes effect."""
-        for obj in sorted(objects.all("BackendTLSPolicy"), key=references.age):
+        for obj in sorted(objects.list_objects("BackendTLSPolicy"), key=references.age_sort_key):
             self._add_policy(obj)
 
-    def find(self, route: JsonObject, reference: JsonObject, met: list[TlsPolicy]) -> Backend:
-        """Resolve a backendRef and append the policies that target it to `met`.
+    def resolve(self, route: JsonObject, reference: JsonObject, policies_seen: list[BackendTlsPolicy]) -> Backend:
+        """Resolve a backendRef and append the policies that target it to `policies_seen`.
 
         Raises ProblemError if the reference is invalid, not permitted or not supported.
         """
-        service = references.follow(self._objects, route, reference, ("Service",), ("InvalidKind", "BackendNotFound"))
+        service = references.resolve_reference(
+            self._objects, route, reference, ("Service",), ("InvalidKind", "BackendNotFound")
+        )
         key, protocol = meta.key(service), "UDP" if route["kind"] == "UDPRoute" else "TCP"
         if meta.spec(service).get("type") == "ExternalName":
             raise ProblemError("InvalidKind", f"Service {key} is of type ExternalName, which is not supported")
@@ -70,18 +72,18 @@ class Backends:
             raise ProblemError("BackendNotFound", f"Service {key} has no {protocol} port {reference['port']}")
         port_name, speaks = str(port.get("name") or ""), str(port.get("appProtocol") or "").lower()
         name = f"{meta.namespace(service)}_{meta.name(service)}_{port['port']}"
-        addresses = ready_addresses(service, self._objects.slices(key), port_name, protocol)
+        addresses = ready_addresses(service, self._objects.get_endpoint_slices(key), port_name, protocol)
         if route["kind"] in ("TCPRoute", "UDPRoute"):
             return Backend(f"{name}_{protocol.lower()}", addresses)
         policies = [each for part in dict.fromkeys((port_name, "")) for each in self._by_target.get((key, part), ())]
-        met += policies
+        policies_seen += policies
         if speaks in _TLS_ONLY and not policies and route["kind"] != "TLSRoute":
-            said = f"port {port['port']} of Service {key} has appProtocol {speaks}, and needs a BackendTLSPolicy"
-            raise ProblemError("UnsupportedProtocol", said)
+            message = f"port {port['port']} of Service {key} has appProtocol {speaks}, and needs a BackendTLSPolicy"
+            raise ProblemError("UnsupportedProtocol", message)
         return Backend(name, addresses, route["kind"] == "GRPCRoute" or speaks in _HTTP2, next(iter(policies), None))
 
     def _add_policy(self, obj: JsonObject) -> None:
-        policy = TlsPolicy(obj)
+        policy = BackendTlsPolicy(obj)
         self.policies.append(policy)
         self._read_trust(policy)
         for target in meta.spec(obj)["targetRefs"]:
@@ -90,27 +92,29 @@ class Backends:
             place = f"{meta.namespace(obj)}/{target['name']}", str(target.get("sectionName") or "")
             rivals = self._by_target.setdefault(place, [])
             if rivals:
-                said = f"the older {references.shown(rivals[0].obj)} also targets Service {target['name']}"
-                policy.refused = policy.refused or Problem("Conflicted", said)
+                message = (
+                    f"the older {references.format_object_name(rivals[0].obj)} also targets Service {target['name']}"
+                )
+                policy.rejection = policy.rejection or Problem("Conflicted", message)
             rivals.append(policy)
 
-    def _read_trust(self, policy: TlsPolicy) -> None:
+    def _read_trust(self, policy: BackendTlsPolicy) -> None:
         """Set the policy's CA file. A policy with invalid or unsupported settings is refused and trusts no CA."""
         spec = meta.spec(policy.obj)
         validation = spec["validation"]
         known = validation.get("wellKnownCACertificates")
-        path, errors = references.authorities(
+        path, errors = references.resolve_ca_bundle(
             self._objects, policy.obj, validation.get("caCertificateRefs") or (), "InvalidKind"
         )
-        policy.unresolved = errors[0].problem if errors else None
+        policy.unresolved_ref = errors[0].problem if errors else None
         if validation.get("subjectAltNames"):
-            said = "subjectAltNames are not supported: nginx looks for `hostname` in the pods' certificates"
-            policy.refused = Problem("Invalid", said)
+            message = "subjectAltNames are not supported: nginx looks for `hostname` in the pods' certificates"
+            policy.rejection = Problem("Invalid", message)
         elif spec.get("options"):
-            policy.refused = Problem("Invalid", f"options are not supported: {', '.join(spec['options'])}")
+            policy.rejection = Problem("Invalid", f"options are not supported: {', '.join(spec['options'])}")
         elif known and (known != "System" or not self._system_authority):
-            policy.refused = Problem("Invalid", f"this machine has no wellKnownCACertificates {known}")
+            policy.rejection = Problem("Invalid", f"this machine has no wellKnownCACertificates {known}")
         elif not known and not path:
-            policy.refused = Problem("NoValidCACertificate", "none of its caCertificateRefs can be used")
+            policy.rejection = Problem("NoValidCACertificate", "none of its caCertificateRefs can be used")
         else:
-            policy.authority = path or self._system_authority
+            policy.ca_path = path or self._system_authority

@@ -10,98 +10,102 @@ from urllib.parse import unquote
 
 from argosy.control_plane.ingress.gateway.backends import Backend
 from argosy.control_plane.ingress.gateway.matches import header_variable
-from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, ProblemError
-from argosy.control_plane.ingress.nginx_text import MAX_WORD_BYTES, literal, quote
+from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, ProblemError
+from argosy.control_plane.ingress.nginx_text import MAX_TOKEN_BYTES, escape_dollars, quote
 from argosy.objects.types import JsonObject
 
 _TOKEN: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,200}")
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 _FRAMING: Final = ("connection", "content-length", "transfer-encoding", "upgrade")
-_OWN_IN_ANSWERS: Final = (*_FRAMING, "date", "server")
+_RESERVED_RESPONSE_HEADERS: Final = (*_FRAMING, "date", "server")
 """The response headers that nginx sets itself, which filters therefore cannot change."""
 
 
-class Header(NamedTuple):
+class HeaderChange(NamedTuple):
     name: str
-    keeps: bool
+    keeps_existing: bool
     """Whether the header's existing values are kept, ahead of `values`."""
     values: tuple[str, ...]
 
 
-class Mirror(NamedTuple):
+class RequestMirror(NamedTuple):
     backend: Backend
-    share: float
+    fraction: float
     """The fraction of requests to mirror, up to 1."""
 
 
 @dataclass
-class Filters:
-    request: dict[str, Header] = field(default_factory=dict)
-    response: dict[str, Header] = field(default_factory=dict)
+class RouteFilters:
+    request_headers: dict[str, HeaderChange] = field(default_factory=dict)
+    response_headers: dict[str, HeaderChange] = field(default_factory=dict)
     """The header changes. Both dicts are keyed by lowercase header name."""
     redirect: JsonObject | None = None
-    path: JsonObject | None = None
+    path_rewrite: JsonObject | None = None
     """The path modifier of a URLRewrite filter."""
     cors: JsonObject | None = None
-    mirrors: list[Mirror] = field(default_factory=list)
-    extension: str = ""
+    mirrors: list[RequestMirror] = field(default_factory=list)
+    unsupported_extension: str = ""
     """The name of an unsupported ExtensionRef filter. Its requests must fail rather than pass unfiltered."""
 
     @property
     def replaces_prefix(self) -> bool:
-        return any(each and "replacePrefixMatch" in each for each in (self.path, (self.redirect or {}).get("path")))
+        return any(
+            each and "replacePrefixMatch" in each for each in (self.path_rewrite, (self.redirect or {}).get("path"))
+        )
 
 
-def read(filters: Sequence[JsonObject], mirrored: Callable[[JsonObject], Backend | None]) -> Filters:
+def parse_filters(
+    filters: Sequence[JsonObject], resolve_mirror: Callable[[JsonObject], Backend | None]
+) -> RouteFilters:
     """Combine the filters in order. Raises ProblemError if one is not supported.
 
-    `mirrored` resolves a mirror's backend, or reports the problem itself and returns None.
+    `resolve_mirror` resolves a mirror's backend, or reports the problem itself and returns None.
     """
-    found = Filters()
+    found = RouteFilters()
     for each in filters:
         match each["type"]:
             case "RequestHeaderModifier":
-                _modify(found.request, each["requestHeaderModifier"], _FRAMING)
+                _modify(found.request_headers, each["requestHeaderModifier"], _FRAMING)
             case "ResponseHeaderModifier":
-                _modify(found.response, each["responseHeaderModifier"], _OWN_IN_ANSWERS)
+                _modify(found.response_headers, each["responseHeaderModifier"], _RESERVED_RESPONSE_HEADERS)
             case "RequestRedirect":
                 found.redirect = each["requestRedirect"]
                 _check_path(each["requestRedirect"].get("path"))
             case "URLRewrite":
-                found.path = _check_path(each["urlRewrite"].get("path")) or found.path
+                found.path_rewrite = _check_path(each["urlRewrite"].get("path")) or found.path_rewrite
                 if hostname := each["urlRewrite"].get("hostname"):
-                    found.request["host"] = Header("Host", False, (hostname,))
+                    found.request_headers["host"] = HeaderChange("Host", False, (hostname,))
             case "CORS":
                 found.cors = each["cors"]
             case "RequestMirror":
-                found.mirrors += _mirror(each["requestMirror"], mirrored)
+                found.mirrors += _mirror(each["requestMirror"], resolve_mirror)
             case "ExtensionRef":
-                found.extension = "{kind}.{group} {name}".format(**each["extensionRef"])
+                found.unsupported_extension = "{kind}.{group} {name}".format(**each["extensionRef"])
             case other:
-                raise ProblemError(UNSUPPORTED, f"filters of type {other} are not supported")
-    for header in found.request.values():
-        if header.keeps:
+                raise ProblemError(UNSUPPORTED_VALUE_REASON, f"filters of type {other} are not supported")
+    for header in found.request_headers.values():
+        if header.keeps_existing:
             header_variable(header.name)
     return found
 
 
-def _modify(headers: dict[str, Header], modifier: JsonObject, fixed: Sequence[str]) -> None:
+def _modify(headers: dict[str, HeaderChange], modifier: JsonObject, fixed: Sequence[str]) -> None:
     """Apply a header modifier to `headers`. Raises ProblemError for a reserved name or an invalid name or value."""
     changes = [
-        *(Header(name, False, ()) for name in modifier.get("remove") or ()),
-        *(Header(each["name"], False, (each["value"],)) for each in modifier.get("set") or ()),
-        *(Header(each["name"], True, (each["value"],)) for each in modifier.get("add") or ()),
+        *(HeaderChange(name, False, ()) for name in modifier.get("remove") or ()),
+        *(HeaderChange(each["name"], False, (each["value"],)) for each in modifier.get("set") or ()),
+        *(HeaderChange(each["name"], True, (each["value"],)) for each in modifier.get("add") or ()),
     ]
     for change in changes:
         name = change.name.lower()
         if name in fixed or not _TOKEN.fullmatch(name):
-            raise ProblemError(UNSUPPORTED, f"header {change.name!r} cannot be changed")
-        before = headers.get(name) if change.keeps else None
+            raise ProblemError(UNSUPPORTED_VALUE_REASON, f"header {change.name!r} cannot be changed")
+        before = headers.get(name) if change.keeps_existing else None
         headers[name] = before._replace(values=before.values + change.values) if before else change
         _check_text(f"the value of header {change.name!r}", ",".join(headers[name].values))
 
 
-def new_path(path: JsonObject) -> str:
+def get_replacement_path(path: JsonObject) -> str:
     """Return the replacement path of an HTTPPathModifier of either type."""
     return str(path.get("replaceFullPath") or path.get("replacePrefixMatch") or "/")
 
@@ -109,10 +113,12 @@ def new_path(path: JsonObject) -> str:
 def _check_path(path: JsonObject | None) -> JsonObject | None:
     """Validate an HTTPPathModifier and return it. Raises ProblemError if nginx cannot use its path."""
     if path:
-        text = new_path(path)
+        text = get_replacement_path(path)
         decoded = unquote(text)
         if not text.startswith("/") or "\ufffd" in decoded:
-            raise ProblemError(UNSUPPORTED, f"the new path {text!r} must begin with a slash, and be UTF-8")
+            raise ProblemError(
+                UNSUPPORTED_VALUE_REASON, f"the new path {text!r} must begin with a slash, and be UTF-8"
+            )
         _check_text(f"the new path {text!r}", decoded)
     return path
 
@@ -120,16 +126,16 @@ def _check_path(path: JsonObject | None) -> JsonObject | None:
 def _check_text(what: str, text: str) -> None:
     """Validate text for nginx's configuration. Raises ProblemError if it has control characters or is too long."""
     if _CONTROL.search(text):
-        raise ProblemError(UNSUPPORTED, f"{what} has a line break or another control character")
-    if len(quote(literal(text)).encode()) > MAX_WORD_BYTES:
-        raise ProblemError(UNSUPPORTED, f"{what} is too long for nginx")
+        raise ProblemError(UNSUPPORTED_VALUE_REASON, f"{what} has a line break or another control character")
+    if len(quote(escape_dollars(text)).encode()) > MAX_TOKEN_BYTES:
+        raise ProblemError(UNSUPPORTED_VALUE_REASON, f"{what} is too long for nginx")
 
 
-def _mirror(mirror: JsonObject, mirrored: Callable[[JsonObject], Backend | None]) -> list[Mirror]:
+def _mirror(mirror: JsonObject, resolve_mirror: Callable[[JsonObject], Backend | None]) -> list[RequestMirror]:
     """Return the filter's mirror, if it has any effect. Raises ProblemError for a gRPC or HTTP/2 backend."""
-    backend = mirrored(mirror["backendRef"])
+    backend = resolve_mirror(mirror["backendRef"])
     if backend and backend.http2:
-        raise ProblemError(UNSUPPORTED, "RequestMirror is not supported for gRPC and HTTP/2 backends")
+        raise ProblemError(UNSUPPORTED_VALUE_REASON, "RequestMirror is not supported for gRPC and HTTP/2 backends")
     fraction = mirror.get("fraction") or {"numerator": mirror.get("percent", 100), "denominator": 100}
     share = fraction["numerator"] / fraction["denominator"]
-    return [Mirror(backend, share)] if backend and share else []
+    return [RequestMirror(backend, share)] if backend and share else []

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 
-def covering(name: str) -> Iterator[str]:
+def iter_covering_hostnames(name: str) -> Iterator[str]:
     """Yield the names that match everything `name` matches, most specific first: itself, wildcards, then ""."""
     if name:
         yield name
@@ -14,8 +14,8 @@ def covering(name: str) -> Iterator[str]:
     yield ""
 
 
-def in_common(listener: str, route: Sequence[str]) -> list[str]:
+def intersect_hostnames(listener: str, route: Sequence[str]) -> list[str]:
     """Return the intersection of the listener's and the route's hostnames. A route with none gets the listener's."""
-    wider = set(covering(listener))
+    wider = set(iter_covering_hostnames(listener))
     narrowed = [listener if name in wider else name for name in route or ("",)]
-    return [name for name in dict.fromkeys(narrowed) if listener in covering(name)]
+    return [name for name in dict.fromkeys(narrowed) if listener in iter_covering_hostnames(name)]

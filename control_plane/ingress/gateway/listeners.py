@@ -8,13 +8,13 @@ from typing import Final
 
 from argosy.control_plane.ingress.gateway import references
 from argosy.control_plane.ingress.gateway.names import GROUP
-from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, Problem, ProblemError
-from argosy.control_plane.ingress.gateway.references import Objects
+from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, Problem, ProblemError
+from argosy.control_plane.ingress.gateway.references import ClusterView
 from argosy.control_plane.ingress.gateway.routes import Route
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-KINDS: Final = {
+ROUTE_KINDS_BY_PROTOCOL: Final = {
     "HTTP": ("HTTPRoute", "GRPCRoute"),
     "HTTPS": ("HTTPRoute", "GRPCRoute"),
     "TLS": ("TLSRoute",),
@@ -22,8 +22,8 @@ KINDS: Final = {
     "UDP": ("UDPRoute",),
 }
 """The route kinds that a listener accepts, by protocol."""
-STREAMS: Final = ("TLS", "TCP", "UDP")
-INSECURE: Final = "AllowInsecureFallback"
+STREAM_PROTOCOLS: Final = ("TLS", "TCP", "UDP")
+INSECURE_FALLBACK_MODE: Final = "AllowInsecureFallback"
 
 
 @dataclass
@@ -31,15 +31,15 @@ class Listener:
     owner: JsonObject
     """The Gateway or ListenerSet that defines the listener."""
     spec: JsonObject
-    kinds: list[str] = field(default_factory=list)
-    refused: Problem | None = None
-    unresolved: Problem | None = None
+    route_kinds: list[str] = field(default_factory=list)
+    rejection: Problem | None = None
+    unresolved_ref: Problem | None = None
     conflict: Problem | None = None
-    certificate: str = ""
+    certificate_path: str = ""
     """The path of the PEM file with the certificate and key."""
-    client_authority: str = ""
+    client_ca_path: str = ""
     """The path of the PEM file with the CAs for client certificates. If empty, clients are not verified."""
-    any_client: bool = False
+    allows_unverified_clients: bool = False
     """Whether clients are asked for a certificate but also admitted with an untrusted one or none."""
     routes: dict[str, tuple[Route, list[str]]] = field(default_factory=dict)
     """The attached routes by UID, oldest first, each with the hostnames that it has on this listener."""
@@ -53,7 +53,7 @@ class Listener:
         return str(self.spec["protocol"])
 
     @property
-    def socket(self) -> tuple[int, bool]:
+    def socket_key(self) -> tuple[int, bool]:
         """The pair (port, is UDP). Listeners with the same value share a socket."""
         return self.port, self.protocol == "UDP"
 
@@ -62,30 +62,35 @@ class Listener:
         return str(self.spec.get("hostname") or "")
 
     @property
-    def terminates(self) -> bool:
+    def terminates_tls(self) -> bool:
         return self.protocol == "HTTPS" or (self.spec.get("tls") or {}).get("mode") == "Terminate"
 
     @property
-    def unserved(self) -> Problem | None:
+    def not_served_reason(self) -> Problem | None:
         """The reason why the listener is not served, or None if it is."""
-        if self.terminates and not self.certificate and self.unresolved:
-            return Problem("Invalid", self.unresolved.message)
-        return self.conflict or (self.refused and Problem("Invalid", self.refused.message))
+        if self.terminates_tls and not self.certificate_path and self.unresolved_ref:
+            return Problem("Invalid", self.unresolved_ref.message)
+        return self.conflict or (self.rejection and Problem("Invalid", self.rejection.message))
 
 
-def read(objects: Objects, gateway: JsonObject, owner: JsonObject, *, streams: bool) -> list[Listener]:
-    """Parse the listeners of `owner`. `streams` says whether nginx has its stream module."""
+def parse_listeners(
+    objects: ClusterView, gateway: JsonObject, owner: JsonObject, *, has_stream_module: bool
+) -> list[Listener]:
+    """Parse the listeners of `owner`. `has_stream_module` says whether nginx has its stream module."""
     found = [Listener(owner, spec) for spec in meta.spec(owner)["listeners"]]
     for listener in found:
-        if listener.protocol not in KINDS:
-            said = f"protocol {listener.protocol} is not supported; supported protocols: {', '.join(KINDS)}"
-            listener.refused = Problem("UnsupportedProtocol", said)
+        if listener.protocol not in ROUTE_KINDS_BY_PROTOCOL:
+            message = (
+                f"protocol {listener.protocol} is not supported; supported protocols: "
+                f"{', '.join(ROUTE_KINDS_BY_PROTOCOL)}"
+            )
+            listener.rejection = Problem("UnsupportedProtocol", message)
             continue
-        if listener.protocol in STREAMS and not streams:
-            said = f"protocol {listener.protocol} needs nginx's stream module, which `argosy setup` installs"
-            listener.refused = Problem("UnsupportedProtocol", said)
+        if listener.protocol in STREAM_PROTOCOLS and not has_stream_module:
+            message = f"protocol {listener.protocol} needs nginx's stream module, which `argosy setup` installs"
+            listener.rejection = Problem("UnsupportedProtocol", message)
         _read_kinds(listener)
-        if listener.terminates:
+        if listener.terminates_tls:
             _read_certificate(objects, listener)
         if listener.protocol == "HTTPS":
             _read_clients(objects, gateway, listener)
@@ -93,50 +98,58 @@ def read(objects: Objects, gateway: JsonObject, owner: JsonObject, *, streams: b
 
 
 def _read_kinds(listener: Listener) -> None:
-    possible = KINDS[listener.protocol]
-    asked = listener.spec["allowedRoutes"].get("kinds") or [{"group": GROUP, "kind": kind} for kind in possible]
-    for each in asked:
+    possible = ROUTE_KINDS_BY_PROTOCOL[listener.protocol]
+    requested = listener.spec["allowedRoutes"].get("kinds") or [{"group": GROUP, "kind": kind} for kind in possible]
+    for each in requested:
         if each["group"] != GROUP or each["kind"] not in possible:
-            said = f"protocol {listener.protocol} takes {' and '.join(possible)}, not {each['kind']}.{each['group']}"
-            listener.unresolved = Problem("InvalidRouteKinds", said)
-        elif each["kind"] not in listener.kinds:
-            listener.kinds.append(each["kind"])
+            message = (
+                f"protocol {listener.protocol} takes {' and '.join(possible)}, not {each['kind']}.{each['group']}"
+            )
+            listener.unresolved_ref = Problem("InvalidRouteKinds", message)
+        elif each["kind"] not in listener.route_kinds:
+            listener.route_kinds.append(each["kind"])
 
 
-def _read_certificate(objects: Objects, listener: Listener) -> None:
+def _read_certificate(objects: ClusterView, listener: Listener) -> None:
     tls = listener.spec.get("tls") or {}
     named = tls.get("certificateRefs") or ()
     if tls.get("options"):
-        listener.refused = Problem(UNSUPPORTED, f"tls.options are not supported: {', '.join(tls['options'])}")
+        listener.rejection = Problem(
+            UNSUPPORTED_VALUE_REASON, f"tls.options are not supported: {', '.join(tls['options'])}"
+        )
     elif len(named) != 1:
-        said = f"tls.certificateRefs has {len(named)} entries but must have one: use one listener per certificate"
-        listener.refused = Problem(UNSUPPORTED, said)
+        message = f"tls.certificateRefs has {len(named)} entries but must have one: use one listener per certificate"
+        listener.rejection = Problem(UNSUPPORTED_VALUE_REASON, message)
     try:
-        paths = [references.certificate(objects, listener.owner, each, "InvalidCertificateRef") for each in named]
+        paths = [
+            references.resolve_certificate(objects, listener.owner, each, "InvalidCertificateRef") for each in named
+        ]
     except ProblemError as error:
-        listener.unresolved = error.problem
+        listener.unresolved_ref = error.problem
     else:
-        listener.certificate = next(iter(paths), "")
+        listener.certificate_path = next(iter(paths), "")
 
 
-def client_checks(gateway: JsonObject) -> dict[int, JsonObject]:
+def client_validation_by_port(gateway: JsonObject) -> dict[int, JsonObject]:
     """Return the client certificate `validation` settings by port. Port 0 holds the default."""
     frontend = (meta.spec(gateway).get("tls") or {}).get("frontend") or {}
     by_port = {0: frontend.get("default") or {}, **{one["port"]: one["tls"] for one in frontend.get("perPort") or ()}}
     return {port: tls.get("validation") or {} for port, tls in by_port.items()}
 
 
-def _read_clients(objects: Objects, gateway: JsonObject, listener: Listener) -> None:
-    checks = client_checks(gateway)
+def _read_clients(objects: ClusterView, gateway: JsonObject, listener: Listener) -> None:
+    checks = client_validation_by_port(gateway)
     check = checks.get(listener.port, checks[0])
     if not check:
         return
-    path, errors = references.authorities(objects, gateway, check["caCertificateRefs"], "InvalidCACertificateKind")
-    listener.client_authority, listener.any_client = path, check.get("mode") == INSECURE
+    path, errors = references.resolve_ca_bundle(
+        objects, gateway, check["caCertificateRefs"], "InvalidCACertificateKind"
+    )
+    listener.client_ca_path, listener.allows_unverified_clients = path, check.get("mode") == INSECURE_FALLBACK_MODE
     if errors:
-        listener.unresolved = listener.unresolved or errors[0].problem
+        listener.unresolved_ref = listener.unresolved_ref or errors[0].problem
     if not path:
-        listener.refused = Problem("NoValidCACertificate", "there is no usable CA to verify client certificates")
+        listener.rejection = Problem("NoValidCACertificate", "there is no usable CA to verify client certificates")
 
 
 def mark_conflicts(own: Sequence[Listener], earlier: Sequence[Listener]) -> None:
@@ -147,18 +160,18 @@ def mark_conflicts(own: Sequence[Listener], earlier: Sequence[Listener]) -> None
     for others in (earlier, own):
         rivals: dict[tuple[int, bool], list[Listener]] = {}
         for other in others:
-            if other.protocol in KINDS and not other.conflict:
-                rivals.setdefault(other.socket, []).append(other)
+            if other.protocol in ROUTE_KINDS_BY_PROTOCOL and not other.conflict:
+                rivals.setdefault(other.socket_key, []).append(other)
         for listener in own:
-            if listener.protocol in KINDS and not listener.conflict:
-                found = (_conflict(listener, other) for other in rivals.get(listener.socket, ()))
+            if listener.protocol in ROUTE_KINDS_BY_PROTOCOL and not listener.conflict:
+                found = (_conflict(listener, other) for other in rivals.get(listener.socket_key, ()))
                 listener.conflict = next(filter(None, found), None)
 
 
 def _conflict(listener: Listener, other: Listener) -> Problem | None:
     if other is listener or (other.protocol == listener.protocol and other.hostname != listener.hostname):
         return None
-    whose = f"listener {other.spec['name']} of {references.shown(other.owner)} has port {other.port}"
+    prefix = f"listener {other.spec['name']} of {references.format_object_name(other.owner)} has port {other.port}"
     if other.protocol != listener.protocol:
-        return Problem("ProtocolConflict", f"{whose} for {other.protocol}")
-    return Problem("HostnameConflict", f"{whose} for the same hosts")
+        return Problem("ProtocolConflict", f"{prefix} for {other.protocol}")
+    return Problem("HostnameConflict", f"{prefix} for the same hosts")

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 from urllib.parse import unquote_to_bytes
 
 from argosy.control_plane.ingress import path_expressions
-from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, ProblemError
-from argosy.control_plane.ingress.nginx_text import MAX_WORD_BYTES
+from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, ProblemError
+from argosy.control_plane.ingress.nginx_text import MAX_TOKEN_BYTES
 from argosy.objects.types import JsonObject
 
 _HEADER: Final = re.compile(r"[A-Za-z0-9-]+")
@@ -24,17 +24,17 @@ _GRPC_RANK: Final = -1
 """Ranks gRPC matches before a host's HTTPRoute matches. This is safe because they match only gRPC requests."""
 
 
-class Test(NamedTuple):
+class RegexTest(NamedTuple):
     variable: str
     """The nginx variable to test."""
     expression: str
-    parameter: str = ""
+    query_parameter: str = ""
     """A regular expression for a query parameter's name. If set, that parameter's first value is tested."""
 
 
 @dataclass(frozen=True)
-class Match:
-    tests: tuple[Test, ...]
+class RouteMatch:
+    tests: tuple[RegexTest, ...]
     """The tests, all of which must pass."""
     rank: tuple[int, ...]
     """The sort key. A lower rank takes precedence."""
@@ -42,57 +42,57 @@ class Match:
     """A regular expression for the path prefix, without a trailing slash. ReplacePrefixMatch replaces this part."""
 
 
-def of_http(match: JsonObject) -> Match:
+def translate_http_match(match: JsonObject) -> RouteMatch:
     """Translate an HTTPRouteMatch. Raises ProblemError if nginx cannot express it."""
     kind, path = match["path"]["type"], str(match["path"]["value"])
     prefix, tests = "", []
     if kind == "Exact":
-        tests.append(Test("$uri", _whole(_literal(unquote_to_bytes(path)))))
+        tests.append(RegexTest("$uri", _whole(_literal(unquote_to_bytes(path)))))
     elif kind == "RegularExpression":
-        tests.append(Test("$uri", _whole(_expression(path))))
+        tests.append(RegexTest("$uri", _whole(_expression(path))))
     elif path := path.rstrip("/"):
         prefix = _literal(unquote_to_bytes(path))
-        tests.append(Test("$uri", _fitting(rf"^{prefix}(?:/|\z)")))
+        tests.append(RegexTest("$uri", _check_length(rf"^{prefix}(?:/|\z)")))
     if "method" in match:
-        tests.append(Test("$request_method", _whole(match["method"])))
+        tests.append(RegexTest("$request_method", _whole(match["method"])))
     headers = list(_headers(match))
     parameters = match.get("queryParams") or ()
-    query = [Test("$args", _whole(_value(each, query=True)), _in_query(each["name"])) for each in parameters]
+    query = [RegexTest("$args", _whole(_value(each, query=True)), _in_query(each["name"])) for each in parameters]
     rank = (_PATH_RANKS[kind], -len(path), -("method" in match), -len(headers), -len(query))
-    return Match((*tests, *headers, *query), rank, prefix)
+    return RouteMatch((*tests, *headers, *query), rank, prefix)
 
 
-def of_grpc(match: JsonObject) -> Match:
+def translate_grpc_match(match: JsonObject) -> RouteMatch:
     """Translate a GRPCRouteMatch. Raises ProblemError if nginx cannot express it."""
     method = match.get("method") or {}
     names = [str(method.get(field) or "") for field in ("service", "method")]
-    tests = [Test("$content_type", "^application/grpc")]
+    tests = [RegexTest("$content_type", "^application/grpc")]
     if any(names):
         exact = method["type"] == "Exact"
         parts = [
             "[^/]+" if not name else _literal(name.lstrip(".").encode()) if exact else _part(name) for name in names
         ]
-        tests.append(Test("$uri", _whole("/" + "/".join(parts))))
+        tests.append(RegexTest("$uri", _whole("/" + "/".join(parts))))
     headers = list(_headers(match))
-    return Match((*tests, *headers), (_GRPC_RANK, -len(names[0]), -len(names[1]), -len(headers)))
+    return RouteMatch((*tests, *headers), (_GRPC_RANK, -len(names[0]), -len(names[1]), -len(headers)))
 
 
 def header_variable(name: str) -> str:
     """Return the nginx variable for a request header. Raises ProblemError for names that nginx drops."""
     if not _HEADER.fullmatch(name):
-        said = f"header {name!r}: nginx reads only headers whose names have letters, digits and dashes"
-        raise ProblemError(UNSUPPORTED, said)
+        message = f"header {name!r}: nginx reads only headers whose names have letters, digits and dashes"
+        raise ProblemError(UNSUPPORTED_VALUE_REASON, message)
     return "$http_" + name.lower().replace("-", "_")
 
 
-def _headers(match: JsonObject) -> Iterator[Test]:
+def _headers(match: JsonObject) -> Iterator[RegexTest]:
     """Yield the header tests. If several names differ only in case, only the first is used."""
     seen = set()
     for each in match.get("headers") or ():
         variable = header_variable(each["name"])
         if variable not in seen:
             seen.add(variable)
-            yield Test(variable, _whole(_value(each), present=True))
+            yield RegexTest(variable, _whole(_value(each), present=True))
 
 
 def _value(each: JsonObject, *, query: bool = False) -> str:
@@ -120,10 +120,10 @@ def _in_query(text: str) -> str:
 
 def _expression(text: str) -> str:
     """Return a user's regular expression as a group. Raises ProblemError if its syntax is not supported."""
-    if not path_expressions.is_valid(text.removeprefix(_ANY_CASE)):
-        limit = f"Perl and Python have in common, and at most {path_expressions.MAX_CHARS} ASCII characters"
+    if not path_expressions.is_safe_regex(text.removeprefix(_ANY_CASE)):
+        limit = f"Perl and Python have in common, and at most {path_expressions.MAX_REGEX_CHARS} ASCII characters"
         raise ProblemError(
-            UNSUPPORTED, f"{text!r} is not a supported regular expression: use only syntax that {limit}"
+            UNSUPPORTED_VALUE_REASON, f"{text!r} is not a supported regular expression: use only syntax that {limit}"
         )
     return f"(?:{text})"
 
@@ -138,11 +138,11 @@ def _part(text: str) -> str:
 
 def _whole(expression: str, *, present: bool = False) -> str:
     """Anchor the expression. With `present`, also reject "", which is nginx's value for a missing header."""
-    return _fitting(rf"^{'(?=.)' if present else ''}{expression}\z")
+    return _check_length(rf"^{'(?=.)' if present else ''}{expression}\z")
 
 
-def _fitting(expression: str) -> str:
+def _check_length(expression: str) -> str:
     """Return the expression unchanged. Raises ProblemError if it is too long for nginx."""
-    if len(expression) + expression.count("\\") > MAX_WORD_BYTES:
-        raise ProblemError(UNSUPPORTED, "a match value is too long for nginx")
+    if len(expression) + expression.count("\\") > MAX_TOKEN_BYTES:
+        raise ProblemError(UNSUPPORTED_VALUE_REASON, "a match value is too long for nginx")
     return expression

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-UNSUPPORTED: Final = "UnsupportedValue"
+UNSUPPORTED_VALUE_REASON: Final = "UnsupportedValue"
 
 
 class Problem(NamedTuple):

@@ -7,15 +7,15 @@ from typing import Final, NamedTuple
 
 from argosy.control_plane.ingress.gateway import listeners
 from argosy.control_plane.ingress.gateway.listeners import Listener
-from argosy.control_plane.ingress.gateway.names import CONTROLLER, GROUP
-from argosy.control_plane.ingress.gateway.plan import Gateway, ListenerSet, Machine, Plan
-from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, Problem
+from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME, GROUP
+from argosy.control_plane.ingress.gateway.plan import DataPlaneInfo, Gateway, GatewayPlan, ListenerSet
+from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, Problem
 from argosy.control_plane.ingress.gateway.routes import Route
 from argosy.control_plane.ingress.ingress_class import FIELD_MANAGER
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-FEATURES: Final = (
+SUPPORTED_FEATURES: Final = (
     "BackendTLSPolicy", "GRPCRoute", "GRPCRouteNamedRouteRule", "Gateway", "GatewayAddressEmpty",
     "GatewayBackendClientCertificate", "GatewayFrontendClientCertificateValidation",
     "GatewayFrontendClientCertificateValidationInsecureFallback", "GatewayHTTPListenerIsolation",
@@ -30,7 +30,7 @@ FEATURES: Final = (
 )  # fmt: skip
 STREAM_FEATURES: Final = ("TCPRoute", "TLSRoute", "TLSRouteModeMixed", "TLSRouteModeTerminate", "UDPRoute")
 """The features that need nginx's stream module, under their names in the Gateway API's conformance tests."""
-SHARED: Final = {"parents": ("parentRef", 32), "ancestors": ("ancestorRef", 16)}
+SHARED_STATUS_LISTS: Final = {"parents": ("parentRef", 32), "ancestors": ("ancestorRef", 16)}
 """The status lists that other controllers also write, each with its identifying field and maximum length."""
 MAX_MESSAGE_CHARS: Final = 32768
 _TIMEOUTS: Final = (
@@ -38,38 +38,48 @@ _TIMEOUTS: Final = (
 )
 
 
-class Wanted(NamedTuple):
+class DesiredStatus(NamedTuple):
     obj: JsonObject
     status: JsonObject
     """The desired status. Its conditions lack time and generation, and SHARED lists hold only our entries."""
 
 
-def of_plan(plan: Plan, machine: Machine) -> Iterator[Wanted]:
-    features = [{"name": name} for name in sorted((*FEATURES, *(STREAM_FEATURES if machine.streams else ())))]
+def compute_statuses(plan: GatewayPlan, machine: DataPlaneInfo) -> Iterator[DesiredStatus]:
+    features = [
+        {"name": name}
+        for name in sorted((*SUPPORTED_FEATURES, *(STREAM_FEATURES if machine.has_stream_module else ())))
+    ]
     for obj, refused in plan.classes:
-        yield Wanted(obj, {"conditions": [_holds("Accepted", refused)], "supportedFeatures": features})
+        yield DesiredStatus(
+            obj, {"conditions": [_condition_unless("Accepted", refused)], "supportedFeatures": features}
+        )
     for gateway in plan.gateways:
-        yield Wanted(gateway.obj, _of_gateway(gateway, machine))
-        yield from (Wanted(each.obj, _of_set(each, gateway)) for each in gateway.sets)
+        yield DesiredStatus(gateway.obj, _gateway_status(gateway, machine))
+        yield from (DesiredStatus(each.obj, _listener_set_status(each, gateway)) for each in gateway.listener_sets)
     for route in plan.routes:
-        entries = [_entry("parentRef", parent, _of_route(route, refused)) for parent, refused in route.parents]
-        yield Wanted(route.obj, {"parents": entries})
+        entries = [
+            _entry("parentRef", parent, _route_conditions(route, refused)) for parent, refused in route.parents
+        ]
+        yield DesiredStatus(route.obj, {"parents": entries})
     for policy in plan.policies:
-        said = [_holds("Accepted", policy.refused), _holds("ResolvedRefs", policy.unresolved)]
+        said = [
+            _condition_unless("Accepted", policy.rejection),
+            _condition_unless("ResolvedRefs", policy.unresolved_ref),
+        ]
         entries = [_entry("ancestorRef", _reference(obj), said) for _, obj in sorted(policy.gateways.items())]
-        yield Wanted(policy.obj, {"ancestors": entries})
+        yield DesiredStatus(policy.obj, {"ancestors": entries})
 
 
 def _condition(kind: str, status: bool, reason: str, message: str = "") -> JsonObject:
     return {"type": kind, "status": str(status), "reason": reason, "message": message[:MAX_MESSAGE_CHARS]}
 
 
-def _holds(kind: str, unless: Problem | None, message: str = "") -> JsonObject:
+def _condition_unless(kind: str, unless: Problem | None, message: str = "") -> JsonObject:
     return _condition(kind, False, *unless) if unless else _condition(kind, True, kind, message)
 
 
 def _entry(field: str, reference: JsonObject, conditions: list[JsonObject]) -> JsonObject:
-    return {field: reference, "controllerName": CONTROLLER, "conditions": conditions}
+    return {field: reference, "controllerName": CONTROLLER_NAME, "conditions": conditions}
 
 
 def _reference(obj: JsonObject) -> JsonObject:
@@ -77,85 +87,99 @@ def _reference(obj: JsonObject) -> JsonObject:
 
 
 def _not_listening(gateway: Gateway) -> Problem | None:
-    return Problem("Invalid", gateway.refused.message) if gateway.refused else gateway.no_address
+    return Problem("Invalid", gateway.rejection.message) if gateway.rejection else gateway.address_problem
 
 
 def _accepted(refused: Problem | None, own: Sequence[Listener]) -> JsonObject:
     """Return the Accepted condition. It lists the invalid listeners, and is True if at least one is valid."""
-    invalid = [f"listener {each.spec['name']}: {each.unserved.message}" for each in own if each.unserved]
+    invalid = [
+        f"listener {each.spec['name']}: {each.not_served_reason.message}" for each in own if each.not_served_reason
+    ]
     if refused or not invalid:
-        return _holds("Accepted", refused)
+        return _condition_unless("Accepted", refused)
     return _condition("Accepted", len(invalid) < len(own), "ListenersNotValid", "; ".join(invalid))
 
 
-def _of_gateway(gateway: Gateway, machine: Machine) -> JsonObject:
+def _gateway_status(gateway: Gateway, machine: DataPlaneInfo) -> JsonObject:
     idle = _not_listening(gateway)
-    if all(each.unserved for each in gateway.listeners):
+    if all(each.not_served_reason for each in gateway.listeners):
         idle = idle or Problem("Invalid", "none of its listeners can be served")
-    conditions = [_accepted(gateway.refused, gateway.own), _holds("Programmed", idle)]
+    conditions = [_accepted(gateway.rejection, gateway.own_listeners), _condition_unless("Programmed", idle)]
     unresolved = [
-        f"listener {each.spec['name']}: {each.unresolved.message}" for each in gateway.own if each.unresolved
+        f"listener {each.spec['name']}: {each.unresolved_ref.message}"
+        for each in gateway.own_listeners
+        if each.unresolved_ref
     ]
     of_listeners = Problem("ListenersNotResolved", "; ".join(unresolved)) if unresolved else None
-    conditions.append(_holds("ResolvedRefs", gateway.unresolved or of_listeners))
-    if any(check.get("mode") == listeners.INSECURE for check in listeners.client_checks(gateway.obj).values()):
+    conditions.append(_condition_unless("ResolvedRefs", gateway.unresolved_ref or of_listeners))
+    if any(
+        check.get("mode") == listeners.INSECURE_FALLBACK_MODE
+        for check in listeners.client_validation_by_port(gateway.obj).values()
+    ):
         said = "clients are admitted without a valid certificate"
         conditions.append(_condition("InsecureFrontendValidationMode", True, "ConfigurationChanged", said))
-    addresses = machine.ranges.addresses(gateway.slot) if gateway.slot else []
+    addresses = machine.address_pool.addresses_of_slot(gateway.address_slot) if gateway.address_slot else []
     return {
         "addresses": [{"type": "IPAddress", "value": each} for each in addresses],
         "conditions": conditions,
-        "listeners": [_of_listener(each, gateway) for each in gateway.own],
-        "attachedListenerSets": sum(any(not one.unserved for one in each.listeners) for each in gateway.sets),
+        "listeners": [_listener_status(each, gateway) for each in gateway.own_listeners],
+        "attachedListenerSets": sum(
+            any(not one.not_served_reason for one in each.listeners) for each in gateway.listener_sets
+        ),
     }
 
 
-def _of_set(found: ListenerSet, gateway: Gateway) -> JsonObject:
-    accepted = _accepted(found.refused, found.listeners)
-    idle = gateway.no_address and Problem("ParentNotProgrammed", gateway.no_address.message)
+def _listener_set_status(found: ListenerSet, gateway: Gateway) -> JsonObject:
+    accepted = _accepted(found.rejection, found.listeners)
+    idle = gateway.address_problem and Problem("ParentNotProgrammed", gateway.address_problem.message)
     if accepted["status"] == "False":
         idle = Problem(accepted["reason"], accepted["message"])
     return {
-        "conditions": [accepted, _holds("Programmed", idle)],
-        "listeners": [_of_listener(each, gateway) for each in found.listeners],
+        "conditions": [accepted, _condition_unless("Programmed", idle)],
+        "listeners": [_listener_status(each, gateway) for each in found.listeners],
     }
 
 
-def _of_listener(listener: Listener, gateway: Gateway) -> JsonObject:
+def _listener_status(listener: Listener, gateway: Gateway) -> JsonObject:
     idle = _not_listening(gateway)
     conditions = [
-        _holds("Accepted", listener.conflict or listener.refused),
-        _holds("Programmed", listener.unserved or (idle and Problem("Pending", idle.message))),
-        _holds("ResolvedRefs", listener.unresolved),
+        _condition_unless("Accepted", listener.conflict or listener.rejection),
+        _condition_unless("Programmed", listener.not_served_reason or (idle and Problem("Pending", idle.message))),
+        _condition_unless("ResolvedRefs", listener.unresolved_ref),
         _condition("Conflicted", bool(listener.conflict), *(listener.conflict or Problem("NoConflicts", ""))),
     ]
     return {
         "name": listener.spec["name"],
-        "supportedKinds": [{"group": GROUP, "kind": kind} for kind in listener.kinds],
+        "supportedKinds": [{"group": GROUP, "kind": kind} for kind in listener.route_kinds],
         "attachedRoutes": len(listener.routes),
         "conditions": conditions,
     }
 
 
-def _of_route(route: Route, refused: Problem | None) -> list[JsonObject]:
-    notes = [*route.left_out, *([_TIMEOUTS] if any(rule.timeout_s for rule in route.rules) else ())]
-    conditions = [_holds("Accepted", refused, "; ".join(notes)), _holds("ResolvedRefs", route.unresolved)]
-    if route.dropped and not refused:
-        conditions.append(_condition("PartiallyInvalid", True, UNSUPPORTED, "; ".join(route.dropped)))
+def _route_conditions(route: Route, refused: Problem | None) -> list[JsonObject]:
+    notes = [*route.skipped_listener_reasons, *([_TIMEOUTS] if any(rule.timeout_s for rule in route.rules) else ())]
+    conditions = [
+        _condition_unless("Accepted", refused, "; ".join(notes)),
+        _condition_unless("ResolvedRefs", route.unresolved_ref),
+    ]
+    if route.dropped_rule_reasons and not refused:
+        conditions.append(
+            _condition("PartiallyInvalid", True, UNSUPPORTED_VALUE_REASON, "; ".join(route.dropped_rule_reasons))
+        )
     return conditions
 
 
 # ---- status patches
 
 
-def withdrawal(obj: JsonObject) -> JsonObject:
+def build_cleanup_patch(obj: JsonObject) -> JsonObject:
     """Return the status patch that removes what this controller wrote, for an object that it does not manage.
 
     Once the fields are removed, the CRD's defaults restore the status of a new object.
     """
     present = meta.status(obj)
     if "conditions" not in present:
-        return change(obj, {field: [] for field in SHARED if field in present}, "")
+        return build_status_patch(obj, {field: [] for field in SHARED_STATUS_LISTS if field in present}, "")
     writers = {
         entry.get("manager")
         for entry in meta.metadata(obj).get("managedFields") or ()
@@ -165,7 +189,7 @@ def withdrawal(obj: JsonObject) -> JsonObject:
     return dict.fromkeys(present) if is_ours else {}
 
 
-def change(obj: JsonObject, wanted: JsonObject, now: str) -> JsonObject:
+def build_status_patch(obj: JsonObject, desired: JsonObject, now: str) -> JsonObject:
     """Return the top-level status fields that must be written, each in full. `now` is an RFC 3339 time."""
     present, generation = meta.status(obj), meta.generation(obj)
 
@@ -178,15 +202,15 @@ def change(obj: JsonObject, wanted: JsonObject, now: str) -> JsonObject:
         return {**new, "conditions": conditions}
 
     def each_stamped(field: str, key: str, old: Sequence[JsonObject]) -> list[JsonObject]:
-        return [stamped(new, next((one for one in old if one[key] == new[key]), {})) for new in wanted[field]]
+        return [stamped(new, next((one for one in old if one[key] == new[key]), {})) for new in desired[field]]
 
-    found = stamped(wanted, present) if "conditions" in wanted else dict(wanted)
-    if "listeners" in wanted:
+    found = stamped(desired, present) if "conditions" in desired else dict(desired)
+    if "listeners" in desired:
         found["listeners"] = each_stamped("listeners", "name", present.get("listeners") or ())
-    for field in SHARED.keys() & wanted.keys():
-        (key, most), before = SHARED[field], present.get(field) or []
-        ours = [each for each in before if each["controllerName"] == CONTROLLER]
-        others = [each for each in before if each["controllerName"] != CONTROLLER]
+    for field in SHARED_STATUS_LISTS.keys() & desired.keys():
+        (key, most), before = SHARED_STATUS_LISTS[field], present.get(field) or []
+        ours = [each for each in before if each["controllerName"] == CONTROLLER_NAME]
+        others = [each for each in before if each["controllerName"] != CONTROLLER_NAME]
         new = each_stamped(field, key, ours)[: most - len(others)]
         # Keep the order if nothing changed. Two controllers that each put their entries last would write forever.
         found[field] = before if new == ours else others + new

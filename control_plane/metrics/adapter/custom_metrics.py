@@ -13,27 +13,27 @@ from typing import Final, NamedTuple
 from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.aggregated.calls import ApiResource
-from argosy.control_plane.metrics.adapter.catalog import Catalog, Source, build
-from argosy.control_plane.metrics.adapter.rules import Rules
+from argosy.control_plane.metrics.adapter.catalog import MetricCatalog, MetricSource, build_catalog
+from argosy.control_plane.metrics.adapter.rules import AdapterRules
 from argosy.host import Clock
 from argosy.kinds import KINDS
 from argosy.objects import errors, meta, quantity
 from argosy.objects.selectors import Operator, Selector
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.wire.prometheus import Prometheus, PrometheusError, Shape, Value
+from argosy.wire.prometheus import PrometheusClient, PrometheusError, Sample, SeriesSignature
 
 log = logs.get("metrics.adapter.custom_metrics")
 
-CUSTOM: Final = "custom.metrics.k8s.io"
-EXTERNAL: Final = "external.metrics.k8s.io"
+CUSTOM_METRICS_GROUP: Final = "custom.metrics.k8s.io"
+EXTERNAL_METRICS_GROUP: Final = "external.metrics.k8s.io"
 ALL_OBJECTS: Final = "*"
 MAX_OBJECTS: Final = 5000
 
-Matcher = tuple[str, str, str]
+LabelMatcher = tuple[str, str, str]
 
 
-class CustomTarget(NamedTuple):
+class CustomMetricTarget(NamedTuple):
     """The object or objects whose custom metric is requested."""
 
     namespace: str
@@ -44,67 +44,79 @@ class CustomTarget(NamedTuple):
     """The object's name, or `*` for all objects that match the selector."""
 
 
-class Adapter:
+class PrometheusAdapter:
     """Serves custom and external metrics by querying Prometheus. A failed request raises ApiError.
     `prometheus` returns the client for the server that is currently configured.
     """
 
     def __init__(
-        self, client: Client, clock: Clock, prometheus: Callable[[], Prometheus], rules: Rules, lookback_s: float
+        self,
+        client: Client,
+        clock: Clock,
+        prometheus: Callable[[], PrometheusClient],
+        rules: AdapterRules,
+        lookback_s: float,
     ) -> None:
         self._client = client
         self._clock = clock
         self._prometheus = prometheus
         self._lookback_s = lookback_s
         self.rules = rules
-        self.catalog = Catalog()
+        self.catalog = MetricCatalog()
 
-    def use(self, rules: Rules) -> None:
+    def set_rules(self, rules: AdapterRules) -> None:
         """Switch to new rules, and stop serving the metrics of the old ones."""
         self.rules = rules
-        self.catalog = Catalog()
+        self.catalog = MetricCatalog()
 
-    async def refresh(self) -> None:
+    async def refresh_catalog(self) -> None:
         """Rebuild the catalogue from Prometheus' series. Raises PrometheusError on failure, keeping the old one."""
         prometheus, now = self._prometheus(), self._clock.now()
-        rules, asked = (*self.rules.custom, *self.rules.external), dict[str, list[Shape]]()
+        rules, series_by_query = (*self.rules.custom, *self.rules.external), dict[str, list[SeriesSignature]]()
         # Run each distinct query once, since the default rules derive different metrics from the same series.
         for query in dict.fromkeys(rule.series_query for rule in rules):
-            asked[query] = await prometheus.series([query], now - self._lookback_s, now)
-        self.catalog = build(self.rules, {rule: asked[rule.series_query] for rule in rules})
+            series_by_query[query] = await prometheus.list_series([query], now - self._lookback_s, now)
+        self.catalog = build_catalog(self.rules, {rule: series_by_query[rule.series_query] for rule in rules})
 
-    async def custom(
-        self, version: str, target: CustomTarget, metric: str, objects: Selector, labels: Selector
+    async def get_custom_metric(
+        self, version: str, target: CustomMetricTarget, metric: str, objects: Selector, labels: Selector
     ) -> JsonObject:
         """Return a MetricValueList. `objects` selects the objects if the name is `*`, and `labels` the series."""
         source = self.catalog.custom.get((target.resource, metric))
         if source is None:
             raise _not_found(f"the server could not find the metric {metric} for {target.resource}")
         names = await self._names(target, objects)
-        label = source.rule.label(target.resource)
-        values: dict[str, Value] = {}
+        label = source.rule.label_for_resource(target.resource)
+        values: dict[str, Sample] = {}
         if names:
-            matchers = [(label, "=~", "|".join(re.escape(name) for name in names)), *matchers_of(labels)]
+            matchers = [(label, "=~", "|".join(re.escape(name) for name in names)), *selector_to_matchers(labels)]
             if target.namespace:
-                matchers.insert(0, (source.rule.label("namespaces") or "namespace", "=", target.namespace))
-            found = await self._ask(source, matchers, label)
+                matchers.insert(
+                    0, (source.rule.label_for_resource("namespaces") or "namespace", "=", target.namespace)
+                )
+            found = await self._query(source, matchers, label)
             # Drop infinite values, which are meaningless. Keep NaN: an idle pod's averages are 0 / 0.
             known = [value for value in found if not math.isinf(value.value)]
             values = {value.labels.get(label, ""): value for value in known}
         if target.name != ALL_OBJECTS and target.name not in values:
             raise _not_found(f"the server could not find the metric {metric} for {target.resource} {target.name}")
         items = [self._item(version, target, name, metric, labels, values[name]) for name in names if name in values]
-        return {"kind": "MetricValueList", "apiVersion": f"{CUSTOM}/{version}", "metadata": {}, "items": items}
+        return {
+            "kind": "MetricValueList",
+            "apiVersion": f"{CUSTOM_METRICS_GROUP}/{version}",
+            "metadata": {},
+            "items": items,
+        }
 
-    async def external(self, namespace: str, metric: str, labels: Selector) -> JsonObject:
+    async def get_external_metric(self, namespace: str, metric: str, labels: Selector) -> JsonObject:
         """Return an ExternalMetricValueList with the series that `labels` selects."""
         source = self.catalog.external.get(metric)
         if source is None:
             raise _not_found(f"the server could not find the metric {metric}")
-        matchers = matchers_of(labels)
+        matchers = selector_to_matchers(labels)
         if source.rule.namespaced:
-            matchers.insert(0, (source.rule.label("namespaces") or "namespace", "=", namespace))
-        found = await self._ask(source, matchers, "")
+            matchers.insert(0, (source.rule.label_for_resource("namespaces") or "namespace", "=", namespace))
+        found = await self._query(source, matchers, "")
         for value in found:
             if not math.isfinite(value.value):
                 raise errors.internal(f"unable to fetch metrics: {metric} is {value.value}")
@@ -112,31 +124,31 @@ class Adapter:
             {
                 "metricName": metric,
                 "metricLabels": value.labels,
-                "timestamp": rfc3339(value.at_s),
-                "value": text_of(value.value),
+                "timestamp": rfc3339(value.timestamp_s),
+                "value": format_quantity(value.value),
             }
             for value in found
         ]
         return {
             "kind": "ExternalMetricValueList",
-            "apiVersion": f"{EXTERNAL}/v1beta1",
+            "apiVersion": f"{EXTERNAL_METRICS_GROUP}/v1beta1",
             "metadata": {},
             "items": items,
         }
 
-    async def _ask(self, source: Source, matchers: Sequence[Matcher], group_by: str) -> list[Value]:
-        promql = source.rule.promql(source.series, matchers, group_by)
+    async def _query(self, source: MetricSource, matchers: Sequence[LabelMatcher], group_by: str) -> list[Sample]:
+        promql = source.rule.build_query(source.series, matchers, group_by)
         try:
             return await self._prometheus().query(promql, self._clock.now())
         except PrometheusError as error:
             log.warning("Prometheus query failed", query=promql, error=error)
             raise errors.internal(f"unable to fetch metrics: {error}") from None
 
-    async def _names(self, target: CustomTarget, selector: Selector) -> list[str]:
+    async def _names(self, target: CustomMetricTarget, selector: Selector) -> list[str]:
         if target.name != ALL_OBJECTS:
             return [target.name]
         plural, _, group = target.resource.partition(".")
-        kind = KINDS.resource(group, plural)
+        kind = KINDS.get_by_resource(group, plural)
         if kind is None:
             raise _not_found(f"the server could not find the resource {target.resource}")
         found = await self._client.resource(group, kind.version, plural).list(
@@ -145,10 +157,10 @@ class Adapter:
         return [meta.name(obj) for obj in found.items]
 
     def _item(
-        self, version: str, target: CustomTarget, name: str, metric: str, labels: Selector, value: Value
+        self, version: str, target: CustomMetricTarget, name: str, metric: str, labels: Selector, value: Sample
     ) -> JsonObject:
         plural, _, group = target.resource.partition(".")
-        kind = KINDS.resource(group, plural)
+        kind = KINDS.get_by_resource(group, plural)
         described = {
             "kind": kind.kind if kind is not None else plural,
             **({"namespace": target.namespace} if target.namespace else {}),
@@ -159,10 +171,13 @@ class Adapter:
         if version == "v1beta1":
             item["metricName"] = metric
         else:
-            item["metric"] = {"name": metric, **({} if labels.everything else {"selector": _label_selector(labels)})}
-        return {**item, "timestamp": rfc3339(value.at_s), "value": text_of(value.value)}
+            item["metric"] = {
+                "name": metric,
+                **({} if labels.matches_everything else {"selector": _label_selector(labels)}),
+            }
+        return {**item, "timestamp": rfc3339(value.timestamp_s), "value": format_quantity(value.value)}
 
-    def resources(self) -> list[ApiResource]:
+    def custom_resources(self) -> list[ApiResource]:
         """Return the discovery entries of custom.metrics.k8s.io, one per resource and metric."""
         return [
             ApiResource(f"{resource}/{metric}", "MetricValueList", _is_namespaced(resource), ("get",))
@@ -180,13 +195,13 @@ class Adapter:
 def _is_namespaced(resource: str) -> bool:
     """Return whether a resource is namespaced. Unknown ones are assumed to be, as most custom resources are."""
     plural, _, group = resource.partition(".")
-    kind = KINDS.resource(group, plural)
+    kind = KINDS.get_by_resource(group, plural)
     return kind is None or kind.namespaced
 
 
-def matchers_of(selector: Selector) -> list[Matcher]:
+def selector_to_matchers(selector: Selector) -> list[LabelMatcher]:
     """Convert a label selector to PromQL matchers. Raises ApiError for an operator that PromQL lacks."""
-    result: list[Matcher] = []
+    result: list[LabelMatcher] = []
     for item in selector.requirements:
         values = sorted(item.values)
         match item.operator:
@@ -209,9 +224,9 @@ def matchers_of(selector: Selector) -> list[Matcher]:
     return result
 
 
-def text_of(value: float) -> str:
+def format_quantity(value: float) -> str:
     """Format a value as a quantity rounded to thousandths. NaN becomes 0, as in prometheus-adapter."""
-    return quantity.of_milli(0 if math.isnan(value) else round(value * 1000))
+    return quantity.format_milli(0 if math.isnan(value) else round(value * 1000))
 
 
 def _label_selector(selector: Selector) -> Mapping[str, object]:

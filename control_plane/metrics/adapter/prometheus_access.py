@@ -7,19 +7,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from argosy.wire.http import verifying_context
+from argosy.wire.http import verifying_tls_context
 from argosy.wire.prometheus import HttpCredentials
 
 
-def access(ca_file: str, certificate: str, key: str, token_file: str, headers: Sequence[str]) -> HttpCredentials:
+def load_credentials(
+    ca_file: str, certificate: str, key: str, token_file: str, headers: Sequence[str]
+) -> HttpCredentials:
     """Load the credentials. Raises ValueError for a malformed header, and OSError or ssl.SSLError for a bad file."""
-    authorities = ""
+    ca_pem = ""
     if ca_file:
         with open(ca_file, encoding="ascii") as file:
-            authorities = file.read()
-    tls = verifying_context(authorities)
+            ca_pem = file.read()
+    tls = verifying_tls_context(ca_pem)
     if certificate:
-        tls.show(certificate, key)
+        tls.load_and_watch_cert(certificate, key)
     found = {}
     for item in headers:
         name, equals, value = item.partition("=")

@@ -20,7 +20,7 @@ from typing import Final
 from argosy.objects.types import JsonObject
 
 MAX_RULES: Final = 1000
-_HOLE: Final = re.compile(r"<<\s*(.*?)\s*>>")
+_PLACEHOLDER: Final = re.compile(r"<<\s*(.*?)\s*>>")
 _FILLED: Final = (".Series", ".LabelMatchers", ".GroupBy")
 _VALUE: Final = re.compile(r'\.LabelValuesByName\.(\w+)|index\s+\.LabelValuesByName\s+"([^"]*)"')
 _GROUP_LABEL: Final = re.compile(r"index\s+\.GroupBySlice\s+(\d+)")
@@ -35,47 +35,51 @@ class RuleError(ValueError):
 class Rule:
     series_query: str
     """The Prometheus selector for the series that this rule applies to."""
-    keep: tuple[re.Pattern[str], ...]
-    drop: tuple[re.Pattern[str], ...]
+    include_patterns: tuple[re.Pattern[str], ...]
+    exclude_patterns: tuple[re.Pattern[str], ...]
     """The `isNot` patterns of `seriesFilters`. The rule skips a series whose name matches one of them."""
-    labels: Mapping[str, str]
+    labels_by_resource: Mapping[str, str]
     """The label that holds an object's name, by resource (`pods`, `services`, `deployments.apps`)."""
-    template: str
-    """The label template, with <<.Resource>> and <<.Group>>, for resources not in `labels`. May be empty."""
-    matches: re.Pattern[str]
-    becomes: str
+    label_template: str
+    """The label template, with <<.Resource>> and <<.Group>>, for resources not in `labels_by_resource`. May be
+    empty.
+    """
+    name_pattern: re.Pattern[str]
+    name_replacement: str
     """The metric's name, as a regular expression replacement that may refer to the groups of `matches`."""
-    query: str
+    query_template: str
     namespaced: bool = True
 
-    def takes(self, series: str) -> bool:
-        return all(pattern.search(series) for pattern in self.keep) and not any(
-            pattern.search(series) for pattern in self.drop
+    def accepts_series(self, series: str) -> bool:
+        return all(pattern.search(series) for pattern in self.include_patterns) and not any(
+            pattern.search(series) for pattern in self.exclude_patterns
         )
 
-    def metric(self, series: str) -> str:
+    def metric_name(self, series: str) -> str:
         """Return the metric name for a series, or "" if the series name does not match."""
-        found = self.matches.search(series)
-        return found.expand(self.becomes) if found else ""
+        found = self.name_pattern.search(series)
+        return found.expand(self.name_replacement) if found else ""
 
-    def label(self, resource: str) -> str:
+    def label_for_resource(self, resource: str) -> str:
         """Return the label that holds the names of a resource's objects, or "" if there is none."""
-        if resource in self.labels:
-            return self.labels[resource]
-        if not self.template:
+        if resource in self.labels_by_resource:
+            return self.labels_by_resource[resource]
+        if not self.label_template:
             return ""
         name, _, group = resource.partition(".")
         fill = {".Resource": _singular(name), ".Group": group.replace(".", "_").replace("-", "_")}
-        return _HOLE.sub(lambda hole: fill.get(hole[1], ""), self.template)
+        return _PLACEHOLDER.sub(lambda hole: fill.get(hole[1], ""), self.label_template)
 
-    def promql(self, series: str, matchers: Sequence[tuple[str, str, str]], group_by: str) -> str:
+    def build_query(self, series: str, matchers: Sequence[tuple[str, str, str]], group_by: str) -> str:
         """Fill in the rule's query template. Each matcher is (label, operator, value)."""
         fill = {
             ".Series": series,
-            ".LabelMatchers": ",".join(f"{label}{operator}{quote(value)}" for label, operator, value in matchers),
+            ".LabelMatchers": ",".join(
+                f"{label}{operator}{quote_promql(value)}" for label, operator, value in matchers
+            ),
             ".GroupBy": group_by,
         }
-        values = {label: quote(value)[1:-1] for label, _, value in matchers}
+        values = {label: quote_promql(value)[1:-1] for label, _, value in matchers}
 
         def filled(hole: re.Match[str]) -> str:
             if found := _VALUE.fullmatch(hole[1]):
@@ -84,18 +88,18 @@ class Rule:
                 return group_by if found[1] == "0" else ""
             return fill[hole[1]]
 
-        return _HOLE.sub(filled, self.query)
+        return _PLACEHOLDER.sub(filled, self.query_template)
 
 
 @dataclass(frozen=True)
-class Rules:
+class AdapterRules:
     custom: tuple[Rule, ...] = ()
     external: tuple[Rule, ...] = ()
-    unused: str = ""
+    ignored_settings_warning: str = ""
     """A message about settings that have no effect, or "" if there are none."""
 
 
-def parse(config: JsonObject) -> Rules:
+def parse_rules(config: JsonObject) -> AdapterRules:
     """Parse the adapter's configuration. Raises RuleError if it is invalid."""
     unknown = sorted(config.keys() - {"rules", "externalRules", "resourceRules"})
     if unknown:
@@ -105,7 +109,7 @@ def parse(config: JsonObject) -> Rules:
         if config.get("resourceRules")
         else ""
     )
-    return Rules(_rules(config, "rules"), _rules(config, "externalRules"), unused)
+    return AdapterRules(_rules(config, "rules"), _rules(config, "externalRules"), unused)
 
 
 def _rules(config: JsonObject, field: str) -> tuple[Rule, ...]:
@@ -121,7 +125,7 @@ def _rule(where: str, item: object) -> Rule:
     for needed in ("seriesQuery", "metricsQuery"):
         if not isinstance(item.get(needed), str) or not item[needed]:
             raise RuleError(f"{where}.{needed} is required")
-    for hole in _HOLE.findall(item["metricsQuery"]):
+    for hole in _PLACEHOLDER.findall(item["metricsQuery"]):
         if hole not in _FILLED and not _VALUE.fullmatch(hole) and not _GROUP_LABEL.fullmatch(hole):
             raise RuleError(f"{where}.metricsQuery: <<{hole}>> is not supported, only {', '.join(_FILLED)} and index")
     name = item.get("name") or {}
@@ -142,13 +146,15 @@ def _rule(where: str, item: object) -> Rule:
         labels[_qualify(resource, str(target.get("group") or ""))] = str(label)
     return Rule(
         series_query=item["seriesQuery"],
-        keep=tuple(_pattern(f"{where}.seriesFilters", each["is"]) for each in filters if each.get("is")),
-        drop=tuple(_pattern(f"{where}.seriesFilters", each["isNot"]) for each in filters if each.get("isNot")),
-        labels=labels,
-        template=str(resources.get("template") or ""),
-        matches=matches,
-        becomes=_GROUP.sub(lambda group: f"\\g<{group[1] or group[2]}>", becomes),
-        query=item["metricsQuery"],
+        include_patterns=tuple(_pattern(f"{where}.seriesFilters", each["is"]) for each in filters if each.get("is")),
+        exclude_patterns=tuple(
+            _pattern(f"{where}.seriesFilters", each["isNot"]) for each in filters if each.get("isNot")
+        ),
+        labels_by_resource=labels,
+        label_template=str(resources.get("template") or ""),
+        name_pattern=matches,
+        name_replacement=_GROUP.sub(lambda group: f"\\g<{group[1] or group[2]}>", becomes),
+        query_template=item["metricsQuery"],
         namespaced=resources.get("namespaced") is not False,
     )
 
@@ -180,6 +186,6 @@ def _singular(word: str) -> str:
     return word.removesuffix("s")
 
 
-def quote(value: str) -> str:
+def quote_promql(value: str) -> str:
     """Quote a value as a PromQL string literal."""
     return '"' + value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n") + '"'

@@ -9,31 +9,45 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from argosy.config_file.schema import Anything, Boolean, Field, Many, Number, Record, Text, Type
-from argosy.control_plane.scheduler.framework.plugins.allocation import LEAST, MAX_SHAPE_SCORE, MOST, RATIO
-from argosy.kinds.resource_lists import is_extended
+from argosy.config_file.schema import (
+    AnyType,
+    BooleanType,
+    Field,
+    ListType,
+    NumberType,
+    RecordType,
+    SchemaType,
+    StringType,
+)
+from argosy.control_plane.scheduler.framework.plugins.allocation import (
+    LEAST_ALLOCATED,
+    MAX_SHAPE_SCORE,
+    MOST_ALLOCATED,
+    REQUESTED_TO_CAPACITY_RATIO,
+)
+from argosy.kinds.resource_lists import is_extended_resource
 from argosy.objects import durations, names
-from argosy.scheduling.pod_affinity import PREFERRED, REQUIRED
+from argosy.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 from argosy.wire.http import parse_url
 
 API_VERSION: Final = "kubescheduler.config.k8s.io/v1"
 KIND: Final = "KubeSchedulerConfiguration"
-NO_EFFECT: Final = "has no effect on Argosy"
-POINTS: Final = (
+NO_EFFECT_MESSAGE: Final = "has no effect on Argosy"
+EXTENSION_POINTS: Final = (
     *("preEnqueue", "queueSort", "preFilter", "filter", "postFilter", "preScore", "score", "reserve", "permit"),
     *("preBind", "bind", "postBind", "placementGenerate", "placementScore"),
 )
-_MOST: Final = 1_000_000
+_MAX_NUMBER: Final = 1_000_000
 """The upper limit of weights and counts, which keeps sums of scores well within 64 bits."""
 
 
-def _record(needed: str = "", **fields: Type) -> Record:
-    return Record([Field(name, kind, "", needed=name in needed.split()) for name, kind in fields.items()])
+def _record(needed: str = "", **fields: SchemaType) -> RecordType:
+    return RecordType([Field(name, kind, "", required=name in needed.split()) for name, kind in fields.items()])
 
 
 def _duration(text: str) -> None:
     try:
-        if durations.parse_go(text) >= 0:
+        if durations.parse_go_duration(text) >= 0:
             return
     except ValueError:
         pass
@@ -52,7 +66,7 @@ def _group(text: str) -> None:
 
 
 def _extended(text: str) -> None:
-    if not is_extended(text):
+    if not is_extended_resource(text):
         raise ValueError(f"{text!r}: expected an extended resource, such as example.com/gpu")
 
 
@@ -67,27 +81,27 @@ def _path(text: str) -> None:
         raise ValueError(f"{text!r}: spaces and non-ASCII characters in a URL must be percent-encoded")
 
 
-_TEXT: Final = Text()
-_SWITCH: Final = Boolean()
-_PERCENT: Final = Number(0, 100)
-_DURATION: Final = Text(check=_duration)
-_VERB: Final = Text(check=_path)
-_PLUGINS: Final = Many(_record("name", name=_TEXT, weight=Number(0, _MOST)))
+_TEXT: Final = StringType()
+_SWITCH: Final = BooleanType()
+_PERCENT: Final = NumberType(0, 100)
+_DURATION: Final = StringType(check=_duration)
+_VERB: Final = StringType(check=_path)
+_PLUGINS: Final = ListType(_record("name", name=_TEXT, weight=NumberType(0, _MAX_NUMBER)))
 _PLUGIN_SET: Final = _record(enabled=_PLUGINS, disabled=_PLUGINS)
 _PROFILE: Final = _record(
     schedulerName=_TEXT,
     percentageOfNodesToScore=_PERCENT,
-    plugins=_record("", **dict.fromkeys(("multiPoint", *POINTS), _PLUGIN_SET)),
-    pluginConfig=Many(_record("name", name=_TEXT, args=Anything())),
+    plugins=_record("", **dict.fromkeys(("multiPoint", *EXTENSION_POINTS), _PLUGIN_SET)),
+    pluginConfig=ListType(_record("name", name=_TEXT, args=AnyType())),
 )
 _EXTENDER: Final = _record(
     "urlPrefix",
-    urlPrefix=Text(check=_url),
+    urlPrefix=StringType(check=_url),
     filterVerb=_VERB,
     prioritizeVerb=_VERB,
     preemptVerb=_VERB,
     bindVerb=_VERB,
-    weight=Number(0, _MOST),
+    weight=NumberType(0, _MAX_NUMBER),
     enableHTTPS=_SWITCH,
     tlsConfig=_record(
         "",
@@ -97,85 +111,93 @@ _EXTENDER: Final = _record(
     ),
     httpTimeout=_DURATION,
     nodeCacheCapable=_SWITCH,
-    managedResources=Many(_record("name", name=Text(check=_extended), ignoredByScheduler=_SWITCH)),
+    managedResources=ListType(_record("name", name=StringType(check=_extended), ignoredByScheduler=_SWITCH)),
     ignorable=_SWITCH,
 )
-CONFIGURATION: Final = _record(
+CONFIGURATION_SCHEMA: Final = _record(
     "apiVersion kind",
-    apiVersion=Text((API_VERSION,)),
-    kind=Text((KIND,)),
-    profiles=Many(_PROFILE),
-    extenders=Many(_EXTENDER),
+    apiVersion=StringType((API_VERSION,)),
+    kind=StringType((KIND,)),
+    profiles=ListType(_PROFILE),
+    extenders=ListType(_EXTENDER),
     percentageOfNodesToScore=_PERCENT,
-    podInitialBackoffSeconds=Number(1, _MOST),
-    podMaxBackoffSeconds=Number(1, _MOST),
+    podInitialBackoffSeconds=NumberType(1, _MAX_NUMBER),
+    podMaxBackoffSeconds=NumberType(1, _MAX_NUMBER),
     delayCacheUntilActive=_SWITCH,
     leaderElection=_record(
         leaderElect=_SWITCH,
         leaseDuration=_DURATION,
         renewDeadline=_DURATION,
         retryPeriod=_DURATION,
-        resourceLock=Text(("leases", "")),
+        resourceLock=StringType(("leases", "")),
         resourceName=_TEXT,
         resourceNamespace=_TEXT,
     ),
-    parallelism=Number(1, _MOST),
+    parallelism=NumberType(1, _MAX_NUMBER),
     enableProfiling=_SWITCH,
     enableContentionProfiling=_SWITCH,
     clientConnection=_record(
         kubeconfig=_TEXT,
         acceptContentTypes=_TEXT,
         contentType=_TEXT,
-        qps=Number(-_MOST, _MOST, whole=False),
-        burst=Number(0, _MOST),
+        qps=NumberType(-_MAX_NUMBER, _MAX_NUMBER, is_integer=False),
+        burst=NumberType(0, _MAX_NUMBER),
     ),
 )
 
-_EXPRESSIONS: Final = Many(_record("key operator", key=_TEXT, operator=_TEXT, values=Many(_TEXT)))
+_EXPRESSIONS: Final = ListType(_record("key operator", key=_TEXT, operator=_TEXT, values=ListType(_TEXT)))
 _TERM: Final = _record(matchExpressions=_EXPRESSIONS, matchFields=_EXPRESSIONS)
-_NODE_AFFINITY: Final = Record(
+_NODE_AFFINITY: Final = RecordType(
     (
-        Field(REQUIRED, _record("nodeSelectorTerms", nodeSelectorTerms=Many(_TERM)), ""),
-        Field(PREFERRED, Many(_record("weight preference", weight=Number(1, 100), preference=_TERM)), ""),
+        Field(REQUIRED_FIELD, _record("nodeSelectorTerms", nodeSelectorTerms=ListType(_TERM)), ""),
+        Field(
+            PREFERRED_FIELD, ListType(_record("weight preference", weight=NumberType(1, 100), preference=_TERM)), ""
+        ),
     )
 )
-_POLICY: Final = Text(("Honor", "Ignore"))
+_POLICY: Final = StringType(("Honor", "Ignore"))
 _CONSTRAINT: Final = _record(
     "maxSkew topologyKey whenUnsatisfiable",
-    maxSkew=Number(1, _MOST),
-    topologyKey=Text(check=_name),
-    whenUnsatisfiable=Text(("DoNotSchedule", "ScheduleAnyway")),
-    minDomains=Number(1, _MOST),
+    maxSkew=NumberType(1, _MAX_NUMBER),
+    topologyKey=StringType(check=_name),
+    whenUnsatisfiable=StringType(("DoNotSchedule", "ScheduleAnyway")),
+    minDomains=NumberType(1, _MAX_NUMBER),
     nodeAffinityPolicy=_POLICY,
     nodeTaintsPolicy=_POLICY,
-    labelSelector=Anything(),
-    matchLabelKeys=Many(_TEXT),
+    labelSelector=AnyType(),
+    matchLabelKeys=ListType(_TEXT),
 )
-_SHAPE: Final = Many(_record(utilization=_PERCENT, score=Number(0, MAX_SHAPE_SCORE)))
+_SHAPE: Final = ListType(_record(utilization=_PERCENT, score=NumberType(0, MAX_SHAPE_SCORE)))
 _STRATEGY: Final = _record(
     "type",
-    type=Text((LEAST, MOST, RATIO)),
-    resources=Many(_record("name", name=Text(check=_name), weight=Number(0, 100))),
+    type=StringType((LEAST_ALLOCATED, MOST_ALLOCATED, REQUESTED_TO_CAPACITY_RATIO)),
+    resources=ListType(_record("name", name=StringType(check=_name), weight=NumberType(0, 100))),
     requestedToCapacityRatio=_record("shape", shape=_SHAPE),
 )
-_OWN_ARGUMENTS: Final[Mapping[str, Mapping[str, Type]]] = {
-    "DefaultPreemption": {"minCandidateNodesPercentage": _PERCENT, "minCandidateNodesAbsolute": Number(0, _MOST)},
+_OWN_ARGUMENTS: Final[Mapping[str, Mapping[str, SchemaType]]] = {
+    "DefaultPreemption": {
+        "minCandidateNodesPercentage": _PERCENT,
+        "minCandidateNodesAbsolute": NumberType(0, _MAX_NUMBER),
+    },
     "DynamicResources": {"filterTimeout": _DURATION, "bindingTimeout": _DURATION},
     "InterPodAffinity": {"hardPodAffinityWeight": _PERCENT, "ignorePreferredTermsOfExistingPods": _SWITCH},
     "NodeAffinity": {"addedAffinity": _NODE_AFFINITY},
     "NodeResourcesBalancedAllocation": {
-        "resources": Many(_record("name", name=Text(check=_name), weight=Number(0, 1)))
+        "resources": ListType(_record("name", name=StringType(check=_name), weight=NumberType(0, 1)))
     },
     "NodeResourcesFit": {
-        "ignoredResources": Many(Text(check=_name)),
-        "ignoredResourceGroups": Many(Text(check=_group)),
+        "ignoredResources": ListType(StringType(check=_name)),
+        "ignoredResourceGroups": ListType(StringType(check=_group)),
         "scoringStrategy": _STRATEGY,
     },
-    "PodTopologySpread": {"defaultingType": Text(("System", "List")), "defaultConstraints": Many(_CONSTRAINT)},
-    "VolumeBinding": {"bindTimeoutSeconds": Number(0, _MOST), "shape": _SHAPE},
+    "PodTopologySpread": {
+        "defaultingType": StringType(("System", "List")),
+        "defaultConstraints": ListType(_CONSTRAINT),
+    },
+    "VolumeBinding": {"bindTimeoutSeconds": NumberType(0, _MAX_NUMBER), "shape": _SHAPE},
 }
-ARGUMENTS: Final = {
-    name: _record("", apiVersion=Text((API_VERSION,)), kind=Text((f"{name}Args",)), **own)
+PLUGIN_ARGUMENT_SCHEMAS: Final = {
+    name: _record("", apiVersion=StringType((API_VERSION,)), kind=StringType((f"{name}Args",)), **own)
     for name, own in _OWN_ARGUMENTS.items()
 }
 """The argument schema by plugin name. Other plugins take no arguments."""

@@ -7,84 +7,93 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.config_file.documents import Path
-from argosy.config_file.schema import Findings, suggestion
-from argosy.control_plane.scheduler.configuration.fields import NO_EFFECT, POINTS
+from argosy.config_file.documents import FieldPath
+from argosy.config_file.schema import ValidationReport, suggest_name
+from argosy.control_plane.scheduler.configuration.fields import EXTENSION_POINTS, NO_EFFECT_MESSAGE
 from argosy.control_plane.scheduler.framework.plugins import PLUGINS
 from argosy.objects.types import JsonObject
 
-ALL: Final = "*"
+ALL_PLUGINS: Final = "*"
 _NEEDED: Final = {"queueSort": "PrioritySort", "bind": "DefaultBinder"}
 _DEVICES: Final = "DynamicResources"
 _DEVICE_POINTS: Final = ("preEnqueue", "postFilter", "reserve", "preBind")
 _BEFORE: Final = {"filter": "preFilter", "score": "preScore"}
-_IDLE: Final = ("NodeDeclaredFeatures",)
+_NO_EFFECT_PLUGINS: Final = ("NodeDeclaredFeatures",)
 """The plugins that have no effect in Argosy. NodeDeclaredFeatures handles kubelet version skew, and rejects no node.
 """
 
 
-def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:
+def read_plugin_sets(
+    findings: ValidationReport, path: FieldPath, raw: JsonObject
+) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:
     """Return the plugins by extension point and the overridden weights, given a profile's `plugins` field."""
-    for point, listed in written.items():
-        _check(found, (*path, point), point, listed)
-    everywhere, off = _named(written, "multiPoint", "enabled"), _named(written, "multiPoint", "disabled")
-    common = [] if ALL in off else [name for name in PLUGINS if name not in off]
+    for point, listed in raw.items():
+        _check(findings, (*path, point), point, listed)
+    everywhere, off = _named(raw, "multiPoint", "enabled"), _named(raw, "multiPoint", "disabled")
+    common = [] if ALL_PLUGINS in off else [name for name in PLUGINS if name not in off]
     common += [name for name in everywhere if name in PLUGINS and name not in common]
-    result = {point: _at(point, written, common) for point in POINTS}
+    result = {point: _plugins_at(point, raw, common) for point in EXTENSION_POINTS}
     for point, name in _NEEDED.items():
         if not result[point]:
-            found.mistake(path, f"no plugin is enabled at {point}; enable {name}")
+            findings.add_error(path, f"no plugin is enabled at {point}; enable {name}")
     for point, before in _BEFORE.items():
-        needy = [name for name in result[point] if name in PLUGINS and point in PLUGINS[name].prepared.split()]
+        needy = [
+            name
+            for name in result[point]
+            if name in PLUGINS and point in PLUGINS[name].points_needing_pre_step.split()
+        ]
         if lacking := [name for name in needy if name not in result[before]]:
-            found.mistake(
+            findings.add_error(
                 path, f"{', '.join(lacking)}: enabled at {point} but disabled at {before}, which it requires"
             )
     if off_at := [
         point for point in _DEVICE_POINTS if _DEVICES in result["filter"] and _DEVICES not in result[point]
     ]:
-        found.note(path, f"{_DEVICES} is enabled at filter, so it also runs at {', '.join(off_at)}")
+        findings.add_note(path, f"{_DEVICES} is enabled at filter, so it also runs at {', '.join(off_at)}")
     # A plugin that is explicitly enabled without a weight gets 1, not its default weight.
-    weighed = {**everywhere, **_named(written, "score", "enabled")}
+    weighed = {**everywhere, **_named(raw, "score", "enabled")}
     return result, {name: item.get("weight") or 1 for name, item in weighed.items()}
 
 
-def _named(written: JsonObject, point: str, state: str) -> dict[str, JsonObject]:
-    return {item["name"]: item for item in written.get(point, {}).get(state, ())}
+def _named(raw: JsonObject, point: str, state: str) -> dict[str, JsonObject]:
+    return {item["name"]: item for item in raw.get(point, {}).get(state, ())}
 
 
-def _at(point: str, written: JsonObject, common: list[str]) -> tuple[str, ...]:
+def _plugins_at(point: str, raw: JsonObject, common: list[str]) -> tuple[str, ...]:
     """Order a point's plugins: those enabled both here and in multiPoint, then multiPoint only, then here only."""
-    own, off = _named(written, point, "enabled"), _named(written, point, "disabled")
+    own, off = _named(raw, point, "enabled"), _named(raw, point, "disabled")
     able = (
-        [] if ALL in off else [name for name in common if point in PLUGINS[name].points.split() and name not in off]
+        []
+        if ALL_PLUGINS in off
+        else [name for name in common if point in PLUGINS[name].extension_points.split() and name not in off]
     )
     return tuple(dict.fromkeys([*(name for name in own if name in able), *able, *own]))
 
 
-def _check(found: Findings, path: Path, point: str, listed: JsonObject) -> None:
+def _check(findings: ValidationReport, path: FieldPath, point: str, listed: JsonObject) -> None:
     seen = set()
     for at, item in enumerate(listed.get("enabled", ())):
         name, here = item["name"], (*path, "enabled", at)
         if name not in PLUGINS:
-            found.mistake(here, unknown(name))
-        elif point != "multiPoint" and point not in PLUGINS[name].points.split():
-            found.mistake(
-                here, f"{name} does not support {point}; it supports {PLUGINS[name].points.replace(' ', ', ')}"
+            findings.add_error(here, unknown_plugin_message(name))
+        elif point != "multiPoint" and point not in PLUGINS[name].extension_points.split():
+            findings.add_error(
+                here,
+                f"{name} does not support {point}; it supports {PLUGINS[name].extension_points.replace(' ', ', ')}",
             )
         elif name in seen:
-            found.mistake(here, f"duplicate entry {name}")
-        elif name in _IDLE:
-            found.note(here, f"{name} {NO_EFFECT}")
+            findings.add_error(here, f"duplicate entry {name}")
+        elif name in _NO_EFFECT_PLUGINS:
+            findings.add_note(here, f"{name} {NO_EFFECT_MESSAGE}")
         seen.add(name)
     for at, item in enumerate(listed.get("disabled", ())):
-        if item["name"] not in (ALL, *PLUGINS):
+        if item["name"] not in (ALL_PLUGINS, *PLUGINS):
             # Only a warning: upstream accepts any name here, and many files disable plugins that it has removed.
-            found.note((*path, "disabled", at), unknown(item["name"]))
+            findings.add_note((*path, "disabled", at), unknown_plugin_message(item["name"]))
 
 
-def unknown(name: str) -> str:
-    hint = suggestion(name, list(PLUGINS)) or (
+def unknown_plugin_message(name: str) -> str:
+    hint = suggest_name(name, list(PLUGINS)) or (
         "; a plugin that is compiled into another scheduler runs only in that scheduler"
     )
     return f"unknown plugin {name!r}{hint}"

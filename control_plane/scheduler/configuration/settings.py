@@ -22,29 +22,31 @@ class ExtenderSettings:
     bind_verb: str = ""
     weight: int = 0
     timeout_s: float = 5.0
-    knows_nodes: bool = False
+    node_cache_capable: bool = False
     """`nodeCacheCapable`: whether the extender is sent node names instead of whole Node objects."""
     ignorable: bool = False
-    resources: frozenset[str] = frozenset()
+    managed_resources: frozenset[str] = frozenset()
     """The managed resources. The extender is called for pods that use one of them, or for all pods if empty."""
     tls: ssl.SSLContext | None = None
     server_name: str = ""
 
 
 @dataclass(frozen=True)
-class Settings:
+class SchedulerSettings:
     profiles: tuple[ProfileSettings, ...] = (ProfileSettings(),)
     extenders: tuple[ExtenderSettings, ...] = ()
-    flags: Mapping[str, Any] = field(default_factory=dict)
+    flag_values: Mapping[str, Any] = field(default_factory=dict)
     """The settings that also exist as flags, by `Config` field name."""
-    delay_cache: bool = False
+    delay_cache_until_active: bool = False
     """`delayCacheUntilActive`: whether the informers start only once this replica is the leader."""
-    notes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
     """Warnings, such as for fields that have no effect here, each with its location in the file."""
-    whole: str = ""
+    self_contained_json: str = ""
     """The configuration with its PEM files inlined, so that it can be stored or copied to other machines."""
 
-    def beneath(self, config: Config) -> Config:
+    def merge_into_flags(self, config: Config) -> Config:
         """Return `config` with the file's values filled in for the flags that still have their defaults."""
-        unsaid = {key: value for key, value in self.flags.items() if getattr(config, key) == getattr(Config, key)}
-        return replace(config, **unsaid)
+        unset = {
+            key: value for key, value in self.flag_values.items() if getattr(config, key) == getattr(Config, key)
+        }
+        return replace(config, **unset)

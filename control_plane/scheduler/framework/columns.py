@@ -8,14 +8,14 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-Mask = npt.NDArray[np.bool_]
-Ints = npt.NDArray[np.int64]
-Rows = npt.NDArray[np.intp]
+RowMask = npt.NDArray[np.bool_]
+IntArray = npt.NDArray[np.int64]
+RowIndexes = npt.NDArray[np.intp]
 
 MIN_ROWS = 64
 
 
-class Columns:
+class ColumnTable:
     """A table of equally long numpy arrays, by key. Growing replaces the arrays, so do not keep one while adding
     rows.
     """
@@ -28,7 +28,7 @@ class Columns:
     def __contains__(self, key: Hashable) -> bool:
         return key in self._arrays
 
-    def ints(self, key: Hashable, fill: int = 0) -> Ints:
+    def int_column(self, key: Hashable, fill: int = 0) -> IntArray:
         """Return the integer column for a key, creating it on first use."""
         array = self._arrays.get(key)
         if array is None:
@@ -36,17 +36,17 @@ class Columns:
             self._fills[key] = fill
         return array
 
-    def mask(self, key: Hashable) -> Mask:
+    def bool_column(self, key: Hashable) -> RowMask:
         array = self._arrays.get(key)
         if array is None:
             array = self._arrays[key] = np.zeros(self.capacity, np.bool_)
             self._fills[key] = 0
         return array
 
-    def find(self, key: Hashable) -> npt.NDArray[Any] | None:
+    def find_column(self, key: Hashable) -> npt.NDArray[Any] | None:
         return self._arrays.get(key)
 
-    def drop(self, key: Hashable) -> None:
+    def drop_column(self, key: Hashable) -> None:
         self._arrays.pop(key, None)
         self._fills.pop(key, None)
 

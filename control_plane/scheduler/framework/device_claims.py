@@ -14,65 +14,72 @@ from argosy.scheduling.devices import claims, extended, requests
 
 @dataclass
 class PodDevices:
-    allocated: list[JsonObject] = field(default_factory=list)
-    waiting: list[JsonObject] = field(default_factory=list)
+    allocated_claims: list[JsonObject] = field(default_factory=list)
+    unallocated_claims: list[JsonObject] = field(default_factory=list)
     """The claims that are allocated once a node has been chosen."""
-    resources: dict[str, str] = field(default_factory=dict)
+    extended_resources: dict[str, str] = field(default_factory=dict)
     """The DeviceClass name for each of the pod's extended resources that a DeviceClass provides."""
-    left_over: JsonObject | None = None
+    leftover_claim: JsonObject | None = None
     """An extended resource claim left over from a failed attempt, which must be deleted first."""
-    missing: str = ""
+    missing_claim_reason: str = ""
     """Why one of the pod's claims is missing or unusable, or ""."""
-    problem: str = ""
+    unschedulable_reason: str = ""
     """Why the pod cannot be scheduled on any node now, or ""."""
 
-    def extended_claim(self, info: PodInfo, lacking: Iterable[str]) -> tuple[JsonObject, list[JsonObject]]:
+    def build_extended_claim(self, info: PodInfo, lacking: Iterable[str]) -> tuple[JsonObject, list[JsonObject]]:
         """Build the claim for the extended resources that a node lacks, with its request mappings for containers."""
-        return extended.claim_for(info.pod, {name: self.resources[name] for name in lacking})
+        return extended.build_extended_claim(info.pod, {name: self.extended_resources[name] for name in lacking})
 
 
 def may_need_devices(info: PodInfo) -> bool:
     return bool(info.spec.get("resourceClaims")) or any("/" in name for name in info.requests)
 
 
-def devices_of(info: PodInfo, inventory: DeviceInventory) -> PodDevices | None:
+def collect_pod_devices(info: PodInfo, inventory: DeviceInventory) -> PodDevices | None:
     """Return a pod's claims and DRA-backed extended resources, or None if it has none."""
     if not may_need_devices(info):
         return None
     found = PodDevices()
     own: dict[str, JsonObject] = {}
-    for entry in claims.entries(info.pod):
-        claim = inventory.claim(f"{info.namespace}/{entry.claim}")
-        found.missing = found.problem = _missing(info, entry, claim)
-        if claim is None or found.missing:
+    for entry in claims.pod_resource_claims(info.pod):
+        claim = inventory.get_claim(f"{info.namespace}/{entry.claim_name}")
+        found.missing_claim_reason = found.unschedulable_reason = _missing(info, entry, claim)
+        if claim is None or found.missing_claim_reason:
             return found
         own[meta.name(claim)] = claim
     for claim in own.values():
-        (found.waiting if claims.allocation(claim) is None else found.allocated).append(claim)
-        found.problem = found.problem or _problem(info, claim, inventory)
-    classes = inventory.resources
-    found.resources = {name: classes[name] for name, amount in info.requests.items() if amount and name in classes}
-    if found.resources:
-        found.left_over = next(
-            (item for item in inventory.owned_by(info.uid) if extended.is_for(item, info.pod)), None
+        (found.unallocated_claims if claims.allocation(claim) is None else found.allocated_claims).append(claim)
+        found.unschedulable_reason = found.unschedulable_reason or _problem(info, claim, inventory)
+    classes = inventory.extended_resources
+    found.extended_resources = {
+        name: classes[name] for name, amount in info.requests.items() if amount and name in classes
+    }
+    if found.extended_resources:
+        found.leftover_claim = next(
+            (
+                item
+                for item in inventory.claims_owned_by(info.uid)
+                if extended.is_extended_claim_of_pod(item, info.pod)
+            ),
+            None,
         )
-    return found if own or found.resources else None
+    return found if own or found.extended_resources else None
 
 
-def _missing(info: PodInfo, entry: claims.Entry, claim: JsonObject | None) -> str:
-    if entry.claim is None:
-        return claims.not_created(info.pod)
+def _missing(info: PodInfo, entry: claims.PodResourceClaim, claim: JsonObject | None) -> str:
+    if entry.claim_name is None:
+        return claims.not_created_message(info.pod)
     if claim is None:
-        return f'could not find ResourceClaim "{info.namespace}/{entry.claim}"'
+        return f'could not find ResourceClaim "{info.namespace}/{entry.claim_name}"'
     if meta.is_deleting(claim):
-        return f'resourceclaim "{entry.claim}" is being deleted'
-    return claims.not_owned(info.pod, entry, claim)
+        return f'resourceclaim "{entry.claim_name}" is being deleted'
+    return claims.ownership_error(info.pod, entry, claim)
 
 
 def _problem(info: PodInfo, claim: JsonObject, inventory: DeviceInventory) -> str:
     if claims.allocation(claim) is not None:
         is_full = len(claims.consumers(claim)) >= claims.MAX_CONSUMERS
         return "resourceclaim in use" if is_full and not claims.is_reserved_for(claim, info.pod) else ""
-    if inventory.is_promised(meta.key(claim)):
+    if inventory.is_assumed(meta.key(claim)):
         return f"resource claim {meta.key(claim)} is in the process of being allocated"
-    return requests.missing_class(claim, inventory.cluster.classes)
+    return requests.missing_class_message(claim, inventory.allocation_context.get_device_class)

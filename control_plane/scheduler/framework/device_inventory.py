@@ -10,24 +10,24 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 from argosy.client import Client
-from argosy.control_plane.scheduler.framework.columns import Ints, Mask
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowMask
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims, extended
-from argosy.scheduling.devices.pools import Place, Pools, device_id
-from argosy.scheduling.devices.requests import Cluster
-from argosy.scheduling.devices.usage import Usage
+from argosy.scheduling.devices.pools import NodeScope, PoolIndex, device_id
+from argosy.scheduling.devices.requests import AllocationContext
+from argosy.scheduling.devices.usage import DeviceUsage
 
 POD_INDEX: Final = "resource-claims"
 
 
-def _evaluate(text: str, driver: str, offer: JsonObject) -> bool | str:
+def _evaluate(text: str, driver: str, device_spec: JsonObject) -> bool | str:
     from argosy.cel import devices  # imported on first use, because the library is large
 
-    return devices.selects(text, driver, offer)
+    return devices.match_device(text, driver, device_spec)
 
 
 def _revision(obj: JsonObject) -> int:
@@ -43,37 +43,36 @@ class DeviceInventory:
         pods: Informer,
         snapshot: Snapshot,
         *,
-        freed: Callable[[], None],
-        reconsider: Callable[[JsonObject], None],
+        on_freed: Callable[[], None],
+        on_claims_changed: Callable[[JsonObject], None],
     ) -> None:
-        """Create an empty inventory, whose informers start later.
-        `freed` is called when devices may have become available, and `reconsider` with a pod whose claims have
-        changed.
+        """Create an empty inventory, whose informers start later. `on_freed` is called when devices may have become
+        available, and `on_claims_changed` with a pod whose claims have changed.
         """
         self._factory, self._client, self._pods, self._snapshot = factory, client, pods, snapshot
         self.host = host
-        self._freed, self._reconsider = freed, reconsider
+        self._freed, self._reconsider = on_freed, on_claims_changed
         self._wanted = asyncio.Event()
         self.is_ready = False
-        self.pools = Pools()
+        self.pools = PoolIndex()
         self._classes: dict[str, JsonObject] = {}
-        self.cluster = Cluster(self._classes.get, Usage(), _evaluate)
-        self.resources: dict[str, str] = {}
+        self.allocation_context = AllocationContext(self._classes.get, DeviceUsage(), _evaluate)
+        self.extended_resources: dict[str, str] = {}
         """The DeviceClass name for each extended resource that a class provides."""
         self._claims: Informer | None = None
         self._written: dict[str, JsonObject] = {}
         """The scheduler's own claim writes that the informer does not show yet."""
-        self._promised: dict[str, Sequence[JsonObject]] = {}
+        self._assumed: dict[str, Sequence[JsonObject]] = {}
         """The devices of the claims whose allocation is still being written."""
         self._waiters: dict[asyncio.Event, None] = {}
         self._stamp = 0
-        self._changed_places: set[Place] = set()
+        self._changed_places: set[NodeScope] = set()
 
-    def want(self) -> None:
+    def request_start(self) -> None:
         self._wanted.set()
 
     async def run(self) -> None:
-        """Wait for `want`, then start the informers and return once they have synced."""
+        """Wait for `request_start`, then start the informers and return once they have synced."""
         await self._wanted.wait()
         of, client = self._factory.of, self._client
         classes, slices, self._claims = of(client.deviceclasses), of(client.resourceslices), of(client.resourceclaims)
@@ -91,33 +90,33 @@ class DeviceInventory:
 
     # Tracking the nodes on which allocation results may have changed
 
-    def stamps(self, rows_of: Callable[[JsonObject], Mask]) -> Ints:
+    def node_versions(self, rows_of: Callable[[JsonObject], RowMask]) -> IntArray:
         """Return a version number per node, which changes whenever an input of device allocation on that node does.
         `rows_of` returns the rows that match a node selector.
         """
-        self._drop_overtaken()
-        stamps = self._snapshot.columns.ints("device-stamp")
+        self._drop_observed_writes()
+        stamps = self._snapshot.columns.int_column("device-stamp")
         self._stamp += 1
         for place in self._changed_places:
             if not place.node:
-                stamps[rows_of(place.selector) if place.selector_text else slice(None)] = self._stamp
+                stamps[rows_of(place.selector) if place.selector_json else slice(None)] = self._stamp
             elif (row := self._snapshot.rows.get(place.node)) is not None:
                 stamps[row] = self._stamp
-                self.has_own[row] = self.pools.has_own(place.node)
+                self.has_local_devices[row] = self.pools.has_local_devices(place.node)
         self._changed_places.clear()
         return stamps
 
     @property
-    def has_own(self) -> Mask:
-        """The nodes that have node-local ResourceSlices, as of the last call of `stamps`."""
-        return self._snapshot.columns.mask("own-devices")
+    def has_local_devices(self) -> RowMask:
+        """The nodes that have node-local ResourceSlices, as of the last call of `node_versions`."""
+        return self._snapshot.columns.bool_column("own-devices")
 
-    def _touch(self, places: Iterable[Place]) -> None:
+    def _mark_changed(self, places: Iterable[NodeScope]) -> None:
         """Mark places as changed. Unknown nodes are skipped, because they are stamped when they are added."""
         self._changed_places.update(place for place in places if not place.node or place.node in self._snapshot.rows)
 
     def _node_put(self, node: JsonObject) -> None:
-        self._touch([Place(meta.name(node))])
+        self._mark_changed([NodeScope(meta.name(node))])
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
         if meta.labels(old) != meta.labels(new):
@@ -132,29 +131,29 @@ class DeviceInventory:
         self._classes_changed()
 
     def _classes_changed(self) -> None:
-        self.resources = extended.resources_of(self._classes.values())
-        self._touch([Place()])
+        self.extended_resources = extended.device_classes_by_resource(self._classes.values())
+        self._mark_changed([NodeScope()])
         self._freed()
 
     def _slice_put(self, obj: JsonObject) -> None:
-        self._touch(self.pools.put(obj))
+        self._mark_changed(self.pools.put(obj))
         self._freed()
 
     def _slice_gone(self, obj: JsonObject) -> None:
         """Remove a slice and retry waiting pods, since its pool may be valid again without it."""
-        self._touch(self.pools.remove(meta.name(obj)))
+        self._mark_changed(self.pools.remove(meta.name(obj)))
         self._freed()
 
     # Claims
 
-    def claim(self, key: str) -> JsonObject | None:
+    def get_claim(self, key: str) -> JsonObject | None:
         return self._written.get(key) or (self._claims.get(key) if self._claims is not None else None)
 
-    def owned_by(self, uid: str) -> list[JsonObject]:
+    def claims_owned_by(self, uid: str) -> list[JsonObject]:
         listed = self._claims.by_owner(uid) if self._claims is not None else ()
         return [self._written.get(meta.key(claim), claim) for claim in listed]
 
-    def wrote(self, claim: JsonObject) -> None:
+    def record_write(self, claim: JsonObject) -> None:
         """Record a claim that the scheduler has written, until the informer catches up."""
         key = meta.key(claim)
         known = self._claims.resource_version if self._claims is not None else ""
@@ -162,18 +161,18 @@ class DeviceInventory:
             self._written[key] = claim
             self._claim_changed(key)
 
-    def promise(self, key: str, results: Sequence[JsonObject]) -> None:
-        self._promised[key] = results
+    def assume_allocation(self, key: str, results: Sequence[JsonObject]) -> None:
+        self._assumed[key] = results
         self._count(key)
 
-    def is_promised(self, key: str) -> bool:
-        return key in self._promised
+    def is_assumed(self, key: str) -> bool:
+        return key in self._assumed
 
-    def withdraw(self, key: str) -> None:
-        if self._promised.pop(key, None) is not None:
+    def forget_allocation(self, key: str) -> None:
+        if self._assumed.pop(key, None) is not None:
             self._claim_changed(key)
 
-    async def until_claims_change(self) -> None:
+    async def wait_for_claim_change(self) -> None:
         event = asyncio.Event()
         self._waiters[event] = None
         try:
@@ -202,7 +201,7 @@ class DeviceInventory:
         ):
             self._reconsider(pod)
 
-    def _drop_overtaken(self) -> None:
+    def _drop_observed_writes(self) -> None:
         """Drop own writes that the informer has passed. After a relist it never reports a short-lived claim."""
         known = int(self._claims.resource_version or 0) if self._claims is not None else 0
         for key in [key for key, claim in self._written.items() if _revision(claim) <= known]:
@@ -217,11 +216,11 @@ class DeviceInventory:
             self._reconsider(pod)
 
     def _count(self, key: str) -> None:
-        allocated = claims.allocation(self.claim(key) or {})
-        results = self._promised.get(key, ()) if allocated is None else claims.results(allocated)
-        given_back, taken = self.cluster.usage.put(key, results)
+        allocated = claims.allocation(self.get_claim(key) or {})
+        results = self._assumed.get(key, ()) if allocated is None else claims.allocation_results(allocated)
+        given_back, taken = self.allocation_context.usage.set_claim_results(key, results)
         for pool in {device_id(result)[:2] for result in (*given_back, *taken)}:
-            self._touch(self.pools.places_of(pool))
+            self._mark_changed(self.pools.node_scopes_of_pool(pool))
         if given_back:
             self._freed()
 

@@ -7,24 +7,26 @@ from collections.abc import Callable, Iterable, Mapping
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Columns, Ints, Mask
+from argosy.control_plane.scheduler.framework.columns import ColumnTable, IntArray, RowMask
 from argosy.objects.types import JsonObject
 
-MAX_KEYS = 512
+MAX_LABEL_KEYS = 512
 """The maximum number of label keys that have a column. The least recently used column is evicted."""
-ABSENT = -1
+LABEL_ABSENT = -1
 
 
 class LabelColumns:
     """Node labels in columns. `ids(key)` numbers a key's values, so that equal numbers mean equal values."""
 
-    def __init__(self, columns: Columns, all_labels: Callable[[], Iterable[tuple[int, Mapping[str, str]]]]) -> None:
+    def __init__(
+        self, columns: ColumnTable, all_labels: Callable[[], Iterable[tuple[int, Mapping[str, str]]]]
+    ) -> None:
         self._columns = columns
         self._all_labels = all_labels
         self._values: OrderedDict[str, dict[str, int]] = OrderedDict()
 
-    def ids(self, key: str) -> Ints:
-        """Return, for each node's row, the integer ID of its value for a label key, or `ABSENT` if it lacks the
+    def value_ids(self, key: str) -> IntArray:
+        """Return, for each node's row, the integer ID of its value for a label key, or `LABEL_ABSENT` if it lacks the
         label.
         """
         values = self._values.get(key)
@@ -32,50 +34,50 @@ class LabelColumns:
             values = self._make(key)
         else:
             self._values.move_to_end(key)
-        return self._columns.ints(("label", key), ABSENT)
+        return self._columns.int_column(("label", key), LABEL_ABSENT)
 
-    def count(self, key: str) -> int:
+    def value_count(self, key: str) -> int:
         """Return how many distinct numbers have been assigned to a key's values."""
-        self.ids(key)
+        self.value_ids(key)
         return len(self._values[key])
 
-    def number(self, key: str, value: str) -> int:
+    def value_id(self, key: str, value: str) -> int:
         """Return the number of a label value, or ABSENT - 1, which matches no row, if the value is unknown."""
-        self.ids(key)
-        return self._values[key].get(value, ABSENT - 1)
+        self.value_ids(key)
+        return self._values[key].get(value, LABEL_ABSENT - 1)
 
-    def values(self, key: str) -> dict[str, int]:
-        self.ids(key)
+    def ids_by_value(self, key: str) -> dict[str, int]:
+        self.value_ids(key)
         return self._values[key]
 
     def set_row(self, row: int, labels: Mapping[str, str]) -> None:
         """Update a row for a new node or for changed labels."""
         for key, values in self._values.items():
             value = labels.get(key)
-            number = ABSENT if value is None else values.setdefault(value, len(values))
-            self._columns.ints(("label", key), ABSENT)[row] = number
+            number = LABEL_ABSENT if value is None else values.setdefault(value, len(values))
+            self._columns.int_column(("label", key), LABEL_ABSENT)[row] = number
 
     def _make(self, key: str) -> dict[str, int]:
-        if len(self._values) >= MAX_KEYS:
+        if len(self._values) >= MAX_LABEL_KEYS:
             oldest, _ = self._values.popitem(last=False)
-            self._columns.drop(("label", oldest))
+            self._columns.drop_column(("label", oldest))
         values = self._values[key] = {}
-        ids = self._columns.ints(("label", key), ABSENT)
+        ids = self._columns.int_column(("label", key), LABEL_ABSENT)
         for row, labels in self._all_labels():
             value = labels.get(key)
             if value is not None:
                 ids[row] = values.setdefault(value, len(values))
         return values
 
-    def expression(self, expression: JsonObject) -> Mask:
+    def match_expression(self, expression: JsonObject) -> RowMask:
         """Return the mask of rows whose labels satisfy a NodeSelectorRequirement."""
         key, wanted = str(expression.get("key", "")), expression.get("values") or ()
-        ids = self.ids(key)
+        ids = self.value_ids(key)
         operator = expression.get("operator")
         if operator == "Exists":
-            return np.not_equal(ids, ABSENT)
+            return np.not_equal(ids, LABEL_ABSENT)
         if operator == "DoesNotExist":
-            return np.equal(ids, ABSENT)
+            return np.equal(ids, LABEL_ABSENT)
         if operator == "In":
             return self._any_of(key, ids, wanted)
         if operator == "NotIn":
@@ -84,16 +86,16 @@ class LabelColumns:
             return self._compare(key, ids, str(wanted[0]), greater=operator == "Gt")
         return np.zeros(len(ids), np.bool_)
 
-    def equals(self, key: str, value: str) -> Mask:
-        return np.equal(self.ids(key), self.number(key, value))
+    def match_label(self, key: str, value: str) -> RowMask:
+        return np.equal(self.value_ids(key), self.value_id(key, value))
 
-    def _any_of(self, key: str, ids: Ints, wanted: Iterable[str]) -> Mask:
-        numbers = [self.number(key, value) for value in wanted]
+    def _any_of(self, key: str, ids: IntArray, wanted: Iterable[str]) -> RowMask:
+        numbers = [self.value_id(key, value) for value in wanted]
         if len(numbers) == 1:
             return np.equal(ids, numbers[0])
         return np.isin(ids, numbers)
 
-    def _compare(self, key: str, ids: Ints, bound: str, *, greater: bool) -> Mask:
+    def _compare(self, key: str, ids: IntArray, bound: str, *, greater: bool) -> RowMask:
         try:
             limit = int(bound)
         except ValueError:

@@ -10,7 +10,7 @@ from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping
 from typing import Generic, TypeVar
 
-from argosy.control_plane.scheduler.framework.columns import Columns, Ints
+from argosy.control_plane.scheduler.framework.columns import ColumnTable, IntArray
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling.pod_affinity import PodGroup
@@ -23,7 +23,7 @@ MAX_GROUPS = 2048
 NamespaceLabels = Mapping[str, Mapping[str, str]]
 
 
-class GroupIndex(Generic[T]):
+class PodSelectorIndex(Generic[T]):
     """An index that finds the items whose pod group contains a given pod, without testing every selector."""
 
     def __init__(self, namespace_labels: NamespaceLabels) -> None:
@@ -47,7 +47,7 @@ class GroupIndex(Generic[T]):
                 if not place:
                     del self._by_pair[pair]
 
-    def matching(self, pod: JsonObject) -> list[T]:
+    def items_matching_pod(self, pod: JsonObject) -> list[T]:
         """Return the items whose group contains the pod."""
         found: dict[T, None] = {}
         space = meta.namespace(pod)
@@ -62,8 +62,8 @@ class GroupIndex(Generic[T]):
         return list(found)
 
     def _pairs(self, group: PodGroup) -> list[tuple[str, str, str]] | None:
-        exact = group.selector.exact
-        if not exact or not group.namespace_selector.nothing:
+        exact = group.selector.required_labels
+        if not exact or not group.namespace_selector.matches_nothing:
             return None
         key, value = exact[0]
         return [(space, key, value) for space in group.namespaces]
@@ -75,56 +75,56 @@ class GroupIndex(Generic[T]):
         return [self._by_pair.setdefault(pair, {}) for pair in pairs]
 
 
-Key = tuple[tuple[PodGroup, ...], bool]
+CountColumnKey = tuple[tuple[PodGroup, ...], bool]
 """A column's key: the groups that a pod must all be in, and whether terminating pods count."""
 
 
-class GroupCounts:
+class PodGroupCounts:
     """Columns of pod counts per node, one for each combination of groups that has been requested."""
 
-    def __init__(self, columns: Columns, namespace_labels: NamespaceLabels) -> None:
+    def __init__(self, columns: ColumnTable, namespace_labels: NamespaceLabels) -> None:
         self._columns = columns
         self._namespace_labels = namespace_labels
-        self._keys: OrderedDict[Key, None] = OrderedDict()
-        self._index: GroupIndex[Key] = GroupIndex(namespace_labels)
+        self._keys: OrderedDict[CountColumnKey, None] = OrderedDict()
+        self._index: PodSelectorIndex[CountColumnKey] = PodSelectorIndex(namespace_labels)
 
-    def counts(
+    def counts_per_node(
         self, groups: tuple[PodGroup, ...], placed: Iterable[tuple[int, JsonObject]], *, with_deleting: bool
-    ) -> Ints:
+    ) -> IntArray:
         """Return the number of pods per row that are in all `groups`. `placed` is read only for a new column."""
         key = (groups, with_deleting)
         if key in self._keys:
             self._keys.move_to_end(key)
-            return self._columns.ints(("group", key))
+            return self._columns.int_column(("group", key))
         if len(self._keys) >= MAX_GROUPS:
             self._drop(next(iter(self._keys)))
         self._keys[key] = None
         self._index.add(key, groups[0])
-        column = self._columns.ints(("group", key))
+        column = self._columns.int_column(("group", key))
         for row, pod in placed:
             if self._counts(key, pod) and groups[0].matches(pod, self._namespace_labels):
                 column[row] += 1
         return column
 
-    def change(self, row: int, pod: JsonObject, by: int) -> None:
+    def update_counts(self, row: int, pod: JsonObject, by: int) -> None:
         """Update the counts for a pod that was added to a row (`by` is 1) or removed from it (-1)."""
-        for key in self._index.matching(pod):
+        for key in self._index.items_matching_pod(pod):
             if self._counts(key, pod):
-                self._columns.ints(("group", key))[row] += by
+                self._columns.int_column(("group", key))[row] += by
 
     def forget_namespace_selectors(self) -> None:
         """Drop the columns that use namespace selectors, after a namespace's labels have changed."""
         for key in list(self._keys):
-            if any(not group.namespace_selector.nothing for group in key[0]):
+            if any(not group.namespace_selector.matches_nothing for group in key[0]):
                 self._drop(key)
 
-    def _counts(self, key: Key, pod: JsonObject) -> bool:
+    def _counts(self, key: CountColumnKey, pod: JsonObject) -> bool:
         groups, with_deleting = key
         if not with_deleting and meta.is_deleting(pod):
             return False
         return all(group.matches(pod, self._namespace_labels) for group in groups[1:])
 
-    def _drop(self, key: Key) -> None:
+    def _drop(self, key: CountColumnKey) -> None:
         del self._keys[key]
         self._index.remove(key, key[0][0])
-        self._columns.drop(("group", key))
+        self._columns.drop_column(("group", key))

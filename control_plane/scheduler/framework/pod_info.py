@@ -9,9 +9,9 @@ from argosy.objects import meta, storage
 from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import pod_affinity, resources, topology_spread
-from argosy.scheduling.pod_affinity import NO_TERMS, Terms
+from argosy.scheduling.pod_affinity import NO_TERMS, AffinityTerms
 from argosy.scheduling.ports import HostPort, host_ports
-from argosy.scheduling.topology_spread import Constraint
+from argosy.scheduling.topology_spread import SpreadConstraint
 
 DEFAULT_SCHEDULER = "default-scheduler"
 
@@ -23,7 +23,7 @@ class PodInfo:
     uid: str
 
     @staticmethod
-    def of(pod: JsonObject) -> PodInfo:
+    def from_pod(pod: JsonObject) -> PodInfo:
         return PodInfo(pod, meta.key(pod), meta.uid(pod))
 
     @property
@@ -47,7 +47,7 @@ class PodInfo:
         return int(self.spec.get("priority") or 0)
 
     @property
-    def deleting(self) -> bool:
+    def is_deleting(self) -> bool:
         return meta.is_deleting(self.pod)
 
     @property
@@ -58,14 +58,14 @@ class PodInfo:
         """Return whether the only change since `before` that affects scheduling is that the pod was bound."""
         return (
             not before.node_name
-            and not before.claim_keys
+            and not before.pvc_keys
             and self.spec == {**before.spec, "nodeName": self.node_name}
-            and (meta.labels(self.pod), self.deleting) == (meta.labels(before.pod), before.deleting)
+            and (meta.labels(self.pod), self.is_deleting) == (meta.labels(before.pod), before.is_deleting)
             and resources.allocated_resources(self.pod) == resources.allocated_resources(before.pod) == {}
         )
 
     @cached_property
-    def requests(self) -> resources.Amounts:
+    def requests(self) -> resources.ResourceAmounts:
         return resources.pod_requests(self.pod)
 
     @cached_property
@@ -78,20 +78,20 @@ class PodInfo:
         return host_ports(self.pod)
 
     @cached_property
-    def claim_keys(self) -> list[str]:
-        return storage.pod_claim_keys(self.pod)
+    def pvc_keys(self) -> list[str]:
+        return storage.pod_pvc_keys(self.pod)
 
     @cached_property
-    def terms(self) -> Terms:
+    def affinity_terms(self) -> AffinityTerms:
         try:
-            return pod_affinity.terms(self.pod)
+            return pod_affinity.parse_terms(self.pod)
         except SelectorError:
             return NO_TERMS
 
     @cached_property
-    def constraints(self) -> tuple[Constraint, ...]:
+    def spread_constraints(self) -> tuple[SpreadConstraint, ...]:
         try:
-            return topology_spread.constraints(self.pod)
+            return topology_spread.parse_constraints(self.pod)
         except SelectorError:
             return ()
 

@@ -9,17 +9,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from argosy.control_plane.scheduler.framework.columns import Columns, Ints, Mask
+from argosy.control_plane.scheduler.framework.columns import ColumnTable, IntArray, RowMask
 from argosy.control_plane.scheduler.framework.label_columns import LabelColumns
-from argosy.control_plane.scheduler.framework.pod_groups import GroupCounts, GroupIndex
+from argosy.control_plane.scheduler.framework.pod_groups import PodGroupCounts, PodSelectorIndex
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 from argosy.scheduling.pod_affinity import AffinityTerm, PodGroup
-from argosy.scheduling.taints import HARD, PREFER_NO_SCHEDULE
+from argosy.scheduling.taints import BLOCKING_EFFECTS, PREFER_NO_SCHEDULE
 
-MODEL = "model"
+TEMPLATE_NODE_KEY = "model"
 """A key found only in the node autoscaler's simulated nodes. It names the real node that they are modelled on."""
 
 Taint = tuple[str, str, str]
@@ -27,20 +27,20 @@ Taint = tuple[str, str, str]
 
 
 @dataclass(frozen=True)
-class HeldTerm:
+class ExistingPodTerm:
     """An affinity or anti-affinity term of existing pods, which affects the placement of new pods."""
 
     term: AffinityTerm
-    sort: str
+    term_type: str
     """The kind of term: `required_anti`, `required`, `preferred` or `preferred_anti`."""
 
 
-def _held_terms(info: PodInfo) -> list[HeldTerm]:
-    terms = info.terms
-    if terms.empty:
+def _existing_terms(info: PodInfo) -> list[ExistingPodTerm]:
+    terms = info.affinity_terms
+    if terms.is_empty:
         return []
     return [
-        HeldTerm(term, sort)
+        ExistingPodTerm(term, sort)
         for sort, group in (
             ("required_anti", terms.required_anti),
             ("required", terms.required),
@@ -55,11 +55,11 @@ class Snapshot:
     """The nodes and their pods. `names[row]` is the node in a row, or "" if the row is free."""
 
     def __init__(self) -> None:
-        self.columns = Columns()
+        self.columns = ColumnTable()
         self.names: list[str] = []
         self.rows: dict[str, int] = {}
         self.nodes: dict[str, JsonObject] = {}
-        self.models: dict[str, str] = {}
+        self.template_nodes: dict[str, str] = {}
         """The name of the real node that each of the autoscaler's simulated nodes is modelled on, by node name."""
         self.volume_counts: dict[str, tuple[int, int]] = {}
         """The cache of `VolumeLimits` by node. An entry is dropped when a pod with PVCs is added or removed there."""
@@ -69,11 +69,11 @@ class Snapshot:
         """The host IPs in use, by (protocol, port), then by row, then by `POD_UID/ADDRESS`."""
         self.images: dict[str, dict[int, int]] = {}
         """The image sizes in bytes, by image name and row."""
-        self.held_terms: GroupIndex[HeldTerm] = GroupIndex(self.namespace_labels)
+        self.existing_terms: PodSelectorIndex[ExistingPodTerm] = PodSelectorIndex(self.namespace_labels)
         self.taints: dict[Taint, int] = {}
         """The number of nodes that have each taint."""
-        self._groups = GroupCounts(self.columns, self.namespace_labels)
-        self._held: dict[HeldTerm, int] = {}
+        self._groups = PodGroupCounts(self.columns, self.namespace_labels)
+        self._held: dict[ExistingPodTerm, int] = {}
         self._resources: dict[str, None] = {}
         self._free: list[int] = []
         self._pods: dict[str, tuple[PodInfo, str]] = {}
@@ -84,59 +84,59 @@ class Snapshot:
     # Queries for plugins
 
     @property
-    def alive(self) -> Mask:
+    def node_mask(self) -> RowMask:
         """The mask of rows that hold a node."""
-        return self.columns.mask("alive")
+        return self.columns.bool_column("alive")
 
     @property
-    def unschedulable(self) -> Mask:
-        return self.columns.mask("unschedulable")
+    def unschedulable(self) -> RowMask:
+        return self.columns.bool_column("unschedulable")
 
-    def allocatable(self, resource: str) -> Ints:
-        return self.columns.ints(("allocatable", resource))
+    def allocatable(self, resource: str) -> IntArray:
+        return self.columns.int_column(("allocatable", resource))
 
-    def requested_column(self, resource: str) -> Ints:
-        return self.columns.ints(("used", resource))
+    def requested_column(self, resource: str) -> IntArray:
+        return self.columns.int_column(("used", resource))
 
-    def used_for_scores(self, resource: str) -> Ints:
-        return self.columns.ints(("score", resource))
+    def requested_for_scoring(self, resource: str) -> IntArray:
+        return self.columns.int_column(("score", resource))
 
     @property
-    def pod_counts(self) -> Ints:
-        return self.columns.ints("pods")
+    def pod_counts(self) -> IntArray:
+        return self.columns.int_column("pods")
 
-    def rows_with_taint(self, taint: Taint) -> Mask:
-        return self.columns.mask(("taint", taint))
+    def rows_with_taint(self, taint: Taint) -> RowMask:
+        return self.columns.bool_column(("taint", taint))
 
     def hard_taints(self) -> list[Taint]:
-        return [taint for taint in self.taints if taint[2] in HARD]
+        return [taint for taint in self.taints if taint[2] in BLOCKING_EFFECTS]
 
     def soft_taints(self) -> list[Taint]:
         return [taint for taint in self.taints if taint[2] == PREFER_NO_SCHEDULE]
 
-    def group_counts(self, *groups: PodGroup, with_deleting: bool) -> Ints:
+    def group_counts(self, *groups: PodGroup, with_deleting: bool) -> IntArray:
         """Return the number of pods per row that are in all of `groups`."""
-        return self._groups.counts(groups, self._placed_pods(), with_deleting=with_deleting)
+        return self._groups.counts_per_node(groups, self._placed_pods(), with_deleting=with_deleting)
 
-    def held_counts(self, held: HeldTerm) -> Ints:
+    def existing_term_counts(self, held: ExistingPodTerm) -> IntArray:
         """Return the number of pods per row that have this affinity term."""
-        return self.columns.ints(("held", held))
+        return self.columns.int_column(("held", held))
 
-    def image_bytes(self, name: str) -> Ints:
+    def image_bytes(self, name: str) -> IntArray:
         """Return the size per row of an image that some node has. The column is built on demand: images are many."""
         is_new = ("image", name) not in self.columns
-        column = self.columns.ints(("image", name))
+        column = self.columns.int_column(("image", name))
         if is_new:
             column[list(self.images[name])] = list(self.images[name].values())
         return column
 
-    def node(self, row: int) -> JsonObject:
+    def node_at(self, row: int) -> JsonObject:
         return self.nodes[self.names[row]]
 
-    def pods_on(self, name: str) -> list[PodInfo]:
+    def pods_on_node(self, name: str) -> list[PodInfo]:
         return list(self._by_node.get(name, {}).values())
 
-    def placement(self, uid: str) -> str:
+    def node_of_pod(self, uid: str) -> str:
         """Return the node on which a pod is placed, or "" if there is none."""
         found = self._pods.get(uid)
         return found[1] if found else ""
@@ -154,11 +154,11 @@ class Snapshot:
         if row is None:
             row = self._take_row(name)
         self.nodes[name] = node
-        if MODEL in node:
-            self.models[name] = node[MODEL]
-        self.alive[row] = True
+        if TEMPLATE_NODE_KEY in node:
+            self.template_nodes[name] = node[TEMPLATE_NODE_KEY]
+        self.node_mask[row] = True
         self.unschedulable[row] = bool(meta.spec(node).get("unschedulable"))
-        amounts = resources.allocatable(node)
+        amounts = resources.node_allocatable(node)
         for resource in self._known_resources(amounts):
             self.allocatable(resource)[row] = amounts.get(resource, 0)
         self.labels.set_row(row, meta.labels(node))
@@ -178,7 +178,7 @@ class Snapshot:
         self._set_taints(row, {})
         self._set_images(row, {})
         del self.nodes[name]
-        self.models.pop(name, None)
+        self.template_nodes.pop(name, None)
         self.volume_counts.pop(name, None)
         self.names[row] = ""
         self.columns.clear_row(row)
@@ -251,17 +251,17 @@ class Snapshot:
 
     def _count(self, row: int, info: PodInfo, by: int) -> None:
         self.pod_counts[row] += by
-        if info.claim_keys:
+        if info.pvc_keys:
             self.volume_counts.pop(self.names[row], None)
         for resource, amount in info.requests.items():
             self.requested_column(resource)[row] += by * amount
         cpu, memory = info.score_requests
-        self.used_for_scores(resources.CPU)[row] += by * cpu
-        self.used_for_scores(resources.MEMORY)[row] += by * memory
+        self.requested_for_scoring(resources.CPU)[row] += by * cpu
+        self.requested_for_scoring(resources.MEMORY)[row] += by * memory
         for port in info.host_ports:
             self._count_port(row, info.uid, port.protocol, port.port, port.address, by)
-        self._groups.change(row, info.pod, by)
-        for held in _held_terms(info):
+        self._groups.update_counts(row, info.pod, by)
+        for held in _existing_terms(info):
             self._count_held(row, held, by)
 
     def _count_port(self, row: int, uid: str, protocol: str, port: int, address: str, by: int) -> None:
@@ -276,17 +276,17 @@ class Snapshot:
         if not rows:
             del self.ports[protocol, port]
 
-    def _count_held(self, row: int, held: HeldTerm, by: int) -> None:
+    def _count_held(self, row: int, held: ExistingPodTerm, by: int) -> None:
         total = self._held.get(held, 0) + by
         if total == 0:
             del self._held[held]
-            self.held_terms.remove(held, held.term.group)
-            self.columns.drop(("held", held))
+            self.existing_terms.remove(held, held.term.group)
+            self.columns.drop_column(("held", held))
             return
         if held not in self._held:
-            self.held_terms.add(held, held.term.group)
+            self.existing_terms.add(held, held.term.group)
         self._held[held] = total
-        self.held_counts(held)[row] += by
+        self.existing_term_counts(held)[row] += by
 
     def _set_taints(self, row: int, node: JsonObject) -> None:
         new = tuple(
@@ -308,7 +308,7 @@ class Snapshot:
         for taint in old:
             if self.taints.get(taint) == 0:
                 del self.taints[taint]
-                self.columns.drop(("taint", taint))
+                self.columns.drop_column(("taint", taint))
 
     def _set_images(self, row: int, node: JsonObject) -> None:
         sizes = {
@@ -322,9 +322,9 @@ class Snapshot:
                 rows.pop(row, None)
                 if not rows:
                     self.images.pop(name, None)
-                self.columns.drop(("image", name))
+                self.columns.drop_column(("image", name))
         for name, size in sizes.items():
             self.images.setdefault(name, {})[row] = size
-            if (column := self.columns.find(("image", name))) is not None:
+            if (column := self.columns.find_column(("image", name))) is not None:
                 column[row] = size
         self._row_images[row] = tuple(sizes)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from argosy.client import Client
-from argosy.control_plane.scheduler.framework.columns import Mask
+from argosy.control_plane.scheduler.framework.columns import RowMask
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.informer import InformerFactory
 from argosy.objects import meta, quantity
@@ -21,7 +21,7 @@ from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class _Room:
+class _Capacity:
     largest_bytes: int
     labels: tuple[tuple[str, str], ...]
     expressions: tuple[JsonObject, ...]
@@ -32,7 +32,7 @@ class StorageCapacity:
 
     def __init__(self, factory: InformerFactory, client: Client, changed: Callable[[], None]) -> None:
         self._changed = changed
-        self._rooms: dict[str, dict[str, _Room]] = {}
+        self._capacities: dict[str, dict[str, _Capacity]] = {}
         """The capacities by StorageClass name, then by object key."""
         self._drivers = factory.of(client.csidrivers)
         self._drivers.add_handler(updated=lambda _old, _new: changed(), deleted=lambda _old: changed())
@@ -47,32 +47,34 @@ class StorageCapacity:
             self._remove(capacity)
             return
         labels, expressions = topology.get("matchLabels") or {}, topology.get("matchExpressions") or ()
-        room = _Room(quantity.value(size), tuple(labels.items()), tuple(expressions))
-        self._rooms.setdefault(capacity["storageClassName"], {})[meta.key(capacity)] = room
+        room = _Capacity(quantity.parse_value(size), tuple(labels.items()), tuple(expressions))
+        self._capacities.setdefault(capacity["storageClassName"], {})[meta.key(capacity)] = room
         self._changed()
 
     def _remove(self, capacity: JsonObject) -> None:
-        rooms = self._rooms.get(capacity["storageClassName"], {})
+        rooms = self._capacities.get(capacity["storageClassName"], {})
         rooms.pop(meta.key(capacity), None)
         if not rooms:
-            self._rooms.pop(capacity["storageClassName"], None)
+            self._capacities.pop(capacity["storageClassName"], None)
 
-    def rows(self, storage_class: JsonObject, size_bytes: int, snapshot: Snapshot) -> Mask | None:
+    def rows_with_capacity(self, storage_class: JsonObject, size_bytes: int, snapshot: Snapshot) -> RowMask | None:
         """Return the rows where the class can provision this size, or None if its driver reports no capacity."""
         driver = self._drivers.get(storage_class.get("provisioner", ""))
         if driver is None or not meta.spec(driver).get("storageCapacity"):
             return None
-        found: Mask = np.zeros(snapshot.columns.capacity, np.bool_)
+        found: RowMask = np.zeros(snapshot.columns.capacity, np.bool_)
         # Local disk drivers publish one object per node. Collect those, so that they cost one vector operation.
         values: dict[str, list[str]] = defaultdict(list)
-        for room in self._rooms.get(meta.name(storage_class), {}).values():
+        for room in self._capacities.get(meta.name(storage_class), {}).values():
             if room.largest_bytes < size_bytes:
                 continue
             if len(room.labels) == 1 and not room.expressions:
                 values[room.labels[0][0]].append(room.labels[0][1])
                 continue
-            masks = [snapshot.labels.equals(*label) for label in room.labels]
-            found |= np.all([snapshot.alive, *masks, *map(snapshot.labels.expression, room.expressions)], axis=0)
+            masks = [snapshot.labels.match_label(*label) for label in room.labels]
+            found |= np.all(
+                [snapshot.node_mask, *masks, *map(snapshot.labels.match_expression, room.expressions)], axis=0
+            )
         for key, some in values.items():
-            found |= snapshot.labels.expression({"key": key, "operator": "In", "values": some})
+            found |= snapshot.labels.match_expression({"key": key, "operator": "In", "values": some})
         return found

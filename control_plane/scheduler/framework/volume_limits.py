@@ -19,7 +19,7 @@ from argosy.objects.types import JsonObject
 
 NODE_INDEX: Final = "attached-to"
 
-Volume = tuple[str, str]
+CsiVolumeId = tuple[str, str]
 """A CSI volume's (driver, volume handle)."""
 
 
@@ -75,7 +75,7 @@ class VolumeLimits:
         if before and before != after:
             self._changed()
 
-    def full_rows(self, info: PodInfo, snapshot: Snapshot) -> list[int]:
+    def rows_over_limit(self, info: PodInfo, snapshot: Snapshot) -> list[int]:
         """Return the rows whose attach limit the pod's volumes would exceed."""
         wanted = self._of_pod(info) if self._limits else set()
         found: list[int] = []
@@ -83,19 +83,19 @@ class VolumeLimits:
             own = {volume for volume in wanted if volume[0] == driver}
             for name, limit in self._limited(driver, snapshot):
                 row = snapshot.rows.get(name)
-                if row is None or self._at_most(name, snapshot) + len(own) <= limit:
+                if row is None or self._volume_upper_bound(name, snapshot) + len(own) <= limit:
                     continue
                 held = {volume for volume in self._on_node(name, snapshot) if volume[0] == driver}
                 if own - held and len(own | held) > limit:
                     found.append(row)
         return found
 
-    def _at_most(self, name: str, snapshot: Snapshot) -> int:
+    def _volume_upper_bound(self, name: str, snapshot: Snapshot) -> int:
         """Return a cached upper bound on a node's volumes, which avoids scanning the pods of nodes with room."""
         version, known = self._versions.get(name, 0), snapshot.volume_counts.get(name)
         if known is None or known[0] != version:
-            claims = {key for other in snapshot.pods_on(name) for key in other.claim_keys}
-            unclaimed = [volume for volume in self._attached_to(name) if storage.volume_claim(volume) not in claims]
+            claims = {key for other in snapshot.pods_on_node(name) for key in other.pvc_keys}
+            unclaimed = [volume for volume in self._attached_to(name) if storage.bound_pvc_key(volume) not in claims]
             known = snapshot.volume_counts[name] = (version, len(claims) + len(unclaimed))
         return known[1]
 
@@ -108,25 +108,25 @@ class VolumeLimits:
     def _limited(self, driver: str, snapshot: Snapshot) -> Iterator[tuple[str, int]]:
         limits = self._limits[driver]
         yield from limits.items()
-        yield from ((name, limits[model]) for name, model in snapshot.models.items() if model in limits)
+        yield from ((name, limits[model]) for name, model in snapshot.template_nodes.items() if model in limits)
 
-    def _on_node(self, name: str, snapshot: Snapshot) -> Iterator[Volume]:
-        for other in snapshot.pods_on(name):
+    def _on_node(self, name: str, snapshot: Snapshot) -> Iterator[CsiVolumeId]:
+        for other in snapshot.pods_on_node(name):
             yield from self._of_pod(other)
         for volume in self._attached_to(name):
             if source := storage.csi_source(volume):
                 yield source["driver"], source["volumeHandle"]
 
-    def _of_pod(self, info: PodInfo) -> set[Volume]:
-        found: set[Volume] = set()
-        for key in info.claim_keys:
+    def _of_pod(self, info: PodInfo) -> set[CsiVolumeId]:
+        found: set[CsiVolumeId] = set()
+        for key in info.pvc_keys:
             claim = self._claims.get(key)
             if claim is None:
                 continue
-            volume = self._volumes.get(storage.claim_volume(claim))
+            volume = self._volumes.get(storage.bound_pv_name(claim))
             if volume is None:
                 # The PV will use the class's provisioner. Until it has a handle, the PVC's key stands in.
-                if storage_class := self._classes.get(storage.claim_class(claim)):
+                if storage_class := self._classes.get(storage.pvc_class_name(claim)):
                     found.add((storage_class.get("provisioner", ""), f"\0{key}"))
             elif source := storage.csi_source(volume):
                 found.add((source["driver"], source["volumeHandle"]))

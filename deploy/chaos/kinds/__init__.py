@@ -1,38 +1,38 @@
-"""The kinds of fault. Each has its own file and an entry in `ALL`."""
+"""The kinds of fault. Each has its own file and an entry in `FAULT_KINDS`."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from argosy.deploy.chaos.fault import FaultError, Kind
-from argosy.deploy.chaos.kinds.delay import Delay
-from argosy.deploy.chaos.kinds.fill_disk import FillDisk
-from argosy.deploy.chaos.kinds.kill import Kill
-from argosy.deploy.chaos.kinds.loss import Loss
-from argosy.deploy.chaos.kinds.partition import Partition
-from argosy.deploy.chaos.kinds.pause import Pause
-from argosy.deploy.chaos.kinds.rate import Rate
-from argosy.deploy.chaos.kinds.restart import Restart
-from argosy.deploy.chaos.kinds.skew_clock import SkewClock
-from argosy.deploy.chaos.kinds.slow_disk import SlowDisk
+from argosy.deploy.chaos.fault import FaultError, FaultKind
+from argosy.deploy.chaos.kinds.delay import DelayFault
+from argosy.deploy.chaos.kinds.fill_disk import FillDiskFault
+from argosy.deploy.chaos.kinds.kill import KillFault
+from argosy.deploy.chaos.kinds.loss import PacketLossFault
+from argosy.deploy.chaos.kinds.partition import PartitionFault
+from argosy.deploy.chaos.kinds.pause import PauseFault
+from argosy.deploy.chaos.kinds.rate import RateLimitFault
+from argosy.deploy.chaos.kinds.restart import RestartFault
+from argosy.deploy.chaos.kinds.skew_clock import SkewClockFault
+from argosy.deploy.chaos.kinds.slow_disk import SlowDiskFault
 
-ALL: Final[tuple[Kind, ...]] = (
-    Kill(),
-    Pause(),
-    Restart(),
-    Partition(),
-    Loss(),
-    Delay(),
-    Rate(),
-    FillDisk(),
-    SlowDisk(),
-    SkewClock(),
+FAULT_KINDS: Final[tuple[FaultKind, ...]] = (
+    KillFault(),
+    PauseFault(),
+    RestartFault(),
+    PartitionFault(),
+    PacketLossFault(),
+    DelayFault(),
+    RateLimitFault(),
+    FillDiskFault(),
+    SlowDiskFault(),
+    SkewClockFault(),
 )
 
 
-def kind_of(name: str) -> Kind:
+def get_fault_kind(name: str) -> FaultKind:
     """Look up a kind of fault by name. Raises FaultError if it is unknown."""
-    for kind in ALL:
+    for kind in FAULT_KINDS:
         if kind.name == name:
             return kind
-    raise FaultError(f"unknown fault kind {name!r}; valid kinds: {', '.join(kind.name for kind in ALL)}")
+    raise FaultError(f"unknown fault kind {name!r}; valid kinds: {', '.join(kind.name for kind in FAULT_KINDS)}")

@@ -7,46 +7,46 @@ from typing import Final
 
 from argosy.deploy.chaos import links
 from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
-from argosy.deploy.network.lan import cable
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
+from argosy.deploy.network.lan import veth_name
 
-MOST_MS: Final = 60_000.0
+MAX_DELAY_MS: Final = 60_000.0
 
 
-class Delay:
+class DelayFault:
     """Delays a link by `delay_ms` ± `jitter_ms` in each direction, or only outbound with `one_way`."""
 
     name = links.DELAY
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         delay_ms, jitter_ms = float(fault.settings["delay_ms"]), float(fault.settings.get("jitter_ms") or 0)
-        if not 0 < delay_ms <= MOST_MS:
-            raise FaultError(f"invalid delay of {delay_ms:g} ms: must be more than 0 and at most {MOST_MS:g}")
+        if not 0 < delay_ms <= MAX_DELAY_MS:
+            raise FaultError(f"invalid delay of {delay_ms:g} ms: must be more than 0 and at most {MAX_DELAY_MS:g}")
         if not 0 <= jitter_ms <= delay_ms:
             raise FaultError(f"invalid jitter of {jitter_ms:g} ms: must be between 0 and the delay, {delay_ms:g} ms")
-        members = list(dict.fromkeys(cluster.member(name) for name in fault.targets))
+        members = list(dict.fromkeys(cluster.get_lan_member(name) for name in fault.targets))
         if not members:
             raise FaultError("name at least one component whose link to delay")
         one_way = bool(fault.settings.get("one_way"))
         settings = {"delay_ms": delay_ms, "jitter_ms": jitter_ms, "members": members, "one_way": one_way}
         return replace(fault, settings=settings)
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
         jitter_ms = fault.settings["jitter_ms"]
         jitter = f" ± {jitter_ms:g} ms" if jitter_ms else ""
         which = "out" if fault.settings["one_way"] else "each way"
-        return f"{words(fault.settings['members'])} delayed by {fault.settings['delay_ms']:g} ms{jitter} {which}"
+        return f"{join_names(fault.settings['members'])} delayed by {fault.settings['delay_ms']:g} ms{jitter} {which}"
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        lan = cluster.layout.namespace("lan")
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        lan = cluster.layout.netns_name("lan")
         how = "netem on both ends of" if links.has_netem(lan) else "a relay (this kernel has no netem) on"
-        return [f"{how} the veth {cable(member)}" for member in fault.settings["members"]]
+        return [f"{how} the veth {veth_name(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, fault.settings["members"])
+        links.apply_link_faults(cluster, fault.settings["members"])
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, fault.settings["members"])
+        links.apply_link_faults(cluster, fault.settings["members"])

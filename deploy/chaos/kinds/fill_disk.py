@@ -14,39 +14,39 @@ from typing import Final
 
 from argosy.deploy.chaos import controls
 from argosy.deploy.chaos.components import NODE, LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 from argosy.deploy.nodes import disks
 
-FILE: Final = ".argosy-chaos-fill"
+FILLER_FILE_PREFIX: Final = ".argosy-chaos-fill"
 CHUNK_BYTES: Final = 1 << 20
 
 
-class FillDisk:
+class FillDiskFault:
     """Fills a disk until `percent` of it is in use."""
 
     name = controls.FILL_DISK
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         percent = float(fault.settings.get("percent") or 100.0)
         if not 0 < percent <= 100:
             raise FaultError(f"invalid disk usage of {percent:g} %: must be more than 0 and at most 100")
         filled: list[str] = []
         controlled: list[str] = []
         for target in fault.targets:
-            found = cluster.component(target)
-            if found.make == NODE:
-                folder = disks.of_node(cluster.layout, found.name)
-                if not disks.is_own(folder):
+            found = cluster.get_component(target)
+            if found.category == NODE:
+                directory = disks.node_data_dir(cluster.layout, found.name)
+                if not disks.has_dedicated_disk(directory):
                     raise FaultError(
                         f"cannot fill the disk of {found.name}, because it shares this machine's disk; `argosy up "
                         "--node-disk 4Gi` gives each node its own"
                     )
-                filled.append(folder)
+                filled.append(directory)
                 continue
-            controls.store_member(cluster, target)
-            folder = disks.of_store(cluster.layout, found.name)
-            if disks.is_own(folder):
-                filled.append(folder)
+            controls.get_etcd_member(cluster, target)
+            directory = disks.etcd_data_dir(cluster.layout, found.name)
+            if disks.has_dedicated_disk(directory):
+                filled.append(directory)
             elif percent < 100:
                 raise FaultError(
                     f"cannot partly fill the disk of {found.name}: it has no disk of its own (see --store-disk)"
@@ -55,44 +55,46 @@ class FillDisk:
                 controlled.append(found.name)
         if not filled and not controlled:
             raise FaultError("name at least one node or etcd member whose disk to fill")
-        for folder in filled:
-            if percent < 100 and not room(folder, percent):
-                raise FaultError(f"the disk at {folder} is already more than {percent:g} % full; raise --percent")
+        for directory in filled:
+            if percent < 100 and not bytes_to_fill(directory, percent):
+                raise FaultError(f"the disk at {directory} is already more than {percent:g} % full; raise --percent")
         return replace(fault, settings={"percent": percent, "filled": filled, "controlled": controlled})
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
-        return f"{words(fault.targets)}: disk {fault.settings['percent']:g} % full"
+        return f"{join_names(fault.targets)}: disk {fault.settings['percent']:g} % full"
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         result = []
-        for folder in fault.settings["filled"]:
-            wanted = room(folder, fault.settings["percent"])
-            result.append(f"create {folder}/{FILE}-… of {wanted >> 20} MiB")
-        return result + [f"write {cluster.layout.controls_file(name)}" for name in fault.settings["controlled"]]
+        for directory in fault.settings["filled"]:
+            wanted = bytes_to_fill(directory, fault.settings["percent"])
+            result.append(f"create {directory}/{FILLER_FILE_PREFIX}-… of {wanted >> 20} MiB")
+        return result + [f"write {cluster.layout.fault_controls_file(name)}" for name in fault.settings["controlled"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        controls.sync(cluster, fault.settings["controlled"])
-        for folder in fault.settings["filled"]:
-            fill(f"{folder}/{FILE}-{fault.id}", room(folder, fault.settings["percent"]))
+        controls.write_control_files(cluster, fault.settings["controlled"])
+        for directory in fault.settings["filled"]:
+            allocate_file(
+                f"{directory}/{FILLER_FILE_PREFIX}-{fault.id}", bytes_to_fill(directory, fault.settings["percent"])
+            )
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        controls.sync(cluster, fault.settings["controlled"])
-        for folder in fault.settings["filled"]:
+        controls.write_control_files(cluster, fault.settings["controlled"])
+        for directory in fault.settings["filled"]:
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(f"{folder}/{FILE}-{fault.id}")
+                os.unlink(f"{directory}/{FILLER_FILE_PREFIX}-{fault.id}")
 
 
-def room(folder: str, percent: float) -> int:
+def bytes_to_fill(directory: str, percent: float) -> int:
     """Return the bytes to allocate to make a file system `percent` full."""
-    stat = os.statvfs(folder)
+    stat = os.statvfs(directory)
     left = int(stat.f_blocks * (100 - percent) / 100)
     return max(0, stat.f_bavail - left) * stat.f_frsize
 
 
-def fill(path: str, size_bytes: int) -> None:
+def allocate_file(path: str, size_bytes: int) -> None:
     """Allocate a file of this size, or as much as fits. Raises OSError."""
     fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:

@@ -11,47 +11,47 @@ import os
 import signal
 from dataclasses import replace
 
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import SUPERVISOR, LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 from argosy.deploy.linux import cgroups
 
-HOLD = "hold"
+HOLD_SETTING = "hold"
 
 
-class Kill:
+class KillFault:
     """Kills the targets. With `hold`, they stay down until the fault is healed."""
 
     name = "kill"
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        names = cluster.names(fault.targets)
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        names = cluster.resolve_targets(fault.targets)
         for name in names:
-            cluster.process(name)
-        hold = bool(fault.settings.get(HOLD)) or bool(fault.until_s)
+            cluster.find_process(name)
+        hold = bool(fault.settings.get(HOLD_SETTING)) or bool(fault.until_s)
         if hold and SUPERVISOR in names:
-            how = f"start it with `argosy up{which(cluster.config.name)}`"
+            how = f"start it with `argosy up{cluster_name_flag(cluster.config.name)}`"
             raise FaultError(f"healing cannot restart the supervisor; kill it without a hold or duration, then {how}")
-        return replace(fault, targets=names, settings={HOLD: hold})
+        return replace(fault, targets=names, settings={HOLD_SETTING: hold})
 
-    def lasts(self, fault: Fault) -> bool:
-        return bool(fault.settings[HOLD])
+    def needs_healing(self, fault: Fault) -> bool:
+        return bool(fault.settings[HOLD_SETTING])
 
     def describe(self, fault: Fault) -> str:
-        return words(fault.targets) + (" killed and kept down" if fault.settings[HOLD] else " killed")
+        return join_names(fault.targets) + (" killed and kept down" if fault.settings[HOLD_SETTING] else " killed")
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         result = []
         for name in fault.targets:
-            if fault.settings[HOLD]:
+            if fault.settings[HOLD_SETTING]:
                 result.append(f"create {cluster.layout.hold_file(name)}, so that {name} is not restarted")
-            result.append(f"SIGKILL to {name}, pid {cluster.process(name)[0]}")
+            result.append(f"SIGKILL to {name}, pid {cluster.find_process(name)[0]}")
         return result
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        pids = [cluster.process(name)[0] for name in fault.targets]
-        if fault.settings[HOLD]:
+        pids = [cluster.find_process(name)[0] for name in fault.targets]
+        if fault.settings[HOLD_SETTING]:
             for name in fault.targets:
                 path = cluster.layout.hold_file(name)
                 os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
@@ -62,11 +62,14 @@ class Kill:
                 os.kill(pid, signal.SIGKILL)
         for node in cluster.config.nodes:
             if node.name in fault.targets:
-                cgroups.kill(cluster.layout.node_cgroup(node.name))
+                cgroups.kill_processes(cluster.layout.node_cgroup(node.name))
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
         others = {
-            name for other in journal.in_force(cluster.layout) if other.kind == self.name for name in other.targets
+            name
+            for other in journal.list_active_faults(cluster.layout)
+            if other.kind == self.name
+            for name in other.targets
         }
         for name in set(fault.targets) - others:
             with contextlib.suppress(FileNotFoundError):

@@ -6,45 +6,45 @@ from dataclasses import replace
 
 from argosy.deploy.chaos import links
 from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 
 
-class Loss:
+class PacketLossFault:
     """Drops `percent` of the frames exchanged with `others` (default: all), or only outbound with `one_way`."""
 
     name = links.LOSS
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         percent = float(fault.settings["percent"])
         if not 0 < percent <= 100:
             raise FaultError(f"invalid loss of {percent:g} %: must be more than 0 and at most 100")
-        members = list(dict.fromkeys(cluster.member(name) for name in fault.targets))
-        others = list(dict.fromkeys(cluster.member(name) for name in fault.settings.get("others") or ()))
+        members = list(dict.fromkeys(cluster.get_lan_member(name) for name in fault.targets))
+        others = list(dict.fromkeys(cluster.get_lan_member(name) for name in fault.settings.get("others") or ()))
         if not members:
             raise FaultError("name at least one component whose packets to drop")
         if set(members) & set(others):
-            raise FaultError(f"{words(sorted(set(members) & set(others)))} is on both sides")
+            raise FaultError(f"{join_names(sorted(set(members) & set(others)))} is on both sides")
         one_way = bool(fault.settings.get("one_way"))
         settings = {"percent": percent, "members": members, "others": others, "one_way": one_way}
         return replace(fault, settings=settings)
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
         what = "lost outbound at" if fault.settings["one_way"] else "lost at"
-        others = f" with {words(fault.settings['others'])}" if fault.settings["others"] else ""
-        return f"{fault.settings['percent']:g} % {what} {words(fault.settings['members'])}{others}"
+        others = f" with {join_names(fault.settings['others'])}" if fault.settings["others"] else ""
+        return f"{fault.settings['percent']:g} % {what} {join_names(fault.settings['members'])}{others}"
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        losses = links.wires_of([fault]).losses
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        losses = links.compute_link_faults([fault]).losses
         return [
             f"drop {item.percent:g} % of what {item.source or 'anyone'} sends to {item.target or 'anyone'}"
             for item in losses
         ]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, ())
+        links.apply_link_faults(cluster, ())
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, ())
+        links.apply_link_faults(cluster, ())

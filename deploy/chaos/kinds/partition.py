@@ -6,10 +6,10 @@ from dataclasses import replace
 
 from argosy.deploy.chaos import links
 from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 
 
-class Partition:
+class PartitionFault:
     """Isolates `groups` (lists of components) from each other. A single group is isolated from everything else.
 
     With `one_way`, only frames from a group to later groups are dropped.
@@ -17,42 +17,42 @@ class Partition:
 
     name = links.PARTITION
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         given: list[list[str]] = [list(group) for group in fault.settings["groups"]]
-        groups = [list(dict.fromkeys(cluster.member(name) for name in group)) for group in given]
+        groups = [list(dict.fromkeys(cluster.get_lan_member(name) for name in group)) for group in given]
         if len(groups) == 1:
-            groups.append([member for member in cluster.members() if member not in groups[0]])
+            groups.append([member for member in cluster.list_lan_members() if member not in groups[0]])
         if not all(groups):
             raise FaultError("every group of a partition needs at least one component")
         seen: dict[str, int] = {}
         for number, group in enumerate(groups):
             for member in group:
                 if seen.setdefault(member, number) != number:
-                    shared = words(cluster.in_member(member))
+                    shared = join_names(cluster.components_on_link(member))
                     raise FaultError(f"{member} cannot be cut off from itself: one link is shared by {shared}")
         settings = {"groups": groups, "one_way": bool(fault.settings.get("one_way"))}
         return replace(fault, targets=tuple(groups[0]), settings=settings)
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
         arrow = " -/-> " if fault.settings["one_way"] else " | "
-        return arrow.join(words(group) for group in fault.settings["groups"])
+        return arrow.join(join_names(group) for group in fault.settings["groups"])
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        wires = links.wires_of([fault])
-        cuts = [f"drop what {one} sends to {two}" for one, two in sorted(wires.cuts)]
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        wires = links.compute_link_faults([fault])
+        cuts = [f"drop what {one} sends to {two}" for one, two in sorted(wires.blocked_pairs)]
         shared = [
-            f"({member} is the link of {words(parts)})"
+            f"({member} is the link of {join_names(parts)})"
             for group in fault.settings["groups"]
             for member in group
-            if len(parts := cluster.in_member(member)) > 1
+            if len(parts := cluster.components_on_link(member)) > 1
         ]
         return cuts + shared
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, ())
+        links.apply_link_faults(cluster, ())
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, ())
+        links.apply_link_faults(cluster, ())

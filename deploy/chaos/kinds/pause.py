@@ -15,49 +15,49 @@ from typing import Final
 
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 from argosy.deploy.linux import children
 
-ROUNDS: Final = 20
+MAX_RESCANS: Final = 20
 """How many times to rescan for processes that were forked while their parents were being stopped."""
 
 
-class Pause:
+class PauseFault:
     """Pauses the targets, recording their PIDs and start times in the setting `stopped`."""
 
     name = "pause"
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        names = cluster.names(fault.targets)
-        stopped = sorted({item for name in names for item in cluster.all_processes(name)})
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        names = cluster.resolve_targets(fault.targets)
+        stopped = sorted({item for name in names for item in cluster.list_process_tree(name)})
         return replace(fault, targets=names, settings={"stopped": [list(item) for item in stopped]})
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
-        return f"{words(fault.targets)} paused"
+        return f"{join_names(fault.targets)} paused"
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         return [f"SIGSTOP to {', '.join(str(pid) for pid, _ in fault.settings['stopped'])}"]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
         stopped = {(pid, ticks) for pid, ticks in fault.settings["stopped"]}
         _signal(stopped, signal.SIGSTOP)
-        for _ in range(ROUNDS):
-            found = {item for name in fault.targets for item in cluster.all_processes(name)}
+        for _ in range(MAX_RESCANS):
+            found = {item for name in fault.targets for item in cluster.list_process_tree(name)}
             if found <= stopped:
                 return
             stopped |= found
             settings = {"stopped": [list(item) for item in sorted(stopped)]}
-            journal.put(cluster.layout, replace(fault, settings=settings))
+            journal.save_fault(cluster.layout, replace(fault, settings=settings))
             _signal(found, signal.SIGSTOP)
-        raise FaultError(f"{words(fault.targets)} start processes faster than they can be paused")
+        raise FaultError(f"{join_names(fault.targets)} start processes faster than they can be paused")
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
         held = {
             tuple(item)
-            for other in journal.in_force(cluster.layout)
+            for other in journal.list_active_faults(cluster.layout)
             if other.kind == self.name
             for item in other.settings["stopped"]
         }
@@ -66,6 +66,6 @@ class Pause:
 
 def _signal(found: Iterable[tuple[int, int]], number: signal.Signals) -> None:
     for pid, ticks in sorted(found):
-        if children.start_ticks(pid) == ticks:
+        if children.read_start_ticks(pid) == ticks:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)

@@ -7,41 +7,41 @@ from typing import Final
 
 from argosy.deploy.chaos import links
 from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
-from argosy.deploy.network.lan import cable
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
+from argosy.deploy.network.lan import veth_name
 
-LEAST_BITS_PER_S: Final = 8_000
+MIN_BITS_PER_S: Final = 8_000
 
 
-class Rate:
+class RateLimitFault:
     """Limits a link to `bits_per_s` in each direction, or only outbound with `one_way`."""
 
     name = links.RATE
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         bits_per_s = int(fault.settings["bits_per_s"])
-        if bits_per_s < LEAST_BITS_PER_S:
-            raise FaultError(f"invalid rate of {bits_per_s} bit/s: must be at least {LEAST_BITS_PER_S}")
-        members = list(dict.fromkeys(cluster.member(name) for name in fault.targets))
+        if bits_per_s < MIN_BITS_PER_S:
+            raise FaultError(f"invalid rate of {bits_per_s} bit/s: must be at least {MIN_BITS_PER_S}")
+        members = list(dict.fromkeys(cluster.get_lan_member(name) for name in fault.targets))
         if not members:
             raise FaultError("name at least one component whose bandwidth to limit")
         one_way = bool(fault.settings.get("one_way"))
         return replace(fault, settings={"bits_per_s": bits_per_s, "members": members, "one_way": one_way})
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
         which = "out" if fault.settings["one_way"] else "each way"
-        return f"{words(fault.settings['members'])} at {fault.settings['bits_per_s'] / 1000:g} kbit/s {which}"
+        return f"{join_names(fault.settings['members'])} at {fault.settings['bits_per_s'] / 1000:g} kbit/s {which}"
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        way = links.Way(bits_per_s=fault.settings["bits_per_s"])
-        how = " ".join(links.qdisc(way, netem=links.has_netem(cluster.layout.namespace("lan"))))
-        return [f"{how} on the veth {cable(member)}" for member in fault.settings["members"]]
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        way = links.DirectionShaping(bits_per_s=fault.settings["bits_per_s"])
+        how = " ".join(links.qdisc_args(way, netem=links.has_netem(cluster.layout.netns_name("lan"))))
+        return [f"{how} on the veth {veth_name(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, fault.settings["members"])
+        links.apply_link_faults(cluster, fault.settings["members"])
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        links.sync(cluster, fault.settings["members"])
+        links.apply_link_faults(cluster, fault.settings["members"])

@@ -7,45 +7,47 @@ import os
 import signal
 from dataclasses import replace
 
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import SERVICE, SUPERVISOR, LocalCluster, supervisor_pid
-from argosy.deploy.chaos.fault import Fault, FaultError, words
-from argosy.deploy.chaos.kinds.pause import Pause
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
+from argosy.deploy.chaos.kinds.pause import PauseFault
 
 
-class Restart:
+class RestartFault:
     name = "restart"
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        names = cluster.names(fault.targets)
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        names = cluster.resolve_targets(fault.targets)
         if SUPERVISOR in names:
             raise FaultError(
                 "cannot restart the supervisor, because SIGTERM makes it shut down the whole cluster; kill it instead"
             )
-        faults = journal.in_force(cluster.layout)
-        paused = {tuple(item) for other in faults if other.kind == Pause.name for item in other.settings["stopped"]}
+        faults = journal.list_active_faults(cluster.layout)
+        paused = {
+            tuple(item) for other in faults if other.kind == PauseFault.name for item in other.settings["stopped"]
+        }
         for name in names:
-            if cluster.process(name) in paused:
+            if cluster.find_process(name) in paused:
                 raise FaultError(f"{name} is paused, so it would not act on SIGTERM; heal it first, or kill it")
-            if cluster.component(name).make != SERVICE and not supervisor_pid(cluster.layout):
+            if cluster.get_component(name).category != SERVICE and not supervisor_pid(cluster.layout):
                 raise FaultError(
                     f"the supervisor is not running, so {name} would not be started again; "
-                    f"run `argosy start{which(cluster.config.name)}` first"
+                    f"run `argosy start{cluster_name_flag(cluster.config.name)}` first"
                 )
         return replace(fault, targets=names)
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return False
 
     def describe(self, fault: Fault) -> str:
-        return f"{words(fault.targets)} restarted"
+        return f"{join_names(fault.targets)} restarted"
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        return [f"SIGTERM to {name}, pid {cluster.process(name)[0]}" for name in fault.targets]
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        return [f"SIGTERM to {name}, pid {cluster.find_process(name)[0]}" for name in fault.targets]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        for pid in [cluster.process(name)[0] for name in fault.targets]:
+        for pid in [cluster.find_process(name)[0] for name in fault.targets]:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
 

@@ -11,34 +11,34 @@ from dataclasses import replace
 
 from argosy.deploy.chaos import controls
 from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 
 
-class SkewClock:
+class SkewClockFault:
     """Offsets the clock by `skew_s`, which is negative for a clock that is behind."""
 
     name = controls.SKEW_CLOCK
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         skew_s = float(fault.settings["skew_s"])
         if not 0 < abs(skew_s) <= 100 * 365 * 86400:
             raise FaultError(f"invalid skew of {skew_s:g} s: must be nonzero and at most a century")
-        names = controls.clock_components(cluster, fault.targets)
+        names = controls.resolve_clock_targets(cluster, fault.targets)
         if not names:
             raise FaultError("name at least one component whose clock to skew")
         return replace(fault, settings={"skew_s": skew_s, "controlled": names})
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
-        return f"{words(fault.settings['controlled'])}: the clock is off by {fault.settings['skew_s']:+g} s"
+        return f"{join_names(fault.settings['controlled'])}: the clock is off by {fault.settings['skew_s']:+g} s"
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        return [f"write {cluster.layout.controls_file(name)}" for name in fault.settings["controlled"]]
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        return [f"write {cluster.layout.fault_controls_file(name)}" for name in fault.settings["controlled"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        controls.sync(cluster, fault.settings["controlled"])
+        controls.write_control_files(cluster, fault.settings["controlled"])
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        controls.sync(cluster, fault.settings["controlled"])
+        controls.write_control_files(cluster, fault.settings["controlled"])

@@ -11,36 +11,41 @@ from typing import Final
 
 from argosy.deploy.chaos import controls
 from argosy.deploy.chaos.components import LocalCluster
-from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 
-MOST_MS: Final = 60_000.0
+MAX_SYNC_DELAY_MS: Final = 60_000.0
 
 
-class SlowDisk:
+class SlowDiskFault:
     """Adds `sync_ms` milliseconds to every disk sync of an etcd member."""
 
     name = controls.SLOW_DISK
 
-    def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
+    def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
         sync_ms = float(fault.settings["sync_ms"])
-        if not 0 < sync_ms <= MOST_MS:
-            raise FaultError(f"invalid sync delay of {sync_ms:g} ms: must be more than 0 and at most {MOST_MS:g}")
-        names = [controls.store_member(cluster, target).name for target in fault.targets]
+        if not 0 < sync_ms <= MAX_SYNC_DELAY_MS:
+            raise FaultError(
+                f"invalid sync delay of {sync_ms:g} ms: must be more than 0 and at most {MAX_SYNC_DELAY_MS:g}"
+            )
+        names = [controls.get_etcd_member(cluster, target).name for target in fault.targets]
         if not names:
             raise FaultError("name at least one etcd member whose disk to slow down")
         return replace(fault, settings={"sync_ms": sync_ms, "controlled": names})
 
-    def lasts(self, fault: Fault) -> bool:
+    def needs_healing(self, fault: Fault) -> bool:
         return True
 
     def describe(self, fault: Fault) -> str:
-        return f"{words(fault.settings['controlled'])}: each sync to disk takes {fault.settings['sync_ms']:g} ms more"
+        return (
+            f"{join_names(fault.settings['controlled'])}: each sync to disk takes {fault.settings['sync_ms']:g} "
+            "ms more"
+        )
 
-    def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        return [f"write {cluster.layout.controls_file(name)}" for name in fault.settings["controlled"]]
+    def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        return [f"write {cluster.layout.fault_controls_file(name)}" for name in fault.settings["controlled"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        controls.sync(cluster, fault.settings["controlled"])
+        controls.write_control_files(cluster, fault.settings["controlled"])
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        controls.sync(cluster, fault.settings["controlled"])
+        controls.write_control_files(cluster, fault.settings["controlled"])

@@ -41,8 +41,8 @@ def ask(method: str, path: str, body: Json | None = None) -> Json:
     data = json.dumps(body).encode() if body else None
     request = urllib.request.Request(f"https://{server}/apis/resource.k8s.io/v1/{path}", data, headers, method=method)
     trust = ssl.create_default_context(cafile=ACCOUNT / "ca.crt")
-    with urllib.request.urlopen(request, timeout=10, context=trust) as answer:  # noqa: S310  # always https
-        return dict(json.load(answer))
+    with urllib.request.urlopen(request, timeout=10, context=trust) as response:  # noqa: S310  # always https
+        return dict(json.load(response))
 
 
 def publish(node: str) -> None:
@@ -93,23 +93,23 @@ def prepare_claim(claim: dra_pb2.Claim) -> list[dra_pb2.Device]:
 
 
 async def prepare(body: bytes, _call: Call) -> bytes:
-    answer = dra_pb2.NodePrepareResourcesResponse()
+    response = dra_pb2.NodePrepareResourcesResponse()
     for claim in dra_pb2.NodePrepareResourcesRequest.FromString(body).claims:
         try:
-            answer.claims[claim.uid].devices.extend(await asyncio.to_thread(prepare_claim, claim))
+            response.claims[claim.uid].devices.extend(await asyncio.to_thread(prepare_claim, claim))
         except OSError as error:
-            answer.claims[claim.uid].error = str(error)
-        print("prepare", f"{claim.namespace}/{claim.name}", answer.claims[claim.uid].error)
-    return answer.SerializeToString()
+            response.claims[claim.uid].error = str(error)
+        print("prepare", f"{claim.namespace}/{claim.name}", response.claims[claim.uid].error)
+    return response.SerializeToString()
 
 
 async def unprepare(body: bytes, _call: Call) -> bytes:
-    answer = dra_pb2.NodeUnprepareResourcesResponse()
+    response = dra_pb2.NodeUnprepareResourcesResponse()
     for claim in dra_pb2.NodeUnprepareResourcesRequest.FromString(body).claims:
         (CDI / f"{DRIVER}-{claim.uid}.json").unlink(missing_ok=True)
-        answer.claims.get_or_create(claim.uid)
+        response.claims.get_or_create(claim.uid)
         print("unprepare", f"{claim.namespace}/{claim.name}")
-    return answer.SerializeToString()
+    return response.SerializeToString()
 
 
 async def health(_requests: AsyncIterator[bytes], _call: Call) -> AsyncIterator[bytes]:

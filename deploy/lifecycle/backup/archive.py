@@ -16,19 +16,19 @@ from typing import Final
 import msgspec
 
 from argosy.deploy.lifecycle.backup import checksum, partial_file, tar_members
-from argosy.deploy.lifecycle.backup.checksum import END as END
+from argosy.deploy.lifecycle.backup.checksum import TRAILER_MEMBER as TRAILER_MEMBER
 from argosy.deploy.lifecycle.backup.errors import BackupError as BackupError
-from argosy.deploy.lifecycle.backup.extraction import Extraction
-from argosy.deploy.lifecycle.backup.writer import Writer as Writer
+from argosy.deploy.lifecycle.backup.extraction import Extractor
+from argosy.deploy.lifecycle.backup.writer import BackupWriter as BackupWriter
 
-FORMAT: Final = 2
-ABOUT: Final = "backup.json"
-CONFIGURATION: Final = "cluster.json"
-STORE: Final = "store.db"
+FORMAT_VERSION: Final = 2
+METADATA_FILE: Final = "backup.json"
+CONFIG_FILE: Final = "cluster.json"
+ETCD_SNAPSHOT_FILE: Final = "store.db"
 """The etcd snapshot, as `etcdctl snapshot save` would write it."""
 
 
-class About(msgspec.Struct):
+class BackupMetadata(msgspec.Struct):
     """The metadata in the first tar member of a backup: its format, Argosy release and cluster."""
 
     format: int
@@ -37,21 +37,21 @@ class About(msgspec.Struct):
     with_disks: bool
 
 
-def own_release() -> str:
+def argosy_version() -> str:
     return version("argosy")
 
 
 @contextlib.contextmanager
-def create(path: str, about: About) -> Iterator[Writer]:
+def create(path: str, metadata: BackupMetadata) -> Iterator[BackupWriter]:
     """Write a backup, which appears at `path` only when it is complete and on disk. Raises BackupError, OSError."""
-    with partial_file.creating(path) as file:
-        writer = Writer(file)
-        writer.add(ABOUT, msgspec.json.encode(about))
+    with partial_file.create_atomically(path) as file:
+        writer = BackupWriter(file)
+        writer.add_bytes(METADATA_FILE, msgspec.json.encode(metadata))
         yield writer
         writer.finish()
 
 
-class Reader:
+class BackupReader:
     """A backup that has been verified: it is complete and undamaged, and this release knows its format."""
 
     def __init__(self, path: str) -> None:
@@ -61,13 +61,13 @@ class Reader:
         try:
             self.digest, has_checksum = checksum.verify(self._file, path)
             self._tar = tarfile.open(fileobj=self._file, mode="r:", encoding=tar_members.ENCODING)  # noqa: SIM115
-            self.about = self._read_about()
+            self.metadata = self._read_metadata()
             self._members = {item.name: item for item in self._tar.getmembers()}
-            if END not in self._members or (self._members[END].size and not has_checksum):
+            if TRAILER_MEMBER not in self._members or (self._members[TRAILER_MEMBER].size and not has_checksum):
                 raise BackupError(f"{path} is truncated or damaged; use another copy or an earlier backup")
         except msgspec.DecodeError as error:
             self.close()
-            raise BackupError(f"{path}: {ABOUT} is damaged: {error}") from None
+            raise BackupError(f"{path}: {METADATA_FILE} is damaged: {error}") from None
         except (tarfile.TarError, ValueError):
             self.close()
             raise BackupError(f"{path} is not a backup from `argosy backup`, or is damaged or truncated") from None
@@ -84,23 +84,23 @@ class Reader:
 
     def extract(self, folder: str, is_wanted: Callable[[str], bool]) -> None:
         """Create the members whose names are wanted below `folder`. Raises BackupError, OSError."""
-        Extraction(self._file, folder).extract(item for item in self._members.values() if is_wanted(item.name))
+        Extractor(self._file, folder).extract(item for item in self._members.values() if is_wanted(item.name))
 
     def copy(self, name: str, path: str) -> None:
         """Copy one file's content to `path`. Raises BackupError, OSError."""
-        Extraction(self._file, "").write_content(self._regular_file(name), path)
+        Extractor(self._file, "").write_content(self._regular_file(name), path)
 
-    def _read_about(self) -> About:
+    def _read_metadata(self) -> BackupMetadata:
         first = self._tar.next()
-        if first is None or first.name != ABOUT:
+        if first is None or first.name != METADATA_FILE:
             raise BackupError(f"{self.path} is not a backup from `argosy backup`")
-        about = msgspec.json.decode(self._read(first), type=About)
-        if about.format > FORMAT:
+        metadata = msgspec.json.decode(self._read(first), type=BackupMetadata)
+        if metadata.format > FORMAT_VERSION:
             raise BackupError(
-                f"{self.path} was made by Argosy {about.release}; this is {own_release()}, which does not know "
+                f"{self.path} was made by Argosy {metadata.release}; this is {argosy_version()}, which does not know "
                 "its format: restore it with that release or a newer one"
             )
-        return about
+        return metadata
 
     def _regular_file(self, name: str) -> tarfile.TarInfo:
         if name not in self._members or not self._members[name].isreg():

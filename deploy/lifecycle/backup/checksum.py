@@ -13,13 +13,13 @@ from typing import IO, Final
 
 from argosy.deploy.lifecycle.backup.errors import BackupError
 
-END: Final = "end"
+TRAILER_MEMBER: Final = "end"
 """The name of the last member. It is empty in format 1, which has no checksum."""
 TRAILER_BYTES: Final = 4 * tarfile.BLOCKSIZE
 _CHUNK_BYTES: Final = 1 << 20
 
 
-class Output:
+class HashingWriter:
     """A file that is being written, with the digest of what has been written so far."""
 
     def __init__(self, file: IO[bytes]) -> None:
@@ -32,7 +32,7 @@ class Output:
         self._hash.update(data)
         self.size_bytes += len(data)
 
-    def pad(self) -> None:
+    def pad_block(self) -> None:
         """Fill the current tar block with zeros."""
         self.write(bytes(-self.size_bytes % tarfile.BLOCKSIZE))
 
@@ -58,7 +58,13 @@ def verify(file: IO[bytes], path: str) -> tuple[str, bool]:
 def _trailer(digest: str) -> bytes:
     # Python's tarfile is not used for the header: its bytes must be the same in every version.
     content = f"{digest}\n".encode()
-    fields = (END.encode().ljust(100, b"\0"), b"0000600\0", b"0000000\0" * 2, b"%011o\0" % len(content), b"0" * 11)
+    fields = (
+        TRAILER_MEMBER.encode().ljust(100, b"\0"),
+        b"0000600\0",
+        b"0000000\0" * 2,
+        b"%011o\0" % len(content),
+        b"0" * 11,
+    )
     header = b"".join(fields).ljust(156, b"\0") + tarfile.REGTYPE.ljust(101, b"\0") + b"ustar\x0000"
     return (with_header_checksum(header.ljust(tarfile.BLOCKSIZE, b"\0")) + content).ljust(TRAILER_BYTES, b"\0")
 

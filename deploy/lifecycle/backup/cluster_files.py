@@ -15,16 +15,16 @@ from argosy.deploy.images import catalog
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
-KEYS: Final = ("ca.crt", "ca.key", "etcd-ca.crt", "etcd-ca.key", "front-proxy-ca.crt", "front-proxy-ca.key")
-TOKEN_KEYS: Final = ("sa.key", "sa.pub")
+CA_FILES: Final = ("ca.crt", "ca.key", "etcd-ca.crt", "etcd-ca.key", "front-proxy-ca.crt", "front-proxy-ca.key")
+SERVICE_ACCOUNT_KEYS: Final = ("sa.key", "sa.pub")
 _SETTINGS: Final = ("registries.json", "manifests.sha256", "audit-policy.yaml")
-_NAMED: Final = "files"
+_FLAG_FILES_DIR: Final = "files"
 """The directory for host files that flags refer to, such as the encryption keys for Secrets."""
-_WRITTEN: Final = ("--audit-log-path", "--log-file")
+_OUTPUT_FLAGS: Final = ("--audit-log-path", "--log-file")
 """The flags that name output files, which are not backed up."""
-_MOST_BYTES: Final = 16 << 20
+_MAX_FLAG_FILE_BYTES: Final = 16 << 20
 """The size above which a file named by a flag is not treated as configuration."""
-NODES: Final = "nodes/"
+NODES_PREFIX: Final = "nodes/"
 _VOLUMES: Final = "var/lib/local-path"
 _STATIC_PODS: Final = "manifests"
 _NOT_SAVED: Final = re.compile(
@@ -35,23 +35,27 @@ _IN_NODES: Final = ("agent", "proxy")
 """Processes whose flags name paths inside a node, which does not see the state directory."""
 
 
-def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) -> Iterator[tuple[str, str]]:
+def files_to_back_up(layout: Layout, config: ClusterConfig, *, with_images: bool = True) -> Iterator[tuple[str, str]]:
     """Yield each file's name in the backup, which is relative to the state directory, and its current path."""
-    names = [f"pki/{name}" for name in (*KEYS, *TOKEN_KEYS)] + list(_SETTINGS)
-    if with_images and os.path.isdir(layout.loaded_images):
-        folder = os.path.relpath(layout.loaded_images, layout.state)
+    names = [f"pki/{name}" for name in (*CA_FILES, *SERVICE_ACCOUNT_KEYS)] + list(_SETTINGS)
+    if with_images and os.path.isdir(layout.loaded_images_dir):
+        folder = os.path.relpath(layout.loaded_images_dir, layout.state_dir)
         names += [
-            f"{folder}/{name}" for name in (catalog.FILE, *sorted(catalog.read(layout.loaded_images).archives()))
+            f"{folder}/{name}"
+            for name in (
+                catalog.CATALOG_FILE,
+                *sorted(catalog.read_catalog(layout.loaded_images_dir).referenced_archives()),
+            )
         ]
-    for folder, folders, inside in os.walk(layout.registry):
+    for folder, folders, inside in os.walk(layout.registry_dir):
         folders.sort(reverse=True)  # `repositories` before `blobs`, so that a tag pushed meanwhile has all its layers
         if "/_uploads" not in folder:  # skip pushes in progress
-            names += [os.path.relpath(f"{folder}/{name}", layout.state) for name in sorted(inside)]
+            names += [os.path.relpath(f"{folder}/{name}", layout.state_dir) for name in sorted(inside)]
     for name in names:
-        if os.path.isfile(f"{layout.state}/{name}"):
-            yield name, f"{layout.state}/{name}"
-    for path in sorted(set(_named(config))):
-        name = _place(path, layout)
+        if os.path.isfile(f"{layout.state_dir}/{name}"):
+            yield name, f"{layout.state_dir}/{name}"
+    for path in sorted(set(_files_in_flags(config))):
+        name = _archive_name(path, layout)
         if name not in names:
             yield name, path
 
@@ -61,17 +65,17 @@ def node_disks(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str
     return _of_nodes(layout, config, ("var",))
 
 
-def is_left_out(name: str) -> bool:
+def is_excluded(name: str) -> bool:
     """Return whether this part of a node's disk is created again when the node boots."""
     return _NOT_SAVED.fullmatch(name) is not None
 
 
-def static_pods(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
+def static_pod_dirs(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
     """Yield the name and path of each node's directory of static pods."""
     return _of_nodes(layout, config, (_STATIC_PODS,))
 
 
-def volumes(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
+def volume_dirs(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
     """Yield the name and path of each volume's directory, without which its pods cannot start."""
     for name, path in _of_nodes(layout, config, (_VOLUMES,)):
         yield name, path
@@ -83,19 +87,19 @@ def volumes(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
 def _of_nodes(layout: Layout, config: ClusterConfig, parts: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     for node in config.nodes:
         for part in parts:
-            path = f"{layout.node(node.name)}/{part}"
+            path = f"{layout.node_dir(node.name)}/{part}"
             if os.path.isdir(path):
-                yield os.path.relpath(path, layout.state), path
+                yield os.path.relpath(path, layout.state_dir), path
 
 
-def moved(config: ClusterConfig, before: Layout, after: Layout) -> ClusterConfig:
+def relocate_flag_paths(config: ClusterConfig, before: Layout, after: Layout) -> ClusterConfig:
     """Return the configuration with the paths in its flags rewritten for the restored cluster `after`."""
 
     def move(flag: str) -> str:
         name, equals, value = flag.partition("=")
-        if value.startswith(f"{before.logs}/"):
-            return name + equals + after.logs + value.removeprefix(before.logs)
-        path = f"{after.state}/{_place(value, before)}"
+        if value.startswith(f"{before.log_dir}/"):
+            return name + equals + after.log_dir + value.removeprefix(before.log_dir)
+        path = f"{after.state_dir}/{_archive_name(value, before)}"
         return name + equals + path if value.startswith("/") and os.path.isfile(path) else flag
 
     return _with_flags(config, move)
@@ -108,17 +112,17 @@ def _with_flags(config: ClusterConfig, change: Callable[[str], str]) -> ClusterC
     return replace(config, flags=config.flags | changed)
 
 
-def _named(config: ClusterConfig) -> Iterator[str]:
+def _files_in_flags(config: ClusterConfig) -> Iterator[str]:
     for flags in config.flags.values():
         for flag in flags:
             name, _, path = flag.partition("=")
-            if name in _WRITTEN:
+            if name in _OUTPUT_FLAGS:
                 continue
-            if path.startswith("/") and os.path.isfile(path) and os.path.getsize(path) <= _MOST_BYTES:
+            if path.startswith("/") and os.path.isfile(path) and os.path.getsize(path) <= _MAX_FLAG_FILE_BYTES:
                 yield path
 
 
-def _place(path: str, layout: Layout) -> str:
-    if path.startswith(f"{layout.state}/"):
-        return path.removeprefix(f"{layout.state}/")
-    return _NAMED + os.path.normpath(path)
+def _archive_name(path: str, layout: Layout) -> str:
+    if path.startswith(f"{layout.state_dir}/"):
+        return path.removeprefix(f"{layout.state_dir}/")
+    return _FLAG_FILES_DIR + os.path.normpath(path)

@@ -10,9 +10,9 @@ from dataclasses import asdict
 
 from argosy.deploy.lifecycle import control_socket, image_loading
 from argosy.deploy.lifecycle.backup import archive, cluster_files, store_snapshot
-from argosy.deploy.lifecycle.backup.archive import About, BackupError, Writer
+from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupWriter
 from argosy.deploy.linux import netns
-from argosy.deploy.network.network import topology_of
+from argosy.deploy.network.network import build_topology
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -20,10 +20,10 @@ from argosy.deploy.spec.layout import Layout
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Tls
 
-SAVE_S = 600.0
+SNAPSHOT_TIMEOUT_S = 600.0
 
 
-def check(config: ClusterConfig, *, with_disks: bool) -> None:
+def check_can_back_up(config: ClusterConfig, *, with_disks: bool) -> None:
     """Raise BackupError if the data to back up is not all on this machine."""
     if not config.has_control_plane:
         raise BackupError(
@@ -35,14 +35,16 @@ def check(config: ClusterConfig, *, with_disks: bool) -> None:
         raise BackupError(f"--with-disks: cluster {config.name!r} has no nodes here")
 
 
-def take(layout: Layout, config: ClusterConfig, path: str, *, with_disks: bool) -> int:
-    """Write a backup and return its size. Raises BackupError, StoreAway, NotRunning, ControlError or OSError."""
+def create_backup(layout: Layout, config: ClusterConfig, path: str, *, with_disks: bool) -> int:
+    """Write a backup and return its size. Raises BackupError, EtcdUnavailableError, NotRunningError, ControlError or
+    OSError.
+    """
     control_socket.call(layout, "ping", timeout_s=5.0)
-    about = About(archive.FORMAT, archive.own_release(), config.name, with_disks)
+    about = BackupMetadata(archive.FORMAT_VERSION, archive.argosy_version(), config.name, with_disks)
     with archive.create(path, about) as writer:
-        writer.add(archive.CONFIGURATION, json.dumps(asdict(config), indent=1).encode())
+        writer.add_bytes(archive.CONFIG_FILE, json.dumps(asdict(config), indent=1).encode())
         with image_loading.locked_catalog(layout):
-            for name, file in cluster_files.files(layout, config):
+            for name, file in cluster_files.files_to_back_up(layout, config):
                 writer.add_file(name, file)
         if config.api_only:
             _add_from_process(writer, layout)
@@ -50,38 +52,38 @@ def take(layout: Layout, config: ClusterConfig, path: str, *, with_disks: bool) 
             _add_from_members(writer, layout, config)
         for node in config.nodes:
             if node.crashed:  # its disk is not mounted if the machine has restarted since
-                disks.ensure(disks.of_node(layout, node.name), node.disk_bytes)
-        for name, folder in cluster_files.static_pods(layout, config):
+                disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)
+        for name, folder in cluster_files.static_pod_dirs(layout, config):
             writer.add_tree(name, folder)
         if with_disks:
             for name, folder in cluster_files.node_disks(layout, config):
-                writer.add_tree(name, folder, cluster_files.is_left_out)
+                writer.add_tree(name, folder, cluster_files.is_excluded)
         else:
-            for name, folder in cluster_files.volumes(layout, config):
-                writer.add_folder(name, folder)
+            for name, folder in cluster_files.volume_dirs(layout, config):
+                writer.add_empty_directory(name, folder)
     return os.path.getsize(path)
 
 
-def _add_from_members(writer: Writer, layout: Layout, config: ClusterConfig) -> None:
-    topology = topology_of(layout, config)
-    identity = f"{layout.pki}/apiserver-etcd-client"
-    tls = Tls.load(f"{layout.pki}/etcd-ca.crt", identity + ".crt", identity + ".key")
+def _add_from_members(writer: BackupWriter, layout: Layout, config: ClusterConfig) -> None:
+    topology = build_topology(layout, config)
+    identity = f"{layout.pki_dir}/apiserver-etcd-client"
+    tls = Tls.load(f"{layout.pki_dir}/etcd-ca.crt", identity + ".crt", identity + ".key")
 
     async def add() -> None:
-        pieces = store_snapshot.pieces(Http2Network(), processes.etcd_addresses(config, topology), tls)
+        pieces = store_snapshot.stream_snapshot(Http2Network(), processes.etcd_addresses(config, topology), tls)
         size_bytes, piece = await anext(pieces)
-        with writer.sized(archive.STORE, size_bytes) as file:
+        with writer.open_member(archive.ETCD_SNAPSHOT_FILE, size_bytes) as file:
             file.write(piece)
             async for _, piece in pieces:
                 file.write(piece)
 
-    with netns.within(topology.control[0].namespace):
+    with netns.enter_namespace(topology.control_planes[0].namespace):
         asyncio.run(add())
 
 
-def _add_from_process(writer: Writer, layout: Layout) -> None:
+def _add_from_process(writer: BackupWriter, layout: Layout) -> None:
     """Add the store of an API-only cluster, by way of a file that has no name and so cannot be left behind."""
-    with tempfile.TemporaryFile(dir=layout.state) as saved:
+    with tempfile.TemporaryFile(dir=layout.state_dir) as saved:
         path = f"/proc/{os.getpid()}/fd/{saved.fileno()}"
-        control_socket.call(layout, store_snapshot.SAVE_STORE, timeout_s=SAVE_S, path=path)
-        writer.add_file(archive.STORE, path)
+        control_socket.call(layout, store_snapshot.SAVE_SNAPSHOT_OPERATION, timeout_s=SNAPSHOT_TIMEOUT_S, path=path)
+        writer.add_file(archive.ETCD_SNAPSHOT_FILE, path)

@@ -17,12 +17,12 @@ from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.backup.writer import CHUNK_BYTES
 from argosy.files import open_files
 
-_FILE_TYPES: Final = {kind: mode for mode, kind in tar_members.TYPES.items()}
+_FILE_TYPES: Final = {kind: mode for mode, kind in tar_members.TAR_TYPE_BY_MODE.items()}
 _PORTABLE: Final = ("user.", "trusted.", "security.capability", "system.posix_acl_")
 """Extended attributes that must be restored. Others, such as SELinux labels, may mean nothing on this machine."""
 
 
-class Extraction:
+class Extractor:
     """Extracts members of the open archive `source` into the directory `root`. Raises BackupError, OSError."""
 
     def __init__(self, source: IO[bytes], root: str) -> None:
@@ -32,7 +32,7 @@ class Extraction:
         """Create the members in order."""
         directories = []
         for member in members:
-            with self._place(member.name) as path:
+            with self._safe_path(member.name) as path:
                 self._create(member, path)
                 if member.isdir():
                     directories.append(member)
@@ -40,7 +40,7 @@ class Extraction:
                     _set_attributes(member, path)
         # Last, or new entries would change a directory's times and inherit its default ACL.
         for member in reversed(directories):
-            with self._place(member.name) as path:
+            with self._safe_path(member.name) as path:
                 _set_attributes(member, path)
 
     def write_content(self, member: tarfile.TarInfo, path: str) -> None:
@@ -62,7 +62,7 @@ class Extraction:
         elif member.issym():
             os.symlink(member.linkname, path)
         elif member.islnk():
-            with self._place(member.linkname, reported=member.name) as first:
+            with self._safe_path(member.linkname, reported=member.name) as first:
                 os.link(first, path, follow_symlinks=False)
         elif member.isdev():
             os.mknod(path, _FILE_TYPES[member.type], os.makedev(member.devmajor, member.devminor))
@@ -70,7 +70,7 @@ class Extraction:
             raise BackupError(f"{self._source.name}: {member.name!r} has the unsupported tar type {member.type!r}")
 
     @contextlib.contextmanager
-    def _place(self, name: str, reported: str = "") -> Iterator[str]:
+    def _safe_path(self, name: str, reported: str = "") -> Iterator[str]:
         """Create the parent directories of `name`, and yield a short path to it that passes through no symlink."""
         *parents, last = parts = name.split("/")
         outside = BackupError(f"{self._source.name}: {reported or name!r} points outside the cluster's directory")
@@ -81,10 +81,10 @@ class Extraction:
             for part in parents:
                 if not os.access(part, os.F_OK, dir_fd=directory, follow_symlinks=False):
                     os.mkdir(part, 0o755, dir_fd=directory)
-                inner = os.open(part, open_files.HANDLE | os.O_DIRECTORY, dir_fd=directory)
+                inner = os.open(part, open_files.PATH_ONLY_FLAGS | os.O_DIRECTORY, dir_fd=directory)
                 os.close(directory)
                 directory = inner
-            yield f"{open_files.path_of(directory)}/{last}"
+            yield f"{open_files.proc_fd_path(directory)}/{last}"
         except NotADirectoryError:
             raise outside from None
         except OSError as error:

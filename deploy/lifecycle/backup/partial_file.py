@@ -18,12 +18,12 @@ from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.files import atomic_file, open_files
 from argosy.host import RealRng
 
-PREFIX: Final = ".argosy-backup-"
-SUFFIX: Final = ".partial"
+TEMP_PREFIX: Final = ".argosy-backup-"
+TEMP_SUFFIX: Final = ".partial"
 
 
 @contextlib.contextmanager
-def creating(path: str) -> Iterator[IO[bytes]]:
+def create_atomically(path: str) -> Iterator[IO[bytes]]:
     """Yield a file that only its owner can read, and that becomes `path` if the block succeeds.
 
     Raises BackupError, OSError.
@@ -32,7 +32,7 @@ def creating(path: str) -> Iterator[IO[bytes]]:
     _remove_leftovers(directory)
     _check_free(path)
     # Not by tempfile, which normalizes the directory: the result can be another directory or another mount.
-    temporary = os.path.join(directory, PREFIX + RealRng().token(8).hex() + SUFFIX)
+    temporary = os.path.join(directory, TEMP_PREFIX + RealRng().token(8).hex() + TEMP_SUFFIX)
     try:
         descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
     except OSError as error:
@@ -69,8 +69,8 @@ def _check_free(path: str) -> None:
 
 
 def _remove_leftovers(directory: str) -> None:
-    for name in glob.glob(f"{PREFIX}*{SUFFIX}", root_dir=directory):
+    for name in glob.glob(f"{TEMP_PREFIX}*{TEMP_SUFFIX}", root_dir=directory):
         path = os.path.join(directory, name)
-        with contextlib.suppress(OSError), open_files.opened(path, os.O_RDWR | os.O_NOFOLLOW) as descriptor:
+        with contextlib.suppress(OSError), open_files.open_descriptor(path, os.O_RDWR | os.O_NOFOLLOW) as descriptor:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             os.unlink(path)

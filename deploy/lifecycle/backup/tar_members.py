@@ -21,7 +21,7 @@ ENCODING: Final = "utf-8"
 _XATTR: Final = "SCHILY.xattr."
 _UNESCAPED: Final = " " + string.punctuation.replace("%", "").replace("=", "")
 _MAX_OCTAL_SIZE: Final = 8**11 - 1
-TYPES: Final = {
+TAR_TYPE_BY_MODE: Final = {
     stat.S_IFREG: tarfile.REGTYPE,
     stat.S_IFDIR: tarfile.DIRTYPE,
     stat.S_IFLNK: tarfile.SYMTYPE,
@@ -33,10 +33,10 @@ TYPES: Final = {
 """
 
 
-def describe(name: str, status: os.stat_result, attributes: Mapping[str, bytes]) -> tarfile.TarInfo:
+def build_tar_info(name: str, status: os.stat_result, attributes: Mapping[str, bytes]) -> tarfile.TarInfo:
     """Return a member with a file's type, owner, mode, times and extended attributes."""
     member = tarfile.TarInfo(name)
-    member.type, member.mode = TYPES[stat.S_IFMT(status.st_mode)], stat.S_IMODE(status.st_mode)
+    member.type, member.mode = TAR_TYPE_BY_MODE[stat.S_IFMT(status.st_mode)], stat.S_IMODE(status.st_mode)
     member.uid, member.gid, member.mtime = status.st_uid, status.st_gid, int(status.st_mtime)
     member.devmajor, member.devminor = os.major(status.st_rdev), os.minor(status.st_rdev)
     times = {"atime": status.st_atime_ns, "mtime": status.st_mtime_ns}
@@ -62,12 +62,12 @@ def times_ns(member: tarfile.TarInfo) -> tuple[int, int]:
     return int(Decimal(member.pax_headers.get("atime", modified)).scaleb(9)), int(Decimal(modified).scaleb(9))
 
 
-def header(member: tarfile.TarInfo) -> bytes:
+def encode_header(member: tarfile.TarInfo) -> bytes:
     """Return the blocks that precede a member's content."""
     return member.tobuf(tarfile.PAX_FORMAT, ENCODING, "surrogateescape")
 
 
-def sparse_header(member: tarfile.TarInfo, ranges: Sequence[tuple[int, int]]) -> bytes:
+def encode_sparse_header(member: tarfile.TarInfo, ranges: Sequence[tuple[int, int]]) -> bytes:
     """Return the blocks that precede the content of a sparse file, given the start and end of each part."""
     numbers = [len(ranges) + 1, *(number for start, end in ranges for number in (start, end - start)), member.size, 0]
     table = "".join(f"{number}\n" for number in numbers).encode()
@@ -84,7 +84,7 @@ def sparse_header(member: tarfile.TarInfo, ranges: Sequence[tuple[int, int]]) ->
     # tarfile would put a size of 8 GiB or more into a PAX record, and then misread it as the file's real size.
     size_bytes = len(table) + sum(end - start for start, end in ranges)
     size = b"%011o\0" % size_bytes if size_bytes <= _MAX_OCTAL_SIZE else b"\x80" + size_bytes.to_bytes(11)
-    blocks = header(stored)
+    blocks = encode_header(stored)
     records, last = blocks[: -tarfile.BLOCKSIZE], blocks[-tarfile.BLOCKSIZE :]
     return records + with_header_checksum(last[:124] + size + last[136:]) + table
 

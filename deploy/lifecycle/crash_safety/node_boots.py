@@ -16,10 +16,10 @@ from typing import Final
 from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up, cluster_nodes
 from argosy.deploy.linux import children, netns, time_limits
-from argosy.deploy.network.network import topology_of
-from argosy.deploy.nodes import sandbox_proof
+from argosy.deploy.network.network import build_topology
+from argosy.deploy.nodes import sandbox_check
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import AGENT_PORT, Layout
+from argosy.deploy.spec.layout import KUBELET_PORT, Layout
 from argosy.host import RealClock
 from argosy.objects import meta, times
 from argosy.objects.errors import ApiError
@@ -27,36 +27,42 @@ from argosy.objects.types import JsonObject
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import RpcError
 
-PODS_S: Final = 30.0
+POD_RESTART_TIMEOUT_S: Final = 30.0
 """How long containers get to run again. One that takes longer is the workload's problem and fails no command."""
 POLL_S: Final = 0.1
 _STARTING: Final = ("ContainerCreating", "PodInitializing", "CrashLoopBackOff")
 """Reasons of a waiting container that do not mean that its start has failed in this boot."""
 
 
-async def wait_ready(
+async def wait_for_nodes_ready(
     api: Client, layout: Layout, config: ClusterConfig, names: Sequence[str], timeout_s: float
 ) -> None:
-    """Wait until each node has reported Ready since it last booted, and its kubelet listens. Raises NotUp."""
-    places = topology_of(layout, config).nodes
+    """Wait until each node has reported Ready since it last booted, and its kubelet listens. Raises
+    StartupTimeoutError.
+    """
+    places = build_topology(layout, config).nodes
 
     async def has_reported(name: str) -> bool | None:
         if bring_up.boot_id(await api.nodes.get(name)) != _boot_id(layout, name):
             return None
-        return await asyncio.to_thread(netns.accepts, places[name].namespace, places[name].ip, AGENT_PORT) or None
+        return (
+            await asyncio.to_thread(netns.is_port_open, places[name].namespace, places[name].ip, KUBELET_PORT) or None
+        )
 
     # The first wait is a watch, which costs nothing while new nodes boot. The second sees only fresh conditions.
-    await sandbox_proof.wait(layout, names, lambda: cluster_nodes.running_pids(layout), timeout_s)
-    await bring_up.wait_nodes(api, names, timeout_s, own_cni=config.has_own_cni)
+    await sandbox_check.wait_for_sandboxes(layout, names, lambda: cluster_nodes.running_pids(layout), timeout_s)
+    await bring_up.wait_for_nodes(api, names, timeout_s, own_cni=config.has_builtin_cni)
     for name in names:
-        await bring_up.until(partial(has_reported, name), f"the kubelet of node {name} does not respond", timeout_s)
-    await bring_up.wait_nodes(api, names, timeout_s, own_cni=config.has_own_cni)
+        await bring_up.retry_until_done(
+            partial(has_reported, name), f"the kubelet of node {name} does not respond", timeout_s
+        )
+    await bring_up.wait_for_nodes(api, names, timeout_s, own_cni=config.has_builtin_cni)
 
 
-async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> list[str]:
+async def wait_for_restarted_pods(api: Client, layout: Layout, names: Sequence[str]) -> list[str]:
     """Wait until containers that ran before these nodes booted run again. Return the pods that are still late."""
     loop = asyncio.get_running_loop()
-    deadline_s = loop.time() + time_limits.attempt_s(PODS_S)
+    deadline_s = loop.time() + time_limits.attempt_timeout_s(POD_RESTART_TIMEOUT_S)
     late: list[str] = []
     for name in names:
         while (pods := await _restarting_pods(api, layout, name)) and loop.time() < deadline_s:  # noqa: ASYNC110
@@ -110,7 +116,7 @@ async def _running_containers(socket_path: str) -> set[str]:
     channel = Http2Network().dial(f"unix:{socket_path}")
     try:
         method = "/runtime.v1.RuntimeService/ListContainers"
-        response = await channel.unary(method, request.SerializeToString(), timeout_s=PODS_S)
+        response = await channel.unary(method, request.SerializeToString(), timeout_s=POD_RESTART_TIMEOUT_S)
     finally:
         await channel.close()
     return {container.id for container in pb.ListContainersResponse.FromString(response).containers}
@@ -119,10 +125,10 @@ async def _running_containers(socket_path: str) -> set[str]:
 def _boot_id(layout: Layout, node: str) -> str:
     """Return the boot ID that the node's kubelet reports now (`argosy.node_agent.machine.facts.boot_id`)."""
     kernel = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
-    return f"{kernel}-{children.start_ticks(cluster_nodes.running_pids(layout).get(node, 0))}"
+    return f"{kernel}-{children.read_start_ticks(cluster_nodes.running_pids(layout).get(node, 0))}"
 
 
 def _started_at(pid: int) -> float:
     """Return when a process started, in Unix seconds."""
     uptime_s = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
-    return RealClock().now() - uptime_s + children.start_ticks(pid) / os.sysconf("SC_CLK_TCK")
+    return RealClock().now() - uptime_s + children.read_start_ticks(pid) / os.sysconf("SC_CLK_TCK")

@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterator
 
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import unfinished
-from argosy.deploy.lifecycle.head_start import HeadStart
+from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.linux.polling import wait_until
@@ -21,30 +21,30 @@ from argosy.deploy.spec.layout import Layout
 
 
 @contextlib.contextmanager
-def changing(layout: Layout, finishes: Collection[str] = ()) -> Iterator[unfinished.Change]:
+def begin_change(layout: Layout, resumable_commands: Collection[str] = ()) -> Iterator[unfinished.ChangeTracker]:
     """Lock the cluster, wait until it has settled, and yield the object that records this command's change.
 
     Raises LaunchError if another command holds the lock, and UnfinishedError if one was interrupted that the caller
-    does not name in `finishes`.
+    does not name in `resumable_commands`.
     """
-    with unfinished.Change(layout) as change, launch.changing(layout):
-        unfinished.check(layout, finishes)
+    with unfinished.ChangeTracker(layout) as change, launch.lock_cluster(layout):
+        unfinished.check_not_interrupted(layout, resumable_commands)
         _await_supervisor(layout)
         yield change
 
 
-def start_supervisor(layout: Layout, begun: HeadStart | None = None) -> None:
+def start_supervisor(layout: Layout, prestarted: PrestartedSupervisor | None = None) -> None:
     """Start the supervisor so that the next command finds it even before it listens. Raises LaunchError."""
-    with begun or HeadStart() as head_start, starting(layout, head_start.process.pid):
+    with prestarted or PrestartedSupervisor() as head_start, record_starting_process(layout, head_start.process.pid):
         launch.start_supervisor(layout, head_start)
 
 
 @contextlib.contextmanager
-def starting(layout: Layout, pid: int) -> Iterator[None]:
+def record_starting_process(layout: Layout, pid: int) -> Iterator[None]:
     """Record the PID of the process that starts serving the cluster during the block.
     The process keeps starting if this command is killed, so the next command must be able to wait for it.
     """
-    write_private(layout.starting_file, json.dumps([pid, children.start_ticks(pid)]))
+    write_private(layout.starting_file, json.dumps([pid, children.read_start_ticks(pid)]))
     yield
     with contextlib.suppress(FileNotFoundError):
         os.unlink(layout.starting_file)
@@ -53,15 +53,15 @@ def starting(layout: Layout, pid: int) -> Iterator[None]:
 def is_stopping(layout: Layout) -> bool:
     """Return whether the supervisor is shutting the cluster down."""
     try:
-        return bool(control_socket.call(layout, "ping", timeout_s=launch.PING_S).get("stopping"))
+        return bool(control_socket.call(layout, "ping", timeout_s=launch.PING_TIMEOUT_S).get("stopping"))
     except control_socket.ControlError:
         return False
 
 
 def check_running(layout: Layout) -> None:
-    """Raise NotRunning unless a supervisor listens, so that a change which needs one is not even begun."""
-    with contextlib.suppress(control_socket.Silent):
-        control_socket.call(layout, "ping", timeout_s=launch.PING_S)
+    """Raise NotRunningError unless a supervisor listens, so that a change which needs one is not even begun."""
+    with contextlib.suppress(control_socket.SupervisorTimeoutError):
+        control_socket.call(layout, "ping", timeout_s=launch.PING_TIMEOUT_S)
 
 
 def _await_supervisor(layout: Layout) -> None:
@@ -69,9 +69,9 @@ def _await_supervisor(layout: Layout) -> None:
     with contextlib.suppress(FileNotFoundError, ValueError):
         with open(layout.starting_file, "rb") as file:
             pid, ticks = json.load(file)
-        limit_s = time_limits.step_s(launch.WELL_S)
-        wait_until(lambda: not ticks or children.start_ticks(pid) != ticks or launch.is_running(layout), limit_s)
+        limit_s = time_limits.step_timeout_s(launch.HEALTHY_TIMEOUT_S)
+        wait_until(lambda: not ticks or children.read_start_ticks(pid) != ticks or launch.is_running(layout), limit_s)
         os.unlink(layout.starting_file)
     if os.path.exists(layout.config_file) and is_stopping(layout):
         with contextlib.suppress(control_socket.ControlError):
-            launch.halt(layout)
+            launch.stop_cluster(layout)

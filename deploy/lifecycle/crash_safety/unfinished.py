@@ -17,19 +17,25 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from argosy.base.errors import UserError
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import children
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
 
-STARTS: Final = ("up", "server", "join")
+START_COMMANDS: Final = ("up", "server", "join")
 """Commands that start a cluster. They share one record, because each can finish the others' work."""
-NODE_STATES: Final = ("node add", "node start", "node crash")
-STORE: Final = ("store add", "store remove", "store replace")
-ADDONS: Final = ("addons add", "addons remove")
-FINISHED_BY_UP: Final = (*STARTS, *NODE_STATES, "node remove", *STORE, *ADDONS)
-ANY: Final = (*FINISHED_BY_UP, "down")
+NODE_STATE_COMMANDS: Final = ("node add", "node start", "node crash")
+ETCD_MEMBER_COMMANDS: Final = ("store add", "store remove", "store replace")
+ADDON_COMMANDS: Final = ("addons add", "addons remove")
+COMMANDS_FINISHED_BY_UP: Final = (
+    *START_COMMANDS,
+    *NODE_STATE_COMMANDS,
+    "node remove",
+    *ETCD_MEMBER_COMMANDS,
+    *ADDON_COMMANDS,
+)
+BLOCKING_COMMANDS: Final = (*COMMANDS_FINISHED_BY_UP, "down")
 """The commands whose interruption keeps others from changing the cluster."""
 
 
@@ -38,7 +44,7 @@ class UnfinishedError(UserError):
 
 
 @dataclass(frozen=True)
-class Record:
+class ChangeRecord:
     """The on-disk record of a command that has begun to change a cluster and has not finished."""
 
     command: str
@@ -59,14 +65,16 @@ class Record:
         return f"argosy {self.command} {self.subject}".rstrip()
 
 
-class Change:
-    """A context manager that records the changes one command begins, and deletes the records if its block succeeds."""
+class ChangeTracker:
+    """A context manager that records the changes one command begins, and deletes the records if its block
+    succeeds.
+    """
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
-        self._begun: dict[str, Record] = {}
+        self._begun: dict[str, ChangeRecord] = {}
 
-    def __enter__(self) -> Change:
+    def __enter__(self) -> ChangeTracker:
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
@@ -78,8 +86,8 @@ class Change:
             if not os.path.exists(self._layout.config_file):
                 with contextlib.suppress(OSError):
                     os.unlink(path)
-                    os.rmdir(self._layout.state)
-                    os.rmdir(os.path.dirname(self._layout.state))
+                    os.rmdir(self._layout.state_dir)
+                    os.rmdir(os.path.dirname(self._layout.state_dir))
             elif error is None:
                 atomic_file.remove(path)
             else:
@@ -88,67 +96,69 @@ class Change:
 
     def begin(self, command: str, subject: str = "", **details: Any) -> None:
         """Record a change, after its arguments have been validated and before its first step. Raises OSError."""
-        record = Record(command, subject, details, os.getpid(), children.start_ticks(os.getpid()))
+        record = ChangeRecord(command, subject, details, os.getpid(), children.read_start_ticks(os.getpid()))
         path = _path(self._layout, record)
-        os.makedirs(self._layout.state, mode=0o700, exist_ok=True)
+        os.makedirs(self._layout.state_dir, mode=0o700, exist_ok=True)
         _write(path, record)
         self._begun[path] = replace(record, details=json.loads(json.dumps(details)))
 
 
-def left(layout: Layout, commands: Collection[str] = ANY) -> list[Record]:
+def list_unfinished(layout: Layout, commands: Collection[str] = BLOCKING_COMMANDS) -> list[ChangeRecord]:
     """Return the records of these commands whose processes were interrupted or have failed."""
     if not os.path.exists(layout.config_file):
         return []
-    found = map(_read, sorted(glob.glob(f"{glob.escape(layout.state)}/unfinished-*.json")))
+    found = map(_read, sorted(glob.glob(f"{glob.escape(layout.state_dir)}/unfinished-*.json")))
     return [record for record in found if record and record.command in commands and not _is_running(record)]
 
 
-def find(layout: Layout, command: str, subject: str = "") -> Record | None:
+def find_unfinished(layout: Layout, command: str, subject: str = "") -> ChangeRecord | None:
     """Return the record of an unfinished run of `command`, or None. If `subject` is given, it must match too."""
-    return next((record for record in left(layout, (command,)) if subject in ("", record.subject)), None)
+    return next((record for record in list_unfinished(layout, (command,)) if subject in ("", record.subject)), None)
 
 
-def interrupted(layout: Layout, commands: Collection[str] = ANY) -> list[Record]:
+def list_interrupted(layout: Layout, commands: Collection[str] = BLOCKING_COMMANDS) -> list[ChangeRecord]:
     """Return the records of these commands whose processes ended without reporting a result."""
-    return [record for record in left(layout, commands) if not record.failed]
+    return [record for record in list_unfinished(layout, commands) if not record.failed]
 
 
-def discard(layout: Layout, commands: Collection[str]) -> None:
+def discard_records(layout: Layout, commands: Collection[str]) -> None:
     """Remove the records that these commands have left, once their changes are finished or undone."""
-    for record in left(layout, commands):
+    for record in list_unfinished(layout, commands):
         atomic_file.remove(_path(layout, record))
 
 
-def check(layout: Layout, finishes: Collection[str] = ()) -> None:
-    """Raise UnfinishedError if a command was interrupted, unless the caller `finishes` or undoes such commands."""
-    records = interrupted(layout, ["down"]) or interrupted(layout)
-    if not records and "up" not in finishes and restore_marker.abandoned(layout):
-        records = [Record("restore")]
-    if records and not any(record.command in finishes for record in records):
+def check_not_interrupted(layout: Layout, resumable_commands: Collection[str] = ()) -> None:
+    """Raise UnfinishedError if a command was interrupted, unless the caller `resumable_commands` or undoes such
+    commands.
+    """
+    records = list_interrupted(layout, ["down"]) or list_interrupted(layout)
+    if not records and "up" not in resumable_commands and restore_marker.find_interrupted_restore(layout):
+        records = [ChangeRecord("restore")]
+    if records and not any(record.command in resumable_commands for record in records):
         record = records[0]
-        other = "" if record.command == "down" else f", or `argosy start{which(layout.name)}`,"
+        other = "" if record.command == "down" else f", or `argosy start{cluster_name_flag(layout.name)}`,"
         raise UnfinishedError(
             f"`{record}` was interrupted and has left cluster {layout.name!r} half changed; "
             f"run that command again{other} to finish it"
         )
 
 
-def _path(layout: Layout, record: Record) -> str:
-    group = "up" if record.command in STARTS else record.command.partition(" ")[0]
-    return f"{layout.state}/unfinished-{group}-{quote(record.subject, safe='')}.json"
+def _path(layout: Layout, record: ChangeRecord) -> str:
+    group = "up" if record.command in START_COMMANDS else record.command.partition(" ")[0]
+    return f"{layout.state_dir}/unfinished-{group}-{quote(record.subject, safe='')}.json"
 
 
-def _is_running(record: Record) -> bool:
-    return not record.failed and record.pid != os.getpid() and children.start_ticks(record.pid) == record.ticks
+def _is_running(record: ChangeRecord) -> bool:
+    return not record.failed and record.pid != os.getpid() and children.read_start_ticks(record.pid) == record.ticks
 
 
-def _write(path: str, record: Record) -> None:
+def _write(path: str, record: ChangeRecord) -> None:
     atomic_file.write(path, json.dumps(asdict(record)).encode(), 0o600)
 
 
-def _read(path: str) -> Record | None:
+def _read(path: str) -> ChangeRecord | None:
     try:
         with open(path, "rb") as file:
-            return Record(**json.load(file))
+            return ChangeRecord(**json.load(file))
     except (OSError, ValueError, TypeError):
         return None

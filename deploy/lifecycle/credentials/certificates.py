@@ -26,13 +26,15 @@ from argosy.deploy.spec.topology import Topology, first_hollow_ips
 from argosy.host import Host
 from argosy.wire import pki
 
-RENEW_AT: Final = 2 / 3
+RENEW_AT_LIFETIME_FRACTION: Final = 2 / 3
 """The fraction of its lifetime after which a certificate is renewed."""
-WARN_S: Final = 30 * 86400.0
-WARN_AT: Final = 11 / 12
+EXPIRY_WARNING_S: Final = 30 * 86400.0
+WARN_AT_LIFETIME_FRACTION: Final = 11 / 12
 """The fraction of its lifetime after which a warning is due, for certificates valid for under a year."""
-Keep = Callable[..., None]
-"""A function that issues or renews the certificate at a path: `_keep` with the host and lifetime already bound."""
+EnsureCertificate = Callable[..., None]
+"""A function that issues or renews the certificate at a path: `_ensure_certificate` with the host and lifetime
+already bound.
+"""
 
 _MASTERS: Final = ("system:masters",)
 _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
@@ -48,60 +50,62 @@ _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
 }
 
 
-def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host) -> None:
+def ensure_certificates(layout: Layout, config: ClusterConfig, topology: Topology, host: Host) -> None:
     """Issue the certificates that are missing or due for renewal, on a control plane only. Raises OSError."""
     if not config.has_control_plane:
         return
-    authority = _authority(layout, "ca", f"argosy-{config.name}", host)
-    keep = partial(_keep, host, config.certificate_life_s)
+    ca = _ensure_ca(layout, "ca", f"argosy-{config.name}", host)
+    ensure_cert = partial(_ensure_certificate, host, config.certificate_life_s)
     for name, (common_name, groups) in _CLIENTS.items():
-        keep(f"{layout.pki}/{name}", partial(authority.issue, common_name, organizations=groups))
+        ensure_cert(f"{layout.pki_dir}/{name}", partial(ca.issue, common_name, organizations=groups))
     if config.endpoint is not None:
         # Requests from system:masters are never queued, which the virtual IP depends on.
-        keep(f"{layout.pki}/failover", partial(authority.issue, "system:argosy-failover", organizations=_MASTERS))
-    hosts = api_hosts(config, topology)
-    keep(f"{layout.pki}/apiserver", partial(_api_server, authority, hosts), hosts)
+        ensure_cert(f"{layout.pki_dir}/failover", partial(ca.issue, "system:argosy-failover", organizations=_MASTERS))
+    hosts = api_server_sans(config, topology)
+    ensure_cert(f"{layout.pki_dir}/apiserver", partial(_api_server, ca, hosts), hosts)
     for name, hosts in _server_names(config, topology).items():
-        keep(f"{layout.pki}/{name}", partial(authority.issue, hosts[0], hosts=hosts, server=True, client=False))
+        ensure_cert(f"{layout.pki_dir}/{name}", partial(ca.issue, hosts[0], hosts=hosts, server=True, client=False))
     # A separate CA, because its certificates can impersonate any user to aggregated API servers.
-    front = _authority(layout, "front-proxy-ca", f"argosy-{config.name}-front-proxy", host)
-    keep(f"{layout.pki}/front-proxy-client", partial(front.issue, "front-proxy-client"))
+    front = _ensure_ca(layout, "front-proxy-ca", f"argosy-{config.name}-front-proxy", host)
+    ensure_cert(f"{layout.pki_dir}/front-proxy-client", partial(front.issue, "front-proxy-client"))
     if config.serves_externalgrpc:
-        _ensure_externalgrpc(layout, config, topology, host, keep)
-    if not os.path.exists(f"{layout.pki}/sa.key"):
-        private, public = pki.key_pair()
-        pki.write_file(f"{layout.pki}/sa.pub", public, 0o644)
-        pki.write_file(f"{layout.pki}/sa.key", private, 0o600)
+        _ensure_externalgrpc(layout, config, topology, host, ensure_cert)
+    if not os.path.exists(f"{layout.pki_dir}/sa.key"):
+        private, public = pki.generate_signing_keys()
+        pki.write_file(f"{layout.pki_dir}/sa.pub", public, 0o644)
+        pki.write_file(f"{layout.pki_dir}/sa.key", private, 0o600)
     if not config.etcd_servers:
-        _ensure_stores(layout, topology, ensure_store_client(layout, config, host), keep)
+        _ensure_etcd_certificates(layout, topology, ensure_etcd_client_certificate(layout, config, host), ensure_cert)
     for node in config.nodes:
         # Do not recreate the directory of a node that is being removed.
         if not node.leaving:
-            _ensure_node(layout, node, topology.nodes[node.name].ips, authority, keep)
+            _ensure_node(layout, node, topology.nodes[node.name].ips, ca, ensure_cert)
 
 
-def ensure_store_client(layout: Layout, config: ClusterConfig, host: Host) -> pki.Authority:
+def ensure_etcd_client_certificate(layout: Layout, config: ClusterConfig, host: Host) -> pki.CertificateAuthority:
     """Ensure the etcd client certificate of API servers and commands, and return etcd's CA. Raises OSError."""
-    authority = _authority(layout, "etcd-ca", f"argosy-{config.name}-etcd", host)
-    make = partial(authority.issue, "kube-apiserver-etcd-client")
-    _keep(host, config.certificate_life_s, f"{layout.pki}/apiserver-etcd-client", make)
-    return authority
+    ca = _ensure_ca(layout, "etcd-ca", f"argosy-{config.name}-etcd", host)
+    make = partial(ca.issue, "kube-apiserver-etcd-client")
+    _ensure_certificate(host, config.certificate_life_s, f"{layout.pki_dir}/apiserver-etcd-client", make)
+    return ca
 
 
-def ending(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, float]:
+def find_expiring(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, float]:
     """Return the certificate files that expire soon, with their expiry in Unix seconds, skipping unreadable ones.
 
     These are CAs, which are never renewed, and certificates whose renewal is long overdue.
     """
-    folders = [layout.pki]
+    folders = [layout.pki_dir]
     if not config.has_control_plane:
         (node,) = config.nodes
-        folders = [f"{layout.node(node.name)}/pki", layout.node_pki(node.name)]
+        folders = [f"{layout.node_dir(node.name)}/pki", layout.node_pki_dir(node.name)]
     found = {}
     for path in sorted(path for folder in folders for path in glob.glob(f"{folder}/*.crt")):
         with contextlib.suppress(OSError, ValueError), open(path, "rb") as file:
             begin_s, end_s = pki.validity(file.read())
-            if host.clock.now() > max(end_s - WARN_S, begin_s + WARN_AT * (end_s - begin_s)):
+            if host.clock.now() > max(
+                end_s - EXPIRY_WARNING_S, begin_s + WARN_AT_LIFETIME_FRACTION * (end_s - begin_s)
+            ):
                 found[path] = end_s
     return found
 
@@ -113,56 +117,62 @@ def _server_names(config: ClusterConfig, topology: Topology) -> dict[str, list[s
     return {
         **({"hollow-server": hollow} if hollow else {}),
         "metrics-server": [METRICS_HOST],
-        "vpa-webhook": [item.ip for item in topology.control],
-        "components": [item.ip for item in topology.control],
+        "vpa-webhook": [item.ip for item in topology.control_planes],
+        "components": [item.ip for item in topology.control_planes],
     }
 
 
-def _ensure_node(layout: Layout, node: NodeConfig, ips: Sequence[str], authority: pki.Authority, keep: Keep) -> None:
+def _ensure_node(
+    layout: Layout, node: NodeConfig, ips: Sequence[str], ca: pki.CertificateAuthority, ensure_cert: EnsureCertificate
+) -> None:
     """Ensure a node's certificates: the kubelet's and proxy's client identities, and the kubelet's serving one."""
-    folder = f"{layout.node(node.name)}/pki"
-    pki.write_file(f"{folder}/ca.crt", authority.certificate, 0o644)
+    folder = f"{layout.node_dir(node.name)}/pki"
+    pki.write_file(f"{folder}/ca.crt", ca.certificate, 0o644)
     user = f"system:node:{node.name}"
-    keep(f"{folder}/agent", partial(authority.issue, user, organizations=["system:nodes"]))
-    keep(f"{folder}/proxy", partial(authority.issue, "system:kube-proxy"))
-    keep(f"{folder}/server", partial(authority.issue, user, hosts=[node.name, *ips], server=True, client=False))
+    ensure_cert(f"{folder}/agent", partial(ca.issue, user, organizations=["system:nodes"]))
+    ensure_cert(f"{folder}/proxy", partial(ca.issue, "system:kube-proxy"))
+    ensure_cert(f"{folder}/server", partial(ca.issue, user, hosts=[node.name, *ips], server=True, client=False))
 
 
-def api_hosts(config: ClusterConfig, topology: Topology) -> list[str]:
+def api_server_sans(config: ClusterConfig, topology: Topology) -> list[str]:
     """Return every name and address by which clients reach the API server."""
     service = ["kubernetes", "kubernetes.default", "kubernetes.default.svc"]
-    service_ip = str(ipaddress.ip_network(config.service_ranges[0])[1])
+    service_ip = str(ipaddress.ip_network(config.service_cidrs[0])[1])
     machine = [] if config.is_on_lan else [socket.gethostname()]
     found = [
         *("localhost", *service, f"kubernetes.default.svc.{config.cluster_domain}", *machine),
-        *("127.0.0.1", service_ip, *(item.ip for item in topology.control)),
+        *("127.0.0.1", service_ip, *(item.ip for item in topology.control_planes)),
         *(config.listen_address, *config.api_names),
         *((config.endpoint.host,) if config.endpoint is not None else ()),
     ]
     return list(dict.fromkeys(found))
 
 
-def _api_server(authority: pki.Authority, hosts: list[str], *, key: bytes, life_s: float) -> pki.KeyPair:
+def _api_server(ca: pki.CertificateAuthority, hosts: list[str], *, key: bytes, life_s: float) -> pki.KeyPair:
     """Issue the API server's certificate with the CA appended, as a joining machine knows only the CA's key hash."""
-    identity = authority.issue("kube-apiserver", hosts=hosts, server=True, client=False, key=key, life_s=life_s)
-    return pki.KeyPair(identity.certificate + authority.certificate, identity.key)
+    identity = ca.issue("kube-apiserver", hosts=hosts, server=True, client=False, key=key, lifetime_s=life_s)
+    return pki.KeyPair(identity.certificate + ca.certificate, identity.key)
 
 
-def _ensure_stores(layout: Layout, topology: Topology, authority: pki.Authority, keep: Keep) -> None:
-    for item in topology.stores:
+def _ensure_etcd_certificates(
+    layout: Layout, topology: Topology, ca: pki.CertificateAuthority, ensure_cert: EnsureCertificate
+) -> None:
+    for item in topology.etcd_members:
         hosts = sorted({item.name, item.ip, "localhost", "127.0.0.1"})
-        keep(f"{layout.pki}/{item.name}", partial(authority.issue, item.name, hosts=hosts, server=True), hosts)
+        ensure_cert(f"{layout.pki_dir}/{item.name}", partial(ca.issue, item.name, hosts=hosts, server=True), hosts)
 
 
-def _ensure_externalgrpc(layout: Layout, config: ClusterConfig, topology: Topology, host: Host, keep: Keep) -> None:
+def _ensure_externalgrpc(
+    layout: Layout, config: ClusterConfig, topology: Topology, host: Host, ensure_cert: EnsureCertificate
+) -> None:
     """Issue the externalgrpc certificates from a separate CA, so that nodes cannot use theirs to remove other nodes.
 
     This also writes `externalgrpc.yaml`, the `--cloud-config` for a cluster autoscaler on this machine.
     """
-    authority = _authority(layout, "externalgrpc-ca", f"argosy-{config.name}-externalgrpc", host)
-    files, hosts = f"{layout.pki}/externalgrpc", [item.ip for item in topology.control]
-    keep(f"{files}-server", partial(authority.issue, hosts[0], hosts=hosts, server=True, client=False), hosts)
-    keep(f"{files}-client", partial(authority.issue, "cluster-autoscaler"))
+    ca = _ensure_ca(layout, "externalgrpc-ca", f"argosy-{config.name}-externalgrpc", host)
+    files, hosts = f"{layout.pki_dir}/externalgrpc", [item.ip for item in topology.control_planes]
+    ensure_cert(f"{files}-server", partial(ca.issue, hosts[0], hosts=hosts, server=True, client=False), hosts)
+    ensure_cert(f"{files}-client", partial(ca.issue, "cluster-autoscaler"))
     values = {
         "address": f"{hosts[0]}:{EXTERNALGRPC_PORT}",
         "cacert": f"{files}-ca.crt",
@@ -174,22 +184,26 @@ def _ensure_externalgrpc(layout: Layout, config: ClusterConfig, topology: Topolo
     pki.write_file(f"{files}.yaml", text.encode(), 0o644)
 
 
-def _authority(layout: Layout, name: str, common_name: str, host: Host) -> pki.Authority:
-    path = f"{layout.pki}/{name}"
+def _ensure_ca(layout: Layout, name: str, common_name: str, host: Host) -> pki.CertificateAuthority:
+    path = f"{layout.pki_dir}/{name}"
     if os.path.exists(path + ".crt"):
-        return pki.Authority(pki.KeyPair.read(path), host)
-    authority = pki.Authority.create(common_name, host)
-    authority.identity.write(path)
-    return authority
+        return pki.CertificateAuthority(pki.KeyPair.read(path), host)
+    ca = pki.CertificateAuthority.create(common_name, host)
+    ca.key_pair.write(path)
+    return ca
 
 
-def _keep(host: Host, life_s: float, path: str, make: Callable[..., pki.KeyPair], hosts: Sequence[str] = ()) -> None:
+def _ensure_certificate(
+    host: Host, life_s: float, path: str, make: Callable[..., pki.KeyPair], hosts: Sequence[str] = ()
+) -> None:
     """Reissue the certificate at `path` with `make` if it is missing, due for renewal or lacks any of `hosts`."""
     key = b""
     try:
         found = pki.KeyPair.read(path)
         begin_s, end_s = pki.validity(found.certificate)
-        if host.clock.now() < begin_s + RENEW_AT * (end_s - begin_s) and not pki.lacks(found.certificate, hosts):
+        if host.clock.now() < begin_s + RENEW_AT_LIFETIME_FRACTION * (end_s - begin_s) and not pki.is_missing_hosts(
+            found.certificate, hosts
+        ):
             return
         key = found.key
     except (FileNotFoundError, ValueError):

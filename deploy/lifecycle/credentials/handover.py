@@ -9,42 +9,47 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from argosy.deploy.join.server_tokens import Bundle
+from argosy.deploy.join.server_tokens import ControlPlaneBundle
 from argosy.deploy.lifecycle.backup import cluster_files
-from argosy.deploy.lifecycle.store import planes
+from argosy.deploy.lifecycle.store import control_planes
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.wire import pki
 
 
-def pack(layout: Layout, config: ClusterConfig) -> Bundle:
+def build_join_bundle(layout: Layout, config: ClusterConfig) -> ControlPlaneBundle:
     """Collect the files for a joining control plane. Raises StoreError or OSError."""
-    paths = dict(cluster_files.files(layout, config, with_images=False))
+    paths = dict(cluster_files.files_to_back_up(layout, config, with_images=False))
     paths[os.path.basename(layout.config_file)] = layout.config_file
     files = {name: Path(path).read_bytes() for name, path in paths.items()}
-    files[os.path.basename(layout.planes_file)] = planes.as_note(planes.current(layout, config)).encode()
-    return Bundle(layout.name, files)
+    files[os.path.basename(layout.control_planes_file)] = control_planes.serialize_planes(
+        control_planes.fetch_planes(layout, config)
+    ).encode()
+    return ControlPlaneBundle(layout.name, files)
 
 
-def unpack(bundle: Bundle, layout: Layout, address: str) -> ClusterConfig:
+def install_join_bundle(bundle: ControlPlaneBundle, layout: Layout, address: str) -> ClusterConfig:
     """Write the bundle's files and return this machine's configuration, still without its own etcd member.
 
     Raises ConfigError or OSError.
     """
     for name, content in bundle.files.items():
-        path = os.path.normpath(f"{layout.state}/{name}")
-        if not path.startswith(f"{layout.state}/"):
+        path = os.path.normpath(f"{layout.state_dir}/{name}")
+        if not path.startswith(f"{layout.state_dir}/"):
             raise ConfigError(f"the token's bundle has a file {name!r} outside the cluster's directory")
         if path != layout.config_file:  # saving it would make the cluster startable too early
             pki.write_file(path, content, 0o644 if name.endswith((".crt", ".pub")) else 0o600)
     try:
-        theirs = cluster.parse(bundle.files[os.path.basename(layout.config_file)])
+        theirs = cluster.parse_config(bundle.files[os.path.basename(layout.config_file)])
     except (ValueError, TypeError, KeyError):
         raise ConfigError(
             "the control plane that created the token runs a newer release; install that release here"
         ) from None
     # The manifests are files on the other machine, and have already been applied.
     return replace(
-        cluster_files.moved(theirs, Layout(bundle.cluster), layout), name=layout.name, address=address, manifests=()
+        cluster_files.relocate_flag_paths(theirs, Layout(bundle.cluster), layout),
+        name=layout.name,
+        address=address,
+        manifests=(),
     )

@@ -16,15 +16,15 @@ from typing import Any, Final
 
 from argosy import yaml_io
 from argosy.base.errors import UserError
-from argosy.base.places import context_name as context_name
+from argosy.base.well_known import context_name as context_name
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
 
-Content = dict[str, Any]
-KEY: Final = "client-key-data"
-LISTS: Final = ("clusters", "users", "contexts")
-LOCK_S: Final = 5.0
+KubeconfigData = dict[str, Any]
+CLIENT_KEY_FIELD: Final = "client-key-data"
+NAMED_SECTIONS: Final = ("clusters", "users", "contexts")
+LOCK_TIMEOUT_S: Final = 5.0
 """How long to wait for another writer's lock."""
 _CANNOT_REPLACE: Final = (errno.EBUSY, errno.EPERM, errno.EACCES)
 """The errors from replacing a file that is bind-mounted, or is writable but owned by another user."""
@@ -34,12 +34,12 @@ class KubeconfigError(UserError):
     """A kubeconfig that cannot be read or written; the message names it."""
 
 
-def entry(cluster: str, server: str, layout: Layout) -> Content:
+def build_admin_kubeconfig(cluster: str, server: str, layout: Layout) -> KubeconfigData:
     """Return a kubeconfig for one cluster with the administrator's credentials. Raises OSError."""
     name = context_name(cluster)
 
     def data(file_name: str) -> str:
-        with open(f"{layout.pki}/{file_name}", "rb") as file:
+        with open(f"{layout.pki_dir}/{file_name}", "rb") as file:
             return base64.b64encode(file.read()).decode()
 
     authority, certificate, key = data("ca.crt"), data("admin.crt"), data("admin.key")
@@ -47,24 +47,24 @@ def entry(cluster: str, server: str, layout: Layout) -> Content:
         "apiVersion": "v1",
         "kind": "Config",
         "clusters": [{"name": name, "cluster": {"server": server, "certificate-authority-data": authority}}],
-        "users": [{"name": name, "user": {"client-certificate-data": certificate, KEY: key}}],
+        "users": [{"name": name, "user": {"client-certificate-data": certificate, CLIENT_KEY_FIELD: key}}],
         "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
         "current-context": name,
     }
 
 
-def merge(file: str, added: Content) -> None:
+def merge(file: str, added: KubeconfigData) -> None:
     """Merge `added` into `file`, replacing entries of the same name, and make its context current."""
     with _lock(file):
         existing = _read(file)
-        for key in LISTS:
+        for key in NAMED_SECTIONS:
             names = [item["name"] for item in added[key]]
             existing[key] = [item for item in _items(existing, key) if item.get("name") not in names] + added[key]
         existing["current-context"] = added["current-context"]
         _write(file, existing)
 
 
-def renew(file: str, renewed: Content) -> None:
+def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
     """Replace the certificate of the user entry that has the same name and key, if there is one."""
     if not os.path.exists(file):
         return
@@ -73,26 +73,28 @@ def renew(file: str, renewed: Content) -> None:
         existing = _read(file)
         for item in _items(existing, "users"):
             user = item.get("user") or {}
-            is_mine = item.get("name") == mine["name"] and user.get(KEY) == mine["user"][KEY]
+            is_mine = (
+                item.get("name") == mine["name"] and user.get(CLIENT_KEY_FIELD) == mine["user"][CLIENT_KEY_FIELD]
+            )
             if is_mine and user != mine["user"]:
                 item["user"] = {**user, **mine["user"]}
                 _write(file, existing)
 
 
-def remove(file: str, cluster: str) -> bool:
+def remove_cluster_entries(file: str, cluster: str) -> bool:
     """Remove a cluster's entries and return whether there were any. An emptied file is deleted unless symlinked."""
     if not os.path.exists(file):
         return False
     name = context_name(cluster)
     with _lock(file):
         existing = _read(file)
-        if not any(item.get("name") == name for key in LISTS for item in _items(existing, key)):
+        if not any(item.get("name") == name for key in NAMED_SECTIONS for item in _items(existing, key)):
             return False
-        for key in LISTS:
+        for key in NAMED_SECTIONS:
             existing[key] = [item for item in _items(existing, key) if item.get("name") != name]
         if existing.get("current-context") == name:
             existing["current-context"] = ""
-        if os.path.islink(file) or any(existing[key] for key in LISTS):
+        if os.path.islink(file) or any(existing[key] for key in NAMED_SECTIONS):
             _write(file, existing)
         else:
             try:
@@ -106,11 +108,11 @@ def remove(file: str, cluster: str) -> bool:
     return True
 
 
-def _items(config: Content, key: str) -> list[dict[str, Any]]:
+def _items(config: KubeconfigData, key: str) -> list[dict[str, Any]]:
     return [item for item in config.get(key) or [] if isinstance(item, dict)]
 
 
-def _read(file: str) -> Content:
+def _read(file: str) -> KubeconfigData:
     try:
         with open(file, "rb") as stream:
             read = yaml_io.load_kubeconfig(stream.read())
@@ -123,13 +125,13 @@ def _read(file: str) -> Content:
         return {"apiVersion": "v1", "kind": "Config", "preferences": {}}
     if not isinstance(read, dict):
         raise KubeconfigError(f"{file} is not a kubeconfig")
-    for key in LISTS:
+    for key in NAMED_SECTIONS:
         if not isinstance(read.get(key) or [], list):
             raise KubeconfigError(f"{file} is not a valid kubeconfig: {key} must be a list")
     return read
 
 
-def _write(file: str, config: Content) -> None:
+def _write(file: str, config: KubeconfigData) -> None:
     """Write a kubeconfig, following symlinks and preserving its owner and mode."""
     text = yaml_io.dump(config, sort_keys=False).decode()
     file = os.path.realpath(file)
@@ -147,7 +149,7 @@ def _write(file: str, config: Content) -> None:
 
 def _replace(file: str, text: str, before: os.stat_result | None) -> None:
     """Replace the file atomically, so that readers never see half of it and a full disk leaves the old one."""
-    with atomic_file.replacing(file, 0o600, suffix=".argosy-new") as stream:
+    with atomic_file.open_for_replace(file, 0o600, suffix=".argosy-new") as stream:
         if before is not None:
             os.fchown(stream.fileno(), before.st_uid, before.st_gid)
             os.fchmod(stream.fileno(), stat.S_IMODE(before.st_mode))
@@ -160,7 +162,7 @@ def _lock(file: str) -> Iterator[None]:
     os.makedirs(os.path.dirname(file), mode=0o700, exist_ok=True)
     with contextlib.ExitStack() as stack:
         try:
-            stack.enter_context(locks.hold_by_presence(f"{file}.lock", LOCK_S))
+            stack.enter_context(locks.hold_kubectl_style_lock(f"{file}.lock", LOCK_TIMEOUT_S))
         except TimeoutError:
             raise KubeconfigError(
                 f"{file}.lock exists: another program is changing {file}; if that program was killed, remove the lock"

@@ -1,8 +1,8 @@
 """Renews a running cluster's certificates and their copies in kubeconfigs.
 
-The supervisor runs `keep`, which starts this module as a subprocess every few weeks, because the supervisor should
-stay small and changing other users' kubeconfigs requires forking. Processes reload renewed files themselves
-(`argosy.wire.renewed_tls`). On a joined machine, the kubelet renews the certificates.
+The supervisor runs `renew_periodically`, which starts this module as a subprocess every few weeks, because the
+supervisor should stay small and changing other users' kubeconfigs requires forking. Processes reload renewed files
+themselves (`argosy.wire.renewed_tls`). On a joined machine, the kubelet renews the certificates.
 """
 
 from __future__ import annotations
@@ -20,56 +20,60 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import Clock, real_host
 
-LOOKS: Final = 20
+CHECKS_PER_LIFETIME: Final = 20
 """The number of checks per certificate lifetime: every 18 days for one year."""
 POLL_S: Final = 60.0
 """How often to read the wall clock, because timers stop while the machine is suspended."""
-MOST_S: Final = 30.0
+RENEWAL_TIMEOUT_S: Final = 30.0
 
 log = logs.get("deploy.renewal")
 
 
-async def keep(layout: Layout, config: ClusterConfig, clock: Clock, environment: Mapping[str, str]) -> None:
+async def renew_periodically(
+    layout: Layout, config: ClusterConfig, clock: Clock, environment: Mapping[str, str]
+) -> None:
     """Renew certificates periodically until cancelled. Cluster startup has already renewed those that were due."""
-    pause_s = config.certificate_life_s / LOOKS
-    looked_s = clock.now()
+    interval_s = config.certificate_life_s / CHECKS_PER_LIFETIME
+    checked_s = clock.now()
     while config.has_control_plane:
-        await asyncio.sleep(min(pause_s, POLL_S))
-        if clock.now() >= looked_s + pause_s and await asyncio.to_thread(_renew_apart, layout, environment):
-            looked_s = clock.now()
+        await asyncio.sleep(min(interval_s, POLL_S))
+        if clock.now() >= checked_s + interval_s and await asyncio.to_thread(
+            _renew_in_subprocess, layout, environment
+        ):
+            checked_s = clock.now()
 
 
-def _renew_apart(layout: Layout, environment: Mapping[str, str]) -> bool:
+def _renew_in_subprocess(layout: Layout, environment: Mapping[str, str]) -> bool:
     """Run the renewal in a subprocess and return whether it succeeded."""
     line = [sys.executable, "-m", "argosy.deploy.lifecycle.credentials.renewal", layout.name]
     try:
         done = subprocess.run(
-            line, capture_output=True, text=True, env=environment, cwd="/", timeout=MOST_S, check=False
+            line, capture_output=True, text=True, env=environment, cwd="/", timeout=RENEWAL_TIMEOUT_S, check=False
         )
     except (subprocess.TimeoutExpired, OSError) as error:
         log.error("certificate renewal failed", reason=error)
         return False
-    if said := (done.stdout + done.stderr).strip():
+    if output := (done.stdout + done.stderr).strip():
         what = "certificate renewal failed" if done.returncode else "not every kubeconfig was renewed"
-        log.warning(what, reason=said[-1000:])
+        log.warning(what, reason=output[-1000:])
     return done.returncode == 0
 
 
-def renew(layout: Layout) -> None:
+def renew_due_certificates(layout: Layout) -> None:
     """Renew what is due. Raises BlockingIOError while a command holds the lock, ConfigError or OSError."""
     from argosy.deploy.lifecycle.credentials import certificates, user_kubeconfigs
-    from argosy.deploy.network.network import topology_of
+    from argosy.deploy.network.network import build_topology
 
-    with locks.hold(layout.renewal_lock_file), locks.hold(layout.lock_file, wait=False):
-        config = cluster.load(layout)
+    with locks.hold_file_lock(layout.renewal_lock_file), locks.hold_file_lock(layout.lock_file, wait=False):
+        config = cluster.load_config(layout)
         if config is not None:
-            certificates.ensure(layout, config, topology_of(layout, config), real_host())
-            user_kubeconfigs.renew(layout)
+            certificates.ensure_certificates(layout, config, build_topology(layout, config), real_host())
+            user_kubeconfigs.update_admin_certificate(layout)
 
 
 def main() -> int:
     try:
-        renew(Layout(sys.argv[1]))
+        renew_due_certificates(Layout(sys.argv[1]))
     except BlockingIOError:
         print("an argosy command is changing the cluster")
     except (OSError, ValueError, cluster.ConfigError) as error:

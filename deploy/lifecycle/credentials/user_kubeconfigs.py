@@ -14,23 +14,23 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from argosy import logs
-from argosy.base import places
-from argosy.base.errors import message_of
+from argosy.base import well_known
+from argosy.base.errors import describe_error
 from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.lifecycle.credentials.kubeconfig import KubeconfigError
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 
-MOST_KEPT: Final = 16
+MAX_REMEMBERED_LOCATIONS: Final = 16
 """How many of the most recent kubeconfig locations are remembered for renewal."""
 
 log = logs.get("deploy.user_kubeconfigs")
 
 
-def of(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
+def get_sudo_user(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
     """Return the user who ran sudo, or None without sudo or if KUBECONFIG selects the file."""
     uid = environment.get("SUDO_UID", "")
-    is_roots = environment.get("KUBECONFIG") and not environment.get(places.KUBECONFIG_VARIABLE)
+    is_roots = environment.get("KUBECONFIG") and not environment.get(well_known.KUBECONFIG_ENV_VAR)
     if not uid.isdecimal() or int(uid) == 0 or is_roots:
         return None
     try:
@@ -39,25 +39,25 @@ def of(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
         return None
 
 
-def merge(environment: Mapping[str, str], added: kubeconfig.Content) -> None:
+def merge(environment: Mapping[str, str], added: kubeconfig.KubeconfigData) -> None:
     """Merge `added` into the kubeconfigs of root and the sudo user. Raises KubeconfigError."""
-    _for_each(environment, lambda one: kubeconfig.merge(places.kubeconfig(one), added))
+    _for_each(environment, lambda one: kubeconfig.merge(well_known.kubeconfig_write_path(one), added))
 
 
-def publish(environment: Mapping[str, str], layout: Layout, server: str) -> None:
+def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: str) -> None:
     """Add a cluster's context to both kubeconfigs and remember their location. Raises KubeconfigError or OSError."""
-    merge(environment, kubeconfig.entry(layout.name, server, layout))
-    forget_kinds(environment, server)
+    merge(environment, kubeconfig.build_admin_kubeconfig(layout.name, server, layout))
+    clear_discovery_cache(environment, server)
     here = {
-        name: environment[name] for name in ("HOME", "SUDO_UID", places.KUBECONFIG_VARIABLE) if name in environment
+        name: environment[name] for name in ("HOME", "SUDO_UID", well_known.KUBECONFIG_ENV_VAR) if name in environment
     }
     if environment.get("KUBECONFIG"):
-        here["KUBECONFIG"] = places.kubeconfig(environment)
-    found = [item for item in _known(layout) if item != here][1 - MOST_KEPT :]
+        here["KUBECONFIG"] = well_known.kubeconfig_write_path(environment)
+    found = [item for item in _known(layout) if item != here][1 - MAX_REMEMBERED_LOCATIONS :]
     write_private(layout.kubeconfigs_file, json.dumps([*found, here], indent=1))
 
 
-def forget_kinds(environment: Mapping[str, str], server: str) -> None:
+def clear_discovery_cache(environment: Mapping[str, str], server: str) -> None:
     """Delete kubectl's discovery cache for a server address, which can stay stale for hours. Raises KubeconfigError.
 
     See client-go's `discovery/cached/disk` and cli-runtime's `computeDiscoverCacheDir`.
@@ -71,12 +71,15 @@ def forget_kinds(environment: Mapping[str, str], server: str) -> None:
     _for_each(environment, forget)
 
 
-def renew(layout: Layout) -> None:
+def update_admin_certificate(layout: Layout) -> None:
     """Update the administrator's certificate in every remembered kubeconfig. Raises OSError."""
-    renewed = kubeconfig.entry(layout.name, "", layout)
+    renewed = kubeconfig.build_admin_kubeconfig(layout.name, "", layout)
     for environment in _known(layout):
         try:
-            _for_each(environment, lambda one: kubeconfig.renew(places.kubeconfig(one), renewed))
+            _for_each(
+                environment,
+                lambda one: kubeconfig.update_client_certificate(well_known.kubeconfig_write_path(one), renewed),
+            )
         except KubeconfigError as error:
             log.warning("cannot renew the certificate in a kubeconfig", error=error)
 
@@ -90,28 +93,30 @@ def _known(layout: Layout) -> list[dict[str, str]]:
     return found
 
 
-def remove(environment: Mapping[str, str], cluster: str) -> None:
+def remove_cluster_context(environment: Mapping[str, str], cluster: str) -> None:
     """Remove a cluster from all kubeconfigs of root and the sudo user. Raises KubeconfigError."""
 
     def change(one: Mapping[str, str]) -> None:
-        for file in places.kubeconfigs(one):
-            kubeconfig.remove(file, cluster)
+        for file in well_known.kubeconfig_paths(one):
+            kubeconfig.remove_cluster_entries(file, cluster)
 
     _for_each(environment, change)
 
 
 def _for_each(environment: Mapping[str, str], change: Callable[[Mapping[str, str]], None]) -> None:
-    user = of(environment)
+    user = get_sudo_user(environment)
     theirs = {"HOME": user.pw_dir} if user is not None else {}
-    if named := environment.get(places.KUBECONFIG_VARIABLE):
+    if named := environment.get(well_known.KUBECONFIG_ENV_VAR):
         environment, theirs = {**environment, "KUBECONFIG": named}, {**theirs, "KUBECONFIG": named}
-    if user is None or places.kubeconfigs(environment) != places.kubeconfigs(theirs):  # `sudo -E` may keep their HOME
+    if user is None or well_known.kubeconfig_paths(environment) != well_known.kubeconfig_paths(
+        theirs
+    ):  # `sudo -E` may keep their HOME
         change(environment)
     if user is not None:
-        _as(user, lambda: change(theirs))
+        _run_as_user(user, lambda: change(theirs))
 
 
-def _as(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
+def _run_as_user(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
     """Run `work` in a forked process as `user`. Raises KubeconfigError if it fails."""
     reader, writer = os.pipe()
     pid = os.fork()
@@ -124,7 +129,7 @@ def _as(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
             work()
             code = 0
         except Exception as error:
-            os.write(writer, message_of(error).encode()[:4096])
+            os.write(writer, describe_error(error).encode()[:4096])
         finally:
             os._exit(code)
     os.close(writer)

@@ -12,23 +12,23 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.base.ip_families import family_of, host_port
-from argosy.base.places import which
+from argosy.base.ip_families import ip_family, join_host_port
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import netns
-from argosy.deploy.network import ranges
+from argosy.deploy.network import lan_cidrs
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import leads_to_ingress
+from argosy.deploy.spec.processes import is_ingress_mapping
 from argosy.deploy.spec.topology import LOOPBACK
 
 FIRST_INGRESS_PORT: Final = 8080
-PORTS_TRIED: Final = 100
-ANYWHERE: Final = "0.0.0.0"  # noqa: S104  # compared with, not listened on
+MAX_PORT_ATTEMPTS: Final = 100
+ANY_ADDRESS: Final = "0.0.0.0"  # noqa: S104  # compared with, not listened on
 
 
 @dataclass(frozen=True)
-class Published:
+class PublishedPort:
     """A host port that a cluster needs."""
 
     flag: str
@@ -39,15 +39,15 @@ class Published:
     advice: str = ""
     """Specific advice to show if the port is in use."""
 
-    def meets(self, other: Published) -> bool:
+    def conflicts_with(self, other: PublishedPort) -> bool:
         """Return whether the two ports conflict."""
         both = (self.address, other.address)
-        is_alike = family_of(self.address) == family_of(other.address)
-        shares = self.address == other.address or (ANYWHERE in both and is_alike) or "::" in both
+        is_alike = ip_family(self.address) == ip_family(other.address)
+        shares = self.address == other.address or (ANY_ADDRESS in both and is_alike) or "::" in both
         return shares and (self.port, self.protocol) == (other.port, other.protocol)
 
 
-def settle(config: ClusterConfig) -> ClusterConfig:
+def allocate_lan_and_ports(config: ClusterConfig) -> ClusterConfig:
     """Return a new cluster's configuration with its LAN and, if needed, an ingress port chosen.
 
     The caller must serialize calls across clusters. Raises ConfigError naming the offending flag.
@@ -55,7 +55,7 @@ def settle(config: ClusterConfig) -> ClusterConfig:
     _check_nodes(config)
     config = with_ingress_port(config)
     check_ports(config)
-    return replace(config, lan=ranges.choose(config)) if config.is_on_lan else config
+    return replace(config, lan=lan_cidrs.choose_lan_cidr(config)) if config.is_on_lan else config
 
 
 def with_ingress_port(config: ClusterConfig) -> ClusterConfig:
@@ -65,29 +65,29 @@ def with_ingress_port(config: ClusterConfig) -> ClusterConfig:
     return config if config.ingress else replace(config, ingress_port=0)
 
 
-def check_start(layout: Layout, config: ClusterConfig) -> None:
+def check_ports_before_start(layout: Layout, config: ClusterConfig) -> None:
     """Check the ports before a supervisor starts, unless it will adopt their processes. Raises ConfigError."""
     if os.path.exists(layout.children_file):
         return
     advice = "run `ss -lntup` to see which process uses it"
-    api = Published(f"--port {config.port}", LOOPBACK, config.port)
+    api = PublishedPort(f"--port {config.port}", LOOPBACK, config.port)
     if config.has_control_plane and (problem := _problem(api)):
         raise ConfigError(f"{api.flag}: {problem}; {advice}")
     check_ports(config, advice)
 
 
-def check_change(before: ClusterConfig, after: ClusterConfig) -> None:
+def check_changed_ports(before: ClusterConfig, after: ClusterConfig) -> None:
     """Check a changed configuration, allowing the ports that the cluster already holds. Raises ConfigError."""
     _check_nodes(after)
     check_ports(after, held=list(_published(before)))
 
 
-def check_ports(config: ClusterConfig, advice: str = "choose another", held: Collection[Published] = ()) -> None:
+def check_ports(config: ClusterConfig, advice: str = "choose another", held: Collection[PublishedPort] = ()) -> None:
     """Raise ConfigError, naming the flag, unless each published port is unique and either free or in `held`."""
-    seen = [Published(f"--port {config.port}", LOOPBACK, config.port)]
+    seen = [PublishedPort(f"--port {config.port}", LOOPBACK, config.port)]
     for item in _published(config):
         for other in seen:
-            if item.meets(other):
+            if item.conflicts_with(other):
                 raise ConfigError(f"{item.flag}: port {item.port} of this machine is already used by {other.flag}")
         seen.append(item)
         problem = "" if item in held else _problem(item)
@@ -95,30 +95,31 @@ def check_ports(config: ClusterConfig, advice: str = "choose another", held: Col
             raise ConfigError(f"{item.flag}: {problem}; {item.advice or advice}")
 
 
-def _published(config: ClusterConfig) -> Iterator[Published]:
+def _published(config: ClusterConfig) -> Iterator[PublishedPort]:
     if config.ingress_port:
-        yield Published(f"--ingress-port {config.ingress_port}", LOOPBACK, config.ingress_port)
+        yield PublishedPort(f"--ingress-port {config.ingress_port}", LOOPBACK, config.ingress_port)
     if port := config.local_registry_port:
-        yield Published(f"--local-registry-port {port}", LOOPBACK, port, advice=_registry_advice(config))
+        yield PublishedPort(f"--local-registry-port {port}", LOOPBACK, port, advice=_registry_advice(config))
     for item in config.port_mappings:
-        yield Published(f"-p {item}", item.address, item.host_port, item.protocol)
+        yield PublishedPort(f"-p {item}", item.address, item.host_port, item.protocol)
 
 
 def _registry_advice(config: ClusterConfig) -> str:
     host = f"localhost:{config.local_registry_port}"
     return (
-        f"run `argosy up{which(config.name)} --local-registry-port PORT` to choose another. If a registry runs "
+        f"run `argosy up{cluster_name_flag(config.name)} --local-registry-port PORT` to choose another. If a "
+        "registry runs "
         f"there, use it: nodes can already pull from {host}, and `--registry {host}=http://{host}` announces it to "
         "Tilt"
     )
 
 
-def _problem(item: Published) -> str:
+def _problem(item: PublishedPort) -> str:
     """Return why the port cannot be bound, or an empty string if it is free."""
     try:
-        netns.listening("", item.address, item.port, item.protocol).close()
+        netns.open_listener("", item.address, item.port, item.protocol).close()
     except OSError as error:
-        where = host_port(item.address, item.port) + ("/udp" if item.protocol == "UDP" else "")
+        where = join_host_port(item.address, item.port) + ("/udp" if item.protocol == "UDP" else "")
         if error.errno == errno.EADDRNOTAVAIL:
             return f"this machine does not have the address {item.address}"
         if error.errno == errno.EADDRINUSE:
@@ -133,25 +134,25 @@ def _check_nodes(config: ClusterConfig) -> None:
     for item in config.port_mappings:
         if item.node and item.node not in names:
             raise ConfigError(f"-p {item}: there is no node {item.node!r}; there are: {', '.join(names) or 'none'}")
-        if not names and not config.node_groups and not leads_to_ingress(config, item):
+        if not names and not config.node_groups and not is_ingress_mapping(config, item):
             raise ConfigError(f"-p {item}: the cluster has no nodes")
 
 
 def _free_port(config: ClusterConfig) -> int:
     """Return a free ingress port, avoiding those of stopped clusters too. Raises ConfigError if there is none."""
-    taken = [Published("", LOOPBACK, config.port), *_published(config)]
-    for name in cluster.clusters():
+    taken = [PublishedPort("", LOOPBACK, config.port), *_published(config)]
+    for name in cluster.list_clusters():
         try:
-            found = cluster.load(Layout(name))
+            found = cluster.load_config(Layout(name))
         except (ConfigError, ValueError):
             continue
         if found is not None and name != config.name:
-            taken += [Published("", LOOPBACK, found.port), *_published(found)]
-    for port in range(FIRST_INGRESS_PORT, FIRST_INGRESS_PORT + PORTS_TRIED):
-        item = Published("", LOOPBACK, port)
-        if not any(item.meets(other) for other in taken) and not _problem(item):
+            taken += [PublishedPort("", LOOPBACK, found.port), *_published(found)]
+    for port in range(FIRST_INGRESS_PORT, FIRST_INGRESS_PORT + MAX_PORT_ATTEMPTS):
+        item = PublishedPort("", LOOPBACK, port)
+        if not any(item.conflicts_with(other) for other in taken) and not _problem(item):
             return port
-    last = FIRST_INGRESS_PORT + PORTS_TRIED - 1
+    last = FIRST_INGRESS_PORT + MAX_PORT_ATTEMPTS - 1
     raise ConfigError(
         f"--ingress: no port from {FIRST_INGRESS_PORT} to {last} is free; choose one with --ingress-port"
     )

@@ -5,14 +5,14 @@ from __future__ import annotations
 import sys
 
 from argosy.base.ip_families import IPV6
-from argosy.base.places import which
-from argosy.deploy.network import machine_link, ranges
+from argosy.base.well_known import cluster_name_flag
+from argosy.deploy.network import lan_cidrs, machine_link
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import local_domain
 
 
-def tell(layout: Layout, config: ClusterConfig) -> None:
+def print_access_info(layout: Layout, config: ClusterConfig) -> None:
     """Print the cluster's ingress and registry addresses, and any limits on reaching it."""
     if config.ingress_port:
         print(
@@ -21,20 +21,20 @@ def tell(layout: Layout, config: ClusterConfig) -> None:
         )
     if config.local_registry_port:
         print(f"Push images to localhost:{config.local_registry_port}/NAME:TAG; pods use them by the same name.")
-    found = limits(layout, config)
+    found = unreachable_reason(layout, config)
     if found:
         print(f"Note: {found}.", file=sys.stderr)
 
 
-def limits(layout: Layout, config: ClusterConfig) -> str:
+def unreachable_reason(layout: Layout, config: ClusterConfig) -> str:
     """Return why the host cannot reach the cluster's addresses, or an empty string if it can."""
-    if not config.is_on_lan or machine_link.is_there(layout):
+    if not config.is_on_lan or machine_link.has_host_link(layout):
         return ""
     try:
-        ranges.check(config.lan, ipv6=IPV6 in config.families)
-    except ranges.TakenError as error:
+        lan_cidrs.check_cidr_is_free(config.lan, ipv6=IPV6 in config.ip_families)
+    except lan_cidrs.CidrInUseError as error:
         return (
             f"this machine cannot reach the cluster's addresses: {error}. The cluster itself works; use published "
-            f"ports (-p) or `argosy service url{which(layout.name)}` to reach it"
+            f"ports (-p) or `argosy service url{cluster_name_flag(layout.name)}` to reach it"
         )
     return "this machine cannot reach the cluster's addresses; see the supervisor's log for the reason"

@@ -1,7 +1,7 @@
 """Finds the URLs at which the host reaches a Service or Ingress, for `argosy service url`.
 
 A Service is reached through its load balancer or a node on the cluster's LAN. A port with no reachable address is
-returned as `Carried`, and the caller must forward a host port to it.
+returned as `PortForwardTarget`, and the caller must forward a host port to it.
 """
 
 from __future__ import annotations
@@ -12,24 +12,24 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.ip_families import family_of, host_port, url_host
-from argosy.base.places import which
+from argosy.base.ip_families import format_url_host, ip_family, join_host_port
+from argosy.base.well_known import cluster_name_flag
 from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.network import machine_link
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, control_ip, twin
+from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, address_in_family, control_plane_ip
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.processes import HTTP_PORT, HTTPS_PORT, local_domain
 from argosy.deploy.spec.topology import LOOPBACK
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import SERVICE_LABEL, is_ready
+from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL, is_ready
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 LOCALHOST: Final = "localhost"
 """The Ingress address that controllers made for kind report, where host ports are forwarded to their node."""
-KINDS: Final = {
+KIND_ALIASES: Final = {
     "service": ("service", "services", "svc"),
     "ingress": ("ingress", "ingresses", "ing"),
 }
@@ -40,7 +40,7 @@ class NoUrlError(UserError):
 
 
 @dataclass(frozen=True)
-class Url:
+class ServiceUrl:
     """A URL that is reachable from the host."""
 
     name: str
@@ -51,7 +51,7 @@ class Url:
 
 
 @dataclass(frozen=True)
-class Carried:
+class PortForwardTarget:
     """A Service port that the host cannot reach without forwarding."""
 
     name: str
@@ -62,33 +62,35 @@ class Carried:
 
 
 @dataclass(frozen=True)
-class Ways:
+class HostAccess:
     """How this machine reaches a cluster."""
 
     config: ClusterConfig
-    lan: bool
+    can_reach_lan: bool
     """Whether the host can reach the addresses of nodes and load balancers."""
     nodes: Sequence[JsonObject] = ()
     """The running nodes."""
 
 
-async def find(layout: Layout, config: ClusterConfig, name: str, namespace: str, https: bool) -> list[Url | Carried]:
+async def find_urls(
+    layout: Layout, config: ClusterConfig, name: str, namespace: str, https: bool
+) -> list[ServiceUrl | PortForwardTarget]:
     """Return the URLs for `NAME`, `service/NAME` or `ingress/NAME`. Raises NoUrlError or ApiError."""
     word, _, rest = name.rpartition("/")
-    kind = next((kind for kind, names in KINDS.items() if word.lower() in names), "")
+    kind = next((kind for kind, names in KIND_ALIASES.items() if word.lower() in names), "")
     if not rest or not namespace or (word and not kind):
         raise NoUrlError(f"{name!r} in namespace {namespace!r}: expected NAME, service/NAME or ingress/NAME")
-    api = bring_up.client(layout, config)
+    api = bring_up.create_client(layout, config)
     try:
         service = await _get(api, "services", rest, namespace) if kind != "ingress" else None
         ingress = await _get(api, "ingresses", rest, namespace) if kind != "service" and service is None else None
         if service is not None:
             ready = await _ready(api, namespace, [rest])
-            ways = Ways(config, _reaches(layout, config), await _nodes(api, config))
-            return of_service(service, ready, ways, https=https)
+            access = HostAccess(config, _reaches(layout, config), await _nodes(api, config))
+            return urls_for_service(service, ready, access, https=https)
         if ingress is not None:
             ready = await _ready(api, namespace, _backends(ingress))
-            return list(of_ingress(ingress, ready, Ways(config, _reaches(layout, config)), https=https))
+            return list(urls_for_ingress(ingress, ready, HostAccess(config, _reaches(layout, config)), https=https))
     finally:
         await api.close()
     what = {"": "Service or Ingress", "service": "Service", "ingress": "Ingress"}[kind]
@@ -106,19 +108,19 @@ async def _get(api: Client, plural: str, name: str, namespace: str) -> JsonObjec
 
 
 def _reaches(layout: Layout, config: ClusterConfig) -> bool:
-    return not config.is_on_lan or machine_link.is_there(layout)
+    return not config.is_on_lan or machine_link.has_host_link(layout)
 
 
 async def _ready(api: Client, namespace: str, services: Collection[str]) -> list[JsonObject]:
     """Return the ready endpoints of these Services."""
-    labels = f"{SERVICE_LABEL} in ({','.join(services)})"
+    labels = f"{SERVICE_NAME_LABEL} in ({','.join(services)})"
     found = (await api.endpointslices.list(namespace=namespace, labels=labels)).items if services else []
     return [endpoint for item in found for endpoint in item.get("endpoints") or () if is_ready(endpoint)]
 
 
 async def _nodes(api: Client, config: ClusterConfig) -> list[JsonObject]:
     """Return the Ready nodes, excluding hollow ones and crashed ones that the API has not noticed yet."""
-    down = {item.name for item in config.nodes if not item.is_wanted}
+    down = {item.name for item in config.nodes if not item.should_run}
     key, _, value = HOLLOW_LABEL.partition("=")
     found = (await api.nodes.list()).items
     return [
@@ -131,7 +133,9 @@ async def _nodes(api: Client, config: ClusterConfig) -> list[JsonObject]:
 # ---- Services
 
 
-def of_service(service: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, https: bool) -> list[Url | Carried]:
+def urls_for_service(
+    service: JsonObject, ready: Sequence[JsonObject], access: HostAccess, *, https: bool
+) -> list[ServiceUrl | PortForwardTarget]:
     """Return a URL or forwarding target for each port of a Service. Raises NoUrlError."""
     spec, shown = meta.spec(service), f"Service {meta.key(service)}"
     if spec.get("type") == "ExternalName":
@@ -142,23 +146,24 @@ def of_service(service: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, 
         item["ip"] for item in (meta.status(service).get("loadBalancer") or {}).get("ingress") or () if "ip" in item
     ]
     return [
-        _of_port(service, port, balancer, _node_address(service, ready, ways), ways, https) for port in spec["ports"]
+        _of_port(service, port, balancer, _node_address(service, ready, access), access, https)
+        for port in spec["ports"]
     ]
 
 
 def _of_port(
-    service: JsonObject, port: JsonObject, balancer: Sequence[str], node: str, ways: Ways, https: bool
-) -> Url | Carried:
+    service: JsonObject, port: JsonObject, balancer: Sequence[str], node: str, access: HostAccess, https: bool
+) -> ServiceUrl | PortForwardTarget:
     name, protocol = str(port.get("name") or port["port"]), str(port.get("protocol") or "TCP")
     scheme, node_port = _scheme(port, https), port.get("nodePort")
-    if ways.lan and balancer:
+    if access.can_reach_lan and balancer:
         usual = {"http": 80, "https": HTTPS_PORT}.get(scheme) == port["port"]
-        return Url(name, f"{scheme}://{url_host(balancer[0])}" + ("" if usual else f":{port['port']}"))
-    if ways.lan and node_port and node:
-        return Url(name, f"{scheme}://{host_port(node, node_port)}")
-    for item in ways.config.port_mappings:
+        return ServiceUrl(name, f"{scheme}://{format_url_host(balancer[0])}" + ("" if usual else f":{port['port']}"))
+    if access.can_reach_lan and node_port and node:
+        return ServiceUrl(name, f"{scheme}://{join_host_port(node, node_port)}")
+    for item in access.config.port_mappings:
         if node_port and (item.port, item.protocol) == (node_port, protocol):
-            return Url(name, f"{scheme}://{host_port(item.address, item.host_port)}")
+            return ServiceUrl(name, f"{scheme}://{join_host_port(item.address, item.host_port)}")
     address = str(meta.spec(service).get("clusterIP") or "None")
     if address == "None":
         key = f"-n {meta.namespace(service)} service/{meta.name(service)}"
@@ -166,7 +171,7 @@ def _of_port(
             f"Service {meta.key(service)} is headless, so it has no address of its own: run `kubectl port-forward "
             f"{key} {port['port']}` to reach one of its pods"
         )
-    return Carried(name, scheme, protocol, host_port(address, port["port"]))
+    return PortForwardTarget(name, scheme, protocol, join_host_port(address, port["port"]))
 
 
 def _scheme(port: JsonObject, https: bool) -> str:
@@ -176,15 +181,15 @@ def _scheme(port: JsonObject, https: bool) -> str:
     return "https" if https or "https" in names or port["port"] == HTTPS_PORT else "http"
 
 
-def _node_address(service: JsonObject, ready: Sequence[JsonObject], ways: Ways) -> str:
+def _node_address(service: JsonObject, ready: Sequence[JsonObject], access: HostAccess) -> str:
     """Return the address of a node that serves the Service's node ports, or an empty string."""
     local = meta.spec(service).get("externalTrafficPolicy") == "Local"
-    family = family_of(str(meta.spec(service).get("clusterIP") or ""))
+    family = ip_family(str(meta.spec(service).get("clusterIP") or ""))
     holders = {item.get("nodeName") for item in ready}
-    for node in ways.nodes:
+    for node in access.nodes:
         if not local or meta.name(node) in holders:
             for item in meta.status(node).get("addresses") or ():
-                if item.get("type") == "InternalIP" and family_of(item["address"]) == family:
+                if item.get("type") == "InternalIP" and ip_family(item["address"]) == family:
                     return str(item["address"])
     return ""
 
@@ -200,9 +205,11 @@ def _backends(ingress: JsonObject) -> list[str]:
     return sorted({str(item["service"]["name"]) for item in found if item.get("service")})
 
 
-def of_ingress(ingress: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, https: bool) -> Iterator[Url]:
+def urls_for_ingress(
+    ingress: JsonObject, ready: Sequence[JsonObject], access: HostAccess, *, https: bool
+) -> Iterator[ServiceUrl]:
     """Yield a URL for each host of an Ingress. Raises NoUrlError."""
-    shown, config = f"Ingress {meta.key(ingress)}", ways.config
+    shown, config = f"Ingress {meta.key(ingress)}", access.config
     found = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or ()
     addresses = [str(item.get("ip") or item.get("hostname")) for item in found]
     if not ready:
@@ -210,41 +217,44 @@ def of_ingress(ingress: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, 
     if not addresses:
         how = f"run `kubectl describe ingress -n {meta.namespace(ingress)} {meta.name(ingress)}` to see why"
         if config.is_on_lan and not config.ingress:
-            how = f"run `argosy addons add ingress{which(config.name)}` to enable the ingress controller"
+            how = f"run `argosy addons add ingress{cluster_name_flag(config.name)}` to enable the ingress controller"
         raise NoUrlError(f"{shown} is not served; {how}")
-    own = {twin(control_ip(number, config.lan), config.families[0]) for number in range(1, config.apiservers + 1)}
+    own = {
+        address_in_family(control_plane_ip(number, config.lan), config.ip_families[0])
+        for number in range(1, config.apiservers + 1)
+    }
     port = config.ingress_port if own & set(addresses) else 0
-    if not port and not ways.lan and addresses[0] != LOCALHOST:
+    if not port and not access.can_reach_lan and addresses[0] != LOCALHOST:
         raise NoUrlError(f"{shown} is served at {addresses[0]}, which this machine cannot reach")
     spec = meta.spec(ingress)
     for host, path in _hosts(spec).items():
         scheme = "https" if https or _has_tls(spec, host) else "http"
-        server = f"{LOOPBACK}:{port}" if port else url_host(addresses[0])
+        server = f"{LOOPBACK}:{port}" if port else format_url_host(addresses[0])
         if server == LOCALHOST:
             server = _published(config, shown, HTTPS_PORT if scheme == "https" else HTTP_PORT)
         name = host.replace("*", "www", 1)
         if not name:
-            yield Url("*", f"{scheme}://{server}{path}")
+            yield ServiceUrl("*", f"{scheme}://{server}{path}")
             continue
         if scheme == "https":
             hint = f"curl --connect-to ::{server if ':' in server.rpartition(']')[2] else server + ':443'} https://{name}{path}"
         else:
             hint = f"curl -H 'Host: {name}' http://{server}{path}"
         if not port:
-            yield Url(host, f"{scheme}://{server}{path}", hint)
+            yield ServiceUrl(host, f"{scheme}://{server}{path}", hint)
         elif name.endswith(".localhost"):
-            yield Url(host, f"{scheme}://{name}:{port}{path}")
+            yield ServiceUrl(host, f"{scheme}://{name}:{port}{path}")
         else:
-            yield Url(host, f"{scheme}://{name}.{local_domain(config)}:{port}{path}", hint)
+            yield ServiceUrl(host, f"{scheme}://{name}.{local_domain(config)}:{port}{path}", hint)
 
 
 def _published(config: ClusterConfig, shown: str, port: int) -> str:
     """Return the host address that is forwarded to a node's port. Raises NoUrlError if there is none."""
     for item in config.port_mappings:
         if (item.port, item.protocol) == (port, "TCP"):
-            return host_port(item.address, item.host_port)
+            return join_host_port(item.address, item.host_port)
     flags = " ".join(f"-p {item}" for item in (*config.port_mappings, PortMapping(port + 8000, port)))
-    how = f"run `argosy up{which(config.name)} {flags}` to publish it"
+    how = f"run `argosy up{cluster_name_flag(config.name)} {flags}` to publish it"
     raise NoUrlError(f"{shown} is served on port {port} of a node, which is not published; {how}")
 
 
@@ -264,7 +274,7 @@ def _has_tls(spec: JsonObject, host: str) -> bool:
     return any(not item.get("hosts") or {host, wildcard} & set(item["hosts"]) for item in spec.get("tls") or ())
 
 
-def way_in(layout: Layout, config: ClusterConfig) -> str:
+def forwarding_netns(layout: Layout, config: ClusterConfig) -> str:
     """Return a node's network namespace from which to reach cluster IPs, or empty for the host's.
 
     Raises NoUrlError.
@@ -272,7 +282,7 @@ def way_in(layout: Layout, config: ClusterConfig) -> str:
     if not config.is_on_lan and config.nodes:
         return ""
     for item in config.nodes if config.is_on_lan else ():
-        path = layout.namespace_path(item.name)
-        if item.is_wanted and os.path.exists(path):
+        path = layout.netns_path(item.name)
+        if item.should_run and os.path.exists(path):
             return path
     raise NoUrlError("no node runs on this machine; use `kubectl port-forward` to reach a Service from here")

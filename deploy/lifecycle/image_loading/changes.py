@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Sequence
 
 from argosy.base.errors import UserError
-from argosy.base.places import which
+from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.images import archive_contents, archives, builtin, catalog
 from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.ctr import Ctr
@@ -21,29 +21,30 @@ from argosy.deploy.images.node_sync import ImportFailed
 from argosy.deploy.lifecycle import image_loading, launch
 from argosy.deploy.lifecycle.launch import LaunchError
 from argosy.deploy.linux import directory_lock
-from argosy.deploy.spec.cluster import current
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 
 
-def load(layout: Layout, source: str, nodes: Sequence[str], warn: Callable[[str], None]) -> None:
-    """Load the images of `source` (see `archives.keep`) into these nodes, or into all present and future ones.
+def load_from_source(layout: Layout, source: str, nodes: Sequence[str], warn: Callable[[str], None]) -> None:
+    """Load the images of `source` (see `archives.save_archive`) into these nodes, or into all present and future
+    ones.
 
     Raises LaunchError, ConfigError, ValueError, OSError.
     """
     targets = _targets(layout, nodes)
-    image_loading.ensure_builtin(layout)
+    image_loading.ensure_builtin_archive(layout)
     with _staging_directory(layout) as staging:
-        staged = archives.keep(source, staging, layout.name)
+        staged = archives.save_archive(source, staging, layout.name)
         try:
-            for note in archive_contents.check(staged):
+            for note in archive_contents.validate_archive(staged):
                 warn(note)
         except ValueError as error:
             raise LaunchError(f"{source}: {error}") from None
         with image_loading.locked_catalog(layout, exclusive=True) as before:
             # Without a catalog file, the new archive would pass for one that an earlier release had loaded.
-            catalog.write(layout.loaded_images, before)
-            archive = os.path.join(layout.loaded_images, os.path.basename(staged))
-            after = before.changed(archive_contents.names(staged), os.path.basename(staged), nodes)
+            catalog.write_catalog(layout.loaded_images_dir, before)
+            archive = os.path.join(layout.loaded_images_dir, os.path.basename(staged))
+            after = before.record_change(archive_contents.list_image_names(staged), os.path.basename(staged), nodes)
             os.replace(staged, archive)
             try:
                 for failure in _apply(layout, after, _targets(layout, nodes)):
@@ -51,59 +52,63 @@ def load(layout: Layout, source: str, nodes: Sequence[str], warn: Callable[[str]
                         raise LaunchError(str(failure).replace(archive, source))
             except (UserError, OSError):
                 with contextlib.suppress(UserError, OSError):  # the supervisor retries
-                    catalog.drop_unused(layout.loaded_images, before)
+                    catalog.delete_unused_archives(layout.loaded_images_dir, before)
                     _apply(layout, before, targets)
                 raise
-            catalog.write(layout.loaded_images, after)
+            catalog.write_catalog(layout.loaded_images_dir, after)
 
 
-def remove(layout: Layout, images: Sequence[str], nodes: Sequence[str] = ()) -> None:
+def remove_images(layout: Layout, images: Sequence[str], nodes: Sequence[str] = ()) -> None:
     """Remove images from these nodes, or from all present and future ones. Removing an image twice is no error.
 
     A built-in image that was replaced by a loaded one comes back. Raises LaunchError, ConfigError, OSError.
     """
     targets = _targets(layout, nodes)
-    names = [archive_contents.full_name(image) for image in images]
-    image_loading.ensure_builtin(layout)
+    names = [archive_contents.normalize_image_name(image) for image in images]
+    image_loading.ensure_builtin_archive(layout)
     with image_loading.locked_catalog(layout, exclusive=True) as before:
-        known = set(before.images).union(*map(before.for_node, targets))
+        known = set(before.images).union(*map(before.entries_for_node, targets))
         # An OCI archive can name an image in a way that Docker would have completed.
         names = [image if image in known else name for image, name in zip(images, names, strict=True)]
         for name in names:
             if name not in known:
                 _check_pulled(layout, name, targets)
-        after = before.changed(names, "", nodes)
-        catalog.write(layout.loaded_images, after)
+        after = before.record_change(names, "", nodes)
+        catalog.write_catalog(layout.loaded_images_dir, after)
         _apply(layout, after, targets)
 
 
 def _check_pulled(layout: Layout, name: str, nodes: Sequence[str]) -> None:
     """Raise LaunchError unless a running node has this image, which is not in the catalog, and can do without it."""
-    if name in builtin.names():
+    if name in builtin.image_names():
         raise LaunchError(
             f"{name} comes with Argosy and cannot be removed; loading an image of that name replaces it"
         )
     present: set[str] = set()
     for node in nodes:
-        image_loading.with_runtime(layout, node, lambda socket: present.update(Ctr(socket).names()), lambda: True)
+        image_loading.call_with_containerd(
+            layout, node, lambda socket: present.update(Ctr(socket).list_image_names()), lambda: True
+        )
     if name not in present:
-        raise LaunchError(f"there is no image {name}; run `argosy image list{which(layout.name)}` to list the images")
+        raise LaunchError(
+            f"there is no image {name}; run `argosy image list{cluster_name_flag(layout.name)}` to list the images"
+        )
 
 
 def _targets(layout: Layout, nodes: Sequence[str]) -> list[str]:
     """Return the names of these nodes, or of all nodes. Raises ConfigError for an unknown node."""
-    config = current(layout)
-    return [node.name for node in (map(config.node, nodes) if nodes else config.nodes)]
+    config = require_config(layout)
+    return [node.name for node in (map(config.get_node, nodes) if nodes else config.nodes)]
 
 
 def _apply(layout: Layout, wanted: Catalog, nodes: Sequence[str]) -> list[ImportFailed]:
     """Sync the nodes that are running or booting. The others catch up when they boot."""
 
     def is_stopped(name: str) -> bool:
-        is_wanted = any(node.name == name and node.is_wanted for node in current(layout).nodes)
+        is_wanted = any(node.name == name and node.should_run for node in require_config(layout).nodes)
         return not is_wanted or os.path.exists(layout.hold_file(name)) or not launch.is_running(layout)
 
-    return image_loading.on_nodes(
+    return image_loading.run_on_nodes(
         nodes, lambda node: image_loading.sync_node(layout, wanted, node, lambda: is_stopped(node))
     )
 
@@ -111,11 +116,11 @@ def _apply(layout: Layout, wanted: Catalog, nodes: Sequence[str]) -> list[Import
 @contextlib.contextmanager
 def _staging_directory(layout: Layout) -> Iterator[str]:
     """Yield a directory to receive an archive in. That can take long, so the catalog is not locked meanwhile."""
-    parent = f"{layout.images}/incoming"
+    parent = f"{layout.images_dir}/incoming"
     os.makedirs(parent, mode=0o700, exist_ok=True)
     # The exclusive lock is free only if no load is running, and then everything here was left by a killed one.
-    with contextlib.suppress(directory_lock.LockTimeout), directory_lock.hold(parent, give_up=lambda: True):
+    with contextlib.suppress(directory_lock.LockTimeout), directory_lock.lock_directory(parent, give_up=lambda: True):
         for name in os.listdir(parent):
             shutil.rmtree(f"{parent}/{name}")
-    with directory_lock.hold(parent, shared=True), tempfile.TemporaryDirectory(dir=parent) as directory:
+    with directory_lock.lock_directory(parent, shared=True), tempfile.TemporaryDirectory(dir=parent) as directory:
         yield directory

@@ -9,98 +9,108 @@ from typing import Final, TypeVar
 from google.protobuf.message import Message
 
 from argosy.base.errors import UserError
-from argosy.base.ip_families import host_port
+from argosy.base.ip_families import join_host_port
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.topology import StorePlace
+from argosy.deploy.spec.topology import EtcdMemberLocation
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Code, RpcError, Tls
 
 M = TypeVar("M", bound=Message)
 
-PATIENCE_S: Final = 60.0
+RETRY_TIMEOUT_S: Final = 60.0
 """How long to retry while etcd is unhealthy. It needs its members connected for 5 s before a change."""
-CATCHING_UP_S: Final = 600.0
-CALL_S: Final = 10.0
-RETRY_S: Final = 0.2
-REFUSED_S: Final = 5.0
+CATCH_UP_TIMEOUT_S: Final = 600.0
+CALL_TIMEOUT_S: Final = 10.0
+RETRY_DELAY_S: Final = 0.2
+PRECONDITION_RETRY_TIMEOUT_S: Final = 5.0
 """How long to retry FAILED_PRECONDITION, which is permanent unless a new member has yet to publish its URLs."""
 
 
-class StoreError(UserError):
+class EtcdMembershipError(UserError):
     """etcd did not accept a change. The message says why."""
 
 
-def peer_url(member: StorePlace) -> str:
-    return f"https://{host_port(member.ip, member.peer_port)}"
+def peer_url(member: EtcdMemberLocation) -> str:
+    return f"https://{join_host_port(member.ip, member.peer_port)}"
 
 
-class Store:
+class EtcdClusterClient:
     """A client that fails over between etcd members. Use it with `async with`."""
 
     def __init__(self, layout: Layout, addresses: Sequence[str]) -> None:
         """Connect to the members' client `addresses`, given as HOST:PORT. Raises OSError."""
-        pki = f"{layout.pki}/apiserver-etcd-client"
-        tls = Tls.load(f"{layout.pki}/etcd-ca.crt", f"{pki}.crt", f"{pki}.key")
+        pki = f"{layout.pki_dir}/apiserver-etcd-client"
+        tls = Tls.load(f"{layout.pki_dir}/etcd-ca.crt", f"{pki}.crt", f"{pki}.key")
         self._layout = layout
         self._channels = [Http2Network().dial(address, tls) for address in addresses]
         self._turn = 0
 
-    async def __aenter__(self) -> Store:
+    async def __aenter__(self) -> EtcdClusterClient:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         for channel in self._channels:
             await channel.close()
 
-    async def members(self, patience_s: float = PATIENCE_S, *, agreed: bool = True) -> list[pb.Member]:
-        """List the members. Unless `agreed`, return one member's view, which needs no quorum. Raises StoreError."""
-        request = pb.MemberListRequest(linearizable=agreed)
-        return list((await self.call("MemberList", request, pb.MemberListResponse, patience_s)).members)
+    async def list_members(
+        self, retry_timeout_s: float = RETRY_TIMEOUT_S, *, linearizable: bool = True
+    ) -> list[pb.Member]:
+        """List the members. Unless `linearizable`, return one member's view, which needs no quorum. Raises
+        EtcdMembershipError.
+        """
+        request = pb.MemberListRequest(linearizable=linearizable)
+        return list((await self.call("MemberList", request, pb.MemberListResponse, retry_timeout_s)).members)
 
-    async def expect(self, new: StorePlace) -> pb.Member:
-        """Add a member as a non-voting learner, unless it exists. Raises StoreError."""
+    async def add_learner(self, new: EtcdMemberLocation) -> pb.Member:
+        """Add a member as a non-voting learner, unless it exists. Raises EtcdMembershipError."""
         while (member := await self._at(peer_url(new))) is None:
             request = pb.MemberAddRequest(peerURLs=[peer_url(new)], isLearner=True, certificate=new.name)
-            await self.call("MemberAdd", request, pb.MemberAddResponse, PATIENCE_S)
+            await self.call("MemberAdd", request, pb.MemberAddResponse, RETRY_TIMEOUT_S)
         return member
 
-    async def take_in(self, new: StorePlace) -> None:
-        """Promote a learner once it has caught up. Raises StoreError, also if its local process keeps crashing."""
-        member = await self.expect(new)
+    async def promote_learner(self, new: EtcdMemberLocation) -> None:
+        """Promote a learner once it has caught up. Raises EtcdMembershipError, also if its local process keeps
+        crashing.
+        """
+        member = await self.add_learner(new)
         promotion = pb.MemberPromoteRequest(ID=member.ID)
         loop = asyncio.get_running_loop()
-        deadline_s = loop.time() + time_limits.step_s(CATCHING_UP_S)
+        deadline_s = loop.time() + time_limits.step_timeout_s(CATCH_UP_TIMEOUT_S)
         while member.isLearner:
             try:
-                await self.call("MemberPromote", promotion, pb.MemberPromoteResponse, PATIENCE_S)
+                await self.call("MemberPromote", promotion, pb.MemberPromoteResponse, RETRY_TIMEOUT_S)
                 return
-            except StoreError:
+            except EtcdMembershipError:
                 if ended := control_socket.call(self._layout, "failing").get(new.name):
-                    raise StoreError(f"{new.name} is not running ({ended}); see its log for the reason") from None
+                    raise EtcdMembershipError(
+                        f"{new.name} is not running ({ended}); see its log for the reason"
+                    ) from None
                 if loop.time() > deadline_s:
                     raise
-            member = await self.expect(new)  # the response may have been lost
+            member = await self.add_learner(new)  # the response may have been lost
 
-    async def remove(self, url: str) -> None:
-        """Remove the member with this peer URL, if there is one. Raises StoreError."""
+    async def remove_member(self, url: str) -> None:
+        """Remove the member with this peer URL, if there is one. Raises EtcdMembershipError."""
         while (member := await self._at(url)) is not None:
             try:
                 await self.call("MemberRemove", pb.MemberRemoveRequest(ID=member.ID), pb.MemberRemoveResponse)
-            except StoreError:
+            except EtcdMembershipError:
                 if await self._at(url) is not None:  # otherwise the member removed itself and exited
                     raise
 
-    async def call(self, method: str, request: Message, answer: type[M], patience_s: float = PATIENCE_S) -> M:
-        """Call a Cluster method, retrying transient errors such as a missing leader. Raises StoreError."""
+    async def call(
+        self, method: str, request: Message, response_type: type[M], retry_timeout_s: float = RETRY_TIMEOUT_S
+    ) -> M:
+        """Call a Cluster method, retrying transient errors such as a missing leader. Raises EtcdMembershipError."""
         loop = asyncio.get_running_loop()
-        begun_s, tried, patience_s = loop.time(), 0, time_limits.step_s(patience_s)
+        begun_s, tried, retry_timeout_s = loop.time(), 0, time_limits.step_timeout_s(retry_timeout_s)
         patience = {
-            Code.UNAVAILABLE: patience_s,
-            Code.DEADLINE_EXCEEDED: patience_s,
-            Code.FAILED_PRECONDITION: REFUSED_S,
+            Code.UNAVAILABLE: retry_timeout_s,
+            Code.DEADLINE_EXCEEDED: retry_timeout_s,
+            Code.FAILED_PRECONDITION: PRECONDITION_RETRY_TIMEOUT_S,
         }
         while True:
             channel = self._channels[self._turn % len(self._channels)]
@@ -108,15 +118,15 @@ class Store:
                 data = await channel.unary(
                     f"/etcdserverpb.Cluster/{method}",
                     request.SerializeToString(),
-                    timeout_s=time_limits.attempt_s(CALL_S),
+                    timeout_s=time_limits.attempt_timeout_s(CALL_TIMEOUT_S),
                 )
-                return answer.FromString(data)
+                return response_type.FromString(data)
             except RpcError as error:
                 self._turn += 1
                 tried += 1
                 if tried >= len(self._channels) and loop.time() - begun_s >= patience.get(error.code, 0.0):
-                    raise StoreError(f"etcd did not accept the change: {error.message}") from None
-            await asyncio.sleep(RETRY_S)
+                    raise EtcdMembershipError(f"etcd did not accept the change: {error.message}") from None
+            await asyncio.sleep(RETRY_DELAY_S)
 
     async def _at(self, url: str) -> pb.Member | None:
-        return next((member for member in await self.members() if url in member.peerURLs), None)
+        return next((member for member in await self.list_members() if url in member.peerURLs), None)

@@ -22,46 +22,46 @@ from argosy.deploy.machine.checks import (
     programs,
     runtime,
 )
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
 
 @dataclass(frozen=True)
-class Check:
+class HostCheck:
     """A subject and the function that checks it."""
 
     name: str
-    run: Callable[[Plan], Iterable[Result]]
-    at_start: bool = False
+    run: Callable[[CheckScope], Iterable[CheckResult]]
+    runs_at_start: bool = False
     """Whether every start runs it too. Such a check must take only milliseconds."""
     is_for_nodes: bool = True
     """False if a control plane without nodes needs it as well."""
 
 
-ALL: Final = (
-    Check("programs", programs.check, at_start=True, is_for_nodes=False),
-    Check("kernel", kernel.check, at_start=True),
-    Check("namespaces", namespaces.check),
-    Check("cgroups", cgroups.check, at_start=True, is_for_nodes=False),
-    Check("runtime", runtime.check, at_start=True),
-    Check("cni", cni.check, at_start=True),
-    Check("disk", disk.check, at_start=True, is_for_nodes=False),
-    Check("addresses", addresses.check),
-    Check("ports", ports.check, is_for_nodes=False),
-    Check("firewall", firewall.check, is_for_nodes=False),
-    Check("inotify", inotify.check),
-    Check("apparmor", apparmor.check),
-    Check("nginx", nginx.check),
-    Check("kubectl", kubectl.check, is_for_nodes=False),
+HOST_CHECKS: Final = (
+    HostCheck("programs", programs.check, runs_at_start=True, is_for_nodes=False),
+    HostCheck("kernel", kernel.check, runs_at_start=True),
+    HostCheck("namespaces", namespaces.check),
+    HostCheck("cgroups", cgroups.check, runs_at_start=True, is_for_nodes=False),
+    HostCheck("runtime", runtime.check, runs_at_start=True),
+    HostCheck("cni", cni.check, runs_at_start=True),
+    HostCheck("disk", disk.check, runs_at_start=True, is_for_nodes=False),
+    HostCheck("addresses", addresses.check),
+    HostCheck("ports", ports.check, is_for_nodes=False),
+    HostCheck("firewall", firewall.check, is_for_nodes=False),
+    HostCheck("inotify", inotify.check),
+    HostCheck("apparmor", apparmor.check),
+    HostCheck("nginx", nginx.check),
+    HostCheck("kubectl", kubectl.check, is_for_nodes=False),
 )
 
 
-def run(plan: Plan) -> Iterator[tuple[str, Result]]:
+def run(plan: CheckScope) -> Iterator[tuple[str, CheckResult]]:
     """Yield each result with the name of its check. A check that cannot read something is reported as not checked."""
-    for check in ALL:
-        if (check.at_start or not plan.is_start) and (plan.nodes or not check.is_for_nodes):
+    for check in HOST_CHECKS:
+        if (check.runs_at_start or not plan.is_start) and (plan.has_nodes or not check.is_for_nodes):
             try:
                 for result in check.run(plan):
                     yield check.name, result
             except OSError as error:
                 fix = "run it with sudo" if isinstance(error, PermissionError) else ""
-                yield check.name, Result(Status.NOT_CHECKED, str(error), fix)
+                yield check.name, CheckResult(CheckStatus.NOT_CHECKED, str(error), fix)

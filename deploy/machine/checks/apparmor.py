@@ -8,26 +8,26 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
-ENABLED: Final = "/sys/module/apparmor/parameters/enabled"
-SECURITYFS: Final = "/sys/kernel/security/apparmor"
-PARSER: Final = "/sbin/apparmor_parser"
+ENABLED_FILE: Final = "/sys/module/apparmor/parameters/enabled"
+SECURITYFS_DIR: Final = "/sys/kernel/security/apparmor"
+PARSER_PATH: Final = "/sbin/apparmor_parser"
 """containerd looks for it at this path."""
 
 
-def check(_plan: Plan) -> Iterator[Result]:
+def check(_plan: CheckScope) -> Iterator[CheckResult]:
     """Report what keeps profiles from being enforced."""
     is_enabled = False
     with contextlib.suppress(OSError):
-        is_enabled = Path(ENABLED).read_text("ascii").startswith("Y")
+        is_enabled = Path(ENABLED_FILE).read_text("ascii").startswith("Y")
     if not is_enabled:
-        yield Result(Status.OK, "AppArmor is not enabled; pods that ask for a profile are rejected")
-    elif not os.path.exists(PARSER):
-        message = f"AppArmor is enabled, but without {PARSER} no profile can be loaded"
-        yield Result(Status.WARNING, message, "install the package apparmor (apparmor-parser on openSUSE)")
-    elif not os.path.exists(SECURITYFS):
-        fix = f"run `sudo mount -t securityfs securityfs {os.path.dirname(SECURITYFS)}`"
-        yield Result(Status.WARNING, "AppArmor is enabled, but securityfs is not mounted", fix)
+        yield CheckResult(CheckStatus.OK, "AppArmor is not enabled; pods that ask for a profile are rejected")
+    elif not os.path.exists(PARSER_PATH):
+        message = f"AppArmor is enabled, but without {PARSER_PATH} no profile can be loaded"
+        yield CheckResult(CheckStatus.WARNING, message, "install the package apparmor (apparmor-parser on openSUSE)")
+    elif not os.path.exists(SECURITYFS_DIR):
+        fix = f"run `sudo mount -t securityfs securityfs {os.path.dirname(SECURITYFS_DIR)}`"
+        yield CheckResult(CheckStatus.WARNING, "AppArmor is enabled, but securityfs is not mounted", fix)
     else:
-        yield Result(Status.OK, "AppArmor is enabled")
+        yield CheckResult(CheckStatus.OK, "AppArmor is enabled")

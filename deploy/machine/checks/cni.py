@@ -6,22 +6,22 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.deploy.machine.checks.result import Plan, Result, Status, install
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus, install_hint
 from argosy.deploy.nodes import containerd
 
-PLUGINS: Final = ("bridge", "host-local", "loopback", "portmap", "bandwidth")
+REQUIRED_PLUGINS: Final = ("bridge", "host-local", "loopback", "portmap", "bandwidth")
 
 
-def check(plan: Plan) -> Iterator[Result]:
+def check(plan: CheckScope) -> Iterator[CheckResult]:
     """Report plugins that are missing from the directory which containerd is given."""
-    directory = containerd.cni_bin_folder()
-    missing = [name for name in PLUGINS if not os.access(f"{directory}/{name}", os.X_OK)]
+    directory = containerd.cni_bin_dir()
+    missing = [name for name in REQUIRED_PLUGINS if not os.access(f"{directory}/{name}", os.X_OK)]
     if not os.path.exists(f"{directory}/bridge"):
-        yield Result(Status.NOT_CHECKED, "the CNI plugins are not installed")
+        yield CheckResult(CheckStatus.NOT_CHECKED, "the CNI plugins are not installed")
     elif missing:
         # With `--cni none` a cluster brings its own.
-        status = Status.WARNING if plan.is_start else Status.PROBLEM
+        status = CheckStatus.WARNING if plan.is_start else CheckStatus.PROBLEM
         message = f"{directory} lacks the CNI plugins {', '.join(missing)}, so pods get no network"
-        yield Result(status, message, install("the CNI plugins"))
+        yield CheckResult(status, message, install_hint("the CNI plugins"))
     else:
-        yield Result(Status.OK, f"the CNI plugins are in {directory}")
+        yield CheckResult(CheckStatus.OK, f"the CNI plugins are in {directory}")

@@ -6,42 +6,42 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
-STATE: Final = "/var/lib/argosy"
+STATE_DIR: Final = "/var/lib/argosy"
 """Clusters with nodes are root's, whoever runs the check."""
-LEAST_FREE_BYTES: Final = 256 << 20
+MIN_FREE_BYTES: Final = 256 << 20
 """A cluster of three nodes writes 50 MiB at first; with less than this its nodes are under disk pressure soon."""
-OVERLAY: Final = Result(
-    Status.PROBLEM,
-    f"{STATE} is on overlayfs, as in a container, so pods cannot mount their own overlays",
-    f"mount a volume there, or `mount -t tmpfs tmpfs {STATE}`",
+OVERLAY_PROBLEM: Final = CheckResult(
+    CheckStatus.PROBLEM,
+    f"{STATE_DIR} is on overlayfs, as in a container, so pods cannot mount their own overlays",
+    f"mount a volume there, or `mount -t tmpfs tmpfs {STATE_DIR}`",
 )
 
 
-def check(plan: Plan) -> Iterator[Result]:
+def check(plan: CheckScope) -> Iterator[CheckResult]:
     """Report a lack of space, and a file system that cannot hold pods' overlays."""
-    yield space(STATE)
+    yield check_free_space(STATE_DIR)
     # A start knows whether its nodes have disks of their own: see `preflight.check_file_system`.
-    if not plan.is_start and file_system(STATE) == "overlay":
-        yield OVERLAY
+    if not plan.is_start and file_system_type(STATE_DIR) == "overlay":
+        yield OVERLAY_PROBLEM
 
 
-def space(folder: str) -> Result:
+def check_free_space(folder: str) -> CheckResult:
     """Report whether a cluster fits into the file system that `folder` is on, or would be."""
     while not os.path.isdir(folder):
         folder = os.path.dirname(folder)
     found = os.statvfs(folder)
     free_bytes = found.f_bavail * found.f_frsize
     message = f"{folder} has {free_bytes >> 20} MiB free"
-    if free_bytes >= LEAST_FREE_BYTES:
-        return Result(Status.OK, message)
-    return Result(
-        Status.PROBLEM, f"{message}, and a cluster needs {LEAST_FREE_BYTES >> 20} MiB", "free some space there"
+    if free_bytes >= MIN_FREE_BYTES:
+        return CheckResult(CheckStatus.OK, message)
+    return CheckResult(
+        CheckStatus.PROBLEM, f"{message}, and a cluster needs {MIN_FREE_BYTES >> 20} MiB", "free some space there"
     )
 
 
-def file_system(folder: str, mounts: str = "/proc/self/mountinfo") -> str:
+def file_system_type(folder: str, mounts: str = "/proc/self/mountinfo") -> str:
     """Return the type of the file system that `folder` is on, or would be."""
     kind, deepest = "", 0
     with open(mounts, encoding="utf-8") as file:

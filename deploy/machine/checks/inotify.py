@@ -6,24 +6,24 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
-SETTINGS: Final = "/proc/sys/fs/inotify"
-LEAST: Final = {"max_user_instances": 512, "max_user_watches": 65_536}
+SYSCTL_DIR: Final = "/proc/sys/fs/inotify"
+MIN_LIMITS: Final = {"max_user_instances": 512, "max_user_watches": 65_536}
 """The lowest recommended inotify limits. When they run out, programs in pods fail with "too many open files"."""
 
 
-def check(_plan: Plan) -> Iterator[Result]:
+def check(_plan: CheckScope) -> Iterator[CheckResult]:
     """Report limits that several nodes or many pods would exhaust."""
-    for name, least in LEAST.items():
+    for name, least in MIN_LIMITS.items():
         try:
-            value = int(Path(SETTINGS, name).read_text("ascii"))
+            value = int(Path(SYSCTL_DIR, name).read_text("ascii"))
         except (OSError, ValueError):
-            yield Result(Status.NOT_CHECKED, f"{SETTINGS}/{name} is not readable")
+            yield CheckResult(CheckStatus.NOT_CHECKED, f"{SYSCTL_DIR}/{name} is not readable")
             continue
         message = f"fs.inotify.{name} is {value}"
         if value >= least:
-            yield Result(Status.OK, message)
+            yield CheckResult(CheckStatus.OK, message)
         else:
             fix = f"run `sudo sysctl fs.inotify.{name}={least}`, and add it to a file in /etc/sysctl.d"
-            yield Result(Status.WARNING, f"{message}, which many pods can exhaust", fix)
+            yield CheckResult(CheckStatus.WARNING, f"{message}, which many pods can exhaust", fix)

@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from argosy.deploy.machine import kubectl
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
 
-def check(_plan: Plan) -> Iterator[Result]:
+def check(_plan: CheckScope) -> Iterator[CheckResult]:
     """Report a kubectl that is missing, altered, or too old for the documented commands."""
     try:
-        found = kubectl.on_path()
+        found = kubectl.find_on_path()
     except kubectl.ChecksumMismatch as error:
         message, _, fix = str(error).partition(". ")
-        yield Result(Status.WARNING, message, fix)
+        yield CheckResult(CheckStatus.WARNING, message, fix)
         return
     if found is not None and found.is_new_enough:
-        yield Result(Status.OK, f"{found.path} is 1.{found.minor}")
+        yield CheckResult(CheckStatus.OK, f"{found.path} is 1.{found.minor}")
     else:
         state = f"{found.path} is 1.{found.minor}" if found is not None else "there is none"
-        message = f"kubectl 1.{kubectl.LEAST_MINOR} or newer is needed, and {state}"
-        yield Result(Status.WARNING, message, "run `sudo argosy setup`")
+        message = f"kubectl 1.{kubectl.MIN_MINOR_VERSION} or newer is needed, and {state}"
+        yield CheckResult(CheckStatus.WARNING, message, "run `sudo argosy setup`")

@@ -6,21 +6,23 @@ import os
 from collections.abc import Iterator
 
 from argosy.deploy.linux import netns, programs
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
 
-def check(_plan: Plan) -> Iterator[Result]:
+def check(_plan: CheckScope) -> Iterator[CheckResult]:
     """Create the namespaces for a process that exits at once."""
-    unshare = programs.find("unshare")
+    unshare = programs.find_program("unshare")
     if os.geteuid() != 0:
-        yield Result(Status.NOT_CHECKED, "only root can try to create a node's namespaces", "run it with sudo")
+        yield CheckResult(
+            CheckStatus.NOT_CHECKED, "only root can try to create a node's namespaces", "run it with sudo"
+        )
     elif unshare is None:
-        yield Result(Status.NOT_CHECKED, "unshare, from util-linux, is not installed")
+        yield CheckResult(CheckStatus.NOT_CHECKED, "unshare, from util-linux, is not installed")
     else:
         try:
-            netns.tool([unshare, "--net", "--mount", "--uts", "--ipc", "--cgroup", "--pid", "--fork", "true"])
+            netns.run_command([unshare, "--net", "--mount", "--uts", "--ipc", "--cgroup", "--pid", "--fork", "true"])
         except netns.CommandError as error:
             fix = "in a container, start it with --privileged; otherwise raise the sysctls user.max_*_namespaces"
-            yield Result(Status.PROBLEM, f"namespaces cannot be created ({error})", fix)
+            yield CheckResult(CheckStatus.PROBLEM, f"namespaces cannot be created ({error})", fix)
         else:
-            yield Result(Status.OK, "root can create a node's namespaces")
+            yield CheckResult(CheckStatus.OK, "root can create a node's namespaces")

@@ -6,27 +6,33 @@ from collections.abc import Iterator
 
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.deploy.linux import programs, versions
-from argosy.deploy.machine.checks.result import Plan, Result, Status, install
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus, install_hint
 
 
-def check(_plan: Plan) -> Iterator[Result]:
+def check(_plan: CheckScope) -> Iterator[CheckResult]:
     """Report an nginx that is missing or too old, and the features that this one lacks."""
-    if programs.find("nginx") is None:
-        yield Result(Status.WARNING, "nginx is not installed, which --ingress and --gateway need", install("nginx"))
+    if programs.find_program("nginx") is None:
+        yield CheckResult(
+            CheckStatus.WARNING, "nginx is not installed, which --ingress and --gateway need", install_hint("nginx")
+        )
         return
-    version = nginx_modules.version()
+    version = nginx_modules.detect_nginx_version()
     if not version:
-        yield Result(Status.NOT_CHECKED, "`nginx -V` prints no version")
+        yield CheckResult(CheckStatus.NOT_CHECKED, "`nginx -V` prints no version")
         return
-    if why := nginx_versions.too_old(version):
-        yield Result(Status.PROBLEM, why, "install a newer nginx")
+    if why := nginx_versions.check_min_version(version):
+        yield CheckResult(CheckStatus.PROBLEM, why, "install a newer nginx")
         return
-    name = f"nginx {versions.text(version)}"
+    name = f"nginx {versions.format_version(version)}"
     found = [
-        Result(Status.WARNING, f"with {name}, {item.effect}", f"install nginx {versions.text(item.since)} or newer")
-        for item in nginx_versions.lacking(version)
+        CheckResult(
+            CheckStatus.WARNING,
+            f"with {name}, {item.effect}",
+            f"install nginx {versions.format_version(item.added_in)} or newer",
+        )
+        for item in nginx_versions.required_substitutes(version)
     ]
-    if nginx_modules.stream() is None:
+    if nginx_modules.find_stream_module() is None:
         message = f"{name} has no stream module, which Gateways need for TLS, TCP and UDP"
-        found.append(Result(Status.WARNING, message, install("nginx's stream module")))
-    yield from found or [Result(Status.OK, name)]
+        found.append(CheckResult(CheckStatus.WARNING, message, install_hint("nginx's stream module")))
+    yield from found or [CheckResult(CheckStatus.OK, name)]

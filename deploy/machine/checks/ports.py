@@ -7,32 +7,32 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.deploy.linux import netns
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 from argosy.deploy.spec import cluster
-from argosy.deploy.spec.layout import AGENT_PORT, API_GRPC_PORT, API_PORT
+from argosy.deploy.spec.layout import API_GRPC_PORT, API_PORT, KUBELET_PORT
 
 _MOVE: Final = "give `argosy server` another --port (`up` finds a free one by itself)"
-PORTS: Final = {
+DEFAULT_PORTS: Final = {
     API_PORT: ("the API server", _MOVE),
     API_GRPC_PORT: ("the API server's gRPC", _MOVE),
-    AGENT_PORT: ("the kubelet", "stop the other kubelet before `argosy join`"),
+    KUBELET_PORT: ("the kubelet", "stop the other kubelet before `argosy join`"),
 }
 
 
-def check(_plan: Plan) -> Iterator[Result]:
+def check(_plan: CheckScope) -> Iterator[CheckResult]:
     """Report the default ports that are taken. A start checks the ports that it will really use."""
-    taken = [port for port in PORTS if not port_is_free(port, "0.0.0.0")]  # noqa: S104  # bound, never listened on
-    owner = ", perhaps by one of your clusters" if cluster.clusters() else ""
+    taken = [port for port in DEFAULT_PORTS if not is_port_free(port, "0.0.0.0")]  # noqa: S104  # bound, never listened on
+    owner = ", perhaps by one of your clusters" if cluster.list_clusters() else ""
     for port in taken:
-        use, fix = PORTS[port]
-        yield Result(Status.WARNING, f"port {port}, the default of {use}, is in use{owner}", fix)
+        use, fix = DEFAULT_PORTS[port]
+        yield CheckResult(CheckStatus.WARNING, f"port {port}, the default of {use}, is in use{owner}", fix)
     if not taken:
-        yield Result(Status.OK, f"ports {', '.join(map(str, PORTS))} are free")
+        yield CheckResult(CheckStatus.OK, f"ports {', '.join(map(str, DEFAULT_PORTS))} are free")
 
 
-def port_is_free(port: int, host: str = "127.0.0.1", kind: socket.SocketKind = socket.SOCK_STREAM) -> bool:
+def is_port_free(port: int, host: str = "127.0.0.1", kind: socket.SocketKind = socket.SOCK_STREAM) -> bool:
     """Return whether this port can be bound."""
-    with netns.socket_for(host, kind) as sock:
+    with netns.create_socket(host, kind) as sock:
         if kind is socket.SOCK_STREAM:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:

@@ -4,22 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from argosy.base import extra
+from argosy.base import optional_dependencies
 from argosy.deploy.machine import packages
-from argosy.deploy.machine.checks.result import Plan, Result, Status
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
 
-def check(plan: Plan) -> Iterator[Result]:
+def check(plan: CheckScope) -> Iterator[CheckResult]:
     """Report what `argosy setup` or pip would have to install."""
-    missing = packages.missing(uplink=plan.uplink) if plan.nodes else [] if packages.is_there("ip") else ["ip"]
+    missing = (
+        packages.missing_requirements(uplink=plan.needs_uplink)
+        if plan.has_nodes
+        else []
+        if packages.is_installed("ip")
+        else ["ip"]
+    )
     if missing:
-        yield Result(
-            Status.PROBLEM,
+        yield CheckResult(
+            CheckStatus.PROBLEM,
             f"this machine lacks {', '.join(missing)}",
             "run `argosy setup` to install what is missing",
         )
     else:
-        yield Result(Status.OK, "the required programs are installed")
-    if advice := extra.advice():
+        yield CheckResult(CheckStatus.OK, "the required programs are installed")
+    if advice := optional_dependencies.missing_dependency_message():
         message, _, command = advice.partition(": ")
-        yield Result(Status.PROBLEM, message, command)
+        yield CheckResult(CheckStatus.PROBLEM, message, command)

@@ -1,4 +1,6 @@
-"""Defines a check's input and output. A check is a function from a `Plan` to `Result`s that changes nothing."""
+"""Defines a check's input and output. A check is a function from a `CheckScope` to `CheckResult`s that changes
+nothing.
+"""
 
 from __future__ import annotations
 
@@ -9,17 +11,17 @@ from argosy.deploy.machine import packages
 
 
 @dataclass(frozen=True)
-class Plan:
+class CheckScope:
     """The kind of cluster that the host is checked for."""
 
-    nodes: bool = True
+    has_nodes: bool = True
     """False for a control plane without nodes."""
-    uplink: bool = True
+    needs_uplink: bool = True
     is_start: bool = False
     """True when a command is about to start a cluster, and false for `doctor` and `setup`."""
 
 
-class Status(StrEnum):
+class CheckStatus(StrEnum):
     """The outcome of a check."""
 
     OK = "ok"
@@ -31,10 +33,10 @@ class Status(StrEnum):
 
 
 @dataclass(frozen=True)
-class Result:
+class CheckResult:
     """One thing that a check found. Every warning and problem has a fix."""
 
-    status: Status
+    status: CheckStatus
     message: str
     fix: str = ""
 
@@ -42,8 +44,8 @@ class Result:
         return f"{self.message}: {self.fix}" if self.fix else self.message
 
 
-def install(*missing: str) -> str:
-    """Return the fix that installs these keys of `packages.NAMES` on this distribution."""
-    family = packages.distribution().family
-    names = packages.names(missing, family)
-    return f"run `sudo {packages.command(names, family)}`" if family else f"install {' '.join(names)}"
+def install_hint(*missing: str) -> str:
+    """Return the fix that installs these keys of `packages.PACKAGES_BY_REQUIREMENT` on this distribution."""
+    family = packages.detect_distribution().family
+    names = packages.package_names(missing, family)
+    return f"run `sudo {packages.install_command(names, family)}`" if family else f"install {' '.join(names)}"

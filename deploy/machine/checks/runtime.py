@@ -7,41 +7,51 @@ from typing import Final
 
 from argosy.deploy.linux import programs, versions
 from argosy.deploy.machine import packages
-from argosy.deploy.machine.checks.result import Plan, Result, Status, install
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus, install_hint
 from argosy.deploy.nodes import oci_runtime
 
-LEAST_CONTAINERD: Final = (1, 6)
+MIN_CONTAINERD_VERSION: Final = (1, 6)
 """The first release that serves CRI v1."""
 
 
-def check(_plan: Plan) -> Iterator[Result]:
+def check(_plan: CheckScope) -> Iterator[CheckResult]:
     """Report the runtime that nodes will use, or which versions clash."""
-    if programs.find("containerd") is None or not any(map(programs.find, packages.RUNTIMES)):
-        yield Result(Status.NOT_CHECKED, "containerd, or both crun and runc, are not installed")
+    if programs.find_program("containerd") is None or not any(map(programs.find_program, packages.OCI_RUNTIMES)):
+        yield CheckResult(CheckStatus.NOT_CHECKED, "containerd, or both crun and runc, are not installed")
         return
-    found = oci_runtime.installed()
+    found = oci_runtime.detect_runtimes()
     if found.containerd is None:
-        yield Result(Status.PROBLEM, f"`{programs.find('containerd')} --version` fails", "reinstall containerd")
-    elif found.containerd and found.containerd < LEAST_CONTAINERD:
-        message = f"containerd {versions.text(found.containerd)} does not serve CRI v1"
-        yield Result(Status.PROBLEM, message, f"install containerd {versions.text(LEAST_CONTAINERD)} or newer")
-    elif found.choice() == "crun" and found.has_crun_profile:
+        yield CheckResult(
+            CheckStatus.PROBLEM, f"`{programs.find_program('containerd')} --version` fails", "reinstall containerd"
+        )
+    elif found.containerd and found.containerd < MIN_CONTAINERD_VERSION:
+        message = f"containerd {versions.format_version(found.containerd)} does not serve CRI v1"
+        yield CheckResult(
+            CheckStatus.PROBLEM,
+            message,
+            f"install containerd {versions.format_version(MIN_CONTAINERD_VERSION)} or newer",
+        )
+    elif found.choose_runtime() == "crun" and found.has_crun_profile:
         message = "with AppArmor's profile for crun, containers that forbid privilege escalation cannot send signals"
-        yield Result(Status.WARNING, f"{found}; {message}", install("runc"))
-    elif choice := found.choice():
-        yield Result(Status.OK, f"{found}; pods run with {choice}")
+        yield CheckResult(CheckStatus.WARNING, f"{found}; {message}", install_hint("runc"))
+    elif choice := found.choose_runtime():
+        yield CheckResult(CheckStatus.OK, f"{found}; pods run with {choice}")
     elif found.crun is None:
-        yield Result(Status.PROBLEM, "neither `crun --version` nor `runc --version` works", install("runc"))
+        yield CheckResult(
+            CheckStatus.PROBLEM, "neither `crun --version` nor `runc --version` works", install_hint("runc")
+        )
     else:
-        yield Result(
-            Status.PROBLEM,
-            f"containerd {versions.text(found.containerd)} cannot start pods with crun {versions.text(found.crun)}, "
+        yield CheckResult(
+            CheckStatus.PROBLEM,
+            f"containerd {versions.format_version(found.containerd)} cannot start pods with crun "
+            f"{versions.format_version(found.crun)}, "
             "which rejects its OCI version, and there is no working runc",
-            f"{install('runc')}, or install crun {versions.text(oci_runtime.CRUN_FOR_ANY_SPEC)} or newer",
+            f"{install_hint('runc')}, or install crun {versions.format_version(oci_runtime.MIN_COMPATIBLE_CRUN)} or "
+            "newer",
         )
 
 
-def lacks_runc() -> bool:
+def needs_runc() -> bool:
     """Return whether installing runc would give an installed containerd a runtime that works."""
-    found = oci_runtime.installed()
-    return found.containerd is not None and found.choice() is None and not packages.is_there("runc")
+    found = oci_runtime.detect_runtimes()
+    return found.containerd is not None and found.choose_runtime() is None and not packages.is_installed("runc")

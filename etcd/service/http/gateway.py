@@ -19,14 +19,14 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from argosy import logs
-from argosy.etcd.service.http.gateway_paths import PATHS
-from argosy.etcd.service.http.port_mux import HttpAnswer
+from argosy.etcd.service.http.gateway_paths import GRPC_METHOD_BY_PATH
+from argosy.etcd.service.http.port_mux import HttpResponse
 from argosy.pb import POOL, election_pb2, lock_pb2  # noqa: F401  # which puts them into the pool
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Methods, RpcError
 
 log = logs.get("etcd.gateway")
 
-STOP_S: Final = 0.2
+SHUTDOWN_TIMEOUT_S: Final = 0.2
 MAX_STREAMED_BYTES: Final = 64 << 10
 """The size limit of one request on a stream. These are short, and each new chunk parses one from its start."""
 _BASE64: Final = re.compile(r"(?:[\w+/-]{4})*(?:[\w+/-]{2}==|[\w+/-]{3}=)?", re.ASCII)
@@ -49,20 +49,20 @@ _STATUS: Final = {
 """The HTTP status for each gRPC code. Other codes map to 500."""
 
 
-class Gateway:
+class JsonGateway:
     """Serves the JSON gateway on HTTP/1.1 connections."""
 
-    def __init__(self, methods: Methods, other: Callable[[str], Awaitable[HttpAnswer]]) -> None:
-        """`other` handles GET requests outside the API. It is called with the path and the query string."""
+    def __init__(self, methods: Methods, fallback: Callable[[str], Awaitable[HttpResponse]]) -> None:
+        """`fallback` handles GET requests outside the API. It is called with the path and the query string."""
         self._methods = methods
-        self._other = other
+        self._other = fallback
         self._server = web.Server(self._handle, access_log=None, handler_cancellation=True)
 
-    def connection(self) -> asyncio.Protocol:
+    def create_protocol(self) -> asyncio.Protocol:
         return self._server()
 
     async def stop(self) -> None:
-        await self._server.shutdown(STOP_S)
+        await self._server.shutdown(SHUTDOWN_TIMEOUT_S)
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         if not request.path.startswith("/v3/"):
@@ -70,7 +70,7 @@ class Gateway:
                 return _plain(405, "Method Not Allowed\n")
             status, kind, body = await self._other(request.path_qs)
             return web.Response(status=status, body=body.encode(), headers={"Content-Type": kind})
-        path = PATHS.get(request.path)
+        path = GRPC_METHOD_BY_PATH.get(request.path)
         if path is None:
             return _plain(404, "Not Found\n")
         if request.method != "POST":
@@ -79,23 +79,23 @@ class Gateway:
         if "Origin" in request.headers:
             return _plain(403, "Requests from web pages are not allowed\n")
         method = POOL.FindMethodByName(path.lstrip("/").replace("/", "."))
-        asked, answered = GetMessageClass(method.input_type), GetMessageClass(method.output_type)
+        request_type, response_type = GetMessageClass(method.input_type), GetMessageClass(method.output_type)
         call = Call(path, _metadata(request), request.remote or "")
         if request.headers.get("Expect", "").lower() == "100-continue":
             await request.writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
         try:
             unary = self._methods.unary.get(path)
             if unary is None:
-                return await self._stream(request, _messages(request, asked), call, answered)
-            content = await _whole(request, 2 * self._methods.largest.get(path, MAX_MESSAGE_BYTES))
-            answer = await unary(_read(content, asked), call)
-            return web.Response(body=_encode(answered.FromString(answer)), content_type="application/json")
+                return await self._stream(request, _messages(request, request_type), call, response_type)
+            content = await _read_body(request, 2 * self._methods.largest.get(path, MAX_MESSAGE_BYTES))
+            answer = await unary(_read(content, request_type), call)
+            return web.Response(body=_encode(response_type.FromString(answer)), content_type="application/json")
         except RpcError as error:
-            told = _json({"error": error.message, "message": error.message, "code": int(error.code)})
-            return web.Response(body=told, status=_STATUS.get(error.code, 500), content_type="application/json")
+            error_body = _json({"error": error.message, "message": error.message, "code": int(error.code)})
+            return web.Response(body=error_body, status=_STATUS.get(error.code, 500), content_type="application/json")
 
     async def _stream(
-        self, request: web.BaseRequest, requests: AsyncIterator[bytes], call: Call, answered: type[Message]
+        self, request: web.BaseRequest, requests: AsyncIterator[bytes], call: Call, response_type: type[Message]
     ) -> web.StreamResponse:
         """Serve a streaming call. An RpcError is raised before the first message, and sent as the last line after."""
         response: web.StreamResponse | None = None
@@ -104,43 +104,47 @@ class Gateway:
                 if response is None:
                     response = web.StreamResponse(headers={"Content-Type": "application/json"})
                     await response.prepare(request)
-                await response.write(b'{"result":%b}\n' % _encode(answered.FromString(message)))
+                await response.write(b'{"result":%b}\n' % _encode(response_type.FromString(message)))
         except RpcError as error:
             if response is None:
                 raise
-            told = {"grpc_code": int(error.code), "message": error.message, "http_code": _STATUS.get(error.code, 500)}
-            await response.write(_json({"error": told}) + b"\n")
+            error_body = {
+                "grpc_code": int(error.code),
+                "message": error.message,
+                "http_code": _STATUS.get(error.code, 500),
+            }
+            await response.write(_json({"error": error_body}) + b"\n")
         if response is None:
             return web.Response(content_type="application/json")
         await response.write_eof()
         return response
 
 
-async def _whole(request: web.BaseRequest, most_bytes: int) -> bytes:
-    """Read the whole request body. Raises RpcError if it is longer than `most_bytes`."""
+async def _read_body(request: web.BaseRequest, max_bytes: int) -> bytes:
+    """Read the whole request body. Raises RpcError if it is longer than `max_bytes`."""
     content = bytearray()
     async for chunk in request.content.iter_any():
         content += chunk
-        if len(content) > most_bytes:
-            raise RpcError(Code.RESOURCE_EXHAUSTED, f"the request is larger than {most_bytes} bytes")
+        if len(content) > max_bytes:
+            raise RpcError(Code.RESOURCE_EXHAUSTED, f"the request is larger than {max_bytes} bytes")
     return bytes(content)
 
 
-async def _messages(request: web.BaseRequest, asked: type[Message]) -> AsyncIterator[bytes]:
+async def _messages(request: web.BaseRequest, request_type: type[Message]) -> AsyncIterator[bytes]:
     """Yield each JSON object of the body as protobuf as it arrives. Raises RpcError if one is invalid or too long."""
     rest = b""
     async for chunk in request.content.iter_any():
         rest += chunk
-        while end := _first(rest):
-            yield _read(rest[:end], asked)
+        while end := _first_object_end(rest):
+            yield _read(rest[:end], request_type)
             rest = rest[end:]
         if len(rest) > MAX_STREAMED_BYTES:
             raise RpcError(Code.RESOURCE_EXHAUSTED, f"the request is larger than {MAX_STREAMED_BYTES} bytes")
     if rest.strip():
-        yield _read(rest, asked)
+        yield _read(rest, request_type)
 
 
-def _first(content: bytes) -> int:
+def _first_object_end(content: bytes) -> int:
     """Return the offset at which the first JSON object ends, or 0 if there is no complete one."""
     text = content.decode("latin-1")  # one character per byte, so offsets match
     start = len(text) - len(text.lstrip())
@@ -150,14 +154,14 @@ def _first(content: bytes) -> int:
         return 0
 
 
-def _read(content: bytes, asked: type[Message]) -> bytes:
+def _read(content: bytes, request_type: type[Message]) -> bytes:
     """Convert a JSON request to protobuf. An empty body is an empty message. Raises RpcError if it is invalid."""
     try:
         found = json.loads(content) if content.strip() else {}
         if not isinstance(found, dict):
             raise json_format.ParseError("the request must be a JSON object")
-        request = json_format.ParseDict(found, asked(), descriptor_pool=POOL)
-        _check_bytes(found, asked.DESCRIPTOR)
+        request = json_format.ParseDict(found, request_type(), descriptor_pool=POOL)
+        _check_bytes(found, request_type.DESCRIPTOR)
         return request.SerializeToString()
     except json_format.ParseError as error:
         raise RpcError(Code.INVALID_ARGUMENT, str(error).partition("\n")[0]) from None
@@ -165,13 +169,13 @@ def _read(content: bytes, asked: type[Message]) -> bytes:
         raise RpcError(Code.INVALID_ARGUMENT, f"the body is not JSON: {error}") from None
 
 
-def _check_bytes(found: dict[str, Any], asked: Any) -> None:
+def _check_bytes(found: dict[str, Any], request_type: Any) -> None:
     """Raise ParseError if a bytes field is not valid base64, which protobuf would silently decode to other bytes.
 
-    `asked` is the message's descriptor.
+    `request_type` is the message's descriptor.
     """
     for name, value in found.items():
-        field = asked.fields_by_name.get(name) or asked.fields_by_camelcase_name[name]
+        field = request_type.fields_by_name.get(name) or request_type.fields_by_camelcase_name[name]
         for one in value if isinstance(value, list) else [value]:
             if isinstance(one, dict):
                 _check_bytes(one, field.message_type)

@@ -69,7 +69,7 @@ _CALLS: Final = {
         "election/resign": "Resign",
     },
 }
-PATHS: Final[Mapping[str, str]] = {
+GRPC_METHOD_BY_PATH: Final[Mapping[str, str]] = {
     f"/v3/{path}": service + name for service, calls in _CALLS.items() for path, name in calls.items()
 }
 """The full gRPC method name for each path."""

@@ -12,72 +12,72 @@ from typing import Final
 from urllib.parse import parse_qs
 
 from argosy.etcd import errors
-from argosy.etcd.errors import StoreError
-from argosy.etcd.service.http.port_mux import HttpAnswer
-from argosy.etcd.service.store import Store, alarm_name, has_alarm
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.service.http.port_mux import HttpResponse
+from argosy.etcd.service.store import EtcdBackend, alarm_name, has_alarm
 from argosy.pb import etcd_pb2 as pb
 
 _TEXT: Final = "text/plain; charset=utf-8"
 
-Check = Callable[[Store], Awaitable[None]]
-"""A health check, which raises StoreError if it fails."""
+HealthCheck = Callable[[EtcdBackend], Awaitable[None]]
+"""A health check, which raises EtcdError if it fails."""
 
 
-async def _read_here(store: Store) -> None:
-    store.machine.range(pb.RangeRequest(key=b"\0"))
+async def _serializable_read(store: EtcdBackend) -> None:
+    store.state_machine.range(pb.RangeRequest(key=b"\0"))
 
 
-async def _read_anywhere(store: Store) -> None:
+async def _linearizable_read(store: EtcdBackend) -> None:
     if not store.leader_id():
         raise errors.no_leader()
     await store.read_barrier()
 
 
-async def _no_corruption(store: Store) -> None:
+async def _no_corruption(store: EtcdBackend) -> None:
     if has_alarm(store, pb.CORRUPT):
-        raise errors.corrupt()
+        raise errors.corrupt_cluster()
 
 
-async def _no_learner(store: Store) -> None:
+async def _no_learner(store: EtcdBackend) -> None:
     if store.is_learner():
-        raise errors.not_for_learners()
+        raise errors.unsupported_for_learner()
 
 
-_CHECKS: Final[Mapping[str, Mapping[str, Check]]] = {
-    "/livez": {"serializable_read": _read_here},
+_CHECKS: Final[Mapping[str, Mapping[str, HealthCheck]]] = {
+    "/livez": {"serializable_read": _serializable_read},
     "/readyz": {
         "data_corruption": _no_corruption,
-        "serializable_read": _read_here,
-        "linearizable_read": _read_anywhere,
+        "serializable_read": _serializable_read,
+        "linearizable_read": _linearizable_read,
         "non_learner": _no_learner,
     },
 }
 
 
-async def answer(store: Store, target: str) -> HttpAnswer | None:
+async def handle_health_request(store: EtcdBackend, target: str) -> HttpResponse | None:
     """Respond to a GET of `target` (path and query), or return None if it is not a health endpoint."""
     path, _, query = target.partition("?")
-    asked = parse_qs(query, keep_blank_values=True)
+    params = parse_qs(query, keep_blank_values=True)
     if path == "/health":
-        return await _health(store, asked)
+        return await _health(store, params)
     if path in _CHECKS:
-        excluded = asked.get("exclude", [])
+        excluded = params.get("exclude", [])
         checks = {name: check for name, check in _CHECKS[path].items() if name not in excluded}
     else:
-        folder, _, name = path.rpartition("/")
-        if name not in _CHECKS.get(folder, {}):
+        endpoint, _, name = path.rpartition("/")
+        if name not in _CHECKS.get(endpoint, {}):
             return None
-        checks = {name: _CHECKS[folder][name]}
-    return await _checked(store, checks, "verbose" in asked)
+        checks = {name: _CHECKS[endpoint][name]}
+    return await _run_checks(store, checks, "verbose" in params)
 
 
-async def _checked(store: Store, checks: Mapping[str, Check], verbose: bool) -> HttpAnswer:
+async def _run_checks(store: EtcdBackend, checks: Mapping[str, HealthCheck], verbose: bool) -> HttpResponse:
     """Run the checks and build the response. It lists the results if `verbose` is set or any check fails."""
     lines, status = [], 200
     for name, check in checks.items():
         try:
             await check(store)
-        except StoreError as error:
+        except EtcdError as error:
             lines.append(f"[-]{name} failed: {error.message}\n")
             status = 503
         else:
@@ -85,16 +85,16 @@ async def _checked(store: Store, checks: Mapping[str, Check], verbose: bool) -> 
     return status, _TEXT, "".join(lines if verbose or status != 200 else []) + ("ok\n" if status == 200 else "")
 
 
-async def _health(store: Store, asked: Mapping[str, list[str]]) -> HttpAnswer:
+async def _health(store: EtcdBackend, params: Mapping[str, list[str]]) -> HttpResponse:
     """Serve `/health`. `serializable=true` checks only this member, and `exclude` names alarms to ignore."""
     reason = ""
-    for _, kind in store.machine.alarms:
-        if alarm_name(kind) not in asked.get("exclude", []):
+    for _, kind in store.state_machine.alarms:
+        if alarm_name(kind) not in params.get("exclude", []):
             reason = reason or f"ALARM {alarm_name(kind)}"
     if not reason:
         try:
-            await (_read_here if asked.get("serializable") == ["true"] else _read_anywhere)(store)
-        except StoreError as error:
+            await (_serializable_read if params.get("serializable") == ["true"] else _linearizable_read)(store)
+        except EtcdError as error:
             reason = "RAFT NO LEADER" if not store.leader_id() else f"RANGE ERROR:{error.message}"
     body = json.dumps({"health": "false" if reason else "true", "reason": reason}, separators=(",", ":"))
     return (503 if reason else 200), "application/json", body

@@ -10,26 +10,34 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Final
 
-from argosy.daemon.exposition import Lines, braces, family, head, histogram, text, usage
-from argosy.etcd.service.store import VERSION, Store
+from argosy.daemon.exposition import (
+    MetricLines,
+    format_labels,
+    header_lines,
+    render_body,
+    render_family,
+    render_histogram,
+    resource_usage_metrics,
+)
+from argosy.etcd.service.store import ETCD_VERSION, EtcdBackend
 from argosy.pb import POOL
 from argosy.wire.rpc import Code
-from argosy.wire.served_calls import BOUNDS_S, ServedMethod
+from argosy.wire.served_calls import LATENCY_BUCKETS_S, MethodStats
 
-CODES: Final = {
+GRPC_CODE_NAMES: Final = {
     code: "Canceled" if code is Code.CANCELLED else "OK" if code is Code.OK else code.name.title().replace("_", "")
     for code in Code
 }
 """The names that Go's gRPC uses for the status codes."""
-WRITES: Final = tuple(
+WRITE_METHODS: Final = tuple(
     f"/etcdserverpb.{name}"
     for name in ("KV/Put", "KV/DeleteRange", "KV/Txn", "KV/Compact", "Lease/LeaseGrant", "Lease/LeaseRevoke")
 )
 """The methods that are counted as proposals. Other proposals are rare."""
-UNPROPOSED: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED)
+FAILED_PROPOSAL_CODES: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED)
 """The status codes of writes that failed to commit or timed out."""
-HANDLED: Final = "grpc_server_handled_total"
-METHOD: Final = ("grpc_type", "grpc_service", "grpc_method")
+HANDLED_TOTAL_METRIC: Final = "grpc_server_handled_total"
+METHOD_LABELS: Final = ("grpc_type", "grpc_service", "grpc_method")
 _TYPES: Final = {
     (False, False): "unary",
     (True, False): "client_stream",
@@ -39,53 +47,55 @@ _TYPES: Final = {
 """The `grpc_type` label, by whether the client and the server stream."""
 
 
-def metrics(store: Store) -> bytes:
+def render_metrics(store: EtcdBackend) -> bytes:
     """Render all metrics in the Prometheus text format."""
-    return text([*_server(store), *_disk(store), *_peers(store), *_calls(store), *usage()])
+    return render_body([*_server(store), *_disk(store), *_peers(store), *_calls(store), *resource_usage_metrics()])
 
 
-def _server(store: Store) -> Iterator[Lines]:
-    machine = store.machine
-    committed, applied = store.raft_index()
+def _server(store: EtcdBackend) -> Iterator[MetricLines]:
+    machine = store.state_machine
+    committed, applied = store.raft_indexes()
     leader = store.leader_id()
-    minor = VERSION.rpartition(".")[0]
-    yield _named("etcd_server_version", "server_version", VERSION, "Which version of etcd's API is served")
+    minor = ETCD_VERSION.rpartition(".")[0]
+    yield _named("etcd_server_version", "server_version", ETCD_VERSION, "Which version of etcd's API is served")
     yield _named("etcd_cluster_version", "cluster_version", minor, "Same as etcd_server_version")
     yield _named("etcd_server_id", "server_id", f"{machine.member_id:x}", "This member's ID in hexadecimal")
     yield _gauge("etcd_server_has_leader", "Whether this member has a leader", bool(leader))
     yield _gauge("etcd_server_is_leader", "Whether this member is the leader", leader == machine.member_id)
     changes = "Number of leader changes seen by this member"
-    yield family("counter", "etcd_server_leader_changes_seen_total", changes, store.leader_changes)
+    yield render_family("counter", "etcd_server_leader_changes_seen_total", changes, store.leader_changes)
     yield _gauge("etcd_server_proposals_committed_total", "Index of the last committed log entry", committed)
     yield _gauge("etcd_server_proposals_applied_total", "Index of the last applied log entry", applied)
-    writes = [store.calls.unary.get(name, ServedMethod()) for name in WRITES]
-    pending = sum(method.started - method.up_to_bounds()[-1] for method in writes)
+    writes = [store.call_metrics.unary.get(name, MethodStats()) for name in WRITE_METHODS]
+    pending = sum(method.started - method.cumulative_bucket_counts()[-1] for method in writes)
     yield _gauge("etcd_server_proposals_pending", "Client writes not yet applied", pending)
-    failed = sum(method.handled(code) for method in writes for code in UNPROPOSED)
+    failed = sum(method.count_by_code(code) for method in writes for code in FAILED_PROPOSAL_CODES)
     about = "Client writes that failed to be proposed or timed out"
-    yield family("counter", "etcd_server_proposals_failed_total", about, failed)
+    yield render_family("counter", "etcd_server_proposals_failed_total", about, failed)
 
 
-def _disk(store: Store) -> Iterator[Lines]:
-    history, hub = store.machine.history, store.hub
+def _disk(store: EtcdBackend) -> Iterator[MetricLines]:
+    history, hub = store.state_machine.history, store.watch_hub
     if store.sync_times is not None:
         about = "Latency of syncing the write-ahead log to disk"
-        yield histogram("etcd_disk_wal_fsync_duration_seconds", about, store.sync_times.syncs)
+        yield render_histogram("etcd_disk_wal_fsync_duration_seconds", about, store.sync_times.fsync_latency)
         about = "Time until writes are durable in the log, including queueing; there is no separate backend"
-        yield histogram("etcd_disk_backend_commit_duration_seconds", about, store.sync_times.commits)
+        yield render_histogram("etcd_disk_backend_commit_duration_seconds", about, store.sync_times.commit_latency)
     size, quota = history.size_bytes, store.limits.quota_bytes
     yield _gauge("etcd_server_quota_backend_bytes", "Size above which writes are rejected", quota)
     yield _gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the data directory", store.disk_bytes() or size)
     yield _gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of all versions of all keys", size)
     yield _gauge("etcd_debugging_mvcc_keys_total", "Keys", len(history.current))
     yield _gauge("etcd_debugging_mvcc_current_revision", "The current revision", history.revision)
-    yield _gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction", history.compacted)
+    yield _gauge(
+        "etcd_debugging_mvcc_compact_revision", "Revision of the last compaction", history.compacted_revision
+    )
     yield _gauge("etcd_debugging_mvcc_watch_stream_total", "Number of watch streams", len(hub.streams))
-    watchers = sum(stream.watchers for stream in hub.streams)
+    watchers = sum(stream.watcher_count for stream in hub.streams)
     yield _gauge("etcd_debugging_mvcc_watcher_total", "Watches", watchers)
 
 
-def _peers(store: Store) -> Iterator[Lines]:
+def _peers(store: EtcdBackend) -> Iterator[MetricLines]:
     if store.peer_metrics is None:
         return
     traffic = store.peer_metrics.traffic()
@@ -93,61 +103,68 @@ def _peers(store: Store) -> Iterator[Lines]:
     received = {(member,): each.received_bytes for member, each in traffic.items()}
     failures = {(member,): each.failures for member, each in traffic.items()}
     name = "etcd_network_peer"
-    yield family("counter", f"{name}_sent_bytes_total", "Bytes sent to other members", sent, ("To",))
-    yield family("counter", f"{name}_received_bytes_total", "Bytes received from other members", received, ("From",))
+    yield render_family("counter", f"{name}_sent_bytes_total", "Bytes sent to other members", sent, ("To",))
+    yield render_family(
+        "counter", f"{name}_received_bytes_total", "Bytes received from other members", received, ("From",)
+    )
     about = "Messages that could not be sent to other members"
-    yield family("counter", f"{name}_sent_failures_total", about, failures, ("To",))
+    yield render_family("counter", f"{name}_sent_failures_total", about, failures, ("To",))
     about = "Round-trip time to other members"
-    yield histogram(f"{name}_round_trip_time_seconds", about, store.peer_metrics.round_trips)
+    yield render_histogram(f"{name}_round_trip_time_seconds", about, store.peer_metrics.round_trips)
 
 
-def _calls(store: Store) -> Iterator[Lines]:
+def _calls(store: EtcdBackend) -> Iterator[MetricLines]:
     """Yield the gRPC metrics. As in etcd, methods that were never called have zero counters but no histogram."""
-    unary = [(_labels(name), method) for name, method in store.calls.unary.items()]
-    stream = [(_labels(name), method) for name, method in store.calls.stream.items()]
+    unary = [(_labels(name), method) for name, method in store.call_metrics.unary.items()]
+    stream = [(_labels(name), method) for name, method in store.call_metrics.stream.items()]
     both = [*unary, *stream]
     name = "grpc_server"
     started = {labels: method.started for labels, method in both}
-    yield family("counter", f"{name}_started_total", "RPCs started", started, METHOD)
+    yield render_family("counter", f"{name}_started_total", "RPCs started", started, METHOD_LABELS)
     yield _handled(both)
     received = started | {labels: method.received for labels, method in stream}
-    yield family("counter", f"{name}_msg_received_total", "Messages received from clients", received, METHOD)
-    sent = {labels: method.handled(Code.OK) for labels, method in unary}
+    yield render_family(
+        "counter", f"{name}_msg_received_total", "Messages received from clients", received, METHOD_LABELS
+    )
+    sent = {labels: method.count_by_code(Code.OK) for labels, method in unary}
     sent |= {labels: method.sent for labels, method in stream}
-    yield family("counter", f"{name}_msg_sent_total", "Messages sent to clients", sent, METHOD)
-    yield histogram(f"{name}_handling_seconds", "RPC latency in seconds", _Times(both))
+    yield render_family("counter", f"{name}_msg_sent_total", "Messages sent to clients", sent, METHOD_LABELS)
+    yield render_histogram(f"{name}_handling_seconds", "RPC latency in seconds", _Times(both))
     name = "etcd_network_client_grpc"
     total = sum(method.received_bytes for _, method in both)
-    yield family("counter", f"{name}_received_bytes_total", "Bytes received from clients", total)
+    yield render_family("counter", f"{name}_received_bytes_total", "Bytes received from clients", total)
     total = sum(method.sent_bytes for _, method in both)
-    yield family("counter", f"{name}_sent_bytes_total", "Bytes sent to clients", total)
+    yield render_family("counter", f"{name}_sent_bytes_total", "Bytes sent to clients", total)
 
 
-def _handled(methods: list[tuple[tuple[str, ...], ServedMethod]]) -> Lines:
+def _handled(methods: list[tuple[tuple[str, ...], MethodStats]]) -> MetricLines:
     """Render `grpc_server_handled_total`, the largest metric. Labels are cached, as rendering blocks clients."""
-    lines = head(HANDLED, "counter", "RPCs completed, by status code")
+    lines = header_lines(HANDLED_TOTAL_METRIC, "counter", "RPCs completed, by status code")
     for labels, method in methods:
-        lines += [f"{each} {method.handled(code)}" for code, each in _endings(labels)]
+        lines += [f"{each} {method.count_by_code(code)}" for code, each in _endings(labels)]
     return lines
 
 
 @cache
 def _endings(labels: tuple[str, ...]) -> list[tuple[Code, str]]:
-    return [(code, HANDLED + braces((*METHOD, "grpc_code"), (*labels, name))) for code, name in CODES.items()]
+    return [
+        (code, HANDLED_TOTAL_METRIC + format_labels((*METHOD_LABELS, "grpc_code"), (*labels, name)))
+        for code, name in GRPC_CODE_NAMES.items()
+    ]
 
 
 class _Times:
     """The latency histogram of the methods that have been called."""
 
-    bounds: Sequence[float] = BOUNDS_S
-    labels: Sequence[str] = METHOD
+    bounds: Sequence[float] = LATENCY_BUCKETS_S
+    labels: Sequence[str] = METHOD_LABELS
 
-    def __init__(self, methods: list[tuple[tuple[str, ...], ServedMethod]]) -> None:
+    def __init__(self, methods: list[tuple[tuple[str, ...], MethodStats]]) -> None:
         self._methods = methods
 
     def rows(self) -> Iterator[tuple[tuple[str, ...], list[int], float]]:
         for labels, method in self._methods:
-            counts = method.up_to_bounds()
+            counts = method.cumulative_bucket_counts()
             if counts[-1]:
                 yield labels, counts, method.sum_s
 
@@ -160,9 +177,9 @@ def _labels(method: str) -> tuple[str, ...]:
     return _TYPES[described.client_streaming, described.server_streaming], service, name
 
 
-def _gauge(name: str, about: str, value: float) -> Lines:
-    return family("gauge", name, about, float(value))
+def _gauge(name: str, about: str, value: float) -> MetricLines:
+    return render_family("gauge", name, about, float(value))
 
 
-def _named(name: str, label: str, value: str, about: str) -> Lines:
-    return family("gauge", name, about, {(value,): 1}, (label,))
+def _named(name: str, label: str, value: str, about: str) -> MetricLines:
+    return render_family("gauge", name, about, {(value,): 1}, (label,))

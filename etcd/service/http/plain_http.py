@@ -9,8 +9,8 @@ import asyncio
 import json
 
 from argosy.etcd.service.http import health
-from argosy.etcd.service.http.port_mux import HttpAnswer, MuxServer
-from argosy.etcd.service.store import VERSION, Store
+from argosy.etcd.service.http.port_mux import HttpResponse, MuxServer
+from argosy.etcd.service.store import ETCD_VERSION, EtcdBackend
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Methods, Server, Tls
 
@@ -18,33 +18,37 @@ from argosy.wire.rpc import Methods, Server, Tls
 class EtcdNetwork(Http2Network):
     """A network that serves HTTP next to gRPC. Set `store`, whose health it reports, before serving."""
 
-    store: Store
+    store: EtcdBackend
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
-        server = MuxServer(methods, self._answer)
+        server = MuxServer(methods, self._handle_get)
         await server.start(address, tls)
         return server
 
-    async def _answer(self, target: str) -> HttpAnswer:
-        return await answer(self.store, target)
+    async def _handle_get(self, target: str) -> HttpResponse:
+        return await handle_get(self.store, target)
 
 
-async def answer(store: Store, target: str) -> HttpAnswer:
+async def handle_get(store: EtcdBackend, target: str) -> HttpResponse:
     """Respond to a GET of `target`, which is a path with its query string."""
     path = target.partition("?")[0]
     if path == "/version":
-        told = {"etcdserver": VERSION, "etcdcluster": f"{VERSION.rpartition('.')[0]}.0"}
-        return 200, "application/json", json.dumps(told, separators=(",", ":"))
+        versions = {"etcdserver": ETCD_VERSION, "etcdcluster": f"{ETCD_VERSION.rpartition('.')[0]}.0"}
+        return 200, "application/json", json.dumps(versions, separators=(",", ":"))
     if path == "/metrics":
         return 200, "text/plain; version=0.0.4; charset=utf-8", await _metrics(store)
-    return await health.answer(store, target) or (404, "text/plain; charset=utf-8", "404 page not found\n")
+    return await health.handle_health_request(store, target) or (
+        404,
+        "text/plain; charset=utf-8",
+        "404 page not found\n",
+    )
 
 
-async def _metrics(store: Store) -> str:
+async def _metrics(store: EtcdBackend) -> str:
     await asyncio.to_thread(_load_metrics)
-    from argosy.etcd.service.http.metrics import metrics
+    from argosy.etcd.service.http.metrics import render_metrics
 
-    return metrics(store).decode()
+    return render_metrics(store).decode()
 
 
 def _load_metrics() -> None:

@@ -15,33 +15,33 @@ from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import Methods
 
 if TYPE_CHECKING:
-    from argosy.etcd.service.http.gateway import Gateway
+    from argosy.etcd.service.http.gateway import JsonGateway
 
-PREFACE: Final = b"PRI * HTTP/2.0"
-SILENT_S: Final = 10.0
+HTTP2_PREFACE: Final = b"PRI * HTTP/2.0"
+FIRST_REQUEST_TIMEOUT_S: Final = 10.0
 """How long a client has to send the start of its first request."""
-MAX_HEAD_BYTES: Final = 16 << 10
+MAX_HEADER_BYTES: Final = 16 << 10
 _REASONS: Final = {200: "OK", 404: "Not Found", 405: "Method Not Allowed", 503: "Service Unavailable"}
 
-HttpAnswer = tuple[int, str, str]
+HttpResponse = tuple[int, str, str]
 """An HTTP response: status, content type and body."""
-Answerer = Callable[[str], Awaitable[HttpAnswer]]
+GetHandler = Callable[[str], Awaitable[HttpResponse]]
 """A handler of GET requests, which is called with the path and the query string."""
 
 
 class MuxServer(Http2Server):
     """Serves gRPC and HTTP on one port. `answerer` handles GET requests outside the API."""
 
-    protocols = ("http/1.1", "h2")
+    alpn_protocols = ("http/1.1", "h2")
     """The ALPN preference. gRPC clients offer only h2, so a client that offers both wants plain HTTP."""
 
-    def __init__(self, methods: Methods, answerer: Answerer) -> None:
+    def __init__(self, methods: Methods, get_handler: GetHandler) -> None:
         super().__init__(methods)
-        self._answerer = answerer
-        self._gateway: Gateway | None = None
+        self._get_handler = get_handler
+        self._gateway: JsonGateway | None = None
 
-    def connection(self) -> asyncio.Protocol:
-        return PortMux(super().connection(), self._answerer, self._http)
+    def create_connection(self) -> asyncio.Protocol:
+        return ProtocolDetector(super().create_connection(), self._get_handler, self._http)
 
     async def stop(self, grace_s: float) -> None:
         await super().stop(grace_s)
@@ -51,53 +51,53 @@ class MuxServer(Http2Server):
     async def _http(self) -> asyncio.Protocol:
         if self._gateway is None:
             await asyncio.to_thread(_load)  # blocking for a third of a second could trigger elections
-            from argosy.etcd.service.http.gateway import Gateway
+            from argosy.etcd.service.http.gateway import JsonGateway
 
-            self._gateway = self._gateway or Gateway(self.methods, self._answerer)
-        return self._gateway.connection()
+            self._gateway = self._gateway or JsonGateway(self.methods, self._get_handler)
+        return self._gateway.create_protocol()
 
 
 def _load() -> None:
     import argosy.etcd.service.http.gateway  # noqa: F401
 
 
-class PortMux(asyncio.Protocol):
+class ProtocolDetector(asyncio.Protocol):
     """Reads the first bytes of a new connection to decide whether it is gRPC or plain HTTP, and routes it
     accordingly.
     """
 
     def __init__(
-        self, grpc: asyncio.Protocol, answerer: Answerer, http: Callable[[], Awaitable[asyncio.Protocol]]
+        self, grpc: asyncio.Protocol, get_handler: GetHandler, http: Callable[[], Awaitable[asyncio.Protocol]]
     ) -> None:
         self._grpc = grpc
-        self._answerer = answerer
+        self._get_handler = get_handler
         self._http = http
         self._data = b""
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._answering: asyncio.Task[None] | None = None
+        self._responding: asyncio.Task[None] | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport  # type: ignore[assignment]  # uvloop's transports are of their own class
-        self._timer = asyncio.get_running_loop().call_later(SILENT_S, transport.close)
+        self._timer = asyncio.get_running_loop().call_later(FIRST_REQUEST_TIMEOUT_S, transport.close)
 
     def connection_lost(self, error: Exception | None) -> None:
         self._stop_timer()
-        if self._answering is not None:
-            self._answering.cancel()
+        if self._responding is not None:
+            self._responding.cancel()
 
     def data_received(self, data: bytes) -> None:
         transport = self._transport
         self._data += data
-        if transport is None or self._answering is not None:
+        if transport is None or self._responding is not None:
             return
-        if self._data[: len(PREFACE)] == PREFACE[: len(self._data)]:
-            if len(self._data) >= len(PREFACE):
+        if self._data[: len(HTTP2_PREFACE)] == HTTP2_PREFACE[: len(self._data)]:
+            if len(self._data) >= len(HTTP2_PREFACE):
                 self._hand_over(transport, self._grpc)
         elif b"\r\n\r\n" in self._data:
             transport.pause_reading()
-            self._answering = background.spawn(self._respond(transport), "HTTP response")
-        elif len(self._data) > MAX_HEAD_BYTES:
+            self._responding = background.spawn(self._respond(transport), "HTTP response")
+        elif len(self._data) > MAX_HEADER_BYTES:
             transport.close()
 
     def _hand_over(self, transport: asyncio.Transport, to: asyncio.Protocol) -> None:
@@ -116,12 +116,12 @@ class PortMux(asyncio.Protocol):
         if target.startswith("/v3/"):
             self._stop_timer()  # the time to import the gateway does not count against the client
             protocol = await self._http()
-            self._answering = None
+            self._responding = None
             transport.resume_reading()
             self._hand_over(transport, protocol)
             return
         if method in ("GET", "HEAD"):
-            status, kind, body = await self._answerer(target)
+            status, kind, body = await self._get_handler(target)
         else:
             status, kind, body = 405, "text/plain; charset=utf-8", "Method Not Allowed\n"
         content = body.encode()

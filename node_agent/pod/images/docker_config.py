@@ -6,34 +6,36 @@ import json
 
 from argosy import logs
 from argosy.node_agent.pod.images import keyring
-from argosy.node_agent.pod.images.keyring import Credential, Holder
-from argosy.node_agent.runtime.interface import Auth
+from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner
+from argosy.node_agent.runtime.interface import RegistryAuth
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.images.docker_config")
 
-MAX_BYTES = 1 << 20
+MAX_CONFIG_BYTES = 1 << 20
 
 
-class DockerConfig:
+class DockerConfigKeyring:
     def __init__(self, path: str) -> None:
         self._path = path
 
     def forget(self, pod_uid: str) -> None:
         """Do nothing, since there is no per-pod state."""
 
-    async def find(self, pod: JsonObject, reference: str) -> list[Credential]:
-        return keyring.find(self._read(), reference)
+    async def find_credentials(self, pod: JsonObject, reference: str) -> list[Credential]:
+        return keyring.match_credentials(self._read(), reference)
 
     def _read(self) -> list[tuple[str, Credential]]:
         """Read the credentials from the file. This happens for every pull, because they expire and are renewed."""
         try:
             with open(self._path, "rb") as file:
-                config = json.loads(file.read(MAX_BYTES))
+                config = json.loads(file.read(MAX_CONFIG_BYTES))
             if config.get("credsStore") or config.get("credHelpers"):
                 log.warning("Docker credential helpers are not supported; use a credential provider", file=self._path)
-            listed = keyring.logins(config.get("auths") or {}, Credential(Auth(), holder=Holder.NODE))
-            return [(place, credential) for place, credential in listed if credential.auth != Auth()]
+            listed = keyring.parse_docker_auths(
+                config.get("auths") or {}, Credential(RegistryAuth(), owner=CredentialOwner.NODE)
+            )
+            return [(place, credential) for place, credential in listed if credential.auth != RegistryAuth()]
         except FileNotFoundError:
             return []
         except (OSError, ValueError, AttributeError) as error:

@@ -13,19 +13,19 @@ from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.images import keyring, loopback_hosts
 from argosy.node_agent.pod.images.keyring import Credential, Keyring
 from argosy.node_agent.pod.images.pull_records import PullRecords
-from argosy.node_agent.pod_spec.environment import SECRET, Lookup
+from argosy.node_agent.pod_spec.environment import SECRET_RESOURCE, ObjectGetter
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, SandboxConfig
-from argosy.node_agent.runtime.shield import left_running
+from argosy.node_agent.runtime.shield import continue_in_background
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.images.image_manager")
 
-PARALLEL_PULLS = 4
-STALLED_S = 60.0
+MAX_PARALLEL_PULLS = 4
+STALLED_PULL_WARNING_S = 60.0
 """A pull that makes no progress for this long is reported in an event."""
-SHOW_FAILURE_S = 2.0
+PULL_ERROR_DISPLAY_S = 2.0
 """How long ErrImagePull is shown before it turns into ImagePullBackOff until the next attempt."""
 _PULLED_ANYWAY = (
     "The node has this image, but imagePullPolicy Always (the default for the latest tag) requires its registry: "
@@ -52,7 +52,7 @@ class ImageError(Exception):
         self.retry_s = retry_s
 
 
-def with_tag(image: str) -> str:
+def apply_default_tag(image: str) -> str:
     """Return the reference with the default tag added if needed. Raises ValueError if it is invalid."""
     if not _REFERENCE.fullmatch(image):
         raise ValueError(f'couldn\'t parse image name "{image}": invalid reference format')
@@ -66,13 +66,15 @@ class ImageManager:
         clock: Clock,
         runtime: Runtime,
         recorder: EventRecorder,
-        lookup: Lookup,
+        lookup: ObjectGetter,
         records: PullRecords,
-        loopback_folder: str = "",
+        loopback_hosts_dir: str = "",
         keyrings: Sequence[Keyring] = (),
     ) -> None:
-        """Create the manager. `lookup` fetches pull secrets, and `loopback_folder` is passed to `loopback_hosts`."""
-        self._loopback_folder = loopback_folder
+        """Create the manager. `lookup` fetches pull secrets, and `loopback_hosts_dir` is passed to
+        `loopback_hosts`.
+        """
+        self._loopback_folder = loopback_hosts_dir
         self._keyrings = keyrings
         self.records = records
         self._clock = clock
@@ -80,7 +82,7 @@ class ImageManager:
         self._recorder = recorder
         self._lookup = lookup
         self._backoff = backoff.Backoff()
-        self._slots = asyncio.Semaphore(PARALLEL_PULLS)
+        self._slots = asyncio.Semaphore(MAX_PARALLEL_PULLS)
         self._last_error: dict[str, tuple[str, str]] = {}
         """The (reason, message) of the last failed pull, by pod and image. It is repeated during the backoff."""
         self._failures: dict[str, float] = {}
@@ -90,7 +92,7 @@ class ImageManager:
         self._missing_secrets: dict[str, list[str]] = {}
         """The missing pull secrets last reported for each pod."""
 
-    def pull_s(self, pod_uid: str) -> float:
+    def total_pull_time_s(self, pod_uid: str) -> float:
         """Return the total seconds spent pulling the pod's images."""
         return self._pull_s.get(pod_uid, 0.0)
 
@@ -104,7 +106,9 @@ class ImageManager:
             self._failures.pop(key, None)
             self._backoff.forget(key)
 
-    async def ensure(self, pod: JsonObject, container: JsonObject, sandbox: SandboxConfig, field_path: str) -> Image:
+    async def ensure_image(
+        self, pod: JsonObject, container: JsonObject, sandbox: SandboxConfig, field_path: str
+    ) -> Image:
         """Return the image, pulling it if needed.
 
         Raises ImageError, or RuntimeFailure if the runtime is unavailable.
@@ -112,15 +116,15 @@ class ImageManager:
         name = str(container.get("image") or "")
         recorder, runtime = self._recorder, self._runtime
         try:
-            reference = with_tag(name)
+            reference = apply_default_tag(name)
         except ValueError as error:
             message = f'Failed to apply default image tag "{name}": {error}'
             recorder.event(pod, "Warning", "InspectFailed", message, field_path=field_path)
             self._error(pod, "InvalidImageName", field_path)
-            raise ImageError("InvalidImageName", message, backoff.MAX_S) from None
+            raise ImageError("InvalidImageName", message, backoff.MAX_DELAY_S) from None
         policy = container.get("imagePullPolicy") or ("Always" if reference.endswith(":latest") else "IfNotPresent")
-        await self._tell_of_missing_secrets(pod)
-        await self.records.settle(runtime)
+        await self._warn_missing_secrets(pod)
+        await self.records.recover_unfinished_pulls(runtime)
         present = await runtime.image_status(reference)
         if present is not None and policy != "Always" and await self._may_use(pod, present, reference):
             message = f'Container image "{name}" already present on machine and can be accessed by the pod'
@@ -130,22 +134,22 @@ class ImageManager:
             message = f'Container image "{name}" is not present with pull policy of Never'
             recorder.event(pod, "Warning", "ErrImageNeverPull", message, field_path=field_path)
             self._error(pod, "ErrImageNeverPull", field_path)
-            raise ImageError("ErrImageNeverPull", message, backoff.INITIAL_S)
+            raise ImageError("ErrImageNeverPull", message, backoff.INITIAL_DELAY_S)
         try:
             return await self._pull(pod, name, reference, present, sandbox, field_path)
         except ImageError as error:
-            if present is None or policy != "Always" or not self.records.is_free(present, reference):
+            if present is None or policy != "Always" or not self.records.is_usable_by_all(present, reference):
                 raise
             if error.reason == "ErrImagePull":
                 recorder.event(pod, "Warning", "PresentButPulled", _PULLED_ANYWAY, field_path=field_path)
             raise ImageError(error.reason, f"{error.message}. {_PULLED_ANYWAY}", error.retry_s) from None
 
-    async def _tell_of_missing_secrets(self, pod: JsonObject) -> None:
+    async def _warn_missing_secrets(self, pod: JsonObject) -> None:
         """Warn about missing pull secrets, even if the image is present, because the next node may not have it."""
         missing = []
         for name in filter(None, (entry.get("name") for entry in meta.spec(pod).get("imagePullSecrets") or [])):
             try:
-                if await self._lookup(SECRET, meta.namespace(pod), name) is None:
+                if await self._lookup(SECRET_RESOURCE, meta.namespace(pod), name) is None:
                     missing.append(name)
             except ApiError:
                 missing.append(name)
@@ -157,9 +161,9 @@ class ImageManager:
 
     async def _may_use(self, pod: JsonObject, image: Image, reference: str) -> bool:
         """Return whether the pod may use a cached image without proving its access to the registry."""
-        if self.records.is_free(image, reference):
+        if self.records.is_usable_by_all(image, reference):
             return True
-        return self.records.is_for(image, reference, await self._credentials(pod, reference))
+        return self.records.was_pulled_with(image, reference, await self._credentials(pod, reference))
 
     async def _pull(
         self,
@@ -173,10 +177,10 @@ class ImageManager:
         recorder, clock = self._recorder, self._clock
         key = f"{meta.uid(pod)}_{reference}"
         delay_s = self._backoff.delay_s(key)
-        wait_s = self._backoff.wait_s(key, self._failures.get(key, 0.0), clock.now())
+        wait_s = self._backoff.remaining_s(key, self._failures.get(key, 0.0), clock.now())
         shown_s = clock.now() - self._failures.get(key, 0.0)
-        if wait_s > 0 and shown_s < SHOW_FAILURE_S:
-            raise ImageError(*self._last_error[key], SHOW_FAILURE_S - shown_s)
+        if wait_s > 0 and shown_s < PULL_ERROR_DISPLAY_S:
+            raise ImageError(*self._last_error[key], PULL_ERROR_DISPLAY_S - shown_s)
         if wait_s > 0:
             message = f'Back-off pulling image "{name}"'
             recorder.event(pod, "Normal", "BackOff", message, field_path=field_path)
@@ -195,16 +199,16 @@ class ImageManager:
             image = await self._pull_in_slot(pod, reference, present, sandbox, _Slot(self._slots, stands))
         except RuntimeFailure as failure:
             now = clock.now()
-            self._backoff.failed(key, now)
+            self._backoff.record_failure(key, now)
             self._failures[key] = now
             reason, why = self._last_error[key] = _pull_error(name, failure.message)
             message = f'Failed to pull image "{name}": {failure.message}'
             recorder.event(pod, "Warning", "Failed", message, field_path=field_path)
             self._error(pod, reason, field_path)
             log.info("image pull failed", image=reference, error=failure.message, delay_s=delay_s)
-            raise ImageError(reason, why, SHOW_FAILURE_S) from None
+            raise ImageError(reason, why, PULL_ERROR_DISPLAY_S) from None
         took, waited = clock.monotonic() - begun, clock.monotonic() - asked
-        self._pull_s[meta.uid(pod)] = self.pull_s(meta.uid(pod)) + waited
+        self._pull_s[meta.uid(pod)] = self.total_pull_time_s(meta.uid(pod)) + waited
         message = (
             f'Successfully pulled image "{name}" in {_duration(took)} ({_duration(waited)} including waiting). '
             f"Image size: {image.size_bytes} bytes."
@@ -215,13 +219,13 @@ class ImageManager:
     def _error(self, pod: JsonObject, reason: str, field_path: str) -> None:
         self._recorder.event(pod, "Warning", "Failed", f"Error: {reason}", field_path=field_path)
 
-    @left_running
+    @continue_in_background
     async def _pull_in_slot(
         self, pod: JsonObject, reference: str, present: Image | None, sandbox: SandboxConfig, slot: _Slot
     ) -> Image:
         """Pull an image, then release the slot. The pull outlives a deleted pod. Raises RuntimeFailure on failure."""
         try:
-            self.records.begin(reference, present)
+            self.records.record_pull_start(reference, present)
         except OSError as error:
             slot.release()
             raise RuntimeFailure(f"failed to record image pull intent: {error}") from None
@@ -230,7 +234,7 @@ class ImageManager:
             image, credential = await self._pull_with_any(pod, reference, sandbox, slot)
             return image
         finally:
-            self.records.end(reference, image, credential)
+            self.records.record_pull_end(reference, image, credential)
             slot.release()
 
     async def _pull_with_any(
@@ -238,12 +242,12 @@ class ImageManager:
     ) -> tuple[Image, Credential | None]:
         """Pull with each matching credential, then anonymously. Raises the last RuntimeFailure if all fail."""
         runtime = self._runtime
-        loopback_hosts.link(self._loopback_folder, reference)
+        loopback_hosts.link_registry_config(self._loopback_folder, reference)
         last: RuntimeFailure | None = None
         for credential in [*await self._credentials(pod, reference), None]:
             auth = credential.auth if credential is not None else None
             try:
-                pulled = await runtime.pull_image(reference, auth, sandbox, slot.stands)
+                pulled = await runtime.pull_image(reference, auth, sandbox, slot.on_no_progress)
             except RuntimeFailure as failure:
                 last = failure
                 continue
@@ -260,32 +264,32 @@ class ImageManager:
         listed: list[tuple[str, Credential]] = []
         for entry in meta.spec(pod).get("imagePullSecrets") or []:
             try:
-                secret = await self._lookup(SECRET, meta.namespace(pod), str(entry.get("name", "")))
+                secret = await self._lookup(SECRET_RESOURCE, meta.namespace(pod), str(entry.get("name", "")))
                 if secret is not None:
-                    listed += keyring.entries(secret)
+                    listed += keyring.parse_pull_secret(secret)
             except (ApiError, ValueError, AttributeError) as error:
                 log.warning("image pull secret cannot be used", secret=entry.get("name"), error=error)
-        found = keyring.find(listed, reference)
+        found = keyring.match_credentials(listed, reference)
         for ring in self._keyrings:
-            found += await ring.find(pod, reference)
+            found += await ring.find_credentials(pod, reference)
         return found
 
 
 class _Slot:
     """A slot for one concurrent pull. A stalled pull releases its slot so that others can proceed."""
 
-    def __init__(self, slots: asyncio.Semaphore, tell: Callable[[float], None]) -> None:
+    def __init__(self, slots: asyncio.Semaphore, report_stall: Callable[[float], None]) -> None:
         self._slots = slots
-        self._tell = tell
+        self._report_stall = report_stall
         self._held = True
-        self._told = False
+        self._reported = False
 
-    def stands(self, still_s: float) -> None:
+    def on_no_progress(self, still_s: float) -> None:
         """Release the slot and report a long stall once. Called periodically while the pull makes no progress."""
         self.release()
-        if still_s >= STALLED_S and not self._told:
-            self._told = True
-            self._tell(still_s)
+        if still_s >= STALLED_PULL_WARNING_S and not self._reported:
+            self._reported = True
+            self._report_stall(still_s)
 
     def release(self) -> None:
         if self._held:
@@ -293,12 +297,12 @@ class _Slot:
             self._slots.release()
 
 
-def _pull_error(image: str, said: str) -> tuple[str, str]:
+def _pull_error(image: str, runtime_error: str) -> tuple[str, str]:
     """Return the container's waiting (reason, message) for the runtime's error text."""
     for reason, because in _RUNTIME_REASONS.items():
-        if said.startswith(reason):
-            return reason, f"image pull failed for {image} because {because}{said.removeprefix(reason)}"
-    return "ErrImagePull", said
+        if runtime_error.startswith(reason):
+            return reason, f"image pull failed for {image} because {because}{runtime_error.removeprefix(reason)}"
+    return "ErrImagePull", runtime_error
 
 
 def _duration(seconds: float) -> str:

@@ -13,16 +13,16 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Protocol
 
-from argosy.node_agent.runtime.interface import Auth
+from argosy.node_agent.runtime.interface import RegistryAuth
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 DEFAULT_REGISTRY = "docker.io"
-DEFAULT_KEYS = ("index.docker.io", "registry-1.docker.io", DEFAULT_REGISTRY)
+DOCKER_HUB_HOSTS = ("index.docker.io", "registry-1.docker.io", DEFAULT_REGISTRY)
 """The names that secrets use for Docker Hub. The first is the one that Docker writes."""
 
 
-class Holder(Enum):
+class CredentialOwner(Enum):
     """The owner of a credential, which decides who may use the images pulled with it."""
 
     SECRET = "secret"  # noqa: S105  # a kind of object
@@ -32,12 +32,12 @@ class Holder(Enum):
 
 @dataclass(frozen=True)
 class Credential:
-    auth: Auth
+    auth: RegistryAuth
     uid: str = ""
     """The UID of the Secret or service account that the credential comes from."""
     namespace: str = ""
     name: str = ""
-    holder: Holder = Holder.SECRET
+    owner: CredentialOwner = CredentialOwner.SECRET
 
     @property
     def digest(self) -> str:
@@ -49,13 +49,13 @@ class Credential:
 class Keyring(Protocol):
     """A source of credentials other than a pod's pull secrets."""
 
-    async def find(self, pod: JsonObject, reference: str) -> list[Credential]:
+    async def find_credentials(self, pod: JsonObject, reference: str) -> list[Credential]:
         """Return the credentials for an image, best match first."""
 
     def forget(self, pod_uid: str) -> None: ...
 
 
-def repository(reference: str) -> str:
+def repository_name(reference: str) -> str:
     """Return an image's full name without tag or digest, such as `docker.io/library/busybox`."""
     name = reference.partition("@")[0]
     folder, slash, last = name.rpartition("/")
@@ -63,12 +63,12 @@ def repository(reference: str) -> str:
     first, slash, rest = name.partition("/")
     if not slash or not ("." in first or ":" in first or first == "localhost"):
         first, rest = DEFAULT_REGISTRY, name
-    if first in DEFAULT_KEYS:
+    if first in DOCKER_HUB_HOSTS:
         return f"{DEFAULT_REGISTRY}/{rest if '/' in rest else f'library/{rest}'}"
     return f"{first}/{rest}"
 
 
-def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
+def parse_pull_secret(secret: JsonObject) -> list[tuple[str, Credential]]:
     """Return the (registry key, credential) pairs of a dockerconfigjson or dockercfg Secret.
     A registry key is a host with an optional path. Raises ValueError if the Secret is malformed.
     """
@@ -79,22 +79,24 @@ def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
         listed = json.loads(base64.b64decode(data[".dockercfg"]))
     else:
         return []
-    return logins(listed, Credential(Auth(), meta.uid(secret), meta.namespace(secret), meta.name(secret)))
+    return parse_docker_auths(
+        listed, Credential(RegistryAuth(), meta.uid(secret), meta.namespace(secret), meta.name(secret))
+    )
 
 
-def logins(auths: JsonObject, whose: Credential) -> list[tuple[str, Credential]]:
+def parse_docker_auths(auths: JsonObject, template: Credential) -> list[tuple[str, Credential]]:
     """Return the (registry key, credential) pairs of Docker's `auths`. Raises ValueError for a malformed entry."""
-    return [(place_of(server), replace(whose, auth=_auth(server, entry))) for server, entry in auths.items()]
+    return [(registry_key(server), replace(template, auth=_auth(server, entry))) for server, entry in auths.items()]
 
 
-def place_of(server: str) -> str:
+def registry_key(server: str) -> str:
     """Strip the scheme and API version from a server URL: `https://registry/v2/` becomes `registry`."""
     host, slash, path = re.sub(r"^https?://", "", server).partition("/")
     path = re.sub(r"^v[12]/", "", path)
     return f"{host}{slash}{path}" if path else host
 
 
-def _auth(server: str, entry: JsonObject) -> Auth:
+def _auth(server: str, entry: JsonObject) -> RegistryAuth:
     """Parse one `auths` entry. Raises ValueError if its `auth` field is malformed."""
     user, password = str(entry.get("username", "")), str(entry.get("password", ""))
     if entry.get("auth"):
@@ -106,23 +108,23 @@ def _auth(server: str, entry: JsonObject) -> Auth:
         if not colon:
             raise ValueError(f"auth of {server} must be formatted as base64(username:password)")
     # Leave the server empty, as upstream: containerd would compare it with the mirror's host and reject a port.
-    return Auth(user, password, "", str(entry.get("identitytoken", "")))
+    return RegistryAuth(user, password, "", str(entry.get("identitytoken", "")))
 
 
-def find(listed: Iterable[tuple[str, Credential]], reference: str) -> list[Credential]:
+def match_credentials(listed: Iterable[tuple[str, Credential]], reference: str) -> list[Credential]:
     """Return the credentials that match an image, longest path first. Docker Hub falls back to its legacy names."""
-    image, known = repository(reference), list(listed)
-    found = [(place, credential) for place, credential in known if matches(place, image)]
+    image, known = repository_name(reference), list(listed)
+    found = [(pattern_key, credential) for pattern_key, credential in known if matches_image(pattern_key, image)]
     if not found and image.startswith(f"{DEFAULT_REGISTRY}/"):
-        found = [(place, credential) for place, credential in known if place in DEFAULT_KEYS]
+        found = [(place, credential) for place, credential in known if place in DOCKER_HUB_HOSTS]
     return [credential for _, credential in sorted(found, key=lambda pair: pair[0], reverse=True)]
 
 
-def matches(place: str, image: str) -> bool:
+def matches_image(pattern_key: str, image: str) -> bool:
     """Return whether a registry key (a host with an optional path) applies to the image.
     A glob matches one host label: `*.example.com` does not match `a.b.example.com`.
     """
-    (host, port, path), (wanted_host, wanted_port, wanted_path) = _split(place), _split(image)
+    (host, port, path), (wanted_host, wanted_port, wanted_path) = _split(pattern_key), _split(image)
     parts, wanted = host.split("."), wanted_host.split(".")
     if port != wanted_port or len(parts) != len(wanted) or not wanted_path.startswith(path):
         return False
@@ -131,8 +133,8 @@ def matches(place: str, image: str) -> bool:
     )
 
 
-def _split(place: str) -> tuple[str, str, str]:
+def _split(pattern_key: str) -> tuple[str, str, str]:
     """Split a registry key into (host, port, path)."""
-    address, slash, path = place.partition("/")
+    address, slash, path = pattern_key.partition("/")
     host, colon, port = address.rpartition(":")
     return (host, port, slash + path) if colon and port.isdecimal() else (address, "", slash + path)

@@ -13,11 +13,11 @@ from typing import Final
 _ON_LOOPBACK: Final = re.compile(r"((?:localhost|127\.0\.0\.1):[1-9][0-9]{0,4})/")
 
 
-def link(folder: str, reference: str) -> None:
+def link_registry_config(hosts_dir: str, reference: str) -> None:
     """Symlink the containerd config of the image's loopback registry to the shared directory, unless it has its own.
     Without this config, containerd would dial the node's own loopback address.
     """
     found = _ON_LOOPBACK.match(reference)
-    if folder and found:
+    if hosts_dir and found:
         with contextlib.suppress(OSError):
-            os.symlink(folder, f"{os.path.dirname(folder)}/{found[1]}")
+            os.symlink(hosts_dir, f"{os.path.dirname(hosts_dir)}/{found[1]}")

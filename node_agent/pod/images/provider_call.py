@@ -17,17 +17,17 @@ from typing import IO, Final
 
 from argosy import logs
 from argosy.base import syscalls
-from argosy.base.errors import message_of
-from argosy.node_agent.pod.images.provider_config import Provider
-from argosy.node_agent.runtime.interface import Auth
+from argosy.base.errors import describe_error
+from argosy.node_agent.pod.images.provider_config import ProviderConfig
+from argosy.node_agent.runtime.interface import RegistryAuth
 from argosy.objects import durations
 
 log = logs.get("node_agent.pod.images.provider_call")
 
-TIMEOUT_S: Final = 60.0
+PROVIDER_TIMEOUT_S: Final = 60.0
 MAX_OUTPUT_BYTES: Final = 1 << 20
-LOGGED_BYTES: Final = 2000
-SCOPES: Final = ("Image", "Registry", "Global")
+MAX_LOGGED_STDERR_BYTES: Final = 2000
+CACHE_KEY_TYPES: Final = ("Image", "Registry", "Global")
 
 
 class ProviderError(Exception):
@@ -35,20 +35,20 @@ class ProviderError(Exception):
 
 
 @dataclass(frozen=True)
-class Answer:
-    logins: Mapping[str, Auth]
+class ProviderResponse:
+    credentials: Mapping[str, RegistryAuth]
     """The credentials by image pattern, in the syntax of `matchImages`."""
-    scope: str
+    cache_key_type: str
     """What the response is cached by: `Image`, `Registry` or `Global`."""
-    cache_s: float
+    cache_duration_s: float
 
 
-async def ask(
-    provider: Provider, image: str, token: str = "", annotations: Mapping[str, str] | None = None
-) -> Answer:
+async def run_provider(
+    provider: ProviderConfig, image: str, token: str = "", annotations: Mapping[str, str] | None = None
+) -> ProviderResponse:
     """Run the provider and return its response for an image. Raises ProviderError on any failure."""
     request = {
-        "apiVersion": provider.protocol,
+        "apiVersion": provider.api_version,
         "kind": "CredentialProviderRequest",
         "image": image,
         "serviceAccountToken": token,
@@ -56,15 +56,15 @@ async def ask(
     }
     line = json.dumps({key: value for key, value in request.items() if value}) + "\n"
     try:
-        async with asyncio.timeout(TIMEOUT_S):
-            return _answer(provider, await _run(provider, line.encode()))
+        async with asyncio.timeout(PROVIDER_TIMEOUT_S):
+            return _parse_response(provider, await _run(provider, line.encode()))
     except TimeoutError:
-        raise ProviderError(f"it timed out after {TIMEOUT_S:g} s") from None
+        raise ProviderError(f"it timed out after {PROVIDER_TIMEOUT_S:g} s") from None
     except (OSError, ValueError) as error:
-        raise ProviderError(f"it cannot be run: {message_of(error)}") from None
+        raise ProviderError(f"it cannot be run: {describe_error(error)}") from None
 
 
-async def _run(provider: Provider, request: bytes) -> bytes:
+async def _run(provider: ProviderConfig, request: bytes) -> bytes:
     """Run the provider and return its stdout. Its whole process group is always killed afterwards."""
     process = _start(provider, request)
     assert process.stdout is not None
@@ -81,13 +81,13 @@ async def _run(provider: Provider, request: bytes) -> bytes:
         await asyncio.gather(*readers, return_exceptions=True)
         code = await asyncio.to_thread(process.wait)
     if code != 0:
-        said = complaints[-LOGGED_BYTES:].decode(errors="replace").strip()
-        log.warning("a credential provider failed", provider=provider.name, code=code, said=said)
+        stderr_tail = complaints[-MAX_LOGGED_STDERR_BYTES:].decode(errors="replace").strip()
+        log.warning("a credential provider failed", provider=provider.name, code=code, said=stderr_tail)
         raise ProviderError(f"it exited with status {code}; see the kubelet's log for its stderr")
     return printed
 
 
-def _start(provider: Provider, request: bytes) -> subprocess.Popen[bytes]:
+def _start(provider: ProviderConfig, request: bytes) -> subprocess.Popen[bytes]:
     """Start the provider with `subprocess`, which uses vfork, unlike the event loop. Raises OSError or ValueError."""
     with open(syscalls.memfd_create("request"), "w+b") as given:
         given.write(request)
@@ -132,21 +132,23 @@ async def _readable(descriptor: int) -> None:
         loop.remove_reader(descriptor)
 
 
-def _answer(provider: Provider, printed: bytes) -> Answer:
+def _parse_response(provider: ProviderConfig, printed: bytes) -> ProviderResponse:
     """Parse the provider's output. Raises ProviderError if it is not a valid response."""
     try:
-        said = json.loads(printed)
-        if (said.get("apiVersion"), said.get("kind")) != (provider.protocol, "CredentialProviderResponse"):
-            raise ProviderError(f"its output is not a CredentialProviderResponse of {provider.protocol}")
-        if said.get("cacheKeyType") not in SCOPES:
-            raise ProviderError(f"it did not return a valid cacheKeyType: {', '.join(SCOPES)}")
+        response = json.loads(printed)
+        if (response.get("apiVersion"), response.get("kind")) != (provider.api_version, "CredentialProviderResponse"):
+            raise ProviderError(f"its output is not a CredentialProviderResponse of {provider.api_version}")
+        if response.get("cacheKeyType") not in CACHE_KEY_TYPES:
+            raise ProviderError(f"it did not return a valid cacheKeyType: {', '.join(CACHE_KEY_TYPES)}")
         logins = {
-            images: Auth(str(login.get("username") or ""), str(login.get("password") or ""))
-            for images, login in (said.get("auth") or {}).items()
+            images: RegistryAuth(str(login.get("username") or ""), str(login.get("password") or ""))
+            for images, login in (response.get("auth") or {}).items()
         }
-        duration = said.get("cacheDuration")
-        return Answer(
-            logins, said["cacheKeyType"], provider.cache_s if duration is None else durations.parse_go(duration)
+        duration = response.get("cacheDuration")
+        return ProviderResponse(
+            logins,
+            response["cacheKeyType"],
+            provider.default_cache_duration_s if duration is None else durations.parse_go_duration(duration),
         )
     except (ValueError, AttributeError, TypeError, RecursionError):
         raise ProviderError("error decoding credential provider plugin response from stdout") from None

@@ -12,14 +12,24 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.config_file.documents import Mistake, documents, read_text
-from argosy.config_file.schema import Boolean, Field, Findings, Many, Record, Text, check
+from argosy.config_file.documents import ConfigFileError, parse_documents, read_text
+from argosy.config_file.schema import (
+    BooleanType,
+    Field,
+    ListType,
+    RecordType,
+    StringType,
+    ValidationReport,
+    validate_value,
+)
 from argosy.objects import durations, names
 from argosy.objects.types import JsonObject
 
-VERSIONS: Final = ("v1", "v1beta1", "v1alpha1")
-PROTOCOLS: Final = tuple(f"credentialprovider.kubelet.k8s.io/{version}" for version in VERSIONS)
-ENDINGS: Final = (".json", ".yaml", ".yml")
+CONFIG_API_VERSIONS: Final = ("v1", "v1beta1", "v1alpha1")
+PROVIDER_API_VERSIONS: Final = tuple(
+    f"credentialprovider.kubelet.k8s.io/{version}" for version in CONFIG_API_VERSIONS
+)
+CONFIG_FILE_SUFFIXES: Final = (".json", ".yaml", ".yml")
 _PATTERN: Final = re.compile(r"(\[[0-9a-fA-F:]+\]|[^\s/:@]+)(:[0-9]+)?(/[^\s*]*)?")
 
 
@@ -28,22 +38,22 @@ class TokenAttributes:
     """The settings of a provider that receives a token of the pod's service account."""
 
     audience: str
-    needs_account: bool
+    requires_service_account: bool
     is_cached_by_token: bool
     """Whether responses are cached per token rather than per service account."""
-    required: Sequence[str] = ()
+    required_annotations: Sequence[str] = ()
     """The annotations that the service account must have for the provider to be called."""
-    optional: Sequence[str] = ()
+    optional_annotations: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
-class Provider:
+class ProviderConfig:
     name: str
     command: Sequence[str]
     environment: Mapping[str, str]
-    protocol: str
+    api_version: str
     match_images: Sequence[str]
-    cache_s: float
+    default_cache_duration_s: float
     """The cache duration for responses that specify none."""
     token: TokenAttributes | None = None
 
@@ -61,7 +71,7 @@ def _pattern(text: str) -> None:
 
 
 def _duration(text: str) -> None:
-    if durations.parse_go(text) < 0:
+    if durations.parse_go_duration(text) < 0:
         raise ValueError(f"{text}: must be greater than or equal to 0")
 
 
@@ -70,68 +80,80 @@ def _annotation(text: str) -> None:
         raise ValueError(f"{text!r}: {faults[0]}")
 
 
-_TOKEN: Final = Record(
+_TOKEN: Final = RecordType(
     (
-        Field("serviceAccountTokenAudience", Text(), "the token's audience", needed=True),
-        Field("cacheType", Text(("ServiceAccount", "Token")), "what responses are cached by", needed=True),
-        Field("requireServiceAccount", Boolean(), "skip pods without a service account", needed=True),
-        Field("requiredServiceAccountAnnotationKeys", Many(Text(check=_annotation)), "required annotations"),
-        Field("optionalServiceAccountAnnotationKeys", Many(Text(check=_annotation)), "optional annotations"),
+        Field("serviceAccountTokenAudience", StringType(), "the token's audience", required=True),
+        Field("cacheType", StringType(("ServiceAccount", "Token")), "what responses are cached by", required=True),
+        Field("requireServiceAccount", BooleanType(), "skip pods without a service account", required=True),
+        Field(
+            "requiredServiceAccountAnnotationKeys", ListType(StringType(check=_annotation)), "required annotations"
+        ),
+        Field(
+            "optionalServiceAccountAnnotationKeys", ListType(StringType(check=_annotation)), "optional annotations"
+        ),
     )
 )
-_VARIABLE: Final = Record((Field("name", Text(), "its name", needed=True), Field("value", Text(), "its value")))
-_PROVIDER: Final = Record(
+_VARIABLE: Final = RecordType(
+    (Field("name", StringType(), "its name", required=True), Field("value", StringType(), "its value"))
+)
+_PROVIDER: Final = RecordType(
     (
-        Field("name", Text(check=_name), "the executable's name", needed=True),
-        Field("matchImages", Many(Text(check=_pattern)), "the images that it is called for", needed=True),
-        Field("defaultCacheDuration", Text(check=_duration), "how long responses are cached", needed=True),
-        Field("apiVersion", Text(PROTOCOLS), "the request and response version", needed=True),
-        Field("args", Many(Text()), "the executable's arguments"),
-        Field("env", Many(_VARIABLE), "variables added to the kubelet's environment"),
+        Field("name", StringType(check=_name), "the executable's name", required=True),
+        Field("matchImages", ListType(StringType(check=_pattern)), "the images that it is called for", required=True),
+        Field("defaultCacheDuration", StringType(check=_duration), "how long responses are cached", required=True),
+        Field("apiVersion", StringType(PROVIDER_API_VERSIONS), "the request and response version", required=True),
+        Field("args", ListType(StringType()), "the executable's arguments"),
+        Field("env", ListType(_VARIABLE), "variables added to the kubelet's environment"),
         Field("tokenAttributes", _TOKEN, "settings for passing the pod's service account token"),
     )
 )
-_CONFIG: Final = Record(
+_CONFIG: Final = RecordType(
     (
-        Field("apiVersion", Text([f"kubelet.config.k8s.io/{item}" for item in VERSIONS]), "the version", needed=True),
-        Field("kind", Text(("CredentialProviderConfig",)), "the file's kind", needed=True),
-        Field("providers", Many(_PROVIDER), "the providers, in the order in which they are called"),
+        Field(
+            "apiVersion",
+            StringType([f"kubelet.config.k8s.io/{item}" for item in CONFIG_API_VERSIONS]),
+            "the version",
+            required=True,
+        ),
+        Field("kind", StringType(("CredentialProviderConfig",)), "the file's kind", required=True),
+        Field("providers", ListType(_PROVIDER), "the providers, in the order in which they are called"),
     )
 )
 
 
-def load(path: str, programs: str) -> tuple[list[Provider], str]:
-    """Return the providers and a hash of their configuration. `programs` is the directory of their binaries.
+def load_providers(path: str, bin_dir: str) -> tuple[list[ProviderConfig], str]:
+    """Return the providers and a hash of their configuration. `bin_dir` is the directory of their binaries.
 
-    Raises Mistake if the configuration is invalid, or OSError if it cannot be read.
+    Raises ConfigFileError if the configuration is invalid, or OSError if it cannot be read.
     """
     files = [path]
     if os.path.isdir(path):
-        files = [os.path.join(path, name) for name in sorted(os.listdir(path)) if name.endswith(ENDINGS)]
-    providers: list[Provider] = []
+        files = [os.path.join(path, name) for name in sorted(os.listdir(path)) if name.endswith(CONFIG_FILE_SUFFIXES)]
+    providers: list[ProviderConfig] = []
     digest = hashlib.sha256()
     for file in filter(lambda file: not os.path.isdir(file), files):
         text = read_text(file)
         digest.update(len(text.encode()).to_bytes(8) + text.encode())
-        for document in documents(file, text):
-            found = Findings(document)
-            given = check(found, _CONFIG, document.data)
-            found.close()
+        for document in parse_documents(file, text):
+            found = ValidationReport(document)
+            given = validate_value(found, _CONFIG, document.data)
+            found.raise_if_invalid()
             for at, item in enumerate(given.get("providers", ())):
-                provider = _provider(item, programs)
+                provider = _provider(item, bin_dir)
                 for fault in _faults(provider, providers):
-                    found.mistake(("providers", at), fault)
+                    found.add_error(("providers", at), fault)
                 providers.append(provider)
-            found.close()
+            found.raise_if_invalid()
     if not providers:
-        raise Mistake(
-            f"{path}: at least one credential provider is required; in a directory, only {', '.join(ENDINGS)} files "
+        raise ConfigFileError(
+            f"{path}: at least one credential provider is required; in a directory, only "
+            f"{', '.join(CONFIG_FILE_SUFFIXES)} files "
             "are read"
         )
     return providers, f"sha256:{digest.hexdigest()}"
 
 
-def _provider(given: JsonObject, programs: str) -> Provider:
+def _provider(given: JsonObject, programs: str) -> ProviderConfig:
     token = None
     if attributes := given.get("tokenAttributes"):
         token = TokenAttributes(
@@ -141,18 +163,18 @@ def _provider(given: JsonObject, programs: str) -> Provider:
             attributes.get("requiredServiceAccountAnnotationKeys", ()),
             attributes.get("optionalServiceAccountAnnotationKeys", ()),
         )
-    return Provider(
+    return ProviderConfig(
         given["name"],
         (os.path.abspath(os.path.join(programs, given["name"])), *given.get("args", ())),
         {item["name"]: item.get("value", "") for item in given.get("env", ())},
         given["apiVersion"],
         given["matchImages"],
-        durations.parse_go(given["defaultCacheDuration"]),
+        durations.parse_go_duration(given["defaultCacheDuration"]),
         token,
     )
 
 
-def _faults(provider: Provider, before: Sequence[Provider]) -> Iterator[str]:
+def _faults(provider: ProviderConfig, before: Sequence[ProviderConfig]) -> Iterator[str]:
     program, token = provider.command[0], provider.token
     if any(other.name == provider.name for other in before):
         yield f'duplicate provider name "{provider.name}"'
@@ -166,9 +188,11 @@ def _faults(provider: Provider, before: Sequence[Provider]) -> Iterator[str]:
         return
     if not token.audience:
         yield "serviceAccountTokenAudience must not be empty"
-    if provider.protocol != PROTOCOLS[0]:
-        yield f"tokenAttributes is only supported for {PROTOCOLS[0]} API version"
-    if token.required and not token.needs_account:
+    if provider.api_version != PROVIDER_API_VERSIONS[0]:
+        yield f"tokenAttributes is only supported for {PROVIDER_API_VERSIONS[0]} API version"
+    if token.required_annotations and not token.requires_service_account:
         yield "requireServiceAccount cannot be false when requiredServiceAccountAnnotationKeys is set"
-    if len({*token.required, *token.optional}) < len(token.required) + len(token.optional):
+    if len({*token.required_annotations, *token.optional_annotations}) < len(token.required_annotations) + len(
+        token.optional_annotations
+    ):
         yield "an annotation key is listed twice, or is both required and optional"

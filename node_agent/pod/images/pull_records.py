@@ -17,15 +17,15 @@ from typing import Protocol
 from urllib.parse import quote, unquote
 
 from argosy import logs
-from argosy.node_agent.pod.images.keyring import Credential, Holder, repository
+from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner, repository_name
 from argosy.node_agent.runtime.interface import Image, Runtime
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.pod.images.pull_records")
 
-PULLED, PULLING = "pulled", "pulling"
-NEVER, PRELOADED, ALWAYS = "NeverVerify", "NeverVerifyPreloadedImages", "AlwaysVerify"
-ALLOWLISTED = "NeverVerifyAllowlistedImages"
+PULLED_KIND, PULLING_KIND = "pulled", "pulling"
+NEVER_VERIFY, NEVER_VERIFY_PRELOADED, ALWAYS_VERIFY = "NeverVerify", "NeverVerifyPreloadedImages", "AlwaysVerify"
+NEVER_VERIFY_ALLOWLISTED = "NeverVerifyAllowlistedImages"
 """Policies of upstream's `imagePullCredentialsVerificationPolicy`."""
 MAX_NAME_CHARS = 200
 """The maximum length of a record's file name."""
@@ -34,38 +34,38 @@ MAX_SECRETS = 100
 _ALLOWED = re.compile(r"([^\s/*@:]+(:[0-9]+)?/)?([^\s/*@:]+/)*([^\s/*@:]+|(?<=/)\*)")
 
 
-class Store(Protocol):
+class CheckpointStore(Protocol):
     """Storage for small JSON objects, by kind and arbitrary name."""
 
     def load(self, kind: str) -> dict[str, JsonObject]:
         """Return all objects of a kind by name. Unreadable ones are returned empty."""
 
-    def keep(self, kind: str, name: str, content: JsonObject | None) -> None:
+    def save(self, kind: str, name: str, content: JsonObject | None) -> None:
         """Save an object, or remove it if `content` is None. Idempotent. Raises OSError if the write fails."""
 
 
-class MemoryStore:
+class NullCheckpointStore:
     """A store that persists nothing, for hollow nodes."""
 
     def load(self, kind: str) -> dict[str, JsonObject]:
         return {}
 
-    def keep(self, kind: str, name: str, content: JsonObject | None) -> None:
+    def save(self, kind: str, name: str, content: JsonObject | None) -> None:
         """Do nothing, since the kubelet's in-memory state is enough."""
 
 
-class FileStore:
-    def __init__(self, folder: str, *, durable: bool = False) -> None:
-        """Store records in `folder`. If `durable`, each is fsynced before it replaces the previous one."""
-        self._folder = folder
+class FileCheckpointStore:
+    def __init__(self, directory: str, *, durable: bool = False) -> None:
+        """Store records in `directory`. If `durable`, each is fsynced before it replaces the previous one."""
+        self._folder = directory
         self._durable = durable
 
     def load(self, kind: str) -> dict[str, JsonObject]:
         found: dict[str, JsonObject] = {}
-        folder = os.path.join(self._folder, kind)
-        for entry in os.listdir(folder) if os.path.isdir(folder) else []:
+        directory = os.path.join(self._folder, kind)
+        for entry in os.listdir(directory) if os.path.isdir(directory) else []:
             try:
-                with open(os.path.join(folder, entry), encoding="utf-8") as file:
+                with open(os.path.join(directory, entry), encoding="utf-8") as file:
                     content = json.load(file)
                 found[content["of"]] = content
             except (OSError, ValueError, KeyError, TypeError) as error:
@@ -73,7 +73,7 @@ class FileStore:
                 found[unquote(entry)] = {}
         return found
 
-    def keep(self, kind: str, name: str, content: JsonObject | None) -> None:
+    def save(self, kind: str, name: str, content: JsonObject | None) -> None:
         entry = quote(name, safe="")
         if len(entry) > MAX_NAME_CHARS:
             entry = hashlib.sha256(name.encode()).hexdigest()
@@ -92,13 +92,17 @@ class FileStore:
 
 
 class PullRecords:
-    def __init__(self, store: Store, policy: str = PRELOADED, allowlist: Sequence[str] = ()) -> None:
+    def __init__(
+        self, store: CheckpointStore, policy: str = NEVER_VERIFY_PRELOADED, allowlist: Sequence[str] = ()
+    ) -> None:
         """Load the records.
 
         `allowlist` holds untagged image names or `PREFIX/*`. Raises ValueError for bad settings.
         """
-        if allowlist and policy != ALLOWLISTED:
-            raise ValueError(f"--preloaded-images-verification-allowlist: applies only to the policy {ALLOWLISTED}")
+        if allowlist and policy != NEVER_VERIFY_ALLOWLISTED:
+            raise ValueError(
+                f"--preloaded-images-verification-allowlist: applies only to the policy {NEVER_VERIFY_ALLOWLISTED}"
+            )
         for name in allowlist:
             if not _ALLOWED.fullmatch(name):
                 raise ValueError(
@@ -106,32 +110,32 @@ class PullRecords:
                     "NAME/*"
                 )
         self._allowlist = allowlist
-        if policy not in (NEVER, PRELOADED, ALLOWLISTED, ALWAYS):
+        if policy not in (NEVER_VERIFY, NEVER_VERIFY_PRELOADED, NEVER_VERIFY_ALLOWLISTED, ALWAYS_VERIFY):
             raise ValueError(f"--image-pull-credentials-verification-policy: unknown policy {policy!r}")
         self._store = store
         self._policy = policy
-        self._pulled = store.load(PULLED)
+        self._pulled = store.load(PULLED_KIND)
         """By image id: {"names": {repository: {"anyone": bool, "secrets": […], "accounts": […]}}}."""
-        self._left = store.load(PULLING)
+        self._left = store.load(PULLING_KIND)
         """The pulls that a previous kubelet left unfinished, by reference."""
         self._settling = asyncio.Lock()
         self._under_way: dict[str, list[str]] = {}
         """For each pull in progress, the image ID that its reference had at the start ("" if none)."""
 
-    async def settle(self, runtime: Runtime) -> None:
+    async def recover_unfinished_pulls(self, runtime: Runtime) -> None:
         """Record the images from unfinished pulls as pulled with unknown credentials. May raise RuntimeFailure."""
         async with self._settling:
             for reference, content in list(self._left.items()):
                 image = await runtime.image_status(reference)
                 if image is not None and image.id != content.get("had"):
-                    self._note(image.id, reference, {})
+                    self._record_access(image.id, reference, {})
                 del self._left[reference]
-                self._write(PULLING, reference, None)
+                self._write(PULLING_KIND, reference, None)
 
-    def is_free(self, image: Image, reference: str) -> bool:
+    def is_usable_by_all(self, image: Image, reference: str) -> bool:
         """Return whether every pod may use the image."""
         record = self._pulled.get(image.id)
-        if self._policy == NEVER:
+        if self._policy == NEVER_VERIFY:
             return True
         if record is None:
             return self._trusts_loaded(reference) and all(
@@ -139,68 +143,74 @@ class PullRecords:
             )
         if "names" not in record:
             return False
-        name = repository(reference)
+        name = repository_name(reference)
         known = record["names"].get(name)
         if known is None:  # A name that it was not pulled under must have been preloaded.
-            given = {repository(other) for other in (*image.tags, *image.digests)}
+            given = {repository_name(other) for other in (*image.tags, *image.digests)}
             return self._trusts_loaded(reference) and name in given
         return bool(known.get("anyone"))
 
     def _trusts_loaded(self, reference: str) -> bool:
         """Return whether the policy lets every pod use this image if it was preloaded."""
-        name = repository(reference)
-        return self._policy == PRELOADED or any(
-            name.startswith(item[:-1]) if item.endswith("*") else name == repository(item) for item in self._allowlist
+        name = repository_name(reference)
+        return self._policy == NEVER_VERIFY_PRELOADED or any(
+            name.startswith(item[:-1]) if item.endswith("*") else name == repository_name(item)
+            for item in self._allowlist
         )
 
-    def is_for(self, image: Image, reference: str, credentials: Sequence[Credential]) -> bool:
+    def was_pulled_with(self, image: Image, reference: str, credentials: Sequence[Credential]) -> bool:
         """Return whether one of `credentials` has pulled the image before: the same account, Secret or login."""
-        known = self._names(image.id).get(repository(reference)) or {}
-        if any(item.holder is Holder.ACCOUNT and _origin(item) in known.get("accounts", ()) for item in credentials):
+        known = self._names(image.id).get(repository_name(reference)) or {}
+        if any(
+            item.owner is CredentialOwner.ACCOUNT and _origin(item) in known.get("accounts", ())
+            for item in credentials
+        ):
             return True
-        secrets = [_secret(credential) for credential in credentials if credential.holder is Holder.SECRET]
+        secrets = [_secret(credential) for credential in credentials if credential.owner is CredentialOwner.SECRET]
         for secret in secrets:
             for other in known.get("secrets") or ():
                 if secret == other:
                     return True
                 if secret["hash"] == other["hash"] or secret["from"] == other["from"]:
                     if len(known["secrets"]) < MAX_SECRETS:
-                        self._note(image.id, reference, {"secrets": [secret]})
+                        self._record_access(image.id, reference, {"secrets": [secret]})
                     return True
         return False
 
-    def begin(self, reference: str, present: Image | None) -> None:
+    def record_pull_start(self, reference: str, present: Image | None) -> None:
         """Record the intent to pull. Raises OSError if it cannot be saved."""
         had = present.id if present is not None else ""
         if reference not in self._under_way:
-            self._store.keep(PULLING, reference, {"had": had})
+            self._store.save(PULLING_KIND, reference, {"had": had})
         self._under_way.setdefault(reference, []).append(had)
 
-    def end(self, reference: str, image: Image | None = None, credential: Credential | None = None) -> None:
+    def record_pull_end(
+        self, reference: str, image: Image | None = None, credential: Credential | None = None
+    ) -> None:
         """Record the end of a pull: the `image` if it succeeded, and the `credential` used (None if anonymous)."""
         if image is not None:
-            self._note(image.id, reference, _opened_by(credential))
+            self._record_access(image.id, reference, _opened_by(credential))
         under_way = self._under_way[reference]
         under_way.pop()
         if not under_way:
             del self._under_way[reference]
-            self._write(PULLING, reference, None)
+            self._write(PULLING_KIND, reference, None)
 
-    def ids(self) -> Sequence[str]:
+    def image_ids(self) -> Sequence[str]:
         return list(self._pulled)
 
     def forget(self, image_ids: Iterable[str]) -> None:
         for image_id in image_ids:
             if self._pulled.pop(image_id, None) is not None:
-                self._write(PULLED, image_id, None)
+                self._write(PULLED_KIND, image_id, None)
 
     def _names(self, image_id: str) -> JsonObject:
         found: JsonObject = self._pulled.get(image_id, {}).get("names") or {}
         return found
 
-    def _note(self, image_id: str, reference: str, opened: JsonObject) -> None:
+    def _record_access(self, image_id: str, reference: str, opened: JsonObject) -> None:
         names = dict(self._names(image_id))
-        name = repository(reference)
+        name = repository_name(reference)
         before = names.get(name) or {}
         names[name] = {"anyone": bool(before.get("anyone") or opened.get("anyone"))}
         for kind in ("secrets", "accounts"):
@@ -208,20 +218,20 @@ class PullRecords:
             names[name][kind] = [*new, *(item for item in before.get(kind) or () if item not in new)][:MAX_SECRETS]
         if names[name] != before or image_id not in self._pulled:
             self._pulled[image_id] = {"names": names}
-            self._write(PULLED, image_id, self._pulled[image_id])
+            self._write(PULLED_KIND, image_id, self._pulled[image_id])
 
     def _write(self, kind: str, name: str, content: JsonObject | None) -> None:
         try:
-            self._store.keep(kind, name, content)
+            self._store.save(kind, name, content)
         except OSError as error:
             log.warning("cannot write image pull record", of=name, error=error)
 
 
 def _opened_by(credential: Credential | None) -> JsonObject:
     """Return the access that a pull grants. Anonymous pulls and node credentials grant it to every pod."""
-    if credential is None or credential.holder is Holder.NODE:
+    if credential is None or credential.owner is CredentialOwner.NODE:
         return {"anyone": True}
-    if credential.holder is Holder.ACCOUNT:
+    if credential.owner is CredentialOwner.ACCOUNT:
         return {"accounts": [_origin(credential)]}
     return {"secrets": [_secret(credential)]}
 

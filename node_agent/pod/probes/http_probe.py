@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from urllib.parse import urljoin, urlsplit
 
-from argosy.node_agent.pod.hooks import headers_of, port_number, url_of
-from argosy.node_agent.pod.probes.probe import Outcome, Result, Subject
+from argosy.node_agent.pod.hooks import build_headers, build_url, resolve_port
+from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient, HttpError, Request
 
@@ -14,13 +14,13 @@ MAX_BODY_BYTES = 10 << 10
 MAX_REDIRECTS = 10
 
 
-async def probe_http(http: HttpClient, action: JsonObject, subject: Subject, timeout_s: float) -> Result:
+async def probe_http(http: HttpClient, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
     try:
-        port = port_number(subject.container, action.get("port"))
+        port = resolve_port(subject.container, action.get("port"))
     except ValueError as error:
-        return Result(Outcome.UNKNOWN, str(error))
-    url = url_of(action, port, subject.pod_ips[0] if subject.pod_ips else "")
-    headers = headers_of(action, USER_AGENT)
+        return ProbeResult(ProbeOutcome.UNKNOWN, str(error))
+    url = build_url(action, port, subject.pod_ips[0] if subject.pod_ips else "")
+    headers = build_headers(action, USER_AGENT)
     first_host = urlsplit(url).hostname
     for _ in range(MAX_REDIRECTS):
         try:
@@ -28,18 +28,20 @@ async def probe_http(http: HttpClient, action: JsonObject, subject: Subject, tim
                 Request("GET", url, headers), timeout_s=timeout_s, max_body_bytes=MAX_BODY_BYTES
             )
         except HttpError as error:
-            return Result(Outcome.FAILURE, f'Get "{url}": {_as_go(str(error), url)}')
+            return ProbeResult(ProbeOutcome.FAILURE, f'Get "{url}": {_as_go(str(error), url)}')
         location = response.headers.get("location")
         if response.status in (301, 302, 303, 307, 308) and location:
             target = urljoin(url, location)
             if urlsplit(target).hostname != first_host:
-                return Result(Outcome.WARNING, f"Probe terminated redirects, Response body: {_text(response.body)}")
+                return ProbeResult(
+                    ProbeOutcome.WARNING, f"Probe terminated redirects, Response body: {_text(response.body)}"
+                )
             url = target
             continue
         if 200 <= response.status < 400:
-            return Result(Outcome.SUCCESS, _text(response.body))
-        return Result(Outcome.FAILURE, f"HTTP probe failed with statuscode: {response.status}")
-    return Result(Outcome.FAILURE, f'Get "{url}": stopped after {MAX_REDIRECTS} redirects')
+            return ProbeResult(ProbeOutcome.SUCCESS, _text(response.body))
+        return ProbeResult(ProbeOutcome.FAILURE, f"HTTP probe failed with statuscode: {response.status}")
+    return ProbeResult(ProbeOutcome.FAILURE, f'Get "{url}": stopped after {MAX_REDIRECTS} redirects')
 
 
 def _as_go(message: str, url: str) -> str:

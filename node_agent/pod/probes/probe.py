@@ -10,7 +10,7 @@ from typing import Protocol
 from argosy.objects.types import JsonObject
 
 
-class Outcome(Enum):
+class ProbeOutcome(Enum):
     SUCCESS = "success"
     FAILURE = "failure"
     WARNING = "warning"
@@ -20,13 +20,13 @@ class Outcome(Enum):
 
 
 @dataclass(frozen=True)
-class Result:
-    outcome: Outcome
+class ProbeResult:
+    outcome: ProbeOutcome
     message: str = ""
 
 
 @dataclass(frozen=True)
-class Subject:
+class ProbeTarget:
     """The container to probe."""
 
     pod: JsonObject
@@ -36,5 +36,5 @@ class Subject:
 
 
 class Prober(Protocol):
-    async def probe(self, probe: JsonObject, subject: Subject, timeout_s: float) -> Result:
+    async def probe(self, probe: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
         """Run the probe once. Never raises, except on cancellation."""

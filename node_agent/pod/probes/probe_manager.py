@@ -18,10 +18,10 @@ from argosy import logs
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.node_agent.pod.actions import ContainerHealth
-from argosy.node_agent.pod.probes.probe import Outcome, Prober, Result, Subject
+from argosy.node_agent.pod.probes.probe import ProbeOutcome, Prober, ProbeResult, ProbeTarget
 from argosy.node_agent.pod.probes.probe_metrics import ProbeMetrics
-from argosy.node_agent.pod_spec.containers import field_path, is_sidecar
-from argosy.node_agent.runtime.interface import ContainerStatus, State
+from argosy.node_agent.pod_spec.containers import container_field_path, is_sidecar
+from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -29,10 +29,10 @@ from argosy.tasks import background
 
 log = logs.get("node_agent.pod.probes.probe_manager")
 
-KINDS = ("startup", "liveness", "readiness")
+PROBE_KINDS = ("startup", "liveness", "readiness")
 _TITLES = {"startup": "Startup", "liveness": "Liveness", "readiness": "Readiness"}
 _UNKNOWN_RETRIES = 3
-FIRST_PROBE_S = 0.3
+MIN_INITIAL_DELAY_S = 0.3
 """The minimum delay before the first probe. Otherwise a server that is just opening its port would lose a period."""
 
 
@@ -51,16 +51,16 @@ class _Probed:
 
 
 class ProbeManager:
-    def __init__(self, host: Host, prober: Prober, recorder: EventRecorder, changed: Callable[[str], None]) -> None:
-        """Create the manager. `changed` is called with a pod's UID when one of its probe results changes."""
+    def __init__(self, host: Host, prober: Prober, recorder: EventRecorder, on_change: Callable[[str], None]) -> None:
+        """Create the manager. `on_change` is called with a pod's UID when one of its probe results changes."""
         self._host = host
         self._prober = prober
         self._recorder = recorder
-        self._changed = changed
+        self._changed = on_change
         self._pods: dict[str, dict[str, _Probed]] = {}
         self.metrics = ProbeMetrics()
 
-    def ready(self, pod_uid: str) -> Mapping[str, bool]:
+    def readiness_results(self, pod_uid: str) -> Mapping[str, bool]:
         """Return the readiness of the pod's containers by ID."""
         return {item.container_id: item.ready for item in self._pods.get(pod_uid, {}).values()}
 
@@ -74,23 +74,23 @@ class ProbeManager:
     def health(self, pod_uid: str) -> ContainerHealth:
         return ContainerHealth(self.failures(pod_uid), self.startup_results(pod_uid))
 
-    def sync(self, pod: JsonObject, seen: PodState) -> None:
+    def sync(self, pod: JsonObject, pod_state: PodState) -> None:
         """Start the probes of newly running containers and cancel those of stopped ones."""
         probed = self._pods.setdefault(meta.uid(pod), {})
         spec = meta.spec(pod)
         current: dict[str, None] = {}
         inits = [container for container in spec.get("initContainers") or [] if is_sidecar(container)]
         for container in [*inits, *(spec.get("containers") or [])]:
-            status = seen.active(container["name"])
-            if status is None or status.state is not State.RUNNING:
+            status = pod_state.current_container(container["name"])
+            if status is None or status.state is not ContainerState.RUNNING:
                 continue
             current[status.id] = None
             if status.id not in probed:
-                probed[status.id] = self._begin(pod, container, status, seen)
+                probed[status.id] = self._begin(pod, container, status, pod_state)
         for container_id in [container_id for container_id in probed if container_id not in current]:
             _cancel(probed.pop(container_id))
 
-    def ending(self, pod_uid: str) -> None:
+    def stop_liveness_and_startup(self, pod_uid: str) -> None:
         """Cancel a terminating pod's startup and liveness probes. Only readiness still matters."""
         for item in self._pods.get(pod_uid, {}).values():
             for kind in ("startup", "liveness"):
@@ -99,7 +99,7 @@ class ProbeManager:
                     task.cancel()
 
     @contextlib.contextmanager
-    def excused(self, pod_uid: str) -> Iterator[None]:
+    def suspend_probes(self, pod_uid: str) -> Iterator[None]:
         """Suspend the pod's probes while the kubelet itself has the pod frozen."""
         paused = list(self._pods.get(pod_uid, {}).values())
         for item in paused:
@@ -115,7 +115,7 @@ class ProbeManager:
         for item in self._pods.pop(pod_uid, {}).values():
             _cancel(item)
 
-    def _begin(self, pod: JsonObject, container: JsonObject, status: ContainerStatus, seen: PodState) -> _Probed:
+    def _begin(self, pod: JsonObject, container: JsonObject, status: ContainerStatus, pod_state: PodState) -> _Probed:
         """Start a container's probes. One that the previous kubelet reported ready stays so until a probe fails."""
         messages = [
             item
@@ -131,42 +131,42 @@ class ProbeManager:
             started=was_started or not container.get("startupProbe"),
             ready=was_ready or not container.get("readinessProbe"),
         )
-        subject = Subject(pod, container, status.id, seen.ips)
-        for kind in KINDS:
+        subject = ProbeTarget(pod, container, status.id, pod_state.ips)
+        for kind in PROBE_KINDS:
             probe = container.get(f"{kind}Probe")
             if probe and not (kind == "startup" and item.started):
-                item.tasks[kind] = background.keep_running(
+                item.tasks[kind] = background.spawn_restarting(
                     functools.partial(self._run, kind, probe, subject, item, status.started_at),
                     f"{kind} probe {status.id[:12]}",
                 )
         return item
 
     async def _run(
-        self, kind: str, probe: JsonObject, subject: Subject, item: _Probed, container_started_at: float
+        self, kind: str, probe: JsonObject, subject: ProbeTarget, item: _Probed, container_started_at: float
     ) -> None:
         period_s = max(1.0, float(probe.get("periodSeconds") or 10))
         timeout_s = max(1.0, float(probe.get("timeoutSeconds") or 1))
         passes_needed = max(1, int(probe.get("successThreshold") or 1))
         failures_allowed = max(1, int(probe.get("failureThreshold") or 3))
-        delay_s = max(FIRST_PROBE_S, float(probe.get("initialDelaySeconds") or 0))
+        delay_s = max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
         # The runtime's clock may be ahead of ours, so treat a future start time as now.
         age_s = max(0.0, self._host.clock.now() - container_started_at)
         await asyncio.sleep(max(0.0, delay_s - age_s))
-        last = Outcome.UNKNOWN
+        last = ProbeOutcome.UNKNOWN
         run_length = 0
         while True:
             if (kind == "startup" or item.started) and item.paused_until_s != math.inf:
                 begun = self._host.clock.monotonic()
-                result = await self._probe_stubbornly(probe, subject, timeout_s)
+                result = await self._probe_with_retries(probe, subject, timeout_s)
                 if begun < item.paused_until_s:
                     continue
                 self.metrics.observe(_TITLES[kind], subject, result, self._host.clock.monotonic() - begun)
-                self._tell(kind, subject, result)
-                outcome = Outcome.SUCCESS if result.outcome is Outcome.WARNING else result.outcome
-                if outcome is not Outcome.UNKNOWN:
+                self._record_event(kind, subject, result)
+                outcome = ProbeOutcome.SUCCESS if result.outcome is ProbeOutcome.WARNING else result.outcome
+                if outcome is not ProbeOutcome.UNKNOWN:
                     run_length = run_length + 1 if outcome is last else 1
                     last = outcome
-                    needed = passes_needed if outcome is Outcome.SUCCESS else failures_allowed
+                    needed = passes_needed if outcome is ProbeOutcome.SUCCESS else failures_allowed
                     if run_length >= needed and self._conclude(kind, item, outcome):
                         return
                 spent_s = self._host.clock.monotonic() - begun
@@ -174,17 +174,17 @@ class ProbeManager:
             else:
                 await asyncio.sleep(min(period_s, 0.5))
 
-    async def _probe_stubbornly(self, probe: JsonObject, subject: Subject, timeout_s: float) -> Result:
-        result = Result(Outcome.UNKNOWN)
+    async def _probe_with_retries(self, probe: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
+        result = ProbeResult(ProbeOutcome.UNKNOWN)
         for _ in range(_UNKNOWN_RETRIES):
             result = await self._prober.probe(probe, subject, timeout_s)
-            if result.outcome is not Outcome.UNKNOWN:
+            if result.outcome is not ProbeOutcome.UNKNOWN:
                 break
         return result
 
-    def _conclude(self, kind: str, item: _Probed, outcome: Outcome) -> bool:
+    def _conclude(self, kind: str, item: _Probed, outcome: ProbeOutcome) -> bool:
         """Apply an outcome that has reached its threshold, and return whether the probe is finished."""
-        success = outcome is Outcome.SUCCESS
+        success = outcome is ProbeOutcome.SUCCESS
         before = (item.started, item.ready, item.failed)
         if kind == "readiness":
             item.ready = success
@@ -197,15 +197,15 @@ class ProbeManager:
             self._changed(item.pod_uid)
         return (kind == "startup" and success) or bool(item.failed)
 
-    def _tell(self, kind: str, subject: Subject, result: Result) -> None:
-        path = field_path(subject.pod, subject.container)
-        if result.outcome is Outcome.FAILURE:
+    def _record_event(self, kind: str, subject: ProbeTarget, result: ProbeResult) -> None:
+        path = container_field_path(subject.pod, subject.container)
+        if result.outcome is ProbeOutcome.FAILURE:
             message = f"{_TITLES[kind]} probe failed: {result.message}"
             self._recorder.event(subject.pod, "Warning", "Unhealthy", message, field_path=path)
-        elif result.outcome is Outcome.UNKNOWN:
+        elif result.outcome is ProbeOutcome.UNKNOWN:
             message = f"{_TITLES[kind]} probe errored and resulted in unknown state: {result.message}"
             self._recorder.event(subject.pod, "Warning", "Unhealthy", message, field_path=path)
-        elif result.outcome is Outcome.WARNING:
+        elif result.outcome is ProbeOutcome.WARNING:
             message = f"{_TITLES[kind]} probe warning: {result.message}"
             self._recorder.event(subject.pod, "Warning", "ProbeWarning", message, field_path=path)
 

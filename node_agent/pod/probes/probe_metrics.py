@@ -9,44 +9,44 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.node_agent.pod.probes.probe import Outcome, Result, Subject
+from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.objects import meta
 from argosy.wire.histogram import Histogram
 
-_RESULTS: Final[Mapping[Outcome, str]] = {
-    Outcome.SUCCESS: "successful",
-    Outcome.WARNING: "successful",
-    Outcome.FAILURE: "failed",
-    Outcome.UNKNOWN: "unknown",
+_RESULTS: Final[Mapping[ProbeOutcome, str]] = {
+    ProbeOutcome.SUCCESS: "successful",
+    ProbeOutcome.WARNING: "successful",
+    ProbeOutcome.FAILURE: "failed",
+    ProbeOutcome.UNKNOWN: "unknown",
 }
 
 
 @dataclass(frozen=True)
-class PodProbes:
+class PodProbeMetrics:
     namespace: str
     pod: str
     results: dict[tuple[str, str, str], int] = field(default_factory=dict)
     """The counts by container, probe type (`Liveness`, `Readiness` or `Startup`) and result."""
-    seconds: Histogram = field(default_factory=lambda: Histogram(labels=("container", "probe_type")))
+    durations: Histogram = field(default_factory=lambda: Histogram(labels=("container", "probe_type")))
 
 
 class ProbeMetrics:
     def __init__(self) -> None:
-        self._pods: dict[str, PodProbes] = {}
+        self._pods: dict[str, PodProbeMetrics] = {}
 
-    def observe(self, title: str, subject: Subject, result: Result, seconds: float) -> None:
+    def observe(self, probe_type: str, subject: ProbeTarget, result: ProbeResult, seconds: float) -> None:
         pod = subject.pod
         found = self._pods.get(meta.uid(pod))
         if found is None:
-            found = self._pods[meta.uid(pod)] = PodProbes(meta.namespace(pod), meta.name(pod))
+            found = self._pods[meta.uid(pod)] = PodProbeMetrics(meta.namespace(pod), meta.name(pod))
         container = str(subject.container["name"])
-        key = (container, title, _RESULTS[result.outcome])
+        key = (container, probe_type, _RESULTS[result.outcome])
         found.results[key] = found.results.get(key, 0) + 1
-        found.seconds.observe(seconds, container, title)
+        found.durations.observe(seconds, container, probe_type)
 
     def forget(self, pod_uid: str) -> None:
         self._pods.pop(pod_uid, None)
 
-    def pods(self) -> Iterator[tuple[str, PodProbes]]:
+    def pods(self) -> Iterator[tuple[str, PodProbeMetrics]]:
         """Yield each pod's UID and probe metrics."""
         yield from self._pods.items()

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.node_agent.pod.probes.exec_probe import probe_exec
 from argosy.node_agent.pod.probes.grpc_probe import probe_grpc
 from argosy.node_agent.pod.probes.http_probe import probe_http
-from argosy.node_agent.pod.probes.probe import Outcome, Result, Subject
+from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.node_agent.pod.probes.tcp_probe import probe_tcp
 from argosy.node_agent.runtime.interface import Runtime
 from argosy.objects.types import JsonObject
@@ -23,7 +23,7 @@ class NodeProber:
         self._http = http
         self._network = network
 
-    async def probe(self, probe: JsonObject, subject: Subject, timeout_s: float) -> Result:
+    async def probe(self, probe: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
         try:
             if probe.get("exec"):
                 return await probe_exec(self._runtime, probe["exec"], subject, timeout_s)
@@ -35,5 +35,5 @@ class NodeProber:
                 return await probe_grpc(self._network, probe["grpc"], subject, timeout_s)
         except Exception as error:
             log.exception("probe failed in an unexpected way", container=subject.container_id[:12])
-            return Result(Outcome.UNKNOWN, message_of(error))
-        return Result(Outcome.UNKNOWN, "missing probe handler")
+            return ProbeResult(ProbeOutcome.UNKNOWN, describe_error(error))
+        return ProbeResult(ProbeOutcome.UNKNOWN, "missing probe handler")

@@ -10,33 +10,38 @@ import json
 from collections.abc import Iterable, Mapping
 
 from argosy.node_agent.pod_spec.containers import is_sidecar
-from argosy.node_agent.pod_spec.resources import PodLimits, amount, pod_amount, shortage
+from argosy.node_agent.pod_spec.resources import (
+    PodCgroupLimits,
+    find_insufficient_resource,
+    pod_total_nano,
+    resource_quantity,
+)
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import DEFERRED, INFEASIBLE
+from argosy.scheduling.resources import RESIZE_DEFERRED, RESIZE_INFEASIBLE
 
 Allocation = Mapping[str, JsonObject]
 """Resources by container name."""
 
-COMPUTE = ("cpu", "memory")
-SIDES = ("requests", "limits")
-RESTART = "RestartContainer"
+RESIZABLE_RESOURCES = ("cpu", "memory")
+REQUIREMENT_FIELDS = ("requests", "limits")
+RESTART_CONTAINER_POLICY = "RestartContainer"
 
 
-def resizable(pod: JsonObject) -> list[JsonObject]:
+def resizable_containers(pod: JsonObject) -> list[JsonObject]:
     """Return the sidecars and main containers. Other init containers cannot be resized."""
     spec = meta.spec(pod)
     sidecars = [item for item in spec.get("initContainers") or [] if is_sidecar(item)]
     return [*sidecars, *(spec.get("containers") or [])]
 
 
-def allocation_of(pod: JsonObject) -> dict[str, JsonObject]:
-    return {container["name"]: container.get("resources") or {} for container in resizable(pod)}
+def allocation_from_spec(pod: JsonObject) -> dict[str, JsonObject]:
+    return {container["name"]: container.get("resources") or {} for container in resizable_containers(pod)}
 
 
-def with_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
+def apply_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
     """Return `pod` with its allocated resources in the spec, or the same object if they already match."""
-    if all(allocation.get(name, resources) == resources for name, resources in allocation_of(pod).items()):
+    if all(allocation.get(name, resources) == resources for name, resources in allocation_from_spec(pod).items()):
         return pod
     spec = dict(meta.spec(pod))
     for group in ("containers", "initContainers"):
@@ -50,13 +55,13 @@ def with_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
     return {**pod, "spec": spec}
 
 
-def from_status(pod: JsonObject) -> dict[str, JsonObject]:
+def allocation_from_status(pod: JsonObject) -> dict[str, JsonObject]:
     """Reconstruct the allocation from the pod's status, for when there is no checkpoint."""
     status = meta.status(pod)
     listed = [*(status.get("containerStatuses") or []), *(status.get("initContainerStatuses") or [])]
     statuses = {item["name"]: item for item in listed if item.get("resources") is not None}
     found: dict[str, JsonObject] = {}
-    for name, resources in allocation_of(pod).items():
+    for name, resources in allocation_from_spec(pod).items():
         own_status = statuses.get(name)
         if own_status is None:
             found[name] = resources
@@ -70,7 +75,7 @@ def from_status(pod: JsonObject) -> dict[str, JsonObject]:
     return found
 
 
-def same(left: JsonObject, right: JsonObject, resources: Iterable[str] = COMPUTE) -> bool:
+def has_equal_resources(left: JsonObject, right: JsonObject, resources: Iterable[str] = RESIZABLE_RESOURCES) -> bool:
     """Return whether two containers' resources are equal amounts, whatever their units."""
 
     if left == right:
@@ -80,48 +85,49 @@ def same(left: JsonObject, right: JsonObject, resources: Iterable[str] = COMPUTE
         text = (held.get(side) or {}).get(name)
         return None if text is None else quantity.parse(text).nano
 
-    return all(nano(left, side, name) == nano(right, side, name) for side in SIDES for name in resources)
+    return all(nano(left, side, name) == nano(right, side, name) for side in REQUIREMENT_FIELDS for name in resources)
 
 
-def restarts(container: JsonObject, actual: JsonObject) -> bool:
+def needs_restart(container: JsonObject, actual: JsonObject) -> bool:
     """Return whether the container's resize policy requires a restart to apply its allocated resources."""
     resources = container.get("resources") or {}
     return any(
-        policy.get("restartPolicy") == RESTART and not same(resources, actual, (policy.get("resourceName", ""),))
+        policy.get("restartPolicy") == RESTART_CONTAINER_POLICY
+        and not has_equal_resources(resources, actual, (policy.get("resourceName", ""),))
         for policy in container.get("resizePolicy") or []
     )
 
 
-def grows(new: JsonObject, old: JsonObject) -> bool:
+def has_larger_requests(new: JsonObject, old: JsonObject) -> bool:
     """Return whether `new` requests more CPU or memory than `old`."""
-    return any(pod_amount(new, resource) > pod_amount(old, resource) for resource in COMPUTE)
+    return any(pod_total_nano(new, resource) > pod_total_nano(old, resource) for resource in RESIZABLE_RESOURCES)
 
 
-def refusal(
+def check_resize_fit(
     pod: JsonObject, granted: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]
 ) -> tuple[str, str] | None:
     """Return (reason, message) if the node cannot fit the resize, else None. `granted` is the pod as allocated."""
     for resource, unit in (("memory", 10**9), ("cpu", 10**6)):
-        wanted, there = pod_amount(pod, resource), quantity.parse(allocatable.get(resource, "0")).nano
+        wanted, there = pod_total_nano(pod, resource), quantity.parse(allocatable.get(resource, "0")).nano
         if wanted > there:
             message = f"{resource}, requested: {-(-wanted // unit)}, capacity: {there // unit}"
-            return INFEASIBLE, f"Node didn't have enough capacity: {message}"
-    lack = shortage(pod, others, allocatable) if grows(pod, granted) else None
+            return RESIZE_INFEASIBLE, f"Node didn't have enough capacity: {message}"
+    lack = find_insufficient_resource(pod, others, allocatable) if has_larger_requests(pod, granted) else None
     if lack is None:
         return None
     message = (
         f"{lack['resource']}, requested: {lack['requested']}, used: {lack['used']}, capacity: {lack['capacity']}"
     )
-    return DEFERRED, f"Node didn't have enough resource: {message}"
+    return RESIZE_DEFERRED, f"Node didn't have enough resource: {message}"
 
 
-def ceiling(before: PodLimits, after: PodLimits) -> PodLimits:
+def widest_limits(before: PodCgroupLimits, after: PodCgroupLimits) -> PodCgroupLimits:
     """Return pod limits wide enough for both the old and the new containers. 0 means unlimited."""
 
     def wider(left: int, right: int) -> int:
         return max(left, right) if left and right else 0
 
-    return PodLimits(
+    return PodCgroupLimits(
         after.cpu_shares,
         wider(before.cpu_quota_us, after.cpu_quota_us),
         wider(before.memory_limit_bytes, after.memory_limit_bytes),
@@ -129,13 +135,16 @@ def ceiling(before: PodLimits, after: PodLimits) -> PodLimits:
     )
 
 
-def shrinks_memory(resources: JsonObject, actual: JsonObject) -> int:
+def lowered_memory_limit(resources: JsonObject, actual: JsonObject) -> int:
     """Return the new memory limit in bytes if it is lower than the current one, else 0."""
-    new, old = amount({"resources": resources}, "limits", "memory"), amount({"resources": actual}, "limits", "memory")
+    new, old = (
+        resource_quantity({"resources": resources}, "limits", "memory"),
+        resource_quantity({"resources": actual}, "limits", "memory"),
+    )
     return new.value if new is not None and (old is None or new.nano < old.nano) else 0
 
 
-def summary(pod: JsonObject, generation: int, error: str = "") -> str:
+def resize_event_summary(pod: JsonObject, generation: int, error: str = "") -> str:
     """Return the JSON summary for resize events, in the format of upstream's pkg/kubelet/events."""
 
     def amounts(group: str) -> list[JsonObject]:

@@ -11,41 +11,41 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
-from argosy.node_agent.pod_spec.resources import PodLimits, container_resources, pod_limits
-from argosy.node_agent.runtime.interface import ContainerStatus, RuntimeFailure, State
+from argosy.node_agent.pod_spec.resources import PodCgroupLimits, container_resources, pod_limits
+from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import conditions, meta
 from argosy.objects.pod_qos import qos_class
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import INFEASIBLE, RESIZE_IN_PROGRESS, RESIZE_PENDING
+from argosy.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_INFEASIBLE, RESIZE_PENDING
 
 log = logs.get("node_agent.pod.resize.resizer")
 
-RETRY_S = 10.0
-ERROR = "Error"
+RETRY_DELAY_S = 10.0
+ERROR_REASON = "Error"
 
-Judge = Callable[[JsonObject, JsonObject], tuple[str, str] | None]
+ResizeCheck = Callable[[JsonObject, JsonObject], tuple[str, str] | None]
 """Takes the pod as requested and as allocated. Returns (Deferred or Infeasible, message), or None if it fits."""
 
 
 @dataclass(frozen=True)
-class Note:
+class ResizeCondition:
     """The content of a resize condition."""
 
     reason: str
     message: str
     generation: int
 
-    def condition(self, type_: str, now_s: float) -> JsonObject:
-        condition = conditions.make(type_, True, rfc3339(now_s), self.reason, self.message)
+    def to_pod_condition(self, type_: str, now_s: float) -> JsonObject:
+        condition = conditions.new_condition(type_, True, rfc3339(now_s), self.reason, self.message)
         return {**condition, "observedGeneration": self.generation} if self.generation else condition
 
 
-class Resizer:
+class PodResizer:
     def __init__(self, context: PodContext, pod: JsonObject, *, accepted: bool) -> None:
         """Create the resizer. `accepted` says that the pod was already admitted, perhaps by a previous kubelet."""
         self._context = context
@@ -56,37 +56,37 @@ class Resizer:
         """The actual resources, by ID, of containers started before the last change of allocation."""
         self._seen: tuple[JsonObject, JsonObject] | None = None
         """The pod as requested and as allocated, cached per version because it is read so often."""
-        self._limits: tuple[JsonObject, PodLimits] | None = None
+        self._limits: tuple[JsonObject, PodCgroupLimits] | None = None
         """An allocated spec and its pod limits, cached because each sync needs them twice."""
-        self.pending: Note | None = None
+        self.pending: ResizeCondition | None = None
         """Why the requested resize has not been allocated."""
-        self.progress: Note | None = None
+        self.in_progress: ResizeCondition | None = None
         """The resize that is allocated but not yet applied to all containers. Another may be `pending` meanwhile."""
         if accepted:
             self._load(pod)
 
     def _load(self, pod: JsonObject) -> None:
-        kept = self._context.files.allocation(self._uid) or {}
+        kept = self._context.files.load_allocation(self._uid) or {}
         allocated, actual = kept.get("allocated"), kept.get("actual")
-        self._allocated = dict(allocated) if isinstance(allocated, dict) else allocation.from_status(pod)
+        self._allocated = dict(allocated) if isinstance(allocated, dict) else allocation.allocation_from_status(pod)
         self._actual = dict(actual) if isinstance(actual, dict) else {}
 
-    def _keep(self) -> None:
+    def _save_checkpoint(self) -> None:
         """Write the checkpoint. Raises OSError on failure."""
-        self._context.files.keep_allocation(self._uid, {"allocated": self._allocated, "actual": self._actual})
+        self._context.files.save_allocation(self._uid, {"allocated": self._allocated, "actual": self._actual})
 
     def allocated_pod(self, pod: JsonObject) -> JsonObject:
         """Return the pod with its allocated resources."""
         if self._allocated is None:
             return pod
         if self._seen is None or self._seen[0] is not pod:
-            self._seen = (pod, allocation.with_allocation(pod, self._allocated))
+            self._seen = (pod, allocation.apply_allocation(pod, self._allocated))
         return self._seen[1]
 
-    def admitted(self, pod: JsonObject) -> None:
+    def allocate_initial(self, pod: JsonObject) -> None:
         """Allocate the resources of a newly admitted pod. Raises OSError if the checkpoint cannot be written."""
-        self._grant(pod, allocation.allocation_of(pod))
-        self._keep()
+        self._grant(pod, allocation.allocation_from_spec(pod))
+        self._save_checkpoint()
 
     def _grant(self, pod: JsonObject, allocated: dict[str, JsonObject]) -> None:
         self._allocated = allocated
@@ -95,140 +95,151 @@ class Resizer:
 
     # Allocation
 
-    def consider(self, pod: JsonObject, seen: PodState, judge: Judge) -> bool:
+    def try_allocate_resize(self, pod: JsonObject, pod_state: PodState, check_fit: ResizeCheck) -> bool:
         """Allocate a requested resize if it fits, and return whether one was allocated. May raise OSError."""
-        wanted, before = allocation.allocation_of(pod), self._allocated
+        wanted, before = allocation.allocation_from_spec(pod), self._allocated
         if before is None or before == wanted:
             self.pending = None
             return False
-        running = {item.name: item for item in seen.containers if item.state is State.RUNNING}
+        running = {item.name: item for item in pod_state.containers if item.state is ContainerState.RUNNING}
         actual = {
             item.id: self._actual.get(item.id, before[item.name]) for item in running.values() if item.name in before
         }
-        if all(allocation.same(wanted[name], before.get(name, {})) for name in wanted):
+        if all(allocation.has_equal_resources(wanted[name], before.get(name, {})) for name in wanted):
             # Only the units changed, so respell the actual resources that match.
             self._actual = {
-                key: next((held for held in wanted.values() if allocation.same(held, has)), has)
+                key: next((held for held in wanted.values() if allocation.has_equal_resources(held, has)), has)
                 for key, has in actual.items()
             }
             self._grant(pod, wanted)
-            self._keep()
+            self._save_checkpoint()
             self.pending = None
             return False
-        refused = judge(pod, self.allocated_pod(pod))
+        refused = check_fit(pod, self.allocated_pod(pod))
         generation = meta.generation(pod)
         if refused is not None:
-            self._put_off(pod, Note(*refused, generation))
+            self._put_off(pod, ResizeCondition(*refused, generation))
             return False
         self._actual = actual
         self._grant(pod, wanted)
-        self._keep()
-        self.pending, self.progress = None, Note("", "", generation)
-        message = f"Pod resize started: {allocation.summary(pod, generation)}"
+        self._save_checkpoint()
+        self.pending, self.in_progress = None, ResizeCondition("", "", generation)
+        message = f"Pod resize started: {allocation.resize_event_summary(pod, generation)}"
         self._context.recorder.event(pod, "Normal", "ResizeStarted", message)
         log.info("pod resize started", pod=meta.key(pod), generation=generation)
         return True
 
-    def _put_off(self, pod: JsonObject, note: Note) -> None:
+    def _put_off(self, pod: JsonObject, note: ResizeCondition) -> None:
         current = conditions.get(pod, RESIZE_PENDING) or {}
         before = (current.get("reason"), current.get("message"), current.get("observedGeneration"))
         if note != self.pending and before != (note.reason, note.message, note.generation):
-            event = "ResizeInfeasible" if note.reason == INFEASIBLE else "ResizeDeferred"
-            text = allocation.summary(pod, note.generation, note.message)
+            event = "ResizeInfeasible" if note.reason == RESIZE_INFEASIBLE else "ResizeDeferred"
+            text = allocation.resize_event_summary(pod, note.generation, note.message)
             self._context.recorder.event(pod, "Warning", event, f"Pod resize {note.reason}: {text}")
             log.info("pod resize is pending", pod=meta.key(pod), reason=note.reason, why=note.message)
         self.pending = note
 
     # Actuation
 
-    def actual(self, pod: JsonObject, seen: PodState) -> dict[str, JsonObject]:
+    def actual_resources(self, pod: JsonObject, pod_state: PodState) -> dict[str, JsonObject]:
         """Return the actual resources of each running container by ID."""
         current = {
-            item["name"]: item.get("resources") or {} for item in allocation.resizable(self.allocated_pod(pod))
+            item["name"]: item.get("resources") or {}
+            for item in allocation.resizable_containers(self.allocated_pod(pod))
         }
         return {
             item.id: self._actual.get(item.id, current[item.name])
-            for item in seen.containers
-            if item.state is State.RUNNING and item.name in current
+            for item in pod_state.containers
+            if item.state is ContainerState.RUNNING and item.name in current
         }
 
-    def limits(self, pod: JsonObject, seen: PodState) -> PodLimits:
+    def cgroup_limits(self, pod: JsonObject, pod_state: PodState) -> PodCgroupLimits:
         """Return the pod's cgroup limits, wide enough for both actual and allocated resources during a resize."""
         if not self._actual:
             return self._granted_limits(pod)
-        has = self.actual(pod, seen)
-        present = {item.name: has[item.id] for item in reversed(seen.containers) if item.id in has}
+        has = self.actual_resources(pod, pod_state)
+        present = {item.name: has[item.id] for item in reversed(pod_state.containers) if item.id in has}
         granted = self.allocated_pod(pod)
-        return allocation.ceiling(pod_limits(allocation.with_allocation(granted, present)), self._granted_limits(pod))
+        return allocation.widest_limits(
+            pod_limits(allocation.apply_allocation(granted, present)), self._granted_limits(pod)
+        )
 
-    def _granted_limits(self, pod: JsonObject) -> PodLimits:
+    def _granted_limits(self, pod: JsonObject) -> PodCgroupLimits:
         spec = meta.spec(granted := self.allocated_pod(pod))
         if self._limits is None or self._limits[0] != spec:
             self._limits = (spec, pod_limits(granted))
         return self._limits[1]
 
-    def must_restart(self, pod: JsonObject, seen: PodState) -> dict[str, str]:
+    def containers_to_restart(self, pod: JsonObject, pod_state: PodState) -> dict[str, str]:
         """Return the IDs of running containers that must restart to be resized, each with its event message."""
         if not self._actual:
             return {}
-        has, found = self.actual(pod, seen), {}
-        for container in allocation.resizable(self.allocated_pod(pod)):
-            status = seen.latest(container["name"])
-            if status is not None and status.id in has and allocation.restarts(container, has[status.id]):
+        has, found = self.actual_resources(pod, pod_state), {}
+        for container in allocation.resizable_containers(self.allocated_pod(pod)):
+            status = pod_state.latest_container(container["name"])
+            if status is not None and status.id in has and allocation.needs_restart(container, has[status.id]):
                 found[status.id] = f"Container {container['name']} resize requires restart"
         return found
 
-    def is_over(self, pod: JsonObject, seen: PodState) -> bool:
+    def is_applied(self, pod: JsonObject, pod_state: PodState) -> bool:
         """Return whether a resize only remains to be reported and the pod's cgroup narrowed."""
-        return self.progress is not None and not self._due(self.allocated_pod(pod), seen, self.actual(pod, seen))
+        return self.in_progress is not None and not self._containers_to_update(
+            self.allocated_pod(pod), pod_state, self.actual_resources(pod, pod_state)
+        )
 
-    async def carry_out(self, pod: JsonObject, seen: PodState) -> float | None:
+    async def apply_resize(self, pod: JsonObject, pod_state: PodState) -> float | None:
         """Apply the allocation to running containers. Return the seconds until a retry, or None if none is needed."""
-        if not self._actual and self.progress is None:
+        if not self._actual and self.in_progress is None:
             return None  # The usual case: no resize is in progress.
-        has, restarting = self.actual(pod, seen), self.must_restart(pod, seen)
+        has, restarting = self.actual_resources(pod, pod_state), self.containers_to_restart(pod, pod_state)
         granted = self.allocated_pod(pod)
-        due = self._due(granted, seen, has)
+        due = self._containers_to_update(granted, pod_state, has)
         if restarting or due:
-            self.progress = self.progress or Note("", "", meta.generation(pod))
+            self.in_progress = self.in_progress or ResizeCondition("", "", meta.generation(pod))
         live = [(container, status) for container, status in due if status.id not in restarting]
         try:
-            self._check_memory(granted, live, has, None if restarting else self.limits(pod, seen))
+            self._check_memory(granted, live, has, None if restarting else self.cgroup_limits(pod, pod_state))
             for container, status in live:
                 await self._update(granted, container, status)
             if restarting:
                 return None
-            limits = self._context.assignments.pod_limits(self._uid, self._granted_limits(pod))
-            self._context.cgroups.make(self._uid, qos_class(granted), limits)
-        except (RuntimeFailure, MemoryInUse, OSError) as error:
-            self._failed(pod, message_of(error))
-            return RETRY_S
-        if self.progress is not None:
-            generation, self.progress = self.progress.generation, None
-            message = f"Pod resize completed: {allocation.summary(granted, generation)}"
+            limits = self._context.assignments.adjust_pod_limits(self._uid, self._granted_limits(pod))
+            self._context.cgroups.ensure_pod_cgroup(self._uid, qos_class(granted), limits)
+        except (RuntimeFailure, MemoryLimitTooLow, OSError) as error:
+            self._failed(pod, describe_error(error))
+            return RETRY_DELAY_S
+        if self.in_progress is not None:
+            generation, self.in_progress = self.in_progress.generation, None
+            message = f"Pod resize completed: {allocation.resize_event_summary(granted, generation)}"
             self._context.recorder.event(pod, "Normal", "ResizeCompleted", message)
             log.info("pod resize completed", pod=meta.key(pod), generation=generation)
         return None
 
-    def _due(
-        self, granted: JsonObject, seen: PodState, has: Mapping[str, JsonObject]
+    def _containers_to_update(
+        self, granted: JsonObject, pod_state: PodState, has: Mapping[str, JsonObject]
     ) -> list[tuple[JsonObject, ContainerStatus]]:
         """Return the containers to update, starting with those whose memory limit shrinks."""
         found = []
-        for container in allocation.resizable(granted):
-            status = seen.latest(container["name"])
+        for container in allocation.resizable_containers(granted):
+            status = pod_state.latest_container(container["name"])
             resources = container.get("resources") or {}
-            if status is not None and status.id in has and not allocation.same(resources, has[status.id]):
+            if (
+                status is not None
+                and status.id in has
+                and not allocation.has_equal_resources(resources, has[status.id])
+            ):
                 found.append((container, status))
-        return sorted(found, key=lambda pair: not allocation.shrinks_memory(pair[0]["resources"], has[pair[1].id]))
+        return sorted(
+            found, key=lambda pair: not allocation.lowered_memory_limit(pair[0]["resources"], has[pair[1].id])
+        )
 
     async def _update(self, granted: JsonObject, container: JsonObject, status: ContainerStatus) -> None:
         """Update a container's resources and checkpoint them. Raises RuntimeFailure or OSError on failure."""
         resources = container_resources(granted, container, self._context.settings.memory_bytes)
-        resources = self._context.assignments.resources(self._uid, container["name"], resources)
+        resources = self._context.assignments.adjust_resources(self._uid, container["name"], resources)
         await self._context.runtime.update_container(status.id, resources)
         self._actual[status.id] = container.get("resources") or {}
-        self._keep()
+        self._save_checkpoint()
         log.info("container resized", container=container["name"], id=status.id[:12])
 
     def _check_memory(
@@ -236,9 +247,10 @@ class Resizer:
         granted: JsonObject,
         due: list[tuple[JsonObject, ContainerStatus]],
         has: Mapping[str, JsonObject],
-        present: PodLimits | None,
+        present: PodCgroupLimits | None,
     ) -> None:
-        """Raise MemoryInUse if a new memory limit is below current usage, since applying it would cause an OOM kill.
+        """Raise MemoryLimitTooLow if a new memory limit is below current usage, since applying it would cause an OOM
+        kill.
 
         `due` are the containers to resize while running. `present` is the pod's current limits, or None if containers
         restart before those change. Raises OSError if usage cannot be read.
@@ -250,7 +262,7 @@ class Resizer:
             if used >= after:
                 problems.append(f"attempting to set pod memory limit ({after}) below current usage ({used})")
         for container, status in due:
-            limit = allocation.shrinks_memory(container["resources"], has[status.id])
+            limit = allocation.lowered_memory_limit(container["resources"], has[status.id])
             used = self._context.cgroups.memory_bytes(self._uid, qos, status.id) if limit else 0
             if limit and used >= limit:
                 problems.append(
@@ -259,24 +271,24 @@ class Resizer:
                 )
         if problems:
             text = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
-            raise MemoryInUse(f"cannot decrease memory limits: {text}")
+            raise MemoryLimitTooLow(f"cannot decrease memory limits: {text}")
 
     def _failed(self, pod: JsonObject, message: str) -> None:
-        generation = self.progress.generation if self.progress else meta.generation(pod)
-        note = Note(ERROR, message, generation)
-        if self.progress is None or self.progress.reason != ERROR:
-            text = allocation.summary(self.allocated_pod(pod), generation, message)
+        generation = self.in_progress.generation if self.in_progress else meta.generation(pod)
+        note = ResizeCondition(ERROR_REASON, message, generation)
+        if self.in_progress is None or self.in_progress.reason != ERROR_REASON:
+            text = allocation.resize_event_summary(self.allocated_pod(pod), generation, message)
             self._context.recorder.event(pod, "Warning", "ResizeError", f"Pod resize error: {text}")
         log.warning("pod resize failed, will retry", pod=meta.key(pod), error=message)
-        self.progress = note
+        self.in_progress = note
 
     # Reporting
 
     def conditions(self) -> list[JsonObject]:
         now_s = self._context.host.clock.now()
-        notes = ((RESIZE_PENDING, self.pending), (RESIZE_IN_PROGRESS, self.progress))
-        return [note.condition(type_, now_s) for type_, note in notes if note is not None]
+        notes = ((RESIZE_PENDING, self.pending), (RESIZE_IN_PROGRESS, self.in_progress))
+        return [note.to_pod_condition(type_, now_s) for type_, note in notes if note is not None]
 
 
-class MemoryInUse(Exception):
+class MemoryLimitTooLow(Exception):
     """Current memory usage exceeds a new limit."""

@@ -11,65 +11,65 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from argosy.config_file.documents import Path, decoded, documents
-from argosy.config_file.schema import Findings
+from argosy.config_file.documents import FieldPath, decode_text, parse_documents
+from argosy.config_file.schema import ValidationReport
 from argosy.kinds.label_rules import validate_annotations, validate_labels
-from argosy.kinds.pod.api_references import first_reference
+from argosy.kinds.pod.api_references import first_referenced_resource
 from argosy.kinds.pod.pod import POD
-from argosy.node_agent.pod.static.field_types import typed
+from argosy.node_agent.pod.static.field_types import check_field_types
 from argosy.objects import meta, names
 from argosy.objects.types import JsonObject
 
-HASH: Final = "kubernetes.io/config.hash"
-UID_CHARS: Final = 32
+CONFIG_HASH_ANNOTATION: Final = "kubernetes.io/config.hash"
+UID_LENGTH: Final = 32
 _UID: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.-]{0,63}")
 """The valid UIDs, restricted because a UID becomes part of directory and cgroup names."""
 _STAYS: Final = {"operator": "Exists", "effect": "NoExecute"}
 
 
-def read(data: bytes, origin: str, source: str, node: str) -> tuple[list[JsonObject], list[str]]:
+def parse_manifest(data: bytes, origin: str, source: str, node: str) -> tuple[list[JsonObject], list[str]]:
     """Return the manifest's pods and warnings. `origin` is the file or URL, and `source` is `file` or `http`.
 
-    Raises Mistake, naming the origin and field, on any error, because none of the pods can then be trusted.
+    Raises ConfigFileError, naming the origin and field, on any error, because none of the pods can then be trusted.
     """
     pods, notes = [], []
-    for document in documents(origin, decoded(origin, data)):
-        found = Findings(document)
+    for document in parse_documents(origin, decode_text(origin, data)):
+        found = ValidationReport(document)
         for path, item in _items(found, document.data):
             pod = _as_written(found, path, item)
-            if not found.mistakes:
+            if not found.errors:
                 _place(pod, origin, source, node)
                 for fault in _faults(pod):
-                    found.mistake(path, fault)
+                    found.add_error(path, fault)
                 pods.append(pod)
-        found.close()
+        found.raise_if_invalid()
         notes += found.notes
     return pods, notes
 
 
-def _items(found: Findings, data: Any) -> Iterator[tuple[Path, JsonObject]]:
+def _items(found: ValidationReport, data: Any) -> Iterator[tuple[FieldPath, JsonObject]]:
     """Yield the pods of a document, which is a Pod or a list of them."""
     kind = data.get("kind") if isinstance(data, dict) else None
-    listed: list[tuple[Path, Any]] = [((), data)]
+    listed: list[tuple[FieldPath, Any]] = [((), data)]
     if kind in ("PodList", "List") and isinstance(data.get("items") or [], list):
         listed = [(("items", at), item) for at, item in enumerate(data.get("items") or ())]
     implied = {"apiVersion": "v1", "kind": "Pod"} if kind == "PodList" else {}
     for path, item in listed:
         fields = {**implied, **item} if isinstance(item, dict) else {}
-        said = fields.pop("apiVersion", None), fields.pop("kind", None)
-        if said == ("v1", "Pod"):
+        type_meta = fields.pop("apiVersion", None), fields.pop("kind", None)
+        if type_meta == ("v1", "Pod"):
             yield path, fields
         else:
-            other = f", not a {said[1]} of {said[0]}" if all(said) else ""
-            found.mistake(path, f"expected a Pod, with apiVersion: v1 and kind: Pod{other}")
+            other = f", not a {type_meta[1]} of {type_meta[0]}" if all(type_meta) else ""
+            found.add_error(path, f"expected a Pod, with apiVersion: v1 and kind: Pod{other}")
 
 
-def _as_written(found: Findings, path: Path, item: JsonObject) -> JsonObject:
+def _as_written(found: ValidationReport, path: FieldPath, item: JsonObject) -> JsonObject:
     """Return the pod without server-set fields, in case the file was copied from `kubectl get`."""
-    given = typed(found, "core.Pod", {**item, "status": None}, path)
+    given = check_field_types(found, "core.Pod", {**item, "status": None}, path)
     written = meta.metadata(given)
-    if not written.get("name") and not found.mistakes:
-        found.mistake(path, "invalid pod: name is needed for the pod")
+    if not written.get("name") and not found.errors:
+        found.add_error(path, "invalid pod: name is needed for the pod")
     kept = ("name", "namespace", "labels", "annotations", *(() if written.get("resourceVersion") else ("uid",)))
     metadata = {key: written[key] for key in kept if written.get(key)}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": meta.spec(given)}
@@ -82,12 +82,12 @@ def _place(pod: JsonObject, origin: str, source: str, node: str) -> None:
     """
     metadata, spec = pod["metadata"], pod["spec"]
     digest = hashlib.sha256(json.dumps([pod, origin, node], sort_keys=True).encode()).hexdigest()
-    uid = metadata.setdefault("uid", digest[:UID_CHARS])
+    uid = metadata.setdefault("uid", digest[:UID_LENGTH])
     metadata["name"] = f"{metadata['name']}-{node.lower()}"
     metadata.setdefault("namespace", "default")
     notes = metadata.setdefault("annotations", {})
     notes.pop(meta.MIRROR, None)
-    notes |= {HASH: uid, meta.CONFIG_SOURCE: source}
+    notes |= {CONFIG_HASH_ANNOTATION: uid, meta.CONFIG_SOURCE: source}
     spec["nodeName"] = node
     if source == "file" and _STAYS not in spec.setdefault("tolerations", []):
         spec["tolerations"].append(dict(_STAYS))
@@ -96,12 +96,12 @@ def _place(pod: JsonObject, origin: str, source: str, node: str) -> None:
 
 
 def _faults(pod: JsonObject) -> Iterator[str]:
-    yield from (f"metadata.name: {text}" for text in names.check_subdomain(meta.name(pod)))
-    yield from (f"metadata.namespace: {text}" for text in names.check_label(meta.namespace(pod)))
+    yield from (f"metadata.name: {text}" for text in names.check_dns_subdomain(meta.name(pod)))
+    yield from (f"metadata.namespace: {text}" for text in names.check_dns_label(meta.namespace(pod)))
     if not _UID.fullmatch(meta.uid(pod)):
         yield "metadata.uid: must be at most 64 letters, digits, dots and dashes; omit it to have one generated"
     yield from map(str, validate_labels(meta.labels(pod), "metadata.labels"))
     yield from map(str, validate_annotations(meta.annotations(pod), "metadata.annotations"))
     yield from map(str, (*POD.validate(pod), *POD.validate_create(pod)))
-    if resource := first_reference(pod):
+    if resource := first_referenced_resource(pod):
         yield f"static pods may not reference {resource}"

@@ -10,29 +10,29 @@ import contextlib
 
 from argosy.client import Resource
 from argosy.host import Host
-from argosy.node_agent.pod.status.reporter import Reporter
+from argosy.node_agent.pod.status.reporter import PodStatusReporter
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.tasks import background
 
-TELL_S = 2.0
+STATUS_WRITE_TIMEOUT_S = 2.0
 """The longest that an unavailable API server may delay the pod's termination, and so its successor."""
 
 
-class MirrorReporter(Reporter):
+class MirrorReporter(PodStatusReporter):
     def __init__(self, pods: Resource, host: Host, pod: JsonObject) -> None:
         super().__init__(pods, host, pod)
-        self._mirror: Reporter | None = None
+        self._mirror: PodStatusReporter | None = None
         self._replaced_mirror = asyncio.Event()
 
-    def show_in(self, mirror: JsonObject | None) -> None:
+    def set_mirror_pod(self, mirror: JsonObject | None) -> None:
         """Set the current mirror pod, to which the status is written."""
         if mirror is not None and self._mirror is not None and meta.uid(mirror) == meta.uid(self._mirror.pod):
-            self._mirror.observed(mirror)
+            self._mirror.observe(mirror)
             return
         if self._mirror is not None:
             self._mirror.stop_reporting()
-        self._mirror = Reporter(self._pods, self._host, mirror) if mirror is not None else None
+        self._mirror = PodStatusReporter(self._pods, self._host, mirror) if mirror is not None else None
         self._replaced_mirror.set()
         self._mark()
 
@@ -46,7 +46,9 @@ class MirrorReporter(Reporter):
         while True:
             self._replaced_mirror.clear()
             writing = (
-                [background.keep_running(self._mirror.run, "mirror pod status")] if self._mirror is not None else []
+                [background.spawn_restarting(self._mirror.run, "mirror pod status")]
+                if self._mirror is not None
+                else []
             )
             try:
                 await self._replaced_mirror.wait()
@@ -55,12 +57,12 @@ class MirrorReporter(Reporter):
                     task.cancel()
                 await asyncio.gather(*writing, return_exceptions=True)
 
-    async def written(self) -> None:
+    async def wait_written(self) -> None:
         if self._mirror is not None:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(TELL_S):
-                    await self._mirror.written()
+                async with asyncio.timeout(STATUS_WRITE_TIMEOUT_S):
+                    await self._mirror.wait_written()
 
-    async def delete(self) -> None:
+    async def delete_pod(self) -> None:
         """Stop reporting. A static pod has no object to delete, and `Mirrors` removes its orphaned mirror."""
         self.stop_reporting()

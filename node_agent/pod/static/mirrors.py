@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 from argosy import logs
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.pod.context import PodContext
-from argosy.node_agent.pod.local_pod import TERMINAL
+from argosy.node_agent.pod.local_pod import TERMINAL_PHASES
 from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -23,11 +23,11 @@ log = logs.get("node_agent.pod.static.mirrors")
 
 RETRY_MIN_S = 0.5
 RETRY_MAX_S = 30.0
-TOLD_AFTER_S = 4.0
+REPORT_AFTER_BACKOFF_S = 4.0
 """The backoff at which a failed create is reported. Creates fail briefly while the informer lacks a new mirror."""
 
 
-class Mirrors:
+class MirrorPodReconciler:
     def __init__(
         self,
         context: PodContext,
@@ -45,35 +45,35 @@ class Mirrors:
         self._node = node
         self._running = running
         self._is_expected = is_expected
-        self.known: dict[str, JsonObject] = {}
+        self.mirror_pods: dict[str, JsonObject] = {}
         """The mirror pods by namespace/name."""
         self._wake = asyncio.Event()
         self._pause_s = RETRY_MIN_S
         informer.add_handler(added=self._changed, updated=lambda _old, new: self._changed(new), deleted=self._gone)
 
-    def look_now(self) -> None:
+    def request_sync(self) -> None:
         self._wake.set()
 
     def _changed(self, pod: JsonObject) -> None:
         if meta.is_mirror(pod):
-            self.known[meta.key(pod)] = pod
+            self.mirror_pods[meta.key(pod)] = pod
             self._seen()
 
     def _gone(self, pod: JsonObject) -> None:
-        if meta.uid(self.known.get(meta.key(pod), {})) == meta.uid(pod):
-            del self.known[meta.key(pod)]
+        if meta.uid(self.mirror_pods.get(meta.key(pod), {})) == meta.uid(pod):
+            del self.mirror_pods[meta.key(pod)]
             self._seen()
 
     def _seen(self) -> None:
-        self._context.metrics.mirror_pods = len(self.known)
-        self.look_now()
+        self._context.metrics.mirror_pods = len(self.mirror_pods)
+        self.request_sync()
 
     async def run(self) -> None:
         """Reconcile the mirror pods until cancelled."""
         await self._informer.wait_synced()
         while True:
             self._wake.clear()
-            done = [await self._reconcile(key) for key in {**self.known, **self._running()}]
+            done = [await self._reconcile(key) for key in {**self.mirror_pods, **self._running()}]
             self._pause_s = RETRY_MIN_S if all(done) else min(RETRY_MAX_S, self._pause_s * 2)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(None if all(done) else self._pause_s):
@@ -81,11 +81,11 @@ class Mirrors:
 
     async def _reconcile(self, key: str) -> bool:
         """Reconcile one mirror pod. Return False if it must be retried."""
-        mirror, reporter, pods = self.known.get(key), self._running().get(key), self._context.pods
+        mirror, reporter, pods = self.mirror_pods.get(key), self._running().get(key), self._context.pods
         node = self._node()
-        is_right = mirror is not None and reporter is not None and _shows(mirror, reporter.local)
+        is_right = mirror is not None and reporter is not None and _shows(mirror, reporter.pod_with_status)
         if reporter is not None:
-            reporter.show_in(mirror if is_right else None)
+            reporter.set_mirror_pod(mirror if is_right else None)
         try:
             if mirror is not None and not is_right and (reporter is not None or not self._is_expected(mirror)):
                 await pods.delete(
@@ -99,7 +99,12 @@ class Mirrors:
             if mirror is not None and error.code == 404:
                 return True
             log.warning("cannot sync mirror pod", pod=key, code=error.code, error=error.message)
-            if mirror is None and node is not None and reporter is not None and self._pause_s >= TOLD_AFTER_S:
+            if (
+                mirror is None
+                and node is not None
+                and reporter is not None
+                and self._pause_s >= REPORT_AFTER_BACKOFF_S
+            ):
                 message = f"Static pod {key} is running, but its mirror pod cannot be created: {error.message}"
                 self._context.recorder.event(node, "Warning", "FailedCreateMirrorPod", message)
             return False
@@ -114,7 +119,7 @@ def _shows(mirror: JsonObject, pod: JsonObject) -> bool:
     return (
         meta.annotations(mirror)[meta.MIRROR] == meta.uid(pod)
         and not meta.is_deleting(mirror)
-        and (phase not in TERMINAL or phase == meta.status(pod).get("phase"))
+        and (phase not in TERMINAL_PHASES or phase == meta.status(pod).get("phase"))
     )
 
 

@@ -17,26 +17,26 @@ from urllib.parse import urlsplit
 
 from argosy import logs
 from argosy.node_agent.config import Config
-from argosy.node_agent.plugins.folder_watch import NAMES, FolderWatch
+from argosy.node_agent.plugins.directory_watch import ENTRY_CHANGE_EVENTS, DirectoryWatch
 from argosy.objects.types import JsonObject
-from argosy.wire.http import MAX_BODY_BYTES, HttpClient, HttpError, Request, parse_url, verifying_context
+from argosy.wire.http import MAX_BODY_BYTES, HttpClient, HttpError, Request, parse_url, verifying_tls_context
 
 log = logs.get("node_agent.pod.static.sources")
 
-CONTENTS: Final = 0x2 | 0x4
+CONTENT_CHANGE_EVENTS: Final = 0x2 | 0x4
 """IN_MODIFY and IN_ATTRIB."""
-SETTLE_S: Final = 0.3
+SETTLE_DELAY_S: Final = 0.3
 """Files are read only once they have been unchanged for this long, because editors save in several steps."""
-SETTLE_TRIES: Final = 30
+MAX_SETTLE_ATTEMPTS: Final = 30
 HTTP_TIMEOUT_S: Final = 10.0
 _LEFTOVER: Final = re.compile(
     r"#.*#|.*(~|\.(bak|backup|orig|old|rej|save|swp|swo|tmp|part|dpkg-\w+|ucf-\w+|rpmnew|rpmsave))", re.IGNORECASE
 )
 """Backup files of editors and package managers. Upstream runs them, so an old pod can shadow the new one."""
 
-Signature = tuple[int, int, int]
+FileSignature = tuple[int, int, int]
 """A file's inode, size and time of change."""
-NO_FILE: Final = (0, 0, 0)
+NON_FILE_SIGNATURE: Final = (0, 0, 0)
 """The signature of a directory, a pipe or a dangling symlink."""
 
 
@@ -46,55 +46,57 @@ class Manifest:
 
     origin: str
     pods: Sequence[JsonObject] = ()
-    complaints: Sequence[str] = ()
-    is_known: bool = True
+    errors: Sequence[str] = ()
+    was_ever_read: bool = True
     """False if it was never read successfully, so pods started by a previous kubelet may belong to it."""
 
 
-class Source(Protocol):
-    def follow(self) -> AsyncIterator[Sequence[Manifest]]:
+class ManifestSource(Protocol):
+    def watch(self) -> AsyncIterator[Sequence[Manifest]]:
         """Yield all of the source's manifests at once, and again whenever they may have changed."""
 
 
-def of_config(config: Config, http: HttpClient) -> list[Source]:
+def build_manifest_sources(config: Config, http: HttpClient) -> list[ManifestSource]:
     """Return the configured sources. Raises ValueError if the URL flags are invalid."""
-    found: list[Source] = []
+    found: list[ManifestSource] = []
     if config.pod_manifest_path:
-        found.append(Files(config.pod_manifest_path, config.node_name, config.file_check_frequency))
+        found.append(FileManifestSource(config.pod_manifest_path, config.node_name, config.file_check_frequency))
     if config.manifest_url:
-        found.append(Url(config, http))
+        found.append(UrlManifestSource(config, http))
     return found
 
 
 def _renewed(before: Manifest, data: bytes, source: str, node: str) -> Manifest:
     """Parse a manifest, keeping its previous pods on error. Call it in a thread, because the imports are slow."""
-    from argosy.config_file.documents import Mistake
+    from argosy.config_file.documents import ConfigFileError
     from argosy.node_agent.pod.static import manifest
 
     try:
-        return Manifest(before.origin, *manifest.read(data, before.origin, source, node))
-    except Mistake as mistake:
-        return _kept(before, str(mistake))
+        return Manifest(before.origin, *manifest.parse_manifest(data, before.origin, source, node))
+    except ConfigFileError as mistake:
+        return _keep_previous(before, str(mistake))
     except Exception as error:  # One bad manifest must not stop the others' pods.
         log.exception("unexpected error while validating manifest", origin=before.origin)
-        return _kept(before, f"{before.origin}: {error!r}")
+        return _keep_previous(before, f"{before.origin}: {error!r}")
 
 
-def _kept(before: Manifest, complaint: str) -> Manifest:
+def _keep_previous(before: Manifest, complaint: str) -> Manifest:
     ending = "; the pods from its previous version keep running" if before.pods else ""
-    return replace(before, complaints=[complaint + ending])
+    return replace(before, errors=[complaint + ending])
 
 
-class Files:
-    def __init__(self, path: str, node: str, check_s: float) -> None:
-        """Watch `path`, and poll every `check_s`, because inotify misses changes behind a symlink or a mount."""
+class FileManifestSource:
+    def __init__(self, path: str, node: str, poll_interval_s: float) -> None:
+        """Watch `path`, and poll every `poll_interval_s`, because inotify misses changes behind a symlink or a
+        mount.
+        """
         self._path = os.path.normpath(path)
         self._node = node
-        self._check_s = check_s
-        self._read: dict[str, tuple[Signature, Manifest]] = {}
+        self._check_s = poll_interval_s
+        self._read: dict[str, tuple[FileSignature, Manifest]] = {}
 
-    async def follow(self) -> AsyncIterator[Sequence[Manifest]]:
-        with contextlib.closing(FolderWatch(NAMES | CONTENTS)) as watch:
+    async def watch(self) -> AsyncIterator[Sequence[Manifest]]:
+        with contextlib.closing(DirectoryWatch(ENTRY_CHANGE_EVENTS | CONTENT_CHANGE_EVENTS)) as watch:
             while True:
                 folder = self._watched()
                 watch.add(folder)
@@ -102,7 +104,7 @@ class Files:
                     found = await self._settled()
                 except OSError as error:
                     kept = [manifest for _, manifest in self._read.values()]
-                    yield [*kept, Manifest(self._path, (), [f"{self._path}: {error.strerror}"], is_known=False)]
+                    yield [*kept, Manifest(self._path, (), [f"{self._path}: {error.strerror}"], was_ever_read=False)]
                     is_idle = False
                 else:
                     self._read = {path: await self._current(path, found[path]) for path in found}
@@ -119,17 +121,17 @@ class Files:
             path = os.path.dirname(path)
         return path
 
-    async def _settled(self) -> dict[str, Signature]:
+    async def _settled(self) -> dict[str, FileSignature]:
         """Return the files' signatures once they stop changing. Raises OSError if the directory cannot be listed."""
-        before, found = {path: signature for path, (signature, _) in self._read.items()}, self._look()
-        for _ in range(SETTLE_TRIES):
+        before, found = {path: signature for path, (signature, _) in self._read.items()}, self._read_signatures()
+        for _ in range(MAX_SETTLE_ATTEMPTS):
             if found == before:
                 break
-            await asyncio.sleep(SETTLE_S)
-            before, found = found, self._look()
+            await asyncio.sleep(SETTLE_DELAY_S)
+            before, found = found, self._read_signatures()
         return found
 
-    def _look(self) -> dict[str, Signature]:
+    def _read_signatures(self) -> dict[str, FileSignature]:
         """Return each file's signature. Raises OSError if the directory cannot be listed."""
         paths = [self._path]
         if os.path.isdir(self._path):
@@ -137,14 +139,14 @@ class Files:
         found = {}
         for path in paths:
             if os.path.lexists(path):
-                found[path] = NO_FILE
+                found[path] = NON_FILE_SIGNATURE
             with contextlib.suppress(OSError):
                 about = os.stat(path)
                 if stat.S_ISREG(about.st_mode):
                     found[path] = about.st_ino, about.st_size, about.st_ctime_ns
         return found
 
-    async def _current(self, path: str, signature: Signature) -> tuple[Signature, Manifest]:
+    async def _current(self, path: str, signature: FileSignature) -> tuple[FileSignature, Manifest]:
         known, before = self._read.get(path, (None, Manifest(path)))
         return signature, before if known == signature else await asyncio.to_thread(self._load, before)
 
@@ -161,13 +163,13 @@ class Files:
             with open(path, "rb") as file:
                 data = file.read(MAX_BODY_BYTES + 1)
         except OSError as error:
-            return _kept(before, f"{path}: {error.strerror}")
+            return _keep_previous(before, f"{path}: {error.strerror}")
         if not data:  # It is probably about to be written.
-            return _kept(before, f"{path}: is empty") if before.pods else Manifest(path)
+            return _keep_previous(before, f"{path}: is empty") if before.pods else Manifest(path)
         return _renewed(before, data, "file", self._node)
 
 
-class Url:
+class UrlManifestSource:
     def __init__(self, config: Config, http: HttpClient) -> None:
         """Create the source. Raises ValueError if the URL or a header is invalid."""
         headers = {}
@@ -177,7 +179,7 @@ class Url:
                 raise ValueError("--manifest-url-header: expected NAME:VALUE")
             headers[name.strip()] = value.strip()
         try:
-            self._tls = verifying_context() if parse_url(config.manifest_url).is_tls else None
+            self._tls = verifying_tls_context() if parse_url(config.manifest_url).is_tls else None
         except ValueError as error:
             raise ValueError(f"--manifest-url: {error}") from None
         parts = urlsplit(config.manifest_url)
@@ -191,13 +193,13 @@ class Url:
         self._config = config
         self._http = http
 
-    async def follow(self) -> AsyncIterator[Sequence[Manifest]]:
-        good, last = Manifest(self._origin, is_known=False), None
+    async def watch(self) -> AsyncIterator[Sequence[Manifest]]:
+        good, last = Manifest(self._origin, was_ever_read=False), None
         while True:
             try:
                 data = await self._fetch()
             except HttpError as error:
-                yield [_kept(good, f"{self._origin}: {str(error).removeprefix(f'{self._request.url}: ')}")]
+                yield [_keep_previous(good, f"{self._origin}: {str(error).removeprefix(f'{self._request.url}: ')}")]
             else:
                 if data != last:
                     good, last = await asyncio.to_thread(_renewed, good, data, "http", self._config.node_name), data
@@ -206,9 +208,9 @@ class Url:
 
     async def _fetch(self) -> bytes:
         """Download the manifest. Raises HttpError unless the response is 200."""
-        answer = await self._http.send(
+        response = await self._http.send(
             self._request, timeout_s=HTTP_TIMEOUT_S, tls=self._tls, max_body_bytes=MAX_BODY_BYTES + 1
         )
-        if answer.status != 200:
-            raise HttpError(f"unexpected HTTP status {answer.status}")
-        return answer.body
+        if response.status != 200:
+            raise HttpError(f"unexpected HTTP status {response.status}")
+        return response.body

@@ -13,12 +13,12 @@ from typing import Final
 
 from argosy import logs
 from argosy.node_agent.node.informers import AnyInformer
-from argosy.node_agent.node.registration import Registration
+from argosy.node_agent.node.registration import NodeStatusManager
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.manager import PodManager
 from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
-from argosy.node_agent.pod.static.mirrors import Mirrors
-from argosy.node_agent.pod.static.sources import Manifest, Source
+from argosy.node_agent.pod.static.mirrors import MirrorPodReconciler
+from argosy.node_agent.pod.static.sources import Manifest, ManifestSource
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
 from argosy.objects import meta
@@ -28,16 +28,16 @@ from argosy.scheduling import ports
 
 log = logs.get("node_agent.pod.static")
 
-SEEN: Final = "kubernetes.io/config.seen"
+CONFIG_SEEN_ANNOTATION: Final = "kubernetes.io/config.seen"
 API_WAIT_S: Final = 3.0
 """How long a starting kubelet waits for its pod list, in which the mirrors hold the static pods' last status."""
-RETRY_S: Final = 1.0
-COMPLAINT_CHARS: Final = 1000
+RETRY_DELAY_S: Final = 1.0
+MAX_ERROR_CHARS: Final = 1000
 
 
-class StaticPods:
+class StaticPodManager:
     def __init__(
-        self, context: PodContext, manager: PodManager, informer: AnyInformer, registration: Registration
+        self, context: PodContext, manager: PodManager, informer: AnyInformer, registration: NodeStatusManager
     ) -> None:
         """Create the static pod manager. `informer` watches this node's pods."""
         self._context = context
@@ -51,19 +51,21 @@ class StaticPods:
         """The pods that have a worker, by namespace/name, each as its manifest defined it."""
         self._found: list[Sandbox] = []
         """The sandboxes started by previous kubelets that have not yet been adopted or stopped."""
-        self._told: list[str] = []
+        self._reported_errors: list[str] = []
         self._wake = asyncio.Event()
-        self._mirrors = Mirrors(context, informer, registration.node, self._reporters, self._is_expected)
-        manager.leave_static_pods_to(self._wake.set)
+        self._mirrors = MirrorPodReconciler(
+            context, informer, registration.cached_node, self._reporters, self._is_expected
+        )
+        manager.delegate_static_pods(self._wake.set)
 
-    async def run(self, sources: Sequence[Source]) -> None:
+    async def run(self, sources: Sequence[ManifestSource]) -> None:
         """Run the static pods from `sources` until cancelled."""
         try:
             await self._run(sources)
         except Exception:  # Keep the node's other pods running.
             log.exception("static pod manager failed; static pods are no longer managed")
 
-    async def _run(self, sources: Sequence[Source]) -> None:
+    async def _run(self, sources: Sequence[ManifestSource]) -> None:
         self._manifests = [None] * len(sources)
         self._found = await self._sandboxes()
         async with asyncio.TaskGroup() as group:
@@ -72,13 +74,13 @@ class StaticPods:
             group.create_task(self._mirrors.run(), name="mirror pods")
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(API_WAIT_S):
-                    await self._manager.wait_known()
+                    await self._manager.wait_synced()
             while True:
                 if self._wanted:
                     await self._registration.wait_for_images()
                 self._wake.clear()
                 self._reconcile()
-                self._mirrors.look_now()
+                self._mirrors.request_sync()
                 await self._wake.wait()
 
     async def _sandboxes(self) -> list[Sandbox]:
@@ -87,20 +89,20 @@ class StaticPods:
                 return [sandbox for sandbox in await self._context.runtime.list_sandboxes() if sandbox.is_static]
             except RuntimeFailure as failure:
                 log.warning("static pods are waiting for the container runtime", error=failure.message)
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(RETRY_DELAY_S)
 
-    async def _follow(self, at: int, source: Source) -> None:
-        async for manifests in source.follow():
+    async def _follow(self, at: int, source: ManifestSource) -> None:
+        async for manifests in source.watch():
             self._manifests[at] = manifests
             self._wanted, complaints = _chosen([item for each in self._manifests for item in each or ()])
             # A file name may contain arbitrary bytes.
-            complaints = [text.encode(errors="replace").decode()[:COMPLAINT_CHARS] for text in complaints]
+            complaints = [text.encode(errors="replace").decode()[:MAX_ERROR_CHARS] for text in complaints]
             for complaint in complaints:
-                if complaint not in self._told:
+                if complaint not in self._reported_errors:
                     log.warning("invalid static pod manifest", fault=complaint)
-                    node = self._registration.reference()
+                    node = self._registration.node_reference()
                     self._context.recorder.event(node, "Warning", "FailedValidation", complaint)
-            self._told = complaints
+            self._reported_errors = complaints
             self._wake.set()
 
     def _reconcile(self) -> None:
@@ -121,7 +123,7 @@ class StaticPods:
             wanted = self._wanted.get(f"{sandbox.namespace}/{sandbox.name}")
             if meta.uid(wanted) != sandbox.uid if wanted is not None else self._knows_all():
                 self._found.remove(sandbox)
-                self._manager.end_orphan(sandbox)
+                self._manager.terminate_orphan(sandbox)
 
     def _is_free(self, pod: JsonObject) -> bool:
         """Return whether no worker has the pod's UID, and no terminating pod has its name or host ports."""
@@ -129,10 +131,11 @@ class StaticPods:
         ending = [
             worker.pod
             for worker in workers.values()
-            if not worker.ended and (not worker.has_object or meta.is_deleting(worker.pod))
+            if not worker.is_removed and (not worker.has_object or meta.is_deleting(worker.pod))
         ]
         return meta.uid(pod) not in workers and not any(
-            meta.key(other) == meta.key(pod) or ports.any_conflict(ports.host_ports(pod), ports.host_ports(other))
+            meta.key(other) == meta.key(pod)
+            or ports.has_port_conflict(ports.host_ports(pod), ports.host_ports(other))
             for other in ending
         )
 
@@ -140,23 +143,23 @@ class StaticPods:
         key, uid, now_s = meta.key(pod), meta.uid(pod), self._context.host.clock.now()
         own = [sandbox for sandbox in self._found if sandbox.uid == uid]
         self._found = [sandbox for sandbox in self._found if sandbox.uid != uid]
-        mirror, status = self._mirrors.known.get(key, {}), meta.status(pod)
+        mirror, status = self._mirrors.mirror_pods.get(key, {}), meta.status(pod)
         if own:
-            told = meta.status(mirror) if meta.annotations(mirror).get(meta.MIRROR) == uid else {}
+            mirror_status = meta.status(mirror) if meta.annotations(mirror).get(meta.MIRROR) == uid else {}
             first = rfc3339(min(sandbox.created_at or now_s for sandbox in own))  # containerd may report no time.
-            status = {**status, "startTime": first, **told, "qosClass": status["qosClass"]}
-        annotations = {**meta.annotations(pod), SEEN: rfc3339(now_s)}
+            status = {**status, "startTime": first, **mirror_status, "qosClass": status["qosClass"]}
+        annotations = {**meta.annotations(pod), CONFIG_SEEN_ANNOTATION: rfc3339(now_s)}
         log.info("starting static pod", pod=key, uid=uid)
-        self._begun[key] = pod, self._manager.begin({**_with(pod, annotations=annotations), "status": status})
+        self._begun[key] = pod, self._manager.start_worker({**_with(pod, annotations=annotations), "status": status})
 
     def _knows_all(self) -> bool:
-        return all(each is not None and all(item.is_known for item in each) for each in self._manifests)
+        return all(each is not None and all(item.was_ever_read for item in each) for each in self._manifests)
 
     def _is_expected(self, mirror: JsonObject) -> bool:
         return any(sandbox.uid == meta.annotations(mirror)[meta.MIRROR] for sandbox in self._found)
 
     def _reporters(self) -> dict[str, MirrorReporter]:
-        found = ((key, worker.reporter) for key, (_, worker) in self._begun.items() if not worker.ended)
+        found = ((key, worker.reporter) for key, (_, worker) in self._begun.items() if not worker.is_removed)
         return {key: reporter for key, reporter in found if isinstance(reporter, MirrorReporter)}
 
 
@@ -166,7 +169,7 @@ def _chosen(manifests: Sequence[Manifest]) -> tuple[dict[str, JsonObject], list[
     origins: dict[str, str] = {}
     complaints: list[str] = []
     for manifest in manifests:
-        complaints += manifest.complaints
+        complaints += manifest.errors
         for pod in manifest.pods:
             marks = f"name {meta.key(pod)}", f"uid {meta.uid(pod)}"
             if taken := next((mark for mark in marks if mark in origins), ""):

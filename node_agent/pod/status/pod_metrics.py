@@ -34,7 +34,7 @@ class PodMetrics:
         self._is_starting = is_new
         """Whether the pod has yet to have all of its containers running."""
 
-    def observe(self, before: JsonObject, after: JsonObject, seen: PodState) -> None:
+    def observe(self, before: JsonObject, after: JsonObject, pod_state: PodState) -> None:
         """Update the metrics, given the pod with its previous status and with its new one."""
         metrics, known = self._context.metrics, {run for run, _ in _ends(before)}
         for run, labels in dict(_ends(after)).items():
@@ -47,9 +47,9 @@ class PodMetrics:
             self._new_since_s = None
         if self._is_starting and all("running" in item["state"] for item in after["status"]["containerStatuses"]):
             self._is_starting = False
-            self._started(after, seen)
+            self._started(after, pod_state)
 
-    def _started(self, pod: JsonObject, seen: PodState) -> None:
+    def _started(self, pod: JsonObject, pod_state: PodState) -> None:
         context, spec, made = self._context, meta.spec(pod), meta.metadata(pod).get("creationTimestamp")
         bound = (conditions.get(pod, "PodScheduled") or {}).get("lastTransitionTime")
         if not made or not bound or parse_rfc3339(bound) - parse_rfc3339(made) > _AT_ONCE_S:
@@ -58,9 +58,11 @@ class PodMetrics:
         context.metrics.pod_start_totals.observe(total_s)
         if all(_STATELESS.issuperset(volume) for volume in spec.get("volumes") or ()):
             inits = {item["name"] for item in spec.get("initContainers") or () if not is_sidecar(item)}
-            runs = [item for item in seen.containers if item.name in inits and item.started_at]
+            runs = [item for item in pod_state.containers if item.name in inits and item.started_at]
             init_s = sum(max(0.0, item.finished_at - item.started_at) for item in runs)
-            context.metrics.pod_start_slis.observe(max(0.0, total_s - init_s - context.images.pull_s(meta.uid(pod))))
+            context.metrics.pod_start_slis.observe(
+                max(0.0, total_s - init_s - context.images.total_pull_time_s(meta.uid(pod)))
+            )
 
 
 def _ends(pod: JsonObject) -> Iterator[tuple[tuple[str, str], tuple[str, str, str]]]:

@@ -10,23 +10,28 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from argosy.node_agent.pod.actions import is_initialized, restart_policy, restarts_after
+from argosy.node_agent.pod.actions import is_initialized, restart_policy, should_restart_on_exit
 from argosy.node_agent.pod.status.status_patch import RESIZE_CONDITIONS
-from argosy.node_agent.pod_spec.containers import all_containers, is_sidecar
-from argosy.node_agent.pod_spec.security import MAX_ID, asks_recursive
-from argosy.node_agent.runtime.interface import RECURSIVE_ANNOTATION, RESTART_COUNT_ANNOTATION, ContainerStatus, State
+from argosy.node_agent.pod_spec.containers import init_and_main_containers, is_sidecar
+from argosy.node_agent.pod_spec.security import MAX_USER_ID, is_recursive_read_only
+from argosy.node_agent.runtime.interface import (
+    RECURSIVE_READ_ONLY_ANNOTATION,
+    RESTART_COUNT_ANNOTATION,
+    ContainerState,
+    ContainerStatus,
+)
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import conditions, meta
 from argosy.objects.pod_qos import qos_class
-from argosy.objects.restarts import RESTART_ALL, rule_action
+from argosy.objects.restarts import RESTART_ALL_ACTION, matching_rule_action
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-READY_TO_START = "PodReadyToStartContainers"
-ALL_RESTARTING = "AllContainersRestarting"
-LOST_REASON = "ContainerStatusUnknown"
-LOST_EXIT_CODE = 137
-LOST_MESSAGE = "The container could not be located when the pod was terminated"
+READY_TO_START_CONDITION = "PodReadyToStartContainers"
+ALL_RESTARTING_CONDITION = "AllContainersRestarting"
+LOST_CONTAINER_REASON = "ContainerStatusUnknown"
+LOST_CONTAINER_EXIT_CODE = 137
+LOST_CONTAINER_MESSAGE = "The container could not be located when the pod was terminated"
 _COMPLETED_UNSEEN = {
     "exitCode": 0,
     "reason": "Completed",
@@ -40,7 +45,7 @@ _REMOVED = {
 
 
 @dataclass(frozen=True)
-class Waiting:
+class WaitingState:
     """Why a container is not running, such as CrashLoopBackOff or ErrImagePull."""
 
     reason: str
@@ -48,48 +53,48 @@ class Waiting:
 
 
 @dataclass(frozen=True)
-class Failure:
+class PodFailure:
     """The reason why the kubelet itself fails a pod."""
 
     reason: str
     message: str
-    disruption: str = ""
+    disruption_message: str = ""
     """The DisruptionTarget condition's message. Empty if the pod itself is at fault, so that Jobs count the failure.
     """
 
 
 @dataclass(frozen=True)
-class Inputs:
+class StatusInputs:
     """Everything besides the pod that its status is computed from."""
 
-    seen: PodState
+    pod_state: PodState
     now: float
     host_ips: Sequence[str]
     runtime_name: str = "containerd"
-    waiting: Mapping[str, Waiting] = field(default_factory=dict)
+    waiting: Mapping[str, WaitingState] = field(default_factory=dict)
     """The waiting reasons by container name."""
     ready: Mapping[str, bool] = field(default_factory=dict)
     """Readiness by container id; absent: not ready."""
     started: Mapping[str, bool] = field(default_factory=dict)
-    messages: Mapping[str, str] = field(default_factory=dict)
+    termination_messages: Mapping[str, str] = field(default_factory=dict)
     """Termination messages by container id."""
-    failure: Failure | None = None
+    failure: PodFailure | None = None
     """If set, the phase is Failed."""
-    blocked: tuple[str, str] | None = None
+    sandbox_error: tuple[str, str] | None = None
     """The (reason, message) if the sandbox cannot be created."""
-    allocated: Mapping[str, JsonObject] = field(default_factory=dict)
+    allocated_resources: Mapping[str, JsonObject] = field(default_factory=dict)
     """Allocated resources by container name. Containers not listed have what they request."""
-    actual: Mapping[str, JsonObject] = field(default_factory=dict)
+    actual_resources: Mapping[str, JsonObject] = field(default_factory=dict)
     """The actual resources of running containers, by ID."""
-    resize: Sequence[JsonObject] = ()
+    resize_conditions: Sequence[JsonObject] = ()
     """The conditions of a pending or in-progress resize. If empty, existing resize conditions are removed."""
-    devices: Mapping[str, list[JsonObject]] = field(default_factory=dict)
+    device_health: Mapping[str, list[JsonObject]] = field(default_factory=dict)
     """The health of the devices allocated by device plugins, by container name."""
     terminal: bool = False
     """Whether the pod has terminated permanently, so that its phase is Succeeded or Failed."""
     restarting: bool = False
     """Whether its containers are being stopped for RestartAllContainers."""
-    removed: Mapping[str, JsonObject] = field(default_factory=dict)
+    removed_containers: Mapping[str, JsonObject] = field(default_factory=dict)
     """The terminated states of the containers removed for RestartAllContainers, by name."""
 
 
@@ -98,7 +103,7 @@ def restart_count(container: ContainerStatus) -> int:
     return int(text) if text.isdigit() else container.attempt
 
 
-def container_statuses(pod: JsonObject, inputs: Inputs, field_name: str) -> list[JsonObject]:
+def container_statuses(pod: JsonObject, inputs: StatusInputs, field_name: str) -> list[JsonObject]:
     """Return the statuses of the containers in `field_name`: initContainers, containers or ephemeralContainers."""
     spec = meta.spec(pod)
     init = field_name == "initContainers"
@@ -107,19 +112,23 @@ def container_statuses(pod: JsonObject, inputs: Inputs, field_name: str) -> list
     default = "PodInitializing" if init or spec.get("initContainers") else "ContainerCreating"
     containers = spec.get(field_name) or []
     statuses = [_container(item, inputs, old.get(item["name"]), default, field_name) for item in containers]
-    if init and is_initialized(pod, inputs.seen):
+    if init and is_initialized(pod, inputs.pod_state):
         for container, status in zip(containers, statuses, strict=True):
             ended = status["state"].get("terminated") or {}
-            if not is_sidecar(container) and not inputs.seen.latest(status["name"]) and ended.get("exitCode") != 0:
+            if (
+                not is_sidecar(container)
+                and not inputs.pod_state.latest_container(status["name"])
+                and ended.get("exitCode") != 0
+            ):
                 status["state"], status["ready"] = {"terminated": dict(_COMPLETED_UNSEEN)}, True
     return statuses
 
 
 def _container(
-    container: JsonObject, inputs: Inputs, old: JsonObject | None, default: str, field_name: str
+    container: JsonObject, inputs: StatusInputs, old: JsonObject | None, default: str, field_name: str
 ) -> JsonObject:
     name, init = container["name"], field_name == "initContainers"
-    history = inputs.seen.history(name)
+    history = inputs.pod_state.container_history(name)
     result: JsonObject = {
         "name": name,
         "state": {},
@@ -137,11 +146,11 @@ def _container(
         _from_history(result, container, history, inputs, old, default)
         if field_name != "ephemeralContainers":
             _resources(result, container, history[0], inputs)
-    elif old is not None and old.get("containerID") and name not in inputs.removed:
+    elif old is not None and old.get("containerID") and name not in inputs.removed_containers:
         _from_memory(result, old, inputs)
     else:
         result["state"] = {"waiting": {"reason": default}}
-        if name in inputs.removed and old is not None:
+        if name in inputs.removed_containers and old is not None:
             result["containerID"] = old["containerID"]
             result["state"] = {"waiting": dict(_REMOVED)}
     if waiting is not None and "running" not in result["state"]:
@@ -159,7 +168,11 @@ def _mount(entry: JsonObject, history: Sequence[ContainerStatus]) -> JsonObject:
     """Return a mount's status, which shows whether `recursiveReadOnly: IfPossible` took effect."""
     result: JsonObject = {"name": entry["name"], "mountPath": entry["mountPath"]}
     if entry.get("readOnly"):
-        is_so = asks_recursive(entry) and bool(history) and RECURSIVE_ANNOTATION in history[0].annotations
+        is_so = (
+            is_recursive_read_only(entry)
+            and bool(history)
+            and RECURSIVE_READ_ONLY_ANNOTATION in history[0].annotations
+        )
         result |= {"readOnly": True, "recursiveReadOnly": "Enabled" if is_so else "Disabled"}
     return result
 
@@ -168,7 +181,7 @@ def _from_history(
     result: JsonObject,
     container: JsonObject,
     history: Sequence[ContainerStatus],
-    inputs: Inputs,
+    inputs: StatusInputs,
     old: JsonObject | None,
     default: str,
 ) -> None:
@@ -177,39 +190,43 @@ def _from_history(
     result["image"] = latest.image or container.get("image", "")
     result["imageID"] = latest.image_ref
     result["restartCount"] = restart_count(latest)
-    if latest.user is not None and max(*latest.user[:2], *latest.user[2]) <= MAX_ID:  # The API rejects larger IDs.
+    if (
+        latest.user is not None and max(*latest.user[:2], *latest.user[2]) <= MAX_USER_ID
+    ):  # The API rejects larger IDs.
         uid, gid, groups = latest.user
         result["user"] = {
             "linux": {"uid": uid, "gid": gid, **({"supplementalGroups": list(groups)} if groups else {})}
         }
-    if latest.state is State.RUNNING:
+    if latest.state is ContainerState.RUNNING:
         result["state"] = {"running": {"startedAt": rfc3339(latest.started_at)}}
         result["started"] = inputs.started.get(latest.id, False)
         result["ready"] = result["started"] and inputs.ready.get(latest.id, False)
-    elif latest.state is State.CREATED:
+    elif latest.state is ContainerState.CREATED:
         result["state"] = {"waiting": {"reason": default}}
     else:
-        result["state"] = {"terminated": exit_state(latest, inputs)}
-    ended = next((item for item in history[1:] if item.state is State.EXITED), None)
+        result["state"] = {"terminated": terminated_state(latest, inputs)}
+    ended = next((item for item in history[1:] if item.state is ContainerState.EXITED), None)
     if ended is not None:
-        result["lastState"] = {"terminated": exit_state(ended, inputs)}
-    elif inputs.removed.get(latest.name):
-        result["lastState"] = {"terminated": {**inputs.removed[latest.name], **_REMOVED, "exitCode": LOST_EXIT_CODE}}
+        result["lastState"] = {"terminated": terminated_state(ended, inputs)}
+    elif inputs.removed_containers.get(latest.name):
+        result["lastState"] = {
+            "terminated": {**inputs.removed_containers[latest.name], **_REMOVED, "exitCode": LOST_CONTAINER_EXIT_CODE}
+        }
     elif old is not None and old.get("lastState"):
         result["lastState"] = old["lastState"]
 
 
-def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatus, inputs: Inputs) -> None:
+def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatus, inputs: StatusInputs) -> None:
     """Add the allocated and actual resources to `result` (upstream `convertContainerStatusResources`)."""
-    allocated = inputs.allocated.get(latest.name, container.get("resources") or {})
+    allocated = inputs.allocated_resources.get(latest.name, container.get("resources") or {})
     if allocated.get("requests"):
         result["allocatedResources"] = allocated["requests"]
-    result["resources"] = inputs.actual.get(latest.id, allocated)
-    if latest.name in inputs.devices:
-        result["allocatedResourcesStatus"] = inputs.devices[latest.name]
+    result["resources"] = inputs.actual_resources.get(latest.id, allocated)
+    if latest.name in inputs.device_health:
+        result["allocatedResourcesStatus"] = inputs.device_health[latest.name]
 
 
-def _from_memory(result: JsonObject, old: JsonObject, inputs: Inputs) -> None:
+def _from_memory(result: JsonObject, old: JsonObject, inputs: StatusInputs) -> None:
     """Fill in a container that the runtime no longer knows from its last status. A running one becomes lost."""
     result["containerID"] = old["containerID"]
     result["image"], result["imageID"] = old.get("image", ""), old.get("imageID", "")
@@ -218,9 +235,9 @@ def _from_memory(result: JsonObject, old: JsonObject, inputs: Inputs) -> None:
     if "running" in state:
         result["state"] = {
             "terminated": {
-                "exitCode": LOST_EXIT_CODE,
-                "reason": LOST_REASON,
-                "message": LOST_MESSAGE,
+                "exitCode": LOST_CONTAINER_EXIT_CODE,
+                "reason": LOST_CONTAINER_REASON,
+                "message": LOST_CONTAINER_MESSAGE,
                 "finishedAt": rfc3339(inputs.now),
                 "containerID": old["containerID"],
                 **state["running"],
@@ -230,7 +247,7 @@ def _from_memory(result: JsonObject, old: JsonObject, inputs: Inputs) -> None:
         result["state"] = state or {"waiting": {"reason": "ContainerCreating"}}
 
 
-def ready_as_told(pod: JsonObject) -> dict[str, bool]:
+def reported_readiness(pod: JsonObject) -> dict[str, bool]:
     """Return the readiness, by ID, of the containers that the pod's status shows as running."""
     status = meta.status(pod)
     return {
@@ -241,7 +258,7 @@ def ready_as_told(pod: JsonObject) -> dict[str, bool]:
     }
 
 
-def ends_as_told(pod: JsonObject) -> dict[str, JsonObject]:
+def reported_terminations(pod: JsonObject) -> dict[str, JsonObject]:
     """Return the terminated states in the pod's status, by container name."""
     status = meta.status(pod)
     return {
@@ -252,17 +269,21 @@ def ends_as_told(pod: JsonObject) -> dict[str, JsonObject]:
     }
 
 
-def exit_state(container: ContainerStatus, inputs: Inputs) -> JsonObject:
+def terminated_state(container: ContainerStatus, inputs: StatusInputs) -> JsonObject:
     identity = {"containerID": f"{inputs.runtime_name}://{container.id}"}
     times = {
         field: rfc3339(at)
         for field, at in (("startedAt", container.started_at), ("finishedAt", container.finished_at))
         if at
     }
-    if container.state is not State.EXITED:
-        lost = {"exitCode": LOST_EXIT_CODE, "reason": LOST_REASON, "message": LOST_MESSAGE}
+    if container.state is not ContainerState.EXITED:
+        lost = {
+            "exitCode": LOST_CONTAINER_EXIT_CODE,
+            "reason": LOST_CONTAINER_REASON,
+            "message": LOST_CONTAINER_MESSAGE,
+        }
         return {**lost, **times, **identity}
-    message = inputs.messages.get(container.id) or container.message
+    message = inputs.termination_messages.get(container.id) or container.message
     result: JsonObject = {
         "exitCode": container.exit_code,
         "reason": container.reason or ("Completed" if container.exit_code == 0 else "Error"),
@@ -276,10 +297,10 @@ def exit_state(container: ContainerStatus, inputs: Inputs) -> JsonObject:
 
 def _starts_again(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[JsonObject]) -> bool:
     """Return whether any container will restart in a pod whose containers have all stopped."""
-    containers = {container["name"]: container for container in all_containers(pod)}
+    containers = {container["name"]: container for container in init_and_main_containers(pod)}
     for status in inits:
         ended = status["state"].get("terminated") or {"exitCode": 0}
-        if rule_action(containers[status["name"]], ended["exitCode"]) == RESTART_ALL:
+        if matching_rule_action(containers[status["name"]], ended["exitCode"]) == RESTART_ALL_ACTION:
             return True
     for status in mains:
         container, ended = containers[status["name"]], status["state"].get("terminated")
@@ -287,7 +308,7 @@ def _starts_again(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[
             ended = status["lastState"].get("terminated") or {}
             if restart_policy(pod, container) != "Never":
                 return True
-        if restarts_after(pod, container, int(ended.get("exitCode", 0))):
+        if should_restart_on_exit(pod, container, int(ended.get("exitCode", 0))):
             return True
     return False
 
@@ -303,7 +324,11 @@ def _give_up(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[JsonO
         lost += mains
     for status in lost:
         if "terminated" not in status["state"]:
-            gone = {"exitCode": LOST_EXIT_CODE, "reason": LOST_REASON, "message": LOST_MESSAGE}
+            gone = {
+                "exitCode": LOST_CONTAINER_EXIT_CODE,
+                "reason": LOST_CONTAINER_REASON,
+                "message": LOST_CONTAINER_MESSAGE,
+            }
             status["state"], status["ready"], status["started"] = {"terminated": gone}, False, False
 
 
@@ -320,7 +345,7 @@ def _has_started(pod: JsonObject, status: JsonObject) -> bool:
     return any(item.get("exitCode") == 0 for item in ended)
 
 
-def phase(
+def compute_phase(
     pod: JsonObject,
     inits: Sequence[JsonObject],
     mains: Sequence[JsonObject],
@@ -344,7 +369,7 @@ def phase(
                 waiting += 1
         elif ended is None:
             pending_init += 1
-        elif ended["exitCode"] != 0 and not restarts_after(pod, container, ended["exitCode"]):
+        elif ended["exitCode"] != 0 and not should_restart_on_exit(pod, container, ended["exitCode"]):
             failed_init += 1
     for status in mains:
         state = status["state"]
@@ -433,7 +458,7 @@ def _ready(pod: JsonObject, containers: JsonObject) -> JsonObject:
     return {"status": "True"}
 
 
-def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
+def build_pod_status(pod: JsonObject, inputs: StatusInputs) -> JsonObject:
     """Return the pod's complete status.
     `pod` carries the previous status, which supplies transition times and the fields that other clients wrote.
     """
@@ -442,7 +467,7 @@ def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
     mains = container_statuses(pod, inputs, "containers")
     if inputs.terminal:
         _give_up(pod, inits, mains)
-    phase_ = phase(pod, inits, mains, inputs.terminal, is_initialized(pod, inputs.seen))
+    phase_ = compute_phase(pod, inits, mains, inputs.terminal, is_initialized(pod, inputs.pod_state))
     if inputs.failure is not None:
         phase_ = "Failed"
     if old.get("phase") in ("Succeeded", "Failed"):
@@ -452,7 +477,7 @@ def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
     if inputs.host_ips:
         result["hostIP"] = inputs.host_ips[0]
         result["hostIPs"] = [{"ip": ip} for ip in inputs.host_ips]
-    ips = inputs.host_ips if meta.spec(pod).get("hostNetwork") else inputs.seen.ips
+    ips = inputs.host_ips if meta.spec(pod).get("hostNetwork") else inputs.pod_state.ips
     ips = ips or [item["ip"] for item in old.get("podIPs") or []]
     if ips:
         result["podIP"] = ips[0]
@@ -475,38 +500,38 @@ def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
 
 
 def _conditions(
-    pod: JsonObject, inputs: Inputs, inits: Sequence[JsonObject], mains: Sequence[JsonObject], phase_: str
+    pod: JsonObject, inputs: StatusInputs, inits: Sequence[JsonObject], mains: Sequence[JsonObject], phase_: str
 ) -> list[JsonObject]:
     containers = _containers_ready(pod, inits, mains, phase_)
-    sandbox = inputs.seen.ready_sandbox
+    sandbox = inputs.pod_state.ready_sandbox
     has_network = sandbox is not None and (sandbox.host_network or bool(sandbox.ips))
     to_start: JsonObject = {"status": "True" if has_network else "False"}
-    if inputs.blocked is not None and not has_network:
-        to_start["reason"], to_start["message"] = inputs.blocked
+    if inputs.sandbox_error is not None and not has_network:
+        to_start["reason"], to_start["message"] = inputs.sandbox_error
     wanted: dict[str, JsonObject] = {
-        READY_TO_START: to_start,
+        READY_TO_START_CONDITION: to_start,
         "Initialized": _initialized_condition(pod, inits, mains, phase_),
         "Ready": _ready(pod, containers),
         "ContainersReady": containers,
         "PodScheduled": {"status": "True"},
     }
     if inputs.restarting:
-        wanted[ALL_RESTARTING] = {
+        wanted[ALL_RESTARTING_CONDITION] = {
             "status": "True",
             "reason": "RestartAllContainersStarted",
             "message": "container exited with restart policy rule",
         }
-    elif conditions.get(pod, ALL_RESTARTING):
-        wanted[ALL_RESTARTING] = {"status": "False"}
-    if inputs.failure is not None and inputs.failure.disruption:
+    elif conditions.get(pod, ALL_RESTARTING_CONDITION):
+        wanted[ALL_RESTARTING_CONDITION] = {"status": "False"}
+    if inputs.failure is not None and inputs.failure.disruption_message:
         wanted["DisruptionTarget"] = {
-            "status": "True", "reason": "TerminationByKubelet", "message": inputs.failure.disruption,
+            "status": "True", "reason": "TerminationByKubelet", "message": inputs.failure.disruption_message,
         }  # fmt: skip
     result: list[JsonObject] = [
         item for item in meta.status(pod).get("conditions") or [] if item.get("type") not in RESIZE_CONDITIONS
     ]
     generation = meta.generation(pod)
-    for item in inputs.resize:
+    for item in inputs.resize_conditions:
         before = conditions.get(pod, item["type"])
         result.append(conditions.with_condition([before] if before else [], item)[-1])
     for type_, content in wanted.items():

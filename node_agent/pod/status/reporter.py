@@ -11,7 +11,7 @@ import asyncio
 from argosy import logs
 from argosy.client import PatchType, Resource
 from argosy.host import Host
-from argosy.node_agent.pod.status.status_patch import status_patch, with_status
+from argosy.node_agent.pod.status.status_patch import apply_status, status_patch
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -20,9 +20,9 @@ log = logs.get("node_agent.pod.status.reporter")
 
 RETRY_MIN_S = 0.2
 RETRY_MAX_S = 10.0
-REPEAT_S = 30.0
+MIN_REWRITE_INTERVAL_S = 30.0
 """The minimum interval before rewriting the same status, in case the server stores it in a different form."""
-GIVE_WAY_S = 3.0
+MAX_PENDING_STATUS_DELAY_S = 3.0
 
 
 def is_newer(new: JsonObject, old: JsonObject) -> bool:
@@ -31,17 +31,17 @@ def is_newer(new: JsonObject, old: JsonObject) -> bool:
     return left.isdigit() and right.isdigit() and int(left) > int(right)
 
 
-class Reporter:
+class PodStatusReporter:
     def __init__(self, pods: Resource, host: Host, pod: JsonObject) -> None:
         self._pods = pods
         self._host = host
         self.pod = pod
         """The newest object known."""
-        self.gone = False
+        self.is_gone = False
         """Whether the object was deleted or replaced by another of the same name."""
         self._wanted: JsonObject | None = None
         self._local: tuple[JsonObject, JsonObject] | None = None
-        """The cached value of `local`, which is read often, with the `pod` that it was built from."""
+        """The cached value of `pod_with_status`, which is read often, with the `pod` that it was built from."""
         self._written: JsonObject | None = None
         self._written_at = 0.0
         self._dirty = asyncio.Event()
@@ -50,7 +50,7 @@ class Reporter:
         self._clean = asyncio.Event()
         self._clean.set()
 
-    def observed(self, pod: JsonObject) -> None:
+    def observe(self, pod: JsonObject) -> None:
         """Accept a pod from a watch event, unless it is older than the one that a write returned."""
         if pod is not self.pod and not is_newer(self.pod, pod):
             self.pod = pod
@@ -58,12 +58,12 @@ class Reporter:
                 self._mark()
 
     @property
-    def local(self) -> JsonObject:
+    def pod_with_status(self) -> JsonObject:
         """The pod with the status that is being written."""
         if self._wanted is None:
             return self.pod
         if self._local is None or self._local[0] is not self.pod:
-            self._local = (self.pod, with_status(self.pod, self._wanted))
+            self._local = (self.pod, apply_status(self.pod, self._wanted))
         return self._local[1]
 
     def report(self, status: JsonObject) -> None:
@@ -72,15 +72,15 @@ class Reporter:
 
     def stop_reporting(self) -> None:
         """Stop writing, because the object is gone or no longer ours."""
-        self.gone = True
+        self.is_gone = True
         self._clean.set()
 
-    async def written(self) -> None:
+    async def wait_written(self) -> None:
         """Wait until the latest status has been written or the object is gone."""
         await self._clean.wait()
 
     def _mark(self) -> None:
-        if self.gone:
+        if self.is_gone:
             return
         if self._dirty.is_set() or self._change() is not None:
             self._clean.clear()
@@ -94,7 +94,7 @@ class Reporter:
     def _change(self) -> JsonObject | None:
         if self._wanted is None:
             return None
-        if self._wanted == self._written and self._host.clock.monotonic() - self._written_at < REPEAT_S:
+        if self._wanted == self._written and self._host.clock.monotonic() - self._written_at < MIN_REWRITE_INTERVAL_S:
             return None
         return status_patch(self.pod, self._wanted)
 
@@ -103,7 +103,7 @@ class Reporter:
         while True:
             await self._dirty.wait()
             if self._can_wait():
-                await self._pods.client.traffic.give_way(GIVE_WAY_S, self._go)
+                await self._pods.client.traffic.wait_for_burst_end(MAX_PENDING_STATUS_DELAY_S, self._go)
             self._dirty.clear()
             await self._write()
             if not self._dirty.is_set():
@@ -111,13 +111,13 @@ class Reporter:
 
     async def _write(self) -> None:
         pause_s = RETRY_MIN_S
-        while not self.gone:
+        while not self.is_gone:
             change = self._change()
             wanted = self._wanted
             if change is None:
                 return
             try:
-                answer = await self._pods.patch(
+                response = await self._pods.patch(
                     meta.name(self.pod),
                     change,
                     namespace=meta.namespace(self.pod),
@@ -133,8 +133,8 @@ class Reporter:
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
                 continue
             self._written, self._written_at = wanted, self._host.clock.monotonic()
-            if is_newer(answer, self.pod):
-                self.pod = answer
+            if is_newer(response, self.pod):
+                self.pod = response
             return
 
     async def _replaced(self) -> bool:
@@ -149,10 +149,10 @@ class Reporter:
             return False
         return all(meta.uid(pod) != meta.uid(self.pod) for pod in found.items)
 
-    async def delete(self) -> None:
+    async def delete_pod(self) -> None:
         """Delete the object with no grace period, retrying until the server accepts or the object is gone."""
         pause_s = RETRY_MIN_S
-        while not self.gone:
+        while not self.is_gone:
             try:
                 await self._pods.delete(
                     meta.name(self.pod),

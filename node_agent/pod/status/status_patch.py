@@ -11,12 +11,12 @@ from argosy.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_PENDING
 
 _MERGED_LISTS = ("podIPs", "hostIPs")
 """Lists that must be replaced explicitly, because a strategic merge would only add to them."""
-AGENT_FIELDS = (
+KUBELET_OWNED_FIELDS = (
     "phase", "qosClass", "startTime", "hostIP", "hostIPs", "podIP", "podIPs", "reason", "message",
     "initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses", "observedGeneration",
 )  # fmt: skip
-EVERY_PODS_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
-AGENT_CONDITIONS = (*EVERY_PODS_CONDITIONS, "DisruptionTarget", "AllContainersRestarting")
+STANDARD_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+KUBELET_OWNED_CONDITIONS = (*STANDARD_CONDITIONS, "DisruptionTarget", "AllContainersRestarting")
 
 RESIZE_CONDITIONS = (RESIZE_PENDING, RESIZE_IN_PROGRESS)
 """Conditions that the kubelet also owns, and removes when the resize is over."""
@@ -26,7 +26,7 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
     """Return the patch from `pod.status` to `new` for the kubelet's fields, or None if they are equal."""
     old = meta.status(pod)
     change: JsonObject = {}
-    for field in AGENT_FIELDS:
+    for field in KUBELET_OWNED_FIELDS:
         if field not in new:
             if field in old:
                 change[field] = None
@@ -34,7 +34,7 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
             value = new[field]
             change[field] = [{"$patch": "replace"}, *value] if field in _MERGED_LISTS else value
     before = {item.get("type"): item for item in old.get("conditions") or []}
-    ours = (*AGENT_CONDITIONS, *RESIZE_CONDITIONS)
+    ours = (*KUBELET_OWNED_CONDITIONS, *RESIZE_CONDITIONS)
     changed: list[JsonObject] = []
     for condition in new.get("conditions") or []:
         if condition["type"] in ours and before.get(condition["type"]) != condition:
@@ -51,26 +51,26 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
     return {"metadata": {"uid": meta.uid(pod)}, "status": change}
 
 
-def with_status(pod: JsonObject, new: JsonObject) -> JsonObject:
+def apply_status(pod: JsonObject, new: JsonObject) -> JsonObject:
     """Return `pod` as it will be after the patch. Conditions owned by others are kept."""
     merged: JsonObject = {**meta.status(pod), **new}
-    for field in AGENT_FIELDS:
+    for field in KUBELET_OWNED_FIELDS:
         if field not in new:
             merged.pop(field, None)
-    own_types = (*AGENT_CONDITIONS, *RESIZE_CONDITIONS)
+    own_types = (*KUBELET_OWNED_CONDITIONS, *RESIZE_CONDITIONS)
     theirs = [item for item in meta.status(pod).get("conditions") or [] if item.get("type") not in own_types]
     ours = [item for item in new.get("conditions") or [] if item["type"] in own_types]
     types = {item["type"] for item in ours}
     kept = [
         item
         for item in meta.status(pod).get("conditions") or []
-        if item.get("type") in AGENT_CONDITIONS and item["type"] not in types
+        if item.get("type") in KUBELET_OWNED_CONDITIONS and item["type"] not in types
     ]
     merged["conditions"] = [*theirs, *kept, *ours]
     return {**pod, "status": merged}
 
 
-def is_echo(old: JsonObject, new: JsonObject) -> bool:
+def is_own_status_update(old: JsonObject, new: JsonObject) -> bool:
     """Return whether two versions of a pod differ only in the status that the kubelet writes for every pod."""
     return _foreign(old) == _foreign(new)
 
@@ -80,6 +80,10 @@ def _foreign(pod: JsonObject) -> tuple[object, ...]:
     return (
         meta.spec(pod),
         {**meta.metadata(pod), "resourceVersion": "", "managedFields": None},
-        {field: value for field, value in status.items() if field not in AGENT_FIELDS and field != "conditions"},
-        [item for item in status.get("conditions") or () if item.get("type") not in EVERY_PODS_CONDITIONS],
+        {
+            field: value
+            for field, value in status.items()
+            if field not in KUBELET_OWNED_FIELDS and field != "conditions"
+        },
+        [item for item in status.get("conditions") or () if item.get("type") not in STANDARD_CONDITIONS],
     )

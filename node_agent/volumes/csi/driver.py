@@ -7,18 +7,24 @@ from typing import Final, TypeVar
 from google.protobuf.message import DecodeError, Message
 
 from argosy.host import Clock
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.pb import csi_pb2 as pb
 from argosy.wire.rpc import Code, Network, RpcError
 
 M = TypeVar("M", bound=Message)
 
-SERVICE: Final = "/csi.v1.Node/"
-CALL_S: Final = 120.0
-UNCERTAIN: Final = (Code.CANCELLED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.ABORTED)
+NODE_SERVICE_PATH: Final = "/csi.v1.Node/"
+CALL_TIMEOUT_S: Final = 120.0
+NON_FINAL_CODES: Final = (
+    Code.CANCELLED,
+    Code.DEADLINE_EXCEEDED,
+    Code.UNAVAILABLE,
+    Code.RESOURCE_EXHAUSTED,
+    Code.ABORTED,
+)
 """After these codes, the operation may have succeeded or still be running (upstream `isFinalError`)."""
 
-Can = pb.NodeServiceCapability.RPC
+NodeCapability = pb.NodeServiceCapability.RPC
 
 
 class CsiError(Exception):
@@ -31,39 +37,43 @@ class CsiError(Exception):
     @property
     def is_final(self) -> bool:
         """Whether the driver's response guarantees that the operation did not happen."""
-        return self.code is not None and self.code not in UNCERTAIN
+        return self.code is not None and self.code not in NON_FINAL_CODES
 
 
-class Driver:
-    def __init__(self, name: str, endpoint: str, network: Network, clock: Clock, metrics: AgentMetrics) -> None:
+class CsiNodeClient:
+    def __init__(self, name: str, endpoint: str, network: Network, clock: Clock, metrics: KubeletMetrics) -> None:
         self.name = name
         self.endpoint = endpoint
         self._network = network
         self._clock = clock
         self._metrics = metrics
 
-    async def abilities(self) -> frozenset[int]:
-        """Return the `Can` capabilities, uncached because the driver may be replaced. Raises CsiError on failure."""
+    async def get_capabilities(self) -> frozenset[int]:
+        """Return the `NodeCapability` capabilities, uncached because the driver may be replaced. Raises CsiError on
+        failure.
+        """
         answer = await self.call(pb.NodeGetCapabilitiesRequest(), pb.NodeGetCapabilitiesResponse)
         return frozenset(item.rpc.type for item in answer.capabilities)
 
-    async def undo(self, request: Message, answer: type[Message]) -> None:
+    async def call_ignoring_not_found(self, request: Message, response_type: type[Message]) -> None:
         """Make an unpublish or unstage call, treating NotFound as success where upstream would retry forever.
 
         The caller checks whether anything is still mounted. Raises CsiError on other failures.
         """
         try:
-            await self.call(request, answer)
+            await self.call(request, response_type)
         except CsiError as error:
             if error.code is not Code.NOT_FOUND:
                 raise
 
-    async def call(self, request: Message, answer: type[M]) -> M:
+    async def call(self, request: Message, response_type: type[M]) -> M:
         """Call the method that `request` is named after, on a new connection. Raises CsiError on failure."""
-        method = SERVICE + type(request).__name__.removesuffix("Request")
+        method = NODE_SERVICE_PATH + type(request).__name__.removesuffix("Request")
         channel, begun_s, code = self._network.dial(f"unix:{self.endpoint}"), self._clock.monotonic(), Code.CANCELLED
         try:
-            result = answer.FromString(await channel.unary(method, request.SerializeToString(), timeout_s=CALL_S))
+            result = response_type.FromString(
+                await channel.unary(method, request.SerializeToString(), timeout_s=CALL_TIMEOUT_S)
+            )
             code = Code.OK
             return result
         except RpcError as error:

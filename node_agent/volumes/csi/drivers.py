@@ -10,11 +10,11 @@ from typing import Final
 
 from argosy import logs
 from argosy.informer import Informer
-from argosy.node_agent.machine.machine import NodeLinks
-from argosy.node_agent.plugins.plugin import Plugin, PluginError
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
-from argosy.node_agent.volumes.csi.driver import CsiError, Driver
-from argosy.node_agent.volumes.csi.node_info import NodeInfo
+from argosy.node_agent.machine.machine import NodeContext
+from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
+from argosy.node_agent.volumes.csi.driver import CsiError, CsiNodeClient
+from argosy.node_agent.volumes.csi.node_info import NodeInfoPublisher
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.pb import csi_pb2 as pb
@@ -22,40 +22,42 @@ from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.volumes.csi.drivers")
 
-RETRY_S: Final = 10.0
+RETRY_DELAY_S: Final = 10.0
 _VERSION: Final = re.compile(r"\s*v?(1(?:\.\d{1,9})+)")
 
 
-class Drivers:
+class CsiDriverRegistry:
     def __init__(
-        self, links: NodeLinks, network: Network, metrics: AgentMetrics, changed: Callable[[str], None]
+        self, links: NodeContext, network: Network, metrics: KubeletMetrics, on_change: Callable[[str], None]
     ) -> None:
-        """Create the handler. `changed` is called with a driver's name when it registers or its CSIDriver changes."""
+        """Create the handler. `on_change` is called with a driver's name when it registers or its CSIDriver
+        changes.
+        """
         self._links = links
         self._network = network
         self._metrics = metrics
-        self._changed = changed
-        self._info = NodeInfo(links.client, links.node_name)
+        self._changed = on_change
+        self._info = NodeInfoPublisher(links.client, links.node_name)
         self._objects = Informer(links.client.csidrivers, links.host)
-        self._registered: dict[str, tuple[Plugin, Driver]] = {}
-        self._told: dict[str, tuple[str, float]] = {}
+        self._registered: dict[str, tuple[PluginInfo, CsiNodeClient]] = {}
+        self._published: dict[str, tuple[str, float]] = {}
         """For each driver, the UID of the Node that its info was last published for, and when."""
-        self._untold: dict[str, float] = {}
+        self._publish_failed_at: dict[str, float] = {}
         """When publishing each driver's info last failed."""
-        self._look = asyncio.Event()
+        self._sync_needed = asyncio.Event()
 
-    def get(self, name: str) -> Driver:
+    def get(self, name: str) -> CsiNodeClient:
         """Return the named driver. Raises CsiError if it is not registered."""
         if name not in self._registered:
             raise CsiError(f"driver name {name} not found in the list of registered CSI drivers")
         return self._registered[name][1]
 
-    async def described(self, name: str) -> JsonObject | None:
+    async def get_csi_driver_object(self, name: str) -> JsonObject | None:
         """Return the driver's CSIDriver object, or None if it has none."""
         await self._objects.wait_synced()
         return self._objects.get(name)
 
-    def validate(self, plugin: Plugin) -> None:
+    def validate(self, plugin: PluginInfo) -> None:
         about = f"validation failed for CSI Driver {plugin.name} at endpoint {plugin.endpoint}: "
         version = _highest(plugin)
         if not version:
@@ -64,93 +66,95 @@ class Drivers:
             shown = ".".join(map(str, other))
             raise PluginError(f"{about}another driver with the same name is already registered, of version {shown}")
 
-    async def register(self, plugin: Plugin) -> None:
-        driver = Driver(plugin.name, plugin.endpoint, self._network, self._links.host.clock, self._metrics)
+    async def register(self, plugin: PluginInfo) -> None:
+        driver = CsiNodeClient(plugin.name, plugin.endpoint, self._network, self._links.host.clock, self._metrics)
         # Register it first, because the scheduler sends pods as soon as the node has the driver's labels.
         self._registered[plugin.name] = plugin, driver
         try:
-            await self.tell_of(driver)
+            await self.publish_node_info(driver)
         except CsiError as error:
             await self.deregister(plugin)
             raise PluginError(str(error)) from None
-        self._look.set()
+        self._sync_needed.set()
         self._changed(plugin.name)
 
-    async def deregister(self, plugin: Plugin) -> None:
+    async def deregister(self, plugin: PluginInfo) -> None:
         if plugin.name in self._registered and self._registered[plugin.name][0] is plugin:
             del self._registered[plugin.name]
             await self._withdraw(plugin.name)
 
-    async def tell_of(self, driver: Driver) -> None:
+    async def publish_node_info(self, driver: CsiNodeClient) -> None:
         """Call NodeGetInfo and publish the result in the Node and CSINode. Raises CsiError on failure."""
         uid = self._node_uid()
         info = await driver.call(pb.NodeGetInfoRequest(), pb.NodeGetInfoResponse)
-        await self._info.put(driver.name, info)
-        self._told[driver.name] = uid, self._links.host.clock.monotonic()
-        self._untold.pop(driver.name, None)
+        await self._info.publish(driver.name, info)
+        self._published[driver.name] = uid, self._links.host.clock.monotonic()
+        self._publish_failed_at.pop(driver.name, None)
 
     async def _withdraw(self, name: str) -> None:
-        self._told.pop(name, None)
+        self._published.pop(name, None)
         try:
-            await self._info.put(name, None)
-            self._untold.pop(name, None)
+            await self._info.publish(name, None)
+            self._publish_failed_at.pop(name, None)
         except CsiError as error:
             log.warning("cannot remove a CSI driver from the Node and CSINode", driver=name, error=error)
-            self._untold[name] = self._links.host.clock.monotonic()
-            self._look.set()
+            self._publish_failed_at[name] = self._links.host.clock.monotonic()
+            self._sync_needed.set()
 
     async def run(self) -> None:
         """Watch CSIDrivers and keep the published driver info current, until cancelled."""
 
         def described(obj: JsonObject) -> None:
-            self._look.set()
+            self._sync_needed.set()
             self._changed(meta.name(obj))
 
         self._objects.add_handler(added=described, updated=lambda _old, new: described(new), deleted=described)
-        self._links.node.add_handler(added=lambda _node: self._look.set(), updated=lambda *_: self._look.set())
+        self._links.node_informer.add_handler(
+            added=lambda _node: self._sync_needed.set(), updated=lambda *_: self._sync_needed.set()
+        )
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._objects.run(), name="CSIDrivers")
             while True:
-                self._look.clear()
-                due = {name: self._due_in_s(name) for name in (*self._registered, *self._untold)}
+                self._sync_needed.clear()
+                due = {name: self._due_in_s(name) for name in (*self._registered, *self._publish_failed_at)}
                 waits = {name: wait_s for name, wait_s in due.items() if wait_s is not None}
                 for name in [name for name, wait_s in waits.items() if wait_s <= 0]:
-                    await self._tell_again(name)
+                    await self._republish(name)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(min(waits.values(), default=None)):
-                        await self._look.wait()
+                        await self._sync_needed.wait()
 
     def _due_in_s(self, name: str) -> float | None:
         """Return the seconds until a driver's info is republished: after a failure, for a new Node, or to renew its
         limit.
         """
         now_s = self._links.host.clock.monotonic()
-        if name in self._untold:
-            return self._untold[name] + RETRY_S - now_s
-        if name not in self._told:
+        if name in self._publish_failed_at:
+            return self._publish_failed_at[name] + RETRY_DELAY_S - now_s
+        if name not in self._published:
             return None
-        uid, told_s = self._told[name]
+        uid, told_s = self._published[name]
         if self._node_uid() not in ("", uid):
             return 0.0
         period_s = meta.spec(self._objects.get(name) or {}).get("nodeAllocatableUpdatePeriodSeconds")
         return told_s + float(period_s) - now_s if period_s else None
 
-    async def _tell_again(self, name: str) -> None:
+    async def _republish(self, name: str) -> None:
         try:
             if name in self._registered:
-                await self.tell_of(self.get(name))
+                await self.publish_node_info(self.get(name))
         except CsiError as error:
             log.warning("cannot update a CSI driver's node info", driver=name, error=error)
-            self._untold[name] = self._links.host.clock.monotonic()
+            self._publish_failed_at[name] = self._links.host.clock.monotonic()
         if name not in self._registered:
             await self._withdraw(name)
 
     def _node_uid(self) -> str:
-        node = self._links.node.get(self._links.node_name)
+        node = self._links.node_informer.get(self._links.node_name)
         return meta.uid(node) if node is not None else ""
 
 
-def _highest(plugin: Plugin) -> tuple[int, ...]:
+def _highest(plugin: PluginInfo) -> tuple[int, ...]:
     """Return the plugin's highest CSI 1.x version, or an empty tuple if it has none."""
     found = [match[1] for text in plugin.versions if (match := _VERSION.match(text))]
     return max((tuple(map(int, text.split("."))) for text in found), default=())

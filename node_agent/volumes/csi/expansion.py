@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.node_agent.machine.machine import NodeLinks
-from argosy.node_agent.volumes.csi import claim_growth
-from argosy.node_agent.volumes.csi.claim_growth import IN_PROGRESS, OUR_TURN
-from argosy.node_agent.volumes.csi.driver import Can, CsiError, Driver
-from argosy.node_agent.volumes.csi.layout import Place
-from argosy.node_agent.volumes.csi.use import Use
+from argosy.node_agent.machine.machine import NodeContext
+from argosy.node_agent.volumes.csi import pvc_resize
+from argosy.node_agent.volumes.csi.driver import CsiError, CsiNodeClient, NodeCapability
+from argosy.node_agent.volumes.csi.layout import VolumePaths
+from argosy.node_agent.volumes.csi.mount_spec import MountSpec
+from argosy.node_agent.volumes.csi.pvc_resize import NODE_RESIZE_IN_PROGRESS, NODE_RESIZE_STATES
 from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
@@ -21,15 +21,15 @@ from argosy.objects.types import JsonObject
 from argosy.pb import csi_pb2 as pb
 from argosy.wire.rpc import Code
 
-NOT_REQUIRED: Final = "volume.kubernetes.io/node-expansion-not-required"
-INFEASIBLE: Final = (Code.INVALID_ARGUMENT, Code.OUT_OF_RANGE, Code.NOT_FOUND)
-FAILED: Final = "Expander.NodeExpand failed to expand the volume : "
+EXPANSION_NOT_REQUIRED_ANNOTATION: Final = "volume.kubernetes.io/node-expansion-not-required"
+INFEASIBLE_CODES: Final = (Code.INVALID_ARGUMENT, Code.OUT_OF_RANGE, Code.NOT_FOUND)
+EXPAND_ERROR_PREFIX: Final = "Expander.NodeExpand failed to expand the volume : "
 
 
-class Expansion:
+class NodeExpander:
     """The expansion state of one volume while it is on the node."""
 
-    def __init__(self, links: NodeLinks) -> None:
+    def __init__(self, links: NodeContext) -> None:
         self._links = links
         self._size_bytes: int | None = None
         """The filesystem's size on this node. A shared PVC's status reflects only the first node that expanded it."""
@@ -37,87 +37,96 @@ class Expansion:
         self._is_offline_only = False
         """Whether the driver refuses to expand the volume while it is in use."""
 
-    def is_due(self, use: Use) -> bool:
-        if use.claim is None or use.volume is None:
+    def needs_expansion(self, spec: MountSpec) -> bool:
+        if spec.claim is None or spec.volume is None:
             return False
         if self._size_bytes is None:
-            self._size_bytes = _has_bytes(use.claim)
+            self._size_bytes = _has_bytes(spec.claim)
         if self._is_offline_only:
             return False
-        state = storage.growth_state(use.claim)
-        return state in OUR_TURN or (not state and storage.volume_bytes(use.volume) > self._size_bytes)
+        state = storage.resize_status(spec.claim)
+        return state in NODE_RESIZE_STATES or (
+            not state and storage.pv_capacity_bytes(spec.volume) > self._size_bytes
+        )
 
-    async def grow(self, use: Use, place: Place, staging: str, driver: Driver) -> None:
+    async def expand(self, spec: MountSpec, paths: VolumePaths, staging: str, driver: CsiNodeClient) -> None:
         """Expand the volume if it is the node's turn. Raises CsiError on failure."""
-        claims, known = self._links.client.persistentvolumeclaims, use.claim or {}
+        claims, known = self._links.client.persistentvolumeclaims, spec.claim or {}
         try:
             claim = await claims.get(meta.name(known), namespace=meta.namespace(known))
-            await self._grow(use, claim, place, staging, driver)
+            await self._expand(spec, claim, paths, staging, driver)
         except ApiError as error:
             raise CsiError(f"the status of PVC {meta.key(known)} was not updated: {error.message}") from None
 
-    async def _grow(self, use: Use, claim: JsonObject, place: Place, staging: str, driver: Driver) -> None:
-        state, allocated = storage.growth_state(claim), storage.allocated_size(claim)
-        size = str(allocated or meta.spec(use.volume or {})["capacity"]["storage"])
-        is_told = not state and _has_bytes(claim) >= quantity.value(size)
-        is_shared = "ReadWriteMany" in use.modes and NOT_REQUIRED not in meta.annotations(claim)
-        if is_told and not is_shared:
+    async def _expand(
+        self, spec: MountSpec, claim: JsonObject, paths: VolumePaths, staging: str, driver: CsiNodeClient
+    ) -> None:
+        state, allocated = storage.resize_status(claim), storage.allocated_size(claim)
+        size = str(allocated or meta.spec(spec.volume or {})["capacity"]["storage"])
+        is_reported = not state and _has_bytes(claim) >= quantity.parse_value(size)
+        is_shared = (
+            "ReadWriteMany" in spec.access_modes and EXPANSION_NOT_REQUIRED_ANNOTATION not in meta.annotations(claim)
+        )
+        if is_reported and not is_shared:
             self._size_bytes = _has_bytes(claim)
             return
-        if not is_told and state not in OUR_TURN and (state or allocated):
+        if not is_reported and state not in NODE_RESIZE_STATES and (state or allocated):
             return
-        if use.read_only:
-            words = f'failed for volume "{place.name}" requested read-only file system'
-            claim_growth.tell(self._links, use.setting.pod, claim, words, failed=True)
+        if spec.read_only:
+            words = f'failed for volume "{paths.name}" requested read-only file system'
+            pvc_resize.record_resize_event(self._links, spec.context.pod, claim, words, failed=True)
             return
-        abilities = await driver.abilities()
-        if Can.EXPAND_VOLUME not in abilities and not state:
-            self._size_bytes = storage.volume_bytes(use.volume or {})
+        abilities = await driver.get_capabilities()
+        if NodeCapability.EXPAND_VOLUME not in abilities and not state:
+            self._size_bytes = storage.pv_capacity_bytes(spec.volume or {})
             return
         if state:
-            claim = await claim_growth.write(
-                self._links, claim, {"allocatedResourceStatuses": {"storage": IN_PROGRESS}}
+            claim = await pvc_resize.patch_pvc_status(
+                self._links, claim, {"allocatedResourceStatuses": {"storage": NODE_RESIZE_IN_PROGRESS}}
             )
         request = pb.NodeExpandVolumeRequest(
-            volume_id=place.handle,
-            volume_path=place.target,
+            volume_id=paths.volume_handle,
+            volume_path=paths.target_path,
             staging_target_path=staging,
-            capacity_range=pb.CapacityRange(required_bytes=quantity.value(size)),
-            volume_capability=use.capability(abilities),
-            secrets=await use.secrets("nodeExpandSecretRef"),
+            capacity_range=pb.CapacityRange(required_bytes=quantity.parse_value(size)),
+            volume_capability=spec.volume_capability(abilities),
+            secrets=await spec.read_secret("nodeExpandSecretRef"),
         )
         try:
-            if Can.EXPAND_VOLUME not in abilities:
+            if NodeCapability.EXPAND_VOLUME not in abilities:
                 raise CsiError(f"NodeExpand is not supported by the CSI driver {driver.name}", Code.UNIMPLEMENTED)
             await driver.call(request, pb.NodeExpandVolumeResponse)
         except CsiError as error:
             await self._failed(claim, size, error)
             return
-        words = f'succeeded for volume "{place.name}" {self._links.node_name}'
-        claim_growth.tell(self._links, use.setting.pod, claim, words)
-        if not is_told:
-            await claim_growth.write(self._links, claim, claim_growth.finished(claim, size))
-        self._size_bytes, self._has_failed = max(quantity.value(size), storage.volume_bytes(use.volume or {})), False
+        words = f'succeeded for volume "{paths.name}" {self._links.node_name}'
+        pvc_resize.record_resize_event(self._links, spec.context.pod, claim, words)
+        if not is_reported:
+            await pvc_resize.patch_pvc_status(self._links, claim, pvc_resize.resize_finished_patch(claim, size))
+        self._size_bytes, self._has_failed = (
+            max(quantity.parse_value(size), storage.pv_capacity_bytes(spec.volume or {})),
+            False,
+        )
 
     async def _failed(self, claim: JsonObject, size: str, error: CsiError) -> None:
         """Record a failed expansion. Raises CsiError unless the driver only requires the volume to be offline."""
-        if error.is_final and storage.growth_state(claim):
+        if error.is_final and storage.resize_status(claim):
             now = rfc3339(self._links.host.clock.now())
-            found = conditions.make(
-                "NodeResizeError", True, now, message=f"failed to expand pvc with {FAILED}{error}"
+            found = conditions.new_condition(
+                "NodeResizeError", True, now, message=f"failed to expand pvc with {EXPAND_ERROR_PREFIX}{error}"
             )
             listed = conditions.with_condition(meta.status(claim).get("conditions") or (), found)
             change: JsonObject = {"conditions": listed}
             # The user has requested another size, which the resizer handles only once this one is marked infeasible.
-            is_given_up = self._has_failed and storage.claim_bytes(claim) != quantity.value(size)
-            if error.code in INFEASIBLE or is_given_up:
+            is_given_up = self._has_failed and storage.pvc_requested_bytes(claim) != quantity.parse_value(size)
+            if error.code in INFEASIBLE_CODES or is_given_up:
                 change["allocatedResourceStatuses"] = {"storage": "NodeResizeInfeasible"}
             self._has_failed = True
-            await claim_growth.write(self._links, claim, change)
+            await pvc_resize.patch_pvc_status(self._links, claim, change)
         if error.code is not Code.FAILED_PRECONDITION:
-            raise CsiError(f"{FAILED}{error}")
+            raise CsiError(f"{EXPAND_ERROR_PREFIX}{error}")
         self._is_offline_only = True
 
 
 def _has_bytes(claim: JsonObject) -> int:
-    return quantity.value((meta.status(claim).get("capacity") or {}).get("storage") or "0")
+    return quantity.parse_value((meta.status(claim).get("capacity") or {}).get("storage") or "0")

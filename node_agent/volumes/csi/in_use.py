@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from argosy import logs
-from argosy.node_agent.machine.machine import NodeLinks
+from argosy.node_agent.machine.machine import NodeContext
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -22,41 +22,43 @@ RETRY_MIN_S: Final = 0.1
 RETRY_MAX_S: Final = 7.0
 
 
-class VolumesInUse:
+class VolumesInUseReporter:
     def __init__(
-        self, links: NodeLinks, volumes: Callable[[], Mapping[str, bool]], usable: Callable[[str], None]
+        self, links: NodeContext, volumes: Callable[[], Mapping[str, bool]], on_attached: Callable[[str], None]
     ) -> None:
         """Create the writer. `volumes` maps each volume's unique name to whether it is known to need attachment.
 
-        `usable` is called with a volume's name when `is_attached` becomes true for it.
+        `on_attached` is called with a volume's name when `is_attached` becomes true for it.
         """
         self._links = links
         self._volumes = volumes
-        self._usable = usable
-        self._answered: JsonObject = {}
+        self._usable = on_attached
+        self._last_write_result: JsonObject = {}
         """The Node after the last write."""
         self._attached: frozenset[str] = frozenset()
-        self._look = asyncio.Event()
+        self._sync_needed = asyncio.Event()
         self._written = asyncio.Event()
 
     def is_attached(self, name: str) -> bool:
         """Return whether the volume is attached and listed as in use, so that it will not be detached."""
         return name in self._attached
 
-    def changed(self) -> None:
+    def request_sync(self) -> None:
         self._written.clear()
-        self._look.set()
+        self._sync_needed.set()
 
-    async def written(self) -> None:
+    async def wait_written(self) -> None:
         await self._written.wait()
 
     async def run(self) -> None:
         """Keep `volumesInUse` up to date until cancelled."""
         links, pause_s = self._links, RETRY_MIN_S
-        links.node.add_handler(added=lambda _node: self._look.set(), updated=lambda *_: self._look.set())
-        await links.node.wait_synced()
+        links.node_informer.add_handler(
+            added=lambda _node: self._sync_needed.set(), updated=lambda *_: self._sync_needed.set()
+        )
+        await links.node_informer.wait_synced()
         while True:
-            self._look.clear()
+            self._sync_needed.clear()
             try:
                 await self._write(anyway=pause_s > RETRY_MIN_S)
             except ApiError as error:
@@ -65,9 +67,9 @@ class VolumesInUse:
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
                 continue
             pause_s = RETRY_MIN_S
-            if not self._look.is_set():
+            if not self._sync_needed.is_set():
                 self._written.set()
-            await self._look.wait()
+            await self._sync_needed.wait()
 
     async def _write(self, *, anyway: bool) -> None:
         """Write the list if it changed, or `anyway`, since a failed write may have been applied.
@@ -81,7 +83,7 @@ class VolumesInUse:
         self._attached &= frozenset(wanted)
         if anyway or wanted != sorted(listed):
             patch = {"status": {"volumesInUse": wanted or None}}
-            self._answered = await links.client.nodes.patch(links.node_name, patch, subresource="status")
+            self._last_write_result = await links.client.nodes.patch(links.node_name, patch, subresource="status")
         status, before = self._status(), self._attached
         attached = frozenset(item["name"] for item in status.get("volumesAttached") or ())
         self._attached = attached.intersection(wanted, status.get("volumesInUse") or ())
@@ -90,5 +92,5 @@ class VolumesInUse:
 
     def _status(self) -> JsonObject:
         """Return the newest known Node status, since the informer may predate our last write."""
-        nodes = (self._answered, self._links.node.get(self._links.node_name) or {})
+        nodes = (self._last_write_result, self._links.node_informer.get(self._links.node_name) or {})
         return meta.status(max(nodes, key=lambda node: int(meta.resource_version(node) or 0)))

@@ -26,21 +26,21 @@ from typing import Final
 
 from argosy import logs
 from argosy.files import atomic_file
-from argosy.node_agent.volumes.csi.source import DEVICES, OWN_FOLDER, VOLUMES
+from argosy.node_agent.volumes.csi.source import CSI_PLUGIN_DIR, POD_DEVICES_DIR, POD_VOLUMES_DIR
 from argosy.objects import storage
 
 log = logs.get("node_agent.volumes.csi.layout")
 
-NOTE: Final = "vol_data.json"
+CHECKPOINT_FILE_NAME: Final = "vol_data.json"
 
 
 @dataclass(frozen=True)
-class Place:
+class VolumePaths:
     """The paths of one volume on the node and in one pod."""
 
     root: str
     driver: str
-    handle: str
+    volume_handle: str
     name: str
     pod_uid: str = ""
     """Empty for a volume recovered from its staging checkpoint."""
@@ -49,55 +49,62 @@ class Place:
 
     @property
     def unique_name(self) -> str:
-        return storage.unique_volume_name(self.driver, self.handle)
+        return storage.unique_volume_name(self.driver, self.volume_handle)
 
     @property
-    def target(self) -> str:
+    def target_path(self) -> str:
         if self.is_block:
             return self._of_devices("publish", self.name, self.pod_uid)
         return os.path.join(self._in_pod, "mount")
 
     @property
-    def staging(self) -> str:
+    def staging_path(self) -> str:
         if self.is_block:
             return self._of_devices("staging", self.name)
-        digest = hashlib.sha256(self.handle.encode()).hexdigest()
-        return os.path.join(self.root, OWN_FOLDER, self.driver, digest, "globalmount")
+        digest = hashlib.sha256(self.volume_handle.encode()).hexdigest()
+        return os.path.join(self.root, CSI_PLUGIN_DIR, self.driver, digest, "globalmount")
 
     @property
     def _in_pod(self) -> str:
-        return os.path.join(self.root, "pods", self.pod_uid, DEVICES if self.is_block else VOLUMES, self.name)
+        return os.path.join(
+            self.root, "pods", self.pod_uid, POD_DEVICES_DIR if self.is_block else POD_VOLUMES_DIR, self.name
+        )
 
     @property
-    def _own_note(self) -> str:
-        folder = self._of_devices(self.name, "data") if self.is_block else os.path.dirname(self.staging)
-        return os.path.join(folder, NOTE)
+    def _staging_checkpoint(self) -> str:
+        directory = self._of_devices(self.name, "data") if self.is_block else os.path.dirname(self.staging_path)
+        return os.path.join(directory, CHECKPOINT_FILE_NAME)
 
     def _of_devices(self, *parts: str) -> str:
-        return os.path.join(self.root, OWN_FOLDER, "volumeDevices", *parts)
+        return os.path.join(self.root, CSI_PLUGIN_DIR, "volumeDevices", *parts)
 
     # All of these raise OSError on failure.
 
-    def before_staging(self, node: str) -> None:
-        self._write(self._own_note, node)
-        os.makedirs(self.staging, mode=0o750, exist_ok=True)
+    def prepare_staging(self, node: str) -> None:
+        self._write(self._staging_checkpoint, node)
+        os.makedirs(self.staging_path, mode=0o750, exist_ok=True)
 
-    def before_publishing(self, node: str) -> None:
-        self._write(self._own_note if self.is_block else os.path.join(self._in_pod, NOTE), node)
+    def prepare_publishing(self, node: str) -> None:
+        self._write(
+            self._staging_checkpoint if self.is_block else os.path.join(self._in_pod, CHECKPOINT_FILE_NAME), node
+        )
         if self.is_block:
-            for path in (self.target, self._in_pod):
+            for path in (self.target_path, self._in_pod):
                 os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
             with contextlib.suppress(FileExistsError):
-                os.symlink(self.target, self._in_pod)
+                os.symlink(self.target_path, self._in_pod)
 
-    def after_unpublishing(self) -> None:
-        note = () if self.is_block else (os.path.join(self._in_pod, NOTE),)
-        _remove(self.target, *note, self._in_pod)
+    def remove_target(self) -> None:
+        checkpoint = () if self.is_block else (os.path.join(self._in_pod, CHECKPOINT_FILE_NAME),)
+        _remove(self.target_path, *checkpoint, self._in_pod)
 
-    def after_unstaging(self) -> None:
-        folder = os.path.dirname(self._own_note)
-        _remove(self.staging, self._own_note, folder)
-        for parent in (os.path.dirname(folder), *([self._of_devices("publish", self.name)] if self.is_block else [])):
+    def remove_staging(self) -> None:
+        directory = os.path.dirname(self._staging_checkpoint)
+        _remove(self.staging_path, self._staging_checkpoint, directory)
+        for parent in (
+            os.path.dirname(directory),
+            *([self._of_devices("publish", self.name)] if self.is_block else []),
+        ):
             with contextlib.suppress(OSError):  # Other volumes may still be in it.
                 os.rmdir(parent)
 
@@ -105,10 +112,10 @@ class Place:
         text = json.dumps(
             {
                 "specVolID": self.name,
-                "volumeHandle": self.handle,
+                "volumeHandle": self.volume_handle,
                 "driverName": self.driver,
                 "nodeName": node,
-                "attachmentID": storage.attachment_name(self.driver, self.handle, node),
+                "attachmentID": storage.attachment_name(self.driver, self.volume_handle, node),
                 "volumeLifecycleMode": "Ephemeral" if self.is_inline else "Persistent",
             }
         )
@@ -126,29 +133,33 @@ def _remove(*paths: str) -> None:
                 os.rmdir(path)
 
 
-def published(root: str) -> Iterator[Place]:
+def find_published_volumes(root: str) -> Iterator[VolumePaths]:
     """Yield the volumes that previous kubelets may have published."""
-    for path in _matches(root, "pods", "*", VOLUMES, "*"):
+    for path in _matches(root, "pods", "*", POD_VOLUMES_DIR, "*"):
         uid = path.split(os.sep)[-4]
-        if place := _read(root, os.path.join(path, NOTE), uid):
+        if place := _read(root, os.path.join(path, CHECKPOINT_FILE_NAME), uid):
             yield place
         else:
             # The node went down before the checkpoint was complete, so the driver was never called.
             with contextlib.suppress(OSError):
-                _remove(os.path.join(path, "mount"), os.path.join(path, NOTE), path)
-    for path in _matches(root, "pods", "*", DEVICES, "*"):
-        note = os.path.join(root, OWN_FOLDER, "volumeDevices", os.path.basename(path), "data", NOTE)
-        if place := _read(root, note, path.split(os.sep)[-4], is_block=True):
+                _remove(os.path.join(path, "mount"), os.path.join(path, CHECKPOINT_FILE_NAME), path)
+    for path in _matches(root, "pods", "*", POD_DEVICES_DIR, "*"):
+        checkpoint = os.path.join(
+            root, CSI_PLUGIN_DIR, "volumeDevices", os.path.basename(path), "data", CHECKPOINT_FILE_NAME
+        )
+        if place := _read(root, checkpoint, path.split(os.sep)[-4], is_block=True):
             yield place
         else:
             with contextlib.suppress(OSError):
                 _remove(path)
 
 
-def staged(root: str) -> Iterator[Place]:
+def find_staged_volumes(root: str) -> Iterator[VolumePaths]:
     """Yield the volumes that previous kubelets may have staged, whether or not a pod uses them."""
-    notes = [(path, False) for path in _matches(root, OWN_FOLDER, "*", "*", NOTE)]
-    notes += [(path, True) for path in _matches(root, OWN_FOLDER, "volumeDevices", "*", "data", NOTE)]
+    notes = [(path, False) for path in _matches(root, CSI_PLUGIN_DIR, "*", "*", CHECKPOINT_FILE_NAME)]
+    notes += [
+        (path, True) for path in _matches(root, CSI_PLUGIN_DIR, "volumeDevices", "*", "data", CHECKPOINT_FILE_NAME)
+    ]
     for path, is_block in notes:
         if place := _read(root, path, "", is_block=is_block):
             yield place
@@ -158,13 +169,13 @@ def _matches(root: str, *parts: str) -> list[str]:
     return sorted(glob.glob(os.path.join(glob.escape(root), *parts)))
 
 
-def _read(root: str, path: str, pod_uid: str, *, is_block: bool = False) -> Place | None:
+def _read(root: str, path: str, pod_uid: str, *, is_block: bool = False) -> VolumePaths | None:
     try:
         with open(path, "rb") as file:
-            note = json.load(file)
-        words = [str(note[key]) for key in ("driverName", "volumeHandle", "specVolID")]
-        is_inline = note.get("volumeLifecycleMode") == "Ephemeral"
+            checkpoint = json.load(file)
+        words = [str(checkpoint[key]) for key in ("driverName", "volumeHandle", "specVolID")]
+        is_inline = checkpoint.get("volumeLifecycleMode") == "Ephemeral"
     except (OSError, ValueError, KeyError, TypeError) as error:
         log.warning("cannot read CSI volume checkpoint", path=path, error=error)
         return None
-    return Place(root, words[0], words[1], words[2], pod_uid, is_block, is_inline)
+    return VolumePaths(root, words[0], words[1], words[2], pod_uid, is_block, is_inline)

@@ -1,4 +1,4 @@
-"""Manages the CSI volumes of a node's pods with one `Keeper` each, like upstream's volume manager.
+"""Manages the CSI volumes of a node's pods with one `VolumeReconciler` each, like upstream's volume manager.
 
 It starts from previous kubelets' checkpoints and treats them all as uncertain. Such a volume is staged and published
 again when its pod needs it, and unpublished when its pod has ended or is gone.
@@ -13,20 +13,20 @@ from collections.abc import Coroutine
 from typing import Any, Final
 
 from argosy import logs
-from argosy.node_agent.machine.machine import NodeLinks
-from argosy.node_agent.pod.machine_interfaces import VolumePlace, Warn
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.machine.machine import NodeContext
+from argosy.node_agent.pod.machine_interfaces import VolumeLocation, WarningRecorder
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.volumes import mounts
 from argosy.node_agent.volumes.csi import layout
 from argosy.node_agent.volumes.csi.driver import CsiError
-from argosy.node_agent.volumes.csi.drivers import Drivers
-from argosy.node_agent.volumes.csi.in_use import VolumesInUse
-from argosy.node_agent.volumes.csi.keeper import Keeper, Shared
+from argosy.node_agent.volumes.csi.drivers import CsiDriverRegistry
+from argosy.node_agent.volumes.csi.in_use import VolumesInUseReporter
+from argosy.node_agent.volumes.csi.mount_spec import MountSpec
 from argosy.node_agent.volumes.csi.publication import Publication
-from argosy.node_agent.volumes.csi.source import OWN_FOLDER
-from argosy.node_agent.volumes.csi.usage import space_of
-from argosy.node_agent.volumes.csi.use import Use
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.csi.reconciler import ReconcilerDependencies, VolumeReconciler
+from argosy.node_agent.volumes.csi.source import CSI_PLUGIN_DIR
+from argosy.node_agent.volumes.csi.usage import get_volume_stats
+from argosy.node_agent.volumes.source import VolumeContext
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.tasks import background
@@ -34,39 +34,43 @@ from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.volumes.csi.manager")
 
-UNSTAGE_S: Final = 2.0
+UNSTAGE_WAIT_S: Final = 2.0
 """How long a pod's termination waits for its volumes to be unstaged. Unstaging continues regardless."""
-MEASURED_S: Final = 60.0
-MEASURE_S: Final = 2.0
+USAGE_CACHE_TTL_S: Final = 60.0
+USAGE_WAIT_S: Final = 2.0
 """How long a stats request waits for drivers. Later results are kept for the next request."""
 
 
 class CsiManager:
-    def __init__(self, root_dir: str, links: NodeLinks, network: Network, metrics: AgentMetrics) -> None:
+    def __init__(self, root_dir: str, links: NodeContext, network: Network, metrics: KubeletMetrics) -> None:
         """Recover the volumes from their checkpoints. Raises OSError if the CSI directory cannot be created."""
         self._root = root_dir
         self._clock = links.host.clock
-        self.drivers = Drivers(links, network, metrics, self._driver_changed)
-        self._in_use = VolumesInUse(links, self._attaching, self._attached)
-        self._shared = Shared(links, self.drivers, self._in_use, metrics)
-        self._keepers: dict[str, Keeper] = {}
+        self.drivers = CsiDriverRegistry(links, network, metrics, self._driver_changed)
+        self._in_use = VolumesInUseReporter(links, self._attaching, self._attached)
+        self._shared = ReconcilerDependencies(links, self.drivers, self._in_use, metrics)
+        self._reconcilers: dict[str, VolumeReconciler] = {}
         """The volume reconcilers by unique volume name."""
-        self._keeping: dict[str, asyncio.Task[None]] = {}
+        self._reconciler_tasks: dict[str, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._named: dict[tuple[str, str], Publication] = {}
         """The publications by pod UID and the volume's name in the pod."""
-        os.makedirs(os.path.join(root_dir, OWN_FOLDER), mode=0o750, exist_ok=True)
-        for place in layout.staged(root_dir):
-            self._keepers.setdefault(place.unique_name, Keeper(self._shared, place)).staged = place
-        for place in layout.published(root_dir):
-            keeper = self._keepers.setdefault(place.unique_name, Keeper(self._shared, place))
-            keeper.publications[place.target] = Publication(place, self._clock.monotonic(), is_touched=True)
+        os.makedirs(os.path.join(root_dir, CSI_PLUGIN_DIR), mode=0o750, exist_ok=True)
+        for place in layout.find_staged_volumes(root_dir):
+            self._reconcilers.setdefault(
+                place.unique_name, VolumeReconciler(self._shared, place)
+            ).staged_paths = place
+        for place in layout.find_published_volumes(root_dir):
+            reconciler = self._reconcilers.setdefault(place.unique_name, VolumeReconciler(self._shared, place))
+            reconciler.publications[place.target_path] = Publication(
+                place, self._clock.monotonic(), may_be_published=True
+            )
 
     async def run(self) -> None:
         """Run until cancelled. Nothing is unpublished on exit, because containers keep running."""
         try:
-            for name in self._keepers:
-                self._keep(name)
+            for name in self._reconcilers:
+                self._start_reconciler(name)
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self.drivers.run(), name="CSI drivers")
                 tasks.create_task(self._in_use.run(), name="volumes in use")
@@ -75,97 +79,101 @@ class CsiManager:
                 task.cancel()
             await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
+    async def set_up(self, context: VolumeContext, claim: JsonObject | None, volume: JsonObject | None) -> str:
         """Publish a volume and return its path. A live one is refreshed in the background. May raise VolumeError."""
-        key = (meta.uid(setting.pod), setting.name)
-        use = Use(setting, claim, volume)
-        place = use.place(self._root)
-        keeper = self._keepers.setdefault(place.unique_name, Keeper(self._shared, place))
-        publication = keeper.publications.setdefault(place.target, Publication(place, self._clock.monotonic()))
-        is_first = publication.use is None or not publication.is_wanted
+        key = (meta.uid(context.pod), context.name)
+        use = MountSpec(context, claim, volume)
+        place = use.volume_paths(self._root)
+        reconciler = self._reconcilers.setdefault(place.unique_name, VolumeReconciler(self._shared, place))
+        publication = reconciler.publications.setdefault(
+            place.target_path, Publication(place, self._clock.monotonic())
+        )
+        is_first = publication.spec is None or not publication.is_desired
         if is_first:
             # After a reboot the bare directory still exists, and must not be mistaken for the volume.
-            was_given = publication.is_wanted and publication.is_touched and not setting.is_new
-            publication.is_live, publication.error = was_given and mounts.is_mounted(place.target), None
+            was_given = publication.is_desired and publication.may_be_published and not context.is_new
+            publication.is_mountable, publication.error = was_given and mounts.is_mounted(place.target_path), None
         self._named[key] = publication
-        publication.use, publication.is_wanted, publication.is_due = use, True, True
-        keeper.ask(urgently=is_first)
-        self._keep(place.unique_name)
-        while not publication.is_live:
+        publication.spec, publication.is_desired, publication.has_pending_request = use, True, True
+        reconciler.request_sync(skip_backoff=is_first)
+        self._start_reconciler(place.unique_name)
+        while not publication.is_mountable:
             if publication.error is not None:
                 raise publication.error.with_traceback(None)
-            publication.news.clear()
-            await publication.news.wait()
-        return place.target
+            publication.state_changed.clear()
+            await publication.state_changed.wait()
+        return place.target_path
 
-    def place(self, pod_uid: str, name: str) -> VolumePlace | None:
+    def location(self, pod_uid: str, name: str) -> VolumeLocation | None:
         """Return the location and usage of a pod's volume, or None if it is not a CSI volume."""
         publication = self._named.get((pod_uid, name))
         if publication is None:
             return None
-        plugin, path = f"{storage.CSI_PLUGIN}:{publication.place.driver}", publication.place.target
-        return VolumePlace(name, plugin, path if publication.is_live else "", True, publication.space)
+        plugin, path = f"{storage.CSI_PLUGIN}:{publication.paths.driver}", publication.paths.target_path
+        return VolumeLocation(name, plugin, path if publication.is_mountable else "", True, publication.usage)
 
-    async def measure(self) -> None:
+    async def refresh_usage(self) -> None:
         """Refresh the usage that `place` reports."""
         now_s, measuring = self._clock.monotonic(), []
         for item in self._named.values():
-            if item.is_live and (item.measured_at_s is None or now_s - item.measured_at_s >= MEASURED_S):
+            if item.is_mountable and (item.measured_at_s is None or now_s - item.measured_at_s >= USAGE_CACHE_TTL_S):
                 item.measured_at_s = now_s
                 measuring.append(self._start(self._measure(item), "measure a volume"))
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(MEASURE_S):
+            async with asyncio.timeout(USAGE_WAIT_S):
                 await asyncio.shield(asyncio.gather(*measuring, return_exceptions=True))
 
     async def _measure(self, publication: Publication) -> None:
-        place = publication.place
+        place = publication.paths
         try:
-            publication.space = await space_of(self.drivers.get(place.driver), place)
+            publication.usage = await get_volume_stats(self.drivers.get(place.driver), place)
         except CsiError as error:
-            publication.space = None
+            publication.usage = None
             log.info("a volume was not measured", volume=place.name, error=error)
 
-    def let_go(self, pod_uid: str) -> list[Publication]:
+    def start_unpublishing(self, pod_uid: str) -> list[Publication]:
         """Start unpublishing a pod's volumes, and return the publications that remain."""
         for key in [key for key in self._named if key[0] == pod_uid]:
             del self._named[key]
         found = []
-        for keeper in self._keepers.values():
-            for publication in keeper.publications.values():
-                if publication.place.pod_uid == pod_uid:
+        for reconciler in self._reconcilers.values():
+            for publication in reconciler.publications.values():
+                if publication.paths.pod_uid == pod_uid:
                     found.append(publication)
-                    if publication.is_wanted:
-                        publication.is_wanted, publication.is_live, publication.error = False, False, None
-                        keeper.ask(urgently=True)
+                    if publication.is_desired:
+                        publication.is_desired, publication.is_mountable, publication.error = False, False, None
+                        reconciler.request_sync(skip_backoff=True)
         return found
 
-    async def release(self, pod_uid: str, warn: Warn) -> None:
+    async def release(self, pod_uid: str, warn: WarningRecorder) -> None:
         """Unpublish a pod's volumes and wait for that, however long their drivers take."""
-        publications = self.let_go(pod_uid)
-        names = [publication.place.unique_name for publication in publications]
+        publications = self.start_unpublishing(pod_uid)
+        names = [publication.paths.unique_name for publication in publications]
         for publication in publications:
-            while not publication.is_gone:
-                publication.news.clear()
-                await publication.news.wait()
+            while not publication.is_unpublished:
+                publication.state_changed.clear()
+                await publication.state_changed.wait()
                 if publication.error is not None:
-                    warn(publication.error.reason, publication.error.told())
+                    warn(publication.error.reason, publication.error.event_message())
         ending = [
-            self._keeping[name] for name in names if name in self._keeping and not self._keepers[name].publications
+            self._reconciler_tasks[name]
+            for name in names
+            if name in self._reconciler_tasks and not self._reconcilers[name].publications
         ]
         if names:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(UNSTAGE_S):
+                async with asyncio.timeout(UNSTAGE_WAIT_S):
                     await asyncio.shield(asyncio.gather(*ending, return_exceptions=True))
-                    await self._in_use.written()
+                    await self._in_use.wait_written()
 
-    def _keep(self, name: str) -> None:
-        if name not in self._keeping:
-            self._keeping[name] = self._start(self._run_keeper(name), f"volume {name}")
+    def _start_reconciler(self, name: str) -> None:
+        if name not in self._reconciler_tasks:
+            self._reconciler_tasks[name] = self._start(self._run_reconciler(name), f"volume {name}")
 
-    async def _run_keeper(self, name: str) -> None:
-        await background.restarting(self._keepers[name].run, f"volume {name}")
-        del self._keepers[name], self._keeping[name]
-        self._in_use.changed()
+    async def _run_reconciler(self, name: str) -> None:
+        await background.run_with_restarts(self._reconcilers[name].run, f"volume {name}")
+        del self._reconcilers[name], self._reconciler_tasks[name]
+        self._in_use.request_sync()
 
     def _start(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         task = background.spawn(work, name)
@@ -174,13 +182,13 @@ class CsiManager:
         return task
 
     def _attaching(self) -> dict[str, bool]:
-        return {name: keeper.attaches for name, keeper in self._keepers.items()}
+        return {name: reconciler.needs_attachment for name, reconciler in self._reconcilers.items()}
 
     def _attached(self, name: str) -> None:
-        if name in self._keepers:
-            self._keepers[name].ask(urgently=True)
+        if name in self._reconcilers:
+            self._reconcilers[name].request_sync(skip_backoff=True)
 
     def _driver_changed(self, driver: str) -> None:
-        for keeper in self._keepers.values():
-            if keeper.driver == driver:
-                keeper.ask(urgently=True)
+        for reconciler in self._reconcilers.values():
+            if reconciler.driver == driver:
+                reconciler.request_sync(skip_backoff=True)

@@ -18,26 +18,26 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.pb import csi_pb2 as pb
 
-NODE_IDS: Final = "csi.volume.kubernetes.io/nodeid"
-TRIES: Final = 5
-MAX_COUNT: Final = 2**31 - 1
+NODE_ID_ANNOTATION: Final = "csi.volume.kubernetes.io/nodeid"
+MAX_WRITE_ATTEMPTS: Final = 5
+MAX_VOLUME_COUNT: Final = 2**31 - 1
 
 
-class NodeInfo:
+class NodeInfoPublisher:
     def __init__(self, client: Client, node_name: str) -> None:
         self._client = client
         self._name = node_name
         self._lock = asyncio.Lock()
 
-    async def put(self, driver: str, info: pb.NodeGetInfoResponse | None) -> None:
+    async def publish(self, driver: str, info: pb.NodeGetInfoResponse | None) -> None:
         """Publish a driver's node ID and topology in the Node and CSINode. Raises CsiError on failure.
         If `info` is None, remove the driver but keep its topology labels, which volumes may use.
         """
         if info is not None and not info.node_id:
             raise CsiError("error adding CSI driver node info: driverNodeID must not be empty")
         async with self._lock:
-            node = await _persistently("Node", lambda: self._put_in_node(driver, info))
-            await _persistently("CSINode", lambda: self._put_in_csi_node(node, driver, info))
+            node = await _write_with_retries("Node", lambda: self._put_in_node(driver, info))
+            await _write_with_retries("CSINode", lambda: self._put_in_csi_node(node, driver, info))
 
     async def _put_in_node(self, driver: str, info: pb.NodeGetInfoResponse | None) -> JsonObject:
         node = await self._client.nodes.get(self._name)
@@ -56,7 +56,7 @@ class NodeInfo:
             return node
         text = json.dumps(wanted, sort_keys=True, separators=(",", ":")) if wanted else None
         return await self._client.nodes.patch(
-            self._name, {"metadata": {"labels": topology, "annotations": {NODE_IDS: text}}}
+            self._name, {"metadata": {"labels": topology, "annotations": {NODE_ID_ANNOTATION: text}}}
         )
 
     async def _put_in_csi_node(
@@ -94,9 +94,9 @@ class NodeInfo:
         )
 
 
-async def _persistently(kind: str, write: Callable[[], Awaitable[JsonObject]]) -> JsonObject:
+async def _write_with_retries(kind: str, write: Callable[[], Awaitable[JsonObject]]) -> JsonObject:
     """Retry a write, because a transient error would fail the registration and make the driver's registrar exit."""
-    for attempt in range(TRIES - 1):
+    for attempt in range(MAX_WRITE_ATTEMPTS - 1):
         with contextlib.suppress(ApiError):
             return await write()
         await asyncio.sleep(0.01 * 5**attempt)
@@ -109,7 +109,7 @@ async def _persistently(kind: str, write: Callable[[], Awaitable[JsonObject]]) -
 def _node_ids(node: JsonObject) -> dict[str, str]:
     """Return the node IDs by driver. The kubelet owns the annotation, so an unreadable one is overwritten."""
     with contextlib.suppress(ValueError):
-        if isinstance(found := json.loads(meta.annotations(node).get(NODE_IDS) or "{}"), dict):
+        if isinstance(found := json.loads(meta.annotations(node).get(NODE_ID_ANNOTATION) or "{}"), dict):
             return found
     return {}
 
@@ -117,7 +117,7 @@ def _node_ids(node: JsonObject) -> dict[str, str]:
 def _entry(driver: str, info: pb.NodeGetInfoResponse) -> JsonObject:
     entry = {"name": driver, "nodeID": info.node_id, "topologyKeys": sorted(info.accessible_topology.segments)}
     if info.max_volumes_per_node > 0:
-        return {**entry, "allocatable": {"count": min(MAX_COUNT, info.max_volumes_per_node)}}
+        return {**entry, "allocatable": {"count": min(MAX_VOLUME_COUNT, info.max_volumes_per_node)}}
     return entry
 
 

@@ -6,33 +6,33 @@ import asyncio
 import os
 from typing import TYPE_CHECKING, Final
 
-from argosy.node_agent.machine.machine import NodeLinks
+from argosy.node_agent.machine.machine import NodeContext
 from argosy.node_agent.plugins.registry import PluginRegistry
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
+from argosy.node_agent.volumes.source import VolumeContext
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.node_agent.volumes.csi.manager import CsiManager
 
-FOLDER: Final = "kubernetes.io~csi"
-VOLUMES: Final = f"volumes/{FOLDER}"
-DEVICES: Final = f"volumeDevices/{FOLDER}"
+PLUGIN_DIR_NAME: Final = "kubernetes.io~csi"
+POD_VOLUMES_DIR: Final = f"volumes/{PLUGIN_DIR_NAME}"
+POD_DEVICES_DIR: Final = f"volumeDevices/{PLUGIN_DIR_NAME}"
 """VOLUMES and DEVICES are relative to a pod's directory."""
-OWN_FOLDER: Final = "plugins/kubernetes.io/csi"
+CSI_PLUGIN_DIR: Final = "plugins/kubernetes.io/csi"
 """The directory for staged volumes and block devices, relative to the kubelet's root directory."""
 
 
 class InlineCsiVolume:
-    field = "csi"
-    folder = FOLDER
+    source_field = "csi"
+    plugin_dir = PLUGIN_DIR_NAME
 
-    async def set_up(self, setting: Setting) -> str:
-        return await setting.by_driver(None, None)
+    async def set_up(self, context: VolumeContext) -> str:
+        return await context.set_up_via_csi(None, None)
 
 
-class CsiOnDemand:
-    def __init__(self, root_dir: str, links: NodeLinks, plugins: PluginRegistry, metrics: AgentMetrics) -> None:
+class LazyCsiManager:
+    def __init__(self, root_dir: str, links: NodeContext, plugins: PluginRegistry, metrics: KubeletMetrics) -> None:
         self._root_dir = root_dir
         self._links = links
         self._network = plugins.network
@@ -40,12 +40,12 @@ class CsiOnDemand:
         self._needed = asyncio.Event()
         self.manager: CsiManager | None = None
         """None until the node first needs CSI."""
-        plugins.handle("CSIPlugin", lambda: self._load().drivers)
-        if os.path.isdir(os.path.join(root_dir, OWN_FOLDER)):
+        plugins.add_handler("CSIPlugin", lambda: self._load().drivers)
+        if os.path.isdir(os.path.join(root_dir, CSI_PLUGIN_DIR)):
             self._load()
 
-    async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
-        return await self._load().set_up(setting, claim, volume)
+    async def set_up(self, context: VolumeContext, claim: JsonObject | None, volume: JsonObject | None) -> str:
+        return await self._load().set_up(context, claim, volume)
 
     async def run(self) -> None:
         """Wait until CSI is needed, then run its manager until cancelled."""

@@ -11,12 +11,12 @@ from collections.abc import Callable
 from typing import Final
 
 from argosy import logs
-from argosy.base.errors import message_of
+from argosy.base.errors import describe_error
 from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer
-from argosy.node_agent.volumes.local.copier import Copier
+from argosy.node_agent.volumes.local.copier import VolumeCopier
 from argosy.objects import meta, snapshots, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -24,23 +24,29 @@ from argosy.work_queue import WorkQueue, run_workers
 
 log = logs.get("node_agent.volumes.local.contents")
 
-RETRY_S: Final = 1.0
+RETRY_DELAY_S: Final = 1.0
 """The initial backoff. It is long because each attempt may briefly freeze a database."""
 
-Original = Callable[[str], tuple[JsonObject, str]]
+SourceVolumeLookup = Callable[[str], tuple[JsonObject, str]]
 """Returns a bound volume of this node and its directory, given its name. Raises OSError if there is none."""
 
 
-class Contents:
+class SnapshotContentReconciler:
     """Reconciles this node's VolumeSnapshotContents until `run()` is cancelled."""
 
     def __init__(
-        self, node: str, copier: Copier, original: Original, host: Host, client: Client, events: EventRecorder
+        self,
+        node: str,
+        copier: VolumeCopier,
+        original: SourceVolumeLookup,
+        host: Host,
+        client: Client,
+        events: EventRecorder,
     ) -> None:
         self._node, self._copier, self._original, self._host, self._events = node, copier, original, host, events
-        self._contents = client.resource(snapshots.GROUP, "v1", snapshots.CONTENTS)
-        self._cache = Informer(self._contents, host, labels=f"{snapshots.MANAGED_BY}={node}")
-        self._queue = WorkQueue(base_s=RETRY_S)
+        self._contents = client.resource(snapshots.GROUP, "v1", snapshots.CONTENTS_PLURAL)
+        self._cache = Informer(self._contents, host, labels=f"{snapshots.MANAGED_BY_LABEL}={node}")
+        self._queue = WorkQueue(base_s=RETRY_DELAY_S)
         self._cache.add_handler(added=lambda content: self._queue.add(meta.name(content)), updated=self._changed)
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
@@ -55,7 +61,7 @@ class Contents:
             group.create_task(self._cache.run())
             group.create_task(run_workers(self._queue, self._reconcile, count=1, name="local snapshots"))
 
-    def folder(self, name: str, snapshot_key: str) -> str:
+    def snapshot_dir(self, name: str, snapshot_key: str) -> str:
         """Return the named content's directory. Raises OSError unless it is ready and belongs to that snapshot."""
         content = self._cache.get(name) or {}
         if snapshots.snapshot_key(content) != snapshot_key or not snapshots.is_ready(content):
@@ -63,18 +69,18 @@ class Contents:
         return self._copier.snapshot_path(self._folder_name(content))
 
     def _folder_name(self, content: JsonObject) -> str:
-        return snapshots.handle(content).partition("/")[2] or f"snapshot-{meta.uid(content)}"
+        return snapshots.snapshot_handle(content).partition("/")[2] or f"snapshot-{meta.uid(content)}"
 
     async def _reconcile(self, key: str) -> float | None:
         """Create or delete one content's snapshot. Raises ApiError or OSError to be retried."""
         content = self._cache.get(key)
-        if content is None or not snapshots.is_local(content):
+        if content is None or not snapshots.is_local_path(content):
             return None
         is_released = snapshots.is_released(content)
         try:
             await (self._remove(content) if is_released else self._provide(content))
         except OSError as error:
-            why = error.strerror if error.strerror and not error.filename else message_of(error)
+            why = error.strerror if error.strerror and not error.filename else describe_error(error)
             if is_released:
                 await self._fail(content, "SnapshotDeleteError", f"Failed to delete snapshot: {why}")
             else:
@@ -85,22 +91,22 @@ class Contents:
     async def _provide(self, content: JsonObject) -> None:
         name, status = self._folder_name(content), meta.status(content)
         path, handle = self._copier.snapshot_path(name), f"{self._node}/{name}"
-        made_ns = self._copier.made_ns(path)
+        made_ns = self._copier.completed_at_ns(path)
         if made_ns is None:
-            if snapshots.source(content, "snapshotHandle") or "creationTime" in status:
+            if snapshots.source_field(content, "snapshotHandle") or "creationTime" in status:
                 # Taking it again would capture a different point in time.
                 message = f"The snapshot's data is not on node {self._node}: the directory {path} does not exist"
                 await self._fail(content, "SnapshotContentCheckandUpdateFailed", message)
                 return
-            volume, source = self._original(snapshots.source(content, "volumeHandle"))
-            begun = {"snapshotHandle": handle, "readyToUse": False, "restoreSize": storage.volume_bytes(volume)}
+            volume, source = self._original(snapshots.source_field(content, "volumeHandle"))
+            begun = {"snapshotHandle": handle, "readyToUse": False, "restoreSize": storage.pv_capacity_bytes(volume)}
             # Require this version, or a concurrent deletion of the content would orphan the copy.
             await self._write(content, begun, resourceVersion=meta.resource_version(content))
-            await self._copier.copy(source, path, storage.volume_claim(volume))
+            await self._copier.copy(source, path, storage.bound_pvc_key(volume))
             log.info("snapshot taken", content=meta.name(content), path=path)
         elif snapshots.is_ready(content):
             return
-        taken_ns = status.get("creationTime") or made_ns or self._copier.made_ns(path)
+        taken_ns = status.get("creationTime") or made_ns or self._copier.completed_at_ns(path)
         done = {"snapshotHandle": handle, "readyToUse": True, "creationTime": taken_ns, "error": None}
         await self._write(content, done)
 

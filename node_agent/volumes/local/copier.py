@@ -16,70 +16,70 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from argosy import logs
-from argosy.node_agent.volumes.local.freezer import Freezer
+from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.local.tree_copy import TreeCopy
 
 log = logs.get("node_agent.volumes.local.copier")
 
-Aside = Callable[[Callable[[], None]], Awaitable[None]]
+BlockingCallRunner = Callable[[Callable[[], None]], Awaitable[None]]
 """Runs slow work, such as removing a million files, off the event loop."""
-MAX_PAUSE_S: Final = 300.0
+MAX_FREEZE_DURATION_S: Final = 300.0
 _SNAPSHOT: Final = re.compile(r"snapshot-[\w-]+")
 
 
-class Copier:
+class VolumeCopier:
     """Runs one copy or removal at a time. All methods raise OSError on failure."""
 
-    def __init__(self, root: str, freezer: Freezer, aside: Aside = asyncio.to_thread) -> None:
-        self._root, self._freezer, self._aside = root, freezer, aside
+    def __init__(self, root: str, freezer: PodFreezer, run_blocking: BlockingCallRunner = asyncio.to_thread) -> None:
+        self._root, self._freezer, self._run_blocking = root, freezer, run_blocking
         self._work = f"{root}/unfinished"
-        self._turn = asyncio.Lock()
-        self.reading = ""
+        self._lock = asyncio.Lock()
+        self.current_source = ""
         """The directory that is being copied."""
 
     async def recover(self) -> None:
         """Clean up after a kubelet that died during a copy."""
-        async with self._turn:
-            if self.made_ns(self._work) is not None:
+        async with self._lock:
+            if self.completed_at_ns(self._work) is not None:
                 log.warning("cleaning up an interrupted volume copy, which will start again")
                 self._freezer.thaw_all()
-                await self._aside(self._clear)
+                await self._run_blocking(self._clear)
 
     def snapshot_path(self, name: str) -> str:
         if not _SNAPSHOT.fullmatch(name):
             raise PermissionError(f"{name!r} is not a snapshot directory")
         return f"{self._root}/snapshots/{name}"
 
-    def made_ns(self, path: str) -> int | None:
+    def completed_at_ns(self, path: str) -> int | None:
         """Return when a finished copy was renamed into place, or None if it does not exist."""
         try:
             return os.lstat(path).st_ctime_ns
         except FileNotFoundError:
             return None
 
-    async def copy(self, source: str, target: str, claim_key: str = "") -> None:
-        """Copy `source` unless `target` exists, which means it is complete. Pods using the PVC `claim_key` are
+    async def copy(self, source: str, target: str, pvc_key: str = "") -> None:
+        """Copy `source` unless `target` exists, which means it is complete. Pods using the PVC `pvc_key` are
         frozen.
         """
-        async with self._turn:
-            if self.made_ns(target) is not None:
+        async with self._lock:
+            if self.completed_at_ns(target) is not None:
                 return
-            copy, self.reading = TreeCopy(source, self._work), source
+            copy, self.current_source = TreeCopy(source, self._work), source
             try:
-                await self._aside(lambda: self._begin(target))
-                if claim_key:
-                    await self._aside(copy.read_ahead)
-                    await self._build_frozen(copy, claim_key)
+                await self._run_blocking(lambda: self._begin(target))
+                if pvc_key:
+                    await self._run_blocking(copy.precopy_files)
+                    await self._build_frozen(copy, pvc_key)
                 else:
-                    await self._aside(copy.build)
-                await self._aside(lambda: copy.commit(target))
+                    await self._run_blocking(copy.build_tree)
+                await self._run_blocking(lambda: copy.commit(target))
             except OSError:
-                await self._aside(self._clear)
+                await self._run_blocking(self._clear)
                 raise
             finally:
-                copy.stop()
-                self.reading = ""
-            await self._aside(self._clear)
+                copy.cancel()
+                self.current_source = ""
+            await self._run_blocking(self._clear)
 
     async def remove_snapshot(self, name: str) -> None:
         """Remove a snapshot. It is renamed first, so that a half-deleted one is never taken for complete."""
@@ -91,23 +91,26 @@ class Copier:
                 os.rename(path, self._work)
                 self._clear()
 
-        async with self._turn:
-            await self._aside(remove)
+        async with self._lock:
+            await self._run_blocking(remove)
 
-    async def _build_frozen(self, copy: TreeCopy, claim_key: str) -> None:
+    async def _build_frozen(self, copy: TreeCopy, pvc_key: str) -> None:
         loop = asyncio.get_running_loop()
-        async with self._freezer.users_frozen(claim_key):
-            begun_s, limit = loop.time(), loop.call_later(MAX_PAUSE_S, copy.stop)
+        async with self._freezer.freeze_pvc_pods(pvc_key):
+            begun_s, limit = loop.time(), loop.call_later(MAX_FREEZE_DURATION_S, copy.cancel)
             try:
-                await self._aside(copy.build)
+                await self._run_blocking(copy.build_tree)
             except OSError as error:
                 if error.errno != errno.ECANCELED:
                     raise
-                why = f"the pods of {claim_key} would be paused for more than {MAX_PAUSE_S:.0f} s; stop them first"
+                why = (
+                    f"the pods of {pvc_key} would be paused for more than {MAX_FREEZE_DURATION_S:.0f} s; stop "
+                    "them first"
+                )
                 raise OSError(errno.ETIME, why) from None
             finally:
                 limit.cancel()
-        log.info("pods were paused for a copy", claim=claim_key, seconds=round(loop.time() - begun_s, 3))
+        log.info("pods were paused for a copy", claim=pvc_key, seconds=round(loop.time() - begun_s, 3))
 
     def _begin(self, target: str) -> None:
         self._clear()

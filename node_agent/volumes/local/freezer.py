@@ -17,9 +17,9 @@ from typing import Final
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
-FREEZE_S: Final = 30.0
+FREEZE_TIMEOUT_S: Final = 30.0
 """The timeout for freezing. A process waiting for disk I/O freezes only once that completes."""
-POLL_S: Final = 0.005
+POLL_INTERVAL_S: Final = 0.005
 
 
 @dataclass(frozen=True)
@@ -38,31 +38,31 @@ _V1: Final = _Interface("freezer.state", "FROZEN", "THAWED", "freezer.state", "F
 
 
 @dataclass(frozen=True)
-class Freezer:
+class PodFreezer:
     pods: Callable[[], Iterable[JsonObject]]
     """Returns the node's pods."""
-    group_uids: Callable[[], Iterable[str]]
+    cgroup_pod_uids: Callable[[], Iterable[str]]
     """Returns the UIDs of the pods that have cgroups."""
-    groups: Callable[[str], list[str]]
+    pod_cgroup_dirs: Callable[[str], list[str]]
     """Returns a pod's cgroups in every hierarchy, given its UID."""
-    excuse: Callable[[str], AbstractContextManager[None]]
+    suspend_probes: Callable[[str], AbstractContextManager[None]]
     """Returns a context manager that suspends a pod's probes."""
 
     @contextlib.asynccontextmanager
-    async def users_frozen(self, claim_key: str) -> AsyncIterator[None]:
+    async def freeze_pvc_pods(self, claim_key: str) -> AsyncIterator[None]:
         """Freeze the PVC's pods within the block. Raises OSError on failure, or on exit if a new pod may have
         written.
         """
         users = self._users(claim_key)
         with contextlib.ExitStack() as stack:
-            for uid, (folder, interface) in users.items():
-                stack.enter_context(self.excuse(uid))
-                stack.callback(_write, folder, interface.switch, interface.thawed)
-                _write(folder, interface.switch, interface.frozen)
+            for uid, (directory, interface) in users.items():
+                stack.enter_context(self.suspend_probes(uid))
+                stack.callback(_write, directory, interface.switch, interface.thawed)
+                _write(directory, interface.switch, interface.frozen)
             try:
-                async with asyncio.timeout(FREEZE_S):
+                async with asyncio.timeout(FREEZE_TIMEOUT_S):
                     while not all(_is_frozen(*group) for group in users.values()):  # noqa: ASYNC110  # v1 tells nobody
-                        await asyncio.sleep(POLL_S)
+                        await asyncio.sleep(POLL_INTERVAL_S)
             except TimeoutError:
                 raise OSError(errno.EBUSY, f"the pods that use {claim_key} cannot be paused") from None
             yield
@@ -71,11 +71,11 @@ class Freezer:
 
     def thaw_all(self) -> None:
         """Thaw all pods, in case a kubelet died while they were frozen. Raises OSError on failure."""
-        for uid in self.group_uids():
-            for folder in self.groups(uid):
+        for uid in self.cgroup_pod_uids():
+            for directory in self.pod_cgroup_dirs(uid):
                 for interface in (_V2, _V1):
-                    if os.path.exists(f"{folder}/{interface.switch}"):
-                        _write(folder, interface.switch, interface.thawed)
+                    if os.path.exists(f"{directory}/{interface.switch}"):
+                        _write(directory, interface.switch, interface.thawed)
 
     def _users(self, claim_key: str) -> dict[str, tuple[str, _Interface]]:
         """Return the cgroup to freeze, by UID, for each of the PVC's pods that has processes."""
@@ -83,42 +83,42 @@ class Freezer:
         uids = [
             meta.uid(pod)
             for pod in self.pods()
-            if meta.namespace(pod) == space and name in storage.pod_claim_names(pod)
+            if meta.namespace(pod) == space and name in storage.pod_pvc_names(pod)
         ]
-        return {uid: found for uid in uids if (found := _freezable(self.groups(uid))) is not None}
+        return {uid: found for uid in uids if (found := _freezable(self.pod_cgroup_dirs(uid))) is not None}
 
 
 def _freezable(folders: list[str]) -> tuple[str, _Interface] | None:
     """Return the cgroup to freeze, preferring v2, as v1-frozen processes cannot be killed. May raise OSError."""
-    used = [folder for folder in folders if _has_processes(folder)]
+    used = [directory for directory in folders if _has_processes(directory)]
     for interface in (_V2, _V1):
-        for folder in used:
-            if os.path.exists(f"{folder}/{interface.switch}"):
-                return folder, interface
+        for directory in used:
+            if os.path.exists(f"{directory}/{interface.switch}"):
+                return directory, interface
     if used:
         raise OSError(errno.ENOTSUP, "this node has no cgroup freezer to pause the volume's pods with")
     return None
 
 
-def _has_processes(folder: str) -> bool:
-    return any(_read(path, "cgroup.procs") for path, _, _ in os.walk(folder))
+def _has_processes(directory: str) -> bool:
+    return any(_read(path, "cgroup.procs") for path, _, _ in os.walk(directory))
 
 
-def _is_frozen(folder: str, interface: _Interface) -> bool:
-    said = _read(folder, interface.report)
-    return not said or interface.done in said.splitlines()
+def _is_frozen(directory: str, interface: _Interface) -> bool:
+    state = _read(directory, interface.report)
+    return not state or interface.done in state.splitlines()
 
 
-def _read(folder: str, name: str) -> str:
+def _read(directory: str, name: str) -> str:
     """Return a cgroup file's content, or "" if the cgroup is gone."""
-    with contextlib.suppress(OSError), open(f"{folder}/{name}", encoding="ascii") as file:
+    with contextlib.suppress(OSError), open(f"{directory}/{name}", encoding="ascii") as file:
         return file.read()
     return ""
 
 
-def _write(folder: str, name: str, value: str) -> None:
+def _write(directory: str, name: str, value: str) -> None:
     try:
-        with open(f"{folder}/{name}", "w", encoding="ascii") as file:
+        with open(f"{directory}/{name}", "w", encoding="ascii") as file:
             file.write(value)
     except OSError as error:
         if error.errno not in (errno.ENOENT, errno.ENODEV):  # the pod has ended

@@ -1,12 +1,12 @@
 """Copies a directory that is being written to, so that its writers need to pause only briefly.
 
-Create `TreeCopy(source, work)` and call `read_ahead()`, then `build()` while the writers are paused, then
+Create `TreeCopy(source, work)` and call `precopy_files()`, then `build_tree()` while the writers are paused, then
 `commit(to)`.
 
-Files are copied into a pool and named after their inodes. `build` creates the tree from hard links into the pool, and
-recopies only what has changed since `read_ahead` began. Hard-linked files share an inode and so stay linked.
-Everything is opened relative to its directory without following symlinks, which pods may swap in at any time. All
-methods block, so run them in a thread.
+Files are copied into a pool and named after their inodes. `build_tree` creates the tree from hard links into the
+pool, and recopies only what has changed since `precopy_files` began. Hard-linked files share an inode and so stay
+linked. Everything is opened relative to its directory without following symlinks, which pods may swap in at any time.
+All methods block, so run them in a thread.
 """
 
 from __future__ import annotations
@@ -19,15 +19,22 @@ import stat
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.files.open_files import HANDLE, data_ranges, entries, extended_attributes, opened, path_of
+from argosy.files.open_files import (
+    PATH_ONLY_FLAGS,
+    data_ranges,
+    extended_attributes,
+    iter_entries,
+    open_descriptor,
+    proc_fd_path,
+)
 from argosy.files.open_files import sync_file_system as _sync_file_system
 
 FICLONE: Final = 0x40049409
 CHUNK_BYTES: Final = 16 << 20
 MAX_DEPTH: Final = 200
-SETTLED_NS: Final = 2 * 10**9
+MIN_FILE_AGE_NS: Final = 2 * 10**9
 """A file changed this recently could change again within one timestamp tick, so it is not read ahead."""
-SPARE_BYTES: Final = 1 << 30
+MIN_FREE_BYTES: Final = 1 << 30
 """The space that a copy leaves free, or 5 % of a small disk, since a full disk would fail the source's writers."""
 
 
@@ -41,61 +48,64 @@ class TreeCopy:
         self._good_before_ns = 0
         """A pooled file is still valid if its original has not changed since this time."""
         self._renewed: set[str] = set()
-        """The hard-linked files that `build` has already recopied."""
+        """The hard-linked files that `build_tree` has already recopied."""
         self._is_stopped = False
 
-    def stop(self) -> None:
+    def cancel(self) -> None:
         """Make the running operation fail soon. Call it from another thread."""
         self._is_stopped = True
 
-    def read_ahead(self) -> None:
-        """Copy the files into a scratch pool while their writers still run, to leave little for `build`."""
+    def precopy_files(self) -> None:
+        """Copy the files into a scratch pool while their writers still run, to leave little for `build_tree`."""
         os.makedirs(self._pool, mode=0o700)
-        self._good_before_ns = os.stat(self._pool).st_ctime_ns - SETTLED_NS
+        self._good_before_ns = os.stat(self._pool).st_ctime_ns - MIN_FILE_AGE_NS
         # A write through mmap changes a file's times only if the page was clean.
         _sync_file_system(self._source)
-        with opened(self._source, HANDLE | os.O_DIRECTORY) as root:
+        with open_descriptor(self._source, PATH_ONLY_FLAGS | os.O_DIRECTORY) as root:
             self._fill(root, 0)
 
-    def build(self) -> None:
+    def build_tree(self) -> None:
         """Build the tree. The source must not be written meanwhile."""
         os.makedirs(self._pool, mode=0o700, exist_ok=True)
-        with opened(self._source, HANDLE | os.O_DIRECTORY) as root, opened(self._work, os.O_RDONLY) as work:
+        with (
+            open_descriptor(self._source, PATH_ONLY_FLAGS | os.O_DIRECTORY) as root,
+            open_descriptor(self._work, os.O_RDONLY) as work,
+        ):
             self._build(root, os.path.basename(self._tree), work, 0)
 
     def commit(self, target: str) -> None:
         """Sync the tree to disk, then rename it, so that `target` is complete even after a crash."""
         _sync_file_system(self._work)
         os.rename(self._tree, target)
-        with opened(os.path.dirname(target), os.O_RDONLY) as folder:
-            os.fsync(folder)
+        with open_descriptor(os.path.dirname(target), os.O_RDONLY) as dir_fd:
+            os.fsync(dir_fd)
 
-    def _entries(self, folder: int, depth: int) -> Iterator[tuple[str, int, os.stat_result]]:
+    def _entries(self, dir_fd: int, depth: int) -> Iterator[tuple[str, int, os.stat_result]]:
         """Yield each entry's name, descriptor and stat result, skipping those that vanish."""
         if depth > MAX_DEPTH:
             raise OSError(errno.ELOOP, f"directories are nested more than {MAX_DEPTH} deep")
-        for entry in entries(folder):
+        for entry in iter_entries(dir_fd):
             self._check_stop()
             yield entry
 
-    def _fill(self, folder: int, depth: int) -> None:
-        for _, descriptor, status in self._entries(folder, depth):
+    def _fill(self, dir_fd: int, depth: int) -> None:
+        for _, descriptor, status in self._entries(dir_fd, depth):
             if stat.S_ISDIR(status.st_mode):
                 with contextlib.suppress(FileNotFoundError):
                     self._fill(descriptor, depth + 1)
             elif status.st_ctime_ns < self._good_before_ns and not os.path.lexists(self._pooled(status)):
                 self._copy(descriptor, status)
 
-    def _build(self, folder: int, name: str, parent: int, depth: int) -> None:
+    def _build(self, dir_fd: int, name: str, parent: int, depth: int) -> None:
         os.mkdir(name, 0o700, dir_fd=parent)
-        with opened(name, os.O_RDONLY | os.O_NOFOLLOW, parent) as made:
-            for entry, descriptor, status in self._entries(folder, depth):
+        with open_descriptor(name, os.O_RDONLY | os.O_NOFOLLOW, parent) as made:
+            for entry, descriptor, status in self._entries(dir_fd, depth):
                 if stat.S_ISDIR(status.st_mode):
                     self._build(descriptor, entry, made, depth + 1)
                 else:
                     os.link(self._current(descriptor, status), entry, dst_dir_fd=made, follow_symlinks=False)
             # Do this last, or new entries would inherit its default ACL and change its times.
-            _copy_attributes(folder, os.fstat(folder), path_of(made), follow=True)
+            _copy_attributes(dir_fd, os.fstat(dir_fd), proc_fd_path(made), follow=True)
 
     def _current(self, descriptor: int, status: os.stat_result) -> str:
         """Return the pool's path for a file, recopying it if it has changed."""
@@ -121,8 +131,8 @@ class TreeCopy:
             os.symlink(os.readlink("", dir_fd=descriptor), target)
         elif stat.S_ISREG(status.st_mode):
             with (
-                opened(path_of(descriptor), os.O_RDONLY | os.O_NONBLOCK) as original,
-                opened(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as copy,
+                open_descriptor(proc_fd_path(descriptor), os.O_RDONLY | os.O_NONBLOCK) as original,
+                open_descriptor(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as copy,
             ):
                 self._copy_data(original, status, copy)
         else:
@@ -134,7 +144,7 @@ class TreeCopy:
             fcntl.ioctl(copy, FICLONE, original)
             return
         disk = os.fstatvfs(copy)
-        spare_bytes = min(SPARE_BYTES, disk.f_blocks * disk.f_frsize // 20)
+        spare_bytes = min(MIN_FREE_BYTES, disk.f_blocks * disk.f_frsize // 20)
         if status.st_blocks * 512 > disk.f_bavail * disk.f_frsize - spare_bytes:
             raise OSError(errno.ENOSPC, "the node's disk has no room for the copy")
         for start, end in data_ranges(original, status.st_size):

@@ -10,6 +10,6 @@ from tests.bench.table import Table
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    with stores.both(bench.folder) as (ours, theirs):
+    with stores.start_both_clusters(bench.folder) as (ours, theirs):
         yield from load.compare(ours, theirs, bench.folder)
         yield failover.compare(ours, theirs)

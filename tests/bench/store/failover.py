@@ -10,17 +10,17 @@ from argosy.pb import etcd_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Channel, RpcError
 from tests.bench.bench import CannotMeasure, median
-from tests.bench.store.stores import Store
+from tests.bench.store.stores import EtcdCluster
 from tests.bench.table import Table, ratio
 
 ROUNDS = 15
 PUT = "/etcdserverpb.KV/Put"
-TRY_S = 0.1
+PUT_TIMEOUT_S = 0.1
 """How long one put may take before the next member is asked."""
 GIVE_UP_S = 30.0
 
 
-def compare(ours: Store, theirs: Store) -> Table:
+def compare(ours: EtcdCluster, theirs: EtcdCluster) -> Table:
     """Kill each cluster's leader in alternation, always with all three members up, and tabulate the failover
     times.
     """
@@ -39,7 +39,7 @@ def compare(ours: Store, theirs: Store) -> Table:
     return table
 
 
-async def _without_leader(store: Store) -> float:
+async def _without_leader(store: EtcdCluster) -> float:
     """Kill the leader, return the seconds until a write succeeds, and restart the killed member."""
     network = GrpcNetwork()
     killed = store.ports.index(store.leader)
@@ -59,7 +59,7 @@ async def _without_leader(store: Store) -> float:
     finally:
         for channel in channels:
             await channel.close()
-        store.start_again(killed)
+        store.restart_member(killed)
     return taken
 
 
@@ -67,7 +67,7 @@ async def _until_taken(channel: Channel, deadline: float) -> float:
     """When a put was acknowledged."""
     while time.monotonic() < deadline:
         with contextlib.suppress(RpcError):
-            await _put(channel, TRY_S)
+            await _put(channel, PUT_TIMEOUT_S)
             return time.monotonic()
         await asyncio.sleep(0.01)
     raise CannotMeasure(f"no write within {GIVE_UP_S:.0f} s of the leader's kill")

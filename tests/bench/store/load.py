@@ -29,11 +29,11 @@ from argosy.pb import etcd_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import RpcError
 from tests.bench import peers
-from tests.bench.bench import CannotMeasure, median, need
-from tests.bench.store.stores import Store
+from tests.bench.bench import CannotMeasure, median, require_programs
+from tests.bench.store.stores import EtcdCluster
 from tests.bench.table import Table, ratio
 
-SHAPES = ((1, 1), (10, 100), (10, 1000))
+CONCURRENCY_LEVELS = ((1, 1), (10, 100), (10, 1000))
 """(clients, requests outstanding on all of them together)"""
 ROUNDS = 3
 SECONDS = 1.8
@@ -48,7 +48,7 @@ REQUESTS = {
 
 
 @dataclass(frozen=True)
-class Load:
+class LoadResult:
     """What a client measured."""
 
     rate: float
@@ -57,11 +57,11 @@ class Load:
     """The number of requests, including those of the warm-up."""
 
 
-Client = Callable[[Store, str, int, int], Load]
+Client = Callable[[EtcdCluster, str, int, int], LoadResult]
 """A load generator. It takes the cluster, the call and a concurrency level, and may raise CannotMeasure."""
 
 
-def compare(ours: Store, theirs: Store, folder: Path) -> Iterator[Table]:
+def compare(ours: EtcdCluster, theirs: EtcdCluster, folder: Path) -> Iterator[Table]:
     name, client = _client(folder)
     table = Table(
         f"store: requests/s by {name} over all 3 members, fsync, {VALUE_BYTES}-byte values, no TLS "
@@ -72,8 +72,8 @@ def compare(ours: Store, theirs: Store, folder: Path) -> Iterator[Table]:
         "store: what 1,000 requests cost all three members", ("call", "outstanding", "argosy cpu-s", "etcd cpu-s")
     )
     for call, label in (("put", "put"), ("get", "linearizable range")):
-        for clients, outstanding in SHAPES:
-            loads: dict[str, list[Load]] = {ours.name: [], theirs.name: []}
+        for clients, outstanding in CONCURRENCY_LEVELS:
+            loads: dict[str, list[LoadResult]] = {ours.name: [], theirs.name: []}
             cpu: dict[str, list[float]] = {ours.name: [], theirs.name: []}
             for _ in range(ROUNDS):
                 for store in (ours, theirs):
@@ -94,23 +94,23 @@ def compare(ours: Store, theirs: Store, folder: Path) -> Iterator[Table]:
 
 
 def _client(folder: Path) -> tuple[str, Client]:
-    programs = peers.folder()
+    programs = peers.programs_dir()
     if programs is not None and (programs / "etcdload").exists():
         return "etcdload", partial(_etcdload, programs / "etcdload")
-    need("h2load")
+    require_programs("h2load")
     return "h2load", partial(_spread, folder)
 
 
-def _etcdload(program: Path, store: Store, call: str, clients: int, outstanding: int) -> Load:
+def _etcdload(program: Path, store: EtcdCluster, call: str, clients: int, outstanding: int) -> LoadResult:
     endpoints = ",".join(f"127.0.0.1:{port}" for port in store.ports)
     numbers = map(str, (clients, outstanding, VALUE_BYTES, WARM_UP_S, SECONDS))
     done = subprocess.run([program, endpoints, call, *numbers], capture_output=True, text=True, check=False)
     if done.returncode:
         raise CannotMeasure(f"etcdload on {store.name}: {done.stderr[-500:]}")
-    return Load(**json.loads(done.stdout))
+    return LoadResult(**json.loads(done.stdout))
 
 
-def _spread(folder: Path, store: Store, call: str, clients: int, outstanding: int) -> Load:
+def _spread(folder: Path, store: EtcdCluster, call: str, clients: int, outstanding: int) -> LoadResult:
     """Load all members with h2load, which targets one address: one instance per member, or each in turn for a single
     client.
     """
@@ -126,7 +126,7 @@ def _spread(folder: Path, store: Store, call: str, clients: int, outstanding: in
         with ThreadPoolExecutor(members) as threads:
             loads = list(threads.map(partial(run, SECONDS), store.ports, shares))
         rate = sum(load.rate for load in loads)
-    return Load(rate, statistics.mean(load.mean_ms for load in loads), sum(load.requests for load in loads))
+    return LoadResult(rate, statistics.mean(load.mean_ms for load in loads), sum(load.requests for load in loads))
 
 
 def _framed(message: bytes, path: Path) -> Path:
@@ -137,7 +137,7 @@ def _framed(message: bytes, path: Path) -> Path:
 
 def _h2load(
     method: str, body: Path, outstanding: int, least_bytes: int, seconds: float, port: int, connections: int
-) -> Load:
+) -> LoadResult:
     """Run h2load with `outstanding` requests per connection. Raise CannotMeasure if any request failed."""
     done = subprocess.run(
         [
@@ -164,7 +164,7 @@ def _h2load(
         raise CannotMeasure(f"not every {method} succeeded ({data_bytes} bytes of answers):\n{text[-800:]}")
     unit_ms = {"us": 0.001, "ms": 1.0, "s": 1000.0}[spent.group(2)]
     per_s = succeeded / seconds
-    return Load(per_s, float(spent.group(1)) * unit_ms, per_s * (seconds + WARM_UP_S))
+    return LoadResult(per_s, float(spent.group(1)) * unit_ms, per_s * (seconds + WARM_UP_S))
 
 
 async def _answer_bytes(port: int, method: str, request: bytes) -> int:

@@ -19,14 +19,14 @@ from argosy.pb import etcd_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import RpcError
 from tests.bench import peers, usage
-from tests.bench.bench import CannotMeasure, need, python, terminate
+from tests.bench.bench import CannotMeasure, python_command, require_programs, terminate
 from tests.ports import free_ports
 
 MEMBERS = 3
 
 
 @dataclass
-class Store:
+class EtcdCluster:
     """Three running members."""
 
     name: str
@@ -47,28 +47,28 @@ class Store:
         self.processes[killed].wait()
         return killed
 
-    def start_again(self, member: int) -> None:
+    def restart_member(self, member: int) -> None:
         self.processes[member] = _spawn(self.lines[member])
 
     def cpu_s(self) -> float:
-        found = [usage.read(process.pid) for process in self.processes]
+        found = [usage.read_process(process.pid) for process in self.processes]
         return usage.cpu_s(item for item in found if item is not None)
 
     def pss_bytes(self) -> int:
-        found = [usage.read(process.pid, memory=True) for process in self.processes]
+        found = [usage.read_process(process.pid, memory=True) for process in self.processes]
         return sum(item.pss_bytes for item in found if item is not None)
 
 
 @contextlib.contextmanager
-def both(folder: Path) -> Iterator[tuple[Store, Store]]:
+def start_both_clusters(folder: Path) -> Iterator[tuple[EtcdCluster, EtcdCluster]]:
     """Run Argosy's etcd and upstream's for the duration of the block, and yield them once each has a leader."""
-    programs = peers.folder()
+    programs = peers.programs_dir()
     if programs is None:
-        need("etcd")
-    running: list[Store] = []
+        require_programs("etcd")
+    running: list[EtcdCluster] = []
     try:
         for name, lines, ports in (_ours(folder), _etcd(folder, programs)):
-            running.append(Store(name, lines, [_spawn(line) for line in lines], ports))
+            running.append(EtcdCluster(name, lines, [_spawn(line) for line in lines], ports))
         for store in running:
             store.find_leader()
         yield running[0], running[1]
@@ -80,7 +80,7 @@ def _ours(folder: Path) -> tuple[str, list[list[str]], list[int]]:
     clients, between = free_ports(MEMBERS), free_ports(MEMBERS)
     cluster = ",".join(f"m{i}=127.0.0.1:{port}" for i, port in enumerate(between))
     lines = [
-        python(
+        python_command(
             "etcd",
             *("--name", f"m{i}", "--data-dir", str(folder / "argosy" / f"m{i}")),
             *("--listen-client", f"127.0.0.1:{clients[i]}", "--listen-peer", f"127.0.0.1:{between[i]}"),

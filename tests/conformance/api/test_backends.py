@@ -16,7 +16,7 @@ import pytest
 from argosy.client import Client, EventType
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.host import real_host
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
@@ -37,7 +37,7 @@ def backend(request, tmp_path):
 
     @contextlib.asynccontextmanager
     async def local() -> AsyncIterator[str]:
-        server = await GrpcNetwork().serve("127.0.0.1:0", LocalStore(real_host()).methods())
+        server = await GrpcNetwork().serve("127.0.0.1:0", InProcessEtcd(real_host()).methods())
         yield server.address
         await server.stop(0.1)
 
@@ -58,7 +58,7 @@ def backend(request, tmp_path):
     return local if request.param == "local" else real
 
 
-class Running:
+class RunningApiServer:
     def __init__(self, server: ApiServer, client: Client) -> None:
         self.server = server
         self.client = client
@@ -70,7 +70,7 @@ def on_store(backend):
     def run(body):
         async def whole():
             host, network = real_host(), GrpcNetwork()
-            authority = pki.Authority.create("ca", host)
+            authority = pki.CertificateAuthority.create("ca", host)
             serving = authority.issue("kube-apiserver", hosts=["127.0.0.1"], server=True)
             admin = authority.issue("kubernetes-admin", organizations=["system:masters"])
             async with backend() as address:
@@ -82,7 +82,7 @@ def on_store(backend):
                 mine = Tls(authority.certificate, admin.certificate, admin.key)
                 client = Client(network, server.grpc_addresses, mine)
                 try:
-                    await asyncio.wait_for(body(Running(server, client)), 30)
+                    await asyncio.wait_for(body(RunningApiServer(server, client)), 30)
                 finally:
                     await client.close()
                     server.stop()

@@ -12,7 +12,7 @@ import pytest
 
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.control_plane.apiserver.state.storage.members import Members
+from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSyncer
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from tests.ports import free_ports
@@ -68,7 +68,7 @@ async def test_client_fails_over_when_the_first_etcd_member_is_gone(*, tmp_path:
     etcd, file = Etcd(tmp_path), EndpointsFile(str(tmp_path / "endpoints"))
     first = etcd.start("a", f"http://127.0.0.1:{free_ports(1)[0]}", {})
     client = EtcdClient(Http2Network(), [first])
-    members = Members(client.endpoints, file)
+    members = EtcdMemberSyncer(client.endpoints, file)
     following = asyncio.create_task(members.run())
     try:
         await etcd.ctl(first, "put", "k", "v")
@@ -84,7 +84,7 @@ async def test_client_fails_over_when_the_first_etcd_member_is_gone(*, tmp_path:
         await client.close()
         following.cancel()
         client = EtcdClient(Http2Network(), [first])
-        following = asyncio.create_task(Members(client.endpoints, file).run())
+        following = asyncio.create_task(EtcdMemberSyncer(client.endpoints, file).run())
         assert (await client.range(pb.RangeRequest(key=b"k"))).kvs[0].value == b"v", "the next start finds it"
     finally:
         following.cancel()

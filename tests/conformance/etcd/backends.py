@@ -15,7 +15,7 @@ from typing import TypeVar
 import pytest
 from google.protobuf.message import Message
 
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.host import SeededRng, real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.grpc_network import GrpcNetwork
@@ -133,7 +133,7 @@ class Backend:
         network: Network
         if self.name == "local":
             network = MemoryNetwork(SeededRng(1)).host("one")
-            store = LocalStore(real_host())
+            store = InProcessEtcd(real_host())
             server = await network.serve("10.0.0.1:2379", store.methods())
             channel = network.dial("10.0.0.1:2379")
             await body(Api([channel], prefix))
@@ -150,7 +150,7 @@ class Backend:
                 await channel.close()
 
 
-def our_members(folder: Path, count: int, *flags: str) -> tuple[list[subprocess.Popen[bytes]], list[str]]:
+def start_argosy_etcd(folder: Path, count: int, *flags: str) -> tuple[list[subprocess.Popen[bytes]], list[str]]:
     clients, peers = free_ports(count), free_ports(count)
     cluster = ",".join(f"m{at}=127.0.0.1:{port}" for at, port in enumerate(peers))
     processes = []
@@ -162,7 +162,7 @@ def our_members(folder: Path, count: int, *flags: str) -> tuple[list[subprocess.
     return processes, [f"127.0.0.1:{port}" for port in clients]
 
 
-def debian_etcd(folder: Path) -> tuple[list[subprocess.Popen[bytes]], list[str]]:
+def start_debian_etcd(folder: Path) -> tuple[list[subprocess.Popen[bytes]], list[str]]:
     program = shutil.which("etcd")
     if program is None:
         pytest.skip("Debian's etcd-server is not installed")
@@ -192,9 +192,9 @@ def backend(name: str) -> Iterator[Backend]:
         return
     with tempfile.TemporaryDirectory() as folder:
         if name == "etcd":
-            processes, addresses = debian_etcd(Path(folder))
+            processes, addresses = start_debian_etcd(Path(folder))
         else:
-            processes, addresses = our_members(Path(folder), 1 if name == "one" else 3)
+            processes, addresses = start_argosy_etcd(Path(folder), 1 if name == "one" else 3)
         try:
             asyncio.run(_until_serving(addresses))
             yield Backend(name, addresses)
@@ -205,7 +205,7 @@ def backend(name: str) -> Iterator[Backend]:
                 process.wait(20)
 
 
-async def refused(awaitable: Awaitable[object]) -> tuple[str, str]:
+async def expect_rpc_error(awaitable: Awaitable[object]) -> tuple[str, str]:
     """Await a call that must fail, and return its status code name and message."""
     with pytest.raises(RpcError) as caught:
         await awaitable

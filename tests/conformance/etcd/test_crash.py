@@ -89,7 +89,7 @@ async def put(channel: Channel, key: bytes, value: bytes, timeout_s: float = 10.
     await channel.unary("/etcdserverpb.KV/Put", request.SerializeToString(), timeout_s=timeout_s)
 
 
-async def stored(channel: Channel) -> dict[bytes, bytes]:
+async def read_all_keys(channel: Channel) -> dict[bytes, bytes]:
     request = pb.RangeRequest(key=b"\0", range_end=b"\0").SerializeToString()
     data = await wait_ready(channel, "/etcdserverpb.KV/Range", request, timeout_s=60)
     return {kv.key: kv.value for kv in pb.RangeResponse.FromString(data).kvs}
@@ -126,7 +126,7 @@ async def _power_cycle(cluster: Members, rounds: int, lies: bool) -> tuple[dict[
             cluster.start(name, record=True, lies=lies)
         channels = cluster.channels(network)
         for channel in channels:
-            await stored(channel)
+            await read_all_keys(channel)
         stop = asyncio.Event()
         writing = asyncio.ensure_future(_write_until(channels, 20, stop, b"%d" % turn))
         await asyncio.sleep(1.5)
@@ -141,7 +141,7 @@ async def _power_cycle(cluster: Members, rounds: int, lies: bool) -> tuple[dict[
         cluster.start(name)
     channels = cluster.channels(network)
     try:
-        found = await stored(channels[0])
+        found = await read_all_keys(channels[0])
     except RpcError:
         found = {}
     for channel in channels:
@@ -164,7 +164,7 @@ async def test_power_loss_harness_detects_a_missing_fsync(*, members: Callable[.
     network = GrpcNetwork()
     cluster.start("m0", record=True, lies=True)
     channel = cluster.channels(network)[0]
-    await stored(channel)
+    await read_all_keys(channel)
     await put(channel, b"k", b"v")
     cluster.kill("m0")
     await channel.close()
@@ -198,7 +198,7 @@ async def test_writes_go_on_when_the_leader_is_killed(*, members: Callable[..., 
         cluster.start(name)
     channels = cluster.channels(network)
     for channel in channels:
-        await stored(channel)
+        await read_all_keys(channel)
     states = [await leader(channel) for channel in channels]
     at = next(index for index, (own, leads) in enumerate(states) if own == leads)
     stop = asyncio.Event()
@@ -219,7 +219,7 @@ async def test_writes_go_on_when_the_leader_is_killed(*, members: Callable[..., 
     acknowledged = await writing
     cluster.start(f"m{at}")
     for channel in channels:
-        found = await stored(channel)
+        found = await read_all_keys(channel)
         assert not [key for key, value in acknowledged.items() if found.get(key) != value]
         assert found[b"after"] == b"x"
     for channel in channels:
@@ -230,7 +230,7 @@ def _one_member_with_data(cluster: Members) -> Path:
     async def body() -> None:
         cluster.start("m0")
         channel = cluster.channels(GrpcNetwork())[0]
-        await stored(channel)
+        await read_all_keys(channel)
         for number in range(20):
             await put(channel, b"k%d" % number, b"v" * 100)
         await channel.close()
@@ -274,7 +274,7 @@ def test_a_torn_tail_is_cut_off(members: Callable[..., Members]) -> None:
 
     async def body() -> None:
         channel = cluster.channels(GrpcNetwork())[0]
-        found = await stored(channel)
+        found = await read_all_keys(channel)
         assert len(found) >= 19 and set(found.values()) == {b"v" * 100}
         await put(channel, b"new", b"x")
         await channel.close()
@@ -289,7 +289,7 @@ def test_two_processes_do_not_share_a_directory(members: Callable[..., Members])
     async def body() -> None:
         cluster.start("m0")
         channel = cluster.channels(GrpcNetwork())[0]
-        await stored(channel)
+        await read_all_keys(channel)
         await channel.close()
 
     asyncio.run(asyncio.wait_for(body(), 60))
@@ -315,9 +315,9 @@ async def test_member_that_lost_its_data_directory_exits_with_an_explanation(
         cluster.start(name)
     channels = cluster.channels(network)
     for channel in channels:
-        await stored(channel)
+        await read_all_keys(channel)
     cluster.kill("m2")
-    await stored(channels[0])  # m2 may have led
+    await read_all_keys(channels[0])  # m2 may have led
     for key, value in keys.items():
         await put(channels[0], key, value, 30.0)
     cluster.kill("m0", "m1")
@@ -327,6 +327,6 @@ async def test_member_that_lost_its_data_directory_exits_with_an_explanation(
     assert await asyncio.to_thread(cluster.running["m1"].wait, 60) == 5
     assert f"m2 knows m1 by a different data directory than {cluster.folder / 'm1'}" in cluster.log("m1").read_text()
     cluster.start("m0")
-    assert await stored(channels[0]) == keys
+    assert await read_all_keys(channels[0]) == keys
     for channel in channels:
         await channel.close()

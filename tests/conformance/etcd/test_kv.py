@@ -4,7 +4,7 @@ import pytest
 
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Code
-from tests.conformance.etcd.backends import Api, Backend, refused
+from tests.conformance.etcd.backends import Api, Backend, expect_rpc_error
 from tests.scene import scene
 
 Range = pb.RangeRequest
@@ -57,7 +57,7 @@ async def test_history(api: Api) -> None:
     answer = await api.range(whole)
     assert [(kv.key, kv.value) for kv in answer.kvs] == [(api.prefix + b"k", b"1")]
     assert (answer.count, answer.header.revision) == (1, gone)
-    assert await refused(api.get(b"k", gone + 100)) == (
+    assert await expect_rpc_error(api.get(b"k", gone + 100)) == (
         "OUT_OF_RANGE",
         "etcdserver: mvcc: required revision is a future revision",
     )
@@ -72,17 +72,17 @@ async def test_prev_kv_and_ignore_options(api: Api) -> None:
         return await api.call("KV/Put", request, pb.PutResponse)
 
     for option in ("ignore_value", "ignore_lease"):
-        assert await refused(write(**{option: True})) == ("INVALID_ARGUMENT", "etcdserver: key not found")
+        assert await expect_rpc_error(write(**{option: True})) == ("INVALID_ARGUMENT", "etcdserver: key not found")
     assert not (await write(value=b"a", prev_kv=True)).HasField("prev_kv")
     assert (await write(value=b"b", prev_kv=True)).prev_kv.value == b"a"
     assert (await write(ignore_value=True, prev_kv=True)).prev_kv.value == b"b"
     kv = await api.get(b"k")
     assert kv is not None and (kv.value, kv.version) == (b"b", 3)
-    assert await refused(write(ignore_value=True, value=b"x")) == (
+    assert await expect_rpc_error(write(ignore_value=True, value=b"x")) == (
         "INVALID_ARGUMENT",
         "etcdserver: value is provided",
     )
-    assert await refused(write(ignore_lease=True, lease=5)) == (
+    assert await expect_rpc_error(write(ignore_lease=True, lease=5)) == (
         "INVALID_ARGUMENT",
         "etcdserver: lease is provided",
     )
@@ -138,22 +138,24 @@ async def test_range_options(api: Api) -> None:
 @scene("store.run")
 async def test_bad_requests(api: Api) -> None:
     empty = ("INVALID_ARGUMENT", "etcdserver: key is not provided")
-    assert await refused(api.range(Range())) == empty
-    assert await refused(api.call("KV/Put", pb.PutRequest(value=b"x"), pb.PutResponse)) == empty
-    assert await refused(api.call("KV/DeleteRange", pb.DeleteRangeRequest(), pb.DeleteRangeResponse)) == empty
-    assert await refused(api.txn(pb.TxnRequest(compare=[pb.Compare()]))) == empty
-    assert await refused(api.txn(pb.TxnRequest(success=[put(b"")]))) == empty
-    assert await refused(api.txn(pb.TxnRequest(success=[pb.RequestOp()]))) == (
+    assert await expect_rpc_error(api.range(Range())) == empty
+    assert await expect_rpc_error(api.call("KV/Put", pb.PutRequest(value=b"x"), pb.PutResponse)) == empty
+    assert (
+        await expect_rpc_error(api.call("KV/DeleteRange", pb.DeleteRangeRequest(), pb.DeleteRangeResponse)) == empty
+    )
+    assert await expect_rpc_error(api.txn(pb.TxnRequest(compare=[pb.Compare()]))) == empty
+    assert await expect_rpc_error(api.txn(pb.TxnRequest(success=[put(b"")]))) == empty
+    assert await expect_rpc_error(api.txn(pb.TxnRequest(success=[pb.RequestOp()]))) == (
         "INVALID_ARGUMENT",
         "etcdserver: key not found",
     )
-    assert await refused(api.put(b"big", bytes(1800 << 10))) == (
+    assert await expect_rpc_error(api.put(b"big", bytes(1800 << 10))) == (
         "INVALID_ARGUMENT",
         "etcdserver: request is too large",
     )
-    code, _ = await refused(api.channel().unary("/etcdserverpb.KV/Put", b"\xff\xff\xff", timeout_s=20))
+    code, _ = await expect_rpc_error(api.channel().unary("/etcdserverpb.KV/Put", b"\xff\xff\xff", timeout_s=20))
     assert code == "INTERNAL"
-    code, _ = await refused(api.channel().unary("/etcdserverpb.KV/Nothing", b"", timeout_s=20))
+    code, _ = await expect_rpc_error(api.channel().unary("/etcdserverpb.KV/Nothing", b"", timeout_s=20))
     assert code == "UNIMPLEMENTED"
     assert await api.put(b"alive")
 
@@ -251,8 +253,8 @@ async def test_txn_conflicts(api: Api) -> None:
         [nested([delete(api.prefix, e)], []), put(k)],
         [nested([put(k)], []), nested([put(k)], [])],
     ):
-        assert await refused(api.txn(pb.TxnRequest(success=bad))) == duplicate
-        assert await refused(api.txn(pb.TxnRequest(failure=bad))) == duplicate
+        assert await expect_rpc_error(api.txn(pb.TxnRequest(success=bad))) == duplicate
+        assert await expect_rpc_error(api.txn(pb.TxnRequest(failure=bad))) == duplicate
     for good in ([nested([put(k)], [put(k)])], [delete(api.prefix, e), delete(k)], [put(k), get(k)]):
         await api.txn(pb.TxnRequest(success=good))
     # What is deleted up to the end of all keys may be put as well, as etcd counts.
@@ -261,7 +263,7 @@ async def test_txn_conflicts(api: Api) -> None:
     await api.txn(pb.TxnRequest(success=[delete(k, b"\0"), put(k)]))
     assert await api.get(b"k") is not None
     many = [put(k + b"%d" % number) for number in range(129)]
-    assert await refused(api.txn(pb.TxnRequest(success=many))) == (
+    assert await expect_rpc_error(api.txn(pb.TxnRequest(success=many))) == (
         "INVALID_ARGUMENT",
         "etcdserver: too many operations in txn request",
     )
@@ -272,15 +274,15 @@ async def test_txn_conflicts(api: Api) -> None:
 async def test_a_refused_txn_changes_nothing(api: Api) -> None:
     revision = await api.put(b"k", b"v")
     future = get(api.prefix + b"k", revision=revision + 1000)
-    assert await refused(api.txn(pb.TxnRequest(success=[put(api.prefix + b"l"), future]))) == (
+    assert await expect_rpc_error(api.txn(pb.TxnRequest(success=[put(api.prefix + b"l"), future]))) == (
         "OUT_OF_RANGE",
         "etcdserver: mvcc: required revision is a future revision",
     )
     ignoring = pb.RequestOp(request_put=pb.PutRequest(key=api.prefix + b"none", ignore_value=True))
-    code, message = await refused(api.txn(pb.TxnRequest(success=[put(api.prefix + b"l"), ignoring])))
+    code, message = await expect_rpc_error(api.txn(pb.TxnRequest(success=[put(api.prefix + b"l"), ignoring])))
     assert (code, message) == ("INVALID_ARGUMENT", "etcdserver: key not found")
     leased = pb.RequestOp(request_put=pb.PutRequest(key=api.prefix + b"m", lease=12345))
-    assert await refused(api.txn(pb.TxnRequest(success=[put(api.prefix + b"l"), leased]))) == (
+    assert await expect_rpc_error(api.txn(pb.TxnRequest(success=[put(api.prefix + b"l"), leased]))) == (
         "NOT_FOUND",
         "etcdserver: requested lease not found",
     )
@@ -297,15 +299,15 @@ async def test_compaction(api: Api) -> None:
     third = await api.put(b"k", b"3")
     await api.compact(second)
     compacted = ("OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted")
-    assert await refused(api.get(b"k", first)) == compacted
-    assert await refused(api.get(b"k", second - 1)) == compacted
+    assert await expect_rpc_error(api.get(b"k", first)) == compacted
+    assert await expect_rpc_error(api.get(b"k", second - 1)) == compacted
     kv = await api.get(b"k", second)
     assert kv is not None and kv.value == b"2"
     kv = await api.get(b"k")
     assert kv is not None and (kv.value, kv.version) == (b"3", 3)
-    assert await refused(api.compact(second)) == compacted
-    assert await refused(api.compact(first)) == compacted
-    assert await refused(api.compact(third + 1000)) == (
+    assert await expect_rpc_error(api.compact(second)) == compacted
+    assert await expect_rpc_error(api.compact(first)) == compacted
+    assert await expect_rpc_error(api.compact(third + 1000)) == (
         "OUT_OF_RANGE",
         "etcdserver: mvcc: required revision is a future revision",
     )
@@ -336,5 +338,5 @@ async def test_many_keys(api: Api) -> None:
 async def test_unsupported_services_return_unimplemented(api: Api, *, store: Backend, method: str) -> None:
     if store.name == "etcd":
         pytest.skip("etcd has it")
-    code, message = await refused(api.channel().unary(f"/etcdserverpb.{method}", b"", timeout_s=20))
+    code, message = await expect_rpc_error(api.channel().unary(f"/etcdserverpb.{method}", b"", timeout_s=20))
     assert code == Code.UNIMPLEMENTED.name and method.partition("/")[2] in message

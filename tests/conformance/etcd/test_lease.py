@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 
 from argosy.pb import etcd_pb2 as pb
-from tests.conformance.etcd.backends import Api, Backend, refused
+from tests.conformance.etcd.backends import Api, Backend, expect_rpc_error
 from tests.scene import scene
 
 NOT_FOUND = ("NOT_FOUND", "etcdserver: requested lease not found")
@@ -58,8 +58,8 @@ async def test_revoking_a_lease_deletes_its_keys(api: Api) -> None:
     kv = await api.get(b"kept")
     assert kv is not None and kv.mod_revision > kept
     assert (await time_to_live(api, granted.ID)).TTL == -1
-    assert await refused(revoke(api, granted.ID)) == NOT_FOUND
-    assert await refused(api.put(b"x", b"", granted.ID)) == NOT_FOUND
+    assert await expect_rpc_error(revoke(api, granted.ID)) == NOT_FOUND
+    assert await expect_rpc_error(api.put(b"x", b"", granted.ID)) == NOT_FOUND
 
 
 @scene("store.run")
@@ -67,11 +67,11 @@ async def test_client_chosen_lease_ids_and_ttl_limits(api: Api) -> None:
     lease = 4_000_000 + int(api.prefix.strip(b"/"))
     made = await grant(api, 50, lease)
     assert lease == made.ID
-    assert await refused(grant(api, 50, lease)) == (
+    assert await expect_rpc_error(grant(api, 50, lease)) == (
         "FAILED_PRECONDITION",
         "etcdserver: lease already exists",
     )
-    assert await refused(grant(api, 10_000_000_000)) == ("OUT_OF_RANGE", "etcdserver: too large lease TTL")
+    assert await expect_rpc_error(grant(api, 10_000_000_000)) == ("OUT_OF_RANGE", "etcdserver: too large lease TTL")
     answer = await api.call("Lease/LeaseLeases", pb.LeaseLeasesRequest(), pb.LeaseLeasesResponse)
     assert lease in [status.ID for status in answer.leases]
     assert (await keep_alive(api, lease)).TTL == 50
@@ -153,7 +153,7 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
     try:
         for _ in range(3):
             await api.get(b"k")
-            assert await refused(api.put(b"k", b"w")) == (
+            assert await expect_rpc_error(api.put(b"k", b"w")) == (
                 "RESOURCE_EXHAUSTED",
                 "etcdserver: mvcc: database space exceeded",
             )
@@ -162,7 +162,7 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
         if store.name != "etcd":  # Debian's does not look into nested transactions, newer ones do
             writing = pb.TxnRequest(success=[pb.RequestOp(request_put={"key": api.prefix + b"k"})])
             nested = pb.TxnRequest(success=[pb.RequestOp(request_txn=writing)])
-            assert (await refused(api.txn(nested)))[0] == "RESOURCE_EXHAUSTED"
+            assert (await expect_rpc_error(api.txn(nested)))[0] == "RESOURCE_EXHAUSTED"
         assert (await api.delete(b"k")).deleted == 1
     finally:
         await alarm("DEACTIVATE")
@@ -173,7 +173,7 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
         for _ in range(3):
             assert await api.get(b"k"), "what is there can still be read"
             for write in (api.put(b"k", b"w"), api.delete(b"k"), grant(api, 60), api.compact(2)):
-                assert await refused(write) == corrupt
+                assert await expect_rpc_error(write) == corrupt
     finally:
         await alarm("DEACTIVATE", "CORRUPT")
     await api.put(b"k", b"y")
@@ -188,7 +188,7 @@ async def test_unknown_alarm_is_rejected(api: Api, *, store: Backend) -> None:
         return  # it panics
     for asked in ({"action": 1, "alarm": 9}, {"action": 9, "alarm": 1}):
         call = api.call("Maintenance/Alarm", pb.AlarmRequest(**asked), pb.AlarmResponse)
-        assert (await refused(call))[0] == "INVALID_ARGUMENT"
+        assert (await expect_rpc_error(call))[0] == "INVALID_ARGUMENT"
     status = await api.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse)
     assert not status.errors
     assert status.dbSizeQuota == 2 << 30
@@ -196,7 +196,7 @@ async def test_unknown_alarm_is_rejected(api: Api, *, store: Backend) -> None:
 
 @scene("store.run")
 async def test_move_leader_rejects_a_non_member(api: Api) -> None:
-    refusal = await refused(
+    refusal = await expect_rpc_error(
         api.call("Maintenance/MoveLeader", pb.MoveLeaderRequest(targetID=5), pb.MoveLeaderResponse)
     )
     assert refusal == ("FAILED_PRECONDITION", "etcdserver: bad leader transferee")

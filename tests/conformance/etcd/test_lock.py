@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from google.protobuf.message import Message
 
 from argosy.pb import election_pb2, etcd_pb2, lock_pb2
-from tests.conformance.etcd.backends import Api, refused
+from tests.conformance.etcd.backends import Api, expect_rpc_error
 from tests.conformance.etcd.test_lease import grant, revoke
 from tests.scene import scene
 
@@ -20,7 +20,7 @@ async def unlock(api: Api, key: bytes) -> None:
     await api.call("/v3lockpb.Lock/Unlock", lock_pb2.UnlockRequest(key=key), lock_pb2.UnlockResponse)
 
 
-async def waiting(api: Api, count: int) -> None:
+async def wait_for_contenders(api: Api, count: int) -> None:
     """Wait until `count` clients hold or are waiting for the lock or leadership."""
     request = etcd_pb2.RangeRequest(key=api.prefix, range_end=api.end(), count_only=True)
     while (await api.range(request)).count != count:
@@ -36,9 +36,9 @@ async def test_lock_is_granted_in_request_order(api: Api) -> None:
     others = []
     for number, lease in enumerate(leases[1:], 2):
         others.append(asyncio.ensure_future(lock(api, lease)))
-        await waiting(api, number)
+        await wait_for_contenders(api, number)
     others[0].cancel()
-    await waiting(api, 3)
+    await wait_for_contenders(api, 3)
     assert not others[1].done()
     await unlock(api, first)
     second = await others[1]
@@ -75,13 +75,13 @@ async def observe(api: Api) -> AsyncIterator[bytes]:
 async def test_an_election(api: Api) -> None:
     ask = election_pb2.LeaderRequest(name=api.prefix + b"e")
     nobody = ("UNKNOWN", "election: no leader")
-    assert await refused(elect(api, "Leader", ask)) == nobody
+    assert await expect_rpc_error(elect(api, "Leader", ask)) == nobody
     seen = observe(api)
     next_seen = asyncio.ensure_future(anext(seen))
     one = await campaign(api, b"one")
     assert await next_seen == b"one"
     two = asyncio.ensure_future(campaign(api, b"two"))
-    await waiting(api, 2)
+    await wait_for_contenders(api, 2)
     await elect(api, "Proclaim", election_pb2.ProclaimRequest(leader=one, value=b"uno"))
     assert await anext(seen) == b"uno"
     leader = await api.call("/v3electionpb.Election/Leader", ask, election_pb2.LeaderResponse)
@@ -91,7 +91,7 @@ async def test_an_election(api: Api) -> None:
     assert (await two).key != one.key
     assert await anext(seen) == b"two"
     late = elect(api, "Proclaim", election_pb2.ProclaimRequest(leader=one, value=b"late"))
-    assert await refused(late) == ("UNKNOWN", "election: not leader")
+    assert await expect_rpc_error(late) == ("UNKNOWN", "election: not leader")
     await elect(api, "Resign", election_pb2.ResignRequest(leader=await two))
-    assert await refused(elect(api, "Leader", ask)) == nobody
+    assert await expect_rpc_error(elect(api, "Leader", ask)) == nobody
     await seen.aclose()  # type: ignore[attr-defined]

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from argosy.host import real_host
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from tests.ports import free_ports
 
 pytestmark = pytest.mark.skipif(shutil.which("etcdctl") is None, reason="Debian's etcd-client is not installed")
@@ -28,7 +28,7 @@ class Members:
         self.folder = folder
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.clients: dict[str, str] = {}
-        self.authority = Authority.create("test", real_host())
+        self.authority = CertificateAuthority.create("test", real_host())
         (folder / "ca.crt").write_bytes(self.authority.certificate)
         self.issue("root")
 

@@ -84,7 +84,9 @@ def content(store: Backend) -> dict[int, tuple[int, list[bytes], int, list[bytes
             answer = await api.range(pb.RangeRequest(key=b"\0", range_end=b"\0", revision=revision))
             items = [kv.SerializeToString() for kv in answer.kvs]
             found[revision] = answer.header.revision, items, lease.grantedTTL, sorted(lease.keys)
-        assert (await backends.refused(api.range(pb.RangeRequest(key=b"a", revision=199))))[0] == "OUT_OF_RANGE"
+        assert (await backends.expect_rpc_error(api.range(pb.RangeRequest(key=b"a", revision=199))))[
+            0
+        ] == "OUT_OF_RANGE"
 
     store.run(read)
     return found
@@ -102,7 +104,7 @@ def save(store: Backend, file: Path) -> dict[str, int]:
 
 
 def restore(file: Path, folder: Path) -> None:
-    """Restore a snapshot into the data directory that `backends.debian_etcd` uses."""
+    """Restore a snapshot into the data directory that `backends.start_debian_etcd` uses."""
     peer = "http://127.0.0.1:2380"
     ctl(
         *("snapshot", "restore", str(file), "--data-dir", str(folder / "peer"), "--name", "peer"),
@@ -111,33 +113,33 @@ def restore(file: Path, folder: Path) -> None:
 
 
 def test_snapshot_round_trips_through_upstream_etcd(tmp_path: Path) -> None:
-    with running(lambda folder: backends.our_members(folder, 3), tmp_path / "ours") as store:
+    with running(lambda folder: backends.start_argosy_etcd(folder, 3), tmp_path / "ours") as store:
         store.run(fill)
         before = content(store)
         assert save(store, tmp_path / "out.db")["revision"] == before[0][0]
     restore(tmp_path / "out.db", tmp_path / "theirs")
-    with running(backends.debian_etcd, tmp_path / "theirs") as store:
+    with running(backends.start_debian_etcd, tmp_path / "theirs") as store:
         assert content(store) == before
         store.run(put_one)
         after = content(store)
         assert after[0][0] == before[0][0] + 1
         save(store, tmp_path / "in.db")
     again = ("--initial-snapshot", str(tmp_path / "in.db"))
-    with running(lambda folder: backends.our_members(folder, 3, *again), tmp_path / "again") as store:
+    with running(lambda folder: backends.start_argosy_etcd(folder, 3, *again), tmp_path / "again") as store:
         assert content(store) == after
 
 
 def test_snapshot_restore_preserves_authentication(tmp_path: Path) -> None:
     root = ("--user", "root:secret")
     file = tmp_path / "out.db"
-    with running(lambda folder: backends.our_members(folder, 1), tmp_path / "ours") as store:
+    with running(lambda folder: backends.start_argosy_etcd(folder, 1), tmp_path / "ours") as store:
         here = ("--endpoints", store.addresses[0])
         ctl(*here, "put", "key", "value")
         ctl(*here, "user", "add", "root:secret")
         ctl(*here, "auth", "enable")
         ctl(*here, *root, "snapshot", "save", str(file))
     restore(file, tmp_path / "theirs")
-    processes, addresses = backends.debian_etcd(tmp_path / "theirs")
+    processes, addresses = backends.start_debian_etcd(tmp_path / "theirs")
     try:
         ctl("--endpoints", addresses[0], "endpoint", "status")
         with pytest.raises(AssertionError, match="user name is empty"):
@@ -149,7 +151,7 @@ def test_snapshot_restore_preserves_authentication(tmp_path: Path) -> None:
             process.terminate()
             process.wait(20)
     again = ("--initial-snapshot", str(file))
-    processes, addresses = backends.our_members(tmp_path / "again", 1, *again)
+    processes, addresses = backends.start_argosy_etcd(tmp_path / "again", 1, *again)
     try:
         assert ctl("--endpoints", addresses[0], *root, "get", "key") == "key\nvalue\n"
         with pytest.raises(AssertionError, match="user name is empty"):

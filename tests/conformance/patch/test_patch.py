@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from argosy.control_plane.apiserver.types.patch import JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, parse_patch
-from argosy.control_plane.apiserver.types.schema import Catalog, Schemas
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
 from argosy.objects.errors import ApiError
 from argosy.objects.meta import copy
 
@@ -21,7 +21,7 @@ Backend = Callable[[Obj, Path], Obj | None]
 """Gives the patched object, or None when the patch is refused."""
 
 CASES: list[Obj] = yaml.safe_load(Path(__file__).with_name("cases.yaml").read_text(encoding="utf-8"))
-SCHEMAS = Schemas(Catalog.load())
+SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 MEDIA = {"strategic": STRATEGIC_MERGE_PATCH, "merge": MERGE_PATCH, "json": JSON_PATCH}
 
 

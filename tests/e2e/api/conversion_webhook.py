@@ -11,7 +11,7 @@ import ssl
 import sys
 
 
-def converted(obj: dict, version: str) -> dict:
+def convert_object(obj: dict, version: str) -> dict:
     spec = dict(obj.get("spec") or {})
     if version.endswith("/v2") and "hostPort" in spec:
         host, _, port = spec.pop("hostPort").rpartition(":")
@@ -27,7 +27,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         request = review["request"]
-        objects = [converted(obj, request["desiredAPIVersion"]) for obj in request["objects"]]
+        objects = [convert_object(obj, request["desiredAPIVersion"]) for obj in request["objects"]]
         response = {"uid": request["uid"], "result": {"status": "Success"}, "convertedObjects": objects}
         body = json.dumps({**{key: review[key] for key in ("apiVersion", "kind")}, "response": response}).encode()
         self.send_response(200)

@@ -20,10 +20,10 @@ import time
 import urllib.request
 from pathlib import Path
 
-ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-SEALED = "/apis/secrets.example.com/v1"
-STORED = {"/v1/secret/data/db": {"password": "open-sesame"}}
-AGENT = """
+SERVICE_ACCOUNT_DIR = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+SEALED_SECRETS_API = "/apis/secrets.example.com/v1"
+STORED_SECRETS = {"/v1/secret/data/db": {"password": "open-sesame"}}
+AGENT_SCRIPT = """
 jwt=$(cat /var/run/secrets/kubernetes.io/serviceaccount/token)
 value() { sed 's/.*"'$1'": "\\([^"]*\\)".*/\\1/'; }
 wget -qO /tmp/login --post-data '{"role": "app", "jwt": "'$jwt'"}' $SERVER/v1/auth/kubernetes/login
@@ -34,27 +34,30 @@ tokens: set[str] = set()
 
 
 def namespace() -> str:
-    return (ACCOUNT / "namespace").read_text()
+    return (SERVICE_ACCOUNT_DIR / "namespace").read_text()
 
 
-def api(method: str, path: str, body: object = None, kind: str = "json"):
-    headers = {"Authorization": f"Bearer {(ACCOUNT / 'token').read_text()}", "Content-Type": f"application/{kind}"}
+def call_api(method: str, path: str, body: object = None, kind: str = "json"):
+    headers = {
+        "Authorization": f"Bearer {(SERVICE_ACCOUNT_DIR / 'token').read_text()}",
+        "Content-Type": f"application/{kind}",
+    }
     data = None if body is None else json.dumps(body).encode()
     request = urllib.request.Request(f"https://kubernetes.default.svc{path}", data, headers, method=method)
-    return urllib.request.urlopen(request, context=ssl.create_default_context(cafile=ACCOUNT / "ca.crt"))
+    return urllib.request.urlopen(request, context=ssl.create_default_context(cafile=SERVICE_ACCOUNT_DIR / "ca.crt"))
 
 
-def log_in(asked: dict) -> tuple[int, dict]:
+def log_in(payload: dict) -> tuple[int, dict]:
     """Handle a Vault login. A role may be used only by the service account with the same name."""
-    review = {"spec": {"token": asked["jwt"]}}
-    status = json.load(api("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review))["status"]
-    if status.get("user", {}).get("username") != f"system:serviceaccount:{namespace()}:{asked['role']}":
+    review = {"spec": {"token": payload["jwt"]}}
+    status = json.load(call_api("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review))["status"]
+    if status.get("user", {}).get("username") != f"system:serviceaccount:{namespace()}:{payload['role']}":
         return 403, {"errors": ["permission denied"]}
     tokens.add(token := secrets.token_hex())
     return 200, {"auth": {"client_token": token, "lease_duration": 3600, "renewable": False}}
 
 
-def injection(pod: dict) -> list[dict]:
+def build_injection_patch(pod: dict) -> list[dict]:
     secret = pod["metadata"].get("annotations", {}).get("secrets.example.com/inject")
     if not secret:
         return []
@@ -63,7 +66,7 @@ def injection(pod: dict) -> list[dict]:
     agent = {
         "name": "agent",
         "image": first["image"],
-        "command": ["sh", "-ec", AGENT],
+        "command": ["sh", "-ec", AGENT_SCRIPT],
         "env": [{"name": name, "value": value} for name, value in variables.items()],
         # The token's volume is there already: built-in admission runs before webhooks.
         "volumeMounts": [*first["volumeMounts"], mount],
@@ -76,15 +79,17 @@ def injection(pod: dict) -> list[dict]:
     ]
 
 
-def classing(service: dict) -> list[dict]:
+def build_load_balancer_class_patch(service: dict) -> list[dict]:
     if service["spec"]["type"] != "LoadBalancer":
         return []
     return [{"op": "add", "path": "/spec/loadBalancerClass", "value": "example.com/cloud"}]
 
 
-def reviewed(review: dict) -> tuple[int, dict]:
+def handle_admission_review(review: dict) -> tuple[int, dict]:
     request = review["request"]
-    patch = {"Pod": injection, "Service": classing}[request["kind"]["kind"]](request["object"])
+    patch = {"Pod": build_injection_patch, "Service": build_load_balancer_class_patch}[request["kind"]["kind"]](
+        request["object"]
+    )
     response = {"uid": request["uid"], "allowed": True}
     if patch:
         response |= {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
@@ -93,21 +98,21 @@ def reviewed(review: dict) -> tuple[int, dict]:
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
-        asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.answer(*(log_in if self.path == "/v1/auth/kubernetes/login" else reviewed)(asked))
+        payload = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.send_json(*(log_in if self.path == "/v1/auth/kubernetes/login" else handle_admission_review)(payload))
 
     def do_PUT(self) -> None:
         self.do_POST()
 
     def do_GET(self) -> None:
         if self.headers["X-Vault-Token"] not in tokens:
-            self.answer(403, {"errors": ["permission denied"]})
-        elif self.path in STORED:
-            self.answer(200, {"data": {"data": STORED[self.path], "metadata": {"version": 1}}})
+            self.send_json(403, {"errors": ["permission denied"]})
+        elif self.path in STORED_SECRETS:
+            self.send_json(200, {"data": {"data": STORED_SECRETS[self.path], "metadata": {"version": 1}}})
         else:
-            self.answer(404, {"errors": []})
+            self.send_json(404, {"errors": []})
 
-    def answer(self, code: int, content: dict) -> None:
+    def send_json(self, code: int, content: dict) -> None:
         body = json.dumps(content).encode()
         self.send_response(code)
         self.send_header("Content-Type", "application/json")
@@ -127,15 +132,17 @@ def unseal(sealed: dict) -> None:
         "metadata": {"name": about["name"], "ownerReferences": [{**owner, "controller": True}]},
         "data": {key: base64.b64encode(text[::-1].encode()).decode() for key, text in sealed["spec"].items()},
     }
-    api("PATCH", f"/api/v1/{where}/secrets/{about['name']}?fieldManager=unsealer", secret, "apply-patch+yaml")
+    call_api("PATCH", f"/api/v1/{where}/secrets/{about['name']}?fieldManager=unsealer", secret, "apply-patch+yaml")
     status = {"status": {"observedGeneration": about["generation"]}}
-    api("PATCH", f"{SEALED}/{where}/sealedsecrets/{about['name']}/status", status, "merge-patch+json")
+    call_api(
+        "PATCH", f"{SEALED_SECRETS_API}/{where}/sealedsecrets/{about['name']}/status", status, "merge-patch+json"
+    )
 
 
-def follow() -> None:
+def watch_sealed_secrets() -> None:
     while True:
         try:
-            for line in api("GET", f"{SEALED}/namespaces/{namespace()}/sealedsecrets?watch=1"):
+            for line in call_api("GET", f"{SEALED_SECRETS_API}/namespaces/{namespace()}/sealedsecrets?watch=1"):
                 event = json.loads(line)
                 if event["type"] in ("ADDED", "MODIFIED"):
                     unseal(event["object"])
@@ -152,6 +159,6 @@ if __name__ == "__main__":
         http.server.ThreadingHTTPServer(("", int(port)), Handler) for port in (secrets_port, webhook_port)
     )
     hooks.socket = context.wrap_socket(hooks.socket, server_side=True, do_handshake_on_connect=False)
-    for work in (plain.serve_forever, follow):
+    for work in (plain.serve_forever, watch_sealed_secrets):
         threading.Thread(target=work, daemon=True).start()
     hooks.serve_forever()

@@ -14,7 +14,7 @@ import yaml
 from argosy.testing import Cluster
 
 
-class Raw:
+class RawHttpClient:
     """An HTTPS client that authenticates with the admin certificate or a bearer token."""
 
     def __init__(self, cluster: Cluster, tmp: str) -> None:
@@ -54,8 +54,8 @@ class Raw:
 
 
 @pytest.fixture(scope="module")
-def raw(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Raw:
-    return Raw(cluster, str(tmp_path_factory.mktemp("raw")))
+def raw(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> RawHttpClient:
+    return RawHttpClient(cluster, str(tmp_path_factory.mktemp("raw")))
 
 
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
@@ -96,7 +96,7 @@ def config_map(name: str = "m", **rest: object) -> dict:
     ],
 )  # fmt: skip  # a table reads best in lines
 def test_bad_request_gets_the_same_status_as_upstream(
-    raw: Raw, method: str, path: str, body: object, code: int, reason: str, message: str
+    raw: RawHttpClient, method: str, path: str, body: object, code: int, reason: str, message: str
 ) -> None:
     data = body if isinstance(body, bytes) else json.dumps(body).encode()
     status, answer = raw.request(method, path, data)
@@ -107,7 +107,7 @@ def test_bad_request_gets_the_same_status_as_upstream(
         assert message in answer["message"]
 
 
-def test_malformed_yaml_and_protobuf(raw: Raw) -> None:
+def test_malformed_yaml_and_protobuf(raw: RawHttpClient) -> None:
     assert raw.request("POST", CONFIGMAPS, b"a: [", content_type="application/yaml")[0] == 400
     protobuf = "application/vnd.kubernetes.protobuf"
     for body in (b"k8s\0\xff\xff\xff", b"nonsense", b""):
@@ -115,7 +115,7 @@ def test_malformed_yaml_and_protobuf(raw: Raw) -> None:
     assert raw.request("POST", CONFIGMAPS, b"x", content_type="text/csv")[0] == 415
 
 
-def test_stale_write_conflicts(raw: Raw) -> None:
+def test_stale_write_conflicts(raw: RawHttpClient) -> None:
     _, created = raw.request("POST", CONFIGMAPS, json.dumps(config_map("stale")).encode())
     try:
         created["data"] = {"a": "1"}
@@ -126,7 +126,7 @@ def test_stale_write_conflicts(raw: Raw) -> None:
         raw.request("DELETE", CONFIGMAPS + "/stale")
 
 
-def test_forged_token(raw: Raw) -> None:
+def test_forged_token(raw: RawHttpClient) -> None:
     header = base64.urlsafe_b64encode(b'{"alg":"none"}').decode().rstrip("=")
     claims = base64.urlsafe_b64encode(b'{"sub":"system:serviceaccount:kube-system:default"}').decode().rstrip("=")
     for token in ("nonsense", f"{header}.{claims}.", f"{header}.{claims}.AAAA"):

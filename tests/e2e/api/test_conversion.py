@@ -14,16 +14,20 @@ from tests.e2e import python_pod, web
 
 GROUP = "conversion.example.com"
 PORT = 8443
-MARK = "stored-as-two-fields"
-KNOWN = {"v1": {"hostPort": {"type": "string"}}, "v2": {"host": {"type": "string"}, "port": {"type": "integer"}}}
+MARKER_HOST = "stored-as-two-fields"
+PROPERTIES_BY_VERSION = {
+    "v1": {"hostPort": {"type": "string"}},
+    "v2": {"host": {"type": "string"}, "port": {"type": "integer"}},
+}
 
 
-def definition(space: str, bundle: bytes, stored: str) -> dict:
+def build_crd(space: str, bundle: bytes, stored: str) -> dict:
     def version(name: str) -> dict:
-        spec = {"type": "object", "properties": KNOWN[name]}
+        spec = {"type": "object", "properties": PROPERTIES_BY_VERSION[name]}
         schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
         columns = [
-            {"name": key, "type": kind["type"], "jsonPath": f".spec.{key}"} for key, kind in KNOWN[name].items()
+            {"name": key, "type": kind["type"], "jsonPath": f".spec.{key}"}
+            for key, kind in PROPERTIES_BY_VERSION[name].items()
         ]
         served = {"name": name, "served": True, "storage": name == stored, "schema": schema}
         return {**served, "additionalPrinterColumns": columns}
@@ -50,8 +54,8 @@ def space(cluster: Cluster, tmp_path: Path) -> Iterator[str]:
     """Yield a namespace with a ready conversion webhook, and install the CRD with v1 as its storage version."""
     with web.namespace(cluster, "conversion") as name:
         code = Path(__file__).with_name("conversion_webhook.py")
-        authority = python_pod.serve(cluster, name, "converter", code, {443: PORT}, tmp_path)
-        cluster.apply(definition(name, authority, "v1"))
+        authority = python_pod.deploy_program(cluster, name, "converter", code, {443: PORT}, tmp_path)
+        cluster.apply(build_crd(name, authority, "v1"))
         try:
             cluster.wait("deployment/converter", "condition=Available", "-n", name, timeout_s=60)
             cluster.wait(f"crd/endpoints.{GROUP}", "condition=Established", timeout_s=30)
@@ -74,20 +78,20 @@ def test_conversion_webhook_converts_served_and_stored_versions(cluster: Cluster
         files = (cluster.state / "stores").rglob("*")
         return any(text.encode() in path.read_bytes() for path in files if path.is_file())
 
-    first = endpoint("v1", "first", hostPort=f"{MARK}:80")
+    first = endpoint("v1", "first", hostPort=f"{MARKER_HOST}:80")
     cluster.eventually(
         lambda: cluster.kubectl_result("create", "-f", "-", stdin=first).returncode,
         equals=0,
         what="the API to be served",
     )
     cluster.kubectl("create", "-f", "-", stdin=endpoint("v2", "second", host="b", port=443))
-    assert specs("v1") == {"first": {"hostPort": f"{MARK}:80"}, "second": {"hostPort": "b:443"}}
-    assert specs("v2") == {"first": {"host": MARK, "port": 80}, "second": {"host": "b", "port": 443}}
+    assert specs("v1") == {"first": {"hostPort": f"{MARKER_HOST}:80"}, "second": {"hostPort": "b:443"}}
+    assert specs("v2") == {"first": {"host": MARKER_HOST, "port": 80}, "second": {"host": "b", "port": 443}}
     table = cluster.kubectl("get", f"endpoints.v2.{GROUP}", "-n", space)
     assert [line.split() for line in table.splitlines()] == [
-        ["NAME", "HOST", "PORT"], ["first", MARK, "80"], ["second", "b", "443"],
+        ["NAME", "HOST", "PORT"], ["first", MARKER_HOST, "80"], ["second", "b", "443"],
     ]  # fmt: skip
-    assert in_store(f'"hostPort":"{MARK}:80"') and not in_store(f'"host":"{MARK}"')
+    assert in_store(f'"hostPort":"{MARKER_HOST}:80"') and not in_store(f'"host":"{MARKER_HOST}"')
 
     versions = [{"op": "replace", "path": f"/spec/versions/{at}/storage", "value": at == 1} for at in range(2)]
     cluster.kubectl("patch", "crd", f"endpoints.{GROUP}", "--type=json", "-p", json.dumps(versions))
@@ -102,13 +106,13 @@ def test_conversion_webhook_converts_served_and_stored_versions(cluster: Cluster
     def rewritten() -> bool:
         """Objects keep the form that they were stored in until they are written again."""
         write("v1")
-        assert in_store(f'"host":"{MARK}"')
+        assert in_store(f'"host":"{MARKER_HOST}"')
         return True
 
     cluster.eventually(rewritten)
     assert cluster.get("crd", f"endpoints.{GROUP}")["status"]["storedVersions"] == ["v1", "v2"]
-    assert specs("v1") == {"first": {"hostPort": f"{MARK}:80"}, "second": {"hostPort": "b:443"}}
-    assert specs("v2")["first"] == {"host": MARK, "port": 80}
+    assert specs("v1") == {"first": {"hostPort": f"{MARKER_HOST}:80"}, "second": {"hostPort": "b:443"}}
+    assert specs("v2")["first"] == {"host": MARKER_HOST, "port": 80}
 
     cluster.kubectl("scale", "deployment/converter", "-n", space, "--replicas=0")
 
@@ -120,4 +124,4 @@ def test_conversion_webhook_converts_served_and_stored_versions(cluster: Cluster
         return True
 
     cluster.eventually(refused)
-    assert cluster.get(f"endpoints.v2.{GROUP}", "first", "-n", space)["spec"] == {"host": MARK, "port": 80}
+    assert cluster.get(f"endpoints.v2.{GROUP}", "first", "-n", space)["spec"] == {"host": MARKER_HOST, "port": 80}

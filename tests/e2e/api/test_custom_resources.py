@@ -12,7 +12,7 @@ from argosy.testing import Cluster
 from tests.e2e import namespaces
 
 NAMESPACE = "custom"
-TAB = f"/apis/e2e.example.com/v1/namespaces/{NAMESPACE}/crontabs/tab"
+CRONTAB_PATH = f"/apis/e2e.example.com/v1/namespaces/{NAMESPACE}/crontabs/tab"
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -82,39 +82,41 @@ def defined(cluster: Cluster) -> Iterator[Cluster]:
     namespaces.delete(cluster, NAMESPACE)
 
 
-def with_spec(**spec: object) -> str:
+def build_crontab_json(**spec: object) -> str:
     return json.dumps({**OBJECT, "spec": {**OBJECT["spec"], **spec}})
 
 
-def refused(cluster: Cluster, text: str, *arguments: str) -> str:
+def apply_expecting_error(cluster: Cluster, text: str, *arguments: str) -> str:
     done = cluster.kubectl_result("apply", *arguments, "-f", "-", stdin=text)
     assert done.returncode != 0
     return done.stderr
 
 
 def test_custom_resource_is_defaulted_validated_and_printed(defined: Cluster) -> None:
-    defined.kubectl("apply", "-f", "-", stdin=with_spec())
+    defined.kubectl("apply", "-f", "-", stdin=build_crontab_json())
     found = defined.get("e2ect", "tab", "-n", NAMESPACE)
     assert found["spec"] == {"cronSpec": "* * * * */5", "image": "busybox", "replicas": 1}
     shown = defined.kubectl("get", "e2ecustom", "-n", NAMESPACE)
     assert [line.split()[:1] for line in shown.splitlines()] == [["NAME"], ["tab"]]
     assert shown.splitlines()[0].split() == ["NAME", "SPEC", "REPLICAS"]
     # Old kubectls check it themselves by the OpenAPI document, new ones let the server do it.
-    said = refused(defined, with_spec(extra=1))
+    said = apply_expecting_error(defined, build_crontab_json(extra=1))
     assert 'unknown field "spec.extra"' in said or 'unknown field "extra" in com.example.e2e.v1.CronTab.spec' in said
-    assert "spec.replicas in body should be less than or equal to 10" in refused(defined, with_spec(replicas=11))
-    assert "too many replicas" in refused(defined, with_spec(replicas=3, maxReplicas=2))
+    assert "spec.replicas in body should be less than or equal to 10" in apply_expecting_error(
+        defined, build_crontab_json(replicas=11)
+    )
+    assert "too many replicas" in apply_expecting_error(defined, build_crontab_json(replicas=3, maxReplicas=2))
     assert defined.get("e2ect", "tab", "-n", NAMESPACE) == found
 
 
 def test_kubectl_explains_describes_and_waits(defined: Cluster) -> None:
-    defined.kubectl("apply", "-f", "-", stdin=with_spec())
+    defined.kubectl("apply", "-f", "-", stdin=build_crontab_json())
     text = defined.kubectl("explain", "crontab.spec", "--api-version=e2e.example.com/v1")
     assert "When it runs." in text and "-required-" in text
     assert "Cron Spec:" in defined.kubectl("describe", "crontab", "tab", "-n", NAMESPACE)
     found = defined.get("e2ect", "tab", "-n", NAMESPACE)
     found["status"] = {"conditions": [{"type": "Ready", "status": "True"}]}
-    defined.kubectl("replace", "--raw", f"{TAB}/status", "-f", "-", stdin=json.dumps(found))
+    defined.kubectl("replace", "--raw", f"{CRONTAB_PATH}/status", "-f", "-", stdin=json.dumps(found))
     defined.wait("crontab/tab", "condition=Ready", "-n", NAMESPACE, timeout_s=10)
     defined.kubectl("scale", "crontab/tab", "-n", NAMESPACE, "--replicas=4")
     found = defined.get("e2ect", "tab", "-n", NAMESPACE)
@@ -122,7 +124,7 @@ def test_kubectl_explains_describes_and_waits(defined: Cluster) -> None:
 
 
 def test_another_version_of_the_same_object(defined: Cluster) -> None:
-    defined.kubectl("apply", "-f", "-", stdin=with_spec())
+    defined.kubectl("apply", "-f", "-", stdin=build_crontab_json())
     other = defined.get("crontabs.v1beta1.e2e.example.com", "tab", "-n", NAMESPACE)
     assert other["apiVersion"] == "e2e.example.com/v1beta1"
     assert other["spec"]["cronSpec"] == "* * * * */5"
@@ -130,8 +132,8 @@ def test_another_version_of_the_same_object(defined: Cluster) -> None:
 
 def test_server_side_apply_tracks_field_ownership(defined: Cluster) -> None:
     defined.delete("e2ect", "--all", "-n", NAMESPACE)
-    defined.kubectl("apply", "--server-side", "-f", "-", stdin=with_spec(image="one"))
-    text = refused(defined, with_spec(image="two"), "--server-side", "--field-manager=other")
+    defined.kubectl("apply", "--server-side", "-f", "-", stdin=build_crontab_json(image="one"))
+    text = apply_expecting_error(defined, build_crontab_json(image="two"), "--server-side", "--field-manager=other")
     assert 'conflict with "kubectl": .spec.image' in text
     defined.kubectl(
         "apply",
@@ -140,16 +142,16 @@ def test_server_side_apply_tracks_field_ownership(defined: Cluster) -> None:
         "--field-manager=other",
         "-f",
         "-",
-        stdin=with_spec(image="two"),
+        stdin=build_crontab_json(image="two"),
     )
-    found = json.loads(defined.kubectl("get", "--raw", TAB))
+    found = json.loads(defined.kubectl("get", "--raw", CRONTAB_PATH))
     assert found["spec"]["image"] == "two"
     owned = {each["manager"]: each["fieldsV1"] for each in found["metadata"]["managedFields"]}
     assert "f:image" in owned["other"]["f:spec"] and "f:image" not in owned["kubectl"]["f:spec"]
 
 
 def test_deletion_cascades(defined: Cluster, tmp_path: Path) -> None:
-    defined.kubectl("apply", "-f", "-", stdin=with_spec())
+    defined.kubectl("apply", "-f", "-", stdin=build_crontab_json())
     owner = defined.get("e2ect", "tab", "-n", NAMESPACE)
     reference = {
         "apiVersion": owner["apiVersion"],

@@ -14,14 +14,20 @@ from tests.e2e import clients
 from tests.soak import SOAKING
 
 
-def _all() -> tuple[str, ...]:
+def _kubectl_binaries() -> tuple[str, ...]:
     """Return Debian's kubectl (the oldest) and the newest one; in `make soak`, all versions in between too."""
-    return (clients.debian(), *(clients.installed() if SOAKING else clients.installed()[-1:]))
+    return (
+        clients.debian_kubectl(),
+        *(clients.installed_kubectls() if SOAKING else clients.installed_kubectls()[-1:]),
+    )
 
 
-@pytest.fixture(params=range(len(_all())), ids=lambda index: _all()[index].rsplit("/", 1)[-1] + f"-{index}")
+@pytest.fixture(
+    params=range(len(_kubectl_binaries())),
+    ids=lambda index: _kubectl_binaries()[index].rsplit("/", 1)[-1] + f"-{index}",
+)
 def kubectl(request: pytest.FixtureRequest, cluster: Cluster):
-    binary = _all()[request.param]
+    binary = _kubectl_binaries()[request.param]
     # The previous test's namespace may still be terminating.
     namespace = f"k{request.param}-{request.function.__name__.removeprefix('test_').replace('_', '-')}"
     cluster.kubectl("create", "namespace", namespace, binary=binary)
@@ -61,7 +67,7 @@ DEPLOYMENT = {
 }
 
 
-@pytest.mark.parametrize("kubectl", range(len(_all())) if SOAKING else [0], indirect=True)
+@pytest.mark.parametrize("kubectl", range(len(_kubectl_binaries())) if SOAKING else [0], indirect=True)
 def test_everyday_life(cluster: Cluster, kubectl) -> None:
     manifest = json.dumps(DEPLOYMENT)
     assert "created" in kubectl("apply", "-f", "-", stdin=manifest)

@@ -34,7 +34,7 @@ def namespace(cluster: Cluster) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def example(cluster: Cluster, tmp_path: Path, name: str, *arguments: str) -> Iterator[Path]:
+def run_example(cluster: Cluster, tmp_path: Path, name: str, *arguments: str) -> Iterator[Path]:
     """Run an SDK example in the background and yield the file that receives its output."""
     printed = tmp_path / "printed"
     with printed.open("w") as out:
@@ -56,7 +56,7 @@ def test_example_operator_reconciles_websites(cluster: Cluster, tmp_path: Path) 
     cluster.kubectl("apply", "-f", str(EXAMPLES / "websites.yaml"))
     cluster.wait("crd/websites.example.com", "condition=Established")
     try:
-        with example(cluster, tmp_path, "website_operator.py") as printed:
+        with run_example(cluster, tmp_path, "website_operator.py") as printed:
             cluster.kubectl("apply", "-f", str(EXAMPLES / "hello.yaml"), *space)
             cluster.wait("website/hello", "jsonpath={.status.ready}=2", *space)
             page = cluster.kubectl("exec", "deployment/hello", *space, "--", "wget", "-qO-", "http://127.0.0.1:8080")
@@ -75,7 +75,7 @@ def test_example_operator_reconciles_websites(cluster: Cluster, tmp_path: Path) 
 @pytest.mark.soak
 def test_the_watch_survives_the_api_server(cluster: Cluster, tmp_path: Path) -> None:
     space = ("-n", NAMESPACE)
-    with example(cluster, tmp_path, "watching.py", NAMESPACE) as printed:
+    with run_example(cluster, tmp_path, "watching.py", NAMESPACE) as printed:
 
         def sees(*lines: str) -> None:
             cluster.eventually(lambda: tuple(printed.read_text().splitlines()), equals=lines, what="what is printed")

@@ -14,7 +14,7 @@ from tests.e2e import python_pod, web
 NAME = "secrets"
 GROUP = "secrets.example.com"
 RBAC = "rbac.authorization.k8s.io"
-ANYTHING = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+SCHEMALESS_OBJECT = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 DEFINITION = {
     "apiVersion": "apiextensions.k8s.io/v1",
     "kind": "CustomResourceDefinition",
@@ -28,7 +28,7 @@ DEFINITION = {
                 "name": "v1",
                 "served": True,
                 "storage": True,
-                "schema": {"openAPIV3Schema": ANYTHING},
+                "schema": {"openAPIV3Schema": SCHEMALESS_OBJECT},
                 "subresources": {"status": {}},
             }
         ],
@@ -41,7 +41,7 @@ BEYOND_THE_NAMESPACE = (
 )
 
 
-def rights(space: str) -> list[dict]:
+def build_rbac_objects(space: str) -> list[dict]:
     about, head = {"name": NAME, "namespace": space}, {"apiVersion": f"{RBAC}/v1"}
     rules = [
         {"apiGroups": [""], "resources": ["secrets"], "verbs": ["create", "patch"]},
@@ -62,7 +62,7 @@ def rights(space: str) -> list[dict]:
     ]
 
 
-def webhooks(space: str, authority: bytes) -> dict:
+def build_webhook_configuration(space: str, authority: bytes) -> dict:
     hooks = [
         {
             "name": f"{resource}.{GROUP}",
@@ -85,11 +85,11 @@ def webhooks(space: str, authority: bytes) -> dict:
 def space(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     with web.namespace(cluster, "secret-services") as name:
         try:
-            cluster.apply(DEFINITION, *rights(name))
+            cluster.apply(DEFINITION, *build_rbac_objects(name))
             program, folder = Path(__file__).with_name("secret_services.py"), tmp_path_factory.mktemp("secrets")
-            authority = python_pod.serve(cluster, name, NAME, program, {443: 8443, 8200: 8200}, folder)
+            authority = python_pod.deploy_program(cluster, name, NAME, program, {443: 8443, 8200: 8200}, folder)
             cluster.wait(f"deployment/{NAME}", "condition=Available", "-n", name, timeout_s=120)
-            cluster.apply(webhooks(name, authority))
+            cluster.apply(build_webhook_configuration(name, authority))
             trial = (
                 "create",
                 "service",

@@ -28,7 +28,7 @@ FLAVOUR = {
 }
 
 
-class Reference:
+class ReferenceServer:
     """The reference server in the LAN's namespace, behind the Services `webhook` and `aggregated`."""
 
     def __init__(self, cluster: Cluster, folder: Path) -> None:
@@ -37,14 +37,16 @@ class Reference:
         self._host = lan.address(cluster, "10.77.0.1")
         self._namespace = f"/run/netns/argosy-{cluster.name}-lan"
         self._process: subprocess.Popen[bytes] | None = None
-        own = pki.Authority.create("reference-ca", real_host())
+        own = pki.CertificateAuthority.create("reference-ca", real_host())
         hosts = [f"{name}.{NAMESPACE}.svc" for name in ("webhook", "aggregated")]
         own.issue("reference", hosts=hosts, server=True).write(str(folder / "server"))
-        authority = pki.Authority(pki.KeyPair.read(str(cluster.state / "pki" / "ca")), real_host())
+        authority = pki.CertificateAuthority(pki.KeyPair.read(str(cluster.state / "pki" / "ca")), real_host())
         authority.issue("reference-server").write(str(folder / "client"))
         (folder / "ca.crt").write_bytes(authority.certificate)
         self.bundle = base64.b64encode(own.certificate).decode()
-        self.stranger = base64.b64encode(pki.Authority.create("stranger", real_host()).certificate).decode()
+        self.stranger = base64.b64encode(
+            pki.CertificateAuthority.create("stranger", real_host()).certificate
+        ).decode()
 
     def start(self) -> None:
         script = str(Path(__file__).parents[1] / "reference_server.py")
@@ -56,7 +58,7 @@ class Reference:
             self._process = subprocess.Popen(line, stdout=log, stderr=log, cwd=root, env={"PYTHONPATH": str(root)})
         for port in (WEBHOOK_PORT, AGGREGATED_PORT):
             self._cluster.eventually(
-                lambda port=port: netns.accepts(self._namespace, self._host, port), what=f"port {port}"
+                lambda port=port: netns.is_port_open(self._namespace, self._host, port), what=f"port {port}"
             )
 
     def stop(self) -> None:
@@ -64,7 +66,7 @@ class Reference:
         self._process.kill()
         self._process.wait()
 
-    def hook(self, name: str, path: str, bundle: str = "", **rest: object) -> dict:
+    def build_webhook(self, name: str, path: str, bundle: str = "", **rest: object) -> dict:
         service = {"namespace": NAMESPACE, "name": "webhook", "path": path}
         rule = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}
         return {
@@ -78,7 +80,7 @@ class Reference:
         }
 
 
-def objects(host: str) -> list[dict]:
+def build_reference_objects(host: str) -> list[dict]:
     """Build the reference server's RBAC bindings and its two Services with manual Endpoints."""
     made: list[dict] = []
     for name, port in (("webhook", WEBHOOK_PORT), ("aggregated", AGGREGATED_PORT)):
@@ -110,10 +112,10 @@ def objects(host: str) -> list[dict]:
 
 
 @pytest.fixture(scope="module")
-def reference(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reference]:
+def reference(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ReferenceServer]:
     namespaces.create(cluster, NAMESPACE)
-    cluster.apply(*objects(lan.address(cluster, "10.77.0.1")))
-    running = Reference(cluster, tmp_path_factory.mktemp("reference"))
+    cluster.apply(*build_reference_objects(lan.address(cluster, "10.77.0.1")))
+    running = ReferenceServer(cluster, tmp_path_factory.mktemp("reference"))
     running.start()
     yield running
     running.stop()
@@ -145,30 +147,31 @@ def configure(cluster: Cluster) -> Iterator[object]:
         cluster.delete(target)
 
 
-def create(cluster: Cluster, name: str, *flags: str) -> subprocess.CompletedProcess[str]:
+def create_config_map(cluster: Cluster, name: str, *flags: str) -> subprocess.CompletedProcess[str]:
     return cluster.kubectl_result("create", "configmap", name, "-n", NAMESPACE, *flags)
 
 
-def test_admission_webhooks_mutate_and_deny(cluster: Cluster, reference: Reference, configure) -> None:
-    configure("Mutating", reference.hook("label.example.org", "/label"))
+def test_admission_webhooks_mutate_and_deny(cluster: Cluster, reference: ReferenceServer, configure) -> None:
+    configure("Mutating", reference.build_webhook("label.example.org", "/label"))
     made = cluster.eventually(
         lambda: (
-            (done := create(cluster, "one", "--dry-run=server")).returncode == 0
+            (done := create_config_map(cluster, "one", "--dry-run=server")).returncode == 0
             and "labelled by a webhook" in done.stderr
             and done
         ),
         what="the mutating webhook to be asked",
     )
     assert made.stdout.startswith("configmap/one created")
-    create(cluster, "one")
+    create_config_map(cluster, "one")
     assert cluster.get("configmap", "one", "-n", NAMESPACE)["metadata"]["labels"] == {"hooked": "yes"}
     condition = [{"name": "named", "expression": "request.name.startsWith('bad')"}]
-    configure("Validating", reference.hook("deny.example.org", "/deny", matchConditions=condition))
+    configure("Validating", reference.build_webhook("deny.example.org", "/deny", matchConditions=condition))
     refused = cluster.eventually(
-        lambda: (done := create(cluster, "bad", "--dry-run=server")).returncode != 0 and done, what="the refusal"
+        lambda: (done := create_config_map(cluster, "bad", "--dry-run=server")).returncode != 0 and done,
+        what="the refusal",
     )
     assert 'admission webhook "deny.example.org" denied the request: not today' in refused.stderr
-    assert create(cluster, "good").returncode == 0
+    assert create_config_map(cluster, "good").returncode == 0
 
 
 @pytest.mark.parametrize(
@@ -181,13 +184,14 @@ def test_admission_webhooks_mutate_and_deny(cluster: Cluster, reference: Referen
     ],
 )
 def test_broken_webhooks_fail_the_request_but_not_the_api_server(
-    cluster: Cluster, reference: Reference, configure, path: str, said: str
+    cluster: Cluster, reference: ReferenceServer, configure, path: str, said: str
 ) -> None:
     bundle = reference.stranger if path == "/label" else ""
-    hook = reference.hook("fail.example.org", path, bundle, timeoutSeconds=1 if path == "/slow" else 5)
+    hook = reference.build_webhook("fail.example.org", path, bundle, timeoutSeconds=1 if path == "/slow" else 5)
     configure("Validating", {**hook, "failurePolicy": "Ignore"}, {**hook, "name": "closed.example.org"})
     refused = cluster.eventually(
-        lambda: (done := create(cluster, "never", "--dry-run=server")).returncode != 0 and done, what="the failure"
+        lambda: (done := create_config_map(cluster, "never", "--dry-run=server")).returncode != 0 and done,
+        what="the failure",
     )
     assert 'failed calling webhook "closed.example.org": failed to call webhook' in refused.stderr
     assert said in refused.stderr
@@ -196,7 +200,7 @@ def test_broken_webhooks_fail_the_request_but_not_the_api_server(
 
 
 @pytest.fixture
-def flavours(cluster: Cluster, reference: Reference) -> Iterator[None]:
+def flavours(cluster: Cluster, reference: ReferenceServer) -> Iterator[None]:
     """Register the aggregated API and wait until kubectl discovers it."""
     cluster.apply(
         {
@@ -224,7 +228,7 @@ def flavours(cluster: Cluster, reference: Reference) -> Iterator[None]:
 
 
 def test_aggregated_api_is_served_and_reports_its_availability(
-    cluster: Cluster, reference: Reference, flavours: None
+    cluster: Cluster, reference: ReferenceServer, flavours: None
 ) -> None:
     listed = cluster.kubectl("get", "apiservices")
     assert "hooks/aggregated" in listed and "v1.apps" in listed
@@ -253,7 +257,9 @@ def test_aggregated_api_is_served_and_reports_its_availability(
     assert json.loads(cluster.kubectl("get", "--raw", path))["kind"] == "FlavourList"
 
 
-def test_garbage_collection_covers_aggregated_objects(cluster: Cluster, reference: Reference, flavours: None) -> None:
+def test_garbage_collection_covers_aggregated_objects(
+    cluster: Cluster, reference: ReferenceServer, flavours: None
+) -> None:
     """Dependents are deleted after their owner, whichever of the two the aggregated API server stores."""
 
     def owned_by(obj: dict) -> dict:
@@ -286,7 +292,7 @@ def test_garbage_collection_covers_aggregated_objects(cluster: Cluster, referenc
     cluster.eventually(lambda: left("bystander"), what="the garbage collector")
 
 
-def test_resource_quota_is_enforced_and_released(cluster: Cluster, reference: Reference) -> None:
+def test_resource_quota_is_enforced_and_released(cluster: Cluster, reference: ReferenceServer) -> None:
     cluster.kubectl("create", "quota", "few", "--hard=secrets=1,count/configmaps=50", "-n", NAMESPACE)
     cluster.wait("resourcequota/few", "jsonpath={.status.used.secrets}=0", "-n", NAMESPACE, timeout_s=20)
     cluster.kubectl("create", "secret", "generic", "one", "-n", NAMESPACE)

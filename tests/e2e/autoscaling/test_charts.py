@@ -30,7 +30,7 @@ def small(cluster_kubectl: str) -> Iterator[Cluster]:
         running.stop()
 
 
-def helm(cluster: Cluster, *arguments: str) -> str:
+def run_helm(cluster: Cluster, *arguments: str) -> str:
     done = subprocess.run(
         [f"{sysconfig.get_path('scripts')}/helm", *arguments],
         env={**os.environ, "KUBECONFIG": str(cluster.kubeconfig)},
@@ -40,7 +40,7 @@ def helm(cluster: Cluster, *arguments: str) -> str:
     return done.stdout
 
 
-def chart(folder: Path, name: str, *objects: dict) -> str:
+def write_chart(folder: Path, name: str, *objects: dict) -> str:
     (folder / name / "templates").mkdir(parents=True)
     (folder / name / "Chart.yaml").write_text(yaml.safe_dump({"apiVersion": "v2", "name": name, "version": "1.0.0"}))
     (folder / name / "templates" / "all.yaml").write_text(yaml.safe_dump_all(objects))
@@ -64,10 +64,10 @@ def has_metrics(cluster: Cluster) -> bool:
 
 def test_chart_replaces_the_metrics_server_until_uninstalled(small: Cluster, tmp_path: Path) -> None:
     small.eventually(lambda: has_metrics(small), what="metrics of nodes")
-    made = chart(tmp_path, "metrics-server", api_service("metrics.k8s.io", "metrics-server"))
-    helm(small, "install", "metrics-server", made)
+    made = write_chart(tmp_path, "metrics-server", api_service("metrics.k8s.io", "metrics-server"))
+    run_helm(small, "install", "metrics-server", made)
     small.eventually(lambda: not has_metrics(small), what="the chart's server, which is none")
-    helm(small, "uninstall", "metrics-server")
+    run_helm(small, "uninstall", "metrics-server")
     small.eventually(lambda: has_metrics(small), what="metrics of nodes again")
 
 
@@ -118,8 +118,8 @@ def test_kedas_manifests_apply_and_its_chart_installs(small: Cluster, tmp_path: 
         "spec": definition["spec"],
     }
     theirs["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] = "KEDA's own"
-    made = chart(tmp_path, "keda", theirs, api_service("external.metrics.k8s.io", "keda-metrics"))
-    helm(small, "install", "keda", made, "--namespace", "keda", "--create-namespace")
+    made = write_chart(tmp_path, "keda", theirs, api_service("external.metrics.k8s.io", "keda-metrics"))
+    run_helm(small, "install", "keda", made, "--namespace", "keda", "--create-namespace")
     small.kubectl("patch", "scaledobject", "worker", "--type=merge", "-p", '{"spec":{"minReplicaCount":3}}')
     small.eventually(
         lambda: small.kubectl("get", "deployment", "worker", "-o", f"jsonpath={replicas}") == "3",

@@ -15,12 +15,12 @@ from argosy.testing import Cluster
 from argosy.wire import pki
 from tests.clouds.aws import ZONE
 from tests.e2e import cloud
-from tests.e2e.cloud import GROUP, Site
+from tests.e2e.cloud import GROUP, CloudSite
 from tests.e2e.machines import deployment
 from tests.root import ROOT
-from tests.spike.chain import Run
+from tests.spike.chain import SpikeRun
 from tests.spike.picture import text
-from tests.spike.ways import EXAMPLES, OnCpu
+from tests.spike.strategies import EXAMPLES, CpuScaling
 
 QUICK = (
     "metrics:--metric-resolution=2",
@@ -46,16 +46,16 @@ pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.fixture
-def site(tmp_path: Path) -> Iterator[Site]:
-    with cloud.site(tmp_path, spare=2) as made:
+def site(tmp_path: Path) -> Iterator[CloudSite]:
+    with cloud.run_cloud_site(tmp_path, spare=2) as made:
         yield made
 
 
 @pytest.fixture
-def external(site: Site) -> Iterator[Sequence[str]]:
+def external(site: CloudSite) -> Iterator[Sequence[str]]:
     """Run an externalgrpc provider for the fake AWS groups, and yield the autoscaler flags that connect to it."""
     folder, address = site.folder, "127.0.0.1:8086"
-    authority = pki.Authority.create("provider", real_host())
+    authority = pki.CertificateAuthority.create("provider", real_host())
     (folder / "ca.crt").write_bytes(authority.certificate)
     authority.issue("server", hosts=["127.0.0.1"], server=True).write(f"{folder}/server")
     authority.issue("client").write(f"{folder}/client")
@@ -69,10 +69,10 @@ def external(site: Site) -> Iterator[Sequence[str]]:
             process.kill()
 
 
-class Shop(OnCpu):
+class LightweightShop(CpuScaling):
     """The example shop workload with cheaper requests, so that a busy machine still responds in time."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: CloudSite) -> None:
         self._site = site
 
     def prepare(self, cluster: Cluster) -> None:
@@ -85,12 +85,14 @@ class Shop(OnCpu):
         cluster.wait("deployment/shop", "condition=Available")
 
 
-def start(site: Site, provider: Sequence[str]) -> None:
+def start_site(site: CloudSite, provider: Sequence[str]) -> None:
     site.start([*QUICK, *(f"autoscaler:{flag}" for flag in provider)], base_cpus=1)
 
 
-def spike(site: Site) -> None:
-    run = Run(site.cluster, Shop(site), rate=5.0, load_s=240.0, least_requests=100, network=site.base.path)
+def run_spike(site: CloudSite) -> None:
+    run = SpikeRun(
+        site.cluster, LightweightShop(site), rate=5.0, load_s=240.0, least_requests=100, network=site.base.path
+    )
     timeline = run.go()
     told = f"{text(timeline)}\n{site.errors}"
     print(told)
@@ -102,21 +104,21 @@ def spike(site: Site) -> None:
     assert (site.cloud.machines(), site.cloud.target(GROUP)) == ([], 0)
 
 
-def test_load_spike_launches_and_terminates_an_aws_instance(site: Site) -> None:
-    start(site, site.aws_flags)
-    spike(site)
+def test_load_spike_launches_and_terminates_an_aws_instance(site: CloudSite) -> None:
+    start_site(site, site.aws_flags)
+    run_spike(site)
 
 
 @pytest.mark.soak
-def test_load_spike_scales_nodes_through_externalgrpc(site: Site, external: Sequence[str]) -> None:
-    start(site, external)
-    spike(site)
+def test_load_spike_scales_nodes_through_externalgrpc(site: CloudSite, external: Sequence[str]) -> None:
+    start_site(site, external)
+    run_spike(site)
 
 
 @pytest.mark.soak
-def test_spot_interruption_drains_the_node_before_termination(site: Site) -> None:
+def test_spot_interruption_drains_the_node_before_termination(site: CloudSite) -> None:
     """The group is empty at first, and only its tags say that the pod can run there."""
-    start(site, [*site.aws_flags, "--scale-down-unneeded-time=600"])
+    start_site(site, [*site.aws_flags, "--scale-down-unneeded-time=600"])
     workload = deployment("web", replicas=1)[0]
     workload["spec"]["template"]["spec"]["nodeSelector"] = {"pool": GROUP, "topology.kubernetes.io/zone": ZONE}
     (site.folder / "web.json").write_text(json.dumps(workload))
@@ -134,7 +136,7 @@ def test_spot_interruption_drains_the_node_before_termination(site: Site) -> Non
     site.cloud.noticed.add(first)
     site.cluster.eventually(lambda: hosts() == site.launched[1:] != [], timeout_s=180, what="the pod has moved")
     assert "SpotInterruption" in site.kubectl("get", "events", "--field-selector", f"involvedObject.name={first}")
-    site.running[first][0].plug("down")
+    site.running[first][0].set_link_state("down")
     site.cloud.lose(first)
     site.cluster.eventually(lambda: first not in site.nodes(), timeout_s=180, what="its Node is deleted")
     assert sorted(site.nodes()) == ["base", *site.launched[1:]]

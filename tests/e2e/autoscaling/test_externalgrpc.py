@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, read
+from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, read_provider_snapshot
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.host import real_host
 from argosy.testing import Cluster
@@ -28,7 +28,7 @@ def serving(cluster_kubectl: str) -> Iterator[Cluster]:
         running.stop()
 
 
-def ask(cloud_config: Path, work: Callable[[NodeProvider], Awaitable]):
+def call_provider(cloud_config: Path, work: Callable[[NodeProvider], Awaitable]):
     async def main():
         config = Config(api_servers=(), cloud_provider="externalgrpc", cloud_config=str(cloud_config))
         provider = open_provider(config, real_host())
@@ -49,15 +49,15 @@ def test_node_is_added_and_deleted_by_provider_id(serving: Cluster) -> None:
 
     def is_served() -> bool:
         try:
-            return list(ask(file, read).groups) == ["small"]
+            return list(call_provider(file, read_provider_snapshot).groups) == ["small"]
         except ProviderError:
             return False
 
     serving.eventually(is_served)
-    ask(file, lambda provider: provider.increase("small", 1))
-    (instance,) = ask(file, read).instances["small"]
+    call_provider(file, lambda provider: provider.increase_size("small", 1))
+    (instance,) = call_provider(file, read_provider_snapshot).instances["small"]
     serving.eventually(nodes, equals=[instance.provider_id])
-    ask(file, lambda provider: provider.delete_nodes("small", [instance.name]))
+    call_provider(file, lambda provider: provider.delete_nodes("small", [instance.name]))
     serving.eventually(nodes, equals=[])
 
 
@@ -65,4 +65,4 @@ def test_provider_rejects_another_components_certificate(serving: Cluster, tmp_p
     text = (serving.state / "pki" / "externalgrpc.yaml").read_text()
     (tmp_path / "cloud.yaml").write_text(text.replace("externalgrpc-client", "scheduler"))
     with pytest.raises(ProviderError):
-        ask(tmp_path / "cloud.yaml", read)
+        call_provider(tmp_path / "cloud.yaml", read_provider_snapshot)

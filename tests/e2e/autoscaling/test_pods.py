@@ -16,9 +16,9 @@ from argosy.testing import Cluster
 from tests.e2e import namespaces
 from tests.root import ROOT
 
-SPACE = "autoscaling"
+NAMESPACE = "autoscaling"
 IMAGE = "prometheus:e2e"
-BUSY = "trap exit TERM; while [ ! -e /tmp/idle ]; do :; done; while :; do sleep 1; done"
+BUSY_LOOP_SCRIPT = "trap exit TERM; while [ ! -e /tmp/idle ]; do :; done; while :; do sleep 1; done"
 SLEEP = ("sh", "-c", "trap exit TERM; while :; do sleep 1; done")
 RULES = """
 groups:
@@ -49,9 +49,9 @@ externalRules:
 
 @pytest.fixture(scope="module")
 def space(cluster: Cluster) -> Iterator[Cluster]:
-    namespaces.create(cluster, SPACE)
+    namespaces.create(cluster, NAMESPACE)
     yield cluster
-    namespaces.delete(cluster, SPACE)
+    namespaces.delete(cluster, NAMESPACE)
 
 
 def deployment(name: str, *command: str, replicas: int = 1) -> dict:
@@ -64,7 +64,7 @@ def deployment(name: str, *command: str, replicas: int = 1) -> dict:
     return {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
-        "metadata": {"name": name, "namespace": SPACE},
+        "metadata": {"name": name, "namespace": NAMESPACE},
         "spec": {
             "replicas": replicas,
             "selector": {"matchLabels": {"app": name}},
@@ -76,11 +76,11 @@ def deployment(name: str, *command: str, replicas: int = 1) -> dict:
     }
 
 
-def autoscaler(name: str, *metrics: dict, most: int = 3) -> dict:
+def build_hpa(name: str, *metrics: dict, most: int = 3) -> dict:
     return {
         "apiVersion": "autoscaling/v2",
         "kind": "HorizontalPodAutoscaler",
-        "metadata": {"name": name, "namespace": SPACE},
+        "metadata": {"name": name, "namespace": NAMESPACE},
         "spec": {
             "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": name},
             "minReplicas": 1,
@@ -91,11 +91,11 @@ def autoscaler(name: str, *metrics: dict, most: int = 3) -> dict:
 
 
 def replicas(cluster: Cluster, name: str) -> int:
-    return int(cluster.get("deployment", name, "-n", SPACE)["spec"]["replicas"])
+    return int(cluster.get("deployment", name, "-n", NAMESPACE)["spec"]["replicas"])
 
 
 def condition(cluster: Cluster, name: str, kind: str, resource: str = "hpa") -> dict:
-    found = cluster.get(resource, name, "-n", SPACE).get("status", {}).get("conditions", [])
+    found = cluster.get(resource, name, "-n", NAMESPACE).get("status", {}).get("conditions", [])
     return next((item for item in found if item["type"] == kind), {})
 
 
@@ -104,27 +104,27 @@ def test_top_reports_usage_and_hpa_scales_on_cpu(space: Cluster) -> None:
         "type": "Resource",
         "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 60}},
     }
-    wish = autoscaler("busy", cpu)
+    wish = build_hpa("busy", cpu)
     wish["spec"]["behavior"] = {"scaleDown": {"stabilizationWindowSeconds": 7}}
-    space.apply(deployment("busy", "sh", "-c", BUSY), wish)
+    space.apply(deployment("busy", "sh", "-c", BUSY_LOOP_SCRIPT), wish)
     space.eventually(lambda: replicas(space, "busy"), equals=3, what="busy pods become more")
 
     def measured_nodes() -> set[str]:
         return {line.split()[0] for line in space.kubectl("top", "nodes", "--no-headers").splitlines()}
 
     space.eventually(measured_nodes, equals={"node-1", "node-2", "node-3"})
-    space.wait("deployment/busy", "condition=Available", "-n", SPACE)
+    space.wait("deployment/busy", "condition=Available", "-n", NAMESPACE)
 
     def all_measured() -> bool:
-        lines = space.kubectl("top", "pods", "-n", SPACE, "-l", "app=busy", "--no-headers").splitlines()
+        lines = space.kubectl("top", "pods", "-n", NAMESPACE, "-l", "app=busy", "--no-headers").splitlines()
         # Each takes what its limit lets it, a tenth of a core.
         return len(lines) == 3 and all(40 <= int(line.split()[1].removesuffix("m")) <= 130 for line in lines)
 
     space.eventually(all_measured, what="kubectl top shows the limit in force")
-    events = [item for item in space.get("events", "-n", SPACE)["items"] if item["reason"] == "SuccessfulRescale"]
+    events = [item for item in space.get("events", "-n", NAMESPACE)["items"] if item["reason"] == "SuccessfulRescale"]
     assert "cpu resource utilization (percentage of request) above target" in events[0]["message"]
-    for pod in space.get("pods", "-n", SPACE, "-l", "app=busy")["items"]:
-        space.exec(pod["metadata"]["name"], "touch", "/tmp/idle", namespace=SPACE)
+    for pod in space.get("pods", "-n", NAMESPACE, "-l", "app=busy")["items"]:
+        space.exec(pod["metadata"]["name"], "touch", "/tmp/idle", namespace=NAMESPACE)
 
     def waits() -> int:
         assert condition(space, "busy", "AbleToScale")["reason"] == "ScaleDownStabilized"
@@ -134,11 +134,11 @@ def test_top_reports_usage_and_hpa_scales_on_cpu(space: Cluster) -> None:
     space.eventually(lambda: replicas(space, "busy"), equals=1, what="idle pods become fewer")
 
 
-def adapter() -> dict:
+def build_adapter_config() -> dict:
     made: dict = yaml.safe_load(ADAPTER.read_text(encoding="utf-8"))
     rules, more = yaml.safe_load(made["data"]["config.yaml"]), yaml.safe_load(MORE_RULES)
     config = yaml.safe_dump({key: [*rules[key], *more[key]] for key in rules})
-    return {**made, "data": {"config.yaml": config, "prometheus-url": f"http://prometheus.{SPACE}.svc"}}
+    return {**made, "data": {"config.yaml": config, "prometheus-url": f"http://prometheus.{NAMESPACE}.svc"}}
 
 
 @pytest.fixture(scope="module")
@@ -177,13 +177,13 @@ def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         {
             "apiVersion": "v1",
             "kind": "ConfigMap",
-            "metadata": {"name": "prometheus", "namespace": SPACE},
+            "metadata": {"name": "prometheus", "namespace": NAMESPACE},
             "data": {"config.yaml": CONFIG, "rules.yaml": RULES},
         },
         {
             "apiVersion": "v1",
             "kind": "Pod",
-            "metadata": {"name": "prometheus", "namespace": SPACE, "labels": {"app": "prometheus"}},
+            "metadata": {"name": "prometheus", "namespace": NAMESPACE, "labels": {"app": "prometheus"}},
             "spec": {
                 "nodeName": "node-1",
                 "terminationGracePeriodSeconds": 1,
@@ -194,12 +194,12 @@ def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         {
             "apiVersion": "v1",
             "kind": "Service",
-            "metadata": {"name": "prometheus", "namespace": SPACE},
+            "metadata": {"name": "prometheus", "namespace": NAMESPACE},
             "spec": {"selector": {"app": "prometheus"}, "ports": [{"port": 80, "targetPort": 9090}]},
         },
-        adapter(),
+        build_adapter_config(),
     )
-    space.wait("pod/prometheus", "condition=Ready", "-n", SPACE)
+    space.wait("pod/prometheus", "condition=Ready", "-n", NAMESPACE)
     yield
     space.delete("configmap/metrics-adapter", "-n", "kube-system", "--ignore-not-found")
 
@@ -210,7 +210,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
     external = "/apis/external.metrics.k8s.io/v1beta1"
 
     def value() -> str:
-        found = space.ask(lambda client: client.get_raw(f"{external}/namespaces/{SPACE}/queue_length"))
+        found = space.ask(lambda client: client.get_raw(f"{external}/namespaces/{NAMESPACE}/queue_length"))
         return str(found["items"][0]["value"])
 
     space.eventually(value, equals="35", what="the external metric is served")
@@ -240,7 +240,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
         "external": {"metric": {"name": "nonsense"}, "target": {"type": "Value", "value": "1"}},
     }
     for name, metric in (("queue", by_queue), ("hits", by_hits), ("nonsense", by_nonsense)):
-        space.apply(deployment(name, *SLEEP), autoscaler(name, metric, most=5))
+        space.apply(deployment(name, *SLEEP), build_hpa(name, metric, most=5))
     space.eventually(lambda: replicas(space, "queue"), equals=3, what="35 in the queue, 12 for each")
     space.eventually(lambda: replicas(space, "hits") >= 2, what="30 hits, 15 wanted")
 
@@ -252,7 +252,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
 
     space.eventually(refused)
     assert replicas(space, "nonsense") == 1
-    settings = adapter()
+    settings = build_adapter_config()
     rule = {"seriesQuery": "hits", "metricsQuery": "<<.Everything>>"}
     space.apply({**settings, "data": {**settings["data"], "config.yaml": json.dumps({"rules": [rule]})}})
 
@@ -263,7 +263,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
     said = space.eventually(told, what="an event says that the rules are refused")
     assert "invalid rules, keeping the previous ones" in said and "Everything" in said
     assert value() == "35"
-    space.delete("pod", "prometheus", "-n", SPACE)
+    space.delete("pod", "prometheus", "-n", NAMESPACE)
     gone = space.eventually(
         lambda: (found := condition(space, "queue", "ScalingActive"))["status"] == "False" and found,
         what="it says that Prometheus is away",
@@ -272,7 +272,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
     assert replicas(space, "queue") == 3, "it holds while its metrics are away"
 
 
-def thin(name: str, mode: str, *command: str, replicas: int = 1) -> tuple[dict, dict]:
+def build_undersized_workload(name: str, mode: str, *command: str, replicas: int = 1) -> tuple[dict, dict]:
     """Build a Deployment with far too small requests, and a VPA that may update even a single replica."""
     made = deployment(name, *command, replicas=replicas)
     made["spec"]["template"]["spec"]["containers"][0]["resources"] = {
@@ -283,7 +283,7 @@ def thin(name: str, mode: str, *command: str, replicas: int = 1) -> tuple[dict, 
     return made, {
         "apiVersion": "autoscaling.k8s.io/v1",
         "kind": "VerticalPodAutoscaler",
-        "metadata": {"name": name, "namespace": SPACE},
+        "metadata": {"name": name, "namespace": NAMESPACE},
         "spec": {
             "targetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": name},
             "updatePolicy": {"updateMode": mode, "minReplicas": 1},
@@ -292,11 +292,11 @@ def thin(name: str, mode: str, *command: str, replicas: int = 1) -> tuple[dict, 
     }
 
 
-def pods_of(cluster: Cluster, name: str) -> dict[str, dict]:
+def requests_by_pod_uid(cluster: Cluster, name: str) -> dict[str, dict]:
     """The requests of a Deployment's pods, by uid."""
     return {
         pod["metadata"]["uid"]: pod["spec"]["containers"][0]["resources"]["requests"]
-        for pod in cluster.get("pods", "-n", SPACE, "-l", f"app={name}")["items"]
+        for pod in cluster.get("pods", "-n", NAMESPACE, "-l", f"app={name}")["items"]
         if "deletionTimestamp" not in pod["metadata"]
     }
 
@@ -304,37 +304,39 @@ def pods_of(cluster: Cluster, name: str) -> dict[str, dict]:
 def test_vpa_recreates_pods_according_to_update_mode(space: Cluster) -> None:
     """Mode Recreate evicts pods, Initial updates them only when they are recreated, and Off never does."""
     # These have their recommendation before the others can be evicted.
-    space.apply(*thin("off", "Off", *SLEEP), *thin("initial", "Initial", *SLEEP))
+    space.apply(
+        *build_undersized_workload("off", "Off", *SLEEP), *build_undersized_workload("initial", "Initial", *SLEEP)
+    )
     before = {}
     for name in ("off", "initial"):
-        space.wait(f"vpa/{name}", "condition=RecommendationProvided", "-n", SPACE)
-        before[name] = pods_of(space, name)
+        space.wait(f"vpa/{name}", "condition=RecommendationProvided", "-n", NAMESPACE)
+        before[name] = requests_by_pod_uid(space, name)
         assert list(before[name].values()) == [{"cpu": "10m", "memory": "10Mi"}]
     budget = {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
-        "metadata": {"name": "thin", "namespace": SPACE},
+        "metadata": {"name": "thin", "namespace": NAMESPACE},
         "spec": {"minAvailable": 1, "selector": {"matchLabels": {"app": "thin"}}},
     }
-    space.apply(*thin("thin", "Recreate", "sh", "-c", BUSY, replicas=2), budget)
+    space.apply(*build_undersized_workload("thin", "Recreate", "sh", "-c", BUSY_LOOP_SCRIPT, replicas=2), budget)
 
     def grown() -> bool:
-        requests = pods_of(space, "thin").values()
+        requests = requests_by_pod_uid(space, "thin").values()
         return len(requests) == 2 and all(item["cpu"] != "10m" and item["memory"] == "64Mi" for item in requests)
 
     space.eventually(grown, timeout_s=90, what="both pods have what was recommended")
-    (line,) = space.kubectl("get", "vpa", "thin", "-n", SPACE, "--no-headers").splitlines()
+    (line,) = space.kubectl("get", "vpa", "thin", "-n", NAMESPACE, "--no-headers").splitlines()
     assert line.split()[1] == "Recreate" and line.split()[4] == "True"
-    pods = space.get("pods", "-n", SPACE, "-l", "app=thin")["items"]
+    pods = space.get("pods", "-n", NAMESPACE, "-l", "app=thin")["items"]
     assert all("Pod resources updated by thin" in pod["metadata"]["annotations"]["vpaUpdates"] for pod in pods)
     assert all(pod["spec"]["containers"][0]["resources"]["limits"] == {"cpu": "100m"} for pod in pods)
 
     for name, memory in (("off", "10Mi"), ("initial", "64Mi")):
-        assert pods_of(space, name) == before[name], "nobody was evicted or resized"
-        space.delete("pod", "-n", SPACE, "-l", f"app={name}", "--wait=false")
+        assert requests_by_pod_uid(space, name) == before[name], "nobody was evicted or resized"
+        space.delete("pod", "-n", NAMESPACE, "-l", f"app={name}", "--wait=false")
 
         def anew(name: str = name) -> list[str]:
-            found = pods_of(space, name)
+            found = requests_by_pod_uid(space, name)
             return [item["memory"] for uid, item in found.items() if uid not in before[name]]
 
         space.eventually(anew, equals=[memory], what=f"what a new pod of mode {name} asks for")
@@ -342,7 +344,7 @@ def test_vpa_recreates_pods_according_to_update_mode(space: Cluster) -> None:
 
 def test_vpa_reports_that_its_admission_webhook_is_down(space: Cluster) -> None:
     """The webhook signals that it is alive by renewing a Lease every ten seconds."""
-    wish = thin("held", "Recreate")[1]
+    wish = build_undersized_workload("held", "Recreate")[1]
     wish["spec"]["targetRef"]["name"] = "thin"
     space.apply(wish)
 
@@ -356,7 +358,7 @@ def test_vpa_reports_that_its_admission_webhook_is_down(space: Cluster) -> None:
     said = space.eventually(away, poll_s=0.5, what="it says that it holds")
     assert (said["status"], said["reason"]) == ("True", "AdmissionWebhookAway")
     assert "the admission webhook is down" in said["message"]
-    events = space.get("events", "-n", SPACE, "--field-selector=involvedObject.name=held")["items"]
+    events = space.get("events", "-n", NAMESPACE, "--field-selector=involvedObject.name=held")["items"]
     assert said["message"] in [item["message"] for item in events]
     space.eventually(held, equals={}, what="the webhook is back")
 
@@ -364,15 +366,15 @@ def test_vpa_reports_that_its_admission_webhook_is_down(space: Cluster) -> None:
 def test_autoscalers_hold_and_report_while_metrics_server_is_down(space: Cluster) -> None:
     target = {"type": "Utilization", "averageUtilization": 60}
     space.apply(
-        *thin("off", "Off", *SLEEP),
-        autoscaler("off", {"type": "Resource", "resource": {"name": "cpu", "target": target}}),
+        *build_undersized_workload("off", "Off", *SLEEP),
+        build_hpa("off", {"type": "Resource", "resource": {"name": "cpu", "target": target}}),
     )
 
     def target_of_off() -> dict:
-        (found,) = space.get("vpa", "off", "-n", SPACE)["status"]["recommendation"]["containerRecommendations"]
+        (found,) = space.get("vpa", "off", "-n", NAMESPACE)["status"]["recommendation"]["containerRecommendations"]
         return dict(found["target"])
 
-    space.wait("vpa/off", "condition=RecommendationProvided", "-n", SPACE)
+    space.wait("vpa/off", "condition=RecommendationProvided", "-n", NAMESPACE)
     before = target_of_off()
 
     def pods() -> str:
@@ -400,13 +402,13 @@ def test_redis_queue_scales_workers_from_and_to_zero(space: Cluster, redis_image
     main = {"name": "redis", "image": redis_image, "readinessProbe": listens, "volumeMounts": mounts}
     trigger = {
         "type": "redis",
-        "metadata": {"address": f"queue.{SPACE}.svc:6379", "listName": "jobs", "listLength": "2"},
+        "metadata": {"address": f"queue.{NAMESPACE}.svc:6379", "listName": "jobs", "listLength": "2"},
     }
     space.apply(
         {
             "apiVersion": "v1",
             "kind": "Pod",
-            "metadata": {"name": "redis", "namespace": SPACE, "labels": {"app": "redis"}},
+            "metadata": {"name": "redis", "namespace": NAMESPACE, "labels": {"app": "redis"}},
             "spec": {
                 "terminationGracePeriodSeconds": 1,
                 "containers": [main],
@@ -416,14 +418,14 @@ def test_redis_queue_scales_workers_from_and_to_zero(space: Cluster, redis_image
         {
             "apiVersion": "v1",
             "kind": "Service",
-            "metadata": {"name": "queue", "namespace": SPACE},
+            "metadata": {"name": "queue", "namespace": NAMESPACE},
             "spec": {"selector": {"app": "redis"}, "ports": [{"port": 6379}]},
         },
         deployment("worker", *SLEEP, replicas=0),
         {
             "apiVersion": "scaling.argosy.io/v1alpha1",
             "kind": "ScaledObject",
-            "metadata": {"name": "worker", "namespace": SPACE},
+            "metadata": {"name": "worker", "namespace": NAMESPACE},
             "spec": {
                 "scaleTargetRef": {"name": "worker"},
                 "pollingInterval": 1,
@@ -433,23 +435,23 @@ def test_redis_queue_scales_workers_from_and_to_zero(space: Cluster, redis_image
             },
         },
     )
-    space.wait("pod/redis", "condition=Ready", "-n", SPACE)
-    space.wait("scaledobject/worker", "condition=Ready", "-n", SPACE)
+    space.wait("pod/redis", "condition=Ready", "-n", NAMESPACE)
+    space.wait("scaledobject/worker", "condition=Ready", "-n", NAMESPACE)
     assert replicas(space, "worker") == 0
 
     def redis(*command: str) -> None:
-        space.exec("redis", "redis-cli", *command, namespace=SPACE)
+        space.exec("redis", "redis-cli", *command, namespace=NAMESPACE)
 
     redis("rpush", "jobs", "a", "b", "c")
     space.eventually(lambda: replicas(space, "worker"), equals=2, what="three items, two for each worker")
-    space.wait("deployment/worker", "condition=Available", "-n", SPACE)
+    space.wait("deployment/worker", "condition=Available", "-n", NAMESPACE)
     redis("rpush", "jobs", *"defghij")
     space.eventually(lambda: replicas(space, "worker"), equals=3, what="as many as are allowed")
     redis("del", "jobs")
     space.eventually(lambda: replicas(space, "worker"), equals=0, what="nothing to do, no workers")
 
     def told() -> bool:
-        reasons = {item["reason"] for item in space.get("events", "-n", SPACE)["items"]}
+        reasons = {item["reason"] for item in space.get("events", "-n", NAMESPACE)["items"]}
         assert {"ScaleTargetActivated", "ScaleTargetDeactivated"} <= reasons
         return True
 

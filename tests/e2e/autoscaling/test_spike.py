@@ -11,9 +11,9 @@ from collections.abc import Iterator
 import pytest
 
 from argosy.testing import Cluster
-from tests.spike.chain import Run, start_cluster
+from tests.spike.chain import SpikeRun, start_cluster
 from tests.spike.picture import text
-from tests.spike.ways import OnCpu
+from tests.spike.strategies import CpuScaling
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def small(cluster_kubectl: str) -> Iterator[Cluster]:
 
 @pytest.mark.soak
 def test_pods_and_nodes_follow_the_load(small: Cluster) -> None:
-    timeline = Run(small, OnCpu(), rate=40.0, load_s=40.0, least_requests=1000).go()
+    timeline = SpikeRun(small, CpuScaling(), rate=40.0, load_s=40.0, least_requests=1000).go()
     print(text(timeline))
     missing = [step.what for step in timeline.steps() if step.at_s is None]
     assert not missing, f"{missing}\n{text(timeline)}"

@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.recording import file
 from argosy.testing import run
 from tests.e2e import clients
 
-USER = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
+UNSHARE_COMMAND = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
 NAME = f"api-{os.getpid()}"
 IN_PYTEST = """
 import pytest
@@ -44,37 +44,37 @@ def test_a_fault(cluster):
 """
 
 
-class User:
+class UnprivilegedUser:
     def __init__(self, home: Path) -> None:
         self.home = home
 
-    def type(self, *line: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-        return run(self._typed(*line), check=check)
+    def run_command(self, *line: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+        return run(self._build_command(*line), check=check)
 
-    def begin(self, *line: str) -> subprocess.Popen[str]:
-        return subprocess.Popen(self._typed(*line), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    def start_command(self, *line: str) -> subprocess.Popen[str]:
+        return subprocess.Popen(self._build_command(*line), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
-    def _typed(self, *line: str) -> list[str]:
-        variables = {"HOME": str(self.home), "PATH": os.environ["PATH"], **places.SAFE}
-        variables["PYTHONPATH"] = str(Path(places.PACKAGES))
-        return ["env", "-i", *(f"{key}={value}" for key, value in variables.items()), *USER, *line]
+    def _build_command(self, *line: str) -> list[str]:
+        variables = {"HOME": str(self.home), "PATH": os.environ["PATH"], **well_known.SAFE_PATH_ENV}
+        variables["PYTHONPATH"] = str(Path(well_known.IMPORT_ROOT))
+        return ["env", "-i", *(f"{key}={value}" for key, value in variables.items()), *UNSHARE_COMMAND, *line]
 
     def argosy(self, *line: str) -> str:
-        return self.type(sys.executable, "-m", "argosy.cli", *line, "--name", NAME).stdout
+        return self.run_command(sys.executable, "-m", "argosy.cli", *line, "--name", NAME).stdout
 
-    def refused(self, *line: str) -> str:
-        done = self.type(sys.executable, "-m", "argosy.cli", *line, "--name", NAME, check=False)
+    def argosy_expecting_error(self, *line: str) -> str:
+        done = self.run_command(sys.executable, "-m", "argosy.cli", *line, "--name", NAME, check=False)
         assert done.returncode == 1, done
         return done.stderr.removeprefix("argosy: ").rstrip()
 
     def kubectl(self, *line: str) -> str:
-        return self.type(clients.newest(), *line).stdout
+        return self.run_command(clients.newest_kubectl(), *line).stdout
 
 
 @pytest.fixture
-def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
+def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[UnprivilegedUser]:
     """Yield a user with a fresh home directory, so that a failed test's leftovers affect no other test."""
-    found = User(tmp_path_factory.mktemp("home"))
+    found = UnprivilegedUser(tmp_path_factory.mktemp("home"))
     try:
         yield found
     finally:
@@ -82,8 +82,8 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
             found.argosy("down")
 
 
-def test_api_only_cluster_lifecycle_without_root(user: User) -> None:
-    assert user.refused("up").startswith("a cluster needs root")
+def test_api_only_cluster_lifecycle_without_root(user: UnprivilegedUser) -> None:
+    assert user.argosy_expecting_error("up").startswith("a cluster needs root")
     assert "3 hollow nodes are Ready" in user.argosy("up", "--api-only", "--hollow-nodes", "3")
     user.argosy("record", "start")
     user.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
@@ -95,17 +95,21 @@ def test_api_only_cluster_lifecycle_without_root(user: User) -> None:
     key = "/registry/apps/deployments/default/web"
     assert json.loads(user.argosy("store", "get", key))["spec"]["replicas"] == 2
     assert "created  /registry/pods/default/web-" in user.argosy("store", "watch", "--since", key, "--for", "1s")
-    assert user.refused("store", "add").startswith("a cluster needs root")
+    assert user.argosy_expecting_error("store", "add").startswith("a cluster needs root")
 
     user.argosy("stop")
-    assert json.loads(user.type(sys.executable, "-m", "argosy.cli", "clusters", "-o", "json").stdout) == [
+    assert json.loads(user.run_command(sys.executable, "-m", "argosy.cli", "clusters", "-o", "json").stdout) == [
         {"name": NAME, "state": "stopped", "nodes": 3, "stores": 1, "context": f"argosy-{NAME}"}
     ]
     user.argosy("start")
     assert user.kubectl("get", "deployment", "web", "-o", "jsonpath={.spec.replicas}") == "2"
     user.kubectl("delete", "deployment", "web")
     user.argosy("record", "save", str(saved := user.home / "day.jsonl"))
-    web = [line for line in file.read(saved) if line.get("key") == "deployments.apps/default/web" and "op" in line]
+    web = [
+        line
+        for line in file.read_recording(saved)
+        if line.get("key") == "deployments.apps/default/web" and "op" in line
+    ]
     assert [line["op"] for line in web if line["user"] == "kubernetes-admin"] == ["create", "delete"]
 
     user.argosy("down")
@@ -120,9 +124,9 @@ def test_api_only_cluster_lifecycle_without_root(user: User) -> None:
     user.argosy("down")
 
 
-def test_cluster_keeps_running_after_up_is_interrupted(user: User) -> None:
+def test_cluster_keeps_running_after_up_is_interrupted(user: UnprivilegedUser) -> None:
     line = [sys.executable, "-m", "argosy.cli", "up", "--api-only", "--hollow-nodes", "200", "--name", NAME]
-    with user.begin(*line) as starting:
+    with user.start_command(*line) as starting:
         assert starting.stdout is not None
         assert any("the API server is ready" in text for text in starting.stdout)
         starting.send_signal(signal.SIGINT)
@@ -146,17 +150,17 @@ def test_cluster_keeps_running_after_up_is_interrupted(user: User) -> None:
         ("start", "you have no cluster"),
     ],
 )
-def test_unsupported_command_is_rejected_and_leaves_nothing(user: User, line: str, reason: str) -> None:
-    assert user.refused(*line.split()).startswith(reason)
+def test_unsupported_command_is_rejected_and_leaves_nothing(user: UnprivilegedUser, line: str, reason: str) -> None:
+    assert user.argosy_expecting_error(*line.split()).startswith(reason)
     assert not [path for path in user.home.rglob(NAME) if "logs" not in path.parts], "nothing is left of it"
 
 
-def test_pytest_plugin_works_without_root(user: User, tmp_path: Path) -> None:
-    (tmp_path / "test_it.py").write_text(IN_PYTEST.format(kubectl=clients.newest()))
+def test_pytest_plugin_works_without_root(user: UnprivilegedUser, tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(IN_PYTEST.format(kubectl=clients.newest_kubectl()))
     line = [sys.executable, "-m", "pytest", "-rs", "-p", "no:cacheprovider", str(tmp_path)]
-    done = user.type(*line, check=False)
+    done = user.run_command(*line, check=False)
     assert re.search(r"\b2 failed, 1 passed, 1 error in", done.stdout), done.stdout
     assert "was run" not in done.stdout
     assert "not running as root, so `cluster` was API-only" in done.stdout
-    skipped = user.type(*line, "--argosy-containers=skip").stdout
+    skipped = user.run_command(*line, "--argosy-containers=skip").stdout
     assert re.search(r"\b1 passed, 3 skipped in", skipped), skipped

@@ -61,12 +61,12 @@ def saved(cluster_kubectl: str) -> Iterator[Cluster]:
         cluster.stop()
 
 
-def another(cluster: Cluster) -> Cluster:
+def make_restore_target(cluster: Cluster) -> Cluster:
     """Return a handle for a second cluster that does not exist yet."""
     return Cluster(f"{cluster.name}-2", cluster.kubeconfig.with_name("another"), cluster.kubectl_binary)
 
 
-def log(cluster: Cluster) -> str:
+def read_volume_log(cluster: Cluster) -> str:
     """Wait until the pod runs, and return what each of its starts wrote to its volume."""
     found: list[str] = []
 
@@ -93,19 +93,19 @@ def test_backup_is_restored_beside_the_running_cluster(
     saved.wait("pod/writer", "condition=Ready")
     saved.kubectl("create", "secret", "generic", "known", "--from-literal=a=b")
     before = saved.get("secret", "known")
-    (tmp_path / "image").write_bytes(oci.archive(write_backup.builds()[:1]))
+    (tmp_path / "image").write_bytes(oci.build_archive(write_backup.builds()[:1]))
     saved.argosy("image load", str(tmp_path / "image"))
     saved.argosy("node exec", "node-1", "--", "touch", *HOST_PATHS)
     file = tmp_path / "backup"
     saved.argosy("backup", str(file), *flags)
     assert file.stat().st_mode & 0o777 == 0o600
     saved.kubectl("create", "configmap", "later")
-    restored = another(saved)
+    restored = make_restore_target(saved)
     try:
         restored.argosy("restore", str(file), timeout_s=180.0)
         assert restored.get("secret", "known") == before
         assert restored.kubectl("get", "configmap", "later", "--ignore-not-found") == ""
-        assert log(restored) == kept
+        assert read_volume_log(restored) == kept
         assert image_ids(restored) == image_ids(saved) != []
         found = restored.argosy("node exec", "node-1", "--", "find", "/opt", "/var", "-maxdepth", "1").split()
         assert [path in found for path in HOST_PATHS] == [bool(flags)] * 2
@@ -115,7 +115,7 @@ def test_backup_is_restored_beside_the_running_cluster(
         old = restored.kubectl_result("get", "--raw", f"/api/v1/configmaps?watch=1&resourceVersion={later}")
         assert '"type":"ERROR"' in old.stdout, "a client of the other cluster has to list again"
         assert "too old resource version" in old.stdout
-        assert log(saved) == "start\n"
+        assert read_volume_log(saved) == "start\n"
     finally:
         restored.stop()
 
@@ -146,7 +146,7 @@ def test_killed_restore_of_a_stored_backup_can_be_resumed(stored: Path, tmp_path
         assert cluster.get("configmap", "known")["data"] == {"a": "b"}
         assert (cluster.state / write_backup.VOLUME_FILE).read_text() == "kept"
         restored = image_ids(cluster)
-        (tmp_path / "image").write_bytes(oci.archive(write_backup.builds()[-1:]))
+        (tmp_path / "image").write_bytes(oci.build_archive(write_backup.builds()[-1:]))
         cluster.argosy("image load", str(tmp_path / "image"))
         assert restored == image_ids(cluster) != []
         cluster.argosy("image remove", "app:dev")
@@ -158,7 +158,7 @@ def test_killed_restore_of_a_stored_backup_can_be_resumed(stored: Path, tmp_path
 def test_api_only_cluster_is_backed_up_and_restored(tmp_path: Path, cluster_kubectl: str) -> None:
     """Its store was in memory; the restored one is on disk."""
     cluster = Cluster.start(nodes=1, api_only=True, kubectl=cluster_kubectl)
-    restored = another(cluster)
+    restored = make_restore_target(cluster)
     try:
         cluster.kubectl("create", "configmap", "known")
         cluster.argosy("backup", str(tmp_path / "backup"))

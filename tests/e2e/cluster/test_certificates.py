@@ -15,12 +15,12 @@ from argosy.host import RealClock
 from argosy.testing import Cluster
 from argosy.wire import pki
 
-LIFE_S = 20.0
+CERTIFICATE_LIFETIME_S = 20.0
 
 
 def certificates(cluster: Cluster) -> list[Path]:
     """Return the paths of all certificates that are renewed, which excludes CAs."""
-    found = Path(Layout(cluster.name).state).rglob("pki/*.crt")
+    found = Path(Layout(cluster.name).state_dir).rglob("pki/*.crt")
     return [path for path in found if not path.name.endswith("ca.crt")]
 
 
@@ -30,7 +30,7 @@ def hasty(cluster_kubectl: str) -> Iterator[Cluster]:
     try:
         running.argosy("stop")
         layout = Layout(running.name)
-        spec.save(replace(spec.current(layout), certificate_life_s=LIFE_S), layout)
+        spec.save_config(replace(spec.require_config(layout), certificate_life_s=CERTIFICATE_LIFETIME_S), layout)
         for path in certificates(running):
             path.unlink()
         running.argosy("start")
@@ -53,7 +53,9 @@ def test_certificates_are_rotated_without_restarts(hasty: Cluster) -> None:
         assert watching.stdout is not None
         try:
             assert watching.stdout.readline() == "configmap/kube-root-ca.crt\n"
-            hasty.eventually(lambda: RealClock().now() > first_s, timeout_s=2 * LIFE_S, what="the first have ended")
+            hasty.eventually(
+                lambda: RealClock().now() > first_s, timeout_s=2 * CERTIFICATE_LIFETIME_S, what="the first have ended"
+            )
             hasty.kubectl("create", "configmap", "late")
             assert watching.stdout.readline() == "configmap/late\n"
         finally:

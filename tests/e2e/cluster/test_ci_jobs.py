@@ -17,11 +17,11 @@ import pytest
 import yaml
 
 from argosy.deploy.lifecycle import cleanup
-from argosy.deploy.spec.layout import MAX_CLUSTER_NAME, Layout
+from argosy.deploy.spec.layout import MAX_CLUSTER_NAME_LENGTH, Layout
 from tests.action_runner import Job
 from tests.root import ROOT
 
-NAME = f"test-{os.getpid()}-python-3.11-".ljust(MAX_CLUSTER_NAME, "x")
+NAME = f"test-{os.getpid()}-python-3.11-".ljust(MAX_CLUSTER_NAME_LENGTH, "x")
 """A name of the maximum length, like that of a matrix job."""
 NODE = f"{NAME}-control-plane"
 WRITER = """
@@ -44,7 +44,7 @@ spec:
 """
 
 
-def printed(job: Job, script: str) -> str:
+def run_script(job: Job, script: str) -> str:
     done = job.run(script)
     assert done.returncode == 0, done.stdout
     return done.stdout
@@ -65,13 +65,13 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
 
 
 def test_the_cluster_is_as_kind_makes_it(job: Job) -> None:
-    assert job.lines("GITHUB_OUTPUT") == [f"context={printed(job, 'kubectl config current-context').strip()}"]
-    assert printed(job, "argosy node list; kubectl get nodes -o name") == f"{NODE}\nnode/{NODE}\n"
-    assert re.findall(r"(\S+) \(default\)", printed(job, "kubectl get storageclass")) == ["standard"]
+    assert job.lines("GITHUB_OUTPUT") == [f"context={run_script(job, 'kubectl config current-context').strip()}"]
+    assert run_script(job, "argosy node list; kubectl get nodes -o name") == f"{NODE}\nnode/{NODE}\n"
+    assert re.findall(r"(\S+) \(default\)", run_script(job, "kubectl get storageclass")) == ["standard"]
     (job.workspace / "writer.yaml").write_text(WRITER)
-    printed(job, "kubectl apply -f writer.yaml")
-    printed(job, "kubectl wait pod/writer --for=jsonpath={.status.phase}=Succeeded --timeout=90s")
-    assert printed(job, f"argosy node exec {NODE} -- sh -c 'cat /var/lib/local-path/*/note'") == "kept\n"
+    run_script(job, "kubectl apply -f writer.yaml")
+    run_script(job, "kubectl wait pod/writer --for=jsonpath={.status.phase}=Succeeded --timeout=90s")
+    assert run_script(job, f"argosy node exec {NODE} -- sh -c 'cat /var/lib/local-path/*/note'") == "kept\n"
 
 
 def test_a_command_runs_in_the_node(job: Job) -> None:
@@ -91,8 +91,8 @@ def test_files_are_copied_in_and_out(job: Job) -> None:
     os.setxattr(here / "a b" / "-note", "trusted.note", b"\xff")
     os.utime(here / "a b" / "-note", (1000, 1000))
     (here / "same").mkdir()
-    printed(job, f"argosy node exec {NODE} -- sh -c 'mkdir -p {here}/same && ln -s {here}/same /run/link'")
-    printed(job, f"argosy node cp 'a b' {NODE}:/run/link/ && argosy node cp '{NODE}:/run/link/a b' back")
+    run_script(job, f"argosy node exec {NODE} -- sh -c 'mkdir -p {here}/same && ln -s {here}/same /run/link'")
+    run_script(job, f"argosy node cp 'a b' {NODE}:/run/link/ && argosy node cp '{NODE}:/run/link/a b' back")
     assert (here / "back" / "-note").read_text() == "mine\n"
     copied = (here / "back" / "-note").stat()
     assert (copied.st_mode & 0o777, copied.st_mtime, copied.st_nlink) == (0o666, 1000, 2)
@@ -102,9 +102,9 @@ def test_files_are_copied_in_and_out(job: Job) -> None:
 
 
 def test_internal_kubeconfig_is_exported_and_works(job: Job) -> None:
-    said = printed(job, "argosy export kubeconfig --internal --kubeconfig inside")
+    said = run_script(job, "argosy export kubeconfig --internal --kubeconfig inside")
     assert "key" not in said and "127.0.0.1" not in (job.workspace / "inside").read_text()
-    assert printed(job, "kubectl --kubeconfig inside get --raw /readyz") == "ok"
+    assert run_script(job, "kubectl --kubeconfig inside get --raw /readyz") == "ok"
 
 
 def test_a_failed_job_has_the_logs_and_leaves_nothing(job: Job) -> None:
@@ -114,10 +114,10 @@ def test_a_failed_job_has_the_logs_and_leaves_nothing(job: Job) -> None:
     for title in ("status.txt", "objects/events", f"processes/{NODE}/agent.log"):
         assert f"::group::{title}" in done.stdout
     assert "last words" in done.stdout
-    assert not cleanup.exists(Layout(NAME)) and not Path(job.variables["KUBECONFIG"]).exists()
+    assert not cleanup.has_any_remains(Layout(NAME)) and not Path(job.variables["KUBECONFIG"]).exists()
 
 
-def component(**inputs: str) -> dict:
+def render_gitlab_job(**inputs: str) -> dict:
     """Return the GitLab component's job, with inputs interpolated into the parsed strings as GitLab does."""
     header, body = yaml.safe_load_all((ROOT / "templates" / "cluster.yml").read_text(encoding="utf-8"))
     values = {name: item["default"] for name, item in header["spec"]["inputs"].items()} | inputs
@@ -132,7 +132,7 @@ def component(**inputs: str) -> dict:
 def test_a_failed_gitlab_job_has_the_logs_and_leaves_nothing(tmp_path: Path) -> None:
     name, file = f"test-{os.getpid()}-gitlab", "$(touch x) it's.yaml"
     (tmp_path / file).write_text("{apiVersion: argosy.dev/v1, kind: Cluster, apiOnly: true}")
-    made = component(cluster_name=name, config=file)
+    made = render_gitlab_job(cluster_name=name, config=file)
     variables = {**os.environ, **made["variables"], "CI_JOB_STATUS": "failed", "TMPDIR": str(tmp_path)}
     variables["CI_PROJECT_DIR"] = str(tmp_path)
     variables |= {"KUBECONFIG": str(tmp_path / "k"), "PATH": f"{sysconfig.get_path('scripts')}:{os.environ['PATH']}"}
@@ -148,9 +148,9 @@ def test_a_failed_gitlab_job_has_the_logs_and_leaves_nothing(tmp_path: Path) -> 
         # The Docker executor stops the container before after_script, so the logs must exist by now.
         assert any(logs.glob("objects/*"))
         assert "already" in run("2", *made["before_script"]).stderr
-        assert run("2", *made["after_script"]).returncode == 0 and cleanup.exists(Layout(name))
+        assert run("2", *made["after_script"]).returncode == 0 and cleanup.has_any_remains(Layout(name))
     finally:
         done = run("1", *made["after_script"])
     assert done.returncode == 0, done.stderr
     assert (logs / "status.txt").is_file()
-    assert not cleanup.exists(Layout(name)) and not (tmp_path / "x").exists()
+    assert not cleanup.has_any_remains(Layout(name)) and not (tmp_path / "x").exists()

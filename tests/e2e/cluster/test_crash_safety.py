@@ -17,7 +17,7 @@ from tests.crash import scenarios
 from tests.crash.sites import Site
 from tests.crash.sweep import Scenario, sweep
 from tests.e2e import machines
-from tests.e2e.pods.test_images import sleeper
+from tests.e2e.pods.test_images import build_sleeping_pod
 from tests.ports import free_ports
 from tests.soak import SOAKING
 from tests.stored import FORMATS, write
@@ -25,7 +25,7 @@ from tests.stored import FORMATS, write
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a real cluster needs root")
 
 OBJECTS = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "applied", "labels": {"test": "yes"}}}
-IMAGE = oci.Image(["crash.test/loaded:1"], [oci.Layer(files={"file": (b"content", 0o644)}).tar()], {})
+IMAGE = oci.Image(["crash.test/loaded:1"], [oci.Layer(files={"file": (b"content", 0o644)}).to_tar()], {})
 SYSTEMCTL = """#!/bin/sh
 # It keeps the state of one unit in directories beside the unit files.
 cd "$(dirname "$0")/../systemd" || exit 1
@@ -42,23 +42,23 @@ exit 0
 
 
 @contextlib.contextmanager
-def prepared(directory: Path, name: str = "", namespace: str = "") -> Iterator[Site]:
+def prepare_site(directory: Path, name: str = "", namespace: str = "") -> Iterator[Site]:
     """Yield a site with the scenarios' input files, and remove its cluster at the end."""
     site = Site(name or "crash-" + RealRng().token(3).hex(), directory, namespace)
     site.values["port"] = str(free_ports(1)[0])
     (directory / "in" / "objects.yaml").write_text(json.dumps(OBJECTS))
-    (directory / "in" / "image.tar").write_bytes(oci.archive([IMAGE]))
+    (directory / "in" / "image.tar").write_bytes(oci.build_archive([IMAGE]))
     try:
         yield site
     finally:
         site.run("down --force")
         if not name:
-            shutil.rmtree(site.layout.logs, ignore_errors=True)
+            shutil.rmtree(site.layout.log_dir, ignore_errors=True)
 
 
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with prepared(tmp_path_factory.mktemp("crash")) as site:
+    with prepare_site(tmp_path_factory.mktemp("crash")) as site:
         yield site
 
 
@@ -74,7 +74,7 @@ def small(shared: Site) -> Site:
     """Return a site with a running cluster of one node and one pod, which scenarios leave as they find it."""
     if shared.listed_as() != "running":
         pod = shared.directory / "in" / "pod.json"
-        pod.write_text(json.dumps(sleeper("sleeper", "busybox:1.35")))
+        pod.write_text(json.dumps(build_sleeping_pod("sleeper", "busybox:1.35")))
         shared.run(f"{scenarios.SMALL} --manifests {pod}")
         scenarios.kubectl(shared, "wait", "pod/sleeper", "--for=condition=Ready", "--timeout=60s")
     return shared
@@ -83,7 +83,7 @@ def small(shared: Site) -> Site:
 @pytest.fixture
 def stored(tmp_path: Path) -> Iterator[Site]:
     """Yield a site whose input is the state directory of a cluster in the oldest stored format."""
-    with prepared(tmp_path, write.NAME) as site:
+    with prepare_site(tmp_path, write.NAME) as site:
         shutil.unpack_archive(FORMATS[0], tmp_path / "in")
         write.ENCRYPTION.parent.mkdir(mode=0o700)
         try:
@@ -101,7 +101,7 @@ def systemd(tmp_path: Path) -> Iterator[Site]:
         directory.mkdir(parents=True)
     program.write_text(SYSTEMCTL)
     program.chmod(0o755)
-    with prepared(tmp_path) as site:
+    with prepare_site(tmp_path) as site:
         site.environment["PATH"] = f"{program.parent}:{os.environ['PATH']}"
         module = "argosy.deploy.lifecycle.systemd"
         site.constants |= {f"{module}:FOLDER": str(root / "units"), f"{module}:BOOTED": str(root)}
@@ -111,8 +111,8 @@ def systemd(tmp_path: Path) -> Iterator[Site]:
 
 @pytest.fixture
 def two_machines(tmp_path: Path) -> Iterator[list[Site]]:
-    with machines.segment("crash", 2, tmp_path) as found, contextlib.ExitStack() as stack:
-        sites = [stack.enter_context(prepared(tmp_path / one.name, one.name, one.path)) for one in found.values()]
+    with machines.create_machines("crash", 2, tmp_path) as found, contextlib.ExitStack() as stack:
+        sites = [stack.enter_context(prepare_site(tmp_path / one.name, one.name, one.path)) for one in found.values()]
         for site, one in zip(sites, found.values(), strict=True):
             site.values["address"] = one.ip
         yield sites

@@ -1,6 +1,6 @@
 """A PostgreSQL StatefulSet on local-path survives its node's crash, grows, is snapshotted and cloned, by kubectl.
 
-`life_of_a_database` takes any cluster that has the add-on `snapshots`, and the image on its nodes.
+`run_database_scenario` takes any cluster that has the add-on `snapshots`, and the image on its nodes.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ EXAMPLE = ROOT / "deploy" / "examples" / "postgres.yaml"
 IMAGE = ("debian-postgres:1", "postgresql", "--user", "postgres", "--writable", "/var/run/postgresql", "--load")
 FLAGS = {"plain": (), "segments": ("--segments", "2"), "ipv6": ("--ip-family", "ipv6")}
 """The `argosy up` flags for each test case."""
-PATIENCE_S = 240
-BOOKS = (
+TIMEOUT_S = 240
+CONSISTENCY_QUERY = (
     "select (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history), "
     "(select count(*) from pgbench_history)"
 )
@@ -32,7 +32,7 @@ BOOKS = (
 @pytest.fixture(params=FLAGS)
 def own_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     flags = ("--snapshots", *FLAGS[request.param])
-    cluster = Cluster.start(nodes=2, stores=1, flags=flags, kubectl=clients.newest())
+    cluster = Cluster.start(nodes=2, stores=1, flags=flags, kubectl=clients.newest_kubectl())
     try:
         yield cluster
     finally:
@@ -45,44 +45,44 @@ def test_postgres_volume_survives_a_crash_and_is_expanded_and_cloned(own_cluster
         own_cluster.argosy("node start", node)
 
     own_cluster.argosy("image from-packages", *IMAGE, timeout_s=600.0)
-    life_of_a_database(own_cluster, power_cycle)
+    run_database_scenario(own_cluster, power_cycle)
 
 
-def life_of_a_database(cluster: Cluster, power_cycle: Callable[[str], None]) -> None:
+def run_database_scenario(cluster: Cluster, power_cycle: Callable[[str], None]) -> None:
     """Crash, expand, snapshot and clone a database. `power_cycle` crashes and restarts the named node."""
-    begin(cluster, "postgres")
-    in_database(cluster, "postgres", "pgbench -i -q && pgbench -n -t 20")
-    assert transactions(cluster, "postgres") == 20
+    deploy_database(cluster, "postgres")
+    run_in_database(cluster, "postgres", "pgbench -i -q && pgbench -n -t 20")
+    assert count_transactions(cluster, "postgres") == 20
 
     power_cycle(cluster.get("pod", "postgres-0")["spec"]["nodeName"])
-    assert transactions(cluster, "postgres") == 20
-    restarts = restarts_of(cluster, at_least=1)
+    assert count_transactions(cluster, "postgres") == 20
+    restarts = restart_count(cluster, at_least=1)
 
-    in_database(cluster, "postgres", "pgbench -n -c 2 -T 3600 > /dev/null 2>&1 &")
+    run_in_database(cluster, "postgres", "pgbench -n -c 2 -T 3600 > /dev/null 2>&1 &")
     cluster.kubectl("patch", "pvc", "data-postgres-0", "-p", '{"spec":{"resources":{"requests":{"storage":"2Gi"}}}}')
-    cluster.wait("pvc/data-postgres-0", "jsonpath={.status.capacity.storage}=2Gi", timeout_s=PATIENCE_S)
+    cluster.wait("pvc/data-postgres-0", "jsonpath={.status.capacity.storage}=2Gi", timeout_s=TIMEOUT_S)
 
-    before = cluster.eventually(lambda: (count := transactions(cluster, "postgres")) > 20 and count)
+    before = cluster.eventually(lambda: (count := count_transactions(cluster, "postgres")) > 20 and count)
     spec = {"source": {"persistentVolumeClaimName": "data-postgres-0"}}
     kind = {"apiVersion": f"{snapshots.GROUP}/v1", "kind": "VolumeSnapshot"}
     cluster.apply({**kind, "metadata": {"name": "monday"}, "spec": spec})
-    cluster.wait("volumesnapshot/monday", "jsonpath={.status.readyToUse}=true", timeout_s=PATIENCE_S)
-    after = transactions(cluster, "postgres")
-    begin(cluster, "restored", {"apiGroup": snapshots.GROUP, "kind": "VolumeSnapshot", "name": "monday"})
-    assert before <= transactions(cluster, "restored") <= after
+    cluster.wait("volumesnapshot/monday", "jsonpath={.status.readyToUse}=true", timeout_s=TIMEOUT_S)
+    after = count_transactions(cluster, "postgres")
+    deploy_database(cluster, "restored", {"apiGroup": snapshots.GROUP, "kind": "VolumeSnapshot", "name": "monday"})
+    assert before <= count_transactions(cluster, "restored") <= after
 
-    begin(cluster, "clone", {"kind": "PersistentVolumeClaim", "name": "data-postgres-0"})
-    cloned = transactions(cluster, "clone")
+    deploy_database(cluster, "clone", {"kind": "PersistentVolumeClaim", "name": "data-postgres-0"})
+    cloned = count_transactions(cluster, "clone")
     assert cloned >= after
-    cluster.eventually(lambda: transactions(cluster, "postgres") > cloned)
-    assert restarts_of(cluster) == restarts
+    cluster.eventually(lambda: count_transactions(cluster, "postgres") > cloned)
+    assert restart_count(cluster) == restarts
 
     cluster.delete("volumesnapshot", "monday")
     assert cluster.get("volumesnapshotcontents")["items"] == []
-    assert before <= transactions(cluster, "restored") <= after
+    assert before <= count_transactions(cluster, "restored") <= after
 
 
-def begin(cluster: Cluster, name: str, source: dict | None = None) -> None:
+def deploy_database(cluster: Cluster, name: str, source: dict | None = None) -> None:
     """Deploy the PostgreSQL example under `name` and wait until it is ready."""
     text = EXAMPLE.read_text(encoding="utf-8").replace("{app: postgres}", f"{{app: {name}}}")
     secret, service, database = yaml.safe_load_all(text)
@@ -91,26 +91,26 @@ def begin(cluster: Cluster, name: str, source: dict | None = None) -> None:
         claim = database["spec"]["volumeClaimTemplates"][0]["spec"]
         claim |= {"dataSource": source, "resources": {"requests": {"storage": "2Gi"}}}
     cluster.apply(secret, service, database)
-    cluster.wait(f"statefulset/{name}", "jsonpath={.status.readyReplicas}=1", timeout_s=PATIENCE_S)
+    cluster.wait(f"statefulset/{name}", "jsonpath={.status.readyReplicas}=1", timeout_s=TIMEOUT_S)
 
 
-def in_database(cluster: Cluster, name: str, script: str) -> str:
+def run_in_database(cluster: Cluster, name: str, script: str) -> str:
     path = "PATH=$(echo /usr/lib/postgresql/*/bin):$PATH"
     return cluster.exec(f"{name}-0", "sh", "-ec", f"{path}; {script}")
 
 
-def transactions(cluster: Cluster, name: str) -> int:
+def count_transactions(cluster: Cluster, name: str) -> int:
     """Query the transaction count through the database's Service, and assert that none is partly applied."""
-    asking = ("exec", f"{name}-0", "--", "psql", "-h", name, "-Atc", BOOKS)
-    answer = cluster.eventually(lambda: cluster.kubectl_result(*asking).stdout, timeout_s=PATIENCE_S)
+    asking = ("exec", f"{name}-0", "--", "psql", "-h", name, "-Atc", CONSISTENCY_QUERY)
+    answer = cluster.eventually(lambda: cluster.kubectl_result(*asking).stdout, timeout_s=TIMEOUT_S)
     agree, count = answer.strip().split("|")
     assert agree == "t"
     return int(count)
 
 
-def restarts_of(cluster: Cluster, at_least: int = 0) -> int:
+def restart_count(cluster: Cluster, at_least: int = 0) -> int:
     def count() -> int:
         return cluster.get("pod", "postgres-0")["status"]["containerStatuses"][0]["restartCount"]
 
-    cluster.eventually(lambda: count() >= at_least, timeout_s=PATIENCE_S)
+    cluster.eventually(lambda: count() >= at_least, timeout_s=TIMEOUT_S)
     return count()

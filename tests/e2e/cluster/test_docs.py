@@ -28,26 +28,29 @@ import pytest
 
 from argosy.testing import Cluster
 from tests.pages.blocks import all_pages
-from tests.pages.reader import environment, type_page
+from tests.pages.reader import reader_environment, run_page
 from tests.root import ROOT
 
-SCALE = ROOT / "docs/guides/testing/scale.md"
+SCALE_PAGE = ROOT / "docs/guides/testing/scale.md"
 """This page runs on its own cluster in `test_scale.py`."""
-IPV6 = ROOT / "docs/kubernetes/ipv6.md"
+IPV6_PAGE = ROOT / "docs/kubernetes/ipv6.md"
 """This page runs on its own cluster in `test_ipv6.py`."""
-PAGES = [page for page in all_pages() if page not in (SCALE, IPV6)]
-WITH_FAULTS = ("faults", "tour")
+PAGES = [page for page in all_pages() if page not in (SCALE_PAGE, IPV6_PAGE)]
+PAGES_WITH_FAULTS = ("faults", "tour")
 """These pages also need three etcd members."""
 
 
 @pytest.fixture(scope="module")
 def typed(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
-    return environment(cluster, tmp_path_factory.mktemp("reader"))
+    return reader_environment(cluster, tmp_path_factory.mktemp("reader"))
 
 
 @pytest.mark.parametrize(
     "page",
-    [pytest.param(page, id=page.stem, marks=[pytest.mark.apart] * (page.stem in WITH_FAULTS)) for page in PAGES],
+    [
+        pytest.param(page, id=page.stem, marks=[pytest.mark.apart] * (page.stem in PAGES_WITH_FAULTS))
+        for page in PAGES
+    ],
 )
 def test_commands_work_as_written(
     cluster: Cluster, typed: dict[str, str], page: Path, request: pytest.FixtureRequest
@@ -55,7 +58,7 @@ def test_commands_work_as_written(
     if page.stem == "recordings":
         request.getfixturevalue("unrecorded")
     try:
-        type_page(cluster, typed, page)
+        run_page(cluster, typed, page)
     finally:
-        if page.stem in WITH_FAULTS:
+        if page.stem in PAGES_WITH_FAULTS:
             cluster.chaos.heal()

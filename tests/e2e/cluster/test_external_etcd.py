@@ -12,8 +12,8 @@ import pytest
 from argosy.host import real_host
 from argosy.testing import Cluster, run
 from argosy.wire import pki
-from tests.e2e.pods.test_images import sleeper
-from tests.e2e.stream import Stream
+from tests.e2e.pods.test_images import build_sleeping_pod
+from tests.e2e.stream import WriteStream
 from tests.ports import free_ports
 
 pytestmark = [
@@ -34,7 +34,7 @@ class Etcd:
         self._peers = [f"http://127.0.0.1:{port}" for port in ports[members:]]
         self._processes: list[subprocess.Popen[bytes]] = []
         if tls:
-            authority = pki.Authority.create("etcd-test", real_host())
+            authority = pki.CertificateAuthority.create("etcd-test", real_host())
             (folder / "ca.crt").write_bytes(authority.certificate)
             authority.issue("etcd", hosts=["127.0.0.1"], server=True).write(str(folder / "server"))
             authority.issue("argosy").write(str(folder / "client"))
@@ -95,19 +95,19 @@ def test_cluster_runs_on_external_etcd(etcd: Etcd, cluster_kubectl: str) -> None
     cluster = Cluster.start(nodes=0, stores=0, flags=flags, kubectl=cluster_kubectl)
     try:
         assert "etcd-relay" in cluster.processes() and "etcd-1" not in cluster.processes()
-        cluster.apply(sleeper("guest", "busybox:1.35"))
+        cluster.apply(build_sleeping_pod("guest", "busybox:1.35"))
         cluster.wait("pod/guest", "condition=Ready")
         assert etcd.keys("/registry/pods/") == ["/registry/pods/default/guest"]
-        with Stream(cluster, "external") as stream:
-            stream.flows()
+        with WriteStream(cluster, "external") as stream:
+            stream.wait_for_writes()
             etcd.kill(0)
             if len(etcd.urls) > 1:
-                stream.flows()
+                stream.wait_for_writes()
             etcd.start(0)
-            stream.flows()
+            stream.wait_for_writes()
             cluster.kill("etcd-relay")
-            stream.flows()
-        assert not stream.lost()
+            stream.wait_for_writes()
+        assert not stream.find_lost_writes()
         assert cluster.get("pod", "guest")["status"]["containerStatuses"][0]["restartCount"] == 0
         cluster.argosy("up", "--no-uplink")
     finally:

@@ -16,10 +16,10 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.testing import Cluster
 from tests import firewalls
 from tests.e2e import clients, planes
-from tests.e2e.machines import ARGOSY, Machine, deployment, segment
+from tests.e2e.machines import ARGOSY, Machine, create_machines, deployment
 
 pytestmark = pytest.mark.soak
-REPAIR_S = 5.0
+REPAIR_TIMEOUT_S = 5.0
 HOST_PORT = 8088
 DENY_ALL = {
     "apiVersion": "networking.k8s.io/v1",
@@ -30,7 +30,7 @@ DENY_ALL = {
 
 
 @dataclass
-class Site:
+class FirewalledSite:
     """Two firewalled machines: a server that is also an nftables-mode node, and a node behind a router."""
 
     server: Machine
@@ -43,17 +43,17 @@ class Site:
     def pods(self, app: str) -> list[dict]:
         return self.cluster.get("pods", "-l", f"app={app}")["items"]
 
-    def reaches(self, pod: dict, host: str) -> bool:
+    def can_reach(self, pod: dict, host: str) -> bool:
         command = ("exec", pod["metadata"]["name"], "--", "timeout", "2", "wget", "-qO-", f"http://{host}/")
-        return self.server.run(clients.newest(), *command, check=False).returncode == 0
+        return self.server.run(clients.newest_kubectl(), *command, check=False).returncode == 0
 
     def check_traffic(self) -> None:
         """Check traffic between pods, through DNS and a Service, and to node ports, and that the policy holds."""
         web, (closed,) = self.pods("web"), self.pods("closed")
         for pod in web:
             for host in ("web", *(f"{other['status']['podIP']}:8080" for other in web)):
-                assert wait_until(functools.partial(self.reaches, pod, host), 20.0), host
-            assert not self.reaches(pod, f"{closed['status']['podIP']}:8080")
+                assert wait_until(functools.partial(self.can_reach, pod, host), 20.0), host
+            assert not self.can_reach(pod, f"{closed['status']['podIP']}:8080")
         node_port = self.cluster.get("service", "web")["spec"]["ports"][0]["nodePort"]
         for client, node in ((self.server, self.far), (self.far, self.server)):
             for port in (HOST_PORT, *[node_port] * 6):
@@ -64,7 +64,7 @@ def shell(machine: Machine, script: str) -> str:
     return machine.run("sh", "-ec", script).stdout
 
 
-def allow(machine: Machine, *ports: str) -> None:
+def allow_ports(machine: Machine, *ports: str) -> None:
     """Do what `ufw allow` does."""
     for port, protocol in (item.split("/") for item in (*ports, "4789/udp")):
         shell(machine, f"iptables -A ufw-user-input -s 10.9.0.0/23 -p {protocol} --dport {port} -j ACCEPT")
@@ -80,24 +80,24 @@ def ruleset(machine: Machine) -> list[str]:
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with segment("fw", 2, tmp_path_factory.mktemp("firewall"), far=[2]) as machines:
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FirewalledSite]:
+    with create_machines("fw", 2, tmp_path_factory.mktemp("firewall"), far=[2]) as machines:
         server, far = machines.values()
         shell(server, firewalls.ufw() + firewalls.docker())
         shell(far, firewalls.ufw() + firewalls.docker("iptables-legacy") + firewalls.DOCKER_NFTABLES)
         before = ruleset(server), ruleset(far)
-        assert "ufw allow from 10.9.0.0/24 to any port 6443 proto tcp" in server.refused("server")
-        assert not cleanup.exists(server.layout) and ruleset(server) == before[0]
-        allow(server, "6443/tcp", "6444/tcp", "10053/tcp", "10053/udp")
+        assert "ufw allow from 10.9.0.0/24 to any port 6443 proto tcp" in server.argosy_expecting_error("server")
+        assert not cleanup.has_any_remains(server.layout) and ruleset(server) == before[0]
+        allow_ports(server, "6443/tcp", "6444/tcp", "10053/tcp", "10053/udp")
         server.argosy("server")
-        line = planes.join_line(server)
-        assert "ufw allow from 10.9.0.1 to any port 4789 proto udp" in far.refused(*line)
-        assert not cleanup.exists(far.layout) and ruleset(far) == before[1]
-        allow(far, "10250/tcp")
+        line = planes.create_join_arguments(server)
+        assert "ufw allow from 10.9.0.1 to any port 4789 proto udp" in far.argosy_expecting_error(*line)
+        assert not cleanup.has_any_remains(far.layout) and ruleset(far) == before[1]
+        allow_ports(far, "10250/tcp")
         far.argosy(*line, "--node-name", "far")
         near = Machine(server.number, server.namespace, f"{server.name}-node", server.kubeconfig)
         near.argosy(*line, "--node-name", "near", "--proxy-mode", "nftables")
-        made = Site(server, far)
+        made = FirewalledSite(server, far)
         web, service = deployment("web")
         web["spec"]["template"]["spec"]["containers"][0]["ports"] = [{"containerPort": 8080, "hostPort": HOST_PORT}]
         service["spec"]["type"] = "NodePort"
@@ -111,18 +111,18 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         assert [line for machine in (server, far) for line in ruleset(machine) if "argosy" in line.lower()] == []
 
 
-def test_pods_have_a_network_beside_docker_and_ufw(site: Site) -> None:
+def test_pods_have_a_network_beside_docker_and_ufw(site: FirewalledSite) -> None:
     site.check_traffic()
     assert "blocks" not in site.server.argosy("status") + site.far.argosy("status")
 
 
-def test_a_port_that_the_firewall_closes_stays_closed_to_pods_and_machines(site: Site) -> None:
-    with netns.listening(site.far.path, site.far.ip, 2222):
-        assert netns.accepts(site.far.path, site.far.ip, 2222)
-        assert not netns.accepts(site.server.path, site.far.ip, 2222)
+def test_a_port_that_the_firewall_closes_stays_closed_to_pods_and_machines(site: FirewalledSite) -> None:
+    with netns.open_listener(site.far.path, site.far.ip, 2222):
+        assert netns.is_port_open(site.far.path, site.far.ip, 2222)
+        assert not netns.is_port_open(site.server.path, site.far.ip, 2222)
         (pod,) = (pod for pod in site.pods("web") if pod["spec"]["nodeName"] == "far")
         command = ("exec", pod["metadata"]["name"], "--", "nc", "-w", "1", site.far.ip, "2222", "-e", "true")
-        assert "timed out" in site.server.run(clients.newest(), *command, check=False).stderr
+        assert "timed out" in site.server.run(clients.newest_kubectl(), *command, check=False).stderr
 
 
 @pytest.mark.parametrize(
@@ -142,28 +142,32 @@ def test_a_port_that_the_firewall_closes_stays_closed_to_pods_and_machines(site:
         ("server", "iptables -F $(iptables -S | grep -o -m1 'ARGOSY-[0-9A-F]*-INPUT')"),
     ],
 )
-def test_removed_rules_are_restored(site: Site, where: str, damage: str) -> None:
+def test_removed_rules_are_restored(site: FirewalledSite, where: str, damage: str) -> None:
     machine = getattr(site, where)
     before = ruleset(machine)
     shell(machine, damage)
-    wait_until(lambda: ruleset(machine) == before, REPAIR_S, 0.3)
+    wait_until(lambda: ruleset(machine) == before, REPAIR_TIMEOUT_S, 0.3)
     assert ruleset(machine) == before
 
 
-def test_a_flushed_chain_of_the_nftables_proxy_is_restored(site: Site) -> None:
+def test_a_flushed_chain_of_the_nftables_proxy_is_restored(site: FirewalledSite) -> None:
     listing = "nft list chain ip kube-proxy nat-output"
     before = shell(site.server, listing)
     shell(site.server, "nft flush chain ip kube-proxy nat-output")
-    assert "jump" in before and wait_until(lambda: shell(site.server, listing) == before, REPAIR_S, 0.3)
+    assert "jump" in before and wait_until(lambda: shell(site.server, listing) == before, REPAIR_TIMEOUT_S, 0.3)
 
 
-def test_the_cluster_works_after_a_flush_and_a_later_start_of_docker(site: Site) -> None:
+def test_the_cluster_works_after_a_flush_and_a_later_start_of_docker(site: FirewalledSite) -> None:
     for machine in (site.server, site.far):
         before = {line for line in ruleset(machine) if re.search("KUBE|argosy|kube-proxy|CNI", line)}
         shell(machine, "nft flush ruleset")
-        assert wait_until(lambda machine=machine, before=before: before <= set(ruleset(machine)), REPAIR_S, 0.3)
+        assert wait_until(
+            lambda machine=machine, before=before: before <= set(ruleset(machine)), REPAIR_TIMEOUT_S, 0.3
+        )
         shell(machine, firewalls.docker())
-        assert wait_until(lambda machine=machine: "-j ARGOSY-NODE-FORWARD" in shell(machine, "iptables -S"), REPAIR_S)
+        assert wait_until(
+            lambda machine=machine: "-j ARGOSY-NODE-FORWARD" in shell(machine, "iptables -S"), REPAIR_TIMEOUT_S
+        )
     site.check_traffic()
 
 
@@ -178,7 +182,9 @@ def test_the_cluster_works_after_a_flush_and_a_later_start_of_docker(site: Site)
     ],
     ids=["forwarding", "drop policy"],
 )
-def test_status_and_why_report_a_blocked_node_until_their_fix_is_run(site: Site, damage: str, cause: str) -> None:
+def test_status_and_why_report_a_blocked_node_until_their_fix_is_run(
+    site: FirewalledSite, damage: str, cause: str
+) -> None:
     def problems() -> list[dict[str, str]]:
         nodes = json.loads(site.server.argosy("status", "-o", "json"))["nodes"]
         return [problem for node in nodes for problem in node["network_problems"]]

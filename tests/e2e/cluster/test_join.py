@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from argosy.base.places import TUNNEL
+from argosy.base.well_known import VXLAN_DEVICE
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux.polling import wait_until
 from argosy.host import RealClock
@@ -23,13 +23,13 @@ from argosy.testing import Cluster, CommandFailed
 from argosy.wire import pki
 from tests import firewalls
 from tests.e2e import clients
-from tests.e2e.machines import GATEWAY, Machine, deployment, segment
+from tests.e2e.machines import GATEWAY, Machine, create_machines, deployment
 
 SERVER, FIRST, SECOND = 1, 2, 3
 
 
 @dataclass
-class Site:
+class JoinSite:
     """The test machines and their cluster, with kubectl running on the first machine."""
 
     machines: dict[int, Machine]
@@ -48,20 +48,23 @@ class Site:
     @functools.cached_property
     def cluster(self) -> Cluster:
         """Return a cluster handle that uses the API server's Unix socket on the machines' shared disk."""
-        return Cluster(self.server.name, self.server.kubeconfig, clients.newest())
+        return Cluster(self.server.name, self.server.kubeconfig, clients.newest_kubectl())
 
     def kubectl(self, *arguments: str, check: bool = True) -> str:
-        return self.server.run(clients.newest(), *arguments, check=check).stdout
+        return self.server.run(clients.newest_kubectl(), *arguments, check=check).stdout
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with segment("jn", 3, tmp_path_factory.mktemp("join"), far=[SECOND]) as machines:
-        yield Site(machines, untouched={item.number: (item.network(), item.settings()) for item in machines.values()})
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JoinSite]:
+    with create_machines("jn", 3, tmp_path_factory.mktemp("join"), far=[SECOND]) as machines:
+        yield JoinSite(
+            machines,
+            untouched={item.number: (item.snapshot_network(), item.read_sysctls()) for item in machines.values()},
+        )
 
 
 @pytest.fixture(scope="module")
-def joined(site: Site) -> Site:
+def joined(site: JoinSite) -> JoinSite:
     """The control plane runs and two machines have joined."""
     flags = ("controllers:--node-monitor-grace-period=12", "controllers:--cluster-signing-duration=300")
     printed = site.server.argosy("server", *(part for flag in flags for part in ("--flag", flag)))
@@ -75,7 +78,7 @@ def joined(site: Site) -> Site:
 
 
 @pytest.fixture(scope="module")
-def web(joined: Site, tmp_path_factory: pytest.TempPathFactory) -> list[dict]:
+def web(joined: JoinSite, tmp_path_factory: pytest.TempPathFactory) -> list[dict]:
     """The pods of a Deployment, one on each machine."""
     file = tmp_path_factory.mktemp("web") / "web.json"
     file.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": deployment("web")}))
@@ -86,24 +89,24 @@ def web(joined: Site, tmp_path_factory: pytest.TempPathFactory) -> list[dict]:
     return pods
 
 
-def node_names(site: Site) -> set[str]:
+def node_names(site: JoinSite) -> set[str]:
     return {node["metadata"]["name"] for node in site.cluster.get("nodes")["items"]}
 
 
-def answers(ask: list[str], machine: Machine) -> set[str]:
+def collect_responses(ask: list[str], machine: Machine) -> set[str]:
     """Run a request command 30 times on a machine and return the distinct responses."""
     script = f"for i in $(seq 30); do {' '.join(ask)}; done"
     return set(machine.run("sh", "-c", script).stdout.split())
 
 
-def test_both_machines_are_nodes_with_certificates_of_their_own(joined: Site) -> None:
+def test_both_machines_are_nodes_with_certificates_of_their_own(joined: JoinSite) -> None:
     for name in ("first", "second"):
         joined.cluster.wait(f"node/{name}", "condition=Ready")
     nodes = {node["metadata"]["name"]: node for node in joined.cluster.get("nodes")["items"]}
     for machine, name in ((joined.machines[FIRST], "first"), (joined.machines[SECOND], "second")):
         addresses = [item["address"] for item in nodes[name]["status"]["addresses"]]
         assert machine.ip in addresses
-        folder = Path(machine.layout.node_pki(name))
+        folder = Path(machine.layout.node_pki_dir(name))
         assert {path.name for path in folder.iterdir()} == {"agent.crt", "agent.key", "server.crt", "server.key"}
         shown = x509.load_pem_x509_certificate((folder / "server.crt").read_bytes()).extensions
         named = shown.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -111,17 +114,17 @@ def test_both_machines_are_nodes_with_certificates_of_their_own(joined: Site) ->
         assert (
             (folder / "agent.key").stat().st_mode & 0o777 == (folder / "server.key").stat().st_mode & 0o777 == 0o600
         )
-        assert not list(Path(machine.layout.state).rglob("ca.key")), "the authority's key stays on the server"
+        assert not list(Path(machine.layout.state_dir).rglob("ca.key")), "the authority's key stays on the server"
     signers = [item["spec"]["signerName"] for item in joined.cluster.get("csr")["items"]]
     assert signers.count("kubernetes.io/kubelet-serving") == 2
     assert signers.count("kubernetes.io/kube-apiserver-client-kubelet") == 2
 
 
-def test_a_service_answers_from_every_pod_and_node_by_address_and_by_name(joined: Site, web: list[dict]) -> None:
+def test_a_service_answers_from_every_pod_and_node_by_address_and_by_name(joined: JoinSite, web: list[dict]) -> None:
     names = {pod["metadata"]["name"] for pod in web}
     vip = joined.cluster.get("service", "web")["spec"]["clusterIP"]
     for machine in (joined.machines[FIRST], joined.machines[SECOND]):
-        assert answers(["wget", "-qO-", "-T", "5", f"http://{vip}/"], machine) == names
+        assert collect_responses(["wget", "-qO-", "-T", "5", f"http://{vip}/"], machine) == names
         found = machine.run("busybox", "nslookup", "web.default.svc.cluster.local", "10.96.0.10").stdout
         assert vip in found
         figures = machine.run("wget", "-qO-", "-T", "5", "http://10.96.0.10:9153/metrics").stdout
@@ -132,7 +135,7 @@ def test_a_service_answers_from_every_pod_and_node_by_address_and_by_name(joined
             assert set(joined.cluster.exec(pod, "sh", "-c", script).split()) == names, (pod, host)
 
 
-def test_dns_network_policy_works_when_dns_uses_another_port(joined: Site, web: list[dict]) -> None:
+def test_dns_network_policy_works_when_dns_uses_another_port(joined: JoinSite, web: list[dict]) -> None:
     """DNS listens on the server's port 10053, which is the port that policies see behind the Service."""
     kube_system = {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}
     peer = {"namespaceSelector": kube_system, "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}
@@ -158,21 +161,21 @@ def test_dns_network_policy_works_when_dns_uses_another_port(joined: Site, web: 
         joined.cluster.delete("networkpolicy", "dns")
 
 
-def test_api_server_proxies_to_pods_on_both_subnets(joined: Site, web: list[dict]) -> None:
+def test_api_server_proxies_to_pods_on_both_subnets(joined: JoinSite, web: list[dict]) -> None:
     for pod in web:
         name, is_far = pod["metadata"]["name"], pod["spec"]["nodeName"] == "second"
         assert joined.kubectl("get", "--raw", f"/api/v1/namespaces/default/pods/{name}:8080/proxy/") == f"{name}\n"
-        assert (TUNNEL in joined.server.run("ip", "route", "get", pod["status"]["podIP"]).stdout) == is_far
+        assert (VXLAN_DEVICE in joined.server.run("ip", "route", "get", pod["status"]["podIP"]).stdout) == is_far
 
 
-def test_logs_and_exec_go_through_the_api_server(joined: Site, web: list[dict]) -> None:
+def test_logs_and_exec_go_through_the_api_server(joined: JoinSite, web: list[dict]) -> None:
     for pod in web:
         name = pod["metadata"]["name"]
         assert joined.kubectl("logs", name) == "up\n"
         assert joined.kubectl("exec", name, "--", "hostname").strip() == name
 
 
-def test_pods_keep_their_network_when_rules_are_flushed_and_docker_starts(joined: Site, web: list[dict]) -> None:
+def test_pods_keep_their_network_when_rules_are_flushed_and_docker_starts(joined: JoinSite, web: list[dict]) -> None:
     def tables(machine: Machine) -> set[str]:
         return set(re.findall(r"\S+ (?:argosy|kube-proxy)\S*", machine.run("nft", "list", "tables").stdout))
 
@@ -187,12 +190,12 @@ def test_pods_keep_their_network_when_rules_are_flushed_and_docker_starts(joined
         machine.run("sh", "-ec", firewalls.DOCKER_REMOVAL)
 
 
-def test_pods_have_outbound_access(joined: Site, web: list[dict]) -> None:
+def test_pods_have_outbound_access(joined: JoinSite, web: list[dict]) -> None:
     for pod in web:
         joined.cluster.exec(pod["metadata"]["name"], "ping", "-c", "1", "-W", "5", GATEWAY)
 
 
-def test_host_port_is_mapped(joined: Site, web: list[dict]) -> None:
+def test_host_port_is_mapped(joined: JoinSite, web: list[dict]) -> None:
     """Only the portmap plugin writes these rules; they must go with the node, too."""
     container = {
         "name": "c",
@@ -214,7 +217,7 @@ def test_host_port_is_mapped(joined: Site, web: list[dict]) -> None:
     assert joined.machines[SECOND].run("wget", "-qO-", "-T", "5", url).stdout == "mapped\n"
 
 
-def test_host_path_volumes_see_the_real_host(joined: Site, tmp_path: Path) -> None:
+def test_host_path_volumes_see_the_real_host(joined: JoinSite, tmp_path: Path) -> None:
     """Log collectors need the host's /var and /run, and kured and Longhorn need its processes."""
     marks = [Path(folder, f"argosy-{tmp_path.name}") for folder in ("/var/tmp", "/run", "/srv")]
     script = f"""
@@ -253,22 +256,22 @@ def test_host_path_volumes_see_the_real_host(joined: Site, tmp_path: Path) -> No
             mark.unlink(missing_ok=True)
 
 
-def test_status_lists_processes_on_server_and_joined_machines(joined: Site) -> None:
+def test_status_lists_processes_on_server_and_joined_machines(joined: JoinSite) -> None:
     report = json.loads(joined.server.argosy("status", "-o", "json"))
     assert {item["name"] for item in report["processes"]} == {
         *("supervisor", "etcd-1", "apiserver-1", "controllers-1", "scheduler-1", "autoscaler-1", "metrics-1", "dns-1")
     }
     assert all(item["healthy"] for item in report["processes"])
     assert {node["name"]: node["state"] for node in report["nodes"]} == {"first": "Ready", "second": "Ready"}
-    status, log = joined.machines[FIRST].in_turn(("status", "-o", "json"), ("logs", "first/agent"))
-    report = json.loads(status.printed)
+    status, log = joined.machines[FIRST].run_in_sequence(("status", "-o", "json"), ("logs", "first/agent"))
+    report = json.loads(status.stdout)
     assert {item["name"]: item["healthy"] for item in report["processes"]} == dict.fromkeys(
         ("supervisor", "first", "first/containerd", "first/agent", "first/proxy"), True
     )
-    assert "node registered" in log.printed
+    assert "node registered" in log.stdout
 
 
-def test_rejected_join_explains_why_and_leaves_nothing(joined: Site) -> None:
+def test_rejected_join_explains_why_and_leaves_nothing(joined: JoinSite) -> None:
     server, first = joined.server, joined.machines[FIRST]
     stranger = Machine(SECOND, server.namespace, f"{server.name}-x", server.kubeconfig)
     token, _, pin = joined.token.rpartition(".")
@@ -284,18 +287,20 @@ def test_rejected_join_explains_why_and_leaves_nothing(joined: Site) -> None:
         (joined.address, joined.token, "first", "already has a Ready node 'first'"),
     ]
     lines = [("join", address, "--token", given, "--node-name", node) for address, given, node, _ in cases]
-    for done, (*_, message) in zip(stranger.in_turn(*lines), cases, strict=True):
-        assert done.code == 1 and message in done.said, done
-        assert not done.exists
-    said = first.refused("join", joined.address, "--token", joined.token)
+    for done, (*_, message) in zip(stranger.run_in_sequence(*lines), cases, strict=True):
+        assert done.code == 1 and message in done.stderr, done
+        assert not done.cluster_exists
+    said = first.argosy_expecting_error("join", joined.address, "--token", joined.token)
     assert "has already joined, as node first" in said
     again = Machine(FIRST, first.namespace, f"{first.name}-x", first.kubeconfig)
-    assert "cni0" in again.refused("join", joined.address, "--token", joined.token, "--node-name", "third")
-    assert not cleanup.exists(again.layout)
+    assert "cni0" in again.argosy_expecting_error(
+        "join", joined.address, "--token", joined.token, "--node-name", "third"
+    )
+    assert not cleanup.has_any_remains(again.layout)
     assert "third" not in node_names(joined)
 
 
-def test_cluster_info_requires_a_bootstrap_token(joined: Site) -> None:
+def test_cluster_info_requires_a_bootstrap_token(joined: JoinSite) -> None:
     path = "/api/v1/namespaces/kube-public/configmaps/cluster-info"
     url = f"https://{joined.address}{path}"
     ask = ["curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}"]
@@ -306,22 +311,22 @@ def test_cluster_info_requires_a_bootstrap_token(joined: Site) -> None:
     assert joined.machines[FIRST].run(*ask, "-H", bearer, secrets).stdout == "403"
 
 
-def test_tokens_are_listed_without_their_secrets_and_deleted(joined: Site) -> None:
+def test_tokens_are_listed_without_their_secrets_and_deleted(joined: JoinSite) -> None:
     made = joined.server.argosy("token", "create", "--description", "for a test").split()[-1]
     token_id, secret, _ = made.split(".")
     show, delete = ("token", "list"), ("token", "delete", token_id)
-    before, deleted, after, again = joined.server.in_turn(show, delete, show, delete)
+    before, deleted, after, again = joined.server.run_in_sequence(show, delete, show, delete)
     assert [done.code for done in (before, deleted, after, again)] == [0, 0, 0, 1]
-    assert token_id in before.printed and "for a test" in before.printed and secret not in before.printed
-    assert token_id not in after.printed
-    assert "there is no token" in again.said
+    assert token_id in before.stdout and "for a test" in before.stdout and secret not in before.stdout
+    assert token_id not in after.stdout
+    assert "there is no token" in again.stderr
 
 
 @pytest.mark.soak
-def test_node_certificates_are_rotated_without_restarts(joined: Site, web: list[dict]) -> None:
+def test_node_certificates_are_rotated_without_restarts(joined: JoinSite, web: list[dict]) -> None:
     """They are renewed by the cluster, and nothing is started again for them."""
     machine = joined.machines[FIRST]
-    files = [Path(machine.layout.node_pki("first"), f"{name}.crt") for name in ("agent", "server")]
+    files = [Path(machine.layout.node_pki_dir("first"), f"{name}.crt") for name in ("agent", "server")]
     first_s = max(pki.expires(file.read_bytes()) for file in files)
 
     def pids() -> dict[str, int]:
@@ -339,7 +344,7 @@ def test_node_certificates_are_rotated_without_restarts(joined: Site, web: list[
     assert pids() == before
 
 
-def test_a_node_that_loses_its_power_comes_back(joined: Site, web: list[dict]) -> None:
+def test_a_node_that_loses_its_power_comes_back(joined: JoinSite, web: list[dict]) -> None:
     machine = joined.machines[SECOND]
     report = json.loads(machine.argosy("status", "-o", "json"))
     pid = next(item["pid"] for item in report["processes"] if item["name"] == "second")
@@ -353,14 +358,17 @@ def test_a_node_that_loses_its_power_comes_back(joined: Site, web: list[dict]) -
             states = [pod["status"].get("containerStatuses", [{}])[0] for pod in restarted]
             names = {pod["metadata"]["name"] for pod in pods}
             ready = any(state.get("restartCount") and state.get("ready") for state in states)
-            return ready and answers(["wget", "-qO-", "-T", "2", f"http://{vip}/"], joined.machines[FIRST]) == names
+            return (
+                ready
+                and collect_responses(["wget", "-qO-", "-T", "2", f"http://{vip}/"], joined.machines[FIRST]) == names
+            )
         except CommandFailed:
             return False
 
     assert wait_until(serves_again, 60.0)
 
 
-def test_stopping_a_machine_shuts_its_node_down_gracefully(joined: Site, web: list[dict]) -> None:
+def test_stopping_a_machine_shuts_its_node_down_gracefully(joined: JoinSite, web: list[dict]) -> None:
     """The node reports its shutdown, as before a reboot, so the cluster need not wait to detect it."""
     machine, cluster = joined.machines[SECOND], joined.cluster
     machine.argosy("stop")
@@ -378,21 +386,21 @@ def test_stopping_a_machine_shuts_its_node_down_gracefully(joined: Site, web: li
     cluster.wait("deployment/web", "condition=Available")
 
 
-def test_a_machine_leaves_and_nothing_of_the_node_is_left(joined: Site, web: list[dict]) -> None:
+def test_a_machine_leaves_and_nothing_of_the_node_is_left(joined: JoinSite, web: list[dict]) -> None:
     for machine in (joined.machines[FIRST], joined.machines[SECOND]):
-        assert machine.network()["rules"], "there was something to take away"
+        assert machine.snapshot_network()["rules"], "there was something to take away"
         machine.argosy("down")
         network, settings = joined.untouched[machine.number]
-        assert machine.network() == network
-        assert machine.settings() == settings
-        assert not cleanup.exists(machine.layout)
+        assert machine.snapshot_network() == network
+        assert machine.read_sysctls() == settings
+        assert not cleanup.has_any_remains(machine.layout)
     joined.cluster.wait("node/first", "condition=Ready=Unknown")
     joined.server.argosy("node", "remove", "first")
     assert "first" not in node_names(joined)
 
 
 @pytest.mark.soak
-def test_machine_rejoins_under_the_same_node_name(joined: Site) -> None:
+def test_machine_rejoins_under_the_same_node_name(joined: JoinSite) -> None:
     """The old Node object may still be Ready; its address shows that it belongs to this machine."""
     machine = joined.machines[SECOND]
     machine.argosy("down")
@@ -402,7 +410,7 @@ def test_machine_rejoins_under_the_same_node_name(joined: Site) -> None:
     machine.argosy("down")
 
 
-def test_down_on_the_server_leaves_nothing(joined: Site) -> None:
+def test_down_on_the_server_leaves_nothing(joined: JoinSite) -> None:
     joined.server.argosy("down")
-    assert joined.server.network() == joined.untouched[SERVER][0]
-    assert not cleanup.exists(joined.server.layout)
+    assert joined.server.snapshot_network() == joined.untouched[SERVER][0]
+    assert not cleanup.has_any_remains(joined.server.layout)

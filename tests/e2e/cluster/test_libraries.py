@@ -33,7 +33,7 @@ spec:
 
 @pytest.fixture
 def small() -> Iterator[Cluster]:
-    cluster = Cluster.start(nodes=1, stores=1, kubectl=kubectl.own().path)
+    cluster = Cluster.start(nodes=1, stores=1, kubectl=kubectl.find_packaged().path)
     try:
         yield cluster
     finally:

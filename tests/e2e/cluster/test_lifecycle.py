@@ -17,18 +17,18 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.cli import main
 from argosy.deploy.linux import netns
-from argosy.deploy.spec.layout import AGENT_PORT
+from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.host import RealRng
 from argosy.testing import Cluster, CommandFailed, run
 from tests.e2e import host, lan
-from tests.e2e.conftest import in_node
-from tests.e2e.pods.test_images import sleeper
+from tests.e2e.conftest import command_in_node
+from tests.e2e.pods.test_images import build_sleeping_pod
 
-SMALL = ("--nodes", "1", "--stores", "1", "--no-uplink")
-NODELESS = ("--nodes", "0", "--stores", "1", "--no-uplink")
+ONE_NODE_FLAGS = ("--nodes", "1", "--stores", "1", "--no-uplink")
+NO_NODE_FLAGS = ("--nodes", "0", "--stores", "1", "--no-uplink")
 MINE = {
     "apiVersion": "v1",
     "kind": "Config",
@@ -40,7 +40,7 @@ MINE = {
 
 
 @contextlib.contextmanager
-def absent(folder: Path, kubectl: str, count: int) -> Iterator[list[Cluster]]:
+def unstarted_clusters(folder: Path, kubectl: str, count: int) -> Iterator[list[Cluster]]:
     """Yield unstarted clusters whose kubeconfig already has another context, and remove them afterwards."""
     if os.geteuid() != 0:
         pytest.skip("a real cluster needs root")
@@ -52,14 +52,14 @@ def absent(folder: Path, kubectl: str, count: int) -> Iterator[list[Cluster]]:
         yield found
     finally:
         for one in found:
-            if host.traces(one.name):
+            if host.find_leftovers(one.name):
                 one.argosy("down")
 
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory, cluster_kubectl: str) -> Iterator[list[Cluster]]:
     """Yield two clusters that the tests in this file share, in file order."""
-    with absent(tmp_path_factory.mktemp("pair"), cluster_kubectl, 2) as found:
+    with unstarted_clusters(tmp_path_factory.mktemp("pair"), cluster_kubectl, 2) as found:
         yield found
 
 
@@ -72,14 +72,14 @@ def kept(pair: list[Cluster]) -> Cluster:
         cluster.get("configmap", "kept")
     except CommandFailed:
         cluster.argosy("down")
-        up_and_keep(cluster)
+        start_and_write_marker(cluster)
     return cluster
 
 
 @pytest.fixture
 def one(tmp_path: Path, cluster_kubectl: str) -> Iterator[Cluster]:
     """Yield an unstarted cluster for a single test."""
-    with absent(tmp_path, cluster_kubectl, 1) as (found,):
+    with unstarted_clusters(tmp_path, cluster_kubectl, 1) as (found,):
         yield found
 
 
@@ -87,22 +87,22 @@ def contexts(cluster: Cluster) -> list[str]:
     return sorted(item["name"] for item in yaml.safe_load(cluster.kubeconfig.read_text())["contexts"])
 
 
-def works(cluster: Cluster) -> None:
+def assert_cluster_works(cluster: Cluster) -> None:
     """Assert that the node is Ready and reachable, and that the marker ConfigMap exists."""
     cluster.wait("node/node-1", "condition=Ready")
-    assert netns.accepts("", lan.address(cluster, "10.77.3.1"), AGENT_PORT)
+    assert netns.is_port_open("", lan.address(cluster, "10.77.3.1"), KUBELET_PORT)
     context = f"--context=argosy-{cluster.name}"
     assert cluster.kubectl(context, "get", "configmap", "kept", "-o", "jsonpath={.data.a}") == "1"
 
 
-def up_and_keep(cluster: Cluster) -> None:
-    cluster.argosy("up", *SMALL)
+def start_and_write_marker(cluster: Cluster) -> None:
+    cluster.argosy("up", *ONE_NODE_FLAGS)
     cluster.kubectl(f"--context=argosy-{cluster.name}", "create", "configmap", "kept", "--from-literal=a=1")
 
 
 def interrupt_up(cluster: Cluster, sign: str) -> None:
     """Kill `argosy up` once the network namespace of `sign` exists, leaving its child processes running."""
-    line = [sys.executable, "-m", "argosy.cli", "up", "--name", cluster.name, *SMALL]
+    line = [sys.executable, "-m", "argosy.cli", "up", "--name", cluster.name, *ONE_NODE_FLAGS]
     crashing = subprocess.Popen(
         line, env={**os.environ, "KUBECONFIG": str(cluster.kubeconfig)}, stdout=subprocess.DEVNULL
     )
@@ -115,7 +115,7 @@ def kill_everything(cluster: Cluster) -> None:
     """Kill all of a cluster's processes as in a power loss, but keep its namespaces and cgroups."""
 
     def dead() -> bool:
-        left = host.processes(cluster.name)
+        left = host.find_cluster_pids(cluster.name)
         for pid in left:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -124,8 +124,8 @@ def kill_everything(cluster: Cluster) -> None:
     cluster.eventually(dead)
 
 
-def gone(cluster: Cluster) -> None:
-    assert host.traces(cluster.name) == []
+def assert_cluster_removed(cluster: Cluster) -> None:
+    assert host.find_leftovers(cluster.name) == []
     assert f"argosy-{cluster.name}" not in contexts(cluster)
 
 
@@ -137,48 +137,48 @@ def test_down_after_an_up_that_was_killed_at_once(pair: list[Cluster]) -> None:
     first, _ = pair
     interrupt_up(first, "lan")
     kill_everything(first)
-    assert host.traces(first.name)
+    assert host.find_leftovers(first.name)
     first.argosy("down")
-    gone(first)
+    assert_cluster_removed(first)
 
 
 @pytest.mark.soak
 def test_up_after_an_interrupted_up_with_no_surviving_process(one: Cluster) -> None:
     interrupt_up(one, "node-1")
     kill_everything(one)
-    up_and_keep(one)
-    works(one)
+    start_and_write_marker(one)
+    assert_cluster_works(one)
 
 
 def test_two_clusters_run_side_by_side_after_an_interrupted_up(pair: list[Cluster]) -> None:
     """The processes that the interrupted command started are still running."""
-    network = host.network()
+    network = host.snapshot_network()
     first, second = pair
     interrupt_up(first, "etcd-1")
     with ThreadPoolExecutor(2) as pool:
-        list(pool.map(up_and_keep, pair))
+        list(pool.map(start_and_write_marker, pair))
     assert contexts(first) == sorted(["mine", *(f"argosy-{one.name}" for one in pair)])
     for one in pair:
-        works(one)
+        assert_cluster_works(one)
         serve_own_name(one)
     for one in pair:
-        one.eventually(lambda one=one: answers(one), what=f"the service of {one.name} answers for itself")
+        one.eventually(lambda one=one: serves_own_name(one), what=f"the service of {one.name} answers for itself")
     before = pids(second)
-    assert len(host.traces(first.name)) > 10, "this test must be able to see traces"
+    assert len(host.find_leftovers(first.name)) > 10, "this test must be able to see traces"
     first.argosy("down")
-    gone(first)
-    assert host.network() == network
+    assert_cluster_removed(first)
+    assert host.snapshot_network() == network
     assert Path("/var/log/argosy", first.name, "supervisor.log").exists()
     assert "There is no cluster" in first.argosy("down")
     assert contexts(second) == sorted(["mine", f"argosy-{second.name}"])
     assert pids(second) == before
-    assert answers(second)
-    works(second)
+    assert serves_own_name(second)
+    assert_cluster_works(second)
 
 
 def serve_own_name(cluster: Cluster) -> None:
     """Serve the cluster's name from a Service that has the same IP in every cluster."""
-    web = sleeper("web", "busybox:1.35")
+    web = build_sleeping_pod("web", "busybox:1.35")
     web["metadata"]["labels"] = {"app": "web"}
     web["spec"]["containers"][0]["command"] = [
         *("sh", "-c", f"mkdir /w; echo {cluster.name} >/w/index.html; exec httpd -f -p 80 -h /w"),
@@ -195,10 +195,10 @@ def serve_own_name(cluster: Cluster) -> None:
     cluster.wait("pod/web", "condition=Ready")
 
 
-def answers(cluster: Cluster) -> bool:
+def serves_own_name(cluster: Cluster) -> bool:
     """Return whether the Service responds with this cluster's name, both from a node and from the host."""
     ask = [sys.executable, str(Path(__file__).parents[1] / "ask.py")]
-    inside = run(in_node(cluster, "node-1", *ask, "http://10.96.7.7/", "1"), check=False)
+    inside = run(command_in_node(cluster, "node-1", *ask, "http://10.96.7.7/", "1"), check=False)
     outside = run([*ask, f"http://{lan.address(cluster, '10.77.3.1')}:30077/", "1"], check=False)
     return inside.stdout.strip() == outside.stdout.strip() == cluster.name
 
@@ -207,7 +207,7 @@ def test_up_twice_changes_nothing(kept: Cluster) -> None:
     before = pids(kept)
     kept.argosy("up")
     assert pids(kept) == before
-    works(kept)
+    assert_cluster_works(kept)
     assert "already exists with --nodes 1, not 2" in kept.argosy("up", "--nodes", "2", check=False)
 
 
@@ -215,15 +215,15 @@ def test_up_twice_changes_nothing(kept: Cluster) -> None:
 def test_up_after_everything_was_killed(kept: Cluster) -> None:
     kill_everything(kept)
     kept.argosy("up")
-    works(kept)
+    assert_cluster_works(kept)
 
 
 @pytest.mark.soak
 def test_up_after_the_power_was_cut(kept: Cluster) -> None:
     kill_everything(kept)
-    host.forget_boot(kept.name)
+    host.simulate_reboot(kept.name)
     kept.argosy("up")
-    works(kept)
+    assert_cluster_works(kept)
 
 
 @pytest.mark.soak
@@ -231,42 +231,42 @@ def test_up_succeeds_over_leftover_namespaces_and_cgroups(kept: Cluster) -> None
     kill_everything(kept)
     shutil.rmtree(kept.state)
     shutil.rmtree(f"/run/argosy/{kept.name}")
-    assert host.traces(kept.name)
-    up_and_keep(kept)
-    works(kept)
+    assert host.find_leftovers(kept.name)
+    start_and_write_marker(kept)
+    assert_cluster_works(kept)
 
 
 def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
-    network = host.network()
+    network = host.snapshot_network()
     kill_everything(kept)
     run(["mount", "-t", "tmpfs", "tmpfs", str(kept.state / "nodes")])
     (kept.state / "cluster.json").unlink()
-    up_and_keep(kept)
-    works(kept)
+    start_and_write_marker(kept)
+    assert_cluster_works(kept)
     # Its processes run, but nothing says so any more.
     shutil.rmtree(kept.state, ignore_errors=True)  # a store that is started again meanwhile makes its folder anew
     assert not (kept.state / "cluster.json").exists()
     shutil.rmtree(f"/run/argosy/{kept.name}")
     kept.argosy("down")
-    gone(kept)
-    assert host.network() == network
+    assert_cluster_removed(kept)
+    assert host.snapshot_network() == network
     assert yaml.safe_load(kept.kubeconfig.read_text()) == {**MINE, "current-context": ""}
 
 
 # ---- what cannot start
 
 
-def refused(cluster: Cluster, *command: str, path: str = "") -> str:
+def run_up_expecting_error(cluster: Cluster, *command: str, path: str = "") -> str:
     """Run `argosy up`, assert that it fails and changes nothing, and return its stderr."""
-    network, kubeconfig = host.network(), cluster.kubeconfig.read_text()
-    line = [*command, sys.executable, "-m", "argosy.cli", "up", "--name", cluster.name, *SMALL]
+    network, kubeconfig = host.snapshot_network(), cluster.kubeconfig.read_text()
+    line = [*command, sys.executable, "-m", "argosy.cli", "up", "--name", cluster.name, *ONE_NODE_FLAGS]
     environment = {"KUBECONFIG": str(cluster.kubeconfig), "PATH": path or os.environ["PATH"]}
     done = run(line, environment=environment, check=False)
     assert done.returncode == 1, done.stdout
     assert "Traceback" not in done.stderr, done.stderr
-    assert host.traces(cluster.name) == []
+    assert host.find_leftovers(cluster.name) == []
     assert not Path("/var/log/argosy", cluster.name).exists()
-    assert host.network() == network
+    assert host.snapshot_network() == network
     assert cluster.kubeconfig.read_text() == kubeconfig
     return done.stderr
 
@@ -275,22 +275,22 @@ def test_up_without_root_suggests_sudo(one: Cluster) -> None:
     nobody = ("setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", "--", "env", "HOME=/nonexistent")
     if run([*nobody, "test", "-r", __file__], check=False).returncode:
         pytest.skip("nobody but root can read this checkout")
-    said = refused(one, *nobody)
+    said = run_up_expecting_error(one, *nobody)
     assert "argosy: a cluster needs root" in said and "sudo" in said
 
 
 def test_up_names_missing_programs(one: Cluster, tmp_path: Path) -> None:
-    said = refused(one, path=str(tmp_path))
+    said = run_up_expecting_error(one, path=str(tmp_path))
     assert re.search(r"lacks .*containerd.*nsenter.*: run `argosy setup` to install", said)
 
 
 def test_up_rejects_a_port_in_use(one: Cluster) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        before = host.traces(one.name)
-        said = one.argosy("up", *SMALL, "--port", str(port), check=False)
+        before = host.find_leftovers(one.name)
+        said = one.argosy("up", *ONE_NODE_FLAGS, "--port", str(port), check=False)
         assert f"port {port} on 127.0.0.1 is in use; choose another with --port" in said
-        assert host.traces(one.name) == before == []
+        assert host.find_leftovers(one.name) == before == []
 
 
 @pytest.fixture
@@ -301,7 +301,11 @@ def complaint(
 
     def say(command: str, *arguments: str) -> str:
         # Use monkeypatch, so that the variables that the command sets are restored.
-        for name, value in {**places.SAFE, "PATH": os.environ["PATH"], "KUBECONFIG": str(one.kubeconfig)}.items():
+        for name, value in {
+            **well_known.SAFE_PATH_ENV,
+            "PATH": os.environ["PATH"],
+            "KUBECONFIG": str(one.kubeconfig),
+        }.items():
             monkeypatch.setenv(name, value)
         monkeypatch.setattr(sys, "argv", ["argosy", *command.split(), "--name", one.name, *arguments])
         with pytest.raises(SystemExit) as ended:
@@ -339,13 +343,13 @@ def test_up_rejects_invalid_flags(
 ) -> None:
     said = complaint("up", "--no-uplink", *flags)
     assert "argosy: " in said and message in said and "Traceback" not in said
-    assert host.traces(one.name) == []
+    assert host.find_leftovers(one.name) == []
 
 
 @pytest.mark.soak
 def test_up_names_the_process_that_failed_to_start(one: Cluster) -> None:
     """`up` fails and reports the cause even though all other processes are healthy."""
-    said = one.argosy("up", *NODELESS, "--flag", "metrics:--ca=/nowhere/ca.crt", check=False)
+    said = one.argosy("up", *NO_NODE_FLAGS, "--flag", "metrics:--ca=/nowhere/ca.crt", check=False)
     assert "metrics-1 is not running (code 1)" in said
     assert "/nowhere/ca.crt" in said
 
@@ -354,4 +358,4 @@ def test_commands_for_a_cluster_that_is_not_there(one: Cluster, complaint: Calla
     for command in ("status", "node add", "node crash node-1", "image load /etc/hostname"):
         said = complaint(command)
         assert f"there is no cluster '{one.name}'" in said and "Traceback" not in said, said
-    assert host.traces(one.name) == []
+    assert host.find_leftovers(one.name) == []

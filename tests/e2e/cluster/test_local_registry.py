@@ -13,7 +13,7 @@ import pytest
 
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, Layout
 from argosy.testing import Cluster
-from tests.e2e.registry import MACHINE, PASSWORD, USER, Pusher, Registry, image
+from tests.e2e.registry import HOST_NETNS, PASSWORD, USER, Registry, RegistryClient, image
 from tests.ports import free_ports
 
 KIND = """
@@ -31,7 +31,7 @@ nodes:
   extraMounts:
   - {{hostPath: "{hosts}", containerPath: "/etc/containerd/certs.d/localhost:{ports.mounted}"}}
 """
-MINE = '{"data": {"localRegistryHosting.v1": "host: mine"}}'
+USER_HOSTING_PATCH = '{"data": {"localRegistryHosting.v1": "host: mine"}}'
 _numbers = itertools.count()
 
 
@@ -59,7 +59,7 @@ def small(cluster_kubectl: str, ports: Ports, tmp_path_factory: pytest.TempPathF
     flags += ["--registry", f"cached.test=http://localhost:{ports.own}"]
     running = Cluster.start(nodes=1, stores=1, flags=flags, kubectl=cluster_kubectl)
     try:
-        Pusher(ports.own).push("app", "1", image("app", "own"))
+        RegistryClient(ports.own).push("app", "1", image("app", "own"))
         yield running
     finally:
         running.stop()
@@ -70,7 +70,7 @@ def serve(small: Cluster, tmp_path: Path) -> Iterator[Callable[..., None]]:
     """Yield a function that starts a loopback registry whose `app:1` image contains the given marker."""
     started: list[Registry] = []
 
-    def start(port: int, word: str, *, private: bool = False, namespace: str = MACHINE) -> None:
+    def start(port: int, word: str, *, private: bool = False, namespace: str = HOST_NETNS) -> None:
         started.append(Registry(small, tmp_path / word, private=private, port=port, namespace=namespace))
         started[-1].push("app", "1", image("app", word))
 
@@ -79,7 +79,7 @@ def serve(small: Cluster, tmp_path: Path) -> Iterator[Callable[..., None]]:
         item.stop()
 
 
-def pod(cluster: Cluster, reference: str, policy: str = "Always", **spec: Any) -> str:
+def create_pod(cluster: Cluster, reference: str, policy: str = "Always", **spec: Any) -> str:
     name = f"puller-{next(_numbers)}"
     container = {"name": "main", "image": reference, "imagePullPolicy": policy, "command": ["sleep", "3600"]}
     spec = {"containers": [container], "terminationGracePeriodSeconds": 0, **spec}
@@ -87,9 +87,9 @@ def pod(cluster: Cluster, reference: str, policy: str = "Always", **spec: Any) -
     return name
 
 
-def words(cluster: Cluster, *references: str, **spec: Any) -> list[str]:
+def read_image_markers(cluster: Cluster, *references: str, **spec: Any) -> list[str]:
     """Pull and run each image, and return the content of its /word file."""
-    names = [pod(cluster, reference, **spec) for reference in references]
+    names = [create_pod(cluster, reference, **spec) for reference in references]
     for name in names:
         cluster.wait(f"pod/{name}", "condition=Ready")
     found = [cluster.exec(name, "cat", "/word") for name in names]
@@ -97,28 +97,28 @@ def words(cluster: Cluster, *references: str, **spec: Any) -> list[str]:
     return found
 
 
-def announced(cluster: Cluster) -> str:
+def read_registry_hosting(cluster: Cluster) -> str:
     return cluster.get("configmap", "local-registry-hosting", "-n", "kube-public")["data"]["localRegistryHosting.v1"]
 
 
 def test_pushed_image_is_pulled_by_the_same_name(small: Cluster, ports: Ports) -> None:
     names = (f"localhost:{ports.own}/app:1", f"127.0.0.1:{ports.own}/app:1", "cached.test/app:1")
-    assert words(small, *names) == ["own"] * 3
-    assert announced(small) == f'host: "localhost:{ports.own}"\n'
+    assert read_image_markers(small, *names) == ["own"] * 3
+    assert read_registry_hosting(small) == f'host: "localhost:{ports.own}"\n'
 
 
 def test_both_registry_setups_from_kinds_guide_work(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:
     serve(ports.mirrored, "mirrored", private=True)
     serve(ports.mounted, "mounted")
     names = (f"localhost:{ports.mirrored}/app:1", f"localhost:{ports.mounted}/app:1")
-    assert words(small, *names) == ["mirrored", "mounted"]
+    assert read_image_markers(small, *names) == ["mirrored", "mounted"]
 
 
 def test_pull_from_an_unconfigured_localhost_registry(
     small: Cluster, ports: Ports, serve: Callable[..., None]
 ) -> None:
     reference = f"localhost:{ports.unnamed}/app:1"
-    name = pod(small, reference)
+    name = create_pod(small, reference)
     said = f"No registry listens on localhost:{ports.unnamed} of this machine"
     small.eventually(lambda: said in str(small.get("pod", name)["status"]), what="the pod says why it waits")
     small.delete("pod", name)
@@ -129,14 +129,14 @@ def test_pull_from_an_unconfigured_localhost_registry(
         f"--docker-password={PASSWORD}",
     )
     small.kubectl("create", "secret", "docker-registry", "login", *login)
-    assert words(small, reference, imagePullSecrets=[{"name": "login"}]) == ["machine"]
+    assert read_image_markers(small, reference, imagePullSecrets=[{"name": "login"}]) == ["machine"]
     node = small.get("nodes")["items"][0]["metadata"]["name"]
-    serve(ports.unnamed, "node", namespace=Layout(small.name).namespace_path(node))
-    assert words(small, reference) == ["node"], "a registry in the cluster comes first"
+    serve(ports.unnamed, "node", namespace=Layout(small.name).netns_path(node))
+    assert read_image_markers(small, reference) == ["node"], "a registry in the cluster comes first"
 
 
 def test_pods_do_not_reach_the_machines_loopback(small: Cluster, ports: Ports) -> None:
-    name = pod(small, "busybox:1.35", "Never", hostNetwork=True)
+    name = create_pod(small, "busybox:1.35", "Never", hostNetwork=True)
     small.wait(f"pod/{name}", "condition=Ready")
 
     def fetch(address: str) -> str:
@@ -149,18 +149,18 @@ def test_pods_do_not_reach_the_machines_loopback(small: Cluster, ports: Ports) -
 def test_registry_and_metrics_addons_are_disabled_and_enabled(small: Cluster, ports: Ports) -> None:
     assert "pushed images" in small.argosy("addons disable", "registry", "metrics-server")
     assert not {"local-registry", "metrics-1"} & small.processes().keys()
-    assert str(ports.mirrored) in announced(small), "the next that the configuration names"
+    assert str(ports.mirrored) in read_registry_hosting(small), "the next that the configuration names"
     small.eventually(lambda: "metrics.k8s.io" not in small.kubectl("api-versions"), what="their API is gone")
     small.argosy("addons add", "metrics")
     assert "NodeMetricsList" in small.kubectl("get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes")
     small.argosy("up", "--local-registry-port", str(ports.own))
-    assert words(small, f"localhost:{ports.own}/app:1") == ["own"]
-    assert announced(small) == f'host: "localhost:{ports.own}"\n'
+    assert read_image_markers(small, f"localhost:{ports.own}/app:1") == ["own"]
+    assert read_registry_hosting(small) == f'host: "localhost:{ports.own}"\n'
 
 
 def test_node_added_later_pulls_from_the_local_registry(small: Cluster, ports: Ports) -> None:
     small.argosy("node add", "later")
-    assert words(small, f"localhost:{ports.own}/app:1", nodeName="later") == ["own"]
+    assert read_image_markers(small, f"localhost:{ports.own}/app:1", nodeName="later") == ["own"]
 
 
 @pytest.mark.soak
@@ -169,20 +169,20 @@ def test_registry_survives_crashes_restart_and_restore(small: Cluster, ports: Po
     node = small.get("nodes")["items"][0]["metadata"]["name"]
     small.kill("supervisor", "local-registry")
     small.argosy("up")
-    assert words(small, reference) == ["own"]
+    assert read_image_markers(small, reference) == ["own"]
     small.argosy("node crash", node)
     small.argosy("node start", node)
-    assert words(small, reference, nodeName=node) == ["own"]
-    small.kubectl("patch", "configmap", "local-registry-hosting", "-n", "kube-public", "-p", MINE)
+    assert read_image_markers(small, reference, nodeName=node) == ["own"]
+    small.kubectl("patch", "configmap", "local-registry-hosting", "-n", "kube-public", "-p", USER_HOSTING_PATCH)
     small.argosy("stop")
     small.argosy("start", timeout_s=180.0)
-    assert words(small, reference) == ["own"]
-    assert announced(small) == "host: mine", "what somebody wrote stays"
+    assert read_image_markers(small, reference) == ["own"]
+    assert read_registry_hosting(small) == "host: mine", "what somebody wrote stays"
     small.argosy("backup", str(tmp_path / "backup"))
     small.argosy("stop")
     restored = Cluster(f"{small.name}-b", Path(tempfile.mkdtemp()) / "kubeconfig", small.kubectl_binary)
     try:
         restored.argosy("restore", str(tmp_path / "backup"), timeout_s=180.0)
-        assert words(restored, reference) == ["own"]
+        assert read_image_markers(restored, reference) == ["own"]
     finally:
         restored.stop()

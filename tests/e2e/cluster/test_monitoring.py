@@ -18,18 +18,18 @@ import pytest
 from dnslib import DNSRecord
 from prometheus_client.parser import text_string_to_metric_families
 
-from argosy.base import places
-from argosy.deploy.spec.layout import store_ip
+from argosy.base import well_known
+from argosy.deploy.spec.layout import etcd_ip
 from argosy.testing import Cluster
 from tests.e2e import web
-from tests.e2e.conftest import in_node
+from tests.e2e.conftest import command_in_node
 
-CLIENT = "rest_client_requests_total rest_client_request_duration_seconds_bucket"
+CLIENT_METRICS = "rest_client_requests_total rest_client_request_duration_seconds_bucket"
 USAGE = """
 process_cpu_seconds_total process_resident_memory_bytes process_open_fds process_max_fds process_start_time_seconds
 go_goroutines
 """
-PROCESS = f"kubernetes_build_info {USAGE} {CLIENT}"
+PROCESS_METRICS = f"kubernetes_build_info {USAGE} {CLIENT_METRICS}"
 KUBELET = f"""
 kubelet_node_name kubelet_running_pods kubelet_running_containers volume_manager_total_volumes
 kubelet_runtime_operations_total kubelet_runtime_operations_duration_seconds_bucket
@@ -39,7 +39,7 @@ kubelet_cgroup_manager_duration_seconds_bucket storage_operation_duration_second
 kubelet_certificate_manager_client_ttl_seconds kubelet_certificate_manager_server_ttl_seconds
 kubelet_certificate_manager_client_expiration_renew_errors kubelet_server_expiration_renew_errors
 kubelet_volume_stats_capacity_bytes kubelet_volume_stats_available_bytes kubelet_volume_stats_used_bytes
-kubelet_volume_stats_inodes kubelet_volume_stats_inodes_free kubelet_volume_stats_inodes_used {PROCESS}
+kubelet_volume_stats_inodes kubelet_volume_stats_inodes_free kubelet_volume_stats_inodes_used {PROCESS_METRICS}
 """
 CADVISOR = """
 container_cpu_usage_seconds_total container_cpu_cfs_periods_total container_cpu_cfs_throttled_periods_total
@@ -51,22 +51,23 @@ machine_cpu_cores machine_memory_bytes
 """
 SCHEDULER = f"""
 scheduler_scheduling_attempt_duration_seconds_bucket scheduler_scheduling_algorithm_duration_seconds_bucket
-scheduler_pod_scheduling_sli_duration_seconds_bucket scheduler_pending_pods {PROCESS}
+scheduler_pod_scheduling_sli_duration_seconds_bucket scheduler_pending_pods {PROCESS_METRICS}
 """
-QUEUES = "workqueue_adds_total workqueue_depth workqueue_queue_duration_seconds_bucket"
-CONTROLLERS = f"{QUEUES} {PROCESS}"
-PROXY = f"""
-kubeproxy_sync_proxy_rules_duration_seconds_bucket kubeproxy_network_programming_duration_seconds_bucket {PROCESS}
+QUEUE_METRICS = "workqueue_adds_total workqueue_depth workqueue_queue_duration_seconds_bucket"
+CONTROLLER_METRICS = f"{QUEUE_METRICS} {PROCESS_METRICS}"
+PROXY_METRICS = f"""
+kubeproxy_sync_proxy_rules_duration_seconds_bucket kubeproxy_network_programming_duration_seconds_bucket
+{PROCESS_METRICS}
 """
 API_SERVER = f"""
 apiserver_request_total apiserver_request_sli_duration_seconds_bucket aggregator_unavailable_apiservice
-apiserver_client_certificate_expiration_seconds_bucket {QUEUES} {PROCESS}
+apiserver_client_certificate_expiration_seconds_bucket {QUEUE_METRICS} {PROCESS_METRICS}
 """
 
 DNS = f"""
 coredns_dns_requests_total coredns_dns_responses_total coredns_dns_request_duration_seconds_bucket
 coredns_dns_request_size_bytes_bucket coredns_dns_response_size_bytes_bucket coredns_panics_total coredns_build_info
-{PROCESS}
+{PROCESS_METRICS}
 """
 STORE = f"""
 etcd_server_has_leader etcd_server_leader_changes_seen_total
@@ -101,13 +102,13 @@ class Scraper:
             return error.code, error.read().decode()
 
 
-def names(text: str) -> set[str]:
+def parse_metric_names(text: str) -> set[str]:
     """Return the metric names in `text`, also without the `_total` suffix that the parser adds to counters."""
     found = {sample.name for family in text_string_to_metric_families(text) for sample in family.samples}
     return found | {name.removesuffix("_total") for name in found}
 
 
-def role(space: str) -> list[dict]:
+def build_scraper_rbac(space: str) -> list[dict]:
     group = "rbac.authorization.k8s.io"
     subject = {"kind": "ServiceAccount", "name": "prometheus", "namespace": space}
     rules = [
@@ -145,12 +146,12 @@ def workload(space: str) -> list[dict]:
 @pytest.fixture(scope="module")
 def scraper(cluster: Cluster) -> Iterator[Scraper]:
     with web.namespace(cluster, "monitoring") as space:
-        cluster.apply(*role(space), *workload(space), web.service(space))
+        cluster.apply(*build_scraper_rbac(space), *workload(space), web.service(space))
         cluster.wait("deployment/web", "condition=Available", "-n", space, timeout_s=60)
         token = cluster.kubectl("create", "token", "prometheus", "-n", space).strip()
         (address,) = cluster.get("endpoints", "kubernetes")["subsets"][0]["addresses"][:1]
         node = cluster.get("node", "node-1")["status"]["addresses"][0]["address"]
-        authority = places.state(cluster.name) / "pki" / "ca.crt"
+        authority = well_known.cluster_state_dir(cluster.name) / "pki" / "ca.crt"
         tls = ssl.create_default_context(cafile=str(authority))
         yield Scraper(token, tls, node, address["ip"])
         cluster.kubectl("delete", "clusterrole,clusterrolebinding", space)
@@ -163,7 +164,7 @@ def scraper(cluster: Cluster) -> Iterator[Scraper]:
         ("https://{node}:10250/metrics/cadvisor", CADVISOR),
         ("https://{node}:10250/metrics/probes", "prober_probe_total prober_probe_duration_seconds_bucket"),
         ("https://{control}:10259/metrics", SCHEDULER),
-        ("https://{control}:10257/metrics", CONTROLLERS),
+        ("https://{control}:10257/metrics", CONTROLLER_METRICS),
         ("https://{control}:6443/metrics", API_SERVER),
     ],
 )
@@ -175,7 +176,7 @@ def test_scrape_target_exposes_the_metrics_that_mixins_need(
     def complete() -> bool:
         code, text = scraper.get(url)
         assert code == 200, text
-        missing = set(wanted.split()) - names(text)
+        missing = set(wanted.split()) - parse_metric_names(text)
         assert not missing, f"{url} lacks {sorted(missing)}"
         return True
 
@@ -184,10 +185,10 @@ def test_scrape_target_exposes_the_metrics_that_mixins_need(
 
 def test_kube_proxy_metrics_listen_on_loopback_only(cluster: Cluster, scraper: Scraper) -> None:
     def ask(path: str) -> str:
-        line = in_node(cluster, "node-1", "curl", "-sf", f"http://127.0.0.1:{path}")
+        line = command_in_node(cluster, "node-1", "curl", "-sf", f"http://127.0.0.1:{path}")
         return subprocess.run(line, check=True, capture_output=True, text=True, timeout=20).stdout
 
-    cluster.eventually(lambda: not set(PROXY.split()) - names(ask("10249/metrics")))
+    cluster.eventually(lambda: not set(PROXY_METRICS.split()) - parse_metric_names(ask("10249/metrics")))
     cluster.eventually(lambda: 'method="POST"' in ask("10249/metrics"))  # the event that it starts
     assert ask("10249/proxyMode") == "iptables"
     assert ask("10248/healthz") == "ok"
@@ -214,16 +215,16 @@ def test_dns_is_found_by_the_port_of_its_service(cluster: Cluster, scraper: Scra
     question = DNSRecord.question("web.monitoring.svc.cluster.local")
     assert DNSRecord.parse(question.send(scraper.control, 53, timeout=10)).rr
     assert asked() >= before + 1
-    assert not set(DNS.split()) - names(scraper.get(target)[1])
-    line = in_node(cluster, "node-1", "curl", "-sf", f"http://{service['spec']['clusterIP']}:9153/metrics")
+    assert not set(DNS.split()) - parse_metric_names(scraper.get(target)[1])
+    line = command_in_node(cluster, "node-1", "curl", "-sf", f"http://{service['spec']['clusterIP']}:9153/metrics")
     through = subprocess.run(line, check=True, capture_output=True, text=True, timeout=20).stdout
     assert "coredns_dns_requests_total" in through
 
 
 def test_etcd_metrics_require_a_client_certificate(cluster: Cluster) -> None:
-    folder = places.state(cluster.name) / "pki"
-    config = json.loads((places.state(cluster.name) / "cluster.json").read_text())
-    url = f"https://{store_ip(1, config['lan'])}:2379/metrics"
+    folder = well_known.cluster_state_dir(cluster.name) / "pki"
+    config = json.loads((well_known.cluster_state_dir(cluster.name) / "cluster.json").read_text())
+    url = f"https://{etcd_ip(1, config['lan'])}:2379/metrics"
     tls = ssl.create_default_context(cafile=str(folder / "etcd-ca.crt"))
     with pytest.raises(OSError):
         urllib.request.urlopen(url, timeout=20, context=tls)
@@ -231,7 +232,7 @@ def test_etcd_metrics_require_a_client_certificate(cluster: Cluster) -> None:
 
     def complete() -> bool:
         with urllib.request.urlopen(url, timeout=20, context=tls) as answer:
-            missing = set(STORE.split()) - names(answer.read().decode())
+            missing = set(STORE.split()) - parse_metric_names(answer.read().decode())
         assert not missing, f"the store lacks {sorted(missing)}"
         return True
 

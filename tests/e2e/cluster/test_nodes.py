@@ -19,16 +19,16 @@ def test_a_node_is_added_and_removed_and_no_request_is_lost(cluster: Cluster, lo
             affinity = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": term}]}
             pods = web.deployment(space)
             pods["spec"]["template"]["spec"]["affinity"] = {"nodeAffinity": affinity}
-            cluster.apply(pods, web.service(space), budget(space), pioneer(space))
+            cluster.apply(pods, web.service(space), build_pdb(space), build_unmanaged_pod(space))
             cluster.wait("deployment/web", "condition=Available", "-n", space, timeout_s=60)
             cluster.wait("pod/pioneer", "condition=Ready", "-n", space)
-            assert places(cluster, space) == {NODE}
+            assert nodes_with_pods(cluster, space) == {NODE}
             vip = cluster.get("service", "web", "-n", space)["spec"]["clusterIP"]
             generator = load("node-1", f"http://{vip}/", 100)
             cluster.argosy("node remove", NODE)
             report = generator.finish()
             assert (report["failed"], len(report["answers"])) == (0, 4), report
-            assert NODE not in places(cluster, space), "the pod that nobody replaces is gone, too"
+            assert NODE not in nodes_with_pods(cluster, space), "the pod that nobody replaces is gone, too"
     finally:
         if NODE in cluster.processes():
             cluster.argosy("node remove", "--force", NODE)
@@ -36,11 +36,11 @@ def test_a_node_is_added_and_removed_and_no_request_is_lost(cluster: Cluster, lo
     cluster.eventually(lambda: NODE not in cluster.kubectl("get", "nodes"))
 
 
-def places(cluster: Cluster, space: str) -> set[str]:
+def nodes_with_pods(cluster: Cluster, space: str) -> set[str]:
     return {pod["spec"].get("nodeName") for pod in cluster.get("pods", "-n", space)["items"]}
 
 
-def budget(space: str) -> dict:
+def build_pdb(space: str) -> dict:
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
@@ -49,7 +49,7 @@ def budget(space: str) -> dict:
     }
 
 
-def pioneer(space: str) -> dict:
+def build_unmanaged_pod(space: str) -> dict:
     return {
         "apiVersion": "v1",
         "kind": "Pod",

@@ -15,8 +15,8 @@ import pytest
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
 from tests.e2e import clients
-from tests.e2e.machines import Machine, segment
-from tests.e2e.planes import VIRTUAL_IP, await_served_by, cluster_of, join_line
+from tests.e2e.machines import Machine, create_machines
+from tests.e2e.planes import VIRTUAL_IP, cluster_of, create_join_arguments, wait_for_endpoints
 from tests.stored import PLANES, write_planes
 
 pytestmark = pytest.mark.soak
@@ -47,19 +47,19 @@ POD = {
 
 @pytest.fixture
 def machines(tmp_path: Path) -> Iterator[list[Machine]]:
-    with segment("years", 3, tmp_path) as found:
+    with create_machines("years", 3, tmp_path) as found:
         yield list(found.values())
 
 
-def lose(machine: Machine) -> None:
+def wipe_machine(machine: Machine) -> None:
     """Simulate replacing a machine with an empty one that has the same address."""
-    machine.die()
-    with netns.within(machine.path):
-        cleanup.remove(machine.layout)
-    machine.plug("up")
+    machine.power_off()
+    with netns.enter_namespace(machine.path):
+        cleanup.remove_cluster(machine.layout)
+    machine.set_link_state("up")
 
 
-def await_diary(plane: Machine) -> None:
+def wait_for_volume_data(plane: Machine) -> None:
     cluster = cluster_of(plane)
     cluster.eventually(lambda: cluster.exec("diary", "cat", "/data/day"), equals="first\n", timeout_s=90.0)
 
@@ -68,8 +68,8 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
     """Follows docs/guides/operating/machines.md, with an etcd member that was replaced and has an unusual port."""
     first, second, node = machines
     first.argosy("server", "--stores", "3")
-    assert "need a shared endpoint" in first.refused("token", "create", "--server")
-    node.argosy(*join_line(first), "--node-name", "node")
+    assert "need a shared endpoint" in first.argosy_expecting_error("token", "create", "--server")
+    node.argosy(*create_join_arguments(first), "--node-name", "node")
     for member in ("etcd-1", "etcd-2"):
         first.argosy("store", "remove", member)
     for obj in (CLAIM, POD):
@@ -78,46 +78,48 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
     cluster_of(first).exec("diary", "sh", "-c", "echo first >/data/day")
 
     assert "nodes that already joined" in first.argosy("server", "--virtual-ip", VIRTUAL_IP)
-    second.argosy(*join_line(first, "--server"))
-    assert f"now connects to its cluster at {VIRTUAL_IP}:6443" in node.argosy(*join_line(second))
-    await_diary(second)
+    second.argosy(*create_join_arguments(first, "--server"))
+    assert f"now connects to its cluster at {VIRTUAL_IP}:6443" in node.argosy(*create_join_arguments(second))
+    wait_for_volume_data(second)
 
     backup, volumes = tmp_path / "backup", tmp_path / "volumes.tar"
-    folder = f"{node.layout.node('node')}/var/lib"
+    folder = f"{node.layout.node_dir('node')}/var/lib"
     second.argosy("backup", str(backup))
     node.run("tar", "-C", folder, "--numeric-owner", "-cf", str(volumes), "local-path")
-    lose(second)
-    assert "use --force to remove it anyway" in first.refused("down")
+    wipe_machine(second)
+    assert "use --force to remove it anyway" in first.argosy_expecting_error("down")
     first.argosy("down", "--force")
-    lose(node)
+    wipe_machine(node)
 
     first.argosy("restore", str(backup))
-    node.argosy(*join_line(first), "--node-name", "node")
+    node.argosy(*create_join_arguments(first), "--node-name", "node")
     node.run("tar", "-C", folder, "--numeric-owner", "-xf", str(volumes))
-    await_diary(first)
-    second.argosy(*join_line(first, "--server"))
-    await_served_by([first, second])
+    wait_for_volume_data(first)
+    second.argosy(*create_join_arguments(first, "--server"))
+    wait_for_endpoints([first, second])
     stranger = Machine(node.number, node.namespace, f"{node.name}-x", node.kubeconfig)
-    assert "shut down the original cluster's control planes first" in stranger.refused("restore", str(backup))
+    assert "shut down the original cluster's control planes first" in stranger.argosy_expecting_error(
+        "restore", str(backup)
+    )
 
 
 def test_external_load_balancer_is_the_control_plane_endpoint(machines: list[Machine]) -> None:
     """The second control plane is a node, too. It goes on when the first has left."""
     first, second, balancer = machines
-    sockets = [netns.listening(balancer.path, balancer.ip, port) for port in (8443, 8444)]
+    sockets = [netns.open_listener(balancer.path, balancer.ip, port) for port in (8443, 8444)]
     targets = ",".join(f"{first.ip}|{second.ip}:{port}" for port in (6443, 6444))
     numbers = [item.fileno() for item in sockets]
     relay = ["-m", "argosy.deploy.network.relay", "--targets", targets, "--listen-fds", ",".join(map(str, numbers))]
     with subprocess.Popen(["nsenter", f"--net={balancer.path}", sys.executable, *relay], pass_fds=numbers) as process:
         try:
             first.argosy("server", "--endpoint", f"{balancer.ip}:8443")
-            second.argosy(*join_line(first, "--server"))
+            second.argosy(*create_join_arguments(first, "--server"))
             node = Machine(second.number, second.namespace, f"{second.name}-node", second.kubeconfig)
-            node.argosy(*join_line(first), "--node-name", "node")
+            node.argosy(*create_join_arguments(first), "--node-name", "node")
             first.argosy("down")
-            await_served_by([second])
+            wait_for_endpoints([second])
             assert f"https://{balancer.ip}:8443" in second.argosy("export", "kubeconfig")
-            second.run(clients.newest(), "run", "later", "--image=busybox:1.35", "--", "sleep", "1000")
+            second.run(clients.newest_kubectl(), "run", "later", "--image=busybox:1.35", "--", "sleep", "1000")
             cluster_of(second).wait("pod/later", "condition=Ready", timeout_s=90.0)
         finally:
             process.kill()
@@ -131,11 +133,11 @@ def test_control_planes_start_from_archived_state(machines: list[Machine], archi
     shutil.unpack_archive(archive, tmp_path)
     for machine, name in zip(machines, write_planes.NAMES, strict=True):
         machine.name = name
-        shutil.copytree(tmp_path / name, machine.layout.state)
+        shutil.copytree(tmp_path / name, machine.layout.state_dir)
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda machine: machine.argosy("start"), machines))
-    await_served_by(machines)
+    wait_for_endpoints(machines)
     for machine in machines:
-        assert machine.run(clients.newest(), "get", "secret", write_planes.KEPT).returncode == 0
+        assert machine.run(clients.newest_kubectl(), "get", "secret", write_planes.KEPT).returncode == 0
     report = json.loads(machines[0].argosy("status", "-o", "json"))
     assert [item["has_virtual_ip"] for item in report["control_planes"]].count(True) == 1

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec.cluster import clusters
+from argosy.deploy.spec.cluster import list_clusters
 from argosy.deploy.spec.layout import Layout
 from argosy.recording import file
 from argosy.testing import leftovers, run
@@ -57,23 +57,23 @@ def test_is_killed(cluster):
 def project(tmp_path: Path) -> Iterator[Path]:
     (tmp_path / "test_it.py").write_text(TESTS)
     yield tmp_path
-    if (tmp_path / "name").exists() and (name := (tmp_path / "name").read_text()) in clusters():
+    if (tmp_path / "name").exists() and (name := (tmp_path / "name").read_text()) in list_clusters():
         run([sys.executable, "-m", "argosy.cli", "down", "--name", name])
 
 
-def typed(project: Path, *words: str) -> str:
+def run_pytest(project: Path, *words: str) -> str:
     line = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--argosy-cluster=api", *words]
     return subprocess.run(line, cwd=project, capture_output=True, text=True, timeout=200, check=False).stdout
 
 
-def kept(project: Path) -> dict[str, Path]:
+def result_directories(project: Path) -> dict[str, Path]:
     return {each.name.split("-")[1]: each for each in (project / "argosy-results").glob("test_it-*")}
 
 
 def assert_recorded(folders: dict[str, Path]) -> None:
     """Each test has its own part of the cluster's recording, with its steps."""
     waits, asserts = (
-        list(file.read(folders[test] / "recording.jsonl.gz")) for test in ("test_waits", "test_asserts")
+        list(file.read_recording(folders[test] / "recording.jsonl.gz")) for test in ("test_waits", "test_asserts")
     )
     assert [(line["name"], line["state"]) for line in waits if line.get("state") in ("passed", "failed")] == [
         ("apply pod/web", "passed"),
@@ -92,13 +92,13 @@ def assert_recorded(folders: dict[str, Path]) -> None:
 
 def test_failure_is_explained_and_logs_are_kept_on_a_reused_cluster(project: Path) -> None:
     name = f"kept-{os.getpid()}"
-    said = typed(project, "--keep-cluster", "--cluster-name", name, "-k", "not killed")
+    said = run_pytest(project, "--keep-cluster", "--cluster-name", name, "-k", "not killed")
     assert "3 failed, 1 passed, 1 deselected, 1 xfailed" in said, said
     waits, asserts = (said.split(f"_ {test} _")[1].split("\n___")[0] for test in ("test_waits", "test_asserts"))
     assert waits.count("pod/web is unhealthy") == asserts.count("pod/web is unhealthy") == 1, said
     assert "disk=none" in waits and "clusters.py" not in waits
     assert "exited with code 3; last lines of output:\n    /" in asserts
-    folders = kept(project)
+    folders = result_directories(project)
     assert set(folders) == {"test_waits", "test_asserts"}
     assert f"Logs were saved to {folders['test_waits']}" in waits
     assert "pod/web is unhealthy" in (folders["test_asserts"] / "report.txt").read_text()
@@ -108,32 +108,32 @@ def test_failure_is_explained_and_logs_are_kept_on_a_reused_cluster(project: Pat
     assert_recorded(folders)
     assert f"`argosy down --name {name}` deletes it" in said
 
-    said = typed(project, f"--cluster-name={name}", "-k", "asserts", "--argosy-keep=never")
+    said = run_pytest(project, f"--cluster-name={name}", "-k", "asserts", "--argosy-keep=never")
     assert "pod/web is unhealthy" in said and "were saved" not in said, "it is the cluster of the first run"
-    assert set(kept(project)) == {"test_waits"}
-    assert "1 passed" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=always")
-    assert set(kept(project)) == {"test_waits", "test_passes"}
-    assert not list(kept(project)["test_passes"].glob("recording.*"))
-    typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=never", "--argosy-recording=always")
-    assert sorted(path.name for path in kept(project)["test_passes"].glob("[!.]*")) == [
+    assert set(result_directories(project)) == {"test_waits"}
+    assert "1 passed" in run_pytest(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=always")
+    assert set(result_directories(project)) == {"test_waits", "test_passes"}
+    assert not list(result_directories(project)["test_passes"].glob("recording.*"))
+    run_pytest(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=never", "--argosy-recording=always")
+    assert sorted(path.name for path in result_directories(project)["test_passes"].glob("[!.]*")) == [
         "recording.html",
         "recording.jsonl.gz",
     ]
-    assert name in clusters() and not recording.is_on(Layout(name))
-    assert "is API-only" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-cluster=nodes")
+    assert name in list_clusters() and not recording.is_recording(Layout(name))
+    assert "is API-only" in run_pytest(project, f"--cluster-name={name}", "-k", "passes", "--argosy-cluster=nodes")
 
 
 def test_leftovers_of_earlier_runs_are_cleaned_up(project: Path) -> None:
-    typed(project, "-k", "killed")
+    run_pytest(project, "-k", "killed")
     name = (project / "name").read_text()
-    logs = Path(places.LOGS_ROOT, name)
-    leftovers.clear()
+    logs = Path(well_known.LOGS_ROOT, name)
+    leftovers.remove_leftovers()
     assert wait_until((logs / "removed").exists, 60), "by us, or by a session beside this one"
-    assert name not in clusters()
-    leftovers.clear()
+    assert name not in list_clusters()
+    leftovers.remove_leftovers()
     assert logs.exists(), "they are of today"
     os.utime(logs / "removed", (0, 0))
-    leftovers.clear()
+    leftovers.remove_leftovers()
     assert not logs.exists()
 
 
@@ -145,5 +145,7 @@ def test_the_cluster_has_the_ip_family_that_is_asked_for(project: Path) -> None:
     name = f"family-{os.getpid()}"
     (project / "name").write_text(name)
     words = ("test_family.py", "--keep-cluster", "--cluster-name", name)
-    assert "1 passed" in typed(project, *words, "--argosy-ip-family=ipv6")
-    assert f"--argosy-ip-family=dual: cluster {name!r} has IPv6" in typed(project, *words, "--argosy-ip-family=dual")
+    assert "1 passed" in run_pytest(project, *words, "--argosy-ip-family=ipv6")
+    assert f"--argosy-ip-family=dual: cluster {name!r} has IPv6" in run_pytest(
+        project, *words, "--argosy-ip-family=dual"
+    )

@@ -14,7 +14,7 @@ from argosy.recording import file
 from argosy.testing import Cluster, run
 from tests.e2e import namespaces
 
-SPACE = "recorded"
+NAMESPACE = "recorded"
 SCRIPT = "trap 'echo last words; exit' TERM; echo first words >&2; sleep 3600 & wait"
 
 
@@ -25,31 +25,35 @@ def without_ages(table: str) -> list[list[str]]:
 @pytest.mark.usefixtures("unrecorded")
 def test_recording_captures_a_deleted_pod_and_faults(cluster: Cluster, tmp_path: Path) -> None:
     def show(*words: str) -> str:
-        return run([sys.executable, "-m", "argosy.cli", "recording", "show", str(path), "-n", SPACE, *words]).stdout
+        return run(
+            [sys.executable, "-m", "argosy.cli", "recording", "show", str(path), "-n", NAMESPACE, *words]
+        ).stdout
 
     def processes(name: str) -> list[str]:
-        lines = recording.lines(Layout(cluster.name))
+        lines = recording.read_recording(Layout(cluster.name))
         return [line.get("exit", "runs") for line in lines if line["type"] == "process" and line["name"] == name]
 
     path = tmp_path / "run.jsonl.gz"
-    namespaces.create(cluster, SPACE)
+    namespaces.create(cluster, NAMESPACE)
     cluster.argosy("record start")
     assert "is already being recorded" in cluster.argosy("record start", check=False)
-    cluster.kubectl("run", "talker", "-n", SPACE, "--image=busybox:1.35", "--", "sh", "-c", SCRIPT)
-    cluster.wait("pod/talker", "condition=Ready", "-n", SPACE)
-    cluster.eventually(lambda: cluster.kubectl("logs", "talker", "-n", SPACE))
-    table = cluster.kubectl("get", "pods", "-n", SPACE, "-o", "wide")
+    cluster.kubectl("run", "talker", "-n", NAMESPACE, "--image=busybox:1.35", "--", "sh", "-c", SCRIPT)
+    cluster.wait("pod/talker", "condition=Ready", "-n", NAMESPACE)
+    cluster.eventually(lambda: cluster.kubectl("logs", "talker", "-n", NAMESPACE))
+    table = cluster.kubectl("get", "pods", "-n", NAMESPACE, "-o", "wide")
     with cluster.chaos.pause("dns-1"):
         cluster.chaos.kill("metrics-1", "node-1/proxy")
-    cluster.delete("pod", "talker", "-n", SPACE)
+    cluster.delete("pod", "talker", "-n", NAMESPACE)
     for name in ("metrics-1", "node-1/proxy"):
         cluster.eventually(lambda name=name: len(processes(name)), equals=3)
-    cluster.eventually(lambda: any(line["type"] == "usage" for line in recording.lines(Layout(cluster.name))))
+    cluster.eventually(
+        lambda: any(line["type"] == "usage" for line in recording.read_recording(Layout(cluster.name)))
+    )
     cluster.argosy("record stop")
     cluster.argosy("record save", path)
-    cluster.delete("namespace", SPACE, "--wait=false")
+    cluster.delete("namespace", NAMESPACE, "--wait=false")
 
-    lines = list(file.read(path))
+    lines = list(file.read_recording(path))
     faults = [line for line in lines if line["type"] == "fault"]
     assert [(line["kind"], line["state"]) for line in faults] == [
         ("pause", "begun"),
@@ -60,7 +64,7 @@ def test_recording_captures_a_deleted_pod_and_faults(cluster: Cluster, tmp_path:
     at = f"{faults[0]['t'] - lines[0]['t']:.3f}s"
     assert without_ages(show("--at", at, "get", "pods", "-o", "wide")) == without_ages(table)
     assert re.fullmatch(r"\S+ first words\n\S+ last words\n", show("logs", "talker"))
-    authors = [line["user"] for line in lines if line.get("key") == f"pods/{SPACE}/talker" and "op" in line]
+    authors = [line["user"] for line in lines if line.get("key") == f"pods/{NAMESPACE}/talker" and "op" in line]
     assert authors[:2] == ["kubernetes-admin", "system:kube-scheduler"] and authors[-1].startswith("system:node:")
     used = next(line["nodes"] for line in lines if line["type"] == "usage")["node-1"]
     assert used["memory"] > 10 << 20 and 0 <= used["cpu"] < 64

@@ -11,17 +11,17 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.places import PACKAGES
-from argosy.node_agent.topology.layout import parse_list
+from argosy.base.well_known import IMPORT_ROOT
+from argosy.node_agent.topology.layout import parse_cpuset
 from argosy.pb import pod_resources_pb2 as pb
 from argosy.testing import Cluster
 from argosy.wire.grpc_network import GrpcNetwork
 from tests import device_plugin
-from tests.e2e.python_pod import interpreter
+from tests.e2e.python_pod import python_mounts
 
 NODE, RESOURCE, FOLDER = "node-1", "example.com/zero", "/var/lib/kubelet/device-plugins"
 CPUS = frozenset(os.sched_getaffinity(0))
-POOL = Path("/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages")
+HUGE_PAGES_FILE = Path("/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages")
 SETTINGS = f"""
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
@@ -41,12 +41,12 @@ def pod(name: str, volumes: list[dict] | None = None, **container: object) -> di
 
 
 def plugin_pod() -> dict:
-    _, mounts, volumes = interpreter(sys.prefix, PACKAGES, os.path.dirname(device_plugin.__file__))
+    _, mounts, volumes = python_mounts(sys.prefix, IMPORT_ROOT, os.path.dirname(device_plugin.__file__))
     return pod(
         "plugin",
         [*volumes, {"name": "plugins", "hostPath": {"path": FOLDER, "type": "Directory"}}],
         command=[sys.executable, "-P", device_plugin.__file__, FOLDER, RESOURCE, "2"],
-        env=[{"name": "PYTHONPATH", "value": PACKAGES}],
+        env=[{"name": "PYTHONPATH", "value": IMPORT_ROOT}],
         volumeMounts=[*mounts, {"name": "plugins", "mountPath": FOLDER}],
     )
 
@@ -73,11 +73,11 @@ def shell(node: Cluster, name: str, script: str) -> str:
     return node.exec(name, "sh", "-ec", script).strip()
 
 
-def cpus_of(node: Cluster, name: str) -> frozenset[int]:
-    return parse_list(shell(node, name, "grep Cpus_allowed_list /proc/1/status | cut -f2"))
+def allowed_cpus(node: Cluster, name: str) -> frozenset[int]:
+    return parse_cpuset(shell(node, name, "grep Cpus_allowed_list /proc/1/status | cut -f2"))
 
 
-def offered(node: Cluster) -> str | None:
+def allocatable_devices(node: Cluster) -> str | None:
     return node.get("node", NODE)["status"]["allocatable"].get(RESOURCE)
 
 
@@ -103,9 +103,9 @@ def pod_resources(node: Cluster) -> dict[str, pb.ContainerResources]:
 def test_container_gets_its_device_and_an_exclusive_cpu(node: Cluster) -> None:
     script = "echo $DEVICES; head -c 3 /dev/$DEVICES | wc -c; cat /driver"
     assert shell(node, "pinned", script).split() == ["dev-0", "3", NODE]
-    own = cpus_of(node, "pinned")
+    own = allowed_cpus(node, "pinned")
     assert len(own) == 1 and min(CPUS) not in own
-    node.eventually(lambda: cpus_of(node, "plugin"), equals=CPUS - own)
+    node.eventually(lambda: allowed_cpus(node, "plugin"), equals=CPUS - own)
     quota = shell(node, "pinned", "cd /sys/fs/cgroup; cat cpu.max 2>/dev/null || cat cpu/cpu.cfs_quota_us")
     assert quota.split()[0] in ("max", "-1")
     told = pod_resources(node)["pinned"]
@@ -116,7 +116,7 @@ def test_container_gets_its_device_and_an_exclusive_cpu(node: Cluster) -> None:
     assert settings["reservedMemory"] == [{"numaNode": 0, "limits": {"memory": "200Mi"}}]
     shell(node, "plugin", f"touch {FOLDER}/dev-0.broken")
     try:
-        node.eventually(lambda: offered(node), equals="1")
+        node.eventually(lambda: allocatable_devices(node), equals="1")
         broken = [{"name": RESOURCE, "resources": [{"resourceID": "dev-0", "health": "Unhealthy"}]}]
         node.eventually(lambda: pinned_status(node)["allocatedResourcesStatus"], equals=broken)
     finally:
@@ -125,7 +125,7 @@ def test_container_gets_its_device_and_an_exclusive_cpu(node: Cluster) -> None:
 
 @pytest.mark.soak
 def test_device_and_cpu_assignments_survive_kubelet_and_node_restarts(node: Cluster) -> None:
-    own, registrations = cpus_of(node, "pinned"), f"/api/v1/nodes/{NODE}/proxy/metrics"
+    own, registrations = allowed_cpus(node, "pinned"), f"/api/v1/nodes/{NODE}/proxy/metrics"
     asked = "kubelet_pod_resources_endpoint_requests_total{"
     pod_resources(node)
     node.kill(f"{NODE}/agent")
@@ -139,25 +139,25 @@ def test_device_and_cpu_assignments_survive_kubelet_and_node_restarts(node: Clus
     node.argosy("node crash", NODE)
     node.argosy("node start", NODE)
     node.eventually(lambda: pinned_status(node)["restartCount"] and pinned_status(node)["ready"], timeout_s=120)
-    assert (shell(node, "pinned", "echo $DEVICES"), cpus_of(node, "pinned")) == ("dev-0", own)
+    assert (shell(node, "pinned", "echo $DEVICES"), allowed_cpus(node, "pinned")) == ("dev-0", own)
 
 
 @pytest.fixture
 def huge_pages() -> Iterator[None]:
     """Reserve four more huge pages on this machine for the duration of a test."""
-    if not POOL.exists():
+    if not HUGE_PAGES_FILE.exists():
         pytest.skip("this kernel has no huge pages of 2Mi")
-    before = POOL.read_text()
-    POOL.write_text(str(int(before) + 4))
+    before = HUGE_PAGES_FILE.read_text()
+    HUGE_PAGES_FILE.write_text(str(int(before) + 4))
     try:
         yield
     finally:
-        POOL.write_text(before)
+        HUGE_PAGES_FILE.write_text(before)
 
 
 @pytest.mark.soak
 def test_a_container_maps_huge_pages_of_its_volume(node: Cluster, huge_pages: None) -> None:
-    python, mounts, volumes = interpreter()
+    python, mounts, volumes = python_mounts()
     reference = {"resource": "limits.hugepages-2Mi", "divisor": "1Mi"}
     node.apply(
         pod(

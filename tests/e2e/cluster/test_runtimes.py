@@ -8,8 +8,8 @@ import tempfile
 from pathlib import Path
 
 from argosy.testing import run
-from tests.e2e.cluster.test_lifecycle import SMALL, absent
-from tests.e2e.pods.test_images import sleeper
+from tests.e2e.cluster.test_lifecycle import ONE_NODE_FLAGS, unstarted_clusters
+from tests.e2e.pods.test_images import build_sleeping_pod
 
 BROKEN = (
     '#!/bin/sh\n[ "$1" = --version ] && echo "{0} version 1.20" && exit\necho "{0} is out of order" >&2\nexit 1\n'
@@ -18,13 +18,16 @@ BROKEN = (
 
 def test_a_node_is_ready_only_with_a_runtime_that_works(tmp_path: Path, cluster_kubectl: str) -> None:
     # Nodes do not see the machine's /tmp.
-    with absent(tmp_path, cluster_kubectl, 1) as (cluster,), tempfile.TemporaryDirectory(dir="/opt") as programs:
+    with (
+        unstarted_clusters(tmp_path, cluster_kubectl, 1) as (cluster,),
+        tempfile.TemporaryDirectory(dir="/opt") as programs,
+    ):
         for name in ("crun", "runc"):
             Path(programs, name).write_text(BROKEN.format(name))
             Path(programs, name).chmod(0o755)
         environment = {"KUBECONFIG": str(cluster.kubeconfig), "PATH": f"{programs}:{os.environ['PATH']}"}
         argosy = [sys.executable, "-m", "argosy.cli"]
-        failed = run([*argosy, "up", "--name", cluster.name, *SMALL], environment=environment, check=False)
+        failed = run([*argosy, "up", "--name", cluster.name, *ONE_NODE_FLAGS], environment=environment, check=False)
         assert failed.returncode == 1
         assert "node-1 can run no pod" in failed.stderr and "crun 1.20, runc 1.20" in failed.stderr
 
@@ -41,5 +44,5 @@ def test_a_node_is_ready_only_with_a_runtime_that_works(tmp_path: Path, cluster_
         run([*argosy, "start", "--name", cluster.name], environment=environment)
         assert cluster.kubectl("get", "pods", "-A", "-o", "name") == ""
         assert "sandbox" not in cluster.kubectl("get", "events", "-A").lower()
-        cluster.apply(sleeper("after", "busybox:1.35"))
+        cluster.apply(build_sleeping_pod("after", "busybox:1.35"))
         cluster.wait("pod/after", "condition=Ready")

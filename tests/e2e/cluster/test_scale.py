@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 from argosy.testing import Cluster
-from tests.e2e.cluster.test_docs import SCALE
-from tests.pages.reader import environment, type_page
+from tests.e2e.cluster.test_docs import SCALE_PAGE
+from tests.pages.reader import reader_environment, run_page
 
 NODES = ["--hollow-nodes", "3"]
-SOON = [
+FAST_NODE_MONITOR_FLAGS = [
     *("--flag", "controllers:--node-monitor-grace-period=12"),
     *("--flag", "controllers:--node-monitor-period=2"),
 ]
@@ -17,8 +17,8 @@ SOON = [
 
 
 def test_hollow_nodes_are_as_documented(cluster_kubectl: str, tmp_path: Path) -> None:
-    cluster = Cluster.start(nodes=0, stores=1, flags=[*NODES, *SOON], kubectl=cluster_kubectl)
+    cluster = Cluster.start(nodes=0, stores=1, flags=[*NODES, *FAST_NODE_MONITOR_FLAGS], kubectl=cluster_kubectl)
     try:
-        type_page(cluster, environment(cluster, tmp_path), SCALE)
+        run_page(cluster, reader_environment(cluster, tmp_path), SCALE_PAGE)
     finally:
         cluster.stop()

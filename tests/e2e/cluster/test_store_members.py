@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from argosy.testing import Cluster
-from tests.e2e.stream import Stream
+from tests.e2e.stream import WriteStream
 
 
 @pytest.fixture
@@ -25,7 +25,7 @@ def members(cluster: Cluster) -> list[str]:
     return running
 
 
-def is_anew(cluster: Cluster, former_pid: int) -> bool:
+def has_apiserver_restarted(cluster: Cluster, former_pid: int) -> bool:
     """Whether the API server was started again, and serves."""
     found = cluster.processes()["apiserver-1"]
     return found.healthy and found.pid != former_pid
@@ -33,37 +33,37 @@ def is_anew(cluster: Cluster, former_pid: int) -> bool:
 
 def test_etcd_scales_up_and_down_under_load_without_losing_writes(one: Cluster) -> None:
     server = one.processes()["apiserver-1"].pid
-    with Stream(one, "members") as stream:
+    with WriteStream(one, "members") as stream:
         assert "etcd has 2 members, of which none may fail" in one.argosy("store add")
         one.argosy("store add")
         assert members(one) == ["etcd-1", "etcd-2", "etcd-3"]
-        stream.flows()
+        stream.wait_for_writes()
         one.argosy("up", "--stores", "5")
         assert len(members(one)) == 5
-        stream.flows()
+        stream.wait_for_writes()
         one.argosy("store remove", "etcd-1")
         one.argosy("store remove", "etcd-4")
-        stream.flows()
+        stream.wait_for_writes()
         assert stream.refused == []
         assert one.processes()["apiserver-1"].pid == server
         longest_s = max(write.done_s - write.begun_s for write in stream.acknowledged)
         print(f"while the store changed, the longest write took {longest_s:.2f} s")
         one.kill("apiserver-1")
-        one.eventually(lambda: is_anew(one, server), what="the API server finds the members of today")
+        one.eventually(lambda: has_apiserver_restarted(one, server), what="the API server finds the members of today")
         one.argosy("stop")
         one.argosy("start")
         assert members(one) == ["etcd-2", "etcd-3", "etcd-5"], "the first one, by whose flags all began, is gone"
-        stream.flows()
+        stream.wait_for_writes()
         server, refused = one.processes()["apiserver-1"].pid, len(stream.refused)
         shutil.rmtree(one.state / "stores" / "etcd-3")
         one.argosy("store replace", "etcd-3")
-        stream.flows()
+        stream.wait_for_writes()
         one.argosy("up", "--stores", "1")
         assert members(one) == ["etcd-2"]
-        stream.flows()
+        stream.wait_for_writes()
         assert stream.refused[refused:] == []
         assert one.processes()["apiserver-1"].pid == server
     assert len(stream.acknowledged) > 100
-    assert stream.lost() == []
+    assert stream.find_lost_writes() == []
     refusal = one.argosy("store remove", "etcd-2", check=False)
     assert members(one) == ["etcd-2"], refusal

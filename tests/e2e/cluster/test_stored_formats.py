@@ -42,17 +42,17 @@ def opened(request: pytest.FixtureRequest, tmp_path: Path, cluster_kubectl: str)
         shutil.rmtree(write.ENCRYPTION.parent)
 
 
-WITHDRAWN = {(plural, name) for _, _, plural, name, _ in addon_objects.OLDER_METRICS}
+OBSOLETE_OBJECTS = {(plural, name) for _, _, plural, name, _ in addon_objects.LEGACY_METRICS_OBJECTS}
 
 
-def withdrawn(path: str, obj: dict) -> bool:
+def is_obsolete(path: str, obj: dict) -> bool:
     """Return whether an object is a built-in one that later releases dropped, or the IP address of such a Service."""
     parent = (obj.get("spec") or {}).get("parentRef") or {}
     found = {(path.rpartition("/")[2], obj["metadata"]["name"]), (parent.get("resource"), parent.get("name"))}
-    return not found.isdisjoint(WITHDRAWN)
+    return not found.isdisjoint(OBSOLETE_OBJECTS)
 
 
-def by_kubectl(obj: dict) -> bool:
+def is_written_by_kubectl(obj: dict) -> bool:
     """Whether a user wrote it: what the cluster makes for itself may be better in a later release."""
     return any(item["manager"].startswith("kubectl") for item in obj["metadata"].get("managedFields", ()))
 
@@ -70,11 +70,11 @@ def test_state_from_an_earlier_release_keeps_every_object(opened: tuple[Cluster,
         for obj in objects:
             if obj.get("kind") == "Event" or path.endswith("/events"):
                 continue
-            if withdrawn(path, obj) or meta.is_mirror(obj):  # a node makes its mirrors anew
+            if is_obsolete(path, obj) or meta.is_mirror(obj):  # a node makes its mirrors anew
                 continue
             name = f"{path} {obj['metadata']['name']}"
             assert obj["metadata"]["uid"] in there, name
-            if by_kubectl(obj):
+            if is_written_by_kubectl(obj):
                 assert content(there[obj["metadata"]["uid"]]) == content(obj), name
     cluster.eventually(
         lambda: cluster.exec("diary-0", "cat", "/data/first", namespace="kept"), equals="written by the first start\n"

@@ -15,16 +15,16 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.base.places import SAFE
+from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.lifecycle import launch
-from argosy.deploy.linux.children import start_ticks
-from argosy.deploy.spec.cluster import current
+from argosy.deploy.linux.children import read_start_ticks
+from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, run
 from tests.e2e import host, lan
-from tests.e2e.commands import in_turn
-from tests.e2e.pods.test_images import sleeper
-from tests.e2e.stream import Stream
+from tests.e2e.commands import run_in_sequence
+from tests.e2e.pods.test_images import build_sleeping_pod
+from tests.e2e.stream import WriteStream
 
 
 @pytest.fixture(scope="module")
@@ -52,21 +52,21 @@ def small(cluster_kubectl: str, configuration: Path) -> Iterator[Cluster]:
         running.stop()
 
 
-def report(cluster: Cluster, *before: str) -> tuple[dict, str]:
+def read_status(cluster: Cluster, *before: str) -> tuple[dict, str]:
     """Run the `before` commands, then return `argosy status` as parsed JSON and as a table."""
-    *_, found, table = in_turn(cluster, *before, "status -o json", "status")
-    return json.loads(found.printed), table.printed
+    *_, found, table = run_in_sequence(cluster, *before, "status -o json", "status")
+    return json.loads(found.stdout), table.stdout
 
 
-def line(cluster: Cluster, name: str) -> dict:
+def process_status(cluster: Cluster, name: str) -> dict:
     """Return one process's status entry without running the CLI."""
     return next(
-        item for item in launch.status(Layout(cluster.name), memory=False)["processes"] if item["name"] == name
+        item for item in launch.get_status(Layout(cluster.name), memory=False)["processes"] if item["name"] == name
     )
 
 
 def test_status_shows_every_process_and_node(small: Cluster) -> None:
-    found, table = report(small)
+    found, table = read_status(small)
     names = {item["name"] for item in found["processes"]}
     control_plane = {
         "supervisor",
@@ -80,7 +80,7 @@ def test_status_shows_every_process_and_node(small: Cluster) -> None:
     }
     assert names == control_plane | {"node-1", "node-1/agent", "node-1/proxy", "node-1/containerd"}
     for item in found["processes"]:
-        assert item["healthy"] and item["state"] == "running" and start_ticks(item["pid"]), item
+        assert item["healthy"] and item["state"] == "running" and read_start_ticks(item["pid"]), item
         assert 1 << 20 < item["pss_bytes"] < 1 << 30 and item["cpu_s"] >= 0 and item["up_s"] > 0, item
     (node,) = found["nodes"]
     ip = lan.address(small, "10.77.3.1")
@@ -121,7 +121,9 @@ def test_stop_and_start_preserve_objects_and_restart_pods(small: Cluster) -> Non
     folder = {"name": "data", "hostPath": {"path": "/var/lib/saver", "type": "DirectoryOrCreate"}}
     # A node that stops is not ready: by the time that it is again, nobody may have evicted its pods for that.
     brief = [{"key": "node.kubernetes.io/not-ready", "effect": "NoExecute", "tolerationSeconds": 3}]
-    pod = sleeper("saver", "busybox:1.35", volumes=[folder], terminationGracePeriodSeconds=10, tolerations=brief)
+    pod = build_sleeping_pod(
+        "saver", "busybox:1.35", volumes=[folder], terminationGracePeriodSeconds=10, tolerations=brief
+    )
     mounts = [{"name": "data", "mountPath": "/data"}]
     pod["spec"]["containers"][0] |= {"command": ["sh", "-c", save], "volumeMounts": mounts}
     small.apply(pod)
@@ -141,7 +143,9 @@ def test_stop_and_start_preserve_objects_and_restart_pods(small: Cluster) -> Non
 
 def test_clusters_lists_what_runs_on_this_machine(small: Cluster) -> None:
     def say(*flags: str) -> str:
-        return run([sys.executable, "-m", "argosy.cli", "clusters", *flags], environment=SAFE, check=True).stdout
+        return run(
+            [sys.executable, "-m", "argosy.cli", "clusters", *flags], environment=SAFE_PATH_ENV, check=True
+        ).stdout
 
     context = f"argosy-{small.name}"
     listed = {"name": small.name, "state": "running", "nodes": 1, "stores": 1, "context": context}
@@ -153,16 +157,16 @@ def test_status_reports_hung_and_crashed_processes(small: Cluster) -> None:
     server = small.processes()["apiserver-1"].pid
     os.kill(server, signal.SIGSTOP)
     try:
-        found, table = report(small)
+        found, table = read_status(small)
         hanging = next(item for item in found["processes"] if item["name"] == "apiserver-1")
         assert hanging["pid"] == server and not hanging["healthy"]
         assert found["nodes"][0]["state"] == "Unknown"
         assert re.search(r"^apiserver-1 .* unhealthy ", table, re.MULTILINE)
     finally:
         os.kill(server, signal.SIGCONT)
-    small.eventually(lambda: line(small, "apiserver-1")["healthy"])
+    small.eventually(lambda: process_status(small, "apiserver-1")["healthy"])
     try:
-        found, table = report(small, "node crash node-1")
+        found, table = read_status(small, "node crash node-1")
         assert found["nodes"][0]["state"] == "Crashed"
         assert not [item for item in found["processes"] if item["name"].startswith("node-1/")]
         down = next(item for item in found["processes"] if item["name"] == "node-1")
@@ -176,21 +180,21 @@ def test_status_reports_hung_and_crashed_processes(small: Cluster) -> None:
 def test_crash_looping_process_is_restarted_with_backoff(small: Cluster) -> None:
     for times in range(1, 4):
         old = small.kill("dns-1")
-        small.eventually(lambda old=old: line(small, "dns-1")["pid"] not in (0, old))
-        found = line(small, "dns-1")
+        small.eventually(lambda old=old: process_status(small, "dns-1")["pid"] not in (0, old))
+        found = process_status(small, "dns-1")
         assert (found["restarts"], found["exit"]) == (times, "signal SIGKILL")
     assert small.argosy("logs", "supervisor").count("ended process=dns-1") == 3
 
 
 def test_logs(small: Cluster) -> None:
     logs = ("etcd-1", "etcd-1 -n 1", "node-1/containerd", "etcd-7", "../other/etcd-1", "/etc/passwd")
-    whole, last, runtime, unknown, *outside = in_turn(small, *(f"logs {name}" for name in logs))
+    whole, last, runtime, unknown, *outside = run_in_sequence(small, *(f"logs {name}" for name in logs))
     assert [done.code for done in (whole, last, runtime)] == [0, 0, 0]
-    assert "became leader" in whole.printed
-    assert len(last.printed.splitlines()) <= 2, "of the log and of stray output"
-    assert "containerd" in runtime.printed
-    assert "etcd-7 has no log" in unknown.said and "etcd-1" in unknown.said and "node-1/agent" in unknown.said
-    assert all("has no log" in done.said for done in outside)
+    assert "became leader" in whole.stdout
+    assert len(last.stdout.splitlines()) <= 2, "of the log and of stray output"
+    assert "containerd" in runtime.stdout
+    assert "etcd-7 has no log" in unknown.stderr and "etcd-1" in unknown.stderr and "node-1/agent" in unknown.stderr
+    assert all("has no log" in done.stderr for done in outside)
     following = subprocess.Popen(
         [sys.executable, "-m", "argosy.cli", "logs", "scheduler-1", "-f", "-n", "0", "--name", small.name],
         stdout=subprocess.PIPE,
@@ -208,10 +212,10 @@ def test_logs(small: Cluster) -> None:
 
 def test_sigterm_stops_in_order_and_the_last_writes_outlive_a_reboot(small: Cluster) -> None:
     before = small.processes()
-    with Stream(small, "last", writers=8, pause_s=0.0) as stream:
-        stream.flows(100)
+    with WriteStream(small, "last", writers=8, pause_s=0.0) as stream:
+        stream.wait_for_writes(100)
         os.kill(before["supervisor"].pid, signal.SIGTERM)
-        small.eventually(lambda: not any(start_ticks(item.pid) for item in before.values()), what="all ended")
+        small.eventually(lambda: not any(read_start_ticks(item.pid) for item in before.values()), what="all ended")
     log = Path("/var/log/argosy", small.name, "supervisor.log").read_text().rpartition("stopping")[2]
     ended = re.findall(r"ended process=(\S+) exit=\"?([^\"\n]+)", log)
     order = [name for name, _ in ended]
@@ -220,10 +224,10 @@ def test_sigterm_stops_in_order_and_the_last_writes_outlive_a_reboot(small: Clus
     assert order[-2:] == ["apiserver-1", "etcd-1"]
     assert {how for name, how in ended if name != "node-1"} == {"code 0"}, ended
     assert "is not running" in small.argosy("status", check=False)
-    host.forget_boot(small.name)
-    port = current(Layout(small.name)).port
+    host.simulate_reboot(small.name)
+    port = require_config(Layout(small.name)).port
     with socket.create_server(("127.0.0.1", port)):
         said = small.argosy("up", "--no-uplink", check=False)
     assert f"cannot listen on 127.0.0.1:{port}" in said and "Traceback" not in said, said
     small.argosy("up", "--no-uplink")
-    assert not stream.lost()
+    assert not stream.find_lost_writes()

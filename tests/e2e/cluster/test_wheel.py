@@ -95,10 +95,10 @@ def built(checkout: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def wheel(built: Path) -> Path:
-    return the_wheel(built)
+    return find_wheel(built)
 
 
-def the_wheel(folder: Path) -> Path:
+def find_wheel(folder: Path) -> Path:
     (found,) = folder.glob("argosy-*.whl")
     return found
 
@@ -107,7 +107,7 @@ def pip(*arguments: str) -> None:
     run([sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet", *arguments])
 
 
-def needed(extras: Sequence[str]) -> Iterator[str]:
+def iter_dependencies(extras: Sequence[str]) -> Iterator[str]:
     """Yield the names of Argosy's direct and transitive dependencies."""
     seen, waiting = set(), [("argosy", extra) for extra in extras]
     while waiting:
@@ -116,14 +116,14 @@ def needed(extras: Sequence[str]) -> Iterator[str]:
             requirement, _, marker = text.partition(";")
             wanted = re.search(r"extra\s*==\s*['\"]([^'\"]+)['\"]", marker)
             other = re.split(r"[^A-Za-z0-9_.-]", requirement.strip())[0]
-            if (wanted[1] if wanted else "") != extra or other in seen or not has(other):
+            if (wanted[1] if wanted else "") != extra or other in seen or not is_installed(other):
                 continue
             seen.add(other)
             waiting.append((other, ""))
             yield other
 
 
-def has(name: str) -> bool:
+def is_installed(name: str) -> bool:
     """Return whether a distribution is installed. Some apply only to other platforms or Python versions."""
     try:
         importlib.metadata.distribution(name)
@@ -132,17 +132,19 @@ def has(name: str) -> bool:
     return True
 
 
-def link(environment: Path, extras: Sequence[str]) -> None:
+def link_dependencies(environment: Path, extras: Sequence[str]) -> None:
     """Symlink Argosy's dependencies from this environment into `environment`."""
     (packages,) = environment.glob("lib/python*/site-packages")
-    for name in needed(extras):
+    for name in iter_dependencies(extras):
         distribution = importlib.metadata.distribution(name)
         for top in {file.parts[0] for file in distribution.files or ()} - {".."}:
             if not (packages / top).exists():
                 (packages / top).symlink_to(Path(str(distribution.locate_file(top))))
 
 
-def outside(arguments: Sequence[str], folder: Path, check: bool = True) -> subprocess.CompletedProcess[str]:
+def run_outside_checkout(
+    arguments: Sequence[str], folder: Path, check: bool = True
+) -> subprocess.CompletedProcess[str]:
     """Run a command from outside the checkout, with nothing of it in sight."""
     return run(["env", "-u", "PYTHONPATH", "-C", str(folder), *arguments], check=check)
 
@@ -154,7 +156,7 @@ def sdk(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     venv.create(folder, symlinks=True, with_pip=False)
     python = str(folder / "bin" / "python")
     pip("--python", python, "install", "--no-index", "--no-deps", "--no-compile", str(wheel))
-    link(folder, ("",))
+    link_dependencies(folder, ("",))
     return folder / "bin"
 
 
@@ -168,7 +170,7 @@ def test_wheel_built_from_the_sdist_has_the_same_files(built: Path, wheel: Path,
     shutil.unpack_archive(sdist, tmp_path)
     (source,) = tmp_path.iterdir()
     build(source, tmp_path, "wheel")
-    assert contents(the_wheel(tmp_path)) == contents(wheel)
+    assert contents(find_wheel(tmp_path)) == contents(wheel)
 
 
 @pytest.mark.soak
@@ -179,7 +181,7 @@ def test_pip_builds_the_same_wheel_from_git_and_from_the_sdist(
     for name, source in (("repository", f"git+file://{checkout}"), ("sdist", str(sdist))):
         made = tmp_path / name
         pip("wheel", "--no-deps", "--no-build-isolation", "--no-cache-dir", "--wheel-dir", str(made), source)
-        assert contents(the_wheel(made)) == contents(wheel), name
+        assert contents(find_wheel(made)) == contents(wheel), name
 
 
 def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk: Path) -> None:
@@ -194,7 +196,7 @@ def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk:
 
 
 def test_installed_package_copies_out_the_examples(sdk: Path, checkout: Path, tmp_path: Path) -> None:
-    outside([str(sdk / "argosy"), "examples", "examples"], tmp_path)
+    run_outside_checkout([str(sdk / "argosy"), "examples", "examples"], tmp_path)
     run(["diff", "-r", str(checkout / "deploy" / "examples"), str(tmp_path / "examples")])
 
 
@@ -208,10 +210,10 @@ import argosy.informer, argosy.sdk.pods, argosy.wire.grpc_client, argosy.kinds
 there = [name for name in {SERVERS_ONLY!r} if importlib.util.find_spec(name)]
 assert not there, there
 """
-    outside([python, "-c", program], tmp_path)
-    assert "Usage: argosy" in outside([str(sdk / "argosy"), "--help"], tmp_path).stdout
+    run_outside_checkout([python, "-c", program], tmp_path)
+    assert "Usage: argosy" in run_outside_checkout([str(sdk / "argosy"), "--help"], tmp_path).stdout
     for command in (["up", "--no-uplink"], ["up", "--api-only"], ["restore", "/nothing"]):
-        refused = outside([str(sdk / "argosy"), *command, "--name", NAME], tmp_path, check=False)
+        refused = run_outside_checkout([str(sdk / "argosy"), *command, "--name", NAME], tmp_path, check=False)
         assert refused.returncode == 1
         assert "pip install --python" in refused.stderr and "'argosy[cluster]'" in refused.stderr
         assert "Traceback" not in refused.stderr
@@ -225,7 +227,7 @@ def test_pytest_plugin_does_not_shadow_user_modules(sdk: Path, tmp_path: Path) -
     """
     alone = sdk.parent.with_name("alone")
     shutil.copytree(sdk.parent, alone, symlinks=True)
-    link(sdk.parent, ("", "cluster", "dev"))
+    link_dependencies(sdk.parent, ("", "cluster", "dev"))
     (shown,) = re.findall(
         r"^    def test_my_operator.*?\n\n", (ROOT / "README.md").read_text(), re.DOTALL | re.MULTILINE
     )
@@ -238,6 +240,8 @@ def test_pytest_plugin_does_not_shadow_user_modules(sdk: Path, tmp_path: Path) -
     (tmp_path / "conftest.py").write_text(SMALL)
     for name in own:
         (tmp_path / f"{name}.py").write_text("MINE = 1\n")
-    path = f"PATH={sdk}:{Path(clients.newest()).parent}:{os.environ['PATH']}"
-    done = outside(["env", path, str(sdk / "python"), "-m", "pytest", "-p", "no:cacheprovider"], tmp_path)
+    path = f"PATH={sdk}:{Path(clients.newest_kubectl()).parent}:{os.environ['PATH']}"
+    done = run_outside_checkout(
+        ["env", path, str(sdk / "python"), "-m", "pytest", "-p", "no:cacheprovider"], tmp_path
+    )
     assert "2 passed" in done.stdout

@@ -8,13 +8,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.e2e.cluster.test_api_only import NAME, User
+from tests.e2e.cluster.test_api_only import NAME, UnprivilegedUser
 from tests.e2e.conftest import EXAMPLES
 
 
 @pytest.fixture(scope="module")
-def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
-    found = User(tmp_path_factory.mktemp("home"))
+def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[UnprivilegedUser]:
+    found = UnprivilegedUser(tmp_path_factory.mktemp("home"))
     try:
         found.argosy("up", "--api-only", "--in-memory", "--hollow-nodes", "1")
         found.kubectl("create", "namespace", "shop")
@@ -26,8 +26,8 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
         found.argosy("down")
 
 
-def why(user: User, *words: str) -> tuple[int, str]:
-    done = user.type(sys.executable, "-m", "argosy.cli", "why", *words, check=False)
+def why(user: UnprivilegedUser, *words: str) -> tuple[int, str]:
+    done = user.run_command(sys.executable, "-m", "argosy.cli", "why", *words, check=False)
     return done.returncode, done.stdout + done.stderr
 
 
@@ -46,12 +46,14 @@ def why(user: User, *words: str) -> tuple[int, str]:
         ("--name other", 2, "cluster 'other' is not running"),
     ],
 )
-def test_why_output_and_exit_code_for_each_argument_form(user: User, words: str, code: int, said: str) -> None:
+def test_why_output_and_exit_code_for_each_argument_form(
+    user: UnprivilegedUser, words: str, code: int, said: str
+) -> None:
     ended_with, printed = why(user, *words.split())
     assert ended_with == code and said in printed and "Could not" not in printed, printed
 
 
-def test_why_explains_a_custom_resource_using_another_kubeconfig(user: User) -> None:
+def test_why_explains_a_custom_resource_using_another_kubeconfig(user: UnprivilegedUser) -> None:
     user.kubectl("apply", "-f", str(EXAMPLES / "crontabs.yaml"))
     user.kubectl("wait", "crd/crontabs.stable.example.com", "--for=condition=Established")
     user.kubectl("apply", "-f", str(EXAMPLES / "crontab.yaml"))
@@ -64,7 +66,7 @@ def test_why_explains_a_custom_resource_using_another_kubeconfig(user: User) -> 
     assert finding["command"] == f"argosy why -A --kubeconfig {other}"
 
 
-def test_why_with_a_view_only_token_reports_what_it_cannot_check(user: User) -> None:
+def test_why_with_a_view_only_token_reports_what_it_cannot_check(user: UnprivilegedUser) -> None:
     user.kubectl("create", "rolebinding", "view", "--clusterrole=view", "--serviceaccount=shop:default")
     user.kubectl("config", "set-credentials", "viewer", "--token", user.kubectl("create", "token", "default").strip())
     user.kubectl("config", "set-context", "viewer", f"--cluster=argosy-{NAME}", "--user=viewer", "--namespace=shop")
@@ -73,12 +75,12 @@ def test_why_with_a_view_only_token_reports_what_it_cannot_check(user: User) -> 
     assert code == 2 and "was not checked" in printed and "permission denied" in printed, printed
 
 
-def test_why_finds_a_cluster_by_name_without_a_kubeconfig(user: User) -> None:
+def test_why_finds_a_cluster_by_name_without_a_kubeconfig(user: UnprivilegedUser) -> None:
     line = ["env", f"KUBECONFIG={user.home}/none", sys.executable, "-m", "argosy.cli", "why", "--name", NAME]
-    assert "Everything is healthy" in user.type(*line).stdout
+    assert "Everything is healthy" in user.run_command(*line).stdout
 
 
-def test_why_reports_an_unreachable_api_server(user: User) -> None:
+def test_why_reports_an_unreachable_api_server(user: UnprivilegedUser) -> None:
     user.argosy("stop")
     code, printed = why(user)
     assert code == 2 and f"the API server does not respond; run `argosy status --name {NAME}`" in printed

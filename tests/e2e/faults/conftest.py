@@ -41,7 +41,7 @@ def pair(cluster_kubectl: str) -> Iterator[Cluster]:
 MEMBERS = ("etcd-1", "etcd-2", "etcd-3")
 
 
-def recorded(folder: Path, members: Sequence[str]) -> list[str]:
+def disk_recording_flags(folder: Path, members: Sequence[str]) -> list[str]:
     """Return flags that make each member copy its fsynced data to `folder`, with small logs and frequent
     snapshots.
     """
@@ -50,13 +50,13 @@ def recorded(folder: Path, members: Sequence[str]) -> list[str]:
     return [part for flag in flags for part in ("--flag", flag)]
 
 
-def keys(*names: str) -> dict:
+def build_aesgcm_provider(*names: str) -> dict:
     """Build an aesgcm provider with the named keys. The first key encrypts."""
     found = [{"name": name, "secret": base64.b64encode(name.encode().ljust(32, b"!")).decode()} for name in names]
     return {"aesgcm": {"keys": found}}
 
 
-def encryption(*providers: dict) -> str:
+def build_encryption_config(*providers: dict) -> str:
     """Build an EncryptionConfiguration for Secrets. The first provider encrypts, and all can decrypt."""
     rule = {"resources": ["secrets"], "providers": [*providers, {"identity": {}}]}
     return json.dumps(
@@ -74,7 +74,7 @@ def shadows(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def encryption_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return the encryption configuration file of the `three` cluster, which reloads it on change."""
     path = tmp_path_factory.mktemp("encryption") / "encryption.yaml"
-    path.write_text(encryption(keys("one")))
+    path.write_text(build_encryption_config(build_aesgcm_provider("one")))
     return path
 
 
@@ -82,7 +82,7 @@ def encryption_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def three(shadows: Path, encryption_file: Path, cluster_kubectl: str) -> Iterator[Cluster]:
     """Yield a cluster with no nodes, encrypted Secrets, and three etcd members that record their fsynced data."""
     flags = [
-        *recorded(shadows, MEMBERS),
+        *disk_recording_flags(shadows, MEMBERS),
         *("--flag", f"apiserver:--encryption-provider-config={encryption_file}"),
         *("--flag", "apiserver:--encryption-provider-config-automatic-reload"),
     ]

@@ -10,9 +10,9 @@ from argosy.testing import Cluster
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Tls
 from tests.e2e import lan
-from tests.e2e.stream import Stream
+from tests.e2e.stream import WriteStream
 
-GROUP = ("apiserver", "controllers", "scheduler", "autoscaler", "metrics")
+CONTROL_PLANE_PROCESSES = ("apiserver", "controllers", "scheduler", "autoscaler", "metrics")
 SERVICES = 40
 MANY = {"test": "many"}
 
@@ -37,7 +37,7 @@ def deployment(replicas: int) -> dict:
 def test_both_api_servers_are_advertised_and_leaders_are_elected(pair: Cluster) -> None:
     def all_healthy() -> bool:
         found = pair.processes()
-        return all(found[f"{kind}-{number}"].healthy for kind in GROUP for number in (1, 2))
+        return all(found[f"{kind}-{number}"].healthy for kind in CONTROL_PLANE_PROCESSES for number in (1, 2))
 
     def led() -> bool:
         leases = pair.get("leases", "-n", "kube-system")["items"]
@@ -89,19 +89,23 @@ def test_concurrently_allocated_cluster_ips_and_node_ports_are_unique(pair: Clus
 def test_either_control_plane_can_die_during_writes_and_a_rollout(pair: Cluster) -> None:
     pair.apply(deployment(2))
     pair.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
-    with Stream(pair, "moved") as stream:
+    with WriteStream(pair, "moved") as stream:
         for number in (1, 2):
-            stream.flows()
+            stream.wait_for_writes()
             pair.kubectl("set", "env", "deployment/web", f"ROUND={number}")
             with pair.unsupervised():
-                pair.kill(*(f"{kind}-{number}" for kind in GROUP))
+                pair.kill(*(f"{kind}-{number}" for kind in CONTROL_PLANE_PROCESSES))
                 # The host's kubectl: the listening socket is shared, so that the other one accepts.
                 pair.kubectl("get", "nodes")
-                stream.flows()
+                stream.wait_for_writes()
                 pair.kubectl("rollout", "status", "deployment/web", "--timeout=90s")
-                watch_sees(pair, f"seen-{number}")
-            pair.eventually(lambda number=number: all(pair.processes()[f"{kind}-{number}"].healthy for kind in GROUP))
-    assert not stream.lost()
+                assert_controllers_react(pair, f"seen-{number}")
+            pair.eventually(
+                lambda number=number: all(
+                    pair.processes()[f"{kind}-{number}"].healthy for kind in CONTROL_PLANE_PROCESSES
+                )
+            )
+    assert not stream.find_lost_writes()
     pods = pair.get("pods", "-l", "app=web")["items"]
     living = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
     rounds = [pod["spec"]["containers"][0]["env"][0]["value"] for pod in living]
@@ -111,7 +115,7 @@ def test_either_control_plane_can_die_during_writes_and_a_rollout(pair: Cluster)
     pair.delete("deployment", "web", "--cascade=foreground")
 
 
-def watch_sees(cluster: Cluster, name: str) -> None:
+def assert_controllers_react(cluster: Cluster, name: str) -> None:
     """Check that controllers still watch a live API server, by waiting for a new namespace's service account."""
     cluster.kubectl("create", "namespace", name)
     cluster.eventually(lambda: json.dumps(cluster.get("serviceaccount", "default", "-n", name)))

@@ -11,13 +11,13 @@ import pytest
 
 from argosy.objects.errors import ApiError
 from argosy.testing import Cluster
-from tests.e2e.conftest import Demo
+from tests.e2e.conftest import DemoApp
 
 WRITE_PAUSE_S = 0.05
 
 
 @contextmanager
-def writes(cluster: Cluster, name: str) -> Iterator[list[int]]:
+def write_continuously(cluster: Cluster, name: str) -> Iterator[list[int]]:
     """Write ConfigMap keys in the background, yield the acknowledged numbers, and finally assert that none was
     lost.
     """
@@ -47,7 +47,7 @@ def writes(cluster: Cluster, name: str) -> Iterator[list[int]]:
         assert not lost, f"acknowledged and lost: {lost}"
 
 
-def containers(demo: Demo) -> dict[str, str]:
+def container_ids(demo: DemoApp) -> dict[str, str]:
     return {pod["metadata"]["name"]: pod["status"]["containerStatuses"][0]["containerID"] for pod in demo.pods()}
 
 
@@ -65,11 +65,11 @@ MORTAL = (
 @pytest.mark.parametrize(
     "names", [MORTAL, *(pytest.param((name,), marks=pytest.mark.soak) for name in MORTAL)], ids="+".join
 )
-def test_killed_processes_come_back_and_nothing_is_lost(demo: Demo, names: tuple[str, ...], load) -> None:
+def test_killed_processes_come_back_and_nothing_is_lost(demo: DemoApp, names: tuple[str, ...], load) -> None:
     cluster = demo.cluster
-    before = containers(demo)
+    before = container_ids(demo)
     generator = load("node-2", f"http://{demo.vip()}:{demo.vip_port()}/", 50)
-    with writes(cluster, "written-" + names[0].replace("/", "-")) as acknowledged:
+    with write_continuously(cluster, "written-" + names[0].replace("/", "-")) as acknowledged:
         cluster.eventually(lambda: len(acknowledged) >= 3)
         old = cluster.processes()
         cluster.kill(*names)
@@ -84,10 +84,10 @@ def test_killed_processes_come_back_and_nothing_is_lost(demo: Demo, names: tuple
     result = generator.finish()
     assert result["failed"] == 0, result["errors"]
     cluster.eventually(lambda: len(demo.ready_pods()), equals=3)
-    assert containers(demo) == before
+    assert container_ids(demo) == before
 
 
-def test_the_supervisor_dies_and_a_new_one_adopts_its_children(demo: Demo) -> None:
+def test_the_supervisor_dies_and_a_new_one_adopts_its_children(demo: DemoApp) -> None:
     cluster = demo.cluster
     before = {name: item.pid for name, item in cluster.processes().items() if name != "supervisor"}
     cluster.kill("supervisor")
@@ -101,7 +101,7 @@ def test_the_supervisor_dies_and_a_new_one_adopts_its_children(demo: Demo) -> No
     cluster.eventually(lambda: cluster.processes()["scheduler-1"].pid not in (0, old))
 
 
-def test_a_crashed_node_is_evicted_and_rejoins(demo: Demo) -> None:
+def test_a_crashed_node_is_evicted_and_rejoins(demo: DemoApp) -> None:
     cluster = demo.cluster
     cluster.argosy("node crash", "node-2")
 

@@ -8,24 +8,24 @@ from pathlib import Path
 
 import pytest
 
-from tests.history.play import play
+from tests.history.play import run_seed
 
-SOAKED = [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 201)]
-EARLY = """
+SOAK_SEEDS = [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 201)]
+ACK_BEFORE_FSYNC_PATCH = """
 from argosy.etcd.storage.wal import Wal
 Wal.durable = property(lambda self: self.last_index, lambda self, value: None)
 """
 """Members that acknowledge what is not on their disks yet."""
 
 
-@pytest.mark.parametrize("seed", [1, *SOAKED])
+@pytest.mark.parametrize("seed", [1, *SOAK_SEEDS])
 def test_every_client_sees_one_order_of_writes(seed: int, tmp_path: Path) -> None:
-    outcome = play(seed, tmp_path)
+    outcome = run_seed(seed, tmp_path)
     print(*outcome.played, outcome, sep="\n")
     assert outcome.problems == []
 
 
 @pytest.mark.soak
 def test_checker_detects_an_acknowledgement_before_fsync(tmp_path: Path) -> None:
-    outcome = play(1, tmp_path, plant=EARLY)
+    outcome = run_seed(1, tmp_path, plant=ACK_BEFORE_FSYNC_PATCH)
     assert any("and lost" in problem for problem in outcome.problems), outcome

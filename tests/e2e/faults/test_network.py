@@ -16,13 +16,13 @@ from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster, run
 from tests.e2e import namespaces
-from tests.e2e.conftest import ROOT, Demo
+from tests.e2e.conftest import ROOT, DemoApp
 from tests.e2e.faults.test_store import etcdctl, leader
-from tests.e2e.stream import Stream
+from tests.e2e.stream import WriteStream
 from tests.scene import scene
 from tests.soak import SOAKING
 
-SPACE = "chaos"
+NAMESPACE = "chaos"
 IMAGE = "busybox:1.35"
 MEMBERS = ["etcd-1", "etcd-2", "etcd-3"]
 GRACE_S = 1
@@ -30,24 +30,26 @@ GRACE_S = 1
 
 @pytest.fixture(scope="module")
 def space(cluster: Cluster) -> Iterator[Cluster]:
-    namespaces.create(cluster, SPACE)
+    namespaces.create(cluster, NAMESPACE)
     yield cluster
-    namespaces.delete(cluster, SPACE)
+    namespaces.delete(cluster, NAMESPACE)
 
 
 @pytest.mark.parametrize("one_way", [False, True])
 def test_partitioning_the_etcd_leader_loses_no_writes(cluster: Cluster, one_way: bool) -> None:
     label = "one-way" if one_way else "cut-off"
-    with Stream(cluster, label, pause_s=0.05) as stream:
-        stream.flows()
+    with WriteStream(cluster, label, pause_s=0.05) as stream:
+        stream.wait_for_writes()
         old = cluster.eventually(lambda: leader(cluster))
         peers = [name for name in MEMBERS if name != old]
         with cluster.chaos.partition(old, from_=peers, one_way=one_way):
-            cluster.eventually(lambda: leader_of(cluster, peers) in peers, what="the others elect one of them")
-            stream.flows()
-        stream.flows()
-    assert not stream.lost()
-    cluster.eventually(lambda: same_history(cluster), what="one history")
+            cluster.eventually(
+                lambda: find_leader_among(cluster, peers) in peers, what="the others elect one of them"
+            )
+            stream.wait_for_writes()
+        stream.wait_for_writes()
+    assert not stream.find_lost_writes()
+    cluster.eventually(lambda: assert_same_history(cluster), what="one history")
 
 
 @scene("cluster.ask")
@@ -64,10 +66,10 @@ async def test_watches_go_on_when_a_member_of_the_store_is_cut_off(client: Clien
             async with asyncio.timeout(8):
                 while (await anext(events)).object["metadata"]["name"] != name:
                     pass
-        cluster.eventually(lambda: same_history(cluster), what="one history")
+        cluster.eventually(lambda: assert_same_history(cluster), what="one history")
 
 
-def leader_of(cluster: Cluster, members: list[str]) -> str:
+def find_leader_among(cluster: Cluster, members: list[str]) -> str:
     """Return the one of `members` that claims to lead. A partitioned member outside the list may claim so too."""
     found = set()
     for item in json.loads(etcdctl(cluster, "endpoint", "status", "-w", "json")):
@@ -78,7 +80,7 @@ def leader_of(cluster: Cluster, members: list[str]) -> str:
     return found.pop()
 
 
-def same_history(cluster: Cluster) -> bool:
+def assert_same_history(cluster: Cluster) -> bool:
     """Every member has the same versions of everything at the same revision."""
     hashes = json.loads(etcdctl(cluster, "endpoint", "hashkv", "-w", "json"))
     found = {(item["HashKV"]["hash"], item["HashKV"]["header"]["revision"]) for item in hashes}
@@ -111,7 +113,7 @@ def workloads() -> list[dict[str, Any]]:
         return {
             "apiVersion": "apps/v1",
             "kind": kind,
-            "metadata": {"name": app, "namespace": SPACE},
+            "metadata": {"name": app, "namespace": NAMESPACE},
             "spec": spec,
         }
 
@@ -129,7 +131,7 @@ def workloads() -> list[dict[str, Any]]:
 
 
 def pods(cluster: Cluster, app: str) -> dict[str, dict[str, Any]]:
-    found = cluster.get("pods", "-n", SPACE, "-l", f"app={app}")["items"]
+    found = cluster.get("pods", "-n", NAMESPACE, "-l", f"app={app}")["items"]
     return {item["metadata"]["name"]: item for item in found}
 
 
@@ -140,17 +142,17 @@ def is_ready(pod: dict[str, Any]) -> bool:
     )
 
 
-def running(cluster: Cluster, node: str) -> set[str]:
+def running_container_ids(cluster: Cluster, node: str) -> set[str]:
     """Ids of the containers that run on a node, whatever the API believes."""
     sock = cluster_nodes.runtime_sockets(Layout(cluster.name), [node])[node]
     return set(run(["ctr", "--address", sock, "-n", "k8s.io", "tasks", "ls", "-q"]).stdout.split())
 
 
-def container(pod: dict[str, Any]) -> str:
+def container_id(pod: dict[str, Any]) -> str:
     return pod["status"]["containerStatuses"][0]["containerID"].partition("://")[2]
 
 
-def node_is(cluster: Cluster, node: str, status: str) -> bool:
+def has_ready_status(cluster: Cluster, node: str, status: str) -> bool:
     conditions = cluster.get("node", node)["status"]["conditions"]
     return next(item["status"] for item in conditions if item["type"] == "Ready") == status
 
@@ -188,7 +190,7 @@ def test_pods_on_partitioned_nodes_are_replaced_safely(space: Cluster) -> None:
                 for pod in (kept, given_up)
             )
         )
-        assert container(kept) in running(cluster, "node-3"), "it runs on: the node does not know"
+        assert container_id(kept) in running_container_ids(cluster, "node-3"), "it runs on: the node does not know"
         assert (uid(kept), uid(given_up)) == (kept["metadata"]["uid"], given_up["metadata"]["uid"])
         # An administrator who knows that a node is off says so.
         cluster.kubectl("taint", "node", "node-2", "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
@@ -202,12 +204,14 @@ def test_pods_on_partitioned_nodes_are_replaced_safely(space: Cluster) -> None:
         new = uid(kept)
         if new in ("", kept["metadata"]["uid"]):
             return False
-        assert container(kept) not in running(cluster, "node-3"), "two of one ordinal"
+        assert container_id(kept) not in running_container_ids(cluster, "node-3"), "two of one ordinal"
         return True
 
     cluster.eventually(replaced, what="the node confirmed, and the set went on")
-    cluster.eventually(lambda: container(given_up) not in running(cluster, "node-2"), what="the old one is ended")
-    cluster.eventually(lambda: all(node_is(cluster, f"node-{number}", "True") for number in (2, 3)))
+    cluster.eventually(
+        lambda: container_id(given_up) not in running_container_ids(cluster, "node-2"), what="the old one is ended"
+    )
+    cluster.eventually(lambda: all(has_ready_status(cluster, f"node-{number}", "True") for number in (2, 3)))
     cluster.eventually(lambda: sorted(map(is_ready, pods(cluster, "db").values())), equals=[True] * 3)
     cluster.eventually(lambda: sorted(map(is_ready, pods(cluster, "web").values())), equals=[True] * 3)
 
@@ -215,11 +219,11 @@ def test_pods_on_partitioned_nodes_are_replaced_safely(space: Cluster) -> None:
 OUTAGE_S = 60.0 if SOAKING else 6.0
 
 
-def answers(cluster: Cluster) -> bool:
+def is_api_ready(cluster: Cluster) -> bool:
     return cluster.kubectl_result("get", "--raw", "/readyz", "--request-timeout=2s").returncode == 0
 
 
-def test_traffic_goes_on_while_no_api_server_runs(demo: Demo, load: Any) -> None:
+def test_traffic_goes_on_while_no_api_server_runs(demo: DemoApp, load: Any) -> None:
     cluster = demo.cluster
     cluster.eventually(lambda: len(demo.ready_pods()), equals=3)
     generator = load("node-2", f"http://{demo.vip()}:{demo.vip_port()}/", 50)
@@ -227,7 +231,7 @@ def test_traffic_goes_on_while_no_api_server_runs(demo: Demo, load: Any) -> None
     clock_s, asked_s = cluster._clock.monotonic, cluster._clock.monotonic()
     cluster.eventually(lambda: clock_s() - asked_s > OUTAGE_S, timeout_s=OUTAGE_S + 30)
     assert not cluster.processes()["apiserver-1"].pid
-    assert not answers(cluster)
+    assert not is_api_ready(cluster)
     down.heal()
     cluster.eventually(lambda: cluster.processes()["apiserver-1"].healthy)
     cluster.eventually(
@@ -258,4 +262,4 @@ def test_examples_in_the_faults_guide_pass(space: Cluster, capsys: pytest.Captur
     finally:
         cluster.delete("pod", "late", "--ignore-not-found", "--wait=false", "--grace-period=1")
         cluster.kubectl("annotate", "node", "node-1", "seen-")
-    cluster.eventually(lambda: all(node_is(cluster, f"node-{number}", "True") for number in (1, 2, 3)))
+    cluster.eventually(lambda: all(has_ready_status(cluster, f"node-{number}", "True") for number in (1, 2, 3)))

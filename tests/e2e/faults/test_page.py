@@ -14,7 +14,17 @@ from playwright.sync_api import Browser, Page, expect
 from argosy.recording import file
 from argosy.testing import Cluster
 from argosy.ui import page as pages
-from tests.page.browser import WIDTHS, argosy_ui, chromium, inspector, now, opened, side, slider, view
+from tests.page.browser import (
+    WIDTHS,
+    argosy_ui,
+    inspector,
+    launch_chromium,
+    open_page,
+    open_view,
+    side_pane,
+    slider,
+    slider_time,
+)
 from tests.root import ROOT
 
 NAMESPACE = "page"
@@ -32,7 +42,7 @@ OPERATORS = {
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    with chromium() as started:
+    with launch_chromium() as started:
         yield started
 
 
@@ -44,7 +54,7 @@ def unrecorded(cluster: Cluster) -> Iterator[None]:
     cluster.argosy("record start")
 
 
-def act(page: Page, button: str, command: str, **fields: str) -> None:
+def run_ui_action(page: Page, button: str, command: str, **fields: str) -> None:
     inspector(page).get_by_role("button", name=f"{button}…", exact=True).click()
     dialog = page.get_by_role("dialog")
     for label, value in fields.items():
@@ -55,7 +65,7 @@ def act(page: Page, button: str, command: str, **fields: str) -> None:
     dialog.get_by_role("button", name="Close").click()
 
 
-def play_through(page: Page) -> None:
+def play_recording_to_end(page: Page) -> None:
     slider(page).press("Home")
     page.get_by_label("Speed").select_option("16")
     page.get_by_role("button", name="Play").click()
@@ -71,12 +81,12 @@ def test_web_ui_shows_a_rollout_and_node_crash_live_and_recorded(
     serve = ("sh", "-c", "trap exit TERM; echo serving; sleep 999 & wait")
     cluster.kubectl("create", "deployment", "web", "--image=busybox:1.35", *space, "--", *serve)
     cluster.kubectl("expose", "deployment", "web", "--port=80", *space)
-    with argosy_ui("--name", cluster.name) as address, opened(browser, address) as page:
+    with argosy_ui("--name", cluster.name) as address, open_page(browser, address) as page:
         page.get_by_label("Namespace").select_option(NAMESPACE)
-        view(page, "Overview").get_by_role("button", name="Deployment web").click()
-        act(page, "Scale", f"kubectl scale deployment/web --replicas=3 -n page {context}", Replicas="3")
+        open_view(page, "Overview").get_by_role("button", name="Deployment web").click()
+        run_ui_action(page, "Scale", f"kubectl scale deployment/web --replicas=3 -n page {context}", Replicas="3")
         expect(inspector(page).locator(".status")).to_have_text("3/3 ready")
-        act(page, "Restart", f"kubectl rollout restart deployment/web -n page {context}")
+        run_ui_action(page, "Restart", f"kubectl rollout restart deployment/web -n page {context}")
         expect(page.get_by_role("main")).to_contain_text("0/0 ready")
         cluster.kubectl("rollout", "status", "deployment/web", *space)
 
@@ -85,12 +95,12 @@ def test_web_ui_shows_a_rollout_and_node_crash_live_and_recorded(
         node.get_by_role("button", name=name, exact=True).click()
         try:
             for button, status in (("Cordon", "Cordoned"), ("Uncordon", "Ready")):
-                act(page, button, f"kubectl {button.lower()} {name} {context}")
+                run_ui_action(page, button, f"kubectl {button.lower()} {name} {context}")
                 expect(node.locator(".status")).to_have_text(status)
-            act(page, "Faults", f"argosy chaos kill {name} --for=5m --name {cluster.name}", For="5m")
+            run_ui_action(page, "Faults", f"argosy chaos kill {name} --for=5m --name {cluster.name}", For="5m")
             expect(node).to_contain_text("Powered off")
-            expect(side(page)).to_contain_text("stopped reporting")
-            lost = now(page)
+            expect(side_pane(page)).to_contain_text("stopped reporting")
+            lost = slider_time(page)
         finally:
             cluster.chaos.heal()
         expect(node.locator(".status").first).to_have_text("Ready")
@@ -98,29 +108,29 @@ def test_web_ui_shows_a_rollout_and_node_crash_live_and_recorded(
     cluster.argosy("record save", str(tmp_path / "run.jsonl.gz"))
     cluster.delete("namespace", NAMESPACE, "--wait=false")
 
-    pages.write(file.read(tmp_path / "run.jsonl.gz"), tmp_path / "run.html")
+    pages.write_recording_html(file.read_recording(tmp_path / "run.jsonl.gz"), tmp_path / "run.html")
     for width in WIDTHS:
-        with opened(browser, f"{(tmp_path / 'run.html').as_uri()}#namespace={NAMESPACE}&t={lost}", width) as page:
-            expect(side(page)).to_contain_text("stopped reporting")
-            expect(view(page, "Overview").get_by_role("group", name=f"Node {name}")).to_contain_text("NotReady")
+        with open_page(browser, f"{(tmp_path / 'run.html').as_uri()}#namespace={NAMESPACE}&t={lost}", width) as page:
+            expect(side_pane(page)).to_contain_text("stopped reporting")
+            expect(open_view(page, "Overview").get_by_role("group", name=f"Node {name}")).to_contain_text("NotReady")
             follow_the_rollout(page)
-            play_through(page)
-            expect(view(page, "Logs")).to_contain_text("serving")
-            expect(view(page, "Overview")).not_to_contain_text("Powered off")
+            play_recording_to_end(page)
+            expect(open_view(page, "Logs")).to_contain_text("serving")
+            expect(open_view(page, "Overview")).not_to_contain_text("Powered off")
 
 
 def follow_the_rollout(page: Page) -> None:
     page.get_by_role("searchbox").fill("kubectl-rollout")
-    view(page, "Changes").get_by_role("button", name=re.compile(r"\d")).click()
+    open_view(page, "Changes").get_by_role("button", name=re.compile(r"\d")).click()
     page.get_by_role("searchbox").fill("")
-    view(page, "Overview").get_by_role("button", name="Deployment web").click()
+    open_view(page, "Overview").get_by_role("button", name="Deployment web").click()
     expect(inspector(page)).to_contain_text("by kubectl-rollout")
     expect(inspector(page).get_by_role("insertion").last).to_contain_text("restartedAt")
     status, seen = inspector(page).locator(".status"), []
     while "3/3 ready, updating" not in seen or seen[-1] != "3/3 ready":
         inspector(page).get_by_role("button", name="Next version").click()
         seen.append(status.text_content())
-    expect(view(page, "Overview")).to_contain_text("0/0 ready")
+    expect(open_view(page, "Overview")).to_contain_text("0/0 ready")
 
 
 @pytest.mark.parametrize(
@@ -134,11 +144,11 @@ def test_web_ui_of_a_failed_test_names_the_operator_bug(browser: Browser, tmp_pa
     (html,) = tmp_path.glob("*/recording.html")
     cause, culprit, seen = OPERATORS[name]
     for width in WIDTHS:
-        with opened(browser, html.as_uri(), width) as page:
+        with open_page(browser, html.as_uri(), width) as page:
             first = page.get_by_role("article").first
             expect(first.get_by_role("heading")).to_contain_text(cause)
-            expect(side(page)).to_contain_text("timed out after")
+            expect(side_pane(page)).to_contain_text("timed out after")
             first.get_by_role("button", name=culprit).click()
             expect(inspector(page)).to_contain_text(seen)
-            view(page, "Overview")
-            play_through(page)
+            open_view(page, "Overview")
+            play_recording_to_end(page)

@@ -16,9 +16,9 @@ from argosy.deploy.nodes import disks
 from argosy.deploy.spec.layout import Layout
 from argosy.objects.times import parse_rfc3339
 from argosy.testing import Cluster, run
-from tests.e2e.commands import in_turn
+from tests.e2e.commands import run_in_sequence
 from tests.e2e.faults.test_control_planes import deployment
-from tests.e2e.stream import Stream
+from tests.e2e.stream import WriteStream
 from tests.processes import state
 
 
@@ -27,13 +27,13 @@ def lease(cluster: Cluster, name: str) -> dict[str, Any]:
     return found
 
 
-def created(cluster: Cluster) -> set[str]:
+def pod_creation_messages(cluster: Cluster) -> set[str]:
     """Every pod that was ever made for a ReplicaSet."""
     events = cluster.get("events", "--field-selector", "reason=SuccessfulCreate")["items"]
     return {item["message"] for item in events}
 
 
-def running(cluster: Cluster) -> list[str]:
+def running_pod_names(cluster: Cluster) -> list[str]:
     found = cluster.get("pods", "-l", "app=web")["items"]
     return [
         item["metadata"]["name"]
@@ -42,31 +42,33 @@ def running(cluster: Cluster) -> list[str]:
     ]
 
 
-def stepped_down(cluster: Cluster, name: str) -> int:
+def count_lost_leases(cluster: Cluster, name: str) -> int:
     """Return how many times a process logged that it lost its leader lease."""
-    return Path(Layout(cluster.name).log(name)).read_text(errors="replace").count("lost the lease")
+    return Path(Layout(cluster.name).log_file(name)).read_text(errors="replace").count("lost the lease")
 
 
 def test_leaders_paused_past_their_lease_do_not_duplicate_work(pair: Cluster) -> None:
     leases = ("kube-controller-manager", "kube-scheduler")
     old = [pair.eventually(lambda name=name: lease(pair, name)["holderIdentity"]) for name in leases]
     asleep = [pids(pair)[name] for name in old]
-    lost = [stepped_down(pair, name) for name in old]
-    earlier = created(pair)
+    lost = [count_lost_leases(pair, name) for name in old]
+    earlier = pod_creation_messages(pair)
     with pair.chaos.pause(*old):
         pair.apply(deployment(2))
         for name, holder in zip(leases, old, strict=True):
             pair.eventually(lambda name=name, holder=holder: lease(pair, name)["holderIdentity"] != holder)
-        pair.eventually(lambda: len(running(pair)), equals=2)
+        pair.eventually(lambda: len(running_pod_names(pair)), equals=2)
         assert [state(pid) for pid in asleep] == ["T", "T"]
-        assert [stepped_down(pair, name) for name in old] == lost, "they do not know yet"
+        assert [count_lost_leases(pair, name) for name in old] == lost, "they do not know yet"
     # They wake up in the belief that they lead, and find out.
     pair.eventually(lambda: "T" not in [state(pid) for pid in asleep])
     for name, before in zip(old, lost, strict=True):
-        pair.eventually(lambda name=name, before=before: stepped_down(pair, name) > before, what=f"{name} steps down")
+        pair.eventually(
+            lambda name=name, before=before: count_lost_leases(pair, name) > before, what=f"{name} steps down"
+        )
     pair.apply(deployment(3))
-    pair.eventually(lambda: len(running(pair)), equals=3)
-    assert len(created(pair) - earlier) == 3, created(pair)
+    pair.eventually(lambda: len(running_pod_names(pair)), equals=3)
+    assert len(pod_creation_messages(pair) - earlier) == 3, pod_creation_messages(pair)
     assert all(lease(pair, name)["holderIdentity"] != holder for name, holder in zip(leases, old, strict=True))
     pair.delete("deployment", "web")
 
@@ -84,13 +86,13 @@ def test_clock_skew_affects_timestamps_and_tokens(pair: Cluster) -> None:
         assert lease(pair, "kube-scheduler")["holderIdentity"] == holder
     pair.eventually(lambda: off_s() > 0)
     with pair.chaos.skew_clock("apiserver-1", "apiserver-2", skew_s=3600):
-        token = issued(pair)
-        assert knows(pair, token)
+        token = request_token(pair)
+        assert is_token_accepted(pair, token)
     # Issued in what is the future for a clock that is right.
-    pair.eventually(lambda: not knows(pair, token))
+    pair.eventually(lambda: not is_token_accepted(pair, token))
 
 
-def issued(cluster: Cluster) -> str:
+def request_token(cluster: Cluster) -> str:
     """Request a ten-minute service account token in a way that every kubectl version supports."""
     wanted = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": 600}}
     path = "/api/v1/namespaces/default/serviceaccounts/default/token"
@@ -99,7 +101,7 @@ def issued(cluster: Cluster) -> str:
     ]
 
 
-def knows(cluster: Cluster, token: str) -> bool:
+def is_token_accepted(cluster: Cluster, token: str) -> bool:
     """Return whether the API server authenticates a token as the default service account."""
     server = yaml.safe_load(cluster.kubeconfig.read_text())["clusters"][0]["cluster"]["server"]
     line = ["--server", server, "--certificate-authority", str(cluster.state / "pki" / "ca.crt"), "--token", token]
@@ -110,14 +112,14 @@ def knows(cluster: Cluster, token: str) -> bool:
 
 
 def test_full_etcd_disk_rejects_writes_and_loses_nothing(pair: Cluster) -> None:
-    with Stream(pair, "full") as stream:
-        stream.flows()
+    with WriteStream(pair, "full") as stream:
+        stream.wait_for_writes()
         with pair.chaos.fill_disk("etcd-1"):
             pair.eventually(lambda: any("database space exceeded" in text for text in stream.refused))
             pair.kubectl("get", "nodes")
             assert "rejects writes: no space on the disk of etcd-1" in pair.argosy("status")
-        stream.flows()
-    assert not stream.lost()
+        stream.wait_for_writes()
+    assert not stream.find_lost_writes()
 
 
 def conditions(cluster: Cluster) -> dict[str, str]:
@@ -169,19 +171,19 @@ def test_random_faults_are_replayable_and_end_healed(pair: Cluster) -> None:
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
     before = pids(pair)
     dry = f"{line} --dry-run"
-    first, second, status = in_turn(pair, dry, dry, "chaos status")
-    planned = first.printed
-    assert planned == second.printed
-    assert "No active faults" in status.printed
+    first, second, status = run_in_sequence(pair, dry, dry, "chaos status")
+    planned = first.stdout
+    assert planned == second.stdout
+    assert "No active faults" in status.stdout
     assert pids(pair) == before
-    done, status = in_turn(pair, line, "chaos status")
-    printed = done.printed
+    done, status = run_in_sequence(pair, line, "chaos status")
+    printed = done.stdout
     assert printed.startswith(planned)
     *said, over = printed.removeprefix(planned).splitlines()
     failed = [text for text in said if re.match(r" *[0-9.]+ s  skipped ", text)]
     assert len(said) == 3 and len(failed) <= 1, printed
     assert over == "Done; the injected faults are healed."
-    assert "No active faults" in status.printed
+    assert "No active faults" in status.stdout
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
 
 
@@ -214,7 +216,7 @@ def test_a_node_is_kept_down_and_comes_back_with_its_volumes(pair: Cluster) -> N
 
 
 def test_faults_outlive_the_supervisor_and_heal_without_it(pair: Cluster) -> None:
-    made = in_turn(pair, "chaos partition node-1 --from etcd-1", "chaos delay node-1 --by 20ms --for 2s")
+    made = run_in_sequence(pair, "chaos partition node-1 --from etcd-1", "chaos delay node-1 --by 20ms --for 2s")
     assert [done.code for done in made] == [0, 0], made
     pair.chaos.kill("supervisor")
     pair.eventually(
@@ -231,7 +233,7 @@ def test_cluster_with_active_faults_is_removed_completely(pair: Cluster) -> None
     """The last test: nothing of faults keeps a cluster from being removed."""
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
     there, layout = pids(pair), Layout(pair.name)
-    *made, status = in_turn(
+    *made, status = run_in_sequence(
         pair,
         "chaos pause node-1",
         "chaos pause etcd-1 --for 1h",
@@ -241,7 +243,7 @@ def test_cluster_with_active_faults_is_removed_completely(pair: Cluster) -> None
         "chaos status -o json",
     )
     assert not any(done.code for done in made), made
-    found = json.loads(status.printed)["faults"]
+    found = json.loads(status.stdout)["faults"]
     assert [item["what"] for item in found] == [
         "node-1 paused",
         "etcd-1 paused",
@@ -252,12 +254,12 @@ def test_cluster_with_active_faults_is_removed_completely(pair: Cluster) -> None
     pair.eventually(
         lambda: [state(there[name]) for name in ("node-1", "etcd-1", "scheduler-1")], equals=["T", "T", ""]
     )
-    disk = os.statvfs(disks.of_node(layout, "node-1"))
+    disk = os.statvfs(disks.node_data_dir(layout, "node-1"))
     assert disk.f_bavail * disk.f_frsize < 1 << 20
-    lan = layout.namespace("lan")
-    delayed = delay_relay_processes.port("etcd-1") in links.devices(lan) or "netem" in netns.tool(
-        ["tc", "-n", lan, "qdisc"]
-    )
+    lan = layout.netns_name("lan")
+    delayed = delay_relay_processes.relay_port_name("etcd-1") in links.list_devices(
+        lan
+    ) or "netem" in netns.run_command(["tc", "-n", lan, "qdisc"])
     assert delayed
     pair.argosy("down")
     assert not pair.state.exists()

@@ -14,14 +14,14 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.linux.children import start_ticks
+from argosy.deploy.linux.children import read_start_ticks
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 from argosy.testing import Cluster, run
 from argosy.wire import pki
 from tests.e2e import lan
-from tests.e2e.faults.conftest import MEMBERS, recorded
-from tests.e2e.stream import Stream
+from tests.e2e.faults.conftest import MEMBERS, disk_recording_flags
+from tests.e2e.stream import WriteStream
 from tests.root import ROOT
 
 LIES = """
@@ -56,12 +56,12 @@ def leader(cluster: Cluster) -> str:
     raise AssertionError("no member leads")
 
 
-def log(cluster: Cluster, name: str) -> str:
+def read_log(cluster: Cluster, name: str) -> str:
     """Return a process's log, as `argosy logs` shows it."""
-    return "".join(path.read_text(errors="replace") for path in Path(Layout(cluster.name).logs).glob(f"{name}.*"))
+    return "".join(path.read_text(errors="replace") for path in Path(Layout(cluster.name).log_dir).glob(f"{name}.*"))
 
 
-def healthy(cluster: Cluster, *names: str) -> bool:
+def are_healthy(cluster: Cluster, *names: str) -> bool:
     found = cluster.processes()
     return all(found[name].healthy for name in names)
 
@@ -70,7 +70,9 @@ def cut_power(cluster: Cluster, shadows: Path, members: tuple[str, ...]) -> None
     """kill -9 members at once and cut their disks back to what was synced; the supervisor starts them again."""
     with cluster.unsupervised() as before:
         cluster.kill(*members)
-        cluster.eventually(lambda: not any(start_ticks(before[name].pid) for name in members), what="they are dead")
+        cluster.eventually(
+            lambda: not any(read_start_ticks(before[name].pid) for name in members), what="they are dead"
+        )
         for name in members:
             data = cluster.state / "stores" / name
             shutil.rmtree(data)
@@ -81,28 +83,28 @@ def cut_power(cluster: Cluster, shadows: Path, members: tuple[str, ...]) -> None
 @pytest.mark.parametrize("kills", [1, pytest.param(5, marks=pytest.mark.soak)])
 def test_writes_go_on_when_the_leader_is_killed(three: Cluster, kills: int) -> None:
     pauses = []
-    with Stream(three, f"killed-{kills}") as stream:
+    with WriteStream(three, f"killed-{kills}") as stream:
         for _ in range(kills):
-            stream.flows()
+            stream.wait_for_writes()
             name = three.eventually(lambda: leader(three))
             three.kill(name)
             killed_s = time.monotonic()
-            stream.flows()
-            pauses.append(stream.pause_s(killed_s))
-            three.eventually(lambda name=name: healthy(three, name))
-    assert not stream.lost()
+            stream.wait_for_writes()
+            pauses.append(stream.longest_gap_s(killed_s))
+            three.eventually(lambda name=name: are_healthy(three, name))
+    assert not stream.find_lost_writes()
     print(f"writes paused for {statistics.median(pauses):.2f} s (median), {max(pauses):.2f} s at most")
 
 
 @pytest.mark.parametrize("cuts", [1, pytest.param(5, marks=pytest.mark.soak)])
 def test_a_power_cut_loses_nothing_acknowledged(three: Cluster, shadows: Path, cuts: int) -> None:
-    with Stream(three, f"cut-{cuts}", writers=8, pause_s=0.0) as stream:
+    with WriteStream(three, f"cut-{cuts}", writers=8, pause_s=0.0) as stream:
         for _ in range(cuts):
-            stream.flows(200)
+            stream.wait_for_writes(200)
             cut_power(three, shadows, MEMBERS)
-            stream.flows()
-    assert not stream.lost()
-    three.eventually(lambda: healthy(three, *MEMBERS))
+            stream.wait_for_writes()
+    assert not stream.find_lost_writes()
+    three.eventually(lambda: are_healthy(three, *MEMBERS))
     three.kubectl("create", "configmap", f"works-on-{cuts}")
     assert f"works-on-{cuts}" in three.kubectl("get", "configmaps", "-o", "name")
 
@@ -115,62 +117,66 @@ def test_power_loss_harness_detects_a_missing_fsync(
     here = str(ROOT)
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join((str(tmp_path), here)))
     shadows = tmp_path / "shadows"
-    cluster = Cluster.start(nodes=0, stores=1, flags=recorded(shadows, MEMBERS[:1]), kubectl=cluster_kubectl)
+    cluster = Cluster.start(
+        nodes=0, stores=1, flags=disk_recording_flags(shadows, MEMBERS[:1]), kubectl=cluster_kubectl
+    )
     try:
-        with Stream(cluster, "cut", writers=8, pause_s=0.0) as stream:
-            stream.flows(200)
+        with WriteStream(cluster, "cut", writers=8, pause_s=0.0) as stream:
+            stream.wait_for_writes(200)
         cut_power(cluster, shadows, MEMBERS[:1])
         # Names were synced, contents were not: what is left is no log, and the member will not pretend it is.
-        cluster.eventually(lambda: "on disk is corrupt" in log(cluster, "etcd-1"))
-        assert not healthy(cluster, "etcd-1")
+        cluster.eventually(lambda: "on disk is corrupt" in read_log(cluster, "etcd-1"))
+        assert not are_healthy(cluster, "etcd-1")
     finally:
         cluster.stop()
 
 
 def test_a_corrupted_record_keeps_one_member_away_and_the_others_serve(three: Cluster) -> None:
     three.kubectl("create", "configmap", "marked", "--from-literal=word=uncorrupted-word")
-    three.eventually(lambda: healthy(three, *MEMBERS))
-    with Stream(three, "damaged") as stream:
-        stream.flows()
+    three.eventually(lambda: are_healthy(three, *MEMBERS))
+    with WriteStream(three, "damaged") as stream:
+        stream.wait_for_writes()
         with three.unsupervised() as before:
             three.kill("etcd-2")
-            three.eventually(lambda: not start_ticks(before["etcd-2"].pid))
-            damage(three.state / "stores" / "etcd-2" / "wal", b"uncorrupted-word")
-        three.eventually(lambda: "on disk is corrupt" in log(three, "etcd-2"))
-        assert "is damaged" in log(three, "etcd-2")
-        stream.flows()
+            three.eventually(lambda: not read_start_ticks(before["etcd-2"].pid))
+            corrupt_wal_record(three.state / "stores" / "etcd-2" / "wal", b"uncorrupted-word")
+        three.eventually(lambda: "on disk is corrupt" in read_log(three, "etcd-2"))
+        assert "is damaged" in read_log(three, "etcd-2")
+        stream.wait_for_writes()
         report = json.loads(three.argosy("status", "-o", "json"))
         (line,) = (item for item in report["processes"] if item["name"] == "etcd-2")
         assert not line["healthy"] and line["exit"] == "code 3"
-        assert healthy(three, "etcd-1", "etcd-3", "apiserver-1")
-    assert not stream.lost()
+        assert are_healthy(three, "etcd-1", "etcd-3", "apiserver-1")
+    assert not stream.find_lost_writes()
     with three.unsupervised() as before:
-        three.eventually(lambda: not start_ticks(before["etcd-2"].pid), what="it ended by itself")
-        damage(three.state / "stores" / "etcd-2" / "wal", b"tncorrupted-word")  # the same bit again: whole
-    three.eventually(lambda: healthy(three, "etcd-2"))
+        three.eventually(lambda: not read_start_ticks(before["etcd-2"].pid), what="it ended by itself")
+        corrupt_wal_record(
+            three.state / "stores" / "etcd-2" / "wal", b"tncorrupted-word"
+        )  # the same bit again: whole
+    three.eventually(lambda: are_healthy(three, "etcd-2"))
 
 
 @pytest.mark.soak
 def test_member_cannot_rejoin_with_an_empty_data_directory(three: Cluster, tmp_path: Path) -> None:
     """Rejoining would lose writes acknowledged only by this member and an unavailable one."""
-    three.eventually(lambda: healthy(three, *MEMBERS))
+    three.eventually(lambda: are_healthy(three, *MEMBERS))
     data, aside = three.state / "stores" / "etcd-2", tmp_path / "etcd-2"
     with three.unsupervised() as before:
         three.kill("etcd-2")
-        three.eventually(lambda: not start_ticks(before["etcd-2"].pid))
+        three.eventually(lambda: not read_start_ticks(before["etcd-2"].pid))
         shutil.move(data, aside)
     three.eventually(lambda: "etcd-2 exited with code 5" in three.argosy("status"))
     assert "knows etcd-2 by a different data directory" in three.argosy("status")
     assert "argosy store replace etcd-2" in three.argosy("logs", "etcd-2")
     three.kubectl("create", "configmap", "two-are-enough")
     with three.unsupervised() as before:
-        three.eventually(lambda: not start_ticks(before["etcd-2"].pid), what="it ended by itself")
+        three.eventually(lambda: not read_start_ticks(before["etcd-2"].pid), what="it ended by itself")
         shutil.rmtree(data)
         shutil.move(aside, data)
-    three.eventually(lambda: healthy(three, "etcd-2"))
+    three.eventually(lambda: are_healthy(three, "etcd-2"))
 
 
-def damage(wal: Path, text: bytes) -> None:
+def corrupt_wal_record(wal: Path, text: bytes) -> None:
     """Flip one bit of the record that holds `text`."""
     for path in sorted(wal.glob("*.wal")):
         data = bytearray(path.read_bytes())
@@ -184,20 +190,20 @@ def damage(wal: Path, text: bytes) -> None:
 
 def test_a_certificate_of_another_cluster_keeps_a_member_out(three: Cluster) -> None:
     keys = three.state / "pki"
-    authority = pki.Authority.create("argosy-other-etcd", real_host())
+    authority = pki.CertificateAuthority.create("argosy-other-etcd", real_host())
     stranger = authority.issue("etcd-3", hosts=["etcd-3", lan.address(three, "10.77.1.3")], server=True)
     saved = {name: (keys / name).read_bytes() for name in ("etcd-3.crt", "etcd-3.key")}
-    with Stream(three, "stranger") as stream:
-        stream.flows()
+    with WriteStream(three, "stranger") as stream:
+        stream.wait_for_writes()
         stranger.write(f"{keys}/etcd-3")
         three.kill("etcd-3")
-        three.eventually(lambda: "may not trust this member's certificate" in log(three, "etcd-3"))
-        three.eventually(lambda: "TLS handshake failed" in log(three, "etcd-1"))
-        stream.flows()
-        assert not healthy(three, "etcd-3")
-        assert healthy(three, "etcd-1", "etcd-2", "apiserver-1")
-    assert not stream.lost()
+        three.eventually(lambda: "may not trust this member's certificate" in read_log(three, "etcd-3"))
+        three.eventually(lambda: "TLS handshake failed" in read_log(three, "etcd-1"))
+        stream.wait_for_writes()
+        assert not are_healthy(three, "etcd-3")
+        assert are_healthy(three, "etcd-1", "etcd-2", "apiserver-1")
+    assert not stream.find_lost_writes()
     for name, content in saved.items():
         (keys / name).write_bytes(content)
     three.kill("etcd-3")
-    three.eventually(lambda: healthy(three, "etcd-3"))
+    three.eventually(lambda: are_healthy(three, "etcd-3"))

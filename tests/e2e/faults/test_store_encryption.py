@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from argosy.testing import Cluster
-from tests.e2e.faults.conftest import encryption, keys
+from tests.e2e.faults.conftest import build_aesgcm_provider, build_encryption_config
 from tests.e2e.faults.test_store import etcdctl
 from tests.root import ROOT
 
@@ -19,16 +19,16 @@ SECRETS = "/registry/secrets/"
 MARK = "e2e-plain-marker-"
 
 
-def vault(socket: Path, timeout: str = "3s") -> dict:
+def build_kms_provider(socket: Path, timeout: str = "3s") -> dict:
     return {"kms": {"apiVersion": "v2", "name": "vault", "endpoint": f"unix://{socket}", "timeout": timeout}}
 
 
-def store_holds(cluster: Cluster, text: bytes) -> bool:
+def etcd_files_contain(cluster: Cluster, text: bytes) -> bool:
     """Whether any file of any store member has these bytes."""
     return any(text in path.read_bytes() for path in (cluster.state / "stores").rglob("*") if path.is_file())
 
 
-def sealed_by(cluster: Cluster, kind: str = "aesgcm:v1") -> dict[str, str]:
+def encryption_key_by_secret(cluster: Cluster, kind: str = "aesgcm:v1") -> dict[str, str]:
     """Return each stored Secret's encryption key name by `NAMESPACE/NAME`, or "" if its provider is not `kind`."""
     found = json.loads(etcdctl(cluster, "get", "--prefix", SECRETS, "-w", "json"))
     by = {}
@@ -40,11 +40,11 @@ def sealed_by(cluster: Cluster, kind: str = "aesgcm:v1") -> dict[str, str]:
     return by
 
 
-def rewritten(cluster: Cluster, kind: str = "aesgcm:v1") -> set[str]:
+def rewrite_secrets(cluster: Cluster, kind: str = "aesgcm:v1") -> set[str]:
     """Follow docs/kubernetes/storage.md and return the keys in use. The server may take a while to see the file."""
     everything = cluster.kubectl("get", "secrets", "-A", "-o", "json")
     cluster.kubectl("replace", "-f", "-", stdin=everything)
-    return set(sealed_by(cluster, kind).values())
+    return set(encryption_key_by_secret(cluster, kind).values())
 
 
 def secrets(cluster: Cluster) -> dict[str, dict]:
@@ -68,31 +68,33 @@ def test_secrets_are_encrypted_at_rest_across_key_rotation(three: Cluster, encry
     secret, plain = MARK + "secret", MARK + "config"
     three.kubectl("create", "secret", "generic", "s", f"--from-literal=password={secret}")
     three.kubectl("create", "configmap", "c", f"--from-literal=text={plain}")
-    assert store_holds(three, plain.encode()), "what is not sealed is there to be read"
-    assert store_holds(three, b"k8s:enc:aesgcm:v1:one:")
-    assert not store_holds(three, secret.encode())
-    assert not store_holds(three, base64.b64encode(secret.encode()))
+    assert etcd_files_contain(three, plain.encode()), "what is not sealed is there to be read"
+    assert etcd_files_contain(three, b"k8s:enc:aesgcm:v1:one:")
+    assert not etcd_files_contain(three, secret.encode())
+    assert not etcd_files_contain(three, base64.b64encode(secret.encode()))
 
     three.kubectl("create", "secret", "generic", "t", "-n", "kube-system", f"--from-literal=password={secret}")
-    before, seals = secrets(three), sealed_by(three)
+    before, seals = secrets(three), encryption_key_by_secret(three)
     assert {"default/s", "kube-system/t"} <= before.keys() == seals.keys()
     assert set(seals.values()) == {"one"}
 
-    encryption_file.write_text(encryption(keys("two", "one")))
-    three.eventually(lambda: rewritten(three), equals={"two"}, what="every stored Secret is sealed by the new key")
+    encryption_file.write_text(build_encryption_config(build_aesgcm_provider("two", "one")))
+    three.eventually(
+        lambda: rewrite_secrets(three), equals={"two"}, what="every stored Secret is sealed by the new key"
+    )
     assert secrets(three) == before
 
-    encryption_file.write_text(encryption(keys("two")))
+    encryption_file.write_text(build_encryption_config(build_aesgcm_provider("two")))
     restart(three, "apiserver-1")  # so that it has neither the old key nor anything that it read with it
     assert secrets(three) == before
     assert base64.b64decode(before["default/s"]["password"]).decode() == secret
-    assert set(sealed_by(three).values()) == {"two"}
+    assert set(encryption_key_by_secret(three).values()) == {"two"}
     for text in (secret.encode(), base64.b64encode(secret.encode())):
-        assert not store_holds(three, text)
+        assert not etcd_files_contain(three, text)
 
 
 @contextmanager
-def plugin(socket: Path) -> Iterator[None]:
+def run_kms_plugin(socket: Path) -> Iterator[None]:
     """Run the KMS plugin in a separate process for the duration of the block."""
     command = [
         sys.executable,
@@ -109,7 +111,7 @@ def plugin(socket: Path) -> Iterator[None]:
         process.wait()
 
 
-def unwell(cluster: Cluster) -> bool:
+def is_kms_unhealthy(cluster: Cluster) -> bool:
     """Return whether the API server's kms-providers readiness check fails."""
     done = cluster.kubectl_result("get", "--raw", "/readyz?verbose")
     return "[-]kms-providers failed" in done.stdout + done.stderr
@@ -121,30 +123,36 @@ def test_kms_plugin_outage_rejects_new_secrets_until_it_returns(
     """The plug-in alone holds the key; without it nothing new is sealed, and all else goes on."""
     socket, secret = tmp_path / "kms.sock", MARK + "vault"
     create = ("create", "secret", "generic")
-    with plugin(socket):
-        encryption_file.write_text(encryption(vault(socket), keys("two", "one")))
-        three.eventually(lambda: rewritten(three, "kms:v2"), equals={"vault"}, what="the vault seals every Secret")
+    with run_kms_plugin(socket):
+        encryption_file.write_text(
+            build_encryption_config(build_kms_provider(socket), build_aesgcm_provider("two", "one"))
+        )
+        three.eventually(
+            lambda: rewrite_secrets(three, "kms:v2"), equals={"vault"}, what="the vault seals every Secret"
+        )
         three.kubectl(*create, "vaulted", f"--from-literal=password={secret}")
         before = secrets(three)
-        assert set(sealed_by(three, "kms:v2").values()) == {"vault"}
+        assert set(encryption_key_by_secret(three, "kms:v2").values()) == {"vault"}
         for text in (secret.encode(), base64.b64encode(secret.encode())):
-            assert not store_holds(three, text)
+            assert not etcd_files_contain(three, text)
 
     # A provider that is not quite the same begins without a key, as a server does that starts now.
-    encryption_file.write_text(encryption(vault(socket, timeout="2s"), keys("two")))
-    three.eventually(lambda: unwell(three))
+    encryption_file.write_text(
+        build_encryption_config(build_kms_provider(socket, timeout="2s"), build_aesgcm_provider("two"))
+    )
+    three.eventually(lambda: is_kms_unhealthy(three))
     refused = three.kubectl_result(*create, "late", f"--from-literal=password={secret}")
     assert refused.returncode == 1 and "KMS provider vault: " in refused.stderr
     three.kubectl("create", "configmap", "meanwhile")
 
-    with plugin(socket):
-        three.eventually(lambda: not unwell(three))
+    with run_kms_plugin(socket):
+        three.eventually(lambda: not is_kms_unhealthy(three))
         three.kubectl(*create, "late", f"--from-literal=password={secret}")
         restart(three, "apiserver-1")  # so that it knows no more than the store and the plug-in tell it
         after = secrets(three)
         assert after == {**before, "default/late": before["default/vaulted"]}
-        assert set(sealed_by(three, "kms:v2").values()) == {"vault"}
+        assert set(encryption_key_by_secret(three, "kms:v2").values()) == {"vault"}
 
-        encryption_file.write_text(encryption(keys("two"), vault(socket)))
-        three.eventually(lambda: rewritten(three), equals={"two"}, what="other tests need no vault")
-        encryption_file.write_text(encryption(keys("two")))
+        encryption_file.write_text(build_encryption_config(build_aesgcm_provider("two"), build_kms_provider(socket)))
+        three.eventually(lambda: rewrite_secrets(three), equals={"two"}, what="other tests need no vault")
+        encryption_file.write_text(build_encryption_config(build_aesgcm_provider("two")))

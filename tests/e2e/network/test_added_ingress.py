@@ -30,11 +30,11 @@ nodes:
   - {containerPort: 80, hostPort: %d, protocol: TCP}
   - {containerPort: 443, hostPort: %d, listenAddress: 127.0.0.1}
 """
-SPACE = "default"
+NAMESPACE = "default"
 OWN = {
     "apiVersion": "v1",
     "kind": "Pod",
-    "metadata": {"name": "own", "namespace": SPACE},
+    "metadata": {"name": "own", "namespace": NAMESPACE},
     "spec": {
         "nodeSelector": {"ingress-ready": "true"},
         "terminationGracePeriodSeconds": 0,
@@ -53,7 +53,7 @@ PATH = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "web"
 INGRESS = {
     "apiVersion": "networking.k8s.io/v1",
     "kind": "Ingress",
-    "metadata": {"name": "web", "namespace": SPACE},
+    "metadata": {"name": "web", "namespace": NAMESPACE},
     "spec": {"rules": [{"host": "web.test", "http": {"paths": [PATH]}}]},
 }
 
@@ -71,13 +71,13 @@ def small(cluster_kubectl: str, ports: list[int], tmp_path_factory: pytest.TempP
     file.write_text(KIND % tuple(ports))
     running = Cluster.start(nodes=1, stores=1, flags=["--config", str(file)], kubectl=cluster_kubectl)
     try:
-        running.apply(web.deployment(SPACE, replicas=1), web.service(SPACE), INGRESS)
+        running.apply(web.deployment(NAMESPACE, replicas=1), web.service(NAMESPACE), INGRESS)
         yield running
     finally:
         running.stop()
 
 
-def answers(cluster: Cluster, who: str, url: str) -> None:
+def wait_for_responder(cluster: Cluster, who: str, url: str) -> None:
     """Wait until a request for the host web.test is served by `who`."""
     asked = ["curl", "-s", "-m", "5", "-H", "Host: web.test", url]
     cluster.eventually(lambda: run(asked, check=False).stdout.strip().partition("-")[0], equals=who, what=url)
@@ -85,37 +85,37 @@ def answers(cluster: Cluster, who: str, url: str) -> None:
 
 def test_host_port_pod_is_reachable_through_a_port_mapping(small: Cluster, ports: list[int]) -> None:
     small.apply(OWN)
-    answers(small, "own", f"http://127.0.0.1:{ports[0]}/")
+    wait_for_responder(small, "own", f"http://127.0.0.1:{ports[0]}/")
     small.delete("pod", "own", "--now")
 
 
 def test_ingress_addon_serves_existing_ingresses_and_is_removed_cleanly(small: Cluster, ports: list[int]) -> None:
     layout, url = Layout(small.name), f"http://127.0.0.1:{ports[0]}/"
     small.wait("deployment/web", "condition=Available")
-    before = configuration.current(layout)
+    before = configuration.require_config(layout)
     said = small.argosy("service url", "ingress/web", check=False)
     assert f"`argosy addons add ingress --name {small.name}`" in said
     small.argosy("addons add", "Ingress")
-    answers(small, "web", url)
-    answers(small, "web", small.argosy("service url", "ingress/web").split()[0])
+    wait_for_responder(small, "web", url)
+    wait_for_responder(small, "web", small.argosy("service url", "ingress/web").split()[0])
     small.apply(OWN)
-    answers(small, "own", url)
+    wait_for_responder(small, "own", url)
     small.delete("pod", "own", "--now")
     small.argosy("stop")
     small.argosy("start")
-    answers(small, "web", url)
+    wait_for_responder(small, "web", url)
     small.argosy("addons add", "ingress")
     assert "Ingresses (1)" in small.argosy("addons remove", "ingress")
-    assert configuration.current(layout) == before and not os.path.exists(layout.ingress(1))
-    assert "/32" not in web.on_lan(small, "ip", "address", member="cp-1")
+    assert configuration.require_config(layout) == before and not os.path.exists(layout.ingress_dir(1))
+    assert "/32" not in web.run_on_lan(small, "ip", "address", member="cp-1")
     assert small.get("ingressclasses")["items"] == []
     assert small.get("ingress", "web")["status"]["loadBalancer"] == {}
     assert run(["curl", "-s", "-m", "5", url], check=False).stdout == ""
     small.argosy("up", "--ingress")
-    answers(small, "web", url)
-    former, (port,) = configuration.current(layout).ingress_port, free_ports(1)
+    wait_for_responder(small, "web", url)
+    former, (port,) = configuration.require_config(layout).ingress_port, free_ports(1)
     small.argosy("up", "--ingress-port", str(port))
-    answers(small, "web", f"http://127.0.0.1:{port}/")
+    wait_for_responder(small, "web", f"http://127.0.0.1:{port}/")
     assert run(["curl", "-s", f"http://127.0.0.1:{former}/"], check=False).returncode == 7, "nobody listens there"
 
 

@@ -49,7 +49,7 @@ def space(cluster: Cluster, published: tuple[int, int]) -> Iterator[str]:
         yield name
 
 
-def answers(cluster: Cluster, url: str) -> None:
+def wait_for_pod_response(cluster: Cluster, url: str) -> None:
     """Wait until a web pod responds at `url`."""
     cluster.eventually(
         lambda: run(["curl", "-s", "-f", "-m", "2", url], check=False).stdout.startswith("web-"), what=url
@@ -60,14 +60,14 @@ def test_node_ports_answer_at_every_node_and_where_they_are_published(
     cluster: Cluster, space: str, published: tuple[int, int]
 ) -> None:
     for number in (1, 2, 3):
-        answers(cluster, f"http://{lan.address(cluster, f'10.77.3.{number}')}:{published[1]}")
-    answers(cluster, f"http://127.0.0.1:{published[0]}")
+        wait_for_pod_response(cluster, f"http://{lan.address(cluster, f'10.77.3.{number}')}:{published[1]}")
+    wait_for_pod_response(cluster, f"http://127.0.0.1:{published[0]}")
 
 
 @pytest.mark.parametrize("name", ["ports", "shop"])
 def test_service_url_prints_a_working_url(cluster: Cluster, space: str, name: str) -> None:
     (url,) = cluster.argosy("service url", name, "-n", space).split()
-    answers(cluster, url)
+    wait_for_pod_response(cluster, url)
 
 
 def test_service_url_forwards_to_a_cluster_ip_service_while_running(cluster: Cluster, space: str) -> None:
@@ -75,7 +75,7 @@ def test_service_url_forwards_to_a_cluster_ip_service_while_running(cluster: Clu
     with subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as running:
         assert running.stdout is not None
         url = running.stdout.readline().strip()
-        answers(cluster, url)
+        wait_for_pod_response(cluster, url)
         running.send_signal(signal.SIGINT)
         assert running.wait(20) == 0
     assert run(["curl", "-s", "-m", "2", url], check=False).returncode == 7, "nobody listens any more"

@@ -31,7 +31,7 @@ def addresses(cluster: Cluster) -> list[str]:
     return [each["value"] for each in cluster.get("gateway", "front")["status"].get("addresses") or ()]
 
 
-def answers(cluster: Cluster, where: list[str]) -> None:
+def wait_for_responses(cluster: Cluster, where: list[str]) -> None:
     for address in where:
         asked = ["curl", "-s", "-m", "5", "-H", "Version: new", f"http://{address}/"]
         cluster.eventually(lambda asked=asked: run(asked, check=False).stdout, equals="new\n", what=address)
@@ -42,7 +42,7 @@ def test_gateways_keep_their_addresses_until_the_addon_is_removed(small: Cluster
     small.kubectl("apply", "-f", str(ROOT / "deploy" / "examples" / "gateway.yaml"))
     small.eventually(lambda: len(addresses(small)), equals=2)
     first = addresses(small)
-    answers(small, first)
+    wait_for_responses(small, first)
     assert small.get("ingressclasses")["items"] == []
     small.argosy("addons add", "ingress")
     small.kubectl("create", "ingress", "shop", "--rule=/=shop-new:80")
@@ -51,17 +51,19 @@ def test_gateways_keep_their_addresses_until_the_addon_is_removed(small: Cluster
     )
     small.argosy("addons remove", "ingress")
     small.get("endpointslice", "ingress-nginx-argosy", "-n", "kube-system")
-    answers(small, first)
+    wait_for_responses(small, first)
     small.argosy("stop")
     small.argosy("start")
-    answers(small, first)
+    wait_for_responses(small, first)
 
     said = small.argosy("addons remove", "gateway")
     assert "gateways.gateway.networking.k8s.io (1), httproutes.gateway.networking.k8s.io (1)" in said
     assert len(small.get("customresourcedefinitions")["items"]) == 2
     assert {each["reason"] for each in small.get("gateway", "front")["status"]["conditions"]} == {"Pending"}
     assert addresses(small) == [] and small.get("httproute", "shop")["status"]["parents"] == []
-    assert configuration.current(layout).flags.get("ingress") is None and not os.path.exists(layout.ingress(1))
-    assert ".101.0/24" not in web.on_lan(small, "ip", "address", member="cp-1")
+    assert configuration.require_config(layout).flags.get("ingress") is None and not os.path.exists(
+        layout.ingress_dir(1)
+    )
+    assert ".101.0/24" not in web.run_on_lan(small, "ip", "address", member="cp-1")
     small.argosy("up", "--gateway")
-    answers(small, first)
+    wait_for_responses(small, first)

@@ -6,14 +6,14 @@ import json
 
 import pytest
 
-from argosy.objects.load_balancer import FINALIZER, RANGES_ANNOTATION
+from argosy.objects.load_balancer import CLEANUP_FINALIZER, SOURCE_RANGES_ANNOTATION
 from argosy.testing import Cluster, run
 from tests.e2e import lan, web
 
 NODE = "argosy.dev/load-balancer-node"
 
 
-def answer(address: str) -> str:
+def fetch_body(address: str) -> str:
     return run(["curl", "-s", "-f", "-m", "2", f"http://{address}/"], check=False).stdout.strip()
 
 
@@ -33,18 +33,20 @@ def test_a_load_balancer_answers_outside_and_moves_when_its_node_hangs(cluster: 
 
         ip = cluster.eventually(lambda: _need(address))
         assert ip.startswith(lan.address(cluster, "10.77.200."))
-        cluster.eventually(lambda: answer(ip).startswith("web-"))
+        cluster.eventually(lambda: fetch_body(ip).startswith("web-"))
         before = holder()
         with cluster.chaos.pause(f"{before}/proxy"):
             cluster.eventually(lambda: holder().strip("-") not in ("", before))
-            cluster.eventually(lambda: answer(ip).startswith("web-"))
-            held = web.on_lan(cluster, "ip", "-4", "-o", "addr", "show", "dev", "eth0", member=before)
+            cluster.eventually(lambda: fetch_body(ip).startswith("web-"))
+            held = web.run_on_lan(cluster, "ip", "-4", "-o", "addr", "show", "dev", "eth0", member=before)
             assert f" {ip}/" not in held, "the kernel of the node that hangs has let go of it"
         for allowed, reached in (("192.0.2.0/24", False), (lan.address(cluster, "10.77.0.0") + "/16", True)):
-            cluster.kubectl("annotate", "--overwrite", "service/web", "-n", space, f"{RANGES_ANNOTATION}={allowed}")
-            cluster.eventually(lambda: answer(ip).startswith("web-"), equals=reached)
+            cluster.kubectl(
+                "annotate", "--overwrite", "service/web", "-n", space, f"{SOURCE_RANGES_ANNOTATION}={allowed}"
+            )
+            cluster.eventually(lambda: fetch_body(ip).startswith("web-"), equals=reached)
         cluster.kubectl("delete", "service", "web", "-n", space, "--timeout=30s")
-        cluster.eventually(lambda: answer(ip), equals="")
+        cluster.eventually(lambda: fetch_body(ip), equals="")
 
 
 @pytest.mark.soak
@@ -61,12 +63,12 @@ def test_external_cloud_controller_can_implement_load_balancers(cluster_kubectl:
 
         (node,) = cluster.get("nodes")["items"]
         host, spec = node["status"]["addresses"][0]["address"], service["spec"]
-        health = cluster.eventually(lambda: answer(f"{host}:{spec['healthCheckNodePort']}"))
+        health = cluster.eventually(lambda: fetch_body(f"{host}:{spec['healthCheckNodePort']}"))
         assert json.loads(health)["localEndpoints"] == 1
-        assert answer(f"{host}:{spec['ports'][0]['nodePort']}").startswith("web-")
+        assert fetch_body(f"{host}:{spec['ports'][0]['nodePort']}").startswith("web-")
 
         status = {"loadBalancer": {"ingress": [{"hostname": "lb.example"}]}}
-        change = json.dumps({"metadata": {"finalizers": [FINALIZER]}, "status": status})
+        change = json.dumps({"metadata": {"finalizers": [CLEANUP_FINALIZER]}, "status": status})
         cluster.kubectl("patch", "service/web", "--subresource=status", "--type=merge", "-p", change)
         cluster.kubectl("delete", "service/web", "--wait=false")
         cluster.kubectl("scale", "deployment/web", "--replicas=0")

@@ -11,8 +11,8 @@ import pytest
 
 from argosy.testing import Cluster, run
 from tests.e2e import clients, lan, web
-from tests.e2e.machines import ARGOSY, segment
-from tests.e2e.network.test_segments import asked, pod
+from tests.e2e.machines import ARGOSY, create_machines
+from tests.e2e.network.test_segments import fetch_from_pod, pod
 
 CONFIGURATION = {
     "cniVersion": "0.4.0",
@@ -38,7 +38,7 @@ exec sleep 1000000
 """
 
 
-def stand_in() -> dict:
+def build_cni_daemon_set() -> dict:
     paths = {"programs": "/opt/cni/bin", "configuration": "/etc/cni/net.d"}
     container = {
         "name": "install",
@@ -69,7 +69,7 @@ def stand_in() -> dict:
 
 @pytest.fixture(scope="module")
 def bare() -> Iterator[Cluster]:
-    started = Cluster.start(nodes=2, stores=1, flags=["--cni", "none"], kubectl=clients.newest())
+    started = Cluster.start(nodes=2, stores=1, flags=["--cni", "none"], kubectl=clients.newest_kubectl())
     try:
         yield started
     finally:
@@ -81,7 +81,7 @@ def plugged(bare: Cluster) -> Cluster:
     limited = pod("web", "node-2")
     limited["metadata"]["annotations"] = {"kubernetes.io/ingress-bandwidth": "10M"}
     limited["spec"]["containers"][0]["ports"][0]["hostPort"] = 8099
-    bare.apply(pod("near", "node-1"), limited, web.service("default"), stand_in())
+    bare.apply(pod("near", "node-1"), limited, web.service("default"), build_cni_daemon_set())
     for name in ("node/node-1", "node/node-2", "pod/near", "pod/web"):
         bare.wait(name, "condition=Ready", timeout_s=90)
     return bare
@@ -103,18 +103,18 @@ def test_nodes_and_pods_report_the_missing_cni_plugin(bare: Cluster) -> None:
 def test_pods_on_a_third_party_cni_and_the_control_plane_reach_each_other(plugged: Cluster) -> None:
     near = plugged.get("pod", "near")["status"]["podIP"]
     assert near.startswith("172.30.1.")
-    plugged.eventually(lambda: asked(plugged, "near", "http://web"), equals="web")  # by DNS
+    plugged.eventually(lambda: fetch_from_pod(plugged, "near", "http://web"), equals="web")  # by DNS
     assert plugged.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/near:8080/proxy/") == "near\n"
 
 
 def test_chained_cni_plugins_apply_host_ports_and_bandwidth(plugged: Cluster) -> None:
     url = f"http://{lan.address(plugged, '10.77.3.2')}:8099"
     plugged.eventually(lambda: run(["curl", "-s", "-m", "3", url], check=False).stdout, equals="web\n")
-    assert "rate 10Mbit" in web.on_lan(plugged, "tc", "qdisc", member="node-2")
+    assert "rate 10Mbit" in web.run_on_lan(plugged, "tc", "qdisc", member="node-2")
 
 
 def test_cni_none_creates_no_bridge_routes_or_policy_tables(plugged: Cluster) -> None:
-    shown = web.on_lan(plugged, "sh", "-c", "ip link; ip route; nft list tables", member="node-1")
+    shown = web.run_on_lan(plugged, "sh", "-c", "ip link; ip route; nft list tables", member="node-1")
     assert not [word for word in ("cni0", "proto 184", "table bridge argosy", "argosy-policy") if word in shown]
 
 
@@ -131,21 +131,21 @@ def test_third_party_cni_does_not_modify_the_host(plugged: Cluster) -> None:
 def test_third_party_cni_works_after_a_node_crash(plugged: Cluster) -> None:
     plugged.argosy("node crash", "node-2")
     plugged.argosy("node start", "node-2")
-    plugged.eventually(lambda: asked(plugged, "near", "http://web"), equals="web", timeout_s=90)
+    plugged.eventually(lambda: fetch_from_pod(plugged, "near", "http://web"), equals="web", timeout_s=90)
 
 
 @pytest.mark.soak
 def test_joined_machine_sets_up_no_cni_or_kube_proxy(tmp_path: Path) -> None:
-    with segment("oc", 2, tmp_path) as machines:
+    with create_machines("oc", 2, tmp_path) as machines:
         server, node = machines[1], machines[2]
-        untouched = node.network()
+        untouched = node.snapshot_network()
         token = server.argosy("server", "--cni", "none").partition("--token ")[2].split()[0]
         said = node.argosy("join", f"{server.ip}:6443", "--token", token, "--node-name", "n", "--proxy-mode", "none")
         assert "Nodes become Ready once a CNI plugin runs" in said and "no Service works" in said
-        assert node.network() == untouched and "n/proxy" not in node.argosy("status")
-        cluster = Cluster(server.name, server.kubeconfig, clients.newest())
-        cluster.apply(json.loads(json.dumps(stand_in()).replace("172.30.", "10.244.")), pod("web", "n"))
+        assert node.snapshot_network() == untouched and "n/proxy" not in node.argosy("status")
+        cluster = Cluster(server.name, server.kubeconfig, clients.newest_kubectl())
+        cluster.apply(json.loads(json.dumps(build_cni_daemon_set()).replace("172.30.", "10.244.")), pod("web", "n"))
         cluster.wait("pod/web", "condition=Ready", timeout_s=90)
-        proxied = [clients.newest(), "get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"]
+        proxied = [clients.newest_kubectl(), "get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"]
         cluster.eventually(lambda: server.run(*proxied, check=False).stdout, equals="web\n")
         assert not os.path.exists("/opt/cni/bin/stand-in") and not os.path.exists("/etc/cni/net.d/10-own.conflist")

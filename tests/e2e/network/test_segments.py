@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.ip_families import family_of, url_host
-from argosy.base.places import TUNNEL
-from argosy.deploy.spec.layout import twin
+from argosy.base.ip_families import format_url_host, ip_family
+from argosy.base.well_known import VXLAN_DEVICE
+from argosy.deploy.spec.layout import address_in_family
 from argosy.testing import Cluster, run
 from tests.e2e import clients, lan, web
-from tests.e2e.machines import segment
+from tests.e2e.machines import create_machines
 
 SERVE = (
     "mkdir -p /w/cgi-bin; hostname >/w/index.html; head -c 1000000 /dev/zero >/w/large;"
@@ -33,7 +33,7 @@ def pod(name: str, node: str) -> dict:
 def parted(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """The pod `near` in the control plane's segment, and `web`, with its Service, in the other."""
     started = Cluster.start(
-        nodes=2, stores=1, segments=2, ip_family=request.param, flags=["--ingress"], kubectl=clients.newest()
+        nodes=2, stores=1, segments=2, ip_family=request.param, flags=["--ingress"], kubectl=clients.newest_kubectl()
     )
     try:
         started.apply(pod("near", "node-1"), pod("web", "node-2"), web.service("default", type="LoadBalancer"))
@@ -48,12 +48,12 @@ def address(cluster: Cluster, name: str) -> str:
     return cluster.get("pod", name)["status"]["podIP"]
 
 
-def on_lan(cluster: Cluster, ipv4: str) -> str:
+def lan_address(cluster: Cluster, ipv4: str) -> str:
     """Translate a LAN IPv4 address to the cluster's IP family."""
-    return twin(lan.address(cluster, ipv4), family_of(address(cluster, "web")))
+    return address_in_family(lan.address(cluster, ipv4), ip_family(address(cluster, "web")))
 
 
-def asked(cluster: Cluster, name: str, url: str) -> str:
+def fetch_from_pod(cluster: Cluster, name: str, url: str) -> str:
     return cluster.exec(name, "sh", "-c", f"timeout 3 wget -qO- {url} || true").strip()
 
 
@@ -62,9 +62,13 @@ def curl(*arguments: str) -> str:
 
 
 def test_pods_on_different_subnets_connect_only_through_the_tunnel(parted: Cluster) -> None:
-    parted.eventually(lambda: asked(parted, "near", "http://web/cgi-bin/who"), equals=address(parted, "near"))
+    parted.eventually(
+        lambda: fetch_from_pod(parted, "near", "http://web/cgi-bin/who"), equals=address(parted, "near")
+    )
     assert (
-        parted.exec("web", "sh", "-c", f"wget -qO- http://{url_host(address(parted, 'near'))}:8080/large | wc -c")
+        parted.exec(
+            "web", "sh", "-c", f"wget -qO- http://{format_url_host(address(parted, 'near'))}:8080/large | wc -c"
+        )
         == "1000000\n"
     )
     assert parted.exec("web", "cat", "/sys/class/net/eth0/mtu") == (
@@ -72,31 +76,31 @@ def test_pods_on_different_subnets_connect_only_through_the_tunnel(parted: Clust
     )
     assert parted.exec("web", "cat", "/sys/class/net/eth0/tx_queue_len") == "1000\n"
     far = address(parted, "web")
-    assert TUNNEL in web.on_lan(parted, "ip", "route", "get", far, member="node-1")
-    by_router = f"ip route add {far} via {on_lan(parted, '10.77.0.1')}"
+    assert VXLAN_DEVICE in web.run_on_lan(parted, "ip", "route", "get", far, member="node-1")
+    by_router = f"ip route add {far} via {lan_address(parted, '10.77.0.1')}"
     ping = f"{by_router}; busybox ping -c1 -W1 {far}; ip route del {far}"
-    assert "100% packet loss" in web.on_lan(parted, "sh", "-c", ping, member="node-1")
+    assert "100% packet loss" in web.run_on_lan(parted, "sh", "-c", ping, member="node-1")
 
 
 def test_dns_and_api_server_proxy_work_across_subnets(parted: Cluster) -> None:
-    parted.eventually(lambda: asked(parted, "web", "http://web.default.svc.cluster.local"), equals="web")
+    parted.eventually(lambda: fetch_from_pod(parted, "web", "http://web.default.svc.cluster.local"), equals="web")
     assert parted.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/") == "web\n"
 
 
 def test_node_ports_and_load_balancers_work_across_subnets(parted: Cluster) -> None:
-    near, far, machine = (on_lan(parted, ip) for ip in ("10.77.3.1", "10.77.8.2", "10.77.0.2"))
+    near, far, machine = (lan_address(parted, ip) for ip in ("10.77.3.1", "10.77.8.2", "10.77.0.2"))
     port = parted.get("service", "web")["spec"]["ports"][0]["nodePort"]
-    parted.eventually(lambda: curl(f"http://{url_host(near)}:{port}/cgi-bin/who"), equals=near)
+    parted.eventually(lambda: curl(f"http://{format_url_host(near)}:{port}/cgi-bin/who"), equals=near)
     parted.kubectl("patch", "service", "web", "-p", '{"spec": {"externalTrafficPolicy": "Local"}}')
-    parted.eventually(lambda: curl(f"http://{url_host(far)}:{port}/cgi-bin/who"), equals=machine)
+    parted.eventually(lambda: curl(f"http://{format_url_host(far)}:{port}/cgi-bin/who"), equals=machine)
     (url,) = parted.argosy("service url", "web").split()
     parted.eventually(lambda: curl(f"{url}/cgi-bin/who"), equals=machine, timeout_s=60)
 
 
 def test_ingress_works_across_subnets(parted: Cluster) -> None:
     parted.kubectl("create", "ingress", "web", "--rule=web.test/*=web:80")
-    edge = on_lan(parted, "10.77.2.1")
-    parted.eventually(lambda: curl("-H", "Host: web.test", f"http://{url_host(edge)}"), equals="web")
+    edge = lan_address(parted, "10.77.2.1")
+    parted.eventually(lambda: curl("-H", "Host: web.test", f"http://{format_url_host(edge)}"), equals="web")
 
 
 @pytest.mark.soak
@@ -107,9 +111,9 @@ def test_network_policy_selects_pods_on_another_subnet(parted: Cluster) -> None:
         {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "w"}, "spec": spec}
     )
     try:
-        parted.eventually(lambda: asked(parted, "near", "http://web"), equals="")
+        parted.eventually(lambda: fetch_from_pod(parted, "near", "http://web"), equals="")
         parted.kubectl("label", "pod", "near", "trusted=yes")
-        parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web")
+        parted.eventually(lambda: fetch_from_pod(parted, "near", "http://web"), equals="web")
     finally:
         parted.kubectl("delete", "networkpolicy", "w")
 
@@ -117,26 +121,31 @@ def test_network_policy_selects_pods_on_another_subnet(parted: Cluster) -> None:
 @pytest.mark.soak
 def test_network_faults_affect_tunnel_traffic(parted: Cluster) -> None:
     with parted.chaos.partition("node-1", from_=["node-2"]):
-        assert asked(parted, "near", "http://web") == ""
-    parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web")
+        assert fetch_from_pod(parted, "near", "http://web") == ""
+    parted.eventually(lambda: fetch_from_pod(parted, "near", "http://web"), equals="web")
     with parted.chaos.delay("node-2", delay_ms=100):
         said = parted.exec("near", "ping", "-c", "1", "-W", "20", address(parted, "web"))
         assert float(said.split("time=")[1].split()[0]) >= 200
     parted.argosy("node crash", "node-2")
     parted.argosy("node start", "node-2")
-    parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web", timeout_s=90)
+    parted.eventually(lambda: fetch_from_pod(parted, "near", "http://web"), equals="web", timeout_s=90)
 
 
 @pytest.mark.soak
 def test_tunnel_can_be_forced_between_machines_on_one_subnet(tmp_path: Path) -> None:
-    with segment("vx", 2, tmp_path) as machines:
+    with create_machines("vx", 2, tmp_path) as machines:
         server, other = machines[1], machines[2]
         beside = replace(server, name=f"{server.name}-node")
         token = server.argosy("server", "--cni", "vxlan").partition("--token ")[2].split()[0]
-        cluster = Cluster(server.name, server.kubeconfig, clients.newest())
+        cluster = Cluster(server.name, server.kubeconfig, clients.newest_kubectl())
 
         def answers(name: str) -> bool:
-            proxied = [clients.newest(), "get", "--raw", f"/api/v1/namespaces/default/pods/{name}:8080/proxy/"]
+            proxied = [
+                clients.newest_kubectl(),
+                "get",
+                "--raw",
+                f"/api/v1/namespaces/default/pods/{name}:8080/proxy/",
+            ]
             return server.run(*proxied, "--request-timeout=3s", check=False).stdout == f"{name}\n"
 
         for machine, name in ((other, "web"), (beside, "near")):
@@ -145,11 +154,11 @@ def test_tunnel_can_be_forced_between_machines_on_one_subnet(tmp_path: Path) -> 
             cluster.wait(f"pod/{name}", "condition=Ready", timeout_s=90)
             cluster.eventually(lambda name=name: answers(name) and answers("web"))
         far = address(cluster, "web")
-        assert TUNNEL in server.run("ip", "route", "get", far).stdout
-        assert asked(cluster, "near", f"http://{far}:8080/cgi-bin/who") == address(cluster, "near")
+        assert VXLAN_DEVICE in server.run("ip", "route", "get", far).stdout
+        assert fetch_from_pod(cluster, "near", f"http://{far}:8080/cgi-bin/who") == address(cluster, "near")
         beside.argosy("down")
         cluster.eventually(
             lambda: answers("web"), timeout_s=90, what="the control plane has a tunnel of its own again"
         )
         server.argosy("down")
-        assert TUNNEL not in server.run("ip", "link").stdout
+        assert VXLAN_DEVICE not in server.run("ip", "link").stdout

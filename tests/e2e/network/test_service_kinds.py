@@ -15,7 +15,7 @@ import pytest
 
 from argosy.testing import Cluster, run
 from tests.e2e import web
-from tests.e2e.conftest import in_node
+from tests.e2e.conftest import command_in_node
 
 
 def test_local_node_ports_and_dns_names_of_services(cluster: Cluster) -> None:
@@ -46,7 +46,7 @@ def test_local_node_ports_and_dns_names_of_services(cluster: Cluster) -> None:
         def code(host: str, port: int) -> str:
             command = ("curl", "-s", "-m", "2", "-o", "/dev/null", "-w", "%{http_code}", f"http://{host}:{port}/")
             try:
-                return web.on_lan(cluster, *command)
+                return web.run_on_lan(cluster, *command)
             except (subprocess.CalledProcessError, AssertionError):
                 return ""
 
@@ -75,27 +75,29 @@ def test_local_node_ports_and_dns_names_of_services(cluster: Cluster) -> None:
         cluster.eventually(follows)
 
 
-ROUTED = "198.51.100.7"
+ROUTED_EXTERNAL_IP = "198.51.100.7"
 
 
 def test_an_external_ip_that_is_routed_to_a_node(cluster: Cluster) -> None:
     """The LAN's router sends it to node-1, which has no such address and would send it back."""
     with web.namespace(cluster, "external-ips") as space:
-        cluster.apply(web.deployment(space), web.service(space, externalIPs=[ROUTED], selector={"app": "nobody"}))
+        cluster.apply(
+            web.deployment(space), web.service(space, externalIPs=[ROUTED_EXTERNAL_IP], selector={"app": "nobody"})
+        )
         cluster.wait("deployment/web", "condition=Available", "-n", space, timeout_s=60)
-        address = run(in_node(cluster, "node-1", "ip", "-o", "-4", "addr", "show", "eth0")).stdout.split()[3]
-        web.on_lan(cluster, "ip", "route", "replace", ROUTED, "via", address.partition("/")[0])
+        address = run(command_in_node(cluster, "node-1", "ip", "-o", "-4", "addr", "show", "eth0")).stdout.split()[3]
+        web.run_on_lan(cluster, "ip", "route", "replace", ROUTED_EXTERNAL_IP, "via", address.partition("/")[0])
         try:
             _refused_then_served(cluster, space)
         finally:
-            web.on_lan(cluster, "ip", "route", "del", ROUTED)
+            web.run_on_lan(cluster, "ip", "route", "del", ROUTED_EXTERNAL_IP)
 
 
 def _refused_then_served(cluster: Cluster, space: str) -> None:
     names = {pod["metadata"]["name"] for pod in cluster.get("pods", "-n", space)["items"]}
-    curl = ("curl", "-s", "-m", "2", f"http://{ROUTED}/")
+    curl = ("curl", "-s", "-m", "2", f"http://{ROUTED_EXTERNAL_IP}/")
     lan = ["nsenter", f"--net=/run/netns/argosy-{cluster.name}-lan"]
-    places = {"lan": lan, **{name: in_node(cluster, name) for name in ("node-1", "node-2", "apiserver-1")}}
+    places = {"lan": lan, **{name: command_in_node(cluster, name) for name in ("node-1", "node-2", "apiserver-1")}}
 
     def refused() -> bool:
         codes = {name: run([*enter, *curl], check=False).returncode for name, enter in places.items()}
@@ -104,14 +106,17 @@ def _refused_then_served(cluster: Cluster, space: str) -> None:
 
     cluster.eventually(refused)
     cluster.delete("service", "web", "-n", space)
-    tracked = in_node(cluster, "node-1", "conntrack", "-L", "-p", "tcp", "--orig-dst", ROUTED)
+    tracked = command_in_node(cluster, "node-1", "conntrack", "-L", "-p", "tcp", "--orig-dst", ROUTED_EXTERNAL_IP)
     cluster.eventually(lambda: run([*lan, *curl], check=False).returncode, equals=28, what="nobody knows the address")
-    run(in_node(cluster, "node-1", "conntrack", "-D", "-p", "tcp", "--orig-dst", ROUTED), check=False)
-    patient = ("curl", "-s", "-m", "60", f"http://{ROUTED}/")
+    run(
+        command_in_node(cluster, "node-1", "conntrack", "-D", "-p", "tcp", "--orig-dst", ROUTED_EXTERNAL_IP),
+        check=False,
+    )
+    patient = ("curl", "-s", "-m", "60", f"http://{ROUTED_EXTERNAL_IP}/")
     early = subprocess.Popen([*lan, *patient], stdout=subprocess.PIPE, text=True)
     try:
         cluster.eventually(lambda: "SYN_SENT" in run(tracked).stdout)
-        cluster.apply(web.service(space, externalIPs=[ROUTED]))
+        cluster.apply(web.service(space, externalIPs=[ROUTED_EXTERNAL_IP]))
         answer, _ = early.communicate(timeout=70)
         assert answer.strip() in names, "a connection that began before the Service was there"
     finally:
@@ -119,7 +124,7 @@ def _refused_then_served(cluster: Cluster, space: str) -> None:
         early.wait()
     for enter in places.values():
         assert cluster.eventually(lambda enter=enter: run([*enter, *curl], check=False).stdout.strip()) in names
-    inside = cluster.kubectl("exec", "-n", space, "deploy/web", "--", "wget", "-qO-", f"http://{ROUTED}/")
+    inside = cluster.kubectl("exec", "-n", space, "deploy/web", "--", "wget", "-qO-", f"http://{ROUTED_EXTERNAL_IP}/")
     assert inside.strip() in names
 
 
@@ -153,21 +158,21 @@ for port in ports:
         print(client.recv(100).decode())
 """
 PYTHON = os.path.realpath(sys.executable)
-MACHINES = tuple({"/usr", "/lib", "/lib64", os.path.realpath(sys.base_prefix)} - {"/usr/local"})
+PYTHON_HOST_PATHS = tuple({"/usr", "/lib", "/lib64", os.path.realpath(sys.base_prefix)} - {"/usr/local"})
 """Host directories that let a pod run this Python, because the built-in image has no UDP server."""
-HOMES = {"web-a": "node-1", "web-b": "node-1", "web-c": "node-2"}
+NODE_BY_SERVER_POD = {"web-a": "node-1", "web-b": "node-1", "web-c": "node-2"}
 PATH = "/cgi-bin/peer"
 REQUESTS = 20
 
 
 @dataclass
 class Traffic:
-    """Servers on two of three nodes, `HOMES`, and a client pod on each: `client-1` is on node-1."""
+    """Servers on two of three nodes, `NODE_BY_SERVER_POD`, and a client pod on each: `client-1` is on node-1."""
 
     cluster: Cluster
     space: str
 
-    def serve(self, name: str, **spec: object) -> str:
+    def create_service(self, name: str, **spec: object) -> str:
         """Create a Service for all server pods and return its cluster IP."""
         self.cluster.apply(web.service(self.space, name, **spec))
         address: str = self.cluster.get("service", name, "-n", self.space)["spec"]["clusterIP"]
@@ -176,25 +181,25 @@ class Traffic:
     def patch(self, name: str, **spec: object) -> None:
         self.cluster.kubectl("patch", "service", name, "-n", self.space, "-p", json.dumps({"spec": spec}))
 
-    def inside(self, client: str, script: str) -> str:
+    def run_in_client(self, client: str, script: str) -> str:
         """What a command prints in a client's pod. Raises CommandFailed."""
         return self.cluster.exec(client, "sh", "-ec", script, namespace=self.space)
 
-    def answers(self, client: str, address: str) -> list[str]:
+    def responding_pods(self, client: str, address: str) -> list[str]:
         """The names of the pods that answer, each time by a connection of its own."""
         wget = f"wget -T 5 -qO- http://{address}{PATH}"
-        lines = self.inside(client, f"for i in $(seq {REQUESTS}); do {wget}; done").splitlines()
+        lines = self.run_in_client(client, f"for i in $(seq {REQUESTS}); do {wget}; done").splitlines()
         assert len(lines) == REQUESTS
         return [line.split()[0] for line in lines]
 
-    def reaches(self, client: str, address: str, *pods: str) -> None:
+    def wait_for_responders(self, client: str, address: str, *pods: str) -> None:
         what = f"{client} reaches {', '.join(pods)} by {address}"
-        self.cluster.eventually(lambda: set(self.answers(client, address)), equals=set(pods), what=what)
+        self.cluster.eventually(lambda: set(self.responding_pods(client, address)), equals=set(pods), what=what)
 
 
 def _pod(space: str, name: str, node: str, script: str, **more: object) -> dict:
     environment = {"PYTHON": PYTHON, "ANSWER_UDP": ANSWER_UDP, "ASK_UDP": ASK_UDP}
-    folders = {f"machine-{at}": path for at, path in enumerate(MACHINES)}
+    folders = {f"machine-{at}": path for at, path in enumerate(PYTHON_HOST_PATHS)}
     container = {
         "name": "c",
         "image": "busybox:1.35",
@@ -209,7 +214,7 @@ def _pod(space: str, name: str, node: str, script: str, **more: object) -> dict:
         "containers": [container],
         "volumes": [{"name": key, "hostPath": {"path": path}} for key, path in folders.items()],
     }
-    labels = {"app": "web"} if name in HOMES else {}
+    labels = {"app": "web"} if name in NODE_BY_SERVER_POD else {}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -225,7 +230,7 @@ def traffic(cluster: Cluster) -> Iterator[Traffic]:
         "readinessProbe": {"httpGet": {"path": PATH, "port": "http"}, "periodSeconds": 1},
     }
     with web.namespace(cluster, "service-traffic") as space:
-        servers = [_pod(space, name, node, SERVE, **ready) for name, node in HOMES.items()]
+        servers = [_pod(space, name, node, SERVE, **ready) for name, node in NODE_BY_SERVER_POD.items()]
         clients = [_pod(space, f"client-{n}", f"node-{n}", "exec sleep 3600") for n in (1, 2, 3)]
         cluster.apply(*servers, *clients)
         cluster.wait("pod", "condition=Ready", "--all", "-n", space, timeout_s=90)
@@ -233,28 +238,28 @@ def traffic(cluster: Cluster) -> Iterator[Traffic]:
 
 
 def test_session_affinity_keeps_a_client_with_one_pod(traffic: Traffic) -> None:
-    sticky, plain = traffic.serve("sticky", sessionAffinity="ClientIP"), traffic.serve("plain")
+    sticky, plain = traffic.create_service("sticky", sessionAffinity="ClientIP"), traffic.create_service("plain")
     for client in ("client-1", "client-3"):
-        traffic.reaches(client, plain, *HOMES)
-        first = traffic.cluster.eventually(lambda client=client: traffic.answers(client, sticky))
+        traffic.wait_for_responders(client, plain, *NODE_BY_SERVER_POD)
+        first = traffic.cluster.eventually(lambda client=client: traffic.responding_pods(client, sticky))
         assert len(set(first)) == 1
-        traffic.reaches(client, plain, *HOMES)
-        assert set(traffic.answers(client, sticky)) == set(first), "what else the client does changes nothing"
+        traffic.wait_for_responders(client, plain, *NODE_BY_SERVER_POD)
+        assert set(traffic.responding_pods(client, sticky)) == set(first), "what else the client does changes nothing"
 
 
 def test_udp_service_reaches_every_pod_and_drops_a_removed_one(traffic: Traffic) -> None:
-    address = traffic.serve("datagrams", ports=[{"protocol": "UDP", "port": 53, "targetPort": 9053}])
+    address = traffic.create_service("datagrams", ports=[{"protocol": "UDP", "port": 53, "targetPort": 9053}])
 
     def ask(*ports: int) -> list[str]:
         numbers = " ".join(map(str, ports))
-        return traffic.inside("client-3", f'"$PYTHON" -c "$ASK_UDP" {address} {numbers}').splitlines()
+        return traffic.run_in_client("client-3", f'"$PYTHON" -c "$ASK_UDP" {address} {numbers}').splitlines()
 
-    traffic.cluster.eventually(lambda: set(ask(*[0] * REQUESTS)), equals=set(HOMES))
+    traffic.cluster.eventually(lambda: set(ask(*[0] * REQUESTS)), equals=set(NODE_BY_SERVER_POD))
     # To the kernel, all datagrams of one port are one connection; whoever asks on keeps it from ever ending.
     (first,) = ask(9999)
     traffic.cluster.kubectl("label", "pod", first, "-n", traffic.space, "app-")
     try:
-        others = HOMES.keys() - {first}
+        others = NODE_BY_SERVER_POD.keys() - {first}
         traffic.cluster.eventually(lambda: set(ask(9999)) <= others, what=f"another pod than {first} answers")
         assert set(ask(*[0] * REQUESTS)) == others
     finally:
@@ -262,12 +267,12 @@ def test_udp_service_reaches_every_pod_and_drops_a_removed_one(traffic: Traffic)
 
 
 def test_local_internal_traffic_stays_on_its_node(traffic: Traffic) -> None:
-    address = traffic.serve("near")
+    address = traffic.create_service("near")
     for number in (1, 2, 3):
-        traffic.reaches(f"client-{number}", address, *HOMES)
+        traffic.wait_for_responders(f"client-{number}", address, *NODE_BY_SERVER_POD)
     traffic.patch("near", internalTrafficPolicy="Local")
-    traffic.reaches("client-1", address, "web-a", "web-b")
-    traffic.reaches("client-2", address, "web-c")
+    traffic.wait_for_responders("client-1", address, "web-a", "web-b")
+    traffic.wait_for_responders("client-2", address, "web-c")
 
     def answered() -> bool:
         # Its own time-out begins only when it is connected: what is sent there is dropped.
@@ -277,27 +282,27 @@ def test_local_internal_traffic_stays_on_its_node(traffic: Traffic) -> None:
 
     traffic.cluster.eventually(answered, equals=False, what="a node without an endpoint serves nobody")
     traffic.patch("near", internalTrafficPolicy="Cluster")
-    traffic.reaches("client-3", address, *HOMES)
+    traffic.wait_for_responders("client-3", address, *NODE_BY_SERVER_POD)
 
 
 def test_local_external_traffic_keeps_the_clients_address(traffic: Traffic) -> None:
     cluster = traffic.cluster
-    traffic.serve("far", type="NodePort")
+    traffic.create_service("far", type="NodePort")
     port = cluster.get("service", "far", "-n", traffic.space)["spec"]["ports"][0]["nodePort"]
     addresses = cluster.get("node", "node-1")["status"]["addresses"]
     (node,) = (item["address"] for item in addresses if item["type"] == "InternalIP")
-    route = web.on_lan(cluster, "ip", "-4", "route", "get", node).split()
+    route = web.run_on_lan(cluster, "ip", "-4", "route", "get", node).split()
     own = route[route.index("src") + 1]
 
     def seen() -> set[tuple[str, str]]:
         """Return the responding pods and the client address that each saw."""
         url = f"http://{node}:{port}{PATH}?[1-{REQUESTS}]"
-        lines = web.on_lan(cluster, "curl", "-s", "-f", "-m", "20", url).splitlines()
+        lines = web.run_on_lan(cluster, "curl", "-s", "-f", "-m", "20", url).splitlines()
         return {(name, peer.strip("[]").removeprefix("::ffff:")) for name, peer in map(str.split, lines)}
 
     def by_any() -> bool:
         found = seen()
-        assert {name for name, _ in found} == HOMES.keys()
+        assert {name for name, _ in found} == NODE_BY_SERVER_POD.keys()
         assert own not in {peer for _, peer in found}, "masqueraded, so that answers come back this way"
         return True
 

@@ -9,18 +9,18 @@ import pytest
 from argosy.testing import Cluster
 from tests.e2e import namespaces
 
-SPACE = "configuration-e2e"
+NAMESPACE = "configuration-e2e"
 
 
 @pytest.fixture(scope="module")
 def space(cluster: Cluster) -> Iterator[str]:
-    namespaces.create(cluster, SPACE)
-    yield SPACE
-    namespaces.delete(cluster, SPACE)
+    namespaces.create(cluster, NAMESPACE)
+    yield NAMESPACE
+    namespaces.delete(cluster, NAMESPACE)
 
 
-def read(cluster: Cluster, command: str) -> str:
-    return cluster.exec("reader", "sh", "-c", command, namespace=SPACE)
+def run_in_reader(cluster: Cluster, command: str) -> str:
+    return cluster.exec("reader", "sh", "-c", command, namespace=NAMESPACE)
 
 
 def test_config_changes_update_mounted_files_but_not_environment(cluster: Cluster, space: str) -> None:
@@ -61,18 +61,21 @@ def test_config_changes_update_mounted_files_but_not_environment(cluster: Cluste
         }
     )
     cluster.wait("pod/reader", "condition=Ready", "-n", space)
-    assert read(cluster, "echo $COLOUR $PASSWORD $ALL_a") == "red first b\n"
-    assert read(cluster, "cat /v/config/colour /v/secret/password /v/all/deep/c /v/all/name") == "redfirstredreader"
-    assert read(cluster, "stat -L -c %a /v/secret/password /v/all/deep/c") == "400\n440\n"
-    assert read(cluster, "ls /v/later") == ""
+    assert run_in_reader(cluster, "echo $COLOUR $PASSWORD $ALL_a") == "red first b\n"
+    assert (
+        run_in_reader(cluster, "cat /v/config/colour /v/secret/password /v/all/deep/c /v/all/name")
+        == "redfirstredreader"
+    )
+    assert run_in_reader(cluster, "stat -L -c %a /v/secret/password /v/all/deep/c") == "400\n440\n"
+    assert run_in_reader(cluster, "ls /v/later") == ""
 
     cluster.kubectl("patch", "configmap", "config", "-n", space, "-p", '{"data":{"colour":"blue"}}')
     cluster.kubectl("patch", "secret", "secret", "-n", space, "-p", '{"stringData":{"password":"second"}}')
     cluster.kubectl("create", "configmap", "later", "-n", space, "--from-literal=key=there")
     expected = "bluesecondbluethere"
     command = "cat /v/config/colour /v/secret/password /v/all/deep/c /v/later/key 2>/dev/null || true"
-    cluster.eventually(lambda: read(cluster, command), equals=expected, timeout_s=30)
-    assert read(cluster, "echo $COLOUR $PASSWORD") == "red first\n"
+    cluster.eventually(lambda: run_in_reader(cluster, command), equals=expected, timeout_s=30)
+    assert run_in_reader(cluster, "echo $COLOUR $PASSWORD") == "red first\n"
 
 
 def test_immutable_config_maps_and_secrets_reject_updates(cluster: Cluster, space: str) -> None:

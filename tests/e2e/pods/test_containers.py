@@ -14,7 +14,7 @@ from argosy.testing import Cluster, CommandFailed
 from tests.e2e import namespaces
 
 NAMESPACE = "pods"
-SPACE = ("-n", NAMESPACE)
+NAMESPACE_FLAGS = ("-n", NAMESPACE)
 IMAGE = "busybox:1.35"
 Json = dict[str, Any]
 SHARED: Json = {"name": "shared", "emptyDir": {}}
@@ -47,11 +47,11 @@ def pod(name: str, *containers: Json, **spec: Any) -> Json:
     }  # fmt: skip
 
 
-def state(cluster: Cluster, name: str, of: str = "containerStatuses") -> dict[str, Json]:
-    return {item["name"]: item for item in cluster.get("pod", name, *SPACE)["status"].get(of, ())}
+def container_statuses(cluster: Cluster, name: str, of: str = "containerStatuses") -> dict[str, Json]:
+    return {item["name"]: item for item in cluster.get("pod", name, *NAMESPACE_FLAGS)["status"].get(of, ())}
 
 
-def diary(cluster: Cluster, name: str, of: str) -> list[str]:
+def read_shared_log(cluster: Cluster, name: str, of: str) -> list[str]:
     return cluster.exec(name, "cat", "/shared/diary", namespace=NAMESPACE, container=of).split("\n")[:-1]
 
 
@@ -60,7 +60,7 @@ def test_two_containers_share_localhost_and_a_volume(space: Cluster) -> None:
     web = container("web", "httpd -f -p 127.0.0.1:8080 -h /shared; exit 1")
     writer = container("writer", "echo from the writer >/shared/index.html; echo mine >/own; exec sleep 1000")
     space.apply(pod("pair", web, writer, terminationGracePeriodSeconds=0))
-    space.wait("pod/pair", "condition=Ready", *SPACE)
+    space.wait("pod/pair", "condition=Ready", *NAMESPACE_FLAGS)
 
     def inside(of: str, *command: str) -> str:
         return space.exec("pair", *command, namespace=NAMESPACE, container=of)
@@ -71,14 +71,17 @@ def test_two_containers_share_localhost_and_a_volume(space: Cluster) -> None:
     with pytest.raises(CommandFailed, match="No such file"):
         inside("web", "cat", "/own")
     # One of them ends and starts again: the other, the address and the shared files stay.
-    address = space.get("pod", "pair", *SPACE)["status"]["podIP"]
+    address = space.get("pod", "pair", *NAMESPACE_FLAGS)["status"]["podIP"]
     inside("writer", "sh", "-c", "echo kept >/shared/kept")
-    space.kubectl_result("exec", "pair", "-c", "web", *SPACE, "--", "killall", "httpd")
+    space.kubectl_result("exec", "pair", "-c", "web", *NAMESPACE_FLAGS, "--", "killall", "httpd")
     space.eventually(
-        lambda: state(space, "pair")["web"]["restartCount"] == 1 and state(space, "pair")["web"]["ready"]
+        lambda: (
+            container_statuses(space, "pair")["web"]["restartCount"] == 1
+            and container_statuses(space, "pair")["web"]["ready"]
+        )
     )
-    assert state(space, "pair")["writer"]["restartCount"] == 0
-    assert space.get("pod", "pair", *SPACE)["status"]["podIP"] == address
+    assert container_statuses(space, "pair")["writer"]["restartCount"] == 0
+    assert space.get("pod", "pair", *NAMESPACE_FLAGS)["status"]["podIP"] == address
     assert space.eventually(lambda: inside("writer", "wget", "-qO-", "http://localhost:8080/kept")) == "kept\n"
 
 
@@ -100,34 +103,37 @@ def sidecar_pod() -> Json:
 
 def test_init_containers_and_sidecars_start_in_order_and_end_in_reverse(space: Cluster) -> None:
     space.apply(sidecar_pod())
-    space.wait("pod/mesh", "condition=Ready", *SPACE)
+    space.wait("pod/mesh", "condition=Ready", *NAMESPACE_FLAGS)
     # `second` waited for the sidecar's startup probe, `main` for all of them.
-    space.eventually(lambda: diary(space, "mesh", "main"), equals=["first", "proxy-up", "second", "main"])
-    inits = state(space, "mesh", "initContainerStatuses")
+    space.eventually(lambda: read_shared_log(space, "mesh", "main"), equals=["first", "proxy-up", "second", "main"])
+    inits = container_statuses(space, "mesh", "initContainerStatuses")
     assert [inits[name]["state"].get("terminated", {}).get("reason") for name in ("first", "second")] == [
         "Completed"
     ] * 2
     assert (inits["proxy"]["started"], inits["proxy"]["ready"]) == (True, True)
-    shown = space.kubectl("get", "pod", "mesh", *SPACE, "--no-headers").split()
+    shown = space.kubectl("get", "pod", "mesh", *NAMESPACE_FLAGS, "--no-headers").split()
     assert shown[1:3] == ["2/2", "Running"]
 
     # A sidecar counts for the pod's readiness …
     space.exec("mesh", "touch", "/shared/unready", namespace=NAMESPACE, container="main")
-    space.wait("pod/mesh", "condition=Ready=false", *SPACE)
-    assert space.kubectl("get", "pod", "mesh", *SPACE, "--no-headers").split()[1] == "1/2"
+    space.wait("pod/mesh", "condition=Ready=false", *NAMESPACE_FLAGS)
+    assert space.kubectl("get", "pod", "mesh", *NAMESPACE_FLAGS, "--no-headers").split()[1] == "1/2"
     space.exec("mesh", "rm", "/shared/unready", namespace=NAMESPACE, container="main")
     # … and is started again on its own.
-    space.kubectl("exec", "mesh", "-c", "proxy", *SPACE, "--", "sh", "-c", "kill -TERM 1")
-    space.eventually(lambda: state(space, "mesh", "initContainerStatuses")["proxy"]["restartCount"], equals=1)
-    space.wait("pod/mesh", "condition=Ready", *SPACE)
-    assert state(space, "mesh")["main"]["restartCount"] == 0
+    space.kubectl("exec", "mesh", "-c", "proxy", *NAMESPACE_FLAGS, "--", "sh", "-c", "kill -TERM 1")
+    space.eventually(
+        lambda: container_statuses(space, "mesh", "initContainerStatuses")["proxy"]["restartCount"], equals=1
+    )
+    space.wait("pod/mesh", "condition=Ready", *NAMESPACE_FLAGS)
+    assert container_statuses(space, "mesh")["main"]["restartCount"] == 0
 
     follower = subprocess.Popen(
-        [space.kubectl_binary, "--kubeconfig", str(space.kubeconfig), "logs", "-f", "mesh", "-c", "proxy", *SPACE],
+        [space.kubectl_binary, "--kubeconfig", str(space.kubeconfig), "logs", "-f", "mesh", "-c", "proxy",
+            *NAMESPACE_FLAGS],
         stdout=subprocess.PIPE, text=True,
     )  # fmt: skip
     try:
-        space.delete("pod", "mesh", *SPACE)
+        space.delete("pod", "mesh", *NAMESPACE_FLAGS)
         told, _ = follower.communicate(timeout=30)
     finally:
         follower.kill()
@@ -141,19 +147,19 @@ def test_a_failing_init_container_holds_the_pod_back(space: Cluster) -> None:
     space.apply(
         pod("patient", container("main", "exec sleep 1000"), initContainers=[broken], terminationGracePeriodSeconds=0)
     )
-    space.wait("pod/patient", "condition=Ready", *SPACE)
-    first = state(space, "patient", "initContainerStatuses")["broken"]
+    space.wait("pod/patient", "condition=Ready", *NAMESPACE_FLAGS)
+    first = container_statuses(space, "patient", "initContainerStatuses")["broken"]
     assert first["restartCount"] == 1 and first["state"]["terminated"]["exitCode"] == 0
     space.apply(
         pod("hopeless", container("main", "true"), initContainers=[container("no", "exit 4")], restartPolicy="Never")
     )
-    space.wait("pod/hopeless", "jsonpath={.status.phase}=Failed", *SPACE)
-    assert "waiting" in state(space, "hopeless")["main"]["state"]
-    shown = space.kubectl("get", "pod", "hopeless", *SPACE, "--no-headers").split()
+    space.wait("pod/hopeless", "jsonpath={.status.phase}=Failed", *NAMESPACE_FLAGS)
+    assert "waiting" in container_statuses(space, "hopeless")["main"]["state"]
+    shown = space.kubectl("get", "pod", "hopeless", *NAMESPACE_FLAGS, "--no-headers").split()
     assert shown[1:3] == ["0/1", "Init:Error"]
 
 
-def runs(uid: str) -> bool:
+def has_pod_process(uid: str) -> bool:
     """Whether the machine has a process of that pod."""
     for group in Path("/proc").glob("[0-9]*/cgroup"):
         with contextlib.suppress(OSError):
@@ -167,10 +173,10 @@ def test_force_deleted_pod_is_killed(space: Cluster, before: tuple[str, ...]) ->
     """The pod has a long grace period, may be terminating already, and ignores SIGTERM."""
     name = "stubborn-too" if before else "stubborn"
     space.apply(pod(name, container("main", f"trap '' TERM; {UNTIL_TERM}"), terminationGracePeriodSeconds=100))
-    space.wait(f"pod/{name}", "condition=Ready", *SPACE)
-    uid = space.get("pod", name, *SPACE)["metadata"]["uid"]
+    space.wait(f"pod/{name}", "condition=Ready", *NAMESPACE_FLAGS)
+    uid = space.get("pod", name, *NAMESPACE_FLAGS)["metadata"]["uid"]
     if before:
-        space.kubectl("delete", "pod", name, *SPACE, "--wait=false", *before)
-    assert runs(uid)
-    space.kubectl("delete", "pod", name, *SPACE, "--force", "--grace-period=0")
-    space.eventually(lambda: not runs(uid), timeout_s=15)
+        space.kubectl("delete", "pod", name, *NAMESPACE_FLAGS, "--wait=false", *before)
+    assert has_pod_process(uid)
+    space.kubectl("delete", "pod", name, *NAMESPACE_FLAGS, "--force", "--grace-period=0")
+    space.eventually(lambda: not has_pod_process(uid), timeout_s=15)

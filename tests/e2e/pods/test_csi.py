@@ -9,11 +9,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.base.places import PACKAGES
+from argosy.base.well_known import IMPORT_ROOT
 from argosy.testing import Cluster
 from tests import csi_driver
 from tests.e2e import namespaces
-from tests.e2e.python_pod import interpreter
+from tests.e2e.python_pod import python_mounts
 
 SPACE, NODE, KUBELET = "csi-e2e", "node-2", "/var/lib/kubelet"
 Json = dict
@@ -28,14 +28,14 @@ def pod(name: str, container: Json, volumes: list[Json]) -> Json:
 
 def driver_pod() -> Json:
     """Build the driver's pod, with the host paths and mount propagation that real drivers use."""
-    _, mounts, volumes = interpreter(sys.prefix, PACKAGES, os.path.dirname(csi_driver.__file__))
+    _, mounts, volumes = python_mounts(sys.prefix, IMPORT_ROOT, os.path.dirname(csi_driver.__file__))
     for name in ("pods", "plugins", "plugins_registry"):
         path, volume = f"{KUBELET}/{name}", name.replace("_", "-")
         volumes.append({"name": volume, "hostPath": {"path": path, "type": "Directory"}})
         mounts.append({"name": volume, "mountPath": path, "mountPropagation": "Bidirectional"})
     container = {
         "command": [sys.executable, "-P", csi_driver.__file__, KUBELET, f"{KUBELET}/plugins/{SPACE}"],
-        "env": [{"name": "PYTHONPATH", "value": PACKAGES}],
+        "env": [{"name": "PYTHONPATH", "value": IMPORT_ROOT}],
         "securityContext": {"privileged": True},
         "volumeMounts": mounts,
     }
@@ -70,7 +70,7 @@ def driver(cluster: Cluster) -> Iterator[None]:
             cluster.kubectl("label", "node", NODE, f"{csi_driver.ZONE}-")
 
 
-def start_user(cluster: Cluster, name: str) -> None:
+def start_consumer_pod(cluster: Cluster, name: str) -> None:
     mounts = [
         {"name": "data", "mountPath": "/data"},
         {"name": "data", "mountPath": "/part", "subPath": "part"},
@@ -90,13 +90,13 @@ def shell(cluster: Cluster, name: str, script: str) -> str:
     return cluster.exec(name, "-n", SPACE, "--", "sh", "-ec", script)
 
 
-def mounted(cluster: Cluster) -> list[str]:
+def list_csi_mounts(cluster: Cluster) -> list[str]:
     table = cluster.argosy("node exec", NODE, "--", "cat", "/proc/self/mounts")
     return [line for line in table.splitlines() if "kubernetes.io~csi" in line or "volume-subpaths/data" in line]
 
 
 def test_csi_volume_is_mounted_into_pods_and_unmounted(cluster: Cluster, driver: None) -> None:
-    start_user(cluster, "first")
+    start_consumer_pod(cluster, "first")
     shell(cluster, "first", "echo kept > /part/file; touch /inline/file")
     assert shell(cluster, "driver", f"stat -c '%u %g' {KUBELET}/plugins/{SPACE}/vol-1/part/file") == "1000 2000\n"
     assert [item["nodeID"] for item in cluster.get("csinode", NODE)["spec"]["drivers"]] == ["id-1"]
@@ -107,16 +107,16 @@ def test_csi_volume_is_mounted_into_pods_and_unmounted(cluster: Cluster, driver:
         return [volume["capacityBytes"] for item in pods for volume in item["volume"] if "pvcRef" in volume]
 
     cluster.eventually(claim_bytes, equals=[1 << 20])
-    assert len(mounted(cluster)) == 3
+    assert len(list_csi_mounts(cluster)) == 3
     cluster.delete("pod/first", "-n", SPACE)
-    assert mounted(cluster) == []
-    start_user(cluster, "second")
+    assert list_csi_mounts(cluster) == []
+    start_consumer_pod(cluster, "second")
     assert shell(cluster, "second", "cat /data/part/file; ls /inline") == "kept\n"
 
 
 @pytest.mark.soak
 def test_volumes_are_mounted_again_after_a_crash_of_the_node(cluster: Cluster, driver: None) -> None:
-    start_user(cluster, "survivor")
+    start_consumer_pod(cluster, "survivor")
     shell(cluster, "survivor", "echo kept > /data/crash")
     try:
         cluster.argosy("node crash", NODE)

@@ -13,7 +13,7 @@ import pytest
 from argosy.deploy.images import oci
 from argosy.host import architecture
 from argosy.testing import Cluster
-from tests.e2e.registry import KNOWN_PORT, PASSWORD, USER, Registry, image
+from tests.e2e.registry import PASSWORD, PRECONFIGURED_PORT, USER, Registry, image
 from tests.image_archives import docker_archive, pulled_archive
 
 NODE = "node-1"
@@ -23,7 +23,7 @@ needs_registry = pytest.mark.skipif(
 )
 
 
-def sleeper(name: str, image: str, **spec: object) -> dict:
+def build_sleeping_pod(name: str, image: str, **spec: object) -> dict:
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -42,7 +42,7 @@ def pod(cluster: Cluster) -> Iterator[Callable[..., str]]:
     made: list[str] = []
 
     def make(name: str, image: str, policy: str = "", **spec: object) -> str:
-        manifest = sleeper(name, image, nodeName=NODE, **spec)
+        manifest = build_sleeping_pod(name, image, nodeName=NODE, **spec)
         if policy:
             manifest["spec"]["containers"][0]["imagePullPolicy"] = policy
         cluster.apply(manifest)
@@ -63,7 +63,7 @@ def registry(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         running.stop()
 
 
-def word(cluster: Cluster, name: str) -> str:
+def read_image_marker(cluster: Cluster, name: str) -> str:
     """Wait until the pod is ready and return the content of its image's /word file."""
     cluster.wait(f"pod/{name}", "condition=Ready")
     return cluster.kubectl("exec", name, "--", "cat", "/word")
@@ -73,7 +73,7 @@ def status(cluster: Cluster, name: str) -> dict:
     return cluster.get("pod", name)["status"]["containerStatuses"][0]
 
 
-def waits_for(cluster: Cluster, name: str, reason: str) -> str:
+def wait_for_waiting_reason(cluster: Cluster, name: str, reason: str) -> str:
     """Wait until the pod's container waits for `reason`; gives the message."""
     return cluster.eventually(
         lambda: (
@@ -84,7 +84,7 @@ def waits_for(cluster: Cluster, name: str, reason: str) -> str:
     )
 
 
-def told(cluster: Cluster, name: str, *texts: str) -> bool:
+def wait_for_description(cluster: Cluster, name: str, *texts: str) -> bool:
     """Wait until `kubectl describe` shows all of `texts` for the pod."""
 
     def all_there() -> bool:
@@ -100,7 +100,7 @@ def test_a_missing_image_fails_fast_and_says_so(cluster: Cluster, pod: Callable[
     cluster.eventually(
         lambda: status(cluster, name)["state"]["waiting"]["reason"] in ("ErrImagePull", "ImagePullBackOff")
     )
-    waits_for(cluster, name, "ImagePullBackOff")
+    wait_for_waiting_reason(cluster, name, "ImagePullBackOff")
     assert "ImagePullBackOff" in cluster.kubectl("get", "pod", name)
 
 
@@ -108,36 +108,36 @@ def test_a_missing_image_fails_fast_and_says_so(cluster: Cluster, pod: Callable[
 def test_a_pull_by_tag_and_by_digest(cluster: Cluster, registry: Registry, pod: Callable[..., str]) -> None:
     digest = registry.push("team/hello", "v1", image("", "by tag"))
     other = registry.push("team/hello", "v2", image("", "by digest"))
-    assert word(cluster, pod("by-tag", "public.test/team/hello:v1")) == "by tag"
+    assert read_image_marker(cluster, pod("by-tag", "public.test/team/hello:v1")) == "by tag"
     assert status(cluster, "by-tag")["imageID"].endswith(digest)
-    assert word(cluster, pod("by-digest", f"public.test/team/hello@{other}")) == "by digest"
-    told(cluster, "by-tag", 'Successfully pulled image "public.test/team/hello:v1"')
+    assert read_image_marker(cluster, pod("by-digest", f"public.test/team/hello@{other}")) == "by digest"
+    wait_for_description(cluster, "by-tag", 'Successfully pulled image "public.test/team/hello:v1"')
 
 
 @needs_registry
 def test_pull_policies(cluster: Cluster, registry: Registry, pod: Callable[..., str]) -> None:
     name = "public.test/moving:v1"
     registry.push("moving", "v1", image("", "first"))
-    assert word(cluster, pod("first", name)) == "first"
+    assert read_image_marker(cluster, pod("first", name)) == "first"
     registry.push("moving", "v1", image("", "second"))
-    assert word(cluster, pod("kept", name, "IfNotPresent")) == "first"
-    told(cluster, "kept", "already present on machine")
-    assert word(cluster, pod("fresh", name, "Always")) == "second"
-    assert word(cluster, pod("still", name, "Never")) == "second"
+    assert read_image_marker(cluster, pod("kept", name, "IfNotPresent")) == "first"
+    wait_for_description(cluster, "kept", "already present on machine")
+    assert read_image_marker(cluster, pod("fresh", name, "Always")) == "second"
+    assert read_image_marker(cluster, pod("still", name, "Never")) == "second"
     pod("never", "public.test/moving:v2", "Never")
-    message = waits_for(cluster, "never", "ErrImageNeverPull")
+    message = wait_for_waiting_reason(cluster, "never", "ErrImageNeverPull")
     assert message == 'Container image "public.test/moving:v2" is not present with pull policy of Never'
-    told(cluster, "never", "Error: ErrImageNeverPull")
+    wait_for_description(cluster, "never", "Error: ErrImageNeverPull")
 
 
 @pytest.fixture(scope="module")
 def late(cluster: Cluster, registry: Registry) -> Iterator[str]:
     """Yield a pod's pull error for an image that is pushed only afterwards, during the pull backoff."""
-    cluster.apply(sleeper("late", "public.test/late:v1", nodeName=NODE))
+    cluster.apply(build_sleeping_pod("late", "public.test/late:v1", nodeName=NODE))
     cluster.eventually(
         lambda: status(cluster, "late")["state"]["waiting"]["reason"] in ("ErrImagePull", "ImagePullBackOff")
     )
-    message = waits_for(cluster, "late", "ImagePullBackOff")
+    message = wait_for_waiting_reason(cluster, "late", "ImagePullBackOff")
     registry.push("late", "v1", image("", "late"))
     yield message
     cluster.delete("pod", "late", "--now")
@@ -146,7 +146,7 @@ def late(cluster: Cluster, registry: Registry) -> Iterator[str]:
 @needs_registry
 def test_image_missing_from_the_registry_causes_pull_backoff(cluster: Cluster, late: str) -> None:
     assert "public.test/late:v1" in late
-    told(
+    wait_for_description(
         cluster,
         "late",
         'Pulling image "public.test/late:v1"',
@@ -167,14 +167,14 @@ def test_a_private_registry_needs_a_pull_secret(cluster: Cluster, tmp_path: Path
         cluster.kubectl("create", "secret", "docker-registry", "login", "--docker-server=private.test", *login)
         try:
             pod("stranger", "private.test/secret:v1")
-            assert "private.test/secret:v1" in waits_for(cluster, "stranger", "ImagePullBackOff")
+            assert "private.test/secret:v1" in wait_for_waiting_reason(cluster, "stranger", "ImagePullBackOff")
             pod("friend", "private.test/secret:v1", "Always", imagePullSecrets=[{"name": "login"}])
-            assert word(cluster, "friend") == "sesame"
+            assert read_image_marker(cluster, "friend") == "sesame"
             pod("guest", "private.test/secret:v1", "IfNotPresent")
-            waits_for(cluster, "guest", "ImagePullBackOff")  # it is on the node, but not for all
+            wait_for_waiting_reason(cluster, "guest", "ImagePullBackOff")  # it is on the node, but not for all
             pod("second", "private.test/secret:v1", "IfNotPresent", imagePullSecrets=[{"name": "login"}])
-            assert word(cluster, "second") == "sesame"
-            told(cluster, "second", "already present on machine and can be accessed by the pod")
+            assert read_image_marker(cluster, "second") == "sesame"
+            wait_for_description(cluster, "second", "already present on machine and can be accessed by the pod")
         finally:
             cluster.delete("secret", "login")
     finally:
@@ -201,11 +201,16 @@ def test_credential_providers_authenticate_by_node_or_service_account(
         )
         for name in ("for-node", "for-account"):
             private.push(name, "v1", image("", name))
-            assert word(cluster, pod(name, f"private.test/{name}:v1", serviceAccountName="puller")) == name
+            assert (
+                read_image_marker(cluster, pod(name, f"private.test/{name}:v1", serviceAccountName="puller")) == name
+            )
         pod("neighbour", "private.test/for-node:v1", "Never")
         pod("colleague", "private.test/for-account:v1", "Never", serviceAccountName="puller")
-        waits_for(cluster, pod("outsider", "private.test/for-account:v1", "Never"), "ErrImageNeverPull")
-        assert [word(cluster, "neighbour"), word(cluster, "colleague")] == ["for-node", "for-account"]
+        wait_for_waiting_reason(cluster, pod("outsider", "private.test/for-account:v1", "Never"), "ErrImageNeverPull")
+        assert [read_image_marker(cluster, "neighbour"), read_image_marker(cluster, "colleague")] == [
+            "for-node",
+            "for-account",
+        ]
     finally:
         private.stop()
         cluster.kubectl("delete", "serviceaccount,role,rolebinding", "puller", "--ignore-not-found")
@@ -213,10 +218,10 @@ def test_credential_providers_authenticate_by_node_or_service_account(
 
 @needs_registry
 def test_pull_through_an_authenticated_mirror(cluster: Cluster, tmp_path: Path, pod: Callable[..., str]) -> None:
-    known = Registry(cluster, tmp_path / "registry", private=True, port=KNOWN_PORT)
+    known = Registry(cluster, tmp_path / "registry", private=True, port=PRECONFIGURED_PORT)
     try:
         known.push("cache/team/app", "v1", image("", "mirrored"))
-        assert word(cluster, pod("mirrored", "mirrored.test/team/app:v1")) == "mirrored"
+        assert read_image_marker(cluster, pod("mirrored", "mirrored.test/team/app:v1")) == "mirrored"
     finally:
         known.stop()
     assert PASSWORD not in Path(cluster.state, "cluster.json").read_text()
@@ -227,9 +232,9 @@ def test_archives_are_loaded_and_run(cluster: Cluster, tmp_path: Path, form: str
     name = f"loaded.test/{form}:v1"
     made = image(name, form)
     file = tmp_path / f"{form}.tar"
-    file.write_bytes(gzip.compress(docker_archive(made)) if form == "docker" else oci.archive([made]))
+    file.write_bytes(gzip.compress(docker_archive(made)) if form == "docker" else oci.build_archive([made]))
     cluster.argosy("image load", str(file), "--node", NODE)
-    assert word(cluster, pod(f"loaded-{form}", name, "Never")) == form
+    assert read_image_marker(cluster, pod(f"loaded-{form}", name, "Never")) == form
     listed = json.loads(cluster.argosy("image list", "-o", "json"))["nodes"]
     having = [node["name"] for node in listed if any(name in one["names"] for one in node["images"])]
     assert (len(listed), having) == (3, [NODE])
@@ -242,15 +247,15 @@ def test_loading_a_multi_platform_image_picks_the_nodes_platform(
     file = tmp_path / "pulled.tar"
     file.write_bytes(pulled_archive(image(name, "pulled"), [architecture()], published))
     cluster.argosy("image load", str(file), "--node", NODE)
-    assert word(cluster, pod("loaded-pulled", name, "Never")) == "pulled"
+    assert read_image_marker(cluster, pod("loaded-pulled", name, "Never")) == "pulled"
     file.write_bytes(pulled_archive(image(name, "pulled"), ["s390x"], ("s390x", *published)))
     said = cluster.argosy("image load", str(file), "--node", NODE, check=False)
     assert f"{file}: {name} is built only for linux/s390x" in said
 
 
 def test_archives_that_are_broken_are_refused(cluster: Cluster, tmp_path: Path) -> None:
-    whole = oci.archive([image("loaded.test/broken:v1", "broken")])
-    no_image = oci.Layer(files={"readme": (b"no image", 0o644)}).tar()
+    whole = oci.build_archive([image("loaded.test/broken:v1", "broken")])
+    no_image = oci.Layer(files={"readme": (b"no image", 0o644)}).to_tar()
     damaged = whole.replace(b"broken", b"kaputt")
     for at, content in enumerate((b"no archive at all", whole[: len(whole) // 2], no_image, damaged, b"")):
         file = tmp_path / f"broken-{at}.tar"
@@ -268,10 +273,10 @@ def test_archives_that_are_broken_are_refused(cluster: Cluster, tmp_path: Path) 
 @pytest.mark.usefixtures("late")
 def test_pull_succeeds_once_the_image_is_pushed(cluster: Cluster) -> None:
     """This test runs last, so that the pull backoff has already elapsed."""
-    assert word(cluster, "late") == "late"
+    assert read_image_marker(cluster, "late") == "late"
 
 
-def with_files(reference: str, *mounts: dict) -> dict:
+def image_volume_spec(reference: str, *mounts: dict) -> dict:
     """Build the spec fields of a pod that mounts an image volume."""
     source = {"reference": reference, "pullPolicy": "Always"}
     container = {"name": "c", "image": "busybox:1.35", "command": ["sleep", "3600"], "volumeMounts": list(mounts)}
@@ -281,10 +286,10 @@ def with_files(reference: str, *mounts: dict) -> dict:
 @needs_registry
 def test_image_volume_is_mounted_read_only(cluster: Cluster, registry: Registry, pod: Callable[..., str]) -> None:
     """The image has too many layers to pass their full paths in the mount options."""
-    layers = [oci.Layer(files={f"parts/{number}": (b"", 0o644)}).tar() for number in range(60)]
+    layers = [oci.Layer(files={f"parts/{number}": (b"", 0o644)}).to_tar() for number in range(60)]
     registry.push("files", "v1", oci.Image([""], [*image("", "in a volume").layers, *layers], {}))
     mounts = {"name": "files", "mountPath": "/files"}, {"name": "files", "mountPath": "/part", "subPath": "parts"}
-    pod("reader", "", **with_files("public.test/files:v1", *mounts))
+    pod("reader", "", **image_volume_spec("public.test/files:v1", *mounts))
     cluster.wait("pod/reader", "condition=Ready")
 
     def run(script: str) -> str:
@@ -297,6 +302,6 @@ def test_image_volume_is_mounted_read_only(cluster: Cluster, registry: Registry,
 
 def test_a_volume_of_a_missing_image_keeps_its_container_waiting(cluster: Cluster, pod: Callable[..., str]) -> None:
     name = pod(
-        "no-files", "", **with_files("no.such.registry.invalid/files:v1", {"name": "files", "mountPath": "/f"})
+        "no-files", "", **image_volume_spec("no.such.registry.invalid/files:v1", {"name": "files", "mountPath": "/f"})
     )
-    waits_for(cluster, name, "ImagePullBackOff")
+    wait_for_waiting_reason(cluster, name, "ImagePullBackOff")

@@ -14,7 +14,7 @@ from tests.e2e.conftest import EXAMPLES
 NODE = "node-1"
 SPACE = "on-the-node"
 FILE = "/etc/kubernetes/manifests/test.yaml"
-MIRROR = f"clock-{NODE}"
+MIRROR_POD = f"clock-{NODE}"
 
 
 @pytest.fixture(scope="module")
@@ -24,7 +24,7 @@ def space(cluster: Cluster) -> Iterator[str]:
     namespaces.delete(cluster, SPACE)
 
 
-def on_node(cluster: Cluster, *command: str) -> str:
+def run_on_node(cluster: Cluster, *command: str) -> str:
     return cluster.argosy("node exec", NODE, "--", *command)
 
 
@@ -41,35 +41,35 @@ def put(cluster: Cluster, space: str, tmp_path: Path) -> Iterator[Callable[[str]
         cluster.argosy("node cp", tmp_path / "pod.yaml", f"{NODE}:{FILE}")
 
     yield copy
-    on_node(cluster, "rm", "-f", FILE)
-    cluster.eventually(lambda: MIRROR not in cluster.kubectl("get", "pods", "-n", space, "-o", "name"))
+    run_on_node(cluster, "rm", "-f", FILE)
+    cluster.eventually(lambda: MIRROR_POD not in cluster.kubectl("get", "pods", "-n", space, "-o", "name"))
 
 
-def says(cluster: Cluster, word: str) -> None:
-    cluster.eventually(lambda: cluster.kubectl("logs", "-n", SPACE, MIRROR).startswith(f"{word} on {MIRROR}"))
+def wait_for_log_prefix(cluster: Cluster, word: str) -> None:
+    cluster.eventually(lambda: cluster.kubectl("logs", "-n", SPACE, MIRROR_POD).startswith(f"{word} on {MIRROR_POD}"))
 
 
 def test_static_pod_follows_its_manifest_not_its_mirror_pod(cluster: Cluster, put: Callable[[str], None]) -> None:
     put("first")
-    says(cluster, "first")
-    cluster.exec(MIRROR, "touch", "/tmp/mark", namespace=SPACE)
-    cluster.kubectl("delete", "pod", "-n", SPACE, MIRROR, "--wait=false")
-    cluster.eventually(lambda: "deletionTimestamp" not in cluster.get("pod", "-n", SPACE, MIRROR)["metadata"])
-    cluster.wait(f"pod/{MIRROR}", "condition=Ready", "-n", SPACE)
-    assert "mark" in cluster.exec(MIRROR, "ls", "/tmp", namespace=SPACE)
+    wait_for_log_prefix(cluster, "first")
+    cluster.exec(MIRROR_POD, "touch", "/tmp/mark", namespace=SPACE)
+    cluster.kubectl("delete", "pod", "-n", SPACE, MIRROR_POD, "--wait=false")
+    cluster.eventually(lambda: "deletionTimestamp" not in cluster.get("pod", "-n", SPACE, MIRROR_POD)["metadata"])
+    cluster.wait(f"pod/{MIRROR_POD}", "condition=Ready", "-n", SPACE)
+    assert "mark" in cluster.exec(MIRROR_POD, "ls", "/tmp", namespace=SPACE)
     put("second")
-    says(cluster, "second")
+    wait_for_log_prefix(cluster, "second")
 
 
 @pytest.mark.soak
 def test_static_pod_starts_without_the_api_server(cluster: Cluster, put: Callable[[str], None]) -> None:
     put("alone")
-    says(cluster, "alone")
+    wait_for_log_prefix(cluster, "alone")
     with cluster.chaos.partition(NODE, from_=["apiserver-1"]):
         cluster.argosy("chaos restart", NODE)
-        logs = f"cat /var/log/pods/{SPACE}_{MIRROR}_*/clock/1.log"
-        cluster.eventually(lambda: "alone on" in on_node(cluster, "sh", "-c", logs))
-    cluster.wait(f"pod/{MIRROR}", "jsonpath={.status.containerStatuses[0].restartCount}=1", "-n", SPACE)
+        logs = f"cat /var/log/pods/{SPACE}_{MIRROR_POD}_*/clock/1.log"
+        cluster.eventually(lambda: "alone on" in run_on_node(cluster, "sh", "-c", logs))
+    cluster.wait(f"pod/{MIRROR_POD}", "jsonpath={.status.containerStatuses[0].restartCount}=1", "-n", SPACE)
     cluster.wait(f"node/{NODE}", "condition=Ready")
 
 

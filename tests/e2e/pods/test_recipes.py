@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from argosy.testing import Cluster
-from tests.pages.reader import environment
+from tests.pages.reader import reader_environment
 from tests.root import ROOT
 
 pytestmark = pytest.mark.soak
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.soak
 @pytest.fixture
 def follow(cluster: Cluster, tmp_path: Path) -> Iterator[Callable[[str], str]]:
     """Yield a function that runs the recipe under a heading and returns its output."""
-    typed = environment(cluster, tmp_path)
+    typed = reader_environment(cluster, tmp_path)
     applied: list[str] = []
 
     def run(heading: str) -> str:

@@ -10,7 +10,7 @@ import pytest
 from argosy.testing import Cluster
 from tests.e2e import clients, namespaces
 
-SPACE = "resizing"
+NAMESPACE = "resizing"
 READ = """
 cd /sys/fs/cgroup
 if [ -e cpu/cpu.cfs_quota_us ]; then cat cpu/cpu.cfs_quota_us memory/memory.limit_in_bytes
@@ -20,14 +20,14 @@ SLEEP = ["sh", "-c", "trap exit TERM; while :; do sleep 1; done"]
 BUSY = ["sh", "-c", "trap exit TERM; while :; do :; done"]
 SMALL = {"requests": {"cpu": "50m", "memory": "16Mi"}, "limits": {"cpu": "100m", "memory": "32Mi"}}
 LARGE = {"requests": {"cpu": "150m", "memory": "64Mi"}, "limits": {"cpu": "300m", "memory": "128Mi"}}
-FIGURES = {"small": ["10000", str(32 << 20)], "large": ["30000", str(128 << 20)]}
+CGROUP_LIMITS = {"small": ["10000", str(32 << 20)], "large": ["30000", str(128 << 20)]}
 
 
 @pytest.fixture
 def space(cluster: Cluster) -> Iterator[Cluster]:
-    namespaces.create(cluster, SPACE)
+    namespaces.create(cluster, NAMESPACE)
     yield cluster
-    namespaces.delete(cluster, SPACE)
+    namespaces.delete(cluster, NAMESPACE)
 
 
 def container(name: str, resources: dict, **more: object) -> dict:
@@ -38,48 +38,48 @@ def pod(name: str, *containers: dict, **spec: object) -> dict:
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {"name": name, "namespace": SPACE},
+        "metadata": {"name": name, "namespace": NAMESPACE},
         "spec": {"terminationGracePeriodSeconds": 0, "containers": [*containers], **spec},
     }
 
 
 def resizing_kubectls() -> list[str]:
     """Return the installed kubectls that support the resize subresource (1.32 and newer)."""
-    return [path for path in clients.installed() if clients.minor(path) >= 32]
+    return [path for path in clients.installed_kubectls() if clients.kubectl_minor_version(path) >= 32]
 
 
 def resize(cluster: Cluster, name: str, *, binary: str = "", **resources: dict) -> None:
     listed = [{"name": key, "resources": value} for key, value in resources.items()]
     patch = json.dumps({"spec": {"containers": listed}})
-    cluster.kubectl("patch", "pod", name, "-n", SPACE, "--subresource", "resize", "--patch", patch, binary=binary)
+    cluster.kubectl("patch", "pod", name, "-n", NAMESPACE, "--subresource", "resize", "--patch", patch, binary=binary)
 
 
-def replace(cluster: Cluster, name: str, resources: dict, *, index: int = 0, refused: bool = False) -> str:
+def resize_by_put(cluster: Cluster, name: str, resources: dict, *, index: int = 0, refused: bool = False) -> str:
     """Resize a pod with a raw PUT, which works with any kubectl, and return kubectl's stderr."""
-    found = cluster.get("pod", name, "-n", SPACE)
+    found = cluster.get("pod", name, "-n", NAMESPACE)
     found["spec"]["containers"][index]["resources"] = resources
     del found["metadata"]["resourceVersion"]  # its node writes status beside
-    path = f"/api/v1/namespaces/{SPACE}/pods/{name}/resize"
+    path = f"/api/v1/namespaces/{NAMESPACE}/pods/{name}/resize"
     done = cluster.kubectl_result("replace", "--raw", path, "-f", "-", stdin=json.dumps(found))
     assert (done.returncode != 0) == refused, done.stderr
     return done.stderr
 
 
 def status(cluster: Cluster, name: str, field: str = "main") -> dict:
-    listed = cluster.get("pod", name, "-n", SPACE)["status"]["containerStatuses"]
+    listed = cluster.get("pod", name, "-n", NAMESPACE)["status"]["containerStatuses"]
     return next(item for item in listed if item["name"] == field)
 
 
 def condition(cluster: Cluster, name: str, type_: str) -> dict:
-    listed = cluster.get("pod", name, "-n", SPACE)["status"]["conditions"]
+    listed = cluster.get("pod", name, "-n", NAMESPACE)["status"]["conditions"]
     return next((item for item in listed if item["type"] == type_), {})
 
 
-def figures(cluster: Cluster, name: str) -> Callable[[], list[str]]:
-    return lambda: cluster.exec(name, "sh", "-c", READ, namespace=SPACE, container="main").split()
+def cgroup_limits_reader(cluster: Cluster, name: str) -> Callable[[], list[str]]:
+    return lambda: cluster.exec(name, "sh", "-c", READ, namespace=NAMESPACE, container="main").split()
 
 
-def vertical(cluster: Cluster) -> dict[str, str]:
+def deploy_vpa_workload(cluster: Cluster) -> dict[str, str]:
     """Deploy an undersized workload with a VPA, and return its pods' UIDs by name."""
     labels = {"app": "thin"}
     thin = container("main", {"requests": {"cpu": "10m", "memory": "10Mi"}, "limits": {"cpu": "60m"}})
@@ -88,13 +88,13 @@ def vertical(cluster: Cluster) -> dict[str, str]:
         {
             "apiVersion": "apps/v1",
             "kind": "Deployment",
-            "metadata": {"name": "thin", "namespace": SPACE},
+            "metadata": {"name": "thin", "namespace": NAMESPACE},
             "spec": {"replicas": 2, "selector": {"matchLabels": labels}, "template": template},
         },
         {
             "apiVersion": "autoscaling.k8s.io/v1",
             "kind": "VerticalPodAutoscaler",
-            "metadata": {"name": "thin", "namespace": SPACE},
+            "metadata": {"name": "thin", "namespace": NAMESPACE},
             "spec": {
                 "targetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "thin"},
                 "updatePolicy": {"updateMode": "InPlaceOrRecreate"},
@@ -106,41 +106,43 @@ def vertical(cluster: Cluster) -> dict[str, str]:
             },
         },
     )
-    cluster.wait("deployment/thin", "condition=Available", "-n", SPACE)
+    cluster.wait("deployment/thin", "condition=Available", "-n", NAMESPACE)
     return {item["metadata"]["name"]: item["metadata"]["uid"] for item in thin_pods(cluster)}
 
 
 def thin_pods(cluster: Cluster) -> list[dict]:
-    found: list[dict] = cluster.get("pods", "-n", SPACE, "-l", "app=thin")["items"]
+    found: list[dict] = cluster.get("pods", "-n", NAMESPACE, "-l", "app=thin")["items"]
     return found
 
 
 def test_pods_are_resized_in_place(space: Cluster) -> None:
-    uids = vertical(space)
+    uids = deploy_vpa_workload(space)
     policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
     space.apply(pod("web", container("main", SMALL), container("again", SMALL, resizePolicy=policy)))
-    space.wait("pod/web", "condition=Ready", "-n", SPACE)
-    assert figures(space, "web")() == FIGURES["small"]
+    space.wait("pod/web", "condition=Ready", "-n", NAMESPACE)
+    assert cgroup_limits_reader(space, "web")() == CGROUP_LIMITS["small"]
 
     # Larger, by whatever client, and smaller again, without a restart.
-    replace(space, "web", LARGE)
-    space.eventually(lambda: figures(space, "web")() == FIGURES["large"], what="the cgroup grew")
+    resize_by_put(space, "web", LARGE)
+    space.eventually(lambda: cgroup_limits_reader(space, "web")() == CGROUP_LIMITS["large"], what="the cgroup grew")
     space.eventually(lambda: status(space, "web")["resources"] == LARGE)
     for binary in resizing_kubectls():
         resize(space, "web", binary=binary, main=SMALL)
-        space.eventually(lambda: figures(space, "web")() == FIGURES["small"], what="the cgroup shrank")
+        space.eventually(
+            lambda: cgroup_limits_reader(space, "web")() == CGROUP_LIMITS["small"], what="the cgroup shrank"
+        )
         resize(space, "web", binary=binary, main=LARGE)
-    replace(space, "web", SMALL)
+    resize_by_put(space, "web", SMALL)
     told = space.eventually(lambda: (found := status(space, "web"))["resources"] == SMALL and found)
     assert (told["allocatedResources"], told["restartCount"]) == (SMALL["requests"], 0)
 
     # A container whose policy says so starts anew, for the resource that it says.
-    replace(space, "web", LARGE, index=1)
+    resize_by_put(space, "web", LARGE, index=1)
     space.eventually(lambda: status(space, "web", "again")["restartCount"] == 1)
     space.eventually(lambda: status(space, "web", "again")["resources"] == LARGE)
     assert status(space, "web")["restartCount"] == 0
 
-    does_not_fit(space, space.get("pod", "web", "-n", SPACE)["spec"]["nodeName"])
+    check_oversized_resizes(space, space.get("pod", "web", "-n", NAMESPACE)["spec"]["nodeName"])
 
     def grown() -> bool:
         pods = thin_pods(space)
@@ -153,37 +155,37 @@ def test_pods_are_resized_in_place(space: Cluster) -> None:
     assert all(item["status"]["containerStatuses"][0]["restartCount"] == 0 for item in thin_pods(space))
 
 
-def serves_anew(cluster: Cluster, process: str, killed: int) -> bool:
+def has_restarted(cluster: Cluster, process: str, killed: int) -> bool:
     now = cluster.processes()[process]
     return now.healthy and now.pid != killed
 
 
-def does_not_fit(space: Cluster, node: str) -> None:
+def check_oversized_resizes(space: Cluster, node: str) -> None:
     """Check that a resize beyond allocatable is rejected, and one beyond free capacity is deferred until reduced."""
     there = space.get("node", node)["status"]["allocatable"]["cpu"]
     milli = int(there[:-1]) if there.endswith("m") else int(there) * 1000
     space.apply(
         pod("beside", container("main", SMALL), nodeName=node), pod("grows", container("main", SMALL), nodeName=node)
     )
-    space.wait("pod/beside", "condition=Ready", "-n", SPACE)
-    space.wait("pod/grows", "condition=Ready", "-n", SPACE)
+    space.wait("pod/beside", "condition=Ready", "-n", NAMESPACE)
+    space.wait("pod/grows", "condition=Ready", "-n", NAMESPACE)
 
     def asking(cpu_milli: int) -> dict:
         text = f"{cpu_milli}m"
         return {"requests": {**SMALL["requests"], "cpu": text}, "limits": {**SMALL["limits"], "cpu": text}}
 
-    complaint = replace(space, "grows", asking(milli + 1), refused=True)
+    complaint = resize_by_put(space, "grows", asking(milli + 1), refused=True)
     said = f"Node didn't have enough allocatable resources: cpu, requested: {milli + 1}, allocatable: {milli}"
     assert said in complaint
-    replace(space, "grows", asking(milli))
+    resize_by_put(space, "grows", asking(milli))
     waits = space.eventually(lambda: condition(space, "grows", "PodResizePending"))
     assert (waits["status"], waits["reason"]) == ("True", "Deferred")
     assert f"cpu, requested: {milli}, used:" in waits["message"]
-    assert figures(space, "grows")() == FIGURES["small"]
+    assert cgroup_limits_reader(space, "grows")() == CGROUP_LIMITS["small"]
     killed = space.kill(f"{node}/agent")
-    space.eventually(lambda: serves_anew(space, f"{node}/agent", killed), what="a new agent serves")
-    assert figures(space, "grows")() == FIGURES["small"]
+    space.eventually(lambda: has_restarted(space, f"{node}/agent", killed), what="a new agent serves")
+    assert cgroup_limits_reader(space, "grows")() == CGROUP_LIMITS["small"]
     assert status(space, "grows")["resources"] == SMALL
-    replace(space, "grows", LARGE)
-    space.eventually(lambda: figures(space, "grows")() == FIGURES["large"])
+    resize_by_put(space, "grows", LARGE)
+    space.eventually(lambda: cgroup_limits_reader(space, "grows")() == CGROUP_LIMITS["large"])
     assert condition(space, "grows", "PodResizePending") == {}

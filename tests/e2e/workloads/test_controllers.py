@@ -12,7 +12,7 @@ from argosy.testing import Cluster
 from tests.e2e import namespaces
 
 IMAGE = "myregistry/api:v2.1.0"
-SPACE = ("-n", "workloads")
+NAMESPACE_FLAGS = ("-n", "workloads")
 
 
 @pytest.fixture(scope="module")
@@ -55,13 +55,15 @@ def conditions(obj: dict[str, Any]) -> dict[str, tuple[str, str]]:
 
 
 def events(cluster: Cluster, name: str, reason: str) -> list[str]:
-    items = cluster.get("events", *SPACE, "--field-selector", f"involvedObject.name={name},reason={reason}")["items"]
+    items = cluster.get(
+        "events", *NAMESPACE_FLAGS, "--field-selector", f"involvedObject.name={name},reason={reason}"
+    )["items"]
     return [item["message"] for item in items]
 
 
 def test_a_rollout_is_paused_resumed_undone_and_found_stuck(space: Cluster) -> None:
     def rollout(verb: str, *flags: str) -> str:
-        return space.kubectl("rollout", verb, "deployment/web", *SPACE, *flags)
+        return space.kubectl("rollout", verb, "deployment/web", *NAMESPACE_FLAGS, *flags)
 
     def status() -> str:
         return rollout("status", "--timeout=60s")
@@ -69,19 +71,19 @@ def test_a_rollout_is_paused_resumed_undone_and_found_stuck(space: Cluster) -> N
     space.apply(deployment("web"))
     assert "successfully rolled out" in status()
     refused = space.kubectl_result(
-        "patch", "deployment", "web", *SPACE, "--type=merge", "-p",
+        "patch", "deployment", "web", *NAMESPACE_FLAGS, "--type=merge", "-p",
         json.dumps({"spec": {"strategy": {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": "0%"}}}}),
     )  # fmt: skip
     assert refused.returncode == 1
     assert "may not be 0 when `maxSurge` is 0" in refused.stderr
 
     rollout("pause")
-    space.kubectl("set", "env", "deployment/web", *SPACE, "A=1")
+    space.kubectl("set", "env", "deployment/web", *NAMESPACE_FLAGS, "A=1")
     space.eventually(
-        lambda: conditions(space.get("deployment", "web", *SPACE))["Progressing"],
+        lambda: conditions(space.get("deployment", "web", *NAMESPACE_FLAGS))["Progressing"],
         equals=("Unknown", "DeploymentPaused"),
     )
-    assert len(space.get("replicasets", *SPACE, "-l", "app=web")["items"]) == 1
+    assert len(space.get("replicasets", *NAMESPACE_FLAGS, "-l", "app=web")["items"]) == 1
     rollout("resume")
     assert "successfully rolled out" in status()
     rollout("undo", "--to-revision=1")
@@ -90,15 +92,18 @@ def test_a_rollout_is_paused_resumed_undone_and_found_stuck(space: Cluster) -> N
 
     broken = {"spec": {"containers": [{"name": "api", "image": "myregistry/none:1"}]}}
     change = {"spec": {"progressDeadlineSeconds": 3, "template": broken}}
-    space.kubectl("patch", "deployment", "web", *SPACE, "-p", json.dumps(change))
-    stuck = space.kubectl_result("rollout", "status", "deployment/web", *SPACE, "--timeout=60s")
+    space.kubectl("patch", "deployment", "web", *NAMESPACE_FLAGS, "-p", json.dumps(change))
+    stuck = space.kubectl_result("rollout", "status", "deployment/web", *NAMESPACE_FLAGS, "--timeout=60s")
     assert "exceeded its progress deadline" in stuck.stderr
-    found = space.get("deployment", "web", *SPACE)
+    found = space.get("deployment", "web", *NAMESPACE_FLAGS)
     assert conditions(found)["Progressing"] == ("False", "ProgressDeadlineExceeded")
     assert conditions(found)["Available"] == ("True", "MinimumReplicasAvailable")
     rollout("undo")
     assert "successfully rolled out" in status()
-    assert conditions(space.get("deployment", "web", *SPACE))["Progressing"] == ("True", "NewReplicaSetAvailable")
+    assert conditions(space.get("deployment", "web", *NAMESPACE_FLAGS))["Progressing"] == (
+        "True",
+        "NewReplicaSetAvailable",
+    )
 
 
 def test_manual_endpoints_are_mirrored_to_endpoint_slices(space: Cluster) -> None:
@@ -114,18 +119,18 @@ def test_manual_endpoints_are_mirrored_to_endpoint_slices(space: Cluster) -> Non
     )  # fmt: skip
 
     def mirrored() -> list[Any]:
-        found = space.get("endpointslices", *SPACE, "-l", "kubernetes.io/service-name=outside")["items"]
+        found = space.get("endpointslices", *NAMESPACE_FLAGS, "-l", "kubernetes.io/service-name=outside")["items"]
         return [[item["addresses"] for item in each.get("endpoints") or ()] for each in found]
 
     space.eventually(mirrored, equals=[[["10.9.9.9"]]])
     space.kubectl(
-        "patch", "endpoints", "outside", *SPACE, "--type=merge", "-p",
+        "patch", "endpoints", "outside", *NAMESPACE_FLAGS, "--type=merge", "-p",
         json.dumps({"subsets": [{"addresses": [{"ip": "10.9.9.8"}], "ports": ports}]}),
     )  # fmt: skip
     space.eventually(mirrored, equals=[[["10.9.9.8"]]])
-    space.delete("service", "outside", *SPACE)
+    space.delete("service", "outside", *NAMESPACE_FLAGS)
     space.eventually(mirrored, equals=[])
-    space.wait("endpoints/outside", "delete", *SPACE)
+    space.wait("endpoints/outside", "delete", *NAMESPACE_FLAGS)
 
 
 def test_unscheduled_pods_report_the_reason(space: Cluster) -> None:
@@ -146,35 +151,42 @@ def test_unscheduled_pods_report_the_reason(space: Cluster) -> None:
 
     space.eventually(told)
     space.eventually(
-        lambda: conditions(space.get("pod", "big", *SPACE)).get("PodScheduled"), equals=("False", "Unschedulable")
+        lambda: conditions(space.get("pod", "big", *NAMESPACE_FLAGS)).get("PodScheduled"),
+        equals=("False", "Unschedulable"),
     )
-    assert conditions(space.get("pod", "gated", *SPACE))["PodScheduled"] == ("False", "SchedulingGated")
-    assert "PodScheduled" not in conditions(space.get("pod", "elsewhere", *SPACE))
+    assert conditions(space.get("pod", "gated", *NAMESPACE_FLAGS))["PodScheduled"] == ("False", "SchedulingGated")
+    assert "PodScheduled" not in conditions(space.get("pod", "elsewhere", *NAMESPACE_FLAGS))
     space.kubectl(
-        "patch", "pod", "gated", *SPACE, "--type=json", "-p", '[{"op":"remove","path":"/spec/schedulingGates"}]'
+        "patch",
+        "pod",
+        "gated",
+        *NAMESPACE_FLAGS,
+        "--type=json",
+        "-p",
+        '[{"op":"remove","path":"/spec/schedulingGates"}]',
     )
-    space.wait("pod/gated", "condition=Ready", *SPACE)
-    space.delete("pod", "big", "gated", "elsewhere", *SPACE, "--now")
+    space.wait("pod/gated", "condition=Ready", *NAMESPACE_FLAGS)
+    space.delete("pod", "big", "gated", "elsewhere", *NAMESPACE_FLAGS, "--now")
 
 
 def test_background_foreground_and_orphan_deletion(space: Cluster) -> None:
     def owned(cascade: str) -> list[dict[str, Any]]:
         """Delete an owner with the given cascade mode and return its remaining dependents."""
-        space.kubectl("create", "configmap", "owner", *SPACE)
-        uid = space.get("configmap", "owner", *SPACE)["metadata"]["uid"]
+        space.kubectl("create", "configmap", "owner", *NAMESPACE_FLAGS)
+        uid = space.get("configmap", "owner", *NAMESPACE_FLAGS)["metadata"]["uid"]
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid, "blockOwnerDeletion": True}
         metadata = {"name": "kid", "namespace": "workloads", "ownerReferences": [reference], "labels": {"kid": "yes"}}
         space.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
-        space.delete("configmap", "owner", *SPACE, f"--cascade={cascade}")
-        found: list[dict[str, Any]] = space.get("configmaps", *SPACE, "-l", "kid=yes")["items"]
+        space.delete("configmap", "owner", *NAMESPACE_FLAGS, f"--cascade={cascade}")
+        found: list[dict[str, Any]] = space.get("configmaps", *NAMESPACE_FLAGS, "-l", "kid=yes")["items"]
         return found
 
     assert owned("foreground") == [], "it went before its owner"
     [orphan] = owned("orphan")
     assert "ownerReferences" not in orphan["metadata"]
-    space.delete("configmap", "kid", *SPACE)
+    space.delete("configmap", "kid", *NAMESPACE_FLAGS)
     owned("background")
-    space.eventually(lambda: space.get("configmaps", *SPACE, "-l", "kid=yes")["items"], equals=[])
+    space.eventually(lambda: space.get("configmaps", *NAMESPACE_FLAGS, "-l", "kid=yes")["items"], equals=[])
 
 
 def test_terminating_namespace_reports_remaining_finalizers(cluster: Cluster) -> None:
@@ -194,26 +206,26 @@ def test_a_replication_controller_keeps_its_number_of_pods(space: Cluster) -> No
     made = deployment("old")
     spec = {**made["spec"], "selector": {"app": "old"}}
     space.apply({**made, "apiVersion": "v1", "kind": "ReplicationController", "spec": spec})
-    owner = space.get("rc", "old", *SPACE)["metadata"]["uid"]
+    owner = space.get("rc", "old", *NAMESPACE_FLAGS)["metadata"]["uid"]
 
     def pods() -> set[str]:
-        found = space.get("pods", *SPACE, "-l", "app=old")["items"]
+        found = space.get("pods", *NAMESPACE_FLAGS, "-l", "app=old")["items"]
         staying = [item for item in found if "deletionTimestamp" not in item["metadata"]]
         assert all(item["metadata"]["ownerReferences"][0]["uid"] == owner for item in staying)
         return {item["metadata"]["name"] for item in staying}
 
     def ready(replicas: int) -> bool:
-        status = space.get("rc", "old", *SPACE)["status"]
+        status = space.get("rc", "old", *NAMESPACE_FLAGS)["status"]
         assert (status["replicas"], status.get("readyReplicas")) == (replicas, replicas)
         return len(pods()) == replicas
 
     space.eventually(lambda: ready(2))
     lost, kept = sorted(pods())
-    space.delete("pod", lost, *SPACE, "--wait=false")
+    space.delete("pod", lost, *NAMESPACE_FLAGS, "--wait=false")
     space.eventually(lambda: lost not in pods() and kept in pods() and ready(2), what="another in its place")
-    space.kubectl("scale", "rc", "old", *SPACE, "--replicas=3")
+    space.kubectl("scale", "rc", "old", *NAMESPACE_FLAGS, "--replicas=3")
     space.eventually(lambda: ready(3))
-    space.kubectl("scale", "rc", "old", *SPACE, "--replicas=1")
+    space.kubectl("scale", "rc", "old", *NAMESPACE_FLAGS, "--replicas=1")
     space.eventually(lambda: ready(1))
-    space.delete("rc", "old", *SPACE)
-    space.eventually(lambda: space.get("pods", *SPACE, "-l", "app=old")["items"], equals=[])
+    space.delete("rc", "old", *NAMESPACE_FLAGS)
+    space.eventually(lambda: space.get("pods", *NAMESPACE_FLAGS, "-l", "app=old")["items"], equals=[])

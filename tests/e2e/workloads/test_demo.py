@@ -12,24 +12,24 @@ import yaml
 
 from argosy.testing import Cluster, run
 from tests.e2e import web
-from tests.e2e.conftest import EXAMPLES, Demo, in_node
+from tests.e2e.conftest import EXAMPLES, DemoApp, command_in_node
 
 NODES = ("node-1", "node-2", "node-3")
 
 
-def nodes_of(demo: Demo) -> set[str]:
+def nodes_of(demo: DemoApp) -> set[str]:
     """Where the demo's ready pods are."""
     return {pod["spec"]["nodeName"] for pod in demo.ready_pods()}
 
 
-def ask(cluster: Cluster, node: str, url: str, times: int) -> set[str]:
+def responding_pods(cluster: Cluster, node: str, url: str, times: int) -> set[str]:
     """The names of the pods that answered `times` requests from inside a node."""
     script = str(Path(__file__).parents[1] / "ask.py")
-    done = run(in_node(cluster, node, sys.executable, script, url, str(times)))
+    done = run(command_in_node(cluster, node, sys.executable, script, url, str(times)))
     return {line.split()[0] for line in done.stdout.splitlines()}
 
 
-def test_three_pods_are_ready_and_spread(demo: Demo) -> None:
+def test_three_pods_are_ready_and_spread(demo: DemoApp) -> None:
     if len(nodes_of(demo)) != 3:
         # Faults and taints of tests before this one may have moved pods: what counts is where new ones go.
         demo.cluster.delete("pods", "-n", "production", "-l", "app=api-server")
@@ -37,7 +37,7 @@ def test_three_pods_are_ready_and_spread(demo: Demo) -> None:
     assert nodes_of(demo) == set(NODES)
 
 
-def test_services_answer_on_every_node_from_every_pod(demo: Demo) -> None:
+def test_services_answer_on_every_node_from_every_pod(demo: DemoApp) -> None:
     names = {pod["metadata"]["name"] for pod in demo.ready_pods()}
     for node in NODES:
         address = next(
@@ -47,11 +47,13 @@ def test_services_answer_on_every_node_from_every_pod(demo: Demo) -> None:
         )
         for url in (f"http://{demo.vip()}:{demo.vip_port()}/", f"http://{address}:{demo.node_port()}/"):
             demo.cluster.eventually(
-                lambda node=node, url=url: ask(demo.cluster, node, url, 40), equals=names, what=f"{url} from {node}"
+                lambda node=node, url=url: responding_pods(demo.cluster, node, url, 40),
+                equals=names,
+                what=f"{url} from {node}",
             )
 
 
-def test_pods_reach_the_service_by_name(demo: Demo) -> None:
+def test_pods_reach_the_service_by_name(demo: DemoApp) -> None:
     cluster = demo.cluster
     cluster.apply(
         {
@@ -81,7 +83,7 @@ def test_pods_reach_the_service_by_name(demo: Demo) -> None:
         cluster.delete("pod", "asker", "--now")
 
 
-def test_rolling_update_loses_no_request(demo: Demo, load) -> None:
+def test_rolling_update_loses_no_request(demo: DemoApp, load) -> None:
     cluster = demo.cluster
     generator = load("node-1", f"http://{demo.vip()}:{demo.vip_port()}/", 200)
     cluster.kubectl("set", "image", "-n", "production", "deployment/api-server", "api=myregistry/api:v2.2.0")
@@ -109,7 +111,7 @@ def test_rolling_update_loses_no_request(demo: Demo, load) -> None:
 
 
 @pytest.mark.soak
-def test_history_and_undo(demo: Demo) -> None:
+def test_history_and_undo(demo: DemoApp) -> None:
     cluster = demo.cluster
     history = cluster.kubectl("rollout", "history", "-n", "production", "deployment/api-server")
     revisions = [int(line.split()[0]) for line in history.splitlines() if re.match(r"\d+\s", line)]
@@ -123,7 +125,7 @@ def test_history_and_undo(demo: Demo) -> None:
 
 
 @pytest.fixture(scope="module")
-def probed(cluster: Cluster) -> Iterator[Demo]:
+def probed(cluster: Cluster) -> Iterator[DemoApp]:
     """Run two demo pods that are probed every second, because the demo's own probes take 30 s to act."""
     manifest = yaml.safe_load((EXAMPLES / "api-server.yaml").read_text(encoding="utf-8"))
     (container,) = manifest["spec"]["template"]["spec"]["containers"]
@@ -136,12 +138,12 @@ def probed(cluster: Cluster) -> Iterator[Demo]:
     with web.namespace(cluster, "probed") as space:
         manifest["metadata"]["namespace"] = space
         cluster.apply(manifest, web.service(space, "api-server", selector={"app": "api-server"}, ports=ports))
-        found = Demo(cluster, space)
+        found = DemoApp(cluster, space)
         cluster.eventually(lambda: len(found.ready_pods()), equals=2)
         yield found
 
 
-def test_a_killed_container_is_restarted(probed: Demo) -> None:
+def test_a_killed_container_is_restarted(probed: DemoApp) -> None:
     cluster = probed.cluster
     name = probed.ready_pods()[0]["metadata"]["name"]
 
@@ -155,19 +157,19 @@ def test_a_killed_container_is_restarted(probed: Demo) -> None:
     cluster.eventually(lambda: len(probed.ready_pods()), equals=2)
 
 
-def test_unready_pod_gets_no_service_traffic(probed: Demo) -> None:
+def test_unready_pod_gets_no_service_traffic(probed: DemoApp) -> None:
     cluster = probed.cluster
     name = probed.ready_pods()[0]["metadata"]["name"]
     url = f"http://{probed.vip()}:{probed.vip_port()}/"
     cluster.exec(name, "touch", "/tmp/unready", namespace=probed.namespace)
     cluster.wait(f"pod/{name}", "condition=Ready=False", "-n", probed.namespace)
-    cluster.eventually(lambda: name not in ask(cluster, "node-2", url, 20))
+    cluster.eventually(lambda: name not in responding_pods(cluster, "node-2", url, 20))
     cluster.exec(name, "rm", "/tmp/unready", namespace=probed.namespace)
     cluster.wait(f"pod/{name}", "condition=Ready", "-n", probed.namespace)
-    cluster.eventually(lambda: name in ask(cluster, "node-2", url, 20))
+    cluster.eventually(lambda: name in responding_pods(cluster, "node-2", url, 20))
 
 
-def test_a_container_that_fails_its_liveness_probe_is_restarted(probed: Demo) -> None:
+def test_a_container_that_fails_its_liveness_probe_is_restarted(probed: DemoApp) -> None:
     cluster = probed.cluster
     # A container that was started again already would have to wait for ten seconds.
     fresh = min(probed.ready_pods(), key=lambda pod: pod["status"]["containerStatuses"][0]["restartCount"])

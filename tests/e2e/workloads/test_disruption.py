@@ -12,7 +12,7 @@ import pytest
 from argosy.testing import Cluster
 from tests.e2e import namespaces
 
-SPACE = ("-n", "disruption")
+NAMESPACE_FLAGS = ("-n", "disruption")
 NODE = "node-2"
 
 
@@ -21,15 +21,15 @@ def space(cluster: Cluster) -> Iterator[Cluster]:
     namespaces.create(cluster, "disruption")
     yield cluster
     cluster.kubectl("uncordon", NODE)
-    release(cluster)
+    remove_victim_finalizer(cluster)
     cluster.delete("priorityclass", "urgent", "polite", "--ignore-not-found")
     namespaces.delete(cluster, "disruption")
 
 
-def release(cluster: Cluster) -> None:
+def remove_victim_finalizer(cluster: Cluster) -> None:
     """Remove the finalizer that kept the preempted pod around for inspection."""
     change = json.dumps({"metadata": {"finalizers": None}})
-    cluster.kubectl_result("patch", "pod", "lesser", *SPACE, "--type=merge", "-p", change)
+    cluster.kubectl_result("patch", "pod", "lesser", *NAMESPACE_FLAGS, "--type=merge", "-p", change)
 
 
 def pod_spec(**spec: Any) -> dict[str, Any]:
@@ -37,8 +37,8 @@ def pod_spec(**spec: Any) -> dict[str, Any]:
     return {"terminationGracePeriodSeconds": 0, "containers": [container], **spec}
 
 
-def running(cluster: Cluster, label: str) -> list[dict[str, Any]]:
-    found = cluster.get("pods", *SPACE, "-l", label)["items"]
+def running_pods(cluster: Cluster, label: str) -> list[dict[str, Any]]:
+    found = cluster.get("pods", *NAMESPACE_FLAGS, "-l", label)["items"]
     return [
         pod for pod in found if pod["status"].get("phase") == "Running" and "deletionTimestamp" not in pod["metadata"]
     ]
@@ -77,10 +77,10 @@ def test_pdb_blocks_a_drain_until_disruption_is_allowed(space: Cluster) -> None:
             "spec": {"minAvailable": 2, "selector": {"matchLabels": labels}},
         },
     )  # fmt: skip
-    space.eventually(lambda: len(running(space, "app=web")), equals=2)
-    space.eventually(lambda: space.get("pdb", "web", *SPACE)["status"].get("currentHealthy"), equals=2)
-    assert space.get("pdb", "web", *SPACE)["status"].get("disruptionsAllowed", 0) == 0
-    there = [pod for pod in running(space, "app=web") if pod["spec"]["nodeName"] == NODE]
+    space.eventually(lambda: len(running_pods(space, "app=web")), equals=2)
+    space.eventually(lambda: space.get("pdb", "web", *NAMESPACE_FLAGS)["status"].get("currentHealthy"), equals=2)
+    assert space.get("pdb", "web", *NAMESPACE_FLAGS)["status"].get("disruptionsAllowed", 0) == 0
+    there = [pod for pod in running_pods(space, "app=web") if pod["spec"]["nodeName"] == NODE]
     assert there
 
     try:
@@ -88,17 +88,19 @@ def test_pdb_blocks_a_drain_until_disruption_is_allowed(space: Cluster) -> None:
         held = space.kubectl_result(*drain)
         assert held.returncode != 0
         assert "Cannot evict pod as it would violate the pod's disruption budget" in held.stderr + held.stdout
-        assert len(running(space, "app=web")) == 2, "no pod went"
+        assert len(running_pods(space, "app=web")) == 2, "no pod went"
 
         command = [space.kubectl_binary, "--kubeconfig", str(space.kubeconfig), *drain[:-1], "--timeout=60s"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as going:
-            space.kubectl("patch", "pdb", "web", *SPACE, "--type=merge", "-p", '{"spec":{"minAvailable":1}}')
+            space.kubectl(
+                "patch", "pdb", "web", *NAMESPACE_FLAGS, "--type=merge", "-p", '{"spec":{"minAvailable":1}}'
+            )
             printed, _ = going.communicate(timeout=90)
             assert going.returncode == 0, printed
         assert "evicted" in printed
-        space.eventually(lambda: len(running(space, "app=web")), equals=2)
-        assert all(pod["spec"]["nodeName"] != NODE for pod in running(space, "app=web"))
-        space.eventually(lambda: space.get("pdb", "web", *SPACE)["status"]["disruptionsAllowed"], equals=1)
+        space.eventually(lambda: len(running_pods(space, "app=web")), equals=2)
+        assert all(pod["spec"]["nodeName"] != NODE for pod in running_pods(space, "app=web"))
+        space.eventually(lambda: space.get("pdb", "web", *NAMESPACE_FLAGS)["status"]["disruptionsAllowed"], equals=1)
     finally:
         space.kubectl("uncordon", NODE)
 
@@ -123,33 +125,35 @@ def test_higher_priority_pod_preempts_a_lower_priority_one(space: Cluster) -> No
             "metadata": {**meta, "name": "lesser", "finalizers": ["example.com/hold"]}, "spec": pod_spec(**place),
         },
     )  # fmt: skip
-    space.eventually(lambda: len(running(space, "for=room")), equals=1)
+    space.eventually(lambda: len(running_pods(space, "for=room")), equals=1)
     polite = {**pod_spec(**place), "priorityClassName": "polite"}
     space.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {**meta, "name": "polite"}, "spec": polite})
 
     def unplaced() -> str:
-        found: str = condition(space.get("pod", "polite", *SPACE), "PodScheduled").get("message", "")
+        found: str = condition(space.get("pod", "polite", *NAMESPACE_FLAGS), "PodScheduled").get("message", "")
         return found
 
     space.eventually(lambda: "Insufficient cpu" in unplaced())
     assert "preemptionPolicy=Never" in unplaced()
-    assert len(running(space, "for=room")) == 1
-    space.delete("pod", "polite", *SPACE, "--now")
+    assert len(running_pods(space, "for=room")) == 1
+    space.delete("pod", "polite", *NAMESPACE_FLAGS, "--now")
 
     urgent = {**pod_spec(**place), "priorityClassName": "urgent"}
     space.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {**meta, "name": "greater"}, "spec": urgent})
 
     def victim() -> dict[str, Any]:
-        return condition(space.get("pod", "lesser", *SPACE), "DisruptionTarget")
+        return condition(space.get("pod", "lesser", *NAMESPACE_FLAGS), "DisruptionTarget")
 
     space.eventually(lambda: victim().get("reason"), equals="PreemptionByScheduler")
     assert victim()["message"] == "default-scheduler: preempting to accommodate a higher priority pod"
     fields = "involvedObject.name=lesser,reason=Preempted"
-    space.eventually(lambda: space.get("events", *SPACE, "--field-selector", fields)["items"])
-    [event] = space.get("events", *SPACE, "--field-selector", fields)["items"]
-    uid = space.get("pod", "greater", *SPACE)["metadata"]["uid"]
+    space.eventually(lambda: space.get("events", *NAMESPACE_FLAGS, "--field-selector", fields)["items"])
+    [event] = space.get("events", *NAMESPACE_FLAGS, "--field-selector", fields)["items"]
+    uid = space.get("pod", "greater", *NAMESPACE_FLAGS)["metadata"]["uid"]
     assert event["message"] == f"Preempted by pod {uid} on node {NODE}"
-    release(space)
-    space.eventually(lambda: [pod["metadata"]["name"] for pod in running(space, "for=room")], equals=["greater"])
-    space.eventually(lambda: space.get("pod", "greater", *SPACE)["status"].get("nominatedNodeName"), equals=None)
-    space.delete("pod", "greater", *SPACE, "--now")
+    remove_victim_finalizer(space)
+    space.eventually(lambda: [pod["metadata"]["name"] for pod in running_pods(space, "for=room")], equals=["greater"])
+    space.eventually(
+        lambda: space.get("pod", "greater", *NAMESPACE_FLAGS)["status"].get("nominatedNodeName"), equals=None
+    )
+    space.delete("pod", "greater", *NAMESPACE_FLAGS, "--now")

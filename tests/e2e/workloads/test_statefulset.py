@@ -17,7 +17,7 @@ from argosy.testing import Cluster
 from tests.e2e import namespaces
 
 NAMESPACE = "databases"
-SPACE = ("-n", NAMESPACE)
+NAMESPACE_FLAGS = ("-n", NAMESPACE)
 Json = dict[str, Any]
 PODS = ("db-0", "db-1", "db-2")
 
@@ -63,16 +63,19 @@ class Database:
         self.cluster = cluster
 
     def pod(self, name: str) -> Json:
-        return self.cluster.get("pod", name, *SPACE)
+        return self.cluster.get("pod", name, *NAMESPACE_FLAGS)
 
     def pods(self) -> dict[str, Json]:
-        return {pod["metadata"]["name"]: pod for pod in self.cluster.get("pods", *SPACE, "-l", "app=db")["items"]}
+        return {
+            pod["metadata"]["name"]: pod
+            for pod in self.cluster.get("pods", *NAMESPACE_FLAGS, "-l", "app=db")["items"]
+        }
 
     def redis(self, pod: str, command: str) -> str:
         """Ask the database of one pod from inside it."""
         return self.cluster.exec(pod, "redis-cli", *shlex.split(command), namespace=NAMESPACE).strip()
 
-    def ready(self, *names: str) -> bool:
+    def assert_ready(self, *names: str) -> bool:
         """Assert that exactly the named pods exist and are ready, and return True."""
         ready = {
             name: any(
@@ -83,7 +86,7 @@ class Database:
         assert ready == dict.fromkeys(names, True)
         return True
 
-    def answer_by_name(self, *names: str) -> bool:
+    def assert_reachable_by_name(self, *names: str) -> bool:
         """Each pod's short name leads to its own data, once DNS knows of it."""
         for name in names:
             assert self.redis("db-0", f"-h {name}.db get owner") == name
@@ -91,7 +94,7 @@ class Database:
 
     def volumes(self) -> dict[str, str]:
         """Claim → volume."""
-        claims = self.cluster.get("pvc", *SPACE)["items"]
+        claims = self.cluster.get("pvc", *NAMESPACE_FLAGS)["items"]
         return {claim["metadata"]["name"]: claim["spec"]["volumeName"] for claim in claims}
 
 
@@ -100,7 +103,7 @@ def database(cluster: Cluster, redis_image: str) -> Iterator[Database]:
     namespaces.create(cluster, NAMESPACE)
     cluster.apply(service(), redis_set(redis_image))
     found = Database(cluster)
-    cluster.eventually(lambda: found.ready(*PODS), what="three databases", timeout_s=90)
+    cluster.eventually(lambda: found.assert_ready(*PODS), what="three databases", timeout_s=90)
     for pod in PODS:
         found.redis(pod, f"set owner {pod}")
     yield found
@@ -118,14 +121,14 @@ def test_ordered_ready_pods_are_created_in_order(database: Database) -> None:
     for before, after in itertools.pairwise(PODS):
         assert ready_at(pods[before]) <= pods[after]["metadata"]["creationTimestamp"]
     assert {pod["metadata"]["labels"]["apps.kubernetes.io/pod-index"] for pod in pods.values()} == {"0", "1", "2"}
-    shown = ("get", "sts", "db", *SPACE, "--no-headers")
+    shown = ("get", "sts", "db", *NAMESPACE_FLAGS, "--no-headers")
     database.cluster.eventually(lambda: database.cluster.kubectl(*shown).split()[:2], equals=["db", "3/3"])
     assert set(database.volumes()) == {f"data-{pod}" for pod in PODS}
 
 
 def test_every_pod_has_a_name_in_dns(database: Database) -> None:
     # The short name works inside the namespace, and leads to that pod's own data.
-    database.cluster.eventually(lambda: database.answer_by_name(*PODS))
+    database.cluster.eventually(lambda: database.assert_reachable_by_name(*PODS))
     for asked in PODS:
         name = f"{asked}.db.{NAMESPACE}.svc.cluster.local"
         told = database.cluster.exec("db-1", "nslookup", name, namespace=NAMESPACE)
@@ -140,8 +143,10 @@ def test_every_pod_has_a_name_in_dns(database: Database) -> None:
 
 def test_data_outlives_the_pod(database: Database) -> None:
     before, volumes = database.pod("db-1")["metadata"]["uid"], database.volumes()
-    database.cluster.delete("pod", "db-1", *SPACE)
-    database.cluster.eventually(lambda: database.ready(*PODS) and database.pod("db-1")["metadata"]["uid"] != before)
+    database.cluster.delete("pod", "db-1", *NAMESPACE_FLAGS)
+    database.cluster.eventually(
+        lambda: database.assert_ready(*PODS) and database.pod("db-1")["metadata"]["uid"] != before
+    )
     assert database.redis("db-1", "get owner") == "db-1"
     assert database.volumes() == volumes
 
@@ -157,43 +162,43 @@ def test_data_outlives_a_crash_of_the_node(database: Database) -> None:
     def came_back() -> bool:
         now = database.pod("db-2")
         again = now["metadata"]["uid"] != uid or now["status"]["containerStatuses"][0]["restartCount"] > restarts
-        return again and database.ready(*PODS)
+        return again and database.assert_ready(*PODS)
 
     database.cluster.eventually(came_back, what="the databases after the crash", timeout_s=90)
     database.cluster.eventually(lambda: database.redis("db-2", "get written"), equals="just-before-the-crash")
-    database.cluster.eventually(lambda: database.answer_by_name(*PODS))
+    database.cluster.eventually(lambda: database.assert_reachable_by_name(*PODS))
     assert database.volumes() == volumes
 
 
 @pytest.mark.soak
 def test_data_survives_scaling_down_and_up(database: Database) -> None:
     volumes = database.volumes()
-    database.cluster.kubectl("scale", "sts/db", "--replicas=1", *SPACE)
-    database.cluster.eventually(lambda: database.ready("db-0"))
+    database.cluster.kubectl("scale", "sts/db", "--replicas=1", *NAMESPACE_FLAGS)
+    database.cluster.eventually(lambda: database.assert_ready("db-0"))
     assert database.volumes() == volumes
-    database.cluster.kubectl("scale", "sts/db", "--replicas=3", *SPACE)
-    database.cluster.eventually(lambda: database.ready(*PODS))
-    database.cluster.eventually(lambda: database.answer_by_name(*PODS))
+    database.cluster.kubectl("scale", "sts/db", "--replicas=3", *NAMESPACE_FLAGS)
+    database.cluster.eventually(lambda: database.assert_ready(*PODS))
+    database.cluster.eventually(lambda: database.assert_reachable_by_name(*PODS))
 
 
 def test_partition_limits_a_rolling_update_and_undo_reverts_it(database: Database) -> None:
     cluster = database.cluster
     held = {"spec": {"updateStrategy": {"rollingUpdate": {"partition": 2}}}}
-    cluster.kubectl("patch", "sts", "db", *SPACE, "-p", json.dumps(held))
-    cluster.kubectl("set", "env", "sts/db", "CANARY=yes", *SPACE)
+    cluster.kubectl("patch", "sts", "db", *NAMESPACE_FLAGS, "-p", json.dumps(held))
+    cluster.kubectl("set", "env", "sts/db", "CANARY=yes", *NAMESPACE_FLAGS)
 
     def canaries() -> list[str]:
         return [name for name, pod in sorted(database.pods().items()) if pod["spec"]["containers"][0].get("env")]
 
     cluster.eventually(canaries, equals=["db-2"])
-    cluster.eventually(lambda: database.ready(*PODS))
+    cluster.eventually(lambda: database.assert_ready(*PODS))
 
     def counted() -> tuple[int, int]:
-        status = cluster.get("sts", "db", *SPACE)["status"]
+        status = cluster.get("sts", "db", *NAMESPACE_FLAGS)["status"]
         return status["updatedReplicas"], status["currentReplicas"]
 
     cluster.eventually(counted, equals=(1, 2))
-    cluster.kubectl("rollout", "undo", "sts/db", *SPACE)
+    cluster.kubectl("rollout", "undo", "sts/db", *NAMESPACE_FLAGS)
     cluster.eventually(canaries, equals=[])
-    cluster.eventually(lambda: database.ready(*PODS))
+    cluster.eventually(lambda: database.assert_ready(*PODS))
     assert database.redis("db-2", "get owner") == "db-2"

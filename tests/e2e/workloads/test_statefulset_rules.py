@@ -12,8 +12,8 @@ from argosy.testing import Cluster
 from tests.e2e import namespaces
 
 NAMESPACE = "sets"
-SPACE = ("-n", NAMESPACE)
-HOLD = "example.com/hold"
+NAMESPACE_FLAGS = ("-n", NAMESPACE)
+HOLD_FINALIZER = "example.com/hold"
 Json = dict[str, Any]
 
 
@@ -50,7 +50,7 @@ def space(cluster: Cluster) -> Iterator[Cluster]:
         stateful_set(
             "line",
             mount,
-            [HOLD],
+            [HOLD_FINALIZER],
             volumeClaimTemplates=[{"metadata": {"name": "data"}, "spec": claim}],
             persistentVolumeClaimRetentionPolicy=policy,
         ),
@@ -63,22 +63,22 @@ def pods(cluster: Cluster, name: str) -> dict[str, str]:
     """Pod → its phase, or "Terminating"."""
     return {
         pod["metadata"]["name"]: "Terminating" if "deletionTimestamp" in pod["metadata"] else pod["status"]["phase"]
-        for pod in cluster.get("pods", *SPACE, "-l", f"app={name}")["items"]
+        for pod in cluster.get("pods", *NAMESPACE_FLAGS, "-l", f"app={name}")["items"]
     }
 
 
 def claims(cluster: Cluster, name: str) -> dict[str, str]:
     """Claim → its volume."""
-    found = cluster.get("pvc", *SPACE, "-l", f"app={name}")["items"]
+    found = cluster.get("pvc", *NAMESPACE_FLAGS, "-l", f"app={name}")["items"]
     return {claim["metadata"]["name"]: claim["spec"].get("volumeName", "") for claim in found}
 
 
 def test_parallel_policy_scales_without_waiting_for_readiness(space: Cluster) -> None:
     space.eventually(lambda: pods(space, "burst"), equals=dict.fromkeys(("burst-0", "burst-1", "burst-2"), "Running"))
-    assert "readyReplicas" not in space.get("sts", "burst", *SPACE)["status"]
-    space.kubectl("scale", "sts/burst", "--replicas=1", *SPACE)
+    assert "readyReplicas" not in space.get("sts", "burst", *NAMESPACE_FLAGS)["status"]
+    space.kubectl("scale", "sts/burst", "--replicas=1", *NAMESPACE_FLAGS)
     space.eventually(lambda: pods(space, "burst"), equals={"burst-0": "Running"})
-    space.delete("sts", "burst", *SPACE)
+    space.delete("sts", "burst", *NAMESPACE_FLAGS)
 
 
 def test_scale_down_deletes_pods_and_pvcs_from_the_highest_ordinal(space: Cluster) -> None:
@@ -89,13 +89,13 @@ def test_scale_down_deletes_pods_and_pvcs_from_the_highest_ordinal(space: Cluste
 
     def let_go(pod: str) -> None:
         change = json.dumps({"metadata": {"finalizers": None}})
-        space.kubectl("patch", "pod", pod, *SPACE, "--type=merge", "-p", change)
+        space.kubectl("patch", "pod", pod, *NAMESPACE_FLAGS, "--type=merge", "-p", change)
 
     def observed() -> bool:
-        found = space.get("sts", "line", *SPACE)
+        found = space.get("sts", "line", *NAMESPACE_FLAGS)
         return bool(found["status"]["observedGeneration"] == found["metadata"]["generation"])
 
-    space.kubectl("scale", "sts/line", "--replicas=1", *SPACE)
+    space.kubectl("scale", "sts/line", "--replicas=1", *NAMESPACE_FLAGS)
     space.eventually(observed, what="the controller has done what it does at once")
     assert pods(space, "line") == {"line-0": "Running", "line-1": "Running", "line-2": "Terminating"}
     let_go("line-2")
@@ -104,7 +104,7 @@ def test_scale_down_deletes_pods_and_pvcs_from_the_highest_ordinal(space: Cluste
     kept = {"data-line-0": volumes["data-line-0"]}
     space.eventually(lambda: claims(space, "line"), equals=kept, what="claims of pods that are gone go too")
 
-    space.delete("sts", "line", *SPACE)
+    space.delete("sts", "line", *NAMESPACE_FLAGS)
     space.eventually(lambda: pods(space, "line"), equals={"line-0": "Terminating"})
     let_go("line-0")
     space.eventually(lambda: claims(space, "line"), equals={})

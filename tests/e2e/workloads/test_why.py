@@ -15,22 +15,24 @@ from argosy import discovery
 from argosy.client import Client
 from argosy.testing import Cluster, run
 from argosy.why import Explanation, Finding, live
-from tests.e2e.cluster.test_api_only import USER
+from tests.e2e.cluster.test_api_only import UNSHARE_COMMAND
 from tests.e2e.conftest import EXAMPLES
-from tests.pages.reader import environment
+from tests.pages.reader import reader_environment
 
-BROKEN = EXAMPLES / "broken"
+BROKEN_EXAMPLES_DIR = EXAMPLES / "broken"
 NAMESPACES = ("shop", "pods", "placement", "quota", "security", "webhook", "network", "deletion")
 
 
 class Case(NamedTuple):
-    """An expected diagnosis. `evidence` and `command` are substrings; `cures` means the command fixes the problem."""
+    """An expected diagnosis. `evidence` and `command` are substrings; `command_fixes_it` means the command fixes the
+    problem.
+    """
 
     about: str
     cause: str
     evidence: str
     command: str
-    cures: bool = False
+    command_fixes_it: bool = False
 
 
 CASES = [
@@ -123,7 +125,7 @@ CASES = [
 
 @pytest.fixture(scope="module")
 def broken(cluster: Cluster) -> Iterator[Cluster]:
-    cluster.kubectl("apply", "-f", str(BROKEN))
+    cluster.kubectl("apply", "-f", str(BROKEN_EXAMPLES_DIR))
     cluster.delete("namespace/broken-deletion", "--wait=false")
     yield cluster
     release = ("-n", "broken-deletion", "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
@@ -133,7 +135,7 @@ def broken(cluster: Cluster) -> Iterator[Cluster]:
     cluster.delete("namespace", *(f"broken-{name}" for name in NAMESPACES), "--ignore-not-found", "--wait=false")
 
 
-def told(cluster: Cluster, about: str) -> Explanation:
+def explain_object(cluster: Cluster, about: str) -> Explanation:
     space, type_, name = about.replace("/", " ").split()
 
     async def ask(client: Client) -> Explanation:
@@ -145,9 +147,9 @@ def told(cluster: Cluster, about: str) -> Explanation:
     return cluster.ask(ask)
 
 
-def finding_of(cluster: Cluster, case: Case) -> Finding:
+def wait_for_finding(cluster: Cluster, case: Case) -> Finding:
     def found() -> Finding:
-        explanation = told(cluster, case.about)
+        explanation = explain_object(cluster, case.about)
         assert len(explanation.findings) == 1 and not explanation.is_well, str(explanation)
         (finding,) = explanation.findings
         assert case.cause in finding.cause and case.command in finding.command, str(explanation)
@@ -157,23 +159,23 @@ def finding_of(cluster: Cluster, case: Case) -> Finding:
     return cluster.eventually(found, poll_s=0.5)
 
 
-def why(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:
+def run_why(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:
     """Run `argosy why` as a non-root user who has only the kubeconfig."""
-    line = [*USER, sys.executable, "-m", "argosy.cli", "why", *words]
+    line = [*UNSHARE_COMMAND, sys.executable, "-m", "argosy.cli", "why", *words]
     return run(line, environment={"KUBECONFIG": str(cluster.kubeconfig)}, check=False)
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.about)
 def test_cause_evidence_and_next_command(broken: Cluster, case: Case) -> None:
-    assert finding_of(broken, case).advice
+    assert wait_for_finding(broken, case).advice
 
 
 def test_namespace_report_lists_the_root_cause_first(broken: Cluster) -> None:
     for case in CASES[:3]:
-        finding_of(broken, case)
+        wait_for_finding(broken, case)
 
     def check() -> bool:
-        done = why(broken, "-n", "broken-shop", "-o", "json")
+        done = run_why(broken, "-n", "broken-shop", "-o", "json")
         found = json.loads(done.stdout)["explanations"]
         assert [each["subject"] for each in found] == ["deployment/db", "service/web", "deployment/api"]
         assert [each["alike"] for each in found[2]["findings"]] == [1]
@@ -186,8 +188,8 @@ def test_namespace_report_lists_the_root_cause_first(broken: Cluster) -> None:
 
 
 def test_healthy_service_is_reported_healthy(broken: Cluster) -> None:
-    broken.eventually(lambda: told(broken, "network svc/private").is_well)
-    done = why(broken, "SVC", "Private", "-n", "broken-network")
+    broken.eventually(lambda: explain_object(broken, "network svc/private").is_well)
+    done = run_why(broken, "SVC", "Private", "-n", "broken-network")
     assert done.returncode == 0
     assert (
         "is healthy: 1 of 1 backend pod ready; NetworkPolicy only-web allows traffic only from pods with app=web"
@@ -197,15 +199,17 @@ def test_healthy_service_is_reported_healthy(broken: Cluster) -> None:
 
 def test_every_suggested_command_works(broken: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None:
     """This test must run last, because it fixes the broken examples."""
-    typed = {**environment(broken, tmp_path_factory.mktemp("why")), "KUBE_EDITOR": "true"}
+    typed = {**reader_environment(broken, tmp_path_factory.mktemp("why")), "KUBE_EDITOR": "true"}
     pki = broken.state / "pki"
     filled = {"IMAGE": "busybox:1.35", "CERT_FILE": pki / "admin.crt", "KEY_FILE": pki / "admin.key"}
     filled["-f FILE"] = "-f {file} --dry-run=client"
-    commands = [(case, finding_of(broken, case).command) for case in CASES]
+    commands = [(case, wait_for_finding(broken, case).command) for case in CASES]
 
     def type_(case: Case, command: str) -> str:
         for word, value in filled.items():
-            command = command.replace(word, str(value).format(file=BROKEN / f"{case.about.split()[0]}.yaml"))
+            command = command.replace(
+                word, str(value).format(file=BROKEN_EXAMPLES_DIR / f"{case.about.split()[0]}.yaml")
+            )
         done = run(["sh", "-c", command], environment=typed, check=False)
         return f"{command}: {done.stderr}" if done.returncode else ""
 
@@ -214,6 +218,8 @@ def test_every_suggested_command_works(broken: Cluster, tmp_path_factory: pytest
     with ThreadPoolExecutor(4) as pool:
         assert not list(filter(None, pool.map(lambda each: type_(*each), typable)))
     for case in CASES:
-        if case.cures:
-            broken.eventually(lambda case=case: told(broken, case.about).is_well, what=case.about, poll_s=0.5)
+        if case.command_fixes_it:
+            broken.eventually(
+                lambda case=case: explain_object(broken, case.about).is_well, what=case.about, poll_s=0.5
+            )
     broken.wait("namespace/broken-deletion", "delete")

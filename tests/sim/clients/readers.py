@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 
-from argosy.etcd.state.item import Item
+from argosy.etcd.state.key_version import KeyVersion
 from argosy.host import SeededRng
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, RpcError
@@ -24,7 +24,7 @@ READ_S = 6.0
 
 
 @dataclass
-class Floor:
+class ReadHistory:
     """The observations shared by all readers of one run."""
 
     revision: int = 0
@@ -35,7 +35,7 @@ class Floor:
 
     def check(self, world: World) -> None:
         """Every answer was the key's state at the revision that it named."""
-        changes: dict[bytes, list[Item]] = {}
+        changes: dict[bytes, list[KeyVersion]] = {}
         for item in world.ledger.items(PREFIX):
             changes.setdefault(item.key, []).append(item)
         for member, key, at, value, revision in self.seen:
@@ -48,7 +48,7 @@ class Floor:
 class MemberClient:
     """Reads at one member, and now and then writes there."""
 
-    def __init__(self, world: World, member: str, floor: Floor) -> None:
+    def __init__(self, world: World, member: str, floor: ReadHistory) -> None:
         self._world = world
         self._member = member
         self._floor = floor
@@ -72,7 +72,7 @@ class MemberClient:
             await channel.close()
 
     def _cut(self) -> bool:
-        return any(one in STORES and two in STORES for one, two in self._world.network.cuts)
+        return any(one in STORES and two in STORES for one, two in self._world.network.cut_links)
 
     async def _read(self, channel: Channel) -> None:
         key, floor = self._key(), self._floor.revision

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Sequence
 import orjson
 
 from argosy.client import EventType
-from argosy.etcd.state.item import Item
+from argosy.etcd.state.key_version import KeyVersion
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -24,7 +24,7 @@ from tests.sim.world import World
 PAUSE_S = 0.3
 
 
-class Gaps:
+class RevisionGaps:
     """The revision ranges that a watcher missed, each as (exclusive start, inclusive end)."""
 
     def __init__(self) -> None:
@@ -45,7 +45,7 @@ class EtcdWatcher:
         self.next_revision = 1
         self._world = world
         self._members = members
-        self._gaps = Gaps()
+        self._gaps = RevisionGaps()
         self._seen: list[tuple[int, bytes, bytes]] = []
         self._breaks = 0
 
@@ -109,7 +109,7 @@ class ApiWatcher:
         self._fields = fields
         self._source = world.client(name, apis).resource(group, "v1", plural)
         self._prefix = f"/registry/{group + '/' if group else ''}{plural}/default/".encode()
-        self._gaps = Gaps()
+        self._gaps = RevisionGaps()
         self._seen: list[tuple[int, str, JsonObject]] = []
         self._listed = False
 
@@ -160,7 +160,7 @@ class ApiWatcher:
         if self._fields:
             return
         expected: list[tuple[int, str, JsonObject]] = []
-        before: dict[bytes, Item] = {}
+        before: dict[bytes, KeyVersion] = {}
         for item in ledger.items(self._prefix):
             old = before.pop(item.key, None)
             if item.version:

@@ -18,18 +18,18 @@ from tests.sim.world import World
 PREFIX = b"/registry/configmaps/default/"
 KEYS = 12
 COUNTERS = 3
-PATIENCE_S = 8.0
+REQUEST_TIMEOUT_S = 8.0
 """A client that waits longer gives up; its request may still be done."""
-BEAT_S = 10.0
-TOGETHER = 0.7
+BURST_INTERVAL_S = 10.0
+BURST_PROBABILITY = 0.7
 """The share of writes sent in bursts, by all writers at once. Such writes share log entries, messages and watch
 responses, as under load. Half of the faults also start during a burst.
 """
 
 
-async def to_the_beat() -> None:
+async def wait_for_next_burst() -> None:
     now = asyncio.get_running_loop().time()
-    await asyncio.sleep(BEAT_S - now % BEAT_S)
+    await asyncio.sleep(BURST_INTERVAL_S - now % BURST_INTERVAL_S)
 
 
 def config_map(name: str, value: str, version: str = "") -> JsonObject:
@@ -44,7 +44,7 @@ def value_of(obj: JsonObject) -> str:
 
 
 @dataclass
-class Attempt:
+class WriteAttempt:
     """One write. `revision` is what the answer said, 0 without an answer."""
 
     name: str
@@ -57,10 +57,10 @@ class Attempt:
 
 
 @dataclass
-class Book:
+class WriteHistory:
     """The writes and acknowledgements shared by all writers of one run."""
 
-    attempts: dict[str, Attempt] = field(default_factory=dict)
+    attempts: dict[str, WriteAttempt] = field(default_factory=dict)
     """By value: every value is written once."""
     floor: int = 0
     """The highest revision acknowledged so far: no later answer of the store may be older."""
@@ -71,7 +71,7 @@ class Book:
 
 
 class Writer:
-    def __init__(self, world: World, name: str, book: Book) -> None:
+    def __init__(self, world: World, name: str, book: WriteHistory) -> None:
         self.name = name
         self._world = world
         self._book = book
@@ -84,7 +84,7 @@ class Writer:
         while True:
             kind = self._rng.random()
             try:
-                async with asyncio.timeout(PATIENCE_S):
+                async with asyncio.timeout(REQUEST_TIMEOUT_S):
                     if kind < 0.7:
                         await self._overwrite()
                     elif kind < 0.85:
@@ -96,19 +96,19 @@ class Writer:
             except (ApiError, TimeoutError) as error:
                 self._world.trace.line("failed", writer=self.name, error=_code(error))
                 await asyncio.sleep(0.2 + 0.8 * self._rng.random())
-            if self._rng.random() < TOGETHER:
-                await to_the_beat()
+            if self._rng.random() < BURST_PROBABILITY:
+                await wait_for_next_burst()
             else:
                 await asyncio.sleep(pause_s * (0.5 + self._rng.random()))
 
-    def _attempt(self, name: str, version: str = "", value: str = "") -> Attempt:
+    def _attempt(self, name: str, version: str = "", value: str = "") -> WriteAttempt:
         self._count += 1
         value = value or f"{self.name}-{self._count}"
-        attempt = Attempt(name, value, asyncio.get_running_loop().time(), version=version)
+        attempt = WriteAttempt(name, value, asyncio.get_running_loop().time(), version=version)
         self._book.attempts[value] = attempt
         return attempt
 
-    def _acknowledge(self, attempt: Attempt, floor: int, answer: JsonObject) -> None:
+    def _acknowledge(self, attempt: WriteAttempt, floor: int, answer: JsonObject) -> None:
         book = self._book
         attempt.ended_s = asyncio.get_running_loop().time()
         attempt.revision = int(meta.resource_version(answer))

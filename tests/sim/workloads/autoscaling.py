@@ -13,25 +13,25 @@ import orjson
 
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
-from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetrics
+from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
-from argosy.control_plane.autoscaler.nodes.provider import Group
-from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED
+from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
+from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
-from tests.sim.patience import insist
+from tests.sim.patience import retry_until_done
 from tests.sim.world import IMAGE, World
 
 NAMESPACE = "elastic"
 NAME = "app"
 GROUP = "cloud"
-MOST_NODES = 2
-MOST_PODS = 5
+MAX_NODES = 2
+MAX_PODS = 5
 LOW, HIGH = 5, 50
 PER_POD = 10
-COMES_AFTER_S = 20.0
+NODE_BOOT_S = 20.0
 NODES = b"/registry/nodes/"
 PODS = b"/registry/pods/"
 RESOURCES = {
@@ -45,16 +45,16 @@ RESOURCES = {
 VERSIONS = {"horizontalpodautoscalers": "v2"}
 
 
-class Load(ApiMetrics):
+class FakeExternalMetrics(ApiMetricsClient):
     """What an adapter of external metrics would say."""
 
     level: ClassVar[int | None] = LOW
     """None: nobody answers."""
 
-    async def external(self, namespace: str, metric: str, labels: str) -> int:
-        if Load.level is None:
+    async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
+        if FakeExternalMetrics.level is None:
             raise CalculationError("unable to fetch metrics from external metrics API: nobody answers")
-        return 1000 * Load.level
+        return 1000 * FakeExternalMetrics.level
 
 
 class Cloud(HollowProvider):
@@ -78,16 +78,16 @@ class Machines:
 
     async def _stop(self, name: str) -> None:
         await self._world.leave(name)
-        await insist(self._world, f"delete {name}", lambda: self._nodes.delete(name))
+        await retry_until_done(self._world, f"delete {name}", lambda: self._nodes.delete(name))
 
 
-class Elastic:
+class AutoscalingWorkload:
     def __init__(self, world: World) -> None:
         self._world = world
-        self._cloud = Cloud(Machines(world), [Group(GROUP, 0, MOST_NODES, 0, template())], COMES_AFTER_S)
+        self._cloud = Cloud(Machines(world), [NodeGroup(GROUP, 0, MAX_NODES, 0, template())], NODE_BOOT_S)
         NodeAutoscaler.provider = self._cloud
-        HorizontalPodAutoscalerController.metrics_source = Load
-        Load.level = LOW
+        HorizontalPodAutoscalerController.metrics_source = FakeExternalMetrics
+        FakeExternalMetrics.level = LOW
         client = world.client("elastic-user")
         self._of: dict[str, Resource] = {
             plural: client.resource(group, VERSIONS.get(plural, "v1"), plural) for plural, group in RESOURCES.items()
@@ -98,29 +98,29 @@ class Elastic:
             ("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}),
             ("deployments", deployment()),
             ("horizontalpodautoscalers", autoscaler()),
-            ("poddisruptionbudgets", budget()),
+            ("poddisruptionbudgets", disruption_budget()),
         ):
             await self._create(plural, body)
 
     async def _create(self, plural: str, body: JsonObject) -> None:
-        await insist(self._world, f"create {plural}", lambda: self._of[plural].create(body))
+        await retry_until_done(self._world, f"create {plural}", lambda: self._of[plural].create(body))
 
     async def run(self) -> None:
         """Load comes and goes, and once in a while nobody can say how much there is."""
         rng = self._world.rng
         while True:
             for level in (HIGH, None if rng.random() < 0.3 else LOW, LOW):
-                Load.level = level
+                FakeExternalMetrics.level = level
                 self._world.trace.line("load", level=level)
                 await asyncio.sleep(40 + 60 * rng.random())
 
     async def settle(self) -> None:
-        Load.level = LOW
+        FakeExternalMetrics.level = LOW
         self._world.trace.line("load", level=LOW)
 
     async def at_rest(self) -> str:
         """One pod, which is ready; checks.at_rest sees to it that no node of the cloud is left."""
-        if Load.level != LOW:
+        if FakeExternalMetrics.level != LOW:
             return "there is load"
         found = await self._of["deployments"].get(NAME, namespace=NAMESPACE)
         status = meta.status(found)
@@ -153,7 +153,9 @@ class Elastic:
                 name = item.key.removeprefix(NODES).decode()
                 if item.version:
                     nodes[name] = orjson.loads(item.value)
-                    if any(taint["key"] == TO_BE_DELETED for taint in meta.spec(nodes[name]).get("taints") or ()):
+                    if any(
+                        taint["key"] == TO_BE_DELETED_TAINT for taint in meta.spec(nodes[name]).get("taints") or ()
+                    ):
                         tainted.setdefault(name, item.mod_revision)
                     else:
                         tainted.pop(name, None)
@@ -206,7 +208,7 @@ def autoscaler() -> JsonObject:
     spec = {
         "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": NAME},
         "minReplicas": 1,
-        "maxReplicas": MOST_PODS,
+        "maxReplicas": MAX_PODS,
         "metrics": [metric],
         "behavior": {"scaleDown": {"stabilizationWindowSeconds": 15}},
     }
@@ -214,7 +216,7 @@ def autoscaler() -> JsonObject:
     return {"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": metadata, "spec": spec}
 
 
-def budget() -> JsonObject:
+def disruption_budget() -> JsonObject:
     spec = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": NAME}}}
     metadata = {"name": NAME, "namespace": NAMESPACE}
     return {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": metadata, "spec": spec}

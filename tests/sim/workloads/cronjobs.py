@@ -7,22 +7,22 @@ import asyncio
 import orjson
 
 from argosy.client import Resource
-from argosy.node_agent.runtime.fake import PREFIX
+from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
-from tests.sim.patience import insist
+from tests.sim.patience import retry_until_done
 from tests.sim.world import IMAGE, World
 
 NAMESPACE = "cron"
 NAME = "tick"
-RUNS_S = 75
-KEPT = 2
+JOB_DURATION_S = 75
+JOB_HISTORY_LIMIT = 2
 """Finished Jobs that stay."""
 JOBS = f"/registry/batch/jobs/{NAMESPACE}/".encode()
 RESOURCES = {"namespaces": "", "pods": "", "services": "", "jobs": "batch", "cronjobs": "batch"}
 
 
-class Crons:
+class CronJobWorkload:
     def __init__(self, world: World) -> None:
         self._world = world
         client = world.client("cron-user")
@@ -50,16 +50,16 @@ class Crons:
         """Suspend the CronJob and delete all Services."""
         suspend = {"spec": {"suspend": True}}
         jobs = self._of["cronjobs"]
-        await insist(self._world, "suspend", lambda: jobs.patch(NAME, suspend, namespace=NAMESPACE))
+        await retry_until_done(self._world, "suspend", lambda: jobs.patch(NAME, suspend, namespace=NAMESPACE))
         for number in range(1, self._services + 1):
             await self._delete("services", f"service-{number}")
 
     async def _create(self, plural: str, body: JsonObject) -> None:
-        await insist(self._world, f"create {plural}", lambda: self._of[plural].create(body))
+        await retry_until_done(self._world, f"create {plural}", lambda: self._of[plural].create(body))
 
     async def _delete(self, plural: str, name: str) -> None:
         of = self._of[plural]
-        await insist(self._world, f"delete {name}", lambda: of.delete(name, namespace=NAMESPACE))
+        await retry_until_done(self._world, f"delete {name}", lambda: of.delete(name, namespace=NAMESPACE))
 
     async def at_rest(self) -> str:
         """All that ran is done, and only so much of it is kept. Runs go on until `settle`."""
@@ -68,7 +68,7 @@ class Crons:
             return ""
         found = (await self._of["jobs"].list(namespace=NAMESPACE)).items
         done = [meta.name(job) for job in found if conditions.is_true(job, "Complete")]
-        if len(done) < len(found) or len(done) > KEPT or meta.status(cron).get("active"):
+        if len(done) < len(found) or len(done) > JOB_HISTORY_LIMIT or meta.status(cron).get("active"):
             return f"Jobs {[meta.name(job) for job in found]}, done: {done}, status: {meta.status(cron)}"
         pods = (await self._of["pods"].list(namespace=NAMESPACE)).items
         busy = [meta.name(pod) for pod in pods if meta.status(pod).get("phase") not in ("Succeeded", "Failed")]
@@ -97,13 +97,13 @@ class Crons:
 def cron_job() -> JsonObject:
     container = {"name": "c", "image": IMAGE, "imagePullPolicy": "IfNotPresent"}
     template = {
-        "metadata": {"annotations": {f"{PREFIX}exit-after-s": str(RUNS_S)}},
+        "metadata": {"annotations": {f"{FAKE_ANNOTATION_PREFIX}exit-after-s": str(JOB_DURATION_S)}},
         "spec": {"containers": [container], "restartPolicy": "Never"},
     }
     spec = {
         "schedule": "* * * * *",
         "concurrencyPolicy": "Forbid",
-        "successfulJobsHistoryLimit": KEPT,
+        "successfulJobsHistoryLimit": JOB_HISTORY_LIMIT,
         "jobTemplate": {"spec": {"backoffLimit": 100, "template": template}},
     }
     metadata = {"name": NAME, "namespace": NAMESPACE}

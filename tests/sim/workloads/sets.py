@@ -14,17 +14,17 @@ from collections.abc import Mapping, Sequence
 import orjson
 
 from argosy.client import PatchType, Resource
-from argosy.node_agent.runtime.fake import PREFIX
+from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.types import JsonObject
-from tests.sim.patience import insist
+from tests.sim.patience import retry_until_done
 from tests.sim.world import IMAGE, NODES, World
 
 NAMESPACE = "work"
 SETS = ("db", "cache")
 """The first ordered and with claims, the second parallel and without."""
-GONE = "temp"
+DELETED_SET = "temp"
 """A StatefulSet with claims that is deleted again."""
 DAEMON = "agent"
 MAX_REPLICAS = 3
@@ -32,10 +32,10 @@ SIZES = ("24Mi", "48Mi", "96Mi")
 COMPLETIONS = 4
 MAX_JOBS = 5
 STOP_S = 3
-LOOK_S = 0.5
+POLL_S = 0.5
 VOLUMES = 2 * MAX_REPLICAS
 PODS = f"/registry/pods/{NAMESPACE}/".encode()
-GONE_CLAIMS = f"/registry/persistentvolumeclaims/{NAMESPACE}/data-{GONE}-".encode()
+DELETED_SET_PVCS = f"/registry/persistentvolumeclaims/{NAMESPACE}/data-{DELETED_SET}-".encode()
 JOBS = f"/registry/batch/jobs/{NAMESPACE}/".encode()
 
 RESOURCES = {
@@ -72,11 +72,11 @@ class Workloads:
         for number in range(VOLUMES):
             await self._create("persistentvolumes", volume(f"volume-{number}"))
         for name in SETS:
-            await self._create("services", headless(name))
+            await self._create("services", headless_service(name))
             await self._create(
                 "statefulsets", stateful_set(name, 2, 1, parallel=name == "cache", claims=name == "db")
             )
-        await self._create("statefulsets", stateful_set(GONE, 2, 1, parallel=True, claims=True))
+        await self._create("statefulsets", stateful_set(DELETED_SET, 2, 1, parallel=True, claims=True))
         await self._create("daemonsets", daemon_set(1))
 
     async def run(self) -> None:
@@ -129,7 +129,7 @@ class Workloads:
         """Delete the temporary StatefulSet and, if there are more than two Jobs, the oldest, with their
         dependents.
         """
-        await self._delete("statefulsets", GONE)
+        await self._delete("statefulsets", DELETED_SET)
         if len(self._jobs) > 2:
             name = next(iter(self._jobs))
             del self._jobs[name]
@@ -149,7 +149,7 @@ class Workloads:
         self._world.trace.line("resize", pod=name, memory=memory)
         container = {"name": "c", "resources": {"limits": {"memory": memory}}}
         change = {"spec": {"containers": [container]}}
-        await insist(
+        await retry_until_done(
             self._world,
             f"resize {name}",
             lambda: self._of["pods"].patch(
@@ -158,17 +158,19 @@ class Workloads:
         )
 
     async def _create(self, plural: str, body: JsonObject) -> None:
-        await insist(self._world, f"create {plural}", lambda: self._of[plural].create(body))
+        await retry_until_done(self._world, f"create {plural}", lambda: self._of[plural].create(body))
 
     async def _delete(self, plural: str, name: str) -> None:
         of = self._of[plural]
-        await insist(
+        await retry_until_done(
             self._world, f"delete {name}", lambda: of.delete(name, namespace=NAMESPACE, propagation="Background")
         )
 
     async def _patch(self, plural: str, name: str, spec: JsonObject) -> None:
         of = self._of[plural]
-        await insist(self._world, f"patch {name}", lambda: of.patch(name, {"spec": spec}, namespace=NAMESPACE))
+        await retry_until_done(
+            self._world, f"patch {name}", lambda: of.patch(name, {"spec": spec}, namespace=NAMESPACE)
+        )
 
     # What must hold.
 
@@ -258,7 +260,7 @@ class Workloads:
                 has = runtime.resources(status["containerID"].rpartition("/")[2]).memory_limit_bytes
             except RuntimeFailure as failure:
                 return f"{meta.name(pod)}: {failure}"
-            wrong = has != quantity.value(asked["limits"]["memory"])
+            wrong = has != quantity.parse_value(asked["limits"]["memory"])
             waits = [item for item in meta.status(pod)["conditions"] if str(item.get("type")).startswith("PodResize")]
             if status.get("resources") != asked or wrong or waits:
                 return f"{meta.name(pod)} asks for {asked}, has {has}, says {status.get('resources')} {waits}"
@@ -281,15 +283,15 @@ class Workloads:
             done.setdefault(f"{reference['name']} {reference['uid']}", {})[meta.uid(pod)] = index
         if not done:
             world.violation("no Job was done")
-        if not any(item.version for item in world.ledger.items(GONE_CLAIMS)):
-            world.violation(f"{GONE} never had a claim")
+        if not any(item.version for item in world.ledger.items(DELETED_SET_PVCS)):
+            world.violation(f"{DELETED_SET} never had a claim")
         for name, pods in done.items():
             indexes = [index for index in pods.values() if index]
             if len(pods) > COMPLETIONS or len(indexes) != len(dict.fromkeys(indexes)):
                 world.violation(f"{name} succeeded {len(pods)} times, indexes {sorted(indexes)}")
 
 
-class Ordinals:
+class DuplicatePodChecker:
     """Continually checks the container runtimes, not the API, for two running pods with the same name."""
 
     def __init__(self, world: World) -> None:
@@ -298,7 +300,7 @@ class Ordinals:
     async def run(self) -> None:
         while True:
             self._look()
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
 
     def _look(self) -> None:
         ran = Counter(
@@ -351,7 +353,7 @@ def _template(name: str, version: int, **spec: object) -> JsonObject:
     return {
         "metadata": {
             "labels": {"app": name, "version": str(version)},
-            "annotations": {f"{PREFIX}stop-after-s": str(STOP_S)},
+            "annotations": {f"{FAKE_ANNOTATION_PREFIX}stop-after-s": str(STOP_S)},
         },
         "spec": {"containers": [container], **spec},
     }
@@ -366,7 +368,7 @@ def volume(name: str) -> JsonObject:
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": spec}
 
 
-def headless(name: str) -> JsonObject:
+def headless_service(name: str) -> JsonObject:
     metadata = {"name": name, "namespace": NAMESPACE}
     spec = {"clusterIP": "None", "selector": {"app": name}, "ports": [{"port": 80}]}
     return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
@@ -403,7 +405,7 @@ def daemon_set(version: int) -> JsonObject:
 def job(name: str, *, indexed: bool, for_s: int) -> JsonObject:
     """A pod is replaced only when it has failed: else one that is on its way out could still succeed."""
     template = _template(name, 1, restartPolicy="Never")
-    template["metadata"]["annotations"][f"{PREFIX}exit-after-s"] = str(for_s)
+    template["metadata"]["annotations"][f"{FAKE_ANNOTATION_PREFIX}exit-after-s"] = str(for_s)
     spec = {
         "completions": COMPLETIONS,
         "parallelism": 2,

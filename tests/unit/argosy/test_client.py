@@ -9,11 +9,11 @@ import pytest
 
 from argosy.client import SERVICE, Client, retry_conflicts
 from argosy.host import SeededRng
-from argosy.kinds import ALL
+from argosy.kinds import BUILTIN_KINDS
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.builtin_resources import Builtin, BuiltinResources
+from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
 from argosy.sdk.pods import Pods
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Methods
@@ -175,10 +175,10 @@ async def test_throttled_request_is_retried_after_the_servers_delay(
 async def test_every_built_in_resource_has_its_accessor(
     _api: MemoryApi, _network: MemoryNetwork, client: Client
 ) -> None:
-    names = [name for name, value in vars(BuiltinResources).items() if isinstance(value, Builtin)]
+    names = [name for name, value in vars(BuiltinResources).items() if isinstance(value, BuiltinResourceAttribute)]
     handles = [getattr(client, name) for name in (*names, "pods")]
     assert sorted((handle.group, handle.version, handle.plural) for handle in handles) == sorted(
-        (kind.group, kind.version, kind.plural) for kind in ALL
+        (kind.group, kind.version, kind.plural) for kind in BUILTIN_KINDS
     )
 
 

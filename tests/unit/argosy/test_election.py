@@ -14,7 +14,7 @@ from tests.scene import scene, virtual_time
 from tests.sim import virtual
 
 
-class World:
+class ElectionHarness:
     def __init__(self) -> None:
         self.host = virtual.virtual_host(asyncio.get_running_loop(), 1)
         self.api = MemoryApi(self.host)
@@ -26,7 +26,7 @@ class World:
     async def start(self) -> None:
         await self.network.host("server").serve("api:6444", self.api.methods())
 
-    def candidate(self, name: str) -> asyncio.Task[None]:
+    def start_candidate(self, name: str) -> asyncio.Task[None]:
         client = Client(self.network.host(name), ["api:6444"])
         elector = self.electors[name] = LeaderElector(client, self.host, LeaseConfig("test", name))
 
@@ -49,9 +49,9 @@ async def stop(*tasks: asyncio.Task[None]) -> None:
 
 @scene(virtual_time)
 async def test_one_candidate_leads_and_releases_the_lease_on_exit() -> None:
-    world = World()
+    world = ElectionHarness()
     await world.start()
-    first, second = world.candidate("a"), world.candidate("b")
+    first, second = world.start_candidate("a"), world.start_candidate("b")
     await asyncio.sleep(60)
     assert world.leading == ["a"]
     assert world.electors["b"].leader == "a"
@@ -65,11 +65,11 @@ async def test_one_candidate_leads_and_releases_the_lease_on_exit() -> None:
 
 @scene(virtual_time)
 async def test_a_leader_cut_off_stops_before_another_begins() -> None:
-    world = World()
+    world = ElectionHarness()
     await world.start()
-    first = world.candidate("a")
+    first = world.start_candidate("a")
     await asyncio.sleep(1)
-    second = world.candidate("b")
+    second = world.start_candidate("b")
     await asyncio.sleep(10)
     world.network.partition("a", "server")
     await asyncio.sleep(11)
@@ -85,9 +85,9 @@ async def test_a_leader_cut_off_stops_before_another_begins() -> None:
 
 @scene(virtual_time)
 async def test_api_outage_shorter_than_the_renew_deadline_keeps_the_leader() -> None:
-    world = World()
+    world = ElectionHarness()
     await world.start()
-    first = world.candidate("a")
+    first = world.start_candidate("a")
     await asyncio.sleep(10)
     world.api.fail = lambda _verb, _resource, _obj: errors.unavailable("away")
     await asyncio.sleep(7)
@@ -103,7 +103,7 @@ async def test_api_outage_shorter_than_the_renew_deadline_keeps_the_leader() -> 
 
 @scene(virtual_time)
 async def test_lease_is_released_when_the_leaders_work_ends_or_fails() -> None:
-    world = World()
+    world = ElectionHarness()
     await world.start()
     client = Client(world.network.host("a"), ["api:6444"])
 
@@ -123,9 +123,9 @@ def test_renew_deadline_must_be_shorter_than_the_lease() -> None:
 
 @scene(virtual_time)
 async def test_leader_renews_without_a_get_unless_there_is_a_conflict() -> None:
-    world = World()
+    world = ElectionHarness()
     await world.start()
-    first = world.candidate("a")
+    first = world.start_candidate("a")
     await asyncio.sleep(1)
     reads = 0
 

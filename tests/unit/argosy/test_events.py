@@ -10,7 +10,7 @@ from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
-from tests.rush import rush
+from tests.rush import simulate_write_burst
 from tests.scene import scene
 from tests.sim import virtual
 
@@ -28,7 +28,7 @@ def run(body: Callable[[MemoryApi, EventRecorder], Awaitable[None]], *, in_a_rus
         client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
         recorder = EventRecorder(client, host, "tester", node="node-1")
         task = asyncio.get_running_loop().create_task(recorder.run())
-        with rush(client.traffic) if in_a_rush else contextlib.nullcontext():
+        with simulate_write_burst(client.traffic) if in_a_rush else contextlib.nullcontext():
             await body(api, recorder)
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

@@ -18,9 +18,9 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import SUPERVISOR
+from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 from argosy.host import RealRng
-from tests.unit.deploy.occupied_machine import Machine
+from tests.unit.deploy.occupied_machine import OccupiedMachine
 
 
 @pytest.fixture
@@ -29,20 +29,20 @@ def layout() -> Iterator[Layout]:
     if os.geteuid() != 0:
         pytest.skip("needs root")
     found = Layout("unit-" + RealRng().token(3).hex())
-    os.makedirs(found.state, mode=0o700)
-    os.makedirs(found.run, mode=0o700)
+    os.makedirs(found.state_dir, mode=0o700)
+    os.makedirs(found.run_dir, mode=0o700)
     try:
         yield found
     finally:
-        cleanup.remove(found)
-        shutil.rmtree(found.logs, ignore_errors=True)
+        cleanup.remove_cluster(found)
+        shutil.rmtree(found.log_dir, ignore_errors=True)
 
 
 @pytest.fixture
 def config(layout: Layout) -> ClusterConfig:
     """Save the configuration of a cluster with three etcd members, a control plane and a node. Nothing is started."""
     result = ClusterConfig(layout.name, nodes=(NodeConfig("node-1", 1, 1, 1 << 30),))
-    cluster.save(result, layout)
+    cluster.save_config(result, layout)
     return result
 
 
@@ -51,8 +51,8 @@ def process(layout: Layout, config: ClusterConfig) -> Iterator[subprocess.Popen[
     """A shell with a child, known as etcd-1."""
     with subprocess.Popen(["sh", "-c", "sleep 1000 & wait"], start_new_session=True) as popen:
         with open(layout.children_file, "w", encoding="utf-8") as file:
-            json.dump({"etcd-1": {"pid": popen.pid, "ticks": children.start_ticks(popen.pid)}}, file)
-        assert wait_until(lambda: len(LocalCluster.of(layout, config).all_processes("etcd-1")) == 2, 5)
+            json.dump({"etcd-1": {"pid": popen.pid, "ticks": children.read_start_ticks(popen.pid)}}, file)
+        assert wait_until(lambda: len(LocalCluster.from_config(layout, config).list_process_tree("etcd-1")) == 2, 5)
         yield popen
         os.killpg(popen.pid, signal.SIGKILL)
 
@@ -60,16 +60,20 @@ def process(layout: Layout, config: ClusterConfig) -> Iterator[subprocess.Popen[
 @pytest.fixture
 def supervisor(layout: Layout) -> Iterator[None]:
     """Run a process that passes for the cluster's supervisor, and does nothing."""
-    with subprocess.Popen(["sh", "-c", "read _", SUPERVISOR, "--name", layout.name], stdin=subprocess.PIPE) as popen:
+    with subprocess.Popen(
+        ["sh", "-c", "read _", SUPERVISOR_MODULE, "--name", layout.name], stdin=subprocess.PIPE
+    ) as popen:
         with open(layout.supervisor_lock, "w", encoding="ascii") as file:
             file.write(str(popen.pid))
         yield
 
 
 @pytest.fixture
-def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
-    found = Machine()
-    monkeypatch.setattr(cluster, "clusters", lambda: list(found.clusters))
-    monkeypatch.setattr(cluster, "load", lambda layout: found.clusters[layout.name])
-    monkeypatch.setattr(netns, "tool", lambda _: json.dumps([{"dst": to, "dev": "vpn0"} for to in found.routes]))
+def machine(monkeypatch: pytest.MonkeyPatch) -> OccupiedMachine:
+    found = OccupiedMachine()
+    monkeypatch.setattr(cluster, "list_clusters", lambda: list(found.clusters))
+    monkeypatch.setattr(cluster, "load_config", lambda layout: found.clusters[layout.name])
+    monkeypatch.setattr(
+        netns, "run_command", lambda _: json.dumps([{"dst": to, "dev": "vpn0"} for to in found.routes])
+    )
     return found

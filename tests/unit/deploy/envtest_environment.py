@@ -20,7 +20,7 @@ import orjson
 from argosy.host import real_host
 from argosy.wire import pki
 
-START_S = 60.0
+START_TIMEOUT_S = 60.0
 """envtest's own is 20; the machine of these tests may be busy."""
 
 
@@ -49,13 +49,13 @@ class Environment:
 
     def __post_init__(self) -> None:
         host = real_host()
-        self.authority = pki.Authority.create("server", host)
-        self.users = pki.Authority.create("users", host)
+        self.authority = pki.CertificateAuthority.create("server", host)
+        self.users = pki.CertificateAuthority.create("users", host)
         self.certificates = self.folder / "certificates"
         files = {
             "apiserver": self.authority.issue("api", hosts=["localhost", "127.0.0.1"], server=True),
-            "sa-signer": pki.Authority.create("signer", host).identity,
-            "client-cert-auth-ca": self.users.identity,
+            "sa-signer": pki.CertificateAuthority.create("signer", host).key_pair,
+            "client-cert-auth-ca": self.users.key_pair,
         }
         for name, identity in files.items():
             identity.write(f"{self.certificates}/{name}")
@@ -106,14 +106,14 @@ class Environment:
                 line, stdout=log, stderr=log, process_group=0, cwd=self.folder, env={**os.environ, **self.variables}
             )
         self.processes[program] = process
-        deadline = time.monotonic() + START_S
+        deadline = time.monotonic() + START_TIMEOUT_S
         while self.status(health) != 200:
             assert process.poll() is None, self.log(program)
             assert time.monotonic() < deadline, self.log(program)
             time.sleep(0.1)
 
     def wait_for(self, condition: Callable[[], bool]) -> None:
-        deadline = time.monotonic() + START_S
+        deadline = time.monotonic() + START_TIMEOUT_S
         while not condition():
             assert time.monotonic() < deadline, self.log("kube-apiserver")
             time.sleep(0.05)

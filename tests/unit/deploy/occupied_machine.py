@@ -9,7 +9,7 @@ from argosy.deploy.spec.cluster import ClusterConfig
 
 
 @dataclass
-class Machine:
+class OccupiedMachine:
     """The clusters and routes that exist on the host before a new cluster is created."""
 
     clusters: dict[str, ClusterConfig] = field(default_factory=dict)

@@ -6,8 +6,8 @@ import asyncio
 import contextlib
 
 from argosy.etcd.config import Config
-from argosy.etcd.consensus.admission import Removed
-from argosy.etcd.sim_member import sim_member
+from argosy.etcd.consensus.admission import MemberRemovedError
+from argosy.etcd.sim_member import create_sim_member
 from argosy.host import Host, SeededRng
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, Code, RpcError
@@ -17,13 +17,13 @@ from tests.unit.etcd.sim_cluster import Client, Cluster
 CLUSTER = "/etcdserverpb.Cluster"
 
 
-class Changing(Cluster):
+class ReconfigurableCluster(Cluster):
     """A simulated cluster that starts with `founders`. An `Operator` adds further members."""
 
     def __init__(self, seed: int, founders: tuple[str, ...] = ("m1",), **flags: int) -> None:
         super().__init__(seed, **flags)
         self.founders = founders
-        self.known: dict[str, tuple[str, ...]] = {}
+        self.initial_clusters: dict[str, tuple[str, ...]] = {}
         """The `--initial-cluster` names of each added member."""
         self.ports: dict[str, int] = {}
         """The peer ports of members whose address changed."""
@@ -33,27 +33,27 @@ class Changing(Cluster):
 
     def boot(self, name: str) -> None:
         self.boots += 1
-        names = self.known.get(name, self.founders)
+        names = self.initial_clusters.get(name, self.founders)
         config = Config(
             name=name,
             data_dir=f"/{name}",
             listen_client=f"{name}:2379",
             listen_peer=f"{name}:{self.ports.get(name, 2380)}",
             initial_cluster=tuple(f"{other}={other}:{self.ports.get(other, 2380)}" for other in names),
-            initial_cluster_state="existing" if name in self.known else "new",
+            initial_cluster_state="existing" if name in self.initial_clusters else "new",
             **self.flags,  # type: ignore[arg-type]
         )
         loop = asyncio.get_running_loop()
         disk = self.disks.setdefault(name, SimDisk())
         host = Host(VirtualClock(loop), SeededRng(f"{name}{self.boots}{self.rng.random()}"), disk)
-        self.members[name] = sim_member(config, host, self.network.host(name), self.disk_s)
+        self.members[name] = create_sim_member(config, host, self.network.host(name), self.disk_s)
         self.tasks[name] = loop.create_task(self.members[name].run())
 
     def names(self) -> list[str]:
         """Return the names of the running members, or of the founders if none is running."""
         return [name for name in self.members if name not in self.gone] or list(self.founders)
 
-    async def until_agreed(self, count: int) -> None:
+    async def wait_for_agreement(self, count: int) -> None:
         """Wait until `count` members have applied the same log and agree on the membership."""
         while True:
             await asyncio.sleep(0.2)
@@ -69,7 +69,7 @@ class Changing(Cluster):
 class Writer(Client):
     """A client that sends each request to a random current member."""
 
-    def __init__(self, cluster: Changing, name: str) -> None:
+    def __init__(self, cluster: ReconfigurableCluster, name: str) -> None:
         super().__init__(cluster, name)
         self.changing = cluster
         self.dialled: dict[str, Channel] = {}
@@ -98,7 +98,7 @@ class Operator(Writer):
                 return {member.peerURLs[0].rpartition("/")[2].partition(":")[0]: member for member in found}
             await asyncio.sleep(0.3)
 
-    async def ask(self, method: str, request: bytes) -> str:
+    async def try_call(self, method: str, request: bytes) -> str:
         """Call a Cluster method on a random member, and return the error message or an empty string."""
         name = self.rng.choice(self.changing.names())
         try:
@@ -113,26 +113,26 @@ class Operator(Writer):
         # A linearizable read may need the new voter for its quorum, and that voter is not running yet.
         while name not in (members := await self.members(linearizable=learner)):
             request = pb.MemberAddRequest(peerURLs=[f"http://{name}:2380"], isLearner=learner)
-            await self.ask("MemberAdd", request.SerializeToString())
+            await self.try_call("MemberAdd", request.SerializeToString())
             await asyncio.sleep(0.3)
-        self.changing.known[name] = tuple(members)
+        self.changing.initial_clusters[name] = tuple(members)
         self.changing.boot(name)
         while (await self.members())[name].isLearner:
             request = pb.MemberPromoteRequest(ID=members[name].ID).SerializeToString()
-            await self.ask("MemberPromote", request)
+            await self.try_call("MemberPromote", request)
             await asyncio.sleep(0.3)
 
     async def remove(self, name: str) -> None:
         while (member := (await self.members()).get(name)) is not None:
-            await self.ask("MemberRemove", pb.MemberRemoveRequest(ID=member.ID).SerializeToString())
+            await self.try_call("MemberRemove", pb.MemberRemoveRequest(ID=member.ID).SerializeToString())
             await asyncio.sleep(0.3)
-        await self.ended(name)
+        await self.wait_for_exit(name)
 
-    async def ended(self, name: str) -> None:
+    async def wait_for_exit(self, name: str) -> None:
         """Wait for a removed member to exit by itself."""
         self.changing.gone[name] = None
         while name not in self.changing.tasks or not self.changing.tasks[name].done():
             await asyncio.sleep(0.1)
         task = self.changing.tasks.pop(name)
-        assert isinstance(task.exception(), Removed), task.exception()
+        assert isinstance(task.exception(), MemberRemovedError), task.exception()
         self.changing.members.pop(name)

@@ -13,7 +13,7 @@ OTHER, STRANGER = RaftNode("other"), RaftNode("stranger")
 TERM = 3
 
 
-class Side:
+class GuardHarness:
     """A member in term 3 whose log has the terms 1, 1, 2, 3 at the indexes 1 to 4, and all of it on disk."""
 
     def __init__(self, *, leads: bool) -> None:
@@ -22,7 +22,7 @@ class Side:
         self.counted: list[int] = []
         self.taken: list[dict[str, Any]] = []
         self.followed: list[int] = []
-        self.sent: list[messages.Any] = []
+        self.sent: list[messages.PeerMessage] = []
         self.engine: Any = SimpleNamespace(
             term=TERM,
             commit_index=2,
@@ -43,9 +43,9 @@ class Side:
         self.sent.append(messages.decode(data))
         return True
 
-    def hear(self, message: messages.Any, sender: RaftNode = OTHER) -> None:
+    def receive(self, message: messages.PeerMessage, sender: RaftNode = OTHER) -> None:
         self.guard.receive(sender, message)
 
-    def answer(self, next_index: int) -> bool:
+    def acknowledge(self, next_index: int) -> bool:
         message = {"type": "next_node_idx", "next_node_idx": next_index, "reset": False, "success": True}
         return self.guard.send(OTHER, message)

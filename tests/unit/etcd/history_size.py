@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from argosy.etcd.state.machine import Machine
+from argosy.etcd.state.machine import StateMachine
 
 
-def compare_size(machine: Machine) -> None:
+def assert_history_size(machine: StateMachine) -> None:
     history = machine.history
-    past = [history.changes[number] for numbers in history.past.values() for number in numbers]
-    versions = [*history.current.values(), *history.base.values(), *past]
+    past = [history.changes[number] for numbers in history.superseded.values() for number in numbers]
+    versions = [*history.current.values(), *history.base_versions.values(), *past]
     assert history.size_bytes == sum(len(item.encoded) for item in versions)

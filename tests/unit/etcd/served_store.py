@@ -8,16 +8,16 @@ from collections.abc import AsyncIterator
 
 import aiohttp
 
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.host import real_host
 from argosy.wire.rpc import Channel
 
 
 @contextlib.asynccontextmanager
-async def served() -> AsyncIterator[tuple[aiohttp.ClientSession, Channel, LocalStore]]:
+async def serve_local_etcd() -> AsyncIterator[tuple[aiohttp.ClientSession, Channel, InProcessEtcd]]:
     network = EtcdNetwork()
-    store = network.store = LocalStore(real_host())
+    store = network.store = InProcessEtcd(real_host())
     server = await network.serve("127.0.0.1:0", store.methods())
     channel = network.dial(server.address)
     try:

@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages, sim_peers
 from argosy.etcd.member import Member
-from argosy.etcd.sim_member import sim_member
+from argosy.etcd.sim_member import create_sim_member
 from argosy.host import Host, SeededRng
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.memory import MemoryNetwork
@@ -58,15 +58,15 @@ class Cluster:
         )
         loop = asyncio.get_running_loop()
         host = Host(VirtualClock(loop), SeededRng(f"{name}{self.boots}{self.rng.random()}"), self.disks[name])
-        self.members[name] = member = sim_member(config, host, self.network.host(name), self.disk_s)
+        self.members[name] = member = create_sim_member(config, host, self.network.host(name), self.disk_s)
         self.tasks[name] = loop.create_task(member.run())
 
-    def overhear(self) -> list[tuple[str, str, messages.Any]]:
+    def record_messages(self) -> list[tuple[str, str, messages.PeerMessage]]:
         """Start recording peer messages as (source, target, message), except pings that only feed metrics."""
-        said: list[tuple[str, str, messages.Any]] = []
+        said: list[tuple[str, str, messages.PeerMessage]] = []
 
         def note(source: str, target: str, method: str, data: bytes) -> None:
-            if method == sim_peers.METHOD and data:
+            if method == sim_peers.LISTEN_METHOD and data:
                 message = messages.decode(data)
                 if not isinstance(message, messages.Ping | messages.Pong) or message.number >= 0:
                     said.append((source, target, message))
@@ -74,7 +74,7 @@ class Cluster:
         self.network.observer = note
         return said
 
-    def lie(self) -> None:
+    def disable_fsync(self) -> None:
         """Make every disk ignore datasync from now on."""
         for disk in self.disks.values():
             disk.lies = True
@@ -101,7 +101,7 @@ class Cluster:
                 return name
         return ""
 
-    async def until_converged(self) -> None:
+    async def wait_for_convergence(self) -> None:
         """Wait until all members are up and have applied the same log."""
         while True:
             await asyncio.sleep(0.2)
@@ -140,7 +140,7 @@ class Client:
     async def step(self, key: bytes) -> None:
         """Increment a counter by compare-and-swap, unless another client does so first."""
         number = await self.read(key)
-        self.cluster_check(key, number)
+        self.assert_not_stale(key, number)
         compare = pb.Compare(key=key, target=pb.Compare.VALUE, result=pb.Compare.EQUAL, value=b"%d" % number)
         if number == 0:
             compare = pb.Compare(key=key, target=pb.Compare.VERSION, result=pb.Compare.EQUAL, version=0)
@@ -149,9 +149,9 @@ class Client:
         answer = pb.TxnResponse.FromString(await self.call("Txn", request.SerializeToString()))
         if answer.succeeded:
             self.steps.append((key, number + 1))
-            SEEN[key] = max(SEEN.get(key, 0), number + 1)
+            HIGHEST_ACKNOWLEDGED[key] = max(HIGHEST_ACKNOWLEDGED.get(key, 0), number + 1)
 
-    def cluster_check(self, key: bytes, number: int) -> None:
+    def assert_not_stale(self, key: bytes, number: int) -> None:
         assert number >= self.floor, f"{key!r} went back to {number} from {self.floor}"
 
     floor = 0
@@ -160,7 +160,7 @@ class Client:
         loop = asyncio.get_running_loop()
         while loop.time() < until:
             key = self.rng.choice(keys)
-            self.floor = SEEN.get(key, 0)
+            self.floor = HIGHEST_ACKNOWLEDGED.get(key, 0)
             try:
                 await self.step(key)
             except RpcError:
@@ -169,7 +169,7 @@ class Client:
             await asyncio.sleep(0.02 * self.rng.random())
 
 
-SEEN: dict[bytes, int] = {}
+HIGHEST_ACKNOWLEDGED: dict[bytes, int] = {}
 """The greatest acknowledged number of each key: no read that starts later may give less."""
 
 
@@ -198,11 +198,11 @@ async def watch_all(cluster: Cluster, member: str, events: list[tuple[int, bytes
         await asyncio.sleep(0.2)
 
 
-async def settled(seed: int = 1, **flags: int) -> tuple[Cluster, Client]:
+async def start_cluster(seed: int = 1, **flags: int) -> tuple[Cluster, Client]:
     cluster = Cluster(seed, **flags)
     for name in NAMES:
         cluster.boot(name)
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     return cluster, Client(cluster, "client")
 
 

@@ -6,27 +6,29 @@ import hashlib
 from collections.abc import Mapping, Sequence
 
 from argosy.etcd.snapshot_file.bolt_writer import BoltWriter, Bucket
-from argosy.etcd.snapshot_file.buckets import State, buckets
-from argosy.etcd.state.machine import Machine
+from argosy.etcd.snapshot_file.buckets import SnapshotMetadata, build_buckets
+from argosy.etcd.state.machine import StateMachine
 from argosy.host import Disk
 
 
 def write(disk: Disk, path: str, written: Sequence[Bucket], *, with_digest: bool = True) -> None:
     writer = BoltWriter(written)
-    for _ in writer.measure():
+    for _ in writer.compute_layout():
         pass
-    data = b"".join(writer.pages())
+    data = b"".join(writer.iter_pages())
     file = disk.open(path, create=True)
     file.truncate(0)
     file.pwrite(data + (hashlib.sha256(data).digest() if with_digest else b""), 0)
     file.close()
 
 
-def save(disk: Disk, path: str, machine: Machine) -> None:
+def save(disk: Disk, path: str, machine: StateMachine) -> None:
     """Write a snapshot file of a whole state machine."""
-    leases = [(lease.id, lease.ttl_s) for lease in machine.leases.all()]
-    state = State(machine.history.compacted, 7, 3, leases, list(machine.alarms), [], machine.users.save())
-    write(disk, path, buckets(state, machine.history.capture().versions))
+    leases = [(lease.id, lease.ttl_s) for lease in machine.leases.list_leases()]
+    state = SnapshotMetadata(
+        machine.history.compacted_revision, 7, 3, leases, list(machine.alarms), [], machine.users.serialize()
+    )
+    write(disk, path, build_buckets(state, machine.history.capture().versions))
 
 
 def write_tables(disk: Disk, path: str, tables: Mapping[bytes, Mapping[bytes, bytes]]) -> None:

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from argosy.etcd.config import MOST_REQUEST_BYTES, Config
+from argosy.etcd.config import MAX_REQUEST_BYTES, Config
 from argosy.etcd.consensus.raft import Raft
-from argosy.etcd.member import SWEEP_S
-from argosy.etcd.sim_member import sim_member
+from argosy.etcd.member import SWEEP_PERIOD_S
+from argosy.etcd.sim_member import create_sim_member
 from argosy.etcd.storage import entries
 from argosy.etcd.storage.wal import WalFailed
 from argosy.host import Host, SeededRng
@@ -16,12 +16,12 @@ from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Code, RpcError
 from tests.scene import scene, virtual_time
 from tests.sim import virtual
-from tests.unit.etcd.sim_cluster import NAMES, get, put, settled
+from tests.unit.etcd.sim_cluster import NAMES, get, put, start_cluster
 
 
 @scene(virtual_time)
 async def test_every_member_serves_reads_and_writes() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     for member in range(3):
         await put(client, member, b"k", b"%d" % member)
         for reader in range(3):
@@ -31,7 +31,7 @@ async def test_every_member_serves_reads_and_writes() -> None:
 
 @scene(virtual_time)
 async def test_a_minority_serves_no_linearizable_reads_and_no_writes() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     await put(client, 0, b"k", b"old")
     alone = NAMES.index(cluster.leader())
     for name in NAMES:
@@ -50,41 +50,41 @@ async def test_a_minority_serves_no_linearizable_reads_and_no_writes() -> None:
         assert caught.value.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
     assert await get(client, alone, b"k", serializable=True) == [b"old"]
     cluster.network.heal()
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     assert await get(client, alone, b"k") == [b"new"]
     await cluster.close()
 
 
 @scene(virtual_time)
 async def test_a_member_that_lags_far_gets_a_snapshot() -> None:
-    cluster, client = await settled(retain_bytes=0)
+    cluster, client = await start_cluster(retain_bytes=0)
     victim = next(name for name in NAMES if name != cluster.leader())
     await cluster.kill(victim)
     live = NAMES.index(cluster.leader())
     for number in range(300):
         await put(client, live, b"k%d" % number, bytes(500))
     for member in cluster.members.values():
-        member.raft.compact()
+        member.raft.request_snapshot()
     await asyncio.sleep(2)
     first = cluster.members[NAMES[live]]._wal.first_index
     assert first > 250, "the log's beginning is gone"
     cluster.boot(victim)
-    await cluster.until_converged()
-    hashes = {member.machine.hash(0) for member in cluster.members.values()}
+    await cluster.wait_for_convergence()
+    hashes = {member.state_machine.hash_kv(0) for member in cluster.members.values()}
     assert len(hashes) == 1
     at = NAMES.index(victim)
     assert await get(client, at, b"k299") == [bytes(500)]
     await cluster.kill(victim)
     cluster.boot(victim)
-    await cluster.until_converged()
-    assert len({member.machine.hash(0) for member in cluster.members.values()}) == 1
+    await cluster.wait_for_convergence()
+    assert len({member.state_machine.hash_kv(0) for member in cluster.members.values()}) == 1
     await cluster.close()
 
 
 @scene(virtual_time)
 async def test_a_long_log_is_replayed_without_pauses(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(entries, "PIECE_BYTES", 1000)
-    cluster, client = await settled(snapshot_bytes=1 << 20)
+    monkeypatch.setattr(entries, "READ_CHUNK_BYTES", 1000)
+    cluster, client = await start_cluster(snapshot_bytes=1 << 20)
     live = NAMES.index(cluster.leader())
     for number in range(300):
         await put(client, live, b"k%d" % number, bytes(500))
@@ -92,7 +92,7 @@ async def test_a_long_log_is_replayed_without_pauses(*, monkeypatch: pytest.Monk
     start = asyncio.get_running_loop().time()
     for name in NAMES:
         cluster.boot(name)
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     assert asyncio.get_running_loop().time() - start < 5, "150 pieces, and a heartbeat takes 0.1 s"
     assert await get(client, live, b"k299") == [bytes(500)]
     await cluster.close()
@@ -100,7 +100,7 @@ async def test_a_long_log_is_replayed_without_pauses(*, monkeypatch: pytest.Monk
 
 @scene(virtual_time)
 async def test_a_member_whose_disk_fails_stops_and_the_others_go_on() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     victim = cluster.leader()
     disk = cluster.disks[victim]
 
@@ -130,9 +130,9 @@ async def test_idle_single_member_rarely_ticks_but_responds_promptly() -> None:
     loop, network, disk = asyncio.get_running_loop(), MemoryNetwork(SeededRng(1), latency_s=0.001), virtual.SimDisk()
     host = Host(virtual.VirtualClock(loop), SeededRng(2), disk)
     config = Config(name="m1", data_dir="/m1", listen_client="m1:2379", initial_cluster=("m1=m1:2380",))
-    member = sim_member(config, host, network.host("m1"))
+    member = create_sim_member(config, host, network.host("m1"))
     running = loop.create_task(member.run())
-    while not (member.is_open and member.raft.rests and member.machine.client_urls):
+    while not (member.is_open and member.raft.is_idle_single_member and member.state_machine.client_urls):
         await asyncio.sleep(0.01)
     ticks = 0
     tick = member.raft.tick
@@ -144,7 +144,7 @@ async def test_idle_single_member_rarely_ticks_but_responds_promptly() -> None:
 
     member.raft.tick = counted  # type: ignore[method-assign]
     await asyncio.sleep(10)
-    assert ticks <= 10 / SWEEP_S + 1
+    assert ticks <= 10 / SWEEP_PERIOD_S + 1
     channel = network.host("client").dial("m1:2379")
     for number in range(20):
         await asyncio.sleep(0.03)
@@ -155,19 +155,19 @@ async def test_idle_single_member_rarely_ticks_but_responds_promptly() -> None:
     begun_s = loop.time()
     member.stop()
     await running
-    assert loop.time() - begun_s < SWEEP_S + 0.2
+    assert loop.time() - begun_s < SWEEP_PERIOD_S + 0.2
     await channel.close()
 
 
 @scene(virtual_time)
 async def test_followers_do_not_tick_with_every_heartbeat(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    cluster, _ = await settled()
+    cluster, _ = await start_cluster()
     await asyncio.sleep(1)
     ticks: list[Raft] = []
     tick = Raft.tick
     monkeypatch.setattr(Raft, "tick", lambda raft: (ticks.append(raft), tick(raft)))
     await asyncio.sleep(3)
-    assert 0 < sum(not raft.is_leader for raft in ticks) <= 2 * (3 / SWEEP_S + 1)
+    assert 0 < sum(not raft.is_leader for raft in ticks) <= 2 * (3 / SWEEP_PERIOD_S + 1)
     await cluster.close()
 
 
@@ -175,7 +175,7 @@ async def test_followers_do_not_tick_with_every_heartbeat(*, monkeypatch: pytest
 async def test_leader_exit_triggers_an_election_before_the_usual_timeout() -> None:
     """An exited leader's connections close at once, unlike those of a slow leader."""
     loop = asyncio.get_running_loop()
-    cluster, _ = await settled()
+    cluster, _ = await start_cluster()
     beat_s = next(iter(cluster.members.values())).config.heartbeat_interval_s
     for _ in range(5):
         leader = cluster.leader()
@@ -185,15 +185,15 @@ async def test_leader_exit_triggers_an_election_before_the_usual_timeout() -> No
             await asyncio.sleep(0.01)
         assert loop.time() - began < 6 * beat_s, "the least time without a sign of life before an election"
         cluster.boot(leader)
-        await cluster.until_converged()
+        await cluster.wait_for_convergence()
     await cluster.close()
 
 
 @scene(virtual_time)
 async def test_request_of_the_maximum_allowed_size_is_replicated() -> None:
     """pysyncobj would pickle an entry that is larger than what it sends at once."""
-    cluster, client = await settled(max_request_bytes=MOST_REQUEST_BYTES, snapshot_bytes=64 << 20)
-    await put(client, 0, b"k", bytes(MOST_REQUEST_BYTES - 100))
-    await cluster.until_converged()
-    assert all(b"k" in member.machine.history.current for member in cluster.members.values())
+    cluster, client = await start_cluster(max_request_bytes=MAX_REQUEST_BYTES, snapshot_bytes=64 << 20)
+    await put(client, 0, b"k", bytes(MAX_REQUEST_BYTES - 100))
+    await cluster.wait_for_convergence()
+    assert all(b"k" in member.state_machine.history.current for member in cluster.members.values())
     await cluster.close()

@@ -21,13 +21,13 @@ from tests.scene import scene, virtual_time
 from tests.stored import FORMATS, MEMBERS, USERS
 from tests.stored.write_members import FOUNDERS, KEYS, KNOWN, unpack
 from tests.stored.write_users import ADDRESS, config
-from tests.unit.etcd.changing_cluster import CLUSTER, Changing, Operator
+from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
 
 NAMES = ("etcd-1", "etcd-2", "etcd-3")
-SEALED = b"k8s:enc:aesgcm:v1:first:"
+ENCRYPTED_PREFIX = b"k8s:enc:aesgcm:v1:first:"
 
 
-async def everything(folder):
+async def read_registry(folder):
     """Start members as the supervisor does, and return all registry keys from a consistent read."""
     network = MemoryNetwork(SeededRng(1))
     peers = {name: f"127.0.0.1:{port}" for name, port in zip(NAMES, free_ports(3), strict=True)}
@@ -53,13 +53,13 @@ async def everything(folder):
 @pytest.mark.parametrize("archive", FORMATS, ids=lambda path: path.name)
 def test_every_object_is_readable_from_each_stored_format(archive, tmp_path):
     shutil.unpack_archive(archive, tmp_path)
-    found = asyncio.run(asyncio.wait_for(everything(tmp_path), 30))
+    found = asyncio.run(asyncio.wait_for(read_registry(tmp_path), 30))
     stored = {}
     for item in found:
         if item.value.startswith(b'{"apiVersion"'):
             metadata = json.loads(item.value)["metadata"]
             stored[metadata["uid"]] = (item.mod_revision, metadata)
-    sealed = {item.mod_revision for item in found if item.value.startswith(SEALED)}
+    sealed = {item.mod_revision for item in found if item.value.startswith(ENCRYPTED_PREFIX)}
     lists = json.loads((tmp_path / "objects.json").read_bytes())
     secrets = lists.pop("/api/v1/secrets")
     assert {int(obj["metadata"]["resourceVersion"]) for obj in secrets} == sealed
@@ -93,10 +93,10 @@ def test_users_are_readable_from_stored_formats(archive, tmp_path):
     asyncio.run(asyncio.wait_for(log_in(), 30))
 
 
-def opened(archive, *names):
+def start_from_archive(archive, *names):
     """Start the named members from an archive of a reconfigured cluster."""
-    cluster = Changing(2, ())
-    cluster.founders, cluster.known = FOUNDERS, dict(KNOWN)
+    cluster = ReconfigurableCluster(2, ())
+    cluster.founders, cluster.initial_clusters = FOUNDERS, dict(KNOWN)
     cluster.disks |= unpack(archive)
     for name in names:
         cluster.boot(name)
@@ -116,7 +116,7 @@ async def keys(operator, name, *, serializable=False):
 @scene(virtual_time)
 async def test_stored_member_of_a_reconfigured_cluster_has_its_data_and_members(*, archive, name):
     """Its last entries are excluded, because only a quorum can tell that they are committed."""
-    cluster, operator = opened(archive, name)
+    cluster, operator = start_from_archive(archive, name)
     assert await keys(operator, name, serializable=True) == KEYS
     request = pb.MemberListRequest().SerializeToString()
     if name != "m4":  # learners do not serve MemberList
@@ -134,14 +134,14 @@ async def test_stored_member_of_a_reconfigured_cluster_has_its_data_and_members(
 @pytest.mark.parametrize("archive", MEMBERS, ids=lambda path: path.name)
 @scene(virtual_time)
 async def test_stored_reconfigured_cluster_restarts_and_reconfigures_again(*, archive):
-    cluster, operator = opened(archive, *KNOWN)
-    await asyncio.wait_for(cluster.until_agreed(3), 30)
+    cluster, operator = start_from_archive(archive, *KNOWN)
+    await asyncio.wait_for(cluster.wait_for_agreement(3), 30)
     assert await keys(operator, "m3") == KEYS
     await asyncio.sleep(6)
     learner = (await operator.members())["m4"]
     assert learner.isLearner
     assert not await operator.ask("MemberPromote", pb.MemberPromoteRequest(ID=learner.ID).SerializeToString())
     await operator.remove("m2")
-    await cluster.until_agreed(2)
+    await cluster.wait_for_agreement(2)
     assert await keys(operator, "m4") == KEYS
     await cluster.close()

@@ -10,7 +10,7 @@ import pytest
 
 from argosy.etcd import sim_member
 from argosy.etcd.consensus.raft_guard import RaftGuard
-from argosy.etcd.consensus.syncobj import Engine
+from argosy.etcd.consensus.syncobj import RaftEngine
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed
 from tests.scene import scene, virtual_time
@@ -24,7 +24,7 @@ KEYS = [b"a", b"b", b"c"]
 SEEDS = range(100 if SOAKING else 1)
 
 
-async def faults(cluster: Cluster, until: float, kinds: Sequence[int] = range(6)) -> None:
+async def inject_faults(cluster: Cluster, until: float, kinds: Sequence[int] = range(6)) -> None:
     loop = asyncio.get_running_loop()
     rng = cluster.rng
     while loop.time() < until:
@@ -32,7 +32,7 @@ async def faults(cluster: Cluster, until: float, kinds: Sequence[int] = range(6)
         kind = rng.choice(kinds)
         for one in cluster.members.values():
             if one.is_open and rng.random() < 0.7:
-                one.raft.compact()
+                one.raft.request_snapshot()
         victim = rng.choice(NAMES)
         if kind == 0:
             cluster.network.partition(victim, rng.choice([name for name in NAMES if name != victim]))
@@ -69,34 +69,34 @@ def test_message_fast_path_behaves_like_pysyncobj(seed: int, monkeypatch: pytest
         for name in NAMES:
             cluster.boot(name)
         work = [loop.create_task(Client(cluster, f"client{number}").work(KEYS, 30.0)) for number in range(3)]
-        breaking = loop.create_task(faults(cluster, 30.0))
+        breaking = loop.create_task(inject_faults(cluster, 30.0))
         await asyncio.gather(*work, breaking)
         await cluster.close()
         return said
 
-    sim_cluster.SEEN.clear()
+    sim_cluster.HIGHEST_ACKNOWLEDGED.clear()
     shortened = virtual.run(messages())
     monkeypatch.setattr(RaftGuard, "_is_routine", lambda *message: False)
-    sim_cluster.SEEN.clear()
+    sim_cluster.HIGHEST_ACKNOWLEDGED.clear()
     assert virtual.run(messages()) == shortened
 
 
 async def scenario(
     seed: int, duration_s: float = 40.0, lies: bool = False, kinds: Sequence[int] = range(6), is_quick: bool = False
 ) -> str:
-    sim_cluster.SEEN.clear()
+    sim_cluster.HIGHEST_ACKNOWLEDGED.clear()
     cluster = Cluster(seed, is_quick=is_quick)
     for name in NAMES:
         cluster.boot(name)
     loop = asyncio.get_running_loop()
     if lies:
-        loop.call_later(5.0, cluster.lie)
+        loop.call_later(5.0, cluster.disable_fsync)
     until = loop.time() + duration_s
     clients = [Client(cluster, f"client{number}") for number in range(4)]
     events: list[tuple[int, bytes, bytes]] = []
     watcher = loop.create_task(watch_all(cluster, "m2", events))
     work = [loop.create_task(client.work(KEYS, until)) for client in clients]
-    breaking = loop.create_task(faults(cluster, until, kinds))
+    breaking = loop.create_task(inject_faults(cluster, until, kinds))
     for task in [*work, breaking]:
         await task
     for name in NAMES:
@@ -104,13 +104,13 @@ async def scenario(
             cluster.boot(name)
         elif cluster.tasks[name].done():
             await cluster.tasks[name]
-    await asyncio.wait_for(cluster.until_converged(), 60)
+    await asyncio.wait_for(cluster.wait_for_convergence(), 60)
     steps = [step for client in clients for step in client.steps]
     assert len(steps) == len(set(steps)), "a step was acknowledged twice"
     finals = {key: await _read(clients[0], key) for key in KEYS}
     for key, number in steps:
         assert number <= finals[key], f"step {number} of {key!r} is lost: {finals}"
-    hashes = {one.machine.hash(0) for one in cluster.members.values()}
+    hashes = {one.state_machine.hash_kv(0) for one in cluster.members.values()}
     assert len(hashes) == 1, "replicas differ"
     await asyncio.sleep(6)
     watcher.cancel()
@@ -164,7 +164,7 @@ async def test_leader_is_elected_with_the_longest_allowed_heartbeat_interval() -
     assert leader in NAMES
 
 
-def caught(lies: bool = False, kinds: Sequence[int] = range(6)) -> bool:
+def detects_bug(lies: bool = False, kinds: Sequence[int] = range(6)) -> bool:
     """Return whether any of several seeds detects an injected bug."""
     for seed in range(8):
         try:
@@ -177,19 +177,19 @@ def caught(lies: bool = False, kinds: Sequence[int] = range(6)) -> bool:
 
 
 def test_planted_bug_of_a_disk_ignoring_fsync_is_detected() -> None:
-    assert caught(lies=True)
+    assert detects_bug(lies=True)
 
 
 def test_planted_bug_acknowledging_before_fsync_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     early = property(lambda self: self.last_index, lambda self, value: None)
-    monkeypatch.setattr(sim_member, "DISK_S", 0.2)
+    monkeypatch.setattr(sim_member, "DEFAULT_DISK_LATENCY_S", 0.2)
     virtual.run(scenario(1, 30.0, kinds=[4]))
-    monkeypatch.setattr(Wal, "durable", early, raising=False)
-    assert caught(kinds=[4])
+    monkeypatch.setattr(Wal, "durable_index", early, raising=False)
+    assert detects_bug(kinds=[4])
 
 
 def test_planted_bug_of_stock_pysyncobj_truncation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Engine, "acknowledge", acknowledge_and_resend)
+    monkeypatch.setattr(RaftEngine, "acknowledge", acknowledge_and_resend)
     virtual.run(scenario(0, 10.0))
-    monkeypatch.setattr(RaftGuard, "strip", lambda self, message: None)
-    assert caught()
+    monkeypatch.setattr(RaftGuard, "strip_known_entries", lambda self, message: None)
+    assert detects_bug()

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from argosy.etcd.state.machine import Kind
+from argosy.etcd.state.machine import CommandKind
 from argosy.pb import etcd_pb2 as pb
 
-SWITCH_ON = (
-    (Kind.USER_ADD, pb.AuthUserAddRequest(name="root")),
-    (Kind.USER_GRANT_ROLE, pb.AuthUserGrantRoleRequest(user="root", role="root")),
-    (Kind.AUTH_ENABLE, pb.AuthEnableRequest()),
+ENABLE_AUTH_COMMANDS = (
+    (CommandKind.USER_ADD, pb.AuthUserAddRequest(name="root")),
+    (CommandKind.USER_GRANT_ROLE, pb.AuthUserGrantRoleRequest(user="root", role="root")),
+    (CommandKind.AUTH_ENABLE, pb.AuthEnableRequest()),
 )

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.node_agent.topology.layout import Cpu, Layout, NumaNode
+from argosy.node_agent.topology.layout import Cpu, MachineTopology, NumaNode
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
 GIB = 1 << 30
 
 
-def machine(numa: int = 2, cores: int = 4, threads: int = 2, *, sockets: int = 0, caches: int = 0) -> Layout:
+def machine(numa: int = 2, cores: int = 4, threads: int = 2, *, sockets: int = 0, caches: int = 0) -> MachineTopology:
     """`cores` on each NUMA node, which has 10Gi and 1Gi of huge pages. As in Linux, all first threads come first.
 
     Unless said otherwise, each NUMA node is a socket with one cache."""
@@ -23,10 +23,10 @@ def machine(numa: int = 2, cores: int = 4, threads: int = 2, *, sockets: int = 0
         for thread in range(threads)
         for core in range(total)
     }
-    return Layout(cpus, {node: NumaNode({"memory": 10 * GIB, "hugepages-2Mi": GIB}) for node in range(numa)})
+    return MachineTopology(cpus, {node: NumaNode({"memory": 10 * GIB, "hugepages-2Mi": GIB}) for node in range(numa)})
 
 
-def box(name: str = "main", cpu: object = "100m", memory: str = "100Mi", **more: Any) -> JsonObject:
+def guaranteed_container(name: str = "main", cpu: object = "100m", memory: str = "100Mi", **more: Any) -> JsonObject:
     """Build a container whose requests equal its limits. `gpu` and `pages` are resources; other keywords are
     fields.
     """
@@ -37,8 +37,10 @@ def box(name: str = "main", cpu: object = "100m", memory: str = "100Mi", **more:
     return {"name": name, "image": "busybox:1", "resources": {"requests": amounts, "limits": amounts}, **more}
 
 
-def pod_of(name: str, *containers: JsonObject, **spec: Any) -> JsonObject:
-    """Build a pod, which is Guaranteed if its containers come from `box`. Init containers exit at once."""
+def pod_with_containers(name: str, *containers: JsonObject, **spec: Any) -> JsonObject:
+    """Build a pod, which is Guaranteed if its containers come from `guaranteed_container`. Init containers exit at
+    once.
+    """
     passing = [item["name"] for item in spec.get("initContainers", ()) if "restartPolicy" not in item]
     notes = {f"fake.argosy.dev/exit-after-s.{each}": "0" for each in passing}
     pod = make_pod(name, containers=list(containers), annotations=notes, **spec)

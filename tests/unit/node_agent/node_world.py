@@ -9,21 +9,21 @@ import orjson
 from argosy.client import Client
 from argosy.host import Host, SeededRng
 from argosy.node_agent.agent import NodeAgent
-from argosy.node_agent.hollow.hollow_agent import hollow_agent, hollow_config
-from argosy.node_agent.pod.static.sources import Source
+from argosy.node_agent.hollow.hollow_agent import build_hollow_config, build_hollow_kubelet
+from argosy.node_agent.pod.static.sources import ManifestSource
 from argosy.node_agent.runtime.fake import FakeRuntime
 from argosy.objects import conditions, errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.wire.memory import MemoryNetwork
-from tests.memory_api import MemoryApi, merged
+from tests.memory_api import MemoryApi, apply_merge_patch
 from tests.sim import virtual
 
 NODE = "node-1"
 MERGE_KEYS = {"conditions": "type", "podIPs": "ip", "hostIPs": "ip"}
 
 
-def strategic(target: Any, patch: Any) -> Any:
+def strategic_merge(target: Any, patch: Any) -> Any:
     """Apply the subset of strategic merge patch that status updates need."""
     if not isinstance(patch, dict):
         return patch
@@ -34,7 +34,7 @@ def strategic(target: Any, patch: Any) -> Any:
         elif key in MERGE_KEYS and isinstance(value, list):
             result[key] = _merge_list(result.get(key) or [], value, MERGE_KEYS[key])
         else:
-            result[key] = strategic(result.get(key), value)
+            result[key] = strategic_merge(result.get(key), value)
     return result
 
 
@@ -46,10 +46,10 @@ def _merge_list(old: list[JsonObject], patch: list[JsonObject], key: str) -> lis
     for item in [item for item in patch if "$patch" not in item]:
         for index, present in enumerate(result):
             if present[key] == item[key]:
-                result[index] = merged(present, item)
+                result[index] = apply_merge_patch(present, item)
                 break
         else:
-            result.append(merged({}, item))
+            result.append(apply_merge_patch({}, item))
     return result
 
 
@@ -79,7 +79,7 @@ class NodeApi(MemoryApi):
         if request.type != pb.PatchRequest.STRATEGIC:
             return super()._patch(body)
         patch = orjson.loads(request.body)
-        return self._replace("patch", request.target, lambda old: strategic(old, patch))
+        return self._replace("patch", request.target, lambda old: strategic_merge(old, patch))
 
     def _create(self, body: bytes) -> bytes:
         request = pb.CreateRequest.FromString(body)
@@ -87,11 +87,11 @@ class NodeApi(MemoryApi):
         if request.target.resource == "nodes":
             name = orjson.loads(request.json)["metadata"]["name"]
             if self.pod_cidr:
-                self.give_range(name, self.pod_cidr)
+                self.assign_pod_cidr(name, self.pod_cidr)
             self.change("nodes", name, {"status": orjson.loads(request.json)["status"]})
         return answer
 
-    def give_range(self, node: str, cidr: str) -> None:
+    def assign_pod_cidr(self, node: str, cidr: str) -> None:
         self.change("nodes", node, {"spec": {"podCIDR": cidr, "podCIDRs": [cidr]}})
 
 
@@ -101,13 +101,13 @@ class World:
         self.api = api
         self.client = client
         self.runtime = FakeRuntime(host, images=["busybox:1", "other:1"])
-        self.manifests: list[Source] | None = None
+        self.manifests: list[ManifestSource] | None = None
         self.agent: NodeAgent | None = None
         self._task: asyncio.Task[None] | None = None
 
     def start(self, **changes: Any) -> NodeAgent:
-        config = hollow_config(NODE, "10.77.3.1", **changes)
-        self.agent = hollow_agent(
+        config = build_hollow_config(NODE, "10.77.3.1", **changes)
+        self.agent = build_hollow_kubelet(
             NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config, manifests=self.manifests
         )
         self._task = asyncio.get_running_loop().create_task(self.agent.run())
@@ -142,7 +142,7 @@ class World:
     def events(self, reason: str) -> list[str]:
         return [event["message"] for event in self.api.all("events") if event["reason"] == reason]
 
-    async def until(self, what: Callable[[], Any], limit_s: float = 60.0) -> None:
+    async def wait_until(self, what: Callable[[], Any], limit_s: float = 60.0) -> None:
         """Pass virtual time until `what` holds."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + limit_s
@@ -150,8 +150,8 @@ class World:
             assert loop.time() < deadline, f"did not happen within {limit_s} s"
             await asyncio.sleep(0.05)
 
-    async def running(self, key: str) -> None:
-        await self.until(lambda: self.condition(key, "Ready") == "True")
+    async def wait_for_ready(self, key: str) -> None:
+        await self.wait_until(lambda: self.condition(key, "Ready") == "True")
 
     async def delete(self, name: str, grace_s: int | None = None) -> None:
         await self.client.resource("", "v1", "pods").delete(name, namespace="default", grace_period_s=grace_s)
@@ -176,7 +176,7 @@ def make_pod(name: str = "web", **spec: Any) -> JsonObject:
     }
 
 
-def play(scene: Callable[[World], Awaitable[None]], *, start: bool = True) -> None:
+def run_on_node(scene: Callable[[World], Awaitable[None]], *, start: bool = True) -> None:
     """Run `scene` on a node that is Ready, in virtual time."""
 
     async def main() -> None:
@@ -189,7 +189,7 @@ def play(scene: Callable[[World], Awaitable[None]], *, start: bool = True) -> No
         try:
             if start:
                 world.start()
-                await world.until(lambda: conditions.is_true(api.one("nodes", NODE) or {}, "Ready"))
+                await world.wait_until(lambda: conditions.is_true(api.one("nodes", NODE) or {}, "Ready"))
             await scene(world)
         finally:
             await world.stop()

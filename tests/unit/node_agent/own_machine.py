@@ -17,7 +17,7 @@ needs_containerd = pytest.mark.skipif(
 )
 
 
-def play(module: str, folder: Path, *arguments: str) -> None:
+def run_isolated(module: str, folder: Path, *arguments: str) -> None:
     """Run `python -m MODULE ARGUMENTS… FOLDER CGROUP` in isolation, and show the kubelet's log if it fails."""
     cgroup = f"argosy-machine-test-{os.getpid()}"
     command = [

@@ -20,19 +20,19 @@ from argosy.host import SeededRng, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.machine.cgroups import NodeCgroups
-from argosy.node_agent.machine.facts import BootMark, MachineFacts
+from argosy.node_agent.machine.facts import BootIdFile, MachineFacts
 from argosy.node_agent.machine.files import NodeFiles
 from argosy.node_agent.machine.log_rotator import LogRotator
 from argosy.node_agent.machine.machine import Machine
 from argosy.node_agent.network.node_network import CniNetwork
-from argosy.node_agent.pod.images.pull_records import FileStore
+from argosy.node_agent.pod.images.pull_records import FileCheckpointStore
 from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import conditions
 from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.http import StreamHttp
+from argosy.wire.http import StreamHttpClient
 from argosy.wire.memory import MemoryNetwork
 from tests.unit.node_agent.node_world import NODE, NodeApi, World
 
@@ -68,8 +68,12 @@ def become_node() -> None:
     run("ip", "link", "set", "eth0", "up")
     run("sysctl", "-qw", "net.ipv4.ip_forward=1")
     run("hostname", NODE)
-    with open(containerd.CONFIG, "w", encoding="utf-8") as file:
-        file.write(containerd.config(default_runtime=containerd.runtime(), cni_bin=containerd.cni_bin_folder()))
+    with open(containerd.CONFIG_PATH, "w", encoding="utf-8") as file:
+        file.write(
+            containerd.render_config(
+                default_runtime=containerd.default_oci_runtime(), cni_bin=containerd.cni_bin_dir()
+            )
+        )
 
 
 class RealWorld(World):
@@ -78,16 +82,18 @@ class RealWorld(World):
     def __init__(self, host: Any, api: NodeApi, client: Any, cgroup: str, folder: str) -> None:
         super().__init__(host, api, client)
         self.network = GrpcNetwork()
-        self.cri = CriRuntime(self.network.dial(f"unix:{containerd.SOCKET}"))
+        self.cri = CriRuntime(self.network.dial(f"unix:{containerd.SOCKET_PATH}"))
         self.cgroup = cgroup
         self.folder = folder
         self.containerd: subprocess.Popen[bytes] | None = None
 
     def start_containerd(self) -> None:
         with open(f"{self.folder}/containerd.log", "ab") as log:
-            self.containerd = subprocess.Popen(["containerd", "--config", containerd.CONFIG], stdout=log, stderr=log)
+            self.containerd = subprocess.Popen(
+                ["containerd", "--config", containerd.CONFIG_PATH], stdout=log, stderr=log
+            )
 
-    async def runtime_up(self) -> None:
+    async def wait_for_runtime(self) -> None:
         while True:
             try:
                 await self.cri.version()
@@ -104,20 +110,20 @@ class RealWorld(World):
             root_dir=ROOT,
             **changes,
         )
-        http = StreamHttp()
+        http = StreamHttpClient()
         machine = Machine(
             runtime=self.cri,
-            volumes_of=lambda objects, _links: NodeVolumes(ROOT, objects, self.host.clock),
+            volumes_factory=lambda objects, _links: NodeVolumes(ROOT, objects, self.host.clock),
             files=NodeFiles(ROOT, "/var/log/pods", "cluster.local", "/etc/resolv.conf"),
             cgroups=NodeCgroups(self.cgroup),
             facts=MachineFacts(config, NodeCgroups(self.cgroup)),
             network=CniNetwork(config),
             prober=NodeProber(self.cri, http, self.network),
             http=http,
-            boots=BootMark(ROOT),
-            pulls=FileStore(f"{ROOT}/image_manager"),
-            shims=ContainerdShims(containerd.SOCKET),
-            logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
+            boot_tracker=BootIdFile(ROOT),
+            image_pull_store=FileCheckpointStore(f"{ROOT}/image_manager"),
+            shims=ContainerdShims(containerd.SOCKET_PATH),
+            log_manager=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
         )
         self.agent = NodeAgent(config, self.host, self.client, machine)
         self._task = asyncio.get_running_loop().create_task(self.agent.run())
@@ -134,7 +140,7 @@ def load_images(folder: str) -> None:
     archive = f"{folder}/images.tar"
     builtin_images.write_archive(archive)
     done = subprocess.run(
-        ["ctr", "--address", containerd.SOCKET, "-n", "k8s.io", "images", "import", archive],
+        ["ctr", "--address", containerd.SOCKET_PATH, "-n", "k8s.io", "images", "import", archive],
         capture_output=True,
         timeout=60,
         check=False,
@@ -142,18 +148,18 @@ def load_images(folder: str) -> None:
     assert done.returncode == 0, done.stderr.decode()
 
 
-async def play(scene: Callable[[RealWorld], Awaitable[None]], cgroup: str, folder: str) -> None:
+async def run_on_real_node(scene: Callable[[RealWorld], Awaitable[None]], cgroup: str, folder: str) -> None:
     host = real_host()
     network = MemoryNetwork(SeededRng(1))
     api = NodeApi(host)
     client = await api.client(network.host("node"))
     world = RealWorld(host, api, client, cgroup, folder)
     world.start_containerd()
-    await world.runtime_up()
+    await world.wait_for_runtime()
     await asyncio.get_running_loop().run_in_executor(None, load_images, folder)
     try:
         world.start()
-        await world.until(lambda: conditions.is_true(api.one("nodes", NODE) or {}, "Ready"))
+        await world.wait_until(lambda: conditions.is_true(api.one("nodes", NODE) or {}, "Ready"))
         await scene(world)
     finally:
         await world.stop()
@@ -174,7 +180,7 @@ def main() -> None:
     ctypes.CDLL(None).prctl(1, 9, 0, 0, 0)
     become_node()
     logs.setup("info", f"{folder}/agent.log")
-    asyncio.run(play(getattr(real_scenes, name), cgroup, folder))
+    asyncio.run(run_on_real_node(getattr(real_scenes, name), cgroup, folder))
 
 
 if __name__ == "__main__":

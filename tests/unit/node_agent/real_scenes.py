@@ -22,7 +22,7 @@ from tests.unit.node_agent.real_node import ROOT, RealWorld, run
 
 IMAGE = "busybox:1.35"
 SLEEPER = {"name": "main", "image": IMAGE, "command": ["sleep", "1000"]}
-SERVE = "mkdir -p /tmp/w && echo fine > /tmp/w/ok && exec httpd -f -p 8080 -h /tmp/w"
+HTTPD_COMMAND = "mkdir -p /tmp/w && echo fine > /tmp/w/ok && exec httpd -f -p 8080 -h /tmp/w"
 
 
 async def whole_pod(world: RealWorld) -> None:
@@ -38,7 +38,7 @@ async def whole_pod(world: RealWorld) -> None:
     main = {
         "name": "main",
         "image": IMAGE,
-        "command": ["sh", "-c", f"echo started $(GREETING); trap 'echo bye; exit 0' TERM; ({SERVE}) & wait"],
+        "command": ["sh", "-c", f"echo started $(GREETING); trap 'echo bye; exit 0' TERM; ({HTTPD_COMMAND}) & wait"],
         "env": [
             {"name": "GREETING", "value": "hello"},
             {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
@@ -78,7 +78,7 @@ async def whole_pod(world: RealWorld) -> None:
         terminationGracePeriodSeconds=10,
     )
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     ip = world.status("default/web")["podIP"]
     assert ip.startswith("10.244.1.")
     shown = await world.sh("default/web", "echo $GREETING $POD_IP $B $K $MEM $KUBERNETES_SERVICE_HOST; cat /tmp/post")
@@ -91,7 +91,7 @@ async def whole_pod(world: RealWorld) -> None:
     assert hosts.endswith("\nweb")
     uid = meta.uid(pod) or meta.uid(world.pod("default/web") or {})
     assert world.agent is not None
-    parent = "/sys/fs/cgroup/memory" + world.agent.machine.cgroups.parent(uid, "Guaranteed")
+    parent = "/sys/fs/cgroup/memory" + world.agent.machine.cgroups.pod_cgroup_path(uid, "Guaranteed")
     if os.path.isdir("/sys/fs/cgroup/memory"):
         with open(f"{parent}/memory.limit_in_bytes", encoding="ascii") as file:
             assert file.read().strip() == str(64 << 20)
@@ -105,15 +105,15 @@ async def whole_pod(world: RealWorld) -> None:
     with open(log, encoding="utf-8") as file:
         assert " stdout F started hello" in file.read()
     await world.sh("default/web", "rm /tmp/w/ok")
-    await world.until(lambda: world.condition("default/web", "Ready") == "False")
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "False")
     await world.sh("default/web", "echo fine > /tmp/w/ok")
-    await world.until(lambda: world.condition("default/web", "Ready") == "True")
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True")
     await world.sh("default/web", "touch /tmp/sick")
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1)
-    await world.running("default/web")
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1)
+    await world.wait_for_ready("default/web")
     assert "Container main failed liveness probe, will be restarted" in world.events("Killing")
     await world.delete("web")
-    await world.until(lambda: world.pod("default/web") is None)
+    await world.wait_until(lambda: world.pod("default/web") is None)
     assert not os.path.exists(f"{ROOT}/pods/{uid}") and os.path.exists(log), "collectors may not have read it yet"
     assert not os.path.exists(parent)
     assert await world.cri.list_sandboxes() == []
@@ -123,8 +123,8 @@ async def agent_restart(world: RealWorld) -> None:
     """Check that killing the kubelet and containerd affects no container, and that pods deleted meanwhile stop."""
     for name in ("stays", "goes"):
         world.api.put("pods", make_pod(name, containers=[SLEEPER], terminationGracePeriodSeconds=1))
-    await world.running("default/stays")
-    await world.running("default/goes")
+    await world.wait_for_ready("default/stays")
+    await world.wait_for_ready("default/goes")
     before = world.container("default/stays")
     await world.stop()
     world.api.remove("pods", "default/goes")
@@ -132,7 +132,7 @@ async def agent_restart(world: RealWorld) -> None:
     world.containerd.kill()
     world.containerd.wait()
     world.start_containerd()
-    await world.runtime_up()
+    await world.wait_for_runtime()
     world.start()
 
     async def one_left() -> bool:
@@ -152,13 +152,13 @@ async def agent_restart(world: RealWorld) -> None:
 async def node_crash(world: RealWorld) -> None:
     """Check that after a reboot the pod restarts in a new sandbox and only its current IP is allocated."""
     world.api.put("pods", make_pod(containers=[SLEEPER]))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.stop()
     with open(f"{ROOT}/boot-id", "w", encoding="utf-8") as file:
         file.write("another boot")
     world.start()
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1)
-    await world.running("default/web")
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1)
+    await world.wait_for_ready("default/web")
     with open(f"{ROOT}/boot-id", encoding="utf-8") as file:
         assert file.read() == boot_id()
     assert [name for name in os.listdir("/run/cni/networks/argosy") if name[0].isdigit()] == [
@@ -176,10 +176,10 @@ async def bandwidth(world: RealWorld) -> None:
     pod = make_pod(containers=[SLEEPER], terminationGracePeriodSeconds=0)
     pod["metadata"]["annotations"] = {"kubernetes.io/ingress-bandwidth": "8M", "kubernetes.io/egress-bandwidth": "4M"}
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert rates() == [4_000_000, 8_000_000]
     await world.delete("web")
-    await world.until(lambda: not rates())
+    await world.wait_until(lambda: not rates())
 
 
 async def limits(world: RealWorld) -> None:
@@ -199,7 +199,7 @@ async def limits(world: RealWorld) -> None:
     for name, container in (("eater", eater), ("teller", teller), ("missing", missing)):
         world.api.put("pods", make_pod(name, containers=[container], restartPolicy="Never"))
     for name in ("eater", "teller", "missing"):
-        await world.until(lambda name=name: world.status(f"default/{name}").get("phase") == "Failed")
+        await world.wait_until(lambda name=name: world.status(f"default/{name}").get("phase") == "Failed")
     assert world.container("default/eater")["state"]["terminated"]["reason"] == "OOMKilled"
     ended = world.container("default/teller")["state"]["terminated"]
     assert (ended["exitCode"], ended["reason"], ended["message"]) == (5, "Error", "it broke\n")
@@ -212,7 +212,7 @@ async def pod_limits(world: RealWorld) -> None:
     mounted = {**SLEEPER, "volumeMounts": [{"name": "memory", "mountPath": "/memory"}]}
     limits = {"limits": {"memory": "64Mi", "cpu": "500m"}}
     world.api.put("pods", make_pod(containers=[mounted], volumes=volumes, resources=limits))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     group = "cat /sys/fs/cgroup/memory/memory.limit_in_bytes 2>/dev/null || cat /sys/fs/cgroup/memory.max"
     assert await world.sh("default/web", group) == str(64 << 20)
     assert (await world.sh("default/web", "df -m /memory | tail -1")).split()[1] == "64"
@@ -221,7 +221,7 @@ async def pod_limits(world: RealWorld) -> None:
 async def hanging_shim(world: RealWorld) -> None:
     """Check that a pod restarts after its processes are killed while its shim hangs."""
     world.api.put("pods", make_pod(containers=[SLEEPER]))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert world.agent is not None
     groups, uid = world.agent.machine.cgroups, meta.uid(world.pod("default/web") or {})
     with open(f"{groups.folders(uid)[0]}/cgroup.procs", encoding="ascii") as file:  # type: ignore[attr-defined]
@@ -231,8 +231,8 @@ async def hanging_shim(world: RealWorld) -> None:
         os.kill(pid, signal.SIGSTOP)
     assert len(shims) == 1
     groups.kill(uid)
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1, limit_s=30)
-    await world.running("default/web")
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1, limit_s=30)
+    await world.wait_for_ready("default/web")
 
 
 async def lost_state(world: RealWorld) -> None:
@@ -244,19 +244,19 @@ async def lost_state(world: RealWorld) -> None:
     for name in names:
         world.api.put("pods", make_pod(name, containers=[polite], volumes=[said]))
     for name in names:
-        await world.running(f"default/{name}")
+        await world.wait_for_ready(f"default/{name}")
     sandboxes = {item.name: item.id for item in await world.cri.list_sandboxes()}
     containers = {name: world.container(f"default/{name}")["containerID"].rpartition("//")[2] for name in names}
-    shims, states = ContainerdShims(containerd.SOCKET), "/run/containerd/runc/k8s.io"
-    run(containerd.runtime(), "--root", states, "delete", "--force", sandboxes["sandbox"])
+    shims, states = ContainerdShims(containerd.SOCKET_PATH), "/run/containerd/runc/k8s.io"
+    run(containerd.default_oci_runtime(), "--root", states, "delete", "--force", sandboxes["sandbox"])
     for lost in (containers["container"], containers["shim"], sandboxes["shim"]):
         shutil.rmtree(f"{states}/{lost}")
     shims.kill([sandboxes["shim"]], "a test")
     for name in names[:-1]:
         await world.delete(name)
-    await world.until(lambda: not any(world.pod(f"default/{name}") for name in names[:-1]), limit_s=60)
+    await world.wait_until(lambda: not any(world.pod(f"default/{name}") for name in names[:-1]), limit_s=60)
     assert os.path.exists("/run/said/container")
-    await world.until(lambda: [shim.sandbox_id for shim in shims.running()] == [sandboxes["neighbour"]])
+    await world.wait_until(lambda: [shim.sandbox_id for shim in shims.list_running()] == [sandboxes["neighbour"]])
     alive = [_comm(pid) for pid in os.listdir("/proc") if pid.isdigit() and os.path.exists(f"/proc/{pid}/exe")]
     assert (alive.count("pause"), alive.count("sleep")) == (1, 1)
     bundles = os.listdir("/run/containerd/io.containerd.runtime.v2.task/k8s.io")
@@ -281,18 +281,18 @@ async def hanging_volume(world: RealWorld) -> None:
     world.api.put("pods", make_pod("stuck", containers=[mounting], volumes=[away]))
     await asyncio.sleep(1)
     world.api.put("pods", make_pod(containers=[SLEEPER]))
-    await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=8)
-    await world.until(lambda: world.events("FailedMount"), limit_s=30)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=8)
+    await world.wait_until(lambda: world.events("FailedMount"), limit_s=30)
     assert "the file system is not responding: '/run/away/data'" in world.events("FailedMount")[0]
     await world.delete("stuck", grace_s=0)
-    await world.until(lambda: world.pod("default/stuck") is None, limit_s=10)
+    await world.wait_until(lambda: world.pod("default/stuck") is None, limit_s=10)
     os.close(device)
 
 
 async def unpacking(world: RealWorld) -> None:
     """Check that the kubelet detects containerd unpacking layers, which can take as long as the download."""
     assert not await world.cri._is_unpacking()
-    ctr = ("ctr", "--address", containerd.SOCKET, "-n", "k8s.io", "snapshots", "prepare")
+    ctr = ("ctr", "--address", containerd.SOCKET_PATH, "-n", "k8s.io", "snapshots", "prepare")
     run(*ctr, "extract-123-abc sha256:1")
     assert await world.cri._is_unpacking()
 
@@ -313,21 +313,21 @@ async def cut_off(world: RealWorld) -> None:
 
     async def addresses(*names: str) -> list[str]:
         for name in names:
-            await world.running(f"default/{name}")
+            await world.wait_for_ready(f"default/{name}")
         return sorted(world.status(f"default/{name}")["podIP"] for name in names)
 
     put("first", ports=[port])
-    await world.until(leases)
+    await world.wait_until(leases)
     assert world.agent is not None and world.containerd is not None
-    world.agent.machine.boots.remember()
+    world.agent.machine.boot_tracker.record_boot()
     await world.stop()
     world.start()
     put("second")
-    await world.until(lambda: len(leases()) == 2)
+    await world.wait_until(lambda: len(leases()) == 2)
     world.containerd.kill()
     world.containerd.wait()
     world.start_containerd()
-    await world.runtime_up()
+    await world.wait_for_runtime()
     assert await addresses("first", "second") == leases()
 
     for number in range(8):
@@ -342,7 +342,7 @@ async def cut_off(world: RealWorld) -> None:
         with contextlib.suppress(OSError), open(f"{path}/left/cgroup.procs", "w", encoding="ascii") as file:
             file.write(str(left.pid))  # a cpuset without CPUs accepts no process
     await world.delete("first")
-    await world.until(lambda: [meta.name(pod) for pod in world.api.all("pods")] == ["second"])
+    await world.wait_until(lambda: [meta.name(pod) for pod in world.api.all("pods")] == ["second"])
     assert await left.wait() == -9
     assert await addresses("second") == leases()
     assert group.pod_uids() == [meta.uid(world.pod("default/second") or {})]
@@ -351,7 +351,7 @@ async def cut_off(world: RealWorld) -> None:
 async def collected_logs(world: RealWorld) -> None:
     """Check that a collector pod that sees only the node's /var/log misses no line across log rotations."""
     await world.stop()
-    agent.LOG_ROTATION_S, files.SWEEPS = 1.0, 2
+    agent.HOUSEKEEPING_INTERVAL_S, files.LOG_RETENTION_SWEEPS = 1.0, 2
     world.start(container_log_max_bytes=1000, container_log_max_files=3)
     write = "i=0; while [ $i -lt 2000 ]; do i=$((i+1)); echo line $i; [ $((i%50)) = 0 ] && sleep .1; done; sleep 1000"
     paths = {"usr": "/usr", "lib": "/usr/lib", "lib64": "/usr/lib64", "logs": "/var/log"}
@@ -371,9 +371,9 @@ async def collected_logs(world: RealWorld) -> None:
     volumes.append({"name": "script", "hostPath": {"path": log_collector.__file__, "type": "File"}})
     world.api.put("pods", make_pod("reader", containers=[collector], volumes=volumes, restartPolicy="Never"))
     world.api.put("pods", make_pod("writer", containers=[{**SLEEPER, "command": ["sh", "-c", write]}]))
-    await world.until(lambda: world.status("default/reader").get("phase") in ("Succeeded", "Failed"))
+    await world.wait_until(lambda: world.status("default/reader").get("phase") in ("Succeeded", "Failed"))
     assert world.status("default/reader")["phase"] == "Succeeded", world.container("default/reader")
     uid = meta.uid(world.pod("default/writer") or {})
     assert len(os.listdir(f"/var/log/pods/default_writer_{uid}/main")) == 3, "it was rotated"
     await world.delete("writer", 0)
-    await world.until(lambda: not any(name.startswith("writer") for name in os.listdir("/var/log/containers")))
+    await world.wait_until(lambda: not any(name.startswith("writer") for name in os.listdir("/var/log/containers")))

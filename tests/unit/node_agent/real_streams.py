@@ -13,27 +13,27 @@ from pathlib import Path
 import orjson
 
 from argosy import logs
-from argosy.control_plane.apiserver.edges.streaming import node as nodes
-from argosy.node_agent.hollow.hollow_agent import hollow_config
+from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
+from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.streams import CriStreams
-from argosy.streaming.remotecommand import CLOSE, STDIN, STDOUT, ExecOptions, exit_code
+from argosy.streaming.remotecommand import CLOSE_CHANNEL, STDIN, STDOUT, ExecOptions, exit_code
 from tests.unit.node_agent.node_world import NODE, make_pod
-from tests.unit.node_agent.real_node import NODE_IP, RealWorld, become_node, play
-from tests.unit.stream_path import Edge, Kubectl, Pki, clients, edge
+from tests.unit.node_agent.real_node import NODE_IP, RealWorld, become_node, run_on_real_node
+from tests.unit.stream_path import ApiServerEndpoint, Kubectl, Pki, kubectl_binaries, run_api_server_endpoint
 
 SCRIPT = "echo one; echo two >&2; mkdir -p /w; echo hello > /w/index.html; exec httpd -f -p 8080 -h /w"
 
 
-async def streams(world: RealWorld) -> None:
+async def check_streams(world: RealWorld) -> None:
     container = {"name": "main", "image": "busybox:1.35", "command": ["sh", "-c", SCRIPT]}
     reader = {"name": "reader", "image": "busybox:1.35", "command": ["cat"], "stdin": True}
     world.api.put("pods", make_pod(containers=[container, reader]))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert world.agent is not None
     pki = Pki(Path(world.folder))
     files = pki.issue(f"system:node:{NODE}", "system:nodes", NODE_IP)
-    config = hollow_config(
+    config = build_hollow_config(
         NODE,
         NODE_IP,
         listen=f"{NODE_IP}:10250",
@@ -46,16 +46,16 @@ async def streams(world: RealWorld) -> None:
     pod = world.api.one("pods", "default/web")
     node = world.api.one("nodes", NODE)
     try:
-        async with edge(pki, pod, node) as path:
-            await by_session(path, pod, node)
-            for kubectl in dict.fromkeys([*clients()[:1], *clients()[-1:]]):
-                await by_kubectl(Kubectl(path, kubectl, Path(world.folder)))
+        async with run_api_server_endpoint(pki, pod, node) as path:
+            await check_with_session(path, pod, node)
+            for kubectl in dict.fromkeys([*kubectl_binaries()[:1], *kubectl_binaries()[-1:]]):
+                await check_with_kubectl(Kubectl(path, kubectl, Path(world.folder)))
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
 
 
-async def by_session(path: Edge, pod: dict, node: dict) -> None:
+async def check_with_session(path: ApiServerEndpoint, pod: dict, node: dict) -> None:
     options = ExecOptions("main", ("sh", "-c", "cat; exit 5"), stdin=True, stdout=True, stderr=True)
     running = await nodes.open_exec(path.dialer, pod, node, options)
     payload = os.urandom(1 << 20)
@@ -63,7 +63,7 @@ async def by_session(path: Edge, pod: dict, node: dict) -> None:
     async def feed() -> None:
         for start in range(0, len(payload), 40_000):
             await running.send(STDIN, payload[start : start + 40_000])
-        await running.send(CLOSE, bytes((STDIN,)))
+        await running.send(CLOSE_CHANNEL, bytes((STDIN,)))
 
     feeding = asyncio.ensure_future(feed())
     frames = [frame async for frame in running.output()]
@@ -75,7 +75,7 @@ async def by_session(path: Edge, pod: dict, node: dict) -> None:
     assert sorted(log.splitlines()) == [b"one", b"two"]
 
 
-async def by_kubectl(run: Kubectl) -> None:
+async def check_with_kubectl(run: Kubectl) -> None:
     code, out, err = await run("exec", "web", "-c", "main", "--", "sh", "-c", "echo out; echo err >&2; exit 3")
     assert (code, out) == (3, b"out\n") and "err\n" in err, (code, out, err)
     payload = os.urandom(300_000)
@@ -94,10 +94,10 @@ async def by_kubectl(run: Kubectl) -> None:
         assert await attached.stdout.readline() == b"echoed\n"
     attached.kill()
     await attached.wait()
-    await forward(run)
+    await check_port_forward(run)
 
 
-async def forward(run: Kubectl) -> None:
+async def check_port_forward(run: Kubectl) -> None:
     process = await run.start("port-forward", "pod/web", "18080:8080", "--address", "127.0.0.1")
     try:
         assert process.stdout is not None
@@ -118,7 +118,7 @@ def main() -> None:
     ctypes.CDLL(None).prctl(1, 9, 0, 0, 0)
     become_node()
     logs.setup("info", f"{folder}/agent.log")
-    asyncio.run(play(streams, cgroup, folder))
+    asyncio.run(run_on_real_node(check_streams, cgroup, folder))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node_agent.own_machine import needs_containerd, play
+from tests.unit.node_agent.own_machine import needs_containerd, run_isolated
 
 SCENES = (
     "whole_pod",
@@ -26,4 +26,4 @@ SCENES = (
 @needs_containerd
 @pytest.mark.parametrize("scene", SCENES)
 def test_on_a_real_node(scene: str, tmp_path: Path) -> None:
-    play("tests.unit.node_agent.real_node", tmp_path, scene)
+    run_isolated("tests.unit.node_agent.real_node", tmp_path, scene)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.node_agent.cleanup import without_mappings
+from argosy.node_agent.cleanup import render_port_mapping_removal
 
 SHARED = """*nat
 :PREROUTING ACCEPT [0:0]
@@ -25,7 +25,7 @@ THEIRS = (
 
 
 def test_removing_the_last_mapping_removes_the_shared_chains() -> None:
-    lines = without_mappings(SHARED + OURS).splitlines()
+    lines = render_port_mapping_removal(SHARED + OURS).splitlines()
     assert lines[0] == "*nat" and lines[-1] == "COMMIT"
     for chain in ("CNI-DN-aaaa", "CNI-HOSTPORT-DNAT", "CNI-HOSTPORT-MASQ", "CNI-HOSTPORT-SETMARK"):
         assert f":{chain} - [0:0]" in lines and f"-X {chain}" in lines
@@ -34,10 +34,10 @@ def test_removing_the_last_mapping_removes_the_shared_chains() -> None:
 
 
 def test_another_networks_mappings_stay() -> None:
-    lines = without_mappings(SHARED + OURS + THEIRS).splitlines()
+    lines = render_port_mapping_removal(SHARED + OURS + THEIRS).splitlines()
     assert "-X CNI-DN-aaaa" in lines and "-D" + OURS[2:].rstrip() in lines
     assert not any("bbbb" in line or "-X CNI-HOSTPORT" in line or "-D PREROUTING" in line for line in lines)
 
 
 def test_without_mappings_of_ours_nothing_is_done() -> None:
-    assert without_mappings("") == without_mappings(SHARED + THEIRS) == ""
+    assert render_port_mapping_removal("") == render_port_mapping_removal(SHARED + THEIRS) == ""

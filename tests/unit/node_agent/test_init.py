@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.places import PACKAGES
+from argosy.base.well_known import IMPORT_ROOT
 from argosy.host import RealClock
 from argosy.node_agent import init
 from tests.unit.small_disk import small_disk
@@ -33,8 +33,8 @@ def eventually(check: Callable[[], bool], timeout_s: float = 10.0) -> None:
         pause.wait(0.01)
 
 
-class Node:
-    """A running `node_agent.init` process with services defined by the test."""
+class InitProcess:
+    """A running `node_agent.init` with services of the test's."""
 
     def __init__(self, folder: Path, services: list[dict]) -> None:
         self.folder = folder
@@ -46,7 +46,7 @@ class Node:
         with open("/dev/full", "wb") as full_log:  # PID 1 must live although its own log cannot be written.
             self.process = subprocess.Popen(
                 [sys.executable, "-c", code, str(file)],
-                env={"PATH": os.environ["PATH"], "PYTHONPATH": PACKAGES},
+                env={"PATH": os.environ["PATH"], "PYTHONPATH": IMPORT_ROOT},
                 stdout=full_log,
             )
 
@@ -59,11 +59,11 @@ class Node:
 
 
 @pytest.fixture
-def start(tmp_path: Path) -> Iterator[Callable[[list[dict]], Node]]:
-    nodes: list[Node] = []
+def start(tmp_path: Path) -> Iterator[Callable[[list[dict]], InitProcess]]:
+    nodes: list[InitProcess] = []
 
-    def make(services: list[dict]) -> Node:
-        nodes.append(Node(tmp_path, services))
+    def make(services: list[dict]) -> InitProcess:
+        nodes.append(InitProcess(tmp_path, services))
         return nodes[-1]
 
     yield make
@@ -101,8 +101,8 @@ def test_dead_service_is_restarted(start) -> None:
     assert report["restarts"] == 1 and report["exit"] == "signal 9"
 
 
-class SetClock(RealClock):
-    """A clock whose monotonic time the test sets."""
+class ManualClock(RealClock):
+    """A clock that stands where the test puts it."""
 
     now_s = 100.0
 
@@ -111,7 +111,7 @@ class SetClock(RealClock):
 
 
 def test_failing_service_is_restarted_with_backoff(tmp_path: Path) -> None:
-    clock = SetClock()
+    clock = ManualClock()
     service = init.Service("a", FOREVER, str(tmp_path / "a.log"))
     keeper = init.Init([service], {}, clock)
     pauses = []
@@ -119,12 +119,12 @@ def test_failing_service_is_restarted_with_backoff(tmp_path: Path) -> None:
         service.started_s = clock.now_s
         keeper._ended(service, 1)
         pauses.append(service.due_s - clock.now_s)
-    assert pauses[0] == pytest.approx(init.BACKOFF_FIRST_S)
-    assert pauses[1] == pytest.approx(2 * init.BACKOFF_FIRST_S)
-    assert pauses[-2:] == [pytest.approx(init.BACKOFF_LAST_S)] * 2
-    service.started_s = clock.now_s - init.STEADY_S
+    assert pauses[0] == pytest.approx(init.INITIAL_BACKOFF_S)
+    assert pauses[1] == pytest.approx(2 * init.INITIAL_BACKOFF_S)
+    assert pauses[-2:] == [pytest.approx(init.MAX_BACKOFF_S)] * 2
+    service.started_s = clock.now_s - init.BACKOFF_RESET_AFTER_S
     keeper._ended(service, 0)
-    assert service.due_s - clock.now_s == pytest.approx(init.BACKOFF_FIRST_S), "one that ran well starts over"
+    assert service.due_s - clock.now_s == pytest.approx(init.INITIAL_BACKOFF_S), "one that ran well starts over"
 
 
 def test_a_service_waits_for_its_file(start, tmp_path: Path) -> None:
@@ -207,7 +207,7 @@ def test_orphans_are_reaped(tmp_path: Path) -> None:
             code,
             str(tmp_path / "services.json"),
         ],
-        env={"PATH": os.environ["PATH"], "PYTHONPATH": PACKAGES},
+        env={"PATH": os.environ["PATH"], "PYTHONPATH": IMPORT_ROOT},
     )
     try:
         eventually(status.exists)
@@ -229,7 +229,7 @@ def test_init_imports_no_heavy_modules() -> None:
     code = "import sys; import argosy.node_agent.init; print(*sorted(m.partition('.')[0] for m in sys.modules))"
     done = subprocess.run(
         [sys.executable, "-s", "-S", "-P", "-c", code],
-        env={"PYTHONPATH": PACKAGES},
+        env={"PYTHONPATH": IMPORT_ROOT},
         capture_output=True,
         text=True,
         check=True,
@@ -265,7 +265,7 @@ def test_a_python_service_is_forked_first_and_executed_later(tmp_path: Path) -> 
     code += f"n.status_file = {str(tmp_path / 'status')!r}; init.keep(n)"
     process = subprocess.Popen(
         [sys.executable, "-c", code, str(tmp_path / "services.json")],
-        env={"PATH": os.environ["PATH"], "PYTHONPATH": f"{PACKAGES}:{tmp_path}", "WHO": "PID 1"},
+        env={"PATH": os.environ["PATH"], "PYTHONPATH": f"{IMPORT_ROOT}:{tmp_path}", "WHO": "PID 1"},
         stdout=subprocess.DEVNULL,
     )
     try:
@@ -282,13 +282,13 @@ def test_a_python_service_is_forked_first_and_executed_later(tmp_path: Path) -> 
 def test_node_services_get_oom_score_minus_999(tmp_path: Path) -> None:
     """-999, as upstream's kubelet and containerd have it, where the machine allows it (CAP_SYS_RESOURCE, bit 24)."""
     (tmp_path / "score").touch()
-    init.protect(str(tmp_path / "score"))
+    init.lower_oom_score(str(tmp_path / "score"))
     assert (tmp_path / "score").read_text() == "-999"
     shown = "grep CapEff /proc/self/status; cat /proc/self/oom_score_adj"
     code = (
         f"import os; from argosy.node_agent import init; init.protect(); os.execl('/bin/sh', 'sh', '-c', {shown!r})"
     )
-    environment = {"PATH": os.environ["PATH"], "PYTHONPATH": PACKAGES}
+    environment = {"PATH": os.environ["PATH"], "PYTHONPATH": IMPORT_ROOT}
     done = subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True, text=True, check=True)
     _, capabilities, score = done.stdout.split()
     with open("/proc/self/oom_score_adj", encoding="ascii") as file:
@@ -300,11 +300,11 @@ def test_services_of_an_earlier_release_start(tmp_path: Path) -> None:
     file = tmp_path / "services.json"
     agent = {"name": "agent", "arguments": FOREVER, "log": "agent.log", "restart_on": ["kubelet.crt"]}
     file.write_text(json.dumps({"services": [agent], "environment": {}}))
-    assert [service.arguments for service in init.load(str(file)).services] == [FOREVER]
+    assert [service.arguments for service in init.load_services(str(file)).services] == [FOREVER]
 
 
 def test_a_python_that_cannot_spawn_sessions_starts_services_in_groups_of_their_own(
-    start: Callable[[list[dict]], Node], monkeypatch: pytest.MonkeyPatch
+    start: Callable[[list[dict]], InitProcess], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old = (
         "import os; spawn = os.posix_spawn\n"

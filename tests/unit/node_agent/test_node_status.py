@@ -3,10 +3,10 @@
 import asyncio
 
 from argosy.objects import meta
-from tests.unit.node_agent.node_world import NODE, play
+from tests.unit.node_agent.node_world import NODE, run_on_node
 
 
-class Late:
+class LaggingInformer:
     """An informer that is one version behind."""
 
     def __init__(self, informer):
@@ -24,7 +24,7 @@ def test_stale_node_cache_does_not_revert_status_writes():
     async def scene(world):
         world.api.pod_cidr = ""  # so that it is not ready, and looks at each change
         registration = world.start().registration
-        registration._informer, register = Late(registration._informer), registration._register
+        registration._informer, register = LaggingInformer(registration._informer), registration._register
 
         async def registered_slowly():
             node = await register()
@@ -37,7 +37,7 @@ def test_stale_node_cache_does_not_revert_status_writes():
         await asyncio.sleep(5)
         assert int(meta.resource_version(world.api.one("nodes", NODE))) - before < 10
 
-    play(scene, start=False)
+    run_on_node(scene, start=False)
 
 
 def test_node_declares_the_restart_all_containers_feature():
@@ -47,4 +47,4 @@ def test_node_declares_the_restart_all_containers_feature():
         declared = meta.status(world.api.one("nodes", NODE))["declaredFeatures"]
         assert declared == ["RestartAllContainersOnContainerExits"]
 
-    play(scene)
+    run_on_node(scene)

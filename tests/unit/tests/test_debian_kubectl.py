@@ -29,14 +29,14 @@ def calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setenv("CALLS", str(tmp_path / "calls"))
-    monkeypatch.setattr(clients, "CACHE", tmp_path / "cache")
-    monkeypatch.setattr(clients, "debian", clients.debian.__wrapped__)
+    monkeypatch.setattr(clients, "CACHE_DIR", tmp_path / "cache")
+    monkeypatch.setattr(clients, "debian_kubectl", clients.debian_kubectl.__wrapped__)
     return tmp_path / "calls"
 
 
 def test_concurrent_runs_share_one_download(calls: Path) -> None:
     code = (
-        f"import pathlib; from tests.e2e import clients; clients.CACHE = pathlib.Path({str(clients.CACHE)!r}); "
+        f"import pathlib; from tests.e2e import clients; clients.CACHE = pathlib.Path({str(clients.CACHE_DIR)!r}); "
         "print(flush=True); input(); print(open(clients.debian()).read(), end='')"
     )
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
@@ -52,6 +52,6 @@ def test_concurrent_runs_share_one_download(calls: Path) -> None:
 def test_a_failed_download_shows_apts_error_and_can_be_retried(calls: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("BROKEN", "1")
     with pytest.raises(RuntimeError, match="Unable to locate package"):
-        clients.debian()
+        clients.debian_kubectl()
     monkeypatch.delenv("BROKEN")
-    assert Path(clients.debian()).read_text() == "package\n"
+    assert Path(clients.debian_kubectl()).read_text() == "package\n"

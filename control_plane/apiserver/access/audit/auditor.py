@@ -11,44 +11,44 @@ from typing import Final
 
 from argosy import logs
 from argosy.control_plane.apiserver.access.audit import policy_file
-from argosy.control_plane.apiserver.access.audit.counters import Counters
-from argosy.control_plane.apiserver.access.audit.files import RotatingFile, StandardOutput, Target
+from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
+from argosy.control_plane.apiserver.access.audit.files import LogDestination, RotatingFile, StandardOutput
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel, AuditPolicy
-from argosy.control_plane.apiserver.access.audit.record import Origin, Record
-from argosy.control_plane.apiserver.access.audit.writer import Writer
-from argosy.control_plane.apiserver.access.auth.attributes import Action
+from argosy.control_plane.apiserver.access.audit.record import AuditRecord, RequestOrigin
+from argosy.control_plane.apiserver.access.audit.writer import AuditLogWriter
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.config import Config
 from argosy.host import Clock, Host
 
-CLOSE_S: Final = 2.0
-FORMAT: Final = "json"
+CLOSE_TIMEOUT_S: Final = 2.0
+SUPPORTED_LOG_FORMAT: Final = "json"
 log = logs.get("apiserver.access.audit.auditor")
 
 
 class Auditor:
-    def __init__(self, policy: AuditPolicy, writer: Writer, counters: Counters, clock: Clock) -> None:
+    def __init__(self, policy: AuditPolicy, writer: AuditLogWriter, counters: AuditCounters, clock: Clock) -> None:
         self._policy, self._writer, self._counters, self._clock = policy, writer, counters, clock
 
-    def begin(self, action: Action, origin: Callable[[], Origin]) -> Record | None:
+    def start_record(self, action: AuthzAttributes, origin: Callable[[], RequestOrigin]) -> AuditRecord | None:
         """Return a new audit record for the request, or None if the policy does not log it."""
-        rule = self._policy.rule(action)
+        rule = self._policy.find_rule(action)
         level = AuditLevel.NONE if rule is None else rule.level
-        self._counters.judged(level)
+        self._counters.count_request(level)
         if rule is None or level is AuditLevel.NONE:
             return None
-        return Record(rule, action, origin(), self._clock, self._writer.put)
+        return AuditRecord(rule, action, origin(), self._clock, self._writer.enqueue)
 
     async def close(self) -> None:
         """Flush and close the audit log. Call this after the last request has been served."""
-        await asyncio.to_thread(self._writer.close, CLOSE_S)
+        await asyncio.to_thread(self._writer.close, CLOSE_TIMEOUT_S)
 
 
-def make(config: Config, host: Host, counters: Counters) -> Auditor | None:
+def build_auditor(config: Config, host: Host, counters: AuditCounters) -> Auditor | None:
     """Build an Auditor from the `--audit-*` flags, or return None if auditing is not configured.
 
     Raises ValueError if a flag or the policy is invalid, and OSError if the log cannot be opened.
     """
-    if config.audit_log_format != FORMAT:
+    if config.audit_log_format != SUPPORTED_LOG_FORMAT:
         raise ValueError(f"--audit-log-format {config.audit_log_format} is not supported; use json")
     for flag, value in (
         ("--audit-log-maxage", config.audit_log_maxage),
@@ -57,16 +57,16 @@ def make(config: Config, host: Host, counters: Counters) -> Auditor | None:
     ):
         if value < 0:
             raise ValueError(f"{flag} {value}: must be 0 or more")
-    policy = policy_file.load(config.audit_policy_file) if config.audit_policy_file else None
+    policy = policy_file.load_policy(config.audit_policy_file) if config.audit_policy_file else None
     if policy is None or not config.audit_log_path:
         if policy is not None or config.audit_log_path:
             missing = "--audit-log-path" if policy is not None else "--audit-policy-file"
             log.warning("audit logging is disabled because a required flag is missing", flag=missing)
         return None
-    return Auditor(policy, Writer(_target(config, host), counters), counters, host.clock)
+    return Auditor(policy, AuditLogWriter(_open_destination(config, host), counters), counters, host.clock)
 
 
-def _target(config: Config, host: Host) -> Target:
+def _open_destination(config: Config, host: Host) -> LogDestination:
     if config.audit_log_path == "-":
         return StandardOutput()
     return RotatingFile(

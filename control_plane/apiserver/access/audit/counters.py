@@ -5,18 +5,18 @@ from __future__ import annotations
 from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, AuditLevel
 
 
-class Counters:
+class AuditCounters:
     def __init__(self) -> None:
         self.events = 0
         """The number of events generated, including those that never reached the log."""
-        self.errors: dict[str, int] = {}
+        self.lost_by_plugin: dict[str, int] = {}
         """Lost events by plugin: `buffered` if the buffer was full, `log` if the write failed."""
-        self.levels: dict[str, int] = {}
+        self.requests_by_level: dict[str, int] = {}
         """The number of requests at each audit level."""
 
-    def failed(self, plugin: str, events: int) -> None:
-        self.errors[plugin] = self.errors.get(plugin, 0) + events
+    def count_lost_events(self, plugin: str, events: int) -> None:
+        self.lost_by_plugin[plugin] = self.lost_by_plugin.get(plugin, 0) + events
 
-    def judged(self, level: AuditLevel) -> None:
+    def count_request(self, level: AuditLevel) -> None:
         name = LEVEL_NAMES[level]
-        self.levels[name] = self.levels.get(name, 0) + 1
+        self.requests_by_level[name] = self.requests_by_level.get(name, 0) + 1

@@ -15,11 +15,11 @@ from argosy.host import Clock, Disk
 from argosy.objects.times import parse_rfc3339, rfc3339_micro
 
 DAY_S: Final = 86400.0
-STDOUT: Final = 1
+STDOUT_FD: Final = 1
 _STAMP: Final = r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}"
 
 
-class Target(Protocol):
+class LogDestination(Protocol):
     def write(self, lines: bytes) -> None:
         """Write all of the lines or none of them. Raises OSError if the write fails."""
 
@@ -30,7 +30,7 @@ class StandardOutput:
     def write(self, lines: bytes) -> None:
         view = memoryview(lines)
         while view:
-            view = view[os.write(STDOUT, view) :]
+            view = view[os.write(STDOUT_FD, view) :]
 
     def close(self) -> None:
         """Do nothing, because the audit log does not own standard output."""
@@ -49,8 +49,8 @@ class RotatingFile:
         self._disk, self._clock, self._path = disk, clock, os.path.abspath(path)
         self._max_bytes = max_mb << 20
         self._max_backups, self._max_days = max_backups, max_days
-        self._folder, self._name = os.path.split(self._path)
-        disk.makedirs(self._folder)
+        self._directory, self._name = os.path.split(self._path)
+        disk.makedirs(self._directory)
         self._file = disk.open(self._path, create=True)
 
     def write(self, lines: bytes) -> None:
@@ -72,32 +72,32 @@ class RotatingFile:
     def _rotate(self) -> None:
         stem, extension = os.path.splitext(self._name)
         stamp = rfc3339_micro(self._clock.now())[:-4].replace(":", "-")
-        backup = os.path.join(self._folder, f"{stem}-{stamp}{extension}")
+        backup = os.path.join(self._directory, f"{stem}-{stamp}{extension}")
         # The file is already renamed if the previous rotation failed to create the new one.
         if self._disk.exists(self._path) and not self._disk.exists(backup):
             self._disk.rename(self._path, backup)
-        self._forget()  # Do this first: on a full disk it frees space for the new file.
+        self._delete_old_backups()  # Do this first: on a full disk it frees space for the new file.
         file = self._disk.open(self._path, create=True)
         self._file.close()
         self._file = file
 
-    def _forget(self) -> None:
+    def _delete_old_backups(self) -> None:
         """Delete the backups that exceed the count or age limit."""
         stem, extension = os.path.splitext(self._name)
         form = re.compile(rf"{re.escape(stem)}-({_STAMP}){re.escape(extension)}")
-        found = [(match[1], name) for name in self._disk.listdir(self._folder) if (match := form.fullmatch(name))]
+        found = [(match[1], name) for name in self._disk.listdir(self._directory) if (match := form.fullmatch(name))]
         found.sort(reverse=True)
         kept = found[: self._max_backups] if self._max_backups else found
         if self._max_days:
             oldest_s = self._clock.now() - self._max_days * DAY_S
-            kept = [item for item in kept if _seconds(item[0]) >= oldest_s]
+            kept = [item for item in kept if _parse_backup_time(item[0]) >= oldest_s]
         for item in found:
             if item not in kept:
                 with contextlib.suppress(FileNotFoundError):
-                    self._disk.unlink(os.path.join(self._folder, item[1]))
+                    self._disk.unlink(os.path.join(self._directory, item[1]))
 
 
-def _seconds(stamp: str) -> float:
+def _parse_backup_time(stamp: str) -> float:
     """Convert a backup's timestamp to Unix seconds. An invalid one becomes infinity, so it never expires."""
     day, _, time = stamp.partition("T")
     try:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from enum import IntEnum, StrEnum
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 
 
 class AuditLevel(IntEnum):
@@ -23,17 +23,17 @@ class AuditLevel(IntEnum):
     REQUEST_RESPONSE = 3
 
 
-LEVELS: Final = {
+LEVELS_BY_NAME: Final = {
     "None": AuditLevel.NONE,
     "Metadata": AuditLevel.METADATA,
     "Request": AuditLevel.REQUEST,
     "RequestResponse": AuditLevel.REQUEST_RESPONSE,
 }
 """Audit levels by the names used in policies and events."""
-LEVEL_NAMES: Final = tuple(LEVELS)
+LEVEL_NAMES: Final = tuple(LEVELS_BY_NAME)
 
 
-class Stage(StrEnum):
+class AuditStage(StrEnum):
     """The stage of request handling at which an audit event is written."""
 
     REQUEST_RECEIVED = "RequestReceived"
@@ -52,7 +52,7 @@ class GroupResources:
     """Patterns such as `pods`, `pods/log`, `pods/*`, `*/scale` or `*`. Empty matches every resource."""
     names: frozenset[str] = frozenset()
 
-    def has(self, action: Action) -> bool:
+    def matches(self, action: AuthzAttributes) -> bool:
         if action.group != self.group:
             return False
         listed = self.resources
@@ -78,11 +78,11 @@ class AuditRule:
     """The namespaces that the rule matches. The empty string matches cluster-scoped resources."""
     paths: tuple[str, ...] = ()
     """Non-resource URLs. Each may end in the wildcard `*`."""
-    omitted: frozenset[Stage] = frozenset()
+    omitted_stages: frozenset[AuditStage] = frozenset()
     """Stages that emit no event, including those that the whole policy omits."""
     omits_managed_fields: bool = False
 
-    def matches(self, action: Action) -> bool:
+    def matches(self, action: AuthzAttributes) -> bool:
         user = action.user
         if self.users and user.name not in self.users:
             return False
@@ -93,13 +93,13 @@ class AuditRule:
         if self.namespaces or self.resources:
             if action.path or (self.namespaces and action.namespace not in self.namespaces):
                 return False
-            return not self.resources or any(item.has(action) for item in self.resources)
+            return not self.resources or any(item.matches(action) for item in self.resources)
         if self.paths:
-            return bool(action.path) and any(_covers(pattern, action.path) for pattern in self.paths)
+            return bool(action.path) and any(_path_matches(pattern, action.path) for pattern in self.paths)
         return True
 
 
-def _covers(pattern: str, path: str) -> bool:
+def _path_matches(pattern: str, path: str) -> bool:
     return pattern == path or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
@@ -109,7 +109,7 @@ class AuditPolicy:
     def __init__(self, rules: Sequence[AuditRule]) -> None:
         self.rules = tuple(rules)
 
-    def rule(self, action: Action) -> AuditRule | None:
+    def find_rule(self, action: AuthzAttributes) -> AuditRule | None:
         """Return the first rule that matches, or None, in which case the request is not logged."""
         for rule in self.rules:
             if rule.matches(action):

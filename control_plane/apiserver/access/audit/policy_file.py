@@ -13,18 +13,18 @@ from typing import Any, Final
 from argosy import yaml_io
 from argosy.control_plane.apiserver.access.audit.policy import (
     LEVEL_NAMES,
-    LEVELS,
+    LEVELS_BY_NAME,
     AuditLevel,
     AuditPolicy,
     AuditRule,
+    AuditStage,
     GroupResources,
-    Stage,
 )
 from argosy.objects import names
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required, type_invalid
 
 API_VERSION: Final = "audit.k8s.io/v1"
-MAX_BYTES: Final = 3 << 20
+MAX_POLICY_BYTES: Final = 3 << 20
 _TOP: Final = ("apiVersion", "kind", "metadata", "rules", "omitStages", "omitManagedFields")
 _RULE: Final = (
     *("level", "users", "userGroups", "verbs", "resources", "namespaces", "nonResourceURLs"),
@@ -33,72 +33,72 @@ _RULE: Final = (
 _RESOURCES: Final = ("group", "resources", "resourceNames")
 
 
-def load(path: str) -> AuditPolicy:
+def load_policy(path: str) -> AuditPolicy:
     """Load a policy file. Raises ValueError, naming the file and every invalid field, if it is unusable."""
     try:
         with open(path, "rb") as file:
-            text = file.read(MAX_BYTES + 1)
+            text = file.read(MAX_POLICY_BYTES + 1)
     except OSError as error:
         raise ValueError(f"cannot read the audit policy {path}: {error.strerror}") from None
     try:
-        if len(text) > MAX_BYTES:
-            raise ValueError(f"the file is larger than {MAX_BYTES} bytes")
-        return parse(text)
+        if len(text) > MAX_POLICY_BYTES:
+            raise ValueError(f"the file is larger than {MAX_POLICY_BYTES} bytes")
+        return parse_policy(text)
     except ValueError as error:
         raise ValueError(f"invalid audit policy {path}: {error}") from None
 
 
-def parse(text: bytes) -> AuditPolicy:
+def parse_policy(text: bytes) -> AuditPolicy:
     """Parse a policy from YAML. Raises ValueError listing every validation error."""
     try:
-        loaded, duplicates, _ = yaml_io.first(text)
+        loaded, duplicates, _ = yaml_io.load_first(text)
     except yaml_io.YamlError as error:
         raise ValueError(f"yaml: {error}") from None
     if not isinstance(loaded, dict):
         raise ValueError("the document must be an object")
     if duplicates:
         raise ValueError(", ".join(map(str, duplicates)))
-    given = (loaded.get("apiVersion"), loaded.get("kind"))
-    if given != (API_VERSION, "Policy"):
-        raise ValueError(f"apiVersion and kind must be {API_VERSION} and Policy, not {given[0]} and {given[1]}")
-    reading = _Reading()
-    rules = reading.policy(loaded)
+    raw = (loaded.get("apiVersion"), loaded.get("kind"))
+    if raw != (API_VERSION, "Policy"):
+        raise ValueError(f"apiVersion and kind must be {API_VERSION} and Policy, not {raw[0]} and {raw[1]}")
+    reading = _PolicyParser()
+    rules = reading.parse_rules(loaded)
     if reading.errors:
         raise ValueError(", ".join(str(error) for error in reading.errors))
     return AuditPolicy(rules)
 
 
-class _Reading:
+class _PolicyParser:
     """The parser for one policy. It collects invalid fields in `errors` and continues past them."""
 
     def __init__(self) -> None:
         self.errors: list[FieldError] = []
 
-    def policy(self, given: Mapping[Any, Any]) -> list[AuditRule]:
-        self._known(given, _TOP, "")
-        omitted = self._stages(given, "")
-        omits = self._flag(given, "")
-        listed = given.get("rules")
+    def parse_rules(self, raw: Mapping[Any, Any]) -> list[AuditRule]:
+        self._reject_unknown_fields(raw, _TOP, "")
+        omitted = self._stages(raw, "")
+        omits = self._omit_managed_fields(raw, "")
+        listed = raw.get("rules")
         if not isinstance(listed, list) or not listed:
             self.errors.append(required("rules", "a policy without rules would record nothing"))
             return []
         return [self._rule(item, f"rules[{index}]", omitted, bool(omits)) for index, item in enumerate(listed)]
 
-    def _rule(self, given: Any, path: str, omitted: frozenset[Stage], omits: bool) -> AuditRule:
-        if not isinstance(given, dict):
-            self.errors.append(type_invalid(path, given, "must be an object"))
+    def _rule(self, raw: Any, path: str, omitted: frozenset[AuditStage], omits: bool) -> AuditRule:
+        if not isinstance(raw, dict):
+            self.errors.append(type_invalid(path, raw, "must be an object"))
             return AuditRule(AuditLevel.NONE)
-        self._known(given, _RULE, f"{path}.")
-        own = self._flag(given, f"{path}.")
+        self._reject_unknown_fields(raw, _RULE, f"{path}.")
+        own = self._omit_managed_fields(raw, f"{path}.")
         rule = AuditRule(
-            self._level(given.get("level"), f"{path}.level"),
-            users=self._texts(given, "users", path),
-            groups=self._texts(given, "userGroups", path),
-            verbs=self._texts(given, "verbs", path),
-            resources=self._resources(given.get("resources"), f"{path}.resources"),
-            namespaces=self._texts(given, "namespaces", path),
-            paths=self._paths(given, path),
-            omitted=omitted | self._stages(given, f"{path}."),
+            self._level(raw.get("level"), f"{path}.level"),
+            users=self._string_set(raw, "users", path),
+            groups=self._string_set(raw, "userGroups", path),
+            verbs=self._string_set(raw, "verbs", path),
+            resources=self._resources(raw.get("resources"), f"{path}.resources"),
+            namespaces=self._string_set(raw, "namespaces", path),
+            paths=self._paths(raw, path),
+            omitted_stages=omitted | self._stages(raw, f"{path}."),
             omits_managed_fields=omits if own is None else own,
         )
         if rule.paths and (rule.resources or rule.namespaces):
@@ -106,39 +106,39 @@ class _Reading:
             self.errors.append(invalid_value(f"{path}.nonResourceURLs", list(rule.paths), detail))
         return rule
 
-    def _level(self, given: Any, path: str) -> AuditLevel:
-        if given is None or given == "":
+    def _level(self, raw: Any, path: str) -> AuditLevel:
+        if raw is None or raw == "":
             self.errors.append(required(path))
-        elif not isinstance(given, str) or given not in LEVELS:
-            self.errors.append(not_supported(path, given, LEVEL_NAMES))
+        elif not isinstance(raw, str) or raw not in LEVELS_BY_NAME:
+            self.errors.append(not_supported(path, raw, LEVEL_NAMES))
         else:
-            return LEVELS[given]
+            return LEVELS_BY_NAME[raw]
         return AuditLevel.NONE
 
-    def _resources(self, given: Any, path: str) -> tuple[GroupResources, ...]:
+    def _resources(self, raw: Any, path: str) -> tuple[GroupResources, ...]:
         found: list[GroupResources] = []
-        if given is not None and not isinstance(given, list):
-            self.errors.append(type_invalid(path, given, "must be a list"))
+        if raw is not None and not isinstance(raw, list):
+            self.errors.append(type_invalid(path, raw, "must be a list"))
             return ()
-        for index, item in enumerate(given or ()):
+        for index, item in enumerate(raw or ()):
             where = f"{path}[{index}]"
             if not isinstance(item, dict):
                 self.errors.append(type_invalid(where, item, "must be an object with group and resources"))
                 continue
-            self._known(item, _RESOURCES, f"{where}.")
+            self._reject_unknown_fields(item, _RESOURCES, f"{where}.")
             group = item.get("group")
-            if group and (not isinstance(group, str) or names.check_subdomain(group)):
+            if group and (not isinstance(group, str) or names.check_dns_subdomain(group)):
                 detail = "must be the name of an API group, without its version"
                 self.errors.append(invalid_value(f"{where}.group", group, detail))
-            listed, named = self._texts(item, "resources", where), self._texts(item, "resourceNames", where)
+            listed, named = self._string_set(item, "resources", where), self._string_set(item, "resourceNames", where)
             if named and not listed:
                 detail = "using resourceNames requires at least one resource"
                 self.errors.append(invalid_value(f"{where}.resourceNames", sorted(named), detail))
             found.append(GroupResources(str(group or ""), listed, named))
         return tuple(found)
 
-    def _paths(self, given: Mapping[Any, Any], path: str) -> tuple[str, ...]:
-        found = self._strings(given, "nonResourceURLs", path)
+    def _paths(self, raw: Mapping[Any, Any], path: str) -> tuple[str, ...]:
+        found = self._strings(raw, "nonResourceURLs", path)
         for index, url in enumerate(found):
             where = f"{path}.nonResourceURLs[{index}]"
             if url != "*" and not url.startswith("/"):
@@ -150,28 +150,28 @@ class _Reading:
                 self.errors.append(invalid_value(where, url, detail))
         return tuple(found)
 
-    def _stages(self, given: Mapping[Any, Any], prefix: str) -> frozenset[Stage]:
-        found: set[Stage] = set()
-        for index, name in enumerate(self._strings(given, "omitStages", prefix.rstrip("."))):
+    def _stages(self, raw: Mapping[Any, Any], prefix: str) -> frozenset[AuditStage]:
+        found: set[AuditStage] = set()
+        for index, name in enumerate(self._strings(raw, "omitStages", prefix.rstrip("."))):
             try:
-                found.add(Stage(name))
+                found.add(AuditStage(name))
             except ValueError:
-                self.errors.append(not_supported(f"{prefix}omitStages[{index}]", name, list(Stage)))
+                self.errors.append(not_supported(f"{prefix}omitStages[{index}]", name, list(AuditStage)))
         return frozenset(found)
 
-    def _flag(self, given: Mapping[Any, Any], prefix: str) -> bool | None:
-        value = given.get("omitManagedFields")
+    def _omit_managed_fields(self, raw: Mapping[Any, Any], prefix: str) -> bool | None:
+        value = raw.get("omitManagedFields")
         if value is None or isinstance(value, bool):
             return value
         self.errors.append(type_invalid(f"{prefix}omitManagedFields", value, "must be true or false"))
         return None
 
-    def _texts(self, given: Mapping[Any, Any], key: str, path: str) -> frozenset[str]:
-        return frozenset(self._strings(given, key, path))
+    def _string_set(self, raw: Mapping[Any, Any], key: str, path: str) -> frozenset[str]:
+        return frozenset(self._strings(raw, key, path))
 
-    def _strings(self, given: Mapping[Any, Any], key: str, path: str) -> list[str]:
+    def _strings(self, raw: Mapping[Any, Any], key: str, path: str) -> list[str]:
         """Return the list of strings at `key`. Any other type records an error and returns an empty list."""
-        value = given.get(key)
+        value = raw.get(key)
         if value is None:
             return []
         if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
@@ -179,5 +179,5 @@ class _Reading:
             return []
         return value
 
-    def _known(self, given: Mapping[Any, Any], names: tuple[str, ...], prefix: str) -> None:
-        self.errors += [invalid_value(f"{prefix}{key}", key, "unknown field") for key in given if key not in names]
+    def _reject_unknown_fields(self, raw: Mapping[Any, Any], names: tuple[str, ...], prefix: str) -> None:
+        self.errors += [invalid_value(f"{prefix}{key}", key, "unknown field") for key in raw if key not in names]

@@ -1,6 +1,6 @@
 """Collect the audit data of one request while it is served, and emit an event at each stage.
 
-Handlers hold the request's `Record`, or None if the request is not logged. Event fields and their order follow
+Handlers hold the request's `AuditRecord`, or None if the request is not logged. Event fields and their order follow
 k8s.io/apiserver `pkg/apis/audit/v1/types.go` and `pkg/audit/{request,context}.go`.
 """
 
@@ -15,46 +15,48 @@ from typing import Any, Final
 import orjson
 
 from argosy import logs, yaml_io
-from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, AuditLevel, AuditRule, Stage
-from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
+from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, AuditLevel, AuditRule, AuditStage
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.types.protobuf.scalars import duration_text
+from argosy.control_plane.apiserver.types.protobuf.scalars import format_go_duration
 from argosy.host import Clock
 from argosy.objects import names
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
 
-HEADER: Final = "Audit-Id"
+AUDIT_ID_HEADER: Final = "Audit-Id"
 """The HTTP header that carries a request's audit ID between clients and servers."""
-MAX_AGENT: Final = 1024
-SLOW_S: Final = 0.5
+MAX_USER_AGENT_CHARS: Final = 1024
+SLOW_REQUEST_S: Final = 0.5
 """If a request takes longer than this, its last event gets latency annotations."""
-LATENCY: Final = "apiserver.latency.k8s.io/"
+LATENCY_ANNOTATION_PREFIX: Final = "apiserver.latency.k8s.io/"
 _STATUS: Final = ("status", "message", "reason", "details")
 log = logs.get("apiserver.access.audit.record")
 
-Sink = Callable[[bytes], None]
+EventSink = Callable[[bytes], None]
 """A callback that accepts one event as a line of JSON. It must not block."""
 
 
 @dataclass(frozen=True)
-class Origin:
+class RequestOrigin:
     """The transport-level details of a request: its URI, audit ID and client."""
 
     uri: str
     audit_id: str
     version: str = ""
     """The version of the API group."""
-    sources: tuple[str, ...] = ()
+    source_ips: tuple[str, ...] = ()
     """Source IP addresses, with the nearest hop last."""
     user_agent: str = ""
-    takes_long: bool = False
+    is_long_running: bool = False
     """Whether the request is long-running, like a watch. Such requests also emit a ResponseStarted event."""
 
 
-class Record:
-    def __init__(self, rule: AuditRule, action: Action, origin: Origin, clock: Clock, sink: Sink) -> None:
+class AuditRecord:
+    def __init__(
+        self, rule: AuditRule, action: AuthzAttributes, origin: RequestOrigin, clock: Clock, sink: EventSink
+    ) -> None:
         self._rule, self._action, self._origin, self._clock, self._sink = rule, action, origin, clock, sink
         self._received = rfc3339_micro(clock.now())
         self._begun_s = clock.monotonic()
@@ -63,18 +65,18 @@ class Record:
         self._impersonated: User | None = None
         self._constraint = ""
         self._status: JsonObject = {}
-        self._asked: bytes | None = None
-        self._answered: bytes | None = None
+        self._request_body: bytes | None = None
+        self._response_body: bytes | None = None
         self._annotations: dict[str, str] = {}
-        self._started = self._over = False
+        self._started = self._panicked = False
 
     # ---- what becomes known on the way
 
-    def impersonates(self, user: User, constraint: str = "") -> None:
+    def set_impersonated_user(self, user: User, constraint: str = "") -> None:
         """Record the impersonated user and the constrained impersonation verb that allowed it, if any."""
         self._impersonated, self._constraint = user, constraint
 
-    def decided(self, decision: Decision) -> None:
+    def set_authorization_decision(self, decision: AuthzDecision) -> None:
         """Record the authorization decision for the request."""
         self.annotate("authorization.k8s.io/decision", "allow" if decision.allowed else "forbid")
         self.annotate("authorization.k8s.io/reason", decision.reason)
@@ -87,21 +89,21 @@ class Record:
             # This is normal in a deletecollection, where each object sets the same key.
             log.debug("an audit annotation was set already", key=key, audit_id=self._origin.audit_id)
 
-    def admitted(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
+    def add_admission_annotation(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
         """Add an annotation whose key comes from outside the server. An invalid key is logged and ignored."""
         if "/" not in key or names.check_qualified_name(key):
             log.warning("an audit annotation has no valid key", key=key, audit_id=self._origin.audit_id)
         else:
             self.annotate(key, value, level)
 
-    def spends(self, part: str, seconds: float, *, side_by_side: bool = False) -> None:
+    def add_latency(self, part: str, seconds: float, *, concurrent: bool = False) -> None:
         """Add time to the latency annotation named `part` (upstream's name for it).
-        If `side_by_side` is true, the calls ran concurrently, so only the longest counts.
+        If `concurrent` is true, the calls ran concurrently, so only the longest counts.
         """
         before_s = self._spent_s.get(part, 0.0)
-        self._spent_s[part] = max(before_s, seconds) if side_by_side else before_s + seconds
+        self._spent_s[part] = max(before_s, seconds) if concurrent else before_s + seconds
 
-    def asks(self, obj: JsonObject) -> None:
+    def set_request_object(self, obj: JsonObject) -> None:
         """Record the object in the request body, as the client sent it."""
         metadata = obj.get("metadata")
         if self._reference is not None and isinstance(metadata, dict):
@@ -110,9 +112,9 @@ class Record:
                 if isinstance(value, str) and value:
                     self._reference.setdefault(key, value)
         if self._rule.level >= AuditLevel.REQUEST:
-            self._asked = _dump(_without_managed_fields(obj) if self._rule.omits_managed_fields else obj)
+            self._request_body = _dump(_without_managed_fields(obj) if self._rule.omits_managed_fields else obj)
 
-    def patches(self, body: bytes) -> None:
+    def set_request_patch(self, body: bytes) -> None:
         """Record a patch body of any type. A body that is neither JSON nor YAML is logged as a string."""
         if self._rule.level < AuditLevel.REQUEST:
             return
@@ -120,83 +122,83 @@ class Record:
             patch = orjson.loads(body)
         except orjson.JSONDecodeError:
             try:
-                patch = yaml_io.first(body).data
+                patch = yaml_io.load_first(body).data
             except yaml_io.YamlError:
                 patch = body.decode("utf-8", "replace")
-        self._asked = _dump(_without_managed_fields(patch) if self._rule.omits_managed_fields else patch)
+        self._request_body = _dump(_without_managed_fields(patch) if self._rule.omits_managed_fields else patch)
 
     @property
-    def wants_answer(self) -> bool:
+    def logs_response_body(self) -> bool:
         """Whether the response object is logged."""
         return self._rule.level >= AuditLevel.REQUEST_RESPONSE and not self._action.path
 
-    def answers(self, content: bytes, obj: JsonObject | None = None) -> None:
+    def set_response_body(self, content: bytes, obj: JsonObject | None = None) -> None:
         """Record the response body, which must be valid JSON on one line.
 
         `obj` is the decoded body if the response is a single object.
         """
         if obj is not None and obj.get("kind") == "Status":
-            self.tells(obj)
-        if self.wants_answer:
+            self.set_response_status(obj)
+        if self.logs_response_body:
             if self._rule.omits_managed_fields and b'"managedFields"' in content:
                 content = _dump(_without_managed_fields(orjson.loads(content)))
-            self._answered = content
+            self._response_body = content
 
-    def tells(self, status: Mapping[str, Any]) -> None:
+    def set_response_status(self, status: Mapping[str, Any]) -> None:
         """Record the meta/v1 Status of the response."""
         self._status = {key: status[key] for key in _STATUS if status.get(key)}
 
-    def fails(self, failure: ApiError) -> None:
-        self.tells(failure.status)
-        if self.wants_answer:
-            self._answered = _dump(failure.status)
+    def set_error(self, failure: ApiError) -> None:
+        self.set_response_status(failure.status)
+        if self.logs_response_body:
+            self._response_body = _dump(failure.status)
 
     # ---- stages
 
-    def receives(self) -> None:
+    def emit_request_received(self) -> None:
         """Emit the RequestReceived event, before the request is handled."""
-        self._emit(Stage.REQUEST_RECEIVED, self._received)
+        self._emit(AuditStage.REQUEST_RECEIVED, self._received)
 
-    def turns_away(self, attempted: str) -> None:
+    def emit_unauthorized(self, attempted: str) -> None:
         """Emit the only event of a request that is rejected with 401 for invalid credentials."""
         self._status = {"status": "Failure", "message": attempted, "reason": "Unauthorized", "code": 401}
-        self._emit(Stage.RESPONSE_STARTED)
+        self._emit(AuditStage.RESPONSE_STARTED)
 
-    def starts(self, code: int) -> None:
+    def emit_response_started(self, code: int) -> None:
         """Emit the ResponseStarted event when the headers of a long-running response are sent."""
-        if self._origin.takes_long and not self._started:
+        if self._origin.is_long_running and not self._started:
             self._started = True
             self._status["code"] = code
-            self._emit(Stage.RESPONSE_STARTED)
+            self._emit(AuditStage.RESPONSE_STARTED)
 
-    def completes(self, code: int) -> None:
+    def emit_response_complete(self, code: int) -> None:
         """Emit the ResponseComplete event, unless a Panic event was emitted.
 
         `code` is the HTTP status, or 0 if the client disconnected before there was one.
         """
-        if self._over:
+        if self._panicked:
             return
         code = code or self._status.get("code", 0)
         if not code:
             self._status = {"status": "Success", "message": "Connection closed early"}
-        self.starts(code or 200)
+        self.emit_response_started(code or 200)
         self._status["code"] = code or 200
         total_s = self._clock.monotonic() - self._begun_s
-        if total_s > SLOW_S:
+        if total_s > SLOW_REQUEST_S:
             for part, seconds in {**self._spent_s, "total": total_s}.items():
                 if nanoseconds := round(seconds * 1e9):
-                    self.annotate(LATENCY + part, duration_text(nanoseconds))
-        self._emit(Stage.RESPONSE_COMPLETE)
+                    self.annotate(LATENCY_ANNOTATION_PREFIX + part, format_go_duration(nanoseconds))
+        self._emit(AuditStage.RESPONSE_COMPLETE)
 
-    def panics(self, failure: BaseException) -> None:
+    def emit_panic(self, failure: BaseException) -> None:
         """Emit the Panic event for a request that ended with an unexpected exception."""
         message = f"APIServer panic'd: {type(failure).__name__}: {failure}"
         self._status = {"status": "Failure", "message": message, "reason": "InternalError", "code": 500}
-        self._over = True
-        self._emit(Stage.PANIC)
+        self._panicked = True
+        self._emit(AuditStage.PANIC)
 
-    def _emit(self, stage: Stage, now: str = "") -> None:
-        if stage in self._rule.omitted:
+    def _emit(self, stage: AuditStage, now: str = "") -> None:
+        if stage in self._rule.omitted_stages:
             return
         origin, action = self._origin, self._action
         event: JsonObject = {
@@ -213,19 +215,21 @@ class Record:
             event["impersonatedUser"] = _user(self._impersonated)
         if self._constraint:
             event["authenticationMetadata"] = {"impersonationConstraint": self._constraint}
-        if origin.sources:
-            event["sourceIPs"] = origin.sources
+        if origin.source_ips:
+            event["sourceIPs"] = origin.source_ips
         if origin.user_agent:
             agent = origin.user_agent
-            event["userAgent"] = agent if len(agent) <= MAX_AGENT else agent[:MAX_AGENT] + "...TRUNCATED"
+            event["userAgent"] = (
+                agent if len(agent) <= MAX_USER_AGENT_CHARS else agent[:MAX_USER_AGENT_CHARS] + "...TRUNCATED"
+            )
         if self._reference is not None:
             event["objectRef"] = self._reference
-        if stage is not Stage.REQUEST_RECEIVED:
+        if stage is not AuditStage.REQUEST_RECEIVED:
             event["responseStatus"] = {"metadata": {}, **self._status}
-        if self._asked is not None:
-            event["requestObject"] = orjson.Fragment(self._asked)
-        if self._answered is not None:
-            event["responseObject"] = orjson.Fragment(self._answered)
+        if self._request_body is not None:
+            event["requestObject"] = orjson.Fragment(self._request_body)
+        if self._response_body is not None:
+            event["responseObject"] = orjson.Fragment(self._response_body)
         event["requestReceivedTimestamp"] = self._received
         event["stageTimestamp"] = now or rfc3339_micro(self._clock.now())
         if self._annotations:
@@ -233,7 +237,7 @@ class Record:
         self._sink(_dump(event) + b"\n")
 
 
-def _reference(action: Action, version: str) -> JsonObject | None:
+def _reference(action: AuthzAttributes, version: str) -> JsonObject | None:
     """Return the event's objectRef, or None for a non-resource request."""
     if action.path:
         return None
@@ -280,19 +284,19 @@ def _dump(value: object) -> bytes:
     """Encode any client-supplied value as one line of JSON. Audit logging must never fail a request."""
     with contextlib.suppress(TypeError):
         return orjson.dumps(value)
-    readable = _readable(value)
+    readable = _replace_invalid_unicode(value)
     with contextlib.suppress(TypeError):
         return orjson.dumps(readable)
     # orjson cannot encode very large integers or very deep nesting.
     return json.dumps(readable, default=str).encode()
 
 
-def _readable(value: Any) -> Any:
+def _replace_invalid_unicode(value: Any) -> Any:
     """Return the value with invalid Unicode replaced. Headers and paths can contain arbitrary bytes."""
     if isinstance(value, str):
         return value.encode("utf-8", "surrogatepass").decode("utf-8", "replace")
     if isinstance(value, dict):
-        return {_readable(key): _readable(item) for key, item in value.items()}
+        return {_replace_invalid_unicode(key): _replace_invalid_unicode(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [_readable(item) for item in value]
+        return [_replace_invalid_unicode(item) for item in value]
     return value

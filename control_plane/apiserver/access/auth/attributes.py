@@ -8,11 +8,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from argosy.control_plane.apiserver.state.request import Request, User
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.objects import field_selectors
 
 
-class Action(NamedTuple):
+class AuthzAttributes(NamedTuple):
     user: User
     verb: str
     group: str = ""
@@ -33,46 +33,46 @@ class Action(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Decision:
+class AuthzDecision:
     allowed: bool
     reason: str = ""
 
 
-NO_OPINION = Decision(False)
+NO_OPINION = AuthzDecision(False)
 
 
 class Authorizer(Protocol):
-    def decide(self, action: Action) -> Decision:
+    def authorize(self, action: AuthzAttributes) -> AuthzDecision:
         """Decide whether the action is allowed. If it is not, the next authorizer is consulted."""
 
 
-def action_of(request: Request, verb: str = "") -> Action:
+def attributes_for_request(request: ApiRequest, verb: str = "") -> AuthzAttributes:
     """Return the action to authorize for a request.
 
     `verb` overrides the request's verb, for example for a PUT that creates the object.
     """
-    served, verb = request.served, verb or request.verb
+    served, verb = request.resource, verb or request.verb
     namespace, name = request.namespace, request.name
     if served.kind.kind == "Namespace" and not served.group and request.name:
         namespace = request.name
     fields = labels = ""
     if verb in ("list", "watch"):
         fields, labels = request.options.field_selector, request.options.label_selector
-        name = name or selected_value(fields, "metadata.name")
+        name = name or exact_selector_value(fields, "metadata.name")
     elif verb == "deletecollection":
         fields = request.options.field_selector
-    return Action(
+    return AuthzAttributes(
         request.user, verb, served.group, served.plural, request.subresource, namespace, name, "", fields, labels
     )
 
 
-def selected_value(field_selector: str, field: str) -> str:
+def exact_selector_value(field_selector: str, field: str) -> str:
     """Return the single value that a field selector requires for `field`, or "" if there is none.
 
     `metadata.name=x` identifies one object, so a rule with resourceNames can allow it (upstream's
     `request.NewRequestInfo`).
     """
     try:
-        return field_selectors.parse(field_selector).exact(field) or ""
+        return field_selectors.parse(field_selector).required_value(field) or ""
     except field_selectors.FieldSelectorError:
         return ""

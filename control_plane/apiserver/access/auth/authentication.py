@@ -4,34 +4,34 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokens
-from argosy.control_plane.apiserver.access.auth.tokens import TokenError, Tokens
+from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokenAuthenticator
+from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens, TokenError
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
 from argosy.objects import errors
 
 
-class Authentication:
+class Authenticator:
     def __init__(
         self,
-        tokens: Tokens | None,
-        bootstrap: BootstrapTokens,
-        listed: Mapping[str, User],
+        tokens: ServiceAccountTokens | None,
+        bootstrap: BootstrapTokenAuthenticator,
+        static_tokens: Mapping[str, User],
         audiences: Sequence[str],
         *,
         anonymous: bool,
     ) -> None:
         """Set up the authenticators.
 
-        `listed` maps static tokens to users. Static and bootstrap tokens are valid for `audiences`, the API server's
-        own. `anonymous` allows requests without credentials.
+        `static_tokens` maps static tokens to users. Static and bootstrap tokens are valid for `audiences`, the API
+        server's own. `anonymous` allows requests without credentials.
         """
         self._tokens = tokens
         self._bootstrap = bootstrap
-        self._listed = listed
+        self._static_tokens = static_tokens
         self._audiences = tuple(audiences)
         self._anonymous = anonymous
 
-    def user(self, certificate: User | None, authorization: str) -> User:
+    def authenticate(self, certificate: User | None, authorization: str) -> User:
         """Return the user of a request, or the anonymous user if it has no credentials.
 
         Raises ApiError 401 if the token is invalid, or if it is missing and anonymous access is disabled.
@@ -41,19 +41,19 @@ class Authentication:
         scheme, _, token = authorization.partition(" ")
         if scheme.lower() == "bearer" and (token := token.strip()):
             try:
-                return self.bearer(token)[0]
+                return self.authenticate_token(token)[0]
             except TokenError:
                 raise errors.unauthorized() from None
         if not self._anonymous:
             raise errors.unauthorized()
         return ANONYMOUS
 
-    def bearer(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
+    def authenticate_token(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
         """Return the token's user and those of `audiences` that it is valid for.
 
         `audiences` defaults to the API server's own. Raises TokenError if the token is invalid.
         """
-        user = self._listed.get(token) or self._bootstrap.user(token)
+        user = self._static_tokens.get(token) or self._bootstrap.authenticate(token)
         if user is not None:
             common = [item for item in audiences or self._audiences if item in self._audiences]
             if not common:

@@ -5,38 +5,43 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, Action, Authorizer, Decision
+from argosy.control_plane.apiserver.access.auth.attributes import (
+    NO_OPINION,
+    Authorizer,
+    AuthzAttributes,
+    AuthzDecision,
+)
 from argosy.objects import errors
 
 if TYPE_CHECKING:
-    from argosy.control_plane.apiserver.access.audit.record import Record
+    from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 
 
-class Authorization:
+class AuthorizerChain:
     def __init__(self, authorizers: Sequence[Authorizer]) -> None:
         self._authorizers = tuple(authorizers)
 
-    def decide(self, action: Action) -> Decision:
+    def authorize(self, action: AuthzAttributes) -> AuthzDecision:
         """Return the first decision that allows the action, or else a denial that combines all reasons."""
         reasons: list[str] = []
         for authorizer in self._authorizers:
-            decision = authorizer.decide(action)
+            decision = authorizer.authorize(action)
             if decision.allowed:
                 return decision
             if decision.reason:
                 reasons.append(decision.reason)
-        return Decision(False, ", ".join(reasons)) if reasons else NO_OPINION
+        return AuthzDecision(False, ", ".join(reasons)) if reasons else NO_OPINION
 
-    def check(self, action: Action, record: Record | None = None) -> None:
+    def require_allowed(self, action: AuthzAttributes, record: AuditRecord | None = None) -> None:
         """Authorize an action and add the decision to the audit `record`. Raises ApiError 403 if it is denied."""
-        decision = self.decide(action)
+        decision = self.authorize(action)
         if record is not None:
-            record.decided(decision)
+            record.set_authorization_decision(decision)
         if not decision.allowed:
-            raise refusal(action, decision.reason)
+            raise forbidden_error(action, decision.reason)
 
 
-def refusal(action: Action, reason: str = "") -> errors.ApiError:
+def forbidden_error(action: AuthzAttributes, reason: str = "") -> errors.ApiError:
     tail = f": {reason}" if reason else ""
     user = f'User "{action.user.name}"'
     if action.path:

@@ -12,33 +12,33 @@ import hmac
 import re
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED
+from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.host import Clock
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
-TYPE: Final = "bootstrap.kubernetes.io/token"
-GROUP: Final = "system:bootstrappers"
+SECRET_TYPE: Final = "bootstrap.kubernetes.io/token"  # noqa: S105
+BOOTSTRAPPERS_GROUP: Final = "system:bootstrappers"
 _TOKEN: Final = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})", re.ASCII)
 _GROUP: Final = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]", re.ASCII)
 
 
-class BootstrapTokens:
-    def __init__(self, clock: Clock, resources: Resources) -> None:
+class BootstrapTokenAuthenticator:
+    def __init__(self, clock: Clock, resources: ResourceRegistry) -> None:
         self._clock = clock
         self._secrets = resources.require("", "secrets").cache
 
-    def user(self, token: str) -> User | None:
+    def authenticate(self, token: str) -> User | None:
         """Return the token's user, or None if it is not a valid bootstrap token."""
         match = _TOKEN.fullmatch(token)
         if match is None:
             return None
         token_id, secret = match.groups()
         entry = self._secrets.get(f"kube-system/bootstrap-token-{token_id}")
-        if entry is None or meta.is_deleting(entry.obj) or entry.obj.get("type") != TYPE:
+        if entry is None or meta.is_deleting(entry.obj) or entry.obj.get("type") != SECRET_TYPE:
             return None
         data = _decode(entry.obj)
         if data.get("token-id") != token_id or not hmac.compare_digest(data.get("token-secret", ""), secret):
@@ -46,7 +46,7 @@ class BootstrapTokens:
         if data.get("usage-bootstrap-authentication") != "true" or self._expired(data.get("expiration", "")):
             return None
         extra = [text for text in data.get("auth-extra-groups", "").split(",") if _GROUP.fullmatch(text)]
-        return User(f"system:bootstrap:{token_id}", (GROUP, *extra, AUTHENTICATED))
+        return User(f"system:bootstrap:{token_id}", (BOOTSTRAPPERS_GROUP, *extra, AUTHENTICATED_GROUP))
 
     def _expired(self, text: str) -> bool:
         if not text:

@@ -8,18 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
-from argosy.control_plane.apiserver.access.auth.authorization import refusal
-from argosy.control_plane.apiserver.access.auth.impersonation import NODE_OF_TOKEN
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
+from argosy.control_plane.apiserver.access.auth.authorization import forbidden_error
+from argosy.control_plane.apiserver.access.auth.impersonation import NODE_NAME_EXTRA_KEY
 from argosy.objects import meta
 from argosy.objects.errors import FieldError, forbidden_field
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
-from argosy.scheduling.node_affinity import named_nodes
+from argosy.scheduling.node_affinity import selected_node_names
 
 
-def faults(
-    decide: Callable[[Action], Decision], action: Action, new: JsonObject, old: JsonObject
+def authorize_status_changes(
+    decide: Callable[[AuthzAttributes], AuthzDecision], action: AuthzAttributes, new: JsonObject, old: JsonObject
 ) -> list[FieldError]:
     """Return an error for each status change that the user may not make.
 
@@ -29,7 +29,10 @@ def faults(
     if claims.allocation(new) != claims.allocation(old) or claims.consumers(new) != claims.consumers(old):
         binding = action._replace(subresource="binding", namespace="", name="")
         if not decide(binding).allowed:
-            needs = f'resource="resourceclaims/binding", verb="{action.verb}" permission: {refusal(binding).message}'
+            needs = (
+                f'resource="resourceclaims/binding", verb="{action.verb}" permission: '
+                f"{forbidden_error(binding).message}"
+            )
             found.append(
                 forbidden_field(
                     "status.allocation", f"changing status.allocation or status.reservedFor requires {needs}"
@@ -38,10 +41,10 @@ def faults(
     verbs = [f"associated-node:{action.verb}"] if _is_on_its_node(action, new) else []
     verbs.append(f"arbitrary-node:{action.verb}")
     for driver in _changed_drivers(new, old):
-        asked = [action._replace(verb=verb, subresource="driver", name=driver) for verb in verbs]
-        if not any(decide(each).allowed for each in asked):
+        requests = [action._replace(verb=verb, subresource="driver", name=driver) for verb in verbs]
+        if not any(decide(each).allowed for each in requests):
             needs = f'resource="resourceclaims/driver", verb="[{" ".join(verbs)}]" permission'
-            needs += f": {refusal(asked[0]).message}"
+            needs += f": {forbidden_error(requests[0]).message}"
             found.append(forbidden_field("status.devices", f"changing status.devices requires {needs}"))
     return found
 
@@ -55,8 +58,8 @@ def _changed_drivers(new: JsonObject, old: JsonObject) -> list[str]:
     return sorted({str(item.get("driver") or "") for item in changed})
 
 
-def _is_on_its_node(action: Action, claim: JsonObject) -> bool:
+def _is_on_its_node(action: AuthzAttributes, claim: JsonObject) -> bool:
     """Return whether the user is a ServiceAccount whose token is bound to the one node with the claim's devices."""
-    nodes = named_nodes((claims.allocation(claim) or {}).get("nodeSelector") or {})
-    own = action.user.extra.get(NODE_OF_TOKEN, ())
+    nodes = selected_node_names((claims.allocation(claim) or {}).get("nodeSelector") or {})
+    own = action.user.extra.get(NODE_NAME_EXTRA_KEY, ())
     return action.user.name.startswith("system:serviceaccount:") and len(own) == 1 and nodes == set(own)

@@ -13,23 +13,23 @@ from dataclasses import dataclass, replace
 from typing import Final
 from urllib.parse import unquote
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization, refusal
-from argosy.control_plane.apiserver.access.auth.node_authorizer import NODES, PREFIX
-from argosy.control_plane.apiserver.access.auth.rbac import MASTERS
-from argosy.control_plane.apiserver.access.auth.tokens import SUBJECT_PREFIX, service_account_user
-from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain, forbidden_error
+from argosy.control_plane.apiserver.access.auth.node_authorizer import NODE_USER_PREFIX, NODES_GROUP
+from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
+from argosy.control_plane.apiserver.access.auth.tokens import SERVICE_ACCOUNT_USER_PREFIX, service_account_user
+from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
 from argosy.objects import errors, names
 
-GROUP: Final = "authentication.k8s.io"
-UNAUTHENTICATED: Final = "system:unauthenticated"
-NODE_OF_TOKEN: Final = "authentication.kubernetes.io/node-name"  # noqa: S105  # a key's name
-LEGACY: Final = ""
+AUTHENTICATION_API_GROUP: Final = "authentication.k8s.io"
+UNAUTHENTICATED_GROUP: Final = "system:unauthenticated"
+NODE_NAME_EXTRA_KEY: Final = "authentication.kubernetes.io/node-name"  # a key's name
+LEGACY_MODE: Final = ""
 _EXTRA: Final = "impersonate-extra-"
 
 
-def wanted_of(headers: Mapping[str, Sequence[str]]) -> User | None:
+def parse_impersonation_headers(headers: Mapping[str, Sequence[str]]) -> User | None:
     """Return the user that the impersonation headers request, or None. Header names must be lower case.
 
     Raises ApiError 400 if groups, a UID or extras are given without a user name.
@@ -50,68 +50,86 @@ def wanted_of(headers: Mapping[str, Sequence[str]]) -> User | None:
 
 
 @dataclass(frozen=True)
-class Impersonation:
-    authorization: Authorization
+class Impersonator:
+    authorization: AuthorizerChain
 
-    def acting(self, action: Action, wanted: User) -> tuple[User, str]:
+    def impersonate(self, action: AuthzAttributes, target: User) -> tuple[User, str]:
         """Return the impersonated user and the constrained verb that allowed it ("" for legacy impersonation).
 
         Raises ApiError 403 if no mode allows the impersonation.
         """
         first: errors.ApiError | None = None
-        for mode in _modes(action.user, wanted):
+        for mode in _modes(action.user, target):
             try:
-                if mode != LEGACY:
-                    self.authorization.check(action._replace(verb=f"impersonate-on:{mode}:{action.verb}"))
-                return self._as(action.user, wanted, mode), f"impersonate:{mode}" if mode != LEGACY else ""
+                if mode != LEGACY_MODE:
+                    self.authorization.require_allowed(action._replace(verb=f"impersonate-on:{mode}:{action.verb}"))
+                return self._impersonate_in_mode(
+                    action.user, target, mode
+                ), f"impersonate:{mode}" if mode != LEGACY_MODE else ""
             except errors.ApiError as error:
                 first = first or error
         assert first is not None
         raise first
 
-    def _as(self, user: User, wanted: User, mode: str) -> User:
-        ask = Action(user, f"impersonate:{mode}" if mode else "impersonate", GROUP if mode else "")
-        groups = self._check_name(ask, wanted.name, mode) or wanted.groups
-        if wanted.uid:
-            self.authorization.check(ask._replace(group=GROUP, resource="uids", name=wanted.uid))
-        for group in wanted.groups:
-            asked = ask._replace(resource="groups", name=group)
-            if mode and group in ("", MASTERS):
+    def _impersonate_in_mode(self, user: User, target: User, mode: str) -> User:
+        base = AuthzAttributes(
+            user, f"impersonate:{mode}" if mode else "impersonate", AUTHENTICATION_API_GROUP if mode else ""
+        )
+        groups = self._check_name(base, target.name, mode) or target.groups
+        if target.uid:
+            self.authorization.require_allowed(
+                base._replace(group=AUTHENTICATION_API_GROUP, resource="uids", name=target.uid)
+            )
+        for group in target.groups:
+            attributes = base._replace(resource="groups", name=group)
+            if mode and group in ("", MASTERS_GROUP):
                 shown = f"the {group or 'empty string'} group"
-                raise refusal(asked, f"impersonating {shown} is not allowed")
-            self.authorization.check(asked)
-        for key, values in wanted.extra.items():
+                raise forbidden_error(attributes, f"impersonating {shown} is not allowed")
+            self.authorization.require_allowed(attributes)
+        for key, values in target.extra.items():
             for value in values:
-                asked = ask._replace(group=GROUP, resource="userextras", subresource=key, name=value)
+                attributes = base._replace(
+                    group=AUTHENTICATION_API_GROUP, resource="userextras", subresource=key, name=value
+                )
                 if mode and ("/" not in key or not value):
-                    raise refusal(asked, "impersonating an invalid key or an empty value in extra is not allowed")
-                self.authorization.check(asked)
-        groups = wanted.groups or groups
-        if wanted.name == ANONYMOUS.name:
-            groups = (*(group for group in groups if group != UNAUTHENTICATED), UNAUTHENTICATED)
-        elif not {AUTHENTICATED, UNAUTHENTICATED} & {*groups}:
-            groups = (*groups, AUTHENTICATED)
-        return replace(wanted, groups=groups)
+                    raise forbidden_error(
+                        attributes, "impersonating an invalid key or an empty value in extra is not allowed"
+                    )
+                self.authorization.require_allowed(attributes)
+        groups = target.groups or groups
+        if target.name == ANONYMOUS.name:
+            groups = (*(group for group in groups if group != UNAUTHENTICATED_GROUP), UNAUTHENTICATED_GROUP)
+        elif not {AUTHENTICATED_GROUP, UNAUTHENTICATED_GROUP} & {*groups}:
+            groups = (*groups, AUTHENTICATED_GROUP)
+        return replace(target, groups=groups)
 
-    def _check_name(self, ask: Action, name: str, mode: str) -> tuple[str, ...]:
+    def _check_name(self, base: AuthzAttributes, name: str, mode: str) -> tuple[str, ...]:
         """Authorize impersonating the user name, and return the groups that such a user always has."""
-        if mode and (node := _node(name)):
+        if mode and (node := _node_name(name)):
             # The permission to impersonate the caller's own node does not depend on the node's name.
-            self.authorization.check(ask._replace(resource="nodes", name="*" if mode == "associated-node" else node))
-            return (NODES,)
-        if name.startswith(SUBJECT_PREFIX):
-            namespace, _, account = name[len(SUBJECT_PREFIX) :].partition(":")
-            self.authorization.check(ask._replace(resource="serviceaccounts", namespace=namespace, name=account))
+            self.authorization.require_allowed(
+                base._replace(resource="nodes", name="*" if mode == "associated-node" else node)
+            )
+            return (NODES_GROUP,)
+        if name.startswith(SERVICE_ACCOUNT_USER_PREFIX):
+            namespace, _, account = name[len(SERVICE_ACCOUNT_USER_PREFIX) :].partition(":")
+            self.authorization.require_allowed(
+                base._replace(resource="serviceaccounts", namespace=namespace, name=account)
+            )
             return service_account_user(namespace, account).groups
-        self.authorization.check(ask._replace(resource="users", name=name))
+        self.authorization.require_allowed(base._replace(resource="users", name=name))
         return ()
 
 
-def _modes(user: User, wanted: User) -> Iterator[str]:
+def _modes(user: User, target: User) -> Iterator[str]:
     """Yield the impersonation modes that may apply, constrained modes first."""
-    node, is_account = _node(wanted.name), wanted.name.startswith(SUBJECT_PREFIX)
-    if not (wanted.uid or wanted.groups or wanted.extra):
-        if node and user.name.startswith(SUBJECT_PREFIX) and user.extra.get(NODE_OF_TOKEN) == (node,):
+    node, is_account = _node_name(target.name), target.name.startswith(SERVICE_ACCOUNT_USER_PREFIX)
+    if not (target.uid or target.groups or target.extra):
+        if (
+            node
+            and user.name.startswith(SERVICE_ACCOUNT_USER_PREFIX)
+            and user.extra.get(NODE_NAME_EXTRA_KEY) == (node,)
+        ):
             yield "associated-node"
         if node:
             yield "arbitrary-node"
@@ -119,10 +137,10 @@ def _modes(user: User, wanted: User) -> Iterator[str]:
             yield "serviceaccount"
     if not node and not is_account:
         yield "user-info"
-    yield LEGACY
+    yield LEGACY_MODE
 
 
-def _node(name: str) -> str:
+def _node_name(name: str) -> str:
     """Return the node name in a node's user name, or "" for any other user."""
-    node = name.removeprefix(PREFIX)
-    return node if node != name and not names.check_subdomain(node) else ""
+    node = name.removeprefix(NODE_USER_PREFIX)
+    return node if node != name and not names.check_dns_subdomain(node) else ""

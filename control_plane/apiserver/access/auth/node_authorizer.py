@@ -10,19 +10,24 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.control_plane.apiserver.access.auth import policy_rules
-from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, Action, Decision, selected_value
-from argosy.control_plane.apiserver.access.auth.node_storage import NodeStorage
+from argosy.control_plane.apiserver.access.auth.attributes import (
+    NO_OPINION,
+    AuthzAttributes,
+    AuthzDecision,
+    exact_selector_value,
+)
+from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.kinds.pod.api_references import references
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.kinds.pod.api_references import get_referenced_names
 from argosy.objects import load_balancer, meta, snapshots
-from argosy.objects.storage import NODE_FIELD, SELECTED_NODE_FIELD, local_node
+from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD, local_path_node
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
 
-NODES: Final = "system:nodes"
-PREFIX: Final = "system:node:"
-READS: Final = ("get", "list", "watch")
+NODES_GROUP: Final = "system:nodes"
+NODE_USER_PREFIX: Final = "system:node:"
+READ_VERBS: Final = ("get", "list", "watch")
 
 NODE_RULES: Final[tuple[JsonObject, ...]] = (
     {
@@ -54,189 +59,193 @@ NODE_RULES: Final[tuple[JsonObject, ...]] = (
 )
 
 
-def is_node(user: User) -> bool:
-    return NODES in user.groups and user.name.startswith(PREFIX)
+def is_node_user(user: User) -> bool:
+    return NODES_GROUP in user.groups and user.name.startswith(NODE_USER_PREFIX)
 
 
 def node_name(user: User) -> str:
     """Return the name of the node that the user represents, or "" if it is not a node or has no node name."""
-    return user.name[len(PREFIX) :] if is_node(user) else ""
+    return user.name[len(NODE_USER_PREFIX) :] if is_node_user(user) else ""
 
 
 class NodeAuthorizer:
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._pods = resources.require("", "pods").cache
         self._volumes = resources.require("", "persistentvolumes").cache
         self._attachments = resources.require("storage.k8s.io", "volumeattachments").cache
-        self._storage = NodeStorage(resources)
+        self._storage = CsiVolumeReferences(resources)
         self._resources = resources
 
-    def decide(self, action: Action) -> Decision:
+    def authorize(self, action: AuthzAttributes) -> AuthzDecision:
         node = node_name(action.user)
         if not node or action.path:
             return NO_OPINION
         if action.group == "" and action.resource in ("secrets", "configmaps"):
-            return self._reads_reference(node, action)
+            return self._authorize_referenced_read(node, action)
         if (action.group, action.resource) == ("", "persistentvolumeclaims") and not action.subresource:
             if (
                 action.verb in ("list", "watch")
-                and selected_value(action.field_selector, SELECTED_NODE_FIELD) == node
+                and exact_selector_value(action.field_selector, SELECTED_NODE_FIELD) == node
             ):
-                return Decision(True)
-            return self._reads_reference(node, action)
+                return AuthzDecision(True)
+            return self._authorize_referenced_read(node, action)
         if (action.group, action.resource) == ("", "persistentvolumes") and not action.subresource:
             return self._volume(node, action)
         if (action.group, action.full_resource) == ("", "persistentvolumeclaims/status"):
-            return self._claim_status(node, action)
+            return self._authorize_pvc_status(node, action)
         if (action.group, action.resource) == ("storage.k8s.io", "volumeattachments"):
             return self._attachment(node, action)
         if (action.group, action.resource) == ("storage.k8s.io", "csinodes"):
             return _csi_node(node, action)
-        if (action.group, action.resource) == (snapshots.GROUP, snapshots.CONTENTS):
+        if (action.group, action.resource) == (snapshots.GROUP, snapshots.CONTENTS_PLURAL):
             return self._snapshot_content(node, action)
         if (action.group, action.full_resource) == ("", "serviceaccounts/token"):
             return self._token(node, action)
         if (action.group, action.resource) == ("", "serviceaccounts"):
-            return self._reads_reference(node, action)
-        if (action.group, action.full_resource) == ("", "pods") and action.verb in READS:
-            return self._reads_pod(node, action)
-        if (action.group, action.full_resource) == ("", "nodes") and action.verb in READS:
-            return self._reads_node(node, action)
+            return self._authorize_referenced_read(node, action)
+        if (action.group, action.full_resource) == ("", "pods") and action.verb in READ_VERBS:
+            return self._authorize_pod_read(node, action)
+        if (action.group, action.full_resource) == ("", "nodes") and action.verb in READ_VERBS:
+            return self._authorize_node_read(node, action)
         if action.group == "resource.k8s.io" and action.resource in ("resourceclaims", "resourceslices"):
             return (
-                self._device_claim(node, action) if action.resource == "resourceclaims" else self._slice(node, action)
+                self._authorize_resource_claim(node, action)
+                if action.resource == "resourceclaims"
+                else self._slice(node, action)
             )
         if (action.group, action.resource) == ("coordination.k8s.io", "leases"):
             return self._lease(node, action)
-        return Decision(policy_rules.allows(NODE_RULES, action))
+        return AuthzDecision(policy_rules.any_rule_allows(NODE_RULES, action))
 
-    def _granting(self, node: str, namespace: str) -> Iterator[JsonObject]:
+    def _non_mirror_pods(self, node: str, namespace: str) -> Iterator[JsonObject]:
         """Yield the node's pods whose references grant it access. Mirror pods do not, since the node creates them."""
         for entry in self._pods.select(namespace, "spec.nodeName", node):
             if not meta.is_mirror(entry.obj):
                 yield entry.obj
 
-    def _reads_reference(self, node: str, action: Action) -> Decision:
-        if action.verb not in READS or not action.name or not action.namespace:
-            return Decision(False, "can only read namespaced object of this type by name")
-        for pod in self._granting(node, action.namespace):
-            if action.name in references(pod, action.resource):
-                return Decision(True)
+    def _authorize_referenced_read(self, node: str, action: AuthzAttributes) -> AuthzDecision:
+        if action.verb not in READ_VERBS or not action.name or not action.namespace:
+            return AuthzDecision(False, "can only read namespaced object of this type by name")
+        for pod in self._non_mirror_pods(node, action.namespace):
+            if action.name in get_referenced_names(pod, action.resource):
+                return AuthzDecision(True)
         if action.resource == "secrets":
             key = f"{action.namespace}/{action.name}"
-            if any(key in self._storage.secrets(pod) for pod in self._granting(node, "")):
-                return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+            if any(key in self._storage.secret_keys(pod) for pod in self._non_mirror_pods(node, "")):
+                return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _reads_pod(self, node: str, action: Action) -> Decision:
+    def _authorize_pod_read(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Allow a node to read only its own pods, because other pods' specs may contain plaintext secrets."""
-        if action.verb != "get" and selected_value(action.field_selector, "spec.nodeName") == node:
-            return Decision(True)
+        if action.verb != "get" and exact_selector_value(action.field_selector, "spec.nodeName") == node:
+            return AuthzDecision(True)
         if not action.name:
-            return Decision(False, "can only list/watch pods with spec.nodeName field selector")
+            return AuthzDecision(False, "can only list/watch pods with spec.nodeName field selector")
         for entry in self._pods.select(action.namespace, "spec.nodeName", node):
             if meta.name(entry.obj) == action.name:
-                return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+                return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _reads_node(self, node: str, action: Action) -> Decision:
+    def _authorize_node_read(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Allow a node to read its own Node object, even before that exists."""
         if action.name == node:
-            return Decision(True)
+            return AuthzDecision(True)
         what = f"'{action.name}'" if action.name else "all nodes"
-        return Decision(False, f"node '{node}' cannot read {what}, only its own Node object")
+        return AuthzDecision(False, f"node '{node}' cannot read {what}, only its own Node object")
 
-    def _volume(self, node: str, action: Action) -> Decision:
+    def _volume(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Allow a node to read its pods' PersistentVolumes and to manage those on its local disk.
 
         Admission restricts which volumes it can create and change.
         """
-        if action.verb in ("list", "watch") and selected_value(action.field_selector, NODE_FIELD) == node:
-            return Decision(True)
+        if action.verb in ("list", "watch") and exact_selector_value(action.field_selector, PV_NODE_FIELD) == node:
+            return AuthzDecision(True)
         if action.verb == "create" and not action.name:
-            return Decision(True)
+            return AuthzDecision(True)
         found = self._volumes.get(action.name) if action.name else None
-        if found is not None and local_node(found.obj) == node and action.verb in ("get", "update", "delete"):
-            return Decision(True)
+        if found is not None and local_path_node(found.obj) == node and action.verb in ("get", "update", "delete"):
+            return AuthzDecision(True)
         if action.verb != "get" or not action.name:
-            return Decision(False, "can only get individual resources of this type")
+            return AuthzDecision(False, "can only get individual resources of this type")
         reference = meta.spec(found.obj).get("claimRef") if found is not None else None
         if isinstance(reference, dict):
             claim, space = str(reference.get("name", "")), str(reference.get("namespace", ""))
-            for pod in self._granting(node, space):
-                if claim in references(pod, "persistentvolumeclaims"):
-                    return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+            for pod in self._non_mirror_pods(node, space):
+                if claim in get_referenced_names(pod, "persistentvolumeclaims"):
+                    return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _claim_status(self, node: str, action: Action) -> Decision:
+    def _authorize_pvc_status(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Allow a node to report file system expansion in its pods' PVCs. Admission restricts the fields."""
         if action.verb not in ("update", "patch"):
-            return Decision(False, "can only get/update/patch this type")
-        for pod in self._granting(node, action.namespace):
-            if action.name in references(pod, action.resource):
-                return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+            return AuthzDecision(False, "can only get/update/patch this type")
+        for pod in self._non_mirror_pods(node, action.namespace):
+            if action.name in get_referenced_names(pod, action.resource):
+                return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _attachment(self, node: str, action: Action) -> Decision:
+    def _attachment(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         if action.verb != "get" or action.subresource:
-            return Decision(False, "can only get individual resources of this type")
+            return AuthzDecision(False, "can only get individual resources of this type")
         found = self._attachments.get(action.name)
         if found is not None and meta.spec(found.obj).get("nodeName") == node:
-            return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+            return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _snapshot_content(self, node: str, action: Action) -> Decision:
+    def _snapshot_content(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Allow a node to list, watch and patch the status of the VolumeSnapshotContents on its local disk."""
-        if action.verb in ("list", "watch") and action.label_selector == f"{snapshots.MANAGED_BY}={node}":
-            return Decision(True)
-        served = self._resources.storage_resource(snapshots.GROUP, snapshots.CONTENTS)
+        if action.verb in ("list", "watch") and action.label_selector == f"{snapshots.MANAGED_BY_LABEL}={node}":
+            return AuthzDecision(True)
+        served = self._resources.storage_resource(snapshots.GROUP, snapshots.CONTENTS_PLURAL)
         found = served.cache.get(action.name) if served is not None and action.name else None
-        is_own = found is not None and snapshots.local_node(found.obj) == node
+        is_own = found is not None and snapshots.local_path_node(found.obj) == node
         if is_own and (action.verb, action.subresource) == ("patch", "status"):
-            return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+            return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _device_claim(self, node: str, action: Action) -> Decision:
+    def _authorize_resource_claim(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         if action.verb != "get" or action.subresource or not action.name or not action.namespace:
-            return Decision(False, "can only get individual resources of this type")
-        if any(action.name in claims.claim_names(pod) for pod in self._granting(node, action.namespace)):
-            return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+            return AuthzDecision(False, "can only get individual resources of this type")
+        if any(action.name in claims.claim_names(pod) for pod in self._non_mirror_pods(node, action.namespace)):
+            return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _slice(self, node: str, action: Action) -> Decision:
+    def _slice(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Allow a node to manage its own ResourceSlices. Admission checks the ones it creates."""
         if action.verb in ("list", "watch", "deletecollection"):
-            if selected_value(action.field_selector, "spec.nodeName") == node:
-                return Decision(True)
-            return Decision(False, "can only list/watch/deletecollection resourceslices with nodeName field selector")
+            if exact_selector_value(action.field_selector, "spec.nodeName") == node:
+                return AuthzDecision(True)
+            return AuthzDecision(
+                False, "can only list/watch/deletecollection resourceslices with nodeName field selector"
+            )
         found = self._resources.require(action.group, action.resource).cache.get(action.name) if action.name else None
         is_own = found is not None and meta.spec(found.obj).get("nodeName") == node
         if action.verb == "create" or (is_own and action.verb in ("get", "update", "patch", "delete")):
-            return Decision(not action.subresource)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+            return AuthzDecision(not action.subresource)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _token(self, node: str, action: Action) -> Decision:
+    def _token(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         if action.verb != "create":
-            return Decision(False, "can only create tokens for individual service accounts")
-        for pod in self._granting(node, action.namespace):
+            return AuthzDecision(False, "can only create tokens for individual service accounts")
+        for pod in self._non_mirror_pods(node, action.namespace):
             if meta.spec(pod).get("serviceAccountName") == action.name:
-                return Decision(True)
-        return Decision(False, f"no relationship found between node '{node}' and this object")
+                return AuthzDecision(True)
+        return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
-    def _lease(self, node: str, action: Action) -> Decision:
+    def _lease(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         if action.namespace != "kube-node-lease":
-            return Decision(False, "can only access leases in the namespace kube-node-lease")
+            return AuthzDecision(False, "can only access leases in the namespace kube-node-lease")
         if action.verb not in ("get", "create", "update", "patch", "delete"):
-            return Decision(False, "can only get, create, update, patch, or delete a node lease")
+            return AuthzDecision(False, "can only get, create, update, patch, or delete a node lease")
         if action.name and action.name not in (node, load_balancer.lease_name(node)):
-            return Decision(False, "can only access node lease with the same name as the requesting node")
-        return Decision(True)
+            return AuthzDecision(False, "can only access node lease with the same name as the requesting node")
+        return AuthzDecision(True)
 
 
-def _csi_node(node: str, action: Action) -> Decision:
+def _csi_node(node: str, action: AuthzAttributes) -> AuthzDecision:
     """Allow a node to manage its own CSINode. On create the name is in the body, so admission checks it."""
     if action.verb not in ("get", "create", "update", "patch", "delete") or action.subresource:
-        return Decision(False, "can only get, create, update, patch, or delete a CSINode")
+        return AuthzDecision(False, "can only get, create, update, patch, or delete a CSINode")
     if action.verb != "create" and action.name != node:
-        return Decision(False, "can only access CSINode with the same name as the requesting node")
-    return Decision(True)
+        return AuthzDecision(False, "can only access CSINode with the same name as the requesting node")
+    return AuthzDecision(True)

@@ -8,27 +8,27 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
-NODE_SECRETS: Final = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
+NODE_SECRET_FIELDS: Final = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 """The fields of a CSI volume that reference Secrets a node needs. Its other Secrets are for the driver's controller.
 """
 
 
-class NodeStorage:
-    def __init__(self, resources: Resources) -> None:
+class CsiVolumeReferences:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._claims = resources.require("", "persistentvolumeclaims").cache
         self._volumes = resources.require("", "persistentvolumes").cache
         self._drivers = resources.require("storage.k8s.io", "csidrivers").cache
 
-    def secrets(self, pod: JsonObject) -> set[str]:
+    def secret_keys(self, pod: JsonObject) -> set[str]:
         """Return the node Secrets of the pod's CSI volumes as `namespace/name`. They can be in any namespace."""
-        references = (source.get(field) for source in self._sources(pod) for field in NODE_SECRETS)
+        references = (source.get(field) for source in self._sources(pod) for field in NODE_SECRET_FIELDS)
         return {storage.reference_key(reference) for reference in references if reference}
 
-    def audiences(self, pod: JsonObject) -> set[str]:
+    def token_audiences(self, pod: JsonObject) -> set[str]:
         """Return the token audiences that the CSI drivers of the pod's volumes request."""
         inline = [volume["csi"] for volume in meta.spec(pod).get("volumes") or () if volume.get("csi")]
         drivers = (self._drivers.get(source.get("driver", "")) for source in (*inline, *self._sources(pod)))
@@ -44,8 +44,8 @@ class NodeStorage:
 
         A PVC can name any volume, so the volume must also reference the PVC.
         """
-        for key in storage.pod_claim_keys(pod):
+        for key in storage.pod_pvc_keys(pod):
             claim = self._claims.get(key)
-            volume = self._volumes.get(storage.claim_volume(claim.obj)) if claim is not None else None
-            if volume is not None and storage.volume_claim(volume.obj) == key:
+            volume = self._volumes.get(storage.bound_pv_name(claim.obj)) if claim is not None else None
+            if volume is not None and storage.bound_pvc_key(volume.obj) == key:
                 yield storage.csi_source(volume.obj) or {}

@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.objects.types import JsonObject
 
 
-def allows(rules: Iterable[JsonObject] | None, action: Action) -> bool:
+def any_rule_allows(rules: Iterable[JsonObject] | None, action: AuthzAttributes) -> bool:
     return any(rule_allows(rule, action) for rule in rules or ())
 
 
-def rule_allows(rule: JsonObject, action: Action) -> bool:
+def rule_allows(rule: JsonObject, action: AuthzAttributes) -> bool:
     verbs = rule.get("verbs") or ()
     if action.verb not in verbs and "*" not in verbs:
         return False
@@ -43,15 +43,17 @@ def path_matches(paths: Sequence[str], path: str) -> bool:
     return any(item in ("*", path) or (item.endswith("*") and path.startswith(item[:-1])) for item in paths)
 
 
-def covers(owner: Sequence[JsonObject], wanted: Sequence[JsonObject]) -> list[JsonObject]:
-    """Return the parts of the `wanted` rules that the `owner` rules do not allow.
+def uncovered_rules(held_rules: Sequence[JsonObject], requested_rules: Sequence[JsonObject]) -> list[JsonObject]:
+    """Return the parts of the `requested_rules` rules that the `held_rules` rules do not allow.
     Granting those parts would be privilege escalation.
     """
-    unlike = (rule for rule in wanted if rule not in owner)
-    return [part for rule in unlike for part in _parts(rule) if not any(_covers(own, part) for own in owner)]
+    unlike = (rule for rule in requested_rules if rule not in held_rules)
+    return [
+        part for rule in unlike for part in _split_rule(rule) if not any(_covers(own, part) for own in held_rules)
+    ]
 
 
-def _parts(rule: JsonObject) -> list[JsonObject]:
+def _split_rule(rule: JsonObject) -> list[JsonObject]:
     """Split a rule into rules with one verb each, and either one path or one group, resource and name."""
     found: list[JsonObject] = []
     for verb in rule.get("verbs") or ():

@@ -11,31 +11,31 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.control_plane.apiserver.access.auth import policy_rules
-from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, Action, Decision
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.cache.events import Change
-from argosy.control_plane.apiserver.state.cache.resource_cache import ALL, ResourceCache
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
+from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, AuthzAttributes, AuthzDecision
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.events import ObjectChange
+from argosy.control_plane.apiserver.state.cache.resource_cache import INDEX_ALL, ResourceCache
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.types.memo import Memo
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.types.memo import BoundedCache
 from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
 
-GROUP: Final = "rbac.authorization.k8s.io"
-MASTERS: Final = "system:masters"
+RBAC_API_GROUP: Final = "rbac.authorization.k8s.io"
+MASTERS_GROUP: Final = "system:masters"
 
-EVERYTHING: Final[tuple[JsonObject, ...]] = (
+ALLOW_ALL_RULES: Final[tuple[JsonObject, ...]] = (
     {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]},
     {"verbs": ["*"], "nonResourceURLs": ["*"]},
 )
 
-Subject = tuple[str, str]
+SubjectKey = tuple[str, str]
 """A pair of "User" or "Group" and a name. ServiceAccounts count as users."""
-Grant = tuple[Sequence[str], Decision]
+CachedGrant = tuple[Sequence[str], AuthzDecision]
 """The object names that a decision applies to, and the decision. No names means all objects."""
-QUESTIONS: Final = 4096
-QUESTION_CHARS: Final = 1024
+MAX_CACHED_DECISIONS: Final = 4096
+MAX_CACHE_KEY_CHARS: Final = 1024
 """The length limit of a decision cache key. It is needed because any client can request an arbitrarily long path."""
 
 
@@ -51,60 +51,60 @@ class RoleBinding:
     """The authorization reason reported for requests that this binding allows."""
 
 
-class _Follower(Watcher):
+class _BindingWatcher(CacheWatcher):
     """A watcher that applies binding changes to the subject index, and rebuilds it when the cache is reloaded."""
 
-    def __init__(self, index: Rbac, cache: ResourceCache) -> None:
+    def __init__(self, index: RbacAuthorizer, cache: ResourceCache) -> None:
         super().__init__(None)
         self._index = index
         self._cache = cache
 
-    def push(self, change: Change) -> None:
+    def push(self, change: ObjectChange) -> None:
         if change.old is not None:
-            self._index.forget(change.old, self._cache)
+            self._index.unindex_binding(change.old, self._cache)
         if change.new is not None:
-            self._index.learn(change.new, self._cache)
+            self._index.index_binding(change.new, self._cache)
 
     def close(self) -> None:
-        self._index.rebuild(self._cache)
+        self._index.rebuild_index(self._cache)
 
 
-class _Forgetter(Watcher):
+class _InvalidatingWatcher(CacheWatcher):
     """A watcher that calls `forget` whenever a cache changes or is reloaded."""
 
     def __init__(self, forget: Callable[[], None]) -> None:
         super().__init__(None)
         self._forget = forget
 
-    def push(self, change: Change) -> None:
+    def push(self, change: ObjectChange) -> None:
         self._forget()
 
     def close(self) -> None:
         self._forget()
 
 
-class Rbac:
-    def __init__(self, resources: Resources) -> None:
-        self._roles = resources.require(GROUP, "roles").cache
-        self._cluster_roles = resources.require(GROUP, "clusterroles").cache
-        self._bindings = resources.require(GROUP, "rolebindings").cache
-        self._cluster_bindings = resources.require(GROUP, "clusterrolebindings").cache
-        self._by_subject: dict[Subject, dict[tuple[str, str], RoleBinding]] = {}
+class RbacAuthorizer:
+    def __init__(self, resources: ResourceRegistry) -> None:
+        self._roles = resources.require(RBAC_API_GROUP, "roles").cache
+        self._cluster_roles = resources.require(RBAC_API_GROUP, "clusterroles").cache
+        self._bindings = resources.require(RBAC_API_GROUP, "rolebindings").cache
+        self._cluster_bindings = resources.require(RBAC_API_GROUP, "clusterrolebindings").cache
+        self._by_subject: dict[SubjectKey, dict[tuple[str, str], RoleBinding]] = {}
         self._aggregated: dict[str, tuple[int, list[JsonObject]]] = {}
         for cache in (self._bindings, self._cluster_bindings):
-            cache.watch(_Follower(self, cache), (ALL, ""), None)
-        self._grants = Memo[tuple[object, ...], list[Grant]](QUESTIONS)
+            cache.add_watcher(_BindingWatcher(self, cache), (INDEX_ALL, ""), None)
+        self._grants = BoundedCache[tuple[object, ...], list[CachedGrant]](MAX_CACHED_DECISIONS)
         """Cached grants. The key omits the object name, because clients repeat a request for many objects."""
         for cache in (self._roles, self._cluster_roles, self._bindings, self._cluster_bindings):
-            cache.watch(_Forgetter(self._forget_grants), (ALL, ""), None)
+            cache.add_watcher(_InvalidatingWatcher(self._invalidate_grants), (INDEX_ALL, ""), None)
 
     # Subject index
 
-    def learn(self, entry: Entry, cache: ResourceCache) -> None:
+    def index_binding(self, entry: CacheEntry, cache: ResourceCache) -> None:
         for subject, described in _subjects(entry.obj):
             self._by_subject.setdefault(subject, {})[cache.prefix, entry.key] = _binding(entry.obj, described)
 
-    def forget(self, entry: Entry, cache: ResourceCache) -> None:
+    def unindex_binding(self, entry: CacheEntry, cache: ResourceCache) -> None:
         for subject, _ in _subjects(entry.obj):
             held = self._by_subject.get(subject)
             if held is not None:
@@ -112,7 +112,7 @@ class Rbac:
                 if not held:
                     del self._by_subject[subject]
 
-    def rebuild(self, cache: ResourceCache) -> None:
+    def rebuild_index(self, cache: ResourceCache) -> None:
         for subject in list(self._by_subject):
             held = self._by_subject[subject]
             for key in [key for key in held if key[0] == cache.prefix]:
@@ -120,31 +120,31 @@ class Rbac:
             if not held:
                 del self._by_subject[subject]
         for entry in cache.entries():
-            self.learn(entry, cache)
+            self.index_binding(entry, cache)
 
-    def _forget_grants(self) -> None:
+    def _invalidate_grants(self) -> None:
         """Replace the memo rather than clear it, because a thread in mid-decision may still write to the old one."""
-        self._grants = Memo(QUESTIONS)
+        self._grants = BoundedCache(MAX_CACHED_DECISIONS)
 
     # Decisions
 
-    def decide(self, action: Action) -> Decision:
-        if MASTERS in action.user.groups:
-            return Decision(True)
+    def authorize(self, action: AuthzAttributes) -> AuthzDecision:
+        if MASTERS_GROUP in action.user.groups:
+            return AuthzDecision(True)
         user, verb, group, resource, subresource, namespace, _, path, _, _ = action
-        question = (user.name, user.groups, verb, group, resource, subresource, namespace, path)
+        cache_key = (user.name, user.groups, verb, group, resource, subresource, namespace, path)
         known = self._grants
-        grants = known.get(question)
+        grants = known.get(cache_key)
         if grants is None:
-            grants = list(self._granting(action))
-            if len(repr(question)) <= QUESTION_CHARS:
-                known.keep(question, grants)
+            grants = list(self._matching_grants(action))
+            if len(repr(cache_key)) <= MAX_CACHE_KEY_CHARS:
+                known.rotate_if_needed(cache_key, grants)
         for names, decision in grants:
             if not names or action.name in names:
                 return decision
         return NO_OPINION
 
-    def _granting(self, action: Action) -> Iterator[Grant]:
+    def _matching_grants(self, action: AuthzAttributes) -> Iterator[CachedGrant]:
         """Yield the grants for an action regardless of object name, stopping at the first that covers all names."""
         for binding in self._bindings_of(action.user):
             if binding.namespace and (action.path or binding.namespace != action.namespace):
@@ -152,14 +152,14 @@ class Rbac:
             for rule in self._rules_of(binding):
                 names = () if action.path else rule.get("resourceNames") or ()
                 if policy_rules.rule_allows(rule, action._replace(name=names[0]) if names else action):
-                    yield names, Decision(True, binding.reason)
+                    yield names, AuthzDecision(True, binding.reason)
                     if not names:
                         return
 
     def rules_for(self, user: User, namespace: str) -> list[JsonObject]:
         """Return all rules that apply to a user in a namespace, for SelfSubjectRulesReview and escalation checks."""
-        if MASTERS in user.groups:
-            return list(EVERYTHING)
+        if MASTERS_GROUP in user.groups:
+            return list(ALLOW_ALL_RULES)
         found: list[JsonObject] = []
         for binding in self._bindings_of(user):
             if not binding.namespace or binding.namespace == namespace:
@@ -182,25 +182,31 @@ class Rbac:
     def _rules_of(self, binding: RoleBinding) -> list[JsonObject]:
         return self.role_rules(binding.role_kind, binding.namespace, binding.role_name) or []
 
-    def _cluster_rules(self, entry: Entry) -> list[JsonObject]:
+    def _cluster_rules(self, entry: CacheEntry) -> list[JsonObject]:
         aggregation = entry.obj.get("aggregationRule")
         if not aggregation:
             return list(entry.obj.get("rules") or ())
         cached = self._aggregated.get(entry.key)
         if cached is None or cached[0] != self._cluster_roles.changed_revision:
-            cached = (self._cluster_roles.changed_revision, self.aggregate(entry.obj))
+            cached = (self._cluster_roles.changed_revision, self.aggregated_rules(entry.obj))
             self._aggregated[entry.key] = cached
         return cached[1]
 
-    def aggregate(self, role: JsonObject, seen: frozenset[str] = frozenset()) -> list[JsonObject]:
+    def aggregated_rules(self, role: JsonObject, seen: frozenset[str] = frozenset()) -> list[JsonObject]:
         """Return the combined rules of the ClusterRoles that the role's aggregationRule selects, recursively."""
-        wanted = [selectors.from_object(item) for item in role["aggregationRule"].get("clusterRoleSelectors") or ()]
+        wanted = [
+            selectors.from_label_selector(item) for item in role["aggregationRule"].get("clusterRoleSelectors") or ()
+        ]
         found: list[JsonObject] = []
         inner = seen | {meta.name(role)}
         for entry in self._cluster_roles.select():
             if entry.key in inner or not any(item.matches(meta.labels(entry.obj)) for item in wanted):
                 continue
-            more = self.aggregate(entry.obj, inner) if entry.obj.get("aggregationRule") else entry.obj.get("rules")
+            more = (
+                self.aggregated_rules(entry.obj, inner)
+                if entry.obj.get("aggregationRule")
+                else entry.obj.get("rules")
+            )
             found += [rule for rule in more or () if rule not in found]
         return found
 
@@ -216,7 +222,7 @@ def _binding(obj: JsonObject, subject: str) -> RoleBinding:
     return RoleBinding(namespace, kind, name, f'RBAC: allowed by {named} of {kind} "{name}" to {subject}')
 
 
-def _subjects(obj: JsonObject) -> Iterator[tuple[Subject, str]]:
+def _subjects(obj: JsonObject) -> Iterator[tuple[SubjectKey, str]]:
     """Yield the index key and a readable description of each subject of a binding."""
     for subject in obj.get("subjects") or ():
         kind, name = subject.get("kind"), str(subject.get("name", ""))

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import csv
 
-from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED
+from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.request import User
 
 
-def read(path: str) -> dict[str, User]:
+def read_token_file(path: str) -> dict[str, User]:
     """Return the users by token. Raises OSError if the file is unreadable, and ValueError for a malformed line."""
     found: dict[str, User] = {}
     with open(path, encoding="utf-8", newline="") as file:
@@ -22,5 +22,5 @@ def read(path: str) -> dict[str, User]:
                 )
             token, name, uid = row[:3]
             groups = tuple(group.strip() for group in row[3].split(",") if group.strip()) if len(row) > 3 else ()
-            found[token] = User(name, (*groups, AUTHENTICATED), uid)
+            found[token] = User(name, (*groups, AUTHENTICATED_GROUP), uid)
     return found

@@ -16,21 +16,21 @@ from typing import Any, Final
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED
+from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
 PRIVATE_CLAIM: Final = "kubernetes.io"
-SUBJECT_PREFIX: Final = "system:serviceaccount:"
-CACHED: Final = 2048
+SERVICE_ACCOUNT_USER_PREFIX: Final = "system:serviceaccount:"
+MAX_CACHED_TOKENS: Final = 2048
 MAX_TOKEN_CHARS: Final = 16 << 10
-LEEWAY_S: Final = 10
-DELETED_S: Final = 60
+CLOCK_SKEW_LEEWAY_S: Final = 10
+DELETION_GRACE_S: Final = 60
 """How long a token stays valid after the deletionTimestamp of a bound object that still exists."""
 
 
@@ -52,27 +52,27 @@ class BoundObject:
 def service_account_user(
     namespace: str, name: str, uid: str = "", extra: dict[str, tuple[str, ...]] | None = None
 ) -> User:
-    groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}", AUTHENTICATED)
-    return User(f"{SUBJECT_PREFIX}{namespace}:{name}", groups, uid, extra or {})
+    groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}", AUTHENTICATED_GROUP)
+    return User(f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}", groups, uid, extra or {})
 
 
 @dataclass(frozen=True)
-class _Verified:
+class _VerifiedClaims:
     """The claims of a token whose signature has been verified."""
 
     user: User
     audiences: tuple[str, ...]
-    begins_s: float
-    ends_s: float
+    not_before_s: float
+    expires_s: float
     bound: tuple[tuple[ResourceCache, str, Any], ...]
     """The cache, key and UID of each object whose deletion invalidates the token."""
 
 
-class Tokens:
+class ServiceAccountTokens:
     """The signer and verifier of ServiceAccount tokens. `key_pem` is an RSA or P-256 private key."""
 
     def __init__(
-        self, host: Host, resources: Resources, key_pem: bytes, issuer: str, audiences: Sequence[str]
+        self, host: Host, resources: ResourceRegistry, key_pem: bytes, issuer: str, audiences: Sequence[str]
     ) -> None:
         key = serialization.load_pem_private_key(key_pem, None)
         if isinstance(key, rsa.RSAPrivateKey):
@@ -92,7 +92,7 @@ class Tokens:
         self._nodes = resources.require("", "nodes").cache
         self.issuer = issuer
         self.audiences = tuple(audiences)
-        self._verified: OrderedDict[str, _Verified] = OrderedDict()
+        self._verified: OrderedDict[str, _VerifiedClaims] = OrderedDict()
 
     def sign(
         self, namespace: str, name: str, uid: str, audiences: Sequence[str], expiration_s: int, bound: BoundObject
@@ -114,25 +114,25 @@ class Tokens:
             "jti": self._host.rng.uuid(),
             PRIVATE_CLAIM: private,
             "nbf": now,
-            "sub": f"{SUBJECT_PREFIX}{namespace}:{name}",
+            "sub": f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}",
         }
         token = jwt.encode(claims, self._key, self._algorithm, headers={"kid": self.key_id})
         return token, float(now + expiration_s)
 
     def verify(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
         """Return the token's user and the audiences that it matches. Raises TokenError if it is invalid."""
-        found = self._verified.get(token) or self._read(token)
+        found = self._verified.get(token) or self._decode(token)
         now = self._host.clock.now()
-        if now >= found.ends_s or now + LEEWAY_S < found.begins_s:
+        if now >= found.expires_s or now + CLOCK_SKEW_LEEWAY_S < found.not_before_s:
             raise TokenError("expired or not yet valid")
         common = [item for item in audiences or self.audiences if item in found.audiences]
         if not common:
             raise TokenError("wrong audience")
         for cache, key, uid in found.bound:
-            self._check(cache, key, uid)
+            self._check_bound_object(cache, key, uid)
         return found.user, common
 
-    def _read(self, token: str) -> _Verified:
+    def _decode(self, token: str) -> _VerifiedClaims:
         """Verify the token's signature and issuer, then cache and return its claims."""
         import jwt
 
@@ -146,18 +146,18 @@ class Tokens:
         except jwt.PyJWTError as error:
             raise TokenError(str(error)) from None
         found = self._verified[token] = self._interpret(claims)
-        if len(self._verified) > CACHED:
+        if len(self._verified) > MAX_CACHED_TOKENS:
             self._verified.popitem(last=False)
         return found
 
-    def _interpret(self, claims: JsonObject) -> _Verified:
+    def _interpret(self, claims: JsonObject) -> _VerifiedClaims:
         private = claims.get(PRIVATE_CLAIM)
         if not isinstance(private, dict):
             raise TokenError("no private claims")
         namespace = str(private.get("namespace", ""))
         account = private.get("serviceaccount") or {}
         name, uid = str(account.get("name", "")), str(account.get("uid", ""))
-        if claims.get("sub") != f"{SUBJECT_PREFIX}{namespace}:{name}":
+        if claims.get("sub") != f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}":
             raise TokenError("the token's subject does not match its service account")
         bound: list[tuple[ResourceCache, str, Any]] = [(self._accounts, f"{namespace}/{name}", uid)]
         extra: dict[str, tuple[str, ...]] = {}
@@ -177,7 +177,7 @@ class Tokens:
             if node.get("uid"):
                 extra["authentication.kubernetes.io/node-uid"] = (str(node["uid"]),)
         given = claims.get("aud") or ()
-        return _Verified(
+        return _VerifiedClaims(
             service_account_user(namespace, name, uid, extra),
             (given,) if isinstance(given, str) else tuple(given),
             float(claims.get("nbf", 0)),
@@ -185,13 +185,15 @@ class Tokens:
             tuple(bound),
         )
 
-    def _check(self, cache: ResourceCache, key: str, uid: Any) -> None:
-        """Raise TokenError unless the object exists with this UID and has been terminating for at most DELETED_S."""
+    def _check_bound_object(self, cache: ResourceCache, key: str, uid: Any) -> None:
+        """Raise TokenError unless the object exists with this UID and has been terminating for at most
+        DELETION_GRACE_S.
+        """
         entry = cache.get(key)
         if entry is None or meta.uid(entry.obj) != uid:
             raise TokenError(f"{cache.prefix}{key}, which the token is bound to, no longer exists")
         deleted = meta.metadata(entry.obj).get("deletionTimestamp")
-        if deleted and parse_rfc3339(deleted) < self._host.clock.now() - DELETED_S:
+        if deleted and parse_rfc3339(deleted) < self._host.clock.now() - DELETION_GRACE_S:
             raise TokenError(f"{cache.prefix}{key}, which the token is bound to, has been deleted")
 
     def jwks(self) -> JsonObject:
@@ -199,12 +201,17 @@ class Tokens:
         numbers = self._public.public_numbers()
         key: JsonObject = {"use": "sig", "kid": self.key_id, "alg": self._algorithm}
         if self._algorithm == "RS256":
-            key |= {"kty": "RSA", "n": _number(numbers.n), "e": _number(numbers.e)}
+            key |= {"kty": "RSA", "n": _base64url_int(numbers.n), "e": _base64url_int(numbers.e)}
         else:
-            key |= {"kty": "EC", "crv": "P-256", "x": _number(numbers.x, 32), "y": _number(numbers.y, 32)}
+            key |= {
+                "kty": "EC",
+                "crv": "P-256",
+                "x": _base64url_int(numbers.x, 32),
+                "y": _base64url_int(numbers.y, 32),
+            }
         return {"keys": [key]}
 
 
-def _number(value: int, size: int = 0) -> str:
+def _base64url_int(value: int, size: int = 0) -> str:
     data = value.to_bytes(size or (value.bit_length() + 7) // 8, "big")
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()

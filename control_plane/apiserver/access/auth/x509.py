@@ -17,28 +17,28 @@ from cryptography import x509
 from cryptography.x509.oid import NameOID
 
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects.certificate_requests import ADDRESS, NODE_PREFIX
+from argosy.objects.certificate_requests import NODE_USER_PREFIX, SOURCE_ADDRESS_KEY
 
-CACHED: Final = 1024
-Subject = tuple[tuple[tuple[str, str], ...], ...]
-AUTHENTICATED: Final = "system:authenticated"
-
-
-def user_of(common_name: str, organizations: tuple[str, ...]) -> User:
-    return User(common_name, (*organizations, AUTHENTICATED))
+MAX_CACHED_CERTIFICATES: Final = 1024
+CertificateSubject = tuple[tuple[tuple[str, str], ...], ...]
+AUTHENTICATED_GROUP: Final = "system:authenticated"
 
 
-def seen_at(user: User | None, address: str) -> User | None:
+def authenticated_user(common_name: str, organizations: tuple[str, ...]) -> User:
+    return User(common_name, (*organizations, AUTHENTICATED_GROUP))
+
+
+def with_node_address(user: User | None, address: str) -> User | None:
     """Return a node's user with its client IP address added to `extra`.
 
     For other users, or if the address is not an IP address, the user is returned unchanged.
     """
-    if user is None or not user.name.startswith(NODE_PREFIX) or not (found := _canonical(address)):
+    if user is None or not user.name.startswith(NODE_USER_PREFIX) or not (found := _canonical(address)):
         return user
-    return replace(user, extra={ADDRESS: (found,)})
+    return replace(user, extra={SOURCE_ADDRESS_KEY: (found,)})
 
 
-@lru_cache(CACHED)
+@lru_cache(MAX_CACHED_CERTIFICATES)
 def _canonical(address: str) -> str:
     try:
         found = ipaddress.ip_address(address)
@@ -47,13 +47,13 @@ def _canonical(address: str) -> str:
     return str(getattr(found, "ipv4_mapped", None) or found)
 
 
-def from_subject(subject: object) -> User | None:
+def user_from_subject(subject: object) -> User | None:
     """Return the user for a subject from `ssl.SSLSocket.getpeercert`, or None if it has no common name."""
     return _user_of_subject(subject) if isinstance(subject, tuple) else None
 
 
-@lru_cache(CACHED)
-def _user_of_subject(subject: Subject) -> User | None:
+@lru_cache(MAX_CACHED_CERTIFICATES)
+def _user_of_subject(subject: CertificateSubject) -> User | None:
     """Parse a subject. This is cached because every request on a connection presents the same one."""
     name, groups = "", []
     for part in subject:
@@ -62,27 +62,27 @@ def _user_of_subject(subject: Subject) -> User | None:
                 name = value
             elif key == "organizationName":
                 groups.append(value)
-    return user_of(name, tuple(groups)) if name else None
+    return authenticated_user(name, tuple(groups)) if name else None
 
 
-@lru_cache(CACHED)
-def ends_s(not_after: str) -> float:
+@lru_cache(MAX_CACHED_CERTIFICATES)
+def parse_not_after(not_after: str) -> float:
     """Convert the `notAfter` of `ssl.SSLSocket.getpeercert` to Unix seconds."""
     return float(ssl.cert_time_to_seconds(not_after))
 
 
-class PemUsers:
+class CertificateUserCache:
     """A cache of the users in the PEM certificates that gRPC reports, so that each is parsed only once."""
 
     def __init__(self) -> None:
         self._known: OrderedDict[bytes, tuple[User | None, float]] = OrderedDict()
 
-    def user(self, pem: bytes) -> tuple[User | None, float]:
+    def user_and_expiry(self, pem: bytes) -> tuple[User | None, float]:
         """Return the certificate's user and its expiry in Unix seconds, or (None, 0) if it cannot be parsed."""
         if pem in self._known:
             return self._known[pem]
         found = self._known[pem] = _parse(pem)
-        if len(self._known) > CACHED:
+        if len(self._known) > MAX_CACHED_CERTIFICATES:
             self._known.popitem(last=False)
         return found
 
@@ -95,5 +95,5 @@ def _parse(pem: bytes) -> tuple[User | None, float]:
     subject = certificate.subject
     names = [str(item.value) for item in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
     groups = [str(item.value) for item in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
-    user = user_of(names[0], tuple(groups)) if names and names[0] else None
+    user = authenticated_user(names[0], tuple(groups)) if names and names[0] else None
     return user, certificate.not_valid_after_utc.timestamp()

@@ -10,46 +10,52 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.flow.flow_schemas import matches
-from argosy.control_plane.apiserver.access.flow.priority_level import Flow, PriorityLevel, Schema, Waiter, shares
-from argosy.control_plane.apiserver.state.cache.events import Change
-from argosy.control_plane.apiserver.state.cache.resource_cache import ALL, ResourceCache
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.flow.flow_schemas import schema_matches
+from argosy.control_plane.apiserver.access.flow.priority_level import (
+    Flow,
+    FlowSchemaState,
+    PriorityLevel,
+    QueuedRequest,
+    concurrency_shares,
+)
+from argosy.control_plane.apiserver.state.cache.events import ObjectChange
+from argosy.control_plane.apiserver.state.cache.resource_cache import INDEX_ALL, ResourceCache
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.kinds.flowcontrol import flow_defaults
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-PATIENCE_S: Final = 15.0
+MAX_QUEUE_WAIT_S: Final = 15.0
 """The longest wait in a queue. As in upstream, it is a quarter of the request timeout."""
-KNOWN_FLOWS: Final = 4096
-CATCH_ALL: Final = "catch-all"
+MAX_CACHED_FLOWS: Final = 4096
+CATCH_ALL_SCHEMA: Final = "catch-all"
 RETRY_AFTER_S: Final = 1
 _LEVELS, _SCHEMAS = (
-    {obj["metadata"]["name"]: obj for obj in flow_defaults.initial_objects() if obj["kind"] == kind}
+    {obj["metadata"]["name"]: obj for obj in flow_defaults.build_default_objects() if obj["kind"] == kind}
     for kind in ("PriorityLevelConfiguration", "FlowSchema")
 )
 
 
-class _Follower(Watcher):
+class _ConfigWatcher(CacheWatcher):
     """A watcher that marks the flow control configuration as stale whenever a cache changes."""
 
     def __init__(self, control: FlowControl, cache: ResourceCache) -> None:
         super().__init__(None)
         self._control = control
         self._cache = cache
-        cache.watch(self, (ALL, ""), None)
+        cache.add_watcher(self, (INDEX_ALL, ""), None)
 
-    def push(self, change: Change) -> None:
-        self._control.change()
+    def push(self, change: ObjectChange) -> None:
+        self._control.mark_config_changed()
 
     def close(self) -> None:
-        self._control.change()
+        self._control.mark_config_changed()
 
 
 class FlowControl:
-    def __init__(self, resources: Resources, seats: int) -> None:
+    def __init__(self, resources: ResourceRegistry, seats: int) -> None:
         """Create the controller. `seats` is the total concurrency limit across all priority levels."""
         self._seats = seats
         self._caches = [
@@ -57,7 +63,7 @@ class FlowControl:
             for plural in ("prioritylevelconfigurations", "flowschemas")
         ]
         self.levels: dict[str, PriorityLevel] = {}
-        self.schemas: list[Schema] = []
+        self.schemas: list[FlowSchemaState] = []
         """The FlowSchemas in matching order."""
         self._flows: dict[tuple[object, ...], Flow] = {}
         """Cached matches, keyed by every attribute that rules examine, because clients repeat their requests."""
@@ -65,16 +71,16 @@ class FlowControl:
         """The levels with queued requests. Only these are checked when a seat becomes free."""
         self._is_stale = True
         """Whether the configuration has changed and must be rebuilt for the next request."""
-        self.changed = asyncio.Event()
+        self.config_changed = asyncio.Event()
         """Set when a FlowSchema or priority level changes, to wake the task that maintains FlowSchema status."""
         for cache in self._caches:
             if cache is not None:
-                _Follower(self, cache)
+                _ConfigWatcher(self, cache)
 
-    def change(self) -> None:
+    def mark_config_changed(self) -> None:
         """Mark the configuration as changed."""
         self._is_stale = True
-        self.changed.set()
+        self.config_changed.set()
 
     # Configuration
 
@@ -82,14 +88,14 @@ class FlowControl:
         """Return the cached objects by name. The mandatory ones apply even before they have been created."""
         if cache is None:
             return defaults
-        kept = {name: defaults[name] for name in flow_defaults.MANDATORY}
+        kept = {name: defaults[name] for name in flow_defaults.MANDATORY_NAMES}
         return kept | {entry.key: entry.obj for entry in cache.entries()}
 
     def _configure(self) -> None:
         self._is_stale = False
         self._flows.clear()
         found = self._objects(self._caches[0], _LEVELS)
-        total = sum(shares(meta.spec(obj)) for obj in found.values())
+        total = sum(concurrency_shares(meta.spec(obj)) for obj in found.values())
         # Requests of a deleted level keep a reference to it and finish normally.
         self.levels = {name: self.levels.get(name) or PriorityLevel(name) for name in found}
         for name, obj in found.items():
@@ -98,13 +104,15 @@ class FlowControl:
         self.schemas = []
         for name, obj in self._objects(self._caches[1], _SCHEMAS).items():
             if meta.spec(obj)["priorityLevelConfiguration"]["name"] in self.levels:
-                schema = before.get((name, meta.uid(obj))) or Schema(name, meta.uid(obj), {})
+                schema = before.get((name, meta.uid(obj))) or FlowSchemaState(name, meta.uid(obj), {})
                 schema.spec = meta.spec(obj)
                 self.schemas.append(schema)
-        self.schemas.sort(key=lambda each: (each.name == CATCH_ALL, each.spec["matchingPrecedence"], each.name))
-        self._seat_waiting()
+        self.schemas.sort(
+            key=lambda each: (each.name == CATCH_ALL_SCHEMA, each.spec["matchingPrecedence"], each.name)
+        )
+        self._dispatch_waiting()
 
-    def flow(self, action: Action) -> Flow:
+    def classify(self, action: AuthzAttributes) -> Flow:
         """Return the flow that a request belongs to."""
         if self._is_stale:
             self._configure()
@@ -112,21 +120,23 @@ class FlowControl:
         key = (user.name, user.groups, action.verb, action.group, action.full_resource, action.namespace, action.path)
         found = self._flows.get(key)
         if found is None:
-            if len(self._flows) >= KNOWN_FLOWS:
+            if len(self._flows) >= MAX_CACHED_FLOWS:
                 self._flows.clear()
             found = self._flows[key] = self._match(action)
         return found
 
-    def _match(self, action: Action) -> Flow:
-        schema = next(each for each in self.schemas if matches(each.spec, action) or each.name == CATCH_ALL)
+    def _match(self, action: AuthzAttributes) -> Flow:
+        schema = next(
+            each for each in self.schemas if schema_matches(each.spec, action) or each.name == CATCH_ALL_SCHEMA
+        )
         method = (schema.spec.get("distinguisherMethod") or {}).get("type", "")
         distinguisher = {"ByUser": action.user.name, "ByNamespace": action.namespace}.get(method, "")
         return Flow(schema, self.levels[schema.spec["priorityLevelConfiguration"]["name"]], distinguisher)
 
     # Seats
 
-    async def enter(self, flow: Flow) -> None:
-        """Take a seat, queueing if necessary. The caller must call `leave` afterwards.
+    async def acquire_seat(self, flow: Flow) -> None:
+        """Take a seat, queueing if necessary. The caller must call `release_seat` afterwards.
 
         Raises ApiError 429 if the request cannot be queued or waits too long.
         """
@@ -134,15 +144,15 @@ class FlowControl:
         if level.is_exempt or (not level.queues and self._has_seat(level)):
             self._seat(flow)
             if level.queues.count:
-                flow.schema.waits.observe(0.0, level.name, "true")
+                flow.schema.wait_histogram.observe(0.0, level.name, "true")
         else:
             await self._wait(flow)
 
-    def leave(self, flow: Flow) -> None:
+    def release_seat(self, flow: Flow) -> None:
         flow.level.executing -= 1
         flow.schema.executing -= 1
         if self._waiting:
-            self._seat_waiting()
+            self._dispatch_waiting()
 
     def _seat(self, flow: Flow) -> None:
         flow.level.executing += 1
@@ -154,42 +164,42 @@ class FlowControl:
             return True
         if level.executing >= level.seats + level.borrowable:
             return False
-        return sum(other.spare for other in self.levels.values() if not other.is_exempt) > 0
+        return sum(other.available_to_lend for other in self.levels.values() if not other.is_exempt) > 0
 
     async def _wait(self, flow: Flow) -> None:
         level = flow.level
         if not level.queues.count:
             raise self._rejection(flow, "concurrency-limit")
         loop = asyncio.get_running_loop()
-        waiter, begun_s, executes = Waiter(flow, loop.create_future()), loop.time(), "false"
-        if not level.queues.put(waiter):
-            flow.schema.waits.observe(0.0, level.name, executes)
+        waiter, begun_s, executes = QueuedRequest(flow, loop.create_future()), loop.time(), "false"
+        if not level.queues.enqueue(waiter):
+            flow.schema.wait_histogram.observe(0.0, level.name, executes)
             raise self._rejection(flow, "queue-full")
         self._waiting[level] = None
         flow.schema.waiting += 1
         try:
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(MAX_QUEUE_WAIT_S):
                 await waiter.seated
             executes = "true"
         except (TimeoutError, asyncio.CancelledError) as error:
             if waiter.seated.cancelled():
-                level.queues.drop(waiter)
+                level.queues.remove(waiter)
                 if not level.queues:
                     self._waiting.pop(level, None)
             else:
                 # The request got a seat at the moment it gave up, so release that seat.
-                self.leave(flow)
+                self.release_seat(flow)
             if isinstance(error, TimeoutError):
                 raise self._rejection(flow, "time-out") from None
             raise
         finally:
             flow.schema.waiting -= 1
-            flow.schema.waits.observe(loop.time() - begun_s, level.name, executes)
+            flow.schema.wait_histogram.observe(loop.time() - begun_s, level.name, executes)
 
-    def _seat_waiting(self) -> None:
+    def _dispatch_waiting(self) -> None:
         for level in list(self._waiting):
             while level.queues and self._has_seat(level):
-                waiter = level.queues.take()
+                waiter = level.queues.dequeue()
                 if not waiter.seated.cancelled():
                     self._seat(waiter.flow)
                     waiter.seated.set_result(None)

@@ -18,13 +18,13 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.histogram import Histogram
 
-SCHEMA_HEADER: Final = "X-Kubernetes-PF-FlowSchema-UID"
-LEVEL_HEADER: Final = "X-Kubernetes-PF-PriorityLevel-UID"
+FLOW_SCHEMA_UID_HEADER: Final = "X-Kubernetes-PF-FlowSchema-UID"
+PRIORITY_LEVEL_UID_HEADER: Final = "X-Kubernetes-PF-PriorityLevel-UID"
 WAIT_BUCKETS: Final = (0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0)
 
 
 @dataclass(eq=False)
-class Schema:
+class FlowSchemaState:
     """A FlowSchema and the counters of its requests."""
 
     name: str
@@ -33,51 +33,51 @@ class Schema:
     executing: int = 0
     waiting: int = 0
     dispatched: int = 0
-    waits: Histogram = field(default_factory=lambda: Histogram(WAIT_BUCKETS, ("priority_level", "execute")))
+    wait_histogram: Histogram = field(default_factory=lambda: Histogram(WAIT_BUCKETS, ("priority_level", "execute")))
 
 
 @dataclass(frozen=True, eq=False)
 class Flow:
     """The requests of one FlowSchema that share a distinguisher: a user name, a namespace or the empty string."""
 
-    schema: Schema
+    schema: FlowSchemaState
     level: PriorityLevel
     distinguisher: str
 
     @property
     def headers(self) -> dict[str, str]:
         """The response headers that identify the flow. They hold UIDs because not every client may see the names."""
-        return {SCHEMA_HEADER: self.schema.uid, LEVEL_HEADER: self.level.uid}
+        return {FLOW_SCHEMA_UID_HEADER: self.schema.uid, PRIORITY_LEVEL_UID_HEADER: self.level.uid}
 
 
 @dataclass(eq=False)
-class Waiter:
+class QueuedRequest:
     flow: Flow
     seated: asyncio.Future[None]
-    queue: int = 0
+    queue_index: int = 0
 
 
-class Queues:
+class QueueSet:
     """The queues of one priority level. Only non-empty queues use memory."""
 
     def __init__(self) -> None:
         self.count = self.hand_size = self.max_length = 0
-        self._filled: dict[int, deque[Waiter]] = {}
+        self._filled: dict[int, deque[QueuedRequest]] = {}
         """The non-empty queues, in the order in which they are served."""
 
     def __bool__(self) -> bool:
         return bool(self._filled)
 
-    def put(self, waiter: Waiter) -> bool:
+    def enqueue(self, waiter: QueuedRequest) -> bool:
         """Add the waiter to the shortest queue of its flow. Return False if all of them are full."""
-        hand = deal(f"{waiter.flow.schema.name}\n{waiter.flow.distinguisher}", self.count, self.hand_size)
-        waiter.queue = min(hand, key=lambda number: len(self._filled.get(number, ())))
-        if len(self._filled.get(waiter.queue, ())) >= self.max_length:
+        hand = shuffle_shard(f"{waiter.flow.schema.name}\n{waiter.flow.distinguisher}", self.count, self.hand_size)
+        waiter.queue_index = min(hand, key=lambda number: len(self._filled.get(number, ())))
+        if len(self._filled.get(waiter.queue_index, ())) >= self.max_length:
             return False
-        self._filled.setdefault(waiter.queue, deque()).append(waiter)
+        self._filled.setdefault(waiter.queue_index, deque()).append(waiter)
         return True
 
-    def take(self) -> Waiter:
+    def dequeue(self) -> QueuedRequest:
         """Remove and return the next waiter in round-robin order. At least one must be queued."""
         number = next(iter(self._filled))
         queue = self._filled.pop(number)
@@ -86,16 +86,16 @@ class Queues:
             self._filled[number] = queue
         return waiter
 
-    def drop(self, waiter: Waiter) -> None:
+    def remove(self, waiter: QueuedRequest) -> None:
         """Remove the waiter if it is still queued."""
-        queue = self._filled.get(waiter.queue)
+        queue = self._filled.get(waiter.queue_index)
         if queue is not None and waiter in queue:
             queue.remove(waiter)
             if not queue:
-                del self._filled[waiter.queue]
+                del self._filled[waiter.queue_index]
 
 
-def deal(flow: str, queues: int, hand_size: int) -> list[int]:
+def shuffle_shard(flow: str, queues: int, hand_size: int) -> list[int]:
     """Return the distinct queue numbers that a flow may use. The same flow always gets the same ones."""
     value = int.from_bytes(hashlib.sha256(flow.encode()).digest()[:16])
     hand: list[int] = []
@@ -119,7 +119,7 @@ class PriorityLevel:
         self.borrowable = math.inf
         """The number of seats that this level may borrow from others."""
         self.executing = 0
-        self.queues = Queues()
+        self.queues = QueueSet()
         self.rejected: dict[tuple[str, str], int] = {}
         """Counts of rejected requests by FlowSchema name and reason."""
 
@@ -129,7 +129,7 @@ class PriorityLevel:
         self.uid = meta.uid(obj)
         self.is_exempt = spec["type"] == "Exempt"
         limited = spec.get("limited") or {}
-        self.seats = math.ceil(all_seats * shares(spec) / max(all_shares, 1))
+        self.seats = math.ceil(all_seats * concurrency_shares(spec) / max(all_shares, 1))
         self.lendable = round(self.seats * (limited.get("lendablePercent") or 0) / 100)
         percent = limited.get("borrowingLimitPercent")
         self.borrowable = math.inf if percent is None else round(self.seats * percent / 100)
@@ -139,11 +139,11 @@ class PriorityLevel:
         self.queues.max_length = queuing.get("queueLengthLimit") or 0
 
     @property
-    def spare(self) -> int:
+    def available_to_lend(self) -> int:
         """The number of seats that other levels can borrow now. It is negative while this level is borrowing."""
         return self.seats - max(self.executing, self.seats - self.lendable)
 
 
-def shares(spec: JsonObject) -> int:
+def concurrency_shares(spec: JsonObject) -> int:
     """Return a level's nominalConcurrencyShares, its weight when the seats are divided."""
     return int((spec.get("limited") or {}).get("nominalConcurrencyShares") or 0)

@@ -9,18 +9,18 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.kinds import webhook_client_config
-from argosy.kinds.extensions.api_service import AVAILABLE
+from argosy.kinds.extensions.api_service import AVAILABLE_CONDITION
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
-GROUP: Final = "apiregistration.k8s.io"
-PLURAL: Final = "apiservices"
+APISERVICE_GROUP: Final = "apiregistration.k8s.io"
+APISERVICE_RESOURCE: Final = "apiservices"
 
 
 @dataclass(frozen=True)
-class Remote:
+class AggregatedApi:
     """An API group version that an aggregated server serves."""
 
     name: str
@@ -29,7 +29,7 @@ class Remote:
     namespace: str
     service: str
     port: int
-    bundle: str
+    ca_bundle: str
     """The base64-encoded PEM CA bundle. Empty means the system's CAs."""
     insecure: bool
     available: bool
@@ -43,67 +43,67 @@ class Remote:
         return f"/apis/{self.group}/{self.version}" if self.group else f"/api/{self.version}"
 
     @property
-    def host(self) -> str:
+    def tls_server_name(self) -> str:
         """The host name expected in the server's certificate."""
         return self.certificate_host or f"{self.service}.{self.namespace}.svc"
 
     @property
-    def backend(self) -> tuple[str, str, int]:
+    def service_key(self) -> tuple[str, str, int]:
         return self.namespace, self.service, self.port
 
 
-def remote_of(obj: JsonObject) -> Remote | None:
+def parse_api_service(obj: JsonObject) -> AggregatedApi | None:
     """Return the Remote that an APIService describes, or None if the API is served locally."""
     spec = meta.spec(obj)
     service = spec.get("service")
     if service is None:
         return None
-    return Remote(
+    return AggregatedApi(
         name=meta.name(obj),
         group=str(spec.get("group") or ""),
         version=str(spec.get("version")),
         namespace=str(service.get("namespace")),
         service=str(service.get("name")),
-        port=int(service.get("port") or webhook_client_config.PORT),
-        bundle=str(spec.get("caBundle") or ""),
+        port=int(service.get("port") or webhook_client_config.DEFAULT_PORT),
+        ca_bundle=str(spec.get("caBundle") or ""),
         insecure=bool(spec.get("insecureSkipTLSVerify")),
-        available=conditions.is_true(obj, AVAILABLE),
+        available=conditions.is_true(obj, AVAILABLE_CONDITION),
         priority=(int(spec.get("groupPriorityMinimum") or 0), int(spec.get("versionPriority") or 0)),
     )
 
 
-class ApiServices:
-    def __init__(self, resources: Resources) -> None:
-        served = resources.storage_resource(GROUP, PLURAL)
+class ApiServiceIndex:
+    def __init__(self, resources: ResourceRegistry) -> None:
+        served = resources.storage_resource(APISERVICE_GROUP, APISERVICE_RESOURCE)
         self._cache = served.cache if served is not None else None
         self._seen = (-1, -1)
-        self._remotes: dict[tuple[str, str], Remote] = {}
-        self._standing_in: dict[str, Remote] = {}
+        self._remotes: dict[tuple[str, str], AggregatedApi] = {}
+        self._fallbacks: dict[str, AggregatedApi] = {}
 
-    def stand_in(self, remote: Remote) -> None:
+    def add_fallback(self, remote: AggregatedApi) -> None:
         """Route the group version to `remote` for as long as no APIService of the same name exists."""
-        if self._standing_in.get(remote.name) != remote:
-            self._standing_in[remote.name] = remote
+        if self._fallbacks.get(remote.name) != remote:
+            self._fallbacks[remote.name] = remote
             self._seen = (-1, -1)
 
-    def step_back(self, name: str) -> None:
-        """Remove a fallback route that `stand_in` added."""
-        if self._standing_in.pop(name, None) is not None:
+    def remove_fallback(self, name: str) -> None:
+        """Remove a fallback route that `add_fallback` added."""
+        if self._fallbacks.pop(name, None) is not None:
             self._seen = (-1, -1)
 
     @property
-    def remotes(self) -> dict[tuple[str, str], Remote]:
+    def aggregated_apis(self) -> dict[tuple[str, str], AggregatedApi]:
         """The aggregated APIs by group and version. Callers must not modify the result."""
         cache = self._cache
-        if cache is not None and (cache.changed_revision, cache.oldest) != self._seen:
-            self._seen = (cache.changed_revision, cache.oldest)
-            found = [remote_of(entry.obj) for entry in cache.entries()]
-            found += [item for name, item in self._standing_in.items() if cache.get(name) is None]
+        if cache is not None and (cache.changed_revision, cache.oldest_revision) != self._seen:
+            self._seen = (cache.changed_revision, cache.oldest_revision)
+            found = [parse_api_service(entry.obj) for entry in cache.entries()]
+            found += [item for name, item in self._fallbacks.items() if cache.get(name) is None]
             self._remotes = {(item.group, item.version): item for item in found if item is not None}
         return self._remotes
 
-    def remote(self, group: str, version: str) -> Remote | None:
-        return self.remotes.get((group, version))
+    def find_api(self, group: str, version: str) -> AggregatedApi | None:
+        return self.aggregated_apis.get((group, version))
 
-    def group(self, group: str) -> list[Remote]:
-        return [item for item in self.remotes.values() if item.group == group]
+    def apis_in_group(self, group: str) -> list[AggregatedApi]:
+        return [item for item in self.aggregated_apis.values() if item.group == group]

@@ -12,26 +12,26 @@ from collections.abc import Iterator, Sequence
 from typing import Final, Protocol
 from urllib.parse import quote
 
-from argosy.control_plane.apiserver.background.aggregation.api_services import Remote
-from argosy.control_plane.apiserver.pipeline.webhook_client import verifying
+from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
+from argosy.control_plane.apiserver.pipeline.webhook_client import tls_context_for_bundle
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.service_endpoints import ServiceEndpoints
+from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.streaming.http1 import DialFailure, HeaderList, HttpFailure, Response, Target
-from argosy.wire.http import trusting_context
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.http import insecure_tls_context
+from argosy.wire.renewed_tls import ReloadingTlsContext
 
-CONTEXTS_MAX: Final = 100
-RUNNING_MAX: Final = 256
+MAX_TLS_CONTEXTS: Final = 100
+MAX_IN_FLIGHT_REQUESTS: Final = 256
 """The limit on in-flight requests per aggregated server, so that a slow one cannot exhaust the API server."""
-EXTRA_SAFE: Final = "!#$&'*+-.^_`|~"
-UNAVAILABLE: Final = "service unavailable"
-AGGREGATOR: Final = User("system:kube-aggregator", ("system:masters",))
+HEADER_NAME_SAFE_CHARS: Final = "!#$&'*+-.^_`|~"
+UNAVAILABLE_MESSAGE: Final = "service unavailable"
+AGGREGATOR_USER: Final = User("system:kube-aggregator", ("system:masters",))
 
 
-class Opener(Protocol):
-    """An HTTP client that returns streaming responses, such as `argosy.wire.http_pool.PooledHttp`."""
+class StreamingHttpClient(Protocol):
+    """An HTTP client that returns streaming responses, such as `argosy.wire.http_pool.PooledHttpClient`."""
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
@@ -45,42 +45,42 @@ def identity_headers(user: User) -> list[tuple[str, str]]:
         headers.append(("X-Remote-Uid", user.uid))
     headers += [("X-Remote-Group", group) for group in user.groups]
     for key, values in user.extra.items():
-        name = "X-Remote-Extra-" + quote(key.lower(), safe=EXTRA_SAFE)
+        name = "X-Remote-Extra-" + quote(key.lower(), safe=HEADER_NAME_SAFE_CHARS)
         headers += [(name, value) for value in values]
     return headers
 
 
-class Connector:
+class AggregatedApiClient:
     """The client for aggregated API servers.
 
     `certificate` and `key` are the PEM files of the front-proxy client certificate. If they are empty, none is
     presented.
     """
 
-    def __init__(self, http: Opener, endpoints: ServiceEndpoints, certificate: str, key: str) -> None:
+    def __init__(self, http: StreamingHttpClient, endpoints: ServiceResolver, certificate: str, key: str) -> None:
         self._http = http
         self._endpoints = endpoints
         self._files = (certificate, key)
-        self._contexts: OrderedDict[str | None, RenewedContext] = OrderedDict()
+        self._contexts: OrderedDict[str | None, ReloadingTlsContext] = OrderedDict()
         self._running: dict[tuple[str, str, int], int] = {}
 
     @contextlib.contextmanager
-    def slot(self, remote: Remote) -> Iterator[None]:
+    def hold_request_slot(self, remote: AggregatedApi) -> Iterator[None]:
         """Hold one of a server's in-flight request slots. Raises ApiError 429 if all are taken."""
-        running = self._running.get(remote.backend, 0)
-        if running >= RUNNING_MAX:
+        running = self._running.get(remote.service_key, 0)
+        if running >= MAX_IN_FLIGHT_REQUESTS:
             raise errors.too_many_requests(f"too many requests are waiting for {remote.name}", 1)
-        self._running[remote.backend] = running + 1
+        self._running[remote.service_key] = running + 1
         try:
             yield
         finally:
-            left = self._running.pop(remote.backend) - 1
+            left = self._running.pop(remote.service_key) - 1
             if left:
-                self._running[remote.backend] = left
+                self._running[remote.service_key] = left
 
     async def open(
         self,
-        remote: Remote,
+        remote: AggregatedApi,
         user: User,
         method: str,
         path: str,
@@ -96,12 +96,12 @@ class Connector:
         try:
             addresses = self._endpoints.resolve(remote.namespace, remote.service, remote.port)
         except ApiError as error:
-            raise errors.unavailable(error.message if error.code == 503 else UNAVAILABLE) from None
+            raise errors.unavailable(error.message if error.code == 503 else UNAVAILABLE_MESSAGE) from None
         context = self._context(remote, verify)
-        sent = [("Host", f"{remote.host}:{remote.port}"), *headers, *identity_headers(user)]
+        sent = [("Host", f"{remote.tls_server_name}:{remote.port}"), *headers, *identity_headers(user)]
         reason: HttpFailure | None = None
         for host, port in addresses:
-            target = Target(host, port, context, server_name=remote.host)
+            target = Target(host, port, context, server_name=remote.tls_server_name)
             try:
                 return await self._http.open(target, method, path, sent, body)
             except DialFailure as error:
@@ -110,24 +110,24 @@ class Connector:
                 raise errors.unavailable(f"error trying to reach service: {error}") from None
         raise errors.unavailable(f"error trying to reach service: {reason}")
 
-    def _context(self, remote: Remote, verify: bool) -> RenewedContext:
-        key = remote.bundle if verify and not remote.insecure else None
+    def _context(self, remote: AggregatedApi, verify: bool) -> ReloadingTlsContext:
+        key = remote.ca_bundle if verify and not remote.insecure else None
         context = self._contexts.get(key)
         if context is None:
             try:
-                context = trusting_context() if key is None else verifying(key)
+                context = insecure_tls_context() if key is None else tls_context_for_bundle(key)
             except ValueError as error:
                 raise errors.internal(str(error)) from None
             if self._files[0]:
-                context.show(*self._files)
+                context.load_and_watch_cert(*self._files)
             self._contexts[key] = context
-            if len(self._contexts) > CONTEXTS_MAX:
+            if len(self._contexts) > MAX_TLS_CONTEXTS:
                 self._contexts.popitem(last=False)
         self._contexts.move_to_end(key)
         return context
 
 
-def failure_of(status: int, body: bytes) -> ApiError:
+def error_from_response(status: int, body: bytes) -> ApiError:
     """Convert an unsuccessful response from an aggregated server to an ApiError."""
     import orjson
 

@@ -12,32 +12,39 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy import logs, work_queue
-from argosy.control_plane.apiserver.background import own_writes
+from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.background.aggregation import progress, registration
 from argosy.control_plane.apiserver.background.aggregation.api_services import (
-    GROUP,
-    PLURAL,
-    ApiServices,
-    Remote,
-    remote_of,
+    APISERVICE_GROUP,
+    APISERVICE_RESOURCE,
+    AggregatedApi,
+    ApiServiceIndex,
+    parse_api_service,
 )
-from argosy.control_plane.apiserver.background.aggregation.availability import Availability, Verdict, same
-from argosy.control_plane.apiserver.background.aggregation.connector import Connector, Opener
-from argosy.control_plane.apiserver.background.aggregation.progress import Progress
-from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocuments, Unusable
-from argosy.control_plane.apiserver.background.aggregation.stand_ins import stand_ins
+from argosy.control_plane.apiserver.background.aggregation.availability import (
+    AvailabilityChecker,
+    AvailabilityResult,
+    condition_matches,
+)
+from argosy.control_plane.apiserver.background.aggregation.connector import AggregatedApiClient, StreamingHttpClient
+from argosy.control_plane.apiserver.background.aggregation.fallback_routes import build_fallback_routes
+from argosy.control_plane.apiserver.background.aggregation.progress import StartupProgress
+from argosy.control_plane.apiserver.background.aggregation.remote_documents import (
+    DocumentFetchError,
+    RemoteDocumentCache,
+)
 from argosy.control_plane.apiserver.config import Config
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType
-from argosy.control_plane.apiserver.state.cache.resource_cache import ALL, ResourceCache
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.state.service_endpoints import ServiceEndpoints
-from argosy.daemon.exposition import Lines, family
+from argosy.control_plane.apiserver.state.cache.resource_cache import INDEX_ALL, ResourceCache
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
+from argosy.daemon.exposition import MetricLines, render_family
 from argosy.host import Clock
-from argosy.kinds.extensions.api_service import AVAILABLE, LOCAL_MESSAGE, LOCAL_REASON
+from argosy.kinds.extensions.api_service import AVAILABLE_CONDITION, LOCAL_MESSAGE, LOCAL_REASON
 from argosy.objects import conditions, meta
-from argosy.objects.endpoint_slice import SERVICE_LABEL
+from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -45,51 +52,61 @@ from argosy.tasks import background
 from argosy.work_queue import WorkQueue, run_workers
 
 WORKERS: Final = 4
-RETRY_FIRST_S: Final = 0.25
-REGISTER_EVERY_S: Final = 1.0
-DISCOVER_EVERY_S: Final = 60.0
-QUEUE: Final = "RemoteAvailabilityController"
-LOCAL: Final = Verdict(True, LOCAL_REASON, LOCAL_MESSAGE)
+INITIAL_RETRY_DELAY_S: Final = 0.25
+REGISTRATION_INTERVAL_S: Final = 1.0
+DISCOVERY_INTERVAL_S: Final = 60.0
+QUEUE_NAME: Final = "RemoteAvailabilityController"
+LOCAL_API_AVAILABLE: Final = AvailabilityResult(True, LOCAL_REASON, LOCAL_MESSAGE)
 log = logs.get("apiserver.background.aggregation.manager")
 
 
 @dataclass(frozen=True)
-class Aggregation:
+class AggregationLayer:
     """The components of the aggregation layer, shared with the code that routes requests."""
 
-    services: ApiServices
-    connector: Connector
-    documents: RemoteDocuments
-    availability: Availability
-    progress: Progress
-    stand_ins: Mapping[str, Remote]
+    services: ApiServiceIndex
+    connector: AggregatedApiClient
+    documents: RemoteDocumentCache
+    availability: AvailabilityChecker
+    progress: StartupProgress
+    fallback_routes: Mapping[str, AggregatedApi]
     queue: WorkQueue
     """The names of the APIServices to reconcile."""
-    losses: dict[tuple[str, str], int] = field(default_factory=dict)
+    unavailable_counts: dict[tuple[str, str], int] = field(default_factory=dict)
     """How often each APIService became unavailable, by name and reason."""
 
     @staticmethod
-    def make(
-        config: Config, resources: Resources, http: Opener, endpoints: ServiceEndpoints, clock: Clock
-    ) -> Aggregation:
-        services = ApiServices(resources)
-        connector = Connector(http, endpoints, config.proxy_client_certificate, config.proxy_client_key)
-        documents = RemoteDocuments(services, connector)
-        availability = Availability(resources, endpoints, connector)
+    def from_config(
+        config: Config,
+        resources: ResourceRegistry,
+        http: StreamingHttpClient,
+        endpoints: ServiceResolver,
+        clock: Clock,
+    ) -> AggregationLayer:
+        services = ApiServiceIndex(resources)
+        connector = AggregatedApiClient(http, endpoints, config.proxy_client_certificate, config.proxy_client_key)
+        documents = RemoteDocumentCache(services, connector)
+        availability = AvailabilityChecker(resources, endpoints, connector)
         queue = WorkQueue(max_s=config.apiservice_resync_s, clock=clock)
-        return Aggregation(services, connector, documents, availability, Progress(), stand_ins(config), queue)
+        return AggregationLayer(
+            services, connector, documents, availability, StartupProgress(), build_fallback_routes(config), queue
+        )
 
-    def families(self) -> Iterator[Lines]:
+    def metric_families(self) -> Iterator[MetricLines]:
         """Yield the aggregation metrics under upstream's names (kube-aggregator `pkg/controllers/status`)."""
-        yield from work_queue.families({QUEUE: self.queue})
+        yield from work_queue.families({QUEUE_NAME: self.queue})
         about = "Counter of APIServices which are marked as unavailable broken down by APIService name and reason."
-        yield family("counter", "aggregator_unavailable_apiservice_total", about, self.losses, ("name", "reason"))
+        yield render_family(
+            "counter", "aggregator_unavailable_apiservice_total", about, self.unavailable_counts, ("name", "reason")
+        )
 
 
 class AggregationManager:
     """The controller that registers and reconciles APIServices. `run` continues until it is cancelled."""
 
-    def __init__(self, aggregation: Aggregation, pipeline: Pipeline, config: Config, clock: Clock) -> None:
+    def __init__(
+        self, aggregation: AggregationLayer, pipeline: RequestPipeline, config: Config, clock: Clock
+    ) -> None:
         self._parts = aggregation
         self._pipeline = pipeline
         self._config = config
@@ -97,7 +114,7 @@ class AggregationManager:
         self._queue = aggregation.queue
         self._failures: dict[str, int] = {}
         self._discovered: dict[str, float] = {}
-        self._served = pipeline.context.resources.require(GROUP, PLURAL)
+        self._served = pipeline.context.resources.require(APISERVICE_GROUP, APISERVICE_RESOURCE)
         self._resources = pipeline.context.resources
 
     async def run(self) -> None:
@@ -113,7 +130,7 @@ class AggregationManager:
                 run_workers(self._queue, self.reconcile, count=WORKERS, name="apiservices"), "APIService workers"
             ),
         ]
-        self._parts.progress.complete(*progress.CONTROLLERS)
+        self._parts.progress.complete(*progress.CONTROLLER_STEPS)
         try:
             await asyncio.gather(*tasks)
         finally:
@@ -126,50 +143,52 @@ class AggregationManager:
         seen: object = None
         done_at = self._clock.monotonic()
         while True:
-            groups, now = self._resources.groups(), self._clock.monotonic()
+            groups, now = self._resources.versions_by_group(), self._clock.monotonic()
             if groups != seen or now - done_at >= self._config.apiservice_resync_s:
                 try:
                     if seen is None:
-                        await registration.publish(self._pipeline, self._config)
-                        self._parts.progress.complete(progress.TRUST)
-                    await registration.register(self._pipeline, starting=seen is None)
+                        await registration.publish_authentication_config(self._pipeline, self._config)
+                        self._parts.progress.complete(progress.AUTHENTICATION_INFO_STEP)
+                    await registration.sync_local_api_services(self._pipeline, starting=seen is None)
                     if seen is None:
-                        self._parts.progress.complete(progress.REGISTRATION)
-                        self._parts.progress.await_all(progress.AVAILABILITY, registration.names(self._resources))
-                        self._parts.progress.await_all(progress.DISCOVERY, self._remote_names())
+                        self._parts.progress.complete(progress.REGISTRATION_STEP)
+                        self._parts.progress.complete_when_checked(
+                            progress.AVAILABILITY_STEP, registration.local_api_service_names(self._resources)
+                        )
+                        self._parts.progress.complete_when_checked(progress.DISCOVERY_STEP, self._remote_names())
                     seen, done_at = groups, now
                 except (ApiError, OSError, ValueError) as error:
                     log.warning("cannot register the local APIServices yet; retrying", error=error)
-            await asyncio.sleep(REGISTER_EVERY_S)
+            await asyncio.sleep(REGISTRATION_INTERVAL_S)
 
     def _remote_names(self) -> list[str]:
-        return [remote.name for remote in self._parts.services.remotes.values()]
+        return [remote.name for remote in self._parts.services.aggregated_apis.values()]
 
     async def _watch(self, cache: ResourceCache) -> None:
         """Watch a cache and enqueue the APIServices that each change affects."""
         while True:
-            watcher = Watcher(None)
-            cache.watch(watcher, (ALL, ""), None)
+            watcher = CacheWatcher(None)
+            cache.add_watcher(watcher, (INDEX_ALL, ""), None)
             try:
-                for name in (*self._parts.stand_ins, *(entry.key for entry in self._served.cache.entries())):
+                for name in (*self._parts.fallback_routes, *(entry.key for entry in self._served.cache.entries())):
                     self._queue.add(name)
                 while not watcher.closed:
-                    for item in await watcher.next(self._config.apiservice_resync_s):
-                        self._concerns(cache, item)
+                    for item in await watcher.next_events(self._config.apiservice_resync_s):
+                        self._enqueue_affected(cache, item)
             finally:
-                cache.unwatch(watcher)
+                cache.remove_watcher(watcher)
 
-    def _concerns(self, cache: ResourceCache, item: CachedEvent) -> None:
+    def _enqueue_affected(self, cache: ResourceCache, item: CachedEvent) -> None:
         obj = item.entry.obj
         if cache is self._served.cache:
             # Status changes come from this or another API server and need no new check.
             old = item.change.old if item.change is not None else None
             if item.type is not EventType.MODIFIED or old is None or meta.spec(old.obj) != meta.spec(obj):
-                self._parts.documents.stale(meta.name(obj))
+                self._parts.documents.mark_stale(meta.name(obj))
                 self._queue.add(meta.name(obj))
             return
-        name = meta.name(obj) if obj["kind"] == "Service" else meta.labels(obj).get(SERVICE_LABEL, "")
-        for remote in (*self._parts.services.remotes.values(), *self._parts.stand_ins.values()):
+        name = meta.name(obj) if obj["kind"] == "Service" else meta.labels(obj).get(SERVICE_NAME_LABEL, "")
+        for remote in (*self._parts.services.aggregated_apis.values(), *self._parts.fallback_routes.values()):
             if (remote.namespace, remote.service) == (meta.namespace(obj), name):
                 self._queue.add(remote.name)
 
@@ -179,76 +198,76 @@ class AggregationManager:
         Raises ApiError if the status cannot be written.
         """
         again_s = await self._reconcile(name)
-        self._parts.progress.settle(name)
+        self._parts.progress.mark_checked(name)
         return again_s
 
     async def _reconcile(self, name: str) -> float | None:
         entry = self._served.cache.get(name)
         if entry is None:
-            return await self._stand_in(name)
-        remote = remote_of(entry.obj)
+            return await self._reconcile_fallback(name)
+        remote = parse_api_service(entry.obj)
         if remote is None:
-            self._parts.documents.forget(name)
-            condition = conditions.get(entry.obj, AVAILABLE)
+            self._parts.documents.remove(name)
+            condition = conditions.get(entry.obj, AVAILABLE_CONDITION)
             if condition is None or condition.get("reason") != LOCAL_REASON:
-                await self._say(entry.obj, LOCAL)
+                await self._write_condition(entry.obj, LOCAL_API_AVAILABLE)
             return None
-        verdict = await self._parts.availability.check(remote)
-        await self._say(entry.obj, verdict)
-        return await self._follow(remote, verdict)
+        result = await self._parts.availability.check(remote)
+        await self._write_condition(entry.obj, result)
+        return await self._refresh_documents(remote, result)
 
-    async def _stand_in(self, name: str) -> float | None:
+    async def _reconcile_fallback(self, name: str) -> float | None:
         """Reconcile a name without an APIService: use the built-in fallback if there is one, or drop its state."""
-        remote = self._parts.stand_ins.get(name)
-        if remote is None or self._parts.availability.routes(remote) is not None:
+        remote = self._parts.fallback_routes.get(name)
+        if remote is None or self._parts.availability.check_service(remote) is not None:
             self._failures.pop(name, None)
             self._discovered.pop(name, None)
-            for key in [key for key in self._parts.losses if key[0] == name]:
-                del self._parts.losses[key]
-            self._parts.services.step_back(name)
-            self._parts.documents.forget(name)
+            for key in [key for key in self._parts.unavailable_counts if key[0] == name]:
+                del self._parts.unavailable_counts[key]
+            self._parts.services.remove_fallback(name)
+            self._parts.documents.remove(name)
             return None
-        verdict = await self._parts.availability.check(remote)
-        self._parts.services.stand_in(replace(remote, available=verdict.available))
-        return await self._follow(remote, verdict)
+        result = await self._parts.availability.check(remote)
+        self._parts.services.add_fallback(replace(remote, available=result.available))
+        return await self._refresh_documents(remote, result)
 
-    async def _follow(self, remote: Remote, verdict: Verdict) -> float:
+    async def _refresh_documents(self, remote: AggregatedApi, result: AvailabilityResult) -> float:
         """Refresh the server's documents if it is available, and return the seconds until the next check."""
         name = remote.name
-        if not verdict.available:
-            self._parts.documents.stale(name)
+        if not result.available:
+            self._parts.documents.mark_stale(name)
             failures = self._failures[name] = min(self._failures.get(name, 0) + 1, 10)
-            return min(RETRY_FIRST_S * 2.0**failures, self._config.apiservice_resync_s)
+            return min(INITIAL_RETRY_DELAY_S * 2.0**failures, self._config.apiservice_resync_s)
         self._failures.pop(name, None)
         await self._discover(remote)
         return self._config.apiservice_resync_s
 
-    async def _discover(self, remote: Remote) -> None:
+    async def _discover(self, remote: AggregatedApi) -> None:
         """Fetch the server's documents unless a recent copy is still fresh."""
         now = self._clock.monotonic()
-        young = now - self._discovered.get(remote.name, float("-inf")) < DISCOVER_EVERY_S
-        if young and self._parts.documents.document(remote).fresh:
+        young = now - self._discovered.get(remote.name, float("-inf")) < DISCOVERY_INTERVAL_S
+        if young and self._parts.documents.documents_for(remote).fresh:
             return
         try:
             await self._parts.documents.refresh(remote)
             self._discovered[remote.name] = now
-        except Unusable as error:
+        except DocumentFetchError as error:
             log.warning("discovery of an aggregated API failed", name=remote.name, error=error)
 
-    async def _say(self, obj: JsonObject, verdict: Verdict) -> None:
-        old = conditions.get(obj, AVAILABLE)
-        if same(old, verdict):
+    async def _write_condition(self, obj: JsonObject, result: AvailabilityResult) -> None:
+        old = conditions.get(obj, AVAILABLE_CONDITION)
+        if condition_matches(old, result):
             return
-        if conditions.is_true(obj, AVAILABLE) and not verdict.available:
-            key = (meta.name(obj), verdict.reason)
-            self._parts.losses[key] = self._parts.losses.get(key, 0) + 1
-        condition = conditions.make(
-            AVAILABLE, verdict.available, rfc3339(self._clock.now()), verdict.reason, verdict.message
+        if conditions.is_true(obj, AVAILABLE_CONDITION) and not result.available:
+            key = (meta.name(obj), result.reason)
+            self._parts.unavailable_counts[key] = self._parts.unavailable_counts.get(key, 0) + 1
+        condition = conditions.new_condition(
+            AVAILABLE_CONDITION, result.available, rfc3339(self._clock.now()), result.reason, result.message
         )
         status = meta.status(obj)
         listed = conditions.with_condition(status.get("conditions") or (), condition)
         new = {**obj, "status": {**status, "conditions": listed}}
         log.info(
-            "APIService availability changed", name=meta.name(obj), available=verdict.available, why=verdict.reason
+            "APIService availability changed", name=meta.name(obj), available=result.available, why=result.reason
         )
-        await own_writes.update_if_unchanged(self._pipeline, self._served, new, "status", own_writes.MANAGER)
+        await loopback.update_if_unchanged(self._pipeline, self._served, new, "status", loopback.FIELD_MANAGER)

@@ -12,8 +12,8 @@ from typing import Protocol
 
 import orjson
 
-from argosy.control_plane.apiserver.background.aggregation.api_services import ApiServices
-from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocuments
+from argosy.control_plane.apiserver.background.aggregation.api_services import ApiServiceIndex
+from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocumentCache
 from argosy.objects.types import JsonObject
 
 
@@ -22,7 +22,7 @@ class OpenApiDocuments(Protocol):
 
     def v3_root(self) -> bytes: ...
 
-    def v3_group(self, path: str) -> tuple[bytes, str]: ...
+    def v3_document(self, path: str) -> tuple[bytes, str]: ...
 
     def v2_json(self) -> bytes: ...
 
@@ -31,19 +31,19 @@ class OpenApiDocuments(Protocol):
 
 class MergedOpenApi:
     def __init__(
-        self, own: Callable[[], OpenApiDocuments], services: ApiServices, documents: RemoteDocuments
+        self, local: Callable[[], OpenApiDocuments], services: ApiServiceIndex, documents: RemoteDocumentCache
     ) -> None:
-        self._own = own
+        self._local = local
         self._services = services
         self._documents = documents
         self._merged: tuple[object, bytes, bytes] = (None, b"", b"")
 
     def v3_root(self) -> bytes:
-        body = self._own().v3_root()
+        body = self._local().v3_root()
         found = {
             remote.path.strip("/"): {"serverRelativeURL": url}
-            for remote in self._services.remotes.values()
-            if (url := self._documents.document(remote).openapi_v3)
+            for remote in self._services.aggregated_apis.values()
+            if (url := self._documents.documents_for(remote).openapi_v3)
         }
         if not found:
             return body
@@ -51,19 +51,19 @@ class MergedOpenApi:
         listed = {**root["paths"], **found}
         return orjson.dumps({**root, "paths": dict(sorted(listed.items()))})
 
-    def v3_group(self, path: str) -> tuple[bytes, str]:
+    def v3_document(self, path: str) -> tuple[bytes, str]:
         """Return the OpenAPI v3 document of a local group version. Raises KeyError for any other path."""
-        return self._own().v3_group(path)
+        return self._local().v3_document(path)
 
     def v2_json(self) -> bytes:
-        body = self._own().v2_json()
+        body = self._local().v2_json()
         return self._merge(body)[1] if self._documents.openapi_v2() else body
 
     def v2_protobuf(self) -> bytes:
-        own = self._own()
+        local = self._local()
         if not self._documents.openapi_v2():
-            return own.v2_protobuf()
-        merged = self._merge(own.v2_json())
+            return local.v2_protobuf()
+        merged = self._merge(local.v2_json())
         if not merged[2]:
             from argosy.control_plane.apiserver.types.openapi import gnostic
 

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Final
 
-ITSELF: Final = "apiregistration.k8s.io"
+AGGREGATOR_GROUP: Final = "apiregistration.k8s.io"
 """The aggregator's own group, which is always listed first and has no APIService."""
 
-GROUPS: Final = {
+GROUP_PRIORITIES: Final = {
     "": 18000,
     "apps": 17800,
     "events.k8s.io": 17750,
@@ -32,14 +32,14 @@ GROUPS: Final = {
     "flowcontrol.apiserver.k8s.io": 16100,
     "resource.k8s.io": 15900,
 }
-VERSIONS: Final = {("", "v1"): 1, ("autoscaling", "v2"): 30}
-VERSION: Final = 15
-CUSTOM: Final = (1000, 100)
+VERSION_PRIORITIES: Final = {("", "v1"): 1, ("autoscaling", "v2"): 30}
+DEFAULT_VERSION_PRIORITY: Final = 15
+CRD_PRIORITIES: Final = (1000, 100)
 """The group and version priorities of custom resources (pkg/controlplane/controller/crdregistration)."""
 
 
-def of(group: str, version: str) -> tuple[int, int]:
+def discovery_priorities(group: str, version: str) -> tuple[int, int]:
     """Return the group priority and the version priority of a locally served group version."""
-    if group not in GROUPS:
-        return CUSTOM
-    return GROUPS[group], VERSIONS.get((group, version), VERSION)
+    if group not in GROUP_PRIORITIES:
+        return CRD_PRIORITIES
+    return GROUP_PRIORITIES[group], VERSION_PRIORITIES.get((group, version), DEFAULT_VERSION_PRIORITY)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-CONTROLLERS: Final = (
+CONTROLLER_STEPS: Final = (
     "poststarthook/start-kube-aggregator-informers",
     "poststarthook/apiservice-status-local-available-controller",
     "poststarthook/apiservice-status-remote-available-controller",
@@ -19,42 +19,48 @@ CONTROLLERS: Final = (
     "poststarthook/apiservice-openapiv3-controller",
 )
 """The startup steps that complete once the APIService watches and workers have started."""
-TRUST: Final = "poststarthook/start-cluster-authentication-info-controller"
+AUTHENTICATION_INFO_STEP: Final = "poststarthook/start-cluster-authentication-info-controller"
 """The startup step that completes once the CAs that aggregated servers should trust are published."""
-REGISTRATION: Final = "poststarthook/kube-apiserver-autoregistration"
+REGISTRATION_STEP: Final = "poststarthook/kube-apiserver-autoregistration"
 """The startup step that completes once every locally served group version has an APIService."""
-AVAILABILITY: Final = "autoregister-completion"
+AVAILABILITY_STEP: Final = "autoregister-completion"
 """The startup step that completes once every local APIService is marked available."""
-DISCOVERY: Final = "poststarthook/apiservice-discovery-controller"
+DISCOVERY_STEP: Final = "poststarthook/apiservice-discovery-controller"
 """The startup step that completes once discovery has been attempted for every aggregated server."""
-STEPS: Final = (*CONTROLLERS, TRUST, REGISTRATION, AVAILABILITY, DISCOVERY)
+STARTUP_STEPS: Final = (
+    *CONTROLLER_STEPS,
+    AUTHENTICATION_INFO_STEP,
+    REGISTRATION_STEP,
+    AVAILABILITY_STEP,
+    DISCOVERY_STEP,
+)
 
 
-class Progress:
+class StartupProgress:
     """The state of the startup steps. A completed step stays complete, even if APIServices are added later."""
 
     def __init__(self) -> None:
-        self._pending = {step: {step} for step in STEPS}
+        self._pending = {step: {step} for step in STARTUP_STEPS}
         self._names: set[str] = set()
 
     def is_done(self, step: str) -> bool:
         return not self._pending[step]
 
     @property
-    def is_over(self) -> bool:
+    def is_complete(self) -> bool:
         return not any(self._pending.values())
 
     def complete(self, *steps: str) -> None:
         for step in steps:
             self._pending[step].clear()
 
-    def await_all(self, step: str, names: Iterable[str]) -> None:
+    def complete_when_checked(self, step: str, names: Iterable[str]) -> None:
         """Complete a startup step once all of the named APIServices have been checked, now or earlier."""
         self._pending[step] = set(names) - self._names
 
-    def settle(self, name: str) -> None:
+    def mark_checked(self, name: str) -> None:
         """Record that an APIService has been checked and its status is up to date."""
-        if not self.is_over:
+        if not self.is_complete:
             self._names.add(name)
             for names in self._pending.values():
                 names.discard(name)

@@ -11,39 +11,39 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.background import own_writes
+from argosy.control_plane.apiserver.background import loopback
 from argosy.control_plane.apiserver.background.aggregation import priorities
-from argosy.control_plane.apiserver.background.aggregation.api_services import GROUP, PLURAL
+from argosy.control_plane.apiserver.background.aggregation.api_services import APISERVICE_GROUP, APISERVICE_RESOURCE
 from argosy.control_plane.apiserver.config import Config
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
-from argosy.control_plane.apiserver.state.request import Request
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.state.request import ApiRequest
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-AUTOMANAGED: Final = "kube-aggregator.kubernetes.io/automanaged"
-ON_START: Final = "onstart"
-ALWAYS: Final = "true"
-FRONT_PROXY: Final = "front-proxy-client"
+AUTOMANAGED_LABEL: Final = "kube-aggregator.kubernetes.io/automanaged"
+AUTOMANAGED_ON_START: Final = "onstart"
+AUTOMANAGED_ALWAYS: Final = "true"
+FRONT_PROXY_COMMON_NAME: Final = "front-proxy-client"
 """The common name of the client certificate that is presented to aggregated servers."""
 
 
-async def register(pipeline: Pipeline, *, starting: bool) -> None:
+async def sync_local_api_services(pipeline: RequestPipeline, *, starting: bool) -> None:
     """Create APIServices for served versions, and delete those of custom versions that are no longer served.
 
     Raises ApiError if a write fails.
     """
     resources = pipeline.context.resources
-    served = resources.storage_resource(GROUP, PLURAL)
+    served = resources.storage_resource(APISERVICE_GROUP, APISERVICE_RESOURCE)
     if served is None:
         return
     here = _served_here(resources)
     for group, version in sorted(here):
-        custom = group not in priorities.GROUPS
+        custom = group not in priorities.GROUP_PRIORITIES
         if served.cache.get(f"{version}.{group}") is not None or not (custom or starting):
             continue
-        await own_writes.ensure(pipeline, [local(group, version, custom=custom)])
+        await loopback.create_missing(pipeline, [build_local_api_service(group, version, custom=custom)])
     # CRDs are loaded one at a time, so at startup some of their versions are not served yet. Keep those too.
     here |= {
         (meta.spec(entry.obj)["group"], version["name"])
@@ -53,51 +53,54 @@ async def register(pipeline: Pipeline, *, starting: bool) -> None:
     }
     for entry in list(served.cache.entries()):
         spec = meta.spec(entry.obj)
-        if meta.labels(entry.obj).get(AUTOMANAGED) != ALWAYS or spec.get("service") is not None:
+        if meta.labels(entry.obj).get(AUTOMANAGED_LABEL) != AUTOMANAGED_ALWAYS or spec.get("service") is not None:
             continue
         if (spec.get("group") or "", spec.get("version")) not in here:
             await _remove(pipeline, entry.key)
 
 
-def names(resources: Resources) -> list[str]:
+def local_api_service_names(resources: ResourceRegistry) -> list[str]:
     """Return the names of the APIServices for locally served group versions."""
     return [f"{version}.{group}" for group, version in _served_here(resources)]
 
 
-def _served_here(resources: Resources) -> set[tuple[str, str]]:
+def _served_here(resources: ResourceRegistry) -> set[tuple[str, str]]:
     """Return the locally served group versions, except for apiregistration.k8s.io, which has no APIService."""
     return {
         (group, version)
-        for group, versions in resources.groups().items()
+        for group, versions in resources.versions_by_group().items()
         for version in versions
-        if group != priorities.ITSELF
+        if group != priorities.AGGREGATOR_GROUP
     }
 
 
-def local(group: str, version: str, *, custom: bool) -> JsonObject:
+def build_local_api_service(group: str, version: str, *, custom: bool) -> JsonObject:
     """Return the APIService object for a locally served group version."""
-    of_group, of_version = priorities.of(group, version)
+    of_group, of_version = priorities.discovery_priorities(group, version)
     spec: JsonObject = {"groupPriorityMinimum": of_group, "version": version, "versionPriority": of_version}
     if group:
         spec["group"] = group
     return {
-        "apiVersion": f"{GROUP}/v1",
+        "apiVersion": f"{APISERVICE_GROUP}/v1",
         "kind": "APIService",
-        "metadata": {"name": f"{version}.{group}", "labels": {AUTOMANAGED: ALWAYS if custom else ON_START}},
+        "metadata": {
+            "name": f"{version}.{group}",
+            "labels": {AUTOMANAGED_LABEL: AUTOMANAGED_ALWAYS if custom else AUTOMANAGED_ON_START},
+        },
         "spec": spec,
     }
 
 
-async def _remove(pipeline: Pipeline, name: str) -> None:
-    served = pipeline.context.resources.require(GROUP, PLURAL)
+async def _remove(pipeline: RequestPipeline, name: str) -> None:
+    served = pipeline.context.resources.require(APISERVICE_GROUP, APISERVICE_RESOURCE)
     try:
-        await pipeline.trusted(Request(own_writes.ITSELF, "delete", served, name=name))
+        await pipeline.handle_internal(ApiRequest(loopback.APISERVER_USER, "delete", served, name=name))
     except ApiError as error:
         if error.code != 404:
             raise
 
 
-async def publish(pipeline: Pipeline, config: Config) -> None:
+async def publish_authentication_config(pipeline: RequestPipeline, config: Config) -> None:
     """Publish the CAs and header names with which aggregated servers authenticate clients and the front proxy.
 
     Raises OSError if a CA file is unreadable, and ApiError if the ConfigMap cannot be written.
@@ -108,7 +111,7 @@ async def publish(pipeline: Pipeline, config: Config) -> None:
     if config.requestheader_client_ca:
         data["requestheader-client-ca-file"] = _read(config.requestheader_client_ca)
         for key, value in (
-            ("allowed-names", FRONT_PROXY),
+            ("allowed-names", FRONT_PROXY_COMMON_NAME),
             ("username-headers", "X-Remote-User"),
             ("uid-headers", "X-Remote-Uid"),
             ("group-headers", "X-Remote-Group"),
@@ -126,9 +129,9 @@ async def publish(pipeline: Pipeline, config: Config) -> None:
     served = pipeline.context.resources.require("", "configmaps")
     entry = served.cache.get(served.cache_key("kube-system", meta.name(wanted)))
     if entry is None:
-        await own_writes.ensure(pipeline, [wanted])
+        await loopback.create_missing(pipeline, [wanted])
     elif any((entry.obj.get("data") or {}).get(key) != value for key, value in data.items()):
-        await own_writes.update(pipeline, {**entry.obj, "data": {**(entry.obj.get("data") or {}), **data}})
+        await loopback.update(pipeline, {**entry.obj, "data": {**(entry.obj.get("data") or {}), **data}})
 
 
 def _read(path: str) -> str:

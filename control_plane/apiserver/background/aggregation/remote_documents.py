@@ -12,21 +12,21 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.control_plane.apiserver.background.aggregation.api_services import ApiServices, Remote
-from argosy.control_plane.apiserver.background.aggregation.connector import AGGREGATOR, Connector
+from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi, ApiServiceIndex
+from argosy.control_plane.apiserver.background.aggregation.connector import AGGREGATOR_USER, AggregatedApiClient
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.streaming.http1 import HttpFailure
 
-TIMEOUT_S: Final = 5.0
-MAX_BYTES: Final = 8 << 20
-ACCEPT: Final = (
+FETCH_TIMEOUT_S: Final = 5.0
+MAX_DOCUMENT_BYTES: Final = 8 << 20
+DISCOVERY_ACCEPT_HEADER: Final = (
     "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,"
     "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList,application/json"
 )
 
 
-class Unusable(Exception):
+class DocumentFetchError(Exception):
     """An aggregated server did not respond, or its response was invalid."""
 
 
@@ -41,39 +41,39 @@ class VersionDocuments:
     """The relative URL of the OpenAPI v3 document, including its hash, or "" if there is none."""
 
 
-class RemoteDocuments:
+class RemoteDocumentCache:
     """The cached documents of all aggregated servers. `version` counts changes, to invalidate derived caches."""
 
-    def __init__(self, services: ApiServices, connector: Connector) -> None:
+    def __init__(self, services: ApiServiceIndex, connector: AggregatedApiClient) -> None:
         self._services = services
         self._connector = connector
         self._known: dict[str, VersionDocuments] = {}
         self._openapi_v2: dict[tuple[str, str, int], JsonObject] = {}
         self.version = 0
 
-    def document(self, remote: Remote) -> VersionDocuments:
+    def documents_for(self, remote: AggregatedApi) -> VersionDocuments:
         return self._known.get(remote.name) or VersionDocuments()
 
     def openapi_v2(self) -> list[tuple[JsonObject, list[str]]]:
         """Return each available OpenAPI v2 document with the group version paths that are routed to its server."""
         paths: dict[tuple[str, str, int], list[str]] = {}
-        for remote in self._services.remotes.values():
-            paths.setdefault(remote.backend, []).append(remote.path)
+        for remote in self._services.aggregated_apis.values():
+            paths.setdefault(remote.service_key, []).append(remote.path)
         return [(self._openapi_v2[key], paths[key]) for key in sorted(paths) if key in self._openapi_v2]
 
-    def forget(self, name: str) -> None:
+    def remove(self, name: str) -> None:
         if self._known.pop(name, None) is not None:
             self.version += 1
         self._forget_servers()
 
     def _forget_servers(self) -> None:
         """Drop the OpenAPI v2 documents of servers that no APIService references any longer."""
-        living = {remote.backend for remote in self._services.remotes.values()}
+        living = {remote.service_key for remote in self._services.aggregated_apis.values()}
         for key in [key for key in self._openapi_v2 if key not in living]:
             del self._openapi_v2[key]
             self.version += 1
 
-    def stale(self, name: str) -> None:
+    def mark_stale(self, name: str) -> None:
         """Mark an APIService's documents as stale, because its server is unavailable or was replaced."""
         self._forget_servers()
         document = self._known.setdefault(name, VersionDocuments())
@@ -81,86 +81,88 @@ class RemoteDocuments:
             document.fresh = False
             self.version += 1
 
-    async def refresh(self, remote: Remote) -> None:
-        """Fetch the server's documents again. If discovery fails, mark the cached ones stale and raise Unusable."""
+    async def refresh(self, remote: AggregatedApi) -> None:
+        """Fetch the server's documents again. If discovery fails, mark the cached ones stale and raise
+        DocumentFetchError.
+        """
         try:
             resources = await self._resources(remote)
-        except Unusable:
-            self.stale(remote.name)
+        except DocumentFetchError:
+            self.mark_stale(remote.name)
             raise
         found = VersionDocuments(resources, True, await self._openapi_v3(remote))
-        if self.document(remote) != found:
+        if self.documents_for(remote) != found:
             self._known[remote.name] = found
             self.version += 1
         await self._refresh_openapi_v2(remote)
 
-    async def _resources(self, remote: Remote) -> list[JsonObject]:
+    async def _resources(self, remote: AggregatedApi) -> list[JsonObject]:
         if remote.group:
-            status, body = await self.fetch(remote, "/apis", ACCEPT)
+            status, body = await self.fetch(remote, "/apis", DISCOVERY_ACCEPT_HEADER)
             if status == 200 and (found := _resources_in(body, remote)) is not None:
                 return found
         status, body = await self.fetch(remote, remote.path)
         if status != 200:
-            raise Unusable(f"{remote.path} returned status {status}")
-        return _plain(body, remote)
+            raise DocumentFetchError(f"{remote.path} returned status {status}")
+        return _convert_resource_list(body, remote)
 
-    async def _openapi_v3(self, remote: Remote) -> str:
+    async def _openapi_v3(self, remote: AggregatedApi) -> str:
         try:
             status, body = await self.fetch(remote, "/openapi/v3")
             listed = _load(body).get("paths") if status == 200 else None
-        except Unusable:
+        except DocumentFetchError:
             return ""
         item = listed.get(remote.path.strip("/")) if isinstance(listed, dict) else None
         url = item.get("serverRelativeURL") if isinstance(item, dict) else None
         ours = isinstance(url, str) and url.partition("?")[0] == f"/openapi/v3{remote.path}"
         return str(url) if ours else ""
 
-    async def _refresh_openapi_v2(self, remote: Remote) -> None:
+    async def _refresh_openapi_v2(self, remote: AggregatedApi) -> None:
         """Fetch the server's OpenAPI v2 document. It is not an error if the server has none."""
         try:
             status, body = await self.fetch(remote, "/openapi/v2")
             found = _load(body) if status == 200 else {}
-        except Unusable:
+        except DocumentFetchError:
             return
         if isinstance(found.get("paths"), dict) and isinstance(found.get("definitions"), dict):
-            if self._openapi_v2.get(remote.backend) != found:
-                self._openapi_v2[remote.backend] = found
+            if self._openapi_v2.get(remote.service_key) != found:
+                self._openapi_v2[remote.service_key] = found
                 self.version += 1
-        elif self._openapi_v2.pop(remote.backend, None) is not None:
+        elif self._openapi_v2.pop(remote.service_key, None) is not None:
             self.version += 1
 
-    async def fetch(self, remote: Remote, path: str, accept: str = "application/json") -> tuple[int, bytes]:
-        """GET a path and return the status and body. Raises Unusable if the request fails or times out."""
+    async def fetch(self, remote: AggregatedApi, path: str, accept: str = "application/json") -> tuple[int, bytes]:
+        """GET a path and return the status and body. Raises DocumentFetchError if the request fails or times out."""
         try:
-            async with asyncio.timeout(TIMEOUT_S):
-                answer = await self._connector.open(remote, AGGREGATOR, "GET", path, [("Accept", accept)])
+            async with asyncio.timeout(FETCH_TIMEOUT_S):
+                response = await self._connector.open(remote, AGGREGATOR_USER, "GET", path, [("Accept", accept)])
                 try:
-                    return answer.status, await answer.read(MAX_BYTES)
+                    return response.status, await response.read(MAX_DOCUMENT_BYTES)
                 finally:
-                    answer.close()
+                    response.close()
         except TimeoutError:
-            raise Unusable(f"the request for {path} timed out") from None
+            raise DocumentFetchError(f"the request for {path} timed out") from None
         except ApiError as error:
-            raise Unusable(error.message) from None
+            raise DocumentFetchError(error.message) from None
         except HttpFailure as error:
-            raise Unusable(str(error)) from None
+            raise DocumentFetchError(str(error)) from None
 
 
 def _load(body: bytes) -> JsonObject:
     try:
         found = orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise Unusable(f"the response is not valid JSON: {error}") from None
+        raise DocumentFetchError(f"the response is not valid JSON: {error}") from None
     if not isinstance(found, dict):
-        raise Unusable("the response is not a JSON object")
+        raise DocumentFetchError("the response is not a JSON object")
     return found
 
 
-def _resources_in(body: bytes, remote: Remote) -> list[JsonObject] | None:
+def _resources_in(body: bytes, remote: AggregatedApi) -> list[JsonObject] | None:
     """Return the group version's resources from an APIGroupDiscoveryList, or None if the body lacks them."""
     try:
         found = _load(body)
-    except Unusable:
+    except DocumentFetchError:
         return None  # A server may ignore the Accept header and return any page for `/apis`.
     if found.get("kind") != "APIGroupDiscoveryList":
         return None
@@ -173,14 +175,14 @@ def _resources_in(body: bytes, remote: Remote) -> list[JsonObject] | None:
     return None
 
 
-def _plain(body: bytes, remote: Remote) -> list[JsonObject]:
+def _convert_resource_list(body: bytes, remote: AggregatedApi) -> list[JsonObject]:
     """Convert an APIResourceList to the aggregated discovery format.
 
     Upstream: k8s.io/apiserver `endpoints.ConvertGroupVersionIntoToDiscovery`.
     """
     found = _load(body)
     if found.get("kind") != "APIResourceList":
-        raise Unusable(f"{remote.path} did not return an APIResourceList")
+        raise DocumentFetchError(f"{remote.path} did not return an APIResourceList")
     result: dict[str, JsonObject] = {}
     subresources: list[tuple[str, str, JsonObject]] = []
     for item in _dicts(found.get("resources")):
@@ -210,7 +212,7 @@ def _plain(body: bytes, remote: Remote) -> list[JsonObject]:
     return list(result.values())
 
 
-def _kind(item: JsonObject, remote: Remote) -> JsonObject:
+def _kind(item: JsonObject, remote: AggregatedApi) -> JsonObject:
     return {
         "group": item.get("group") or remote.group,
         "version": item.get("version") or remote.version,

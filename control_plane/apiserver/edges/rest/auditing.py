@@ -12,77 +12,79 @@ from ipaddress import ip_address
 from aiohttp import web
 
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
-from argosy.control_plane.apiserver.access.audit.record import HEADER, Origin, Record
-from argosy.control_plane.apiserver.access.auth.attributes import Action, selected_value
+from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER, AuditRecord, RequestOrigin
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, exact_selector_value
 from argosy.control_plane.apiserver.edges.rest import requests
-from argosy.control_plane.apiserver.edges.streaming.audited import AUDIT_ID, RECORD
-from argosy.control_plane.apiserver.pipeline.subresources.dispatch import STREAMING
+from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_ID_KEY, AUDIT_RECORD_KEY
+from argosy.control_plane.apiserver.pipeline.subresources.dispatch import STREAMING_SUBRESOURCES
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
 from argosy.host import Rng
 
-NOBODY = User("")
+UNIDENTIFIED_USER = User("")
 
 
-def identify(http: web.BaseRequest, rng: Rng) -> str:
+def assign_audit_id(http: web.BaseRequest, rng: Rng) -> str:
     """Assign the request its audit ID and return it.
 
     A valid ID from the client is kept, so that a request can be traced across servers. Otherwise one is generated.
     """
-    given = http.headers.get(HEADER, "")
+    given = http.headers.get(AUDIT_ID_HEADER, "")
     found = given if given and given.isascii() and given.isprintable() else rng.uuid()
-    http[AUDIT_ID] = found
+    http[AUDIT_ID_KEY] = found
     return found
 
 
-class Auditing:
+class RequestAuditor:
     def __init__(self, auditor: Auditor) -> None:
         self._auditor = auditor
 
-    def begin(self, http: web.BaseRequest, user: User) -> Record | None:
+    def start_record(self, http: web.BaseRequest, user: User) -> AuditRecord | None:
         """Start the audit record, after authentication and before authorization. Return None if it is not audited."""
         record = self._record(http, user)
         if record is not None:
-            http[RECORD] = record
-            record.receives()
+            http[AUDIT_RECORD_KEY] = record
+            record.emit_request_received()
         return record
 
-    def turn_away(self, http: web.BaseRequest) -> None:
+    def audit_failed_authentication(self, http: web.BaseRequest) -> None:
         """Audit a request that failed authentication."""
-        record = self._record(http, NOBODY)
+        record = self._record(http, UNIDENTIFIED_USER)
         if record is not None:
-            record.turns_away(_requested_uri(http))
+            record.emit_unauthorized(_authentication_failure_message(http))
 
-    def _record(self, http: web.BaseRequest, user: User) -> Record | None:
-        path = api_paths.parse(http.rel_url.raw_path, tails=True)
+    def _record(self, http: web.BaseRequest, user: User) -> AuditRecord | None:
+        path = api_paths.parse_api_path(http.rel_url.raw_path, allow_extra_segments=True)
         if path is None:
-            action = Action(user, http.method.lower(), path=http.path)
+            action = AuthzAttributes(user, http.method.lower(), path=http.path)
         else:
-            action = requests.attempted_action(http, path, user)
+            action = requests.attributes_from_path(http, path, user)
             if action.verb in ("list", "watch") and not action.name:
-                action = action._replace(name=selected_value(http.query.get("fieldSelector", ""), "metadata.name"))
+                action = action._replace(
+                    name=exact_selector_value(http.query.get("fieldSelector", ""), "metadata.name")
+                )
 
-        def origin() -> Origin:
-            return Origin(
+        def origin() -> RequestOrigin:
+            return RequestOrigin(
                 http.raw_path,
-                http[AUDIT_ID],
+                http[AUDIT_ID_KEY],
                 path.version if path is not None else "",
-                sources(http),
+                source_ips(http),
                 http.headers.get("User-Agent", ""),
-                action.verb == "watch" or action.subresource in STREAMING,
+                action.verb == "watch" or action.subresource in STREAMING_SUBRESOURCES,
             )
 
-        return self._auditor.begin(action, origin)
+        return self._auditor.start_record(action, origin)
 
 
-def _requested_uri(http: web.BaseRequest) -> str:
+def _authentication_failure_message(http: web.BaseRequest) -> str:
     scheme = http.headers.get("Authorization", "").partition(" ")[0].lower()
     if scheme not in ("basic", "bearer"):
         return "Authentication failed, no credentials provided"
     return f"Authentication failed, attempted: {scheme}"
 
 
-def sources(http: web.BaseRequest) -> tuple[str, ...]:
+def source_ips(http: web.BaseRequest) -> tuple[str, ...]:
     """Return the request's source IPs: those in proxy headers, which a client can forge, and then the peer's own."""
     headers = http.headers
     found = [text for part in headers.get("X-Forwarded-For", "").split(",") if (text := _address(part))]

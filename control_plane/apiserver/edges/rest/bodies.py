@@ -11,19 +11,19 @@ from typing import Final
 
 from aiohttp import HttpVersion11, web
 
-from argosy.control_plane.apiserver.edges.rest.caller_places import CallerPlaces
-from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES, too_large
+from argosy.control_plane.apiserver.edges.rest.user_semaphores import PerUserSemaphores
+from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES, body_too_large_error
 from argosy.control_plane.apiserver.types import offload
 from argosy.objects import errors
 
-TIMEOUT_S: Final = 34.0
+BODY_TIMEOUT_S: Final = 34.0
 """The time limit for reading a body, equal to upstream's limit for a write (`requestTimeoutUpperBound`)."""
-LARGE_AT_ONCE: Final = 8
+MAX_LARGE_BODIES_PER_USER: Final = 8
 """The number of large bodies that are read concurrently for one user."""
-_PLACES: Final = CallerPlaces(LARGE_AT_ONCE)
+_USER_SEMAPHORES: Final = PerUserSemaphores(MAX_LARGE_BODIES_PER_USER)
 
 
-async def read(request: web.BaseRequest, caller: str) -> bytes:
+async def read_body(request: web.BaseRequest, caller: str) -> bytes:
     """Read and return the request's body.
 
     Raises ApiError 400 for malformed chunks, 413 above 3 MiB, 417 for an unsupported Expect header and 504 on
@@ -34,20 +34,20 @@ async def read(request: web.BaseRequest, caller: str) -> bytes:
         return content.read_nowait()  # A small body arrives together with the headers.
     length = request.content_length
     if length is not None and length > MAX_BODY_BYTES:
-        raise too_large()
+        raise body_too_large_error()
     try:
-        async with asyncio.timeout(TIMEOUT_S):
-            if length is not None and length < offload.HUGE_BYTES:
-                return await _take(request)
-            async with _PLACES.of(caller):
-                return await _take(request)
+        async with asyncio.timeout(BODY_TIMEOUT_S):
+            if length is not None and length < offload.LONG_JOB_MIN_BYTES:
+                return await _read_chunks(request)
+            async with _USER_SEMAPHORES.semaphore_for(caller):
+                return await _read_chunks(request)
     except web.RequestPayloadError as error:
         raise errors.bad_request(f"cannot read the request body: {error}") from None
     except TimeoutError:
         raise errors.timeout("Timeout: request did not complete within the allotted timeout", 0) from None
 
 
-async def expect(request: web.BaseRequest) -> None:
+async def handle_expect_header(request: web.BaseRequest) -> None:
     """Send "100 Continue" if the client is waiting for it (RFC 9110, 10.1.1).
 
     Raises ApiError 417 for any other expectation.
@@ -61,11 +61,11 @@ async def expect(request: web.BaseRequest) -> None:
         raise errors.status_error(417, "", f"expectation failed: {expectation}")
 
 
-async def _take(request: web.BaseRequest) -> bytes:
-    await expect(request)
+async def _read_chunks(request: web.BaseRequest) -> bytes:
+    await handle_expect_header(request)
     parts = bytearray()
     async for chunk in request.content.iter_any():
         parts += chunk
         if len(parts) > MAX_BODY_BYTES:
-            raise too_large()
+            raise body_too_large_error()
     return bytes(parts)

@@ -14,22 +14,22 @@ from aiohttp import web
 from aiohttp.http_exceptions import LineTooLong
 
 from argosy import logs
-from argosy.control_plane.apiserver.edges.streaming.routes import Handover
-from argosy.wire.http2.exchange import UNREAD_S
+from argosy.control_plane.apiserver.edges.streaming.routes import HijackedResponse
+from argosy.wire.http2.exchange import UNREAD_TIMEOUT_S
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
-FIRST_HEAD_S: Final = 32.0
+READ_HEADER_TIMEOUT_S: Final = 32.0
 """The time a client has to send the headers of its first request (upstream's `ReadHeaderTimeout`)."""
-UNWANTED_BYTES: Final = 256 << 10
+MAX_DISCARDED_BODY_BYTES: Final = 256 << 10
 """How much of an unwanted body is read and discarded, since some clients read only after they finish sending."""
 LINGER_S: Final = 0.5
 """The time a client that is still sending has to read the response before its connection is closed."""
-UNREAD_CHECK_S: Final = 5.0
+STALL_CHECK_INTERVAL_S: Final = 5.0
 log = logs.get("apiserver.edges.rest.connections")
 
 
-class Server(web.Server):
-    """An aiohttp server that uses this module's `Connection` class."""
+class Http1Server(web.Server):
+    """An aiohttp server that uses this module's `Http1Connection` class."""
 
     def __init__(
         self,
@@ -42,51 +42,53 @@ class Server(web.Server):
         self._connection_options = connection_options
 
     def __call__(self) -> web.RequestHandler:
-        return Connection(self, loop=asyncio.get_running_loop(), **self._connection_options)
+        return Http1Connection(self, loop=asyncio.get_running_loop(), **self._connection_options)
 
 
-FULL: Final[set[Connection]] = set()
+BLOCKED_CONNECTIONS: Final[set[Http1Connection]] = set()
 """The connections whose write buffers are currently full."""
 
 
-class Connection(web.RequestHandler):
-    is_lasting = False
+class Http1Connection(web.RequestHandler):
+    is_long_running = False
     """True during a long-running response, such as a watch or a log, which the client may read arbitrarily slowly."""
-    _silence: asyncio.TimerHandle | None = None
-    _unread: asyncio.TimerHandle | None = None
+    _header_timer: asyncio.TimerHandle | None = None
+    _stall_timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        self._silence = asyncio.get_running_loop().call_later(FIRST_HEAD_S, self.force_close)
+        self._header_timer = asyncio.get_running_loop().call_later(READ_HEADER_TIMEOUT_S, self.force_close)
 
     def connection_lost(self, exc: BaseException | None) -> None:
-        self.asks()
-        self._is_read()
+        self.on_request_received()
+        self._mark_unblocked()
         super().connection_lost(exc)
 
     def pause_writing(self) -> None:
         super().pause_writing()
-        self._is_read()
-        FULL.add(self)
-        self._check_unread(0, asyncio.get_running_loop().time())
+        self._mark_unblocked()
+        BLOCKED_CONNECTIONS.add(self)
+        self._check_stalled(0, asyncio.get_running_loop().time())
 
     def resume_writing(self) -> None:
-        self._is_read()
+        self._mark_unblocked()
         super().resume_writing()
 
-    def _is_read(self) -> None:
-        FULL.discard(self)
-        if self._unread is not None:
-            self._unread.cancel()
-            self._unread = None
+    def _mark_unblocked(self) -> None:
+        BLOCKED_CONNECTIONS.discard(self)
+        if self._stall_timer is not None:
+            self._stall_timer.cancel()
+            self._stall_timer = None
 
-    def _check_unread(self, before: int, from_s: float) -> None:
-        """Abort the connection if the client has read nothing for `UNREAD_S`. Repeats while the buffer is full."""
+    def _check_stalled(self, before: int, from_s: float) -> None:
+        """Abort the connection if the client has read nothing for `UNREAD_TIMEOUT_S`. Repeats while the buffer is
+        full.
+        """
         loop, taken = asyncio.get_running_loop(), acknowledged_bytes(self.transport)
-        if taken > before or self.is_lasting:
+        if taken > before or self.is_long_running:
             from_s = loop.time()
-        if loop.time() - from_s < UNREAD_S:
-            self._unread = loop.call_later(UNREAD_CHECK_S, self._check_unread, taken, from_s)
+        if loop.time() - from_s < UNREAD_TIMEOUT_S:
+            self._stall_timer = loop.call_later(STALL_CHECK_INTERVAL_S, self._check_stalled, taken, from_s)
         elif self.transport is not None:
             log.info(
                 "closing a connection whose client stopped reading the response",
@@ -94,12 +96,12 @@ class Connection(web.RequestHandler):
             )
             self.transport.abort()
 
-    def asks(self) -> None:
-        """Record that a request has arrived: cancel the first-request timeout and clear `is_lasting`."""
-        self.is_lasting = False
-        if self._silence is not None:
-            self._silence.cancel()
-            self._silence = None
+    def on_request_received(self) -> None:
+        """Record that a request has arrived: cancel the first-request timeout and clear `is_long_running`."""
+        self.is_long_running = False
+        if self._header_timer is not None:
+            self._header_timer.cancel()
+            self._header_timer = None
 
     def handle_error(
         self,
@@ -109,7 +111,7 @@ class Connection(web.RequestHandler):
         message: str | None = None,
     ) -> web.StreamResponse:
         """Respond to input that is not valid HTTP. `Rest.handle` deals with all other errors."""
-        self.asks()
+        self.on_request_received()
         log.debug("received an invalid HTTP request", peer=request.remote, reason=str(exc or message)[:200])
         text = "431 Request Header Fields Too Large" if isinstance(exc, LineTooLong) else "400 Bad Request"
         response = web.Response(status=int(text[:3]), text=text)
@@ -117,34 +119,34 @@ class Connection(web.RequestHandler):
         return response
 
 
-def lasts(http: web.BaseRequest) -> None:
+def mark_long_running(http: web.BaseRequest) -> None:
     """Mark the request as long-running, so that its response is not aborted when the client stops reading."""
     protocol: Any = http.protocol
-    protocol.is_lasting = True
+    protocol.is_long_running = True
 
 
-def is_gone(http: web.BaseRequest) -> bool:
+def is_client_disconnected(http: web.BaseRequest) -> bool:
     """Return whether the client has disconnected."""
     return http.transport is None or http.transport.is_closing()
 
 
-def nothing() -> web.Response:
+def placeholder_response() -> web.Response:
     """Return a placeholder response for a handler whose client has disconnected."""
     response = web.Response()
     response.force_close()
     return response
 
 
-async def dismiss(http: web.BaseRequest, response: web.StreamResponse) -> None:
+async def respond_and_discard_body(http: web.BaseRequest, response: web.StreamResponse) -> None:
     """Send the response to a request whose body was not fully read.
 
     A short remainder is discarded. Otherwise the connection is closed after the client has had time to read the
     response.
     """
-    if isinstance(response, Handover):
+    if isinstance(response, HijackedResponse):
         return
     length = http.content_length
-    if length is None or length > UNWANTED_BYTES or "Expect" in http.headers:
+    if length is None or length > MAX_DISCARDED_BODY_BYTES or "Expect" in http.headers:
         response.force_close()
     with contextlib.suppress(ConnectionError, TimeoutError, web.RequestPayloadError):
         await response.prepare(http)
@@ -153,6 +155,6 @@ async def dismiss(http: web.BaseRequest, response: web.StreamResponse) -> None:
             unwanted = 0
             async for chunk in http.content.iter_any():
                 unwanted += len(chunk)
-                if unwanted > UNWANTED_BYTES:
+                if unwanted > MAX_DISCARDED_BODY_BYTES:
                     # Stop reading until the timeout, so that TCP flow control stops the client from sending.
                     await asyncio.Event().wait()

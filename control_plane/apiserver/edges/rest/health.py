@@ -12,13 +12,13 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy.control_plane.apiserver.background.aggregation.progress import STEPS, Progress
+from argosy.control_plane.apiserver.background.aggregation.progress import STARTUP_STEPS, StartupProgress
 from argosy.control_plane.apiserver.edges.rest import responses
 from argosy.daemon.health_metrics import HealthMetrics
 
-Check = Callable[[], bool]
+HealthCheck = Callable[[], bool]
 
-STARTED: Final = (
+POST_START_HOOKS: Final = (
     "poststarthook/start-apiserver-admission-initializer",
     "poststarthook/generic-apiserver-start-informers",
     "poststarthook/priority-and-fairness-config-consumer",
@@ -39,30 +39,32 @@ STARTED: Final = (
 _READY_ONLY: Final = ("informer-sync", "shutdown")
 
 
-def _is_done() -> bool:
+def _always_healthy() -> bool:
     return True
 
 
-class Health:
-    def __init__(self, is_synced: Check, are_keys_there: Check, is_serving: Check, aggregation: Progress) -> None:
+class HealthEndpoints:
+    def __init__(
+        self, is_synced: HealthCheck, can_decrypt: HealthCheck, is_serving: HealthCheck, aggregation: StartupProgress
+    ) -> None:
         """Build the checks.
 
-        `is_synced` reports that the caches were loaded from etcd, and `are_keys_there` that encrypted data can be
+        `is_synced` reports that the caches were loaded from etcd, and `can_decrypt` that encrypted data can be
         read.
         """
-        self._checks: dict[str, Check] = {
-            "ping": _is_done,
-            "log": _is_done,
+        self._checks: dict[str, HealthCheck] = {
+            "ping": _always_healthy,
+            "log": _always_healthy,
             "etcd": is_synced,
             "informer-sync": is_synced,
-            "kms-providers": are_keys_there,
-            **dict.fromkeys(STARTED, _is_done),
-            **{step: partial(aggregation.is_done, step) for step in STEPS},
+            "kms-providers": can_decrypt,
+            **dict.fromkeys(POST_START_HOOKS, _always_healthy),
+            **{step: partial(aggregation.is_done, step) for step in STARTUP_STEPS},
             "shutdown": is_serving,
         }
         self.metrics = HealthMetrics()
 
-    def answer(self, http: web.BaseRequest, endpoint: str, name: str) -> web.StreamResponse:
+    def serve(self, http: web.BaseRequest, endpoint: str, name: str) -> web.StreamResponse:
         """Serve `healthz`, `livez` or `readyz`. Run only the check called `name`, or all checks if it is empty."""
         checks = {
             check_name: check
@@ -71,10 +73,10 @@ class Health:
         }
         if name:
             if name not in checks:
-                return responses.text(http, "404 page not found\n", 404)
+                return responses.text_response(http, "404 page not found\n", 404)
             if self.metrics.observe(name, endpoint, checks[name]()):
-                return responses.text(http, "ok")
-            return responses.text(http, f"internal server error: {name} is unhealthy\n", 500)
+                return responses.text_response(http, "ok")
+            return responses.text_response(http, f"internal server error: {name} is unhealthy\n", 500)
         excluded = http.query.getall("exclude", [])
         lines, good = [], True
         for check_name, check in checks.items():
@@ -86,9 +88,9 @@ class Health:
                 good = False
                 lines.append(f"[-]{check_name} failed: reason withheld")
         if good and "verbose" not in http.query:
-            return responses.text(http, "ok")
+            return responses.text_response(http, "ok")
         unknown = ", ".join(f'"{each}"' for each in sorted({*excluded} - checks.keys()))
         if unknown:
             lines.append(f"warn: some health checks cannot be excluded: no matches for {unknown}")
         verdict = f"{endpoint} check {'passed' if good else 'failed'}"
-        return responses.text(http, "\n".join([*lines, verdict, ""]), 200 if good else 500)
+        return responses.text_response(http, "\n".join([*lines, verdict, ""]), 200 if good else 500)

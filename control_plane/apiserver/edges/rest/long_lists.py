@@ -11,46 +11,48 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.state.request import ListAnswer
+from argosy.control_plane.apiserver.state.request import ListResult
 from argosy.objects.types import JsonObject
 
-SHORT_BYTES: Final = 128 << 10
+MAX_IMMEDIATE_BYTES: Final = 128 << 10
 """A list up to this size is sent immediately, with a Content-Length."""
-LONG_BYTES: Final = 480 << 10
+MAX_SINGLE_CHUNK_BYTES: Final = 480 << 10
 """A list up to this size is built as a single piece, but only when the client is ready to read it."""
-HUGE_BYTES: Final = 4 << 20
+OFFLOAD_THRESHOLD_BYTES: Final = 4 << 20
 """A list above this size is built in a thread, off the event loop."""
-SMALL_AT_ONCE: Final = 50
+ENCODE_BATCH_SIZE: Final = 50
 """The number of Table rows or metadata objects encoded per call. Encoding them singly is five times slower."""
 _ITEM_INDENT: Final = b"\n    "
 
 
-def size_of(answer: ListAnswer) -> int:
-    return sum(map(len, map(attrgetter("raw"), answer.entries)))
+def list_size_bytes(result: ListResult) -> int:
+    return sum(map(len, map(attrgetter("raw"), result.entries)))
 
 
-def dumped(objects: Iterator[JsonObject], at_once: int) -> Iterator[bytes]:
-    """Yield the objects as comma-separated JSON, in groups of `at_once`."""
-    while group := list(islice(objects, at_once)):
+def encode_in_batches(objects: Iterator[JsonObject], batch_size: int) -> Iterator[bytes]:
+    """Yield the objects as comma-separated JSON, in groups of `batch_size`."""
+    while group := list(islice(objects, batch_size)):
         yield orjson.dumps(group)[1:-1]
 
 
-def filled(document: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
-    """Return the parts of a list's JSON, with `items` inserted into `document`.
+def list_json_parts(empty_list_json: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
+    """Return the parts of a list's JSON, with `items` inserted into `empty_list_json`.
 
-    `document` is the JSON of the empty list, whose last field must be the array of items.
+    `empty_list_json` is the JSON of the empty list, whose last field must be the array of items.
     """
     following = iter(items)
     return chain(
-        (document.removesuffix(b"]}"), next(following, b"")),
+        (empty_list_json.removesuffix(b"]}"), next(following, b"")),
         chain.from_iterable(zip(repeat(b","), following)),
         (b"]}",),
     )
 
 
-def for_people(document: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield a list's pretty-printed JSON in parts, with `items` inserted into `document`, the empty list's JSON."""
-    yield orjson.dumps(orjson.loads(document), option=orjson.OPT_INDENT_2).removesuffix(b"]\n}")
+def pretty_list_json_parts(empty_list_json: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield a list's pretty-printed JSON in parts, with `items` inserted into `empty_list_json`, the empty list's
+    JSON.
+    """
+    yield orjson.dumps(orjson.loads(empty_list_json), option=orjson.OPT_INDENT_2).removesuffix(b"]\n}")
     comma, end = b"", b"]\n}"
     for item in items:
         text = orjson.dumps(orjson.loads(item), option=orjson.OPT_INDENT_2)

@@ -15,13 +15,13 @@ from functools import lru_cache
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.objects import errors
 
-JSON = "application/json"
-YAML = "application/yaml"
-KEPT_CHARS = 256
-_ANY = ("*/*", "application/*", JSON)
+JSON_MEDIA_TYPE = "application/json"
+YAML_MEDIA_TYPE = "application/yaml"
+MAX_CACHED_ACCEPT_CHARS = 256
+_ANY = ("*/*", "application/*", JSON_MEDIA_TYPE)
 
 
-class AnswerForm(Enum):
+class ResponseForm(Enum):
     PLAIN = ""
     TABLE = "Table"
     PARTIAL = "PartialObjectMetadata"
@@ -32,11 +32,11 @@ class AnswerForm(Enum):
 
 
 @dataclass(frozen=True)
-class MediaChoice:
-    form: AnswerForm = AnswerForm.PLAIN
+class ResponseFormat:
+    form: ResponseForm = ResponseForm.PLAIN
     version: str = ""
     """The API version of the form: v1, v1beta1, v2 or v2beta1."""
-    media: str = JSON
+    media_type: str = JSON_MEDIA_TYPE
 
 
 @dataclass(frozen=True)
@@ -68,55 +68,59 @@ def _clauses(accept: str) -> list[_Clause]:
     return sorted((clause for clause in found if clause.weight), key=lambda clause: -clause.weight)
 
 
-def _acceptable(allowed: Sequence[AnswerForm], binary: Sequence[AnswerForm]) -> errors.ApiError:
+def _not_acceptable_error(allowed: Sequence[ResponseForm], protobuf_forms: Sequence[ResponseForm]) -> errors.ApiError:
     text = "only the following media types are accepted: application/json, application/yaml"
-    if AnswerForm.PLAIN in binary:
+    if ResponseForm.PLAIN in protobuf_forms:
         text += f", {PROTOBUF}"
-    if AnswerForm.TABLE in allowed:
+    if ResponseForm.TABLE in allowed:
         text += ", application/json;as=Table;g=meta.k8s.io;v=v1"
     return errors.status_error(406, "NotAcceptable", text)
 
 
-def negotiate(accept: str, allowed: Sequence[AnswerForm], binary: Sequence[AnswerForm] = ()) -> MediaChoice:
+def negotiate_format(
+    accept: str, allowed: Sequence[ResponseForm], protobuf_forms: Sequence[ResponseForm] = ()
+) -> ResponseFormat:
     """Return the client's most preferred choice that can be served. Raises ApiError 406 if there is none.
 
-    `binary` lists the forms that are also available in protobuf.
+    `protobuf_forms` lists the forms that are also available in protobuf.
     """
-    if len(accept) <= KEPT_CHARS:
-        return _negotiate_again(accept, tuple(allowed), tuple(binary))
-    return _negotiate(accept, allowed, binary)
+    if len(accept) <= MAX_CACHED_ACCEPT_CHARS:
+        return _negotiate_cached(accept, tuple(allowed), tuple(protobuf_forms))
+    return _negotiate(accept, allowed, protobuf_forms)
 
 
-def _negotiate(accept: str, allowed: Sequence[AnswerForm], binary: Sequence[AnswerForm]) -> MediaChoice:
+def _negotiate(
+    accept: str, allowed: Sequence[ResponseForm], protobuf_forms: Sequence[ResponseForm]
+) -> ResponseFormat:
     if not accept.strip():
-        return MediaChoice()
+        return ResponseFormat()
     clauses = _clauses(accept)
     for clause in clauses:
-        if clause.media not in (*_ANY, YAML, PROTOBUF):
+        if clause.media not in (*_ANY, YAML_MEDIA_TYPE, PROTOBUF):
             continue
-        media = JSON if clause.media in _ANY else clause.media
+        media = JSON_MEDIA_TYPE if clause.media in _ANY else clause.media
         wanted = clause.parameters.get("as", "")
-        if media == PROTOBUF and all(form.value != wanted for form in binary):
+        if media == PROTOBUF and all(form.value != wanted for form in protobuf_forms):
             continue
         if not wanted:
-            return MediaChoice(media=media)
+            return ResponseFormat(media_type=media)
         group, version = clause.parameters.get("g", ""), clause.parameters.get("v", "")
         for form in allowed:
             if form.value != wanted:
                 continue
-            if form is AnswerForm.DISCOVERY:
+            if form is ResponseForm.DISCOVERY:
                 if group == "apidiscovery.k8s.io" and version in ("v2", "v2beta1"):
-                    return MediaChoice(form, version, media)
+                    return ResponseFormat(form, version, media)
             elif group in ("meta.k8s.io", "") and version in ("v1", "v1beta1", ""):
-                return MediaChoice(form, version or "v1", media)
-    raise _acceptable(allowed, binary)
+                return ResponseFormat(form, version or "v1", media)
+    raise _not_acceptable_error(allowed, protobuf_forms)
 
 
-_negotiate_again = lru_cache(512)(_negotiate)
+_negotiate_cached = lru_cache(512)(_negotiate)
 """A cached `_negotiate`, since a client sends the same Accept header every time."""
 
 
-def choose_media(accept: str, offers: Sequence[str]) -> str | None:
+def choose_media_type(accept: str, offers: Sequence[str]) -> str | None:
     """Return the media type in `offers` that the Accept header prefers, or None if it accepts none of them.
     If it accepts any type, the first one is returned.
     """
@@ -127,10 +131,10 @@ def choose_media(accept: str, offers: Sequence[str]) -> str | None:
     return None
 
 
-def media_of_errors(accept: str) -> str:
+def error_media_type(accept: str) -> str:
     """Return the media type for an error response, or JSON if the client accepts none that is supported.
     Errors are always sent as a plain Status, never as a Table or as metadata.
     """
     with contextlib.suppress(errors.ApiError):
-        return negotiate(accept, (), (AnswerForm.PLAIN,)).media
-    return JSON
+        return negotiate_format(accept, (), (ResponseForm.PLAIN,)).media_type
+    return JSON_MEDIA_TYPE

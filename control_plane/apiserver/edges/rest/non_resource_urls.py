@@ -10,26 +10,31 @@ import orjson
 from aiohttp import web
 
 from argosy import yaml_io
-from argosy.control_plane.apiserver.access.auth.tokens import Tokens
-from argosy.control_plane.apiserver.access.metrics import Metrics
+from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens
+from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.background.aggregation.merged_openapi import OpenApiDocuments
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import responses
-from argosy.control_plane.apiserver.edges.rest.health import Health
-from argosy.control_plane.apiserver.edges.rest.negotiate import YAML, AnswerForm, choose_media, negotiate
+from argosy.control_plane.apiserver.edges.rest.health import HealthEndpoints
+from argosy.control_plane.apiserver.edges.rest.negotiate import (
+    YAML_MEDIA_TYPE,
+    ResponseForm,
+    choose_media_type,
+    negotiate_format,
+)
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
-from argosy.control_plane.apiserver.types.schema.catalog import RELEASE
+from argosy.control_plane.apiserver.types.schema.catalog import KUBERNETES_VERSION
 from argosy.daemon import health_metrics
 from argosy.objects import errors
 
-PUBLIC: Final = ("/healthz", "/livez", "/readyz")
+ALWAYS_ALLOWED_PATHS: Final = ("/healthz", "/livez", "/readyz")
 """Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""
-VERSION: Final = {
-    "major": str(RELEASE[0]),
-    "minor": str(RELEASE[1]),
-    "gitVersion": f"v{RELEASE[0]}.{RELEASE[1]}.0",
+VERSION_INFO: Final = {
+    "major": str(KUBERNETES_VERSION[0]),
+    "minor": str(KUBERNETES_VERSION[1]),
+    "gitVersion": f"v{KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}.0",
     "gitCommit": "",
     "gitTreeState": "clean",
     "buildDate": "2026-01-01T00:00:00Z",
@@ -37,19 +42,22 @@ VERSION: Final = {
     "compiler": "cpython",
     "platform": "linux/amd64",
 }
-OPENAPI_V2_PB: Final = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
-OPENAPI_V2_PB_ASKED: Final = ("application/com.github.proto-openapi.spec.v2@v1.0+protobuf", OPENAPI_V2_PB)
+OPENAPI_V2_PROTOBUF: Final = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
+OPENAPI_V2_PROTOBUF_ACCEPTED: Final = (
+    "application/com.github.proto-openapi.spec.v2@v1.0+protobuf",
+    OPENAPI_V2_PROTOBUF,
+)
 """The accepted media types. Clients request the one with `@`, but cannot parse it in a Content-Type."""
 
 
-class NonResourceUrls:
+class NonResourceHandler:
     def __init__(
         self,
         discovery: MergedDiscovery,
         openapi: Callable[[], OpenApiDocuments],
-        tokens: Tokens | None,
-        metrics: Metrics,
-        health: Health,
+        tokens: ServiceAccountTokens | None,
+        metrics: ApiServerMetrics,
+        health: HealthEndpoints,
         config: Config,
     ) -> None:
         self._discovery = discovery
@@ -60,37 +68,37 @@ class NonResourceUrls:
         self._config = config
 
     def is_public(self, path: str) -> bool:
-        return path in PUBLIC
+        return path in ALWAYS_ALLOWED_PATHS
 
-    def knows(self, path: str) -> bool:
+    def is_known_path(self, path: str) -> bool:
         first = path.strip("/").partition("/")[0]
         return first in ("api", "apis", "version", "healthz", "livez", "readyz", "openapi", "metrics")
 
-    async def answer(self, http: web.BaseRequest) -> web.StreamResponse:
+    async def serve(self, http: web.BaseRequest) -> web.StreamResponse:
         """Serve a non-resource URL. Raises ApiError 404 or 406 for an unknown or unacceptable discovery document."""
         path = http.path.rstrip("/") or "/"
         parts = path.strip("/").split("/")
         if parts[0] in ("healthz", "livez", "readyz"):
-            return self._health.answer(http, parts[0], "/".join(parts[1:]))
+            return self._health.serve(http, parts[0], "/".join(parts[1:]))
         if path == "/version":
-            return responses.json(http, orjson.dumps(VERSION))
+            return responses.json_response(http, orjson.dumps(VERSION_INFO))
         if parts[0] in ("api", "apis"):
             return self._discover(http, parts)
         if parts[0] == "openapi":
             return self._openapi_document(http, parts)
         if path == "/metrics":
-            return responses.body(http, self._metrics.text(), 200, self._metrics.content_type)
-        if path == health_metrics.PATH:
-            return responses.body(http, self._health.metrics.text(), 200, self._metrics.content_type)
+            return responses.bytes_response(http, self._metrics.render(), 200, self._metrics.content_type)
+        if path == health_metrics.SLI_METRICS_PATH:
+            return responses.bytes_response(http, self._health.metrics.render(), 200, self._metrics.content_type)
         if path == "/flagz":
-            return responses.text(http, _flags(self._config), 200)
+            return responses.text_response(http, _flags(self._config), 200)
         if path == "/.well-known/openid-configuration" and self._tokens is not None:
-            return responses.body(http, orjson.dumps(self._openid()))
+            return responses.bytes_response(http, orjson.dumps(self._openid()))
         if path == "/openid/v1/jwks" and self._tokens is not None:
-            return responses.body(http, orjson.dumps(self._tokens.jwks()), 200, "application/jwk-set+json")
+            return responses.bytes_response(http, orjson.dumps(self._tokens.jwks()), 200, "application/jwk-set+json")
         if path == "/":
-            return responses.json(http, orjson.dumps({"paths": self._paths()}))
-        return responses.text(http, "404 page not found\n", 404)
+            return responses.json_response(http, orjson.dumps({"paths": self._paths()}))
+        return responses.text_response(http, "404 page not found\n", 404)
 
     def _paths(self) -> list[str]:
         groups = [f"/apis/{group}" for group, _ in self._discovery.groups()]
@@ -98,7 +106,7 @@ class NonResourceUrls:
         fixed = ["/.well-known/openid-configuration", "/api", "/api/v1", "/apis", "/healthz", "/livez", "/metrics"]
         fixed += [
             "/flagz",
-            health_metrics.PATH,
+            health_metrics.SLI_METRICS_PATH,
             "/openapi/v2",
             "/openapi/v3",
             "/openid/v1/jwks",
@@ -110,59 +118,59 @@ class NonResourceUrls:
     def _discover(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         core = parts[0] == "api"
         found: bytes | None = None
-        allowed = (AnswerForm.DISCOVERY,) if len(parts) == 1 else ()
-        wanted = negotiate(http.headers.get("Accept", ""), allowed, (AnswerForm.PLAIN, *allowed))
+        allowed = (ResponseForm.DISCOVERY,) if len(parts) == 1 else ()
+        wanted = negotiate_format(http.headers.get("Accept", ""), allowed, (ResponseForm.PLAIN, *allowed))
         if len(parts) == 1:
-            if wanted.form is AnswerForm.DISCOVERY:
-                body, etag = self._discovery.aggregated(core, wanted.version)
+            if wanted.form is ResponseForm.DISCOVERY:
+                body, etag = self._discovery.aggregated_json(core, wanted.version)
                 if http.headers.get("If-None-Match") == etag:
                     return web.Response(status=304, headers={"ETag": etag, "Vary": "Accept"})
-                media = f"{wanted.media};g=apidiscovery.k8s.io;v={wanted.version};as=APIGroupDiscoveryList"
+                media = f"{wanted.media_type};g=apidiscovery.k8s.io;v={wanted.version};as=APIGroupDiscoveryList"
                 headers = {"ETag": etag, "Vary": "Accept", "Cache-Control": "public"}
-                return responses.body(http, _as_media(body, wanted.media), 200, media, headers)
-            found = self._discovery.core_versions() if core else self._discovery.group_list()
-            return _document(http, found, wanted.media)
+                return responses.bytes_response(http, _as_media(body, wanted.media_type), 200, media, headers)
+            found = self._discovery.core_versions_json() if core else self._discovery.group_list_json()
+            return _document(http, found, wanted.media_type)
         if core and len(parts) == 2:
-            found = self._discovery.resources("", parts[1])
+            found = self._discovery.resource_list_json("", parts[1])
         elif not core and len(parts) == 2:
-            found = self._discovery.group(parts[1])
+            found = self._discovery.group_json(parts[1])
         elif not core and len(parts) == 3:
-            found = self._discovery.resources(parts[1], parts[2])
+            found = self._discovery.resource_list_json(parts[1], parts[2])
         if found is None and not core and parts[1] not in dict(self._discovery.groups()):
-            return responses.text(http, "404 page not found\n", 404)
+            return responses.text_response(http, "404 page not found\n", 404)
         if found is None:
             raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
-        return _document(http, found, wanted.media)
+        return _document(http, found, wanted.media_type)
 
     def _openapi_document(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         documents = self._openapi()
         accept = http.headers.get("Accept", "")
         if parts[1:] == ["v2"]:
-            media = choose_media(accept, (responses.JSON, *OPENAPI_V2_PB_ASKED))
+            media = choose_media_type(accept, (responses.JSON_MEDIA_TYPE, *OPENAPI_V2_PROTOBUF_ACCEPTED))
             if media is None:
                 return web.Response(status=406)
-            if media == responses.JSON:
-                return _with_etag(http, documents.v2_json(), responses.JSON)
-            return _with_etag(http, documents.v2_protobuf(), OPENAPI_V2_PB)
+            if media == responses.JSON_MEDIA_TYPE:
+                return _with_etag(http, documents.v2_json(), responses.JSON_MEDIA_TYPE)
+            return _with_etag(http, documents.v2_protobuf(), OPENAPI_V2_PROTOBUF)
         if parts[1:] == ["v3"]:
-            return responses.body(http, documents.v3_root())
+            return responses.bytes_response(http, documents.v3_root())
         if len(parts) > 2 and parts[1] == "v3":
             try:
-                body, etag = documents.v3_group("/".join(parts[2:]))
+                body, etag = documents.v3_document("/".join(parts[2:]))
             except KeyError:
-                return responses.text(http, "404 page not found\n", 404)
+                return responses.text_response(http, "404 page not found\n", 404)
             tag = etag if etag.startswith('"') else f'"{etag}"'
             if http.headers.get("If-None-Match") == tag:
                 return web.Response(status=304, headers={"ETag": tag})
             headers = {"ETag": tag, "Vary": "Accept"}
-            asked = http.query.get("hash", "").strip('"').upper()
+            requested_hash = http.query.get("hash", "").strip('"').upper()
             right = tag.strip('"').upper()
-            if asked and asked != right:
+            if requested_hash and requested_hash != right:
                 return web.Response(status=301, headers={"Location": f"{http.path}?hash={right}"})
-            if asked:
+            if requested_hash:
                 headers["Cache-Control"] = "public, immutable"
-            return responses.body(http, body, 200, responses.JSON, headers)
-        return responses.text(http, "404 page not found\n", 404)
+            return responses.bytes_response(http, body, 200, responses.JSON_MEDIA_TYPE, headers)
+        return responses.text_response(http, "404 page not found\n", 404)
 
     def _openid(self) -> dict[str, object]:
         assert self._tokens is not None
@@ -178,13 +186,13 @@ class NonResourceUrls:
 
 def _document(http: web.BaseRequest, content: bytes, media: str) -> web.StreamResponse:
     """Return a response with a discovery document, converted from JSON to `media`."""
-    if media == responses.JSON:
-        return responses.json(http, content)
-    return responses.body(http, _as_media(content, media), 200, media)
+    if media == responses.JSON_MEDIA_TYPE:
+        return responses.json_response(http, content)
+    return responses.bytes_response(http, _as_media(content, media), 200, media)
 
 
 def _as_media(content: bytes, media: str) -> bytes:
-    if media == YAML:
+    if media == YAML_MEDIA_TYPE:
         return yaml_io.dump(orjson.loads(content))
     return encode(orjson.loads(content)) if media == PROTOBUF else content
 
@@ -195,7 +203,7 @@ def _with_etag(http: web.BaseRequest, body: bytes, media: str) -> web.StreamResp
     etag = '"' + hashlib.sha256(body).hexdigest().upper() + '"'
     if http.headers.get("If-None-Match") == etag:
         return web.Response(status=304, headers={"ETag": etag})
-    return responses.body(http, body, 200, media, {"ETag": etag, "Vary": "Accept"})
+    return responses.bytes_response(http, body, 200, media, {"ETag": etag, "Vary": "Accept"})
 
 
 def _flags(config: Config) -> str:

@@ -11,55 +11,61 @@ from collections.abc import Callable, Sequence
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.crd.custom_openapi import CustomCatalog, fingerprint
-from argosy.control_plane.apiserver.pipeline.crd.versions import CustomVersion
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.types.openapi import OpenApi
-from argosy.control_plane.apiserver.types.schema.catalog import Catalog
+from argosy.control_plane.apiserver.pipeline.crd.custom_openapi import CrdOpenApiCatalog, openapi_fingerprint
+from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.types.openapi import OpenApiDocuments
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
 from argosy.kinds.kind import Kind
 
 
-class ServedOpenApi:
+class LazyOpenApi:
     def __init__(
         self,
         kinds: Sequence[Kind],
-        catalog: Catalog,
-        resources: Resources,
-        custom: Callable[[], Sequence[CustomVersion]],
+        catalog: DefinitionCatalog,
+        resources: ResourceRegistry,
+        custom: Callable[[], Sequence[CrdVersion]],
     ) -> None:
         self._kinds = tuple(kinds)
         self._catalog = catalog
         self._resources = resources
         self._custom = custom
-        self._builtin: OpenApi | None = None
-        self._made: CombinedOpenApi | None = None
+        self._builtin: OpenApiDocuments | None = None
+        self._combined: CombinedOpenApi | None = None
         self._generation = -1
 
-    def get(self) -> CombinedOpenApi:
+    def current_documents(self) -> CombinedOpenApi:
         if self._builtin is None:
-            self._builtin = OpenApi(self._kinds, self._catalog)
-        if self._made is None or self._generation != self._resources.generation:
+            self._builtin = OpenApiDocuments(self._kinds, self._catalog)
+        if self._combined is None or self._generation != self._resources.generation:
             self._generation = self._resources.generation
-            self._made = CombinedOpenApi(self._builtin, self._kinds, self._catalog, self._custom())
-        return self._made
+            self._combined = CombinedOpenApi(self._builtin, self._kinds, self._catalog, self._custom())
+        return self._combined
 
 
 class CombinedOpenApi:
     """The OpenAPI documents of the built-in kinds together with a fixed set of custom resources."""
 
     def __init__(
-        self, builtin: OpenApi, kinds: tuple[Kind, ...], catalog: Catalog, versions: Sequence[CustomVersion]
+        self,
+        builtin: OpenApiDocuments,
+        kinds: tuple[Kind, ...],
+        catalog: DefinitionCatalog,
+        versions: Sequence[CrdVersion],
     ) -> None:
         self._builtin = builtin
         self._kinds = kinds
         self._catalog = catalog
-        self._custom: OpenApi | None = None
-        self._everything: OpenApi | None = None
+        self._custom: OpenApiDocuments | None = None
+        self._everything: OpenApiDocuments | None = None
         if versions:
             custom = [version.kind for version in versions]
-            mark = fingerprint(versions)
-            self._custom = OpenApi(custom, CustomCatalog(catalog, versions, old=False), mark)
-            self._everything = OpenApi((*kinds, *custom), CustomCatalog(catalog, versions, old=True), mark)
+            mark = openapi_fingerprint(versions)
+            self._custom = OpenApiDocuments(custom, CrdOpenApiCatalog(catalog, versions, openapi_v2=False), mark)
+            self._everything = OpenApiDocuments(
+                (*kinds, *custom), CrdOpenApiCatalog(catalog, versions, openapi_v2=True), mark
+            )
 
     def v3_root(self) -> bytes:
         if self._custom is None:
@@ -67,11 +73,11 @@ class CombinedOpenApi:
         paths = orjson.loads(self._builtin.v3_root())["paths"] | orjson.loads(self._custom.v3_root())["paths"]
         return orjson.dumps({"paths": {path: paths[path] for path in sorted(paths)}})
 
-    def v3_group(self, path: str) -> tuple[bytes, str]:
+    def v3_document(self, path: str) -> tuple[bytes, str]:
         """Return the v3 document of a group version and its ETag. Raises KeyError if the path is unknown."""
-        if self._custom is not None and self._custom.has(path):
-            return self._custom.v3_group(path)
-        return self._builtin.v3_group(path)
+        if self._custom is not None and self._custom.has_group_version(path):
+            return self._custom.v3_document(path)
+        return self._builtin.v3_document(path)
 
     def v2_json(self) -> bytes:
         return (self._everything or self._builtin).v2_json()

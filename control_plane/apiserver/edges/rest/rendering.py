@@ -12,199 +12,255 @@ from aiohttp import web
 from aiohttp.http import SERVER_SOFTWARE
 
 from argosy import yaml_io
-from argosy.control_plane.apiserver.access.audit.record import HEADER
+from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER
 from argosy.control_plane.apiserver.edges.rest import http2, long_lists, protobuf, responses, tables
-from argosy.control_plane.apiserver.edges.rest.backpressure import fits
-from argosy.control_plane.apiserver.edges.rest.negotiate import YAML, AnswerForm, MediaChoice, negotiate
-from argosy.control_plane.apiserver.edges.rest.tables import check_include
-from argosy.control_plane.apiserver.edges.streaming.audited import AUDIT_ID
+from argosy.control_plane.apiserver.edges.rest.backpressure import can_send_whole
+from argosy.control_plane.apiserver.edges.rest.negotiate import (
+    YAML_MEDIA_TYPE,
+    ResponseForm,
+    ResponseFormat,
+    negotiate_format,
+)
+from argosy.control_plane.apiserver.edges.rest.tables import validate_include_object
+from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_ID_KEY
 from argosy.control_plane.apiserver.state.list_json import list_json, list_metadata
-from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
-from argosy.control_plane.apiserver.types.protobuf import has_form
+from argosy.control_plane.apiserver.types.protobuf import supports_protobuf
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
-from argosy.wire.http2.headers import literal
+from argosy.wire.http2.headers import encode_literal
 
 T = TypeVar("T")
-_AUDIT_ID: Final = HEADER.lower().encode()
+_AUDIT_ID: Final = AUDIT_ID_HEADER.lower().encode()
 
 
-def wanted_of(http: web.BaseRequest, request: Request) -> MediaChoice:
+def negotiate_response_format(http: web.BaseRequest, request: ApiRequest) -> ResponseFormat:
     """Negotiate the response's form and media type.
 
     Raises ApiError 400 for an invalid includeObject, and 406 if nothing is acceptable. That includes a watch in YAML,
     which has no stream format.
     """
-    table = () if request.served.kind.verbs == ("create",) else (AnswerForm.TABLE,)
+    table = () if request.resource.kind.verbs == ("create",) else (ResponseForm.TABLE,)
     if request.verb in ("get", "list", "watch", "create", "update", "patch"):
-        partial: tuple[AnswerForm, ...] = (AnswerForm.PARTIAL_LIST if request.verb == "list" else AnswerForm.PARTIAL,)
+        partial: tuple[ResponseForm, ...] = (
+            ResponseForm.PARTIAL_LIST if request.verb == "list" else ResponseForm.PARTIAL,
+        )
     else:
-        partial = (AnswerForm.PARTIAL, AnswerForm.PARTIAL_LIST)
-    binary = (AnswerForm.PLAIN, *partial) if _has_protobuf(request) else partial
-    wanted = negotiate(http.headers.get("Accept", ""), (*table, *partial), binary)
-    if request.verb == "watch" and wanted.media == YAML:
+        partial = (ResponseForm.PARTIAL, ResponseForm.PARTIAL_LIST)
+    binary = (ResponseForm.PLAIN, *partial) if _has_protobuf(request) else partial
+    response_format = negotiate_format(http.headers.get("Accept", ""), (*table, *partial), binary)
+    if request.verb == "watch" and response_format.media_type == YAML_MEDIA_TYPE:
         text = "only the following media types are accepted: application/json;stream=watch"
-        if AnswerForm.PLAIN in binary:
+        if ResponseForm.PLAIN in binary:
             text += f", {PROTOBUF};stream=watch"
         raise errors.status_error(406, "NotAcceptable", text)
-    if wanted.form is AnswerForm.TABLE:
-        check_include(http.query.get("includeObject", ""))
-    return wanted
+    if response_format.form is ResponseForm.TABLE:
+        validate_include_object(http.query.get("includeObject", ""))
+    return response_format
 
 
-def _has_protobuf(request: Request) -> bool:
+def _has_protobuf(request: ApiRequest) -> bool:
     """Return whether the kind that the request returns has a protobuf encoding."""
-    served = request.served
+    served = request.resource
     found = served.subresource(request.subresource) if request.subresource else None
     if found is None:
-        return has_form(served.api_version, served.kind.kind)
-    return has_form(f"{found.group}/{found.version}".lstrip("/"), found.kind)
+        return supports_protobuf(served.api_version, served.kind.kind)
+    return supports_protobuf(f"{found.group}/{found.version}".lstrip("/"), found.kind)
 
 
-def is_plain(http: web.BaseRequest, wanted: MediaChoice) -> bool:
+def is_plain_format(http: web.BaseRequest, response_format: ResponseFormat) -> bool:
     """Return whether the client wants whole objects in protobuf or in JSON that is not pretty-printed."""
-    return wanted.form is AnswerForm.PLAIN and wanted.media != YAML and not responses.is_for_people(http)
+    return (
+        response_format.form is ResponseForm.PLAIN
+        and response_format.media_type != YAML_MEDIA_TYPE
+        and not responses.should_pretty_print(http)
+    )
 
 
-def brief(http: web.BaseRequest, request: Request, result: ObjectAnswer, media: str) -> http2.Brief | None:
-    """Encode a single-object response without aiohttp, or return None if the slower `render` must be used.
-    This fast path covers small, unaudited HTTP/2 responses without warnings. The caller must have checked `is_plain`.
+def render_fast_path(
+    http: web.BaseRequest, request: ApiRequest, result: ObjectResult, media: str
+) -> http2.EncodedResponse | None:
+    """Encode a single-object response without aiohttp, or return None if the slower `render_response` must be used.
+    This fast path covers small, unaudited HTTP/2 responses without warnings. The caller must have checked
+    `is_plain_format`.
     """
     protocol: object = http.protocol
-    if not isinstance(protocol, http2.StreamLink) or request.flow is None or request.audit is not None:
+    if (
+        not isinstance(protocol, http2.StreamProtocolAdapter)
+        or request.flow is None
+        or request.audit_record is not None
+    ):
         return None
-    if request.warnings or len(result.raw) >= offload.LARGE_BYTES:
+    if request.warnings or len(result.raw) >= offload.OFFLOAD_MIN_BYTES:
         return None
-    content = protobuf.answer(result, "") if media == PROTOBUF else result.raw
+    content = protobuf.encode_result(result, "") if media == PROTOBUF else result.raw
     head = _brief_head(result.code, media, *request.flow.headers.items())
-    return http2.Brief(result.code, head + literal(_AUDIT_ID, http[AUDIT_ID].encode()), content)
+    return http2.EncodedResponse(result.code, head + encode_literal(_AUDIT_ID, http[AUDIT_ID_KEY].encode()), content)
 
 
 @lru_cache(256)
 def _brief_head(code: int, media: str, *headers: tuple[str, str]) -> bytes:
-    return http2.fields_of(code, responses.heading(media, dict(headers, Server=SERVER_SOFTWARE), ()))
+    return http2.encode_response_headers(
+        code, responses.build_headers(media, dict(headers, Server=SERVER_SOFTWARE), ())
+    )
 
 
-async def render(
-    http: web.BaseRequest, request: Request, result: ObjectAnswer | ListAnswer, wanted: MediaChoice, clock: Clock
+async def render_response(
+    http: web.BaseRequest,
+    request: ApiRequest,
+    result: ObjectResult | ListResult,
+    response_format: ResponseFormat,
+    clock: Clock,
 ) -> web.StreamResponse:
     """Return the response for an object or a list in the negotiated form and media type. Raises ApiError 400, 406."""
-    code = result.code if isinstance(result, ObjectAnswer) else 200
-    plain = wanted.form is AnswerForm.PLAIN or (
-        isinstance(result, ObjectAnswer) and result.obj.get("kind") == "Status"
+    code = result.code if isinstance(result, ObjectResult) else 200
+    plain = response_format.form is ResponseForm.PLAIN or (
+        isinstance(result, ObjectResult) and result.obj.get("kind") == "Status"
     )
-    if isinstance(result, ObjectAnswer) and not plain and _foreign(request, result):
-        plain = wanted.form is not AnswerForm.TABLE
-    audit = request.audit
-    list_bytes = long_lists.size_of(result) if isinstance(result, ListAnswer) else 0
-    is_long = list_bytes > long_lists.SHORT_BYTES and not fits(http, list_bytes)
+    if isinstance(result, ObjectResult) and not plain and _is_subresource_kind(request, result):
+        plain = response_format.form is not ResponseForm.TABLE
+    audit = request.audit_record
+    list_bytes = long_lists.list_size_bytes(result) if isinstance(result, ListResult) else 0
+    is_long = list_bytes > long_lists.MAX_IMMEDIATE_BYTES and not can_send_whole(http, list_bytes)
     content = b""
-    if (wanted.media != PROTOBUF and not is_long) or (audit is not None and audit.wants_answer):
-        content = _json(http, request, result, wanted, clock, plain=plain)
+    if (response_format.media_type != PROTOBUF and not is_long) or (audit is not None and audit.logs_response_body):
+        content = _json(http, request, result, response_format, clock, plain=plain)
     if audit is not None:
-        audit.answers(content, result.obj if isinstance(result, ObjectAnswer) else None)
-    if isinstance(result, ListAnswer) and is_long:
-        parts = await _parts(http, request, result, wanted, clock, plain=plain)
-        media = responses.JSON if wanted.media not in (PROTOBUF, YAML) else wanted.media
-        aside = list_bytes > long_lists.HUGE_BYTES or wanted.media == YAML or (wanted.media == PROTOBUF and not plain)
-        return responses.in_parts(http, parts, 200, media, None, request.warnings, aside=aside)
-    if wanted.media == PROTOBUF:
-        version = "" if plain else wanted.version
-        if isinstance(result, ObjectAnswer) and len(result.raw) >= responses.LARGE_BYTES:
-            parts = _later(lambda: (protobuf.answer(result, version),))
-            return responses.in_parts(http, parts, code, PROTOBUF, None, request.warnings, aside=True)
-        at_hand = protobuf.list_at_hand(result) if plain and isinstance(result, ListAnswer) else None
-        content = b"".join(at_hand) if at_hand else await _binary(result, lambda: protobuf.answer(result, version))
-        return responses.body(http, content, code, PROTOBUF, warnings=request.warnings)
-    if wanted.media == YAML:
-        content = await offload.run(len(content), lambda: yaml_io.dump(orjson.loads(content)))
-        return responses.body(http, content, code, YAML, warnings=request.warnings)
-    return responses.json(http, content, code, warnings=request.warnings)
+        audit.set_response_body(content, result.obj if isinstance(result, ObjectResult) else None)
+    if isinstance(result, ListResult) and is_long:
+        parts = await _parts(http, request, result, response_format, clock, plain=plain)
+        media = (
+            responses.JSON_MEDIA_TYPE
+            if response_format.media_type not in (PROTOBUF, YAML_MEDIA_TYPE)
+            else response_format.media_type
+        )
+        in_thread = (
+            list_bytes > long_lists.OFFLOAD_THRESHOLD_BYTES
+            or response_format.media_type == YAML_MEDIA_TYPE
+            or (response_format.media_type == PROTOBUF and not plain)
+        )
+        return responses.paced_response(http, parts, 200, media, None, request.warnings, in_thread=in_thread)
+    if response_format.media_type == PROTOBUF:
+        version = "" if plain else response_format.version
+        if isinstance(result, ObjectResult) and len(result.raw) >= responses.GZIP_THRESHOLD_BYTES:
+            parts = _lazy_parts(lambda: (protobuf.encode_result(result, version),))
+            return responses.paced_response(http, parts, code, PROTOBUF, None, request.warnings, in_thread=True)
+        cached = protobuf.cached_list_parts(result) if plain and isinstance(result, ListResult) else None
+        content = (
+            b"".join(cached)
+            if cached
+            else await _encode_protobuf(result, lambda: protobuf.encode_result(result, version))
+        )
+        return responses.bytes_response(http, content, code, PROTOBUF, warnings=request.warnings)
+    if response_format.media_type == YAML_MEDIA_TYPE:
+        content = await offload.run_offloaded(len(content), lambda: yaml_io.dump(orjson.loads(content)))
+        return responses.bytes_response(http, content, code, YAML_MEDIA_TYPE, warnings=request.warnings)
+    return responses.json_response(http, content, code, warnings=request.warnings)
 
 
 def _json(
     http: web.BaseRequest,
-    request: Request,
-    result: ObjectAnswer | ListAnswer,
-    wanted: MediaChoice,
+    request: ApiRequest,
+    result: ObjectResult | ListResult,
+    response_format: ResponseFormat,
     clock: Clock,
     *,
     plain: bool,
 ) -> bytes:
     if plain:
-        return result.raw if isinstance(result, ObjectAnswer) else list_json(result)
-    if wanted.form is AnswerForm.TABLE:
-        return orjson.dumps(_table(http, request, result, wanted, clock))
-    if isinstance(result, ListAnswer):
-        return orjson.dumps(tables.partial_list(result.objects(), list_metadata(result), wanted.version))
-    return orjson.dumps(tables.partial(result.obj, wanted.version))
+        return result.raw if isinstance(result, ObjectResult) else list_json(result)
+    if response_format.form is ResponseForm.TABLE:
+        return orjson.dumps(_table(http, request, result, response_format, clock))
+    if isinstance(result, ListResult):
+        return orjson.dumps(
+            tables.build_partial_metadata_list(result.iter_objects(), list_metadata(result), response_format.version)
+        )
+    return orjson.dumps(tables.to_partial_metadata(result.obj, response_format.version))
 
 
 async def _parts(
-    http: web.BaseRequest, request: Request, result: ListAnswer, wanted: MediaChoice, clock: Clock, *, plain: bool
+    http: web.BaseRequest,
+    request: ApiRequest,
+    result: ListResult,
+    response_format: ResponseFormat,
+    clock: Clock,
+    *,
+    plain: bool,
 ) -> Iterable[bytes]:
-    """Return the body of a list larger than `long_lists.SHORT_BYTES` as parts to be joined."""
-    is_long = long_lists.size_of(result) > long_lists.LONG_BYTES
-    if wanted.media == PROTOBUF:
+    """Return the body of a list larger than `long_lists.MAX_IMMEDIATE_BYTES` as parts to be joined."""
+    is_long = long_lists.list_size_bytes(result) > long_lists.MAX_SINGLE_CHUNK_BYTES
+    if response_format.media_type == PROTOBUF:
         if not plain:
-            return _later(lambda: protobuf.list_parts(result, wanted.version))
-        parts = protobuf.list_at_hand(result) or await _binary(result, lambda: protobuf.list_parts(result, ""))
-        return parts if is_long else _later(lambda: (b"".join(parts),))
-    whole = partial(_json, http, request, result, wanted, clock, plain=plain)
-    if wanted.media == YAML:
-        return _later(lambda: (yaml_io.dump(orjson.loads(whole())),))
-    for_people = responses.is_for_people(http)
-    if not is_long and not for_people:
-        return _later(lambda: (whole(),))
+            return _lazy_parts(lambda: protobuf.list_parts(result, response_format.version))
+        parts = protobuf.cached_list_parts(result) or await _encode_protobuf(
+            result, lambda: protobuf.list_parts(result, "")
+        )
+        return parts if is_long else _lazy_parts(lambda: (b"".join(parts),))
+    whole = partial(_json, http, request, result, response_format, clock, plain=plain)
+    if response_format.media_type == YAML_MEDIA_TYPE:
+        return _lazy_parts(lambda: (yaml_io.dump(orjson.loads(whole())),))
+    pretty = responses.should_pretty_print(http)
+    if not is_long and not pretty:
+        return _lazy_parts(lambda: (whole(),))
     if plain:
-        items = result.texts()
+        items = result.iter_json()
     else:
-        rows = wanted.form is AnswerForm.TABLE
-        objects = _rows(http, request, result, clock) if rows else tables.partials(result.objects(), wanted.version)
-        at_once = 1 if for_people or http.query.get("includeObject") == "Object" else long_lists.SMALL_AT_ONCE
-        items = long_lists.dumped(objects, at_once)
-    empty = _json(http, request, replace(result, entries=()), wanted, clock, plain=plain)
-    return (long_lists.for_people if for_people else long_lists.filled)(empty, items)
+        rows = response_format.form is ResponseForm.TABLE
+        objects = (
+            _rows(http, request, result, clock)
+            if rows
+            else tables.iter_partial_metadata(result.iter_objects(), response_format.version)
+        )
+        at_once = 1 if pretty or http.query.get("includeObject") == "Object" else long_lists.ENCODE_BATCH_SIZE
+        items = long_lists.encode_in_batches(objects, at_once)
+    empty = _json(http, request, replace(result, entries=()), response_format, clock, plain=plain)
+    return (long_lists.pretty_list_json_parts if pretty else long_lists.list_json_parts)(empty, items)
 
 
-def _later(make: Callable[[], Iterable[bytes]]) -> Iterator[bytes]:
+def _lazy_parts(make: Callable[[], Iterable[bytes]]) -> Iterator[bytes]:
     """Yield the parts from `make`, which is called only when the first part is needed."""
     yield from make()
 
 
-async def _binary(result: ObjectAnswer | ListAnswer, write: Callable[[], T]) -> T:
+async def _encode_protobuf(result: ObjectResult | ListResult, write: Callable[[], T]) -> T:
     """Run the protobuf encoder `write`, in a thread for a large result, whose objects may not be cached yet."""
-    return await offload.run(
-        len(result.raw) if isinstance(result, ObjectAnswer) else long_lists.size_of(result), write
+    return await offload.run_offloaded(
+        len(result.raw) if isinstance(result, ObjectResult) else long_lists.list_size_bytes(result), write
     )
 
 
-def _foreign(request: Request, result: ObjectAnswer) -> bool:
+def _is_subresource_kind(request: ApiRequest, result: ObjectResult) -> bool:
     """Return whether the result's kind differs from the resource's, as with Scale, TokenRequest and Eviction."""
-    return bool(result.obj.get("kind") != request.served.kind.kind)
+    return bool(result.obj.get("kind") != request.resource.kind.kind)
 
 
 def _table(
-    http: web.BaseRequest, request: Request, result: ObjectAnswer | ListAnswer, wanted: MediaChoice, clock: Clock
+    http: web.BaseRequest,
+    request: ApiRequest,
+    result: ObjectResult | ListResult,
+    response_format: ResponseFormat,
+    clock: Clock,
 ) -> JsonObject:
     include = http.query.get("includeObject", "")
-    served, now_s = request.served, clock.now()
-    if isinstance(result, ListAnswer):
-        return tables.table(served, _rows(http, request, result, clock), list_metadata(result), wanted.version)
+    served, now_s = request.resource, clock.now()
+    if isinstance(result, ListResult):
+        return tables.build_table(
+            served, _rows(http, request, result, clock), list_metadata(result), response_format.version
+        )
     obj = result.obj
-    if _foreign(request, result):
-        return _scale_table(obj, include, now_s, wanted.version)
-    rows = tables.rows(served.kind, [(served.to_storage(obj), obj)], now_s, include)
+    if _is_subresource_kind(request, result):
+        return _scale_table(obj, include, now_s, response_format.version)
+    rows = tables.build_rows(served.kind, [(served.to_storage(obj), obj)], now_s, include)
     metadata = {"resourceVersion": obj["metadata"].get("resourceVersion", "")}
-    return tables.table(served, rows, metadata, wanted.version)
+    return tables.build_table(served, rows, metadata, response_format.version)
 
 
-def _rows(http: web.BaseRequest, request: Request, result: ListAnswer, clock: Clock) -> Iterator[JsonObject]:
-    pairs = zip((entry.obj for entry in result.entries), result.objects(), strict=True)
-    return tables.rows(request.served.kind, pairs, clock.now(), http.query.get("includeObject", ""))
+def _rows(http: web.BaseRequest, request: ApiRequest, result: ListResult, clock: Clock) -> Iterator[JsonObject]:
+    pairs = zip((entry.obj for entry in result.entries), result.iter_objects(), strict=True)
+    return tables.build_rows(request.resource.kind, pairs, clock.now(), http.query.get("includeObject", ""))
 
 
 def _scale_table(obj: JsonObject, include: str, now_s: float, version: str) -> JsonObject:
@@ -213,13 +269,13 @@ def _scale_table(obj: JsonObject, include: str, now_s: float, version: str) -> J
 
     columns = [("Name", "string", "name"), ("Age", "string", "")]
     metadata = obj.get("metadata") or {}
-    cells: list[object] = [metadata.get("name", ""), durations.age(metadata.get("creationTimestamp"), now_s)]
+    cells: list[object] = [metadata.get("name", ""), durations.format_age(metadata.get("creationTimestamp"), now_s)]
     if obj.get("kind") == "Scale":
         columns[1:1] = [("Desired", "integer", ""), ("Available", "integer", "")]
         cells[1:1] = [obj["spec"]["replicas"], obj["status"]["replicas"]]
     row: JsonObject = {"cells": cells}
     if include != "None":
-        row["object"] = obj if include == "Object" else tables.partial(obj)
+        row["object"] = obj if include == "Object" else tables.to_partial_metadata(obj)
     return {
         "kind": "Table",
         "apiVersion": f"meta.k8s.io/{version}",

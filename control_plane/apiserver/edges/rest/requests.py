@@ -1,4 +1,4 @@
-"""Builds a pipeline `Request`, with its verb, selectors and options, from an HTTP request for a resource."""
+"""Builds a pipeline `ApiRequest`, with its verb, selectors and options, from an HTTP request for a resource."""
 
 from __future__ import annotations
 
@@ -6,33 +6,33 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.pipeline.pipeline import not_allowed, path_not_found
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.pipeline.pipeline import method_not_allowed_error, path_not_found_error
 from argosy.control_plane.apiserver.state import query_values
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.request import (
     ANONYMOUS,
     NO_LIST_OPTIONS,
     NO_WRITE_OPTIONS,
+    ApiRequest,
     ListOptions,
     PatchType,
-    Request,
     User,
     WriteOptions,
 )
-from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
-from argosy.control_plane.apiserver.types.decode.request_body import media_type, unsupported_media
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
+from argosy.control_plane.apiserver.types.decode.request_body import parse_media_type, unsupported_media_error
 from argosy.control_plane.apiserver.types.patch.patches import PATCH_TYPES
 from argosy.objects import durations, errors
 from argosy.objects.types import JsonObject
 
-LONGEST_S: Final = 60.0
+MAX_REQUEST_TIMEOUT_S: Final = 60.0
 """Upstream's time limit for non-streaming requests (`--request-timeout`). A client can only request less."""
-WRITES: Final = ("create", "update", "patch", "delete", "deletecollection")
+WRITE_VERBS: Final = ("create", "update", "patch", "delete", "deletecollection")
 _BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 
 
-def verb_of(request: web.BaseRequest, path: ApiPath) -> str:
+def request_verb(request: web.BaseRequest, path: ApiPath) -> str:
     """Return the API verb, or an empty string if the method has none (apiserver `request.NewRequestInfo`)."""
     method = request.method
     if method in ("GET", "HEAD"):
@@ -45,33 +45,33 @@ def verb_of(request: web.BaseRequest, path: ApiPath) -> str:
 
 
 def _wants_watch(request: web.BaseRequest) -> bool:
-    return "watch" in request.query and query_values.boolean(request.query["watch"])
+    return "watch" in request.query and query_values.parse_bool(request.query["watch"])
 
 
-def attempted_action(request: web.BaseRequest, path: ApiPath, user: User) -> Action:
+def attributes_from_path(request: web.BaseRequest, path: ApiPath, user: User) -> AuthzAttributes:
     """Return a request's authorization attributes from its method and path alone.
 
     The route need not exist, so that an unauthorized client gets 403 rather than a routing error.
     """
-    verb, namespace = verb_of(request, path), path.namespace
+    verb, namespace = request_verb(request, path), path.namespace
     if path.resource == "namespaces" and not path.group and path.name:
         namespace = path.name
-    return Action(user, verb, path.group, path.resource, path.subresource, namespace, path.name)
+    return AuthzAttributes(user, verb, path.group, path.resource, path.subresource, namespace, path.name)
 
 
 def _check_route(request: web.BaseRequest, path: ApiPath, served: ServedResource, verb: str) -> None:
     """Check that upstream has a route for this verb and path. Raises ApiError 404 or 405 if it does not."""
     nowhere = served.kind.namespaced and not path.namespace
     if nowhere and path.name:
-        raise path_not_found()
+        raise path_not_found_error()
     if not verb or request.method == "HEAD" or (nowhere and verb not in ("list", "watch")):
-        raise not_allowed()
+        raise method_not_allowed_error()
     if (verb in ("update", "patch") and not path.name) or (verb == "create" and path.name and not path.subresource):
-        raise not_allowed()
+        raise method_not_allowed_error()
 
 
-def time_limit_s(request: web.BaseRequest) -> float | None:
-    """Return the time limit from `?timeout=`, or None if it is absent, zero or at least `LONGEST_S`.
+def parse_timeout_s(request: web.BaseRequest) -> float | None:
+    """Return the time limit from `?timeout=`, or None if it is absent, zero or at least `MAX_REQUEST_TIMEOUT_S`.
 
     Raises ApiError 400 if it is not a valid duration.
     """
@@ -79,13 +79,13 @@ def time_limit_s(request: web.BaseRequest) -> float | None:
     if not text:
         return None
     try:
-        limit_s = durations.parse_go(text)
+        limit_s = durations.parse_go_duration(text)
     except ValueError as failure:
         raise errors.bad_request(f"invalid timeout specified in the request URL - {failure}") from None
-    return limit_s if limit_s and limit_s < LONGEST_S else None
+    return limit_s if limit_s and limit_s < MAX_REQUEST_TIMEOUT_S else None
 
 
-def list_options(request: web.BaseRequest) -> ListOptions:
+def parse_list_options(request: web.BaseRequest) -> ListOptions:
     if not request.query_string:
         return NO_LIST_OPTIONS
     query = request.query
@@ -96,11 +96,11 @@ def list_options(request: web.BaseRequest) -> ListOptions:
         field_selector=query.get("fieldSelector", ""),
         resource_version=query.get("resourceVersion", ""),
         resource_version_match=query.get("resourceVersionMatch", ""),
-        limit=query_values.integer(query["limit"]) if query.get("limit") else 0,
+        limit=query_values.parse_int64(query["limit"]) if query.get("limit") else 0,
         continue_=query.get("continue", ""),
-        timeout_s=(float(query_values.integer(timeout)) or None) if timeout else None,
-        allow_bookmarks=query_values.boolean(query.get("allowWatchBookmarks", "false")),
-        send_initial_events=query_values.boolean(initial) if initial else None,
+        timeout_s=(float(query_values.parse_int64(timeout)) or None) if timeout else None,
+        allow_bookmarks=query_values.parse_bool(query.get("allowWatchBookmarks", "false")),
+        send_initial_events=query_values.parse_bool(initial) if initial else None,
     )
 
 
@@ -113,7 +113,7 @@ def _write_options(request: web.BaseRequest) -> WriteOptions:
         dry_run=bool(dry_run),
         field_manager=query.get("fieldManager", ""),
         field_validation=query.get("fieldValidation", ""),
-        force=query_values.boolean(query["force"]) if "force" in query else None,
+        force=query_values.parse_bool(query["force"]) if "force" in query else None,
         unknown_dry_run=tuple(dry_run) if set(dry_run) - {"All"} else (),
     )
 
@@ -124,25 +124,25 @@ def _delete_options(request: web.BaseRequest) -> JsonObject:
     query = request.query
     options: JsonObject = {}
     if query.get("gracePeriodSeconds"):
-        options["gracePeriodSeconds"] = query_values.integer(query["gracePeriodSeconds"])
+        options["gracePeriodSeconds"] = query_values.parse_int64(query["gracePeriodSeconds"])
     if query.get("propagationPolicy"):
         options["propagationPolicy"] = query["propagationPolicy"]
     if query.get("orphanDependents"):
-        options["orphanDependents"] = query_values.boolean(query["orphanDependents"])
+        options["orphanDependents"] = query_values.parse_bool(query["orphanDependents"])
     if any(query.getall("dryRun", [])):
         options["dryRun"] = query.getall("dryRun")
     return options
 
 
 def _patch_type(content_type: str) -> PatchType:
-    media = media_type(content_type)
+    media = parse_media_type(content_type)
     for kind in PatchType:
         if kind.value == media:
             return kind
-    raise unsupported_media(PATCH_TYPES)
+    raise unsupported_media_error(PATCH_TYPES)
 
 
-def build(request: web.BaseRequest, path: ApiPath, resources: Resources) -> Request:
+def build_request(request: web.BaseRequest, path: ApiPath, resources: ResourceRegistry) -> ApiRequest:
     """Return the pipeline request, without its user and body.
 
     Raises ApiError 404 or 405 if there is no such route, 415 for an unknown patch type, and 400 or 422 for invalid
@@ -150,10 +150,10 @@ def build(request: web.BaseRequest, path: ApiPath, resources: Resources) -> Requ
     """
     served = resources.get(path.group, path.version, path.resource)
     if served is None or (path.namespace and not served.kind.namespaced):
-        raise path_not_found()
-    verb = verb_of(request, path)
+        raise path_not_found_error()
+    verb = request_verb(request, path)
     _check_route(request, path, served, verb)
-    result = Request(
+    result = ApiRequest(
         ANONYMOUS,
         verb,
         served,
@@ -163,9 +163,9 @@ def build(request: web.BaseRequest, path: ApiPath, resources: Resources) -> Requ
         user_agent=request.headers.get("User-Agent", ""),
     )
     if verb in ("get", "list", "watch", "deletecollection"):
-        result.options = list_options(request)
-    if verb in WRITES:
-        result.write = _write_options(request)
+        result.options = parse_list_options(request)
+    if verb in WRITE_VERBS:
+        result.write_options = _write_options(request)
         result.content_type = request.headers.get("Content-Type", "")
         if verb == "patch":
             result.patch_type = _patch_type(result.content_type)

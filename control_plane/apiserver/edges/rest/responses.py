@@ -10,21 +10,21 @@ from aiohttp import web
 from multidict import CIMultiDict
 
 from argosy import yaml_io
-from argosy.control_plane.apiserver.edges.rest.backpressure import PacedResponse, fits, pack
-from argosy.control_plane.apiserver.edges.rest.negotiate import media_of_errors
+from argosy.control_plane.apiserver.edges.rest.backpressure import PacedResponse, can_send_whole, gzip_compress
+from argosy.control_plane.apiserver.edges.rest.negotiate import error_media_type
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
-from argosy.objects.booleans import TRUE
+from argosy.objects.booleans import TRUE_STRINGS
 from argosy.objects.errors import ApiError
 
-LARGE_BYTES: Final = 128 << 10
+GZIP_THRESHOLD_BYTES: Final = 128 << 10
 """Bodies of at least this size are compressed if the client accepts gzip, as upstream does."""
-WARNINGS_MAX_CHARS: Final = 4096
+MAX_TOTAL_WARNING_CHARS: Final = 4096
 WARNING_MAX_CHARS: Final = 256
-JSON: Final = "application/json"
+JSON_MEDIA_TYPE: Final = "application/json"
 
 
-def quote(text: str) -> str:
+def quote_header_value(text: str) -> str:
     """Return `text` as an HTTP quoted-string. Control characters, which could end the header, become spaces."""
     clean = "".join(char if char.isprintable() else " " for char in text)
     return '"' + clean.replace("\\", "\\\\").replace('"', '\\"') + '"'
@@ -36,17 +36,17 @@ def add_warnings(headers: CIMultiDict[str], warnings: Sequence[str]) -> None:
     Upstream: apimachinery `net.NewWarningHeader`.
     """
     total = 0
-    cut = sum(len(text) for text in warnings) > WARNINGS_MAX_CHARS
+    cut = sum(len(text) for text in warnings) > MAX_TOTAL_WARNING_CHARS
     for text in warnings:
         if cut:
             text = text[:WARNING_MAX_CHARS]
         total += len(text)
-        if total > WARNINGS_MAX_CHARS:
+        if total > MAX_TOTAL_WARNING_CHARS:
             return
-        headers.add("Warning", f"299 - {quote(text)}")
+        headers.add("Warning", f"299 - {quote_header_value(text)}")
 
 
-def heading(content_type: str, headers: Mapping[str, str], warnings: Sequence[str]) -> CIMultiDict[str]:
+def build_headers(content_type: str, headers: Mapping[str, str], warnings: Sequence[str]) -> CIMultiDict[str]:
     given: CIMultiDict[str] = CIMultiDict(headers)
     given.setdefault("Cache-Control", "no-cache, private")
     given["Content-Type"] = content_type
@@ -55,7 +55,7 @@ def heading(content_type: str, headers: Mapping[str, str], warnings: Sequence[st
     return given
 
 
-def packs(request: web.BaseRequest, headers: CIMultiDict[str]) -> bool:
+def negotiate_gzip(request: web.BaseRequest, headers: CIMultiDict[str]) -> bool:
     """Return whether the client accepts gzip, and if so set Content-Encoding and Vary in `headers`."""
     if "gzip" not in request.headers.get("Accept-Encoding", ""):
         return False
@@ -64,50 +64,50 @@ def packs(request: web.BaseRequest, headers: CIMultiDict[str]) -> bool:
     return True
 
 
-def body(
+def bytes_response(
     request: web.BaseRequest,
     content: bytes,
     code: int = 200,
-    content_type: str = JSON,
+    content_type: str = JSON_MEDIA_TYPE,
     headers: Mapping[str, str] | None = None,
     warnings: Sequence[str] = (),
 ) -> web.StreamResponse:
-    given = heading(content_type, headers or {}, warnings)
-    packed = len(content) >= LARGE_BYTES and packs(request, given)
-    if len(content) < LARGE_BYTES or fits(request, len(content)):
-        return web.Response(body=pack(content) if packed else content, status=code, headers=given)
-    if not packed:
+    given = build_headers(content_type, headers or {}, warnings)
+    compress = len(content) >= GZIP_THRESHOLD_BYTES and negotiate_gzip(request, given)
+    if len(content) < GZIP_THRESHOLD_BYTES or can_send_whole(request, len(content)):
+        return web.Response(body=gzip_compress(content) if compress else content, status=code, headers=given)
+    if not compress:
         given["Content-Length"] = str(len(content))
-    return PacedResponse((content,), given, code, packed=packed)
+    return PacedResponse((content,), given, code, compress=compress)
 
 
-def in_parts(
+def paced_response(
     request: web.BaseRequest,
     parts: Iterable[bytes],
     code: int = 200,
-    content_type: str = JSON,
+    content_type: str = JSON_MEDIA_TYPE,
     headers: Mapping[str, str] | None = None,
     warnings: Sequence[str] = (),
     *,
-    aside: bool = False,
+    in_thread: bool = False,
 ) -> web.StreamResponse:
-    """Return a response whose parts are produced as they are sent, in a thread if `aside` is set."""
-    given = heading(content_type, headers or {}, warnings)
-    return PacedResponse(parts, given, code, packed=packs(request, given), aside=aside)
+    """Return a response whose parts are produced as they are sent, in a thread if `in_thread` is set."""
+    given = build_headers(content_type, headers or {}, warnings)
+    return PacedResponse(parts, given, code, compress=negotiate_gzip(request, given), in_thread=in_thread)
 
 
-def is_for_people(request: web.BaseRequest) -> bool:
+def should_pretty_print(request: web.BaseRequest) -> bool:
     """Return whether to pretty-print: if `?pretty` says so, or by default for curl, Wget and browsers.
 
     Upstream: isPrettyPrint in apiserver `handlers/negotiation`.
     """
     asked = request.query.get("pretty", "")
     if asked:
-        return asked in TRUE
+        return asked in TRUE_STRINGS
     return request.headers.get("User-Agent", "").startswith(("curl", "Wget", "Mozilla/5.0"))
 
 
-def json(
+def json_response(
     request: web.BaseRequest,
     content: bytes,
     code: int = 200,
@@ -115,32 +115,32 @@ def json(
     warnings: Sequence[str] = (),
 ) -> web.StreamResponse:
     """Return a JSON response, pretty-printed if the client wants that."""
-    if is_for_people(request):
-        if len(content) >= LARGE_BYTES:
-            return in_parts(request, map(_indented, (content,)), code, JSON, headers, warnings)
+    if should_pretty_print(request):
+        if len(content) >= GZIP_THRESHOLD_BYTES:
+            return paced_response(request, map(_indented, (content,)), code, JSON_MEDIA_TYPE, headers, warnings)
         content = _indented(content)
-    return body(request, content, code, JSON, headers, warnings)
+    return bytes_response(request, content, code, JSON_MEDIA_TYPE, headers, warnings)
 
 
 def _indented(content: bytes) -> bytes:
     return orjson.dumps(orjson.loads(content), option=orjson.OPT_INDENT_2)
 
 
-def text(request: web.BaseRequest, content: str, code: int = 200) -> web.StreamResponse:
-    return body(request, content.encode(), code, "text/plain; charset=utf-8")
+def text_response(request: web.BaseRequest, content: str, code: int = 200) -> web.StreamResponse:
+    return bytes_response(request, content.encode(), code, "text/plain; charset=utf-8")
 
 
-def error(request: web.BaseRequest, failure: ApiError, warnings: Sequence[str] = ()) -> web.StreamResponse:
+def error_response(request: web.BaseRequest, failure: ApiError, warnings: Sequence[str] = ()) -> web.StreamResponse:
     headers: dict[str, str] = {}
     seconds = (failure.status.get("details") or {}).get("retryAfterSeconds")
     if seconds:
         headers["Retry-After"] = str(seconds)
     if failure.code == 401:
         headers["WWW-Authenticate"] = 'Bearer realm="kubernetes"'
-    media = media_of_errors(request.headers.get("Accept", ""))
-    if media != JSON:
+    media = error_media_type(request.headers.get("Accept", ""))
+    if media != JSON_MEDIA_TYPE:
         content = encode(failure.status) if media == PROTOBUF else yaml_io.dump(failure.status)
-        return body(request, content, failure.code, media, headers, warnings)
-    return json(
+        return bytes_response(request, content, failure.code, media, headers, warnings)
+    return json_response(
         request, orjson.dumps(failure.status, option=orjson.OPT_APPEND_NEWLINE), failure.code, headers, warnings
     )

@@ -11,69 +11,71 @@ from typing import Final, NamedTuple
 from aiohttp import web
 
 from argosy.control_plane.apiserver.edges.rest import bodies, rendering
-from argosy.control_plane.apiserver.edges.rest.negotiate import MediaChoice
-from argosy.control_plane.apiserver.edges.rest.requests import WRITES
-from argosy.control_plane.apiserver.state.request import Request, User
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.types.memo import Memo
+from argosy.control_plane.apiserver.edges.rest.negotiate import ResponseFormat
+from argosy.control_plane.apiserver.edges.rest.requests import WRITE_VERBS
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.types.memo import BoundedCache
 
-MOST: Final = 1024
-MOST_CHARS: Final = 1024
+MAX_CACHED_ROUTES: Final = 1024
+MAX_CACHE_KEY_CHARS: Final = 1024
 _Key = tuple[str, str, str, str, str]
 
 
-class Route(NamedTuple):
-    first: Request
-    """The template from `requests.build`. Only copies of it go through the pipeline."""
-    wanted: MediaChoice
-    limit_s: float | None
+class CachedRoute(NamedTuple):
+    template: ApiRequest
+    """The template from `requests.build_request`. Only copies of it go through the pipeline."""
+    response_format: ResponseFormat
+    timeout_s: float | None
     is_plain: bool
     """True if objects are returned unconverted, in compact JSON or protobuf."""
 
-    def request(self, http: web.BaseRequest, user: User) -> Request:
-        first = self.first
-        return Request(
+    def build_request(self, http: web.BaseRequest, user: User) -> ApiRequest:
+        first = self.template
+        return ApiRequest(
             user,
             first.verb,
-            first.served,
+            first.resource,
             first.namespace,
             first.name,
             first.subresource,
-            read_body=partial(bodies.read, http, user.name) if first.verb in WRITES else None,
+            read_body=partial(bodies.read_body, http, user.name) if first.verb in WRITE_VERBS else None,
             content_type=first.content_type,
             patch_type=first.patch_type,
             options=first.options,
-            write=first.write,
+            write_options=first.write_options,
             delete_options=first.delete_options,
             user_agent=first.user_agent,
         )
 
 
-class Routes:
-    def __init__(self, resources: Resources) -> None:
+class RouteCache:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._resources = resources
         self._generation = resources.generation
-        self._known = Memo[_Key, Route](MOST)
+        self._known = BoundedCache[_Key, CachedRoute](MAX_CACHED_ROUTES)
 
-    def known(self, http: web.BaseRequest) -> Route | None:
+    def lookup(self, http: web.BaseRequest) -> CachedRoute | None:
         if self._generation != self._resources.generation:
             self._generation = self._resources.generation
             self._known.clear()
         return self._known.get(_key(http))
 
-    def learn(self, http: web.BaseRequest, request: Request, limit_s: float | None) -> Route:
+    def add(self, http: web.BaseRequest, request: ApiRequest, limit_s: float | None) -> CachedRoute:
         """Negotiate the response format, and cache and return the route.
 
         Raises ApiError 400 or 406 if negotiation fails.
         """
-        wanted, key = rendering.wanted_of(http, request), _key(http)
-        route = Route(request, wanted, limit_s, rendering.is_plain(http, wanted))
-        if self._generation == self._resources.generation and sum(map(len, key)) <= MOST_CHARS:
-            self._known.keep(key, route)
+        wanted, key = rendering.negotiate_response_format(http, request), _key(http)
+        route = CachedRoute(request, wanted, limit_s, rendering.is_plain_format(http, wanted))
+        if self._generation == self._resources.generation and sum(map(len, key)) <= MAX_CACHE_KEY_CHARS:
+            self._known.rotate_if_needed(key, route)
         return route
 
 
 def _key(http: web.BaseRequest) -> _Key:
-    """Return the cache key, which must cover everything that `requests.build` and `learn` read from the request."""
+    """Return the cache key, which must cover everything that `requests.build_request` and `add` read from the
+    request.
+    """
     header = http.headers.get
     return http.method, http.raw_path, header("Accept", ""), header("Content-Type", ""), header("User-Agent", "")

@@ -7,66 +7,68 @@ from collections.abc import Awaitable, Callable
 
 from aiohttp import web
 
-from argosy.base.ip_families import host_port
-from argosy.control_plane.apiserver.assembly import Parts
+from argosy.base.ip_families import join_host_port
+from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.background.aggregation.merged_openapi import MergedOpenApi
 from argosy.control_plane.apiserver.config import Config
-from argosy.control_plane.apiserver.edges.rest.app import Rest, server_tls
-from argosy.control_plane.apiserver.edges.rest.health import Health
-from argosy.control_plane.apiserver.edges.rest.non_resource_urls import NonResourceUrls
-from argosy.control_plane.apiserver.edges.rest.openapi_documents import ServedOpenApi
-from argosy.control_plane.apiserver.edges.rest.proxying.aggregated_requests import Aggregated
+from argosy.control_plane.apiserver.edges.rest.app import RestServer, build_server_tls_context
+from argosy.control_plane.apiserver.edges.rest.health import HealthEndpoints
+from argosy.control_plane.apiserver.edges.rest.non_resource_urls import NonResourceHandler
+from argosy.control_plane.apiserver.edges.rest.openapi_documents import LazyOpenApi
+from argosy.control_plane.apiserver.edges.rest.proxying.aggregated_requests import AggregatedApiProxy
 from argosy.control_plane.apiserver.edges.rest.streaming_subresources import StreamingSubresources
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
-from argosy.control_plane.apiserver.state.discovery import Discovery
+from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.request import User
 from argosy.host import Host
-from argosy.wire import floating
+from argosy.wire import floating_ip
 
-BACKLOG = 1024
+LISTEN_BACKLOG = 1024
 
 
-async def listen(parts: Parts, config: Config, host: Host) -> tuple[Rest, list[tuple[str, int]]]:
+async def start_rest_server(
+    parts: ServerComponents, config: Config, host: Host
+) -> tuple[RestServer, list[tuple[str, int]]]:
     """Start the REST server and return it with the addresses it listens on.
 
     Raises ValueError if no certificate or key is configured, and OSError if a file or an address is unusable.
     """
     if not config.certificate or not config.key:
         raise ValueError("the REST API is served over TLS; set --certificate and --key")
-    tls = server_tls(config.client_ca or config.ca, config.certificate, config.key)
-    address = host_port(config.advertise_address or "127.0.0.1", config.advertise_port)
+    tls = build_server_tls_context(config.client_ca or config.ca, config.certificate, config.key)
+    address = join_host_port(config.advertise_address or "127.0.0.1", config.advertise_port)
     aggregation = parts.aggregation
-    own = Discovery(parts.resources, address)
+    own = DiscoveryDocuments(parts.resources, address)
     discovery = MergedDiscovery(own, aggregation.services, aggregation.documents)
-    health = Health(
+    health = HealthEndpoints(
         parts.feeder.ready.is_set, parts.encryption.is_healthy, lambda: parts.healthy, aggregation.progress
     )
-    documents = ServedOpenApi(parts.kinds, parts.catalog, parts.resources, parts.custom.versions_served)
-    openapi = MergedOpenApi(documents.get, aggregation.services, aggregation.documents)
-    endpoints = NonResourceUrls(discovery, lambda: openapi, parts.tokens, parts.metrics, health, config)
+    documents = LazyOpenApi(parts.kinds, parts.catalog, parts.resources, parts.crd_controller.served_versions)
+    openapi = MergedOpenApi(documents.current_documents, aggregation.services, aggregation.documents)
+    endpoints = NonResourceHandler(discovery, lambda: openapi, parts.tokens, parts.metrics, health, config)
     streams: Callable[[web.BaseRequest, ApiPath, User], Awaitable[web.StreamResponse]] = StreamingSubresources(
         parts, config
     ).handle
-    aggregated = Aggregated(aggregation, parts.authorization, parts.pipeline.served)
-    rest = Rest(parts, host, endpoints, streams, aggregated)
+    aggregated = AggregatedApiProxy(aggregation, parts.authorization, parts.pipeline.request_metrics)
+    rest = RestServer(parts, host, endpoints, streams, aggregated)
     sockets = [_bind(item) for item in config.listen]
-    sockets += [_handed_over(item) for item in config.listen_fds]
+    sockets += [_inherited_socket(item) for item in config.listen_fds]
     await rest.listen(sockets, tls)
     return rest, [item.getsockname()[:2] for item in sockets]
 
 
 def _bind(address: str) -> socket.socket:
-    name, _, port = address.removeprefix(floating.PREFIX).rpartition(":")
+    name, _, port = address.removeprefix(floating_ip.FLOATING_PREFIX).rpartition(":")
     name = name.strip("[]")
     family = socket.AF_INET6 if ":" in name else socket.AF_INET
     item = socket.socket(family, socket.SOCK_STREAM)
     try:
         item.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        if address.startswith(floating.PREFIX):
-            floating.allow(item)
+        if address.startswith(floating_ip.FLOATING_PREFIX):
+            floating_ip.enable_freebind(item)
         item.bind((name, int(port)))
-        item.listen(BACKLOG)
+        item.listen(LISTEN_BACKLOG)
         item.setblocking(False)
     except OSError as error:
         item.close()
@@ -74,7 +76,7 @@ def _bind(address: str) -> socket.socket:
     return item
 
 
-def _handed_over(number: str) -> socket.socket:
+def _inherited_socket(number: str) -> socket.socket:
     item = socket.socket(fileno=int(number))
     item.setblocking(False)
     return item

@@ -6,25 +6,25 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy.control_plane.apiserver.assembly import Parts
+from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import requests
-from argosy.control_plane.apiserver.edges.rest.proxying.proxies import Proxies
+from argosy.control_plane.apiserver.edges.rest.proxying.proxies import ProxySubresourceHandler
 from argosy.control_plane.apiserver.edges.streaming import connect_admission, routes
-from argosy.control_plane.apiserver.edges.streaming.audited import RECORD
-from argosy.control_plane.apiserver.edges.streaming.dial import Dialer
+from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
+from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_RECORD_KEY
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
-from argosy.control_plane.apiserver.state.request import Request, User
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.objects import errors, meta
 
-INTO_PODS: Final = ("attach", "exec", "portforward")
+POD_CONNECT_SUBRESOURCES: Final = ("attach", "exec", "portforward")
 
 
 class StreamingSubresources:
-    def __init__(self, parts: Parts, config: Config) -> None:
+    def __init__(self, parts: ServerComponents, config: Config) -> None:
         self._parts = parts
-        self._dialer = Dialer(config.ca, config.kubelet_certificate, config.kubelet_key)
-        self._proxies = Proxies(parts, self._dialer)
+        self._dialer = KubeletDialer(config.ca, config.kubelet_certificate, config.kubelet_key)
+        self._proxies = ProxySubresourceHandler(parts, self._dialer)
 
     async def handle(self, http: web.BaseRequest, path: ApiPath, user: User) -> web.StreamResponse:
         """Authorize, admit and serve a streaming request. Raises ApiError if it is rejected or the backend fails."""
@@ -32,17 +32,21 @@ class StreamingSubresources:
         served = parts.resources.get(path.group, path.version, path.resource)
         if served is None or path.watch or served.subresource(path.subresource) is None:
             raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
-        action = requests.attempted_action(http, path, user)
-        record = http.get(RECORD)
-        parts.authorization.check(action, record)
-        if path.subresource in INTO_PODS:
+        action = requests.attributes_from_path(http, path, user)
+        record = http.get(AUDIT_RECORD_KEY)
+        parts.authorization.require_allowed(action, record)
+        if path.subresource in POD_CONNECT_SUBRESOURCES:
             # WebSockets are opened with GET, but `get` permission alone must not suffice (kubernetes issue 133515).
-            parts.authorization.check(action._replace(verb="create"))
-        request = Request(user, action.verb, served, path.namespace, path.name, path.subresource, audit=record)
+            parts.authorization.require_allowed(action._replace(verb="create"))
+        request = ApiRequest(
+            user, action.verb, served, path.namespace, path.name, path.subresource, audit_record=record
+        )
         if path.subresource == "proxy":
             return await self._proxies.handle(http, path, request)
-        pod = (await parts.pipeline.context.newest(request)).obj
-        await connect_admission.admit(parts.pipeline, request, {name: http.query.getall(name) for name in http.query})
+        pod = (await parts.pipeline.context.get_latest(request)).obj
+        await connect_admission.admit_pod_connect(
+            parts.pipeline, request, {name: http.query.getall(name) for name in http.query}
+        )
         node_name = str(meta.spec(pod).get("nodeName", ""))
         node = parts.resources.require("", "nodes").cache.get(node_name)
-        return await routes.handle(http, pod, node.obj if node else None, path.subresource, self._dialer)
+        return await routes.serve_pod_stream(http, pod, node.obj if node else None, path.subresource, self._dialer)

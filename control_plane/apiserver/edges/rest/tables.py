@@ -15,17 +15,17 @@ from argosy.kinds.kind import Kind
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
-INCLUDES: Final = ("", "None", "Metadata", "Object")
+INCLUDE_OBJECT_VALUES: Final = ("", "None", "Metadata", "Object")
 _SCALARS: Final = (str, int, float, NoneType)
 
 
-def check_include(include: str) -> None:
+def validate_include_object(include: str) -> None:
     """Validate the `includeObject` parameter. Raises ApiError 400 if its value is unknown."""
-    if include not in INCLUDES:
+    if include not in INCLUDE_OBJECT_VALUES:
         raise errors.bad_request(f"unrecognized includeObject value: {include!r}".replace("'", '"'))
 
 
-def definitions(kind: Kind) -> list[JsonObject]:
+def column_definitions(kind: Kind) -> list[JsonObject]:
     return [
         {
             "name": column.name,
@@ -34,11 +34,11 @@ def definitions(kind: Kind) -> list[JsonObject]:
             "description": column.description,
             "priority": column.priority,
         }
-        for column in kind.table
+        for column in kind.table_columns
     ]
 
 
-def rows(
+def build_rows(
     kind: Kind, objects: Iterable[tuple[JsonObject, JsonObject]], now_s: float, include: str
 ) -> Iterator[JsonObject]:
     """Yield one Table row for each (stored version, served version) pair of an object.
@@ -46,7 +46,7 @@ def rows(
     Columns of built-in kinds read the stored version, and those of custom resources the served one. A row embeds the
     served version.
     """
-    values = [column.value for column in kind.table]
+    values = [column.value for column in kind.table_columns]
     for stored, shown in objects:
         source = shown if kind.custom else stored
         cells = [value(source, now_s) for value in values]
@@ -54,11 +54,11 @@ def rows(
         if include == "Object":
             row["object"] = shown
         elif include != "None":
-            row["object"] = partial(shown)
+            row["object"] = to_partial_metadata(shown)
         yield row
 
 
-def partial(obj: JsonObject, version: str = "v1") -> JsonObject:
+def to_partial_metadata(obj: JsonObject, version: str = "v1") -> JsonObject:
     return {
         "kind": "PartialObjectMetadata",
         "apiVersion": f"meta.k8s.io/{version}",
@@ -66,7 +66,7 @@ def partial(obj: JsonObject, version: str = "v1") -> JsonObject:
     }
 
 
-def table(
+def build_table(
     served: ServedResource,
     rows: Iterable[JsonObject],
     metadata: JsonObject,
@@ -79,19 +79,21 @@ def table(
         "kind": "Table",
         "apiVersion": f"meta.k8s.io/{version}",
         "metadata": metadata,
-        "columnDefinitions": definitions(served.kind) if columns else [],
+        "columnDefinitions": column_definitions(served.kind) if columns else [],
         "rows": list(rows),
     }
 
 
-def partial_list(objects: Iterable[JsonObject], metadata: JsonObject, version: str = "v1") -> JsonObject:
+def build_partial_metadata_list(
+    objects: Iterable[JsonObject], metadata: JsonObject, version: str = "v1"
+) -> JsonObject:
     return {
         "kind": "PartialObjectMetadataList",
         "apiVersion": f"meta.k8s.io/{version}",
         "metadata": metadata,
-        "items": list(partials(objects, version)),
+        "items": list(iter_partial_metadata(objects, version)),
     }
 
 
-def partials(objects: Iterable[JsonObject], version: str) -> Iterator[JsonObject]:
-    return (partial(obj, version) for obj in objects)
+def iter_partial_metadata(objects: Iterable[JsonObject], version: str) -> Iterator[JsonObject]:
+    return (to_partial_metadata(obj, version) for obj in objects)

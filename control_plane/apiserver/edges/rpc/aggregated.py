@@ -7,9 +7,9 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.control_plane.apiserver.access.audit.record import Record
-from argosy.control_plane.apiserver.background.aggregation.api_services import Remote
-from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import AggregatedCalls
+from argosy.control_plane.apiserver.access.audit.record import AuditRecord
+from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
+from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import GrpcToRestProxy
 from argosy.control_plane.apiserver.state.request import ListOptions, PatchType, User, WriteOptions
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
@@ -23,42 +23,42 @@ _EVENTS: Final = {
 }
 
 
-class GrpcAggregated:
-    def __init__(self, calls: AggregatedCalls) -> None:
+class AggregatedGrpcHandler:
+    def __init__(self, calls: GrpcToRestProxy) -> None:
         self._calls = calls
 
-    def remote(self, target: Any) -> Remote | None:
+    def find_api(self, target: Any) -> AggregatedApi | None:
         """Return the aggregated API server that serves `target`, or None if it is served locally."""
-        return self._calls.remote(target.group, target.version)
+        return self._calls.find_api(target.group, target.version)
 
-    async def raw(self, message: Any, user: User, record: Record | None) -> bytes:
-        return pb.Object(json=await self._calls.raw(message.path, user, record)).SerializeToString()
+    async def get_raw(self, message: Any, user: User, record: AuditRecord | None) -> bytes:
+        return pb.Object(json=await self._calls.get_raw(message.path, user, record)).SerializeToString()
 
-    async def object(
+    async def request_object(
         self,
         verb: str,
-        remote: Remote,
+        remote: AggregatedApi,
         target: Any,
         user: User,
         *,
-        record: Record | None,
+        record: AuditRecord | None,
         body: bytes = b"",
         patch: PatchType | None = None,
         options: ListOptions | None = None,
         write: WriteOptions | None = None,
     ) -> bytes:
-        raw, warnings = await self._calls.one(
+        raw, warnings = await self._calls.request(
             verb, remote, target, user, record=record, body=body, patch=patch, options=options, write=write
         )
         return pb.Object(json=raw, warnings=warnings).SerializeToString()
 
     async def list(
-        self, remote: Remote, target: Any, user: User, options: ListOptions, record: Record | None
+        self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None
     ) -> bytes:
         if options.limit_bytes:
-            raw = await self._calls.part(remote, target, user, options, record)
+            raw = await self._calls.list_page(remote, target, user, options, record)
         else:
-            raw, _ = await self._calls.one("list", remote, target, user, record=record, options=options)
+            raw, _ = await self._calls.request("list", remote, target, user, record=record, options=options)
         found = orjson.loads(raw)
         items, metadata = found.get("items") or [], found.get("metadata") or {}
         kind = str(found.get("kind") or "").removesuffix("List")
@@ -77,7 +77,7 @@ class GrpcAggregated:
         return answer.SerializeToString()
 
     async def watch(
-        self, remote: Remote, target: Any, user: User, options: ListOptions, record: Record | None
+        self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None
     ) -> AsyncIterator[bytes]:
         async for event in self._calls.watch(remote, target, user, options, record):
             kind = _EVENTS.get(str(event.get("type")))

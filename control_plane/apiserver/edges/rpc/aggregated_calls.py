@@ -14,25 +14,25 @@ from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 
 import orjson
 
-from argosy.control_plane.apiserver.access.audit.record import Record
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.background.aggregation.api_services import Remote
-from argosy.control_plane.apiserver.background.aggregation.connector import failure_of
-from argosy.control_plane.apiserver.background.aggregation.manager import Aggregation
-from argosy.control_plane.apiserver.pipeline.pipeline import check_named, not_allowed
+from argosy.control_plane.apiserver.access.audit.record import AuditRecord
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
+from argosy.control_plane.apiserver.background.aggregation.connector import error_from_response
+from argosy.control_plane.apiserver.background.aggregation.manager import AggregationLayer
+from argosy.control_plane.apiserver.pipeline.pipeline import method_not_allowed_error, validate_request_name
 from argosy.control_plane.apiserver.state import api_paths, query_values
 from argosy.control_plane.apiserver.state.request import ListOptions, PatchType, User, WriteOptions
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
-from argosy.streaming.http1 import AnswerTooLarge, HttpFailure, Response
+from argosy.streaming.http1 import HttpFailure, Response, ResponseTooLarge
 
-TIMEOUT_S: Final = 34.0
+REQUEST_TIMEOUT_S: Final = 34.0
 """The time limit for every request except a watch (upstream's requestTimeoutUpperBound)."""
-MAX_ANSWER_BYTES: Final = 64 << 20
-MAX_PART_BYTES: Final = 32 << 20
+MAX_RESPONSE_BYTES: Final = 64 << 20
+MAX_PAGE_BYTES: Final = 32 << 20
 """The size limit for one page of a list. It leaves room in a gRPC message for each item's apiVersion and kind."""
-PART_ITEMS: Final = 500
+DEFAULT_PAGE_SIZE: Final = 500
 MAX_EVENT_BYTES: Final = 8 << 20
 _METHODS: Final = {
     "create": "POST",
@@ -43,112 +43,120 @@ _METHODS: Final = {
 }
 
 
-class AggregatedCalls:
-    def __init__(self, aggregation: Aggregation, authorization: Authorization) -> None:
+class GrpcToRestProxy:
+    def __init__(self, aggregation: AggregationLayer, authorization: AuthorizerChain) -> None:
         self._parts = aggregation
         self._authorization = authorization
 
-    def remote(self, group: str, version: str) -> Remote | None:
-        return self._parts.services.remote(group, version)
+    def find_api(self, group: str, version: str) -> AggregatedApi | None:
+        return self._parts.services.find_api(group, version)
 
-    async def raw(self, path: str, user: User, record: Record | None = None) -> bytes:
+    async def get_raw(self, path: str, user: User, record: AuditRecord | None = None) -> bytes:
         """GET any path of an aggregated API and return the body.
 
         Raises ApiError if the request fails or is a watch.
         """
         parts = urlsplit(path)
         words = parts.path.split("/", 4)
-        remote = self.remote(words[2], words[3]) if len(words) > 3 and words[1] == "apis" else None
+        remote = self.find_api(words[2], words[3]) if len(words) > 3 and words[1] == "apis" else None
         if remote is None or parts.scheme or parts.netloc:
             raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
-        found = api_paths.parse(parts.path, tails=True)
+        found = api_paths.parse_api_path(parts.path, allow_extra_segments=True)
         if found is None:
-            action = Action(user, "get", path=parts.path)
+            action = AuthzAttributes(user, "get", path=parts.path)
         else:
             verb = "get" if found.name or found.subresource else "list"
-            action = Action(user, verb, found.group, found.resource, found.subresource, found.namespace, found.name)
+            action = AuthzAttributes(
+                user, verb, found.group, found.resource, found.subresource, found.namespace, found.name
+            )
             if found.watch or (
-                verb == "list" and query_values.boolean(dict(parse_qsl(parts.query)).get("watch", "false"))
+                verb == "list" and query_values.parse_bool(dict(parse_qsl(parts.query)).get("watch", "false"))
             ):
                 raise errors.bad_request("GetRaw returns a single response; use Watch to watch")
-        self._authorization.check(action, record)
+        self._authorization.require_allowed(action, record)
         return (await self._exchange(remote, user, "GET", path))[0]
 
-    async def one(
+    async def request(
         self,
         verb: str,
-        remote: Remote,
+        remote: AggregatedApi,
         target: Any,
         user: User,
         *,
-        record: Record | None = None,
+        record: AuditRecord | None = None,
         body: bytes = b"",
         patch: PatchType | None = None,
         options: ListOptions | None = None,
         write: WriteOptions | None = None,
     ) -> tuple[bytes, list[str]]:
         """Make a call for one object or list and return (response JSON, warnings). Raises ApiError if it fails."""
-        self._check(verb, target, user, record)
+        self._authorize(verb, target, user, record)
         query = _list_query(options) + _write_query(write, patch)
         path = _path(remote, target, named=verb != "create" or bool(target.subresource))
         headers = [("Content-Type", patch.value if patch is not None else "application/json")] if body else []
-        return await self._exchange(remote, user, _METHODS.get(verb, "GET"), path + _tail(query), headers, body)
+        return await self._exchange(
+            remote, user, _METHODS.get(verb, "GET"), path + _query_string(query), headers, body
+        )
 
-    async def part(
-        self, remote: Remote, target: Any, user: User, options: ListOptions, record: Record | None = None
+    async def list_page(
+        self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None = None
     ) -> bytes:
-        """Return the JSON of a list, or of its first page if it exceeds `MAX_PART_BYTES`.
+        """Return the JSON of a list, or of its first page if it exceeds `MAX_PAGE_BYTES`.
 
         Raises ApiError on failure.
         """
-        self._check("list", target, user, record)
+        self._authorize("list", target, user, record)
         if options.continue_ and not options.limit:
-            options = replace(options, limit=PART_ITEMS)
+            options = replace(options, limit=DEFAULT_PAGE_SIZE)
         path = _path(remote, target, named=False)
         while True:
             try:
-                return (await self._answer(remote, user, "GET", path + _tail(_list_query(options)), MAX_PART_BYTES))[
-                    0
-                ]
-            except AnswerTooLarge as error:
+                return (
+                    await self._read_response(
+                        remote, user, "GET", path + _query_string(_list_query(options)), MAX_PAGE_BYTES
+                    )
+                )[0]
+            except ResponseTooLarge as error:
                 if options.limit == 1:
                     raise errors.unavailable(f"error trying to reach service: {error}") from None
             # At resourceVersion "0" a server may ignore the limit, so request the latest state, which is also valid.
             is_exact = options.resource_version_match == "Exact"
             version = options.resource_version if is_exact else ""
-            limit = max(options.limit // 4, 1) if options.limit else PART_ITEMS
+            limit = max(options.limit // 4, 1) if options.limit else DEFAULT_PAGE_SIZE
             match = options.resource_version_match if is_exact else ""
             options = replace(options, limit=limit, resource_version=version, resource_version_match=match)
 
     async def watch(
-        self, remote: Remote, target: Any, user: User, options: ListOptions, record: Record | None = None
+        self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None = None
     ) -> AsyncIterator[JsonObject]:
         """Yield watch events as JSON objects until the server ends the watch. Raises ApiError if the watch fails."""
-        self._check("watch", target, user, record)
+        self._authorize("watch", target, user, record)
         if target.name:
-            raise not_allowed()
-        path = _path(remote, target, named=False) + _tail([("watch", "true"), *_list_query(options)])
-        with self._parts.connector.slot(remote):
-            answer = await self._open(remote, user, "GET", path, (), b"")
+            raise method_not_allowed_error()
+        path = _path(remote, target, named=False) + _query_string([("watch", "true"), *_list_query(options)])
+        with self._parts.connector.hold_request_slot(remote):
+            response = await self._open(remote, user, "GET", path, (), b"")
             try:
-                async for event in _events(answer):
+                async for event in _events(response):
                     yield event
             finally:
-                answer.close()
+                response.close()
 
-    def _check(self, verb: str, target: Any, user: User, record: Record | None) -> None:
+    def _authorize(self, verb: str, target: Any, user: User, record: AuditRecord | None) -> None:
         if any("/" in part for part in (target.namespace, target.resource, target.name, target.subresource)):
             # A slash, even as %2F, would start a new path segment and so reach something that was not authorized.
             raise errors.bad_request("a target's namespace, resource, name and subresource must not contain '/'")
-        self._authorization.check(
-            Action(user, verb, target.group, target.resource, target.subresource, target.namespace, target.name),
+        self._authorization.require_allowed(
+            AuthzAttributes(
+                user, verb, target.group, target.resource, target.subresource, target.namespace, target.name
+            ),
             record,
         )
-        check_named(verb, (target.group, target.resource), target.name, target.subresource)
+        validate_request_name(verb, (target.group, target.resource), target.name, target.subresource)
 
     async def _exchange(
         self,
-        remote: Remote,
+        remote: AggregatedApi,
         user: User,
         method: str,
         path: str,
@@ -156,13 +164,13 @@ class AggregatedCalls:
         body: bytes = b"",
     ) -> tuple[bytes, list[str]]:
         try:
-            return await self._answer(remote, user, method, path, MAX_ANSWER_BYTES, headers, body)
-        except AnswerTooLarge as error:
+            return await self._read_response(remote, user, method, path, MAX_RESPONSE_BYTES, headers, body)
+        except ResponseTooLarge as error:
             raise errors.unavailable(f"error trying to reach service: {error}") from None
 
-    async def _answer(
+    async def _read_response(
         self,
-        remote: Remote,
+        remote: AggregatedApi,
         user: User,
         method: str,
         path: str,
@@ -172,29 +180,35 @@ class AggregatedCalls:
     ) -> tuple[bytes, list[str]]:
         """Send a request and return (response JSON, warnings).
 
-        Raises AnswerTooLarge if the body exceeds `max_bytes`, and ApiError for any other failure.
+        Raises ResponseTooLarge if the body exceeds `max_bytes`, and ApiError for any other failure.
         """
         try:
-            with self._parts.connector.slot(remote):
-                async with asyncio.timeout(TIMEOUT_S):
-                    answer = await self._open(remote, user, method, path, headers, body)
+            with self._parts.connector.hold_request_slot(remote):
+                async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                    response = await self._open(remote, user, method, path, headers, body)
                     try:
-                        content = await answer.read(max_bytes)
+                        content = await response.read(max_bytes)
                     finally:
-                        answer.close()
+                        response.close()
         except TimeoutError:
             raise errors.timeout(f"{remote.name} did not respond in time") from None
-        except AnswerTooLarge:
+        except ResponseTooLarge:
             raise
         except HttpFailure as error:
             raise errors.unavailable(f"error trying to reach service: {error}") from None
         if not isinstance(_json(content), dict):
             raise errors.internal(f"{remote.name} returned a response that is not a JSON object")
-        warnings = [text for name, value in answer.headers if name == "warning" and (text := _warning(value))]
+        warnings = [text for name, value in response.headers if name == "warning" and (text := _warning(value))]
         return content, warnings
 
     async def _open(
-        self, remote: Remote, user: User, method: str, path: str, headers: Sequence[tuple[str, str]], body: bytes
+        self,
+        remote: AggregatedApi,
+        user: User,
+        method: str,
+        path: str,
+        headers: Sequence[tuple[str, str]],
+        body: bytes,
     ) -> Response:
         """Send a request and return its 2xx response.
 
@@ -203,24 +217,24 @@ class AggregatedCalls:
         if not remote.available:
             raise errors.unavailable("service unavailable")
         sent = [("Accept", "application/json"), *headers]
-        answer = await self._parts.connector.open(remote, user, method, path, sent, body)
-        if 200 <= answer.status < 300:
-            return answer
+        response = await self._parts.connector.open(remote, user, method, path, sent, body)
+        if 200 <= response.status < 300:
+            return response
         try:
-            text = await answer.text()
+            text = await response.error_text()
         finally:
-            answer.close()
-        raise failure_of(answer.status, text.encode())
+            response.close()
+        raise error_from_response(response.status, text.encode())
 
 
-async def _events(answer: Response) -> AsyncIterator[JsonObject]:
+async def _events(response: Response) -> AsyncIterator[JsonObject]:
     """Yield one watch event per line.
 
     Raises ApiError if an event is malformed or too large, or the connection breaks.
     """
     rest = bytearray()
     try:
-        async for chunk in answer.body():
+        async for chunk in response.body():
             rest += chunk
             *lines, last = rest.split(b"\n")
             rest = bytearray(last)
@@ -252,7 +266,7 @@ def _warning(value: str) -> str:
     return text[1:-1].replace('\\"', '"').replace("\\\\", "\\")
 
 
-def _path(remote: Remote, target: Any, *, named: bool) -> str:
+def _path(remote: AggregatedApi, target: Any, *, named: bool) -> str:
     parts = [remote.path]
     if target.namespace:
         parts += ["namespaces", quote(target.namespace, safe="")]
@@ -264,7 +278,7 @@ def _path(remote: Remote, target: Any, *, named: bool) -> str:
     return "/".join(parts)
 
 
-def _tail(query: Sequence[tuple[str, str]]) -> str:
+def _query_string(query: Sequence[tuple[str, str]]) -> str:
     return f"?{urlencode(query)}" if query else ""
 
 

@@ -15,19 +15,19 @@ from urllib.parse import quote, urlencode
 import orjson
 
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
-from argosy.control_plane.apiserver.access.audit.record import HEADER, Origin, Record
-from argosy.control_plane.apiserver.access.auth.attributes import Action, selected_value
+from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER, AuditRecord, RequestOrigin
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, exact_selector_value
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.host import Rng
 from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
 from argosy.wire.rpc import Call, Methods, RpcError, Stream, Unary
 
-STATUS_KEY: Final = "argosy-status-bin"
+STATUS_METADATA_KEY: Final = "argosy-status-bin"
 """The key of the trailing metadata entry that carries an error's Status."""
-MESSAGES: Final[dict[str, Any]] = {
+REQUEST_TYPES: Final[dict[str, Any]] = {
     "Get": pb.GetRequest,
     "GetRaw": pb.RawRequest,
     "List": pb.ListRequest,
@@ -39,7 +39,7 @@ MESSAGES: Final[dict[str, Any]] = {
     "Log": pb.LogRequest,
     "Exec": pb.ExecFrame,
 }
-STREAMS: Final = {"Log": ("get", "log"), "Exec": ("create", "exec")}
+POD_STREAM_METHODS: Final = {"Log": ("get", "log"), "Exec": ("create", "exec")}
 """The verb and subresource of each pod streaming call."""
 _QUERY: Final = {
     "label_selector": "labelSelector",
@@ -57,59 +57,63 @@ _QUERY: Final = {
 """The REST query parameter for each field of the request messages and of WriteOptions."""
 
 
-class Answering(Protocol):
+class AuditedUnaryHandler(Protocol):
     """A unary handler that also receives its call's audit record."""
 
-    def __call__(self, request: bytes, call: Call, record: Record | None = None) -> Awaitable[bytes]: ...
+    def __call__(self, request: bytes, call: Call, record: AuditRecord | None = None) -> Awaitable[bytes]: ...
 
 
-class Streaming(Protocol):
+class AuditedStreamHandler(Protocol):
     """A streaming handler that also receives its call's audit record."""
 
     def __call__(
-        self, requests: AsyncIterator[bytes], call: Call, record: Record | None = None
+        self, requests: AsyncIterator[bytes], call: Call, record: AuditRecord | None = None
     ) -> AsyncIterator[bytes]: ...
 
 
-class GrpcAuditing:
-    """Wraps gRPC handlers with auditing. `user_of` authenticates a call, or raises ApiError 401."""
+class GrpcAuditor:
+    """Wraps gRPC handlers with auditing. `authenticated_user` authenticates a call, or raises ApiError 401."""
 
-    def __init__(self, auditor: Auditor, user_of: Callable[[Call], User], rng: Rng, resources: Resources) -> None:
-        self._auditor, self._user_of, self._rng, self._resources = auditor, user_of, rng, resources
+    def __init__(
+        self, auditor: Auditor, authenticate: Callable[[Call], User], rng: Rng, resources: ResourceRegistry
+    ) -> None:
+        self._auditor, self._user_of, self._rng, self._resources = auditor, authenticate, rng, resources
 
-    def methods(self, unary: Mapping[str, Answering], streams: Mapping[str, Streaming]) -> Methods:
+    def wrap_handlers(
+        self, unary: Mapping[str, AuditedUnaryHandler], streams: Mapping[str, AuditedStreamHandler]
+    ) -> Methods:
         return Methods(
             {name: self._unary(handler) for name, handler in unary.items()},
             {name: self._stream(handler) for name, handler in streams.items()},
         )
 
-    def _unary(self, handler: Answering) -> Unary:
+    def _unary(self, handler: AuditedUnaryHandler) -> Unary:
         async def audited(request: bytes, call: Call) -> bytes:
             record = self._begin(request, call)
             if record is None:
                 return await handler(request, call)
-            with _Ending(record, 201 if call.method.endswith("/Create") else 200):
+            with _RecordCompleter(record, 201 if call.method.endswith("/Create") else 200):
                 return await handler(request, call, record)
 
         return audited
 
-    def _stream(self, handler: Streaming) -> Stream:
+    def _stream(self, handler: AuditedStreamHandler) -> Stream:
         async def audited(requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
             first = await anext(requests, b"")
             record = self._begin(first, call)
-            async with contextlib.aclosing(handler(_again(first, requests), call, record)) as answers:  # type: ignore[type-var]
+            async with contextlib.aclosing(handler(_prepend(first, requests), call, record)) as answers:  # type: ignore[type-var]
                 if record is None:
                     async for answer in answers:
                         yield answer
                     return
-                with _Ending(record, 200):
+                with _RecordCompleter(record, 200):
                     async for answer in answers:
-                        record.starts(200)
+                        record.emit_response_started(200)
                         yield answer
 
         return audited
 
-    def _begin(self, body: bytes, call: Call) -> Record | None:
+    def _begin(self, body: bytes, call: Call) -> AuditRecord | None:
         """Start the call's audit record.
 
         Return None if the call is not audited, or if its message or credentials are invalid, which the handler
@@ -119,7 +123,7 @@ class GrpcAuditing:
 
         name = call.method.rpartition("/")[2]
         try:
-            message = MESSAGES[name].FromString(body)
+            message = REQUEST_TYPES[name].FromString(body)
         except DecodeError:
             return None
         if name != "GetRaw":
@@ -130,24 +134,24 @@ class GrpcAuditing:
             user = None
         action, version, uri = _describe_call(name, message, user or User(""))
 
-        def origin() -> Origin:
+        def origin() -> RequestOrigin:
             metadata = call.metadata
-            return Origin(
+            return RequestOrigin(
                 uri(),
-                str(metadata.get(HEADER.lower()) or self._rng.uuid()),
+                str(metadata.get(AUDIT_ID_HEADER.lower()) or self._rng.uuid()),
                 version,
                 _address(call.peer),
                 str(metadata.get("user-agent", "")),
-                name in ("Watch", *STREAMS),
+                name in ("Watch", *POD_STREAM_METHODS),
             )
 
-        record = self._auditor.begin(action, origin)
+        record = self._auditor.start_record(action, origin)
         if record is None:
             return None
         if user is None:
-            record.turns_away("Authentication failed, attempted: bearer")
+            record.emit_unauthorized("Authentication failed, attempted: bearer")
             return None
-        record.receives()
+        record.emit_request_received()
         return record
 
     def _drop_namespace(self, target: Any) -> None:
@@ -157,10 +161,10 @@ class GrpcAuditing:
             target.namespace = ""
 
 
-class _Ending:
+class _RecordCompleter:
     """A context manager that completes an audit record with the outcome of the call."""
 
-    def __init__(self, record: Record, code: int) -> None:
+    def __init__(self, record: AuditRecord, code: int) -> None:
         self._record, self._code = record, code
 
     def __enter__(self) -> None: ...
@@ -169,44 +173,46 @@ class _Ending:
         self, _kind: type[BaseException] | None, failure: BaseException | None, _trace: TracebackType | None
     ) -> None:
         if failure is None:
-            self._record.completes(self._code)
-        elif isinstance(failure, RpcError) and STATUS_KEY in failure.metadata:
-            error = ApiError(orjson.loads(failure.metadata[STATUS_KEY]))
-            self._record.fails(error)
-            self._record.completes(error.code)
+            self._record.emit_response_complete(self._code)
+        elif isinstance(failure, RpcError) and STATUS_METADATA_KEY in failure.metadata:
+            error = ApiError(orjson.loads(failure.metadata[STATUS_METADATA_KEY]))
+            self._record.set_error(error)
+            self._record.emit_response_complete(error.code)
         else:
             # The client disconnected.
-            self._record.completes(0)
+            self._record.emit_response_complete(0)
 
 
-async def _again(first: bytes, requests: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+async def _prepend(first: bytes, requests: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     yield first
     async for request in requests:
         yield request
 
 
-def _describe_call(name: str, message: Any, user: User) -> tuple[Action, str, Callable[[], str]]:
+def _describe_call(name: str, message: Any, user: User) -> tuple[AuthzAttributes, str, Callable[[], str]]:
     """Return a call's authorization attributes, its API version, and a function that builds its REST URI."""
     if name == "GetRaw":
-        found = api_paths.parse(message.path.partition("?")[0], tails=True)
+        found = api_paths.parse_api_path(message.path.partition("?")[0], allow_extra_segments=True)
         if found is None:
-            return Action(user, "get", path=message.path.partition("?")[0]), "", lambda: str(message.path)
+            return AuthzAttributes(user, "get", path=message.path.partition("?")[0]), "", lambda: str(message.path)
         verb = "get" if found.name or found.subresource else "list"
-        action = Action(user, verb, found.group, found.resource, found.subresource, found.namespace, found.name)
+        action = AuthzAttributes(
+            user, verb, found.group, found.resource, found.subresource, found.namespace, found.name
+        )
         return action, found.version, lambda: str(message.path)
     options = message
     if name == "Exec":
         options = message.start
     target = options.target
-    verb, subresource = STREAMS.get(name, (name.lower(), target.subresource))
+    verb, subresource = POD_STREAM_METHODS.get(name, (name.lower(), target.subresource))
     if name == "Delete" and not target.name:
         verb = "deletecollection"
     namespace, named = target.namespace, target.name
     if target.resource == "namespaces" and not target.group:
         namespace = named
     elif verb in ("list", "watch") and not named:
-        named = selected_value(message.field_selector, "metadata.name")
-    action = Action(user, verb, target.group, target.resource, subresource, namespace, named)
+        named = exact_selector_value(message.field_selector, "metadata.name")
+    action = AuthzAttributes(user, verb, target.group, target.resource, subresource, namespace, named)
     return action, target.version, lambda: _uri(name, options, subresource)
 
 
@@ -217,12 +223,14 @@ def _uri(name: str, message: Any, subresource: str) -> str:
         parts += ["namespaces", target.namespace]
     parts += [part for part in (target.resource, target.name, subresource) if part]
     query: list[tuple[str, str]] = [("watch", "true")] if name == "Watch" else []
-    if name in STREAMS:
+    if name in POD_STREAM_METHODS:
         # Include the options, since readers of an audit log want to know what was run in a container.
-        from argosy.control_plane.apiserver.edges.rpc.pod_streams import query_of
+        from argosy.control_plane.apiserver.edges.rpc.pod_streams import options_to_query
 
         with contextlib.suppress(ApiError):
-            query += [(key, value) for key, values in query_of(message.options_json).items() for value in values]
+            query += [
+                (key, value) for key, values in options_to_query(message.options_json).items() for value in values
+            ]
     else:
         for source in (message, getattr(message, "options", None)):
             for field in source.DESCRIPTOR.fields if source is not None else ():

@@ -12,13 +12,13 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.control_plane.apiserver.access.audit.record import Record
-from argosy.control_plane.apiserver.access.auth.attributes import Action
+from argosy.control_plane.apiserver.access.audit.record import AuditRecord
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.edges.streaming import connect_admission, pods
-from argosy.control_plane.apiserver.edges.streaming import node as nodes
-from argosy.control_plane.apiserver.edges.streaming.dial import Dialer
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline, path_not_found
-from argosy.control_plane.apiserver.state.request import Request, User
+from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
+from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline, path_not_found_error
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
@@ -26,17 +26,17 @@ from argosy.streaming import remotecommand
 from argosy.tasks import background
 
 MAX_OPTIONS_BYTES: Final = 1 << 20
-REFUSAL_S: Final = 0.5
+DRAIN_TIMEOUT_S: Final = 0.5
 """How long a rejected Exec waits for the client to finish writing before the error is sent."""
 
 
-class GrpcStreams:
-    def __init__(self, pipeline: Pipeline, dialer: Dialer) -> None:
+class GrpcPodStreams:
+    def __init__(self, pipeline: RequestPipeline, dialer: KubeletDialer) -> None:
         self._pipeline = pipeline
         self._dialer = dialer
 
     async def _target(
-        self, target: pb.Target, user: User, subresource: str, verb: str, record: Record | None
+        self, target: pb.Target, user: User, subresource: str, verb: str, record: AuditRecord | None
     ) -> tuple[JsonObject, JsonObject | None]:
         """Authorize the call and return (pod, its node).
 
@@ -44,27 +44,27 @@ class GrpcStreams:
         """
         context = self._pipeline.context
         served = context.resources.require("", "pods")
-        action = Action(user, verb, "", "pods", subresource, target.namespace, target.name)
-        self._pipeline.authorization.check(action, record)
+        action = AuthzAttributes(user, verb, "", "pods", subresource, target.namespace, target.name)
+        self._pipeline.authorization.require_allowed(action, record)
         if (target.group, target.resource) != ("", "pods"):
-            raise path_not_found()
-        pod = (await context.newest(Request(user, verb, served, target.namespace, target.name))).obj
+            raise path_not_found_error()
+        pod = (await context.get_latest(ApiRequest(user, verb, served, target.namespace, target.name))).obj
         node = context.resources.require("", "nodes").cache.get(str(meta.spec(pod).get("nodeName", "")))
         return pod, node.obj if node is not None else None
 
-    async def log(
-        self, requests: AsyncIterator[bytes], user: User, record: Record | None = None
+    async def stream_log(
+        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None = None
     ) -> AsyncIterator[bytes]:
         """Yield the chunks of a container's log. Raises ApiError if the call is rejected or the kubelet fails."""
         message = pb.LogRequest.FromString(await anext(requests, b""))
         pod, node = await self._target(message.target, user, "log", "get", record)
-        chunks = nodes.open_log(self._dialer, pod, node, query_of(message.options_json))
+        chunks = nodes.open_log(self._dialer, pod, node, options_to_query(message.options_json))
         async with contextlib.aclosing(chunks):
             async for chunk in chunks:
                 yield pb.Chunk(data=chunk).SerializeToString()
 
     async def exec(
-        self, requests: AsyncIterator[bytes], user: User, record: Record | None = None
+        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None = None
     ) -> AsyncIterator[bytes]:
         """Run a command and yield its output frames, ending with its Status on channel 3.
 
@@ -73,7 +73,7 @@ class GrpcStreams:
         try:
             running = await self._begin(requests, user, record)
         except errors.ApiError:
-            await _read_on(requests)
+            await _drain_requests(requests)
             raise
         incoming = background.spawn(_forward(requests, running), "exec input")
         try:
@@ -85,42 +85,44 @@ class GrpcStreams:
             await asyncio.gather(incoming, return_exceptions=True)
             await running.close()
 
-    async def _begin(self, requests: AsyncIterator[bytes], user: User, record: Record | None) -> nodes.Command:
+    async def _begin(
+        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None
+    ) -> nodes.ExecSession:
         """Read the start frame, authorize and admit the call, and start the command. Raises ApiError on failure."""
         first = pb.ExecFrame.FromString(await anext(requests, b""))
         if not first.HasField("start"):
             raise errors.bad_request("the first Exec frame must contain the target and the options")
         pod, node = await self._target(first.start.target, user, "exec", "create", record)
-        query, target = query_of(first.start.options_json), first.start.target
+        query, target = options_to_query(first.start.options_json), first.start.target
         served = self._pipeline.context.resources.require("", "pods")
-        request = Request(user, "create", served, target.namespace, target.name, "exec", audit=record)
-        await connect_admission.admit(self._pipeline, request, query)
-        options = pods.command_options(pod, query, command=True)
+        request = ApiRequest(user, "create", served, target.namespace, target.name, "exec", audit_record=record)
+        await connect_admission.admit_pod_connect(self._pipeline, request, query)
+        options = pods.parse_exec_options(pod, query, command=True)
         if node is None:
             raise errors.not_found("", "nodes", str(meta.spec(pod).get("nodeName", "")))
         return await nodes.open_exec(self._dialer, pod, node, options)
 
 
-async def _read_on(requests: AsyncIterator[bytes]) -> None:
-    """Discard requests until the client finishes writing or `REFUSAL_S` passes.
+async def _drain_requests(requests: AsyncIterator[bytes]) -> None:
+    """Discard requests until the client finishes writing or `DRAIN_TIMEOUT_S` passes.
 
     gRPC's own library hides a status from its caller if the status arrives during a write (grpc/grpc#36066).
     """
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(REFUSAL_S):
+        async with asyncio.timeout(DRAIN_TIMEOUT_S):
             async for _ in requests:
                 pass
 
 
-async def _forward(requests: AsyncIterator[bytes], running: nodes.Command) -> None:
+async def _forward(requests: AsyncIterator[bytes], running: nodes.ExecSession) -> None:
     """Forward the client's frames to the command, and close its stdin when they end."""
     async for body in requests:
         frame = pb.ExecFrame.FromString(body)
         await running.send(frame.channel, frame.data)
-    await running.send(remotecommand.CLOSE, bytes((remotecommand.STDIN,)))
+    await running.send(remotecommand.CLOSE_CHANNEL, bytes((remotecommand.STDIN,)))
 
 
-def query_of(options: bytes) -> dict[str, list[str]]:
+def options_to_query(options: bytes) -> dict[str, list[str]]:
     """Convert PodLogOptions or PodExecOptions from JSON to REST query parameters.
 
     Raises ApiError 400 if they are not a JSON object, and 413 if they are too large.

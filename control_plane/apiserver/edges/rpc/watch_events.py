@@ -7,9 +7,9 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.verbs.watching import line
+from argosy.control_plane.apiserver.pipeline.verbs.watching import event_payload
 from argosy.control_plane.apiserver.state.cache.events import EventType
-from argosy.control_plane.apiserver.state.request import Request, WatchItem
+from argosy.control_plane.apiserver.state.request import ApiRequest, WatchItem
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
@@ -22,13 +22,13 @@ _EVENTS: Final = {
     EventType.ERROR: pb.WatchEvent.ERROR,
 }
 _WHOLE, _LEAN, _OUTLINE = "grpc", "grpc;lean", "grpc;outline"
-"""The names of the three encodings, which take the place of a media type in the keys of `Change.lines`."""
+"""The names of the three encodings, which take the place of a media type in the keys of `Change.encoded_events`."""
 
 
-def messages(
-    request: Request, batch: Sequence[WatchItem], counted: Callable[[bytes], bytes], most_bytes: int
+def encode_event_batch(
+    request: ApiRequest, batch: Sequence[WatchItem], count_event: Callable[[bytes], bytes], max_bytes: int
 ) -> Iterator[bytes]:
-    """Yield a batch of events as one WatchEvents message, or as several if it exceeds `most_bytes`.
+    """Yield a batch of events as one WatchEvents message, or as several if it exceeds `max_bytes`.
 
     Concatenating encoded protobuf messages merges their repeated fields, so the events need not be encoded again.
     """
@@ -37,8 +37,8 @@ def messages(
     events: list[bytes] = []
     size = 0
     for item in batch:
-        event = counted(_shared(request, item, form))
-        if size and size + len(event) > most_bytes:
+        event = count_event(_shared(request, item, form))
+        if size and size + len(event) > max_bytes:
             yield b"".join(events)
             events, size = [], 0
         events.append(event)
@@ -46,28 +46,28 @@ def messages(
     yield b"".join(events)
 
 
-def lean(obj: JsonObject) -> bytes:
+def json_without_managed_fields(obj: JsonObject) -> bytes:
     """Return the object's JSON without managedFields."""
     return orjson.dumps(meta.without_managed_fields(obj))
 
 
-def _shared(request: Request, item: WatchItem, form: str) -> bytes:
-    if item.item is None or item.item.change is None:
+def _shared(request: ApiRequest, item: WatchItem, form: str) -> bytes:
+    if item.event is None or item.event.change is None:
         return _event(request, item, form)
-    lines, key = item.item.change.lines, (item.item.type, request.served.api_version, form)
+    lines, key = item.event.change.encoded_events, (item.event.type, request.resource.api_version, form)
     found = lines.get(key)
     if found is None:
         found = lines[key] = _event(request, item, form)
     return found
 
 
-def _event(request: Request, item: WatchItem, form: str) -> bytes:
-    if form == _OUTLINE and item.item is not None:
-        kind, json = item.item.type, item.item.entry.outline(request.served.api_version)
+def _event(request: ApiRequest, item: WatchItem, form: str) -> bytes:
+    if form == _OUTLINE and item.event is not None:
+        kind, json = item.event.type, item.event.entry.metadata_json(request.resource.api_version)
     else:
-        kind, obj, json = line(request, item)
-        if form == _LEAN and item.item is not None:
-            json = lean(obj)
+        kind, obj, json = event_payload(request, item)
+        if form == _LEAN and item.event is not None:
+            json = json_without_managed_fields(obj)
     message = pb.WatchEvents()
     message.events.add(type=_EVENTS[kind], json=json)
     return message.SerializeToString()

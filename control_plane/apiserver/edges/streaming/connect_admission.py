@@ -5,27 +5,35 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
-from argosy.control_plane.apiserver.state.request import Request
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.objects.types import JsonObject
 
-KINDS: Final = {"exec": "PodExecOptions", "attach": "PodAttachOptions", "portforward": "PodPortForwardOptions"}
+OPTIONS_KINDS: Final = {
+    "exec": "PodExecOptions",
+    "attach": "PodAttachOptions",
+    "portforward": "PodPortForwardOptions",
+}
 _FLAGS: Final = ("stdin", "stdout", "stderr", "tty")
 
 
-async def admit_proxy(pipeline: Pipeline, request: Request, path: str) -> None:
+async def admit_proxy(pipeline: RequestPipeline, request: ApiRequest, path: str) -> None:
     """Run admission for a proxy request. `path` is the part after `proxy`. Raises ApiError if it is denied."""
-    options: JsonObject = {"kind": f"{request.served.kind.kind}ProxyOptions", "apiVersion": "v1", "path": path}
-    await pipeline.context.admission.admit(Attributes(Operation.CONNECT, request, options, None))
+    options: JsonObject = {"kind": f"{request.resource.kind.kind}ProxyOptions", "apiVersion": "v1", "path": path}
+    await pipeline.context.admission.admit(AdmissionAttributes(AdmissionOperation.CONNECT, request, options, None))
 
 
-async def admit(pipeline: Pipeline, request: Request, query: Mapping[str, Sequence[str]]) -> None:
+async def admit_pod_connect(
+    pipeline: RequestPipeline, request: ApiRequest, query: Mapping[str, Sequence[str]]
+) -> None:
     """Run admission for exec, attach or port-forward, with options from `query`. Raises ApiError if it is denied."""
-    kind = KINDS.get(request.subresource)
+    kind = OPTIONS_KINDS.get(request.subresource)
     if kind is not None:
         options = _options(kind, query)
-        await pipeline.context.admission.admit(Attributes(Operation.CONNECT, request, options, None))
+        await pipeline.context.admission.admit(
+            AdmissionAttributes(AdmissionOperation.CONNECT, request, options, None)
+        )
 
 
 def _options(kind: str, query: Mapping[str, Sequence[str]]) -> JsonObject:

@@ -12,22 +12,22 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
-from argosy.base.ip_families import canonical
+from argosy.base.ip_families import canonical_host
 from argosy.objects import errors as status
-from argosy.objects.certificate_requests import NODE_PREFIX, node_user
+from argosy.objects.certificate_requests import NODE_USER_PREFIX, node_user_name
 from argosy.objects.types import JsonObject
 from argosy.streaming import http1
 from argosy.streaming.http1 import HeaderList, HttpFailure, Response, Target
-from argosy.wire.renewed_tls import RenewedContext
+from argosy.wire.renewed_tls import ReloadingTlsContext
 
-KUBELET_PORT: Final = 10250
-API_SERVER: Final = "kubernetes.default.svc"
+DEFAULT_KUBELET_PORT: Final = 10250
+API_SERVER_DNS_NAME: Final = "kubernetes.default.svc"
 """A name that is in every API server's certificate."""
-ADDRESS_TYPES: Final = ("InternalIP", "Hostname", "InternalDNS", "ExternalIP", "ExternalDNS")
+PREFERRED_ADDRESS_TYPES: Final = ("InternalIP", "Hostname", "InternalDNS", "ExternalIP", "ExternalDNS")
 
 
 @dataclass(frozen=True)
-class Dialer:
+class KubeletDialer:
     """Opens TLS connections to kubelets. The fields are the paths of the CA, client certificate and key PEM files."""
 
     ca: str
@@ -35,39 +35,39 @@ class Dialer:
     key: str
 
     @cached_property
-    def context(self) -> ssl.SSLContext:
+    def tls_context(self) -> ssl.SSLContext:
         """The TLS context, built on first use. Raises OSError or ssl.SSLError if a file cannot be loaded."""
-        context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
+        context = ReloadingTlsContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.load_verify_locations(self.ca)
-        context.show(self.certificate, self.key)
+        context.load_and_watch_cert(self.certificate, self.key)
         return context
 
-    def target(self, node: JsonObject, host: str, port: int) -> Target:
+    def dial_target(self, node: JsonObject, host: str, port: int) -> Target:
         """Return the dial target for a node. Raises OSError or ssl.SSLError if the TLS files cannot be loaded."""
-        return Target(host, port, self.context, checker(node, host))
+        return Target(host, port, self.tls_context, build_certificate_verifier(node, host))
 
     async def send(self, node: JsonObject, method: str, path: str, headers: HeaderList = ()) -> Response:
         """Send one request to a node's kubelet. Raises ApiError 500 if it cannot be reached."""
         try:
-            return await http1.send(self.target(node, *address_of(node)), method, path, headers)
+            return await http1.send(self.dial_target(node, *kubelet_address(node)), method, path, headers)
         except HttpFailure as error:
             raise status.internal(f"error dialing backend: {error}") from None
 
 
-def address_of(node: JsonObject) -> tuple[str, int]:
+def kubelet_address(node: JsonObject) -> tuple[str, int]:
     """Return the host and port of a node's kubelet. Raises ApiError 500 if the node has reported no address."""
     state = node.get("status") or {}
     found = {item.get("type"): item.get("address") for item in reversed(state.get("addresses") or ())}
-    host = next((found[kind] for kind in ADDRESS_TYPES if found.get(kind)), None)
+    host = next((found[kind] for kind in PREFERRED_ADDRESS_TYPES if found.get(kind)), None)
     if not host:
         raise status.internal(f"no preferred addresses found; known addresses: {list(found.values())}")
     endpoint = (state.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}
-    return str(host), int(endpoint.get("Port") or KUBELET_PORT)
+    return str(host), int(endpoint.get("Port") or DEFAULT_KUBELET_PORT)
 
 
 @dataclass(frozen=True)
-class NodeCheck:
+class NodeCertificateVerifier:
     """Rejects a certificate that is signed by the cluster CA but does not belong to the expected node.
 
     Nodes report their own addresses and ports. A node that reported the API server's address could otherwise make the
@@ -81,20 +81,22 @@ class NodeCheck:
     names: frozenset[str]
 
     def __call__(self, connection: ssl.SSLObject) -> None:
-        shown = names_of(connection.getpeercert() or {})
-        others = {name for name in shown if name.startswith(NODE_PREFIX) or name == API_SERVER} - {self.user}
+        shown = certificate_names(connection.getpeercert() or {})
+        others = {name for name in shown if name.startswith(NODE_USER_PREFIX) or name == API_SERVER_DNS_NAME} - {
+            self.user
+        }
         if others or not self.names & shown:
             raise HttpFailure(f"certificate is valid for {', '.join(sorted(shown)) or 'no names'}, not {self.host}")
 
 
-def checker(node: JsonObject, host: str) -> NodeCheck:
+def build_certificate_verifier(node: JsonObject, host: str) -> NodeCertificateVerifier:
     name = node["metadata"]["name"]
-    user = node_user(name)
+    user = node_user_name(name)
     addresses = (str(item.get("address")) for item in (node.get("status") or {}).get("addresses") or ())
-    return NodeCheck(host, user, frozenset((host, name, user, *addresses)))
+    return NodeCertificateVerifier(host, user, frozenset((host, name, user, *addresses)))
 
 
-def names_of(certificate: Mapping[str, Any]) -> set[str]:
+def certificate_names(certificate: Mapping[str, Any]) -> set[str]:
     """Return the common names and subject alternative names of a certificate from `getpeercert`."""
     subject = {value for part in certificate.get("subject", ()) for name, value in part if name == "commonName"}
-    return subject | {canonical(value) for _, value in certificate.get("subjectAltName", ())}
+    return subject | {canonical_host(value) for _, value in certificate.get("subjectAltName", ())}

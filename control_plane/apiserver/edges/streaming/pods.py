@@ -17,13 +17,13 @@ from argosy.objects.types import JsonObject
 from argosy.streaming import remotecommand
 from argosy.streaming.remotecommand import ExecOptions
 
-Query = Mapping[str, Sequence[str]]
-LOG_FLAGS: Final = ("follow", "previous", "timestamps", "insecureSkipTLSVerifyBackend")
-LOG_NUMBERS: Final = {"sinceSeconds": 1, "tailLines": 0, "limitBytes": 1}
-STREAMS: Final = ("All", "Stdout", "Stderr")
+QueryParameters = Mapping[str, Sequence[str]]
+LOG_BOOLEAN_OPTIONS: Final = ("follow", "previous", "timestamps", "insecureSkipTLSVerifyBackend")
+LOG_OPTION_MINIMUMS: Final = {"sinceSeconds": 1, "tailLines": 0, "limitBytes": 1}
+LOG_STREAM_NAMES: Final = ("All", "Stdout", "Stderr")
 
 
-def container_of(pod: JsonObject, wanted: str) -> str:
+def resolve_container_name(pod: JsonObject, wanted: str) -> str:
     """Return the name of the requested container. `wanted` may be empty if the pod has only one.
 
     Raises ApiError 400 if the name is unknown, or is required and missing.
@@ -47,7 +47,7 @@ def container_of(pod: JsonObject, wanted: str) -> str:
     raise status.bad_request(message)
 
 
-def path_of(kind: str, pod: JsonObject, container: str = "") -> str:
+def kubelet_path(kind: str, pod: JsonObject, container: str = "") -> str:
     """Return the kubelet API path `/KIND/NAMESPACE/POD[/CONTAINER]`."""
     parts = [kind, pod["metadata"]["namespace"], pod["metadata"]["name"], *([container] if container else [])]
     return "/" + "/".join(quote(part, safe="") for part in parts)
@@ -58,14 +58,14 @@ def require_node(pod: JsonObject) -> None:
         raise status.bad_request(f"pod {pod['metadata']['name']} does not have a host assigned")
 
 
-def log_path(pod: JsonObject, query: Query) -> str:
+def kubelet_log_path(pod: JsonObject, query: QueryParameters) -> str:
     """Return the kubelet API path and query for a log. Raises ApiError 400 or 422 if the options are invalid."""
     pairs: list[tuple[str, str]] = []
     errors: list[FieldError] = []
-    for name in LOG_FLAGS:
+    for name in LOG_BOOLEAN_OPTIONS:
         if _flag(query, name) and name != "insecureSkipTLSVerifyBackend":
             pairs.append((name, "true"))
-    for name, least in LOG_NUMBERS.items():
+    for name, least in LOG_OPTION_MINIMUMS.items():
         text = _last(query, name)
         if not text:
             continue
@@ -86,43 +86,43 @@ def log_path(pod: JsonObject, query: Query) -> str:
             errors.append(status.forbidden_field("", "at most one of `sinceTime` or `sinceSeconds` may be specified"))
         pairs.append(("sinceTime", since))
     if stream := _last(query, "stream"):
-        if stream not in STREAMS:
-            errors.append(status.not_supported("stream", stream, STREAMS))
+        if stream not in LOG_STREAM_NAMES:
+            errors.append(status.not_supported("stream", stream, LOG_STREAM_NAMES))
         pairs.append(("stream", stream))
     if errors:
         raise status.invalid("", "PodLogOptions", pod["metadata"]["name"], errors)
-    path = path_of("containerLogs", pod, container_of(pod, _last(query, "container")))
+    path = kubelet_path("containerLogs", pod, resolve_container_name(pod, _last(query, "container")))
     return f"{path}?{urlencode(pairs)}" if pairs else path
 
 
-def command_options(pod: JsonObject, query: Query, *, command: bool) -> ExecOptions:
+def parse_exec_options(pod: JsonObject, query: QueryParameters, *, command: bool) -> ExecOptions:
     """Parse the options of exec (if `command`) or attach, and fill in the container.
 
     Raises ApiError 400 if invalid.
     """
     try:
-        options = remotecommand.options(query)
+        options = remotecommand.parse_exec_options(query)
     except ValueError as error:
         raise status.bad_request(str(error)) from None
-    return check_options(pod, options, command=command)
+    return validate_exec_options(pod, options, command=command)
 
 
-def check_options(pod: JsonObject, options: ExecOptions, *, command: bool) -> ExecOptions:
+def validate_exec_options(pod: JsonObject, options: ExecOptions, *, command: bool) -> ExecOptions:
     if not (options.stdin or options.stdout or options.stderr):
         raise status.bad_request("you must specify at least 1 of stdin, stdout, stderr")
     if command and not options.command:
         raise status.bad_request("you must specify at least 1 command")
     require_node(pod)
-    container = container_of(pod, options.container)
+    container = resolve_container_name(pod, options.container)
     return ExecOptions(container, options.command, options.stdin, options.stdout, options.stderr, options.tty)
 
 
-def command_path(pod: JsonObject, options: ExecOptions, *, command: bool) -> str:
+def kubelet_exec_path(pod: JsonObject, options: ExecOptions, *, command: bool) -> str:
     kind = "exec" if command else "attach"
-    return f"{path_of(kind, pod, options.container)}?{options.query(numbers=True)}"
+    return f"{kubelet_path(kind, pod, options.container)}?{options.to_query(for_kubelet=True)}"
 
 
-def forward_ports(query: Query) -> list[int]:
+def parse_forwarded_ports(query: QueryParameters) -> list[int]:
     """Return the ports of a port-forward that uses the older WebSocket protocol. Raises ApiError 400 if invalid."""
     texts = [text for value in query.get("ports", ()) for text in value.split(",") if text]
     try:
@@ -134,12 +134,12 @@ def forward_ports(query: Query) -> list[int]:
     return ports
 
 
-def _last(query: Query, name: str) -> str:
+def _last(query: QueryParameters, name: str) -> str:
     return (query.get(name) or ("",))[-1]
 
 
-def _flag(query: Query, name: str) -> bool:
+def _flag(query: QueryParameters, name: str) -> bool:
     try:
-        return remotecommand.flag(query, name)
+        return remotecommand.parse_bool_param(query, name)
     except ValueError as error:
         raise status.bad_request(str(error)) from None

@@ -1,7 +1,7 @@
 """Serves the streaming subresources of pods over REST: log, exec, attach and portforward.
 
-The REST server calls `handle` with an authorized request, the pod and its node. The client's protocol decides what
-happens next:
+The REST server calls `serve_pod_stream` with an authorized request, the pod and its node. The client's protocol
+decides what happens next:
 
 - SPDY/3.1 (kubectl before 1.30, and as a fallback) is relayed to the kubelet unchanged.
 - WebSocket v5, v4 and older, binary or base64 (kubectl since 1.30, client libraries), is translated to SPDY, because
@@ -22,19 +22,28 @@ from typing import Final
 import orjson
 from aiohttp import WSMsgType, web
 
-from argosy.control_plane.apiserver.edges.streaming import node as nodes
+from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.control_plane.apiserver.edges.streaming import pods
-from argosy.control_plane.apiserver.edges.streaming.audited import identifying_headers, starts
-from argosy.control_plane.apiserver.edges.streaming.dial import Dialer
+from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
+from argosy.control_plane.apiserver.edges.streaming.request_state import (
+    audit_and_flow_headers,
+    audit_response_started,
+)
 from argosy.objects import errors as status
 from argosy.objects.types import JsonObject
 from argosy.streaming import http1, remotecommand
-from argosy.streaming.pipe import relay, take_over
-from argosy.streaming.remotecommand import ERROR, PORT_FORWARD, PORT_FORWARD_TUNNEL, RESIZE, STDIN
+from argosy.streaming.pipe import hijack_connection, relay
+from argosy.streaming.remotecommand import (
+    ERROR_CHANNEL,
+    PORT_FORWARD_PROTOCOL,
+    PORT_FORWARD_TUNNEL_PROTOCOL,
+    RESIZE_CHANNEL,
+    STDIN,
+)
 from argosy.tasks import background
 
 MAX_MESSAGE_BYTES: Final = 32 << 20
-PASSED_HEADERS: Final = (
+FORWARDED_UPGRADE_HEADERS: Final = (
     "connection",
     "upgrade",
     "x-stream-protocol-version",
@@ -43,11 +52,11 @@ PASSED_HEADERS: Final = (
     "sec-websocket-protocol",
     "sec-websocket-accept",
 )
-DIALLED: Final = frozenset({"exec", "attach", "portforward"})
+UPGRADE_SUBRESOURCES: Final = frozenset({"exec", "attach", "portforward"})
 
 
-async def handle(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, subresource: str, dialer: Dialer
+async def serve_pod_stream(
+    request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, subresource: str, dialer: KubeletDialer
 ) -> web.StreamResponse:
     """Serve one streaming request until it ends. `node` is None if the pod has no node.
 
@@ -56,7 +65,7 @@ async def handle(
     query = {name: request.query.getall(name) for name in request.query}
     if subresource == "log":
         return await _log(request, pod, node, query, dialer)
-    if subresource not in DIALLED:
+    if subresource not in UPGRADE_SUBRESOURCES:
         raise status.not_found("", f"pods/{subresource}", pod["metadata"]["name"])
     pods.require_node(pod)
     if node is None:
@@ -67,42 +76,46 @@ async def handle(
 
 
 async def _log(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, query: pods.Query, dialer: Dialer
+    request: web.BaseRequest,
+    pod: JsonObject,
+    node: JsonObject | None,
+    query: pods.QueryParameters,
+    dialer: KubeletDialer,
 ) -> web.StreamResponse:
     """Stream a container's log. The headers wait for the kubelet's response, so that its error can be returned."""
-    path = pods.log_path(pod, query)
-    if upgrade_of(request) == "websocket":
+    path = pods.kubelet_log_path(pod, query)
+    if requested_upgrade(request) == "websocket":
         return await _log_messages(request, pod, node, path, dialer)
-    headers = {"Content-Type": "text/plain", "Cache-Control": "no-cache, private", **identifying_headers(request)}
+    headers = {"Content-Type": "text/plain", "Cache-Control": "no-cache, private", **audit_and_flow_headers(request)}
     response = web.StreamResponse(headers=headers)
     if node is None:
         await response.prepare(request)
         return response
-    answer = await nodes.ask(dialer, node, pod, path, "log")
+    upstream = await nodes.get_from_kubelet(dialer, node, pod, path, "log")
     try:
         await response.prepare(request)
-        starts(request, response.status)
+        audit_response_started(request, response.status)
         try:
-            async for chunk in answer.body():
+            async for chunk in upstream.body():
                 await response.write(chunk)
         except http1.HttpFailure:
             response.force_close()
         await response.write_eof()
     finally:
-        answer.close()
+        upstream.close()
     return response
 
 
 async def _log_messages(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, path: str, dialer: Dialer
+    request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, path: str, dialer: KubeletDialer
 ) -> web.StreamResponse:
     """Stream a log as WebSocket messages, the first one empty (apimachinery `pkg/util/httpstream/wsstream`)."""
     protocol = _websocket_protocol(request, (*remotecommand.LOG_PROTOCOLS, ""))
-    answer = None if node is None else await nodes.ask(dialer, node, pod, path, "log")
+    upstream = None if node is None else await nodes.get_from_kubelet(dialer, node, pod, path, "log")
     try:
         socket = await _accept(request, protocol)
         gone = background.spawn(_drain(socket), "log client")
-        sending = background.spawn(_send_log(socket, answer, base64_coded="base64" in protocol), "log stream")
+        sending = background.spawn(_send_log(socket, upstream, base64_coded="base64" in protocol), "log stream")
         try:
             await asyncio.wait((gone, sending), return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -111,8 +124,8 @@ async def _log_messages(
             await asyncio.gather(gone, sending, return_exceptions=True)
         await socket.close()
     finally:
-        if answer is not None:
-            answer.close()
+        if upstream is not None:
+            upstream.close()
     return socket
 
 
@@ -122,7 +135,7 @@ async def _drain(socket: web.WebSocketResponse) -> None:
         pass
 
 
-async def _send_log(socket: web.WebSocketResponse, answer: http1.Response | None, *, base64_coded: bool) -> None:
+async def _send_log(socket: web.WebSocketResponse, upstream: http1.Response | None, *, base64_coded: bool) -> None:
     async def show(data: bytes) -> None:
         if base64_coded:
             await socket.send_str(base64.b64encode(data).decode())
@@ -131,20 +144,26 @@ async def _send_log(socket: web.WebSocketResponse, answer: http1.Response | None
 
     with contextlib.suppress(ConnectionError, http1.HttpFailure):
         await show(b"")
-        if answer is not None:
-            async for chunk in answer.body():
+        if upstream is not None:
+            async for chunk in upstream.body():
                 await show(chunk)
 
 
 async def _command(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject, query: pods.Query, dialer: Dialer, *, command: bool
+    request: web.BaseRequest,
+    pod: JsonObject,
+    node: JsonObject,
+    query: pods.QueryParameters,
+    dialer: KubeletDialer,
+    *,
+    command: bool,
 ) -> web.StreamResponse:
-    options = pods.command_options(pod, query, command=command)
-    path = pods.command_path(pod, options, command=command)
+    options = pods.parse_exec_options(pod, query, command=command)
+    path = pods.kubelet_exec_path(pod, options, command=command)
     subresource = "exec" if command else "attach"
-    wire = upgrade_of(request)
+    wire = requested_upgrade(request)
     if wire == "spdy/3.1":
-        return await _pass_on(request, pod, node, path, subresource, dialer)
+        return await _relay_upgrade(request, pod, node, path, subresource, dialer)
     if wire != "websocket":
         raise status.bad_request("Upgrade request required")
     protocol = _websocket_protocol(request, (*remotecommand.WEBSOCKET_PROTOCOLS, ""))
@@ -158,7 +177,7 @@ async def _command(
 
 
 async def _translate(
-    socket: web.WebSocketResponse, running: nodes.Command, *, base64_coded: bool, plain_status: bool
+    socket: web.WebSocketResponse, running: nodes.ExecSession, *, base64_coded: bool, plain_status: bool
 ) -> None:
     """Translate between WebSocket channels and SPDY streams until the command ends or the client disconnects."""
 
@@ -177,11 +196,13 @@ async def _translate(
                 await running.send(*frame)
 
     async def outgoing() -> None:
-        writable = [channel for channel in running.options.channels() if channel not in (STDIN, ERROR, RESIZE)]
-        await show(min(writable, default=ERROR), b"")
+        writable = [
+            channel for channel in running.options.channels() if channel not in (STDIN, ERROR_CHANNEL, RESIZE_CHANNEL)
+        ]
+        await show(min(writable, default=ERROR_CHANNEL), b"")
         async with contextlib.aclosing(running.output()) as output:
             async for channel, data in output:
-                if channel == ERROR and plain_status:
+                if channel == ERROR_CHANNEL and plain_status:
                     found = orjson.loads(data)
                     data = b"" if found.get("status") == "Success" else str(found.get("message", "")).encode()
                 await show(channel, data)
@@ -214,29 +235,31 @@ def _frame(data: str | bytes, base64_coded: bool) -> tuple[int, bytes] | None:
 
 
 async def _port_forward(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject, query: pods.Query, dialer: Dialer
+    request: web.BaseRequest, pod: JsonObject, node: JsonObject, query: pods.QueryParameters, dialer: KubeletDialer
 ) -> web.StreamResponse:
-    path = pods.path_of("portForward", pod)
-    wire = upgrade_of(request)
+    path = pods.kubelet_path("portForward", pod)
+    wire = requested_upgrade(request)
     if wire == "spdy/3.1":
-        return await _pass_on(request, pod, node, path, "portforward", dialer)
+        return await _relay_upgrade(request, pod, node, path, "portforward", dialer)
     if wire != "websocket":
         raise status.bad_request("Upgrade request required")
-    protocol = _websocket_protocol(request, (PORT_FORWARD_TUNNEL, *remotecommand.WEBSOCKET_PROTOCOLS[1:], ""))
-    if protocol != PORT_FORWARD_TUNNEL:
-        ports = pods.forward_ports(query)
+    protocol = _websocket_protocol(
+        request, (PORT_FORWARD_TUNNEL_PROTOCOL, *remotecommand.WEBSOCKET_PROTOCOLS[1:], "")
+    )
+    if protocol != PORT_FORWARD_TUNNEL_PROTOCOL:
+        ports = pods.parse_forwarded_ports(query)
         if not ports:
             raise status.bad_request('query parameter "ports" is required')
         path += "?" + "&".join(f"port={port}" for port in ports)
-        return await _pass_on(request, pod, node, path, "portforward", dialer)
-    headers = nodes.spdy_headers((PORT_FORWARD,))
-    answer = await nodes.upgrade(dialer, node, pod, path, "portforward", headers, "POST")
+        return await _relay_upgrade(request, pod, node, path, "portforward", dialer)
+    headers = nodes.spdy_headers((PORT_FORWARD_PROTOCOL,))
+    upstream = await nodes.upgrade_connection(dialer, node, pod, path, "portforward", headers, "POST")
     try:
         socket = await _accept(request, protocol)
-        await relay(_SocketPipe(socket), answer.pipe())
+        await relay(_SocketPipe(socket), upstream.pipe())
         await socket.close()
     finally:
-        answer.close()
+        upstream.close()
     return socket
 
 
@@ -258,36 +281,36 @@ class _SocketPipe:
     async def write(self, data: bytes) -> None:
         await self._socket.send_bytes(data)
 
-    async def end(self) -> None:
+    async def close_write(self) -> None:
         """Do nothing: the handler performs the WebSocket close handshake when the relay ends."""
 
     def close(self) -> None:
         """Do nothing: the handler closes the WebSocket."""
 
 
-async def _pass_on(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject, path: str, subresource: str, dialer: Dialer
+async def _relay_upgrade(
+    request: web.BaseRequest, pod: JsonObject, node: JsonObject, path: str, subresource: str, dialer: KubeletDialer
 ) -> web.StreamResponse:
     """Forward the client's upgrade request to the kubelet, then relay bytes between the two connections."""
-    headers = [(name, value) for name, value in request.headers.items() if name.lower() in PASSED_HEADERS]
-    answer = await nodes.upgrade(dialer, node, pod, path, subresource, headers, request.method)
+    headers = [(name, value) for name, value in request.headers.items() if name.lower() in FORWARDED_UPGRADE_HEADERS]
+    upstream = await nodes.upgrade_connection(dialer, node, pod, path, subresource, headers, request.method)
     transport = request.transport
     if transport is None:
-        answer.close()
+        upstream.close()
         raise ConnectionResetError("the client disconnected")
-    client = take_over(transport, request.protocol)
+    client = hijack_connection(transport, request.protocol)
     try:
-        kept = {name: value for name, value in answer.headers if name in PASSED_HEADERS}
-        await client.write(http1.head(101, "Switching Protocols", kept))
-        starts(request, 101)
-        await relay(client, answer.pipe())
+        kept = {name: value for name, value in upstream.headers if name in FORWARDED_UPGRADE_HEADERS}
+        await client.write(http1.encode_response_headers(101, "Switching Protocols", kept))
+        audit_response_started(request, 101)
+        await relay(client, upstream.pipe())
     finally:
         client.close()
-        answer.close()
-    return Handover()
+        upstream.close()
+    return HijackedResponse()
 
 
-class Handover(web.StreamResponse):
+class HijackedResponse(web.StreamResponse):
     """A response that writes nothing, for a handler that has taken over its connection."""
 
     def __init__(self) -> None:
@@ -301,7 +324,7 @@ class Handover(web.StreamResponse):
         return None
 
 
-def upgrade_of(request: web.BaseRequest) -> str:
+def requested_upgrade(request: web.BaseRequest) -> str:
     """Return the lower-cased protocol that the client wants to upgrade to, or an empty string if there is none."""
     if "upgrade" not in request.headers.get("Connection", "").lower():
         return ""
@@ -310,8 +333,8 @@ def upgrade_of(request: web.BaseRequest) -> str:
 
 def _websocket_protocol(request: web.BaseRequest, supported: Sequence[str]) -> str:
     """Choose the WebSocket subprotocol. A client that offers none gets the original protocol, whose name is empty."""
-    wanted = remotecommand.split_offers(request.headers.getall("Sec-WebSocket-Protocol", []))
-    chosen = remotecommand.choose(wanted, supported)
+    wanted = remotecommand.split_protocols(request.headers.getall("Sec-WebSocket-Protocol", []))
+    chosen = remotecommand.negotiate_protocol(wanted, supported)
     if wanted and not chosen:
         raise status.bad_request(f"unable to negotiate a subprotocol: {wanted} offered, {list(supported)} supported")
     return chosen
@@ -322,5 +345,5 @@ async def _accept(request: web.BaseRequest, protocol: str) -> web.WebSocketRespo
         protocols=(protocol,) if protocol else (), max_msg_size=MAX_MESSAGE_BYTES + 1, compress=False
     )
     await socket.prepare(request)
-    starts(request, socket.status)
+    audit_response_started(request, socket.status)
     return socket

@@ -10,26 +10,28 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from argosy.cel import metering
-from argosy.cel.environment import ABSTRACT
-from argosy.cel.functions import plain
-from argosy.cel.nul_strings import giving_whole
-from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
+from argosy.cel.environment import OPAQUE_TYPE_PREFIX
+from argosy.cel.functions import to_python
+from argosy.cel.nul_strings import preserve_nul_in_result
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.state.request import User
 from argosy.objects import names
 
 Json = Any
-Decide = Callable[[Action], Decision]
-CHECK_COST: Final = 350_000
+AuthorizeFunction = Callable[[AuthzAttributes], AuthzDecision]
+AUTHORIZATION_CHECK_COST: Final = 350_000
 """Upstream's cost of one check, which allows two checks per expression."""
-ACCOUNTS: Final = "system:serviceaccounts"
-AUTHORIZER: Final = ABSTRACT + "Authorizer"
-RESOURCE_CHECK: Final = ABSTRACT + "ResourceCheck"
-_PATH_CHECK: Final = ABSTRACT + "PathCheck"
-_GROUP_CHECK: Final = ABSTRACT + "GroupCheck"
-_DECISION: Final = ABSTRACT + "Decision"
+SERVICE_ACCOUNTS_GROUP: Final = "system:serviceaccounts"
+AUTHORIZER_TYPE: Final = OPAQUE_TYPE_PREFIX + "Authorizer"
+RESOURCE_CHECK_TYPE: Final = OPAQUE_TYPE_PREFIX + "ResourceCheck"
+_PATH_CHECK: Final = OPAQUE_TYPE_PREFIX + "PathCheck"
+_GROUP_CHECK: Final = OPAQUE_TYPE_PREFIX + "GroupCheck"
+_DECISION: Final = OPAQUE_TYPE_PREFIX + "Decision"
 
 
-def authorizer_of(user: User, group: str, resource: str, subresource: str, namespace: str, name: str) -> Json:
+def build_authorizer_variable(
+    user: User, group: str, resource: str, subresource: str, namespace: str, name: str
+) -> Json:
     """Return the value of the `authorizer` variable for a user's request for the given resource."""
     who = {
         "name": user.name,
@@ -45,26 +47,26 @@ def _with_name(value: Json, key: str, text: str) -> Json:
     """Return a copy of a check with one more attribute. Raises ValueError for an empty path or resource."""
     if key in ("path", "resource") and not text.strip():
         raise ValueError(f"{key} must not be empty")
-    return {**plain(value), key: text}
+    return {**to_python(value), key: text}
 
 
 def _account(_value: Json, namespace: str, name: str) -> Json:
-    if names.check_subdomain(name):
+    if names.check_dns_subdomain(name):
         raise ValueError("Invalid service account name")
-    if names.check_label(namespace):
+    if names.check_dns_label(namespace):
         raise ValueError("Invalid service account namespace")
-    groups = [ACCOUNTS, f"{ACCOUNTS}:{namespace}"]
+    groups = [SERVICE_ACCOUNTS_GROUP, f"{SERVICE_ACCOUNTS_GROUP}:{namespace}"]
     user = {"name": f"system:serviceaccount:{namespace}:{name}", "uid": "", "groups": groups, "extra": {}}
     return {"user": user}
 
 
-def _action(check: Json, verb: str) -> Action:
+def _action(check: Json, verb: str) -> AuthzAttributes:
     who = check["user"]
     extra = {key: tuple(values) for key, values in who["extra"].items()}
     user = User(who["name"], tuple(who["groups"]), who["uid"], extra)
     if "path" in check:
-        return Action(user, verb, path=check["path"])
-    return Action(
+        return AuthzAttributes(user, verb, path=check["path"])
+    return AuthzAttributes(
         user,
         verb,
         check["group"],
@@ -76,13 +78,13 @@ def _action(check: Json, verb: str) -> Action:
     )
 
 
-def declarations(cel: Any, decide: Decide | None) -> list[Any]:
+def function_declarations(cel: Any, decide: AuthorizeFunction | None) -> list[Any]:
     """Return the function declarations for `cel.NewEnv`. Without `decide` they are for type checking only."""
 
     def check(value: Json, verb: str) -> Json:
         assert decide is not None
-        metering.charge(CHECK_COST)
-        decision = decide(_action(plain(value), verb))
+        metering.charge_cost(AUTHORIZATION_CHECK_COST)
+        decision = decide(_action(to_python(value), verb))
         return {"allowed": decision.allowed, "reason": decision.reason}
 
     def say(key: str) -> Callable[[Json, str], Json]:
@@ -90,18 +92,18 @@ def declarations(cel: Any, decide: Decide | None) -> list[Any]:
 
     text, truth = cel.Type.STRING, cel.Type.BOOL
     rows: tuple[tuple[str, str, int, Any, Callable[..., Any]], ...] = (
-        ("path", AUTHORIZER, 1, _PATH_CHECK, say("path")),
-        ("group", AUTHORIZER, 1, _GROUP_CHECK, say("group")),
-        ("serviceAccount", AUTHORIZER, 2, AUTHORIZER, _account),
-        ("resource", _GROUP_CHECK, 1, RESOURCE_CHECK, say("resource")),
+        ("path", AUTHORIZER_TYPE, 1, _PATH_CHECK, say("path")),
+        ("group", AUTHORIZER_TYPE, 1, _GROUP_CHECK, say("group")),
+        ("serviceAccount", AUTHORIZER_TYPE, 2, AUTHORIZER_TYPE, _account),
+        ("resource", _GROUP_CHECK, 1, RESOURCE_CHECK_TYPE, say("resource")),
         *(
-            (name, RESOURCE_CHECK, 1, RESOURCE_CHECK, say(name))
+            (name, RESOURCE_CHECK_TYPE, 1, RESOURCE_CHECK_TYPE, say(name))
             for name in ("subresource", "namespace", "name", "fieldSelector", "labelSelector")
         ),
-        ("check", RESOURCE_CHECK, 1, _DECISION, check),
+        ("check", RESOURCE_CHECK_TYPE, 1, _DECISION, check),
         ("check", _PATH_CHECK, 1, _DECISION, check),
-        ("allowed", _DECISION, 0, truth, lambda value: bool(plain(value)["allowed"])),
-        ("reason", _DECISION, 0, text, lambda value: str(plain(value)["reason"])),
+        ("allowed", _DECISION, 0, truth, lambda value: bool(to_python(value)["allowed"])),
+        ("reason", _DECISION, 0, text, lambda value: str(to_python(value)["reason"])),
         # Argosy's authorizers never return an error.
         ("errored", _DECISION, 0, truth, lambda _value: False),
         ("error", _DECISION, 0, text, lambda _value: ""),
@@ -116,5 +118,7 @@ def declarations(cel: Any, decide: Decide | None) -> list[Any]:
         elif name not in overloads:
             gives = table if isinstance(result, str) else result
             parameters = [table, *[text] * texts]
-            overloads[name] = [cel.Overload(f"authz_{number}", gives, parameters, True, giving_whole(implementation))]
+            overloads[name] = [
+                cel.Overload(f"authz_{number}", gives, parameters, True, preserve_nul_in_result(implementation))
+            ]
     return [cel.FunctionDecl(name, declaration) for name, declaration in overloads.items()]

@@ -12,17 +12,17 @@ from enum import Enum
 
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
-from argosy.control_plane.apiserver.state.request import Request, User
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-Resource = tuple[str, str]
+GroupResource = tuple[str, str]
 """An API group and a plural resource name."""
 
 
-class Operation(Enum):
+class AdmissionOperation(Enum):
     CREATE = "CREATE"
     UPDATE = "UPDATE"
     DELETE = "DELETE"
@@ -30,76 +30,76 @@ class Operation(Enum):
 
 
 @dataclass
-class PluginCall:
+class PluginReinvocationState:
     """The reinvocation state of the mutating webhooks, or of the mutating policies, for one request."""
 
     eligible: dict[tuple[str, str], None] = field(default_factory=dict)
     """The webhooks or policies that have been called and allow reinvocation."""
-    due: dict[tuple[str, str], None] = field(default_factory=dict)
+    to_reinvoke: dict[tuple[str, str], None] = field(default_factory=dict)
     """The webhooks or policies that must be called again, because the object changed after their first call."""
     last_output: JsonObject | None = None
 
-    def begin(self, obj: JsonObject | None, *, again: bool) -> None:
+    def begin_pass(self, obj: JsonObject | None, *, is_reinvocation: bool) -> None:
         """Start a pass of mutating admission.
         On the second pass, if another plugin changed the object, mark every eligible webhook or policy for
         reinvocation.
         """
-        if again and self.last_output is not None and obj != self.last_output:
-            self.due = dict(self.eligible)
+        if is_reinvocation and self.last_output is not None and obj != self.last_output:
+            self.to_reinvoke = dict(self.eligible)
 
-    def end(self, obj: JsonObject | None) -> None:
+    def end_pass(self, obj: JsonObject | None) -> None:
         self.last_output = meta.copy_object(obj) if obj is not None else None
 
 
 @dataclass
-class Reinvocation:
+class ReinvocationState:
     """The state that decides whether mutating admission runs a second time (reinvocationPolicy)."""
 
-    wanted: bool = False
+    should_reinvoke: bool = False
     """Whether a webhook or policy changed the object, so that all mutating plugins must run again."""
-    again: bool = False
+    is_second_pass: bool = False
     """Whether the second pass is running."""
-    webhooks: PluginCall = field(default_factory=PluginCall)
-    policies: PluginCall = field(default_factory=PluginCall)
+    webhooks: PluginReinvocationState = field(default_factory=PluginReinvocationState)
+    policies: PluginReinvocationState = field(default_factory=PluginReinvocationState)
 
 
 @dataclass(slots=True)
-class Attributes:
-    operation: Operation
-    request: Request
+class AdmissionAttributes:
+    operation: AdmissionOperation
+    request: ApiRequest
     obj: JsonObject | None
     """The object in its storage version, or None for a delete."""
     old: JsonObject | None
     dry_run: bool = False
-    _reinvocation: Reinvocation | None = None
+    _reinvocation: ReinvocationState | None = None
     kind: Kind = field(init=False)
     user: User = field(init=False)
     subresource: str = field(init=False)
 
     def __post_init__(self) -> None:
         request = self.request
-        self.kind, self.user, self.subresource = request.served.kind, request.user, request.subresource
+        self.kind, self.user, self.subresource = request.resource.kind, request.user, request.subresource
 
     @property
-    def reinvocation(self) -> Reinvocation:
+    def reinvocation(self) -> ReinvocationState:
         """The reinvocation state. It is created lazily because most requests match no webhook or policy."""
         if self._reinvocation is None:
-            self._reinvocation = Reinvocation()
+            self._reinvocation = ReinvocationState()
         return self._reinvocation
 
     @property
-    def wants_again(self) -> bool:
+    def needs_reinvocation(self) -> bool:
         """Whether the mutating plugins must run a second time."""
-        return self._reinvocation is not None and self._reinvocation.wanted
+        return self._reinvocation is not None and self._reinvocation.should_reinvoke
 
     @property
     def is_dry_run(self) -> bool:
-        return self.dry_run or self.request.write.dry_run
+        return self.dry_run or self.request.write_options.dry_run
 
     @property
     def name(self) -> str:
         """The name of the object being admitted. On create it comes from the object, not from the request."""
-        if self.operation is Operation.CREATE and not self.subresource and self.obj is not None:
+        if self.operation is AdmissionOperation.CREATE and not self.subresource and self.obj is not None:
             return meta.name(self.obj)
         return self.request.name or meta.name(self.obj or {})
 
@@ -110,75 +110,81 @@ class Attributes:
             return self.name
         return self.request.namespace
 
-    def note(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
+    def add_audit_annotation(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
         """Add an audit annotation if the request is logged at `level` or higher. `key` has the form PREFIX/NAME."""
-        if self.request.audit is not None:
-            self.request.audit.admitted(key, value, level)
+        if self.request.audit_record is not None:
+            self.request.audit_record.add_admission_annotation(key, value, level)
 
-    def forbidden(self, detail: str) -> errors.ApiError:
+    def forbidden_error(self, detail: str) -> errors.ApiError:
         """Return the 403 error with which a plugin rejects the request (apiserver `admission.NewForbidden`)."""
-        served = self.request.served
+        served = self.request.resource
         return errors.forbidden(served.group, served.plural, self.name, detail)
 
-    def is_for(self, group: str, plural: str, subresource: str = "") -> bool:
+    def is_resource(self, group: str, plural: str, subresource: str = "") -> bool:
         kind = self.kind
         return kind.group == group and kind.plural == plural and self.subresource == subresource
 
 
-class Plugin:
+class AdmissionPlugin:
     """The base class of admission plugins. Both phases admit every request unless they are overridden."""
 
     name = ""
-    about: frozenset[Resource] | None = None
+    handled_resources: frozenset[GroupResource] | None = None
     """The resources that the plugin handles, including their subresources. None means all resources."""
-    configured_by: Collection[object] = (None,)
+    config_objects: Collection[object] = (None,)
     """A live view of the objects that configure the plugin, if it has any. It is skipped while this is empty."""
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Change `attributes.obj` in place, or raise ApiError to reject the request."""
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Raise ApiError to reject the request."""
 
 
-class FieldRules(Plugin):
+class FieldValidationPlugin(AdmissionPlugin):
     """A plugin for field validation that needs something a kind does not have, such as a CEL compiler."""
 
-    async def faults(self, attributes: Attributes) -> list[FieldError]:
+    async def field_errors(self, attributes: AdmissionAttributes) -> list[FieldError]:
         """Return the object's field errors.
 
         This is also called for objects that failed their kind's validation, so fields may be missing or invalid.
         """
         raise NotImplementedError
 
-    async def validate(self, attributes: Attributes) -> None:
-        """Reject the object with ApiError 422 if `faults` finds any errors."""
-        if found := await self.faults(attributes):
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Reject the object with ApiError 422 if `field_errors` finds any errors."""
+        if found := await self.field_errors(attributes):
             kind = attributes.kind
             raise errors.invalid(kind.group, kind.kind, meta.name(attributes.obj or {}), found)
 
 
-class Chain:
-    def __init__(self, plugins: Sequence[Plugin], metrics: AdmissionMetrics) -> None:
-        self._clock, self._steps = metrics.clock, metrics.steps
+class AdmissionChain:
+    def __init__(self, plugins: Sequence[AdmissionPlugin], metrics: AdmissionMetrics) -> None:
+        self._clock, self._steps = metrics.clock, metrics.step_latency
         self.plugins = tuple(plugins)
-        self._any = self._concerned(None)
-        named = frozenset[Resource]().union(*(one.about for one in plugins if one.about is not None))
-        self._by_resource = {resource: self._concerned(resource) for resource in named}
+        self._any = self._select_plugins(None)
+        named = frozenset[GroupResource]().union(
+            *(one.handled_resources for one in plugins if one.handled_resources is not None)
+        )
+        self._by_resource = {resource: self._select_plugins(resource) for resource in named}
 
-    def _concerned(self, resource: Resource | None) -> tuple[tuple[Plugin, ...], tuple[Plugin, ...]]:
+    def _select_plugins(
+        self, resource: GroupResource | None
+    ) -> tuple[tuple[AdmissionPlugin, ...], tuple[AdmissionPlugin, ...]]:
         """Return the mutating and the validating plugins for a resource. None selects only the general plugins."""
-        found = [one for one in self.plugins if one.about is None or resource in one.about]
+        found = [one for one in self.plugins if one.handled_resources is None or resource in one.handled_resources]
         return (
-            tuple(one for one in found if type(one).mutate is not Plugin.mutate),
-            tuple(one for one in found if type(one).validate is not Plugin.validate),
+            tuple(one for one in found if type(one).mutate is not AdmissionPlugin.mutate),
+            tuple(one for one in found if type(one).validate is not AdmissionPlugin.validate),
         )
 
-    def _plugins_for(self, attributes: Attributes) -> tuple[tuple[Plugin, ...], tuple[Plugin, ...]]:
+    def _plugins_for(
+        self, attributes: AdmissionAttributes
+    ) -> tuple[tuple[AdmissionPlugin, ...], tuple[AdmissionPlugin, ...]]:
         kind = attributes.kind
         return self._by_resource.get((kind.group, kind.plural), self._any)
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Run the mutating plugins in order, and again if a webhook or policy changed the object.
 
         Raises ApiError if a plugin rejects the request.
@@ -187,36 +193,38 @@ class Chain:
         begun_s, rejected = self._clock.monotonic(), "true"
         try:
             for plugin in mutating:
-                if plugin.configured_by:
+                if plugin.config_objects:
                     await plugin.mutate(attributes)
-            if attributes.wants_again:
-                attributes.reinvocation.again = True
+            if attributes.needs_reinvocation:
+                attributes.reinvocation.is_second_pass = True
                 for plugin in mutating:
                     await plugin.mutate(attributes)
             rejected = "false"
         finally:
             self._steps.observe(self._clock.monotonic() - begun_s, "admit", attributes.operation.value, rejected)
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Run the validating plugins in order. Raises ApiError if one rejects the request."""
         begun_s, rejected = self._clock.monotonic(), "true"
         try:
             for plugin in self._plugins_for(attributes)[1]:
-                if plugin.configured_by:
+                if plugin.config_objects:
                     await plugin.validate(attributes)
             rejected = "false"
         finally:
             self._steps.observe(self._clock.monotonic() - begun_s, "validate", attributes.operation.value, rejected)
 
-    async def refusal(self, attributes: Attributes, failures: list[FieldError]) -> errors.ApiError:
+    async def build_invalid_error(
+        self, attributes: AdmissionAttributes, failures: list[FieldError]
+    ) -> errors.ApiError:
         """Return the 422 error for an invalid object, combining `failures` with the errors of FieldRules plugins."""
         for plugin in self._plugins_for(attributes)[1]:
-            if isinstance(plugin, FieldRules):
-                failures = failures + await plugin.faults(attributes)
+            if isinstance(plugin, FieldValidationPlugin):
+                failures = failures + await plugin.field_errors(attributes)
         kind = attributes.kind
         return errors.invalid(kind.group, kind.kind, meta.name(attributes.obj or {}), failures)
 
-    async def admit(self, attributes: Attributes) -> None:
+    async def admit(self, attributes: AdmissionAttributes) -> None:
         """Run both phases back to back, for requests such as bindings, evictions and connections.
 
         These do not submit a stored object. Raises ApiError if a plugin rejects the request.

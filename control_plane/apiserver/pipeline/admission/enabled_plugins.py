@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Plugin
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionPlugin
 
-ALWAYS: Final = frozenset(
+ALWAYS_ENABLED_PLUGINS: Final = frozenset(
     {
         "CustomResourceDefinitions",
         "Devices",
@@ -23,28 +23,31 @@ ALWAYS: Final = frozenset(
     }
 )
 """Plugins that are always on, because upstream runs their checks outside admission."""
-PARTS: Final[Mapping[str, str]] = {
+MERGED_PLUGINS: Final[Mapping[str, str]] = {
     "CertificateSigning": "CertificateApproval",
     "CertificateSubjectRestriction": "CertificateApproval",
 }
 """Upstream plugins that are part of another plugin here, and so cannot be disabled separately."""
 
 
-def switched(
-    usual: Iterable[Plugin], on_request: Iterable[Plugin], enable: Sequence[str], disable: Sequence[str]
-) -> list[Plugin]:
+def select_enabled_plugins(
+    default_plugins: Iterable[AdmissionPlugin],
+    opt_in_plugins: Iterable[AdmissionPlugin],
+    enable: Sequence[str],
+    disable: Sequence[str],
+) -> list[AdmissionPlugin]:
     """Return the enabled plugins in order, with the opt-in plugins first.
 
     Raises ValueError, naming the flag, if a plugin is unknown, cannot be disabled or is in both lists.
     """
-    usual, on_request = list(usual), list(on_request)
-    names = {plugin.name for plugin in (*usual, *on_request)} - ALWAYS
+    default_plugins, opt_in_plugins = list(default_plugins), list(opt_in_plugins)
+    names = {plugin.name for plugin in (*default_plugins, *opt_in_plugins)} - ALWAYS_ENABLED_PLUGINS
     known = ", ".join(sorted(names))
     for flag, wanted in (("--enable-admission-plugins", enable), ("--disable-admission-plugins", disable)):
         for name in wanted:
-            if name not in names and (flag.startswith("--disable") or name not in PARTS):
+            if name not in names and (flag.startswith("--disable") or name not in MERGED_PLUGINS):
                 raise ValueError(f"{flag}: {name!r} is not supported; choose from {known}")
     if both := sorted({*enable} & {*disable}):
         raise ValueError(f"--enable-admission-plugins and --disable-admission-plugins both name {', '.join(both)}")
-    found = [plugin for plugin in on_request if plugin.name in enable]
-    return found + [plugin for plugin in usual if plugin.name not in disable]
+    found = [plugin for plugin in opt_in_plugins if plugin.name in enable]
+    return found + [plugin for plugin in default_plugins if plugin.name not in disable]

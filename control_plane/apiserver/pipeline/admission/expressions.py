@@ -15,17 +15,17 @@ from functools import cache
 from typing import Any, Final
 
 from argosy.cel import metering
-from argosy.cel.environment import CelError, Data, Environment, Expression
+from argosy.cel.environment import BoundVariables, CelError, Environment, Expression
 from argosy.control_plane.apiserver.pipeline.admission import authorizer
 from argosy.control_plane.apiserver.types.cel import patch_types
-from argosy.control_plane.apiserver.types.cel.schema_types import Types, convert
-from argosy.control_plane.apiserver.types.schema.structural.structure import Node, parse
+from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder, to_cel_value
+from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode, parse_schema
 
-COMPILED_MAX: Final = 1000
-BOOL: Final = ("BOOL",)
-STRING: Final = ("STRING",)
-STRING_OR_NULL: Final = ("STRING", "NULL")
-Variables = Mapping[str, str]
+MAX_CACHED_EXPRESSIONS: Final = 1000
+BOOL_RESULT: Final = ("BOOL",)
+STRING_RESULT: Final = ("STRING",)
+STRING_OR_NULL_RESULT: Final = ("STRING", "NULL")
+VariableExpressions = Mapping[str, str]
 """Variable expressions by name. Each may refer to earlier ones."""
 _TOKENS: Final = re.compile(
     r"""(?P<skipped>[rRbB]*(?:\"\"\"[\s\S]*?\"\"\"|'''[\s\S]*?'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
@@ -52,7 +52,7 @@ def _map(values: object) -> dict[str, Any]:
 _KIND: Final = _object(group=_TEXT, version=_TEXT, kind=_TEXT)
 _RESOURCE: Final = _object(group=_TEXT, version=_TEXT, resource=_TEXT)
 _TIME: Final = {"type": "string", "format": "date-time"}
-_REQUEST: Final = parse(
+_REQUEST: Final = parse_schema(
     _object(
         kind=_KIND,
         resource=_RESOURCE,
@@ -69,7 +69,7 @@ _REQUEST: Final = parse(
     )
 )
 _CONDITION: Final = _object(status=_TEXT, type=_TEXT, lastTransitionTime=_TIME, message=_TEXT, reason=_TEXT)
-_NAMESPACE: Final = parse(
+_NAMESPACE: Final = parse_schema(
     _object(
         metadata=_object(
             name=_TEXT,
@@ -93,18 +93,18 @@ _NAMESPACE: Final = parse(
 
 def namespace_object(namespace: dict[str, Any] | None) -> Any:
     """Convert a Namespace to the value of the CEL variable `namespaceObject`."""
-    return convert(namespace, _NAMESPACE)
+    return to_cel_value(namespace, _NAMESPACE)
 
 
-class Checker:
+class CelTypeChecker:
     """The type checker for the expressions of one policy or webhook. Add its variables first, in order."""
 
     def __init__(
         self,
         *,
         params: bool = False,
-        obj: Node | None = None,
-        params_type: Node | None = None,
+        obj: SchemaNode | None = None,
+        params_type: SchemaNode | None = None,
         patch: str = "",
         composed: bool = False,
     ) -> None:
@@ -113,74 +113,77 @@ class Checker:
         `obj` and `params_type` are the schemas of `object` and `params`, if known. `patch` is the single mutation
         expression to be checked. With `composed`, `variables` is declared even before any are added.
         """
-        types = Types()
-        object_type = "dyn" if obj is None else types.type_of(obj)
+        types = CelTypeBuilder()
+        object_type = "dyn" if obj is None else types.cel_type_name(obj)
         self._types: dict[str, Any] = {
             "object": object_type,
             "oldObject": object_type,
-            "request": types.type_of(_REQUEST),
-            "namespaceObject": types.type_of(_NAMESPACE),
+            "request": types.cel_type_name(_REQUEST),
+            "namespaceObject": types.cel_type_name(_NAMESPACE),
         }
         if params:
-            self._types["params"] = "dyn" if params_type is None else types.type_of(params_type)
+            self._types["params"] = "dyn" if params_type is None else types.cel_type_name(params_type)
         self._variables: dict[str, Any] = {}
-        self._empty = types.type_of(parse(_object()))
-        types.close()
+        self._empty = types.cel_type_name(parse_schema(_object()))
+        types.finalize()
         self._pool = types.pool
         self._patch = patch
         self._composed = composed
         if patch:
-            patch_types.add_types(self._pool, patch_types.rename_types(patch))
+            patch_types.add_message_types(self._pool, patch_types.flatten_type_names(patch))
         self._environments: dict[bool, Environment] = {}
 
     @property
-    def makes_patch(self) -> bool:
+    def is_mutation(self) -> bool:
         return bool(self._patch)
 
-    def add(self, name: str, text: str) -> None:
+    def declare_variable(self, name: str, text: str) -> None:
         """Declare a variable. Raises CelError if it does not compile, but still declares it with type dyn."""
         self._variables[name] = "dyn"
         before = {key: value for key, value in self._variables.items() if key != name}
         try:
-            self._variables[name] = self._compile(text, before, authorised=True).result_type
+            self._variables[name] = self._compile(text, before, allow_authorizer=True).result_type
         finally:
             self._environments.clear()
 
-    def check(self, text: str, wanted: Sequence[str], *, authorised: bool = True) -> None:
-        """Raise CelError unless the expression compiles to one of the `wanted` types. Empty accepts any type.
+    def check_expression(self, text: str, allowed_types: Sequence[str], *, allow_authorizer: bool = True) -> None:
+        """Raise CelError unless the expression compiles to one of the `allowed_types` types. Empty accepts any type.
 
-        The expression may use `authorizer` only if `authorised` is true.
+        The expression may use `authorizer` only if `allow_authorizer` is true.
         """
-        found = self._compile(text, self._variables, authorised=authorised).type
-        if not wanted or found in wanted:
+        found = self._compile(text, self._variables, allow_authorizer=allow_authorizer).type
+        if not allowed_types or found in allowed_types:
             return
-        types = [type_name(name) for name in wanted]
+        types = [format_cel_type(name) for name in allowed_types]
         which = types[0] if len(types) == 1 else f"one of [{' '.join(types)}]"
-        raise CelError(f"must evaluate to {which} but got {type_name(found)}")
+        raise CelError(f"must evaluate to {which} but got {format_cel_type(found)}")
 
-    def _compile(self, text: str, variables: Mapping[str, Any], *, authorised: bool) -> Expression:
-        environment = self._environments.get(authorised)
+    def _compile(self, text: str, variables: Mapping[str, Any], *, allow_authorizer: bool) -> Expression:
+        environment = self._environments.get(allow_authorizer)
         if environment is None:
             types = dict(self._types)
             if variables or self._composed:
                 types["variables"] = self._empty
                 types |= {f"variables.{name}": given for name, given in variables.items()}
-            if authorised:
-                types["authorizer"] = authorizer.AUTHORIZER
-                types["authorizer.requestResource"] = authorizer.RESOURCE_CHECK
+            if allow_authorizer:
+                types["authorizer"] = authorizer.AUTHORIZER_TYPE
+                types["authorizer.requestResource"] = authorizer.RESOURCE_CHECK_TYPE
             environment = Environment(types, self._pool, self._declarations)
-            self._environments[authorised] = environment
+            self._environments[allow_authorizer] = environment
         try:
-            text = patch_types.rename_types(text) if text == self._patch else text
+            text = patch_types.flatten_type_names(text) if text == self._patch else text
             return environment.compile(_without_has(text, variables))
         except CelError as error:
             raise CelError(f"compilation failed: {error}") from None
 
     def _declarations(self, cel: Any) -> list[Any]:
-        return [*authorizer.declarations(cel, None), *(patch_types.declarations(cel) if self._patch else ())]
+        return [
+            *authorizer.function_declarations(cel, None),
+            *(patch_types.jsonpatch_declarations(cel) if self._patch else ()),
+        ]
 
 
-def type_name(name: str) -> str:
+def format_cel_type(name: str) -> str:
     """Format a type name as cel-go does."""
     text = _BUILTIN.sub(lambda match: match[0].lower(), name).replace("<", "(").replace(">", ")")
     return "null_type" if text == "null" else text
@@ -196,8 +199,8 @@ def _without_has(text: str, variables: Mapping[str, Any]) -> str:
 
 
 @cache
-def _any_checker() -> Checker:
-    return Checker()
+def _any_checker() -> CelTypeChecker:
+    return CelTypeChecker()
 
 
 _UNTYPED: Final = {
@@ -206,59 +209,62 @@ _UNTYPED: Final = {
 }
 
 
-class Expressions:
+class ExpressionCompiler:
     """The compiler and cache of expressions for evaluation. Each API server has one, bound to its authorizers."""
 
-    def __init__(self, decide: authorizer.Decide) -> None:
+    def __init__(self, decide: authorizer.AuthorizeFunction) -> None:
         self._decide = decide
         self._environment: Environment | None = None
         self._compiled: OrderedDict[tuple[str, bool], Expression] = OrderedDict()
 
-    def check_condition(self, text: str) -> None:
+    def check_match_condition(self, text: str) -> None:
         """Type-check and compile a webhook's match condition. Raises CelError if it is invalid."""
-        _any_checker().check(text, BOOL)
+        _any_checker().check_expression(text, BOOL_RESULT)
         self.compile(text)
 
-    def compile(self, text: str, variables: Variables | None = None, *, makes: bool = False) -> Expression:
+    def compile(
+        self, text: str, variables: VariableExpressions | None = None, *, is_mutation: bool = False
+    ) -> Expression:
         """Return the compiled expression with its variables bound. Raises CelError if it does not compile.
 
-        `makes` marks a mutation expression, which is evaluated with the plain values instead of the result of `data`.
+        `is_mutation` marks a mutation expression, which is evaluated with the plain values instead of the result of
+        `data`.
         """
         whole = bind_variables(text, variables or {})
-        whole = patch_types.mark_types(whole) if makes else whole
-        found = self._compiled.get((whole, makes))
+        whole = patch_types.embed_type_names(whole) if is_mutation else whole
+        found = self._compiled.get((whole, is_mutation))
         if found is None:
-            environment = self._making(whole) if makes else self._environment_now()
-            found = self._compiled[whole, makes] = _compile_metered(environment, whole)
-            if len(self._compiled) > COMPILED_MAX:
+            environment = self._mutation_environment(whole) if is_mutation else self._environment_now()
+            found = self._compiled[whole, is_mutation] = _compile_metered(environment, whole)
+            if len(self._compiled) > MAX_CACHED_EXPRESSIONS:
                 self._compiled.popitem(last=False)
         else:
-            self._compiled.move_to_end((whole, makes))
+            self._compiled.move_to_end((whole, is_mutation))
         return found
 
-    def data(self, values: Mapping[str, Any]) -> Data:
+    def to_cel_input(self, values: Mapping[str, Any]) -> BoundVariables:
         """Convert variable values to CEL input. Raises CelError if that fails.
 
         The variables are `object`, `oldObject`, `request`, `authorizer`, `namespaceObject` and `params`.
         """
-        return self._environment_now().data(values)
+        return self._environment_now().bind_variables(values)
 
     def _environment_now(self) -> Environment:
         if self._environment is None:
             self._environment = Environment(_UNTYPED, None, self._declarations)
         return self._environment
 
-    def _making(self, text: str) -> Environment:
+    def _mutation_environment(self, text: str) -> Environment:
         """Return an environment for one mutation expression, with the object types that it constructs."""
-        types = Types()
-        types.close()
-        patch_types.add_types(types.pool, text)
+        types = CelTypeBuilder()
+        types.finalize()
+        patch_types.add_message_types(types.pool, text)
         return Environment(
-            _UNTYPED, types.pool, lambda cel: [*self._declarations(cel), *patch_types.declarations(cel)]
+            _UNTYPED, types.pool, lambda cel: [*self._declarations(cel), *patch_types.jsonpatch_declarations(cel)]
         )
 
     def _declarations(self, cel: Any) -> list[Any]:
-        return [*authorizer.declarations(cel, self._decide), *metering.declarations(cel)]
+        return [*authorizer.function_declarations(cel, self._decide), *metering.cost_hook_declarations(cel)]
 
 
 def _compile_metered(environment: Environment, text: str) -> Expression:
@@ -266,8 +272,8 @@ def _compile_metered(environment: Environment, text: str) -> Expression:
 
     def replaced(match: re.Match[str]) -> str:
         name = match[0][1:].strip() if match[0].startswith(".") else ""
-        is_called = name in metering.TOLLS and _OPENING.match(text, match.end())
-        return f".{name}{metering.TOLL}(){match[0]}" if is_called else match[0]
+        is_called = name in metering.COST_HOOKS and _OPENING.match(text, match.end())
+        return f".{name}{metering.COST_HOOK_SUFFIX}(){match[0]}" if is_called else match[0]
 
     # Fall back to the original text, because the charges may exceed the length or depth limit, and errors should
     # quote what the author wrote.
@@ -276,27 +282,27 @@ def _compile_metered(environment: Environment, text: str) -> Expression:
     return environment.compile(text)
 
 
-def variables_in(text: str, variables: Variables) -> list[str]:
+def referenced_variables(text: str, variables: VariableExpressions) -> list[str]:
     """Return the variables that an expression references directly."""
     found = dict.fromkeys(match["used"] for match in _TOKENS.finditer(text))
     return [name for name in variables if name in found]
 
 
-def bind_variables(text: str, variables: Variables) -> str:
+def bind_variables(text: str, variables: VariableExpressions) -> str:
     """Wrap an expression in a `cel.bind` for each variable that it needs, directly or indirectly."""
     if not variables:
         return text
-    needed = set(variables_in(text, variables))
+    needed = set(referenced_variables(text, variables))
     result = _plain_names(text, variables)
     for name in reversed(list(variables)):
         if name in needed:
-            needed.update(variables_in(variables[name], variables))
+            needed.update(referenced_variables(variables[name], variables))
             value = _plain_names(variables[name], variables)
             result = f"cel.bind(variables_{name}, (\n{value}\n), (\n{result}\n))"
     return result
 
 
-def _plain_names(text: str, variables: Variables) -> str:
+def _plain_names(text: str, variables: VariableExpressions) -> str:
     def replaced(match: re.Match[str]) -> str:
         if match["asked"] in variables:
             return "true"

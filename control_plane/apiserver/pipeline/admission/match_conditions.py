@@ -6,24 +6,24 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from argosy.cel.environment import CelError
-from argosy.control_plane.apiserver.pipeline.admission.authorizer import authorizer_of
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
+from argosy.control_plane.apiserver.pipeline.admission.authorizer import build_authorizer_variable
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.objects.types import JsonObject
 
 
-def values_of(request: JsonObject, attributes: Attributes) -> dict[str, Any]:
+def build_cel_variables(request: JsonObject, attributes: AdmissionAttributes) -> dict[str, Any]:
     """Return the CEL variables common to webhooks and policies. `request` is an AdmissionReview's request."""
-    served = attributes.request.served
+    served = attributes.request.resource
     asked = (served.group, served.plural, attributes.subresource, attributes.namespace, attributes.name)
     return {
         "object": request.get("object"),
         "oldObject": request.get("oldObject"),
         "request": {key: value for key, value in request.items() if key not in ("object", "oldObject", "uid")},
-        "authorizer": authorizer_of(attributes.user, *asked),
+        "authorizer": build_authorizer_variable(attributes.user, *asked),
     }
 
 
-def conditions_hold(conditions: Iterable[JsonObject], evaluate: Callable[[str], Any]) -> bool:
+def all_conditions_match(conditions: Iterable[JsonObject], evaluate: Callable[[str], Any]) -> bool:
     """Return whether all conditions are true. A false condition takes precedence over evaluation errors.
 
     Raises CelError if `evaluate` raised it for some condition and none was false.
@@ -41,5 +41,5 @@ def conditions_hold(conditions: Iterable[JsonObject], evaluate: Callable[[str], 
     return True
 
 
-def evaluation_failed(text: str, error: CelError) -> CelError:
+def evaluation_error(text: str, error: CelError) -> CelError:
     return CelError(f"expression '{text}' resulted in error: {error}")

@@ -7,51 +7,51 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
-from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
-from argosy.control_plane.apiserver.state.storage.store import Store
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.objects import errors, meta
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
 
-class Namespaces:
+class NamespaceLookup:
     """A Namespace lookup that reads the cache, and falls back to etcd for newly created namespaces."""
 
-    def __init__(self, resources: Resources, store: Store) -> None:
+    def __init__(self, resources: ResourceRegistry, store: EtcdStorage) -> None:
         self._namespaces = resources.require("", "namespaces")
         self._store = store
 
-    async def find(self, name: str) -> JsonObject:
+    async def get_namespace(self, name: str) -> JsonObject:
         """Return the Namespace. Raises ApiError 404 if it does not exist."""
         entry = self._namespaces.cache.get(name)
         if entry is None:
-            stored = await self._store.read(self._namespaces.store_key("", name))
+            stored = await self._store.read(self._namespaces.etcd_key("", name))
             if stored is None:
                 raise errors.not_found("", "namespaces", name)
             entry = self._namespaces.cache.decode(name, stored.value, stored.revision)
         return entry.obj
 
-    async def labels(self, attributes: Attributes) -> Mapping[str, str] | None:
+    async def namespace_labels(self, attributes: AdmissionAttributes) -> Mapping[str, str] | None:
         """Return the labels of the request's namespace, or None if the request is cluster-scoped.
 
         Raises ApiError 404 if the namespace does not exist.
         """
-        if attributes.is_for("", "namespaces") and attributes.obj is not None:
+        if attributes.is_resource("", "namespaces") and attributes.obj is not None:
             return meta.labels(attributes.obj)
         if not attributes.namespace:
             return None
-        return meta.labels(await self.find(attributes.namespace))
+        return meta.labels(await self.get_namespace(attributes.namespace))
 
 
-def equivalents(resources: Resources, served: ServedResource) -> list[ServedResource]:
+def equivalent_resources(resources: ResourceRegistry, served: ServedResource) -> list[ServedResource]:
     """Return every group and version that serves the same objects, including `served` even if it was removed."""
     prefix = served.cache.prefix
     found = [item for item in resources.all() if item.cache.prefix == prefix]
     return found if served in found else [served, *found]
 
 
-def mentions(rules: Iterable[JsonObject], resources: set[tuple[str, str]]) -> bool:
+def rules_could_match(rules: Iterable[JsonObject], resources: set[tuple[str, str]]) -> bool:
     """Return whether a rule could match one of the (group, plural) pairs, in any version and operation."""
     for rule in rules:
         groups = rule.get("apiGroups") or ()
@@ -62,33 +62,33 @@ def mentions(rules: Iterable[JsonObject], resources: set[tuple[str, str]]) -> bo
     return False
 
 
-def choose_version(
-    rules: Iterable[JsonObject], policy: str | None, attributes: Attributes, resources: Resources
+def find_matching_version(
+    rules: Iterable[JsonObject], policy: str | None, attributes: AdmissionAttributes, resources: ResourceRegistry
 ) -> ServedResource | None:
     """Return the version in which a rule matches the request, or None.
 
     Equivalent versions are also tried unless the matchPolicy is Exact.
     """
     rules = tuple(rules)
-    served = attributes.request.served
+    served = attributes.request.resource
     if any(_matches(rule, attributes, served) for rule in rules):
         return served
     if policy == "Exact":
         return None
-    for other in equivalents(resources, served):
+    for other in equivalent_resources(resources, served):
         if other.api_version != served.api_version and any(_matches(rule, attributes, other) for rule in rules):
             return other
     return None
 
 
-def selects(selector: Selector, attributes: Attributes) -> bool:
+def object_selector_matches(selector: Selector, attributes: AdmissionAttributes) -> bool:
     """Return whether the selector matches the labels of the new or the old object."""
-    if selector.everything:
+    if selector.matches_everything:
         return True
     return any(obj is not None and selector.matches(meta.labels(obj)) for obj in (attributes.obj, attributes.old))
 
 
-def _matches(rule: JsonObject, attributes: Attributes, served: ServedResource) -> bool:
+def _matches(rule: JsonObject, attributes: AdmissionAttributes, served: ServedResource) -> bool:
     for key, value in (
         ("operations", attributes.operation.value),
         ("apiGroups", served.group),
@@ -110,7 +110,7 @@ def _is_resource(text: str, plural: str, subresource: str) -> bool:
     return resource in ("*", plural) and sub in ("*", subresource)
 
 
-def _in_scope(scope: str | None, attributes: Attributes, served: ServedResource) -> bool:
+def _in_scope(scope: str | None, attributes: AdmissionAttributes, served: ServedResource) -> bool:
     if scope in (None, "*"):
         return True
     is_namespace = not served.group and served.plural == "namespaces"

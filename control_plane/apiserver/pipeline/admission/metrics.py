@@ -15,18 +15,18 @@ from argosy.host import Clock
 from argosy.wire.histogram import Histogram
 
 if TYPE_CHECKING:
-    from argosy.daemon.exposition import Lines
+    from argosy.daemon.exposition import MetricLines
 
-STEP_BUCKETS: Final = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5)
-WEBHOOK_BUCKETS: Final = (*STEP_BUCKETS, 10.0, 25.0)
-POLICY_BUCKETS: Final = (0.0000005, 0.001, 0.01, 0.1, 1.0)
-MAX_NAMES: Final = 2000
+STEP_LATENCY_BUCKETS_S: Final = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5)
+WEBHOOK_LATENCY_BUCKETS_S: Final = (*STEP_LATENCY_BUCKETS_S, 10.0, 25.0)
+POLICY_LATENCY_BUCKETS_S: Final = (0.0000005, 0.001, 0.01, 0.1, 1.0)
+MAX_LABEL_VALUES: Final = 2000
 """The limit on distinct webhook and binding names in labels. Further names are reported as "other"."""
-OTHER: Final = "other"
+OVERFLOW_LABEL: Final = "other"
 
 
 @dataclass(frozen=True)
-class CallOutcome:
+class WebhookCallOutcome:
     """The outcome of a webhook call."""
 
     code: int = 200
@@ -38,15 +38,19 @@ class CallOutcome:
 class AdmissionMetrics:
     def __init__(self, clock: Clock) -> None:
         self.clock = clock
-        self.steps = Histogram(STEP_BUCKETS, ("type", "operation", "rejected"))
-        self._webhooks = Histogram(WEBHOOK_BUCKETS, ("name", "type", "operation", "rejected"))
+        self.step_latency = Histogram(STEP_LATENCY_BUCKETS_S, ("type", "operation", "rejected"))
+        self._webhooks = Histogram(WEBHOOK_LATENCY_BUCKETS_S, ("name", "type", "operation", "rejected"))
         self._requests: Counter[tuple[str, ...]] = Counter()
         self._rejections: Counter[tuple[str, ...]] = Counter()
         self._failed_open: Counter[tuple[str, ...]] = Counter()
-        self._checks = Histogram(POLICY_BUCKETS, ("policy", "policy_binding", "error_type", "enforcement_action"))
+        self._checks = Histogram(
+            POLICY_LATENCY_BUCKETS_S, ("policy", "policy_binding", "error_type", "enforcement_action")
+        )
         self._names: set[tuple[str, ...]] = set()
 
-    def webhook(self, name: str, step: str, operation: str, outcome: CallOutcome, seconds: float) -> None:
+    def observe_webhook_call(
+        self, name: str, step: str, operation: str, outcome: WebhookCallOutcome, seconds: float
+    ) -> None:
         """Record a webhook call. `step` is `admit` or `validating`."""
         (name,) = self._bounded(name)
         code, rejected = str(outcome.code), "true" if outcome.rejection else "false"
@@ -57,7 +61,7 @@ class AdmissionMetrics:
         if outcome.fails_open:
             self._failed_open[name, step] += 1
 
-    def check(self, policy: str, binding: str, message: str, action: str, seconds: float) -> None:
+    def observe_policy_failure(self, policy: str, binding: str, message: str, action: str, seconds: float) -> None:
         """Record a policy expression that was false or failed with `message`. Passing ones are not counted."""
         if message.startswith("compilation"):
             error_type = "compile_error"
@@ -68,20 +72,22 @@ class AdmissionMetrics:
         self._checks.observe(seconds, *self._bounded(policy, binding), error_type, action)
 
     def _bounded(self, *names: str) -> tuple[str, ...]:
-        if len(self._names) < MAX_NAMES:
+        if len(self._names) < MAX_LABEL_VALUES:
             self._names.add(names)
-        return names if names in self._names else (OTHER,) * len(names)
+        return names if names in self._names else (OVERFLOW_LABEL,) * len(names)
 
-    def families(self) -> Iterator[Lines]:
-        from argosy.daemon.exposition import family, histogram
+    def metric_families(self) -> Iterator[MetricLines]:
+        from argosy.daemon.exposition import render_family, render_histogram
 
         name, call = "apiserver_admission_", ("name", "type", "operation")
-        yield histogram(
+        yield render_histogram(
             f"{name}step_admission_duration_seconds",
             "Latency of the mutating or validating admission step",
-            self.steps,
+            self.step_latency,
         )
-        yield histogram(f"{name}webhook_admission_duration_seconds", "Admission webhook latency", self._webhooks)
+        yield render_histogram(
+            f"{name}webhook_admission_duration_seconds", "Admission webhook latency", self._webhooks
+        )
         for suffix, about, counts, labels in (
             ("request_total", "Admission webhook calls", self._requests, (*call, "code", "rejected")),
             (
@@ -92,7 +98,7 @@ class AdmissionMetrics:
             ),
             ("fail_open_count", "Webhook calls that failed open", self._failed_open, ("name", "type")),
         ):
-            yield family("counter", f"{name}webhook_{suffix}", about, counts, labels)
+            yield render_family("counter", f"{name}webhook_{suffix}", about, counts, labels)
         name, checks = "apiserver_validating_admission_policy_check_", self._checks
-        yield family("counter", f"{name}total", "Policy checks that failed", checks.counts(), checks.labels)
-        yield histogram(f"{name}duration_seconds", "Latency of policy checks that failed", checks)
+        yield render_family("counter", f"{name}total", "Policy checks that failed", checks.counts(), checks.labels)
+        yield render_histogram(f"{name}duration_seconds", "Latency of policy checks that failed", checks)

@@ -11,26 +11,26 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.allocate.ranges import AddressRange, RangeExhausted
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.control_plane.apiserver.state.storage.store import ROOT
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
 from argosy.host import Host
 from argosy.kinds.networking import ip_address, service_cidr
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-IP_PREFIX: Final = f"{ROOT}{ip_address.GROUP}/{ip_address.IP_ADDRESS.plural}/"
+IP_ADDRESS_KEY_PREFIX: Final = f"{REGISTRY_PREFIX}{ip_address.GROUP}/{ip_address.IP_ADDRESS.plural}/"
 
 
-class Addresses:
+class ServiceIpPool:
     """The pool of Service IPs.
 
     `configured` holds the CIDRs from the server's flags, one per IP family, with the preferred family first. Anything
     else raises ValueError.
     """
 
-    def __init__(self, configured: Sequence[str], resources: Resources, host: Host) -> None:
+    def __init__(self, configured: Sequence[str], resources: ResourceRegistry, host: Host) -> None:
         self._host = host
         self._taken = resources.require(ip_address.GROUP, ip_address.IP_ADDRESS.plural).cache
         self._cidrs = resources.require(service_cidr.GROUP, service_cidr.SERVICE_CIDR.plural).cache
@@ -42,10 +42,10 @@ class Addresses:
         self._seen = (0, 0)
 
     @property
-    def configured(self) -> list[AddressRange]:
+    def configured_ranges(self) -> list[AddressRange]:
         return list(self._configured.values())
 
-    def ranges(self, family: str) -> list[AddressRange]:
+    def usable_ranges(self, family: str) -> list[AddressRange]:
         """Return the family's CIDRs from which IPs can be allocated, with the configured one first."""
         seen = (self._cidrs.changed_revision, len(self._cidrs))
         if seen != self._seen:
@@ -55,28 +55,28 @@ class Addresses:
     def _read(self) -> list[AddressRange]:
         listed: dict[str, bool] = {}
         for entry in self._cidrs.select():
-            for cidr in service_cidr.cidrs(entry.obj):
-                listed[cidr] = listed.get(cidr, False) or service_cidr.is_usable(entry.obj)
+            for cidr in service_cidr.get_cidrs(entry.obj):
+                listed[cidr] = listed.get(cidr, False) or service_cidr.can_allocate_ips(entry.obj)
         wanted = [cidr for cidr in self._configured if listed.get(cidr, True)]
         wanted += [cidr for cidr, usable in listed.items() if usable and cidr not in self._configured]
         self._made = {cidr: self._made.get(cidr) or AddressRange(cidr, self._host.rng) for cidr in wanted}
         return list(self._made.values())
 
-    def free(self, family: str, avoid: set[str]) -> str:
+    def find_free_ip(self, family: str, avoid: set[str]) -> str:
         """Return an unallocated IP that is not in `avoid`. Raises RangeExhausted if there is none."""
-        for item in self.ranges(family):
+        for item in self.usable_ranges(family):
             try:
-                return item.free(self.is_taken, avoid)
+                return item.find_free(self.is_allocated, avoid)
             except RangeExhausted:
                 continue
         raise RangeExhausted
 
-    def is_taken(self, address: str) -> bool:
+    def is_allocated(self, address: str) -> bool:
         return self._taken.get(address) is not None
 
-    def claim(self, address: str, service: JsonObject) -> bytes:
+    def encode_ip_address(self, address: str, service: JsonObject) -> bytes:
         """Return the encoded IPAddress object that allocates an IP to a Service."""
         created = rfc3339(self._host.clock.now())
         uid = self._host.rng.uuid()
-        obj = ip_address.of_service(address, meta.namespace(service), meta.name(service), uid, created)
+        obj = ip_address.build_service_ip_address(address, meta.namespace(service), meta.name(service), uid, created)
         return codec.encode(obj)

@@ -11,30 +11,30 @@ import ipaddress
 from collections.abc import Callable
 from typing import Final
 
-from argosy.control_plane.apiserver.state.storage.store import ROOT
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
 from argosy.host import Rng
 
-PORT_PREFIX: Final = ROOT + "argosy/servicenodeports/"
-PROBES: Final = 64
-MAX_SCAN: Final = 1 << 17
+NODE_PORT_KEY_PREFIX: Final = REGISTRY_PREFIX + "argosy/servicenodeports/"
+RANDOM_PROBES: Final = 64
+MAX_SCANNED_OFFSETS: Final = 1 << 17
 
 
-IsTaken = Callable[[str], bool]
+IsAllocated = Callable[[str], bool]
 
 
 class RangeExhausted(Exception):
     """The range has no free IP or port."""
 
 
-class Numbers:
+class OffsetRange:
     """The offsets [0, size) into a range of IPs or ports. The lowest `band` are left for explicit requests."""
 
-    def __init__(self, size: int, band: int, rng: Rng) -> None:
+    def __init__(self, size: int, reserved: int, rng: Rng) -> None:
         self._size = size
-        self._band = band if band < size else 0
+        self._band = reserved if reserved < size else 0
         self._rng = rng
 
-    def free(self, is_taken: IsTaken, avoid: set[str], name: _Namer) -> str:
+    def find_free(self, is_taken: IsAllocated, avoid: set[str], name: _Namer) -> str:
         """Find a free IP or port by random probing, then by scanning. Raises RangeExhausted if both fail."""
         if not self._size:
             raise RangeExhausted
@@ -42,11 +42,11 @@ class Numbers:
         def is_free(number: int) -> bool:
             return name(number) not in avoid and not is_taken(name(number))
 
-        for _ in range(PROBES):
+        for _ in range(RANDOM_PROBES):
             number = self._band + self._rng.randrange(self._size - self._band)
             if is_free(number):
                 return name(number)
-        for number in (*range(self._band, min(self._size, MAX_SCAN)), *range(self._band)):
+        for number in (*range(self._band, min(self._size, MAX_SCANNED_OFFSETS)), *range(self._band)):
             if is_free(number):
                 return name(number)
         raise RangeExhausted
@@ -65,12 +65,12 @@ class AddressRange(_Namer):
         self.family = f"IPv{self.network.version}"
         usable = self.network.num_addresses - (2 if self.network.version == 4 else 1)
         size = max(min(usable, 1 << 16 if self.network.version == 6 else usable), 0)
-        self._numbers = Numbers(size, min(max(16, size // 16), 256), rng)
+        self._numbers = OffsetRange(size, min(max(16, size // 16), 256), rng)
 
     def __call__(self, number: int) -> str:
         return str(self.network.network_address + 1 + number)
 
-    def first(self) -> str:
+    def first_ip(self) -> str:
         """Return the first usable IP, which belongs to the `kubernetes` Service."""
         return self(0)
 
@@ -80,8 +80,8 @@ class AddressRange(_Namer):
         except ValueError:
             return False
 
-    def free(self, is_taken: IsTaken, avoid: set[str]) -> str:
-        return self._numbers.free(is_taken, avoid, self)
+    def find_free(self, is_taken: IsAllocated, avoid: set[str]) -> str:
+        return self._numbers.find_free(is_taken, avoid, self)
 
 
 class PortRange(_Namer):
@@ -93,7 +93,7 @@ class PortRange(_Namer):
             raise ValueError(f"invalid port range {text}: expected LOW-HIGH, such as 30000-32767")
         self.low, self.high = int(low), int(high)
         size = self.high - self.low + 1
-        self._numbers = Numbers(size, min(max(16, size // 32), 128), rng)
+        self._numbers = OffsetRange(size, min(max(16, size // 32), 128), rng)
 
     def __call__(self, number: int) -> str:
         return str(self.low + number)
@@ -101,5 +101,5 @@ class PortRange(_Namer):
     def contains(self, port: int) -> bool:
         return self.low <= port <= self.high
 
-    def free(self, is_taken: IsTaken, avoid: set[str]) -> str:
-        return self._numbers.free(is_taken, avoid, self)
+    def find_free(self, is_taken: IsAllocated, avoid: set[str]) -> str:
+        return self._numbers.find_free(is_taken, avoid, self)

@@ -4,8 +4,8 @@ Each allocated IP or port is a key in etcd (for an IP, its IPAddress object) tha
 transaction as the Service. Nothing can be allocated twice by concurrent API servers, or leak if one crashes. Upstream
 writes them separately and needs repair controllers for both cases.
 
-`pipeline.verbs` requests a plan before each write. If another server took a key first, it calls `avoid` and plans
-again.
+`pipeline.verbs` requests a plan before each write. If another server took a key first, it calls `record_conflict` and
+plans again.
 """
 
 from __future__ import annotations
@@ -16,22 +16,22 @@ from typing import Final
 import orjson
 
 from argosy.control_plane.apiserver.pipeline.allocate import families
-from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_PREFIX, Addresses
-from argosy.control_plane.apiserver.pipeline.allocate.families import HEADLESS
-from argosy.control_plane.apiserver.pipeline.allocate.ranges import PORT_PREFIX, PortRange, RangeExhausted
+from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_ADDRESS_KEY_PREFIX, ServiceIpPool
+from argosy.control_plane.apiserver.pipeline.allocate.families import HEADLESS_CLUSTER_IP
+from argosy.control_plane.apiserver.pipeline.allocate.ranges import NODE_PORT_KEY_PREFIX, PortRange, RangeExhausted
 from argosy.control_plane.apiserver.state.cache.feeder import KeySet
-from argosy.control_plane.apiserver.state.request import Request
-from argosy.control_plane.apiserver.state.storage.store import NO_CLAIMS, Claims, ClaimTaken
+from argosy.control_plane.apiserver.state.request import ApiRequest
+from argosy.control_plane.apiserver.state.storage.store import NO_ALLOCATIONS, AllocationConflict, Allocations
 from argosy.host import Rng
-from argosy.kinds.core.service import WITH_PORTS, has_health_check, needs_node_ports
-from argosy.kinds.core.service_validation import WITH_ADDRESS
+from argosy.kinds.core.service import TYPES_WITH_NODE_PORTS, needs_health_check_port, needs_node_ports
+from argosy.kinds.core.service_validation import TYPES_WITH_CLUSTER_IP
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-PORT_TAKEN: Final = "provided port is already allocated"
-MAX_AVOIDED: Final = 4096
-MAX_CLAIMS: Final = 100
+PORT_ALLOCATED_MESSAGE: Final = "provided port is already allocated"
+MAX_REMEMBERED_CONFLICTS: Final = 4096
+MAX_ALLOCATIONS_PER_WRITE: Final = 100
 """The limit on IPs and ports allocated or released in one write. An etcd transaction allows 128 operations."""
 
 
@@ -42,47 +42,47 @@ class ServiceAllocator:
     caches catch up.
     """
 
-    def __init__(self, addresses: Addresses, port_range: str, rng: Rng) -> None:
+    def __init__(self, addresses: ServiceIpPool, port_range: str, rng: Rng) -> None:
         self.addresses = addresses
         self.port_range = PortRange(port_range, rng)
-        self.ports = KeySet(PORT_PREFIX)
+        self.ports = KeySet(NODE_PORT_KEY_PREFIX)
         self._avoid: dict[str, int] = {}
 
     @property
-    def families(self) -> list[str]:
-        return [item.family for item in self.addresses.configured]
+    def ip_families(self) -> list[str]:
+        return [item.family for item in self.addresses.configured_ranges]
 
-    def plan_create(self, request: Request, obj: JsonObject) -> Claims:
+    def plan_create(self, request: ApiRequest, obj: JsonObject) -> Allocations:
         """Fill in a new Service's IPs and ports in place, and return the keys to claim.
 
         Raises ApiError 422 if a requested value is invalid, and 500 if a range is full.
         """
-        if not is_service(request):
-            return NO_CLAIMS
+        if not is_service_request(request):
+            return NO_ALLOCATIONS
         return self._plan(obj, {})
 
-    def plan_update(self, request: Request, new: JsonObject, old: JsonObject) -> Claims:
+    def plan_update(self, request: ApiRequest, new: JsonObject, old: JsonObject) -> Allocations:
         """Plan an update like `plan_create`, keeping the allocations still in use and releasing the rest."""
-        if not is_service(request):
-            return NO_CLAIMS
+        if not is_service_request(request):
+            return NO_ALLOCATIONS
         return self._plan(new, old)
 
-    def plan_delete(self, obj: JsonObject) -> Claims:
+    def plan_delete(self, obj: JsonObject) -> Allocations:
         if obj.get("kind") != "Service" or obj.get("apiVersion") != "v1":
-            return NO_CLAIMS
-        return Claims(release=sorted(held_by(obj)))
+            return NO_ALLOCATIONS
+        return Allocations(release=sorted(allocation_keys(obj)))
 
-    def avoid(self, claims: Claims, conflict: ClaimTaken) -> None:
+    def record_conflict(self, claims: Allocations, conflict: AllocationConflict) -> None:
         """Skip a conflicting key in later plans. Raises ApiError 422 if the Service requested it explicitly."""
         name = conflict.key.rpartition("/")[2]
         if conflict.key in claims.explicit:
-            if conflict.key.startswith(IP_PREFIX):
+            if conflict.key.startswith(IP_ADDRESS_KEY_PREFIX):
                 detail = f"failed to allocate IP {name}: provided IP is already allocated"
                 failure = errors.invalid_value("spec.clusterIPs", [name], detail)
             else:
-                failure = errors.invalid_value("spec.ports.nodePort", int(name), PORT_TAKEN)
-            raise errors.invalid("", "Service", claims.owner, [failure])
-        if len(self._avoid) >= MAX_AVOIDED:
+                failure = errors.invalid_value("spec.ports.nodePort", int(name), PORT_ALLOCATED_MESSAGE)
+            raise errors.invalid("", "Service", claims.owner_name, [failure])
+        if len(self._avoid) >= MAX_REMEMBERED_CONFLICTS:
             self._avoid.clear()
         self._avoid[name] = conflict.revision
 
@@ -92,64 +92,69 @@ class ServiceAllocator:
         self._avoid = {name: revision for name, revision in self._avoid.items() if revision > reached}
         return set(self._avoid)
 
-    def _plan(self, obj: JsonObject, old: JsonObject) -> Claims:
+    def _plan(self, obj: JsonObject, old: JsonObject) -> Allocations:
         spec = obj["spec"]
-        held = held_by(old)
-        explicit = frozenset(held_by(obj) - held)
+        held = allocation_keys(old)
+        explicit = frozenset(allocation_keys(obj) - held)
         failures: list[FieldError] = []
         try:
-            if spec.get("type") in WITH_ADDRESS:
-                failures += self._give_addresses(spec, held)
-            failures += self._give_ports(spec) + ([] if old else _shared_by_two_ports(spec))
-            if has_health_check(spec) and not failures:
-                self._give_health_check_port(spec, meta.spec(old))
+            if spec.get("type") in TYPES_WITH_CLUSTER_IP:
+                failures += self._assign_cluster_ips(spec, held)
+            failures += self._assign_node_ports(spec) + ([] if old else _shared_by_two_ports(spec))
+            if needs_health_check_port(spec) and not failures:
+                self._assign_health_check_port(spec, meta.spec(old))
         except RangeExhausted:
             raise errors.internal("failed to allocate: the range is full") from None
         if failures:
             raise errors.invalid("", "Service", meta.name(obj), failures)
-        wanted = held_by(obj)
+        wanted = allocation_keys(obj)
         changes = len(wanted ^ held)
-        if max(changes, len(wanted)) > MAX_CLAIMS:
+        if max(changes, len(wanted)) > MAX_ALLOCATIONS_PER_WRITE:
             raise errors.invalid(
-                "", "Service", meta.name(obj), [errors.too_many("spec.ports", max(changes, len(wanted)), MAX_CLAIMS)]
+                "",
+                "Service",
+                meta.name(obj),
+                [errors.too_many("spec.ports", max(changes, len(wanted)), MAX_ALLOCATIONS_PER_WRITE)],
             )
         port = orjson.dumps({"service": meta.key(obj), "uid": meta.uid(obj)})
-        return Claims(
-            take={
-                key: self.addresses.claim(key.removeprefix(IP_PREFIX), obj) if key.startswith(IP_PREFIX) else port
+        return Allocations(
+            acquire={
+                key: self.addresses.encode_ip_address(key.removeprefix(IP_ADDRESS_KEY_PREFIX), obj)
+                if key.startswith(IP_ADDRESS_KEY_PREFIX)
+                else port
                 for key in sorted(wanted - held)
             },
             release=sorted(held - wanted),
             explicit=explicit,
-            owner=meta.name(obj),
+            owner_name=meta.name(obj),
         )
 
-    def _give_addresses(self, spec: JsonObject, held: set[str]) -> list[FieldError]:
-        failures = families.settle(spec, self.families)
+    def _assign_cluster_ips(self, spec: JsonObject, held: set[str]) -> list[FieldError]:
+        failures = families.init_ip_families(spec, self.ip_families)
         if failures:
             return failures
         given = list(spec.get("clusterIPs") or ())
-        if given and given[0] == HEADLESS:
-            spec["clusterIP"], spec["clusterIPs"] = HEADLESS, [HEADLESS]
+        if given and given[0] == HEADLESS_CLUSTER_IP:
+            spec["clusterIP"], spec["clusterIPs"] = HEADLESS_CLUSTER_IP, [HEADLESS_CLUSTER_IP]
             return []
         addresses: list[str] = []
         for index, family in enumerate(spec["ipFamilies"]):
             address = given[index] if index < len(given) else ""
-            ranges = self.addresses.ranges(family)
+            ranges = self.addresses.usable_ranges(family)
             if address and not _is_held(address, held) and not any(item.contains(address) for item in ranges):
                 detail = (
                     f"failed to allocate IP {address}: the provided IP ({address}) is not in the valid range. "
                     f"The range of valid IPs is {', '.join(str(item.network) for item in ranges)}"
                 )
                 return [errors.invalid_value("spec.clusterIPs", given, detail)]
-            addresses.append(address or self.addresses.free(family, self._recent_addresses()))
+            addresses.append(address or self.addresses.find_free_ip(family, self._recent_addresses()))
         spec["clusterIP"], spec["clusterIPs"] = addresses[0], addresses
         return []
 
     def _has_port(self, port: str) -> bool:
         return port in self.ports.names
 
-    def _give_ports(self, spec: JsonObject) -> list[FieldError]:
+    def _assign_node_ports(self, spec: JsonObject) -> list[FieldError]:
         failures: list[FieldError] = []
         fills = needs_node_ports(spec)
         numbers = {*_node_ports(spec), spec.get("healthCheckNodePort")}
@@ -163,20 +168,20 @@ class ServiceAllocator:
             elif not number and fills:
                 avoid = self._recent_addresses() | {str(used) for used in numbers}
                 twin = by_port.get(port["port"])
-                number = port["nodePort"] = twin or int(self.port_range.free(self._has_port, avoid))
+                number = port["nodePort"] = twin or int(self.port_range.find_free(self._has_port, avoid))
                 numbers.add(number)
             if number:
                 by_port.setdefault(port["port"], number)
         return failures
 
-    def _give_health_check_port(self, spec: JsonObject, old: JsonObject) -> None:
+    def _assign_health_check_port(self, spec: JsonObject, old: JsonObject) -> None:
         """Allocate or check the healthCheckNodePort. As upstream, raise ApiError 500 if a new one is unavailable."""
         number, used = spec.get("healthCheckNodePort"), _node_ports(spec)
         if not number:
             avoid = self._recent_addresses() | {str(each) for each in used}
-            spec["healthCheckNodePort"] = int(self.port_range.free(self._has_port, avoid))
+            spec["healthCheckNodePort"] = int(self.port_range.find_free(self._has_port, avoid))
         elif number != old.get("healthCheckNodePort") and (number in used or not self.port_range.contains(number)):
-            why = PORT_TAKEN if number in used else self._out_of_range()
+            why = PORT_ALLOCATED_MESSAGE if number in used else self._out_of_range()
             raise errors.internal(f"failed to allocate requested HealthCheck NodePort {number}: {why}")
 
     def _out_of_range(self) -> str:
@@ -192,23 +197,23 @@ def _shared_by_two_ports(spec: JsonObject) -> list[FieldError]:
     """Return errors for nodePorts used by different port numbers. Only protocols of one port may share one."""
     first: dict[int, int] = {}
     return [
-        errors.invalid_value(f"spec.ports[{index}].nodePort", port["nodePort"], PORT_TAKEN)
-        for index, port in enumerate(spec.get("ports") or () if spec.get("type") in WITH_PORTS else ())
+        errors.invalid_value(f"spec.ports[{index}].nodePort", port["nodePort"], PORT_ALLOCATED_MESSAGE)
+        for index, port in enumerate(spec.get("ports") or () if spec.get("type") in TYPES_WITH_NODE_PORTS else ())
         if port.get("nodePort") and first.setdefault(port["nodePort"], port["port"]) != port["port"]
     ]
 
 
-def is_service(request: Request) -> bool:
-    kind = request.served.kind
+def is_service_request(request: ApiRequest) -> bool:
+    kind = request.resource.kind
     return kind.kind == "Service" and not kind.group
 
 
 def _key_of(address: str) -> str:
     """Return the etcd key of an IP, normalized so that all spellings of it have the same key."""
     try:
-        return IP_PREFIX + str(ipaddress.ip_address(address))
+        return IP_ADDRESS_KEY_PREFIX + str(ipaddress.ip_address(address))
     except ValueError:
-        return IP_PREFIX + address
+        return IP_ADDRESS_KEY_PREFIX + address
 
 
 def _is_held(address: str, held: set[str]) -> bool:
@@ -216,17 +221,17 @@ def _is_held(address: str, held: set[str]) -> bool:
     return _key_of(address) in held
 
 
-def held_by(obj: JsonObject) -> set[str]:
+def allocation_keys(obj: JsonObject) -> set[str]:
     """Return the etcd keys of the IPs and ports that a Service holds."""
     spec = obj.get("spec") or {}
     keys: set[str] = set()
-    if spec.get("type") in WITH_ADDRESS:
+    if spec.get("type") in TYPES_WITH_CLUSTER_IP:
         for address in spec.get("clusterIPs") or ([spec["clusterIP"]] if spec.get("clusterIP") else []):
-            if address and address != HEADLESS:
+            if address and address != HEADLESS_CLUSTER_IP:
                 keys.add(_key_of(address))
     for port in spec.get("ports") or ():
-        if port.get("nodePort") and spec.get("type") in WITH_PORTS:
-            keys.add(PORT_PREFIX + str(port["nodePort"]))
+        if port.get("nodePort") and spec.get("type") in TYPES_WITH_NODE_PORTS:
+            keys.add(NODE_PORT_KEY_PREFIX + str(port["nodePort"]))
     if spec.get("healthCheckNodePort") and spec.get("type") == "LoadBalancer":
-        keys.add(PORT_PREFIX + str(spec["healthCheckNodePort"]))
+        keys.add(NODE_PORT_KEY_PREFIX + str(spec["healthCheckNodePort"]))
     return keys

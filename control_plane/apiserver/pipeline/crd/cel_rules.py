@@ -13,9 +13,13 @@ from functools import cache
 from typing import Final, NamedTuple
 
 from argosy.cel.environment import CelError, Environment, Expression
-from argosy.control_plane.apiserver.pipeline.crd.rule_costs import LevelCost, RuleCosts, repeats_below
-from argosy.control_plane.apiserver.types.cel.schema_types import Types
-from argosy.control_plane.apiserver.types.schema.structural.structure import Node
+from argosy.control_plane.apiserver.pipeline.crd.rule_costs import (
+    NodeCostChecker,
+    SchemaCostTracker,
+    child_cardinality,
+)
+from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder
+from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
 from argosy.objects import errors
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
@@ -23,26 +27,27 @@ from argosy.objects.types import JsonObject
 _STRINGS: Final = re.compile(r"[rRbB]*(\"\"\"[\s\S]*?\"\"\"|'''[\s\S]*?'''|\"(\\.|[^\"\\\n])*\"|'(\\.|[^'\\\n])*')")
 _OLD_SELF: Final = re.compile(r"(?<![\w.])oldSelf\b")
 _PATH_STEP: Final = re.compile(r"\.(?P<name>[A-Za-z_][\w-]*(?:\\.[\w-]*)*)|\['(?P<key>(?:\\.|[^'\\])+)'\]")
-OLD_LIST: Final = "argosy_old"
+OLD_SELF_LIST_VARIABLE: Final = "argosy_old"
 """The CEL variable from which an optional oldSelf is built: a list with the old value, or an empty list."""
 _OPTIONAL: Final = (
-    f"cel.bind(oldSelf, size({OLD_LIST}) == 0 ? optional.none() : optional.of({OLD_LIST}[0]), (\n{{}}\n))"
+    f"cel.bind(oldSelf, size({OLD_SELF_LIST_VARIABLE}) == 0 ? optional.none() : "
+    f"optional.of({OLD_SELF_LIST_VARIABLE}[0]), (\n{{}}\n))"
 )
 
 
 @dataclass(slots=True)
 class CelRule:
-    given: JsonObject
+    source: JsonObject
     expression: Expression
-    uses_old: bool
-    optional_old: bool
-    message: Expression | None
-    path: str
+    is_transition_rule: bool
+    optional_old_self: bool
+    message_expression: Expression | None
+    field_path: str
     """The suffix that the rule's fieldPath adds to the value's path, such as `.spec.x`, or ""."""
 
     @property
     def text(self) -> str:
-        return str(self.given.get("rule", "")).strip()
+        return str(self.source.get("rule", "")).strip()
 
 
 def uses_old_self(text: str) -> bool:
@@ -51,10 +56,10 @@ def uses_old_self(text: str) -> bool:
 
 @cache
 def _untyped_environment() -> Environment:
-    return Environment({"self": "dyn", "oldSelf": "dyn", OLD_LIST: "list(dyn)"})
+    return Environment({"self": "dyn", "oldSelf": "dyn", OLD_SELF_LIST_VARIABLE: "list(dyn)"})
 
 
-def compile_rules(node: Node) -> tuple[CelRule, ...]:
+def compile_rules(node: SchemaNode) -> tuple[CelRule, ...]:
     """Compile one node's rules for evaluation, once the CRD is validated. Raises CelError if one is invalid."""
     return tuple(_rule(given, _untyped_environment()) for given in node.rules if str(given.get("rule") or "").strip())
 
@@ -66,11 +71,11 @@ def _rule(given: JsonObject, environment: Environment) -> CelRule:
     written = str(given.get("messageExpression") or "").strip()
     message = environment.compile(_OPTIONAL.format(written) if optional else written) if written else None
     return CelRule(
-        given, expression, uses_old_self(text), optional, message, normal_path(given.get("fieldPath")) or ""
+        given, expression, uses_old_self(text), optional, message, normalize_field_path(given.get("fieldPath")) or ""
     )
 
 
-def normal_path(text: object) -> str | None:
+def normalize_field_path(text: object) -> str | None:
     """Return a fieldPath in the dotted form used in errors, or None if it is malformed."""
     if not isinstance(text, str) or not text.strip():
         return ""
@@ -85,75 +90,81 @@ def normal_path(text: object) -> str | None:
     return result
 
 
-def path_leads_somewhere(node: Node, text: str) -> bool:
+def field_path_exists(node: SchemaNode, text: str) -> bool:
     """Return whether a fieldPath refers to fields that exist in the schema."""
     at = 0
-    here: Node | None = node
+    here: SchemaNode | None = node
     while match := _PATH_STEP.match(text, at):
         name = match["name"] if match["name"] is not None else match["key"]
         if here is None:
             return False
-        here = here.properties.get(name) or (here.additional if match["name"] is None else None)
+        here = here.properties.get(name) or (here.additional_properties if match["name"] is None else None)
         if here is None and name not in ("apiVersion", "kind", "metadata"):
             return False
         at = match.end()
     return at == len(text)
 
 
-class RuledLevel(NamedTuple):
+class NodeWithRules(NamedTuple):
     """A schema node that has validation rules, and its position in the schema."""
 
-    node: Node
+    node: SchemaNode
     path: str
-    uncorrelated: str
+    uncorrelatable_path: str
     """The path of the ancestor below which values cannot be correlated with old values, or "" if there is none."""
     is_resource: bool
-    repeats: int | None
+    max_cardinality: int | None
     """The maximum number of occurrences in one object, or None if an enclosing list or map is unbounded."""
 
 
-def check_rules(root: Node, path: str, *, costly: bool = False) -> list[FieldError]:
-    """Return the errors in the CEL rules of an otherwise valid schema. `costly` skips the cost limits."""
-    types = Types()
-    places = list(_places(root, RuledLevel(root, path, "", True, 1)))
-    named = [types.type_of(place.node, place.is_resource) for place in places]
-    types.close()
-    costs = None if costly else RuleCosts(types, path)
+def check_rules(root: SchemaNode, path: str, *, skip_cost_limits: bool = False) -> list[FieldError]:
+    """Return the errors in the CEL rules of an otherwise valid schema. `skip_cost_limits` skips the cost limits."""
+    types = CelTypeBuilder()
+    places = list(_nodes_with_rules(root, NodeWithRules(root, path, "", True, 1)))
+    named = [types.cel_type_name(place.node, place.is_resource) for place in places]
+    types.finalize()
+    costs = None if skip_cost_limits else SchemaCostTracker(types, path)
     failures: list[FieldError] = []
     environments: dict[str, Environment] = {}
     # Share environments by type: creating one is slower than compiling a rule, and many rules are on strings.
     for place, type_ in zip(places, named, strict=True):
         environment = environments.get(type_)
         if environment is None:
-            variables = {"self": type_, "oldSelf": type_, OLD_LIST: f"list({type_})"}
+            variables = {"self": type_, "oldSelf": type_, OLD_SELF_LIST_VARIABLE: f"list({type_})"}
             environment = environments[type_] = Environment(variables, types.pool)
-        cost = costs.of_level(place.node, place.is_resource, place.repeats) if costs is not None else None
+        cost = (
+            costs.checker_for_node(place.node, place.is_resource, place.max_cardinality)
+            if costs is not None
+            else None
+        )
         for index, given in enumerate(place.node.rules):
             where = f"{place.path}.x-kubernetes-validations[{index}]"
-            failures += _check(given, environment, where, place.uncorrelated, cost)
-    return failures + (costs.total() if costs is not None else [])
+            failures += _check(given, environment, where, place.uncorrelatable_path, cost)
+    return failures + (costs.check_total() if costs is not None else [])
 
 
-def _places(node: Node, here: RuledLevel) -> Iterator[RuledLevel]:
+def _nodes_with_rules(node: SchemaNode, here: NodeWithRules) -> Iterator[NodeWithRules]:
     if not node.has_rules:
         return
-    path, uncorrelated = here.path, here.uncorrelated
+    path, uncorrelated = here.path, here.uncorrelatable_path
     if node.rules:
-        yield here._replace(is_resource=here.is_resource or node.embedded)
+        yield here._replace(is_resource=here.is_resource or node.is_embedded_resource)
     below = uncorrelated or (path if node.atomic else "")
-    repeats = repeats_below(node, here.repeats)
+    repeats = child_cardinality(node, here.max_cardinality)
     for name, child in node.properties.items():
-        yield from _places(child, RuledLevel(child, f"{path}.properties[{name}]", below, False, repeats))
-    if node.additional is not None:
+        yield from _nodes_with_rules(child, NodeWithRules(child, f"{path}.properties[{name}]", below, False, repeats))
+    if node.additional_properties is not None:
         where = f"{path}.additionalProperties"
-        yield from _places(node.additional, RuledLevel(node.additional, where, below, False, repeats))
+        yield from _nodes_with_rules(
+            node.additional_properties, NodeWithRules(node.additional_properties, where, below, False, repeats)
+        )
     if node.items is not None:
         listed = uncorrelated or ("" if node.list_type == "map" else path)
-        yield from _places(node.items, RuledLevel(node.items, f"{path}.items", listed, False, repeats))
+        yield from _nodes_with_rules(node.items, NodeWithRules(node.items, f"{path}.items", listed, False, repeats))
 
 
 def _check(
-    given: JsonObject, environment: Environment, path: str, uncorrelated: str, cost: LevelCost | None
+    given: JsonObject, environment: Environment, path: str, uncorrelated: str, cost: NodeCostChecker | None
 ) -> list[FieldError]:
     failures: list[FieldError] = []
     optional = given.get("optionalOldSelf") is True
@@ -162,7 +173,7 @@ def _check(
     if isinstance(expression, str):
         failures.append(errors.invalid_value(f"{path}.rule", given, expression))
     elif cost is not None:
-        failures += cost.of_rule(expression, f"{path}.rule", optional_old=optional)
+        failures += cost.check_rule(expression, f"{path}.rule", optional_old=optional)
     written = str(given.get("messageExpression") or "").strip()
     if written:
         wanted = "messageExpression must evaluate to a string"
@@ -170,7 +181,7 @@ def _check(
         if isinstance(message, str):
             failures.append(errors.invalid_value(f"{path}.messageExpression", given, message))
         elif cost is not None:
-            failures += cost.of_message(message, f"{path}.messageExpression", optional_old=optional)
+            failures += cost.check_message_expression(message, f"{path}.messageExpression", optional_old=optional)
     if uses_old_self(text):
         if uncorrelated:
             detail = f"oldSelf cannot be used on the uncorrelatable portion of the schema within {uncorrelated}"

@@ -10,7 +10,7 @@ from argosy.objects import durations
 from argosy.objects.types import JsonObject
 from argosy.sdk import json_paths
 
-AGE: Final[JsonObject] = {
+DEFAULT_AGE_COLUMN: Final[JsonObject] = {
     "name": "Age",
     "type": "date",
     "jsonPath": ".metadata.creationTimestamp",
@@ -18,16 +18,16 @@ AGE: Final[JsonObject] = {
 }
 
 
-def columns(version: JsonObject) -> tuple[Column, ...]:
+def printer_columns(version: JsonObject) -> tuple[Column, ...]:
     """Return a version's additionalPrinterColumns, or only the Age column if it defines none."""
-    return tuple(_column(each) for each in version.get("additionalPrinterColumns") or (AGE,))
+    return tuple(_column(each) for each in version.get("additionalPrinterColumns") or (DEFAULT_AGE_COLUMN,))
 
 
 def _column(given: JsonObject) -> Column:
     kind, path = str(given.get("type", "")), str(given.get("jsonPath", ""))
     try:
         get = json_paths.compile_path(path)
-    except json_paths.PathError:
+    except json_paths.JsonPathError:
         get = _nothing
     return Column(
         name=str(given.get("name", "")),
@@ -45,7 +45,7 @@ def _nothing(_obj: Any) -> list[Any]:
     return []
 
 
-def _value(kind: str, get: json_paths.Getter) -> Callable[[JsonObject, float], object]:
+def _value(kind: str, get: json_paths.CompiledPath) -> Callable[[JsonObject, float], object]:
     def value(obj: JsonObject, now_s: float) -> object:
         found = get(obj)
         return _cell(kind, found[0], now_s) if found else None
@@ -71,5 +71,5 @@ def _cell(kind: str, value: Any, now_s: float) -> object:
 
 def _age(text: str, now_s: float) -> str:
     """Format a timestamp as an age, showing `<invalid>` for a malformed one but not for a missing one."""
-    age = durations.age(text, now_s)
-    return "<invalid>" if age == durations.UNKNOWN and text not in ("", "null") else age
+    age = durations.format_age(text, now_s)
+    return "<invalid>" if age == durations.UNKNOWN_AGE and text not in ("", "null") else age

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.crd.custom_codec import Convert
+from argosy.control_plane.apiserver.pipeline.crd.custom_codec import ConvertFunction
 from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient, WebhookError
 from argosy.control_plane.apiserver.types.schema.metadata import validate_annotations, validate_labels
 from argosy.host import Rng
@@ -20,48 +20,50 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.wire.rpc import count_within
 
-TIMEOUT_S: Final = 30.0
-BATCH_OBJECTS: Final = 500
-BATCH_BYTES: Final = 8 << 20
+WEBHOOK_TIMEOUT_S: Final = 30.0
+MAX_BATCH_OBJECTS: Final = 500
+MAX_BATCH_BYTES: Final = 8 << 20
 """The size limit of one webhook call. Longer lists take several calls, each with its own timeout."""
-MAX_ANSWER_BYTES: Final = 32 << 20
-SUPPORTED: Final = ("v1", "v1beta1")
+MAX_RESPONSE_BYTES: Final = 32 << 20
+SUPPORTED_REVIEW_VERSIONS: Final = ("v1", "v1beta1")
 REVIEW_GROUP: Final = "apiextensions.k8s.io"
 
 
-class _Unusable(Exception):
+class _InvalidResponse(Exception):
     """The webhook's response is invalid or reports a failure."""
 
 
-class Conversions:
+class WebhookConverterFactory:
     """A factory for the conversion functions of CRDs."""
 
     def __init__(self, client: WebhookClient, rng: Rng) -> None:
         self._client = client
         self._rng = rng
 
-    def of(self, crd: JsonObject) -> Convert | None:
+    def converter_for(self, crd: JsonObject) -> ConvertFunction | None:
         """Return the CRD's webhook conversion function, or None if conversion only changes apiVersion."""
         conversion = meta.spec(crd).get("conversion") or {}
         if conversion.get("strategy") != "Webhook":
             return None
         webhook = conversion.get("webhook") or {}
         config: JsonObject = webhook.get("clientConfig") or {}
-        version = next((each for each in webhook.get("conversionReviewVersions") or () if each in SUPPORTED), "")
+        version = next(
+            (each for each in webhook.get("conversionReviewVersions") or () if each in SUPPORTED_REVIEW_VERSIONS), ""
+        )
 
         async def convert(objects: Sequence[JsonObject], api_version: str) -> list[JsonObject]:
             if not version:
                 raise errors.internal("no supported conversion review versions")
             result: list[JsonObject] = []
             while len(result) < len(objects):
-                following = objects[len(result) : len(result) + BATCH_OBJECTS]
-                count = count_within((len(orjson.dumps(each)) for each in following), BATCH_BYTES)
-                result += await self._ask(config, version, following[:count], api_version)
+                following = objects[len(result) : len(result) + MAX_BATCH_OBJECTS]
+                count = count_within((len(orjson.dumps(each)) for each in following), MAX_BATCH_BYTES)
+                result += await self._convert_batch(config, version, following[:count], api_version)
             return result
 
         return convert
 
-    async def _ask(
+    async def _convert_batch(
         self, config: JsonObject, version: str, objects: Sequence[JsonObject], api_version: str
     ) -> list[JsonObject]:
         uid = self._rng.uuid()
@@ -73,9 +75,11 @@ class Conversions:
         first = objects[0]
         what = f"conversion webhook for {first.get('apiVersion')}, Kind={first.get('kind')}"
         try:
-            answer = await self._client.post(config, review, timeout_s=TIMEOUT_S, max_answer_bytes=MAX_ANSWER_BYTES)
-            converted = _converted_objects(answer, version, uid)
-        except (WebhookError, _Unusable) as error:
+            body = await self._client.post(
+                config, review, timeout_s=WEBHOOK_TIMEOUT_S, max_response_bytes=MAX_RESPONSE_BYTES
+            )
+            converted = _converted_objects(body, version, uid)
+        except (WebhookError, _InvalidResponse) as error:
             raise _failure(f"{what} failed: {error}") from None
         if len(converted) != len(objects):
             raise _failure(f"{what} returned {len(converted)} objects, expected {len(objects)}")
@@ -83,7 +87,7 @@ class Conversions:
         for index, (original, given) in enumerate(zip(objects, converted, strict=True)):
             try:
                 result.append(_check_metadata(original, given, api_version))
-            except _Unusable as error:
+            except _InvalidResponse as error:
                 raise _failure(f"{what} returned invalid converted object at index {index}: {error}") from None
         return result
 
@@ -92,23 +96,23 @@ def _failure(text: str) -> ApiError:
     return errors.status_error(500, "", text)
 
 
-def _converted_objects(answer: JsonObject, version: str, uid: str) -> list[Any]:
+def _converted_objects(body: JsonObject, version: str, uid: str) -> list[Any]:
     """Return the objects in a ConversionReview response. Raises _Unusable if it is invalid or reports a failure."""
     if version == "v1":
         wanted = f"{REVIEW_GROUP}/v1, Kind=ConversionReview"
-        given = f"{answer.get('apiVersion', '')}, Kind={answer.get('kind', '')}"
+        given = f"{body.get('apiVersion', '')}, Kind={body.get('kind', '')}"
         if given != wanted:
-            raise _Unusable(f"expected webhook response of {wanted}, got {given}")
-    response = answer.get("response")
+            raise _InvalidResponse(f"expected webhook response of {wanted}, got {given}")
+    response = body.get("response")
     if not isinstance(response, dict):
-        raise _Unusable("no response provided")
+        raise _InvalidResponse("no response provided")
     if version == "v1" and response.get("uid") != uid:
-        raise _Unusable(f'expected response.uid="{uid}", got "{response.get("uid", "")}"')
+        raise _InvalidResponse(f'expected response.uid="{uid}", got "{response.get("uid", "")}"')
     result = response.get("result")
     result = result if isinstance(result, dict) else {}
     if result.get("status") != "Success":
         message = result.get("message")
-        raise _Unusable(
+        raise _InvalidResponse(
             str(message) if message else f"response.result.status was '{result.get('status', '')}', not 'Success'"
         )
     objects = response.get("convertedObjects")
@@ -121,18 +125,20 @@ def _check_metadata(original: JsonObject, given: Any, api_version: str) -> JsonO
     Raises _Unusable if the webhook changed the object's identity or returned invalid metadata.
     """
     if not isinstance(given, dict):
-        raise _Unusable("not a JSON object")
+        raise _InvalidResponse("not a JSON object")
     if given.get("apiVersion") != api_version:
-        raise _Unusable(f"invalid groupVersion (expected {api_version}, received {given.get('apiVersion', '')})")
+        raise _InvalidResponse(
+            f"invalid groupVersion (expected {api_version}, received {given.get('apiVersion', '')})"
+        )
     if given.get("kind") != original.get("kind"):
-        raise _Unusable(f"invalid kind (expected {original.get('kind')}, received {given.get('kind', '')})")
+        raise _InvalidResponse(f"invalid kind (expected {original.get('kind')}, received {given.get('kind', '')})")
     metadata = given.get("metadata")
     if not isinstance(metadata, dict):
-        raise _Unusable("missing metadata in converted object")
+        raise _InvalidResponse("missing metadata in converted object")
     for key, name in (("name", "name"), ("namespace", "namespace"), ("uid", "UID")):
         before, after = original["metadata"].get(key) or "", metadata.get(key) or ""
         if before != after:
-            raise _Unusable(f"must have the same {name}: {before} != {after}")
+            raise _InvalidResponse(f"must have the same {name}: {before} != {after}")
     kept = meta.copy_object(original["metadata"])
     for field in ("labels", "annotations"):
         found = metadata.get(field)
@@ -140,11 +146,11 @@ def _check_metadata(original: JsonObject, given: Any, api_version: str) -> JsonO
             kept.pop(field, None)
             continue
         if not isinstance(found, dict) or not all(isinstance(value, str) for value in found.values()):
-            raise _Unusable(f"invalid metadata.{field} in converted object")
+            raise _InvalidResponse(f"invalid metadata.{field} in converted object")
         if found != kept.get(field):
             check = validate_labels if field == "labels" else validate_annotations
             failures = check(found, f"metadata.{field}")
             if failures:
-                raise _Unusable("; ".join(str(failure) for failure in failures))
+                raise _InvalidResponse("; ".join(str(failure) for failure in failures))
         kept[field] = found
     return {**given, "metadata": kept}

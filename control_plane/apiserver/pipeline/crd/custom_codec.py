@@ -2,8 +2,8 @@
 
 An object stays in etcd in the version in which it was written. When read, it is pruned and defaulted, so that new
 defaults appear on old objects, and converted either by setting apiVersion (strategy None) or by a webhook. Serving
-from the cache is synchronous, so the webhook is called in advance (`prepare`). Fields that the target version's
-schema lacks are pruned on both reads and writes. Upstream: `pkg/apiserver/customresource_handler.go`
+from the cache is synchronous, so the webhook is called in advance (`preconvert_entries`). Fields that the target
+version's schema lacks are pruned on both reads and writes. Upstream: `pkg/apiserver/customresource_handler.go`
 (schemaCoercingDecoder) and `pkg/apiserver/conversion`.
 """
 
@@ -13,57 +13,59 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 
 import orjson
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.control_plane.apiserver.types.schema.structural import shape
-from argosy.control_plane.apiserver.types.schema.structural.structure import Node
-from argosy.kinds.kind import Version
+from argosy.control_plane.apiserver.types.schema.structural import prune_and_default
+from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
+from argosy.kinds.kind import ServedVersion
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-Convert = Callable[[Sequence[JsonObject], str], Awaitable[list[JsonObject]]]
+ConvertFunction = Callable[[Sequence[JsonObject], str], Awaitable[list[JsonObject]]]
 """A function that converts objects to an apiVersion, preserving their order. It raises ApiError on failure."""
 
 
-class CustomEntry(Entry):
-    """A cache entry for a custom resource, whose other versions a `CustomCodec` produces."""
+class CustomResourceEntry(CacheEntry):
+    """A cache entry for a custom resource, whose other versions a `CustomResourceCodec` produces."""
 
     __slots__ = ("_owner",)
 
-    def __init__(self, key: str, revision: int, obj: JsonObject, raw: bytes, owner: CustomCodec) -> None:
+    def __init__(self, key: str, revision: int, obj: JsonObject, raw: bytes, owner: CustomResourceCodec) -> None:
         super().__init__(key, revision, obj, raw)
         self._owner = owner
 
-    def at(self, revision: int) -> Entry:
-        plain = super().at(revision)
-        moved = CustomEntry(self.key, revision, plain.obj, plain.raw, self._owner)
+    def with_revision(self, revision: int) -> CacheEntry:
+        plain = super().with_revision(revision)
+        moved = CustomResourceEntry(self.key, revision, plain.obj, plain.raw, self._owner)
         for form, _ in (self._forms or {}).values():
-            moved.keep({**form, "metadata": {**form["metadata"], "resourceVersion": str(revision)}})
+            moved.cache_version({**form, "metadata": {**form["metadata"], "resourceVersion": str(revision)}})
         return moved
 
-    def known(self, api_version: str) -> bool:
+    def has_version(self, api_version: str) -> bool:
         return self.obj.get("apiVersion") == api_version or (self._forms is not None and api_version in self._forms)
 
-    def keep(self, form: JsonObject) -> None:
+    def cache_version(self, form: JsonObject) -> None:
         if self._forms is None:
             self._forms = {}
         self._forms[form["apiVersion"]] = (form, orjson.dumps(form))
 
-    def form(self, version: Version | None, api_version: str) -> tuple[JsonObject, bytes]:
+    def in_version(self, version: ServedVersion | None, api_version: str) -> tuple[JsonObject, bytes]:
         if self.obj.get("apiVersion") == api_version:
             return self.obj, self.raw
         if self._forms is None or api_version not in self._forms:
-            self.keep(self._owner.converted(self.obj, api_version))
+            self.cache_version(self._owner.convert_without_webhook(self.obj, api_version))
             assert self._forms is not None
         return self._forms[api_version]
 
 
-class CustomCodec:
+class CustomResourceCodec:
     """Decodes one CRD's objects from etcd and converts them between its versions.
     `nodes` maps each apiVersion to its schema, and `storage` is the apiVersion in which objects are stored.
     """
 
-    def __init__(self, kind: str, nodes: dict[str, Node], storage: str, convert: Convert | None = None) -> None:
+    def __init__(
+        self, kind: str, nodes: dict[str, SchemaNode], storage: str, convert: ConvertFunction | None = None
+    ) -> None:
         self.kind = kind
         self.nodes = nodes
         self.storage = storage
@@ -71,28 +73,28 @@ class CustomCodec:
         """Whether the CRD is being deleted, in which case creates are rejected."""
         self._convert = convert
 
-    def coerce(self, obj: JsonObject) -> bool:
+    def prune_and_default(self, obj: JsonObject) -> bool:
         """Prune and default an unshared object in place by its version's schema. Return whether it changed."""
         node = self.nodes.get(str(obj.get("apiVersion", "")))
         if node is None:
             return False
-        pruned = bool(shape.prune(obj, node))
-        return shape.default(obj, node) or pruned
+        pruned = bool(prune_and_default.prune(obj, node))
+        return prune_and_default.apply_defaults(obj, node) or pruned
 
-    def decode(self, key: str, value: bytes, revision: int) -> Entry:
+    def decode(self, key: str, value: bytes, revision: int) -> CacheEntry:
         """Decode a value from etcd into a cache entry. Raises ValueError if it is malformed."""
-        raw = codec.splice(value, revision)
+        raw = codec.insert_resource_version(value, revision)
         obj = orjson.loads(raw)
         if not isinstance(obj, dict) or not isinstance(obj.get("metadata"), dict):
             raise ValueError("a stored object has no metadata")
         renamed = self._convert is None and obj.get("apiVersion") != self.storage
         if renamed:
             obj["apiVersion"] = self.storage
-        if self.coerce(obj) or renamed:
-            raw = codec.splice(codec.encode(obj), revision)
-        return CustomEntry(key, revision, obj, raw, self)
+        if self.prune_and_default(obj) or renamed:
+            raw = codec.insert_resource_version(codec.encode(obj), revision)
+        return CustomResourceEntry(key, revision, obj, raw, self)
 
-    def converted(self, obj: JsonObject, api_version: str) -> JsonObject:
+    def convert_without_webhook(self, obj: JsonObject, api_version: str) -> JsonObject:
         """Convert an object without a webhook. Raises ApiError 500 if the CRD requires one."""
         if self._convert is not None:
             raise errors.internal(f"{self.kind} was not converted to {api_version} in time")
@@ -102,34 +104,36 @@ class CustomCodec:
         """Prune an unshared object in place and return it. A version's defaults apply only to writes in it."""
         node = self.nodes.get(str(obj.get("apiVersion", "")))
         if node is not None:
-            shape.prune(obj, node)
+            prune_and_default.prune(obj, node)
         return obj
 
-    async def shown(self, obj: JsonObject, api_version: str) -> JsonObject:
+    async def convert(self, obj: JsonObject, api_version: str) -> JsonObject:
         """Return the object in `api_version`, which may be `obj` itself. Raises ApiError if conversion fails."""
         if obj.get("apiVersion") == api_version:
             return obj
         if self._convert is None:
-            return self.converted(obj, api_version)
+            return self.convert_without_webhook(obj, api_version)
         (result,) = await self._convert([obj], api_version)
         return self._prune(result)
 
-    async def prepare(self, entries: Iterable[Entry], api_version: str) -> None:
+    async def preconvert_entries(self, entries: Iterable[CacheEntry], api_version: str) -> None:
         """Batch-convert and cache the entries that lack `api_version`. Raises ApiError if the webhook fails."""
         if self._convert is None:
             return
-        lacking = [each for each in entries if isinstance(each, CustomEntry) and not each.known(api_version)]
+        lacking = [
+            each for each in entries if isinstance(each, CustomResourceEntry) and not each.has_version(api_version)
+        ]
         if not lacking:
             return
         forms = await self._convert([each.obj for each in lacking], api_version)
         for entry, form in zip(lacking, forms, strict=True):
-            entry.keep(self._prune(form))
+            entry.cache_version(self._prune(form))
 
-    async def view(self, entry: Entry, api_version: str) -> Entry:
+    async def convert_entry(self, entry: CacheEntry, api_version: str) -> CacheEntry:
         """Return the entry converted to `api_version`, as the starting point of an update."""
-        await self.prepare((entry,), api_version)
-        obj, raw = entry.form(None, api_version)
-        return Entry(entry.key, entry.revision, obj, raw)
+        await self.preconvert_entries((entry,), api_version)
+        obj, raw = entry.in_version(None, api_version)
+        return CacheEntry(entry.key, entry.revision, obj, raw)
 
     async def to_storage(self, obj: JsonObject) -> JsonObject:
         """Return the object in the storage version, which may be `obj` itself. Raises ApiError if conversion fails.
@@ -139,12 +143,12 @@ class CustomCodec:
         if obj.get("apiVersion") == self.storage:
             return obj
         if self._convert is None:
-            result = self.converted(obj, self.storage)
+            result = self.convert_without_webhook(obj, self.storage)
         else:
             (result,) = await self._convert([obj], self.storage)
-        self.coerce(result)
+        self.prune_and_default(result)
         return result
 
-    def entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> Entry:
+    def build_entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> CacheEntry:
         """Return the cache entry for an object that has just been written."""
-        return CustomEntry(key, revision, stored, raw, self)
+        return CustomResourceEntry(key, revision, stored, raw, self)

@@ -12,8 +12,13 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.crd.versions import CustomVersion
-from argosy.control_plane.apiserver.types.schema.catalog import GVK, META, Catalog, reachable
+from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion
+from argosy.control_plane.apiserver.types.schema.catalog import (
+    GVK_EXTENSION,
+    META_V1_PREFIX,
+    DefinitionCatalog,
+    reachable_definitions,
+)
 from argosy.control_plane.apiserver.types.schema.structural.structure import META_FIELDS
 from argosy.objects.types import JsonObject
 
@@ -23,12 +28,12 @@ _METADATA: Final = "Standard object's metadata."
 _NOT_IN_V2: Final = ("anyOf", "oneOf", "allOf", "not", "default", "nullable", "example", "externalDocs")
 
 
-class CustomCatalog(Catalog):
+class CrdOpenApiCatalog(DefinitionCatalog):
     """A catalog with the definitions of `base` and those of the custom resources."""
 
-    def __init__(self, base: Catalog, versions: Sequence[CustomVersion], *, old: bool) -> None:
-        """Build the catalog. `old` selects the OpenAPI v2 form."""
-        self.custom = definitions(versions, old=old)
+    def __init__(self, base: DefinitionCatalog, versions: Sequence[CrdVersion], *, openapi_v2: bool) -> None:
+        """Build the catalog. `openapi_v2` selects the OpenAPI v2 form."""
+        self.custom = build_definitions(versions, openapi_v2=openapi_v2)
         super().__init__({**base.definitions, **self.custom}, base.version)
         self._base = base
 
@@ -37,17 +42,17 @@ class CustomCatalog(Catalog):
         own = {name: self.custom[name] for name in wanted if name in self.custom}
         return self._base.with_descriptions(wanted - set(own)) | own
 
-    def reachable(self, roots: Iterable[str]) -> set[str]:
-        return reachable(self.definitions, roots)
+    def reachable_names(self, roots: Iterable[str]) -> set[str]:
+        return reachable_definitions(self.definitions, roots)
 
 
-def fingerprint(versions: Sequence[CustomVersion]) -> bytes:
+def openapi_fingerprint(versions: Sequence[CrdVersion]) -> bytes:
     """Return a hash of everything that the OpenAPI documents publish about these versions."""
     digest = hashlib.sha256()
     for version in versions:
         kind = version.kind
         digest.update(repr((kind.group, kind.version, kind.kind, kind.plural, kind.list_kind)).encode())
-        digest.update(orjson.dumps(version.node.schema))
+        digest.update(orjson.dumps(version.schema_node.schema))
     return digest.digest()
 
 
@@ -56,13 +61,13 @@ def definition_name(group: str, version: str, kind: str) -> str:
     return ".".join((*reversed(group.split(".")), version, kind))
 
 
-def definitions(versions: Sequence[CustomVersion], *, old: bool) -> dict[str, JsonObject]:
+def build_definitions(versions: Sequence[CrdVersion], *, openapi_v2: bool) -> dict[str, JsonObject]:
     """Return the definitions of each version's kind and list kind, by name."""
     found: dict[str, JsonObject] = {}
     for version in versions:
         kind = version.kind
         name = definition_name(kind.group, kind.version, kind.kind)
-        found[name] = _definition(version, old)
+        found[name] = _definition(version, openapi_v2)
         found[definition_name(kind.group, kind.version, kind.list_kind)] = _list(version, name)
     return found
 
@@ -71,12 +76,12 @@ def _gvk(group: str, version: str, kind: str) -> list[JsonObject]:
     return [{"group": group, "kind": kind, "version": version}]
 
 
-def _definition(version: CustomVersion, old: bool) -> JsonObject:
-    kind, schema = version.kind, version.node.schema
-    named: JsonObject = {"type": "object", GVK: _gvk(kind.group, kind.version, kind.kind)}
-    if old and version.node.preserve:
+def _definition(version: CrdVersion, openapi_v2: bool) -> JsonObject:
+    kind, schema = version.kind, version.schema_node.schema
+    named: JsonObject = {"type": "object", GVK_EXTENSION: _gvk(kind.group, kind.version, kind.kind)}
+    if openapi_v2 and version.schema_node.preserves_unknown_fields:
         return named  # Omit the properties, or kubectl would reject unlisted fields.
-    found = _publish(_old(schema) if old else schema, old)
+    found = _publish(_to_openapi_v2(schema) if openapi_v2 else schema, openapi_v2)
     return {**_resource(found), **named}
 
 
@@ -86,26 +91,26 @@ def _resource(schema: JsonObject) -> JsonObject:
     properties: JsonObject = {
         "apiVersion": {"description": _API_VERSION, "type": "string"},
         "kind": {"description": _KIND, "type": "string"},
-        "metadata": {"description": _METADATA, "$ref": f"#/definitions/{META}ObjectMeta"},
+        "metadata": {"description": _METADATA, "$ref": f"#/definitions/{META_V1_PREFIX}ObjectMeta"},
         **own,
     }
     return {**schema, "properties": properties}
 
 
-def _publish(schema: Any, old: bool) -> Any:
+def _publish(schema: Any, openapi_v2: bool) -> Any:
     """Return the schema with the embedded-resource and int-or-string extensions expanded to plain OpenAPI."""
     if isinstance(schema, list):
-        return [_publish(item, old) for item in schema]
+        return [_publish(item, openapi_v2) for item in schema]
     if not isinstance(schema, dict):
         return schema
-    found = {key: _publish(value, old) if key in _NESTED else value for key, value in schema.items()}
+    found = {key: _publish(value, openapi_v2) if key in _NESTED else value for key, value in schema.items()}
     if isinstance(found.get("properties"), dict):
-        found["properties"] = {name: _publish(child, old) for name, child in found["properties"].items()}
-    if found.get("x-kubernetes-int-or-string") is True and not old and not found.keys() & {"anyOf", "allOf"}:
+        found["properties"] = {name: _publish(child, openapi_v2) for name, child in found["properties"].items()}
+    if found.get("x-kubernetes-int-or-string") is True and not openapi_v2 and not found.keys() & {"anyOf", "allOf"}:
         found["anyOf"] = [{"type": "integer"}, {"type": "string"}]
     if found.get("x-kubernetes-embedded-resource") is not True:
         return found
-    if old and found.get("x-kubernetes-preserve-unknown-fields") is True:
+    if openapi_v2 and found.get("x-kubernetes-preserve-unknown-fields") is True:
         return found  # As at the root, listing properties would make kubectl reject unlisted fields.
     required = [name for name in ("kind", "apiVersion") if name not in (found.get("required") or ())]
     return _resource({**found, "required": [*(found.get("required") or ()), *required]})
@@ -114,7 +119,7 @@ def _publish(schema: Any, old: bool) -> Any:
 _NESTED: Final = ("items", "additionalProperties", "allOf", "anyOf", "oneOf", "not")
 
 
-def _list(version: CustomVersion, item: str) -> JsonObject:
+def _list(version: CrdVersion, item: str) -> JsonObject:
     kind = version.kind
     return {
         "description": f"{kind.list_kind} is a list of {kind.kind}",
@@ -128,13 +133,13 @@ def _list(version: CustomVersion, item: str) -> JsonObject:
                 "items": {"$ref": f"#/definitions/{item}"},
             },
             "kind": {"description": _KIND, "type": "string"},
-            "metadata": {"description": "Standard list metadata.", "$ref": f"#/definitions/{META}ListMeta"},
+            "metadata": {"description": "Standard list metadata.", "$ref": f"#/definitions/{META_V1_PREFIX}ListMeta"},
         },
-        GVK: _gvk(kind.group, kind.version, kind.list_kind),
+        GVK_EXTENSION: _gvk(kind.group, kind.version, kind.list_kind),
     }
 
 
-def _old(schema: Any) -> Any:
+def _to_openapi_v2(schema: Any) -> Any:
     """Reduce a schema to what OpenAPI v2 and kubectl support. One unreadable schema breaks the whole document."""
     if not isinstance(schema, dict):
         return schema
@@ -150,11 +155,11 @@ def _old(schema: Any) -> Any:
     if found.get("type") == "array" and "items" not in found:
         del found["type"]
     if isinstance(found.get("properties"), dict):
-        found["properties"] = {name: _old(child) for name, child in found["properties"].items()}
+        found["properties"] = {name: _to_openapi_v2(child) for name, child in found["properties"].items()}
         _require_no_nullable(found, schema["properties"])
     for key in ("items", "additionalProperties"):
         if key in found:
-            found[key] = _old(found[key])
+            found[key] = _to_openapi_v2(found[key])
     return found
 
 

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.kinds.extensions.custom_resource_definition import ESTABLISHED, NAMES_ACCEPTED
+from argosy.kinds.extensions.custom_resource_definition import ESTABLISHED_CONDITION, NAMES_ACCEPTED_CONDITION
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
-APPROVAL: Final = "api-approved.kubernetes.io"
-CONFORMANT: Final = "KubernetesAPIApprovalPolicyConformant"
-PROTECTED: Final = ("k8s.io", "kubernetes.io")
-INSTALLING: Final = "the initial names have been accepted"
+API_APPROVAL_ANNOTATION: Final = "api-approved.kubernetes.io"
+API_APPROVAL_CONDITION: Final = "KubernetesAPIApprovalPolicyConformant"
+PROTECTED_GROUP_DOMAINS: Final = ("k8s.io", "kubernetes.io")
+INSTALLING_MESSAGE: Final = "the initial names have been accepted"
 
 
 def _names_in_use(others: Iterable[JsonObject]) -> tuple[set[str], set[str]]:
@@ -30,7 +30,7 @@ def _names_in_use(others: Iterable[JsonObject]) -> tuple[set[str], set[str]]:
     return resources, kinds
 
 
-def names_status(crd: JsonObject, others: Iterable[JsonObject], now: str) -> JsonObject:
+def compute_names_status(crd: JsonObject, others: Iterable[JsonObject], now: str) -> JsonObject:
     """Return the CRD's status with updated acceptedNames and the conditions that depend on them."""
     resources, kinds = _names_in_use(others)
     wanted = meta.spec(crd).get("names") or {}
@@ -46,16 +46,16 @@ def names_status(crd: JsonObject, others: Iterable[JsonObject], now: str) -> Jso
         ("listKind", kinds, "ListKindConflict"),
     ):
         own = present.get(key)
-        asked = wanted.get(key)
-        if isinstance(asked, list):
-            clashes = [name for name in asked if name not in (own or ()) and name in used]
+        requested = wanted.get(key)
+        if isinstance(requested, list):
+            clashes = [name for name in requested if name not in (own or ()) and name in used]
         else:
-            clashes = [asked] if asked and asked != own and asked in used else []
+            clashes = [requested] if requested and requested != own and requested in used else []
         if clashes:
             texts = [f'"{name}" is already in use' for name in clashes]
             conflict = (reason, texts[0] if len(texts) == 1 else "[" + ", ".join(texts) + "]")
-        elif asked:
-            names[key] = asked
+        elif requested:
+            names[key] = requested
         else:
             names.pop(key, None)
     if wanted.get("categories"):
@@ -68,33 +68,41 @@ def names_status(crd: JsonObject, others: Iterable[JsonObject], now: str) -> Jso
 def _conditions(crd: JsonObject, conflict: tuple[str, str] | None, now: str) -> list[JsonObject]:
     found = list(meta.status(crd).get("conditions") or ())
     reason, message = conflict or ("NoConflicts", "no conflicts found")
-    found = conditions.with_condition(found, conditions.make(NAMES_ACCEPTED, conflict is None, now, reason, message))
+    found = conditions.with_condition(
+        found, conditions.new_condition(NAMES_ACCEPTED_CONDITION, conflict is None, now, reason, message)
+    )
     approval = _approval(crd, now)
     if approval is not None:
         found = conditions.with_condition(found, approval)
-    if conditions.is_true(crd, ESTABLISHED):
+    if conditions.is_true(crd, ESTABLISHED_CONDITION):
         return found
-    reason, message = ("NotAccepted", "not all names are accepted") if conflict else ("Installing", INSTALLING)
-    return conditions.with_condition(found, conditions.make(ESTABLISHED, False, now, reason, message))
+    reason, message = (
+        ("NotAccepted", "not all names are accepted") if conflict else ("Installing", INSTALLING_MESSAGE)
+    )
+    return conditions.with_condition(
+        found, conditions.new_condition(ESTABLISHED_CONDITION, False, now, reason, message)
+    )
 
 
 def _approval(crd: JsonObject, now: str) -> JsonObject | None:
     """Return the API approval condition for a CRD in a protected group (KEP-1111), otherwise None."""
-    given = meta.annotations(crd).get(APPROVAL, "")
-    if not is_protected(str(meta.spec(crd).get("group", ""))):
+    given = meta.annotations(crd).get(API_APPROVAL_ANNOTATION, "")
+    if not is_protected_group(str(meta.spec(crd).get("group", ""))):
         return None
     if given.startswith("unapproved"):
-        return conditions.make(CONFORMANT, False, now, "UnapprovedAnnotation", f'not approved: "{given}"')
-    return conditions.make(CONFORMANT, True, now, "ApprovedAnnotation", f"approved in {given}")
+        return conditions.new_condition(
+            API_APPROVAL_CONDITION, False, now, "UnapprovedAnnotation", f'not approved: "{given}"'
+        )
+    return conditions.new_condition(API_APPROVAL_CONDITION, True, now, "ApprovedAnnotation", f"approved in {given}")
 
 
-def is_protected(group: str) -> bool:
+def is_protected_group(group: str) -> bool:
     """Return whether the group belongs to Kubernetes itself: k8s.io, kubernetes.io or a subdomain."""
-    return any(group == name or group.endswith(f".{name}") for name in PROTECTED)
+    return any(group == name or group.endswith(f".{name}") for name in PROTECTED_GROUP_DOMAINS)
 
 
-def needs_names(crd: JsonObject) -> bool:
+def needs_name_check(crd: JsonObject) -> bool:
     """Return whether the CRD's names have never been checked or differ from the accepted ones."""
     accepted_names = meta.status(crd).get("acceptedNames") or {}
     wanted = {key: value for key, value in (meta.spec(crd).get("names") or {}).items() if value}
-    return accepted_names != wanted or conditions.get(crd, NAMES_ACCEPTED) is None
+    return accepted_names != wanted or conditions.get(crd, NAMES_ACCEPTED_CONDITION) is None

@@ -9,15 +9,15 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.cel.environment import Expression
-from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import LARGEST
-from argosy.control_plane.apiserver.types.cel.costs.data_types import DYNAMIC, MAX_REQUEST_BYTES, DataTypes
-from argosy.control_plane.apiserver.types.cel.costs.estimator import Estimator
-from argosy.control_plane.apiserver.types.cel.schema_types import Types
-from argosy.control_plane.apiserver.types.schema.structural.structure import Node
+from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import MAX_UINT64
+from argosy.control_plane.apiserver.types.cel.costs.data_types import DYN_TYPE, MAX_REQUEST_BYTES, SizedTypeCache
+from argosy.control_plane.apiserver.types.cel.costs.estimator import CostEstimator
+from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder
+from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
 from argosy.objects.errors import FieldError, forbidden_field
 
-RULE_LIMIT: Final = 10_000_000
-SCHEMA_LIMIT: Final = 100_000_000
+RULE_COST_LIMIT: Final = 10_000_000
+SCHEMA_COST_LIMIT: Final = 100_000_000
 _MOST_EXPENSIVE: Final = 4
 _HINT: Final = (
     "(try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are "
@@ -25,73 +25,78 @@ _HINT: Final = (
 )
 
 
-def repeats_below(node: Node, repeats: int | None) -> int | None:
-    """Return how often a node's children can occur if it occurs `repeats` times, or None if that is unbounded."""
+def child_cardinality(node: SchemaNode, cardinality: int | None) -> int | None:
+    """Return how often a node's children can occur if it occurs `cardinality` times, or None if that is unbounded."""
     if node.type == "array":
         bound = node.schema.get("maxItems")
     elif node.type == "object" and node.schema.get("additionalProperties") is not None:
         bound = node.schema.get("maxProperties")
     else:
-        return repeats
-    return None if repeats is None or bound is None else min(repeats * max(int(bound), 0), LARGEST)
+        return cardinality
+    return None if cardinality is None or bound is None else min(cardinality * max(int(bound), 0), MAX_UINT64)
 
 
-class RuleCosts:
+class SchemaCostTracker:
     """The running total of the estimated rule costs of one schema."""
 
-    def __init__(self, types: Types, path: str) -> None:
-        self._data_types = DataTypes()
+    def __init__(self, types: CelTypeBuilder, path: str) -> None:
+        self._data_types = SizedTypeCache()
         self._path = path
         self._total = 0
         self._expensive: list[tuple[int, str]] = []
         self._messages = {
-            name: self._data_types.of(node, resource) or DYNAMIC for name, node, resource in types.messages()
+            name: self._data_types.type_for_node(node, resource) or DYN_TYPE
+            for name, node, resource in types.messages()
         }
 
-    def of_level(self, node: Node, is_resource: bool, repeats: int | None) -> LevelCost:
-        type_ = self._data_types.of(node, is_resource) or DYNAMIC
-        if repeats is None:
-            repeats = MAX_REQUEST_BYTES // (type_.min_bytes + 1)
-        return LevelCost(self, Estimator(type_, self._messages), repeats)
+    def checker_for_node(self, node: SchemaNode, is_resource: bool, cardinality: int | None) -> NodeCostChecker:
+        type_ = self._data_types.type_for_node(node, is_resource) or DYN_TYPE
+        if cardinality is None:
+            cardinality = MAX_REQUEST_BYTES // (type_.min_bytes + 1)
+        return NodeCostChecker(self, CostEstimator(type_, self._messages), cardinality)
 
     def add(self, cost: int, path: str) -> None:
-        self._total = min(self._total + cost, LARGEST)
-        if cost >= SCHEMA_LIMIT // 100:
+        self._total = min(self._total + cost, MAX_UINT64)
+        if cost >= SCHEMA_COST_LIMIT // 100:
             self._expensive = sorted([*self._expensive, (cost, path)], key=lambda each: -each[0])[:_MOST_EXPENSIVE]
 
-    def total(self) -> list[FieldError]:
+    def check_total(self) -> list[FieldError]:
         """Return errors if the total exceeds the schema limit, naming the most expensive rules."""
-        if self._total <= SCHEMA_LIMIT:
+        if self._total <= SCHEMA_COST_LIMIT:
             return []
         detail = "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema"
         found = [forbidden_field(path, detail) for _, path in self._expensive]
         what = "x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema"
-        return [*found, forbidden_field(self._path, _too_dear(what, self._total, SCHEMA_LIMIT))]
+        return [*found, forbidden_field(self._path, _over_budget_message(what, self._total, SCHEMA_COST_LIMIT))]
 
 
-class LevelCost:
+class NodeCostChecker:
     """The cost checker for the rules of one schema node."""
 
-    def __init__(self, costs: RuleCosts, estimator: Estimator, repeats: int) -> None:
+    def __init__(self, costs: SchemaCostTracker, estimator: CostEstimator, cardinality: int) -> None:
         self._costs = costs
         self._estimator = estimator
-        self._repeats = repeats
+        self._repeats = cardinality
 
-    def of_rule(self, expression: Expression, path: str, *, optional_old: bool) -> list[FieldError]:
-        cost = self._estimator.estimate(expression.syntax_tree(), optional_old=optional_old).high
-        return self._check("estimated rule cost", min(cost * self._repeats, LARGEST), path)
+    def check_rule(self, expression: Expression, path: str, *, optional_old: bool) -> list[FieldError]:
+        cost = self._estimator.estimate_rule(expression.syntax_tree(), optional_old=optional_old).high
+        return self._check("estimated rule cost", min(cost * self._repeats, MAX_UINT64), path)
 
-    def of_message(self, expression: Expression, path: str, *, optional_old: bool) -> list[FieldError]:
+    def check_message_expression(self, expression: Expression, path: str, *, optional_old: bool) -> list[FieldError]:
         """Check a messageExpression's cost. It counts only once, because it is evaluated only after a failure."""
-        cost = self._estimator.estimate(expression.syntax_tree(), optional_old=optional_old).high
+        cost = self._estimator.estimate_rule(expression.syntax_tree(), optional_old=optional_old).high
         return self._check("estimated messageExpression cost", cost, path)
 
     def _check(self, what: str, cost: int, path: str) -> list[FieldError]:
         self._costs.add(cost, path)
-        return [forbidden_field(path, _too_dear(what, cost, RULE_LIMIT))] if cost > RULE_LIMIT else []
+        return (
+            [forbidden_field(path, _over_budget_message(what, cost, RULE_COST_LIMIT))]
+            if cost > RULE_COST_LIMIT
+            else []
+        )
 
 
-def _too_dear(what: str, cost: int, limit: int) -> str:
+def _over_budget_message(what: str, cost: int, limit: int) -> str:
     factor = cost / limit
     text = "more than 100x" if factor > 100 else f"{factor:f}x" if factor < 1.5 else f"{factor:.1f}x"
     return f"{what} exceeds budget by factor of {text} {_HINT}"

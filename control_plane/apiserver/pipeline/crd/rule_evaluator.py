@@ -11,12 +11,25 @@ import contextlib
 from typing import Any, Final
 
 from argosy.cel import error_messages
-from argosy.cel.budget import EVALUATION, EXHAUSTED, PART, Budget, BudgetExhausted, size
+from argosy.cel.budget import (
+    BUDGET_EXHAUSTED_MESSAGE,
+    EVALUATION_BASE_COST,
+    SUBEXPRESSION_COST,
+    BudgetExhausted,
+    CostBudget,
+    count_values,
+)
 from argosy.cel.environment import CelError
-from argosy.control_plane.apiserver.pipeline.crd.cel_rules import OLD_LIST, CelRule, compile_rules
+from argosy.control_plane.apiserver.pipeline.crd.cel_rules import OLD_SELF_LIST_VARIABLE, CelRule, compile_rules
 from argosy.control_plane.apiserver.types.cel import split_evaluation
-from argosy.control_plane.apiserver.types.cel.schema_types import convert, needs_conversion
-from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_PATH, Node, by_key, inside, key_of
+from argosy.control_plane.apiserver.types.cel.schema_types import needs_conversion, to_cel_value
+from argosy.control_plane.apiserver.types.schema.structural.structure import (
+    MAX_PATH_CHARS,
+    SchemaNode,
+    child_path,
+    index_by_map_key,
+    list_map_key,
+)
 from argosy.control_plane.apiserver.types.schema.structural.values import MISSING
 from argosy.objects import errors
 from argosy.objects.errors import CauseType, FieldError
@@ -29,10 +42,10 @@ _REASONS: Final = {
 }
 
 
-class Evaluator:
+class CelRuleEvaluator:
     """The rule evaluator for one schema. It compiles each node's rules on first use."""
 
-    def __init__(self, root: Node) -> None:
+    def __init__(self, root: SchemaNode) -> None:
         self._root = root
         self._compiled: dict[int, tuple[CelRule, ...]] = {}
         self._conversions: dict[int, bool] = {}
@@ -46,107 +59,118 @@ class Evaluator:
             pass
         return run.failures
 
-    def rules(self, node: Node) -> tuple[CelRule, ...]:
+    def compiled_rules(self, node: SchemaNode) -> tuple[CelRule, ...]:
         compiled = self._compiled.get(id(node))
         if compiled is None:
             compiled = self._compiled[id(node)] = compile_rules(node)
         return compiled
 
-    def value(self, value: Any, node: Node, resource: bool) -> Any:
+    def to_cel_value(self, value: Any, node: SchemaNode, resource: bool) -> Any:
         needed = self._conversions.get(id(node))
         if needed is None:
             needed = self._conversions[id(node)] = needs_conversion(node, resource)
-        return convert(value, node, resource) if needed else value
+        return to_cel_value(value, node, resource) if needed else value
 
 
 class _Run:
-    def __init__(self, evaluator: Evaluator) -> None:
+    def __init__(self, evaluator: CelRuleEvaluator) -> None:
         self._evaluator = evaluator
-        self._budget = Budget()
+        self._budget = CostBudget()
         self.failures: list[FieldError] = []
 
     def walk(
-        self, value: Any, node: Node, path: str, old: Any, *, resource: bool = False, kept: bool = False
+        self,
+        value: Any,
+        node: SchemaNode,
+        path: str,
+        old: Any,
+        *,
+        resource: bool = False,
+        in_unchanged_list: bool = False,
     ) -> None:
         """Evaluate the rules for a value and its children.
 
-        `kept` means that the value is inside an unchanged list, so ratcheting applies even if items cannot be
-        correlated.
+        `in_unchanged_list` means that the value is inside an unchanged list, so ratcheting applies even if items
+        cannot be correlated.
         """
         if value is None or not node.has_rules:
             return
         if node.rules:
-            self._evaluate(value, node, path, old, resource or node.embedded, kept)
+            self._evaluate(value, node, path, old, resource or node.is_embedded_resource, in_unchanged_list)
         for each in node.all_of:
-            self.walk(value, each, path, old, kept=kept)
+            self.walk(value, each, path, old, in_unchanged_list=in_unchanged_list)
         if isinstance(value, dict):
             before = old if isinstance(old, dict) else {}
             for key, item in value.items():
-                where = inside(path, key)
+                where = child_path(path, key)
                 child = node.properties.get(key)
                 if child is None:
-                    where, child = f"{path}[{key}]"[:MAX_PATH], node.additional
+                    where, child = f"{path}[{key}]"[:MAX_PATH_CHARS], node.additional_properties
                 if child is not None and child.has_rules:
-                    self.walk(item, child, where, before.get(key, MISSING), kept=kept)
+                    self.walk(item, child, where, before.get(key, MISSING), in_unchanged_list=in_unchanged_list)
         elif isinstance(value, list) and node.items is not None and node.items.has_rules:
-            olds, kept = by_key(old, node), kept or old == value
+            olds, in_unchanged_list = index_by_map_key(old, node), in_unchanged_list or old == value
             for index, item in enumerate(value):
-                identity = key_of(item, node)
+                identity = list_map_key(item, node)
                 past = olds.get(identity, MISSING) if identity is not None else MISSING
-                self.walk(item, node.items, f"{path}[{index}]", past, kept=kept)
+                self.walk(item, node.items, f"{path}[{index}]", past, in_unchanged_list=in_unchanged_list)
 
-    def _evaluate(self, value: Any, node: Node, path: str, old: Any, resource: bool, kept: bool) -> None:
+    def _evaluate(
+        self, value: Any, node: SchemaNode, path: str, old: Any, resource: bool, in_unchanged_list: bool
+    ) -> None:
         had = old is not MISSING and old is not None
-        unchanged = kept or (had and old == value)
+        unchanged = in_unchanged_list or (had and old == value)
         evaluator = self._evaluator
         try:
-            rules = evaluator.rules(node)
-            now = evaluator.value(value, node, resource)
-            past = evaluator.value(old, node, resource) if had else None
+            rules = evaluator.compiled_rules(node)
+            now = evaluator.to_cel_value(value, node, resource)
+            past = evaluator.to_cel_value(old, node, resource) if had else None
         except (CelError, ValueError, OverflowError) as error:
             self.failures.append(
                 errors.invalid_value(path, node.type, f"rule compiler initialization error: {error}")
             )
             return
-        data: dict[str, Any] = {"self": now, "oldSelf": past, OLD_LIST: [past] if had else []}
-        cost = EVALUATION + size(value)
+        data: dict[str, Any] = {"self": now, "oldSelf": past, OLD_SELF_LIST_VARIABLE: [past] if had else []}
+        cost = EVALUATION_BASE_COST + count_values(value)
         for rule in rules:
-            if rule.uses_old and not had and not rule.optional_old:
+            if rule.is_transition_rule and not had and not rule.optional_old_self:
                 continue
             self._spend(cost, path, node)
             self._apply(rule, data, value, node, path, unchanged)
 
-    def _spend(self, cost: int, path: str, node: Node) -> None:
+    def _spend(self, cost: int, path: str, node: SchemaNode) -> None:
         try:
             self._budget.spend(cost)
         except BudgetExhausted:
-            self.failures.append(errors.invalid_value(path or "<nil>", node.type, EXHAUSTED))
+            self.failures.append(errors.invalid_value(path or "<nil>", node.type, BUDGET_EXHAUSTED_MESSAGE))
             raise
 
-    def _apply(self, rule: CelRule, data: dict[str, Any], value: Any, node: Node, path: str, unchanged: bool) -> None:
+    def _apply(
+        self, rule: CelRule, data: dict[str, Any], value: Any, node: SchemaNode, path: str, unchanged: bool
+    ) -> None:
         try:
             holds = self._value(rule, data)
         except CelError as error:
-            shown = str(rule.given.get("message") or "").strip() or f"failed rule: {rule.text}"
+            shown = str(rule.source.get("message") or "").strip() or f"failed rule: {rule.text}"
             detail = f"{error} evaluating rule: {shown}"
             if str(error).startswith("no such overload"):
                 detail = (
                     f"'{error}': call arguments did not match a supported operator, function or macro signature "
                     f"for rule: {shown}"
                 )
-            is_dear = str(error) == error_messages.TOO_MANY_STEPS
-            if is_dear:
+            over_budget = str(error) == error_messages.COST_LIMIT_MESSAGE
+            if over_budget:
                 detail = (
                     f"'{error}': no further validation rules will be run due to call cost exceeds limit for rule: "
                     f"{shown}"
                 )
             self.failures.append(errors.invalid_value(path or "<nil>", node.type, detail))
-            if is_dear:
+            if over_budget:
                 raise BudgetExhausted from None
             return
-        if holds is True or (unchanged and not rule.uses_old):
+        if holds is True or (unchanged and not rule.is_transition_rule):
             return
-        where = f"{path}{rule.path}" if path else rule.path.removeprefix(".")
+        where = f"{path}{rule.field_path}" if path else rule.field_path.removeprefix(".")
         self.failures.append(_failure(rule, where or "<nil>", value, self._message(rule, data)))
 
     def _value(self, rule: CelRule, data: dict[str, Any]) -> Any:
@@ -154,24 +178,26 @@ class _Run:
         try:
             return rule.expression.evaluate(data)
         except CelError as error:
-            if str(error) != error_messages.TOO_MANY_STEPS or rule.optional_old:
+            if str(error) != error_messages.COST_LIMIT_MESSAGE or rule.optional_old_self:
                 raise
         given = {"self": data["self"], "oldSelf": data["oldSelf"]}
         try:
-            return split_evaluation.evaluate(rule.text, given, lambda: self._budget.spend(PART))
+            return split_evaluation.evaluate_in_parts(
+                rule.text, given, lambda: self._budget.spend(SUBEXPRESSION_COST)
+            )
         except BudgetExhausted:
-            raise CelError(error_messages.TOO_MANY_STEPS) from None
+            raise CelError(error_messages.COST_LIMIT_MESSAGE) from None
 
     def _message(self, rule: CelRule, data: dict[str, Any]) -> str:
-        if rule.message is not None:
+        if rule.message_expression is not None:
             with contextlib.suppress(CelError):
-                if text := error_messages.message_line(rule.message.evaluate(data)):
+                if text := error_messages.sanitize_message(rule.message_expression.evaluate(data)):
                     return text
-        return str(rule.given.get("message") or "").strip() or f"failed rule: {rule.text}"
+        return str(rule.source.get("message") or "").strip() or f"failed rule: {rule.text}"
 
 
 def _failure(rule: CelRule, path: str, value: Any, detail: str) -> FieldError:
-    cause, text = _REASONS.get(str(rule.given.get("reason") or "FieldValueInvalid"), _REASONS["FieldValueInvalid"])
+    cause, text = _REASONS.get(str(rule.source.get("reason") or "FieldValueInvalid"), _REASONS["FieldValueInvalid"])
     if cause in (CauseType.INVALID, CauseType.DUPLICATE) and not isinstance(value, dict | list):
         return FieldError(
             cause, path, errors.invalid_value(path, value, detail).message.replace("Invalid value", text)

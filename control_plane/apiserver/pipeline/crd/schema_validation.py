@@ -10,10 +10,15 @@ from typing import Any, Final
 
 from argosy.cel.patterns import PatternError, compile_pattern
 from argosy.control_plane.apiserver.pipeline.crd import cel_rules
-from argosy.control_plane.apiserver.pipeline.crd.rule_validation import rule_forms
-from argosy.control_plane.apiserver.types.schema.structural import shape, values
-from argosy.control_plane.apiserver.types.schema.structural.list_rules import list_and_map_rules
-from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_DEPTH, RESERVED, Node, parse
+from argosy.control_plane.apiserver.pipeline.crd.rule_validation import validate_rule_fields
+from argosy.control_plane.apiserver.types.schema.structural import prune_and_default, values
+from argosy.control_plane.apiserver.types.schema.structural.list_rules import validate_list_and_map_types
+from argosy.control_plane.apiserver.types.schema.structural.structure import (
+    MAX_DEPTH,
+    RESERVED_FIELDS,
+    SchemaNode,
+    parse_schema,
+)
 from argosy.kinds.extensions.crd_validation import MAX_SELECTABLE_FIELDS
 from argosy.objects import meta
 from argosy.objects.errors import (
@@ -28,9 +33,9 @@ from argosy.objects.errors import (
 from argosy.objects.types import JsonObject
 from argosy.sdk import json_paths
 
-TYPES: Final = ("array", "boolean", "integer", "number", "object", "string")
-_REFUSED: Final = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
-_NESTED_REFUSED: Final = (
+SCHEMA_TYPES: Final = ("array", "boolean", "integer", "number", "object", "string")
+_UNSUPPORTED_KEYWORDS: Final = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
+_FORBIDDEN_WHEN_NESTED: Final = (
     ("type", "must be empty to be structural"),
     ("additionalProperties", "must be undefined to be structural"),
     ("default", "must be undefined to be structural"),
@@ -58,7 +63,7 @@ _AT_ROOT: Final = frozenset(
 """The keywords allowed at the root with a status subresource, so that status can be validated on its own."""
 
 
-def check_version(version: JsonObject, path: str, old: JsonObject | None = None) -> list[FieldError]:
+def validate_version_schema(version: JsonObject, path: str, old: JsonObject | None = None) -> list[FieldError]:
     """Return the schema errors of one CRD version. Cost limits are skipped if the schema equals that of `old`."""
     schema = (version.get("schema") or {}).get("openAPIV3Schema")
     if not isinstance(schema, dict):
@@ -67,15 +72,17 @@ def check_version(version: JsonObject, path: str, old: JsonObject | None = None)
     found = _check_root(schema, where, (version.get("subresources") or {}).get("status") is not None)
     if found:
         return found
-    structural = _Structural().check(schema, where)
+    structural = _StructuralChecker().check(schema, where)
     if structural:
         return sorted(structural, key=str)
-    node = parse(schema)
-    found = _Supported().check(schema, where)
+    node = parse_schema(schema)
+    found = _KeywordChecker().check(schema, where)
     found += _check_defaults(node, where)
     found += _check_selectable(version, node, f"{path}.selectableFields")
     if not found and node.has_rules:
-        found = cel_rules.check_rules(node, where, costly=old is not None and old.get("schema") == version["schema"])
+        found = cel_rules.check_rules(
+            node, where, skip_cost_limits=old is not None and old.get("schema") == version["schema"]
+        )
     return found
 
 
@@ -99,7 +106,7 @@ def _check_root(schema: JsonObject, path: str, status: bool) -> list[FieldError]
     return found
 
 
-class _Structural:
+class _StructuralChecker:
     """The structural schema check: every node has a type, and allOf, anyOf, oneOf and not only constrain values."""
 
     def __init__(self) -> None:
@@ -182,7 +189,7 @@ class _Structural:
             if name == "metadata":
                 detail = "must not be specified in a nested context"
                 self.found.append(forbidden_field(f"{path}.properties[metadata]", detail))
-        for name, detail in _NESTED_REFUSED:
+        for name, detail in _FORBIDDEN_WHEN_NESTED:
             if nested.get(name) not in (None, "", False, []):
                 self.found.append(forbidden_field(f"{path}.{name}", detail))
 
@@ -240,7 +247,7 @@ class _Structural:
             self.found.append(forbidden_field(f"{path}.properties[metadata]", detail))
 
 
-class _Supported:
+class _KeywordChecker:
     """The checks that upstream applies to each schema node besides the structural ones, such as for unsupported
     keywords.
     """
@@ -255,12 +262,12 @@ class _Supported:
     def _level(self, schema: Any, path: str, *, inside_metadata: bool, no_default: str, root: bool = False) -> None:
         if not isinstance(schema, dict):
             return
-        self._own(schema, path, inside_metadata, no_default)
-        self.found += list_and_map_rules(schema, path)
-        self.found += rule_forms(schema, path)
+        self._check_keywords(schema, path, inside_metadata, no_default)
+        self.found += validate_list_and_map_types(schema, path)
+        self.found += validate_rule_fields(schema, path)
         resource = root or bool(schema.get("x-kubernetes-embedded-resource"))
         for name, child in (schema.get("properties") or {}).items():
-            meta_field = resource and name in RESERVED
+            meta_field = resource and name in RESERVED_FIELDS
             reason = f"in top-level {name}" if meta_field and root else no_default
             where = f"{path}.properties[{name}]"
             self._level(child, where, inside_metadata=inside_metadata or meta_field, no_default=reason)
@@ -280,16 +287,16 @@ class _Supported:
                 self._level(nested, where, inside_metadata=inside_metadata, no_default=no_default)
         self._level(schema.get("not"), f"{path}.not", inside_metadata=inside_metadata, no_default=no_default)
 
-    def _own(self, schema: JsonObject, path: str, inside_metadata: bool, no_default: str) -> None:
+    def _check_keywords(self, schema: JsonObject, path: str, inside_metadata: bool, no_default: str) -> None:
         kind = schema.get("type") or ""
         if kind == "null":
             detail = "type cannot be set to null, use nullable as an alternative"
             self.found.append(forbidden_field(f"{path}.type", detail))
-        if kind and kind not in TYPES:
-            self.found.append(not_supported(f"{path}.type", kind, TYPES))
+        if kind and kind not in SCHEMA_TYPES:
+            self.found.append(not_supported(f"{path}.type", kind, SCHEMA_TYPES))
         if "default" in schema and no_default:
             self.found.append(forbidden_field(f"{path}.default", f"must not be set {no_default}"))
-        for name in _REFUSED:
+        for name in _UNSUPPORTED_KEYWORDS:
             if schema.get(name) is not None:
                 self.found.append(forbidden_field(f"{path}.{name}", f"{name} is not supported"))
         if isinstance(schema.get("items"), list):
@@ -305,19 +312,21 @@ class _Supported:
             self.found.append(invalid_value(where, False, "must be true or undefined"))
 
 
-def _check_defaults(node: Node, path: str) -> list[FieldError]:
+def _check_defaults(node: SchemaNode, path: str) -> list[FieldError]:
     """Return errors for defaults that violate their schema or contain unknown fields."""
-    if not node.has_defaults:
+    if not node.has_defaults_in_subtree:
         return []
     found: list[FieldError] = []
     if node.has_default:
         where = f"{path}.default"
         pruned = meta.copy(node.default)
         holder: JsonObject = {"value": pruned}
-        if shape.prune(holder, Node({}, properties={"value": node}, has_embedded=node.has_embedded)):
+        if prune_and_default.prune(
+            holder, SchemaNode({}, properties={"value": node}, has_embedded=node.has_embedded)
+        ):
             found.append(invalid_value(where, node.default, "must not have unknown fields"))
         else:
-            found += values.validate_part(node.default, node, where)
+            found += values.validate_subtree(node.default, node, where)
     for name, child in node.properties.items():
         found += _check_defaults(child, f"{path}.properties[{name}]")
     if node.items is not None:
@@ -325,7 +334,7 @@ def _check_defaults(node: Node, path: str) -> list[FieldError]:
     return found
 
 
-def _check_selectable(version: JsonObject, root: Node, path: str) -> list[FieldError]:
+def _check_selectable(version: JsonObject, root: SchemaNode, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     seen: set[tuple[str, ...]] = set()
     for index, each in enumerate(version.get("selectableFields") or []):
@@ -334,7 +343,7 @@ def _check_selectable(version: JsonObject, root: Node, path: str) -> list[FieldE
         if not text:
             found.append(required(where))
             continue
-        names = json_paths.simple(text)
+        names = json_paths.split_simple_path(text)
         node = _node_at(root, names) if text.startswith(".") and "[" not in text else None
         if node is None:
             starts = text.startswith((".", "["))
@@ -357,8 +366,8 @@ def _check_selectable(version: JsonObject, root: Node, path: str) -> list[FieldE
     return found
 
 
-def _node_at(node: Node, names: tuple[str, ...]) -> Node | None:
-    here: Node | None = node
+def _node_at(node: SchemaNode, names: tuple[str, ...]) -> SchemaNode | None:
+    here: SchemaNode | None = node
     for name in names:
         if here is None:
             return None

@@ -6,20 +6,20 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.pipeline.crd.columns import columns
-from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import Evaluator
-from argosy.control_plane.apiserver.types.schema.structural import embedded, shape, values
-from argosy.control_plane.apiserver.types.schema.structural.structure import Node, parse
+from argosy.control_plane.apiserver.pipeline.crd.columns import printer_columns
+from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import CelRuleEvaluator
+from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, values
+from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode, parse_schema
 from argosy.kinds.kind import (
-    OWN_METADATA,
-    Default,
+    CLIENT_METADATA_FIELDS,
     FieldGetter,
     Kind,
+    MutateHook,
     Subresource,
     drop_status,
-    keep,
-    keep_all,
-    keep_status,
+    no_changes,
+    no_update_changes,
+    preserve_status,
     scale_subresource,
     status_subresource,
 )
@@ -32,23 +32,23 @@ MAX_REPLICAS: Final = (1 << 31) - 1
 
 
 @dataclass(frozen=True)
-class CustomVersion:
+class CrdVersion:
     kind: Kind
-    node: Node
+    schema_node: SchemaNode
     served: bool
     storage: bool
 
 
-def versions_of(crd: JsonObject) -> list[CustomVersion]:
+def compile_crd_versions(crd: JsonObject) -> list[CrdVersion]:
     """Return all versions of the CRD, in the order of its spec."""
     return [_version(crd, version) for version in meta.spec(crd).get("versions") or ()]
 
 
-def _version(crd: JsonObject, version: JsonObject) -> CustomVersion:
+def _version(crd: JsonObject, version: JsonObject) -> CrdVersion:
     spec = meta.spec(crd)
     names = meta.status(crd).get("acceptedNames") or spec.get("names") or {}
     group, name, kind = str(spec.get("group", "")), str(version.get("name", "")), str(names.get("kind", ""))
-    node = parse((version.get("schema") or {}).get("openAPIV3Schema") or {})
+    node = parse_schema((version.get("schema") or {}).get("openAPIV3Schema") or {})
     subresources: list[Subresource] = []
     given = version.get("subresources") or {}
     has_status, scale = given.get("status") is not None, given.get("scale")
@@ -56,7 +56,7 @@ def _version(crd: JsonObject, version: JsonObject) -> CustomVersion:
         subresources.append(status_subresource(group, name, kind))
     if scale is not None:
         subresources.append(scale_subresource())
-    rules = CustomObjectRules(node, scale or {})
+    rules = CustomResourceValidator(node, scale or {})
     result = Kind(
         group=group,
         version=name,
@@ -68,37 +68,37 @@ def _version(crd: JsonObject, version: JsonObject) -> CustomVersion:
         categories=tuple(names.get("categories") or ()),
         subresources=tuple(subresources),
         default=_defaulting(node),
-        validate_create=rules.create,
-        validate_update=rules.update,
-        validate_status_update=rules.update_status,
-        prepare_create=_without_status(node) if has_status else keep,
-        prepare_update=keep_status if has_status else keep_all,
-        status_keeps_metadata=OWN_METADATA,
-        columns=columns(version),
+        validate_create=rules.validate_create,
+        validate_update=rules.validate_update,
+        validate_status_update=rules.validate_status_update,
+        prepare_create=_without_status(node) if has_status else no_changes,
+        prepare_update=preserve_status if has_status else no_update_changes,
+        status_readonly_metadata=CLIENT_METADATA_FIELDS,
+        columns=printer_columns(version),
         fields=_fields(version),
         has_generation=True,
         unconditional_update=False,
-        list_name=str(names.get("listKind") or ""),
+        list_kind_override=str(names.get("listKind") or ""),
         custom=True,
-        deprecation=_deprecation(version, f"{group}/{name} {kind}"),
+        deprecation_warning=_deprecation(version, f"{group}/{name} {kind}"),
         scale_paths=_scale_paths(scale or {}),
     )
-    return CustomVersion(result, node, bool(version.get("served")), bool(version.get("storage")))
+    return CrdVersion(result, node, bool(version.get("served")), bool(version.get("storage")))
 
 
-def _defaulting(node: Node) -> Default:
+def _defaulting(node: SchemaNode) -> MutateHook:
     def default(obj: JsonObject) -> None:
-        shape.default(obj, node)
+        prune_and_default.apply_defaults(obj, node)
 
     return default
 
 
-def _without_status(node: Node) -> Default:
+def _without_status(node: SchemaNode) -> MutateHook:
     """Return a create hook that drops the submitted status and applies the schema's default status."""
 
     def prepare(obj: JsonObject) -> None:
         drop_status(obj)
-        shape.default(obj, node)
+        prune_and_default.apply_defaults(obj, node)
 
     return prepare
 
@@ -120,7 +120,7 @@ def _fields(version: JsonObject) -> Mapping[str, FieldGetter]:
     found: dict[str, FieldGetter] = {}
     for each in version.get("selectableFields") or ():
         path = str(each.get("jsonPath", ""))
-        found[path.removeprefix(".")] = _getter(json_paths.simple(path))
+        found[path.removeprefix(".")] = _getter(json_paths.split_simple_path(path))
     return found
 
 
@@ -134,30 +134,30 @@ def _getter(names: tuple[str, ...]) -> Callable[[JsonObject], str]:
     return get
 
 
-class CustomObjectRules:
+class CustomResourceValidator:
     """The validation of custom objects in one version: schema, embedded resources, scale paths and CEL rules."""
 
-    def __init__(self, node: Node, scale: JsonObject) -> None:
+    def __init__(self, node: SchemaNode, scale: JsonObject) -> None:
         self._node = node
         self._status = node.properties.get("status")
         self._paths = _scale_paths(scale)
-        self._evaluator = Evaluator(node) if node.has_rules else None
+        self._evaluator = CelRuleEvaluator(node) if node.has_rules else None
 
-    def create(self, obj: JsonObject) -> list[FieldError]:
+    def validate_create(self, obj: JsonObject) -> list[FieldError]:
         found = values.validate(obj, self._node) + embedded.validate(obj, self._node)
         found += self._scale(obj, spec=True)
         return found + self._check_rules(obj, None, found)
 
-    def update(self, new: JsonObject, old: JsonObject) -> list[FieldError]:
+    def validate_update(self, new: JsonObject, old: JsonObject) -> list[FieldError]:
         found = values.validate(new, self._node, old=old) + embedded.validate(new, self._node, old)
         found += self._scale(new, spec=True)
         return found + self._check_rules(new, old, found)
 
-    def update_status(self, new: JsonObject, old: JsonObject) -> list[FieldError]:
+    def validate_status_update(self, new: JsonObject, old: JsonObject) -> list[FieldError]:
         found: list[FieldError] = []
         if "status" in new and self._status is not None:
             before = old.get("status", values.MISSING)
-            found = values.validate_part(new["status"], self._status, "status", before)
+            found = values.validate_subtree(new["status"], self._status, "status", before)
             found += embedded.validate({"status": new["status"]}, self._node, old)
         found += self._scale(new, spec=False)
         return found + self._check_rules(new, old, found)
@@ -165,15 +165,15 @@ class CustomObjectRules:
     def _check_rules(self, new: JsonObject, old: JsonObject | None, found: list[FieldError]) -> list[FieldError]:
         if self._evaluator is None:
             return []
-        if values.blocks_rules(found):
-            return [errors.invalid_value(values.NOWHERE, None, values.NOT_CHECKED)]
+        if values.should_skip_cel_rules(found):
+            return [errors.invalid_value(values.NIL_FIELD_PATH, None, values.RULES_SKIPPED_MESSAGE)]
         return self._evaluator.validate(new, old)
 
     def _scale(self, obj: JsonObject, *, spec: bool) -> list[FieldError]:
         in_spec, in_status, selector = self._paths
         found: list[FieldError] = []
         for path in (in_spec if spec else "", in_status):
-            value: Any = json_paths.value_at(obj, json_paths.simple(path)) if path else None
+            value: Any = json_paths.value_at(obj, json_paths.split_simple_path(path)) if path else None
             if value is None:
                 continue
             if not isinstance(value, int) or isinstance(value, bool):
@@ -183,7 +183,7 @@ class CustomObjectRules:
                 found.append(errors.invalid_value(path, value, "should be a non-negative integer"))
             elif value > MAX_REPLICAS:
                 found.append(errors.invalid_value(path, value, f"should be less than or equal to {MAX_REPLICAS}"))
-        text: Any = json_paths.value_at(obj, json_paths.simple(selector)) if selector else None
+        text: Any = json_paths.value_at(obj, json_paths.split_simple_path(selector)) if selector else None
         if text is not None and not isinstance(text, str):
             detail = f"{selector} accessor error: {text!r} is of the type {type(text).__name__}, expected string"
             found.append(errors.invalid_value(selector, "", detail))

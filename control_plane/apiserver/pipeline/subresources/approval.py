@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.subresources.partial_update import change
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
+from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 
-async def approval(context: Context, request: Request) -> ObjectAnswer:
+async def serve_csr_approval(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Serve a request for a CSR's approval subresource. Raises ApiError if it fails."""
-    return await change(context, request, _approve)
+    return await serve_partial_update(context, request, _approve)
 
 
-def _approve(context: Context, sent: JsonObject, old: JsonObject) -> JsonObject:
+def _approve(context: HandlerContext, sent: JsonObject, old: JsonObject) -> JsonObject:
     """Return the old CSR with the submitted metadata and conditions. Only this path can set Approved or Denied."""
     new = {**meta.copy_object(old), "metadata": meta.copy(sent["metadata"])}
     now = rfc3339(context.host.clock.now())

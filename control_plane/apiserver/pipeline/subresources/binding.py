@@ -6,23 +6,23 @@ from dataclasses import replace
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.pipeline.verbs.update import check_preconditions, guaranteed_update
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import conditions, errors, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-EXPECTED = body.ExpectedKind("", "v1", "Binding")
+BINDING_KIND = body.ExpectedKind("", "v1", "Binding")
 
 
-async def bind(context: Context, request: Request) -> ObjectAnswer:
+async def bind_pod(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Handle POST pods/NAME/binding. Raises ApiError if the Binding is invalid or the pod cannot be bound."""
-    binding = await body.read(request, context.schemas, EXPECTED)
+    binding = await body.decode_request_body(request, context.schemas, BINDING_KIND)
     name = binding["metadata"].get("name") or request.name
     if name != request.name:
         raise errors.bad_request("name in URL does not match name in Binding object")
@@ -32,13 +32,13 @@ async def bind(context: Context, request: Request) -> ObjectAnswer:
         raise errors.invalid("", "Binding", name, [failure])
     if not target.get("name"):
         raise errors.invalid("", "Binding", name, [errors.required("target.name")])
-    await context.admission.admit(Attributes(Operation.CREATE, request, binding, None))
+    await context.admission.admit(AdmissionAttributes(AdmissionOperation.CREATE, request, binding, None))
     await guaranteed_update(context, request, lambda old: _bind(context, request, binding, old))
     status = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
-    return ObjectAnswer(status, orjson.dumps(status), 201)
+    return ObjectResult(status, orjson.dumps(status), 201)
 
 
-async def _bind(context: Context, request: Request, binding: JsonObject, old: Entry) -> JsonObject:
+async def _bind(context: HandlerContext, request: ApiRequest, binding: JsonObject, old: CacheEntry) -> JsonObject:
     check_preconditions(request, binding, old)
     pod, name = old.obj, request.name
     node = binding["target"]["name"]
@@ -57,7 +57,7 @@ async def _bind(context: Context, request: Request, binding: JsonObject, old: En
             new["metadata"][field] = {**(pod["metadata"].get(field) or {}), **given}
     now = rfc3339(context.host.clock.now())
     status = new["status"] = dict(meta.status(pod))
-    scheduled = conditions.make("PodScheduled", True, now)
+    scheduled = conditions.new_condition("PodScheduled", True, now)
     scheduled["lastProbeTime"] = None
     status["conditions"] = conditions.with_condition(status.get("conditions") or (), scheduled)
     # The nomination is meaningless once the pod is bound (KEP-5278).
@@ -65,17 +65,17 @@ async def _bind(context: Context, request: Request, binding: JsonObject, old: En
     return new
 
 
-class Bindings:
+class LegacyBindingHandler:
     """The handler of POST namespaces/NS/bindings, the legacy form of pods/binding."""
 
-    def __init__(self, context: Context, resources: Resources) -> None:
+    def __init__(self, context: HandlerContext, resources: ResourceRegistry) -> None:
         self._context = context
         self._pods = resources.require("", "pods")
 
-    async def create(self, request: Request, binding: JsonObject) -> JsonObject:
+    async def create(self, request: ApiRequest, binding: JsonObject) -> JsonObject:
         """Bind the pod that the Binding names. Raises ApiError if that fails."""
         name = binding["metadata"].get("name") or ""
         if not name:
             raise errors.bad_request("metadata.name is required and must name the pod to bind")
-        inner = replace(request, served=self._pods, name=name, subresource="binding")
-        return (await bind(self._context, inner)).obj
+        inner = replace(request, resource=self._pods, name=name, subresource="binding")
+        return (await bind_pod(self._context, inner)).obj

@@ -4,28 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
-from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request, WatchAnswer
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
 from argosy.objects import errors
 
-Result = ObjectAnswer | ListAnswer | WatchAnswer
-Handler = Callable[[Context, Request], Awaitable[ObjectAnswer]]
+SubresourceResult = ObjectResult | ListResult | WatchResult
+SubresourceHandler = Callable[[HandlerContext, ApiRequest], Awaitable[ObjectResult]]
 
-STREAMING = ("log", "exec", "attach", "portforward", "proxy")
+STREAMING_SUBRESOURCES = ("log", "exec", "attach", "portforward", "proxy")
 
 
-class Subresources:
+class SubresourceDispatcher:
     """Handlers by (group, plural, subresource). A group and plural of `*` match any resource with the subresource."""
 
-    def __init__(self, handlers: Mapping[tuple[str, str, str], Handler]) -> None:
+    def __init__(self, handlers: Mapping[tuple[str, str, str], SubresourceHandler]) -> None:
         self._handlers = dict(handlers)
 
-    async def call(self, context: Context, request: Request) -> Result | None:
+    async def dispatch(self, context: HandlerContext, request: ApiRequest) -> SubresourceResult | None:
         """Run the subresource's handler, or return None for status, which the regular verb handlers serve.
 
         Raises ApiError 501 for subresources without a handler here, such as exec and log.
         """
-        kind, name = request.served.kind, request.subresource
+        kind, name = request.resource.kind, request.subresource
         if name == "status":
             return None
         handler = self._handlers.get((kind.group, kind.plural, name)) or self._handlers.get(("*", "*", name))

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.subresources.partial_update import change
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
+from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.kinds.pod import defaults as pod_default
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
 
-async def ephemeral_containers(context: Context, request: Request) -> ObjectAnswer:
+async def serve_ephemeral_containers(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Serve a request for a pod's ephemeralcontainers subresource. Raises ApiError if it fails."""
-    return await change(context, request, _add_ephemeral)
+    return await serve_partial_update(context, request, _add_ephemeral)
 
 
-def _add_ephemeral(context: Context, sent: JsonObject, old: JsonObject) -> JsonObject:
+def _add_ephemeral(context: HandlerContext, sent: JsonObject, old: JsonObject) -> JsonObject:
     """Return the old pod with the submitted ephemeral containers. Existing ones cannot be changed or removed."""
     new = meta.copy_object(old)
     given = meta.copy(meta.spec(sent).get("ephemeralContainers") or [])

@@ -10,56 +10,60 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
-from argosy.control_plane.apiserver.pipeline.verbs.delete import DeleteOptions, delete_object, parse_options
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
+from argosy.control_plane.apiserver.pipeline.verbs.delete import DeleteOptions, delete_object, parse_delete_options
 from argosy.control_plane.apiserver.pipeline.verbs.update import guaranteed_update
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request, WriteOptions
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, WriteOptions
 from argosy.objects import conditions, errors, meta, selectors
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-MAX_DISRUPTED: Final = 2000
-EXPECTED: Final = body.ExpectedKind("policy", "v1", "Eviction", also=("policy/v1beta1",))
+MAX_DISRUPTED_PODS: Final = 2000
+EVICTION_KIND: Final = body.ExpectedKind("policy", "v1", "Eviction", other_api_versions=("policy/v1beta1",))
 """Old clients send policy/v1beta1, which upstream still accepts for this subresource."""
 
 
-async def evict(context: Context, request: Request) -> ObjectAnswer:
+async def evict_pod(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Handle POST pods/NAME/eviction. Raises ApiError on failure, with code 429 if a PDB blocks the eviction."""
-    eviction = await body.read(request, context.schemas, EXPECTED)
+    eviction = await body.decode_request_body(request, context.schemas, EVICTION_KIND)
     name = eviction["metadata"].get("name") or request.name
     if name != request.name:
         raise errors.bad_request("name in URL does not match name in Eviction object")
-    await context.admission.admit(Attributes(Operation.CREATE, request, eviction, None))
+    await context.admission.admit(AdmissionAttributes(AdmissionOperation.CREATE, request, eviction, None))
     options = eviction.get("deleteOptions") or {}
     deletion = replace(request, verb="delete", subresource="", body=b"", delete_options=options)
-    parsed = parse_options(deletion)
-    pod = (await context.newest(request)).obj
-    if not _free(pod):
-        budget = _budget(context, pod, request)
-        if budget is not None:
-            await _spend(context, request, budget, pod, dry_run=parsed.dry_run)
+    parsed = parse_delete_options(deletion)
+    pod = (await context.get_latest(request)).obj
+    if not _can_ignore_pdb(pod):
+        pdb = _find_blocking_pdb(context, pod, request)
+        if pdb is not None:
+            await _decrement_pdb(context, request, pdb, pod, dry_run=parsed.dry_run)
     if not parsed.dry_run:
-        parsed = await _mark(context, request, parsed)
+        parsed = await _add_disruption_condition(context, request, parsed)
     await delete_object(context, deletion, parsed, admit=False)
     status = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
-    return ObjectAnswer(status, orjson.dumps(status), 201)
+    return ObjectResult(status, orjson.dumps(status), 201)
 
 
-async def _mark(context: Context, request: Request, options: DeleteOptions) -> DeleteOptions:
+async def _add_disruption_condition(
+    context: HandlerContext, request: ApiRequest, options: DeleteOptions
+) -> DeleteOptions:
     """Add the DisruptionTarget condition to the pod, so that controllers know why it ended (KEP-3329).
 
     Return the delete options, with any resourceVersion precondition advanced past this write.
     """
     writing = replace(
-        request, verb="update", subresource="status", body=b"", write=WriteOptions(field_manager="eviction")
+        request, verb="update", subresource="status", body=b"", write_options=WriteOptions(field_manager="eviction")
     )
     now = rfc3339(context.host.clock.now())
-    marked = conditions.make("DisruptionTarget", True, now, "EvictionByEvictionAPI", "Eviction API: evicting")
+    marked = conditions.new_condition(
+        "DisruptionTarget", True, now, "EvictionByEvictionAPI", "Eviction API: evicting"
+    )
 
-    async def build(old: Entry) -> JsonObject:
+    async def build(old: CacheEntry) -> JsonObject:
         # If a precondition fails, leave the pod unchanged and let the delete reject the request.
         if options.uid not in ("", meta.uid(old.obj)):
             return old.obj
@@ -76,19 +80,19 @@ async def _mark(context: Context, request: Request, options: DeleteOptions) -> D
     return options
 
 
-def _free(pod: JsonObject) -> bool:
+def _can_ignore_pdb(pod: JsonObject) -> bool:
     """Return whether the pod can be evicted regardless of PDBs because it is pending, finished or terminating."""
     return meta.status(pod).get("phase") in ("Succeeded", "Failed", "Pending") or meta.is_deleting(pod)
 
 
-def _budget(context: Context, pod: JsonObject, request: Request) -> Entry | None:
+def _find_blocking_pdb(context: HandlerContext, pod: JsonObject, request: ApiRequest) -> CacheEntry | None:
     served = context.resources.storage_resource("policy", "poddisruptionbudgets")
     if served is None:
         return None
     found = [
         entry
         for entry in served.cache.select(request.namespace)
-        if selectors.from_object(meta.spec(entry.obj).get("selector")).matches(meta.labels(pod))
+        if selectors.from_label_selector(meta.spec(entry.obj).get("selector")).matches(meta.labels(pod))
         and meta.spec(entry.obj).get("selector") is not None
     ]
     if len(found) > 1:
@@ -97,40 +101,42 @@ def _budget(context: Context, pod: JsonObject, request: Request) -> Entry | None
         )
     if not found:
         return None
-    budget = found[0].obj
+    pdb = found[0].obj
     if not conditions.is_true(pod, "Ready"):
-        if meta.spec(budget).get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
+        if meta.spec(pdb).get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
             return None
-        status = meta.status(budget)
+        status = meta.status(pdb)
         if int(status.get("currentHealthy") or 0) >= int(status.get("desiredHealthy") or 0) > 0:
             return None
     return found[0]
 
 
-async def _spend(context: Context, request: Request, budget: Entry, pod: JsonObject, *, dry_run: bool) -> None:
+async def _decrement_pdb(
+    context: HandlerContext, request: ApiRequest, pdb: CacheEntry, pod: JsonObject, *, dry_run: bool
+) -> None:
     """Decrement the PDB's allowed disruptions, so that concurrent evictions cannot use the same one."""
     served = context.resources.require("policy", "poddisruptionbudgets")
     spending = replace(
         request,
-        served=served,
+        resource=served,
         verb="update",
-        name=meta.name(budget.obj),
+        name=meta.name(pdb.obj),
         subresource="status",
-        write=WriteOptions(dry_run=dry_run, field_manager="eviction"),
+        write_options=WriteOptions(dry_run=dry_run, field_manager="eviction"),
     )
 
-    async def build(old: Entry) -> JsonObject:
+    async def build(old: CacheEntry) -> JsonObject:
         status = meta.status(old.obj)
         name = meta.name(old.obj)
         if int(status.get("observedGeneration") or 0) < meta.generation(old.obj):
             raise _too_many(f"The disruption budget {name} is still being processed by the server.", 10)
         allowed = int(status.get("disruptionsAllowed") or 0)
         disrupted = dict(status.get("disruptedPods") or {})
-        if allowed < 0 or len(disrupted) > MAX_DISRUPTED:
+        if allowed < 0 or len(disrupted) > MAX_DISRUPTED_PODS:
             detail = "pdb disruptions allowed is negative" if allowed < 0 else "DisruptedPods map too big"
             raise errors.forbidden("policy", "poddisruptionbudgets", name, detail)
         if allowed == 0:
-            raise _too_many(_why_none_is_allowed(old.obj), 0)
+            raise _too_many(_describe_blocked_eviction(old.obj), 0)
         disrupted[meta.name(pod)] = rfc3339(context.host.clock.now())
         new = meta.copy_object(old.obj)
         new["status"] = {**status, "disruptionsAllowed": allowed - 1, "disruptedPods": disrupted}
@@ -139,18 +145,18 @@ async def _spend(context: Context, request: Request, budget: Entry, pod: JsonObj
     await guaranteed_update(context, spending, build)
 
 
-def _why_none_is_allowed(budget: JsonObject) -> str:
-    status, subject = meta.status(budget), f"The disruption budget {meta.name(budget)}"
+def _describe_blocked_eviction(pdb: JsonObject) -> str:
+    status, subject = meta.status(pdb), f"The disruption budget {meta.name(pdb)}"
     needed, healthy = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
-    condition = conditions.get(budget, "DisruptionAllowed") or {}
-    said = condition.get("message") if condition.get("status") == "False" else ""
+    condition = conditions.get(pdb, "DisruptionAllowed") or {}
+    condition_message = condition.get("message") if condition.get("status") == "False" else ""
     refusal = f"{subject} does not allow evicting pods currently"
     # After a failed sync the counts are stale.
-    if said and condition.get("reason") == "SyncFailed":
-        return f"{refusal} because it failed sync: {said}"
+    if condition_message and condition.get("reason") == "SyncFailed":
+        return f"{refusal} because it failed sync: {condition_message}"
     if healthy <= needed:
         return f"{subject} needs {needed} healthy pods and has {healthy} currently"
-    return f"{refusal} ({condition.get('reason')}): {said}" if said else refusal
+    return f"{refusal} ({condition.get('reason')}): {condition_message}" if condition_message else refusal
 
 
 def _too_many(detail: str, retry_after_s: int) -> errors.ApiError:

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.subresources.partial_update import change
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
+from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-async def finalize(context: Context, request: Request) -> ObjectAnswer:
+async def serve_namespace_finalize(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Serve a request for a namespace's finalize subresource. Raises ApiError if it fails."""
-    return await change(context, request, _finalize)
+    return await serve_partial_update(context, request, _finalize)
 
 
-def _finalize(context: Context, sent: JsonObject, old: JsonObject) -> JsonObject:
+def _finalize(context: HandlerContext, sent: JsonObject, old: JsonObject) -> JsonObject:
     """Return the old namespace with the submitted spec.finalizers and metadata."""
     new = {**meta.copy_object(old), "metadata": meta.copy(sent["metadata"])}
     new["spec"] = {**meta.spec(old), "finalizers": list(meta.spec(sent).get("finalizers") or ())}

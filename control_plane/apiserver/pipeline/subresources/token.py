@@ -9,40 +9,40 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.node_authorizer import is_node, node_name
-from argosy.control_plane.apiserver.access.auth.node_storage import NodeStorage
-from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, Tokens
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.node_authorizer import is_node_user, node_name
+from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
+from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, ServiceAccountTokens
 from argosy.control_plane.apiserver.pipeline.verbs import body
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.objects import errors, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-EXPECTED: Final = body.ExpectedKind("authentication.k8s.io", "v1", "TokenRequest")
-DEFAULT_S: Final = 3600
-MIN_S: Final = 600
-MAX_S: Final = 1 << 32
+TOKEN_REQUEST_KIND: Final = body.ExpectedKind("authentication.k8s.io", "v1", "TokenRequest")
+DEFAULT_EXPIRATION_S: Final = 3600
+MIN_EXPIRATION_S: Final = 600
+MAX_EXPIRATION_S: Final = 1 << 32
 
 
-class TokenRequests:
-    def __init__(self, tokens: Tokens | None) -> None:
+class TokenRequestHandler:
+    def __init__(self, tokens: ServiceAccountTokens | None) -> None:
         self._tokens = tokens
 
-    async def create(self, context: Context, request: Request) -> ObjectAnswer:
+    async def create(self, context: HandlerContext, request: ApiRequest) -> ObjectResult:
         """Handle POST serviceaccounts/NAME/token. Raises ApiError if the request is invalid or forbidden."""
         if self._tokens is None:
             raise errors.status_error(
                 501, "NotImplemented", "cannot issue tokens: the API server was started without --service-account-key"
             )
-        sent = await body.read(request, context.schemas, EXPECTED)
+        sent = await body.decode_request_body(request, context.schemas, TOKEN_REQUEST_KIND)
         name = sent["metadata"].get("name") or request.name
         if name != request.name:
             raise errors.bad_request(
                 f"the name of the object ({name}) does not match the name on the URL ({request.name})"
             )
-        account = (await context.newest(request)).obj
+        account = (await context.get_latest(request)).obj
         uid = meta.uid(account)
         if sent["metadata"].get("uid") not in (None, "", uid):
             detail = (
@@ -53,10 +53,10 @@ class TokenRequests:
         _restrict_nodes(context, request, sent)
         spec = dict(sent.get("spec") or {})
         expiration_s = spec.get("expirationSeconds")
-        expiration_s = DEFAULT_S if expiration_s is None else int(expiration_s)
-        if not MIN_S <= expiration_s <= MAX_S:
+        expiration_s = DEFAULT_EXPIRATION_S if expiration_s is None else int(expiration_s)
+        if not MIN_EXPIRATION_S <= expiration_s <= MAX_EXPIRATION_S:
             detail = "may not specify a duration less than 10 minutes"
-            if expiration_s > MAX_S:
+            if expiration_s > MAX_EXPIRATION_S:
                 detail = "may not specify a duration larger than 2^32 seconds"
             failure = errors.invalid_value("spec.expirationSeconds", expiration_s, detail)
             raise errors.invalid("authentication.k8s.io", "TokenRequest", request.name, [failure])
@@ -65,7 +65,7 @@ class TokenRequests:
         token, ends = self._tokens.sign(request.namespace, request.name, uid, audiences, expiration_s, bound)
         spec |= {"audiences": audiences, "expirationSeconds": expiration_s}
         spec.setdefault("boundObjectRef", None)
-        answer: JsonObject = {
+        response: JsonObject = {
             "kind": "TokenRequest",
             "apiVersion": "authentication.k8s.io/v1",
             "metadata": {
@@ -77,10 +77,10 @@ class TokenRequests:
             "spec": spec,
             "status": {"token": token, "expirationTimestamp": rfc3339(ends)},
         }
-        return ObjectAnswer(answer, orjson.dumps(answer), 201)
+        return ObjectResult(response, orjson.dumps(response), 201)
 
     def _bind(
-        self, context: Context, request: Request, reference: JsonObject | None, account: JsonObject
+        self, context: HandlerContext, request: ApiRequest, reference: JsonObject | None, account: JsonObject
     ) -> BoundObject:
         if not reference:
             return BoundObject()
@@ -109,16 +109,16 @@ class TokenRequests:
         return BoundObject(kind, name, uid, node, meta.uid(node_entry.obj) if node_entry else "")
 
 
-def _restrict_nodes(context: Context, request: Request, sent: JsonObject) -> None:
+def _restrict_nodes(context: HandlerContext, request: ApiRequest, sent: JsonObject) -> None:
     """Allow a node to request only tokens that are bound to its own pods (NodeRestriction's admitServiceAccount)."""
-    if not is_node(request.user):
+    if not is_node_user(request.user):
         return
     node, spec = node_name(request.user), sent.get("spec") or {}
     bound = spec.get("boundObjectRef") or {}
     if (bound.get("apiVersion"), bound.get("kind")) != ("v1", "Pod") or not bound.get("name"):
-        raise _refusal(request, "node requested token not bound to a pod")
+        raise _forbidden_error(request, "node requested token not bound to a pod")
     if not bound.get("uid"):
-        raise _refusal(request, "node requested token with a pod binding without a uid")
+        raise _forbidden_error(request, "node requested token with a pod binding without a uid")
     served = context.resources.require("", "pods")
     entry = served.cache.get(served.cache_key(request.namespace, str(bound["name"])))
     if entry is None:
@@ -128,23 +128,23 @@ def _restrict_nodes(context: Context, request: Request, sent: JsonObject) -> Non
             f"the UID in the bound object reference ({bound['uid']}) does not match the UID in record. The object "
             "might have been deleted and then recreated"
         )
-        raise _refusal(request, detail)
+        raise _forbidden_error(request, detail)
     if meta.spec(entry.obj).get("nodeName") != node:
-        raise _refusal(request, "node requested token bound to a pod scheduled on a different node")
+        raise _forbidden_error(request, "node requested token bound to a pod scheduled on a different node")
     audiences = spec.get("audiences") or [""]
     if len(audiences) > 1:
-        raise _refusal(request, "node may only request 0 or 1 audiences")
-    if audiences[0] not in _audiences(entry.obj) | NodeStorage(context.resources).audiences(entry.obj):
+        raise _forbidden_error(request, "node may only request 0 or 1 audiences")
+    if audiences[0] not in _audiences(entry.obj) | CsiVolumeReferences(context.resources).token_audiences(entry.obj):
         _check_audience(context, request, audiences[0])
 
 
-def _check_audience(context: Context, request: Request, audience: str) -> None:
+def _check_audience(context: HandlerContext, request: ApiRequest, audience: str) -> None:
     """Authorize a node to request an audience that none of the pod's volumes uses. Raises ApiError 403 if denied."""
     verb = "request-serviceaccounts-token-audience"
-    action = Action(request.user, verb, resource=audience, namespace=request.namespace, name=request.name)
-    if not context.authorization.decide(action).allowed:
+    action = AuthzAttributes(request.user, verb, resource=audience, namespace=request.namespace, name=request.name)
+    if not context.authorization.authorize(action).allowed:
         detail = f'{request.user.name} is not authorized to request tokens for audience "{audience}"'
-        raise _refusal(request, detail)
+        raise _forbidden_error(request, detail)
 
 
 def _audiences(pod: JsonObject) -> set[str]:
@@ -154,5 +154,5 @@ def _audiences(pod: JsonObject) -> set[str]:
     return {str((source.get("serviceAccountToken") or {}).get("audience", "")) for source in sources}
 
 
-def _refusal(request: Request, detail: str) -> errors.ApiError:
+def _forbidden_error(request: ApiRequest, detail: str) -> errors.ApiError:
     return errors.forbidden("", "serviceaccounts", request.name, detail)

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from argosy.control_plane.apiserver.pipeline.verbs import body
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context, answer
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, build_object_result
 from argosy.control_plane.apiserver.pipeline.verbs.create import create_object
 from argosy.control_plane.apiserver.pipeline.verbs.update import (
+    admit_and_validate_update,
     check_preconditions,
-    finish,
     guaranteed_update,
 )
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.control_plane.apiserver.types import offload
-from argosy.control_plane.apiserver.types.decode.request_body import decode, duplicate_keys_error
+from argosy.control_plane.apiserver.types.decode.request_body import decode_body, duplicate_keys_error
 from argosy.control_plane.apiserver.types.managed_fields import recorder as managed_fields
 from argosy.control_plane.apiserver.types.managed_fields.applier import conversion_error
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
@@ -21,13 +21,15 @@ from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
 
-async def apply(context: Context, request: Request) -> ObjectAnswer:
+async def server_side_apply(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Merge the configuration into the object, or create it if it is missing. Raises ApiError on failure."""
-    served = request.served
+    served = request.resource
     compiled = context.schemas.for_kind(served.group, served.version, served.kind.kind)
-    applied = await offload.run(request.size, lambda: configuration(request, served.kind.kind))
+    applied = await offload.run_offloaded(
+        request.size_bytes, lambda: decode_apply_configuration(request, served.kind.kind)
+    )
 
-    async def merge(old: Entry) -> JsonObject:
+    async def merge(old: CacheEntry) -> JsonObject:
         return await _merge(context, request, applied, compiled, old)
 
     try:
@@ -39,22 +41,24 @@ async def apply(context: Context, request: Request) -> ObjectAnswer:
             text = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
             raise errors.conflict(served.group, served.plural, request.name, text) from None
     else:
-        return await answer(served, entry)
-    context.check_may_create(request)
+        return await build_object_result(served, entry)
+    context.authorize_create(request)
     applied["metadata"].setdefault("name", request.name)
-    new = await offload.run(request.size, lambda: merge_applied(context, request, None, applied, compiled))
-    return await create_object(context, request, served.to_storage(new), record=False)
+    new = await offload.run_offloaded(
+        request.size_bytes, lambda: merge_apply_configuration(context, request, None, applied, compiled)
+    )
+    return await create_object(context, request, served.to_storage(new), record_managed_fields=False)
 
 
-def configuration(request: Request, kind: str) -> JsonObject:
+def decode_apply_configuration(request: ApiRequest, kind: str) -> JsonObject:
     """Decode the apply configuration from the YAML or JSON body, and check its name and namespace."""
-    decoded = decode(request.body, "application/apply-patch+yaml", expected=kind)
+    decoded = decode_body(request.body, "application/apply-patch+yaml", expected_kind=kind)
     applied = decoded.obj
     if decoded.duplicates:
-        if request.write.field_validation == body.STRICT:
+        if request.write_options.field_validation == body.FIELD_VALIDATION_STRICT:
             problem = duplicate_keys_error(decoded.duplicates)
             raise errors.bad_request(f"error strict decoding YAML: error converting YAML to JSON: {problem}")
-        if request.write.field_validation != body.IGNORE:
+        if request.write_options.field_validation != body.FIELD_VALIDATION_IGNORE:
             for text in decoded.duplicates:
                 request.warn(text)
     metadata = applied.setdefault("metadata", {})
@@ -66,25 +70,29 @@ def configuration(request: Request, kind: str) -> JsonObject:
             f"name in the configuration ({name}) does not match the name on the URL ({request.name})"
         )
     given = metadata.get("namespace") or request.namespace
-    if request.served.kind.namespaced and given != request.namespace:
+    if request.resource.kind.namespaced and given != request.namespace:
         raise errors.bad_request(
             "the namespace of the provided object does not match the namespace sent on the request"
         )
     return applied
 
 
-def merge_applied(
-    context: Context, request: Request, live: JsonObject | None, applied: JsonObject, compiled: CompiledSchema
+def merge_apply_configuration(
+    context: HandlerContext,
+    request: ApiRequest,
+    live: JsonObject | None,
+    applied: JsonObject,
+    compiled: CompiledSchema,
 ) -> JsonObject:
-    new = managed_fields.apply(
+    new = managed_fields.server_side_apply(
         live,
         applied,
         compiled,
-        manager=request.write.field_manager,
-        force=bool(request.write.force),
+        manager=request.write_options.field_manager,
+        force=bool(request.write_options.force),
         subresource=request.subresource,
         now_s=context.host.clock.now(),
-        status_keeps=request.served.kind.status_keeps_metadata,
+        preserved_metadata=request.resource.kind.status_readonly_metadata,
     )
     result = compiled.check(new)
     if result.errors:
@@ -93,10 +101,12 @@ def merge_applied(
 
 
 async def _merge(
-    context: Context, request: Request, applied: JsonObject, compiled: CompiledSchema, old: Entry
+    context: HandlerContext, request: ApiRequest, applied: JsonObject, compiled: CompiledSchema, old: CacheEntry
 ) -> JsonObject:
-    served = request.served
-    present, _ = old.form(served.convert, served.api_version)
-    new = await offload.run(request.size, lambda: merge_applied(context, request, present, applied, compiled))
+    served = request.resource
+    present, _ = old.in_version(served.conversion, served.api_version)
+    new = await offload.run_offloaded(
+        request.size_bytes, lambda: merge_apply_configuration(context, request, present, applied, compiled)
+    )
     check_preconditions(request, applied, old)
-    return await finish(context, request, served.to_storage(new), old, record=False)
+    return await admit_and_validate_update(context, request, served.to_storage(new), old, record_managed_fields=False)

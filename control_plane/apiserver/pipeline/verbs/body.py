@@ -5,27 +5,27 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
-from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MANAGER_MAX
-from argosy.control_plane.apiserver.state.request import PatchType, Request
+from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MAX_FIELD_MANAGER_LENGTH
+from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.decode.request_body import (
-    JSON,
-    PROTOBUF,
-    YAML,
-    decode,
-    media_type,
-    unsupported_media,
+    JSON_MEDIA_TYPE,
+    PROTOBUF_MEDIA_TYPE,
+    YAML_MEDIA_TYPE,
+    decode_body,
+    parse_media_type,
+    unsupported_media_error,
 )
-from argosy.control_plane.apiserver.types.protobuf import has_form
-from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, Schemas
+from argosy.control_plane.apiserver.types.protobuf import supports_protobuf
+from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, SchemaRegistry
 from argosy.objects import errors
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-STRICT = "Strict"
-IGNORE = "Ignore"
-_MODES = ("", IGNORE, "Warn", STRICT)
+FIELD_VALIDATION_STRICT = "Strict"
+FIELD_VALIDATION_IGNORE = "Ignore"
+_MODES = ("", FIELD_VALIDATION_IGNORE, "Warn", FIELD_VALIDATION_STRICT)
 _OPTION_KINDS = {"update": "UpdateOptions", "patch": "PatchOptions"}
 
 
@@ -36,7 +36,7 @@ class ExpectedKind:
     group: str
     version: str
     kind: str
-    also: tuple[str, ...] = ()
+    other_api_versions: tuple[str, ...] = ()
     """Other accepted apiVersions that have the same format."""
 
     @cached_property
@@ -44,7 +44,7 @@ class ExpectedKind:
         return f"{self.group}/{self.version}" if self.group else self.version
 
 
-def expected_of(served: ServedResource) -> ExpectedKind:
+def expected_kind(served: ServedResource) -> ExpectedKind:
     return _expected(served.group, served.version, served.kind.kind)
 
 
@@ -53,17 +53,17 @@ def _expected(group: str, version: str, kind: str) -> ExpectedKind:
     return ExpectedKind(group, version, kind)
 
 
-def check_options(request: Request) -> None:
+def validate_write_options(request: ApiRequest) -> None:
     """Validate the write options (apimachinery `meta/v1/validation`). Raises ApiError 422 if they are invalid."""
-    write = request.write
+    write = request.write_options
     failures: list[FieldError] = []
     if request.patch_type is PatchType.APPLY:
         if not write.field_manager:
             failures.append(errors.required("fieldManager", "is required for apply patch"))
     elif request.verb == "patch" and write.force is not None:
         failures.append(errors.forbidden_field("force", "may not be specified for non-apply patch"))
-    if len(write.field_manager.encode()) > MANAGER_MAX:
-        failures.append(errors.too_long("fieldManager", MANAGER_MAX))
+    if len(write.field_manager.encode()) > MAX_FIELD_MANAGER_LENGTH:
+        failures.append(errors.too_long("fieldManager", MAX_FIELD_MANAGER_LENGTH))
     for at, char in enumerate(write.field_manager if not write.field_manager.isprintable() else ""):
         if not char.isprintable():
             detail = f"invalid character U+{ord(char):04X} (at position {at})"
@@ -71,40 +71,53 @@ def check_options(request: Request) -> None:
     if write.unknown_dry_run:
         failures.append(errors.not_supported("dryRun", list(write.unknown_dry_run), ["All"]))
     if write.field_validation not in _MODES:
-        failures.append(errors.not_supported("fieldValidation", write.field_validation, [IGNORE, STRICT, "Warn"]))
+        failures.append(
+            errors.not_supported(
+                "fieldValidation", write.field_validation, [FIELD_VALIDATION_IGNORE, FIELD_VALIDATION_STRICT, "Warn"]
+            )
+        )
     if failures:
         kind = _OPTION_KINDS.get(request.verb, "CreateOptions")
         raise errors.invalid("meta.k8s.io", kind, "", failures)
 
 
-async def read(request: Request, schemas: Schemas, expected: ExpectedKind) -> JsonObject:
+async def decode_request_body(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) -> JsonObject:
     """Decode the body in the API version of the request. Raises ApiError 400, 415 or 422 if it is invalid."""
-    return await offload.run(request.size, lambda: _read(request, schemas, expected))
+    return await offload.run_offloaded(request.size_bytes, lambda: _read(request, schemas, expected))
 
 
-def _read(request: Request, schemas: Schemas, expected: ExpectedKind) -> JsonObject:
-    check_options(request)
-    if media_type(request.content_type) == PROTOBUF and not has_form(expected.api_version, expected.kind):
-        raise unsupported_media((JSON, YAML))
-    mode = request.write.field_validation
+def _read(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) -> JsonObject:
+    validate_write_options(request)
+    if parse_media_type(request.content_type) == PROTOBUF_MEDIA_TYPE and not supports_protobuf(
+        expected.api_version, expected.kind
+    ):
+        raise unsupported_media_error((JSON_MEDIA_TYPE, YAML_MEDIA_TYPE))
+    mode = request.write_options.field_validation
     compiled = schemas.for_kind(expected.group, expected.version, expected.kind)
-    decoded = decode(request.body, request.content_type, expected=expected.kind, find_duplicates=mode != IGNORE)
+    decoded = decode_body(
+        request.body,
+        request.content_type,
+        expected_kind=expected.kind,
+        find_duplicates=mode != FIELD_VALIDATION_IGNORE,
+    )
     obj = decoded.obj
-    agree(obj, expected)
-    if request.audit is not None:
-        request.audit.asks(obj)
-    unknown = compiled.decoded(obj)
+    ensure_expected_kind(obj, expected)
+    if request.audit_record is not None:
+        request.audit_record.set_request_object(obj)
+    unknown = compiled.check_or_raise(obj)
     if unknown or decoded.duplicates:
-        report(request, compiled, decoded.complaints(unknown, is_strict=mode == STRICT))
+        report_field_problems(
+            request, compiled, decoded.strict_decoding_errors(unknown, is_strict=mode == FIELD_VALIDATION_STRICT)
+        )
     if not isinstance(obj.get("metadata"), dict):
         obj["metadata"] = {}
     return obj
 
 
-def agree(obj: JsonObject, expected: ExpectedKind) -> None:
+def ensure_expected_kind(obj: JsonObject, expected: ExpectedKind) -> None:
     """Fill in the expected apiVersion and kind. Raises ApiError 400 if the object specifies different ones."""
     given_version, given_kind = obj.get("apiVersion") or "", obj.get("kind") or ""
-    if given_version in expected.also:
+    if given_version in expected.other_api_versions:
         given_version = expected.api_version
     if (given_version not in ("", expected.api_version)) or (given_kind not in ("", expected.kind)):
         raise errors.bad_request(
@@ -118,29 +131,29 @@ def agree(obj: JsonObject, expected: ExpectedKind) -> None:
     obj["kind"] = expected.kind
 
 
-def check_namespace(request: Request, obj: JsonObject) -> None:
+def ensure_namespace_matches(request: ApiRequest, obj: JsonObject) -> None:
     """Set the object's namespace from the request, or remove it if the resource is cluster-scoped.
 
     Raises ApiError 400 if a namespaced object specifies a different namespace.
     """
     data = obj["metadata"]
     given = data.get("namespace") or ""
-    if given and request.served.kind.namespaced and given != request.namespace:
+    if given and request.resource.kind.namespaced and given != request.namespace:
         raise errors.bad_request(
             "the namespace of the provided object does not match the namespace sent on the request"
         )
-    if request.served.kind.namespaced:
+    if request.resource.kind.namespaced:
         data["namespace"] = request.namespace
     else:
         data.pop("namespace", None)
 
 
-def report(request: Request, compiled: CompiledSchema, problems: list[str]) -> None:
+def report_field_problems(request: ApiRequest, compiled: CompiledSchema, problems: list[str]) -> None:
     """Report unknown and duplicate fields according to fieldValidation. Strict raises ApiError 400."""
-    mode = request.write.field_validation
-    if not problems or mode == IGNORE:
+    mode = request.write_options.field_validation
+    if not problems or mode == FIELD_VALIDATION_IGNORE:
         return
-    if mode == STRICT:
+    if mode == FIELD_VALIDATION_STRICT:
         raise compiled.strict_error(problems)
     for problem in problems:
         request.warn(problem)

@@ -6,83 +6,85 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from argosy.control_plane.apiserver.access.auth.attributes import action_of
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.pipeline.admission.chain import Chain
+from argosy.control_plane.apiserver.access.auth.attributes import attributes_for_request
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionChain
 from argosy.control_plane.apiserver.pipeline.allocate.services import ServiceAllocator
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.cache.feeder import Feeder
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
-from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.etcd import RequestTooLarge
-from argosy.control_plane.apiserver.state.storage.store import Store, unreadable
-from argosy.control_plane.apiserver.types.schema.schemas import Schemas
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, undecryptable_error
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
 from argosy.host import Host
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class Context:
+class HandlerContext:
     host: Host
-    store: Store
-    feeder: Feeder
-    resources: Resources
-    schemas: Schemas
-    admission: Chain
+    store: EtcdStorage
+    feeder: CacheFeeder
+    resources: ResourceRegistry
+    schemas: SchemaRegistry
+    admission: AdmissionChain
     allocator: ServiceAllocator
-    authorization: Authorization
+    authorization: AuthorizerChain
 
-    def check_may_create(self, request: Request) -> None:
+    def authorize_create(self, request: ApiRequest) -> None:
         """Authorize "create" for an update or apply that creates its object. Raises ApiError 403 if it is denied."""
-        self.authorization.check(action_of(request, "create"))
+        self.authorization.require_allowed(attributes_for_request(request, "create"))
 
-    async def newest(self, request: Request) -> Entry:
+    async def get_latest(self, request: ApiRequest) -> CacheEntry:
         """Return the requested object, reflecting every acknowledged write. Raises ApiError 404 if it is missing."""
-        await self.feeder.consistent()
-        return self.find_cached(request)
+        await self.feeder.wait_until_consistent()
+        return self.get_cached(request)
 
-    def find_cached(self, request: Request) -> Entry:
+    def get_cached(self, request: ApiRequest) -> CacheEntry:
         """Return the requested object from the cache. Raises ApiError 404 if missing, or 500 if unreadable."""
-        cache, key = request.served.cache, request.served.cache_key(request.namespace, request.name)
-        if key in cache.unread:
-            raise unreadable(cache.prefix + key, cache.unread[key])
+        cache, key = request.resource.cache, request.resource.cache_key(request.namespace, request.name)
+        if key in cache.undecryptable:
+            raise undecryptable_error(cache.prefix + key, cache.undecryptable[key])
         entry = cache.get(key)
         if entry is None:
-            raise not_found(request.served, request.name)
+            raise not_found_error(request.resource, request.name)
         return entry
 
 
-async def prepare(served: ServedResource, entries: Iterable[Entry]) -> None:
+async def preconvert_entries(served: ServedResource, entries: Iterable[CacheEntry]) -> None:
     """Convert entries to the served version in advance. Only a conversion webhook makes this necessary."""
-    if served.custom is not None:
-        await served.custom.prepare(entries, served.api_version)
+    if served.custom_codec is not None:
+        await served.custom_codec.preconvert_entries(entries, served.api_version)
 
 
-async def view(served: ServedResource, entry: Entry) -> Entry:
+async def entry_in_working_version(served: ServedResource, entry: CacheEntry) -> CacheEntry:
     """Return the entry that handlers work on: the storage version, or for custom resources the requested one."""
-    return entry if served.custom is None else await served.custom.view(entry, served.api_version)
+    return (
+        entry if served.custom_codec is None else await served.custom_codec.convert_entry(entry, served.api_version)
+    )
 
 
-class Encoding(NamedTuple):
+class EncodedObject(NamedTuple):
     obj: JsonObject
     """The object in the version that the handler worked on."""
-    stored: JsonObject
+    storage_obj: JsonObject
     """The object in the storage version, which may be `obj` itself."""
     value: bytes
-    """The bytes to write to etcd: the encoded form of `stored`."""
+    """The bytes to write to etcd: the encoded form of `storage_obj`."""
 
 
-async def encode_for_storage(served: ServedResource, obj: JsonObject) -> Encoding:
+async def encode_for_storage(served: ServedResource, obj: JsonObject) -> EncodedObject:
     """Convert and encode an object for etcd. Raises ApiError if a conversion webhook fails."""
-    stored = obj if served.custom is None else await served.custom.to_storage(obj)
-    return Encoding(obj, stored, codec.encode(stored))
+    stored = obj if served.custom_codec is None else await served.custom_codec.to_storage(obj)
+    return EncodedObject(obj, stored, codec.encode(stored))
 
 
-async def put(
-    served: ServedResource, encoding: Encoding, write: Callable[[bytes], Awaitable[int]]
-) -> tuple[int, Encoding]:
+async def write_with_size_fallback(
+    served: ServedResource, encoding: EncodedObject, write: Callable[[bytes], Awaitable[int]]
+) -> tuple[int, EncodedObject]:
     """Write an object and return its revision and the encoding that was written.
 
     If it is too large, retry without managedFields. Other errors from `write` propagate.
@@ -96,28 +98,28 @@ async def put(
     return await write(bare.value), bare
 
 
-def entry_after_write(served: ServedResource, key: str, revision: int, encoding: Encoding) -> Entry:
+def entry_after_write(served: ServedResource, key: str, revision: int, encoding: EncodedObject) -> CacheEntry:
     """Return the cache entry of a written object. Revision 0 means a dry run, which sets no resourceVersion."""
-    stored, raw = encoding.stored, encoding.value
+    stored, raw = encoding.storage_obj, encoding.value
     if revision:
-        raw = codec.splice(raw, revision)
+        raw = codec.insert_resource_version(raw, revision)
         stored["metadata"]["resourceVersion"] = str(revision)
-    if served.custom is None:
-        return Entry(key, revision, stored, raw)
-    return served.custom.entry(key, revision, stored, raw)
+    if served.custom_codec is None:
+        return CacheEntry(key, revision, stored, raw)
+    return served.custom_codec.build_entry(key, revision, stored, raw)
 
 
-def not_found(served: ServedResource, name: str) -> errors.ApiError:
+def not_found_error(served: ServedResource, name: str) -> errors.ApiError:
     return errors.not_found(served.group, served.plural, name)
 
 
-async def answer(served: ServedResource, entry: Entry, code: int = 200) -> ObjectAnswer:
+async def build_object_result(served: ServedResource, entry: CacheEntry, code: int = 200) -> ObjectResult:
     """Return the response for an entry in the requested version. Raises ApiError if conversion fails.
 
     Responses to writes are also converted from the stored object, so a lossy conversion is visible immediately.
     """
-    if served.is_stored_form:
-        return ObjectAnswer(entry.obj, entry.raw, code)
-    await prepare(served, (entry,))
-    obj, raw = entry.form(served.convert, served.api_version)
-    return ObjectAnswer(obj, raw, code)
+    if served.is_storage_version:
+        return ObjectResult(entry.obj, entry.raw, code)
+    await preconvert_entries(served, (entry,))
+    obj, raw = entry.in_version(served.conversion, served.api_version)
+    return ObjectResult(obj, raw, code)

@@ -6,82 +6,82 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
-from argosy.control_plane.apiserver.pipeline.allocate.services import is_service
-from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers, like_pods
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
+from argosy.control_plane.apiserver.pipeline.allocate.services import is_service_request
+from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers, pod_validation_cache
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
-    Context,
-    answer,
+    HandlerContext,
+    build_object_result,
     encode_for_storage,
     entry_after_write,
-    put,
+    write_with_size_fallback,
 )
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.control_plane.apiserver.state.resources import ServedResource
-from argosy.control_plane.apiserver.state.storage.store import Changed, ClaimTaken
+from argosy.control_plane.apiserver.state.storage.store import AllocationConflict, RevisionConflict
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
 from argosy.kinds.pod.pod import POD
-from argosy.kinds.pod.strategy import drop_unreleased
+from argosy.kinds.pod.strategy import drop_disabled_fields
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-GENERATE_ATTEMPTS: Final = 8
-CLAIM_ATTEMPTS: Final = 16
+MAX_GENERATE_NAME_ATTEMPTS: Final = 8
+MAX_ALLOCATION_ATTEMPTS: Final = 16
 
 
-async def create(context: Context, request: Request) -> ObjectAnswer:
+async def create(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Create the object in the request body. Raises ApiError if it is rejected or already exists."""
     return await create_object(context, request, await _read(context, request), partial(_read, context, request))
 
 
-async def _read(context: Context, request: Request) -> JsonObject:
-    obj = await body.read(request, context.schemas, body.expected_of(request.served))
-    body.check_namespace(request, obj)
-    return request.served.to_storage(obj)
+async def _read(context: HandlerContext, request: ApiRequest) -> JsonObject:
+    obj = await body.decode_request_body(request, context.schemas, body.expected_kind(request.resource))
+    body.ensure_namespace_matches(request, obj)
+    return request.resource.to_storage(obj)
 
 
 async def create_object(
-    context: Context,
-    request: Request,
+    context: HandlerContext,
+    request: ApiRequest,
     obj: JsonObject,
-    again: Callable[[], Awaitable[JsonObject]] | None = None,
+    decode_again: Callable[[], Awaitable[JsonObject]] | None = None,
     *,
-    record: bool = True,
-) -> ObjectAnswer:
+    record_managed_fields: bool = True,
+) -> ObjectResult:
     """Admit, validate and store a decoded object in the storage version. This takes ownership of `obj`.
 
-    `again` returns a fresh copy in the rare case that a generated name is taken, which saves every other create a
-    copy. Raises ApiError if the object is rejected or already exists.
+    `decode_again` returns a fresh copy in the rare case that a generated name is taken, which saves every other
+    create a copy. Raises ApiError if the object is rejected or already exists.
     """
-    if request.served.custom is not None and request.served.custom.terminating:
+    if request.resource.custom_codec is not None and request.resource.custom_codec.terminating:
         message = "create not allowed while custom resource definition is terminating"
-        raise errors.forbidden(request.served.group, request.served.plural, meta.name(obj), message)
+        raise errors.forbidden(request.resource.group, request.resource.plural, meta.name(obj), message)
     generated = not obj["metadata"].get("name") and bool(obj["metadata"].get("generateName"))
-    for attempt in range(GENERATE_ATTEMPTS if generated else 1):
+    for attempt in range(MAX_GENERATE_NAME_ATTEMPTS if generated else 1):
         try:
-            entry = await _attempt(context, request, obj, record)
-        except Changed as taken:
-            if again is not None and generated and attempt + 1 < GENERATE_ATTEMPTS:
-                obj = await again()
+            entry = await _attempt(context, request, obj, record_managed_fields)
+        except RevisionConflict as taken:
+            if decode_again is not None and generated and attempt + 1 < MAX_GENERATE_NAME_ATTEMPTS:
+                obj = await decode_again()
                 continue
-            served = request.served
+            served = request.resource
             name = meta.name(obj)
             if not generated:
                 refusal = errors.already_exists(served.group, served.plural, name)
-                if _is_going(served, request, name, taken):
+                if _is_terminating(served, request, name, taken):
                     refusal.status["message"] = f"object is being deleted: {refusal.message}"
                 raise refusal from None
             status = errors.already_exists(served.group, served.plural, name).status
             status["details"]["retryAfterSeconds"] = 1
             raise errors.ApiError(status) from None
-        return await answer(request.served, entry, 201)
+        return await build_object_result(request.resource, entry, 201)
     raise AssertionError("unreachable")
 
 
-def _is_going(served: ServedResource, request: Request, name: str, taken: Changed) -> bool:
+def _is_terminating(served: ServedResource, request: ApiRequest, name: str, taken: RevisionConflict) -> bool:
     """Return whether the existing object with this name is being deleted, so that a later retry may succeed."""
     key = served.cache_key(request.namespace, name)
     present = taken.current
@@ -89,37 +89,41 @@ def _is_going(served: ServedResource, request: Request, name: str, taken: Change
     return entry is not None and meta.is_deleting(entry.obj)
 
 
-async def _attempt(context: Context, request: Request, obj: JsonObject, record: bool) -> Entry:
-    """Make one attempt to admit, validate and store the object. Raises Changed if the name is taken."""
-    served, version = request.served, obj["metadata"].get("resourceVersion")
-    await offload.run(request.size, lambda: _prepare(context, request, obj, record))
-    attributes = Attributes(Operation.CREATE, request, obj, None)
-    await field_managers.admit(context, attributes)
-    if failures := await offload.run(request.size, lambda: _complete(request, obj)):
-        raise await context.admission.refusal(attributes, failures)
+async def _attempt(
+    context: HandlerContext, request: ApiRequest, obj: JsonObject, record_managed_fields: bool
+) -> CacheEntry:
+    """Make one attempt to admit, validate and store the object. Raises RevisionConflict if the name is taken."""
+    served, version = request.resource, obj["metadata"].get("resourceVersion")
+    await offload.run_offloaded(request.size_bytes, lambda: _prepare(context, request, obj, record_managed_fields))
+    attributes = AdmissionAttributes(AdmissionOperation.CREATE, request, obj, None)
+    await field_managers.run_mutating_admission(context, attributes)
+    if failures := await offload.run_offloaded(request.size_bytes, lambda: _complete(request, obj)):
+        raise await context.admission.build_invalid_error(attributes, failures)
     await context.admission.validate(attributes)
-    if version and request.verb == "create" and not request.write.dry_run and _is_version(version):
+    if version and request.verb == "create" and not request.write_options.dry_run and _is_version(version):
         # Upstream rejects this in its storage layer, so all other errors take precedence.
         raise errors.bad_request("resourceVersion should not be set on objects to be created")
-    wanted = meta.copy(obj.get("spec")) if is_service(request) else None
-    for attempt in range(CLAIM_ATTEMPTS):
+    wanted = meta.copy(obj.get("spec")) if is_service_request(request) else None
+    for attempt in range(MAX_ALLOCATION_ATTEMPTS):
         if attempt:
             obj["spec"] = meta.copy(wanted)
         claims = context.allocator.plan_create(request, obj)
         encoding = await encode_for_storage(served, obj)
-        short = served.cache_key(request.namespace, meta.name(obj))
-        key = served.cache.prefix + short
-        if request.write.dry_run:
-            if served.cache.get(short) is not None:
-                raise Changed(None)
-            return entry_after_write(served, short, 0, encoding)
+        cache_key = served.cache_key(request.namespace, meta.name(obj))
+        key = served.cache.prefix + cache_key
+        if request.write_options.dry_run:
+            if served.cache.get(cache_key) is not None:
+                raise RevisionConflict(None)
+            return entry_after_write(served, cache_key, 0, encoding)
         try:
-            revision, encoding = await put(served, encoding, partial(context.store.create, key, claims=claims))
-        except ClaimTaken as taken:
-            context.allocator.avoid(claims, taken)
+            revision, encoding = await write_with_size_fallback(
+                served, encoding, partial(context.store.create, key, allocations=claims)
+            )
+        except AllocationConflict as taken:
+            context.allocator.record_conflict(claims, taken)
             continue
-        entry = entry_after_write(served, short, revision, encoding)
-        context.feeder.wrote(key, entry)
+        entry = entry_after_write(served, cache_key, revision, encoding)
+        context.feeder.remember_write(key, entry)
         return entry
     raise errors.internal("cannot allocate a cluster IP or node port because of concurrent requests; try again")
 
@@ -129,35 +133,39 @@ def _is_version(given: object) -> bool:
     return str(given).isdecimal() and int(str(given)) > 0
 
 
-def _prepare(context: Context, request: Request, obj: JsonObject, record: bool) -> None:
+def _prepare(context: HandlerContext, request: ApiRequest, obj: JsonObject, record_managed_fields: bool) -> None:
     """Set the metadata, defaults and managedFields in place, before admission."""
-    kind = request.served.kind
+    kind = request.resource.kind
     metadata.prepare_create(obj, kind, request.namespace, context.host)
-    repeated = metadata.drop_repeated_owners(obj, patched=False)
+    repeated = metadata.dedup_owner_references(obj, patched=False)
     if repeated:
         request.warn(repeated)
     kind.default(obj)
-    if record:
-        field_managers.record(request, obj, None, context.schemas, context.host.clock.now())
+    if record_managed_fields:
+        field_managers.update_managed_fields(request, obj, None, context.schemas, context.host.clock.now())
 
 
-def _complete(request: Request, obj: JsonObject) -> list[FieldError]:
+def _complete(request: ApiRequest, obj: JsonObject) -> list[FieldError]:
     """Apply the kind's create strategy in place after mutating admission, and return the validation errors."""
-    kind = request.served.kind
+    kind = request.resource.kind
     kind.prepare_create(obj)
-    drop_unreleased(kind, obj)
+    drop_disabled_fields(kind, obj)
     failures = metadata.validate(obj, kind)
-    likeness = like_pods.likeness(obj) if kind is POD and request.size <= like_pods.MOST_BYTES else None
-    if likeness in like_pods.FAULTLESS:
+    likeness = (
+        pod_validation_cache.validation_cache_key(obj)
+        if kind is POD and request.size_bytes <= pod_validation_cache.MAX_CACHED_POD_BYTES
+        else None
+    )
+    if likeness in pod_validation_cache.VALID_POD_KEYS:
         return failures
     failures += kind.validate(obj) + kind.validate_create(obj)
-    if request.served.convert is not None:
-        failures += request.served.convert.validate_create(obj)
+    if request.resource.conversion is not None:
+        failures += request.resource.conversion.validate_create(obj)
     if failures:
         return failures
     warnings = kind.warnings(obj)
     for text in warnings:
         request.warn(text)
     if likeness is not None and not warnings:
-        like_pods.FAULTLESS.keep(likeness, None)
+        pod_validation_cache.VALID_POD_KEYS.rotate_if_needed(likeness, None)
     return []

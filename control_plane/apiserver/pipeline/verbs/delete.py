@@ -11,32 +11,36 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import reads
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
-    Context,
-    Encoding,
-    answer,
+    EncodedObject,
+    HandlerContext,
+    build_object_result,
     entry_after_write,
-    not_found,
-    prepare,
+    not_found_error,
+    preconvert_entries,
 )
-from argosy.control_plane.apiserver.pipeline.verbs.update import MAX_ATTEMPTS, may_go, write
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request
+from argosy.control_plane.apiserver.pipeline.verbs.update import (
+    MAX_CONFLICT_ATTEMPTS,
+    is_ready_for_removal,
+    replace_in_etcd,
+)
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.control_plane.apiserver.state.storage.store import Changed
-from argosy.control_plane.apiserver.types.decode.request_body import decode
-from argosy.control_plane.apiserver.types.schema.metadata import FOREGROUND, ORPHAN
-from argosy.kinds.kind import Dependents, Kind, delete_at_once
+from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
+from argosy.control_plane.apiserver.types.decode.request_body import decode_body
+from argosy.control_plane.apiserver.types.schema.metadata import FOREGROUND_FINALIZER, ORPHAN_FINALIZER
+from argosy.kinds.kind import DefaultGcPolicy, Kind, no_delete_preparation
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
-COLLECTION_WORKERS: Final = 16
-POLICIES: Final = ("Foreground", "Background", "Orphan")
+CONCURRENT_DELETES: Final = 16
+PROPAGATION_POLICIES: Final = ("Foreground", "Background", "Orphan")
 _KNOWN: Final = frozenset(
     {
         "apiVersion",
@@ -54,20 +58,20 @@ _KNOWN: Final = frozenset(
 @dataclass(frozen=True)
 class DeleteOptions:
     grace_period_s: int | None = None
-    policy: str = ""
+    propagation_policy: str = ""
     uid: str = ""
     resource_version: str = ""
     dry_run: bool = False
 
 
-def parse_options(request: Request) -> DeleteOptions:
+def parse_delete_options(request: ApiRequest) -> DeleteOptions:
     """Parse DeleteOptions from the query and the body, which wins. Raises ApiError 400 or 422 if invalid."""
     options: JsonObject = dict(request.delete_options or {})
     if request.body.strip():
-        sent = decode(request.body, request.content_type, expected="DeleteOptions").obj
+        sent = decode_body(request.body, request.content_type, expected_kind="DeleteOptions").obj
         _check_kind(request, sent)
-        if request.audit is not None:
-            request.audit.asks(sent)
+        if request.audit_record is not None:
+            request.audit_record.set_request_object(sent)
         options.update({key: value for key, value in sent.items() if value is not None})
     unknown = sorted(set(options) - _KNOWN)
     if unknown:
@@ -80,8 +84,8 @@ def parse_options(request: Request) -> DeleteOptions:
     if policy is not None and legacy is not None:
         detail = "orphanDependents and deletionPropagation cannot be both set"
         failures.append(errors.invalid_value("propagationPolicy", policy, detail))
-    if policy is not None and policy not in POLICIES:
-        failures.append(errors.not_supported("propagationPolicy", policy, [*POLICIES, "nil"]))
+    if policy is not None and policy not in PROPAGATION_POLICIES:
+        failures.append(errors.not_supported("propagationPolicy", policy, [*PROPAGATION_POLICIES, "nil"]))
     if not isinstance(dry_run, list):
         raise errors.bad_request("dryRun must be a list")
     if legacy is not None and not isinstance(legacy, bool):
@@ -92,8 +96,8 @@ def parse_options(request: Request) -> DeleteOptions:
         raise errors.invalid("meta.k8s.io", "DeleteOptions", "", failures)
     if legacy is not None:
         policy = "Orphan" if legacy else "Background"
-    if policy is None and request.served.kind.delete_warning:
-        request.warn(request.served.kind.delete_warning)
+    if policy is None and request.resource.kind.delete_warning:
+        request.warn(request.resource.kind.delete_warning)
     grace = options.get("gracePeriodSeconds")
     if grace is not None and (not isinstance(grace, int) or isinstance(grace, bool)):
         raise errors.bad_request("gracePeriodSeconds must be an integer")
@@ -104,31 +108,31 @@ def parse_options(request: Request) -> DeleteOptions:
         raise errors.bad_request("preconditions must be an object of strings")
     return DeleteOptions(
         grace_period_s=None if grace is None else (1 if grace < 0 else grace),
-        policy=policy or "",
+        propagation_policy=policy or "",
         uid=str(preconditions.get("uid") or ""),
         resource_version=str(preconditions.get("resourceVersion") or ""),
-        dry_run=bool(dry_run) or request.write.dry_run,
+        dry_run=bool(dry_run) or request.write_options.dry_run,
     )
 
 
-def _check_kind(request: Request, sent: JsonObject) -> None:
+def _check_kind(request: ApiRequest, sent: JsonObject) -> None:
     """Raise ApiError 400 unless the body is DeleteOptions in v1, meta.k8s.io/v1 or the resource's own version."""
     kind, version = sent.get("kind") or "DeleteOptions", sent.get("apiVersion") or "v1"
-    if kind != "DeleteOptions" or version not in ("v1", "meta.k8s.io/v1", request.served.api_version):
+    if kind != "DeleteOptions" or version not in ("v1", "meta.k8s.io/v1", request.resource.api_version):
         raise errors.bad_request(f'no kind "{kind}" is registered for version "{version}"')
 
 
-async def delete(context: Context, request: Request) -> ObjectAnswer:
+async def delete(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Delete an object and return it or a success Status. Raises ApiError if the request fails."""
-    options = parse_options(request)
+    options = parse_delete_options(request)
     entry, removed = await delete_object(context, request, options)
-    if not removed or request.served.kind.delete_returns_object:
-        return await answer(request.served, entry)
+    if not removed or request.resource.kind.delete_returns_object:
+        return await build_object_result(request.resource, entry)
     return _success(request, entry)
 
 
-def _success(request: Request, entry: Entry) -> ObjectAnswer:
-    served = request.served
+def _success(request: ApiRequest, entry: CacheEntry) -> ObjectResult:
+    served = request.resource
     details: JsonObject = {"name": meta.name(entry.obj)}
     if served.group:
         details["group"] = served.group
@@ -140,63 +144,63 @@ def _success(request: Request, entry: Entry) -> ObjectAnswer:
         "status": "Success",
         "details": details,
     }
-    return ObjectAnswer(status, orjson.dumps(status))
+    return ObjectResult(status, orjson.dumps(status))
 
 
 async def delete_object(
-    context: Context, request: Request, options: DeleteOptions, *, admit: bool = True
-) -> tuple[Entry, bool]:
+    context: HandlerContext, request: ApiRequest, options: DeleteOptions, *, admit: bool = True
+) -> tuple[CacheEntry, bool]:
     """Delete an object or mark it for deletion. Return its latest state and whether it is gone.
 
     The first attempt uses the cached object; if that is rejected or stale, it is retried with the one in etcd. An
     object with finalizers or a grace period is only marked, and is removed by the write that clears the last of them.
     Pass `admit=False` if admission has already run. Raises ApiError if the request fails.
     """
-    served = request.served
-    short = served.cache_key(request.namespace, request.name)
-    key = served.cache.prefix + short
-    entry = served.cache.get(short)
+    served = request.resource
+    cache_key = served.cache_key(request.namespace, request.name)
+    key = served.cache.prefix + cache_key
+    entry = served.cache.get(cache_key)
     newest = False
-    for _ in range(MAX_ATTEMPTS):
+    for _ in range(MAX_CONFLICT_ATTEMPTS):
         if entry is None:
             if newest:
-                raise not_found(served, request.name)
+                raise not_found_error(served, request.name)
             stored = await context.store.read(key)
-            entry, newest = (served.cache.decode(short, stored.value, stored.revision) if stored else None), True
+            entry, newest = (served.cache.decode(cache_key, stored.value, stored.revision) if stored else None), True
             continue
         try:
             _check_preconditions(request, options, entry)
             if admit:
-                deletion = Attributes(Operation.DELETE, request, None, entry.obj, options.dry_run)
+                deletion = AdmissionAttributes(AdmissionOperation.DELETE, request, None, entry.obj, options.dry_run)
                 await context.admission.admit(deletion)
         except errors.ApiError:
             if newest:
                 raise
             entry = None
             continue
-        new = _mark(context, request, options, entry)
+        new = _mark_for_deletion(context, request, options, entry)
         if new is entry.obj:
             return entry, False
         try:
             if new is None:
                 return await _remove(context, served.kind, key, entry, options), True
             marked = await _write_mark(context, served, new, entry, options)
-        except Changed as changed:
+        except RevisionConflict as changed:
             current = changed.current
-            entry = served.cache.decode(short, current.value, current.revision) if current is not None else None
+            entry = served.cache.decode(cache_key, current.value, current.revision) if current is not None else None
             newest = True
             continue
-        if not may_go(new, served.kind):
+        if not is_ready_for_removal(new, served.kind):
             return marked, False
         try:
             return await _remove(context, served.kind, key, marked, options), True
-        except Changed:
+        except RevisionConflict:
             return marked, True  # Any concurrent write to an object marked this way also removes it.
     raise errors.conflict(served.group, served.plural, request.name)
 
 
-def _check_preconditions(request: Request, options: DeleteOptions, entry: Entry) -> None:
-    served = request.served
+def _check_preconditions(request: ApiRequest, options: DeleteOptions, entry: CacheEntry) -> None:
+    served = request.resource
     if options.uid and options.uid != meta.uid(entry.obj):
         detail = (
             f"the UID in the precondition ({options.uid}) does not match the UID in record ({meta.uid(entry.obj)}). "
@@ -212,39 +216,43 @@ def _check_preconditions(request: Request, options: DeleteOptions, entry: Entry)
         raise errors.conflict(served.group, served.kind.kind, request.name, detail)
 
 
-async def _remove(context: Context, kind: Kind, key: str, entry: Entry, options: DeleteOptions) -> Entry:
+async def _remove(
+    context: HandlerContext, kind: Kind, key: str, entry: CacheEntry, options: DeleteOptions
+) -> CacheEntry:
     """Remove the object and return its last state, at the deletion's revision if the kind returns the object."""
     if options.dry_run:
         return entry
     revision = await context.store.remove(key, entry.revision, context.allocator.plan_delete(entry.obj))
-    return entry.at(revision) if kind.delete_returns_object else entry
+    return entry.with_revision(revision) if kind.delete_returns_object else entry
 
 
 async def _write_mark(
-    context: Context, served: ServedResource, new: JsonObject, old: Entry, options: DeleteOptions
-) -> Entry:
-    encoding = Encoding(new, new, codec.encode(new))
+    context: HandlerContext, served: ServedResource, new: JsonObject, old: CacheEntry, options: DeleteOptions
+) -> CacheEntry:
+    encoding = EncodedObject(new, new, codec.encode(new))
     if options.dry_run:
         return entry_after_write(served, old.key, old.revision, encoding)
-    return await write(context, served, encoding, old)
+    return await replace_in_etcd(context, served, encoding, old)
 
 
-def _mark(context: Context, request: Request, options: DeleteOptions, entry: Entry) -> JsonObject | None:
+def _mark_for_deletion(
+    context: HandlerContext, request: ApiRequest, options: DeleteOptions, entry: CacheEntry
+) -> JsonObject | None:
     """Return the object marked for deletion, the same object if nothing changes, or None to remove it directly.
 
     Kinds with graceful deletion are marked even with a grace period of 0, so that the component that terminates the
     object sees the mark in its watch before the removal.
     """
-    kind, now_s = request.served.kind, context.host.clock.now()
+    kind, now_s = request.resource.kind, context.host.clock.now()
     old = entry.obj
-    if kind.prepare_delete is not delete_at_once and not meta.is_deleting(old):
+    if kind.prepare_delete is not no_delete_preparation and not meta.is_deleting(old):
         old = meta.copy_object(old)
         kind.prepare_delete(old, rfc3339(now_s))
-    end = _end(kind, options, old, now_s)
+    end = _deletion_deadline(kind, options, old, now_s)
     if end is None and _grace_s(old):
         return old
-    finalizers = _finalizers(kind, options.policy, old)
-    held = bool(finalizers) or kind.holds_deletion(old)
+    finalizers = _finalizers(kind, options.propagation_policy, old)
+    held = bool(finalizers) or kind.blocks_deletion(old)
     if not held and (end is None or kind.grace_period_s is None):
         return None
     new = {**old, "metadata": dict(old["metadata"])}
@@ -255,7 +263,7 @@ def _mark(context: Context, request: Request, options: DeleteOptions, entry: Ent
         data.pop("finalizers", None)
     if end is not None:
         data["deletionTimestamp"] = rfc3339(end[0])
-        if kind.deletion_counts:
+        if kind.delete_bumps_generation:
             data["deletionGracePeriodSeconds"] = end[1]
             if data.get("generation") and not meta.is_deleting(old):
                 data["generation"] += 1
@@ -267,7 +275,7 @@ def _grace_s(old: JsonObject) -> int:
     return int(old["metadata"].get("deletionGracePeriodSeconds") or 0)
 
 
-def _end(kind: Kind, options: DeleteOptions, old: JsonObject, now_s: float) -> tuple[float, int] | None:
+def _deletion_deadline(kind: Kind, options: DeleteOptions, old: JsonObject, now_s: float) -> tuple[float, int] | None:
     """Return the deletion deadline and the grace period in seconds, or None if they do not change.
 
     A repeated delete can only shorten the grace period. If the new deadline has already passed, up to one second is
@@ -289,27 +297,27 @@ def _finalizers(kind: Kind, policy: str, old: JsonObject) -> list[str]:
     The request's policy takes precedence, then the object's existing finalizers, then the kind's default.
     """
     present = meta.finalizers(old)
-    if not policy and kind.dependents is Dependents.ORPHANED and FOREGROUND not in present:
+    if not policy and kind.default_gc_policy is DefaultGcPolicy.ORPHANED and FOREGROUND_FINALIZER not in present:
         policy = "Orphan"
     if not policy:
         return list(present)
-    kept = [name for name in present if name not in (FOREGROUND, ORPHAN)]
-    if kind.dependents is Dependents.NONE:
+    kept = [name for name in present if name not in (FOREGROUND_FINALIZER, ORPHAN_FINALIZER)]
+    if kind.default_gc_policy is DefaultGcPolicy.NONE:
         return kept
     if policy == "Orphan":
-        kept.append(ORPHAN)
+        kept.append(ORPHAN_FINALIZER)
     elif policy == "Foreground":
-        kept.append(FOREGROUND)
+        kept.append(FOREGROUND_FINALIZER)
     return kept
 
 
-async def delete_collection(context: Context, request: Request) -> ListAnswer:
+async def delete_collection(context: HandlerContext, request: ApiRequest) -> ListResult:
     """Delete all objects that match the selectors and return them as a list. Raises ApiError on failure."""
-    options = parse_options(request)
-    listed = await reads.list_stored(context, request)
-    gate = asyncio.Semaphore(COLLECTION_WORKERS)
+    options = parse_delete_options(request)
+    listed = await reads.list_unconverted(context, request)
+    gate = asyncio.Semaphore(CONCURRENT_DELETES)
 
-    async def one(entry: Entry) -> None:
+    async def one(entry: CacheEntry) -> None:
         space = meta.namespace(entry.obj)
         single = replace(request, verb="delete", namespace=space, name=meta.name(entry.obj), body=b"")
         async with gate:
@@ -320,5 +328,5 @@ async def delete_collection(context: Context, request: Request) -> ListAnswer:
                     raise
 
     await asyncio.gather(*(one(entry) for entry in listed.entries))
-    await prepare(request.served, listed.entries)
+    await preconvert_entries(request.resource, listed.entries)
     return listed

@@ -16,13 +16,13 @@ from argosy.control_plane.apiserver.state.request import ListOptions
 from argosy.objects import errors
 from argosy.objects.errors import ApiError, FieldError
 
-NOT_OLDER_THAN: Final = "NotOlderThan"
-EXACT: Final = "Exact"
+MATCH_NOT_OLDER_THAN: Final = "NotOlderThan"
+MATCH_EXACT: Final = "Exact"
 MAX_REVISION: Final = (1 << 63) - 1
-TOKEN_VERSION: Final = "meta.k8s.io/v1"  # noqa: S105  # a format's name
+CONTINUE_TOKEN_VERSION: Final = "meta.k8s.io/v1"  # noqa: S105  # a format's name
 
 
-def revision_of(text: str) -> int:
+def parse_resource_version(text: str) -> int:
     """Parse a resourceVersion, where "" means 0. Raises ApiError 400 if it is not a valid number."""
     if not text:
         return 0
@@ -50,7 +50,7 @@ def validate(options: ListOptions, *, watch: bool) -> None:
         raise _invalid(failures)
     if options.continue_ and options.resource_version not in ("", "0"):
         raise errors.bad_request("specifying resource version is not allowed when using continue")
-    revision_of(options.resource_version)
+    parse_resource_version(options.resource_version)
 
 
 def _list_failures(options: ListOptions) -> list[FieldError]:
@@ -61,9 +61,11 @@ def _list_failures(options: ListOptions) -> list[FieldError]:
             failures.append(_forbidden("resourceVersionMatch", "unless resourceVersion is provided"))
         if options.continue_:
             failures.append(_forbidden("resourceVersionMatch", "when continue is provided"))
-        if match not in (EXACT, NOT_OLDER_THAN):
-            failures.append(errors.not_supported("resourceVersionMatch", match, [EXACT, NOT_OLDER_THAN, ""]))
-        if match == EXACT and options.resource_version == "0":
+        if match not in (MATCH_EXACT, MATCH_NOT_OLDER_THAN):
+            failures.append(
+                errors.not_supported("resourceVersionMatch", match, [MATCH_EXACT, MATCH_NOT_OLDER_THAN, ""])
+            )
+        if match == MATCH_EXACT and options.resource_version == "0":
             detail = 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"'
             failures.append(errors.forbidden_field("resourceVersionMatch", detail))
     if options.send_initial_events is not None:
@@ -74,26 +76,26 @@ def _list_failures(options: ListOptions) -> list[FieldError]:
 def _watch_failures(options: ListOptions) -> list[FieldError]:
     failures: list[FieldError] = []
     match = options.resource_version_match
-    if options.send_initial_events is not None and match != NOT_OLDER_THAN:
+    if options.send_initial_events is not None and match != MATCH_NOT_OLDER_THAN:
         detail = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
         failures.append(errors.forbidden_field("resourceVersionMatch", detail))
     if match:
         if options.send_initial_events is None:
             failures.append(_forbidden("resourceVersionMatch", "for watch unless sendInitialEvents is provided"))
-        if match != NOT_OLDER_THAN:
-            failures.append(errors.not_supported("resourceVersionMatch", match, [NOT_OLDER_THAN]))
+        if match != MATCH_NOT_OLDER_THAN:
+            failures.append(errors.not_supported("resourceVersionMatch", match, [MATCH_NOT_OLDER_THAN]))
         if options.continue_:
             failures.append(_forbidden("resourceVersionMatch", "when continue is provided"))
     return failures
 
 
-def encode_token(revision: int, start: str) -> str:
+def encode_continue_token(revision: int, start: str) -> str:
     """Return a continue token that resumes after the cache key `start` at `revision`, or the latest if -1."""
-    body = orjson.dumps({"v": TOKEN_VERSION, "rv": revision, "start": start + "\0"})
+    body = orjson.dumps({"v": CONTINUE_TOKEN_VERSION, "rv": revision, "start": start + "\0"})
     return base64.urlsafe_b64encode(body).rstrip(b"=").decode()
 
 
-def decode_token(token: str, namespace: str = "") -> tuple[int, str]:
+def decode_continue_token(token: str, namespace: str = "") -> tuple[int, str]:
     """Return a continue token's revision and start key, which must be inside `namespace` if that is set.
 
     Raises ApiError 400 if the token is invalid.
@@ -105,14 +107,14 @@ def decode_token(token: str, namespace: str = "") -> tuple[int, str]:
             raise ValueError(token)
     except (ValueError, KeyError, TypeError, binascii.Error):
         raise _bad_token("continue key is not valid") from None
-    if version != TOKEN_VERSION:
+    if version != CONTINUE_TOKEN_VERSION:
         raise _bad_token(f"continue key is not valid: server does not recognize this encoded version {version}")
     if revision == 0 or not -1 <= revision <= MAX_REVISION:
         raise _bad_token(
-            f"continue key is not valid: incorrect encoded start resourceVersion (version {TOKEN_VERSION})"
+            f"continue key is not valid: incorrect encoded start resourceVersion (version {CONTINUE_TOKEN_VERSION})"
         )
     if not start:
-        raise _bad_token(f"continue key is not valid: encoded start key empty (version {TOKEN_VERSION})")
+        raise _bad_token(f"continue key is not valid: encoded start key empty (version {CONTINUE_TOKEN_VERSION})")
     steps = start.split("/")
     # A forged token must not escape the listed namespace.
     if any(step in ("", ".", "..") for step in steps) or (namespace and not start.startswith(f"{namespace}/")):
@@ -124,14 +126,14 @@ def _bad_token(detail: str) -> ApiError:
     return errors.bad_request(f"invalid continue token: {detail}")
 
 
-def too_large(asked: int, current: int) -> ApiError:
+def future_revision_error(requested: int, current: int) -> ApiError:
     """Return the 504 error for a future revision (apiserver `storage.NewTooLargeResourceVersionError`)."""
-    status = errors.timeout(f"Timeout: Too large resource version: {asked}, current: {current}").status
+    status = errors.timeout(f"Timeout: Too large resource version: {requested}, current: {current}").status
     status["details"]["causes"] = [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]
     return ApiError(status)
 
 
-def expired_token(start: str) -> ApiError:
+def expired_token_error(start: str) -> ApiError:
     """Return the 410 error for an expired continue token, with a new token that continues at the latest revision."""
     status = errors.expired(
         "The provided continue parameter is too old to display a consistent list result. You can start a new list "
@@ -140,4 +142,4 @@ def expired_token(start: str) -> ApiError:
         "created, modified, or deleted between the time the first chunk was returned and now may show up in the "
         "list."
     ).status
-    return ApiError({**status, "metadata": {"continue": encode_token(-1, start.removesuffix("\0"))}})
+    return ApiError({**status, "metadata": {"continue": encode_continue_token(-1, start.removesuffix("\0"))}})

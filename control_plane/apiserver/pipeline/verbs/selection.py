@@ -6,32 +6,32 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.verbs.context import prepare
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import Request
+from argosy.control_plane.apiserver.pipeline.verbs.context import preconvert_entries
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.objects import errors, field_selectors, meta, selectors
 from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class Selection:
+class SelectionPredicate:
     labels: selectors.Selector
     fields: field_selectors.FieldSelector
     match: Callable[[JsonObject], bool] | None
     """The predicate on stored objects. None matches everything."""
     match_fields: Callable[[JsonObject], bool] | None
     """The predicate on stored objects for the field selector and name only, without the label selector."""
-    match_shown: Callable[[JsonObject], bool] | None
+    match_converted: Callable[[JsonObject], bool] | None
     """An extra predicate on converted custom objects, whose selectable fields depend on the requested version."""
     name: str
     """The only name that can match, or "" if the name is not constrained."""
     namespace: str
 
-    def value_of(self, field: str) -> str | None:
-        return self.fields.exact(field)
+    def exact_field_value(self, field: str) -> str | None:
+        return self.fields.required_value(field)
 
 
-def parse(request: Request) -> Selection:
+def parse_selectors(request: ApiRequest) -> SelectionPredicate:
     """Parse the request's selectors. Raises ApiError 400 if they are invalid."""
     options = request.options
     try:
@@ -40,22 +40,24 @@ def parse(request: Request) -> Selection:
         raise errors.bad_request(str(error)) from None
     try:
         fields = field_selectors.parse(options.field_selector)
-        by_field = fields.matcher(request.served.fields) if fields.terms else None
+        by_field = fields.build_matcher(request.resource.selectable_fields) if fields.terms else None
     except field_selectors.FieldSelectorError as error:
-        raise errors.bad_request(_name_fields(request, options.field_selector) or str(error)) from None
-    name = fields.exact("metadata.name") or ""
+        raise errors.bad_request(_unsupported_field_message(request, options.field_selector) or str(error)) from None
+    name = fields.required_value("metadata.name") or ""
     if request.name:
         if name and name != request.name:
             detail = f"fieldSelector metadata.name={name} does not match the requested name {request.name}"
             raise errors.bad_request(detail)
         name = request.name
     shown = None
-    if request.served.custom is not None and any(term.field in request.served.fields for term in fields.terms):
+    if request.resource.custom_codec is not None and any(
+        term.field in request.resource.selectable_fields for term in fields.terms
+    ):
         shown, by_field = by_field, None
     match = _combine(labels, by_field, request.name)
     match_fields = _combine(selectors.EVERYTHING, by_field, request.name)
-    namespace = request.namespace or fields.exact("metadata.namespace") or ""
-    return Selection(labels, fields, match, match_fields, shown, name, namespace)
+    namespace = request.namespace or fields.required_value("metadata.namespace") or ""
+    return SelectionPredicate(labels, fields, match, match_fields, shown, name, namespace)
 
 
 _UNKNOWN_FIELD: Final = {
@@ -65,23 +67,27 @@ _UNKNOWN_FIELD: Final = {
 """The kinds for which upstream has its own message about an unsupported field selector."""
 
 
-def _name_fields(request: Request, text: str) -> str:
+def _unsupported_field_message(request: ApiRequest, text: str) -> str:
     """Return upstream's special message for an unsupported field selector, or "" if the default applies.
 
     For a built-in kind without selectable fields of its own, upstream lists the common ones. Fields with a domain
     prefix do not count, because they are Argosy's additions for its own components.
     """
-    served = request.served
-    words = _UNKNOWN_FIELD.get(served.kind.kind, "")
-    if served.custom is not None or (not words and any("/" not in field for field in served.fields)):
+    served = request.resource
+    template = _UNKNOWN_FIELD.get(served.kind.kind, "")
+    if served.custom_codec is not None or (
+        not template and any("/" not in field for field in served.selectable_fields)
+    ):
         return ""
     try:
         terms = field_selectors.parse(text).terms
     except field_selectors.FieldSelectorError:
         return ""
-    offered = {*field_selectors.COMMON, *(served.fields if words else ())}
+    offered = {*field_selectors.COMMON_FIELD_GETTERS, *(served.selectable_fields if template else ())}
     unknown = next(term.field for term in terms if term.field not in offered)
-    return (words or '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"').format(unknown)
+    return (template or '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"').format(
+        unknown
+    )
 
 
 def _combine(
@@ -92,7 +98,7 @@ def _combine(
         tests.append(lambda obj: meta.name(obj) == name)
     if by_field is not None:
         tests.append(by_field)
-    if not labels.everything:
+    if not labels.matches_everything:
         tests.append(lambda obj: labels.matches(meta.labels(obj)))
     if not tests:
         return None
@@ -101,38 +107,46 @@ def _combine(
     return lambda obj: all(test(obj) for test in tests)
 
 
-async def select(request: Request, selection: Selection, start: str = "") -> Iterator[Entry]:
+async def select_entries(request: ApiRequest, selection: SelectionPredicate, start: str = "") -> Iterator[CacheEntry]:
     """Return an iterator over the matching cached objects, in key order from `start`.
 
     Consume it before the next await. Raises ApiError if a conversion webhook fails.
     """
-    found = candidates(request, selection, start)
-    return found if selection.match_shown is None else iter(await fitting(request, selection, list(found)))
+    found = match_cached_entries(request, selection, start)
+    return (
+        found
+        if selection.match_converted is None
+        else iter(await filter_by_converted_fields(request, selection, list(found)))
+    )
 
 
-async def fitting(request: Request, selection: Selection, found: list[Entry]) -> list[Entry]:
+async def filter_by_converted_fields(
+    request: ApiRequest, selection: SelectionPredicate, found: list[CacheEntry]
+) -> list[CacheEntry]:
     """Return the entries that match in the requested version. Raises ApiError if a conversion webhook fails."""
-    if selection.match_shown is None:
+    if selection.match_converted is None:
         return found
-    served = request.served
-    await prepare(served, found)
-    forms = [entry.form(served.convert, served.api_version)[0] for entry in found]
-    return [entry for entry, form in zip(found, forms, strict=True) if selection.match_shown(form)]
+    served = request.resource
+    await preconvert_entries(served, found)
+    forms = [entry.in_version(served.conversion, served.api_version)[0] for entry in found]
+    return [entry for entry, form in zip(found, forms, strict=True) if selection.match_converted(form)]
 
 
-def candidates(request: Request, selection: Selection, start: str = "") -> Iterator[Entry]:
+def match_cached_entries(request: ApiRequest, selection: SelectionPredicate, start: str = "") -> Iterator[CacheEntry]:
     """Return the cached objects that satisfy `selection.match`, in key order, using the narrowest index."""
-    cache, match = request.served.cache, selection.match
-    indexed = next((term for term in selection.fields.terms if not term.negated and cache.indexes(term.field)), None)
-    found: Iterator[Entry]
-    if selection.name and (selection.namespace or not request.served.kind.namespaced):
-        entry = cache.get(request.served.cache_key(selection.namespace, selection.name))
+    cache, match = request.resource.cache, selection.match
+    indexed = next(
+        (term for term in selection.fields.terms if not term.negated and cache.has_index(term.field)), None
+    )
+    found: Iterator[CacheEntry]
+    if selection.name and (selection.namespace or not request.resource.kind.namespaced):
+        entry = cache.get(request.resource.cache_key(selection.namespace, selection.name))
         found = iter([entry] if entry is not None and entry.key >= start else [])
     elif indexed is not None:
-        found = cache.walk(selection.namespace, indexed.field, indexed.value, start)
-    elif not selection.labels.everything:
-        found = cache.view(selection.labels).walk(selection.namespace, start)
+        found = cache.iter_entries(selection.namespace, indexed.field, indexed.value, start)
+    elif not selection.labels.matches_everything:
+        found = cache.select_by_labels(selection.labels).iter_entries(selection.namespace, start)
         match = selection.match_fields
     else:
-        found = cache.walk(selection.namespace, start=start)
+        found = cache.iter_entries(selection.namespace, start=start)
     return found if match is None else (entry for entry in found if match(entry.obj))

@@ -10,52 +10,57 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
-    Context,
-    Encoding,
-    answer,
+    EncodedObject,
+    HandlerContext,
+    build_object_result,
     encode_for_storage,
     entry_after_write,
-    not_found,
-    put,
-    view,
+    entry_in_working_version,
+    not_found_error,
+    write_with_size_fallback,
 )
 from argosy.control_plane.apiserver.pipeline.verbs.create import create_object
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import ObjectAnswer, PatchType, Request
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, PatchType
 from argosy.control_plane.apiserver.state.resources import ServedResource
-from argosy.control_plane.apiserver.state.storage.store import NO_CLAIMS, Changed, Claims, ClaimTaken
+from argosy.control_plane.apiserver.state.storage.store import (
+    NO_ALLOCATIONS,
+    AllocationConflict,
+    Allocations,
+    RevisionConflict,
+)
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
 from argosy.kinds.kind import Kind
 from argosy.kinds.pod.pod import POD
-from argosy.kinds.pod.strategy import drop_unreleased
+from argosy.kinds.pod.strategy import drop_disabled_fields
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-MAX_ATTEMPTS: Final = 64
+MAX_CONFLICT_ATTEMPTS: Final = 64
 """The maximum attempts of a conflicting write. Upstream has no limit, but a client times out long before this one."""
 
-Build = Callable[[Entry], Awaitable[JsonObject]]
+UpdateFunction = Callable[[CacheEntry], Awaitable[JsonObject]]
 """A function that builds the validated new object, in the storage version, from the current entry.
 The caller may modify the result.
 """
 
 
-async def update(context: Context, request: Request) -> ObjectAnswer:
+async def update(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Handle a PUT of an object or its status. Raises ApiError if the request fails."""
-    served = request.served
+    served = request.resource
     first = [await _read_object(context, request)]
 
-    async def replace(old: Entry) -> JsonObject:
+    async def replace(old: CacheEntry) -> JsonObject:
         # The rare retry decodes the body again, which saves the common case a copy.
         new = first.pop() if first else await _read_object(context, request)
         check_preconditions(request, new, old)
-        return await finish(context, request, new, old)
+        return await admit_and_validate_update(context, request, new, old)
 
     try:
         entry = await guaranteed_update(context, request, replace)
@@ -64,24 +69,24 @@ async def update(context: Context, request: Request) -> ObjectAnswer:
             raise
         stored = await _read_object(context, request)
         if stored["metadata"].get("uid"):
-            raise uid_conflict(request, stored["metadata"]["uid"], "") from None
+            raise uid_conflict_error(request, stored["metadata"]["uid"], "") from None
         stored["metadata"].pop("resourceVersion", None)
-        context.check_may_create(request)
+        context.authorize_create(request)
         return await create_object(context, request, stored)
-    return await answer(served, entry)
+    return await build_object_result(served, entry)
 
 
-async def _read_object(context: Context, request: Request) -> JsonObject:
+async def _read_object(context: HandlerContext, request: ApiRequest) -> JsonObject:
     """Decode the body into a new object in the storage version. Raises ApiError if it is invalid."""
-    obj = await body.read(request, context.schemas, body.expected_of(request.served))
-    check_identity(request, obj)
-    return request.served.to_storage(obj)
+    obj = await body.decode_request_body(request, context.schemas, body.expected_kind(request.resource))
+    check_name_and_namespace(request, obj)
+    return request.resource.to_storage(obj)
 
 
-def check_identity(request: Request, obj: JsonObject) -> None:
+def check_name_and_namespace(request: ApiRequest, obj: JsonObject) -> None:
     """Raise ApiError 400 unless the object's name and namespace match the request's."""
     data, name = obj["metadata"], request.name
-    body.check_namespace(request, obj)
+    body.ensure_namespace_matches(request, obj)
     given = data.get("name") or ""
     if not given:
         raise errors.bad_request(
@@ -91,17 +96,17 @@ def check_identity(request: Request, obj: JsonObject) -> None:
         raise errors.bad_request(f"the name of the object ({given}) does not match the name on the URL ({name})")
 
 
-def check_preconditions(request: Request, new: JsonObject, old: Entry) -> None:
+def check_preconditions(request: ApiRequest, new: JsonObject, old: CacheEntry) -> None:
     """Check the new object's resourceVersion, and for a PUT its UID, against the stored object.
 
     A patch's UID is validated like any other immutable field. Raises ApiError 409 on a mismatch, and 422 if the kind
     requires a resourceVersion and none is given (Update in apiserver `registry/generic/registry/store.go`).
     """
     data = new["metadata"]
-    served = request.served
+    served = request.resource
     uid = data.get("uid") or ""
     if uid and uid != meta.uid(old.obj) and request.verb == "update":
-        raise uid_conflict(request, uid, meta.uid(old.obj))
+        raise uid_conflict_error(request, uid, meta.uid(old.obj))
     version = data.get("resourceVersion") or ""
     if version in ("", "0"):
         needed = request.patch_type is not PatchType.APPLY and request.subresource in ("", "status")
@@ -113,91 +118,102 @@ def check_preconditions(request: Request, new: JsonObject, old: Entry) -> None:
         raise errors.conflict(served.group, served.plural, request.name)
 
 
-def uid_conflict(request: Request, wanted: str, present: str) -> errors.ApiError:
+def uid_conflict_error(request: ApiRequest, wanted: str, present: str) -> errors.ApiError:
     """Return the 409 error for a failed UID precondition."""
     text = f"Precondition failed: UID in precondition: {wanted}, UID in object meta: {present}"
-    return errors.conflict(request.served.group, request.served.plural, request.name, text)
+    return errors.conflict(request.resource.group, request.resource.plural, request.name, text)
 
 
-async def finish(
-    context: Context, request: Request, new: JsonObject, old: Entry, *, record: bool = True
+async def admit_and_validate_update(
+    context: HandlerContext,
+    request: ApiRequest,
+    new: JsonObject,
+    old: CacheEntry,
+    *,
+    record_managed_fields: bool = True,
 ) -> JsonObject:
     """Run the steps that all updates share on the new object: defaulting, managedFields, admission, validation."""
-    kind = request.served.kind
-    body.check_namespace(request, new)
+    kind = request.resource.kind
+    body.ensure_namespace_matches(request, new)
     if request.subresource == "status":
-        _keep_but_status(new, old.obj, kind)
-    await offload.run(request.size, lambda: _prepare(context, request, new, old.obj, record))
-    attributes = Attributes(Operation.UPDATE, request, new, old.obj)
-    await field_managers.admit(context, attributes)
+        _reset_all_but_status(new, old.obj, kind)
+    await offload.run_offloaded(
+        request.size_bytes, lambda: _prepare(context, request, new, old.obj, record_managed_fields)
+    )
+    attributes = AdmissionAttributes(AdmissionOperation.UPDATE, request, new, old.obj)
+    await field_managers.run_mutating_admission(context, attributes)
     if request.subresource == "status":
-        if attributes.wants_again:  # A webhook or policy may have changed more than the status.
-            _keep_but_status(new, old.obj, kind)
+        if attributes.needs_reinvocation:  # A webhook or policy may have changed more than the status.
+            _reset_all_but_status(new, old.obj, kind)
         kind.prepare_status_update(new, old.obj, rfc3339(context.host.clock.now()))
-    if failures := await offload.run(request.size, lambda: _complete(request, new, old.obj)):
-        raise await context.admission.refusal(attributes, failures)
+    if failures := await offload.run_offloaded(request.size_bytes, lambda: _complete(request, new, old.obj)):
+        raise await context.admission.build_invalid_error(attributes, failures)
     await context.admission.validate(attributes)
     return new
 
 
-def _prepare(context: Context, request: Request, new: JsonObject, old: JsonObject, record: bool) -> None:
+def _prepare(
+    context: HandlerContext, request: ApiRequest, new: JsonObject, old: JsonObject, record_managed_fields: bool
+) -> None:
     """Set the metadata, defaults and managedFields in place, before admission."""
-    kind = request.served.kind
+    kind = request.resource.kind
     new["metadata"].pop("resourceVersion", None)
     metadata.prepare_update(new, old)
-    repeated = metadata.drop_repeated_owners(new, patched=request.verb == "patch")
+    repeated = metadata.dedup_owner_references(new, patched=request.verb == "patch")
     if repeated:
         request.warn(repeated)
     (kind.default_status if request.subresource == "status" and kind.default_status else kind.default)(new)
-    if record:
+    if record_managed_fields:
         now_s = context.host.clock.now()
-        field_managers.record(request, new, old, context.schemas, now_s, _recorded_subresource(request))
+        field_managers.update_managed_fields(
+            request, new, old, context.schemas, now_s, _recorded_subresource(request)
+        )
 
 
-def _recorded_subresource(request: Request) -> str:
-    return request.subresource if request.subresource in ("status", "scale", *OWN_RULES) else ""
+def _recorded_subresource(request: ApiRequest) -> str:
+    return request.subresource if request.subresource in ("status", "scale", *SELF_VALIDATING_SUBRESOURCES) else ""
 
 
-OWN_RULES: Final = ("approval", "ephemeralcontainers", "finalize", "resize")
+SELF_VALIDATING_SUBRESOURCES: Final = ("approval", "ephemeralcontainers", "finalize", "resize")
 """Subresources that change fields which a normal update may not, and so replace the kind's update validation."""
 
 
-def _keep_but_status(new: JsonObject, old: JsonObject, kind: Kind) -> None:
+def _reset_all_but_status(new: JsonObject, old: JsonObject, kind: Kind) -> None:
     """Reset `new` to the old object, keeping only its status and the metadata that the kind's strategy allows."""
     written = {key: new[key] for key in ("metadata", "status") if key in new}
     rest = {key: value for key, value in old.items() if key not in ("metadata", "status")}
     new.clear()
     new.update((rest if kind.default_status else meta.copy_object(rest)) | written)
-    for key in kind.status_keeps_metadata:
+    for key in kind.status_readonly_metadata:
         if key in old["metadata"]:
             new["metadata"][key] = meta.copy(old["metadata"][key])
         else:
             new["metadata"].pop(key, None)
 
 
-def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldError]:
+def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Apply the kind's update strategy in place after mutating admission, and return the validation errors."""
-    kind = request.served.kind
+    kind = request.resource.kind
     if not request.subresource:
         kind.prepare_update(new, old)
     if request.subresource != "status":
-        drop_unreleased(kind, new)
+        drop_disabled_fields(kind, new)
     metadata.bump_generation(new, old, kind, request.subresource)
-    failures = metadata.validate(new, kind, created=False) + metadata.validate_update(new, old)
+    failures = metadata.validate(new, kind, is_create=False) + metadata.validate_update(new, old)
     if request.subresource == "status":
         failures += kind.validate_status_update(new, old)
     else:
         if not kind.custom:  # A custom kind's rules need the old object, so they all run in validate_update.
             failures += _new_failures(kind, new, old)
-        if request.subresource not in OWN_RULES:
+        if request.subresource not in SELF_VALIDATING_SUBRESOURCES:
             failures += kind.validate_update(new, old)
         elif request.subresource in kind.validate_subresources:
             failures += kind.validate_subresources[request.subresource](new, old)
-        if request.served.convert is not None:
-            failures += request.served.convert.validate_update(new, old)
+        if request.resource.conversion is not None:
+            failures += request.resource.conversion.validate_update(new, old)
     if failures or request.subresource or kind is POD:
         return failures  # As in upstream, pod updates get no warnings, because controllers make them frequently.
-    if kind.warns_always or meta.spec(new) != meta.spec(old):
+    if kind.warn_on_every_update or meta.spec(new) != meta.spec(old):
         for text in kind.warnings(new):
             request.warn(text)
     return []
@@ -215,88 +231,100 @@ def _new_failures(kind: Kind, new: JsonObject, old: JsonObject) -> list[FieldErr
     return [failure for failure in failures if failure not in known]
 
 
-async def guaranteed_update(context: Context, request: Request, build: Build) -> Entry:
+async def guaranteed_update(context: HandlerContext, request: ApiRequest, build: UpdateFunction) -> CacheEntry:
     """Apply `build` to the current object and store the result, retrying if another write intervenes.
 
     The first attempt uses the cache, which saves a read and is nearly always current. If it is stale, either the
     write conflicts or `build` may fail for an outdated reason; both cases are retried with the latest object. Raises
     ApiError if the object is missing, `build` rejects it, or conflicts persist.
     """
-    served = request.served
-    short = served.cache_key(request.namespace, request.name)
-    key = served.cache.prefix + short
-    entry = served.cache.get(short)
+    served = request.resource
+    cache_key = served.cache_key(request.namespace, request.name)
+    key = served.cache.prefix + cache_key
+    entry = served.cache.get(cache_key)
     newest = False
-    for _ in range(MAX_ATTEMPTS):
+    for _ in range(MAX_CONFLICT_ATTEMPTS):
         if entry is None:
             if newest:
-                raise not_found(served, request.name)
-            entry, newest = await _read(context, served, key, short), True
+                raise not_found_error(served, request.name)
+            entry, newest = await _read(context, served, key, cache_key), True
             continue
-        request.size = max(request.size, len(entry.raw))
+        request.size_bytes = max(request.size_bytes, len(entry.raw))
         try:
-            new = await build(await view(served, entry))
+            new = await build(await entry_in_working_version(served, entry))
         except errors.ApiError:
             if newest:
                 raise
-            fresh, newest = await _read(context, served, key, short), True
+            fresh, newest = await _read(context, served, key, cache_key), True
             if fresh is not None and fresh.revision == entry.revision:
                 raise
             entry = fresh
             continue
         try:
             return await _store(context, request, new, entry)
-        except Changed as changed:
+        except RevisionConflict as changed:
             current = changed.current
-            entry = served.cache.decode(short, current.value, current.revision) if current is not None else None
+            entry = served.cache.decode(cache_key, current.value, current.revision) if current is not None else None
             newest = True
-        except ClaimTaken:
+        except AllocationConflict:
             newest = True
     raise errors.conflict(served.group, served.plural, request.name)
 
 
-async def _read(context: Context, served: ServedResource, key: str, short: str) -> Entry | None:
+async def _read(context: HandlerContext, served: ServedResource, key: str, cache_key: str) -> CacheEntry | None:
     stored = await context.store.read(key)
-    return None if stored is None else served.cache.decode(short, stored.value, stored.revision)
+    return None if stored is None else served.cache.decode(cache_key, stored.value, stored.revision)
 
 
-async def _store(context: Context, request: Request, new: JsonObject, old: Entry) -> Entry:
-    """Write the object, or delete it if its last finalizer is gone. Raises Changed or ClaimTaken on a conflict."""
-    served = request.served
+async def _store(context: HandlerContext, request: ApiRequest, new: JsonObject, old: CacheEntry) -> CacheEntry:
+    """Write the object, or delete it if its last finalizer is gone. Raises RevisionConflict or AllocationConflict on
+    a conflict.
+    """
+    served = request.resource
     key = served.cache.prefix + old.key
     claims = context.allocator.plan_update(request, new, old.obj)
-    same = metadata.unchanged(new, (await view(served, old)).obj) and not claims.take and not claims.release
+    same = (
+        metadata.is_noop_update(new, (await entry_in_working_version(served, old)).obj)
+        and not claims.acquire
+        and not claims.release
+    )
     if same and not context.store.is_stale(key):
         return old
     encoding = await encode_for_storage(served, new)
-    if request.write.dry_run:
+    if request.write_options.dry_run:
         return entry_after_write(served, old.key, old.revision, encoding)
-    if may_go(new, served.kind):
+    if is_ready_for_removal(new, served.kind):
         release = context.allocator.plan_delete(old.obj)
         revision = await context.store.remove(key, old.revision, release)
         return entry_after_write(served, old.key, revision, encoding)
     try:
-        return await write(context, served, encoding, old, claims)
-    except ClaimTaken as taken:
-        context.allocator.avoid(claims, taken)
+        return await replace_in_etcd(context, served, encoding, old, claims)
+    except AllocationConflict as taken:
+        context.allocator.record_conflict(claims, taken)
         raise
 
 
-async def write(
-    context: Context, served: ServedResource, encoding: Encoding, old: Entry, claims: Claims = NO_CLAIMS
-) -> Entry:
-    """Replace `old` in etcd. Raises Changed if it is stale, or ClaimTaken if an IP or port is already allocated."""
+async def replace_in_etcd(
+    context: HandlerContext,
+    served: ServedResource,
+    encoding: EncodedObject,
+    old: CacheEntry,
+    claims: Allocations = NO_ALLOCATIONS,
+) -> CacheEntry:
+    """Replace `old` in etcd. Raises RevisionConflict if it is stale, or ClaimTaken if an IP or port is already
+    allocated.
+    """
     key = served.cache.prefix + old.key
-    replace = partial(context.store.replace, key, revision=old.revision, claims=claims)
-    revision, encoding = await put(served, encoding, replace)
+    replace = partial(context.store.replace, key, revision=old.revision, allocations=claims)
+    revision, encoding = await write_with_size_fallback(served, encoding, replace)
     entry = entry_after_write(served, old.key, revision, encoding)
-    context.feeder.wrote(key, entry)
+    context.feeder.remember_write(key, entry)
     return entry
 
 
-def may_go(obj: JsonObject, kind: Kind) -> bool:
+def is_ready_for_removal(obj: JsonObject, kind: Kind) -> bool:
     """Return whether an object is marked for deletion and nothing blocks its removal any longer."""
     data = obj["metadata"]
     if not data.get("deletionTimestamp") or data.get("finalizers") or data.get("deletionGracePeriodSeconds"):
         return False
-    return not kind.holds_deletion(obj)
+    return not kind.blocks_deletion(obj)

@@ -8,31 +8,31 @@ from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.verbs import list_options
 from argosy.control_plane.apiserver.pipeline.verbs import selection as selections
-from argosy.control_plane.apiserver.pipeline.verbs.context import Context, prepare
-from argosy.control_plane.apiserver.pipeline.verbs.reads import fresh_enough
-from argosy.control_plane.apiserver.pipeline.verbs.selection import Selection
-from argosy.control_plane.apiserver.state.cache.entry import Entry
+from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, preconvert_entries
+from argosy.control_plane.apiserver.pipeline.verbs.reads import wait_until_fresh
+from argosy.control_plane.apiserver.pipeline.verbs.selection import SelectionPredicate
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType
-from argosy.control_plane.apiserver.state.cache.resource_cache import TooOld
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
-from argosy.control_plane.apiserver.state.request import Request, WatchAnswer, WatchItem
+from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceVersionTooOld
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
+from argosy.control_plane.apiserver.state.request import ApiRequest, WatchItem, WatchResult
 from argosy.control_plane.apiserver.types import offload
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.wire.rpc import count_within
 
-MIN_TIMEOUT_S: Final = 1800.0
-BOOKMARK_EVERY_S: Final = 60.0
+MIN_WATCH_TIMEOUT_S: Final = 1800.0
+BOOKMARK_INTERVAL_S: Final = 60.0
 BOOKMARK_BEFORE_END_S: Final = 2.0
-BATCH_ITEMS: Final = 500
-BATCH_BYTES: Final = 4 << 20
+MAX_BATCH_ITEMS: Final = 500
+MAX_BATCH_BYTES: Final = 4 << 20
 """A watch's initial state can be as large as the cache, so it is sent in batches limited to these sizes."""
-FEW_ITEMS: Final = 100
+MAX_UNTHROTTLED_EVENTS: Final = 100
 """A watch with more initial events than this waits for its user's turn before each batch, for fairness."""
-INITIAL_END: Final = "k8s.io/initial-events-end"
+INITIAL_EVENTS_END_ANNOTATION: Final = "k8s.io/initial-events-end"
 
 
-async def watch(context: Context, request: Request) -> WatchAnswer:
+async def watch(context: HandlerContext, request: ApiRequest) -> WatchResult:
     """Start a watch. The watcher is registered before this returns, so that it misses nothing.
 
     As in upstream's `Cacher.Watch`, a valid request is accepted even if the cache cannot serve its resourceVersion:
@@ -42,35 +42,37 @@ async def watch(context: Context, request: Request) -> WatchAnswer:
     """
     options = request.options
     list_options.validate(options, watch=True)
-    selection = selections.parse(request)
-    revision = list_options.revision_of(options.resource_version)
+    selection = selections.parse_selectors(request)
+    revision = list_options.parse_resource_version(options.resource_version)
     try:
         watcher = await _register(context, request, selection, revision)
     except errors.ApiError as error:
         if options.fail_early:
             raise
-        return WatchAnswer(request.served, _error_event(error))
+        return WatchResult(request.resource, _error_event(error))
     mark = bool(options.send_initial_events)
     start = max(revision, context.feeder.revision)
-    return WatchAnswer(request.served, _batches(context, request, selection, watcher, start, mark))
+    return WatchResult(request.resource, _batches(context, request, selection, watcher, start, mark))
 
 
-async def _register(context: Context, request: Request, selection: Selection, revision: int) -> Watcher:
+async def _register(
+    context: HandlerContext, request: ApiRequest, selection: SelectionPredicate, revision: int
+) -> CacheWatcher:
     """Add a watcher to the cache, with the initial state or the changes after `revision`. Raises ApiError."""
-    options, cache = request.options, request.served.cache
-    namespace = selection.namespace if request.served.kind.namespaced else ""
-    watcher = Watcher(selection.match, namespace, after=revision)
-    bucket = cache.bucket_for(namespace, selection.name, selection.value_of)
-    if selection.name and not request.served.kind.namespaced:
+    options, cache = request.options, request.resource.cache
+    namespace = selection.namespace if request.resource.kind.namespaced else ""
+    watcher = CacheWatcher(selection.match, namespace, after=revision)
+    bucket = cache.watcher_bucket(namespace, selection.name, selection.exact_field_value)
+    if selection.name and not request.resource.kind.namespaced:
         bucket = ("key", selection.name)
     initial = options.send_initial_events if options.send_initial_events is not None else revision == 0
     if initial or revision == 0 or options.fail_early:
-        await fresh_enough(context, options.resource_version)
+        await wait_until_fresh(context, options.resource_version)
     if initial:
-        watcher.push_initial(list(selections.candidates(request, selection)))
+        watcher.push_initial(list(selections.match_cached_entries(request, selection)))
     try:
-        cache.watch(watcher, bucket, None if initial or revision == 0 else revision)
-    except TooOld as error:
+        cache.add_watcher(watcher, bucket, None if initial or revision == 0 else revision)
+    except ResourceVersionTooOld as error:
         raise errors.expired(str(error)) from None
     return watcher
 
@@ -79,42 +81,47 @@ async def _error_event(error: errors.ApiError) -> AsyncIterator[Sequence[WatchIt
     yield [WatchItem(error=error.status)]
 
 
-def _bookmark(request: Request, revision: int, *, initial_end: bool = False) -> WatchItem:
+def _bookmark(request: ApiRequest, revision: int, *, initial_end: bool = False) -> WatchItem:
     metadata: JsonObject = {"resourceVersion": str(revision), "creationTimestamp": None}
     if initial_end:
-        metadata["annotations"] = {INITIAL_END: "true"}
-    served = request.served
+        metadata["annotations"] = {INITIAL_EVENTS_END_ANNOTATION: "true"}
+    served = request.resource
     return WatchItem(bookmark={"kind": served.kind.kind, "apiVersion": served.api_version, "metadata": metadata})
 
 
 async def _batches(
-    context: Context, request: Request, selection: Selection, watcher: Watcher, start: int, mark: bool
+    context: HandlerContext,
+    request: ApiRequest,
+    selection: SelectionPredicate,
+    watcher: CacheWatcher,
+    start: int,
+    send_initial_bookmark: bool,
 ) -> AsyncIterator[Sequence[WatchItem]]:
     clock, rng = context.host.clock, context.host.rng
     options = request.options
-    timeout_s = options.timeout_s if options.timeout_s is not None else MIN_TIMEOUT_S * (1.0 + rng.random())
+    timeout_s = options.timeout_s if options.timeout_s is not None else MIN_WATCH_TIMEOUT_S * (1.0 + rng.random())
     ends = clock.monotonic() + timeout_s
-    bookmark_at = clock.monotonic() + min(BOOKMARK_EVERY_S, max(timeout_s - BOOKMARK_BEFORE_END_S, 0.0))
+    bookmark_at = clock.monotonic() + min(BOOKMARK_INTERVAL_S, max(timeout_s - BOOKMARK_BEFORE_END_S, 0.0))
     last = start
     try:
-        takes_turns = watcher.pending > FEW_ITEMS
-        for batch in _in_batches(watcher.take_first()):
+        takes_turns = watcher.pending_count > MAX_UNTHROTTLED_EVENTS
+        for batch in _in_batches(watcher.take_initial_events()):
             if takes_turns:
-                await offload.turn(request.user.name)
+                await offload.wait_for_turn(request.user.name)
             seen, failed = await _client_view(request, selection, batch)
             if seen:
                 yield seen
             if failed:
                 return
-        if mark:
+        if send_initial_bookmark:
             yield [_bookmark(request, start, initial_end=True)]
         while True:
             now = clock.monotonic()
             if now >= ends:
                 return
             wait_s = min(ends, bookmark_at) - now if options.allow_bookmarks else ends - now
-            items = await watcher.next(wait_s)
-            if items and request.served.custom is None:
+            items = await watcher.next_events(wait_s)
+            if items and request.resource.custom_codec is None:
                 yield list(map(WatchItem, items))
                 last = _revision(items[-1])
             elif items:
@@ -132,74 +139,76 @@ async def _batches(
                 last = current
                 bookmark_at = _next_bookmark(clock.monotonic(), ends)
     finally:
-        request.served.cache.unwatch(watcher)
+        request.resource.cache.remove_watcher(watcher)
 
 
 def _in_batches(items: Iterator[CachedEvent]) -> Iterator[Sequence[CachedEvent]]:
     following: list[CachedEvent] = []
-    while following := [*following, *islice(items, BATCH_ITEMS - len(following))]:
-        count = count_within((len(item.entry.raw) for item in following), BATCH_BYTES)
+    while following := [*following, *islice(items, MAX_BATCH_ITEMS - len(following))]:
+        count = count_within((len(item.entry.raw) for item in following), MAX_BATCH_BYTES)
         yield following[:count]
         following = following[count:]
 
 
 async def _client_view(
-    request: Request, selection: Selection, items: Sequence[CachedEvent]
+    request: ApiRequest, selection: SelectionPredicate, items: Sequence[CachedEvent]
 ) -> tuple[list[WatchItem], bool]:
     """Return the events to send to the client, and whether a conversion webhook failed.
 
     After a failure the only event is the error, and the watch must end.
     """
     try:
-        if selection.match_shown is not None:
-            items = await _fitting(request, selection, items)
-        await prepare(request.served, [item.entry for item in items])
+        if selection.match_converted is not None:
+            items = await _filter_by_converted_fields(request, selection, items)
+        await preconvert_entries(request.resource, [item.entry for item in items])
     except errors.ApiError as error:
         return [WatchItem(error=error.status)], True
     return [WatchItem(item) for item in items], False
 
 
-async def _fitting(request: Request, selection: Selection, items: Sequence[CachedEvent]) -> list[CachedEvent]:
+async def _filter_by_converted_fields(
+    request: ApiRequest, selection: SelectionPredicate, items: Sequence[CachedEvent]
+) -> list[CachedEvent]:
     """Filter events by a custom resource's selectable fields in the requested version.
 
     Objects that start or stop matching become ADDED or DELETED. Raises ApiError if a conversion webhook fails.
     """
-    states: list[tuple[Entry | None, Entry | None]] = []
+    states: list[tuple[CacheEntry | None, CacheEntry | None]] = []
     for item in items:
         old = item.change.old if item.change is not None and item.type is not EventType.ADDED else None
         states.append((old, item.entry if item.type is not EventType.DELETED else None))
     present = [entry for pair in states for entry in pair if entry is not None]
-    fitting = {id(entry) for entry in await selections.fitting(request, selection, present)}
+    fitting = {id(entry) for entry in await selections.filter_by_converted_fields(request, selection, present)}
     found: list[CachedEvent] = []
     for item, (old, new) in zip(items, states, strict=True):
         before = old is not None and id(old) in fitting
         if new is not None and id(new) in fitting:
             found.append(CachedEvent(EventType.MODIFIED if before else EventType.ADDED, item.entry, item.change))
         elif before and item.change is not None:
-            found.append(CachedEvent(EventType.DELETED, item.change.last_state(), item.change))
+            found.append(CachedEvent(EventType.DELETED, item.change.deleted_entry(), item.change))
     return found
 
 
 def _next_bookmark(now: float, ends: float) -> float:
     """Return the time of the next bookmark: in a minute, or shortly before the watch ends if that is sooner."""
     before_end = ends - BOOKMARK_BEFORE_END_S
-    return min(now + BOOKMARK_EVERY_S, before_end) if before_end > now + 0.5 else ends + 1.0
+    return min(now + BOOKMARK_INTERVAL_S, before_end) if before_end > now + 0.5 else ends + 1.0
 
 
 def _revision(item: CachedEvent) -> int:
     return item.change.revision if item.change is not None else item.entry.revision
 
 
-def _safe_revision(context: Context, watcher: Watcher, last: int) -> int:
+def _safe_revision(context: HandlerContext, watcher: CacheWatcher, last: int) -> int:
     """Return the revision that a bookmark can safely report.
 
     This is the caches' revision, or `last` if events are still unsent or the caches have not yet completed that
     revision.
     """
-    return last if watcher.pending else max(last, context.feeder.revision)
+    return last if watcher.pending_count else max(last, context.feeder.revision)
 
 
-def line(request: Request, item: WatchItem) -> tuple[EventType, JsonObject, bytes]:
+def event_payload(request: ApiRequest, item: WatchItem) -> tuple[EventType, JsonObject, bytes]:
     """Return an event's type, its object and the object's JSON, in the requested version."""
     import orjson
 
@@ -207,6 +216,6 @@ def line(request: Request, item: WatchItem) -> tuple[EventType, JsonObject, byte
         return EventType.BOOKMARK, item.bookmark, orjson.dumps(item.bookmark)
     if item.error is not None:
         return EventType.ERROR, item.error, orjson.dumps(item.error)
-    assert item.item is not None
-    obj, raw = item.item.entry.form(request.served.convert, request.served.api_version)
-    return item.item.type, obj, raw
+    assert item.event is not None
+    obj, raw = item.event.entry.in_version(request.resource.conversion, request.resource.api_version)
+    return item.event.type, obj, raw

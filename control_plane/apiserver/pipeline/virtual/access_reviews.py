@@ -2,37 +2,39 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.access.auth.rbac import Rbac
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
 from argosy.control_plane.apiserver.pipeline.virtual import review_selectors
-from argosy.control_plane.apiserver.state.request import Request, User
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.control_plane.apiserver.types import offload
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
-GROUP = "authorization.k8s.io"
+AUTHORIZATION_GROUP = "authorization.k8s.io"
 
 
-class AccessReviews:
-    def __init__(self, authorization: Authorization, rbac: Rbac) -> None:
+class AccessReviewHandler:
+    def __init__(self, authorization: AuthorizerChain, rbac: RbacAuthorizer) -> None:
         self._authorization = authorization
         self._rbac = rbac
 
-    async def subject(self, request: Request, review: JsonObject) -> JsonObject:
+    async def review_subject_access(self, request: ApiRequest, review: JsonObject) -> JsonObject:
         """Evaluate a SubjectAccessReview or LocalSubjectAccessReview. Raises ApiError 422 if it is invalid."""
         spec = review.get("spec") or {}
         extra = {key: tuple(values or ()) for key, values in (spec.get("extra") or {}).items()}
         user = User(spec.get("user", ""), tuple(spec.get("groups") or ()), spec.get("uid", ""), extra)
         return await self._review(request, review, user)
 
-    async def own(self, request: Request, review: JsonObject) -> JsonObject:
+    async def review_self_access(self, request: ApiRequest, review: JsonObject) -> JsonObject:
         """Evaluate a SelfSubjectAccessReview for the caller. Raises ApiError 422 if it is invalid."""
         return await self._review(request, review, request.user)
 
-    async def _review(self, request: Request, review: JsonObject, user: User) -> JsonObject:
-        review, action, fault = await offload.run(request.size, lambda: _question(request, review, user))
-        decision = self._authorization.decide(action)
+    async def _review(self, request: ApiRequest, review: JsonObject, user: User) -> JsonObject:
+        review, action, fault = await offload.run_offloaded(
+            request.size_bytes, lambda: _parse_review(request, review, user)
+        )
+        decision = self._authorization.authorize(action)
         status: JsonObject = {"allowed": decision.allowed}
         if decision.reason:
             status["reason"] = decision.reason
@@ -40,7 +42,7 @@ class AccessReviews:
             status["evaluationError"] = fault
         return {**review, "status": status}
 
-    async def rules(self, request: Request, review: JsonObject) -> JsonObject:
+    async def review_self_rules(self, request: ApiRequest, review: JsonObject) -> JsonObject:
         """Evaluate a SelfSubjectRulesReview, which lists the caller's RBAC rules in a namespace."""
         namespace = (review.get("spec") or {}).get("namespace", "")
         if not namespace:
@@ -56,12 +58,12 @@ class AccessReviews:
         return {**review, "status": status}
 
 
-def _question(request: Request, review: JsonObject, user: User) -> tuple[JsonObject, Action, str]:
+def _parse_review(request: ApiRequest, review: JsonObject, user: User) -> tuple[JsonObject, AuthzAttributes, str]:
     """Return the normalized review, the action to authorize, and any selector errors for evaluationError.
 
     Raises ApiError 422 if the review is invalid.
     """
-    kind = request.served.kind
+    kind = request.resource.kind
     metadata = {key: value for key, value in (review.get("metadata") or {}).items() if key != "namespace"}
     if kind.namespaced:
         metadata["namespace"] = request.namespace
@@ -70,12 +72,12 @@ def _question(request: Request, review: JsonObject, user: User) -> tuple[JsonObj
     resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
     failures = kind.validate(review) + review_selectors.validate(resource or {})
     if failures:
-        raise errors.invalid(GROUP, review["kind"], "", failures)
+        raise errors.invalid(AUTHORIZATION_GROUP, review["kind"], "", failures)
     if path is not None:
-        return review, Action(user, path.get("verb", ""), path=path.get("path", "") or "/"), ""
+        return review, AuthzAttributes(user, path.get("verb", ""), path=path.get("path", "") or "/"), ""
     assert resource is not None
-    fields, fault = review_selectors.read(resource)
-    action = Action(
+    fields, fault = review_selectors.parse_review_selectors(resource)
+    action = AuthzAttributes(
         user,
         resource.get("verb", ""),
         resource.get("group", ""),

@@ -9,47 +9,49 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.verbs import selection as selections
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.control_plane.apiserver.state.storage.members import Members
+from argosy.control_plane.apiserver.state.storage.members import EtcdMemberSyncer
 from argosy.host import Clock
 from argosy.kinds.core.component_status import COMPONENT_STATUS
 from argosy.objects import errors, meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
-LEADERS: Final = {"controller-manager": "kube-controller-manager", "scheduler": "kube-scheduler"}
+LEASE_NAMES: Final = {"controller-manager": "kube-controller-manager", "scheduler": "kube-scheduler"}
 """The name of each component's Lease in kube-system."""
 
 
-class ComponentStatuses:
-    def __init__(self, clock: Clock, resources: Resources, store: EtcdClient, members: Members) -> None:
+class ComponentStatusHandler:
+    def __init__(
+        self, clock: Clock, resources: ResourceRegistry, store: EtcdClient, members: EtcdMemberSyncer
+    ) -> None:
         self._clock = clock
         self._resources = resources
         self._store = store
         self._members = members
 
-    async def read(self, request: Request) -> ObjectAnswer | ListAnswer:
+    async def get_or_list(self, request: ApiRequest) -> ObjectResult | ListResult:
         """Get or list ComponentStatuses. Raises ApiError 400 for a bad selector, or 404 for an unknown name."""
-        selection = selections.parse(request)
+        selection = selections.parse_selectors(request)
         found = [entry for entry in await self._all() if selection.match is None or selection.match(entry.obj)]
         if request.verb == "list":
-            return ListAnswer(request.served, found, "")
+            return ListResult(request.resource, found, "")
         if not found:
             raise errors.not_found("", COMPONENT_STATUS.singular, request.name)
-        return ObjectAnswer(found[0].obj, found[0].raw)
+        return ObjectResult(found[0].obj, found[0].raw)
 
-    async def _all(self) -> list[Entry]:
-        faults = {name: self._fault_of_leader(lease) for name, lease in LEADERS.items()}
+    async def _all(self) -> list[CacheEntry]:
+        faults = {name: self._leader_error(lease) for name, lease in LEASE_NAMES.items()}
         await self._members.refresh()
-        for index, fault in enumerate(await self._store.faults()):
+        for index, fault in enumerate(await self._store.check_endpoints()):
             faults[f"etcd-{index}"] = fault
         return [_entry(name, fault) for name, fault in faults.items()]
 
-    def _fault_of_leader(self, name: str) -> str:
+    def _leader_error(self, name: str) -> str:
         """Return why the component with this Lease is unhealthy, or "" if it is healthy."""
         entry = self._resources.require("coordination.k8s.io", "leases").cache.get(f"kube-system/{name}")
         spec = meta.spec(entry.obj) if entry is not None else {}
@@ -61,7 +63,7 @@ class ComponentStatuses:
         return ""
 
 
-def _entry(name: str, fault: str) -> Entry:
+def _entry(name: str, fault: str) -> CacheEntry:
     condition = {"type": "Healthy", "status": "False" if fault else "True", "message": fault or "ok"}
     obj: JsonObject = {
         "kind": COMPONENT_STATUS.kind,
@@ -69,4 +71,4 @@ def _entry(name: str, fault: str) -> Entry:
         "metadata": {"name": name},
         "conditions": [condition],
     }
-    return Entry(name, 0, obj, codec.encode(obj))
+    return CacheEntry(name, 0, obj, codec.encode(obj))

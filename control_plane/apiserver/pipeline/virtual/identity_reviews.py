@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.access.auth.authentication import Authentication
+from argosy.control_plane.apiserver.access.auth.authentication import Authenticator
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
-from argosy.control_plane.apiserver.state.request import Request, User
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.host import Host
 from argosy.objects import errors
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 
-def user_info(user: User) -> JsonObject:
+def build_user_info(user: User) -> JsonObject:
     info: JsonObject = {"username": user.name}
     if user.uid:
         info["uid"] = user.uid
@@ -22,16 +22,16 @@ def user_info(user: User) -> JsonObject:
     return info
 
 
-class IdentityReviews:
-    def __init__(self, host: Host, authentication: Authentication) -> None:
+class IdentityReviewHandler:
+    def __init__(self, host: Host, authentication: Authenticator) -> None:
         self._host = host
         self._authentication = authentication
 
-    async def myself(self, request: Request, review: JsonObject) -> JsonObject:
+    async def review_self_subject(self, request: ApiRequest, review: JsonObject) -> JsonObject:
         metadata = {"creationTimestamp": rfc3339(self._host.clock.now())}
-        return {**review, "metadata": metadata, "status": {"userInfo": user_info(request.user)}}
+        return {**review, "metadata": metadata, "status": {"userInfo": build_user_info(request.user)}}
 
-    async def token(self, request: Request, review: JsonObject) -> JsonObject:
+    async def review_token(self, request: ApiRequest, review: JsonObject) -> JsonObject:
         """Evaluate a TokenReview. Raises ApiError 400 if it contains no token."""
         spec = review.get("spec") or {}
         token = spec.get("token", "")
@@ -39,8 +39,8 @@ class IdentityReviews:
             raise errors.bad_request("token is required for TokenReview in authentication")
         status: JsonObject
         try:
-            user, audiences = self._authentication.bearer(token, spec.get("audiences") or ())
-            status = {"authenticated": True, "user": user_info(user), "audiences": audiences}
+            user, audiences = self._authentication.authenticate_token(token, spec.get("audiences") or ())
+            status = {"authenticated": True, "user": build_user_info(user), "audiences": audiences}
         except TokenError as error:
             reason = ": ".join(("invalid bearer token", *error.args))
             status = {"authenticated": False, "user": {}, "error": reason}

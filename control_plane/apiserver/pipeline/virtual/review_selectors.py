@@ -9,10 +9,10 @@ from typing import Final
 
 from argosy.objects import field_selectors, selectors
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, required
-from argosy.objects.field_selectors import FieldSelectorError, Term
+from argosy.objects.field_selectors import FieldRequirement, FieldSelectorError
 from argosy.objects.types import JsonObject
 
-PATH: Final = "spec.resourceAttributes"
+RESOURCE_ATTRIBUTES_PATH: Final = "spec.resourceAttributes"
 _WITH_VALUES: Final = ("In", "NotIn")
 _WITHOUT_VALUES: Final = ("Exists", "DoesNotExist")
 
@@ -21,7 +21,7 @@ def validate(attributes: JsonObject) -> list[FieldError]:
     """Return the errors in the selectors of `resourceAttributes`."""
     found: list[FieldError] = []
     for name in ("fieldSelector", "labelSelector"):
-        selector, path = attributes.get(name), f"{PATH}.{name}"
+        selector, path = attributes.get(name), f"{RESOURCE_ATTRIBUTES_PATH}.{name}"
         if selector is None:
             continue
         raw, requirements = selector.get("rawSelector"), selector.get("requirements") or ()
@@ -47,14 +47,16 @@ def _check(requirement: JsonObject, path: str) -> list[FieldError]:
     return found
 
 
-def read(attributes: JsonObject) -> tuple[str, str]:
+def parse_review_selectors(attributes: JsonObject) -> tuple[str, str]:
     """Return the field selector to pass to the authorizers, and a message about any parts that were ignored.
 
     Ignoring a part is safe, because it only broadens the access being checked.
     """
     fields, field_fault = _fields(attributes.get("fieldSelector") or {})
     faults = {"fieldSelector": field_fault, "labelSelector": _label_fault(attributes.get("labelSelector") or {})}
-    problems = [f"{PATH}.{name} {fault} due to parse error" for name, fault in faults.items() if fault]
+    problems = [
+        f"{RESOURCE_ATTRIBUTES_PATH}.{name} {fault} due to parse error" for name, fault in faults.items() if fault
+    ]
     return fields, ", ".join(problems)
 
 
@@ -66,11 +68,11 @@ def _fields(selector: JsonObject) -> tuple[str, str]:
             return "", "ignored"
     requirements = selector.get("requirements") or ()
     terms = [
-        Term(each["key"], each["values"][0], negated=each["operator"] == "NotIn")
+        FieldRequirement(each["key"], each["values"][0], negated=each["operator"] == "NotIn")
         for each in requirements
         if each.get("operator") in _WITH_VALUES and len(each["values"]) == 1
     ]
-    return ",".join(map(str, terms)), _left_out(len(requirements), len(terms))
+    return ",".join(map(str, terms)), _describe_ignored(len(requirements), len(terms))
 
 
 def _label_fault(selector: JsonObject) -> str:
@@ -83,10 +85,10 @@ def _label_fault(selector: JsonObject) -> str:
         return ""
     requirements = selector.get("requirements") or ()
     valid = [each for each in requirements if each.get("operator") in (*_WITH_VALUES, *_WITHOUT_VALUES)]
-    return _left_out(len(requirements), len(valid))
+    return _describe_ignored(len(requirements), len(valid))
 
 
-def _left_out(given: int, read: int) -> str:
+def _describe_ignored(given: int, read: int) -> str:
     if given == read:
         return ""
     return "partially ignored" if read else "ignored"

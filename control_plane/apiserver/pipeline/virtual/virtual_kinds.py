@@ -7,37 +7,40 @@ from collections.abc import Awaitable, Callable, Mapping
 import orjson
 
 from argosy.control_plane.apiserver.pipeline.verbs import body
-from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request
-from argosy.control_plane.apiserver.types.schema.schemas import Schemas
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
-Handler = Callable[[Request, JsonObject], Awaitable[JsonObject]]
+CreateHandler = Callable[[ApiRequest, JsonObject], Awaitable[JsonObject]]
 """A function from a request and its decoded body to the response object."""
-Reader = Callable[[Request], Awaitable[ObjectAnswer | ListAnswer]]
+ReadHandler = Callable[[ApiRequest], Awaitable[ObjectResult | ListResult]]
 
 
-class VirtualKinds:
+class VirtualResourceDispatcher:
     def __init__(
-        self, schemas: Schemas, handlers: Mapping[str, Handler], readers: Mapping[str, Reader] | None = None
+        self,
+        schemas: SchemaRegistry,
+        handlers: Mapping[str, CreateHandler],
+        readers: Mapping[str, ReadHandler] | None = None,
     ) -> None:
         """Register handlers by kind. `handlers` serve create, and `readers` serve get and list."""
         self._schemas = schemas
         self._handlers = dict(handlers)
         self._readers = dict(readers or {})
 
-    async def call(self, request: Request) -> ObjectAnswer | ListAnswer:
+    async def dispatch(self, request: ApiRequest) -> ObjectResult | ListResult:
         """Serve a get, list or create of a virtual resource. Raises ApiError if it fails."""
         if request.verb in ("get", "list"):
-            return await self._readers[request.served.kind.kind](request)
+            return await self._readers[request.resource.kind.kind](request)
         return await self._create(request)
 
-    async def _create(self, request: Request) -> ObjectAnswer:
+    async def _create(self, request: ApiRequest) -> ObjectResult:
         """Decode the body and pass it to the kind's handler. Raises ApiError 501 if there is none."""
-        kind = request.served.kind
+        kind = request.resource.kind
         handler = self._handlers.get(kind.kind)
         if handler is None:
             raise errors.status_error(501, "NotImplemented", f"{kind.plural} cannot be created")
-        sent = await body.read(request, self._schemas, body.expected_of(request.served))
-        answer = await handler(request, sent)
-        return ObjectAnswer(answer, orjson.dumps(answer), 201)
+        sent = await body.decode_request_body(request, self._schemas, body.expected_kind(request.resource))
+        response = await handler(request, sent)
+        return ObjectResult(response, orjson.dumps(response), 201)

@@ -11,13 +11,13 @@ from collections.abc import Callable
 import orjson
 
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.control_plane.apiserver.types.protobuf import encode_raw, list_item, out_of_list
-from argosy.kinds.kind import Complete, Version
+from argosy.control_plane.apiserver.types.protobuf import encode_raw, unwrap_list_item, wrap_list_item
+from argosy.kinds.kind import BackfillHook, ServedVersion
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-class Entry:
+class CacheEntry:
     """One revision of an object. `obj` includes metadata.resourceVersion, and `raw` is its JSON."""
 
     __slots__ = ("_forms", "_messages", "key", "listed", "obj", "raw", "revision")
@@ -34,31 +34,31 @@ class Entry:
         """The object as a protobuf list item in the storage version. Empty until first requested."""
 
     @staticmethod
-    def stored(key: str, value: bytes, revision: int) -> Entry:
+    def from_etcd_value(key: str, value: bytes, revision: int) -> CacheEntry:
         """Decode an entry from its value in etcd. Raises ValueError if the value is not a valid object."""
-        raw = codec.splice(value, revision)
-        return Entry(key, revision, orjson.loads(raw), raw)
+        raw = codec.insert_resource_version(value, revision)
+        return CacheEntry(key, revision, orjson.loads(raw), raw)
 
     @staticmethod
-    def decoder_with(complete: Complete) -> Callable[[str, bytes, int], Entry]:
+    def completing_decoder(complete: BackfillHook) -> Callable[[str, bytes, int], CacheEntry]:
         """Return a decoder for etcd values that calls `complete` to fill in fields that earlier releases omitted."""
 
-        def decode(key: str, value: bytes, revision: int) -> Entry:
-            entry = Entry.stored(key, value, revision)
-            return Entry(key, revision, entry.obj, orjson.dumps(entry.obj)) if complete(entry.obj) else entry
+        def decode(key: str, value: bytes, revision: int) -> CacheEntry:
+            entry = CacheEntry.from_etcd_value(key, value, revision)
+            return CacheEntry(key, revision, entry.obj, orjson.dumps(entry.obj)) if complete(entry.obj) else entry
 
         return decode
 
-    def at(self, revision: int) -> Entry:
+    def with_revision(self, revision: int) -> CacheEntry:
         """Return a copy with another resourceVersion, to serve as the final state of a deleted object."""
         obj = {**self.obj, "metadata": {**self.obj["metadata"], "resourceVersion": str(revision)}}
-        return Entry(self.key, revision, obj, codec.with_revision(self.raw, obj, revision))
+        return CacheEntry(self.key, revision, obj, codec.replace_resource_version(self.raw, obj, revision))
 
-    def outline(self, api_version: str) -> bytes:
+    def metadata_json(self, api_version: str) -> bytes:
         """Return JSON with only the metadata, minus annotations and managedFields, for metadata-only requests."""
         return orjson.dumps({**meta.outline(self.obj), "apiVersion": api_version})
 
-    def form(self, version: Version | None, api_version: str) -> tuple[JsonObject, bytes]:
+    def in_version(self, version: ServedVersion | None, api_version: str) -> tuple[JsonObject, bytes]:
         """Return the object and its JSON in a served version, or in the storage version if `version` is None."""
         if version is None:
             return self.obj, self.raw
@@ -71,19 +71,19 @@ class Entry:
             found = self._forms[api_version] = (converted, orjson.dumps(converted))
         return found
 
-    def message(self, version: Version | None, api_version: str) -> bytes:
+    def protobuf_message(self, version: ServedVersion | None, api_version: str) -> bytes:
         """Return the object's protobuf message in a served version. Raises ProtobufError if encoding fails."""
-        return out_of_list(self.item(version, api_version))
+        return unwrap_list_item(self.protobuf_list_item(version, api_version))
 
-    def item(self, version: Version | None, api_version: str) -> bytes:
+    def protobuf_list_item(self, version: ServedVersion | None, api_version: str) -> bytes:
         """Return the object as a protobuf list item, cached on first use. Raises ProtobufError if encoding fails."""
         if version is None:
-            self.listed = self.listed or list_item(encode_raw(self.obj, api_version, self.obj["kind"]))
+            self.listed = self.listed or wrap_list_item(encode_raw(self.obj, api_version, self.obj["kind"]))
             return self.listed
         if self._messages is None:
             self._messages = {}
         found = self._messages.get(api_version)
         if found is None:
-            obj = self.form(version, api_version)[0]
-            found = self._messages[api_version] = list_item(encode_raw(obj, api_version, obj["kind"]))
+            obj = self.in_version(version, api_version)[0]
+            found = self._messages[api_version] = wrap_list_item(encode_raw(obj, api_version, obj["kind"]))
         return found

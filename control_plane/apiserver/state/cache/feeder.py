@@ -1,8 +1,8 @@
 """Feeds all watch caches from a single etcd watch on the whole registry, so that they are at the same revision.
 
-A consistent read of any resource therefore waits for one revision (`consistent`, KEP-2340), bookmarks report that
-same revision, and code that reads several resources, such as admission, never sees one lag behind another. Upstream
-has one watch per resource and must request each one's progress before it can serve from its cache.
+A consistent read of any resource therefore waits for one revision (`wait_until_consistent`, KEP-2340), bookmarks
+report that same revision, and code that reads several resources, such as admission, never sees one lag behind
+another. Upstream has one watch per resource and must request each one's progress before it can serve from its cache.
 
 `server` runs the feeder, `verbs.reads` and `verbs.watching` wait on it, `verbs.create` and `verbs.update` hand it the
 objects they wrote, and `background.definitions` adds and removes the caches of custom resources.
@@ -16,7 +16,7 @@ The feeder lists everything at one revision and then watches for changes. It kee
   history has been compacted is everything listed again. Clients' watches are then closed, because they would miss
   changes.
 - No reader waits indefinitely on a stalled watch: waiting triggers progress requests, and the watch is replaced after
-  `STALLED_S`.
+  `STALL_TIMEOUT_S`.
 """
 
 from __future__ import annotations
@@ -29,33 +29,33 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Protocol
 
 from argosy import logs
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.cache.history import Retention
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.history import HistoryRetention
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watch_keepalive import WatchKeepalive
-from argosy.control_plane.apiserver.state.storage.etcd import Compacted, WatchRequests, prefix_end
-from argosy.control_plane.apiserver.state.storage.store import ROOT, Store
+from argosy.control_plane.apiserver.state.storage.etcd import RevisionCompacted, WatchRequests, prefix_range_end
+from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.tasks import background
 from argosy.wire.rpc import RpcError
 
-RETRY_S: Final = 0.1
-MAX_RETRY_S: Final = 1.0
-STEADY_S: Final = 1.0
+INITIAL_RETRY_DELAY_S: Final = 0.1
+MAX_RETRY_DELAY_S: Final = 1.0
+STABLE_WATCH_S: Final = 1.0
 """A watch that lasted at least this long is restarted without backoff."""
-STALLED_S: Final = 2.0
+STALL_TIMEOUT_S: Final = 2.0
 """A watch that keeps readers waiting this long is replaced by one on another endpoint."""
-PROGRESS_AFTER_S: Final = 0.02
+FIRST_PROGRESS_DELAY_S: Final = 0.02
 """The delay before the first progress request. Most awaited revisions arrive sooner."""
-PROGRESS_EVERY_S: Final = 0.1
-RECENT_WRITES: Final = 2048
+PROGRESS_INTERVAL_S: Final = 0.1
+MAX_RECENT_WRITES: Final = 2048
 """The limit on the number of this server's own writes that are kept until the watch delivers them."""
-OWN_BYTES: Final = 32 << 20
+MAX_RECENT_WRITE_BYTES: Final = 32 << 20
 """The limit on the total size of this server's own writes that are kept until the watch delivers them."""
 MAX_BUFFERED_CHANGES: Final = 100_000
 """The limit on changes buffered while a new cache is being listed. Beyond it, the list starts over."""
-PROGRESS: Final = pb.WatchRequest(progress_request=pb.WatchProgressRequest())
+PROGRESS_REQUEST: Final = pb.WatchRequest(progress_request=pb.WatchProgressRequest())
 log = logs.get("apiserver.state.cache.feeder")
 
 
@@ -69,44 +69,46 @@ class KeySet:
         """Returns the revision up to which `names` is complete."""
 
 
-class Listener(Protocol):
+class CacheListener(Protocol):
     """An observer, such as a recording, that is notified after the caches have been updated."""
 
-    def changed(self, events: Sequence[pb.Event]) -> None:
+    def on_events(self, events: Sequence[pb.Event]) -> None:
         """Receive events for all keys, in etcd's order. A partly delivered revision may repeat after a reconnect."""
 
-    def reloaded(self) -> None:
+    def on_reload(self) -> None:
         """Handle a full reload of the caches, before which changes may have been missed."""
 
 
-class Feeder:
+class CacheFeeder:
     """Keeps all watch caches up to date from one etcd watch, for as long as `run` runs.
     Built-in caches are added before `run`, and those of CRDs while it runs.
     """
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: EtcdStorage) -> None:
         self._store = store
         self._caches: dict[str, ResourceCache] = {}
-        self._retention = Retention(lambda: (cache.history for cache in self._caches.values()))
+        self._retention = HistoryRetention(lambda: (cache.history for cache in self._caches.values()))
         self._sets: dict[str, KeySet] = {}
         self._waiters: list[tuple[int, int, asyncio.Future[None]]] = []
         """A heap of (awaited revision, sequence number, future). The number breaks ties, as futures are unordered."""
         self._sequence = 0
-        self._own: OrderedDict[tuple[str, int], Entry] = OrderedDict()
+        self._recent_writes: OrderedDict[tuple[str, int], CacheEntry] = OrderedDict()
         """This server's writes by key and revision, kept so that their watch events need not be decoded."""
-        self._own_bytes = 0
+        self._recent_write_bytes = 0
         self._loading: dict[str, list[pb.Event]] = {}
         """Events buffered by prefix while a new cache is listed, since the list's revision is known only later."""
         self._loads = 0
-        """Incremented whenever the lists that `add_live` has in progress must start over."""
-        self.bookmarks = 0
+        """Incremented whenever the lists that `add_and_load_cache` has in progress must start over."""
+        self.bookmark_count = 0
         """The number of progress notifications received from etcd."""
-        self._dependable = False
-        """True if progress notifications never overtake events. See `EtcdClient.dependable_progress`."""
-        self._progress_asked = False
-        """True while `_ask_progress` is scheduled. It reschedules itself as long as there are waiters."""
+        self._progress_is_reliable = False
+        """True if progress notifications never overtake events. See `EtcdClient.has_reliable_progress`."""
+        self._progress_scheduled = False
+        """True while `_request_progress` is scheduled. It reschedules itself as long as there are waiters."""
         self._known = 0
-        """The highest revision that etcd has reported to `consistent`, which the watch is therefore due to reach."""
+        """The highest revision that etcd has reported to `wait_until_consistent`, which the watch is therefore due to
+        reach.
+        """
         self._behind_since = 0.0
         """When `revision` last increased or `_known` got ahead of it. A stall is measured from this time."""
         self._requests: WatchRequests | None = None
@@ -114,27 +116,28 @@ class Feeder:
         self._stream: asyncio.Task[None] | None = None
         """The task of the current watch, which can be cancelled without ending `run`.
 
-        `_given_up` or `_mending` gives the reason for a cancellation. If neither is set, the server is stopping.
+        `_watch_abandoned` or `_reload_requested` gives the reason for a cancellation. If neither is set, the server
+        is stopping.
         """
-        self._given_up = False
-        self._mending = False
+        self._watch_abandoned = False
+        self._reload_requested = False
         self.revision = 0
         """The revision up to which every change has been applied to the caches."""
         self.ready = asyncio.Event()
-        self.listener: Listener | None = None
+        self.listener: CacheListener | None = None
 
     def caches(self) -> Iterable[ResourceCache]:
         return self._caches.values()
 
-    def add(self, cache: ResourceCache) -> None:
-        """Register a cache. Call this before `run`, and use `add_live` afterwards."""
+    def add_cache(self, cache: ResourceCache) -> None:
+        """Register a cache. Call this before `run`, and use `add_and_load_cache` afterwards."""
         self._caches[cache.prefix] = cache
 
-    def add_set(self, keys: KeySet) -> None:
+    def add_key_set(self, keys: KeySet) -> None:
         self._sets[keys.prefix] = keys
         keys.revision = lambda: self.revision
 
-    async def add_live(self, cache: ResourceCache) -> None:
+    async def add_and_load_cache(self, cache: ResourceCache) -> None:
         """Add a cache while the feeder is running, and return once it is loaded.
 
         An existing cache with the same prefix is fed until then and is then retired, so its watchers reconnect.
@@ -158,39 +161,39 @@ class Feeder:
         finally:
             self._loading.pop(prefix, None)
         if old is not None:
-            old.retire()
+            old.close_watchers()
 
-    def remove(self, cache: ResourceCache) -> None:
+    def remove_cache(self, cache: ResourceCache) -> None:
         if self._caches.get(cache.prefix) is cache:
             del self._caches[cache.prefix]
         cache.reset((), self.revision)
 
-    def wrote(self, key: str, entry: Entry) -> None:
+    def remember_write(self, key: str, entry: CacheEntry) -> None:
         """Remember a write by this server, so that its watch event need not be decoded.
 
         Does nothing if the event arrived before etcd's response to the write.
         """
         if entry.revision <= self.revision:
             return
-        self._own[key, entry.revision] = entry
-        self._own_bytes += len(entry.raw)
-        while len(self._own) > RECENT_WRITES or self._own_bytes > OWN_BYTES:
-            self._own_bytes -= len(self._own.popitem(last=False)[1].raw)
+        self._recent_writes[key, entry.revision] = entry
+        self._recent_write_bytes += len(entry.raw)
+        while len(self._recent_writes) > MAX_RECENT_WRITES or self._recent_write_bytes > MAX_RECENT_WRITE_BYTES:
+            self._recent_write_bytes -= len(self._recent_writes.popitem(last=False)[1].raw)
 
-    def _take_own(self, key: str, revision: int) -> Entry | None:
-        entry = self._own.pop((key, revision), None)
+    def _pop_recent_write(self, key: str, revision: int) -> CacheEntry | None:
+        entry = self._recent_writes.pop((key, revision), None)
         if entry is not None:
-            self._own_bytes -= len(entry.raw)
+            self._recent_write_bytes -= len(entry.raw)
         return entry
 
-    async def consistent(self) -> int:
+    async def wait_until_consistent(self) -> int:
         """Wait until the caches hold every write made before this call, and return their revision."""
-        revision = await self._store.revision()
+        revision = await self._store.current_revision()
         if revision > self._known:
             if self._known <= self.revision:
                 self._behind_since = asyncio.get_running_loop().time()
             self._known = revision
-        if not await self.wait_for(revision, 5.0):
+        if not await self.wait_for_revision(revision, 5.0):
             raise ApiError(
                 {
                     "kind": "Status",
@@ -206,14 +209,14 @@ class Feeder:
             )
         return self.revision
 
-    async def wait_for(self, revision: int, timeout_s: float) -> bool:
+    async def wait_for_revision(self, revision: int, timeout_s: float) -> bool:
         """Wait until the caches reach `revision`, and return whether they did so within `timeout_s`."""
         if self.revision >= revision:
             return True
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._sequence += 1
         heapq.heappush(self._waiters, (revision, self._sequence, future))
-        self._ask_progress_later()
+        self._schedule_progress_request()
         try:
             await asyncio.wait_for(future, timeout_s)
         except TimeoutError:
@@ -221,34 +224,34 @@ class Feeder:
         return True
 
     @background.essential_callback
-    def _ask_progress_later(self) -> None:
+    def _schedule_progress_request(self) -> None:
         """Schedule a progress request, since a revision that changed no registry key produces no event."""
-        if not self._progress_asked:
-            self._progress_asked = True
-            asyncio.get_running_loop().call_later(PROGRESS_AFTER_S, self._ask_progress)
+        if not self._progress_scheduled:
+            self._progress_scheduled = True
+            asyncio.get_running_loop().call_later(FIRST_PROGRESS_DELAY_S, self._request_progress)
 
-    def _ask_progress(self) -> None:
+    def _request_progress(self) -> None:
         while self._waiters and self._waiters[0][2].done():
             heapq.heappop(self._waiters)
         if not self._waiters:
-            self._progress_asked = False
+            self._progress_scheduled = False
             return
         now = asyncio.get_running_loop().time()
         # Compare with `_known`: a client may wait for a revision that does not exist, and that is not a stall.
-        if self._known > self.revision and now - self._behind_since > STALLED_S:
+        if self._known > self.revision and now - self._behind_since > STALL_TIMEOUT_S:
             self._behind_since = now
-            self._give_up()
-        if self._requests is not None and self._dependable:
-            self._requests.put(PROGRESS)
-        elif not self._dependable:
+            self._abandon_watch()
+        if self._requests is not None and self._progress_is_reliable:
+            self._requests.put(PROGRESS_REQUEST)
+        elif not self._progress_is_reliable:
             background.spawn(self._probe(), "progress probe")
-        asyncio.get_running_loop().call_later(PROGRESS_EVERY_S, self._ask_progress)
+        asyncio.get_running_loop().call_later(PROGRESS_INTERVAL_S, self._request_progress)
 
     async def _probe(self) -> None:
         """Write a dummy key, whose event follows all earlier ones, when progress notifications are unreliable."""
         request = pb.TxnRequest()
         put = request.success.add().request_put
-        put.key, put.value = (ROOT + "argosy.progress").encode(), b"1"
+        put.key, put.value = (REGISTRY_PREFIX + "argosy.progress").encode(), b"1"
         with contextlib.suppress(ApiError):
             await self._store.client.txn(request)
 
@@ -256,26 +259,28 @@ class Feeder:
         """Load the caches and keep them up to date until cancelled."""
         while True:
             try:
-                self._dependable = await self._store.client.dependable_progress()
+                self._progress_is_reliable = await self._store.client.has_reliable_progress()
                 await self._load()
                 await self._follow()
-            except Compacted:
+            except RevisionCompacted:
                 log.warning("reloading all watch caches from etcd")
             except (ApiError, RpcError) as error:
                 log.warning("cannot read from etcd", error=str(error))
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(INITIAL_RETRY_DELAY_S)
 
-    async def _read(self, prefix: str, cache: ResourceCache | None = None) -> tuple[list[tuple[str, Entry]], int]:
+    async def _read(
+        self, prefix: str, cache: ResourceCache | None = None
+    ) -> tuple[list[tuple[str, CacheEntry]], int]:
         """List all objects under a prefix at one revision, page by page, and return them with that revision.
 
         If `cache` is given, all keys belong to it. Otherwise each key is routed by its prefix.
         """
-        found: list[tuple[str, Entry]] = []
+        found: list[tuple[str, CacheEntry]] = []
         revision = 0
-        async for page in self._store.pages(prefix):
+        async for page in self._store.iter_pages(prefix):
             revision = page.revision
-            for key, why in page.unread.items():
-                self._unread(key, why, cache)
+            for key, why in page.undecryptable.items():
+                self._mark_undecryptable(key, why, cache)
             for item in page.items:
                 routed = (cache, item.key[len(prefix) :]) if cache is not None else self._route(item.key)
                 if routed is not None and isinstance(routed[0], ResourceCache):
@@ -283,17 +288,17 @@ class Feeder:
                     if entry is not None:
                         found.append((item.key, entry))
                 elif routed is not None:
-                    found.append((item.key, Entry(routed[1], item.revision, {}, b"")))
+                    found.append((item.key, CacheEntry(routed[1], item.revision, {}, b"")))
         return found, revision
 
     async def _load(self) -> None:
         for cache in self._caches.values():
-            cache.unread.clear()
-        found, revision = await self._read(ROOT)
+            cache.undecryptable.clear()
+        found, revision = await self._read(REGISTRY_PREFIX)
         self._loads += 1
-        self._own.clear()
-        self._own_bytes = 0
-        by_prefix: dict[str, list[Entry]] = {prefix: [] for prefix in self._caches}
+        self._recent_writes.clear()
+        self._recent_write_bytes = 0
+        by_prefix: dict[str, list[CacheEntry]] = {prefix: [] for prefix in self._caches}
         names: dict[str, set[str]] = {prefix: set() for prefix in self._sets}
         for key, entry in found:
             routed = self._route(key)
@@ -309,11 +314,11 @@ class Feeder:
         self._reached(revision)
         self.ready.set()
         if self.listener is not None:
-            self.listener.reloaded()
+            self.listener.on_reload()
 
     def _route(self, key: str) -> tuple[ResourceCache | KeySet, str] | None:
         """Return the cache or key set that an etcd key belongs to and the key within it, or None."""
-        at = key.find("/", len(ROOT))
+        at = key.find("/", len(REGISTRY_PREFIX))
         for _ in range(2):  # The prefix is PLURAL/ or GROUP/PLURAL/.
             if at < 0:
                 return None
@@ -327,103 +332,111 @@ class Feeder:
             at = key.find("/", at + 1)
         return None
 
-    def _unread(self, key: str, why: str, cache: ResourceCache | None = None) -> None:
+    def _mark_undecryptable(self, key: str, why: str, cache: ResourceCache | None = None) -> None:
         """Record that an object cannot be decrypted, so that readers get that error rather than NotFound."""
         routed = (cache, key[len(cache.prefix) :]) if cache is not None else self._route(key)
         if routed is not None and isinstance(routed[0], ResourceCache):
             log.error("cannot decrypt a stored object", key=key, error=why)
-            routed[0].unread[routed[1]] = why
+            routed[0].undecryptable[routed[1]] = why
 
-    def mend(self) -> None:
+    def reload_if_undecryptable(self) -> None:
         """Reload everything if any object could not be decrypted. Call this when the encryption keys change."""
-        if any(cache.unread for cache in self._caches.values()) and self._stream is not None:
-            self._mending = True
+        if any(cache.undecryptable for cache in self._caches.values()) and self._stream is not None:
+            self._reload_requested = True
             self._stream.cancel()
 
-    def _decode(self, cache: ResourceCache, short: str, key: str, value: bytes, revision: int) -> Entry | None:
+    def _decode(
+        self, cache: ResourceCache, cache_key: str, key: str, value: bytes, revision: int
+    ) -> CacheEntry | None:
         try:
-            return cache.decode(short, value, revision)
+            return cache.decode(cache_key, value, revision)
         except ValueError as error:
             log.error("skipping a stored object that cannot be decoded", key=key, error=error)
             return None
 
     async def _follow(self) -> None:
-        """Apply changes after `revision`, restarting broken watches. Raises Compacted when a reload is needed."""
-        clock, pause_s = asyncio.get_running_loop().time, 0.0
+        """Apply changes after `revision`, restarting broken watches. Raises RevisionCompacted when a reload is
+        needed.
+        """
+        clock, backoff_s = asyncio.get_running_loop().time, 0.0
         while True:
-            before, begun_s, self._given_up = self.revision, clock(), False
+            before, begun_s, self._watch_abandoned = self.revision, clock(), False
             self._stream = asyncio.create_task(self._follow_once())
             try:
                 await self._stream
             except RpcError as error:
                 log.warning("etcd watch failed; restarting it", revision=self.revision, error=str(error))
             except asyncio.CancelledError:
-                if self._mending:
-                    self._mending = False
-                    raise Compacted("values can be decrypted now") from None
-                if not self._given_up:
+                if self._reload_requested:
+                    self._reload_requested = False
+                    raise RevisionCompacted("values can be decrypted now") from None
+                if not self._watch_abandoned:
                     self._stream.cancel()
                     raise
                 log.warning("etcd watch stalled; restarting it", revision=self.revision)
-            if clock() - begun_s > STEADY_S:
-                pause_s = 0.0  # Readers are waiting, and another etcd member is available immediately.
+            if clock() - begun_s > STABLE_WATCH_S:
+                backoff_s = 0.0  # Readers are waiting, and another etcd member is available immediately.
             else:
-                pause_s = RETRY_S if self.revision > before else min(2 * max(pause_s, RETRY_S), MAX_RETRY_S)
-            await asyncio.sleep(pause_s)
+                backoff_s = (
+                    INITIAL_RETRY_DELAY_S
+                    if self.revision > before
+                    else min(2 * max(backoff_s, INITIAL_RETRY_DELAY_S), MAX_RETRY_DELAY_S)
+                )
+            await asyncio.sleep(backoff_s)
 
     async def _follow_once(self) -> None:
         requests = WatchRequests()
         requests.put(
             pb.WatchRequest(
                 create_request=pb.WatchCreateRequest(
-                    key=ROOT.encode(),
-                    range_end=prefix_end(ROOT.encode()),
+                    key=REGISTRY_PREFIX.encode(),
+                    range_end=prefix_range_end(REGISTRY_PREFIX.encode()),
                     start_revision=self.revision + 1,
                     fragment=True,
                 )
             )
         )
         self._requests = requests
-        pulse = WatchKeepalive(lambda: requests.put(PROGRESS), self._give_up)
+        keepalive = WatchKeepalive(lambda: requests.put(PROGRESS_REQUEST), self._abandon_watch)
         try:
             async with contextlib.aclosing(self._store.client.watch(requests)) as responses:  # type: ignore[type-var]
                 async for response in responses:
-                    pulse.heard()
+                    keepalive.begin_response()
                     if response.compact_revision:
-                        raise Compacted(str(response.compact_revision))
+                        raise RevisionCompacted(str(response.compact_revision))
                     if response.canceled:
                         log.warning("etcd cancelled the watch", reason=response.cancel_reason)
                         return
-                    await self._store.prepare(event.kv for event in response.events)
-                    self._take(response)
-                    pulse.listens()
+                    await self._store.fetch_decryption_keys(event.kv for event in response.events)
+                    self._handle_response(response)
+                    keepalive.end_response()
         finally:
-            pulse.stop()
+            keepalive.stop()
             self._requests = None
 
-    def _give_up(self) -> None:
+    def _abandon_watch(self) -> None:
         """Cancel the current watch, so that it is restarted on another endpoint."""
         if self._stream is not None and self._stream.cancel():
-            self._given_up = True
+            self._watch_abandoned = True
 
-    def _take(self, response: pb.WatchResponse) -> None:
+    def _handle_response(self, response: pb.WatchResponse) -> None:
         if response.created:
             return
         if not response.events:
-            self.bookmarks += 1
-            if self._dependable:
+            self.bookmark_count += 1
+            if self._progress_is_reliable:
                 self._reached(response.header.revision)
             return
         for event in response.events:
             routed = self._route(event.kv.key.decode())
             if routed is None:
                 continue
-            owner, short = routed
+            owner, cache_key = routed
             if isinstance(owner, KeySet):
                 if event.type == pb.Event.DELETE:
-                    owner.names.discard(short)
+                    owner.names.discard(cache_key)
                 else:
-                    owner.names.add(short)
+                    owner.names.add(cache_key)
             elif owner.prefix in self._loading:
                 waiting = self._loading[owner.prefix]
                 waiting.append(event)
@@ -437,40 +450,40 @@ class Feeder:
         # If the response is a fragment, more events of its last revision may follow.
         self._reached(response.events[-1].kv.mod_revision - response.fragment)
         if self.listener is not None:
-            self.listener.changed(response.events)
+            self.listener.on_events(response.events)
 
     def _apply_to(self, cache: ResourceCache, event: pb.Event) -> None:
         key = event.kv.key.decode()
-        short = key[len(cache.prefix) :]
+        cache_key = key[len(cache.prefix) :]
         revision = event.kv.mod_revision
-        cache.unread.pop(short, None)
+        cache.undecryptable.pop(cache_key, None)
         if event.type == pb.Event.DELETE:
-            self._store.forget(key)
-            self._change(cache, short, None, revision)
+            self._store.forget_key(key)
+            self._change(cache, cache_key, None, revision)
             return
-        entry = self._take_own(key, revision)
+        entry = self._pop_recent_write(key, revision)
         if entry is None:
             try:
-                stored = self._store.stored(event.kv)
+                stored = self._store.decrypt(event.kv)
             except ValueError as error:
-                self._unread(key, str(error), cache)
-                cache.miss(revision)
+                self._mark_undecryptable(key, str(error), cache)
+                cache.record_missed_change(revision)
                 return
-            entry = self._decode(cache, short, key, stored.value, revision)
+            entry = self._decode(cache, cache_key, key, stored.value, revision)
         if entry is not None:
-            self._change(cache, short, entry, revision)
+            self._change(cache, cache_key, entry, revision)
 
-    def _change(self, cache: ResourceCache, key: str, entry: Entry | None, revision: int) -> None:
+    def _change(self, cache: ResourceCache, key: str, entry: CacheEntry | None, revision: int) -> None:
         before = cache.history.size_bytes
-        cache.apply(key, entry, revision)
-        self._retention.grew(cache.history.size_bytes - before)
+        cache.apply_change(key, entry, revision)
+        self._retention.record_growth(cache.history.size_bytes - before)
 
     def _reached(self, revision: int) -> None:
         if revision <= self.revision:
             return
         self.revision = revision
         self._behind_since = asyncio.get_running_loop().time()
-        self._retention.reached(revision, self._behind_since)
+        self._retention.record_revision(revision, self._behind_since)
         while self._waiters and self._waiters[0][0] <= revision:
             future = heapq.heappop(self._waiters)[2]
             if not future.done():

@@ -12,34 +12,34 @@ from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import Final
 
-from argosy.control_plane.apiserver.state.cache.events import Change
+from argosy.control_plane.apiserver.state.cache.events import ObjectChange
 
-MAX_AGE_S: Final = 75.0
-KEPT_CHANGES: Final = 100
+MAX_CHANGE_AGE_S: Final = 75.0
+MIN_RETAINED_CHANGES: Final = 100
 """The number of a resource's newest changes that never expire by age."""
-EXPIRE_EVERY_S: Final = 5.0
+EXPIRY_INTERVAL_S: Final = 5.0
 MAX_TOTAL_BYTES: Final = 6 << 20
 """The limit for the JSON of all resources' changes. Decoded, they take about five times as much memory."""
 TRIM_STEP_BYTES: Final = 64 << 10
 """The total is checked after this much growth, so that a single change does not have to visit every resource."""
 
 
-class History:
+class ChangeHistory:
     """The recent changes of one resource, oldest first."""
 
     def __init__(self) -> None:
-        self._changes: deque[Change] = deque()
+        self._changes: deque[ObjectChange] = deque()
         self.size_bytes = 0
-        self.oldest = 0
+        self.oldest_revision = 0
         """The oldest revision from which a watch can resume without missing a change."""
 
-    def add(self, change: Change) -> None:
+    def add(self, change: ObjectChange) -> None:
         self._changes.append(change)
         self.size_bytes += len(change.entry.raw)
 
-    def since(self, revision: int) -> list[Change]:
+    def changes_since(self, revision: int) -> list[ObjectChange]:
         """Return the changes after `revision`, oldest first."""
-        newer: list[Change] = []
+        newer: list[ObjectChange] = []
         for change in reversed(self._changes):
             if change.revision <= revision:
                 break
@@ -51,11 +51,11 @@ class History:
         """Forget everything: no watch can resume from before `revision`."""
         self._changes.clear()
         self.size_bytes = 0
-        self.oldest = revision
+        self.oldest_revision = revision
 
     def expire(self, revision: int) -> None:
-        """Forget the changes up to `revision`, except for the newest KEPT_CHANGES."""
-        while len(self._changes) > KEPT_CHANGES and self._changes[0].revision <= revision:
+        """Forget the changes up to `revision`, except for the newest MIN_RETAINED_CHANGES."""
+        while len(self._changes) > MIN_RETAINED_CHANGES and self._changes[0].revision <= revision:
             self._drop_oldest()
 
     def shrink_to(self, size_bytes: int) -> None:
@@ -66,22 +66,24 @@ class History:
     def _drop_oldest(self) -> None:
         dropped = self._changes.popleft()
         self.size_bytes -= len(dropped.entry.raw)
-        self.oldest = dropped.revision
+        self.oldest_revision = dropped.revision
 
 
-class Retention:
+class HistoryRetention:
     """Applies the limits of age and size to all histories.
 
     It needs no timer: history grows only when changes arrive, and the limits are checked then.
     """
 
-    def __init__(self, histories: Callable[[], Iterable[History]]) -> None:
+    def __init__(self, histories: Callable[[], Iterable[ChangeHistory]]) -> None:
         self._histories = histories
         self._unchecked_bytes = 0
         self._marks: deque[tuple[float, int]] = deque()
-        """(time, revision) pairs at least EXPIRE_EVERY_S apart, so that changes need no timestamps of their own."""
+        """(time, revision) pairs at least EXPIRY_INTERVAL_S apart, so that changes need no timestamps of their
+        own.
+        """
 
-    def grew(self, size_bytes: int) -> None:
+    def record_growth(self, size_bytes: int) -> None:
         """Count a new change, and shorten the largest histories if all of them together are over the limit."""
         self._unchecked_bytes += size_bytes
         if self._unchecked_bytes < TRIM_STEP_BYTES:
@@ -92,13 +94,13 @@ class Retention:
             largest = max(histories, key=attrgetter("size_bytes"))
             largest.shrink_to(largest.size_bytes - min(excess, TRIM_STEP_BYTES))
 
-    def reached(self, revision: int, now_s: float) -> None:
+    def record_revision(self, revision: int, now_s: float) -> None:
         """Note when the caches reached `revision`, and expire the changes that are too old by now."""
-        if self._marks and now_s - self._marks[-1][0] < EXPIRE_EVERY_S:
+        if self._marks and now_s - self._marks[-1][0] < EXPIRY_INTERVAL_S:
             return
         self._marks.append((now_s, revision))
         expired = 0
-        while now_s - self._marks[0][0] > MAX_AGE_S:
+        while now_s - self._marks[0][0] > MAX_CHANGE_AGE_S:
             expired = self._marks.popleft()[1]
         if expired:
             for history in self._histories():

@@ -10,38 +10,38 @@ from collections import OrderedDict
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.ordered_entries import OrderedEntries
 from argosy.objects.selectors import Selector
 
-MOST: Final = 16
+MAX_CACHED_SELECTORS: Final = 16
 
 
-class LabelViews:
+class LabelSelectorCache:
     def __init__(self) -> None:
         self._views: OrderedDict[Selector, OrderedEntries] = OrderedDict()
 
-    def view(self, selector: Selector, entries: Iterable[Entry]) -> OrderedEntries:
+    def matching_entries(self, selector: Selector, entries: Iterable[CacheEntry]) -> OrderedEntries:
         """Return the entries that match `selector`. `entries` must be all of them, and is scanned on a cache miss."""
         found = self._views.get(selector)
         if found is None:
-            found = self._views[selector] = OrderedEntries(entry for entry in entries if _fits(selector, entry))
-            if len(self._views) > MOST:
+            found = self._views[selector] = OrderedEntries(entry for entry in entries if _matches(selector, entry))
+            if len(self._views) > MAX_CACHED_SELECTORS:
                 self._views.popitem(last=False)
         else:
             self._views.move_to_end(selector)
         return found
 
-    def change(self, new: Entry | None, old: Entry | None) -> None:
+    def apply_change(self, new: CacheEntry | None, old: CacheEntry | None) -> None:
         for selector, view in self._views.items():
-            if new is not None and _fits(selector, new):
+            if new is not None and _matches(selector, new):
                 view.put(new)
-            elif old is not None and _fits(selector, old):
+            elif old is not None and _matches(selector, old):
                 view.remove(old.key)
 
     def clear(self) -> None:
         self._views.clear()
 
 
-def _fits(selector: Selector, entry: Entry) -> bool:
+def _matches(selector: Selector, entry: CacheEntry) -> bool:
     return selector.matches(entry.obj["metadata"].get("labels") or {})

@@ -6,18 +6,18 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from operator import attrgetter
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 
 _key = attrgetter("key")
 
 
 class OrderedEntries:
-    def __init__(self, entries: Iterable[Entry] = ()) -> None:
+    def __init__(self, entries: Iterable[CacheEntry] = ()) -> None:
         self._entries = sorted(entries, key=_key)
         self._keys = list(map(_key, self._entries))
         """The keys alone, for binary search: reading them from the entries would cause a CPU cache miss per step."""
 
-    def put(self, entry: Entry) -> None:
+    def put(self, entry: CacheEntry) -> None:
         """Insert an entry, or replace the one with the same key."""
         at = bisect_left(self._keys, entry.key)
         if at < len(self._keys) and self._keys[at] == entry.key:
@@ -31,19 +31,19 @@ class OrderedEntries:
         if at < len(self._keys) and self._keys[at] == key:
             del self._entries[at], self._keys[at]
 
-    def walk(self, namespace: str = "", start: str = "") -> Iterator[Entry]:
+    def iter_entries(self, namespace: str = "", start: str = "") -> Iterator[CacheEntry]:
         """Iterate over a namespace, or over all entries, from key `start`. Finish before the next change."""
         return map(self._entries.__getitem__, self._span(namespace, start))
 
     def count(self, namespace: str = "", start: str = "") -> int:
-        """Return the number of entries that `walk` would yield."""
+        """Return the number of entries that `iter_entries` would yield."""
         return len(self._span(namespace, start))
 
     def _span(self, namespace: str, start: str) -> range:
         if not namespace:
-            return range(self._place(start), len(self._entries))
+            return range(self._index_of(start), len(self._entries))
         # "0" is the character after "/".
-        return range(self._place(max(f"{namespace}/", start)), self._place(f"{namespace}0"))
+        return range(self._index_of(max(f"{namespace}/", start)), self._index_of(f"{namespace}0"))
 
-    def _place(self, key: str) -> int:
+    def _index_of(self, key: str) -> int:
         return bisect_left(self._keys, key)

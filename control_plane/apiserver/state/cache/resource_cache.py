@@ -9,24 +9,24 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.cache.events import Change
-from argosy.control_plane.apiserver.state.cache.history import History
-from argosy.control_plane.apiserver.state.cache.label_views import LabelViews
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.events import ObjectChange
+from argosy.control_plane.apiserver.state.cache.history import ChangeHistory
+from argosy.control_plane.apiserver.state.cache.label_views import LabelSelectorCache
 from argosy.control_plane.apiserver.state.cache.ordered_entries import OrderedEntries
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
-ALL: Final = ""
-BY_NAMESPACE: Final = "metadata.namespace"
-BY_KEY: Final = "key"
+INDEX_ALL: Final = ""
+INDEX_BY_NAMESPACE: Final = "metadata.namespace"
+INDEX_BY_KEY: Final = "key"
 
 FieldGetter = Callable[[JsonObject], str]
-Decode = Callable[[str, bytes, int], Entry]
+EntryDecoder = Callable[[str, bytes, int], CacheEntry]
 
 
-class TooOld(Exception):
+class ResourceVersionTooOld(Exception):
     """A watch cannot resume because its revision has left the history. `oldest` is the earliest one that works."""
 
     def __init__(self, revision: int, oldest: int) -> None:
@@ -38,56 +38,61 @@ class ResourceCache:
     """One resource's cache. `prefix` is its etcd key prefix (`/registry/pods/`), and `indexed` its indexed fields."""
 
     def __init__(
-        self, prefix: str, indexed: Mapping[str, FieldGetter] | None = None, decode: Decode = Entry.stored
+        self,
+        prefix: str,
+        indexed: Mapping[str, FieldGetter] | None = None,
+        decode: EntryDecoder = CacheEntry.from_etcd_value,
     ) -> None:
         """Create an empty cache. `decode` builds an entry from (key, value in etcd, revision)."""
         self.prefix = prefix
         self.decode = decode
         self._indexed = dict(indexed or {})
-        self._entries: dict[str, Entry] = {}
+        self._entries: dict[str, CacheEntry] = {}
         self._ordered = OrderedEntries()
-        self._views = LabelViews()
-        self._by_field: dict[str, dict[str, dict[str, Entry]]] = {name: {} for name in self._indexed}
+        self._views = LabelSelectorCache()
+        self._by_field: dict[str, dict[str, dict[str, CacheEntry]]] = {name: {} for name in self._indexed}
         """The objects by indexed field, then by that field's value, then by key."""
-        self.history = History()
-        self._watchers: dict[tuple[str, str], dict[int, Watcher]] = {}
+        self.history = ChangeHistory()
+        self._watchers: dict[tuple[str, str], dict[int, CacheWatcher]] = {}
         """Watchers by bucket, an (index, value) pair. Each is in the narrowest bucket that covers its selectors."""
         self._watcher_count = 0
         self.changed_revision = 0
         """The revision of the last change of this resource."""
         self.ready = False
-        self.unread: dict[str, str] = {}
+        self.undecryptable: dict[str, str] = {}
         """The keys of objects that could not be decrypted, each with the reason."""
 
     def __len__(self) -> int:
         return len(self._entries)
 
     @property
-    def watchers(self) -> int:
+    def watcher_count(self) -> int:
         return self._watcher_count
 
     @property
-    def oldest(self) -> int:
-        return self.history.oldest
+    def oldest_revision(self) -> int:
+        return self.history.oldest_revision
 
-    def get(self, key: str) -> Entry | None:
+    def get(self, key: str) -> CacheEntry | None:
         return self._entries.get(key)
 
-    def entries(self) -> Collection[Entry]:
+    def entries(self) -> Collection[CacheEntry]:
         """Return a live, unordered view of all objects."""
         return self._entries.values()
 
-    def select(self, namespace: str = "", field: str = "", value: str = "") -> list[Entry]:
+    def select(self, namespace: str = "", field: str = "", value: str = "") -> list[CacheEntry]:
         """Return objects in key order, optionally limited to a namespace and to one value of an indexed field."""
-        return list(self.walk(namespace, field, value))
+        return list(self.iter_entries(namespace, field, value))
 
-    def walk(self, namespace: str = "", field: str = "", value: str = "", start: str = "") -> Iterator[Entry]:
+    def iter_entries(
+        self, namespace: str = "", field: str = "", value: str = "", start: str = ""
+    ) -> Iterator[CacheEntry]:
         """Iterate over objects in key order from key `start`, optionally in one namespace or with one indexed field
         value.
         Consume the iterator before the cache changes again.
         """
         if field not in self._by_field:
-            return self._ordered.walk(namespace, start)
+            return self._ordered.iter_entries(namespace, start)
         found = self._by_field[field].get(value, {})
         space = f"{namespace}/" if namespace else ""
         return (found[key] for key in sorted(found) if key >= start and key.startswith(space))
@@ -96,16 +101,16 @@ class ResourceCache:
         """Return the number of objects in a namespace, or in all namespaces, from key `start` on."""
         return self._ordered.count(namespace, start)
 
-    def view(self, labels: Selector) -> OrderedEntries:
+    def select_by_labels(self, labels: Selector) -> OrderedEntries:
         """Return the objects that match a label selector."""
-        return self._views.view(labels, self._entries.values())
+        return self._views.matching_entries(labels, self._entries.values())
 
-    def indexes(self, field: str) -> bool:
+    def has_index(self, field: str) -> bool:
         return field in self._by_field
 
     # Methods for the feeder
 
-    def reset(self, entries: Iterable[Entry], revision: int) -> None:
+    def reset(self, entries: Iterable[CacheEntry], revision: int) -> None:
         """Replace the contents with a full list at `revision`, and close all watchers, which have missed changes."""
         self._entries.clear()
         self._views.clear()
@@ -117,20 +122,20 @@ class ResourceCache:
             self.changed_revision = max(self.changed_revision, entry.revision)
         self._ordered = OrderedEntries(self._entries.values())
         self.ready = True
-        self.retire()
+        self.close_watchers()
 
-    def miss(self, revision: int) -> None:
+    def record_missed_change(self, revision: int) -> None:
         """Record that a change could not be read: close all watchers and clear the history, so that they relist."""
         self.history.clear(revision)
-        self.retire()
+        self.close_watchers()
 
-    def retire(self) -> None:
+    def close_watchers(self) -> None:
         """Close all watchers. The objects stay, for requests that are in flight when another cache takes over."""
         for bucket in list(self._watchers.values()):
             for watcher in list(bucket.values()):
                 watcher.close()
 
-    def apply(self, key: str, entry: Entry | None, revision: int) -> None:
+    def apply_change(self, key: str, entry: CacheEntry | None, revision: int) -> None:
         """Apply one change from etcd and notify the watchers. `entry` is the new state, or None for a deletion."""
         old = self._entries.get(key)
         if entry is None and old is None:
@@ -143,14 +148,14 @@ class ResourceCache:
         else:
             self._put(entry, old)
             self._ordered.put(entry)
-        self._views.change(entry, old)
+        self._views.apply_change(entry, old)
         self.changed_revision = revision
-        change = Change(revision, entry, old)
+        change = ObjectChange(revision, entry, old)
         self.history.add(change)
         for watcher in self._watchers_of(change):
             watcher.push(change)
 
-    def _put(self, entry: Entry, old: Entry | None) -> None:
+    def _put(self, entry: CacheEntry, old: CacheEntry | None) -> None:
         key = entry.key
         self._entries[key] = entry
         for field, getter in self._indexed.items():
@@ -160,24 +165,24 @@ class ResourceCache:
                 _drop(values, before, key)
             values.setdefault(value, {})[key] = entry
 
-    def _remove(self, key: str, old: Entry | None) -> None:
+    def _remove(self, key: str, old: CacheEntry | None) -> None:
         assert old is not None
         del self._entries[key]
         for field, getter in self._indexed.items():
             _drop(self._by_field[field], getter(old.obj), key)
 
-    def _watchers_of(self, change: Change) -> list[Watcher]:
+    def _watchers_of(self, change: ObjectChange) -> list[CacheWatcher]:
         if not self._watchers:
             return []
-        keys = {(ALL, ""): None, (BY_KEY, change.entry.key): None}
+        keys = {(INDEX_ALL, ""): None, (INDEX_BY_KEY, change.entry.key): None}
         namespace = change.entry.obj["metadata"].get("namespace")
         if namespace:
-            keys[BY_NAMESPACE, namespace] = None
+            keys[INDEX_BY_NAMESPACE, namespace] = None
         for field, getter in self._indexed.items():
             for entry in (change.old, change.new):
                 if entry is not None:
                     keys[field, getter(entry.obj)] = None
-        found: list[Watcher] = []
+        found: list[CacheWatcher] = []
         for key in keys:
             bucket = self._watchers.get(key)
             if bucket:
@@ -186,42 +191,44 @@ class ResourceCache:
 
     # Methods for watchers
 
-    def watch(self, watcher: Watcher, bucket: tuple[str, str], since: int | None) -> None:
+    def add_watcher(self, watcher: CacheWatcher, bucket: tuple[str, str], since: int | None) -> None:
         """Register a watcher, first replaying the changes after `since` unless that is None.
 
-        Raises TooOld if the history does not reach back to `since`.
+        Raises ResourceVersionTooOld if the history does not reach back to `since`.
         """
         if since is not None:
-            if since < self.history.oldest:
-                raise TooOld(since, self.history.oldest)
-            for change in self.history.since(since):
+            if since < self.history.oldest_revision:
+                raise ResourceVersionTooOld(since, self.history.oldest_revision)
+            for change in self.history.changes_since(since):
                 watcher.push(change)
         watcher.bucket = bucket
         self._watchers.setdefault(bucket, {})[id(watcher)] = watcher
         self._watcher_count += 1
 
-    def unwatch(self, watcher: Watcher) -> None:
-        watcher.rest()
+    def remove_watcher(self, watcher: CacheWatcher) -> None:
+        watcher.cancel_timer()
         bucket = self._watchers.get(watcher.bucket)
         if bucket is not None and bucket.pop(id(watcher), None) is not None:
             self._watcher_count -= 1
             if not bucket:
                 del self._watchers[watcher.bucket]
 
-    def bucket_for(self, namespace: str, name: str, pinned: Callable[[str], str | None]) -> tuple[str, str]:
+    def watcher_bucket(
+        self, namespace: str, name: str, exact_field_value: Callable[[str], str | None]
+    ) -> tuple[str, str]:
         """Return the narrowest bucket that covers every object that a watch with these selectors can see."""
         if name and namespace:
-            return BY_KEY, f"{namespace}/{name}"
+            return INDEX_BY_KEY, f"{namespace}/{name}"
         for field in self._indexed:
-            value = pinned(field)
+            value = exact_field_value(field)
             if value is not None:
                 return field, value
         if namespace:
-            return BY_NAMESPACE, namespace
-        return ALL, ""
+            return INDEX_BY_NAMESPACE, namespace
+        return INDEX_ALL, ""
 
 
-def _drop(groups: dict[str, dict[str, Entry]], value: str, key: str) -> None:
+def _drop(groups: dict[str, dict[str, CacheEntry]], value: str, key: str) -> None:
     group = groups.get(value)
     if group is not None:
         group.pop(key, None)

@@ -12,46 +12,46 @@ from typing import Final
 
 from argosy.tasks import background
 
-QUIET_S: Final = 2.0
-ANSWER_S: Final = 1.0
-QUESTIONS: Final = 2
+IDLE_BEFORE_PROBE_S: Final = 2.0
+PROBE_TIMEOUT_S: Final = 1.0
+MAX_UNANSWERED_PROBES: Final = 2
 """The number of unanswered requests before giving up. It is two because a busy event loop can delay one."""
 
 
 class WatchKeepalive:
     """Monitors one watch until `stop` is called. The request that creates the watch counts as the first probe."""
 
-    def __init__(self, ask: Callable[[], None], give_up: Callable[[], None]) -> None:
+    def __init__(self, send_probe: Callable[[], None], on_dead: Callable[[], None]) -> None:
         self._loop = asyncio.get_running_loop()
-        self._ask, self._give_up = ask, give_up
-        self._questions = 1
-        self._heard_s = 0.0
+        self._send_probe, self._on_dead = send_probe, on_dead
+        self._unanswered = 1
+        self._last_response_s = 0.0
         self._busy = False
-        self._timer = self._loop.call_later(ANSWER_S, self._check)
+        self._timer = self._loop.call_later(PROBE_TIMEOUT_S, self._check)
 
-    def heard(self) -> None:
-        """Suspend the idle timeout while a watch response is being processed, until `listens` is called."""
+    def begin_response(self) -> None:
+        """Suspend the idle timeout while a watch response is being processed, until `end_response` is called."""
         self._busy = True
 
-    def listens(self) -> None:
+    def end_response(self) -> None:
         self._busy = False
-        self._questions = 0
-        self._heard_s = self._loop.time()
+        self._unanswered = 0
+        self._last_response_s = self._loop.time()
 
     def stop(self) -> None:
         self._timer.cancel()
 
     @background.essential_callback
     def _check(self) -> None:
-        wait_s = ANSWER_S
+        wait_s = PROBE_TIMEOUT_S
         if self._busy:
-            wait_s = QUIET_S
-        elif not self._questions and (left_s := self._heard_s + QUIET_S - self._loop.time()) > 0:
+            wait_s = IDLE_BEFORE_PROBE_S
+        elif not self._unanswered and (left_s := self._last_response_s + IDLE_BEFORE_PROBE_S - self._loop.time()) > 0:
             wait_s = left_s
-        elif self._questions >= QUESTIONS:
-            self._give_up()
+        elif self._unanswered >= MAX_UNANSWERED_PROBES:
+            self._on_dead()
             return
         else:
-            self._questions += 1
-            self._ask()
+            self._unanswered += 1
+            self._send_probe()
         self._timer = self._loop.call_later(wait_s, self._check)

@@ -11,63 +11,65 @@ from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import Final
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.cache.events import CachedEvent, Change, EventType
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType, ObjectChange
 from argosy.objects.types import JsonObject
 
-CAPACITY: Final = 10_000
-CAPACITY_BYTES: Final = 32 << 20
-"""The limit on the JSON size of the buffered changes, which large objects reach before `CAPACITY`."""
-SAME_MOMENT_S: Final = 0.01
+MAX_BUFFERED_EVENTS: Final = 10_000
+MAX_BUFFERED_BYTES: Final = 32 << 20
+"""The limit on the JSON size of the buffered changes, which large objects reach before `MAX_BUFFERED_EVENTS`."""
+TIMER_TOLERANCE_S: Final = 0.01
 
-Match = Callable[[JsonObject], bool]
+ObjectPredicate = Callable[[JsonObject], bool]
 
 
-class Watcher:
+class CacheWatcher:
     """Buffers one client's events. `match` is None if the client wants everything in its bucket.
 
     Changes up to revision `after` are skipped, since a client may come from an API server that is ahead of this one.
     """
 
-    def __init__(self, match: Match | None, namespace: str = "", capacity: int = CAPACITY, after: int = 0) -> None:
+    def __init__(
+        self, match: ObjectPredicate | None, namespace: str = "", capacity: int = MAX_BUFFERED_EVENTS, after: int = 0
+    ) -> None:
         self._after = after
         self._match = match
         self._namespace = namespace
         self._capacity = capacity
-        self._initial: list[Entry] = []
+        self._initial: list[CacheEntry] = []
         self._pending: list[CachedEvent] = []
         self._pending_bytes = 0
         self._wake: asyncio.Future[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._due_s = 0.0
+        self._deadline_s = 0.0
         self.closed = False
         self.bucket: tuple[str, str] = ("", "")
         """The (index, value) pair under which the cache has registered this watcher."""
 
-    def wants(self, entry: Entry) -> bool:
+    def matches(self, entry: CacheEntry) -> bool:
         if self._namespace and entry.obj["metadata"].get("namespace") != self._namespace:
             return False
         return self._match is None or self._match(entry.obj)
 
-    def push_initial(self, entries: list[Entry]) -> None:
+    def push_initial(self, entries: list[CacheEntry]) -> None:
         """Queue the initial state. It does not count against the buffer, since the cache's size bounds it."""
         self._initial = entries
         self._capacity += len(entries)
 
-    def push(self, change: Change) -> None:
+    def push(self, change: ObjectChange) -> None:
         """Queue a change. An object that starts to match the filter is ADDED, and one that stops is DELETED."""
         if self.closed or change.revision <= self._after:
             return
         old, new = change.old, change.new
-        before = old is not None and self.wants(old)
-        if new is not None and self.wants(new):
+        before = old is not None and self.matches(old)
+        if new is not None and self.matches(new):
             item = CachedEvent(EventType.MODIFIED if before else EventType.ADDED, new, change)
         elif before:
-            item = CachedEvent(EventType.DELETED, change.last_state(), change)
+            item = CachedEvent(EventType.DELETED, change.deleted_entry(), change)
         else:
             return
         self._pending_bytes += len(item.entry.raw)
-        if len(self._pending) >= self._capacity or self._pending_bytes > CAPACITY_BYTES:
+        if len(self._pending) >= self._capacity or self._pending_bytes > MAX_BUFFERED_BYTES:
             self.close()
             return
         self._pending.append(item)
@@ -78,52 +80,52 @@ class Watcher:
         self.closed = True
         self._notify()
 
-    def nudge(self) -> None:
-        """Wake `next` even without events, because its caller has other work to do."""
+    def wake(self) -> None:
+        """Wake `next_events` even without events, because its caller has other work to do."""
         self._notify()
 
     @property
-    def pending(self) -> int:
+    def pending_count(self) -> int:
         """The number of queued events, including the initial state."""
         return len(self._initial) + len(self._pending)
 
-    def take_first(self) -> Iterator[CachedEvent]:
+    def take_initial_events(self) -> Iterator[CachedEvent]:
         """Take the initial state, as lazily created ADDED events, followed by the buffered events."""
         entries, self._initial = self._initial, []
-        return chain((CachedEvent(EventType.ADDED, entry) for entry in entries), self.take())
+        return chain((CachedEvent(EventType.ADDED, entry) for entry in entries), self.take_events())
 
-    def take(self) -> list[CachedEvent]:
+    def take_events(self) -> list[CachedEvent]:
         """Return the buffered events and empty the buffer."""
         items, self._pending = self._pending, []
         self._pending_bytes = 0
         return items
 
-    async def next(self, timeout_s: float) -> list[CachedEvent]:
+    async def next_events(self, timeout_s: float) -> list[CachedEvent]:
         """Take the buffered events, waiting up to `timeout_s` for some. A closed watcher does not wait."""
         if not self._pending and not self.closed:
             loop = asyncio.get_running_loop()
             self._wake = loop.create_future()
             # Reuse the timer: the deadline rarely changes between events, and a new timer costs as much as an event.
             due_s = loop.time() + timeout_s
-            if self._timer is None or abs(due_s - self._due_s) > SAME_MOMENT_S:
-                self.rest()
-                self._timer, self._due_s = loop.call_later(max(timeout_s, 0.0), self._ring), due_s
+            if self._timer is None or abs(due_s - self._deadline_s) > TIMER_TOLERANCE_S:
+                self.cancel_timer()
+                self._timer, self._deadline_s = loop.call_later(max(timeout_s, 0.0), self._on_timeout), due_s
             try:
                 await self._wake
             except asyncio.CancelledError:
-                self.rest()
+                self.cancel_timer()
                 raise
             finally:
                 self._wake = None
-        return self.take()
+        return self.take_events()
 
-    def rest(self) -> None:
-        """Cancel the timer that `next` leaves running between calls."""
+    def cancel_timer(self) -> None:
+        """Cancel the timer that `next_events` leaves running between calls."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
 
-    def _ring(self) -> None:
+    def _on_timeout(self) -> None:
         self._timer = None
         self._notify()
 

@@ -28,16 +28,16 @@ def encode(obj: JsonObject) -> bytes:
     return orjson.dumps(ordered)
 
 
-def with_revision(raw: bytes, obj: JsonObject, revision: int) -> bytes:
+def replace_resource_version(raw: bytes, obj: JsonObject, revision: int) -> bytes:
     """Return `raw`, which is the served JSON of `obj`, with its resourceVersion replaced by `revision`."""
     match = _HEAD.match(raw)
     if match is None or not raw.startswith(_REVISION, match.end()):
-        return splice(encode(obj), revision)
+        return insert_resource_version(encode(obj), revision)
     at = match.end() + len(_REVISION)
     return b"%b%d%b" % (raw[:at], revision, raw[raw.index(b'"', at) :])
 
 
-def splice(value: bytes, revision: int) -> bytes:
+def insert_resource_version(value: bytes, revision: int) -> bytes:
     """Insert the resourceVersion into stored bytes. Raises ValueError if they are not a valid JSON object."""
     match = _HEAD.match(value)
     if match is None:

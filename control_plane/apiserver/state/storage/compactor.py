@@ -14,12 +14,12 @@ from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 
-KEY = b"compact_rev_key"
-PERIOD_S = 300.0
+COMPACT_REV_KEY = b"compact_rev_key"
+COMPACTION_INTERVAL_S = 300.0
 log = logs.get("apiserver.state.storage.compactor")
 
 
-async def run(client: EtcdClient, period_s: float = PERIOD_S) -> None:
+async def run(client: EtcdClient, period_s: float = COMPACTION_INTERVAL_S) -> None:
     """Compact once per period until cancelled."""
     version, revision = 0, 0
     while True:
@@ -34,16 +34,16 @@ async def compact_once(client: EtcdClient, version: int, revision: int) -> tuple
     """Run one round, and return the counter key's version and the revision to compact to in the next round."""
     request = pb.TxnRequest()
     compare = request.compare.add()
-    compare.key, compare.target, compare.result = KEY, pb.Compare.VERSION, pb.Compare.EQUAL
+    compare.key, compare.target, compare.result = COMPACT_REV_KEY, pb.Compare.VERSION, pb.Compare.EQUAL
     compare.version = version
     put = request.success.add().request_put
-    put.key, put.value = KEY, str(revision).encode()
-    request.failure.add().request_range.key = KEY
+    put.key, put.value = COMPACT_REV_KEY, str(revision).encode()
+    request.failure.add().request_range.key = COMPACT_REV_KEY
     try:
         outcome = await client.txn(request)
     except ApiError:
         # An etcd that is out of space rejects the counter write too, and stays full unless it is compacted.
-        current = (await client.range(pb.RangeRequest(key=KEY))).header.revision
+        current = (await client.range(pb.RangeRequest(key=COMPACT_REV_KEY))).header.revision
         await _compact(client, revision)
         return version, current
     current = outcome.response.header.revision

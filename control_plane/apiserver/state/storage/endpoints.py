@@ -14,13 +14,13 @@ from argosy.wire.rpc import Channel, Network, Tls
 
 
 @dataclass(frozen=True, eq=False)
-class Endpoint:
+class EtcdEndpoint:
     address: str
     """The address as `host:port`."""
     channel: Channel
 
 
-class Endpoints:
+class EtcdEndpoints:
     """The endpoints of one etcd client. There is always at least one."""
 
     def __init__(self, network: Network, addresses: Sequence[str], tls: Tls | None) -> None:
@@ -28,34 +28,34 @@ class Endpoints:
         if not addresses:
             raise ValueError("at least one etcd endpoint is needed")
         self._network, self._tls = network, tls
-        self.all = tuple(self.dial(address_of(address)) for address in addresses)
+        self.all = tuple(self.dial(host_port_from_url(address)) for address in addresses)
         self.current = self.all[0]
-        self.troubled = asyncio.Event()
+        self.failure_event = asyncio.Event()
         """Set whenever an endpoint fails."""
 
-    def dial(self, address: str) -> Endpoint:
+    def dial(self, address: str) -> EtcdEndpoint:
         """Create an endpoint without adding it to the set."""
-        return Endpoint(address, self._network.dial(address, self._tls))
+        return EtcdEndpoint(address, self._network.dial(address, self._tls))
 
-    def failed(self, endpoint: Endpoint) -> None:
+    def report_failure(self, endpoint: EtcdEndpoint) -> None:
         """Record an endpoint's failure, and switch to the next one if it was current."""
-        self.troubled.set()
+        self.failure_event.set()
         if endpoint is self.current:
             self.current = self.all[(self.all.index(endpoint) + 1) % len(self.all)]
 
-    def use(self, endpoints: Sequence[Endpoint], answering: Endpoint) -> None:
-        """Replace the set, and make `answering`, which has just responded, the current endpoint.
+    def replace(self, endpoints: Sequence[EtcdEndpoint], current: EtcdEndpoint) -> None:
+        """Replace the set, and make `current`, which has just responded, the current endpoint.
 
         The caller closes the removed endpoints, so that calls in flight on them fail and are retried.
         """
         self.all = tuple(endpoints)
-        self.current = answering
+        self.current = current
 
     async def close(self) -> None:
         for endpoint in self.all:
             await endpoint.channel.close()
 
 
-def address_of(url: str) -> str:
+def host_port_from_url(url: str) -> str:
     """Return `host:port` for an endpoint that may be written as a URL."""
     return url.removeprefix("https://").removeprefix("http://").rstrip("/")

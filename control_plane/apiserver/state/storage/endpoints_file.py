@@ -28,12 +28,12 @@ class EndpointsFile:
     def __init__(self, path: str) -> None:
         self._path = path
 
-    def read(self, flags: Sequence[str]) -> StoredEndpoints | None:
+    def read(self, configured_endpoints: Sequence[str]) -> StoredEndpoints | None:
         """Return the saved endpoints, or None if the file is missing, unreadable or was saved under other flags."""
         try:
             with open(self._path, encoding="utf-8") as file:
                 found = json.load(file)
-            if found["flags"] != list(flags):
+            if found["flags"] != list(configured_endpoints):
                 return None
             return StoredEndpoints(tuple(map(str, found["members"])), int(found["cluster_id"]))
         except FileNotFoundError:
@@ -42,10 +42,14 @@ class EndpointsFile:
             log.warning("cannot read the saved etcd endpoints", path=self._path, error=error)
             return None
 
-    def write(self, flags: Sequence[str], learned: StoredEndpoints) -> None:
+    def write(self, configured_endpoints: Sequence[str], learned: StoredEndpoints) -> None:
         """Replace the file atomically. A failure is only logged, since the next start can fall back on the flags."""
         temporary = self._path + ".new"
-        content = {"flags": list(flags), "members": list(learned.members), "cluster_id": learned.cluster_id}
+        content = {
+            "flags": list(configured_endpoints),
+            "members": list(learned.members),
+            "cluster_id": learned.cluster_id,
+        }
         try:
             with open(temporary, "w", encoding="utf-8") as file:
                 json.dump(content, file)

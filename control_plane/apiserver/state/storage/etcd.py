@@ -13,27 +13,27 @@ from contextvars import ContextVar
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from argosy.control_plane.apiserver.state.storage.endpoints import Endpoints
+from argosy.control_plane.apiserver.state.storage.endpoints import EtcdEndpoints
 from argosy.objects import errors
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
 ATTEMPT_TIMEOUT_S: Final = 2.0
 """The time limit for one attempt. A partitioned member never responds, and an election takes about a second."""
-GIVE_UP_S: Final = 10.0
-RETRY_PAUSE_S: Final = 0.05
-MAX_PAUSE_S: Final = 0.5
-FENCE: Final = b"/argosy/fence"
-"""The key that is written before a create is retried (see `EtcdClient.creation`). It is outside the registry."""
-REQUIRE_LEADER: Final = {"hasleader": "true"}
+RETRY_TIMEOUT_S: Final = 10.0
+INITIAL_BACKOFF_S: Final = 0.05
+MAX_BACKOFF_S: Final = 0.5
+CREATE_FENCE_KEY: Final = b"/argosy/fence"
+"""The key that is written before a create is retried (see `EtcdClient.create_txn`). It is outside the registry."""
+REQUIRE_LEADER_METADATA: Final = {"hasleader": "true"}
 """Metadata that ends a stream when its member loses the leader and would go silent (clientv3.WithRequireLeader)."""
-ON_WAIT: Final = ContextVar[Callable[[float], None] | None]("on_wait", default=None)
+LATENCY_CALLBACK: Final = ContextVar[Callable[[float], None] | None]("on_wait", default=None)
 """A callback that receives the duration in seconds of each etcd call. It is set for audited requests."""
 _TXN: Final = "/etcdserverpb.KV/Txn"
-_AWAY: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED, Code.UNKNOWN)
+_RETRYABLE_CODES: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED, Code.UNKNOWN)
 
 
-class Compacted(Exception):
+class RevisionCompacted(Exception):
     """The requested revision has been compacted."""
 
 
@@ -41,7 +41,7 @@ class FutureRevision(Exception):
     """The requested revision does not exist yet."""
 
 
-class TooLarge(Exception):
+class ResponseTooLarge(Exception):
     """A response exceeds the message size limit, or is presumed to because it timed out."""
 
 
@@ -52,14 +52,14 @@ class RequestTooLarge(errors.ApiError):
         super().__init__(errors.status_error(500, "", "etcdserver: request is too large").status)
 
 
-class Outcome(NamedTuple):
+class TxnResult(NamedTuple):
     """A transaction's response. `retried` is true if an earlier attempt may already have been applied."""
 
     response: pb.TxnResponse
     retried: bool
 
 
-def prefix_end(prefix: bytes) -> bytes:
+def prefix_range_end(prefix: bytes) -> bytes:
     """Return the range_end that covers all keys with `prefix`, whose last byte must not be 0xff."""
     return prefix[:-1] + bytes([prefix[-1] + 1])
 
@@ -68,9 +68,9 @@ class EtcdClient:
     """A client for one etcd cluster. Calls raise ApiError 503 or 504 if no endpoint responds."""
 
     def __init__(self, network: Network, endpoints: Sequence[str], tls: Tls | None = None) -> None:
-        self.endpoints = Endpoints(network, endpoints, tls)
+        self.endpoints = EtcdEndpoints(network, endpoints, tls)
         self._fence = 0
-        """The latest known revision of the `FENCE` key."""
+        """The latest known revision of the `CREATE_FENCE_KEY` key."""
         self._fencing = asyncio.Lock()
 
     async def close(self) -> None:
@@ -79,26 +79,26 @@ class EtcdClient:
     async def range(self, request: pb.RangeRequest) -> pb.RangeResponse:
         """Read a range of keys.
 
-        Raises Compacted or FutureRevision if the revision is unavailable, TooLarge if a smaller page is needed, and
-        ApiError for other failures.
+        Raises RevisionCompacted or FutureRevision if the revision is unavailable, TooLarge if a smaller page is
+        needed, and ApiError for other failures.
         """
         is_page = request.limit > 1
         body, _ = await self._call("/etcdserverpb.KV/Range", request.SerializeToString(), is_page=is_page)
         return pb.RangeResponse.FromString(body)
 
-    async def txn(self, request: pb.TxnRequest) -> Outcome:
+    async def txn(self, request: pb.TxnRequest) -> TxnResult:
         """Run a transaction, with retries. It must be safe to repeat, as is any that compares a mod_revision."""
         body, retried = await self._call(_TXN, request.SerializeToString())
-        return Outcome(pb.TxnResponse.FromString(body), retried)
+        return TxnResult(pb.TxnResponse.FromString(body), retried)
 
-    async def creation(self, request: pb.TxnRequest) -> Outcome:
+    async def create_txn(self, request: pb.TxnRequest) -> TxnResult:
         """Run a transaction that is guarded only by the absence of keys, and apply it at most once.
 
         An attempt that got no response can still be applied late, even after a retry has created the object and it
-        has been deleted again, which would resurrect it. So each attempt also compares the revision of the `FENCE`
-        key, and that key is written before every retry.
+        has been deleted again, which would resurrect it. So each attempt also compares the revision of the
+        `CREATE_FENCE_KEY` key, and that key is written before every retry.
         """
-        patience, retried = _Patience(), False
+        retries, retried = _RetryBudget(), False
         while True:
             fence, endpoint = self._fence, self.endpoints.current
             guarded = request.SerializeToString() + _fenced(fence)
@@ -106,19 +106,19 @@ class EtcdClient:
                 body = await _attempt(endpoint.channel, _TXN, guarded)
             except RpcError as error:
                 _raise_known(error)
-                self.endpoints.failed(endpoint)
-                await patience.spend(error, len(self.endpoints.all))
+                self.endpoints.report_failure(endpoint)
+                await retries.record_failure(error, len(self.endpoints.all))
                 await self._move_fence(fence)
                 retried = True
                 continue
             response = pb.TxnResponse.FromString(body)
             if response.succeeded:
-                return Outcome(response, retried)
+                return TxnResult(response, retried)
             found = response.responses.pop().response_range.kvs
             there = found[0].mod_revision if found else 0
             if there == fence:
-                return Outcome(response, retried)
-            if patience.is_over:
+                return TxnResult(response, retried)
+            if retries.is_expired:
                 raise errors.unavailable(
                     "etcd is busy: the create kept conflicting with retries from other API servers"
                 )
@@ -129,11 +129,11 @@ class EtcdClient:
         async with self._fencing:
             if self._fence > passed:
                 return
-            request = pb.PutRequest(key=FENCE).SerializeToString()
+            request = pb.PutRequest(key=CREATE_FENCE_KEY).SerializeToString()
             body, _ = await self._call("/etcdserverpb.KV/Put", request)
             self._fence = max(self._fence, pb.PutResponse.FromString(body).header.revision)
 
-    async def grant(self, ttl_s: int) -> int:
+    async def grant_lease(self, ttl_s: int) -> int:
         """Grant a lease and return its ID."""
         body, _ = await self._call(
             "/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=ttl_s).SerializeToString()
@@ -145,14 +145,14 @@ class EtcdClient:
         request = pb.CompactionRequest(revision=revision)
         try:
             await self._call("/etcdserverpb.KV/Compact", request.SerializeToString())
-        except Compacted:
+        except RevisionCompacted:
             return
 
-    async def faults(self) -> list[str]:
+    async def check_endpoints(self) -> list[str]:
         """Try a read on each endpoint and return the error messages in order, with an empty string for success."""
-        return list(await asyncio.gather(*(_fault(endpoint.channel) for endpoint in self.endpoints.all)))
+        return list(await asyncio.gather(*(_probe_endpoint(endpoint.channel) for endpoint in self.endpoints.all)))
 
-    async def dependable_progress(self) -> bool:
+    async def has_reliable_progress(self) -> bool:
         """Return whether progress notifications never overtake events (fixed in etcd 3.4.31 and 3.5.13)."""
         body, _ = await self._call("/etcdserverpb.Maintenance/Status", pb.StatusRequest().SerializeToString())
         match = re.match(r"(\d+)\.(\d+)\.(\d+)", pb.StatusResponse.FromString(body).version)
@@ -172,80 +172,83 @@ class EtcdClient:
         """
         endpoint = self.endpoints.current
         try:
-            messages = endpoint.channel.stream("/etcdserverpb.Watch/Watch", requests, metadata=REQUIRE_LEADER)
+            messages = endpoint.channel.stream(
+                "/etcdserverpb.Watch/Watch", requests, metadata=REQUIRE_LEADER_METADATA
+            )
             async for message in messages:
                 yield pb.WatchResponse.FromString(message)
         finally:
-            self.endpoints.failed(endpoint)
+            self.endpoints.report_failure(endpoint)
 
     async def _call(self, method: str, request: bytes, *, is_page: bool = False) -> tuple[bytes, bool]:
         """Make a unary call with failover and retries, and return (response, whether it was retried).
 
-        If `is_page` is set, a timeout raises TooLarge instead, so that the caller requests a smaller page.
+        If `is_page` is set, a timeout raises ResponseTooLarge instead, so that the caller requests a smaller page.
         """
-        patience = _Patience()
+        retries = _RetryBudget()
         while True:
             endpoint = self.endpoints.current
             try:
                 body = await _attempt(endpoint.channel, method, request)
             except RpcError as error:
                 _raise_known(error)
-                self.endpoints.failed(endpoint)
+                self.endpoints.report_failure(endpoint)
                 if is_page and error.code is Code.DEADLINE_EXCEEDED:
-                    raise TooLarge(error.message) from None
-                await patience.spend(error, len(self.endpoints.all))
+                    raise ResponseTooLarge(error.message) from None
+                await retries.record_failure(error, len(self.endpoints.all))
             else:
-                return body, patience.spent > 0
+                return body, retries.failures > 0
 
 
 def _attempt(channel: Channel, method: str, request: bytes) -> Awaitable[bytes]:
-    call, tell = channel.unary(method, request, timeout_s=ATTEMPT_TIMEOUT_S), ON_WAIT.get()
-    return call if tell is None else _timed(call, tell)
+    call, report_latency = channel.unary(method, request, timeout_s=ATTEMPT_TIMEOUT_S), LATENCY_CALLBACK.get()
+    return call if report_latency is None else _timed(call, report_latency)
 
 
-async def _timed(call: Awaitable[bytes], tell: Callable[[float], None]) -> bytes:
+async def _timed(call: Awaitable[bytes], report_latency: Callable[[float], None]) -> bytes:
     clock = asyncio.get_running_loop().time
     begun_s = clock()
     try:
         return await call
     finally:
-        tell(clock() - begun_s)
+        report_latency(clock() - begun_s)
 
 
-class _Patience:
+class _RetryBudget:
     """The retry deadline and backoff of one call."""
 
     def __init__(self) -> None:
         self._clock = asyncio.get_running_loop().time
-        self._gives_up_at = self._clock() + GIVE_UP_S
-        self._pause_s = RETRY_PAUSE_S
-        self.spent = 0
+        self._gives_up_at = self._clock() + RETRY_TIMEOUT_S
+        self._backoff_s = INITIAL_BACKOFF_S
+        self.failures = 0
 
     @property
-    def is_over(self) -> bool:
+    def is_expired(self) -> bool:
         return self._clock() >= self._gives_up_at
 
-    async def spend(self, error: RpcError, endpoints: int) -> None:
+    async def record_failure(self, error: RpcError, endpoints: int) -> None:
         """Count a failed attempt, and back off once all endpoints were tried. Raises ApiError after the deadline."""
-        self.spent += 1
-        if self.is_over:
+        self.failures += 1
+        if self.is_expired:
             if error.code is Code.DEADLINE_EXCEEDED:
                 raise errors.timeout(f"etcdserver: request timed out ({error.message})") from None
             raise errors.unavailable(f"cannot reach etcd: {error.message}") from None
-        if self.spent >= endpoints:
-            await asyncio.sleep(self._pause_s)
-            self._pause_s = min(2 * self._pause_s, MAX_PAUSE_S)
+        if self.failures >= endpoints:
+            await asyncio.sleep(self._backoff_s)
+            self._backoff_s = min(2 * self._backoff_s, MAX_BACKOFF_S)
 
 
 @lru_cache(16)
 def _fenced(fence: int) -> bytes:
-    """Return bytes to append to an encoded transaction so that it succeeds only while `FENCE` is at this revision.
+    """Return bytes to append to an encoded transaction so that it succeeds only while `CREATE_FENCE_KEY` is at this
+    revision.
 
-    If the transaction fails, its last response holds the current `FENCE` key.
+    If the transaction fails, its last response holds the current `CREATE_FENCE_KEY` key.
     """
     request = pb.TxnRequest()
-    request.compare.add(key=FENCE, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=fence)
-    request.failure.add().request_range.key = FENCE
+    request.compare.add(key=CREATE_FENCE_KEY, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=fence)
+    request.failure.add().request_range.key = CREATE_FENCE_KEY
     return request.SerializeToString()
 
 
@@ -270,8 +273,8 @@ class WatchRequests:
         return (await self._queue.get()).SerializeToString()
 
 
-async def _fault(channel: Channel) -> str:
-    request = pb.RangeRequest(key=FENCE, keys_only=True).SerializeToString()
+async def _probe_endpoint(channel: Channel) -> str:
+    request = pb.RangeRequest(key=CREATE_FENCE_KEY, keys_only=True).SerializeToString()
     try:
         await channel.unary("/etcdserverpb.KV/Range", request, timeout_s=ATTEMPT_TIMEOUT_S)
     except RpcError as error:
@@ -282,12 +285,12 @@ async def _fault(channel: Channel) -> str:
 def _raise_known(error: RpcError) -> None:
     """Raise the matching exception for a definitive error, or return if another endpoint might succeed."""
     if error.code is Code.OUT_OF_RANGE:
-        raise (Compacted if "compacted" in error.message else FutureRevision)(error.message) from None
+        raise (RevisionCompacted if "compacted" in error.message else FutureRevision)(error.message) from None
     if error.code is Code.RESOURCE_EXHAUSTED and "larger than max" in error.message:
-        raise TooLarge(error.message) from None
+        raise ResponseTooLarge(error.message) from None
     if error.code is Code.RESOURCE_EXHAUSTED:
         raise errors.status_error(500, "InternalError", f"etcd is rejecting writes: {error.message}") from None
     if error.code is Code.INVALID_ARGUMENT and "request is too large" in error.message:
         raise RequestTooLarge from None
-    if error.code not in _AWAY:
+    if error.code not in _RETRYABLE_CODES:
         raise errors.internal(f"etcd: {error.code.name}: {error.message}") from None

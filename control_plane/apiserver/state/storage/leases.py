@@ -10,8 +10,8 @@ from typing import Final
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.host import Clock
 
-SHARED_FOR_S: Final = 60.0
-SHARED_BY_OBJECTS: Final = 1000
+LEASE_REUSE_S: Final = 60.0
+MAX_OBJECTS_PER_LEASE: Final = 1000
 
 
 class LeasePool:
@@ -23,11 +23,11 @@ class LeasePool:
         self._made_at = 0.0
         self._objects = 0
 
-    async def lease(self) -> int:
+    async def get_lease(self) -> int:
         """Return the ID of a lease that lasts at least the pool's TTL from now. Raises ApiError if etcd fails."""
         now = self._clock.monotonic()
-        if not self._lease or now - self._made_at > SHARED_FOR_S or self._objects >= SHARED_BY_OBJECTS:
-            self._lease = await self._client.grant(int(self._ttl_s + SHARED_FOR_S))
+        if not self._lease or now - self._made_at > LEASE_REUSE_S or self._objects >= MAX_OBJECTS_PER_LEASE:
+            self._lease = await self._client.grant_lease(int(self._ttl_s + LEASE_REUSE_S))
             self._made_at, self._objects = now, 0
         self._objects += 1
         return self._lease

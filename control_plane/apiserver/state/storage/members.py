@@ -18,30 +18,30 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from argosy import logs
-from argosy.control_plane.apiserver.state.storage.endpoints import Endpoint, Endpoints, address_of
+from argosy.control_plane.apiserver.state.storage.endpoints import EtcdEndpoint, EtcdEndpoints, host_port_from_url
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile, StoredEndpoints
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import RpcError
 
-INTERVAL_S: Final = 30.0
-PAUSE_S: Final = 1.0
+SYNC_INTERVAL_S: Final = 30.0
+MIN_SYNC_INTERVAL_S: Final = 1.0
 """The minimum interval between syncs, which applies while calls keep failing."""
-ANSWER_S: Final = 2.0
-REFRESH_S: Final = 3.0
-PROOF_S: Final = 10
+CALL_TIMEOUT_S: Final = 2.0
+REFRESH_TIMEOUT_S: Final = 3.0
+VERIFY_LEASE_TTL_S: Final = 10
 """The TTL of the lease that is used to verify that an address leads to the same etcd cluster."""
-PROVE_AGAIN_S: Final = 600.0
+MAX_VERIFY_BACKOFF_S: Final = 600.0
 """The maximum backoff between attempts to verify addresses that did not work."""
 MAX_ENDPOINTS: Final = 32
 log = logs.get("apiserver.state.storage.members")
 
 
-class Members:
+class EtcdMemberSyncer:
     """Syncs a client's endpoints with etcd's member list while `run` runs."""
 
-    def __init__(self, endpoints: Endpoints, file: EndpointsFile | None = None, *, follows: bool = True) -> None:
-        """Set up syncing. `file` saves the endpoints for the next start. If not `follows`, they never change."""
-        self._follows = follows
+    def __init__(self, endpoints: EtcdEndpoints, file: EndpointsFile | None = None, *, enabled: bool = True) -> None:
+        """Set up syncing. `file` saves the endpoints for the next start. If not `enabled`, they never change."""
+        self._follows = enabled
         self._endpoints = endpoints
         self._file = file
         self._flags = tuple(endpoint.address for endpoint in endpoints.all)
@@ -52,53 +52,55 @@ class Members:
         self._departed: frozenset[str] = frozenset()
         """Addresses from the flags or the file that were once listed as members and no longer are."""
         self._prove_at_s = 0.0
-        self._pause_s = INTERVAL_S
-        self._one = asyncio.Lock()
+        self._backoff_s = SYNC_INTERVAL_S
+        self._lock = asyncio.Lock()
         self._rounds = 0
 
     async def run(self) -> None:
         """Sync periodically, and after every endpoint failure, until cancelled."""
-        troubled = self._endpoints.troubled
+        troubled = self._endpoints.failure_event
         while True:
             troubled.clear()
-            await self._learn()
-            await asyncio.sleep(PAUSE_S)
+            await self._sync()
+            await asyncio.sleep(MIN_SYNC_INTERVAL_S)
             try:
-                async with asyncio.timeout(INTERVAL_S - PAUSE_S):
+                async with asyncio.timeout(SYNC_INTERVAL_S - MIN_SYNC_INTERVAL_S):
                     await troubled.wait()
             except TimeoutError:
                 continue
 
     async def refresh(self) -> None:
-        """Sync now, retrying unverified addresses, for at most `REFRESH_S`. Concurrent callers share a round."""
+        """Sync now, retrying unverified addresses, for at most `REFRESH_TIMEOUT_S`. Concurrent callers share a
+        round.
+        """
         self._prove_at_s = 0.0
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(REFRESH_S):
-                await self._learn()
+            async with asyncio.timeout(REFRESH_TIMEOUT_S):
+                await self._sync()
 
-    async def _learn(self) -> None:
+    async def _sync(self) -> None:
         before = self._rounds
-        async with self._one:
+        async with self._lock:
             if self._follows and self._rounds == before:
                 self._rounds += 1
-                if found := await self._ask():
-                    await self._follow(*found)
+                if found := await self._list_members():
+                    await self._apply_member_list(*found)
 
-    async def _follow(self, answering: Endpoint, answer: pb.MemberListResponse) -> None:
-        listed, before = frozenset(_addresses(answer.members)), self._listed
+    async def _apply_member_list(self, responder: EtcdEndpoint, response: pb.MemberListResponse) -> None:
+        listed, before = frozenset(_addresses(response.members)), self._listed
         used = {endpoint.address: endpoint for endpoint in self._endpoints.all}
         if listed:
             self._departed = (self._departed | (before & {*self._flags, *self._learned.members})) - listed
             self._listed = listed
         now = asyncio.get_running_loop().time()
         is_due = listed != before or now >= self._prove_at_s
-        if answering.address not in used or (listed and listed != used.keys() and is_due):
-            await self._exchange(answering, listed, used)
-            self._pause_s = INTERVAL_S if listed != before else min(2 * self._pause_s, PROVE_AGAIN_S)
-            self._prove_at_s = now + self._pause_s
-        self._keep(answer.header.cluster_id)
+        if responder.address not in used or (listed and listed != used.keys() and is_due):
+            await self._replace_endpoints(responder, listed, used)
+            self._backoff_s = SYNC_INTERVAL_S if listed != before else min(2 * self._backoff_s, MAX_VERIFY_BACKOFF_S)
+            self._prove_at_s = now + self._backoff_s
+        self._save(response.header.cluster_id)
 
-    async def _ask(self) -> tuple[Endpoint, pb.MemberListResponse] | None:
+    async def _list_members(self) -> tuple[EtcdEndpoint, pb.MemberListResponse] | None:
         """Return a linearizable member list with the endpoint that served it, or None if no endpoint can.
 
         Tries the current endpoint, then the others, and then previously known addresses.
@@ -106,14 +108,14 @@ class Members:
         current = self._endpoints.current
         others = [endpoint for endpoint in self._endpoints.all if endpoint is not current]
         for group in ([current], others):
-            for endpoint, answer in await _lists(group):
-                return endpoint, answer
+            for endpoint, response in await _call_member_list(group):
+                return endpoint, response
         used = {endpoint.address for endpoint in self._endpoints.all}
         former = [self._endpoints.dial(address) for address in self._former() if address not in used]
         found = [
-            (endpoint, answer)
-            for endpoint, answer in await _lists(former)
-            if self._learned.cluster_id in (0, answer.header.cluster_id)
+            (endpoint, response)
+            for endpoint, response in await _call_member_list(former)
+            if self._learned.cluster_id in (0, response.header.cluster_id)
         ]
         await _close(endpoint for endpoint in former if endpoint not in [one for one, _ in found[:1]])
         return found[0] if found else None
@@ -122,21 +124,23 @@ class Members:
         """Return the saved and configured addresses, except those of members that have left."""
         return [one for one in dict.fromkeys((*self._learned.members, *self._flags)) if one not in self._departed]
 
-    async def _exchange(self, answering: Endpoint, listed: frozenset[str], used: dict[str, Endpoint]) -> None:
-        """Switch to all addresses that lead to the cluster of `answering`. Keep listed ones in use even if down."""
-        known = {**used, answering.address: answering}
+    async def _replace_endpoints(
+        self, responder: EtcdEndpoint, listed: frozenset[str], used: dict[str, EtcdEndpoint]
+    ) -> None:
+        """Switch to all addresses that lead to the cluster of `responder`. Keep listed ones in use even if down."""
+        known = {**used, responder.address: responder}
         wanted = list(dict.fromkeys((*known, *sorted(listed), *self._former())))[:MAX_ENDPOINTS]
         candidates = [known.get(address) or self._endpoints.dial(address) for address in wanted]
         try:
-            same = await _of_same_store(answering, candidates)
+            same = await _in_same_cluster(responder, candidates)
             chosen = [one for one in candidates if one in same or (one.address in used and one.address in listed)]
-            if answering in same and chosen != list(self._endpoints.all):
+            if responder in same and chosen != list(self._endpoints.all):
                 log.info("etcd endpoints changed", endpoints=",".join(one.address for one in chosen))
-                self._endpoints.use(chosen, answering)
+                self._endpoints.replace(chosen, responder)
         finally:
             await _close(one for one in candidates if one not in self._endpoints.all)
 
-    def _keep(self, cluster_id: int) -> None:
+    def _save(self, cluster_id: int) -> None:
         learned = StoredEndpoints(tuple(endpoint.address for endpoint in self._endpoints.all), cluster_id)
         if learned == self._learned:
             return
@@ -149,7 +153,7 @@ class Members:
 def _addresses(members: Iterable[pb.Member]) -> list[str]:
     """Return the members' client addresses, skipping unstarted (nameless) members and learners, which serve none."""
     urls = [url for member in members if member.name and not member.isLearner for url in member.clientURLs]
-    return [address_of(url) for url in urls if _is_dialled(url)]
+    return [host_port_from_url(url) for url in urls if _is_dialled(url)]
 
 
 def _is_dialled(url: str) -> bool:
@@ -160,43 +164,47 @@ def _is_dialled(url: str) -> bool:
         return False
 
 
-async def _lists(endpoints: Sequence[Endpoint]) -> list[tuple[Endpoint, pb.MemberListResponse]]:
+async def _call_member_list(endpoints: Sequence[EtcdEndpoint]) -> list[tuple[EtcdEndpoint, pb.MemberListResponse]]:
     """Call MemberList on all endpoints concurrently, and return the successful responses."""
     request = pb.MemberListRequest(linearizable=True).SerializeToString()
 
-    async def ask(endpoint: Endpoint) -> tuple[Endpoint, pb.MemberListResponse] | None:
+    async def ask(endpoint: EtcdEndpoint) -> tuple[EtcdEndpoint, pb.MemberListResponse] | None:
         try:
-            answer = await endpoint.channel.unary("/etcdserverpb.Cluster/MemberList", request, timeout_s=ANSWER_S)
+            response = await endpoint.channel.unary(
+                "/etcdserverpb.Cluster/MemberList", request, timeout_s=CALL_TIMEOUT_S
+            )
         except RpcError:
             return None
-        return endpoint, pb.MemberListResponse.FromString(answer)
+        return endpoint, pb.MemberListResponse.FromString(response)
 
-    return [answer for answer in await asyncio.gather(*map(ask, endpoints)) if answer is not None]
+    return [response for response in await asyncio.gather(*map(ask, endpoints)) if response is not None]
 
 
-async def _of_same_store(answering: Endpoint, candidates: Sequence[Endpoint]) -> list[Endpoint]:
-    """Return the candidates in the same etcd cluster as `answering`, which are those that know a newly granted lease.
+async def _in_same_cluster(responder: EtcdEndpoint, candidates: Sequence[EtcdEndpoint]) -> list[EtcdEndpoint]:
+    """Return the candidates in the same etcd cluster as `responder`, which are those that know a newly granted lease.
 
     Cluster IDs are no proof, because all etcd clusters started with default flags have the same one.
     """
-    grant = pb.LeaseGrantRequest(TTL=PROOF_S).SerializeToString()
+    grant = pb.LeaseGrantRequest(TTL=VERIFY_LEASE_TTL_S).SerializeToString()
     try:
-        answer = await answering.channel.unary("/etcdserverpb.Lease/LeaseGrant", grant, timeout_s=ANSWER_S)
+        response = await responder.channel.unary("/etcdserverpb.Lease/LeaseGrant", grant, timeout_s=CALL_TIMEOUT_S)
     except RpcError:
         return []
-    question = pb.LeaseTimeToLiveRequest(ID=pb.LeaseGrantResponse.FromString(answer).ID).SerializeToString()
+    question = pb.LeaseTimeToLiveRequest(ID=pb.LeaseGrantResponse.FromString(response).ID).SerializeToString()
 
-    async def knows(endpoint: Endpoint) -> bool:
+    async def knows(endpoint: EtcdEndpoint) -> bool:
         try:
-            told = await endpoint.channel.unary("/etcdserverpb.Lease/LeaseTimeToLive", question, timeout_s=ANSWER_S)
+            reply = await endpoint.channel.unary(
+                "/etcdserverpb.Lease/LeaseTimeToLive", question, timeout_s=CALL_TIMEOUT_S
+            )
         except RpcError:
             return False
-        return pb.LeaseTimeToLiveResponse.FromString(told).grantedTTL > 0
+        return pb.LeaseTimeToLiveResponse.FromString(reply).grantedTTL > 0
 
     known = await asyncio.gather(*map(knows, candidates))
     return [endpoint for endpoint, is_known in zip(candidates, known, strict=True) if is_known]
 
 
-async def _close(endpoints: Iterable[Endpoint]) -> None:
+async def _close(endpoints: Iterable[EtcdEndpoint]) -> None:
     for endpoint in endpoints:
         await endpoint.channel.close()

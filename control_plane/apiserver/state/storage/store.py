@@ -11,15 +11,24 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED, Unreadable, Unsealable
-from argosy.control_plane.apiserver.state.storage.encryption.transformer import Transformer
-from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient, Outcome, TooLarge, prefix_end
+from argosy.control_plane.apiserver.state.storage.encryption.providers import (
+    ENCRYPTED_PREFIX,
+    DecryptionError,
+    EncryptionError,
+)
+from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
+from argosy.control_plane.apiserver.state.storage.etcd import (
+    EtcdClient,
+    ResponseTooLarge,
+    TxnResult,
+    prefix_range_end,
+)
 from argosy.control_plane.apiserver.state.storage.leases import LeasePool
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 
-ROOT: Final = "/registry/"
+REGISTRY_PREFIX: Final = "/registry/"
 _NO_KEY: Final = b"/registry"
 """A key that is never written, so reading it is a cheap way to get the current revision."""
 _MOD: Final = pb.Compare.MOD
@@ -40,20 +49,20 @@ class StoredValue:
 
 
 @dataclass(frozen=True)
-class Page:
+class RangePage:
     items: list[StoredValue]
-    more: bool
+    has_more: bool
     count: int
     """The total number of keys from the page's start to the end of the range, at that revision."""
     revision: int
-    last: str = ""
+    last_key: str = ""
     """The last key that was read."""
     size_bytes: int = 0
-    unread: Mapping[str, str] = field(default_factory=dict)
+    undecryptable: Mapping[str, str] = field(default_factory=dict)
     """The keys whose values cannot be decrypted, each with the reason."""
 
 
-class Changed(Exception):
+class RevisionConflict(Exception):
     """The key is not at the expected revision; `current` is None when it does not exist."""
 
     def __init__(self, current: StoredValue | None) -> None:
@@ -61,7 +70,7 @@ class Changed(Exception):
         self.current = current
 
 
-class ClaimTaken(Exception):
+class AllocationConflict(Exception):
     """A write tried to allocate a Service IP or node port whose key already exists in etcd."""
 
     def __init__(self, key: str, revision: int) -> None:
@@ -72,30 +81,30 @@ class ClaimTaken(Exception):
 
 
 @dataclass(frozen=True)
-class Claims:
+class Allocations:
     """The keys of Service IPs and node ports that a write acquires (they must not exist yet) or releases."""
 
-    take: Mapping[str, bytes] = field(default_factory=dict)
+    acquire: Mapping[str, bytes] = field(default_factory=dict)
     release: Sequence[str] = ()
     explicit: frozenset[str] = frozenset()
-    """The keys in `take` that the user requested explicitly, so that no other value can be substituted."""
-    owner: str = ""
+    """The keys in `acquire` that the user requested explicitly, so that no other value can be substituted."""
+    owner_name: str = ""
     """The object's name, for error messages."""
 
 
-NO_CLAIMS: Final = Claims()
+NO_ALLOCATIONS: Final = Allocations()
 
 
-def unreadable(key: str, why: str) -> ApiError:
+def undecryptable_error(key: str, why: str) -> ApiError:
     """Return upstream's error for a value that cannot be decrypted."""
     return errors.internal(f'unable to transform key "{key}": {why}')
 
 
-class Store:
+class EtcdStorage:
     """The API server's storage in etcd. `expiring` maps key prefixes to the lease pools that expire their keys."""
 
     def __init__(
-        self, client: EtcdClient, transformer: Transformer, expiring: Mapping[str, LeasePool] | None = None
+        self, client: EtcdClient, transformer: EncryptionTransformer, expiring: Mapping[str, LeasePool] | None = None
     ) -> None:
         self._client = client
         self._expiring = dict(expiring or {})
@@ -109,54 +118,55 @@ class Store:
     def client(self) -> EtcdClient:
         return self._client
 
-    async def prepare(self, kvs: Iterable[pb.KeyValue]) -> None:
-        """Fetch the keys that `stored` needs to decrypt these values."""
+    async def fetch_decryption_keys(self, kvs: Iterable[pb.KeyValue]) -> None:
+        """Fetch the keys that `decrypt` needs to decrypt these values."""
         for kv in kvs:
-            if kv.value.startswith(ENCRYPTED):
-                await self._transformer.prepare(kv.key.decode(), kv.value)
+            if kv.value.startswith(ENCRYPTED_PREFIX):
+                await self._transformer.fetch_keys(kv.key.decode(), kv.value)
 
-    def stored(self, kv: pb.KeyValue) -> StoredValue:
-        """Decrypt a value that has been passed to `prepare`. Raises Unreadable if it cannot be decrypted."""
+    def decrypt(self, kv: pb.KeyValue) -> StoredValue:
+        """Decrypt a value that has been passed to `prepare`. Raises DecryptionError if it cannot be decrypted."""
         key = kv.key.decode()
-        return StoredValue(key, self._transformer.open(key, kv.value), kv.mod_revision)
+        return StoredValue(key, self._transformer.decrypt(key, kv.value), kv.mod_revision)
 
     async def _open(self, kv: pb.KeyValue) -> StoredValue:
         """Prepare and decrypt one value. Raises ApiError 500 if it cannot be decrypted."""
-        await self.prepare((kv,))
+        await self.fetch_decryption_keys((kv,))
         try:
-            return self.stored(kv)
-        except Unreadable as error:
-            raise unreadable(kv.key.decode(), str(error)) from None
+            return self.decrypt(kv)
+        except DecryptionError as error:
+            raise undecryptable_error(kv.key.decode(), str(error)) from None
 
     def is_stale(self, key: str) -> bool:
         """Return whether a value may be encrypted with an old key, so that even a no-op update must rewrite it."""
         return self._transformer.is_stale(key)
 
-    def forget(self, key: str) -> None:
+    def forget_key(self, key: str) -> None:
         """Drop the encryption state of a deleted key."""
-        self._transformer.forget(key)
+        self._transformer.forget_key(key)
 
-    async def create(self, key: str, value: bytes, claims: Claims = NO_CLAIMS) -> int:
+    async def create(self, key: str, value: bytes, allocations: Allocations = NO_ALLOCATIONS) -> int:
         """Create a key and return its revision.
 
-        Raises Changed if the key exists, ClaimTaken if a claimed key exists, and ApiError for other failures.
-        """
-        return await self._put(key, value, 0, claims)
-
-    async def replace(self, key: str, value: bytes, revision: int, claims: Claims = NO_CLAIMS) -> int:
-        """Replace a key that is at `revision`, and return its new revision.
-
-        Raises Changed if it is not at `revision`, ClaimTaken if a claimed key exists, and ApiError for other
+        Raises RevisionConflict if the key exists, ClaimTaken if a claimed key exists, and ApiError for other
         failures.
         """
-        return await self._put(key, value, revision, claims)
+        return await self._put(key, value, 0, allocations)
 
-    async def remove(self, key: str, revision: int, claims: Claims = NO_CLAIMS) -> int:
+    async def replace(self, key: str, value: bytes, revision: int, allocations: Allocations = NO_ALLOCATIONS) -> int:
+        """Replace a key that is at `revision`, and return its new revision.
+
+        Raises RevisionConflict if it is not at `revision`, ClaimTaken if a claimed key exists, and ApiError for other
+        failures.
+        """
+        return await self._put(key, value, revision, allocations)
+
+    async def remove(self, key: str, revision: int, allocations: Allocations = NO_ALLOCATIONS) -> int:
         """Delete a key that is at `revision`, and return the revision of the deletion.
 
-        Raises Changed if it is not at `revision`, and ApiError for other failures.
+        Raises RevisionConflict if it is not at `revision`, and ApiError for other failures.
         """
-        request = self._request(key, revision, claims)
+        request = self._request(key, revision, allocations)
         request.success.add().request_delete_range.key = key.encode()
         outcome = await self._client.txn(request)
         if outcome.response.succeeded:
@@ -166,70 +176,72 @@ class Store:
         current = await self._current(outcome)
         if current is None and outcome.retried:
             return outcome.response.header.revision
-        raise Changed(current)
+        raise RevisionConflict(current)
 
     async def read(self, key: str) -> StoredValue | None:
         """Return a key's latest value by a linearizable read, or None if it does not exist."""
         response = await self._client.range(pb.RangeRequest(key=key.encode()))
         return await self._open(response.kvs[0]) if response.kvs else None
 
-    async def pages(
+    async def iter_pages(
         self, prefix: str, start: str = "", limit: int = PAGE_ITEMS, revision: int = 0
-    ) -> AsyncIterator[Page]:
+    ) -> AsyncIterator[RangePage]:
         """Yield the keys under `prefix` from the full key `start` on, at one revision, in pages of at most `limit`.
 
         Argosy's etcd limits a page's size itself. For upstream etcd, the number of keys is estimated from the
         previous page, and a page that is too large for a message is requested again with fewer keys.
 
-        Raises Compacted or FutureRevision if the revision is unavailable, and ApiError for other failures.
+        Raises RevisionCompacted or FutureRevision if the revision is unavailable, and ApiError for other failures.
         """
         count = limit
         while True:
             try:
                 page = await self._page(prefix, start, count, revision)
-            except TooLarge as error:
+            except ResponseTooLarge as error:
                 if count == 1:
                     raise errors.internal(f'cannot read the key after "{start or prefix}": {error}') from None
                 count = max(count // 4, 1)
                 continue
             yield page
-            if not page.more:
+            if not page.has_more:
                 return
-            start, revision = page.last + "\0", page.revision
-            if len(page.items) + len(page.unread) == count:
+            start, revision = page.last_key + "\0", page.revision
+            if len(page.items) + len(page.undecryptable) == count:
                 fitting = PAGE_BYTES * count // max(page.size_bytes, 1)
                 count = max(min(limit, 2 * count, fitting), 1)
 
-    async def _page(self, prefix: str, start: str, limit: int, revision: int) -> Page:
+    async def _page(self, prefix: str, start: str, limit: int, revision: int) -> RangePage:
         request = pb.RangeRequest(
             key=(start or prefix).encode(),
-            range_end=prefix_end(prefix.encode()),
+            range_end=prefix_range_end(prefix.encode()),
             limit=limit,
             revision=revision,
             limit_bytes=PAGE_BYTES,
         )
         response = await self._client.range(request)
-        await self.prepare(response.kvs)
+        await self.fetch_decryption_keys(response.kvs)
         items: list[StoredValue] = []
         unread: dict[str, str] = {}
         size = 0
         for kv in response.kvs:
             size += len(kv.value)
             try:
-                items.append(self.stored(kv))
-            except Unreadable as error:
+                items.append(self.decrypt(kv))
+            except DecryptionError as error:
                 unread[kv.key.decode()] = str(error)
         last = response.kvs[-1].key.decode() if response.kvs else ""
-        return Page(items, response.more, response.count, revision or response.header.revision, last, size, unread)
+        return RangePage(
+            items, response.more, response.count, revision or response.header.revision, last, size, unread
+        )
 
-    async def revision(self) -> int:
+    async def current_revision(self) -> int:
         """Return a revision that includes every write acknowledged before this call.
 
         Callers that arrive while a read is in flight share the next read.
         """
         if self._next_reading is None:
             self._next_reading = asyncio.create_task(self._read_revision(self._reading))
-            self._next_reading.add_done_callback(_heard)
+            self._next_reading.add_done_callback(_consume_exception)
         return await asyncio.shield(self._next_reading)
 
     async def _read_revision(self, before: asyncio.Task[int] | None) -> int:
@@ -239,34 +251,36 @@ class Store:
         response = await self._client.range(pb.RangeRequest(key=_NO_KEY))
         return response.header.revision
 
-    async def check_kept(self, revision: int) -> None:
-        """Check that etcd can serve `revision`. Raises Compacted or FutureRevision if not, ApiError on failure."""
+    async def check_revision_available(self, revision: int) -> None:
+        """Check that etcd can serve `revision`. Raises RevisionCompacted or FutureRevision if not, ApiError on
+        failure.
+        """
         await self._client.range(pb.RangeRequest(key=_NO_KEY, revision=revision))
 
-    def _request(self, key: str, revision: int, claims: Claims) -> pb.TxnRequest:
+    def _request(self, key: str, revision: int, allocations: Allocations) -> pb.TxnRequest:
         request = pb.TxnRequest()
         _compare(request, key, revision)
         request.failure.add().request_range.key = key.encode()
-        for claim, value in claims.take.items():
+        for claim, value in allocations.acquire.items():
             _compare(request, claim, 0)
             request.failure.add().request_range.key = claim.encode()
             put = request.success.add().request_put
-            put.key, put.value = claim.encode(), self._transformer.seal(claim, value)
-        for claim in claims.release:
+            put.key, put.value = claim.encode(), self._transformer.encrypt(claim, value)
+        for claim in allocations.release:
             request.success.add().request_delete_range.key = claim.encode()
         return request
 
-    async def _put(self, key: str, value: bytes, revision: int, claims: Claims) -> int:
+    async def _put(self, key: str, value: bytes, revision: int, allocations: Allocations) -> int:
         try:
-            request = self._request(key, revision, claims)
+            request = self._request(key, revision, allocations)
             put = request.success.add().request_put
-            put.key, put.value = key.encode(), self._transformer.seal(key, value)
-        except Unsealable as error:
+            put.key, put.value = key.encode(), self._transformer.encrypt(key, value)
+        except EncryptionError as error:
             raise errors.internal(str(error)) from None
         for prefix, pool in self._expiring.items():
             if key.startswith(prefix):
-                put.lease = await pool.lease()
-        outcome = await (self._client.txn(request) if revision else self._client.creation(request))
+                put.lease = await pool.get_lease()
+        outcome = await (self._client.txn(request) if revision else self._client.create_txn(request))
         if outcome.response.succeeded:
             if self.on_write is not None:
                 self.on_write(outcome.response.header.revision)
@@ -277,17 +291,17 @@ class Store:
                 self.on_write(current.revision)
             return current.revision
         if (current.revision if current else 0) == revision:
-            for answer, claim in zip(outcome.response.responses[1:], claims.take, strict=True):
+            for answer, claim in zip(outcome.response.responses[1:], allocations.acquire, strict=True):
                 if answer.response_range.kvs:
-                    raise ClaimTaken(claim, outcome.response.header.revision)
-        raise Changed(current)
+                    raise AllocationConflict(claim, outcome.response.header.revision)
+        raise RevisionConflict(current)
 
-    async def _current(self, outcome: Outcome) -> StoredValue | None:
+    async def _current(self, outcome: TxnResult) -> StoredValue | None:
         found = outcome.response.responses[0].response_range.kvs
         return await self._open(found[0]) if found else None
 
 
-def _heard(task: asyncio.Task[int]) -> None:
+def _consume_exception(task: asyncio.Task[int]) -> None:
     """Retrieve a shared task's exception, so that asyncio does not log it when all its callers have gone."""
     if not task.cancelled():
         task.exception()

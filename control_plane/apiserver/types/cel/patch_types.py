@@ -11,43 +11,43 @@ import re
 from typing import Any, Final
 
 from argosy.cel.environment import CelError
-from argosy.cel.functions import plain
-from argosy.cel.nul_strings import giving_whole
+from argosy.cel.functions import to_python
+from argosy.cel.nul_strings import preserve_nul_in_result
 
-OBJECT: Final = ("Object",)
-PATCHES: Final = ("LIST<JSONPatch>",)
+OBJECT_RESULT_TYPES: Final = ("Object",)
+JSON_PATCH_RESULT_TYPES: Final = ("LIST<JSONPatch>",)
 _STRING: Final = r"[rRbB]*(?:\"\"\"[\s\S]*?\"\"\"|'''[\s\S]*?'''|\"(?:\\.|[^\"\\\n])*\"|'(?:\\.|[^'\\\n])*')|//[^\n]*"
-_MADE: Final = re.compile(rf"{_STRING}|(?<![\w.])(?P<type>Object\w*(?:\.\w+)*|JSONPatch)\s*\{{")
+_CONSTRUCTOR: Final = re.compile(rf"{_STRING}|(?<![\w.])(?P<type>Object\w*(?:\.\w+)*|JSONPatch)\s*\{{")
 _FIELDS: Final = re.compile(rf"{_STRING}|(?P<field>[A-Za-z_]\w*)\s*:")
 _PATCH_FIELDS: Final = ("op", "path", "from", "value")
-_MARK: Final = "argosy_type"
+_TYPE_FIELD: Final = "argosy_type"
 """A hidden field that records an object's type name, which its value would otherwise lose."""
 _MESSAGE, _ONE = 11, 1
 
 
-def rename_types(text: str) -> str:
+def flatten_type_names(text: str) -> str:
     """Replace dots in type names with underscores to make valid message names. Source positions do not change."""
-    return _MADE.sub(lambda match: match[0].replace(".", "_") if match["type"] else match[0], text)
+    return _CONSTRUCTOR.sub(lambda match: match[0].replace(".", "_") if match["type"] else match[0], text)
 
 
-def mark_types(text: str) -> str:
-    """Rename types like `rename_types`, and add each object's type name as a hidden field, for evaluation."""
+def embed_type_names(text: str) -> str:
+    """Rename types like `flatten_type_names`, and add each object's type name as a hidden field, for evaluation."""
 
     def replaced(match: re.Match[str]) -> str:
         name = match["type"]
         if not name or name == "JSONPatch":
             return match[0]
-        return f'{name.replace(".", "_")}{{{_MARK}: "{name}", '
+        return f'{name.replace(".", "_")}{{{_TYPE_FIELD}: "{name}", '
 
-    return _MADE.sub(replaced, text)
+    return _CONSTRUCTOR.sub(replaced, text)
 
 
-def add_types(pool: Any, text: str) -> None:
+def add_message_types(pool: Any, text: str) -> None:
     """Add a renamed expression's message types to a descriptor pool that already has protobuf's well-known types."""
     from google.protobuf import descriptor_pb2
 
     named = dict.fromkeys(match["field"] for match in _FIELDS.finditer(text) if match["field"])
-    types = {match["type"] for match in _MADE.finditer(text) if match["type"]}
+    types = {match["type"] for match in _CONSTRUCTOR.finditer(text) if match["type"]}
     file = descriptor_pb2.FileDescriptorProto(name="patches.proto", syntax="proto2")
     file.dependency.append("google/protobuf/struct.proto")
     for name in sorted(types | {"Object", "JSONPatch"}):
@@ -64,10 +64,10 @@ def add_types(pool: Any, text: str) -> None:
     pool.AddSerializedFile(file.SerializeToString())
 
 
-def declarations(cel: Any) -> list[Any]:
+def jsonpatch_declarations(cel: Any) -> list[Any]:
     """Return the declaration of `jsonpatch.escapeKey`, which escapes a key for use in a JSON pointer."""
     text = cel.Type.STRING
-    overload = cel.Overload("jsonpatch_escape_key", text, [text], False, giving_whole(_escape))
+    overload = cel.Overload("jsonpatch_escape_key", text, [text], False, preserve_nul_in_result(_escape))
     return [cel.FunctionDecl("jsonpatch.escapeKey", [overload])]
 
 
@@ -75,20 +75,20 @@ def _escape(key: str) -> str:
     return key.replace("~", "~0").replace("/", "~1")
 
 
-def fields_of(message: Any) -> dict[str, Any]:
+def object_to_json(message: Any) -> dict[str, Any]:
     """Convert an `Object` result to JSON. Raises CelError if a nested object's type does not match its path."""
     fields = {field.name: value for field, value in message.ListFields()}
-    return _of_object(fields, "Object")
+    return _fields_to_json(fields, "Object")
 
 
-def operations_of(operations: Any) -> list[dict[str, Any]]:
+def to_json_patch(operations: Any) -> list[dict[str, Any]]:
     """Convert a list of `JSONPatch` values to a JSON patch. Raises CelError if a nested object has the wrong type."""
-    return [{field.name: _json(value, "") for field, value in item.ListFields()} for item in plain(operations)]
+    return [{field.name: _json(value, "") for field, value in item.ListFields()} for item in to_python(operations)]
 
 
-def _of_object(fields: Any, path: str) -> dict[str, Any]:
+def _fields_to_json(fields: Any, path: str) -> dict[str, Any]:
     """Convert an object to JSON, checking that its type name equals its field path. Lists and maps add no step."""
-    mark = fields[_MARK].string_value if _MARK in fields else ""
+    mark = fields[_TYPE_FIELD].string_value if _TYPE_FIELD in fields else ""
     if not mark:
         return {key: _json(item, path) for key, item in fields.items()}
     if path and mark != path:
@@ -96,14 +96,14 @@ def _of_object(fields: Any, path: str) -> dict[str, Any]:
             f'type mismatch: unexpected type name "{mark}", expected "{path}", '
             "which matches field name path from root Object type"
         )
-    return {key: _json(item, f"{mark}.{key}") for key, item in fields.items() if key != _MARK}
+    return {key: _json(item, f"{mark}.{key}") for key, item in fields.items() if key != _TYPE_FIELD}
 
 
 def _json(value: Any, path: str) -> Any:
     """Convert a google.protobuf.Value to JSON. It has only floats, so whole numbers become integers."""
     kind = value.WhichOneof("kind")
     if kind == "struct_value":
-        return _of_object(value.struct_value.fields, path)
+        return _fields_to_json(value.struct_value.fields, path)
     if kind == "list_value":
         return [_json(item, path) for item in value.list_value.values]
     if kind == "number_value":

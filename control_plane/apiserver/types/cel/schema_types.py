@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED, Node, parse
+from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED_FIELDS, SchemaNode, parse_schema
 from argosy.objects import durations
 from argosy.objects.types import JsonObject
 
-PACKAGE: Final = "rules"
+PROTO_PACKAGE: Final = "rules"
 _TOKENS: Final = frozenset(("true", "false", "null", "in"))
 """CEL keywords. A field with such a name can be selected only in escaped form."""
 _RESERVED: Final = frozenset(
@@ -36,7 +36,7 @@ _TEXT_TYPES: Final = {"string": "string", "integer": "int", "number": "double", 
 _TIMES: Final = ("date", "date-time", "datetime")
 
 
-def escape(name: str) -> str | None:
+def escape_property_name(name: str) -> str | None:
     """Return a property's escaped name in CEL, or None if it cannot be expressed."""
     if name in _TOKENS or name in _RESERVED:
         return f"__{name}__"
@@ -46,32 +46,32 @@ def escape(name: str) -> str | None:
     return text if _NAME.fullmatch(text) else None
 
 
-def names_of(property_: str) -> tuple[str, ...]:
+def selectable_names(property_: str) -> tuple[str, ...]:
     """Return all names by which an expression can select a property."""
-    escaped = escape(property_)
+    escaped = escape_property_name(property_)
     if escaped is None:
         return ()
     return (escaped, property_) if property_ in _RESERVED else (escaped,)
 
 
-def _metadata_node() -> Node:
+def _metadata_node() -> SchemaNode:
     text = {"type": "string"}
-    return parse({"type": "object", "properties": {"name": text, "generateName": text}})
+    return parse_schema({"type": "object", "properties": {"name": text, "generateName": text}})
 
 
-_TEXT: Final = parse({"type": "string"})
+_TEXT: Final = parse_schema({"type": "string"})
 _METADATA: Final = _metadata_node()
 
 
-def _properties(node: Node, resource: bool) -> dict[str, Node]:
-    if not resource:
+def _properties(node: SchemaNode, is_resource: bool) -> dict[str, SchemaNode]:
+    if not is_resource:
         return node.properties
-    own = {name: child for name, child in node.properties.items() if name not in RESERVED}
+    own = {name: child for name, child in node.properties.items() if name not in RESERVED_FIELDS}
     return {"apiVersion": _TEXT, "kind": _TEXT, "metadata": _METADATA, **own}
 
 
-class Types:
-    """Builds protobuf messages for schemas in `pool`. Call `type_of` for each node, and then `close`."""
+class CelTypeBuilder:
+    """Builds protobuf messages for schemas in `pool`. Call `cel_type_name` for each node, and then `finalize`."""
 
     def __init__(self) -> None:
         from google.protobuf import (
@@ -84,29 +84,29 @@ class Types:
         )
 
         self.pool = descriptor_pool.DescriptorPool()
-        self._file = descriptor_pb2.FileDescriptorProto(name="rules.proto", package=PACKAGE, syntax="proto2")
+        self._file = descriptor_pb2.FileDescriptorProto(name="rules.proto", package=PROTO_PACKAGE, syntax="proto2")
         for module in (struct_pb2, wrappers_pb2, timestamp_pb2, duration_pb2):
             self.pool.AddSerializedFile(module.DESCRIPTOR.serialized_pb)
             self._file.dependency.append(module.DESCRIPTOR.name)
         self._names: dict[tuple[int, bool], str] = {}
-        self._kept: list[Node] = []
+        self._nodes: list[SchemaNode] = []
 
-    def messages(self) -> Iterator[tuple[str, Node, bool]]:
+    def messages(self) -> Iterator[tuple[str, SchemaNode, bool]]:
         """Yield (message name, node, whether it is a resource) for every object type."""
-        for (_, resource), name, node in zip(self._names, self._names.values(), self._kept, strict=True):
-            yield f"{PACKAGE}.{name}", node, resource
+        for (_, is_resource), name, node in zip(self._names, self._names.values(), self._nodes, strict=True):
+            yield f"{PROTO_PACKAGE}.{name}", node, is_resource
 
-    def close(self) -> None:
+    def finalize(self) -> None:
         """Add the messages to the pool, so that expressions can be compiled. No types can be added afterwards."""
         self.pool.AddSerializedFile(self._file.SerializeToString())
 
-    def type_of(self, node: Node, resource: bool = False) -> str:
+    def cel_type_name(self, node: SchemaNode, is_resource: bool = False) -> str:
         """Return a node's type in CEL's text form, creating any messages that it needs."""
-        resource = resource or node.embedded
+        is_resource = is_resource or node.is_embedded_resource
         if node.int_or_string:
             return "dyn"
         if node.type == "array":
-            return f"list({self.type_of(node.items)})" if node.items is not None else "list(dyn)"
+            return f"list({self.cel_type_name(node.items)})" if node.items is not None else "list(dyn)"
         if node.type == "string":
             name = str(node.schema.get("format", ""))
             if name == "byte":
@@ -116,57 +116,57 @@ class Types:
             return "duration" if name == "duration" else "string"
         if node.type in _TEXT_TYPES:
             return _TEXT_TYPES[node.type]
-        if node.additional is not None and not node.properties:
-            return f"map(string, {self.type_of(node.additional)})"
-        return self._message(node, resource)
+        if node.additional_properties is not None and not node.properties:
+            return f"map(string, {self.cel_type_name(node.additional_properties)})"
+        return self._message(node, is_resource)
 
-    def _message(self, node: Node, resource: bool) -> str:
-        existing = self._names.get((id(node), resource))
+    def _message(self, node: SchemaNode, is_resource: bool) -> str:
+        existing = self._names.get((id(node), is_resource))
         if existing is not None:
-            return f"{PACKAGE}.{existing}"
+            return f"{PROTO_PACKAGE}.{existing}"
         name = f"Object{len(self._names)}"
-        self._names[id(node), resource] = name
-        self._kept.append(node)  # Keep the node alive, so that its id() is not reused.
+        self._names[id(node), is_resource] = name
+        self._nodes.append(node)  # Keep the node alive, so that its id() is not reused.
         message = self._file.message_type.add(name=name)
         number = 0
-        for property_, child in _properties(node, resource).items():
+        for property_, child in _properties(node, is_resource).items():
             if not child.type and not child.int_or_string:
                 continue
-            for selected in names_of(property_):
+            for selected in selectable_names(property_):
                 number += 1
                 self._field(message, selected, number, child)
-        return f"{PACKAGE}.{name}"
+        return f"{PROTO_PACKAGE}.{name}"
 
-    def _field(self, message: Any, name: str, number: int, node: Node) -> None:
-        kind, label, type_name = self._form(message, name, node)
+    def _field(self, message: Any, name: str, number: int, node: SchemaNode) -> None:
+        kind, label, type_name = self._field_type(message, name, node)
         field = message.field.add(name=name, number=number, type=kind, label=label, json_name=f"f{number}")
         if type_name:
             field.type_name = type_name
 
-    def _form(self, message: Any, name: str, node: Node) -> tuple[int, int, str]:
+    def _field_type(self, message: Any, name: str, node: SchemaNode) -> tuple[int, int, str]:
         if node.int_or_string:
             return _MESSAGE, _ONE, ".google.protobuf.Value"
         if node.type == "array":
             kind, type_name = self._element(node.items)
             return kind, _MANY, type_name
-        if node.additional is not None and not node.properties and node.type == "object":
+        if node.additional_properties is not None and not node.properties and node.type == "object":
             entry_name = _entry_name(name)
             if any(nested.name == entry_name for nested in message.nested_type):
                 return _MESSAGE, _ONE, ".google.protobuf.Struct"  # Another property has the same entry name.
-            kind, type_name = self._element(node.additional)
+            kind, type_name = self._element(node.additional_properties)
             entry = message.nested_type.add(name=entry_name)
             entry.options.map_entry = True
             entry.field.add(name="key", number=1, type=_STRING, label=_ONE)
             value = entry.field.add(name="value", number=2, type=kind, label=_ONE)
             if type_name:
                 value.type_name = type_name
-            return _MESSAGE, _MANY, f".{PACKAGE}.{message.name}.{entry.name}"
+            return _MESSAGE, _MANY, f".{PROTO_PACKAGE}.{message.name}.{entry.name}"
         kind, type_name = self._element(node)
         if node.nullable and not type_name and node.type in _WRAPPERS:
             return _MESSAGE, _ONE, f".google.protobuf.{_WRAPPERS[node.type]}"
         return kind, _ONE, type_name
 
-    def _element(self, node: Node | None) -> tuple[int, str]:
+    def _element(self, node: SchemaNode | None) -> tuple[int, str]:
         if node is None or node.int_or_string:
             return _MESSAGE, ".google.protobuf.Value"
         if node.type == "array":
@@ -180,9 +180,9 @@ class Types:
             return (_BYTES if name == "byte" else _STRING), ""
         if node.type in _SCALARS:
             return _SCALARS[node.type], ""
-        if node.additional is not None and not node.properties:
+        if node.additional_properties is not None and not node.properties:
             return _MESSAGE, ".google.protobuf.Struct"
-        return _MESSAGE, "." + self._message(node, node.embedded)
+        return _MESSAGE, "." + self._message(node, node.is_embedded_resource)
 
 
 def _entry_name(field: str) -> str:
@@ -190,20 +190,23 @@ def _entry_name(field: str) -> str:
     return "".join(part[:1].upper() + part[1:] for part in field.split("_")) + "Entry"
 
 
-def needs_conversion(node: Node, resource: bool = False) -> bool:
-    """Return whether a node's values must go through `convert` before CEL sees them."""
+def needs_conversion(node: SchemaNode, is_resource: bool = False) -> bool:
+    """Return whether a node's values must go through `to_cel_value` before CEL sees them."""
     if node.type == "number":
         return True
     if node.type == "string":
         return str(node.schema.get("format", "")) in ("byte", "duration", *_TIMES)
     if node.items is not None and needs_conversion(node.items):
         return True
-    if node.additional is not None and needs_conversion(node.additional):
+    if node.additional_properties is not None and needs_conversion(node.additional_properties):
         return True
-    return any(escape(name) != name or needs_conversion(child) for name, child in _properties(node, resource).items())
+    return any(
+        escape_property_name(name) != name or needs_conversion(child)
+        for name, child in _properties(node, is_resource).items()
+    )
 
 
-def convert(value: Any, node: Node, resource: bool = False) -> Any:
+def to_cel_value(value: Any, node: SchemaNode, is_resource: bool = False) -> Any:
     """Convert a JSON value for CEL: parse times, durations, bytes and floats, and escape field names.
 
     Raises ValueError if a string does not match its format.
@@ -215,19 +218,19 @@ def convert(value: Any, node: Node, resource: bool = False) -> Any:
     if node.type == "string" and isinstance(value, str):
         return _text(value, str(node.schema.get("format", "")))
     if isinstance(value, list):
-        return [convert(item, node.items) for item in value] if node.items is not None else value
+        return [to_cel_value(item, node.items) for item in value] if node.items is not None else value
     if not isinstance(value, dict):
         return value
     result: JsonObject = {}
-    properties = _properties(node, resource or node.embedded)
+    properties = _properties(node, is_resource or node.is_embedded_resource)
     for key, item in value.items():
         child = properties.get(key)
         if child is not None:
-            selected = names_of(key)
+            selected = selectable_names(key)
             if selected:
-                result.update(dict.fromkeys(selected, convert(item, child)))
-        elif node.additional is not None:
-            result[key] = convert(item, node.additional)
+                result.update(dict.fromkeys(selected, to_cel_value(item, child)))
+        elif node.additional_properties is not None:
+            result[key] = to_cel_value(item, node.additional_properties)
     return result
 
 
@@ -244,7 +247,7 @@ def _text(value: str, form: str) -> Any:
     if form == "duration":
         from google.protobuf.duration_pb2 import Duration
 
-        seconds = durations.parse_go(value)
+        seconds = durations.parse_go_duration(value)
         duration = Duration()
         duration.FromNanoseconds(round(seconds * 1_000_000_000))
         return duration

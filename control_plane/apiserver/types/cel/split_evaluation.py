@@ -22,30 +22,30 @@ _TOKEN: Final = re.compile(
 _LOOP: Final = re.compile(r"(?P<list>[\s\S]+?)\.\s*(?P<macro>all|exists|exists_one)\s*")
 _VARIABLE: Final = re.compile(r"\s*([A-Za-z_]\w*)\s*,")
 _CHUNK: Final = "argosy_chunk"
-Data = Mapping[str, Any]
+Variables = Mapping[str, Any]
 
 
-def evaluate(text: str, data: Data, spend: Callable[[], None]) -> Any:
+def evaluate_in_parts(text: str, data: Variables, charge: Callable[[], None]) -> Any:
     """Evaluate an expression that exceeded the iteration limit in parts, with untyped variables.
 
-    Calls `spend` before each part. Raises CelError if evaluation fails, with TOO_MANY_STEPS if the expression cannot
-    be split.
+    Calls `charge` before each part. Raises CelError if evaluation fails, with COST_LIMIT_MESSAGE if the expression
+    cannot be split.
     """
-    found = _in_parts(text, data, spend)
+    found = _split_and_evaluate(text, data, charge)
     if found is None:
-        raise CelError(error_messages.TOO_MANY_STEPS)
+        raise CelError(error_messages.COST_LIMIT_MESSAGE)
     return found
 
 
-def _try(text: str, data: Data, spend: Callable[[], None]) -> Any:
+def _evaluate_or_split(text: str, data: Variables, charge: Callable[[], None]) -> Any:
     """Evaluate an expression whole, and split it only if it exceeds the iteration limit."""
-    spend()
+    charge()
     try:
         return _compile(text, tuple(sorted(data))).evaluate(data)
     except CelError as error:
-        if str(error) != error_messages.TOO_MANY_STEPS:
+        if str(error) != error_messages.COST_LIMIT_MESSAGE:
             raise
-    return evaluate(text, data, spend)
+    return evaluate_in_parts(text, data, charge)
 
 
 @lru_cache(maxsize=256)
@@ -58,36 +58,36 @@ def _environment(variables: tuple[str, ...]) -> Environment:
     return Environment(dict.fromkeys(variables, "dyn"))
 
 
-def _in_parts(text: str, data: Data, spend: Callable[[], None]) -> bool | None:
+def _split_and_evaluate(text: str, data: Variables, charge: Callable[[], None]) -> bool | None:
     """Split an expression and evaluate its parts. Return None if it cannot be split."""
     for operator, ends in (("||", True), ("&&", False)):
         parts = _split(text, operator)
         if len(parts) > 1:
-            return _joined((partial(_try, part, data, spend) for part in parts), ends)
+            return _short_circuit((partial(_evaluate_or_split, part, data, charge) for part in parts), ends)
     text = text.strip()
     if text.startswith("!"):
-        found = _in_parts(text[1:], data, spend)
+        found = _split_and_evaluate(text[1:], data, charge)
         return None if found is None else not found
     opening = _last_bracket(text)
     if opening == 0:
-        return _in_parts(text[1:-1], data, spend)
+        return _split_and_evaluate(text[1:-1], data, charge)
     head, body = _LOOP.fullmatch(text, 0, max(opening, 0)), text[opening + 1 : -1]
     variable = _VARIABLE.match(body)
     if opening < 0 or head is None or variable is None:
         return None
-    listed = _try(head["list"], data, spend)
+    listed = _evaluate_or_split(head["list"], data, charge)
     if not isinstance(listed, list | dict):
         return None
     items = [_plain(item) for item in listed]
     step = body[variable.end() :]
     if head["macro"] == "exists_one":
-        counts = _chunks(f"size({_CHUNK}.filter({variable[1]}, {step}))", items, data, spend)
+        counts = _chunks(f"size({_CHUNK}.filter({variable[1]}, {step}))", items, data, charge)
         return sum(count() for count in counts) == 1
-    values = _chunks(f"{_CHUNK}.{head['macro']}({variable[1]}, {step})", items, data, spend)
-    return _joined(values, head["macro"] == "exists")
+    values = _chunks(f"{_CHUNK}.{head['macro']}({variable[1]}, {step})", items, data, charge)
+    return _short_circuit(values, head["macro"] == "exists")
 
 
-def _chunks(text: str, items: list[Any], data: Data, spend: Callable[[], None]) -> Iterator[Callable[[], Any]]:
+def _chunks(text: str, items: list[Any], data: Variables, charge: Callable[[], None]) -> Iterator[Callable[[], Any]]:
     """Yield functions that each evaluate a loop over the next chunk, halving the chunk until it fits the limit."""
     compiled = _compile(text, tuple(sorted({*data, _CHUNK})))
     at, size = 0, max(len(items) // 2, 1)
@@ -95,13 +95,13 @@ def _chunks(text: str, items: list[Any], data: Data, spend: Callable[[], None]) 
     def value() -> Any:
         nonlocal at, size
         while True:
-            spend()
+            charge()
             chunk, start = items[at : at + size], at
             at += len(chunk)
             try:
                 return compiled.evaluate({**data, _CHUNK: chunk})
             except CelError as error:
-                if str(error) != error_messages.TOO_MANY_STEPS or size == 1:
+                if str(error) != error_messages.COST_LIMIT_MESSAGE or size == 1:
                     raise
             at, size = start, size // 2
 
@@ -114,23 +114,23 @@ def _plain(item: Any) -> Any:
     return item.plain_value() if hasattr(item, "plain_value") else item
 
 
-def _joined(values: Iterable[Callable[[], Any]], ends: bool) -> bool:
-    """Combine boolean results, stopping at the first that equals `ends` (true for `||` and `exists`, else false).
+def _short_circuit(values: Iterable[Callable[[], Any]], stop_at: bool) -> bool:
+    """Combine boolean results, stopping at the first that equals `stop_at` (true for `||` and `exists`, else false).
 
     As in CEL, such a result overrides earlier errors. Without one, the first CelError is raised.
     """
     fault: CelError | None = None
     for value in values:
         try:
-            if value() is ends:
-                return bool(ends)
+            if value() is stop_at:
+                return bool(stop_at)
         except CelError as error:
-            if str(error) == error_messages.TOO_MANY_STEPS:
+            if str(error) == error_messages.COST_LIMIT_MESSAGE:
                 raise
             fault = fault or error
     if fault is not None:
         raise fault
-    return not ends
+    return not stop_at
 
 
 def _tokens(text: str) -> Iterator[tuple[int, str, int]]:

@@ -16,31 +16,31 @@ _DIGITS = re.compile(r"[0-9]+")
 _END = "unexpected end of JSON input"
 
 
-class _Fault(Exception):
+class _JsonSyntaxError(Exception):
     pass
 
 
-def json_problem(text: str) -> str:
+def find_syntax_error(text: str) -> str:
     """Return Go's message for the first syntax error, or an empty string if the JSON is valid."""
     try:
         end = _scan(text)
         end = _skip(text, end)
         if end < len(text):
             raise _invalid(text, end, "after top-level value")
-    except _Fault as fault:
+    except _JsonSyntaxError as fault:
         return str(fault)
     return ""
 
 
-def _invalid(text: str, at: int, where: str) -> _Fault:
+def _invalid(text: str, at: int, where: str) -> _JsonSyntaxError:
     if at >= len(text):
-        return _Fault(_END)
+        return _JsonSyntaxError(_END)
     char = text[at]
     shown = {"'": r"'\''", '"': "'\"'"}.get(char) or (
         f"'{char}'" if char.isprintable() else f"'\\x{ord(char):02x}'" if ord(char) < 256 else f"'\\u{ord(char):04x}'"
     )
     shown = {"\n": r"'\n'", "\r": r"'\r'", "\t": r"'\t'"}.get(char, shown)
-    return _Fault(f"invalid character {shown} {where}")
+    return _JsonSyntaxError(f"invalid character {shown} {where}")
 
 
 def _skip(text: str, at: int) -> int:
@@ -58,7 +58,7 @@ def _scan(text: str) -> int:
         if char in ("{", "["):
             stack.append(char)
             if len(stack) > MAX_DEPTH:
-                raise _Fault("exceeded max depth")
+                raise _JsonSyntaxError("exceeded max depth")
             at = _skip(text, at + 1)
             if text[at : at + 1] == ("}" if char == "{" else "]"):
                 stack.pop()

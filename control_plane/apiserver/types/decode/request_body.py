@@ -1,6 +1,6 @@
 """Decodes JSON, YAML and Kubernetes protobuf request bodies, with upstream's error messages for malformed input.
 
-The pipeline and the REST layer call `decode` with the body and its Content-Type. JSON is parsed by orjson, which
+The pipeline and the REST layer call `decode_body` with the body and its Content-Type. JSON is parsed by orjson, which
 hides duplicate fields as JSON parsers do. Detecting them costs one extra serialization, plus a slow strict pass only
 if that shows that something was dropped.
 """
@@ -15,21 +15,21 @@ from typing import Any
 import orjson
 
 from argosy import yaml_io
-from argosy.control_plane.apiserver.types.decode.json_errors import json_problem
-from argosy.control_plane.apiserver.types.protobuf import MAGIC, MEDIA_TYPE, ProtobufError, decode_envelope
+from argosy.control_plane.apiserver.types.decode.json_errors import find_syntax_error
+from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX, MEDIA_TYPE, ProtobufError, decode_envelope
 from argosy.objects import errors as status
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-JSON = "application/json"
-YAML = "application/yaml"
-PROTOBUF = MEDIA_TYPE
-APPLY = "application/apply-patch+yaml"
-ACCEPTED = (JSON, YAML, PROTOBUF)
+JSON_MEDIA_TYPE = "application/json"
+YAML_MEDIA_TYPE = "application/yaml"
+PROTOBUF_MEDIA_TYPE = MEDIA_TYPE
+APPLY_MEDIA_TYPE = "application/apply-patch+yaml"
+ACCEPTED_MEDIA_TYPES = (JSON_MEDIA_TYPE, YAML_MEDIA_TYPE, PROTOBUF_MEDIA_TYPE)
 
-MAX_SHOWN = 30
+MAX_PREVIEW_BYTES = 30
 MAX_DUPLICATES = 100
-MAX_PATH = 4096
+MAX_PATH_CHARS = 4096
 """The limit on a field path's length. Otherwise a megabyte key could be repeated in thousands of paths."""
 MAX_DEPTH = yaml_io.MAX_DEPTH
 """The nesting limit. It is below upstream's 10,000 because every later pass over an object is recursive."""
@@ -43,7 +43,7 @@ class DecodedBody:
     """Messages such as `duplicate field "spec.paused"`, or for YAML `line 7: key "paused" already set in map`."""
     is_yaml: bool = False
 
-    def complaints(self, unknown: list[str], is_strict: bool) -> list[str]:
+    def strict_decoding_errors(self, unknown: list[str], is_strict: bool) -> list[str]:
         """Return the messages about duplicate and unknown fields, in upstream's order and wording."""
         if not self.is_yaml or not self.duplicates:
             return [*unknown, *self.duplicates]
@@ -55,30 +55,36 @@ def duplicate_keys_error(duplicates: list[str]) -> str:
     return "yaml: unmarshal errors:\n  " + "\n  ".join(duplicates)
 
 
-def decode(body: bytes, content_type: str, *, expected: str = "", find_duplicates: bool = True) -> DecodedBody:
+def decode_body(
+    body: bytes, content_type: str, *, expected_kind: str = "", find_duplicates: bool = True
+) -> DecodedBody:
     """Decode a request body, or the configuration of a server-side apply patch.
 
-    `expected` is the kind that the path accepts, for error messages. Raises ApiError 400 for malformed input, and 415
-    for an unknown content type.
+    `expected_kind` is the kind that the path accepts, for error messages. Raises ApiError 400 for malformed input,
+    and 415 for an unknown content type.
     """
-    media = media_type(content_type)
-    if media == JSON:
-        return _decode_json(body, expected, find_duplicates)
-    if media == YAML:
-        return _decode_yaml(body, expected, find_duplicates)
-    if media == PROTOBUF:
-        return _decode_protobuf(body, expected)
-    if media == APPLY:
-        return _decode_apply(body, expected, find_duplicates)
-    raise unsupported_media(ACCEPTED)
+    media = parse_media_type(content_type)
+    if media == JSON_MEDIA_TYPE:
+        return _decode_json(body, expected_kind, find_duplicates)
+    if media == YAML_MEDIA_TYPE:
+        return _decode_yaml(body, expected_kind, find_duplicates)
+    if media == PROTOBUF_MEDIA_TYPE:
+        return _decode_protobuf(body, expected_kind)
+    if media == APPLY_MEDIA_TYPE:
+        return _decode_apply(body, expected_kind, find_duplicates)
+    raise unsupported_media_error(ACCEPTED_MEDIA_TYPES)
 
 
-def media_type(content_type: str) -> str:
+def parse_media_type(content_type: str) -> str:
     """Return a Content-Type without its parameters. The default is JSON, because old clients send none."""
-    return JSON if content_type == JSON else content_type.partition(";")[0].strip().lower() or JSON
+    return (
+        JSON_MEDIA_TYPE
+        if content_type == JSON_MEDIA_TYPE
+        else content_type.partition(";")[0].strip().lower() or JSON_MEDIA_TYPE
+    )
 
 
-def unsupported_media(accepted: tuple[str, ...]) -> ApiError:
+def unsupported_media_error(accepted: tuple[str, ...]) -> ApiError:
     """Return the 415 error that lists the accepted media types."""
     text = ", ".join(accepted)
     return status.status_error(
@@ -94,7 +100,7 @@ def parse_json(body: bytes) -> Any:
         return orjson.loads(body)
     except orjson.JSONDecodeError as error:
         lenient = body.decode("utf-8", errors="replace")
-        problem = json_problem(lenient)
+        problem = find_syntax_error(lenient)
         if problem:
             raise ValueError(problem) from None
         if "recursion" in str(error).lower():
@@ -106,52 +112,58 @@ def parse_json(body: bytes) -> Any:
             raise ValueError(str(again)) from None
 
 
-def _decode_json(body: bytes, expected: str, find_duplicates: bool) -> DecodedBody:
-    if body[:4] == MAGIC:
-        return _decode_protobuf(body, expected)
+def _decode_json(body: bytes, expected_kind: str, find_duplicates: bool) -> DecodedBody:
+    if body[:4] == MAGIC_PREFIX:
+        return _decode_protobuf(body, expected_kind)
     try:
         obj = parse_json(body)
     except ValueError as error:
-        raise unrecognised(f"couldn't get version/kind; json parse error: {error}", body, expected) from None
+        raise unrecognized_body_error(
+            f"couldn't get version/kind; json parse error: {error}", body, expected_kind
+        ) from None
     if not isinstance(obj, dict):
-        raise unrecognised(_not_an_object(obj), body, expected)
-    _refuse_depth(obj, body, expected)
-    duplicates = duplicate_fields(body, obj) if find_duplicates else []
+        raise unrecognized_body_error(_not_an_object(obj), body, expected_kind)
+    _check_depth(obj, body, expected_kind)
+    duplicates = find_duplicate_fields(body, obj) if find_duplicates else []
     return DecodedBody(obj, duplicates)
 
 
-def _decode_yaml(body: bytes, expected: str, find_duplicates: bool) -> DecodedBody:
+def _decode_yaml(body: bytes, expected_kind: str, find_duplicates: bool) -> DecodedBody:
     try:
-        obj, duplicates, _ = yaml_io.first(body)
+        obj, duplicates, _ = yaml_io.load_first(body)
     except yaml_io.YamlError as error:
         problem = f"error converting YAML to JSON: yaml: {error}"
-        raise unrecognised(f"couldn't get version/kind; json parse error: {problem}", body, expected) from None
+        raise unrecognized_body_error(
+            f"couldn't get version/kind; json parse error: {problem}", body, expected_kind
+        ) from None
     if not isinstance(obj, dict):
-        raise unrecognised(_not_an_object(obj), body, expected)
-    _refuse_depth(obj, body, expected)
+        raise unrecognized_body_error(_not_an_object(obj), body, expected_kind)
+    _check_depth(obj, body, expected_kind)
     return DecodedBody(obj, list(map(str, duplicates)) if find_duplicates else [], is_yaml=True)
 
 
-def _decode_apply(body: bytes, expected: str, find_duplicates: bool) -> DecodedBody:
+def _decode_apply(body: bytes, expected_kind: str, find_duplicates: bool) -> DecodedBody:
     """Decode an apply configuration. It is YAML, but try the faster JSON parser first, as most clients send JSON."""
     try:
         obj = orjson.loads(body)
     except orjson.JSONDecodeError:
-        return _decode_yaml(body, expected, find_duplicates)
+        return _decode_yaml(body, expected_kind, find_duplicates)
     if not isinstance(obj, dict):
-        raise unrecognised(_not_an_object(obj), body, expected)
-    _refuse_depth(obj, body, expected)
-    if find_duplicates and duplicate_fields(body, obj):
-        return _decode_yaml(body, expected, find_duplicates)
+        raise unrecognized_body_error(_not_an_object(obj), body, expected_kind)
+    _check_depth(obj, body, expected_kind)
+    if find_duplicates and find_duplicate_fields(body, obj):
+        return _decode_yaml(body, expected_kind, find_duplicates)
     return DecodedBody(obj, is_yaml=True)
 
 
-def _refuse_depth(obj: JsonObject, body: bytes, expected: str) -> None:
-    if body.count(b"{") + body.count(b"[") + body.count(b"\n") > MAX_DEPTH and depth(obj) > MAX_DEPTH:
-        raise unrecognised(f"exceeded max depth: at most {MAX_DEPTH} levels are supported", body, expected)
+def _check_depth(obj: JsonObject, body: bytes, expected_kind: str) -> None:
+    if body.count(b"{") + body.count(b"[") + body.count(b"\n") > MAX_DEPTH and nesting_depth(obj) > MAX_DEPTH:
+        raise unrecognized_body_error(
+            f"exceeded max depth: at most {MAX_DEPTH} levels are supported", body, expected_kind
+        )
 
 
-def depth(value: Any) -> int:
+def nesting_depth(value: Any) -> int:
     """Return a value's nesting depth without recursion. Counting stops once it exceeds `MAX_DEPTH`."""
     levels = 0
     level = [value] if isinstance(value, dict | list) else []
@@ -168,11 +180,11 @@ def depth(value: Any) -> int:
     return levels
 
 
-def _decode_protobuf(body: bytes, expected: str) -> DecodedBody:
+def _decode_protobuf(body: bytes, expected_kind: str) -> DecodedBody:
     try:
         return DecodedBody(decode_envelope(body))
     except ProtobufError as error:
-        raise unrecognised(str(error), body, expected) from None
+        raise unrecognized_body_error(str(error), body, expected_kind) from None
 
 
 def _not_an_object(value: object) -> str:
@@ -186,24 +198,24 @@ def _not_an_object(value: object) -> str:
     )
 
 
-def unrecognised(message: str, body: bytes, expected: str) -> ApiError:
+def unrecognized_body_error(message: str, body: bytes, expected_kind: str) -> ApiError:
     """Return the 400 error for a body that cannot be decoded to an object, quoting its first bytes."""
-    kind = expected or "Object"
+    kind = expected_kind or "Object"
     return status.bad_request(
-        f"the object provided is unrecognized (must be of type {kind}): {message} ({summarise(body)})"
+        f"the object provided is unrecognized (must be of type {kind}): {message} ({preview_body(body)})"
     )
 
 
-def summarise(body: bytes) -> str:
+def preview_body(body: bytes) -> str:
     """Return the first bytes of a body, as text if it looks like JSON and otherwise in hexadecimal."""
     if not body:
         return "<empty>"
-    shown = body[:MAX_SHOWN]
+    shown = body[:MAX_PREVIEW_BYTES]
     text = shown.decode("utf-8", errors="replace") if body[:1] == b"{" else binascii.hexlify(shown).decode()
-    return text + (" ..." if len(body) > MAX_SHOWN else "")
+    return text + (" ..." if len(body) > MAX_PREVIEW_BYTES else "")
 
 
-def duplicate_fields(body: bytes, obj: JsonObject) -> list[str]:
+def find_duplicate_fields(body: bytes, obj: JsonObject) -> list[str]:
     """Return `duplicate field "PATH"` for each repeated field in a JSON body that was decoded to `obj`.
 
     A dropped duplicate takes its colon with it. So if the body and the re-encoded object have equally many colons,
@@ -228,7 +240,7 @@ def _collect(value: Any, path: str, found: list[str]) -> None:
     if isinstance(value, _Pairs):
         seen: set[str] = set()
         for key, item in value:
-            where = (f"{path}.{key}" if path else key)[:MAX_PATH]
+            where = (f"{path}.{key}" if path else key)[:MAX_PATH_CHARS]
             if key in seen and len(found) < MAX_DUPLICATES:
                 found.append(f'duplicate field "{where}"')
             seen.add(key)

@@ -8,7 +8,7 @@ from argosy.yaml_io.errors import YamlError as YamlError
 
 def load(body: bytes) -> tuple[Any, list[str]]:
     """Return the first YAML document and a message for each duplicate key. Raises YamlError if it is invalid."""
-    value, duplicates, _ = yaml_io.first(body)
+    value, duplicates, _ = yaml_io.load_first(body)
     return value, list(map(str, duplicates))
 
 

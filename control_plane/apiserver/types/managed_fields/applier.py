@@ -1,7 +1,7 @@
 """Implements server-side apply: merges a configuration, prunes fields no longer applied and detects conflicts.
 
-`recorder.apply` runs a new `Applier` for every attempt of a request. The order of the steps is upstream's and
-determines ownership:
+`recorder.server_side_apply` runs a new `ServerSideApply` for every attempt of a request. The order of the steps is
+upstream's and determines ownership:
 
 1. The manager takes ownership of the configuration's fields, even those that others also own.
 2. The configuration is merged into the live object.
@@ -21,27 +21,32 @@ from typing import Any
 import orjson
 
 from argosy.control_plane.apiserver.types.managed_fields.entries import (
-    BEFORE_FIRST_APPLY,
-    UPDATE,
+    BEFORE_FIRST_APPLY_MANAGER,
+    UPDATE_OPERATION,
     FieldManager,
-    Managers,
-    Ownership,
-    decode,
-    encode,
-    same_but_for_times,
+    ManagedFields,
+    OwnedFields,
+    are_equal_ignoring_times,
+    decode_managed_fields,
+    encode_managed_fields,
 )
 from argosy.control_plane.apiserver.types.managed_fields.field_set import (
-    Node,
+    FieldSetNode,
     difference,
-    has,
+    format_path,
+    has_path,
     intersection,
-    path_text,
-    paths,
+    iter_paths,
     union,
 )
-from argosy.control_plane.apiserver.types.managed_fields.merge import merge, named_members, problems, remove
-from argosy.control_plane.apiserver.types.managed_fields.walk import ElementError, compare, field_set
-from argosy.control_plane.apiserver.types.patch.errors import as_converted
+from argosy.control_plane.apiserver.types.managed_fields.merge import (
+    merge_applied,
+    remove_fields,
+    schema_violations,
+    with_parent_fields,
+)
+from argosy.control_plane.apiserver.types.managed_fields.walk import ListKeyError, compare_objects, to_field_set
+from argosy.control_plane.apiserver.types.patch.errors import to_converter_message
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
 from argosy.objects import errors as status
 from argosy.objects import meta
@@ -49,10 +54,10 @@ from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-KUBECTL = "kubectl"
+LAST_APPLIED_ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
+KUBECTL_MANAGER = "kubectl"
 
-Conflicts = dict[FieldManager, Node]
+Conflicts = dict[FieldManager, FieldSetNode]
 _WRITABLE = {
     "approval": ("f:status", "f:conditions"),
     "ephemeralcontainers": ("f:spec", "f:ephemeralContainers"),
@@ -61,9 +66,9 @@ _WRITABLE = {
 """The only field that an apply to each of these subresources can own and change."""
 
 
-def _resizable(fields: Node) -> Node:
+def _resizable(fields: FieldSetNode) -> FieldSetNode:
     """Return the subset of a pod's fields that the resize subresource can write."""
-    spec: Node = {}
+    spec: FieldSetNode = {}
     for group in ("f:containers", "f:initContainers"):
         members = {
             member: {name: node for name, node in inner.items() if name in ("f:resources", "f:resizePolicy")}
@@ -75,7 +80,7 @@ def _resizable(fields: Node) -> Node:
     return {"f:spec": spec} if spec else {}
 
 
-def check_configuration(applied: JsonObject, compiled: CompiledSchema) -> None:
+def validate_apply_config(applied: JsonObject, compiled: CompiledSchema) -> None:
     """Validate an apply configuration.
 
     Raises ApiError 400 if it has the wrong kind or sets managedFields, and 500 (as upstream) if it does not match the
@@ -87,7 +92,7 @@ def check_configuration(applied: JsonObject, compiled: CompiledSchema) -> None:
     metadata = applied.get("metadata")
     if isinstance(metadata, dict) and metadata.get("managedFields") is not None:
         raise status.bad_request("metadata.managedFields must be nil")
-    found = problems(applied, compiled.type)
+    found = schema_violations(applied, compiled.type)
     if found:
         text = found[0] if len(found) == 1 else "errors:\n  " + "\n  ".join(found)
         raise status.status_error(
@@ -106,12 +111,12 @@ def _type_of(compiled: CompiledSchema) -> str:
 
 def conversion_error(applied: JsonObject, compiled: CompiledSchema, message: str) -> ApiError:
     """Return upstream's 500 error for a value of the right type that cannot be parsed, such as a time or quantity."""
-    text = f"unable to convert unstructured object to {_type_of(compiled)}: {as_converted(message)}"
+    text = f"unable to convert unstructured object to {_type_of(compiled)}: {to_converter_message(message)}"
     where = _identify(applied, compiled)
     return status.status_error(500, "", f"failed to convert new object ({where}) to proper version: {text}")
 
 
-class Applier:
+class ServerSideApply:
     """A single server-side apply operation. Each instance is run only once."""
 
     def __init__(
@@ -121,8 +126,8 @@ class Applier:
         compiled: CompiledSchema,
         owner: FieldManager,
         now_s: float,
-        strip: Callable[[Node], Node],
-        status_keeps: tuple[str, ...],
+        strip: Callable[[FieldSetNode], FieldSetNode],
+        preserved_metadata: tuple[str, ...],
     ) -> None:
         self._given = live
         self._live = _without_managed_fields(live)
@@ -133,13 +138,13 @@ class Applier:
         self._compiled = compiled
         self._type = compiled.type
         self._strip = strip
-        self._status_keeps = status_keeps
+        self._preserved_metadata = preserved_metadata
 
     def run(self, force: bool) -> JsonObject:
         try:
             return self._run(force)
-        except ElementError:
-            found = problems(self._live, self._type)[0]
+        except ListKeyError:
+            found = schema_violations(self._live, self._type)[0]
             where = f"({_identify(self._applied, self._compiled)})"
             text = (
                 f"failed to create manager for existing fields: failed to convert new object {where} to smd typed: "
@@ -148,50 +153,50 @@ class Applier:
 
     def _run(self, force: bool) -> JsonObject:
         managed = self._managers()
-        check_configuration(self._applied, self._compiled)
+        validate_apply_config(self._applied, self._compiled)
         previous = managed.owners.get(self._owner)
-        mine = self._claims()
-        managed.owners[self._owner] = Ownership(mine, self._api_version, rfc3339(self._now_s))
-        merged = merge(self._live, self._applied, self._type)
+        mine = self._claimed_fields()
+        managed.owners[self._owner] = OwnedFields(mine, self._api_version, rfc3339(self._now_s))
+        merged = merge_applied(self._live, self._applied, self._type)
         if previous is not None and previous.fields:
             merged = self._prune(merged, previous.fields, managed)
-        conflicts = self._update(merged, managed)
+        conflicts = self._find_conflicts(merged, managed)
         if conflicts and not force:
-            conflicts = self._not_excused(conflicts)
+            conflicts = self._remaining_conflicts(conflicts)
             if conflicts:
                 raise conflict_error(conflicts)
         for manager, lost in self._losses.items():
             owned = managed.owners[manager]
-            managed.owners[manager] = Ownership(difference(owned.fields, lost), owned.api_version, owned.time)
+            managed.owners[manager] = OwnedFields(difference(owned.fields, lost), owned.api_version, owned.time)
         owned = managed.owners[self._owner]
-        managed.owners[self._owner] = Ownership(self._strip(owned.fields), owned.api_version, owned.time)
+        managed.owners[self._owner] = OwnedFields(self._strip(owned.fields), owned.api_version, owned.time)
         # Normalize, so that no-ops are detected. Errors are ignored here, since the caller checks again.
         self._compiled.check(merged)
         return self._finish(merged, managed)
 
-    def _managers(self) -> Managers:
+    def _managers(self) -> ManagedFields:
         """Return the live object's managers. If it has none, assign its fields to "before-first-apply"."""
-        managed = decode(meta.metadata(self._given).get("managedFields")) or Managers()
+        managed = decode_managed_fields(meta.metadata(self._given).get("managedFields")) or ManagedFields()
         if managed.owners or not self._live:
             return managed
-        fields = self._strip(compare(self._compiled.zero, self._live, self._type).added)
+        fields = self._strip(compare_objects(self._compiled.zero_value, self._live, self._type).added)
         if fields:
-            before = FieldManager(UPDATE, BEFORE_FIRST_APPLY, self._api_version)
-            managed.owners[before] = Ownership(fields, self._api_version, rfc3339(self._now_s))
+            before = FieldManager(UPDATE_OPERATION, BEFORE_FIRST_APPLY_MANAGER, self._api_version)
+            managed.owners[before] = OwnedFields(fields, self._api_version, rfc3339(self._now_s))
         return managed
 
-    def _claims(self) -> Node:
+    def _claimed_fields(self) -> FieldSetNode:
         """Return the fields that the configuration claims, limited to those that this subresource can write.
 
         Unowned fields such as metadata.name stay in the set until after pruning, which would otherwise remove them.
         """
-        return self._writable(field_set(self._applied, self._type))
+        return self._writable(to_field_set(self._applied, self._type))
 
-    def _writable(self, fields: Node) -> Node:
+    def _writable(self, fields: FieldSetNode) -> FieldSetNode:
         """Return the subset of `fields` that this resource or subresource can write. The others are ignored."""
         if self._owner.subresource == "status":
             given = fields.get("f:metadata", {})
-            metadata = {key: node for key, node in given.items() if key[2:] not in self._status_keeps}
+            metadata = {key: node for key, node in given.items() if key[2:] not in self._preserved_metadata}
             found = {key: node for key, node in fields.items() if key == "f:status"}
             return {**found, "f:metadata": metadata} if metadata else found
         if self._owner.subresource == "resize":
@@ -201,10 +206,10 @@ class Applier:
             below = fields.get(outer, {}).get(inner)
             return {} if below is None else {outer: {inner: below}}
         if not self._owner.subresource:
-            return {key: node for key, node in fields.items() if key[2:] not in self._compiled.reset}
+            return {key: node for key, node in fields.items() if key[2:] not in self._compiled.reset_fields}
         return fields
 
-    def _prune(self, merged: JsonObject, last: Node, managed: Managers) -> JsonObject:
+    def _prune(self, merged: JsonObject, last: FieldSetNode, managed: ManagedFields) -> JsonObject:
         """Remove the fields that the manager applied last time but not now, unless another manager owns them.
 
         Removing a list or map item removes everything below it, regardless of owner, so this takes three passes. The
@@ -212,25 +217,25 @@ class Applier:
         owns. The third adds back unowned fields, since a manager may remove only what it applied.
         """
         root = self._type
-        everything = field_set(merged, root)
-        last = named_members(last, root)
-        bare = remove(merged, last, root)
-        owned: Node = {}
+        everything = to_field_set(merged, root)
+        last = with_parent_fields(last, root)
+        bare = remove_fields(merged, last, root)
+        owned: FieldSetNode = {}
         for other in managed.owners.values():
             owned = union(owned, other.fields)
-        kept = union(named_members(field_set(bare, root), root), named_members(owned, root))
-        whole = named_members(everything, root)
-        bare = remove(merged, difference(whole, kept), root)
-        gone = difference(whole, named_members(field_set(bare, root), root))
-        return remove(merged, intersection(gone, last), root)
+        kept = union(with_parent_fields(to_field_set(bare, root), root), with_parent_fields(owned, root))
+        whole = with_parent_fields(everything, root)
+        bare = remove_fields(merged, difference(whole, kept), root)
+        gone = difference(whole, with_parent_fields(to_field_set(bare, root), root))
+        return remove_fields(merged, intersection(gone, last), root)
 
-    def _update(self, merged: JsonObject, managed: Managers) -> Conflicts:
+    def _find_conflicts(self, merged: JsonObject, managed: ManagedFields) -> Conflicts:
         """Return the changed fields that other managers own, and record in `_losses` what each would lose."""
-        differences = compare(self._live, merged, self._type)
+        differences = compare_objects(self._live, merged, self._type)
         changed = self._writable(union(differences.added, differences.modified))
         removed = self._writable(differences.removed)
         conflicts: Conflicts = {}
-        self._losses: dict[FieldManager, Node] = {}
+        self._losses: dict[FieldManager, FieldSetNode] = {}
         for manager, owned in managed.owners.items():
             if manager == self._owner:
                 continue
@@ -242,39 +247,43 @@ class Applier:
                 self._losses[manager] = lost
         return conflicts
 
-    def _not_excused(self, conflicts: Conflicts) -> Conflicts:
+    def _remaining_conflicts(self, conflicts: Conflicts) -> Conflicts:
         """Return the conflicts that remain after the exemption for migrating from client-side apply.
 
         kubectl may take over the fields that its client-side apply set and that have not changed since.
         """
-        if self._owner.name != KUBECTL:
+        if self._owner.name != KUBECTL_MANAGER:
             return conflicts
-        text = meta.annotations(self._live).get(LAST_APPLIED)
+        text = meta.annotations(self._live).get(LAST_APPLIED_ANNOTATION)
         try:
             last = orjson.loads(text) if text else None
         except orjson.JSONDecodeError:
             return conflicts
-        if not isinstance(last, dict) or last.get("apiVersion") != self._api_version or problems(last, self._type):
+        if (
+            not isinstance(last, dict)
+            or last.get("apiVersion") != self._api_version
+            or schema_violations(last, self._type)
+        ):
             return conflicts
-        allowed = field_set(last, self._type)
-        drift = compare(last, self._live, self._type)
+        allowed = to_field_set(last, self._type)
+        drift = compare_objects(last, self._live, self._type)
         for changed in (drift.modified, drift.added, drift.removed):
             allowed = difference(allowed, changed)
         left: Conflicts = {}
         for manager, clash in conflicts.items():
-            refused = [path for path in paths(clash) if not has(allowed, path)]
+            refused = [path for path in iter_paths(clash) if not has_path(allowed, path)]
             if refused:
                 left[manager] = _set_of(refused)
         return left
 
-    def _finish(self, merged: JsonObject, managed: Managers) -> JsonObject:
+    def _finish(self, merged: JsonObject, managed: ManagedFields) -> JsonObject:
         metadata = dict(meta.metadata(merged))
         merged = {**merged, "metadata": metadata}
-        if self._owner.name == KUBECTL and meta.annotations(merged).get(LAST_APPLIED):
-            metadata["annotations"] = {**meta.annotations(merged), LAST_APPLIED: self._last_applied()}
-        entries = encode(managed)
+        if self._owner.name == KUBECTL_MANAGER and meta.annotations(merged).get(LAST_APPLIED_ANNOTATION):
+            metadata["annotations"] = {**meta.annotations(merged), LAST_APPLIED_ANNOTATION: self._last_applied()}
+        entries = encode_managed_fields(managed)
         before = meta.metadata(self._given).get("managedFields") or []
-        if _without_managed_fields(merged) == self._live and same_but_for_times(entries, before):
+        if _without_managed_fields(merged) == self._live and are_equal_ignoring_times(entries, before):
             entries = before
         if entries:
             metadata["managedFields"] = entries
@@ -285,7 +294,7 @@ class Applier:
         configuration = meta.copy_object(self._applied)
         annotations = configuration.get("metadata", {}).get("annotations")
         if isinstance(annotations, dict):
-            annotations.pop(LAST_APPLIED, None)
+            annotations.pop(LAST_APPLIED_ANNOTATION, None)
         return orjson.dumps(configuration, option=orjson.OPT_SORT_KEYS).decode() + "\n"
 
 
@@ -296,8 +305,8 @@ def _without_managed_fields(obj: JsonObject) -> JsonObject:
     return {**obj, "metadata": {key: value for key, value in metadata.items() if key != "managedFields"}}
 
 
-def _set_of(members: list[tuple[str, ...]]) -> Node:
-    result: Node = {}
+def _set_of(members: list[tuple[str, ...]]) -> FieldSetNode:
+    result: FieldSetNode = {}
     for path in members:
         node: Any = {}
         for element in reversed(path):
@@ -308,7 +317,7 @@ def _set_of(members: list[tuple[str, ...]]) -> Node:
 
 def conflict_error(conflicts: Conflicts) -> ApiError:
     """Return upstream's 409 error for apply conflicts, with one cause per field."""
-    rows = [(manager, path_text(path)) for manager in sorted(conflicts) for path in paths(conflicts[manager])]
+    rows = [(manager, format_path(path)) for manager in sorted(conflicts) for path in iter_paths(conflicts[manager])]
     causes = [
         {"reason": "FieldManagerConflict", "message": f"conflict with {manager.describe()}", "field": path}
         for manager, path in rows

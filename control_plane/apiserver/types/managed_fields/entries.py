@@ -7,14 +7,20 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from argosy.control_plane.apiserver.types.managed_fields.field_set import Node, difference, in_order, is_valid, union
+from argosy.control_plane.apiserver.types.managed_fields.field_set import (
+    FieldSetNode,
+    difference,
+    is_valid_field_set,
+    sorted_copy,
+    union,
+)
 from argosy.objects.types import JsonObject
 
-UPDATE = "Update"
-APPLY = "Apply"
+UPDATE_OPERATION = "Update"
+APPLY_OPERATION = "Apply"
 MAX_UPDATE_MANAGERS = 10
-ANCIENT = "ancient-changes"
-BEFORE_FIRST_APPLY = "before-first-apply"
+ANCIENT_CHANGES_MANAGER = "ancient-changes"
+BEFORE_FIRST_APPLY_MANAGER = "before-first-apply"
 
 
 class FieldManager(NamedTuple):
@@ -30,14 +36,14 @@ class FieldManager(NamedTuple):
         text = f'"{self.name}"'
         if self.subresource:
             text += f' with subresource "{self.subresource}"'
-        return f"{text} using {self.api_version}" if self.operation == UPDATE else text
+        return f"{text} using {self.api_version}" if self.operation == UPDATE_OPERATION else text
 
 
 @dataclass(slots=True)
-class Ownership:
+class OwnedFields:
     """The fields that one manager owns. `fields` is never modified, only replaced."""
 
-    fields: Node
+    fields: FieldSetNode
     api_version: str
     time: str
     entry: JsonObject | None = None
@@ -45,56 +51,60 @@ class Ownership:
 
 
 @dataclass(slots=True)
-class Managers:
-    owners: dict[FieldManager, Ownership] = field(default_factory=dict)
+class ManagedFields:
+    owners: dict[FieldManager, OwnedFields] = field(default_factory=dict)
 
 
-def manager_of(operation: str, name: str, api_version: str, subresource: str) -> FieldManager:
-    return FieldManager(operation, name or "unknown", "" if operation == APPLY else api_version, subresource)
+def make_field_manager(operation: str, name: str, api_version: str, subresource: str) -> FieldManager:
+    return FieldManager(
+        operation, name or "unknown", "" if operation == APPLY_OPERATION else api_version, subresource
+    )
 
 
-def decode(entries: Any, *, trusted: bool = False) -> Managers | None:
+def decode_managed_fields(entries: Any, *, trusted: bool = False) -> ManagedFields | None:
     """Decode a managedFields list, or return None if it is malformed.
 
     `trusted` skips validating the field sets, for a list that the API server wrote.
     """
     if not isinstance(entries, list):
         return None
-    managed = Managers()
+    managed = ManagedFields()
     for entry in entries:
         if not isinstance(entry, dict):
             return None
         operation, fields = entry.get("operation"), entry.get("fieldsV1")
-        if operation not in (UPDATE, APPLY) or entry.get("fieldsType", "FieldsV1") != "FieldsV1":
+        if operation not in (UPDATE_OPERATION, APPLY_OPERATION) or entry.get("fieldsType", "FieldsV1") != "FieldsV1":
             return None
         fields = {} if fields is None else fields
-        if not trusted and not is_valid(fields):
+        if not trusted and not is_valid_field_set(fields):
             return None
         version = str(entry.get("apiVersion", ""))
-        manager = manager_of(operation, str(entry.get("manager", "")), version, str(entry.get("subresource", "")))
-        owned = Ownership(fields, version, str(entry.get("time") or ""), entry if trusted else None)
+        manager = make_field_manager(
+            operation, str(entry.get("manager", "")), version, str(entry.get("subresource", ""))
+        )
+        owned = OwnedFields(fields, version, str(entry.get("time") or ""), entry if trusted else None)
         twin = managed.owners.get(manager)
         if twin is not None:
-            owned = Ownership(union(twin.fields, fields), version, owned.time)
+            owned = OwnedFields(union(twin.fields, fields), version, owned.time)
         managed.owners[manager] = owned
     return managed
 
 
-def encode(managed: Managers) -> list[JsonObject]:
+def encode_managed_fields(managed: ManagedFields) -> list[JsonObject]:
     """Return the managedFields list, sorted by operation (Apply first), time, manager, version and subresource."""
     rows: list[tuple[tuple[str, ...], JsonObject]] = []
     for manager, owned in managed.owners.items():
         if not owned.fields:
             continue
         order = (manager.operation, owned.time, manager.name, owned.api_version, manager.subresource)
-        entry = owned.entry or entry_of(manager, in_order(owned.fields), owned.api_version, owned.time)
+        entry = owned.entry or build_entry(manager, sorted_copy(owned.fields), owned.api_version, owned.time)
         rows.append((order, entry))
     rows.sort(key=itemgetter(0))
     return [entry for _, entry in rows]
 
 
-def entry_of(manager: FieldManager, fields: Node, api_version: str, time: str) -> JsonObject:
-    """Return one managedFields entry. `fields` must already be sorted (see `in_order`)."""
+def build_entry(manager: FieldManager, fields: FieldSetNode, api_version: str, time: str) -> JsonObject:
+    """Return one managedFields entry. `fields` must already be sorted (see `sorted_copy`)."""
     entry: JsonObject = {
         "manager": manager.name,
         "operation": manager.operation,
@@ -113,23 +123,23 @@ def entry_of(manager: FieldManager, fields: Node, api_version: str, time: str) -
 def without_field(entry: JsonObject, path: tuple[str, ...]) -> JsonObject | None:
     """Return the entry without the field at `path`, or None if no fields remain."""
     fields = entry.get("fieldsV1") or {}
-    member: Node = {}
+    member: FieldSetNode = {}
     for element in reversed(path):
         member = {element: member}
     left = difference(fields, member)
     return entry if left == fields else {**entry, "fieldsV1": left} if left else None
 
 
-def is_reset(entries: Any) -> bool:
+def is_reset_request(entries: Any) -> bool:
     """Return whether managedFields is `[]` or `[{}]`, by which a client asks to clear it."""
     return entries in ([], [{}])
 
 
-def cap_updates(managed: Managers) -> None:
+def cap_update_managers(managed: ManagedFields) -> None:
     """Merge the oldest Update managers of each version into "ancient-changes", to keep at most ten."""
     if len(managed.owners) <= MAX_UPDATE_MANAGERS:
         return
-    updates = [manager for manager in managed.owners if manager.operation == UPDATE]
+    updates = [manager for manager in managed.owners if manager.operation == UPDATE_OPERATION]
     surplus = len(updates) - MAX_UPDATE_MANAGERS
     if surplus <= 0:
         return
@@ -139,7 +149,7 @@ def cap_updates(managed: Managers) -> None:
         if surplus <= 0:
             break
         owned = managed.owners[manager]
-        bucket = FieldManager(UPDATE, ANCIENT, owned.api_version)
+        bucket = FieldManager(UPDATE_OPERATION, ANCIENT_CHANGES_MANAGER, owned.api_version)
         first = first_of.get(owned.api_version)
         if first is None:
             first_of[owned.api_version] = manager
@@ -148,12 +158,12 @@ def cap_updates(managed: Managers) -> None:
             managed.owners[bucket] = managed.owners.pop(first)
         if manager != bucket:
             merged = union(managed.owners[bucket].fields, owned.fields)
-            managed.owners[bucket] = Ownership(merged, owned.api_version, owned.time)
+            managed.owners[bucket] = OwnedFields(merged, owned.api_version, owned.time)
             del managed.owners[manager]
             surplus -= 1
 
 
-def same_but_for_times(left: Iterable[JsonObject], right: Iterable[JsonObject]) -> bool:
+def are_equal_ignoring_times(left: Iterable[JsonObject], right: Iterable[JsonObject]) -> bool:
     def bare(entries: Iterable[JsonObject]) -> list[JsonObject]:
         rows = [{key: value for key, value in entry.items() if key != "time"} for entry in entries]
         return sorted(rows, key=lambda row: (row["operation"], row["manager"], str(row.get("subresource"))))

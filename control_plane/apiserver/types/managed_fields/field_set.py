@@ -17,28 +17,28 @@ from typing import Any
 
 import orjson
 
-Node = dict[str, Any]
+FieldSetNode = dict[str, Any]
 """A node of a field set's trie, which maps path elements to child nodes. It uses `Any` because a recursive alias
 would need casts at every step.
 """
 
-SELF = "."
-LEAF: Node = {}
-_SELF_NODE: Node = {SELF: LEAF}
+MEMBER_MARKER = "."
+LEAF_NODE: FieldSetNode = {}
+_SELF_NODE: FieldSetNode = {MEMBER_MARKER: LEAF_NODE}
 
 
-def is_member(node: Node) -> bool:
-    return not node or SELF in node
+def is_member(node: FieldSetNode) -> bool:
+    return not node or MEMBER_MARKER in node
 
 
-def join(member: bool, children: Node) -> Node | None:
+def make_node(member: bool, children: FieldSetNode) -> FieldSetNode | None:
     """Return the node for a path with these children, or None if it is not a member and has no children."""
     if not member:
         return children or None
-    return {**_SELF_NODE, **children} if children else LEAF
+    return {**_SELF_NODE, **children} if children else LEAF_NODE
 
 
-def union(left: Node, right: Node) -> Node:
+def union(left: FieldSetNode, right: FieldSetNode) -> FieldSetNode:
     """Return the union of two sets, given by their root nodes."""
     if not right or left is right:
         return left
@@ -51,89 +51,89 @@ def union(left: Node, right: Node) -> Node:
     return result
 
 
-def _union(left: Node, right: Node) -> Node:
+def _union(left: FieldSetNode, right: FieldSetNode) -> FieldSetNode:
     if left is right or (not left and not right):
         return left
     member = is_member(left) or is_member(right)
     children = union(_children(left), _children(right))
-    joined = join(member, children)
+    joined = make_node(member, children)
     assert joined is not None
     return joined
 
 
-def _children(node: Node) -> Node:
-    if SELF not in node:
+def _children(node: FieldSetNode) -> FieldSetNode:
+    if MEMBER_MARKER not in node:
         return node
-    return {element: child for element, child in node.items() if element != SELF}
+    return {element: child for element, child in node.items() if element != MEMBER_MARKER}
 
 
-def difference(left: Node, right: Node) -> Node:
+def difference(left: FieldSetNode, right: FieldSetNode) -> FieldSetNode:
     """Return the members of `left` that are not in `right`. The children of a removed member are kept."""
     if left.keys().isdisjoint(right):
         return left
-    result: Node = {}
+    result: FieldSetNode = {}
     for element, node in left.items():
         other = right.get(element)
-        if other is None or element == SELF:
+        if other is None or element == MEMBER_MARKER:
             result[element] = node
             continue
         if not node and not other:
             continue
-        kept = join(is_member(node) and not is_member(other), difference(_children(node), _children(other)))
+        kept = make_node(is_member(node) and not is_member(other), difference(_children(node), _children(other)))
         if kept is not None:
             result[element] = kept
     return result
 
 
-def intersection(left: Node, right: Node) -> Node:
-    result: Node = {}
+def intersection(left: FieldSetNode, right: FieldSetNode) -> FieldSetNode:
+    result: FieldSetNode = {}
     for element, node in left.items():
         other = right.get(element)
-        if other is None or element == SELF:
+        if other is None or element == MEMBER_MARKER:
             continue
-        kept = join(is_member(node) and is_member(other), intersection(_children(node), _children(other)))
+        kept = make_node(is_member(node) and is_member(other), intersection(_children(node), _children(other)))
         if kept is not None:
             result[element] = kept
     return result
 
 
-def without(root: Node, path: tuple[str, ...]) -> Node:
+def without_path(root: FieldSetNode, path: tuple[str, ...]) -> FieldSetNode:
     """Return `root` without `path` and everything below it."""
     element, rest = path[0], path[1:]
     node = root.get(element)
     if node is None or (rest and not node):
         return root
     result = dict(root)
-    if rest and (kept := without(node, rest)):
+    if rest and (kept := without_path(node, rest)):
         result[element] = kept
     else:
         del result[element]
     return result
 
 
-def in_order(node: Node) -> Node:
+def sorted_copy(node: FieldSetNode) -> FieldSetNode:
     """Return a copy with its elements in upstream's order, since some clients compare the serialized text."""
     elements = _sort(node) if len(node) > 1 else node
-    return {element: in_order(child) if (child := node[element]) else LEAF for element in elements}
+    return {element: sorted_copy(child) if (child := node[element]) else LEAF_NODE for element in elements}
 
 
-def union_in_order(left: Node, right: Node) -> Node:
+def sorted_union(left: FieldSetNode, right: FieldSetNode) -> FieldSetNode:
     """Return the sorted union of two sets, of which `left` must already be sorted.
 
     The cost is proportional to the size of `right`. If `left` already contains it, `left` itself is returned.
     """
-    changed: Node = {}
+    changed: FieldSetNode = {}
     for element, node in right.items():
         mine = left.get(element)
         if mine is None:
-            changed[element] = in_order(node)
+            changed[element] = sorted_copy(node)
         elif mine and node:
-            if (joined := union_in_order(mine, node)) is not mine:
+            if (joined := sorted_union(mine, node)) is not mine:
                 changed[element] = joined
         elif not is_member(mine):
             changed[element] = {**_SELF_NODE, **mine}
         elif node:
-            changed[element] = in_order({**_SELF_NODE, **node})
+            changed[element] = sorted_copy({**_SELF_NODE, **node})
     if not changed:
         return left
     result = {**left, **changed}
@@ -144,12 +144,12 @@ def _sort(elements: Iterable[str]) -> list[str]:
     """Sort path elements: fields by name, then list items by key, then list items by value."""
     found = sorted(elements)
     if len(found) > 1 and found[-1] > "i:":
-        found.sort(key=_place)
+        found.sort(key=_sort_key)
     return found
 
 
 @lru_cache(maxsize=4096)
-def _place(element: str) -> tuple[object, ...]:
+def _sort_key(element: str) -> tuple[object, ...]:
     """Return a path element's sort key, in which numbers compare numerically rather than as text."""
     head, text = element[:2], element[2:]
     if head == "k:":
@@ -169,7 +169,7 @@ def _rank(value: object) -> tuple[int, object]:
     return (1, value) if isinstance(value, str) else (3, orjson.dumps(value, option=orjson.OPT_SORT_KEYS))
 
 
-def has(root: Node, path: tuple[str, ...]) -> bool:
+def has_path(root: FieldSetNode, path: tuple[str, ...]) -> bool:
     node = root
     for element in path:
         found = node.get(element)
@@ -179,13 +179,13 @@ def has(root: Node, path: tuple[str, ...]) -> bool:
     return is_member(node)
 
 
-def paths(root: Node) -> Iterator[tuple[str, ...]]:
+def iter_paths(root: FieldSetNode) -> Iterator[tuple[str, ...]]:
     """Yield the path of every member in upstream's order, with parents before children."""
     yield from _paths(root, ())
 
 
-def _paths(node: Node, prefix: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
-    elements = _sort(element for element in node if element != SELF)
+def _paths(node: FieldSetNode, prefix: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
+    elements = _sort(element for element in node if element != MEMBER_MARKER)
     for element in elements:
         if is_member(node[element]):
             yield (*prefix, element)
@@ -194,7 +194,7 @@ def _paths(node: Node, prefix: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
             yield from _paths(node[element], (*prefix, element))
 
 
-def path_text(path: tuple[str, ...]) -> str:
+def format_path(path: tuple[str, ...]) -> str:
     """Format a path as in `.spec.template.spec.containers[name="nginx"].image`."""
     return "".join(_element_text(element) for element in path)
 
@@ -215,16 +215,16 @@ def _format_value(value: object) -> str:
     return orjson.dumps(value).decode()
 
 
-def is_valid(node: Any, depth: int = 0) -> bool:
+def is_valid_field_set(node: Any, depth: int = 0) -> bool:
     """Return whether decoded JSON, which a client may have written, is a well-formed field set."""
     if not isinstance(node, dict) or depth > 200:
         return False
     for element, child in node.items():
-        if element == SELF:
+        if element == MEMBER_MARKER:
             if child != {}:
                 return False
             continue
-        if element[:2] not in ("f:", "k:", "v:", "i:") or not is_valid(child, depth + 1):
+        if element[:2] not in ("f:", "k:", "v:", "i:") or not is_valid_field_set(child, depth + 1):
             return False
         if element[:2] == "k:" and not _is_key(element[2:]):
             return False

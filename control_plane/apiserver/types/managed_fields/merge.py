@@ -10,51 +10,56 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
-from argosy.control_plane.apiserver.types.managed_fields.field_set import Node, is_member, path_text
-from argosy.control_plane.apiserver.types.managed_fields.walk import ElementError, child, deduced_list, element_of
-from argosy.control_plane.apiserver.types.schema.types import ANY, DEDUCED, Scalar, Shape, Type
+from argosy.control_plane.apiserver.types.managed_fields.field_set import FieldSetNode, format_path, is_member
+from argosy.control_plane.apiserver.types.managed_fields.walk import (
+    ListKeyError,
+    child_type,
+    is_untyped_list,
+    path_element,
+)
+from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, DEDUCED_TYPE, ScalarType, SchemaType, TypeKind
 from argosy.objects import meta
 
-MAX_PROBLEMS = 20
+MAX_VIOLATIONS = 20
 _REPEATED = "duplicate entries for key"
 
-_NUMBERS = (Scalar.INT32, Scalar.INT64, Scalar.FLOAT)
-_TEXTS = (Scalar.STRING, Scalar.BYTES, Scalar.TIME, Scalar.MICRO_TIME)
+_NUMBERS = (ScalarType.INT32, ScalarType.INT64, ScalarType.FLOAT)
+_TEXTS = (ScalarType.STRING, ScalarType.BYTES, ScalarType.TIME, ScalarType.MICRO_TIME)
 
 
-def merge(live: dict[str, Any], applied: dict[str, Any], root: Type) -> dict[str, Any]:
+def merge_applied(live: dict[str, Any], applied: dict[str, Any], root: SchemaType) -> dict[str, Any]:
     """Return `applied` merged into `live`, as a new object that shares nothing with either."""
     return _merge_maps(live, applied, root)
 
 
-def _merge_maps(live: dict[str, Any], applied: dict[str, Any], owner: Type) -> dict[str, Any]:
+def _merge_maps(live: dict[str, Any], applied: dict[str, Any], owner: SchemaType) -> dict[str, Any]:
     result: dict[str, Any] = {}
     for key, value in live.items():
         if key not in applied:
             result[key] = meta.copy(value)
             continue
-        wanted, leaf = child(owner, key)
-        result[key] = _merge(value, applied[key], wanted, leaf)
+        value_type, leaf = child_type(owner, key)
+        result[key] = _merge(value, applied[key], value_type, leaf)
     for key, value in applied.items():
         if key not in live:
             result[key] = meta.copy(value)
     return result
 
 
-def _merge(live: Any, applied: Any, wanted: Type, leaf: bool) -> Any:
+def _merge(live: Any, applied: Any, value_type: SchemaType, leaf: bool) -> Any:
     if applied is None and not leaf and isinstance(live, dict | list):
         return meta.copy(live)  # Applying null claims the field but removes nothing from it.
-    if leaf or type(live) is not type(applied) or deduced_list(applied, wanted):
+    if leaf or type(live) is not type(applied) or is_untyped_list(applied, value_type):
         return meta.copy(applied)
     if isinstance(applied, dict):
         # Two empty maps form a leaf, and an empty map merged into a non-empty one adds nothing.
-        return _merge_maps(live, applied, wanted)
+        return _merge_maps(live, applied, value_type)
     if isinstance(applied, list):
-        return _merge_lists(live, applied, wanted)
+        return _merge_lists(live, applied, value_type)
     return applied
 
 
-def _merge_lists(live: list[Any], applied: list[Any], listed: Type) -> list[Any]:
+def _merge_lists(live: list[Any], applied: list[Any], list_type: SchemaType) -> list[Any]:
     """Merge two lists in upstream's order.
 
     Shared items take the configuration's order, and live-only items stay before the item that followed them. The
@@ -62,14 +67,14 @@ def _merge_lists(live: list[Any], applied: list[Any], listed: Type) -> list[Any]
     `shared` of items in both. A shared item that comes too early in the live list is skipped there, and is emitted
     when the configuration reaches it.
     """
-    inner = listed.element or ANY
-    leaf = inner.leaf
-    ours = [(element_of(item, listed), item) for item in applied]
+    inner = list_type.element or ANY_TYPE
+    leaf = inner.is_leaf
+    ours = [(path_element(item, list_type), item) for item in applied]
     theirs: list[tuple[str, Any]] = []
     for item in live:
         try:
-            theirs.append((element_of(item, listed), item))
-        except ElementError:
+            theirs.append((path_element(item, list_type), item))
+        except ListKeyError:
             continue
     wanted = dict(ours)
     counts = Counter(element for element, _ in theirs)
@@ -115,26 +120,26 @@ def _merge_lists(live: list[Any], applied: list[Any], listed: Type) -> list[Any]
     return result
 
 
-def remove(value: dict[str, Any], fields: Node, root: Type) -> dict[str, Any]:
+def remove_fields(value: dict[str, Any], fields: FieldSetNode, root: SchemaType) -> dict[str, Any]:
     """Return `value` without the members of `fields`, sharing its parts. An emptied list or map is kept."""
     return _remove_from_map(value, fields, root) or {}
 
 
-def _remove(value: Any, fields: Node, wanted: Type, leaf: bool) -> Any:
+def _remove(value: Any, fields: FieldSetNode, value_type: SchemaType, leaf: bool) -> Any:
     """Return a nested value without the members of `fields`, or None if nothing remains."""
-    if leaf or deduced_list(value, wanted):
+    if leaf or is_untyped_list(value, value_type):
         return None if isinstance(value, dict | list) else value
     if isinstance(value, dict):
-        return _remove_from_map(value, fields, wanted)
+        return _remove_from_map(value, fields, value_type)
     if not isinstance(value, list):
         return value
-    inner = wanted.element or ANY
-    inner_leaf = inner.leaf
+    inner = value_type.element or ANY_TYPE
+    inner_leaf = inner.is_leaf
     result: list[Any] = []
     for item in value:
         try:
-            node = fields.get(element_of(item, wanted))
-        except ElementError:
+            node = fields.get(path_element(item, value_type))
+        except ListKeyError:
             node = None
         if node is None:
             result.append(item)
@@ -145,100 +150,109 @@ def _remove(value: Any, fields: Node, wanted: Type, leaf: bool) -> Any:
     return result or None
 
 
-def _remove_from_map(value: dict[str, Any], fields: Node, owner: Type) -> dict[str, Any] | None:
+def _remove_from_map(value: dict[str, Any], fields: FieldSetNode, owner: SchemaType) -> dict[str, Any] | None:
     result: dict[str, Any] = {}
     for key, item in value.items():
         node = fields.get("f:" + key)
         if node is None:
             result[key] = item
         elif not is_member(node):
-            wanted, leaf = child(owner, key)
-            left = _remove(item, node, wanted, leaf)
+            value_type, leaf = child_type(owner, key)
+            left = _remove(item, node, value_type, leaf)
             result[key] = type(item)() if left is None else left
     return result or None
 
 
-def named_members(fields: Node, owner: Type) -> Node:
+def with_parent_fields(fields: FieldSetNode, owner: SchemaType) -> FieldSetNode:
     """Return `fields` with every struct field on the path to a member added as a member itself."""
-    result: Node = {}
+    result: FieldSetNode = {}
     for element, node in fields.items():
         if element == "." or not node:
             result[element] = node
             continue
         if element[:2] == "f:":
-            below, _ = child(owner, element[2:])
-            named = owner.shape is Shape.STRUCT and element[2:] in owner.fields
+            below, _ = child_type(owner, element[2:])
+            named = owner.shape is TypeKind.STRUCT and element[2:] in owner.fields
         else:
-            below, named = owner.element or ANY, False
-        inner = named_members(node, below)
+            below, named = owner.element or ANY_TYPE, False
+        inner = with_parent_fields(node, below)
         result[element] = {".": {}, **inner} if named else inner
     return result
 
 
-def problems(applied: dict[str, Any], root: Type) -> list[str]:
+def schema_violations(applied: dict[str, Any], root: SchemaType) -> list[str]:
     """Return a configuration's schema violations, such as `.spec.foo: field not declared in schema`."""
     found: list[str] = []
     _check(applied, root, (), found)
     return found
 
 
-def is_typed(value: Any, wanted: Type) -> bool:
+def matches_type(value: Any, value_type: SchemaType) -> bool:
     """Return whether a value matches its type. Duplicate list items are allowed, as they are in updates."""
     found: list[str] = []
-    _check(value, wanted, (), found)
+    _check(value, value_type, (), found)
     return all(_REPEATED in text for text in found)
 
 
-def _check(value: Any, wanted: Type, path: tuple[str, ...], found: list[str]) -> None:
-    if value is None or wanted.shape is Shape.ANY or wanted is DEDUCED or len(found) >= MAX_PROBLEMS:
+def _check(value: Any, value_type: SchemaType, path: tuple[str, ...], found: list[str]) -> None:
+    if (
+        value is None
+        or value_type.shape is TypeKind.ANY
+        or value_type is DEDUCED_TYPE
+        or len(found) >= MAX_VIOLATIONS
+    ):
         return
-    match wanted.shape:
-        case Shape.STRUCT | Shape.MAP:
+    match value_type.shape:
+        case TypeKind.STRUCT | TypeKind.MAP:
             if not isinstance(value, dict):
-                if not wanted.untyped:
-                    found.append(f"{path_text(path)}: expected map, got {_format_value(value)}")
+                if not value_type.untyped:
+                    found.append(f"{format_path(path)}: expected map, got {_format_value(value)}")
                 return
             for key, item in value.items():
-                if wanted.shape is Shape.STRUCT and wanted.element is None and key not in wanted.fields:
-                    found.append(f"{path_text((*path, 'f:' + key))}: field not declared in schema")
+                if (
+                    value_type.shape is TypeKind.STRUCT
+                    and value_type.element is None
+                    and key not in value_type.fields
+                ):
+                    found.append(f"{format_path((*path, 'f:' + key))}: field not declared in schema")
                     continue
-                below, _ = child(wanted, key)
+                below, _ = child_type(value_type, key)
                 _check(item, below, (*path, "f:" + key), found)
-        case Shape.LIST:
-            _check_list(value, wanted, path, found)
+        case TypeKind.LIST:
+            _check_list(value, value_type, path, found)
         case _:
-            complaint = _scalar_problem(value, wanted.scalar)
+            complaint = _scalar_problem(value, value_type.scalar)
             if complaint:
-                found.append(f"{path_text(path)}: {complaint}")
+                found.append(f"{format_path(path)}: {complaint}")
 
 
-def _check_list(value: Any, wanted: Type, path: tuple[str, ...], found: list[str]) -> None:
+def _check_list(value: Any, value_type: SchemaType, path: tuple[str, ...], found: list[str]) -> None:
     if not isinstance(value, list):
-        found.append(f"{path_text(path)}: expected list, got {_format_value(value)}")
+        found.append(f"{format_path(path)}: expected list, got {_format_value(value)}")
         return
-    inner = wanted.element or ANY
-    keyed = wanted.list_type in ("map", "set")
+    inner = value_type.element or ANY_TYPE
+    keyed = value_type.list_type in ("map", "set")
     seen: set[str] = set()
     for index, item in enumerate(value):
         element = f"i:{index}"
         if keyed:
             try:
-                element = element_of(item, wanted)
-            except ElementError as error:
-                found.append(f"{path_text(path)}: element {index}: {error}")
+                element = path_element(item, value_type)
+            except ListKeyError as error:
+                found.append(f"{format_path(path)}: element {index}: {error}")
                 continue
             if element in seen:
-                found.append(f"{path_text(path)}: {_REPEATED} {path_text((element,))}")
+                found.append(f"{format_path(path)}: {_REPEATED} {format_path((element,))}")
                 continue
             seen.add(element)
         _check(item, inner, (*path, element), found)
 
 
-def _scalar_problem(value: Any, scalar: Scalar | None) -> str:
+def _scalar_problem(value: Any, scalar: ScalarType | None) -> str:
     if scalar in _NUMBERS:
         fits = isinstance(value, int | float) and not isinstance(value, bool)
         return "" if fits else f"expected numeric (int or float), got {_format_value(value)}"
-    if scalar is Scalar.BOOL:
+    if scalar is ScalarType.BOOL:
         return "" if isinstance(value, bool) else f"expected boolean, got {_format_value(value)}"
     if scalar in _TEXTS:
         return "" if isinstance(value, str) else f"expected string, got {_format_value(value)}"

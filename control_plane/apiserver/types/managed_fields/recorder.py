@@ -1,50 +1,50 @@
 """The entry points for field ownership: updating managedFields on every write, and server-side apply.
 
-The pipeline calls `record` on create, update and patch, after defaulting, and `apply` to compute the result of an
-apply patch. Both depend only on their arguments. Upstream: apimachinery pkg/util/managedfields and
-structured-merge-diff/merge.
+The pipeline calls `update_managed_fields` on create, update and patch, after defaulting, and `server_side_apply` to
+compute the result of an apply patch. Both depend only on their arguments. Upstream: apimachinery
+pkg/util/managedfields and structured-merge-diff/merge.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from argosy.control_plane.apiserver.types.managed_fields.applier import Applier
+from argosy.control_plane.apiserver.types.managed_fields.applier import ServerSideApply
 from argosy.control_plane.apiserver.types.managed_fields.entries import (
-    APPLY,
-    UPDATE,
-    Managers,
-    Ownership,
-    cap_updates,
-    decode,
-    encode,
-    entry_of,
-    is_reset,
-    manager_of,
+    APPLY_OPERATION,
+    UPDATE_OPERATION,
+    ManagedFields,
+    OwnedFields,
+    build_entry,
+    cap_update_managers,
+    decode_managed_fields,
+    encode_managed_fields,
+    is_reset_request,
+    make_field_manager,
 )
 from argosy.control_plane.apiserver.types.managed_fields.field_set import (
-    Node,
+    FieldSetNode,
     difference,
-    in_order,
+    sorted_copy,
+    sorted_union,
     union,
-    union_in_order,
 )
-from argosy.control_plane.apiserver.types.managed_fields.known_sets import known_set, without_texts
-from argosy.control_plane.apiserver.types.managed_fields.walk import Comparison, ElementError, compare
+from argosy.control_plane.apiserver.types.managed_fields.field_set_cache import cached_field_set, with_strings_blanked
+from argosy.control_plane.apiserver.types.managed_fields.walk import FieldChanges, ListKeyError, compare_objects
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
-__all__ = ["apply", "record"]
+__all__ = ["server_side_apply", "update_managed_fields"]
 
-ChangeIn = Callable[[str], Comparison | None]
+ChangesByVersion = Callable[[str], FieldChanges | None]
 """A callback that returns a write's changed fields as seen in another apiVersion, or None if they are the same there.
 """
 
 
-def same_in_all(_api_version: str) -> None:
-    """Return None. This is the `ChangeIn` for a kind whose versions all have the same fields."""
+def no_version_differences(_api_version: str) -> None:
+    """Return None. This is the `ChangesByVersion` for a kind whose versions all have the same fields."""
 
 
 _STRIPPED = frozenset(("f:apiVersion", "f:kind"))
@@ -64,7 +64,7 @@ _STRIPPED_METADATA = frozenset(
 """Metadata fields that never have an owner, because they identify the object or are set by the server."""
 
 
-def record(
+def update_managed_fields(
     new: JsonObject,
     old: JsonObject | None,
     compiled: CompiledSchema,
@@ -72,21 +72,21 @@ def record(
     manager: str,
     subresource: str = "",
     now_s: float,
-    change_in: ChangeIn = same_in_all,
+    changes_in_version: ChangesByVersion = no_version_differences,
 ) -> None:
     """Update `new`'s metadata.managedFields in place for a write by `manager`.
 
     `old` is the stored object, or None on create. `new` is a private copy, complete as it will be stored, and may
-    afterwards share parts of managedFields with `old`. Both are in the API version that was written, and `change_in`
-    supplies the changes for managers that used another version. An object whose managedFields were cleared stays
-    untracked.
+    afterwards share parts of managedFields with `old`. Both are in the API version that was written, and
+    `changes_in_version` supplies the changes for managers that used another version. An object whose managedFields
+    were cleared stays untracked.
     """
     metadata = new.setdefault("metadata", {})
     given = metadata.pop("managedFields", None)
-    owner = manager_of(UPDATE, manager, compiled.api_version, subresource)
+    owner = make_field_manager(UPDATE_OPERATION, manager, compiled.api_version, subresource)
     if old is None and given is None:
-        if fields := known_set(compiled, without_texts(new), lambda: _created(new, compiled)):
-            metadata["managedFields"] = [entry_of(owner, fields, compiled.api_version, rfc3339(now_s))]
+        if fields := cached_field_set(compiled, with_strings_blanked(new), lambda: _creator_fields(new, compiled)):
+            metadata["managedFields"] = [build_entry(owner, fields, compiled.api_version, rfc3339(now_s))]
         return
     before = meta.metadata(old or {}).get("managedFields")
     kept = before if subresource or given is None else given
@@ -94,68 +94,70 @@ def record(
     if managed is None:
         return
     try:
-        differences = compare(old if old is not None else compiled.zero, new, compiled.type)
-    except ElementError:
+        differences = compare_objects(old if old is not None else compiled.zero_value, new, compiled.type)
+    except ListKeyError:
         return  # As upstream, drop managedFields if the object has a list whose items cannot be identified.
-    mine = strip(union(differences.added, differences.modified))
+    mine = strip_unowned_fields(union(differences.added, differences.modified))
     if not mine and not differences.removed:
         if kept and kept is not given:
             metadata["managedFields"] = kept
-        elif entries := encode(managed):
+        elif entries := encode_managed_fields(managed):
             metadata["managedFields"] = entries
         return
-    removed = strip(differences.removed)
+    removed = strip_unowned_fields(differences.removed)
     previous = managed.owners.pop(owner, None) if mine else None
-    _take(managed, Comparison(mine, {}, removed), compiled.api_version, change_in)
+    _remove_from_other_managers(managed, FieldChanges(mine, {}, removed), compiled.api_version, changes_in_version)
     if mine:
         if previous is None:
-            fields = known_set(None, mine, lambda: in_order(mine))
+            fields = cached_field_set(None, mine, lambda: sorted_copy(mine))
         else:
-            held = previous.fields if previous.entry is not None else in_order(previous.fields)
-            fields = union_in_order(difference(held, removed), mine)
+            held = previous.fields if previous.entry is not None else sorted_copy(previous.fields)
+            fields = sorted_union(difference(held, removed), mine)
         version, time = compiled.api_version, rfc3339(now_s)
-        managed.owners[owner] = Ownership(fields, version, time, entry_of(owner, fields, version, time))
-    cap_updates(managed)
-    entries = encode(managed)
+        managed.owners[owner] = OwnedFields(fields, version, time, build_entry(owner, fields, version, time))
+    cap_update_managers(managed)
+    entries = encode_managed_fields(managed)
     if entries:
         metadata["managedFields"] = entries
 
 
-def _starting_point(given: object, before: object, creating: bool, subresource: bool) -> Managers | None:
+def _starting_point(given: object, before: object, creating: bool, subresource: bool) -> ManagedFields | None:
     """Return the managers to start from, or None if this object's fields are not tracked."""
-    if not subresource and is_reset(given):
-        return Managers() if creating else None
-    managed = None if subresource or given == before else decode(given)
+    if not subresource and is_reset_request(given):
+        return ManagedFields() if creating else None
+    managed = None if subresource or given == before else decode_managed_fields(given)
     if managed is None or not managed.owners:
-        managed = decode(before, trusted=True)
+        managed = decode_managed_fields(before, trusted=True)
     if managed is None:
-        managed = Managers()
+        managed = ManagedFields()
     return managed if managed.owners or creating else None
 
 
-def _created(new: JsonObject, compiled: CompiledSchema) -> Node:
+def _creator_fields(new: JsonObject, compiled: CompiledSchema) -> FieldSetNode:
     """Return the fields that the creator of an object owns."""
     try:
-        differences = compare(compiled.zero, new, compiled.type)
-    except ElementError:
+        differences = compare_objects(compiled.zero_value, new, compiled.type)
+    except ListKeyError:
         return {}
-    return in_order(strip(union(differences.added, differences.modified)))
+    return sorted_copy(strip_unowned_fields(union(differences.added, differences.modified)))
 
 
-def _take(managed: Managers, change: Comparison, api_version: str, change_in: ChangeIn) -> None:
+def _remove_from_other_managers(
+    managed: ManagedFields, change: FieldChanges, api_version: str, changes_in_version: ChangesByVersion
+) -> None:
     """Remove the written and deleted fields from every manager, as named in that manager's API version."""
     for owner, owned in list(managed.owners.items()):
-        seen = change if owned.api_version == api_version else change_in(owned.api_version) or change
+        seen = change if owned.api_version == api_version else changes_in_version(owned.api_version) or change
         fields = difference(difference(difference(owned.fields, seen.added), seen.modified), seen.removed)
         if not fields:
             del managed.owners[owner]
         elif fields != owned.fields:
-            managed.owners[owner] = Ownership(fields, owned.api_version, owned.time)
+            managed.owners[owner] = OwnedFields(fields, owned.api_version, owned.time)
 
 
-def strip(fields: Node) -> Node:
+def strip_unowned_fields(fields: FieldSetNode) -> FieldSetNode:
     """Return `fields` without those that never have an owner, such as apiVersion and metadata.uid."""
-    kept: Node = {}
+    kept: FieldSetNode = {}
     for element, node in fields.items():
         if element == "f:metadata":
             node = {inner: below for inner, below in node.items() if inner not in _STRIPPED_METADATA}
@@ -166,7 +168,7 @@ def strip(fields: Node) -> Node:
     return kept
 
 
-def apply(
+def server_side_apply(
     live: JsonObject | None,
     applied: JsonObject,
     compiled: CompiledSchema,
@@ -175,16 +177,18 @@ def apply(
     force: bool = False,
     subresource: str = "",
     now_s: float,
-    status_keeps: tuple[str, ...] = (),
+    preserved_metadata: tuple[str, ...] = (),
 ) -> JsonObject:
     """Return the result of a server-side apply to `live`, including managedFields.
 
-    `live` is None or empty for a create. `status_keeps` lists the metadata keys that a status write leaves unchanged.
-    The result shares nothing mutable with the arguments, and still has to be checked and defaulted. If it equals
-    `live`, managedFields keep their timestamps, so that nothing is written.
+    `live` is None or empty for a create. `preserved_metadata` lists the metadata keys that a status write leaves
+    unchanged. The result shares nothing mutable with the arguments, and still has to be checked and defaulted. If it
+    equals `live`, managedFields keep their timestamps, so that nothing is written.
 
     Raises ApiError 400 if the configuration has the wrong kind or sets managedFields, 409 with one cause per conflict
     unless `force` is set, and 500 (as upstream) for fields that are not in the schema.
     """
-    owner = manager_of(APPLY, manager, compiled.api_version, subresource)
-    return Applier(live or {}, applied, compiled, owner, now_s, strip, status_keeps).run(force)
+    owner = make_field_manager(APPLY_OPERATION, manager, compiled.api_version, subresource)
+    return ServerSideApply(live or {}, applied, compiled, owner, now_s, strip_unowned_fields, preserved_metadata).run(
+        force
+    )

@@ -14,37 +14,45 @@ import orjson
 
 from argosy.api_types import tables
 from argosy.control_plane.apiserver.types.openapi import field_values, gnostic, non_resource_operations, v2, v3
-from argosy.control_plane.apiserver.types.openapi.operations import group_path, group_versions, operations
-from argosy.control_plane.apiserver.types.openapi.path_operation import PathOperation, definition_of
+from argosy.control_plane.apiserver.types.openapi.operations import (
+    group_version_path,
+    group_versions,
+    resource_operations,
+)
+from argosy.control_plane.apiserver.types.openapi.path_operation import PathOperation, definition_name
 from argosy.control_plane.apiserver.types.schema import catalog as catalog_module
-from argosy.control_plane.apiserver.types.schema.catalog import ALWAYS, Catalog
+from argosy.control_plane.apiserver.types.schema.catalog import CORE_DEFINITIONS, DefinitionCatalog
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 
-V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
+V2_PROTOBUF_CONTENT_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 """The content type of `v2_protobuf`. Clients request it with an @ before the version."""
 
 
-class OpenApi:
+class OpenApiDocuments:
     """The OpenAPI documents for a fixed set of kinds."""
 
-    def __init__(self, kinds: Sequence[Kind], catalog: Catalog, mark: bytes = b"") -> None:
-        """Prepare the documents. `mark` is any extra input that the hashes must cover, such as CRD schemas."""
+    def __init__(self, kinds: Sequence[Kind], catalog: DefinitionCatalog, extra_hash_input: bytes = b"") -> None:
+        """Prepare the documents. `extra_hash_input` is any extra input that the hashes must cover, such as CRD
+        schemas.
+        """
         self._kinds = kinds
         self._catalog = catalog
         self._release = catalog.release
-        self._groups = {group_path(group, version): (group, version) for group, version in group_versions(kinds)}
+        self._groups = {
+            group_version_path(group, version): (group, version) for group, version in group_versions(kinds)
+        }
         built_in = group_versions(kind for kind in kinds if not kind.custom)
-        others = non_resource_operations.of_server(built_in) if built_in else ()
+        others = non_resource_operations.server_operations(built_in) if built_in else ()
         self._others = {operation.path.strip("/"): operation for operation in others}
         self._paths = sorted({*self._groups, *self._others})
-        self._seed = self._fingerprint() + mark
+        self._seed = self._fingerprint() + extra_hash_input
         self._root = b""
         self._v3: dict[str, bytes] = {}
         self._v2_json = b""
         self._v2_protobuf = b""
 
-    def has(self, path: str) -> bool:
+    def has_group_version(self, path: str) -> bool:
         return path in self._groups
 
     def v3_root(self) -> bytes:
@@ -56,7 +64,7 @@ class OpenApi:
             self._root = orjson.dumps({"paths": paths})
         return self._root
 
-    def v3_group(self, path: str) -> tuple[bytes, str]:
+    def v3_document(self, path: str) -> tuple[bytes, str]:
         """Return (body, hash) of `/openapi/v3/{path}`, for a path such as `api/v1`.
 
         Raises KeyError if it is unknown.
@@ -64,7 +72,7 @@ class OpenApi:
         body = self._v3.get(path)
         if body is None:
             found = self._operations(path)
-            body = orjson.dumps(v3.document(self._catalog, found, self._definitions(found), self._release))
+            body = orjson.dumps(v3.build_document(self._catalog, found, self._definitions(found), self._release))
             self._v3[path] = body
         return body, self._hash(path)
 
@@ -86,20 +94,25 @@ class OpenApi:
 
     def _v2(self) -> JsonObject:
         found = [operation for path in self._paths for operation in self._operations(path)]
-        return v2.document(self._catalog, found, self._definitions(found, ALWAYS), self._release)
+        return v2.build_document(self._catalog, found, self._definitions(found, CORE_DEFINITIONS), self._release)
 
     def _operations(self, path: str) -> list[PathOperation]:
         """Return the operations in the document at `path`. Raises KeyError if the path is unknown."""
         if path not in self._groups:
             return [self._others[path]]
         discovery = [self._others[path]] if path in self._others else []
-        return [*discovery, *operations(self._kinds, *self._groups[path])]
+        return [*discovery, *resource_operations(self._kinds, *self._groups[path])]
 
-    def _definitions(self, found: Sequence[PathOperation], further: Sequence[str] = ()) -> dict[str, JsonObject]:
-        """Return the definitions that are reachable from these operations and from the names in `further`."""
-        used = {gvk for operation in found for gvk in (operation.about, operation.body, operation.result) if gvk}
-        roots = {name for gvk in used if (name := definition_of(self._catalog, gvk)) is not None}
-        definitions = self._catalog.with_descriptions(self._catalog.reachable({*roots, *further}))
+    def _definitions(self, found: Sequence[PathOperation], extra_names: Sequence[str] = ()) -> dict[str, JsonObject]:
+        """Return the definitions that are reachable from these operations and from the names in `extra_names`."""
+        used = {
+            gvk
+            for operation in found
+            for gvk in (operation.gvk, operation.request_gvk, operation.response_gvk)
+            if gvk
+        }
+        roots = {name for gvk in used if (name := definition_name(self._catalog, gvk)) is not None}
+        definitions = self._catalog.with_descriptions(self._catalog.reachable_names({*roots, *extra_names}))
         return field_values.with_enums({name: definitions[name] for name in sorted(definitions)})
 
     def _hash(self, path: str) -> str:
@@ -109,7 +122,7 @@ class OpenApi:
         digest = hashlib.sha256()
         digest.update(self._catalog.version.encode())
         for kind in self._kinds:
-            versions = [(v.group, v.version) for v in kind.versions]
+            versions = [(v.group, v.version) for v in kind.other_versions]
             digest.update(
                 repr(
                     (kind.group, kind.version, kind.kind, kind.plural, kind.namespaced, kind.verbs, versions)

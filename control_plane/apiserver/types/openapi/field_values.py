@@ -152,14 +152,14 @@ _ROWS: Final = (
     ),
 )
 """Pairs of space-separated fields and the comma-separated values allowed in them, or in their items."""
-ENUMS: Final = {field: sorted(values.split(", ")) for fields, values in _ROWS for field in fields.split()}
+FIELD_ENUMS: Final = {field: sorted(values.split(", ")) for fields, values in _ROWS for field in fields.split()}
 
-_OF_VOLUMES: Final = {
+_VOLUME_DEFAULTS: Final = {
     "ISCSI": {"iscsiInterface": "default"},
     "RBD": {"keyring": "/etc/ceph/keyring", "pool": "rbd", "user": "admin"},
     "ScaleIO": {"fsType": "xfs", "storageMode": "ThinProvisioned"},
 }
-DEFAULTS: Final[dict[str, object]] = {
+FIELD_DEFAULTS: Final[dict[str, object]] = {
     # These are list map keys, whose defaults clients need in order to identify items when merging.
     "ContainerPort.protocol": "TCP",
     "ServicePort.protocol": "TCP",
@@ -171,7 +171,7 @@ DEFAULTS: Final[dict[str, object]] = {
     "AzureDiskVolumeSource.kind": "Shared",
     **{
         f"{volume}{source}.{field}": value
-        for volume, fields in _OF_VOLUMES.items()
+        for volume, fields in _VOLUME_DEFAULTS.items()
         for source in ("VolumeSource", "PersistentVolumeSource")
         for field, value in fields.items()
     },
@@ -180,27 +180,32 @@ _BUILT_IN: Final = ("io.k8s.api.", "io.k8s.apiextensions-apiserver.")
 
 
 def with_enums(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
-    return {name: _told(name, definition, "enum", ENUMS) for name, definition in definitions.items()}
+    return {
+        name: _annotate_definition(name, definition, "enum", FIELD_ENUMS) for name, definition in definitions.items()
+    }
 
 
 def with_defaults(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
     """Return the definitions with defaults added. Like upstream, only v3 has them."""
-    return {name: _told(name, definition, "default", DEFAULTS) for name, definition in definitions.items()}
+    return {
+        name: _annotate_definition(name, definition, "default", FIELD_DEFAULTS)
+        for name, definition in definitions.items()
+    }
 
 
-def _told(name: str, definition: JsonObject, keyword: str, table: Mapping[str, object]) -> JsonObject:
+def _annotate_definition(name: str, definition: JsonObject, keyword: str, table: Mapping[str, object]) -> JsonObject:
     if not name.startswith(_BUILT_IN) or "properties" not in definition:
         return definition
     group, _, type_name = name.split(".")[-3:]
     prefix = f"{group}.{type_name}.".removeprefix("core.")
     properties = {
-        field: _with(schema, keyword, table[prefix + field]) if prefix + field in table else schema
+        field: _with_keyword(schema, keyword, table[prefix + field]) if prefix + field in table else schema
         for field, schema in definition["properties"].items()
     }
     return {**definition, "properties": properties}
 
 
-def _with(schema: JsonObject, keyword: str, value: object) -> JsonObject:
+def _with_keyword(schema: JsonObject, keyword: str, value: object) -> JsonObject:
     """Add a keyword to a schema, or to the schema of its items if it is a list or a map."""
     for inner in ("items", "additionalProperties"):
         if inner in schema:

@@ -11,7 +11,7 @@ from typing import Any
 
 import orjson
 
-from argosy.control_plane.apiserver.types.protobuf.wire import length_delimited, varint_bytes
+from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint, length_delimited
 from argosy.objects.types import JsonObject
 
 _METHODS = {"get": 2, "put": 3, "post": 4, "delete": 5, "options": 6, "head": 7, "patch": 8}
@@ -39,7 +39,7 @@ def _text(field: int, text: str) -> bytes:
 
 
 def _flag(field: int, value: bool) -> bytes:
-    return varint_bytes(field << 3) + (b"\x01" if value else b"\x00")
+    return encode_varint(field << 3) + (b"\x01" if value else b"\x00")
 
 
 def _any(value: Any) -> bytes:

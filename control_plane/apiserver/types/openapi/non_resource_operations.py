@@ -4,36 +4,53 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from argosy.control_plane.apiserver.types.openapi.operations import group_path, id_part, tag_of
-from argosy.control_plane.apiserver.types.openapi.path_operation import JSON, MEDIA, VERSION_INFO, PathOperation
+from argosy.control_plane.apiserver.types.openapi.operations import group_version_path, operation_tag, tag_to_id_part
+from argosy.control_plane.apiserver.types.openapi.path_operation import (
+    JSON_MEDIA_TYPE,
+    MEDIA_TYPES,
+    VERSION_INFO_GVK,
+    PathOperation,
+)
 
 
-def of_server(group_versions: Iterable[tuple[str, str]]) -> Iterator[PathOperation]:
+def server_operations(group_versions: Iterable[tuple[str, str]]) -> Iterator[PathOperation]:
     """Yield all non-resource operations, with discovery for each of the built-in `group_versions`."""
     yield _discovery("api", "getCoreAPIVersions", "core", "the versions of the core group", "APIVersions")
     yield _discovery("apis", "getAPIVersions", "apis", "the groups and their versions", "APIGroupList")
     pairs = list(group_versions)
     for group in dict.fromkeys(group for group, _ in pairs if group):
-        tag = tag_of(group)
-        yield _discovery(f"apis/{group}", f"get{id_part(tag)}APIGroup", tag, "the group's versions", "APIGroup")
+        tag = operation_tag(group)
+        yield _discovery(
+            f"apis/{group}", f"get{tag_to_id_part(tag)}APIGroup", tag, "the group's versions", "APIGroup"
+        )
     for pair in pairs:
-        tag = tag_of(*pair)
-        yield _discovery(group_path(*pair), f"get{id_part(tag)}APIResources", tag, "the resources", "APIResourceList")
+        tag = operation_tag(*pair)
+        yield _discovery(
+            group_version_path(*pair),
+            f"get{tag_to_id_part(tag)}APIResources",
+            tag,
+            "the resources",
+            "APIResourceList",
+        )
     yield PathOperation(
         "/version/",
         "get",
         "getCodeVersion",
         "version",
         "get the server version",
-        result=VERSION_INFO,
-        produces=(JSON,),
+        response_gvk=VERSION_INFO_GVK,
+        produces=(JSON_MEDIA_TYPE,),
     )
-    yield _issuer("/.well-known/openid-configuration/", "Configuration", "WellKnown", "the configuration", JSON)
+    yield _issuer(
+        "/.well-known/openid-configuration/", "Configuration", "WellKnown", "the configuration", JSON_MEDIA_TYPE
+    )
     yield _issuer("/openid/v1/jwks/", "Keyset", "openid", "the public keys", "application/jwk-set+json")
 
 
 def _discovery(path: str, identity: str, tag: str, what: str, kind: str) -> PathOperation:
-    return PathOperation(f"/{path}/", "get", identity, tag, f"get {what}", result=("", "v1", kind), consumes=MEDIA)
+    return PathOperation(
+        f"/{path}/", "get", identity, tag, f"get {what}", response_gvk=("", "v1", kind), consumes=MEDIA_TYPES
+    )
 
 
 def _issuer(path: str, name: str, tag: str, what: str, media: str) -> PathOperation:

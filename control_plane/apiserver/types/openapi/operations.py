@@ -10,8 +10,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.control_plane.apiserver.types.openapi.parameters import DELETE, LIST, OF_SUBRESOURCE, SELECT, WRITE
-from argosy.control_plane.apiserver.types.openapi.path_operation import ANY, MEDIA, PATCH, STREAMED, PathOperation
+from argosy.control_plane.apiserver.types.openapi.parameters import (
+    DELETE_PARAMETERS,
+    LIST_PARAMETERS,
+    SELECTION_PARAMETERS,
+    SUBRESOURCE_PARAMETERS,
+    WRITE_PARAMETERS,
+)
+from argosy.control_plane.apiserver.types.openapi.path_operation import (
+    ANY_MEDIA_TYPE,
+    MEDIA_TYPES,
+    PATCH_GVK,
+    WATCH_MEDIA_TYPES,
+    PathOperation,
+)
 from argosy.control_plane.apiserver.types.schema.catalog import GroupVersionKind
 from argosy.kinds.kind import Kind, Subresource
 
@@ -21,9 +33,9 @@ PATCH_TYPES: Final = (
     "application/strategic-merge-patch+json",
     "application/apply-patch+yaml",
 )
-STATUS: Final = ("", "v1", "Status")
-DELETE_OPTIONS: Final = ("", "v1", "DeleteOptions")
-WATCH_EVENT: Final = ("", "v1", "WatchEvent")
+STATUS_GVK: Final = ("", "v1", "Status")
+DELETE_OPTIONS_GVK: Final = ("", "v1", "DeleteOptions")
+WATCH_EVENT_GVK: Final = ("", "v1", "WatchEvent")
 _VERBS: Final = {
     "get": ("get", "read", "read {part}the specified {kind}"),
     "update": ("put", "replace", "replace {part}the specified {kind}"),
@@ -35,36 +47,36 @@ _VERBS: Final = {
 _CONNECT: Final = frozenset(("exec", "attach", "portforward", "proxy"))
 
 
-def group_path(group: str, version: str) -> str:
+def group_version_path(group: str, version: str) -> str:
     """Return a group version's URL path, such as `api/v1` or `apis/apps/v1`."""
     return f"apis/{group}/{version}" if group else f"api/{version}"
 
 
 def group_versions(kinds: Iterable[Kind]) -> list[tuple[str, str]]:
     """Return every served (group, version), in discovery order."""
-    return list(dict.fromkeys(pair for kind in kinds for pair in served_as(kind)))
+    return list(dict.fromkeys(pair for kind in kinds for pair in served_group_versions(kind)))
 
 
-def served_as(kind: Kind) -> list[tuple[str, str]]:
+def served_group_versions(kind: Kind) -> list[tuple[str, str]]:
     return [
         (kind.group, kind.version),
-        *((kind.group if v.group is None else v.group, v.version) for v in kind.versions),
+        *((kind.group if v.group is None else v.group, v.version) for v in kind.other_versions),
     ]
 
 
-def tag_of(group: str, version: str = "") -> str:
+def operation_tag(group: str, version: str = "") -> str:
     """Return the tag of a group version, such as `core_v1` or `rbacAuthorization_v1`, or of the group alone."""
     head, *rest = (group.removesuffix(".k8s.io") or "core").replace("-", ".").split(".")
     return head + "".join(map(_capital, rest)) + (f"_{version}" if version else "")
 
 
-def id_part(tag: str) -> str:
+def tag_to_id_part(tag: str) -> str:
     """Return a tag as it appears in operation IDs, such as `RbacAuthorizationV1`."""
     return "".join(map(_capital, tag.split("_")))
 
 
-def operations(kinds: Sequence[Kind], group: str, version: str) -> list[PathOperation]:
-    resources = (_Resource(kind, group, version) for kind in kinds if (group, version) in served_as(kind))
+def resource_operations(kinds: Sequence[Kind], group: str, version: str) -> list[PathOperation]:
+    resources = (_Resource(kind, group, version) for kind in kinds if (group, version) in served_group_versions(kind))
     return [operation for resource in resources for operation in resource.operations()]
 
 
@@ -78,11 +90,11 @@ class _Resource:
 
     def __post_init__(self) -> None:
         kind = self.kind
-        self._about = (self.group, self.version, kind.kind)
-        self._tag = tag_of(self.group, self.version)
-        self._head = id_part(self._tag)
+        self._gvk = (self.group, self.version, kind.kind)
+        self._tag = operation_tag(self.group, self.version)
+        self._id_prefix = tag_to_id_part(self._tag)
         self._noun = ("Namespaced" if kind.namespaced else "") + kind.kind
-        self._root = "/" + group_path(self.group, self.version)
+        self._root = "/" + group_version_path(self.group, self.version)
         self._collection = f"{'/namespaces/{namespace}' if kind.namespaced else ''}/{kind.plural}"
         self._item = f"{self._root}{self._collection}/{{name}}"
 
@@ -94,20 +106,20 @@ class _Resource:
                 yield from self._lists(f"/{kind.plural}", kind.kind, "ForAllNamespaces")
         if "deletecollection" in kind.verbs:
             yield replace(
-                self._of_verb("delete", self._root + self._collection, self._about),
-                id=f"delete{self._head}Collection{self._noun}",
+                self._verb_operation("delete", self._root + self._collection, self._gvk),
+                id=f"delete{self._id_prefix}Collection{self._noun}",
                 description=f"delete collection of {kind.kind}",
                 action="deletecollection",
-                query=(*SELECT, *DELETE),
-                result=STATUS,
+                query_parameters=(*SELECTION_PARAMETERS, *DELETE_PARAMETERS),
+                response_gvk=STATUS_GVK,
             )
         for verb in _VERBS:
             if verb in kind.verbs:
-                yield self._of_verb(
-                    verb, self._root + self._collection if verb == "create" else self._item, self._about
+                yield self._verb_operation(
+                    verb, self._root + self._collection if verb == "create" else self._item, self._gvk
                 )
         for sub in kind.subresources:
-            yield from self._connections(sub) if sub.name in _CONNECT else self._of_subresource(sub)
+            yield from self._connections(sub) if sub.name in _CONNECT else self._subresource_operations(sub)
 
     def _lists(self, path: str, noun: str, where: str) -> Iterator[PathOperation]:
         """Yield the list operation and, for built-in kinds only, the deprecated `watch/` operations."""
@@ -115,45 +127,55 @@ class _Resource:
         listing = PathOperation(
             self._root + path,
             "get",
-            f"list{self._head}{noun}{where}",
+            f"list{self._id_prefix}{noun}{where}",
             self._tag,
             f"{'list or watch' if is_watched else 'list'} objects of kind {kind.kind}",
             "list",
-            self._about,
-            LIST,
-            result=(self.group, self.version, kind.list_kind),
-            produces=STREAMED,
+            self._gvk,
+            LIST_PARAMETERS,
+            response_gvk=(self.group, self.version, kind.list_kind),
+            produces=WATCH_MEDIA_TYPES,
         )
         yield listing
         if not is_watched or kind.custom:
             return
         text = f"watch changes of kind {kind.kind}. Deprecated: list with `watch` instead."
-        watching = replace(listing, path=f"{self._root}/watch{path}", description=text, result=WATCH_EVENT)
-        yield replace(watching, id=f"watch{self._head}{noun}List{where}", action="watchlist")
+        watching = replace(listing, path=f"{self._root}/watch{path}", description=text, response_gvk=WATCH_EVENT_GVK)
+        yield replace(watching, id=f"watch{self._id_prefix}{noun}List{where}", action="watchlist")
         if not where:
-            yield replace(watching, path=watching.path + "/{name}", id=f"watch{self._head}{noun}", action="watch")
+            yield replace(
+                watching, path=watching.path + "/{name}", id=f"watch{self._id_prefix}{noun}", action="watch"
+            )
 
-    def _of_verb(self, verb: str, path: str, about: GroupVersionKind, subresource: str = "") -> PathOperation:
+    def _verb_operation(self, verb: str, path: str, gvk: GroupVersionKind, subresource: str = "") -> PathOperation:
         kind = self.kind
         method, word, text = _VERBS[verb]
         text = text.format(part=subresource and f"{subresource} of ", kind=kind.kind, one=_with_article(kind.kind))
-        identity = f"{word}{self._head}{self._noun}{_capital(subresource)}"
-        query = ("pretty", *OF_SUBRESOURCE.get(subresource, ()))
-        plain = PathOperation(path, method, identity, self._tag, text, method, about, query, result=about)
+        identity = f"{word}{self._id_prefix}{self._noun}{_capital(subresource)}"
+        query = ("pretty", *SUBRESOURCE_PARAMETERS.get(subresource, ()))
+        plain = PathOperation(path, method, identity, self._tag, text, method, gvk, query, response_gvk=gvk)
         match verb:
             case "create" | "update":
-                return replace(plain, query=WRITE, body=about)
+                return replace(plain, query_parameters=WRITE_PARAMETERS, request_gvk=gvk)
             case "patch":
                 patches = tuple(each for each in PATCH_TYPES if not (kind.custom and "strategic" in each))
-                return replace(plain, query=(*WRITE, "force"), body=PATCH, consumes=patches)
+                return replace(
+                    plain, query_parameters=(*WRITE_PARAMETERS, "force"), request_gvk=PATCH_GVK, consumes=patches
+                )
             case "delete":
-                result = about if kind.delete_returns_object else STATUS
-                return replace(plain, query=DELETE, body=DELETE_OPTIONS, result=result)
-        return replace(plain, result=None, produces=("text/plain", *MEDIA)) if subresource == "log" else plain
+                result = gvk if kind.delete_returns_object else STATUS_GVK
+                return replace(
+                    plain, query_parameters=DELETE_PARAMETERS, request_gvk=DELETE_OPTIONS_GVK, response_gvk=result
+                )
+        return (
+            replace(plain, response_gvk=None, produces=("text/plain", *MEDIA_TYPES))
+            if subresource == "log"
+            else plain
+        )
 
-    def _of_subresource(self, sub: Subresource) -> Iterator[PathOperation]:
-        about = self._about if sub.kind == self.kind.kind else (sub.group, sub.version, sub.kind)
-        return (self._of_verb(verb, f"{self._item}/{sub.name}", about, sub.name) for verb in sub.verbs)
+    def _subresource_operations(self, sub: Subresource) -> Iterator[PathOperation]:
+        gvk = self._gvk if sub.kind == self.kind.kind else (sub.group, sub.version, sub.kind)
+        return (self._verb_operation(verb, f"{self._item}/{sub.name}", gvk, sub.name) for verb in sub.verbs)
 
     def _connections(self, sub: Subresource) -> Iterator[PathOperation]:
         is_proxy = sub.name == "proxy"
@@ -161,13 +183,13 @@ class _Resource:
             connection = PathOperation(
                 f"{self._item}/{sub.name}",
                 method,
-                f"connect{self._head}{_capital(method)}{self._noun}{_capital(sub.name)}",
+                f"connect{self._id_prefix}{_capital(method)}{self._noun}{_capital(sub.name)}",
                 self._tag,
                 f"connect {method.upper()} requests to {sub.name} of {self.kind.kind}",
                 "connect",
                 (sub.group, sub.version, sub.kind),
-                OF_SUBRESOURCE[sub.name],
-                produces=ANY,
+                SUBRESOURCE_PARAMETERS[sub.name],
+                produces=ANY_MEDIA_TYPE,
             )
             yield connection
             if is_proxy:

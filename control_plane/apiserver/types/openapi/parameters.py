@@ -57,26 +57,26 @@ _STRINGS: Final = {
     "stream": "The container's log stream to return: All (the default), Stdout or Stderr.",
 }
 
-QUERY: Final = {
+QUERY_PARAMETERS: Final = {
     **{name: ("boolean", text) for name, text in _BOOLEANS.items()},
     **{name: ("integer", text) for name, text in _INTEGERS.items()},
     **{name: ("string", text) for name, text in _STRINGS.items()},
 }
 """The type and description of each query parameter, by name."""
 
-WRITE: Final = ("pretty", "dryRun", "fieldManager", "fieldValidation")
-DELETE: Final = (
+WRITE_PARAMETERS: Final = ("pretty", "dryRun", "fieldManager", "fieldValidation")
+DELETE_PARAMETERS: Final = (
     *("pretty", "dryRun", "gracePeriodSeconds", "ignoreStoreReadErrorWithClusterBreakingPotential"),
     *("orphanDependents", "propagationPolicy"),
 )
-SELECT: Final = (
+SELECTION_PARAMETERS: Final = (
     *("pretty", "continue", "fieldSelector", "labelSelector", "limit", "resourceVersion", "resourceVersionMatch"),
     *("sendInitialEvents", "shardSelector", "timeoutSeconds"),
 )
-LIST: Final = (*SELECT, "allowWatchBookmarks", "watch")
+LIST_PARAMETERS: Final = (*SELECTION_PARAMETERS, "allowWatchBookmarks", "watch")
 
 _STREAMS: Final = ("container", "stderr", "stdin", "stdout", "tty")
-OF_SUBRESOURCE: Final[dict[str, tuple[str, ...]]] = {
+SUBRESOURCE_PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
     "attach": _STREAMS,
     "exec": ("command", *_STREAMS),
     "log": (
@@ -94,9 +94,14 @@ _IN_PATH: Final = {
 }
 
 
-def described(parameters: Iterable[tuple[str, str]]) -> Iterator[tuple[JsonObject, JsonObject]]:
+def describe_parameters(parameters: Iterable[tuple[str, str]]) -> Iterator[tuple[JsonObject, JsonObject]]:
     """Yield (OpenAPI parameter object, schema of its value) for each parameter, sorted by name."""
     for name, where in sorted(parameters):
-        kind, text = QUERY[name] if where == "query" else ("string", _IN_PATH[name])
-        said = {"name": name, "in": where, "description": text, **({"required": True} if where == "path" else {})}
-        yield said, {"type": kind, "uniqueItems": True}
+        kind, text = QUERY_PARAMETERS[name] if where == "query" else ("string", _IN_PATH[name])
+        parameter = {
+            "name": name,
+            "in": where,
+            "description": text,
+            **({"required": True} if where == "path" else {}),
+        }
+        yield parameter, {"type": kind, "uniqueItems": True}

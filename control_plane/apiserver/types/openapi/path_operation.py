@@ -7,16 +7,20 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
 
-from argosy.control_plane.apiserver.types.schema.catalog import META, Catalog, GroupVersionKind
+from argosy.control_plane.apiserver.types.schema.catalog import META_V1_PREFIX, DefinitionCatalog, GroupVersionKind
 from argosy.objects.types import JsonObject
 
-JSON: Final = "application/json"
-MEDIA: Final = (JSON, "application/yaml", "application/vnd.kubernetes.protobuf")
-STREAMED: Final = (*MEDIA, "application/json;stream=watch", "application/vnd.kubernetes.protobuf;stream=watch")
-ANY: Final = ("*/*",)
-PATCH: Final = ("", "v1", "Patch")
-VERSION_INFO: Final = ("", "v1", "Info")
-_WITHOUT_KIND: Final = {PATCH: META + "Patch", VERSION_INFO: "io.k8s.apimachinery.pkg.version.Info"}
+JSON_MEDIA_TYPE: Final = "application/json"
+MEDIA_TYPES: Final = (JSON_MEDIA_TYPE, "application/yaml", "application/vnd.kubernetes.protobuf")
+WATCH_MEDIA_TYPES: Final = (
+    *MEDIA_TYPES,
+    "application/json;stream=watch",
+    "application/vnd.kubernetes.protobuf;stream=watch",
+)
+ANY_MEDIA_TYPE: Final = ("*/*",)
+PATCH_GVK: Final = ("", "v1", "Patch")
+VERSION_INFO_GVK: Final = ("", "v1", "Info")
+_WITHOUT_KIND: Final = {PATCH_GVK: META_V1_PREFIX + "Patch", VERSION_INFO_GVK: "io.k8s.apimachinery.pkg.version.Info"}
 _CODES: Final = {"post": (200, 201, 202), "put": (200, 201), "patch": (200, 201), "delete": (200, 202)}
 """The success codes of each action. A generated client decodes only responses whose code is documented."""
 
@@ -33,27 +37,27 @@ class PathOperation:
     description: str
     action: str = ""
     """The x-kubernetes-action: get, list, watch, watchlist, post, put, patch, delete, deletecollection or connect."""
-    about: GroupVersionKind | None = None
-    query: tuple[str, ...] = ()
-    body: GroupVersionKind | None = None
-    result: GroupVersionKind | None = None
+    gvk: GroupVersionKind | None = None
+    query_parameters: tuple[str, ...] = ()
+    request_gvk: GroupVersionKind | None = None
+    response_gvk: GroupVersionKind | None = None
     """The kind of the response, or None for plain text."""
-    consumes: tuple[str, ...] = ANY
-    produces: tuple[str, ...] = MEDIA
+    consumes: tuple[str, ...] = ANY_MEDIA_TYPE
+    produces: tuple[str, ...] = MEDIA_TYPES
 
     @property
     def parameters(self) -> set[Parameter]:
         in_path = {(part[1:-1], "path") for part in self.path.split("/") if part.startswith("{")}
-        return in_path | {(name, "query") for name in self.query}
+        return in_path | {(name, "query") for name in self.query_parameters}
 
-    def heading(self) -> JsonObject:
+    def common_fields(self) -> JsonObject:
         """Return the operation's fields that are identical in OpenAPI v2 and v3."""
-        said: JsonObject = {"tags": [self.tag], "description": self.description, "operationId": self.id}
-        if self.about is not None:
-            group, version, kind = self.about
-            said["x-kubernetes-action"] = self.action
-            said["x-kubernetes-group-version-kind"] = {"group": group, "kind": kind, "version": version}
-        return said
+        fields: JsonObject = {"tags": [self.tag], "description": self.description, "operationId": self.id}
+        if self.gvk is not None:
+            group, version, kind = self.gvk
+            fields["x-kubernetes-action"] = self.action
+            fields["x-kubernetes-group-version-kind"] = {"group": group, "kind": kind, "version": version}
+        return fields
 
     def responses(self, success: JsonObject) -> JsonObject:
         """Return the operation's responses object, with the fields of `success` in every successful response."""
@@ -62,7 +66,7 @@ class PathOperation:
         return {**found, "401": {"description": "Unauthorized"}}
 
 
-def by_path(operations: Sequence[PathOperation]) -> Iterator[tuple[str, set[Parameter], list[PathOperation]]]:
+def group_by_path(operations: Sequence[PathOperation]) -> Iterator[tuple[str, set[Parameter], list[PathOperation]]]:
     """Yield (path, the parameters that all its operations share, its operations) for each path.
 
     Client generators turn the path's parameters and then the operation's into arguments, so this split and the order
@@ -75,14 +79,14 @@ def by_path(operations: Sequence[PathOperation]) -> Iterator[tuple[str, set[Para
         yield path, set.intersection(*(operation.parameters for operation in some)), some
 
 
-def definition_of(catalog: Catalog, wanted: GroupVersionKind) -> str | None:
-    name = catalog.name_of(*wanted) or _WITHOUT_KIND.get(wanted)
+def definition_name(catalog: DefinitionCatalog, gvk: GroupVersionKind) -> str | None:
+    name = catalog.definition_name(*gvk) or _WITHOUT_KIND.get(gvk)
     return name if name in catalog.definitions else None
 
 
-def schema_of(catalog: Catalog, wanted: GroupVersionKind | None, root: str) -> JsonObject:
-    """Return the schema of a request or response body. `root` is the prefix for references to definitions."""
-    if wanted is None:
+def body_schema(catalog: DefinitionCatalog, gvk: GroupVersionKind | None, ref_prefix: str) -> JsonObject:
+    """Return the schema of a request or response body. `ref_prefix` is the prefix for references to definitions."""
+    if gvk is None:
         return {"type": "string"}
-    name = definition_of(catalog, wanted)
-    return {"type": "object"} if name is None else {"$ref": root + name}
+    name = definition_name(catalog, gvk)
+    return {"type": "object"} if name is None else {"$ref": ref_prefix + name}

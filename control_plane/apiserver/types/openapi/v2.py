@@ -6,19 +6,27 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from argosy.control_plane.apiserver.types.openapi import parameters
-from argosy.control_plane.apiserver.types.openapi.path_operation import Parameter, PathOperation, by_path, schema_of
-from argosy.control_plane.apiserver.types.schema.catalog import Catalog
+from argosy.control_plane.apiserver.types.openapi.path_operation import (
+    Parameter,
+    PathOperation,
+    body_schema,
+    group_by_path,
+)
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
 from argosy.objects.types import JsonObject
 
 _DEFINITIONS: Final = "#/definitions/"
 
 
-def document(
-    catalog: Catalog, operations: Sequence[PathOperation], definitions: Mapping[str, JsonObject], release: str
+def build_document(
+    catalog: DefinitionCatalog,
+    operations: Sequence[PathOperation],
+    definitions: Mapping[str, JsonObject],
+    release: str,
 ) -> JsonObject:
     """Return the single v2 document that covers all groups and versions."""
     paths: dict[str, JsonObject] = {}
-    for path, shared, some in by_path(operations):
+    for path, shared, some in group_by_path(operations):
         paths[path] = {operation.method: _operation(catalog, operation, shared) for operation in some}
         if shared:
             paths[path]["parameters"] = _parameters(shared)
@@ -33,19 +41,19 @@ def document(
 
 
 def _parameters(some: set[Parameter]) -> list[JsonObject]:
-    return [{**said, **schema} for said, schema in parameters.described(some)]
+    return [{**parameter, **schema} for parameter, schema in parameters.describe_parameters(some)]
 
 
-def _operation(catalog: Catalog, operation: PathOperation, shared: set[Parameter]) -> JsonObject:
+def _operation(catalog: DefinitionCatalog, operation: PathOperation, shared: set[Parameter]) -> JsonObject:
     own = _parameters(operation.parameters - shared)
-    if operation.body is not None:
-        body = {"name": "body", "in": "body", "schema": schema_of(catalog, operation.body, _DEFINITIONS)}
+    if operation.request_gvk is not None:
+        body = {"name": "body", "in": "body", "schema": body_schema(catalog, operation.request_gvk, _DEFINITIONS)}
         own.insert(0, body if operation.method == "delete" else {**body, "required": True})
     return {
-        **operation.heading(),
+        **operation.common_fields(),
         "consumes": list(operation.consumes),
         "produces": list(operation.produces),
         "schemes": ["https"],
         **({"parameters": own} if own else {}),
-        "responses": operation.responses({"schema": schema_of(catalog, operation.result, _DEFINITIONS)}),
+        "responses": operation.responses({"schema": body_schema(catalog, operation.response_gvk, _DEFINITIONS)}),
     }

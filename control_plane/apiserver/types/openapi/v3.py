@@ -9,19 +9,32 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from argosy.control_plane.apiserver.types.openapi import field_values, parameters
-from argosy.control_plane.apiserver.types.openapi.path_operation import Parameter, PathOperation, by_path, schema_of
-from argosy.control_plane.apiserver.types.schema.catalog import INT_OR_STRING, QUANTITY, Catalog, ref_name
+from argosy.control_plane.apiserver.types.openapi.path_operation import (
+    Parameter,
+    PathOperation,
+    body_schema,
+    group_by_path,
+)
+from argosy.control_plane.apiserver.types.schema.catalog import (
+    INT_OR_STRING_DEFINITION,
+    QUANTITY_DEFINITION,
+    DefinitionCatalog,
+    ref_name,
+)
 from argosy.objects.types import JsonObject
 
 _SCHEMAS: Final = "#/components/schemas/"
 
 
-def document(
-    catalog: Catalog, operations: Sequence[PathOperation], definitions: Mapping[str, JsonObject], release: str
+def build_document(
+    catalog: DefinitionCatalog,
+    operations: Sequence[PathOperation],
+    definitions: Mapping[str, JsonObject],
+    release: str,
 ) -> JsonObject:
     """Return the v3 document of one group version."""
     paths: dict[str, JsonObject] = {}
-    for path, shared, some in by_path(operations):
+    for path, shared, some in group_by_path(operations):
         paths[path] = {operation.method: _operation(catalog, operation, shared) for operation in some}
         paths[path] |= _parameters(shared)
     schemas = {name: _component(name, definition) for name, definition in definitions.items()}
@@ -37,7 +50,7 @@ def document(
 
 
 def _parameters(some: set[Parameter]) -> JsonObject:
-    found = [{**said, "schema": schema} for said, schema in parameters.described(some)]
+    found = [{**parameter, "schema": schema} for parameter, schema in parameters.describe_parameters(some)]
     return {"parameters": found} if found else {}
 
 
@@ -45,26 +58,26 @@ def _content(media: Sequence[str], schema: JsonObject) -> JsonObject:
     return {"content": {name: {"schema": schema} for name in media}}
 
 
-def _operation(catalog: Catalog, operation: PathOperation, shared: set[Parameter]) -> JsonObject:
+def _operation(catalog: DefinitionCatalog, operation: PathOperation, shared: set[Parameter]) -> JsonObject:
     result = {
-        **operation.heading(),
+        **operation.common_fields(),
         **_parameters(operation.parameters - shared),
         "responses": operation.responses(
-            _content(operation.produces, schema_of(catalog, operation.result, _SCHEMAS))
+            _content(operation.produces, body_schema(catalog, operation.response_gvk, _SCHEMAS))
         ),
     }
-    if operation.body is not None:
-        body = _content(operation.consumes, schema_of(catalog, operation.body, _SCHEMAS))
+    if operation.request_gvk is not None:
+        body = _content(operation.consumes, body_schema(catalog, operation.request_gvk, _SCHEMAS))
         result["requestBody"] = body if operation.method == "delete" else {**body, "required": True}
     return result
 
 
 def _component(name: str, definition: JsonObject) -> JsonObject:
-    if name == INT_OR_STRING:
+    if name == INT_OR_STRING_DEFINITION:
         return {"oneOf": [{"type": "integer"}, {"type": "string"}]} | _without_type(definition)
-    if name == QUANTITY:
+    if name == QUANTITY_DEFINITION:
         return {"oneOf": [{"type": "string"}, {"type": "number"}]} | _without_type(definition)
-    schema: JsonObject = convert(definition)
+    schema: JsonObject = convert_v2_schema(definition)
     return schema
 
 
@@ -72,10 +85,10 @@ def _without_type(definition: JsonObject) -> JsonObject:
     return {key: value for key, value in definition.items() if key in ("description", "format")}
 
 
-def convert(node: Any) -> Any:
+def convert_v2_schema(node: Any) -> Any:
     """Convert a v2 schema to v3: retarget references, and wrap those that have sibling keys in `allOf`."""
     if isinstance(node, list):
-        return [convert(item) for item in node]
+        return [convert_v2_schema(item) for item in node]
     if not isinstance(node, dict):
         return node
     reference = node.get("$ref")
@@ -85,4 +98,4 @@ def convert(node: Any) -> Any:
             return target
         rest = {key: value for key, value in node.items() if key != "$ref"}
         return {"allOf": [target], **rest}
-    return {key: convert(value) for key, value in node.items()}
+    return {key: convert_v2_schema(value) for key, value in node.items()}

@@ -8,31 +8,31 @@ from typing import Any, Final
 from argosy.objects import errors as status
 from argosy.objects.errors import ApiError
 
-REJECTED = "the server rejected our request due to an error in our request"
+REJECTED_MESSAGE = "the server rejected our request due to an error in our request"
 
 
-def malformed(message: str) -> ApiError:
+def malformed_patch_error(message: str) -> ApiError:
     """Return the 400 error for a patch that is not valid in its format."""
     return status.bad_request(message)
 
 
-def rejected(message: str) -> ApiError:
+def rejected_patch_error(message: str) -> ApiError:
     """Return the 422 error for a patch that does not apply. Unlike upstream, include the reason as a cause."""
     return status.status_error(
         422,
         "Invalid",
-        REJECTED,
+        REJECTED_MESSAGE,
         {"causes": [{"reason": "UnexpectedServerResponse", "message": message, "field": "patch"}]},
     )
 
 
-def reason_of(error: ApiError) -> str:
-    """Return why a patch failed: the error's first cause, as set by `rejected`, or else its message."""
+def failure_reason(error: ApiError) -> str:
+    """Return why a patch failed: the error's first cause, as set by `rejected_patch_error`, or else its message."""
     causes = error.status.get("details", {}).get("causes")
     return str(causes[0]["message"]) if causes else error.message
 
 
-def unmergeable(message: str) -> ApiError:
+def merge_error(message: str) -> ApiError:
     """Return upstream's 500 error for a strategic merge patch that cannot be merged into the object."""
     return status.status_error(500, "", message)
 
@@ -42,7 +42,7 @@ _GO_KINDS: Final = {"string": "string", "array": "slice", "object": "map", "bool
 _NUMBERS: Final = ("int32", "int64", "float64")
 
 
-def as_converted(message: str) -> str:
+def to_converter_message(message: str) -> str:
     """Reword a type error of Go's JSON decoder as upstream's converter reports it for strategic merge patches.
 
     Upstream: apimachinery `pkg/runtime/converter.go`.
@@ -63,12 +63,12 @@ def as_converted(message: str) -> str:
     return f"unrecognized type: {wanted}"
 
 
-def format_go(value: Any) -> str:
+def format_go_value(value: Any) -> str:
     """Format a JSON value as Go's %v does, such as `map[image:x]`, `[a b]` or `<nil>`."""
     if isinstance(value, dict):
-        return "map[" + " ".join(f"{key}:{format_go(value[key])}" for key in sorted(value)) + "]"
+        return "map[" + " ".join(f"{key}:{format_go_value(value[key])}" for key in sorted(value)) + "]"
     if isinstance(value, list):
-        return "[" + " ".join(format_go(item) for item in value) + "]"
+        return "[" + " ".join(format_go_value(item) for item in value) + "]"
     if value is None:
         return "<nil>"
     if isinstance(value, bool):

@@ -13,9 +13,9 @@ from typing import Any
 import jsonpatch
 import orjson
 
-from argosy.control_plane.apiserver.types.patch import implied
-from argosy.control_plane.apiserver.types.patch.errors import malformed, rejected
-from argosy.control_plane.apiserver.types.schema.types import ANY, Type
+from argosy.control_plane.apiserver.types.patch import empty_structs
+from argosy.control_plane.apiserver.types.patch.errors import malformed_patch_error, rejected_patch_error
+from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, SchemaType
 from argosy.objects import errors as status
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -23,7 +23,7 @@ from argosy.objects.types import JsonObject
 MAX_OPERATIONS = 10_000
 MAX_COPIED_BYTES = 3 * 1024 * 1024
 
-_NEEDS = {
+_REQUIRED_MEMBERS = {
     "add": ("value",),
     "remove": (),
     "replace": ("value",),
@@ -40,8 +40,8 @@ Operations = list[JsonObject]
 def parse(patch: Any) -> Operations:
     """Validate a decoded patch and return its operations. Raises ApiError 400 if malformed, 413 if too many."""
     if not isinstance(patch, list):
-        raise malformed(
-            f"error decoding patch: json: cannot unmarshal {json_type(patch)} into Go value of type "
+        raise malformed_patch_error(
+            f"error decoding patch: json: cannot unmarshal {json_type_name(patch)} into Go value of type "
             "[]handlers.jsonPatchOp"
         )
     if len(patch) > MAX_OPERATIONS:
@@ -49,13 +49,13 @@ def parse(patch: Any) -> Operations:
             f"The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {len(patch)}"
         )
     for operation in patch:
-        problem = _complaint(operation)
+        problem = _validate_operation(operation)
         if problem:
-            raise malformed(f"error decoding patch: {problem}")
+            raise malformed_patch_error(f"error decoding patch: {problem}")
     return patch
 
 
-def unknown_members(operations: Operations) -> list[str]:
+def unknown_field_messages(operations: Operations) -> list[str]:
     """Return the messages that strict field validation reports for unknown members of operations."""
     return [
         f'json patch unknown field "[{index}].{member}"'
@@ -65,14 +65,16 @@ def unknown_members(operations: Operations) -> list[str]:
     ]
 
 
-def apply(obj: JsonObject, operations: Operations, of: Type = ANY) -> JsonObject:
-    """Return a patched copy of `obj`, whose type is `of`. Raises ApiError 422 if an operation does not apply."""
-    result: Any = implied.fill(obj, of)
+def apply(obj: JsonObject, operations: Operations, root_type: SchemaType = ANY_TYPE) -> JsonObject:
+    """Return a patched copy of `obj`, whose type is `root_type`. Raises ApiError 422 if an operation does not
+    apply.
+    """
+    result: Any = empty_structs.add_empty_structs(obj, root_type)
     copied_bytes = 0
     for operation in operations:
         name = operation["op"]
         try:
-            operation = _count_from_start(result, operation)
+            operation = _resolve_negative_indices(result, operation)
             if name == "test":
                 _test(result, operation)
                 continue
@@ -80,21 +82,21 @@ def apply(obj: JsonObject, operations: Operations, of: Type = ANY) -> JsonObject
                 source = jsonpatch.JsonPointer(operation["from"]).resolve(result)
                 copied_bytes += len(orjson.dumps(source))
                 if copied_bytes > MAX_COPIED_BYTES:
-                    raise rejected(f"the accumulated size of copies exceeds the limit {MAX_COPIED_BYTES}")
+                    raise rejected_patch_error(f"the accumulated size of copies exceeds the limit {MAX_COPIED_BYTES}")
             if name == "replace" and _is_absent_member(result, operation["path"]):
                 operation = {**operation, "op": "add"}
             if "value" in operation:
                 operation = {**operation, "value": meta.copy(operation["value"])}
             result = jsonpatch.JsonPatch([operation]).apply(result, in_place=True)
         except (jsonpatch.JsonPatchException, jsonpatch.JsonPointerException, TypeError, KeyError):
-            raise rejected(_why(result, operation)) from None
+            raise rejected_patch_error(_failure_message(result, operation)) from None
     if not isinstance(result, dict):
-        raise rejected("the patched document is not an object")
-    patched: JsonObject = implied.drop_empty(result)
+        raise rejected_patch_error("the patched document is not an object")
+    patched: JsonObject = empty_structs.drop_empty_structs(result)
     return patched
 
 
-def _count_from_start(obj: Any, operation: JsonObject) -> JsonObject:
+def _resolve_negative_indices(obj: Any, operation: JsonObject) -> JsonObject:
     """Return the operation with its negative list indices resolved.
 
     Contrary to the RFC, upstream's library counts them from the end of the list: -1 is the last item, or the position
@@ -125,7 +127,7 @@ def _index(obj: Any, pointer: str, step: str, more: int) -> str:
     )
 
 
-def _why(obj: Any, operation: JsonObject) -> str:
+def _failure_message(obj: Any, operation: JsonObject) -> str:
     """Return upstream's message (evanphx/json-patch) for a failed operation. It never quotes the document."""
     name, path = operation["op"], operation["path"]
     if name == "test":
@@ -140,13 +142,13 @@ def _why(obj: Any, operation: JsonObject) -> str:
     return f"error in {name} for path: '{path}': Unable to access invalid index: {key}: invalid index referenced"
 
 
-def _complaint(operation: Any) -> str:
+def _validate_operation(operation: Any) -> str:
     if not isinstance(operation, dict):
-        return f"json: cannot unmarshal {json_type(operation)} into an operation"
+        return f"json: cannot unmarshal {json_type_name(operation)} into an operation"
     for member in ("op", "path"):
         if not isinstance(operation.get(member), str):
             return f"operation requires a string {member!r}"
-    needs = _NEEDS.get(operation["op"])
+    needs = _REQUIRED_MEMBERS.get(operation["op"])
     if needs is None:
         return f"unexpected kind: {operation['op']}"
     for member in needs:
@@ -169,25 +171,31 @@ def _is_absent_member(obj: Any, path: str) -> bool:
 def _test(obj: Any, operation: JsonObject) -> None:
     path = operation["path"]
     actual = None if _is_absent_member(obj, path) else jsonpatch.JsonPointer(path).resolve(obj)
-    if not same(actual, operation["value"]) and not same(implied.drop_empty(actual), operation["value"]):
+    if not is_json_equal(actual, operation["value"]) and not is_json_equal(
+        empty_structs.drop_empty_structs(actual), operation["value"]
+    ):
         raise jsonpatch.JsonPatchTestFailed(f"testing value {operation['path']} failed: test failed")
 
 
-def same(left: Any, right: Any) -> bool:
+def is_json_equal(left: Any, right: Any) -> bool:
     """Return whether two JSON values are equal. True differs from 1, but 1 equals 1.0."""
     if isinstance(left, bool) or isinstance(right, bool):
         return left is right
     if isinstance(left, dict):
-        return isinstance(right, dict) and left.keys() == right.keys() and all(same(left[k], right[k]) for k in left)
+        return (
+            isinstance(right, dict)
+            and left.keys() == right.keys()
+            and all(is_json_equal(left[k], right[k]) for k in left)
+        )
     if isinstance(left, list):
         return (
             isinstance(right, list)
             and len(left) == len(right)
-            and all(same(one, other) for one, other in zip(left, right, strict=True))
+            and all(is_json_equal(one, other) for one, other in zip(left, right, strict=True))
         )
     return type(right) not in (dict, list) and bool(left == right)
 
 
-def json_type(value: object) -> str:
+def json_type_name(value: object) -> str:
     names: dict[type, str] = {str: "string", bool: "bool", list: "array", dict: "object", type(None): "null"}
     return names.get(type(value), "number")

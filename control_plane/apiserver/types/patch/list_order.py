@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.control_plane.apiserver.types.patch.errors import format_go, unmergeable
+from argosy.control_plane.apiserver.types.patch.errors import format_go_value, merge_error
 
 JsonList = list[Any]
 
@@ -16,16 +16,16 @@ def element_key(item: Any, merge_key: str = "") -> Any:
     """
     if merge_key:
         if not isinstance(item, dict):
-            raise unmergeable(f"expected a map[string]interface {{}}, but received a {type(item).__name__}")
+            raise merge_error(f"expected a map[string]interface {{}}, but received a {type(item).__name__}")
         if merge_key not in item:
-            raise unmergeable(f"map: {format_go(item)} does not contain declared merge key: {merge_key}")
+            raise merge_error(f"map: {format_go_value(item)} does not contain declared merge key: {merge_key}")
         item = item[merge_key]
     if isinstance(item, dict | list):
-        raise unmergeable(f"a merge key must be a scalar, not {type(item).__name__}")
+        raise merge_error(f"a merge key must be a scalar, not {type(item).__name__}")
     return isinstance(item, bool), item
 
 
-def in_order(merged: JsonList, order: JsonList, live: JsonList, merge_key: str) -> JsonList:
+def order_merged_list(merged: JsonList, order: JsonList, live: JsonList, merge_key: str) -> JsonList:
     """Return `merged` with the items in `order` in that order, and the others interleaved in their `live` order."""
     rank = _ranks(order, merge_key)
     live_rank = _ranks(live, merge_key)

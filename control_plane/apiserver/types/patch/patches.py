@@ -10,15 +10,19 @@ from dataclasses import dataclass, field
 
 from argosy.control_plane.apiserver.types.decode.request_body import (
     MAX_DEPTH,
-    depth,
-    duplicate_fields,
-    media_type,
+    find_duplicate_fields,
+    nesting_depth,
     parse_json,
-    unsupported_media,
+    parse_media_type,
+    unsupported_media_error,
 )
 from argosy.control_plane.apiserver.types.patch import json_patch, merge_patch, strategic
-from argosy.control_plane.apiserver.types.patch.errors import as_converted, format_go, malformed
-from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, patch_error
+from argosy.control_plane.apiserver.types.patch.errors import (
+    format_go_value,
+    malformed_patch_error,
+    to_converter_message,
+)
+from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, invalid_patch_error
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -36,11 +40,11 @@ class Patch:
 
     apply: Callable[[JsonObject], JsonObject]
     """Returns a patched copy of an object. Raises ApiError 400, 422 or 500 if the patch does not apply."""
-    undecodable: Callable[[str], ApiError] | None = None
+    make_decode_error: Callable[[str], ApiError] | None = None
     """Builds the error for an undecodable result from the decoder's message. None selects the default error."""
-    problems: list[str] = field(default_factory=list)
+    strict_errors: list[str] = field(default_factory=list)
     """Messages for strict field validation about duplicate fields and unknown JSON patch members."""
-    merged: JsonObject | None = None
+    merge_document: JsonObject | None = None
     """The document of a merge or strategic merge patch. Fields that it does not mention stay unchanged."""
 
 
@@ -49,32 +53,32 @@ def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Pat
 
     Raises ApiError 400 if it is malformed, 413 if it has too many operations, and 415 for another content type.
     """
-    media = media_type(content_type)
+    media = parse_media_type(content_type)
     if media not in (JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH):
-        raise unsupported_media(PATCH_TYPES)
+        raise unsupported_media_error(PATCH_TYPES)
     prefix = "" if media == STRATEGIC_MERGE_PATCH else "error decoding patch: "
     try:
         document = parse_json(body)
     except ValueError as error:
-        raise malformed(f"{prefix}{error}") from None
-    if body.count(b"{") + body.count(b"[") > MAX_DEPTH and depth(document) > MAX_DEPTH:
-        raise malformed(f"{prefix}exceeded max depth: at most {MAX_DEPTH} levels are supported")
+        raise malformed_patch_error(f"{prefix}{error}") from None
+    if body.count(b"{") + body.count(b"[") > MAX_DEPTH and nesting_depth(document) > MAX_DEPTH:
+        raise malformed_patch_error(f"{prefix}exceeded max depth: at most {MAX_DEPTH} levels are supported")
     if media == JSON_PATCH:
         operations = json_patch.parse(document)
         return Patch(
             lambda obj: meta.copy_object(json_patch.apply(obj, operations, compiled.type)),
-            problems=json_patch.unknown_members(operations),
+            strict_errors=json_patch.unknown_field_messages(operations),
         )
     if not isinstance(document, dict):
-        raise malformed(
-            f"{prefix}json: cannot unmarshal {json_patch.json_type(document)} into Go value of type "
+        raise malformed_patch_error(
+            f"{prefix}json: cannot unmarshal {json_patch.json_type_name(document)} into Go value of type "
             "map[string]interface {}"
         )
-    duplicates = duplicate_fields(body, document)
+    duplicates = find_duplicate_fields(body, document)
     if media == MERGE_PATCH:
-        return Patch(lambda obj: merge_patch.apply(obj, document), problems=duplicates, merged=document)
+        return Patch(lambda obj: merge_patch.apply(obj, document), strict_errors=duplicates, merge_document=document)
 
     def undecodable(message: str) -> ApiError:
-        return patch_error(as_converted(message), format_go(document))
+        return invalid_patch_error(to_converter_message(message), format_go_value(document))
 
     return Patch(lambda obj: strategic.apply(obj, document, compiled.type), undecodable, duplicates, document)

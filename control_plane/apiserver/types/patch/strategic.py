@@ -9,16 +9,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.control_plane.apiserver.types.patch.errors import format_go, malformed, unmergeable
-from argosy.control_plane.apiserver.types.patch.list_order import element_key, in_order
-from argosy.control_plane.apiserver.types.schema.types import ANY, Field, Shape, Type
+from argosy.control_plane.apiserver.types.patch.errors import format_go_value, malformed_patch_error, merge_error
+from argosy.control_plane.apiserver.types.patch.list_order import element_key, order_merged_list
+from argosy.control_plane.apiserver.types.schema.types import ANY_TYPE, SchemaType, StructField, TypeKind
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-PATCH = "$patch"
-RETAIN_KEYS = "$retainKeys"
-DELETE_PREFIX = "$deleteFromPrimitiveList"
-ORDER_PREFIX = "$setElementOrder"
+PATCH_DIRECTIVE = "$patch"
+RETAIN_KEYS_DIRECTIVE = "$retainKeys"
+DELETE_FROM_LIST_PREFIX = "$deleteFromPrimitiveList"
+SET_ORDER_PREFIX = "$setElementOrder"
 
 _BAD_ORDER = "invalid patch format of setElementOrder list"
 _BAD_RETAIN = "invalid patch format of retainKeys"
@@ -27,7 +27,7 @@ _BAD_DELETE = "invalid patch format of primitive list"
 JsonList = list[Any]
 
 
-def apply(obj: JsonObject, patch: JsonObject, schema: Type) -> JsonObject:
+def apply(obj: JsonObject, patch: JsonObject, schema: SchemaType) -> JsonObject:
     """Return the patched object without modifying the arguments.
 
     Raises ApiError 400 for a malformed directive, and 500 (as upstream) if the patch cannot be merged.
@@ -35,18 +35,18 @@ def apply(obj: JsonObject, patch: JsonObject, schema: Type) -> JsonObject:
     return _merge_map(meta.copy_object(obj), meta.copy_object(patch), schema)
 
 
-def _merge_map(original: JsonObject, patch: JsonObject, schema: Type) -> JsonObject:
+def _merge_map(original: JsonObject, patch: JsonObject, schema: SchemaType) -> JsonObject:
     """Merge `patch` into `original` and return the result. Both must be private copies, as both are modified."""
-    if PATCH in patch:
+    if PATCH_DIRECTIVE in patch:
         return _with_directives(patch)
     _retain_keys(original, patch)
     _merge_ordered_lists(original, patch, schema)
     for key, change in patch.items():
-        deleting = key.startswith(DELETE_PREFIX)
+        deleting = key.startswith(DELETE_FROM_LIST_PREFIX)
         if deleting:
-            key = _target(key, DELETE_PREFIX, _BAD_DELETE)
+            key = _target(key, DELETE_FROM_LIST_PREFIX, _BAD_DELETE)
             if not isinstance(change, list):
-                raise malformed(_BAD_DELETE)
+                raise malformed_patch_error(_BAD_DELETE)
         if change is None:
             original.pop(key, None)
             continue
@@ -67,21 +67,21 @@ def _merge_map(original: JsonObject, patch: JsonObject, schema: Type) -> JsonObj
             else:
                 original[key] = change
         elif not deleting:
-            _take(original, key, change)
+            _set_new_field(original, key, change)
     return original
 
 
 def _with_directives(patch: JsonObject) -> JsonObject:
-    match patch.pop(PATCH):
+    match patch.pop(PATCH_DIRECTIVE):
         case "replace":
             return patch
         case "delete":
             return {}
         case other:
-            raise unmergeable(f"unknown patch type: {other} in map: {format_go(patch)}")
+            raise merge_error(f"unknown patch type: {other} in map: {format_go_value(patch)}")
 
 
-def _take(original: JsonObject, key: str, change: Any) -> None:
+def _set_new_field(original: JsonObject, key: str, change: Any) -> None:
     """Set a field that the original lacks or has with another type, dropping nulls and directives from the value."""
     if _is_plain(change):
         original[key] = change
@@ -114,7 +114,7 @@ def _without_nulls(value: Any) -> Any:
 def _without_directives(value: Any) -> tuple[bool, Any]:
     """Return (whether to keep the value, the value without directives)."""
     if isinstance(value, dict):
-        if PATCH in value:
+        if PATCH_DIRECTIVE in value:
             return False, None
         kept = {key: _without_directives(item) for key, item in value.items() if not _is_directive(key)}
         return True, {key: item for key, (keep, item) in kept.items() if keep}
@@ -124,59 +124,59 @@ def _without_directives(value: Any) -> tuple[bool, Any]:
 
 
 def _is_directive(key: str) -> bool:
-    return key == RETAIN_KEYS or key.startswith((DELETE_PREFIX + "/", ORDER_PREFIX + "/"))
+    return key == RETAIN_KEYS_DIRECTIVE or key.startswith((DELETE_FROM_LIST_PREFIX + "/", SET_ORDER_PREFIX + "/"))
 
 
-def _target(key: str, prefix: str, complaint: str) -> str:
+def _target(key: str, prefix: str, error_message: str) -> str:
     """Return FIELD from the directive `$prefix/FIELD`."""
     head, slash, name = key.partition("/")
     if not slash or head != prefix:
-        raise malformed(complaint)
+        raise malformed_patch_error(error_message)
     return name
 
 
-def _field(schema: Type, key: str) -> Field:
-    if schema.shape is Shape.STRUCT:
+def _field(schema: SchemaType, key: str) -> StructField:
+    if schema.shape is TypeKind.STRUCT:
         field = schema.fields.get(key)
         if field is None:
-            raise unmergeable(f'unable to find api field in struct {schema.short_name} for the json field "{key}"')
+            raise merge_error(f'unable to find api field in struct {schema.short_name} for the json field "{key}"')
         return field
-    if schema.shape is Shape.MAP and schema.element is not None:
-        return Field(key, schema.element)
-    return Field(key, ANY)
+    if schema.shape is TypeKind.MAP and schema.element is not None:
+        return StructField(key, schema.element)
+    return StructField(key, ANY_TYPE)
 
 
-def _element(field: Field) -> Type:
-    return field.type.element if field.type.element is not None else ANY
+def _element(field: StructField) -> SchemaType:
+    return field.type.element if field.type.element is not None else ANY_TYPE
 
 
 def _retain_keys(original: JsonObject, patch: JsonObject) -> None:
-    if RETAIN_KEYS not in patch:
+    if RETAIN_KEYS_DIRECTIVE not in patch:
         return
-    wanted = patch.pop(RETAIN_KEYS)
+    wanted = patch.pop(RETAIN_KEYS_DIRECTIVE)
     if not isinstance(wanted, list):
-        raise malformed(_BAD_RETAIN)
+        raise malformed_patch_error(_BAD_RETAIN)
     keep = {element_key(item) for item in wanted}
     for key, value in patch.items():
-        if value is None or key.startswith((DELETE_PREFIX, ORDER_PREFIX)):
+        if value is None or key.startswith((DELETE_FROM_LIST_PREFIX, SET_ORDER_PREFIX)):
             continue
         if element_key(key) not in keep:
-            raise malformed(_BAD_RETAIN)
+            raise malformed_patch_error(_BAD_RETAIN)
     for key in [key for key in original if element_key(key) not in keep]:
         del original[key]
 
 
-def _merge_ordered_lists(original: JsonObject, patch: JsonObject, schema: Type) -> None:
+def _merge_ordered_lists(original: JsonObject, patch: JsonObject, schema: SchemaType) -> None:
     """Merge the lists that have a $setElementOrder directive, and order them as it specifies."""
-    for directive in [key for key in patch if key.startswith(ORDER_PREFIX)]:
+    for directive in [key for key in patch if key.startswith(SET_ORDER_PREFIX)]:
         order = patch.pop(directive)
         if not isinstance(order, list):
-            raise unmergeable(f"expected a []interface {{}}, but received a {type(order).__name__}")
-        key = _target(directive, ORDER_PREFIX, _BAD_ORDER)
+            raise merge_error(f"expected a []interface {{}}, but received a {type(order).__name__}")
+        key = _target(directive, SET_ORDER_PREFIX, _BAD_ORDER)
         present, change = original.get(key), patch.get(key)
         for value in (present, change):
             if value is not None and not isinstance(value, list):
-                raise unmergeable(f"expected a []interface {{}}, but received a {type(value).__name__}")
+                raise merge_error(f"expected a []interface {{}}, but received a {type(value).__name__}")
         field = _field(schema, key)
         _validate_order(change or [], order, field.merge_key)
         if present is None and change is None:
@@ -191,7 +191,7 @@ def _merge_ordered_lists(original: JsonObject, patch: JsonObject, schema: Type) 
             merged = change
         patch.pop(key, None)
         live = _live_order(present or [], merged, change or [], field.merge_key)
-        original[key] = in_order(merged, order, live, field.merge_key)
+        original[key] = order_merged_list(merged, order, live, field.merge_key)
 
 
 def _live_order(present: JsonList, merged: JsonList, change: JsonList, merge_key: str) -> JsonList:
@@ -201,7 +201,7 @@ def _live_order(present: JsonList, merged: JsonList, change: JsonList, merge_key
     before = {element_key(item, merge_key) for item in present}
     after = {element_key(item, merge_key) for item in merged}
     stayed = [item for item in present if element_key(item, merge_key) in after]
-    new = [item for item in change if PATCH not in item and element_key(item, merge_key) not in before]
+    new = [item for item in change if PATCH_DIRECTIVE not in item and element_key(item, merge_key) not in before]
     return stayed + new[: len(present) - len(stayed)]
 
 
@@ -209,42 +209,42 @@ def _validate_order(change: JsonList, order: JsonList, merge_key: str) -> None:
     """Check that the patch's items appear in the order list, in the same relative order."""
     if not order or not change:
         return
-    items = [item for item in change if not (isinstance(item, dict) and item.get(PATCH) == "delete")]
+    items = [item for item in change if not (isinstance(item, dict) and item.get(PATCH_DIRECTIVE) == "delete")]
     position = place = 0
     while position < len(items) and place < len(order):
-        if isinstance(items[position], dict) and PATCH in items[position]:
+        if isinstance(items[position], dict) and PATCH_DIRECTIVE in items[position]:
             position += 1
             continue
         if element_key(items[position], merge_key) == element_key(order[place], merge_key):
             position += 1
         place += 1
     if position < len(items):
-        wanted, given = format_go(order), format_go(change)
-        raise unmergeable(f"The order in patch list:\n{given}\n doesn't match {ORDER_PREFIX} list:\n{wanted}\n")
+        wanted, given = format_go_value(order), format_go_value(change)
+        raise merge_error(f"The order in patch list:\n{given}\n doesn't match {SET_ORDER_PREFIX} list:\n{wanted}\n")
 
 
-def _merge_list(original: JsonList, patch: JsonList, field: Field) -> JsonList:
+def _merge_list(original: JsonList, patch: JsonList, field: StructField) -> JsonList:
     if not original and not patch:
         return original
     if not _are_maps(original, patch):
         present = {element_key(item) for item in original}
         merged = _unique([*original, *(item for item in patch if element_key(item) not in present)])
-        return in_order(merged, patch, original, "")
+        return order_merged_list(merged, patch, original, "")
     if not field.merge_key:
-        raise unmergeable(f"cannot merge lists without merge key for {_element(field).go_name}")
+        raise merge_error(f"cannot merge lists without merge key for {_element(field).go_name}")
     original, patch = _special_elements(original, patch, field.merge_key)
     live_order = list(original)
     _merge_elements(original, patch, field)
-    return in_order(original, patch, live_order, field.merge_key)
+    return order_merged_list(original, patch, live_order, field.merge_key)
 
 
 def _are_maps(original: JsonList, patch: JsonList) -> bool:
     """Return whether the items of both lists are objects. Raises ApiError 500 for mixed types or nested lists."""
     kinds = {type(item) for item in (*original, *patch)}
     if len(kinds) > 1:
-        raise unmergeable(f"list element types are not identical: {format_go([original, patch])}")
+        raise merge_error(f"list element types are not identical: {format_go_value([original, patch])}")
     if list in kinds:
-        raise unmergeable("lists of lists are not supported")
+        raise merge_error("lists of lists are not supported")
     return dict in kinds
 
 
@@ -261,7 +261,7 @@ def _special_elements(original: JsonList, patch: JsonList, merge_key: str) -> tu
     gone: set[Any] = set()
     replace = False
     for item in patch:
-        match item.get(PATCH):
+        match item.get(PATCH_DIRECTIVE):
             case None:
                 plain.append(item)
             case "delete":
@@ -269,9 +269,9 @@ def _special_elements(original: JsonList, patch: JsonList, merge_key: str) -> tu
             case "replace":
                 replace = True
             case "merge":
-                raise unmergeable("merging lists cannot yet be specified in the patch")
+                raise merge_error("merging lists cannot yet be specified in the patch")
             case other:
-                raise unmergeable(f"unknown patch type: {other} in map: {format_go(item)}")
+                raise merge_error(f"unknown patch type: {other} in map: {format_go_value(item)}")
     if replace:
         return plain, []
     if gone:
@@ -279,7 +279,7 @@ def _special_elements(original: JsonList, patch: JsonList, merge_key: str) -> tu
     return original, plain
 
 
-def _merge_elements(original: JsonList, patch: JsonList, field: Field) -> None:
+def _merge_elements(original: JsonList, patch: JsonList, field: StructField) -> None:
     """Merge each item of `patch` into the item of `original` with the same key, or append it."""
     schema = _element(field)
     keys = [element_key(item, field.merge_key) for item in patch]

@@ -1,30 +1,30 @@
 """Converts between Kubernetes' protobuf encoding and JSON objects, for request bodies and responses."""
 
-from argosy.api_types.messages import has_form
+from argosy.api_types.messages import supports_protobuf
 from argosy.control_plane.apiserver.types.protobuf.decoder import decode_envelope
 from argosy.control_plane.apiserver.types.protobuf.encoder import (
     encode,
-    encode_event,
+    encode_list_parts,
     encode_raw,
-    envelope,
-    list_item,
-    list_parts,
-    out_of_list,
+    encode_watch_event,
+    unwrap_list_item,
+    wrap_in_envelope,
+    wrap_list_item,
 )
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
-from argosy.control_plane.apiserver.types.protobuf.wire import MAGIC, MEDIA_TYPE
+from argosy.control_plane.apiserver.types.protobuf.wire import MAGIC_PREFIX, MEDIA_TYPE
 
 __all__ = [
-    "MAGIC",
+    "MAGIC_PREFIX",
     "MEDIA_TYPE",
     "ProtobufError",
     "decode_envelope",
     "encode",
-    "encode_event",
+    "encode_list_parts",
     "encode_raw",
-    "envelope",
-    "has_form",
-    "list_item",
-    "list_parts",
-    "out_of_list",
+    "encode_watch_event",
+    "supports_protobuf",
+    "unwrap_list_item",
+    "wrap_in_envelope",
+    "wrap_list_item",
 ]

@@ -18,32 +18,32 @@ from itertools import chain
 from typing import Any, Final, NamedTuple
 
 from argosy.api_types import messages
-from argosy.api_types.messages import Form, Message, ProtoField, json_fields
+from argosy.api_types.messages import FieldEncoding, Message, ProtoField, json_fields
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
-from argosy.control_plane.apiserver.types.protobuf.scalars import special_bytes, special_zero
+from argosy.control_plane.apiserver.types.protobuf.scalars import encode_special_type, encode_special_zero
 from argosy.control_plane.apiserver.types.protobuf.wire import (
     FIXED64,
-    LENGTH,
-    MAGIC,
-    SMALL,
-    SMALL_END,
+    LENGTH_DELIMITED,
+    MAGIC_PREFIX,
+    SMALL_VARINT_LIMIT,
+    SMALL_VARINTS,
     VARINT,
+    encode_tag,
+    encode_varint,
     length_delimited,
-    tag,
-    varint,
-    varint_bytes,
+    read_varint,
 )
 from argosy.objects.types import JsonObject
 
-MAX_PLANS: Final = 512
+MAX_CACHED_PLANS: Final = 512
 """The limit on cached plans per message type, since clients choose the fields. Further plans are not cached."""
-_NOTHING_MORE: Final = length_delimited(3, b"") + length_delimited(4, b"")
+_ENVELOPE_SUFFIX: Final = length_delimited(3, b"") + length_delimited(4, b"")
 """The envelope's empty contentEncoding and contentType fields."""
 
-_ITEM: Final = tag(2, LENGTH)
+_ITEM: Final = encode_tag(2, LENGTH_DELIMITED)
 """The tag of field 2, which is both a list's items and an envelope's payload."""
 
-Write = Callable[[Any], bytes]
+ValueEncoder = Callable[[Any], bytes]
 """A function that encodes a non-null value."""
 
 
@@ -54,7 +54,7 @@ class _Step(NamedTuple):
     """The encoding of the preceding absent fields, plus this field's tag unless `write` emits it."""
     key: str | None
     """The field's JSON key, or None for an inlined message, which is built from the object's own fields."""
-    write: Write | None
+    write: ValueEncoder | None
     """The value's encoder, or None for a string."""
     has_length: bool
     """Whether a length prefix goes before the encoded value."""
@@ -72,47 +72,47 @@ def encode(obj: JsonObject) -> bytes:
     Raises ProtobufError if the kind has no protobuf form or the object does not match its schema.
     """
     api_version, kind = obj.get("apiVersion", ""), obj["kind"]
-    return envelope(api_version, kind, encode_raw(obj, api_version, kind))
+    return wrap_in_envelope(api_version, kind, encode_raw(obj, api_version, kind))
 
 
 def encode_raw(obj: JsonObject, api_version: str, kind: str) -> bytes:
     """Encode an object's message without an envelope. Raises ProtobufError if that is not possible."""
-    wanted = messages.for_kind(api_version, kind)
-    if wanted is None:
+    message_type = messages.message_for_kind(api_version, kind)
+    if message_type is None:
         raise ProtobufError(f'no kind "{kind}" is registered for version "{api_version}" in protobuf')
     try:
-        return _writer(wanted.name)(obj)
+        return _writer(message_type.name)(obj)
     except (TypeError, ValueError, AttributeError, KeyError, struct.error) as error:
         raise ProtobufError(f"{kind} of {api_version} does not match its schema: {error}") from error
 
 
-def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
+def wrap_in_envelope(api_version: str, kind: str, raw: bytes) -> bytes:
     """Wrap a message in a `runtime.Unknown` envelope, preceded by the magic prefix."""
-    return b"".join((MAGIC, _type_meta(api_version, kind), length_delimited(2, raw), _NOTHING_MORE))
+    return b"".join((MAGIC_PREFIX, _type_meta(api_version, kind), length_delimited(2, raw), _ENVELOPE_SUFFIX))
 
 
-def list_parts(api_version: str, kind: str, metadata: JsonObject, items: Sequence[bytes]) -> Iterator[bytes]:
+def encode_list_parts(api_version: str, kind: str, metadata: JsonObject, items: Sequence[bytes]) -> Iterator[bytes]:
     """Return the parts of an enveloped list, which has the same two fields for every kind.
 
-    `items` must come from `list_item`.
+    `items` must come from `wrap_list_item`.
     """
     first = length_delimited(1, _writer("meta.ListMeta")(metadata))
     size = len(first) + sum(map(len, items))
-    start = MAGIC + _type_meta(api_version, kind) + _ITEM + varint_bytes(size) + first
-    return chain((start,), items, (_NOTHING_MORE,))
+    start = MAGIC_PREFIX + _type_meta(api_version, kind) + _ITEM + encode_varint(size) + first
+    return chain((start,), items, (_ENVELOPE_SUFFIX,))
 
 
-def list_item(message: bytes) -> bytes:
+def wrap_list_item(message: bytes) -> bytes:
     """Add the tag and length that make a message from `encode_raw` a list item."""
-    return _ITEM + varint_bytes(len(message)) + message
+    return _ITEM + encode_varint(len(message)) + message
 
 
-def out_of_list(item: bytes) -> bytes:
-    """Return the message inside a list item. This is the inverse of `list_item`."""
-    return item[varint(item, len(_ITEM))[1] :]
+def unwrap_list_item(item: bytes) -> bytes:
+    """Return the message inside a list item. This is the inverse of `wrap_list_item`."""
+    return item[read_varint(item, len(_ITEM))[1] :]
 
 
-def encode_event(kind: str, obj: bytes) -> bytes:
+def encode_watch_event(kind: str, obj: bytes) -> bytes:
     """Return a watch frame: a four-byte length, then a meta/v1 WatchEvent around the enveloped object."""
     event = length_delimited(1, kind.encode()) + length_delimited(2, length_delimited(1, obj))
     return struct.pack(">I", len(event)) + event
@@ -124,19 +124,19 @@ def _type_meta(api_version: str, kind: str) -> bytes:
 
 
 @cache
-def _writer(name: str) -> Write:
+def _writer(name: str) -> ValueEncoder:
     """Return the encoder for the message named `package.Type`."""
-    wanted = messages.message(name)
-    if wanted.choice:
-        return _choice_writer(wanted)
+    message_type = messages.get_message(name)
+    if message_type.is_union:
+        return _choice_writer(message_type)
     plans: dict[tuple[str, ...], _Plan] = {}
 
     def write(obj: JsonObject) -> bytes:
         keys = tuple(obj)
         plan = plans.get(keys)
         if plan is None:
-            plan = _plan(wanted, frozenset(keys))
-            if len(plans) < MAX_PLANS:
+            plan = _plan(message_type, frozenset(keys))
+            if len(plans) < MAX_CACHED_PLANS:
                 plans[keys] = plan
         steps, last = plan
         parts: list[bytes] = []
@@ -148,7 +148,7 @@ def _writer(name: str) -> Write:
             data = value.encode() if one is None else one(value)
             if has_length:
                 size = len(data)
-                parts += (before, SMALL[size] if size < SMALL_END else varint_bytes(size), data)
+                parts += (before, SMALL_VARINTS[size] if size < SMALL_VARINT_LIMIT else encode_varint(size), data)
             else:
                 parts += (before, data)
         parts.append(last)
@@ -157,22 +157,24 @@ def _writer(name: str) -> Write:
     return write
 
 
-def _plan(wanted: Message, there: frozenset[str]) -> _Plan:
+def _plan(message_type: Message, present_keys: frozenset[str]) -> _Plan:
     steps: list[_Step] = []
     before = b""
-    for number in sorted(wanted.fields):
-        field = wanted.fields[number]
+    for number in sorted(message_type.fields):
+        field = message_type.fields[number]
         inlined = field.name == "~"
-        names = [item.name for item in json_fields(messages.message(field.message))] if inlined else [field.name]
-        if there.isdisjoint(names):
+        names = (
+            [item.name for item in json_fields(messages.get_message(field.message_type))] if inlined else [field.name]
+        )
+        if present_keys.isdisjoint(names):
             before += _absent(number, field)
             continue
         if_null, has_length = before + _absent(number, field), False
         if field.is_map or field.repeated:
-            one: Write | None = _many_writer(number, field)
+            one: ValueEncoder | None = _many_writer(number, field)
         else:
-            one, wire = _value_writer(field), _WIRES.get(field.form, LENGTH)
-            before, has_length = before + tag(number, wire), wire == LENGTH
+            one, wire = _value_writer(field), _WIRES.get(field.encoding, LENGTH_DELIMITED)
+            before, has_length = before + encode_tag(number, wire), wire == LENGTH_DELIMITED
         steps.append(_Step(before, None if inlined else field.name, one, has_length, if_null))
         before = b""
     return tuple(steps), before
@@ -180,87 +182,92 @@ def _plan(wanted: Message, there: frozenset[str]) -> _Plan:
 
 def _absent(number: int, field: ProtoField) -> bytes:
     """Return the bytes that Go writes for an unset field."""
-    if field.pointer or field.repeated or field.is_map:
+    if field.is_pointer or field.repeated or field.is_map:
         return b""
-    match field.form:
-        case Form.BYTES | Form.STRINGS:
+    match field.encoding:
+        case FieldEncoding.BYTES | FieldEncoding.STRINGS:
             return b""  # These are nil slices in Go.
-        case Form.BOOL | Form.INT32 | Form.INT64:
-            return tag(number, VARINT) + b"\0"
-        case Form.DOUBLE:
-            return tag(number, FIXED64) + bytes(8)
-        case Form.STRING:
+        case FieldEncoding.BOOL | FieldEncoding.INT32 | FieldEncoding.INT64:
+            return encode_tag(number, VARINT) + b"\0"
+        case FieldEncoding.DOUBLE:
+            return encode_tag(number, FIXED64) + bytes(8)
+        case FieldEncoding.STRING:
             return length_delimited(number, b"")
-        case Form.MESSAGE:
-            return length_delimited(number, _writer(field.message)({}))
-    return length_delimited(number, special_zero(field.form))
+        case FieldEncoding.MESSAGE:
+            return length_delimited(number, _writer(field.message_type)({}))
+    return length_delimited(number, encode_special_zero(field.encoding))
 
 
-_WIRES: Final = {Form.BOOL: VARINT, Form.INT32: VARINT, Form.INT64: VARINT, Form.DOUBLE: FIXED64}
+_WIRES: Final = {
+    FieldEncoding.BOOL: VARINT,
+    FieldEncoding.INT32: VARINT,
+    FieldEncoding.INT64: VARINT,
+    FieldEncoding.DOUBLE: FIXED64,
+}
 """The wire types of the forms that are not length-delimited."""
 
 
-def _value_writer(field: ProtoField) -> Write | None:
+def _value_writer(field: ProtoField) -> ValueEncoder | None:
     """Return the encoder for a field's value without its tag and length, or None for a string."""
-    match field.form:
-        case Form.STRING:
+    match field.encoding:
+        case FieldEncoding.STRING:
             return None
-        case Form.BOOL | Form.INT32 | Form.INT64:
-            return varint_bytes
-        case Form.DOUBLE:
+        case FieldEncoding.BOOL | FieldEncoding.INT32 | FieldEncoding.INT64:
+            return encode_varint
+        case FieldEncoding.DOUBLE:
             return struct.Struct("<d").pack
-        case Form.BYTES:
+        case FieldEncoding.BYTES:
             return binascii.a2b_base64
-        case Form.MESSAGE:
-            return _writer(field.message)
-    return partial(special_bytes, field.form)
+        case FieldEncoding.MESSAGE:
+            return _writer(field.message_type)
+    return partial(encode_special_type, field.encoding)
 
 
-def _many_writer(number: int, field: ProtoField) -> Write:
+def _many_writer(number: int, field: ProtoField) -> ValueEncoder:
     """Return the encoder for a list or map field, including its tags."""
     if not field.is_map:
         item = _item_writer(number, field)
         return lambda value: b"".join([item(each) for each in value])
-    head, item = tag(number, LENGTH), _item_writer(2, field)
+    head, item = encode_tag(number, LENGTH_DELIMITED), _item_writer(2, field)
 
     def write_map(value: dict[str, Any]) -> bytes:
         parts: list[bytes] = []
         for key in sorted(value):
             entry = length_delimited(1, key.encode()) + item(value[key])
-            parts += (head, varint_bytes(len(entry)), entry)
+            parts += (head, encode_varint(len(entry)), entry)
         return b"".join(parts)
 
     return write_map
 
 
-def _item_writer(number: int, field: ProtoField) -> Write:
+def _item_writer(number: int, field: ProtoField) -> ValueEncoder:
     """Return the encoder for one tagged value in a list, map or choice, where null is encoded as zero."""
-    wire = _WIRES.get(field.form, LENGTH)
-    head, one = tag(number, wire), _value_writer(field) or str.encode
-    zero = _absent(number, replace(field, pointer=False, repeated=False, is_map=False)) or head + b"\0"
-    if wire != LENGTH:
+    wire = _WIRES.get(field.encoding, LENGTH_DELIMITED)
+    head, one = encode_tag(number, wire), _value_writer(field) or str.encode
+    zero = _absent(number, replace(field, is_pointer=False, repeated=False, is_map=False)) or head + b"\0"
+    if wire != LENGTH_DELIMITED:
         return lambda value: zero if value is None else head + one(value)
 
     def write_item(value: Any) -> bytes:
         if value is None:
             return zero
         data = one(value)
-        return head + varint_bytes(len(data)) + data
+        return head + encode_varint(len(data)) + data
 
     return write_item
 
 
-def _choice_writer(wanted: Message) -> Write:
+def _choice_writer(message_type: Message) -> ValueEncoder:
     """Return the encoder for a choice message, whose JSON is just one of its fields: an object, a list or a bool."""
     fields = [
         (field, (_many_writer if field.repeated else _item_writer)(number, field))
-        for number, field in sorted(wanted.fields.items())
+        for number, field in sorted(message_type.fields.items())
     ]
 
     def write(value: Any) -> bytes:
         parts: list[bytes] = []
         for field, one in fields:
-            if field.form is Form.BOOL:
+            if field.encoding is FieldEncoding.BOOL:
                 parts.append(one(value is not False))
             elif isinstance(value, list if field.repeated else dict):
                 parts.append(one(value))

@@ -13,19 +13,19 @@ from typing import Any
 
 import orjson
 
-from argosy.api_types.messages import Form
+from argosy.api_types.messages import FieldEncoding
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
 from argosy.control_plane.apiserver.types.protobuf.wire import (
-    LENGTH,
+    LENGTH_DELIMITED,
     VARINT,
-    fields,
+    encode_tag,
+    encode_varint,
+    iter_fields,
     length_delimited,
-    tag,
     to_signed,
-    varint_bytes,
 )
-from argosy.objects.durations import parse_go
-from argosy.objects.times import utc_text
+from argosy.objects.durations import parse_go_duration
+from argosy.objects.times import format_datetime
 from argosy.objects.types import JsonObject
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
@@ -34,40 +34,51 @@ _UNITS = ((3_600_000_000_000, "h"), (60_000_000_000, "m"))
 Json = str | int | float | bool | list[object] | JsonObject | None
 
 
-def text(data: bytes) -> str:
+def decode_string(data: bytes) -> str:
     """Decode a string, replacing invalid UTF-8 as Go's JSON encoder does."""
     return data.decode("utf-8", errors="replace")
 
 
-def base64_text(data: bytes) -> str:
+def to_base64(data: bytes) -> str:
     return binascii.b2a_base64(data, newline=False).decode()
 
 
-def json_number(value: float) -> float:
+def to_json_number(value: float) -> float:
     """Return a float for JSON, as an integer if it is whole. Raises ProtobufError for NaN and infinity."""
     if not math.isfinite(value):
         raise ProtobufError(f"json: unsupported value: {value}")
     return int(value) if value.is_integer() and abs(value) < 1e21 else value
 
 
-def special(form: Form, data: bytes) -> Json:
+def decode_special_type(form: FieldEncoding, data: bytes) -> Json:
     """Decode a message with its own JSON form, such as a Time or Quantity. Return None if it is unset.
     Raises ProtobufError if it is malformed.
     """
     match form:
-        case Form.QUANTITY:
-            return next((text(raw) for number, wire, _, raw in fields(data) if number == 1 and wire == LENGTH), "0")
-        case Form.TIME:
+        case FieldEncoding.QUANTITY:
+            return next(
+                (
+                    decode_string(raw)
+                    for number, wire, _, raw in iter_fields(data)
+                    if number == 1 and wire == LENGTH_DELIMITED
+                ),
+                "0",
+            )
+        case FieldEncoding.TIME:
             return _time(data, micro=False)
-        case Form.MICRO_TIME:
+        case FieldEncoding.MICRO_TIME:
             return _time(data, micro=True)
-        case Form.DURATION:
-            value = next((v for number, wire, v, _ in fields(data) if number == 1 and wire == VARINT), 0)
-            return duration_text(to_signed(value))
-        case Form.INT_OR_STRING:
+        case FieldEncoding.DURATION:
+            value = next((v for number, wire, v, _ in iter_fields(data) if number == 1 and wire == VARINT), 0)
+            return format_go_duration(to_signed(value))
+        case FieldEncoding.INT_OR_STRING:
             return _int_or_string(data)
-        case Form.STRINGS:
-            return [text(raw) for number, wire, _, raw in fields(data) if number == 1 and wire == LENGTH]
+        case FieldEncoding.STRINGS:
+            return [
+                decode_string(raw)
+                for number, wire, _, raw in iter_fields(data)
+                if number == 1 and wire == LENGTH_DELIMITED
+            ]
     return _embedded_json(data)
 
 
@@ -75,7 +86,7 @@ def _time(data: bytes, *, micro: bool) -> str | None:
     if not data:
         return None
     seconds = nanos = 0
-    for number, wire, value, _ in fields(data):
+    for number, wire, value, _ in iter_fields(data):
         if wire != VARINT:
             raise ProtobufError(f"proto: wrong wireType = {wire} for field Time")
         if number == 1:
@@ -88,24 +99,24 @@ def _time(data: bytes, *, micro: bool) -> str | None:
         raise ProtobufError(f"time of {seconds} seconds is out of range") from None
     if moment.year == 1 and seconds == -62135596800:
         return None  # This is Go's zero time.
-    return utc_text(moment, micro=micro)
+    return format_datetime(moment, micro=micro)
 
 
 def _int_or_string(data: bytes) -> str | int:
     kind = number_value = 0
     string = ""
-    for number, wire, value, raw in fields(data):
+    for number, wire, value, raw in iter_fields(data):
         if number == 1 and wire == VARINT:
             kind = value
         elif number == 2 and wire == VARINT:
             number_value = to_signed(value, 32)
-        elif number == 3 and wire == LENGTH:
-            string = text(raw)
+        elif number == 3 and wire == LENGTH_DELIMITED:
+            string = decode_string(raw)
     return string if kind == 1 else number_value
 
 
 def _embedded_json(data: bytes) -> Json:
-    raw = next((raw for number, wire, _, raw in fields(data) if number == 1 and wire == LENGTH), b"")
+    raw = next((raw for number, wire, _, raw in iter_fields(data) if number == 1 and wire == LENGTH_DELIMITED), b"")
     if not raw:
         return None
     try:
@@ -115,7 +126,7 @@ def _embedded_json(data: bytes) -> Json:
     return value
 
 
-def duration_text(nanoseconds: int) -> str:
+def format_go_duration(nanoseconds: int) -> str:
     """Format a duration like Go's time.Duration.String, as in `1h2m3.5s`, `150ms` or `0s`."""
     if nanoseconds == 0:
         return "0s"
@@ -140,35 +151,35 @@ def _decimal(value: int, unit: int) -> str:
     return f"{whole}.{str(part).rjust(digits, '0').rstrip('0')}"
 
 
-def special_bytes(form: Form, value: Any) -> bytes:
+def encode_special_type(form: FieldEncoding, value: Any) -> bytes:
     """Encode a JSON value as a Time, Quantity or similar message. Raises ValueError or TypeError if it is invalid."""
     if value is None:
-        return special_zero(form)
+        return encode_special_zero(form)
     match form:
-        case Form.QUANTITY:
+        case FieldEncoding.QUANTITY:
             return length_delimited(1, str(value).encode())
-        case Form.TIME:
+        case FieldEncoding.TIME:
             return _time_bytes(value, micro=False)
-        case Form.MICRO_TIME:
+        case FieldEncoding.MICRO_TIME:
             return _time_bytes(value, micro=True)
-        case Form.DURATION:
-            return tag(1, VARINT) + varint_bytes(round(parse_go(value) * 1e9))
-        case Form.INT_OR_STRING:
+        case FieldEncoding.DURATION:
+            return encode_tag(1, VARINT) + encode_varint(round(parse_go_duration(value) * 1e9))
+        case FieldEncoding.INT_OR_STRING:
             kind, number, string = (1, 0, value.encode()) if isinstance(value, str) else (0, value, b"")
-            return b"\x08%b\x10%b%b" % (varint_bytes(kind), varint_bytes(number), length_delimited(3, string))
-        case Form.STRINGS:
+            return b"\x08%b\x10%b%b" % (encode_varint(kind), encode_varint(number), length_delimited(3, string))
+        case FieldEncoding.STRINGS:
             return b"".join([length_delimited(1, item.encode()) for item in value])
     return length_delimited(1, orjson.dumps(value))
 
 
-def special_zero(form: Form) -> bytes:
+def encode_special_zero(form: FieldEncoding) -> bytes:
     """Return the encoding of an unset Time, Quantity or similar message that Go holds by value."""
     match form:
-        case Form.QUANTITY:
+        case FieldEncoding.QUANTITY:
             return length_delimited(1, b"0")
-        case Form.DURATION:
-            return tag(1, VARINT) + b"\0"
-        case Form.INT_OR_STRING:
+        case FieldEncoding.DURATION:
+            return encode_tag(1, VARINT) + b"\0"
+        case FieldEncoding.INT_OR_STRING:
             return b"\x08\0\x10\0\x1a\0"
     return b""
 
@@ -178,4 +189,4 @@ def _time_bytes(text: str, *, micro: bool) -> bytes:
     """Encode a timestamp. Results are cached, because the objects in a list share many timestamps."""
     since = datetime.fromisoformat(text) - _EPOCH
     seconds = since.days * 86400 + since.seconds
-    return b"\x08%b\x10%b" % (varint_bytes(seconds), varint_bytes(since.microseconds * 1000 if micro else 0))
+    return b"\x08%b\x10%b" % (encode_varint(seconds), encode_varint(since.microseconds * 1000 if micro else 0))

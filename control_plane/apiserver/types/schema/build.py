@@ -1,4 +1,4 @@
-"""Builds the `Type` graph from OpenAPI definitions, one definition at a time and on demand.
+"""Builds the `SchemaType` graph from OpenAPI definitions, one definition at a time and on demand.
 
 A struct is registered before its fields are built, so that recursive definitions (JSONSchemaProps) refer to
 themselves.
@@ -9,20 +9,33 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from argosy.api_types.messages import GoFields, go_fields
-from argosy.control_plane.apiserver.types.schema.catalog import GVK, INT_OR_STRING, META, QUANTITY, ref_name
-from argosy.control_plane.apiserver.types.schema.types import ANY, SCALARS, Field, Scalar, Shape, Type
+from argosy.control_plane.apiserver.types.schema.catalog import (
+    GVK_EXTENSION,
+    INT_OR_STRING_DEFINITION,
+    META_V1_PREFIX,
+    QUANTITY_DEFINITION,
+    ref_name,
+)
+from argosy.control_plane.apiserver.types.schema.types import (
+    ANY_TYPE,
+    SCALAR_TYPES,
+    ScalarType,
+    SchemaType,
+    StructField,
+    TypeKind,
+)
 from argosy.objects.types import JsonObject
 
 _SPECIAL = {
-    QUANTITY: SCALARS[Scalar.QUANTITY],
-    INT_OR_STRING: SCALARS[Scalar.INT_OR_STRING],
-    META + "Time": SCALARS[Scalar.TIME],
-    META + "MicroTime": SCALARS[Scalar.MICRO_TIME],
-    META + "FieldsV1": ANY,
-    "io.k8s.apimachinery.pkg.runtime.RawExtension": ANY,
+    QUANTITY_DEFINITION: SCALAR_TYPES[ScalarType.QUANTITY],
+    INT_OR_STRING_DEFINITION: SCALAR_TYPES[ScalarType.INT_OR_STRING],
+    META_V1_PREFIX + "Time": SCALAR_TYPES[ScalarType.TIME],
+    META_V1_PREFIX + "MicroTime": SCALAR_TYPES[ScalarType.MICRO_TIME],
+    META_V1_PREFIX + "FieldsV1": ANY_TYPE,
+    "io.k8s.apimachinery.pkg.runtime.RawExtension": ANY_TYPE,
 }
 
-_KEPT_ZEROS = frozenset(
+_WRITTEN_WHEN_EMPTY = frozenset(
     (
         ("v1.AllocationResult", "devices"),
         ("v1.ResourceClaimSpec", "devices"),
@@ -61,7 +74,7 @@ They are structs and times that Go cannot omit, and fields that used to be requi
 without them. Upstream writes null for empty `endpoints`, which its own clients fail to read.
 """
 
-_LEFT_OUT = frozenset((("v1.ValidatingAdmissionPolicyBindingSpec", "validationActions"),))
+_OMITTED_WHEN_EMPTY = frozenset((("v1.ValidatingAdmissionPolicyBindingSpec", "validationActions"),))
 """Required lists that Go omits when they are empty."""
 
 _NULL_LISTS = frozenset(
@@ -86,10 +99,10 @@ _NULL_POINTERS = frozenset(
     )
 )
 """Optional pointer fields that Go writes as null when unset, other than timestamps."""
-_LEFT_OUT_TIME = ("v1.ObjectMeta", "creationTimestamp")
+_OMITTED_TIMESTAMP = ("v1.ObjectMeta", "creationTimestamp")
 """The only timestamp that Go omits when unset, instead of writing null."""
 
-_INTEGERS = {"int32": Scalar.INT32, "int64": Scalar.INT64}
+_INTEGERS = {"int32": ScalarType.INT32, "int64": ScalarType.INT64}
 
 
 class TypeBuilder:
@@ -97,9 +110,9 @@ class TypeBuilder:
 
     def __init__(self, definitions: Mapping[str, JsonObject]) -> None:
         self._definitions = definitions
-        self._types: dict[str, Type] = {}
+        self._types: dict[str, SchemaType] = {}
 
-    def definition(self, name: str) -> Type:
+    def type_for_definition(self, name: str) -> SchemaType:
         """Return the type of a named definition. Raises KeyError if there is no such definition."""
         special = _SPECIAL.get(name)
         if special is not None:
@@ -110,105 +123,112 @@ class TypeBuilder:
         schema = self._definitions[name]
         if "properties" not in schema and schema.get("type") != "object":
             # This is either untyped (JSON, JSONSchemaPropsOrBool and so on) or a named scalar.
-            built = self.schema(schema)
+            built = self.type_for_schema(schema)
             self._types[name] = built
             return built
         if "properties" not in schema:
-            built = ANY if "additionalProperties" not in schema else self.schema(schema)
+            built = ANY_TYPE if "additionalProperties" not in schema else self.type_for_schema(schema)
             self._types[name] = built
             return built
-        built = Type(Shape.STRUCT, go_name(name), atomic=schema.get("x-kubernetes-map-type") == "atomic")
+        built = SchemaType(
+            TypeKind.STRUCT, go_type_name(name), atomic=schema.get("x-kubernetes-map-type") == "atomic"
+        )
         self._types[name] = built
         self._fill(built, schema, go_fields(name))
         return built
 
-    def schema(self, schema: JsonObject) -> Type:
+    def type_for_schema(self, schema: JsonObject) -> SchemaType:
         """Return the type of an inline schema."""
         reference = schema.get("$ref")
         if isinstance(reference, str):
-            return self.definition(ref_name(reference))
+            return self.type_for_definition(ref_name(reference))
         match schema.get("type"):
             case "string":
-                return SCALARS[_string_scalar(str(schema.get("format", "")))]
+                return SCALAR_TYPES[_string_scalar(str(schema.get("format", "")))]
             case "integer":
-                return SCALARS[_INTEGERS.get(str(schema.get("format", "")), Scalar.INT64)]
+                return SCALAR_TYPES[_INTEGERS.get(str(schema.get("format", "")), ScalarType.INT64)]
             case "number":
-                return SCALARS[Scalar.FLOAT]
+                return SCALAR_TYPES[ScalarType.FLOAT]
             case "boolean":
-                return SCALARS[Scalar.BOOL]
+                return SCALAR_TYPES[ScalarType.BOOL]
             case "array":
                 return self._list(schema)
             case "object":
                 return self._object(schema)
-        return ANY
+        return ANY_TYPE
 
-    def _list(self, schema: JsonObject) -> Type:
-        element = self.schema(schema.get("items", {}))
-        return Type(
-            Shape.LIST,
+    def _list(self, schema: JsonObject) -> SchemaType:
+        element = self.type_for_schema(schema.get("items", {}))
+        return SchemaType(
+            TypeKind.LIST,
             "[]" + element.go_name,
             element=element,
             list_type=str(schema.get("x-kubernetes-list-type", "atomic")),
             map_keys=tuple(schema.get("x-kubernetes-list-map-keys", ())),
         )
 
-    def _object(self, schema: JsonObject) -> Type:
+    def _object(self, schema: JsonObject) -> SchemaType:
         atomic = schema.get("x-kubernetes-map-type") == "atomic"
         if "properties" in schema:
-            built = Type(Shape.STRUCT, "struct", atomic=atomic)
+            built = SchemaType(TypeKind.STRUCT, "struct", atomic=atomic)
             self._fill(built, schema, GoFields())
             return built
         elements = schema.get("additionalProperties")
         if isinstance(elements, dict):
-            element = self.schema(elements)
-            return Type(Shape.MAP, f"map[string]{element.go_name}", element=element, atomic=atomic)
-        return ANY
+            element = self.type_for_schema(elements)
+            return SchemaType(TypeKind.MAP, f"map[string]{element.go_name}", element=element, atomic=atomic)
+        return ANY_TYPE
 
-    def _fill(self, built: Type, schema: JsonObject, go: GoFields) -> None:
-        required, of_kind = set(schema.get("required", ())), GVK in schema and "metadata" in schema["properties"]
+    def _fill(self, built: SchemaType, schema: JsonObject, go: GoFields) -> None:
+        required, of_kind = (
+            set(schema.get("required", ())),
+            GVK_EXTENSION in schema and "metadata" in schema["properties"],
+        )
         for name, item in schema["properties"].items():
-            built_type = self.schema(item)
-            kept = (built.go_name, name) in _KEPT_ZEROS or (of_kind and name in ("spec", "status"))
+            built_type = self.type_for_schema(item)
+            kept = (built.go_name, name) in _WRITTEN_WHEN_EMPTY or (of_kind and name in ("spec", "status"))
             if not kept and self._is_null(built, name, built_type, go, required):
-                built.nulls += (name,)
+                built.null_when_unset += (name,)
             # Go writes null for unset bytes, which is the same as omitting them.
-            plain = built_type.shape is Shape.SCALAR and built_type.scalar is not Scalar.BYTES
+            plain = built_type.shape is TypeKind.SCALAR and built_type.scalar is not ScalarType.BYTES
             always = kept or (name in required and plain)
             strategies = str(item.get("x-kubernetes-patch-strategy", ""))
-            built.fields[name] = Field(
+            built.fields[name] = StructField(
                 name=name,
                 type=built_type,
                 patch_strategies=frozenset(strategies.split(",")) if strategies else frozenset(),
                 merge_key=str(item.get("x-kubernetes-patch-merge-key", "")),
-                leaf=item.get("x-kubernetes-map-type", "atomic" if built_type.leaf else "") == "atomic",
-                required=name in required and (built.go_name, name) not in _LEFT_OUT,
-                by_value=name in go.structs and built_type.shape is Shape.STRUCT,
-                drop_zero=name in go.zeros
+                is_leaf=item.get("x-kubernetes-map-type", "atomic" if built_type.is_leaf else "") == "atomic",
+                required=name in required and (built.go_name, name) not in _OMITTED_WHEN_EMPTY,
+                is_held_by_value=name in go.structs and built_type.shape is TypeKind.STRUCT,
+                omits_zero=name in go.zero_valued
                 and name not in required
                 and not kept
                 and (built.go_name, name) not in _KEPT_EMPTY,
-                write_zero=kept or (always and (name in go.zeros or name in go.structs)),
+                writes_zero=kept or (always and (name in go.zero_valued or name in go.structs)),
             )
 
-    def _is_null(self, built: Type, name: str, wanted: Type, go: GoFields, required: set[str]) -> bool:
+    def _is_null(
+        self, built: SchemaType, name: str, field_type: SchemaType, go: GoFields, required: set[str]
+    ) -> bool:
         """Return whether Go writes null for this field when it is unset."""
         field = built.go_name, name
-        if wanted.shape is Shape.LIST:
-            return field in _NULL_LISTS or (name in required and field not in _LEFT_OUT)
-        return field in _NULL_POINTERS or (name in go.times and field != _LEFT_OUT_TIME)
+        if field_type.shape is TypeKind.LIST:
+            return field in _NULL_LISTS or (name in required and field not in _OMITTED_WHEN_EMPTY)
+        return field in _NULL_POINTERS or (name in go.timestamps and field != _OMITTED_TIMESTAMP)
 
 
-def _string_scalar(text_format: str) -> Scalar:
+def _string_scalar(text_format: str) -> ScalarType:
     match text_format:
         case "byte":
-            return Scalar.BYTES
+            return ScalarType.BYTES
         case "int-or-string":
-            return Scalar.INT_OR_STRING
+            return ScalarType.INT_OR_STRING
         case "date-time":
-            return Scalar.TIME
-    return Scalar.STRING
+            return ScalarType.TIME
+    return ScalarType.STRING
 
 
-def go_name(definition: str) -> str:
+def go_type_name(definition: str) -> str:
     """Return a definition's Go type name, such as `v1.PodSpec` for `io.k8s.api.core.v1.PodSpec`."""
     return ".".join(definition.split(".")[-2:])

@@ -9,25 +9,27 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any
 
-from argosy.base import extra
-from argosy.base.places import RELEASE as RELEASE
-from argosy.control_plane.apiserver.types.schema.definitions import GVK as GVK
-from argosy.control_plane.apiserver.types.schema.definitions import INT_OR_STRING as INT_OR_STRING
-from argosy.control_plane.apiserver.types.schema.definitions import META as META
-from argosy.control_plane.apiserver.types.schema.definitions import QUANTITY as QUANTITY
-from argosy.control_plane.apiserver.types.schema.definitions import Definitions
+from argosy.base import optional_dependencies
+from argosy.base.well_known import KUBERNETES_VERSION as KUBERNETES_VERSION
+from argosy.control_plane.apiserver.types.schema.definitions import GVK_EXTENSION as GVK_EXTENSION
+from argosy.control_plane.apiserver.types.schema.definitions import (
+    INT_OR_STRING_DEFINITION as INT_OR_STRING_DEFINITION,
+)
+from argosy.control_plane.apiserver.types.schema.definitions import META_V1_PREFIX as META_V1_PREFIX
+from argosy.control_plane.apiserver.types.schema.definitions import QUANTITY_DEFINITION as QUANTITY_DEFINITION
+from argosy.control_plane.apiserver.types.schema.definitions import DefinitionBuilder
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 
-ALWAYS = (
-    META + "Status",
-    META + "DeleteOptions",
-    META + "APIResourceList",
-    META + "APIGroupList",
-    META + "APIGroup",
-    META + "APIVersions",
-    META + "Patch",
-    META + "WatchEvent",
+CORE_DEFINITIONS = (
+    META_V1_PREFIX + "Status",
+    META_V1_PREFIX + "DeleteOptions",
+    META_V1_PREFIX + "APIResourceList",
+    META_V1_PREFIX + "APIGroupList",
+    META_V1_PREFIX + "APIGroup",
+    META_V1_PREFIX + "APIVersions",
+    META_V1_PREFIX + "Patch",
+    META_V1_PREFIX + "WatchEvent",
     "io.k8s.apimachinery.pkg.version.Info",
 )
 """The definitions that every API server needs, whatever kinds it serves."""
@@ -35,7 +37,7 @@ ALWAYS = (
 GroupVersionKind = tuple[str, str, str]
 
 
-class Catalog:
+class DefinitionCatalog:
     """OpenAPI definitions by name, with an index from (group, version, kind) to name."""
 
     def __init__(self, definitions: dict[str, JsonObject], version: str) -> None:
@@ -47,49 +49,51 @@ class Catalog:
         """The Kubernetes release of the definitions, such as `1.36`."""
         self._by_gvk: dict[GroupVersionKind, str] = {}
         for name, definition in definitions.items():
-            for gvk in definition.get(GVK, ()):
+            for gvk in definition.get(GVK_EXTENSION, ()):
                 key = (gvk["group"], gvk["version"], gvk["kind"])
                 # Meta kinds (DeleteOptions, WatchEvent) list every group, all with the same definition.
                 self._by_gvk.setdefault(key, name)
 
     @classmethod
-    def load(cls, kinds: Sequence[Kind] | None = None) -> Catalog:
+    def load(cls, kinds: Sequence[Kind] | None = None) -> DefinitionCatalog:
         """Return the definitions that `kinds` reach, or all of them. Equal arguments return the same catalog.
 
         Raise RuntimeError if lightkube-models is not installed, or is for another Kubernetes release.
         """
-        return _load(None if kinds is None else frozenset(served(kinds)))
+        return _load(None if kinds is None else frozenset(served_gvks(kinds)))
 
-    def name_of(self, group: str, version: str, kind: str) -> str | None:
+    def definition_name(self, group: str, version: str, kind: str) -> str | None:
         """Return the name of a kind's definition, or None if the catalog does not have the kind."""
         return self._by_gvk.get((group, version, kind))
 
     def with_descriptions(self, names: Iterable[str] | None = None) -> dict[str, JsonObject]:
         """Return the named definitions, or all of the catalog, with their descriptions."""
-        source = Definitions(descriptions=True)
+        source = DefinitionBuilder(descriptions=True)
         return {name: source.build(name) for name in (self.definitions if names is None else names)}
 
-    def reachable(self, roots: Iterable[str]) -> set[str]:
-        return reachable(self.definitions, roots)
+    def reachable_names(self, roots: Iterable[str]) -> set[str]:
+        return reachable_definitions(self.definitions, roots)
 
 
 @lru_cache(maxsize=4)
-def _load(wanted: frozenset[GroupVersionKind] | None) -> Catalog:
-    source = Definitions(descriptions=False)
-    version, release = source.models.version(), "{}.{}".format(*RELEASE)
+def _load(wanted: frozenset[GroupVersionKind] | None) -> DefinitionCatalog:
+    source = DefinitionBuilder(descriptions=False)
+    version, release = source.models.version(), "{}.{}".format(*KUBERNETES_VERSION)
     if not version.startswith(f"{release}."):
         raise RuntimeError(
             f"lightkube-models {version} does not describe Kubernetes {release}; "
-            f"run: {extra.install_command('cluster')}"
+            f"run: {optional_dependencies.install_command('cluster')}"
         )
-    roots = source.all_names() if wanted is None else [name for gvk in wanted if (name := source.name_of(*gvk))]
+    roots = (
+        source.all_names() if wanted is None else [name for gvk in wanted if (name := source.definition_name(*gvk))]
+    )
     found: dict[str, JsonObject] = {}
-    todo = [*ALWAYS, *roots]
+    todo = [*CORE_DEFINITIONS, *roots]
     while todo:
         if (name := todo.pop()) not in found:
             found[name] = source.build(name)
             todo += _field_references(found[name])
-    return Catalog(dict(sorted(found.items())), version)
+    return DefinitionCatalog(dict(sorted(found.items())), version)
 
 
 def _field_references(definition: JsonObject) -> list[str]:
@@ -99,12 +103,12 @@ def _field_references(definition: JsonObject) -> list[str]:
     return [ref_name(value["$ref"]) for value in values if "$ref" in value]
 
 
-def served(kinds: Iterable[Kind]) -> set[GroupVersionKind]:
+def served_gvks(kinds: Iterable[Kind]) -> set[GroupVersionKind]:
     """Return every (group, version, kind) that clients can send or receive, including lists and subresources."""
     result: set[GroupVersionKind] = set()
     for kind in kinds:
         versions = {(kind.group, kind.version)}
-        versions.update((kind.group if v.group is None else v.group, v.version) for v in kind.versions)
+        versions.update((kind.group if v.group is None else v.group, v.version) for v in kind.other_versions)
         for group, version in versions:
             result.add((group, version, kind.kind))
             result.add((group, version, kind.list_kind))
@@ -112,7 +116,7 @@ def served(kinds: Iterable[Kind]) -> set[GroupVersionKind]:
     return result
 
 
-def reachable(definitions: dict[str, JsonObject], roots: Iterable[str]) -> set[str]:
+def reachable_definitions(definitions: dict[str, JsonObject], roots: Iterable[str]) -> set[str]:
     """Return the names of all definitions that are reachable from `roots` through $ref, including the roots."""
     seen: set[str] = set()
     todo = [name for name in roots if name in definitions]

@@ -13,15 +13,15 @@ from dataclasses import dataclass
 from typing import Any
 
 from argosy.control_plane.apiserver.types.schema import embedded_structs, go_scalars
-from argosy.control_plane.apiserver.types.schema.types import ZEROS, Scalar, Shape, Type
+from argosy.control_plane.apiserver.types.schema.types import ZERO_VALUES, ScalarType, SchemaType, TypeKind
 
-MAX_UNKNOWN = 100
+MAX_UNKNOWN_FIELDS = 100
 """Upstream's limit on the number of strict decoding errors."""
 
 
 @dataclass(slots=True)
-class Finding:
-    """An unknown field or, if `is_wrong`, a value that cannot be decoded."""
+class DecodeProblem:
+    """An unknown field or, if `is_undecodable`, a value that cannot be decoded."""
 
     path: list[str | int]
     """The path to the value, outermost first, with ints as list indices. It is built from the inside out."""
@@ -33,7 +33,7 @@ class Finding:
     """The name of the innermost Go struct that contains the value."""
 
     @property
-    def is_wrong(self) -> bool:
+    def is_undecodable(self) -> bool:
         """Whether the value cannot be decoded, in which case the check stops."""
         return bool(self.message or self.go_type)
 
@@ -44,19 +44,24 @@ class MapKey(str):
     __slots__ = ()
 
 
-Findings = list[Finding] | None
-"""A check's result: None, up to `MAX_UNKNOWN` unknown fields, or one undecodable value, which comes last."""
-Check = Callable[[Any], Findings]
-Convert = Callable[[Any], object]
+DecodeProblems = list[DecodeProblem] | None
+"""A check's result: None, up to `MAX_UNKNOWN_FIELDS` unknown fields, or one undecodable value, which comes last."""
+CheckFunction = Callable[[Any], DecodeProblems]
+ValueConverter = Callable[[Any], object]
 
-_CONVERTERS: dict[Scalar, Convert] = {
-    Scalar.TIME: go_scalars.time,
-    Scalar.MICRO_TIME: go_scalars.micro_time,
-    Scalar.QUANTITY: go_scalars.quantity_text,
-    Scalar.INT_OR_STRING: go_scalars.int_or_string,
-    Scalar.BYTES: go_scalars.bytes_text,
+_CONVERTERS: dict[ScalarType, ValueConverter] = {
+    ScalarType.TIME: go_scalars.normalize_time,
+    ScalarType.MICRO_TIME: go_scalars.normalize_micro_time,
+    ScalarType.QUANTITY: go_scalars.normalize_quantity,
+    ScalarType.INT_OR_STRING: go_scalars.check_int_or_string,
+    ScalarType.BYTES: go_scalars.normalize_base64,
 }
-_PLAIN: dict[Scalar, type] = {Scalar.STRING: str, Scalar.INT32: int, Scalar.INT64: int, Scalar.BOOL: bool}
+_PLAIN: dict[ScalarType, type] = {
+    ScalarType.STRING: str,
+    ScalarType.INT32: int,
+    ScalarType.INT64: int,
+    ScalarType.BOOL: bool,
+}
 
 
 @dataclass(slots=True)
@@ -67,83 +72,83 @@ class ValueCheck:
     """
 
     expected: type | None
-    nested: Check | None
-    convert: Convert | None
-    type: Type
+    nested: CheckFunction | None
+    convert: ValueConverter | None
+    type: SchemaType
 
 
 class CheckCompiler:
     """Compiles and caches the check function of each type."""
 
     def __init__(self) -> None:
-        self._structs: dict[int, Check] = {}
-        self._kept: list[Type] = []
+        self._structs: dict[int, CheckFunction] = {}
+        self._pinned_types: list[SchemaType] = []
 
-    def struct(self, built: Type) -> Check:
+    def struct_check(self, built: SchemaType) -> CheckFunction:
         """Return the check for a STRUCT type. The check assumes that its argument is a dict."""
         checker = self._structs.get(id(built))
         if checker is not None:
             return checker
         entries: dict[str, FieldEntry] = {}
-        written = [(name, self._empty(item.type)) for name, item in built.fields.items() if item.write_zero]
+        written = [(name, self._empty(item.type)) for name, item in built.fields.items() if item.writes_zero]
         check = _struct_check(built.short_name, entries, written)
         self._structs[id(built)] = check
-        self._kept.append(built)  # Keep the type alive, so that its id() is not reused.
+        self._pinned_types.append(built)  # Keep the type alive, so that its id() is not reused.
         for name, item in built.fields.items():
-            entry = self.entry(item.type)
-            entries[name] = (entry.expected, entry.nested, entry.convert, entry.type, item.drop_zero)
+            entry = self.value_check(item.type)
+            entries[name] = (entry.expected, entry.nested, entry.convert, entry.type, item.omits_zero)
         return check
 
-    def _empty(self, wanted: Type) -> Callable[[], object]:
+    def _empty(self, value_type: SchemaType) -> Callable[[], object]:
         """Return a factory for an absent field that Go always writes. A struct gets its own always-written fields."""
-        if wanted.shape is not Shape.STRUCT:
-            return list if wanted.shape is Shape.LIST else empty_of(wanted)
+        if value_type.shape is not TypeKind.STRUCT:
+            return list if value_type.shape is TypeKind.LIST else zero_value_factory(value_type)
 
         def fill() -> object:
             value: dict[str, Any] = {}
-            self.struct(wanted)(value)
+            self.struct_check(value_type)(value)
             return value
 
         return fill
 
-    def entry(self, wanted: Type) -> ValueCheck:
-        match wanted.shape:
-            case Shape.ANY:
-                return ValueCheck(None, None, _anything, wanted)
-            case Shape.STRUCT:
-                return ValueCheck(dict, self.struct(wanted), None, wanted)
-            case Shape.MAP:
-                assert wanted.element is not None
-                return ValueCheck(dict, self._map(wanted.element), None, wanted)
-            case Shape.LIST:
-                assert wanted.element is not None
-                return ValueCheck(list, self._list(wanted.element), None, wanted)
-        scalar = wanted.scalar
+    def value_check(self, value_type: SchemaType) -> ValueCheck:
+        match value_type.shape:
+            case TypeKind.ANY:
+                return ValueCheck(None, None, _anything, value_type)
+            case TypeKind.STRUCT:
+                return ValueCheck(dict, self.struct_check(value_type), None, value_type)
+            case TypeKind.MAP:
+                assert value_type.element is not None
+                return ValueCheck(dict, self._map(value_type.element), None, value_type)
+            case TypeKind.LIST:
+                assert value_type.element is not None
+                return ValueCheck(list, self._list(value_type.element), None, value_type)
+        scalar = value_type.scalar
         assert scalar is not None
         if scalar in _CONVERTERS:
-            return ValueCheck(None, None, _CONVERTERS[scalar], wanted)
-        if scalar is Scalar.FLOAT:
-            return ValueCheck(None, None, go_scalars.to_number, wanted)
-        if scalar in (Scalar.INT32, Scalar.INT64):
-            return ValueCheck(int, _range_check(scalar), None, wanted)
-        return ValueCheck(_PLAIN[scalar], None, None, wanted)
+            return ValueCheck(None, None, _CONVERTERS[scalar], value_type)
+        if scalar is ScalarType.FLOAT:
+            return ValueCheck(None, None, go_scalars.normalize_float, value_type)
+        if scalar in (ScalarType.INT32, ScalarType.INT64):
+            return ValueCheck(int, _range_check(scalar), None, value_type)
+        return ValueCheck(_PLAIN[scalar], None, None, value_type)
 
-    def _map(self, element: Type) -> Check:
-        entry = self.entry(element)
-        if element.scalar is Scalar.QUANTITY:
+    def _map(self, element: SchemaType) -> CheckFunction:
+        entry = self.value_check(element)
+        if element.scalar is ScalarType.QUANTITY:
             entry.convert = go_scalars.canonical_quantity
-        return _map_check(entry, empty_of(element))
+        return _map_check(entry, zero_value_factory(element))
 
-    def _list(self, element: Type) -> Check:
-        return _list_check(self.entry(element), empty_of(element))
+    def _list(self, element: SchemaType) -> CheckFunction:
+        return _list_check(self.value_check(element), zero_value_factory(element))
 
 
-def empty_of(wanted: Type) -> Callable[[], object]:
+def zero_value_factory(value_type: SchemaType) -> Callable[[], object]:
     """Return a factory for a type's zero value, which Go substitutes for null in a list or map."""
-    if wanted.shape is Shape.SCALAR and wanted.scalar is not None:
-        value = ZEROS.get(wanted.scalar)
+    if value_type.shape is TypeKind.SCALAR and value_type.scalar is not None:
+        value = ZERO_VALUES.get(value_type.scalar)
         return lambda: value
-    if wanted.shape is Shape.STRUCT:
+    if value_type.shape is TypeKind.STRUCT:
         return dict
     return lambda: None
 
@@ -152,50 +157,58 @@ def _anything(value: object) -> object:
     return value
 
 
-def _range_check(scalar: Scalar) -> Check:
-    low, high = go_scalars.INT32 if scalar is Scalar.INT32 else go_scalars.INT64
+def _range_check(scalar: ScalarType) -> CheckFunction:
+    low, high = go_scalars.INT32_RANGE if scalar is ScalarType.INT32 else go_scalars.INT64_RANGE
 
-    def check(value: int) -> Findings:
+    def check(value: int) -> DecodeProblems:
         if low <= value <= high:
             return None
-        return [Finding([], value=f"number {value}", go_type=scalar.value)]
+        return [DecodeProblem([], value=f"number {value}", go_type=scalar.value)]
 
     return check
 
 
-def _mismatch(value: object, wanted: Type) -> Finding:
-    shown = go_scalars.json_name(value)
-    if wanted.scalar in (Scalar.INT32, Scalar.INT64) and isinstance(value, float):
-        shown = go_scalars.number_name(value)
-    return Finding([], value=shown, go_type=wanted.go_name)
+def _mismatch(value: object, value_type: SchemaType) -> DecodeProblem:
+    shown = go_scalars.json_type_name(value)
+    if value_type.scalar in (ScalarType.INT32, ScalarType.INT64) and isinstance(value, float):
+        shown = go_scalars.describe_number(value)
+    return DecodeProblem([], value=shown, go_type=value_type.go_name)
 
 
-def _wrong(value: object, wanted: Type, nested: Check | None, convert: Convert | None) -> tuple[object, Findings]:
+def _convert_or_reject(
+    value: object, value_type: SchemaType, nested: CheckFunction | None, convert: ValueConverter | None
+) -> tuple[object, DecodeProblems]:
     """Convert or reject a value that lacks the expected Python type, and return (value to keep, findings)."""
     if convert is not None:
         try:
             return convert(value), None
-        except go_scalars.WrongType as error:
-            return value, [Finding([], value=error.given, go_type=error.wanted)]
+        except go_scalars.UnmarshalTypeError as error:
+            return value, [DecodeProblem([], value=error.given, go_type=error.wanted)]
         except ValueError as error:
-            return value, [Finding([], message=str(error))]
+            return value, [DecodeProblem([], message=str(error))]
     del nested
-    return value, [_mismatch(value, wanted)]
+    return value, [_mismatch(value, value_type)]
 
 
-FieldEntry = tuple[type | None, Check | None, Convert | None, Type, bool]
+FieldEntry = tuple[type | None, CheckFunction | None, ValueConverter | None, SchemaType, bool]
 """A `ValueCheck` unpacked into a tuple for speed, plus whether the zero value is dropped."""
 
 
-def _inside(findings: Findings, found: list[Finding], part: str | int, struct: str = "") -> list[Finding]:
+def _add_nested_problems(
+    findings: DecodeProblems, found: list[DecodeProblem], part: str | int, struct: str = ""
+) -> list[DecodeProblem]:
     """Prefix the paths in `found` with `part` and add them to `findings`. An undecodable value replaces all."""
-    if found[-1].is_wrong:
+    if found[-1].is_undecodable:
         findings, found = None, found[-1:]
     elif findings is not None:
-        found = found[: MAX_UNKNOWN - len(findings)]
+        found = found[: MAX_UNKNOWN_FIELDS - len(findings)]
     for finding in found:
         finding.path.insert(0, part)
-        if finding.is_wrong and isinstance(part, str) and (embedded := embedded_structs.between(struct, part)):
+        if (
+            finding.is_undecodable
+            and isinstance(part, str)
+            and (embedded := embedded_structs.embedded_struct_path(struct, part))
+        ):
             finding.path.insert(0, embedded)
         finding.struct = finding.struct or struct
     if findings is None:
@@ -206,17 +219,17 @@ def _inside(findings: Findings, found: list[Finding], part: str | int, struct: s
 
 def _struct_check(
     name: str, entries: dict[str, FieldEntry], written: Sequence[tuple[str, Callable[[], object]]]
-) -> Check:
+) -> CheckFunction:
     get = entries.get
 
-    def check(value: dict[str, Any]) -> Findings:
-        findings: list[Finding] | None = None
+    def check(value: dict[str, Any]) -> DecodeProblems:
+        findings: list[DecodeProblem] | None = None
         dropped: list[str] | None = None
         for key, item in value.items():
             entry = get(key)
             if entry is None:
-                if findings is None or len(findings) < MAX_UNKNOWN:
-                    findings = _inside(findings, [Finding([])], key)
+                if findings is None or len(findings) < MAX_UNKNOWN_FIELDS:
+                    findings = _add_nested_problems(findings, [DecodeProblem([])], key)
             elif not item and entry[4] and type(item) is (entry[0] or str):
                 pass
             elif type(item) is entry[0]:
@@ -226,14 +239,14 @@ def _struct_check(
                 found = nested(item)
                 if found is None:
                     continue
-                findings = _inside(findings, found, key, name)
-                if findings[-1].is_wrong:
+                findings = _add_nested_problems(findings, found, key, name)
+                if findings[-1].is_undecodable:
                     return findings
                 continue
             elif item is not None:
-                kept, found = _wrong(item, entry[3], entry[1], entry[2])
+                kept, found = _convert_or_reject(item, entry[3], entry[1], entry[2])
                 if found is not None:
-                    return _inside(None, found, key, name)
+                    return _add_nested_problems(None, found, key, name)
                 if kept is not None:
                     if kept is not item:
                         value[key] = kept
@@ -252,11 +265,11 @@ def _struct_check(
     return check
 
 
-def _map_check(entry: ValueCheck, empty: Callable[[], object]) -> Check:
-    expected, nested, convert, wanted = entry.expected, entry.nested, entry.convert, entry.type
+def _map_check(entry: ValueCheck, empty: Callable[[], object]) -> CheckFunction:
+    expected, nested, convert, value_type = entry.expected, entry.nested, entry.convert, entry.type
 
-    def check(value: dict[str, Any]) -> Findings:
-        findings: list[Finding] | None = None
+    def check(value: dict[str, Any]) -> DecodeProblems:
+        findings: list[DecodeProblem] | None = None
         for key, item in value.items():
             if type(item) is expected:
                 found = nested(item) if nested is not None else None
@@ -264,23 +277,23 @@ def _map_check(entry: ValueCheck, empty: Callable[[], object]) -> Check:
                 value[key] = empty()
                 continue
             else:
-                kept, found = _wrong(item, wanted, nested, convert)
+                kept, found = _convert_or_reject(item, value_type, nested, convert)
                 if kept is not item:
                     value[key] = kept
             if found is not None:
-                findings = _inside(findings, found, MapKey(key))
-                if findings[-1].is_wrong:
+                findings = _add_nested_problems(findings, found, MapKey(key))
+                if findings[-1].is_undecodable:
                     return findings
         return findings
 
     return check
 
 
-def _list_check(entry: ValueCheck, empty: Callable[[], object]) -> Check:
-    expected, nested, convert, wanted = entry.expected, entry.nested, entry.convert, entry.type
+def _list_check(entry: ValueCheck, empty: Callable[[], object]) -> CheckFunction:
+    expected, nested, convert, value_type = entry.expected, entry.nested, entry.convert, entry.type
 
-    def check(value: list[Any]) -> Findings:
-        findings: list[Finding] | None = None
+    def check(value: list[Any]) -> DecodeProblems:
+        findings: list[DecodeProblem] | None = None
         for index, item in enumerate(value):
             if type(item) is expected:
                 if nested is None:
@@ -290,19 +303,19 @@ def _list_check(entry: ValueCheck, empty: Callable[[], object]) -> Check:
                 value[index] = empty()
                 continue
             else:
-                kept, found = _wrong(item, wanted, nested, convert)
+                kept, found = _convert_or_reject(item, value_type, nested, convert)
                 if kept is not item:
                     value[index] = kept
             if found is not None:
-                findings = _inside(findings, found, index)
-                if findings[-1].is_wrong:
+                findings = _add_nested_problems(findings, found, index)
+                if findings[-1].is_undecodable:
                     return findings
         return findings
 
     return check
 
 
-def path_text(path: list[str | int]) -> str:
+def format_path(path: list[str | int]) -> str:
     """Format a path as strict decoding and validation do, as in `spec.containers[0].name`."""
     text = ""
     for part in path:
@@ -313,7 +326,7 @@ def path_text(path: list[str | int]) -> str:
     return text
 
 
-def decoder_message(finding: Finding) -> str:
+def decoder_message(finding: DecodeProblem) -> str:
     """Return the message of Go's decoder for an undecodable value. Its paths omit list indices and map keys."""
     if finding.message:
         return finding.message

@@ -12,19 +12,19 @@ from functools import cache
 from typing import Final
 
 from argosy.api_types import messages
-from argosy.api_types.messages import Form, ProtoField
+from argosy.api_types.messages import FieldEncoding, ProtoField
 from argosy.control_plane.apiserver.types.schema import merge_markers
-from argosy.control_plane.apiserver.types.schema.models import ModelField, Models
+from argosy.control_plane.apiserver.types.schema.models import ModelField, ModelReader
 from argosy.objects.types import JsonObject
 
-META: Final = "io.k8s.apimachinery.pkg.apis.meta.v1."
-QUANTITY: Final = "io.k8s.apimachinery.pkg.api.resource.Quantity"
-INT_OR_STRING: Final = "io.k8s.apimachinery.pkg.util.intstr.IntOrString"
-GVK: Final = "x-kubernetes-group-version-kind"
+META_V1_PREFIX: Final = "io.k8s.apimachinery.pkg.apis.meta.v1."
+QUANTITY_DEFINITION: Final = "io.k8s.apimachinery.pkg.api.resource.Quantity"
+INT_OR_STRING_DEFINITION: Final = "io.k8s.apimachinery.pkg.util.intstr.IntOrString"
+GVK_EXTENSION: Final = "x-kubernetes-group-version-kind"
 
 _EXTENSIONS: Final = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1."
 _PREFIXES: Final = {
-    "meta_v1": META,
+    "meta_v1": META_V1_PREFIX,
     "apiextensions_v1": _EXTENSIONS,
     "apiregistration_v1": "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1.",
     "resource": "io.k8s.apimachinery.pkg.api.resource.",
@@ -36,7 +36,7 @@ _PREFIXES: Final = {
 _MODULES: Final = {prefix: module for module, prefix in _PREFIXES.items()}
 _API_VERSIONS: Final = [
     api_version
-    for api_version, table in messages.PACKAGES.items()
+    for api_version, table in messages.TABLE_BY_API_VERSION.items()
     if table not in ("meta", "apidiscovery") and "beta" not in api_version
 ]
 """The API versions that have definitions."""
@@ -45,18 +45,21 @@ _IN_EVERY_GROUP: Final = ("DeleteOptions", "WatchEvent")
 _OBJECT: Final[JsonObject] = {"type": "object"}
 _TIME: Final[JsonObject] = {"format": "date-time", "type": "string"}
 _WITHOUT_FIELDS: Final[dict[str, tuple[JsonObject, str]]] = {
-    QUANTITY: ({"type": "string"}, "Quantity is a fixed-point number such as 500m, 1.5, 64Mi or 1e3."),
-    INT_OR_STRING: (
+    QUANTITY_DEFINITION: ({"type": "string"}, "Quantity is a fixed-point number such as 500m, 1.5, 64Mi or 1e3."),
+    INT_OR_STRING_DEFINITION: (
         {"type": "string", "format": "int-or-string"},
         "IntOrString is an integer or a string, such as a port's number or name, or a percentage.",
     ),
-    META + "Time": (_TIME, "Time is an RFC 3339 timestamp in whole seconds, such as 2026-01-02T15:04:05Z."),
-    META + "MicroTime": (
+    META_V1_PREFIX + "Time": (_TIME, "Time is an RFC 3339 timestamp in whole seconds, such as 2026-01-02T15:04:05Z."),
+    META_V1_PREFIX + "MicroTime": (
         _TIME,
         "MicroTime is an RFC 3339 timestamp with microseconds, such as 2026-01-02T15:04:05.000000Z.",
     ),
-    META + "Patch": (_OBJECT, "Patch is the body of a PATCH request. Its Content-Type selects the kind of patch."),
-    META + "FieldsV1": (
+    META_V1_PREFIX + "Patch": (
+        _OBJECT,
+        "Patch is the body of a PATCH request. Its Content-Type selects the kind of patch.",
+    ),
+    META_V1_PREFIX + "FieldsV1": (
         _OBJECT,
         "FieldsV1 is the set of fields that a manager owns, written as a tree. The key 'f:NAME' is a field or a map "
         "key, 'k:KEYS' a list item with these key fields, 'v:VALUE' a list item with this JSON value, 'i:INDEX' a "
@@ -87,25 +90,25 @@ _BY_ANNOTATION: Final[dict[str, JsonObject]] = {
     "bool": {"type": "boolean"},
     "float": {"format": "double", "type": "number"},
 }
-_BY_FORM: Final[dict[Form, JsonObject]] = {
-    Form.STRING: _STRING,
-    Form.BYTES: {"format": "byte", "type": "string"},
-    Form.INT32: {"format": "int32", "type": "integer"},
-    Form.INT64: {"format": "int64", "type": "integer"},
-    Form.STRINGS: {"items": _STRING, "type": "array"},
-    Form.QUANTITY: {"$ref": "#/definitions/" + QUANTITY},
-    Form.TIME: {"$ref": f"#/definitions/{META}Time"},
+_BY_FORM: Final[dict[FieldEncoding, JsonObject]] = {
+    FieldEncoding.STRING: _STRING,
+    FieldEncoding.BYTES: {"format": "byte", "type": "string"},
+    FieldEncoding.INT32: {"format": "int32", "type": "integer"},
+    FieldEncoding.INT64: {"format": "int64", "type": "integer"},
+    FieldEncoding.STRINGS: {"items": _STRING, "type": "array"},
+    FieldEncoding.QUANTITY: {"$ref": "#/definitions/" + QUANTITY_DEFINITION},
+    FieldEncoding.TIME: {"$ref": f"#/definitions/{META_V1_PREFIX}Time"},
 }
 
 
-class Definitions:
+class DefinitionBuilder:
     """Builds the OpenAPI definitions of built-in types by name. The results share parts and must not be changed."""
 
     def __init__(self, *, descriptions: bool) -> None:
         self._descriptions = descriptions
-        self.models = Models(descriptions=descriptions)
+        self.models = ModelReader(descriptions=descriptions)
 
-    def name_of(self, group: str, version: str, kind: str) -> str | None:
+    def definition_name(self, group: str, version: str, kind: str) -> str | None:
         """Return the name of a kind's definition, or None if upstream has no such kind."""
         api_version = f"{group}/{version}".lstrip("/")
         if api_version not in _API_VERSIONS:
@@ -125,7 +128,7 @@ class Definitions:
         package, _, short = name.rpartition(".")
         module = _MODULES.get(f"{package}.") or package.removeprefix("io.k8s.api.").replace(".", "_")
         model = self.models.get(module, short)
-        table = module if module in messages.PACKAGES.values() else module.removesuffix("_v1")
+        table = module if module in messages.TABLE_BY_API_VERSION.values() else module.removesuffix("_v1")
         owner, typed = f"{table}.{short}", _table_fields(table, short)
         properties = {}
         for field in sorted(model.fields):
@@ -133,7 +136,7 @@ class Definitions:
             if field.is_list:
                 schema = {"items": schema, "type": "array"}
             is_items = field.name == "items" and bool(model.api_version)  # Upstream marks no list kind's items.
-            if markers := merge_markers.of_field(owner, field.name, is_list=field.is_list and not is_items):
+            if markers := merge_markers.markers_for_field(owner, field.name, is_list=field.is_list and not is_items):
                 schema = schema | markers
             properties[field.name] = self._described(schema, field.description)
         definition: JsonObject = {"properties": properties}
@@ -142,15 +145,17 @@ class Definitions:
             definition["required"] = list(dict.fromkeys([*(name for name in typed if name in required), *required]))
         definition["type"] = "object"
         if model.api_version or short in _IN_EVERY_GROUP:
-            definition[GVK] = _group_version_kinds([model.api_version] if model.api_version else _API_VERSIONS, short)
-        return self._described(definition | merge_markers.TYPES.get(owner, {}), model.description)
+            definition[GVK_EXTENSION] = _group_version_kinds(
+                [model.api_version] if model.api_version else _API_VERSIONS, short
+            )
+        return self._described(definition | merge_markers.TYPE_MARKERS.get(owner, {}), model.description)
 
     def _described(self, schema: JsonObject, description: str) -> JsonObject:
         return {"description": description, **schema} if self._descriptions and description else schema
 
 
 def _module_of(api_version: str) -> str:
-    table = messages.PACKAGES[api_version]
+    table = messages.TABLE_BY_API_VERSION[api_version]
     return table if "_" in table else f"{table}_v1"
 
 
@@ -160,7 +165,7 @@ def _prefix(module: str) -> str:
 
 def _table_fields(table: str, name: str) -> dict[str, ProtoField]:
     """Return a type's fields in `argosy.api_types`; none for list kinds and other types that have no message."""
-    message = messages.package(table).get(name) if table in messages.PACKAGES.values() else None
+    message = messages.load_table(table).get(name) if table in messages.TABLE_BY_API_VERSION.values() else None
     return {field.name: field for field in messages.json_fields(message)} if message else {}
 
 
@@ -168,10 +173,10 @@ def _value(module: str, field: ModelField, typed: ProtoField | None) -> JsonObje
     """Return the schema of a field's value, or of its items if it is a list."""
     if field.type in ("int", "dict"):
         assert typed is not None, f"argosy.api_types lacks the field {field.name} in {module}"
-        schema = _BY_FORM.get(typed.form) or _reference(module, typed.message.rpartition(".")[2])
+        schema = _BY_FORM.get(typed.encoding) or _reference(module, typed.message_type.rpartition(".")[2])
         return {"additionalProperties": schema, "type": "object"} if typed.is_map else schema
-    if typed is not None and typed.form is Form.BYTES:
-        return _BY_FORM[Form.BYTES]
+    if typed is not None and typed.encoding is FieldEncoding.BYTES:
+        return _BY_FORM[FieldEncoding.BYTES]
     return _BY_ANNOTATION.get(field.type) or _reference(module, field.type)
 
 

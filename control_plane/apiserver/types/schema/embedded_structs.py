@@ -37,7 +37,7 @@ _EMBEDDED_REST: Final = {
 """Structs whose fields all belong to one embedded struct, as (its name, the fields that are exceptions)."""
 
 
-def between(struct: str, name: str) -> str:
+def embedded_struct_path(struct: str, name: str) -> str:
     """Return the dotted names of the embedded structs between a struct and its field, or an empty string."""
     rest, own = _EMBEDDED_REST.get(struct, ("", ()))
     if rest:

@@ -11,9 +11,9 @@ from functools import lru_cache
 from argosy.control_plane.apiserver.types.schema import go_times
 from argosy.objects import quantity
 
-INT32 = (-(1 << 31), (1 << 31) - 1)
-INT64 = (-(1 << 63), (1 << 63) - 1)
-JSON_NAMES: dict[type, str] = {
+INT32_RANGE = (-(1 << 31), (1 << 31) - 1)
+INT64_RANGE = (-(1 << 63), (1 << 63) - 1)
+JSON_TYPE_NAMES: dict[type, str] = {
     str: "string",
     int: "number",
     float: "number",
@@ -23,17 +23,17 @@ JSON_NAMES: dict[type, str] = {
 }
 
 
-def json_name(value: object) -> str:
+def json_type_name(value: object) -> str:
     """Return a JSON value's type as Go's decoder names it: `string`, `number`, `bool`, `object` or `array`."""
-    return JSON_NAMES.get(type(value), "value")
+    return JSON_TYPE_NAMES.get(type(value), "value")
 
 
-def number_name(value: float) -> str:
+def describe_number(value: float) -> str:
     """Return Go's description of a number that does not fit its type, such as `number 1.5`."""
     return f"number {value:g}" if isinstance(value, float) else f"number {value}"
 
 
-class WrongType(ValueError):
+class UnmarshalTypeError(ValueError):
     """A JSON value has a type that the Go field cannot hold."""
 
     def __init__(self, given: str, wanted: str) -> None:
@@ -44,19 +44,19 @@ class WrongType(ValueError):
 
 def _text(value: object, wanted: str = "string") -> str:
     if not isinstance(value, str):
-        raise WrongType(json_name(value), wanted)
+        raise UnmarshalTypeError(json_type_name(value), wanted)
     return value
 
 
-def time(value: object) -> str | None:
-    return go_times.time(_text(value))
+def normalize_time(value: object) -> str | None:
+    return go_times.normalize_time(_text(value))
 
 
-def micro_time(value: object) -> str | None:
-    return go_times.micro_time(_text(value))
+def normalize_micro_time(value: object) -> str | None:
+    return go_times.normalize_micro_time(_text(value))
 
 
-def bytes_text(value: object) -> str:
+def normalize_base64(value: object) -> str:
     """Validate the base64 text of a Go []byte and return it without line breaks, which Go ignores."""
     text = _text(value, "[]uint8")
     if "\n" in text or "\r" in text:
@@ -77,17 +77,17 @@ def _bad_base64(text: str) -> int:
     return len(text) - len(text) % 4 if len(text) % 4 else max(len(text) - 1, 0)
 
 
-def quantity_text(value: object) -> str:
+def normalize_quantity(value: object) -> str:
     """Validate a quantity and return it as written, or as canonical text if it was a JSON number."""
     if type(value) is str:
         quantity.parse(value)
         return value.strip()
-    return quantity.canonical(value)
+    return quantity.canonicalize(value)
 
 
 def canonical_quantity(value: object) -> str:
     """Return the canonical text of a quantity in a resource list, rounded up to milli-units."""
-    return _canonical(value) if isinstance(value, str) else quantity.of_milli(quantity.milli(value))
+    return _canonical(value) if isinstance(value, str) else quantity.format_milli(quantity.parse_milli(value))
 
 
 @lru_cache(maxsize=4096)
@@ -96,26 +96,26 @@ def _canonical(text: str) -> str:
     return str(quantity.Quantity(parsed.milli * 10**6, parsed.format))
 
 
-def int_or_string(value: object) -> object:
+def check_int_or_string(value: object) -> object:
     if isinstance(value, str):
         return value
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise WrongType(json_name(value), "int32")
-    return int32(value)
+        raise UnmarshalTypeError(json_type_name(value), "int32")
+    return check_int32(value)
 
 
-def to_number(value: object) -> float:
+def normalize_float(value: object) -> float:
     """Return a float64 as Go writes it, which is without a fraction if it is whole."""
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise WrongType(json_name(value), "float64")
+        raise UnmarshalTypeError(json_type_name(value), "float64")
     return int(value) if abs(value) < 1 << 53 and value == int(value) else value
 
 
-def int32(value: object) -> int:
-    if type(value) is not int or not INT32[0] <= value <= INT32[1]:
-        raise WrongType(_number(value), "int32")
+def check_int32(value: object) -> int:
+    if type(value) is not int or not INT32_RANGE[0] <= value <= INT32_RANGE[1]:
+        raise UnmarshalTypeError(_number(value), "int32")
     return value
 
 
 def _number(value: object) -> str:
-    return number_name(value) if isinstance(value, int | float) else json_name(value)
+    return describe_number(value) if isinstance(value, int | float) else json_type_name(value)

@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from typing import Final
 
-from argosy.objects.times import utc_text
+from argosy.objects.times import format_datetime
 
 _TO_THE_HOUR: Final = (
     ("2006", r"(\d{4})"), ("-", "-"), ("01", r"(\d\d)"), ("-", "-"), ("02", r"(\d\d)"), ("T", "T"),
@@ -40,7 +40,7 @@ def _parse(text: str, layout: tuple[tuple[str, str], ...]) -> datetime:
     """Parse a timestamp and return it in UTC. Raises ValueError, with Go's message, if it is invalid."""
     match = _pattern(layout).fullmatch(text)
     if match is None:
-        raise ValueError(_misfit(text, layout))
+        raise ValueError(_layout_error(text, layout))
     year, month, day, hour, minute, second = (int(part) for part in match.groups()[:6])
     decimals, sign, zone_hours, zone_minutes = match.groups()[6:]
     numbers = (month, hour, minute, second, int(zone_hours or 0), int(zone_minutes or 0))
@@ -63,7 +63,7 @@ def _pattern(layout: tuple[tuple[str, str], ...]) -> re.Pattern[str]:
     return re.compile("".join(pattern for _, pattern in layout), re.ASCII)
 
 
-def _misfit(text: str, layout: tuple[tuple[str, str], ...]) -> str:
+def _layout_error(text: str, layout: tuple[tuple[str, str], ...]) -> str:
     """Return Go's error message, which names the first part of the text that does not match the layout."""
     whole, rest = "".join(name for name, _ in layout), text
     for name, pattern in layout:
@@ -75,18 +75,18 @@ def _misfit(text: str, layout: tuple[tuple[str, str], ...]) -> str:
 
 
 @lru_cache(maxsize=1024)
-def time(text: str) -> str | None:
+def normalize_time(text: str) -> str | None:
     """Normalize a metav1.Time to whole seconds in UTC, as Go does. Return None for Go's zero time."""
     moment = _parse(text, _TIME)
-    return None if moment == _ZERO else utc_text(moment)
+    return None if moment == _ZERO else format_datetime(moment)
 
 
-def micro_time(text: str) -> str | None:
+def normalize_micro_time(text: str) -> str | None:
     """Normalize a metav1.MicroTime to UTC, as Go does. Return None for Go's zero time."""
     if _is_canonical(text):
         return text
     moment = _parse(text, _MICRO_TIME)
-    return None if moment == _ZERO else utc_text(moment, micro=True)
+    return None if moment == _ZERO else format_datetime(moment, micro=True)
 
 
 def _is_canonical(text: str) -> bool:
@@ -94,6 +94,6 @@ def _is_canonical(text: str) -> bool:
     if len(text) != 27 or text[19] != "." or text[26] != "Z" or not (text.isascii() and text[20:26].isdigit()):
         return False
     try:
-        return time(f"{text[:19]}Z") == f"{text[:19]}Z"
+        return normalize_time(f"{text[:19]}Z") == f"{text[:19]}Z"
     except ValueError:
         return False

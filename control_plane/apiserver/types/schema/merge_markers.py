@@ -35,7 +35,7 @@ def _merged(*keys: str) -> JsonObject:
     return _keyed(*keys) | _patched(keys[0])
 
 
-def _of_containers(fields: str) -> str:
+def _container_fields(fields: str) -> str:
     return " ".join(f"{owner}.{name}" for owner in ("Container", "EphemeralContainer") for name in fields.split())
 
 
@@ -49,10 +49,10 @@ _FIELD_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
         ("APIResource.verbs", {}),
     ),
     "core": (
-        (_of_containers("env"), _merged("name")),
-        (_of_containers("ports"), _merged("containerPort", "protocol")),
-        (_of_containers("volumeDevices"), _merged("devicePath")),
-        (_of_containers("volumeMounts"), _merged("mountPath")),
+        (_container_fields("env"), _merged("name")),
+        (_container_fields("ports"), _merged("containerPort", "protocol")),
+        (_container_fields("volumeDevices"), _merged("devicePath")),
+        (_container_fields("volumeMounts"), _merged("mountPath")),
         ("ContainerRestartRuleOnExitCodes.values NodeAllocatableResourceClaimStatus.containers", _SET),
         ("ContainerStatus.allocatedResourcesStatus", _merged("name")),
         ("ContainerStatus.volumeMounts", _merged("mountPath")),
@@ -147,15 +147,15 @@ def _flatten(tables: dict[str, tuple[tuple[str, JsonObject], ...]]) -> Iterator[
             yield from ((f"{table}.{name}", markers) for name in names.split())
 
 
-FIELDS: Final = dict(_flatten(_FIELD_ROWS))
+FIELD_MARKERS: Final = dict(_flatten(_FIELD_ROWS))
 """The `x-kubernetes-*` merge extensions of fields, keyed by `table.Type.field`."""
-TYPES: Final = dict(_flatten(_TYPE_ROWS))
+TYPE_MARKERS: Final = dict(_flatten(_TYPE_ROWS))
 """The `x-kubernetes-*` merge extensions of types, keyed by `table.Type`."""
 
 
-def of_field(owner: str, name: str, *, is_list: bool) -> JsonObject:
+def markers_for_field(owner: str, name: str, *, is_list: bool) -> JsonObject:
     """Return the OpenAPI extensions of a field of the type `owner`. The result is shared and must not be changed."""
-    markers = FIELDS.get(f"{owner}.{name}")
+    markers = FIELD_MARKERS.get(f"{owner}.{name}")
     if markers is not None:
         return markers
     if not is_list:

@@ -9,7 +9,7 @@ from typing import Final
 
 import orjson
 
-from argosy.control_plane.apiserver.types.memo import Memo
+from argosy.control_plane.apiserver.types.memo import BoundedCache
 from argosy.host import Host
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, generate, meta, names
@@ -18,10 +18,10 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 MAX_ANNOTATIONS_BYTES: Final = 256 << 10
-FOREGROUND: Final = "foregroundDeletion"
-ORPHAN: Final = "orphan"
-STANDARD_FINALIZERS: Final = ("kubernetes", ORPHAN, FOREGROUND)
-LENIENT_GROUPS: Final = frozenset(
+FOREGROUND_FINALIZER: Final = "foregroundDeletion"
+ORPHAN_FINALIZER: Final = "orphan"
+STANDARD_FINALIZERS: Final = ("kubernetes", ORPHAN_FINALIZER, FOREGROUND_FINALIZER)
+LENIENT_FINALIZER_GROUPS: Final = frozenset(
     (
         "admissionregistration.k8s.io",
         "apiextensions.k8s.io",
@@ -32,10 +32,10 @@ LENIENT_GROUPS: Final = frozenset(
     )
 )
 """API groups whose objects, like custom resources, may have finalizers without a domain prefix."""
-IMMUTABLE: Final = "field is immutable"
-KEPT_IF_LEFT_OUT: Final = ("uid", "deletionGracePeriodSeconds")
-IDENTITY: Final = ("name", "namespace", "uid", "deletionTimestamp", "deletionGracePeriodSeconds")
-_GOOD_LABELS: Final = Memo[tuple[str, str], None](1024)
+IMMUTABLE_MESSAGE: Final = "field is immutable"
+PRESERVED_IF_OMITTED: Final = ("uid", "deletionGracePeriodSeconds")
+IMMUTABLE_FIELDS: Final = ("name", "namespace", "uid", "deletionTimestamp", "deletionGracePeriodSeconds")
+_GOOD_LABELS: Final = BoundedCache[tuple[str, str], None](1024)
 """A cache of valid (key, value) labels. Most objects share their labels and keep them on every write."""
 
 
@@ -57,7 +57,7 @@ def prepare_create(obj: JsonObject, kind: Kind, namespace: str, host: Host) -> N
     if kind.has_generation:
         metadata["generation"] = 1
     if metadata.get("generateName") and not metadata.get("name"):
-        metadata["name"] = generate.name(metadata["generateName"], host.rng)
+        metadata["name"] = generate.generate_name(metadata["generateName"], host.rng)
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
@@ -70,13 +70,13 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
             metadata.pop(key, None)
     if "deletionTimestamp" in before:
         metadata["deletionTimestamp"] = before["deletionTimestamp"]
-    for key in KEPT_IF_LEFT_OUT:
+    for key in PRESERVED_IF_OMITTED:
         if key in before and metadata.get(key) in (None, ""):
             metadata[key] = before[key]
     metadata.pop("selfLink", None)
 
 
-def drop_repeated_owners(obj: JsonObject, *, patched: bool) -> str:
+def dedup_owner_references(obj: JsonObject, *, patched: bool) -> str:
     """Remove duplicate ownerReferences in place, and return the warning, or an empty string if there were none.
 
     Upstream: apiserver `endpoints/handlers/rest.go`.
@@ -105,13 +105,13 @@ def drop_repeated_owners(obj: JsonObject, *, patched: bool) -> str:
     )
 
 
-def name_complaints(kind: Kind, name: str) -> list[str]:
+def validate_name(kind: Kind, name: str) -> list[str]:
     if kind.name_validator is not None:
-        complaint = kind.name_validator(name)
-        return [complaint] if complaint else []
+        problem = kind.name_validator(name)
+        return [problem] if problem else []
     if kind.name_is_path_segment:
         return names.check_path_segment(name)
-    return names.check_subdomain(name)
+    return names.check_dns_subdomain(name)
 
 
 def _mask_dash(prefix: str) -> str:
@@ -119,21 +119,21 @@ def _mask_dash(prefix: str) -> str:
     return prefix[:-2] + "a" if len(prefix) > 1 and prefix.endswith("-") else prefix
 
 
-def validate(obj: JsonObject, kind: Kind, *, created: bool = True) -> list[FieldError]:
-    """Return the errors in an object's metadata. generateName is checked only if `created`, that is, on create."""
+def validate(obj: JsonObject, kind: Kind, *, is_create: bool = True) -> list[FieldError]:
+    """Return the errors in an object's metadata. generateName is checked only if `is_create`, that is, on create."""
     metadata = obj["metadata"]
     found: list[FieldError] = []
-    if created and (prefix := metadata.get("generateName")):
-        for text in name_complaints(kind, _mask_dash(prefix)):
+    if is_create and (prefix := metadata.get("generateName")):
+        for text in validate_name(kind, _mask_dash(prefix)):
             found.append(errors.invalid_value("metadata.generateName", prefix, text))
     if name := metadata.get("name"):
-        for text in name_complaints(kind, name):
+        for text in validate_name(kind, name):
             found.append(errors.invalid_value("metadata.name", name, text))
     else:
         found.append(errors.required("metadata.name", "name or generateName is required"))
     if kind.namespaced:
         space = metadata.get("namespace", "")
-        for text in names.check_label(space):
+        for text in names.check_dns_label(space):
             found.append(errors.invalid_value("metadata.namespace", space, text))
     if metadata.get("generation", 0) < 0:
         found.append(errors.invalid_value("metadata.generation", metadata["generation"], names.NON_NEGATIVE_MESSAGE))
@@ -159,7 +159,7 @@ def validate_labels(labels: dict[str, str] | None, path: str) -> list[FieldError
         found += [errors.invalid_value(path, key, text) for text in names.check_qualified_name(key)]
         found += [errors.invalid_value(path, value, text) for text in names.check_label_value(value or "")]
         if not found:
-            _GOOD_LABELS.keep(label, None)
+            _GOOD_LABELS.rotate_if_needed(label, None)
     return found
 
 
@@ -206,7 +206,7 @@ def _validate_owners(owners: list[JsonObject]) -> list[FieldError]:
 
 def _validate_finalizers(finalizers: list[str], kind: Kind) -> list[FieldError]:
     found: list[FieldError] = []
-    lenient = kind.custom or kind.group in LENIENT_GROUPS or kind.kind == "Event"
+    lenient = kind.custom or kind.group in LENIENT_FINALIZER_GROUPS or kind.kind == "Event"
     for name in finalizers:
         if errors.are_enough(found):
             return found
@@ -219,8 +219,8 @@ def _validate_finalizers(finalizers: list[str], kind: Kind) -> list[FieldError]:
         if "/" not in name and name not in STANDARD_FINALIZERS and not lenient:
             detail = "name is neither a standard finalizer name nor is it fully qualified"
             found.append(errors.invalid_value(f"metadata.finalizers[{index}]", name, detail))
-    if FOREGROUND in finalizers and ORPHAN in finalizers:
-        detail = f"finalizer {ORPHAN} and {FOREGROUND} cannot be both set"
+    if FOREGROUND_FINALIZER in finalizers and ORPHAN_FINALIZER in finalizers:
+        detail = f"finalizer {ORPHAN_FINALIZER} and {FOREGROUND_FINALIZER} cannot be both set"
         found.append(errors.invalid_value("metadata.finalizers", finalizers, detail))
     return found
 
@@ -228,9 +228,9 @@ def _validate_finalizers(finalizers: list[str], kind: Kind) -> list[FieldError]:
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Return the errors specific to updates: changed identity fields, and finalizers added during deletion."""
     found: list[FieldError] = []
-    for key in IDENTITY:
+    for key in IMMUTABLE_FIELDS:
         if new["metadata"].get(key) != old["metadata"].get(key):
-            found.append(errors.invalid_value(f"metadata.{key}", new["metadata"].get(key), IMMUTABLE))
+            found.append(errors.invalid_value(f"metadata.{key}", new["metadata"].get(key), IMMUTABLE_MESSAGE))
     if meta.is_deleting(old):
         before = set(meta.finalizers(old))
         added = [name for name in meta.finalizers(new) if name not in before]
@@ -247,14 +247,14 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 def bump_generation(new: JsonObject, old: JsonObject, kind: Kind, subresource: str = "") -> None:
     """Set `new`'s generation, incrementing it if anything but metadata and status changed.
 
-    A kind can also count one metadata field, by `generation_counts`.
+    A kind can also count one metadata field, by `generation_metadata_field`.
     """
     if not kind.has_generation:
         return
     counted = kind.custom and not kind.has_status  # Without the subresource, status is an ordinary field.
     changed = _specification(old, counted) != _specification(new, counted)
-    if kind.generation_counts and subresource != "status":
-        part = kind.generation_counts
+    if kind.generation_metadata_field and subresource != "status":
+        part = kind.generation_metadata_field
         changed = changed or (old["metadata"].get(part) or {}) != (new["metadata"].get(part) or {})
     generation = meta.generation(old)
     new["metadata"]["generation"] = generation + 1 if changed else max(generation, 1)
@@ -265,7 +265,7 @@ def _specification(obj: JsonObject, status: bool = False) -> JsonObject:
     return {key: value for key, value in obj.items() if key not in left_out}
 
 
-def unchanged(new: JsonObject, old: JsonObject) -> bool:
+def is_noop_update(new: JsonObject, old: JsonObject) -> bool:
     """Return whether a write is a no-op, ignoring resourceVersion and the timestamps in managedFields."""
     if new.keys() != old.keys():
         return False

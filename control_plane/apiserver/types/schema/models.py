@@ -13,9 +13,9 @@ import re
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from argosy.base import extra
+from argosy.base import optional_dependencies
 
-PACKAGE: Final = "lightkube.models"
+MODELS_PACKAGE: Final = "lightkube.models"
 
 _CLASS: Final = "\n@dataclass\nclass "
 _DOCSTRING_START: Final = '    r"""'
@@ -47,7 +47,7 @@ class Model:
     description: str
 
 
-class Models:
+class ModelReader:
     """The models of the installed package. A module is read on first use and kept as long as this object."""
 
     def __init__(self, *, descriptions: bool) -> None:
@@ -87,12 +87,14 @@ class Models:
 
 def _directory() -> str:
     """Return the directory of the models, without importing the lightkube client, which shares their parent."""
-    parent, _, child = PACKAGE.partition(".")
+    parent, _, child = MODELS_PACKAGE.partition(".")
     spec = importlib.util.find_spec(parent)
     for location in (spec.submodule_search_locations or ()) if spec else ():
         if os.path.isdir(directory := os.path.join(location, child)):
             return directory
-    raise RuntimeError(f"the package lightkube-models is not installed; run: {extra.install_command('cluster')}")
+    raise RuntimeError(
+        f"the package lightkube-models is not installed; run: {optional_dependencies.install_command('cluster')}"
+    )
 
 
 def _parse_docstring(text: str) -> tuple[str, dict[str, str]]:

@@ -11,13 +11,13 @@ from argosy.kinds.kind import Kind
 from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
 
-SPEC_REPLICAS: Final = ("spec", "replicas")
-STATUS_REPLICAS: Final = ("status", "replicas")
+SPEC_REPLICAS_PATH: Final = ("spec", "replicas")
+STATUS_REPLICAS_PATH: Final = ("status", "replicas")
 _METADATA: Final = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
 """The metadata fields that a Scale copies from its parent."""
 
 
-def scale_of(obj: JsonObject, kind: Kind) -> JsonObject:
+def build_scale(obj: JsonObject, kind: Kind) -> JsonObject:
     in_spec, in_status, in_selector = _paths(kind)
     status: JsonObject = {"replicas": _number(_get(obj, in_status))}
     text = _selector(obj, kind, in_selector)
@@ -35,7 +35,7 @@ def scale_of(obj: JsonObject, kind: Kind) -> JsonObject:
 
 def set_replicas(obj: JsonObject, kind: Kind, replicas: int) -> None:
     """Set an object's desired replica count in place."""
-    path = path_of_replicas(kind)
+    path = spec_replicas_path(kind)
     here = obj
     for name in path[:-1]:
         below = here.get(name)
@@ -45,7 +45,7 @@ def set_replicas(obj: JsonObject, kind: Kind, replicas: int) -> None:
     here[path[-1]] = replicas
 
 
-def path_of_replicas(kind: Kind) -> tuple[str, ...]:
+def spec_replicas_path(kind: Kind) -> tuple[str, ...]:
     """Return the path of a kind's desired replica count."""
     return _paths(kind)[0]
 
@@ -56,7 +56,7 @@ def _paths(kind: Kind) -> tuple[tuple[str, ...], tuple[str, ...], tuple[str, ...
     The selector's path is empty for built-in kinds, which have a label selector instead.
     """
     if not kind.custom:
-        return SPEC_REPLICAS, STATUS_REPLICAS, ()
+        return SPEC_REPLICAS_PATH, STATUS_REPLICAS_PATH, ()
     spec, status, selector = (tuple(path.removeprefix(".").split(".")) if path else () for path in kind.scale_paths)
     return spec, status, selector
 
@@ -80,4 +80,4 @@ def _selector(obj: JsonObject, kind: Kind, path: tuple[str, ...]) -> str:
     selector = meta.spec(obj).get("selector")
     if isinstance(selector, dict) and kind.kind == "ReplicationController":
         return str(selectors.from_labels(selector))
-    return str(selectors.from_object(selector)) if selector else ""
+    return str(selectors.from_label_selector(selector)) if selector else ""

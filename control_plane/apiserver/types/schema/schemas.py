@@ -1,6 +1,6 @@
 """The compiled schema of each kind, which the pipeline, patches and managedFields use.
 
-Each API server creates one `Schemas` from a `Catalog`, and a kind is compiled on first use.
+Each API server creates one `SchemaRegistry` from a `DefinitionCatalog`, and a kind is compiled on first use.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Final
 
 from argosy.control_plane.apiserver.types.schema import checks
 from argosy.control_plane.apiserver.types.schema.build import TypeBuilder
-from argosy.control_plane.apiserver.types.schema.catalog import Catalog
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
 from argosy.control_plane.apiserver.types.schema.checks import CheckCompiler
-from argosy.control_plane.apiserver.types.schema.types import Shape, Type
+from argosy.control_plane.apiserver.types.schema.types import SchemaType, TypeKind
 from argosy.objects import errors as status
 from argosy.objects.errors import ApiError, CauseType, FieldError
 from argosy.objects.types import JsonObject
@@ -27,27 +27,27 @@ class CheckResult:
 
     errors: list[FieldError] = field(default_factory=list)
     """Errors for undecodable values, with the JSON path in `field` and the decoder's text in `message`."""
-    unknown: list[str] = field(default_factory=list)
+    unknown_fields: list[str] = field(default_factory=list)
     """Messages such as `unknown field "spec.foo"`, in the order of the object's fields."""
 
 
 _RESET: Final = {"v1.CertificateSigningRequest": ("spec", "status")}
-"""The kinds whose `CompiledSchema.reset` is not the default, which is just status."""
+"""The kinds whose `CompiledSchema.reset_fields` is not the default, which is just status."""
 
 
 class CompiledSchema:
     """The compiled schema of one kind in one API version."""
 
-    def __init__(self, group: str, version: str, kind: str, root: Type, check: checks.Check) -> None:
+    def __init__(self, group: str, version: str, kind: str, root: SchemaType, check: checks.CheckFunction) -> None:
         self.group = group
         self.version = version
         self.api_version = f"{group}/{version}" if group else version
         self.kind = kind
         self.type = root
         """The root of the type graph, with the strategic merge metadata, list types and map keys."""
-        self.reset = tuple(name for name in _RESET.get(root.go_name, ("status",)) if name in root.fields)
+        self.reset_fields = tuple(name for name in _RESET.get(root.go_name, ("status",)) if name in root.fields)
         """Top-level fields that a write to the main resource can neither change nor take ownership of."""
-        self.zero = zero_of(root)
+        self.zero_value = go_zero_value(root)
         """Go's zero value of the kind, with the structs that it holds by value. It must not be modified."""
         self._check = check
 
@@ -55,11 +55,11 @@ class CompiledSchema:
         """Prune, normalize and check an object in place. The object must be a private copy."""
         result = CheckResult()
         for finding in self._check(obj) or ():
-            path = status.shorten(checks.path_text(finding.path))
+            path = status.shorten(checks.format_path(finding.path))
             if finding.message or finding.go_type:
                 result.errors.append(FieldError(CauseType.TYPE_INVALID, path, checks.decoder_message(finding)))
-            elif len(result.unknown) < checks.MAX_UNKNOWN:
-                result.unknown.append(f'unknown field "{path}"')
+            elif len(result.unknown_fields) < checks.MAX_UNKNOWN_FIELDS:
+                result.unknown_fields.append(f'unknown field "{path}"')
         return result
 
     def decode_error(self, message: str) -> ApiError:
@@ -70,9 +70,9 @@ class CompiledSchema:
 
     def strict_error(self, problems: Sequence[str]) -> ApiError:
         """Return the 400 error for unknown or duplicate fields under fieldValidation=Strict."""
-        return self.decode_error(strict_message(problems))
+        return self.decode_error(strict_decoding_message(problems))
 
-    def decoded(self, obj: JsonObject) -> list[str]:
+    def check_or_raise(self, obj: JsonObject) -> list[str]:
         """Check the object of a create or update, and return the messages about unknown fields.
 
         Raises ApiError 400 if a value cannot be decoded.
@@ -80,29 +80,29 @@ class CompiledSchema:
         result = self.check(obj)
         if result.errors:
             raise self.decode_error(result.errors[0].message)
-        return result.unknown
+        return result.unknown_fields
 
 
-def strict_message(problems: Sequence[str]) -> str:
+def strict_decoding_message(problems: Sequence[str]) -> str:
     """Return upstream's strict decoding message for unknown and duplicate fields."""
-    return "strict decoding error: " + ", ".join(problems[: checks.MAX_UNKNOWN])
+    return "strict decoding error: " + ", ".join(problems[: checks.MAX_UNKNOWN_FIELDS])
 
 
-def patch_error(message: str, patched: str) -> ApiError:
+def invalid_patch_error(message: str, patched: str) -> ApiError:
     """Return the 422 error for a patch whose result cannot be decoded or fails strict field validation."""
     return status.invalid("", "", "", [status.invalid_value("patch", patched, message)])
 
 
-def zero_of(root: Type) -> JsonObject:
+def go_zero_value(root: SchemaType) -> JsonObject:
     """Return a struct's zero value in Go: its by-value structs, always-written scalars and null lists."""
     zero: JsonObject = {}
     for name, item in root.fields.items():
-        if item.by_value:
-            zero[name] = zero_of(item.type)
-        elif item.type.shape is Shape.LIST and name in root.nulls:
+        if item.is_held_by_value:
+            zero[name] = go_zero_value(item.type)
+        elif item.type.shape is TypeKind.LIST and name in root.null_when_unset:
             zero[name] = None
-        elif item.write_zero and item.type.shape is Shape.SCALAR:
-            zero[name] = checks.empty_of(item.type)()
+        elif item.writes_zero and item.type.shape is TypeKind.SCALAR:
+            zero[name] = checks.zero_value_factory(item.type)()
     return zero
 
 
@@ -111,31 +111,31 @@ _COMPILING: Final = Lock()
 
 
 @lru_cache(maxsize=4)
-def _compilers(catalog: Catalog) -> tuple[TypeBuilder, CheckCompiler]:
-    """Return a catalog's type builder and check compiler, which all `Schemas` of that catalog share."""
+def _compilers(catalog: DefinitionCatalog) -> tuple[TypeBuilder, CheckCompiler]:
+    """Return a catalog's type builder and check compiler, which all `SchemaRegistry` of that catalog share."""
     return TypeBuilder(catalog.definitions), CheckCompiler()
 
 
-class Schemas:
+class SchemaRegistry:
     """The compiled schemas by (group, version, kind)."""
 
-    def __init__(self, catalog: Catalog) -> None:
+    def __init__(self, catalog: DefinitionCatalog) -> None:
         self.catalog = catalog
         self._types, self._checks = _compilers(catalog)
         self._kinds: dict[tuple[str, str, str], CompiledSchema] = {}
 
-    def put(self, compiled: CompiledSchema) -> None:
+    def register(self, compiled: CompiledSchema) -> None:
         """Register the schema of a custom resource, overriding any definition of that kind in the catalog."""
         self._kinds[compiled.group, compiled.version, compiled.kind] = compiled
 
     def remove(self, group: str, version: str, kind: str) -> None:
         self._kinds.pop((group, version, kind), None)
 
-    def definition(self, name: str) -> tuple[Type, checks.Check]:
+    def compile_definition(self, name: str) -> tuple[SchemaType, checks.CheckFunction]:
         """Return the type and check of a struct in the catalog. Raises KeyError if there is no such definition."""
         with _COMPILING:
-            built = self._types.definition(name)
-            return built, self._checks.struct(built)
+            built = self._types.type_for_definition(name)
+            return built, self._checks.struct_check(built)
 
     def for_kind(self, group: str, version: str, kind: str) -> CompiledSchema:
         """Return a kind's compiled schema. Raises KeyError if it is neither registered nor in the catalog."""
@@ -143,11 +143,11 @@ class Schemas:
         entry = self._kinds.get(key)
         if entry is not None:
             return entry
-        name = self.catalog.name_of(group, version, kind)
+        name = self.catalog.definition_name(group, version, kind)
         if name is None:
             raise KeyError(f"no schema for {kind} in {group or 'core'}/{version}")
         with _COMPILING:
-            root = self._types.definition(name)
-            compiled = CompiledSchema(group, version, kind, root, self._checks.struct(root))
+            root = self._types.type_for_definition(name)
+            compiled = CompiledSchema(group, version, kind, root, self._checks.struct_check(root))
         self._kinds[key] = compiled
         return compiled

@@ -1,8 +1,8 @@
 """The API's types as a graph, with the parts of the OpenAPI definitions that checks, patches and managedFields need.
 
-Each definition has one shared `Type`, and definitions may be recursive. Each list or map property has its own `Type`,
-because list semantics are declared on the property. `schema.build` creates the graph, which is never modified
-afterwards.
+Each definition has one shared `SchemaType`, and definitions may be recursive. Each list or map property has its own
+`SchemaType`, because list semantics are declared on the property. `schema.build` creates the graph, which is never
+modified afterwards.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 
-class Shape(Enum):
+class TypeKind(Enum):
     STRUCT = "struct"
     """An object with named fields. Any others are unknown."""
     MAP = "map"
@@ -23,7 +23,7 @@ class Shape(Enum):
     """Arbitrary JSON (RawExtension, FieldsV1, JSON), which is not inspected."""
 
 
-class Scalar(Enum):
+class ScalarType(Enum):
     STRING = "string"
     INT32 = "int32"
     INT64 = "int64"
@@ -37,16 +37,16 @@ class Scalar(Enum):
 
 
 @dataclass(eq=False, slots=True)
-class Type:
+class SchemaType:
     """A node of the type graph. Types compare by identity, because the graph may have cycles."""
 
-    shape: Shape
+    shape: TypeKind
     go_name: str
     """The type's name in Go's error messages, such as `v1.PodSpec`, `[]string`, `map[string]string` or `int32`."""
-    scalar: Scalar | None = None
-    fields: dict[str, Field] = field(default_factory=dict)
+    scalar: ScalarType | None = None
+    fields: dict[str, StructField] = field(default_factory=dict)
     """For a STRUCT, its fields by JSON name."""
-    element: Type | None = None
+    element: SchemaType | None = None
     """For a MAP or LIST, the type of its values. For a STRUCT, the type of undeclared fields, if it allows any."""
     list_type: str = "atomic"
     """For a LIST, one of atomic, set and map (x-kubernetes-list-type)."""
@@ -56,15 +56,15 @@ class Type:
     """True for a STRUCT or MAP that is owned and applied as one value (x-kubernetes-map-type: atomic)."""
     untyped: bool = False
     """True for a STRUCT or MAP that also accepts any other JSON value. Lists are then atomic."""
-    nulls: tuple[str, ...] = ()
+    null_when_unset: tuple[str, ...] = ()
     """For a STRUCT, the fields that Go writes as null when unset. Argosy omits them, but they still have owners."""
 
     @property
-    def leaf(self) -> bool:
+    def is_leaf(self) -> bool:
         """Whether a value is owned as a whole, as are scalars, arbitrary JSON, and atomic lists, maps and structs."""
-        if self.shape in (Shape.STRUCT, Shape.MAP):
+        if self.shape in (TypeKind.STRUCT, TypeKind.MAP):
             return self.atomic
-        return self.shape is not Shape.LIST or self.list_type == "atomic"
+        return self.shape is not TypeKind.LIST or self.list_type == "atomic"
 
     @property
     def short_name(self) -> str:
@@ -73,44 +73,44 @@ class Type:
 
 
 @dataclass(frozen=True, slots=True)
-class Field:
+class StructField:
     """One property of a struct."""
 
     name: str
-    type: Type
+    type: SchemaType
     patch_strategies: frozenset[str] = frozenset()
     """The strategic merge strategies, out of merge, replace and retainKeys (x-kubernetes-patch-strategy)."""
     merge_key: str = ""
     """The key that identifies list items in a strategic merge (x-kubernetes-patch-merge-key)."""
-    leaf: bool = False
+    is_leaf: bool = False
     """True if the value is owned as a whole, because of its type or of a marker on this field."""
     required: bool = False
     """True if Go always serializes the field, even when it is empty."""
-    by_value: bool = False
+    is_held_by_value: bool = False
     """True if Go holds the struct by value rather than by pointer, so that it exists even when unset."""
-    drop_zero: bool = False
+    omits_zero: bool = False
     """True if Go treats the zero value (`""`, 0, false, an empty list or map) as unset and omits it."""
-    write_zero: bool = False
+    writes_zero: bool = False
     """True if Go writes the zero value when the field is unset, so that decoding adds a missing field."""
 
 
-ANY = Type(Shape.ANY, "interface {}")
-DEDUCED = Type(Shape.MAP, "interface {}", untyped=True)
+ANY_TYPE = SchemaType(TypeKind.ANY, "interface {}")
+DEDUCED_TYPE = SchemaType(TypeKind.MAP, "interface {}", untyped=True)
 """The type of schemaless JSON in custom resources. Maps merge field by field, and all else is atomic."""
-DEDUCED.element = DEDUCED
-SCALARS = {scalar: Type(Shape.SCALAR, scalar.value, scalar) for scalar in Scalar}
+DEDUCED_TYPE.element = DEDUCED_TYPE
+SCALAR_TYPES = {scalar: SchemaType(TypeKind.SCALAR, scalar.value, scalar) for scalar in ScalarType}
 
-ZEROS: Mapping[Scalar, object] = {
-    Scalar.STRING: "",
-    Scalar.BYTES: "",
-    Scalar.INT32: 0,
-    Scalar.INT64: 0,
-    Scalar.FLOAT: 0,
-    Scalar.BOOL: False,
-    Scalar.QUANTITY: "0",
-    Scalar.INT_OR_STRING: 0,
+ZERO_VALUES: Mapping[ScalarType, object] = {
+    ScalarType.STRING: "",
+    ScalarType.BYTES: "",
+    ScalarType.INT32: 0,
+    ScalarType.INT64: 0,
+    ScalarType.FLOAT: 0,
+    ScalarType.BOOL: False,
+    ScalarType.QUANTITY: "0",
+    ScalarType.INT_OR_STRING: 0,
 }
 """Go's zero value for each scalar type."""
 
-KEY_DEFAULTS = {"protocol": "TCP", "v1.LocalObjectReference.name": ""}
-"""Defaults of optional list map keys (`+default` markers in core/v1), by `field` or by `Type.field`."""
+MAP_KEY_DEFAULTS = {"protocol": "TCP", "v1.LocalObjectReference.name": ""}
+"""Defaults of optional list map keys (`+default` markers in core/v1), by `field` or by `SchemaType.field`."""

@@ -12,31 +12,40 @@ from typing import ClassVar, Final
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import GROUP, VERSION
-from argosy.control_plane.autoscaler.event_driven.keda_words import TRIGGER_ERROR, refused_status
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import Look, TriggerAnswer, weigh
+from argosy.control_plane.autoscaler.event_driven.keda_status import TRIGGER_ERROR_REASON, build_not_ready_status
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import (
+    PollResult,
+    TriggerResult,
+    combine_trigger_results,
+)
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import (
-    Decision,
-    decide,
-    idle_s,
-    stabilise_decision,
+    ScalingDecision,
+    compute_idle_s,
+    decide_replicas,
+    stabilize_decision,
 )
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject, of_argosy
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject, parse_argosy_scaled_object
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import (
-    CHECK_FAILED,
+    CHECK_FAILED_REASON,
     KIND,
-    failures_of,
-    status_of,
+    build_status,
+    get_failure_counts,
 )
-from argosy.control_plane.autoscaler.event_driven.triggers.credentials import Credentials, Workload
+from argosy.control_plane.autoscaler.event_driven.triggers.credentials import CredentialResolver, WorkloadEnvSource
 from argosy.control_plane.autoscaler.event_driven.triggers.cron import CronTrigger
-from argosy.control_plane.autoscaler.event_driven.triggers.poller import Polled, TriggerPoller
+from argosy.control_plane.autoscaler.event_driven.triggers.poller import TriggerPoller, TriggerReadings
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import ResourceTrigger
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import NONE_RUNNING, Demand, Running, TriggerError
-from argosy.control_plane.autoscaler.horizontal.behavior import Defaults, History, tolerances
-from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetrics
-from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, Readiness
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    NONE_RUNNING,
+    InvalidTriggerError,
+    ReplicaDemand,
+    RunningReplicas,
+)
+from argosy.control_plane.autoscaler.horizontal.behavior import BehaviorDefaults, ScalingHistory, get_tolerances
+from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
+from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, ReadinessPeriods
 from argosy.control_plane.autoscaler.status_writer import write_status
-from argosy.control_plane.autoscaler.target_ref import UnknownKind, resource_of
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
 from argosy.controller import LABEL_INDEX, Context, Controller, ResourceName, by_labels
 from argosy.lookup.pod_lookup import select_pods
 from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS
@@ -45,7 +54,7 @@ from argosy.objects import meta, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, StreamHttp
+from argosy.wire.http import HttpClient, StreamHttpClient
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network
 
@@ -53,7 +62,7 @@ SCALED_OBJECTS: Final = ResourceName(GROUP, VERSION, "scaledobjects")
 
 
 @dataclass(frozen=True)
-class Target:
+class ScaleTarget:
     """The workload being scaled, with its scale subresource as read in this reconcile."""
 
     resource: Resource
@@ -73,13 +82,13 @@ class ScaledObjectController(Controller[Config]):
     objects: ClassVar[ResourceName] = SCALED_OBJECTS
     watches: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS, ENDPOINT_SLICES, PODS)
     writes = (SCALED_OBJECTS,)
-    http: ClassVar[HttpClient] = StreamHttp()
+    http: ClassVar[HttpClient] = StreamHttpClient()
     network: ClassVar[Network] = Http2Network()
-    metrics_source: ClassVar[type[ApiMetrics]] = ApiMetrics
+    metrics_source: ClassVar[type[ApiMetricsClient]] = ApiMetricsClient
     is_keda: ClassVar[bool] = False
-    reasons: ClassVar[str] = ""
+    event_reason_prefix: ClassVar[str] = ""
     """The prefix of event reasons."""
-    failed_reason: ClassVar[str] = TRIGGER_ERROR
+    failed_reason: ClassVar[str] = TRIGGER_ERROR_REASON
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
@@ -87,38 +96,38 @@ class ScaledObjectController(Controller[Config]):
         self._objects = self.informer(self.objects)
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
-        self._objects.add_handler(added=self.enqueue, updated=self._changed, deleted=self._gone)
-        self._histories: dict[str, History] = {}
-        self._defaults = Defaults(
+        self._objects.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
+        self._histories: dict[str, ScalingHistory] = {}
+        self._defaults = BehaviorDefaults(
             config.horizontal_pod_autoscaler_downscale_stabilization, config.horizontal_pod_autoscaler_tolerance
         )
         self._metrics = self.metrics_source(context.client, self.host.clock, config.metrics_max_age)
-        self._readiness = Readiness(
+        self._readiness = ReadinessPeriods(
             config.horizontal_pod_autoscaler_cpu_initialization_period,
             config.horizontal_pod_autoscaler_initial_readiness_delay,
         )
         services = ServiceLookup(self.informer(ENDPOINT_SLICES))
         self.poller = TriggerPoller(
-            self.credentials(), self.http, self.network, services, self.host.clock, self.queue.add_after
+            self.make_credential_resolver(), self.http, self.network, services, self.host.clock, self.queue.add_after
         )
 
     @property
     def workers(self) -> int:
         return self.config.concurrent_scaled_object_syncs
 
-    def read(self, item: JsonObject) -> ScaledObject:
-        """Parse the object's spec. Raises TriggerError if it is invalid."""
-        return of_argosy(item)
+    def parse_spec(self, item: JsonObject) -> ScaledObject:
+        """Parse the object's spec. Raises InvalidTriggerError if it is invalid."""
+        return parse_argosy_scaled_object(item)
 
-    def credentials(self) -> Credentials:
-        return Credentials(self._client)
+    def make_credential_resolver(self) -> CredentialResolver:
+        return CredentialResolver(self._client)
 
-    def _changed(self, old: JsonObject, new: JsonObject) -> None:
+    def _on_update(self, old: JsonObject, new: JsonObject) -> None:
         # The controller's own status writes must not cause another poll.
         if any(part(old) != part(new) for part in (meta.spec, meta.annotations, meta.is_deleting)):
             self.enqueue(new)
 
-    def _gone(self, obj: JsonObject) -> None:
+    def _on_delete(self, obj: JsonObject) -> None:
         self._histories.pop(meta.key(obj), None)
         self.poller.forget(meta.key(obj))
 
@@ -127,83 +136,95 @@ class ScaledObjectController(Controller[Config]):
         if item is None or meta.is_deleting(item):
             return None
         try:
-            scaled = self.read(item)
-        except TriggerError as error:
-            await self.refuse(item, str(error))
+            scaled = self.parse_spec(item)
+        except InvalidTriggerError as error:
+            await self.report_not_ready(item, str(error))
             return None  # Do not requeue: only a change to the object can fix this.
         try:
-            return await self.look(key, item, scaled, await self.target(item, scaled))
-        except (TriggerError, UnknownKind) as error:
-            await self.refuse(item, str(error))
+            return await self.poll_and_scale(key, item, scaled, await self.fetch_target(item, scaled))
+        except (InvalidTriggerError, TargetLookupError) as error:
+            await self.report_not_ready(item, str(error))
             return scaled.polling_s
 
-    async def look(self, key: str, item: JsonObject, scaled: ScaledObject, target: Target) -> float:
+    async def poll_and_scale(self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget) -> float:
         """Poll the triggers, scale the target, update the status, and return the seconds until the next poll.
 
-        Raises TriggerError if a trigger is invalid, and ApiError if a write fails.
+        Raises InvalidTriggerError if a trigger is invalid, and ApiError if a write fails.
         """
-        look = await self._ask(item, scaled, target)
-        decision = self._decide(key, item, scaled, target, look)
-        if decision.replicas != target.replicas and not await self.scale(item, scaled, target, decision.replicas):
+        poll = await self._poll_triggers(item, scaled, target)
+        decision = self._decide(key, item, scaled, target, poll)
+        if decision.replicas != target.replicas and not await self.scale_target(
+            item, scaled, target, decision.replicas
+        ):
             return scaled.polling_s
         # In Argosy's own group a fallback does not count as activity, so no cooldown follows it.
-        active = decision.active if self.is_keda else any(each.demand and each.demand.active for each in look.answers)
+        active = decision.active if self.is_keda else any(each.demand and each.demand.active for each in poll.results)
         last = rfc3339(self.host.clock.now()) if active else str(meta.status(item).get("lastActiveTime") or "")
-        if look.problems():
-            self.events.event(item, "Warning", self.failed_reason, look.problems())
+        if poll.format_errors():
+            self.events.event(item, "Warning", self.failed_reason, poll.format_errors())
         now = rfc3339(self.host.clock.now())
         await write_status(
             self.writer(self.objects),
             item,
-            status_of(item, scaled, look, decision, target.replicas, now, last),
+            build_status(item, scaled, poll, decision, target.replicas, now, last),
         )
-        return self.pause_s_of(scaled, decision.replicas)
+        return self.next_poll_delay_s(scaled, decision.replicas)
 
-    def pause_s_of(self, scaled: ScaledObject, replicas: int) -> float:
+    def next_poll_delay_s(self, scaled: ScaledObject, replicas: int) -> float:
         return scaled.polling_s
 
-    async def target(self, item: JsonObject, scaled: ScaledObject) -> Target:
-        """Fetch the target's scale subresource. Raises UnknownKind if the kind is unknown or the request fails."""
-        resource, name = await resource_of(self._client, scaled.target), str(scaled.target["name"])
+    async def fetch_target(self, item: JsonObject, scaled: ScaledObject) -> ScaleTarget:
+        """Fetch the target's scale subresource. Raises TargetLookupError if the kind is unknown or the request
+        fails.
+        """
+        resource, name = await resolve_target_resource(self._client, scaled.target), str(scaled.target["name"])
         try:
-            return Target(resource, await resource.get(name, namespace=meta.namespace(item), subresource="scale"))
+            return ScaleTarget(
+                resource, await resource.get(name, namespace=meta.namespace(item), subresource="scale")
+            )
         except ApiError as error:
-            raise UnknownKind(error.message) from None
+            raise TargetLookupError(error.message) from None
 
-    async def _ask(self, item: JsonObject, scaled: ScaledObject, target: Target) -> Look:
-        """Poll the triggers and convert their readings to replica demands. Raises TriggerError if one is invalid."""
-        space, notes = meta.namespace(item), list[str]()
+    async def _poll_triggers(self, item: JsonObject, scaled: ScaledObject, target: ScaleTarget) -> PollResult:
+        """Poll the triggers and convert their readings to replica demands. Raises InvalidTriggerError if one is
+        invalid.
+        """
+        space, warnings = meta.namespace(item), list[str]()
 
         async def template() -> JsonObject:
             whole = await target.resource.get(str(scaled.target["name"]), namespace=space)
             return dict(meta.spec(whole).get("template") or {})
 
-        workload = Workload(template, str(scaled.target.get("envSourceContainerName") or ""))
+        workload = WorkloadEnvSource(template, str(scaled.target.get("envSourceContainerName") or ""))
         has_formula = scaled.modifiers is not None
-        polled = await self.poller.ask(item, workload, notes, is_keda=scaled.is_keda, feed_formula=has_formula)
+        polled = await self.poller.poll_triggers(
+            item, workload, warnings, is_keda=scaled.is_keda, feed_formula=has_formula
+        )
         running = self._running(space, scaled, target)
 
-        async def answer(each: Polled) -> TriggerAnswer:
+        async def answer(each: TriggerReadings) -> TriggerResult:
             trigger = each.trigger
             if each.problem:
-                return TriggerAnswer(None, each.problem)
+                return TriggerResult(None, each.problem)
             try:
                 if isinstance(trigger, ResourceTrigger):
-                    size = await trigger.demand(
+                    size = await trigger.compute_demand(
                         self._metrics, space, target.selector, running, self._readiness, self.host.clock.now()
                     )
-                    return TriggerAnswer(size, sizes_only=True)
+                    return TriggerResult(size, is_resource_trigger=True)
                 # A cron trigger's replica count is exact, so no tolerance applies to it.
                 by = NONE_RUNNING if has_formula or isinstance(trigger, CronTrigger) else running
-                replicas = max(reading.demand(by).replicas for reading in each.readings)
-                return TriggerAnswer(Demand(replicas, each.active), value=float(each.readings[0].value))
+                replicas = max(reading.compute_demand(by).replicas for reading in each.readings)
+                return TriggerResult(ReplicaDemand(replicas, each.active), value=float(each.readings[0].value))
             except CalculationError as error:
-                return TriggerAnswer(None, str(error), isinstance(trigger, ResourceTrigger))
+                return TriggerResult(None, str(error), isinstance(trigger, ResourceTrigger))
 
-        answers = await asyncio.gather(*map(answer, polled))
-        return weigh(scaled, answers, failures_of(item, scaled), notes, running, target.replicas)
+        results = await asyncio.gather(*map(answer, polled))
+        return combine_trigger_results(
+            scaled, results, get_failure_counts(item, scaled), warnings, running, target.replicas
+        )
 
-    def _running(self, namespace: str, scaled: ScaledObject, target: Target) -> Running:
+    def _running(self, namespace: str, scaled: ScaledObject, target: ScaleTarget) -> RunningReplicas:
         """Return the running pods, which KEDA's objects consider as an HPA does. Argosy's use only the metric."""
         if not scaled.is_keda:
             return NONE_RUNNING
@@ -211,33 +232,39 @@ class ScaledObjectController(Controller[Config]):
             pods = select_pods(self._pods, namespace, selectors.parse(target.selector)) if target.selector else []
         except selectors.SelectorError:
             pods = []
-        return Running(target.replicas, pods, tolerances(scaled.behavior, self._defaults))
+        return RunningReplicas(target.replicas, pods, get_tolerances(scaled.behavior, self._defaults))
 
-    def _decide(self, key: str, item: JsonObject, scaled: ScaledObject, target: Target, look: Look) -> Decision:
+    def _decide(
+        self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget, poll: PollResult
+    ) -> ScalingDecision:
         status, limits, now_s = meta.status(item), scaled.limits, self.host.clock.now()
         last, created = status.get("lastActiveTime"), meta.metadata(item).get("creationTimestamp")
-        resting_s = idle_s(
+        resting_s = compute_idle_s(
             now_s, parse_rfc3339(last) if last else None, parse_rfc3339(created) if created else now_s, limits
         )
-        demands = list(look.demands)
-        if scaled.is_forced or scaled.only_resources:
-            demands.append(Demand(0, True))
-        decision = decide(
-            target.replicas, demands, limits, idle_s=resting_s, is_partial=bool(look.problems(sizes_only=True))
+        demands = list(poll.demands)
+        if scaled.is_forced_active or scaled.has_only_resource_triggers:
+            demands.append(ReplicaDemand(0, True))
+        decision = decide_replicas(
+            target.replicas,
+            demands,
+            limits,
+            idle_s=resting_s,
+            is_partial=bool(poll.format_errors(resource_triggers=True)),
         )
-        decision = stabilise_decision(
-            replace(decision, fallback=look.falls_back),
+        decision = stabilize_decision(
+            replace(decision, uses_fallback=poll.uses_fallback),
             target.replicas,
             limits,
-            self._histories.setdefault(key, History()),
+            self._histories.setdefault(key, ScalingHistory()),
             now_s,
             scaled.behavior,
             self._defaults,
         )
-        way = "up" if decision.replicas > target.replicas else "down"
-        return replace(decision, replicas=target.replicas) if way in scaled.keeps else decision
+        direction = "up" if decision.replicas > target.replicas else "down"
+        return replace(decision, replicas=target.replicas) if direction in scaled.paused_directions else decision
 
-    async def scale(self, item: JsonObject, scaled: ScaledObject, target: Target, replicas: int) -> bool:
+    async def scale_target(self, item: JsonObject, scaled: ScaledObject, target: ScaleTarget, replicas: int) -> bool:
         """Set the target's replica count and return whether that succeeded.
 
         Raises ApiError on a conflict, so that the object is reconciled again right away.
@@ -248,22 +275,25 @@ class ScaledObjectController(Controller[Config]):
         except ApiError as error:
             if error.reason == "Conflict":
                 raise
-            await self.refuse(item, error.message, "ScaleFailed")
+            await self.report_not_ready(item, error.message, "ScaleFailed")
             return False
         reference, old = scaled.target, target.replicas
         shown = f"{reference['apiVersion']}.{reference['kind']} {meta.namespace(item)}/{reference['name']}"
         self.events.event(
-            item, "Normal", self.scaled_reason(scaled, old, replicas), f"Scaled {shown} from {old} to {replicas}"
+            item,
+            "Normal",
+            self.get_scale_event_reason(scaled, old, replicas),
+            f"Scaled {shown} from {old} to {replicas}",
         )
         return True
 
-    def scaled_reason(self, scaled: ScaledObject, old: int, new: int) -> str:
-        rest = scaled.limits.idle or 0
+    def get_scale_event_reason(self, scaled: ScaledObject, old: int, new: int) -> str:
+        rest = scaled.limits.idle_replicas or 0
         if old <= rest:
-            return f"{self.reasons}ScaleTargetActivated"
-        return f"{self.reasons}ScaleTargetDeactivated" if new <= rest else "ScaleTargetScaled"
+            return f"{self.event_reason_prefix}ScaleTargetActivated"
+        return f"{self.event_reason_prefix}ScaleTargetDeactivated" if new <= rest else "ScaleTargetScaled"
 
-    async def refuse(self, item: JsonObject, message: str, reason: str = CHECK_FAILED) -> None:
+    async def report_not_ready(self, item: JsonObject, message: str, reason: str = CHECK_FAILED_REASON) -> None:
         """Report in an event and in the Ready condition why the object cannot be processed."""
         self.poller.forget(meta.key(item))
         self.events.event(item, "Warning", reason, message)
@@ -271,5 +301,5 @@ class ScaledObjectController(Controller[Config]):
         await write_status(
             self.writer(self.objects),
             item,
-            refused_status(item, KIND, self.is_keda, (reason, message), now),
+            build_not_ready_status(item, KIND, self.is_keda, (reason, message), now),
         )

@@ -5,90 +5,97 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.modifiers import FIELD, Modifiers
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import IN_FORMULA
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.modifiers import MODIFIERS_PATH, ScalingModifiers
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import FORMULA_FALLBACK_BEHAVIOR
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Demand, Running, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    ReplicaDemand,
+    RunningReplicas,
+    TriggerReadError,
+)
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
 
 
 @dataclass(frozen=True)
-class TriggerAnswer:
+class TriggerResult:
     """The result of one trigger: its replica demand, or the reason why it failed."""
 
-    demand: Demand | None
+    demand: ReplicaDemand | None
     problem: str = ""
-    sizes_only: bool = False
+    is_resource_trigger: bool = False
     """True for cpu and memory triggers, which affect the replica count but never activate the workload."""
     value: float = 0.0
     """The metric value that is passed to a formula."""
 
 
 @dataclass(frozen=True)
-class Look:
+class PollResult:
     """The result of one poll of a ScaledObject."""
 
-    answers: Sequence[TriggerAnswer]
-    failures: Sequence[int]
+    results: Sequence[TriggerResult]
+    failure_counts: Sequence[int]
     """The number of consecutive failures of each trigger, including this poll."""
-    notes: Sequence[str]
+    warnings: Sequence[str]
     """Warnings about settings that have no effect."""
-    demands: Sequence[Demand | None] = field(default=())
+    demands: Sequence[ReplicaDemand | None] = field(default=())
     """The replica demands from which the replica count is chosen, with None for each that could not be determined."""
-    falls_back: bool = False
+    uses_fallback: bool = False
     formula_problem: str = ""
 
-    def problems(self, *, sizes_only: bool = False) -> str:
-        found = [each.problem for each in self.answers if each.sizes_only is sizes_only]
-        return "; ".join(filter(None, (*found, "" if sizes_only else self.formula_problem)))
+    def format_errors(self, *, resource_triggers: bool = False) -> str:
+        found = [each.problem for each in self.results if each.is_resource_trigger is resource_triggers]
+        return "; ".join(filter(None, (*found, "" if resource_triggers else self.formula_problem)))
 
 
-def weigh(
+def combine_trigger_results(
     scaled: ScaledObject,
-    answers: Sequence[TriggerAnswer],
+    results: Sequence[TriggerResult],
     failures_before: Sequence[int],
-    notes: Sequence[str],
-    running: Running,
+    warnings: Sequence[str],
+    running: RunningReplicas,
     current: int,
-) -> Look:
-    failures = [count + 1 if each.problem else 0 for each, count in zip(answers, failures_before, strict=True)]
+) -> PollResult:
+    failures = [count + 1 if each.problem else 0 for each, count in zip(results, failures_before, strict=True)]
     fallback = scaled.limits.fallback
-    instead = None if fallback is None else fallback.demand(current)
+    fallback_demand = None if fallback is None else fallback.compute_demand(current)
     given_up = [
-        fallback is not None and not answer.sizes_only and count >= fallback.after
-        for answer, count in zip(answers, failures, strict=True)
+        fallback is not None and not answer.is_resource_trigger and count >= fallback.after_failures
+        for answer, count in zip(results, failures, strict=True)
     ]
-    sizes = [each.demand for each in answers if each.sizes_only and each.demand is not None]
+    sizes = [each.demand for each in results if each.is_resource_trigger and each.demand is not None]
     works = [
         (str(trigger.get("name")), answer, lost)
-        for trigger, answer, lost in zip(scaled.triggers, answers, given_up, strict=True)
-        if not answer.sizes_only
+        for trigger, answer, lost in zip(scaled.triggers, results, given_up, strict=True)
+        if not answer.is_resource_trigger
     ]
-    demands, problem = [instead if lost else answer.demand for _, answer, lost in works], ""
+    demands, problem = [fallback_demand if lost else answer.demand for _, answer, lost in works], ""
     if scaled.modifiers is not None:
-        if fallback is not None and any(given_up) and fallback.behavior != IN_FORMULA:
-            demands = [instead]
+        if fallback is not None and any(given_up) and fallback.behavior != FORMULA_FALLBACK_BEHAVIOR:
+            demands = [fallback_demand]
         elif any(answer.problem and not lost for _, answer, lost in works):
             demands = [None]
         else:
             values = {name: None if lost else answer.value for name, answer, lost in works}
             try:
-                demands = [_of_formula(scaled.modifiers, values, running, instead)]
-            except (TriggerFailure, CalculationError) as error:
+                demands = [_demand_from_formula(scaled.modifiers, values, running, fallback_demand)]
+            except (TriggerReadError, CalculationError) as error:
                 demands, problem = [None], str(error)
-    return Look(answers, failures, notes, [*demands, *sizes], any(given_up), problem)
+    return PollResult(results, failures, warnings, [*demands, *sizes], any(given_up), problem)
 
 
-def _of_formula(
-    modifiers: Modifiers, values: dict[str, float | None], running: Running, instead: Demand | None
-) -> Demand:
-    """Return the demand from the formula, or the fallback `instead` if the formula evaluates to nil.
+def _demand_from_formula(
+    modifiers: ScalingModifiers,
+    values: dict[str, float | None],
+    running: RunningReplicas,
+    fallback_demand: ReplicaDemand | None,
+) -> ReplicaDemand:
+    """Return the demand from the formula, or the fallback `fallback_demand` if the formula evaluates to nil.
 
-    Raises TriggerFailure or CalculationError if no demand can be computed.
+    Raises TriggerReadError or CalculationError if no demand can be computed.
     """
-    reading = modifiers.reading(values)
+    reading = modifiers.compute_reading(values)
     if reading is not None:
-        return reading.demand(running)
-    if instead is None:
-        raise TriggerFailure(f"{FIELD}.formula evaluates to nil and spec.fallback is not set")
-    return instead
+        return reading.compute_demand(running)
+    if fallback_demand is None:
+        raise TriggerReadError(f"{MODIFIERS_PATH}.formula evaluates to nil and spec.fallback is not set")
+    return fallback_demand

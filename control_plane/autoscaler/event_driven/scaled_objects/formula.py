@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from lark import Lark, Tree
 
-MAX_CHARS: Final = 4096
-MAX_STEPS: Final = 20_000
+MAX_FORMULA_CHARS: Final = 4096
+MAX_EVALUATION_STEPS: Final = 20_000
 """The step limit of one evaluation. It is needed because nested predicates multiply the work."""
 
 _GRAMMAR: Final = r"""
@@ -89,8 +89,8 @@ def _divide(left: float, right: float) -> float:
     return left / right if right else left * math.copysign(math.inf, right)
 
 
-def _whole(way: Callable[[float], int]) -> Callable[[float], float]:
-    return lambda value: float(way(value)) if math.isfinite(value) else value
+def _whole(rounder: Callable[[float], int]) -> Callable[[float], float]:
+    return lambda value: float(rounder(value)) if math.isfinite(value) else value
 
 
 _ARITHMETIC: Final[dict[str, Callable[[float, float], float]]] = {
@@ -131,7 +131,7 @@ _OF_ARRAY: Final[dict[str, Callable[[list[Any], list[Any]], Any]]] = {
 }
 """The array functions. Each takes the items and the predicate's results (the items again if there is no predicate).
 """
-FUNCTIONS: Final = tuple(sorted((*_OF_NUMBER, *_OF_NUMBERS, *_OF_ARRAY)))
+SUPPORTED_FUNCTIONS: Final = tuple(sorted((*_OF_NUMBER, *_OF_NUMBERS, *_OF_ARRAY)))
 
 
 class Formula:
@@ -144,13 +144,15 @@ class Formula:
                 raise FormulaError(
                     f"unknown name {node.children[0]}; the triggers are: {', '.join(names) or 'unnamed'}"
                 )
-            if node.data == "call" and node.children[0] not in FUNCTIONS:
-                raise FormulaError(f"the function {node.children[0]} is not supported, only {', '.join(FUNCTIONS)}")
+            if node.data == "call" and node.children[0] not in SUPPORTED_FUNCTIONS:
+                raise FormulaError(
+                    f"the function {node.children[0]} is not supported, only {', '.join(SUPPORTED_FUNCTIONS)}"
+                )
 
-    def value(self, variables: Mapping[str, float | None]) -> float | None:
+    def evaluate(self, variables: Mapping[str, float | None]) -> float | None:
         """Evaluate the formula, with None representing nil. Raises FormulaError if it fails."""
         try:
-            result = _Walk().value(self._tree, {**variables, **_CONSTANTS})
+            result = _Evaluator().value(self._tree, {**variables, **_CONSTANTS})
         except RecursionError:
             raise FormulaError("it is nested too deeply") from None
         except (ArithmeticError, ValueError) as error:
@@ -169,15 +171,15 @@ def _parser() -> Lark:
 def _parse(text: str) -> Tree[Any]:
     from lark import UnexpectedInput
 
-    if len(text) > MAX_CHARS:
-        raise FormulaError(f"it is longer than {MAX_CHARS} characters")
+    if len(text) > MAX_FORMULA_CHARS:
+        raise FormulaError(f"it is longer than {MAX_FORMULA_CHARS} characters")
     try:
         return _parser().parse(text)
     except UnexpectedInput as error:
         raise FormulaError(f"syntax error at {text[error.pos_in_stream or 0 :][:20]!r}") from None
 
 
-class _Walk:
+class _Evaluator:
     """One evaluation of a formula, which counts its steps."""
 
     def __init__(self) -> None:
@@ -221,8 +223,8 @@ class _Walk:
 
     def _spend(self, steps: int) -> None:
         self._steps += steps
-        if self._steps > MAX_STEPS:
-            raise FormulaError(f"it takes more than {MAX_STEPS} steps")
+        if self._steps > MAX_EVALUATION_STEPS:
+            raise FormulaError(f"it takes more than {MAX_EVALUATION_STEPS} steps")
 
     def _variable(self, name: str, scope: Mapping[str, Any]) -> Any:
         if name not in scope:

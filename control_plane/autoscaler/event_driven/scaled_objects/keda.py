@@ -14,23 +14,26 @@ from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.keda_operator import (
-    AUTHENTICATIONS,
-    AWAY_AFTER_S,
-    BRIEFLY_S,
-    CLUSTER_AUTHENTICATIONS,
-    OPERATORS,
+    CACHE_SYNC_DELAY_S,
+    CLUSTER_TRIGGER_AUTHENTICATIONS,
+    OPERATOR_LEASES,
+    OPERATOR_TIMEOUT_S,
     SCALED_OBJECTS,
-    is_there,
+    TRIGGER_AUTHENTICATIONS,
+    is_keda_operator_running,
 )
-from argosy.control_plane.autoscaler.event_driven.keda_words import SCALER_FAILED
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController, Target
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject, of_keda
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import ORIGINAL, paused_status
-from argosy.control_plane.autoscaler.event_driven.triggers.credentials import Credentials
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError
-from argosy.control_plane.autoscaler.registration.crd_installer import restore_kinds
+from argosy.control_plane.autoscaler.event_driven.keda_status import SCALER_FAILED_REASON
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController, ScaleTarget
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject, parse_keda_scaled_object
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import (
+    ORIGINAL_REPLICAS_FIELD,
+    build_paused_status,
+)
+from argosy.control_plane.autoscaler.event_driven.triggers.credentials import CredentialResolver
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
+from argosy.control_plane.autoscaler.registration.crd_installer import restore_deleted_crds
 from argosy.control_plane.autoscaler.status_writer import write_status
-from argosy.control_plane.autoscaler.target_ref import UnknownKind
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.controller import Context, Loop
 from argosy.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, PODS
 from argosy.objects import meta
@@ -40,9 +43,9 @@ from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.event_driven.keda")
 
-RESTORE_S: Final = 60.0
+CRD_RESTORE_INTERVAL_S: Final = 60.0
 FINALIZER: Final = "finalizer.keda.sh"
-NOT_CHECKED: Final = "validations.keda.sh/hpa-ownership"
+HPA_OWNERSHIP_ANNOTATION: Final = "validations.keda.sh/hpa-ownership"
 TARGET_INDEX: Final = "target"
 
 
@@ -56,72 +59,76 @@ class KedaController(ScaledObjectController):
     objects = SCALED_OBJECTS
     watches = (
         SCALED_OBJECTS,
-        AUTHENTICATIONS,
-        CLUSTER_AUTHENTICATIONS,
+        TRIGGER_AUTHENTICATIONS,
+        CLUSTER_TRIGGER_AUTHENTICATIONS,
         HORIZONTAL_POD_AUTOSCALERS,
-        OPERATORS,
+        OPERATOR_LEASES,
         ENDPOINT_SLICES,
         PODS,
     )
     writes = (SCALED_OBJECTS,)
     is_keda = True
-    reasons = "KEDA"
-    failed_reason = SCALER_FAILED
+    event_reason_prefix = "KEDA"
+    failed_reason = SCALER_FAILED_REASON
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
         self._autoscalers = self.informer(HORIZONTAL_POD_AUTOSCALERS)
         for informer in (self._autoscalers, self._objects):
             informer.add_index(TARGET_INDEX, _by_target)
-        self._operators = self.informer(OPERATORS)
+        self._operators = self.informer(OPERATOR_LEASES)
 
-    def read(self, item: JsonObject) -> ScaledObject:
-        return of_keda(item)
+    def parse_spec(self, item: JsonObject) -> ScaledObject:
+        return parse_keda_scaled_object(item)
 
-    def credentials(self) -> Credentials:
-        return Credentials(
+    def make_credential_resolver(self) -> CredentialResolver:
+        return CredentialResolver(
             self._client,
             self.config.filepath_auth_root_path,
-            self.informer(AUTHENTICATIONS).get,
-            self.informer(CLUSTER_AUTHENTICATIONS).get,
+            self.informer(TRIGGER_AUTHENTICATIONS).get,
+            self.informer(CLUSTER_TRIGGER_AUTHENTICATIONS).get,
         )
 
     def loops(self) -> tuple[Loop, ...]:
-        return (self._keep_kinds, self.poller.keep_listening)
+        return (self._restore_crds_periodically, self.poller.close_streams_on_cancel)
 
-    async def _keep_kinds(self) -> None:
+    async def _restore_crds_periodically(self) -> None:
         """Periodically recreate the CRDs, because uninstalling KEDA's chart deletes them."""
         while True:
-            await asyncio.sleep(RESTORE_S)
-            await restore_kinds(self._client, keda_crds.ALL)
+            await asyncio.sleep(CRD_RESTORE_INTERVAL_S)
+            await restore_deleted_crds(self._client, keda_crds.KEDA_CRDS)
 
     async def reconcile(self, key: str) -> float | None:
         item = self._objects.get(key)
         if item is None:
             return None
-        if is_there(self._operators, self.host.clock):
+        if is_keda_operator_running(self._operators, self.host.clock):
             self.poller.forget(key)
-            return AWAY_AFTER_S
+            return OPERATOR_TIMEOUT_S
         if meta.is_deleting(item):
-            await self._finish(item)
+            await self._finalize(item)
             return None
         return await super().reconcile(key)
 
-    async def look(self, key: str, item: JsonObject, scaled: ScaledObject, target: Target) -> float:
-        self._check_rivals(item, scaled)
-        if scaled.restores and await self._remember(item, target):
-            return BRIEFLY_S
+    async def poll_and_scale(self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget) -> float:
+        self._check_target_conflicts(item, scaled)
+        if scaled.restores_replicas and await self._record_original_replicas(item, target):
+            return CACHE_SYNC_DELAY_S
         if not scaled.is_paused:
-            return await super().look(key, item, scaled, target)
+            return await super().poll_and_scale(key, item, scaled, target)
         self.poller.forget(key)
         count = scaled.paused_replicas
-        if count is not None and count != target.replicas and not await self.scale(item, scaled, target, count):
+        if (
+            count is not None
+            and count != target.replicas
+            and not await self.scale_target(item, scaled, target, count)
+        ):
             return scaled.polling_s
         now = rfc3339(self.host.clock.now())
-        await write_status(self.writer(self.objects), item, paused_status(item, scaled, now))
+        await write_status(self.writer(self.objects), item, build_paused_status(item, scaled, now))
         return scaled.polling_s
 
-    def pause_s_of(self, scaled: ScaledObject, replicas: int) -> float:
+    def next_poll_delay_s(self, scaled: ScaledObject, replicas: int) -> float:
         """Return the delay until the next poll.
 
         A running workload is polled at least as often as an HPA syncs, unless a trigger sets `useCachedMetrics`.
@@ -130,20 +137,22 @@ class KedaController(ScaledObjectController):
             return scaled.polling_s
         return min(scaled.polling_s, self.config.horizontal_pod_autoscaler_sync_period)
 
-    def _check_rivals(self, item: JsonObject, scaled: ScaledObject) -> None:
-        """Raise TriggerError if an HPA or an older ScaledObject has the same target, since the two would fight."""
+    def _check_target_conflicts(self, item: JsonObject, scaled: ScaledObject) -> None:
+        """Raise InvalidTriggerError if an HPA or an older ScaledObject has the same target, since the two would
+        fight.
+        """
         target = scaled.target
         place = f"{meta.namespace(item)}/{target['kind']}/{target['name']}"
         workload = f"the workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"
         for autoscaler in self._autoscalers.by_index(TARGET_INDEX, place):
-            if meta.annotations(autoscaler).get(NOT_CHECKED) != "false":
-                raise TriggerError(f"{workload} is already managed by the hpa '{meta.name(autoscaler)}'")
+            if meta.annotations(autoscaler).get(HPA_OWNERSHIP_ANNOTATION) != "false":
+                raise InvalidTriggerError(f"{workload} is already managed by the hpa '{meta.name(autoscaler)}'")
         others = [other for other in self._objects.by_index(TARGET_INDEX, place) if not meta.is_deleting(other)]
         first = min(others, key=_age, default=item)
         if meta.uid(first) != meta.uid(item):
-            raise TriggerError(f"{workload} is already managed by the ScaledObject '{meta.name(first)}'")
+            raise InvalidTriggerError(f"{workload} is already managed by the ScaledObject '{meta.name(first)}'")
 
-    async def _remember(self, item: JsonObject, target: Target) -> bool:
+    async def _record_original_replicas(self, item: JsonObject, target: ScaleTarget) -> bool:
         """Add the finalizer and record the target's original replica count, before the target is first scaled.
 
         Return whether anything was written, in which case the cache is stale. Raises ApiError if a write fails.
@@ -152,23 +161,25 @@ class KedaController(ScaledObjectController):
         if not marked:
             patch = {"metadata": {"uid": meta.uid(item), "finalizers": [*meta.finalizers(item), FINALIZER]}}
             item = await resource.patch(meta.name(item), patch, namespace=meta.namespace(item))
-        if ORIGINAL in meta.status(item):
+        if ORIGINAL_REPLICAS_FIELD in meta.status(item):
             return not marked
-        await resource.update_status({**item, "status": {**meta.status(item), ORIGINAL: target.replicas}})
+        await resource.update_status(
+            {**item, "status": {**meta.status(item), ORIGINAL_REPLICAS_FIELD: target.replicas}}
+        )
         return True
 
-    async def _finish(self, item: JsonObject) -> None:
+    async def _finalize(self, item: JsonObject) -> None:
         """Restore the original replica count if requested, and remove the finalizer. Raises ApiError on failure."""
         if FINALIZER not in meta.finalizers(item):
             return
-        original = meta.status(item).get(ORIGINAL)
+        original = meta.status(item).get(ORIGINAL_REPLICAS_FIELD)
         try:
-            scaled = of_keda(item)
-            if scaled.restores and original is not None:
-                target = await self.target(item, scaled)
+            scaled = parse_keda_scaled_object(item)
+            if scaled.restores_replicas and original is not None:
+                target = await self.fetch_target(item, scaled)
                 if target.replicas != original:
-                    await self.scale(item, scaled, target, int(original))
-        except (TriggerError, UnknownKind) as error:
+                    await self.scale_target(item, scaled, target, int(original))
+        except (InvalidTriggerError, TargetLookupError) as error:
             log.warning(
                 "cannot restore the target's original replica count", scaled_object=meta.key(item), error=error
             )

@@ -10,54 +10,63 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.formula import Formula, FormulaError
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import AVERAGE_VALUE, VALUE, decimal_of
-from argosy.control_plane.autoscaler.event_driven.triggers.resource import OF_RESOURCES
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import (
+    AVERAGE_VALUE_TYPE,
+    VALUE_TYPE,
+    parse_finite_float,
+)
+from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOURCE_TRIGGER_TYPES
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
-    Goal,
-    Reading,
-    TriggerError,
-    TriggerFailure,
+    InvalidTriggerError,
+    MetricReading,
+    MetricTarget,
+    TriggerReadError,
 )
 from argosy.objects.types import JsonObject
 
-FIELD: Final = "spec.advanced.scalingModifiers"
+MODIFIERS_PATH: Final = "spec.advanced.scalingModifiers"
 
 
 @dataclass(frozen=True)
-class Modifiers:
+class ScalingModifiers:
     formula: Formula
-    goal: Goal
+    target: MetricTarget
 
-    def reading(self, values: Mapping[str, float | None]) -> Reading | None:
-        """Evaluate the formula on values by trigger name (None is nil). Raises TriggerFailure if it fails."""
+    def compute_reading(self, values: Mapping[str, float | None]) -> MetricReading | None:
+        """Evaluate the formula on values by trigger name (None is nil). Raises TriggerReadError if it fails."""
         try:
-            value = self.formula.value(values)
-            return None if value is None else self.goal.reading(value)
-        except (FormulaError, TriggerFailure) as error:
-            raise TriggerFailure(f"{FIELD}.formula: {error}") from None
+            value = self.formula.evaluate(values)
+            return None if value is None else self.target.make_reading(value)
+        except (FormulaError, TriggerReadError) as error:
+            raise TriggerReadError(f"{MODIFIERS_PATH}.formula: {error}") from None
 
 
-def modifiers_of(given: JsonObject, triggers: Sequence[JsonObject]) -> Modifiers | None:
-    """Parse `scalingModifiers`, or return None if it is empty. Raises TriggerError if it is invalid."""
+def parse_scaling_modifiers(given: JsonObject, triggers: Sequence[JsonObject]) -> ScalingModifiers | None:
+    """Parse `scalingModifiers`, or return None if it is empty. Raises InvalidTriggerError if it is invalid."""
     if not any(given.values()):
         return None
-    target, activation = decimal_of(given.get("target") or ""), decimal_of(given.get("activationTarget") or "0")
-    kind = given.get("metricType") or AVERAGE_VALUE
+    target, activation = (
+        parse_finite_float(given.get("target") or ""),
+        parse_finite_float(given.get("activationTarget") or "0"),
+    )
+    kind = given.get("metricType") or AVERAGE_VALUE_TYPE
     if not given.get("formula"):
-        raise TriggerError(f"{FIELD}.formula is required")
+        raise InvalidTriggerError(f"{MODIFIERS_PATH}.formula is required")
     if target is None or target <= 0:
-        raise TriggerError(f"{FIELD}.target must be a number greater than 0")
+        raise InvalidTriggerError(f"{MODIFIERS_PATH}.target must be a number greater than 0")
     if activation is None:
-        raise TriggerError(f"{FIELD}.activationTarget must be a number")
-    if kind not in (AVERAGE_VALUE, VALUE):
-        raise TriggerError(f"{FIELD}.metricType must be {AVERAGE_VALUE} or {VALUE}")
+        raise InvalidTriggerError(f"{MODIFIERS_PATH}.activationTarget must be a number")
+    if kind not in (AVERAGE_VALUE_TYPE, VALUE_TYPE):
+        raise InvalidTriggerError(f"{MODIFIERS_PATH}.metricType must be {AVERAGE_VALUE_TYPE} or {VALUE_TYPE}")
     names = []
     for index, trigger in enumerate(triggers):
-        if trigger["type"] not in OF_RESOURCES:
+        if trigger["type"] not in RESOURCE_TRIGGER_TYPES:
             if not trigger.get("name"):
-                raise TriggerError(f"spec.triggers[{index}].name is required with scalingModifiers")
+                raise InvalidTriggerError(f"spec.triggers[{index}].name is required with scalingModifiers")
             names.append(str(trigger["name"]))
     try:
-        return Modifiers(Formula(str(given["formula"]), names), Goal(target, activation, kind == VALUE))
+        return ScalingModifiers(
+            Formula(str(given["formula"]), names), MetricTarget(target, activation, kind == VALUE_TYPE)
+        )
     except FormulaError as error:
-        raise TriggerError(f"{FIELD}.formula: {error}") from None
+        raise InvalidTriggerError(f"{MODIFIERS_PATH}.formula: {error}") from None

@@ -14,13 +14,20 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Demand
-from argosy.control_plane.autoscaler.horizontal.behavior import DOWN, UP, Defaults, History, normalise, stabilise
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import ReplicaDemand
+from argosy.control_plane.autoscaler.horizontal.behavior import (
+    SCALE_DOWN,
+    SCALE_UP,
+    BehaviorDefaults,
+    ScalingHistory,
+    normalize_replicas,
+    stabilize_replicas,
+)
 from argosy.kinds.autoscaling import horizontal_pod_autoscaler
 from argosy.objects.types import JsonObject
 
-DEFAULTS: Final = Defaults()
-IN_FORMULA: Final = "scalingModifiers"
+HPA_DEFAULTS: Final = BehaviorDefaults()
+FORMULA_FALLBACK_BEHAVIOR: Final = "scalingModifiers"
 """The fallback behavior that passes nil to the formula for a failing trigger."""
 
 
@@ -28,88 +35,88 @@ IN_FORMULA: Final = "scalingModifiers"
 class Fallback:
     """The demand to use in place of a trigger that keeps failing."""
 
-    after: int
+    after_failures: int
     """The number of consecutive failures after which the fallback applies."""
     replicas: int
     behavior: str = "static"
 
-    def demand(self, current: int) -> Demand:
+    def compute_demand(self, current: int) -> ReplicaDemand:
         match self.behavior:
             case "currentReplicas":
-                return Demand(current, True)
+                return ReplicaDemand(current, True)
             case "currentReplicasIfHigher":
-                return Demand(max(current, self.replicas), True)
+                return ReplicaDemand(max(current, self.replicas), True)
             case "currentReplicasIfLower":
-                return Demand(min(current, self.replicas), True)
-        return Demand(self.replicas, True)
+                return ReplicaDemand(min(current, self.replicas), True)
+        return ReplicaDemand(self.replicas, True)
 
 
 @dataclass(frozen=True)
-class Limits:
-    least: int
-    most: int
+class ScalingLimits:
+    min_replicas: int
+    max_replicas: int
     cooldown_s: float
     initial_cooldown_s: float = 0.0
     """The cooldown of an object that was never active, measured from its creation."""
-    window_s: float = 0.0
+    stabilization_s: float = 0.0
     """The scale-down stabilization window."""
-    idle: int | None = None
-    """The replica count while there is no work (idleReplicaCount). It is below `least`."""
+    idle_replicas: int | None = None
+    """The replica count while there is no work (idleReplicaCount). It is below `min_replicas`."""
     fallback: Fallback | None = None
-    holds: bool = True
+    holds_until_cooldown: bool = True
     """If true, the count is held until the cooldown ends. Otherwise it follows the demands down to one."""
 
     @property
-    def rest(self) -> int:
+    def inactive_replicas(self) -> int:
         """The replica count once there is no work and the cooldown has ended."""
-        return self.least if self.idle is None else self.idle
+        return self.min_replicas if self.idle_replicas is None else self.idle_replicas
 
-    def within(self, replicas: int) -> int:
+    def clamp_replicas(self, replicas: int) -> int:
         """Clamp a replica count to the range allowed while there is work."""
-        return min(max(replicas, self.least, 1), self.most)
+        return min(max(replicas, self.min_replicas, 1), self.max_replicas)
 
 
 @dataclass(frozen=True)
-class Decision:
+class ScalingDecision:
     replicas: int
     active: bool
-    cooling: bool = False
+    is_cooling_down: bool = False
     """True if no trigger is active but the cooldown has not ended."""
-    fallback: bool = False
+    uses_fallback: bool = False
 
 
-def decide(
+def decide_replicas(
     current: int,
-    demands: Sequence[Demand | None],
-    limits: Limits,
+    demands: Sequence[ReplicaDemand | None],
+    limits: ScalingLimits,
     *,
     idle_s: float,
     is_partial: bool = False,
-) -> Decision:
+) -> ScalingDecision:
     """Decide the replica count, before stabilization.
 
-    `demands` has None for each failed trigger, and `idle_s` is the time since a trigger was last active. `is_partial`
-    means that a cpu or memory metric is unavailable, which also keeps an active workload from shrinking.
+    `demands` has None for each failed trigger, and `compute_idle_s` is the time since a trigger was last active.
+    `is_partial` means that a cpu or memory metric is unavailable, which also keeps an active workload from shrinking.
     """
-    answers = [demand for demand in demands if demand is not None]
-    failed = len(answers) < len(demands)
-    counted = [demand.replicas for demand in answers if demand.active or not limits.holds]
-    wanted = limits.within(max(counted, default=0))
+    known = [demand for demand in demands if demand is not None]
+    failed = len(known) < len(demands)
+    counted = [demand.replicas for demand in known if demand.active or not limits.holds_until_cooldown]
+    wanted = limits.clamp_replicas(max(counted, default=0))
     if failed or is_partial:
-        wanted = max(wanted, min(current, limits.most))
-    if any(demand.active for demand in answers):
-        return Decision(wanted, True)
-    cooling = current > limits.rest and idle_s < limits.cooldown_s
-    stays = cooling or (failed and current > limits.rest)
-    if limits.holds or current == 0:
-        held = min(max(current, limits.least), limits.most)
-        return Decision(held if stays else limits.rest, False, cooling)
-    if stays or limits.rest == limits.within(0):
-        return Decision(wanted, False, cooling)
-    return Decision(limits.rest, False)
+        wanted = max(wanted, min(current, limits.max_replicas))
+    if any(demand.active for demand in known):
+        return ScalingDecision(wanted, True)
+    cooling = current > limits.inactive_replicas and idle_s < limits.cooldown_s
+    stays = cooling or (failed and current > limits.inactive_replicas)
+    if limits.holds_until_cooldown or current == 0:
+        held = min(max(current, limits.min_replicas), limits.max_replicas)
+        return ScalingDecision(held if stays else limits.inactive_replicas, False, cooling)
+    if stays or limits.inactive_replicas == limits.clamp_replicas(0):
+        return ScalingDecision(wanted, False, cooling)
+    return ScalingDecision(limits.inactive_replicas, False)
 
 
-def idle_s(now_s: float, active_s: float | None, created_s: float, limits: Limits) -> float:
+def compute_idle_s(now_s: float, active_s: float | None, created_s: float, limits: ScalingLimits) -> float:
     """Return the seconds since a trigger was last active.
 
     If none ever was, return -1 during the initial cooldown and infinity after it.
@@ -119,39 +126,39 @@ def idle_s(now_s: float, active_s: float | None, created_s: float, limits: Limit
     return -1.0 if now_s - created_s < limits.initial_cooldown_s else math.inf
 
 
-def stabilise_decision(
-    decision: Decision,
+def stabilize_decision(
+    decision: ScalingDecision,
     current: int,
-    limits: Limits,
-    history: History,
+    limits: ScalingLimits,
+    history: ScalingHistory,
     now_s: float,
     behavior: JsonObject | None = None,
-    defaults: Defaults = DEFAULTS,
-) -> Decision:
+    defaults: BehaviorDefaults = HPA_DEFAULTS,
+) -> ScalingDecision:
     """Apply the stabilization window and the rate limits of `behavior` to a decision, and record it in `history`."""
-    if not limits.holds:
-        return _as_autoscaler(decision, current, limits, history, now_s, behavior, defaults)
-    if not decision.active or decision.fallback:
+    if not limits.holds_until_cooldown:
+        return _stabilize_like_hpa(decision, current, limits, history, now_s, behavior, defaults)
+    if not decision.active or decision.uses_fallback:
         return decision
-    history.forget(now_s - limits.window_s)
-    stable, _ = stabilise(current, decision.replicas, 0.0, limits.window_s, history, now_s)
-    return replace(decision, replicas=limits.within(stable))
+    history.drop_before(now_s - limits.stabilization_s)
+    stable, _ = stabilize_replicas(current, decision.replicas, 0.0, limits.stabilization_s, history, now_s)
+    return replace(decision, replicas=limits.clamp_replicas(stable))
 
 
-def _as_autoscaler(
-    decision: Decision,
+def _stabilize_like_hpa(
+    decision: ScalingDecision,
     current: int,
-    limits: Limits,
-    history: History,
+    limits: ScalingLimits,
+    history: ScalingHistory,
     now_s: float,
     behavior: JsonObject | None,
-    defaults: Defaults,
-) -> Decision:
+    defaults: BehaviorDefaults,
+) -> ScalingDecision:
     """Stabilize a decision as an HPA with this behavior would. Scaling to and from idle bypasses the HPA rules."""
-    least = max(limits.least, 1)
+    least = max(limits.min_replicas, 1)
     if current < least:
         # With a scale-up policy, go from idle to the minimum first; the rate limit applies from there.
-        paced = decision.active and behavior is not None and behavior.get(UP)
+        paced = decision.active and behavior is not None and behavior.get(SCALE_UP)
         return replace(decision, replicas=least) if paced else decision
     if decision.replicas < least:
         return decision
@@ -160,27 +167,27 @@ def _as_autoscaler(
         history.recommendations.append((now_s, current))
     # Without a behavior, apply only the windows. The default rate limits suit an HPA, which syncs more often, and
     # would be too slow here.
-    verdict = normalise(
+    verdict = normalize_replicas(
         current,
         decision.replicas,
-        (least, limits.most),
-        _free(limits.most) if behavior is None else _complete(behavior),
+        (least, limits.max_replicas),
+        _unlimited_behavior(limits.max_replicas) if behavior is None else _with_hpa_defaults(behavior),
         history,
         defaults,
         now_s,
     )
     if verdict.replicas != current:
-        history.changed(current, verdict.replicas, now_s)
+        history.record_scale_event(current, verdict.replicas, now_s)
     return replace(decision, replicas=verdict.replicas)
 
 
-def _free(most: int) -> JsonObject:
+def _unlimited_behavior(most: int) -> JsonObject:
     """Return a behavior whose policies allow any change at once."""
     policies = [{"type": "Pods", "value": most, "periodSeconds": 1}]
-    return {UP: {"policies": policies}, DOWN: {"policies": policies}}
+    return {SCALE_UP: {"policies": policies}, SCALE_DOWN: {"policies": policies}}
 
 
-def _complete(behavior: JsonObject) -> JsonObject:
+def _with_hpa_defaults(behavior: JsonObject) -> JsonObject:
     """Return the behavior with the HPA defaults filled in."""
     made: JsonObject = {"spec": {"behavior": dict(behavior)}}
     horizontal_pod_autoscaler.default(made)

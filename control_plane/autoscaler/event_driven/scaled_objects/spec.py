@@ -17,19 +17,26 @@ from argosy.control_plane.autoscaler.event_driven.argosy_crd import (
     DEFAULT_MAX_REPLICAS,
     DEFAULT_POLLING_S,
 )
-from argosy.control_plane.autoscaler.event_driven.keda_words import PAUSED, is_set
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.modifiers import Modifiers, modifiers_of
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import IN_FORMULA, Fallback, Limits
-from argosy.control_plane.autoscaler.event_driven.triggers.all import check_together
-from argosy.control_plane.autoscaler.event_driven.triggers.resource import OF_RESOURCES
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError
+from argosy.control_plane.autoscaler.event_driven.keda_status import PAUSED_ANNOTATION, is_annotation_true
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.modifiers import (
+    ScalingModifiers,
+    parse_scaling_modifiers,
+)
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import (
+    FORMULA_FALLBACK_BEHAVIOR,
+    Fallback,
+    ScalingLimits,
+)
+from argosy.control_plane.autoscaler.event_driven.triggers.registry import validate_trigger_list
+from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOURCE_TRIGGER_TYPES
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-PAUSED_REPLICAS: Final = "autoscaling.keda.sh/paused-replicas"
-PAUSED_IN: Final = "autoscaling.keda.sh/paused-scale-in"
-PAUSED_OUT: Final = "autoscaling.keda.sh/paused-scale-out"
-FORCED: Final = "autoscaling.keda.sh/force-activation"
+PAUSED_REPLICAS_ANNOTATION: Final = "autoscaling.keda.sh/paused-replicas"
+PAUSED_SCALE_IN_ANNOTATION: Final = "autoscaling.keda.sh/paused-scale-in"
+PAUSED_SCALE_OUT_ANNOTATION: Final = "autoscaling.keda.sh/paused-scale-out"
+FORCE_ACTIVATION_ANNOTATION: Final = "autoscaling.keda.sh/force-activation"
 
 
 @dataclass(frozen=True)
@@ -38,49 +45,51 @@ class ScaledObject:
     """The scaleTargetRef, with apiVersion and kind."""
     triggers: tuple[JsonObject, ...]
     polling_s: float
-    limits: Limits
+    limits: ScalingLimits
     behavior: JsonObject | None = None
     """The scaling behavior, in the format of an HPA's `spec.behavior`."""
     is_keda: bool = False
     is_paused: bool = False
     paused_replicas: int | None = None
-    keeps: frozenset[str] = field(default_factory=frozenset)
+    paused_directions: frozenset[str] = field(default_factory=frozenset)
     """The directions (`up`, `down`) in which scaling is paused."""
-    is_forced: bool = False
+    is_forced_active: bool = False
     """True if the object is active regardless of its triggers."""
-    restores: bool = False
+    restores_replicas: bool = False
     """True if the target's original replica count is restored when the object is deleted."""
-    modifiers: Modifiers | None = None
+    modifiers: ScalingModifiers | None = None
 
     @property
-    def only_resources(self) -> bool:
-        return all(trigger.get("type") in OF_RESOURCES for trigger in self.triggers)
+    def has_only_resource_triggers(self) -> bool:
+        return all(trigger.get("type") in RESOURCE_TRIGGER_TYPES for trigger in self.triggers)
 
 
-def of_argosy(item: JsonObject) -> ScaledObject:
+def parse_argosy_scaled_object(item: JsonObject) -> ScaledObject:
     """Parse a scaling.argosy.io ScaledObject, whose schema has already applied the defaults."""
     spec = meta.spec(item)
     fallback = spec.get("fallback")
     down = spec["advanced"]["horizontalPodAutoscalerConfig"]["behavior"]["scaleDown"]
-    limits = Limits(
+    limits = ScalingLimits(
         int(spec["minReplicaCount"]),
         int(spec["maxReplicaCount"]),
         float(spec["cooldownPeriod"]),
-        window_s=float(down["stabilizationWindowSeconds"]),
+        stabilization_s=float(down["stabilizationWindowSeconds"]),
         fallback=Fallback(int(fallback["failureThreshold"]), int(fallback["replicas"])) if fallback else None,
     )
     return ScaledObject(spec["scaleTargetRef"], tuple(spec["triggers"]), float(spec["pollingInterval"]), limits)
 
 
-def of_keda(item: JsonObject) -> ScaledObject:
-    """Parse a keda.sh ScaledObject. Raises TriggerError naming the field that is invalid or unsupported."""
-    spec, notes = meta.spec(item), meta.annotations(item)
+def parse_keda_scaled_object(item: JsonObject) -> ScaledObject:
+    """Parse a keda.sh ScaledObject. Raises InvalidTriggerError naming the field that is invalid or unsupported."""
+    spec, annotations = meta.spec(item), meta.annotations(item)
     advanced = spec.get("advanced") or {}
-    check_together(spec["triggers"])
-    modifiers = modifiers_of(advanced.get("scalingModifiers") or {}, spec["triggers"])
+    validate_trigger_list(spec["triggers"])
+    modifiers = parse_scaling_modifiers(advanced.get("scalingModifiers") or {}, spec["triggers"])
     limits = _limits(spec)
-    if limits.fallback is not None and limits.fallback.behavior == IN_FORMULA and modifiers is None:
-        raise TriggerError(f"spec.fallback.behavior: {IN_FORMULA!r} needs spec.advanced.scalingModifiers")
+    if limits.fallback is not None and limits.fallback.behavior == FORMULA_FALLBACK_BEHAVIOR and modifiers is None:
+        raise InvalidTriggerError(
+            f"spec.fallback.behavior: {FORMULA_FALLBACK_BEHAVIOR!r} needs spec.advanced.scalingModifiers"
+        )
     target = {"apiVersion": "apps/v1", "kind": "Deployment", **_given(spec["scaleTargetRef"])}
     return ScaledObject(
         target,
@@ -89,11 +98,15 @@ def of_keda(item: JsonObject) -> ScaledObject:
         limits,
         (advanced.get("horizontalPodAutoscalerConfig") or {}).get("behavior"),
         is_keda=True,
-        is_paused=PAUSED_REPLICAS in notes or is_set(notes, PAUSED),
-        paused_replicas=_paused_replicas(notes),
-        keeps=frozenset(way for way, note in (("down", PAUSED_IN), ("up", PAUSED_OUT)) if is_set(notes, note)),
-        is_forced=is_set(notes, FORCED),
-        restores=bool(advanced.get("restoreToOriginalReplicaCount")),
+        is_paused=PAUSED_REPLICAS_ANNOTATION in annotations or is_annotation_true(annotations, PAUSED_ANNOTATION),
+        paused_replicas=_paused_replicas(annotations),
+        paused_directions=frozenset(
+            way
+            for way, note in (("down", PAUSED_SCALE_IN_ANNOTATION), ("up", PAUSED_SCALE_OUT_ANNOTATION))
+            if is_annotation_true(annotations, note)
+        ),
+        is_forced_active=is_annotation_true(annotations, FORCE_ACTIVATION_ANNOTATION),
+        restores_replicas=bool(advanced.get("restoreToOriginalReplicaCount")),
         modifiers=modifiers,
     )
 
@@ -102,21 +115,21 @@ def _given(reference: JsonObject) -> JsonObject:
     return {key: value for key, value in reference.items() if value}
 
 
-def _limits(spec: JsonObject) -> Limits:
+def _limits(spec: JsonObject) -> ScalingLimits:
     least, idle = int(spec.get("minReplicaCount") or 0), spec.get("idleReplicaCount")
     most, cooldown = int(spec.get("maxReplicaCount") or DEFAULT_MAX_REPLICAS), spec.get("cooldownPeriod")
     if least > most:
-        raise TriggerError(f"MinReplicaCount={least} must be less than MaxReplicaCount={most}")
+        raise InvalidTriggerError(f"MinReplicaCount={least} must be less than MaxReplicaCount={most}")
     if idle is not None and int(idle) >= least:
-        raise TriggerError(f"IdleReplicaCount={idle} must be less than MinReplicaCount={least}")
-    return Limits(
+        raise InvalidTriggerError(f"IdleReplicaCount={idle} must be less than MinReplicaCount={least}")
+    return ScalingLimits(
         least,
         most,
         float(DEFAULT_COOLDOWN_S if cooldown is None else cooldown),
         initial_cooldown_s=float(spec.get("initialCooldownPeriod") or 0),
-        idle=None if idle is None else int(idle),
+        idle_replicas=None if idle is None else int(idle),
         fallback=_fallback(spec),
-        holds=False,
+        holds_until_cooldown=False,
     )
 
 
@@ -125,18 +138,18 @@ def _fallback(spec: JsonObject) -> Fallback | None:
     if given is None:
         return None
     behavior = str(given.get("behavior") or "static")
-    if behavior not in keda_crds.FALLBACKS:
-        raise TriggerError(f"spec.fallback.behavior: {behavior!r} is not supported")
-    if all(trigger["type"] in OF_RESOURCES for trigger in spec["triggers"]):
-        raise TriggerError("spec.fallback needs at least one trigger that is not cpu or memory")
+    if behavior not in keda_crds.FALLBACK_BEHAVIORS:
+        raise InvalidTriggerError(f"spec.fallback.behavior: {behavior!r} is not supported")
+    if all(trigger["type"] in RESOURCE_TRIGGER_TYPES for trigger in spec["triggers"]):
+        raise InvalidTriggerError("spec.fallback needs at least one trigger that is not cpu or memory")
     # KEDA falls back only once the number of failures exceeds the threshold.
     return Fallback(int(given["failureThreshold"]) + 1, int(given["replicas"]), behavior)
 
 
-def _paused_replicas(notes: Mapping[str, str]) -> int | None:
-    text = notes.get(PAUSED_REPLICAS)
+def _paused_replicas(annotations: Mapping[str, str]) -> int | None:
+    text = annotations.get(PAUSED_REPLICAS_ANNOTATION)
     if text is None:
         return None
     if not text.isdecimal():
-        raise TriggerError(f"the annotation {PAUSED_REPLICAS} must be a whole number, not {text!r}")
+        raise InvalidTriggerError(f"the annotation {PAUSED_REPLICAS_ANNOTATION} must be a whole number, not {text!r}")
     return int(text)

@@ -8,20 +8,24 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from argosy.control_plane.autoscaler.event_driven import keda_words as words
-from argosy.control_plane.autoscaler.event_driven.keda_words import Said, metric_names, with_conditions
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import Look
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import Decision
+from argosy.control_plane.autoscaler.event_driven import keda_status as words
+from argosy.control_plane.autoscaler.event_driven.keda_status import (
+    ConditionUpdate,
+    build_metric_names,
+    merge_conditions,
+)
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import PollResult
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import ScalingDecision
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject
-from argosy.control_plane.autoscaler.event_driven.triggers.resource import OF_RESOURCES
+from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOURCE_TRIGGER_TYPES
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 KIND: Final = "ScaledObject"
-ORIGINAL: Final = "originalReplicaCount"
+ORIGINAL_REPLICAS_FIELD: Final = "originalReplicaCount"
 """The status field that holds the target's replica count from before it was first scaled."""
-READY: Final = ("ScaledObjectReady", "ScaledObject is defined correctly and is ready for scaling")
-CHECK_FAILED: Final = "ScaledObjectCheckFailed"
+READY_REASON_AND_MESSAGE: Final = ("ScaledObjectReady", "ScaledObject is defined correctly and is ready for scaling")
+CHECK_FAILED_REASON: Final = "ScaledObjectCheckFailed"
 _FORCED: Final = (
     "ScalerActive", "Scaling is performed because activation is being forced by annotation",
 )  # fmt: skip
@@ -30,79 +34,93 @@ _FALLBACK: Final = ("FallbackExists", "At least one trigger is falling back on t
 _NO_FALLBACK: Final = ("NoFallbackFound", "No fallbacks are active on this scaled object")
 
 
-def failures_of(item: JsonObject, scaled: ScaledObject) -> list[int]:
+def get_failure_counts(item: JsonObject, scaled: ScaledObject) -> list[int]:
     """Return each trigger's number of consecutive failures, as recorded in the status by the last poll."""
     status = meta.status(item)
     if not scaled.is_keda:
         return [int(status.get("failures") or 0)] * len(scaled.triggers)
     health: Mapping[str, JsonObject] = status.get("health") or {}
-    return [int(health.get(name, {}).get("numberOfFailures") or 0) for name in metric_names(scaled.triggers)]
+    return [int(health.get(name, {}).get("numberOfFailures") or 0) for name in build_metric_names(scaled.triggers)]
 
 
-def status_of(
-    item: JsonObject, scaled: ScaledObject, look: Look, decision: Decision, before: int, now: str, last_active: str
+def build_status(
+    item: JsonObject,
+    scaled: ScaledObject,
+    poll: PollResult,
+    decision: ScalingDecision,
+    before: int,
+    now: str,
+    last_active: str,
 ) -> JsonObject:
     """Return the complete new status. `before` is the target's replica count at the start of the poll."""
-    ready: Said = ("Ready", True, (READY[0], "; ".join((READY[1], *look.notes))))
-    if look.problems():
-        ready = ("Ready", False, (words.TRIGGER_ERROR, look.problems()))
-    resting = _COOLING if decision.cooling else words.INACTIVE
-    active = (_FORCED if scaled.is_forced else words.ACTIVE) if decision.active else resting
-    said = [
+    ready: ConditionUpdate = (
+        "Ready",
+        True,
+        (READY_REASON_AND_MESSAGE[0], "; ".join((READY_REASON_AND_MESSAGE[1], *poll.warnings))),
+    )
+    if poll.format_errors():
+        ready = ("Ready", False, (words.TRIGGER_ERROR_REASON, poll.format_errors()))
+    resting = _COOLING if decision.is_cooling_down else words.INACTIVE_REASON_AND_MESSAGE
+    active = (_FORCED if scaled.is_forced_active else words.ACTIVE_REASON_AND_MESSAGE) if decision.active else resting
+    updates = [
         ready,
         ("Active", decision.active, active),
-        ("Fallback", decision.fallback, _FALLBACK if decision.fallback else _NO_FALLBACK),
+        ("Fallback", decision.uses_fallback, _FALLBACK if decision.uses_fallback else _NO_FALLBACK),
     ]
     last = {"lastActiveTime": last_active} if last_active else {}
     if not scaled.is_keda:
         return {
             "replicas": decision.replicas,
-            "failures": max(look.failures, default=0),
-            "conditions": with_conditions(item, False, now, *said),
+            "failures": max(poll.failure_counts, default=0),
+            "conditions": merge_conditions(item, False, now, *updates),
             **last,
         }
-    said.append(words.paused(item, KIND, is_paused=bool(scaled.keeps)))
-    if any(trigger["type"] in OF_RESOURCES for trigger in scaled.triggers):
-        unsized = look.problems(sizes_only=True)
-        said.append(("HPAActive", not unsized, ("FailedGetResourceMetric" if unsized else "HPAActive", unsized)))
+    updates.append(words.build_paused_condition(item, KIND, is_paused=bool(scaled.paused_directions)))
+    if any(trigger["type"] in RESOURCE_TRIGGER_TYPES for trigger in scaled.triggers):
+        unsized = poll.format_errors(resource_triggers=True)
+        updates.append(("HPAActive", not unsized, ("FailedGetResourceMetric" if unsized else "HPAActive", unsized)))
     kept = {key: value for key, value in meta.status(item).items() if key not in ("health", "pausedReplicaCount")}
     return {
-        ORIGINAL: before,
+        ORIGINAL_REPLICAS_FIELD: before,
         **kept,
-        **_described(scaled),
+        **_column_fields(scaled),
         **last,
-        **_health(scaled, look),
+        **_health(scaled, poll),
         "triggersActivity": {
             name: {"isActive": answer.demand is not None and answer.demand.active}
-            for name, answer in zip(metric_names(scaled.triggers), look.answers, strict=True)
-            if not answer.sizes_only
+            for name, answer in zip(build_metric_names(scaled.triggers), poll.results, strict=True)
+            if not answer.is_resource_trigger
         },
-        "conditions": with_conditions(item, True, now, *said),
+        "conditions": merge_conditions(item, True, now, *updates),
     }
 
 
-def paused_status(item: JsonObject, scaled: ScaledObject, now: str) -> JsonObject:
+def build_paused_status(item: JsonObject, scaled: ScaledObject, now: str) -> JsonObject:
     kept = {key: value for key, value in meta.status(item).items() if key != "pausedReplicaCount"}
     count = {} if scaled.paused_replicas is None else {"pausedReplicaCount": scaled.paused_replicas}
-    paused = words.paused(item, KIND, is_paused=True)
-    said = with_conditions(item, True, now, ("Ready", True, (READY[0], f"{KIND} is paused")), paused)
-    return {**kept, **_described(scaled), **count, "conditions": said}
+    paused = words.build_paused_condition(item, KIND, is_paused=True)
+    updates = merge_conditions(
+        item, True, now, ("Ready", True, (READY_REASON_AND_MESSAGE[0], f"{KIND} is paused")), paused
+    )
+    return {**kept, **_column_fields(scaled), **count, "conditions": updates}
 
 
-def _described(scaled: ScaledObject) -> JsonObject:
+def _column_fields(scaled: ScaledObject) -> JsonObject:
     """Return the status fields that the printer columns show."""
     kind = f"{scaled.target['apiVersion']}.{scaled.target['kind']}"
-    return {"scaleTargetKind": kind, **words.described(scaled.triggers)}
+    return {"scaleTargetKind": kind, **words.summarize_triggers(scaled.triggers)}
 
 
-def _health(scaled: ScaledObject, look: Look) -> JsonObject:
+def _health(scaled: ScaledObject, poll: PollResult) -> JsonObject:
     """Return the `health` status field, which is recorded only if a fallback depends on it."""
     if scaled.limits.fallback is None:
         return {}
     return {
         "health": {
             name: {"numberOfFailures": count, "status": "Failing" if count else "Happy"}
-            for name, count, answer in zip(metric_names(scaled.triggers), look.failures, look.answers, strict=True)
-            if not answer.sizes_only
+            for name, count, answer in zip(
+                build_metric_names(scaled.triggers), poll.failure_counts, poll.results, strict=True
+            )
+            if not answer.is_resource_trigger
         }
     }

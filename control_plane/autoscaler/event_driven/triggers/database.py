@@ -5,9 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import decimal_of
-from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Goal, Reading, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import parse_finite_float
+from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    MetricReading,
+    MetricTarget,
+    TriggerReadError,
+)
 
 
 @dataclass(frozen=True)
@@ -17,24 +21,24 @@ class DatabaseTrigger:
     user: str
     password: str = field(repr=False)
     database: str
-    tls: Tls | None
+    tls: TriggerTls | None
     needs_tls: bool
     """True if TLS is required. Otherwise `tls`, if set, is used only when the server supports it."""
     query: str
-    goal: Goal
+    goal: MetricTarget
 
-    def readings(self, row: Sequence[object] | None) -> list[Reading]:
+    def row_to_readings(self, row: Sequence[object] | None) -> list[MetricReading]:
         """Convert the query's first row to a reading.
 
-        Raises TriggerFailure unless the row is a single number. The message never includes database contents.
+        Raises TriggerReadError unless the row is a single number. The message never includes database contents.
         """
         if row is None:
-            raise TriggerFailure("the query returned no rows")
+            raise TriggerReadError("the query returned no rows")
         if len(row) != 1:
-            raise TriggerFailure(f"the query returned {len(row)} columns, expected one")
+            raise TriggerReadError(f"the query returned {len(row)} columns, expected one")
         if row[0] is None:
-            raise TriggerFailure("the query returned NULL: use COALESCE(…, 0) to get a number")
-        value = decimal_of(str(row[0]))
+            raise TriggerReadError("the query returned NULL: use COALESCE(…, 0) to get a number")
+        value = parse_finite_float(str(row[0]))
         if value is None:
-            raise TriggerFailure("the query did not return a number")
-        return [self.goal.reading(value)]
+            raise TriggerReadError("the query did not return a number")
+        return [self.goal.make_reading(value)]

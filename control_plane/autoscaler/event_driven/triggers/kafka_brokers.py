@@ -12,11 +12,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from argosy.control_plane.autoscaler.event_driven.triggers.kafka_lag import Partition
-from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls, context_of
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TIMEOUT_S, TriggerFailure
-from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
-from argosy.wire.http import reason
+from argosy.control_plane.autoscaler.event_driven.triggers.kafka_lag import PartitionOffsets
+from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TRIGGER_TIMEOUT_S, TriggerReadError
+from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
+from argosy.wire.http import describe_connection_error
 
 Address = tuple[str, int]
 _LATEST: Final = -1
@@ -24,19 +24,19 @@ _LATEST: Final = -1
 
 
 @dataclass(frozen=True)
-class Access:
+class KafkaConnectionConfig:
     bootstrap: Sequence[Address]
-    tls: Tls | None = None
+    tls: TriggerTls | None = None
     mechanism: str = ""
     """The SASL mechanism, or empty for no SASL."""
     user: str = ""
     password: str = field(default="", repr=False)
 
 
-class Brokers:
-    """The broker connections of one poll. Methods raise TriggerFailure, NoEndpoint or aiokafka's errors."""
+class BrokerConnections:
+    """The broker connections of one poll. Methods raise TriggerReadError, NoReadyEndpoint or aiokafka's errors."""
 
-    def __init__(self, access: Access, services: ServiceLookup) -> None:
+    def __init__(self, access: KafkaConnectionConfig, services: ServiceLookup) -> None:
         self._access = access
         self._services = services
         self._connections: dict[Address, Any] = {}
@@ -47,8 +47,10 @@ class Brokers:
         for connection in self._connections.values():
             connection.close()
 
-    async def partitions(self, group: str, topic: str, counts: Callable[[int], bool]) -> list[Partition]:
-        """Return the partitions that `counts` accepts, in `topic` or else in all topics the group has offsets in."""
+    async def fetch_partition_offsets(
+        self, group: str, topic: str, include: Callable[[int], bool]
+    ) -> list[PartitionOffsets]:
+        """Return the partitions that `include` accepts, in `topic` or else in all topics the group has offsets in."""
         from aiokafka.protocol.commit import OffsetFetchRequest
         from aiokafka.protocol.coordination import FindCoordinatorRequest
 
@@ -62,17 +64,19 @@ class Brokers:
             known = await coordinator.send(OffsetFetchRequest(group, None))
             _check(known.error_code, f"the group {group}")
             topics = [name for name, _ in known.topics]
-        ends = await self._ends(first, topics, counts) if topics else {}
-        answer = await coordinator.send(OffsetFetchRequest(group, [(name, list(ends[name])) for name in ends]))
-        _check(getattr(answer, "error_code", 0), f"the group {group}")
+        ends = await self._fetch_end_offsets(first, topics, include) if topics else {}
+        response = await coordinator.send(OffsetFetchRequest(group, [(name, list(ends[name])) for name in ends]))
+        _check(getattr(response, "error_code", 0), f"the group {group}")
         result = []
-        for name, partitions in answer.topics:
+        for name, partitions in response.topics:
             for number, offset, _, code in partitions:
                 _check(code, f"the group {group} in {name}/{number}")
-                result.append(Partition(name, number, offset, ends[name][number]))
+                result.append(PartitionOffsets(name, number, offset, ends[name][number]))
         return result
 
-    async def _ends(self, first: Any, topics: list[str], counts: Callable[[int], bool]) -> dict[str, dict[int, int]]:
+    async def _fetch_end_offsets(
+        self, first: Any, topics: list[str], include: Callable[[int], bool]
+    ) -> dict[str, dict[int, int]]:
         """Return the end offsets by topic and partition, fetched from each partition's leader."""
         from aiokafka.protocol.metadata import MetadataRequest
         from aiokafka.protocol.offset import OffsetRequest
@@ -82,17 +86,17 @@ class Brokers:
         led: dict[Address, dict[str, list[tuple[int, int]]]] = {}
         for code, name, *_, partitions in metadata.topics:
             _check(code, f"the topic {name}")
-            leaders = {number: leader for _, number, leader, *_ in partitions if counts(number)}
+            leaders = {number: leader for _, number, leader, *_ in partitions if include(number)}
             if not leaders:
-                raise TriggerFailure(f"the topic {name} has no partition within partitionLimitation")
+                raise TriggerReadError(f"the topic {name} has no partition within partitionLimitation")
             for number, leader in leaders.items():
                 if leader not in brokers:
-                    raise TriggerFailure(f"the partition {name}/{number} has no leader")
+                    raise TriggerReadError(f"the partition {name}/{number} has no leader")
                 led.setdefault(brokers[leader], {}).setdefault(name, []).append((number, _LATEST))
         ends: dict[str, dict[int, int]] = {}
         for address, wanted in led.items():
-            answer = await (await self._connect(address)).send(OffsetRequest(-1, 0, list(wanted.items())))
-            for name, partitions in answer.topics:
+            response = await (await self._connect(address)).send(OffsetRequest(-1, 0, list(wanted.items())))
+            for name, partitions in response.topics:
                 for number, code, _, offset, *_ in partitions:
                     _check(code, f"the partition {name}/{number}")
                     ends.setdefault(name, {})[number] = offset
@@ -103,9 +107,9 @@ class Brokers:
         *others, last = self._access.bootstrap
         for address in others:
             try:
-                async with asyncio.timeout(TIMEOUT_S / (len(others) + 2)):
+                async with asyncio.timeout(TRIGGER_TIMEOUT_S / (len(others) + 2)):
                     return await self._connect(address)
-            except (TriggerFailure, NoEndpoint, TimeoutError):
+            except (TriggerReadError, NoReadyEndpoint, TimeoutError):
                 continue
         return await self._connect(last)
 
@@ -120,13 +124,15 @@ class Brokers:
                     *self._services.resolve(*address),
                     client_id="argosy-autoscaler",
                     security_protocol=("SASL_" if access.mechanism else "") + ("SSL" if tls else "PLAINTEXT"),
-                    ssl_context=context_of(tls, address[0]) if tls else None,
+                    ssl_context=build_ssl_context(tls, address[0]) if tls else None,
                     sasl_mechanism=access.mechanism or None,
                     sasl_plain_username=access.user,
                     sasl_plain_password=access.password,
                 )
             except (KafkaError, OSError) as error:
-                raise TriggerFailure(f"the broker {address[0]}:{address[1]}: {reason(error)}") from None
+                raise TriggerReadError(
+                    f"the broker {address[0]}:{address[1]}: {describe_connection_error(error)}"
+                ) from None
         return self._connections[address]
 
 
@@ -134,4 +140,4 @@ def _check(code: int, subject: str) -> None:
     from aiokafka.errors import for_code
 
     if code:
-        raise TriggerFailure(f"{subject}: {for_code(code).__name__}")
+        raise TriggerReadError(f"{subject}: {for_code(code).__name__}")

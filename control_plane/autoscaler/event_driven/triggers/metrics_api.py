@@ -9,14 +9,19 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import quote, urlencode
 
-from argosy.control_plane.autoscaler.event_driven.triggers import value_location, web
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Parameters
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Goal, Reach, Reading, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers import http_source, value_location
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TriggerParameters
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    MetricReading,
+    MetricTarget,
+    PollContext,
+    TriggerReadError,
+)
 
 AGGREGATIONS: Final[dict[str, Callable[[Sequence[float]], float]]] = {
     "average": statistics.fmean, "sum": sum, "max": max, "min": min,
 }  # fmt: skip
-AT_ONCE: Final = 5
+MAX_CONCURRENT_REQUESTS: Final = 5
 """The maximum number of endpoints queried concurrently."""
 _NAMES: Final = (
     *("url", "format", "valueLocation", "targetValue", "activationTargetValue", "unsafeSsl", "timeout"),
@@ -27,53 +32,55 @@ _NAMES: Final = (
 
 @dataclass(frozen=True)
 class MetricsApiTrigger:
-    server: web.WebServer
-    target: str = field(repr=False)
+    server: http_source.HttpSource
+    request_path: str = field(repr=False)
     """The request path, including the query string."""
-    find: value_location.Finder
-    goal: Goal
+    extract_value: value_location.ValueExtractor
+    goal: MetricTarget
     aggregation: str = ""
     """A key of AGGREGATIONS if all endpoints are queried, or empty to send a single request."""
 
-    async def read(self, reach: Reach) -> list[Reading]:
+    async def read(self, reach: PollContext) -> list[MetricReading]:
         if not self.aggregation:
-            return [self.goal.reading(self.find(await self.server.get(reach, self.target)))]
-        seats = asyncio.Semaphore(AT_ONCE)
+            return [self.goal.make_reading(self.extract_value(await self.server.get(reach, self.request_path)))]
+        seats = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
 
         async def value(endpoint: tuple[str, int]) -> float | str:
             try:
                 async with seats:
-                    return self.find(await self.server.get(reach, self.target, endpoint))
-            except TriggerFailure as error:
+                    return self.extract_value(await self.server.get(reach, self.request_path, endpoint))
+            except TriggerReadError as error:
                 return str(error)
 
         found = await asyncio.gather(*map(value, reach.services.endpoints(self.server.host, self.server.port)))
         # Pods come and go, so use the endpoints that responded and ignore the rest.
         values = [each for each in found if not isinstance(each, str)]
         if not values:
-            raise TriggerFailure(f"none of the {len(found)} endpoints returned the metric: {found[0]}")
-        return [self.goal.reading(AGGREGATIONS[self.aggregation](values))]
+            raise TriggerReadError(f"none of the {len(found)} endpoints returned the metric: {found[0]}")
+        return [self.goal.make_reading(AGGREGATIONS[self.aggregation](values))]
 
 
-def parse(given: Parameters) -> MetricsApiTrigger:
-    given.check_with_secrets(_NAMES, web.SECRETS)
-    url = web.url_of(given, "url")
-    headers, query = web.authorization(given, url, ("apiKey", *web.MODES)), url.query
-    if "apiKey" in given.items("authModes", "authMode"):
-        key, name = given.require("apiKey"), given.text("keyParamName")
-        if given.choice("method", "header", "query") == "header":
+def parse(given: TriggerParameters) -> MetricsApiTrigger:
+    given.check_keys_and_secrets(_NAMES, http_source.AUTH_PARAMETERS)
+    url = http_source.parse_url_parameter(given, "url")
+    headers, query = http_source.build_auth_headers(given, url, ("apiKey", *http_source.AUTH_MODES)), url.query
+    if "apiKey" in given.get_list("authModes", "authMode"):
+        key, name = given.require("apiKey"), given.get_str("keyParamName")
+        if given.get_enum("method", "header", "query") == "header":
             headers[name or "X-API-KEY"] = key
         else:
             query = "&".join(filter(None, (query, urlencode({name or "api_key": key}))))
     try:
-        find = value_location.FORMATS[given.choice("format", *value_location.FORMATS)](given.require("valueLocation"))
-    except value_location.LocationError as error:
-        raise given.wrong("valueLocation", str(error)) from None
-    aggregation = given.choice("aggregationType", *AGGREGATIONS)
+        find = value_location.EXTRACTOR_FACTORIES[given.get_enum("format", *value_location.EXTRACTOR_FACTORIES)](
+            given.require("valueLocation")
+        )
+    except value_location.ValueLocationError as error:
+        raise given.field_error("valueLocation", str(error)) from None
+    aggregation = given.get_enum("aggregationType", *AGGREGATIONS)
     return MetricsApiTrigger(
-        web.server_of(given, "url", url, headers),
+        http_source.build_http_source(given, "url", url, headers),
         quote((url.path or "/") + (f"?{query}" if query else ""), safe="%/?&=+:@,;$!*'()[]"),
         find,
-        given.goal("targetValue", "activationTargetValue"),
-        aggregation if given.flag("aggregateFromKubeServiceEndpoints") else "",
+        given.get_metric_target("targetValue", "activationTargetValue"),
+        aggregation if given.get_bool("aggregateFromKubeServiceEndpoints") else "",
     )

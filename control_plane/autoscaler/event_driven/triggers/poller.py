@@ -6,15 +6,15 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from argosy.control_plane.autoscaler.event_driven.triggers.all import Trigger, parse
-from argosy.control_plane.autoscaler.event_driven.triggers.credentials import Credentials, Workload
+from argosy.control_plane.autoscaler.event_driven.triggers.credentials import CredentialResolver, WorkloadEnvSource
 from argosy.control_plane.autoscaler.event_driven.triggers.external import ExternalTrigger
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Found
-from argosy.control_plane.autoscaler.event_driven.triggers.pushes import Listener
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import ResolvedParameters
+from argosy.control_plane.autoscaler.event_driven.triggers.push_listener import PushListener
+from argosy.control_plane.autoscaler.event_driven.triggers.registry import Trigger, parse_triggers
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import ResourceTrigger
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, Reading, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import MetricReading, PollContext, TriggerReadError
 from argosy.host import Clock
-from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
+from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -23,11 +23,11 @@ from argosy.wire.rpc import Network
 
 
 @dataclass(frozen=True)
-class Polled:
+class TriggerReadings:
     """One trigger's readings, or the reason why it failed. The cpu and memory triggers are not read here."""
 
     trigger: Trigger | None
-    readings: Sequence[Reading] = ()
+    readings: Sequence[MetricReading] = ()
     problem: str = ""
 
     @property
@@ -36,18 +36,18 @@ class Polled:
 
 
 @dataclass
-class _Kept:
+class _ObjectState:
     """The state kept for one object between polls, by trigger index."""
 
     version: tuple[str, int]
     memories: dict[int, dict[str, int]] = field(default_factory=dict)
-    listeners: dict[int, Listener] = field(default_factory=dict)
+    listeners: dict[int, PushListener] = field(default_factory=dict)
 
 
 class TriggerPoller:
     def __init__(
         self,
-        credentials: Credentials,
+        credentials: CredentialResolver,
         http: HttpClient,
         network: Network,
         services: ServiceLookup,
@@ -56,78 +56,90 @@ class TriggerPoller:
     ) -> None:
         """Create a poller. `wake(key, seconds)` schedules a poll; without it, push streams are not opened."""
         self._credentials = credentials
-        self._reach = Reach(http, network, services, clock, "", "")
+        self._context = PollContext(http, network, services, clock, "", "")
         self._wake = wake
-        self._kept: dict[str, _Kept] = {}
+        self._states: dict[str, _ObjectState] = {}
 
-    async def ask(
-        self, item: JsonObject, workload: Workload, notes: list[str], *, is_keda: bool, feed_formula: bool = False
-    ) -> list[Polled]:
-        """Poll the object's triggers and return one result for each. Raises TriggerError if one is invalid.
+    async def poll_triggers(
+        self,
+        item: JsonObject,
+        workload: WorkloadEnvSource,
+        warnings: list[str],
+        *,
+        is_keda: bool,
+        feed_formula: bool = False,
+    ) -> list[TriggerReadings]:
+        """Poll the object's triggers and return one result for each. Raises InvalidTriggerError if one is invalid.
 
-        Warnings about settings that have no effect are appended to `notes`.
+        Warnings about settings that have no effect are appended to `warnings`.
         """
         key, version, given = meta.key(item), (meta.uid(item), meta.generation(item)), meta.spec(item)["triggers"]
-        if key in self._kept and self._kept[key].version != version:
+        if key in self._states and self._states[key].version != version:
             self.forget(key)
-        kept = self._kept.setdefault(key, _Kept(version))
-        found = await asyncio.gather(*(self._found(meta.namespace(item), workload, each) for each in given))
-        known = [each if isinstance(each, Found) else None for each in found]
-        triggers = parse(given, known, is_keda=is_keda, feed_formula=feed_formula, notes=notes)
+        state = self._states.setdefault(key, _ObjectState(version))
+        found = await asyncio.gather(
+            *(self._resolve_parameters(meta.namespace(item), workload, each) for each in given)
+        )
+        known = [each if isinstance(each, ResolvedParameters) else None for each in found]
+        triggers = parse_triggers(given, known, is_keda=is_keda, feed_formula=feed_formula, warnings=warnings)
 
-        async def poll(index: int, trigger: Trigger | None) -> Polled:
+        async def poll(index: int, trigger: Trigger | None) -> TriggerReadings:
             if trigger is None:
-                return Polled(None, problem=str(found[index]))
+                return TriggerReadings(None, problem=str(found[index]))
             if isinstance(trigger, ResourceTrigger):
-                return Polled(trigger)
-            memory = kept.memories.setdefault(index, {})
-            reach = replace(self._reach, namespace=meta.namespace(item), name=meta.name(item), memory=memory)
-            pushes = isinstance(trigger, ExternalTrigger) and self._was_pushed(key, kept, index, trigger, reach)
+                return TriggerReadings(trigger)
+            memory = state.memories.setdefault(index, {})
+            context = replace(self._context, namespace=meta.namespace(item), name=meta.name(item), state=memory)
+            pushes = isinstance(trigger, ExternalTrigger) and self._was_pushed(key, state, index, trigger, context)
             try:
-                readings = await trigger.read(reach)
-            except (TriggerFailure, NoEndpoint) as error:
-                return Polled(trigger, problem=str(error))
-            return Polled(trigger, [replace(each, active=True) for each in readings] if pushes else readings)
+                readings = await trigger.read(context)
+            except (TriggerReadError, NoReadyEndpoint) as error:
+                return TriggerReadings(trigger, problem=str(error))
+            return TriggerReadings(trigger, [replace(each, active=True) for each in readings] if pushes else readings)
 
         return await asyncio.gather(*(poll(*pair) for pair in enumerate(triggers)))
 
     def forget(self, key: str) -> None:
         """Drop the state of an object that is no longer polled, and close its push streams."""
-        if kept := self._kept.pop(key, None):
-            for listener in kept.listeners.values():
+        if state := self._states.pop(key, None):
+            for listener in state.listeners.values():
                 listener.stop()
 
-    async def keep_listening(self) -> None:
+    async def close_streams_on_cancel(self) -> None:
         """Wait until cancelled, and then close all push streams."""
         try:
             await asyncio.Event().wait()
         finally:
-            ending = [each.stop() for kept in self._kept.values() for each in kept.listeners.values()]
-            self._kept.clear()
+            ending = [each.stop() for state in self._states.values() for each in state.listeners.values()]
+            self._states.clear()
             await asyncio.gather(*ending, return_exceptions=True)
 
-    async def _found(self, namespace: str, workload: Workload, trigger: JsonObject) -> Found | str:
+    async def _resolve_parameters(
+        self, namespace: str, workload: WorkloadEnvSource, trigger: JsonObject
+    ) -> ResolvedParameters | str:
         """Return a trigger's resolved parameters, or an error message if they cannot be read.
 
-        Raises TriggerError if their source is unsupported.
+        Raises InvalidTriggerError if their source is unsupported.
         """
         try:
-            return await self._credentials.find(namespace, workload, trigger)
-        except TriggerFailure as error:
+            return await self._credentials.resolve(namespace, workload, trigger)
+        except TriggerReadError as error:
             return str(error)
         except ApiError as error:
             return error.message
 
-    def _was_pushed(self, key: str, kept: _Kept, index: int, trigger: ExternalTrigger, reach: Reach) -> bool:
+    def _was_pushed(
+        self, key: str, state: _ObjectState, index: int, trigger: ExternalTrigger, context: PollContext
+    ) -> bool:
         """Ensure the trigger has a current listener, and return whether it pushed activity since the last poll."""
         wake = self._wake
         # The object may have been deleted while its Secrets were being read.
-        if not trigger.pushes or wake is None or self._kept.get(key) is not kept:
+        if not trigger.is_push or wake is None or self._states.get(key) is not state:
             return False
-        listener = kept.listeners.get(index)
+        listener = state.listeners.get(index)
         if listener is not None and listener.trigger == trigger:
-            return listener.take()
+            return listener.consume_activity()
         if listener is not None:
             listener.stop()
-        kept.listeners[index] = Listener(trigger, reach, lambda within_s: wake(key, within_s))
+        state.listeners[index] = PushListener(trigger, context, lambda within_s: wake(key, within_s))
         return False

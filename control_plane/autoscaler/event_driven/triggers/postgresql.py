@@ -13,9 +13,14 @@ from typing import Any, Final
 from urllib.parse import parse_qsl, unquote
 
 from argosy.control_plane.autoscaler.event_driven.triggers.database import DatabaseTrigger
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import OF_TLS, Parameters
-from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls, context_of
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, Reading, need_library, talking_to
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TLS_PARAMETERS, TriggerParameters
+from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    MetricReading,
+    PollContext,
+    guard_server_call,
+    require_library,
+)
 
 SSL_MODES: Final = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 _NAMES: Final = (
@@ -35,16 +40,16 @@ _PAIR: Final = re.compile(r"\s*(\w+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s\\]|\\
 class PostgresTrigger(DatabaseTrigger):
     settings: Mapping[str, str]
 
-    async def read(self, reach: Reach) -> list[Reading]:
+    async def read(self, reach: PollContext) -> list[MetricReading]:
         endpoint = reach.services.resolve(self.host, self.port)
-        async with talking_to(f"{self.host}:{self.port}"):
+        async with guard_server_call(f"{self.host}:{self.port}"):
             connection = await self._connect(*endpoint)
             try:
                 row = await connection.fetchrow(self.query)
                 await connection.close()
             finally:
                 connection.terminate()
-        return self.readings(row)
+        return self.row_to_readings(row)
 
     async def _connect(self, host: str, port: int) -> Any:
         import asyncpg
@@ -57,76 +62,80 @@ class PostgresTrigger(DatabaseTrigger):
         }  # fmt: skip
         if self.tls is not None:
             try:
-                return await asyncpg.connect(**arguments, ssl=context_of(self.tls, self.host))
+                return await asyncpg.connect(**arguments, ssl=build_ssl_context(self.tls, self.host))
             except (ConnectionError, asyncpg.InvalidAuthorizationSpecificationError) as error:
                 if self.needs_tls or isinstance(error, asyncpg.InvalidPasswordError):
                     raise
         return await asyncpg.connect(**arguments, ssl=False)
 
 
-def parse(given: Parameters) -> PostgresTrigger:
-    given.check_with_secrets(_NAMES, OF_TLS)
-    name = "connection" if given.text("connection") else "host"
-    words = _of_connection(given) if name == "connection" else _of_parameters(given)
-    mode, host = words.get("sslmode") or "prefer", words.get("host", "")
+def parse(given: TriggerParameters) -> PostgresTrigger:
+    given.check_keys_and_secrets(_NAMES, TLS_PARAMETERS)
+    name = "connection" if given.get_str("connection") else "host"
+    keywords = _parse_connection_string(given) if name == "connection" else _keywords_from_metadata(given)
+    mode, host = keywords.get("sslmode") or "prefer", keywords.get("host", "")
     if mode not in SSL_MODES:
-        raise given.wrong("sslmode", f"must be one of {', '.join(SSL_MODES)}")
-    if not words.get("user"):
-        raise given.wrong(name, "must name a user")
+        raise given.field_error("sslmode", f"must be one of {', '.join(SSL_MODES)}")
+    if not keywords.get("user"):
+        raise given.field_error(name, "must name a user")
     bracketed = f"[{host}]" if ":" in host and not host.startswith("[") else host
     trigger = PostgresTrigger(
-        *given.address(name, f"{bracketed}:{words.get('port') or 5432}"),
-        words["user"],
-        words.get("password") or given.exact("password"),
-        words.get("dbname") or words["user"],
+        *given.parse_address(name, f"{bracketed}:{keywords.get('port') or 5432}"),
+        keywords["user"],
+        keywords.get("password") or given.get_raw("password"),
+        keywords.get("dbname") or keywords["user"],
         _tls(given, mode),
-        mode not in ("allow", "prefer") or given.tls().is_given,
+        mode not in ("allow", "prefer") or given.get_tls().has_certificates,
         given.require("query"),
-        given.goal("targetQueryValue", "activationTargetQueryValue"),
-        {key: value for key, value in words.items() if key in _SETTINGS},
+        given.get_metric_target("targetQueryValue", "activationTargetQueryValue"),
+        {key: value for key, value in keywords.items() if key in _SETTINGS},
     )
-    need_library("asyncpg", given.where)
+    require_library("asyncpg", given.field_path)
     return trigger
 
 
-def _tls(given: Parameters, mode: str) -> Tls | None:
+def _tls(given: TriggerParameters, mode: str) -> TriggerTls | None:
     """Return the TLS settings for an sslmode. As in libpq, a supplied CA is verified in the weaker modes too."""
-    tls = given.tls()
+    tls = given.get_tls()
     if mode == "disable":
-        if tls.is_given:
-            raise given.unused_tls("sslmode is disable")
+        if tls.has_certificates:
+            raise given.unused_tls_error("sslmode is disable")
         return None
-    return replace(tls, unsafe=not tls.ca and not mode.startswith("verify"), checks_name=mode == "verify-full")
+    return replace(
+        tls, skip_verify=not tls.ca and not mode.startswith("verify"), checks_hostname=mode == "verify-full"
+    )
 
 
-def _of_parameters(given: Parameters) -> dict[str, str]:
+def _keywords_from_metadata(given: TriggerParameters) -> dict[str, str]:
     names = {"host": "host", "port": "port", "user": "userName", "dbname": "dbName", "sslmode": "sslmode"}
     return {keyword: given.require(name) for keyword, name in names.items()}
 
 
-def _of_connection(given: Parameters) -> dict[str, str]:
+def _parse_connection_string(given: TriggerParameters) -> dict[str, str]:
     """Parse the connection string into libpq keywords.
 
-    Raises TriggerError if it is invalid. The message may quote a keyword but never a value.
+    Raises InvalidTriggerError if it is invalid. The message may quote a keyword but never a value.
     """
-    text = given.text("connection")
+    text = given.get_str("connection")
     if url := _URL.fullmatch(text):
         *parts, query = url.groups("")
-        words = dict(zip(("user", "password", "host", "port", "dbname"), map(unquote, parts), strict=True))
-        words |= parse_qsl(query)
+        keywords = dict(zip(("user", "password", "host", "port", "dbname"), map(unquote, parts), strict=True))
+        keywords |= parse_qsl(query)
     elif _PAIR.sub("", text):
-        raise given.wrong("connection", "must be postgresql://USER:PASSWORD@HOST:PORT/NAME or KEYWORD=VALUE …")
+        raise given.field_error("connection", "must be postgresql://USER:PASSWORD@HOST:PORT/NAME or KEYWORD=VALUE …")
     else:
-        words = {key: re.sub(r"\\(.)", r"\1", quoted or plain) for key, quoted, plain in _PAIR.findall(text)}
-    for keyword in words:
+        keywords = {key: re.sub(r"\\(.)", r"\1", quoted or plain) for key, quoted, plain in _PAIR.findall(text)}
+    for keyword in keywords:
         if keyword in ("sslrootcert", "sslcert", "sslkey"):
-            raise given.wrong(
+            raise given.field_error(
                 "connection",
                 f"has {keyword}, but files are not supported: provide ca, cert and key through an authenticationRef",
             )
         if keyword not in _KEYWORDS:
-            raise given.wrong("connection", f"has {keyword}, which is not supported")
-    mode = given.text("sslmode")
-    if mode and words.setdefault("sslmode", mode) != mode:
-        raise given.wrong("sslmode", "conflicts with the value in the connection string: set it in only one place")
-    return words
+            raise given.field_error("connection", f"has {keyword}, which is not supported")
+    mode = given.get_str("sslmode")
+    if mode and keywords.setdefault("sslmode", mode) != mode:
+        raise given.field_error(
+            "sslmode", "conflicts with the value in the connection string: set it in only one place"
+        )
+    return keywords

@@ -5,53 +5,66 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from argosy.control_plane.autoscaler.event_driven.triggers import web
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Parameters
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Goal, Reach, Reading, TriggerFailure
-from argosy.wire.prometheus import Prometheus, PrometheusError
+from argosy.control_plane.autoscaler.event_driven.triggers import http_source
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TriggerParameters
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    MetricReading,
+    MetricTarget,
+    PollContext,
+    TriggerReadError,
+)
+from argosy.wire.prometheus import PrometheusClient, PrometheusError
 
 
 @dataclass(frozen=True)
 class PrometheusTrigger:
-    server: web.WebServer
+    server: http_source.HttpSource
     path: str
     query: str
-    goal: Goal
+    goal: MetricTarget
     parameters: Mapping[str, str]
     """Extra query parameters for the request."""
-    ignores_none: bool = True
+    ignores_null_values: bool = True
     """True if an empty or non-numeric result counts as 0 instead of failing."""
 
-    async def read(self, reach: Reach) -> list[Reading]:
+    async def read(self, reach: PollContext) -> list[MetricReading]:
         server = self.server
         url = server.origin(reach.services.resolve(server.host, server.port)) + self.path
-        prometheus = Prometheus(reach.http, url, server.credentials(), timeout_s=server.timeout_s)
+        prometheus = PrometheusClient(reach.http, url, server.credentials(), timeout_s=server.timeout_s)
         try:
             found = await prometheus.query(self.query, reach.clock.now(), self.parameters)
         except PrometheusError as error:
-            raise TriggerFailure(str(error)) from None
+            raise TriggerReadError(str(error)) from None
         if len(found) > 1:
-            raise TriggerFailure(f"prometheus query {self.query} returned multiple elements")
-        if found and found[0].is_number:
-            return [self.goal.reading(found[0].value)]
-        if self.ignores_none:
-            return [self.goal.reading(0.0)]
-        raise TriggerFailure(f"prometheus query {self.query} returned {found[0].value if found else 'nothing'}")
+            raise TriggerReadError(f"prometheus query {self.query} returned multiple elements")
+        if found and found[0].is_finite:
+            return [self.goal.make_reading(found[0].value)]
+        if self.ignores_null_values:
+            return [self.goal.make_reading(0.0)]
+        raise TriggerReadError(f"prometheus query {self.query} returned {found[0].value if found else 'nothing'}")
 
 
-def parse(given: Parameters) -> PrometheusTrigger:
-    given.check(
+def parse(given: TriggerParameters) -> PrometheusTrigger:
+    given.check_keys(
         ("serverAddress", "query", "threshold", "activationThreshold", "namespace", "queryParameters"),
-        more=("customHeaders", "ignoreNullValues", "unsafeSsl", "timeout", "authModes", "authMode", "metricName"),
-        refused=("awsRegion", "identityOwner"),
+        keda_only=(
+            "customHeaders",
+            "ignoreNullValues",
+            "unsafeSsl",
+            "timeout",
+            "authModes",
+            "authMode",
+            "metricName",
+        ),
+        unsupported=("awsRegion", "identityOwner"),
     )
-    url, namespace = web.url_of(given, "serverAddress"), given.text("namespace")
-    headers = {**given.pairs("customHeaders"), **web.authorization(given, url)}
+    url, namespace = http_source.parse_url_parameter(given, "serverAddress"), given.get_str("namespace")
+    headers = {**given.get_dict("customHeaders"), **http_source.build_auth_headers(given, url)}
     return PrometheusTrigger(
-        web.server_of(given, "serverAddress", url, headers),
+        http_source.build_http_source(given, "serverAddress", url, headers),
         url.path,
         given.require("query"),
-        given.goal("threshold", "activationThreshold"),
-        {**({"namespace": namespace} if namespace else {}), **given.pairs("queryParameters")},
-        given.flag("ignoreNullValues", default=True),
+        given.get_metric_target("threshold", "activationThreshold"),
+        {**({"namespace": namespace} if namespace else {}), **given.get_dict("queryParameters")},
+        given.get_bool("ignoreNullValues", default=True),
     )

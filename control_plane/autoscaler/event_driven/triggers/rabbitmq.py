@@ -15,27 +15,37 @@ from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlencode
 
 import orjson
 
-from argosy.control_plane.autoscaler.event_driven.triggers import web
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import OF_TLS, Parameters
-from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls, context_of
+from argosy.control_plane.autoscaler.event_driven.triggers import http_source
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TLS_PARAMETERS, TriggerParameters
+from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
-    Goal,
-    Reach,
-    Reading,
-    TriggerFailure,
-    talking_to,
+    MetricReading,
+    MetricTarget,
+    PollContext,
+    TriggerReadError,
+    guard_server_call,
 )
 
-LENGTH: Final = "QueueLength"
-MODES: Final = (LENGTH, "MessageRate", "DeliverGetRate", "PublishedToDeliveredRatio", "ExpectedQueueConsumptionTime")
-OPERATIONS: Final[dict[str, Callable[[Sequence[float]], float]]] = {"sum": sum, "avg": statistics.fmean, "max": max}
-DEFAULT_LENGTH: Final = 20
+QUEUE_LENGTH_MODE: Final = "QueueLength"
+TRIGGER_MODES: Final = (
+    QUEUE_LENGTH_MODE,
+    "MessageRate",
+    "DeliverGetRate",
+    "PublishedToDeliveredRatio",
+    "ExpectedQueueConsumptionTime",
+)
+QUEUE_AGGREGATIONS: Final[dict[str, Callable[[Sequence[float]], float]]] = {
+    "sum": sum,
+    "avg": statistics.fmean,
+    "max": max,
+}
+DEFAULT_QUEUE_LENGTH: Final = 20
 _NAMES: Final = (
     *("host", "protocol", "vhostName", "queueName", "mode", "value", "activationValue", "queueLength"),
     *("useRegex", "pageSize", "operation", "excludeUnacknowledged", "timeout"),
     *("username", "password", "tls", "unsafeSsl", "metricName"),
 )
-_REFUSED: Final = (
+_UNSUPPORTED: Final = (
     "workloadIdentityResource",
     "oauthTokenURI",
     "clientID",
@@ -53,12 +63,12 @@ class AmqpTrigger:
     port: int
     vhost: str
     queue: str
-    goal: Goal
+    goal: MetricTarget
     login: tuple[str, str] | None = field(repr=False)
     """The user and password, or None to authenticate with the client certificate."""
-    tls: Tls | None
+    tls: TriggerTls | None
 
-    async def read(self, reach: Reach) -> list[Reading]:
+    async def read(self, reach: PollContext) -> list[MetricReading]:
         import aiormq
         from yarl import URL
 
@@ -72,8 +82,8 @@ class AmqpTrigger:
             port=port,
             query={"auth": "plain" if self.login else "external", "name": f"keda-{reach.namespace}-{reach.name}"},
         )
-        async with talking_to(f"{self.host}:{self.port}"):
-            context = context_of(self.tls, self.host) if self.tls else None
+        async with guard_server_call(f"{self.host}:{self.port}"):
+            context = build_ssl_context(self.tls, self.host) if self.tls else None
             connection = aiormq.Connection(
                 url.with_user(user or None).with_password(password or None), context=context
             )
@@ -87,31 +97,33 @@ class AmqpTrigger:
                 raise (error.__cause__ if isinstance(error.__cause__, OSError) else error) from None
             finally:
                 await connection.close()
-        return [self.goal.reading(found.message_count or 0)]
+        return [self.goal.make_reading(found.message_count or 0)]
 
 
 @dataclass(frozen=True)
-class ManagementTrigger:
-    server: web.WebServer
-    target: str
+class ManagementApiTrigger:
+    server: http_source.HttpSource
+    request_path: str
     """The API path of one queue, or of a queue list together with its query string."""
     mode: str
-    goal: Goal
-    counted: str
+    goal: MetricTarget
+    length_field: str
     """The response field that holds a queue's length."""
     operation: str = ""
     """The key of OPERATIONS that combines a list of queues, or empty for a single queue."""
 
-    async def read(self, reach: Reach) -> list[Reading]:
-        body = await self.server.get(reach, self.target)
+    async def read(self, reach: PollContext) -> list[MetricReading]:
+        body = await self.server.get(reach, self.request_path)
         try:
             found = orjson.loads(body)
             if self.operation and found["page_count"] > 1:
-                raise TriggerFailure("regex matches more queues than can be recovered at once: raise pageSize")
+                raise TriggerReadError("regex matches more queues than can be recovered at once: raise pageSize")
             rows = [self._figures(queue) for queue in (found["items"] if self.operation else [found])]
         except (ValueError, TypeError, KeyError, AttributeError):
-            raise TriggerFailure(f"{self.server.host}: the response is not from RabbitMQ's management API") from None
-        combine = OPERATIONS[self.operation or "sum"]
+            raise TriggerReadError(
+                f"{self.server.host}: the response is not from RabbitMQ's management API"
+            ) from None
+        combine = QUEUE_AGGREGATIONS[self.operation or "sum"]
         messages, published, delivered = map(combine, zip(*rows or [(0.0, 0.0, 0.0)], strict=True))
         return [self._reading(int(messages), published, delivered)]
 
@@ -119,9 +131,9 @@ class ManagementTrigger:
         """Return a queue's length, publish rate and delivery rate. A new queue has no statistics yet."""
         stats = queue.get("message_stats") or {}
         published, delivered = (stats.get(f"{way}_details", {}).get("rate", 0) for way in ("publish", "deliver_get"))
-        return float(queue.get(self.counted, 0)), float(published), float(delivered)
+        return float(queue.get(self.length_field, 0)), float(published), float(delivered)
 
-    def _reading(self, messages: int, published: float, delivered: float) -> Reading:
+    def _reading(self, messages: int, published: float, delivered: float) -> MetricReading:
         """Compute the reading for the trigger's mode. The rates are per second.
 
         Work that is not being consumed makes the trigger active, even though no ratio can be computed.
@@ -129,61 +141,67 @@ class ManagementTrigger:
         goal = self.goal
         match self.mode:
             case "MessageRate":
-                return goal.reading(published, active=max(published, messages) > goal.activation)
+                return goal.make_reading(published, active=max(published, messages) > goal.activation_threshold)
             case "DeliverGetRate":
-                return goal.reading(delivered)
+                return goal.make_reading(delivered)
             case "PublishedToDeliveredRatio" if published:
                 return (
-                    goal.reading(published / delivered) if delivered else goal.reading(goal.activation, active=True)
+                    goal.make_reading(published / delivered)
+                    if delivered
+                    else goal.make_reading(goal.activation_threshold, active=True)
                 )
             case "ExpectedQueueConsumptionTime" if messages:
                 if not delivered:
-                    return goal.reading(goal.activation, active=True)
-                return goal.reading((published - delivered + messages) / delivered)
-        return goal.reading(messages if self.mode == LENGTH else 0)
+                    return goal.make_reading(goal.activation_threshold, active=True)
+                return goal.make_reading((published - delivered + messages) / delivered)
+        return goal.make_reading(messages if self.mode == QUEUE_LENGTH_MODE else 0)
 
 
-def parse(given: Parameters) -> AmqpTrigger | ManagementTrigger:
-    given.check_with_secrets(_NAMES, OF_TLS, _REFUSED)
-    protocol = given.choice("protocol", "auto", "amqp", "http")
+def parse(given: TriggerParameters) -> AmqpTrigger | ManagementApiTrigger:
+    given.check_keys_and_secrets(_NAMES, TLS_PARAMETERS, _UNSUPPORTED)
+    protocol = given.get_enum("protocol", "auto", "amqp", "http")
     schemes = ("amqp", "amqps", "http", "https") if protocol == "auto" else (protocol, f"{protocol}s")
-    url = web.url_of(given, "host", schemes)
-    wants_tls = given.choice("tls", "disable", "enable") == "enable" or (
-        given.tls().is_given and not given.text("tls")
+    url = http_source.parse_url_parameter(given, "host", schemes)
+    wants_tls = given.get_enum("tls", "disable", "enable") == "enable" or (
+        given.get_tls().has_certificates and not given.get_str("tls")
     )
     if wants_tls and not url.scheme.endswith("s"):
-        raise given.unused_tls(f"host must begin with {url.scheme}s://")
+        raise given.unused_tls_error(f"host must begin with {url.scheme}s://")
     for name, _ in parse_qsl(url.query):
         if name not in _OF_CONNECTION:
-            raise given.wrong("host", f"has {name} in its query, which is not supported")
-    user, password = given.text("username"), given.exact("password")
+            raise given.field_error("host", f"has {name} in its query, which is not supported")
+    user, password = given.get_str("username"), given.get_raw("password")
     if bool(user) != bool(password):
-        raise given.wrong("username", "and password must be given together")
+        raise given.field_error("username", "and password must be given together")
     login = (user, password) if user else None
     return _amqp(given, url, login) if url.scheme.startswith("amqp") else _management(given, url, login)
 
 
-def _goal(given: Parameters) -> tuple[str, Goal]:
-    if not given.text("mode") and not given.text("value"):
-        return LENGTH, given.goal("queueLength", "activationValue", DEFAULT_LENGTH)
-    if given.text("queueLength"):
-        raise given.wrong("queueLength", "is deprecated and cannot be combined with mode and value")
+def _goal(given: TriggerParameters) -> tuple[str, MetricTarget]:
+    if not given.get_str("mode") and not given.get_str("value"):
+        return QUEUE_LENGTH_MODE, given.get_metric_target("queueLength", "activationValue", DEFAULT_QUEUE_LENGTH)
+    if given.get_str("queueLength"):
+        raise given.field_error("queueLength", "is deprecated and cannot be combined with mode and value")
     given.require("mode")
-    return given.choice("mode", *MODES), given.goal("value", "activationValue")
+    return given.get_enum("mode", *TRIGGER_MODES), given.get_metric_target("value", "activationValue")
 
 
-def _amqp(given: Parameters, url: SplitResult, login: tuple[str, str] | None) -> AmqpTrigger:
+def _amqp(given: TriggerParameters, url: SplitResult, login: tuple[str, str] | None) -> AmqpTrigger:
     mode, goal = _goal(given)
-    needs_http = {name: given.flag(name) for name in ("useRegex", "excludeUnacknowledged")}
-    for name, is_asked in {**needs_http, "mode": mode != LENGTH, "timeout": bool(given.text("timeout"))}.items():
+    needs_http = {name: given.get_bool(name) for name in ("useRegex", "excludeUnacknowledged")}
+    for name, is_asked in {
+        **needs_http,
+        "mode": mode != QUEUE_LENGTH_MODE,
+        "timeout": bool(given.get_str("timeout")),
+    }.items():
         if is_asked:
-            raise given.wrong(name, "needs the management API: a host that begins with http:// or https://")
-    tls = given.tls() if url.scheme == "amqps" else None
+            raise given.field_error(name, "needs the management API: a host that begins with http:// or https://")
+    tls = given.get_tls() if url.scheme == "amqps" else None
     if login is None and (url.password is not None or tls is None or not tls.certificate):
         login = (unquote(url.username or "guest"), unquote(url.password or "guest"))
     return AmqpTrigger(
-        *web.address_of(given, "host", url, 5671 if tls else 5672),
-        given.text("vhostName") or unquote(url.path[1:]) or "/",
+        *http_source.parse_url_address(given, "host", url, 5671 if tls else 5672),
+        given.get_str("vhostName") or unquote(url.path[1:]) or "/",
         given.require("queueName"),
         goal,
         login,
@@ -191,19 +209,19 @@ def _amqp(given: Parameters, url: SplitResult, login: tuple[str, str] | None) ->
     )
 
 
-def _management(given: Parameters, url: SplitResult, login: tuple[str, str] | None) -> ManagementTrigger:
+def _management(given: TriggerParameters, url: SplitResult, login: tuple[str, str] | None) -> ManagementApiTrigger:
     # The last path segment is the virtual host, and the rest is the prefix of the API.
     prefix, _, last = url.path.rpartition("/")
-    vhost = given.text("vhostName") or unquote(last) or "/"
+    vhost = given.get_str("vhostName") or unquote(last) or "/"
     queues, name = f"{prefix.rstrip('/')}/api/queues/{quote(vhost, safe='')}", given.require("queueName")
     target, operation = f"{queues}/{quote(name, safe='')}", ""
-    if given.flag("useRegex"):
-        query = {"page": 1, "use_regex": "true", "name": name, "page_size": given.number("pageSize", 100, 1)}
-        target, operation = f"{queues}?{urlencode(query)}", given.choice("operation", *OPERATIONS)
-    return ManagementTrigger(
-        web.server_of(given, "host", url, web.basic(*login) if login else {}),
+    if given.get_bool("useRegex"):
+        query = {"page": 1, "use_regex": "true", "name": name, "page_size": given.get_int("pageSize", 100, 1)}
+        target, operation = f"{queues}?{urlencode(query)}", given.get_enum("operation", *QUEUE_AGGREGATIONS)
+    return ManagementApiTrigger(
+        http_source.build_http_source(given, "host", url, http_source.basic_auth_header(*login) if login else {}),
         target,
         *_goal(given),
-        "messages_ready" if given.flag("excludeUnacknowledged") else "messages",
+        "messages_ready" if given.get_bool("excludeUnacknowledged") else "messages",
         operation,
     )

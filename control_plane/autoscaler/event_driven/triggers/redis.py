@@ -6,15 +6,15 @@ from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, cast
 
-from argosy.base import extra
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Parameters
-from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls, context_of
+from argosy.base import optional_dependencies
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import TriggerParameters
+from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls, build_ssl_context
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
-    Goal,
-    Reach,
-    Reading,
-    TriggerFailure,
-    talking_to,
+    MetricReading,
+    MetricTarget,
+    PollContext,
+    TriggerReadError,
+    guard_server_call,
 )
 
 if TYPE_CHECKING:
@@ -26,42 +26,42 @@ class RedisTrigger:
     host: str
     port: int
     list_name: str
-    goal: Goal
+    goal: MetricTarget
     """The target number of queued items per replica."""
     database: int = 0
     username: str = ""
     password: str = field(default="", repr=False)
-    tls: Tls | None = None
+    tls: TriggerTls | None = None
 
-    async def read(self, reach: Reach) -> list[Reading]:
+    async def read(self, reach: PollContext) -> list[MetricReading]:
         host, port = reach.services.resolve(self.host, self.port)
-        async with talking_to(f"{self.host}:{self.port}"):
-            return [self.goal.reading(await length(self, host, port))]
+        async with guard_server_call(f"{self.host}:{self.port}"):
+            return [self.goal.make_reading(await fetch_key_length(self, host, port))]
 
 
-def parse(given: Parameters) -> RedisTrigger:
-    given.check(
+def parse(given: TriggerParameters) -> RedisTrigger:
+    given.check_keys(
         ("address", "listName", "listLength", "activationListLength", "databaseIndex", "username"),
-        more=("addresses", "host", "hosts", "port", "ports", "password", "enableTLS", "unsafeSsl"),
-        refused=("sentinelMaster", "sentinelUsername", "sentinelPassword"),
+        keda_only=("addresses", "host", "hosts", "port", "ports", "password", "enableTLS", "unsafeSsl"),
+        unsupported=("sentinelMaster", "sentinelUsername", "sentinelPassword"),
     )
-    host, port = given.text("host", "hosts"), given.text("port", "ports")
+    host, port = given.get_str("host", "hosts"), given.get_str("port", "ports")
     address = f"{host}:{port}" if host and port else given.require("address", "addresses")
-    encrypted = given.flag("enableTLS") or given.choice("tls", "disable", "enable") == "enable"
-    if not given.text("enableTLS", "tls") and given.tls().is_given:
-        raise given.unused_tls("set enableTLS to true")
+    encrypted = given.get_bool("enableTLS") or given.get_enum("tls", "disable", "enable") == "enable"
+    if not given.get_str("enableTLS", "tls") and given.get_tls().has_certificates:
+        raise given.unused_tls_error("set enableTLS to true")
     return RedisTrigger(
-        *given.address("address", address),
+        *given.parse_address("address", address),
         given.require("listName"),
-        Goal(given.number("listLength", 5, 1), given.number("activationListLength", 0, 0), given.is_total),
-        given.number("databaseIndex", 0, 0),
-        given.text("username"),
-        given.exact("password"),
-        given.tls() if encrypted else None,
+        MetricTarget(given.get_int("listLength", 5, 1), given.get_int("activationListLength", 0, 0), given.is_total),
+        given.get_int("databaseIndex", 0, 0),
+        given.get_str("username"),
+        given.get_raw("password"),
+        given.get_tls() if encrypted else None,
     )
 
 
-async def length(trigger: RedisTrigger, host: str, port: int) -> int:
+async def fetch_key_length(trigger: RedisTrigger, host: str, port: int) -> int:
     """Return the key's length over a new connection; polls are too rare to keep one open.
 
     Raises RedisError if the request fails, and TriggerFailure or ValueError if the key has no valid length.
@@ -87,7 +87,7 @@ async def _count(client: Redis, name: str) -> object:
         "hash": client.hlen,
     }
     if kind not in counts:
-        raise TriggerFailure(f"{name} is a {kind}, which has no length")
+        raise TriggerReadError(f"{name} is a {kind}, which has no length")
     count: object = await counts[kind](name)
     return count
 
@@ -104,13 +104,13 @@ def _client(trigger: RedisTrigger, host: str, port: int) -> Redis:
         def __init__(self, **options: Any) -> None:
             super().__init__(**options)
             if not callable(getattr(getattr(self, "ssl_context", None), "get", None)):
-                raise TriggerFailure(
+                raise TriggerReadError(
                     "this version of redis cannot be given the trigger's TLS settings; "
-                    f"run: {extra.install_command('cluster')}"
+                    f"run: {optional_dependencies.install_command('cluster')}"
                 )
             self.ssl_context = cast("Any", SimpleNamespace(get=lambda: context))
 
-    context = context_of(trigger.tls, trigger.host) if trigger.tls is not None else None
+    context = build_ssl_context(trigger.tls, trigger.host) if trigger.tls is not None else None
     pool = ConnectionPool(
         connection_class=Connection if context is None else Encrypted,
         host=host,

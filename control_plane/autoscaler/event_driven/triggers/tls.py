@@ -9,23 +9,23 @@ import tempfile
 from dataclasses import dataclass, field
 from typing import Any
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerReadError
 
 
 @dataclass(frozen=True)
-class Tls:
+class TriggerTls:
     """The TLS settings of a trigger, with PEM data from a TriggerAuthentication."""
 
     ca: str = ""
     certificate: str = ""
     key: str = field(default="", repr=False)
     key_password: str = field(default="", repr=False)
-    unsafe: bool = False
+    skip_verify: bool = False
     """True to skip verification of the server's certificate."""
-    checks_name: bool = True
+    checks_hostname: bool = True
 
     @property
-    def is_given(self) -> bool:
+    def has_certificates(self) -> bool:
         return bool(self.ca or self.certificate)
 
 
@@ -45,14 +45,14 @@ class _NamedContext(ssl.SSLContext):
 
 
 @functools.lru_cache(64)
-def context_of(tls: Tls, name: str) -> ssl.SSLContext:
-    """Return a client context for the server `name`. Raises TriggerFailure if the PEM data is invalid."""
+def build_ssl_context(tls: TriggerTls, name: str) -> ssl.SSLContext:
+    """Return a client context for the server `name`. Raises TriggerReadError if the PEM data is invalid."""
     context = _NamedContext(ssl.PROTOCOL_TLS_CLIENT)
     context.name = name
     context.hostname_checks_common_name = False
-    context.check_hostname = tls.checks_name and not tls.unsafe
+    context.check_hostname = tls.checks_hostname and not tls.skip_verify
     try:
-        if tls.unsafe:
+        if tls.skip_verify:
             context.verify_mode = ssl.CERT_NONE
         elif tls.ca:
             context.load_verify_locations(cadata=tls.ca)
@@ -66,5 +66,5 @@ def context_of(tls: Tls, name: str) -> ssl.SSLContext:
                 file.flush()
                 context.load_cert_chain(file.name, password=lambda: tls.key_password)
     except (ValueError, TypeError, OSError) as error:
-        raise TriggerFailure(f"ca, cert or key of the authentication cannot be used: {error}") from None
+        raise TriggerReadError(f"ca, cert or key of the authentication cannot be used: {error}") from None
     return context

@@ -10,31 +10,35 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from argosy.base import extra
-from argosy.control_plane.autoscaler.horizontal.replica_calculator import Tolerances, by_value, by_value_per_pod
+from argosy.base import optional_dependencies
+from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
+    Tolerances,
+    replicas_for_value,
+    replicas_for_value_per_pod,
+)
 from argosy.host import Clock
 from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, reason
+from argosy.wire.http import HttpClient, describe_connection_error
 from argosy.wire.rpc import Network
 
-TIMEOUT_S: Final = 10.0
+TRIGGER_TIMEOUT_S: Final = 10.0
 """The timeout for connecting to a server and receiving its response, combined."""
-MAX_VALUE: Final = 9e15
+MAX_METRIC_VALUE: Final = 9e15
 """The largest metric value. Its thousandths still fit in a 64-bit integer."""
-MAX_PROBLEM_CHARS: Final = 500
+MAX_ERROR_CHARS: Final = 500
 
 
-class TriggerError(ValueError):
+class InvalidTriggerError(ValueError):
     """A trigger, or the object that contains it, is invalid. The message names the field."""
 
 
-class TriggerFailure(Exception):
+class TriggerReadError(Exception):
     """A trigger cannot be read right now, for the reason in the message. The next poll retries it."""
 
 
 @dataclass(frozen=True)
-class Demand:
+class ReplicaDemand:
     """The replica count that one trigger calls for."""
 
     replicas: int
@@ -42,11 +46,11 @@ class Demand:
     """True if there is work, so the workload must not be scaled to zero."""
 
 
-IDLE: Final = Demand(0, False)
+IDLE_DEMAND: Final = ReplicaDemand(0, False)
 
 
 @dataclass(frozen=True)
-class Running:
+class RunningReplicas:
     """The workload's current replicas and pods, and the tolerances for changing their number."""
 
     replicas: int = 0
@@ -54,48 +58,48 @@ class Running:
     tolerances: Tolerances = field(default_factory=lambda: Tolerances(0.0, 0.0))
 
 
-NONE_RUNNING: Final = Running()
+NONE_RUNNING: Final = RunningReplicas()
 
 
 @dataclass(frozen=True)
-class Goal:
+class MetricTarget:
     """A metric's target value: per replica or, if `is_total`, for all replicas together."""
 
     amount: float
-    activation: float = 0.0
+    activation_threshold: float = 0.0
     """The trigger is active only when the value exceeds this threshold."""
     is_total: bool = False
 
-    def reading(self, value: float, *, active: bool | None = None) -> Reading:
+    def make_reading(self, value: float, *, active: bool | None = None) -> MetricReading:
         """Build a Reading. `active`, if given, overrides the activation threshold.
 
-        Raises TriggerFailure if the value is NaN or out of range.
+        Raises TriggerReadError if the value is NaN or out of range.
         """
-        if not abs(value) <= MAX_VALUE:
-            raise TriggerFailure(f"the metric value {value} is not a number or out of range")
-        return Reading(value, self, value > self.activation if active is None else active)
+        if not abs(value) <= MAX_METRIC_VALUE:
+            raise TriggerReadError(f"the metric value {value} is not a number or out of range")
+        return MetricReading(value, self, value > self.activation_threshold if active is None else active)
 
 
 @dataclass(frozen=True)
-class Reading:
+class MetricReading:
     """The current value of one of a trigger's metrics."""
 
     value: float
-    goal: Goal
+    goal: MetricTarget
     active: bool
 
-    def demand(self, running: Running = NONE_RUNNING) -> Demand:
+    def compute_demand(self, running: RunningReplicas = NONE_RUNNING) -> ReplicaDemand:
         """Return the replica demand. Raises CalculationError if it depends on the pods and there are none."""
         target, usage = max(1, round(self.goal.amount * 1000)), math.ceil(self.value * 1000)
         if self.goal.is_total:
-            found = by_value(running.replicas, target, usage, running.pods, running.tolerances)
+            found = replicas_for_value(running.replicas, target, usage, running.pods, running.tolerances)
         else:
-            found = by_value_per_pod(running.replicas, target, usage, running.tolerances)
-        return Demand(max(0, found.replicas), self.active)
+            found = replicas_for_value_per_pod(running.replicas, target, usage, running.tolerances)
+        return ReplicaDemand(max(0, found.replicas), self.active)
 
 
 @dataclass(frozen=True)
-class Reach:
+class PollContext:
     """The clients and context that a trigger uses for one poll."""
 
     http: HttpClient
@@ -105,38 +109,40 @@ class Reach:
     namespace: str
     name: str
     """The name of the ScaledObject or ScaledJob that contains the trigger."""
-    memory: dict[str, int] = field(default_factory=dict)
+    state: dict[str, int] = field(default_factory=dict)
     """State that the trigger keeps from one poll to the next."""
 
 
-class Source(Protocol):
+class EventSource(Protocol):
     """A trigger that measures pending work, which is every type except cpu and memory."""
 
-    async def read(self, reach: Reach) -> Sequence[Reading]:
-        """Return at least one reading. Raises TriggerFailure or NoEndpoint if the server cannot be queried."""
+    async def read(self, reach: PollContext) -> Sequence[MetricReading]:
+        """Return at least one reading. Raises TriggerReadError or NoReadyEndpoint if the server cannot be queried."""
 
 
 @contextlib.asynccontextmanager
-async def talking_to(server: str) -> AsyncIterator[None]:
+async def guard_server_call(server: str) -> AsyncIterator[None]:
     """Apply a timeout to a client library's calls, and convert any exception into a TriggerFailure.
 
     The libraries raise their own errors when a server rejects a request, but may raise anything if the port speaks a
     different protocol.
     """
     try:
-        async with asyncio.timeout(TIMEOUT_S):
+        async with asyncio.timeout(TRIGGER_TIMEOUT_S):
             yield
-    except TriggerFailure:
+    except TriggerReadError:
         raise
     except TimeoutError:
-        raise TriggerFailure(f"{server}: no response within {TIMEOUT_S:g} s") from None
+        raise TriggerReadError(f"{server}: no response within {TRIGGER_TIMEOUT_S:g} s") from None
     except Exception as error:
-        raise TriggerFailure(f"{server}: {reason(error)[:MAX_PROBLEM_CHARS]}") from None
+        raise TriggerReadError(f"{server}: {describe_connection_error(error)[:MAX_ERROR_CHARS]}") from None
 
 
-def need_library(module: str, where: str) -> None:
-    """Check that an optional library is installed. Raises TriggerError, with the install command, if not."""
+def require_library(module: str, where: str) -> None:
+    """Check that an optional library is installed. Raises InvalidTriggerError, with the install command, if not."""
     if importlib.util.find_spec(module) is None:
         # Let the next poll find the library once it has been installed.
         importlib.invalidate_caches()
-        raise TriggerError(f"{where} needs {module}, which is not installed: {extra.install_command('keda')}")
+        raise InvalidTriggerError(
+            f"{where} needs {module}, which is not installed: {optional_dependencies.install_command('keda')}"
+        )

@@ -14,13 +14,13 @@ from typing import Any, Final
 from xml.etree import ElementTree
 
 from argosy import yaml_io
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import decimal_of
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import parse_finite_float
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerReadError
 from argosy.objects import quantity
 
-Finder = Callable[[bytes], float]
-"""Extracts the number from a response body. Raises TriggerFailure if it is not there."""
-Step = Callable[[Any], Any]
+ValueExtractor = Callable[[bytes], float]
+"""Extracts the number from a response body. Raises TriggerReadError if it is not there."""
+PathStep = Callable[[Any], Any]
 """Follows one path segment, and returns None if there is no such element."""
 
 MAX_YAML_BYTES: Final = 128 << 10
@@ -38,17 +38,17 @@ _LABEL: Final = rf"\s*+(\w+)\s*+=\s*+({_QUOTED}|'[^']*')\s*+"
 _SELECTOR: Final = re.compile(rf"([\w:]+)\s*+(?:\{{((?:{_LABEL},?)*)\s*+\}})?")
 
 
-class LocationError(ValueError):
+class ValueLocationError(ValueError):
     """A `valueLocation` is malformed or uses unsupported syntax."""
 
 
-def _steps(location: str) -> list[Step]:
-    steps: list[Step] = []
+def _steps(location: str) -> list[PathStep]:
+    steps: list[PathStep] = []
     at = 0
     while at < len(location):
         found = _STEP.match(location, at)
         if found is None:
-            raise LocationError(
+            raise ValueLocationError(
                 f'has unsupported syntax at {location[at:]!r}: use only keys, indexes, a final # and #(key=="text")'
             )
         if found["key"]:
@@ -68,7 +68,7 @@ def _literal(text: str) -> Any:
         return text.strip("\"'")
 
 
-def _child(key: str) -> Step:
+def _child(key: str) -> PathStep:
     def step(value: Any) -> Any:
         if isinstance(value, list):
             return value[int(key)] if key.isdecimal() and float(key) < len(value) else None
@@ -77,18 +77,18 @@ def _child(key: str) -> Step:
     return step
 
 
-def _first(path: Sequence[Step], sign: str, wanted: Any) -> Step:
+def _first(path: Sequence[PathStep], sign: str, wanted: Any) -> PathStep:
     def matches(item: Any) -> bool:
         found = _follow(path, item)
         if isinstance(wanted, str):
             return isinstance(found, str | int) and _SIGNS[sign](str(found), wanted)
-        number = decimal_of(found) if isinstance(found, str) else found
+        number = parse_finite_float(found) if isinstance(found, str) else found
         return isinstance(number, int | float) and wanted is not None and _SIGNS[sign](number, wanted)
 
     return lambda value: next(filter(matches, value), None) if isinstance(value, list) else None
 
 
-def _follow(steps: Sequence[Step], value: Any) -> Any:
+def _follow(steps: Sequence[PathStep], value: Any) -> Any:
     for step in steps:
         value = step(value)
     return value
@@ -96,26 +96,26 @@ def _follow(steps: Sequence[Step], value: Any) -> Any:
 
 def _number(location: str, value: Any) -> float:
     if value is None:
-        raise TriggerFailure(f"the response has no value at valueLocation {location!r}")
+        raise TriggerReadError(f"the response has no value at valueLocation {location!r}")
     text = str(value).strip() if isinstance(value, str | int | float) else ""
     try:
-        number = decimal_of(text)
-        return quantity.milli(text) / 1000 if number is None else number
+        number = parse_finite_float(text)
+        return quantity.parse_milli(text) / 1000 if number is None else number
     except (quantity.QuantityError, OverflowError):
-        raise TriggerFailure(
+        raise TriggerReadError(
             f"valueLocation {location!r} must point to a numeric value or a string parseable as a Quantity"
         ) from None
 
 
-def _by_path(language: str, load: Callable[[bytes], Any]) -> Callable[[str], Finder]:
-    def finder(location: str) -> Finder:
+def _by_path(language: str, load: Callable[[bytes], Any]) -> Callable[[str], ValueExtractor]:
+    def finder(location: str) -> ValueExtractor:
         steps = _steps(location)
 
         def find(body: bytes) -> float:
             try:
                 document = load(body)
             except (ValueError, LookupError, RecursionError, ElementTree.ParseError):
-                raise TriggerFailure(f"the response is not valid {language}: check `format`") from None
+                raise TriggerReadError(f"the response is not valid {language}: check `format`") from None
             return _number(location, _follow(steps, document))
 
         return find
@@ -125,7 +125,7 @@ def _by_path(language: str, load: Callable[[bytes], Any]) -> Callable[[str], Fin
 
 def _load_yaml(body: bytes) -> Any:
     if len(body) > MAX_YAML_BYTES:
-        raise TriggerFailure(f"the response is larger than {MAX_YAML_BYTES >> 10} KiB, the limit for YAML")
+        raise TriggerReadError(f"the response is larger than {MAX_YAML_BYTES >> 10} KiB, the limit for YAML")
     return yaml_io.load(body, as_written=True)
 
 
@@ -148,10 +148,10 @@ def _content(element: ElementTree.Element) -> Any:
     return {name: same if len(same) > 1 else same[0] for name, same in children.items()} or element.text
 
 
-def _by_selector(location: str) -> Finder:
+def _by_selector(location: str) -> ValueExtractor:
     found = _SELECTOR.fullmatch(location)
     if found is None:
-        raise LocationError('must be a metric\'s name, with or without {label="text",…}')
+        raise ValueLocationError('must be a metric\'s name, with or without {label="text",…}')
     name = found[1]
     labels = {label: str(_literal(text)) for label, text in re.findall(_LABEL, found[2] or "")}
 
@@ -165,16 +165,16 @@ def _by_selector(location: str) -> Finder:
                     if sample.name == name and labels.items() <= sample.labels.items():
                         return float(sample.value)
         except (ValueError, IndexError):
-            raise TriggerFailure("the response is not in the Prometheus text format: check `format`") from None
+            raise TriggerReadError("the response is not in the Prometheus text format: check `format`") from None
         return _number(location, None)
 
     return find
 
 
-FORMATS: Final[dict[str, Callable[[str], Finder]]] = {
+EXTRACTOR_FACTORIES: Final[dict[str, Callable[[str], ValueExtractor]]] = {
     "json": _by_path("JSON", json.loads),
     "yaml": _by_path("YAML", _load_yaml),
     "xml": _by_path("XML", _load_xml),
     "prometheus": _by_selector,
 }
-"""For each format, a function that compiles a location into a Finder or raises LocationError."""
+"""For each format, a function that compiles a location into a Finder or raises ValueLocationError."""

@@ -10,78 +10,80 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
-from argosy.control_plane.autoscaler.node_config import Settings
-from argosy.control_plane.autoscaler.nodes.cluster_state import created_s
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
+from argosy.control_plane.autoscaler.nodes.cluster_state import creation_time_s
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector, SelectorError
 from argosy.objects.types import JsonObject
 
-SAFE_TO_EVICT: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
-ON_COMPLETION: Final = "on-completion"
-"""A value of SAFE_TO_EVICT: the pod is not evicted, and its node is removed after it completes."""
-DAEMON_EVICTION: Final = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
-LIKE_A_DAEMON: Final = "cluster-autoscaler.kubernetes.io/daemonset-pod"
-SAFE_VOLUMES: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
-SYSTEM: Final = "kube-system"
+SAFE_TO_EVICT_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+EVICT_ON_COMPLETION: Final = "on-completion"
+"""A value of SAFE_TO_EVICT_ANNOTATION: the pod is not evicted, and its node is removed after it completes."""
+DS_EVICTION_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
+DAEMONSET_POD_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/daemonset-pod"
+SAFE_VOLUMES_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
+SYSTEM_NAMESPACE: Final = "kube-system"
 KNOWN_CONTROLLERS: Final = frozenset(("ReplicationController", "ReplicaSet", "Job", "StatefulSet"))
 
 
-class Blocked(Enum):
+class BlockingReason(Enum):
     """The reason why a pod blocks its node's removal. The names are those of upstream's drain.BlockingPodReason."""
 
-    NOT_SAFE = "NotSafeToEvictAnnotation"
+    NOT_SAFE_TO_EVICT = "NotSafeToEvictAnnotation"
     NOT_REPLICATED = "NotReplicated"
     LOCAL_STORAGE = "LocalStorageRequested"
-    SYSTEM_UNMOVABLE = "UnmovableKubeSystemPod"
-    BUDGET = "NotEnoughPdb"
+    UNMOVABLE_SYSTEM_POD = "UnmovableKubeSystemPod"
+    NOT_ENOUGH_PDB = "NotEnoughPdb"
 
 
 @dataclass(frozen=True)
-class Blocking:
+class BlockingPod:
     pod: JsonObject
-    reason: Blocked
+    reason: BlockingReason
 
 
 @dataclass
-class Move:
+class DrainPlan:
     """The pods on a node, grouped by how they are handled when it is drained."""
 
     pods: list[JsonObject] = field(default_factory=list)
     """The pods that must be rescheduled on other nodes."""
-    daemons: list[JsonObject] = field(default_factory=list)
-    finishing: list[JsonObject] = field(default_factory=list)
+    daemon_pods: list[JsonObject] = field(default_factory=list)
+    pods_to_await: list[JsonObject] = field(default_factory=list)
     """The pods that must complete before the node is removed."""
-    blocking: Blocking | None = None
+    blocking: BlockingPod | None = None
 
     @property
-    def empty(self) -> bool:
-        return self.blocking is None and not self.pods and not self.finishing
+    def is_empty(self) -> bool:
+        return self.blocking is None and not self.pods and not self.pods_to_await
 
 
-class Budgets:
-    """The disruptions that each PDB currently allows. `spend` deducts evictions that are planned but not yet done."""
+class PdbTracker:
+    """The disruptions that each PDB currently allows. `record_evictions` deducts evictions that are planned but not
+    yet done.
+    """
 
     def __init__(self, objects: Iterable[JsonObject]) -> None:
         self._left: dict[str, int] = {}
         self._selectors: dict[str, list[tuple[str, Selector]]] = {}
         for budget in objects:
             try:
-                selector = selectors.from_object(meta.spec(budget).get("selector"))
+                selector = selectors.from_label_selector(meta.spec(budget).get("selector"))
             except SelectorError:
                 continue
             key = meta.key(budget)
             self._left[key] = int(meta.status(budget).get("disruptionsAllowed") or 0)
             self._selectors.setdefault(meta.namespace(budget), []).append((key, selector))
 
-    def of(self, pod: JsonObject) -> list[str]:
+    def matching_pdbs(self, pod: JsonObject) -> list[str]:
         labels = meta.labels(pod)
         return [key for key, selector in self._selectors.get(meta.namespace(pod), ()) if selector.matches(labels)]
 
-    def short_of(self, pods: Iterable[JsonObject]) -> JsonObject | None:
+    def first_blocked_pod(self, pods: Iterable[JsonObject]) -> JsonObject | None:
         """Return the first pod whose eviction, together with those before it, a PDB would block, or None."""
         needed: dict[str, int] = {}
         for pod in pods:
-            found = self.of(pod)
+            found = self.matching_pdbs(pod)
             for key in found:
                 needed[key] = needed.get(key, 0) + 1
             # The Eviction API rejects a pod that is covered by more than one PDB.
@@ -89,62 +91,71 @@ class Budgets:
                 return pod
         return None
 
-    def spend(self, pods: Iterable[JsonObject]) -> None:
+    def record_evictions(self, pods: Iterable[JsonObject]) -> None:
         for pod in pods:
-            for key in self.of(pod):
+            for key in self.matching_pdbs(pod):
                 self._left[key] -= 1
 
 
-def move(pods: Iterable[JsonObject], budgets: Budgets, settings: Settings, now_s: float) -> Move:
+def plan_drain(
+    pods: Iterable[JsonObject], pdbs: PdbTracker, settings: NodeAutoscalerConfig, now_s: float
+) -> DrainPlan:
     """Classify a node's pods for a drain, and find the first one that blocks it."""
-    result = Move()
+    result = DrainPlan()
     for pod in pods:
-        if is_over(pod) or is_mirror(pod):
+        if is_finished(pod) or is_mirror(pod):
             continue
-        if is_daemon(pod):
-            result.daemons.append(pod)
+        if is_daemon_pod(pod):
+            result.daemon_pods.append(pod)
             continue
         if meta.is_deleting(pod):
             result.pods.append(pod)
             continue
-        if meta.annotations(pod).get(SAFE_TO_EVICT) == ON_COMPLETION:
-            result.finishing.append(pod)
+        if meta.annotations(pod).get(SAFE_TO_EVICT_ANNOTATION) == EVICT_ON_COMPLETION:
+            result.pods_to_await.append(pod)
             continue
         if int(meta.spec(pod).get("priority") or 0) < settings.expendable_pods_priority_cutoff:
             continue
-        reason = _kept_by(pod, budgets, settings, now_s)
+        reason = _blocking_reason(pod, pdbs, settings, now_s)
         if reason is not None and result.blocking is None:
-            result.blocking = Blocking(pod, reason)
+            result.blocking = BlockingPod(pod, reason)
         result.pods.append(pod)
     if result.blocking is None:
-        short = budgets.short_of(pod for pod in result.pods if not meta.is_deleting(pod))
+        short = pdbs.first_blocked_pod(pod for pod in result.pods if not meta.is_deleting(pod))
         if short is not None:
-            result.blocking = Blocking(short, Blocked.BUDGET)
+            result.blocking = BlockingPod(short, BlockingReason.NOT_ENOUGH_PDB)
     return result
 
 
-def _kept_by(pod: JsonObject, budgets: Budgets, settings: Settings, now_s: float) -> Blocked | None:
-    annotation = meta.annotations(pod).get(SAFE_TO_EVICT)
+def _blocking_reason(
+    pod: JsonObject, pdbs: PdbTracker, settings: NodeAutoscalerConfig, now_s: float
+) -> BlockingReason | None:
+    annotation = meta.annotations(pod).get(SAFE_TO_EVICT_ANNOTATION)
     if annotation == "true":
         return None
     if annotation == "false":
-        return Blocked.NOT_SAFE
+        return BlockingReason.NOT_SAFE_TO_EVICT
     owner = meta.controller_of(pod)
     if owner is None:
-        return Blocked.NOT_REPLICATED
+        return BlockingReason.NOT_REPLICATED
     if settings.skip_nodes_with_custom_controller_pods and str(owner.get("kind")) not in KNOWN_CONTROLLERS:
-        return Blocked.NOT_REPLICATED
-    is_young = now_s < created_s(pod, now_s) + settings.blocking_system_pod_distruption_timeout
-    if settings.skip_nodes_with_system_pods and is_young and meta.namespace(pod) == SYSTEM and not budgets.of(pod):
-        return Blocked.SYSTEM_UNMOVABLE
+        return BlockingReason.NOT_REPLICATED
+    is_young = now_s < creation_time_s(pod, now_s) + settings.blocking_system_pod_distruption_timeout
+    if (
+        settings.skip_nodes_with_system_pods
+        and is_young
+        and meta.namespace(pod) == SYSTEM_NAMESPACE
+        and not pdbs.matching_pdbs(pod)
+    ):
+        return BlockingReason.UNMOVABLE_SYSTEM_POD
     if settings.skip_nodes_with_local_storage and has_local_storage(pod):
-        return Blocked.LOCAL_STORAGE
+        return BlockingReason.LOCAL_STORAGE
     return None
 
 
 def has_local_storage(pod: JsonObject) -> bool:
     """Return whether the pod has a hostPath or on-disk emptyDir volume that is not annotated as safe to lose."""
-    safe = {name.strip() for name in meta.annotations(pod).get(SAFE_VOLUMES, "").split(",")}
+    safe = {name.strip() for name in meta.annotations(pod).get(SAFE_VOLUMES_ANNOTATION, "").split(",")}
     for volume in meta.spec(pod).get("volumes") or ():
         empty = volume.get("emptyDir")
         local = "hostPath" in volume or (isinstance(empty, Mapping) and empty.get("medium") != "Memory")
@@ -153,7 +164,7 @@ def has_local_storage(pod: JsonObject) -> bool:
     return False
 
 
-def is_over(pod: JsonObject) -> bool:
+def is_finished(pod: JsonObject) -> bool:
     return meta.status(pod).get("phase") in ("Succeeded", "Failed")
 
 
@@ -161,12 +172,12 @@ def is_mirror(pod: JsonObject) -> bool:
     return meta.is_mirror(pod)
 
 
-def is_evicted_daemon(pod: JsonObject, usual: bool) -> bool:
-    """Return whether a DaemonSet pod is evicted during a drain: as its annotation says, or else `usual`."""
-    asked = meta.annotations(pod).get(DAEMON_EVICTION)
-    return asked == "true" if asked in ("true", "false") else usual
+def should_evict_daemon_pod(pod: JsonObject, default: bool) -> bool:
+    """Return whether a DaemonSet pod is evicted during a drain: as its annotation says, or else `default`."""
+    annotation = meta.annotations(pod).get(DS_EVICTION_ANNOTATION)
+    return annotation == "true" if annotation in ("true", "false") else default
 
 
-def is_daemon(pod: JsonObject) -> bool:
+def is_daemon_pod(pod: JsonObject) -> bool:
     owner = meta.controller_of(pod) or {}
-    return owner.get("kind") == "DaemonSet" or meta.annotations(pod).get(LIKE_A_DAEMON) == "true"
+    return owner.get("kind") == "DaemonSet" or meta.annotations(pod).get(DAEMONSET_POD_ANNOTATION) == "true"

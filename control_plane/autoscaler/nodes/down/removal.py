@@ -11,12 +11,12 @@ from typing import Final
 
 from argosy import logs
 from argosy.client import Resource
-from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.down import drain
-from argosy.control_plane.autoscaler.nodes.down.drain import Budgets
-from argosy.control_plane.autoscaler.nodes.down.scale_down import Unneeded
+from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
+from argosy.control_plane.autoscaler.nodes.down.scale_down import UnneededNode
 from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError
-from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED, set_taint
+from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT, set_taint
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.objects import meta
@@ -26,9 +26,9 @@ from argosy.objects.types import JsonObject
 log = logs.get("autoscaler.nodes.removal")
 
 EVICTION_RETRY_S: Final = 10.0
-GONE_POLL_S: Final = 5.0
-POD_GONE_HEADROOM_S: Final = 30.0
-DELAY_DELETION: Final = "delay-deletion.cluster-autoscaler.kubernetes.io/"
+DELETION_POLL_S: Final = 5.0
+POD_EXIT_HEADROOM_S: Final = 30.0
+DELAY_DELETION_PREFIX: Final = "delay-deletion.cluster-autoscaler.kubernetes.io/"
 """The prefix of the annotations with which other components delay the deletion of a drained node."""
 
 
@@ -36,79 +36,81 @@ class RemovalError(Exception):
     """A node could not be removed, for the reason in the message."""
 
 
-async def remove(removals: Sequence[Removal], provider: NodeProvider) -> bool:
+async def remove_nodes(removals: Sequence[NodeRemoval], provider: NodeProvider) -> bool:
     """Drain nodes of one group and delete all of them in one request, or none. Return whether they were deleted."""
     items = [removal.item for removal in removals]
     try:
-        for result in await asyncio.gather(*(removal.vacate() for removal in removals), return_exceptions=True):
+        for result in await asyncio.gather(
+            *(removal.taint_and_drain() for removal in removals), return_exceptions=True
+        ):
             if isinstance(result, BaseException):
                 raise result
         await provider.delete_nodes(items[0].group, [item.instance for item in items])
     except (RemovalError, ProviderError, ApiError) as error:
         for removal in removals:
-            await removal.give_up(error.message if isinstance(error, ApiError | ProviderError) else str(error))
+            await removal.abort(error.message if isinstance(error, ApiError | ProviderError) else str(error))
         return False
     for removal in removals:
-        removal.say_end()
+        removal.report_success()
     return True
 
 
-class Removal:
+class NodeRemoval:
     """The steps that remove one node."""
 
     def __init__(
         self,
-        item: Unneeded,
+        item: UnneededNode,
         *,
         nodes: Resource,
         pods: Resource,
         pods_on: Callable[[str], Iterable[JsonObject]],
-        budgets: Callable[[], Budgets],
+        pdbs: Callable[[], PdbTracker],
         recorder: EventRecorder,
         log_object: JsonObject,
         host: Host,
-        settings: Settings,
+        settings: NodeAutoscalerConfig,
     ) -> None:
         """Prepare a removal. `pods_on` lists a node's cached pods; `log_object` receives cluster-wide events."""
         self.item = item
         self._nodes = nodes
         self._pods = pods
         self._pods_on = pods_on
-        self._budgets = budgets
+        self._budgets = pdbs
         self._recorder = recorder
         self._log_object = log_object
         self._host = host
         self._settings = settings
 
-    async def vacate(self) -> None:
+    async def taint_and_drain(self) -> None:
         """Taint and drain the node. Raises RemovalError or ApiError if that fails."""
-        self._say_begin()
+        self._report_start()
         await self._taint()
         await asyncio.sleep(self._settings.node_delete_delay_after_taint)
         self._check_again()
         await self._drain()
-        await self._wait_for_others()
+        await self._wait_for_delay_annotations()
 
-    async def give_up(self, message: str) -> None:
-        item, kind = self.item, "delete empty" if self.item.move.empty else "drain and delete"
+    async def abort(self, message: str) -> None:
+        item, kind = self.item, "delete empty" if self.item.drain_plan.is_empty else "drain and delete"
         self._recorder.event(item.node, "Warning", "ScaleDownFailed", f"failed to {kind} node: {message}")
         log.warning("cannot remove node", node=item.name, error=message)
         await self._untaint()
 
-    def _say_begin(self) -> None:
+    def _report_start(self) -> None:
         item = self.item
-        if item.move.empty:
+        if item.drain_plan.is_empty:
             text, reason = f'Scale-down: removing empty node "{item.name}"', "ScaleDownEmpty"
         else:
-            names = ",".join(meta.name(pod) for pod in item.move.pods)
+            names = ",".join(meta.name(pod) for pod in item.drain_plan.pods)
             text = f"Scale-down: removing node {item.name}, utilization: {item.utilization:.3f}, "
             text, reason = f"{text}pods to reschedule: {names}", "ScaleDown"
         self._recorder.event(self._log_object, "Normal", reason, text)
 
-    def say_end(self) -> None:
+    def report_success(self) -> None:
         item = self.item
         self._recorder.event(item.node, "Normal", "ScaleDown", "node removed by cluster autoscaler")
-        if item.move.empty:
+        if item.drain_plan.is_empty:
             text, reason = f"Scale-down: empty node {item.name} removed", "ScaleDownEmpty"
         else:
             text, reason = f"Scale-down: node {item.name} removed with drain", "ScaleDown"
@@ -117,37 +119,37 @@ class Removal:
     async def _taint(self) -> None:
         value, cordon = str(int(self._host.clock.now())), self._settings.cordon_node_before_terminating
         try:
-            await set_taint(self._nodes, self.item.name, TO_BE_DELETED, value, "NoSchedule", cordon=cordon)
+            await set_taint(self._nodes, self.item.name, TO_BE_DELETED_TAINT, value, "NoSchedule", cordon=cordon)
         except ApiError as error:
             raise RemovalError(f"failed to mark the node as toBeDeleted/unschedulable: {error.message}") from None
         self._recorder.event(self.item.node, "Normal", "ScaleDown", "marked the node as toBeDeleted/unschedulable")
 
     async def _untaint(self) -> None:
         try:
-            await set_taint(self._nodes, self.item.name, TO_BE_DELETED, None, "")
+            await set_taint(self._nodes, self.item.name, TO_BE_DELETED_TAINT, None, "")
         except ApiError as error:
             log.warning("cannot remove taint", node=self.item.name, error=error.message)
 
     def _check_again(self) -> None:
         """Raise RemovalError if a pod now blocks the drain, or arrived between the decision and the taint."""
-        uids = {meta.uid(pod) for pod in self.item.move.pods}
+        uids = {meta.uid(pod) for pod in self.item.drain_plan.pods}
         now_s = self._host.clock.now()
-        found = drain.move(self._pods_on(self.item.name), self._budgets(), self._settings, now_s)
+        found = drain.plan_drain(self._pods_on(self.item.name), self._budgets(), self._settings, now_s)
         if found.blocking is not None:
             reason, pod = found.blocking.reason.value, meta.key(found.blocking.pod)
             raise RemovalError(f"pod {pod} blocks the drain: {reason}")
-        for come in (*found.pods, *found.finishing):
+        for come in (*found.pods, *found.pods_to_await):
             if meta.uid(come) not in uids and not meta.is_deleting(come):
                 raise RemovalError(f"pod {meta.key(come)} was scheduled on the node in the meantime")
 
     async def _drain(self) -> None:
         """Evict the pods and wait for them. Raises RemovalError if one is not evicted or does not exit in time."""
-        there = [pod for pod in self.item.move.pods if self._still(pod)]
-        settings, empty = self._settings, self.item.move.empty
+        there = [pod for pod in self.item.drain_plan.pods if self._is_still_on_node(pod)]
+        settings, empty = self._settings, self.item.drain_plan.is_empty
         usual = (
             settings.daemonset_eviction_for_empty_nodes if empty else settings.daemonset_eviction_for_occupied_nodes
         )
-        daemons = [pod for pod in self.item.move.daemons if drain.is_evicted_daemon(pod, usual)]
+        daemons = [pod for pod in self.item.drain_plan.daemon_pods if drain.should_evict_daemon_pod(pod, usual)]
         deadline_s = self._host.clock.monotonic() + self._settings.max_pod_eviction_time
         results = await asyncio.gather(
             *(self._evict(pod, deadline_s) for pod in there if not meta.is_deleting(pod)), return_exceptions=True
@@ -175,7 +177,7 @@ class Removal:
                     eviction, namespace=meta.namespace(pod), name=meta.name(pod), subresource="eviction"
                 )
             except ApiError as error:
-                if error.code == 404 or not self._still(pod):
+                if error.code == 404 or not self._is_still_on_node(pod):
                     return
                 if self._host.clock.monotonic() + EVICTION_RETRY_S >= deadline_s:
                     self._recorder.event(pod, "Warning", "ScaleDownFailed", "failed to delete pod for ScaleDown")
@@ -190,16 +192,16 @@ class Removal:
 
     async def _wait_gone(self, pods: list[JsonObject]) -> None:
         longest_s = max((int(meta.spec(pod).get("terminationGracePeriodSeconds", 30)) for pod in pods), default=0)
-        limit_s = min(float(longest_s), self._settings.max_graceful_termination_sec) + POD_GONE_HEADROOM_S
+        limit_s = min(float(longest_s), self._settings.max_graceful_termination_sec) + POD_EXIT_HEADROOM_S
         deadline_s = self._host.clock.monotonic() + limit_s
-        poll_s = min(GONE_POLL_S, self._settings.scan_interval / 2)
-        while left := [pod for pod in pods if self._still(pod)]:
+        poll_s = min(DELETION_POLL_S, self._settings.scan_interval / 2)
+        while left := [pod for pod in pods if self._is_still_on_node(pod)]:
             if self._host.clock.monotonic() >= deadline_s:
                 names = ", ".join(meta.key(pod) for pod in left)
                 raise RemovalError(f"pods remaining after timeout: {names}")
             await asyncio.sleep(poll_s)
 
-    async def _wait_for_others(self) -> None:
+    async def _wait_for_delay_annotations(self) -> None:
         deadline_s = self._host.clock.monotonic() + self._settings.node_deletion_delay_timeout
         while self._host.clock.monotonic() < deadline_s:
             try:
@@ -208,9 +210,9 @@ class Removal:
                 if error.code == 404:
                     return
                 raise
-            if not any(key.startswith(DELAY_DELETION) for key in meta.annotations(node)):
+            if not any(key.startswith(DELAY_DELETION_PREFIX) for key in meta.annotations(node)):
                 return
-            await asyncio.sleep(GONE_POLL_S)
+            await asyncio.sleep(DELETION_POLL_S)
 
-    def _still(self, pod: JsonObject) -> bool:
+    def _is_still_on_node(self, pod: JsonObject) -> bool:
         return any(meta.uid(other) == meta.uid(pod) for other in self._pods_on(self.item.name))

@@ -17,7 +17,7 @@ from google.protobuf.message import DecodeError, Message
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.externalgrpc import cloud_config, messages
-from argosy.control_plane.autoscaler.nodes.provider import Group, GroupOptions, Instance, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, Instance, NodeGroup, ProviderError
 from argosy.host import Clock, Host
 from argosy.objects.types import JsonObject
 from argosy.pb import externalgrpc_pb2 as pb
@@ -27,7 +27,7 @@ from argosy.wire.rpc import Channel, Code, RpcError
 log = logs.get("autoscaler.nodes.externalgrpc")
 
 M = TypeVar("M", bound=Message)
-GROUPS_AT_ONCE: Final = 8
+MAX_CONCURRENT_GROUPS: Final = 8
 
 
 def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
@@ -36,7 +36,7 @@ def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
         raise ValueError(
             "--nodes and --node-group-auto-discovery cannot be used with externalgrpc: its server defines the groups"
         )
-    found = cloud_config.load(config.cloud_config)
+    found = cloud_config.load_cloud_config(config.cloud_config)
     try:
         channel = Http2Network().dial(found.address, found.tls)
     except (ssl.SSLError, ValueError) as error:
@@ -44,86 +44,86 @@ def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
         raise ValueError(f"--cloud-config {config.cloud_config}: {problem}") from None
     if found.tls is None and not found.address.startswith("unix:"):
         log.warning("connecting to the node provider without TLS", address=found.address)
-    return ExternalGrpcProvider(channel, host.clock, GroupOptions.of_flags(config), found.timeout_s)
+    return ExternalGrpcProvider(channel, host.clock, GroupOptions.from_flags(config), found.timeout_s)
 
 
 class ExternalGrpcProvider:
-    """A gRPC client that implements `NodeProvider`, `Prices` and `NeedsNodes`."""
+    """A gRPC client that implements `NodeProvider`, `Prices` and `NodeLookupUser`."""
 
     def __init__(self, channel: Channel, clock: Clock, defaults: GroupOptions, timeout_s: float = 5.0) -> None:
         self._channel = channel
         self._clock = clock
-        self._defaults = messages.write_options(GroupOptions(), defaults)
+        self._defaults = messages.encode_options(GroupOptions(), defaults)
         self._timeout_s = timeout_s
         self._find_node: Callable[[str], JsonObject | None] = lambda _: None
         self._gpu_label: str | None = None
         self._is_used = False
 
-    def use_nodes(self, find: Callable[[str], JsonObject | None]) -> None:
+    def set_node_lookup(self, find: Callable[[str], JsonObject | None]) -> None:
         self._find_node = find
 
     async def refresh(self) -> None:
         await self._call("Refresh", pb.Nothing(), pb.Nothing)
         self._is_used = True
 
-    async def groups(self) -> Sequence[Group]:
+    async def list_groups(self) -> Sequence[NodeGroup]:
         if self._gpu_label is None:
             self._gpu_label = (await self._optional("GPULabel", pb.Nothing(), pb.GpuLabel)).label
         listed = await self._call("NodeGroups", pb.Nothing(), pb.Groups)
-        turns = asyncio.Semaphore(GROUPS_AT_ONCE)
+        turns = asyncio.Semaphore(MAX_CONCURRENT_GROUPS)
 
-        async def in_turn(item: pb.NodeGroup) -> Group:
+        async def in_turn(item: pb.NodeGroup) -> NodeGroup:
             async with turns:
                 return await self._group(item)
 
         return await asyncio.gather(*map(in_turn, listed.groups))
 
-    async def _group(self, item: pb.NodeGroup) -> Group:
+    async def _group(self, item: pb.NodeGroup) -> NodeGroup:
         """Fetch a group's details. An error becomes the group's problem, so that other groups keep working."""
-        group = Group(item.id, item.min_size, item.max_size, 0, None, gpu_label=self._gpu_label or "")
+        group = NodeGroup(item.id, item.min_size, item.max_size, 0, None, gpu_label=self._gpu_label or "")
         try:
             target = await self._call("NodeGroupTargetSize", pb.OfGroup(id=item.id), pb.TargetSize)
             request = pb.OptionsRequest(id=item.id, defaults=self._defaults)
-            answer = await self._optional("NodeGroupGetOptions", request, pb.OptionsAnswer)
+            response = await self._optional("NodeGroupGetOptions", request, pb.OptionsAnswer)
         except ProviderError as error:
             return replace(group, problem=error.message)
-        options = messages.read_options(answer.options) if answer.HasField("options") else GroupOptions()
+        options = messages.decode_options(response.options) if response.HasField("options") else GroupOptions()
         return replace(group, target_size=target.size, options=options, template=await self._template(item.id))
 
     async def _template(self, group: str) -> JsonObject | None:
         try:
             found = await self._optional("NodeGroupTemplateNodeInfo", pb.OfGroup(id=group), pb.Template)
             data = found.node or found.older_node
-            return messages.read_object(data, "Node") if data else None
+            return messages.decode_object(data, "Node") if data else None
         except ProviderError as error:
             # One of the group's existing nodes can serve as the template instead.
             log.warning("a group has no template", group=group, error=error.message)
             return None
 
-    async def instances(self, group: str) -> Sequence[Instance]:
+    async def list_instances(self, group: str) -> Sequence[Instance]:
         found = await self._call("NodeGroupNodes", pb.OfGroup(id=group), pb.Instances)
-        return [messages.read_instance(item) for item in found.instances]
+        return [messages.decode_instance(item) for item in found.instances]
 
-    async def increase(self, group: str, count: int) -> None:
+    async def increase_size(self, group: str, count: int) -> None:
         await self._call("NodeGroupIncreaseSize", pb.Resize(id=group, delta=count), pb.Nothing)
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         nodes = [
-            messages.write_node(node) if (node := self._find_node(name)) else pb.Node(provider_id=name, name=name)
+            messages.encode_node(node) if (node := self._find_node(name)) else pb.Node(provider_id=name, name=name)
             for name in names
         ]
         await self._call("NodeGroupDeleteNodes", pb.DeleteNodes(id=group, nodes=nodes), pb.Nothing)
 
-    async def decrease_target(self, group: str, count: int) -> None:
+    async def decrease_target_size(self, group: str, count: int) -> None:
         await self._call("NodeGroupDecreaseTargetSize", pb.Resize(id=group, delta=-count), pb.Nothing)
 
     async def node_price(self, node: JsonObject) -> float:
-        request = pb.NodePriceRequest(node=messages.write_node(node), **messages.next_hour(self._clock.now()))
+        request = pb.NodePriceRequest(node=messages.encode_node(node), **messages.next_hour_range(self._clock.now()))
         return (await self._call("PricingNodePrice", request, pb.Price)).price
 
     async def pod_price(self, pod: JsonObject) -> float:
-        data = messages.write_object(pod, "Pod")
-        request = pb.PodPriceRequest(pod=data, older_pod=data, **messages.next_hour(self._clock.now()))
+        data = messages.encode_object(pod, "Pod")
+        request = pb.PodPriceRequest(pod=data, older_pod=data, **messages.next_hour_range(self._clock.now()))
         return (await self._call("PricingPodPrice", request, pb.Price)).price
 
     async def close(self) -> None:
@@ -134,23 +134,25 @@ class ExternalGrpcProvider:
         finally:
             await self._channel.close()
 
-    async def _call(self, method: str, request: Message, answer: type[M]) -> M:
+    async def _call(self, method: str, request: Message, response: type[M]) -> M:
         body = request.SerializeToString()
         try:
-            return answer.FromString(
-                await self._channel.unary(messages.SERVICE + method, body, timeout_s=self._timeout_s)
+            return response.FromString(
+                await self._channel.unary(messages.GRPC_SERVICE_PATH + method, body, timeout_s=self._timeout_s)
             )
         except DecodeError as error:
             raise ProviderError(f"{method}: cannot decode the response: {error}") from None
         except RpcError as error:
             busy = error.code in (Code.ABORTED, Code.UNAVAILABLE)
-            raise ProviderError(f"{method}: {error.message or error.code.name}", error.code.name, busy=busy) from None
+            raise ProviderError(
+                f"{method}: {error.message or error.code.name}", error.code.name, is_transient=busy
+            ) from None
 
-    async def _optional(self, method: str, request: Message, answer: type[M]) -> M:
+    async def _optional(self, method: str, request: Message, response: type[M]) -> M:
         """Call an optional method, and return an empty response if the provider does not implement it."""
         try:
-            return await self._call(method, request, answer)
+            return await self._call(method, request, response)
         except ProviderError as error:
             if error.code != Code.UNIMPLEMENTED.name:
                 raise
-            return answer()
+            return response()

@@ -22,7 +22,7 @@ class CloudConfig:
     timeout_s: float
 
 
-def load(path: str) -> CloudConfig:
+def load_cloud_config(path: str) -> CloudConfig:
     """Load the file. Raises ValueError, naming the file and the problem, if it is unreadable or invalid."""
     if not path:
         raise ValueError("--cloud-provider externalgrpc needs --cloud-config: a file with `address: HOST:PORT`")
@@ -71,7 +71,7 @@ def _tls(values: dict[str, str]) -> Tls | None:
 def _timeout_s(values: dict[str, str]) -> float:
     text = values.get("grpc_timeout", "5s")
     try:
-        timeout_s = durations.parse_go(text)
+        timeout_s = durations.parse_go_duration(text)
     except ValueError:
         timeout_s = 0.0
     if timeout_s <= 0:

@@ -8,11 +8,11 @@ from __future__ import annotations
 from dataclasses import asdict, replace
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.protobuf import ProtobufError, decode_envelope, encode_raw, envelope
+from argosy.control_plane.apiserver.types.protobuf import ProtobufError, decode_envelope, encode_raw, wrap_in_envelope
 from argosy.control_plane.autoscaler.nodes.provider import (
-    ErrorClass,
     GroupOptions,
     Instance,
+    InstanceErrorClass,
     InstanceState,
     ProviderError,
 )
@@ -20,7 +20,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.pb import externalgrpc_pb2 as pb
 
-SERVICE: Final = "/clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider/"
+GRPC_SERVICE_PATH: Final = "/clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider/"
 HOUR_S: Final = 3600
 _NANOS: Final = 10**9
 _STATES: Final = {
@@ -42,26 +42,30 @@ def instance_id(instance: Instance) -> str:
     return instance.provider_id or instance.name
 
 
-def write_instance(instance: Instance) -> pb.Instance:
+def encode_instance(instance: Instance) -> pb.Instance:
     status = pb.InstanceStatus(state=_STATES[instance.state])
     if instance.error_class is not None:
-        is_other = instance.error_class is ErrorClass.OTHER
+        is_other = instance.error_class is InstanceErrorClass.OTHER
         status.error.kind = pb.InstanceError.OTHER if is_other else pb.InstanceError.OUT_OF_RESOURCES
         status.error.code = instance.error_code or instance.error_class.value
         status.error.message = instance.error_message
     return pb.Instance(id=instance_id(instance), status=status)
 
 
-def read_instance(item: pb.Instance) -> Instance:
+def decode_instance(item: pb.Instance) -> Instance:
     instance = Instance(item.id, _STATES_READ.get(item.status.state, InstanceState.RUNNING), item.id)
     error = item.status.error
     if not error.code:
         return instance
-    kind = ErrorClass.OUT_OF_RESOURCES if error.kind == pb.InstanceError.OUT_OF_RESOURCES else ErrorClass.OTHER
+    kind = (
+        InstanceErrorClass.OUT_OF_RESOURCES
+        if error.kind == pb.InstanceError.OUT_OF_RESOURCES
+        else InstanceErrorClass.OTHER
+    )
     return replace(instance, error_class=kind, error_code=error.code, error_message=error.message)
 
 
-def write_node(node: JsonObject) -> pb.Node:
+def encode_node(node: JsonObject) -> pb.Node:
     return pb.Node(
         provider_id=meta.spec(node).get("providerID") or "",
         name=meta.name(node),
@@ -70,7 +74,7 @@ def write_node(node: JsonObject) -> pb.Node:
     )
 
 
-def write_object(obj: JsonObject, kind: str) -> bytes:
+def encode_object(obj: JsonObject, kind: str) -> bytes:
     """Encode a Node or Pod as Kubernetes protobuf. Raises ProviderError if it cannot be encoded."""
     try:
         return encode_raw(obj, "v1", kind)
@@ -78,15 +82,15 @@ def write_object(obj: JsonObject, kind: str) -> bytes:
         raise ProviderError(str(error)) from None
 
 
-def read_object(data: bytes, kind: str) -> JsonObject:
+def decode_object(data: bytes, kind: str) -> JsonObject:
     """Decode a Node or Pod from Kubernetes protobuf. Raises ProviderError if the data is invalid."""
     try:
-        return decode_envelope(envelope("v1", kind, data))
+        return decode_envelope(wrap_in_envelope("v1", kind, data))
     except ProtobufError as error:
         raise ProviderError(f"not a {kind}: {error}") from None
 
 
-def write_options(options: GroupOptions, defaults: GroupOptions) -> pb.Options:
+def encode_options(options: GroupOptions, defaults: GroupOptions) -> pb.Options:
     """Encode a group's options, filling in the defaults because the protocol cannot express "unset"."""
     values = {name: value for own in (defaults, options) for name, value in asdict(own).items() if value is not None}
     fields: dict[str, Any] = {name: values[name] for name in _PLAIN_OPTIONS if name in values}
@@ -98,7 +102,7 @@ def write_options(options: GroupOptions, defaults: GroupOptions) -> pb.Options:
     return pb.Options(**fields)
 
 
-def read_options(options: pb.Options) -> GroupOptions:
+def decode_options(options: pb.Options) -> GroupOptions:
     """Decode a group's options. An omitted duration falls back to the flag.
 
     Upstream reads it as zero instead, and so gives up on new nodes immediately.
@@ -113,13 +117,13 @@ def read_options(options: pb.Options) -> GroupOptions:
     return GroupOptions(**fields)
 
 
-def next_hour(now_s: float) -> dict[str, Any]:
+def next_hour_range(now_s: float) -> dict[str, Any]:
     """Return the time range fields of a price request, for the hour that starts now."""
     start, end = pb.Seconds(seconds=int(now_s)), pb.Seconds(seconds=int(now_s) + HOUR_S)
     return {"start": start, "end": end, "older_start": start, "older_end": end}
 
 
-def hours(request: pb.NodePriceRequest | pb.PodPriceRequest) -> float:
+def price_request_hours(request: pb.NodePriceRequest | pb.PodPriceRequest) -> float:
     start, end = (request.start, request.end) if request.HasField("end") else (request.older_start, request.older_end)
     return (_seconds(end) - _seconds(start)) / HOUR_S
 

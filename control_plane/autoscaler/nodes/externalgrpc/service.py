@@ -16,15 +16,15 @@ from google.protobuf.message import DecodeError, Message
 from argosy import logs
 from argosy.control_plane.autoscaler.nodes.externalgrpc import messages
 from argosy.control_plane.autoscaler.nodes.provider import (
-    Group,
     GroupOptions,
     Instance,
     InstanceState,
+    NodeGroup,
     NodeProvider,
-    Offer,
-    Prices,
+    PricingModel,
     ProviderError,
-    read,
+    ProviderSnapshot,
+    read_provider_snapshot,
 )
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -33,25 +33,25 @@ from argosy.wire.rpc import Call, Code, Methods, Network, RpcError, Tls, Unary
 
 log = logs.get("autoscaler.nodes.externalgrpc")
 
-TEMPLATE_OF: Final = "argosy.dev/template-of"
+TEMPLATE_GROUP_ANNOTATION: Final = "argosy.dev/template-of"
 """An annotation that names a template's group. Price requests have no group field, but they echo this annotation."""
-STOP_S: Final = 5.0
+STOP_TIMEOUT_S: Final = 5.0
 
 
 async def serve(provider: NodeProvider, network: Network, address: str, tls: Tls | None) -> None:
     """Serve until cancelled, and then close the provider. Raises OSError if the address cannot be bound."""
     try:
-        server = await network.serve(address, methods(provider), tls)
+        server = await network.serve(address, build_grpc_methods(provider), tls)
         log.info("serving node groups over externalgrpc", address=server.address)
         try:
             await asyncio.Event().wait()
         finally:
-            await server.stop(STOP_S)
+            await server.stop(STOP_TIMEOUT_S)
     finally:
         await provider.close()
 
 
-def methods(provider: NodeProvider) -> Methods:
+def build_grpc_methods(provider: NodeProvider) -> Methods:
     service = _Service(provider)
     handlers: dict[str, tuple[type[Message], Callable[[Any], Awaitable[Message]]]] = {
         "Refresh": (pb.Nothing, service.refresh),
@@ -59,184 +59,192 @@ def methods(provider: NodeProvider) -> Methods:
         "Cleanup": (pb.Nothing, _nothing),
         "GetAvailableGPUTypes": (pb.Nothing, _nothing),
         "GPULabel": (pb.Nothing, service.gpu_label),
-        "NodeGroups": (pb.Nothing, service.groups),
+        "NodeGroups": (pb.Nothing, service.list_groups),
         "NodeGroupForNode": (pb.OfNode, service.group_of_node),
         "NodeGroupTargetSize": (pb.OfGroup, service.target_size),
-        "NodeGroupNodes": (pb.OfGroup, service.instances),
+        "NodeGroupNodes": (pb.OfGroup, service.list_instances),
         "NodeGroupTemplateNodeInfo": (pb.OfGroup, service.template),
         "NodeGroupGetOptions": (pb.OptionsRequest, service.options),
-        "NodeGroupIncreaseSize": (pb.Resize, service.increase),
-        "NodeGroupDecreaseTargetSize": (pb.Resize, service.decrease_target),
+        "NodeGroupIncreaseSize": (pb.Resize, service.increase_size),
+        "NodeGroupDecreaseTargetSize": (pb.Resize, service.decrease_target_size),
         "NodeGroupDeleteNodes": (pb.DeleteNodes, service.delete_nodes),
         "PricingNodePrice": (pb.NodePriceRequest, service.node_price),
         "PricingPodPrice": (pb.PodPriceRequest, service.pod_price),
     }
-    return Methods({messages.SERVICE + name: _answering(*handler) for name, handler in handlers.items()})
+    return Methods(
+        {messages.GRPC_SERVICE_PATH + name: _unary_handler(*handler) for name, handler in handlers.items()}
+    )
 
 
 async def _nothing(_request: pb.Nothing) -> Message:
     return pb.Nothing()
 
 
-def _answering(request: type[Message], handler: Callable[[Any], Awaitable[Message]]) -> Unary:
+def _unary_handler(request: type[Message], handler: Callable[[Any], Awaitable[Message]]) -> Unary:
     async def answer(body: bytes, _call: Call) -> bytes:
         try:
             return (await handler(request.FromString(body))).SerializeToString()
         except DecodeError:
             raise RpcError(Code.INVALID_ARGUMENT, "cannot decode the request") from None
         except ProviderError as error:
-            raise RpcError(Code.UNAVAILABLE if error.busy else Code.FAILED_PRECONDITION, error.message) from None
+            raise RpcError(
+                Code.UNAVAILABLE if error.is_transient else Code.FAILED_PRECONDITION, error.message
+            ) from None
 
     return answer
 
 
 @dataclass(frozen=True)
-class _Look:
-    offer: Offer
-    members: dict[str, tuple[Group, Instance]]
+class _IndexedSnapshot:
+    snapshot: ProviderSnapshot
+    members: dict[str, tuple[NodeGroup, Instance]]
     """Each instance with its group, keyed by both instance ID and instance name."""
 
-    def member(self, node: pb.Node) -> tuple[Group, Instance] | None:
+    def member(self, node: pb.Node) -> tuple[NodeGroup, Instance] | None:
         return self.members.get(node.provider_id) or self.members.get(node.name)
 
-    def group(self, name: str) -> Group:
+    def group(self, name: str) -> NodeGroup:
         """Return the named group. Raises RpcError if it does not exist or has a problem."""
-        if name not in self.offer.groups:
+        if name not in self.snapshot.groups:
             raise RpcError(Code.NOT_FOUND, f"there is no node group {name!r}")
-        if name in self.offer.problems:
-            raise RpcError(Code.FAILED_PRECONDITION, f"cannot scale node group {name}: {self.offer.problems[name]}")
-        return self.offer.groups[name]
+        if name in self.snapshot.problems:
+            raise RpcError(
+                Code.FAILED_PRECONDITION, f"cannot scale node group {name}: {self.snapshot.problems[name]}"
+            )
+        return self.snapshot.groups[name]
 
 
 class _Service:
     def __init__(self, provider: NodeProvider) -> None:
         self._provider = provider
-        self._looking: asyncio.Task[_Look] | None = None
+        self._read_task: asyncio.Task[_IndexedSnapshot] | None = None
         self._changing = asyncio.Lock()
         """Serializes changes, so that the sizes a change was validated against still hold when it is made."""
 
-    async def _look(self) -> _Look:
+    async def _current_snapshot(self) -> _IndexedSnapshot:
         """Return the current snapshot, reading the provider if there is none.
 
         Callers share one read, which continues if they give up, so that a slow cloud is not queried repeatedly.
         """
-        looking = self._looking
-        if looking is None or (looking.done() and (looking.cancelled() or looking.exception())):
-            looking = self._looking = asyncio.ensure_future(self._read())
-        return await asyncio.shield(looking)
+        task = self._read_task
+        if task is None or (task.done() and (task.cancelled() or task.exception())):
+            task = self._read_task = asyncio.ensure_future(self._read())
+        return await asyncio.shield(task)
 
-    async def _read(self) -> _Look:
-        offer = await read(self._provider)
+    async def _read(self) -> _IndexedSnapshot:
+        snapshot = await read_provider_snapshot(self._provider)
         members = {
-            key: (offer.groups[name], instance)
-            for name, instances in offer.instances.items()
+            key: (snapshot.groups[name], instance)
+            for name, instances in snapshot.instances.items()
             for instance in instances
             for key in (instance.name, messages.instance_id(instance))
             if key
         }
-        return _Look(offer, members)
+        return _IndexedSnapshot(snapshot, members)
 
     async def _change(self, change: Awaitable[None]) -> Message:
         try:
             await change
         finally:
-            self._looking = None
+            self._read_task = None
         return pb.Nothing()
 
     # ---- questions
 
     async def refresh(self, _request: pb.Nothing) -> Message:
-        if self._looking is not None and self._looking.done():
-            self._looking = None
-        await self._look()
+        if self._read_task is not None and self._read_task.done():
+            self._read_task = None
+        await self._current_snapshot()
         return pb.Nothing()
 
     async def gpu_label(self, _request: pb.Nothing) -> Message:
-        return pb.GpuLabel(label=(await self._look()).offer.gpu_label)
+        return pb.GpuLabel(label=(await self._current_snapshot()).snapshot.gpu_label)
 
-    async def groups(self, _request: pb.Nothing) -> Message:
-        offer = (await self._look()).offer
-        return pb.Groups(groups=[_listed(group, offer) for group in offer.groups.values()])
+    async def list_groups(self, _request: pb.Nothing) -> Message:
+        snapshot = (await self._current_snapshot()).snapshot
+        return pb.Groups(groups=[_listed(group, snapshot) for group in snapshot.groups.values()])
 
     async def group_of_node(self, request: pb.OfNode) -> Message:
-        look = await self._look()
-        found = look.member(request.node)
-        return pb.GroupOfNode(group=_listed(found[0], look.offer) if found else pb.NodeGroup())
+        indexed = await self._current_snapshot()
+        found = indexed.member(request.node)
+        return pb.GroupOfNode(group=_listed(found[0], indexed.snapshot) if found else pb.NodeGroup())
 
     async def target_size(self, request: pb.OfGroup) -> Message:
-        return pb.TargetSize(size=(await self._look()).group(request.id).target_size)
+        return pb.TargetSize(size=(await self._current_snapshot()).group(request.id).target_size)
 
-    async def instances(self, request: pb.OfGroup) -> Message:
-        look = await self._look()
-        found = look.offer.instances[look.group(request.id).name]
-        return pb.Instances(instances=map(messages.write_instance, found))
+    async def list_instances(self, request: pb.OfGroup) -> Message:
+        indexed = await self._current_snapshot()
+        found = indexed.snapshot.instances[indexed.group(request.id).name]
+        return pb.Instances(instances=map(messages.encode_instance, found))
 
     async def template(self, request: pb.OfGroup) -> Message:
-        group = (await self._look()).group(request.id)
+        group = (await self._current_snapshot()).group(request.id)
         if group.template is None:
             raise RpcError(Code.UNIMPLEMENTED, f"node group {group.name} has no template")
-        data = messages.write_object(_completed(group.template, group.name), "Node")
+        data = messages.encode_object(_completed(group.template, group.name), "Node")
         return pb.Template(node=data, older_node=data)
 
     async def options(self, request: pb.OptionsRequest) -> Message:
-        group = (await self._look()).group(request.id)
+        group = (await self._current_snapshot()).group(request.id)
         if group.options == GroupOptions():
             return pb.OptionsAnswer()
-        defaults = messages.read_options(request.defaults)
-        return pb.OptionsAnswer(options=messages.write_options(group.options, defaults))
+        defaults = messages.decode_options(request.defaults)
+        return pb.OptionsAnswer(options=messages.encode_options(group.options, defaults))
 
     async def node_price(self, request: pb.NodePriceRequest) -> Message:
         """Return a node's price. The request has no CPU or memory, so those come from its group's template."""
-        prices, look, node = self._prices(), await self._look(), request.node
-        member = look.member(node)
-        group = member[0] if member else look.offer.groups.get(node.annotations.get(TEMPLATE_OF, ""))
+        prices, indexed, node = self._prices(), await self._current_snapshot(), request.node
+        member = indexed.member(node)
+        group = (
+            member[0] if member else indexed.snapshot.groups.get(node.annotations.get(TEMPLATE_GROUP_ANNOTATION, ""))
+        )
         template = (group.template if group else None) or {}
         labels = {**meta.labels(template), **node.labels}
         metadata = {"name": node.name, "labels": labels, "annotations": dict(node.annotations)}
         spec = {**meta.spec(template), "providerID": node.provider_id}
         price = await prices.node_price({**template, "metadata": metadata, "spec": spec})
-        return pb.Price(price=price * messages.hours(request))
+        return pb.Price(price=price * messages.price_request_hours(request))
 
     async def pod_price(self, request: pb.PodPriceRequest) -> Message:
-        price = await self._prices().pod_price(messages.read_object(request.pod or request.older_pod, "Pod"))
-        return pb.Price(price=price * messages.hours(request))
+        price = await self._prices().pod_price(messages.decode_object(request.pod or request.older_pod, "Pod"))
+        return pb.Price(price=price * messages.price_request_hours(request))
 
-    def _prices(self) -> Prices:
-        if not isinstance(self._provider, Prices):
+    def _prices(self) -> PricingModel:
+        if not isinstance(self._provider, PricingModel):
             raise RpcError(Code.UNIMPLEMENTED, "these node groups have no prices")
         return self._provider
 
     # ---- changes
 
-    async def increase(self, request: pb.Resize) -> Message:
+    async def increase_size(self, request: pb.Resize) -> Message:
         if request.delta <= 0:
             raise RpcError(Code.INVALID_ARGUMENT, f"size increase must be positive, not {request.delta}")
         async with self._changing:
-            group = (await self._look()).group(request.id)
+            group = (await self._current_snapshot()).group(request.id)
             size = group.target_size + request.delta
             if size > group.max_size:
                 raise ProviderError(f"size increase too large, desired: {size} max: {group.max_size}")
-            return await self._change(self._provider.increase(group.name, request.delta))
+            return await self._change(self._provider.increase_size(group.name, request.delta))
 
-    async def decrease_target(self, request: pb.Resize) -> Message:
+    async def decrease_target_size(self, request: pb.Resize) -> Message:
         if request.delta >= 0:
             raise RpcError(Code.INVALID_ARGUMENT, f"size decrease must be negative, not {request.delta}")
         async with self._changing:
-            look = await self._look()
-            group = look.group(request.id)
-            running = sum(item.state is InstanceState.RUNNING for item in look.offer.instances[group.name])
+            indexed = await self._current_snapshot()
+            group = indexed.group(request.id)
+            running = sum(item.state is InstanceState.RUNNING for item in indexed.snapshot.instances[group.name])
             if group.target_size + request.delta < running:
                 sizes = f"target: {group.target_size} delta: {request.delta} running: {running}"
                 raise ProviderError(f"a smaller target would delete nodes, {sizes}")
-            return await self._change(self._provider.decrease_target(group.name, -request.delta))
+            return await self._change(self._provider.decrease_target_size(group.name, -request.delta))
 
     async def delete_nodes(self, request: pb.DeleteNodes) -> Message:
         async with self._changing:
-            look = await self._look()
-            group = look.group(request.id)
+            indexed = await self._current_snapshot()
+            group = indexed.group(request.id)
             names: dict[str, None] = {}
             for node in request.nodes:
-                found = look.member(node)
+                found = indexed.member(node)
                 if found is None or found[0].name != group.name:
                     raise RpcError(
                         Code.NOT_FOUND, f"{node.name or node.provider_id} is not a node of group {group.name}"
@@ -249,10 +257,10 @@ class _Service:
             return await self._change(self._provider.delete_nodes(group.name, list(names)))
 
 
-def _listed(group: Group, offer: Offer) -> pb.NodeGroup:
-    if group.name in offer.problems:
+def _listed(group: NodeGroup, snapshot: ProviderSnapshot) -> pb.NodeGroup:
+    if group.name in snapshot.problems:
         # Omit the sizes, which may be outside the range that the protocol can carry.
-        return pb.NodeGroup(id=group.name, debug=f"{group.name}: {offer.problems[group.name]}")
+        return pb.NodeGroup(id=group.name, debug=f"{group.name}: {snapshot.problems[group.name]}")
     debug = f"{group.name} ({group.min_size}:{group.max_size})"
     return pb.NodeGroup(id=group.name, min_size=group.min_size, max_size=group.max_size, debug=debug)
 
@@ -261,5 +269,8 @@ def _completed(template: JsonObject, group: str) -> JsonObject:
     """Complete a template for upstream, which reads only `allocatable` and expects the node to be Ready."""
     status = {"conditions": [{"type": "Ready", "status": "True"}], **meta.status(template)}
     status["allocatable"] = status.get("allocatable") or status.get("capacity")
-    metadata = {**meta.metadata(template), "annotations": {**meta.annotations(template), TEMPLATE_OF: group}}
+    metadata = {
+        **meta.metadata(template),
+        "annotations": {**meta.annotations(template), TEMPLATE_GROUP_ANNOTATION: group},
+    }
     return {**template, "metadata": metadata, "status": status}

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.autoscaler.node_config import Settings
-from argosy.control_plane.autoscaler.nodes.provider import Group
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
+from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
@@ -40,7 +40,7 @@ _IGNORED_BY_CLOUD: Final = {
 
 
 @dataclass(frozen=True)
-class Shape:
+class NodeShape:
     """The properties of a new node that are compared between groups."""
 
     labels: Mapping[str, str]
@@ -49,15 +49,17 @@ class Shape:
     free: Mapping[str, int]
 
     @staticmethod
-    def of(node: JsonObject, daemons: Iterable[JsonObject]) -> Shape:
-        allocatable = resources.allocatable(node)
+    def from_node(node: JsonObject, daemons: Iterable[JsonObject]) -> NodeShape:
+        allocatable = resources.node_allocatable(node)
         free = Counter(allocatable)
         for pod in daemons:
             free.subtract(resources.pod_requests(pod))
-        return Shape(meta.labels(node), resources.amounts(meta.status(node).get("capacity")), allocatable, free)
+        return NodeShape(
+            meta.labels(node), resources.parse_amounts(meta.status(node).get("capacity")), allocatable, free
+        )
 
 
-def are_similar(one: Shape, other: Shape, settings: Settings) -> bool:
+def are_shapes_similar(one: NodeShape, other: NodeShape, settings: NodeAutoscalerConfig) -> bool:
     def share(label: str) -> bool:
         return label in one.labels and one.labels[label] == other.labels.get(label)
 
@@ -82,11 +84,11 @@ def _are_close(one: Mapping[str, int], other: Mapping[str, int], ratio: float, *
     return all(abs(a - b) <= max(a, b, 0) * ratios.get(name, ratio) for name, a, b in pairs)
 
 
-def share_out(groups: Sequence[Group], count: int) -> dict[str, int]:
+def distribute_nodes(groups: Sequence[NodeGroup], count: int) -> dict[str, int]:
     """Distribute `count` nodes, giving each to the smallest group with room. Ties go to the earlier group."""
     added: Counter[str] = Counter()
 
-    def size(group: Group) -> int:
+    def size(group: NodeGroup) -> int:
         return group.target_size + added[group.name]
 
     for _ in range(count):

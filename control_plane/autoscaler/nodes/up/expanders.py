@@ -9,45 +9,49 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
-from argosy.control_plane.autoscaler.nodes.up.scale_up import Option
+from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption
 from argosy.host import Rng
 from argosy.scheduling import resources
 
-Expander = Callable[[Sequence[Option]], Awaitable[Sequence[Option]]]
+Expander = Callable[[Sequence[ExpansionOption]], Awaitable[Sequence[ExpansionOption]]]
 """Narrows down the options, always keeping at least one."""
 
 
-def waste(option: Option) -> float:
+def wasted_fraction(option: ExpansionOption) -> float:
     """Return the sum of the fractions of CPU and memory that the pods would leave unused on the new nodes."""
-    room, total = resources.allocatable(option.template), 0.0
+    room, total = resources.node_allocatable(option.template), 0.0
     for name in (resources.CPU, resources.MEMORY):
-        there = room.get(name, 0) * option.nodes
+        there = room.get(name, 0) * option.node_count
         asked = sum(info.requests.get(name, 0) for info in option.pods)
         total += (there - asked) / there if there else 0.0
     return total
 
 
-COSTS: Final[dict[str, Callable[[Option], float]]] = {
+EXPANDER_COST_FUNCTIONS: Final[dict[str, Callable[[ExpansionOption], float]]] = {
     "random": lambda _: 0,
     "most-pods": lambda option: -len(option.pods),
-    "least-nodes": lambda option: option.nodes,
-    "least-waste": waste,
+    "least-nodes": lambda option: option.node_count,
+    "least-waste": wasted_fraction,
 }
 """The cost functions of the expanders that need no I/O."""
 
 
-def cheapest(costs: Sequence[tuple[Option, float]]) -> list[Option]:
+def lowest_cost_options(costs: Sequence[tuple[ExpansionOption, float]]) -> list[ExpansionOption]:
     least = min(cost for _, cost in costs)
     return [option for option, cost in costs if cost - least < 1e-9]
 
 
-async def choose(options: Sequence[Option], names: Sequence[str], asking: Mapping[str, Expander], rng: Rng) -> Option:
-    """Apply the named expanders in order and pick one option. `asking` has the expanders that are not in `COSTS`."""
+async def choose_option(
+    options: Sequence[ExpansionOption], names: Sequence[str], async_expanders: Mapping[str, Expander], rng: Rng
+) -> ExpansionOption:
+    """Apply the named expanders in order and pick one option. `async_expanders` has the expanders that are not in
+    `EXPANDER_COST_FUNCTIONS`.
+    """
     for name in names:
         if len(options) == 1:
             break
-        if name in COSTS:
-            options = cheapest([(option, COSTS[name](option)) for option in options])
+        if name in EXPANDER_COST_FUNCTIONS:
+            options = lowest_cost_options([(option, EXPANDER_COST_FUNCTIONS[name](option)) for option in options])
         else:
-            options = await asking[name](options)
+            options = await async_expanders[name](options)
     return options[0] if len(options) == 1 else rng.choice(options)

@@ -12,47 +12,49 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.control_plane.autoscaler.nodes import gpus
-from argosy.control_plane.autoscaler.nodes.provider import Prices, ProviderError
-from argosy.control_plane.autoscaler.nodes.up.expanders import cheapest
-from argosy.control_plane.autoscaler.nodes.up.scale_up import Option, alike
+from argosy.control_plane.autoscaler.nodes.provider import PricingModel, ProviderError
+from argosy.control_plane.autoscaler.nodes.up.expanders import lowest_cost_options
+from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption, pod_equivalence_key
 from argosy.events import EventRecorder
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 
-SMALL_POD: Final[JsonObject] = {
+STABILIZATION_POD: Final[JsonObject] = {
     "metadata": {"name": "stabilize", "namespace": "default"},
     "spec": {"containers": [{"resources": {"requests": {"cpu": "500m", "memory": "500Mi"}}}]},
 }
 """A small pod whose price is added to both sides of the price ratio, so that tiny requests do not skew it."""
-DOUBLING_ABOVE: Final = (2, 6, 20, 60, 200)
+NODE_SIZE_DOUBLING_THRESHOLDS: Final = (2, 6, 20, 60, 200)
 """Cluster sizes, in nodes, above which the preferred node size doubles. It starts at one core."""
-GPU_UNFITNESS: Final = 1000.0
+GPU_NODE_PENALTY: Final = 1000.0
 """The penalty that reserves GPU nodes for pods that fit nowhere else."""
 
 
-def unfitness(option: Option, cluster_nodes: int) -> float:
+def node_size_penalty(option: ExpansionOption, cluster_nodes: int) -> float:
     """Return the node size penalty: 1 for the preferred size, and closer to 1 the more nodes are added at once."""
-    if gpus.resource(option.template) or option.group.gpu_label in meta.labels(option.template):
-        return GPU_UNFITNESS
-    suiting = 1000 << bisect.bisect_left(DOUBLING_ABOVE, cluster_nodes)
-    cpu = resources.amounts(meta.status(option.template).get("capacity")).get(resources.CPU) or suiting
-    return (max(suiting / cpu, cpu / suiting) - 1) * (1 - math.tanh((option.nodes - 1) / 15)) + 1
+    if gpus.gpu_resource_name(option.template) or option.group.gpu_label in meta.labels(option.template):
+        return GPU_NODE_PENALTY
+    suiting = 1000 << bisect.bisect_left(NODE_SIZE_DOUBLING_THRESHOLDS, cluster_nodes)
+    cpu = resources.parse_amounts(meta.status(option.template).get("capacity")).get(resources.CPU) or suiting
+    return (max(suiting / cpu, cpu / suiting) - 1) * (1 - math.tanh((option.node_count - 1) / 15)) + 1
 
 
-class Price:
+class PriceExpander:
     """The price `Expander`. Each instance is used for a single decision."""
 
-    def __init__(self, prices: Prices, cluster_nodes: int, events: EventRecorder, log_object: JsonObject) -> None:
+    def __init__(
+        self, prices: PricingModel, cluster_nodes: int, events: EventRecorder, log_object: JsonObject
+    ) -> None:
         self._prices = prices
         self._cluster_nodes = cluster_nodes
         self._events = events
         self._log_object = log_object
 
-    async def __call__(self, options: Sequence[Option]) -> Sequence[Option]:
-        kinds = {alike(info): info for option in options for info in option.pods}
+    async def __call__(self, options: Sequence[ExpansionOption]) -> Sequence[ExpansionOption]:
+        kinds = {pod_equivalence_key(info): info for option in options for info in option.pods}
         try:
-            base = _checked(await self._prices.pod_price(SMALL_POD))
+            base = _checked(await self._prices.pod_price(STABILIZATION_POD))
             pods = {kind: _checked(await self._prices.pod_price(info.pod)) for kind, info in kinds.items()}
         except ProviderError as error:
             self._warn(f"Price expander skipped: pods have no price: {error.message}")
@@ -60,13 +62,15 @@ class Price:
         costs = []
         for option in options:
             try:
-                paid = _checked(await self._prices.node_price(option.template)) * option.nodes
+                paid = _checked(await self._prices.node_price(option.template)) * option.node_count
             except ProviderError as error:
                 self._warn(f"Price expander: group {option.group.name} has no price, and comes last: {error.message}")
                 continue
-            worth = sum(pods[alike(info)] for info in option.pods)
-            costs.append((option, (paid + base) / (worth + base or 1.0) * unfitness(option, self._cluster_nodes)))
-        return cheapest(costs) if costs else options
+            worth = sum(pods[pod_equivalence_key(info)] for info in option.pods)
+            costs.append(
+                (option, (paid + base) / (worth + base or 1.0) * node_size_penalty(option, self._cluster_nodes))
+            )
+        return lowest_cost_options(costs) if costs else options
 
     def _warn(self, text: str) -> None:
         self._events.event(self._log_object, "Warning", "PriceUnknown", text)

@@ -9,25 +9,25 @@ from argosy import yaml_io
 from argosy.cel.patterns import Pattern, PatternError, compile_pattern
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.nodes.status import NAMESPACE
-from argosy.control_plane.autoscaler.nodes.up.expanders import cheapest
-from argosy.control_plane.autoscaler.nodes.up.scale_up import Option
+from argosy.control_plane.autoscaler.nodes.up.expanders import lowest_cost_options
+from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption
 from argosy.events import EventRecorder
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-CONFIG_MAP: Final = "cluster-autoscaler-priority-expander"
-KEY: Final = "priorities"
+PRIORITY_CONFIG_MAP: Final = "cluster-autoscaler-priority-expander"
+PRIORITIES_KEY: Final = "priorities"
 
 
-def parse(text: str) -> list[tuple[int, Pattern]]:
+def parse_priorities(text: str) -> list[tuple[int, Pattern]]:
     """Parse the ConfigMap's YAML into (priority, Go regexp) pairs. Raises ValueError if it is invalid."""
     try:
         # Load all values as strings, because a group may be named `on` or `007`.
         loaded = yaml_io.load(text, as_written=True)
     except yaml_io.YamlError as error:
-        raise ValueError(f"`{KEY}` is not valid YAML: {error}") from None
+        raise ValueError(f"`{PRIORITIES_KEY}` is not valid YAML: {error}") from None
     if not isinstance(loaded, dict) or not loaded:
-        raise ValueError(f"`{KEY}` must map numbers to lists of regular expressions")
+        raise ValueError(f"`{PRIORITIES_KEY}` must map numbers to lists of regular expressions")
     rules = []
     for key, patterns in loaded.items():
         if not key.removeprefix("-").isdecimal():
@@ -42,7 +42,7 @@ def parse(text: str) -> list[tuple[int, Pattern]]:
     return rules
 
 
-class Priority:
+class PriorityExpander:
     """The priority `Expander`. It reads the ConfigMap for each decision, so changes apply immediately."""
 
     def __init__(self, config_maps: Resource, events: EventRecorder, log_object: JsonObject) -> None:
@@ -50,11 +50,11 @@ class Priority:
         self._events = events
         self._log_object = log_object
 
-    async def __call__(self, options: Sequence[Option]) -> Sequence[Option]:
+    async def __call__(self, options: Sequence[ExpansionOption]) -> Sequence[ExpansionOption]:
         about = self._log_object
         try:
-            about = await self._config_maps.get(CONFIG_MAP, namespace=NAMESPACE)
-            rules = parse((about.get("data") or {}).get(KEY, ""))
+            about = await self._config_maps.get(PRIORITY_CONFIG_MAP, namespace=NAMESPACE)
+            rules = parse_priorities((about.get("data") or {}).get(PRIORITIES_KEY, ""))
         except (ApiError, ValueError) as error:
             problem = error.message if isinstance(error, ApiError) else error
             self._events.event(about, "Warning", "PriorityConfigMapInvalid", f"Priority expander skipped: {problem}")
@@ -70,4 +70,4 @@ class Priority:
         if not ranked:
             text = "Priority expander skipped: none of the node groups that could grow has a priority"
             self._events.event(about, "Warning", "PriorityConfigMapNoGroupMatched", text)
-        return cheapest(ranked) if ranked else options
+        return lowest_cost_options(ranked) if ranked else options

@@ -11,62 +11,62 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from argosy.control_plane.autoscaler.node_config import Settings
-from argosy.control_plane.autoscaler.nodes.down.drain import is_daemon
-from argosy.control_plane.autoscaler.nodes.provider import Group
-from argosy.control_plane.autoscaler.nodes.simulation import Simulation, daemon_pods, fresh_node
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
+from argosy.control_plane.autoscaler.nodes.down.drain import is_daemon_pod
+from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
+from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, build_daemon_pods, node_from_template
 from argosy.control_plane.autoscaler.nodes.up import balancing
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects import durations, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 
-DELAY: Final = "cluster-autoscaler.kubernetes.io/pod-scale-up-delay"
-MAX_PODS: Final = 1000
+SCALE_UP_DELAY_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/pod-scale-up-delay"
+MAX_PODS_PER_SCAN: Final = 1000
 """The most pods considered in one scan, so that it does not outlast the leader lease. The rest wait for a later scan.
 """
-MAX_REACHED: Final = "max node group size reached"
-BACKOFF: Final = "in backoff after failed scale-up"
-NOT_READY: Final = "not ready for scale-up"
-NO_TEMPLATE: Final = "no template for new nodes"
-TOTAL_REACHED: Final = "max total nodes in cluster reached"
+MAX_SIZE_REASON: Final = "max node group size reached"
+BACKOFF_REASON: Final = "in backoff after failed scale-up"
+NOT_READY_REASON: Final = "not ready for scale-up"
+NO_TEMPLATE_REASON: Final = "no template for new nodes"
+MAX_TOTAL_NODES_REASON: Final = "max total nodes in cluster reached"
 
 
 @dataclass(frozen=True)
-class Candidate:
+class ScaleUpCandidate:
     """A node group that can be scaled up."""
 
-    group: Group
+    group: NodeGroup
     template: JsonObject
-    cluster_room: int
+    cluster_headroom: int
     """How many more nodes of this type the cluster-wide limits allow."""
 
     @property
-    def room(self) -> int:
+    def group_headroom(self) -> int:
         return self.group.max_size - self.group.target_size
 
 
 @dataclass(frozen=True)
-class Option:
+class ExpansionOption:
     """A possible scale-up: the number of nodes to add to a group, and the pods that they would run."""
 
-    group: Group
+    group: NodeGroup
     template: JsonObject
-    nodes: int
+    node_count: int
     pods: tuple[PodInfo, ...]
-    similar: tuple[Group, ...] = ()
+    similar_groups: tuple[NodeGroup, ...] = ()
     """The similar groups across which the new nodes are balanced."""
 
 
 @dataclass
 class ScaleUpPlan:
-    options: list[Option] = field(default_factory=list)
+    options: list[ExpansionOption] = field(default_factory=list)
     reasons: dict[str, Counter[str]] = field(default_factory=dict)
     """For each pod that no group helps, by UID: the reasons, each with the number of groups that it applies to."""
-    helped: dict[str, None] = field(default_factory=dict)
+    helped_pod_uids: dict[str, None] = field(default_factory=dict)
     """The UIDs of the pods that at least one group would help."""
 
-    def refusal(self, uid: str) -> str:
+    def format_reasons(self, uid: str) -> str:
         counts = self.reasons.get(uid, Counter())
         return ", ".join(f"{count} {text}" for text, count in sorted(counts.items()))
 
@@ -81,51 +81,52 @@ def is_unschedulable(pod: JsonObject) -> bool:
     return False
 
 
-def wanting(
-    pods: Iterable[JsonObject], now_s: float, created_s: Mapping[str, float], settings: Settings
+def select_scale_up_pods(
+    pods: Iterable[JsonObject], now_s: float, created_s: Mapping[str, float], settings: NodeAutoscalerConfig
 ) -> list[PodInfo]:
-    """Return the pods that may trigger a scale-up, in a stable order. `created_s` has creation times by UID."""
+    """Return the pods that may trigger a scale-up, in a stable order. `creation_time_s` has creation times by UID."""
     schedulers = settings.allowed_scheduler_names
     found = [
-        PodInfo.of(pod)
+        PodInfo.from_pod(pod)
         for pod in pods
         if is_unschedulable(pod)
         and int(meta.spec(pod).get("priority") or 0) >= settings.expendable_pods_priority_cutoff
         # A DaemonSet pod is tied to an existing node, so a new node cannot help it.
-        and not is_daemon(pod)
+        and not is_daemon_pod(pod)
         and (not schedulers or (meta.spec(pod).get("schedulerName") or "default-scheduler") in schedulers)
-        and now_s - created_s.get(meta.uid(pod), now_s) >= max(settings.new_pod_scale_up_delay, delay_s(pod) or 0.0)
+        and now_s - created_s.get(meta.uid(pod), now_s)
+        >= max(settings.new_pod_scale_up_delay, scale_up_delay_s(pod) or 0.0)
     ]
-    return sorted(found, key=lambda info: (-info.priority, info.key))[:MAX_PODS]
+    return sorted(found, key=lambda info: (-info.priority, info.key))[:MAX_PODS_PER_SCAN]
 
 
-def delay_s(pod: JsonObject) -> float | None:
+def scale_up_delay_s(pod: JsonObject) -> float | None:
     """Return the pod's scale-up delay annotation in seconds: 0 if unset, and None if it is not a duration."""
     try:
-        return durations.parse_go(meta.annotations(pod).get(DELAY, "0"))
+        return durations.parse_go_duration(meta.annotations(pod).get(SCALE_UP_DELAY_ANNOTATION, "0"))
     except ValueError:
         return None
 
 
-def left_over(pods: Sequence[PodInfo], simulation: Simulation) -> list[PodInfo]:
+def find_unplaced_pods(pods: Sequence[PodInfo], simulation: ClusterSimulation) -> list[PodInfo]:
     """Place the pods in the simulation, and return those that do not fit."""
     homeless: dict[object, None] = {}
     found = []
     for info in pods:
-        kind = alike(info)
-        if kind in homeless or not simulation.place(info):
+        kind = pod_equivalence_key(info)
+        if kind in homeless or not simulation.schedule_pod(info):
             homeless[kind] = None
             found.append(info)
     return found
 
 
-def plan(
+def plan_scale_up(
     pods: Sequence[PodInfo],
-    candidates: Sequence[Candidate],
+    candidates: Sequence[ScaleUpCandidate],
     refusals: Sequence[str],
     daemon_sets: Sequence[JsonObject],
-    simulation: Simulation,
-    settings: Settings,
+    simulation: ClusterSimulation,
+    settings: NodeAutoscalerConfig,
 ) -> ScaleUpPlan:
     """Estimate a scale-up option for each candidate, leaving the simulation unchanged.
 
@@ -135,100 +136,106 @@ def plan(
     alike_groups = _similar(pods, candidates, daemon_sets, simulation, settings)
     for candidate in candidates:
         similar = alike_groups.get(candidate.group.name, [])
-        most = min(candidate.room + sum(other.room for other in similar), candidate.cluster_room)
+        most = min(
+            candidate.group_headroom + sum(other.group_headroom for other in similar), candidate.cluster_headroom
+        )
         most = min(most, settings.max_nodes_per_scaleup)
-        option = estimate(candidate.group, candidate.template, pods, daemon_sets, simulation, most, result)
+        option = estimate_expansion(candidate.group, candidate.template, pods, daemon_sets, simulation, most, result)
         if option is None:
             continue
-        nodes = candidate.room if candidate.group.options.zero_or_max_node_scaling else option.nodes
-        result.options.append(replace(option, nodes=nodes, similar=tuple(other.group for other in similar)))
-    for uid in result.helped:
+        nodes = candidate.group_headroom if candidate.group.options.zero_or_max_node_scaling else option.node_count
+        result.options.append(
+            replace(option, node_count=nodes, similar_groups=tuple(other.group for other in similar))
+        )
+    for uid in result.helped_pod_uids:
         result.reasons.pop(uid, None)
     return result
 
 
 def _similar(
     pods: Sequence[PodInfo],
-    candidates: Sequence[Candidate],
+    candidates: Sequence[ScaleUpCandidate],
     daemon_sets: Sequence[JsonObject],
-    simulation: Simulation,
-    settings: Settings,
-) -> dict[str, list[Candidate]]:
+    simulation: ClusterSimulation,
+    settings: NodeAutoscalerConfig,
+) -> dict[str, list[ScaleUpCandidate]]:
     """Return, for each group, the other groups with similar nodes that fit every pod that its own nodes fit."""
     if not settings.balance_similar_node_groups:
         return {}
-    kinds = list({alike(info): info for info in pods}.values())
+    kinds = list({pod_equivalence_key(info): info for info in pods}.values())
     tried = []
     for candidate in candidates:
         if not candidate.group.options.zero_or_max_node_scaling:
             name = _name(candidate.group, 0)
-            node = fresh_node(candidate.template, name)
-            daemons = daemon_pods(node, daemon_sets)
+            node = node_from_template(candidate.template, name)
+            daemons = build_daemon_pods(node, daemon_sets)
             simulation.add_node(node, daemons)
-            taken = {info.uid for info in kinds if simulation.fits(info, name)}
+            taken = {info.uid for info in kinds if simulation.pod_fits(info, name)}
             simulation.remove_node(name)
-            tried.append((candidate, balancing.Shape.of(node, daemons), taken))
+            tried.append((candidate, balancing.NodeShape.from_node(node, daemons), taken))
     return {
         candidate.group.name: [
             other
             for other, its_shape, it_takes in tried
-            if other is not candidate and taken <= it_takes and balancing.are_similar(shape, its_shape, settings)
+            if other is not candidate
+            and taken <= it_takes
+            and balancing.are_shapes_similar(shape, its_shape, settings)
         ]
         for candidate, shape, taken in tried
     }
 
 
-def estimate(
-    group: Group,
+def estimate_expansion(
+    group: NodeGroup,
     template: JsonObject,
     pods: Sequence[PodInfo],
     daemon_sets: Sequence[JsonObject],
-    simulation: Simulation,
-    most: int,
+    simulation: ClusterSimulation,
+    max_nodes: int,
     result: ScaleUpPlan,
-) -> Option | None:
-    """Estimate how many nodes like `template` the pods need, up to `most`. Return None if no pod fits one."""
-    node = fresh_node(template, _name(group, 0))
-    room = resources.allocatable(node)
+) -> ExpansionOption | None:
+    """Estimate how many nodes like `template` the pods need, up to `max_nodes`. Return None if no pod fits one."""
+    node = node_from_template(template, _name(group, 0))
+    room = resources.node_allocatable(node)
     names: dict[str, None] = {}
     placed: list[PodInfo] = []
-    misfits: dict[object, list[str]] = {}
+    rejections: dict[object, list[str]] = {}
 
     def add() -> str:
         name = _name(group, len(names))
-        node = fresh_node(template, name)
-        simulation.add_node(node, daemon_pods(node, daemon_sets))
+        node = node_from_template(template, name)
+        simulation.add_node(node, build_daemon_pods(node, daemon_sets))
         names[name] = None
         return name
 
     for info in sorted(pods, key=lambda info: -_share(info, room)):
-        kind = alike(info)
-        if kind in misfits:
-            result.reasons[info.uid].update(misfits[kind])
+        kind = pod_equivalence_key(info)
+        if kind in rejections:
+            result.reasons[info.uid].update(rejections[kind])
             continue
-        if names and simulation.place(info, names.__contains__):
+        if names and simulation.schedule_pod(info, names.__contains__):
             placed.append(info)
-            result.helped[info.uid] = None
+            result.helped_pod_uids[info.uid] = None
             continue
-        if len(names) >= most:
+        if len(names) >= max_nodes:
             # The limit is reached, but the pod may well fit. It is reconsidered once these nodes exist.
-            result.helped[info.uid] = None
+            result.helped_pod_uids[info.uid] = None
             continue
         name = add()
-        if simulation.fits(info, name):
-            simulation.put(info, name)
+        if simulation.pod_fits(info, name):
+            simulation.add_pod(info, name)
             placed.append(info)
-            result.helped[info.uid] = None
+            result.helped_pod_uids[info.uid] = None
             continue
-        misfits[kind] = simulation.reasons(info, name)
-        result.reasons[info.uid].update(misfits[kind])
+        rejections[kind] = simulation.unschedulable_reasons(info, name)
+        result.reasons[info.uid].update(rejections[kind])
         simulation.remove_node(name)
         del names[name]
     for name in names:
         simulation.remove_node(name)
     if not placed:
         return None
-    return Option(group, template, len(names), tuple(placed))
+    return ExpansionOption(group, template, len(names), tuple(placed))
 
 
 def _share(info: PodInfo, room: Mapping[str, int]) -> float:
@@ -237,11 +244,11 @@ def _share(info: PodInfo, room: Mapping[str, int]) -> float:
     )
 
 
-def _name(group: Group, number: int) -> str:
+def _name(group: NodeGroup, number: int) -> str:
     return f"template-node-for-{group.name}-{number}"
 
 
-def alike(info: PodInfo) -> object:
+def pod_equivalence_key(info: PodInfo) -> object:
     """Return a key shared by pods with the same controller and spec, which need to be simulated only once."""
     owner = meta.controller_of(info.pod)
     if owner is None:

@@ -1,7 +1,8 @@
 """The CRDs of the Gateway API's standard channel, as plain data.
 
-The fields, limits, defaults and messages match the release `schema.RELEASE`, so upstream's CRDs can replace these.
-The CRDs accept features that Argosy does not implement; the object's status then reports them as unsupported.
+The fields, limits, defaults and messages match the release `schema.GATEWAY_API_RELEASE`, so upstream's CRDs can
+replace these. The CRDs accept features that Argosy does not implement; the object's status then reports them as
+unsupported.
 """
 
 from __future__ import annotations
@@ -10,4 +11,4 @@ from typing import Final
 
 from argosy.control_plane.ingress.gateway.definitions import gateways, policies, routes
 
-ALL: Final = (*gateways.ALL, *routes.ALL, *policies.ALL)
+GATEWAY_API_CRDS: Final = (*gateways.GATEWAY_CRDS, *routes.ROUTE_CRDS, *policies.POLICY_CRDS)

@@ -5,11 +5,20 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.control_plane.ingress.gateway.definitions import schema
-from argosy.control_plane.ingress.gateway.definitions.schema import GROUP_NAME, KIND, array, checked, record, text
+from argosy.control_plane.ingress.gateway.definitions.schema import (
+    GROUP_SCHEMA,
+    KIND_SCHEMA,
+    array_schema,
+    object_schema,
+    string_schema,
+    with_cel_rules,
+)
 from argosy.control_plane.ingress.gateway.names import GROUP
 
-_FROM: Final = record("group", "kind", "namespace", group=GROUP_NAME, kind=KIND, namespace=schema.NAMESPACE)
-_TO: Final = record("group", "kind", group=GROUP_NAME, kind=KIND, name=schema.NAME)
+_FROM: Final = object_schema(
+    "group", "kind", "namespace", group=GROUP_SCHEMA, kind=KIND_SCHEMA, namespace=schema.NAMESPACE_SCHEMA
+)
+_TO: Final = object_schema("group", "kind", group=GROUP_SCHEMA, kind=KIND_SCHEMA, name=schema.NAME_SCHEMA)
 
 
 def _name_of_type(kind: str) -> dict[str, str]:
@@ -20,48 +29,52 @@ def _name_of_type(kind: str) -> dict[str, str]:
     }
 
 
-_ALTERNATIVE_NAME: Final = checked(
-    record(
+_ALTERNATIVE_NAME: Final = with_cel_rules(
+    object_schema(
         "type",
-        type=schema.one_of("Hostname", "URI"),
-        hostname=schema.HOSTNAME,
-        uri=text(1, 253, r"^(([^:/?#]+):)(//([^/?#]*))([^?#]*)(\?([^#]*))?(#(.*))?"),
+        type=schema.enum_schema("Hostname", "URI"),
+        hostname=schema.HOSTNAME_SCHEMA,
+        uri=string_schema(1, 253, r"^(([^:/?#]+):)(//([^/?#]*))([^?#]*)(\?([^#]*))?(#(.*))?"),
     ),
     _name_of_type("Hostname") | _name_of_type("URI"),
 )
 _OWN: Final = "(has(self.caCertificateRefs) && size(self.caCertificateRefs) > 0)"
 _KNOWN: Final = "(has(self.wellKnownCACertificates) && size(self.wellKnownCACertificates) > 0)"
-_VALIDATION: Final = checked(
-    record(
+_VALIDATION: Final = with_cel_rules(
+    object_schema(
         "hostname",
-        hostname=schema.DOMAIN_NAME,
-        caCertificateRefs=array(schema.local_reference(), 8),
-        wellKnownCACertificates=text(1, 253, f"^(System|({schema.DOMAIN}/{schema.SHORT_NAME}))$"),
-        subjectAltNames=array(_ALTERNATIVE_NAME, 5),
+        hostname=schema.DOMAIN_SCHEMA,
+        caCertificateRefs=array_schema(schema.local_reference_schema(), 8),
+        wellKnownCACertificates=string_schema(
+            1, 253, f"^(System|({schema.DOMAIN_PATTERN}/{schema.SHORT_NAME_PATTERN}))$"
+        ),
+        subjectAltNames=array_schema(_ALTERNATIVE_NAME, 5),
     ),
     {
         "must not contain both CACertificateRefs and WellKnownCACertificates": f"!{_OWN} || !{_KNOWN}",
         "must specify either CACertificateRefs or WellKnownCACertificates": f"{_OWN} || {_KNOWN}",
     },
 )
-_TARGETS: Final = schema.references_by_section(
-    schema.local_reference(sectionName=schema.DOMAIN_NAME), 16, 1, "targetRefs", "target"
+_TARGETS: Final = schema.sectioned_refs_schema(
+    schema.local_reference_schema(sectionName=schema.DOMAIN_SCHEMA), 16, 1, "targetRefs", "target"
 )
 
-ALL: Final = (
-    schema.definition(
+POLICY_CRDS: Final = (
+    schema.build_crd(
         "ReferenceGrant",
         "Allows objects in other namespaces to reference objects in this one.",
-        record("from", "to", **{"from": array(_FROM, 16, 1)}, to=array(_TO, 16, 1)),
+        object_schema("from", "to", **{"from": array_schema(_FROM, 16, 1)}, to=array_schema(_TO, 16, 1)),
         None,
         short="refgrant",
         beta=True,
     ),
-    schema.definition(
+    schema.build_crd(
         "BackendTLSPolicy",
         "Configures TLS from Gateways to the pods of a Service, and how their certificates are verified.",
-        record("targetRefs", "validation", targetRefs=_TARGETS, validation=_VALIDATION, options=schema.OPTIONS),
-        schema.status_by_controller("ancestors", "ancestorRef", 16),
+        object_schema(
+            "targetRefs", "validation", targetRefs=_TARGETS, validation=_VALIDATION, options=schema.OPTIONS_SCHEMA
+        ),
+        schema.per_controller_status_schema("ancestors", "ancestorRef", 16),
         short="btlspolicy",
         labels={f"{GROUP}/policy": "Direct"},
     ),

@@ -6,42 +6,47 @@ from typing import Final
 
 from argosy.control_plane.ingress.gateway.definitions import schema
 from argosy.control_plane.ingress.gateway.definitions.schema import (
-    DOMAIN_NAME,
-    PORT,
-    array,
-    checked,
-    default,
-    distinct,
-    matches,
-    number,
-    one_of,
-    record,
-    text,
+    DOMAIN_SCHEMA,
+    PORT_SCHEMA,
+    array_schema,
+    cel_matches,
+    enum_schema,
+    integer_schema,
+    object_schema,
+    set_schema,
+    string_schema,
+    with_cel_rules,
+    with_default,
 )
 from argosy.objects.types import JsonObject
 
-MAX_RULES: Final = 16
+MAX_ROUTE_RULES: Final = 16
 _METHODS: Final = ("GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH")
-_HEADER_NAME: Final = text(1, 256, r"^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$")
-_WEIGHT: Final = default(number(0, 1_000_000), 1)
+_HEADER_NAME: Final = string_schema(1, 256, r"^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$")
+_WEIGHT: Final = with_default(integer_schema(0, 1_000_000), 1)
 
 
 def _backend(**more: JsonObject) -> JsonObject:
     rule = "has(self.port) || self.kind != 'Service' || self.group != ''"
-    return checked(schema.reference("", "Service", port=PORT, **more), {"Must have port for Service reference": rule})
+    return with_cel_rules(
+        schema.reference_schema("", "Service", port=PORT_SCHEMA, **more),
+        {"Must have port for Service reference": rule},
+    )
 
 
 # ---- filters
 
-_HEADERS: Final = array(record("name", "value", name=_HEADER_NAME, value=text(1, 4096)), 16, key="name")
-_MODIFIER: Final = record(set=_HEADERS, add=_HEADERS, remove=distinct(schema.TEXT, 16))
-_MIRROR: Final = checked(
-    record(
+_HEADERS: Final = array_schema(
+    object_schema("name", "value", name=_HEADER_NAME, value=string_schema(1, 4096)), 16, key="name"
+)
+_MODIFIER: Final = object_schema(set=_HEADERS, add=_HEADERS, remove=set_schema(schema.STRING_SCHEMA, 16))
+_MIRROR: Final = with_cel_rules(
+    object_schema(
         "backendRef",
         backendRef=_backend(),
-        percent=number(0, 100),
-        fraction=checked(
-            record("numerator", numerator=number(0), denominator=default(number(1), 100)),
+        percent=integer_schema(0, 100),
+        fraction=with_cel_rules(
+            object_schema("numerator", numerator=integer_schema(0), denominator=with_default(integer_schema(1), 100)),
             {"numerator must be less than or equal to denominator": "self.denominator >= self.numerator"},
         ),
     ),
@@ -61,37 +66,37 @@ def _path_of_type(field: str) -> dict[str, str]:
     }
 
 
-_NEW_PATH: Final = checked(
-    record(
+_NEW_PATH: Final = with_cel_rules(
+    object_schema(
         "type",
-        type=one_of("ReplaceFullPath", "ReplacePrefixMatch"),
-        replaceFullPath=text(None, 1024),
-        replacePrefixMatch=text(None, 1024),
+        type=enum_schema("ReplaceFullPath", "ReplacePrefixMatch"),
+        replaceFullPath=string_schema(None, 1024),
+        replacePrefixMatch=string_schema(None, 1024),
     ),
     _path_of_type("replaceFullPath") | _path_of_type("replacePrefixMatch"),
 )
 
 
 def _all_or_some(items: JsonObject, most: int, field: str, others: str) -> JsonObject:
-    said = f"{field} cannot contain '*' alongside other {others}"
-    return checked(distinct(items, most), {said: "size(self) == 1 || !('*' in self)"})
+    message = f"{field} cannot contain '*' alongside other {others}"
+    return with_cel_rules(set_schema(items, most), {message: "size(self) == 1 || !('*' in self)"})
 
 
-_ORIGIN: Final = text(
+_ORIGIN: Final = string_schema(
     1, 253, r"(^\*$)|(^(http(s)?):\/\/(((\*\.)?([a-zA-Z0-9\-]+\.)*[a-zA-Z0-9-]+|\*)(:([0-9]{1,5}))?)$)"
 )
-_CORS: Final = record(
+_CORS: Final = object_schema(
     allowOrigins=_all_or_some(_ORIGIN, 64, "AllowOrigins", "origins"),
-    allowMethods=_all_or_some(one_of(*_METHODS, "*"), 9, "AllowMethods", "methods"),
+    allowMethods=_all_or_some(enum_schema(*_METHODS, "*"), 9, "AllowMethods", "methods"),
     allowHeaders=_all_or_some(_HEADER_NAME, 64, "AllowHeaders", "methods"),
-    exposeHeaders=distinct(_HEADER_NAME, 64),
+    exposeHeaders=set_schema(_HEADER_NAME, 64),
     allowCredentials={"type": "boolean"},
-    maxAge=default(number(1), 5),
+    maxAge=with_default(integer_schema(1), 5),
 )
-_REDIRECT: Final = record(
-    scheme=one_of("http", "https"),
-    hostname=DOMAIN_NAME,
-    port=PORT,
+_REDIRECT: Final = object_schema(
+    scheme=enum_schema("http", "https"),
+    hostname=DOMAIN_SCHEMA,
+    port=PORT_SCHEMA,
     path=_NEW_PATH,
     statusCode={"type": "integer", "enum": [301, 302, 303, 307, 308], "default": 302},
 )
@@ -100,8 +105,8 @@ _FILTERS: Final = {
     "ResponseHeaderModifier": ("responseHeaderModifier", _MODIFIER),
     "RequestMirror": ("requestMirror", _MIRROR),
     "RequestRedirect": ("requestRedirect", _REDIRECT),
-    "URLRewrite": ("urlRewrite", record(hostname=DOMAIN_NAME, path=_NEW_PATH)),
-    "ExtensionRef": ("extensionRef", schema.local_reference()),
+    "URLRewrite": ("urlRewrite", object_schema(hostname=DOMAIN_SCHEMA, path=_NEW_PATH)),
+    "ExtensionRef": ("extensionRef", schema.local_reference_schema()),
     "CORS": ("cors", _CORS),
 }
 """The field name and schema of each filter type."""
@@ -121,19 +126,23 @@ def _filters(*types: str) -> JsonObject:
         if kind not in ("RequestMirror", "ExtensionRef"):
             together[f"{kind} filter cannot be repeated"] = f"size(self.filter(a, a.type == '{kind}')) < 2"
     if "URLRewrite" in types:
-        said = "May specify either httpRouteFilterRequestRedirect or httpRouteFilterRequestRewrite, but not both"
-        together[said] = "self.all(a, a.type != 'RequestRedirect') || self.all(a, a.type != 'URLRewrite')"
-    item = record("type", type=one_of(*types), **dict(_FILTERS[kind] for kind in types))
-    return checked(array(checked(item, each), 16), together)
+        message = "May specify either httpRouteFilterRequestRedirect or httpRouteFilterRequestRewrite, but not both"
+        together[message] = "self.all(a, a.type != 'RequestRedirect') || self.all(a, a.type != 'URLRewrite')"
+    item = object_schema("type", type=enum_schema(*types), **dict(_FILTERS[kind] for kind in types))
+    return with_cel_rules(array_schema(with_cel_rules(item, each), 16), together)
 
 
 # ---- matches
 
-_EXACT_OR_NOT: Final = default(one_of("Exact", "RegularExpression"), "Exact")
+_EXACT_OR_NOT: Final = with_default(enum_schema("Exact", "RegularExpression"), "Exact")
 
 
 def _values(most: int) -> JsonObject:
-    return array(record("name", "value", name=_HEADER_NAME, value=text(1, most), type=_EXACT_OR_NOT), 16, key="name")
+    return array_schema(
+        object_schema("name", "value", name=_HEADER_NAME, value=string_schema(1, most), type=_EXACT_OR_NOT),
+        16,
+        key="name",
+    )
 
 
 def _path() -> JsonObject:
@@ -147,30 +156,35 @@ def _path() -> JsonObject:
         },
         **{f"must not end with '{part}' {when}": f"!self.value.endsWith('{part}')" for part in ("/..", "/.")},
         f"must only contain valid characters (matching {characters}) for types {plain}": (
-            matches("self.value", characters)
+            cel_matches("self.value", characters)
         ),
     }
-    rules = {said: f"!(self.type in {plain}) || {rule}" for said, rule in demands.items()}
+    rules = {message: f"!(self.type in {plain}) || {rule}" for message, rule in demands.items()}
     types = ("Exact", "PathPrefix", "RegularExpression")
     rules[f"type must be one of {list(types)}"] = f"self.type in {list(types)}"
-    return checked(record(type=default(one_of(*types), "PathPrefix"), value=default(text(None, 1024), "/")), rules)
+    return with_cel_rules(
+        object_schema(
+            type=with_default(enum_schema(*types), "PathPrefix"), value=with_default(string_schema(None, 1024), "/")
+        ),
+        rules,
+    )
 
 
 _ROOT: Final = {"type": "PathPrefix", "value": "/"}
-_HTTP_MATCH: Final = record(
-    path=default(_path(), _ROOT), method=one_of(*_METHODS), headers=_values(4096), queryParams=_values(1024)
+_HTTP_MATCH: Final = object_schema(
+    path=with_default(_path(), _ROOT), method=enum_schema(*_METHODS), headers=_values(4096), queryParams=_values(1024)
 )
 _GRPC_NAMES: Final = {
     "service": r"^(?i)\.?[a-z_][a-z_0-9]*(\.[a-z_][a-z_0-9]*)*$",
     "method": "^[A-Za-z_][A-Za-z_0-9]*$",
 }
-_GRPC_METHOD: Final = checked(
-    record(type=_EXACT_OR_NOT, service=text(None, 1024), method=text(None, 1024)),
+_GRPC_METHOD: Final = with_cel_rules(
+    object_schema(type=_EXACT_OR_NOT, service=string_schema(None, 1024), method=string_schema(None, 1024)),
     {
         "One or both of 'service' or 'method' must be specified": "has(self.service) || has(self.method)",
         **{
             f"{field} must only contain valid characters (matching {pattern})": (
-                f"self.type != 'Exact' || !has(self.{field}) || {matches(f'self.{field}', pattern)}"
+                f"self.type != 'Exact' || !has(self.{field}) || {cel_matches(f'self.{field}', pattern)}"
             )
             for field, pattern in _GRPC_NAMES.items()
         },
@@ -191,9 +205,9 @@ def _http_rule_checks() -> dict[str, str]:
     for kind, when in (("RequestRedirect", "when"), ("URLRewrite", "When")):
         field = _FILTERS[kind][0]
         cuts = f"exists(a, has(a.{field}) && has(a.{field}.path) && has(a.{field}.path.replacePrefixMatch))"
-        said = f"using {kind} filter with path.replacePrefixMatch, exactly one PathPrefix match must be specified"
-        rules[f"When {said}"] = f"!has(self.filters) || !self.filters.{cuts} || {one_prefix}"
-        rules[f"Within backendRefs, {when} {said}"] = (
+        message = f"using {kind} filter with path.replacePrefixMatch, exactly one PathPrefix match must be specified"
+        rules[f"When {message}"] = f"!has(self.filters) || !self.filters.{cuts} || {one_prefix}"
+        rules[f"Within backendRefs, {when} {message}"] = (
             "!has(self.backendRefs)"
             f" || !self.backendRefs.exists_one(b, has(b.filters) && b.filters.{cuts}) || {one_prefix}"
         )
@@ -201,22 +215,22 @@ def _http_rule_checks() -> dict[str, str]:
 
 
 def _rule(match: JsonObject, filters: JsonObject, **more: JsonObject) -> JsonObject:
-    backends = array(_backend(weight=_WEIGHT, filters=filters), 16)
-    return record(name=DOMAIN_NAME, matches=match, filters=filters, backendRefs=backends, **more)
+    backends = array_schema(_backend(weight=_WEIGHT, filters=filters), 16)
+    return object_schema(name=DOMAIN_SCHEMA, matches=match, filters=filters, backendRefs=backends, **more)
 
 
 def _rules(rule: JsonObject, least: int | None) -> JsonObject:
-    said = (
+    message = (
         "While 16 rules and 64 matches per rule are allowed, "
         "the total number of matches across all rules in a route must be less than 128"
     )
     total = "self.map(a, has(a.matches) ? size(a.matches) : 0).sum() <= 128"
-    return checked(array(rule, MAX_RULES, least), {said: total})
+    return with_cel_rules(array_schema(rule, MAX_ROUTE_RULES, least), {message: total})
 
 
-_DURATION: Final = text(pattern="^([0-9]{1,5}(h|m|s|ms)){1,4}$")
-_TIMEOUTS: Final = checked(
-    record(request=_DURATION, backendRequest=_DURATION),
+_DURATION: Final = string_schema(pattern="^([0-9]{1,5}(h|m|s|ms)){1,4}$")
+_TIMEOUTS: Final = with_cel_rules(
+    object_schema(request=_DURATION, backendRequest=_DURATION),
     {
         "backendRequest timeout cannot be longer than request timeout": (
             "!has(self.request) || !has(self.backendRequest) || duration(self.request) == duration('0s')"
@@ -224,51 +238,51 @@ _TIMEOUTS: Final = checked(
         )
     },
 )
-_HTTP_RULE: Final = checked(
-    _rule(default(array(_HTTP_MATCH, 64), [{"path": _ROOT}]), _filters(*_FILTERS), timeouts=_TIMEOUTS),
+_HTTP_RULE: Final = with_cel_rules(
+    _rule(with_default(array_schema(_HTTP_MATCH, 64), [{"path": _ROOT}]), _filters(*_FILTERS), timeouts=_TIMEOUTS),
     _http_rule_checks(),
 )
 _GRPC_RULE: Final = _rule(
-    array(record(method=_GRPC_METHOD, headers=_values(4096)), 64),
+    array_schema(object_schema(method=_GRPC_METHOD, headers=_values(4096)), 64),
     _filters("ResponseHeaderModifier", "RequestHeaderModifier", "RequestMirror", "ExtensionRef"),
 )
-_ONE_RULE: Final = array(
-    record("backendRefs", name=DOMAIN_NAME, backendRefs=array(_backend(weight=_WEIGHT), 16, 1)), 1, 1
+_ONE_RULE: Final = array_schema(
+    object_schema("backendRefs", name=DOMAIN_SCHEMA, backendRefs=array_schema(_backend(weight=_WEIGHT), 16, 1)), 1, 1
 )
-_HOSTNAMES: Final = array(schema.HOSTNAME, 16)
-_SERVER_NAMES: Final = checked(
-    array(schema.HOSTNAME, 1024, 1),
+_HOSTNAMES: Final = array_schema(schema.HOSTNAME_SCHEMA, 16)
+_SERVER_NAMES: Final = with_cel_rules(
+    array_schema(schema.HOSTNAME_SCHEMA, 1024, 1),
     {
         "Hostnames cannot contain an IP": "!self.exists(a, isIP(a))",
         "Hostnames must be valid based on RFC-1123": (
-            f"self.all(a, a.contains('*') || {matches('a', f'^{schema.DOMAIN}$')})"
+            f"self.all(a, a.contains('*') || {cel_matches('a', f'^{schema.DOMAIN_PATTERN}$')})"
         ),
         "Wildcards on hostnames must be the first label, and the rest of hostname must be valid based on RFC-1123": (
-            f"self.all(a, !a.contains('*') || {matches('a', schema.WILDCARD)})"
+            f"self.all(a, !a.contains('*') || {cel_matches('a', schema.WILDCARD_HOST_PATTERN)})"
         ),
     },
 )
 
 
 def _route(kind: str, about: str, *required: str, **spec: JsonObject) -> JsonObject:
-    parents = schema.references_by_section(schema.PARENT, 32, None, "parentRefs", "parent")
-    hostnames = [schema.column("Hostnames", ".spec.hostnames")] if kind in ("HTTPRoute", "GRPCRoute") else []
-    return schema.definition(
+    parents = schema.sectioned_refs_schema(schema.PARENT_REF_SCHEMA, 32, None, "parentRefs", "parent")
+    hostnames = [schema.printer_column("Hostnames", ".spec.hostnames")] if kind in ("HTTPRoute", "GRPCRoute") else []
+    return schema.build_crd(
         kind,
         about,
-        record(*required, parentRefs=parents, **spec),
-        schema.status_by_controller("parents", "parentRef", 32),
-        [*hostnames, schema.AGE],
+        object_schema(*required, parentRefs=parents, **spec),
+        schema.per_controller_status_schema("parents", "parentRef", 32),
+        [*hostnames, schema.AGE_COLUMN],
         beta=kind == "HTTPRoute",
     )
 
 
-ALL: Final = (
+ROUTE_CRDS: Final = (
     _route(
         "HTTPRoute",
         "Routes HTTP requests to Services, by host, path, method, headers and query.",
         hostnames=_HOSTNAMES,
-        rules=default(_rules(_HTTP_RULE, 1), [{"matches": [{"path": _ROOT}]}]),
+        rules=with_default(_rules(_HTTP_RULE, 1), [{"matches": [{"path": _ROOT}]}]),
     ),
     _route(
         "GRPCRoute",

@@ -2,36 +2,40 @@
 
 from __future__ import annotations
 
-from argosy.base.ip_families import host_port
-from argosy.control_plane.ingress.gateway.addresses import Ranges
-from argosy.control_plane.ingress.gateway.listeners import STREAMS, Listener
+from argosy.base.ip_families import join_host_port
+from argosy.control_plane.ingress.gateway.addresses import AddressPool
+from argosy.control_plane.ingress.gateway.listeners import STREAM_PROTOCOLS, Listener
 from argosy.control_plane.ingress.gateway.nginx import servers, streams
-from argosy.control_plane.ingress.gateway.nginx.shared import Shared
-from argosy.control_plane.ingress.gateway.plan import Plan
-from argosy.control_plane.ingress.nginx_config import Addition
+from argosy.control_plane.ingress.gateway.nginx.shared import SharedDefinitions
+from argosy.control_plane.ingress.gateway.plan import GatewayPlan
+from argosy.control_plane.ingress.nginx_config import ExtraConfig
 
 
-def addition(plan: Plan, own_range: str, client_address: str = "", stream_module: str = "") -> Addition:
+def render_gateway_config(
+    plan: GatewayPlan, own_range: str, client_address: str = "", stream_module: str = ""
+) -> ExtraConfig:
     """Render the plan for the replica that owns `own_range`, which is one CIDR or two separated by a comma.
 
     `stream_module` is the module file to load, if nginx's stream module is not built in.
     """
-    ranges, of_http, of_streams = Ranges(own_range.split(",")), Shared(), Shared()
+    ranges, of_http, of_streams = AddressPool(own_range.split(",")), SharedDefinitions(), SharedDefinitions()
     http: list[str] = []
     stream: list[str] = []
     for gateway in plan.gateways:
         sockets: dict[tuple[int, bool], list[Listener]] = {}
-        for listener in gateway.listeners if gateway.slot else ():
-            if not listener.unserved:
-                sockets.setdefault(listener.socket, []).append(listener)
+        for listener in gateway.listeners if gateway.address_slot else ():
+            if not listener.not_served_reason:
+                sockets.setdefault(listener.socket_key, []).append(listener)
         for (port, _), together in sockets.items():
-            addresses = [host_port(address, port) for address in ranges.addresses(gateway.slot)]
-            if together[0].protocol in STREAMS:
-                stream += streams.of_port(of_streams, gateway, together, addresses)
+            addresses = [join_host_port(address, port) for address in ranges.addresses_of_slot(gateway.address_slot)]
+            if together[0].protocol in STREAM_PROTOCOLS:
+                stream += streams.render_stream_servers(of_streams, gateway, together, addresses)
             else:
-                http += servers.of_port(of_http, gateway, together, addresses)
-    return Addition(
-        first=f"load_module {stream_module};" if stream and stream_module else "",
-        http="\n".join([servers.HEAD, *of_http.lines, *http]) if http else "",
-        last="\n".join([*streams.head(client_address), *of_streams.lines, *stream, "}"]) if stream else "",
+                http += servers.render_http_servers(of_http, gateway, together, addresses)
+    return ExtraConfig(
+        before_http=f"load_module {stream_module};" if stream and stream_module else "",
+        inside_http="\n".join([servers.HTTP_PREAMBLE, *of_http.lines, *http]) if http else "",
+        after_http="\n".join([*streams.render_stream_preamble(client_address), *of_streams.lines, *stream, "}"])
+        if stream
+        else "",
     )

@@ -8,41 +8,41 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.control_plane.ingress.gateway.backends import Backend
-from argosy.control_plane.ingress.gateway.filters import Filters, Mirror, new_path
+from argosy.control_plane.ingress.gateway.filters import RequestMirror, RouteFilters, get_replacement_path
 from argosy.control_plane.ingress.gateway.listeners import Listener
 from argosy.control_plane.ingress.gateway.matches import header_variable
-from argosy.control_plane.ingress.gateway.nginx.shared import Shared, digest
+from argosy.control_plane.ingress.gateway.nginx.shared import SharedDefinitions, short_hash
 from argosy.control_plane.ingress.gateway.plan import Gateway
-from argosy.control_plane.ingress.gateway.routes import Rule, Target
-from argosy.control_plane.ingress.nginx_config import KEPT_CONNECTIONS
-from argosy.control_plane.ingress.nginx_location import HEADERS
-from argosy.control_plane.ingress.nginx_text import literal, quote
+from argosy.control_plane.ingress.gateway.routes import RouteRule, WeightedTarget
+from argosy.control_plane.ingress.nginx_config import KEEPALIVE_CONNECTIONS
+from argosy.control_plane.ingress.nginx_location import PROXY_HEADERS
+from argosy.control_plane.ingress.nginx_text import escape_dollars, quote
 from argosy.objects.types import JsonObject
 
-FOR_EVER_MS: Final = 20 * 24 * 3600 * 1000
+NO_TIMEOUT_MS: Final = 20 * 24 * 3600 * 1000
 """Stands in for "no timeout". It is close to the largest timeout that nginx supports."""
-CONNECT_MS: Final = 5000
-MIRRORED_BODY_BYTES: Final = 10**8
+CONNECT_TIMEOUT_MS: Final = 5000
+MAX_MIRRORED_BODY_BYTES: Final = 10**8
 """The size limit for a mirrored request body, which nginx must first buffer on disk."""
 _USUAL_PORTS: Final = {"http": 80, "https": 443}
 _IN_PATHS: Final = "/%!$&'()*+,;=:@"
 _PREFLIGHT: Final = '"$request_method $http_access_control_request_method"'
 
 
-class Locations:
+class LocationRenderer:
     """Collects the locations of one nginx server block."""
 
-    def __init__(self, shared: Shared, gateway: Gateway, listener: Listener) -> None:
+    def __init__(self, shared: SharedDefinitions, gateway: Gateway, listener: Listener) -> None:
         self._shared = shared
         self._gateway = gateway
         self._listener = listener
         self._names: dict[tuple[str, ...], str] = {}
         self.lines: list[str] = []
 
-    def of_rule(self, rule: Rule) -> str:
+    def add_rule(self, rule: RouteRule) -> str:
         """Add the rule's locations. Return the location's name, or a variable that picks one by weight."""
         choices = [(each.weight, self._location("@rule", tuple(self._target(rule, each)))) for each in rule.targets]
-        return self._shared.weighted("$request_id", choices)
+        return self._shared.define_weighted_choice("$request_id", choices)
 
     def _location(self, start: str, body: tuple[str, ...]) -> str:
         if body not in self._names:
@@ -54,7 +54,7 @@ class Locations:
             ]
         return self._names[body]
 
-    def _target(self, rule: Rule, target: Target) -> Iterator[str]:
+    def _target(self, rule: RouteRule, target: WeightedTarget) -> Iterator[str]:
         backend, filters = target.backend, target.filters
         module = "grpc" if backend and backend.http2 else "proxy"
         # A rule that uses ReplacePrefixMatch has exactly one match.
@@ -74,60 +74,64 @@ class Locations:
             yield f"set $proxy_upstream_name {backend.name};"
             yield from self._mirrors(filters)
             yield from _timeouts(rule.timeout_s, module)
-            if filters.path:
-                yield from _rewrite(filters.path, prefix)
-            yield from self._passing(backend, filters, module)
+            if filters.path_rewrite:
+                yield from _rewrite(filters.path_rewrite, prefix)
+            yield from self._proxy_directives(backend, filters, module)
 
     def _can_dial(self, backend: Backend) -> bool:
-        return backend.tls is None or (bool(backend.tls.authority) and not self._gateway.unresolved)
+        return backend.tls is None or (bool(backend.tls.ca_path) and not self._gateway.unresolved_ref)
 
-    def _passing(self, backend: Backend, filters: Filters, module: str, uri: str = "") -> Iterator[str]:
+    def _proxy_directives(self, backend: Backend, filters: RouteFilters, module: str, uri: str = "") -> Iterator[str]:
         yield from self._request_headers(filters, module)
         scheme = "grpc" if module == "grpc" else "http"
         name, own = f"{backend.name}_{scheme}", self._gateway.client_certificate
         if tls := backend.tls:
             scheme += "s"
             # A connection that was verified with one set of TLS settings must not be reused with another.
-            name += f"_{digest(tls.authority, tls.hostname, own)}"
+            name += f"_{short_hash(tls.ca_path, tls.hostname, own)}"
             yield f"{module}_ssl_protocols TLSv1.2 TLSv1.3;"
             yield f"{module}_ssl_verify on; {module}_ssl_verify_depth 5;"
-            yield f"{module}_ssl_trusted_certificate {tls.authority};"
+            yield f"{module}_ssl_trusted_certificate {tls.ca_path};"
             yield f"{module}_ssl_server_name on; {module}_ssl_name {tls.hostname};"
             if own:
                 yield f"{module}_ssl_certificate {own}; {module}_ssl_certificate_key {own};"
-        upstream = self._shared.upstream(name, backend.addresses, f"keepalive {KEPT_CONNECTIONS};")
+        upstream = self._shared.define_upstream(name, backend.addresses, f"keepalive {KEEPALIVE_CONNECTIONS};")
         yield f"{module}_pass {scheme}://{upstream}{uri};"
 
-    def _request_headers(self, filters: Filters, module: str) -> Iterator[str]:
+    def _request_headers(self, filters: RouteFilters, module: str) -> Iterator[str]:
         """Yield the request header directives. A location that sets any header inherits none, so repeat them all."""
-        if not filters.request and module == "proxy":
+        if not filters.request_headers and module == "proxy":
             return
-        usual = {name.lower(): value for name, value in HEADERS.items()}
-        for name, value in HEADERS.items():
-            if name.lower() not in filters.request and (module == "proxy" or name not in ("Upgrade", "Connection")):
+        usual = {name.lower(): value for name, value in PROXY_HEADERS.items()}
+        for name, value in PROXY_HEADERS.items():
+            if name.lower() not in filters.request_headers and (
+                module == "proxy" or name not in ("Upgrade", "Connection")
+            ):
                 yield f"{module}_set_header {name} {value};"
-        for lower, header in filters.request.items():
-            value = literal(",".join(header.values))
-            if header.keeps:
+        for lower, header in filters.request_headers.items():
+            value = escape_dollars(",".join(header.values))
+            if header.keeps_existing:
                 came = usual.get(lower) or header_variable(header.name)
-                before = self._shared.mapped(came, {'""': '""', "default": quote(came + ",")})
+                before = self._shared.define_map(came, {'""': '""', "default": quote(came + ",")})
                 value = f"${{{before[1:]}}}{value}"
             yield f"{module}_set_header {quote(header.name)} {quote(value)};"
 
-    def _mirrors(self, filters: Filters) -> Iterator[str]:
+    def _mirrors(self, filters: RouteFilters) -> Iterator[str]:
         mirrors = [each for each in filters.mirrors if each.backend.addresses and self._can_dial(each.backend)]
         if mirrors:
-            yield f"client_max_body_size {MIRRORED_BODY_BYTES};"
-            yield f'if ($content_length ~ "[0-9]{{{len(str(MIRRORED_BODY_BYTES))}}}") {{ return 413; }}'
+            yield f"client_max_body_size {MAX_MIRRORED_BODY_BYTES};"
+            yield f'if ($content_length ~ "[0-9]{{{len(str(MAX_MIRRORED_BODY_BYTES))}}}") {{ return 413; }}'
         for number, mirror in enumerate(mirrors):
             yield f"mirror {self._location('/_argosy-mirror-', tuple(self._mirror(mirror, number, filters)))};"
 
-    def _mirror(self, mirror: Mirror, number: int, filters: Filters) -> Iterator[str]:
+    def _mirror(self, mirror: RequestMirror, number: int, filters: RouteFilters) -> Iterator[str]:
         yield "internal;"
-        if mirror.share < 1:
-            drawn = self._shared.weighted(f"{number}$request_id", [(mirror.share, ""), (1 - mirror.share, "1")])
+        if mirror.fraction < 1:
+            drawn = self._shared.define_weighted_choice(
+                f"{number}$request_id", [(mirror.fraction, ""), (1 - mirror.fraction, "1")]
+            )
             yield f"if ({drawn}) {{ return 204; }}"
-        yield from self._passing(mirror.backend, filters, "proxy", "$request_uri")
+        yield from self._proxy_directives(mirror.backend, filters, "proxy", "$request_uri")
 
     def _redirect(self, redirect: JsonObject, prefix: str) -> Iterator[str]:
         scheme = redirect.get("scheme") or self._listener.protocol.lower()
@@ -137,7 +141,7 @@ class Locations:
         )
         rest = "$request_uri"
         if path := redirect.get("path"):
-            rest = literal(urllib.parse.quote(new_path(path), safe=_IN_PATHS))
+            rest = escape_dollars(urllib.parse.quote(get_replacement_path(path), safe=_IN_PATHS))
             if path["type"] == "ReplacePrefixMatch":
                 # `set` percent-encodes a numbered group again. A named group would let a line break into the header.
                 rest = rest.rstrip("/")
@@ -149,10 +153,10 @@ class Locations:
     def _cors(self, cors: JsonObject, module: str) -> Iterator[str]:
         """Yield the CORS directives. For `*`, echo the request's value, which also works with credentials."""
         origins = {quote(f"~*^{_origin(each)}$"): "1" for each in cors.get("allowOrigins") or ()}
-        allowed = self._shared.mapped("$http_origin", origins)
+        allowed = self._shared.define_map("$http_origin", origins)
 
         def listed(field: str, everything: str) -> str:
-            return everything if cors.get(field) == ["*"] else literal(", ".join(cors.get(field) or ()))
+            return everything if cors.get(field) == ["*"] else escape_dollars(", ".join(cors.get(field) or ()))
 
         values = {
             "Allow-Origin": "$http_origin",
@@ -165,9 +169,12 @@ class Locations:
         for name, value in values.items():
             yield f"{module}_hide_header Access-Control-{name};"
             if value:
-                yield f"add_header Access-Control-{name} {self._shared.mapped(allowed, {'1': quote(value)})} always;"
+                yield (
+                    f"add_header Access-Control-{name} {self._shared.define_map(allowed, {'1': quote(value)})} "
+                    "always;"
+                )
         yield "add_header Vary Origin always;"
-        preflight = self._shared.mapped(_PREFLIGHT, {'"~^OPTIONS ."': "1"})
+        preflight = self._shared.define_map(_PREFLIGHT, {'"~^OPTIONS ."': "1"})
         yield f"if ({preflight}) {{ return 204; }}"
 
 
@@ -179,20 +186,22 @@ def _origin(origin: str) -> str:
     return re.escape(origin.removesuffix(usual)).replace(r"\*", "[a-z0-9.-]+")
 
 
-def _response_headers(filters: Filters, module: str) -> Iterator[str]:
-    for header in filters.response.values():
-        if not header.keeps:
+def _response_headers(filters: RouteFilters, module: str) -> Iterator[str]:
+    for header in filters.response_headers.values():
+        if not header.keeps_existing:
             yield f"{module}_hide_header {quote(header.name)};"
-        yield from (f"add_header {quote(header.name)} {quote(literal(value))} always;" for value in header.values)
+        yield from (
+            f"add_header {quote(header.name)} {quote(escape_dollars(value))} always;" for value in header.values
+        )
 
 
 def _timeouts(timeout_s: float | None, module: str) -> Iterator[str]:
     """Yield the timeout directives. Without a timeout, gRPC streams may stay idle indefinitely."""
     if timeout_s is None and module == "proxy":
         return
-    limit_ms = min(round((timeout_s or 0) * 1000) or FOR_EVER_MS, FOR_EVER_MS)
+    limit_ms = min(round((timeout_s or 0) * 1000) or NO_TIMEOUT_MS, NO_TIMEOUT_MS)
     yield f"{module}_read_timeout {limit_ms}ms; {module}_send_timeout {limit_ms}ms;"
-    yield f"{module}_connect_timeout {min(limit_ms, CONNECT_MS)}ms;"
+    yield f"{module}_connect_timeout {min(limit_ms, CONNECT_TIMEOUT_MS)}ms;"
     if module == "grpc":
         yield f"client_body_timeout {limit_ms}ms;"
 
@@ -207,10 +216,10 @@ def _rewrite(path: JsonObject, prefix: str) -> Iterator[str]:
 
     The new path goes through a variable so that a question mark in it does not start the query string.
     """
-    text = urllib.parse.unquote(new_path(path))
+    text = urllib.parse.unquote(get_replacement_path(path))
     expression, rest = "^", ""
     if path["type"] == "ReplacePrefixMatch":
         text = text.rstrip("/")
         expression, rest = _after(prefix, "(?<gateway_rest>", text), "$gateway_rest"
-    yield f"set $gateway_path {quote(literal(text or '/'))};"
+    yield f"set $gateway_path {quote(escape_dollars(text or '/'))};"
     yield f"rewrite {quote(expression)} $gateway_path{rest} break;"

@@ -11,14 +11,14 @@ from typing import Final
 
 from argosy.control_plane.ingress.gateway import hostnames
 from argosy.control_plane.ingress.gateway.listeners import Listener
-from argosy.control_plane.ingress.gateway.matches import Match, Test
-from argosy.control_plane.ingress.gateway.nginx.locations import Locations
-from argosy.control_plane.ingress.gateway.nginx.shared import Shared
+from argosy.control_plane.ingress.gateway.matches import RegexTest, RouteMatch
+from argosy.control_plane.ingress.gateway.nginx.locations import LocationRenderer
+from argosy.control_plane.ingress.gateway.nginx.shared import SharedDefinitions
 from argosy.control_plane.ingress.gateway.plan import Gateway
 from argosy.control_plane.ingress.gateway.routes import Route
-from argosy.control_plane.ingress.nginx_text import DOLLAR, quote
+from argosy.control_plane.ingress.nginx_text import DOLLAR_VARIABLE, quote
 
-HEAD: Final = f'  geo ${DOLLAR} {{ default "$"; }}'
+HTTP_PREAMBLE: Final = f'  geo ${DOLLAR_VARIABLE} {{ default "$"; }}'
 _COMMON: Final = (
     "client_max_body_size 0;",
     "proxy_request_buffering off;",
@@ -36,22 +36,22 @@ _COMMON: Final = (
 )
 
 
-def of_port(
-    shared: Shared, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
+def render_http_servers(
+    shared: SharedDefinitions, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
 ) -> Iterator[str]:
     """Yield the port's servers. A request sees only the routes of the most specific listener for its host."""
     secure = listeners[0].protocol == "HTTPS"
-    grpc = gateway.plain_kinds.get(listeners[0].port) == "GRPCRoute"
+    grpc = gateway.route_kind_by_http_port.get(listeners[0].port) == "GRPCRoute"
     how = " ssl http2" if secure else " http2" if grpc else ""
     listen = [f"listen {address}{how};" for address in addresses]
     as_default = [f"listen {address}{how} default_server;" for address in addresses]
     by_name = {each.hostname: each for each in listeners}
     numbers = {name: str(number) for number, name in enumerate(by_name, 1)}
-    greeted = shared.by_host("$ssl_server_name", numbers) if secure and len(listeners) > 1 else ""
+    greeted = shared.define_host_map("$ssl_server_name", numbers) if secure and len(listeners) > 1 else ""
     for listener in listeners:
-        routes = routes_by_name(listener)
+        routes = routes_by_hostname(listener)
         for name in dict.fromkeys([listener.hostname, *routes]):
-            if owner(by_name, name) is not listener:
+            if most_specific_listener(by_name, name) is not listener:
                 continue
             lines = [*listen, f"server_name {name};"] if name else [*as_default]
             lines += [*_tls(listener), *_COMMON]
@@ -59,7 +59,8 @@ def of_port(
                 # The TLS connection was established for another listener (misdirected request).
                 lines.append(f"if ({greeted} != {numbers[listener.hostname]}) {{ return 421; }}")
             lines += _routing(
-                Locations(shared, gateway, listener), [routes.get(n, ()) for n in hostnames.covering(name)]
+                LocationRenderer(shared, gateway, listener),
+                [routes.get(n, ()) for n in hostnames.iter_covering_hostnames(name)],
             )
             yield from _server(lines)
     if "" not in by_name:
@@ -67,7 +68,7 @@ def of_port(
         yield from _server([*as_default, *refusing, "return 404;"])
 
 
-def routes_by_name(listener: Listener) -> dict[str, list[Route]]:
+def routes_by_hostname(listener: Listener) -> dict[str, list[Route]]:
     """Return the listener's routes by hostname, oldest first."""
     found: dict[str, list[Route]] = {}
     for route, names in listener.routes.values():
@@ -76,9 +77,9 @@ def routes_by_name(listener: Listener) -> dict[str, list[Route]]:
     return found
 
 
-def owner(by_name: dict[str, Listener], name: str) -> Listener:
+def most_specific_listener(by_name: dict[str, Listener], name: str) -> Listener:
     """Return the port's most specific listener that covers `name`. There must be one."""
-    return next(by_name[each] for each in hostnames.covering(name) if each in by_name)
+    return next(by_name[each] for each in hostnames.iter_covering_hostnames(name) if each in by_name)
 
 
 def _server(lines: Sequence[str]) -> list[str]:
@@ -86,34 +87,34 @@ def _server(lines: Sequence[str]) -> list[str]:
 
 
 def _tls(listener: Listener) -> Iterator[str]:
-    if listener.certificate:
-        yield f"ssl_certificate {listener.certificate};"
-        yield f"ssl_certificate_key {listener.certificate};"
-    if listener.any_client:
+    if listener.certificate_path:
+        yield f"ssl_certificate {listener.certificate_path};"
+        yield f"ssl_certificate_key {listener.certificate_path};"
+    if listener.allows_unverified_clients:
         # If given the CA, nginx would reject certificates from another CA with the same name.
         yield "ssl_verify_client optional_no_ca;"
-    elif listener.client_authority:
-        yield f"ssl_client_certificate {listener.client_authority};"
+    elif listener.client_ca_path:
+        yield f"ssl_client_certificate {listener.client_ca_path};"
         yield "ssl_verify_client on; ssl_verify_depth 5;"
         # nginx cannot fail the handshake here, so close the connection without a response instead.
         yield "error_page 495 496 = @stranger; location @stranger { return 444; }"
 
 
-def _routing(locations: Locations, routes: Sequence[Sequence[Route]]) -> Iterator[str]:
+def _routing(locations: LocationRenderer, routes: Sequence[Sequence[Route]]) -> Iterator[str]:
     """Yield a server's match tests and locations. `routes` is grouped by hostname, most specific first."""
     for group in routes:
         found = [(match, rule) for route in group for rule in route.rules for match in rule.matches]
         for match, rule in sorted(found, key=lambda each: each[0].rank):
-            yield from _choice(match, f"set $gateway_rule {locations.of_rule(rule)}; break;")
+            yield from _choice(match, f"set $gateway_rule {locations.add_rule(rule)}; break;")
     yield "set $gateway_rule @none;"
     yield from locations.lines
 
 
-def _choice(match: Match, then: str) -> Iterator[str]:
+def _choice(match: RouteMatch, then: str) -> Iterator[str]:
     """Yield directives that run `then` if all tests pass. nginx's `if` has no `and`, so several tests use a flag."""
     if not match.tests:
         yield then
-    elif len(match.tests) == 1 and not match.tests[0].parameter:
+    elif len(match.tests) == 1 and not match.tests[0].query_parameter:
         yield f"if ({match.tests[0].variable} ~ {quote(match.tests[0].expression)}) {{ {then} }}"
     else:
         yield "set $gateway_fits 1;"
@@ -122,10 +123,10 @@ def _choice(match: Match, then: str) -> Iterator[str]:
         yield f"if ($gateway_fits) {{ {then} }}"
 
 
-def _unless(test: Test, then: str) -> Iterator[str]:
+def _unless(test: RegexTest, then: str) -> Iterator[str]:
     variable = test.variable
-    if test.parameter:
-        first = f"(?:^|&){test.parameter}(?:=(?<gateway_value>[^&]*)|&|$)"
+    if test.query_parameter:
+        first = f"(?:^|&){test.query_parameter}(?:=(?<gateway_value>[^&]*)|&|$)"
         yield 'set $gateway_value "";'
         yield f"if ({variable} !~ {quote(first)}) {{ {then} }}"
         variable = "$gateway_value"

@@ -8,15 +8,15 @@ from typing import Final
 
 from argosy.control_plane.ingress.nginx_text import quote
 
-PARTS: Final = 10_000
+WEIGHT_RESOLUTION: Final = 10_000
 """The resolution of weights: nginx splits traffic in hundredths of a percent."""
 
 
-def digest(*parts: object) -> str:
+def short_hash(*parts: object) -> str:
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:16]
 
 
-class Shared:
+class SharedDefinitions:
     """The shared definitions of one `http` or `stream` block."""
 
     def __init__(self) -> None:
@@ -26,34 +26,36 @@ class Shared:
     def lines(self) -> Iterable[str]:
         return self._blocks.values()
 
-    def upstream(self, name: str, addresses: Sequence[str], *more: str) -> str:
+    def define_upstream(self, name: str, addresses: Sequence[str], *more: str) -> str:
         """Define an upstream and return its name. The uppercase prefix cannot clash with an Ingress's namespace."""
         name = f"G_{name}"
         body = " ".join([*(f"server {address} max_fails=0;" for address in addresses), *more])
         self._blocks[name] = f"  upstream {name} {{ {body} }}"
         return name
 
-    def mapped(self, source: str, entries: Mapping[str, str], *more: str) -> str:
+    def define_map(self, source: str, entries: Mapping[str, str], *more: str) -> str:
         """Define a variable that maps `source` through `entries`, and return it. All strings are in nginx syntax."""
         return self._variable("map", source, [*more, *(f"{key} {value};" for key, value in entries.items())])
 
-    def by_host(self, source: str, values: Mapping[str, str]) -> str:
+    def define_host_map(self, source: str, values: Mapping[str, str]) -> str:
         """Define a variable with the value of the most specific hostname that covers `source`, or "" if none does."""
         # The backslash stops nginx from reading a host named `include` or `default` as a keyword.
         entries = {quote(f"\\{name}") if name else "default": quote(value) for name, value in values.items()}
-        return self.mapped(source, entries, "hostnames;")
+        return self.define_map(source, entries, "hostnames;")
 
-    def weighted(self, chance: str, choices: Sequence[tuple[float, str]]) -> str:
-        """Return the only value, or a variable that picks one by weight. `chance` must differ for every request."""
+    def define_weighted_choice(self, random_source: str, choices: Sequence[tuple[float, str]]) -> str:
+        """Return the only value, or a variable that picks one by weight. `random_source` must differ for every
+        request.
+        """
         *lesser, (_, largest) = sorted(choices, key=lambda each: each[0])
         if not lesser:
             return largest
         total = sum(weight for weight, _ in choices)
-        shares = [(max(1, round(PARTS * weight / total)), value) for weight, value in lesser]
+        shares = [(max(1, round(WEIGHT_RESOLUTION * weight / total)), value) for weight, value in lesser]
         entries = [f"{share / 100:.2f}% {quote(value)};" for share, value in shares]
-        return self._variable("split_clients", quote(chance), [*entries, f"* {quote(largest)};"])
+        return self._variable("split_clients", quote(random_source), [*entries, f"* {quote(largest)};"])
 
     def _variable(self, directive: str, source: str, entries: Sequence[str]) -> str:
-        name = f"$gateway_{digest(directive, source, entries)}"
+        name = f"$gateway_{short_hash(directive, source, entries)}"
         self._blocks[name] = f"  {directive} {source} {name} {{ {' '.join(entries)} }}"
         return name

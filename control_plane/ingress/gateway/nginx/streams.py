@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from argosy.control_plane.ingress.gateway.listeners import Listener
-from argosy.control_plane.ingress.gateway.nginx.servers import owner, routes_by_name
-from argosy.control_plane.ingress.gateway.nginx.shared import Shared
+from argosy.control_plane.ingress.gateway.nginx.servers import most_specific_listener, routes_by_hostname
+from argosy.control_plane.ingress.gateway.nginx.shared import SharedDefinitions
 from argosy.control_plane.ingress.gateway.plan import Gateway
 from argosy.control_plane.ingress.gateway.routes import Route
 from argosy.control_plane.ingress.nginx_text import quote
@@ -20,7 +20,7 @@ _CHANCE: Final = "$remote_addr$remote_port$msec"
 _HOSTS_A_BLOCK: Final = 250
 
 
-def head(client_address: str) -> Iterator[str]:
+def render_stream_preamble(client_address: str) -> Iterator[str]:
     yield "stream {"
     yield "  map_hash_max_size 8192; map_hash_bucket_size 512;"
     yield "  variables_hash_max_size 4096; variables_hash_bucket_size 256;"
@@ -30,13 +30,13 @@ def head(client_address: str) -> Iterator[str]:
         yield f"  proxy_bind {client_address};"
 
 
-def of_port(
-    shared: Shared, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
+def render_stream_servers(
+    shared: SharedDefinitions, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
 ) -> Iterator[str]:
     """Yield the port's servers. If several routes match the same connections, the oldest wins."""
     first = listeners[0]
     if first.protocol != "TLS":
-        routes = routes_by_name(first).get("")
+        routes = routes_by_hostname(first).get("")
         target = _target(shared, routes[0]) if routes else ""
         if first.protocol == "UDP":
             # Without reuseport, a client's datagrams would reach different workers, each with its own session.
@@ -47,29 +47,33 @@ def of_port(
     by_name = {each.hostname: each for each in listeners}
     targets: dict[str, str] = {}
     for number, listener in enumerate(listeners):
-        routes_of = routes_by_name(listener)
+        routes_of = routes_by_hostname(listener)
         own = {
-            name: _target(shared, found[0]) for name, found in routes_of.items() if owner(by_name, name) is listener
+            name: _target(shared, found[0])
+            for name, found in routes_of.items()
+            if most_specific_listener(by_name, name) is listener
         }
-        if listener.terminates:
+        if listener.terminates_tls:
             block, host = divmod(number, _HOSTS_A_BLOCK)
-            inner = f"127.{block + 1}.{gateway.slot}.{host + 1}:{listener.port}"
-            certificate = f"ssl_certificate {listener.certificate}; ssl_certificate_key {listener.certificate};"
-            yield _server([f"{inner} ssl"], shared.by_host("$ssl_server_name", own), certificate)
+            inner = f"127.{block + 1}.{gateway.address_slot}.{host + 1}:{listener.port}"
+            certificate = (
+                f"ssl_certificate {listener.certificate_path}; ssl_certificate_key {listener.certificate_path};"
+            )
+            yield _server([f"{inner} ssl"], shared.define_host_map("$ssl_server_name", own), certificate)
             own = dict.fromkeys(own, inner)
         targets |= {listener.hostname: "", **own}
-    yield _server(addresses, shared.by_host("$ssl_preread_server_name", targets), "ssl_preread on;")
+    yield _server(addresses, shared.define_host_map("$ssl_preread_server_name", targets), "ssl_preread on;")
 
 
-def _target(shared: Shared, route: Route) -> str:
+def _target(shared: SharedDefinitions, route: Route) -> str:
     """Return the route's upstream, or a variable that picks one. An empty value closes the connection."""
     choices = [
-        (each.weight, shared.upstream(each.backend.name, each.backend.addresses))
+        (each.weight, shared.define_upstream(each.backend.name, each.backend.addresses))
         if each.backend and each.backend.addresses
         else (each.weight, "")
         for each in route.rules[0].targets
     ]
-    return shared.weighted(_CHANCE, choices)
+    return shared.define_weighted_choice(_CHANCE, choices)
 
 
 def _server(listen: Sequence[str], target: str, more: str) -> str:

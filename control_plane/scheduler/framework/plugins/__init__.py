@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
-from argosy.control_plane.scheduler.framework.plugins.base import Filter, Score
-from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources, NoDevices
+from argosy.control_plane.scheduler.framework.plugins.base import FilterPlugin, ScorePlugin
+from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources, RejectPodsWithClaims
 from argosy.control_plane.scheduler.framework.plugins.image_locality import ImageLocality
 from argosy.control_plane.scheduler.framework.plugins.inter_pod_affinity import InterPodAffinity
-from argosy.control_plane.scheduler.framework.plugins.node_affinity import NamedNodes, NodeAffinity
+from argosy.control_plane.scheduler.framework.plugins.node_affinity import NodeAffinity, NodeAffinityPreFilter
 from argosy.control_plane.scheduler.framework.plugins.node_name import NodeName
 from argosy.control_plane.scheduler.framework.plugins.node_ports import NodePorts
 from argosy.control_plane.scheduler.framework.plugins.node_resources_balanced import NodeResourcesBalancedAllocation
@@ -25,70 +25,76 @@ from argosy.control_plane.scheduler.framework.plugins.node_volume_limits import 
 from argosy.control_plane.scheduler.framework.plugins.pod_topology_spread import PodTopologySpread
 from argosy.control_plane.scheduler.framework.plugins.taint_toleration import TaintToleration
 from argosy.control_plane.scheduler.framework.plugins.volume_binding import (
-    UsableClaims,
     VolumeBinding,
+    VolumeBindingPreFilter,
     VolumeRestrictions,
     VolumeZone,
 )
 from argosy.control_plane.scheduler.framework.pod_info import DEFAULT_SCHEDULER
-from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
+from argosy.control_plane.scheduler.framework.volume_claims import PvcTracker
 from argosy.objects.selectors import NOTHING, Selector
 from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class Given:
+class PluginInputs:
     """The arguments and dependencies from which a plugin is built."""
 
     arguments: JsonObject
     default_selector: Callable[[JsonObject], Selector]
-    claims: VolumeClaims | None
+    claims: PvcTracker | None
     devices: DeviceInventory | None
 
 
 @dataclass(frozen=True)
-class Plugin:
-    points: str
+class PluginRegistration:
+    extension_points: str
     """The plugin's extension points, separated by spaces."""
-    make: Callable[[Given], Any] = lambda _given: None
+    factory: Callable[[PluginInputs], Any] = lambda _given: None
     """Builds the filter or score plugin. It returns None for plugins that the scheduler itself implements."""
-    prepared: str = ""
+    points_needing_pre_step: str = ""
     """The extension points at which the plugin also needs the preceding point, preFilter or preScore."""
 
 
 _FILTER: Final = "preFilter filter"
 _BOTH: Final = "preFilter filter preScore score"
-PLUGINS: Final[Mapping[str, Plugin]] = {
-    "SchedulingGates": Plugin("preEnqueue"),
-    "PrioritySort": Plugin("queueSort"),
-    "NodeUnschedulable": Plugin("filter", lambda _: NodeUnschedulable()),
-    "NodeName": Plugin("filter", lambda _: NodeName()),
-    "TaintToleration": Plugin("filter preScore score", lambda _: TaintToleration(), "score"),
-    "NodeAffinity": Plugin(_BOTH, lambda given: NodeAffinity(given.arguments)),
-    "NodePorts": Plugin(_FILTER, lambda _: NodePorts(), "filter"),
-    "NodeResourcesFit": Plugin(_BOTH, lambda given: NodeResourcesFit(given.arguments, given.devices), "filter"),
-    "VolumeRestrictions": Plugin(_FILTER, lambda given: given.claims and VolumeRestrictions(given.claims), "filter"),
-    "NodeVolumeLimits": Plugin(_FILTER, lambda given: given.claims and NodeVolumeLimits(given.claims.limits)),
-    "VolumeBinding": Plugin(
+PLUGINS: Final[Mapping[str, PluginRegistration]] = {
+    "SchedulingGates": PluginRegistration("preEnqueue"),
+    "PrioritySort": PluginRegistration("queueSort"),
+    "NodeUnschedulable": PluginRegistration("filter", lambda _: NodeUnschedulable()),
+    "NodeName": PluginRegistration("filter", lambda _: NodeName()),
+    "TaintToleration": PluginRegistration("filter preScore score", lambda _: TaintToleration(), "score"),
+    "NodeAffinity": PluginRegistration(_BOTH, lambda given: NodeAffinity(given.arguments)),
+    "NodePorts": PluginRegistration(_FILTER, lambda _: NodePorts(), "filter"),
+    "NodeResourcesFit": PluginRegistration(
+        _BOTH, lambda given: NodeResourcesFit(given.arguments, given.devices), "filter"
+    ),
+    "VolumeRestrictions": PluginRegistration(
+        _FILTER, lambda given: given.claims and VolumeRestrictions(given.claims), "filter"
+    ),
+    "NodeVolumeLimits": PluginRegistration(
+        _FILTER, lambda given: given.claims and NodeVolumeLimits(given.claims.limits)
+    ),
+    "VolumeBinding": PluginRegistration(
         f"{_BOTH} reserve preBind", lambda given: given.claims and VolumeBinding(given.claims), "filter"
     ),
-    "VolumeZone": Plugin(_FILTER, lambda given: given.claims and VolumeZone(given.claims)),
-    "PodTopologySpread": Plugin(
+    "VolumeZone": PluginRegistration(_FILTER, lambda given: given.claims and VolumeZone(given.claims)),
+    "PodTopologySpread": PluginRegistration(
         _BOTH, lambda given: PodTopologySpread(given.default_selector, given.arguments), "filter score"
     ),
-    "InterPodAffinity": Plugin(_BOTH, lambda given: InterPodAffinity(given.arguments), "filter score"),
-    "DynamicResources": Plugin(
+    "InterPodAffinity": PluginRegistration(_BOTH, lambda given: InterPodAffinity(given.arguments), "filter score"),
+    "DynamicResources": PluginRegistration(
         f"preEnqueue {_FILTER} postFilter score reserve preBind",
-        lambda given: DynamicResources(given.devices, given.arguments) if given.devices else NoDevices(),
+        lambda given: DynamicResources(given.devices, given.arguments) if given.devices else RejectPodsWithClaims(),
         "filter",
     ),
-    "DefaultPreemption": Plugin("preEnqueue postFilter"),
-    "NodeResourcesBalancedAllocation": Plugin(
+    "DefaultPreemption": PluginRegistration("preEnqueue postFilter"),
+    "NodeResourcesBalancedAllocation": PluginRegistration(
         "preScore score", lambda given: NodeResourcesBalancedAllocation(given.arguments)
     ),
-    "ImageLocality": Plugin("score", lambda _: ImageLocality()),
-    "DefaultBinder": Plugin("bind"),
-    "NodeDeclaredFeatures": Plugin(_FILTER),
+    "ImageLocality": PluginRegistration("score", lambda _: ImageLocality()),
+    "DefaultBinder": PluginRegistration("bind"),
+    "NodeDeclaredFeatures": PluginRegistration(_FILTER),
 }
 
 
@@ -102,29 +108,29 @@ class ProfileSettings:
     weights: Mapping[str, int] = field(default_factory=dict)
     arguments: Mapping[str, JsonObject] = field(default_factory=dict)
     """The validated arguments by plugin name, as written in the file."""
-    percentage: int = 0
+    percentage_to_score: int = 0
     """percentageOfNodesToScore, where 0 means all nodes."""
 
-    def at(self, point: str) -> tuple[str, ...]:
+    def plugins_at(self, point: str) -> tuple[str, ...]:
         if point in self.plugins:
             return self.plugins[point]
-        return tuple(name for name, plugin in PLUGINS.items() if point in plugin.points.split())
+        return tuple(name for name, plugin in PLUGINS.items() if point in plugin.extension_points.split())
 
 
 @dataclass(frozen=True)
 class Profile:
     """The filter and score plugins of one profile, ready to run."""
 
-    filters: tuple[Filter, ...]
-    scores: tuple[Score, ...]
-    percentage: int = 0
+    filters: tuple[FilterPlugin, ...]
+    scores: tuple[ScorePlugin, ...]
+    percentage_to_score: int = 0
     """The percentage of a large cluster's nodes that are scored at most, where 0 means all."""
 
 
 def build_profile(
     settings: ProfileSettings,
     default_selector: Callable[[JsonObject], Selector],
-    claims: VolumeClaims | None,
+    claims: PvcTracker | None,
     devices: DeviceInventory | None = None,
 ) -> Profile:
     """Build a profile's plugins from its settings.
@@ -132,24 +138,24 @@ def build_profile(
     `default_selector` returns the topology spread selector for a pod without constraints of its own. The volume
     plugins are left out if `claims` is None.
     """
-    devices = devices if "DynamicResources" in settings.at("filter") else None
+    devices = devices if "DynamicResources" in settings.plugins_at("filter") else None
     made = {
-        name: plugin.make(Given(settings.arguments.get(name, {}), default_selector, claims, devices))
+        name: plugin.factory(PluginInputs(settings.arguments.get(name, {}), default_selector, claims, devices))
         for name, plugin in PLUGINS.items()
     }
-    early, filtering = settings.at("preFilter"), settings.at("filter")
-    filters: list[Filter] = [NamedNodes()] if "NodeAffinity" in early else []
+    early, filtering = settings.plugins_at("preFilter"), settings.plugins_at("filter")
+    filters: list[FilterPlugin] = [NodeAffinityPreFilter()] if "NodeAffinity" in early else []
     if claims is not None and "VolumeBinding" in early:
-        filters.append(UsableClaims(claims))
+        filters.append(VolumeBindingPreFilter(claims))
     filters += [made[name] for name in filtering if made[name] is not None]
-    scores: list[Score] = [made[name] for name in settings.at("score") if hasattr(made[name], "score")]
+    scores: list[ScorePlugin] = [made[name] for name in settings.plugins_at("score") if hasattr(made[name], "score")]
     for score in scores:
         score.weight = settings.weights.get(score.name, score.weight)
-    return Profile(tuple(filters), tuple(scores), settings.percentage)
+    return Profile(tuple(filters), tuple(scores), settings.percentage_to_score)
 
 
 def default_profile(
-    default_selector: Callable[[JsonObject], Selector] = lambda _pod: NOTHING, claims: VolumeClaims | None = None
+    default_selector: Callable[[JsonObject], Selector] = lambda _pod: NOTHING, claims: PvcTracker | None = None
 ) -> Profile:
     """Build the profile that applies when there is no configuration file."""
     return build_profile(ProfileSettings(), default_selector, claims)

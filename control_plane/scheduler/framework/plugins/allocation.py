@@ -12,16 +12,16 @@ from typing import Final
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Ints, Rows
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.objects.types import JsonObject
 from argosy.scheduling.resources import CPU, MEMORY, PODS
 
-LEAST: Final = "LeastAllocated"
-MOST: Final = "MostAllocated"
-RATIO: Final = "RequestedToCapacityRatio"
+LEAST_ALLOCATED: Final = "LeastAllocated"
+MOST_ALLOCATED: Final = "MostAllocated"
+REQUESTED_TO_CAPACITY_RATIO: Final = "RequestedToCapacityRatio"
 MAX_SHAPE_SCORE: Final = 10
 _OF_EVERY_POD: Final = (CPU, MEMORY, "ephemeral-storage")
 
@@ -30,22 +30,22 @@ def weighted_resources(listed: Sequence[JsonObject] | None) -> list[tuple[str, i
     return [(item["name"], item.get("weight") or 1) for item in listed or ()] or [(CPU, 1), (MEMORY, 1)]
 
 
-def counts_for(info: PodInfo, resource: str) -> bool:
+def is_resource_scored(info: PodInfo, resource: str) -> bool:
     """Return whether a resource is scored for this pod. Extended resources count only if it requests them."""
     return resource in _OF_EVERY_POD or (resource != PODS and bool(info.requests.get(resource)))
 
 
-def _least(wanted: Ints, allocatable: Ints) -> Ints:
-    scores: Ints = np.maximum(allocatable - wanted, 0) * MAX_SCORE // np.maximum(allocatable, 1)
+def _least_allocated(wanted: IntArray, allocatable: IntArray) -> IntArray:
+    scores: IntArray = np.maximum(allocatable - wanted, 0) * MAX_SCORE // np.maximum(allocatable, 1)
     return scores
 
 
-def _most(wanted: Ints, allocatable: Ints) -> Ints:
-    scores: Ints = np.minimum(wanted, allocatable) * MAX_SCORE // np.maximum(allocatable, 1)
+def _most_allocated(wanted: IntArray, allocatable: IntArray) -> IntArray:
+    scores: IntArray = np.minimum(wanted, allocatable) * MAX_SCORE // np.maximum(allocatable, 1)
     return scores
 
 
-def _shaped(shape: Sequence[JsonObject]) -> Callable[[Ints, Ints], Ints]:
+def _shaped(shape: Sequence[JsonObject]) -> Callable[[IntArray, IntArray], IntArray]:
     """Build the RequestedToCapacityRatio function: linear between the points, and constant outside them."""
     points = [(item.get("utilization", 0), item.get("score", 0) * MAX_SCORE // MAX_SHAPE_SCORE) for item in shape]
     by_percent = np.full(101, points[0][1], np.int64)
@@ -53,26 +53,28 @@ def _shaped(shape: Sequence[JsonObject]) -> Callable[[Ints, Ints], Ints]:
         # Round towards zero like Go's integer division, which matters on a falling line.
         by_percent[start:end] = [low + int((high - low) * step / (end - start)) for step in range(end - start)]
     by_percent[points[-1][0] :] = points[-1][1]
-    return lambda wanted, allocatable: by_percent[_most(wanted, allocatable)]
+    return lambda wanted, allocatable: by_percent[_most_allocated(wanted, allocatable)]
 
 
-class Strategy:
-    def __init__(self, written: JsonObject) -> None:
-        self._resources = weighted_resources(written.get("resources"))
-        kind = written.get("type", LEAST)
-        self._is_shaped = kind == RATIO
-        self._of: Callable[[Ints, Ints], Ints] = _most if kind == MOST else _least
+class ScoringStrategy:
+    def __init__(self, raw: JsonObject) -> None:
+        self._resources = weighted_resources(raw.get("resources"))
+        kind = raw.get("type", LEAST_ALLOCATED)
+        self._is_shaped = kind == REQUESTED_TO_CAPACITY_RATIO
+        self._of: Callable[[IntArray, IntArray], IntArray] = (
+            _most_allocated if kind == MOST_ALLOCATED else _least_allocated
+        )
         if self._is_shaped:
-            self._of = _shaped(written["requestedToCapacityRatio"]["shape"])
+            self._of = _shaped(raw["requestedToCapacityRatio"]["shape"])
 
-    def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints:
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray:
         """Return the weighted mean score over the resources that each node has. A shape also omits zero scores."""
         total = np.zeros(len(rows), np.int64)
         weights = np.zeros(len(rows), np.int64)
         for resource, weight in self._resources:
             if resource in (CPU, MEMORY):
-                wanted = snapshot.used_for_scores(resource)[rows] + info.score_requests[resource == MEMORY]
-            elif counts_for(info, resource):
+                wanted = snapshot.requested_for_scoring(resource)[rows] + info.score_requests[resource == MEMORY]
+            elif is_resource_scored(info, resource):
                 wanted = snapshot.requested_column(resource)[rows] + info.requests.get(resource, 0)
             else:
                 continue

@@ -10,45 +10,45 @@ from typing import NamedTuple, Protocol
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Ints, Mask, Rows
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 
 MAX_SCORE = 100
 
 
-class Reason(NamedTuple):
+class FailureReason(NamedTuple):
     text: str
     """The text in the FailedScheduling message, such as `Insufficient cpu`."""
-    evictable: bool
+    preemption_may_help: bool
     """Whether preempting other pods could help."""
-    counted: bool = True
+    is_per_node: bool = True
     """False if the reason concerns the pod rather than nodes, and so is reported without a node count."""
 
 
-Reasons = list[tuple[Reason, Rows]]
+ReasonsWithRows = list[tuple[FailureReason, RowIndexes]]
 """Each reason with the rows that it applies to. A row may have several reasons."""
 
 
-class Filter(Protocol):
+class FilterPlugin(Protocol):
     name: str
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
         """Return the mask of rows that this plugin allows for the pod, or None if it allows all."""
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
         """Return the reasons for which `filter` rejected `rows`."""
 
 
-class Score(Protocol):
+class ScorePlugin(Protocol):
     name: str
     weight: int
 
-    def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
         """Return a score from 0 to MAX_SCORE for each of `rows`, or None if all would be equal."""
 
 
-def normalise(scores: Ints, *, reverse: bool = False) -> Ints | None:
+def normalize_scores(scores: IntArray, *, reverse: bool = False) -> IntArray | None:
     """Scale scores so that the highest becomes MAX_SCORE, or 0 if reversed. Return None if all are zero."""
     top = int(scores.max(initial=0))
     if top == 0:
@@ -57,14 +57,14 @@ def normalise(scores: Ints, *, reverse: bool = False) -> Ints | None:
     return MAX_SCORE - stretched if reverse else stretched
 
 
-def per_domain(ids: Ints, counts: Ints, domains: int) -> Ints:
+def sum_by_domain(ids: IntArray, counts: IntArray, domains: int) -> IntArray:
     """Sum `counts` by topology domain, ignoring rows without the label (-1)."""
     present = ids >= 0
     sums = np.bincount(ids[present], weights=counts[present], minlength=domains)
     return sums.astype(np.int64)
 
 
-def at_domain(sums: Ints, ids: Ints) -> Ints:
+def domain_sum_per_row(sums: IntArray, ids: IntArray) -> IntArray:
     """Return the sum of each row's domain, or 0 for rows without a domain."""
     if not len(sums):
         return np.zeros(len(ids), np.int64)

@@ -6,17 +6,17 @@ from typing import Final
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Ints, Mask, Rows
-from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons, normalise
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows, normalize_scores
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.objects.types import JsonObject
 from argosy.scheduling import fit
-from argosy.scheduling.node_affinity import named_nodes, preferred_terms, required_selector
-from argosy.scheduling.pod_affinity import PREFERRED, REQUIRED
+from argosy.scheduling.node_affinity import preferred_terms, required_selector, selected_node_names
+from argosy.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 
 
-def rows_named(names: list[str], snapshot: Snapshot) -> Mask:
+def node_names_mask(names: list[str], snapshot: Snapshot) -> RowMask:
     mask = np.zeros(snapshot.columns.capacity, np.bool_)
     for name in names:
         row = snapshot.rows.get(name)
@@ -25,15 +25,15 @@ def rows_named(names: list[str], snapshot: Snapshot) -> Mask:
     return mask
 
 
-def term_mask(term: JsonObject, snapshot: Snapshot) -> Mask:
+def term_mask(term: JsonObject, snapshot: Snapshot) -> RowMask:
     """Return the mask of rows that match a NodeSelectorTerm. An empty term matches none."""
-    mask: Mask | None = None
+    mask: RowMask | None = None
     for expression in term.get("matchExpressions") or ():
-        own = snapshot.labels.expression(expression)
+        own = snapshot.labels.match_expression(expression)
         mask = own if mask is None else mask & own
     for field in term.get("matchFields") or ():
         values = [str(value) for value in field.get("values") or ()]
-        own = rows_named(values, snapshot)
+        own = node_names_mask(values, snapshot)
         operator = field.get("operator")
         if field.get("key") != "metadata.name" or operator not in ("In", "NotIn"):
             own = np.zeros(snapshot.columns.capacity, np.bool_)
@@ -43,7 +43,7 @@ def term_mask(term: JsonObject, snapshot: Snapshot) -> Mask:
     return np.zeros(snapshot.columns.capacity, np.bool_) if mask is None else mask
 
 
-def selector_mask(selector: JsonObject, snapshot: Snapshot) -> Mask:
+def selector_mask(selector: JsonObject, snapshot: Snapshot) -> RowMask:
     """Return the mask of rows that match any term of a NodeSelector."""
     mask = np.zeros(snapshot.columns.capacity, np.bool_)
     for term in selector.get("nodeSelectorTerms") or ():
@@ -51,11 +51,11 @@ def selector_mask(selector: JsonObject, snapshot: Snapshot) -> Mask:
     return mask
 
 
-def node_affinity_mask(info: PodInfo, snapshot: Snapshot) -> Mask | None:
+def node_affinity_mask(info: PodInfo, snapshot: Snapshot) -> RowMask | None:
     """Return the rows that match the pod's nodeSelector and required affinity, or None if it has neither."""
-    mask: Mask | None = None
+    mask: RowMask | None = None
     for key, value in (info.spec.get("nodeSelector") or {}).items():
-        own = snapshot.labels.equals(key, value)
+        own = snapshot.labels.match_label(key, value)
         mask = own if mask is None else mask & own
     selector = required_selector(info.pod)
     if selector is not None:
@@ -64,12 +64,12 @@ def node_affinity_mask(info: PodInfo, snapshot: Snapshot) -> Mask | None:
     return mask
 
 
-NOT_NAMED: Final = "node(s) didn't satisfy plugin(s) [NodeAffinity]"
-ENFORCED: Final = "node(s) didn't match scheduler-enforced node affinity"
-CONFLICT: Final = "pod affinity terms conflict"
+REASON_NOT_NAMED: Final = "node(s) didn't satisfy plugin(s) [NodeAffinity]"
+REASON_ENFORCED_AFFINITY: Final = "node(s) didn't match scheduler-enforced node affinity"
+REASON_TERMS_CONFLICT: Final = "pod affinity terms conflict"
 
 
-class NamedNodes:
+class NodeAffinityPreFilter:
     """NodeAffinity's PreFilter step, for pods that name their nodes, as DaemonSet pods do.
 
     It runs before all other filters, so that they report nothing about the other nodes.
@@ -77,15 +77,15 @@ class NamedNodes:
 
     name = "NodeAffinity"
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
         selector = required_selector(info.pod)
-        names = named_nodes(selector) if selector else None
-        return None if names is None else rows_named(sorted(names), snapshot)
+        names = selected_node_names(selector) if selector else None
+        return None if names is None else node_names_mask(sorted(names), snapshot)
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        if not named_nodes(required_selector(info.pod) or {}):
-            return [(Reason(CONFLICT, evictable=False, counted=False), rows)]
-        return [(Reason(NOT_NAMED, evictable=False), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        if not selected_node_names(required_selector(info.pod) or {}):
+            return [(FailureReason(REASON_TERMS_CONFLICT, preemption_may_help=False, is_per_node=False), rows)]
+        return [(FailureReason(REASON_NOT_NAMED, preemption_may_help=False), rows)]
 
 
 class NodeAffinity:
@@ -97,27 +97,27 @@ class NodeAffinity:
         own.
         """
         added = arguments.get("addedAffinity", {})
-        self._required: JsonObject | None = added.get(REQUIRED)
-        self._preferred: list[JsonObject] = added.get(PREFERRED, [])
+        self._required: JsonObject | None = added.get(REQUIRED_FIELD)
+        self._preferred: list[JsonObject] = added.get(PREFERRED_FIELD, [])
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
         own = node_affinity_mask(info, snapshot)
         if self._required is None:
             return own
         added = selector_mask(self._required, snapshot)
         return added if own is None else added & own
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
         if self._required is None:
-            return [(Reason(fit.NODE_AFFINITY, evictable=False), rows)]
+            return [(FailureReason(fit.REASON_NODE_AFFINITY, preemption_may_help=False), rows)]
         allowed = selector_mask(self._required, snapshot)[rows]
-        parts = ((ENFORCED, rows[~allowed]), (fit.NODE_AFFINITY, rows[allowed]))
-        return [(Reason(text, evictable=False), some) for text, some in parts if len(some)]
+        parts = ((REASON_ENFORCED_AFFINITY, rows[~allowed]), (fit.REASON_NODE_AFFINITY, rows[allowed]))
+        return [(FailureReason(text, preemption_may_help=False), some) for text, some in parts if len(some)]
 
-    def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
-        total: Ints | None = None
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        total: IntArray | None = None
         for term in (*preferred_terms(info.pod), *self._preferred):
             mask = term_mask(term.get("preference") or {}, snapshot)[rows]
             own = mask.astype(np.int64) * int(term.get("weight", 0))
             total = own if total is None else total + own
-        return None if total is None else normalise(total)
+        return None if total is None else normalize_scores(total)

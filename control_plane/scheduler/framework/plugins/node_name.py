@@ -7,17 +7,17 @@ from __future__ import annotations
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Mask, Rows
-from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
+from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.scheduling.fit import NODE_NAME
+from argosy.scheduling.fit import REASON_NODE_NAME
 
 
 class NodeName:
     name = "NodeName"
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
         if not info.node_name:
             return None
         mask = np.zeros(snapshot.columns.capacity, np.bool_)
@@ -26,5 +26,5 @@ class NodeName:
             mask[row] = True
         return mask
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(NODE_NAME, evictable=False), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        return [(FailureReason(REASON_NODE_NAME, preemption_may_help=False), rows)]

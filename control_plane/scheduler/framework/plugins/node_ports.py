@@ -4,27 +4,27 @@ from __future__ import annotations
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Mask, Rows
-from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
+from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.scheduling import fit
-from argosy.scheduling.ports import ANY
+from argosy.scheduling.ports import ANY_ADDRESS
 
 
 class NodePorts:
     name = "NodePorts"
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        mask: Mask | None = None
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        mask: RowMask | None = None
         for port in info.host_ports:
             for row, holders in snapshot.ports.get((port.protocol, port.port), {}).items():
                 rows = holders.values()
-                if port.address == ANY or ANY in rows or port.address in rows:
+                if port.address == ANY_ADDRESS or ANY_ADDRESS in rows or port.address in rows:
                     if mask is None:
                         mask = np.ones(snapshot.columns.capacity, np.bool_)
                     mask[row] = False
         return mask
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(fit.NODE_PORTS, evictable=True), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        return [(FailureReason(fit.REASON_NODE_PORTS, preemption_may_help=True), rows)]

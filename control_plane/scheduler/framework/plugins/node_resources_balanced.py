@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Ints, Rows
-from argosy.control_plane.scheduler.framework.plugins.allocation import counts_for, weighted_resources
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes
+from argosy.control_plane.scheduler.framework.plugins.allocation import is_resource_scored, weighted_resources
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
@@ -21,18 +21,18 @@ class NodeResourcesBalancedAllocation:
     def __init__(self, arguments: JsonObject | None = None) -> None:
         self._resources = [name for name, _ in weighted_resources((arguments or {}).get("resources"))]
 
-    def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
         """Score 75 if the balance is unchanged, and up to 25 more or less. Pods without requests are not scored."""
         requests = info.requests
         if not any(map(requests.get, self._resources)):
             return None
-        counted = [name for name in self._resources if counts_for(info, name)]
+        counted = [name for name in self._resources if is_resource_scored(info, name)]
         change = _balance(snapshot, rows, counted, requests) - _balance(snapshot, rows, counted, {})
-        scores: Ints = MAX_SCORE // 2 + (MAX_SCORE // 2 + change) // 2
+        scores: IntArray = MAX_SCORE // 2 + (MAX_SCORE // 2 + change) // 2
         return scores
 
 
-def _balance(snapshot: Snapshot, rows: Rows, resources: Sequence[str], more: Mapping[str, int]) -> Ints:
+def _balance(snapshot: Snapshot, rows: RowIndexes, resources: Sequence[str], more: Mapping[str, int]) -> IntArray:
     """Return 100 minus the standard deviation of each node's usage percentages, with `more` added to usage."""
     shares, there = [], []
     for resource in resources:
@@ -46,5 +46,5 @@ def _balance(snapshot: Snapshot, rows: Rows, resources: Sequence[str], more: Map
         count = np.maximum(np.sum(there, axis=0), 1)
         mean = np.sum(shares, axis=0, where=np.array(there)) / count
         deviation = np.sqrt(np.sum((np.array(shares) - mean) ** 2, axis=0, where=np.array(there)) / count)
-    scores: Ints = ((1 - deviation) * MAX_SCORE).astype(np.int64)
+    scores: IntArray = ((1 - deviation) * MAX_SCORE).astype(np.int64)
     return scores

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.scheduler.framework.columns import Ints, Mask, Rows
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
-from argosy.control_plane.scheduler.framework.plugins.allocation import Strategy
-from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
+from argosy.control_plane.scheduler.framework.plugins.allocation import ScoringStrategy
+from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.kinds.resource_lists import is_extended
+from argosy.kinds.resource_lists import is_extended_resource
 from argosy.objects.types import JsonObject
 from argosy.scheduling import fit
-from argosy.scheduling.resources import PODS, Amounts
+from argosy.scheduling.resources import PODS, ResourceAmounts
 
 
 class NodeResourcesFit:
@@ -20,41 +20,44 @@ class NodeResourcesFit:
 
     def __init__(self, arguments: JsonObject, devices: DeviceInventory | None = None) -> None:
         self._devices = devices
-        self._strategy = Strategy(arguments.get("scoringStrategy", {}))
+        self._strategy = ScoringStrategy(arguments.get("scoringStrategy", {}))
         self._ignored = frozenset(arguments.get("ignoredResources", ()))
         self._ignored_groups = frozenset(arguments.get("ignoredResourceGroups", ()))
 
-    def _needs(self, info: PodInfo) -> Amounts:
+    def _needs(self, info: PodInfo) -> ResourceAmounts:
         """Return the pod's requests without the extended resources that the configuration ignores."""
         if not self._ignored and not self._ignored_groups:
             return info.requests
         return {
             name: amount
             for name, amount in info.requests.items()
-            if not (is_extended(name) and (name in self._ignored or name.partition("/")[0] in self._ignored_groups))
+            if not (
+                is_extended_resource(name)
+                and (name in self._ignored or name.partition("/")[0] in self._ignored_groups)
+            )
         }
 
-    def _has_room(self, resource: str, amount: int, snapshot: Snapshot) -> Mask:
+    def _has_room(self, resource: str, amount: int, snapshot: Snapshot) -> RowMask:
         """Return the rows with room. Nodes that lack a DRA-backed resource pass: DynamicResources checks them."""
         allocatable = snapshot.allocatable(resource)
         room = snapshot.requested_column(resource) + amount <= allocatable
-        if self._devices is not None and resource in self._devices.resources:
+        if self._devices is not None and resource in self._devices.extended_resources:
             room |= allocatable == 0
         return room
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
         mask = snapshot.pod_counts < snapshot.allocatable(PODS)
         for resource, amount in self._needs(info).items():
             if amount > 0 and resource != PODS:
                 mask &= self._has_room(resource, amount, snapshot)
         return mask
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
         """Return the reasons. A node that lacks several resources is listed under each."""
-        found: Reasons = []
+        found: ReasonsWithRows = []
         full = snapshot.pod_counts[rows] >= snapshot.allocatable(PODS)[rows]
         if full.any():
-            found.append((Reason(fit.TOO_MANY_PODS, evictable=True), rows[full]))
+            found.append((FailureReason(fit.REASON_TOO_MANY_PODS, preemption_may_help=True), rows[full]))
         for resource, amount in self._needs(info).items():
             if amount <= 0 or resource == PODS:
                 continue
@@ -62,8 +65,8 @@ class NodeResourcesFit:
             never = snapshot.allocatable(resource)[rows] < amount
             for evictable, mask in ((True, lacking & ~never), (False, lacking & never)):
                 if mask.any():
-                    found.append((Reason(fit.insufficient(resource), evictable), rows[mask]))
+                    found.append((FailureReason(fit.insufficient_reason(resource), evictable), rows[mask]))
         return found
 
-    def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
         return self._strategy.score(info, snapshot, rows)

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.scheduler.framework.columns import Mask, Rows
-from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
+from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.scheduling.fit import UNSCHEDULABLE
-from argosy.scheduling.taints import node_tolerates_unschedulable
+from argosy.scheduling.fit import REASON_UNSCHEDULABLE
+from argosy.scheduling.taints import tolerates_unschedulable
 
 
 class NodeUnschedulable:
     name = "NodeUnschedulable"
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
         cordoned = snapshot.unschedulable
-        if not cordoned.any() or node_tolerates_unschedulable(info.tolerations):
+        if not cordoned.any() or tolerates_unschedulable(info.tolerations):
             return None
         return ~cordoned
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(UNSCHEDULABLE, evictable=False), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        return [(FailureReason(REASON_UNSCHEDULABLE, preemption_may_help=False), rows)]

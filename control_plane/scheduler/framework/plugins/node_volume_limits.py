@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.scheduler.framework.columns import Mask, Rows
-from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
+from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_limits import VolumeLimits
-from argosy.scheduling.volume_binding import TOO_MANY_VOLUMES
+from argosy.scheduling.volume_binding import REASON_TOO_MANY_VOLUMES
 
 
 class NodeVolumeLimits:
@@ -16,13 +16,13 @@ class NodeVolumeLimits:
     def __init__(self, limits: VolumeLimits) -> None:
         self._limits = limits
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        full = self._limits.full_rows(info, snapshot)
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        full = self._limits.rows_over_limit(info, snapshot)
         if not full:
             return None
-        mask = snapshot.alive.copy()
+        mask = snapshot.node_mask.copy()
         mask[full] = False
         return mask
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(TOO_MANY_VOLUMES, evictable=True), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        return [(FailureReason(REASON_TOO_MANY_VOLUMES, preemption_may_help=True), rows)]

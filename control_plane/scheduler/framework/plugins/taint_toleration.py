@@ -4,8 +4,13 @@ from __future__ import annotations
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Ints, Mask, Rows
-from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, Reason, Reasons, normalise
+from argosy.control_plane.scheduler.framework.columns import IntArray, RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import (
+    MAX_SCORE,
+    FailureReason,
+    ReasonsWithRows,
+    normalize_scores,
+)
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot, Taint
 from argosy.objects.types import JsonObject
@@ -16,11 +21,11 @@ def _taint(taint: Taint) -> JsonObject:
     return {"key": taint[0], "value": taint[1], "effect": taint[2]}
 
 
-def hard_taints_tolerated(info: PodInfo, snapshot: Snapshot) -> Mask | None:
+def tolerated_nodes_mask(info: PodInfo, snapshot: Snapshot) -> RowMask | None:
     """Return the rows without an untolerated NoSchedule or NoExecute taint, or None if that is all rows."""
-    mask: Mask | None = None
+    mask: RowMask | None = None
     for taint in snapshot.hard_taints():
-        if not taints.tolerated(_taint(taint), info.tolerations):
+        if not taints.is_tolerated(_taint(taint), info.tolerations):
             free = ~snapshot.rows_with_taint(taint)
             mask = free if mask is None else mask & free
     return mask
@@ -30,19 +35,19 @@ class TaintToleration:
     name = "TaintToleration"
     weight = 3
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        return hard_taints_tolerated(info, snapshot)
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        return tolerated_nodes_mask(info, snapshot)
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(fit.TAINTS, evictable=False), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        return [(FailureReason(fit.REASON_TAINTS, preemption_may_help=False), rows)]
 
-    def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
-        unliked: Ints | None = None
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        unliked: IntArray | None = None
         for taint in snapshot.soft_taints():
-            if not taints.tolerated(_taint(taint), info.tolerations):
+            if not taints.is_tolerated(_taint(taint), info.tolerations):
                 column = snapshot.rows_with_taint(taint)[rows].astype(np.int64)
                 unliked = column if unliked is None else unliked + column
         if unliked is None:
             return None
-        result = normalise(unliked, reverse=True)
+        result = normalize_scores(unliked, reverse=True)
         return np.full(len(rows), MAX_SCORE, np.int64) if result is None else result

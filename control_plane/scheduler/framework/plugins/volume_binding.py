@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import numpy as np
 
-from argosy.control_plane.scheduler.framework.columns import Mask, Rows
-from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
+from argosy.control_plane.scheduler.framework.columns import RowIndexes, RowMask
+from argosy.control_plane.scheduler.framework.plugins.base import FailureReason, ReasonsWithRows
 from argosy.control_plane.scheduler.framework.plugins.node_affinity import selector_mask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.control_plane.scheduler.framework.volume_claims import PodClaims, VolumeClaims
+from argosy.control_plane.scheduler.framework.volume_claims import PodPvcs, PvcTracker
 from argosy.objects import meta
-from argosy.scheduling.volume_binding import NO_ROOM, NodeView
+from argosy.scheduling.volume_binding import REASON_NOT_ENOUGH_STORAGE, NodeTopology
 
-NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity"
-BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind"
-NO_VOLUME = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
-ZONE_CONFLICT = "node(s) had no available volume zone"
-ONCE_POD_CONFLICT = (
+REASON_NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity"
+REASON_BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind"
+REASON_PV_MISSING = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
+REASON_ZONE_CONFLICT = "node(s) had no available volume zone"
+REASON_RWOP_CONFLICT = (
     "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"
 )
 ZONE_LABELS = (
@@ -28,51 +28,55 @@ ZONE_LABELS = (
 )
 
 
-def node_view(snapshot: Snapshot, row: int) -> NodeView:
-    return NodeView(snapshot.names[row], meta.labels(snapshot.node(row)))
+def node_topology(snapshot: Snapshot, row: int) -> NodeTopology:
+    return NodeTopology(snapshot.names[row], meta.labels(snapshot.node_at(row)))
 
 
-def _none(snapshot: Snapshot) -> Mask:
+def _none(snapshot: Snapshot) -> RowMask:
     return np.zeros(snapshot.columns.capacity, np.bool_)
 
 
 class VolumeBinding:
     name = "VolumeBinding"
 
-    def __init__(self, claims: VolumeClaims) -> None:
+    def __init__(self, claims: PvcTracker) -> None:
         self._claims = claims
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        found = self._claims.of(info)
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        found = self._claims.classify_pvcs(info)
         if found is None:
             return None
-        if found.problem:
+        if found.unschedulable_reason:
             return _none(snapshot)
         mask = self._reachable(found, snapshot)
-        if not found.waiting:
+        if not found.unbound:
             return mask
-        left = snapshot.alive if mask is None else snapshot.alive & mask
-        bindable, roomy = self._bindable(info, found, snapshot, left)
-        return bindable & roomy
+        left = snapshot.node_mask if mask is None else snapshot.node_mask & mask
+        bindable, has_capacity = self._bindable(info, found, snapshot, left)
+        return bindable & has_capacity
 
-    def _bindable(self, info: PodInfo, found: PodClaims, snapshot: Snapshot, left: Mask) -> tuple[Mask, Mask]:
+    def _bindable(self, info: PodInfo, found: PodPvcs, snapshot: Snapshot, left: RowMask) -> tuple[RowMask, RowMask]:
         """Return the rows of `left` where the unbound PVCs can get volumes, and the rows with capacity for them."""
-        rooms = self._claims.rooms(found, snapshot)
-        if self._claims.go_anywhere(found):
-            return left, np.all([left, *rooms.values()], axis=0)
-        bindable, roomy = _none(snapshot), _none(snapshot)
+        capacity_masks = self._claims.capacity_masks(found, snapshot)
+        if self._claims.can_provision_anywhere(found):
+            return left, np.all([left, *capacity_masks.values()], axis=0)
+        bindable, has_capacity = _none(snapshot), _none(snapshot)
         for row in np.flatnonzero(left):
-            plan = self._claims.plan(found, node_view(snapshot, int(row)), info.uid)
+            plan = self._claims.plan_bindings(found, node_topology(snapshot, int(row)), info.uid)
             if plan is not None:
                 bindable[row] = True
-                roomy[row] = all(rooms[name][row] for name in map(meta.name, plan.dynamic) if name in rooms)
-        return bindable, roomy
+                has_capacity[row] = all(
+                    capacity_masks[name][row]
+                    for name in map(meta.name, plan.pvcs_to_provision)
+                    if name in capacity_masks
+                )
+        return bindable, has_capacity
 
-    def _reachable(self, found: PodClaims, snapshot: Snapshot) -> Mask | None:
+    def _reachable(self, found: PodPvcs, snapshot: Snapshot) -> RowMask | None:
         """Return the rows that satisfy the node affinity of every bound PV, or None if there is no restriction."""
-        mask: Mask | None = None
+        mask: RowMask | None = None
         for claim in found.bound:
-            volume = self._claims.volume_of(claim)
+            volume = self._claims.bound_pv(claim)
             if volume is None:
                 return _none(snapshot)
             needed = (meta.spec(volume).get("nodeAffinity") or {}).get("required")
@@ -82,34 +86,44 @@ class VolumeBinding:
             mask = own if mask is None else mask & own
         return mask
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        found = self._claims.of(info)
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        found = self._claims.classify_pvcs(info)
         if found is None:
             return []
-        if found.problem:
-            return [(Reason(found.problem, evictable=False, counted=False), rows)]
-        if any(self._claims.volume_of(claim) is None for claim in found.bound):
-            return [(Reason(NO_VOLUME, evictable=False), rows)]
+        if found.unschedulable_reason:
+            return [(FailureReason(found.unschedulable_reason, preemption_may_help=False, is_per_node=False), rows)]
+        if any(self._claims.bound_pv(claim) is None for claim in found.bound):
+            return [(FailureReason(REASON_PV_MISSING, preemption_may_help=False), rows)]
         mask = self._reachable(found, snapshot)
-        near = snapshot.alive if mask is None else snapshot.alive & mask
+        near = snapshot.node_mask if mask is None else snapshot.node_mask & mask
         bindable, _ = self._bindable(info, found, snapshot, near)
-        causes = ((NODE_CONFLICT, ~near), (BIND_CONFLICT, near & ~bindable), (NO_ROOM, bindable))
-        return [(Reason(text, evictable=False), rows[where[rows]]) for text, where in causes if where[rows].any()]
+        causes = (
+            (REASON_NODE_CONFLICT, ~near),
+            (REASON_BIND_CONFLICT, near & ~bindable),
+            (REASON_NOT_ENOUGH_STORAGE, bindable),
+        )
+        return [
+            (FailureReason(text, preemption_may_help=False), rows[where[rows]])
+            for text, where in causes
+            if where[rows].any()
+        ]
 
 
-class UsableClaims(VolumeBinding):
+class VolumeBindingPreFilter(VolumeBinding):
     """VolumeBinding's PreFilter step, which rejects all nodes if one of the pod's PVCs is missing or unusable."""
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        found = self._claims.of(info)
-        return _none(snapshot) if found is not None and found.problem else None
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        found = self._claims.classify_pvcs(info)
+        return _none(snapshot) if found is not None and found.unschedulable_reason else None
 
 
-def _in_zones(key: str, zones: list[str], snapshot: Snapshot) -> Mask:
+def _in_zones(key: str, zones: list[str], snapshot: Snapshot) -> RowMask:
     """Return the rows in these zones. A node without the deprecated label is matched by the current one."""
     present = key.replace("failure-domain.beta.kubernetes.io/", "topology.kubernetes.io/")
-    found = [snapshot.labels.expression({"key": name, "operator": "In", "values": zones}) for name in (key, present)]
-    return found[0] | (found[1] & (snapshot.labels.ids(key) < 0))
+    found = [
+        snapshot.labels.match_expression({"key": name, "operator": "In", "values": zones}) for name in (key, present)
+    ]
+    return found[0] | (found[1] & (snapshot.labels.value_ids(key) < 0))
 
 
 class VolumeZone:
@@ -117,14 +131,14 @@ class VolumeZone:
 
     name = "VolumeZone"
 
-    def __init__(self, claims: VolumeClaims) -> None:
+    def __init__(self, claims: PvcTracker) -> None:
         self._claims = claims
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        found = self._claims.of(info)
-        mask: Mask | None = None
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        found = self._claims.classify_pvcs(info)
+        mask: RowMask | None = None
         for claim in found.bound if found is not None else ():
-            volume = self._claims.volume_of(claim)
+            volume = self._claims.bound_pv(claim)
             for key in ZONE_LABELS:
                 value = meta.labels(volume).get(key) if volume is not None else None
                 if value is None:
@@ -134,11 +148,11 @@ class VolumeZone:
         if mask is None:
             return None
         # A node without any zone label is assumed to be in a single-zone cluster.
-        unlabelled: Mask = np.all([snapshot.labels.ids(key) < 0 for key in ZONE_LABELS], axis=0)
+        unlabelled: RowMask = np.all([snapshot.labels.value_ids(key) < 0 for key in ZONE_LABELS], axis=0)
         return mask | unlabelled
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(ZONE_CONFLICT, evictable=False), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        return [(FailureReason(REASON_ZONE_CONFLICT, preemption_may_help=False), rows)]
 
 
 class VolumeRestrictions:
@@ -146,13 +160,13 @@ class VolumeRestrictions:
 
     name = "VolumeRestrictions"
 
-    def __init__(self, claims: VolumeClaims) -> None:
+    def __init__(self, claims: PvcTracker) -> None:
         self._claims = claims
 
-    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        if any(snapshot.placement(uid) for uid in self._claims.once_pod_users(info)):
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        if any(snapshot.node_of_pod(uid) for uid in self._claims.read_write_once_pod_users(info)):
             return _none(snapshot)
         return None
 
-    def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(ONCE_POD_CONFLICT, evictable=True), rows)]
+    def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        return [(FailureReason(REASON_RWOP_CONFLICT, preemption_may_help=True), rows)]

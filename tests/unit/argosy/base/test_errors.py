@@ -9,18 +9,18 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.base.places import SAFE
+from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.cli import app
 from argosy.objects.errors import not_found
 from tests.root import ROOT
 
-CLASS = re.compile(r"^class ([A-Z]\w*)\((?:\w+, )*\w*(?:Error|Exception)\):", re.MULTILINE)
+ERROR_CLASS_PATTERN = re.compile(r"^class ([A-Z]\w*)\((?:\w+, )*\w*(?:Error|Exception)\):", re.MULTILINE)
 
 
-def of_the_launcher() -> Iterator[Exception]:
+def iter_deploy_errors() -> Iterator[Exception]:
     """Yield an instance of each public error class in `deploy/`, except the standalone GitHub Action's."""
     for path in sorted(set((ROOT / "deploy").rglob("*.py")) - {ROOT / "deploy/action/steps.py"}):
-        for name in CLASS.findall(path.read_text(encoding="utf-8")):
+        for name in ERROR_CLASS_PATTERN.findall(path.read_text(encoding="utf-8")):
             module = ".".join(path.relative_to(ROOT).with_suffix("").parts)
             yield getattr(importlib.import_module(f"argosy.{module}"), name)("what is wrong")
 
@@ -28,28 +28,28 @@ def of_the_launcher() -> Iterator[Exception]:
 @pytest.fixture(autouse=True)
 def environment(monkeypatch: pytest.MonkeyPatch) -> None:
     """Restore the environment variables that the CLI changes."""
-    for name in ("PATH", *SAFE):
+    for name in ("PATH", *SAFE_PATH_ENV):
         monkeypatch.setenv(name, os.environ.get(name, ""))
 
 
-def run(monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
+def run_failing_cli(monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
     """Run the CLI with a command that raises `error`."""
 
     def fail() -> None:
         raise error
 
-    monkeypatch.setattr(app, "app_of", lambda _commands: fail)
+    monkeypatch.setattr(app, "build_app", lambda _commands: fail)
     app.run()
 
 
 @pytest.mark.parametrize(
-    "error", [*of_the_launcher(), not_found("", "pods", "web")], ids=lambda error: type(error).__name__
+    "error", [*iter_deploy_errors(), not_found("", "pods", "web")], ids=lambda error: type(error).__name__
 )
 def test_errors_for_users_are_one_line(
     error: Exception, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:
-        run(monkeypatch, error)
+        run_failing_cli(monkeypatch, error)
     assert (ended.value.code, capsys.readouterr().err) == (1, f"argosy: {error}\n")
 
 
@@ -60,4 +60,4 @@ def test_unexpected_exception_propagates_whatever_its_module(monkeypatch: pytest
     Bug.__module__ = "argosy.deploy.lifecycle.launch"
     for error in (Bug("state is missing"), KeyError("name")):
         with pytest.raises(type(error)):
-            run(monkeypatch, error)
+            run_failing_cli(monkeypatch, error)

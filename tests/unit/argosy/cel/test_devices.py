@@ -3,7 +3,7 @@
 import pytest
 
 from argosy.cel import devices
-from argosy.cel.devices import selects
+from argosy.cel.devices import match_device
 
 OFFER = {
     "attributes": {"model": {"string": "large"}, "firmware": {"version": "1.10.0+b7"}, "bus.io/numa": {"int": 0}},
@@ -34,12 +34,12 @@ OWN = 'device.attributes["gpu.io"]'
     ],
 )
 def test_device_selector_expressions(text: str, expected: bool | str) -> None:
-    assert selects(text, "gpu.io", OFFER) == expected
+    assert match_device(text, "gpu.io", OFFER) == expected
 
 
 def test_equivalent_devices_are_evaluated_once(monkeypatch: pytest.MonkeyPatch) -> None:
     evaluations, evaluate = [], devices._evaluate
     monkeypatch.setattr(devices, "_evaluate", lambda *given: evaluations.append(1) or evaluate(*given))
     offers = [{"attributes": {"serial": {"int": at}, "gpu.io/even": {"bool": not at % 2}}} for at in range(6)]
-    assert [selects(f"{OWN}.even", "gpu.io", offer) for offer in offers] == [True, False] * 3
+    assert [match_device(f"{OWN}.even", "gpu.io", offer) for offer in offers] == [True, False] * 3
     assert len(evaluations) == 2

@@ -13,7 +13,7 @@ VALUES = {"self": {"a": ["x\0evil"]}}
 def test_expression_sees_characters_after_a_nul(it: str, rule: str) -> None:
     expression = ENVIRONMENT.compile(rule.format(it))
     assert expression.evaluate(VALUES) is True
-    assert expression.evaluate(ENVIRONMENT.data(VALUES)) is True
+    assert expression.evaluate(ENVIRONMENT.bind_variables(VALUES)) is True
 
 
 @pytest.mark.parametrize(("text", "value"), [("'k' in self", {"k\0": 1}), ("self.find('x.*') == 'x'", "x\0y")])

@@ -34,7 +34,9 @@ from argosy.cel import string_formats
     ],
 )
 def test_formats(name, good, bad):
-    check = string_formats.check_of(name)
+    check = string_formats.get_format_check(name)
     assert check is not None
     assert [text for text in good if not check(text)] == [] and [text for text in bad if check(text)] == []
-    assert not string_formats.is_known("nonsense", "string") and string_formats.is_known("int32", "integer")
+    assert not string_formats.is_known_format("nonsense", "string") and string_formats.is_known_format(
+        "int32", "integer"
+    )

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from argosy.base.places import SAFE
+from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.cli import app
-from argosy.cli.app import COMMANDS, app_of, asked_for
+from argosy.cli.app import COMMANDS, build_app, commands_to_load
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
@@ -30,14 +30,14 @@ from argosy.deploy.spec.layout import Layout
     ],
 )
 def test_only_the_requested_command_is_loaded(arguments: list[str], commands: list[str]) -> None:
-    assert asked_for(arguments) == commands
+    assert commands_to_load(arguments) == commands
 
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_lazily_loaded_command_has_the_same_help(name: str) -> None:
-    alone = CliRunner().invoke(app_of([name]), [name, "--help"])
+    alone = CliRunner().invoke(build_app([name]), [name, "--help"])
     assert alone.exit_code == 0
-    assert alone.output == CliRunner().invoke(app_of(), [name, "--help"]).output
+    assert alone.output == CliRunner().invoke(build_app(), [name, "--help"]).output
     assert f" {name} [OPTIONS]" in alone.output
 
 
@@ -49,23 +49,23 @@ def test_mistyped_command_gets_a_suggestion() -> None:
 
 def test_the_version_and_short_help() -> None:
     assert (
-        CliRunner().invoke(app_of([]), ["--version"]).output
+        CliRunner().invoke(build_app([]), ["--version"]).output
         == f"argosy {version('argosy')}, with the API of Kubernetes 1.36\n"
     )
-    assert "Usage: " in CliRunner().invoke(app_of(["status"]), ["status", "-h"]).output
+    assert "Usage: " in CliRunner().invoke(build_app(["status"]), ["status", "-h"]).output
 
 
 def test_name_flag_overrides_the_cluster_variable() -> None:
     for arguments, name in ((["status"], "mine"), (["status", "--name", "other"], "other")):
-        done = CliRunner().invoke(app_of(["status"]), arguments, env={"ARGOSY_CLUSTER": "mine"})
+        done = CliRunner().invoke(build_app(["status"]), arguments, env={"ARGOSY_CLUSTER": "mine"})
         assert f"there is no cluster '{name}'" in str(done.exception)
 
 
 def test_the_shell_completes_commands_and_clusters(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cluster, "clusters", lambda: ["pears", "apples"])
+    monkeypatch.setattr(cluster, "list_clusters", lambda: ["pears", "apples"])
     for words, count, completed in (("argosy clus", 1, ["clusters"]), ("argosy status --name p", 3, ["pears"])):
         shell = {"COMP_WORDS": words, "COMP_CWORD": str(count), "_ARGOSY_COMPLETE": "complete_bash"}
-        assert CliRunner().invoke(app_of(), [], env=shell, prog_name="argosy").output.split() == completed
+        assert CliRunner().invoke(build_app(), [], env=shell, prog_name="argosy").output.split() == completed
 
 
 def test_unreadable_cluster_config_suggests_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -74,13 +74,13 @@ def test_unreadable_cluster_config_suggests_sudo(monkeypatch: pytest.MonkeyPatch
 
     monkeypatch.setattr(cluster, "open", refuse, raising=False)
     with pytest.raises(cluster.ConfigError, match="cluster 'argosy' belongs to root; run the command with sudo"):
-        cluster.current(Layout("argosy"))
+        cluster.require_config(Layout("argosy"))
 
 
 @pytest.fixture
 def environment(monkeypatch: pytest.MonkeyPatch) -> None:
     """Restore the environment variables that the CLI changes."""
-    for name in ("PATH", *SAFE):
+    for name in ("PATH", *SAFE_PATH_ENV):
         monkeypatch.setenv(name, os.environ.get(name, ""))
 
 
@@ -101,7 +101,7 @@ def test_user_error_is_printed_as_one_line(
     def fail() -> None:
         raise error
 
-    monkeypatch.setattr(app, "app_of", lambda _commands: fail)
+    monkeypatch.setattr(app, "build_app", lambda _commands: fail)
     with pytest.raises(SystemExit) as ended:
         app.run()
     assert (ended.value.code, capsys.readouterr().err) == (1, printed)
@@ -112,7 +112,7 @@ def test_sudo_hint_uses_the_full_path(monkeypatch: pytest.MonkeyPatch, capsys: p
     def fail() -> None:
         raise PermissionError("run it with sudo")
 
-    monkeypatch.setattr(app, "app_of", lambda _commands: fail)
+    monkeypatch.setattr(app, "build_app", lambda _commands: fail)
     monkeypatch.setattr(app, "SUDO_PATH", "/nope")
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(sys, "argv", ["/home/me/bin/argosy", "up", "--name", "mine"])
@@ -125,11 +125,11 @@ def test_ctrl_c_during_start_reports_the_cluster_state(monkeypatch: pytest.Monke
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(launch, "current", interrupt)
+    monkeypatch.setattr(launch, "require_config", interrupt)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setattr(sys, "argv", ["argosy", "start", "--name", "mine"])
     for command, said in (("start", "up --name mine` to continue"), ("status", "Interrupted.\n")):
-        done = CliRunner().invoke(app_of([command]), [command, "--name", "mine"])
+        done = CliRunner().invoke(build_app([command]), [command, "--name", "mine"])
         assert (done.exit_code, said in done.stderr) == (130, True)
 
 
@@ -173,6 +173,6 @@ def test_a_bug_keeps_its_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
     def fail() -> None:
         raise OSError(9, "Bad file descriptor")
 
-    monkeypatch.setattr(app, "app_of", lambda _commands: fail)
+    monkeypatch.setattr(app, "build_app", lambda _commands: fail)
     with pytest.raises(OSError, match="Bad file"):
         app.run()

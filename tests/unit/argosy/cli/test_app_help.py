@@ -11,8 +11,8 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from argosy.cli.app import COMMANDS, app_of
-from argosy.cli.help_layout import COMMAND_HEADINGS, summary
+from argosy.cli.app import COMMANDS, build_app
+from argosy.cli.help_layout import COMMAND_HEADINGS, first_paragraph
 from tests.root import ROOT
 
 
@@ -26,12 +26,12 @@ def test_cli_reference_is_up_to_date() -> None:
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_no_flag_has_two_defaults(name: str) -> None:
-    shown = " ".join(CliRunner().invoke(app_of([name]), [name, "--help"]).output.split())
+    shown = " ".join(CliRunner().invoke(build_app([name]), [name, "--help"]).output.split())
     assert not [text for text in shown.split(" --")[1:] if text.count("default: ") > 1]
 
 
 def test_defaults_are_shown() -> None:
-    shown = " ".join(CliRunner().invoke(app_of(["up"]), ["up", "--help"]).output.split())
+    shown = " ".join(CliRunner().invoke(build_app(["up"]), ["up", "--help"]).output.split())
     assert "Number of nodes. [default: 3]" in shown
     assert "[default: on if the host has a default route]" in shown
 
@@ -46,10 +46,10 @@ def contexts(command: Any, name: str, width: int, parent: Any = None) -> Iterato
 @pytest.mark.parametrize("width", [78, 60])
 def test_no_description_is_truncated(width: int) -> None:
     """Click uses a width of 78 on a terminal with 80 columns."""
-    for context in contexts(typer.main.get_command(app_of()), "argosy", width):
+    for context in contexts(typer.main.get_command(build_app()), "argosy", width):
         command, shown = context.command, context.get_help()
         inner = getattr(command, "commands", {}).values()
-        texts = [command.help, *(summary(item.help) for item in inner if not item.hidden)]
+        texts = [command.help, *(first_paragraph(item.help) for item in inner if not item.hidden)]
         for text in (*texts, *(item.help for item in command.params)):
             assert text.endswith((".", "]")), context.command_path
             assert "".join(text.split()) in "".join(shown.split()), context.command_path
@@ -57,14 +57,14 @@ def test_no_description_is_truncated(width: int) -> None:
 
 
 def test_every_command_is_listed_once_under_a_heading() -> None:
-    shown = CliRunner().invoke(app_of(), ["--help"]).output
+    shown = CliRunner().invoke(build_app(), ["--help"]).output
     assert re.findall(r"^(\w.*):$", shown, re.MULTILINE) == ["Options", *COMMAND_HEADINGS, "Aliases"]
     listed = re.findall(r"^  ([a-z][a-z-]+)  ", shown, re.MULTILINE)
     assert sorted(listed) == sorted([*COMMANDS, "dashboard", "etcd", "kubeconfig"])
 
 
 def test_long_lists_of_flags_are_grouped() -> None:
-    for context in contexts(typer.main.get_command(app_of()), "argosy", 78):
+    for context in contexts(typer.main.get_command(build_app()), "argosy", 78):
         shown = context.get_help()
         assert "Other options:" not in shown, "add the new flag to FLAG_HEADINGS"
         for section in re.split(r"^\w.*:$", shown, flags=re.MULTILINE):

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner, Result
 
-from argosy.cli.app import app_of, asked_for
-from argosy.deploy.lifecycle.api_only import PROCESS
+from argosy.cli.app import build_app, commands_to_load
+from argosy.deploy.lifecycle.api_only import PROCESS_NAME
 from argosy.deploy.spec.layout import Layout
 
 PROCESSES = (
@@ -18,12 +18,12 @@ PROCESSES = (
 
 
 def argosy(line: str) -> Result:
-    return CliRunner().invoke(app_of(asked_for(line.split())), line.split(), prog_name="argosy")
+    return CliRunner().invoke(build_app(commands_to_load(line.split())), line.split(), prog_name="argosy")
 
 
 @pytest.fixture
 def logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.setattr(Layout, "logs", str(tmp_path))
+    monkeypatch.setattr(Layout, "log_dir", str(tmp_path))
     return tmp_path
 
 
@@ -54,7 +54,7 @@ def test_a_familiar_command_prints_the_same_as_the_original(typed: str, same_as:
 
 
 def test_an_alias_loads_only_its_command_and_passes_on_its_flags() -> None:
-    assert asked_for(["kubeconfig"]) == ["export"]
+    assert commands_to_load(["kubeconfig"]) == ["export"]
     assert "'nowhere'" in str(argosy("kubeconfig --name nowhere").exception)
 
 
@@ -97,7 +97,7 @@ def test_logs_rejects_a_name_that_matches_no_process(component: str, logs: Path)
 
 
 def test_logs_of_an_api_only_cluster_come_from_its_one_process(logs: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    write_logs(logs, PROCESS)
+    write_logs(logs, PROCESS_NAME)
     assert argosy("logs kube-apiserver").exit_code == 0
-    assert capfd.readouterr().out == f"from {PROCESS}\n"
+    assert capfd.readouterr().out == f"from {PROCESS_NAME}\n"
     assert "kubelet has no log" in str(argosy("logs kubelet").exception)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.cli.options import own_name
+from argosy.cli.options import program_name
 
 
 def script(folder: Path) -> Path:
@@ -22,10 +22,10 @@ def test_own_name_is_a_runnable_path_or_command(tmp_path: Path, monkeypatch: pyt
     monkeypatch.chdir(tmp_path / "clone")
     monkeypatch.setattr("sys.argv", [str(inside), "up"])
     monkeypatch.setenv("PATH", "/usr/bin")
-    assert own_name() == "bin/argosy"
+    assert program_name() == "bin/argosy"
     monkeypatch.setenv("PATH", str(elsewhere.parent))
-    assert own_name() == "bin/argosy"
+    assert program_name() == "bin/argosy"
     monkeypatch.setenv("PATH", str(inside.parent))
-    assert own_name() == "argosy"
+    assert program_name() == "argosy"
     monkeypatch.setattr("sys.argv", [str(elsewhere), "up"])
-    assert own_name() == str(elsewhere)
+    assert program_name() == str(elsewhere)

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from argosy.cli.table import table
+from argosy.cli.table import print_table
 
 LINES = [("PROCESS", "PID", "HEALTH", "UP"), ("node-1/containerd", "24367", "ok", "9 s")]
 
@@ -27,7 +27,7 @@ def test_table_fits_the_terminal_width(
     monkeypatch.setenv("COLUMNS", str(columns))
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
-    table(LINES, ("UP", "CPU", "PID"))
+    print_table(LINES, ("UP", "CPU", "PID"))
     assert capsys.readouterr().out.splitlines()[1] == shown
 
 
@@ -35,5 +35,5 @@ def test_piped_table_is_complete_and_uncoloured(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("COLUMNS", "10")
-    table(LINES, ("UP",))
+    print_table(LINES, ("UP",))
     assert capsys.readouterr().out.splitlines()[1] == "node-1/containerd   24367   ok       9 s"

@@ -2,10 +2,10 @@
 
 from types import SimpleNamespace
 
-from argosy.daemon.api_calls import ApiCalls
+from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.component_server import ComponentServer
 from argosy.daemon.status_server import StatusRequest
-from tests.clock import HandClock
+from tests.clock import ManualClock
 from tests.scene import real_time, scene
 
 ADMINISTRATOR = {"subject": ((("organizationName", "system:masters"),), (("commonName", "admin"),))}
@@ -16,11 +16,11 @@ async def test_health_check_metrics_are_counted_and_require_authorization() -> N
     async def refuse(_review):
         return {"status": {"allowed": False}}
 
-    clock, reviews = HandClock(), SimpleNamespace(create=refuse)
+    clock, reviews = ManualClock(), SimpleNamespace(create=refuse)
     api = SimpleNamespace(tokenreviews=reviews, subjectaccessreviews=reviews)
-    server = ComponentServer(SimpleNamespace(listen="127.0.0.1:0"), clock, api, ApiCalls(clock), list)
+    server = ComponentServer(SimpleNamespace(listen="127.0.0.1:0"), clock, api, ApiCallMetrics(clock), list)
     for _ in range(2):
-        assert (await server.answer(StatusRequest("/livez"))).body == b"ok"
-    assert (await server.answer(StatusRequest("/metrics/slis"))).code == 403
-    told = (await server.answer(StatusRequest("/metrics/slis", certificate=ADMINISTRATOR))).body.decode()
+        assert (await server.handle_request(StatusRequest("/livez"))).body == b"ok"
+    assert (await server.handle_request(StatusRequest("/metrics/slis"))).code == 403
+    told = (await server.handle_request(StatusRequest("/metrics/slis", certificate=ADMINISTRATOR))).body.decode()
     assert 'kubernetes_healthchecks_total{name="ping",status="success",type="livez"} 2\n' in told

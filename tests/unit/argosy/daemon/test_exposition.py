@@ -7,20 +7,26 @@ import threading
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from argosy.daemon.exposition import family, histogram, process, text, usage
+from argosy.daemon.exposition import (
+    process_metrics,
+    render_body,
+    render_family,
+    render_histogram,
+    resource_usage_metrics,
+)
 from argosy.wire.histogram import Histogram
 
 
 def read(*lines):
-    return {item.name: item for item in text_string_to_metric_families(text(lines).decode())}
+    return {item.name: item for item in text_string_to_metric_families(render_body(lines).decode())}
 
 
 def test_counters_and_gauges_keep_their_names_and_labels():
     found = read(
-        family("counter", "kubelet_evictions", "By signal", {("memory.available",): 2}, ("eviction_signal",)),
-        family("gauge", "depth", "One value", 3),
-        family("gauge", "odd", 'A "label"\\', {('a"b\\c\nd',): 1}, ("name",)),
-        family("gauge", "nothing", "No samples", {}, ("name",)),
+        render_family("counter", "kubelet_evictions", "By signal", {("memory.available",): 2}, ("eviction_signal",)),
+        render_family("gauge", "depth", "One value", 3),
+        render_family("gauge", "odd", 'A "label"\\', {('a"b\\c\nd',): 1}, ("name",)),
+        render_family("gauge", "nothing", "No samples", {}, ("name",)),
     )
     assert found["kubelet_evictions"].type == "counter"
     assert found["kubelet_evictions"].samples[0].labels == {"eviction_signal": "memory.available"}
@@ -33,7 +39,7 @@ def test_histogram_buckets_are_cumulative():
     seconds = Histogram((0.1, 1.0), ("verb",))
     for value in (0.05, 0.1, 0.5, 7.0):
         seconds.observe(value, "get")
-    samples = read(histogram("seconds", "How long", seconds, {"host": "a"}))["seconds"].samples
+    samples = read(render_histogram("seconds", "How long", seconds, {"host": "a"}))["seconds"].samples
     counts = {item.labels["le"]: item.value for item in samples if item.name == "seconds_bucket"}
     assert counts == {"0.1": 2.0, "1": 3.0, "+Inf": 4.0}
     others = {item.name: item.value for item in samples if "le" not in item.labels}
@@ -43,7 +49,7 @@ def test_histogram_buckets_are_cumulative():
 
 
 def test_process_and_build_info_metrics():
-    found = read(*process())
+    found = read(*process_metrics())
     assert found["process_resident_memory_bytes"].samples[0].value > 1 << 20
     assert found["process_cpu_seconds"].type == "counter"
     assert found["go_goroutines"].samples[0].value == threading.active_count()
@@ -53,7 +59,7 @@ def test_process_and_build_info_metrics():
 def test_tasks_count_as_goroutines():
     async def told() -> float:
         others = [asyncio.create_task(asyncio.sleep(60)) for _ in range(5)]
-        value = read(*usage())["go_goroutines"].samples[0].value
+        value = read(*resource_usage_metrics())["go_goroutines"].samples[0].value
         for task in others:
             task.cancel()
         return value

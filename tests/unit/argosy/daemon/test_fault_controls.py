@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from argosy.daemon import fault_controls
-from argosy.daemon.fault_controls import Controls
+from argosy.daemon.fault_controls import FaultSettings
 from argosy.host import real_host
 
 PROGRAM = """
@@ -31,24 +31,24 @@ print(round(real_host().clock.now() - real))
 @pytest.fixture
 def path(tmp_path: Path) -> str:
     result = str(tmp_path / "controls" / "etcd-1.ctl")
-    fault_controls.ensure(result)
+    fault_controls.ensure_controls_file(result)
     return result
 
 
 def test_clock_skew_is_applied_and_reset(path: str) -> None:
-    clock = fault_controls.faulty(real_host(), path).clock
+    clock = fault_controls.build_faulty_host(real_host(), path).clock
     for skew_s in (3600.0, -86400.0, 0.0):
-        fault_controls.write(path, Controls(skew_s=skew_s))
+        fault_controls.write_faults(path, FaultSettings(clock_skew_s=skew_s))
         assert abs(clock.now() - time.time() - skew_s) < 5
         assert abs(clock.monotonic() - time.monotonic()) < 5
 
 
 def test_full_disk_rejects_growth_but_allows_shrinking(path: str, tmp_path: Path) -> None:
-    disk = fault_controls.faulty(real_host(), path).disk
+    disk = fault_controls.build_faulty_host(real_host(), path).disk
     there = str(tmp_path / "there")
     file = disk.open(there, create=True)
     file.pwrite(b"12345678", 0)
-    fault_controls.write(path, Controls(disk_full=True))
+    fault_controls.write_faults(path, FaultSettings(disk_full=True))
     for attempt in (
         lambda: file.pwrite(b"x", 8),
         lambda: file.truncate(9),
@@ -62,15 +62,15 @@ def test_full_disk_rejects_growth_but_allows_shrinking(path: str, tmp_path: Path
     file.pwrite(b"87654321", 0)
     file.truncate(4)
     assert (file.size(), file.pread(8, 0), disk.listdir(str(tmp_path))) == (4, b"8765", ["controls", "there"])
-    fault_controls.write(path, Controls())
+    fault_controls.write_faults(path, FaultSettings())
     file.pwrite(b"x", 4)
     assert file.size() == 5 and disk.free_bytes(there) > 0
 
 
 def test_slow_disk_delays_sync(path: str, tmp_path: Path) -> None:
-    disk = fault_controls.faulty(real_host(), path).disk
+    disk = fault_controls.build_faulty_host(real_host(), path).disk
     file = disk.open(str(tmp_path / "there"), create=True)
-    fault_controls.write(path, Controls(sync_s=0.2))
+    fault_controls.write_faults(path, FaultSettings(sync_delay_s=0.2))
     for sync in (file.datasync, lambda: disk.sync_dir(str(tmp_path))):
         begun_s = time.monotonic()
         sync()
@@ -78,7 +78,7 @@ def test_slow_disk_delays_sync(path: str, tmp_path: Path) -> None:
 
 
 def test_daemon_accepts_the_fault_controls_flag(path: str, tmp_path: Path) -> None:
-    fault_controls.write(path, Controls(skew_s=1000))
+    fault_controls.write_faults(path, FaultSettings(clock_skew_s=1000))
     line = [sys.executable, "-c", PROGRAM]
     skewed = subprocess.run([*line, "--fault-controls", path], capture_output=True, text=True, check=True)
     right = subprocess.run(line, capture_output=True, text=True, check=True)

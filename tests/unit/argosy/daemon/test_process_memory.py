@@ -14,19 +14,19 @@ from tests.scene import real_time, scene
 COUNT, SIZE = 100, 900_000
 
 
-def leave_holes() -> list[bytes]:
+def fragment_heap() -> list[bytes]:
     """Free large blocks and return the small ones that were allocated between them."""
     bytes(16 << 20)  # once freed, smaller ones are no longer mapped one by one
     blocks = [(b"x" * SIZE, b"y" * 50_000) for _ in range(COUNT)]
     return [small for _, small in blocks]
 
 
-async def give_back() -> None:
-    process_memory.PERIOD_S = 0.01  # type: ignore[misc]
+async def check_memory_released() -> None:
+    process_memory.TRIM_INTERVAL_S = 0.01  # type: ignore[misc]
     before = process_memory.resident_bytes()
-    tending = asyncio.create_task(process_memory.tend())
+    tending = asyncio.create_task(process_memory.trim_heap_periodically())
     await asyncio.sleep(0)
-    small = leave_holes()
+    small = fragment_heap()
     assert process_memory.resident_bytes() - before > COUNT * SIZE // 2, "the C library keeps them"
     async with asyncio.timeout(30):
         while process_memory.resident_bytes() - before > COUNT * SIZE // 4:
@@ -45,7 +45,7 @@ def test_freed_memory_is_returned_to_the_os() -> None:
 async def test_startup_objects_are_frozen_out_of_gc() -> None:
     usual, frozen = gc.get_threshold(), gc.get_freeze_count()
     ready = asyncio.Event()
-    sparing = asyncio.create_task(process_memory.spare_cache(ready))
+    sparing = asyncio.create_task(process_memory.defer_full_gc_until(ready))
     try:
         await asyncio.sleep(0)
         assert gc.get_threshold()[2] > 10 * usual[2]

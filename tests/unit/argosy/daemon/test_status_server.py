@@ -11,7 +11,7 @@ from argosy.daemon.status_server import StatusResponse, StatusServer
 from tests.scene import real_time, scene
 
 
-async def answer(question):
+async def handle_request(question):
     if question.path == "/fails":
         raise RuntimeError("broken")
     return StatusResponse(200, f"{question.path} {question.query} {question.headers.get('x', '')}".encode())
@@ -19,7 +19,7 @@ async def answer(question):
 
 @contextlib.asynccontextmanager
 async def serving():
-    server = StatusServer("127.0.0.1:0", answer)
+    server = StatusServer("127.0.0.1:0", handle_request)
     running = asyncio.ensure_future(server.run())
     await server.listening.wait()
     try:
@@ -29,7 +29,7 @@ async def serving():
         await asyncio.gather(running, return_exceptions=True)
 
 
-async def ask(port, request):
+async def send_request(port, request):
     """Send a raw request and return all bytes received until the server closes the connection."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(request)
@@ -41,7 +41,7 @@ async def ask(port, request):
 @scene(real_time)
 async def test_a_connection_serves_one_request_after_the_other():
     async with serving() as port:
-        found = await ask(
+        found = await send_request(
             port,
             b"GET /a%20b?c=d HTTP/1.1\r\nHost: x\r\nX: 1\r\n\r\n"
             b"HEAD /a HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -68,7 +68,7 @@ def test_non_get_request_closes_the_connection(request_, code):
     async def play():
         async with serving() as port:
             with contextlib.suppress(ConnectionError):
-                found = await ask(port, request_)
+                found = await send_request(port, request_)
                 assert found.partition(b" ")[2][:3] == code
 
     asyncio.run(play())

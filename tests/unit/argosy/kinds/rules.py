@@ -2,13 +2,13 @@
 
 from typing import Any
 
-from argosy.kinds import ALL
+from argosy.kinds import BUILTIN_KINDS
 from argosy.kinds.kind import Kind
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 NOW = 1767225600.0
-THEN = "2025-12-31T23:58:30Z"
+EARLIER_TIMESTAMP = "2025-12-31T23:58:30Z"
 
 
 def workload_spec(**changes: Any) -> JsonObject:
@@ -23,10 +23,10 @@ def workload_spec(**changes: Any) -> JsonObject:
 
 
 def kind_of(name: str) -> Kind:
-    return next(kind for kind in ALL if kind.kind == name)
+    return next(kind for kind in BUILTIN_KINDS if kind.kind == name)
 
 
-def made(name: str, obj: JsonObject) -> JsonObject:
+def prepare_for_create(name: str, obj: JsonObject) -> JsonObject:
     """Return a copy of an object, defaulted and prepared for creation but not validated."""
     kind, new = kind_of(name), meta.copy_object(obj)
     new.setdefault("metadata", {"name": "x", "namespace": "default"})
@@ -35,23 +35,23 @@ def made(name: str, obj: JsonObject) -> JsonObject:
     return new
 
 
-def updated(name: str, obj: JsonObject, old: JsonObject) -> JsonObject:
+def prepare_for_update(name: str, obj: JsonObject, old: JsonObject) -> JsonObject:
     """Return a copy of an object, defaulted and prepared as an update of `old` but not validated."""
     kind, new = kind_of(name), meta.copy_object(obj)
     new.setdefault("metadata", {"name": "x", "namespace": "default"})
     kind.default(new)
-    kind.prepare_update(new, made(name, old))
+    kind.prepare_update(new, prepare_for_create(name, old))
     return new
 
 
-def failures(name: str, obj: JsonObject) -> list[str]:
-    kind, new = kind_of(name), made(name, obj)
+def create_errors(name: str, obj: JsonObject) -> list[str]:
+    kind, new = kind_of(name), prepare_for_create(name, obj)
     return [str(error) for error in kind.validate(new) + kind.validate_create(new)]
 
 
-def changes(name: str, new: JsonObject, old: JsonObject) -> list[str]:
+def update_errors(name: str, new: JsonObject, old: JsonObject) -> list[str]:
     return [str(error) for error in kind_of(name).validate_update(new, old)]
 
 
-def cells(name: str, obj: JsonObject) -> dict[str, object]:
-    return {column.name: column.value(obj, NOW) for column in kind_of(name).table}
+def table_cells(name: str, obj: JsonObject) -> dict[str, object]:
+    return {column.name: column.value(obj, NOW) for column in kind_of(name).table_columns}

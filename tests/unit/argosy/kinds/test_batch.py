@@ -21,7 +21,7 @@ def job(name: str = "work", **spec: Any) -> JsonObject:
     return obj
 
 
-def complaints(obj: JsonObject) -> list[str]:
+def validation_errors(obj: JsonObject) -> list[str]:
     return [str(error) for error in JOB.validate(obj)]
 
 
@@ -47,25 +47,25 @@ def test_generated_labels() -> None:
     }  # fmt: skip
     assert made["spec"]["template"]["metadata"]["labels"] == own == meta.labels(made)
     assert made["spec"]["selector"] == {"matchLabels": {"batch.kubernetes.io/controller-uid": "u1"}}
-    assert complaints(made) == []
+    assert validation_errors(made) == []
     template = {
         "metadata": {"labels": {"app": "a", "job-name": "other"}},
         "spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]},
     }
-    [message] = complaints(job(template=template))
+    [message] = validation_errors(job(template=template))
     assert (
         message.startswith("spec.template.metadata.labels[job-name]: Invalid value") and "must be 'work'" in message
     )
     del template["metadata"]["labels"]["job-name"]  # type: ignore[attr-defined]
     chosen = job(template=template, manualSelector=True, selector={"matchLabels": {"app": "a"}})
-    assert complaints(chosen) == [] and chosen["spec"]["template"]["metadata"]["labels"] == {"app": "a"}
-    assert "spec.selector: Required value" in complaints(job(template=template, manualSelector=True))
+    assert validation_errors(chosen) == [] and chosen["spec"]["template"]["metadata"]["labels"] == {"app": "a"}
+    assert "spec.selector: Required value" in validation_errors(job(template=template, manualSelector=True))
 
 
 EXIT = {"operator": "In", "values": [1]}
 
 
-def failing(**rule: Any) -> JsonObject:
+def pod_failure_policy(**rule: Any) -> JsonObject:
     return {"podFailurePolicy": {"rules": [{"action": "FailJob", **rule}]}}
 
 
@@ -91,22 +91,25 @@ INDEXED = {"completionMode": "Indexed", "completions": 4}
         ({"managedBy": "a.b/" + "x" * 60}, "spec.managedBy: Too long"),
         ({"podReplacementPolicy": "Never"}, '"Never": supported values: "Failed", "TerminatingOrFailed"'),
         (
-            {"podReplacementPolicy": "TerminatingOrFailed", **failing(onExitCodes=EXIT)},
+            {"podReplacementPolicy": "TerminatingOrFailed", **pod_failure_policy(onExitCodes=EXIT)},
             'spec.podReplacementPolicy: Unsupported value: "TerminatingOrFailed": supported values: "Failed"',
         ),
-        (failing(), "rules[0]: Invalid value: specifying one of OnExitCodes and OnPodConditions is required"),
+        (pod_failure_policy(),
+         "rules[0]: Invalid value: specifying one of OnExitCodes and OnPodConditions is required"),
         (
-            failing(onExitCodes=EXIT, onPodConditions=[{"type": "A", "status": "True"}]),
+            pod_failure_policy(onExitCodes=EXIT, onPodConditions=[{"type": "A", "status": "True"}]),
             "rules[0]: Invalid value: specifying both OnExitCodes and OnPodConditions is not supported",
         ),
-        (failing(action="FailIndex", onExitCodes=EXIT), "requires the backoffLimitPerIndex to be set"),
-        (failing(action="", onExitCodes=EXIT), 'valid values: ["Count" "FailIndex" "FailJob" "Ignore"]'),
-        (failing(onExitCodes={**EXIT, "values": [0]}), "must not be 0 for the In operator"),
-        (failing(onExitCodes={**EXIT, "values": [2, 1]}), "values: Invalid value: [2,1]: must be ordered"),
-        (failing(onExitCodes={**EXIT, "values": [1, 1]}), "values[1]: Duplicate value: 1"),
-        (failing(onExitCodes={**EXIT, "values": []}), "at least one value is required"),
-        (failing(onExitCodes={**EXIT, "containerName": "z"}), "must be one of the container or initContainer names"),
-        (failing(onPodConditions=[{"type": "b ad", "status": "True"}]), "onPodConditions[0].type: Invalid value"),
+        (pod_failure_policy(action="FailIndex", onExitCodes=EXIT), "requires the backoffLimitPerIndex to be set"),
+        (pod_failure_policy(action="", onExitCodes=EXIT), 'valid values: ["Count" "FailIndex" "FailJob" "Ignore"]'),
+        (pod_failure_policy(onExitCodes={**EXIT, "values": [0]}), "must not be 0 for the In operator"),
+        (pod_failure_policy(onExitCodes={**EXIT, "values": [2, 1]}), "values: Invalid value: [2,1]: must be ordered"),
+        (pod_failure_policy(onExitCodes={**EXIT, "values": [1, 1]}), "values[1]: Duplicate value: 1"),
+        (pod_failure_policy(onExitCodes={**EXIT, "values": []}), "at least one value is required"),
+        (pod_failure_policy(onExitCodes={**EXIT, "containerName": "z"}),
+            "must be one of the container or initContainer names"),
+        (pod_failure_policy(onPodConditions=[{"type": "b ad", "status": "True"}]),
+            "onPodConditions[0].type: Invalid value"),
         ({"successPolicy": {"rules": [{"succeededCount": 1}]}}, "requires indexed completion mode"),
         ({**INDEXED, "successPolicy": {"rules": []}}, "at least one rules must be specified"),
         ({**INDEXED, "successPolicy": {"rules": [{}]}}, "at least one of succeededCount or succeededIndexes"),
@@ -119,27 +122,27 @@ INDEXED = {"completionMode": "Indexed", "completions": 4}
     ],
 )  # fmt: skip
 def test_rules(spec: JsonObject, said: str) -> None:
-    found = complaints(job(**spec))
+    found = validation_errors(job(**spec))
     assert any(said in text for text in found), found
 
 
 def test_job_template_restart_policy_and_name_validation() -> None:
     path = "spec.template.spec.restartPolicy"
     containers = [{"name": "c", "image": "i"}]
-    assert f'{path}: Required value: valid values: "OnFailure", "Never"' in complaints(
+    assert f'{path}: Required value: valid values: "OnFailure", "Never"' in validation_errors(
         job(template={"spec": {"containers": containers}})
     )
     template = {"spec": {"restartPolicy": "OnFailure", "containers": containers}}
-    assert complaints(job(template=template)) == []
-    found = complaints(job(template=template, **failing(onExitCodes=EXIT)))
+    assert validation_errors(job(template=template)) == []
+    found = validation_errors(job(template=template, **pod_failure_policy(onExitCodes=EXIT)))
     assert (
         f'{path}: Invalid value: "OnFailure": only "Never" is supported when podFailurePolicy is specified' in found
     )
-    [long] = complaints(job("n" * 62, **INDEXED))
+    [long] = validation_errors(job("n" * 62, **INDEXED))
     assert "will not able to create pod with invalid DNS label" in long
 
 
-def changed(old: JsonObject, **spec: Any) -> list[str]:
+def update_errors(old: JsonObject, **spec: Any) -> list[str]:
     new = meta.copy_object(old)
     for key, value in spec.items():
         part = new["spec"]["template"]["spec"] if key in ("nodeSelector", "affinity", "hostname") else new["spec"]
@@ -149,15 +152,15 @@ def changed(old: JsonObject, **spec: Any) -> list[str]:
 
 def test_job_update_validation() -> None:
     old = job(completions=2)
-    assert changed(old, parallelism=3, backoffLimit=1, suspend=True, activeDeadlineSeconds=9) == []
-    assert changed(old, completions=3) == ["spec.completions: Invalid value: 3: field is immutable"]
-    assert changed(old, completionMode="Indexed") == [
+    assert update_errors(old, parallelism=3, backoffLimit=1, suspend=True, activeDeadlineSeconds=9) == []
+    assert update_errors(old, completions=3) == ["spec.completions: Invalid value: 3: field is immutable"]
+    assert update_errors(old, completionMode="Indexed") == [
         'spec.completionMode: Invalid value: "Indexed": field is immutable'
     ]
-    assert len(changed(old, nodeSelector={"a": "b"})) == 1
+    assert len(update_errors(old, nodeSelector={"a": "b"})) == 1
     indexed = job(**INDEXED, parallelism=4)
-    assert changed(indexed, completions=8, parallelism=8) == []
-    assert changed(indexed, completions=8) == [
+    assert update_errors(indexed, completions=8, parallelism=8) == []
+    assert update_errors(indexed, completions=8) == [
         "spec.completions: Invalid value: 8: can only be modified in tandem with spec.parallelism"
     ]
 
@@ -165,13 +168,13 @@ def test_job_update_validation() -> None:
 def test_scheduling_constraints_are_mutable_while_suspended() -> None:
     old = job(suspend=True)
     affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": []}}}
-    assert changed(old, nodeSelector={"a": "b"}, affinity=affinity) == []
-    assert len(changed(old, affinity={"podAffinity": {}})) == 1
-    assert [text.partition(": ")[0] for text in changed(old, hostname="x")] == ["spec.template.spec"]
+    assert update_errors(old, nodeSelector={"a": "b"}, affinity=affinity) == []
+    assert len(update_errors(old, affinity={"podAffinity": {}})) == 1
+    assert [text.partition(": ")[0] for text in update_errors(old, hostname="x")] == ["spec.template.spec"]
     began = {**old, "status": {"startTime": "2027-01-01T00:00:00Z", "active": 1}}
-    assert [text.partition(": ")[0] for text in changed(began, nodeSelector={"a": "b"})] == ["spec.template"]
+    assert [text.partition(": ")[0] for text in update_errors(began, nodeSelector={"a": "b"})] == ["spec.template"]
     resting = {"startTime": "2027-01-01T00:00:00Z", "conditions": [{"type": "Suspended", "status": "True"}]}
-    assert changed({**old, "status": resting}, nodeSelector={"a": "b"}) == []
+    assert update_errors({**old, "status": resting}, nodeSelector={"a": "b"}) == []
 
 
 def condition(*types: str) -> list[JsonObject]:
@@ -217,17 +220,17 @@ def test_job_status_index_validation() -> None:
     assert 'error parsing completedIndexes: too large index: "9"' in str(error)
 
 
-def shown(obj: JsonObject, kind: Any = JOB) -> list[object]:
+def table_cells(obj: JsonObject, kind: Any = JOB) -> list[object]:
     return [column.value(obj, EPOCH_S) for column in kind.table if not column.priority]
 
 
 def test_columns() -> None:
-    assert [column.name for column in JOB.table] == [
+    assert [column.name for column in JOB.table_columns] == [
         "Name", "Status", "Completions", "Duration", "Age", "Containers", "Images", "Selector",
     ]  # fmt: skip
-    assert shown({**job(completions=3), "status": ENDED | {"succeeded": 3}})[1:4] == ["Complete", "3/3", "60m"]
-    assert shown(job(parallelism=2))[1:4] == ["Running", "0/1 of 2", ""]
-    assert shown({**job(), "status": {"conditions": condition("Suspended")}})[1] == "Suspended"
+    assert table_cells({**job(completions=3), "status": ENDED | {"succeeded": 3}})[1:4] == ["Complete", "3/3", "60m"]
+    assert table_cells(job(parallelism=2))[1:4] == ["Running", "0/1 of 2", ""]
+    assert table_cells({**job(), "status": {"conditions": condition("Suspended")}})[1] == "Suspended"
 
 
 def cron_job(**spec: Any) -> JsonObject:
@@ -254,10 +257,10 @@ def test_cron_job_defaults_and_columns() -> None:
         "concurrencyPolicy": "Allow", "suspend": False, "successfulJobsHistoryLimit": 3, "failedJobsHistoryLimit": 1,
     }  # fmt: skip
     assert "backoffLimit" not in made["spec"]["jobTemplate"]["spec"], "that is for the Job to be given"
-    assert [column.name for column in CRON_JOB.table][:7] == [
+    assert [column.name for column in CRON_JOB.table_columns][:7] == [
         "Name", "Schedule", "Timezone", "Suspend", "Active", "Last Schedule", "Age",
     ]  # fmt: skip
-    assert shown(made, CRON_JOB)[:6] == ["report", "0 * * * *", "<none>", "False", 0, "<none>"]
+    assert table_cells(made, CRON_JOB)[:6] == ["report", "0 * * * *", "<none>", "False", 0, "<none>"]
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from argosy.objects import names
-from tests.unit.argosy.kinds.rules import changes, failures, kind_of, made
+from tests.unit.argosy.kinds.rules import create_errors, kind_of, prepare_for_create, update_errors
 
 REQUEST = {"name": "r", "exactly": {"deviceClassName": "c"}}
 CHOICES = {"name": "s", "firstAvailable": [{"name": "a", "deviceClassName": "c"}]}
@@ -16,8 +16,8 @@ SLICE = {"driver": "d", "pool": {"name": "p", "resourceSliceCount": 1}, "nodeNam
 ALLOCATED = {"request": "r", "driver": "d", "pool": "p", "device": "one"}
 UUID = "0f7bc1ab-1c58-4d0f-9c35-1f0dd3b9a7a1"
 MEANT = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'"
-LABEL, IDENTIFIER, SUBDOMAIN = names.LABEL_MESSAGE, names.C_IDENTIFIER_MESSAGE, names.SUBDOMAIN_MESSAGE
-KEY = f"name part {names.QUALIFIED_MESSAGE}"
+LABEL, IDENTIFIER, SUBDOMAIN = names.DNS_LABEL_MESSAGE, names.C_IDENTIFIER_MESSAGE, names.SUBDOMAIN_MESSAGE
+KEY = f"name part {names.QUALIFIED_NAME_MESSAGE}"
 BOTH = 'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set'
 QUALIFIED = "a fully qualified name must be a domain and a name separated by a slash"
 
@@ -83,16 +83,16 @@ TOLERATION = "spec.devices.requests[0].exactly.tolerations[0]"
     ],
 )  # fmt: skip
 def test_resource_claim_request_validation(obj: dict[str, Any], expected: list[str]) -> None:
-    assert [text.removeprefix("spec.devices.") for text in failures("ResourceClaim", obj)] == [
+    assert [text.removeprefix("spec.devices.") for text in create_errors("ResourceClaim", obj)] == [
         text.removeprefix("spec.devices.") for text in expected
     ]
-    template = failures("ResourceClaimTemplate", {"spec": obj})
-    assert [text.removeprefix("spec.") for text in template] == failures("ResourceClaim", obj)
+    template = create_errors("ResourceClaimTemplate", {"spec": obj})
+    assert [text.removeprefix("spec.") for text in template] == create_errors("ResourceClaim", obj)
 
 
 def test_claim_template_metadata_allows_only_labels_and_annotations() -> None:
     metadata = {"labels": {"a": "b"}, "uid": "u", "name": "n", "annotations": {"/x": ""}, "generation": 0}
-    assert failures("ResourceClaimTemplate", {"spec": {"metadata": metadata, **claim()}}) == [
+    assert create_errors("ResourceClaimTemplate", {"spec": {"metadata": metadata, **claim()}}) == [
         'spec.metadata.annotations: Invalid value: "/x": prefix part must be non-empty',
         "spec.metadata.name: Forbidden: cannot be set",
         "spec.metadata.uID: Forbidden: cannot be set",
@@ -100,10 +100,10 @@ def test_claim_template_metadata_allows_only_labels_and_annotations() -> None:
 
 
 def test_claim_template_update_reports_validation_and_immutability_errors() -> None:
-    old = made("ResourceClaimTemplate", {"spec": claim()})
-    assert changes("ResourceClaimTemplate", old, old) == []
+    old = prepare_for_create("ResourceClaimTemplate", {"spec": claim()})
+    assert update_errors("ResourceClaimTemplate", old, old) == []
     new = {"spec": {**old["spec"], "metadata": {"name": "n"}}}
-    found = changes("ResourceClaimTemplate", new, old)
+    found = update_errors("ResourceClaimTemplate", new, old)
     assert found[0] == "spec.metadata.name: Forbidden: cannot be set"
     assert found[1].endswith(": field is immutable")
 
@@ -122,7 +122,7 @@ def test_claim_template_update_reports_validation_and_immutability_errors() -> N
 )
 def test_names_of_extended_resources(name: str, valid: bool) -> None:
     fault = f'spec.extendedResourceName: Invalid value: "{name}": must be a valid extended resource name'
-    assert failures("DeviceClass", {"spec": {"extendedResourceName": name}}) == ([] if valid else [fault])
+    assert create_errors("DeviceClass", {"spec": {"extendedResourceName": name}}) == ([] if valid else [fault])
 
 
 ONE = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required"
@@ -151,7 +151,7 @@ COUNTERS = {"name": "s", "counters": {"memory": {"value": "1Gi"}}}
     ],
 )  # fmt: skip
 def test_slices(spec: dict[str, Any], expected: list[str]) -> None:
-    assert failures("ResourceSlice", {"spec": {**SLICE, **spec}}) == expected
+    assert create_errors("ResourceSlice", {"spec": {**SLICE, **spec}}) == expected
 
 
 def shared(capacity: str, **policy: Any) -> dict[str, Any]:
@@ -213,7 +213,7 @@ def shared(capacity: str, **policy: Any) -> dict[str, Any]:
     ],
 )  # fmt: skip
 def test_devices_of_a_slice(device: dict[str, Any], expected: list[str]) -> None:
-    found = failures("ResourceSlice", {"spec": {**SLICE, "devices": [{"name": "d", **device}]}})
+    found = create_errors("ResourceSlice", {"spec": {**SLICE, "devices": [{"name": "d", **device}]}})
     assert [text.removeprefix("spec.devices[0]").removeprefix(".") for text in found] == expected
 
 
@@ -221,7 +221,7 @@ def test_per_device_node_selection_validation() -> None:
     devices = [{"name": "a", "nodeName": "n"}, {"name": "b"}, {"name": "c", "allNodes": True, "nodeName": "n"}]
     spec = {**SLICE, "nodeName": None, "perDeviceNodeSelection": True, "devices": devices}
     wanted = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {OWN}"
-    assert failures("ResourceSlice", {"spec": spec}) == [
+    assert create_errors("ResourceSlice", {"spec": spec}) == [
         f"spec.devices[1]: Required value: {wanted}",
         f'spec.devices[2]: Invalid value: "{{`nodeName`, `allNodes`}}": {wanted}',
     ]
@@ -231,12 +231,12 @@ def test_unchanged_devices_are_not_revalidated() -> None:
     """Objects stored by an earlier release stay valid when a later one adds rules."""
     old = {"spec": {**SLICE, "devices": [{"name": "D"}]}}
     new = {"spec": {**old["spec"], "pool": {**SLICE["pool"], "generation": 2}}}
-    assert changes("ResourceSlice", new, old) == []
+    assert update_errors("ResourceSlice", new, old) == []
     new["spec"]["devices"] = [{"name": "E"}]
-    assert changes("ResourceSlice", new, old) == [f'spec.devices[0].name: Invalid value: "E": {LABEL}']
+    assert update_errors("ResourceSlice", new, old) == [f'spec.devices[0].name: Invalid value: "E": {LABEL}']
 
 
-def status_changes(status: dict[str, Any], old: dict[str, Any]) -> list[str]:
+def status_update_errors(status: dict[str, Any], old: dict[str, Any]) -> list[str]:
     kind, spec = kind_of("ResourceClaim"), claim()
     new = {"metadata": {}, **spec, "status": status}
     kind.default(new)
@@ -256,13 +256,13 @@ def status_changes(status: dict[str, Any], old: dict[str, Any]) -> list[str]:
 )  # fmt: skip
 def test_allocation_result_validation(result: dict[str, Any], expected: list[str]) -> None:
     status = {"allocation": {"devices": {"results": [{**ALLOCATED, **result}]}}}
-    found = status_changes(status, {})
+    found = status_update_errors(status, {})
     assert [text.removeprefix("status.allocation.devices.results[0].") for text in found] == expected
 
 
 def test_allocation_config_source_validation() -> None:
     config = [{**OPAQUE, "source": "A b"}, {"source": "FromClass", "requests": ["0"]}]
-    assert status_changes({"allocation": {"devices": {"config": config}}}, {}) == [
+    assert status_update_errors({"allocation": {"devices": {"config": config}}}, {}) == [
         'status.allocation.devices.config[0].source: Unsupported value: "A b": supported values: "FromClaim", "FromClass"',
         f'status.allocation.devices.config[1].requests[0]: Invalid value: "0": {MEANT}',
         "status.allocation.devices.config[1].opaque: Required value",
@@ -282,7 +282,7 @@ def test_allocation_config_source_validation() -> None:
 def test_device_status_validation(device: dict[str, Any], expected: list[str]) -> None:
     allocation = {"devices": {"results": [ALLOCATED]}}
     status = {"allocation": allocation, "devices": [{**ALLOCATED, **device}]}
-    found = status_changes(status, {"allocation": allocation})
+    found = status_update_errors(status, {"allocation": allocation})
     assert [text.removeprefix("status.devices[0].") for text in found] == expected
 
 
@@ -299,7 +299,7 @@ def test_device_status_is_dropped_on_deallocation() -> None:
 
 def test_unreleased_fields_are_dropped() -> None:
     device = {"name": "d", "nodeAllocatableResourceMappings": {}, "attributes": {"a": {"int": 1, "ints": [1]}}}
-    new = made("ResourceSlice", {"spec": {**SLICE, "devices": [device]}})
+    new = prepare_for_create("ResourceSlice", {"spec": {**SLICE, "devices": [device]}})
     assert new["spec"]["devices"] == [{"name": "d", "attributes": {"a": {"int": 1}}}]
 
 
@@ -314,5 +314,5 @@ def test_steps_of_a_capacity_are_exact_and_positive(step: str, default: str, fau
         "allowMultipleAllocations": True,
         "capacity": {"rate": {"value": "10", "requestPolicy": policy}},
     }
-    found = failures("ResourceSlice", {"spec": {**SLICE, "devices": [device]}})
+    found = create_errors("ResourceSlice", {"spec": {**SLICE, "devices": [device]}})
     assert [fault in text for text in found] == [True] * bool(fault)

@@ -33,7 +33,7 @@ def test_invalid_ingress_is_rejected(spec: JsonObject, field: str) -> None:
 def test_valid_ingress_is_accepted_and_printed() -> None:
     obj = ingress("a", *((f"h{n}.test", [path("/")]) for n in range(5)), tls=[{"secretName": "s"}])
     assert INGRESS.validate(obj) == []
-    shown = {column.name: column.value(obj, 0.0) for column in INGRESS.table[:5]}
+    shown = {column.name: column.value(obj, 0.0) for column in INGRESS.table_columns[:5]}
     assert shown["Hosts"] == "h0.test,h1.test,h2.test + 2 more..." and shown["Ports"] == "80, 443"
     cls = {"metadata": {"name": "n"}, "spec": {"controller": "example.com/x"}}
     assert INGRESS_CLASS.validate(cls) == []

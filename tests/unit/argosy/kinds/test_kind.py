@@ -2,26 +2,26 @@
 
 import pytest
 
-from argosy.kinds import ALL, KINDS
+from argosy.kinds import BUILTIN_KINDS, KINDS
 from argosy.kinds.kind import Kind
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import NOW, made
+from tests.unit.argosy.kinds.rules import NOW, prepare_for_create
 
 
 def test_kinds_and_short_names_are_unique() -> None:
-    assert len({(kind.group, kind.plural) for kind in ALL}) == len(ALL)
-    assert len({(kind.group, kind.kind) for kind in ALL}) == len(ALL)
-    for kind in ALL:
+    assert len({(kind.group, kind.plural) for kind in BUILTIN_KINDS}) == len(BUILTIN_KINDS)
+    assert len({(kind.group, kind.kind) for kind in BUILTIN_KINDS}) == len(BUILTIN_KINDS)
+    for kind in BUILTIN_KINDS:
         assert kind.singular == kind.kind.lower()
-        assert KINDS.resource(kind.group, kind.plural) is kind
-        assert KINDS.kind(kind.group, kind.kind) is kind
-    assert KINDS.resource("events.k8s.io", "events") is KINDS.resource("", "events")
-    short = [name for kind in ALL for name in kind.short_names]
+        assert KINDS.get_by_resource(kind.group, kind.plural) is kind
+        assert KINDS.get_by_kind(kind.group, kind.kind) is kind
+    assert KINDS.get_by_resource("events.k8s.io", "events") is KINDS.get_by_resource("", "events")
+    short = [name for kind in BUILTIN_KINDS for name in kind.short_names]
     assert len(set(short)) == len(short)
 
 
-@pytest.mark.parametrize("kind", ALL, ids=lambda kind: kind.kind)
+@pytest.mark.parametrize("kind", BUILTIN_KINDS, ids=lambda kind: kind.kind)
 @pytest.mark.parametrize(
     "obj", [{}, {"metadata": {}}, {"metadata": {"name": "x"}, "spec": {}, "status": {}}], ids=str
 )
@@ -34,13 +34,13 @@ def test_an_empty_object_crashes_nothing(kind: Kind, obj: JsonObject) -> None:
     kind.validate_update(new, new)
     kind.validate_status_update(new, new)
     kind.prepare_update(new, meta.copy_object(new))
-    for column in kind.table:
+    for column in kind.table_columns:
         column.value(new, NOW)
     for getter in kind.fields.values():
         assert isinstance(getter(new), str)
 
 
-@pytest.mark.parametrize("kind", ALL, ids=lambda kind: kind.kind)
+@pytest.mark.parametrize("kind", BUILTIN_KINDS, ids=lambda kind: kind.kind)
 def test_defaulting_is_idempotent(kind: Kind) -> None:
     obj: JsonObject = {"metadata": {"name": "x"}, "spec": {"template": {"spec": {"containers": [{"name": "c"}]}}}}
     kind.default(obj)
@@ -64,7 +64,7 @@ def test_templates_get_no_default_host_ports(name: str, template_at: tuple[str, 
     obj: JsonObject = {"spec": {"hostNetwork": True, "containers": [container]}}
     for part in reversed(template_at):
         obj = {part: obj}
-    obj = made(name, obj)
+    obj = prepare_for_create(name, obj)
     for part in template_at:
         obj = obj[part]
     assert obj["spec"]["containers"][0]["ports"] == [{"containerPort": 80, "protocol": "TCP"}]
@@ -81,5 +81,5 @@ def test_templates_get_no_default_host_ports(name: str, template_at: tuple[str, 
     ],
 )
 def test_columns(kind: str, shown: list[tuple[str, str]]) -> None:
-    (found,) = (item for item in ALL if item.kind == kind)
-    assert [(column.name, column.type) for column in found.table] == shown
+    (found,) = (item for item in BUILTIN_KINDS if item.kind == kind)
+    assert [(column.name, column.type) for column in found.table_columns] == shown

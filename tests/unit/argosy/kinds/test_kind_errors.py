@@ -59,7 +59,7 @@ def claim(**devices: object) -> JsonObject:
     ],
 )  # fmt: skip
 def test_rules(group: str, plural: str, obj: JsonObject, failure: str) -> None:
-    kind = KINDS.resource(group, plural)
+    kind = KINDS.get_by_resource(group, plural)
     assert kind is not None
     new = {"metadata": {"name": "x"}, **meta.copy_object(obj)}
     kind.default(new)
@@ -79,14 +79,14 @@ def test_rules(group: str, plural: str, obj: JsonObject, failure: str) -> None:
     ],
 )  # fmt: skip
 def test_immutable_fields(group: str, plural: str, new: JsonObject, old: JsonObject, failure: str) -> None:
-    kind = KINDS.resource(group, plural)
+    kind = KINDS.get_by_resource(group, plural)
     assert kind is not None
     found = [str(error) for error in kind.validate_update({"spec": new}, {"spec": old})]
     assert found == ([failure] if failure else [])
 
 
 def test_claim_allocation_is_immutable_and_required_for_reservation() -> None:
-    kind = KINDS.resource(DEVICES, "resourceclaims")
+    kind = KINDS.get_by_resource(DEVICES, "resourceclaims")
     assert kind is not None
     consumer = {"resource": "pods", "name": "p", "uid": "u"}
     result = {"request": "r", "driver": "d", "pool": "p", "device": "one"}
@@ -112,7 +112,7 @@ def test_claim_allocation_is_immutable_and_required_for_reservation() -> None:
     ],
 )  # fmt: skip
 def test_columns(group: str, plural: str, obj: JsonObject, shown: JsonObject) -> None:
-    kind = KINDS.resource(group, plural)
+    kind = KINDS.get_by_resource(group, plural)
     assert kind is not None
-    cells = {column.name: column.value(obj, 0.0) for column in kind.table}
+    cells = {column.name: column.value(obj, 0.0) for column in kind.table_columns}
     assert {name: cells[name] for name in shown} == shown

@@ -328,7 +328,7 @@ WRONG = [
 
 @pytest.mark.parametrize(("group", "plural", "text", "failures"), WRONG)
 def test_rules(group: str, plural: str, text: str, failures: list[str]) -> None:
-    kind = KINDS.resource(group, plural)
+    kind = KINDS.get_by_resource(group, plural)
     assert kind is not None
     new = {"metadata": {"name": "a", "namespace": "n", "uid": "u"}, **json.loads(text)}
     kind.default(new)
@@ -370,7 +370,7 @@ def test_rules(group: str, plural: str, text: str, failures: list[str]) -> None:
     ],
 )
 def test_update_rules(plural: str, old: dict[str, object], new: dict[str, object], failures: list[str]) -> None:
-    kind = KINDS.resource("", plural)
+    kind = KINDS.get_by_resource("", plural)
     assert kind is not None
     more = {"ports": [{"port": 80}]} if plural == "services" else {}
     before, after = ({"metadata": {"name": "a"}, "spec": {**more, **spec}} for spec in (old, new))
@@ -382,7 +382,7 @@ def test_update_rules(plural: str, old: dict[str, object], new: dict[str, object
 
 @pytest.mark.parametrize("plural", ["deployments", "replicasets", "statefulsets"])
 def test_a_status_with_a_negative_count_is_refused(plural: str) -> None:
-    kind = KINDS.resource("apps", plural)
+    kind = KINDS.get_by_resource("apps", plural)
     assert kind is not None
     found = kind.validate_status_update({"status": {"readyReplicas": -1, "replicas": 1}}, {})
     assert [str(error).replace("status.ready", "ready") for error in found] == [

@@ -3,7 +3,7 @@
 import pytest
 
 from argosy.objects.errors import MAX_ERRORS
-from tests.unit.argosy.kinds.rules import failures, kind_of, made
+from tests.unit.argosy.kinds.rules import create_errors, kind_of, prepare_for_create
 
 MANY = 60_000
 
@@ -32,7 +32,7 @@ WARNED = {
 
 @pytest.mark.parametrize("name", WARNED)
 def test_pods_with_long_lists_are_warned_of(name):
-    warnings = kind_of("Pod").warnings(made("Pod", WARNED[name]))
+    warnings = kind_of("Pod").warnings(prepare_for_create("Pod", WARNED[name]))
     assert bool(warnings) == (name == "one file"), warnings[:3]
 
 
@@ -60,9 +60,9 @@ def test_pods_with_long_lists_are_warned_of(name):
     ],
 )
 def test_long_lists_are_validated_without_quadratic_work(kind, obj, told):
-    found = failures(kind, obj)
+    found = create_errors(kind, obj)
     assert any(told in each for each in found) if told else not found
 
 
 def test_validation_stops_collecting_at_the_error_limit():
-    assert len(failures("Pod", {"spec": {"containers": [{"name": "!"}] * MANY}})) < 2 * MAX_ERRORS
+    assert len(create_errors("Pod", {"spec": {"containers": [{"name": "!"}] * MANY}})) < 2 * MAX_ERRORS

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.argosy.kinds.rules import kind_of, made
+from tests.unit.argosy.kinds.rules import kind_of, prepare_for_create
 
 LABEL = (
     "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end "
@@ -178,5 +178,5 @@ def test_statuses(name: str, spec: dict[str, Any], status: dict[str, Any], expec
 def test_gated_pod_condition_has_a_transition_time() -> None:
     moment = "2026-01-02T03:04:05Z"
     pod = {"metadata": {"name": "a", "creationTimestamp": moment}, "spec": {"schedulingGates": [{"name": "a"}]}}
-    (condition,) = made("Pod", pod)["status"]["conditions"]
+    (condition,) = prepare_for_create("Pod", pod)["status"]["conditions"]
     assert condition["lastTransitionTime"] == moment

@@ -14,8 +14,8 @@ from argosy.objects.types import JsonObject
 CASES = [json.loads(line) for line in Path(__file__).with_name("warnings.jsonl").read_text().splitlines()]
 
 
-def said(obj: JsonObject) -> list[str]:
-    kind = KINDS.kind(obj["apiVersion"].rpartition("/")[0], obj["kind"])
+def warnings_for(obj: JsonObject) -> list[str]:
+    kind = KINDS.get_by_kind(obj["apiVersion"].rpartition("/")[0], obj["kind"])
     assert kind is not None
     new = meta.copy_object(obj)
     kind.default(new)
@@ -26,10 +26,10 @@ def said(obj: JsonObject) -> list[str]:
 @pytest.mark.parametrize("case", CASES, ids=[f"{n}-{case['object']['kind']}" for n, case in enumerate(CASES)])
 def test_warnings_are_those_of_kubernetes(case: JsonObject) -> None:
     """In any order: upstream's differs from time to time."""
-    assert sorted(said(case["object"])) == sorted(case["warnings"])
+    assert sorted(warnings_for(case["object"])) == sorted(case["warnings"])
 
 
 def test_ordinary_pod_has_no_warnings() -> None:
     container = {"name": "c", "image": "i", "ports": [{"containerPort": 80, "name": "http"}]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": [container]}}
-    assert said(pod) == []
+    assert warnings_for(pod) == []

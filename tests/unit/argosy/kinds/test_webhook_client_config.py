@@ -10,7 +10,7 @@ PEM = base64.b64encode(b"-----BEGIN CERTIFICATE-----\nMII=\n-----END CERTIFICATE
 SERVICE = {"namespace": "a", "name": "b"}
 
 
-def complaints(config):
+def validation_errors(config):
     return [str(item) for item in webhook_client_config.validate(config, "cc")]
 
 
@@ -36,7 +36,7 @@ def test_the_port_is_443_unless_said_otherwise():
     ],
 )
 def test_valid_client_configs_are_accepted(config):
-    assert complaints(config) == []
+    assert validation_errors(config) == []
 
 
 @pytest.mark.parametrize(
@@ -62,11 +62,11 @@ def test_valid_client_configs_are_accepted(config):
     ],
 )  # fmt: skip
 def test_invalid_client_configs_are_rejected(config, said):
-    assert any(said in text for text in complaints(config)), complaints(config)
+    assert any(said in text for text in validation_errors(config)), validation_errors(config)
 
 
 def test_api_service_accepts_a_placeholder_ca_bundle():
     """As release manifests have it, until cert-manager puts the true one in its place."""
     spec = {"group": "a.b", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 10, "caBundle": "Cg=="}
     made = {"metadata": {"name": "v1.a.b"}, "spec": {**spec, "service": {"namespace": "a", "name": "b", "port": 443}}}
-    assert KINDS.resource("apiregistration.k8s.io", "apiservices").validate(made) == []
+    assert KINDS.get_by_resource("apiregistration.k8s.io", "apiservices").validate(made) == []

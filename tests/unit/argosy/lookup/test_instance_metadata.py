@@ -8,7 +8,7 @@ import pytest
 
 from argosy.lookup import instance_metadata
 from argosy.lookup.instance_metadata import MetadataError
-from argosy.wire.http import MemoryHttp, Request, Response
+from argosy.wire.http import MemoryHttpClient, Request, Response
 
 
 @pytest.mark.parametrize(
@@ -24,8 +24,8 @@ def test_unexpected_metadata_response_raises_an_error(cloud: str, answer: Respon
     async def serve(_request: Request) -> Response | None:
         return answer
 
-    http = MemoryHttp()
+    http = MemoryHttpClient()
     if answer is not None:
         http.serve("metadata.test:80", serve)
     with pytest.raises(MetadataError, match=told):
-        asyncio.run(instance_metadata.service(cloud, http, "http://metadata.test/").identity())
+        asyncio.run(instance_metadata.create_metadata_client(cloud, http, "http://metadata.test/").identity())

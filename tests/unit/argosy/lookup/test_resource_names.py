@@ -9,5 +9,5 @@ def test_every_resource_name_matches_its_kinds_storage_version() -> None:
     names = [each for each in vars(resource_names).values() if isinstance(each, ResourceName)]
     assert len(names) > 20
     for name in names:
-        kind = KINDS.resource(name.group, name.plural)
+        kind = KINDS.get_by_resource(name.group, name.plural)
         assert kind is not None and kind.version == name.version, name

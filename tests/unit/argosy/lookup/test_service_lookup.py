@@ -3,7 +3,7 @@
 import pytest
 
 from argosy.informer import InformerFactory
-from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
+from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
@@ -17,7 +17,7 @@ async def test_names_of_services_and_of_their_pods(world: World) -> None:
     metadata = {"name": "a", "namespace": "data", "labels": {"kubernetes.io/service-name": "kafka"}}
     world.api.put("endpointslices", {"metadata": metadata, "endpoints": endpoints, "ports": [{"port": 9092}]})
     informers = InformerFactory(world.client, world.host)
-    lookup = ServiceLookup.of(informers)
+    lookup = ServiceLookup.from_informers(informers)
     informers.start()
     try:
         await lookup.wait_synced()
@@ -27,7 +27,7 @@ async def test_names_of_services_and_of_their_pods(world: World) -> None:
         for name in ("localhost", "example.com", "www.example.com", "192.0.2.1"):
             assert lookup.resolve(name, 1) == (name, 1)
         for name in ("kafka-3.kafka.data.svc", "other.data.svc"):
-            with pytest.raises(NoEndpoint):
+            with pytest.raises(NoReadyEndpoint):
                 lookup.resolve(name, 1)
     finally:
         await informers.stop()

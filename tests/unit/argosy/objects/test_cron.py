@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.objects import cron
-from tests.unit.characters import ANY
+from tests.unit.characters import ANY_CHARACTER
 
 DAY_S = 86400
 
 
-def field(least: int, most: int) -> st.SearchStrategy[str]:
+def cron_field_strategy(least: int, most: int) -> st.SearchStrategy[str]:
     number = st.integers(least, most)
     # Distinct ends: cronsim reads 0-0/1 of the weekdays as every day.
     pair = st.lists(number, min_size=2, max_size=2, unique=True).map(sorted)
@@ -28,7 +28,13 @@ def field(least: int, most: int) -> st.SearchStrategy[str]:
 
 
 @given(
-    st.tuples(field(0, 59), field(0, 23), field(1, 28), field(1, 12), field(0, 6)),
+    st.tuples(
+        cron_field_strategy(0, 59),
+        cron_field_strategy(0, 23),
+        cron_field_strategy(1, 28),
+        cron_field_strategy(1, 12),
+        cron_field_strategy(0, 6),
+    ),
     st.integers(0, 3_000_000_000),
 )
 def test_next_times_match_cronsim(fields: tuple[str, ...], start_s: int) -> None:
@@ -38,7 +44,7 @@ def test_next_times_match_cronsim(fields: tuple[str, ...], start_s: int) -> None
     at: float | None = start_s
     for _ in range(3):
         assert at is not None
-        at = schedule.next(at)
+        at = schedule.next_time(at)
         assert at == next(expected).timestamp()
 
 
@@ -49,17 +55,17 @@ def test_next_times_match_cronsim(fields: tuple[str, ...], start_s: int) -> None
 )
 def test_last_is_consistent_with_next(text: str, after_s: int, span_s: int) -> None:
     schedule = cron.parse(text)
-    last = schedule.last(after_s, after_s + span_s)
-    following = schedule.next(after_s if last is None else last)
+    last = schedule.latest_time(after_s, after_s + span_s)
+    following = schedule.next_time(after_s if last is None else last)
     assert following is not None and following > after_s + span_s
     if last is not None:
         assert after_s < last <= after_s + span_s
 
 
-def after(text: str, zone: str, start: str) -> str:
+def next_run_time(text: str, zone: str, start: str) -> str:
     where = ZoneInfo(zone)
     begin = datetime.fromisoformat(start).replace(tzinfo=where).timestamp()
-    at = cron.parse(text, zone).next(begin)
+    at = cron.parse(text, zone).next_time(begin)
     assert at is not None
     return datetime.fromtimestamp(at, where).isoformat()
 
@@ -94,7 +100,7 @@ def after(text: str, zone: str, start: str) -> str:
     ],
 )
 def test_next_times_match_robfig_cron(text: str, zone: str, start: str, expected: str) -> None:
-    assert after(text, zone, start) == expected
+    assert next_run_time(text, zone, start) == expected
 
 
 @pytest.mark.parametrize(
@@ -122,15 +128,15 @@ def test_invalid_schedule_is_rejected(text: str, message: str) -> None:
     assert str(caught.value) == message
 
 
-@given(st.one_of(st.text(ANY, max_size=30), st.text("*/-,?0123456789 @a", max_size=20)))
+@given(st.one_of(st.text(ANY_CHARACTER, max_size=30), st.text("*/-,?0123456789 @a", max_size=20)))
 def test_arbitrary_text_raises_only_cron_error(text: str) -> None:
     try:
         schedule = cron.parse(text)
     except cron.CronError:
         return
-    schedule.next(0)
+    schedule.next_time(0)
 
 
 def test_impossible_date_never_fires() -> None:
-    assert cron.parse("0 0 31 2 *").next(0) is None
-    assert cron.parse("0 0 31 2 *").last(0, 1e9) is None
+    assert cron.parse("0 0 31 2 *").next_time(0) is None
+    assert cron.parse("0 0 31 2 *").latest_time(0, 1e9) is None

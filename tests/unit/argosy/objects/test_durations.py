@@ -17,12 +17,12 @@ from argosy.objects import durations
     ],
 )  # fmt: skip
 def test_human_durations(seconds: float, text: str) -> None:
-    assert durations.human(seconds) == text
+    assert durations.human_duration(seconds) == text
 
 
 def test_ages() -> None:
-    assert durations.age("2026-01-01T00:00:00Z", 1767225600 + 90) == "90s"
-    assert durations.age(None, 0) == durations.age("soon", 0) == "<unknown>"
+    assert durations.format_age("2026-01-01T00:00:00Z", 1767225600 + 90) == "90s"
+    assert durations.format_age(None, 0) == durations.format_age("soon", 0) == "<unknown>"
 
 
 @pytest.mark.parametrize(
@@ -34,7 +34,7 @@ def test_ages() -> None:
     ],
 )  # fmt: skip
 def test_go_durations(text: str, seconds: float) -> None:
-    assert durations.parse_go(text) == pytest.approx(seconds)
+    assert durations.parse_go_duration(text) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize(
@@ -46,12 +46,12 @@ def test_go_durations(text: str, seconds: float) -> None:
 )  # fmt: skip
 def test_bad_go_durations(text: str) -> None:
     with pytest.raises(ValueError, match=f'^time: invalid duration "{re.escape(text)}"$'):
-        durations.parse_go(text)
+        durations.parse_go_duration(text)
 
 
 def test_a_go_duration_says_what_is_wrong_with_its_unit() -> None:
     with pytest.raises(ValueError, match=r'^time: missing unit in duration "1"$'):
-        durations.parse_go("1")
+        durations.parse_go_duration("1")
     for text, unit in (("1x", "x"), ("1s ", "s "), ("1h5min", "min"), ("1d", "d"), ("1h-5m", "h-")):
         with pytest.raises(ValueError, match=f'^time: unknown unit "{unit}" in duration "{text}"$'):
-            durations.parse_go(text)
+            durations.parse_go_duration(text)

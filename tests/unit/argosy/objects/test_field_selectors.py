@@ -19,15 +19,15 @@ GETTERS = {"spec.nodeName": lambda obj: str(obj["spec"]["nodeName"])}
     ],
 )  # fmt: skip
 def test_field_selectors(text: str, expected: bool) -> None:
-    assert field_selectors.parse(text).matcher(GETTERS)(POD) is expected
+    assert field_selectors.parse(text).build_matcher(GETTERS)(POD) is expected
     assert str(field_selectors.parse(str(field_selectors.parse(text)))) == str(field_selectors.parse(text))
 
 
 def test_field_selector_errors() -> None:
     with pytest.raises(FieldSelectorError, match=r"field label not supported: spec\.colour"):
-        field_selectors.parse("spec.colour=red").matcher(GETTERS)
+        field_selectors.parse("spec.colour=red").build_matcher(GETTERS)
     for text in ("a", "a in (b)", "a=b=c", "a=b\\", "a=\\n"):
         with pytest.raises(FieldSelectorError):
             field_selectors.parse(text)
-    assert field_selectors.parse("metadata.name=x,spec.nodeName!=y").exact("metadata.name") == "x"
-    assert field_selectors.parse("spec.nodeName!=y").exact("spec.nodeName") is None
+    assert field_selectors.parse("metadata.name=x,spec.nodeName!=y").required_value("metadata.name") == "x"
+    assert field_selectors.parse("spec.nodeName!=y").required_value("spec.nodeName") is None

@@ -6,10 +6,10 @@ from argosy.objects import generate, names
 
 def test_generated_names() -> None:
     rng = SeededRng(1)
-    name = generate.name("x" * 80, rng)
+    name = generate.generate_name("x" * 80, rng)
     assert len(name) == 63
-    assert set(name[-5:]) <= set(generate.ALPHABET)
-    assert generate.name("a-", rng) != generate.name("a-", rng)
+    assert set(name[-5:]) <= set(generate.SAFE_ALPHABET)
+    assert generate.generate_name("a-", rng) != generate.generate_name("a-", rng)
 
 
 def test_a_name_that_is_too_long_for_its_hash_is_cut() -> None:
@@ -17,7 +17,7 @@ def test_a_name_that_is_too_long_for_its_hash_is_cut() -> None:
     assert generate.name_with_hash("a" * 248, "5d4f") == "a" * 248 + "-5d4f"
     for base in ("a" * 253, "a" * 247 + ".b" + "c" * 4):
         cut = generate.name_with_hash(base, "5d4f")
-        assert names.check_subdomain(cut) == [] and cut.endswith("a-5d4f")
+        assert names.check_dns_subdomain(cut) == [] and cut.endswith("a-5d4f")
 
 
 def test_hashes_follow_content_and_collisions() -> None:

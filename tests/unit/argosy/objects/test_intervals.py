@@ -16,19 +16,21 @@ def members(found: intervals.Intervals) -> set[int]:
 @given(indexes, indexes, st.integers(0, 70))
 def test_interval_operations_match_plain_sets(left: set[int], right: set[int], limit: int) -> None:
     a, b = intervals.with_indexes((), left), intervals.with_indexes((), right)
-    assert members(a) == left and intervals.total(a) == len(left)
+    assert members(a) == left and intervals.count_indexes(a) == len(left)
     assert members(intervals.union(a, b)) == left | right
-    assert intervals.common(a, b) == len(left & right)
+    assert intervals.count_common(a, b) == len(left & right)
     assert intervals.first_overlap(a, b) == min(left & right, default=None)
-    assert [index for index in range(70) if intervals.has(a, index)] == sorted(left)
-    assert intervals.parse(intervals.text(a), limit) == intervals.with_indexes((), {i for i in left if i < limit})
-    assert intervals.check(intervals.text(a), 61) == len(left)
+    assert [index for index in range(70) if intervals.has_index(a, index)] == sorted(left)
+    assert intervals.parse(intervals.format_intervals(a), limit) == intervals.with_indexes(
+        (), {i for i in left if i < limit}
+    )
+    assert intervals.validate_and_count(intervals.format_intervals(a), 61) == len(left)
     free = [index for index in range(limit) if index not in left]
-    assert intervals.first_missing(a, 5, limit) == free[:5]
+    assert intervals.first_missing_indexes(a, 5, limit) == free[:5]
 
 
 def test_text_format_matches_upstream() -> None:
-    assert intervals.text(intervals.with_indexes((), [0, 2, 3, 5, 6, 7])) == "0,2,3,5-7"
+    assert intervals.format_intervals(intervals.with_indexes((), [0, 2, 3, 5, 6, 7])) == "0,2,3,5-7"
     assert intervals.parse("0,junk,4-2,3-9", 6) == ((0, 0), (3, 5))
 
 
@@ -46,5 +48,5 @@ def test_text_format_matches_upstream() -> None:
 )  # fmt: skip
 def test_invalid_interval_text_is_rejected(text: str, message: str) -> None:
     with pytest.raises(intervals.IntervalError) as caught:
-        intervals.check(text, 10)
+        intervals.validate_and_count(text, 10)
     assert str(caught.value) == message

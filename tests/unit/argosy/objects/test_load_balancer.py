@@ -9,6 +9,8 @@ from argosy.objects import load_balancer
 def test_observed_revision_tolerates_malformed_annotations(text: str, number: int) -> None:
     """`int` refuses superscripts, which are digits."""
     assert (
-        load_balancer.observed_revision({"metadata": {"annotations": {load_balancer.SEEN_ANNOTATION: text}}})
+        load_balancer.observed_revision(
+            {"metadata": {"annotations": {load_balancer.OBSERVED_VERSION_ANNOTATION: text}}}
+        )
         == number
     )

@@ -11,9 +11,10 @@ from argosy.objects import names
 @pytest.mark.parametrize(
     ("check", "good", "bad"),
     [
-        (names.check_label, ["a", "a-b", "0", "x" * 63], ["", "-a", "a-", "A", "a_b", "x" * 64, "a.b", "a\n"]),
-        (names.check_subdomain, ["a", "a.b-c", "1.2", "x" * 253], ["", "a..b", ".a", "A", "x" * 254, "a/b", "a\n"]),
-        (names.check_label_1035, ["a", "a1"], ["1a", "", "a-", "a.b"]),
+        (names.check_dns_label, ["a", "a-b", "0", "x" * 63], ["", "-a", "a-", "A", "a_b", "x" * 64, "a.b", "a\n"]),
+        (names.check_dns_subdomain, ["a", "a.b-c", "1.2", "x" * 253],
+            ["", "a..b", ".a", "A", "x" * 254, "a/b", "a\n"]),
+        (names.check_dns1035_label, ["a", "a1"], ["1a", "", "a-", "a.b"]),
         (names.check_qualified_name, ["a", "A_b.c", "x.io/Y"], ["", "/a", "a/", "a/b/c", "-a", "X.io/y", "a" * 64]),
         (names.check_label_value, ["", "a", "A_b.c-1"], ["-", "a b", "x" * 64, "a\n"]),
         (names.check_config_key, ["a", ".a", "A_b-c", "a.."], ["", "a/b", "..", ".", "..a", "x" * 254]),
@@ -40,12 +41,12 @@ def test_name_error_messages_match_upstream() -> None:
     assert names.check_cidr("::ffff:1.0.0.0/104") == ["must not have an IPv4-mapped IPv6 address"]
     assert names.check_ip("010.0.0.1") == ["must not have leading 0s"]
     assert names.check_ip("::ffff:1.2.3.4") == ["must not be an IPv4-mapped IPv6 address"]
-    assert names.check_subdomain("A") == [
+    assert names.check_dns_subdomain("A") == [
         "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must "
         "start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is "
         "'[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')"
     ]
-    assert names.check_label("A")[0].endswith(
+    assert names.check_dns_label("A")[0].endswith(
         "(e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')"
     )
     assert names.check_qualified_name("a/b/c") == [
@@ -55,15 +56,15 @@ def test_name_error_messages_match_upstream() -> None:
         "'example.com/MyName')"
     ]
     assert names.check_interface_address("10.9.8.7/24") == names.check_interface_address("2001:db8::1/64") == []
-    assert names.check_label("x" * 64) == ["must be no more than 63 characters"]
-    assert names.check_label("a.b") == ["must not contain dots"]
+    assert names.check_dns_label("x" * 64) == ["must be no more than 63 characters"]
+    assert names.check_dns_label("a.b") == ["must not contain dots"]
 
 
 def test_name_checks_agree_with_the_regexes_in_their_messages() -> None:
     texts = ["".join(letters) for size in range(7) for letters in itertools.product("a-.A", repeat=size)]
     for check, message in (
-        (names.check_label, names.LABEL_MESSAGE),
-        (names.check_subdomain, names.SUBDOMAIN_MESSAGE),
+        (names.check_dns_label, names.DNS_LABEL_MESSAGE),
+        (names.check_dns_subdomain, names.SUBDOMAIN_MESSAGE),
     ):
         quoted = re.compile(message.rpartition(" is '")[2].removesuffix("')"))
         assert [text for text in texts if not check(text)] == list(filter(quoted.fullmatch, texts))

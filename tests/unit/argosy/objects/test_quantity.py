@@ -28,17 +28,17 @@ SUFFIXES = {
     ],
 )  # fmt: skip
 def test_canonical_text(text: str, canonical: str) -> None:
-    assert quantity.canonical(text) == canonical
+    assert quantity.canonicalize(text) == canonical
 
 
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("", quantity.FORMAT_COMPLAINT), ("1.1.", quantity.NUMBER_COMPLAINT), ("1Q", quantity.FORMAT_COMPLAINT),
-        ("1 Mi", quantity.FORMAT_COMPLAINT), ("Mi", quantity.FORMAT_COMPLAINT), ("1mi", quantity.SUFFIX_COMPLAINT),
-        ("1kk", quantity.SUFFIX_COMPLAINT), ("1e", quantity.SUFFIX_COMPLAINT), (".", quantity.NUMBER_COMPLAINT),
-        ("--1", quantity.FORMAT_COMPLAINT), ("١", quantity.FORMAT_COMPLAINT), ("1" * 1000, quantity.FORMAT_COMPLAINT),
-        ("1e99999", quantity.SUFFIX_COMPLAINT),
+        ("", quantity.FORMAT_ERROR), ("1.1.", quantity.NUMBER_ERROR), ("1Q", quantity.FORMAT_ERROR),
+        ("1 Mi", quantity.FORMAT_ERROR), ("Mi", quantity.FORMAT_ERROR), ("1mi", quantity.SUFFIX_ERROR),
+        ("1kk", quantity.SUFFIX_ERROR), ("1e", quantity.SUFFIX_ERROR), (".", quantity.NUMBER_ERROR),
+        ("--1", quantity.FORMAT_ERROR), ("١", quantity.FORMAT_ERROR), ("1" * 1000, quantity.FORMAT_ERROR),
+        ("1e99999", quantity.SUFFIX_ERROR),
     ],
 )  # fmt: skip
 def test_invalid_quantity_is_rejected(text: str, complaint: str) -> None:
@@ -55,7 +55,7 @@ def test_other_types_are_refused(value: object) -> None:
 
 
 def test_json_numbers() -> None:
-    assert (quantity.canonical(1), quantity.canonical(0.25), quantity.canonical(2.0)) == ("1", "250m", "2")
+    assert (quantity.canonicalize(1), quantity.canonicalize(0.25), quantity.canonicalize(2.0)) == ("1", "250m", "2")
 
 
 @given(st.integers(0, 10**7), st.integers(0, 3), st.sampled_from(sorted(SUFFIXES)), st.booleans())
@@ -81,8 +81,8 @@ def test_sums_and_order(left: int, right: int, family: Format) -> None:
 
 
 def test_rounding_is_up() -> None:
-    assert quantity.milli("1u") == 1
-    assert quantity.value("1500m") == 2
-    assert quantity.value("-1500m") == -1
-    assert quantity.of_bytes(3 << 30) == "3Gi"
-    assert quantity.of_milli(1250) == "1250m"
+    assert quantity.parse_milli("1u") == 1
+    assert quantity.parse_value("1500m") == 2
+    assert quantity.parse_value("-1500m") == -1
+    assert quantity.format_bytes(3 << 30) == "3Gi"
+    assert quantity.format_milli(1250) == "1250m"

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from argosy.objects import field_selectors, selectors
 from argosy.objects.field_selectors import FieldSelectorError
 from argosy.objects.selectors import EVERYTHING, NOTHING, Operator, Requirement, Selector, SelectorError
-from tests.unit.characters import ANY
+from tests.unit.characters import ANY_CHARACTER
 
 KEYS = ["a", "b", "app.io/c"]
 
@@ -88,7 +88,7 @@ def test_bad_texts_are_refused(text: str) -> None:
         selectors.parse(text)
 
 
-@given(st.text(ANY, max_size=30))
+@given(st.text(ANY_CHARACTER, max_size=30))
 def test_no_text_crashes_the_parsers(text: str) -> None:
     for parse, error in ((selectors.parse, SelectorError), (field_selectors.parse, FieldSelectorError)):
         try:
@@ -98,18 +98,18 @@ def test_no_text_crashes_the_parsers(text: str) -> None:
 
 
 def test_label_selector_objects() -> None:
-    assert selectors.from_object(None) == NOTHING
-    assert selectors.from_object({}) == EVERYTHING
-    assert selectors.from_object({}).everything
+    assert selectors.from_label_selector(None) == NOTHING
+    assert selectors.from_label_selector({}) == EVERYTHING
+    assert selectors.from_label_selector({}).matches_everything
     assert not NOTHING.matches({})
-    selector = selectors.from_object(
+    selector = selectors.from_label_selector(
         {"matchLabels": {"a": "x"}, "matchExpressions": [{"key": "b", "operator": "NotIn", "values": ["y"]}]}
     )
     assert selector.matches({"a": "x"})
     assert not selector.matches({"a": "x", "b": "y"})
     assert str(selector) == "a=x,b notin (y)"
-    assert selector.exact is None
-    assert selectors.from_labels({"b": "2", "a": "1"}).exact == (("a", "1"), ("b", "2"))
+    assert selector.required_labels is None
+    assert selectors.from_labels({"b": "2", "a": "1"}).required_labels == (("a", "1"), ("b", "2"))
     for expression in ({"key": "a", "operator": "Near"}, {"key": "a", "operator": "In"}):
         with pytest.raises(SelectorError):
-            selectors.from_object({"matchExpressions": [expression]})
+            selectors.from_label_selector({"matchExpressions": [expression]})

@@ -18,12 +18,12 @@ def test_rfc3339_formatting_and_parsing() -> None:
 
 def test_years_have_four_digits() -> None:
     moment = datetime(1, 2, 3, 4, 5, 6, 7, tzinfo=UTC)
-    assert times.utc_text(moment) == "0001-02-03T04:05:06Z"
-    assert times.utc_text(moment, micro=True) == "0001-02-03T04:05:06.000007Z"
+    assert times.format_datetime(moment) == "0001-02-03T04:05:06Z"
+    assert times.format_datetime(moment, micro=True) == "0001-02-03T04:05:06.000007Z"
 
 
 def test_go_time_format() -> None:
-    assert times.go_text(1767323045.25) == "2026-01-02 03:04:05.250000000 +0000 UTC"
+    assert times.format_go_time(1767323045.25) == "2026-01-02 03:04:05.250000000 +0000 UTC"
 
 
 @pytest.mark.parametrize(

@@ -9,13 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
 
-from argosy.base.places import POD_BRIDGE
+from argosy.base.well_known import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.host import RealRng
-from argosy.pod_network.plan import Peer, peer_at
+from argosy.pod_network.plan import Peer, build_peer
 
 T = TypeVar("T")
-PATIENCE_S = 20.0
+TIMEOUT_S = 20.0
 PORT = 8080
 _SETTINGS = {
     "ipv4/ip_forward": "1",
@@ -27,7 +27,7 @@ _SETTINGS = {
 
 
 @dataclass
-class Place:
+class NetworkNamespace:
     """A network namespace and its IP addresses."""
 
     name: str
@@ -36,66 +36,66 @@ class Place:
 
     @property
     def path(self) -> str:
-        return f"{netns.FOLDER}/{self.name}"
+        return f"{netns.NETNS_DIR}/{self.name}"
 
-    def do(self, action: Callable[[], T]) -> T:
-        return netns.inside(self.path, action)
+    def run_inside(self, action: Callable[[], T]) -> T:
+        return netns.run_in_namespace(self.path, action)
 
     def ip(self, words: str) -> str:
-        return netns.tool(["ip", "-n", self.name, *words.split()])
+        return netns.run_command(["ip", "-n", self.name, *words.split()])
 
     def nft(self, rules: str) -> str:
-        return self.do(lambda: netns.tool(["nft", "-f", "-"], stdin=rules))
+        return self.run_inside(lambda: netns.run_command(["nft", "-f", "-"], stdin=rules))
 
     def socket(self, version: int, kind: socket.SocketKind = socket.SOCK_STREAM) -> socket.socket:
-        made = self.do(lambda: socket.socket(socket.AF_INET if version == 4 else socket.AF_INET6, kind))
-        made.settimeout(PATIENCE_S)
+        made = self.run_inside(lambda: socket.socket(socket.AF_INET if version == 4 else socket.AF_INET6, kind))
+        made.settimeout(TIMEOUT_S)
         return made
 
 
 @dataclass
-class Machine(Place):
-    pod: Place
+class Machine(NetworkNamespace):
+    pod: NetworkNamespace
     ranges: tuple[str, ...]
 
-    def own(self, versions: tuple[int, ...]) -> list[str]:
+    def addresses(self, versions: tuple[int, ...]) -> list[str]:
         return [self.ips[version] for version in versions]
 
     def peer(self, versions: tuple[int, ...] = (4, 6)) -> Peer:
-        return peer_at(self.own(versions), self.ranges)
+        return build_peer(self.addresses(versions), self.ranges)
 
 
-class Site:
+class RoutedNetwork:
     def __init__(self, stack: contextlib.ExitStack) -> None:
         self._stack = stack
         self._prefix = "vx" + RealRng().token(3).hex()
-        self.router = Place(self._namespace("r"), {})
+        self.router = NetworkNamespace(self._namespace("r"), {})
         for segment in (1, 2):
             bridge = f"br{segment}"
             made = [f"link add {bridge} type bridge", f"link set {bridge} up"]
             own = [f"addr add 10.9.{segment}.254/24 dev {bridge}", f"addr add fd09:{segment}::254/64 dev {bridge}"]
-            netns.batch([*made, *own], self.router.name)
+            netns.run_ip_batch([*made, *own], self.router.name)
 
     def _namespace(self, name: str) -> str:
         name = f"{self._prefix}-{name}"
-        self._stack.callback(netns.batch, [f"netns del {name}"], force=True)
-        netns.batch([f"netns add {name}"])
-        netns.set_sysctls(f"{netns.FOLDER}/{name}", _SETTINGS)
+        self._stack.callback(netns.run_ip_batch, [f"netns del {name}"], force=True)
+        netns.run_ip_batch([f"netns add {name}"])
+        netns.set_sysctls(f"{netns.NETNS_DIR}/{name}", _SETTINGS)
         return name
 
-    def host(self, segment: int, number: int, mtu: int = 1500) -> Place:
+    def add_host(self, segment: int, number: int, mtu: int = 1500) -> NetworkNamespace:
         """Add a machine without pods to a subnet."""
         ips = {4: f"10.9.{segment}.{number}", 6: f"fd09:{segment}::{number}"}
-        made = Place(self._namespace(str(number)), ips)
+        made = NetworkNamespace(self._namespace(str(number)), ips)
         cable = f"link add v{number} mtu {mtu} type veth peer name eth0 mtu {mtu} netns {made.name}"
-        netns.batch([cable, f"link set v{number} master br{segment} up"], self.router.name)
+        netns.run_ip_batch([cable, f"link set v{number} master br{segment} up"], self.router.name)
         _address(made, f"10.9.{segment}.254", f"fd09:{segment}::254")
         return made
 
-    def node(self, segment: int, number: int, mtu: int = 1500) -> Machine:
+    def add_node(self, segment: int, number: int, mtu: int = 1500) -> Machine:
         """Add a node with one pod, whose link has the same MTU as the node's."""
-        host = self.host(segment, number, mtu)
-        pod = Place(self._namespace(f"p{number}"), {4: f"10.244.{number}.2", 6: f"fd44:{number}::2"})
+        host = self.add_host(segment, number, mtu)
+        pod = NetworkNamespace(self._namespace(f"p{number}"), {4: f"10.244.{number}.2", 6: f"fd44:{number}::2"})
         gateways = (f"10.244.{number}.1", f"fd44:{number}::1")
         commands = [
             f"link add {POD_BRIDGE} type bridge",
@@ -105,24 +105,24 @@ class Site:
             f"addr add {gateways[1]}/64 dev {POD_BRIDGE}",
             f"link set {POD_BRIDGE} up",
         ]
-        netns.batch(commands, host.name)
+        netns.run_ip_batch(commands, host.name)
         _address(pod, *gateways)
         return Machine(host.name, host.ips, pod, (f"10.244.{number}.0/24", f"fd44:{number}::/64"))
 
 
-def _address(place: Place, *gateways: str) -> None:
+def _address(place: NetworkNamespace, *gateways: str) -> None:
     own = [f"addr add {place.ips[4]}/24 dev eth0", f"addr add {place.ips[6]}/64 dev eth0"]
     ways = [f"route add default via {gateway}" for gateway in gateways]
-    netns.batch(["link set lo up", *own, "link set eth0 up", *ways], place.name)
+    netns.run_ip_batch(["link set lo up", *own, "link set eth0 up", *ways], place.name)
 
 
 @contextlib.contextmanager
-def made() -> Iterator[Site]:
+def create_network() -> Iterator[RoutedNetwork]:
     with contextlib.ExitStack() as stack:
-        yield Site(stack)
+        yield RoutedNetwork(stack)
 
 
-def seen_as(client: Place, server: Place, version: int, size: int = 100_000) -> str:
+def observed_client_ip(client: NetworkNamespace, server: NetworkNamespace, version: int, size: int = 100_000) -> str:
     """Send `size` bytes each way over TCP, and return the client's address as the server sees it."""
     with server.socket(version) as listening, client.socket(version) as near, ThreadPoolExecutor() as pool:
         listening.bind((server.ips[version], 0))
@@ -130,7 +130,7 @@ def seen_as(client: Place, server: Place, version: int, size: int = 100_000) -> 
         near.connect(listening.getsockname())
         far, source = listening.accept()
         with far:
-            far.settimeout(PATIENCE_S)
+            far.settimeout(TIMEOUT_S)
             for sender, receiver in ((near, far), (far, near)):
                 sending = pool.submit(sender.sendall, bytes(size))
                 with receiver.makefile("rb") as stream:

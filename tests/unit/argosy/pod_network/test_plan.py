@@ -3,7 +3,7 @@
 from ipaddress import ip_address, ip_network
 
 from argosy.objects.types import JsonObject
-from argosy.pod_network.plan import peer_of, plan
+from argosy.pod_network.plan import peer_from_node, plan_routes
 
 
 def node(ip: str, *cidrs: str) -> JsonObject:
@@ -21,7 +21,9 @@ def test_incomplete_or_malformed_nodes_do_not_affect_other_routes() -> None:
         node("fe80::1%x\nlink del eth0", "fd00::/64"),
         {"spec": {"podCIDR": "10.244.9.0/24"}},
     ]
-    found = plan([ip_address("10.77.3.1")], map(peer_of, nodes), ip_network("10.77.3.0/24").__contains__)
+    found = plan_routes(
+        [ip_address("10.77.3.1")], map(peer_from_node, nodes), ip_network("10.77.3.0/24").__contains__
+    )
     assert found.direct == {ip_network("10.244.1.0/24"): ip_address("10.77.3.2")}
     assert found.tunnelled == {ip_network("10.244.3.0/24"): ip_address("10.77.8.3")}
-    assert found.far == {ip_address("10.77.8.3"): ip_address("10.77.8.3")}
+    assert found.tunnel_endpoints == {ip_address("10.77.8.3"): ip_address("10.77.8.3")}

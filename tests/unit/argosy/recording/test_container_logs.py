@@ -13,7 +13,7 @@ def test_times_streams_and_long_lines() -> None:
         "2026-01-01T00:00:04Z stdout F \n"
         "2026-01-01T00:00:05Z stdout P without an end\n"
     )
-    lines = container_logs.lines({"type": "output", "t": 0.0, "pod": "default/web", "text": text})
+    lines = container_logs.parse_log_output({"type": "output", "t": 0.0, "pod": "default/web", "text": text})
     assert [(line["t"] - 1767225600, line["stream"], line["text"]) for line in lines] == [
         (2.0, "stderr", "between\u2028them"),
         (3.0, "stdout", "a long line"),

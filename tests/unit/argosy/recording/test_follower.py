@@ -13,43 +13,43 @@ from hypothesis import strategies as st
 
 from argosy.host import RealFile
 from argosy.objects.types import JsonObject
-from argosy.recording import editor, file, folder, follower, part
-from argosy.recording.file import Line, encode
-from argosy.recording.follower import Follower
-from argosy.recording.history import History, resolved
-from argosy.recording.part import Part
+from argosy.recording import file, follower, line_converter, part, recording_dir
+from argosy.recording.file import RecordingLine, encode_line
+from argosy.recording.follower import RecordingFollower
+from argosy.recording.history import History, resolve_patches
+from argosy.recording.part import PartWriter
 
 
 @dataclass
-class Store:
+class FakeCluster:
     """ConfigMaps by name, a revision, and the time: a second for each write."""
 
     path: str
-    limit_bytes: int = folder.DEFAULT_LIMIT_BYTES
+    limit_bytes: int = recording_dir.DEFAULT_LIMIT_BYTES
     revision: int = 1
     t: float = 100.0
     objects: dict[str, tuple[int, str]] = field(default_factory=dict)
-    servers: dict[str, Part] = field(default_factory=dict)
+    servers: dict[str, PartWriter] = field(default_factory=dict)
     truth: dict[float, dict[str, str]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self.settings = folder.Settings("test", self.t, self.limit_bytes)
-        folder.begin(self.path, self.settings)
+        self.settings = recording_dir.RecordingSettings("test", self.t, self.limit_bytes)
+        recording_dir.start_recording(self.path, self.settings)
 
     def now(self) -> float:
         return self.t
 
     monotonic = now
 
-    def start(self, name: str = "api") -> Part:
+    def start(self, name: str = "api") -> PartWriter:
         self.t += 0.25
-        server = self.servers[name] = Part(f"{self.path}/{name}", self, flush_s=0)
-        if name not in (folder.MACHINE, folder.LOGS):
-            server.state = lambda: [
-                encode({"type": "state", "t": self.t, "rev": self.revision}),
-                *(encode({"type": "object", **_stored(name, *item)}) for name, item in self.objects.items()),
+        server = self.servers[name] = PartWriter(f"{self.path}/{name}", self, flush_s=0)
+        if name not in (recording_dir.MACHINE_PART, recording_dir.LOGS_PART):
+            server.state_provider = lambda: [
+                encode_line({"type": "state", "t": self.t, "rev": self.revision}),
+                *(encode_line({"type": "object", **_stored(name, *item)}) for name, item in self.objects.items()),
             ]
-        server.look()
+        server.reload_settings()
         return server
 
     def kill(self, name: str = "api") -> None:
@@ -64,15 +64,15 @@ class Store:
             self.objects[name] = self.revision, value
         self.truth[self.t] = {name: value for name, (_, value) in self.objects.items()}
         for server in self.servers.values():
-            server.add(encode({"type": "change", "t": self.t, **_stored(name, self.revision, value)}))
+            server.add(encode_line({"type": "change", "t": self.t, **_stored(name, self.revision, value)}))
         if by:
-            self.servers[by].add(encode({"type": "author", "t": self.t, "rev": self.revision, "user": by}))
+            self.servers[by].add(encode_line({"type": "author", "t": self.t, "rev": self.revision, "user": by}))
 
-    def lines(self, since_s: float = 0.0) -> list[Line]:
-        return list(follower.whole(self.path, since_s=since_s))
+    def lines(self, since_s: float = 0.0) -> list[RecordingLine]:
+        return list(follower.read_merged_recording(self.path, since_s=since_s))
 
 
-def _stored(name: str, revision: int, value: str | None) -> Line:
+def _stored(name: str, revision: int, value: str | None) -> RecordingLine:
     obj = {"apiVersion": "v1", "metadata": {"name": name, "managedFields": [{}]}, "value": value}
     return {"key": f"/registry/configmaps/default/{name}", "rev": revision, **({"object": obj} if value else {})}
 
@@ -81,17 +81,17 @@ def values(objects: dict[str, JsonObject]) -> dict[str, str]:
     return {obj["metadata"]["name"]: obj["value"] for obj in objects.values()}
 
 
-def told(lines: list[Line]) -> list[str]:
+def summarize_lines(lines: list[RecordingLine]) -> list[str]:
     words = ((line.get("op", line["type"]), line.get("key", "")[19:], line.get("user", "")) for line in lines[1:])
     return [" ".join(filter(None, some)) for some in words]
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Store:
-    return Store(str(tmp_path))
+def store(tmp_path: Path) -> FakeCluster:
+    return FakeCluster(str(tmp_path))
 
 
-def test_each_change_once_with_its_author_while_any_server_runs(store: Store) -> None:
+def test_each_change_once_with_its_author_while_any_server_runs(store: FakeCluster) -> None:
     store.write("a", "1")
     store.start("one")
     store.start("two")
@@ -102,12 +102,12 @@ def test_each_change_once_with_its_author_while_any_server_runs(store: Store) ->
     store.kill("two")
     store.write("a", None, by="one")
     lines = store.lines()
-    assert told(lines) == ["object a", "update a two", "create b two", "delete a one"]
+    assert summarize_lines(lines) == ["object a", "update a two", "create b two", "delete a one"]
     assert lines[1]["object"] == {"apiVersion": "v1", "metadata": {"name": "a", "resourceVersion": "2"}, "value": "1"}
     assert lines[2]["patch"] == {"metadata": {"resourceVersion": "3"}, "value": "2"}
 
 
-def test_missed_changes_become_a_gap_followed_by_the_correct_state(store: Store) -> None:
+def test_missed_changes_become_a_gap_followed_by_the_correct_state(store: FakeCluster) -> None:
     store.start()
     for name in "abc":
         store.write(name, "1")
@@ -117,20 +117,20 @@ def test_missed_changes_become_a_gap_followed_by_the_correct_state(store: Store)
     store.write("b", "2")
     store.start()
     lines = store.lines()
-    assert told(lines)[3:] == ["gap", "delete a", "object b"]
+    assert summarize_lines(lines)[3:] == ["gap", "delete a", "object b"]
     assert (lines[4]["since"], lines[4]["t"]) == (last_s, store.t)
 
 
-def test_a_restart_that_missed_nothing_is_no_gap(store: Store) -> None:
+def test_a_restart_that_missed_nothing_is_no_gap(store: FakeCluster) -> None:
     store.start()
     store.write("a", "1")
     store.kill()
     store.start()
     store.write("a", "2")
-    assert told(store.lines()) == ["create a", "update a"]
+    assert summarize_lines(store.lines()) == ["create a", "update a"]
 
 
-def test_reset_of_an_in_memory_store_is_a_gap(store: Store) -> None:
+def test_reset_of_an_in_memory_store_is_a_gap(store: FakeCluster) -> None:
     store.start()
     for value in "123":
         store.write("old", value)
@@ -138,7 +138,7 @@ def test_reset_of_an_in_memory_store_is_a_gap(store: Store) -> None:
     store.objects, store.revision = {}, 1
     store.start()
     store.write("new", "1", by="api")
-    assert told(store.lines())[3:] == ["gap", "delete old", "create new api"]
+    assert summarize_lines(store.lines())[3:] == ["gap", "delete old", "create new api"]
 
 
 STEPS = st.lists(
@@ -155,7 +155,7 @@ def test_history_is_correct_or_has_a_gap_after_any_kill_or_size_limit(
     data: st.DataObject,
 ) -> None:
     """A step that names a server starts or kills it. A kill truncates its file somewhere after the initial state."""
-    store = Store(str(tmp_path_factory.mktemp("parts")), limit_bytes)
+    store = FakeCluster(str(tmp_path_factory.mktemp("parts")), limit_bytes)
     store.start("one")
     for step in steps:
         if not isinstance(step, str):
@@ -164,7 +164,9 @@ def test_history_is_correct_or_has_a_gap_after_any_kill_or_size_limit(
             store.start(step)
         else:
             store.kill(step)
-            path = Path(folder.segment_path(store.path, step, folder.segments(store.path)[step][-1]))
+            path = Path(
+                recording_dir.segment_path(store.path, step, recording_dir.list_segments(store.path)[step][-1])
+            )
             written = path.read_bytes()
             first = written.find(b'{"type":"change"')
             os.truncate(path, data.draw(st.integers(first if first > 0 else len(written), len(written))))
@@ -172,14 +174,14 @@ def test_history_is_correct_or_has_a_gap_after_any_kill_or_size_limit(
     history = History(store.lines())
     gaps = [line for line in history.lines if line["type"] == "gap"]
     assert [line["t"] for line in history.lines] == sorted(line["t"] for line in history.lines)
-    assert values(history.objects(store.t)) == {name: value for name, (_, value) in store.objects.items()}
+    assert values(history.objects_at(store.t)) == {name: value for name, (_, value) in store.objects.items()}
     for t, truth in store.truth.items():
         if t >= history.start_s and not any(gap["since"] < t < gap["t"] for gap in gaps):
-            assert values(history.objects(t)) == truth
+            assert values(history.objects_at(t)) == truth
 
 
 def test_size_limit_drops_the_oldest_data_and_keeps_a_full_start_state(tmp_path: Path) -> None:
-    store = Store(str(tmp_path), limit_bytes=40_000)
+    store = FakeCluster(str(tmp_path), limit_bytes=40_000)
     store.start()
     store.write("early", "never changed again")
     for number in range(1000):
@@ -187,14 +189,14 @@ def test_size_limit_drops_the_oldest_data_and_keeps_a_full_start_state(tmp_path:
         assert sum(path.stat().st_size for path in tmp_path.glob("*.jsonl")) <= store.limit_bytes
     history = History(store.lines())
     assert 50 < len(history.lines) < 300
-    assert values(history.objects(history.start_s)) == store.truth[history.start_s]
-    assert "gap" not in told(history.lines)
+    assert values(history.objects_at(history.start_s)) == store.truth[history.start_s]
+    assert "gap" not in summarize_lines(history.lines)
     kinds = "".join("p" if "patch" in line else " " for line in history.lines)
-    assert max(map(len, kinds.split())) == editor.MAX_PATCHES
-    assert list(resolved(history.lines))[-1]["object"]["value"] == "999"
+    assert max(map(len, kinds.split())) == line_converter.MAX_CONSECUTIVE_PATCHES
+    assert list(resolve_patches(history.lines))[-1]["object"]["value"] == "999"
 
 
-def test_full_disk_causes_only_a_gap(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_causes_only_a_gap(store: FakeCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*_: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
@@ -203,67 +205,67 @@ def test_full_disk_causes_only_a_gap(store: Store, monkeypatch: pytest.MonkeyPat
         patched.setattr(RealFile, "pwrite", full)
         store.write("a", "1")
     assert server.is_failing
-    store.t += part.RETRY_S
+    store.t += part.RETRY_DELAY_S
     store.write("b", "1")
     store.write("c", "1")
-    assert told(store.lines()) == ["gap", "object a", "object b", "create c"]
+    assert summarize_lines(store.lines()) == ["gap", "object a", "object b", "create c"]
 
 
-def test_reading_from_a_time_starts_with_the_state_at_that_time(store: Store) -> None:
+def test_reading_from_a_time_starts_with_the_state_at_that_time(store: FakeCluster) -> None:
     store.start()
     for name, value in (("a", "1"), ("gone", "1"), ("gone", None), ("a", "2")):
         store.write(name, value)
-    machine = store.start(folder.MACHINE)
+    machine = store.start(recording_dir.MACHINE_PART)
     for id_, state in (("1", "begun"), ("2", "begun"), ("1", "healed")):
-        machine.add(encode({"type": "fault", "t": store.t, "id": id_, "state": state, "text": id_}))
-    del store.servers[folder.MACHINE]
+        machine.add(encode_line({"type": "fault", "t": store.t, "id": id_, "state": state, "text": id_}))
+    del store.servers[recording_dir.MACHINE_PART]
     since_s = store.t + 0.5
     store.write("a", "3")
     lines = store.lines(since_s)
-    assert told(lines) == ["object a", "fault", "update a"]
+    assert summarize_lines(lines) == ["object a", "fault", "update a"]
     assert [line["t"] for line in lines] == [since_s] * 3 + [store.t]
     assert (lines[1]["object"]["value"], lines[2]["id"]) == ("2", "2")
 
 
 def test_logs_dropped_for_space_are_a_gap(tmp_path: Path) -> None:
-    store = Store(str(tmp_path), limit_bytes=20_000)
+    store = FakeCluster(str(tmp_path), limit_bytes=20_000)
     store.start()
-    logs = store.start(folder.LOGS)
+    logs = store.start(recording_dir.LOGS_PART)
     whose = {"pod": "default/web", "uid": "1", "container": "c", "restart": 0}
     for number in range(200):
         store.t += 1
-        logs.add(encode({"type": "output", "t": store.t, **whose, "text": f"no-time {number}\n"}))
+        logs.add(encode_line({"type": "output", "t": store.t, **whose, "text": f"no-time {number}\n"}))
     gap, *kept = store.lines()[1:]
     assert (gap["type"], gap["what"], gap["since"]) == ("gap", "logs", 100.0)
     assert kept[-1]["text"] == "no-time 199"
 
 
-def test_a_supervisor_that_starts_again_repeats_nothing(store: Store) -> None:
+def test_a_supervisor_that_starts_again_repeats_nothing(store: FakeCluster) -> None:
     whose = {"pod": "default/web", "uid": "1", "container": "c", "restart": 0}
     store.start()
     for count in (1, 2):
         text = "".join(f"1970-01-01T00:03:0{number}Z stdout F {number}\n" for number in range(count))
-        store.start(folder.LOGS).add(encode({"type": "output", "t": store.t, **whose, "text": text}))
-        store.start(folder.MACHINE).add(
-            encode({"type": "process", "t": store.t, "name": "dns-1", "state": "running"})
+        store.start(recording_dir.LOGS_PART).add(encode_line({"type": "output", "t": store.t, **whose, "text": text}))
+        store.start(recording_dir.MACHINE_PART).add(
+            encode_line({"type": "process", "t": store.t, "name": "dns-1", "state": "running"})
         )
     lines = store.lines()
-    assert told(lines) == ["process", "gap", "log", "log"]
+    assert summarize_lines(lines) == ["process", "gap", "log", "log"]
     assert (lines[2]["what"], lines[3]["text"], lines[4]["text"]) == ("processes", "0", "1")
 
 
-def test_following_yields_the_same_lines_as_reading(store: Store) -> None:
-    following, followed = Follower(store.path, store), []
-    assert following.read() == []
+def test_following_yields_the_same_lines_as_reading(store: FakeCluster) -> None:
+    following, followed = RecordingFollower(store.path, store), []
+    assert following.read_new_lines() == []
     store.start("one")
     store.start("two")
     for number in range(5):
         store.write(f"map-{number % 2}", str(number), by="two")
-        followed += following.read()
+        followed += following.read_new_lines()
     assert len(followed) == 5, "the last change waits for its author"
-    folder.put(store.path, replace(store.settings, ended_s=store.t))
+    recording_dir.write_settings(store.path, replace(store.settings, ended_s=store.t))
     store.t += 1
-    followed += following.read()
+    followed += following.read_new_lines()
     assert following.has_ended
-    assert followed == list(file.read(store.path))
+    assert followed == list(file.read_recording(store.path))
     assert followed[-1]["type"] == "end"

@@ -25,15 +25,15 @@ OBJECTS = st.dictionaries(KEYS, VALUES)
 @example({"a": 1}, {"a": {}})
 @example({"a": 1}, {"a": {"b": None}})
 def test_applying_the_diff_gives_the_new_object(old: JsonObject, new: JsonObject) -> None:
-    before, patch = copy.deepcopy(old), patches.between(old, new)
+    before, patch = copy.deepcopy(old), patches.create_merge_patch(old, new)
     if patch is None:
         assert "null" in json.dumps(new)
     else:
-        assert json.dumps(patches.apply(old, patch), sort_keys=True) == json.dumps(new, sort_keys=True)
+        assert json.dumps(patches.apply_merge_patch(old, patch), sort_keys=True) == json.dumps(new, sort_keys=True)
     assert old == before
 
 
 def test_patch_contains_only_changed_fields() -> None:
     old = {"spec": {"replicas": 1, "paused": True, "template": {"creationTimestamp": None}}}
     new = {"spec": {"replicas": 2, "template": {"creationTimestamp": None}}}
-    assert patches.between(old, new) == {"spec": {"replicas": 2, "paused": None}}
+    assert patches.create_merge_patch(old, new) == {"spec": {"replicas": 2, "paused": None}}

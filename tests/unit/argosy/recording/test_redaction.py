@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from argosy.recording import redaction
-from argosy.recording.redaction import LEFT_OUT
+from argosy.recording.redaction import REDACTED
 
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"password": "aHVudGVyMnh4"}}
 """A Secret whose password is `hunter2xx`."""
@@ -16,7 +16,7 @@ SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "dat
 
 def scrubbed(value: Any) -> Any:
     """Redact a value in the same way as the recording's `Editor`."""
-    return redaction.scrub(value) if redaction.is_suspect(json.dumps(value).encode()) else value
+    return redaction.redact_json(value) if redaction.may_need_redaction(json.dumps(value).encode()) else value
 
 
 def test_a_secret_keeps_its_keys_and_harmless_annotations() -> None:
@@ -27,10 +27,10 @@ def test_a_secret_keeps_its_keys_and_harmless_annotations() -> None:
         "example.com/encoded": "aHVudGVyMnh4",
         "example.com/owner": "team <a>",
     }
-    bare = redaction.secret({**SECRET, "metadata": {"annotations": annotations}})
-    assert bare["data"] == {"password": LEFT_OUT}
+    bare = redaction.redact_secret({**SECRET, "metadata": {"annotations": annotations}})
+    assert bare["data"] == {"password": REDACTED}
     assert bare["metadata"]["annotations"] == {
-        **dict.fromkeys(annotations, LEFT_OUT),
+        **dict.fromkeys(annotations, REDACTED),
         "example.com/owner": "team <a>",
     }
     assert SECRET["data"] == {"password": "aHVudGVyMnh4"}
@@ -73,7 +73,7 @@ def test_a_secret_keeps_its_keys_and_harmless_annotations() -> None:
 def test_credentials_are_redacted_anywhere_in_a_value(value: Any, hidden: str) -> None:
     found = json.dumps(scrubbed(value))
     assert hidden not in found
-    assert LEFT_OUT in found
+    assert REDACTED in found
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from collections.abc import Callable
 import pytest
 
 from argosy.recording import redaction
-from argosy.recording.editor import Editor
+from argosy.recording.line_converter import LineConverter
 
 BODY = base64.b64encode(b"\x30\x82\x01\x00\x02\x01\x00\x30" + random.Random(1).randbytes(254)).decode()
 
@@ -29,7 +29,7 @@ def recorded(texts: list[str]) -> list[str]:
     """Return the texts as a recording has them, when another container prints between each two."""
     whose = {"type": "log", "t": 1.0, "pod": "a/b", "container": "c", "restart": 0, "stream": "stdout"}
     lines = [{**whose, "uid": uid, "text": text} for own in texts for uid, text in (("1", own), ("2", "OtherText"))]
-    edited = [line["text"] for line in Editor(0.0).edit(lines)]
+    edited = [line["text"] for line in LineConverter(0.0).convert(lines)]
     assert set(edited[1::2]) == {"OtherText"}
     return edited[::2]
 
@@ -55,14 +55,14 @@ FORMS: dict[str, Callable[[list[str]], list[str]]] = {
 @pytest.mark.parametrize("key", [pem(), pem("OPENSSH PRIVATE KEY", 70)], ids=["PKCS8", "OpenSSH"])
 def test_a_whole_or_cut_key_is_removed(key: list[str], part: slice, form: str) -> None:
     texts = ["before", *FORMS[form](key[part]), "ready", "Listening on port 80"]
-    for kept in (recorded(texts), redaction.scrub("\n".join(texts)).split("\n")):
+    for kept in (recorded(texts), redaction.redact_json("\n".join(texts)).split("\n")):
         assert not leaks(BODY, "\n".join(kept))
         assert [kept[0], *kept[-2:]] == ["before", "ready", "Listening on port 80"]
 
 
 def test_the_last_line_of_a_key_is_removed_when_all_before_it_was_cut_off() -> None:
     lines = [{"type": "log", "t": 1.0, "source": "stdout", "text": text} for text in pem()[-2:]]
-    assert not leaks(BODY, str(list(Editor(0.0).edit(lines))))
+    assert not leaks(BODY, str(list(LineConverter(0.0).convert(lines))))
 
 
 @pytest.mark.parametrize("secret", [encoded(pem()), encoded([f"    client-key-data: {encoded(pem())}"]), BODY])
@@ -96,7 +96,7 @@ def test_hostile_text_takes_linear_time(piece: str) -> None:
     def cost_s(chars: int) -> float:
         text = "kind: Secret token " + piece * (chars // len(piece))
         begun_s = time.process_time()
-        redaction.scrub(text)
+        redaction.redact_json(text)
         return time.process_time() - begun_s
 
     assert cost_s(64_000) < 64 * cost_s(4_000) + 0.05

@@ -11,13 +11,13 @@ def pod(*containers, **spec):
     return {"kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": made, **spec}}
 
 
-def used(group, plural, obj):
-    return {name: str(value) for name, value in quota.usage_of(group, plural, obj, 1000.0).items()}
+def quota_usage(group, plural, obj):
+    return {name: str(value) for name, value in quota.object_usage(group, plural, obj, 1000.0).items()}
 
 
 def test_pod_usage_sums_container_requests_and_limits():
     ask = {"requests": {"cpu": "100m", "memory": "1Gi", "example.org/gpu": "2"}, "limits": {"cpu": "1"}}
-    assert used("", "pods", pod(ask, ask)) == {
+    assert quota_usage("", "pods", pod(ask, ask)) == {
         "count/pods": "1",
         "pods": "1",
         "cpu": "200m",
@@ -35,40 +35,40 @@ def test_init_containers_and_sidecars_count_at_the_peak():
 
     sidecar = asks("2", restartPolicy="Always")
     made = pod({"requests": {"cpu": "1"}}, initContainers=[sidecar, asks("3")], overhead={"cpu": "100m"})
-    assert used("", "pods", made)["cpu"] == "5100m"
+    assert quota_usage("", "pods", made)["cpu"] == "5100m"
     made = pod({"requests": {"cpu": "1"}}, initContainers=[sidecar])
-    assert used("", "pods", made)["cpu"] == "3"
+    assert quota_usage("", "pods", made)["cpu"] == "3"
 
 
 def test_terminated_pods_use_only_the_object_count():
     for status in ("Succeeded", "Failed"):
-        assert used("", "pods", {**pod({}), "status": {"phase": status}}) == {"count/pods": "1"}
+        assert quota_usage("", "pods", {**pod({}), "status": {"phase": status}}) == {"count/pods": "1"}
     going = pod({})
     going["metadata"] |= {"deletionTimestamp": "1970-01-01T00:16:00Z", "deletionGracePeriodSeconds": 30}
-    assert used("", "pods", going) == {"count/pods": "1"}
+    assert quota_usage("", "pods", going) == {"count/pods": "1"}
     going["metadata"]["deletionTimestamp"] = "1970-01-01T00:17:00Z"
-    assert used("", "pods", going)["pods"] == "1"
+    assert quota_usage("", "pods", going)["pods"] == "1"
 
 
 def test_services_and_claims():
     ports = [{"port": 1, "nodePort": 30001}, {"port": 2}]
-    found = used("", "services", {"spec": {"type": "LoadBalancer", "ports": ports}})
+    found = quota_usage("", "services", {"spec": {"type": "LoadBalancer", "ports": ports}})
     assert (found["services.loadbalancers"], found["services.nodeports"]) == ("1", "2")
     bare = {"spec": {"type": "LoadBalancer", "ports": ports, "allocateLoadBalancerNodePorts": False}}
-    assert used("", "services", bare)["services.nodeports"] == "1"
-    assert used("", "services", {"spec": {"ports": ports}})["services.nodeports"] == "0"
+    assert quota_usage("", "services", bare)["services.nodeports"] == "1"
+    assert quota_usage("", "services", {"spec": {"ports": ports}})["services.nodeports"] == "0"
     claim = {"spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "3Gi"}}}}
     grown = {**claim, "status": {"allocatedResources": {"storage": "4Gi"}}}
-    assert used("", "persistentvolumeclaims", grown)["requests.storage"] == "4Gi"
-    assert used("", "persistentvolumeclaims", claim) == {
+    assert quota_usage("", "persistentvolumeclaims", grown)["requests.storage"] == "4Gi"
+    assert quota_usage("", "persistentvolumeclaims", claim) == {
         "count/persistentvolumeclaims": "1",
         "persistentvolumeclaims": "1",
         "requests.storage": "3Gi",
         "fast.storageclass.storage.k8s.io/persistentvolumeclaims": "1",
         "fast.storageclass.storage.k8s.io/requests.storage": "3Gi",
     }
-    assert used("", "secrets", {}) == {"count/secrets": "1", "secrets": "1"}
-    assert used("example.org", "widgets", {}) == {"count/widgets.example.org": "1"}
+    assert quota_usage("", "secrets", {}) == {"count/secrets": "1", "secrets": "1"}
+    assert quota_usage("example.org", "widgets", {}) == {"count/widgets.example.org": "1"}
 
 
 @pytest.mark.parametrize(
@@ -82,53 +82,61 @@ def test_services_and_claims():
 )  # fmt: skip
 def test_each_quota_name_tracks_one_resource(name, about):
     kinds = ("pods", "services", "persistentvolumeclaims", "secrets", "configmaps")
-    assert [plural for plural in kinds if quota.is_tracked(name, "", plural)] == [about]
+    assert [plural for plural in kinds if quota.counts_toward_quota(name, "", plural)] == [about]
 
 
-def within(made, *scopes, **selector):
+def is_in_scope(made, *scopes, **selector):
     spec = {"scopes": list(scopes)}
     if selector:
         spec["scopeSelector"] = {"matchExpressions": [{"scopeName": "PriorityClass", **selector}]}
-    return quota.covers({"spec": spec}, "", "pods", made)
+    return quota.matches_scopes({"spec": spec}, "", "pods", made)
 
 
 def test_scopes_choose_pods():
     best, burst = pod({}), pod({"requests": {"cpu": "1"}})
     ending, classy = pod({}, activeDeadlineSeconds=5), pod({}, priorityClassName="high")
-    assert within(best) and within(best, "BestEffort", "NotTerminating") and not within(best, "NotBestEffort")
-    assert within(burst, "NotBestEffort") and not within(burst, "BestEffort")
-    assert within(ending, "Terminating") and not within(ending, "NotTerminating")
-    assert within(classy, "PriorityClass") and not within(best, "PriorityClass")
-    assert within(classy, operator="In", values=["high"]) and not within(classy, operator="NotIn", values=["high"])
-    assert within(best, operator="DoesNotExist") and not within(best, operator="In", values=["high"])
+    assert (
+        is_in_scope(best)
+        and is_in_scope(best, "BestEffort", "NotTerminating")
+        and not is_in_scope(best, "NotBestEffort")
+    )
+    assert is_in_scope(burst, "NotBestEffort") and not is_in_scope(burst, "BestEffort")
+    assert is_in_scope(ending, "Terminating") and not is_in_scope(ending, "NotTerminating")
+    assert is_in_scope(classy, "PriorityClass") and not is_in_scope(best, "PriorityClass")
+    assert is_in_scope(classy, operator="In", values=["high"]) and not is_in_scope(
+        classy, operator="NotIn", values=["high"]
+    )
+    assert is_in_scope(best, operator="DoesNotExist") and not is_in_scope(best, operator="In", values=["high"])
     term = {"podAffinityTerm": {"namespaces": ["x"]}}
     far = pod({}, affinity={"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}})
-    assert within(far, "CrossNamespacePodAffinity") and not within(best, "CrossNamespacePodAffinity")
-    assert not quota.covers({"spec": {"scopes": ["BestEffort"]}}, "", "secrets", {})
+    assert is_in_scope(far, "CrossNamespacePodAffinity") and not is_in_scope(best, "CrossNamespacePodAffinity")
+    assert not quota.matches_scopes({"spec": {"scopes": ["BestEffort"]}}, "", "secrets", {})
 
 
 def test_missing_container_requests_and_limits_are_listed():
     made = pod({"requests": {"cpu": "1"}}, {})
     names = ["requests.cpu", "limits.memory", "pods", "requests.ephemeral-storage"]
-    assert quota.unsaid(made, names) == "must specify limits.memory for: c0,c1; requests.cpu for: c1"
-    assert quota.unsaid(pod({"requests": {"cpu": "1"}}), ["cpu"]) == ""
+    assert (
+        quota.missing_resources_message(made, names) == "must specify limits.memory for: c0,c1; requests.cpu for: c1"
+    )
+    assert quota.missing_resources_message(pod({"requests": {"cpu": "1"}}), ["cpu"]) == ""
 
 
 def test_pod_level_resources_satisfy_required_requests_and_limits():
     made = pod({})
     made["spec"]["resources"] = {"limits": {"memory": "1Gi"}}
-    assert quota.unsaid(made, ["requests.cpu", "limits.memory"]) == ""
+    assert quota.missing_resources_message(made, ["requests.cpu", "limits.memory"]) == ""
     made["spec"]["resources"] = {"limits": {}}
-    assert quota.unsaid(made, ["requests.cpu"]) == "must specify requests.cpu for: c0"
+    assert quota.missing_resources_message(made, ["requests.cpu"]) == "must specify requests.cpu for: c0"
 
 
 def test_charging():
     full = {"status": {"hard": {"pods": "2", "cpu": "1"}, "used": {"pods": "1", "cpu": "800m"}}}
     one = {"pods": quota.ONE, "cpu": quota.quantity.parse("300m"), "memory": quota.ONE}
-    new, exceeded = quota.charge(full, one)
+    new, exceeded = quota.add_usage(full, one)
     assert quota.format_amounts(new) == "cpu=1100m,pods=2"
     assert {name: tuple(map(str, values)) for name, values in exceeded.items()} == {"cpu": ("300m", "800m", "1")}
-    assert quota.lowers(full, {"pods": "0"}) and not quota.lowers(full, {"pods": "1", "cpu": "900m"})
+    assert quota.is_usage_lower(full, {"pods": "0"}) and not quota.is_usage_lower(full, {"pods": "1", "cpu": "900m"})
 
 
 @pytest.mark.parametrize(
@@ -179,7 +187,7 @@ def test_volume_attributes_class_scope_matches_current_and_target_class():
     def chosen(claim, operator="Exists", *values):
         selector = {"scopeName": "VolumeAttributesClass", "operator": operator, "values": list(values)}
         spec = {"scopeSelector": {"matchExpressions": [selector]}}
-        return quota.covers({"spec": spec}, "", "persistentvolumeclaims", claim)
+        return quota.matches_scopes({"spec": spec}, "", "persistentvolumeclaims", claim)
 
     bare, fast = {"spec": {}}, {"spec": {"volumeAttributesClassName": "fast"}}
     changing = {**fast, "status": {"currentVolumeAttributesClassName": "slow"}}
@@ -187,8 +195,8 @@ def test_volume_attributes_class_scope_matches_current_and_target_class():
     assert chosen(bare, "DoesNotExist") and not chosen(fast, "DoesNotExist")
     assert chosen(fast, "In", "fast") and not chosen(fast, "In", "slow") and chosen(changing, "In", "slow")
     assert chosen(bare, "NotIn", "fast") and not chosen(fast, "NotIn", "fast")
-    assert not quota.covers({"spec": {"scopes": ["VolumeAttributesClass"]}}, "", "pods", pod({}))
-    assert not quota.covers({"spec": {"scopes": ["Terminating"]}}, "", "persistentvolumeclaims", fast)
+    assert not quota.matches_scopes({"spec": {"scopes": ["VolumeAttributesClass"]}}, "", "pods", pod({}))
+    assert not quota.matches_scopes({"spec": {"scopes": ["Terminating"]}}, "", "persistentvolumeclaims", fast)
 
 
 def test_resizing_pod_is_charged_the_larger_of_spec_and_status():
@@ -196,10 +204,10 @@ def test_resizing_pod_is_charged_the_larger_of_spec_and_status():
     held = {"requests": {"cpu": "3"}, "limits": {"cpu": "4"}}
     status = {"name": "c0", "allocatedResources": {"cpu": "2"}, "resources": held}
     made["status"] = {"containerStatuses": [status]}
-    assert (used("", "pods", made)["cpu"], used("", "pods", made)["limits.cpu"]) == ("3", "4")
+    assert (quota_usage("", "pods", made)["cpu"], quota_usage("", "pods", made)["limits.cpu"]) == ("3", "4")
     larger = pod({"requests": {"cpu": "8"}, "limits": {"cpu": "9"}})
     larger["status"] = made["status"]
-    assert (used("", "pods", larger)["cpu"], used("", "pods", larger)["limits.cpu"]) == ("8", "9")
+    assert (quota_usage("", "pods", larger)["cpu"], quota_usage("", "pods", larger)["limits.cpu"]) == ("8", "9")
     never = [{"type": "PodResizePending", "status": "True", "reason": "Infeasible"}]
     larger["status"] = {**made["status"], "conditions": never}
-    assert (used("", "pods", larger)["cpu"], used("", "pods", larger)["limits.cpu"]) == ("3", "4")
+    assert (quota_usage("", "pods", larger)["cpu"], quota_usage("", "pods", larger)["limits.cpu"]) == ("3", "4")

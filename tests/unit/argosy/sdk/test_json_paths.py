@@ -37,5 +37,5 @@ def test_paths_of_printer_columns(path, wanted):
 
 def test_invalid_json_paths_are_rejected():
     for path in (".a[", ".a[?(@.b=c d)]", "a", ".a[::0]"):
-        with pytest.raises(json_paths.PathError):
+        with pytest.raises(json_paths.JsonPathError):
             json_paths.compile_path(path)

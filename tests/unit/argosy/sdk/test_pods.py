@@ -18,7 +18,7 @@ from tests.scene import scene
 from tests.sim import virtual
 
 
-class Node:
+class FakePodServer:
     """Answers Log with `chunks`, and Exec by running a command of its own: cat, fail, deaf, lost, strange, loud."""
 
     def __init__(self) -> None:
@@ -43,40 +43,40 @@ class Node:
         options = orjson.loads(start.options_json)
         self.asked.append(options)
         (command, *_) = options["command"]
-        result = remotecommand.success()
+        result = remotecommand.success_status()
         if command == "cat":
             async for body in requests:
                 frame = pb.ExecFrame.FromString(body)
-                if frame.channel == remotecommand.CLOSE:
+                if frame.channel == remotecommand.CLOSE_CHANNEL:
                     break
-                if frame.channel == remotecommand.RESIZE:
+                if frame.channel == remotecommand.RESIZE_CHANNEL:
                     self.resized.append(orjson.loads(frame.data))
                 else:
-                    yield out(1, frame.data)
+                    yield output_frame(1, frame.data)
         elif command == "fail":
-            yield out(1, b"some")
-            yield out(2, b"why")
+            yield output_frame(1, b"some")
+            yield output_frame(2, b"why")
             result = remotecommand.exit_status(3)
         elif command == "deaf":
             await asyncio.sleep(1)
         elif command == "hang":
             await asyncio.sleep(3600)
         elif command == "strange":
-            result = remotecommand.failure("the runtime is ill")
+            result = remotecommand.failure_status("the runtime is ill")
         elif command == "loud":
             for _ in range(20):
-                yield out(1, bytes(1 << 20))
+                yield output_frame(1, bytes(1 << 20))
         if command != "lost":
-            yield out(3, orjson.dumps(result))
+            yield output_frame(3, orjson.dumps(result))
 
 
-def out(channel: int, data: bytes) -> bytes:
+def output_frame(channel: int, data: bytes) -> bytes:
     return pb.ExecFrame(channel=channel, data=data).SerializeToString()
 
 
-def run(body: Callable[[Node, Client, MemoryNetwork], Awaitable[None]]) -> None:
+def run(body: Callable[[FakePodServer, Client, MemoryNetwork], Awaitable[None]]) -> None:
     async def main() -> None:
-        node, network = Node(), MemoryNetwork(SeededRng(1))
+        node, network = FakePodServer(), MemoryNetwork(SeededRng(1))
         for name in ("a", "b"):
             await network.host(name).serve(f"{name}:6444", node.methods())
         async with Client(network.host("one"), ["a:6444", "b:6444"]) as client:
@@ -86,7 +86,7 @@ def run(body: Callable[[Node, Client, MemoryNetwork], Awaitable[None]]) -> None:
 
 
 @scene(run)
-async def test_a_log_comes_in_lines(node: Node, client: Client, network: MemoryNetwork) -> None:
+async def test_a_log_comes_in_lines(node: FakePodServer, client: Client, network: MemoryNetwork) -> None:
     network.crash("a")
     node.chunks = [b"one\ntw", b"o\n\n\xff", b"end"]
     assert [line async for line in client.pods.logs("p", tail_lines=0)] == ["one", "two", "", "�end"]
@@ -107,7 +107,9 @@ async def test_a_log_comes_in_lines(node: Node, client: Client, network: MemoryN
 
 
 @scene(run)
-async def test_exec_returns_output_and_exit_code(node: Node, client: Client, _network: MemoryNetwork) -> None:
+async def test_exec_returns_output_and_exit_code(
+    node: FakePodServer, client: Client, _network: MemoryNetwork
+) -> None:
     done = await client.pods.exec("p", ["fail", "now"], container="c")
     assert (done.stdout, done.stderr, done.exit_code) == (b"some", b"why", 3)
     assert node.asked[-1] == {
@@ -124,7 +126,9 @@ async def test_exec_returns_output_and_exit_code(node: Node, client: Client, _ne
 
 
 @scene(run)
-async def test_exec_does_not_block_on_unread_stdin(_node: Node, client: Client, _network: MemoryNetwork) -> None:
+async def test_exec_does_not_block_on_unread_stdin(
+    _node: FakePodServer, client: Client, _network: MemoryNetwork
+) -> None:
     done = await client.pods.exec("p", ["deaf"], stdin=bytes(8 << 20))
     assert done.exit_code == 0
 
@@ -140,7 +144,7 @@ async def test_exec_does_not_block_on_unread_stdin(_node: Node, client: Client, 
 )
 @scene(run)
 async def test_exec_without_an_exit_status_raises_an_error(
-    _node: Node, client: Client, _network: MemoryNetwork, *, command: str, code: int, message: str
+    _node: FakePodServer, client: Client, _network: MemoryNetwork, *, command: str, code: int, message: str
 ) -> None:
     with pytest.raises(errors.ApiError, match=message) as caught:
         await client.pods.exec("p", [command], timeout_s=2)
@@ -148,7 +152,9 @@ async def test_exec_without_an_exit_status_raises_an_error(
 
 
 @scene(run)
-async def test_interactive_exec_with_tty_and_resize(node: Node, client: Client, _network: MemoryNetwork) -> None:
+async def test_interactive_exec_with_tty_and_resize(
+    node: FakePodServer, client: Client, _network: MemoryNetwork
+) -> None:
     async with client.pods.open_exec("p", ["cat"], stdin=True, tty=True) as process:
         await process.resize(80, 25)
         await process.write(b"hello")
@@ -168,7 +174,7 @@ async def test_interactive_exec_with_tty_and_resize(node: Node, client: Client, 
 
 @scene(run)
 async def test_closing_exec_does_not_wait_for_a_running_command(
-    _node: Node, client: Client, _network: MemoryNetwork
+    _node: FakePodServer, client: Client, _network: MemoryNetwork
 ) -> None:
     async with asyncio.timeout(5):
         async with client.pods.open_exec("p", ["hang"]) as process:

@@ -4,23 +4,23 @@ import asyncio
 
 import pytest
 
-from argosy.sdk.traffic import CALM_S, RUSH_WRITES, SPARE_WRITES, Traffic
-from tests.rush import rush
+from argosy.sdk.traffic import BURST_COOLDOWN_S, BURST_THRESHOLD_WRITES, MAX_LOW_PRIORITY_WRITES, WriteTracker
+from tests.rush import simulate_write_burst
 from tests.sim import virtual
 
 
-async def waited_s(traffic: Traffic, most_s: float, go: asyncio.Event | None = None) -> float:
+async def waited_s(traffic: WriteTracker, most_s: float, go: asyncio.Event | None = None) -> float:
     loop = asyncio.get_running_loop()
     begun_s = loop.time()
-    await traffic.give_way(most_s, go or asyncio.Event())
+    await traffic.wait_for_burst_end(most_s, go or asyncio.Event())
     return loop.time() - begun_s
 
 
 def test_a_few_writes_do_not_delay_background_work() -> None:
     async def main() -> None:
-        traffic = Traffic()
-        for _ in range(RUSH_WRITES - 1):
-            traffic.began()
+        traffic = WriteTracker()
+        for _ in range(BURST_THRESHOLD_WRITES - 1):
+            traffic.record_write_start()
         assert await waited_s(traffic, 10) == 0
 
     virtual.run(main())
@@ -28,24 +28,24 @@ def test_a_few_writes_do_not_delay_background_work() -> None:
 
 def test_waves_of_writes_are_one_burst_that_ends_after_the_last() -> None:
     async def main() -> None:
-        traffic = Traffic()
+        traffic = WriteTracker()
 
         async def waves() -> None:
             for _ in range(10):
-                with rush(traffic):
+                with simulate_write_burst(traffic):
                     await asyncio.sleep(0.1)
                 await asyncio.sleep(0.1)
 
         _, seconds = await asyncio.gather(waves(), waited_s(traffic, 10))
-        assert 1.9 < seconds <= 1.9 + 2 * CALM_S
+        assert 1.9 < seconds <= 1.9 + 2 * BURST_COOLDOWN_S
 
     virtual.run(main())
 
 
 def test_endless_write_burst_delays_until_timeout_or_wakeup() -> None:
     async def main() -> None:
-        traffic, go = Traffic(), asyncio.Event()
-        with rush(traffic):
+        traffic, go = WriteTracker(), asyncio.Event()
+        with simulate_write_burst(traffic):
             assert await waited_s(traffic, 3) == pytest.approx(3)
             asyncio.get_running_loop().call_later(1, go.set)
             assert await waited_s(traffic, 3, go) == pytest.approx(1)
@@ -55,17 +55,17 @@ def test_endless_write_burst_delays_until_timeout_or_wakeup() -> None:
 
 def test_deferrable_writes_are_limited_and_do_not_count_as_a_burst() -> None:
     async def main() -> None:
-        traffic, loop = Traffic(), asyncio.get_running_loop()
+        traffic, loop = WriteTracker(), asyncio.get_running_loop()
 
         async def write() -> None:
-            async with traffic.spare():
-                traffic.began()
-                assert not traffic.is_rush
+            async with traffic.low_priority_write():
+                traffic.record_write_start()
+                assert not traffic.is_bursting
                 await asyncio.sleep(1)
-                traffic.ended()
+                traffic.record_write_end()
 
         begun_s = loop.time()
-        await asyncio.gather(*(write() for _ in range(3 * SPARE_WRITES)))
+        await asyncio.gather(*(write() for _ in range(3 * MAX_LOW_PRIORITY_WRITES)))
         assert loop.time() - begun_s == pytest.approx(3)
 
     virtual.run(main())

@@ -10,7 +10,7 @@ from argosy.client import SERVICE, STATUS_KEY, Client, Event, EventType
 from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
-from argosy.sdk.watch import INITIAL_EVENTS_END, condition_met
+from argosy.sdk.watch import INITIAL_EVENTS_END_ANNOTATION, is_condition_met
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 from tests.memory_api import MemoryApi
@@ -23,7 +23,7 @@ def config_map(name: str, **data: str) -> JsonObject:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
 
 
-class World:
+class WatchHarness:
     """Two servers, `a` and `b`, on one state, and what was followed."""
 
     def __init__(self) -> None:
@@ -39,11 +39,11 @@ class World:
     def follow(self, bookmarks: bool = False) -> asyncio.Task[None]:
         async def body() -> None:
             async for event in self.client.configmaps.follow(namespace="default", bookmarks=bookmarks):
-                self.seen.append(told(event))
+                self.seen.append(summarize_event(event))
 
         return asyncio.create_task(body())
 
-    async def sees(self, *expected: tuple[str, str]) -> None:
+    async def expect_events(self, *expected: tuple[str, str]) -> None:
         """Assert that exactly these events arrived since the previous call."""
         async with asyncio.timeout(30):
             while len(self.seen) < len(expected):
@@ -53,13 +53,13 @@ class World:
         self.seen.clear()
 
 
-def told(event: Event) -> tuple[str, str]:
+def summarize_event(event: Event) -> tuple[str, str]:
     return event.type.name, event.object["metadata"].get("name", "")
 
 
-def run(body: Callable[[World], Awaitable[None]]) -> None:
+def run(body: Callable[[WatchHarness], Awaitable[None]]) -> None:
     async def main() -> None:
-        world = World()
+        world = WatchHarness()
         await world.serve("a", "b")
         await body(world)
 
@@ -67,28 +67,28 @@ def run(body: Callable[[World], Awaitable[None]]) -> None:
 
 
 @scene(run)
-async def test_a_broken_watch_is_resumed_on_another_server_and_nothing_comes_twice(world: World) -> None:
+async def test_a_broken_watch_is_resumed_on_another_server_and_nothing_comes_twice(world: WatchHarness) -> None:
     world.api.put("configmaps", config_map("x"))
     following = world.follow()
-    await world.sees(("ADDED", "x"))
+    await world.expect_events(("ADDED", "x"))
     lists = world.api.lists
     world.network.crash("a")
     world.api.change("configmaps", "default/x", {"data": {"k": "1"}})
     world.api.put("configmaps", config_map("y"))
-    await world.sees(("MODIFIED", "x"), ("ADDED", "y"))
+    await world.expect_events(("MODIFIED", "x"), ("ADDED", "y"))
     world.api.break_watches()
     world.api.remove("configmaps", "default/y")
-    await world.sees(("DELETED", "y"))
+    await world.expect_events(("DELETED", "y"))
     assert world.api.lists == lists, "it resumed, and listed nothing anew"
     following.cancel()
 
 
 @scene(run)
-async def test_relist_emits_events_for_missed_changes(world: World) -> None:
+async def test_relist_emits_events_for_missed_changes(world: WatchHarness) -> None:
     for name in ("gone", "changed", "kept", "replaced"):
         world.api.put("configmaps", config_map(name))
     following = world.follow()
-    await world.sees(("ADDED", "changed"), ("ADDED", "gone"), ("ADDED", "kept"), ("ADDED", "replaced"))
+    await world.expect_events(("ADDED", "changed"), ("ADDED", "gone"), ("ADDED", "kept"), ("ADDED", "replaced"))
     world.network.crash("a")
     world.network.crash("b")
     world.api.remove("configmaps", "default/gone")
@@ -98,7 +98,7 @@ async def test_relist_emits_events_for_missed_changes(world: World) -> None:
     world.api.put("configmaps", config_map("added"))
     world.api.compact()
     await world.serve("b")
-    await world.sees(
+    await world.expect_events(
         ("DELETED", "gone"),
         ("ADDED", "added"),
         ("MODIFIED", "changed"),
@@ -109,18 +109,18 @@ async def test_relist_emits_events_for_missed_changes(world: World) -> None:
 
 
 @scene(run)
-async def test_bookmark_marks_the_end_of_initial_events(world: World) -> None:
+async def test_bookmark_marks_the_end_of_initial_events(world: WatchHarness) -> None:
     world.api.put("configmaps", config_map("x"))
     events = world.client.configmaps.follow(bookmarks=True)
-    assert told(await anext(events)) == ("ADDED", "x")
+    assert summarize_event(await anext(events)) == ("ADDED", "x")
     mark = await anext(events)
     assert mark.type is EventType.BOOKMARK
-    assert mark.object["metadata"]["annotations"] == {INITIAL_EVENTS_END: "true"}
+    assert mark.object["metadata"]["annotations"] == {INITIAL_EVENTS_END_ANNOTATION: "true"}
     assert mark.object["metadata"]["resourceVersion"] == str(world.api.revision)
 
 
 @scene(run)
-async def test_follow_gives_up_after_the_retry_timeout(world: World) -> None:
+async def test_follow_gives_up_after_the_retry_timeout(world: WatchHarness) -> None:
     following = world.follow()
     await asyncio.sleep(1)
     world.network.crash("a")
@@ -133,7 +133,7 @@ async def test_follow_gives_up_after_the_retry_timeout(world: World) -> None:
 
 
 @scene(run)
-async def test_repeated_410_does_not_cause_a_relist_loop(world: World) -> None:
+async def test_repeated_410_does_not_cause_a_relist_loop(world: WatchHarness) -> None:
     async def expired(_requests: object, _call: Call):  # type: ignore[no-untyped-def]
         raise RpcError(Code.OUT_OF_RANGE, "", {STATUS_KEY: orjson.dumps(errors.expired("too old").status)})
         yield b""
@@ -149,7 +149,7 @@ async def test_repeated_410_does_not_cause_a_relist_loop(world: World) -> None:
 
 
 @scene(run)
-async def test_non_retryable_error_is_raised_at_once(world: World) -> None:
+async def test_non_retryable_error_is_raised_at_once(world: WatchHarness) -> None:
     async def refuse(_body: bytes, _call: Call) -> bytes:
         refused = errors.forbidden("", "configmaps", "", "no")
         raise RpcError(Code.PERMISSION_DENIED, "", {STATUS_KEY: orjson.dumps(refused.status)})
@@ -164,7 +164,7 @@ async def test_non_retryable_error_is_raised_at_once(world: World) -> None:
 
 
 @scene(run)
-async def test_closing_the_client_ends_the_watch(world: World) -> None:
+async def test_closing_the_client_ends_the_watch(world: WatchHarness) -> None:
     async with world.client:
         following = world.follow()
         await asyncio.sleep(1)
@@ -175,7 +175,7 @@ async def test_closing_the_client_ends_the_watch(world: World) -> None:
 
 
 @scene(run)
-async def test_waiting_for_a_condition_that_comes_later(world: World) -> None:
+async def test_waiting_for_a_condition_that_comes_later(world: WatchHarness) -> None:
     async def ready() -> None:
         await asyncio.sleep(2)
         world.api.put("pods", pod())
@@ -204,7 +204,7 @@ def pod(ready: str = "False", uid: str = "") -> JsonObject:
 
 
 @scene(run)
-async def test_wait_timeout_reports_the_last_state(world: World) -> None:
+async def test_wait_timeout_reports_the_last_state(world: WatchHarness) -> None:
     pods = world.client.pods
     with pytest.raises(errors.ApiError) as caught:
         await pods.wait("p", namespace="default", condition="Ready", timeout_s=3)
@@ -219,7 +219,7 @@ async def test_wait_timeout_reports_the_last_state(world: World) -> None:
 
 
 @scene(run)
-async def test_wait_for_deletion(world: World) -> None:
+async def test_wait_for_deletion(world: WatchHarness) -> None:
     pods = world.client.pods
     assert await pods.wait("p", namespace="default", deleted=True) == {}
     first = world.api.put("pods", pod())
@@ -238,10 +238,10 @@ async def test_wait_for_deletion(world: World) -> None:
 def test_a_condition_of_an_older_generation_does_not_count() -> None:
     condition = {"type": "Available", "status": "True"}
     obj: JsonObject = {"metadata": {"generation": 2}, "status": {"conditions": [condition]}}
-    assert condition_met(obj, "available", "true")
-    assert not condition_met(obj, "Available", "False")
-    assert not condition_met(obj, "Progressing", "True")
+    assert is_condition_met(obj, "available", "true")
+    assert not is_condition_met(obj, "Available", "False")
+    assert not is_condition_met(obj, "Progressing", "True")
     obj["status"]["observedGeneration"] = 1
-    assert not condition_met(obj, "Available", "True")
+    assert not is_condition_met(obj, "Available", "True")
     obj["status"]["conditions"] = [{**condition, "observedGeneration": 2}]
-    assert condition_met(obj, "Available", "True")
+    assert is_condition_met(obj, "Available", "True")

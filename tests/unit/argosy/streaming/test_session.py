@@ -8,12 +8,12 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from argosy.streaming.pipe import StreamPipe
-from argosy.streaming.session import BUFFER_BYTES, Closed, Session
+from argosy.streaming.session import BUFFER_BYTES, SpdySession, StreamClosed
 from argosy.streaming.spdy import Codec, SpdyError, SynStream
 from tests.scene import real_time, scene
 
 
-def joined(test: Callable[[Session, Session], Awaitable[None]]) -> None:
+def run_with_sessions(test: Callable[[SpdySession, SpdySession], Awaitable[None]]) -> None:
     """A client's and a server's session over a loopback connection."""
 
     async def body() -> None:
@@ -24,7 +24,7 @@ def joined(test: Callable[[Session, Session], Awaitable[None]]) -> None:
 
         listener = await asyncio.start_server(connected, "127.0.0.1", 0)
         pipe = StreamPipe(*await asyncio.open_connection(*listener.sockets[0].getsockname()))
-        client, server = Session(pipe, client=True), Session(await accepted, client=False)
+        client, server = SpdySession(pipe, client=True), SpdySession(await accepted, client=False)
         tasks = [asyncio.ensure_future(session.run()) for session in (client, server)]
         try:
             async with asyncio.timeout(20):
@@ -38,23 +38,25 @@ def joined(test: Callable[[Session, Session], Awaitable[None]]) -> None:
     asyncio.run(body())
 
 
-@scene(joined)
-async def test_half_close_both_ways(client: Session, server: Session) -> None:
+@scene(run_with_sessions)
+async def test_half_close_both_ways(client: SpdySession, server: SpdySession) -> None:
     mine = await client.open({"streamtype": "data"})
     theirs = await server.accept()
     assert theirs is not None and theirs.headers == {"streamtype": "data"}
     await mine.write(b"question")
-    await mine.end()
+    await mine.close_write()
     assert await theirs.read_all(100) == b"question"
     await theirs.write(b"answer")
-    await theirs.end()
+    await theirs.close_write()
     assert await mine.read_all(100) == b"answer"
-    with pytest.raises(Closed):
+    with pytest.raises(StreamClosed):
         await mine.write(b"more")
 
 
-@scene(joined)
-async def test_a_slow_reader_holds_the_writer_back_and_loses_nothing(client: Session, server: Session) -> None:
+@scene(run_with_sessions)
+async def test_a_slow_reader_holds_the_writer_back_and_loses_nothing(
+    client: SpdySession, server: SpdySession
+) -> None:
     mine = await client.open({})
     theirs = await server.accept()
     assert theirs is not None
@@ -66,7 +68,7 @@ async def test_a_slow_reader_holds_the_writer_back_and_loses_nothing(client: Ses
         while written < total:
             await mine.write(b"x" * 65_536)
             written += 65_536
-        await mine.end()
+        await mine.close_write()
 
     task = asyncio.ensure_future(feed())
     stalled = -1
@@ -81,22 +83,22 @@ async def test_a_slow_reader_holds_the_writer_back_and_loses_nothing(client: Ses
     assert size == total
 
 
-@scene(joined)
-async def test_stream_reset_is_reported_and_the_session_continues(client: Session, server: Session) -> None:
+@scene(run_with_sessions)
+async def test_stream_reset_is_reported_and_the_session_continues(client: SpdySession, server: SpdySession) -> None:
     one, two = await client.open({"n": "1"}), await client.open({"n": "2"})
     theirs, others = await server.accept(), await server.accept()
     assert theirs is not None and others is not None
     await theirs.write(b"kept")
     await theirs.reset()
     assert await one.read_all(100) == b"kept"
-    with pytest.raises(Closed):
+    with pytest.raises(StreamClosed):
         await one.write(b"nobody there")
     await others.write(b"still here")
     assert await two.read() == b"still here"
 
 
-@scene(joined)
-async def test_closing_a_session_ends_streams_after_buffered_data(client: Session, server: Session) -> None:
+@scene(run_with_sessions)
+async def test_closing_a_session_ends_streams_after_buffered_data(client: SpdySession, server: SpdySession) -> None:
     mine = await client.open({})
     theirs = await server.accept()
     assert theirs is not None
@@ -105,13 +107,13 @@ async def test_closing_a_session_ends_streams_after_buffered_data(client: Sessio
     await client.closed.wait()
     assert await mine.read() == b"last words"
     assert await mine.read() == b""
-    with pytest.raises(Closed):
+    with pytest.raises(StreamClosed):
         await client.open({})
     assert await server.accept() is None
 
 
-@scene(joined)
-async def test_lost_connection_raises_instead_of_eof(client: Session, server: Session) -> None:
+@scene(run_with_sessions)
+async def test_lost_connection_raises_instead_of_eof(client: SpdySession, server: SpdySession) -> None:
     mine = await client.open({})
     theirs = await server.accept()
     assert theirs is not None
@@ -120,7 +122,7 @@ async def test_lost_connection_raises_instead_of_eof(client: Session, server: Se
     pipe = server._pipe
     assert isinstance(pipe, StreamPipe)
     pipe.writer.transport.abort()
-    with pytest.raises(Closed):
+    with pytest.raises(StreamClosed):
         await mine.read()
 
 
@@ -136,11 +138,11 @@ async def test_streams_of_the_wrong_side_or_order_end_the_session(*, streams: tu
 
         async def write(self, data: bytes) -> None: ...
 
-        async def end(self) -> None: ...
+        async def close_write(self) -> None: ...
 
         def close(self) -> None: ...
 
-    session = Session(Pipe(), client=False)
+    session = SpdySession(Pipe(), client=False)
     with pytest.raises(SpdyError):
         await session.run()
     assert session.closed.is_set()

@@ -9,7 +9,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.streaming import spdy
-from argosy.streaming.spdy import Codec, Data, GoAway, MoreHeaders, Ping, Reset, SpdyError, SynReply, SynStream
+from argosy.streaming.spdy import (
+    Codec,
+    DataFrame,
+    GoAway,
+    HeadersFrame,
+    Ping,
+    RstStream,
+    SpdyError,
+    SynReply,
+    SynStream,
+)
 
 KUBECTL_SYN = bytes.fromhex(
     "80030001000000290000000100000000000078f9e3c6a7c26260606004a7b392a2d4c45c6851c29a0a0a6800000000ffff"
@@ -18,8 +28,8 @@ KUBECTL_SYN = bytes.fromhex(
 
 
 def test_dictionary_is_the_published_one() -> None:
-    assert len(spdy.DICTIONARY) == 1423
-    assert zlib.adler32(spdy.DICTIONARY) == 0xE3C6A7C2
+    assert len(spdy.HEADER_DICTIONARY) == 1423
+    assert zlib.adler32(spdy.HEADER_DICTIONARY) == 0xE3C6A7C2
 
 
 def test_reads_what_kubectl_sends() -> None:
@@ -35,11 +45,11 @@ headers = st.dictionaries(
 frames = st.one_of(
     st.builds(SynStream, numbers, headers, st.booleans(), st.booleans(), st.integers(0, 7)),
     st.builds(SynReply, numbers, headers, st.booleans()),
-    st.builds(MoreHeaders, numbers, headers, st.booleans()),
-    st.builds(Reset, numbers, st.integers(1, 11)),
+    st.builds(HeadersFrame, numbers, headers, st.booleans()),
+    st.builds(RstStream, numbers, st.integers(1, 11)),
     st.builds(Ping, st.integers(0, 2**32 - 1)),
     st.builds(GoAway, numbers, st.integers(0, 2)),
-    st.builds(Data, numbers, st.binary(max_size=300), st.booleans()),
+    st.builds(DataFrame, numbers, st.binary(max_size=300), st.booleans()),
 )
 
 

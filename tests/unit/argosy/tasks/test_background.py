@@ -28,11 +28,11 @@ async def test_a_loop_restarts_with_a_bounded_backoff_that_resets(*, caplog: pyt
     async def loop() -> None:
         starts_s.append(asyncio.get_running_loop().time())
         if len(starts_s) == 8:
-            await asyncio.sleep(background.STEADY_S + 1)
+            await asyncio.sleep(background.BACKOFF_RESET_S + 1)
         if len(starts_s) < 9:
             raise OSError("broken")
 
-    await background.keep_running(loop, "loop")
+    await background.spawn_restarting(loop, "loop")
     assert [round(b - a) for a, b in itertools.pairwise(starts_s)] == [1, 2, 4, 8, 16, 30, 30, 62]
     assert len(caplog.messages) == 8
 
@@ -48,7 +48,7 @@ async def test_a_cancelled_loop_whose_cleanup_fails_is_not_restarted(*, caplog: 
         finally:
             raise OSError("cleanup")
 
-    task = background.keep_running(loop, "loop")
+    task = background.spawn_restarting(loop, "loop")
     await started.wait()
     task.cancel()
     done, _ = await asyncio.wait([task], timeout=100)
@@ -61,12 +61,12 @@ async def test_a_cancelled_loop_whose_cleanup_fails_is_not_restarted(*, caplog: 
 async def test_an_essential_failure_ends_its_owner_and_no_other(*, by_timer: bool) -> None:
     ended = []
 
-    @background.owner
+    @background.owns_essential_tasks
     async def component(name: str) -> None:
         if name == "broken" and by_timer:
             asyncio.get_running_loop().call_later(0, background.essential_callback([].pop))
         elif name == "broken":
-            background.essential(fail(), "informer")
+            background.spawn_essential(fail(), "informer")
         try:
             await asyncio.sleep(100)
         finally:
@@ -84,10 +84,10 @@ async def test_an_essential_failure_ends_its_owner_and_no_other(*, by_timer: boo
 
 @scene(virtual_time)
 async def test_an_essential_task_may_return_or_be_cancelled() -> None:
-    @background.owner
+    @background.owns_essential_tasks
     async def component() -> str:
-        background.essential(asyncio.sleep(1), "returns")
-        background.essential(asyncio.sleep(100), "cancelled").cancel()
+        background.spawn_essential(asyncio.sleep(1), "returns")
+        background.spawn_essential(asyncio.sleep(100), "cancelled").cancel()
         return await asyncio.sleep(10, "done")
 
     assert await component() == "done"

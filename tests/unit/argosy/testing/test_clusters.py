@@ -44,7 +44,7 @@ def test_eventually_failure_reports_the_last_value_or_error(offline: Cluster) ->
         offline.eventually(lambda: {}["status"], timeout_s=0)
 
 
-class Small(Cluster):
+class InMemoryCluster(Cluster):
     """A Cluster with an in-memory API in the client's thread, and a fake kubectl that echoes its arguments."""
 
     def __init__(self, folder: Path) -> None:
@@ -74,10 +74,10 @@ class Small(Cluster):
 
 
 @pytest.fixture
-def small(tmp_path: Path) -> Iterator[Small]:
-    found = Small(tmp_path)
+def small(tmp_path: Path) -> Iterator[InMemoryCluster]:
+    found = InMemoryCluster(tmp_path)
     yield found
-    found._kept.close()
+    found._blocking_client.close()
 
 
 def pod(name: str, namespace: str = "default", ready: str = "False", **metadata: Any) -> JsonObject:
@@ -98,7 +98,7 @@ def names(listed: JsonObject) -> list[str]:
     return [item["metadata"]["name"] for item in listed["items"]]
 
 
-def test_get_accepts_kubectl_arguments(small: Small) -> None:
+def test_get_accepts_kubectl_arguments(small: InMemoryCluster) -> None:
     small.put("pods", pod("a", labels={"app": "x"}, managedFields=[{}]))
     small.put("pods", pod("b"))
     small.put("pods", pod("c", "other"))
@@ -121,11 +121,11 @@ def test_get_accepts_kubectl_arguments(small: Small) -> None:
     "said",
     ["pods --as=jane", "pod a -l app=x", "pod a -A", "pod/a b", "pods -n", "", "pods,", "pod/", "pods -o wide"],
 )
-def test_get_passes_unsupported_arguments_to_kubectl(small: Small, said: str) -> None:
+def test_get_passes_unsupported_arguments_to_kubectl(small: InMemoryCluster, said: str) -> None:
     assert small.get(*said.split()) == {"said": " ".join(f"get {said} -o json".split())}
 
 
-def test_delete_accepts_kubectl_arguments(small: Small) -> None:
+def test_delete_accepts_kubectl_arguments(small: InMemoryCluster) -> None:
     for name in "abcde":
         small.put("pods", pod(name, labels={"app": name}))
     small.put("pods", pod("f", "other"))
@@ -142,7 +142,7 @@ def test_delete_accepts_kubectl_arguments(small: Small) -> None:
     assert names(small.get("pods", "-A")) == ["f"]
 
 
-def test_delete_waits_until_the_object_is_gone_or_replaced(small: Small) -> None:
+def test_delete_waits_until_the_object_is_gone_or_replaced(small: InMemoryCluster) -> None:
     small.put("pods", pod("held", finalizers=["example.com/hold"]))
     began = time.monotonic()
 
@@ -150,7 +150,7 @@ def test_delete_waits_until_the_object_is_gone_or_replaced(small: Small) -> None
         small.api.remove("pods", "default/held")
         small.api.put("pods", pod("held"))
 
-    replacing = later(small, replace)
+    replacing = change_after_delay(small, replace)
     small.delete("pod", "held")
     replacing.join()
     assert time.monotonic() - began > 0.1
@@ -161,7 +161,7 @@ def test_delete_waits_until_the_object_is_gone_or_replaced(small: Small) -> None
     "said", ["pods", "pod a --force", "-f file", "pod a --cascade=all", "pod a --grace-period=-1"]
 )
 def test_delete_passes_unsupported_arguments_to_kubectl(
-    small: Small, said: str, monkeypatch: pytest.MonkeyPatch
+    small: InMemoryCluster, said: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     handed: list[tuple[str, ...]] = []
     monkeypatch.setattr(small, "kubectl", lambda *arguments: handed.append(arguments))
@@ -170,14 +170,14 @@ def test_delete_passes_unsupported_arguments_to_kubectl(
 
 
 def test_apply_creates_new_objects_and_passes_the_rest_to_kubectl(
-    small: Small, monkeypatch: pytest.MonkeyPatch
+    small: InMemoryCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     handed: list[JsonObject] = []
     monkeypatch.setattr(small, "kubectl", lambda *_arguments, stdin: handed.append(json.loads(stdin)))
     custom = {"apiVersion": "example.com/v1", "kind": "Website", "metadata": {"name": "c"}}
     small.apply(node("one"), {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {}})
     assert not handed
-    written = small.get("pod", "a")["metadata"]["annotations"][kubectl_apply.LAST_APPLIED]
+    written = small.get("pod", "a")["metadata"]["annotations"][kubectl_apply.LAST_APPLIED_ANNOTATION]
     assert json.loads(written)["metadata"] == {"name": "a", "namespace": "default", "annotations": {}}
     assert "namespace" not in small.get("node", "one")["metadata"]
     small.apply(node("two"), pod("a"), node("three"))
@@ -186,7 +186,7 @@ def test_apply_creates_new_objects_and_passes_the_rest_to_kubectl(
     assert handed[1:] == [custom]
 
 
-def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
+def test_waiting_takes_the_conditions_of_kubectl(small: InMemoryCluster) -> None:
     def fails(condition: str, *flags: str, target: str = "pod/a") -> str:
         with pytest.raises(AssertionError) as failure:
             small.wait(target, condition, *flags, timeout_s=0)
@@ -222,14 +222,14 @@ def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
         'pod/a -n shop --for=jsonpath={.status.conditions[?(@.type=="Ready")].status}=True',
     ],
 )
-def test_wait_accepts_kubectl_arguments(small: Small, said: str) -> None:
+def test_wait_accepts_kubectl_arguments(small: InMemoryCluster, said: str) -> None:
     with pytest.raises(AssertionError, match="timed out after 0 s"):
         small.wait(*said.split(), "--timeout=0")
     small.put("pods", pod("a", "shop", ready="True"))
     small.wait(*said.split())
 
 
-def test_waiting_for_several_conditions_says_which_does_not_hold(small: Small) -> None:
+def test_waiting_for_several_conditions_says_which_does_not_hold(small: InMemoryCluster) -> None:
     small.put("pods", pod("a", ready="True"))
     with pytest.raises(AssertionError, match=r"a: \.status\.podIP is not set"):
         small.wait("pod/a", "--for=condition=Ready", "--for=jsonpath={.status.podIP}", timeout_s=0)
@@ -247,7 +247,7 @@ def test_waiting_for_several_conditions_says_which_does_not_hold(small: Small) -
     ],
 )
 def test_wait_and_exec_pass_unsupported_arguments_to_kubectl(
-    small: Small, method: str, said: str, handed: str, monkeypatch: pytest.MonkeyPatch
+    small: InMemoryCluster, method: str, said: str, handed: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lines: list[str] = []
     monkeypatch.setattr(small, "kubectl", lambda *arguments, **_: lines.append(" ".join(arguments)))
@@ -255,37 +255,41 @@ def test_wait_and_exec_pass_unsupported_arguments_to_kubectl(
     assert lines == [f"{method} {handed}"]
 
 
-def test_a_deletion_that_hangs_says_what_is_left(small: Small) -> None:
+def test_a_deletion_that_hangs_says_what_is_left(small: InMemoryCluster) -> None:
     small.put("pods", pod("held", finalizers=["example.com/hold"]))
     with pytest.raises(AssertionError, match=r"timed out after 0.01 s: got \['held'\], expected \[\]"):
         small.delete("pod", "held", "--timeout=10ms")
 
 
-def later(small: Small, change: Callable[[], Any]) -> threading.Timer:
+def change_after_delay(small: InMemoryCluster, change: Callable[[], Any]) -> threading.Timer:
     timer = threading.Timer(0.2, lambda: small.change(change))
     timer.start()
     return timer
 
 
-def test_wait_for_delete_accepts_a_recreated_object(small: Small) -> None:
+def test_wait_for_delete_accepts_a_recreated_object(small: InMemoryCluster) -> None:
     def replace() -> None:
         small.api.remove("pods", "default/a")
         small.api.put("pods", pod("a"))
 
     small.put("pods", pod("a"))
-    replacing = later(small, replace)
+    replacing = change_after_delay(small, replace)
     small.wait("pod/a", "delete", timeout_s=10)
     replacing.join()
 
 
-def test_eventually_wakes_when_an_object_it_read_changes(small: Small, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_eventually_wakes_when_an_object_it_read_changes(
+    small: InMemoryCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(clusters, "POLL_S", 60.0)
     monkeypatch.setattr(clusters, "MAX_POLL_S", 60.0)
     began = small._clock.monotonic()
-    changing = later(small, lambda: small.api.put("pods", pod("a")))
+    changing = change_after_delay(small, lambda: small.api.put("pods", pod("a")))
     small.eventually(lambda: names(small.get("pods")), equals=["a"], timeout_s=90)
     changing.join()
-    changing = later(small, lambda: small.api.change("pods", "default/a", {"status": {"phase": "Failed"}}))
+    changing = change_after_delay(
+        small, lambda: small.api.change("pods", "default/a", {"status": {"phase": "Failed"}})
+    )
     small.wait("pod/a", "jsonpath={.status.phase}=Failed", timeout_s=90)
     changing.join()
     assert small._clock.monotonic() - began < 30

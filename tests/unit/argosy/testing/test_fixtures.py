@@ -61,7 +61,7 @@ def broken(cluster):
 """
 
 
-def told(pytester: pytest.Pytester, tests: str, **outcomes: int) -> list[list[str]]:
+def run_and_collect_faults(pytester: pytest.Pytester, tests: str, **outcomes: int) -> list[list[str]]:
     """Run `tests`, assert the expected outcomes, and return the faults that the tests reported."""
     pytester.makeconftest(CONFTEST)
     pytester.makepyfile(tests)
@@ -89,7 +89,7 @@ def test_next(cluster):
     pass
 """
     outcomes = {**outcomes, "passed": outcomes.get("passed", 0) + 1}
-    seen = told(pytester, tests, **outcomes)
+    seen = run_and_collect_faults(pytester, tests, **outcomes)
     assert [item for item in seen if item[0] != "ended"] == [
         ["began", "test_it"], ["killed", "one", "etcd-1"], ["healed", "one"], ["began", "test_next"],
     ]  # fmt: skip
@@ -97,7 +97,7 @@ def test_next(cluster):
 
 def test_faults_are_healed_after_an_error_in_a_fixture(pytester: pytest.Pytester) -> None:
     tests = "def test_it(broken): pass\n\ndef test_next(cluster): pass\n"
-    seen = told(pytester, tests, errors=1, passed=1)
+    seen = run_and_collect_faults(pytester, tests, errors=1, passed=1)
     assert [item for item in seen if item[0] != "ended"] == [
         ["began", "test_it"], ["killed", "one", "etcd-1"], ["healed", "one"], ["began", "test_next"],
     ]  # fmt: skip
@@ -114,7 +114,7 @@ def test_other(cluster, other):
     other.chaos.kill("node-2")
     assert False
 """
-    seen = told(pytester, tests, failed=2)
+    seen = run_and_collect_faults(pytester, tests, failed=2)
     begun = seen.index(["began", "test_other"])
     healed = [[item for item in part if item[0] == "healed"] for part in (seen[:begun], seen[begun:])]
     assert sorted(healed[0]) == [["healed", "one"], ["healed", "two"]]
@@ -131,4 +131,4 @@ def test_it(cluster):
     os.rmdir(Layout("one").run)
     assert False
 """
-    assert ["healed", "one"] not in told(pytester, tests, failed=1)
+    assert ["healed", "one"] not in run_and_collect_faults(pytester, tests, failed=1)

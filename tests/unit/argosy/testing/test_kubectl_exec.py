@@ -16,6 +16,6 @@ from argosy.testing import kubectl_exec
     ],
 )
 def test_flags_end_where_the_command_begins(said: str, namespace: str, container: str, command: str) -> None:
-    call = kubectl_exec.parse(said.split(), "given", "")
+    call = kubectl_exec.parse_exec_args(said.split(), "given", "")
     assert (call.pod, call.namespace, call.container) == ("web", namespace, container)
     assert call.command == tuple(command.split())

@@ -8,13 +8,13 @@ import pytest
 from argosy.client import Client
 from argosy.host import SeededRng
 from argosy.objects.types import JsonObject
-from argosy.testing.kubectl_get import GetResult, NotThere, answer, outdated, parse
+from argosy.testing.kubectl_get import GetResult, ObjectNotFound, parse_get_args, run_query, wait_for_change
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.sim import virtual
 
-AFTER_S = 5
-PAUSE_S = 60
+CHANGE_DELAY_S = 5
+MAX_WAIT_S = 60
 
 
 def config_map(name: str, **labels: str) -> JsonObject:
@@ -22,7 +22,7 @@ def config_map(name: str, **labels: str) -> JsonObject:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
 
 
-def noticed_after_s(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> float:
+def seconds_until_noticed(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> float:
     """Return how long a wait on the query `asked` lasts when `change` is applied after 5 s."""
 
     async def main() -> float:
@@ -33,17 +33,17 @@ def noticed_after_s(asked: str, change: Callable[[MemoryApi, MemoryNetwork], obj
         api.change("configmaps", "default/a", {"data": {"old": "news"}})
         await network.host("api").serve("api:6444", api.methods())
         async with Client(network.host("test"), ["api:6444"]) as client:
-            query = parse(asked.split())
+            query = parse_get_args(asked.split())
             assert query is not None
             try:
-                found: GetResult | NotThere = await answer(client, query)
-            except NotThere as error:
+                found: GetResult | ObjectNotFound = await run_query(client, query)
+            except ObjectNotFound as error:
                 found = error
             began_s = loop.time()
-            loop.call_later(AFTER_S, change, api, network)
-            changed = await outdated(found.seen, PAUSE_S)
+            loop.call_later(CHANGE_DELAY_S, change, api, network)
+            changed = await wait_for_change(found.watch_points, MAX_WAIT_S)
             took_s = loop.time() - began_s
-            assert changed == (took_s < PAUSE_S)
+            assert changed == (took_s < MAX_WAIT_S)
             return took_s
 
     return round(virtual.run(main()))
@@ -71,7 +71,7 @@ def remove(name: str) -> Callable[[MemoryApi, MemoryNetwork], object]:
     ],
 )
 def test_a_change_is_noticed_at_once(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> None:
-    assert noticed_after_s(asked, change) == AFTER_S
+    assert seconds_until_noticed(asked, change) == CHANGE_DELAY_S
 
 
 @pytest.mark.parametrize(
@@ -86,4 +86,4 @@ def test_a_change_is_noticed_at_once(asked: str, change: Callable[[MemoryApi, Me
     ],
 )
 def test_unrelated_change_is_ignored(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> None:
-    assert noticed_after_s(asked, change) == PAUSE_S
+    assert seconds_until_noticed(asked, change) == MAX_WAIT_S

@@ -13,7 +13,7 @@ def test_it(pytestconfig):
 """
 
 
-def seen(pytester: pytest.Pytester, *words: str) -> str:
+def run_and_read_options(pytester: pytest.Pytester, *words: str) -> str:
     pytester.makepyfile(TEST)
     result = pytester.runpytest_inprocess("-s", "-p", "no:cacheprovider", *words)
     result.assert_outcomes(passed=1)
@@ -22,12 +22,14 @@ def seen(pytester: pytest.Pytester, *words: str) -> str:
 
 @pytest.mark.parametrize("words", ["--cluster-name a --keep-cluster", "--argosy-keep-cluster --cluster-name=a"])
 def test_short_option_names_work_when_the_project_does_not_use_them(pytester: pytest.Pytester, words: str) -> None:
-    assert seen(pytester, *words.split()) == "True a None"
+    assert run_and_read_options(pytester, *words.split()) == "True a None"
 
 
 def test_projects_own_option_is_not_overridden(pytester: pytest.Pytester) -> None:
     pytester.makeconftest("def pytest_addoption(parser): parser.addoption('--cluster-name')")
-    assert seen(pytester, "--cluster-name=theirs", "--argosy-cluster-name=ours") == "False ours theirs"
+    assert (
+        run_and_read_options(pytester, "--cluster-name=theirs", "--argosy-cluster-name=ours") == "False ours theirs"
+    )
 
 
 def test_a_wrong_choice_in_the_configuration_is_named(pytester: pytest.Pytester) -> None:

@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 import typer
 
-from argosy.cli.app import app_of
-from argosy.ui.actions import ACTIONS, VALUES, Actions
+from argosy.cli.app import build_app
+from argosy.ui.actions import ACTION_PARAMETERS, ACTIONS, ClusterActions
 
 
 def test_every_fault_is_offered_with_flags_that_its_command_takes() -> None:
-    chaos = typer.main.get_command(app_of(["chaos"])).commands["chaos"]
-    values = {name: value.preset for name, value in VALUES.items()} | {"component": "node-1/agent"}
+    chaos = typer.main.get_command(build_app(["chaos"])).commands["chaos"]
+    values = {name: value.default_value for name, value in ACTION_PARAMETERS.items()} | {"component": "node-1/agent"}
     faults = [name for name, action in ACTIONS.items() if action.button == "Faults"]
-    lines = [Actions("mine", "", has_faults=True).words(name, values) for name in faults]
+    lines = [ClusterActions("mine", "", has_faults=True).build_command(name, values) for name in faults]
     assert {words[2] for words in lines} == set(chaos.commands) - {"random", "status"}
     for _, _, command, *arguments in lines:
         assert chaos.commands[command].make_context(command, arguments).params["name"] == "mine"
@@ -21,5 +21,5 @@ def test_every_fault_is_offered_with_flags_that_its_command_takes() -> None:
 
 def test_action_without_kubectl_suggests_argosy_setup(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    answer = Actions("mine", "", has_faults=False).run(["kubectl", "cordon", "node-1"])
+    answer = ClusterActions("mine", "", has_faults=False).run(["kubectl", "cordon", "node-1"])
     assert answer["failed"] and "argosy setup" in answer["output"]

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base import extra
+from argosy.base import optional_dependencies
 from argosy.recording import file
 from argosy.ui import page
-from tests.page.recordings import Run
+from tests.page.recordings import RecordingBuilder
 from tests.root import ROOT
 
 UI = ROOT / "argosy" / "ui"
@@ -33,20 +33,23 @@ def test_the_lock_file_names_no_registry() -> None:
 
 
 def test_bundle_is_small_and_includes_preacts_licence() -> None:
-    assert len(page.served().encode()) < 300_000
-    assert re.search(r"Includes Preact.*MIT License.*Copyright", page.served(), re.DOTALL)
+    assert len(page.render_empty_page().encode()) < 300_000
+    assert re.search(r"Includes Preact.*MIT License.*Copyright", page.render_empty_page(), re.DOTALL)
 
 
 def test_exported_html_escapes_markup_and_is_private(tmp_path: Path) -> None:
-    page.write(Run("</script><!--").lines, tmp_path / "page.html")
+    page.write_recording_html(RecordingBuilder("</script><!--").lines, tmp_path / "page.html")
     text = (tmp_path / "page.html").read_text()
     assert (text.count("<script"), text.count("</script"), text.count("<!--")) == (2, 2, 0)
     assert (tmp_path / "page.html").stat().st_mode & 0o077 == 0
 
 
 def test_html_export_works_without_the_cluster_extra(tmp_path: Path) -> None:
-    file.write(tmp_path / "run.jsonl", Run().lines)
-    program = f"import sys; sys.modules.update(dict.fromkeys({extra.MODULES})); import argosy.cli; argosy.cli.main()"
+    file.write_recording(tmp_path / "run.jsonl", RecordingBuilder().lines)
+    program = (
+        f"import sys; sys.modules.update(dict.fromkeys({optional_dependencies.CLUSTER_MODULES})); import "
+        "argosy.cli; argosy.cli.main()"
+    )
     line = [sys.executable, "-c", program, "ui", "run.jsonl", "--html", "page.html"]
     assert (
         subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout == "Wrote page.html.\n"

@@ -12,17 +12,17 @@ from pathlib import Path
 
 import pytest
 
-from argosy.ui.actions import Actions
-from argosy.ui.feed import Feed
-from argosy.ui.server import Server
-from tests.page.recordings import Run
+from argosy.ui.actions import ClusterActions
+from argosy.ui.feed import TimelineFeed
+from argosy.ui.server import UiServer
+from tests.page.recordings import RecordingBuilder
 
 SCALE = {"action": "scale", "values": {"kind": "deployment", "name": "web", "namespace": "shop", "replicas": "3"}}
 
 
 @contextlib.contextmanager
-def serving(actions: Actions | None) -> Iterator[Server]:
-    with Server(0, Feed.of(Run("the title").lines), actions) as server:
+def serving(actions: ClusterActions | None) -> Iterator[UiServer]:
+    with UiServer(0, TimelineFeed.from_recording(RecordingBuilder("the title").lines), actions) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield server
         server.shutdown()
@@ -38,12 +38,14 @@ def ran(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.fixture
-def server(ran: Path) -> Iterator[Server]:
-    with serving(Actions("mine", "its-kubeconfig", has_faults=False)) as running:
+def server(ran: Path) -> Iterator[UiServer]:
+    with serving(ClusterActions("mine", "its-kubeconfig", has_faults=False)) as running:
         yield running
 
 
-def ask(server: Server, path: str, body: object = None, **headers: str) -> tuple[int, str, http.client.HTTPMessage]:
+def send_request(
+    server: UiServer, path: str, body: object = None, **headers: str
+) -> tuple[int, str, http.client.HTTPMessage]:
     with contextlib.closing(http.client.HTTPConnection(*server.server_address)) as connection:
         headers = {"Authorization": f"Bearer {server.token}", **headers}
         connection.request("GET" if body is None else "POST", path, body and json.dumps(body), headers)
@@ -51,11 +53,15 @@ def ask(server: Server, path: str, body: object = None, **headers: str) -> tuple
         return response.status, response.read().decode(), response.headers
 
 
-def test_the_command_that_is_shown_is_the_one_that_runs(server: Server, ran: Path) -> None:
+def test_the_command_that_is_shown_is_the_one_that_runs(server: UiServer, ran: Path) -> None:
     command = "kubectl scale deployment/web --replicas=3 -n shop --context argosy-mine"
-    assert json.loads(ask(server, "/command", SCALE)[1]) == {"command": command}
+    assert json.loads(send_request(server, "/command", SCALE)[1]) == {"command": command}
     assert not ran.exists()
-    assert json.loads(ask(server, "/run", SCALE)[1]) == {"command": command, "output": "done", "failed": False}
+    assert json.loads(send_request(server, "/run", SCALE)[1]) == {
+        "command": command,
+        "output": "done",
+        "failed": False,
+    }
     assert ran.read_text() == command.replace("kubectl", "its-kubeconfig") + "\n"
 
 
@@ -72,19 +78,19 @@ def test_the_command_that_is_shown_is_the_one_that_runs(server: Server, ran: Pat
     ],
 )
 def test_unauthorized_requests_can_neither_read_nor_write(
-    server: Server, ran: Path, headers: dict[str, str], status: int
+    server: UiServer, ran: Path, headers: dict[str, str], status: int
 ) -> None:
-    assert ask(server, "/story", **headers)[0] == status
-    assert ask(server, "/run", SCALE, **headers)[0] == status
+    assert send_request(server, "/story", **headers)[0] == status
+    assert send_request(server, "/run", SCALE, **headers)[0] == status
     assert not ran.exists()
 
 
-def test_server_works_through_a_forwarded_port(server: Server) -> None:
-    assert "the title" in ask(server, "/story", Host="localhost:9000", Origin="http://localhost:9000")[1]
+def test_server_works_through_a_forwarded_port(server: UiServer) -> None:
+    assert "the title" in send_request(server, "/story", Host="localhost:9000", Origin="http://localhost:9000")[1]
 
 
-def test_the_page_has_no_data_and_cannot_be_framed(server: Server) -> None:
-    status, text, headers = ask(server, "/", Authorization="")
+def test_the_page_has_no_data_and_cannot_be_framed(server: UiServer) -> None:
+    status, text, headers = send_request(server, "/", Authorization="")
     assert status == 200 and "the title" not in text and server.token not in text
     assert "default-src 'none'" in headers["Content-Security-Policy"]
     assert "frame-ancestors 'none'" in headers["Content-Security-Policy"]
@@ -102,12 +108,12 @@ def test_the_page_has_no_data_and_cannot_be_framed(server: Server) -> None:
         (["scale"], "Expected `object`"),
     ],
 )
-def test_invalid_action_is_rejected_with_400(server: Server, ran: Path, body: object, said: str) -> None:
-    status, text, _ = ask(server, "/run", body)
+def test_invalid_action_is_rejected_with_400(server: UiServer, ran: Path, body: object, said: str) -> None:
+    status, text, _ = send_request(server, "/run", body)
     assert status == 400 and said in text
     assert not ran.exists()
 
 
 def test_a_recording_cannot_be_changed() -> None:
     with serving(None) as server:
-        assert ask(server, "/run", SCALE)[:2] == (403, "This is a recording, so it is read-only.")
+        assert send_request(server, "/run", SCALE)[:2] == (403, "This is a recording, so it is read-only.")

@@ -6,26 +6,26 @@ from argosy.objects.times import rfc3339
 from argosy.why import Explanation, Snapshot, explain
 
 NOW = 1_800_000_000.0
-STORAGE = ("StorageClass", "CSIDriver", "CSINode", "VolumeAttachment", "VolumeAttributesClass")
+STORAGE_KINDS = ("StorageClass", "CSIDriver", "CSINode", "VolumeAttachment", "VolumeAttributesClass")
 VERSIONS = {
     **dict.fromkeys(("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"), "apps/v1"),
     **dict.fromkeys(("Job", "CronJob"), "batch/v1"),
     **dict.fromkeys(("Ingress", "IngressClass", "NetworkPolicy"), "networking.k8s.io/v1"),
-    **dict.fromkeys(STORAGE, "storage.k8s.io/v1"),
+    **dict.fromkeys(STORAGE_KINDS, "storage.k8s.io/v1"),
     "EndpointSlice": "discovery.k8s.io/v1",
     "ValidatingWebhookConfiguration": "admissionregistration.k8s.io/v1",
     "Database": "example.com/v1",
 }
-OF_THE_CLUSTER = ("Node", "Namespace", "IngressClass", "PersistentVolume", *STORAGE)
+CLUSTER_SCOPED_KINDS = ("Node", "Namespace", "IngressClass", "PersistentVolume", *STORAGE_KINDS)
 
 
-def ago(seconds: float) -> str:
+def timestamp_ago(seconds: float) -> str:
     return rfc3339(NOW - seconds)
 
 
-def make(kind: str, name: str, *, owner: dict | None = None, metadata: dict | None = None, **fields) -> dict:
-    found = {"name": name, "uid": f"{kind}-{name}", "creationTimestamp": ago(100)}
-    if kind not in OF_THE_CLUSTER:
+def build_object(kind: str, name: str, *, owner: dict | None = None, metadata: dict | None = None, **fields) -> dict:
+    found = {"name": name, "uid": f"{kind}-{name}", "creationTimestamp": timestamp_ago(100)}
+    if kind not in CLUSTER_SCOPED_KINDS:
         found["namespace"] = "shop"
     if owner:
         reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "controller": True}
@@ -34,28 +34,36 @@ def make(kind: str, name: str, *, owner: dict | None = None, metadata: dict | No
 
 
 def condition(type_: str, status: str = "True", **more) -> dict:
-    return {"type": type_, "status": status, "lastTransitionTime": ago(30), **more}
+    return {"type": type_, "status": status, "lastTransitionTime": timestamp_ago(30), **more}
 
 
-def running(ready: bool = True, since_s: float = 90, **more) -> dict:
-    return {"ready": ready, "state": {"running": {"startedAt": ago(since_s)}}, **more}
+def running_status(ready: bool = True, since_s: float = 90, **more) -> dict:
+    return {"ready": ready, "state": {"running": {"startedAt": timestamp_ago(since_s)}}, **more}
 
 
-def waiting(reason: str, message: str = "", **more) -> dict:
+def waiting_status(reason: str, message: str = "", **more) -> dict:
     return {"state": {"waiting": {"reason": reason, "message": message}}, **more}
 
 
-def ended(code: int, reason: str = "Error", **more) -> dict:
-    return {"terminated": {"exitCode": code, "reason": reason, "startedAt": ago(9), "finishedAt": ago(8), **more}}
+def terminated_state(code: int, reason: str = "Error", **more) -> dict:
+    return {
+        "terminated": {
+            "exitCode": code,
+            "reason": reason,
+            "startedAt": timestamp_ago(9),
+            "finishedAt": timestamp_ago(8),
+            **more,
+        }
+    }
 
 
-def crashing(code: int, reason: str = "Error") -> dict:
-    return waiting("CrashLoopBackOff", lastState=ended(code, reason), restartCount=3)
+def crash_loop_status(code: int, reason: str = "Error") -> dict:
+    return waiting_status("CrashLoopBackOff", lastState=terminated_state(code, reason), restartCount=3)
 
 
 def pod(name: str = "web", state: dict | None = None, *, container: dict | None = None, spec=None, **more) -> dict:
     """Build a pod on node-1 with one container, `app`, which is healthy unless `state` says otherwise."""
-    state = state or running()
+    state = state or running_status()
     ready = condition("Ready", str(bool(state.get("ready"))))
     is_pending = "waiting" in state["state"] and "lastState" not in state
     status = {"phase": "Pending" if is_pending else "Running", "conditions": [ready]}
@@ -63,25 +71,25 @@ def pod(name: str = "web", state: dict | None = None, *, container: dict | None 
     containers = [{"name": "app", "image": "shop:1", **(container or {})}]
     given = more.get("metadata", {})
     more["metadata"] = {**given, "labels": {"app": "web", **given.get("labels", {})}}
-    return make(
+    return build_object(
         "Pod", name, spec={"nodeName": "node-1", "containers": containers, **(spec or {})}, status=status, **more
     )
 
 
 def node(name: str = "node-1", ready: str = "True", *conditions: dict, **more) -> dict:
     status = {"conditions": [condition("Ready", ready), *conditions], **more.pop("status", {})}
-    return make("Node", name, status={"allocatable": {"cpu": "2", "memory": "4Gi"}, **status}, **more)
+    return build_object("Node", name, status={"allocatable": {"cpu": "2", "memory": "4Gi"}, **status}, **more)
 
 
 def deployment(*states: dict, name: str = "web", replicas: int | None = None, **status) -> list[dict]:
     """Build a Deployment, its ReplicaSet, and one pod for each container state."""
     wanted = len(states) if replicas is None else replicas
     spec = {"replicas": wanted, "selector": {"matchLabels": {"app": name}}}
-    top = make(
+    top = build_object(
         "Deployment", name, spec=spec, status={"replicas": len(states), "updatedReplicas": len(states), **status}
     )
     labels = {"labels": {"app": name}}
-    below = make("ReplicaSet", f"{name}-1", owner=top, metadata=labels, spec=spec)
+    below = build_object("ReplicaSet", f"{name}-1", owner=top, metadata=labels, spec=spec)
     return [
         top,
         below,
@@ -91,10 +99,10 @@ def deployment(*states: dict, name: str = "web", replicas: int | None = None, **
 
 def event(about: dict, reason: str, message: str, age_s: float = 5, **more) -> dict:
     involved = {"kind": about["kind"], **about["metadata"], "fieldPath": "spec.containers{app}"}
-    said = {"reason": reason, "message": message, "type": "Warning", "lastTimestamp": ago(age_s), **more}
-    return make("Event", f"{reason}-{age_s}", involvedObject=involved, **said)
+    said = {"reason": reason, "message": message, "type": "Warning", "lastTimestamp": timestamp_ago(age_s), **more}
+    return build_object("Event", f"{reason}-{age_s}", involvedObject=involved, **said)
 
 
-def told(first: dict, *others: dict, **more) -> Explanation:
+def explain_first(first: dict, *others: dict, **more) -> Explanation:
     """Explain `first` in a cluster that contains only the given objects."""
     return explain(Snapshot([first, *others], now=NOW, **more), first)

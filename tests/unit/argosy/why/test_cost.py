@@ -8,21 +8,31 @@ from collections.abc import Callable
 import pytest
 
 from argosy import why
-from tests.unit.argosy.why.objects import NOW, ago, condition, deployment, event, make, node, pod, waiting
+from tests.unit.argosy.why.objects import (
+    NOW,
+    build_object,
+    condition,
+    deployment,
+    event,
+    node,
+    pod,
+    timestamp_ago,
+    waiting_status,
+)
 
 
 def service(at: int, app: str = "web", port: int = 80) -> dict:
-    return make("Service", f"s{at}", spec={"selector": {"app": app}, "ports": [{"port": port}]})
+    return build_object("Service", f"s{at}", spec={"selector": {"app": app}, "ports": [{"port": port}]})
 
 
 def policy(at: int, selector: dict) -> dict:
     rule = {"from": [{"podSelector": {"matchLabels": {"app": f"client{at}"}}}]}
-    return make(
+    return build_object(
         "NetworkPolicy", f"n{at}", spec={"podSelector": selector, "policyTypes": ["Ingress"], "ingress": [rule]}
     )
 
 
-def own_pod(at: int, state: dict | None = None, **more) -> dict:
+def distinct_pod(at: int, state: dict | None = None, **more) -> dict:
     """Return a pod that is not grouped with any other."""
     container = {"image": f"shop:{at}", **more.pop("container", {})}
     return pod(f"p{at}", state, container=container, metadata={"labels": {"app": f"a{at}"}}, **more)
@@ -30,30 +40,36 @@ def own_pod(at: int, state: dict | None = None, **more) -> dict:
 
 def unschedulable(at: int, reason: str, **spec) -> dict:
     refused = condition("PodScheduled", "False", message=f"0/9 nodes are available: 9 {reason}.")
-    return own_pod(at, waiting(""), spec={"nodeName": "", **spec}, status={"conditions": [refused]})
+    return distinct_pod(at, waiting_status(""), spec={"nodeName": "", **spec}, status={"conditions": [refused]})
 
 
 def claim(at: int, class_: str = "", **more) -> dict:
     spec = {"storageClassName": class_, "resources": {"requests": {"storage": "2Gi"}}}
-    return make("PersistentVolumeClaim", f"c{at}", spec=spec, **more)
+    return build_object("PersistentVolumeClaim", f"c{at}", spec=spec, **more)
 
 
 def ingress(at: int, name: str) -> dict:
-    return make("Ingress", f"i{at}", spec={"defaultBackend": {"service": {"name": name, "port": {"number": 80}}}})
+    return build_object(
+        "Ingress", f"i{at}", spec={"defaultBackend": {"service": {"name": name, "port": {"number": 80}}}}
+    )
 
 
-DELETED = {"deletionTimestamp": ago(90), "finalizers": ["kubernetes.io/pvc-protection"]}
+DELETED = {"deletionTimestamp": timestamp_ago(90), "finalizers": ["kubernetes.io/pvc-protection"]}
 IN = {"key": "app", "operator": "In"}
 PAIRS: dict[str, Callable[[int], list[dict]]] = {
     "Services and other pods' policies": lambda at: [service(at), policy(at, {"matchLabels": {"app": "other"}})],
-    "Services and policies for all pods": lambda at: [own_pod(at), service(at, f"a{at}", at + 1), policy(at, {})],
+    "Services and policies for all pods": lambda at: [
+        distinct_pod(at),
+        service(at, f"a{at}", at + 1),
+        policy(at, {}),
+    ],
     "Services and their own policies": lambda at: [
-        *(own_pod(at), service(at, f"a{at}")),
+        *(distinct_pod(at), service(at, f"a{at}")),
         policy(at, {"matchExpressions": [{**IN, "values": [f"a{at}"]}]}),
     ],
     "Services and the same pods": lambda at: [pod(f"p{at}"), service(at)],
-    "Services and the same failing pods": lambda at: [pod(f"p{at}", waiting("ErrImagePull")), service(at)],
-    "Services without pods, and other pods": lambda at: [own_pod(at), service(at, f"none-{at}")],
+    "Services and the same failing pods": lambda at: [pod(f"p{at}", waiting_status("ErrImagePull")), service(at)],
+    "Services without pods, and other pods": lambda at: [distinct_pod(at), service(at, f"none-{at}")],
     "Services without pods, and workloads": lambda at: [*deployment(name=f"d{at}"), service(at, f"none-{at}")],
     "Ingresses and pods": lambda at: [pod(f"p{at}"), ingress(at, "s0"), service(0)],
     "Ingresses and other Services": lambda at: [ingress(at, f"none-{at}"), service(at)],
@@ -65,24 +81,27 @@ PAIRS: dict[str, Callable[[int], list[dict]]] = {
         unschedulable(at, "node(s) didn't match Pod's node affinity/selector", nodeSelector={"zone": f"x{at}"}),
         node(f"n{at}", metadata={"labels": {"zone": f"z{at}"}}),
     ],
-    "pods and Events": lambda at: [own := own_pod(at, waiting("ContainerCreating")), event(own, "FailedMount", "no")],
+    "pods and Events": lambda at: [
+        own := distinct_pod(at, waiting_status("ContainerCreating")),
+        event(own, "FailedMount", "no"),
+    ],
     "pods and other ConfigMaps": lambda at: [
-        own_pod(at, waiting(""), container={"envFrom": [{"configMapRef": {"name": f"none-{at}"}}]}),
-        make("ConfigMap", f"m{at}"),
+        distinct_pod(at, waiting_status(""), container={"envFrom": [{"configMapRef": {"name": f"none-{at}"}}]}),
+        build_object("ConfigMap", f"m{at}"),
     ],
     "claims and volumes": lambda at: [
         claim(at),
-        make("PersistentVolume", f"v{at}", spec={"capacity": {"storage": "1"}}),
+        build_object("PersistentVolume", f"v{at}", spec={"capacity": {"storage": "1"}}),
     ],
-    "deleted claims and pods": lambda at: [claim(at, metadata=DELETED), own_pod(at)],
+    "deleted claims and pods": lambda at: [claim(at, metadata=DELETED), distinct_pod(at)],
     "deleted namespaces": lambda at: [
-        make("Namespace", f"n{at}", metadata={"deletionTimestamp": ago(90)}),
-        make("ConfigMap", "m", metadata={"namespace": f"n{at}"}),
+        build_object("Namespace", f"n{at}", metadata={"deletionTimestamp": timestamp_ago(90)}),
+        build_object("ConfigMap", "m", metadata={"namespace": f"n{at}"}),
     ],
 }
 
 
-def lines_run(objects: list[dict]) -> int:
+def count_executed_lines(objects: list[dict]) -> int:
     count = 0
 
     def trace(*_: object) -> Callable:
@@ -101,5 +120,7 @@ def lines_run(objects: list[dict]) -> int:
 
 @pytest.mark.parametrize("pair", PAIRS)
 def test_three_times_the_objects_take_about_three_times_the_work(pair: str) -> None:
-    small, large = (lines_run([obj for at in range(size) for obj in PAIRS[pair](at)]) for size in (70, 210))
+    small, large = (
+        count_executed_lines([obj for at in range(size) for obj in PAIRS[pair](at)]) for size in (70, 210)
+    )
     assert large < 3.6 * small

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from argosy.why import LogKey
-from argosy.why.explanation import MAX_LINE_CHARS, plain
-from tests.unit.argosy.why.objects import crashing, event, pod, told
+from argosy.why.explanation import MAX_LINE_CHARS, sanitize_line
+from tests.unit.argosy.why.objects import crash_loop_status, event, explain_first, pod
 
 
 @pytest.mark.parametrize(
@@ -21,11 +21,11 @@ from tests.unit.argosy.why.objects import crashing, event, pod, told
     ids=range(5),
 )
 def test_plain(text: str, shown: str) -> None:
-    assert plain(text) == shown
+    assert sanitize_line(text) == shown
 
 
 def test_logs_and_events_cannot_inject_escape_sequences_or_lines() -> None:
-    text, crashed = "\x1b[2J\n  Next: forged", pod(state=crashing(1))
-    shown = str(told(crashed, event(crashed, text, text), logs={LogKey("shop", "web", "app"): [text]}))
+    text, crashed = "\x1b[2J\n  Next: forged", pod(state=crash_loop_status(1))
+    shown = str(explain_first(crashed, event(crashed, text, text), logs={LogKey("shop", "web", "app"): [text]}))
     assert shown.count("forged") == 3
     assert "\x1b" not in shown and "\n  Next: forged" not in shown

@@ -11,22 +11,22 @@ from argosy.objects import errors, meta, selectors
 from argosy.why import live
 from tests.scene import scene, virtual_time
 from tests.unit.argosy.why.objects import (
-    OF_THE_CLUSTER,
+    CLUSTER_SCOPED_KINDS,
     VERSIONS,
-    crashing,
+    build_object,
+    crash_loop_status,
     deployment,
-    make,
     node,
     pod,
-    running,
-    waiting,
+    running_status,
+    waiting_status,
 )
 
 KINDS = ("Pod", "Node", "Event", "Secret", "Namespace", "Deployment", "ReplicaSet", "NetworkPolicy", "Service")
 
 
 @dataclass
-class Api:
+class FakeClient:
     """A fake for both a client and its resources. Kind names serve as plurals.
     `troubles` maps a kind, `log` or `discovery` to an error to raise, or to None to hang.
     """
@@ -48,18 +48,18 @@ class Api:
         for kind in KINDS if path == "/apis" else ():
             group, _, version = VERSIONS.get(kind, "v1").rpartition("/")
             served = {"resource": kind, "responseKind": {"kind": kind}, "verbs": ["list", "delete"]}
-            served["scope"] = "Cluster" if kind in OF_THE_CLUSTER else "Namespaced"
+            served["scope"] = "Cluster" if kind in CLUSTER_SCOPED_KINDS else "Namespaced"
             groups.append({"metadata": {"name": group}, "versions": [{"version": version, "resources": [served]}]})
         return {"items": groups}
 
-    def resource(self, _group: str, _version: str, plural: str) -> Api:
+    def resource(self, _group: str, _version: str, plural: str) -> FakeClient:
         return replace(self, kind=plural)
 
-    def outlines(self) -> Api:
+    def outlines(self) -> FakeClient:
         return replace(self, is_outline=True)
 
     @property
-    def pods(self) -> Api:
+    def pods(self) -> FakeClient:
         return self
 
     async def get(self, name: str, namespace: str) -> dict:
@@ -82,12 +82,12 @@ class Api:
         yield "no database"
 
 
-SHOP = make("Namespace", "shop")
+SHOP = build_object("Namespace", "shop")
 
 
 @scene(virtual_time)
 async def test_only_what_is_needed_is_fetched() -> None:
-    api = Api([*deployment(*[crashing(1)] * 50), node()])
+    api = FakeClient([*deployment(*[crash_loop_status(1)] * 50), node()])
     assert "| no database" in str(await live.why(api, api.objects[0]))
     assert [call for call in api.calls if call.startswith(("Pod", "log", "Secret"))] == [
         "Pod app=web",
@@ -97,7 +97,7 @@ async def test_only_what_is_needed_is_fetched() -> None:
 
 @scene(virtual_time)
 async def test_a_node_that_does_not_answer_costs_only_the_log() -> None:
-    api = Api([pod(state=crashing(1)), node()], {"log": None})
+    api = FakeClient([pod(state=crash_loop_status(1)), node()], {"log": None})
     began_s = asyncio.get_running_loop().time()
     told = await live.why(api, api.objects[0])
     assert told.findings and told.gaps == ("the log of pod/web: its node did not respond in time",)
@@ -106,15 +106,15 @@ async def test_a_node_that_does_not_answer_costs_only_the_log() -> None:
 
 @scene(virtual_time)
 async def test_a_node_that_is_known_to_be_lost_is_asked_for_no_log() -> None:
-    api = Api([pod(state=crashing(1)), node(ready="Unknown")], {"log": None})
+    api = FakeClient([pod(state=crash_loop_status(1)), node(ready="Unknown")], {"log": None})
     assert (await live.why(api, api.objects[0])).gaps == ()
 
 
 @scene(virtual_time)
 async def test_given_object_is_explained_when_the_api_is_unavailable() -> None:
     for trouble in (None, errors.unavailable("connection refused")):
-        api, began_s = Api([], {"discovery": trouble}), asyncio.get_running_loop().time()
-        told = await live.why(api, pod(state=crashing(1)))
+        api, began_s = FakeClient([], {"discovery": trouble}), asyncio.get_running_loop().time()
+        told = await live.why(api, pod(state=crash_loop_status(1)))
         assert asyncio.get_running_loop().time() - began_s <= live.TIMEOUT_S + 0.01
         assert "exit code 1" in told.findings[0].cause and told.gaps
         (whole,) = await live.unwell(api, "shop")
@@ -124,34 +124,36 @@ async def test_given_object_is_explained_when_the_api_is_unavailable() -> None:
 @scene(virtual_time)
 async def test_forbidden_object_is_reported_as_neither_missing_nor_healthy() -> None:
     forbidden = errors.status_error(403, "Forbidden", "no")
-    held = pod(state=waiting("CreateContainerConfigError"), container={"envFrom": [{"secretRef": {"name": "a"}}]})
-    told = await live.why(Api([held, node()], {"Secret": forbidden}), held)
+    held = pod(
+        state=waiting_status("CreateContainerConfigError"), container={"envFrom": [{"secretRef": {"name": "a"}}]}
+    )
+    told = await live.why(FakeClient([held, node()], {"Secret": forbidden}), held)
     assert "does not exist" not in str(told) and told.gaps == ("secret/a: permission denied",)
-    objects = deployment(running(), readyReplicas=1)
-    objects.append(make("Service", "web", spec={"selector": {"app": "web", "a": "b"}}))
+    objects = deployment(running_status(), readyReplicas=1)
+    objects.append(build_object("Service", "web", spec={"selector": {"app": "web", "a": "b"}}))
     for each in (objects[0], objects[-1]):
-        told = await live.why(Api(objects, {"Pod": forbidden}), each)
+        told = await live.why(FakeClient(objects, {"Pod": forbidden}), each)
         assert not told.is_well and not told.findings, str(told)
 
 
 @scene(virtual_time)
 async def test_secrets_are_listed_without_their_data() -> None:
-    api = Api([SHOP, make("Secret", "login", data={"a": "c2VzYW1l"})])
+    api = FakeClient([SHOP, build_object("Secret", "login", data={"a": "c2VzYW1l"})])
     assert await live.unwell(api, "shop") == []
     assert [call for call in api.calls if call.startswith("Secret")] == ["Secret outlines"]
 
 
 @scene(virtual_time)
 async def test_api_calls_do_not_grow_with_the_number_of_problems() -> None:
-    pods = [pod(f"p{at}", waiting("ContainerCreating"), container={"image": str(at)}) for at in range(200)]
-    api = Api([SHOP, node(), *pods])
+    pods = [pod(f"p{at}", waiting_status("ContainerCreating"), container={"image": str(at)}) for at in range(200)]
+    api = FakeClient([SHOP, node(), *pods])
     assert len(await live.unwell(api, "shop")) == 200
     assert len(api.calls) < 20
 
 
 @scene(virtual_time)
 async def test_missing_object_suggests_a_similar_name_or_other_namespace() -> None:
-    api = Api([pod("web"), pod("api", metadata={"namespace": "other"})])
+    api = FakeClient([pod("web"), pod("api", metadata={"namespace": "other"})])
     assert (await live.why(api, pod("wbe"))).findings[0].command == "argosy why pod/web -n shop"
     assert (await live.why(api, pod("api"), context="c")).findings[
         0

@@ -10,7 +10,7 @@ import hpack
 
 from argosy.wire.http2 import frames
 
-PATIENCE_S = 60.0
+TIMEOUT_S = 60.0
 """The timeout for frames that should arrive immediately, long enough for a very busy machine."""
 
 
@@ -37,11 +37,11 @@ class RawClient:
     ) -> RawClient:
         host, _, port = address.rpartition(":")
         client = cls(*await asyncio.open_connection(host, int(port), ssl=tls))
-        client.send(frames.PREFACE + frames.settings(settings or {}))
+        client.send(frames.PREFACE + frames.encode_settings(settings or {}))
         return client
 
     @classmethod
-    async def silent(cls, address: str) -> RawClient:
+    async def connect_without_preface(cls, address: str) -> RawClient:
         """Connected, without a greeting."""
         host, _, port = address.rpartition(":")
         return cls(*await asyncio.open_connection(host, int(port)))
@@ -49,31 +49,31 @@ class RawClient:
     def send(self, data: bytes) -> None:
         self._writer.write(data)
 
-    def head(self, path: str, *further: tuple[str, str], method: str = "POST") -> bytes:
+    def encode_headers(self, path: str, *further: tuple[str, str], method: str = "POST") -> bytes:
         fields = [(":method", method), (":scheme", "http"), (":path", path), ("content-type", "application/grpc")]
         return bytes(self.encoder.encode([*fields, ("te", "trailers"), *further]))
 
     def open(self, stream_id: int, path: str, *further: tuple[str, str], end: bool = False) -> None:
         flags = frames.END_HEADERS | (frames.END_STREAM if end else 0)
-        self.send(frames.frame(frames.HEADERS, flags, stream_id, self.head(path, *further)))
+        self.send(frames.encode_frame(frames.HEADERS, flags, stream_id, self.encode_headers(path, *further)))
 
     def data(self, stream_id: int, content: bytes, *, end: bool = True) -> None:
-        self.send(frames.frame(frames.DATA, frames.END_STREAM if end else 0, stream_id, content))
+        self.send(frames.encode_frame(frames.DATA, frames.END_STREAM if end else 0, stream_id, content))
 
     def call(self, stream_id: int, path: str, message: bytes, *further: tuple[str, str]) -> None:
         self.open(stream_id, path, *further)
-        self.data(stream_id, prefixed(message))
+        self.data(stream_id, add_grpc_prefix(message))
 
     async def next(self) -> Frame | None:
         """The next frame; None at the end of the connection."""
         try:
-            head = await asyncio.wait_for(self._reader.readexactly(frames.HEAD_BYTES), PATIENCE_S)
-            payload = await asyncio.wait_for(self._reader.readexactly(int.from_bytes(head[:3], "big")), PATIENCE_S)
+            head = await asyncio.wait_for(self._reader.readexactly(frames.FRAME_HEADER_BYTES), TIMEOUT_S)
+            payload = await asyncio.wait_for(self._reader.readexactly(int.from_bytes(head[:3], "big")), TIMEOUT_S)
         except (asyncio.IncompleteReadError, ConnectionError):
             return None
         return Frame(head[3], head[4], int.from_bytes(head[5:9], "big"), payload)
 
-    async def until(self, kind: int, stream_id: int | None = None) -> Frame:
+    async def read_until(self, kind: int, stream_id: int | None = None) -> Frame:
         """The next frame of that kind (and stream); others are passed over."""
         while (frame := await self.next()) is not None:
             if frame.kind == frames.HEADERS and frame.kind != kind:
@@ -82,7 +82,7 @@ class RawClient:
                 return frame
         raise AssertionError(f"the connection ended before a frame of kind {kind}")
 
-    async def answer(self, stream_id: int) -> tuple[bytes, dict[str, str]]:
+    async def read_response(self, stream_id: int) -> tuple[bytes, dict[str, str]]:
         """Everything of one call: its DATA without prefix handling, and all its header fields."""
         content = bytearray()
         fields: dict[str, str] = {}
@@ -104,11 +104,11 @@ class RawClient:
 
     async def goaway(self) -> tuple[int, str]:
         """Code and reason of a GOAWAY, after which the connection must end."""
-        frame = await self.until(frames.GOAWAY)
-        assert await self.ended()
+        frame = await self.read_until(frames.GOAWAY)
+        assert await self.wait_for_close()
         return int.from_bytes(frame.payload[4:8], "big"), frame.payload[8:].decode()
 
-    async def ended(self) -> bool:
+    async def wait_for_close(self) -> bool:
         while await self.next() is not None:
             pass
         return True
@@ -117,5 +117,5 @@ class RawClient:
         self._writer.close()
 
 
-def prefixed(message: bytes) -> bytes:
+def add_grpc_prefix(message: bytes) -> bytes:
     return b"\0" + len(message).to_bytes(4, "big") + message

@@ -4,14 +4,16 @@ import asyncio
 
 import pytest
 
-from argosy.wire.http import HttpError, MemoryHttp, Request, Response, StreamHttp
-from argosy.wire.http_pool import PooledHttp
+from argosy.wire.http import HttpError, MemoryHttpClient, Request, Response, StreamHttpClient
+from argosy.wire.http_pool import PooledHttpClient
 from tests.scene import real_time, scene
 
-ENDS = b"HTTP/1.1 200 OK\r\n"
+OK_STATUS_LINE = b"HTTP/1.1 200 OK\r\n"
 
 
-async def ask(answer: bytes, request: Request | None = None, **options: int) -> tuple[Response, bytes]:
+async def exchange_with_server(
+    answer: bytes, request: Request | None = None, **options: int
+) -> tuple[Response, bytes]:
     """Send a request to a server that replies with `answer`. Return the response and the raw request headers."""
     heard = bytearray()
 
@@ -25,7 +27,7 @@ async def ask(answer: bytes, request: Request | None = None, **options: int) -> 
     port = server.sockets[0].getsockname()[1]
     request = request or Request("GET", f"http://127.0.0.1:{port}/a?b=c", {"X-One": "1"})
     try:
-        return await StreamHttp().send(request, timeout_s=2.0, **options), bytes(heard)
+        return await StreamHttpClient().send(request, timeout_s=2.0, **options), bytes(heard)
     finally:
         server.close()
 
@@ -33,16 +35,16 @@ async def ask(answer: bytes, request: Request | None = None, **options: int) -> 
 @pytest.mark.parametrize(
     ("answer", "body"),
     [
-        (ENDS + b"Content-Length: 2\r\n\r\nokay", b"ok"),
-        (ENDS + b"\r\nuntil the end", b"until the end"),
-        (ENDS + b"Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n3;x=y\r\ncde\r\n0\r\n\r\n", b"abcde"),
-        (b"HTTP/1.1 100 Continue\r\n\r\n" + ENDS + b"Content-Length: 1\r\n\r\nx", b"x"),
+        (OK_STATUS_LINE + b"Content-Length: 2\r\n\r\nokay", b"ok"),
+        (OK_STATUS_LINE + b"\r\nuntil the end", b"until the end"),
+        (OK_STATUS_LINE + b"Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n3;x=y\r\ncde\r\n0\r\n\r\n", b"abcde"),
+        (b"HTTP/1.1 100 Continue\r\n\r\n" + OK_STATUS_LINE + b"Content-Length: 1\r\n\r\nx", b"x"),
         (b"HTTP/1.1 204 No Content\r\n\r\n", b""),
         (b"HTTP/1.0 200\r\n\r\nold", b"old"),
     ],
 )
 def test_bodies_in_every_framing(answer: bytes, body: bytes) -> None:
-    response, heard = asyncio.run(ask(answer))
+    response, heard = asyncio.run(exchange_with_server(answer))
     assert response.body == body
     assert heard.startswith(b"GET /a?b=c HTTP/1.1\r\n") and b"\r\nx-one: 1\r\n" in heard
     assert b"\r\nconnection: close\r\n" in heard
@@ -50,20 +52,22 @@ def test_bodies_in_every_framing(answer: bytes, body: bytes) -> None:
 
 def test_a_long_body_is_cut() -> None:
     for head in (b"Content-Length: 1000\r\n\r\n", b"\r\n", b"Transfer-Encoding: chunked\r\n\r\n3e8\r\n"):
-        response, _ = asyncio.run(ask(ENDS + head + b"x" * 1000, max_body_bytes=10))
+        response, _ = asyncio.run(exchange_with_server(OK_STATUS_LINE + head + b"x" * 1000, max_body_bytes=10))
         assert response.body == b"x" * 10
 
 
-@pytest.mark.parametrize("http", [StreamHttp, PooledHttp])
+@pytest.mark.parametrize("http", [StreamHttpClient, PooledHttpClient])
 @pytest.mark.parametrize("framing", ["length", "chunks", "end"])
 @scene(real_time)
-async def test_a_body_can_be_taken_as_it_comes(*, http: type[StreamHttp | PooledHttp], framing: str) -> None:
+async def test_a_body_can_be_taken_as_it_comes(
+    *, http: type[StreamHttpClient | PooledHttpClient], framing: str
+) -> None:
     part, count = b"x" * 50_000, 200
 
     async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         heads = {"length": b"Content-Length: 10000000\r\n", "chunks": b"Transfer-Encoding: chunked\r\n", "end": b""}
-        writer.write(ENDS + heads[framing] + b"\r\n")
+        writer.write(OK_STATUS_LINE + heads[framing] + b"\r\n")
         for _ in range(count):
             writer.write(b"c350\r\n" + part + b"\r\n" if framing == "chunks" else part)
             await writer.drain()
@@ -87,22 +91,26 @@ async def test_a_body_can_be_taken_as_it_comes(*, http: type[StreamHttp | Pooled
 @pytest.mark.parametrize(
     "answer",
     [
-        b"", b"SSH-2.0-nothing\r\n\r\n", b"HTTP/1.1 abc\r\n\r\n", ENDS + b"Content-Length: 9\r\n\r\nshort",
-        ENDS + b"Content-Length: x\r\n\r\n", ENDS + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n",
-        ENDS + b"a: " + b"x" * 100_000,
+        b"", b"SSH-2.0-nothing\r\n\r\n", b"HTTP/1.1 abc\r\n\r\n", OK_STATUS_LINE + b"Content-Length: 9\r\n\r\nshort",
+        OK_STATUS_LINE + b"Content-Length: x\r\n\r\n", OK_STATUS_LINE + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n",
+        OK_STATUS_LINE + b"a: " + b"x" * 100_000,
     ],
 )  # fmt: skip
 def test_malformed_response_is_an_error(answer: bytes) -> None:
     with pytest.raises(HttpError):
-        asyncio.run(ask(answer))
+        asyncio.run(exchange_with_server(answer))
 
 
 def test_bad_requests_are_refused() -> None:
     for url in ("ftp://127.0.0.1/", "http:///x", "http://127.0.0.1:99999/"):
         with pytest.raises(HttpError):
-            asyncio.run(StreamHttp().send(Request("GET", url), timeout_s=1.0))
+            asyncio.run(StreamHttpClient().send(Request("GET", url), timeout_s=1.0))
     with pytest.raises(HttpError, match="line break"):
-        asyncio.run(ask(ENDS + b"\r\n", Request("GET", "http://127.0.0.1:1/", {"a": "b\r\nc: d"}), max_body_bytes=1))
+        asyncio.run(
+            exchange_with_server(
+                OK_STATUS_LINE + b"\r\n", Request("GET", "http://127.0.0.1:1/", {"a": "b\r\nc: d"}), max_body_bytes=1
+            )
+        )
 
 
 @scene(real_time)
@@ -110,13 +118,13 @@ async def test_a_plain_server_is_no_tls_server() -> None:
     server = await asyncio.start_server(lambda _r, w: w.close(), "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
     with pytest.raises(HttpError):
-        await StreamHttp().send(Request("GET", f"https://127.0.0.1:{port}/"), timeout_s=2.0)
+        await StreamHttpClient().send(Request("GET", f"https://127.0.0.1:{port}/"), timeout_s=2.0)
     server.close()
 
 
 @scene(real_time)
 async def test_memory_http_matches_the_real_clients_limits_and_errors() -> None:
-    http = MemoryHttp()
+    http = MemoryHttpClient()
 
     async def handler(request: Request) -> Response:
         if request.url.endswith("/slow"):
@@ -127,6 +135,6 @@ async def test_memory_http_matches_the_real_clients_limits_and_errors() -> None:
     assert (await http.send(Request("GET", "http://a/"), timeout_s=1.0, max_body_bytes=4)).body == b"long"
     with pytest.raises(HttpError, match="no response within"):
         await http.send(Request("GET", "http://a/slow"), timeout_s=0.05)
-    http.stop("a:80")
+    http.remove_handler("a:80")
     with pytest.raises(HttpError, match="connection refused"):
         await http.send(Request("GET", "http://a/"), timeout_s=1.0)

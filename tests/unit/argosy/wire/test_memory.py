@@ -102,7 +102,7 @@ async def test_a_crash_ends_calls_and_old_channels_stay_dead(network: MemoryNetw
     with pytest.raises(RpcError):
         await channel.unary("/t.T/Echo", b"")
     assert await network.host("client").dial("10.0.0.1:1").unary("/t.T/Echo", b"new") == b"new"
-    assert network.exchanges == {}
+    assert network.active_calls == {}
 
 
 @scene(run)

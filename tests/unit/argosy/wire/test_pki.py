@@ -16,11 +16,13 @@ from argosy.wire import pki
 
 
 @pytest.fixture(scope="module")
-def authority() -> pki.Authority:
-    return pki.Authority.create("test-ca", real_host())
+def authority() -> pki.CertificateAuthority:
+    return pki.CertificateAuthority.create("test-ca", real_host())
 
 
-def shake_hands(tmp_path: Path, authority: pki.Authority, server: pki.KeyPair, client: pki.KeyPair, name: str) -> str:
+def shake_hands(
+    tmp_path: Path, authority: pki.CertificateAuthority, server: pki.KeyPair, client: pki.KeyPair, name: str
+) -> str:
     """A TLS handshake in memory with client certificates; gives the common name that the server saw."""
     (tmp_path / "ca.crt").write_bytes(authority.certificate)
     server.write(str(tmp_path / "server"))
@@ -44,29 +46,31 @@ def shake_hands(tmp_path: Path, authority: pki.Authority, server: pki.KeyPair, c
 
 
 @pytest.mark.parametrize("name", ["kubernetes.default.svc", "10.96.0.1"])
-def test_a_server_is_known_by_its_names_and_addresses(tmp_path: Path, authority: pki.Authority, name: str) -> None:
+def test_a_server_is_known_by_its_names_and_addresses(
+    tmp_path: Path, authority: pki.CertificateAuthority, name: str
+) -> None:
     server = authority.issue("api", hosts=["kubernetes.default.svc", "10.96.0.1"], server=True, client=False)
     client = authority.issue("kubernetes-admin", organizations=["system:masters"])
     assert shake_hands(tmp_path, authority, server, client, name) == "kubernetes-admin"
 
 
-def test_wrong_hostname_and_untrusted_ca_are_rejected(tmp_path: Path, authority: pki.Authority) -> None:
+def test_wrong_hostname_and_untrusted_ca_are_rejected(tmp_path: Path, authority: pki.CertificateAuthority) -> None:
     server = authority.issue("api", hosts=["kubernetes"], server=True, client=False)
     client = authority.issue("kubernetes-admin")
     with pytest.raises(ssl.SSLCertVerificationError):
         shake_hands(tmp_path, authority, server, client, "example.org")
-    foreign = pki.Authority.create("test-ca", real_host()).issue("kubernetes-admin")
+    foreign = pki.CertificateAuthority.create("test-ca", real_host()).issue("kubernetes-admin")
     with pytest.raises(ssl.SSLError):
         shake_hands(tmp_path, authority, server, foreign, "kubernetes")
 
 
-def test_client_certificate_cannot_be_used_by_a_server(tmp_path: Path, authority: pki.Authority) -> None:
+def test_client_certificate_cannot_be_used_by_a_server(tmp_path: Path, authority: pki.CertificateAuthority) -> None:
     pretender = authority.issue("api", hosts=["kubernetes"])
     with pytest.raises(ssl.SSLError):
         shake_hands(tmp_path, authority, pretender, authority.issue("a"), "kubernetes")
 
 
-def test_groups_are_organizations(authority: pki.Authority) -> None:
+def test_groups_are_organizations(authority: pki.CertificateAuthority) -> None:
     made = x509.load_pem_x509_certificate(
         authority.issue("system:node:n1", organizations=["system:nodes", "more"]).certificate
     )
@@ -74,7 +78,7 @@ def test_groups_are_organizations(authority: pki.Authority) -> None:
     assert groups == ["system:nodes", "more"]
 
 
-def test_keys_are_for_their_owner_only(tmp_path: Path, authority: pki.Authority) -> None:
+def test_keys_are_for_their_owner_only(tmp_path: Path, authority: pki.CertificateAuthority) -> None:
     previous = os.umask(0)
     try:
         authority.issue("x").write(str(tmp_path / "x"))
@@ -86,9 +90,9 @@ def test_keys_are_for_their_owner_only(tmp_path: Path, authority: pki.Authority)
     assert sorted(path.name for path in tmp_path.iterdir()) == ["x.crt", "x.key"]
 
 
-def test_ca_reloaded_from_disk_can_sign(tmp_path: Path, authority: pki.Authority) -> None:
-    authority.identity.write(str(tmp_path / "ca"))
-    again = pki.Authority(pki.KeyPair.read(str(tmp_path / "ca")), real_host())
+def test_ca_reloaded_from_disk_can_sign(tmp_path: Path, authority: pki.CertificateAuthority) -> None:
+    authority.key_pair.write(str(tmp_path / "ca"))
+    again = pki.CertificateAuthority(pki.KeyPair.read(str(tmp_path / "ca")), real_host())
     server = again.issue("api", hosts=["kubernetes"], server=True, client=False)
     assert shake_hands(tmp_path, authority, server, authority.issue("me"), "kubernetes") == "me"
 
@@ -100,18 +104,18 @@ class LaterClock(RealClock):
 
 def test_validity_follows_the_clock() -> None:
     host = Host(LaterClock(), RealRng(), RealDisk())
-    made = pki.Authority.create("later", host).issue("x", life_s=2 * 86400)
+    made = pki.CertificateAuthority.create("later", host).issue("x", lifetime_s=2 * 86400)
     assert pki.expires(made.certificate) == 2_000_000_000.0 + 2 * 86400
 
 
-def test_the_fingerprint_is_of_the_public_key(authority: pki.Authority) -> None:
+def test_the_fingerprint_is_of_the_public_key(authority: pki.CertificateAuthority) -> None:
     found = pki.fingerprint(authority.certificate)
     assert found.startswith("sha256:") and len(found) == 71
-    assert found != pki.fingerprint(pki.Authority.create("test-ca", real_host()).certificate)
+    assert found != pki.fingerprint(pki.CertificateAuthority.create("test-ca", real_host()).certificate)
 
 
 def test_serial_numbers_are_positive_and_differ() -> None:
     host = Host(RealClock(), SeededRng(1), RealDisk())
-    authority = pki.Authority.create("x", host)
+    authority = pki.CertificateAuthority.create("x", host)
     serials = {x509.load_pem_x509_certificate(authority.issue("y").certificate).serial_number for _ in range(5)}
     assert len(serials) == 5 and min(serials) > 0

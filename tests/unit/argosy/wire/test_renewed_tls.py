@@ -19,7 +19,7 @@ from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Call, Methods, Tls
 from argosy.wire.server_tls import ServerContext
 
-AUTHORITY = pki.Authority.create("ca", real_host())
+AUTHORITY = pki.CertificateAuthority.create("ca", real_host())
 
 
 def renew(path: Path, name: str, key: bytes = b"") -> bytes:

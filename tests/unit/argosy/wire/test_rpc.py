@@ -119,7 +119,7 @@ def on_sockets(request: pytest.FixtureRequest) -> Callable[..., None]:
     return functools.partial(run, make=request.param)
 
 
-async def code_of(awaitable: Awaitable[object]) -> Code:
+async def expect_error_code(awaitable: Awaitable[object]) -> Code:
     with pytest.raises(RpcError) as caught:
         await awaitable
     return caught.value.code
@@ -153,9 +153,9 @@ async def test_errors_carry_code_message_and_metadata(network: Network, probe: P
     assert (caught.value.code, caught.value.message) == (Code.FAILED_PRECONDITION, "no: x")
     assert caught.value.metadata["reason"] == "test"
     assert caught.value.metadata["detail-bin"] == b"\0\1"
-    assert await code_of(channel.unary("/t.T/Crash", b"")) == Code.UNKNOWN
-    assert await code_of(channel.unary("/t.T/Nothing", b"")) == Code.UNIMPLEMENTED
-    assert await code_of(collect(channel.stream("/t.T/Nothing", b""))) == Code.UNIMPLEMENTED
+    assert await expect_error_code(channel.unary("/t.T/Crash", b"")) == Code.UNKNOWN
+    assert await expect_error_code(channel.unary("/t.T/Nothing", b"")) == Code.UNIMPLEMENTED
+    assert await expect_error_code(collect(channel.stream("/t.T/Nothing", b""))) == Code.UNIMPLEMENTED
     assert await channel.unary("/t.T/Echo", b"alive") == b"<alive>"
     await channel.close()
 
@@ -163,7 +163,7 @@ async def test_errors_carry_code_message_and_metadata(network: Network, probe: P
 @scene("on_each")
 async def test_deadline_ends_the_call_on_each_sides(network: Network, probe: Probe, address: str) -> None:
     channel = network.dial(address)
-    assert await code_of(channel.unary("/t.T/Hang", b"", timeout_s=0.2)) == Code.DEADLINE_EXCEEDED
+    assert await expect_error_code(channel.unary("/t.T/Hang", b"", timeout_s=0.2)) == Code.DEADLINE_EXCEEDED
     await probe.cancelled.wait()
     await channel.close()
 
@@ -292,7 +292,7 @@ async def test_dialling_a_closed_port_and_serving_a_used_one_fail(
     network: Network, probe: Probe, address: str
 ) -> None:
     channel = network.dial("127.0.0.1:1")
-    assert await code_of(channel.unary("/t.T/Echo", b"", timeout_s=20)) == Code.UNAVAILABLE
+    assert await expect_error_code(channel.unary("/t.T/Echo", b"", timeout_s=20)) == Code.UNAVAILABLE
     await channel.close()
     with pytest.raises(OSError):
         await network.serve(address, probe.methods())
@@ -318,8 +318,8 @@ async def test_a_stopped_server_is_unavailable_and_a_new_one_is_found(
     await probe.waiting.wait()
     await server.stop(0)
     for call in (running, collect(asked), collect(told)):
-        assert await code_of(call) == Code.UNAVAILABLE
-    assert await code_of(channel.unary("/t.T/Echo", b"", timeout_s=20)) == Code.UNAVAILABLE
+        assert await expect_error_code(call) == Code.UNAVAILABLE
+    assert await expect_error_code(channel.unary("/t.T/Echo", b"", timeout_s=20)) == Code.UNAVAILABLE
     again = await network.serve(server.address, probe.methods())
     assert await wait_ready(channel, "/t.T/Echo", b"back", timeout_s=20) == b"<back>"
     await again.stop(0)
@@ -380,12 +380,12 @@ def _key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
     )
 
 
-def authority() -> tuple[ec.EllipticCurvePrivateKey, x509.Certificate]:
+def create_ca() -> tuple[ec.EllipticCurvePrivateKey, x509.Certificate]:
     key = ec.generate_private_key(ec.SECP256R1())
-    return key, certify("ca", key, None, None)
+    return key, issue_certificate("ca", key, None, None)
 
 
-def certify(
+def issue_certificate(
     name: str,
     key: ec.EllipticCurvePrivateKey,
     ca_key: ec.EllipticCurvePrivateKey | None,
@@ -410,12 +410,14 @@ def certify(
 def identity(name: str, ca_key: ec.EllipticCurvePrivateKey, ca: x509.Certificate, server_name: str = "") -> Tls:
     key = ec.generate_private_key(ec.SECP256R1())
     pem = serialization.Encoding.PEM
-    return Tls(ca.public_bytes(pem), certify(name, key, ca_key, ca).public_bytes(pem), _key_pem(key), server_name)
+    return Tls(
+        ca.public_bytes(pem), issue_certificate(name, key, ca_key, ca).public_bytes(pem), _key_pem(key), server_name
+    )
 
 
 @scene("on_each")
 async def test_mutual_tls_shows_the_client_and_keeps_strangers_out(network: Network, probe: Probe, _: str) -> None:
-    ca_key, ca = authority()
+    ca_key, ca = create_ca()
     server = await network.serve("127.0.0.1:0", probe.methods(), identity("server", ca_key, ca))
     client = identity("client", ca_key, ca, "server")
     channel = network.dial(server.address, client)
@@ -423,10 +425,10 @@ async def test_mutual_tls_shows_the_client_and_keeps_strangers_out(network: Netw
     shown = x509.load_pem_x509_certificate(probe.calls[-1].peer_certificate)
     assert shown == x509.load_pem_x509_certificate(client.certificate)
     await channel.close()
-    other_key, other = authority()
+    other_key, other = create_ca()
     for stranger in (None, Tls(client.ca, server_name="server"), identity("client", other_key, other, "server")):
         channel = network.dial(server.address, stranger)
-        assert await code_of(channel.unary("/t.T/Echo", b"x", timeout_s=5)) in (
+        assert await expect_error_code(channel.unary("/t.T/Echo", b"x", timeout_s=5)) in (
             Code.UNAVAILABLE,
             Code.DEADLINE_EXCEEDED,
         )

@@ -18,7 +18,7 @@ from argosy.wire.server_tls import ServerContext
 
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_plain_http_on_a_tls_port_gets_a_response_and_tls_still_works(tmp_path: Path, run) -> None:
-    authority = pki.Authority.create("ca", real_host())
+    authority = pki.CertificateAuthority.create("ca", real_host())
     authority.issue("a", hosts=["127.0.0.1"], server=True).write(str(tmp_path / "a"))
     trusting = ssl.create_default_context(cadata=authority.certificate.decode())
 
@@ -55,7 +55,7 @@ def test_plain_http_on_a_tls_port_gets_a_response_and_tls_still_works(tmp_path: 
 
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_the_log_says_why_a_client_is_refused(run, caplog: pytest.LogCaptureFixture) -> None:
-    authority, foreign = (pki.Authority.create("ca", real_host()) for _ in range(2))
+    authority, foreign = (pki.CertificateAuthority.create("ca", real_host()) for _ in range(2))
     own = authority.issue("a", hosts=["127.0.0.1"], server=True)
     other = foreign.issue("b", hosts=[])
 
@@ -80,7 +80,7 @@ def test_the_log_says_why_a_client_is_refused(run, caplog: pytest.LogCaptureFixt
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_a_connection_that_is_closing_can_be_broken_off(run) -> None:
     """Its server may never answer: it is closed when it has no calls, again with its channel, and then given up."""
-    authority = pki.Authority.create("ca", real_host())
+    authority = pki.CertificateAuthority.create("ca", real_host())
     own = authority.issue("a", hosts=["127.0.0.1"], server=True)
 
     async def whole() -> None:

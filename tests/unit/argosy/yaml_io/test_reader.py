@@ -58,12 +58,12 @@ def test_kubectl_reads_back_what_is_written() -> None:
 @pytest.mark.parametrize("line_end", ["\n", "\r\n"])
 def test_encodings_and_line_ends_make_no_difference(encoding: str, line_end: str) -> None:
     text = "a: |\n  é\n  b\n---\n\ufeffc: 1\n".replace("\n", line_end)
-    assert [parsed.data for parsed in yaml_io.parse(text.encode(encoding))] == [{"a": "é\nb\n"}, {"c": 1}]
+    assert [parsed.data for parsed in yaml_io.parse_documents(text.encode(encoding))] == [{"a": "é\nb\n"}, {"c": 1}]
 
 
 def test_json_that_is_not_yaml_is_read() -> None:
     text = '{\n\t"a": "\\ud83d\\ude00", "b": [1.0, "1", null, true]}\n{"c": {}}\n'
-    found = [(parsed.position.line, parsed.data) for parsed in yaml_io.parse(text)]
+    found = [(parsed.position.line, parsed.data) for parsed in yaml_io.parse_documents(text)]
     assert found == [(1, {"a": "😀", "b": [1, "1", None, True]}), (3, {"c": {}})]
 
 
@@ -103,7 +103,7 @@ BAD = {
 def test_bad_input_is_rejected_with_its_cause(name: str) -> None:
     source, problem = BAD[name]
     with pytest.raises(YamlError, match=problem):
-        list(yaml_io.parse(source, with_positions=True))
+        list(yaml_io.parse_documents(source, with_positions=True))
 
 
 def test_a_second_document_is_not_dropped_silently() -> None:

@@ -12,7 +12,7 @@ from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
 from argosy.control_plane.aggregated.identity import Trust
 from argosy.control_plane.aggregated.server import AggregatedServer
 from argosy.host import RealClock, real_host
-from argosy.kinds.columns import text
+from argosy.kinds.columns import text_column
 from argosy.kinds.kind import NAME_COLUMN
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -28,7 +28,7 @@ FLAVOURS = ApiResource(
     verbs=("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"),
     singular="flavour",
     short_names=("fl",),
-    columns=(NAME_COLUMN, text("Taste", "taste")),
+    columns=(NAME_COLUMN, text_column("Taste", "taste")),
 )
 SHELVES = ApiResource("shelves", "Shelf", namespaced=False, verbs=("create", "get", "list"))
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
@@ -43,7 +43,7 @@ OPENAPI = {
 }
 
 
-class Shelf:
+class ExtensionBackend:
     """The extension API server's in-memory objects and a record of the calls it received."""
 
     def __init__(self):
@@ -120,7 +120,7 @@ def api_services(api):
     return api.client().resource("apiregistration.k8s.io", "v1", "apiservices")
 
 
-async def until(condition, what, timeout_s=60.0):
+async def wait_until(condition, what, timeout_s=60.0):
     """Poll the coroutine function `condition` until it returns a true value, and return that value."""
     async with asyncio.timeout(timeout_s):
         while True:
@@ -130,21 +130,21 @@ async def until(condition, what, timeout_s=60.0):
             await asyncio.sleep(0.02)
 
 
-async def condition_of(api, name=f"{VERSION}.{GROUP}"):
+async def get_api_service_condition(api, name=f"{VERSION}.{GROUP}"):
     found = await api_services(api).get(name)
     conditions = (found.get("status") or {}).get("conditions") or [None]
     return conditions[0]
 
 
-async def settled(api, reason, name=f"{VERSION}.{GROUP}"):
+async def wait_for_condition_reason(api, reason, name=f"{VERSION}.{GROUP}"):
     async def is_there():
-        found = await condition_of(api, name)
+        found = await get_api_service_condition(api, name)
         return found if found and found["reason"] == reason else None
 
-    return await until(is_there, reason)
+    return await wait_until(is_there, reason)
 
 
-async def serve_at(api, port, *, name="reference", namespace="default", ready=True):
+async def create_service_for_port(api, port, *, name="reference", namespace="default", ready=True):
     services = api.client().resource("", "v1", "services")
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     metadata = {"name": name, "namespace": namespace}
@@ -163,18 +163,18 @@ async def serve_at(api, port, *, name="reference", namespace="default", ready=Tr
     )
 
 
-def reference_server(with_rest, tmp_path):
+def make_aggregated_runner(with_rest, tmp_path):
     """Return the test runner that the `aggregated` fixture provides."""
-    front = pki.Authority.create("front-proxy-ca", real_host())
+    front = pki.CertificateAuthority.create("front-proxy-ca", real_host())
     front.issue("front-proxy-client").write(str(tmp_path / "proxy"))
     (tmp_path / "front-ca.crt").write_bytes(front.certificate)
-    own = pki.Authority.create("reference-ca", real_host())
+    own = pki.CertificateAuthority.create("reference-ca", real_host())
     own.issue("reference", hosts=[HOST], server=True).write(str(tmp_path / "reference"))
     bundle = base64.b64encode(own.certificate).decode()
 
     def run(body, *, register=True, **options):
         async def whole(api, http):
-            shelf = Shelf()
+            shelf = ExtensionBackend()
             groups = [GroupVersion(GROUP, VERSION, [FLAVOURS, SHELVES], any_resource=True)]
             client = api.client("reference-server", "system:masters")
             trust, access = Trust(client, RealClock()), Access(client, RealClock())
@@ -185,7 +185,7 @@ def reference_server(with_rest, tmp_path):
                 await trust.load()
                 return trust.published.proxy_ca
 
-            await until(published, "the configuration map")
+            await wait_until(published, "the configuration map")
             shelf.address = (
                 await server.listen(["127.0.0.1:0"], *[str(tmp_path / f"reference.{e}") for e in ("crt", "key")])
             )[0]
@@ -194,10 +194,10 @@ def reference_server(with_rest, tmp_path):
             shelf.files = [str(tmp_path / f"reference.{ending}") for ending in ("crt", "key")]
             try:
                 if register:
-                    await serve_at(api, shelf.address[1])
+                    await create_service_for_port(api, shelf.address[1])
                     await api_services(api).create(api_service(caBundle=bundle))
-                    await settled(api, "Passed")
-                    await until(lambda: _fresh(http), "discovery")
+                    await wait_for_condition_reason(api, "Passed")
+                    await wait_until(lambda: _is_discovery_current(http), "discovery")
                 await body(api, http, shelf)
             finally:
                 await server.stop()
@@ -214,7 +214,7 @@ def reference_server(with_rest, tmp_path):
     return run
 
 
-async def _fresh(http):
+async def _is_discovery_current(http):
     _, found = await http.call("GET", "/apis", headers={"Accept": AGGREGATED})
     return any(
         item["metadata"]["name"] == GROUP and item["versions"][0]["freshness"] == "Current" for item in found["items"]

@@ -13,11 +13,11 @@ from argosy.objects.types import JsonObject
 
 RBAC = "rbac.authorization.k8s.io"
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
-MERGE = {"Content-Type": "application/merge-patch+json"}
-APPLY = {"Content-Type": "application/apply-patch+yaml"}
+MERGE_PATCH_HEADERS = {"Content-Type": "application/merge-patch+json"}
+APPLY_PATCH_HEADERS = {"Content-Type": "application/apply-patch+yaml"}
 
 
-async def refused(awaitable, code=403):
+async def assert_rejected(awaitable, code=403):
     with pytest.raises(ApiError) as caught:
         await awaitable
     assert caught.value.code == code, caught.value.status
@@ -39,7 +39,7 @@ def config_map(name="cm", namespace="default", labels=None, **data):
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
 
 
-def named_map(name="cm", **metadata):
+def empty_config_map(name="cm", **metadata):
     """Build a ConfigMap that has only metadata."""
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, **metadata}}
 
@@ -58,20 +58,20 @@ def deployment(name="d", replicas=1):
     }
 
 
-def simple(kind, name, group="", **fields):
+def make_object(kind, name, group="", **fields):
     version = f"{group}/v1" if group else "v1"
     return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": "default"}, **fields}
 
 
-async def bind(api, role, user, kind="ClusterRole", name="b"):
+async def bind_role(api, role, user, kind="ClusterRole", name="b"):
     bindings = api.client().resource(RBAC, "v1", "rolebindings")
     subject = {"kind": "User", "name": user, "apiGroup": RBAC}
     reference = {"kind": kind, "name": role, "apiGroup": RBAC}
-    await bindings.create(simple("RoleBinding", name, RBAC, subjects=[subject], roleRef=reference))
+    await bindings.create(make_object("RoleBinding", name, RBAC, subjects=[subject], roleRef=reference))
     await api.client().resource(RBAC, "v1", "rolebindings").list()
 
 
-class ClockAhead(RealClock):
+class OffsetClock(RealClock):
     """A real clock that a test can move forward by setting `ahead_s`."""
 
     ahead_s = 0.0
@@ -80,18 +80,18 @@ class ClockAhead(RealClock):
         return super().now() + self.ahead_s
 
 
-async def entitled(api, user, *rules):
+async def client_with_rules(api, user, *rules):
     """Grant `user` the RBAC rules cluster-wide, and return a client for that user."""
     admin = api.client()
     roles, bindings = (admin.resource(RBAC, "v1", plural) for plural in ("clusterroles", "clusterrolebindings"))
-    await roles.create(simple("ClusterRole", f"of-{user}", RBAC, rules=list(rules)))
+    await roles.create(make_object("ClusterRole", f"of-{user}", RBAC, rules=list(rules)))
     reference = {"kind": "ClusterRole", "name": f"of-{user}", "apiGroup": RBAC}
     subject = {"kind": "User", "name": user, "apiGroup": RBAC}
-    await bindings.create(simple("ClusterRoleBinding", user, RBAC, subjects=[subject], roleRef=reference))
+    await bindings.create(make_object("ClusterRoleBinding", user, RBAC, subjects=[subject], roleRef=reference))
     return api.client(user)
 
 
-async def take(watch, count):
+async def take_events(watch, count):
     found = []
     while len(found) < count:
         found.append(await asyncio.wait_for(anext(watch), 5.0))
@@ -112,12 +112,12 @@ def service(name="s", kind="ClusterIP", ports=(80,), **spec):
     }
 
 
-def services_of(api):
+def services_client(api):
     return api.client().resource("", "v1", "services")
 
 
-def claim(name: str, node: str = "") -> JsonObject:
-    notes = {storage.SELECTED_NODE: node} if node else {}
+def make_pvc(name: str, node: str = "") -> JsonObject:
+    notes = {storage.SELECTED_NODE_ANNOTATION: node} if node else {}
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -126,7 +126,7 @@ def claim(name: str, node: str = "") -> JsonObject:
     }
 
 
-async def registered(api, name="n1"):
+async def register_node(api, name="n1"):
     """Register a Node, and return a client with the node's identity and the Node object."""
     node = api.client(f"system:node:{name}", "system:nodes")
     made = await node.resource("", "v1", "nodes").create(
@@ -135,19 +135,21 @@ async def registered(api, name="n1"):
     return node, made
 
 
-async def grant(api, *rules):
+async def grant_to_nodes(api, *rules):
     """Grant extra RBAC rules to all nodes. Admission checks still apply to their requests."""
     admin = api.client()
-    await admin.resource(RBAC, "v1", "clusterroles").create(simple("ClusterRole", "more", RBAC, rules=list(rules)))
+    await admin.resource(RBAC, "v1", "clusterroles").create(
+        make_object("ClusterRole", "more", RBAC, rules=list(rules))
+    )
     subject = {"kind": "Group", "name": "system:nodes", "apiGroup": RBAC}
     reference = {"kind": "ClusterRole", "name": "more", "apiGroup": RBAC}
-    binding = simple("ClusterRoleBinding", "more", RBAC, subjects=[subject], roleRef=reference)
+    binding = make_object("ClusterRoleBinding", "more", RBAC, subjects=[subject], roleRef=reference)
     await admin.resource(RBAC, "v1", "clusterrolebindings").create(binding)
 
 
-async def joining_token(api) -> None:
+async def create_bootstrap_token(api) -> None:
     secrets = api.client().resource("", "v1", "secrets")
-    secret = simple("Secret", "bootstrap-token-abcdef", type="bootstrap.kubernetes.io/token")
+    secret = make_object("Secret", "bootstrap-token-abcdef", type="bootstrap.kubernetes.io/token")
     secret["metadata"]["namespace"] = "kube-system"
     secret["stringData"] = {
         "token-id": "abcdef",

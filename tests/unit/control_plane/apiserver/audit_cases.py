@@ -8,17 +8,17 @@ from pathlib import Path
 
 import yaml
 
-EVERYTHING = ({"level": "RequestResponse"},)
-LATENCY = "apiserver.latency.k8s.io/"
+LOG_EVERYTHING_RULES = ({"level": "RequestResponse"},)
+LATENCY_PREFIX = "apiserver.latency.k8s.io/"
 
 
-def steady(event):
+def stable_annotations(event):
     """Return an event's annotations without the latency ones, which any request can get on a slow machine."""
-    return {key: value for key, value in event["annotations"].items() if not key.startswith(LATENCY)}
+    return {key: value for key, value in event["annotations"].items() if not key.startswith(LATENCY_PREFIX)}
 
 
 @dataclass
-class Log:
+class AuditLog:
     """An API server's audit log, which is complete once the server has stopped."""
 
     folder: Path

@@ -16,7 +16,7 @@ import pytest
 from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.host import Host, RealClock, RealDisk, SeededRng
 from argosy.objects.types import JsonObject
 from argosy.wire import pki
@@ -24,20 +24,20 @@ from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Tls
 from tests.unit.prepared_store import PreparedStores
 
-STORE = "10.77.1.1:2379"
-API = "10.77.2.1:6444"
+ETCD_ADDRESS = "10.77.1.1:2379"
+API_ADDRESS = "10.77.2.1:6444"
 
 
 @dataclass
-class Api:
+class RunningApiServer:
     """A running API server, with clients for any user."""
 
     server: ApiServer
-    store: LocalStore
+    store: InProcessEtcd
     network: MemoryNetwork
-    authority: pki.Authority
+    authority: pki.CertificateAuthority
     host: Host
-    address: str = API
+    address: str = API_ADDRESS
     _clients: dict[str, Client] = field(default_factory=dict)
 
     def client(self, user: str = "kubernetes-admin", *groups: str) -> Client:
@@ -73,34 +73,34 @@ class Api:
         )
 
 
-FOUNDING = frozenset({"service_cidr", "node_port_range", "local_path_storage", "encryption_provider_config"})
+BOOTSTRAP_OPTIONS = frozenset({"service_cidr", "node_port_range", "local_path_storage", "encryption_provider_config"})
 """Options that change a server's initial data. With any of them, the server starts on an empty etcd."""
 _STORES = PreparedStores()
-_AUTHORITY: list[pki.Authority] = []
+_AUTHORITY: list[pki.CertificateAuthority] = []
 _KEY: list[bytes] = []
 
 
-def _authority(host: Host) -> pki.Authority:
+def _authority(host: Host) -> pki.CertificateAuthority:
     if not _AUTHORITY:
-        _AUTHORITY.append(pki.Authority.create("argosy-ca", host))
+        _AUTHORITY.append(pki.CertificateAuthority.create("argosy-ca", host))
         _KEY.append(_AUTHORITY[0].issue("service-accounts").key)
     return _AUTHORITY[0]
 
 
 @contextlib.asynccontextmanager
-async def running(folder: Path, **options: object) -> AsyncIterator[Api]:
+async def run_api_server(folder: Path, **options: object) -> AsyncIterator[RunningApiServer]:
     host = Host(options.pop("clock", None) or RealClock(), SeededRng(7), RealDisk())  # type: ignore[arg-type]
     network = MemoryNetwork(SeededRng(8))
-    store = LocalStore(host) if FOUNDING & options.keys() else await _STORES.new(host)
-    await network.host("store").serve(STORE, store.methods())
+    store = InProcessEtcd(host) if BOOTSTRAP_OPTIONS & options.keys() else await _STORES.new(host)
+    await network.host("store").serve(ETCD_ADDRESS, store.methods())
     authority = _authority(host)
     serving = authority.issue("kube-apiserver", hosts=["10.77.2.1"], server=True)
     key_file = folder / "sa.key"
     key_file.write_bytes(_KEY[0])
     http = options.pop("http", None)
     config = Config(
-        etcd_servers=(STORE,),
-        listen_grpc=(API,),
+        etcd_servers=(ETCD_ADDRESS,),
+        listen_grpc=(API_ADDRESS,),
         service_account_key=str(key_file),
         **options,  # type: ignore[arg-type]
     )
@@ -112,13 +112,13 @@ async def running(folder: Path, **options: object) -> AsyncIterator[Api]:
     if task.done():
         await task
     try:
-        yield Api(server, store, network, authority, host)
+        yield RunningApiServer(server, store, network, authority, host)
     finally:
         server.stop()
         await task
 
 
-Test = Callable[[Api], Awaitable[None]]
+Test = Callable[[RunningApiServer], Awaitable[None]]
 
 
 @pytest.fixture
@@ -127,7 +127,7 @@ def with_api(tmp_path: Path) -> Callable[..., None]:
 
     def run(body: Test, **options: object) -> None:
         async def whole() -> None:
-            async with running(tmp_path, **options) as api:
+            async with run_api_server(tmp_path, **options) as api:
                 await asyncio.wait_for(body(api), 20.0)
 
         asyncio.run(whole())
@@ -135,7 +135,7 @@ def with_api(tmp_path: Path) -> Callable[..., None]:
     return run
 
 
-class Http:
+class RestClient:
     """An HTTP client for the REST API, authenticated as one user."""
 
     def __init__(self, session, base):
@@ -162,7 +162,7 @@ def with_rest(with_api, tmp_path):
         from argosy.host import real_host
         from argosy.wire import pki
 
-        authority = pki.Authority.create("rest-ca", real_host())
+        authority = pki.CertificateAuthority.create("rest-ca", real_host())
         serving = authority.issue("kube-apiserver", hosts=["127.0.0.1"], server=True)
         (tmp_path / "ca.crt").write_bytes(authority.certificate)
         (tmp_path / "api.crt").write_bytes(serving.certificate)
@@ -187,7 +187,7 @@ def with_rest(with_api, tmp_path):
                     connector = aiohttp.TCPConnector(ssl=context)
                     session = aiohttp.ClientSession(connector=connector, headers=headers, auto_decompress=False)
                     await stack.enter_async_context(session)
-                    return Http(session, f"https://127.0.0.1:{port}")
+                    return RestClient(session, f"https://127.0.0.1:{port}")
 
                 while not begins and not api.server.parts.aggregation.progress.is_over:
                     await asyncio.sleep(0.001)
@@ -203,13 +203,13 @@ def with_rest(with_api, tmp_path):
 def hooked(with_api, tmp_path):
     """`hooked(body, answer)` runs `await body(api, server)` with a webhook server behind the Service `hook`."""
 
-    from tests.unit.control_plane.apiserver.https_server import LoopbackHttp, https_server, serve_as
-    from tests.unit.control_plane.apiserver.webhook_cases import answer
+    from tests.unit.control_plane.apiserver.https_server import LoopbackHttp, expose_as_service, https_server
+    from tests.unit.control_plane.apiserver.webhook_cases import admission_response
 
-    def run(body, answering=answer, **options):
+    def run(body, answering=admission_response, **options):
         async def whole(api):
             async with https_server(tmp_path, answering) as server:
-                await serve_as(api, server)
+                await expose_as_service(api, server)
                 await body(api, server)
 
         with_api(whole, http=LoopbackHttp(), **options)
@@ -220,6 +220,6 @@ def hooked(with_api, tmp_path):
 @pytest.fixture
 def aggregated(with_rest, tmp_path):
     """`aggregated(body)` runs `await body(api, http, shelf)` with a reference server behind the API server."""
-    from tests.unit.control_plane.apiserver.aggregation_cases import reference_server
+    from tests.unit.control_plane.apiserver.aggregation_cases import make_aggregated_runner
 
-    return reference_server(with_rest, tmp_path)
+    return make_aggregated_runner(with_rest, tmp_path)

@@ -68,7 +68,7 @@ def version(name="v1", **rest):
     return {key: value for key, value in made.items() if value is not None}
 
 
-def definition(plural="crontabs", kind="CronTab", group=GROUP, versions=None, scope="Namespaced", **names):
+def make_crd(plural="crontabs", kind="CronTab", group=GROUP, versions=None, scope="Namespaced", **names):
     return {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -91,11 +91,11 @@ def cron_tab(name="a", version_="v1", namespace="default", **spec):
     }
 
 
-def definitions(api):
+def crd_client(api):
     return api.client().resource("apiextensions.k8s.io", "v1", "customresourcedefinitions")
 
 
-def cron_tabs(api, version_="v1"):
+def cron_tab_client(api, version_="v1"):
     return api.client().resource(GROUP, version_, "crontabs")
 
 
@@ -103,7 +103,7 @@ def condition(obj, kind):
     return next((c for c in (obj.get("status") or {}).get("conditions") or () if c["type"] == kind), {})
 
 
-async def until(check, seconds=10.0):
+async def wait_until(check, seconds=10.0):
     """Poll `await check()` until it returns a true value, and return that value."""
     async with asyncio.timeout(seconds):
         while not (found := await check()):
@@ -111,12 +111,12 @@ async def until(check, seconds=10.0):
         return found
 
 
-async def established(api, crd):
+async def establish_crd(api, crd):
     """Create a CRD, wait until it is Established, and return it."""
-    await definitions(api).create(crd)
+    await crd_client(api).create(crd)
 
     async def check():
-        found = await definitions(api).get(crd["metadata"]["name"])
+        found = await crd_client(api).get(crd["metadata"]["name"])
         return found if condition(found, "Established").get("status") == "True" else None
 
-    return await until(check)
+    return await wait_until(check)

@@ -12,13 +12,13 @@ from pathlib import Path
 
 from argosy.host import real_host
 from argosy.wire import pki
-from argosy.wire.http_pool import PooledHttp
+from argosy.wire.http_pool import PooledHttpClient
 
-NAME = "hook.default.svc"
+WEBHOOK_HOST = "hook.default.svc"
 
 
 @dataclass
-class Heard:
+class ReceivedRequest:
     method: str
     path: str
     headers: dict[str, str]
@@ -29,17 +29,19 @@ class Heard:
         return json.loads(self.body)
 
 
-Answer = Callable[[Heard], "bytes | dict | tuple[int, dict] | Awaitable[bytes | dict | tuple[int, dict]]"]
+Responder = Callable[
+    [ReceivedRequest], "bytes | dict | tuple[int, dict] | Awaitable[bytes | dict | tuple[int, dict]]"
+]
 """A response function. It returns raw bytes (then the connection closes), a JSON object, or (code, JSON object)."""
 
 
 @dataclass
 class HttpsServer:
     port: int = 0
-    authority: pki.Authority | None = None
+    authority: pki.CertificateAuthority | None = None
     connections: int = 0
-    heard: list[Heard] = field(default_factory=list)
-    answer: Answer = lambda heard: {}
+    heard: list[ReceivedRequest] = field(default_factory=list)
+    answer: Responder = lambda heard: {}
 
     @property
     def bundle(self) -> str:
@@ -55,7 +57,7 @@ class HttpsServer:
                 method, path, _ = first.split(" ")
                 headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines)}
                 body = await reader.readexactly(int(headers.get("content-length", 0)))
-                heard = Heard(method, path, headers, body)
+                heard = ReceivedRequest(method, path, headers, body)
                 self.heard.append(heard)
                 answer = self.answer(heard)
                 if asyncio.iscoroutine(answer):
@@ -73,9 +75,9 @@ class HttpsServer:
 
 @contextlib.asynccontextmanager
 async def https_server(
-    folder: Path, answer: Answer | None = None, *, names=(NAME,), client_ca: bytes = b""
+    folder: Path, answer: Responder | None = None, *, names=(WEBHOOK_HOST,), client_ca: bytes = b""
 ) -> AsyncIterator[HttpsServer]:
-    authority = pki.Authority.create("hook-ca", real_host())
+    authority = pki.CertificateAuthority.create("hook-ca", real_host())
     identity = authority.issue("hook", hosts=names, server=True)
     (folder / "hook.crt").write_bytes(identity.certificate)
     (folder / "hook.key").write_bytes(identity.key)
@@ -95,7 +97,7 @@ async def https_server(
         server.close()
 
 
-class LoopbackHttp(PooledHttp):
+class LoopbackHttp(PooledHttpClient):
     """An HTTP client that dials 127.0.0.N for 192.0.2.N, because endpoints cannot have loopback addresses."""
 
     async def open(self, target, *arguments, **options):
@@ -103,7 +105,7 @@ class LoopbackHttp(PooledHttp):
         return await super().open(replace(target, host=host), *arguments, **options)
 
 
-async def serve_as(api, server: HttpsServer, name: str = "hook", *, addresses=("192.0.2.1",)) -> None:
+async def expose_as_service(api, server: HttpsServer, name: str = "hook", *, addresses=("192.0.2.1",)) -> None:
     """Create a Service whose endpoint is `server`, reachable through `LoopbackHttp`."""
     services = api.client().resource("", "v1", "services")
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")

@@ -28,7 +28,7 @@ class KmsPlugin:
         self._keys: dict[str, bytes] = {}
         self.key_id = ""
         self.healthz = "ok"
-        self.away = False
+        self.is_unavailable = False
         self.calls: list[str] = []
         self.rotate(secret)
 
@@ -37,7 +37,7 @@ class KmsPlugin:
         self.key_id = "key-" + hashlib.sha256(key).hexdigest()[:8]
         self._keys[self.key_id] = key
 
-    def forget(self, key_id: str) -> None:
+    def delete_key(self, key_id: str) -> None:
         del self._keys[key_id]
 
     def methods(self) -> Methods:
@@ -45,7 +45,7 @@ class KmsPlugin:
 
     def _called(self, name: str) -> None:
         self.calls.append(name)
-        if self.away:
+        if self.is_unavailable:
             raise RpcError(Code.UNAVAILABLE, "the vault is sealed")
 
     async def status(self, _request: bytes, _call: Call) -> bytes:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.objects.errors import ApiError
-from tests.unit.control_plane.apiserver.crd_cases import until
+from tests.unit.control_plane.apiserver.crd_cases import wait_until
 
 GROUP = "admissionregistration.k8s.io"
 RULE = {"operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}
@@ -35,30 +35,30 @@ def binding(of="p", name="b", actions=("Deny",), **spec):
     }
 
 
-async def enforce(api, *objects):
+async def install_policies(api, *objects):
     client = api.client()
     made = []
     for obj in objects:
         plural = f"{obj['kind'].lower()}s".replace("policys", "policies")
         made.append(await client.resource(GROUP, "v1", plural).create(obj))
-    await api.server.parts.feeder.consistent()
+    await api.server.parts.feeder.wait_until_consistent()
     return made
 
 
-async def refused(awaitable, code=422):
+async def assert_rejected(awaitable, code=422):
     with pytest.raises(ApiError) as caught:
         await awaitable
     assert caught.value.code == code, caught.value.status
     return caught.value
 
 
-async def checked(api, made):
+async def type_check_status(api, made):
     """Create a policy and return its status once it has been type-checked."""
-    (policy_,) = await enforce(api, made)
+    (policy_,) = await install_policies(api, made)
     resource = api.client().validatingadmissionpolicies
 
     async def look():
         status = (await resource.get(policy_["metadata"]["name"])).get("status", {})
         return status if "typeChecking" in status else None
 
-    return await until(look)
+    return await wait_until(look)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.types.protobuf import MAGIC
+from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX
 
 
 def varint(value: int) -> bytes:
@@ -15,14 +15,20 @@ def varint(value: int) -> bytes:
     return bytes(out)
 
 
-def chunk(number: int, payload: bytes | str) -> bytes:
+def bytes_field(number: int, payload: bytes | str) -> bytes:
     payload = payload.encode() if isinstance(payload, str) else payload
     return varint(number << 3 | 2) + varint(len(payload)) + payload
 
 
-def integer(number: int, value: int) -> bytes:
+def varint_field(number: int, value: int) -> bytes:
     return varint(number << 3) + varint(value)
 
 
 def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
-    return MAGIC + chunk(1, chunk(1, api_version) + chunk(2, kind)) + chunk(2, raw) + chunk(3, "") + chunk(4, "")
+    return (
+        MAGIC_PREFIX
+        + bytes_field(1, bytes_field(1, api_version) + bytes_field(2, kind))
+        + bytes_field(2, raw)
+        + bytes_field(3, "")
+        + bytes_field(4, "")
+    )

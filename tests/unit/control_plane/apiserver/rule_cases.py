@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import Evaluator
-from argosy.control_plane.apiserver.types.schema.structural.structure import parse
+from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import CelRuleEvaluator
+from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
 
 
-def judged(schema, value, old=None):
-    return [f"{error.field}: {error.message}" for error in Evaluator(parse(schema)).validate(value, old)]
+def rule_errors(schema, value, old=None):
+    return [
+        f"{error.field}: {error.message}" for error in CelRuleEvaluator(parse_schema(schema)).validate(value, old)
+    ]
 
 
-def ruled(schema, *rules, **properties):
+def with_rules(schema, *rules, **properties):
     return {
         **schema,
         "properties": {**schema.get("properties", {}), **properties},

@@ -8,7 +8,7 @@ import json
 RULE = {"operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}
 
 
-def hook(server, name="hook.example.org", path="/h", **rest):
+def make_webhook(server, name="hook.example.org", path="/h", **rest):
     return {
         "name": name,
         "clientConfig": {
@@ -22,7 +22,7 @@ def hook(server, name="hook.example.org", path="/h", **rest):
     }
 
 
-async def configure(api, kind, *hooks, name="hooks"):
+async def install_webhooks(api, kind, *hooks, name="hooks"):
     """Write the configuration, and wait until the server's cache has it."""
     plural = f"{kind.lower()}webhookconfigurations"
     resource = api.client().resource("admissionregistration.k8s.io", "v1", plural)
@@ -34,11 +34,11 @@ async def configure(api, kind, *hooks, name="hooks"):
             "webhooks": list(hooks),
         }
     )
-    await api.server.parts.feeder.consistent()
+    await api.server.parts.feeder.wait_until_consistent()
     return made
 
 
-def answer(heard, allowed=True, *, patch=None, **response):
+def admission_response(heard, allowed=True, *, patch=None, **response):
     review = heard.json
     made = {"uid": review["request"]["uid"], "allowed": allowed, **response}
     if patch is not None:
@@ -47,5 +47,5 @@ def answer(heard, allowed=True, *, patch=None, **response):
     return {"apiVersion": review["apiVersion"], "kind": "AdmissionReview", "response": made}
 
 
-def requests_of(server):
+def admission_requests(server):
     return [(heard.json["request"]["operation"], heard.json["request"]) for heard in server.heard]

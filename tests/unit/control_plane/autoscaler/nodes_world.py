@@ -8,11 +8,11 @@ from dataclasses import replace
 from typing import Any
 
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider, provider_id
-from argosy.control_plane.autoscaler.nodes.provider import Group, GroupOptions, NodeProvider
-from argosy.control_plane.autoscaler.nodes.simulation import Simulation, fresh_node
+from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, NodeGroup, NodeProvider
+from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, node_from_template
 from argosy.control_plane.autoscaler.nodes.up.scale_up import is_unschedulable
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.controller import Context, run_controllers
@@ -60,29 +60,29 @@ def pod(name: str, cpu: str = "1", memory: str = "128Mi", owner: str = "ReplicaS
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": {"phase": "Pending"}}
 
 
-def group(name: str = "small", least: int = 0, most: int = 5, target: int = 0, **template: Any) -> Group:
-    return Group(name, least, most, target, node(f"template-{name}", **template))
+def group(name: str = "small", least: int = 0, most: int = 5, target: int = 0, **template: Any) -> NodeGroup:
+    return NodeGroup(name, least, most, target, node(f"template-{name}", **template))
 
 
-def with_options(made: Group, **options: Any) -> Group:
+def with_options(made: NodeGroup, **options: Any) -> NodeGroup:
     return replace(made, options=GroupOptions(**options))
 
 
-def gpu_group(name: str, kind: str = "l4") -> Group:
+def gpu_group(name: str, kind: str = "l4") -> NodeGroup:
     return replace(group(name, labels={"accelerator": kind}, gpus="2"), gpu_label="accelerator")
 
 
-class Priced(HollowProvider):
+class PricedProvider(HollowProvider):
     """A hollow provider that charges 1 per core per hour, multiplied by the node's `rate` label."""
 
     async def node_price(self, node: JsonObject) -> float:
-        return resources.allocatable(node)["cpu"] / 1000 * float(meta.labels(node).get("rate", "1"))
+        return resources.node_allocatable(node)["cpu"] / 1000 * float(meta.labels(node).get("rate", "1"))
 
     async def pod_price(self, pod: JsonObject) -> float:
         return resources.pod_requests(pod)["cpu"] / 1000
 
 
-class Machines:
+class FakeMachines:
     """Fake machines that exist only as Node objects."""
 
     def __init__(self, world: World) -> None:
@@ -98,7 +98,7 @@ class Machines:
         return f"host-of-{instance}" if self.host_names else instance
 
     async def start(self, name: str, template: JsonObject) -> None:
-        made = fresh_node(self.real or template, self._node_name(name))
+        made = node_from_template(self.real or template, self._node_name(name))
         if self.host_names:
             made["spec"]["providerID"] = provider_id(name)
         made["status"] = {**made["status"], "conditions": [{"type": "Ready", "status": "True"}]}
@@ -119,15 +119,15 @@ class NodesWorld:
 
     def __init__(self, world: World) -> None:
         self.world, self.api = world, world.api
-        self.machines = Machines(world)
+        self.machines = FakeMachines(world)
         self.provider = HollowProvider(self.machines, [])
         self.controller: NodeAutoscaler | None = None
 
-    def begin(self, *groups: Group, start_s: float = 30.0, **config: Any) -> None:
+    def start(self, *groups: NodeGroup, start_s: float = 30.0, **config: Any) -> None:
         self.provider = HollowProvider(self.machines, groups, start_s)
-        self.scale_by(self.provider, **config)
+        self.start_with_provider(self.provider, **config)
 
-    def scale_by(self, provider: NodeProvider, **config: Any) -> None:
+    def start_with_provider(self, provider: NodeProvider, **config: Any) -> None:
         kind = type("Autoscaler", (NodeAutoscaler,), {"provider": provider})
         context = Context(Config(api_servers=("api:6444",), node_provider="hollow", **config), self.world.host,
                           self.world.client)  # fmt: skip
@@ -150,18 +150,18 @@ class NodesWorld:
         nodes = [item for item in self.api.all("nodes") if item["status"]["conditions"][0]["status"] == "True"]
         pods = self.api.all("pods")
         placed = [
-            (PodInfo.of(item), item["spec"]["nodeName"])
+            (PodInfo.from_pod(item), item["spec"]["nodeName"])
             for item in pods
             if item["spec"].get("nodeName") and item["status"].get("phase") not in ("Succeeded", "Failed")
         ]
-        simulation = Simulation(nodes, placed)
+        simulation = ClusterSimulation(nodes, placed)
         for item in pods:
             if meta.is_deleting(item):
                 self.api.remove("pods", meta.key(item))
                 continue
             if item["spec"].get("nodeName"):
                 continue
-            name = simulation.place(PodInfo.of(item))
+            name = simulation.schedule_pod(PodInfo.from_pod(item))
             if name:
                 change = {"spec": {"nodeName": name}, "status": {"phase": "Running"}}
                 self.api.change("pods", meta.key(item), change)
@@ -169,7 +169,7 @@ class NodesWorld:
                 condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
                 self.api.change("pods", meta.key(item), {"status": {"conditions": [condition]}})
 
-    def pods(self, count: int, first: int = 0, **more: Any) -> None:
+    def add_pods(self, count: int, first: int = 0, **more: Any) -> None:
         now = rfc3339(self.world.host.clock.now())
         for number in range(first, first + count):
             made = pod(f"web-{number}", **more)
@@ -183,7 +183,7 @@ class NodesWorld:
     def nodes(self) -> list[str]:
         return sorted(meta.name(item) for item in self.api.all("nodes"))
 
-    def where(self) -> dict[str, str]:
+    def pod_placements(self) -> dict[str, str]:
         return {meta.name(item): item["spec"].get("nodeName", "") for item in self.api.all("pods")}
 
     def taints(self, name: str) -> list[str]:
@@ -210,12 +210,12 @@ def run(body: Callable[[NodesWorld], Awaitable[None]]) -> None:
     run_world(whole)
 
 
-SETTINGS = Settings()
+SETTINGS = NodeAutoscalerConfig()
 
 NOW = 1_700_000_000.0
 
 
-def budget(allowed: int, namespace: str = "default", name: str = "web") -> JsonObject:
+def make_pdb(allowed: int, namespace: str = "default", name: str = "web") -> JsonObject:
     return {
         "metadata": {"name": name, "namespace": namespace},
         "spec": {"selector": {"matchLabels": {"app": "web"}}},

@@ -26,7 +26,7 @@ def test_boolean_flags_are_normalized_for_addons() -> None:
         "autoscaler:--max-nodes-total=1",
     ]
     kept = ["--keda-scaling", "--no-scale-down-enabled", "--max-nodes-total=1"]
-    assert process_flags.read(given) == {"autoscaler": kept}
+    assert process_flags.parse_process_flags(given) == {"autoscaler": kept}
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_boolean_flags_are_normalized_for_addons() -> None:
 )
 def test_invalid_flags_are_rejected_before_the_cluster_starts(flag: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
-        process_flags.read([f"autoscaler:{flag}"])
+        process_flags.parse_process_flags([f"autoscaler:{flag}"])
 
 
 @pytest.mark.parametrize(

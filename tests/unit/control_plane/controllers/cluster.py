@@ -49,15 +49,15 @@ class Cluster:
         self.tasks.append(task)
         return task
 
-    async def serve(self, address: str, user: User) -> Client:
+    async def start_api_server(self, address: str, user: User) -> Client:
         """Start another API server that treats every caller as `user`, and return a client for it."""
         config = ApiConfig(etcd_servers=("store:2379",), listen_grpc=(address,), **self._options)
-        server = ApiServer(config, self.host, self.network.host("api"), trusted=user)
+        server = ApiServer(config, self.host, self.network.host("api"), default_grpc_user=user)
         self.servers.append(asyncio.get_running_loop().create_task(server.run()))
         await server.ready.wait()
         return Client(self.network.host("one"), [address])
 
-    def controllers(self, *names: str, **options: Any) -> ControllerManager:
+    def start_controllers(self, *names: str, **options: Any) -> ControllerManager:
         """Start the named controllers plus the service account controller, which pods depend on."""
         names = (*names, "serviceaccount-controller") if names else ()
         options = {"leader_elect": False, "controllers": names or ("*",), **options}
@@ -117,7 +117,7 @@ class Cluster:
 
     # A minimal kubelet and scheduler.
 
-    def kubelet(self, *nodes: str) -> None:
+    def start_kubelet(self, *nodes: str) -> None:
         self.start(self._kubelet(nodes))
 
     async def _kubelet(self, nodes: tuple[str, ...]) -> None:
@@ -138,7 +138,7 @@ class Cluster:
             "apiVersion": "v1", "kind": "Binding", "metadata": {"name": name, "namespace": namespace},
             "target": {"apiVersion": "v1", "kind": "Node", "name": node},
         }  # fmt: skip
-        await self._quietly(self.resource("pods").create(binding, name=name, subresource="binding"))
+        await self._ignore_races(self.resource("pods").create(binding, name=name, subresource="binding"))
         await asyncio.sleep(self.ready_after_s)
         now = rfc3339(self.host.clock.now())
         address = f"10.244.{number // 250}.{number % 250 + 1}"
@@ -151,13 +151,13 @@ class Cluster:
             "conditions": conditions,
         }  # fmt: skip
         change = {"metadata": {"uid": meta.uid(pod)}, "status": status}
-        await self._quietly(self.patch("pods", meta.key(pod), change, "status"))
+        await self._ignore_races(self.patch("pods", meta.key(pod), change, "status"))
 
     async def _end(self, pod: JsonObject) -> None:
         await asyncio.sleep(1.0)
-        await self._quietly(self.delete("pods", meta.key(pod), grace_period_s=0, uid=meta.uid(pod)))
+        await self._ignore_races(self.delete("pods", meta.key(pod), grace_period_s=0, uid=meta.uid(pod)))
 
-    async def _quietly(self, call: Awaitable[Any]) -> None:
+    async def _ignore_races(self, call: Awaitable[Any]) -> None:
         try:
             await call
         except ApiError as error:
@@ -173,14 +173,14 @@ def run(body: Callable[[Cluster], Awaitable[None]], directory: Path | None = Non
         await network.host("store").serve("store:2379", store.methods())
         options: JsonObject = {}
         if directory is not None:
-            key, _ = pki.key_pair()
+            key, _ = pki.generate_signing_keys()
             path = directory / "sa.key"
             path.write_bytes(key)
             options["service_account_key"] = str(path)
         cluster = Cluster(host, Client(network.host("one"), [ADMIN_API]), network, **options)
         try:
             for address, user in ((ADMIN_API, ADMIN), (MANAGER_API, MANAGER)):
-                await cluster.serve(address, user)
+                await cluster.start_api_server(address, user)
             await body(cluster)
         finally:
             for task in [*cluster.tasks, *cluster.servers]:

@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
-from argosy.control_plane.controllers.all import ALL
-from argosy.control_plane.controllers.garbage_collection.controller import is_collected
-from argosy.control_plane.controllers.manager import select
+from argosy.control_plane.controllers.all import ALL_CONTROLLERS
+from argosy.control_plane.controllers.garbage_collection.controller import is_collectable
+from argosy.control_plane.controllers.manager import select_controllers
 from argosy.discovery import discover
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
@@ -35,10 +35,10 @@ async def ready_addresses(cluster: Cluster) -> list[str]:
 async def test_application_rolls_out_end_to_end_with_all_controllers(cluster: Cluster, *, tmp_path: Path) -> None:
     ca = tmp_path / "ca.crt"
     ca.write_text("PEM")
-    cluster.controllers(cluster_cidr=("10.244.0.0/16",), root_ca=str(ca), node_startup_grace_period=1e6)
+    cluster.start_controllers(cluster_cidr=("10.244.0.0/16",), root_ca=str(ca), node_startup_grace_period=1e6)
     for name in ("a", "b", "c"):
         await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}})
-    cluster.kubelet("a", "b", "c")
+    cluster.start_kubelet("a", "b", "c")
     await cluster.settle(1)
     assert await cluster.get("configmaps", "default/kube-root-ca.crt") is not None
     await cluster.create("deployments.apps", deployment())
@@ -73,16 +73,16 @@ async def versions(cluster: Cluster) -> dict[str, str]:
     return {
         f"{kind.plural} {meta.key(obj)}": meta.resource_version(obj)
         for kind in (await discover(cluster.client)).resources
-        if is_collected(kind)
+        if is_collectable(kind)
         for obj in (await cluster.client.resource(kind.group, kind.version, kind.plural).list()).items
     }
 
 
 @scene(run)
 async def test_idle_cluster_gets_no_writes(cluster: Cluster) -> None:
-    cluster.controllers("*", "-node-lifecycle-controller", cluster_cidr=("10.244.0.0/16",))
+    cluster.start_controllers("*", "-node-lifecycle-controller", cluster_cidr=("10.244.0.0/16",))
     await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}})
-    cluster.kubelet("a")
+    cluster.start_kubelet("a")
     await cluster.settle(1)
     await cluster.create("deployments.apps", deployment())
     await cluster.create("services", SERVICE)
@@ -95,10 +95,14 @@ async def test_idle_cluster_gets_no_writes(cluster: Cluster) -> None:
 
 @scene(run)
 async def test_standby_manager_takes_over_from_a_dead_leader(cluster: Cluster) -> None:
-    cluster.kubelet("a")
-    first = cluster.controllers("deployment-controller", "replicaset-controller", leader_elect=True, identity="one")
+    cluster.start_kubelet("a")
+    first = cluster.start_controllers(
+        "deployment-controller", "replicaset-controller", leader_elect=True, identity="one"
+    )
     await cluster.settle(3)
-    second = cluster.controllers("deployment-controller", "replicaset-controller", leader_elect=True, identity="two")
+    second = cluster.start_controllers(
+        "deployment-controller", "replicaset-controller", leader_elect=True, identity="two"
+    )
     await cluster.create("deployments.apps", deployment())
     await cluster.settle(10)
     assert len(await cluster.list("pods")) == 3
@@ -115,7 +119,7 @@ async def test_standby_manager_takes_over_from_a_dead_leader(cluster: Cluster) -
 
 
 def test_controllers_are_selected_by_name() -> None:
-    names = [kind.name for kind in ALL]
+    names = [kind.name for kind in ALL_CONTROLLERS]
     assert len(set(names)) == len(names)
-    assert [kind.name for kind in select(["*", "-deployment-controller"])] == names[1:]
-    assert [kind.name for kind in select(["deployment-controller"])] == ["deployment-controller"]
+    assert [kind.name for kind in select_controllers(["*", "-deployment-controller"])] == names[1:]
+    assert [kind.name for kind in select_controllers(["deployment-controller"])] == ["deployment-controller"]

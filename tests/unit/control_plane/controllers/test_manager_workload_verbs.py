@@ -54,22 +54,22 @@ def workload(resource: str, name: str = "web", **spec: Any) -> JsonObject:
     }
 
 
-async def started(cluster: Cluster) -> None:
-    cluster.controllers(*NAMES)
-    cluster.kubelet("node-1")
+async def start_cluster(cluster: Cluster) -> None:
+    cluster.start_controllers(*NAMES)
+    cluster.start_kubelet("node-1")
     await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}})
     await cluster.patch("nodes", "node-1", {"spec": {"taints": None}})
     await cluster.settle(1)
 
 
-async def pods(cluster: Cluster, name: str = "web") -> int:
+async def count_pods(cluster: Cluster, name: str = "web") -> int:
     return sum(meta.labels(pod).get("app") == name for pod in await cluster.list("pods", "default"))
 
 
 @pytest.mark.parametrize("resource", KINDS)
 @scene(run)
 async def test_workload_lifecycle_from_creation_to_deletion(cluster: Cluster, *, resource: str) -> None:
-    await started(cluster)
+    await start_cluster(cluster)
     client, seen = cluster.resource(resource), []
 
     async def follow() -> None:
@@ -80,7 +80,7 @@ async def test_workload_lifecycle_from_creation_to_deletion(cluster: Cluster, *,
     await cluster.create(resource, workload(resource, "other"))
     await cluster.create(resource, workload(resource))
     await cluster.settle(5)
-    assert await pods(cluster) == 1
+    assert await count_pods(cluster) == 1
 
     change = {"metadata": {"labels": {"patched": "yes"}}}
     await client.patch("web", change, namespace="default", type=PatchType.STRATEGIC)
@@ -103,7 +103,7 @@ async def test_workload_lifecycle_from_creation_to_deletion(cluster: Cluster, *,
     await client.delete_collection(namespace="default", labels="app=web", propagation="Background")
     await cluster.settle(10)
     assert [meta.name(each) for each in await cluster.list(resource, "default")] == ["other"]
-    assert (await pods(cluster), await pods(cluster, "other")) == (0, 1)
+    assert (await count_pods(cluster), await count_pods(cluster, "other")) == (0, 1)
     kinds = [kind for kind, _ in seen]
     assert (kinds[0], set(kinds[1:-1]), kinds[-1]) == ("ADDED", {"MODIFIED"}, "DELETED")
     assert {meta.name(obj) for _, obj in seen} == {"web"}
@@ -114,7 +114,7 @@ async def test_workload_lifecycle_from_creation_to_deletion(cluster: Cluster, *,
 @pytest.mark.parametrize("resource", SCALED)
 @scene(run)
 async def test_a_scale_is_read_replaced_and_patched(cluster: Cluster, *, resource: str) -> None:
-    await started(cluster)
+    await start_cluster(cluster)
     await cluster.create(resource, workload(resource))
     await cluster.settle(5)
     client = cluster.resource(resource)
@@ -125,20 +125,20 @@ async def test_a_scale_is_read_replaced_and_patched(cluster: Cluster, *, resourc
     scale["spec"]["replicas"] = 2
     assert (await client.update(scale, subresource="scale"))["spec"]["replicas"] == 2
     await cluster.settle(5)
-    assert await pods(cluster) == 2
+    assert await count_pods(cluster) == 2
     # As Go writes an object of which only one field was set.
     patch = {"metadata": {"creationTimestamp": None}, "spec": {"replicas": 4}, "status": {"replicas": 0}}
     await client.patch("web", patch, namespace="default", type=PatchType.STRATEGIC, subresource="scale")
     await cluster.settle(10)
     found = await cluster.get(resource, "default/web")
     assert found is not None and (found["spec"]["replicas"], found["status"]["replicas"]) == (4, 4)
-    assert await pods(cluster) == 4
+    assert await count_pods(cluster) == 4
 
 
 @scene(run)
 async def test_controller_revisions_can_be_created_and_deleted_by_users(cluster: Cluster) -> None:
     """A manually created revision stays next to its duplicate until the DaemonSet changes."""
-    await started(cluster)
+    await start_cluster(cluster)
     await cluster.create("daemonsets.apps", workload("daemonsets.apps"))
     await cluster.settle(5)
     resource = "controllerrevisions.apps"
@@ -165,7 +165,7 @@ async def test_controller_revisions_can_be_created_and_deleted_by_users(cluster:
 
 @scene(run)
 async def test_zero_available_replicas_is_present_in_status(cluster: Cluster) -> None:
-    await started(cluster)
+    await start_cluster(cluster)
     await cluster.create("statefulsets.apps", workload("statefulsets.apps", minReadySeconds=3600))
     await cluster.settle(5)
     found = await cluster.get("statefulsets.apps", "default/web")

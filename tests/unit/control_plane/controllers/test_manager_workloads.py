@@ -27,7 +27,7 @@ def template(image: str = "app:1", app: str = "db") -> JsonObject:
     return {"metadata": {"labels": {"app": app}}, "spec": {"containers": [{"name": "app", "image": image}]}}
 
 
-def made(kind: str, **spec: Any) -> JsonObject:
+def make_workload(kind: str, **spec: Any) -> JsonObject:
     return {
         "apiVersion": "v1" if kind == "ReplicationController" else "apps/v1",
         "kind": kind,
@@ -36,12 +36,12 @@ def made(kind: str, **spec: Any) -> JsonObject:
     }
 
 
-def stateful(**spec: Any) -> JsonObject:
+def make_stateful_set(**spec: Any) -> JsonObject:
     claim = {
         "metadata": {"name": "data"},
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
     }
-    return made(
+    return make_workload(
         "StatefulSet",
         selector={"matchLabels": {"app": "db"}}, serviceName="db", replicas=2, volumeClaimTemplates=[claim], **spec,
     )  # fmt: skip
@@ -53,10 +53,10 @@ async def images(cluster: Cluster) -> dict[str, str]:
 
 @scene(run)
 async def test_a_deployment_may_have_the_longest_name(cluster: Cluster) -> None:
-    cluster.controllers("deployment-controller", "replicaset-controller")
-    cluster.kubelet("node-1")
+    cluster.start_controllers("deployment-controller", "replicaset-controller")
+    cluster.start_kubelet("node-1")
     await cluster.settle()
-    deployment = made("Deployment", selector={"matchLabels": {"app": "db"}})
+    deployment = make_workload("Deployment", selector={"matchLabels": {"app": "db"}})
     deployment["metadata"]["name"] = "a" * 253
     await cluster.create("deployments.apps", deployment)
     await cluster.settle(5)
@@ -65,11 +65,11 @@ async def test_a_deployment_may_have_the_longest_name(cluster: Cluster) -> None:
 
 @scene(run)
 async def test_statefulset_is_created_updated_rolled_back_and_deleted(cluster: Cluster) -> None:
-    cluster.controllers(*NAMES)
-    cluster.kubelet("node-1", "node-2")
+    cluster.start_controllers(*NAMES)
+    cluster.start_kubelet("node-1", "node-2")
     await cluster.settle()
     policy = {"whenDeleted": "Delete", "whenScaled": "Retain"}
-    await cluster.create("statefulsets.apps", stateful(persistentVolumeClaimRetentionPolicy=policy))
+    await cluster.create("statefulsets.apps", make_stateful_set(persistentVolumeClaimRetentionPolicy=policy))
     await cluster.settle(10)
     assert await images(cluster) == {"db-0": "app:1", "db-1": "app:1"}
     first = await cluster.get("statefulsets.apps", "default/db")
@@ -109,17 +109,17 @@ async def test_statefulset_is_created_updated_rolled_back_and_deleted(cluster: C
 
 @scene(run)
 async def test_daemonset_and_replication_controllers_work_with_their_rbac_roles(cluster: Cluster) -> None:
-    cluster.controllers(*NAMES)
-    cluster.kubelet("node-1")
+    cluster.start_controllers(*NAMES)
+    cluster.start_kubelet("node-1")
     for name in ("node-1", "node-2"):
         await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}})
         # A new node is tainted until it says that it is ready.
         await cluster.patch("nodes", name, {"spec": {"taints": None}})
     await cluster.settle()
-    daemons = made("DaemonSet", selector={"matchLabels": {"app": "db"}})
+    daemons = make_workload("DaemonSet", selector={"matchLabels": {"app": "db"}})
     daemons["metadata"]["name"] = "agent"
     await cluster.create("daemonsets.apps", daemons)
-    controller = made("ReplicationController", replicas=3)
+    controller = make_workload("ReplicationController", replicas=3)
     controller["spec"]["template"] = template(app="rc")
     await cluster.create("replicationcontrollers", controller)
     await cluster.settle(10)
@@ -142,10 +142,10 @@ async def test_daemonset_and_replication_controllers_work_with_their_rbac_roles(
 @scene(run)
 async def test_revision_annotation_does_not_increment_deployment_generation(cluster: Cluster) -> None:
     """`rollout status` and GitOps tools compare the generation, so recording a revision must not change it."""
-    cluster.controllers("deployment-controller", "replicaset-controller")
-    cluster.kubelet("node-1")
+    cluster.start_controllers("deployment-controller", "replicaset-controller")
+    cluster.start_kubelet("node-1")
     await cluster.settle()
-    await cluster.create("deployments.apps", made("Deployment", selector={"matchLabels": {"app": "db"}}))
+    await cluster.create("deployments.apps", make_workload("Deployment", selector={"matchLabels": {"app": "db"}}))
     for generation, image in ((1, "app:1"), (2, "app:2")):
         if generation > 1:
             await cluster.patch("deployments.apps", "default/db", {"spec": {"template": template(image)}})

@@ -36,14 +36,14 @@ class World:
         self.tasks.append(task)
         return task
 
-    def controllers(self, *names: str, **options: Any) -> ControllerManager:
+    def start_controllers(self, *names: str, **options: Any) -> ControllerManager:
         config = Config(api_servers=("api:6444",), controllers=names, leader_elect=False, **options)
         manager = ControllerManager(config, self.host, self.client)
         self.start(manager.run())
         return manager
 
     @contextlib.contextmanager
-    def lag(self, manager: ControllerManager) -> Iterator[None]:
+    def delay_pod_events(self, manager: ControllerManager) -> Iterator[None]:
         """Hold back pod watch events from the manager's only controller until the block ends."""
         [controller] = manager.controllers
         cache = controller._pods  # type: ignore[attr-defined]
@@ -73,7 +73,7 @@ class World:
 
     # A kubelet.
 
-    def kubelet(self) -> None:
+    def start_kubelet(self) -> None:
         self.start(self._kubelet())
 
     async def _kubelet(self) -> None:

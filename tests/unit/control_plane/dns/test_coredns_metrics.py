@@ -12,20 +12,29 @@ from dnslib import EDNS0, DNSRecord
 from prometheus_client.parser import text_string_to_metric_families
 
 from argosy.control_plane.dns import upstream
-from argosy.control_plane.dns.metrics_endpoint import status_servers
-from argosy.control_plane.dns.server import Dns
-from argosy.daemon.api_calls import ApiCalls
+from argosy.control_plane.dns.metrics_endpoint import build_metrics_servers
+from argosy.control_plane.dns.server import DnsServer
+from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.host import real_host
-from argosy.objects.endpoint_slice import TRIGGER_ANNOTATION
+from argosy.objects.endpoint_slice import TRIGGER_TIME_ANNOTATION
 from argosy.objects.times import rfc3339
 from tests.scene import real_time, scene
-from tests.unit.control_plane.dns.test_server import Outside, query, service, serving, tcp, udp, until, values
+from tests.unit.control_plane.dns.test_server import (
+    UpstreamResolver,
+    query,
+    query_tcp,
+    query_udp,
+    run_dns_server,
+    service,
+    values,
+    wait_until,
+)
 
 Samples = dict[tuple[str, frozenset[tuple[str, str]]], float]
 WEB = "web.default.svc.cluster.local"
 
 
-async def asked(port: int, path: str) -> tuple[int, str]:
+async def http_get(port: int, path: str) -> tuple[int, str]:
     """Send a plain HTTP GET request and return the status code and body."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(f"GET {path} HTTP/1.1\r\nConnection: close\r\n\r\n".encode())
@@ -34,12 +43,12 @@ async def asked(port: int, path: str) -> tuple[int, str]:
     return int(head.split()[1]), body
 
 
-async def told(dns: Dns) -> Samples:
-    (status,) = status_servers("127.0.0.1:0", dns, ApiCalls(real_host().clock))
+async def scrape_metrics(dns: DnsServer) -> Samples:
+    (status,) = build_metrics_servers("127.0.0.1:0", dns, ApiCallMetrics(real_host().clock))
     task = asyncio.ensure_future(status.run())
     await status.listening.wait()
-    assert (await asked(status.port, "/"))[0] == 404
-    code, text = await asked(status.port, "/metrics")
+    assert (await http_get(status.port, "/"))[0] == 404
+    code, text = await http_get(status.port, "/metrics")
     assert code == 200 and "\nprocess_resident_memory_bytes " in text
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
@@ -53,9 +62,9 @@ def count(found: Samples, name: str, **labels: str) -> float:
 
 
 @contextlib.asynccontextmanager
-async def outside() -> AsyncIterator[str]:
+async def run_upstream_resolver() -> AsyncIterator[str]:
     loop = asyncio.get_running_loop()
-    transport, _ = await loop.create_datagram_endpoint(Outside, local_addr=("127.0.0.1", 0))
+    transport, _ = await loop.create_datagram_endpoint(UpstreamResolver, local_addr=("127.0.0.1", 0))
     yield f"127.0.0.1:{transport.get_extra_info('sockname')[1]}"
     transport.close()
 
@@ -63,16 +72,16 @@ async def outside() -> AsyncIterator[str]:
 @scene(real_time)
 async def test_questions_and_answers_are_counted_with_coredns_labels(*, api: Any) -> None:
     api.resource("", "v1", "services").put(service("10.96.0.80"))
-    async with serving(api) as dns:
+    async with run_dns_server(api) as dns:
         secure = DNSRecord.question(WEB)
         secure.add_ar(EDNS0(flags="do", udp_len=1232))
         sent = [query(WEB), query(WEB, "AAAA"), query("no.default.svc.cluster.local"), bytes(secure.pack())]
-        got = [await udp(dns.address, data) for data in sent]
-        await tcp(dns.address, query(WEB), query("example.org", "TXT"))
-        await udp(dns.address, query(WEB)[:-4] + b"\xff\x01\x00\x01")
+        got = [await query_udp(dns.address, data) for data in sent]
+        await query_tcp(dns.address, query(WEB), query("example.org", "TXT"))
+        await query_udp(dns.address, query(WEB)[:-4] + b"\xff\x01\x00\x01")
         broken = query(WEB)[:12] + b"\xc0\x0c\x00\x01\x00\x01"
-        await udp(dns.address, broken)
-        found = await told(dns)
+        await query_udp(dns.address, broken)
+        found = await scrape_metrics(dns)
         server = f"dns://127.0.0.1:{dns.address[1]}"
         same = {"server": server, "view": "", "zone": "."}
 
@@ -102,9 +111,9 @@ async def test_questions_and_answers_are_counted_with_coredns_labels(*, api: Any
 
 @scene(real_time)
 async def test_histogram_buckets_match_coredns(*, api: Any) -> None:
-    async with serving(api) as dns:
-        await udp(dns.address, query(WEB))
-        found = await told(dns)
+    async with run_dns_server(api) as dns:
+        await query_udp(dns.address, query(WEB))
+        found = await scrape_metrics(dns)
 
         def buckets(name: str) -> list[str]:
             mine = [dict(labels)["le"] for (each, labels) in found if each == name + "_bucket"]
@@ -122,13 +131,13 @@ async def test_upstream_queries_are_timed_and_responses_counted_by_plugin(
     *, api: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     api.resource("", "v1", "services").put(service("", "out", type="ExternalName", externalName="example.org"))
-    async with outside() as resolver, serving(api, upstream=(resolver,)) as dns:
-        assert values(await udp(dns.address, query("example.org"))) == ["192.0.2.1"]
-        await udp(dns.address, query("nowhere.test"))
-        await udp(dns.address, query("out.default.svc.cluster.local"))
-        monkeypatch.setattr(upstream, "MAX_PENDING", 0)
-        assert (await udp(dns.address, query("example.net")))[3] & 15 == 5
-        found = await told(dns)
+    async with run_upstream_resolver() as resolver, run_dns_server(api, upstream=(resolver,)) as dns:
+        assert values(await query_udp(dns.address, query("example.org"))) == ["192.0.2.1"]
+        await query_udp(dns.address, query("nowhere.test"))
+        await query_udp(dns.address, query("out.default.svc.cluster.local"))
+        monkeypatch.setattr(upstream, "MAX_PENDING_QUERIES", 0)
+        assert (await query_udp(dns.address, query("example.net")))[3] & 15 == 5
+        found = await scrape_metrics(dns)
         name = "coredns_proxy_request_duration_seconds_count"
         same = {"proxy_name": "forward", "to": resolver}
         assert found[name, frozenset({**same, "rcode": "NOERROR"}.items())] == 1
@@ -152,24 +161,24 @@ async def test_garbage_tcp_response_from_upstream_gives_servfail_and_is_not_time
         writer.close()
 
     resolver = await asyncio.start_server(nonsense, "127.0.0.1", 0)
-    async with resolver, serving(api, upstream=(f"127.0.0.1:{resolver.sockets[0].getsockname()[1]}",)) as dns:
-        (answer,) = await tcp(dns.address, query("example.org"))
+    async with resolver, run_dns_server(api, upstream=(f"127.0.0.1:{resolver.sockets[0].getsockname()[1]}",)) as dns:
+        (answer,) = await query_tcp(dns.address, query("example.org"))
         assert answer[3] & 15 == 2
-        assert not count(await told(dns), "coredns_proxy_request_duration_seconds_count")
+        assert not count(await scrape_metrics(dns), "coredns_proxy_request_duration_seconds_count")
 
 
 @scene(real_time)
 async def test_internal_error_returns_servfail_and_counts_a_panic(*, api: Any) -> None:
-    async with serving(api) as dns:
+    async with run_dns_server(api) as dns:
 
         def fail(name: str, kind: str) -> None:
             raise ZeroDivisionError
 
-        dns.zone.ask = fail  # type: ignore[assignment,method-assign]
-        assert (await udp(dns.address, query(WEB)))[3] & 15 == 2
-        (answer,) = await tcp(dns.address, query(WEB))
+        dns.zone.lookup = fail  # type: ignore[assignment,method-assign]
+        assert (await query_udp(dns.address, query(WEB)))[3] & 15 == 2
+        (answer,) = await query_tcp(dns.address, query(WEB))
         assert answer[3] & 15 == 2
-        found = await told(dns)
+        found = await scrape_metrics(dns)
         assert found["coredns_panics_total", frozenset()] == 2
         assert count(found, "coredns_dns_responses_total", rcode="SERVFAIL", plugin="") == 2
 
@@ -182,7 +191,7 @@ async def test_dns_programming_duration_is_measured_for_headless_services(*, api
 
     def piece(name: str, ip: str, at_s: float) -> dict[str, Any]:
         labels = {"kubernetes.io/service-name": name}
-        note = {TRIGGER_ANNOTATION: rfc3339(at_s)}
+        note = {TRIGGER_TIME_ANNOTATION: rfc3339(at_s)}
         return {
             "metadata": {"namespace": "default", "name": f"{name}-1", "labels": labels, "annotations": note},
             "addressType": "IPv4",
@@ -191,16 +200,16 @@ async def test_dns_programming_duration_is_measured_for_headless_services(*, api
 
     clock = real_host().clock
     slices.put(piece("web", "10.0.0.1", clock.now() - 3600))
-    async with serving(api) as dns:
+    async with run_dns_server(api) as dns:
         later = clock.now() + 1
         slices.put(piece("other", "10.0.0.3", later))
         slices.put(piece("web", "10.0.0.2", later))
 
         async def there() -> bool:
-            return values(await udp(dns.address, query(WEB))) == ["10.0.0.2"]
+            return values(await query_udp(dns.address, query(WEB))) == ["10.0.0.2"]
 
-        await until(there)
-        found = await told(dns)
+        await wait_until(there)
+        found = await scrape_metrics(dns)
         name = "coredns_kubernetes_dns_programming_duration_seconds"
         assert found[f"{name}_count", frozenset({("service_kind", "headless_with_selector")})] == 1
         assert count(found, f"{name}_count") == 1, "neither what was before the start, nor what needs no record"
@@ -208,9 +217,9 @@ async def test_dns_programming_duration_is_measured_for_headless_services(*, api
 
 @scene(real_time)
 async def test_query_types_cannot_inflate_metric_cardinality(*, api: Any) -> None:
-    async with serving(api) as dns:
+    async with run_dns_server(api) as dns:
         for number in range(256, 400):
             data = query(f"name-{number}.example.org")
-            await udp(dns.address, data[:-4] + number.to_bytes(2, "big") + b"\x00\x01")
-        rows = [key for key in await told(dns) if key[0] == "coredns_dns_requests_total"]
+            await query_udp(dns.address, data[:-4] + number.to_bytes(2, "big") + b"\x00\x01")
+        rows = [key for key in await scrape_metrics(dns) if key[0] == "coredns_dns_requests_total"]
         assert len(rows) == 1

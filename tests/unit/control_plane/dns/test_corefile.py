@@ -17,16 +17,25 @@ from dnslib import EDNS0, QTYPE, RCODE, RR, DNSRecord
 from argosy.control_plane.dns import upstream
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.control_plane.dns.corefile.syntax import MAIN, CorefileError
-from argosy.control_plane.dns.plugins.chains import Chains
-from argosy.control_plane.dns.server import Dns
+from argosy.control_plane.dns.plugins.chains import PluginChains
+from argosy.control_plane.dns.server import DnsServer
 from argosy.host import real_host
 from argosy.objects import errors
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from tests.scene import real_time, scene
-from tests.unit.control_plane.dns.test_server import NAMESPACE, query, service, serving, tcp, udp, until, values
+from tests.unit.control_plane.dns.test_server import (
+    NAMESPACE,
+    query,
+    query_tcp,
+    query_udp,
+    run_dns_server,
+    service,
+    values,
+    wait_until,
+)
 
 WEB = "web.default.svc.cluster.local"
-USUAL = config_maps.default("cluster.local")["data"]["Corefile"]
+DEFAULT_COREFILE = config_maps.default_config_map("cluster.local")["data"]["Corefile"]
 SOA = "test. 20 SOA ns.test. root.test. 1 2 3 4 20"
 
 
@@ -77,33 +86,33 @@ async def resolver(ip: str, *, over_tcp: bool = False, tls: ssl.SSLContext | Non
         listener.close()
 
 
-def put(api: Any, text: str, name: str = "coredns", key: str = "Corefile", **more: str) -> None:
+def put_corefile(api: Any, text: str, name: str = "coredns", key: str = "Corefile", **more: str) -> None:
     api.configmaps.put({"metadata": {"namespace": "kube-system", "name": name}, "data": {key: text, **more}})
 
 
-def usual(api: Any, lines: str, **more: str) -> None:
+def put_default_corefile(api: Any, lines: str, **more: str) -> None:
     api.namespaces.put(NAMESPACE)
     api.services.put(service("10.96.0.80"))
-    put(api, USUAL.replace("    ready\n", f"    ready\n{lines}\n"), **more)
+    put_corefile(api, DEFAULT_COREFILE.replace("    ready\n", f"    ready\n{lines}\n"), **more)
 
 
-async def ask(dns: Dns, name: str, kind: str = "A") -> DNSRecord:
-    reply = DNSRecord.parse(await udp(dns.address, query(name, kind)))
+async def send_query(dns: DnsServer, name: str, kind: str = "A") -> DNSRecord:
+    reply = DNSRecord.parse(await query_udp(dns.address, query(name, kind)))
     assert str(reply.q.qname) == name + "." and QTYPE[reply.q.qtype] == kind, "else no client takes it"
     return reply
 
 
-async def told(dns: Dns, name: str, kind: str = "A") -> Any:
+async def resolve(dns: DnsServer, name: str, kind: str = "A") -> Any:
     """Query a name and return the record values, or the response code if it is an error."""
-    reply = await ask(dns, name, kind)
+    reply = await send_query(dns, name, kind)
     return RCODE[reply.header.rcode] if reply.header.rcode else [str(record.rdata) for record in reply.rr]
 
 
-async def comes(dns: Dns, name: str, wanted: Any) -> None:
+async def wait_for_answer(dns: DnsServer, name: str, wanted: Any) -> None:
     async def there() -> bool:
-        return bool(await told(dns, name) == wanted)
+        return bool(await resolve(dns, name) == wanted)
 
-    await until(there)
+    await wait_until(there)
 
 
 @scene(real_time)
@@ -112,16 +121,16 @@ async def test_stub_domain_forwards_to_its_resolver_as_soon_as_configured(*, api
     async with (
         resolver("192.0.2.1") as common,
         resolver("192.0.2.2") as own,
-        serving(api, upstream=(common.address,)) as dns,
+        run_dns_server(api, upstream=(common.address,)) as dns,
     ):
-        assert await told(dns, "db.acme.test") == ["192.0.2.1"]
-        put(api, f"{USUAL}\nACME.test.:53, 10.20.0.0/23 {{\n  forward . {own.address}\n}}\n")
-        await comes(dns, "db.acme.test", ["192.0.2.2"])
-        assert await told(dns, "notacme.test") == "NXDOMAIN" and await told(dns, "x.test") == ["192.0.2.1"]
-        assert await told(dns, "out.default.svc.cluster.local") == ["db.acme.test.", "192.0.2.2"]
-        assert [await told(dns, f"7.{net}.20.10.in-addr.arpa") for net in (1, 2)] == [["192.0.2.2"], ["192.0.2.1"]]
+        assert await resolve(dns, "db.acme.test") == ["192.0.2.1"]
+        put_corefile(api, f"{DEFAULT_COREFILE}\nACME.test.:53, 10.20.0.0/23 {{\n  forward . {own.address}\n}}\n")
+        await wait_for_answer(dns, "db.acme.test", ["192.0.2.2"])
+        assert await resolve(dns, "notacme.test") == "NXDOMAIN" and await resolve(dns, "x.test") == ["192.0.2.1"]
+        assert await resolve(dns, "out.default.svc.cluster.local") == ["db.acme.test.", "192.0.2.2"]
+        assert [await resolve(dns, f"7.{net}.20.10.in-addr.arpa") for net in (1, 2)] == [["192.0.2.2"], ["192.0.2.1"]]
         api.configmaps.delete("kube-system/coredns")
-        await comes(dns, "db.acme.test", ["192.0.2.1"])
+        await wait_for_answer(dns, "db.acme.test", ["192.0.2.1"])
 
 
 @scene(real_time)
@@ -137,12 +146,12 @@ async def test_forward_to_a_cluster_ip_reaches_the_service_endpoint(*, api: Any)
                 "endpoints": [{"addresses": ["127.0.0.1"]}],
             }
         )
-        put(api, "consul {\n forward . 10.96.0.53\n}\n", "coredns-custom", "consul.server")
-        async with serving(api) as dns:
-            assert await told(dns, "web.service.consul") == ["192.0.2.2"]
-            put(api, f".:53 {{\n forward . 127.0.0.1:{dns.address[1]}\n}}")
-            await comes(dns, "circle.test", "SERVFAIL")
-            assert not dns.metrics.rejected, "it did not ask itself until there was no more room"
+        put_corefile(api, "consul {\n forward . 10.96.0.53\n}\n", "coredns-custom", "consul.server")
+        async with run_dns_server(api) as dns:
+            assert await resolve(dns, "web.service.consul") == ["192.0.2.2"]
+            put_corefile(api, f".:53 {{\n forward . 127.0.0.1:{dns.address[1]}\n}}")
+            await wait_for_answer(dns, "circle.test", "SERVFAIL")
+            assert not dns.metrics.rejected_forwards, "it did not ask itself until there was no more room"
 
 
 @scene(real_time)
@@ -166,29 +175,29 @@ async def test_forward_plugin_options_are_honored(*, api: Any) -> None:
             forward next.test {one.address} {{ next NXDOMAIN }}
             forward . {two.address}
         }}"""
-        put(api, text)
-        async with serving(api) as dns:
-            assert await told(dns, "a.tcp.test") == ["192.0.2.3"]
-            assert [await told(dns, "a.turns.test") for _ in range(3)] == [[one.ip], [two.ip], [one.ip]]
-            assert [await told(dns, "but.turns.test") for _ in range(2)] == [[two.ip]] * 2
-            assert await told(dns, "no.next.test") == "NXDOMAIN"
+        put_corefile(api, text)
+        async with run_dns_server(api) as dns:
+            assert await resolve(dns, "a.tcp.test") == ["192.0.2.3"]
+            assert [await resolve(dns, "a.turns.test") for _ in range(3)] == [[one.ip], [two.ip], [one.ip]]
+            assert [await resolve(dns, "but.turns.test") for _ in range(2)] == [[two.ip]] * 2
+            assert await resolve(dns, "no.next.test") == "NXDOMAIN"
             assert one.asked[-1] == two.asked[-1] == ("no.next.test.", "udp")
             one.rcode = RCODE.SERVFAIL
-            assert await told(dns, "a.over.test") == [two.ip] and await told(dns, "a.next.test") == "SERVFAIL"
+            assert await resolve(dns, "a.over.test") == [two.ip] and await resolve(dns, "a.next.test") == "SERVFAIL"
 
 
 @scene(real_time)
 async def test_tls_upstream_must_match_its_server_name(*, api: Any, tmp_path: Any, monkeypatch: Any) -> None:
-    authority = Authority.create("own", real_host())
+    authority = CertificateAuthority.create("own", real_host())
     authority.issue("resolver", hosts=["dns.good"], server=True).write(str(tmp_path / "own"))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "own.crt", tmp_path / "own.key")
     monkeypatch.setattr(upstream, "_tls", lambda: ssl.create_default_context(cadata=authority.certificate.decode()))
     async with resolver("192.0.2.3", over_tcp=True, tls=context) as far:
         lines = (f"forward {name} tls://{far.address} {{ tls_servername dns.{name} }}" for name in ("good", "bad"))
-        put(api, ". {\n" + "\n".join(lines) + "\n}")
-        async with serving(api) as dns:
-            assert await told(dns, "a.good") == ["192.0.2.3"] and await told(dns, "a.bad") == "SERVFAIL"
+        put_corefile(api, ". {\n" + "\n".join(lines) + "\n}")
+        async with run_dns_server(api) as dns:
+            assert await resolve(dns, "a.good") == ["192.0.2.3"] and await resolve(dns, "a.bad") == "SERVFAIL"
 
 
 @scene(real_time)
@@ -200,16 +209,18 @@ async def test_hosts_plugin_reads_inline_entries_and_a_configmap_key(*, api: Any
         ttl 20
         fallthrough
     }"""
-    usual(api, block, NodeHosts="\ufeff192.0.2.8 node-1 # first\r\nnonsense\r\n")
-    async with serving(api) as dns:
-        assert [(str(item.rdata), item.ttl) for item in (await ask(dns, "GIT.acme.test")).rr] == [("192.0.2.7", 20)]
-        assert await told(dns, "git.acme.test", "AAAA") == ["2001:db8::7"]
-        assert await told(dns, "node-1") == ["192.0.2.8"] and await told(dns, "node-1", "AAAA") == []
-        assert await told(dns, "7.2.0.192.in-addr.arpa", "PTR") == ["git.acme.test.", "git."]
-        assert await told(dns, "a.apps.test") == await told(dns, "xn--bcher-kva.test") == ["192.0.2.9"]
-        assert await told(dns, "b.a.apps.test") == "REFUSED" and await told(dns, WEB) == ["10.96.0.80"]
-        usual(api, "hosts {\n 192.0.2.7 git\n}")
-        await comes(dns, WEB, "SERVFAIL")  # without `fallthrough`, as in CoreDNS
+    put_default_corefile(api, block, NodeHosts="\ufeff192.0.2.8 node-1 # first\r\nnonsense\r\n")
+    async with run_dns_server(api) as dns:
+        assert [(str(item.rdata), item.ttl) for item in (await send_query(dns, "GIT.acme.test")).rr] == [
+            ("192.0.2.7", 20)
+        ]
+        assert await resolve(dns, "git.acme.test", "AAAA") == ["2001:db8::7"]
+        assert await resolve(dns, "node-1") == ["192.0.2.8"] and await resolve(dns, "node-1", "AAAA") == []
+        assert await resolve(dns, "7.2.0.192.in-addr.arpa", "PTR") == ["git.acme.test.", "git."]
+        assert await resolve(dns, "a.apps.test") == await resolve(dns, "xn--bcher-kva.test") == ["192.0.2.9"]
+        assert await resolve(dns, "b.a.apps.test") == "REFUSED" and await resolve(dns, WEB) == ["10.96.0.80"]
+        put_default_corefile(api, "hosts {\n 192.0.2.7 git\n}")
+        await wait_for_answer(dns, WEB, "SERVFAIL")  # without `fallthrough`, as in CoreDNS
 
 
 @pytest.mark.parametrize(
@@ -231,10 +242,12 @@ async def test_hosts_plugin_reads_inline_entries_and_a_configmap_key(*, api: Any
 )
 @scene(real_time)
 async def test_names_are_rewritten(*, rule: str, name: str, owner: str, api: Any) -> None:
-    usual(api, rule)
-    async with serving(api) as dns:
-        assert [(str(item.rname), str(item.rdata)) for item in (await ask(dns, name)).rr] == [(owner, "10.96.0.80")]
-        assert await told(dns, "other.example") == "REFUSED"
+    put_default_corefile(api, rule)
+    async with run_dns_server(api) as dns:
+        assert [(str(item.rname), str(item.rdata)) for item in (await send_query(dns, name)).rr] == [
+            (owner, "10.96.0.80")
+        ]
+        assert await resolve(dns, "other.example") == "REFUSED"
 
 
 @scene(real_time)
@@ -245,19 +258,21 @@ async def test_types_ttls_and_codes_are_rewritten(*, api: Any) -> None:
         "rewrite name regex ^(.*)\\.long\\.test {1}{1}.test",
         "rewrite type MX A",
     )
-    usual(api, "\n".join(rules))
-    async with serving(api) as dns:
-        assert [(str(item.rdata), item.ttl) for item in (await ask(dns, WEB, "MX")).rr] == [("10.96.0.80", 30)]
-        assert await told(dns, "gone.default.svc.cluster.local") == []
-        assert await told(dns, "x" * 40 + ".long.test") == "SERVFAIL" and not dns.metrics.panics
+    put_default_corefile(api, "\n".join(rules))
+    async with run_dns_server(api) as dns:
+        assert [(str(item.rdata), item.ttl) for item in (await send_query(dns, WEB, "MX")).rr] == [("10.96.0.80", 30)]
+        assert await resolve(dns, "gone.default.svc.cluster.local") == []
+        assert await resolve(dns, "x" * 40 + ".long.test") == "SERVFAIL" and not dns.metrics.panics
 
 
 @pytest.mark.parametrize("times", ["(7 60 60 60 60)", "( 7 1m 60 60 60 )", "7 60 60 60 60"])
 @scene(real_time)
 async def test_a_template_takes_zone_file_syntax(*, times: str, api: Any) -> None:
-    usual(api, f'template IN AAAA {{\n authority "v4.test. IN 1m SOA ns.v4.test. admin.v4.test {times}"\n}}')
-    async with serving(api) as dns:
-        reply = await ask(dns, "app.v4.test", "AAAA")
+    put_default_corefile(
+        api, f'template IN AAAA {{\n authority "v4.test. IN 1m SOA ns.v4.test. admin.v4.test {times}"\n}}'
+    )
+    async with run_dns_server(api) as dns:
+        reply = await send_query(dns, "app.v4.test", "AAAA")
     assert (reply.header.rcode, reply.rr) == (RCODE.NOERROR, [])
     assert [(str(item.rname), str(item.rdata)) for item in reply.auth] == [
         ("v4.test.", "ns.v4.test. admin.v4.test. 7 60 60 60 60")
@@ -277,17 +292,17 @@ async def test_templates_answer_for_all_names_that_match(*, api: Any) -> None:
     template IN ANY apps.test {{
         answer "{{{{.Name}}}} 60 IN CNAME {WEB}."
     }}"""
-    usual(api, text)
-    async with serving(api) as dns:
-        assert await told(dns, WEB, "AAAA") == "NXDOMAIN" and await told(dns, "7.ip.test") == ["192.0.2.7"]
-        assert await told(dns, "a.b.ip.test") == "REFUSED"
-        assert await told(dns, "a.b.apps.test") == [WEB + ".", "10.96.0.80"]
+    put_default_corefile(api, text)
+    async with run_dns_server(api) as dns:
+        assert await resolve(dns, WEB, "AAAA") == "NXDOMAIN" and await resolve(dns, "7.ip.test") == ["192.0.2.7"]
+        assert await resolve(dns, "a.b.ip.test") == "REFUSED"
+        assert await resolve(dns, "a.b.apps.test") == [WEB + ".", "10.96.0.80"]
         for name in ("999.ip.test", "x.ip.test", "7;x.ip.test"):
-            assert await told(dns, name) == "SERVFAIL"
+            assert await resolve(dns, name) == "SERVFAIL"
         assert not dns.metrics.panics
 
 
-class Ahead:
+class OffsetClock:
     """A real clock that a test can move forward."""
 
     def __init__(self) -> None:
@@ -303,66 +318,70 @@ class Ahead:
 
 @scene(real_time)
 async def test_default_cache_keeps_external_names_30_seconds_and_no_cluster_names(*, api: Any) -> None:
-    usual(api, "")
-    time = Ahead()
-    async with resolver("192.0.2.1") as far, serving(api, time.host, upstream=(far.address,)) as dns:
-        assert (await ask(dns, "a.test")).rr[0].ttl == 30 and await told(dns, "no.test") == "NXDOMAIN"
+    put_default_corefile(api, "")
+    time = OffsetClock()
+    async with resolver("192.0.2.1") as far, run_dns_server(api, time.host, upstream=(far.address,)) as dns:
+        assert (await send_query(dns, "a.test")).rr[0].ttl == 30 and await resolve(dns, "no.test") == "NXDOMAIN"
         time.by_s = 10
         extended = DNSRecord.question("A.Test")
         extended.add_ar(EDNS0(udp_len=1232))
-        again = DNSRecord.parse((await tcp(dns.address, bytes(extended.pack())))[0])
+        again = DNSRecord.parse((await query_tcp(dns.address, bytes(extended.pack())))[0])
         assert (again.header.id, str(again.q.qname), len(again.ar)) == (extended.header.id, "A.Test.", 1)
         assert again.rr[0].ttl <= 20 and len(far.asked) == 2
         time.by_s = 21
-        assert await told(dns, "no.test") == "NXDOMAIN" and len(far.asked) == 3, "the SOA said 20"
+        assert await resolve(dns, "no.test") == "NXDOMAIN" and len(far.asked) == 3, "the SOA said 20"
         time.by_s, far.ip = 31, "192.0.2.2"
-        assert await told(dns, "a.test") == ["192.0.2.2"]
-        assert await told(dns, WEB) == ["10.96.0.80"]
+        assert await resolve(dns, "a.test") == ["192.0.2.2"]
+        assert await resolve(dns, WEB) == ["10.96.0.80"]
         api.services.put(service("10.96.0.81"))
-        await comes(dns, WEB, ["10.96.0.81"])
+        await wait_for_answer(dns, WEB, ["10.96.0.81"])
         assert dns.metrics.cache_hits == {"success": 1, "denial": 0}
 
 
 @scene(real_time)
 async def test_the_cache_is_bounded_fetches_ahead_and_serves_stale_answers(*, api: Any) -> None:
-    put(api, ". {\n forward . /etc/resolv.conf\n cache {\n success 2\n prefetch 1 50%\n serve_stale 5m\n }\n}")
-    time = Ahead()
-    async with resolver("192.0.2.1") as far, serving(api, time.host, upstream=(far.address,)) as dns:
+    put_corefile(
+        api, ". {\n forward . /etc/resolv.conf\n cache {\n success 2\n prefetch 1 50%\n serve_stale 5m\n }\n}"
+    )
+    time = OffsetClock()
+    async with resolver("192.0.2.1") as far, run_dns_server(api, time.host, upstream=(far.address,)) as dns:
         for name in "abaca":
-            await ask(dns, f"{name}.test")
-        await ask(dns, "b.test")
+            await send_query(dns, f"{name}.test")
+        await send_query(dns, "b.test")
         assert [name[0] for name, _ in far.asked] == list("abcb")
         time.by_s, far.ip = 35, "192.0.2.2"
-        assert await told(dns, "b.test") == ["192.0.2.1"]
-        await comes(dns, "b.test", ["192.0.2.2"])
+        assert await resolve(dns, "b.test") == ["192.0.2.1"]
+        await wait_for_answer(dns, "b.test", ["192.0.2.2"])
         time.by_s, far.rcode = 200, RCODE.SERVFAIL
         for _ in range(3):
-            assert [(str(item.rdata), item.ttl) for item in (await ask(dns, "b.test")).rr] == [("192.0.2.2", 0)]
+            assert [(str(item.rdata), item.ttl) for item in (await send_query(dns, "b.test")).rr] == [
+                ("192.0.2.2", 0)
+            ]
         time.by_s = 500
-        assert await told(dns, "b.test") == "SERVFAIL"
+        assert await resolve(dns, "b.test") == "SERVFAIL"
 
 
 @scene(real_time)
 async def test_kubernetes_plugin_options_are_honored(*, api: Any) -> None:
     api.namespaces.put(NAMESPACE)
     api.services.put(service("10.96.0.80"))
-    put(api, ". {\n kubernetes cluster.local in-addr.arpa {\n ttl 30\n }\n forward . /etc/resolv.conf\n}")
-    async with resolver("192.0.2.1") as far, serving(api, upstream=(far.address,)) as dns:
-        assert (await ask(dns, WEB)).rr[0].ttl == 30
-        assert await told(dns, "10-1-2-3.default.pod.cluster.local") == "NXDOMAIN", "pods are off unless asked for"
-        assert await told(dns, "1.2.0.192.in-addr.arpa", "PTR") == "NXDOMAIN" and not far.asked
-        put(api, ". {\n kubernetes cluster.local {\n fallthrough\n }\n forward . /etc/resolv.conf\n}")
-        await comes(dns, "a.b.svc.cluster.local", ["192.0.2.1"])
+    put_corefile(api, ". {\n kubernetes cluster.local in-addr.arpa {\n ttl 30\n }\n forward . /etc/resolv.conf\n}")
+    async with resolver("192.0.2.1") as far, run_dns_server(api, upstream=(far.address,)) as dns:
+        assert (await send_query(dns, WEB)).rr[0].ttl == 30
+        assert await resolve(dns, "10-1-2-3.default.pod.cluster.local") == "NXDOMAIN", "pods are off unless asked for"
+        assert await resolve(dns, "1.2.0.192.in-addr.arpa", "PTR") == "NXDOMAIN" and not far.asked
+        put_corefile(api, ". {\n kubernetes cluster.local {\n fallthrough\n }\n forward . /etc/resolv.conf\n}")
+        await wait_for_answer(dns, "a.b.svc.cluster.local", ["192.0.2.1"])
 
 
 @scene(real_time)
 async def test_questions_are_logged_a_line_each(*, api: Any, caplog: pytest.LogCaptureFixture) -> None:
-    usual(api, 'log test "{rcode} {name}" {\n class error\n}\nlog')
+    put_default_corefile(api, 'log test "{rcode} {name}" {\n class error\n}\nlog')
     with caplog.at_level(logging.INFO, "dns.query"):
-        async with serving(api) as dns:
+        async with run_dns_server(api) as dns:
             sent = query(WEB)
-            size = len(await udp(dns.address, sent))
-            await udp(dns.address, query("a\n%s{name}.test"))
+            size = len(await query_udp(dns.address, sent))
+            await query_udp(dns.address, query("a\n%s{name}.test"))
     first, second = [record.getMessage() for record in caplog.records if record.name == "dns.query"]
     number = int.from_bytes(sent[:2], "big")
     assert f' - {number} "A IN {WEB}. udp {len(sent)} false 512" NOERROR qr,aa,rd,ra {size} 0.' in first
@@ -371,22 +390,22 @@ async def test_questions_are_logged_a_line_each(*, api: Any, caplog: pytest.LogC
 
 @scene(real_time)
 async def test_invalid_corefile_emits_an_event_and_keeps_the_old_config(*, api: Any) -> None:
-    usual(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
+    put_default_corefile(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
     async with resolver("192.0.2.1") as far:
-        async with serving(api, upstream=(far.address,)) as dns:
-            usual(api, "acl {\n block\n}")
+        async with run_dns_server(api, upstream=(far.address,)) as dns:
+            put_default_corefile(api, "acl {\n block\n}")
 
             async def is_told() -> bool:
                 return bool(api.events.objects)
 
-            await until(is_told)
+            await wait_until(is_told)
             (event,) = api.events.objects.values()
             assert (event["reason"], event["involvedObject"]["name"]) == ("InvalidCorefile", "coredns")
             assert event["message"].startswith("Corefile:5: acl: not supported; use one of: cache, errors,")
-            assert await told(dns, "git.test") == ["192.0.2.7"] and dns.metrics.failed_reloads == 1
-        async with serving(api, upstream=(far.address,)) as dns:
-            assert await told(dns, WEB) == ["10.96.0.80"]
-            assert await told(dns, "git.test") == "SERVFAIL" and not far.asked
+            assert await resolve(dns, "git.test") == ["192.0.2.7"] and dns.metrics.failed_reloads == 1
+        async with run_dns_server(api, upstream=(far.address,)) as dns:
+            assert await resolve(dns, WEB) == ["10.96.0.80"]
+            assert await resolve(dns, "git.test") == "SERVFAIL" and not far.asked
 
 
 @pytest.mark.parametrize(
@@ -401,10 +420,10 @@ async def test_invalid_corefile_emits_an_event_and_keeps_the_old_config(*, api: 
 )
 @scene(real_time)
 async def test_corefile_is_accepted_in_common_editor_formats(*, change: Any, api: Any) -> None:
-    put(api, change(USUAL.replace("    ready", f'    rewrite name "shop.test" {WEB}')))
+    put_corefile(api, change(DEFAULT_COREFILE.replace("    ready", f'    rewrite name "shop.test" {WEB}')))
     api.services.put(service("10.96.0.80"))
-    async with serving(api) as dns:
-        assert values(await udp(dns.address, query("shop.test"))) == ["10.96.0.80"]
+    async with run_dns_server(api) as dns:
+        assert values(await query_udp(dns.address, query("shop.test"))) == ["10.96.0.80"]
 
 
 FAULTS = {
@@ -436,30 +455,40 @@ FAULTS = {
 
 @scene(real_time)
 async def test_corefile_errors_name_their_line_and_no_input_crashes_the_parser(*, api: Any) -> None:
-    async with serving(api) as dns:
-        around = dns._reloader._around
+    async with run_dns_server(api) as dns:
+        around = dns._reloader._env
     for text, message in FAULTS.items():
         with pytest.raises(CorefileError) as caught:
-            Chains({MAIN: text}, around)
+            PluginChains({MAIN: text}, around)
         assert message in str(caught.value)
-    words = [*USUAL.split(), *" ".join(FAULTS).split(), "answer", "auto", "type", "rcode", "serve_stale", "²", '""']
+    words = [
+        *DEFAULT_COREFILE.split(),
+        *" ".join(FAULTS).split(),
+        "answer",
+        "auto",
+        "type",
+        "rcode",
+        "serve_stale",
+        "²",
+        '""',
+    ]
     rng = random.Random(1)
     for _ in range(3000):
         lines = [" ".join(rng.choices(words, k=rng.randrange(5))) for _ in range(2)]
         plugin = rng.choice(["log", "rewrite", "cache", "template IN A", "hosts", "kubernetes", "forward ."])
         with contextlib.suppress(CorefileError):
-            Chains({MAIN: f". {{\n{plugin} {lines[0]} {{\n{lines[1]}\n}}\n}}"}, around)
+            PluginChains({MAIN: f". {{\n{plugin} {lines[0]} {{\n{lines[1]}\n}}\n}}"}, around)
 
 
 @scene(real_time)
 async def test_forbidden_corefile_configmap_falls_back_to_the_default_config(*, api: Any) -> None:
-    usual(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
+    put_default_corefile(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
 
     async def forbidden(**_: Any) -> None:
         raise errors.forbidden("", "configmaps", "coredns", "there is no such role yet")
 
     api.configmaps.list = forbidden
-    async with serving(api) as dns:
-        assert await told(dns, WEB) == ["10.96.0.80"] and await told(dns, "git.test") == "REFUSED"
+    async with run_dns_server(api) as dns:
+        assert await resolve(dns, WEB) == ["10.96.0.80"] and await resolve(dns, "git.test") == "REFUSED"
         del api.configmaps.list
-        await comes(dns, "git.test", ["192.0.2.7"])
+        await wait_for_answer(dns, "git.test", ["192.0.2.7"])

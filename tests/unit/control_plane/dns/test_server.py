@@ -11,7 +11,7 @@ from typing import Any
 from dnslib import EDNS0, QTYPE, RCODE, DNSRecord
 
 from argosy.control_plane.dns.config import Config
-from argosy.control_plane.dns.server import Dns
+from argosy.control_plane.dns.server import DnsServer
 from argosy.host import real_host
 from tests.scene import real_time, scene
 
@@ -22,7 +22,7 @@ def service(ip: str, name: str = "web", **more: Any) -> dict[str, Any]:
     return {"metadata": {"namespace": "default", "name": name}, "spec": {"clusterIP": ip, "ports": [], **more}}
 
 
-async def udp(address: tuple[str, int], data: bytes) -> bytes:
+async def query_udp(address: tuple[str, int], data: bytes) -> bytes:
     loop = asyncio.get_running_loop()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.setblocking(False)
@@ -32,7 +32,7 @@ async def udp(address: tuple[str, int], data: bytes) -> bytes:
             return await loop.sock_recv(sock, 65_535)
 
 
-async def tcp(address: tuple[str, int], *queries: bytes) -> list[bytes]:
+async def query_tcp(address: tuple[str, int], *queries: bytes) -> list[bytes]:
     reader, writer = await asyncio.open_connection(*address)
     try:
         for data in queries:
@@ -56,8 +56,8 @@ def values(data: bytes) -> list[str]:
 
 
 @contextlib.asynccontextmanager
-async def serving(api: Any, host: Any = None, **flags: Any) -> AsyncIterator[Dns]:
-    dns = Dns(Config(listen="127.0.0.1:0", **flags), host or real_host(), api)
+async def run_dns_server(api: Any, host: Any = None, **flags: Any) -> AsyncIterator[DnsServer]:
+    dns = DnsServer(Config(listen="127.0.0.1:0", **flags), host or real_host(), api)
     task = asyncio.ensure_future(dns.run())
     try:
         async with asyncio.timeout(10):
@@ -68,7 +68,7 @@ async def serving(api: Any, host: Any = None, **flags: Any) -> AsyncIterator[Dns
         await asyncio.gather(task, return_exceptions=True)
 
 
-async def until(check: Callable[[], Awaitable[bool]]) -> None:
+async def wait_until(check: Callable[[], Awaitable[bool]]) -> None:
     async with asyncio.timeout(5):
         while not await check():
             await asyncio.sleep(0.01)
@@ -78,31 +78,31 @@ async def until(check: Callable[[], Awaitable[bool]]) -> None:
 async def test_answers_over_udp_and_tcp_and_follows_changes(*, api: Any) -> None:
     api.resource("", "v1", "services").put(service("10.96.0.80"))
     api.resource("", "v1", "namespaces").put(NAMESPACE)
-    async with serving(api) as dns:
+    async with run_dns_server(api) as dns:
         name = "web.default.svc.cluster.local"
-        answer = DNSRecord.parse(await udp(dns.address, query(name)))
+        answer = DNSRecord.parse(await query_udp(dns.address, query(name)))
         assert [str(record.rdata) for record in answer.rr] == ["10.96.0.80"]
         assert answer.header.aa == 1 and answer.rr[0].ttl == 5
-        first, second = await tcp(dns.address, query(name), query("10-1-2-3.default.pod.cluster.local"))
+        first, second = await query_tcp(dns.address, query(name), query("10-1-2-3.default.pod.cluster.local"))
         assert values(first) == ["10.96.0.80"] and values(second) == ["10.1.2.3"]
-        missing = DNSRecord.parse(await udp(dns.address, query("no.default.svc.cluster.local")))
+        missing = DNSRecord.parse(await query_udp(dns.address, query("no.default.svc.cluster.local")))
         assert missing.header.rcode == 3
         assert str(missing.auth[0].rname) == "cluster.local." and missing.auth[0].rtype == 6
-        nodata = DNSRecord.parse(await udp(dns.address, query(name, "AAAA")))
+        nodata = DNSRecord.parse(await query_udp(dns.address, query(name, "AAAA")))
         assert nodata.header.rcode == 0 and not nodata.rr and nodata.auth
 
         api.resource("", "v1", "services").put(service("10.96.0.81"))
 
         async def moved() -> bool:
-            return values(await udp(dns.address, query(name))) == ["10.96.0.81"]
+            return values(await query_udp(dns.address, query(name))) == ["10.96.0.81"]
 
-        await until(moved)
+        await wait_until(moved)
         api.resource("", "v1", "services").delete("default/web")
 
         async def gone() -> bool:
-            return int(DNSRecord.parse(await udp(dns.address, query(name))).header.rcode) == 3
+            return int(DNSRecord.parse(await query_udp(dns.address, query(name))).header.rcode) == 3
 
-        await until(gone)
+        await wait_until(gone)
 
 
 @scene(real_time)
@@ -123,14 +123,14 @@ async def test_headless_endpoints_come_and_go(*, api: Any) -> None:
             "endpoints": [{"addresses": [ip]} for ip in ips],
         }
 
-    async with serving(api) as dns:
+    async with run_dns_server(api) as dns:
         for ips in (["10.0.0.1"], ["10.0.0.1", "10.0.0.2"], []):
             slices.put(piece(*ips))
 
             async def there(ips: list[str] = ips) -> bool:
-                return sorted(values(await udp(dns.address, query("web.default.svc.cluster.local")))) == ips
+                return sorted(values(await query_udp(dns.address, query("web.default.svc.cluster.local")))) == ips
 
-            await until(there)
+            await wait_until(there)
 
 
 @scene(real_time)
@@ -144,8 +144,8 @@ async def test_long_responses_are_truncated_over_udp_and_complete_over_tcp(*, ap
             "endpoints": [{"addresses": [ip]} for ip in ips],
         }
     )
-    async with serving(api) as dns:
-        short = await udp(dns.address, query("web.default.svc.cluster.local"))
+    async with run_dns_server(api) as dns:
+        short = await query_udp(dns.address, query("web.default.svc.cluster.local"))
         cut = DNSRecord.parse(short)
         assert len(short) <= 512 and cut.header.tc == 1
         assert str(cut.q.qname) == "web.default.svc.cluster.local.", "an answer without its question is taken by none"
@@ -154,30 +154,30 @@ async def test_long_responses_are_truncated_over_udp_and_complete_over_tcp(*, ap
         )
         wide = DNSRecord.question("web.default.svc.cluster.local")
         wide.add_ar(EDNS0(udp_len=4096))
-        longer = await udp(dns.address, bytes(wide.pack()))
+        longer = await query_udp(dns.address, bytes(wide.pack()))
         assert 512 < len(longer) <= 1232 and len(DNSRecord.parse(longer).rr) > len(cut.rr)
         assert [record.rtype for record in DNSRecord.parse(longer).ar] == [QTYPE.OPT]
-        (whole,) = await tcp(dns.address, query("web.default.svc.cluster.local"))
+        (whole,) = await query_tcp(dns.address, query("web.default.svc.cluster.local"))
         assert sorted(values(whole)) == sorted(ips)
 
 
 @scene(real_time)
 async def test_zone_serves_its_soa_and_echoes_edns(*, api: Any) -> None:
-    async with serving(api) as dns:
-        told = DNSRecord.parse(await udp(dns.address, query("cluster.local", "SOA")))
+    async with run_dns_server(api) as dns:
+        told = DNSRecord.parse(await query_udp(dns.address, query("cluster.local", "SOA")))
         assert [str(record.rname) for record in told.rr] == ["cluster.local."] and told.rr[0].rtype == QTYPE.SOA
         assert not told.ar
         for name in ("nope.default.svc.cluster.local", "example.org"):
             asked = DNSRecord.question(name)
             asked.add_ar(EDNS0(udp_len=1232))
-            answer = DNSRecord.parse(await udp(dns.address, bytes(asked.pack())))
+            answer = DNSRecord.parse(await query_udp(dns.address, bytes(asked.pack())))
             assert [record.rtype for record in answer.ar] == [QTYPE.OPT]
 
 
 @scene(real_time)
 async def test_other_names_are_refused_or_forwarded(*, api: Any) -> None:
-    async with serving(api) as dns:
-        assert DNSRecord.parse(await udp(dns.address, query("example.org"))).header.rcode == 5
+    async with run_dns_server(api) as dns:
+        assert DNSRecord.parse(await query_udp(dns.address, query("example.org"))).header.rcode == 5
 
     class Resolver(asyncio.DatagramProtocol):
         def connection_made(self, transport: Any) -> None:
@@ -189,12 +189,12 @@ async def test_other_names_are_refused_or_forwarded(*, api: Any) -> None:
 
     transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Resolver, local_addr=("127.0.0.1", 0))
     port = transport.get_extra_info("sockname")[1]
-    async with serving(api, upstream=(f"127.0.0.1:{port}",)) as dns:
-        assert values(await udp(dns.address, query("example.org"))) == ["192.0.2.1"]
+    async with run_dns_server(api, upstream=(f"127.0.0.1:{port}",)) as dns:
+        assert values(await query_udp(dns.address, query("example.org"))) == ["192.0.2.1"]
     transport.close()
 
 
-class Outside(asyncio.DatagramProtocol):
+class UpstreamResolver(asyncio.DatagramProtocol):
     """A resolver that knows example.org, and no other name."""
 
     def connection_made(self, transport: Any) -> None:
@@ -215,27 +215,29 @@ async def test_external_names_are_completed_with_addresses_from_outside(*, api: 
     for name, target in (("out", "example.org"), ("far", "out.default.svc.cluster.local"), ("no", "nowhere.test")):
         api.resource("", "v1", "services").put(service("", name, type="ExternalName", externalName=target))
     loop = asyncio.get_running_loop()
-    transport, _ = await loop.create_datagram_endpoint(Outside, local_addr=("127.0.0.1", 0))
+    transport, _ = await loop.create_datagram_endpoint(UpstreamResolver, local_addr=("127.0.0.1", 0))
     port = transport.get_extra_info("sockname")[1]
-    async with serving(api, upstream=(f"127.0.0.1:{port}",)) as dns:
+    async with run_dns_server(api, upstream=(f"127.0.0.1:{port}",)) as dns:
         question = query("Out.default.svc.cluster.local")
-        answer = DNSRecord.parse(await udp(dns.address, question))
+        answer = DNSRecord.parse(await query_udp(dns.address, question))
         assert answer.header.id == DNSRecord.parse(question).header.id
         assert [(str(item.rname), QTYPE[item.rtype], str(item.rdata)) for item in answer.rr] == [
             ("Out.default.svc.cluster.local.", "CNAME", "example.org."),
             ("example.org.", "A", "192.0.2.1"),
         ]
-        assert values(await udp(dns.address, query("far.default.svc.cluster.local"))) == [
+        assert values(await query_udp(dns.address, query("far.default.svc.cluster.local"))) == [
             "out.default.svc.cluster.local.",
             "example.org.",
             "192.0.2.1",
         ]
-        missing = DNSRecord.parse(await udp(dns.address, query("no.default.svc.cluster.local")))
+        missing = DNSRecord.parse(await query_udp(dns.address, query("no.default.svc.cluster.local")))
         assert missing.header.rcode == RCODE.NXDOMAIN and len(missing.rr) == 1
-        assert values(await udp(dns.address, query("out.default.svc.cluster.local", "CNAME"))) == ["example.org."]
+        assert values(await query_udp(dns.address, query("out.default.svc.cluster.local", "CNAME"))) == [
+            "example.org."
+        ]
     transport.close()
-    async with serving(api) as dns:
-        assert values(await udp(dns.address, query("out.default.svc.cluster.local"))) == ["example.org."]
+    async with run_dns_server(api) as dns:
+        assert values(await query_udp(dns.address, query("out.default.svc.cluster.local"))) == ["example.org."]
 
 
 @scene(real_time)
@@ -246,18 +248,18 @@ async def test_dead_upstream_times_out_without_blocking_other_queries(*, api: An
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:
         silent.bind(("127.0.0.1", 0))
         dead = f"127.0.0.1:{silent.getsockname()[1]}"
-        async with serving(api, upstream=(dead,)) as dns:
-            waiting = asyncio.ensure_future(udp(dns.address, query("out.default.svc.cluster.local")))
+        async with run_dns_server(api, upstream=(dead,)) as dns:
+            waiting = asyncio.ensure_future(query_udp(dns.address, query("out.default.svc.cluster.local")))
             begun_s = loop.time()
-            assert values(await udp(dns.address, query("web.default.svc.cluster.local"))) == ["10.96.0.80"]
+            assert values(await query_udp(dns.address, query("web.default.svc.cluster.local"))) == ["10.96.0.80"]
             assert not waiting.done() and loop.time() - begun_s < 1
             assert DNSRecord.parse(await waiting).header.rcode == RCODE.SERVFAIL
-        transport, _ = await loop.create_datagram_endpoint(Outside, local_addr=("127.0.0.1", 0))
+        transport, _ = await loop.create_datagram_endpoint(UpstreamResolver, local_addr=("127.0.0.1", 0))
         alive = f"127.0.0.1:{transport.get_extra_info('sockname')[1]}"
-        async with serving(api, upstream=(dead, alive)) as dns:
-            assert values(await udp(dns.address, query("example.org"))) == ["192.0.2.1"]
+        async with run_dns_server(api, upstream=(dead, alive)) as dns:
+            assert values(await query_udp(dns.address, query("example.org"))) == ["192.0.2.1"]
             begun_s = loop.time()
-            assert (await udp(dns.address, query("example.net")))[3] & 15 == RCODE.NXDOMAIN
+            assert (await query_udp(dns.address, query("example.net")))[3] & 15 == RCODE.NXDOMAIN
             assert loop.time() - begun_s < 1, "the dead one is not asked first again"
         transport.close()
 
@@ -268,13 +270,13 @@ async def test_bad_input_is_answered_or_dropped_and_the_server_lives(*, api: Any
     api.resource("", "v1", "services").put(
         {"metadata": {"namespace": "default", "name": "odd"}, "spec": {"ports": 7}}
     )
-    async with serving(api) as dns:
+    async with run_dns_server(api) as dns:
         question = query("web.default.svc.cluster.local")
         broken = question[:12] + b"\xc0\x0c" + b"\x00\x01\x00\x01"
-        answer = await udp(dns.address, broken)
+        answer = await query_udp(dns.address, broken)
         assert answer[:2] == broken[:2] and answer[3] & 15 == 1, "a name that points to itself is FORMERR"
         update = question[:2] + b"\x28\x00" + question[4:]
-        assert (await udp(dns.address, update))[3] & 15 == 4, "opcodes but QUERY are NOTIMP"
+        assert (await query_udp(dns.address, update))[3] & 15 == 4, "opcodes but QUERY are NOTIMP"
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
             for junk in (b"", b"x", b"\xff" * 40, question[:2] + b"\x80" + question[3:]):
                 sock.sendto(junk, dns.address)
@@ -282,4 +284,4 @@ async def test_bad_input_is_answered_or_dropped_and_the_server_lives(*, api: Any
         writer.write(b"\x00\x03abc")
         assert await reader.read() == b""
         writer.close()
-        assert values(await udp(dns.address, question)) == ["10.96.0.80"]
+        assert values(await query_udp(dns.address, question)) == ["10.96.0.80"]

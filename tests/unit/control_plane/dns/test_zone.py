@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.dns.records import Record
-from argosy.control_plane.dns.zone import Zone
+from argosy.control_plane.dns.zone import ClusterZone
 
 DOMAIN = "cluster.local"
 
@@ -26,15 +26,15 @@ owned = st.lists(
 
 @given(st.lists(st.tuples(st.sampled_from(["one", "two"]), owned), max_size=8))
 def test_incrementally_updated_index_equals_a_rebuilt_one(steps: list[tuple[str, list[Record]]]) -> None:
-    changed = Zone(DOMAIN, lambda _: False)
+    changed = ClusterZone(DOMAIN, lambda _: False)
     state: dict[str, list[Record]] = {}
     for owner, found in steps:
-        changed.set(owner, found)
+        changed.set_records(owner, found)
         state[owner] = found
-    fresh = Zone(DOMAIN, lambda _: False)
+    fresh = ClusterZone(DOMAIN, lambda _: False)
     for owner, found in state.items():
-        fresh.set(owner, found)
+        fresh.set_records(owner, found)
     for name in ("a", "b", "x.a", "y.a", "_tcp.a", "_http._tcp.a", ""):
         full = f"{name}.production.svc.{DOMAIN}".lstrip(".")
-        one, two = changed.ask(full, "A"), fresh.ask(full, "A")
+        one, two = changed.lookup(full, "A"), fresh.lookup(full, "A")
         assert (one.outcome, set(one.records)) == (two.outcome, set(two.records)), full

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.control_plane.ingress import edge as edges
-from tests.unit.control_plane.ingress.edge import Edge
+from tests.unit.control_plane.ingress.edge import IngressHarness
 
 
 @pytest.fixture(scope="module")
@@ -18,6 +18,6 @@ def servers() -> Iterator[dict[str, str]]:
 
 
 @pytest.fixture
-def edge(servers: dict[str, str], tmp_path: Path) -> Iterator[Edge]:
+def edge(servers: dict[str, str], tmp_path: Path) -> Iterator[IngressHarness]:
     with edges.edge(tmp_path / "nginx", servers) as made:
         yield made

@@ -25,16 +25,16 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import NameOID
 
 from argosy.control_plane.ingress import fake_certificate, nginx_config, routes, secret_files
-from argosy.control_plane.ingress.nginx_process import Nginx
-from argosy.control_plane.ingress.refusals import Refusals
+from argosy.control_plane.ingress.nginx_process import NginxProcess
+from argosy.control_plane.ingress.rejections import RejectionTracker
 from argosy.control_plane.ingress.secret_files import SecretFile
 from argosy.host import real_host
 from argosy.objects.types import JsonObject
 from tests.ports import free_ports
 
 SERVICES = ("web", "other", "rest")
-READY_S = 10.0
-OWN = fake_certificate.make(real_host())
+READY_TIMEOUT_S = 10.0
+FALLBACK_CERTIFICATE = fake_certificate.generate_fake_certificate(real_host())
 
 
 class Backend(BaseHTTPRequestHandler):
@@ -55,7 +55,7 @@ class Backend(BaseHTTPRequestHandler):
             self.send_header("Transfer-Encoding", "chunked")
             self.end_headers()
             self.wfile.write(b"5\r\nfirst\r\n")
-            Backend.more.wait(READY_S)
+            Backend.more.wait(READY_TIMEOUT_S)
             self.wfile.write(b"4\r\nlast\r\n0\r\n\r\n")
         else:
             self._answer(0)
@@ -85,24 +85,24 @@ class Backend(BaseHTTPRequestHandler):
 
 
 @dataclass(frozen=True)
-class Answer:
+class HttpResponse:
     status: int
     headers: dict[str, str]
     body: bytes
 
     @property
-    def said(self) -> JsonObject:
+    def echoed_request(self) -> JsonObject:
         return json.loads(self.body)  # type: ignore[no-any-return]
 
     @property
-    def who(self) -> str | int:
+    def responder(self) -> str | int:
         """The name of the Service that responded, or the status code if it is not 200."""
-        return str(self.said["service"]) if self.status == 200 else self.status
+        return str(self.echoed_request["service"]) if self.status == 200 else self.status
 
 
-class Edge:
+class IngressHarness:
     def __init__(self, folder: Path, backends: dict[str, str]) -> None:
-        self.nginx = Nginx(str(folder))
+        self.nginx = NginxProcess(str(folder))
         self.http_port, self.https_port = free_ports(2)
         self.backends = dict(backends)
         self.data: dict[str, JsonObject] = {}
@@ -110,7 +110,7 @@ class Edge:
         self.resolvers: list[str] = []
         ports = {"http_port": self.http_port, "https_port": self.https_port}
         text = functools.partial(
-            nginx_config.text,
+            nginx_config.render_config,
             folder=str(folder),
             ip="127.0.0.1",
             workers=1,
@@ -118,7 +118,7 @@ class Edge:
             access_log=f"{folder}/access.log",
             **ports,
         )
-        self.refusals = Refusals(self.nginx, lambda found: text(found, resolvers=self.resolvers))
+        self.refusals = RejectionTracker(self.nginx, lambda found: text(found, resolvers=self.resolvers))
 
     def secrets(self, **pairs: tuple[bytes, bytes]) -> None:
         """Add TLS Secrets, each given as a certificate and key."""
@@ -130,21 +130,21 @@ class Edge:
 
     def files(self, ingresses: Sequence[JsonObject]) -> dict[SecretFile, str]:
         """Write the Secret files that the Ingresses need, as the controller would, and return their paths."""
-        wants = {want for item in ingresses for want in routes.wanted_files(item)}
-        found = {want: secret_files.content(want, self.data.get(want.secret)) for want in wants}
-        return asyncio.run(self.nginx.keep_files(found | {routes.DEFAULT_CERTIFICATE: OWN}))
+        wants = {want for item in ingresses for want in routes.required_secret_files(item)}
+        found = {want: secret_files.extract_file_content(want, self.data.get(want.secret)) for want in wants}
+        return asyncio.run(self.nginx.write_secret_files(found | {routes.DEFAULT_CERTIFICATE: FALLBACK_CERTIFICATE}))
 
-    def serve(self, *ingresses: JsonObject) -> routes.Routes:
+    def serve(self, *ingresses: JsonObject) -> routes.RoutingTable:
         def endpoints(_namespace: str, name: str, _port: JsonObject) -> tuple[str, ...]:
             return tuple(filter(None, self.backends[name].split(",")))
 
         files = self.files(ingresses)
 
-        def build(some: Sequence[JsonObject]) -> routes.Routes:
-            return routes.build(some, endpoints, lambda want: files.get(want, ""))
+        def build(some: Sequence[JsonObject]) -> routes.RoutingTable:
+            return routes.build_routing_table(some, endpoints, lambda want: files.get(want, ""))
 
         found, _ = asyncio.run(self.refusals.apply(ingresses, build))
-        until = time.monotonic() + READY_S
+        until = time.monotonic() + READY_TIMEOUT_S
         while True:
             with contextlib.suppress(ConnectionRefusedError):
                 self.connect().close()
@@ -153,24 +153,24 @@ class Edge:
             time.sleep(0.005)
 
     def connect(self) -> socket.socket:
-        return socket.create_connection(("127.0.0.1", self.http_port), timeout=READY_S)
+        return socket.create_connection(("127.0.0.1", self.http_port), timeout=READY_TIMEOUT_S)
 
-    def ask(
+    def request(
         self, host: str, path: str = "/", body: bytes | None = None, *, method: str = "", **headers: str
-    ) -> Answer:
-        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=READY_S)
+    ) -> HttpResponse:
+        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=READY_TIMEOUT_S)
         return exchange(connection, path, body, {"Host": host, **headers}, method)
 
     def connect_tls(self) -> socket.socket:
-        return socket.create_connection(("127.0.0.1", self.https_port), timeout=READY_S)
+        return socket.create_connection(("127.0.0.1", self.https_port), timeout=READY_TIMEOUT_S)
 
-    def shown_certificate(self, host: str) -> x509.Certificate:
+    def server_certificate(self, host: str) -> x509.Certificate:
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         with context.wrap_socket(self.connect_tls(), server_hostname=host) as sock:
             return x509.load_der_x509_certificate(sock.getpeercert(binary_form=True) or b"")
 
-    def ask_tls(
+    def request_tls(
         self,
         host: str,
         authority: tuple[bytes, bytes],
@@ -179,7 +179,7 @@ class Edge:
         sni: str = "",
         client: Path | None = None,
         **headers: str,
-    ) -> Answer:
+    ) -> HttpResponse:
         """Raises ssl.SSLError when the server refuses, or shows another certificate than `authority`'s.
 
         `client` is a PEM file with the client's certificate and key.
@@ -187,18 +187,20 @@ class Edge:
         context = ssl.create_default_context(cadata=authority[0].decode())
         if client:
             context.load_cert_chain(client)
-        connection = http.client.HTTPSConnection("127.0.0.1", self.https_port, timeout=READY_S, context=context)
+        connection = http.client.HTTPSConnection(
+            "127.0.0.1", self.https_port, timeout=READY_TIMEOUT_S, context=context
+        )
         connection.sock = context.wrap_socket(self.connect_tls(), server_hostname=sni or host)
         return exchange(connection, path, None, {"Host": host, **headers})
 
 
 def exchange(
     connection: http.client.HTTPConnection, path: str, body: bytes | None, headers: dict[str, str], method: str = ""
-) -> Answer:
+) -> HttpResponse:
     with contextlib.closing(connection):
         connection.request(method or ("POST" if body is not None else "GET"), path, body, headers)
         answer = connection.getresponse()
-        return Answer(answer.status, dict(answer.headers), answer.read())
+        return HttpResponse(answer.status, dict(answer.headers), answer.read())
 
 
 @contextlib.contextmanager
@@ -217,8 +219,8 @@ def backends() -> Iterator[dict[str, str]]:
 
 
 @contextlib.contextmanager
-def edge(folder: Path, servers: dict[str, str]) -> Iterator[Edge]:
-    made = Edge(folder, servers)
+def edge(folder: Path, servers: dict[str, str]) -> Iterator[IngressHarness]:
+    made = IngressHarness(folder, servers)
     try:
         yield made
     finally:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.ingress.backends import BackendError, addresses
+from argosy.control_plane.ingress.backends import BackendError, resolve_service_port
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.ingress.test_routes import endpoints
 
@@ -29,19 +29,21 @@ def test_ports_and_addresses_behind_a_service() -> None:
         endpoints(("10.0.0.6", {}), protocol="UDP"),
     ]
     for port in ({"number": 80}, {"name": "http"}):
-        assert addresses(web, slices, port) == ("10.0.0.1:8080", "10.0.0.2:8080", "[fd00::1]:8080")
-    assert addresses(web, [endpoints(("10.0.0.4", draining))], {"number": 80}) == ("10.0.0.4:8080",)
-    assert addresses(web, slices, {"name": "more"}) == ()
-    assert addresses(web, slices, {}) == addresses(web, slices, {"name": "http"}), "the first of TCP"
+        assert resolve_service_port(web, slices, port) == ("10.0.0.1:8080", "10.0.0.2:8080", "[fd00::1]:8080")
+    assert resolve_service_port(web, [endpoints(("10.0.0.4", draining))], {"number": 80}) == ("10.0.0.4:8080",)
+    assert resolve_service_port(web, slices, {"name": "more"}) == ()
+    assert resolve_service_port(web, slices, {}) == resolve_service_port(web, slices, {"name": "http"}), (
+        "the first of TCP"
+    )
     for port in ({"number": 8080}, {"name": "quic"}):
         with pytest.raises(BackendError, match="service d/web has no TCP port"):
-            addresses(web, slices, port)
+            resolve_service_port(web, slices, port)
     with pytest.raises(BackendError, match="ExternalName"):
-        addresses(service(type="ExternalName", externalName="x.test"), [], {"number": 80})
+        resolve_service_port(service(type="ExternalName", externalName="x.test"), [], {"number": 80})
 
 
 def test_a_pod_with_two_addresses_counts_once() -> None:
     slices = [endpoints(("10.0.0.1", {})), endpoints(("fd00::1", {}), kind="IPv6")]
     web = service({"name": "http", "port": 80}, ipFamilies=["IPv6", "IPv4"])
-    assert addresses(web, slices, {}) == ("[fd00::1]:8080",)
-    assert addresses(web, slices[:1], {}) == ("10.0.0.1:8080",)
+    assert resolve_service_port(web, slices, {}) == ("[fd00::1]:8080",)
+    assert resolve_service_port(web, slices[:1], {}) == ("10.0.0.1:8080",)

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.control_plane.ingress.annotations.reader import BODY_SIZE, REWRITE
-from tests.unit.control_plane.ingress.edge import Backend, Edge, certificate
+from argosy.control_plane.ingress.annotations.reader import BODY_SIZE_ANNOTATION, REWRITE_ANNOTATION
+from tests.unit.control_plane.ingress.edge import Backend, IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import backend, ingress, path
 
 
-def test_path_types_as_the_documentation_lists_them(edge: Edge) -> None:
+def test_path_types_as_the_documentation_lists_them(edge: IngressHarness) -> None:
     edge.serve(
         ingress(
             "a",
@@ -33,36 +33,36 @@ def test_path_types_as_the_documentation_lists_them(edge: Edge) -> None:
             "/a%20b": "web", "/a%20b/x": "web", "/c%20d": "web", "/%C3%A9": "web", "/%22$x;%7B%7D%5C/z": "other",
         },
     }  # fmt: skip
-    got = {host: {text: edge.ask(host, text).who for text in texts} for host, texts in wanted.items()}
+    got = {host: {text: edge.request(host, text).responder for text in texts} for host, texts in wanted.items()}
     assert got == wanted
 
 
-def test_an_exact_host_wins_over_a_wildcard_and_that_over_none(edge: Edge) -> None:
+def test_an_exact_host_wins_over_a_wildcard_and_that_over_none(edge: IngressHarness) -> None:
     rules = (("*.w.test", [path("/")]), ("a.w.test", [path("/x", "other")]), ("", [path("/", "rest")]))
     edge.serve(ingress("a", *rules, ("bare.test", [])))
     hosts = {
         "b.w.test": "web", "B.W.Test:80": "web", "a.w.test": 404, "c.b.w.test": "rest", "w.test": "rest",
         "any": "rest", "bare.test": 404,
     }  # fmt: skip
-    assert {host: edge.ask(host).who for host in hosts} == hosts
-    assert edge.ask("a.w.test", "/x").who == "other"
+    assert {host: edge.request(host).responder for host in hosts} == hosts
+    assert edge.request("a.w.test", "/x").responder == "other"
 
 
-def test_default_backends_take_only_what_no_rule_takes(edge: Edge) -> None:
+def test_default_backends_take_only_what_no_rule_takes(edge: IngressHarness) -> None:
     first = ingress("a", ("x.test", [path("/foo")]), defaultBackend=backend("rest"))
     young = "2026-02-01T00:00:00Z"
     found = edge.serve(first, ingress("b", ("x.test", [path("/", "other")]), ("y.test", [path("/y")]), age=young))
-    assert [edge.ask("x.test", text).who for text in ("/foo", "/bar")] == ["web", "other"]
-    assert [edge.ask(host).who for host in ("y.test", "z.test")] == [404, "rest"]
-    assert found.complaints == {"d/a": (), "d/b": ()}
+    assert [edge.request("x.test", text).responder for text in ("/foo", "/bar")] == ["web", "other"]
+    assert [edge.request(host).responder for host in ("y.test", "z.test")] == [404, "rest"]
+    assert found.warnings == {"d/a": (), "d/b": ()}
 
 
-def test_headers_body_size_limits_and_streamed_responses(edge: Edge) -> None:
+def test_headers_body_size_limits_and_streamed_responses(edge: IngressHarness) -> None:
     edge.serve(
         ingress("a", ("x.test", [path("/")])),
-        ingress("b", ("big.test", [path("/")]), annotations={BODY_SIZE: "0"}),
+        ingress("b", ("big.test", [path("/")]), annotations={BODY_SIZE_ANNOTATION: "0"}),
     )
-    headers = edge.ask("x.test:8080", "/a%2Fb?c=%20").said["headers"]
+    headers = edge.request("x.test:8080", "/a%2Fb?c=%20").echoed_request["headers"]
     port = str(edge.http_port)
     wanted = {
         "Host": "x.test:8080", "X-Real-IP": "127.0.0.1", "X-Forwarded-For": "127.0.0.1", "X-Forwarded-Proto": "http",
@@ -70,12 +70,12 @@ def test_headers_body_size_limits_and_streamed_responses(edge: Edge) -> None:
     }  # fmt: skip
     assert {name: headers.get(name) for name in wanted} == wanted
     assert len(headers["X-Request-ID"]) == 32
-    kept = edge.ask("x.test", **{"X-Request-ID": "mine", "X-Forwarded-For": "forged"}).said["headers"]
+    kept = edge.request("x.test", **{"X-Request-ID": "mine", "X-Forwarded-For": "forged"}).echoed_request["headers"]
     assert (kept["X-Request-ID"], kept["X-Forwarded-For"]) == ("mine", "127.0.0.1")
-    assert edge.ask("x.test", "/a%2Fb?c=%20").said["path"] == "/a%2Fb?c=%20", "as it came"
-    assert edge.ask("x.test", body=b"x" * 2**20).said["length"] == 2**20
-    assert edge.ask("x.test", body=b"x" * (2**20 + 1)).status == 413
-    assert edge.ask("big.test", body=b"x" * 2**23).said["length"] == 2**23
+    assert edge.request("x.test", "/a%2Fb?c=%20").echoed_request["path"] == "/a%2Fb?c=%20", "as it came"
+    assert edge.request("x.test", body=b"x" * 2**20).echoed_request["length"] == 2**20
+    assert edge.request("x.test", body=b"x" * (2**20 + 1)).status == 413
+    assert edge.request("big.test", body=b"x" * 2**23).echoed_request["length"] == 2**23
 
     Backend.more.clear()
     with edge.connect() as sock:
@@ -87,13 +87,13 @@ def test_headers_body_size_limits_and_streamed_responses(edge: Edge) -> None:
         assert b"last" not in got, "what a server has said so far is not held back"
 
 
-def test_rewrites(edge: Edge) -> None:
-    strip = {REWRITE: "/v1/$2"}
+def test_rewrites(edge: IngressHarness) -> None:
+    strip = {REWRITE_ANNOTATION: "/v1/$2"}
     kind = "ImplementationSpecific"
     edge.serve(
         ingress("a", ("x.test", [path("/api.v1(/|$)(.*)", kind=kind)]), annotations=strip),
-        ingress("b", ("x.test", [path("/old")]), annotations={REWRITE: "/new"}),
-        ingress("c", ("x.test", [path("/bad")]), annotations={REWRITE: "/$1"}),
+        ingress("b", ("x.test", [path("/old")]), annotations={REWRITE_ANNOTATION: "/new"}),
+        ingress("c", ("x.test", [path("/bad")]), annotations={REWRITE_ANNOTATION: "/$1"}),
     )
     paths = {
         "/api.v1": "/v1/",
@@ -101,11 +101,11 @@ def test_rewrites(edge: Edge) -> None:
         "/api.v1/a%20b": "/v1/a%20b",
         "/old/x?y": "/new?y",
     }
-    assert {text: edge.ask("x.test", text).said["path"] for text in paths} == paths
-    assert [edge.ask("x.test", text).status for text in ("/bad", "/apixv1")] == [503, 404]
+    assert {text: edge.request("x.test", text).echoed_request["path"] for text in paths} == paths
+    assert [edge.request("x.test", text).status for text in ("/bad", "/apixv1")] == [503, 404]
 
 
-def test_tls_by_host(edge: Edge) -> None:
+def test_tls_by_host(edge: IngressHarness) -> None:
     one, many = certificate("x.test"), certificate("*.w.test", "w.test")
     edge.secrets(one=one, many=many)
     edge.serve(
@@ -116,26 +116,26 @@ def test_tls_by_host(edge: Edge) -> None:
         # An Ingress cannot set the certificate of a host for which it has no rule.
         ingress("0", ("z.test", [path("/")]), tls=[{"hosts": ["x.test", "v.test"], "secretName": "many"}]),
     )
-    assert edge.ask_tls("x.test", one).said["headers"]["X-Forwarded-Proto"] == "https"
-    assert [edge.ask_tls(host, many).who for host in ("a.w.test", "b.w.test")] == ["web", "other"]
-    redirected = edge.ask("a.w.test", "/p?q")
+    assert edge.request_tls("x.test", one).echoed_request["headers"]["X-Forwarded-Proto"] == "https"
+    assert [edge.request_tls(host, many).responder for host in ("a.w.test", "b.w.test")] == ["web", "other"]
+    redirected = edge.request("a.w.test", "/p?q")
     assert (redirected.status, redirected.headers["Location"]) == (308, f"https://a.w.test:{edge.https_port}/p?q")
-    assert edge.ask("plain.w.test").who == "rest"
+    assert edge.request("plain.w.test").responder == "rest"
     for host in ("plain.w.test", "v.test", "nobody.test"):
         with pytest.raises(ssl.SSLError, match="unrecognized name"):
-            edge.ask_tls(host, many)
-    assert edge.ask_tls("plain.w.test", one, sni="x.test").status == 421, "a name that has no TLS, by another's"
+            edge.request_tls(host, many)
+    assert edge.request_tls("plain.w.test", one, sni="x.test").status == 421, "a name that has no TLS, by another's"
     refusing = Path(edge.nginx.config_file).read_text().count("ssl_reject_handshake")
     assert refusing == 1, "one server for all of them: each costs nginx a TLS context"
     renewed = certificate("x.test")
     edge.secrets(one=renewed)
     edge.serve(ingress("a", ("x.test", [path("/")]), tls=[{"hosts": ["x.test"], "secretName": "one"}]))
-    while edge.ask("a.w.test").status != 404 or edge.nginx.workers != 1:
+    while edge.request("a.w.test").status != 404 or edge.nginx.worker_count != 1:
         pass
-    assert edge.ask_tls("x.test", renewed).who == "web"
+    assert edge.request_tls("x.test", renewed).responder == "web"
 
 
-def test_every_host_is_also_served_under_localhost(edge: Edge) -> None:
+def test_every_host_is_also_served_under_localhost(edge: IngressHarness) -> None:
     """Redirects keep the host port that the client named, because that port also accepts TLS."""
     own = certificate("x.test", "x.test.demo.localhost")
     edge.secrets(own=own)
@@ -150,13 +150,13 @@ def test_every_host_is_also_served_under_localhost(edge: Edge) -> None:
         "z.demo.localhost",
         "z.demo.localhost.demo.localhost",
     )
-    assert [edge.ask(host).who for host in hosts] == ["web", "other", "rest", 404]
-    redirected = edge.ask("x.test.demo.localhost:8080", "/p")
+    assert [edge.request(host).responder for host in hosts] == ["web", "other", "rest", 404]
+    redirected = edge.request("x.test.demo.localhost:8080", "/p")
     assert redirected.headers["Location"] == "https://x.test.demo.localhost:8080/p"
-    assert edge.ask_tls("x.test.demo.localhost", own).who == "web"
+    assert edge.request_tls("x.test.demo.localhost", own).responder == "web"
 
 
-def test_tls_without_rules_or_hosts(edge: Edge) -> None:
+def test_tls_without_rules_or_hosts(edge: IngressHarness) -> None:
     any_host = certificate("y.test", "nobody.test")
     edge.secrets(any=any_host)
     edge.serve(
@@ -164,14 +164,14 @@ def test_tls_without_rules_or_hosts(edge: Edge) -> None:
         ingress("b", defaultBackend=backend("other"), tls=[{"hosts": ["y.test"], "secretName": "any"}]),
         ingress("c", ("plain.test", [path("/")])),
     )
-    assert edge.ask_tls("nobody.test", any_host).who == "rest"
+    assert edge.request_tls("nobody.test", any_host).responder == "rest"
     with pytest.raises(ssl.SSLError, match="unrecognized name"):
-        edge.ask_tls("plain.test", any_host)
-    assert edge.ask_tls("y.test", any_host).who == "other"
-    assert edge.ask("y.test").status == 308
+        edge.request_tls("plain.test", any_host)
+    assert edge.request_tls("y.test", any_host).responder == "other"
+    assert edge.request("y.test").status == 308
 
 
-def test_a_websocket_lives_through_a_reload(edge: Edge) -> None:
+def test_a_websocket_lives_through_a_reload(edge: IngressHarness) -> None:
     edge.serve(ingress("a", ("x.test", [path("/")])))
     with edge.connect() as sock, sock.makefile("rwb", buffering=0) as stream:
         stream.write(b"GET / HTTP/1.1\r\nHost: x.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
@@ -179,25 +179,25 @@ def test_a_websocket_lives_through_a_reload(edge: Edge) -> None:
         while stream.readline().strip():
             pass
         edge.serve(ingress("a", ("y.test", [path("/")])))
-        while edge.ask("y.test").status != 200:
+        while edge.request("y.test").status != 200:
             pass
         stream.write(b"still here\n")
         assert stream.readline() == b"still here\n"
-        assert edge.nginx.workers == 2, "the old one is still there"
-    while edge.nginx.workers == 2:
+        assert edge.nginx.worker_count == 2, "the old one is still there"
+    while edge.nginx.worker_count == 2:
         pass
 
 
-def test_ingress_rejected_by_nginx_does_not_block_others(edge: Edge, servers: dict[str, str]) -> None:
+def test_ingress_rejected_by_nginx_does_not_block_others(edge: IngressHarness, servers: dict[str, str]) -> None:
     """The invalid upstream stands for an address that the controller's own checks let through."""
     good, other = ingress("good", ("x.test", [path("/")])), ingress("other", ("y.test", [path("/", "other")]))
     edge.serve(good, other)
     edge.backends = {**servers, "rest": "10.0.0.1:99999"}
     edited = ingress("other", ("z.test", [path("/", "rest")]))
     edge.serve(good, edited, ingress("late", ("late.test", [path("/")])))
-    while edge.ask("late.test").status != 200:
+    while edge.request("late.test").status != 200:
         pass
-    assert [edge.ask(host).who for host in ("x.test", "y.test", "z.test")] == ["web", "other", 404]
+    assert [edge.request(host).responder for host in ("x.test", "y.test", "z.test")] == ["web", "other", 404]
     said = 'invalid port in upstream "10.0.0.1:99999"'
     wanted = f"nginx rejected this Ingress, its previous rules are still served: {said}"
-    assert edge.refusals.complaints() == {"d/other": (wanted,)}
+    assert edge.refusals.get_warnings() == {"d/other": (wanted,)}

@@ -10,8 +10,8 @@ import pytest
 
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.control_plane.ingress.gateway.nginx import streams
-from argosy.control_plane.ingress.nginx_process import Nginx, NginxError
-from tests.unit.control_plane.ingress.edge import Edge, certificate
+from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess
+from tests.unit.control_plane.ingress.edge import IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 
@@ -19,14 +19,14 @@ def test_proxy_half_close_is_stripped_for_old_nginx_only_as_a_directive() -> Non
     ours = streams._server(["10.0.0.1:80", "[::1]:80"], "pods", "proxy_half_close on;")
     theirs = '    add_header X-Note "proxy_half_close on; ssl_reject_handshake on;";'
     text = f"{ours}\n{theirs}"
-    assert nginx_versions.adapt(text, (1, 21, 4)) == nginx_versions.adapt(text, ()) == text
-    assert nginx_versions.adapt(text, (1, 18, 0)) == f"{ours.replace(' proxy_half_close on;', '')}\n{theirs}"
+    assert nginx_versions.adapt_config(text, (1, 21, 4)) == nginx_versions.adapt_config(text, ()) == text
+    assert nginx_versions.adapt_config(text, (1, 18, 0)) == f"{ours.replace(' proxy_half_close on;', '')}\n{theirs}"
 
 
 def test_without_ssl_reject_handshake_a_host_still_gets_no_other_hosts_certificate(
-    edge: Edge, monkeypatch: pytest.MonkeyPatch
+    edge: IngressHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(nginx_modules, "version", lambda: (1, 18, 0))
+    monkeypatch.setattr(nginx_modules, "detect_nginx_version", lambda: (1, 18, 0))
     wildcard = certificate("*.w.test")
     edge.secrets(wildcard=wildcard)
     edge.serve(
@@ -34,14 +34,14 @@ def test_without_ssl_reject_handshake_a_host_still_gets_no_other_hosts_certifica
         ingress("b", ("plain.w.test", [path("/")])),
     )
     assert "ssl_reject_handshake" not in Path(edge.nginx.config_file).read_text()
-    assert edge.ask_tls("a.w.test", wildcard).who == "web"
+    assert edge.request_tls("a.w.test", wildcard).responder == "web"
     for host in ("plain.w.test", "nobody.test"):
         with pytest.raises(ssl.SSLError, match="alert internal error"):
-            edge.ask_tls(host, wildcard)
+            edge.request_tls(host, wildcard)
 
 
 def test_an_older_nginx_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert nginx_modules.version() >= nginx_versions.OLDEST
-    monkeypatch.setattr(nginx_modules, "version", lambda: (1, 14, 2))
+    assert nginx_modules.detect_nginx_version() >= nginx_versions.MIN_NGINX_VERSION
+    monkeypatch.setattr(nginx_modules, "detect_nginx_version", lambda: (1, 14, 2))
     with pytest.raises(NginxError, match=r"nginx 1\.14\.2 is too old .* 1\.18\.0 or newer"):
-        asyncio.run(Nginx(str(tmp_path)).apply(""))
+        asyncio.run(NginxProcess(str(tmp_path)).apply(""))

@@ -17,4 +17,4 @@ from argosy.control_plane.ingress import path_expressions
     ],
 )  # fmt: skip
 def test_path_regexes_are_validated_for_nginx(text: str, valid: bool) -> None:
-    assert path_expressions.is_valid(text) is valid
+    assert path_expressions.is_safe_regex(text) is valid

@@ -27,10 +27,10 @@ from argosy.wire.server_tls import ServerContext
 def test_node_certificate_must_name_its_address_or_identify_a_node(
     tmp_path: Path, name: str, hosts: tuple[str, ...], is_taken: bool
 ) -> None:
-    authority = pki.Authority.create("ca", real_host())
+    authority = pki.CertificateAuthority.create("ca", real_host())
     (tmp_path / "ca.crt").write_bytes(authority.certificate)
     authority.issue(name, hosts=hosts, server=True).write(f"{tmp_path}/node")
-    context = node_tls.context(f"{tmp_path}/ca.crt", "", "")
+    context = node_tls.build_kubelet_tls_context(f"{tmp_path}/ca.crt", "", "")
 
     async def connects() -> bool:
         serving = ServerContext(f"{tmp_path}/node.crt", f"{tmp_path}/node.key")

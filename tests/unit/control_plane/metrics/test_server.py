@@ -4,7 +4,7 @@ import json
 
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.server import MetricsServer
-from argosy.wire.http import MemoryHttp, Request, Response
+from argosy.wire.http import MemoryHttpClient, Request, Response
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
@@ -22,7 +22,7 @@ async def test_unreachable_prometheus_emits_an_event_and_is_retried(world: World
     settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "metrics-adapter"}, "data": data}
     settings["metadata"]["namespace"] = "kube-system"  # type: ignore[index]
     world.api.put("configmaps", settings)
-    http = MemoryHttp()
+    http = MemoryHttpClient()
     runtime = MetricsServer(Config(api_servers=("api:6444",)), world.host, world.client, http, None)
     world.start(runtime.run())
     await world.settle(100)

@@ -8,7 +8,7 @@ from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
-from tests.unit.argosy.scheduling.devices.makers import GROUP, device_class
+from tests.unit.argosy.scheduling.devices.builders import GROUP, device_class
 from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.scheduler.world import node
 
@@ -19,18 +19,18 @@ CONTROLLERS = (
 )  # fmt: skip
 
 
-class Devices:
+class DeviceCluster:
     def __init__(self, cluster: Cluster, scheduler: Scheduler) -> None:
         self.cluster, self.scheduler = cluster, scheduler
 
     @staticmethod
-    async def start(cluster: Cluster, *objects: JsonObject, nodes: str = "ab") -> "Devices":
+    async def start(cluster: Cluster, *objects: JsonObject, nodes: str = "ab") -> "DeviceCluster":
         """Start the scheduler with one node per letter in `nodes`, the DeviceClass `gpu`, and these objects."""
-        cluster.controllers(*CONTROLLERS)
-        client = await cluster.serve("api:6446", User("system:kube-scheduler", ("system:authenticated",)))
+        cluster.start_controllers(*CONTROLLERS)
+        client = await cluster.start_api_server("api:6446", User("system:kube-scheduler", ("system:authenticated",)))
         scheduler = Scheduler(Config(api_servers=("api:6446",), leader_elect=False), cluster.host, client)
         cluster.start(scheduler.run())
-        world = Devices(cluster, scheduler)
+        world = DeviceCluster(cluster, scheduler)
         for name in nodes:
             await world.add_node(name)
         await cluster.settle(1)
@@ -54,17 +54,19 @@ class Devices:
     async def claim(self, name: str) -> JsonObject:
         return await self.cluster.get(CLAIMS, f"default/{name}") or {}
 
-    async def where(self, name: str) -> str:
+    async def node_of(self, name: str) -> str:
         return str(meta.spec(await self.pod(name)).get("nodeName", ""))
 
-    async def why(self, name: str) -> str:
+    async def scheduling_message(self, name: str) -> str:
         return str((conditions.get(await self.pod(name), "PodScheduled") or {}).get("message", ""))
 
     async def devices(self, name: str) -> list[str]:
         """Return a pod's allocated devices as `pool/device`."""
         own = [await self.claim(each) for each in claims.claim_names(await self.pod(name))]
         return [
-            f"{item['pool']}/{item['device']}" for each in own for item in claims.results(claims.allocation(each))
+            f"{item['pool']}/{item['device']}"
+            for each in own
+            for item in claims.allocation_results(claims.allocation(each))
         ]
 
     async def remove(self, name: str) -> None:

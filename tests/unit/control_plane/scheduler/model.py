@@ -10,7 +10,7 @@ from argosy.scheduling import node_affinity, pod_affinity, ports, resources, tai
 HARD = ("NoSchedule", "NoExecute")
 
 
-class Model:
+class ReferenceScheduler:
     def __init__(
         self, nodes: list[JsonObject], placed: list[tuple[JsonObject, str]], spaces: dict[str, dict[str, str]]
     ) -> None:
@@ -18,7 +18,7 @@ class Model:
         self.placed = placed
         self.spaces = spaces
 
-    def on(self, name: str) -> list[JsonObject]:
+    def pods_on(self, name: str) -> list[JsonObject]:
         return [pod for pod, node in self.placed if node == name]
 
     def feasible(self, pod: JsonObject) -> set[str]:
@@ -28,32 +28,33 @@ class Model:
         return all(
             rule(pod, name)
             for rule in (
-                self.schedulable, self.tolerated, self.asked_for, self.ports_free, self.resources_left, self.even,
-                self.company,
+                self.is_schedulable, self.tolerates_taints, self.matches_node_affinity, self.has_free_ports,
+                self.has_resources, self.satisfies_spread,
+                self.satisfies_pod_affinity,
             )
         )  # fmt: skip
 
-    def schedulable(self, pod: JsonObject, name: str) -> bool:
+    def is_schedulable(self, pod: JsonObject, name: str) -> bool:
         cordoned = meta.spec(self.nodes[name]).get("unschedulable")
-        return not cordoned or taints.node_tolerates_unschedulable(meta.spec(pod).get("tolerations") or [])
+        return not cordoned or taints.tolerates_unschedulable(meta.spec(pod).get("tolerations") or [])
 
-    def tolerated(self, pod: JsonObject, name: str) -> bool:
+    def tolerates_taints(self, pod: JsonObject, name: str) -> bool:
         listed = meta.spec(self.nodes[name]).get("taints") or []
         return taints.first_untolerated(listed, meta.spec(pod).get("tolerations") or []) is None
 
-    def asked_for(self, pod: JsonObject, name: str) -> bool:
-        return node_affinity.matches(pod, meta.labels(self.nodes[name]), name)
+    def matches_node_affinity(self, pod: JsonObject, name: str) -> bool:
+        return node_affinity.node_matches_pod(pod, meta.labels(self.nodes[name]), name)
 
-    def ports_free(self, pod: JsonObject, name: str) -> bool:
-        taken = [port for other in self.on(name) for port in ports.host_ports(other)]
-        return not ports.any_conflict(ports.host_ports(pod), taken)
+    def has_free_ports(self, pod: JsonObject, name: str) -> bool:
+        taken = [port for other in self.pods_on(name) for port in ports.host_ports(other)]
+        return not ports.has_port_conflict(ports.host_ports(pod), taken)
 
-    def resources_left(self, pod: JsonObject, name: str) -> bool:
-        has = resources.allocatable(self.nodes[name])
+    def has_resources(self, pod: JsonObject, name: str) -> bool:
+        has = resources.node_allocatable(self.nodes[name])
         used: Counter[str] = Counter()
-        for other in self.on(name):
+        for other in self.pods_on(name):
             used.update(resources.pod_requests(other))
-        if len(self.on(name)) + 1 > has.get("pods", 0):
+        if len(self.pods_on(name)) + 1 > has.get("pods", 0):
             return False
         return all(
             used[key] + value <= has.get(key, 0) for key, value in resources.pod_requests(pod).items() if value
@@ -69,8 +70,8 @@ class Model:
             if node in names and (with_deleting or not meta.is_deleting(other))
         )
 
-    def even(self, pod: JsonObject, name: str) -> bool:
-        hard = [item for item in topology_spread.constraints(pod) if item.hard]
+    def satisfies_spread(self, pod: JsonObject, name: str) -> bool:
+        hard = [item for item in topology_spread.parse_constraints(pod) if item.is_required]
         for item in hard:
             if self.domain(name, item.topology_key) is None:
                 return False
@@ -78,8 +79,8 @@ class Model:
             eligible = [
                 node for node in self.nodes
                 if all(self.domain(node, other.topology_key) is not None for other in hard)
-                and (not item.honour_affinity or self.asked_for(pod, node))
-                and (not item.honour_taints or self.tolerated(pod, node))
+                and (not item.honour_affinity or self.matches_node_affinity(pod, node))
+                and (not item.honour_taints or self.tolerates_taints(pod, node))
             ]  # fmt: skip
             by_domain: dict[str | None, list[str]] = {}
             for node in eligible:
@@ -97,15 +98,15 @@ class Model:
             return []
         return [other for other, node in self.placed if node in self.nodes and self.domain(node, key) == domain]
 
-    def company(self, pod: JsonObject, name: str) -> bool:
-        terms = pod_affinity.terms(pod)
+    def satisfies_pod_affinity(self, pod: JsonObject, name: str) -> bool:
+        terms = pod_affinity.parse_terms(pod)
         for term in terms.required_anti:
             if any(term.group.matches(other, self.spaces) for other in self.neighbours(name, term.topology_key)):
                 return False
         for other, node in self.placed:
             if node not in self.nodes:
                 continue
-            for term in pod_affinity.terms(other).required_anti:
+            for term in pod_affinity.parse_terms(other).required_anti:
                 here, there = self.domain(name, term.topology_key), self.domain(node, term.topology_key)
                 if here is not None and here == there and term.group.matches(pod, self.spaces):
                     return False
@@ -129,29 +130,34 @@ class Model:
 
     def scores(self, pod: JsonObject, names: list[str], default: selectors.Selector) -> dict[str, int]:
         parts = [
-            (3, self._normal({n: self._disliked(pod, n) for n in names}, reverse=True)),
-            (2, self._normal({n: node_affinity.preference(pod, meta.labels(self.nodes[n]), n) for n in names})),
+            (3, self._normalize({n: self._untolerated_preferences(pod, n) for n in names}, reverse=True)),
+            (
+                2,
+                self._normalize(
+                    {n: node_affinity.preferred_affinity_score(pod, meta.labels(self.nodes[n]), n) for n in names}
+                ),
+            ),
             (2, self._spread(pod, names, default)),
-            (2, self._near(pod, names)),
+            (2, self._pod_affinity_scores(pod, names)),
             (1, {n: self._least(pod, n) for n in names}),
             (1, {n: self._balance(pod, n) for n in names}),
         ]
         return {name: sum(weight * part[name] for weight, part in parts) for name in names}
 
-    def _disliked(self, pod: JsonObject, name: str) -> int:
+    def _untolerated_preferences(self, pod: JsonObject, name: str) -> int:
         listed = meta.spec(self.nodes[name]).get("taints") or []
         return taints.count_untolerated_preferences(listed, meta.spec(pod).get("tolerations") or [])
 
-    def _normal(self, raw: dict[str, int], reverse: bool = False) -> dict[str, int]:
+    def _normalize(self, raw: dict[str, int], reverse: bool = False) -> dict[str, int]:
         top = max(raw.values(), default=0)
         if top == 0:
             return dict.fromkeys(raw, 100 if reverse else 0)
         return {name: 100 - value * 100 // top if reverse else value * 100 // top for name, value in raw.items()}
 
     def _least(self, pod: JsonObject, name: str) -> int:
-        has = resources.allocatable(self.nodes[name])
+        has = resources.node_allocatable(self.nodes[name])
         used = [0, 0]
-        for other in [*self.on(name), pod]:
+        for other in [*self.pods_on(name), pod]:
             cpu, memory = resources.pod_requests_for_scores(other)
             used = [used[0] + cpu, used[1] + memory]
         found = [
@@ -165,9 +171,9 @@ class Model:
         wanted = resources.pod_requests(pod)
         if not wanted.get("cpu") and not wanted.get("memory"):
             return 0
-        has = resources.allocatable(self.nodes[name])
+        has = resources.node_allocatable(self.nodes[name])
         scores = []
-        for pods in ([*self.on(name), pod], self.on(name)):
+        for pods in ([*self.pods_on(name), pod], self.pods_on(name)):
             used = {
                 key: sum(resources.pod_requests(other).get(key, 0) for other in pods) for key in ("cpu", "memory")
             }
@@ -176,33 +182,33 @@ class Model:
         return 50 + (50 + scores[0] - scores[1]) // 2
 
     def _spread(self, pod: JsonObject, names: list[str], default: selectors.Selector) -> dict[str, int]:
-        written = topology_spread.constraints(pod)
-        soft = [item for item in written if not item.hard]
+        written = topology_spread.parse_constraints(pod)
+        soft = [item for item in written if not item.is_required]
         if not written:
             soft = list(topology_spread.default_constraints(pod, default))
         if not soft:
             return dict.fromkeys(names, 0)
-        keys = [item.topology_key for item in soft if not item.default]
+        keys = [item.topology_key for item in soft if not item.is_default]
         taken = [name for name in names if all(self.domain(name, key) is not None for key in keys)]
         if not taken:
             return dict.fromkeys(names, 0)
         raw: dict[str, float] = dict.fromkeys(names, 0.0)
         for item in soft:
             domains = {self.domain(name, item.topology_key) for name in taken}
-            size = len(taken) if item.topology_key == topology_spread.HOSTNAME else len(domains)
+            size = len(taken) if item.topology_key == topology_spread.HOSTNAME_LABEL else len(domains)
             for name in names:
                 domain = self.domain(name, item.topology_key)
                 if domain is None:
                     continue
-                if item.topology_key == topology_spread.HOSTNAME:
+                if item.topology_key == topology_spread.HOSTNAME_LABEL:
                     there = [name]
                 else:
                     there = [
                         node for node in self.nodes
                         if self.domain(node, item.topology_key) == domain
                         and all(self.domain(node, key) is not None for key in keys)
-                        and (not item.honour_affinity or self.asked_for(pod, node))
-                        and (not item.honour_taints or self.tolerated(pod, node))
+                        and (not item.honour_affinity or self.matches_node_affinity(pod, node))
+                        and (not item.honour_taints or self.tolerates_taints(pod, node))
                     ]  # fmt: skip
                 raw[name] += self.count(item.group, there, False) * math.log(size + 2) + item.max_skew - 1
         rounded = {name: round(raw[name]) for name in names}
@@ -212,8 +218,8 @@ class Model:
             for name in names
         }
 
-    def _near(self, pod: JsonObject, names: list[str]) -> dict[str, int]:
-        terms = pod_affinity.terms(pod)
+    def _pod_affinity_scores(self, pod: JsonObject, names: list[str]) -> dict[str, int]:
+        terms = pod_affinity.parse_terms(pod)
         raw = dict.fromkeys(names, 0)
         for name in names:
             for sign, wishes in ((1, terms.preferred), (-1, terms.preferred_anti)):
@@ -225,7 +231,7 @@ class Model:
             for other, node in self.placed:
                 if node not in self.nodes:
                     continue
-                held = pod_affinity.terms(other)
+                held = pod_affinity.parse_terms(other)
                 for weight, term in [
                     *((1, term) for term in held.required),
                     *((term.weight, term) for term in held.preferred),

@@ -13,14 +13,14 @@ from argosy.control_plane.scheduler.extender import Extender, ExtenderError
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.host import real_host
 from argosy.wire import pki
-from argosy.wire.http import StreamHttp
+from argosy.wire.http import StreamHttpClient
 from tests.scene import real_time, scene
-from tests.unit.control_plane.scheduler.world import HEAD, pod
+from tests.unit.control_plane.scheduler.world import CONFIG_HEADER, pod
 
-OURS = {"certFile": "client.crt", "keyFile": "client.key"}
+CLIENT_TLS_FILES = {"certFile": "client.crt", "keyFile": "client.key"}
 
 
-async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def handle_request(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     await reader.readuntil(b"}")
     writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
     writer.close()
@@ -29,12 +29,12 @@ async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> 
 @pytest.mark.parametrize(
     ("given", "works"),
     [
-        ({"tlsConfig": {**OURS, "caFile": "ca.crt", "serverName": "cards.example"}}, True),
-        ({"tlsConfig": {**OURS, "caFile": "ca.crt"}, "enableHTTPS": True}, False),
+        ({"tlsConfig": {**CLIENT_TLS_FILES, "caFile": "ca.crt", "serverName": "cards.example"}}, True),
+        ({"tlsConfig": {**CLIENT_TLS_FILES, "caFile": "ca.crt"}, "enableHTTPS": True}, False),
         ({"tlsConfig": {"caFile": "ca.crt", "serverName": "cards.example"}}, False),
-        ({"tlsConfig": {**OURS, "serverName": "cards.example"}}, False),
-        ({"tlsConfig": {**OURS, "insecure": True}}, True),
-        ({"tlsConfig": OURS, "enableHTTPS": True}, True),
+        ({"tlsConfig": {**CLIENT_TLS_FILES, "serverName": "cards.example"}}, False),
+        ({"tlsConfig": {**CLIENT_TLS_FILES, "insecure": True}}, True),
+        ({"tlsConfig": CLIENT_TLS_FILES, "enableHTTPS": True}, True),
     ],
 )
 @scene(real_time)
@@ -42,18 +42,20 @@ async def test_extender_tls_verifies_both_server_and_client(
     *, given: dict[str, Any], works: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    authority = pki.Authority.create("ca", real_host())
+    authority = pki.CertificateAuthority.create("ca", real_host())
     (tmp_path / "ca.crt").write_bytes(authority.certificate)
     authority.issue("cards", hosts=["cards.example"], server=True).write(str(tmp_path / "server"))
     authority.issue("scheduler").write(str(tmp_path / "client"))
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile="ca.crt")
     tls.verify_mode = ssl.CERT_REQUIRED
     tls.load_cert_chain("server.crt", "server.key")
-    async with await asyncio.start_server(answer, "127.0.0.1", 0, ssl=tls) as server:
+    async with await asyncio.start_server(handle_request, "127.0.0.1", 0, ssl=tls) as server:
         url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
         written = json.dumps([{"urlPrefix": url, "bindVerb": "bind", "httpTimeout": "1m", **given}])
-        (settings,) = file.parse("s.yaml", f"{HEAD}extenders: {written}").extenders
-        binding = Extender(settings, StreamHttp(), lambda host, port: (host, port)).bind(PodInfo.of(pod("p")), "a")
+        (settings,) = file.parse_settings("s.yaml", f"{CONFIG_HEADER}extenders: {written}").extenders
+        binding = Extender(settings, StreamHttpClient(), lambda host, port: (host, port)).bind(
+            PodInfo.from_pod(pod("p")), "a"
+        )
         if works:
             await binding
         else:

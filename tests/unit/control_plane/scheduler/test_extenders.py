@@ -12,7 +12,7 @@ from argosy.host import Host
 from argosy.objects.types import JsonObject
 from argosy.wire.http import Request, Response
 from tests.scene import scene
-from tests.unit.control_plane.scheduler.framework.test_volume_claims import said
+from tests.unit.control_plane.scheduler.framework.test_volume_claims import scheduling_message
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 GPU = "example.com/gpu"
@@ -63,7 +63,7 @@ async def test_filter_extenders_are_chained_and_ignorable_ones_run_last(
     api.put("pods", pod("p"))
     await asyncio.sleep(1)
     assert [item["metadata"]["name"] for item in first[0]["Nodes"]["items"]] == ["a", "b", "c"]
-    assert (second[0]["NodeNames"], second[0]["Pod"]["metadata"]["name"], api.where("p")) == (["b", "c"], "p", "c")
+    assert (second[0]["NodeNames"], second[0]["Pod"]["metadata"]["name"], api.node_of("p")) == (["b", "c"], "p", "c")
 
 
 @pytest.mark.parametrize(("weight", "where"), [(1, "a"), (3, "c")])
@@ -73,7 +73,7 @@ def test_extender_score_is_scaled_by_ten_times_its_weight(weight: int, where: st
         serve(api, lambda _: [{"Host": "c", "Score": 1}, {"host": "unknown", "score": 10}])
         api.put("pods", pod("p", "3", "4Gi"))
         await asyncio.sleep(1)
-        assert api.where("p") == where
+        assert api.node_of("p") == where
 
     run(place, file(extender("prioritize", weight=weight), extender("prioritize", host="away")))
 
@@ -86,7 +86,7 @@ async def test_extender_reasons_are_reported_and_node_annotations_trigger_a_retr
     serve(api, lambda _: {"FailedNodes": {"a": "busy"}, "FailedAndUnresolvableNodes": {"b": "no card"}})
     api.put("pods", pod("p"))
     await asyncio.sleep(30)
-    assert said(api, "p") == (
+    assert scheduling_message(api, "p") == (
         "0/3 nodes are available: 1 busy, 1 no card, 1 node(s) weren't accepted by an extender. preemption: "
         "0/3 nodes are available: 1 No preemption victims found for incoming pod, "
         "2 Preemption is not helpful for scheduling."
@@ -96,7 +96,7 @@ async def test_extender_reasons_are_reported_and_node_annotations_trigger_a_retr
     noted["metadata"]["annotations"] = {"cards": "1"}
     api.put("nodes", noted)
     await asyncio.sleep(0.1)
-    assert api.where("p")
+    assert api.node_of("p")
 
 
 @pytest.mark.parametrize(
@@ -119,10 +119,10 @@ async def test_extender_failure_blocks_the_pod_unless_ignorable(
     api.put("pods", pod("gpu", extra=ONE_GPU))
     api.put("pods", pod("plain"))
     await asyncio.sleep(0.5)
-    assert message in said(api, "gpu") and api.where("plain")
+    assert message in scheduling_message(api, "gpu") and api.node_of("plain")
     serve(api, accept)
     await asyncio.sleep(1)
-    assert api.where("gpu")
+    assert api.node_of("gpu")
 
 
 @scene(run, file(extender("filter", httpTimeout="3s", **MANAGES), extender("filter", host="two")), parallel_binds=1)
@@ -136,9 +136,12 @@ async def test_slow_extender_delays_only_its_own_pods_in_priority_order(
         api.put("pods", pod(f"gpu-{number}", extra=ONE_GPU, priority=number + 1))
     api.put("pods", pod("plain"))
     await asyncio.sleep(0.1)
-    assert api.where("plain") and [question["Pod"]["metadata"]["name"] for question in asked] == ["gpu-2"]
+    assert api.node_of("plain") and [question["Pod"]["metadata"]["name"] for question in asked] == ["gpu-2"]
     await asyncio.sleep(3)
-    assert "no response within 3 s" in said(api, "gpu-2") and asked[1]["Pod"]["metadata"]["name"] == "gpu-1"
+    assert (
+        "no response within 3 s" in scheduling_message(api, "gpu-2")
+        and asked[1]["Pod"]["metadata"]["name"] == "gpu-1"
+    )
 
 
 @scene(run, file(extender("filter", **MANAGES)))
@@ -151,7 +154,7 @@ async def test_capacity_taken_during_an_extender_call_is_not_assigned_twice(
     await asyncio.sleep(1)
     api.put("pods", pod("plain", "3"))
     await asyncio.sleep(2)
-    assert api.where("plain") == "a" and "1 Insufficient cpu" in said(api, "gpu")
+    assert api.node_of("plain") == "a" and "1 Insufficient cpu" in scheduling_message(api, "gpu")
 
 
 @scene(run, file(extender("filter")))
@@ -164,7 +167,7 @@ async def test_cluster_events_during_an_extender_call_are_not_lost(
     await asyncio.sleep(1)
     api.put("nodes", node("b"))
     await asyncio.sleep(5)
-    assert api.where("p") == "b"
+    assert api.node_of("p") == "b"
     api.put("pods", pod("deleted"))
     await asyncio.sleep(1)
     api.remove("pods", "default/deleted")
@@ -181,11 +184,11 @@ async def test_bind_extender_binds_its_own_pods_without_blocking_others(
     api.put("pods", pod("gpu", extra=ONE_GPU))
     api.put("pods", pod("plain"))
     await asyncio.sleep(0.1)
-    assert api.where("plain") and asked == [
+    assert api.node_of("plain") and asked == [
         {"PodName": "gpu", "PodNamespace": "default", "PodUID": "uid-gpu", "Node": "a"}
     ]
     await asyncio.sleep(2)
-    assert "not yet" in said(api, "gpu")
+    assert "not yet" in scheduling_message(api, "gpu")
     again = serve(api, lambda _: {})
     await asyncio.sleep(30)
     assert (len(again), api.bindings) == (1, 1)
@@ -211,7 +214,11 @@ async def test_preempt_extender_has_the_final_say_on_victims(
     api.put("pods", pod("p", "4", priority=9))
     await asyncio.sleep(5)
     assert asked[0]["NodeNameToMetaVictims"]["a"] == {"Pods": [{"UID": "uid-on-a"}], "NumPDBViolations": 0}
-    assert api.deletions == deleted and message in said(api, "p") and api.where("p") == ("b" if deleted else "")
+    assert (
+        api.deletions == deleted
+        and message in scheduling_message(api, "p")
+        and api.node_of("p") == ("b" if deleted else "")
+    )
 
 
 @scene(run, file(extender("filter", host="cards.kube-system.svc")))
@@ -221,9 +228,9 @@ async def test_extender_url_with_a_service_name_resolves_to_its_endpoint(
     nodes(api)
     api.put("pods", pod("p"))
     await asyncio.sleep(0.5)
-    assert "the Service kube-system/cards has no ready endpoint" in said(api, "p")
+    assert "the Service kube-system/cards has no ready endpoint" in scheduling_message(api, "p")
     serve(api, accept, "10.244.0.9")
     metadata = {"name": "cards-1", "namespace": "kube-system", "labels": {"kubernetes.io/service-name": "cards"}}
     api.put("endpointslices", {"metadata": metadata, "endpoints": [{"addresses": ["10.244.0.9"]}]})
     await asyncio.sleep(1)
-    assert api.where("p")
+    assert api.node_of("p")

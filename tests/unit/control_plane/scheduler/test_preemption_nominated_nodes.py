@@ -24,7 +24,7 @@ NEAR_DB = {
 }
 
 
-def nominated(wanted: JsonObject, name: str) -> JsonObject:
+def with_nomination(wanted: JsonObject, name: str) -> JsonObject:
     return {**wanted, "status": {**wanted["status"], "nominatedNodeName": name}}
 
 
@@ -34,9 +34,9 @@ async def test_pod_prefers_its_nominated_node(api: FakeApi, _scheduler: Schedule
     api.put("nodes", node("empty", cpu="16"))
     api.put("pods", pod("other", "1", nodeName="full"))
     await asyncio.sleep(0.5)
-    api.put("pods", nominated(pod("p", "1", priority=10), "full"))
+    api.put("pods", with_nomination(pod("p", "1", priority=10), "full"))
     await asyncio.sleep(0.5)
-    assert api.where("p") == "full"
+    assert api.node_of("p") == "full"
 
 
 @scene(run)
@@ -53,11 +53,11 @@ async def test_nominated_pod_does_not_satisfy_another_pods_affinity(
     assert api.pod("db")["status"]["nominatedNodeName"] == "n"
     api.put("pods", pod("web", "", affinity=NEAR_DB))
     await asyncio.sleep(0.5)
-    assert api.where("web") == ""
+    assert api.node_of("web") == ""
     assert any("node(s) didn't match pod affinity rules" in text for text in api.event_texts("FailedScheduling"))
     api.remove("pods", "default/big")
     await asyncio.sleep(20)
-    assert (api.where("db"), api.where("web")) == ("n", "n")
+    assert (api.node_of("db"), api.node_of("web")) == ("n", "n")
 
 
 @scene(run)
@@ -67,7 +67,7 @@ async def test_nomination_is_cleared_when_preemption_can_no_longer_help(
     api.put("nodes", node("n", cpu="2"))
     api.put("pods", pod("more", "2", nodeName="n", priority=100))
     await asyncio.sleep(0.5)
-    api.put("pods", nominated(pod("p", "1", priority=10), "n"))
+    api.put("pods", with_nomination(pod("p", "1", priority=10), "n"))
     await asyncio.sleep(0.5)
     assert not api.pod("p")["status"].get("nominatedNodeName")
     assert not scheduler._nominated
@@ -88,7 +88,7 @@ async def test_higher_priority_pod_takes_over_the_nomination(api: FakeApi, sched
     assert not api.pod("middle")["status"].get("nominatedNodeName")
     api.remove("pods", "default/low")
     await asyncio.sleep(15)
-    assert (api.where("high"), api.where("middle")) == ("n", "")
+    assert (api.node_of("high"), api.node_of("middle")) == ("n", "")
 
 
 @scene(run)
@@ -103,10 +103,10 @@ async def test_deleting_a_nominated_pod_frees_its_reserved_capacity(
     await asyncio.sleep(0.5)
     api.put("pods", pod("small", "1"))
     await asyncio.sleep(0.5)
-    assert api.where("small") == ""
+    assert api.node_of("small") == ""
     api.remove("pods", "default/high")
     await asyncio.sleep(12)
-    assert api.where("small") == "n"
+    assert api.node_of("small") == "n"
 
 
 @scene(run)
@@ -128,7 +128,7 @@ async def test_rejected_binding_is_reported_and_the_pod_is_retried(
     assert condition["message"].startswith("binding rejected: ")
     assert [text for text in api.event_texts("FailedScheduling") if text == condition["message"]]
     await asyncio.sleep(3)
-    assert api.where("p") == "b"
+    assert api.node_of("p") == "b"
 
 
 def victims(placed: list[tuple[JsonObject, str]], **budget: Any) -> list[str]:
@@ -136,29 +136,31 @@ def victims(placed: list[tuple[JsonObject, str]], **budget: Any) -> list[str]:
     for name in ("a", "b"):
         snapshot.put_node(node(name, cpu="1"))
     for other, name in placed:
-        snapshot.put_pod(PodInfo.of(other), name)
-    info, profile = PodInfo.of(pod("p", "1", priority=10)), default_profile()
-    misfit = cycle.decide(info, snapshot, profile, SeededRng(1))
-    assert isinstance(misfit, cycle.Misfit)
+        snapshot.put_pod(PodInfo.from_pod(other), name)
+    info, profile = PodInfo.from_pod(pod("p", "1", priority=10)), default_profile()
+    misfit = cycle.select_node(info, snapshot, profile, SeededRng(1))
+    assert isinstance(misfit, cycle.FitFailure)
     budgets = [budget] if budget else []
-    found, _ = preemption.candidates(info, misfit, snapshot, profile, lambda _: budgets, preemption.Search())
-    chosen = min(found, key=preemption.Candidate.rank, default=None)
+    found, _ = preemption.find_candidates(
+        info, misfit, snapshot, profile, lambda _: budgets, preemption.CandidateLimits()
+    )
+    chosen = min(found, key=preemption.PreemptionCandidate.rank, default=None)
     assert chosen is not None
     return [meta.name(victim.pod) for victim in chosen.victims]
 
 
-def started(wanted: JsonObject, when: str) -> JsonObject:
+def with_start_time(wanted: JsonObject, when: str) -> JsonObject:
     return {**wanted, "status": {"startTime": when}}
 
 
 def test_node_whose_top_victims_started_latest_is_chosen() -> None:
-    old = [started(pod(f"a{n}", "500m", priority=3), f"2026-01-0{n}T00:00:00Z") for n in (1, 9)]
-    young = [started(pod(f"b{n}", "500m", priority=3), f"2026-01-0{n}T00:00:00Z") for n in (2, 3)]
+    old = [with_start_time(pod(f"a{n}", "500m", priority=3), f"2026-01-0{n}T00:00:00Z") for n in (1, 9)]
+    young = [with_start_time(pod(f"b{n}", "500m", priority=3), f"2026-01-0{n}T00:00:00Z") for n in (2, 3)]
     assert victims([(each, "a") for each in old] + [(each, "b") for each in young]) == ["b2", "b3"]
 
 
 def test_unstarted_pod_counts_as_the_youngest_victim() -> None:
-    first = started(pod("x", "1", priority=3), "2026-01-01T00:00:00Z")
+    first = with_start_time(pod("x", "1", priority=3), "2026-01-01T00:00:00Z")
     assert victims([(first, "a"), (pod("y", "1", priority=3), "b")]) == ["y"]
 
 
@@ -182,9 +184,9 @@ def test_preemptor_waits_only_for_pods_terminating_by_preemption() -> None:
     snapshot.put_node(node("n"))
     leaving = pod("x")
     leaving["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    snapshot.put_pod(PodInfo.of(leaving), "n")
-    info = PodInfo.of(pod("p", priority=10))
-    assert preemption.not_eligible(info, "n", snapshot) == ""
-    condition = conditions.make("DisruptionTarget", True, "t", "PreemptionByScheduler")
-    snapshot.put_pod(PodInfo.of({**leaving, "status": {"conditions": [condition]}}), "n")
-    assert preemption.not_eligible(info, "n", snapshot) == preemption.TERMINATING
+    snapshot.put_pod(PodInfo.from_pod(leaving), "n")
+    info = PodInfo.from_pod(pod("p", priority=10))
+    assert preemption.ineligibility_reason(info, "n", snapshot) == ""
+    condition = conditions.new_condition("DisruptionTarget", True, "t", "PreemptionByScheduler")
+    snapshot.put_pod(PodInfo.from_pod({**leaving, "status": {"conditions": [condition]}}), "n")
+    assert preemption.ineligibility_reason(info, "n", snapshot) == preemption.VICTIM_TERMINATING_MESSAGE

@@ -37,7 +37,7 @@ async def test_replicaset_pods_are_spread_across_nodes(api: FakeApi, _scheduler:
     await asyncio.sleep(1)
     assert api.nodes_of_pods() == {"node-0": 1, "node-1": 1, "node-2": 1}
     assert sorted(api.event_texts("Scheduled")) == sorted(
-        f"Successfully assigned default/web-{n} to {api.where(f'web-{n}')}" for n in range(3)
+        f"Successfully assigned default/web-{n} to {api.node_of(f'web-{n}')}" for n in range(3)
     )
 
 
@@ -82,11 +82,11 @@ async def test_unschedulable_pod_reports_why_and_is_bound_once_it_fits(
     assert condition is not None
     assert (condition["status"], condition["reason"], condition["message"]) == ("False", "Unschedulable", said)
     assert api.event_texts("FailedScheduling") == [said]
-    assert api.where("big") == ""
+    assert api.node_of("big") == ""
     await asyncio.sleep(5)
     api.put("nodes", node("large"))
     await asyncio.sleep(0.5)
-    assert api.where("big") == "large"
+    assert api.node_of("big") == "large"
     assert conditions.is_true(api.pod("big"), "PodScheduled")
 
 
@@ -106,10 +106,10 @@ async def test_capacity_freed_by_other_pods_is_used(api: FakeApi, _scheduler: Sc
     await asyncio.sleep(0.5)
     api.put("pods", pod("second", "800m"))
     await asyncio.sleep(3)
-    assert (api.where("first"), api.where("second")) == ("only", "")
+    assert (api.node_of("first"), api.node_of("second")) == ("only", "")
     api.put("pods", {**api.pod("first"), "status": {"phase": "Succeeded"}})
     await asyncio.sleep(0.5)
-    assert api.where("second") == "only"
+    assert api.node_of("second") == "only"
 
 
 @scene(run, parallel_binds=8)
@@ -122,8 +122,8 @@ async def test_a_burst_never_overfills_a_node(api: FakeApi, scheduler: Scheduler
     await asyncio.sleep(10)
     assert api.nodes_of_pods() == {f"n{number}": 20 for number in range(5)}
     assert 1 < api.most_bindings_at_once <= 8
-    assert scheduler.queue.waiting["unschedulable"] == 20
-    assert scheduler.placed == 100
+    assert scheduler.queue.pending_counts["unschedulable"] == 20
+    assert scheduler.placed_count == 100
 
 
 @scene(run)
@@ -134,10 +134,10 @@ async def test_failed_binding_is_retried_and_its_reservation_released(
     api.bind_failures = [errors.unavailable("away")]
     api.put("pods", pod("a", "1"))
     await asyncio.sleep(0.5)
-    assert api.where("a") == ""
-    assert scheduler.snapshot.placement("uid-a") == ""
+    assert api.node_of("a") == ""
+    assert scheduler.snapshot.node_of_pod("uid-a") == ""
     await asyncio.sleep(2)
-    assert api.where("a") == "only"
+    assert api.node_of("a") == "only"
     assert api.bindings == 2
 
 
@@ -151,7 +151,7 @@ async def test_a_pod_that_is_gone_is_not_tried_again(api: FakeApi, scheduler: Sc
     await asyncio.sleep(30)
     assert api.bindings == 1
     assert len(scheduler.queue) == 0
-    assert scheduler.snapshot.pods_on("only") == []
+    assert scheduler.snapshot.pods_on_node("only") == []
 
 
 @scene(run)
@@ -167,8 +167,10 @@ async def test_pod_recreated_during_binding_leaves_no_stale_state(
     api.remove("pods", "default/a")
     api.put("pods", second)
     await asyncio.sleep(30)
-    assert api.where("a") == "only" and [info.uid for info in scheduler.snapshot.pods_on("only")] == ["another"]
-    assert len(scheduler.queue) == 0 and not scheduler.queue._under_way
+    assert api.node_of("a") == "only" and [info.uid for info in scheduler.snapshot.pods_on_node("only")] == [
+        "another"
+    ]
+    assert len(scheduler.queue) == 0 and not scheduler.queue._in_flight
 
 
 @scene(run)
@@ -178,7 +180,7 @@ async def test_higher_priority_pod_is_scheduled_first(api: FakeApi, _scheduler: 
     await asyncio.sleep(20)
     api.put("nodes", node("only", cpu="1"))
     await asyncio.sleep(15)
-    assert (api.where("low"), api.where("high")) == ("", "only")
+    assert (api.node_of("low"), api.node_of("high")) == ("", "only")
 
 
 @scene(run)
@@ -194,7 +196,7 @@ async def test_gated_deleted_and_foreign_pods_are_left_alone(api: FakeApi, sched
     assert len(scheduler.queue) == 0
     api.put("pods", pod("gated"))
     await asyncio.sleep(1)
-    assert api.where("gated") == "only"
+    assert api.node_of("gated") == "only"
 
 
 @scene(run)
@@ -202,11 +204,11 @@ async def test_uncordoning_lets_pods_in(api: FakeApi, _scheduler: Scheduler, _ho
     api.put("nodes", node("only", unschedulable=True, taints=[CORDON]))
     api.put("pods", pod("a"))
     await asyncio.sleep(30)
-    assert api.where("a") == ""
+    assert api.node_of("a") == ""
     assert "1 node(s) were unschedulable" in api.event_texts("FailedScheduling")[0]
     api.put("nodes", node("only"))
     await asyncio.sleep(0.5)
-    assert api.where("a") == "only"
+    assert api.node_of("a") == "only"
 
 
 @scene(run)
@@ -221,11 +223,11 @@ async def test_pods_bound_externally_are_accounted_on_their_nodes(
     await asyncio.sleep(0.5)
     api.put("pods", pod("b", "600m"))
     await asyncio.sleep(5)
-    assert api.where("b") == ""
-    assert [meta.name(info.pod) for info in scheduler.snapshot.pods_on("n2")] == ["early"]
+    assert api.node_of("b") == ""
+    assert [meta.name(info.pod) for info in scheduler.snapshot.pods_on_node("n2")] == ["early"]
     api.remove("pods", "default/early")
     await asyncio.sleep(5)
-    assert api.where("b") == "n2"
+    assert api.node_of("b") == "n2"
 
 
 @scene(run)
@@ -245,4 +247,4 @@ async def test_sidecars_count_in_scores_and_hold_their_host_ports(
     api.put("pods", pod("p"))
     api.put("pods", pod("port", ports=[{"hostPort": 80}], nodeSelector={"kubernetes.io/hostname": "a"}))
     await asyncio.sleep(1)
-    assert api.where("p") == "b" and "1 node(s) didn't have free ports" in api.event_texts("FailedScheduling")[0]
+    assert api.node_of("p") == "b" and "1 node(s) didn't have free ports" in api.event_texts("FailedScheduling")[0]

@@ -5,13 +5,13 @@ import logging
 
 import pytest
 
-from argosy.control_plane.scheduler.scheduler import NAMED_NODES, Scheduler
+from argosy.control_plane.scheduler.scheduler import MAX_LOGGED_NODES, Scheduler
 from argosy.host import Host
 from tests.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 
-async def said(api: FakeApi, caplog: pytest.LogCaptureFixture, level: int, cpu: str) -> list[str]:
+async def scheduling_log_lines(api: FakeApi, caplog: pytest.LogCaptureFixture, level: int, cpu: str) -> list[str]:
     """Schedule one pod and return its log lines. Of 30 nodes, 20 have under one CPU and one is much larger."""
     caplog.set_level(level, "scheduler.scheduler")
     for number in range(30):
@@ -25,14 +25,16 @@ async def said(api: FakeApi, caplog: pytest.LogCaptureFixture, level: int, cpu: 
 async def test_binding_is_logged_in_one_line(
     api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture
 ) -> None:
-    assert await said(api, caplog, logging.INFO, "1") == ["bound pod=default/web node=n25 evaluated=30 feasible=10"]
+    assert await scheduling_log_lines(api, caplog, logging.INFO, "1") == [
+        "bound pod=default/web node=n25 evaluated=30 feasible=10"
+    ]
 
 
 @scene(run)
 async def test_unschedulable_pod_is_logged_with_the_reason(
     api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture
 ) -> None:
-    (line,) = await said(api, caplog, logging.INFO, "100")
+    (line,) = await scheduling_log_lines(api, caplog, logging.INFO, "100")
     assert line.startswith(
         'pod is unschedulable pod=default/web evaluated=30 why="0/30 nodes are available: 30 Insufficient'
     )
@@ -42,10 +44,10 @@ async def test_unschedulable_pod_is_logged_with_the_reason(
 async def test_debug_log_shows_filter_results_and_scores(
     api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture
 ) -> None:
-    ruled_out, *scored, _bound = await said(api, caplog, logging.DEBUG, "1")
+    ruled_out, *scored, _bound = await scheduling_log_lines(api, caplog, logging.DEBUG, "1")
     assert ruled_out == "ruled out pod=default/web filter=NodeResourcesFit count=20 nodes=n0,n1,n2,n3,n4"
     pairs = [dict(word.split("=") for word in line.split()[2:]) for line in scored]
     nodes, totals = [each.pop("node") for each in pairs], [int(each.pop("total")) for each in pairs]
-    assert nodes[0] == "n25" and len(set(nodes)) == NAMED_NODES
+    assert nodes[0] == "n25" and len(set(nodes)) == MAX_LOGGED_NODES
     assert totals[0] > totals[1] and totals == [sum(map(int, each.values())) for each in pairs]
     assert int(pairs[0]["NodeResourcesFit"]) > int(pairs[1]["NodeResourcesFit"])

@@ -10,15 +10,15 @@ from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
-from tests.unit.control_plane.apiserver.conftest import Api, running
+from tests.unit.control_plane.apiserver.conftest import RunningApiServer, run_api_server
 from tests.unit.control_plane.scheduler.world import node, pod
 
-PATIENCE_S = 20.0
+TIMEOUT_S = 20.0
 
 
-async def until(check: Callable[[], Awaitable[Any]]) -> Any:
+async def wait_until(check: Callable[[], Awaitable[Any]]) -> Any:
     """Poll `check` until it returns a true value, and return that value."""
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
             found = await check()
             if found:
@@ -26,40 +26,40 @@ async def until(check: Callable[[], Awaitable[Any]]) -> Any:
             await asyncio.sleep(0.02)
 
 
-def plain(obj: JsonObject) -> JsonObject:
+def without_uid(obj: JsonObject) -> JsonObject:
     metadata = {key: value for key, value in obj["metadata"].items() if key != "uid"}
     return {**obj, "metadata": metadata}
 
 
 @scene(real_time)
 async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> None:
-    async with running(tmp_path) as api:
+    async with run_api_server(tmp_path) as api:
         await api.account()
         scheduler = await _started(api)
         nodes = api.client().resource("", "v1", "nodes")
-        await nodes.create(plain(node("small", cpu="1")))
+        await nodes.create(without_uid(node("small", cpu="1")))
         await _status(api, "small", "1")
-        await api.pods.create(plain(pod("fits", "500m")), namespace="default")
+        await api.pods.create(without_uid(pod("fits", "500m")), namespace="default")
 
         async def bound(name: str) -> str:
             return str((await api.pods.get(name, namespace="default"))["spec"].get("nodeName", ""))
 
-        assert await until(lambda: bound("fits")) == "small"
+        assert await wait_until(lambda: bound("fits")) == "small"
         found = await api.pods.get("fits", namespace="default")
         assert conditions.is_true(found, "PodScheduled")
 
-        await api.pods.create(plain(pod("large", "2")), namespace="default")
+        await api.pods.create(without_uid(pod("large", "2")), namespace="default")
 
         async def told() -> JsonObject | None:
             return conditions.get(await api.pods.get("large", namespace="default"), "PodScheduled")
 
-        condition = await until(told)
+        condition = await wait_until(told)
         assert (condition["status"], condition["reason"]) == ("False", "Unschedulable")
         assert condition["observedGeneration"] == 1
         assert condition["message"].startswith("0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes")
-        await nodes.create(plain(node("big", cpu="4")))
+        await nodes.create(without_uid(node("big", cpu="4")))
         await _status(api, "big", "4")
-        assert await until(lambda: bound("large")) == "big"
+        assert await wait_until(lambda: bound("large")) == "big"
 
         events = api.client().resource("", "v1", "events")
 
@@ -67,7 +67,7 @@ async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> N
             found = [event["reason"] for event in (await events.list(namespace="default")).items]
             return sorted(found) if len(found) >= 3 else None
 
-        assert await until(said) == ["FailedScheduling", "Scheduled", "Scheduled"]
+        assert await wait_until(said) == ["FailedScheduling", "Scheduled", "Scheduled"]
         lease = (
             await api.client()
             .resource("coordination.k8s.io", "v1", "leases")
@@ -78,7 +78,7 @@ async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> N
         await asyncio.gather(scheduler, return_exceptions=True)
 
 
-async def _status(api: Api, name: str, cpu: str) -> None:
+async def _status(api: RunningApiServer, name: str, cpu: str) -> None:
     """Report a node's capacity and remove its initial taint, as the kubelet and node controller do."""
     nodes = api.client().resource("", "v1", "nodes")
     found = await nodes.get(name)
@@ -88,14 +88,14 @@ async def _status(api: Api, name: str, cpu: str) -> None:
     assert meta.status(await nodes.get(name))["allocatable"]["cpu"] == cpu
 
 
-async def _started(api: Api) -> asyncio.Task[None]:
+async def _started(api: RunningApiServer) -> asyncio.Task[None]:
     config = Config(api_servers=(api.address,), identity="scheduler-1")
     return asyncio.create_task(Scheduler(config, api.host, api.client("system:kube-scheduler", "x")).run())
 
 
 @scene(real_time)
 async def test_preemption_works_against_a_real_api_server(*, tmp_path: Path) -> None:
-    async with running(tmp_path) as api:
+    async with run_api_server(tmp_path) as api:
         await api.account()
         classes = api.client().resource("scheduling.k8s.io", "v1", "priorityclasses")
         await classes.create(
@@ -107,23 +107,23 @@ async def test_preemption_works_against_a_real_api_server(*, tmp_path: Path) -> 
             }
         )
         nodes = api.client().resource("", "v1", "nodes")
-        await nodes.create(plain(node("only", cpu="1")))
+        await nodes.create(without_uid(node("only", cpu="1")))
         await _status(api, "only", "1")
         scheduler = await _started(api)
-        await api.pods.create(plain(pod("low", "1")), namespace="default")
+        await api.pods.create(without_uid(pod("low", "1")), namespace="default")
 
         async def low_bound() -> bool:
             found = await api.pods.get("low", namespace="default")
             return found["spec"].get("nodeName") == "only"
 
-        await until(low_bound)
-        await api.pods.create(plain(pod("high", "1", priorityClassName="high")), namespace="default")
+        await wait_until(low_bound)
+        await api.pods.create(without_uid(pod("high", "1", priorityClassName="high")), namespace="default")
 
         async def low_leaves() -> JsonObject | None:
             found = await api.pods.get("low", namespace="default")
             return found if meta.is_deleting(found) else None
 
-        leaving = await until(low_leaves)
+        leaving = await wait_until(low_leaves)
         assert conditions.is_true(leaving, "DisruptionTarget")
         assert conditions.is_true(leaving, "PodScheduled")
         await api.pods.delete("low", namespace="default", grace_period_s=0)
@@ -132,7 +132,7 @@ async def test_preemption_works_against_a_real_api_server(*, tmp_path: Path) -> 
             found = await api.pods.get("high", namespace="default")
             return found if found["spec"].get("nodeName") else None
 
-        placed = await until(high_bound)
+        placed = await wait_until(high_bound)
         assert meta.spec(placed)["priority"] == 9
         scheduler.cancel()
         await asyncio.gather(scheduler, return_exceptions=True)

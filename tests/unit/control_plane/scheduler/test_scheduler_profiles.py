@@ -10,18 +10,24 @@ from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.host import Host
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.scheduler.framework.test_volume_claims import claim, said, storage_class, using, volume
+from tests.unit.control_plane.scheduler.framework.test_volume_claims import (
+    make_pvc,
+    pod_with_pvcs,
+    scheduling_message,
+    storage_class,
+    volume,
+)
 from tests.unit.control_plane.scheduler.test_scheduler import owner, replica_set
-from tests.unit.control_plane.scheduler.test_scheduler_waking import GATE, REQUIRED, TAINT, WEB, ZONE, near
+from tests.unit.control_plane.scheduler.test_scheduler_waking import GATE, REQUIRED, TAINT, WEB, ZONE, web_affinity
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 GPU = "example.com/gpu"
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 IN_ZONE = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["1"]}]}
-WISH = [{"weight": 1, "preference": IN_ZONE}]
-LIKES_WEB = {"podAffinity": {PREFERRED: [{"weight": 9, "podAffinityTerm": near("x")["x"][REQUIRED][0]}]}}
+ZONE_PREFERENCE = [{"weight": 1, "preference": IN_ZONE}]
+LIKES_WEB = {"podAffinity": {PREFERRED: [{"weight": 9, "podAffinityTerm": web_affinity("x")["x"][REQUIRED][0]}]}}
 SMALL, LARGE = node("small", labels={ZONE: "1"}), node("large", "8", "16Gi", labels={ZONE: "2"})
-WANTS = {"cpu": "1", "memory": "2Gi"}
+REQUESTS = {"cpu": "1", "memory": "2Gi"}
 
 
 def arguments(name: str, **given: Any) -> JsonObject:
@@ -37,7 +43,7 @@ def ratio(*points: tuple[int, int], **more: Any) -> JsonObject:
     return strategy("RequestedToCapacityRatio", requestedToCapacityRatio={"shape": shape}, **more)
 
 
-def off(point: str, name: str) -> JsonObject:
+def disable_plugin(point: str, name: str) -> JsonObject:
     return {"plugins": {point: {"disabled": [{"name": name}]}}}
 
 
@@ -50,15 +56,15 @@ def gpus(name: str, count: int) -> JsonObject:
     return node(name, extra={GPU: str(count)})
 
 
-OF_WEB = {"labels": WEB, "owner": owner("web"), **WANTS}
+WEB_POD_OPTIONS = {"labels": WEB, "owner": owner("web"), **REQUESTS}
 WEB_ON_LARGE = pod("web", labels=WEB, nodeName="large")
 CASES: dict[str, tuple[JsonObject, list[JsonObject], dict[str, Any], tuple[str, str]]] = {
-    "MostAllocated": (strategy("MostAllocated"), [SMALL, LARGE], WANTS, ("large", "small")),
-    "a rising shape": (ratio((0, 0), (100, 10)), [SMALL, LARGE], WANTS, ("large", "small")),
+    "MostAllocated": (strategy("MostAllocated"), [SMALL, LARGE], REQUESTS, ("large", "small")),
+    "a rising shape": (ratio((0, 0), (100, 10)), [SMALL, LARGE], REQUESTS, ("large", "small")),
     "a shape with a peak": (
         ratio((0, 0), (25, 10), (50, 0)),
         [SMALL, LARGE, node("tiny", "2", "4Gi")],
-        WANTS,
+        REQUESTS,
         ("large", "small"),
     ),
     "devices are packed": (
@@ -68,33 +74,33 @@ CASES: dict[str, tuple[JsonObject, list[JsonObject], dict[str, Any], tuple[str, 
             node("large", extra={GPU: "2"}),
             node("huge", "8", "16Gi", extra={GPU: "8"}),
         ],
-        {**WANTS, "extra": {GPU: "1"}},
+        {**REQUESTS, "extra": {GPU: "1"}},
         ("huge", "large"),
     ),
     "devices are balanced": (
         arguments("NodeResourcesBalancedAllocation", resources=[{"name": name} for name in ("cpu", "memory", GPU)]),
         [node("large", "4200m", "8600Mi", extra={GPU: "1"}), gpus("small", 4)],
-        {**WANTS, "extra": {GPU: "1"}},
+        {**REQUESTS, "extra": {GPU: "1"}},
         ("large", "small"),
     ),
     "a weight": (
         {"plugins": {"score": {"enabled": [{"name": "NodeResourcesFit", "weight": 50}]}}},
         [SMALL, LARGE],
-        {**WANTS, "affinity": {"nodeAffinity": {PREFERRED: WISH}}},
+        {**REQUESTS, "affinity": {"nodeAffinity": {PREFERRED: ZONE_PREFERENCE}}},
         ("small", "large"),
     ),
     "a score is off": (
-        off("score", "NodeAffinity"),
+        disable_plugin("score", "NodeAffinity"),
         [SMALL, LARGE],
-        {**WANTS, "affinity": {"nodeAffinity": {PREFERRED: WISH}}},
+        {**REQUESTS, "affinity": {"nodeAffinity": {PREFERRED: ZONE_PREFERENCE}}},
         ("small", "large"),
     ),
-    "a filter is off": (off("filter", "TaintToleration"), [node("a", taints=TAINT)], {}, ("", "a")),
-    "off everywhere": (off("multiPoint", "NodeResourcesFit"), [SMALL], {"cpu": "9"}, ("", "small")),
-    "no scores": (off("score", "*"), [SMALL, LARGE], {"cpu": "5"}, ("large", "large")),
-    "no gates": (off("preEnqueue", "SchedulingGates"), [SMALL], {"schedulingGates": GATE}, ("", "small")),
+    "a filter is off": (disable_plugin("filter", "TaintToleration"), [node("a", taints=TAINT)], {}, ("", "a")),
+    "off everywhere": (disable_plugin("multiPoint", "NodeResourcesFit"), [SMALL], {"cpu": "9"}, ("", "small")),
+    "no scores": (disable_plugin("score", "*"), [SMALL, LARGE], {"cpu": "5"}, ("large", "large")),
+    "no gates": (disable_plugin("preEnqueue", "SchedulingGates"), [SMALL], {"schedulingGates": GATE}, ("", "small")),
     "no preemption": (
-        off("postFilter", "DefaultPreemption"),
+        disable_plugin("postFilter", "DefaultPreemption"),
         [SMALL, pod("low", "4", nodeName="small")],
         {"cpu": "4", "priority": 1},
         ("small", ""),
@@ -120,37 +126,37 @@ CASES: dict[str, tuple[JsonObject, list[JsonObject], dict[str, Any], tuple[str, 
     "added affinity": (
         arguments("NodeAffinity", addedAffinity={REQUIRED: {"nodeSelectorTerms": [IN_ZONE]}}),
         [SMALL, LARGE],
-        WANTS,
+        REQUESTS,
         ("large", "small"),
     ),
     "an added wish": (
-        arguments("NodeAffinity", addedAffinity={PREFERRED: WISH}),
+        arguments("NodeAffinity", addedAffinity={PREFERRED: ZONE_PREFERENCE}),
         [SMALL, LARGE],
-        WANTS,
+        REQUESTS,
         ("large", "small"),
     ),
     "a default constraint": (
         spread(),
         [node("small", pods=0, labels={ZONE: "1"}), LARGE, WEB_ON_LARGE],
-        OF_WEB,
+        WEB_POD_OPTIONS,
         ("large", ""),
     ),
     "no default constraints": (
         arguments("PodTopologySpread", defaultingType="List"),
         [SMALL, LARGE, WEB_ON_LARGE],
-        OF_WEB,
+        WEB_POD_OPTIONS,
         ("small", "large"),
     ),
     "others' needs weigh nothing": (
         arguments("InterPodAffinity", hardPodAffinityWeight=0),
-        [SMALL, LARGE, pod("x", nodeName="small", affinity=near("podAffinity"))],
-        {"labels": WEB, **WANTS},
+        [SMALL, LARGE, pod("x", nodeName="small", affinity=web_affinity("podAffinity"))],
+        {"labels": WEB, **REQUESTS},
         ("small", "large"),
     ),
     "others' wishes are ignored": (
         arguments("InterPodAffinity", ignorePreferredTermsOfExistingPods=True),
         [SMALL, LARGE, pod("x", nodeName="small", affinity=LIKES_WEB)],
-        {"labels": WEB, **WANTS},
+        {"labels": WEB, **REQUESTS},
         ("small", "large"),
     ),
     "one candidate is enough": (
@@ -174,7 +180,7 @@ def test_profile_changes_placement_from_the_default(case: str) -> None:
             api.put(f"{obj['kind'].lower()}s", obj)
         api.put("pods", pod("p", **spec, schedulerName="other" if found else "default-scheduler"))
         await asyncio.sleep(5)
-        found.append(api.where("p"))
+        found.append(api.node_of("p"))
 
     run(place, file)
     run(place, file)
@@ -212,19 +218,19 @@ async def test_volume_binding_timeout_comes_from_the_profile(
 ) -> None:
     api.put("nodes", SMALL)
     api.put("storageclasses", storage_class("local", provisioner="example.com/slow"))
-    api.put("persistentvolumeclaims", claim("data"))
-    api.put("pods", using("p", "data"))
+    api.put("persistentvolumeclaims", make_pvc("data"))
+    api.put("pods", pod_with_pvcs("p", "data"))
     await asyncio.sleep(7.5)
-    assert "context deadline exceeded" in said(api, "p")
+    assert "context deadline exceeded" in scheduling_message(api, "p")
 
 
-@scene(run, "profiles: " + json.dumps([off("filter", "*")]))
+@scene(run, "profiles: " + json.dumps([disable_plugin("filter", "*")]))
 async def test_pvcs_must_exist_even_with_filters_disabled(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", SMALL)
-    api.put("pods", using("p", "data"))
+    api.put("pods", pod_with_pvcs("p", "data"))
     await asyncio.sleep(2)
-    assert 'persistentvolumeclaim "data" not found' in said(api, "p")
+    assert 'persistentvolumeclaim "data" not found' in scheduling_message(api, "p")
     api.put("persistentvolumes", volume("disk", "elsewhere"))
-    api.put("persistentvolumeclaims", claim("data", volume="disk"))
+    api.put("persistentvolumeclaims", make_pvc("data", volume="disk"))
     await asyncio.sleep(2)
-    assert api.where("p") == "small"
+    assert api.node_of("p") == "small"

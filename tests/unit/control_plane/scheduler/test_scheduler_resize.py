@@ -12,7 +12,7 @@ from tests.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 
-def resizing(asked: str, allocated: str, actual: str, reason: str = "", name: str = "p") -> JsonObject:
+def resizing_pod(asked: str, allocated: str, actual: str, reason: str = "", name: str = "p") -> JsonObject:
     made = pod(name, asked, nodeName="n")
     status = {"name": "c", "allocatedResources": {"cpu": allocated}, "resources": {"requests": {"cpu": actual}}}
     pending = [{"type": "PodResizePending", "status": "True", "reason": reason}] if reason else []
@@ -31,9 +31,9 @@ def resizing(asked: str, allocated: str, actual: str, reason: str = "", name: st
     ],
 )
 def test_requests_while_resizing(asked: str, allocated: str, actual: str, reason: str, counted: int) -> None:
-    made = resizing(asked, allocated, actual, reason)
+    made = resizing_pod(asked, allocated, actual, reason)
     assert resources.pod_requests(made)["cpu"] == counted
-    assert resources.spec_requests(made)["cpu"] == resources.amount("cpu", asked)
+    assert resources.spec_requests(made)["cpu"] == resources.parse_amount("cpu", asked)
 
 
 def test_container_without_status_resources_counts_by_its_spec() -> None:
@@ -45,10 +45,10 @@ def test_container_without_status_resources_counts_by_its_spec() -> None:
 @scene(run)
 async def test_capacity_is_held_until_a_downsize_completes(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", node("n", cpu="4"))
-    api.put("pods", resizing("1", "3", "3"))
+    api.put("pods", resizing_pod("1", "3", "3"))
     api.put("pods", pod("waits", "2"))
     await asyncio.sleep(1)
-    assert api.where("waits") == ""
-    api.put("pods", resizing("1", "1", "1"))
+    assert api.node_of("waits") == ""
+    api.put("pods", resizing_pod("1", "1", "1"))
     await asyncio.sleep(5)
-    assert api.where("waits") == "n"
+    assert api.node_of("waits") == "n"

@@ -13,12 +13,12 @@ from argosy.host import Host
 from argosy.kinds import KINDS
 from argosy.objects import conditions, errors, field_selectors, meta
 from argosy.objects.types import JsonObject
-from argosy.sdk.builtin_resources import Builtin, BuiltinResources
-from argosy.sdk.traffic import Traffic
-from argosy.wire.http import MemoryHttp
+from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
+from argosy.sdk.traffic import WriteTracker
+from argosy.wire.http import MemoryHttpClient
 from tests.sim import virtual
 
-HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+CONFIG_HEADER = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 
 
 def node(name: str, cpu: str = "4", memory: str = "8Gi", pods: int = 110, **spec: Any) -> JsonObject:
@@ -46,7 +46,7 @@ def pod(name: str, cpu: str = "", memory: str = "", **spec: Any) -> JsonObject:
 class FakeResource:
     def __init__(self, api: "FakeApi", group: str, version: str, plural: str) -> None:
         self.api, self.group, self.version, self.plural = api, group, version, plural
-        self.kind = KINDS.resource(group, plural)
+        self.kind = KINDS.get_by_resource(group, plural)
 
     def lean(self) -> "FakeResource":
         return self
@@ -58,7 +58,7 @@ class FakeResource:
 
     def _matcher(self, options: Any) -> Callable[[JsonObject], bool]:
         assert self.kind is not None
-        return field_selectors.parse(options.get("fields", "")).matcher(self.kind.fields)
+        return field_selectors.parse(options.get("fields", "")).build_matcher(self.kind.fields)
 
     async def watch_batches(self, **options: Any) -> AsyncIterator[Sequence[Event]]:
         matches = self._matcher(options)
@@ -92,7 +92,7 @@ class FakeResource:
             if found["spec"].get("nodeName"):
                 raise errors.conflict("", "pods", name, "already assigned")
             target = obj["target"]["name"]
-            scheduled = conditions.make("PodScheduled", "True", "t")
+            scheduled = conditions.new_condition("PodScheduled", "True", "t")
             status = {**found["status"], "conditions": conditions.with_condition((), scheduled)}
             self.api.put("pods", {**found, "spec": {**found["spec"], "nodeName": target}, "status": status})
             return {}
@@ -132,10 +132,10 @@ class FakeResource:
 
 
 class FakeApi(BuiltinResources):
-    pods = Builtin()
+    pods = BuiltinResourceAttribute()
 
     def __init__(self) -> None:
-        self.traffic = Traffic()
+        self.traffic = WriteTracker()
         self.objects: dict[tuple[str, str], JsonObject] = {}
         self.history: list[tuple[int, str, JsonObject | None, JsonObject | None]] = []
         self.revision = 1
@@ -144,7 +144,7 @@ class FakeApi(BuiltinResources):
         self.deletions: list[str] = []
         self.graceful = False
         """Deleted objects stay, marked, until a test removes them."""
-        self.http = MemoryHttp()
+        self.http = MemoryHttpClient()
         """The in-memory HTTP network on which extenders are served."""
         self.delete_takes_s = 0.0
         self.bindings = 0
@@ -170,14 +170,14 @@ class FakeApi(BuiltinResources):
         new = {**obj, "metadata": {**obj["metadata"], "resourceVersion": str(self.revision)}}
         old = self.objects.get(key)
         self.objects[key] = new
-        self._tell(plural, old, new)
+        self._record_change(plural, old, new)
         return new
 
     def remove(self, plural: str, key: str) -> None:
         self.revision += 1
-        self._tell(plural, self.objects.pop((plural, key)), None)
+        self._record_change(plural, self.objects.pop((plural, key)), None)
 
-    def _tell(self, plural: str, old: JsonObject | None, new: JsonObject | None) -> None:
+    def _record_change(self, plural: str, old: JsonObject | None, new: JsonObject | None) -> None:
         self.history.append((self.revision, plural, old, new))
         event, self.changed = self.changed, asyncio.Event()
         event.set()
@@ -185,7 +185,7 @@ class FakeApi(BuiltinResources):
     def pod(self, name: str, namespace: str = "default") -> JsonObject:
         return self.objects["pods", f"{namespace}/{name}"]
 
-    def where(self, name: str, namespace: str = "default") -> str:
+    def node_of(self, name: str, namespace: str = "default") -> str:
         return str(self.pod(name, namespace)["spec"].get("nodeName", ""))
 
     def nodes_of_pods(self) -> dict[str, int]:
@@ -211,7 +211,7 @@ def run(test: Callable[[FakeApi, Scheduler, Host], Awaitable[None]], file: str =
         api = FakeApi()
         api.put("namespaces", {"metadata": {"name": "default", "labels": {"team": "a"}}})
         with tempfile.NamedTemporaryFile("w") as written:
-            print(HEAD + textwrap.dedent(file), file=written, flush=True)
+            print(CONFIG_HEADER + textwrap.dedent(file), file=written, flush=True)
             config = Config(api_servers=("a",), leader_elect=False, config=written.name if file else "", **options)
             scheduler = Scheduler(config, host, api, api.http)  # type: ignore[arg-type]
         task = asyncio.get_running_loop().create_task(scheduler.run())

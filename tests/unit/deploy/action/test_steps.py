@@ -22,7 +22,7 @@ sys.exit(sys.argv[1] == os.environ.get("FAILS"))
 """
 
 
-def job_of(folder: Path, **inputs: str) -> Job:
+def build_job(folder: Path, **inputs: str) -> Job:
     program = folder / "installed" / "bin" / "argosy"
     program.parent.mkdir(parents=True)
     program.write_text(NOTING.format(python=sys.executable, calls=str(folder / "calls")))
@@ -36,25 +36,28 @@ def job_of(folder: Path, **inputs: str) -> Job:
     return job
 
 
-def calls(folder: Path) -> list[list[str]]:
+def recorded_calls(folder: Path) -> list[list[str]]:
     found = map(json.loads, (folder / "calls").read_text().splitlines())
     return [call for call in found if call[0] not in ("setup", "clusters")]
 
 
 def test_default_inputs_create_a_kind_like_cluster(tmp_path: Path) -> None:
-    job = job_of(tmp_path)
+    job = build_job(tmp_path)
     assert (job.action("main").returncode, job.action("post").returncode) == (0, 0)
-    assert calls(tmp_path) == [["up", "--name=chart-testing", "--like-kind"], ["down", "--name=chart-testing"]]
+    assert recorded_calls(tmp_path) == [
+        ["up", "--name=chart-testing", "--like-kind"],
+        ["down", "--name=chart-testing"],
+    ]
     assert job.lines("GITHUB_OUTPUT") == ["context=argosy-chart-testing"]
 
 
 def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
     text = "-a b'\"; $(touch x) `touch x` ä"
     texts = dict.fromkeys(("config", "kubeconfig", "node_image", "wait"), text)
-    job = job_of(tmp_path, **texts, skip_unsupported="True", registry="true")
+    job = build_job(tmp_path, **texts, skip_unsupported="True", registry="true")
     assert job.action("main").returncode == 0
     valued = [f"--{flag}={text}" for flag in ("kubeconfig", "config", "image", "wait")]
-    assert calls(tmp_path) == [
+    assert recorded_calls(tmp_path) == [
         ["up", "--name=chart-testing", *valued, "--skip-unsupported", "--local-registry-port=5000"]
     ]
     assert not list(job.workspace.iterdir())
@@ -75,38 +78,38 @@ def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
 def test_post_step_removes_nothing_if_no_cluster_was_started(
     tmp_path: Path, inputs: dict[str, str], code: int, said: str
 ) -> None:
-    job = job_of(tmp_path, **inputs)
+    job = build_job(tmp_path, **inputs)
     done = job.action("main")
     assert (done.returncode, said in done.stdout) == (code, True), done.stdout
     assert job.action("post", "failure").returncode == 0
-    assert calls(tmp_path) == []
+    assert recorded_calls(tmp_path) == []
 
 
 def test_a_cluster_that_does_not_start_is_exported_and_removed(tmp_path: Path) -> None:
-    job = job_of(tmp_path)
+    job = build_job(tmp_path)
     job.variables["FAILS"] = "up"
     assert (job.action("main").returncode, job.action("post", "failure").returncode) == (1, 0)
-    assert [call[0] for call in calls(tmp_path)] == ["up", "export", "down"]
+    assert [call[0] for call in recorded_calls(tmp_path)] == ["up", "export", "down"]
 
 
 @pytest.mark.parametrize(("ignored", "code"), [("false", 1), ("true", 0)])
 def test_failed_cleanup_fails_the_job_unless_ignored(tmp_path: Path, ignored: str, code: int) -> None:
-    job = job_of(tmp_path, ignore_failed_clean=ignored)
+    job = build_job(tmp_path, ignore_failed_clean=ignored)
     job.variables["FAILS"] = "down"
     assert (job.action("main").returncode, job.action("post").returncode) == (0, code)
 
 
 def test_a_version_comes_from_the_actions_own_repository(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "environ", {"GITHUB_SERVER_URL": "https://git.test", "GITHUB_ACTION_REPOSITORY": "a/b"})
-    assert steps.requirement().startswith("argosy[cluster] @ file:///")
-    assert (steps.SOURCE / "pyproject.toml").is_file()
+    assert steps.pip_requirement().startswith("argosy[cluster] @ file:///")
+    assert (steps.SOURCE_DIR / "pyproject.toml").is_file()
     os.environ["INPUT_VERSION"] = "v0.2"
-    assert steps.requirement() == "argosy[cluster] @ git+https://git.test/a/b@v0.2"
+    assert steps.pip_requirement() == "argosy[cluster] @ git+https://git.test/a/b@v0.2"
 
 
 def test_pod_logs_cannot_inject_workflow_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "0.log").write_bytes(b"old\n" * 100 + b"\xff\n::error::mine\n")
-    steps.show(tmp_path)
+    steps.print_log_tails(tmp_path)
     group, stop, *lines, resume, end = capsys.readouterr().out.splitlines()
     assert (group, end, resume) == ("::group::0.log", "::endgroup::", f"::{stop.removeprefix('::stop-commands::')}::")
-    assert (len(lines), lines[-1]) == (steps.SHOWN_LINES, "::error::mine")
+    assert (len(lines), lines[-1]) == (steps.MAX_LOG_LINES, "::error::mine")

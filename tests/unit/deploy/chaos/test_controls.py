@@ -13,6 +13,6 @@ def test_each_process_gets_its_own_controls() -> None:
         Fault("slow-disk", settings={"controlled": ["etcd-2"], "sync_ms": 250.0}),
         Fault("fill-disk", settings={"controlled": ["etcd-2"], "percent": 100}),
     ]
-    assert controls.of("etcd-1", faults) == controls.Controls(skew_s=50.0)
-    assert controls.of("etcd-2", faults) == controls.Controls(60.0, 0.25, True)
-    assert controls.of("etcd-3", faults) == controls.Controls()
+    assert controls.compute_controls("etcd-1", faults) == controls.FaultSettings(clock_skew_s=50.0)
+    assert controls.compute_controls("etcd-2", faults) == controls.FaultSettings(60.0, 0.25, True)
+    assert controls.compute_controls("etcd-3", faults) == controls.FaultSettings()

@@ -13,7 +13,7 @@ from argosy.deploy.chaos.api import Chaos
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec.cluster import ClusterConfig, save
+from argosy.deploy.spec.cluster import ClusterConfig, save_config
 from argosy.deploy.spec.layout import Layout
 from tests.processes import state
 
@@ -23,7 +23,7 @@ def test_doubly_paused_process_resumes_when_both_faults_are_healed(
 ) -> None:
     chaos = Chaos(layout.name)
     first, second = chaos.pause("etcd-1"), chaos.pause("etcd-1")
-    pids = [pid for pid, _ in inject.cluster_of(layout).all_processes("etcd-1")]
+    pids = [pid for pid, _ in inject.load_cluster(layout).list_process_tree("etcd-1")]
     assert wait_until(lambda: [state(pid) for pid in pids] == ["T", "T"], 5)
     first.heal()
     assert [state(pid) for pid in pids] == ["T", "T"]
@@ -54,30 +54,30 @@ def test_kill_keeps_down_and_heals_by_itself(layout: Layout, process: subprocess
 
 
 def test_what_a_crash_left_half_done_is_healed(layout: Layout, process: subprocess.Popen[bytes]) -> None:
-    cluster = inject.cluster_of(layout)
+    cluster = inject.load_cluster(layout)
     with journal.lock(layout):
         # As a command leaves it that dies between the writing and the deed, and one that dies while healing.
-        paused = journal.add(layout, inject.check(cluster, Fault("pause", ("etcd-1",))))
-        journal.add(layout, inject.check(cluster, Fault("kill", ("etcd-1",), {"hold": True})))
-        journal.put(layout, Fault(paused.kind, paused.targets, paused.settings, paused.id, healing=True))
+        paused = journal.add_fault(layout, inject.validate_fault(cluster, Fault("pause", ("etcd-1",))))
+        journal.add_fault(layout, inject.validate_fault(cluster, Fault("kill", ("etcd-1",), {"hold": True})))
+        journal.save_fault(layout, Fault(paused.kind, paused.targets, paused.settings, paused.id, healing=True))
     assert [fault.kind for fault in Chaos(layout.name).active()] == ["kill"]
     os.kill(process.pid, signal.SIGSTOP)
     Chaos(layout.name).heal()
     assert wait_until(lambda: state(process.pid) == "S", 5)
-    assert journal.faults(layout) == []
+    assert journal.list_faults(layout) == []
 
 
 def test_a_fault_that_fails_half_way_is_undone(
     layout: Layout, process: subprocess.Popen[bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(cluster: LocalCluster, changed: object) -> None:
-        if journal.in_force(layout):
+        if journal.list_active_faults(layout):
             raise FaultError("no rule today")
 
-    monkeypatch.setattr(links, "sync", fail)
+    monkeypatch.setattr(links, "apply_link_faults", fail)
     with pytest.raises(FaultError, match="no rule today"):
         Chaos(layout.name).partition("etcd-1")
-    assert journal.faults(layout) == []
+    assert journal.list_faults(layout) == []
 
 
 def test_invalid_fault_is_rejected_with_a_reason(layout: Layout, process: subprocess.Popen[bytes]) -> None:
@@ -100,6 +100,6 @@ def test_invalid_fault_is_rejected_with_a_reason(layout: Layout, process: subpro
         with pytest.raises(FaultError, match=said):
             attempt()
     assert chaos.active() == []
-    save(ClusterConfig(layout.name, address="192.0.2.1"), layout)
+    save_config(ClusterConfig(layout.name, address="192.0.2.1"), layout)
     with pytest.raises(FaultError, match="argosy server, argosy join"):
         chaos.partition("etcd-1")

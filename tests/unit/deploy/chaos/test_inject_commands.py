@@ -15,7 +15,7 @@ from argosy.deploy.chaos.api import Chaos
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.linux import netns
 from argosy.deploy.network.lan import Lan
-from argosy.deploy.network.network import topology_of
+from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from tests.processes import state
@@ -24,13 +24,13 @@ from tests.processes import state
 @pytest.fixture
 def lan(layout: Layout, config: ClusterConfig) -> Iterator[str]:
     """The namespace of the LAN; whatever is in force is healed at the end."""
-    Lan(layout).ensure(topology_of(layout, config).members)
-    yield layout.namespace("lan")
-    inject.heal(inject.cluster_of(layout))
+    Lan(layout).ensure_members(build_topology(layout, config).network_members)
+    yield layout.netns_name("lan")
+    inject.heal_faults(inject.load_cluster(layout))
 
 
-def groups_in_force(layout: Layout) -> list[list[list[str]]]:
-    return [fault.settings["groups"] for fault in journal.in_force(layout)]
+def active_partition_groups(layout: Layout) -> list[list[list[str]]]:
+    return [fault.settings["groups"] for fault in journal.list_active_faults(layout)]
 
 
 @pytest.mark.parametrize(
@@ -47,11 +47,11 @@ def test_groups_are_cut_off_from_each_other(
     layout: Layout, lan: str, text: str, groups: list[list[str]], capsys: pytest.CaptureFixture[str]
 ) -> None:
     commands.partition(groups=text, name=layout.name)
-    assert groups_in_force(layout) == [groups]
+    assert active_partition_groups(layout) == [groups]
     assert " | ".join(", ".join(group) for group in groups) in capsys.readouterr().out
     commands.heal(name=layout.name)
     Chaos(layout.name).partition(groups=[part.strip(",").split(",") for part in text.split(":")])
-    assert groups_in_force(layout) == [groups], "from Python it is the same"
+    assert active_partition_groups(layout) == [groups], "from Python it is the same"
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_bad_groups_are_refused_by_name(
 ) -> None:
     with pytest.raises((ValueError, FaultError), match=said):
         commands.partition(**settings, name=layout.name)  # type: ignore[arg-type]
-    assert journal.faults(layout) == []
+    assert journal.list_faults(layout) == []
 
 
 @pytest.mark.parametrize(
@@ -98,19 +98,24 @@ def test_bad_groups_are_refused_in_python_too(
 ) -> None:
     with pytest.raises(FaultError, match=said):
         Chaos(layout.name).partition(*names, groups=groups)
-    assert journal.faults(layout) == []
+    assert journal.list_faults(layout) == []
 
 
-def links_of(layout: Layout, lan: str) -> list[str]:
+def snapshot_links(layout: Layout, lan: str) -> list[str]:
     """Everything that a fault of a link would change."""
-    inside = ["nsenter", f"--net={layout.namespace_path('lan')}", "--", "nft", "list", "ruleset"]
-    own = [netns.tool(["tc", "-n", layout.namespace("etcd-1"), "qdisc", "show", "dev", "eth0"])]
-    return [netns.tool(inside), netns.tool(["tc", "-n", lan, "qdisc"]), netns.tool(["ip", "-n", lan, "link"]), *own]
+    inside = ["nsenter", f"--net={layout.netns_path('lan')}", "--", "nft", "list", "ruleset"]
+    own = [netns.run_command(["tc", "-n", layout.netns_name("etcd-1"), "qdisc", "show", "dev", "eth0"])]
+    return [
+        netns.run_command(inside),
+        netns.run_command(["tc", "-n", lan, "qdisc"]),
+        netns.run_command(["ip", "-n", lan, "link"]),
+        *own,
+    ]
 
 
 def files(layout: Layout) -> list[str]:
     """What is in the cluster's folders; a dry run leaves not even a journal."""
-    return sorted(str(path) for root in (layout.run, layout.state) for path in Path(root).rglob("*"))
+    return sorted(str(path) for root in (layout.run_dir, layout.state_dir) for path in Path(root).rglob("*"))
 
 
 @pytest.mark.parametrize(
@@ -134,9 +139,13 @@ def files(layout: Layout) -> list[str]:
             "etcd-1 | etcd-2.",
             "drop what etcd-2 sends to etcd-1",
         ),
-        (lambda name: commands.loss(["etcd-1"], 20.0, dry_run=True, name=name), "etcd-1", "20"),
-        (lambda name: commands.delay(["etcd-1"], "20ms", dry_run=True, name=name), "etcd-1 delayed by 20 ms", ""),
-        (lambda name: commands.rate(["etcd-1"], "10mbit", dry_run=True, name=name), "etcd-1", "10"),
+        (lambda name: commands.drop_packets(["etcd-1"], 20.0, dry_run=True, name=name), "etcd-1", "20"),
+        (
+            lambda name: commands.add_latency(["etcd-1"], "20ms", dry_run=True, name=name),
+            "etcd-1 delayed by 20 ms",
+            "",
+        ),
+        (lambda name: commands.limit_bandwidth(["etcd-1"], "10mbit", dry_run=True, name=name), "etcd-1", "10"),
         (lambda name: commands.fill_disk(["etcd-1"], dry_run=True, name=name), "etcd-1: disk 100 % full.", "write"),
         (lambda name: commands.slow_disk(["etcd-1"], "20ms", dry_run=True, name=name), "etcd-1", "write"),
         (lambda name: commands.skew_clock(["etcd-1"], "5m", dry_run=True, name=name), "etcd-1", "write"),
@@ -152,16 +161,16 @@ def test_a_dry_run_says_what_would_be_and_does_nothing(
     said: str,
     step: str,
 ) -> None:
-    cluster = inject.cluster_of(layout)
-    before = (links_of(layout, lan), files(layout), cluster.all_processes("etcd-1"))
+    cluster = inject.load_cluster(layout)
+    before = (snapshot_links(layout, lan), files(layout), cluster.list_process_tree("etcd-1"))
     command(layout.name)
     first, *steps = capsys.readouterr().out.splitlines()
     assert first.startswith("Dry run: ") and said in first
     assert any(step in line for line in steps), steps
     commands.status(layout.name)
     assert capsys.readouterr().out == "No active faults.\n"
-    assert (links_of(layout, lan), files(layout), cluster.all_processes("etcd-1")) == before
+    assert (snapshot_links(layout, lan), files(layout), cluster.list_process_tree("etcd-1")) == before
     assert process.poll() is None
-    for pid, _ in cluster.all_processes("etcd-1"):
+    for pid, _ in cluster.list_process_tree("etcd-1"):
         assert state(pid) == "S", "neither stopped nor dead"
-    assert not os.path.exists(layout.chaos)
+    assert not os.path.exists(layout.chaos_dir)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from argosy.deploy.chaos import link_rules, links
 from argosy.deploy.chaos.fault import Fault
-from argosy.deploy.chaos.link_rules import Wires
+from argosy.deploy.chaos.link_rules import LinkFaults
 
 NUMBERS = {"etcd-1": 1, "etcd-2": 2, "cp-1": 3, "node-1": 4}
 PORTS = {name: f"v-{name}" for name in NUMBERS}
 
 
-def chains(wires: Wires, ports: dict[str, str] = PORTS) -> dict[str, list[str]]:
+def chains(wires: LinkFaults, ports: dict[str, str] = PORTS) -> dict[str, list[str]]:
     """The rules of a script by chain, the device first."""
     result: dict[str, list[str]] = {}
-    for line in link_rules.script(ports, NUMBERS, wires).splitlines():
+    for line in link_rules.render_nft_script(ports, NUMBERS, wires).splitlines():
         words = line.split()
         if words[0] == "chain":
             result[words[1]] = []
@@ -26,7 +26,7 @@ def chains(wires: Wires, ports: dict[str, str] = PORTS) -> dict[str, list[str]]:
 
 def test_partition_rules_drop_packets_by_sender_mark() -> None:
     fault = Fault("partition", settings={"groups": [["etcd-1"], ["etcd-2", "node-1"]], "one_way": False})
-    assert chains(links.wires_of([fault])) == {
+    assert chains(links.compute_link_faults([fault])) == {
         "from_1": ["v-etcd-1", "meta mark set 0xc4a001"],
         "to_1": ["v-etcd-1", "meta mark { 0xc4a002, 0xc4a004 } drop"],
         "from_2": ["v-etcd-2", "meta mark set 0xc4a002"],
@@ -38,20 +38,20 @@ def test_partition_rules_drop_packets_by_sender_mark() -> None:
 
 def test_one_way_partition_and_absent_members() -> None:
     fault = Fault("partition", settings={"groups": [["node-1"], ["cp-1"]], "one_way": True})
-    wires = links.wires_of([fault])
+    wires = links.compute_link_faults([fault])
     assert chains(wires) == {
         "from_4": ["v-node-1", "meta mark set 0xc4a004"],
         "to_3": ["v-cp-1", "meta mark { 0xc4a004 } drop"],
     }
     assert "from_4" not in chains(wires, {"cp-1": "v-cp-1"})
-    nothing = link_rules.script(PORTS, NUMBERS, Wires())
+    nothing = link_rules.render_nft_script(PORTS, NUMBERS, LinkFaults())
     assert nothing.splitlines() == ["table netdev argosy_chaos", "delete table netdev argosy_chaos"]
 
 
 def test_loss_rules_combine_with_partition_rules() -> None:
     settings = {"percent": 12.5, "members": ["node-1"], "others": [], "one_way": False}
     some = {"percent": 100, "members": ["etcd-1"], "others": ["cp-1"], "one_way": True}
-    found = chains(links.wires_of([Fault("loss", settings=settings), Fault("loss", settings=some)]))
+    found = chains(links.compute_link_faults([Fault("loss", settings=settings), Fault("loss", settings=some)]))
     lose = "numgen random mod 10000 < 1250 drop"
     assert found == {
         "from_1": ["v-etcd-1", "meta mark set 0xc4a001"],
@@ -63,8 +63,8 @@ def test_loss_rules_combine_with_partition_rules() -> None:
 
 def test_relayed_link_drops_direct_traffic() -> None:
     fault = Fault("partition", settings={"groups": [["node-1"], ["cp-1"]], "one_way": True})
-    wires = links.wires_of([fault])
-    relayed = Wires(wires.cuts, (), {"node-1": "v-node-1"})
+    wires = links.compute_link_faults([fault])
+    relayed = LinkFaults(wires.blocked_pairs, (), {"node-1": "v-node-1"})
     found = chains(relayed, {**PORTS, "node-1": "d-node-1"})
     assert found["from_4"][0] == "d-node-1"
     assert found["away_4"] == ["v-node-1", "drop"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.deploy.chaos import links
 from argosy.deploy.chaos.fault import Fault
-from argosy.deploy.chaos.links import Shape, Way
+from argosy.deploy.chaos.links import DirectionShaping, LinkShaping
 
 
 def test_delays_add_up_and_the_lowest_rate_counts() -> None:
@@ -14,15 +14,17 @@ def test_delays_add_up_and_the_lowest_rate_counts() -> None:
         Fault("rate", settings={"members": ["node-1", "cp-1"], "bits_per_s": 9000, "one_way": False}),
         Fault("rate", settings={"members": ["node-1"], "bits_per_s": 8000, "one_way": True}),
     ]
-    assert links.shapes_of(faults) == {
-        "node-1": Shape(Way(25.0, 2.0, 8000), Way(20.0, 2.0, 9000)),
-        "cp-1": Shape(Way(bits_per_s=9000), Way(bits_per_s=9000)),
+    assert links.compute_link_shaping(faults) == {
+        "node-1": LinkShaping(DirectionShaping(25.0, 2.0, 8000), DirectionShaping(20.0, 2.0, 9000)),
+        "cp-1": LinkShaping(DirectionShaping(bits_per_s=9000), DirectionShaping(bits_per_s=9000)),
     }
 
 
 def test_queueing_disciplines() -> None:
-    way = Way(25, 2.5, 8_000_000)
-    assert " ".join(links.qdisc(way, netem=True)) == "netem delay 25ms 2.5ms rate 8000000bit"
-    assert " ".join(links.qdisc(way, netem=False)) == "tbf rate 8000000bit burst 65536b latency 400ms"
-    assert " ".join(links.qdisc(Way(25), netem=True)) == "netem delay 25ms"
-    assert links.qdisc(Way(25), netem=False) == links.qdisc(Way(), netem=True) == []
+    way = DirectionShaping(25, 2.5, 8_000_000)
+    assert " ".join(links.qdisc_args(way, netem=True)) == "netem delay 25ms 2.5ms rate 8000000bit"
+    assert " ".join(links.qdisc_args(way, netem=False)) == "tbf rate 8000000bit burst 65536b latency 400ms"
+    assert " ".join(links.qdisc_args(DirectionShaping(25), netem=True)) == "netem delay 25ms"
+    assert (
+        links.qdisc_args(DirectionShaping(25), netem=False) == links.qdisc_args(DirectionShaping(), netem=True) == []
+    )

@@ -8,13 +8,13 @@ import pytest
 from argosy.deploy.chaos import inject, journal, runner
 from argosy.deploy.chaos.api import Chaos
 from argosy.deploy.chaos.fault import Fault, FaultError
-from argosy.deploy.chaos.kinds import ALL
+from argosy.deploy.chaos.kinds import FAULT_KINDS
 from argosy.deploy.chaos.schedule import Step
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.nodes import disks
-from argosy.deploy.spec.cluster import save
+from argosy.deploy.spec.cluster import save_config
 
-KINDS = [kind.name for kind in ALL]
+KINDS = [kind.name for kind in FAULT_KINDS]
 SETTINGS = {
     "groups": [["etcd-1"]],
     "percent": 100,
@@ -28,14 +28,14 @@ SETTINGS = {
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_an_api_only_cluster_rejects_every_fault(layout, config, kind: str) -> None:
-    save(replace(config, api_only=True, nodes=()), layout)
+    save_config(replace(config, api_only=True, nodes=()), layout)
     with pytest.raises(FaultError, match="--api-only"):
-        inject.inject(inject.cluster_of(layout), Fault(kind, ("etcd-1",), SETTINGS))
-    assert journal.faults(layout) == []
+        inject.inject_fault(inject.load_cluster(layout), Fault(kind, ("etcd-1",), SETTINGS))
+    assert journal.list_faults(layout) == []
 
 
 def test_an_api_only_cluster_has_no_random_schedule(layout, config) -> None:
-    save(replace(config, api_only=True, nodes=()), layout)
+    save_config(replace(config, api_only=True, nodes=()), layout)
     with pytest.raises(FaultError, match="--api-only"):
         Chaos(layout.name).plan(seed=1)
 
@@ -43,15 +43,15 @@ def test_an_api_only_cluster_has_no_random_schedule(layout, config) -> None:
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_stopped_cluster_rejects_every_fault(layout, config, kind: str) -> None:
     with pytest.raises(FaultError, match="is not running"):
-        inject.inject(inject.cluster_of(layout), Fault(kind, ("etcd-1",), SETTINGS))
-    assert journal.faults(layout) == []
+        inject.inject_fault(inject.load_cluster(layout), Fault(kind, ("etcd-1",), SETTINGS))
+    assert journal.list_faults(layout) == []
 
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_fault_without_a_target_is_rejected(layout, process, kind: str) -> None:
     with pytest.raises(FaultError):
-        inject.inject(inject.cluster_of(layout), Fault(kind, (), {**SETTINGS, "groups": [[]]}))
-    assert journal.faults(layout) == []
+        inject.inject_fault(inject.load_cluster(layout), Fault(kind, (), {**SETTINGS, "groups": [[]]}))
+    assert journal.list_faults(layout) == []
 
 
 def test_a_paused_process_cannot_be_restarted(layout, process) -> None:
@@ -67,8 +67,8 @@ def test_nothing_is_restarted_without_a_supervisor(layout, process) -> None:
 
 
 def test_a_disk_that_is_already_fuller_than_requested_is_rejected(layout, process, monkeypatch) -> None:
-    os.makedirs(disks.of_store(layout, "etcd-1"), exist_ok=True)
-    monkeypatch.setattr(disks, "is_own", lambda _: True)
+    os.makedirs(disks.etcd_data_dir(layout, "etcd-1"), exist_ok=True)
+    monkeypatch.setattr(disks, "has_dedicated_disk", lambda _: True)
     with pytest.raises(FaultError, match="already"):
         Chaos(layout.name).fill_disk("etcd-1", percent=0.0001)
 
@@ -79,9 +79,12 @@ def test_a_schedule_without_any_possible_fault_is_rejected(layout, process) -> N
 
 
 def test_a_schedule_fails_if_none_of_its_faults_could_be_injected(layout, process) -> None:
-    cluster, said = inject.cluster_of(layout), []
+    cluster, said = inject.load_cluster(layout), []
     steps = [Step(0.0, 0.0, Fault("kill", ("etcd-2",)))]
     with pytest.raises(FaultError, match="etcd-2 is not running"):
-        runner.run(cluster, steps, said.append)
-    with pytest.raises(FaultError, match="etcd-2 is not running"), runner.beside(cluster, steps, said.append):
+        runner.run_schedule(cluster, steps, said.append)
+    with (
+        pytest.raises(FaultError, match="etcd-2 is not running"),
+        runner.run_in_background(cluster, steps, said.append),
+    ):
         assert wait_until(lambda: len(said) == 2, 10)

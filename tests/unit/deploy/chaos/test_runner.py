@@ -1,4 +1,6 @@
-"""Schedules from Python: `plan`, `random`, and `beside`, whose faults end with the block however it ends."""
+"""Schedules from Python: `plan_schedule`, `random`, and `run_in_background`, whose faults end with the block however
+it ends.
+"""
 
 from __future__ import annotations
 
@@ -11,17 +13,17 @@ import pytest
 from argosy.deploy.chaos import inject, journal, runner, schedule
 from argosy.deploy.chaos.api import Chaos
 from argosy.deploy.chaos.fault import Fault, FaultError
-from argosy.deploy.chaos.schedule import Options, Step
+from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from tests.processes import state
 
-SOON_S = 10.0
+TIMEOUT_S = 10.0
 OTHERS = ("node-1", "cp-1", "etcd-2", "etcd-3")
 
 
-def stopped(process: subprocess.Popen[bytes]) -> bool:
+def is_stopped(process: subprocess.Popen[bytes]) -> bool:
     return state(process.pid) == "T"
 
 
@@ -30,18 +32,20 @@ def threads() -> list[str]:
 
 
 def test_plan_matches_the_cli_for_the_same_seed_and_options(layout: Layout, config: ClusterConfig) -> None:
-    found = list(inject.cluster_of(layout).components.values())
+    found = list(inject.load_cluster(layout).components.values())
     chaos = Chaos(layout.name)
-    assert chaos.plan(seed=7) == schedule.plan(7, found, Options(60.0)) != chaos.plan(seed=8)
+    assert chaos.plan(seed=7) == schedule.plan_schedule(7, found, ScheduleOptions(60.0)) != chaos.plan(seed=8)
     few = chaos.plan(seed=7, duration_s=20, faults=5, kinds=("delay", "loss"), exclude=("node-1",), keep_quorum=False)
-    assert few == schedule.plan(7, found, Options(20, 5, ("delay", "loss"), ("node-1",), keep_quorum=False))
+    assert few == schedule.plan_schedule(
+        7, found, ScheduleOptions(20, 5, ("delay", "loss"), ("node-1",), keep_quorum=False)
+    )
     assert len(few) == 5 and {step.fault.kind for step in few} <= {"delay", "loss"}
     assert not any("node-1" in step.fault.targets for step in few)
     with pytest.raises(FaultError, match="--kinds flood: unknown fault kind; valid kinds: kill, pause"):
         chaos.plan(seed=7, kinds=("flood",))
     with pytest.raises(TypeError, match="kind"):
         chaos.plan(seed=7, kind="pause")
-    assert journal.faults(layout) == [], "a plan is no deed"
+    assert journal.list_faults(layout) == [], "a plan is no deed"
 
 
 @pytest.mark.parametrize("fails", [False, True])
@@ -56,16 +60,16 @@ def test_random_faults_are_in_force_in_the_block_and_healed_at_its_end(
         with chaos.random(seed=seed, **options) as steps:
             assert steps == chaos.plan(seed=seed, **options)
             assert [(step.fault.kind, step.fault.targets) for step in steps] == [("pause", ("etcd-1",))]
-            assert wait_until(lambda: stopped(process), SOON_S)
+            assert wait_until(lambda: is_stopped(process), TIMEOUT_S)
             assert [fault.kind for fault in chaos.active()] == ["pause"]
             if fails:
                 raise RuntimeError("the test itself")
     except RuntimeError:
         assert fails
-    assert chaos.active() == [] and journal.faults(layout) == [] and threads() == []
-    assert wait_until(lambda: not stopped(process), SOON_S)
+    assert chaos.active() == [] and journal.list_faults(layout) == [] and threads() == []
+    assert wait_until(lambda: not is_stopped(process), TIMEOUT_S)
     printed = capsys.readouterr().out
-    assert printed.startswith(f"chaos seed {seed}:\n{runner.line(steps[0])}\n")
+    assert printed.startswith(f"chaos seed {seed}:\n{runner.format_step(steps[0])}\n")
     assert printed.endswith(" s  etcd-1 paused\n")
 
 
@@ -77,12 +81,12 @@ def test_background_schedule_stops_when_the_block_ends(layout: Layout, process: 
         Step(500.0, 60.0, Fault("kill", ("etcd-1",))),
     ]
     begun_s = time.monotonic()
-    with runner.beside(inject.cluster_of(layout), steps, said.append):
-        assert wait_until(lambda: len(said) == 2 and stopped(process), SOON_S)
+    with runner.run_in_background(inject.load_cluster(layout), steps, said.append):
+        assert wait_until(lambda: len(said) == 2 and is_stopped(process), TIMEOUT_S)
     assert time.monotonic() - begun_s < 100, "it waited for the third"
     assert said == ["   0.00 s  skipped pause etcd-2: etcd-2 is not running", "   0.00 s  etcd-1 paused"]
-    assert journal.faults(layout) == [] and threads() == []
-    assert wait_until(lambda: not stopped(process), SOON_S)
+    assert journal.list_faults(layout) == [] and threads() == []
+    assert wait_until(lambda: not is_stopped(process), TIMEOUT_S)
     assert process.poll() is None
 
 
@@ -90,10 +94,10 @@ def test_faults_injected_by_others_are_not_healed(layout: Layout, process: subpr
     chaos, said = Chaos(layout.name), []
     own = chaos.pause("etcd-1")
     steps = [Step(0.0, 60.0, Fault("pause", ("etcd-1",)))]
-    with runner.beside(inject.cluster_of(layout), steps, said.append):
-        assert wait_until(lambda: bool(said), SOON_S)
+    with runner.run_in_background(inject.load_cluster(layout), steps, said.append):
+        assert wait_until(lambda: bool(said), TIMEOUT_S)
         assert len(chaos.active()) == 2
     assert [fault.id for fault in chaos.active()] == [own.id]
-    assert stopped(process)
+    assert is_stopped(process)
     own.heal()
-    assert wait_until(lambda: not stopped(process), SOON_S)
+    assert wait_until(lambda: not is_stopped(process), TIMEOUT_S)

@@ -7,16 +7,16 @@ from dataclasses import fields
 
 import pytest
 
-from argosy.cli.cluster_config.up_options import Options
-from argosy.config_file.documents import Mistake, documents
-from argosy.config_file.schema import Many, Record, Table
+from argosy.cli.cluster_config.up_options import UpOptions
+from argosy.config_file.documents import ConfigFileError, parse_documents
+from argosy.config_file.schema import ListType, MapType, RecordType
 from argosy.deploy.config import argosy_format, file, reference, registries
 from argosy.deploy.config.file_settings import FileSettings
 from tests.root import ROOT
 
-HEAD = "apiVersion: argosy.dev/v1\nkind: Cluster\n"
+HEADER = "apiVersion: argosy.dev/v1\nkind: Cluster\n"
 PAGE = ROOT / "docs/reference/configuration.md"
-ABOUT_THE_COMMAND = {
+COMMAND_ONLY_FLAGS = {
     "--like-kind",
     "--image",
     "--wait",
@@ -30,44 +30,44 @@ ABOUT_THE_COMMAND = {
 
 
 def read(text: str) -> FileSettings:
-    (document,) = documents("own.yaml", HEAD + text)
-    return file.settings_of(document)
+    (document,) = parse_documents("own.yaml", HEADER + text)
+    return file.settings_from_document(document)
 
 
-def flags_of(record: Record) -> set[str]:
+def flags_of(record: RecordType) -> set[str]:
     found = set()
     for item in record.fields:
         found.add(item.flag)
         inner = item.type
-        while isinstance(inner, Many | Table):
-            inner = inner.of
-        if isinstance(inner, Record):
+        while isinstance(inner, ListType | MapType):
+            inner = inner.item_type
+        if isinstance(inner, RecordType):
             found |= flags_of(inner)
     return found - {""}
 
 
 def test_every_flag_has_its_field() -> None:
-    flags = {"--" + item.name.replace("_", "-") for item in fields(Options)}
-    assert flags_of(argosy_format.CLUSTER) == flags - ABOUT_THE_COMMAND
+    flags = {"--" + item.name.replace("_", "-") for item in fields(UpOptions)}
+    assert flags_of(argosy_format.CLUSTER_SCHEMA) == flags - COMMAND_ONLY_FLAGS
 
 
 def test_configuration_reference_is_up_to_date() -> None:
     """`make docs` writes them."""
     page = PAGE.read_text()
-    assert reference.table("argosy") in page and reference.table("kind") in page
-    assert reference.filled(page) == page
+    assert reference.render_field_table("argosy") in page and reference.render_field_table("kind") in page
+    assert reference.regenerate_tables(page) == page
 
 
 def test_configuration_reference_examples_are_valid() -> None:
     blocks = re.findall(r"```yaml\n(.*?)```", PAGE.read_text(), re.DOTALL)
     assert len(blocks) == 3
     for block in blocks:
-        (document,) = documents("example.yaml", block)
-        assert file.settings_of(document).nodes
+        (document,) = parse_documents("example.yaml", block)
+        assert file.settings_from_document(document).nodes
     images = (ROOT / "docs/guides/operating/images.md").read_text()
     (block,) = re.findall(r"```yaml\n(mirrors:.*?)```", images, re.DOTALL)
-    (document,) = documents("registries.yaml", block)
-    assert registries.read(document)["mirrors"]
+    (document,) = parse_documents("registries.yaml", block)
+    assert registries.validate_registries(document)["mirrors"]
 
 
 def test_node_settings_flags_and_faults_are_parsed() -> None:
@@ -86,7 +86,7 @@ faults: [{kind: delay, targets: [front], for_s: 10, settings: {delay_ms: 5}}]
     first, second, third = wanted.nodes or ()
     assert (first.name, first.cpus, first.memory, first.disk) == ("front", 2, "2Gi", "1Gi")
     assert (first.labels, first.taints, second) == (("a=b",), ("k=v:NoSchedule",), third)
-    assert wanted.flags == {
+    assert wanted.flag_values == {
         "node_group": ["burst=0:3,cpus=1.0,memory=1Gi,labels=x=y,taints=k=v:NoExecute"],
         "flag": ["apiserver:--log-level=debug"],
         "etcd_servers": "http://10.0.0.1:2379,http://10.0.0.2:2379",
@@ -109,5 +109,5 @@ faults: [{kind: delay, targets: [front], for_s: 10, settings: {delay_ms: 5}}]
     ],
 )
 def test_invalid_config_is_rejected_with_its_location(text: str, complaint: str) -> None:
-    with pytest.raises(Mistake, match=complaint):
+    with pytest.raises(ConfigFileError, match=complaint):
         read(text)

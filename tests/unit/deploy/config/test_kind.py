@@ -7,7 +7,7 @@ from textwrap import dedent
 
 import pytest
 
-from argosy.config_file.documents import Mistake, documents
+from argosy.config_file.documents import ConfigFileError, parse_documents
 from argosy.deploy.config import file
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.spec.cluster import Mount
@@ -16,8 +16,8 @@ HEAD = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 
 
 def read(text: str, name: str = "", *, skip: bool = False) -> FileSettings:
-    (document,) = documents("kind.yaml", HEAD + dedent(text))
-    return file.settings_of(document, name, skip=skip)
+    (document,) = parse_documents("kind.yaml", HEAD + dedent(text))
+    return file.settings_from_document(document, name, skip=skip)
 
 
 def labels(wanted: FileSettings) -> list[dict[str, str]]:
@@ -29,7 +29,7 @@ def test_empty_config_gives_one_node() -> None:
     (node,) = wanted.nodes or ()
     assert (node.name, node.taints) == ("argosy-control-plane", ())
     assert labels(wanted) == [{"node-role.kubernetes.io/control-plane": ""}]
-    assert wanted.flags == {"apiservers": 1, "stores": 1}
+    assert wanted.flag_values == {"apiservers": 1, "stores": 1}
 
 
 def test_nodes_are_called_as_in_kind() -> None:
@@ -49,7 +49,7 @@ def test_nodes_are_called_as_in_kind() -> None:
     assert names == ["dev-control-plane", "dev-control-plane2", "dev-control-plane3", "dev-worker", "dev-worker2"]
     assert [bool(node.taints) for node in wanted.nodes or ()] == [True, True, True, False, False]
     assert labels(wanted)[4] == {"tier": "backend"}
-    assert (wanted.flags["apiservers"], wanted.flags["stores"]) == (3, 3)
+    assert (wanted.flag_values["apiservers"], wanted.flag_values["stores"]) == (3, 3)
     assert read("name: dev", "other").nodes == read("name: other").nodes
 
 
@@ -73,12 +73,12 @@ def test_ports_mounts_and_networking() -> None:
           - {hostPath: /srv, containerPath: /data, readOnly: true, propagation: None}
         """
     )
-    assert wanted.flags["publish"] == [
+    assert wanted.flag_values["publish"] == [
         "127.0.0.1:8080:80/TCP@argosy-control-plane",
         "0.0.0.0:53:53/UDP@argosy-control-plane",
     ]
-    assert (wanted.flags["port"], wanted.flags["proxy_mode"]) == (6444, "nftables")
-    assert wanted.cluster == {
+    assert (wanted.flag_values["port"], wanted.flag_values["proxy_mode"]) == (6444, "nftables")
+    assert wanted.cluster_fields == {
         "cluster_cidr": "10.10.0.0/16",
         "service_cidr": "10.11.0.0/16",
         "listen_address": "0.0.0.0",
@@ -134,22 +134,22 @@ def test_kubeadm_config_patches_are_translated() -> None:
     first, second = wanted.nodes or ()
     assert "ingress-ready=true" in first.labels
     assert second.taints == ("gpu=1:NoExecute",)
-    assert second.flags == (
+    assert second.kubelet_flags == (
         "--max-pods=50",
         "--eviction-hard=memory.available<50Mi",
         "--shutdown-grace-period=1m",
         "--allowed-unsafe-sysctls=kernel.msg*,net.core.somaxconn",
     )
-    assert wanted.flags["audit_policy"] == "/home/me/policies/audit.yaml"
-    assert wanted.flags["scheduler_config"] == "/home/me/policies/scheduler.yaml"
-    assert wanted.flags["flag"] == [
+    assert wanted.flag_values["audit_policy"] == "/home/me/policies/audit.yaml"
+    assert wanted.flag_values["scheduler_config"] == "/home/me/policies/scheduler.yaml"
+    assert wanted.flag_values["flag"] == [
         "apiserver:--max-requests-inflight=900",
         "apiserver:--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
         "apiserver:--authorization-mode=Node,RBAC",
         "apiserver:--log-level=debug",
         "controllers:--node-monitor-grace-period=90",
     ]
-    assert wanted.cluster["api_names"] == ("ci.example",)
+    assert wanted.cluster_fields["api_names"] == ("ci.example",)
 
 
 def test_registries_of_containerd() -> None:
@@ -173,7 +173,7 @@ def test_registries_of_containerd() -> None:
     assert wanted.registries["auth"] == {"kind-registry:5000": {"username": "me", "password": "secret"}}
     (hosts,) = wanted.registries["files"].values()
     assert '[host."http://kind-registry:5000"]' in hosts
-    (patch,) = wanted.cluster["containerd"]
+    (patch,) = wanted.cluster_fields["containerd"]
     assert tomllib.loads(patch) == {"plugins": {"io.containerd.grpc.v1.cri": {"enable_cdi": True}}}
 
 
@@ -222,17 +222,17 @@ def test_other_kubernetes_version_warns_once() -> None:
     ],
 )
 def test_invalid_config_is_rejected_with_its_location(text: str, complaint: str) -> None:
-    with pytest.raises(Mistake, match=complaint):
+    with pytest.raises(ConfigFileError, match=complaint):
         read(text)
 
 
 def test_default_cni_and_kube_proxy_can_be_disabled() -> None:
     wanted = read("networking: {disableDefaultCNI: true, kubeProxyMode: none}")
-    assert (wanted.flags["cni"], wanted.flags["proxy_mode"], wanted.notes) == ("none", "none", ())
+    assert (wanted.flag_values["cni"], wanted.flag_values["proxy_mode"], wanted.notes) == ("none", "none", ())
 
 
 def test_all_errors_are_reported_together() -> None:
-    with pytest.raises(Mistake) as caught:
+    with pytest.raises(ConfigFileError) as caught:
         read("nodez: []\nnetworking: {ipFamily: both, kubeProxyMode: ipvs}")
     assert len(str(caught.value).splitlines()) == 4
 
@@ -240,14 +240,16 @@ def test_all_errors_are_reported_together() -> None:
 def test_unsupported_settings_can_be_skipped() -> None:
     wanted = read("networking: {kubeProxyMode: ipvs}\nfeatureGates: {GangScheduling: true}", skip=True)
     assert [note.rpartition("; ")[2] for note in wanted.notes] == ["ignored"] * 2
-    with pytest.raises(Mistake, match="unknown field"):
+    with pytest.raises(ConfigFileError, match="unknown field"):
         read("nodez: []", skip=True)
 
 
 def test_other_versions_are_refused() -> None:
-    (document,) = documents("old.yaml", "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha3\n")
-    with pytest.raises(Mistake, match=r"old.yaml line 2, apiVersion: 'kind.x-k8s.io/v1alpha3'.* did you mean kind"):
-        file.settings_of(document)
+    (document,) = parse_documents("old.yaml", "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha3\n")
+    with pytest.raises(
+        ConfigFileError, match=r"old.yaml line 2, apiVersion: 'kind.x-k8s.io/v1alpha3'.* did you mean kind"
+    ):
+        file.settings_from_document(document)
 
 
 def test_scalars_are_kept_as_written() -> None:
@@ -278,7 +280,10 @@ def test_empty_strings_and_alternative_booleans() -> None:
         """
     )
     assert [node.mounts for node in wanted.nodes or ()] == [(Mount("/a", "/b", True),)]
-    assert (wanted.cluster, wanted.flags["publish"]) == ({}, ["127.0.0.1:5353:53/UDP@argosy-control-plane"])
+    assert (wanted.cluster_fields, wanted.flag_values["publish"]) == (
+        {},
+        ["127.0.0.1:5353:53/UDP@argosy-control-plane"],
+    )
 
 
 @pytest.mark.parametrize("skip", [False, True])
@@ -289,7 +294,7 @@ def test_unsupported_field_in_a_cluster_wide_patch_is_reported_once(skip: bool) 
         """
     try:
         said = "\n".join(read(text, skip=skip).notes)
-    except Mistake as error:
+    except ConfigFileError as error:
         said = str(error)
     assert said.count("podsPerCore") == 1
 
@@ -307,17 +312,19 @@ def test_ipv6_cidrs_and_addresses_are_accepted() -> None:
         nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 8080, listenAddress: "::"}]}]
         """
     )
-    assert wanted.flags["ip_family"] == "dual" and wanted.flags["publish"][0].startswith("[::]:8080:80/TCP@")
-    assert wanted.cluster == {"cluster_cidr": "fd01::/56,10.1.0.0/16", "listen_address": "::1"}
+    assert wanted.flag_values["ip_family"] == "dual" and wanted.flag_values["publish"][0].startswith(
+        "[::]:8080:80/TCP@"
+    )
+    assert wanted.cluster_fields == {"cluster_cidr": "fd01::/56,10.1.0.0/16", "listen_address": "::1"}
 
 
 def test_the_addresses_of_node_ports_become_the_proxys_flag() -> None:
     wanted = read('kubeadmConfigPatches: ["{kind: KubeProxyConfiguration, nodePortAddresses: [primary]}"]')
-    assert wanted.flags["flag"] == ["proxy:--nodeport-addresses=primary"]
+    assert wanted.flag_values["flag"] == ["proxy:--nodeport-addresses=primary"]
 
 
 def test_mistakes_that_aliases_repeat_are_listed_up_to_a_limit() -> None:
     fields = ", ".join(f"k{at}: 1" for at in range(200))
-    with pytest.raises(Mistake) as raised:
+    with pytest.raises(ConfigFileError) as raised:
         read(f"nodes: [&a {{{fields}}}{', *a' * 200}]")
     assert str(raised.value).count("unknown field") == 100

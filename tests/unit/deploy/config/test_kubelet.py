@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from argosy.config_file.documents import Mistake, documents
+from argosy.config_file.documents import ConfigFileError, parse_documents
 from argosy.deploy.config import kubelet
 from argosy.node_agent.config import Config
 from tests.root import ROOT
@@ -16,8 +16,8 @@ HEAD = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n"
 
 
 def read(text: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    (document,) = documents("kubelet.yaml", text)
-    return kubelet.of_file(document)
+    (document,) = parse_documents("kubelet.yaml", text)
+    return kubelet.flags_from_document(document)
 
 
 def test_fields_become_flags_and_ignored_ones_are_noted() -> None:
@@ -49,16 +49,16 @@ def test_reserved_memory_is_written_as_the_kubelets_flag() -> None:
     ],
 )
 def test_invalid_kubelet_config_is_rejected_with_its_line(text: str, complaint: str) -> None:
-    with pytest.raises(Mistake) as refused:
+    with pytest.raises(ConfigFileError) as refused:
         read(text)
     assert str(refused.value).endswith(complaint)
 
 
 def test_every_setting_is_a_kubelet_flag_and_documented() -> None:
     known = {item.name.replace("_", "-") for item in dataclasses.fields(Config)}
-    assert {*kubelet.FIELDS.values(), *kubelet.FLAGS_ONLY} - known == {"feature-gates"}
+    assert {*kubelet.FLAG_BY_FIELD.values(), *kubelet.FLAGS_WITHOUT_FIELD} - known == {"feature-gates"}
     section = (ROOT / "docs/reference/configuration.md").read_text().partition("## Kubelet settings")[2]
-    assert set(kubelet.FIELDS) <= set(re.findall(r"`(\w+)`", section))
+    assert set(kubelet.FLAG_BY_FIELD) <= set(re.findall(r"`(\w+)`", section))
 
 
 def test_each_header_for_static_pods_is_a_flag_of_its_own() -> None:

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from argosy.deploy.config import loopback_registries, registry_hosts
-from argosy.deploy.config.loopback_registries import FOLDER
-from argosy.deploy.config.registry_hosts import CERTS
+from argosy.deploy.config.loopback_registries import LOOPBACK_HOSTS_DIR
+from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.spec.cluster import Mount
 
 GATEWAY = "http://127.0.0.1:10270"
@@ -18,19 +18,29 @@ KEY = {"Argosy-Registry-Key": "sesame"}
 KINDS = '[host."http://kind-registry:5000"]\n'
 
 
-def led(registry: str, text: str, auth: dict[str, Any] | None = None) -> dict[str, Any] | None:
-    found = loopback_registries.files({registry: text}, auth or {}, "sesame").get(f"{FOLDER}/{registry}/hosts.toml")
+def rewritten_hosts_config(registry: str, text: str, auth: dict[str, Any] | None = None) -> dict[str, Any] | None:
+    found = loopback_registries.build_hosts_files({registry: text}, auth or {}, "sesame").get(
+        f"{LOOPBACK_HOSTS_DIR}/{registry}/hosts.toml"
+    )
     return None if found is None else tomllib.loads(found)
 
 
-@pytest.mark.parametrize("text", [KINDS, registry_hosts.hosts("http://kind-registry:5000"), "skip_verify = true"])
+@pytest.mark.parametrize(
+    "text", [KINDS, registry_hosts.render_hosts_toml("http://kind-registry:5000"), "skip_verify = true"]
+)
 def test_kind_registry_container_maps_to_the_localhost_registry(text: str) -> None:
-    assert led("localhost:5001", text) == {"server": f"{GATEWAY}/localhost:5001", "header": KEY, "host": {}}
+    assert rewritten_hosts_config("localhost:5001", text) == {
+        "server": f"{GATEWAY}/localhost:5001",
+        "header": KEY,
+        "host": {},
+    }
 
 
 def test_mirrors_keep_their_order_and_their_paths() -> None:
     urls = ("https://a.example", "http://localhost:5002/v2/cache", "http://127.0.0.1", "https://b.example")
-    found = led("docker.io", "".join(line for url in urls for line in registry_hosts.host(url, "", {})))
+    found = rewritten_hosts_config(
+        "docker.io", "".join(line for url in urls for line in registry_hosts.render_host_section(url, "", {}))
+    )
     assert found is not None and "server" not in found
     first, cache, plain, last = found["host"]
     assert (first, last) == (urls[0], urls[3]) and "header" not in found["host"][first], "the key stays on the node"
@@ -39,20 +49,27 @@ def test_mirrors_keep_their_order_and_their_paths() -> None:
 
 
 def test_localhost_registry_mirrored_elsewhere_is_not_rewritten() -> None:
-    text = registry_hosts.hosts("http://10.0.0.9:5000")
-    assert led("localhost:5001", text) == tomllib.loads(text)
+    text = registry_hosts.render_hosts_toml("http://10.0.0.9:5000")
+    assert rewritten_hosts_config("localhost:5001", text) == tomllib.loads(text)
 
 
 @pytest.mark.parametrize(
     "text",
-    [registry_hosts.hosts("https://a.example"), KINDS, '[host."https://localhost:5443"]\nca = "/ca.pem"', "[x"],
+    [
+        registry_hosts.render_hosts_toml("https://a.example"),
+        KINDS,
+        '[host."https://localhost:5443"]\nca = "/ca.pem"',
+        "[x",
+    ],
 )
 def test_other_registries_are_left_to_containerd(text: str) -> None:
-    assert led("b.example", text) is None
+    assert rewritten_hosts_config("b.example", text) is None
 
 
 def test_a_password_goes_to_its_own_registry_only() -> None:
-    found = loopback_registries.files({}, {"localhost:5001": {"username": "u", "password": "p"}}, "sesame")
+    found = loopback_registries.build_hosts_files(
+        {}, {"localhost:5001": {"username": "u", "password": "p"}}, "sesame"
+    )
     headers = {path.split("/")[-2]: tomllib.loads(text)["header"] for path, text in found.items()}
     assert headers == {"_loopback": KEY, "localhost:5001": {**KEY, "Authorization": "Basic dTpw"}}
 
@@ -61,14 +78,16 @@ def test_a_password_goes_to_its_own_registry_only() -> None:
 def test_mounted_hosts_toml_files_are_read(tmp_path: Path, below: str) -> None:
     (tmp_path / "localhost_5001_").mkdir()
     (tmp_path / "localhost_5001_" / "hosts.toml").write_text(KINDS, encoding="utf-8-sig")
-    mounts = (Mount(f"{tmp_path}{below}", CERTS + below), Mount(str(tmp_path), "/data"))
-    assert loopback_registries.by_registry(loopback_registries.mounted(mounts)) == {"localhost:5001": KINDS}
+    mounts = (Mount(f"{tmp_path}{below}", HOSTS_DIR + below), Mount(str(tmp_path), "/data"))
+    assert loopback_registries.hosts_toml_by_registry(loopback_registries.read_mounted_hosts_files(mounts)) == {
+        "localhost:5001": KINDS
+    }
 
 
 def test_a_default_on_loopback_hides_no_other_registry() -> None:
     """containerd takes the default of its first folder before it looks into the second."""
     hosts = {"_default": '[host."http://localhost:5002"]', "a.example": '[host."https://b.example"]\nca = "own.pem"'}
-    found = loopback_registries.files(hosts, {}, "sesame")
-    assert GATEWAY in found[f"{FOLDER}/_default/hosts.toml"]
-    other = tomllib.loads(found[f"{FOLDER}/a.example/hosts.toml"])
-    assert other == {"host": {"https://b.example": {"ca": f"{CERTS}/a.example/own.pem"}}}
+    found = loopback_registries.build_hosts_files(hosts, {}, "sesame")
+    assert GATEWAY in found[f"{LOOPBACK_HOSTS_DIR}/_default/hosts.toml"]
+    other = tomllib.loads(found[f"{LOOPBACK_HOSTS_DIR}/a.example/hosts.toml"])
+    assert other == {"host": {"https://b.example": {"ca": f"{HOSTS_DIR}/a.example/own.pem"}}}

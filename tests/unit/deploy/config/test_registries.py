@@ -9,16 +9,16 @@ from typing import Any
 
 import pytest
 
-from argosy.config_file.documents import Mistake, documents
+from argosy.config_file.documents import ConfigFileError, parse_documents
 from argosy.deploy.config import registries, registry_hosts, toml
 from argosy.deploy.spec.layout import Layout
 
-CERTS = registry_hosts.CERTS
+CERTS = registry_hosts.HOSTS_DIR
 
 
-def made(text: str) -> dict[str, Any]:
-    (document,) = documents("registries.yaml", text)
-    return registries.files(document, registries.read(document))
+def convert_registries(text: str) -> dict[str, Any]:
+    (document,) = parse_documents("registries.yaml", text)
+    return registries.build_node_files(document, registries.validate_registries(document))
 
 
 def hosts(found: dict[str, Any], name: str) -> dict[str, Any]:
@@ -26,7 +26,7 @@ def hosts(found: dict[str, Any], name: str) -> dict[str, Any]:
 
 
 def test_mirrors_in_their_order() -> None:
-    found = made(
+    found = convert_registries(
         """
 mirrors:
   docker.io:
@@ -60,7 +60,7 @@ def test_certificates_are_copied(tmp_path: Path) -> None:
     for name in ("ca", "cert", "key"):
         (tmp_path / name).write_text(f"-- {name} --\n")
     files = ", ".join(f"{name}_file: {tmp_path}/{name}" for name in ("ca", "cert", "key"))
-    found = made(f"configs: {{reg.example: {{tls: {{{files}}}}}}}")
+    found = convert_registries(f"configs: {{reg.example: {{tls: {{{files}}}}}}}")
     folder = f"{CERTS}/reg.example"
     assert hosts(found, "reg.example") == {
         "ca": f"{folder}/ca.pem",
@@ -70,7 +70,9 @@ def test_certificates_are_copied(tmp_path: Path) -> None:
 
 
 def test_a_rewrite_of_whole_names_is_a_path() -> None:
-    found = made('mirrors: {a.example: {endpoint: [https://m.example], rewrite: {"^(.*)$": "cache/docker/$1"}}}')
+    found = convert_registries(
+        'mirrors: {a.example: {endpoint: [https://m.example], rewrite: {"^(.*)$": "cache/docker/$1"}}}'
+    )
     assert hosts(found, "a.example")["host"] == {
         "https://m.example/v2/cache/docker": {"capabilities": ["pull", "resolve"], "override_path": True}
     }
@@ -92,8 +94,8 @@ def test_a_rewrite_of_whole_names_is_a_path() -> None:
     ],
 )
 def test_settings_unsupported_by_containerd_are_rejected(text: str, complaint: str) -> None:
-    with pytest.raises(Mistake, match=complaint.replace("?", r"\?")):
-        made(text)
+    with pytest.raises(ConfigFileError, match=complaint.replace("?", r"\?")):
+        convert_registries(text)
 
 
 @pytest.mark.parametrize(
@@ -105,13 +107,13 @@ def test_settings_unsupported_by_containerd_are_rejected(text: str, complaint: s
     ],
 )
 def test_url_path_becomes_the_registry_api_path(url: str, host: str) -> None:
-    found = tomllib.loads(registry_hosts.hosts(url))
+    found = tomllib.loads(registry_hosts.render_hosts_toml(url))
     assert list(found["host"]) == [host]
     assert found["host"][host].get("override_path", False) == ("/v2/" in host)
 
 
 def test_registry_passwords_are_stored_with_mode_0600(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setattr(Layout, "state", property(lambda _self: str(tmp_path)))
+    monkeypatch.setattr(Layout, "state_dir", property(lambda _self: str(tmp_path)))
     layout, given = Layout("unit"), {"files": {}, "auth": {"a": {"password": "secret"}}}
     assert registry_hosts.load(layout) == {"files": {}, "auth": {}}
     registry_hosts.save(layout, given)
@@ -122,4 +124,4 @@ def test_registry_passwords_are_stored_with_mode_0600(monkeypatch: pytest.Monkey
 def test_toml_is_read_as_it_was_written() -> None:
     tree = {"a": 1, "b": [True, 'x"\\\n\x7fé😀'], "c": {"d.e": {"f": 1.5, "g": {}}}, "h": [{"i": "j"}]}
     assert tomllib.loads(toml.dumps(tree)) == tree
-    assert toml.merged(tree, {"a": 2, "c": {"k": 3}}) == {**tree, "a": 2, "c": {**tree["c"], "k": 3}}
+    assert toml.merge_patch(tree, {"a": 2, "c": {"k": 3}}) == {**tree, "a": 2, "c": {**tree["c"], "k": 3}}

@@ -4,14 +4,14 @@ import tomllib
 
 import pytest
 
-from argosy.deploy.config.registry_passwords import with_headers
+from argosy.deploy.config.registry_passwords import add_auth_headers
 
 ME = {"username": "me", "password": "pw"}
 HEADER = {"Authorization": "Basic bWU6cHc="}
 
 
 def trees(hosts, logins):
-    return {registry: tomllib.loads(text) for registry, text in with_headers(hosts, logins).items()}
+    return {registry: tomllib.loads(text) for registry, text in add_auth_headers(hosts, logins).items()}
 
 
 def test_a_mirror_gets_its_password_and_the_registry_behind_it_none() -> None:
@@ -32,4 +32,4 @@ def test_a_registry_with_a_password_keeps_the_mirrors_of_all() -> None:
 
 def test_an_identity_token_is_refused() -> None:
     with pytest.raises(ValueError, match=r"not accept an identity token for a\.test: put it in an image pull secret"):
-        with_headers({}, {"a.test": {"identitytoken": "t"}})
+        add_auth_headers({}, {"a.test": {"identitytoken": "t"}})

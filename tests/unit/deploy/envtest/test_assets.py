@@ -18,7 +18,7 @@ Start = Callable[..., Environment]
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     result = tmp_path_factory.mktemp("assets")
-    assets.write(result, "/bin/true")
+    assets.write_assets(result, "/bin/true")
     return result
 
 
@@ -107,7 +107,7 @@ def test_recording_is_written_when_enabled_by_the_environment(folder: Path, tmp_
     finally:
         environment.stop_all()
     (path,) = (tmp_path / "new" / "recordings").iterdir()
-    lines = list(file.read(path))
+    lines = list(file.read_recording(path))
     assert [line["user"] for line in lines if line.get("key") == "namespaces/suite"] == ["operator"]
     assert (lines[0]["title"], lines[-1]["type"]) == (str(tmp_path), "end")
 

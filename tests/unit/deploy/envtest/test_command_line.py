@@ -8,33 +8,33 @@ import pytest
 
 from argosy.control_plane.apiserver.config import Config
 from argosy.deploy.envtest import api_flags, apiserver, controllers, etcd, etcd_flags
-from argosy.deploy.envtest.command_line import Flag, Flags, UsageError, help_text
+from argosy.deploy.envtest.command_line import FlagSet, FlagSpec, UsageError, help_text
 from argosy.host import real_host
 from argosy.wire import pki
 
 KNOWN = (
-    Flag("on", "bool"),
-    Flag("names", "strings"),
-    Flag("wait", "duration"),
-    Flag("size", "int"),
-    Flag("idle", "int", tunes=True),
-    Flag("sure", "bool", only=("true",)),
+    FlagSpec("on", "bool"),
+    FlagSpec("names", "strings"),
+    FlagSpec("wait", "duration"),
+    FlagSpec("size", "int"),
+    FlagSpec("idle", "int", is_ignored=True),
+    FlagSpec("sure", "bool", allowed_values=("true",)),
 )
 
 
-def flags(*arguments: str) -> Flags:
-    result = Flags("program", KNOWN)
-    result.read(arguments)
+def flags(*arguments: str) -> FlagSet:
+    result = FlagSet("program", KNOWN)
+    result.parse(arguments)
     return result
 
 
 def test_flags_are_read_as_go_reads_them() -> None:
     given = flags("--on", "--names=a,b", "-names", "c", "--wait=1h1m1.5s", "--size", "3", "--sure=1")
-    assert given.is_on("on")
-    assert given.texts("names") == ("a", "b", "c")
-    assert given.seconds("wait", 0.0) == 3661.5
-    assert given.number("size", 0) == 3
-    assert flags("--on=false").is_on("on", True) is False
+    assert given.get_bool("on")
+    assert given.get_strings("names") == ("a", "b", "c")
+    assert given.get_duration_s("wait", 0.0) == 3661.5
+    assert given.get_int("size", 0) == 3
+    assert flags("--on=false").get_bool("on", True) is False
 
 
 @pytest.mark.parametrize(
@@ -43,19 +43,19 @@ def test_flags_are_read_as_go_reads_them() -> None:
 def test_invalid_flag_is_rejected_by_name(argument: str) -> None:
     with pytest.raises(UsageError, match=argument.partition("=")[0]):
         given = flags(argument)
-        given.seconds("wait", 0.0)
-        given.number("size", 0)
+        given.get_duration_s("wait", 0.0)
+        given.get_int("size", 0)
 
 
 def test_flags_without_effect_are_named_once() -> None:
-    assert flags("--idle=1", "--idle=2", "--on").note().count("--idle") == 1
-    assert flags("--on").note() == ""
+    assert flags("--idle=1", "--idle=2", "--on").ignored_flags_warning().count("--idle") == 1
+    assert flags("--on").ignored_flags_warning() == ""
 
 
 def test_environment_variables_fill_in_missing_flags() -> None:
-    given = Flags("program", KNOWN)
-    given.read(["--size=1"], {"P_SIZE": "2", "P_NAMES": "x", "P_OTHER": "y", "SIZE": "3"}, "P_")
-    assert (given.number("size", 0), given.texts("names")) == (1, ("x",))
+    given = FlagSet("program", KNOWN)
+    given.parse(["--size=1"], {"P_SIZE": "2", "P_NAMES": "x", "P_OTHER": "y", "SIZE": "3"}, "P_")
+    assert (given.get_int("size", 0), given.get_strings("names")) == (1, ("x",))
 
 
 @pytest.mark.parametrize("table", [api_flags, etcd_flags])
@@ -67,9 +67,9 @@ def test_the_help_has_every_flag_once(table: object) -> None:
 
 
 def etcd_config(*arguments: str) -> object:
-    given = Flags("etcd", etcd_flags.FLAGS)
-    given.read(arguments)
-    return etcd.config_of(given)
+    given = FlagSet("etcd", etcd_flags.FLAGS)
+    given.parse(arguments)
+    return etcd.config_from_flags(given)
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def test_etcd_rejects_unsupported_flags(argument: str, named: str) -> None:
 @pytest.fixture
 def needed(tmp_path: Path) -> list[str]:
     """Return the flags that the API server requires."""
-    pki.Authority.create("signer", real_host()).identity.write(f"{tmp_path}/signer")
+    pki.CertificateAuthority.create("signer", real_host()).key_pair.write(f"{tmp_path}/signer")
     return [
         "--etcd-servers=http://127.0.0.1:1",
         f"--cert-dir={tmp_path}",
@@ -101,9 +101,9 @@ def needed(tmp_path: Path) -> list[str]:
 
 
 def api_config(*arguments: str) -> Config:
-    given = Flags("kube-apiserver", api_flags.FLAGS)
-    given.read(arguments)
-    return apiserver.config_of(given, real_host())
+    given = FlagSet("kube-apiserver", api_flags.FLAGS)
+    given.parse(arguments)
+    return apiserver.config_from_flags(given, real_host())
 
 
 def test_certificates_are_made_where_there_are_none(needed: list[str], tmp_path: Path) -> None:
@@ -143,14 +143,14 @@ def test_service_account_flags_are_optional(needed: list[str]) -> None:
 
 
 def test_mismatched_service_account_key_is_rejected(needed: list[str], tmp_path: Path) -> None:
-    pki.Authority.create("other", real_host()).identity.write(f"{tmp_path}/other")
+    pki.CertificateAuthority.create("other", real_host()).key_pair.write(f"{tmp_path}/other")
     with pytest.raises(UsageError, match="--service-account-key-file"):
         api_config(*needed, f"--service-account-key-file={tmp_path}/other.crt")
 
 
 def test_controllers_are_chosen_by_name() -> None:
     def chosen(text: str) -> tuple[str, ...]:
-        return controllers.chosen({"ARGOSY_CONTROLLERS": text})
+        return controllers.selected_controllers({"ARGOSY_CONTROLLERS": text})
 
     assert (chosen(""), chosen("0"), chosen("true")) == ((), (), ("*",))
     assert chosen("*, -job-controller") == ("*", "-job-controller")

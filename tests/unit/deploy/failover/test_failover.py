@@ -6,13 +6,13 @@ import asyncio
 import socket
 
 from argosy.client import Client
-from argosy.daemon.entry import together
+from argosy.daemon.entry import run_together
 from argosy.deploy.failover.config import Config
-from argosy.deploy.failover.endpoints import EndpointKeeper
-from argosy.deploy.failover.probes import Probes, accepts
+from argosy.deploy.failover.endpoints import EndpointReconciler
+from argosy.deploy.failover.probes import ControlPlaneProber, is_port_open
 from argosy.deploy.failover.virtual_ip import VirtualIpHolder
 from argosy.deploy.lifecycle import bring_up
-from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsPlace
+from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsLocation
 from argosy.host import SeededRng
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
@@ -22,35 +22,35 @@ from tests.sim import virtual
 A, B, C = PLANES = ("192.0.2.1", "192.0.2.2", "192.0.2.3")
 
 
-class Kernel:
+class FakeVirtualIp:
     """A fake kernel address that holds the virtual IP until its lifetime expires."""
 
     def __init__(self) -> None:
         self.until_s = 0.0
 
-    def hold(self, life_s: int) -> None:
-        self.until_s = asyncio.get_running_loop().time() + life_s
+    def assign(self, lifetime_s: int) -> None:
+        self.until_s = asyncio.get_running_loop().time() + lifetime_s
 
-    def drop(self) -> None:
+    def release(self) -> None:
         self.until_s = 0.0
 
 
-class World:
+class FailoverHarness:
     def __init__(self) -> None:
         self.host = virtual.virtual_host(asyncio.get_running_loop(), 1)
         self.api = MemoryApi(self.host)
         self.network = MemoryNetwork(SeededRng(1), latency_s=0.001)
-        self.kernels = {ip: Kernel() for ip in PLANES}
+        self.kernels = {ip: FakeVirtualIp() for ip in PLANES}
         self.tasks: dict[str, asyncio.Task[None]] = {}
         self.unseen: set[tuple[str, str]] = set()
         """The (source, target) pairs that cannot reach each other."""
         self.closed: set[tuple[str, int]] = set()
 
-    async def __aenter__(self) -> World:
+    async def __aenter__(self) -> FailoverHarness:
         await self.network.host("server").serve("api:6444", self.api.methods())
         self.client = Client(self.network.host("test"), ["api:6444"])
-        dns = DnsPlace(A, MACHINE_DNS_PORT, "", metrics_port=MACHINE_DNS_METRICS_PORT)
-        for group, version, plural, obj in bring_up.dns_objects(dns, "10.96.0.10"):
+        dns = DnsLocation(A, MACHINE_DNS_PORT, "", metrics_port=MACHINE_DNS_METRICS_PORT)
+        for group, version, plural, obj in bring_up.build_dns_objects(dns, "10.96.0.10"):
             await self.client.resource(group, version, plural).create(obj)
         for ip in PLANES:
             self._start(ip)
@@ -71,10 +71,10 @@ class World:
             return (ip, port) not in self.closed
 
         config, client = Config("unit", own, ()), Client(self.network.host(own), ["api:6444"])
-        probes = Probes(config, lambda: PLANES, probe)
-        holder = VirtualIpHolder(config, self.host, client, self.kernels[own], probes.is_gone)
-        keeper = EndpointKeeper(config, self.host.clock, client, probes)
-        self.tasks[own] = asyncio.create_task(together(probes, holder, keeper))
+        probes = ControlPlaneProber(config, lambda: PLANES, probe)
+        holder = VirtualIpHolder(config, self.host, client, self.kernels[own], probes.is_down)
+        keeper = EndpointReconciler(config, self.host.clock, client, probes)
+        self.tasks[own] = asyncio.create_task(run_together(probes, holder, keeper))
 
     def cut_off(self, ip: str) -> None:
         self.network.partition(ip, "server")
@@ -93,7 +93,7 @@ class World:
 
 @scene(virtual_time)
 async def test_dead_control_plane_loses_its_virtual_ip_and_endpoints_quickly() -> None:
-    async with World() as world:
+    async with FailoverHarness() as world:
         assert world.holders() == {A}
         assert world.endpoints("kubernetes") == world.endpoints("kube-dns") == PLANES
         world.cut_off(A)
@@ -111,7 +111,7 @@ async def test_dead_control_plane_loses_its_virtual_ip_and_endpoints_quickly() -
 
 @scene(virtual_time)
 async def test_partitioned_holder_releases_the_virtual_ip_before_another_takes_it() -> None:
-    async with World() as world:
+    async with FailoverHarness() as world:
         world.network.partition(A, "server")
         for _ in range(70):
             await asyncio.sleep(0.1)
@@ -121,7 +121,7 @@ async def test_partitioned_holder_releases_the_virtual_ip_before_another_takes_i
 
 @scene(virtual_time)
 async def test_a_holder_that_renews_keeps_the_address_though_another_does_not_see_it() -> None:
-    async with World() as world:
+    async with FailoverHarness() as world:
         world.unseen |= {(A, B), (B, A)}
         for _ in range(300):
             await asyncio.sleep(0.1)
@@ -130,7 +130,7 @@ async def test_a_holder_that_renews_keeps_the_address_though_another_does_not_se
 
 @scene(virtual_time)
 async def test_stopping_holder_hands_over_the_virtual_ip_at_once() -> None:
-    async with World() as world:
+    async with FailoverHarness() as world:
         world.tasks[A].cancel()
         await asyncio.sleep(0.7)
         assert world.holders() in ({B}, {C})
@@ -138,7 +138,7 @@ async def test_stopping_holder_hands_over_the_virtual_ip_at_once() -> None:
 
 @scene(virtual_time)
 async def test_endpoints_list_only_control_planes_that_serve_the_port() -> None:
-    async with World() as world:
+    async with FailoverHarness() as world:
         world.closed = {(B, MACHINE_DNS_PORT), (C, 2379)}
         await asyncio.sleep(1)
         assert (world.endpoints("kubernetes"), world.endpoints("kube-dns")) == ((A, B), (A,))
@@ -149,7 +149,7 @@ async def test_endpoints_list_only_control_planes_that_serve_the_port() -> None:
 
 @scene(virtual_time)
 async def test_steady_state_writes_only_leases_and_recreates_nothing() -> None:
-    async with World() as world:
+    async with FailoverHarness() as world:
         await world.client.endpoints.delete("kube-dns", namespace="kube-system")
         world.api.calls.clear()
         await asyncio.sleep(60)
@@ -160,5 +160,5 @@ async def test_steady_state_writes_only_leases_and_recreates_nothing() -> None:
 async def test_a_port_is_open_while_somebody_listens() -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
-        assert await accepts("127.0.0.1", port, 5.0)
-    assert not await accepts("127.0.0.1", port, 5.0)
+        assert await is_port_open("127.0.0.1", port, 5.0)
+    assert not await is_port_open("127.0.0.1", port, 5.0)

@@ -26,34 +26,34 @@ def test_compressed_and_plain_archives_are_stored_alike(
     file = tmp_path / "image"
     file.write_bytes(pack(CONTENT))
     monkeypatch.setattr(sys, "stdin", SimpleNamespace(buffer=io.BytesIO(pack(CONTENT))))
-    kept = archives.keep("-" if is_piped else str(file), f"{tmp_path}/kept")
+    kept = archives.save_archive("-" if is_piped else str(file), f"{tmp_path}/kept")
     assert Path(kept).read_bytes() == CONTENT
-    assert archives.keep(str(file), f"{tmp_path}/kept") == kept
-    assert archives.kept(f"{tmp_path}/kept") == [kept]
-    assert archives.kept(f"{tmp_path}/none") == []
+    assert archives.save_archive(str(file), f"{tmp_path}/kept") == kept
+    assert archives.list_saved_archives(f"{tmp_path}/kept") == [kept]
+    assert archives.list_saved_archives(f"{tmp_path}/none") == []
 
 
 def test_directory_is_stored_as_a_tar_archive(tmp_path: Path) -> None:
     (tmp_path / "image").mkdir()
     (tmp_path / "image" / "index.json").write_text("{}")
-    with tarfile.open(archives.keep(f"{tmp_path}/image", f"{tmp_path}/kept")) as tar:
+    with tarfile.open(archives.save_archive(f"{tmp_path}/image", f"{tmp_path}/kept")) as tar:
         assert tar.extractfile("./index.json").read() == b"{}"
 
 
 def test_image_is_exported_from_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(FileNotFoundError, match="nginx:1: no such file, and neither Docker nor Podman"):
-        archives.keep("nginx:1", f"{tmp_path}/kept")
+        archives.save_archive("nginx:1", f"{tmp_path}/kept")
     docker = tmp_path / "docker"
     docker.write_text(
         '#!/bin/sh\n[ "$1 $2" = "save nginx:1" ] && echo saved || { echo "No such image" >&2; exit 1; }\n'
     )
     docker.chmod(0o755)
-    assert Path(archives.keep("nginx:1", f"{tmp_path}/kept")).read_text() == "saved\n"
+    assert Path(archives.save_archive("nginx:1", f"{tmp_path}/kept")).read_text() == "saved\n"
     with pytest.raises(
         FileNotFoundError, match=r"nginx:2: .* docker has no such image \(No such image\); .*from-packages"
     ):
-        archives.keep("nginx:2", f"{tmp_path}/kept")
+        archives.save_archive("nginx:2", f"{tmp_path}/kept")
 
 
 @pytest.mark.parametrize(
@@ -67,5 +67,5 @@ def test_image_is_exported_from_docker(tmp_path: Path, monkeypatch: pytest.Monke
 def test_corrupt_archive_is_rejected_and_leaves_nothing(tmp_path: Path, content: bytes, complaint: str) -> None:
     (tmp_path / "image").write_bytes(content)
     with pytest.raises(ValueError, match=f"image: {complaint}"):
-        archives.keep(f"{tmp_path}/image", f"{tmp_path}/kept")
+        archives.save_archive(f"{tmp_path}/image", f"{tmp_path}/kept")
     assert list((tmp_path / "kept").iterdir()) == []

@@ -13,13 +13,13 @@ import pytest
 
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux.polling import wait_until
-from tests.image_archives import archived
+from tests.image_archives import read_tar_files
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="machine code of x86-64")
 def test_pause_reaps_children_and_exits_on_signal(tmp_path: Path) -> None:
     program = tmp_path / "pause"
-    program.write_bytes(builtin_images.pause_program())
+    program.write_bytes(builtin_images.build_pause_binary())
     program.chmod(0o755)
     assert program.stat().st_size < 200
     process = subprocess.Popen([str(program)])
@@ -52,11 +52,11 @@ def test_pause_script_exits_on_signal(sent: signal.Signals) -> None:
         os.killpg(process.pid, signal.SIGKILL)
 
 
-@pytest.mark.skipif(not any(os.path.exists(path) for path in builtin_images.BUSYBOX), reason="no busybox here")
+@pytest.mark.skipif(not any(os.path.exists(path) for path in builtin_images.BUSYBOX_PATHS), reason="no busybox here")
 def test_the_builtin_archive_has_both_versions_of_the_demo(tmp_path: Path) -> None:
     path = tmp_path / "images" / "builtin.tar"
     builtin_images.write_archive(str(path))
-    files = archived(path.read_bytes())
+    files = read_tar_files(path.read_bytes())
     manifests = json.loads(files["index.json"])["manifests"]
     by_name = {item["annotations"]["io.containerd.image.name"]: item["digest"] for item in manifests}
     assert len(set(by_name.values())) == 4, "busybox has two names"

@@ -16,8 +16,8 @@ import pytest
 
 from argosy.deploy.images import deb_layer, wget
 from argosy.deploy.images import debian as package_image
-from argosy.deploy.images.apt import Apt, AptError, closure, parse_depends
-from argosy.deploy.images.debian import PackageImage
+from argosy.deploy.images.apt import Apt, AptError, parse_depends, resolve_dependencies
+from argosy.deploy.images.debian import PackageImageSpec
 
 DEPENDS = """web
   PreDepends: libc6
@@ -48,9 +48,9 @@ libgcc-s1
 
 def test_closure_keeps_runtime_dependencies_and_drops_install_only_ones() -> None:
     graph = parse_depends(DEPENDS)
-    assert closure(["web"], graph) == ["engine-a", "large", "libc6", "libgcc-s1", "small", "web"]
-    assert closure(["large", "web"], graph) == ["engine-a", "large", "libc6", "libgcc-s1", "web"]
-    assert closure(["adduser"], graph) == ["adduser"]
+    assert resolve_dependencies(["web"], graph) == ["engine-a", "large", "libc6", "libgcc-s1", "small", "web"]
+    assert resolve_dependencies(["large", "web"], graph) == ["engine-a", "large", "libc6", "libgcc-s1", "web"]
+    assert resolve_dependencies(["adduser"], graph) == ["adduser"]
 
 
 def tar_of(files: Mapping[str, bytes], links: Mapping[str, str] = {}, hard: Mapping[str, str] = {}) -> bytes:
@@ -91,13 +91,13 @@ def test_layer_has_the_files_in_a_merged_usr() -> None:
         links={"lib/x/libz.so": "libz.so.1", "lib/x/up": "../../usr/lib/other", "lib": "usr/lib"},
         hard={"bin/dir": "./bin/ls"},
     )
-    layer = deb_layer.build([package], b"busybox", ["ls", "sh", "wget"])
+    layer = deb_layer.build_layer([package], b"busybox", ["ls", "sh", "wget"])
     found = members(layer)
     assert content(layer, "usr/bin/ls") == b"real"
     assert (found["usr/bin/ls"].mode, found["usr/bin/ls"].uid, found["usr/bin/ls"].mtime) == (0o4755, 33, 0)
     assert found["bin"].linkname == "usr/bin" and found["lib"].linkname == "usr/lib"
     assert found["usr/bin/sh"].linkname == "busybox"
-    assert content(layer, "usr/bin/wget") == wget.SCRIPT and found["usr/bin/wget"].mode == 0o755
+    assert content(layer, "usr/bin/wget") == wget.WRAPPER_SCRIPT and found["usr/bin/wget"].mode == 0o755
     assert found["usr/lib/x/libz.so"].linkname == "libz.so.1"
     assert found["usr/lib/x/up"].linkname == "/usr/lib/other"
     assert found["usr/bin/dir"].islnk() and found["usr/bin/dir"].linkname == "usr/bin/ls"
@@ -111,12 +111,12 @@ def test_layer_has_the_files_in_a_merged_usr() -> None:
 
 def test_layer_of_the_same_packages_is_the_same() -> None:
     a, b = tar_of({"usr/bin/a": b"1"}), tar_of({"usr/bin/b": b"2"})
-    assert deb_layer.build([a, b], b"x", ["sh", "ls"]) == deb_layer.build([b, a], b"x", ["ls", "sh"])
+    assert deb_layer.build_layer([a, b], b"x", ["sh", "ls"]) == deb_layer.build_layer([b, a], b"x", ["ls", "sh"])
 
 
 def test_excluded_paths_and_user_owned_directories() -> None:
     package = tar_of({"usr/bin/big": b"1", "usr/share/js/a/b": b"2", "usr/bin/small": b"3"})
-    layer = deb_layer.build(
+    layer = deb_layer.build_layer(
         [package], b"x", [], user="redis", writable=["/var/lib/data"], without=["/usr/bin/big", "/usr/share/js/*"]
     )
     found = members(layer)
@@ -131,7 +131,7 @@ def test_excluded_paths_and_user_owned_directories() -> None:
 @pytest.mark.parametrize("folder", ["data", "/", "/.."])
 def test_writable_folder_must_be_a_path_in_the_image(folder: str) -> None:
     with pytest.raises(ValueError, match="--writable"):
-        deb_layer.build([], b"x", [], writable=[folder])
+        deb_layer.build_layer([], b"x", [], writable=[folder])
 
 
 @pytest.mark.parametrize(
@@ -166,24 +166,27 @@ def test_invalid_users_are_rejected(user: str) -> None:
     ],
 )
 def test_image_names(name: str, full: str) -> None:
-    assert package_image.full_name(name) == full
+    assert package_image.normalize_image_name(name) == full
 
 
 @pytest.mark.parametrize("name", ["", "Redis", "a b", "a:", ":1", "a//b", "a@sha256:0", "x" * 256, "../a"])
 def test_invalid_image_names_are_rejected(name: str) -> None:
     with pytest.raises(ValueError, match="valid image name"):
-        package_image.full_name(name)
+        package_image.normalize_image_name(name)
 
 
 def test_run_configuration() -> None:
-    spec = PackageImage("x", ["p"], ["serve", "-v"], "redis", ["6379", "053/udp"], ["A=b=c"])
-    assert package_image.run_config(spec) == {
-        "Env": [package_image.PATH, "A=b=c"],
+    spec = PackageImageSpec("x", ["p"], ["serve", "-v"], "redis", ["6379", "053/udp"], ["A=b=c"])
+    assert package_image.build_run_config(spec) == {
+        "Env": [package_image.PATH_ENV, "A=b=c"],
         "Entrypoint": ["serve", "-v"],
         "User": "999:999",
         "ExposedPorts": {"6379/tcp": {}, "53/udp": {}},
     }
-    assert package_image.run_config(PackageImage("x", ["p"])) == {"Env": [package_image.PATH], "Cmd": ["/bin/sh"]}
+    assert package_image.build_run_config(PackageImageSpec("x", ["p"])) == {
+        "Env": [package_image.PATH_ENV],
+        "Cmd": ["/bin/sh"],
+    }
 
 
 @pytest.mark.parametrize(
@@ -191,7 +194,7 @@ def test_run_configuration() -> None:
 )
 def test_invalid_run_configuration_is_rejected(change: dict[str, list[str]]) -> None:
     with pytest.raises(ValueError, match=r"--(expose|env)"):
-        package_image.run_config(PackageImage("x", ["p"], **change))
+        package_image.build_run_config(PackageImageSpec("x", ["p"], **change))
 
 
 needs_apt = pytest.mark.skipif(
@@ -247,11 +250,11 @@ def test_image_of_packages_from_apt(repository: Repository, tmp_path: Path) -> N
     """The package lists are not there at first: a private copy is made, and the host's stays as it was."""
     repository.add("argosy-lib", {"usr/lib/argosy.txt": "library"})
     repository.add("argosy-app", {"usr/bin/app": "program", "etc/app.conf": "setting"}, "argosy-lib, adduser")
-    spec = PackageImage("app:1", ["argosy-app"], ["app"])
-    archive = package_image.build(spec, tmp_path / "cache", repository.options)
+    spec = PackageImageSpec("app:1", ["argosy-app"], ["app"])
+    archive = package_image.build_image(spec, tmp_path / "cache", repository.options)
     assert not [path for path in (repository.folder / "lists").iterdir() if path.is_file()]
-    again = package_image.build(spec, tmp_path / "cache", repository.options)
-    other = package_image.build(spec, tmp_path / "other", repository.options)
+    again = package_image.build_image(spec, tmp_path / "cache", repository.options)
+    other = package_image.build_image(spec, tmp_path / "other", repository.options)
     assert again == archive
     assert other.read_bytes() == archive.read_bytes()
     stale = [tmp_path / "cache" / name for name in ("debs/old.deb", "images/old.tar")]
@@ -259,7 +262,7 @@ def test_image_of_packages_from_apt(repository: Repository, tmp_path: Path) -> N
         path.write_text("")
         os.utime(path, (0, 0))
     os.utime(archive, (0, 0))
-    assert package_image.build(spec, tmp_path / "cache", repository.options) == archive
+    assert package_image.build_image(spec, tmp_path / "cache", repository.options) == archive
     assert archive.exists() and not any(path.exists() for path in stale)
     with tarfile.open(archive) as outer:
 
@@ -283,7 +286,7 @@ def test_image_of_packages_from_apt(repository: Repository, tmp_path: Path) -> N
 @pytest.mark.parametrize("hashes", ["MD5 SHA1 SHA256 SHA512", "SHA512"])
 def test_lists_with_stronger_hashes_as_ubuntus(repository: Repository, tmp_path: Path, hashes: str) -> None:
     deb = repository.add("argosy-app", {"usr/bin/app": "program"}, hashes=hashes)
-    (fetched,) = Apt(tmp_path / "cache", repository.options).fetch(["argosy-app"])
+    (fetched,) = Apt(tmp_path / "cache", repository.options).download_packages(["argosy-app"])
     assert fetched.path.read_bytes() == deb.read_bytes()
 
 
@@ -292,13 +295,13 @@ def test_apt_failures_are_reported(repository: Repository, tmp_path: Path) -> No
     deb = repository.add("argosy-app", {"usr/bin/app": "program"})
     apt = Apt(tmp_path / "cache", repository.options)
     with pytest.raises(AptError, match="apt cannot find package nothing-like-it"):
-        apt.fetch(["argosy-app", "nothing-like-it"])
+        apt.download_packages(["argosy-app", "nothing-like-it"])
     with pytest.raises(AptError, match="not a valid Debian package name"):
-        apt.fetch(["--option"])
+        apt.download_packages(["--option"])
     deb.write_bytes(b"something else")
     with pytest.raises(AptError, match="argosy-app"):
-        apt.fetch(["argosy-app"])
+        apt.download_packages(["argosy-app"])
     assert not list((tmp_path / "cache").glob("debs/*"))
     (repository.folder / "sources.list").write_text("")
     with pytest.raises(AptError, match="apt cannot find package argosy-app"):
-        Apt(tmp_path / "cache", repository.options).fetch(["argosy-app"])
+        Apt(tmp_path / "cache", repository.options).download_packages(["argosy-app"])

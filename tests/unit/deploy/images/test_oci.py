@@ -8,14 +8,16 @@ import json
 import tarfile
 
 from argosy.deploy.images import oci
-from tests.image_archives import archived
+from tests.image_archives import read_tar_files
 
 
 def test_every_blob_is_where_its_digest_says() -> None:
-    layer = oci.Layer(files={"bin/x": (b"x" * 1000, 0o755)}, folders={"bin": 0o755}, links={"y": "bin/x"}).tar()
+    layer = oci.Layer(
+        files={"bin/x": (b"x" * 1000, 0o755)}, directories={"bin": 0o755}, links={"y": "bin/x"}
+    ).to_tar()
     one = oci.Image(["example.org/one:v1", "example.org/one:latest"], [layer], {"Cmd": ["/bin/x"]})
-    two = oci.Image(["example.org/two:v2"], [layer, oci.Layer(files={"z": (b"", 0o644)}).tar()], {})
-    files = archived(oci.archive([one, two], arch="amd64"))
+    two = oci.Image(["example.org/two:v2"], [layer, oci.Layer(files={"z": (b"", 0o644)}).to_tar()], {})
+    files = read_tar_files(oci.build_archive([one, two], arch="amd64"))
     for name, data in files.items():
         if name.startswith("blobs/"):
             assert hashlib.sha256(data).hexdigest() == name.rpartition("/")[2]
@@ -33,14 +35,14 @@ def test_every_blob_is_where_its_digest_says() -> None:
 
 def test_the_same_content_is_the_same_archive() -> None:
     def make() -> bytes:
-        layer = oci.Layer(files={"a": (b"1", 0o644), "b": (b"2", 0o755)}).tar()
-        return oci.archive([oci.Image(["x/y:z"], [layer], {"Env": ["A=B"]})])
+        layer = oci.Layer(files={"a": (b"1", 0o644), "b": (b"2", 0o755)}).to_tar()
+        return oci.build_archive([oci.Image(["x/y:z"], [layer], {"Env": ["A=B"]})])
 
     assert make() == make()
 
 
 def test_modes_folders_and_links_are_kept() -> None:
-    layer = oci.Layer(files={"s": (b"#!", 0o4755)}, folders={"tmp": 0o1777}, links={"l": "s"}).tar()
+    layer = oci.Layer(files={"s": (b"#!", 0o4755)}, directories={"tmp": 0o1777}, links={"l": "s"}).to_tar()
     with tarfile.open(fileobj=io.BytesIO(layer)) as tar:
         found = {item.name: item for item in tar}
     assert found["s"].mode == 0o4755

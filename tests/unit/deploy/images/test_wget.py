@@ -31,7 +31,7 @@ def wget(tmp_path: Path) -> Callable[..., subprocess.CompletedProcess[str]]:
     if not os.path.exists("/bin/busybox"):
         pytest.skip("no busybox here")
     script = tmp_path / "wget"
-    script.write_bytes(wget_of_images.SCRIPT)
+    script.write_bytes(wget_of_images.WRAPPER_SCRIPT)
 
     def run(*arguments: str) -> subprocess.CompletedProcess[str]:
         line = ["/bin/busybox", "sh", str(script), *arguments]
@@ -62,7 +62,7 @@ def test_wget_times_out_on_a_silent_server(wget) -> None:
 
 def test_the_shell_finds_wget_by_the_path(tmp_path: Path) -> None:
     """The shell's built-in wget has no timeouts. All other commands still use the built-in applets."""
-    with tarfile.open(fileobj=io.BytesIO(builtin_images.busybox_layer())) as layer:
+    with tarfile.open(fileobj=io.BytesIO(builtin_images.build_busybox_layer())) as layer:
         layer.extractall(tmp_path)
     (tmp_path / "bin/wget").write_text("#!/bin/sh\necho found")
     line = "wget -T 5; busybox true; ls -d /; type ls"
@@ -76,4 +76,4 @@ def test_the_shell_finds_wget_by_the_path(tmp_path: Path) -> None:
             words, env={"PATH": f"{tmp_path}/bin"}, input="", capture_output=True, text=True, check=False
         )
         assert (done.returncode, done.stdout) == (0, "found\n"), starter
-    assert wget_of_images.shell(b"another program", ["ash", "wget"]) == b"another program"
+    assert wget_of_images.patch_busybox(b"another program", ["ash", "wget"]) == b"another program"

@@ -18,10 +18,10 @@ from argosy.deploy.join.cluster_info import ClusterInfo
 from argosy.host import RealClock, real_host
 from argosy.objects import certificate_requests as requests
 from argosy.wire import pki
-from argosy.wire.http import MemoryHttp, Request, Response
+from argosy.wire.http import MemoryHttpClient, Request, Response
 
-AUTHORITY = pki.Authority.create("test", real_host())
-PIN = tokens.pin_of(AUTHORITY.certificate)
+AUTHORITY = pki.CertificateAuthority.create("test", real_host())
+PIN = tokens.compute_ca_hash(AUTHORITY.certificate)
 INFO = ClusterInfo(
     AUTHORITY.certificate.decode(),
     "https://192.0.2.1:6443",
@@ -43,16 +43,16 @@ def tls_port(tmp_path: Path) -> Iterator[int]:
     pki.KeyPair(made.certificate + AUTHORITY.certificate, made.key).write(str(tmp_path / "server"))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(str(tmp_path / "server.crt"), str(tmp_path / "server.key"))
-    yield from served(lambda sock: context.wrap_socket(sock, server_side=True))
+    yield from serve_connections(lambda sock: context.wrap_socket(sock, server_side=True))
 
 
 @pytest.fixture
 def plain_port() -> Iterator[int]:
     """A server that speaks something else."""
-    yield from served(lambda sock: (sock.sendall(b"220 mail.example ready\r\n"), sock.recv(1 << 16)))
+    yield from serve_connections(lambda sock: (sock.sendall(b"220 mail.example ready\r\n"), sock.recv(1 << 16)))
 
 
-def served(talk: object) -> Iterator[int]:
+def serve_connections(talk: object) -> Iterator[int]:
     listener = socket.create_server(("127.0.0.1", 0))
 
     def serve() -> None:
@@ -76,51 +76,51 @@ def served(talk: object) -> Iterator[int]:
 
 
 def test_ca_is_discovered_by_its_public_key_hash(tls_port: int) -> None:
-    assert len(discovery.served_chain("127.0.0.1", tls_port)) == 2
-    found = discovery.authority("127.0.0.1", tls_port, PIN)
+    assert len(discovery.fetch_certificate_chain("127.0.0.1", tls_port)) == 2
+    found = discovery.discover_ca("127.0.0.1", tls_port, PIN)
     assert pki.fingerprint(found) == pki.fingerprint(AUTHORITY.certificate)
     with (
         socket.create_connection(("127.0.0.1", tls_port), timeout=5) as sock,
-        discovery.trusting(found).wrap_socket(sock, server_hostname="127.0.0.1") as tls,
+        discovery.build_tls_context(found).wrap_socket(sock, server_hostname="127.0.0.1") as tls,
     ):
         assert tls.getpeercert()
 
 
 def test_another_cluster_is_refused(tls_port: int) -> None:
-    other = tokens.pin_of(pki.Authority.create("test", real_host()).certificate)
+    other = tokens.compute_ca_hash(pki.CertificateAuthority.create("test", real_host()).certificate)
     with pytest.raises(discovery.DiscoveryError, match="different key"):
-        discovery.authority("127.0.0.1", tls_port, other)
+        discovery.discover_ca("127.0.0.1", tls_port, other)
 
 
 def test_non_tls_or_unreachable_server_is_reported(plain_port: int) -> None:
     with pytest.raises(discovery.DiscoveryError, match="not an API server"):
-        discovery.served_chain("127.0.0.1", plain_port)
+        discovery.fetch_certificate_chain("127.0.0.1", plain_port)
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
     with pytest.raises(discovery.DiscoveryError, match="cannot be reached"):
-        discovery.served_chain("127.0.0.1", port)
+        discovery.fetch_certificate_chain("127.0.0.1", port)
 
 
 # ---- tokens and addresses
 
 
 def test_tokens_are_parsed_whole_or_not_at_all() -> None:
-    assert tokens.parse(f" {TOKEN}\n") == TOKEN
+    assert tokens.parse_token(f" {TOKEN}\n") == TOKEN
     with pytest.raises(tokens.TokenError, match="lacks PIN"):
-        tokens.parse(TOKEN.bearer)
-    for text in ("", "abc", f"{TOKEN}0", str(TOKEN).upper(), f"{TOKEN.bearer}.{'g' * 64}"):
+        tokens.parse_token(TOKEN.bearer_token)
+    for text in ("", "abc", f"{TOKEN}0", str(TOKEN).upper(), f"{TOKEN.bearer_token}.{'g' * 64}"):
         with pytest.raises(tokens.TokenError, match="is not a valid token"):
-            tokens.parse(text)
+            tokens.parse_token(text)
 
 
 def test_token_secret_matches_upstream_and_has_an_expiration() -> None:
-    made = tokens.secret(TOKEN, 0.0, "why")
+    made = tokens.build_secret(TOKEN, 0.0, "why")
     assert made["metadata"] == {"name": "bootstrap-token-abcdef", "namespace": "kube-system"}
     data = {key: base64.b64decode(value).decode() for key, value in made["data"].items()}
     assert data["expiration"] == "1970-01-01T00:00:00Z" and data["token-secret"] == TOKEN.secret
     assert data["usage-bootstrap-authentication"] == "true"
     assert data["auth-extra-groups"].startswith("system:bootstrappers:")
-    assert "expiration" not in tokens.secret(TOKEN, None, "")["data"]
+    assert "expiration" not in tokens.build_secret(TOKEN, None, "")["data"]
 
 
 @pytest.mark.parametrize(
@@ -142,15 +142,15 @@ def test_invalid_server_address_is_rejected(text: str) -> None:
 
 
 def test_cluster_info_round_trips() -> None:
-    assert cluster_info.read(cluster_info.config_map(INFO)) == INFO
-    with pytest.raises(cluster_info.InfoError):
-        cluster_info.read({"data": {"kubeconfig": "{}"}})
+    assert cluster_info.parse_config_map(cluster_info.build_config_map(INFO)) == INFO
+    with pytest.raises(cluster_info.ClusterInfoError):
+        cluster_info.parse_config_map({"data": {"kubeconfig": "{}"}})
 
 
 # ---- the conversation
 
 
-class Server:
+class FakeApiServer:
     """As much of an API server as a joining machine talks to."""
 
     def __init__(self) -> None:
@@ -163,10 +163,10 @@ class Server:
     async def handle(self, request: Request) -> Response:
         self.bearers.add(request.headers["authorization"])
         path = request.url.split("6443", 1)[1]
-        if request.headers["authorization"] != f"Bearer {TOKEN.bearer}":
+        if request.headers["authorization"] != f"Bearer {TOKEN.bearer_token}":
             return self._json(401, {"message": "Unauthorized"})
         if path.endswith("/configmaps/cluster-info"):
-            return self._json(200, cluster_info.config_map(self.info))
+            return self._json(200, cluster_info.build_config_map(self.info))
         if path.startswith("/api/v1/nodes/"):
             return self._json(200, self.node) if self.node else self._json(404, {})
         if request.method == "POST":
@@ -181,22 +181,22 @@ class Server:
 
 
 @pytest.fixture
-def server(monkeypatch: pytest.MonkeyPatch) -> Server:
-    monkeypatch.setattr(discovery, "authority", lambda _host, _port, _pin: AUTHORITY.certificate)
-    return Server()
+def server(monkeypatch: pytest.MonkeyPatch) -> FakeApiServer:
+    monkeypatch.setattr(discovery, "discover_ca", lambda _host, _port, _pin: AUTHORITY.certificate)
+    return FakeApiServer()
 
 
-def join(server: Server, token: tokens.JoinToken = TOKEN) -> bootstrap.Identity:
-    http = MemoryHttp()
+def join(server: FakeApiServer, token: tokens.JoinToken = TOKEN) -> bootstrap.NodeIdentity:
+    http = MemoryHttpClient()
     http.serve("192.0.2.1:6443", server.handle)
-    return asyncio.run(bootstrap.join(http, RealClock(), ("192.0.2.1", 6443), token, "node-a", "192.0.2.7"))
+    return asyncio.run(bootstrap.bootstrap_node(http, RealClock(), ("192.0.2.1", 6443), token, "node-a", "192.0.2.7"))
 
 
-def test_a_machine_gets_a_certificate_for_the_key_that_it_made(server: Server) -> None:
+def test_a_machine_gets_a_certificate_for_the_key_that_it_made(server: FakeApiServer) -> None:
     found = join(server)
     assert found.info == INFO and found.certificate == b"PEM"
     (asked,) = server.asked
-    assert asked["spec"]["signerName"] == requests.CLIENT
+    assert asked["spec"]["signerName"] == requests.KUBELET_CLIENT_SIGNER
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 
@@ -204,16 +204,16 @@ def test_a_machine_gets_a_certificate_for_the_key_that_it_made(server: Server) -
     assert csr.is_signature_valid and csr.subject.rfc4514_string() == "CN=system:node:node-a,O=system:nodes"
     own = serialization.load_pem_private_key(found.key, None).public_key()
     assert csr.public_key() == own
-    assert server.bearers == {f"Bearer {TOKEN.bearer}"}, "the pin is not sent"
+    assert server.bearers == {f"Bearer {TOKEN.bearer_token}"}, "the pin is not sent"
 
 
-def test_a_token_that_is_not_known_is_refused(server: Server) -> None:
+def test_a_token_that_is_not_known_is_refused(server: FakeApiServer) -> None:
     with pytest.raises(bootstrap.JoinError, match="unknown or has expired"):
         join(server, tokens.JoinToken("abcdef", "x" * 16, PIN))
     assert not server.asked
 
 
-def test_ready_nodes_name_can_be_reused_only_by_the_same_machine(server: Server) -> None:
+def test_ready_nodes_name_can_be_reused_only_by_the_same_machine(server: FakeApiServer) -> None:
     status = {"conditions": [{"type": "Ready", "status": "True"}], "addresses": [{"address": "192.0.2.8"}]}
     server.node = {"metadata": {"name": "node-a"}, "status": status}
     with pytest.raises(bootstrap.JoinError, match=r"Ready node 'node-a' at 192\.0\.2\.8"):
@@ -225,15 +225,15 @@ def test_ready_nodes_name_can_be_reused_only_by_the_same_machine(server: Server)
     assert join(server).certificate
 
 
-def test_different_ca_in_cluster_info_is_rejected(server: Server) -> None:
-    other = pki.Authority.create("test", real_host()).certificate.decode()
+def test_different_ca_in_cluster_info_is_rejected(server: FakeApiServer) -> None:
+    other = pki.CertificateAuthority.create("test", real_host()).certificate.decode()
     server.info = ClusterInfo(other, *[getattr(INFO, name) for name in list(INFO.__dataclass_fields__)[1:]])
     with pytest.raises(bootstrap.JoinError, match="differs from the CA"):
         join(server)
     assert not server.asked
 
 
-def test_denied_csr_is_reported(server: Server) -> None:
+def test_denied_csr_is_reported(server: FakeApiServer) -> None:
     server.condition = {"type": "Denied", "status": "True", "message": "not today"}
     with pytest.raises(bootstrap.JoinError, match="not today"):
         join(server)

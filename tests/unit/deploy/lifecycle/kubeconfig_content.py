@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 
-def entry(name: str) -> dict[str, object]:
+def build_kubeconfig(name: str) -> dict[str, object]:
     """A context with its cluster and user, all of one name."""
     return {
         "clusters": [{"name": name, "cluster": {"server": f"https://{name}"}}],

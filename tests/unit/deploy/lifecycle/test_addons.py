@@ -21,13 +21,13 @@ from argosy.deploy.spec.cluster import ClusterConfig
 )
 def test_addon_is_rejected_on_unsupported_clusters(config: ClusterConfig, complaint: str) -> None:
     with pytest.raises(AddonError, match=f"add-on ingress: cluster 'demo' .*{complaint}"):
-        lifecycle.check(addon_list.INGRESS, config)
+        lifecycle.check_supported(addon_list.INGRESS_ADDON, config)
 
 
 def test_objects_written_by_others_are_not_removed() -> None:
     def written(*entries: tuple[str, str]) -> bool:
         fields = [{"manager": manager, "fieldsV1": {"f:metadata": {}, field: {}}} for manager, field in entries]
-        return addon_objects.is_own({"metadata": {"managedFields": fields}})
+        return addon_objects.is_managed_by_argosy({"metadata": {"managedFields": fields}})
 
     assert written(("argosy-up", "f:spec"), ("kubectl-annotate", "f:metadata"))
     assert written(("argosy-autoscaler", "f:metadata"), ("kubectl", "f:status")), "a definition that nobody owns"

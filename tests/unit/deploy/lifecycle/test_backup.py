@@ -14,16 +14,16 @@ import msgspec
 import pytest
 
 from argosy.deploy.lifecycle.backup import archive, cluster_files, restore
-from argosy.deploy.lifecycle.backup.archive import About, BackupError, Reader
+from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
 from argosy.deploy.spec import port_mapping
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from tests.ports import free_ports
 
-ABOUT = About(archive.FORMAT, "1.0", "one", False)
+ABOUT = BackupMetadata(archive.FORMAT_VERSION, "1.0", "one", False)
 
 
-def shape(tree: Path) -> dict[str, tuple[int, float]]:
+def modes_and_mtimes(tree: Path) -> dict[str, tuple[int, float]]:
     """Return the mode and mtime of every file in a tree. Symlinks get an mtime of 0."""
     found = {str(path.relative_to(tree)): path.lstat() for path in tree.rglob("*")}
     return {name: (item.st_mode, 0 if stat.S_ISLNK(item.st_mode) else item.st_mtime) for name, item in found.items()}
@@ -40,15 +40,15 @@ def test_directory_tree_round_trips(tmp_path: Path) -> None:
     os.mkfifo(tree / "pipe")
     with archive.create(str(tmp_path / "b"), ABOUT) as writer:
         writer.add_tree("nodes/one", str(tree))
-        with writer.sized("store.db", 700) as file:
+        with writer.open_member("store.db", 700) as file:
             file.write(b"s" * 700)
     assert (tmp_path / "b").stat().st_mode & 0o777 == 0o600
-    backup = Reader(str(tmp_path / "b"))
-    assert backup.about == ABOUT
+    backup = BackupReader(str(tmp_path / "b"))
+    assert backup.metadata == ABOUT
     assert backup.read("store.db") == b"s" * 700
     backup.extract(str(tmp_path), lambda name: name.startswith("nodes/"))
     again = tmp_path / "nodes/one"
-    assert shape(again) == shape(tree)
+    assert modes_and_mtimes(again) == modes_and_mtimes(tree)
     assert (again / "second name").read_bytes() == (tree / "folder/file").read_bytes()
     assert os.readlink(again / "link") == "/nowhere"
 
@@ -57,7 +57,7 @@ def test_nothing_stays_of_a_backup_that_fails(tmp_path: Path) -> None:
     with (
         pytest.raises(BackupError, match=r"store.db: got 3 bytes, expected 5"),
         archive.create(str(tmp_path / "b"), ABOUT) as writer,
-        writer.sized("store.db", 5) as file,
+        writer.open_member("store.db", 5) as file,
     ):
         file.write(b"abc")
     assert not list(tmp_path.iterdir())
@@ -70,7 +70,7 @@ def test_no_file_is_replaced(tmp_path: Path) -> None:
     assert (tmp_path / "b").read_text() == "mine"
 
 
-def packed(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
+def build_tar(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w") as tar:
         for info, data in members:
@@ -87,8 +87,8 @@ def member(
     return info, data
 
 
-def about(number: int = archive.FORMAT) -> tuple[tarfile.TarInfo, bytes]:
-    return member(archive.ABOUT, msgspec.json.encode(About(number, "99.0", "one", False)))
+def metadata_member(number: int = archive.FORMAT_VERSION) -> tuple[tarfile.TarInfo, bytes]:
+    return member(archive.METADATA_FILE, msgspec.json.encode(BackupMetadata(number, "99.0", "one", False)))
 
 
 @pytest.mark.parametrize(
@@ -96,17 +96,23 @@ def about(number: int = archive.FORMAT) -> tuple[tarfile.TarInfo, bytes]:
     [
         (b"", "is not a backup"),
         (b"hello" * 1000, "is not a backup"),
-        (packed(member("other")), "is not a backup"),
-        (packed(about()), "is truncated"),
-        (packed(about(), member("pki/ca.key", b"k" * 4000), member(archive.END))[:3000], "is damaged"),
-        (packed(about(archive.FORMAT + 1), member(archive.END)), "was made by Argosy 99.0"),
-        (packed(member(archive.ABOUT, b"{}"), member(archive.END)), "is damaged"),
+        (build_tar(member("other")), "is not a backup"),
+        (build_tar(metadata_member()), "is truncated"),
+        (
+            build_tar(metadata_member(), member("pki/ca.key", b"k" * 4000), member(archive.TRAILER_MEMBER))[:3000],
+            "is damaged",
+        ),
+        (
+            build_tar(metadata_member(archive.FORMAT_VERSION + 1), member(archive.TRAILER_MEMBER)),
+            "was made by Argosy 99.0",
+        ),
+        (build_tar(member(archive.METADATA_FILE, b"{}"), member(archive.TRAILER_MEMBER)), "is damaged"),
     ],
 )
 def test_incomplete_or_invalid_backup_is_rejected(tmp_path: Path, data: bytes, said: str) -> None:
     (tmp_path / "b").write_bytes(data)
     with pytest.raises(BackupError, match=said):
-        Reader(str(tmp_path / "b"))
+        BackupReader(str(tmp_path / "b"))
 
 
 @pytest.mark.parametrize(
@@ -122,20 +128,22 @@ def test_incomplete_or_invalid_backup_is_rejected(tmp_path: Path, data: bytes, s
 def test_nothing_is_written_outside_of_the_folder(
     tmp_path: Path, members: list[tuple[tarfile.TarInfo, bytes]]
 ) -> None:
-    (tmp_path / "b").write_bytes(packed(about(), *members, member(archive.END)))
+    (tmp_path / "b").write_bytes(build_tar(metadata_member(), *members, member(archive.TRAILER_MEMBER)))
     (tmp_path / "secret").write_text("s")
     (tmp_path / "state").mkdir()
-    backup = Reader(str(tmp_path / "b"))
+    backup = BackupReader(str(tmp_path / "b"))
     with pytest.raises(BackupError, match="points outside the cluster's directory"):
-        backup.extract(str(tmp_path / "state"), lambda name: name not in (archive.ABOUT, archive.END))
+        backup.extract(
+            str(tmp_path / "state"), lambda name: name not in (archive.METADATA_FILE, archive.TRAILER_MEMBER)
+        )
     assert not (tmp_path / "out").exists()
 
 
 def test_restore_reassigns_published_ports_that_are_in_use() -> None:
     port = free_ports(1)[0]
-    wanted = (port_mapping.parse(f"{port}:80"), port_mapping.parse(f"{port + 1}:81"))
+    wanted = (port_mapping.parse_port_mapping(f"{port}:80"), port_mapping.parse_port_mapping(f"{port + 1}:81"))
     with socket.create_server(("127.0.0.1", port)):
-        moved = restore.free_mappings(wanted)
+        moved = restore.move_to_free_ports(wanted)
     assert port < moved[0].host_port < moved[1].host_port
     assert [item.port for item in moved] == [80, 81]
 
@@ -152,25 +160,25 @@ def test_files_named_by_flags_are_backed_up(tmp_path: Path, layouts: Callable[[s
     keys = tmp_path / "keys.yaml"
     keys.write_text("keys")
     for layout in (one, two):
-        os.makedirs(layout.pki)
-    Path(one.state, "audit-policy.yaml").write_text("policy")
+        os.makedirs(layout.pki_dir)
+    Path(one.state_dir, "audit-policy.yaml").write_text("policy")
     flags = [
         f"--encryption-provider-config={keys}",
-        f"--audit-policy-file={one.state}/audit-policy.yaml",
-        f"--audit-log-path={one.logs}/apiserver-1-audit.log",
+        f"--audit-policy-file={one.state_dir}/audit-policy.yaml",
+        f"--audit-log-path={one.log_dir}/apiserver-1-audit.log",
         "--v=2",
     ]
     config = ClusterConfig("one", flags={"apiserver": flags})
-    for name, path in cluster_files.files(one, config):
-        target = Path(two.state, name)
+    for name, path in cluster_files.files_to_back_up(one, config):
+        target = Path(two.state_dir, name)
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_bytes(Path(path).read_bytes())
     keys.unlink()
-    moved = cluster_files.moved(config, one, two).flags["apiserver"]
+    moved = cluster_files.relocate_flag_paths(config, one, two).flags["apiserver"]
     assert moved[1:] == [
-        f"--audit-policy-file={two.state}/audit-policy.yaml",
-        f"--audit-log-path={two.logs}/apiserver-1-audit.log",
+        f"--audit-policy-file={two.state_dir}/audit-policy.yaml",
+        f"--audit-log-path={two.log_dir}/apiserver-1-audit.log",
         "--v=2",
     ]
     assert Path(moved[0].partition("=")[2]).read_text() == "keys"
-    assert moved[0].startswith(f"--encryption-provider-config={two.state}/")
+    assert moved[0].startswith(f"--encryption-provider-config={two.state_dir}/")

@@ -17,17 +17,17 @@ import msgspec
 import pytest
 
 from argosy.deploy.lifecycle.backup import archive, cluster_files, tar_members
-from argosy.deploy.lifecycle.backup.archive import About, BackupError, Reader
+from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
-ABOUT = About(archive.FORMAT, "1.0", "one", True)
+ABOUT = BackupMetadata(archive.FORMAT_VERSION, "1.0", "one", True)
 CAPABILITY = struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0)
 ACL = struct.pack("<I" + "HHi" * 5, 2, 1, 7, -1, 2, 5, 1234, 4, 5, -1, 16, 5, -1, 32, 0, -1)
 ODD_NAME = os.fsdecode(b"sparse \xff\n" + b"x" * 200)
 
 
-def fill(tree: Path) -> None:
+def create_unusual_files(tree: Path) -> None:
     (tree / "directory").mkdir(parents=True)
     (tree / "directory/older than the ACL").touch()
     os.setxattr(tree / "directory", "system.posix_acl_default", ACL)
@@ -71,11 +71,11 @@ def describe(tree: Path) -> dict[str, tuple]:
 
 @pytest.mark.root
 def test_holes_links_and_attributes_are_kept(tmp_path: Path) -> None:
-    fill(tmp_path / "tree")
+    create_unusual_files(tmp_path / "tree")
     with archive.create(str(tmp_path / "backup"), ABOUT) as writer:
         writer.add_tree("copy", str(tmp_path / "tree"))
     assert (tmp_path / "backup").stat().st_size < 100_000
-    with closing(Reader(str(tmp_path / "backup"))) as backup:
+    with closing(BackupReader(str(tmp_path / "backup"))) as backup:
         backup.extract(str(tmp_path), lambda name: name.startswith("copy"))
     assert describe(tmp_path / "copy") == describe(tmp_path / "tree")
     (tmp_path / "by tar").mkdir()
@@ -88,11 +88,11 @@ def test_holes_links_and_attributes_are_kept(tmp_path: Path) -> None:
 
 def test_only_an_attribute_of_another_file_system_may_be_dropped(tmp_path: Path) -> None:
     with open(tmp_path / "backup", "wb") as file:
-        archive.Writer(file).add(archive.ABOUT, msgspec.json.encode(ABOUT))
+        archive.BackupWriter(file).add_bytes(archive.METADATA_FILE, msgspec.json.encode(ABOUT))
         for name in ("btrfs.compression", "security.capability"):
-            file.write(tar_members.header(tar_members.describe(name, tmp_path.stat(), {name: b"zstd"})))
-        file.write(tar_members.header(tarfile.TarInfo(archive.END)) + bytes(1024))
-    with closing(Reader(str(tmp_path / "backup"))) as backup:
+            file.write(tar_members.encode_header(tar_members.build_tar_info(name, tmp_path.stat(), {name: b"zstd"})))
+        file.write(tar_members.encode_header(tarfile.TarInfo(archive.TRAILER_MEMBER)) + bytes(1024))
+    with closing(BackupReader(str(tmp_path / "backup"))) as backup:
         backup.extract(str(tmp_path), lambda name: name == "btrfs.compression")
         with pytest.raises(OSError, match=r"cannot set the extended attribute security\.capability"):
             backup.extract(str(tmp_path), lambda name: name == "security.capability")
@@ -102,9 +102,9 @@ def test_a_sparse_file_may_have_more_than_8_gib_of_data(tmp_path: Path) -> None:
     member = tarfile.TarInfo("large")
     member.size = 20 << 30
     with open(tmp_path / "archive", "wb") as file:
-        file.write(tar_members.sparse_header(member, [(1 << 30, 10 << 30)]))
+        file.write(tar_members.encode_sparse_header(member, [(1 << 30, 10 << 30)]))
         file.seek(9 << 30, os.SEEK_CUR)
-        file.write(tar_members.header(tarfile.TarInfo("next")) + bytes(1024))
+        file.write(tar_members.encode_header(tarfile.TarInfo("next")) + bytes(1024))
     with tarfile.open(tmp_path / "archive") as tar:
         assert [(item.name, item.size) for item in tar] == [("large", 20 << 30), ("next", 0)]
 
@@ -112,19 +112,19 @@ def test_a_sparse_file_may_have_more_than_8_gib_of_data(tmp_path: Path) -> None:
 def test_every_changed_byte_and_every_truncation_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "backup"
     with archive.create(str(path), ABOUT) as writer:
-        writer.add("file", b"content")
+        writer.add_bytes("file", b"content")
     whole = path.read_bytes()
-    Reader(str(path)).close()
+    BackupReader(str(path)).close()
     with open(path, "r+b", buffering=0) as file:
         for offset, byte in enumerate(whole):
             os.pwrite(file.fileno(), bytes([byte ^ 1 << offset % 8]), offset)
             with pytest.raises(BackupError, match="damaged"):
-                Reader(str(path))
+                BackupReader(str(path))
             os.pwrite(file.fileno(), bytes([byte]), offset)
         for size_bytes in (len(whole) + 1, len(whole) - 1, *range(len(whole) - 128, -1, -128)):
             file.truncate(size_bytes)
             with pytest.raises(BackupError):
-                Reader(str(path))
+                BackupReader(str(path))
 
 
 def test_a_killed_backup_leaves_no_backup_and_the_next_one_cleans_up(tmp_path: Path) -> None:
@@ -150,13 +150,13 @@ def test_a_file_that_appears_meanwhile_is_not_replaced(
 
     def overtake() -> None:
         with archive.create(str(tmp_path / "b"), ABOUT) as writer:
-            writer.add("first", b"1")
+            writer.add_bytes("first", b"1")
 
     if not has_hard_links:
         monkeypatch.setattr(os, "link", refuse)
     with pytest.raises(BackupError, match="already exists"), archive.create(str(tmp_path / "b"), ABOUT):
         overtake()
-    with closing(Reader(str(tmp_path / "b"))) as backup:
+    with closing(BackupReader(str(tmp_path / "b"))) as backup:
         assert (backup.read("first"), os.listdir(tmp_path)) == (b"1", ["b"])
 
 
@@ -166,7 +166,7 @@ def test_flags_of_the_kubelet_keep_their_paths(tmp_path: Path, monkeypatch: pyte
     (tmp_path / "two/files/etc").mkdir(parents=True)
     (tmp_path / "two/files/etc/hosts").touch()
     config = ClusterConfig("one", flags={"agent": ["--resolv-conf=/etc/hosts"]})
-    assert cluster_files.moved(config, Layout("one"), Layout("two")) == config
+    assert cluster_files.relocate_flag_paths(config, Layout("one"), Layout("two")) == config
 
 
 def test_the_temporary_file_is_beside_the_backup_however_its_path_is_spelled(tmp_path: Path) -> None:

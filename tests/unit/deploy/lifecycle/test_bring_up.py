@@ -6,15 +6,15 @@ import copy
 
 import pytest
 
-from argosy.deploy.lifecycle.bring_up import correct, dns_objects
-from argosy.deploy.spec.topology import DnsPlace
+from argosy.deploy.lifecycle.bring_up import build_dns_objects, update_addresses
+from argosy.deploy.spec.topology import DnsLocation
 from argosy.objects.types import JsonObject
 
-SERVER = DnsPlace("192.0.2.1", 10053, "", (), 10153)
+SERVER = DnsLocation("192.0.2.1", 10053, "", (), 10153)
 
 
-def wanted() -> list[JsonObject]:
-    return [item[3] for item in dns_objects(SERVER, "10.96.0.10")]
+def desired_dns_objects() -> list[JsonObject]:
+    return [item[3] for item in build_dns_objects(SERVER, "10.96.0.10")]
 
 
 def ports(obj: JsonObject) -> list[JsonObject]:
@@ -26,7 +26,7 @@ def ports(obj: JsonObject) -> list[JsonObject]:
     return obj["ports"]
 
 
-def earlier(obj: JsonObject) -> JsonObject:
+def without_metrics_port(obj: JsonObject) -> JsonObject:
     """Return a DNS object as an earlier release created it, without the metrics port."""
     result = copy.deepcopy(obj)
     ports(result).pop()
@@ -34,7 +34,7 @@ def earlier(obj: JsonObject) -> JsonObject:
 
 
 def test_the_service_has_upstreams_ports_wherever_the_server_listens() -> None:
-    service, endpoints, slice_ = wanted()
+    service, endpoints, slice_ = desired_dns_objects()
     assert [(item["name"], item["protocol"], item["port"]) for item in service["spec"]["ports"]] == [
         ("dns", "UDP", 53),
         ("dns-tcp", "TCP", 53),
@@ -47,28 +47,28 @@ def test_the_service_has_upstreams_ports_wherever_the_server_listens() -> None:
 
 @pytest.mark.parametrize("number", range(3), ids=["service", "endpoints", "slice"])
 def test_dns_objects_from_an_earlier_release_gain_the_missing_port(number: int) -> None:
-    obj = wanted()[number]
-    found = earlier(obj)
-    assert correct(found, obj) and found == obj
-    assert not correct(found, obj), "nothing is left to add"
+    obj = desired_dns_objects()[number]
+    found = without_metrics_port(obj)
+    assert update_addresses(found, obj) and found == obj
+    assert not update_addresses(found, obj), "nothing is left to add"
 
 
 @pytest.mark.parametrize("number", [1, 2], ids=["endpoints", "slice"])
 def test_a_restored_cluster_has_its_own_address(number: int) -> None:
-    obj = wanted()[number]
-    found = dns_objects(DnsPlace("192.0.2.99", 10053, "", (), 10153), "10.96.0.10")[number][3]
-    assert correct(found, obj) and found == obj
+    obj = desired_dns_objects()[number]
+    found = build_dns_objects(DnsLocation("192.0.2.99", 10053, "", (), 10153), "10.96.0.10")[number][3]
+    assert update_addresses(found, obj) and found == obj
 
 
 @pytest.mark.parametrize("number", range(3), ids=["service", "endpoints", "slice"])
 def test_dns_objects_modified_by_others_are_left_alone(number: int) -> None:
-    obj = wanted()[number]
-    foreign = earlier(obj)
+    obj = desired_dns_objects()[number]
+    foreign = without_metrics_port(obj)
     foreign["metadata"]["labels"] = {"k8s-app": "kube-dns", "kubernetes.io/name": "CoreDNS"}
-    own = earlier(obj)
+    own = without_metrics_port(obj)
     ports(own).append({**ports(obj)[-1], "name": "prometheus"})
-    empty = earlier(obj)
+    empty = without_metrics_port(obj)
     ports(empty).clear()
     for found in (foreign, own, empty):
         before = copy.deepcopy(found)
-        assert not correct(found, obj) and found == before
+        assert not update_addresses(found, obj) and found == before

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from argosy.deploy.lifecycle.bring_up import NotUp, wait_nodes
+from argosy.deploy.lifecycle.bring_up import StartupTimeoutError, wait_for_nodes
 from argosy.host import SeededRng
 from argosy.objects.types import JsonObject
 from argosy.scheduling import taints
@@ -34,9 +34,9 @@ def test_wait_ends_as_soon_as_the_last_node_is_usable(late: JsonObject) -> None:
         api.put("nodes", node("a"))
         api.put("nodes", late)
         client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
-        with pytest.raises(NotUp, match="not all of a, b are Ready: timed out after 5 s"):
-            await wait_nodes(client, ["a", "b"], 5.0, ["over"])
-        waiting = asyncio.create_task(wait_nodes(client, ["a", "b"], 5.0, ["over"]))
+        with pytest.raises(StartupTimeoutError, match="not all of a, b are Ready: timed out after 5 s"):
+            await wait_for_nodes(client, ["a", "b"], 5.0, ["over"])
+        waiting = asyncio.create_task(wait_for_nodes(client, ["a", "b"], 5.0, ["over"]))
         await asyncio.sleep(1.0)
         api.put("nodes", node("b"))
         await asyncio.wait_for(waiting, 0.1)

@@ -7,14 +7,14 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from argosy.deploy.lifecycle.drain import EXCLUDE_LABEL, DrainError, drain
+from argosy.deploy.lifecycle.drain import EXCLUDE_NODE_LABEL, DrainError, drain_node
 from argosy.objects import conditions, meta
 from argosy.objects import load_balancer as lb
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.controllers.cluster import run as run_cluster
-from tests.unit.control_plane.controllers.disruption.test_controller import BUDGETS, budget
+from tests.unit.control_plane.controllers.disruption.test_controller import PDBS, make_pdb
 from tests.unit.control_plane.controllers.world import daemon_set, deployment, node
 
 CONTROLLERS = (
@@ -25,21 +25,21 @@ LEASES = "leases.coordination.k8s.io"
 TIMEOUT_S = 60.0
 
 
-async def ready(cluster: Cluster, name: str, state: str = "True") -> None:
+async def set_node_ready(cluster: Cluster, name: str, state: str = "True") -> None:
     change = {"status": {"conditions": [{"type": "Ready", "status": state}]}}
     await cluster.patch("nodes", name, change, "status")
 
 
-async def places(cluster: Cluster, app: str) -> list[str]:
+async def nodes_with_ready_pods(cluster: Cluster, app: str) -> list[str]:
     """The nodes of its Ready pods that are not about to end."""
     pods = [pod for pod in await cluster.list("pods") if meta.labels(pod)["app"] == app and not meta.is_deleting(pod)]
     return sorted(meta.spec(pod)["nodeName"] for pod in pods if conditions.is_true(pod, "Ready"))
 
 
-async def cordon(cluster: Cluster, name: str) -> tuple[bool, bool]:
+async def cordon_state(cluster: Cluster, name: str) -> tuple[bool, bool]:
     found = await cluster.get("nodes", name)
     assert found is not None
-    return bool(meta.spec(found).get("unschedulable")), EXCLUDE_LABEL in meta.labels(found)
+    return bool(meta.spec(found).get("unschedulable")), EXCLUDE_NODE_LABEL in meta.labels(found)
 
 
 def service(name: str) -> JsonObject:
@@ -53,16 +53,20 @@ def run(body: Callable[[Cluster], Awaitable[None]]) -> None:
     async def main(cluster: Cluster) -> None:
         for name in ("a", "b"):
             await cluster.create("nodes", node(name))
-            await ready(cluster, name)
+            await set_node_ready(cluster, name)
             await cluster.patch("nodes", name, {"spec": {"taints": None}})
-        cluster.controllers(*CONTROLLERS)
-        cluster.kubelet("a", "b")
+        cluster.start_controllers(*CONTROLLERS)
+        cluster.start_kubelet("a", "b")
         for name in ("web", "agent"):
             await cluster.create("services", service(name))
         await cluster.create("deployments.apps", deployment())
         await cluster.create("daemonsets.apps", daemon_set())
         await cluster.settle(20)
-        assert set(await places(cluster, "web")) == set(await places(cluster, "agent")) == {"a", "b"}
+        assert (
+            set(await nodes_with_ready_pods(cluster, "web"))
+            == set(await nodes_with_ready_pods(cluster, "agent"))
+            == {"a", "b"}
+        )
         await body(cluster)
 
     run_cluster(main)
@@ -70,63 +74,63 @@ def run(body: Callable[[Cluster], Awaitable[None]]) -> None:
 
 @scene(run)
 async def test_drain_respects_pdbs_and_keeps_daemon_pods(cluster: Cluster) -> None:
-    await cluster.create(BUDGETS, budget(minAvailable=2))
+    await cluster.create(PDBS, make_pdb(minAvailable=2))
     await cluster.settle()
-    draining = cluster.start(drain(cluster.client, "a", TIMEOUT_S))
+    draining = cluster.start(drain_node(cluster.client, "a", TIMEOUT_S))
     while not draining.done():
-        assert len(await places(cluster, "web")) >= 2
+        assert len(await nodes_with_ready_pods(cluster, "web")) >= 2
         await asyncio.sleep(0.1)
     draining.result()
-    assert set(await places(cluster, "web")) == {"b"}
-    assert await places(cluster, "agent") == ["a", "b"]
+    assert set(await nodes_with_ready_pods(cluster, "web")) == {"b"}
+    assert await nodes_with_ready_pods(cluster, "agent") == ["a", "b"]
     pieces = await cluster.list("endpointslices.discovery.k8s.io")
     endpoints = [(piece, item) for piece in pieces for item in piece.get("endpoints") or ()]
     there = [meta.labels(piece)["kubernetes.io/service-name"] for piece, item in endpoints if item["nodeName"] == "a"]
     assert there == ["agent"]
-    assert await cordon(cluster, "a") == (True, True)
+    assert await cordon_state(cluster, "a") == (True, True)
 
 
 @pytest.mark.parametrize("before", [False, True])
 @scene(run)
 async def test_failed_drain_restores_the_nodes_cordon_state(cluster: Cluster, *, before: bool) -> None:
-    await cluster.create(BUDGETS, budget(maxUnavailable=0))
+    await cluster.create(PDBS, make_pdb(maxUnavailable=0))
     await cluster.patch("nodes", "a", {"spec": {"unschedulable": before}})
     await cluster.settle()
     said = r"a was kept because the drain timed out after 60 s: pod default/web-"
     said += r".*The disruption budget web needs 3 healthy"
     with pytest.raises(DrainError, match=said):
-        await drain(cluster.client, "a", TIMEOUT_S)
-    assert "a" in await places(cluster, "web")
-    assert await cordon(cluster, "a") == (before, False)
+        await drain_node(cluster.client, "a", TIMEOUT_S)
+    assert "a" in await nodes_with_ready_pods(cluster, "web")
+    assert await cordon_state(cluster, "a") == (before, False)
 
 
 @scene(run)
 async def test_drain_does_not_wait_for_pods_of_an_absent_node(cluster: Cluster) -> None:
-    await drain(cluster.client, "unknown", TIMEOUT_S)
-    await cluster.create(BUDGETS, budget(maxUnavailable=0))
+    await drain_node(cluster.client, "unknown", TIMEOUT_S)
+    await cluster.create(PDBS, make_pdb(maxUnavailable=0))
     await cluster.settle()
-    draining = cluster.start(drain(cluster.client, "a", TIMEOUT_S))
+    draining = cluster.start(drain_node(cluster.client, "a", TIMEOUT_S))
     await cluster.settle()
     assert not draining.done()
-    await ready(cluster, "a", "Unknown")
+    await set_node_ready(cluster, "a", "Unknown")
     await cluster.settle(1)
     assert draining.done()
-    await drain(cluster.client, "a", TIMEOUT_S)
+    await drain_node(cluster.client, "a", TIMEOUT_S)
 
 
 @scene(run)
 async def test_drain_waits_for_load_balancer_addresses_to_move(cluster: Cluster) -> None:
     about = {"name": lb.lease_name("a"), "namespace": lb.LEASE_NAMESPACE}
-    annotations = {lb.HELD_ANNOTATION: "10.77.200.1"}
+    annotations = {lb.HELD_ADDRESSES_ANNOTATION: "10.77.200.1"}
     kind = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}
     await cluster.create(LEASES, {**kind, "metadata": {**about, "annotations": annotations}, "spec": {}})
     with pytest.raises(DrainError, match=r"it still holds the load balancer addresses 10\.77\.200\.1"):
-        await drain(cluster.client, "a", TIMEOUT_S)
-    draining = cluster.start(drain(cluster.client, "a", TIMEOUT_S))
+        await drain_node(cluster.client, "a", TIMEOUT_S)
+    draining = cluster.start(drain_node(cluster.client, "a", TIMEOUT_S))
     await cluster.settle(10)
     assert not draining.done()
-    assert await cordon(cluster, "a") == (True, True)
-    change = {"metadata": {"annotations": {lb.HELD_ANNOTATION: ""}}}
+    assert await cordon_state(cluster, "a") == (True, True)
+    change = {"metadata": {"annotations": {lb.HELD_ADDRESSES_ANNOTATION: ""}}}
     await cluster.patch(LEASES, f"{lb.LEASE_NAMESPACE}/{lb.lease_name('a')}", change)
     await cluster.settle(1)
     assert draining.done()

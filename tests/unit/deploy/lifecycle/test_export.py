@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.cli.diagnosis.export import logs
+from argosy.cli.diagnosis.export import export_logs
 from argosy.deploy.lifecycle import cleanup, export
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -21,15 +21,15 @@ POD = {"metadata": {"name": "web", "namespace": "shop", "creationTimestamp": "20
 @pytest.fixture
 def broken(layout: Layout) -> Layout:
     """Create a stopped cluster whose files contain secrets that must not be exported."""
-    pods = Path(layout.node("node-1"), "var/log/pods/shop_web_1/app")
+    pods = Path(layout.node_dir("node-1"), "var/log/pods/shop_web_1/app")
     pods.mkdir(parents=True)
     (pods / "0.log").write_text("hello\n")
     (pods / "1.log").symlink_to("/etc/shadow")
-    Path(layout.logs).mkdir(parents=True)
-    Path(layout.log("etcd-1")).write_text("started\n")
-    Path(layout.logs, "apiserver-1-audit.log").write_text('{"kind":"Secret"}\n')
-    Path(layout.pki).mkdir()
-    Path(layout.pki, "ca.key").write_text("a key")
+    Path(layout.log_dir).mkdir(parents=True)
+    Path(layout.log_file("etcd-1")).write_text("started\n")
+    Path(layout.log_dir, "apiserver-1-audit.log").write_text('{"kind":"Secret"}\n')
+    Path(layout.pki_dir).mkdir()
+    Path(layout.pki_dir, "ca.key").write_text("a key")
     Path(layout.config_file).write_text('{"registries": ["a=https://me:word@host"]')
     return layout
 
@@ -40,7 +40,7 @@ def test_export_of_a_broken_cluster_lists_what_is_missing(
     monkeypatch.setenv("SUDO_UID", "1234")
     monkeypatch.setenv("SUDO_GID", "1235")
     folder = tmp_path / "taken"
-    logs(str(folder), broken.name)
+    export_logs(str(folder), broken.name)
     files = {str(path.relative_to(folder)): path for path in folder.rglob("*") if path.is_file()}
     assert set(files) == {
         "machine.txt",
@@ -54,7 +54,7 @@ def test_export_of_a_broken_cluster_lists_what_is_missing(
     assert {(path.stat().st_uid, path.stat().st_gid) for path in (folder, *folder.rglob("*"))} == {(1234, 1235)}
     assert "(see missing.json)" in capsys.readouterr().out
     with pytest.raises(export.ExportError, match="is not empty"):
-        logs(str(folder), broken.name)
+        export_logs(str(folder), broken.name)
 
 
 def test_exported_configuration_has_no_passwords(layout: Layout) -> None:
@@ -64,8 +64,8 @@ def test_exported_configuration_has_no_passwords(layout: Layout) -> None:
         flags={"apiserver": ["--v=3", "--my-password=two words"]},
         containerd=('[a.auth]\npassword = "hunter2"\nusername = "me"',),
     )
-    cluster.save(config, layout)
-    text = export.configuration(layout)
+    cluster.save_config(config, layout)
+    text = export.redacted_config(layout)
     assert not [word for word in ("word@", "two", "words", "hunter2") if word in text]
     found = json.loads(text)
     assert (found["etcd_servers"], found["flags"]) == (
@@ -84,12 +84,12 @@ def test_objects_are_shown_as_kubectl_does(tmp_path: Path) -> None:
 
 
 def test_logs_stay_until_another_cluster_has_the_name(broken: Layout) -> None:
-    cleanup.forget_logs(broken)
-    assert Path(broken.log("etcd-1")).exists()
-    cleanup.remove(broken)
-    assert Path(broken.log("etcd-1")).exists()
-    cleanup.forget_logs(broken)
-    assert not Path(broken.logs).exists()
+    cleanup.delete_stale_logs(broken)
+    assert Path(broken.log_file("etcd-1")).exists()
+    cleanup.remove_cluster(broken)
+    assert Path(broken.log_file("etcd-1")).exists()
+    cleanup.delete_stale_logs(broken)
+    assert not Path(broken.log_dir).exists()
 
 
 def test_credentials_are_removed_and_only_the_owner_can_read_the_rest(broken: Layout, tmp_path: Path) -> None:
@@ -101,13 +101,13 @@ def test_credentials_are_removed_and_only_the_owner_can_read_the_rest(broken: La
         "F ok",
     )
     log = "".join(f"2026-01-01T00:00:00Z stdout {piece}\n" for piece in pieces).encode()
-    pods = Path(broken.node("node-1"), "var/log/pods/shop_web_1/app")
+    pods = Path(broken.node_dir("node-1"), "var/log/pods/shop_web_1/app")
     (pods / "0.log").write_bytes(log)
     (pods / "0.log.1.gz").write_bytes(gzip.compress(log))
-    Path(broken.log("etcd-1")).write_bytes(b"\xff started with --token=hunter2 -v")
+    Path(broken.log_file("etcd-1")).write_bytes(b"\xff started with --token=hunter2 -v")
     folder = tmp_path / "taken"
     folder.mkdir(mode=0o755)
-    logs(str(folder), broken.name)
+    export_logs(str(folder), broken.name)
     pod = {**POD, "spec": {"containers": [{"name": "app", "env": [{"name": "DSN", "value": "hunter2"}]}]}}
     event = {"metadata": {"name": "web"}, "message": "hook printed token=hunter2"}
     export.write_objects({"pods": [pod], "events": [event]}, str(folder), 0.0)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.lifecycle import launch
-from argosy.deploy.lifecycle.head_start import HeadStart
+from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
 from argosy.deploy.linux import children
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
@@ -40,13 +40,13 @@ def zygote_of(noted: Path) -> int:
 
 
 def have_ended(*pids: int) -> bool:
-    return wait_until(lambda: not any(map(children.start_ticks, pids)), 30.0)
+    return wait_until(lambda: not any(map(children.read_start_ticks, pids)), 30.0)
 
 
 def test_preloaded_supervisor_exits_when_not_needed(noted: Path) -> None:
-    with HeadStart(["notes"]) as begun:
+    with PrestartedSupervisor(["notes"]) as begun:
         zygote = zygote_of(noted)
-        assert children.parent(zygote) == begun.process.pid
+        assert children.read_parent_pid(zygote) == begun.process.pid
     assert have_ended(zygote, begun.process.pid)
 
 

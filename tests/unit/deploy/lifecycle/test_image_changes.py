@@ -26,7 +26,7 @@ from tests.image_archives import docker_archive
 
 pytestmark = pytest.mark.root
 
-APP, OTHER, SHELL = "docker.io/library/app:dev", "docker.io/library/other:1", builtin.SHELL_NAMES[0]
+APP, OTHER, SHELL = "docker.io/library/app:dev", "docker.io/library/other:1", builtin.BUSYBOX_IMAGE_NAMES[0]
 CONTAINERD = """version = 2
 root = "{0}/data"
 state = "{0}/state"
@@ -37,7 +37,7 @@ address = "{0}/sock"
 
 
 def image(content: str, *names: str) -> oci.Image:
-    return oci.Image(names, [oci.Layer(files={"version": (content.encode(), 0o644)}).tar()], {"Cmd": [content]})
+    return oci.Image(names, [oci.Layer(files={"version": (content.encode(), 0o644)}).to_tar()], {"Cmd": [content]})
 
 
 class Nodes:
@@ -49,23 +49,23 @@ class Nodes:
         self._started: set[int] = set()
 
     def socket(self, number: int) -> str:
-        return f"{self.layout.run}/{number}/sock"
+        return f"{self.layout.run_dir}/{number}/sock"
 
     def boot(self, number: int, *, converge: bool = True) -> None:
         if number not in self._started:
             self._started.add(number)
-            os.makedirs(self.layout.node(f"node-{number}"))
+            os.makedirs(self.layout.node_dir(f"node-{number}"))
             settings = self._directory / f"{number}.toml"
             settings.write_text(CONTAINERD.format(os.path.dirname(self.socket(number))))
             os.makedirs(os.path.dirname(self.socket(number)))
-            os.symlink(self._directory / f"data-{number}", f"{self.layout.run}/{number}/data")
+            os.symlink(self._directory / f"data-{number}", f"{self.layout.run_dir}/{number}/data")
             (self._directory / f"data-{number}").mkdir()
             process = subprocess.Popen(["containerd", "--config", settings], stderr=subprocess.DEVNULL)
             self._stack.callback(process.wait)
             self._stack.callback(process.kill)
         self.running[f"node-{number}"] = number
         if converge:
-            image_loading.converge(self.layout, [f"node-{number}"])
+            image_loading.sync_node_images(self.layout, [f"node-{number}"])
 
     def archive(self, data: bytes) -> str:
         path = self._directory / "image.tar"
@@ -73,13 +73,13 @@ class Nodes:
         return str(path)
 
     def load(self, *images: oci.Image, nodes: Sequence[str] = ()) -> None:
-        changes.load(self.layout, self.archive(oci.archive(images)), nodes, print)
+        changes.load_from_source(self.layout, self.archive(oci.build_archive(images)), nodes, print)
 
     def content(self, number: int) -> dict[str, str]:
         """Return what each image of a node was built from, leaving out unchanged built-in images."""
         ctr = ["ctr", "--address", self.socket(number), "--namespace", "k8s.io"]
         found = {}
-        for name, _, digest, *_ in map(str.split, netns.tool([*ctr, "images", "list"]).splitlines()[1:]):
+        for name, _, digest, *_ in map(str.split, netns.run_command([*ctr, "images", "list"]).splitlines()[1:]):
             manifest = Path(
                 self._directory, f"data-{number}/io.containerd.content.v1.content/blobs/sha256", digest[7:]
             )
@@ -89,16 +89,16 @@ class Nodes:
         return {name: word for name, word in found.items() if word != "builtin"}
 
     def archives(self) -> int:
-        return len(list(Path(self.layout.images).rglob("*.tar"))) - 1
+        return len(list(Path(self.layout.images_dir).rglob("*.tar"))) - 1
 
 
 @pytest.fixture
 def nodes(layout: Layout, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
     both = tuple(NodeConfig(f"node-{number}", number, 1, 1 << 30) for number in (1, 2))
-    cluster.save(replace(ClusterConfig(layout.name), nodes=both), layout)
+    cluster.save_config(replace(ClusterConfig(layout.name), nodes=both), layout)
     with contextlib.ExitStack() as stack:
         found = Nodes(layout, tmp_path, stack)
-        monkeypatch.setattr(builtin, "images", lambda: [image("builtin", builtin.PAUSE_IMAGE, SHELL)])
+        monkeypatch.setattr(builtin, "build_images", lambda: [image("builtin", builtin.PAUSE_IMAGE, SHELL)])
         monkeypatch.setattr(image_loading, "running_pids", lambda _: found.running)
         monkeypatch.setattr(image_loading, "runtime_socket", found.socket)
         yield found
@@ -117,18 +117,20 @@ def test_the_last_load_wins_and_replaced_archives_are_dropped(nodes: Nodes) -> N
 def test_an_archive_is_kept_until_its_last_tag_is_gone(nodes: Nodes, form: str) -> None:
     both = image("v1", APP, OTHER, "docker.io/library/third:1")
     data = (
-        oci.archive([both]) if form == "oci" else docker_archive(replace(both, names=["app:dev", OTHER, "third:1"]))
+        oci.build_archive([both])
+        if form == "oci"
+        else docker_archive(replace(both, names=["app:dev", OTHER, "third:1"]))
     )
-    changes.load(nodes.layout, nodes.archive(data), (), print)
+    changes.load_from_source(nodes.layout, nodes.archive(data), (), print)
     nodes.load(image("v2", APP))
-    changes.remove(nodes.layout, ["third:1"])
+    changes.remove_images(nodes.layout, ["third:1"])
     nodes.boot(1)
     assert (nodes.content(1), nodes.archives()) == ({APP: "v2", OTHER: "v1"}, 2)
     for _ in range(2):
-        changes.remove(nodes.layout, ["other:1"])
+        changes.remove_images(nodes.layout, ["other:1"])
     assert (nodes.content(1), nodes.archives()) == ({APP: "v2"}, 1)
     with pytest.raises(LaunchError, match=r"there is no image docker\.io/library/never:latest"):
-        changes.remove(nodes.layout, ["app:dev", "never"])
+        changes.remove_images(nodes.layout, ["app:dev", "never"])
     assert nodes.content(1) == {APP: "v2"}
 
 
@@ -137,15 +139,15 @@ def test_a_stopped_node_catches_up_and_a_builtin_image_can_be_replaced(nodes: No
     nodes.load(image("v1", APP, OTHER))
     nodes.running.clear()
     nodes.load(image("v2", APP, SHELL))
-    changes.remove(nodes.layout, [OTHER])
+    changes.remove_images(nodes.layout, [OTHER])
     for _ in range(2):
         nodes.boot(1)
         assert nodes.content(1) == {APP: "v2", SHELL: "v2"}
     with pytest.raises(LaunchError, match="comes with Argosy"):
-        changes.remove(nodes.layout, [builtin.PAUSE_IMAGE])
-    changes.remove(nodes.layout, ["busybox"])
+        changes.remove_images(nodes.layout, [builtin.PAUSE_IMAGE])
+    changes.remove_images(nodes.layout, ["busybox"])
     assert nodes.content(1) == {APP: "v2"}
-    assert SHELL in image_loading.Ctr(nodes.socket(1)).names()
+    assert SHELL in image_loading.Ctr(nodes.socket(1)).list_image_names()
 
 
 def test_an_image_for_one_node_follows_load_order_too(nodes: Nodes) -> None:
@@ -155,27 +157,33 @@ def test_an_image_for_one_node_follows_load_order_too(nodes: Nodes) -> None:
     nodes.boot(2)
     assert (nodes.content(1), nodes.content(2)) == ({APP: "v2", OTHER: "v2"}, {APP: "v1"})
     nodes.load(image("v1", APP))
-    changes.remove(nodes.layout, [APP], ["node-2"])
+    changes.remove_images(nodes.layout, [APP], ["node-2"])
     assert (nodes.content(1), nodes.content(2)) == ({APP: "v1", OTHER: "v2"}, {})
-    image_loading.forget_node(nodes.layout, "node-1")
-    assert (set(catalog.read(nodes.layout.loaded_images).for_node("node-1")), nodes.archives()) == ({APP}, 1)
+    image_loading.forget_node_images(nodes.layout, "node-1")
+    assert (
+        set(catalog.read_catalog(nodes.layout.loaded_images_dir).entries_for_node("node-1")),
+        nodes.archives(),
+    ) == ({APP}, 1)
 
 
 def test_an_archive_that_containerd_rejects_changes_nothing(nodes: Nodes) -> None:
     nodes.boot(1)
     nodes.load(image("v1", APP))
-    damaged = nodes.archive(oci.archive([image("broken", APP, OTHER)]).replace(b"broken\0", b"kaputt\0"))
+    damaged = nodes.archive(oci.build_archive([image("broken", APP, OTHER)]).replace(b"broken\0", b"kaputt\0"))
     with pytest.raises(LaunchError, match=f"node-1: cannot import .* from {damaged}"):
-        changes.load(nodes.layout, damaged, (), print)
+        changes.load_from_source(nodes.layout, damaged, (), print)
     assert (nodes.content(1), nodes.archives()) == ({APP: "v1"}, 1)
 
 
 def test_archives_without_a_catalog_are_ordered_by_modification_time(nodes: Nodes) -> None:
-    directory = nodes.layout.loaded_images
-    paths = {word: archives.keep(nodes.archive(oci.archive([image(word, APP)])), directory) for word in ("v1", "v2")}
+    directory = nodes.layout.loaded_images_dir
+    paths = {
+        word: archives.save_archive(nodes.archive(oci.build_archive([image(word, APP)])), directory)
+        for word in ("v1", "v2")
+    }
     last, first = sorted(paths, key=paths.__getitem__)
     os.utime(paths[first], (1000, 1000))
-    archives.keep(nodes.archive(b"left by an interrupted load"), directory)
+    archives.save_archive(nodes.archive(b"left by an interrupted load"), directory)
     nodes.boot(1)
     assert (nodes.content(1), nodes.archives()) == ({APP: last}, 1)
 
@@ -185,7 +193,7 @@ def test_the_supervisor_undoes_an_interrupted_load_before_the_kubelet_starts(
 ) -> None:
     nodes.boot(1)
     nodes.load(image("v1", APP))
-    write = catalog.write
+    write = catalog.write_catalog
 
     def interrupt(directory: str, found: catalog.Catalog) -> None:
         if OTHER in found.images:
@@ -193,15 +201,15 @@ def test_the_supervisor_undoes_an_interrupted_load_before_the_kubelet_starts(
         write(directory, found)
 
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-        patch.setattr(catalog, "write", interrupt)
+        patch.setattr(catalog, "write_catalog", interrupt)
         nodes.load(image("v2", APP, OTHER))
     assert nodes.content(1) == {APP: "v2", OTHER: "v2"}
 
     async def boot() -> None:
-        go_ahead = Path(nodes.layout.go_ahead_file("node-1"))
+        go_ahead = Path(nodes.layout.start_gate_file("node-1"))
         with contextlib.closing(image_sync.ImageSync(nodes.layout)) as sync:
             await sync.before_boot("node-1")
-            sync.let_go("node-1")
+            sync.allow_kubelet_start("node-1")
             assert not go_ahead.exists()
             sync.start("node-1")
             assert await asyncio.to_thread(wait_until, go_ahead.exists, 20)

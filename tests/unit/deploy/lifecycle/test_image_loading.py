@@ -16,10 +16,10 @@ from argosy.deploy.spec.layout import Layout
 
 
 def test_a_new_node_gets_what_was_loaded(tmp_path: Path, layout: Layout) -> None:
-    assert image_loading.known_archives(layout) == [image_loading.builtin_archive(layout)]
+    assert image_loading.known_archives(layout) == [image_loading.builtin_archive_path(layout)]
     (tmp_path / "image").write_bytes(b"as a tar file has it")
-    kept = archives.keep(f"{tmp_path}/image", layout.loaded_images)
-    assert image_loading.known_archives(layout) == [image_loading.builtin_archive(layout), kept]
+    kept = archives.save_archive(f"{tmp_path}/image", layout.loaded_images_dir)
+    assert image_loading.known_archives(layout) == [image_loading.builtin_archive_path(layout), kept]
 
 
 @pytest.mark.parametrize(
@@ -37,10 +37,10 @@ def test_ctr_is_retried_only_when_containerd_did_not_respond(
     builtin.write_archive(archive)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setattr(
-        image_loading, "current", lambda _: ClusterConfig("unit", nodes=(NodeConfig("a", 1, 1.0, 1 << 30),))
+        image_loading, "require_config", lambda _: ClusterConfig("unit", nodes=(NodeConfig("a", 1, 1.0, 1 << 30),))
     )
     monkeypatch.setattr(image_loading, "running_pids", lambda _: {"a": 1})
-    monkeypatch.setattr(netns, "accepts_unix", lambda _: True)
+    monkeypatch.setattr(netns, "is_unix_socket_open", lambda _: True)
     if attempts == 1:
         with pytest.raises(LaunchError, match=first_error):
             image_loading.load_images(layout, [archive])

@@ -9,7 +9,7 @@ import pytest
 
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.machine import preflight
-from argosy.deploy.machine.preflight import NotReady
+from argosy.deploy.machine.preflight import PreflightError
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -17,20 +17,20 @@ from argosy.deploy.spec.layout import Layout
 
 def test_port_reserved_by_another_cluster_is_not_reused(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     other = Layout(layout.name + "-b")
-    monkeypatch.setattr(cluster, "clusters", lambda: [layout.name, other.name])
-    monkeypatch.setattr(preflight, "port_is_free", lambda port: True)
+    monkeypatch.setattr(cluster, "list_clusters", lambda: [layout.name, other.name])
+    monkeypatch.setattr(preflight, "is_port_free", lambda port: True)
     saved = {}
-    monkeypatch.setattr(cluster, "save", lambda config, where: saved.update({where.name: config}))
-    monkeypatch.setattr(cluster, "load", lambda where: saved.get(where.name))
+    monkeypatch.setattr(cluster, "save_config", lambda config, where: saved.update({where.name: config}))
+    monkeypatch.setattr(cluster, "load_config", lambda where: saved.get(where.name))
     assert launch.reserve_port(ClusterConfig(layout.name), layout, 0, 27443).port == 27443
     assert launch.reserve_port(ClusterConfig(other.name), other, 0, 27443).port == 27444
-    with pytest.raises(NotReady, match="another cluster's"):
+    with pytest.raises(PreflightError, match="another cluster's"):
         launch.reserve_port(ClusterConfig(other.name), other, 27443, 27443)
 
 
 def test_busy_supervisor_counts_as_running(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(launch, "PING_S", 0.01)
-    os.makedirs(layout.run, exist_ok=True)
+    monkeypatch.setattr(launch, "PING_TIMEOUT_S", 0.01)
+    os.makedirs(layout.run_dir, exist_ok=True)
     with socket.socket(socket.AF_UNIX) as busy:
         busy.bind(layout.control_socket)
         busy.listen(1)

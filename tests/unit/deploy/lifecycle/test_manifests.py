@@ -48,7 +48,7 @@ def test_invalid_manifest_is_rejected(tmp_path: Path, text: str, complaint: str)
 
 
 def test_only_what_changed_is_applied_again(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setattr(Layout, "state", property(lambda _self: str(tmp_path / "state")))
+    monkeypatch.setattr(Layout, "state_dir", property(lambda _self: str(tmp_path / "state")))
     layout, file = Layout("unit"), tmp_path / "a.yaml"
     file.write_text(NAMESPACE)
     found = manifests.read([str(file)])
@@ -65,7 +65,7 @@ def test_scalars_mean_what_they_mean_to_kubectl(tmp_path: Path) -> None:
     assert manifests.read([str(tmp_path)])[0].obj["spec"] == {"start": "12:30", "ports": ["2222:22", "=", 1000]}
 
 
-@pytest.mark.parametrize("name", manifests.KUSTOMIZATIONS)
+@pytest.mark.parametrize("name", manifests.KUSTOMIZATION_FILES)
 def test_a_kustomization_is_rejected_with_the_command_that_renders_it(tmp_path: Path, name: str) -> None:
     (tmp_path / "a-patch.yaml").write_text("- op: remove\n")
     (tmp_path / name).write_text("resources: []\n")

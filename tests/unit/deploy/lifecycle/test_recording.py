@@ -11,23 +11,25 @@ import pytest
 
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec import cluster
-from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
+from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.recorder import Recorder
 from argosy.host import RealClock
-from argosy.recording import folder
-from argosy.recording.file import RecordingError, encode
-from argosy.recording.part import Part
+from argosy.recording import recording_dir
+from argosy.recording.file import RecordingError, encode_line
+from argosy.recording.part import PartWriter
 
 
-def begin(layout: Layout, *nodes: str) -> None:
+def write_partial_recording(layout: Layout, *nodes: str) -> None:
     """Write the recording that a dead API server would leave after seeing these nodes."""
-    folder.begin(layout.recording, folder.Settings(layout.name, RealClock.now()))
-    part = Part(f"{layout.recording}/apiserver-1", flush_s=0)
+    recording_dir.start_recording(layout.recording_dir, recording_dir.RecordingSettings(layout.name, RealClock.now()))
+    part = PartWriter(f"{layout.recording_dir}/apiserver-1", flush_s=0)
     node = {"type": "object", "rev": 1, "object": {"apiVersion": "v1", "metadata": {}}}
     state = [{"type": "state", "t": RealClock.now(), "rev": 1}]
-    part.state = lambda: map(encode, [*state, *({**node, "key": f"/registry/nodes/{name}"} for name in nodes)])
-    part.look()
+    part.state_provider = lambda: map(
+        encode_line, [*state, *({**node, "key": f"/registry/nodes/{name}"} for name in nodes)]
+    )
+    part.reload_settings()
     part.close()
 
 
@@ -36,8 +38,8 @@ def test_a_cluster_that_does_not_run_is_not_recorded(layout: Layout) -> None:
     with pytest.raises(RecordingError, match=f"no API server .* `argosy start --name {layout.name}` to start it"):
         recording.start(layout)
     with pytest.raises(RecordingError, match=f"has no recording; run `argosy record start --name {layout.name}`"):
-        recording.save(layout, f"{layout.state}/file")
-    assert not recording.stop(layout) and not os.path.exists(f"{layout.state}/file")
+        recording.save(layout, f"{layout.state_dir}/file")
+    assert not recording.stop(layout) and not os.path.exists(f"{layout.state_dir}/file")
 
 
 def test_node_crash_and_unrecordable_sources_are_recorded(layout: Layout, config: ClusterConfig) -> None:
@@ -49,14 +51,14 @@ def test_node_crash_and_unrecordable_sources_are_recorded(layout: Layout, config
         running = asyncio.create_task(recorder.run())
         await asyncio.sleep(0)
         for is_crashed, node.pid, node.exit in ((True, 0, "signal SIGKILL"), (False, 1 << 24, "signal SIGKILL")):
-            configs.append(config.with_node(replace(config.node("node-1"), crashed=is_crashed)))
-            recorder.note_units()
+            configs.append(config.with_node(replace(config.get_node("node-1"), crashed=is_crashed)))
+            recorder.record_unit_changes()
         running.cancel()
 
-    begin(layout, "node-1", "elsewhere")
+    write_partial_recording(layout, "node-1", "elsewhere")
     asyncio.run(supervise())
-    cluster.save(replace(config, endpoint=Endpoint("api.example", 6443)), layout)
-    lines = list(recording.lines(layout))
+    cluster.save_config(replace(config, endpoint=ControlPlaneEndpoint("api.example", 6443)), layout)
+    lines = list(recording.read_recording(layout))
     assert [(line["type"], line["state"]) for line in lines if "state" in line] == [
         ("process", "running"),
         ("fault", "begun"),

@@ -10,33 +10,39 @@ from argosy.control_plane.scheduler.configuration import file
 from argosy.deploy.lifecycle.backup import cluster_files
 from argosy.host import real_host
 from argosy.wire import pki
-from tests.unit.control_plane.scheduler.world import HEAD
+from tests.unit.control_plane.scheduler.world import CONFIG_HEADER
 
 
 def test_scheduler_config_is_stored_with_its_certificates(layout, config, tmp_path, capsys):
     given, ca = tmp_path / "s.yaml", tmp_path / "ca.crt"
-    ca.write_bytes(pki.Authority.create("ca", real_host()).certificate)
-    given.write_text(f"{HEAD}extenders: [{{urlPrefix: 'https://localhost', tlsConfig: {{caFile: {ca}}}}}]")
+    ca.write_bytes(pki.CertificateAuthority.create("ca", real_host()).certificate)
+    given.write_text(f"{CONFIG_HEADER}extenders: [{{urlPrefix: 'https://localhost', tlsConfig: {{caFile: {ca}}}}}]")
     stops = []
-    made = scheduler_file.install(str(given), layout, config, lambda: stops.append(1))
+    made = scheduler_file.install_scheduler_config(str(given), layout, config, lambda: stops.append(1))
     assert "https://localhost does not reach this machine" in capsys.readouterr().out
-    assert scheduler_file.install(str(given), layout, made, lambda: stops.append(2)) == made and stops == [1]
-    scheduler_file.check_same(str(given), layout, made)
+    assert scheduler_file.install_scheduler_config(
+        str(given), layout, made, lambda: stops.append(2)
+    ) == made and stops == [1]
+    scheduler_file.check_unchanged(str(given), layout, made)
     ca.unlink()
     kept = made.flags["scheduler"][0].removeprefix("--config=")
-    assert len(file.load(kept).extenders[0].tls.get_ca_certs()) == 1 and os.stat(kept).st_mode & 0o777 == 0o600
-    assert kept in dict(cluster_files.files(layout, made)).values()
-    given.write_text(HEAD)
+    assert (
+        len(file.load_settings(kept).extenders[0].tls.get_ca_certs()) == 1 and os.stat(kept).st_mode & 0o777 == 0o600
+    )
+    assert kept in dict(cluster_files.files_to_back_up(layout, made)).values()
+    given.write_text(CONFIG_HEADER)
     with pytest.raises(ValueError, match="already exists with a different --scheduler-config"):
-        scheduler_file.check_same(str(given), layout, made)
+        scheduler_file.check_unchanged(str(given), layout, made)
     with pytest.raises(ValueError, match="cannot be combined with --flag"):
-        scheduler_file.install(str(given), layout, replace(config, flags={"scheduler-1": ["--config=/other"]}))
+        scheduler_file.install_scheduler_config(
+            str(given), layout, replace(config, flags={"scheduler-1": ["--config=/other"]})
+        )
 
 
 def test_a_bad_file_is_refused_before_anything_starts(layout, config, tmp_path):
     given = tmp_path / "s.yaml"
-    given.write_text(HEAD + "profile: []")
+    given.write_text(CONFIG_HEADER + "profile: []")
     with pytest.raises(ValueError, match="line 3, profile: unknown field"):
-        scheduler_file.install(str(given), layout, config)
+        scheduler_file.install_scheduler_config(str(given), layout, config)
     with pytest.raises(ValueError, match="line 3, profile: unknown field"):
-        process_flags.read([f"scheduler:--config={given}"])
+        process_flags.parse_process_flags([f"scheduler:--config={given}"])

@@ -9,7 +9,7 @@ import pytest
 from argosy.deploy.lifecycle import storage_class
 from argosy.host import SeededRng
 from argosy.objects import meta
-from argosy.objects.storage import DEFAULT_CLASS
+from argosy.objects.storage import DEFAULT_CLASS_ANNOTATION
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.sim import virtual
@@ -28,10 +28,12 @@ def test_which_class_is_the_default(before: dict[str, bool], after: dict[str, bo
     async def main() -> dict[str, bool]:
         api = MemoryApi(virtual.virtual_host(asyncio.get_running_loop(), 1))
         for name, is_default in before.items():
-            metadata = {"name": name, "annotations": {DEFAULT_CLASS: str(is_default).lower()}}
+            metadata = {"name": name, "annotations": {DEFAULT_CLASS_ANNOTATION: str(is_default).lower()}}
             api.put("storageclasses", {"kind": "StorageClass", "metadata": metadata})
-        await storage_class.ensure(await api.client(MemoryNetwork(SeededRng(1)).host("one")), "standard")
+        await storage_class.ensure_storage_class(
+            await api.client(MemoryNetwork(SeededRng(1)).host("one")), "standard"
+        )
         found = api.all("storageclasses")
-        return {meta.name(item): meta.annotations(item).get(DEFAULT_CLASS) == "true" for item in found}
+        return {meta.name(item): meta.annotations(item).get(DEFAULT_CLASS_ANNOTATION) == "true" for item in found}
 
     assert virtual.run(main()) == after

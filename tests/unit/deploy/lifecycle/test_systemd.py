@@ -45,11 +45,11 @@ def test_systemd_understands_the_unit(tmp_path: Path) -> None:
 
 
 def test_unit_is_installed_and_removed(asked: Path) -> None:
-    path = Path(systemd.install(LAYOUT, "/root/.kube/config"))
+    path = Path(systemd.install_unit(LAYOUT, "/root/.kube/config"))
     assert path.read_text() == systemd.unit_text(LAYOUT, "/root/.kube/config")
-    assert systemd.remove(LAYOUT)
+    assert systemd.remove_unit(LAYOUT)
     assert not path.exists()
-    assert not systemd.remove(LAYOUT), "there is none any more"
+    assert not systemd.remove_unit(LAYOUT), "there is none any more"
     name = "argosy-unit-test.service"
     assert asked.read_text().splitlines() == [
         "daemon-reload", f"enable {name}", f"start {name}",
@@ -60,23 +60,23 @@ def test_unit_is_installed_and_removed(asked: Path) -> None:
 def test_systemd_failures_are_reported(asked: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("REFUSED", "enable")
     with pytest.raises(SystemdError, match=r"systemctl enable argosy-unit-test.*: no"):
-        systemd.install(LAYOUT, "/root/.kube/config")
-    monkeypatch.setattr(systemd, "BOOTED", "/nowhere")
+        systemd.install_unit(LAYOUT, "/root/.kube/config")
+    monkeypatch.setattr(systemd, "SYSTEMD_RUNTIME_DIR", "/nowhere")
     with pytest.raises(SystemdError, match="init is not systemd"):
-        systemd.install(LAYOUT, "/root/.kube/config")
+        systemd.install_unit(LAYOUT, "/root/.kube/config")
 
 
 @pytest.mark.root
 def test_a_command_that_fails_still_hands_its_supervisor_to_the_unit(
     asked: Path, layout: Layout, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster.save(ClusterConfig(layout.name), layout)
-    systemd.install(layout, "/root/.kube/config")
+    cluster.save_config(ClusterConfig(layout.name), layout)
+    systemd.install_unit(layout, "/root/.kube/config")
     asked.write_text("")
-    with launch.changing(layout):
+    with launch.lock_cluster(layout):
         pass
     assert asked.read_text() == "", "a stopped cluster stays stopped"
     monkeypatch.setattr(systemd, "supervisor_pid", lambda _: 1234)
-    with pytest.raises(launch.LaunchError), launch.changing(layout):
+    with pytest.raises(launch.LaunchError), launch.lock_cluster(layout):
         raise launch.LaunchError("not ready")
     assert asked.read_text() == f"start {systemd.unit_name(layout)}\n"

@@ -21,12 +21,12 @@ def test_process_tree_is_moved_except_for_the_excluded_cgroup() -> None:
         child, node = int(shell.stdout.readline()), int(shell.stdout.readline())
         try:
             for pid, group in ((shell.pid, "session"), (child, "session"), (node, "node")):
-                for directory in cgroups.make(f"{top}/{group}", cpus=0, memory_bytes=0):
+                for directory in cgroups.create_cgroup(f"{top}/{group}", cpus=0, memory_bytes=0):
                     Path(directory, "cgroup.procs").write_text(str(pid))
-            cgroup_moves.pull_trees([shell.pid], except_group=f"{top}/node")
-            assert cgroups.pids(top) == [node]
-            assert cgroup_moves.directories(child) == cgroup_moves.directories(os.getpid())
+            cgroup_moves.adopt_process_trees([shell.pid], except_group=f"{top}/node")
+            assert cgroups.list_pids(top) == [node]
+            assert cgroup_moves.list_cgroup_dirs(child) == cgroup_moves.list_cgroup_dirs(os.getpid())
         finally:
             for pid in (child, node):
                 os.kill(pid, 9)
-            cgroups.empty(top)
+            cgroups.kill_and_remove(top)

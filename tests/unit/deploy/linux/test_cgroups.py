@@ -17,8 +17,8 @@ from argosy.deploy.nodes import boot
 @pytest.fixture
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """What stands for /sys/fs/cgroup."""
-    monkeypatch.setattr(cgroups, "ROOT", str(tmp_path))
-    monkeypatch.setattr(cgroups, "hierarchies", lambda: [cgroups.Hierarchy(str(tmp_path), 2, "")])
+    monkeypatch.setattr(cgroups, "CGROUP_ROOT", str(tmp_path))
+    monkeypatch.setattr(cgroups, "list_hierarchies", lambda: [cgroups.Hierarchy(str(tmp_path), 2, "")])
     return tmp_path
 
 
@@ -35,7 +35,7 @@ def test_node_moves_to_an_init_cgroup_after_creating_its_namespace(
 
     group.mkdir()
     monkeypatch.setattr(boot, "_libc", SimpleNamespace(unshare=unshare))
-    boot.enter({"netns": "", "cgroups": [str(group)], "unified": True, "is_machine": False})
+    boot.enter_namespaces({"netns": "", "cgroups": [str(group)], "unified": True, "is_machine": False})
     assert namespaces == ["0"] and (group / "init/cgroup.procs").read_text() == "0"
 
 
@@ -43,7 +43,7 @@ def test_restarted_node_has_no_leftover_cgroups(root: Path) -> None:
     """Leftover cgroups delegate controllers to children, so they cannot accept processes."""
     (root / "argosy/mine/node-1/kubepods/burstable/podu").mkdir(parents=True)
     (root / "argosy/mine/node-1/init").mkdir()
-    cgroups.empty("argosy/mine/node-1")
+    cgroups.kill_and_remove("argosy/mine/node-1")
     assert list((root / "argosy/mine").iterdir()) == []
 
 
@@ -53,7 +53,7 @@ def test_cgroup_that_cannot_be_emptied_is_reported(root: Path, monkeypatch: pyte
     group.mkdir(parents=True)
     (group / "cgroup.procs").write_text("")  # a group with processes refuses to go, as this folder does
     with pytest.raises(TimeoutError, match="argosy/mine/node-1 are still running"):
-        cgroups.empty("argosy/mine/node-1")
+        cgroups.kill_and_remove("argosy/mine/node-1")
 
 
 def test_a_node_gets_its_limits_and_no_swap(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -64,7 +64,7 @@ def test_a_node_gets_its_limits_and_no_swap(root: Path, monkeypatch: pytest.Monk
     (root / "node-1").mkdir()
     for name in files:
         (root / "node-1" / name).touch()
-    assert cgroups.make("node-1", cpus=1.5, memory_bytes=1 << 30) == [f"{root}/node-1"]
+    assert cgroups.create_cgroup("node-1", cpus=1.5, memory_bytes=1 << 30) == [f"{root}/node-1"]
     assert [(root / "node-1" / name).read_text() for name in files] == ["150000 100000", str(1 << 30), "0"]
 
 
@@ -81,14 +81,14 @@ def test_container_processes_are_moved_to_an_init_cgroup(root: Path) -> None:
     controllers_of_a_container(root)
     (root / "cgroup.type").write_text("domain\n")
     (root / "init").mkdir()
-    cgroups.make("argosy/mine", cpus=0, memory_bytes=0)
+    cgroups.create_cgroup("argosy/mine", cpus=0, memory_bytes=0)
     assert (root / "init/cgroup.procs").read_text() == "4194305", "what is not the container's own stays"
     assert (root / "cgroup.subtree_control").read_text() == "+memory"
 
 
 def test_a_machines_own_processes_stay_where_they_are(root: Path) -> None:
     controllers_of_a_container(root)
-    cgroups.make("argosy/mine", cpus=0, memory_bytes=0)
+    cgroups.create_cgroup("argosy/mine", cpus=0, memory_bytes=0)
     assert not (root / "init").exists()
     assert (root / "cgroup.subtree_control").read_text() == "+memory"
 
@@ -103,10 +103,10 @@ def test_frozen_processes_are_killed() -> None:
         (pod / "cgroup.procs").write_text(str(process.pid))
         (pod / "freezer.state").write_text("FROZEN")
         assert wait_until(lambda: (pod / "freezer.state").read_text() == "FROZEN\n", 30)
-        cgroups.kill(group)
+        cgroups.kill_processes(group)
         process.wait(30)
     finally:
         (pod / "freezer.state").write_text("THAWED")
         process.kill()
         process.wait()
-        cgroups.remove(group)
+        cgroups.remove_cgroup(group)

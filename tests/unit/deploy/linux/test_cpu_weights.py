@@ -17,7 +17,7 @@ def test_version_2_weights_add_up_to_the_maximum(tmp_path: Path) -> None:
     files = [tmp_path / group / "cpu.weight" for group in ("a", "b", ".")]
     for file in files:
         file.touch()
-    cpu_weights.update(str(tmp_path), 2)
+    cpu_weights.update_cpu_weights(str(tmp_path), 2)
     assert [file.read_text() for file in files] == ["300", "10000", "10000"]
 
 
@@ -30,9 +30,9 @@ def test_version_1_shares_follow_nodes_that_come_and_go() -> None:
 
     try:
         for node in ("a/1", "a/2", "a/3", "b/1"):
-            cgroups.make(f"{top}/{node}", cpus=0, memory_bytes=0)
+            cgroups.create_cgroup(f"{top}/{node}", cpus=0, memory_bytes=0)
         assert shares(".", "a", "b", "a/1") == [4096, 3072, 1024, 1024]
-        cgroups.remove(f"{top}/a")
+        cgroups.remove_cgroup(f"{top}/a")
         assert shares(".") == [1024]
     finally:
-        cgroups.remove(top)
+        cgroups.remove_cgroup(top)

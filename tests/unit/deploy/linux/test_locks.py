@@ -18,7 +18,7 @@ def test_one_holder_at_a_time(tmp_path: Path) -> None:
 
     def work() -> None:
         for _ in range(50):
-            with locks.hold(path):
+            with locks.hold_file_lock(path):
                 inside.append(1)
                 most.append(len(inside))
                 inside.pop()
@@ -34,21 +34,21 @@ def test_one_holder_at_a_time(tmp_path: Path) -> None:
 
 def test_non_blocking_acquire_of_a_held_lock_raises(tmp_path: Path) -> None:
     path = str(tmp_path / "lock")
-    with locks.hold(path), pytest.raises(BlockingIOError), locks.hold(path, wait=False):
+    with locks.hold_file_lock(path), pytest.raises(BlockingIOError), locks.hold_file_lock(path, wait=False):
         raise AssertionError("held twice")
-    with locks.hold(path, wait=False):
+    with locks.hold_file_lock(path, wait=False):
         pass
 
 
 def test_presence_lock_is_held_while_its_file_exists(tmp_path: Path) -> None:
     path = tmp_path / "config.lock"
-    with locks.hold_by_presence(str(path), 0.0):
-        with pytest.raises(TimeoutError), locks.hold_by_presence(str(path), 0.05):
+    with locks.hold_kubectl_style_lock(str(path), 0.0):
+        with pytest.raises(TimeoutError), locks.hold_kubectl_style_lock(str(path), 0.05):
             pass
         assert path.exists()
     assert not path.exists()
     path.touch(mode=0)  # another program's
-    with pytest.raises(TimeoutError), locks.hold_by_presence(str(path), 0.05):
+    with pytest.raises(TimeoutError), locks.hold_kubectl_style_lock(str(path), 0.05):
         pass
     assert path.exists()
 
@@ -57,10 +57,10 @@ def test_stale_presence_lock_is_taken_over(tmp_path: Path) -> None:
     path = tmp_path / "config.lock"
     pid = os.fork()
     if pid == 0:
-        with locks.hold_by_presence(str(path), 0.0):
+        with locks.hold_kubectl_style_lock(str(path), 0.0):
             os._exit(0)
     os.waitpid(pid, 0)
     assert path.exists()
-    with locks.hold_by_presence(str(path), 1.0):
+    with locks.hold_kubectl_style_lock(str(path), 1.0):
         pass
     assert not path.exists()

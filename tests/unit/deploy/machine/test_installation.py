@@ -24,13 +24,13 @@ def apt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         )
         program.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
-    monkeypatch.setattr(installation, "POLICY", str(policy))
-    monkeypatch.setattr(installation, "BOOTED", str(tmp_path / "no-systemd"))
+    monkeypatch.setattr(installation, "POLICY_RC_PATH", str(policy))
+    monkeypatch.setattr(installation, "SYSTEMD_RUNTIME_DIR", str(tmp_path / "no-systemd"))
     return tmp_path
 
 
 def test_installed_packages_do_not_start_their_services(apt: Path) -> None:
-    installation.install(["crun", "nginx-light"])
+    installation.install_packages(["crun", "nginx-light"])
     assert (apt / "calls").read_text().splitlines() == [
         "apt-get update -q",
         "apt-get -s install --no-install-recommends crun nginx-light",
@@ -45,7 +45,7 @@ def test_installed_packages_do_not_start_their_services(apt: Path) -> None:
 def test_existing_policy_rc_d_is_preserved(apt: Path) -> None:
     policy = apt / "policy-rc.d"
     policy.write_text("#!/bin/sh\nexit 104\n")
-    installation.install(["nginx-light"])
+    installation.install_packages(["nginx-light"])
     assert policy.read_text() == "#!/bin/sh\nexit 104\n"
     assert not stat.S_IMODE(policy.stat().st_mode) & 0o111
 
@@ -53,7 +53,7 @@ def test_existing_policy_rc_d_is_preserved(apt: Path) -> None:
 def test_installation_that_would_remove_a_package_is_refused(apt: Path) -> None:
     (apt / "simulated").write_text("Remv busybox [1.35]\nRemv containerd.io [1.7]\nInst containerd (1.6)\n")
     with pytest.raises(installation.InstallationError, match=r"^installing would remove containerd\.io,"):
-        installation.install(["containerd"])
+        installation.install_packages(["containerd"])
     assert "apt-get -q -y" not in (apt / "calls").read_text()
 
 
@@ -72,7 +72,7 @@ def hold_lock(apt: Path, command: str, times: int) -> None:
 def test_a_held_apt_lock_is_waited_for(apt: Path, command: str, monkeypatch, capsys) -> None:
     monkeypatch.setattr(installation, "LOCK_POLL_S", 0.001, raising=False)
     hold_lock(apt, command, times=3)
-    installation.install(["crun"])
+    installation.install_packages(["crun"])
     assert (apt / "calls").read_text().splitlines()[-1] == "apt-get -q -y install --no-install-recommends crun"
     assert capsys.readouterr().out.count("Waiting for another package manager") == 1
 
@@ -81,13 +81,13 @@ def test_a_lock_that_is_never_released_fails_and_names_its_holder(apt: Path, mon
     monkeypatch.setattr(installation, "LOCK_WAIT_S", 0.0, raising=False)
     hold_lock(apt, "update", times=1000)
     with pytest.raises(installation.InstallationError, match="held by process 7"):
-        installation.install(["crun"])
+        installation.install_packages(["crun"])
 
 
 def test_the_policy_of_an_interrupted_installation_is_removed(apt: Path) -> None:
     program = apt / "apt-get"
     program.write_text(program.read_text().replace("\n", f"\ncp {apt}/policy-rc.d {apt}/left 2>/dev/null\n", 1))
-    installation.install(["nginx-light"])
+    installation.install_packages(["nginx-light"])
     (apt / "left").rename(apt / "policy-rc.d")
-    installation.install(["crun"])
+    installation.install_packages(["crun"])
     assert not (apt / "policy-rc.d").exists()

@@ -27,24 +27,29 @@ from argosy.deploy.machine import packages
 def test_distributions(tmp_path: Path, text: str, family: str) -> None:
     file = tmp_path / "os-release"
     file.write_text(text)
-    assert packages.distribution(str(file)).family == family
+    assert packages.detect_distribution(str(file)).family == family
 
 
 def test_every_distribution_has_a_name_for_all_that_clusters_need() -> None:
-    wanted = (*packages.NODES, *packages.UPLINK, *packages.OPTIONAL, *packages.RUNTIMES)
-    assert packages.names(["ip", "conntrack"], "fedora") == ["conntrack-tools", "iproute"]
-    assert packages.names(["ip", "the CNI plugins"], "") == ["containernetworking-plugins", "iproute2"]
-    for names in packages.NAMES.values():
-        assert len(names) in (1, len(packages.FAMILIES))
-    for family in packages.FAMILIES:
-        assert all(packages.names([item], family) for item in wanted)
+    wanted = (
+        *packages.NODE_REQUIREMENTS,
+        *packages.UPLINK_REQUIREMENTS,
+        *packages.OPTIONAL_REQUIREMENTS,
+        *packages.OCI_RUNTIMES,
+    )
+    assert packages.package_names(["ip", "conntrack"], "fedora") == ["conntrack-tools", "iproute"]
+    assert packages.package_names(["ip", "the CNI plugins"], "") == ["containernetworking-plugins", "iproute2"]
+    for names in packages.PACKAGES_BY_REQUIREMENT.values():
+        assert len(names) in (1, len(packages.INSTALL_COMMAND_BY_FAMILY))
+    for family in packages.INSTALL_COMMAND_BY_FAMILY:
+        assert all(packages.package_names([item], family) for item in wanted)
 
 
 def test_program_on_the_path_counts_as_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     there = {"runc", "containerd", "ctr", "ip", "nft", "conntrack", "nsenter", "slirp4netns"}
-    monkeypatch.setattr(packages.programs, "find", lambda name: name if name in there else None)
-    monkeypatch.setattr(packages, "CNI_BIN", ())
-    monkeypatch.setattr(packages, "BUSYBOX", ())
-    assert packages.missing() == ["iptables-restore", "the CNI plugins", "a static busybox"]
+    monkeypatch.setattr(packages.programs, "find_program", lambda name: name if name in there else None)
+    monkeypatch.setattr(packages, "CNI_BIN_DIRS", ())
+    monkeypatch.setattr(packages, "BUSYBOX_PATHS", ())
+    assert packages.missing_requirements() == ["iptables-restore", "the CNI plugins", "a static busybox"]
     there.remove("runc")
-    assert packages.missing()[0] == "crun"
+    assert packages.missing_requirements()[0] == "crun"

@@ -15,15 +15,15 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 def test_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     free = SimpleNamespace(f_bavail=300 << 8, f_frsize=4096)
     monkeypatch.setattr(os, "statvfs", lambda _folder: free)
-    assert disk.space("/usr/nowhere/at/all").status == "ok"
+    assert disk.check_free_space("/usr/nowhere/at/all").status == "ok"
     free.f_bavail = 100 << 8
     assert (
-        str(disk.space("/usr/nowhere/at/all"))
+        str(disk.check_free_space("/usr/nowhere/at/all"))
         == "/usr has 100 MiB free, and a cluster needs 256 MiB: free some space there"
     )
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    with pytest.raises(preflight.NotReady, match="has 100 MiB free"):
-        preflight.check_server()
+    with pytest.raises(preflight.PreflightError, match="has 100 MiB free"):
+        preflight.check_can_run_control_plane()
 
 
 def test_state_directory_on_overlayfs_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -32,10 +32,10 @@ def test_state_directory_on_overlayfs_is_rejected(tmp_path: Path, monkeypatch: p
         "21 1 0:30 / / rw - overlay overlay rw\n22 21 0:31 / /var/lib/argo rw - ext4 /dev/a rw\n"
         "23 21 0:32 / /var/lib rw shared:1 - xfs /dev/b rw\n"
     )
-    assert preflight.file_system("/var/lib/argosy", str(mounts)) == "xfs"
-    assert preflight.file_system("/etc", str(mounts)) == "overlay"
-    monkeypatch.setattr(preflight, "file_system", lambda _folder: "overlay")
+    assert preflight.file_system_type("/var/lib/argosy", str(mounts)) == "xfs"
+    assert preflight.file_system_type("/etc", str(mounts)) == "overlay"
+    monkeypatch.setattr(preflight, "file_system_type", lambda _folder: "overlay")
     node = NodeConfig("node-1", 1, 1, 1 << 30)
-    with pytest.raises(preflight.NotReady, match="mount -t tmpfs"):
+    with pytest.raises(preflight.PreflightError, match="mount -t tmpfs"):
         preflight.check_file_system(ClusterConfig("demo", nodes=(node,)))
     preflight.check_file_system(ClusterConfig("demo", nodes=(replace(node, disk_bytes=1 << 30),)))

@@ -6,7 +6,7 @@ import socket
 
 from argosy.deploy.linux import netns
 from argosy.deploy.network.lan import Lan
-from argosy.deploy.spec.layout import GATEWAY, UPLINK, Layout, node_ip
+from argosy.deploy.spec.layout import LAN_GATEWAY_IP, UPLINK_DEVICE, Layout, node_ip
 from argosy.deploy.spec.topology import NetworkMember
 
 WORLD_IP = "10.0.2.2"
@@ -14,17 +14,17 @@ UPLINK_IP = "10.0.2.100"
 PORT = 8099
 
 
-def asked_from(path: str, host: str) -> str:
+def observed_source_ip(path: str, host: str) -> str:
     """Connect inside a namespace; gives the address that the other side sees."""
 
     def ask() -> str:
         with socket.create_connection((host, PORT), timeout=5) as sock:
             return sock.makefile().readline().strip()
 
-    return netns.inside(path, ask)
+    return netns.run_in_namespace(path, ask)
 
 
-def answer(server: socket.socket) -> None:
+def reply_with_peer_ip(server: socket.socket) -> None:
     """Tell one caller its own address."""
     sock, peer = server.accept()
     with sock:
@@ -35,29 +35,31 @@ def test_members_reach_each_other_and_the_uplink_hides_them(layout: Layout) -> N
     import threading
 
     lan = Lan(layout, uplink=True)
-    lan.ensure([NetworkMember("node-1", node_ip(1), is_node=True), NetworkMember("node-2", node_ip(2), is_node=True)])
-    # In the uplink's place a cable to a namespace that, as slirp4netns, knows the uplink's address only.
-    world = layout.namespace("cp-9")
-    netns.batch([f"netns add {world}"])
-    netns.batch(
-        [
-            f"link add {UPLINK} type veth peer name eth0 netns {world}",
-            f"addr add {UPLINK_IP}/24 dev {UPLINK}",
-            f"link set {UPLINK} up",
-        ],
-        layout.namespace("lan"),
+    lan.ensure_members(
+        [NetworkMember("node-1", node_ip(1), is_node=True), NetworkMember("node-2", node_ip(2), is_node=True)]
     )
-    netns.batch([f"addr add {WORLD_IP}/24 dev eth0", "link set eth0 up"], world)
+    # In the uplink's place a cable to a namespace that, as slirp4netns, knows the uplink's address only.
+    world = layout.netns_name("cp-9")
+    netns.run_ip_batch([f"netns add {world}"])
+    netns.run_ip_batch(
+        [
+            f"link add {UPLINK_DEVICE} type veth peer name eth0 netns {world}",
+            f"addr add {UPLINK_IP}/24 dev {UPLINK_DEVICE}",
+            f"link set {UPLINK_DEVICE} up",
+        ],
+        layout.netns_name("lan"),
+    )
+    netns.run_ip_batch([f"addr add {WORLD_IP}/24 dev eth0", "link set eth0 up"], world)
     for member, host, seen in (
         ("cp-9", WORLD_IP, UPLINK_IP),
         ("node-2", node_ip(2), node_ip(1)),
-        ("lan", GATEWAY, node_ip(1)),
+        ("lan", LAN_GATEWAY_IP, node_ip(1)),
     ):
-        with netns.listening(layout.namespace_path(member), host, PORT) as server:
+        with netns.open_listener(layout.netns_path(member), host, PORT) as server:
             server.setblocking(True)
-            thread = threading.Thread(target=answer, args=(server,))
+            thread = threading.Thread(target=reply_with_peer_ip, args=(server,))
             thread.start()
-            assert asked_from(layout.namespace_path("node-1"), host) == seen
+            assert observed_source_ip(layout.netns_path("node-1"), host) == seen
             thread.join()
     lan.remove()
-    assert not lan.namespaces()
+    assert not lan.namespace_paths()

@@ -9,9 +9,9 @@ import pytest
 
 from argosy.deploy.machine import preflight
 from argosy.deploy.machine.checks import firewall
-from argosy.deploy.machine.checks.result import Plan, Status
+from argosy.deploy.machine.checks.result import CheckScope, CheckStatus
 from argosy.deploy.network import machine_firewall
-from argosy.deploy.spec.cluster import ClusterConfig, Endpoint, NodeConfig
+from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint, NodeConfig
 from tests import firewalls
 from tests.unit import private_network
 from tests.unit.private_network import ADDRESS, ADDRESS_IPV6, shell
@@ -23,16 +23,20 @@ DUAL_STACK = replace(NODE, second_address=ADDRESS_IPV6, cluster_cidr="10.244.0.0
 
 @pytest.fixture(autouse=True)
 def network() -> Iterator[None]:
-    with private_network.entered():
+    with private_network.enter_namespace():
         yield
 
 
 def commands(config: ClusterConfig) -> list[str]:
-    return [line.strip() for line in machine_firewall.problem(config).splitlines() if line.startswith(" ")]
+    return [
+        line.strip()
+        for line in machine_firewall.describe_blocked_traffic(config).splitlines()
+        if line.startswith(" ")
+    ]
 
 
 def closed_ports(config: ClusterConfig) -> set[int]:
-    return {block.flow.port for block in machine_firewall.blocked(config)}
+    return {block.flow.port for block in machine_firewall.find_blocked_traffic(config)}
 
 
 def test_docker_needs_no_command_and_the_check_changes_nothing() -> None:
@@ -48,7 +52,7 @@ def test_ufw_needs_only_the_ports_between_machines() -> None:
     assert closed_ports(replace(NODE, api_servers=("10.9.1.1:6444",))) == {10250, 4789}
     assert closed_ports(replace(NODE, api_servers=(f"{ADDRESS}:6444",))) == {6443, 6444, 10053}, "for its pods"
     assert closed_ports(replace(SERVER, port=7300)) == {7300, 7301, 10053}
-    assert {2379, 2380} < closed_ports(replace(SERVER, endpoint=Endpoint("10.9.0.100", 6443)))
+    assert {2379, 2380} < closed_ports(replace(SERVER, endpoint=ControlPlaneEndpoint("10.9.0.100", 6443)))
     assert commands(replace(SERVER, address="")) == [], "`argosy up` is not affected"
     shell("iptables -A ufw-user-input -s 10.9.0.1 -p tcp -m multiport --dports 22,10000:11000 -j ACCEPT")
     assert commands(NODE) == []
@@ -68,7 +72,7 @@ def test_ufw_needs_only_the_ports_between_machines() -> None:
 )
 def test_a_start_is_refused_until_the_printed_commands_are_run(rules: str) -> None:
     shell(rules)
-    with pytest.raises(preflight.NotReady, match="survive a reload or reboot"):
+    with pytest.raises(preflight.PreflightError, match="survive a reload or reboot"):
         preflight.check_firewall(DUAL_STACK)
     preflight.check_firewall(DUAL_STACK, is_ignored=True)
     shell("\n".join([*commands(DUAL_STACK), *commands(SERVER)]))
@@ -122,10 +126,10 @@ def test_a_port_is_reported_only_if_it_is_certain_to_be_closed(rule: str, is_clo
 
 
 def test_doctor_warns_about_what_server_and_join_would_need(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(firewall.cluster, "clusters", list)
+    monkeypatch.setattr(firewall.cluster, "list_clusters", list)
     shell("ip route add default via 10.9.0.254")
-    assert [result.status for result in firewall.check(Plan())] == [Status.OK]
+    assert [result.status for result in firewall.check(CheckScope())] == [CheckStatus.OK]
     shell(firewalls.ufw())
-    server, node = firewall.check(Plan())
-    assert server.status is node.status is Status.WARNING
+    server, node = firewall.check(CheckScope())
+    assert server.status is node.status is CheckStatus.WARNING
     assert "port 6443 proto tcp" in server.fix and "`argosy join`, ufw blocks port 10250/tcp" in node.message

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.base.places import POD_BRIDGE
+from argosy.base.well_known import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.deploy.network.machine_network import MachineNetwork
 from argosy.deploy.spec.layout import Layout
@@ -14,10 +14,10 @@ NO_SERVICE, NO_POD, WORLD = "10.96.0.99", "10.244.7.7", "203.0.113.7"
 
 
 def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layout) -> None:
-    machine, router, pod = (layout.namespace(name) for name in ("cp-7", "cp-8", "cp-9"))
-    at_machine, at_router, at_pod = (layout.namespace_path(name) for name in ("cp-7", "cp-8", "cp-9"))
-    netns.batch([f"netns add {name}" for name in (machine, router, pod)])
-    netns.batch(
+    machine, router, pod = (layout.netns_name(name) for name in ("cp-7", "cp-8", "cp-9"))
+    at_machine, at_router, at_pod = (layout.netns_path(name) for name in ("cp-7", "cp-8", "cp-9"))
+    netns.run_ip_batch([f"netns add {name}" for name in (machine, router, pod)])
+    netns.run_ip_batch(
         [
             *("link set lo up", f"link add out type veth peer name eth0 netns {router}", "link set out up"),
             *(f"addr add {MACHINE_IP}/24 dev out", f"route add default via {ROUTER_IP}"),
@@ -25,7 +25,7 @@ def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layou
         machine,
     )
     everywhere = (NO_SERVICE, NO_POD, WORLD)
-    netns.batch(
+    netns.run_ip_batch(
         [
             "link set eth0 up",
             f"addr add {ROUTER_IP}/24 dev eth0",
@@ -37,25 +37,29 @@ def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layou
     def reached(topology: str) -> list[str]:
         found = []
         for address in everywhere:
-            with netns.listening(at_router, address, PORT):
-                if netns.accepts(topology, address, PORT):
+            with netns.open_listener(at_router, address, PORT):
+                if netns.is_port_open(topology, address, PORT):
                     found.append(address)
         return found
 
     assert reached(at_machine) == list(everywhere)
     network = MachineNetwork(layout, [MACHINE_IP])
-    before = netns.tool(["ip", "-n", machine, "route"])
-    netns.inside(at_machine, lambda: network.ensure([NetworkMember("node-1", MACHINE_IP, is_node=True)]))
-    netns.batch(
+    before = netns.run_command(["ip", "-n", machine, "route"])
+    netns.run_in_namespace(
+        at_machine, lambda: network.ensure_members([NetworkMember("node-1", MACHINE_IP, is_node=True)])
+    )
+    netns.run_ip_batch(
         [
             *(f"link add v9 type veth peer name eth0 netns {pod}", f"link set v9 master {POD_BRIDGE} up"),
             *(f"addr add 10.244.0.1/24 dev {POD_BRIDGE}", f"link set {POD_BRIDGE} up"),
         ],
         machine,
     )
-    netns.batch(["addr add 10.244.0.2/24 dev eth0", "link set eth0 up", "route add default via 10.244.0.1"], pod)
+    netns.run_ip_batch(
+        ["addr add 10.244.0.2/24 dev eth0", "link set eth0 up", "route add default via 10.244.0.1"], pod
+    )
     assert reached(at_machine) == [WORLD]
     assert reached(at_pod) == [WORLD]
-    netns.inside(at_machine, network.remove)
-    assert netns.tool(["ip", "-n", machine, "route"]) == before
+    netns.run_in_namespace(at_machine, network.remove)
+    assert netns.run_command(["ip", "-n", machine, "route"]) == before
     assert reached(at_machine) == list(everywhere)

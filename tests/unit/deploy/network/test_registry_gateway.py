@@ -13,20 +13,20 @@ import pytest
 
 from argosy.deploy.network.registry_gateway import RegistryGateway
 from argosy.host import real_host
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 
 KEY = "Argosy-Registry-Key: sesame\r\n"
 MANIFEST = "/v2/team/app/manifests/1.0"
-FOUND = b"HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n" + b"x" * 1_000_000
+OK_RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n" + b"x" * 1_000_000
 
 
 @dataclass
-class Setup:
+class GatewayHarness:
     gateway: int
     port: int
-    heard: list[bytes] = field(default_factory=list)
+    received: list[bytes] = field(default_factory=list)
     hung_up: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def send(self, line: str, headers: str = KEY) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -34,7 +34,7 @@ class Setup:
         writer.write(f"{line.format(port=self.port)} HTTP/1.1\r\nHost: gateway\r\n{headers}\r\n".encode())
         return reader, writer
 
-    async def ask(self, line: str, headers: str = KEY) -> bytes:
+    async def request(self, line: str, headers: str = KEY) -> bytes:
         reader, writer = await self.send(line, headers)
         try:
             return await asyncio.wait_for(reader.read(), 20)
@@ -43,12 +43,12 @@ class Setup:
 
 
 @asynccontextmanager
-async def running(answer: bytes = FOUND, tls: ssl.SSLContext | None = None) -> AsyncIterator[Setup]:
+async def running(answer: bytes = OK_RESPONSE, tls: ssl.SSLContext | None = None) -> AsyncIterator[GatewayHarness]:
     """A gateway and a registry that gives this answer; without one it waits for the client to hang up."""
-    setup = Setup(*free_ports(2))
+    setup = GatewayHarness(*free_ports(2))
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        setup.heard.append(await reader.read(1 << 16))
+        setup.received.append(await reader.read(1 << 16))
         writer.write(answer)
         if not answer:
             await reader.read()
@@ -56,12 +56,12 @@ async def running(answer: bytes = FOUND, tls: ssl.SSLContext | None = None) -> A
         writer.close()
 
     gateway = RegistryGateway("demo", "sesame", setup.gateway)
-    await gateway.open("node-1", "")
+    await gateway.listen_on_node("node-1", "")
     try:
         async with await asyncio.start_server(serve, "127.0.0.1", setup.port, ssl=tls):
             yield setup
     finally:
-        gateway.close("node-1")
+        gateway.close_node("node-1")
 
 
 @pytest.mark.parametrize(
@@ -75,10 +75,12 @@ async def running(answer: bytes = FOUND, tls: ssl.SSLContext | None = None) -> A
 @scene(real_time, within_s=30)
 async def test_a_pull_is_passed_on_without_the_key(*, target: str, passed: str, host: str) -> None:
     async with running() as setup:
-        assert await setup.ask(f"GET {target}", f"{KEY}Authorization: Basic eA==\r\nUpgrade: h2c\r\n") == FOUND
+        assert (
+            await setup.request(f"GET {target}", f"{KEY}Authorization: Basic eA==\r\nUpgrade: h2c\r\n") == OK_RESPONSE
+        )
         expected = f"GET {passed} HTTP/1.1\r\nHost: {host}:{{port}}\r\nConnection: close\r\n"
         expected += "Authorization: Basic eA==\r\n\r\n"
-        assert setup.heard == [expected.format(port=setup.port).encode()]
+        assert setup.received == [expected.format(port=setup.port).encode()]
 
 
 @pytest.mark.parametrize(
@@ -97,36 +99,36 @@ async def test_a_pull_is_passed_on_without_the_key(*, target: str, passed: str, 
 @scene(real_time, within_s=30)
 async def test_other_requests_get_403_and_are_not_forwarded(*, line: str, headers: str) -> None:
     async with running() as setup:
-        assert (await setup.ask(line, headers)).startswith(b"HTTP/1.1 403 ")
-        assert setup.heard == []
+        assert (await setup.request(line, headers)).startswith(b"HTTP/1.1 403 ")
+        assert setup.received == []
 
 
 @scene(real_time, within_s=30)
 async def test_a_port_without_a_registry_is_named() -> None:
     async with running(b"+OK a secret greeting\r\n") as setup:
-        said = await setup.ask("HEAD /localhost:{port}" + MANIFEST)
+        said = await setup.request("HEAD /localhost:{port}" + MANIFEST)
         assert said.startswith(f"HTTP/1.1 502 The server on localhost:{setup.port} is not a registry\r\n".encode())
         (closed,) = free_ports(1)
-        said = await setup.ask(f"HEAD /localhost:{closed}{MANIFEST}")
+        said = await setup.request(f"HEAD /localhost:{closed}{MANIFEST}")
         assert f"502 No registry listens on localhost:{closed}".encode() in said
         assert b"`argosy addons add registry --name demo`" in said
 
 
 @scene(real_time, within_s=30)
 async def test_a_registry_with_tls(*, tmp_path: Path) -> None:
-    pair = Authority.create("own", real_host()).issue("registry", hosts=["localhost"], server=True)
+    pair = CertificateAuthority.create("own", real_host()).issue("registry", hosts=["localhost"], server=True)
     (tmp_path / "both.pem").write_bytes(pair.certificate + pair.key)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "both.pem")
     async with running(tls=tls) as setup:
-        assert await setup.ask("GET /localhost:{port}" + MANIFEST) == FOUND
+        assert await setup.request("GET /localhost:{port}" + MANIFEST) == OK_RESPONSE
 
 
 @scene(real_time, within_s=30)
 async def test_client_disconnect_closes_the_connection_to_a_silent_registry() -> None:
     async with running(b"") as setup, asyncio.timeout(20):
         _, writer = await setup.send("GET /localhost:{port}" + MANIFEST)
-        while not setup.heard:
+        while not setup.received:
             await asyncio.sleep(0.01)
         writer.close()
         await setup.hung_up.wait()

@@ -49,7 +49,7 @@ async def test_tcp_self_connection_is_detected() -> None:
     (port,) = free_ports(1)
     loop = asyncio.get_running_loop()
     own, _ = await loop.create_connection(asyncio.Protocol, "127.0.0.1", port, local_addr=("127.0.0.1", port))
-    assert relay._is_itself(own)
+    assert relay._is_self_connected(own)
     own.abort()
 
 
@@ -82,7 +82,7 @@ async def test_data_sent_before_the_target_connects_is_not_lost() -> None:
         writer.close()
 
     async with await asyncio.start_server(hear, "127.0.0.1", 0) as server:
-        accepted, wire = relay._Accepted(*server.sockets[0].getsockname()), Wire()
+        accepted, wire = relay._ClientEnd(*server.sockets[0].getsockname()), Wire()
         accepted.connection_made(wire)
         assert not wire.reading, "what is not read waits in the kernel, which bounds it"
         for piece in (b"one ", b"two "):
@@ -95,14 +95,14 @@ async def test_data_sent_before_the_target_connects_is_not_lost() -> None:
         accepted.other.transport.abort()
 
 
-async def upper(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def reply_in_uppercase(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Read until the client's EOF, then reply with the data in upper case."""
     writer.write((await reader.read()).upper())
     writer.close()
 
 
 @contextlib.asynccontextmanager
-async def carrying(target: str, kind: socket.SocketKind = socket.SOCK_STREAM) -> AsyncIterator[tuple[str, int]]:
+async def run_relay(target: str, kind: socket.SocketKind = socket.SOCK_STREAM) -> AsyncIterator[tuple[str, int]]:
     """The relay, with one target; gives its address."""
     sock = socket.socket(socket.AF_INET, kind)
     sock.bind(("127.0.0.1", 0))
@@ -120,8 +120,8 @@ async def carrying(target: str, kind: socket.SocketKind = socket.SOCK_STREAM) ->
 @scene(real_time, within_s=30)
 async def test_half_closed_client_still_gets_its_response() -> None:
     async with (
-        await asyncio.start_server(upper, "127.0.0.1", 0) as server,
-        carrying(f"127.0.0.1:{server.sockets[0].getsockname()[1]}") as address,
+        await asyncio.start_server(reply_in_uppercase, "127.0.0.1", 0) as server,
+        run_relay(f"127.0.0.1:{server.sockets[0].getsockname()[1]}") as address,
     ):
         reader, writer = await asyncio.open_connection(*address)
         writer.write(b"all")
@@ -133,9 +133,9 @@ async def test_half_closed_client_still_gets_its_response() -> None:
 @scene(real_time, within_s=30)
 async def test_the_first_host_that_answers_is_taken() -> None:
     """127.0.0.2 is this machine, too, but nobody listens there."""
-    async with await asyncio.start_server(upper, "127.0.0.1", 0) as server:
+    async with await asyncio.start_server(reply_in_uppercase, "127.0.0.1", 0) as server:
         port = server.sockets[0].getsockname()[1]
-        async with carrying(f"127.0.0.2|127.0.0.1:{port}") as address:
+        async with run_relay(f"127.0.0.2|127.0.0.1:{port}") as address:
             for _ in range(2):
                 reader, writer = await asyncio.open_connection(*address)
                 writer.write(b"x")
@@ -158,7 +158,7 @@ async def test_tls_and_plain_connections_go_to_different_target_ports() -> None:
         await asyncio.start_server(telling(b"secure "), "127.0.0.1", 0) as secure,
     ):
         ports = [server.sockets[0].getsockname()[1] for server in (plain, secure)]
-        async with carrying(f"127.0.0.1:{ports[0]}/{ports[1]}") as address:
+        async with run_relay(f"127.0.0.1:{ports[0]}/{ports[1]}") as address:
             for sent, answer in ((b"GE", b"plain GE"), (b"\x16\x03", b"secure \x16\x03")):
                 reader, writer = await asyncio.open_connection(*address)
                 writer.write(sent)
@@ -171,7 +171,7 @@ class Datagrams(asyncio.DatagramProtocol):
 
     def __init__(self, *, answers: bool) -> None:
         self.answers = answers
-        self.heard: asyncio.Queue[bytes] = asyncio.Queue()
+        self.received: asyncio.Queue[bytes] = asyncio.Queue()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport: Any = transport
@@ -180,7 +180,7 @@ class Datagrams(asyncio.DatagramProtocol):
         if self.answers:
             self.transport.sendto(data.upper(), addr)
         else:
-            self.heard.put_nowait(data)
+            self.received.put_nowait(data)
 
 
 @scene(real_time, within_s=30)
@@ -188,7 +188,7 @@ async def test_udp_replies_return_to_the_right_client() -> None:
     loop = asyncio.get_running_loop()
     server, _ = await loop.create_datagram_endpoint(lambda: Datagrams(answers=True), ("127.0.0.1", 0))
     port = server.get_extra_info("sockname")[1]
-    async with carrying(f"127.0.0.2|127.0.0.1:{port}", socket.SOCK_DGRAM) as address:
+    async with run_relay(f"127.0.0.2|127.0.0.1:{port}", socket.SOCK_DGRAM) as address:
         clients = []
         for name in (b"a", b"b"):
             transport, client = await loop.create_datagram_endpoint(
@@ -197,11 +197,11 @@ async def test_udp_replies_return_to_the_right_client() -> None:
             clients.append((name, transport, client))
         for name, transport, client in clients:
             # The first may go where nobody listens, which the kernel tells: the next one goes elsewhere.
-            while client.heard.empty():
+            while client.received.empty():
                 transport.sendto(name)
                 await asyncio.sleep(0.01)
         for name, transport, client in clients:
-            assert await client.heard.get() == name.upper()
+            assert await client.received.get() == name.upper()
             transport.close()
     server.close()
 
@@ -209,22 +209,22 @@ async def test_udp_replies_return_to_the_right_client() -> None:
 def test_node_targets_resolve_to_running_nodes(layout: Layout) -> None:
     nodes = tuple(NodeConfig(f"node-{number}", number, 1.0, 1 << 30) for number in (1, 2, 3))
     config = ClusterConfig(layout.name, nodes=nodes, lan="10.78.0.0/16")
-    cluster.save(config, layout)
-    addresses = relay.Addresses(layout.name)
-    assert addresses.of("@") == ["10.78.3.1", "10.78.3.2", "10.78.3.3"]
-    addresses.answered("@", "10.78.3.3")
-    assert addresses.of("@") == ["10.78.3.3", "10.78.3.1", "10.78.3.2"], "who answered last is asked first"
-    assert addresses.of("@node-2") == ["10.78.3.2"]
-    cluster.save(config.with_node(replace(nodes[2], crashed=True)).without_node("node-2"), layout)
-    assert (addresses.of("@"), addresses.of("@node-2")) == (["10.78.3.1"], [])
+    cluster.save_config(config, layout)
+    addresses = relay.TargetResolver(layout.name)
+    assert addresses.resolve("@") == ["10.78.3.1", "10.78.3.2", "10.78.3.3"]
+    addresses.record_success("@", "10.78.3.3")
+    assert addresses.resolve("@") == ["10.78.3.3", "10.78.3.1", "10.78.3.2"], "who answered last is asked first"
+    assert addresses.resolve("@node-2") == ["10.78.3.2"]
+    cluster.save_config(config.with_node(replace(nodes[2], crashed=True)).without_node("node-2"), layout)
+    assert (addresses.resolve("@"), addresses.resolve("@node-2")) == (["10.78.3.1"], [])
 
 
 def test_a_node_comes_before_the_ingress_whoever_answered_last(layout: Layout) -> None:
     """A pod that has the port as its `hostPort` may come at any time."""
     config = ClusterConfig(layout.name, nodes=(NodeConfig("node-1", 1, 1.0, 1 << 30),))
-    cluster.save(config, layout)
-    addresses, host = relay.Addresses(layout.name), "@node-1|10.77.2.1|10.77.2.2"
-    addresses.answered(host, "10.77.2.2")
-    assert addresses.of(host) == ["10.77.3.1", "10.77.2.2", "10.77.2.1"]
-    cluster.save(config.with_node(replace(config.nodes[0], crashed=True)), layout)
-    assert addresses.of(host) == ["10.77.2.2", "10.77.2.1"]
+    cluster.save_config(config, layout)
+    addresses, host = relay.TargetResolver(layout.name), "@node-1|10.77.2.1|10.77.2.2"
+    addresses.record_success(host, "10.77.2.2")
+    assert addresses.resolve(host) == ["10.77.3.1", "10.77.2.2", "10.77.2.1"]
+    cluster.save_config(config.with_node(replace(config.nodes[0], crashed=True)), layout)
+    assert addresses.resolve(host) == ["10.77.2.2", "10.77.2.1"]

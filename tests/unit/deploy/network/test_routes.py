@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Sequence
 from typing import cast
 
-from argosy.deploy.network.network import Network
-from argosy.deploy.network.routes import Routes, RouteTable, routes_to_pod
+from argosy.deploy.network.network import ClusterNetwork
+from argosy.deploy.network.routes import PodRouteReconciler, RouteTable, routes_to_pod
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import SeededRng, real_host
@@ -15,7 +15,7 @@ from tests.memory_api import MemoryApi
 from tests.scene import real_time, scene
 
 
-class Table:
+class FakeRouteTable:
     """A fake route table that records each update."""
 
     def __init__(self) -> None:
@@ -46,8 +46,8 @@ def node(number: int, cidr: str, *, ready: str = "True", hollow: bool = False) -
 async def test_routes_follow_the_nodes() -> None:
     api = MemoryApi(real_host())
     client = await api.client(MemoryNetwork(SeededRng(1)).host("supervisor"))
-    table = Table()
-    routes = Routes(Layout("demo"), cast(Network, table), ClusterConfig("demo"))
+    table = FakeRouteTable()
+    routes = PodRouteReconciler(Layout("demo"), cast(ClusterNetwork, table), ClusterConfig("demo"))
 
     async def becomes(wanted: dict[str, str]) -> None:
         async with asyncio.timeout(10):
@@ -56,7 +56,7 @@ async def test_routes_follow_the_nodes() -> None:
 
     api.put("nodes", node(1, "10.244.1.0/24"))
     api.put("nodes", node(2, "10.244.2.0/24"))
-    following = asyncio.create_task(routes.follow(client))
+    following = asyncio.create_task(routes.watch_nodes(client))
     await becomes({"10.244.1.0/24": "10.77.3.1", "10.244.2.0/24": "10.77.3.2"})
     api.put("nodes", node(3, "10.244.3.0/24", hollow=True))
     api.put("nodes", node(2, "10.244.2.0/24", ready="False"))
@@ -68,7 +68,7 @@ async def test_routes_follow_the_nodes() -> None:
     # While nobody followed, one went and another got what it had.
     api.remove("nodes", "node-2")
     api.put("nodes", node(5, "10.244.2.0/24"))
-    following = asyncio.create_task(routes.follow(client))
+    following = asyncio.create_task(routes.watch_nodes(client))
     await becomes({"10.244.2.0/24": "10.77.3.5", "10.244.4.0/24": "10.77.3.4"})
     following.cancel()
 
@@ -87,8 +87,8 @@ def test_a_node_gets_no_route_to_what_is_not_a_pods_address() -> None:
 
 @scene(real_time)
 async def test_late_pod_deletion_keeps_the_route_of_a_reused_ip() -> None:
-    table = Table()
-    routes = RouteTable(cast(Network, table), lambda obj: routes_to_pod(obj, ClusterConfig("demo")))
+    table = FakeRouteTable()
+    routes = RouteTable(cast(ClusterNetwork, table), lambda obj: routes_to_pod(obj, ClusterConfig("demo")))
     await routes.apply({"old": pod("192.168.0.7", 1)})
     await routes.apply({"new": pod("192.168.0.7", 2)})
     await routes.apply({"old": None})

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.machine.preflight import file_system
+from argosy.deploy.machine.preflight import file_system_type
 from argosy.deploy.nodes import mount_leftovers, node
-from argosy.deploy.nodes.boot import MountPoints, forget_files, own_folders
+from argosy.deploy.nodes.boot import MountPointRecorder, list_private_var_dirs, remove_stale_files
 from argosy.deploy.spec.layout import Layout
 
 DISK = "/srv/a disk: one,two"
@@ -33,7 +33,7 @@ root = boot.lay_root(spec)
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    if os.geteuid() != 0 or file_system(str(tmp_path)) == "overlay":
+    if os.geteuid() != 0 or file_system_type(str(tmp_path)) == "overlay":
         pytest.skip("needs root, and a disk that can be over another")
     return tmp_path
 
@@ -41,7 +41,7 @@ def folder(tmp_path: Path) -> Path:
 def boot(folder: Path, then: str, **files: str) -> str:
     """Lay out a node's root in a mount namespace of its own, and run a script that sees it as `root`."""
     spec = {"folder": str(folder / "node"), "disks": ["/srv", DISK], "binds": [], "files": files}
-    line = ["unshare", "--mount", sys.executable, "-c", SCRIPT + then, node.BOOT, json.dumps(spec)]
+    line = ["unshare", "--mount", sys.executable, "-c", SCRIPT + then, node.BOOT_SCRIPT, json.dumps(spec)]
     done = subprocess.run(line, capture_output=True, text=True, timeout=30, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
@@ -84,19 +84,19 @@ def test_mount_points_created_on_the_host_are_removed_with_the_last_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Mount points stay while another node uses them; that node removes them later."""
-    monkeypatch.setattr(Layout, "state", property(lambda self: str(tmp_path / self.name)))
+    monkeypatch.setattr(Layout, "state_dir", property(lambda self: str(tmp_path / self.name)))
     clusters = ["one", "two"]
-    monkeypatch.setattr(mount_leftovers.cluster, "clusters", lambda: clusters)
+    monkeypatch.setattr(mount_leftovers.cluster, "list_clusters", lambda: clusters)
     (tmp_path / "lib").mkdir()
     for name, path in (("one", "lib/kubelet/deep"), ("two", "lib/kubelet"), ("two", "log")):
-        folder = Path(Layout(name).node("n"))
+        folder = Path(Layout(name).node_dir("n"))
         folder.mkdir(parents=True, exist_ok=True)
-        MountPoints(f"{folder}/{MountPoints.NOTE}").make(str(tmp_path / path))
-    mount_leftovers.remove(Layout("one"))
+        MountPointRecorder(f"{folder}/{MountPointRecorder.RECORD_FILE}").ensure_directory(str(tmp_path / path))
+    mount_leftovers.remove_mount_points(Layout("one"))
     assert (tmp_path / "lib/kubelet/deep").is_dir()
     clusters.remove("one")
     (tmp_path / "log/used").touch()
-    mount_leftovers.remove(Layout("two"))
+    mount_leftovers.remove_mount_points(Layout("two"))
     assert os.listdir(tmp_path / "lib") == [] and os.listdir(tmp_path / "log") == ["used"]
 
 
@@ -105,11 +105,11 @@ def test_pod_data_under_a_joined_nodes_old_var_stays_visible(tmp_path: Path) -> 
     for path in ("lib/kubelet", "lib/database", "log/pods", "data/deep", ".root/etc"):
         (tmp_path / path).mkdir(parents=True)
     (tmp_path / "run").symlink_to("/run")
-    assert own_folders(str(tmp_path)) == ["data", "lib/database", "lib/kubelet", "log/pods"]
+    assert list_private_var_dirs(str(tmp_path)) == ["data", "lib/database", "lib/kubelet", "log/pods"]
 
 
 def test_truncated_checkpoint_does_not_prevent_the_next_boot(tmp_path: Path) -> None:
     note = tmp_path / "written.json"
     note.write_text('["/etc/hosts", "/etc/hostn')
-    forget_files(str(tmp_path), str(note), ["/etc/hosts"])
+    remove_stale_files(str(tmp_path), str(note), ["/etc/hosts"])
     assert note.read_text() == '["/etc/hosts"]'

@@ -24,7 +24,7 @@ def test_only_the_nodes_own_loop_devices_are_detached(tmp_path: Path) -> None:
             file.write_bytes(bytes(4096))
             script = 'mount --bind "$0" "$0" && losetup --find "$0/volume"'
             subprocess.run(["unshare", "--mount", "sh", "-c", script, file.parent], check=True)
-        loop_devices.detach(str(tmp_path / "own"))
+        loop_devices.detach_loop_devices(str(tmp_path / "own"))
         deadline = time.monotonic() + 10
         while devices_of(own):  # udev may have it open
             assert time.monotonic() < deadline

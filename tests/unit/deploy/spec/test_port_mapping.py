@@ -22,10 +22,10 @@ from argosy.deploy.spec import port_mapping
 )
 def test_invalid_port_mapping_is_rejected(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=r"^-p ") as error:
-        port_mapping.parse(text)
+        port_mapping.parse_port_mapping(text)
     assert said in str(error.value)
 
 
 @pytest.mark.parametrize("text", ["8080:30080", "0.0.0.0:53:30053/udp", "8080:80@node-2"])
 def test_mappings_are_shown_as_they_are_written(text: str) -> None:
-    assert str(port_mapping.parse(text)) == text
+    assert str(port_mapping.parse_port_mapping(text)) == text

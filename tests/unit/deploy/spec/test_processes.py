@@ -13,10 +13,16 @@ from argosy.daemon import flags
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.nodes import containerd, node
 from argosy.deploy.spec import node_stop, processes
-from argosy.deploy.spec.cluster import ClusterConfig, Endpoint, NodeConfig, NodeGroupConfig, StoreConfig
+from argosy.deploy.spec.cluster import (
+    ClusterConfig,
+    ControlPlaneEndpoint,
+    EtcdMemberConfig,
+    NodeConfig,
+    NodeGroupConfig,
+)
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
-from argosy.deploy.spec.topology import Surroundings, Topology, on_lan, on_machine
+from argosy.deploy.spec.topology import HostDnsConfig, Topology, build_host_topology, build_lan_topology
 from argosy.node_agent.config import Config
 from argosy.node_agent.hollow import nodes
 
@@ -50,12 +56,12 @@ CLUSTER = ClusterConfig(
 
 def topology_of(config: ClusterConfig) -> Topology:
     if config.is_on_lan:
-        return on_lan(Layout(config.name), config)
-    return on_machine(config, Surroundings(("127.0.0.53",), ("192.0.2.53",), "127.0.0.1 localhost\n"))
+        return build_lan_topology(Layout(config.name), config)
+    return build_host_topology(config, HostDnsConfig(("127.0.0.53",), ("192.0.2.53",), "127.0.0.1 localhost\n"))
 
 
-def control_plane(config: ClusterConfig) -> list[processes.Process]:
-    return processes.control_plane(Layout(config.name), config, topology_of(config))
+def control_plane(config: ClusterConfig) -> list[processes.ProcessSpec]:
+    return processes.control_plane_processes(Layout(config.name), config, topology_of(config))
 
 
 def python_lines(config: ClusterConfig) -> list[list[str]]:
@@ -63,7 +69,8 @@ def python_lines(config: ClusterConfig) -> list[list[str]]:
     lines = [list(item.arguments) for item in control_plane(config)]
     for item in config.nodes:
         lines += [
-            service["arguments"] for service in node.services(config, topology, item, "/usr/lib/cni")["services"]
+            service["arguments"]
+            for service in node.build_service_specs(config, topology, item, "/usr/lib/cni")["services"]
         ]
     return [line for line in lines if line[0] == sys.executable]
 
@@ -74,7 +81,9 @@ def python_lines(config: ClusterConfig) -> list[list[str]]:
         CLUSTER,
         ClusterConfig("other", stores=0, etcd_servers=("https://127.0.0.1:2379",)),
         ClusterConfig("plain", stores=1, etcd_servers=("http://127.0.0.1:2379",)),
-        ClusterConfig("several", stores=1, address="192.0.2.10", endpoint=Endpoint("192.0.2.5", 6443, True)),
+        ClusterConfig(
+            "several", stores=1, address="192.0.2.10", endpoint=ControlPlaneEndpoint("192.0.2.5", 6443, True)
+        ),
         ClusterConfig(
             "serving",
             nodes=(NodeConfig("node-small-1", 1, 1, 1 << 30, group="small"),),
@@ -102,7 +111,7 @@ def test_every_process_understands_its_flags(config: ClusterConfig) -> None:
 
 
 def test_every_process_has_a_main_module() -> None:
-    root = Path(node.PACKAGES)
+    root = Path(node.IMPORT_ROOT)
     for line in python_lines(CLUSTER):
         path = root / line[2].replace(".", "/")
         assert (path / "__main__.py").exists() or path.with_suffix(".py").exists(), line[2]
@@ -180,14 +189,14 @@ def test_an_etcd_on_the_machines_loopback_is_reached_through_the_relay() -> None
 def test_a_store_member_that_was_added_joins_and_serves_once_it_counts() -> None:
     founder = ClusterConfig("demo", stores=1)
     before = {item.name: item for item in control_plane(founder)}
-    members = (*founder.members_of_store, StoreConfig(3, (1, 3), joins=True, serves=False))
-    config = founder.with_stores(members)
+    members = (*founder.etcd_members, EtcdMemberConfig(3, (1, 3), joins=True, serves=False))
+    config = founder.with_etcd_members(members)
     found = {item.name: item for item in control_plane(config)}
     assert found["etcd-1"] == before["etcd-1"] and found["apiserver-1"] == before["apiserver-1"]
     line = found["etcd-3"].arguments
     assert line[line.index("--initial-cluster") + 1] == "etcd-1=10.77.1.1:2380,etcd-3=10.77.1.3:2380"
     assert line[line.index("--initial-cluster-state") + 1] == "existing"
-    config = config.with_stores((members[0], replace(members[1], serves=True)))
+    config = config.with_etcd_members((members[0], replace(members[1], serves=True)))
     line = {item.name: item for item in control_plane(config)}["apiserver-1"].arguments
     assert line[line.index("--etcd-servers") + 1] == "10.77.1.1:2379,10.77.1.3:2379"
     test_every_process_understands_its_flags(config)
@@ -207,7 +216,7 @@ def test_cli_dials_every_api_server_socket(monkeypatch: pytest.MonkeyPatch) -> N
 
     monkeypatch.setattr(bring_up, "Http2Network", Network)
     monkeypatch.setattr(bring_up.Tls, "load", lambda *unused: None)
-    bring_up.client(Layout("demo"), CLUSTER)
+    bring_up.create_client(Layout("demo"), CLUSTER)
     assert dialled == ["unix:/run/argosy/demo/api.sock", "unix:/run/argosy/demo/api-2.sock"]
 
 
@@ -264,13 +273,14 @@ def test_a_joined_machine_runs_a_node_alone_with_keys_of_its_own() -> None:
     topology = topology_of(JOINED)
     assert topology.nodes["node-a"].nameservers == ("192.0.2.53",), "pods cannot ask a stub on loopback"
     services = {
-        item["name"]: item for item in node.services(JOINED, topology, JOINED.nodes[0], "/usr/lib/cni")["services"]
+        item["name"]: item
+        for item in node.build_service_specs(JOINED, topology, JOINED.nodes[0], "/usr/lib/cni")["services"]
     }
     agent = services["agent"]["arguments"]
     assert agent[agent.index("--api-servers") + 1] == "192.0.2.1:7001"
     assert "--rotate-certificates" in agent
     certificate = agent[agent.index("--certificate") + 1]
-    assert certificate.startswith(node.OWN_PKI)
+    assert certificate.startswith(node.KUBELET_PKI_DIR)
     assert certificate in services["proxy"]["arguments"]
 
 
@@ -280,11 +290,14 @@ def test_node_stop_timeout_covers_the_shutdown_grace_period() -> None:
     waits = []
     for config in (JOINED, quick, slow):
         made = {
-            item["name"]: item for item in node.services(config, topology_of(config), config.nodes[0], "")["services"]
+            item["name"]: item
+            for item in node.build_service_specs(config, topology_of(config), config.nodes[0], "")["services"]
         }
         parsed = flags.parse(Config, "agent", "", made["agent"]["arguments"][3:])
         assert parsed.shutdown_hands_over, "the cluster goes on without this machine"
-        waits.append((parsed.shutdown_grace_period, made["agent"]["node_stop_s"], node_stop.most_s(config)))
+        waits.append(
+            (parsed.shutdown_grace_period, made["agent"]["node_stop_s"], node_stop.node_shutdown_timeout_s(config))
+        )
     assert waits == [("30s", 40.0, 48.0), ("0s", 0.0, 8.0), ("2m", 130.0, 138.0)]
 
 
@@ -294,14 +307,14 @@ def test_programs_are_run_from_where_they_were_installed(tmp_path: Path, monkeyp
         (tmp_path / name).write_text("#!/bin/sh\n")
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    services = node.services(JOINED, topology_of(JOINED), JOINED.nodes[0], "/opt/cni/bin")["services"]
+    services = node.build_service_specs(JOINED, topology_of(JOINED), JOINED.nodes[0], "/opt/cni/bin")["services"]
     assert services[0]["arguments"][0] == f"{tmp_path}/containerd"
-    assert f'BinaryName = "{tmp_path}/crun"' in containerd.config(default_runtime="crun", cni_bin="")
+    assert f'BinaryName = "{tmp_path}/crun"' in containerd.render_config(default_runtime="crun", cni_bin="")
 
 
 @pytest.mark.parametrize(("is_virtual", "unproven"), [(True, "192.0.2.7,192.0.2.5"), (False, "192.0.2.7,0.0.0.0/0")])
 def test_api_addresses_are_excluded_from_node_certificates(is_virtual: bool, unproven: str) -> None:
-    endpoint = Endpoint("192.0.2.5", 6443, is_virtual)
+    endpoint = ControlPlaneEndpoint("192.0.2.5", 6443, is_virtual)
     config = ClusterConfig("several", stores=1, address="192.0.2.10", endpoint=endpoint, api_names=("a", "192.0.2.7"))
     (line,) = (item.arguments for item in control_plane(config) if item.kind == "controllers")
     assert line[line.index("--unproven-addresses") + 1] == unproven

@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.supervisor import log_tails
-from argosy.deploy.supervisor.log_tails import LogTails
+from argosy.deploy.supervisor.log_tails import ContainerLogTailer
 
 
 class Node:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.tails = LogTails()
+        self.tails = ContainerLogTailer()
 
     def write(self, text: str, pod: str = "web") -> Path:
         path = self.folder / f"default_{pod}_uid-1" / "main" / "2.log"
@@ -26,7 +26,7 @@ class Node:
         return path
 
     def read(self) -> list[str]:
-        return sorted(line["text"] for line in self.tails.read([str(self.folder)], time.time()))
+        return sorted(line["text"] for line in self.tails.read_new_output([str(self.folder)], time.time()))
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def node(tmp_path: Path) -> Node:
 def test_complete_lines_are_read_once_including_a_deleted_pods_last(node: Node) -> None:
     assert node.read() == []
     node.write("one\ntw")
-    (line,) = node.tails.read([str(node.folder)], time.time())
+    (line,) = node.tails.read_new_output([str(node.folder)], time.time())
     assert (line["pod"], line["uid"], line["container"], line["restart"]) == ("default/web", "uid-1", "main", 2)
     assert line["text"] == "one\n"
     shutil.rmtree(node.write("o\nbye\n").parents[1])
@@ -57,7 +57,7 @@ def test_log_flood_keeps_the_tail_and_reports_the_gap(node: Node) -> None:
     node.read()
     node.write("a line\n" * 20_000 + "the last\n")
     gap, end = node.read()
-    assert end.startswith("a line\n") and end.endswith("the last\n") and len(end) <= log_tails.MOST_BYTES
+    assert end.startswith("a line\n") and end.endswith("the last\n") and len(end) <= log_tails.MAX_BYTES_PER_POLL
     assert gap.startswith(f"{140_009 - len(end)} bytes are missing from the log of container main of pod default/web")
 
 
@@ -71,7 +71,7 @@ def test_links_and_pipes_are_not_read(node: Node, tmp_path: Path) -> None:
 
 
 def test_more_logs_than_files_are_kept_open(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(log_tails, "MOST_OPEN", 2)
+    monkeypatch.setattr(log_tails, "MAX_OPEN_FILES", 2)
     before = len(os.listdir("/proc/self/fd"))
     for text in ("one\n", "two\n"):
         for number in range(5):

@@ -10,20 +10,26 @@ from typing import Any
 
 import pytest
 
-from argosy.cli.cluster_config.node_groups import node_group, node_groups
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, InstanceState, ProviderError, impossible, read
-from argosy.control_plane.autoscaler.nodes.wire_provider import WireProvider
+from argosy.cli.cluster_config.node_groups import parse_node_group, parse_node_groups
+from argosy.control_plane.autoscaler.nodes.provider import (
+    InstanceErrorClass,
+    InstanceState,
+    ProviderError,
+    read_provider_snapshot,
+    validate_group,
+)
+from argosy.control_plane.autoscaler.nodes.wire_provider import GrpcNodeProvider
 from argosy.deploy.lifecycle import bring_up, launch
 from argosy.deploy.lifecycle.credentials import certificates
-from argosy.deploy.network.network import topology_of
+from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig, NodeGroupConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import config_change, node_removal
-from argosy.deploy.supervisor.node_groups import LocalNodeGroups, template
-from argosy.deploy.supervisor.node_groups_service import methods
-from argosy.deploy.supervisor.node_removal import NodeRemovals
-from argosy.deploy.supervisor.unit import State as UnitState
+from argosy.deploy.supervisor.node_groups import LocalNodeGroups, build_node_template
+from argosy.deploy.supervisor.node_groups_service import build_rpc_methods
+from argosy.deploy.supervisor.node_removal import NodeRemover
+from argosy.deploy.supervisor.unit import UnitState as UnitState
 from argosy.host import SeededRng, real_host
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.memory import MemoryNetwork
@@ -33,21 +39,21 @@ from tests.scene import scene
 SMALL = NodeGroupConfig("small", 1, 3, 2, 1 << 30, ("pool=small",), ("dedicated=x:NoSchedule",))
 
 
-class Folders(Layout):
+class TemporaryLayout(Layout):
     """A cluster's files below a folder of the test."""
 
     root = ""
 
     @property
-    def state(self) -> str:
+    def state_dir(self) -> str:
         return f"{self.root}/state"
 
     @property
-    def run(self) -> str:
+    def run_dir(self) -> str:
         return f"{self.root}/run"
 
 
-class Site:
+class NodeGroupHarness:
     """Node groups without real nodes. The test sets `units` itself."""
 
     def __init__(self, layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -58,13 +64,13 @@ class Site:
         self.cleared: list[str] = []
         self.cgroup_empty = [True]
         """The results of successive attempts to remove a node's cgroup. The last one repeats."""
-        self.removals = NodeRemovals(layout, self._reload, self.cleared.append)
-        monkeypatch.setattr(launch, "prepare", cluster.save)
-        monkeypatch.setattr(bring_up, "client", lambda *_: SimpleNamespace(close=self._nothing))
+        self.removals = NodeRemover(layout, self._reload, self.cleared.append)
+        monkeypatch.setattr(launch, "write_cluster_files", cluster.save_config)
+        monkeypatch.setattr(bring_up, "create_client", lambda *_: SimpleNamespace(close=self._nothing))
         monkeypatch.setattr(bring_up, "delete_node", self._delete)
-        monkeypatch.setattr(node_removal.cgroups, "remove", self._remove_cgroup)
-        monkeypatch.setattr(node_removal.disks, "release", lambda *_: None)
-        monkeypatch.setattr(node_removal, "RETRY_S", 0.01)
+        monkeypatch.setattr(node_removal.cgroups, "remove_cgroup", self._remove_cgroup)
+        monkeypatch.setattr(node_removal.disks, "delete_disk", lambda *_: None)
+        monkeypatch.setattr(node_removal, "RETRY_DELAY_S", 0.01)
 
     async def _nothing(self) -> None:
         return None
@@ -77,22 +83,22 @@ class Site:
 
     async def _reload(self) -> None:
         self.reloads += 1
-        self.removals.attend(self.config())
+        self.removals.start_pending_removals(self.config())
 
     def config(self) -> ClusterConfig:
-        found = cluster.load(self.layout)
+        found = cluster.load_config(self.layout)
         assert found is not None
         return found
 
     def nodes(self) -> list[NodeConfig]:
         return list(self.config().nodes)
 
-    def run(self, body: Callable[[WireProvider, LocalNodeGroups], Awaitable[None]]) -> None:
+    def run(self, body: Callable[[GrpcNodeProvider, LocalNodeGroups], Awaitable[None]]) -> None:
         async def main() -> None:
             groups = LocalNodeGroups(self.layout, self.units, self._reload)
             network = MemoryNetwork(SeededRng(1), latency_s=0.0)
-            await network.host("machine").serve("machine:1", methods(groups))
-            provider = WireProvider(network.host("autoscaler"), "machine:1")
+            await network.host("machine").serve("machine:1", build_rpc_methods(groups))
+            provider = GrpcNodeProvider(network.host("autoscaler"), "machine:1")
             try:
                 await body(provider, groups)
             finally:
@@ -104,13 +110,13 @@ class Site:
 
 
 @pytest.fixture
-def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
-    monkeypatch.setattr(Folders, "root", str(tmp_path))
-    layout = Folders("demo")
-    os.makedirs(layout.run)
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeGroupHarness]:
+    monkeypatch.setattr(TemporaryLayout, "root", str(tmp_path))
+    layout = TemporaryLayout("demo")
+    os.makedirs(layout.run_dir)
     own = NodeConfig("node-1", 1, 1, 1 << 30)
-    cluster.save(ClusterConfig("demo", nodes=(own,), node_groups=(SMALL,)), layout)
-    yield Site(layout, monkeypatch)
+    cluster.save_config(ClusterConfig("demo", nodes=(own,), node_groups=(SMALL,)), layout)
+    yield NodeGroupHarness(layout, monkeypatch)
 
 
 async def until(condition: Callable[[], bool]) -> None:
@@ -121,46 +127,46 @@ async def until(condition: Callable[[], bool]) -> None:
 
 @scene("site.run")
 async def test_node_group_scales_up_and_down_over_grpc(
-    provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
+    provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness
 ) -> None:
-    offer = await read(provider)
+    offer = await read_provider_snapshot(provider)
     assert offer.problems == {}
     assert (offer.groups["small"].min_size, offer.groups["small"].target_size) == (1, 0)
-    await provider.increase("small", 2)
+    await provider.increase_size("small", 2)
     made = [item for item in site.nodes() if item.group == "small"]
     assert len(made) == 2
     assert {item.number for item in made} == {2, 3}
     assert made[0].labels == ("pool=small", "argosy.dev/node-group=small")
     assert made[0].taints == ("dedicated=x:NoSchedule",)
-    found = await provider.instances("small")
+    found = await provider.list_instances("small")
     assert [item.state for item in found] == [InstanceState.CREATING, InstanceState.CREATING]
     for item in made:
         site.units[item.name] = SimpleNamespace(state=UnitState.RUNNING, restarts=0, exit="")
-    offer = await read(provider)
+    offer = await read_provider_snapshot(provider)
     assert offer.groups["small"].target_size == 2
     assert [item.state for item in offer.instances["small"]] == [InstanceState.RUNNING, InstanceState.RUNNING]
 
     await provider.delete_nodes("small", [made[0].name])
     await until(lambda: len(site.nodes()) == 2)
     assert site.deleted == [made[0].name]
-    assert (await read(provider)).groups["small"].target_size == 1
+    assert (await read_provider_snapshot(provider)).groups["small"].target_size == 1
 
 
 @scene("site.run")
 async def test_size_limits_and_node_names_are_enforced(
-    provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
+    provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness
 ) -> None:
     with pytest.raises(ProviderError, match="size increase too large, desired: 4 max: 3"):
-        await provider.increase("small", 4)
+        await provider.increase_size("small", 4)
     with pytest.raises(ProviderError, match="must be positive"):
-        await provider.increase("small", -1)
+        await provider.increase_size("small", -1)
     with pytest.raises(ProviderError, match="no node group"):
-        await provider.increase("large", 1)
+        await provider.increase_size("large", 1)
     with pytest.raises(ProviderError, match="node-1 is not a node of group small"):
         await provider.delete_nodes("small", ["node-1"])
     with pytest.raises(ProviderError, match="by 1: all requested nodes already exist"):
-        await provider.decrease_target("small", 1)
-    await provider.increase("small", 1)
+        await provider.decrease_target_size("small", 1)
+    await provider.increase_size("small", 1)
     name = site.nodes()[-1].name
     site.units[name] = SimpleNamespace(state=UnitState.RUNNING, restarts=0, exit="")
     with pytest.raises(ProviderError, match="min size reached"):
@@ -170,13 +176,13 @@ async def test_size_limits_and_node_names_are_enforced(
 
 @scene("site.run")
 async def test_node_that_fails_to_start_is_reported_and_can_be_deleted(
-    provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
+    provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness
 ) -> None:
-    await provider.increase("small", 1)
+    await provider.increase_size("small", 1)
     name = site.nodes()[-1].name
     site.units[name] = SimpleNamespace(state=UnitState.WAITING, restarts=3, exit="not started: no memory")
-    (found,) = await provider.instances("small")
-    assert found.error_class is ErrorClass.OTHER
+    (found,) = await provider.list_instances("small")
+    assert found.error_class is InstanceErrorClass.OTHER
     assert (found.error_code, found.error_message) == ("NotStarted", "not started: no memory")
     await provider.delete_nodes("small", [name])
     await until(lambda: len(site.nodes()) == 1)
@@ -184,14 +190,14 @@ async def test_node_that_fails_to_start_is_reported_and_can_be_deleted(
 
 @scene("site.run")
 async def test_interrupted_node_removal_is_resumed(
-    provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
+    provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness
 ) -> None:
     leaving = NodeConfig("node-small-x", 2, 1, 1 << 30, group="small", leaving=True)
-    cluster.save(site.config().with_node(leaving), site.layout)
-    assert not site.nodes()[-1].is_wanted
-    (found,) = await provider.instances("small")
+    cluster.save_config(site.config().with_node(leaving), site.layout)
+    assert not site.nodes()[-1].should_run
+    (found,) = await provider.list_instances("small")
     assert found.state is InstanceState.DELETING
-    site.removals.attend(site.config())
+    site.removals.start_pending_removals(site.config())
     await until(lambda: len(site.nodes()) == 1)
     assert site.deleted == ["node-small-x"]
     assert site.cleared == ["node-small-x"], "its network too, though nobody saw it end"
@@ -199,15 +205,15 @@ async def test_interrupted_node_removal_is_resumed(
 
 @scene("site.run")
 async def test_a_node_is_forgotten_only_once_nothing_of_it_is_left(
-    _provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
+    _provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness
 ) -> None:
     site.cgroup_empty = [False, False, True]
     leaving = NodeConfig("node-small-x", 2, 1, 1 << 30, group="small", leaving=True)
-    cluster.save(site.config().with_node(leaving), site.layout)
-    controls = Path(site.layout.controls_file("node-small-x"))
+    cluster.save_config(site.config().with_node(leaving), site.layout)
+    controls = Path(site.layout.fault_controls_file("node-small-x"))
     controls.parent.mkdir()
     controls.touch()
-    site.removals.attend(site.config())
+    site.removals.start_pending_removals(site.config())
     await until(lambda: site.deleted != [])
     assert site.cgroup_empty == [True], "its last process had ended"
     await until(lambda: len(site.nodes()) == 1)
@@ -215,42 +221,42 @@ async def test_a_node_is_forgotten_only_once_nothing_of_it_is_left(
     assert not controls.exists()
 
 
-def test_certificate_sync_creates_no_directory_for_a_leaving_node(site: Site) -> None:
+def test_certificate_sync_creates_no_directory_for_a_leaving_node(site: NodeGroupHarness) -> None:
     """Its own may just have been removed."""
     leaving = NodeConfig("node-small-x", 2, 1, 1 << 30, group="small", leaving=True)
     config = site.config().with_node(leaving)
-    certificates.ensure(site.layout, config, topology_of(site.layout, config), real_host())
-    assert os.listdir(f"{site.layout.state}/nodes") == ["node-1"]
+    certificates.ensure_certificates(site.layout, config, build_topology(site.layout, config), real_host())
+    assert os.listdir(f"{site.layout.state_dir}/nodes") == ["node-1"]
 
 
 @scene("site.run")
 async def test_scale_up_is_busy_while_a_command_changes_the_cluster(
-    provider: WireProvider, _groups: LocalNodeGroups, *, site: Site, monkeypatch: pytest.MonkeyPatch
+    provider: GrpcNodeProvider, _groups: LocalNodeGroups, *, site: NodeGroupHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(config_change, "LOCK_TIMEOUT_S", 0.1)
-    with launch.changing(site.layout), pytest.raises(ProviderError, match="is changing the cluster") as caught:
-        await provider.increase("small", 1)
-    assert caught.value.busy
+    with launch.lock_cluster(site.layout), pytest.raises(ProviderError, match="is changing the cluster") as caught:
+        await provider.increase_size("small", 1)
+    assert caught.value.is_transient
     assert len(site.nodes()) == 1
 
 
 @scene("site.run")
 async def test_unreachable_provider_is_busy_and_malformed_request_is_rejected(
-    _provider: WireProvider, groups: LocalNodeGroups, *, tmp_path: Path
+    _provider: GrpcNodeProvider, groups: LocalNodeGroups, *, tmp_path: Path
 ) -> None:
-    away = WireProvider(GrpcNetwork(), f"unix:{tmp_path}/nobody.sock")
+    away = GrpcNodeProvider(GrpcNetwork(), f"unix:{tmp_path}/nobody.sock")
     with pytest.raises(ProviderError) as caught:
-        await read(away)
-    assert caught.value.busy
+        await read_provider_snapshot(away)
+    assert caught.value.is_transient
     await away.close()
-    handler = methods(groups).unary["/argosy.v1.NodeGroups/Increase"]
+    handler = build_rpc_methods(groups).unary["/argosy.v1.NodeGroups/Increase"]
     with pytest.raises(RpcError) as refused:
         await handler(b"\xff\xff", Call("x"))
     assert refused.value.code is Code.INVALID_ARGUMENT
 
 
 def test_a_template_is_what_a_node_registers_as() -> None:
-    made = template(SMALL)
+    made = build_node_template(SMALL)
     assert made["spec"]["taints"] == [{"key": "dedicated", "value": "x", "effect": "NoSchedule"}]
     assert made["metadata"]["labels"]["pool"] == "small"
     assert made["status"]["allocatable"]["cpu"] == "2"
@@ -258,27 +264,27 @@ def test_a_template_is_what_a_node_registers_as() -> None:
 
 
 def test_a_configuration_keeps_groups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Folders, "root", str(tmp_path))
-    layout = Folders("demo")
+    monkeypatch.setattr(TemporaryLayout, "root", str(tmp_path))
+    layout = TemporaryLayout("demo")
     node = NodeConfig("node-small-x", 2, 1, 1 << 30, group="small", labels=("a=b",), taints=("k=v:NoExecute",))
     config = ClusterConfig("demo", nodes=(node,), node_groups=(SMALL, replace(SMALL, name="other")))
-    cluster.save(config, layout)
-    assert cluster.load(layout) == config
+    cluster.save_config(config, layout)
+    assert cluster.load_config(layout) == config
 
 
 def test_node_group_flag_is_parsed() -> None:
-    made = node_group("gpu=0:5,cpus=2,memory=1Gi,labels=a=b;x.io/c=d,taints=k=v:NoSchedule;t:NoExecute", 1)
+    made = parse_node_group("gpu=0:5,cpus=2,memory=1Gi,labels=a=b;x.io/c=d,taints=k=v:NoSchedule;t:NoExecute", 1)
     expected = NodeGroupConfig("gpu", 0, 5, 2.0, 1 << 30, ("a=b", "x.io/c=d"), ("k=v:NoSchedule", "t:NoExecute"))
     assert made == expected
     assert impossible_of(made) == ""
     with pytest.raises(ValueError, match="duplicate group name"):
-        node_groups(["a=0:1", "a=0:2"], 1)
+        parse_node_groups(["a=0:1", "a=0:2"], 1)
 
 
 def impossible_of(config: NodeGroupConfig) -> str:
-    from argosy.control_plane.autoscaler.nodes.provider import Group
+    from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 
-    return impossible(Group(config.name, config.min_size, config.max_size, 0, template(config)))
+    return validate_group(NodeGroup(config.name, config.min_size, config.max_size, 0, build_node_template(config)))
 
 
 @pytest.mark.parametrize(
@@ -304,5 +310,5 @@ def impossible_of(config: NodeGroupConfig) -> str:
 )
 def test_invalid_node_group_flag_is_rejected(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=said) as caught:
-        node_group(text, 1)
+        parse_node_group(text, 1)
     assert f"--node-group {text}" in str(caught.value)

@@ -10,9 +10,9 @@ import pytest
 
 from argosy import logs
 from argosy.cli.diagnosis import status
-from argosy.deploy.spec.processes import Probe
-from argosy.deploy.supervisor.status import _problem, brief, last_error, report
-from argosy.deploy.supervisor.unit import State
+from argosy.deploy.spec.processes import TlsProbe
+from argosy.deploy.supervisor.status import _problem, collect_startup_status, collect_status, read_last_error
+from argosy.deploy.supervisor.unit import UnitState
 from argosy.host import real_host
 from argosy.wire import pki
 from argosy.wire.server_tls import ServerContext
@@ -23,15 +23,15 @@ def test_the_last_error_of_a_log_is_found(tmp_path: Path, monkeypatch: pytest.Mo
     monkeypatch.setattr(root, "handlers", [])
     monkeypatch.setattr(root, "level", root.level)
     path = tmp_path / "etcd-2.log"
-    assert last_error(str(path)) == ""
+    assert read_last_error(str(path)) == ""
     logs.setup("info", str(path))
     log = logs.get("etcd")
     log.info("starts")
-    assert last_error(str(path)) == ""
+    assert read_last_error(str(path)) == ""
     log.error("failed", error="no E way")
     log.error("refusing to start", error="it is new")
     log.info("stopped E late")
-    assert last_error(str(path)) == 'etcd: refusing to start error="it is new"'
+    assert read_last_error(str(path)) == 'etcd: refusing to start error="it is new"'
 
 
 def test_status_says_why_a_process_does_not_stay_up(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -41,12 +41,12 @@ def test_status_says_why_a_process_does_not_stay_up(tmp_path: Path, capsys: pyte
         config=SimpleNamespace(name="demo", nodes=()),
         specs={},
         units={
-            "etcd-1": SimpleNamespace(pid=0, state=State.STOPPED, restarts=0, exit="code 0"),
-            "etcd-2": SimpleNamespace(pid=0, state=State.WAITING, restarts=4, exit="code 5"),
+            "etcd-1": SimpleNamespace(pid=0, state=UnitState.STOPPED, restarts=0, exit="code 0"),
+            "etcd-2": SimpleNamespace(pid=0, state=UnitState.WAITING, restarts=4, exit="code 5"),
         },
         layout=SimpleNamespace(log=lambda name: f"{tmp_path}/{name}.log"),
     )
-    status._print(asyncio.run(report(supervisor)))
+    status._print(asyncio.run(collect_status(supervisor)))
     printed = capsys.readouterr().out
     assert "etcd-2 exited with code 5: etcd: refusing to start error=x" in printed
     assert "etcd-1 ended" not in printed
@@ -54,17 +54,17 @@ def test_status_says_why_a_process_does_not_stay_up(tmp_path: Path, capsys: pyte
 
 @pytest.mark.parametrize(("life_s", "problem"), [(60.0, ""), (-10.0, "certificate ended")])
 def test_status_reports_an_expired_certificate(tmp_path: Path, life_s: float, problem: str) -> None:
-    authority = pki.Authority.create("ca", real_host())
-    authority.identity.write(f"{tmp_path}/ca")
+    authority = pki.CertificateAuthority.create("ca", real_host())
+    authority.key_pair.write(f"{tmp_path}/ca")
     authority.issue("admin").write(f"{tmp_path}/admin")
-    authority.issue("api", server=True, life_s=life_s).write(f"{tmp_path}/api")
+    authority.issue("api", server=True, lifetime_s=life_s).write(f"{tmp_path}/api")
 
     async def asked() -> str:
         context = ServerContext(f"{tmp_path}/api.crt", f"{tmp_path}/api.key")
         server = await asyncio.start_server(lambda _reader, writer: writer.close(), "127.0.0.1", 0, ssl=context)
         async with server:
             host, port = server.sockets[0].getsockname()
-            return await _problem("", Probe(host, port, f"{tmp_path}/admin", f"{tmp_path}/ca.crt"), 1)
+            return await _problem("", TlsProbe(host, port, f"{tmp_path}/admin", f"{tmp_path}/ca.crt"), 1)
 
     assert asyncio.run(asked()) == problem
 
@@ -82,14 +82,16 @@ def test_startup_health_check_stops_at_the_first_unhealthy_process(monkeypatch: 
     supervisor: Any = SimpleNamespace(
         config=SimpleNamespace(name="demo", nodes=()),
         specs={name: SimpleNamespace(namespace="", probe=name) for name in names},
-        units={name: SimpleNamespace(pid=1, state=State.RUNNING, restarts=0, exit="") for name in names[:2]},
+        units={name: SimpleNamespace(pid=1, state=UnitState.RUNNING, restarts=0, exit="") for name in names[:2]},
     )
 
     def healthy() -> dict[str, bool]:
-        return {item["name"]: item["healthy"] for item in asyncio.run(brief(supervisor))["processes"]}
+        return {
+            item["name"]: item["healthy"] for item in asyncio.run(collect_startup_status(supervisor))["processes"]
+        }
 
     assert healthy() == {"dns-1": False}
-    supervisor.units["dns-1"] = SimpleNamespace(pid=1, state=State.RUNNING, restarts=0, exit="")
+    supervisor.units["dns-1"] = SimpleNamespace(pid=1, state=UnitState.RUNNING, restarts=0, exit="")
     assert healthy() == {"dns-1": False}
     assert asked == ["dns-1"]
     well.update(names)

@@ -14,19 +14,19 @@ from pathlib import Path
 import pytest
 
 import argosy
-from argosy.base.places import PACKAGES
+from argosy.base.well_known import IMPORT_ROOT
 from argosy.deploy.lifecycle import cleanup, control_socket, launch, upgrade
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.machine.preflight import choose_port
 from argosy.deploy.spec import cluster
-from argosy.deploy.spec.cluster import ClusterConfig, StoreConfig
+from argosy.deploy.spec.cluster import ClusterConfig, EtcdMemberConfig
 from argosy.deploy.spec.layout import Layout
 
 pytestmark = pytest.mark.root
 
 # Stands in for the entry points: an API server is what accepts on the sockets it is handed, a store what waits.
-STAND_INS = """
+FAKE_ENTRY_POINT = """
 import os, socket, sys, time
 flags = dict(zip(sys.argv[1::2], sys.argv[2::2]))
 def serve():
@@ -59,7 +59,7 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     for name in ("etcd", *(f"control_plane/{item}" for item in RUNNING)):
         folder = packages / name
         folder.mkdir(parents=True)
-        (folder / "__main__.py").write_text(STAND_INS)
+        (folder / "__main__.py").write_text(FAKE_ENTRY_POINT)
     (packages / "control_plane" / "dns").mkdir()
     (packages / "control_plane" / "dns" / "__main__.py").write_text(
         "if __name__ == '__main__':\n    raise SystemExit(3)"
@@ -75,19 +75,19 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.fixture
 def config(layout: Layout, checkout: Path) -> ClusterConfig:
     found = ClusterConfig(layout.name, stores=1, port=choose_port(0, 27443))
-    cluster.save(found, layout)
+    cluster.save_config(found, layout)
     return found
 
 
 def processes(layout: Layout) -> dict[str, dict]:
-    return {item["name"]: item for item in launch.status(layout)["processes"]}
+    return {item["name"]: item for item in launch.get_status(layout)["processes"]}
 
 
 def pid_of(layout: Layout, name: str) -> int:
     return int(processes(layout)[name]["pid"])
 
 
-def ask(port: int) -> int:
+def responding_pid(port: int) -> int:
     """Which process answers on the API's port."""
     with socket.create_connection(("127.0.0.1", port), timeout=10) as sock:
         return int(sock.makefile().read())
@@ -96,7 +96,7 @@ def ask(port: int) -> int:
 def kill(pid: int) -> None:
     """SIGKILL, and wait until it is dead: until then the kernel may still complete its calls."""
     os.kill(pid, signal.SIGKILL)
-    eventually(lambda: children.start_ticks(pid) == 0)
+    eventually(lambda: children.read_start_ticks(pid) == 0)
 
 
 def eventually(check: Callable[[], bool]) -> None:
@@ -106,31 +106,31 @@ def eventually(check: Callable[[], bool]) -> None:
 def test_dead_process_is_restarted_and_no_connection_is_refused(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "apiserver-1") > 0)
-    first = ask(config.port)
+    first = responding_pid(config.port)
     assert first == pid_of(layout, "apiserver-1")
     kill(first)
-    second = ask(config.port)
+    second = responding_pid(config.port)
     assert second != first, "a connection made while nobody served was served by the next one"
     eventually(lambda: processes(layout)["apiserver-1"]["restarts"] == 1)
     assert processes(layout)["apiserver-1"]["exit"] == "signal SIGKILL"
     assert processes(layout)["apiserver-1"]["pss_bytes"] > 1 << 20
-    assert not any(item["pss_bytes"] for item in launch.status(layout, memory=False)["processes"])
+    assert not any(item["pss_bytes"] for item in launch.get_status(layout, memory=False)["processes"])
 
 
 def test_processes_run_in_their_namespaces_whatever_becomes_of_others(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     eventually(lambda: all(pid_of(layout, name) for name in ("etcd-1", "apiserver-1", "scheduler-1")))
     for process, member in (("etcd-1", "etcd-1"), ("apiserver-1", "cp-1"), ("scheduler-1", "cp-1")):
-        pid, wanted = pid_of(layout, process), os.stat(layout.namespace_path(member)).st_ino
+        pid, wanted = pid_of(layout, process), os.stat(layout.netns_path(member)).st_ino
         assert wait_until(lambda p=pid, w=wanted: os.stat(f"/proc/{p}/ns/net").st_ino == w, 5.0), process
-    assert netns.accepts(layout.namespace_path("etcd-1"), "10.77.2.1", 6443), "the LAN's socket listens too"
+    assert netns.is_port_open(layout.netns_path("etcd-1"), "10.77.2.1", 6443), "the LAN's socket listens too"
     # One that cannot run waits longer, and disturbs nobody.
     eventually(lambda: processes(layout).get("dns-1", {}).get("restarts", 0) >= 2)
     found = processes(layout)
     assert found["dns-1"]["exit"] == "code 3"
     assert found["apiserver-1"]["restarts"] == 0
     with pytest.raises(launch.LaunchError, match=r"dns-1 does not run \(code 3\)"):
-        launch.await_well(layout)
+        launch.wait_until_healthy(layout)
 
 
 def test_a_new_supervisor_adopts_the_children_and_their_sockets(layout: Layout, config: ClusterConfig) -> None:
@@ -140,11 +140,11 @@ def test_a_new_supervisor_adopts_the_children_and_their_sockets(layout: Layout, 
     before = {name: pid_of(layout, name) for name in keep}
     os.kill(pid_of(layout, "supervisor"), signal.SIGKILL)
     eventually(lambda: not launch.is_running(layout))
-    assert ask(config.port) == before["apiserver-1"], "it serves on without a supervisor"
+    assert responding_pid(config.port) == before["apiserver-1"], "it serves on without a supervisor"
     launch.start_supervisor(layout)
     eventually(lambda: {name: pid_of(layout, name) for name in keep} == before)
     kill(before["apiserver-1"])
-    assert ask(config.port) not in (0, before["apiserver-1"]), "the socket was taken back"
+    assert responding_pid(config.port) not in (0, before["apiserver-1"]), "the socket was taken back"
 
 
 def test_unrecorded_child_of_a_dead_supervisor_is_killed_and_replaced(layout: Layout, config: ClusterConfig) -> None:
@@ -162,8 +162,8 @@ def test_unrecorded_child_of_a_dead_supervisor_is_killed_and_replaced(layout: La
     launch.start_supervisor(layout)
     for name in ("etcd-1", "apiserver-1"):
         eventually(lambda name=name: pid_of(layout, name) not in (0, before[name]))
-        assert children.start_ticks(before[name]) == 0
-    assert ask(config.port) == pid_of(layout, "apiserver-1")
+        assert children.read_start_ticks(before[name]) == 0
+    assert responding_pid(config.port) == pid_of(layout, "apiserver-1")
     eventually(lambda: pid_of(layout, "scheduler-1") == before["scheduler-1"])
 
 
@@ -175,19 +175,19 @@ def test_new_supervisor_restarts_processes_that_died_meanwhile(layout: Layout, c
         kill(before[name])
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "apiserver-1") > 0)
-    assert ask(config.port) not in (0, before["apiserver-1"])
+    assert responding_pid(config.port) not in (0, before["apiserver-1"])
     assert pid_of(layout, "etcd-1") == before["etcd-1"]
 
 
-def store_of(api_server: int) -> str:
+def etcd_servers_of(api_server: int) -> str:
     """Return the --etcd-servers value that an API server process was started with."""
-    line = children.command_line(api_server)
+    line = children.read_command_line(api_server)
     return line[line.index("--etcd-servers") + 1]
 
 
 def change_store(layout: Layout, config: ClusterConfig) -> None:
-    changed = config.with_stores((*config.members_of_store, StoreConfig(2, (1, 2), joins=True)))
-    cluster.save(changed, layout)
+    changed = config.with_etcd_members((*config.etcd_members, EtcdMemberConfig(2, (1, 2), joins=True)))
+    cluster.save_config(changed, layout)
     control_socket.call(layout, "reload")
 
 
@@ -197,10 +197,10 @@ def test_api_server_is_not_restarted_when_etcd_membership_changes(layout: Layout
     first = pid_of(layout, "apiserver-1")
     change_store(layout, config)
     assert pid_of(layout, "apiserver-1") == first
-    assert "," not in store_of(first)
+    assert "," not in etcd_servers_of(first)
     kill(first)
     eventually(lambda: pid_of(layout, "apiserver-1") not in (0, first))
-    assert store_of(pid_of(layout, "apiserver-1")).count(",") == 1, "what is started later knows them"
+    assert etcd_servers_of(pid_of(layout, "apiserver-1")).count(",") == 1, "what is started later knows them"
 
 
 def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layout, config: ClusterConfig) -> None:
@@ -213,7 +213,7 @@ def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layo
     older = subprocess.Popen([sys.executable, "-m", "argosy.control_plane.apiserver"], start_new_session=True)
     with open(layout.children_file, encoding="utf-8") as file:
         noted = json.load(file)
-    noted["apiserver-1"] = {"pid": older.pid, "ticks": children.start_ticks(older.pid), "fds": {}}
+    noted["apiserver-1"] = {"pid": older.pid, "ticks": children.read_start_ticks(older.pid), "fds": {}}
     with open(layout.children_file, "w", encoding="utf-8") as file:
         json.dump(noted, file)
     launch.start_supervisor(layout)
@@ -221,11 +221,11 @@ def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layo
     change_store(layout, config)
     assert older.wait(10) == -signal.SIGTERM
     eventually(lambda: pid_of(layout, "apiserver-1") not in (0, older.pid))
-    assert store_of(pid_of(layout, "apiserver-1")).count(",") == 1
+    assert etcd_servers_of(pid_of(layout, "apiserver-1")).count(",") == 1
 
 
 def test_older_supervisor_is_replaced_and_its_processes_keep_running(layout: Layout, config: ClusterConfig) -> None:
-    os.makedirs(layout.logs, exist_ok=True)
+    os.makedirs(layout.log_dir, exist_ok=True)
     former = [
         sys.executable,
         "-m",
@@ -233,16 +233,16 @@ def test_older_supervisor_is_replaced_and_its_processes_keep_running(layout: Lay
         "--name",
         layout.name,
         "--log-file",
-        layout.log("supervisor"),
+        layout.log_file("supervisor"),
     ]
     with subprocess.Popen(former, cwd="/", start_new_session=True, stderr=subprocess.DEVNULL) as process:
         eventually(lambda: launch.is_running(layout) and pid_of(layout, "etcd-1") > 0)
         store = pid_of(layout, "etcd-1")
-        assert upgrade.end_former_supervisor(layout)
+        assert upgrade.kill_legacy_supervisor(layout)
         assert process.wait() == -signal.SIGKILL
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "etcd-1") == store)
-    assert not upgrade.end_former_supervisor(layout)
+    assert not upgrade.kill_legacy_supervisor(layout)
     assert launch.is_running(layout)
 
 
@@ -254,7 +254,7 @@ def test_supervisor_is_a_singleton_and_survives_malformed_requests(layout: Layou
         text=True,
         timeout=20,
         check=False,
-        cwd=PACKAGES,
+        cwd=IMPORT_ROOT,
     )
     assert done.returncode != 0 and "has a running supervisor" in done.stderr
     # Requests that are none are refused.
@@ -275,18 +275,18 @@ def test_sigterm_stops_all_and_keeps_the_state(layout: Layout, config: ClusterCo
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
     pid = pid_of(layout, "supervisor")
     os.kill(pid, signal.SIGTERM)
-    eventually(lambda: children.start_ticks(pid) == 0)
-    assert cleanup.processes(layout) == []
-    assert not [name for name in netns.names() if name.startswith(layout.prefix)]
-    assert cluster.load(layout) == config
+    eventually(lambda: children.read_start_ticks(pid) == 0)
+    assert cleanup.find_cluster_pids(layout) == []
+    assert not [name for name in netns.list_namespaces() if name.startswith(layout.netns_prefix)]
+    assert cluster.load_config(layout) == config
 
 
 def test_removal_leaves_nothing_but_logs(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
-    launch.stop(layout)
-    assert not cleanup.exists(layout)
-    assert os.path.isdir(layout.logs)
+    launch.delete_cluster(layout)
+    assert not cleanup.has_any_remains(layout)
+    assert os.path.isdir(layout.log_dir)
 
 
 def test_removal_after_the_supervisor_died(layout: Layout, config: ClusterConfig) -> None:
@@ -294,5 +294,5 @@ def test_removal_after_the_supervisor_died(layout: Layout, config: ClusterConfig
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
     os.kill(pid_of(layout, "supervisor"), signal.SIGKILL)
     os.unlink(layout.children_file)
-    launch.stop(layout)
-    assert not cleanup.exists(layout)
+    launch.delete_cluster(layout)
+    assert not cleanup.has_any_remains(layout)

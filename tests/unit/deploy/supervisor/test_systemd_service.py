@@ -15,7 +15,7 @@ import pytest
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux import children
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.processes import SUPERVISOR
+from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 
 pytestmark = pytest.mark.root
 
@@ -45,7 +45,7 @@ class Unit:
         self.layout, self.directory, self._notifications = layout, directory, notifications
         self.file = directory / systemd.unit_name(layout)
         self.file.touch()
-        arguments = f"{layout.supervisor_lock} {SUPERVISOR} --name {layout.name}"
+        arguments = f"{layout.supervisor_lock} {SUPERVISOR_MODULE} --name {layout.name}"
         self.start_supervisor = f"{sys.executable} -S -c '{SUPERVISOR_PROGRAM}' {arguments}"
 
     def start(self, script: str) -> None:
@@ -98,5 +98,5 @@ def test_stopping_the_unit_stops_a_cluster_it_took_over_unless_it_was_removed(un
         unit.file.unlink()
     unit.main.terminate()
     assert unit.main.wait(60) == 0
-    assert bool(children.start_ticks(supervisor)) == is_removed
+    assert bool(children.read_start_ticks(supervisor)) == is_removed
     assert not (unit.directory / "started-again").exists()

@@ -4,8 +4,8 @@ import asyncio
 import errno
 import signal
 
-from argosy.deploy.linux.children import Running
-from argosy.deploy.supervisor.unit import STEADY_S, Hooks, Unit
+from argosy.deploy.linux.children import RunningProcess
+from argosy.deploy.supervisor.unit import BACKOFF_RESET_S, Unit, UnitHooks
 from tests.scene import scene, virtual_time
 
 
@@ -13,7 +13,7 @@ from tests.scene import scene, virtual_time
 async def test_failed_starts_back_off_and_a_failing_hook_does_not_end_the_unit() -> None:
     hook_failures = [RuntimeError("a bug")]
 
-    async def start() -> Running:
+    async def start() -> RunningProcess:
         raise OSError(errno.ENOSPC, "No space left on device")
 
     def held() -> bool:
@@ -21,10 +21,10 @@ async def test_failed_starts_back_off_and_a_failing_hook_does_not_end_the_unit()
             raise hook_failures.pop()
         return False
 
-    await asyncio.sleep(STEADY_S)
-    unit = Unit("node-1", 0, Hooks(start, lambda: asyncio.sleep(0), held), lambda: None)
-    unit.begin()
+    await asyncio.sleep(BACKOFF_RESET_S)
+    unit = Unit("node-1", 0, UnitHooks(start, lambda: asyncio.sleep(0), held), lambda: None)
+    unit.start()
     await asyncio.sleep(60)
     assert unit.restarts == 11
-    assert unit.exit == "not started: [Errno 28] No space left on device"
+    assert unit.last_exit == "not started: [Errno 28] No space left on device"
     await unit.stop(signal.SIGTERM, 1)

@@ -14,16 +14,16 @@ from pathlib import Path
 
 import pytest
 
-from argosy.base.places import PACKAGES
-from argosy.deploy.lifecycle.head_start import ROOM
+from argosy.base.well_known import IMPORT_ROOT
+from argosy.deploy.lifecycle.head_start import ARGV_PADDING_BYTES
 from argosy.deploy.linux import children, netns
-from argosy.deploy.linux.children import Running, SpawnError
+from argosy.deploy.linux.children import RunningProcess, SpawnError
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.zygote import Zygote
 
 PR_SET_CHILD_SUBREAPER = 36
-RUNS = "import socket; from argosy.deploy.supervisor import zygote; zygote.run(socket.socket(fileno={}), [])"
+ZYGOTE_SCRIPT = "import socket; from argosy.deploy.supervisor import zygote; zygote.run(socket.socket(fileno={}), [])"
 SAYS = """
 import json, os, signal, sys
 loaded = os.getpid()
@@ -49,16 +49,16 @@ def zygote(tmp_path: Path) -> Iterator[Zygote]:
     (tmp_path / "says.py").write_text("import large\n" + SAYS)
     (tmp_path / "broken.py").write_text("raise ImportError('of no use')\n")
     children.become_subreaper()
-    path = os.pathsep.join((str(tmp_path), PACKAGES))
+    path = os.pathsep.join((str(tmp_path), IMPORT_ROOT))
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with theirs:
         process = subprocess.Popen(
-            [sys.executable, "-c", RUNS.format(theirs.fileno()), " " * ROOM],
+            [sys.executable, "-c", ZYGOTE_SCRIPT.format(theirs.fileno()), " " * ARGV_PADDING_BYTES],
             pass_fds=[theirs.fileno()],
             env={"PATH": os.environ["PATH"], "PYTHONPATH": path},
         )
     found = Zygote(ours, process.pid)
-    found.plan(str(tmp_path / "zygote.err"), ["says"])
+    found.preload_modules(str(tmp_path / "zygote.err"), ["says"])
     yield found
     found.close()
     process.wait()
@@ -69,8 +69,8 @@ def line(*flags: str, module: str = "says") -> list[str]:
     return [sys.executable, "-m", module, *flags]
 
 
-def ended(running: Running) -> str:
-    assert wait_until(lambda: children.start_ticks(running.pid) == 0, 10.0)
+def wait_for_exit(running: RunningProcess) -> str:
+    assert wait_until(lambda: children.read_start_ticks(running.pid) == 0, 10.0)
     return running.reap()
 
 
@@ -79,9 +79,9 @@ def test_forked_process_looks_like_an_executed_one(zygote: Zygote, tmp_path: Pat
     log.write_text("before\n")
     with socket.create_server(("127.0.0.1", 0)) as server:
         running = zygote.spawn(line("3", "x" * 3000), namespace="", log=str(log), sockets={"api": server})
-    assert ended(running) == "code 3"
+    assert wait_for_exit(running) == "code 3"
     before, text = log.read_text().splitlines()
-    said, fds = json.loads(text), ["--listen-fds", str(running.fds["api"])]
+    said, fds = json.loads(text), ["--listen-fds", str(running.listen_fds["api"])]
     assert before == "before" and said["argv"] == ["3", "x" * 3000, *fds]
     assert said["line"] == [*line("3", "x" * 3000), *fds]
     assert said["leads"] and said["shared"]
@@ -89,28 +89,32 @@ def test_forked_process_looks_like_an_executed_one(zygote: Zygote, tmp_path: Pat
 
 def test_forked_process_exits_like_an_executed_one(zygote: Zygote, tmp_path: Path) -> None:
     log = tmp_path / "log"
-    assert ended(zygote.spawn(line("cannot go on", "late"), namespace="", log=str(log), sockets={})) == "code 1"
+    assert (
+        wait_for_exit(zygote.spawn(line("cannot go on", "late"), namespace="", log=str(log), sockets={})) == "code 1"
+    )
     assert log.read_text().splitlines()[1:] == ["cannot go on", "by a thread", "at exit"]
 
 
 @pytest.mark.root
 def test_forked_process_enters_its_network_namespace(zygote: Zygote, layout: Layout, tmp_path: Path) -> None:
-    name = f"{layout.prefix}zygote"
-    netns.tool(["ip", "netns", "add", name])
+    name = f"{layout.netns_prefix}zygote"
+    netns.run_command(["ip", "netns", "add", name])
     try:
-        path = f"{netns.FOLDER}/{name}"
-        assert ended(zygote.spawn(line("0"), namespace=path, log=str(tmp_path / "log"), sockets={})) == "code 0"
+        path = f"{netns.NETNS_DIR}/{name}"
+        assert (
+            wait_for_exit(zygote.spawn(line("0"), namespace=path, log=str(tmp_path / "log"), sockets={})) == "code 0"
+        )
         assert json.loads((tmp_path / "log").read_text())["net"] == os.stat(path).st_ino
     finally:
-        netns.tool(["ip", "netns", "del", name])
+        netns.run_command(["ip", "netns", "del", name])
 
 
 def test_forked_process_outlives_the_zygote(zygote: Zygote, tmp_path: Path) -> None:
     running = zygote.spawn(line("0", "wait"), namespace="", log=str(tmp_path / "log"), sockets={})
     zygote.close()
-    assert children.start_ticks(running.pid) == running.ticks != 0
-    running.kill(signal.SIGKILL)
-    assert ended(running) == "signal SIGKILL"
+    assert children.read_start_ticks(running.pid) == running.start_ticks != 0
+    running.send_signal(signal.SIGKILL)
+    assert wait_for_exit(running) == "signal SIGKILL"
 
 
 def test_import_failure_raises_and_ends_the_zygote(zygote: Zygote, tmp_path: Path) -> None:

@@ -14,41 +14,41 @@ import pytest
 
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import admission
-from argosy.etcd.consensus.admission import Admission, DiskLost
+from argosy.etcd.consensus.admission import DataDirMismatchError, PeerAdmission
 from argosy.etcd.storage import marks
 from argosy.etcd.storage.wal import WalCorrupt
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
 from tests.sim.virtual import SimDisk
-from tests.unit.etcd.changing_cluster import Changing, Operator
+from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 NAMES = ("m1", "m2", "m3")
 KEYS = [b"k%d" % number for number in range(5)]
-AGE_S = 2 * marks.RENEW_S
+AGE_S = 2 * marks.MARK_PERIOD_S
 """The age of the disk copies. A copy newer than the last mark could not be detected as stale."""
 
 
-async def founded(seed: int = 1) -> tuple[Changing, Operator]:
+async def start_static_cluster(seed: int = 1) -> tuple[ReconfigurableCluster, Operator]:
     """Start a cluster with three initial members."""
-    cluster = Changing(seed, NAMES)
-    await cluster.until_agreed(3)
+    cluster = ReconfigurableCluster(seed, NAMES)
+    await cluster.wait_for_agreement(3)
     return cluster, Operator(cluster, "operator")
 
 
-async def changed(seed: int = 1) -> tuple[Changing, Operator]:
+async def start_grown_cluster(seed: int = 1) -> tuple[ReconfigurableCluster, Operator]:
     """Start a one-member cluster and add two more members."""
-    cluster = Changing(seed, ("m1",))
-    await cluster.until_agreed(1)
+    cluster = ReconfigurableCluster(seed, ("m1",))
+    await cluster.wait_for_agreement(1)
     operator = Operator(cluster, "operator")
     for name in NAMES[1:]:
         await operator.add(name)
         await asyncio.sleep(6)
-    await cluster.until_agreed(3)
+    await cluster.wait_for_agreement(3)
     return cluster, operator
 
 
-def moved(disk: SimDisk, old: str, new: str) -> SimDisk:
+def copy_data_directory(disk: SimDisk, old: str, new: str) -> SimDisk:
     """Return a disk with member `old`'s data directory copied to member `new`'s path."""
     copy = SimDisk()
     for folder in ("", "/wal", "/snapshot"):
@@ -61,29 +61,29 @@ def moved(disk: SimDisk, old: str, new: str) -> SimDisk:
     return copy.copy()
 
 
-async def an_older_copy(cluster: Changing, saved: dict[str, SimDisk]) -> None:
+async def restore_old_backup(cluster: ReconfigurableCluster, saved: dict[str, SimDisk]) -> None:
     """Replace m3's disk with an older copy, as when a machine is restored from backup."""
     cluster.disks["m3"] = saved["m3"].copy()
 
 
-async def another_s_folder(cluster: Changing, saved: dict[str, SimDisk]) -> None:
+async def use_other_members_data(cluster: ReconfigurableCluster, saved: dict[str, SimDisk]) -> None:
     """Replace m3's data directory with a copy of m1's."""
-    cluster.disks["m3"] = moved(cluster.disks["m1"], "m1", "m3")
+    cluster.disks["m3"] = copy_data_directory(cluster.disks["m1"], "m1", "m3")
 
 
-async def a_twin_s_folder(cluster: Changing, saved: dict[str, SimDisk]) -> None:
+async def use_other_clusters_data(cluster: ReconfigurableCluster, saved: dict[str, SimDisk]) -> None:
     """Replace m3's disk with one from another cluster that has the same names and flags."""
-    twin, _ = await (changed if cluster.known else founded)(seed=2)
+    twin, _ = await (start_grown_cluster if cluster.initial_clusters else start_static_cluster)(seed=2)
     await twin.kill(*NAMES)
     cluster.disks["m3"] = twin.disks["m3"]
 
 
-HARMS = [an_older_copy, another_s_folder, a_twin_s_folder]
-Harm = Callable[[Changing, dict[str, SimDisk]], Awaitable[None]]
-Begin = Callable[[], Awaitable[tuple[Changing, Operator]]]
+DATA_FAULTS = [restore_old_backup, use_other_members_data, use_other_clusters_data]
+DataFault = Callable[[ReconfigurableCluster, dict[str, SimDisk]], Awaitable[None]]
+ClusterFactory = Callable[[], Awaitable[tuple[ReconfigurableCluster, Operator]]]
 
 
-async def known(operator: Operator, within_s: float = 30.0) -> list[bytes] | None:
+async def read_quorum_keys(operator: Operator, within_s: float = 30.0) -> list[bytes] | None:
     """Return the keys that a quorum has, or None if no quorum forms in time."""
     request = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
     try:
@@ -108,7 +108,7 @@ async def put(operator: Operator, key: bytes) -> None:
         await asyncio.sleep(0.2)
 
 
-async def forgetful(begin: Begin, harm: Harm) -> tuple[Changing, Operator]:
+async def cluster_with_stale_member(begin: ClusterFactory, harm: DataFault) -> tuple[ReconfigurableCluster, Operator]:
     """Set up the scenario in the module docstring, using `harm` to replace m3's data."""
     cluster, operator = await begin()
     saved = {name: disk.copy() for name, disk in cluster.disks.items()}
@@ -127,100 +127,102 @@ async def forgetful(begin: Begin, harm: Harm) -> tuple[Changing, Operator]:
     return cluster, operator
 
 
-@pytest.mark.parametrize("harm", HARMS, ids=lambda harm: harm.__name__)
-@pytest.mark.parametrize("begin", [founded, changed], ids=lambda begin: begin.__name__)
+@pytest.mark.parametrize("harm", DATA_FAULTS, ids=lambda harm: harm.__name__)
+@pytest.mark.parametrize("begin", [start_static_cluster, start_grown_cluster], ids=lambda begin: begin.__name__)
 @scene(virtual_time)
-async def test_acknowledged_writes_survive_a_stale_or_foreign_data_directory(*, begin: Begin, harm: Harm) -> None:
-    cluster, operator = await forgetful(begin, harm)
-    assert await known(operator) is None, "two that do not know of the writes are no majority"
+async def test_acknowledged_writes_survive_a_stale_or_foreign_data_directory(
+    *, begin: ClusterFactory, harm: DataFault
+) -> None:
+    cluster, operator = await cluster_with_stale_member(begin, harm)
+    assert await read_quorum_keys(operator) is None, "two that do not know of the writes are no majority"
     cluster.boot("m2")
-    assert await known(operator) == KEYS
+    assert await read_quorum_keys(operator) == KEYS
     if cluster.tasks["m3"].done():
-        assert isinstance(cluster.tasks.pop("m3").exception(), WalCorrupt | DiskLost)
+        assert isinstance(cluster.tasks.pop("m3").exception(), WalCorrupt | DataDirMismatchError)
     else:
-        assert (begin, harm) == (changed, a_twin_s_folder), "whom nobody knows nobody can tell"
+        assert (begin, harm) == (start_grown_cluster, use_other_clusters_data), "whom nobody knows nobody can tell"
         assert not cluster.members["m3"].raft.leader
     await cluster.close()
 
 
-def everybody(self: Admission, peer: str, said: object) -> None:
+def admit_any_peer(self: PeerAdmission, peer: str, said: object) -> None:
     """Admit a peer without checking its data directory."""
-    self._standings[peer] = admission.Standing.ADMITTED
+    self._standings[peer] = admission.AdmissionState.ADMITTED
     self._welcome(peer)
 
 
-@pytest.mark.parametrize("begin", [founded, changed], ids=lambda begin: begin.__name__)
+@pytest.mark.parametrize("begin", [start_static_cluster, start_grown_cluster], ids=lambda begin: begin.__name__)
 @scene(virtual_time)
 async def test_without_the_marks_check_a_stale_data_directory_loses_writes(
-    *, begin: Begin, monkeypatch: pytest.MonkeyPatch
+    *, begin: ClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(admission, "has_made", lambda own, shown: True)
-    cluster, operator = await forgetful(begin, an_older_copy)
-    assert await known(operator) == []
+    monkeypatch.setattr(admission, "could_have_made_mark", lambda own, shown: True)
+    cluster, operator = await cluster_with_stale_member(begin, restore_old_backup)
+    assert await read_quorum_keys(operator) == []
     await cluster.close()
 
 
-@pytest.mark.parametrize("harm", [another_s_folder, a_twin_s_folder], ids=lambda harm: harm.__name__)
+@pytest.mark.parametrize("harm", [use_other_members_data, use_other_clusters_data], ids=lambda harm: harm.__name__)
 @scene(virtual_time)
 async def test_without_the_owner_check_a_foreign_data_directory_loses_writes(
-    *, harm: Harm, monkeypatch: pytest.MonkeyPatch
+    *, harm: DataFault, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Config, "owner_id", lambda self: 1)
-    monkeypatch.setattr(Admission, "_hear", everybody)
-    cluster, operator = await forgetful(founded, harm)
-    assert await known(operator) == []
+    monkeypatch.setattr(Config, "wal_owner_id", lambda self: 1)
+    monkeypatch.setattr(PeerAdmission, "_handle_introduction", admit_any_peer)
+    cluster, operator = await cluster_with_stale_member(start_static_cluster, harm)
+    assert await read_quorum_keys(operator) == []
     await cluster.close()
 
 
-async def with_other_flags(begin: Begin) -> tuple[Changing, Operator]:
+async def restart_as_single_member(begin: ClusterFactory) -> tuple[ReconfigurableCluster, Operator]:
     """Restart m1, which missed the writes, with the flags of a one-member cluster."""
-    cluster, operator = await forgetful(begin, an_older_copy)
+    cluster, operator = await cluster_with_stale_member(begin, restore_old_backup)
     await cluster.kill("m1")
     await cluster.kill("m3")
-    cluster.founders, cluster.known = ("m1",), {}
+    cluster.founders, cluster.initial_clusters = ("m1",), {}
     cluster.boot("m1")
     return cluster, operator
 
 
-@pytest.mark.parametrize("begin", [founded, changed], ids=lambda begin: begin.__name__)
+@pytest.mark.parametrize("begin", [start_static_cluster, start_grown_cluster], ids=lambda begin: begin.__name__)
 @scene(virtual_time)
-async def test_changed_flags_do_not_create_a_single_member_cluster(*, begin: Begin) -> None:
-    cluster, operator = await with_other_flags(begin)
-    assert await known(operator) is None
+async def test_changed_flags_do_not_create_a_single_member_cluster(*, begin: ClusterFactory) -> None:
+    cluster, operator = await restart_as_single_member(begin)
+    assert await read_quorum_keys(operator) is None
     with contextlib.suppress(WalCorrupt):
         await cluster.close()
 
 
 @scene(virtual_time)
 async def test_without_the_wal_owner_check_changed_flags_lose_writes(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Config, "owner_id", lambda self: 1)
-    cluster, operator = await with_other_flags(founded)
-    assert await known(operator) == []
+    monkeypatch.setattr(Config, "wal_owner_id", lambda self: 1)
+    cluster, operator = await restart_as_single_member(start_static_cluster)
+    assert await read_quorum_keys(operator) == []
     await cluster.close()
 
 
 @scene(virtual_time)
 async def test_data_directory_of_another_cluster_stops_only_its_own_member() -> None:
     """That member conflicts with both others, while each of them conflicts only with it."""
-    cluster, operator = await founded()
+    cluster, operator = await start_static_cluster()
     await cluster.kill("m3")
-    await a_twin_s_folder(cluster, {})
+    await use_other_clusters_data(cluster, {})
     cluster.boot("m3")
     await asyncio.wait({cluster.tasks["m3"]}, timeout=30)
-    assert isinstance(cluster.tasks.pop("m3").exception(), DiskLost)
+    assert isinstance(cluster.tasks.pop("m3").exception(), DataDirMismatchError)
     del cluster.members["m3"]
     await put(operator, b"k")
-    assert await known(operator) == [b"k"]
+    assert await read_quorum_keys(operator) == [b"k"]
     await cluster.close()
 
 
 @scene(virtual_time)
 async def test_data_directory_of_another_member_is_rejected() -> None:
     """This also holds after reconfiguration, when the data directory defines the membership."""
-    cluster, _ = await changed()
+    cluster, _ = await start_grown_cluster()
     await cluster.kill("m3")
-    cluster.disks["m3"] = moved(cluster.disks["m1"], "m1", "m3")
+    cluster.disks["m3"] = copy_data_directory(cluster.disks["m1"], "m1", "m3")
     cluster.boot("m3")
-    with pytest.raises(DiskLost, match="/m3 belongs to a member other than m3"):
+    with pytest.raises(DataDirMismatchError, match="/m3 belongs to a member other than m3"):
         await asyncio.wait_for(cluster.tasks.pop("m3"), 10)
     await cluster.close()

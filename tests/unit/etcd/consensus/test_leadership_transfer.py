@@ -6,20 +6,20 @@ import asyncio
 
 import pytest
 
-from argosy.etcd.errors import StoreError
-from argosy.etcd.state.machine import Kind
+from argosy.etcd.errors import EtcdError
+from argosy.etcd.state.machine import CommandKind
 from argosy.pb import etcd_pb2 as pb
 from tests.scene import scene, virtual_time
 from tests.soak import SOAKING
-from tests.unit.etcd.sim_cluster import NAMES, Cluster, put, settled
+from tests.unit.etcd.sim_cluster import NAMES, Cluster, put, start_cluster
 
 
-async def three(seed: int) -> tuple[Cluster, str, str]:
+async def start_three_members(seed: int) -> tuple[Cluster, str, str]:
     """Start a cluster, and return it with the names of its leader and a follower."""
     cluster = Cluster(seed)
     for name in NAMES:
         cluster.boot(name)
-    await asyncio.wait_for(cluster.until_converged(), 60)
+    await asyncio.wait_for(cluster.wait_for_convergence(), 60)
     while not cluster.leader():
         await asyncio.sleep(0.1)
     old = cluster.leader()
@@ -32,7 +32,7 @@ async def write(cluster: Cluster, member: str, key: bytes, answered: list[bytes]
     while True:
         number += 1
         put = pb.PutRequest(key=key, value=str(number).encode())
-        await cluster.members[member].propose(Kind.PUT, put.SerializeToString())
+        await cluster.members[member].propose(CommandKind.PUT, put.SerializeToString())
         answered.append(put.value)
 
 
@@ -40,7 +40,7 @@ async def write(cluster: Cluster, member: str, key: bytes, answered: list[bytes]
 @pytest.mark.parametrize("seed", range(100 if SOAKING else 2))
 @scene(virtual_time)
 async def test_leadership_transfer_is_fast_under_concurrent_writes(*, seed: int) -> None:
-    cluster, old, new = await three(seed)
+    cluster, old, new = await start_three_members(seed)
     loop = asyncio.get_running_loop()
     answers: list[list[bytes]] = [[] for _ in range(12)]
     writers = [
@@ -48,14 +48,14 @@ async def test_leadership_transfer_is_fast_under_concurrent_writes(*, seed: int)
     ]
     await asyncio.sleep(1.0)
     term, begun = cluster.members[old].raft.term, loop.time()
-    await cluster.members[old].move_leader(cluster.members[new].machine.member_id)
+    await cluster.members[old].move_leader(cluster.members[new].state_machine.member_id)
     assert cluster.members[new].raft.is_leader
     assert cluster.members[new].raft.term == term + 1
     assert loop.time() - begun < 0.3
     before = [len(each) for each in answers]
     await asyncio.sleep(1.0)
     failed = [task.exception() for task in writers if task.done()]
-    assert all(isinstance(error, StoreError) and "leader changed" in error.message for error in failed)
+    assert all(isinstance(error, EtcdError) and "leader changed" in error.message for error in failed)
     assert any(len(each) > count for each, count in zip(answers, before, strict=True))
     for task in writers:
         task.cancel()
@@ -65,7 +65,7 @@ async def test_leadership_transfer_is_fast_under_concurrent_writes(*, seed: int)
 
 @scene(virtual_time)
 async def test_leader_accepts_proposals_again_after_a_failed_transfer() -> None:
-    cluster, old, new = await three(1)
+    cluster, old, new = await start_three_members(1)
     loop = asyncio.get_running_loop()
     member = cluster.members[old]
     for other in NAMES:
@@ -75,28 +75,28 @@ async def test_leader_accepts_proposals_again_after_a_failed_transfer() -> None:
     await asyncio.sleep(0.01)
     begun = loop.time()
     put = pb.PutRequest(key=b"k", value=b"v").SerializeToString()
-    await member.propose(Kind.PUT, put)
+    await member.propose(CommandKind.PUT, put)
     assert 1.0 < loop.time() - begun < 2.0
-    with pytest.raises(StoreError, match="timed out"):
+    with pytest.raises(EtcdError, match="timed out"):
         await moving
-    assert not member.raft._guard.refuses
+    assert not member.raft._guard.is_rejecting_proposals
     await cluster.kill(*NAMES)
 
 
 @scene(virtual_time)
 async def test_leadership_moves_on_request_and_when_the_leader_stops() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     old = cluster.members[cluster.leader()]
     target = next(member for member in cluster.members.values() if member is not old)
-    request = pb.MoveLeaderRequest(targetID=target.machine.member_id).SerializeToString()
+    request = pb.MoveLeaderRequest(targetID=target.state_machine.member_id).SerializeToString()
     at = NAMES.index(old.config.name)
     await client.channels[at].unary("/etcdserverpb.Maintenance/MoveLeader", request, timeout_s=20)
     assert cluster.leader() == target.config.name
     await put(client, 0, b"k")
     # A command that comes in the moment of handing over makes the other's log too old to win at once.
-    while len(target.machine.client_urls) < len(NAMES):
+    while len(target.state_machine.client_urls) < len(NAMES):
         await asyncio.sleep(0.01)
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     name = target.config.name
     start = asyncio.get_running_loop().time()
     target.stop()

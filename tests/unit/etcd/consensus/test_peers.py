@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from argosy.etcd.consensus import messages, peers
-from argosy.etcd.consensus.peers import TcpPeers, TlsFiles
-from argosy.etcd.state.members import Contact
+from argosy.etcd.consensus.peers import PeerTlsContexts, TcpPeerTransport
+from argosy.etcd.state.members import PeerContact
 from argosy.host import real_host
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from tests.scene import scene
 
 CLUSTER = 4711
@@ -25,46 +25,46 @@ def free_port() -> int:
         return int(one.getsockname()[1])
 
 
-class Ends:
+class PeerPair:
     """Two peers and the messages each has received."""
 
     def __init__(self, folder: Path) -> None:
         self.addresses = {"m1": f"127.0.0.1:{free_port()}", "m2": f"127.0.0.1:{free_port()}"}
         self.folder = folder
-        self.authority = Authority.create("test", real_host())
-        self.heard: dict[str, list[tuple[str, messages.Any]]] = {"m1": [], "m2": []}
+        self.authority = CertificateAuthority.create("test", real_host())
+        self.received: dict[str, list[tuple[str, messages.PeerMessage]]] = {"m1": [], "m2": []}
         self.up: dict[str, asyncio.Event] = {"m1": asyncio.Event(), "m2": asyncio.Event()}
         self.down: dict[str, asyncio.Event] = {"m1": asyncio.Event(), "m2": asyncio.Event()}
-        self.peers: list[TcpPeers] = []
+        self.peers: list[TcpPeerTransport] = []
 
-    def tls(self, name: str, authority: Authority | None = None) -> TlsFiles:
+    def tls(self, name: str, authority: CertificateAuthority | None = None) -> PeerTlsContexts:
         issued = (authority or self.authority).issue(name, hosts=[name], server=True)
         path = self.folder / name
         issued.write(str(path))
         ca = self.folder / "ca.crt"
         ca.write_bytes((authority or self.authority).certificate)
-        return TlsFiles(str(ca), f"{path}.crt", f"{path}.key")
+        return PeerTlsContexts(str(ca), f"{path}.crt", f"{path}.key")
 
-    async def member(self, name: str, tls: TlsFiles | None, cluster: int = CLUSTER) -> TcpPeers:
-        member = TcpPeers(name, cluster, self.addresses[name], self.addresses, tls)
+    async def member(self, name: str, tls: PeerTlsContexts | None, cluster: int = CLUSTER) -> TcpPeerTransport:
+        member = TcpPeerTransport(name, cluster, self.addresses[name], self.addresses, tls)
         self.peers.append(member)
         await member.start(
-            lambda peer, message: self.heard[name].append((peer, message)),
+            lambda peer, message: self.received[name].append((peer, message)),
             lambda peer: self.up[name].set(),
             lambda peer: self.down[name].set(),
         )
         return member
 
-    async def wait_heard(self, name: str, count: int) -> list[tuple[str, messages.Any]]:
-        while len(self.heard[name]) < count:
+    async def wait_for_messages(self, name: str, count: int) -> list[tuple[str, messages.PeerMessage]]:
+        while len(self.received[name]) < count:
             await asyncio.sleep(0.01)
-        return self.heard[name]
+        return self.received[name]
 
     def connected(self) -> bool:
-        return any(member.send("m1" if member.name == "m2" else "m2", BEAT) for member in self.peers)
+        return any(member.send("m1" if member.name == "m2" else "m2", HEARTBEAT) for member in self.peers)
 
 
-BEAT = messages.encode(messages.Beat())
+HEARTBEAT = messages.encode(messages.KeepAlive())
 VOTE = messages.RequestVote(3, 10, 2)
 
 
@@ -73,9 +73,9 @@ def on_two_ends(tmp_path: Path) -> Callable[..., None]:
     return functools.partial(run, folder=tmp_path)
 
 
-def run(body: Callable[[Ends], Awaitable[None]], folder: Path) -> None:
+def run(body: Callable[[PeerPair], Awaitable[None]], folder: Path) -> None:
     async def main() -> None:
-        ends = Ends(folder)
+        ends = PeerPair(folder)
         try:
             await body(ends)
         finally:
@@ -87,7 +87,7 @@ def run(body: Callable[[Ends], Awaitable[None]], folder: Path) -> None:
 
 @pytest.mark.parametrize("secure", [False, True])
 @scene("on_two_ends")
-async def test_messages_go_both_ways_in_order(ends: Ends, *, secure: bool) -> None:
+async def test_messages_go_both_ways_in_order(ends: PeerPair, *, secure: bool) -> None:
     first = await ends.member("m1", ends.tls("m1") if secure else None)
     second = await ends.member("m2", ends.tls("m2") if secure else None)
     await ends.up["m1"].wait()
@@ -96,31 +96,31 @@ async def test_messages_go_both_ways_in_order(ends: Ends, *, secure: bool) -> No
     for term in range(20):
         assert first.send("m2", messages.encode(messages.AppendEntries(term, 0, entries, None, None)))
     assert second.send("m1", messages.encode(VOTE))
-    heard = await ends.wait_heard("m2", 20)
+    heard = await ends.wait_for_messages("m2", 20)
     assert [(peer, message.term) for peer, message in heard] == [("m1", term) for term in range(20)]
     assert heard[0][1].entries == entries
-    assert await ends.wait_heard("m1", 1) == [("m2", VOTE)]
+    assert await ends.wait_for_messages("m1", 1) == [("m2", VOTE)]
     sent, received = first.traffic["m2"], second.traffic["m1"]
     assert sent.sent_bytes == received.received_bytes > 20 * 100 * 5000
     assert received.sent_bytes == sent.received_bytes == 4 + len(messages.encode(VOTE))
     await second.stop()
     await ends.down["m1"].wait()
     assert sent.failures == 0
-    assert not first.send("m2", BEAT)
+    assert not first.send("m2", HEARTBEAT)
     assert sent.failures == 1
     ends.up["m1"].clear()
     await ends.member("m2", ends.tls("m2") if secure else None)
     await ends.up["m1"].wait()
 
 
-async def _refused(ends: Ends, log: pytest.LogCaptureFixture, words: str) -> None:
+async def _refused(ends: PeerPair, log: pytest.LogCaptureFixture, words: str) -> None:
     while words not in log.text:
         await asyncio.sleep(0.02)
     assert not ends.connected() and not ends.up["m1"].is_set() and not ends.up["m2"].is_set()
 
 
 @scene("on_two_ends")
-async def test_another_cluster_is_refused(ends: Ends, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_another_cluster_is_refused(ends: PeerPair, *, caplog: pytest.LogCaptureFixture) -> None:
     await ends.member("m1", None)
     await ends.member("m2", None, cluster=1)
     await _refused(ends, caplog, "belongs to cluster")
@@ -128,21 +128,21 @@ async def test_another_cluster_is_refused(ends: Ends, *, caplog: pytest.LogCaptu
 
 @scene("on_two_ends")
 async def test_repeated_dials_from_an_unknown_member_are_logged_once(
-    ends: Ends, *, caplog: pytest.LogCaptureFixture
+    ends: PeerPair, *, caplog: pytest.LogCaptureFixture
 ) -> None:
     """If all other members were replaced while one was down, it sees their repeated dials as strangers'."""
-    old = TcpPeers("m1", CLUSTER, ends.addresses["m1"], ends.addresses, None)
+    old = TcpPeerTransport("m1", CLUSTER, ends.addresses["m1"], ends.addresses, None)
     ends.peers.append(old)
     dials, accept = [0], old._accept
 
-    def count() -> peers.Link:
+    def count() -> peers.PeerConnection:
         dials[0] += 1
         return accept()
 
     old._accept = count  # type: ignore[method-assign]
     await old.start(lambda peer, message: None, lambda peer: None, lambda peer: None)
     address = f"127.0.0.1:{free_port()}"
-    new = TcpPeers("m9", CLUSTER, address, {"m9": address, "m1": ends.addresses["m1"]}, None)
+    new = TcpPeerTransport("m9", CLUSTER, address, {"m9": address, "m1": ends.addresses["m1"]}, None)
     ends.peers.append(new)
     await new.start(lambda peer, message: None, lambda peer: None, lambda peer: None)
     while dials[0] < 4:
@@ -151,35 +151,44 @@ async def test_repeated_dials_from_an_unknown_member_are_logged_once(
 
 
 @scene("on_two_ends")
-async def test_the_certificate_must_carry_the_members_name(ends: Ends, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_the_certificate_must_carry_the_members_name(
+    ends: PeerPair, *, caplog: pytest.LogCaptureFixture
+) -> None:
     await ends.member("m1", ends.tls("m1"))
     await ends.member("m2", ends.tls("somebody"))
     await _refused(ends, caplog, "presented a certificate for ['somebody', 'somebody']")
 
 
 @scene("on_two_ends")
-async def test_peer_certificate_from_another_ca_is_rejected(ends: Ends, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_peer_certificate_from_another_ca_is_rejected(
+    ends: PeerPair, *, caplog: pytest.LogCaptureFixture
+) -> None:
     await ends.member("m1", ends.tls("m1"))
     caplog.set_level("INFO")
-    await ends.member("m2", ends.tls("m2", Authority.create("other", real_host())))
+    await ends.member("m2", ends.tls("m2", CertificateAuthority.create("other", real_host())))
     await _refused(ends, caplog, "cannot reach a peer yet")
 
 
 @pytest.mark.parametrize("stranger", ["m1", "m2"])
 @scene("on_two_ends")
 async def test_untrusted_peer_certificate_is_logged_on_both_sides(
-    ends: Ends, *, tmp_path: Path, caplog: pytest.LogCaptureFixture, stranger: str, monkeypatch: pytest.MonkeyPatch
+    ends: PeerPair,
+    *,
+    tmp_path: Path,
+    caplog: pytest.LogCaptureFixture,
+    stranger: str,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The peer trusts the right CA, but its own certificate is from another CA."""
-    monkeypatch.setattr(peers, "SILENT_S", 0.2)
-    monkeypatch.setattr(peers, "BEAT_S", 0.1)
+    monkeypatch.setattr(peers, "IDLE_TIMEOUT_S", 0.2)
+    monkeypatch.setattr(peers, "KEEP_ALIVE_PERIOD_S", 0.1)
     caplog.set_level("INFO")
-    issued = Authority.create("other", real_host()).issue(stranger, hosts=[stranger], server=True)
+    issued = CertificateAuthority.create("other", real_host()).issue(stranger, hosts=[stranger], server=True)
     issued.write(str(tmp_path / "other"))
     for name in ("m1", "m2"):
         tls = ends.tls(name)
         if name == stranger:
-            tls = TlsFiles(str(tmp_path / "ca.crt"), str(tmp_path / "other.crt"), str(tmp_path / "other.key"))
+            tls = PeerTlsContexts(str(tmp_path / "ca.crt"), str(tmp_path / "other.crt"), str(tmp_path / "other.key"))
         await ends.member(name, tls)
     await _refused(ends, caplog, "cannot reach a peer yet")
     await _refused(ends, caplog, "TLS handshake failed; the peer's certificate or this member's may belong")
@@ -189,7 +198,7 @@ def _frame(data: bytes) -> bytes:
     return len(data).to_bytes(4, "little") + data
 
 
-HELLO = messages.encode(messages.Hello(messages.PROTOCOL, CLUSTER, "m2", "m1"))
+HELLO = messages.encode(messages.Hello(messages.PROTOCOL_VERSION, CLUSTER, "m2", "m1"))
 
 
 @pytest.mark.parametrize(
@@ -208,7 +217,7 @@ HELLO = messages.encode(messages.Hello(messages.PROTOCOL, CLUSTER, "m2", "m1"))
     ],
 )
 @scene("on_two_ends")
-async def test_bad_input_ends_only_its_connection(ends: Ends, *, bad: bytes) -> None:
+async def test_bad_input_ends_only_its_connection(ends: PeerPair, *, bad: bytes) -> None:
     await ends.member("m1", None)
     host, _, port = ends.addresses["m1"].rpartition(":")
     reader, writer = await asyncio.open_connection(host, int(port))
@@ -219,7 +228,7 @@ async def test_bad_input_ends_only_its_connection(ends: Ends, *, bad: bytes) -> 
     except ConnectionError:
         pass
     writer.close()
-    assert ends.heard["m1"] == []
+    assert ends.received["m1"] == []
     await ends.member("m2", None)
     await ends.up["m2"].wait()
 
@@ -227,11 +236,11 @@ async def test_bad_input_ends_only_its_connection(ends: Ends, *, bad: bytes) -> 
 def test_invalid_tls_files_raise_an_error(tmp_path: Path) -> None:
     (tmp_path / "x").write_text("no certificate")
     with pytest.raises((ssl.SSLError, OSError)):
-        TlsFiles(str(tmp_path / "x"), str(tmp_path / "x"), str(tmp_path / "x"))
+        PeerTlsContexts(str(tmp_path / "x"), str(tmp_path / "x"), str(tmp_path / "x"))
 
 
 @scene("on_two_ends")
-async def test_stop_does_not_hang_at_any_point_of_a_refused_dial(ends: Ends) -> None:
+async def test_stop_does_not_hang_at_any_point_of_a_refused_dial(ends: PeerPair) -> None:
     for moment in range(400):
         member = await ends.member("m2", None)
         ends.peers.clear()
@@ -243,16 +252,16 @@ async def test_stop_does_not_hang_at_any_point_of_a_refused_dial(ends: Ends) -> 
 @pytest.mark.parametrize("secure", [False, True])
 @scene("on_two_ends")
 async def test_removed_member_is_notified_when_it_connects(
-    ends: Ends, *, secure: bool, monkeypatch: pytest.MonkeyPatch
+    ends: PeerPair, *, secure: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(peers, "PATIENCE_S", 0.1)
+    monkeypatch.setattr(peers, "FALLBACK_DIAL_DELAY_S", 0.1)
     for here, removed in (("m1", "m2"), ("m2", "m1")):
-        ends.heard[removed].clear()
+        ends.received[removed].clear()
         first = await ends.member(here, ends.tls(here) if secure else None)
-        farewell = messages.encode(messages.Gone(1))
-        first.meet({here: Contact(ends.addresses[here], here)}, {removed: farewell})
+        farewell = messages.encode(messages.RemovalNotice(1))
+        first.set_members({here: PeerContact(ends.addresses[here], here)}, {removed: farewell})
         second = await ends.member(removed, ends.tls(removed) if secure else None)
-        assert (await ends.wait_heard(removed, 1))[0] == (here, messages.Gone(1))
+        assert (await ends.wait_for_messages(removed, 1))[0] == (here, messages.RemovalNotice(1))
         assert not ends.up[removed].is_set()
         await second.stop()
         await first.stop()
@@ -260,18 +269,18 @@ async def test_removed_member_is_notified_when_it_connects(
 
 @pytest.mark.parametrize("named", ["m3", ""])
 @scene("on_two_ends")
-async def test_joining_member_authenticates_with_its_own_certificate(ends: Ends, *, named: str) -> None:
+async def test_joining_member_authenticates_with_its_own_certificate(ends: PeerPair, *, named: str) -> None:
     ends.addresses["m3"] = f"127.0.0.1:{free_port()}"
     first = await ends.member("m1", ends.tls("m1"))
-    first.on_find = lambda question: messages.Found("", 1, 2, question.name)
-    first.meet(
-        {name: Contact(address, named if name == "m3" else name) for name, address in ends.addresses.items()}, {}
+    first.on_identity_request = lambda question: messages.IdentityResponse("", 1, 2, question.name)
+    first.set_members(
+        {name: PeerContact(address, named if name == "m3" else name) for name, address in ends.addresses.items()}, {}
     )
-    asking = TcpPeers("m3", 0, ends.addresses["m3"], ends.addresses, ends.tls("m3"))
-    question = messages.Find("m3", ends.addresses["m3"])
-    assert (await asking.find("m1", ends.addresses["m1"], question)).key == "m3"
+    asking = TcpPeerTransport("m3", 0, ends.addresses["m3"], ends.addresses, ends.tls("m3"))
+    question = messages.IdentityRequest("m3", ends.addresses["m3"])
+    assert (await asking.request_identity("m1", ends.addresses["m1"], question)).key == "m3"
     with pytest.raises(ValueError, match="m2 presented a certificate for"):
-        await asking.find("m2", ends.addresses["m1"], question)
-    stranger = TcpPeers("m3", 0, ends.addresses["m3"], ends.addresses, ends.tls("m2"))
+        await asking.request_identity("m2", ends.addresses["m1"], question)
+    stranger = TcpPeerTransport("m3", 0, ends.addresses["m3"], ends.addresses, ends.tls("m2"))
     with pytest.raises((ValueError, OSError)):
-        await stranger.find("m1", ends.addresses["m1"], question)
+        await stranger.request_identity("m1", ends.addresses["m1"], question)

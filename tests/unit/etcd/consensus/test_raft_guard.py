@@ -5,106 +5,106 @@ from __future__ import annotations
 import pytest
 
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.messages import AppendEntries, ApplyCommand, Install, NextNodeIdx
+from argosy.etcd.consensus.messages import AppendEntries, ApplyCommand, InstallSnapshot, NextNodeIdx
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import DENIED
-from argosy.etcd.storage.entries import MEMBERS
+from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE
 from tests.sim import virtual
-from tests.unit.etcd.guarded_side import OTHER, STRANGER, TERM, Side
-from tests.unit.etcd.sim_cluster import put, settled
+from tests.unit.etcd.guarded_side import OTHER, STRANGER, TERM, GuardHarness
+from tests.unit.etcd.sim_cluster import put, start_cluster
 
-CHANGE = bytes((MEMBERS,)) + b"change"
+CHANGE = bytes((MEMBER_CHANGE_ENTRY_TYPE,)) + b"change"
 
 
-def holds(next_index: int, term: int = TERM) -> NextNodeIdx:
+def success_ack(next_index: int, term: int = TERM) -> NextNodeIdx:
     return NextNodeIdx(term, next_index, False, True)
 
 
 def test_acks_count_only_from_members_and_for_the_current_term() -> None:
-    leader = Side(leads=True)
-    leader.hear(holds(5, term=TERM - 1))  # of a log that was cut off since
-    leader.hear(holds(5), STRANGER)  # removed meanwhile
+    leader = GuardHarness(leads=True)
+    leader.receive(success_ack(5, term=TERM - 1))  # of a log that was cut off since
+    leader.receive(success_ack(5), STRANGER)  # removed meanwhile
     assert leader.counted == []
-    leader.hear(holds(5))
+    leader.receive(success_ack(5))
     assert leader.counted == [4]
 
 
 def test_ack_counts_only_once_the_leader_has_synced_the_entry() -> None:
-    leader = Side(leads=True)
+    leader = GuardHarness(leads=True)
     leader.wal.durable = 3
-    leader.hear(holds(5))
+    leader.receive(success_ack(5))
     assert leader.counted == []
     leader.wal.durable = 4
-    leader.guard.durable()
+    leader.guard.on_log_synced()
     assert leader.counted == [4]
 
 
 def test_deferred_ack_is_dropped_when_its_connection_is_lost() -> None:
-    leader = Side(leads=True)
+    leader = GuardHarness(leads=True)
     leader.wal.durable = 3
-    leader.hear(holds(5))
-    leader.guard.disconnected(OTHER.id)
+    leader.receive(success_ack(5))
+    leader.guard.on_disconnected(OTHER.id)
     leader.wal.durable = 4
-    leader.guard.durable()
+    leader.guard.on_log_synced()
     assert leader.counted == []
 
 
 def test_pending_follower_responses_are_dropped_with_their_connection() -> None:
-    follower = Side(leads=False)
+    follower = GuardHarness(leads=False)
     follower.wal.durable = 3
-    follower.answer(5)
-    follower.guard.disconnected(OTHER.id)
+    follower.acknowledge(5)
+    follower.guard.on_disconnected(OTHER.id)
     follower.wal.durable = 4
-    follower.guard.durable()
+    follower.guard.on_log_synced()
     assert follower.sent == []
-    follower.answer(5)
-    follower.guard.disconnected(OTHER.id)
-    follower.answer(5)
-    assert follower.sent == [holds(5)] * 2, "on a new link it is said again"
+    follower.acknowledge(5)
+    follower.guard.on_disconnected(OTHER.id)
+    follower.acknowledge(5)
+    assert follower.sent == [success_ack(5)] * 2, "on a new link it is said again"
 
 
 def test_follower_with_a_failed_wal_sends_no_ack() -> None:
-    follower = Side(leads=False)
+    follower = GuardHarness(leads=False)
     follower.wal.failed = OSError()
-    assert not follower.answer(5) and follower.sent == []
+    assert not follower.acknowledge(5) and follower.sent == []
 
 
 def test_membership_changes_are_not_sent_to_an_older_release() -> None:
-    leader = Side(leads=True)
-    leader.guard.set_older(OTHER.id, True)
+    leader = GuardHarness(leads=True)
+    leader.guard.set_peer_outdated(OTHER.id, True)
 
     def send(command: bytes) -> bool:
         entries = {"entries": [(command, 5, TERM)], "prevLogIdx": 4, "prevLogTerm": 3}
         return leader.guard.send(OTHER, {"type": "append_entries", "term": TERM, "commit_index": 2, **entries})
 
     assert (send(CHANGE), send(b"\0put"), len(leader.sent)) == (False, True, 1)
-    leader.guard.set_older(OTHER.id, False)
+    leader.guard.set_peer_outdated(OTHER.id, False)
     assert send(CHANGE)
 
 
 @pytest.mark.parametrize("is_change", [True, False])
 def test_forwarded_membership_changes_and_writes_during_transfer_are_denied(*, is_change: bool) -> None:
-    leader = Side(leads=True)
-    leader.guard.refuses_until_s = 0.0 if is_change else 1.0
-    leader.hear(ApplyCommand(CHANGE if is_change else b"\0put", 7))
+    leader = GuardHarness(leads=True)
+    leader.guard.reject_proposals_until_s = 0.0 if is_change else 1.0
+    leader.receive(ApplyCommand(CHANGE if is_change else b"\0put", 7))
     assert leader.taken == [] and [(one.request_id, one.error) for one in leader.sent] == [(7, DENIED)]
-    leader.guard.refuses_until_s = 0.0
-    leader.hear(ApplyCommand(b"\0put", 8))
+    leader.guard.reject_proposals_until_s = 0.0
+    leader.receive(ApplyCommand(b"\0put", 8))
     assert len(leader.taken) == 1
 
 
 def test_append_entries_commits_and_acks_only_up_to_its_own_entries() -> None:
     """Later entries may be from another leader and may still be truncated."""
-    follower = Side(leads=False)
-    follower.engine.receive = lambda _node, message: (follower.taken.append(message), follower.answer(5))
-    follower.hear(AppendEntries(TERM, 4, [(b"\0b", 2, 1)], 1, 1))
+    follower = GuardHarness(leads=False)
+    follower.engine.receive = lambda _node, message: (follower.taken.append(message), follower.acknowledge(5))
+    follower.receive(AppendEntries(TERM, 4, [(b"\0b", 2, 1)], 1, 1))
     assert follower.taken[0]["commit_index"] == 2
-    assert follower.sent == [holds(3)]
+    assert follower.sent == [success_ack(3)]
 
 
 def test_partial_snapshot_does_not_advance_the_commit_index() -> None:
-    follower = Side(leads=False)
-    follower.hear(Install(TERM, 9, (b"piece", True, False)))
+    follower = GuardHarness(leads=False)
+    follower.receive(InstallSnapshot(TERM, 9, (b"piece", True, False)))
     assert follower.taken[0]["commit_index"] == 2
 
 
@@ -117,10 +117,10 @@ def test_partial_snapshot_does_not_advance_the_commit_index() -> None:
     ],
 )
 def test_heartbeat_fast_path_requires_a_matching_log(message: AppendEntries) -> None:
-    follower = Side(leads=False)
-    follower.hear(message)
+    follower = GuardHarness(leads=False)
+    follower.receive(message)
     assert follower.followed == [] and len(follower.taken) == 1
-    follower.hear(AppendEntries(TERM, 4, [], 4, 3))
+    follower.receive(AppendEntries(TERM, 4, [], 4, 3))
     assert follower.followed == [4] and len(follower.taken) == 1
 
 
@@ -128,14 +128,14 @@ def test_resent_entries_do_not_truncate_the_log() -> None:
     """A resent, shorter message must leave what follows alone; stock pysyncobj truncates."""
 
     async def body(strip: bool) -> int:
-        cluster, client = await settled()
+        cluster, client = await start_cluster()
         for number in range(5):
             await put(client, 0, b"k%d" % number)
-        await cluster.until_converged()
+        await cluster.wait_for_convergence()
         leader = cluster.members[cluster.leader()]
         follower = next(member for member in cluster.members.values() if member is not leader)
         wal = follower._wal
-        wal.committed = lambda: 0
+        wal.get_commit_index = lambda: 0
         entry = wal[-3]
         before = wal.last_index
         message = messages.AppendEntries(leader.raft.term, 0, [entry], entry[1] - 1, wal.term_at(entry[1] - 1))
@@ -145,9 +145,9 @@ def test_resent_entries_do_not_truncate_the_log() -> None:
         return lost
 
     assert virtual.run(body(True)) == 0
-    original = RaftGuard.strip
-    RaftGuard.strip = lambda self, message: None  # type: ignore[method-assign]
+    original = RaftGuard.strip_known_entries
+    RaftGuard.strip_known_entries = lambda self, message: None  # type: ignore[method-assign]
     try:
         assert virtual.run(body(False)) == 2, "without our part the library does lose entries"
     finally:
-        RaftGuard.strip = original  # type: ignore[method-assign]
+        RaftGuard.strip_known_entries = original  # type: ignore[method-assign]

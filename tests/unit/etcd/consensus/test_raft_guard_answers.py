@@ -28,13 +28,13 @@ class Follower:
         self.sent.append((said["next_node_idx"], said["success"]))
         return True
 
-    def answer(self, next_index: int, success: bool = True) -> None:
+    def acknowledge(self, next_index: int, success: bool = True) -> None:
         message = {"type": "next_node_idx", "next_node_idx": next_index, "reset": not success, "success": success}
         self.guard.send(LEADER, message)
 
     def sync(self, index: int) -> None:
         self.wal.durable = index
-        self.guard.durable()
+        self.guard.on_log_synced()
 
 
 def test_follower_with_no_new_entries_rarely_repeats_its_ack() -> None:
@@ -42,7 +42,7 @@ def test_follower_with_no_new_entries_rarely_repeats_its_ack() -> None:
     follower.sync(7)
     follower.engine.leader_commit_index = 7
     for _ in range(20):
-        follower.answer(8)
+        follower.acknowledge(8)
         follower.now_s += 1.0
     assert follower.sent == [(8, True)] * 4
 
@@ -53,7 +53,7 @@ def test_follower_repeats_its_ack_for_uncommitted_entries() -> None:
     follower.sync(7)
     follower.engine.leader_commit_index = 6
     for _ in range(4):
-        follower.answer(8)
+        follower.acknowledge(8)
         follower.now_s += 1.0
     assert follower.sent == [(8, True)] * 4
 
@@ -61,7 +61,7 @@ def test_follower_repeats_its_ack_for_uncommitted_entries() -> None:
 def test_acks_waiting_for_the_same_fsync_are_coalesced() -> None:
     follower = Follower()
     for index in (2, 3, 5):
-        follower.answer(index)
+        follower.acknowledge(index)
     assert follower.sent == []
     follower.sync(2)
     assert follower.sent == [(3, True)]
@@ -72,9 +72,9 @@ def test_acks_waiting_for_the_same_fsync_are_coalesced() -> None:
 @pytest.mark.parametrize("refused_at", [0, 1, 2])
 def test_rejection_is_not_lost_when_responses_are_coalesced(refused_at: int) -> None:
     follower = Follower()
-    follower.answer(9)
+    follower.acknowledge(9)
     for number in range(3):
-        follower.answer(10 + number, success=number != refused_at)
+        follower.acknowledge(10 + number, success=number != refused_at)
     follower.sync(20)
     assert (10 + refused_at, False) in follower.sent
     assert follower.sent[-1][0] == 12

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from argosy.etcd.consensus import messages
-from argosy.etcd.consensus.read_index import PATIENCE_S, Quorum
-from argosy.etcd.consensus.reads import QUESTION, Reads
+from argosy.etcd.consensus.read_index import PING_ALL_DELAY_S, LeadershipCheck
+from argosy.etcd.consensus.reads import READ_INDEX_REQUEST, LinearizableReads
 from argosy.pb import etcd_pb2 as pb
 from tests.scene import scene, virtual_time
-from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, settled
+from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, start_cluster
 
 
 @scene(virtual_time)
@@ -23,25 +23,25 @@ async def test_read_index_pings_a_quorum_first_and_all_members_when_slow() -> No
         asked.append(name)
         return name not in gone
 
-    quorum = Quorum(send)
-    quorum.begin(1, ["a", "b", "c", "d"])
+    quorum = LeadershipCheck(send)
+    quorum.start_round(1, ["a", "b", "c", "d"])
     assert asked == ["a", "b", "c"]  # two pongs and the leader are three of five, and b is away
-    assert not quorum.pong("a", 1, 1) and not quorum.pong("a", 1, 1)
-    assert quorum.pong("c", 1, 1)
+    assert not quorum.record_pong("a", 1, 1) and not quorum.record_pong("a", 1, 1)
+    assert quorum.record_pong("c", 1, 1)
 
     asked.clear()
-    quorum.begin(1, ["a", "b", "c", "d"])
+    quorum.start_round(1, ["a", "b", "c", "d"])
     assert asked == ["c", "a"]
-    await asyncio.sleep(2 * PATIENCE_S)
+    await asyncio.sleep(2 * PING_ALL_DELAY_S)
     assert asked == ["c", "a", "b", "d"]
-    assert not quorum.pong("c", 1, 1), "a pong of the last round"
-    assert not quorum.pong("c", 1, 2) and quorum.pong("d", 1, 2)
+    assert not quorum.record_pong("c", 1, 1), "a pong of the last round"
+    assert not quorum.record_pong("c", 1, 2) and quorum.record_pong("d", 1, 2)
 
     asked.clear()
-    quorum.begin(1, ["a", "b", "c", "d"])
-    quorum.pong("d", 1, 3)
-    quorum.pong("a", 1, 3)
-    await asyncio.sleep(2 * PATIENCE_S)
+    quorum.start_round(1, ["a", "b", "c", "d"])
+    quorum.record_pong("d", 1, 3)
+    quorum.record_pong("a", 1, 3)
+    await asyncio.sleep(2 * PING_ALL_DELAY_S)
     assert asked == ["d", "a"], "a round that is over asks nobody"
 
 
@@ -51,7 +51,7 @@ async def test_reads_are_not_delayed_by_the_loss_of_either_follower() -> None:
     cluster = Cluster(1)
     for name in NAMES:
         cluster.boot(name)
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     leader = cluster.leader()
     channel = Client(cluster, "reader").channels[NAMES.index(leader)]
     read = pb.RangeRequest(key=b"k").SerializeToString()
@@ -61,7 +61,7 @@ async def test_reads_are_not_delayed_by_the_loss_of_either_follower() -> None:
         await channel.unary("/etcdserverpb.KV/Range", read, timeout_s=3.0)
         assert loop.time() - began < 0.1
         cluster.network.heal()
-        await cluster.until_converged()
+        await cluster.wait_for_convergence()
     await cluster.close()
 
 
@@ -72,7 +72,7 @@ async def test_follower_reads_are_not_delayed_by_other_requests_to_the_leader() 
     cluster = Cluster(1)
     for name in NAMES:
         cluster.boot(name)
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     follower = next(name for name in NAMES if name != cluster.leader())
     channel = Client(cluster, "reader").channels[NAMES.index(follower)]
     grant = pb.LeaseGrantRequest(ID=7, TTL=60).SerializeToString()
@@ -93,13 +93,13 @@ async def test_follower_reads_are_not_delayed_by_other_requests_to_the_leader() 
 
 @scene(virtual_time)
 async def test_follower_read_takes_one_round_trip_to_the_leader() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     follower = next(name for name in NAMES if name != cluster.leader())
     await asyncio.sleep(1)
-    said = cluster.overhear()
+    said = cluster.record_messages()
     await get(client, NAMES.index(follower), b"k")
-    kinds = [type(message) for _, _, message in said if not isinstance(message, messages.QUIET)]
-    assert kinds == [messages.Ask, messages.Answer]
+    kinds = [type(message) for _, _, message in said if not isinstance(message, messages.NO_TICK_MESSAGE_TYPES)]
+    assert kinds == [messages.PeerRequest, messages.PeerResponse]
     await cluster.close()
 
 
@@ -122,9 +122,9 @@ async def test_follower_read_takes_one_round_trip_to_the_leader() -> None:
 def test_when_a_follower_read_index_request_alone_confirms_leadership(
     otherwise: dict[str, object], is_proof: bool
 ) -> None:
-    usual = {"voters": "abc", "asked_in": 7, "what": QUESTION, "is_leader": True, "term_is_committed": True}
+    usual = {"voters": "abc", "asked_in": 7, "what": READ_INDEX_REQUEST, "is_leader": True, "term_is_committed": True}
     leader: Any = SimpleNamespace(name="a", term=7, commit_index=42, answers={}, **usual | otherwise)
-    sent: list[messages.Any] = []
-    reads = Reads(leader, leader, leader, lambda _, data: sent.append(messages.decode(data)) or True)
-    assert reads.answer_at_once("b", messages.Ask(5, leader.what, leader.asked_in)) == is_proof
-    assert sent == ([messages.Answer(5, True, 42, "")] if is_proof else [])
+    sent: list[messages.PeerMessage] = []
+    reads = LinearizableReads(leader, leader, leader, lambda _, data: sent.append(messages.decode(data)) or True)
+    assert reads.try_immediate_response("b", messages.PeerRequest(5, leader.what, leader.asked_in)) == is_proof
+    assert sent == ([messages.PeerResponse(5, True, 42, "")] if is_proof else [])

@@ -11,21 +11,21 @@ import pytest
 
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.reconfiguration import Reconfiguration
-from argosy.etcd.consensus.syncobj import Engine, RaftNode
+from argosy.etcd.consensus.syncobj import RaftEngine, RaftNode
 from argosy.etcd.state import members
-from argosy.etcd.state.members import REMOVE, MemberChange
+from argosy.etcd.state.members import MEMBER_REMOVE, MemberChange
 from argosy.etcd.storage.identity import MemberIdentity
 from argosy.etcd.storage.wal import WalFailed
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
 from tests.sim import virtual
-from tests.unit.etcd.changing_cluster import Changing, Operator, Writer
+from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer
 
 FOUNDERS = ("m1", "m2", "m3")
 
 
-class Puts(Writer):
+class TrackingWriter(Writer):
     """A client that puts one new key after another and remembers which were acknowledged."""
 
     acknowledged: dict[str, None]
@@ -46,7 +46,7 @@ class Puts(Writer):
             else:
                 self.acknowledged[key] = None
 
-    async def lost(self) -> list[str]:
+    async def lost_keys(self) -> list[str]:
         request = pb.RangeRequest(key=b"\0", range_end=b"\0").SerializeToString()
         while True:
             try:
@@ -56,14 +56,16 @@ class Puts(Writer):
                 await asyncio.sleep(0.2)
 
 
-async def settled(founders: tuple[str, ...] = FOUNDERS, **flags: int) -> tuple[Changing, Puts]:
-    cluster = Changing(1, founders, **flags)
-    await cluster.until_agreed(len(founders))
+async def start_cluster(
+    founders: tuple[str, ...] = FOUNDERS, **flags: int
+) -> tuple[ReconfigurableCluster, TrackingWriter]:
+    cluster = ReconfigurableCluster(1, founders, **flags)
+    await cluster.wait_for_agreement(len(founders))
     await asyncio.sleep(6)
-    return cluster, Puts(cluster, "client")
+    return cluster, TrackingWriter(cluster, "client")
 
 
-def cut(cluster: Changing, some: list[str]) -> None:
+def isolate(cluster: ReconfigurableCluster, some: list[str]) -> None:
     """Partition these members from all others."""
     for one in some:
         for other in cluster.members:
@@ -71,89 +73,89 @@ def cut(cluster: Changing, some: list[str]) -> None:
                 cluster.network.partition(one, other)
 
 
-class Useless(Exception):
+class InconclusiveScenario(Exception):
     """The scenario made too little progress to prove anything."""
 
 
-def require_progress(client: Puts) -> None:
+def require_progress(client: TrackingWriter) -> None:
     """Require that the majority kept writing. Its first responses may be lost with its leader."""
     if len(client.acknowledged) < 4:
-        raise Useless(client.acknowledged)
+        raise InconclusiveScenario(client.acknowledged)
 
 
-async def end(cluster: Changing, client: Puts, count: int) -> None:
+async def heal_and_verify(cluster: ReconfigurableCluster, client: TrackingWriter, count: int) -> None:
     cluster.network.heal()
     async with asyncio.timeout(60):
-        await cluster.until_agreed(count)
-    assert await client.lost() == []
+        await cluster.wait_for_agreement(count)
+    assert await client.lost_keys() == []
     await cluster.close()
 
 
 async def a_leader_has_only_a_learner() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     operator, leader = Operator(cluster, "operator"), cluster.leader()
     learner = pb.MemberAddRequest(peerURLs=["http://m4:2380"], isLearner=True)
-    assert not await operator.ask("MemberAdd", learner.SerializeToString())
-    cluster.known["m4"] = (*FOUNDERS, "m4")
+    assert not await operator.try_call("MemberAdd", learner.SerializeToString())
+    cluster.initial_clusters["m4"] = (*FOUNDERS, "m4")
     cluster.boot("m4")
-    await cluster.until_agreed(4)
-    cut(cluster, [leader, "m4"])
+    await cluster.wait_for_agreement(4)
+    isolate(cluster, [leader, "m4"])
     other = next(name for name in FOUNDERS if name != leader)
     await asyncio.gather(client.put(leader, 5, 4.0), client.put(other, 5, 8.0))
     require_progress(client)
-    await end(cluster, client, 4)
+    await heal_and_verify(cluster, client, 4)
 
 
 async def a_leader_that_is_cut_off_removes_the_others() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     leader = cluster.leader()
     member = cluster.members[leader]
     others = [name for name in FOUNDERS if name != leader]
-    cut(cluster, [leader])
-    asked = [member.change_members(MemberChange(REMOVE, member.config.member_id(name))) for name in others]
+    isolate(cluster, [leader])
+    asked = [member.change_members(MemberChange(MEMBER_REMOVE, member.config.member_id(name))) for name in others]
     asking = asyncio.gather(*asked, return_exceptions=True)
     await asyncio.sleep(0.5)
     await asyncio.gather(client.put(leader, 5, 4.0), client.put(others[0], 5, 8.0))
     require_progress(client)
     await asking
-    await end(cluster, client, 3)
+    await heal_and_verify(cluster, client, 3)
 
 
 async def a_founder_that_was_alone_comes_back() -> None:
     """The founder missed later writes, and its flags name no other member."""
-    cluster, client = await settled(("m1",), snapshot_bytes=1 << 20)
+    cluster, client = await start_cluster(("m1",), snapshot_bytes=1 << 20)
     operator = Operator(cluster, "operator")
     await operator.add("m2")
     await asyncio.sleep(6)
     await operator.add("m3")
-    await cluster.until_agreed(3)
+    await cluster.wait_for_agreement(3)
     if cluster.leader() != "m1":
-        await cluster.members[cluster.leader()].move_leader(cluster.members["m1"].machine.member_id)
-    cut(cluster, ["m1"])
+        await cluster.members[cluster.leader()].move_leader(cluster.members["m1"].state_machine.member_id)
+    isolate(cluster, ["m1"])
     await asyncio.gather(client.put("m1", 5, 3.0), client.put("m2", 5, 10.0))
     require_progress(client)
     await cluster.kill("m1")
     cluster.boot("m1")
     await client.put("m1", 5, 4.0)
-    await end(cluster, client, 3)
+    await heal_and_verify(cluster, client, 3)
 
 
 async def a_minority_has_a_learner_whom_it_asks_for_a_vote() -> None:
     """Partition two of five voters with a learner, which has the log but no vote."""
     founders = ("m1", "m2", "m3", "m4", "m5")
-    cluster, client = await settled(founders)
+    cluster, client = await start_cluster(founders)
     operator, leader = Operator(cluster, "operator"), cluster.leader()
     learner = pb.MemberAddRequest(peerURLs=["http://m6:2380"], isLearner=True)
-    assert not await operator.ask("MemberAdd", learner.SerializeToString())
-    cluster.known["m6"] = (*founders, "m6")
+    assert not await operator.try_call("MemberAdd", learner.SerializeToString())
+    cluster.initial_clusters["m6"] = (*founders, "m6")
     cluster.boot("m6")
-    await cluster.until_agreed(6)
+    await cluster.wait_for_agreement(6)
     few = [name for name in founders if name != leader][:2]
-    cut(cluster, [*few, "m6"])
+    isolate(cluster, [*few, "m6"])
     await asyncio.gather(client.put(leader, 5, 8.0), client.put(few[0], 5, 8.0))
     require_progress(client)
     assert not any(cluster.members[name].raft.is_leader for name in few), "two lead at once"
-    await end(cluster, client, 6)
+    await heal_and_verify(cluster, client, 6)
 
 
 SCENES = [
@@ -186,7 +188,7 @@ async def test_nothing_acknowledged_is_lost(*, body: Callable[[], Awaitable[None
     await body()
 
 
-def is_noticed(body: Callable[[], Awaitable[None]]) -> bool:
+def detects_failure(body: Callable[[], Awaitable[None]]) -> bool:
     async def main() -> None:
         await body()
 
@@ -201,35 +203,35 @@ def is_noticed(body: Callable[[], Awaitable[None]]) -> bool:
 
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_counting_learner_acks_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    true = Engine.acknowledge
+    true = RaftEngine.acknowledge
 
-    def credit(self: Engine, follower: RaftNode, index: int) -> None:
+    def credit(self: RaftEngine, follower: RaftNode, index: int) -> None:
         true(self, follower if self.is_voter(follower) else min(self.otherNodes, key=lambda node: node.id), index)
 
-    monkeypatch.setattr(Engine, "acknowledge", credit)
-    assert is_noticed(a_leader_has_only_a_learner)
+    monkeypatch.setattr(RaftEngine, "acknowledge", credit)
+    assert detects_failure(a_leader_has_only_a_learner)
 
 
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_counting_learner_votes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Engine, "is_voter", lambda *_: True)
-    assert is_noticed(a_minority_has_a_learner_whom_it_asks_for_a_vote)
+    monkeypatch.setattr(RaftEngine, "is_voter", lambda *_: True)
+    assert detects_failure(a_minority_has_a_learner_whom_it_asks_for_a_vote)
 
 
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_applying_uncommitted_membership_changes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     def hasten(self: Reconfiguration, change: MemberChange) -> asyncio.Future[int]:
         founders = self._membership.table.rows
-        data = members.encode(MemberChange(change.kind, change.id, founders=founders))
+        data = members.encode_change(MemberChange(change.kind, change.id, founders=founders))
         done: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        done.set_result(self._membership.apply(data, 1, 0))
+        done.set_result(self._membership.apply_change(data, 1, 0))
         return done
 
     monkeypatch.setattr(Reconfiguration, "_propose", hasten)
-    assert is_noticed(a_leader_that_is_cut_off_removes_the_others)
+    assert detects_failure(a_leader_that_is_cut_off_removes_the_others)
 
 
 @pytest.mark.usefixtures("unchecked")
 def test_planted_bug_forgetting_membership_changes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MemberIdentity, "known_commit_index", lambda self, wal: 1)
-    assert is_noticed(a_founder_that_was_alone_comes_back)
+    assert detects_failure(a_founder_that_was_alone_comes_back)

@@ -8,18 +8,18 @@ import asyncio
 
 import pytest
 
-from tests.history.checker import problems
+from tests.history.checker import find_violations
 from tests.history.recorder import Recorder
 from tests.sim import virtual
 from tests.soak import SOAKING
 from tests.unit.etcd import sim_cluster
-from tests.unit.etcd.changing_cluster import Changing, Operator, Writer
+from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer
 
 KEYS = [b"a", b"b"]
 SEEDS = range(300 if SOAKING else 2)
 
 
-async def faults(cluster: Changing) -> None:
+async def inject_faults(cluster: ReconfigurableCluster) -> None:
     """Inject random partitions and restarts forever, healing the network from time to time."""
     rng = cluster.rng
     while True:
@@ -28,7 +28,7 @@ async def faults(cluster: Changing) -> None:
         kind, victim = rng.randrange(5), rng.choice(names)
         for one in cluster.members.values():
             if one.is_open and rng.random() < 0.5:
-                one.raft.compact()
+                one.raft.request_snapshot()
         if kind == 0:
             for other in names:
                 if other != victim:
@@ -46,7 +46,7 @@ async def faults(cluster: Changing) -> None:
             cluster.network.heal()
 
 
-async def restart(cluster: Changing, names: list[str], power: bool) -> None:
+async def restart(cluster: ReconfigurableCluster, names: list[str], power: bool) -> None:
     names = [name for name in names if not cluster.tasks[name].done()]
     await cluster.kill(*names, power=power)
     if len(names) == 1:
@@ -56,16 +56,16 @@ async def restart(cluster: Changing, names: list[str], power: bool) -> None:
 
 
 async def scenario(seed: int) -> str:
-    sim_cluster.SEEN.clear()
+    sim_cluster.HIGHEST_ACKNOWLEDGED.clear()
     loop = asyncio.get_running_loop()
-    cluster = Changing(seed, is_quick=seed % 2 == 1)
+    cluster = ReconfigurableCluster(seed, is_quick=seed % 2 == 1)
     operator, clients = Operator(cluster, "operator"), [Writer(cluster, f"client{number}") for number in range(3)]
     work = [loop.create_task(client.work(KEYS, 1e9)) for client in clients]
     channels = [cluster.network.host("recorder").dial(f"m{number}:2379") for number in range(1, 10)]
     recorder = Recorder(channels, seed)
     recording = loop.create_task(recorder.run(2))
     await asyncio.sleep(6)
-    breaking = loop.create_task(faults(cluster))
+    breaking = loop.create_task(inject_faults(cluster))
     names = ["m1"]
     async with asyncio.timeout(3600):
         for number in range(2, 10):
@@ -82,20 +82,20 @@ async def scenario(seed: int) -> str:
     for name in names:
         if name not in cluster.members:
             cluster.boot(name)
-    await asyncio.wait_for(cluster.until_agreed(len(names)), 120)
+    await asyncio.wait_for(cluster.wait_for_agreement(len(names)), 120)
     recorder.stop()
-    assert problems(await recording) == []
+    assert find_violations(await recording) == []
     for task in work:
         task.cancel()
     for result in await asyncio.gather(*work, return_exceptions=True):
         assert isinstance(result, asyncio.CancelledError), result
-    await asyncio.wait_for(cluster.until_agreed(len(names)), 120)
+    await asyncio.wait_for(cluster.wait_for_agreement(len(names)), 120)
     steps = [step for client in clients for step in client.steps]
     assert len(steps) == len(set(steps)), "a step was acknowledged twice"
     for key in KEYS:
         final = await clients[0].read(key)
         assert all(number <= final for changed, number in steps if changed == key), f"steps of {key!r} are lost"
-    assert len({cluster.members[name].machine.hash(0) for name in names}) == 1, "members differ"
+    assert len({cluster.members[name].state_machine.hash_kv(0) for name in names}) == 1, "members differ"
     await cluster.close()
     assert len(steps) > 50
     return f"{len(steps)} steps, {cluster.boots} boots, {loop.time():.3f} s, {names}"

@@ -7,29 +7,29 @@ import asyncio
 import pytest
 
 from argosy.etcd.state import tokens
-from argosy.etcd.state.machine import Kind
+from argosy.etcd.state.machine import CommandKind
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
-from tests.unit.etcd.changing_cluster import CLUSTER, Changing, Operator
-from tests.unit.etcd.sim_cluster import Cluster, settled
-from tests.unit.etcd.users import SWITCH_ON
+from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
+from tests.unit.etcd.sim_cluster import Cluster, start_cluster
+from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 
 
 @scene(virtual_time)
 async def test_new_token_is_accepted_at_once_by_lagging_members() -> None:
-    cluster, client = await settled()
-    for kind, request in SWITCH_ON:
+    cluster, client = await start_cluster()
+    for kind, request in ENABLE_AUTH_COMMANDS:
         await cluster.members["m1"].propose(kind, request.SerializeToString())
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     put = pb.PutRequest(key=b"k").SerializeToString()
     watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k")).SerializeToString()
     for number in range(30):
         for path, request in (("KV/Put", put), ("Watch/Watch", watch), ("Maintenance/Status", b"")):
             token = f"{number}{path}"
-            login = users_pb2.Login(name="root", token=tokens.digest(token), revision=cluster_revision(cluster))
-            await cluster.members[cluster.leader()].propose(Kind.LOGIN, login.SerializeToString())
+            login = users_pb2.Login(name="root", token=tokens.hash_token(token), revision=cluster_revision(cluster))
+            await cluster.members[cluster.leader()].propose(CommandKind.LOGIN, login.SerializeToString())
             channel = client.channels[number % 3]
             if path == "Watch/Watch":
                 async for data in channel.stream(f"/etcdserverpb.{path}", request, metadata={"token": token}):
@@ -41,25 +41,25 @@ async def test_new_token_is_accepted_at_once_by_lagging_members() -> None:
 
 
 def cluster_revision(cluster: Cluster) -> int:
-    return cluster.members["m1"].machine.users.revision
+    return cluster.members["m1"].state_machine.users.revision
 
 
 @scene(virtual_time)
 async def test_root_promotes_a_learner_through_a_follower() -> None:
-    cluster = Changing(1, ("m1", "m2"))
-    await cluster.until_agreed(2)
+    cluster = ReconfigurableCluster(1, ("m1", "m2"))
+    await cluster.wait_for_agreement(2)
     await asyncio.sleep(6)
     operator = Operator(cluster, "operator")
     learner = pb.MemberAddRequest(peerURLs=["http://m3:2380"], isLearner=True)
-    assert not await operator.ask("MemberAdd", learner.SerializeToString())
+    assert not await operator.try_call("MemberAdd", learner.SerializeToString())
     promotion = pb.MemberPromoteRequest(ID=(await operator.members())["m3"].ID).SerializeToString()
-    cluster.known["m3"] = ("m1", "m2", "m3")
+    cluster.initial_clusters["m3"] = ("m1", "m2", "m3")
     cluster.boot("m3")
-    await cluster.until_agreed(3)
-    for kind, request in SWITCH_ON:
+    await cluster.wait_for_agreement(3)
+    for kind, request in ENABLE_AUTH_COMMANDS:
         await cluster.members["m1"].propose(kind, request.SerializeToString())
-    login = users_pb2.Login(name="root", token=tokens.digest("t"), revision=cluster_revision(cluster))
-    await cluster.members["m1"].propose(Kind.LOGIN, login.SerializeToString())
+    login = users_pb2.Login(name="root", token=tokens.hash_token("t"), revision=cluster_revision(cluster))
+    await cluster.members["m1"].propose(CommandKind.LOGIN, login.SerializeToString())
     await asyncio.sleep(6)
     follower = operator.channel("m2" if cluster.leader() == "m1" else "m1")
     with pytest.raises(RpcError, match="user name is empty"):

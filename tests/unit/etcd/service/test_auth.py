@@ -7,23 +7,23 @@ from pathlib import Path
 
 import pytest
 
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.member import Member
-from argosy.etcd.state.machine import Kind
+from argosy.etcd.state.machine import CommandKind
 from argosy.host import SeededRng, real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.memory import MemoryNetwork
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from argosy.wire.rpc import Channel, RpcError, Tls, wait_ready
 from tests.scene import real_time, scene, virtual_time
 from tests.stored.write_users import ADDRESS, config
-from tests.unit.etcd.sim_cluster import NAMES, settled
-from tests.unit.etcd.users import SWITCH_ON
+from tests.unit.etcd.sim_cluster import NAMES, start_cluster
+from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 
 
-async def switch_on(channel: Channel, *names: str) -> None:
+async def enable_auth(channel: Channel, *names: str) -> None:
     """Add users with the password `a secret` and the role `root`, then enable authentication."""
     for name in names:
         for method, request in (
@@ -40,10 +40,10 @@ async def put(channel: Channel) -> None:
 
 @scene(real_time, 60)
 async def test_client_certificate_identifies_the_user() -> None:
-    authority = Authority.create("ca", real_host())
+    authority = CertificateAuthority.create("ca", real_host())
     own = authority.issue("store", hosts=["127.0.0.1"], server=True)
     network = Http2Network()
-    store = LocalStore(real_host())
+    store = InProcessEtcd(real_host())
     trusted = Tls(authority.certificate, own.certificate, own.key)
     server = await network.serve("127.0.0.1:0", store.methods(), trusted)
     clients = {name: authority.issue(name, hosts=[]) for name in ("root", "nobody")}
@@ -51,7 +51,7 @@ async def test_client_certificate_identifies_the_user() -> None:
         name: network.dial(server.address, Tls(authority.certificate, one.certificate, one.key))
         for name, one in clients.items()
     }
-    await switch_on(channels["nobody"], "root")
+    await enable_auth(channels["nobody"], "root")
     await put(channels["root"])
     with pytest.raises(RpcError, match="permission denied"):
         await put(channels["nobody"])
@@ -68,11 +68,11 @@ async def test_neither_passwords_nor_tokens_are_on_disk(*, tmp_path: Path) -> No
     running = asyncio.ensure_future(member.run())
     channel = network.host("client").dial(ADDRESS)
     await wait_ready(channel, "/etcdserverpb.Auth/AuthStatus", b"", timeout_s=20)
-    await switch_on(channel, "root")
+    await enable_auth(channel, "root")
     request = pb.AuthenticateRequest(name="root", password="a secret").SerializeToString()
     answer = await channel.unary("/etcdserverpb.Auth/Authenticate", request, timeout_s=10)
     token = pb.AuthenticateResponse.FromString(answer).token
-    while not member._snapshots.is_extended:
+    while not member._snapshots.has_extended_format:
         await asyncio.sleep(0.05)
     member.stop()
     await running
@@ -83,17 +83,19 @@ async def test_neither_passwords_nor_tokens_are_on_disk(*, tmp_path: Path) -> No
 
 @scene(virtual_time)
 async def test_lagging_member_does_not_reject_writes_by_stale_auth_rules() -> None:
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     store = cluster.members[cluster.leader()]
-    for kind, request in SWITCH_ON:
+    for kind, request in ENABLE_AUTH_COMMANDS:
         await store.propose(kind, request.SerializeToString())
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     late = next(name for name in NAMES if name != cluster.leader())
     channel = client.channels[NAMES.index(late)]
     with pytest.raises(RpcError, match="user name is empty"):
         await put(channel)
     cluster.network.set_latency(cluster.leader(), late, 0.05)
-    await store.propose(Kind.AS_USER, users_pb2.AsUser(name="root", kind=Kind.AUTH_DISABLE).SerializeToString())
-    assert cluster.members[late].machine.users.enabled
+    await store.propose(
+        CommandKind.AS_USER, users_pb2.AsUser(name="root", kind=CommandKind.AUTH_DISABLE).SerializeToString()
+    )
+    assert cluster.members[late].state_machine.users.enabled
     await put(channel)
     await cluster.close()

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from argosy.etcd.config import Limits
-from argosy.etcd.local import LocalStore
+from argosy.etcd.config import RequestLimits
+from argosy.etcd.local import InProcessEtcd
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
-from tests.unit.etcd.users import SWITCH_ON
+from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 
 PUT = pb.PutRequest(key=b"k", value=b"v")
 CALLS = {
@@ -20,47 +20,47 @@ CALLS = {
     "txn": pb.TxnRequest(success=[pb.RequestOp(request_put=PUT)]),
     "range": pb.RangeRequest(key=b"k"),
 }
-LED = {"hasleader": "true"}
+REQUIRE_LEADER = {"hasleader": "true"}
 
 
-def no_leader(store: LocalStore) -> None:
+def no_leader(store: InProcessEtcd) -> None:
     store.leader_id = lambda: 0  # type: ignore[method-assign]
 
 
-def learner(store: LocalStore) -> None:
+def learner(store: InProcessEtcd) -> None:
     store.is_learner = lambda: True  # type: ignore[method-assign]
 
 
-def users(store: LocalStore) -> None:
-    for kind, request in SWITCH_ON:
+def users(store: InProcessEtcd) -> None:
+    for kind, request in ENABLE_AUTH_COMMANDS:
         store.apply(kind, request.SerializeToString())
 
 
-def no_space(store: LocalStore) -> None:
-    store.machine.alarms[1, int(pb.NOSPACE)] = None
+def no_space(store: InProcessEtcd) -> None:
+    store.state_machine.alarms[1, int(pb.NOSPACE)] = None
 
 
-def corrupt(store: LocalStore) -> None:
-    store.machine.alarms[1, int(pb.CORRUPT)] = None
+def corrupt(store: InProcessEtcd) -> None:
+    store.state_machine.alarms[1, int(pb.CORRUPT)] = None
 
 
-def small_limit(store: LocalStore) -> None:
-    store.limits = Limits(request_bytes=3)
+def small_limit(store: InProcessEtcd) -> None:
+    store.limits = RequestLimits(request_bytes=3)
 
 
-def few_operations(store: LocalStore) -> None:
-    store.limits = Limits(txn_ops=1)
+def few_operations(store: InProcessEtcd) -> None:
+    store.limits = RequestLimits(txn_ops=1)
 
 
-def takes(store: LocalStore, method: str, request: bytes) -> bool:
+def fast_path_accepts(store: InProcessEtcd, method: str, request: bytes) -> bool:
     answer: Any = SimpleNamespace(set_result=lambda _: None, set_exception=lambda _: None)
-    return store.methods().direct[f"/etcdserverpb.KV/{method.title()}"](request, LED, answer)
+    return store.methods().direct[f"/etcdserverpb.KV/{method.title()}"](request, REQUIRE_LEADER, answer)
 
 
 @pytest.mark.parametrize("method", CALLS)
 def test_fast_path_handles_ordinary_requests(method: str) -> None:
-    store = LocalStore(real_host())
-    assert takes(store, method, CALLS[method].SerializeToString())
+    store = InProcessEtcd(real_host())
+    assert fast_path_accepts(store, method, CALLS[method].SerializeToString())
 
 
 @pytest.mark.parametrize(
@@ -72,18 +72,18 @@ def test_fast_path_handles_ordinary_requests(method: str) -> None:
     ],
 )
 def test_fast_path_declines_when_the_store_is_in_a_special_state(
-    method: str, unusual: Callable[[LocalStore], None]
+    method: str, unusual: Callable[[InProcessEtcd], None]
 ) -> None:
-    store = LocalStore(real_host())
+    store = InProcessEtcd(real_host())
     unusual(store)
-    revision = store.machine.history.revision
-    assert not takes(store, method, CALLS[method].SerializeToString())
-    assert store.machine.history.revision == revision
+    revision = store.state_machine.history.revision
+    assert not fast_path_accepts(store, method, CALLS[method].SerializeToString())
+    assert store.state_machine.history.revision == revision
 
 
 @pytest.mark.parametrize("method", CALLS)
 @pytest.mark.parametrize("request_", [b"\xff", b""])
 def test_fast_path_declines_invalid_requests(method: str, request_: bytes) -> None:
     """The request either has no key or is not valid protobuf."""
-    store = LocalStore(real_host())
-    assert not takes(store, method, request_)
+    store = InProcessEtcd(real_host())
+    assert not fast_path_accepts(store, method, request_)

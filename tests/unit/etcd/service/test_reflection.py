@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from argosy.pb import POOL, health_pb2, reflection_pb2
 from tests.scene import real_time, scene
-from tests.unit.etcd.served_store import served
+from tests.unit.etcd.served_store import serve_local_etcd
 
 
 @scene(real_time, 30)
 async def test_grpc_health_check_and_reflection_are_served() -> None:
-    async with served() as (_, channel, _):
+    async with serve_local_etcd() as (_, channel, _):
         answer = await channel.unary("/grpc.health.v1.Health/Check", b"")
         assert health_pb2.HealthCheckResponse.FromString(answer).status == health_pb2.HealthCheckResponse.SERVING
 

@@ -8,7 +8,7 @@ import pytest
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, RpcError
 from tests.scene import scene, virtual_time
-from tests.unit.etcd.sim_cluster import NAMES, settled
+from tests.unit.etcd.sim_cluster import NAMES, start_cluster
 
 WATCH = "/etcdserverpb.Watch/Watch"
 KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive"
@@ -38,7 +38,7 @@ async def _end(channel: Channel, method: str, request: bytes, metadata: dict[str
 @scene(virtual_time)
 async def test_streams_that_require_a_leader_end_within_five_seconds_of_its_loss(*, loss: str) -> None:
     loop = asyncio.get_running_loop()
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     leader = cluster.leader()
     name = leader if loss == "leader cut off" else next(one for one in NAMES if one != leader)
     channel = client.channels[NAMES.index(name)]
@@ -69,7 +69,7 @@ async def test_streams_that_require_a_leader_end_within_five_seconds_of_its_loss
 @scene(virtual_time)
 async def test_leader_election_does_not_end_streams() -> None:
     loop = asyncio.get_running_loop()
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     leader = cluster.leader()
     name = next(one for one in NAMES if one != leader)
     stream = loop.create_task(_end(client.channels[NAMES.index(name)], WATCH, CREATE, REQUIRED))
@@ -85,7 +85,7 @@ async def test_leader_election_does_not_end_streams() -> None:
 async def test_stopping_member_ends_its_streams_with_unavailable() -> None:
     """etcd's clients treat a clean end or any other code as final, and would not try another member."""
     loop = asyncio.get_running_loop()
-    cluster, client = await settled()
+    cluster, client = await start_cluster()
     channel = client.channels[0]
     ends = [
         loop.create_task(_end(channel, method, request, metadata))

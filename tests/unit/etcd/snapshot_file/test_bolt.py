@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.etcd.snapshot_file import bolt
-from argosy.etcd.snapshot_file.bolt_reader import BoltReader, NotBolt
+from argosy.etcd.snapshot_file.bolt_reader import BoltReader, InvalidBoltFileError
 from argosy.etcd.snapshot_file.bolt_writer import BoltWriter, Bucket
 from argosy.host import File
 from tests.sim.virtual import SimDisk
@@ -19,9 +19,9 @@ PAIRS = {b"%05d" % number: b"value" * (number % 50) for number in range(2000)}
 def encoded(model: dict[bytes, dict[bytes, bytes]]) -> bytes:
     buckets = [Bucket(name, lambda pairs=pairs: sorted(pairs.items())) for name, pairs in sorted(model.items())]
     writer = BoltWriter(buckets)
-    for _ in writer.measure():
+    for _ in writer.compute_layout():
         pass
-    data = b"".join(writer.pages())
+    data = b"".join(writer.iter_pages())
     assert len(data) == writer.size_bytes
     return data
 
@@ -34,8 +34,8 @@ def file_of(data: bytes) -> File:
 
 def read(data: bytes, names: list[bytes]) -> dict[bytes, dict[bytes, bytes]]:
     reader = BoltReader(file_of(data), len(data))
-    found = {name: list(reader.bucket(name)) for name in names}
-    assert {name: reader.last(name) for name in names} == {
+    found = {name: list(reader.iter_bucket(name)) for name in names}
+    assert {name: reader.last_key(name) for name in names} == {
         name: pairs[-1][0] if pairs else None for name, pairs in found.items()
     }
     return {name: dict(pairs) for name, pairs in found.items()}
@@ -63,7 +63,7 @@ def test_meta_page_matches_the_bbolt_layout() -> None:
 def test_truncated_file_is_rejected_at_any_length() -> None:
     data = encoded({b"key": PAIRS})
     for size in [*range(0, len(data), 3001), len(data) - 1]:
-        with pytest.raises(NotBolt, match=r"truncated|not a bbolt file"):
+        with pytest.raises(InvalidBoltFileError, match=r"truncated|not a bbolt file"):
             read(data[:size], [b"key"])
 
 
@@ -76,7 +76,7 @@ def test_corrupt_file_is_rejected_or_read_without_crashing(data: st.DataObject) 
         whole[page * bolt.PAGE_BYTES + place] = data.draw(st.integers(0, 255))
     try:
         read(bytes(whole), [b"key"])
-    except NotBolt:
+    except InvalidBoltFileError:
         pass
 
 
@@ -85,16 +85,16 @@ def test_file_is_readable_with_one_corrupt_meta_page_but_not_two() -> None:
     data[20] ^= 1
     assert read(bytes(data), [b"key"]) == {b"key": PAIRS}
     data[bolt.PAGE_BYTES + 20] ^= 1
-    with pytest.raises(NotBolt, match="it is not a bbolt file"):
+    with pytest.raises(InvalidBoltFileError, match="it is not a bbolt file"):
         read(bytes(data), [b"key"])
 
 
 def test_bucket_changed_between_write_passes_raises() -> None:
     pairs = dict(PAIRS)
     writer = BoltWriter([Bucket(b"key", lambda: sorted(pairs.items()))])
-    for _ in writer.measure():
+    for _ in writer.compute_layout():
         pass
     for number in range(500):
         del pairs[b"%05d" % number]
     with pytest.raises(ValueError, match="bucket key has changed"):
-        list(writer.pages())
+        list(writer.iter_pages())

@@ -11,4 +11,4 @@ from argosy.pb import etcd_pb2 as pb
 @pytest.mark.parametrize("bits", range(0, 63, 7))
 def test_numbers_are_encoded_as_protobuf_does(bits: int) -> None:
     for number in (1 << bits, (2 << bits) - 1, (1 << bits) - 1 or 1):
-        assert b"\x18" + protobuf.varint(number) == pb.ResponseHeader(revision=number).SerializeToString()
+        assert b"\x18" + protobuf.encode_varint(number) == pb.ResponseHeader(revision=number).SerializeToString()

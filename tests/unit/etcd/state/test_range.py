@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from argosy.etcd.state.machine import Kind, Machine
+from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.pb import etcd_pb2 as pb
 
 
 def test_range_response_is_truncated_to_limit_bytes() -> None:
-    machine = Machine()
+    machine = StateMachine()
     for number in range(10):
         put = pb.PutRequest(key=b"k%d" % number, value=bytes(1000 if number else 9000))
-        machine.apply(Kind.PUT, put.SerializeToString())
+        machine.apply(CommandKind.PUT, put.SerializeToString())
 
     def read(**options: int) -> tuple[int, bool, int]:
         answer = machine.range(pb.RangeRequest(key=b"k", range_end=b"l", **options))  # type: ignore[arg-type]

@@ -21,7 +21,7 @@ def test_range_index_matches_a_linear_search(ranges: list[tuple[bytes, bytes]], 
     left = distinct - set(gone)
     for key in {bound for pair in distinct for bound in pair if bound is not None} | {b"", b"\xff\xff"}:
         expected = {(low, high) for low, high in left if low <= key and (high is None or key < high)}
-        assert set(index.find(key)) == expected
+        assert set(index.find_containing(key)) == expected
     for one in left:
         index.remove(*one, one)
     assert len(index) == 1, "nothing is left behind"

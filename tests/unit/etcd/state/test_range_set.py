@@ -24,4 +24,4 @@ def test_range_set_containment_matches_a_per_key_check(held: list[tuple[bytes, b
     expected = all(within(key, held) for key in keys if within(key, [asked]))
     if end is None:
         expected = expected and any(until is None for _, until in held)
-    assert RangeSet(held).contain(start, end) == expected
+    assert RangeSet(held).contains_range(start, end) == expected

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.etcd.state.sorted_keys import CHUNK_KEYS, SortedKeys
+from argosy.etcd.state.sorted_keys import MAX_KEYS_PER_CHUNK, SortedKeys
 from argosy.host import SeededRng
 
 
@@ -14,8 +14,8 @@ def test_sorted_keys_are_a_sorted_list(seed: int) -> None:
     rng = SeededRng(seed)
     found: set[bytes] = set()
     ours = SortedKeys()
-    for _ in range(3 * CHUNK_KEYS):
-        key = b"%d" % rng.randrange(4 * CHUNK_KEYS)
+    for _ in range(3 * MAX_KEYS_PER_CHUNK):
+        key = b"%d" % rng.randrange(4 * MAX_KEYS_PER_CHUNK)
         if key in found and rng.random() < 0.4:
             found.remove(key)
             ours.remove(key)
@@ -25,5 +25,5 @@ def test_sorted_keys_are_a_sorted_list(seed: int) -> None:
     start, end = b"%d" % rng.randrange(9999), b"%d" % rng.randrange(9999)
     for low, high in ((start, end), (start, None), (b"", b"")):
         expected = sorted(key for key in found if key >= low and (high is None or key < high))
-        assert list(ours.between(low, high)) == expected and ours.count(low, high) == len(expected)
+        assert list(ours.iter_range(low, high)) == expected and ours.count(low, high) == len(expected)
     assert len(ours) == len(found) and all(key in ours for key in list(found)[:50]) and b"x" not in ours

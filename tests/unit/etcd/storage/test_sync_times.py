@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.etcd.storage.sync_times import SyncTimes
+from argosy.etcd.storage.sync_times import WalLatencyMetrics
 
 
 def test_commit_duration_includes_queue_wait_and_fsync() -> None:
@@ -15,9 +15,9 @@ def test_commit_duration_includes_queue_wait_and_fsync() -> None:
         monotonic = now
 
     clock = Clock()
-    times = SyncTimes(clock)
+    times = WalLatencyMetrics(clock)
     waiting = []
-    submit = times.timed(lambda work, done: waiting.append((work, done)))
+    submit = times.instrument(lambda work, done: waiting.append((work, done)))
     told: list[BaseException | None] = []
     submit(lambda: setattr(clock, "seconds", clock.seconds + 0.25), told.append)
     clock.seconds += 1
@@ -25,5 +25,5 @@ def test_commit_duration_includes_queue_wait_and_fsync() -> None:
     work()
     done(None)
     assert told == [None]
-    assert [total for _, _, total in times.syncs.rows()] == [0.25]
-    assert [total for _, _, total in times.commits.rows()] == [1.25]
+    assert [total for _, _, total in times.fsync_latency.rows()] == [0.25]
+    assert [total for _, _, total in times.commit_latency.rows()] == [1.25]

@@ -2,13 +2,13 @@
 
 import pytest
 
-from argosy.node_agent.eviction.storage_limits import StorageUsage, overuse
+from argosy.node_agent.eviction.storage_limits import StorageUsage, find_exceeded_limit
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 
-def limited(*limits: str, **spec: object) -> JsonObject:
+def pod_with_storage_limits(*limits: str, **spec: object) -> JsonObject:
     containers = [
         {"name": name, "image": "busybox:1", "resources": {"limits": {"ephemeral-storage": limit}} if limit else {}}
         for name, limit in zip(("main", "other"), limits, strict=False)
@@ -32,33 +32,33 @@ SIZED = [
             StorageUsage({"v": (1 << 20) + 1}),
             'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ',
         ),
-        (limited("2Mi", "2Mi"), StorageUsage({}, {"main": 1 << 20, "other": 1 << 20}), ""),
+        (pod_with_storage_limits("2Mi", "2Mi"), StorageUsage({}, {"main": 1 << 20, "other": 1 << 20}), ""),
         (
-            limited("2Mi", "2Mi"),
+            pod_with_storage_limits("2Mi", "2Mi"),
             StorageUsage({}, {"main": (2 << 20) + 1, "other": 1}),
             'Container main exceeded its local ephemeral storage limit "2Mi". ',
         ),
         (
-            limited("1Mi", ""),
+            pod_with_storage_limits("1Mi", ""),
             StorageUsage({"v": 1 << 20}, {"other": 1}),
             "Pod ephemeral local storage usage exceeds the total limit of containers 1Mi. ",
         ),
     ],
 )
 def test_overuse(pod: JsonObject, usage: StorageUsage, wanted: str) -> None:
-    signal, why = overuse(pod, usage)
+    signal, why = find_exceeded_limit(pod, usage)
     assert why == wanted
     assert bool(signal) == bool(wanted)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_pod_that_fills_its_volume_is_evicted(world: World) -> None:
     pod = make_pod(volumes=SIZED, annotations={"fake.argosy.dev/stop-after-s": "1000"})
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     change = {"metadata": {"annotations": {"fake.argosy.dev/uses-bytes.v": str(2 << 20)}}}
     world.api.change("pods", "default/web", change)
-    await world.until(lambda: world.status("default/web").get("phase") == "Failed", limit_s=20)
+    await world.wait_until(lambda: world.status("default/web").get("phase") == "Failed", limit_s=20)
     status = world.status("default/web")
     message = 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". '
     assert (status["reason"], status["message"]) == ("Evicted", message)
@@ -67,10 +67,10 @@ async def test_a_pod_that_fills_its_volume_is_evicted(world: World) -> None:
     assert world.container("default/web")["state"]["terminated"]["exitCode"] == 137
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_critical_pod_stays_whatever_it_uses(world: World) -> None:
     uses = {"fake.argosy.dev/uses-bytes.v": str(2 << 20)}
     world.api.put("pods", make_pod("system", volumes=SIZED, annotations=uses, priority=2_000_000_000))
     world.api.put("pods", make_pod("plain", volumes=SIZED, annotations=uses))
-    await world.until(lambda: world.status("default/plain").get("reason") == "Evicted")
+    await world.wait_until(lambda: world.status("default/plain").get("reason") == "Evicted")
     assert world.status("default/system")["phase"] == "Running"

@@ -6,8 +6,8 @@ import asyncio
 from types import SimpleNamespace
 
 from argosy.daemon.status_server import MAX_CONNECTIONS, StatusRequest
-from argosy.node_agent.hollow.hollow_server import AddressBlock, HollowServer, by_address
-from tests.clock import HandClock
+from argosy.node_agent.hollow.hollow_server import AddressBlock, HollowServer, build_kubelet_lookup
+from tests.clock import ManualClock
 from tests.scene import real_time, scene
 
 NO_API = SimpleNamespace(tokenreviews=None, subjectaccessreviews=None)
@@ -16,11 +16,11 @@ NODES = {0: ("hollow-1", SimpleNamespace), 255: ("hollow-256", lambda: None)}
 
 @scene(real_time)
 async def test_request_is_routed_to_the_powered_on_node_at_its_address():
-    agents = by_address("10.77.16.1", NODES)
+    agents = build_kubelet_lookup("10.77.16.1", NODES)
     assert agents("10.77.17.0") == ("hollow-256", None)
-    server = HollowServer(AddressBlock("10.77.16.1", 256), 10250, lambda: None, agents, NO_API, HandClock())
+    server = HollowServer(AddressBlock("10.77.16.1", 256), 10250, lambda: None, agents, NO_API, ManualClock())
     codes = {
-        address: (await server.answer(StatusRequest("/metrics", address=address))).code
+        address: (await server.handle_request(StatusRequest("/metrics", local_address=address))).code
         for address in ("10.77.16.1", "10.77.17.0", "10.77.16.2")
     }
     assert codes == {"10.77.16.1": 401, "10.77.17.0": 503, "10.77.16.2": 404}
@@ -28,8 +28,8 @@ async def test_request_is_routed_to_the_powered_on_node_at_its_address():
 
 @scene(real_time)
 async def test_a_collector_may_keep_a_connection_to_each_node(*, monkeypatch):
-    count, agents = 2 * MAX_CONNECTIONS, by_address("127.0.0.1", NODES)
-    server = HollowServer(AddressBlock("127.0.0.1", count), 0, lambda: None, agents, NO_API, HandClock()).server
+    count, agents = 2 * MAX_CONNECTIONS, build_kubelet_lookup("127.0.0.1", NODES)
+    server = HollowServer(AddressBlock("127.0.0.1", count), 0, lambda: None, agents, NO_API, ManualClock()).server
     monkeypatch.setattr(server, "_address", "127.0.0.1:0")
     serving, kept = asyncio.create_task(server.run()), []
     try:

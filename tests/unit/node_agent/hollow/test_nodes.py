@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from argosy.host import SeededRng
-from argosy.node_agent.hollow.nodes import Config, lifetime_s, run
+from argosy.node_agent.hollow.nodes import Config, container_lifetime_s, run
 from argosy.objects import conditions, meta, storage
 from argosy.wire.memory import MemoryNetwork
 from tests.scene import scene
@@ -20,13 +20,13 @@ CONFIG = Config(
 DOWN = "fake.argosy.dev/down"
 
 
-async def until(what: Callable[[], Any], limit_s: float = 60.0) -> None:
+async def wait_until(what: Callable[[], Any], limit_s: float = 60.0) -> None:
     async with asyncio.timeout(limit_s):
         while not what():  # virtual time
             await asyncio.sleep(0.05)
 
 
-def play(scene: Callable[[NodeApi], Awaitable[None]]) -> None:
+def run_with_hollow_nodes(scene: Callable[[NodeApi], Awaitable[None]]) -> None:
     """Run `scene` with three nodes that are Ready, in virtual time."""
 
     async def main() -> None:
@@ -35,7 +35,9 @@ def play(scene: Callable[[NodeApi], Awaitable[None]]) -> None:
         client = await api.client(MemoryNetwork(SeededRng(1)).host("hollow"))
         running = asyncio.get_running_loop().create_task(run(CONFIG, host, client))
         try:
-            await until(lambda: len([node for node in api.all("nodes") if conditions.is_true(node, "Ready")]) == 3)
+            await wait_until(
+                lambda: len([node for node in api.all("nodes") if conditions.is_true(node, "Ready")]) == 3
+            )
             await scene(api)
         finally:
             running.cancel()
@@ -48,7 +50,7 @@ def phase(api: NodeApi, name: str) -> str:
     return str(meta.status(api.one("pods", f"default/{name}") or {}).get("phase"))
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_nodes_are_what_the_command_line_says(api: NodeApi) -> None:
     nodes = {meta.name(node): node for node in api.all("nodes")}
     assert sorted(nodes) == ["hollow-1", "hollow-2", "hollow-3"]
@@ -58,33 +60,33 @@ async def test_nodes_are_what_the_command_line_says(api: NodeApi) -> None:
     assert last["spec"]["taints"] == [{"key": "of", "value": "mine", "effect": "NoSchedule"}]
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_each_hollow_node_runs_its_own_pods(api: NodeApi) -> None:
     for number in (1, 2, 3):
         api.put("pods", make_pod(f"web-{number}", nodeName=f"hollow-{number}"))
-    await until(lambda: all(phase(api, f"web-{number}") == "Running" for number in (1, 2, 3)))
+    await wait_until(lambda: all(phase(api, f"web-{number}") == "Running" for number in (1, 2, 3)))
     ips = [meta.status(pod)["hostIP"] for pod in api.all("pods")]
     assert sorted(ips) == ["10.77.16.255", "10.77.17.0", "10.77.17.1"]
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_pods_that_must_not_be_root_run_too(api: NodeApi) -> None:
     api.put("pods", make_pod("web", nodeName="hollow-1", securityContext={"runAsNonRoot": True}))
-    await until(lambda: phase(api, "web") == "Running")
+    await wait_until(lambda: phase(api, "web") == "Running")
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_hollow_nodes_share_one_watch_per_resource(api: NodeApi) -> None:
     assert api.lists == 5, "pods, nodes, services, claims and volumes"
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_a_node_without_power_renews_nothing_and_comes_back(api: NodeApi) -> None:
     def renewals(node: str) -> int:
         return len([call for call in api.calls if call[1] == "leases" and call[2].endswith(f"/{node}")])
 
     api.put("pods", make_pod("web", nodeName="hollow-1"))
-    await until(lambda: phase(api, "web") == "Running")
+    await wait_until(lambda: phase(api, "web") == "Running")
     api.change("nodes", "hollow-1", {"metadata": {"annotations": {DOWN: "true"}}})
     await asyncio.sleep(5)
     off, other = renewals("hollow-1"), renewals("hollow-2")
@@ -92,8 +94,8 @@ async def test_a_node_without_power_renews_nothing_and_comes_back(api: NodeApi) 
     assert renewals("hollow-1") == off
     assert renewals("hollow-2") > other
     api.change("nodes", "hollow-1", {"metadata": {"annotations": {DOWN: None}}})
-    await until(lambda: renewals("hollow-1") > off)
-    await until(lambda: api.all("pods")[0]["status"]["containerStatuses"][0]["restartCount"] == 1)
+    await wait_until(lambda: renewals("hollow-1") > off)
+    await wait_until(lambda: api.all("pods")[0]["status"]["containerStatuses"][0]["restartCount"] == 1)
 
 
 INIT = {"name": "init", "image": "busybox:1"}
@@ -107,22 +109,22 @@ INIT = {"name": "init", "image": "busybox:1"}
 def test_only_job_and_init_containers_exit(restart: str, container: str, expected: float | None) -> None:
     """Long-running containers and sidecars keep running."""
     pod = make_pod(restartPolicy=restart, initContainers=[INIT, {**INIT, "name": "side", "restartPolicy": "Always"}])
-    assert lifetime_s(pod, container, 2.0) == expected
+    assert container_lifetime_s(pod, container, 2.0) == expected
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_invalid_annotation_is_reported_in_pod_status(api: NodeApi) -> None:
     api.put("pods", make_pod("web", nodeName="hollow-1", annotations={"fake.argosy.dev/exit-after-s": "soon"}))
-    await until(lambda: meta.status(api.one("pods", "default/web") or {}).get("containerStatuses"))
-    await until(lambda: "'soon' is not a number" in str(api.one("pods", "default/web")))
+    await wait_until(lambda: meta.status(api.one("pods", "default/web") or {}).get("containerStatuses"))
+    await wait_until(lambda: "'soon' is not a number" in str(api.one("pods", "default/web")))
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_a_job_ends(api: NodeApi) -> None:
     api.put("pods", make_pod("sums", nodeName="hollow-2", restartPolicy="Never"))
-    await until(lambda: phase(api, "sums") == "Succeeded")
+    await wait_until(lambda: phase(api, "sums") == "Succeeded")
 
 
-@scene(play)
+@scene(run_with_hollow_nodes)
 async def test_no_driver_is_asked_to_attach_volumes_to_a_hollow_node(api: NodeApi) -> None:
-    assert not any(storage.CONTROLLER_ATTACHES in meta.annotations(node) for node in api.all("nodes"))
+    assert not any(storage.CONTROLLER_ATTACH_ANNOTATION in meta.annotations(node) for node in api.all("nodes"))

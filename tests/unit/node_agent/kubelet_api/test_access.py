@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.node_agent.kubelet_api.access import Access, subresources
+from argosy.node_agent.kubelet_api.access import AccessChecker, subresources_for_path
 from argosy.objects import errors
-from tests.clock import HandClock
+from tests.clock import ManualClock
 from tests.scene import real_time, scene
 
 PROMETHEUS = "system:serviceaccount:monitoring:prometheus"
@@ -52,19 +52,19 @@ class Api:
     ],
 )
 def test_each_path_is_a_subresource_of_the_node(path, wanted):
-    assert subresources(path) == wanted
+    assert subresources_for_path(path) == wanted
 
 
 @scene(real_time)
 async def test_token_is_authorized_only_for_its_subresources():
     api = Api("metrics")
-    access = Access("node-1", HandClock(), api)
-    assert await access.refusal(None, "Bearer t", "GET", "/metrics/cadvisor") is None
-    assert await access.refusal(None, "Bearer t", "GET", "/pods") == (
+    access = AccessChecker("node-1", ManualClock(), api)
+    assert await access.check_request(None, "Bearer t", "GET", "/metrics/cadvisor") is None
+    assert await access.check_request(None, "Bearer t", "GET", "/pods") == (
         403,
         f"Forbidden (user={PROMETHEUS}, verb=get, resource=nodes, subresource(s)=[pods proxy])",
     )
-    code, text = await access.refusal(None, "Bearer t", "POST", "/exec/default/web/main")
+    code, text = await access.check_request(None, "Bearer t", "POST", "/exec/default/web/main")
     assert (code, text) == (
         403,
         f"Forbidden (user={PROMETHEUS}, verb=create, resource=nodes, subresource(s)=[proxy])",
@@ -80,26 +80,28 @@ async def test_token_is_authorized_only_for_its_subresources():
 
 @scene(real_time)
 async def test_anonymous_requests_get_401():
-    access = Access("node-1", HandClock(), Api("metrics"))
+    access = AccessChecker("node-1", ManualClock(), Api("metrics"))
     for authorization in ("", "Bearer ", "Bearer stolen", "Basic t"):
-        assert await access.refusal(None, authorization, "GET", "/metrics") == (401, "Unauthorized")
+        assert await access.check_request(None, authorization, "GET", "/metrics") == (401, "Unauthorized")
 
 
 @scene(real_time)
 async def test_only_admins_are_authorized_while_the_api_server_is_down():
-    for access in (Access("node-1", HandClock(), Api(away=True)), Access("node-1", HandClock())):
-        assert await access.refusal(ADMINISTRATOR, "", "POST", "/exec/default/web/main") is None
-        assert await access.refusal(None, "Bearer t", "GET", "/metrics") == (401, "Unauthorized")
-    assert await Access("node-1", HandClock(), Api(away=True)).refusal(STRANGER, "", "GET", "/metrics") == (
+    for access in (AccessChecker("node-1", ManualClock(), Api(away=True)), AccessChecker("node-1", ManualClock())):
+        assert await access.check_request(ADMINISTRATOR, "", "POST", "/exec/default/web/main") is None
+        assert await access.check_request(None, "Bearer t", "GET", "/metrics") == (401, "Unauthorized")
+    assert await AccessChecker("node-1", ManualClock(), Api(away=True)).check_request(
+        STRANGER, "", "GET", "/metrics"
+    ) == (
         500,
         "Authorization error (user=jane, verb=get, resource=nodes, subresource=metrics)",
     )
-    assert (await Access("node-1", HandClock()).refusal(STRANGER, "", "GET", "/metrics"))[0] == 403
+    assert (await AccessChecker("node-1", ManualClock()).check_request(STRANGER, "", "GET", "/metrics"))[0] == 403
 
 
 @scene(real_time)
 async def test_the_api_server_is_let_in_without_being_an_administrator():
-    access = Access("node-1", HandClock(), Api(away=True))
+    access = AccessChecker("node-1", ManualClock(), Api(away=True))
     server = {"subject": ((("commonName", "kube-apiserver-kubelet-client"),),)}
-    assert await access.refusal(server, "", "POST", "/exec/default/web/main") is None
-    assert (await access.refusal(STRANGER, "", "POST", "/exec/default/web/main"))[0] == 500
+    assert await access.check_request(server, "", "POST", "/exec/default/web/main") is None
+    assert (await access.check_request(STRANGER, "", "POST", "/exec/default/web/main"))[0] == 500

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from argosy.daemon.exposition import text
-from argosy.node_agent.kubelet_api.cadvisor import families
+from argosy.daemon.exposition import render_body
+from argosy.node_agent.kubelet_api.cadvisor import metric_families
 from argosy.node_agent.node.node_status import SystemInfo
-from tests.unit.node_agent.kubelet_api.known_usage import AT, FOUND
+from tests.unit.node_agent.kubelet_api.known_usage import NODE_USAGE, SAMPLE_TIME_S
 
 
-def samples(found=FOUND):
-    body = text(families(found, 2.0, 4096, SystemInfo(machine_id="m"))).decode()
+def samples(found=NODE_USAGE):
+    body = render_body(metric_families(found, 2.0, 4096, SystemInfo(machine_id="m"))).decode()
     return {
         (item.name, item.labels.get("id", ""), item.labels.get("device", "")): item
         for family in text_string_to_metric_families(body)
@@ -22,7 +22,7 @@ def samples(found=FOUND):
 def test_every_group_has_the_labels_that_rules_join_on():
     found = samples()
     main = found["container_cpu_usage_seconds_total", "/p/u1/c1", ""]
-    assert (main.value, main.timestamp) == (1.0, AT)
+    assert (main.value, main.timestamp) == (1.0, SAMPLE_TIME_S)
     assert main.labels == {
         "container": "main",
         "cpu": "total",

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.apiserver.edges.streaming import node as nodes
+from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.node_agent.kubelet_api import container_lookup
 from argosy.objects.errors import ApiError
 from tests.scene import scene
-from tests.unit.log_lines import line
+from tests.unit.log_lines import cri_log_line
 from tests.unit.stream_path import stream_path
 
 
@@ -20,10 +20,10 @@ from tests.unit.stream_path import stream_path
 async def test_lookup_waits_for_a_new_kubelet_to_learn_its_pods(
     path: Any, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    Path(path.runtime.logs["app-0"]).write_text(line(1, "one"))
+    Path(path.runtime.logs["app-0"]).write_text(cri_log_line(1, "one"))
     path.known.clear()
     with monkeypatch.context() as patched:
-        patched.setattr(container_lookup, "PATIENCE_S", 0.01)
+        patched.setattr(container_lookup, "POD_SYNC_TIMEOUT_S", 0.01)
         with pytest.raises(ApiError, match="has not yet received its pods"):
             await anext(aiter(nodes.open_log(path.dialer, path.pod, path.node, {})))
     asyncio.get_running_loop().call_later(0.05, path.known.set)

@@ -7,7 +7,7 @@ import os
 import pytest
 
 from argosy.node_agent.kubelet_api.container_lookup import LookupFailure
-from argosy.node_agent.kubelet_api.host_logs import CHUNK_BYTES, find
+from argosy.node_agent.kubelet_api.host_logs import CHUNK_BYTES, open_host_log
 
 
 @pytest.fixture
@@ -26,7 +26,7 @@ def root(tmp_path):
 
 
 def read(path, root):
-    with find(path, root) as file:
+    with open_host_log(path, root) as file:
         pieces = []
         while piece := file.read():
             pieces.append(piece)
@@ -39,17 +39,17 @@ def test_files_and_links_within_the_folder_are_served(root):
 
 
 def test_a_folder_is_a_page_of_links(root):
-    page = find("", root)
+    page = open_host_log("", root)
     assert '<a href="a%26b">a&amp;b</a>\n' in page
     assert '<a href="pods/">pods/</a>\n' in page
-    assert find("pods/", root).count("<a ") == 1
+    assert open_host_log("pods/", root).count("<a ") == 1
 
 
 @pytest.mark.parametrize("path", ["outside", "beside", "pipe", "missing", "pods/0.log/x"])
 def test_other_paths_get_404_and_leak_no_descriptors(path, root):
     before = os.listdir("/proc/self/fd")
     with pytest.raises(LookupFailure) as refused:
-        find(path, root)
+        open_host_log(path, root)
     assert refused.value.code == 404
     assert len(os.listdir("/proc/self/fd")) == len(before)
 
@@ -57,5 +57,5 @@ def test_other_paths_get_404_and_leak_no_descriptors(path, root):
 def test_path_traversal_is_rejected(root):
     for path in ("../secret", "pods/../../secret", "a\0b"):
         with pytest.raises(LookupFailure) as refused:
-            find(path, root)
+            open_host_log(path, root)
         assert refused.value.code == 400

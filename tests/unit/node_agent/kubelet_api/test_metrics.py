@@ -2,22 +2,22 @@
 
 import asyncio
 
-from argosy.daemon.exposition import text
+from argosy.daemon.exposition import render_body
 from argosy.node_agent.kubelet_api import metrics
-from argosy.node_agent.runtime.fake import FakeTimes
+from argosy.node_agent.runtime.fake import FakeLatencies
 from tests.scene import scene
-from tests.unit.node_agent.node_world import NODE, World, make_pod, play
+from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 
 def samples(world: World, name: str) -> dict[str, float]:
     """Return the values of samples that start with `name`, keyed by the rest of their name and labels."""
     assert world.agent is not None
-    lines = text(metrics.work(world.agent.context.metrics)).decode().splitlines()
+    lines = render_body(metrics.operation_metrics(world.agent.context.metrics)).decode().splitlines()
     pairs = [line.removeprefix(name).rpartition(" ") for line in lines if line.startswith(name)]
     return {labels: float(value) for labels, _, value in pairs}
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_admission_rejection_reason_label_is_bounded(world: World) -> None:
     world.api.change("nodes", NODE, {"status": {"allocatable": {"example.com/gpu": "1"}}})
     await asyncio.sleep(0.1)
@@ -33,11 +33,11 @@ async def test_admission_rejection_reason_label_is_bounded(world: World) -> None
     }
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_each_end_of_a_container_is_counted_once(world: World) -> None:
     notes = {"fake.argosy.dev/exit-after-s": "1", "fake.argosy.dev/exit-code.main": "139"}
     world.api.put("pods", make_pod(initContainers=[{"name": "init", "image": "busybox:1"}], annotations=notes))
-    await world.until(lambda: world.container("default/web").get("restartCount") == 2)
+    await world.wait_until(lambda: world.container("default/web").get("restartCount") == 2)
     await asyncio.sleep(5)
     assert samples(world, "kubelet_terminated_containers_total") == {
         '{container_type="init_container",exit_code="0",reason="Completed"}': 1,
@@ -49,18 +49,18 @@ async def test_each_end_of_a_container_is_counted_once(world: World) -> None:
     assert "init_container" not in str(samples(world, "kubelet_terminated_containers_total"))
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_pod_start_sli_excludes_pulls_init_containers_and_stateful_pods(
     world: World,
 ) -> None:
-    world.runtime.times = FakeTimes(pull_s=20)
+    world.runtime.times = FakeLatencies(pull_s=20)
     inits, notes = [{"name": "init", "image": "pulled:1"}], {"fake.argosy.dev/exit-after-s.init": "30"}
     world.api.put("pods", make_pod(initContainers=inits, annotations=notes))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert 50 < samples(world, "kubelet_pod_start_total_duration_seconds")["_sum"] < 53
     assert 0 < samples(world, "kubelet_pod_start_sli_duration_seconds")["_sum"] < 3
     world.api.put("pods", make_pod("stateful", volumes=[{"name": "v", "hostPath": {"path": "/data"}}]))
-    await world.running("default/stateful")
+    await world.wait_for_ready("default/stateful")
     await asyncio.sleep(200)
     assert samples(world, "kubelet_pod_start_total_duration_seconds")["_count"] == 2
     assert samples(world, "kubelet_pod_start_sli_duration_seconds")["_count"] == 1

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.apiserver.edges.streaming.dial import checker
+from argosy.control_plane.apiserver.edges.streaming.dial import build_certificate_verifier
 from argosy.streaming import http1
 from argosy.streaming.http1 import Target
 from tests.scene import scene
@@ -18,18 +18,18 @@ async def test_only_the_api_server_and_administrators_reach_a_node(path: Any) ->
     host, port = path.kubelet.address
     context = path.dialer.context
     answer = await http1.send(Target(host, port, context), "GET", "/healthz")
-    assert (answer.status, await answer.text()) == (200, "ok")
+    assert (answer.status, await answer.error_text()) == (200, "ok")
     answer.close()
     other = type(path.dialer)(path.pki.ca, *path.pki.issue("system:node:node-2", "system:nodes"))
     answer = await http1.send(Target(host, port, other.context), "GET", "/pods")
     assert answer.status == 403
     answer.close()
     answer = await http1.send(Target(host, port, path.context), "GET", "/healthz")
-    assert (answer.status, await answer.text()) == (401, "Unauthorized\n")
+    assert (answer.status, await answer.error_text()) == (401, "Unauthorized\n")
     answer.close()
     somebody = {"metadata": {"name": "node-9"}, "status": {}}
-    check = checker(somebody, "10.77.3.9")
+    check = build_certificate_verifier(somebody, "10.77.3.9")
     with pytest.raises(http1.HttpFailure, match=r"certificate is valid for .*, not 10\.77\.3\.9"):
         await http1.send(Target(host, port, context, check), "GET", "/healthz")
     with pytest.raises(http1.HttpFailure, match="certificate is valid for"):
-        await http1.send(Target(host, port, context, checker(somebody, host)), "GET", "/healthz")
+        await http1.send(Target(host, port, context, build_certificate_verifier(somebody, host)), "GET", "/healthz")

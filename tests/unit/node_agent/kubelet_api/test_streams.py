@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node_agent.own_machine import needs_containerd, play
+from tests.unit.node_agent.own_machine import needs_containerd, run_isolated
 
 
 @pytest.mark.root
 @needs_containerd
 def test_streams_of_real_containers(tmp_path: Path) -> None:
-    play("tests.unit.node_agent.real_streams", tmp_path)
+    run_isolated("tests.unit.node_agent.real_streams", tmp_path)

@@ -4,14 +4,21 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from argosy.daemon.exposition import text
-from argosy.node_agent.kubelet_api.summary import NodeIdentity, Space, Storage, VolumeSpace, resource_metrics, summary
+from argosy.daemon.exposition import render_body
+from argosy.node_agent.kubelet_api.summary import (
+    FilesystemStats,
+    NodeIdentity,
+    StorageStats,
+    VolumeStats,
+    build_summary,
+    resource_metrics,
+)
 from argosy.node_agent.machine.cgroups import NodeUsage
-from tests.unit.node_agent.kubelet_api.known_usage import FOUND, MAIN
+from tests.unit.node_agent.kubelet_api.known_usage import MAIN, NODE_USAGE
 
 
 def test_a_metrics_server_reads_containers_pods_and_the_node():
-    lines = text(resource_metrics(FOUND, NodeUsage(9 * 10**9, 4096))).decode().splitlines()
+    lines = render_body(resource_metrics(NODE_USAGE, NodeUsage(9 * 10**9, 4096))).decode().splitlines()
     main = '{container="main",namespace="default",pod="web"}'
     assert f"container_cpu_usage_seconds_total{main} 1.0 1700000000500" in lines
     assert f"container_start_time_seconds{main} 1.5 1700000000500" in lines
@@ -22,11 +29,11 @@ def test_a_metrics_server_reads_containers_pods_and_the_node():
 
 
 def test_the_summary_has_node_pods_and_containers():
-    root = Space(60, 100, 10, 4, 40, 6)
-    storage = Storage(
-        root, root, {"u1": [VolumeSpace("data", root, "claim-1")]}, {"c1": 7}, {("u1", "main"): 5}, {"u1": 30}
+    root = FilesystemStats(60, 100, 10, 4, 40, 6)
+    storage = StorageStats(
+        root, root, {"u1": [VolumeStats("data", root, "claim-1")]}, {"c1": 7}, {("u1", "main"): 5}, {"u1": 30}
     )
-    found = summary(NodeIdentity("node-1", 4096, 0.0), FOUND, {"/p/u1/c1": 250}, storage)
+    found = build_summary(NodeIdentity("node-1", 4096, 0.0), NODE_USAGE, {"/p/u1/c1": 250}, storage)
     node, (pod,) = found["node"], found["pods"]
     assert (node["nodeName"], node["cpu"]["usageCoreNanoSeconds"]) == ("node-1", 9 * 10**9)
     assert node["memory"]["availableBytes"] == 4096 - 999
@@ -43,13 +50,13 @@ def test_the_summary_has_node_pods_and_containers():
 
 
 def test_swap_is_reported_only_when_measured():
-    (pod,) = FOUND.pods
+    (pod,) = NODE_USAGE.pods
     main = replace(MAIN, usage=replace(MAIN.usage, swap_bytes=5))
     swapping = replace(pod, usage=replace(pod.usage, swap_bytes=7), containers=(main,))
-    found = replace(FOUND, node=replace(FOUND.node, swap_bytes=9), pods=(swapping,))
-    lines = text(resource_metrics(found, NodeUsage(1, 1))).decode().splitlines()
+    found = replace(NODE_USAGE, node=replace(NODE_USAGE.node, swap_bytes=9), pods=(swapping,))
+    lines = render_body(resource_metrics(found, NodeUsage(1, 1))).decode().splitlines()
     assert 'container_swap_usage_bytes{container="main",namespace="default",pod="web"} 5 1700000000500' in lines
     assert 'pod_swap_usage_bytes{namespace="default",pod="web"} 7 1700000000500' in lines
     assert "node_swap_usage_bytes 9 1700000000500" in lines
-    uncounted = text(resource_metrics(FOUND, NodeUsage(1, 1))).decode().splitlines()
+    uncounted = render_body(resource_metrics(NODE_USAGE, NodeUsage(1, 1))).decode().splitlines()
     assert not [line for line in uncounted if "swap" in line and not line.startswith("#")]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.node_agent.kubelet_api.usage import Traffic, traffic_of
+from argosy.node_agent.kubelet_api.usage import InterfaceStats, read_interface_stats
 
 
 def test_traffic_is_by_interface_without_loopback(tmp_path):
@@ -11,4 +11,4 @@ def test_traffic_is_by_interface_without_loopback(tmp_path):
         "Inter-|   Receive\n face |bytes\n    lo: 1 1 0 0 0 0 0 0 1 1 0 0 0 0 0 0\n"
         "  eth0:  10 2 3 4 0 0 0 0 50 6 7 8 0 0 0 0\n"
     )
-    assert traffic_of(str(file)) == {"eth0": Traffic(10, 2, 3, 4, 50, 6, 7, 8)}
+    assert read_interface_stats(str(file)) == {"eth0": InterfaceStats(10, 2, 3, 4, 50, 6, 7, 8)}

@@ -35,9 +35,9 @@ def test_usage_of_a_node_with_v2_groups(tmp_path: Path) -> None:
 
 def test_pod_process_count(tmp_path: Path) -> None:
     groups = NodeCgroups("/", f"1 1 0:1 / {tmp_path} rw - cgroup2 cgroup2 rw")
-    assert groups.processes("u", "Guaranteed") == 0
+    assert groups.pid_count("u", "Guaranteed") == 0
     (tmp_path / "kubepods/podu/c").mkdir(parents=True)
     (tmp_path / "kubepods/podu/c/cgroup.procs").write_text("7\n8\n")
-    assert groups.processes("u", "Guaranteed") == 2, "without the controller"
+    assert groups.pid_count("u", "Guaranteed") == 2, "without the controller"
     (tmp_path / "kubepods/podu/pids.current").write_text("900\n")
-    assert groups.processes("u", "Guaranteed") == 900
+    assert groups.pid_count("u", "Guaranteed") == 900

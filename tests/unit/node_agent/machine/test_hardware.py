@@ -25,11 +25,11 @@ def test_two_sockets_with_threads_and_huge_pages(tmp_path: Path) -> None:
         path = tmp_path / "devices" / "system" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"{text}\n")
-    layout = hardware.layout({0, 1, 3}, 18 * GIB, 0.5, str(tmp_path))
+    layout = hardware.read_topology({0, 1, 3}, 18 * GIB, 0.5, str(tmp_path))
     assert layout.cpus == {0: Cpu(0, 0, 0, 5), 1: Cpu(1, 1, 2, 7), 3: Cpu(1, 1, 2, 7)}
-    assert layout.numa[2] == NumaNode({"memory": 4 * GIB, "hugepages-2Mi": GIB}, {0: 21, 2: 10})
+    assert layout.numa_nodes[2] == NumaNode({"memory": 4 * GIB, "hugepages-2Mi": GIB}, {0: 21, 2: 10})
 
 
 def test_missing_sysfs_topology_gives_one_numa_node(tmp_path: Path) -> None:
-    layout = hardware.layout({0, 1}, GIB, root=str(tmp_path))
-    assert (layout.cpus, layout.numa) == ({0: Cpu(0), 1: Cpu(1)}, {0: NumaNode({"memory": GIB})})
+    layout = hardware.read_topology({0, 1}, GIB, root=str(tmp_path))
+    assert (layout.cpus, layout.numa_nodes) == ({0: Cpu(0), 1: Cpu(1)}, {0: NumaNode({"memory": GIB})})

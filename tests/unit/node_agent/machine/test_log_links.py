@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from argosy.node_agent.machine.files import SWEEPS, NodeFiles
+from argosy.node_agent.machine.files import LOG_RETENTION_SWEEPS, NodeFiles
 from argosy.node_agent.machine.log_links import link_name
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
@@ -22,7 +22,7 @@ def files_in(folder: Path) -> NodeFiles:
 def test_collectors_find_each_log_by_a_link_until_the_container_is_removed(tmp_path: Path) -> None:
     files, pod, links = files_in(tmp_path), pod_of("uid-1"), tmp_path / "containers"
     for attempt in range(2):
-        log = Path(files.prepare(pod)) / "main" / f"{attempt}.log"
+        log = Path(files.create_directories(pod)) / "main" / f"{attempt}.log"
         log.parent.mkdir(exist_ok=True)
         files.link_log(pod, "main", f"id{attempt}", str(log))
         assert not (links / f"web_default_main-id{attempt}.log").is_symlink(), "there is no log yet"
@@ -31,14 +31,14 @@ def test_collectors_find_each_log_by_a_link_until_the_container_is_removed(tmp_p
         files.link_log(pod, "main", f"id{attempt}", str(log))
     assert sorted(os.listdir(links)) == ["web_default_main-id0.log", "web_default_main-id1.log"]
     assert os.readlink(links / "web_default_main-id1.log") == f"{tmp_path}/pods/default_web_uid-1/main/1.log"
-    files.forget_attempt(pod, "main", 0)
+    files.delete_attempt_log(pod, "main", 0)
     assert os.listdir(links) == ["web_default_main-id1.log"]
     (links / "gone_default_main-x.log").symlink_to(tmp_path / "pods/default_gone_u/main/0.log")
     files = files_in(tmp_path)  # another agent, which did not make the link
     files.remove("uid-1")
-    for _ in range(SWEEPS):
+    for _ in range(LOG_RETENTION_SWEEPS):
         assert "web_default_main-id1.log" in os.listdir(links), "a collector may not have opened it yet"
-        files.sweep()
+        files.remove_expired_logs()
     assert os.listdir(links) == []
 
 

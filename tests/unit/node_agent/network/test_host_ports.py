@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from argosy.node_agent.network import host_ports
-from argosy.node_agent.network.host_ports import HostPorts
+from argosy.node_agent.network.host_ports import HostPortRestorer
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from tests.unit import private_network
 from tests.unit.private_network import shell
@@ -33,14 +33,14 @@ END
 
 @pytest.fixture(autouse=True)
 def network(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.setattr(host_ports, "SETTLE_S", 0.0)
-    with private_network.entered():
+    monkeypatch.setattr(host_ports, "SETTLE_DELAY_S", 0.0)
+    with private_network.enter_namespace():
         shell(MAPPED)
         yield
 
 
 def rules_after(change: str, running: set[str]) -> list[str]:
-    keeper = HostPorts("iptables", lambda: running)
+    keeper = HostPortRestorer("iptables", lambda: running)
     asyncio.run(keeper.sync())
     shell(change)
     asyncio.run(keeper.sync())

@@ -13,8 +13,8 @@ from tests.memory_api import MemoryApi
 from tests.sim import virtual
 
 
-class Planned(PodRoutes):
-    async def run(self, failed: Callable[[str], None] = lambda _: None, *, looks_after: bool = True) -> None:
+class DryRunRoutes(PodRoutes):
+    async def run(self, on_failure: Callable[[str], None] = lambda _: None, *, always_resync: bool = True) -> None:
         """Do nothing, so that no route reaches the kernel."""
 
 
@@ -23,7 +23,7 @@ def test_hollow_nodes_get_no_routes() -> None:
 
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), 1)
-        api, routes = MemoryApi(host), Planned(["10.77.3.1"])
+        api, routes = MemoryApi(host), DryRunRoutes(["10.77.3.1"])
         for number, name in enumerate(("own", "other", "hollow"), start=1):
             node = {
                 "kind": "Node",

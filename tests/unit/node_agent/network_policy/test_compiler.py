@@ -8,9 +8,15 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.network_policy.policy import Block, pod_of, policy_of, slim
-from argosy.node_agent.network_policy.compiler import Chain, DesiredRules, Direction, PolicyCompiler, merge
-from argosy.node_agent.network_policy.policy_table import PolicyTableState, frame
+from argosy.network_policy.policy import IpBlock, parse_pod, parse_policy, strip_unused_pod_fields
+from argosy.node_agent.network_policy.compiler import (
+    Chain,
+    DesiredRules,
+    Direction,
+    PolicyCompiler,
+    merge_port_ranges,
+)
+from argosy.node_agent.network_policy.policy_table import PolicyTableState, render_empty_table
 from argosy.objects import selectors
 from argosy.objects.types import JsonObject
 
@@ -101,7 +107,7 @@ class Model:
         self.pods, self.namespaces, self.policies = pods, namespaces, policies
 
     def matches(self, selector: JsonObject, labels: dict) -> bool:
-        return selectors.from_object(selector).matches(labels)
+        return selectors.from_label_selector(selector).matches(labels)
 
     def is_peer(self, peer: JsonObject, space: str, number: int, address: str) -> bool:
         if "ipBlock" in peer:
@@ -132,7 +138,9 @@ class Model:
             )
         return wanted <= packet[1] <= port.get("endPort", wanted)
 
-    def one_way(self, own: int, other: int, direction: Direction, packet: tuple[str, int], family: int) -> bool:
+    def allows_direction(
+        self, own: int, other: int, direction: Direction, packet: tuple[str, int], family: int
+    ) -> bool:
         facts = self.pods[own]
         kind, rules, peers = ("Ingress", "ingress", "from") if direction == "to" else ("Egress", "egress", "to")
         address = f"10.0.0.{other}" if family == 4 else f"fd00::{other}"
@@ -152,11 +160,11 @@ class Model:
         return not isolated
 
 
-def passes(wanted: DesiredRules, chain: Chain, other: str, target: str, packet: tuple[str, int]) -> bool:
+def chain_allows(wanted: DesiredRules, chain: Chain, other: str, target: str, packet: tuple[str, int]) -> bool:
     """Return whether a chain allows a packet, evaluating its rules as the kernel would."""
     for match in chain:
-        if isinstance(match.peer, Block):
-            networks = [ipaddress.ip_network(text) for text in match.peer.excepted]
+        if isinstance(match.peer, IpBlock):
+            networks = [ipaddress.ip_network(text) for text in match.peer.except_cidrs]
             found = ipaddress.ip_address(other)
             if found not in ipaddress.ip_network(match.peer.cidr) or any(found in item for item in networks):
                 continue
@@ -166,7 +174,7 @@ def passes(wanted: DesiredRules, chain: Chain, other: str, target: str, packet: 
             continue
         if match.ports and not any(first <= packet[1] <= last for first, last in match.ports):
             continue
-        if match.named is not None and (target, packet[1]) not in wanted.sets[match.named]:
+        if match.named_port is not None and (target, packet[1]) not in wanted.sets[match.named_port]:
             continue
         return True
     return False
@@ -185,7 +193,7 @@ def test_the_rules_are_what_the_policies_say_after_any_changes(changes: list) ->
                 world.set_pod(f"{old['namespace']}/p{key}", None)
             if value is not None:
                 pods[key] = value
-                world.set_pod(f"{value['namespace']}/p{key}", pod_of(slim(pod(key, value))))
+                world.set_pod(f"{value['namespace']}/p{key}", parse_pod(strip_unused_pod_fields(pod(key, value))))
         elif what == "namespace":
             namespaces[key] = value
             world.set_namespace(key, value)
@@ -193,8 +201,8 @@ def test_the_rules_are_what_the_policies_say_after_any_changes(changes: list) ->
             policies.pop(key, None)
             if value is not None:
                 policies[key] = value
-            world.set_policy(f"{key[0]}/{key[1]}", policy_of(policy(*key, value)) if value is not None else None)
-        held.change(world.desired_rules())
+            world.set_policy(f"{key[0]}/{key[1]}", parse_policy(policy(*key, value)) if value is not None else None)
+        held.diff_to(world.desired_rules())
     wanted, model = world.desired_rules(), Model(pods, namespaces, policies)
     for own, facts in pods.items():
         for family in (4, 6):
@@ -206,15 +214,20 @@ def _compare(
     wanted: DesiredRules, model: Model, own: int, facts: JsonObject, family: int, direction: Direction
 ) -> None:
     text = "10.0.0." if family == 4 else "fd00::"
-    chain = wanted.verdicts[direction].get(f"{text}{own}")
+    chain = wanted.chains_by_address[direction].get(f"{text}{own}")
     if facts["node"] != NODE or facts["host"] or facts["phase"] == "Failed":
         assert chain is None, "only this node's own pods are filtered"
         return
     for other in range(1, 8):
         target = f"{text}{own if direction == 'to' else other}"
         for packet in PACKETS:
-            allowed = chain is None or passes(wanted, chain, f"{text}{other}", target, packet)
-            assert allowed == model.one_way(own, other, direction, packet, family), (own, other, direction, packet)
+            allowed = chain is None or chain_allows(wanted, chain, f"{text}{other}", target, packet)
+            assert allowed == model.allows_direction(own, other, direction, packet, family), (
+                own,
+                other,
+                direction,
+                packet,
+            )
 
 
 DENY: JsonObject = {"podSelector": {"matchLabels": {"a": "x"}}, "policyTypes": ["Ingress"]}
@@ -225,33 +238,33 @@ FACTS: JsonObject = {
 
 def test_unknown_addresses_are_held_while_a_selected_pod_has_no_ip() -> None:
     world = PolicyCompiler(NODE)
-    world.set_policy("s/0", policy_of(policy("s", 0, DENY)))
+    world.set_policy("s/0", parse_policy(policy("s", 0, DENY)))
     starting = pod(1, FACTS)
     starting["status"] = {"phase": "Pending"}
-    world.set_pod("s/p1", pod_of(starting))
-    assert world.desired_rules().hold
-    world.set_pod("s/p1", pod_of(pod(1, FACTS)))
+    world.set_pod("s/p1", parse_pod(starting))
+    assert world.desired_rules().block_unknown_ips
+    world.set_pod("s/p1", parse_pod(pod(1, FACTS)))
     wanted = world.desired_rules()
-    assert not wanted.hold
-    assert wanted.verdicts["to"]["10.0.0.1"] == ()
+    assert not wanted.block_unknown_ips
+    assert wanted.chains_by_address["to"]["10.0.0.1"] == ()
     other = pod(2, {**FACTS, "labels": {}})
     other["status"] = {"phase": "Pending"}
-    world.set_pod("s/p2", pod_of(other))
-    assert not world.desired_rules().hold, "who is not selected does not make others wait"
+    world.set_pod("s/p2", parse_pod(other))
+    assert not world.desired_rules().block_unknown_ips, "who is not selected does not make others wait"
 
 
 def test_pods_with_the_same_rules_share_a_chain_and_a_change_is_small() -> None:
     world, held = PolicyCompiler(NODE), PolicyTableState()
-    world.set_policy("s/0", policy_of(policy("s", 0, DENY)))
+    world.set_policy("s/0", parse_policy(policy("s", 0, DENY)))
     for number in range(1, 6):
-        world.set_pod(f"s/p{number}", pod_of(pod(number, FACTS)))
-    assert len([line for line in held.change(world.desired_rules()) if line.startswith("add chain")]) == 1
-    world.set_pod("s/p6", pod_of(pod(6, FACTS)))
-    lines = held.change(world.desired_rules())
+        world.set_pod(f"s/p{number}", parse_pod(pod(number, FACTS)))
+    assert len([line for line in held.diff_to(world.desired_rules()) if line.startswith("add chain")]) == 1
+    world.set_pod("s/p6", parse_pod(pod(6, FACTS)))
+    lines = held.diff_to(world.desired_rules())
     assert all(line.startswith("add element") for line in lines) and "10.0.0.5" not in "".join(lines)
-    assert held.change(world.desired_rules()) == []
-    assert frame()[:2] == ["add table inet argosy-policy", "delete table inet argosy-policy"]
+    assert held.diff_to(world.desired_rules()) == []
+    assert render_empty_table()[:2] == ["add table inet argosy-policy", "delete table inet argosy-policy"]
 
 
 def test_ranges_of_ports_do_not_overlap() -> None:
-    assert merge([(80, 90), (85, 85), (91, 95), (100, 100)]) == ((80, 95), (100, 100))
+    assert merge_port_ranges([(80, 90), (85, 85), (91, 95), (100, 100)]) == ((80, 95), (100, 100))

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.network_policy.policy import pod_of, policy_of
+from argosy.network_policy.policy import parse_pod, parse_policy
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.objects.types import JsonObject
@@ -64,19 +64,19 @@ async def test_every_kind_of_rule_is_taken_changed_and_removed(*, prefix: list[s
 
     world, table = PolicyCompiler("n1"), PolicyTable(prefix)
     world.set_namespace("s", {})
-    world.set_policy("s/x", policy_of({"metadata": {"name": "x", "namespace": "s"}, "spec": SPEC}))
-    world.set_pod("s/a", pod_of(pod("a", "10.244.0.2", "fd00::2")))
+    world.set_policy("s/x", parse_policy({"metadata": {"name": "x", "namespace": "s"}, "spec": SPEC}))
+    world.set_pod("s/a", parse_pod(pod("a", "10.244.0.2", "fd00::2")))
     await table.apply(world.desired_rules())
     assert "tcp dport { 80-90, 8080 }" in ruleset() and "10.244.0.2 . 8080" in ruleset()
     assert "!= @known-4 drop" not in ruleset()
-    world.set_pod("s/b", pod_of(pod("b")))
+    world.set_pod("s/b", parse_pod(pod("b")))
     await table.apply(world.desired_rules())
     assert ruleset().count("!= @known-4 drop") == 2, "addresses that nobody knows wait for b's"
-    world.set_pod("s/b", pod_of(pod("b", "10.244.0.3")))
+    world.set_pod("s/b", parse_pod(pod("b", "10.244.0.3")))
     await table.apply(world.desired_rules())
     assert "10.244.0.3 : jump to-" in ruleset() and "!= @known-4 drop" not in ruleset()
     world.set_policy("s/x", None)
     await table.apply(world.desired_rules())
-    assert "jump to-" not in ruleset() and "set peer-" not in ruleset() and await table.intact()
+    assert "jump to-" not in ruleset() and "set peer-" not in ruleset() and await table.is_intact()
     await table.remove()
-    assert ruleset() == "" and not await table.intact()
+    assert ruleset() == "" and not await table.is_intact()

@@ -15,22 +15,22 @@ from cryptography.hazmat.primitives import hashes, serialization
 from argosy.host import real_host
 from argosy.node_agent.config import Config
 from argosy.node_agent.node import certificates
-from argosy.node_agent.node.certificates import NodeCertificates
+from argosy.node_agent.node.certificates import CertificateRotator
 from argosy.objects import certificate_requests as requests
 from argosy.objects.errors import ApiError, unavailable
 from argosy.wire import pki
 
-AUTHORITY = pki.Authority.create("test", real_host())
+CA = pki.CertificateAuthority.create("test", real_host())
 
 
-class Cluster:
+class FakeCsrApi:
     """A fake CSR API that signs every request immediately."""
 
     def __init__(self) -> None:
         self.made: list[dict] = []
         self.failures: list[ApiError] = []
 
-    def resource(self, _group: str, _version: str, _plural: str) -> Cluster:
+    def resource(self, _group: str, _version: str, _plural: str) -> FakeCsrApi:
         return self
 
     async def create(self, obj: dict) -> dict:
@@ -41,8 +41,8 @@ class Cluster:
 
     async def get(self, name: str) -> dict:
         request = x509.load_pem_x509_csr(base64.b64decode(self.made[int(name)]["spec"]["request"]))
-        key = serialization.load_pem_private_key(AUTHORITY.identity.key, None)
-        issued = AUTHORITY.issue("x")
+        key = serialization.load_pem_private_key(CA.key_pair.key, None)
+        issued = CA.issue("x")
         template = x509.load_pem_x509_certificate(issued.certificate)
         builder = (
             x509.CertificateBuilder()
@@ -71,12 +71,12 @@ def settings(folder: Path) -> Config:
     )
 
 
-async def run(folder: Path, cluster: Cluster, done: object, *, registered: bool = True) -> None:
+async def run(folder: Path, cluster: FakeCsrApi, done: object, *, registered: bool = True) -> None:
     """Run certificate management until `done` returns true."""
     event = asyncio.Event()
     if registered:
         event.set()
-    keeper = NodeCertificates(settings(folder), real_host(), cluster, event)  # type: ignore[arg-type]
+    keeper = CertificateRotator(settings(folder), real_host(), cluster, event)  # type: ignore[arg-type]
     task = asyncio.create_task(keeper.run())
     try:
         async with asyncio.timeout(20):
@@ -88,11 +88,11 @@ async def run(folder: Path, cluster: Cluster, done: object, *, registered: bool 
 
 
 def test_a_serving_certificate_for_its_own_names(tmp_path: Path) -> None:
-    AUTHORITY.issue("system:node:node-a", organizations=["system:nodes"]).write(str(tmp_path / "agent"))
-    cluster = Cluster()
+    CA.issue("system:node:node-a", organizations=["system:nodes"]).write(str(tmp_path / "agent"))
+    cluster = FakeCsrApi()
     asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.serving.is_set()))
     (made,) = cluster.made
-    assert made["spec"]["signerName"] == requests.SERVING
+    assert made["spec"]["signerName"] == requests.KUBELET_SERVING_SIGNER
     assert os.stat(tmp_path / "server.key").st_mode & 0o777 == 0o600
     loaded = x509.load_pem_x509_certificate((tmp_path / "server.crt").read_bytes())
     names = loaded.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -103,23 +103,23 @@ def test_a_serving_certificate_for_its_own_names(tmp_path: Path) -> None:
 
 
 def test_no_csr_is_created_before_the_node_is_registered(tmp_path: Path) -> None:
-    AUTHORITY.issue("system:node:node-a", organizations=["system:nodes"]).write(str(tmp_path / "agent"))
-    cluster = Cluster()
+    CA.issue("system:node:node-a", organizations=["system:nodes"]).write(str(tmp_path / "agent"))
+    cluster = FakeCsrApi()
     looks = iter(range(20))
     asyncio.run(run(tmp_path, cluster, lambda _keeper: next(looks, None) is None, registered=False))
     assert not cluster.made and not (tmp_path / "server.crt").exists()
 
 
 def test_a_certificate_near_its_end_is_renewed_with_its_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    AUTHORITY.issue("system:node:node-a", organizations=["system:nodes"], life_s=0).write(str(tmp_path / "agent"))
-    AUTHORITY.issue("system:node:node-a", hosts=["node-a"], server=True).write(str(tmp_path / "server"))
+    CA.issue("system:node:node-a", organizations=["system:nodes"], lifetime_s=0).write(str(tmp_path / "agent"))
+    CA.issue("system:node:node-a", hosts=["node-a"], server=True).write(str(tmp_path / "server"))
     before = (tmp_path / "agent.key").read_bytes(), (tmp_path / "agent.crt").read_bytes()
-    cluster = Cluster()
+    cluster = FakeCsrApi()
     cluster.failures.append(unavailable("later"))
-    monkeypatch.setattr(certificates, "RETRY_S", 0.01)
+    monkeypatch.setattr(certificates, "RETRY_DELAY_S", 0.01)
     asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.serving.is_set() and cluster.made))
     asyncio.run(run(tmp_path, cluster, lambda _keeper: (tmp_path / "agent.crt").read_bytes() != before[1]))
-    assert {item["spec"]["signerName"] for item in cluster.made} == {requests.CLIENT}
+    assert {item["spec"]["signerName"] for item in cluster.made} == {requests.KUBELET_CLIENT_SIGNER}
     assert (tmp_path / "agent.key").read_bytes() == before[0]
     loaded = x509.load_pem_x509_certificate((tmp_path / "agent.crt").read_bytes())
     assert loaded.subject.rfc4514_string() == "CN=system:node:node-a,O=system:nodes"
@@ -127,18 +127,18 @@ def test_a_certificate_near_its_end_is_renewed_with_its_key(tmp_path: Path, monk
 
 def test_valid_certificates_are_not_renewed(tmp_path: Path) -> None:
     for name in ("agent", "server"):
-        AUTHORITY.issue("system:node:node-a", server=True).write(str(tmp_path / name))
-    cluster = Cluster()
+        CA.issue("system:node:node-a", server=True).write(str(tmp_path / name))
+    cluster = FakeCsrApi()
     asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.serving.is_set()))
     assert not cluster.made
 
 
 def test_denied_csr_is_distinguished_from_a_pending_one() -> None:
-    assert requests.answer({"status": {}}) is None
+    assert requests.issued_certificate({"status": {}}) is None
     denied = {"status": {"conditions": [{"type": "Denied", "status": "True", "message": "no"}]}}
-    with pytest.raises(requests.Refused, match="denied: no"):
-        requests.answer(denied)
-    assert SimpleNamespace(**requests.new(requests.CLIENT, b"x")).spec["usages"] == [
+    with pytest.raises(requests.CsrRejected, match="denied: no"):
+        requests.issued_certificate(denied)
+    assert SimpleNamespace(**requests.build_csr(requests.KUBELET_CLIENT_SIGNER, b"x")).spec["usages"] == [
         "digital signature",
         "client auth",
     ]

@@ -1,14 +1,14 @@
 """Tests that a spot interruption notice drains the node, in virtual time."""
 
 from argosy.lookup.instance_metadata import MetadataError
-from argosy.node_agent.node.interruption import Interruption
+from argosy.node_agent.node.interruption import SpotInterruptionHandler
 from argosy.objects.errors import ApiError
 from tests.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import node, pod
 from tests.unit.control_plane.controllers.world import World, run
 
 
-class Service:
+class FakeMetadataService:
     said: str | None = None
 
     async def notice(self) -> str:
@@ -19,7 +19,7 @@ class Service:
 
 @scene(run)
 async def test_spot_notice_cordons_the_node_and_evicts_within_pdbs(world: World) -> None:
-    service, events, protected = Service(), [], {"guarded"}
+    service, events, protected = FakeMetadataService(), [], {"guarded"}
     world.api.put("nodes", node("spot"))
     for made in (pod("web"), pod("guarded"), pod("logs", owner="DaemonSet")):
         world.api.put("pods", made)
@@ -32,7 +32,9 @@ async def test_spot_notice_cordons_the_node_and_evicts_within_pdbs(world: World)
 
     world.api._check = budget
     pods = lambda: world.api.all("pods")  # noqa: E731
-    world.start(Interruption("spot", service, world.client, pods, lambda *event: events.append(event)).run())
+    world.start(
+        SpotInterruptionHandler("spot", service, world.client, pods, lambda *event: events.append(event)).run()
+    )
     for service.said in (None, ""):
         await world.settle(60)
         assert len(pods()) == 3 and not world.api.one("nodes", "spot")["spec"]

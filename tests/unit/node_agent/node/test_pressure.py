@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from argosy.node_agent.config import EVICTION_HARD
+from argosy.node_agent.config import DEFAULT_HARD_EVICTION_THRESHOLDS
 from argosy.node_agent.node import pressure
-from argosy.node_agent.node.node_status import Level, Pressure
-from argosy.node_agent.node.pressure import IMAGEFS, MEMORY, NODEFS, PIDS, Threshold
+from argosy.node_agent.node.node_status import NodePressure, SignalLevel
+from argosy.node_agent.node.pressure import IMAGEFS_SIGNAL, MEMORY_SIGNAL, NODEFS_SIGNAL, PID_SIGNAL, Threshold
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
@@ -17,11 +17,13 @@ GIB, MIB = 1 << 30, 1 << 20
 
 
 def test_thresholds_from_flags() -> None:
-    found = pressure.thresholds(EVICTION_HARD, ("memory.available<1Gi",), ("memory.available=1m30s",))
-    assert found[0] == Threshold(MEMORY, amount=100 * MIB)
-    assert found[1] == Threshold(NODEFS, percent=10)
-    assert found[-1] == Threshold(MEMORY, amount=GIB, grace_s=90)
-    assert pressure.thresholds(("nodefs.available<0%", "memory.available<0")) == ()
+    found = pressure.parse_thresholds(
+        DEFAULT_HARD_EVICTION_THRESHOLDS, ("memory.available<1Gi",), ("memory.available=1m30s",)
+    )
+    assert found[0] == Threshold(MEMORY_SIGNAL, amount=100 * MIB)
+    assert found[1] == Threshold(NODEFS_SIGNAL, percent=10)
+    assert found[-1] == Threshold(MEMORY_SIGNAL, amount=GIB, grace_s=90)
+    assert pressure.parse_thresholds(("nodefs.available<0%", "memory.available<0")) == ()
     for hard, soft, grace, said in (
         (("memory<1",), (), (), "--eviction-hard memory<1: expected SIGNAL<VALUE"),
         (("memory.available=1",), (), (), "SIGNAL<VALUE"),
@@ -31,18 +33,28 @@ def test_thresholds_from_flags() -> None:
         (("memory.available<much",), (), (), "quantities must match"),
     ):
         with pytest.raises(ValueError, match=said):
-            pressure.thresholds(hard, soft, grace)
+            pressure.parse_thresholds(hard, soft, grace)
 
 
 def test_shortages_and_conditions() -> None:
-    found = (*pressure.thresholds(EVICTION_HARD), Threshold(PIDS, percent=5))
-    levels = {MEMORY: Level(200 * MIB, GIB), NODEFS: Level(10, 100), IMAGEFS: Level(15, 100), PIDS: Level(5, 100)}
+    found = (*pressure.parse_thresholds(DEFAULT_HARD_EVICTION_THRESHOLDS), Threshold(PID_SIGNAL, percent=5))
+    levels = {
+        MEMORY_SIGNAL: SignalLevel(200 * MIB, GIB),
+        NODEFS_SIGNAL: SignalLevel(10, 100),
+        IMAGEFS_SIGNAL: SignalLevel(15, 100),
+        PID_SIGNAL: SignalLevel(5, 100),
+    }
     assert pressure.thresholds_met(found, levels) == []
-    levels = {MEMORY: Level(99 * MIB, GIB), NODEFS: Level(9, 100), IMAGEFS: Level(14, 100), PIDS: Level(4, 100)}
+    levels = {
+        MEMORY_SIGNAL: SignalLevel(99 * MIB, GIB),
+        NODEFS_SIGNAL: SignalLevel(9, 100),
+        IMAGEFS_SIGNAL: SignalLevel(14, 100),
+        PID_SIGNAL: SignalLevel(4, 100),
+    }
     short = pressure.thresholds_met(found, levels)
-    assert [item.signal for item in short] == [MEMORY, PIDS, NODEFS, IMAGEFS]
-    assert pressure.pressure(short) == Pressure(True, True, True)
-    assert pressure.pressure(short[2:]) == Pressure(disk=True)
+    assert [item.signal for item in short] == [MEMORY_SIGNAL, PID_SIGNAL, NODEFS_SIGNAL, IMAGEFS_SIGNAL]
+    assert pressure.pressure_conditions(short) == NodePressure(True, True, True)
+    assert pressure.pressure_conditions(short[2:]) == NodePressure(disk=True)
 
 
 def pod(name: str, request: str = "", priority: int = 0, **metadata: Any) -> JsonObject:
@@ -57,14 +69,14 @@ TOLERATION = {"key": "node.kubernetes.io/memory-pressure", "operator": "Exists",
 @pytest.mark.parametrize(
     ("subject", "told", "refused"),
     [
-        (pod("a"), Pressure(), ""),
-        (pod("a"), Pressure(memory=True), "The node had condition: [MemoryPressure]. "),
-        (pod("a", "1Mi"), Pressure(memory=True), ""),
-        (make_pod(tolerations=[TOLERATION]), Pressure(memory=True), ""),
-        (pod("a", "1Mi"), Pressure(disk=True), "The node had condition: [DiskPressure]. "),
-        (pod("a"), Pressure(memory=True, pids=True), "The node had condition: [MemoryPressure PIDPressure]. "),
-        (pod("a", priority=2_000_000_000), Pressure(disk=True), ""),
+        (pod("a"), NodePressure(), ""),
+        (pod("a"), NodePressure(memory=True), "The node had condition: [MemoryPressure]. "),
+        (pod("a", "1Mi"), NodePressure(memory=True), ""),
+        (make_pod(tolerations=[TOLERATION]), NodePressure(memory=True), ""),
+        (pod("a", "1Mi"), NodePressure(disk=True), "The node had condition: [DiskPressure]. "),
+        (pod("a"), NodePressure(memory=True, pids=True), "The node had condition: [MemoryPressure PIDPressure]. "),
+        (pod("a", priority=2_000_000_000), NodePressure(disk=True), ""),
     ],
 )
-def test_pod_admission_under_node_pressure(subject: JsonObject, told: Pressure, refused: str) -> None:
-    assert pressure.refusal(subject, told) == refused
+def test_pod_admission_under_node_pressure(subject: JsonObject, told: NodePressure, refused: str) -> None:
+    assert pressure.rejection_message(subject, told) == refused

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.plugins import folder_watch
-from argosy.node_agent.plugins.plugin import Plugin, PluginError
+from argosy.node_agent.plugins import directory_watch
+from argosy.node_agent.plugins.plugin import PluginError, PluginInfo
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.pb import plugin_registration_pb2 as pb
 from argosy.wire.http2.network import Http2Network
@@ -23,18 +23,18 @@ class Node:
     def __init__(self, root: str) -> None:
         self.folder = Path(root, "plugins_registry")
         self.registry = PluginRegistry(root, Http2Network())
-        self.registry.handle("Known", lambda: self)
+        self.registry.add_handler("Known", lambda: self)
         self.history: list[str] = []
-        self.plugins: dict[str, Plugin] = {}
+        self.plugins: dict[str, PluginInfo] = {}
         self.told: list[str] = []
         self.failures = 0
         self.servers: list[Server] = []
 
-    def validate(self, plugin: Plugin) -> None:
+    def validate(self, plugin: PluginInfo) -> None:
         if not plugin.versions:
             raise PluginError("no versions")
 
-    async def register(self, plugin: Plugin) -> None:
+    async def register(self, plugin: PluginInfo) -> None:
         if plugin.name == "hangs":
             await asyncio.Event().wait()
         if self.failures:
@@ -43,7 +43,7 @@ class Node:
         self.plugins[plugin.name] = plugin
         self.history.append(f"+{plugin.name}")
 
-    async def deregister(self, plugin: Plugin) -> None:
+    async def deregister(self, plugin: PluginInfo) -> None:
         self.history.append(f"-{plugin.name}")
 
     async def serve(self, socket: str, name: str, type_: str = "Known", versions: tuple[str, ...] = ("1",)) -> Path:
@@ -62,7 +62,7 @@ class Node:
         return path
 
 
-def on_a_node(test) -> None:
+def run_with_registry(test) -> None:
     async def main(node: Node) -> None:
         running = asyncio.create_task(node.registry.run())
         try:
@@ -78,29 +78,29 @@ def on_a_node(test) -> None:
         asyncio.run(main(Node(root)))
 
 
-async def until(what: Callable[[], object]) -> None:
+async def wait_until(what: Callable[[], object]) -> None:
     while not what():
         await asyncio.sleep(0.005)
 
 
-@scene(on_a_node)
+@scene(run_with_registry)
 async def test_a_plugin_is_registered_while_its_socket_is_there(node):
-    await until(node.folder.exists)
+    await wait_until(node.folder.exists)
     await node.serve(".hidden.sock", "hidden")
     path = await node.serve("below/a.sock", "a")
-    await until(lambda: node.told)
-    assert node.plugins == {"a": Plugin("Known", "a", str(path), ("1",))}
+    await wait_until(lambda: node.told)
+    assert node.plugins == {"a": PluginInfo("Known", "a", str(path), ("1",))}
     path.unlink()
-    await until(lambda: len(node.history) == 2)
+    await wait_until(lambda: len(node.history) == 2)
     assert (node.history, node.told) == (["+a", "-a"], ["registered"])
 
 
-@scene(on_a_node)
+@scene(run_with_registry)
 async def test_replaced_plugin_is_deregistered_before_its_successor_registers(node):
     path = await node.serve("a.sock", "old")
-    await until(lambda: node.told)
+    await wait_until(lambda: node.told)
     (await node.serve(".new.sock", "new")).rename(path)
-    await until(lambda: len(node.told) == 2)
+    await wait_until(lambda: len(node.told) == 2)
     assert node.history == ["+old", "-old", "+new"]
 
 
@@ -111,28 +111,28 @@ async def test_replaced_plugin_is_deregistered_before_its_successor_registers(no
         ("Known", (), "validation failed with err: no"),
     ],
 )
-@scene(on_a_node)
+@scene(run_with_registry)
 async def test_rejected_plugin_is_notified_of_the_reason(node, *, type_, versions, words):
     await node.serve("a.sock", "a", type_, versions)
-    await until(lambda: node.told)
+    await wait_until(lambda: node.told)
     assert words in node.told[0]
     assert not node.history
 
 
-@scene(on_a_node)
+@scene(run_with_registry)
 async def test_failed_registration_is_retried_and_a_hung_one_blocks_no_other(node):
     node.failures = 2
     await node.serve("0.sock", "hangs")
     await node.serve("a.sock", "a")
-    await until(lambda: len(node.told) == 3)
+    await wait_until(lambda: len(node.told) == 3)
     failed = "RegisterPlugin error -- plugin registration failed with err: not now"
     assert (node.told, node.history) == ([failed, failed, "registered"], ["+a"])
 
 
-@scene(on_a_node)
+@scene(run_with_registry)
 async def test_without_inotify_the_folder_is_polled(node, *, monkeypatch):
-    monkeypatch.setattr(folder_watch.libc, "inotify_add_watch", lambda *_: -1)
-    monkeypatch.setattr(folder_watch, "POLL_S", 0.01)
-    await until(node.folder.exists)
+    monkeypatch.setattr(directory_watch.libc, "inotify_add_watch", lambda *_: -1)
+    monkeypatch.setattr(directory_watch, "POLL_INTERVAL_S", 0.01)
+    await wait_until(node.folder.exists)
     await node.serve("below/a.sock", "a")
-    await until(lambda: node.told == ["registered"])
+    await wait_until(lambda: node.told == ["registered"])

@@ -3,12 +3,12 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from argosy.node_agent.pod.probes.probe import Result, Subject
+from argosy.node_agent.pod.probes.probe import ProbeResult, ProbeTarget
 
-SUBJECT = Subject({}, {"name": "main", "ports": [{"name": "web", "containerPort": 8080}]}, "id", ("127.0.0.1",))
+SUBJECT = ProbeTarget({}, {"name": "main", "ports": [{"name": "web", "containerPort": 8080}]}, "id", ("127.0.0.1",))
 
 
-async def serving(answer: bytes, use: Callable[[int], Awaitable[Result]]) -> Result:
+async def probe_against_response(answer: bytes, use: Callable[[int], Awaitable[ProbeResult]]) -> ProbeResult:
     async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             await reader.readuntil(b"\r\n\r\n")

@@ -1,19 +1,19 @@
 """Tests for exponential backoff."""
 
-from argosy.node_agent.pod.backoff import Backoff, text
+from argosy.node_agent.pod.backoff import Backoff, format_go_duration
 
 
 def test_backoff() -> None:
     crashes = Backoff()
-    assert crashes.wait_s("a", 0.0, 0.0) == 0
-    crashes.failed("a", 0.0)
-    assert crashes.wait_s("a", 5.0, 7.0) == 8.0
+    assert crashes.remaining_s("a", 0.0, 0.0) == 0
+    crashes.record_failure("a", 0.0)
+    assert crashes.remaining_s("a", 5.0, 7.0) == 8.0
     for at in (15.0, 40.0, 90.0, 180.0, 400.0, 500.0):
-        crashes.failed("a", at)
+        crashes.record_failure("a", at)
     assert crashes.delay_s("a") == 300.0
-    assert crashes.wait_s("a", 2000.0, 2000.0) == 0, "ten minutes without a failure"
-    crashes.failed("a", 2000.0)
+    assert crashes.remaining_s("a", 2000.0, 2000.0) == 0, "ten minutes without a failure"
+    crashes.record_failure("a", 2000.0)
     assert crashes.delay_s("a") == 10.0
     crashes.forget("a")
     assert crashes.delay_s("a") == 0.0
-    assert (text(10), text(160), text(300)) == ("10s", "2m40s", "5m0s")
+    assert (format_go_duration(10), format_go_duration(160), format_go_duration(300)) == ("10s", "2m40s", "5m0s")

@@ -4,21 +4,21 @@ import asyncio
 
 import pytest
 
-from argosy.node_agent.pod.hooks import port_number, url_of
+from argosy.node_agent.pod.hooks import build_url, resolve_port
 from argosy.node_agent.runtime.interface import ExecResult
 from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpError, MemoryHttp, Request, Response
+from argosy.wire.http import HttpError, MemoryHttpClient, Request, Response
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 from tests.unit.node_agent.pod.probe_cases import SUBJECT
 
 
 def test_ports_are_found_by_name() -> None:
-    assert port_number(SUBJECT.container, "web") == 8080
-    assert port_number(SUBJECT.container, 99) == 99
-    assert port_number(SUBJECT.container, "99") == 99
+    assert resolve_port(SUBJECT.container, "web") == 8080
+    assert resolve_port(SUBJECT.container, 99) == 99
+    assert resolve_port(SUBJECT.container, "99") == 99
     with pytest.raises(ValueError, match="couldn't find port"):
-        port_number(SUBJECT.container, "none")
+        resolve_port(SUBJECT.container, "none")
 
 
 @pytest.mark.parametrize(
@@ -34,15 +34,15 @@ def test_ports_are_found_by_name() -> None:
 )
 def test_paths_are_sent_encoded(path: str, sent: str) -> None:
     """The encoding matches Go's `url.Parse` and `String`, as upstream's `formatURL` uses them."""
-    assert url_of({"path": path}, 80, "10.0.0.1") == f"http://10.0.0.1:80{sent}"
+    assert build_url({"path": path}, 80, "10.0.0.1") == f"http://10.0.0.1:80{sent}"
 
 
-def hooked(name: str, hook: str, port: int, **more: object) -> JsonObject:
+def container_with_hook(name: str, hook: str, port: int, **more: object) -> JsonObject:
     action = {"httpGet": {"port": port, "path": "/hook", "host": "hooks.test"}}
     return {"name": name, "image": "busybox:1", "lifecycle": {hook: action}, **more}
 
 
-def answer(world: World, port: int, status: int, asked: list[tuple[int, float]], take_s: float = 0.0) -> None:
+def serve_hook(world: World, port: int, status: int, asked: list[tuple[int, float]], take_s: float = 0.0) -> None:
     """Serve one hook; `asked` gets the port and the time of each request."""
 
     async def handler(_request: Request) -> Response:
@@ -50,49 +50,49 @@ def answer(world: World, port: int, status: int, asked: list[tuple[int, float]],
         await asyncio.sleep(take_s)
         return Response(status, {}, b"")
 
-    assert world.agent is not None and isinstance(world.agent.machine.http, MemoryHttp)
+    assert world.agent is not None and isinstance(world.agent.machine.http, MemoryHttpClient)
     world.agent.machine.http.serve(f"hooks.test:{port}", handler)
 
 
 @pytest.mark.parametrize("status", [404, 500])
-@scene(play)
+@scene(run_on_node)
 async def test_http_hook_ignores_the_response_status(world: World, *, status: int) -> None:
     """Upstream's `runHTTPHandler` fails for a connection that fails, and for nothing else."""
     asked: list[tuple[int, float]] = []
-    answer(world, 81, status, asked)
-    answer(world, 82, status, asked)
-    container = hooked("main", "postStart", 81)
-    container["lifecycle"].update(hooked("main", "preStop", 82)["lifecycle"])
+    serve_hook(world, 81, status, asked)
+    serve_hook(world, 82, status, asked)
+    container = container_with_hook("main", "postStart", 81)
+    container["lifecycle"].update(container_with_hook("main", "preStop", 82)["lifecycle"])
     world.api.put("pods", make_pod(containers=[container]))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web")
-    await world.until(lambda: world.pod("default/web") is None)
+    await world.wait_until(lambda: world.pod("default/web") is None)
     assert [port for port, _ in asked] == [81, 82]
     assert world.events("FailedPostStartHook") == world.events("FailedPreStopHook") == []
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_http_hook_fails_on_connection_refused(world: World) -> None:
-    world.api.put("pods", make_pod(containers=[hooked("main", "postStart", 83)]))
-    await world.until(lambda: world.events("FailedPostStartHook"))
-    await world.until(lambda: world.container("default/web").get("state", {}).get("waiting", {}).get("message"))
+    world.api.put("pods", make_pod(containers=[container_with_hook("main", "postStart", 83)]))
+    await world.wait_until(lambda: world.events("FailedPostStartHook"))
+    await world.wait_until(lambda: world.container("default/web").get("state", {}).get("waiting", {}).get("message"))
     assert "connection refused" in world.container("default/web")["state"]["waiting"]["message"]
 
 
 @pytest.mark.parametrize("hook", ["PostStart", "PreStop"])
-@scene(play)
+@scene(run_on_node)
 async def test_a_failed_hooks_event_has_neither_its_command_nor_its_output(world: World, *, hook: str) -> None:
-    world.runtime.execs["login --password=in-command"] = ExecResult(1, b"in-stdout", b"in-stderr")
+    world.runtime.exec_results["login --password=in-command"] = ExecResult(1, b"in-stdout", b"in-stderr")
     lifecycle = {hook[0].lower() + hook[1:]: {"exec": {"command": ["login", "--password=in-command"]}}}
     world.api.put("pods", make_pod(containers=[{"name": "main", "image": "busybox:1", "lifecycle": lifecycle}]))
     if hook == "PreStop":
-        await world.running("default/web")
+        await world.wait_for_ready("default/web")
         await world.delete("web")
-    await world.until(lambda: world.events(f"Failed{hook}Hook"))
+    await world.wait_until(lambda: world.events(f"Failed{hook}Hook"))
     assert world.events(f"Failed{hook}Hook")[0] == f"{hook}Hook failed"
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_https_hook_falls_back_to_http(world: World) -> None:
     """Upstream ignored the HTTPS scheme before 1.25, so it falls back too and reports an Event."""
     asked: list[str] = []
@@ -103,33 +103,36 @@ async def test_https_hook_falls_back_to_http(world: World) -> None:
             raise HttpError(f"{request.url}: [ssl: wrong_version_number] wrong version number (_ssl.c:992)")
         return Response(200, {}, b"")
 
-    assert world.agent is not None and isinstance(world.agent.machine.http, MemoryHttp)
+    assert world.agent is not None and isinstance(world.agent.machine.http, MemoryHttpClient)
     world.agent.machine.http.serve("hooks.test:84", handler)
-    container = hooked("main", "postStart", 84)
+    container = container_with_hook("main", "postStart", 84)
     container["lifecycle"]["postStart"]["httpGet"]["scheme"] = "HTTPS"
     world.api.put("pods", make_pod(containers=[container]))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert asked == ["https://hooks.test:84/hook", "http://hooks.test:84/hook"]
     assert world.events("LifecycleHTTPFallback") == [
         "request to HTTPS lifecycle hook hooks.test:84 got HTTP response, retry with HTTP succeeded"
     ]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_all_pre_stop_hooks_begin_at_once_and_only_signals_have_an_order(world: World) -> None:
     """Upstream's `killContainer`: the hook first, then `waitForTurn`, then SIGTERM with what is left of the time."""
     asked: list[tuple[int, float]] = []
     for port in (91, 92, 93):
-        answer(world, port, 200, asked, take_s=4.0)
-    sidecars = [hooked(name, "preStop", port, restartPolicy="Always") for name, port in (("one", 91), ("two", 92))]
-    pod = make_pod(initContainers=sidecars, containers=[hooked("main", "preStop", 93)])
+        serve_hook(world, port, 200, asked, take_s=4.0)
+    sidecars = [
+        container_with_hook(name, "preStop", port, restartPolicy="Always")
+        for name, port in (("one", 91), ("two", 92))
+    ]
+    pod = make_pod(initContainers=sidecars, containers=[container_with_hook("main", "preStop", 93)])
     pod["metadata"]["annotations"] = {"fake.argosy.dev/stop-after-s": "2"}
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web")
     begun = asyncio.get_running_loop().time()
-    await world.until(lambda: world.status("default/web")["phase"] == "Failed")
+    await world.wait_until(lambda: world.status("default/web")["phase"] == "Failed")
     assert sorted(port for port, _ in asked) == [91, 92, 93]
     assert all(at - begun < 1 for _, at in asked), "none waits for another container"
     ends = [world.container("default/web", name)["state"]["terminated"] for name in ("main", "two", "one")]
@@ -139,15 +142,15 @@ async def test_all_pre_stop_hooks_begin_at_once_and_only_signals_have_an_order(w
     assert [end["exitCode"] for end in ends] == [143, 143, 143]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_container_that_takes_all_the_time_leaves_its_sidecar_two_seconds(world: World) -> None:
     sidecar = {"name": "side", "image": "busybox:1", "restartPolicy": "Always"}
     notes = {"fake.argosy.dev/stop-after-s.main": "100", "fake.argosy.dev/stop-after-s.side": "1"}
     pod = make_pod(initContainers=[sidecar], terminationGracePeriodSeconds=10, annotations=notes)
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web")
-    await world.until(lambda: world.status("default/web")["phase"] == "Failed", limit_s=14)
+    await world.wait_until(lambda: world.status("default/web")["phase"] == "Failed", limit_s=14)
     assert world.container("default/web")["state"]["terminated"]["exitCode"] == 137
     assert world.container("default/web", "side")["state"]["terminated"]["exitCode"] == 143

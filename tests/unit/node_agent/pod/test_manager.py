@@ -4,14 +4,14 @@ import asyncio
 
 from argosy.objects import meta
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_stale_pod_list_does_not_clean_up_a_starting_pod(world: World) -> None:
     """The kubelet stopped before the sandbox existed, and its first list after restarting lacks the pod."""
     world.api.put("pods", make_pod())
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     uid = meta.uid(world.pod("default/web") or {})
     await world.stop()
     world.runtime.crash()

@@ -7,32 +7,32 @@ import pytest
 
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
-from argosy.node_agent.kubelet_api.metrics import work
-from argosy.node_agent.pod.images.pull_records import FileStore
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.kubelet_api.metrics import operation_metrics
+from argosy.node_agent.pod.images.pull_records import FileCheckpointStore
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.node_agent.node_world import NODE, World, make_pod, play
+from tests.unit.node_agent.node_world import NODE, World, make_pod, run_on_node
 
 CRITICAL = 2_000_000_000
 """Upstream's `SystemCriticalPriority`."""
 MESSAGE = "Pod was terminated in response to imminent node shutdown."
 
 
-def owned(pod: JsonObject, kind: str) -> JsonObject:
+def with_owner(pod: JsonObject, kind: str) -> JsonObject:
     pod["metadata"]["ownerReferences"] = [{"kind": kind, "name": "o", "uid": "o", "controller": True}]
     return pod
 
 
-def stubborn(name: str, stop_after_s: int, **spec: object) -> JsonObject:
+def slow_stopping_pod(name: str, stop_after_s: int, **spec: object) -> JsonObject:
     return make_pod(name, annotations={"fake.argosy.dev/stop-after-s": str(stop_after_s)}, **spec)
 
 
 async def restart(world: World) -> None:
     await world.stop()
     world.start()
-    await world.until(lambda: conditions.is_true(world.api.one("nodes", NODE) or {}, "Ready"))
+    await world.wait_until(lambda: conditions.is_true(world.api.one("nodes", NODE) or {}, "Ready"))
 
 
 async def shut_down(world: World) -> float:
@@ -44,12 +44,12 @@ async def shut_down(world: World) -> float:
     return loop.time() - begun_s
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_shutdown_is_reported_and_critical_pods_stop_last(world: World) -> None:
-    world.api.put("pods", stubborn("web", 5))
-    world.api.put("pods", stubborn("dns", 1, priority=CRITICAL))
-    await world.running("default/web")
-    await world.running("default/dns")
+    world.api.put("pods", slow_stopping_pod("web", 5))
+    world.api.put("pods", slow_stopping_pod("dns", 1, priority=CRITICAL))
+    await world.wait_for_ready("default/web")
+    await world.wait_for_ready("default/dns")
     task = asyncio.ensure_future(shut_down(world))
     await asyncio.sleep(2)
     ready = conditions.get(world.api.one("nodes", NODE) or {}, "Ready") or {}
@@ -65,41 +65,41 @@ async def test_shutdown_is_reported_and_critical_pods_stop_last(world: World) ->
     assert world.events("NodeShutdown") == ["Shutdown manager detected shutdown event"]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_pods_are_killed_within_the_shutdown_grace_period(world: World) -> None:
-    world.api.put("pods", stubborn("short", 1000, terminationGracePeriodSeconds=3))
-    world.api.put("pods", stubborn("long", 1000, terminationGracePeriodSeconds=600))
-    world.api.put("pods", stubborn("deleted", 1000, terminationGracePeriodSeconds=600))
+    world.api.put("pods", slow_stopping_pod("short", 1000, terminationGracePeriodSeconds=3))
+    world.api.put("pods", slow_stopping_pod("long", 1000, terminationGracePeriodSeconds=600))
+    world.api.put("pods", slow_stopping_pod("deleted", 1000, terminationGracePeriodSeconds=600))
     for name in ("short", "long", "deleted"):
-        await world.running(f"default/{name}")
+        await world.wait_for_ready(f"default/{name}")
     await world.delete("deleted")
     assert await shut_down(world) == pytest.approx(20, abs=3), "30 s, less 10 s for system pods, of which are none"
     assert world.container("default/long")["state"]["terminated"]["exitCode"] == 137
     assert world.pod("default/deleted") is None
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_pods_run_again_after_a_whole_cluster_stop(world: World) -> None:
     """No other node could run them meanwhile, and a pod without a controller would be lost."""
     world.api.put("pods", make_pod("bare"))
-    world.api.put("pods", owned(make_pod("web"), "ReplicaSet"))
-    world.api.put("pods", owned(make_pod("task", restartPolicy="Never"), "Job"))
+    world.api.put("pods", with_owner(make_pod("web"), "ReplicaSet"))
+    world.api.put("pods", with_owner(make_pod("task", restartPolicy="Never"), "Job"))
     for name in ("bare", "web", "task"):
-        await world.running(f"default/{name}")
+        await world.wait_for_ready(f"default/{name}")
     await shut_down(world)
     assert world.status("default/bare")["phase"] == world.status("default/web")["phase"] == "Running"
     assert world.condition("default/web", "Ready") == "False"
-    terminated(world, "task")
+    assert_terminated(world, "task")
     world.api.put("pods", make_pod("late"))
     await asyncio.sleep(1)
     assert world.status("default/late")["phase"] == "Pending"
     await restart(world)
     for name in ("bare", "web", "late"):
-        await world.running(f"default/{name}")
+        await world.wait_for_ready(f"default/{name}")
     assert world.container("default/bare")["restartCount"] == 1
 
 
-def terminated(world: World, name: str) -> None:
+def assert_terminated(world: World, name: str) -> None:
     """Assert that a pod has the status that upstream's `nodeshutdown_manager.go` gives it."""
     status = world.status(f"default/{name}")
     assert (status["phase"], status["reason"], status["message"]) == ("Failed", "Terminated", MESSAGE)
@@ -107,70 +107,70 @@ def terminated(world: World, name: str) -> None:
     assert (found["status"], found["reason"], found["message"]) == ("True", "TerminationByKubelet", MESSAGE)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_shutdown_fails_and_rejects_pods_when_the_cluster_keeps_running(world: World) -> None:
     await world.stop()
     world.start(shutdown_hands_over=True)
     world.api.put("pods", make_pod("bare"))
-    world.api.put("pods", owned(make_pod("web"), "ReplicaSet"))
-    world.api.put("pods", owned(make_pod("collector"), "DaemonSet"))
+    world.api.put("pods", with_owner(make_pod("web"), "ReplicaSet"))
+    world.api.put("pods", with_owner(make_pod("collector"), "DaemonSet"))
     for name in ("bare", "web", "collector"):
-        await world.running(f"default/{name}")
+        await world.wait_for_ready(f"default/{name}")
     await shut_down(world)
-    terminated(world, "web")
-    world.api.put("pods", owned(make_pod("late"), "ReplicaSet"))
-    await world.until(lambda: world.status("default/late")["phase"] == "Failed")
+    assert_terminated(world, "web")
+    world.api.put("pods", with_owner(make_pod("late"), "ReplicaSet"))
+    await world.wait_until(lambda: world.status("default/late")["phase"] == "Failed")
     assert world.status("default/late")["reason"] == "NodeShutdown"
     assert "Pod was rejected as the node is shutting down." in world.status("default/late")["message"]
     await restart(world)
     for name in ("bare", "collector"):
-        await world.running(f"default/{name}")
+        await world.wait_for_ready(f"default/{name}")
     assert meta.status(world.pod("default/web") or {})["phase"] == "Failed"
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_without_a_grace_period_nothing_is_waited_for(world: World) -> None:
     await world.stop()
     world.start(shutdown_grace_period="0s")
-    world.api.put("pods", stubborn("web", 5))
-    await world.running("default/web")
+    world.api.put("pods", slow_stopping_pod("web", 5))
+    await world.wait_for_ready("default/web")
     assert await shut_down(world) == 0
 
 
-def times(agent: NodeAgent) -> list[float]:
+def shutdown_times(agent: NodeAgent) -> list[float]:
     """Return the shutdown's start and end times from the kubelet's metrics."""
-    lines = [line for family in work(agent.machine.metrics) for line in family]
+    lines = [line for family in operation_metrics(agent.machine.metrics) for line in family]
     return [float(line.split()[1]) for line in lines if line.startswith("kubelet_graceful_shutdown_")]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_shutdown_time_metrics_survive_a_kubelet_restart(world: World, *, tmp_path) -> None:
     agent = world.agent
     assert agent is not None
-    agent.machine = replace(agent.machine, stops=FileStore(str(tmp_path)))
+    agent.machine = replace(agent.machine, shutdown_store=FileCheckpointStore(str(tmp_path)))
 
     def successor() -> NodeAgent:
-        return NodeAgent(agent.config, world.host, world.client, replace(agent.machine, metrics=AgentMetrics()))
+        return NodeAgent(agent.config, world.host, world.client, replace(agent.machine, metrics=KubeletMetrics()))
 
-    world.api.put("pods", stubborn("web", 5))
-    await world.running("default/web")
-    assert times(successor()) == [0, 0]
+    world.api.put("pods", slow_stopping_pod("web", 5))
+    await world.wait_for_ready("default/web")
+    assert shutdown_times(successor()) == [0, 0]
     start_s = world.host.clock.now()
     task = asyncio.ensure_future(shut_down(world))
     await asyncio.sleep(2)
-    assert times(agent) == times(successor()) == [start_s, 0]
+    assert shutdown_times(agent) == shutdown_times(successor()) == [start_s, 0]
     await task
-    assert times(agent) == times(successor()) == [start_s, world.host.clock.now()]
+    assert shutdown_times(agent) == shutdown_times(successor()) == [start_s, world.host.clock.now()]
     (tmp_path / "graceful_shutdown" / "last").write_text("{")
-    assert times(successor()) == [0, 0]
+    assert shutdown_times(successor()) == [0, 0]
 
 
 def test_impossible_periods_are_refused() -> None:
-    from argosy.node_agent.pod.shutdown import periods
+    from argosy.node_agent.pod.shutdown import parse_grace_periods
 
     names = {"node_name": "n", "node_ip": "1", "api_servers": ()}
-    assert periods(Config(**names)) == (20.0, 10.0)
-    assert periods(Config(**names, shutdown_grace_period="0s")) == (0, 0)
-    assert periods(Config(**names, shutdown_grace_period="6s")) == (4, 2)
+    assert parse_grace_periods(Config(**names)) == (20.0, 10.0)
+    assert parse_grace_periods(Config(**names, shutdown_grace_period="0s")) == (0, 0)
+    assert parse_grace_periods(Config(**names, shutdown_grace_period="6s")) == (4, 2)
     with pytest.raises(ValueError, match="--shutdown-grace-period 5s is less than"):
-        periods(Config(**names, shutdown_grace_period="5s", shutdown_grace_period_critical_pods="10s"))
+        parse_grace_periods(Config(**names, shutdown_grace_period="5s", shutdown_grace_period_critical_pods="10s"))

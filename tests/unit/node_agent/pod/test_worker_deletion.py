@@ -4,69 +4,69 @@ import asyncio
 
 import pytest
 
-from argosy.node_agent.runtime.interface import State
+from argosy.node_agent.runtime.interface import ContainerState
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
-STUBBORN = {"fake.argosy.dev/stop-after-s": "1000"}
+IGNORES_SIGTERM = {"fake.argosy.dev/stop-after-s": "1000"}
 """Annotations that make a fake container ignore SIGTERM."""
 
 
-async def nothing_runs(world: World, within_s: float) -> None:
+async def wait_for_containers_stopped(world: World, within_s: float) -> None:
     loop = asyncio.get_running_loop()
     deadline = loop.time() + within_s
-    while any(container.state is State.RUNNING for container in await world.runtime.list_containers()):
+    while any(container.state is ContainerState.RUNNING for container in await world.runtime.list_containers()):
         assert loop.time() < deadline, f"it still runs after {within_s} s"
         await asyncio.sleep(0.05)
 
 
 @pytest.mark.parametrize("at_first_s", [None, 600])
-@scene(play)
+@scene(run_on_node)
 async def test_a_pod_that_is_deleted_by_force_ends_at_once(world: World, *, at_first_s: int | None) -> None:
-    world.api.put("pods", make_pod(annotations=STUBBORN, terminationGracePeriodSeconds=600))
-    await world.running("default/web")
+    world.api.put("pods", make_pod(annotations=IGNORES_SIGTERM, terminationGracePeriodSeconds=600))
+    await world.wait_for_ready("default/web")
     if at_first_s is not None:
         await world.delete("web", grace_s=at_first_s)
         await asyncio.sleep(5)
     await world.delete("web", grace_s=0)
     assert world.pod("default/web") is None
-    await nothing_runs(world, within_s=2.5)
+    await wait_for_containers_stopped(world, within_s=2.5)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_shorter_grace_period_overrides_a_longer_one(world: World) -> None:
-    world.api.put("pods", make_pod(annotations=STUBBORN))
-    await world.running("default/web")
+    world.api.put("pods", make_pod(annotations=IGNORES_SIGTERM))
+    await world.wait_for_ready("default/web")
     await world.delete("web", grace_s=600)
     await asyncio.sleep(5)
     await world.delete("web", grace_s=1)
-    await world.until(lambda: world.pod("default/web") is None, limit_s=3)
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=3)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_forced_pod_that_a_finalizer_holds_ends_at_once(world: World) -> None:
-    pod = make_pod(annotations=STUBBORN)
+    pod = make_pod(annotations=IGNORES_SIGTERM)
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web", grace_s=0)
-    await nothing_runs(world, within_s=2.5)
+    await wait_for_containers_stopped(world, within_s=2.5)
     assert world.pod("default/web") is not None
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_deletion_missed_by_the_watch_keeps_the_grace_period(world: World) -> None:
     """As upstream, a pod that vanishes without a new grace period keeps the one in its spec."""
-    world.api.put("pods", make_pod(annotations=STUBBORN, terminationGracePeriodSeconds=20))
-    await world.running("default/web")
+    world.api.put("pods", make_pod(annotations=IGNORES_SIGTERM, terminationGracePeriodSeconds=20))
+    await world.wait_for_ready("default/web")
     world.api.remove("pods", "default/web")
     await asyncio.sleep(15)
     (container,) = await world.runtime.list_containers()
-    assert container.state is State.RUNNING
-    await nothing_runs(world, within_s=6)
+    assert container.state is ContainerState.RUNNING
+    await wait_for_containers_stopped(world, within_s=6)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_kubelets_own_final_delete_does_not_kill_the_pod_twice(
     world: World, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -74,16 +74,16 @@ async def test_kubelets_own_final_delete_does_not_kill_the_pod_twice(
     pod = make_pod()
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert world.agent is not None
     (worker,) = world.agent.pods.workers.values()
-    delete = worker.reporter.delete
+    delete = worker.reporter.delete_pod
 
     async def answered_late() -> None:
         await delete()
         await asyncio.sleep(1)
 
-    monkeypatch.setattr(worker.reporter, "delete", answered_late)
+    monkeypatch.setattr(worker.reporter, "delete_pod", answered_late)
     await world.delete("web")
     await asyncio.sleep(10)
     deletions = [call for call in world.api.calls if call[:2] == ("delete", "pods")]
@@ -91,19 +91,19 @@ async def test_kubelets_own_final_delete_does_not_kill_the_pod_twice(
     assert world.events("Killing") == ["Stopping container main"]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_pod_that_waits_for_a_volume_goes_at_once(world: World) -> None:
     world.api.put("pods", make_pod(annotations={"fake.argosy.dev/volumes": "fail"}))
     await asyncio.sleep(100)
     await world.delete("web")
-    await world.until(lambda: world.pod("default/web") is None, limit_s=1)
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=1)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_pre_stop_hook_takes_its_time_from_the_grace_period(world: World) -> None:
     container = {"name": "main", "image": "busybox:1", "lifecycle": {"preStop": {"sleep": {"seconds": 20}}}}
     world.api.put("pods", make_pod(containers=[container], annotations={"fake.argosy.dev/stop-after-s": "1000"}))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web")
     await asyncio.sleep(28)
-    await world.until(lambda: world.pod("default/web") is None, limit_s=3)
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=3)

@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from argosy.node_agent.runtime.interface import ContainerStatus, Sandbox, SandboxConfig, State
+from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, Sandbox, SandboxConfig
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
-Lie = Callable[[Callable[..., Awaitable[Any]]], Callable[..., Awaitable[Any]]]
+RuntimeFault = Callable[[Callable[..., Awaitable[Any]]], Callable[..., Awaitable[Any]]]
 
 
-def changed(**lies: object) -> Lie:
+def override_fields(**lies: object) -> RuntimeFault:
     """Return a wrapper that overrides these fields in every result of a runtime call."""
 
     def wrap(real: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
@@ -29,46 +29,46 @@ def changed(**lies: object) -> Lie:
     return wrap
 
 
-def nothing(_real: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
+def return_empty(_real: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
     async def call(*_arguments: object) -> list[Any]:
         return []
 
     return call
 
 
-LIES: dict[str, dict[str, Lie]] = {
-    "no address": {"sandbox_status": changed(ips=())},
-    "no sandbox is ready": {"sandbox_status": changed(ready=False)},
-    "no container is there": {"list_containers": nothing},
+RUNTIME_FAULTS: dict[str, dict[str, RuntimeFault]] = {
+    "no address": {"sandbox_status": override_fields(ips=())},
+    "no sandbox is ready": {"sandbox_status": override_fields(ready=False)},
+    "no container is there": {"list_containers": return_empty},
     "nobody knows how containers are": {
-        "list_containers": changed(state=State.UNKNOWN),
-        "container_status": changed(state=State.UNKNOWN),
+        "list_containers": override_fields(state=ContainerState.UNKNOWN),
+        "container_status": override_fields(state=ContainerState.UNKNOWN),
     },
-    "started, and was not": {"start_container": nothing},
+    "started, and was not": {"start_container": return_empty},
 }
 
 
-async def made(world: World) -> int:
+async def count_created(world: World) -> int:
     """Return how many sandboxes and containers are created in the next minute."""
     runtime, count = world.runtime, world.runtime._count
     await asyncio.sleep(60)
     return runtime._count - count
 
 
-@pytest.mark.parametrize("lie", LIES)
-@scene(play)
+@pytest.mark.parametrize("lie", RUNTIME_FAULTS)
+@scene(run_on_node)
 async def test_inconsistent_runtime_causes_bounded_retries(world: World, *, lie: str) -> None:
-    real = {name: getattr(world.runtime, name) for name in LIES[lie]}
-    for name, wrap in LIES[lie].items():
+    real = {name: getattr(world.runtime, name) for name in RUNTIME_FAULTS[lie]}
+    for name, wrap in RUNTIME_FAULTS[lie].items():
         setattr(world.runtime, name, wrap(real[name]))
     world.api.put("pods", make_pod())
-    assert 1 <= await made(world) <= 12
+    assert 1 <= await count_created(world) <= 12
     for name, method in real.items():
         setattr(world.runtime, name, method)
-    await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=100)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=100)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_sandboxes_that_die_at_once_are_recreated_with_backoff(world: World) -> None:
     run = world.runtime.run_sandbox
 
@@ -79,4 +79,4 @@ async def test_sandboxes_that_die_at_once_are_recreated_with_backoff(world: Worl
 
     setattr(world.runtime, "run_sandbox", run_and_die)  # noqa: B010
     world.api.put("pods", make_pod())
-    assert 3 <= await made(world) <= 12
+    assert 3 <= await count_created(world) <= 12

@@ -7,13 +7,13 @@ import pytest
 from argosy.objects import conditions
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 RULE = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}
 SOURCE = {"restartPolicy": "Never", "restartPolicyRules": [RULE]}
 
 
-def ruled(**more: object) -> JsonObject:
+def pod_with_restart_rule(**more: object) -> JsonObject:
     """Build a pod whose `main` has the restart rule. `helper` keeps running, `done` exits, and neither restarts
     alone.
     """
@@ -24,12 +24,12 @@ def ruled(**more: object) -> JsonObject:
     return make_pod(containers=containers, initContainers=inits, restartPolicy="Never", annotations=notes, **more)
 
 
-def restarting(world: World) -> str:
+def restarting_condition(world: World) -> str:
     found = conditions.get(world.pod("default/web") or {}, "AllContainersRestarting") or {}
     return f"{found.get('status')} {found.get('reason', '')}".strip()
 
 
-def counts(world: World) -> list[int]:
+def restart_counts(world: World) -> list[int]:
     return [
         world.container("default/web", name).get("restartCount", 0) for name in ("init", "main", "helper", "done")
     ]
@@ -39,28 +39,28 @@ def kill(world: World, name: str, exit_code: int) -> None:
     world.runtime.kill(world.container("default/web", name)["containerID"].rpartition("//")[2], exit_code)
 
 
-async def begun(world: World) -> None:
-    await world.until(lambda: "terminated" in world.container("default/web", "done").get("state", {}))
+async def wait_for_startup(world: World) -> None:
+    await world.wait_until(lambda: "terminated" in world.container("default/web", "done").get("state", {}))
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_matching_exit_code_restarts_all_containers(world: World) -> None:
     """On by default in 1.36; conditions and messages are those of `GenerateAllContainersRestartingCondition`."""
-    world.api.put("pods", ruled())
-    await begun(world)
+    world.api.put("pods", pod_with_restart_rule())
+    await wait_for_startup(world)
     (sandbox,) = await world.runtime.list_sandboxes()
     phases: list[str] = []
     conditions_seen: list[str] = []
 
     def all_anew() -> bool:
         phases.append(world.status("default/web")["phase"])
-        conditions_seen.append(restarting(world))
-        return counts(world) == [1, 1, 1, 1] and "running" in world.container("default/web")["state"]
+        conditions_seen.append(restarting_condition(world))
+        return restart_counts(world) == [1, 1, 1, 1] and "running" in world.container("default/web")["state"]
 
     kill(world, "main", 42)
-    await world.until(all_anew)
+    await world.wait_until(all_anew)
     assert not {"Failed", "Succeeded"} & set(phases)
-    assert "True RestartAllContainersStarted" in conditions_seen and restarting(world) == "False"
+    assert "True RestartAllContainersStarted" in conditions_seen and restarting_condition(world) == "False"
     assert [item.id for item in await world.runtime.list_sandboxes()] == [sandbox.id]
     for name in ("init", "main", "helper", "done"):
         last = world.container("default/web", name)["lastState"]["terminated"]
@@ -69,53 +69,53 @@ async def test_matching_exit_code_restarts_all_containers(world: World) -> None:
     assert inits <= world.container("default/web", "helper")["state"]["running"]["startedAt"]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_another_exit_code_ends_the_pod_as_its_policy_says(world: World) -> None:
-    world.api.put("pods", ruled())
-    await begun(world)
+    world.api.put("pods", pod_with_restart_rule())
+    await wait_for_startup(world)
     kill(world, "main", 1)
     kill(world, "helper", 0)
-    await world.until(lambda: world.status("default/web")["phase"] == "Failed")
-    assert counts(world) == [0, 0, 0, 0] and restarting(world) == "None"
+    await world.wait_until(lambda: world.status("default/web")["phase"] == "Failed")
+    assert restart_counts(world) == [0, 0, 0, 0] and restarting_condition(world) == "None"
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_sidecar_can_restart_all_containers(world: World) -> None:
     side = {"name": "side", "image": "busybox:1", "restartPolicy": "Always", "restartPolicyRules": [RULE]}
     world.api.put("pods", make_pod(initContainers=[side], restartPolicy="Never"))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     kill(world, "side", 42)
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1)
-    await world.running("default/web")
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1)
+    await world.wait_for_ready("default/web")
     assert world.container("default/web", "side")["restartCount"] == 1
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_repeated_restart_all_backs_off(world: World) -> None:
-    pod = ruled()
+    pod = pod_with_restart_rule()
     pod["metadata"]["annotations"] |= {
         "fake.argosy.dev/exit-after-s.main": "1",
         "fake.argosy.dev/exit-code.main": "42",
     }
     world.api.put("pods", pod)
     await asyncio.sleep(60)
-    assert 2 <= counts(world)[1] <= 4
-    await world.until(lambda: "waiting" in world.container("default/web")["state"])
+    assert 2 <= restart_counts(world)[1] <= 4
+    await world.wait_until(lambda: "waiting" in world.container("default/web")["state"])
     assert world.container("default/web")["state"]["waiting"]["reason"] == "CrashLoopBackOff"
 
 
 @pytest.mark.parametrize("after_s", [0.0, 0.1, 1.0, 1.99, 2.0, 2.05, 2.2])
-@scene(play)
+@scene(run_on_node)
 async def test_interrupted_restart_all_is_finished_after_a_kubelet_restart(world: World, *, after_s: float) -> None:
     """Containers have two seconds to end."""
-    pod = ruled()
+    pod = pod_with_restart_rule()
     pod["metadata"]["annotations"]["fake.argosy.dev/stop-after-s"] = "5"
     world.api.put("pods", pod)
-    await begun(world)
+    await wait_for_startup(world)
     kill(world, "main", 42)
     await asyncio.sleep(after_s)
     await world.stop()
     world.start()
-    await world.until(lambda: counts(world)[1:] == [1, 1, 1])
-    await world.until(lambda: "running" in world.container("default/web", "helper")["state"])
+    await world.wait_until(lambda: restart_counts(world)[1:] == [1, 1, 1])
+    await world.wait_until(lambda: "running" in world.container("default/web", "helper")["state"])
     assert world.status("default/web")["phase"] == "Running"

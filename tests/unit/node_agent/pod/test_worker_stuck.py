@@ -2,13 +2,13 @@
 
 import asyncio
 
-from argosy.node_agent.runtime.interface import RuntimeFailure, State
+from argosy.node_agent.runtime.interface import ContainerState, RuntimeFailure
 from argosy.objects import meta
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_unkillable_cgroup_does_not_block_deletion_and_is_cleaned_later(world: World) -> None:
     assert world.agent is not None
     groups, stuck, cleared = world.agent.machine.cgroups, True, []
@@ -19,18 +19,18 @@ async def test_unkillable_cgroup_does_not_block_deletion_and_is_cleaned_later(wo
         cleared.append(uid)
 
     world.api.put("pods", make_pod())
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     uid = meta.uid(world.pod("default/web") or {})
     setattr(groups, "remove", remove)  # noqa: B010  # mypy would not have it as an assignment
     setattr(groups, "pod_uids", lambda: [] if cleared else [uid])  # noqa: B010
     await world.delete("web")
-    await world.until(lambda: world.pod("default/web") is None, limit_s=10)
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=10)
     await asyncio.sleep(100)
     stuck = False
-    await world.until(lambda: cleared == [uid], limit_s=100)
+    await world.wait_until(lambda: cleared == [uid], limit_s=100)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_volume_that_cannot_be_removed_holds_up_no_pod(world: World) -> None:
     assert world.agent is not None
 
@@ -39,21 +39,21 @@ async def test_a_volume_that_cannot_be_removed_holds_up_no_pod(world: World) -> 
 
     setattr(world.agent.context.volumes, "tear_down", tear_down)  # noqa: B010
     world.api.put("pods", make_pod())
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web")
-    await world.until(lambda: world.pod("default/web") is None, limit_s=5)
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=5)
     assert world.events("FailedUnMount") == [
         "UnmountVolume.TearDown failed, will retry : [Errno 1] Operation not permitted: 'f'"
     ]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_container_that_the_runtime_cannot_stop_is_killed(world: World) -> None:
     assert world.agent is not None
     world.api.put("pods", make_pod())
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     (container,) = await world.runtime.list_containers()
-    world.runtime.stuck.append(container.id)
+    world.runtime.stuck_containers.append(container.id)
     killed: list[str] = []
 
     def kill(_uid: str, container_id: str = "") -> None:
@@ -62,21 +62,21 @@ async def test_a_container_that_the_runtime_cannot_stop_is_killed(world: World) 
 
     setattr(world.agent.machine.cgroups, "kill", kill)  # noqa: B010
     world.api.change("pods", "default/web", {"spec": {"containers": [{"name": "main", "image": "other:1"}]}})
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1, limit_s=160)
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1, limit_s=160)
     assert killed == [container.id]
-    (container,) = [item for item in await world.runtime.list_containers() if item.state is State.RUNNING]
-    world.runtime.stuck.append(container.id)
+    (container,) = [item for item in await world.runtime.list_containers() if item.state is ContainerState.RUNNING]
+    world.runtime.stuck_containers.append(container.id)
     await world.delete("web")
-    await world.until(lambda: world.pod("default/web") is None, limit_s=160)
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=160)
     assert killed[1:] == [""]
     assert set(world.events("FailedKillPod")) == {"error killing pod: context deadline exceeded"}
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_pod_that_the_runtime_keeps_failing_to_stop_is_killed_after_its_grace_period(world: World) -> None:
     assert world.agent is not None
     world.api.put("pods", make_pod())
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     (container,) = await world.runtime.list_containers()
 
     async def refuse(_id: str, _timeout_s: int) -> None:
@@ -86,15 +86,15 @@ async def test_a_pod_that_the_runtime_keeps_failing_to_stop_is_killed_after_its_
     setattr(world.agent.machine.cgroups, "kill", lambda *_: world.runtime.kill(container.id, 137))  # noqa: B010
     await world.delete("web", grace_s=30)
     await asyncio.sleep(30)
-    assert (await world.runtime.container_status(container.id)).state is State.RUNNING
-    await world.until(lambda: world.pod("default/web") is None, limit_s=60)
+    assert (await world.runtime.container_status(container.id)).state is ContainerState.RUNNING
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=60)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_pod_stays_while_one_of_its_processes_lives(world: World) -> None:
     assert world.agent is not None
     world.api.put("pods", make_pod())
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     alive = [77]
     setattr(world.agent.machine.cgroups, "pids", lambda _uid: alive)  # noqa: B010
     await world.delete("web")
@@ -102,14 +102,14 @@ async def test_a_pod_stays_while_one_of_its_processes_lives(world: World) -> Non
     assert world.status("default/web")["phase"] == "Running"
     assert "survived SIGKILL, such as PID 77" in world.events("FailedKillPod")[0]
     alive.clear()
-    await world.until(lambda: world.pod("default/web") is None, limit_s=20)
+    await world.wait_until(lambda: world.pod("default/web") is None, limit_s=20)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_runtime_outage_emits_one_event(world: World) -> None:
     world.runtime.is_up = False
     world.api.put("pods", make_pod())
     await asyncio.sleep(100)
     assert world.events("FailedSync") == ["error determining status: the runtime is down"]
     world.runtime.is_up = True
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")

@@ -1,12 +1,12 @@
 """Tests for a pod's resolv.conf, hosts file and hostname."""
 
 from argosy.node_agent.pod_spec import dns
-from argosy.node_agent.runtime.interface import Dns
+from argosy.node_agent.runtime.interface import DnsConfig
 from tests.unit.node_agent.node_world import make_pod
 
 
 def test_dns_by_policy() -> None:
-    node = Dns(("9.9.9.9",), ("example.com",), ("timeout:1",))
+    node = DnsConfig(("9.9.9.9",), ("example.com",), ("timeout:1",))
     first = dns.pod_dns(make_pod(dnsPolicy="ClusterFirst"), node, ("10.96.0.10",), "cluster.local")[0]
     assert first.servers == ("10.96.0.10",) and first.options == ("ndots:5",)
     assert first.searches == ("default.svc.cluster.local", "svc.cluster.local", "cluster.local", "example.com")
@@ -14,8 +14,8 @@ def test_dns_by_policy() -> None:
     assert dns.pod_dns(make_pod(hostNetwork=True), node, ("10.96.0.10",), "cluster.local") == (node, [])
     own = {"nameservers": ["1.1.1.1"], "searches": ["a.b"], "options": [{"name": "ndots", "value": "2"}]}
     none = dns.pod_dns(make_pod(dnsPolicy="None", dnsConfig=own), node, ("10.96.0.10",), "cluster.local")[0]
-    assert none == Dns(("1.1.1.1",), ("a.b",), ("ndots:2",))
-    assert dns.parse_resolv_conf("# x\nnameserver 1.2.3.4\nsearch a b\noptions ndots:1 rotate\n") == Dns(
+    assert none == DnsConfig(("1.1.1.1",), ("a.b",), ("ndots:2",))
+    assert dns.parse_resolv_conf("# x\nnameserver 1.2.3.4\nsearch a b\noptions ndots:1 rotate\n") == DnsConfig(
         ("1.2.3.4",), ("a", "b"), ("ndots:1", "rotate")
     )
 
@@ -23,7 +23,7 @@ def test_dns_by_policy() -> None:
 def test_search_domains_are_truncated_to_resolver_limits() -> None:
     def searches(*domains: str) -> tuple[str, ...]:
         pod = make_pod(dnsPolicy="None", dnsConfig={"nameservers": ["1.1.1.1"], "searches": list(domains)})
-        return tuple(dns.pod_dns(pod, Dns(), (), "cluster.local")[0].searches)
+        return tuple(dns.pod_dns(pod, DnsConfig(), (), "cluster.local")[0].searches)
 
     assert searches("_sip._tcp.abc_d.example.com", ".") == ("_sip._tcp.abc_d.example.com", ".")
     assert len(searches(*(f"a{number}.b" for number in range(40)))) == 32
@@ -34,7 +34,7 @@ def test_search_domains_are_truncated_to_resolver_limits() -> None:
 
 def test_exceeding_resolver_limits_gives_upstreams_warnings() -> None:
     """The messages come from upstream's pkg/kubelet/network/dns/dns.go."""
-    node = Dns(("9.9.9.9",), tuple(f"d{number}.example" for number in range(30)))
+    node = DnsConfig(("9.9.9.9",), tuple(f"d{number}.example" for number in range(30)))
     found, omitted = dns.pod_dns(make_pod(), node, ("10.96.0.10",), "cluster.local")
     assert len(found.searches) == 32 and found.searches[-1] == "d28.example"
     assert omitted == [
@@ -50,7 +50,7 @@ def test_exceeding_resolver_limits_gives_upstreams_warnings() -> None:
 
 def test_hosts_and_hostnames() -> None:
     pod = make_pod(hostname="h", subdomain="s", hostAliases=[{"ip": "1.2.3.4", "hostnames": ["x", "y"]}])
-    content = dns.hosts_file(pod, ("10.244.1.2",), "cluster.local", "")
+    content = dns.render_hosts_file(pod, ("10.244.1.2",), "cluster.local", "")
     assert "10.244.1.2\th.s.default.svc.cluster.local\th\n" in content
     assert content.endswith("# Entries added by HostAliases.\n1.2.3.4\tx\ty\n")
     assert dns.sandbox_hostname({**pod, "spec": {**pod["spec"], "setHostnameAsFQDN": True}}, "cluster.local") == (
@@ -59,7 +59,7 @@ def test_hosts_and_hostnames() -> None:
     assert len(dns.hostname(make_pod("x" * 62 + "-yz"))) == 62
     renamed = make_pod(hostname="h", subdomain="s", hostnameOverride="other.example")
     assert dns.sandbox_hostname(renamed, "cluster.local") == "other.example"
-    assert "10.244.1.2\tother.example\n" in dns.hosts_file(renamed, ("10.244.1.2",), "cluster.local", "")
+    assert "10.244.1.2\tother.example\n" in dns.render_hosts_file(renamed, ("10.244.1.2",), "cluster.local", "")
 
 
 def test_resolv_conf_options_lines_are_merged() -> None:

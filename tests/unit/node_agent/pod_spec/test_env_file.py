@@ -5,10 +5,10 @@ import asyncio
 import pytest
 
 from argosy.node_agent.pod_spec.env_file import read_variable
-from argosy.node_agent.pod_spec.environment import Surroundings, environment
+from argosy.node_agent.pod_spec.environment import PodRuntimeInfo, build_environment
 from tests.unit.node_agent.node_world import make_pod
 
-AROUND = Surroundings(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4", "memory": "8Gi"}, ())
+SURROUNDINGS = PodRuntimeInfo(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4", "memory": "8Gi"}, ())
 FILE = """# settings
   ONE='1'  # the first
 EMPTY= 'x'
@@ -30,7 +30,7 @@ def test_variables_from_files(key: str, value: str | None) -> None:
     async def lookup(kind: str, namespace: str, name: str) -> None:
         return None
 
-    found = asyncio.run(environment(make_pod(), container, AROUND, lookup, lambda *_: FILE.encode()))
+    found = asyncio.run(build_environment(make_pod(), container, SURROUNDINGS, lookup, lambda *_: FILE.encode()))
     assert dict(found).get("A") == value
 
 

@@ -5,11 +5,17 @@ import base64
 
 import pytest
 
-from argosy.node_agent.pod_spec.environment import ConfigError, Surroundings, environment, expand, service_variables
+from argosy.node_agent.pod_spec.environment import (
+    ContainerConfigError,
+    PodRuntimeInfo,
+    build_environment,
+    expand_variables,
+    service_variables,
+)
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
-AROUND = Surroundings(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4", "memory": "8Gi"}, ())
+SURROUNDINGS = PodRuntimeInfo(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4", "memory": "8Gi"}, ())
 
 
 @pytest.mark.parametrize(
@@ -25,7 +31,7 @@ AROUND = Surroundings(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4", "memory": "8
     ],
 )
 def test_expansion(given: str, wanted: str) -> None:
-    assert expand(given, {"X": "1", "Y": "2"}) == wanted
+    assert expand_variables(given, {"X": "1", "Y": "2"}) == wanted
 
 
 def variables(container: JsonObject, objects: dict[tuple[str, str], JsonObject], **more: object) -> dict[str, str]:
@@ -44,8 +50,8 @@ def variables(container: JsonObject, objects: dict[tuple[str, str], JsonObject],
         {"metadata": {"name": "elsewhere", "namespace": "other"},
          "spec": {"clusterIP": "10.96.0.8", "ports": [{"port": 1}]}},
     ]  # fmt: skip
-    around = Surroundings(AROUND.pod_ips, AROUND.host_ips, AROUND.allocatable, services)
-    return dict(asyncio.run(environment(pod, pod["spec"]["containers"][0], around, lookup)))
+    around = PodRuntimeInfo(SURROUNDINGS.pod_ips, SURROUNDINGS.host_ips, SURROUNDINGS.allocatable, services)
+    return dict(asyncio.run(build_environment(pod, pod["spec"]["containers"][0], around, lookup)))
 
 
 def test_variables_from_everywhere() -> None:
@@ -100,7 +106,7 @@ def test_service_links_can_be_turned_off_but_for_the_api() -> None:
 )
 def test_unresolvable_variable_raises_a_config_error(source: JsonObject, message: str) -> None:
     objects = {("configmaps", "cfg"): {"metadata": {"name": "cfg"}, "data": {}}}
-    with pytest.raises(ConfigError) as caught:
+    with pytest.raises(ContainerConfigError) as caught:
         variables({"name": "main", "env": [{"name": "A", "valueFrom": source}]}, objects)
     assert str(caught.value) == message
 

@@ -2,22 +2,22 @@
 
 import pytest
 
-from argosy.node_agent.pod_spec.environment import ConfigError
-from argosy.node_agent.pod_spec.security import container_security, sandbox_security, share_target
-from argosy.node_agent.runtime.cri_convert import container_config_message
+from argosy.node_agent.pod_spec.environment import ContainerConfigError
+from argosy.node_agent.pod_spec.security import container_security, join_target_pid_namespace, sandbox_security
+from argosy.node_agent.runtime.cri_convert import container_config_to_proto
 from argosy.node_agent.runtime.interface import (
     ContainerConfig,
+    ContainerState,
     ContainerStatus,
     Image,
-    Namespace,
-    Profile,
+    NamespaceMode,
+    ProfileType,
     Sandbox,
-    Security,
+    SecurityContext,
     SecurityProfile,
     SELinuxLabel,
-    State,
 )
-from argosy.node_agent.runtime.pod_state import observe
+from argosy.node_agent.runtime.pod_state import build_pod_state
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
@@ -35,18 +35,18 @@ def test_seccomp_profiles_of_the_node() -> None:
     pod = make_pod(securityContext=local)
     container = pod["spec"]["containers"][0]
     found = container_security(pod, container, Image("i", (), (), 0)).seccomp
-    assert (found.type, found.localhost_ref) == (Profile.LOCALHOST, "/var/lib/kubelet/seccomp/audit/x.json")
-    assert sandbox_security(pod).seccomp.type is Profile.RUNTIME_DEFAULT
+    assert (found.type, found.localhost_ref) == (ProfileType.LOCALHOST, "/var/lib/kubelet/seccomp/audit/x.json")
+    assert sandbox_security(pod).seccomp.type is ProfileType.RUNTIME_DEFAULT
 
 
 def test_a_debug_container_sees_its_targets_processes() -> None:
-    running = ContainerStatus("c1", "main", 0, State.RUNNING, 1, 1, 0, 0, "", "", "i", "i", "")
-    seen = observe([Sandbox("s1", "web", "default", "u", 0, True, 0.0)], [running], {"c1": "s1"})
-    shared = share_target(Security(), {"name": "debugger", "targetContainerName": "main"}, seen)
-    assert (shared.pid, shared.target_id) == (Namespace.TARGET, "c1")
-    assert share_target(Security(), {"name": "debugger"}, seen) == Security()
-    with pytest.raises(ConfigError, match="unable to find target container other"):
-        share_target(Security(), {"name": "debugger", "targetContainerName": "other"}, seen)
+    running = ContainerStatus("c1", "main", 0, ContainerState.RUNNING, 1, 1, 0, 0, "", "", "i", "i", "")
+    seen = build_pod_state([Sandbox("s1", "web", "default", "u", 0, True, 0.0)], [running], {"c1": "s1"})
+    shared = join_target_pid_namespace(SecurityContext(), {"name": "debugger", "targetContainerName": "main"}, seen)
+    assert (shared.pid, shared.target_id) == (NamespaceMode.TARGET, "c1")
+    assert join_target_pid_namespace(SecurityContext(), {"name": "debugger"}, seen) == SecurityContext()
+    with pytest.raises(ContainerConfigError, match="unable to find target container other"):
+        join_target_pid_namespace(SecurityContext(), {"name": "debugger", "targetContainerName": "other"}, seen)
 
 
 def test_security_contexts() -> None:
@@ -62,9 +62,9 @@ def test_security_contexts() -> None:
     found = container_security(pod, container, Image("i", (), (), 0))
     assert (found.run_as_user, found.run_as_group, found.supplemental_groups) == (5, 2, (3,))
     assert found.no_new_privileges and found.readonly_rootfs and found.drop_capabilities == ("ALL",)
-    assert found.seccomp.type is Profile.RUNTIME_DEFAULT and found.masked_paths
-    assert found.pid is Namespace.POD and found.network is Namespace.POD
-    assert sandbox_security(make_pod(hostNetwork=True, hostPID=True)).network is Namespace.NODE
+    assert found.seccomp.type is ProfileType.RUNTIME_DEFAULT and found.masked_paths
+    assert found.pid is NamespaceMode.POD and found.network is NamespaceMode.POD
+    assert sandbox_security(make_pod(hostNetwork=True, hostPID=True)).network is NamespaceMode.NODE
     bare = {"name": "main", "securityContext": {"privileged": True}}
     assert container_security(make_pod(containers=[bare]), bare, Image("i", (), (), 0)).masked_paths == ()
 
@@ -77,7 +77,7 @@ def test_selinux_labels_are_handed_to_the_runtime() -> None:
     assert sandbox_security(pod).selinux == SELinuxLabel(level="s0:c0,c1")
     assert container_security(pod, own, Image("i", (), (), 0)).selinux == SELinuxLabel(type="spc_t")
     found = container_security(pod, other, Image("i", (), (), 0))
-    message = container_config_message(ContainerConfig("other", 0, "i", "i", security=found))
+    message = container_config_to_proto(ContainerConfig("other", 0, "i", "i", security=found))
     assert message.linux.security_context.selinux_options.level == "s0:c0,c1"
 
 
@@ -95,7 +95,7 @@ def test_selinux_labels_are_handed_to_the_runtime() -> None:
 )
 def test_forbidden_users_and_refused_fields(context: JsonObject, image: Image, message: str) -> None:
     container = {"name": "main", "securityContext": context}
-    with pytest.raises(ConfigError) as caught:
+    with pytest.raises(ContainerConfigError) as caught:
         container_security(make_pod(containers=[container]), container, image)
     assert message in str(caught.value)
 
@@ -106,9 +106,9 @@ def test_apparmor_precedence_is_container_then_annotation_then_pod() -> None:
     own = {"name": "main", "securityContext": {"appArmorProfile": {"type": "Unconfined"}}}
     image = Image("i", (), (), 1)
     assert [container_security(pod, item, image).apparmor for item in (own, {"name": "main"}, {"name": "other"})] == [
-        SecurityProfile(Profile.UNCONFINED),
-        SecurityProfile(Profile.LOCALHOST, "mine"),
-        SecurityProfile(Profile.RUNTIME_DEFAULT),
+        SecurityProfile(ProfileType.UNCONFINED),
+        SecurityProfile(ProfileType.LOCALHOST, "mine"),
+        SecurityProfile(ProfileType.RUNTIME_DEFAULT),
     ]
 
 
@@ -120,7 +120,9 @@ def test_powercap_is_masked() -> None:
 def test_a_seccomp_profile_of_the_node_needs_a_name() -> None:
     """The API server accepts an empty name."""
     pod = make_pod(securityContext={"seccompProfile": {"type": "Localhost", "localhostProfile": ""}})
-    with pytest.raises(ConfigError, match="localhostProfile must be set if seccompProfile type is Localhost"):
+    with pytest.raises(
+        ContainerConfigError, match="localhostProfile must be set if seccompProfile type is Localhost"
+    ):
         container_security(pod, {"name": "main"}, Image("i", (), (), 1))
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from argosy.node_agent.pod.admission import admit
-from argosy.node_agent.pod_spec.sysctls import allowlist
+from argosy.node_agent.pod.admission import check_admission
+from argosy.node_agent.pod_spec.sysctls import build_allowlist
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
 
@@ -32,7 +32,7 @@ from tests.unit.node_agent.node_world import make_pod
 )
 def test_only_harmless_sysctls_are_allowed(spec: JsonObject, refusal: str) -> None:
     expected = ("SysctlForbidden", refusal) if refusal else None
-    assert admit(make_pod(**spec), [], {"pods": "2"}, None) == expected
+    assert check_admission(make_pod(**spec), [], {"pods": "2"}, None) == expected
 
 
 def with_sysctl(name: str, **spec: object) -> JsonObject:
@@ -41,10 +41,10 @@ def with_sysctl(name: str, **spec: object) -> JsonObject:
 
 def test_an_administrator_allows_further_sysctls() -> None:
     """Upstream's --allowed-unsafe-sysctls (pkg/kubelet/sysctl/allowlist.go)."""
-    allowed = allowlist(["kernel.msg*", "net.core.somaxconn", "net/ipv4/route/min_pmtu"])
+    allowed = build_allowlist(["kernel.msg*", "net.core.somaxconn", "net/ipv4/route/min_pmtu"])
 
     def refused(pod: JsonObject) -> str:
-        return (admit(pod, [], {"pods": "2"}, None, allowed) or ("", ""))[1]
+        return (check_admission(pod, [], {"pods": "2"}, None, allowed) or ("", ""))[1]
 
     for name in ("kernel.msgmax", "net.core.somaxconn", "net.ipv4.route.min_pmtu", "net.ipv4.tcp_syncookies"):
         assert refused(with_sysctl(name)) == ""
@@ -58,4 +58,4 @@ def test_an_administrator_allows_further_sysctls() -> None:
         ("net.*.x", "not a sysctl name"),
     ):
         with pytest.raises(ValueError, match=why):
-            allowlist([pattern])
+            build_allowlist([pattern])

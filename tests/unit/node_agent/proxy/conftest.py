@@ -18,9 +18,9 @@ T = TypeVar("T")
 NODE_IP = "172.31.0.10"
 CLIENT_IP = "172.31.0.20"
 BRIDGE_IP = "10.244.1.1"
-SOON_S = 1.0
+NO_RESPONSE_TIMEOUT_S = 1.0
 """How long to wait before concluding that there is no response."""
-PATIENCE_S = 20.0
+RESPONSE_TIMEOUT_S = 20.0
 """How long to wait for an expected response on a busy machine."""
 _libc = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNET = 0x40000000
@@ -30,7 +30,7 @@ def ip(*arguments: str) -> None:
     subprocess.run(["ip", *arguments], check=True, capture_output=True)
 
 
-def inside(namespace: str, function: Callable[[], T]) -> T:
+def run_in_namespace(namespace: str, function: Callable[[], T]) -> T:
     """Call `function` in a thread inside the network namespace. Sockets it creates stay there."""
     result: list[T] = []
     failure: list[BaseException] = []
@@ -83,7 +83,7 @@ class Lan:
                     file.write(value)
 
         for namespace in (self.node, self.client):
-            inside(namespace, sysctls)
+            run_in_namespace(namespace, sysctls)
 
     def add(self, name: str) -> str:
         namespace = f"{self._prefix}-{name}"
@@ -107,8 +107,8 @@ class Lan:
     def serve(self, namespace: str, address: str, port: int) -> None:
         """Start TCP and UDP servers that reply with their own address and the peer's."""
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
-        tcp = inside(namespace, lambda: socket.create_server((address, port), family=family, backlog=64))
-        udp = inside(namespace, lambda: socket.socket(family, socket.SOCK_DGRAM))
+        tcp = run_in_namespace(namespace, lambda: socket.create_server((address, port), family=family, backlog=64))
+        udp = run_in_namespace(namespace, lambda: socket.socket(family, socket.SOCK_DGRAM))
         udp.bind((address, port))
         self._sockets += [tcp, udp]
 
@@ -134,7 +134,7 @@ class Lan:
         for body in (accept, datagrams):
             threading.Thread(target=body, daemon=True).start()
 
-    def ask(self, namespace: str, address: str, port: int, timeout_s: float = PATIENCE_S) -> tuple[str, str]:
+    def ask(self, namespace: str, address: str, port: int, timeout_s: float = RESPONSE_TIMEOUT_S) -> tuple[str, str]:
         """Connect over TCP, and return the server's address and the client address it saw. Raise OSError on
         failure.
         """
@@ -144,18 +144,18 @@ class Lan:
                 who, saw = connection.recv(200).decode().split(" ")
             return who, saw
 
-        return inside(namespace, body)
+        return run_in_namespace(namespace, body)
 
     def datagram(self, namespace: str, port: int) -> socket.socket:
         """Return a UDP socket bound to a fixed port in the namespace, so that its packets form one flow."""
 
         def body() -> socket.socket:
             sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-            sock.settimeout(PATIENCE_S)
+            sock.settimeout(RESPONSE_TIMEOUT_S)
             sock.bind(("0.0.0.0", port))
             return sock
 
-        self._sockets.append(inside(namespace, body))
+        self._sockets.append(run_in_namespace(namespace, body))
         return self._sockets[-1]
 
     def run(self, *arguments: str) -> str:

@@ -5,13 +5,15 @@ from __future__ import annotations
 from typing import Any
 
 from argosy.node_agent.proxy import service_ports
-from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 
-NODE = NodeFacts("here", ("10.244.0.0/16",), pod_cidrs=("10.244.3.0/24",))
+NODE = ProxyNodeInfo("here", ("10.244.0.0/16",), pod_cidrs=("10.244.3.0/24",))
 VIP, EXTERNAL, BALANCER = "10.96.0.80", "192.0.2.7", "192.0.2.9"
 
 
-def build(shape: dict[str, Any], found: list[dict[str, Any]], name: str = "web") -> tuple[ServicePort, ...]:
+def build_service_ports(
+    shape: dict[str, Any], found: list[dict[str, Any]], name: str = "web"
+) -> tuple[ServicePort, ...]:
     service: dict[str, Any] = {
         "metadata": {"namespace": "default", "name": name},
         "spec": {
@@ -46,7 +48,7 @@ def build(shape: dict[str, Any], found: list[dict[str, Any]], name: str = "web")
     return service_ports.service_ports(service, [piece], NODE, "IPv4")
 
 
-def example(**changes: Any) -> dict[str, Any]:
+def service_shape(**changes: Any) -> dict[str, Any]:
     return {
         "internal": "Cluster",
         "external": "Cluster",
@@ -60,5 +62,5 @@ def example(**changes: Any) -> dict[str, Any]:
     }
 
 
-def ready(last: int, local: bool = True) -> dict[str, Any]:
+def ready_endpoint(last: int, local: bool = True) -> dict[str, Any]:
     return {"last": last, "local": local, "ready": True, "serving": True, "terminating": False}

@@ -12,7 +12,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.node_agent.proxy import iptables_restore, iptables_rules, service_ports
-from tests.unit.node_agent.proxy.service_cases import BALANCER, EXTERNAL, NODE, VIP, build, example, ready
+from tests.unit.node_agent.proxy.service_cases import (
+    BALANCER,
+    EXTERNAL,
+    NODE,
+    VIP,
+    build_service_ports,
+    ready_endpoint,
+    service_shape,
+)
 
 NODE_IP = "172.31.0.10"
 POD, OUTSIDE = "10.244.3.3", "198.51.100.1"
@@ -42,8 +50,10 @@ class Verdict:
 class Kernel:
     """The chains of a full sync, walked with every outcome of the random matches."""
 
-    def __init__(self, pieces: list[iptables_rules.Fragment]) -> None:
-        self.tables = parse(iptables_restore.full(iptables_rules.frame("IPv4", NODE), pieces, ""))
+    def __init__(self, pieces: list[iptables_rules.ServiceRules]) -> None:
+        self.tables = parse(
+            iptables_restore.render_full_sync(iptables_rules.build_base_rules("IPv4", NODE), pieces, "")
+        )
 
     def verdicts(self, packet: Packet) -> set[Verdict]:
         nat = "OUTPUT" if packet.from_node else "PREROUTING"
@@ -204,8 +214,8 @@ def model_choice(found: list[dict[str, Any]], *, local: bool) -> set[str]:
 def test_packets_reach_exactly_the_endpoints_that_they_may(
     shape: dict[str, Any], found: list[dict[str, Any]]
 ) -> None:
-    ports = build(shape, found)
-    kernel = Kernel([iptables_rules.fragment(ports, NODE)])
+    ports = build_service_ports(shape, found)
+    kernel = Kernel([iptables_rules.build_service_rules(ports, NODE)])
     protocol = shape["protocol"].lower()
     anywhere = model_choice(found, local=False)
     here = model_choice(found, local=True)
@@ -243,8 +253,10 @@ def test_packets_reach_exactly_the_endpoints_that_they_may(
 
 
 def test_hairpin_is_masqueraded() -> None:
-    shape = example()
-    kernel = Kernel([iptables_rules.fragment(build(shape, [ready(1), ready(2)]), NODE)])
+    shape = service_shape()
+    kernel = Kernel(
+        [iptables_rules.build_service_rules(build_service_ports(shape, [ready_endpoint(1), ready_endpoint(2)]), NODE)]
+    )
     got = kernel.verdicts(Packet("10.244.1.1", VIP, 80))
     assert got == {Verdict("dnat", "10.244.1.1:8080", True), Verdict("dnat", "10.244.1.2:8080", False)}
 
@@ -286,20 +298,20 @@ def apply(tables: dict[str, dict[str, list[str]]], text: str) -> None:
     )
 )
 def test_incremental_syncs_equal_a_full_sync(steps: list[tuple[str, Any, Any]]) -> None:
-    frame = iptables_rules.frame("IPv4", NODE)
-    state: dict[str, iptables_rules.Fragment] = {}
+    frame = iptables_rules.build_base_rules("IPv4", NODE)
+    state: dict[str, iptables_rules.ServiceRules] = {}
     tables: dict[str, dict[str, list[str]]] = {"nat": {}, "filter": {}}
     for table in tables.values():
         table.update({name: [] for name in ("PREROUTING", "OUTPUT", "POSTROUTING", "INPUT", "FORWARD")})
-    apply(tables, iptables_restore.full(frame, [], ""))
+    apply(tables, iptables_restore.render_full_sync(frame, [], ""))
     for name, shape, found in steps:
-        new = iptables_rules.fragment(build(shape, found, name), NODE)
-        apply(tables, iptables_restore.change([(state.get(name), new)]))
+        new = iptables_rules.build_service_rules(build_service_ports(shape, found, name), NODE)
+        apply(tables, iptables_restore.render_changes([(state.get(name), new)]))
         state[name] = new
     again: dict[str, dict[str, list[str]]] = {"nat": {}, "filter": {}}
     for table in again.values():
         table.update({name: [] for name in ("PREROUTING", "OUTPUT", "POSTROUTING", "INPUT", "FORWARD")})
-    apply(again, iptables_restore.full(frame, state.values(), ""))
+    apply(again, iptables_restore.render_full_sync(frame, state.values(), ""))
     for name in tables:
         assert {chain: sorted(lines) for chain, lines in tables[name].items()} == {
             chain: sorted(lines) for chain, lines in again[name].items()
@@ -309,12 +321,16 @@ def test_incremental_syncs_equal_a_full_sync(steps: list[tuple[str, Any, Any]]) 
 
 
 def test_one_change_writes_only_the_affected_chains() -> None:
-    before = iptables_rules.fragment(build(example(), [ready(1), ready(2)]), NODE)
-    after = iptables_rules.fragment(build(example(), [ready(1), ready(3)]), NODE)
-    text = iptables_restore.change([(before, after)])
+    before = iptables_rules.build_service_rules(
+        build_service_ports(service_shape(), [ready_endpoint(1), ready_endpoint(2)]), NODE
+    )
+    after = iptables_rules.build_service_rules(
+        build_service_ports(service_shape(), [ready_endpoint(1), ready_endpoint(3)]), NODE
+    )
+    text = iptables_restore.render_changes([(before, after)])
     assert text.count("\n:") == 3, "the service's chain, one endpoint's new, one's old"
     assert "KUBE-SERVICES" not in text
-    assert iptables_restore.change([(after, after)]) == ""
+    assert iptables_restore.render_changes([(after, after)]) == ""
 
 
 def test_names_are_the_ones_of_kube_proxy() -> None:

@@ -12,26 +12,28 @@ import pytest
 from argosy.cli.cluster_config import process_flags
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import service_ports
-from argosy.node_agent.proxy.conntrack import Conntrack, deletions
-from argosy.node_agent.proxy.iptables import BothFamilies, Iptables
-from argosy.node_agent.proxy.lb_announcer import LanAddresses
-from argosy.node_agent.proxy.nftables import Nftables
+from argosy.node_agent.proxy.conntrack import ConntrackCleaner, find_stale_entries
+from argosy.node_agent.proxy.iptables import DualStackApplier, IptablesApplier
+from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager
+from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy import Config
-from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
-from argosy.objects.load_balancer import NODE_ANNOTATION
-from argosy.wire import floating
-from tests.unit.node_agent.proxy.conftest import PATIENCE_S, SOON_S, Lan, inside, ip
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
+from argosy.objects.load_balancer import ASSIGNED_NODE_ANNOTATION
+from argosy.wire import floating_ip
+from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S, RESPONSE_TIMEOUT_S, Lan, ip, run_in_namespace
 
 VIP, BALANCER, EXTERNAL = "fd00:96::80", "fd99::1", "fd99::2"
 NODE_IP, CLIENT_IP, BRIDGE_IP = "fd31::10", "fd31::20", "fd00:244::1"
 PODS = ("fd00:244::11", "fd00:244::12")
-NODE = NodeFacts("node-1", ("fd00:244::/56",), service_cidrs=("fd00:96::/112",), addresses=("172.31.0.10", NODE_IP))
+NODE = ProxyNodeInfo(
+    "node-1", ("fd00:244::/56",), service_cidrs=("fd00:96::/112",), addresses=("172.31.0.10", NODE_IP)
+)
 
 
 def ports(endpoints: tuple[str, ...], **spec: Any) -> tuple[ServicePort, ...]:
     both = [{"name": name.lower(), "protocol": name} for name in ("TCP", "UDP")]
     service = {
-        "metadata": {"namespace": "default", "name": "web", "annotations": {NODE_ANNOTATION: ""}},
+        "metadata": {"namespace": "default", "name": "web", "annotations": {ASSIGNED_NODE_ANNOTATION: ""}},
         "spec": {
             "clusterIP": "10.96.0.80",
             "clusterIPs": ["10.96.0.80", VIP],
@@ -49,7 +51,7 @@ def ports(endpoints: tuple[str, ...], **spec: Any) -> tuple[ServicePort, ...]:
     return service_ports.service_ports(service, [piece], NODE, "IPv6")
 
 
-def give(namespace: str, device: str, address: str) -> None:
+def add_ipv6_address(namespace: str, device: str, address: str) -> None:
     for each in (address, f"fe80::{address.rpartition(':')[2]}"):
         ip("-n", namespace, "addr", "add", f"{each}/64", "dev", device, "nodad")
 
@@ -58,22 +60,24 @@ def give(namespace: str, device: str, address: str) -> None:
 def pods(lan: Lan) -> list[str]:
     """Enable IPv6 on the test network, create the pods, and return their namespaces."""
     lan.run("sysctl", "net.ipv6.conf.all.forwarding=1", "net.ipv6.icmp.ratelimit=0")
-    give(lan.node, "lan", NODE_IP)
-    give(lan.node, "br0", BRIDGE_IP)
-    give(lan.client, "eth0", CLIENT_IP)
+    add_ipv6_address(lan.node, "lan", NODE_IP)
+    add_ipv6_address(lan.node, "br0", BRIDGE_IP)
+    add_ipv6_address(lan.client, "eth0", CLIENT_IP)
     ip("-n", lan.client, "route", "add", "default", "via", NODE_IP)
     ip("-n", lan.node, "route", "add", "default", "via", CLIENT_IP)
     found = [lan.pod(f"10.244.1.{address[-2:]}") for address in PODS]
     for namespace, address in zip(found, PODS, strict=True):
-        give(namespace, "eth0", address)
+        add_ipv6_address(namespace, "eth0", address)
         ip("-n", namespace, "route", "add", "default", "via", BRIDGE_IP)
         lan.serve(namespace, address, 8080)
     return found
 
 
 @pytest.mark.root
-@pytest.mark.parametrize("mode", [Iptables, Nftables])
-def test_ipv6_service_rules_work_in_the_kernel(lan: Lan, pods: list[str], mode: type[Iptables | Nftables]) -> None:
+@pytest.mark.parametrize("mode", [IptablesApplier, NftablesApplier])
+def test_ipv6_service_rules_work_in_the_kernel(
+    lan: Lan, pods: list[str], mode: type[IptablesApplier | NftablesApplier]
+) -> None:
     applier, first = mode("IPv6", lan.enter), ports(PODS[:1])
 
     def change(found: tuple[ServicePort, ...]) -> None:
@@ -87,17 +91,17 @@ def test_ipv6_service_rules_work_in_the_kernel(lan: Lan, pods: list[str], mode: 
     with pytest.raises(ConnectionRefusedError):
         lan.ask(lan.node, "::1", 30080)
 
-    with inside(lan.node, lambda: socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)) as sock:
+    with run_in_namespace(lan.node, lambda: socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)) as sock:
 
         def flow() -> str:
             sock.sendto(b"who", (VIP, 80))
             return sock.recv(200).decode().split(" ")[0]
 
-        sock.settimeout(PATIENCE_S)
+        sock.settimeout(RESPONSE_TIMEOUT_S)
         assert flow() == PODS[0]
         change(ports(PODS[1:]))
         assert flow() == PODS[0], "the kernel remembers the flow"
-        asyncio.run(Conntrack(lan.enter).forget(deletions(first, ports(PODS[1:]))))
+        asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries(first, ports(PODS[1:]))))
         assert flow() == PODS[1]
 
     change(ports(PODS, sessionAffinity="ClientIP", externalTrafficPolicy="Local"))
@@ -107,7 +111,7 @@ def test_ipv6_service_rules_work_in_the_kernel(lan: Lan, pods: list[str], mode: 
     assert lan.ask(lan.client, BALANCER, 80)[0] in PODS
     change(ports(PODS, loadBalancerSourceRanges=["0.0.0.0/0"]))
     with pytest.raises(TimeoutError):
-        lan.ask(lan.client, BALANCER, 80, SOON_S)
+        lan.ask(lan.client, BALANCER, 80, NO_RESPONSE_TIMEOUT_S)
     change(ports(()))
     with pytest.raises(ConnectionRefusedError):
         lan.ask(pods[0], VIP, 80)
@@ -117,32 +121,32 @@ def test_ipv6_service_rules_work_in_the_kernel(lan: Lan, pods: list[str], mode: 
 @pytest.mark.usefixtures("pods")
 def test_load_balancer_ip_is_assigned_announced_and_never_a_source(lan: Lan) -> None:
     held = "fd31::200"
-    addresses = LanAddresses(NODE_IP, lambda line, text: run([*lan.enter, *line], text))
-    assert not inside(lan.client, lambda: floating.is_taken("eth0", held))
-    asyncio.run(addresses.hold([held, "172.31.0.200"], 600))
+    addresses = LoadBalancerAddressManager(NODE_IP, lambda line, text: run([*lan.enter, *line], text))
+    assert not run_in_namespace(lan.client, lambda: floating_ip.is_address_in_use("eth0", held))
+    asyncio.run(addresses.assign([held, "172.31.0.200"], 600))
     assert asyncio.run(addresses.assigned_addresses()) == {held, "172.31.0.200"}
     ip("-n", lan.node, "neigh", "flush", "all")
-    assert any(inside(lan.client, lambda: floating.is_taken("eth0", held)) for _ in range(30))
+    assert any(run_in_namespace(lan.client, lambda: floating_ip.is_address_in_use("eth0", held)) for _ in range(30))
     assert f"src {NODE_IP} " in lan.run("ip", "route", "get", "fd31::201")
     lan.serve(lan.node, held, 80)
     ip("-n", lan.client, "neigh", "replace", held, "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "reachable")
-    inside(lan.node, lambda: floating.announce("lan", [held]))
+    run_in_namespace(lan.node, lambda: floating_ip.announce_addresses("lan", [held]))
     assert lan.ask(lan.client, held, 80, 10.0)[0] == held, "the neighbour forgot who had it before"
-    asyncio.run(addresses.drop([held]))
+    asyncio.run(addresses.release([held]))
     assert asyncio.run(addresses.assigned_addresses()) == {"172.31.0.200"}
 
 
 def test_failure_in_one_family_is_raised_and_the_other_is_written() -> None:
     written: list[str] = []
 
-    class Noting(Nftables):
+    class Noting(NftablesApplier):
         async def _apply(self, lines: Any) -> None:
             if self._family == "IPv4":
                 raise CommandError("nft: no such table")
             written.extend(lines)
 
     with pytest.raises(CommandError, match="no such table"):
-        asyncio.run(BothFamilies([Noting("IPv4"), Noting("IPv6")]).sync_all({"default/web": ports(PODS)}, NODE))
+        asyncio.run(DualStackApplier([Noting("IPv4"), Noting("IPv6")]).sync_all({"default/web": ports(PODS)}, NODE))
     assert any(VIP in line for line in written)
 
 
@@ -154,8 +158,10 @@ def test_rules_are_written_for_the_families_of_ranges_and_addresses() -> None:
 
 @pytest.mark.root
 @pytest.mark.usefixtures("pods")
-@pytest.mark.parametrize("mode", [Iptables, Nftables])
-def test_node_ports_can_be_kept_to_the_nodes_primary_addresses(lan: Lan, mode: type[Iptables | Nftables]) -> None:
+@pytest.mark.parametrize("mode", [IptablesApplier, NftablesApplier])
+def test_node_ports_can_be_kept_to_the_nodes_primary_addresses(
+    lan: Lan, mode: type[IptablesApplier | NftablesApplier]
+) -> None:
     primary = service_ports.node_port_cidrs(["primary"], NODE.addresses)
     applier = mode("IPv6", lan.enter)
     asyncio.run(applier.sync_all({"default/web": ports(PODS)}, NODE))
@@ -165,4 +171,4 @@ def test_node_ports_can_be_kept_to_the_nodes_primary_addresses(lan: Lan, mode: t
     with pytest.raises(ConnectionRefusedError):
         lan.ask(lan.client, BRIDGE_IP, 30080)
     with pytest.raises(ValueError, match="expected CIDRs, or `primary` by itself"):
-        process_flags.read(["proxy:--nodeport-addresses=primary,fd00::/8"])
+        process_flags.parse_process_flags(["proxy:--nodeport-addresses=primary,fd00::/8"])

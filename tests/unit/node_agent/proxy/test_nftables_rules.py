@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.node_agent.proxy import nftables_rules
-from argosy.node_agent.proxy.service_ports import Endpoint, NodeFacts, ServicePort
+from argosy.node_agent.proxy.service_ports import Endpoint, ProxyNodeInfo, ServicePort
 
-NODE = NodeFacts("here", ("10.244.0.0/16",))
+NODE = ProxyNodeInfo("here", ("10.244.0.0/16",))
 
 
 class Table:
@@ -84,8 +84,8 @@ def port(name: str, shape: tuple[int, int, bool, bool, bool, bool]) -> tuple[Ser
             load_balancer_ips=(f"192.0.2.{ord(name)}",) if outside else (),
             source_ranges=("10.0.0.0/8",) if outside and affinity else (),
             affinity_s=60 if affinity else 0,
-            internal_local=internal_local,
-            external_local=external_local and outside,
+            internal_policy_local=internal_local,
+            external_policy_local=external_local and outside,
             cluster_endpoints=endpoints,
             local_endpoints=here if internal_local or (external_local and outside) else (),
         ),
@@ -98,21 +98,29 @@ shapes = st.tuples(st.integers(-1, 4), st.integers(0, 3), *[st.booleans()] * 4)
 @given(st.lists(st.dictionaries(st.sampled_from("abc"), shapes, min_size=1, max_size=3), max_size=6))
 def test_incremental_syncs_equal_a_full_sync(steps: list[dict[str, Any]]) -> None:
     held, table = nftables_rules.ServiceTableState("IPv4"), Table()
-    state: dict[str, nftables_rules.Piece] = {}
+    state: dict[str, nftables_rules.ServiceRules] = {}
     for step in steps:
-        wanted = {name: nftables_rules.piece(port(name, shape), NODE) for name, shape in step.items()}
-        table.apply(held.change(wanted))
+        wanted = {name: nftables_rules.build_service_rules(port(name, shape), NODE) for name, shape in step.items()}
+        table.apply(held.diff_to(wanted))
         state.update(wanted)
     fresh = Table()
-    fresh.apply(nftables_rules.ServiceTableState("IPv4").change(state))
+    fresh.apply(nftables_rules.ServiceTableState("IPv4").diff_to(state))
     assert table.comparable() == fresh.comparable()
 
 
 def test_one_change_touches_one_service() -> None:
     held = nftables_rules.ServiceTableState("IPv4")
-    pieces = {name: nftables_rules.piece(port(name, (3, 0, False, False, False, False)), NODE) for name in "abc"}
-    held.change(pieces)
-    lines = held.change({"a": nftables_rules.piece(port("a", (2, 0, False, False, False, False)), NODE)})
+    pieces = {
+        name: nftables_rules.build_service_rules(port(name, (3, 0, False, False, False, False)), NODE)
+        for name in "abc"
+    }
+    held.diff_to(pieces)
+    lines = held.diff_to(
+        {"a": nftables_rules.build_service_rules(port("a", (2, 0, False, False, False, False)), NODE)}
+    )
     assert not any("10.96.0.98" in line for line in lines)
     assert len(lines) <= 12
-    assert held.change({"a": nftables_rules.piece(port("a", (2, 0, False, False, False, False)), NODE)}) == []
+    assert (
+        held.diff_to({"a": nftables_rules.build_service_rules(port("a", (2, 0, False, False, False, False)), NODE)})
+        == []
+    )

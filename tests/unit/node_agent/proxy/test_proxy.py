@@ -14,15 +14,15 @@ import pytest
 from argosy.host import real_host
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.proxy import removed_rules, service_ports
-from argosy.node_agent.proxy.conntrack import Deletion
-from argosy.node_agent.proxy.iptables import Iptables
-from argosy.node_agent.proxy.proxy import Config, Proxy
-from argosy.node_agent.proxy.service_health import HealthChecks
-from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
-from argosy.pod_network.firewall.watch import ANYTHING, Change
+from argosy.node_agent.proxy.conntrack import DeleteArgs
+from argosy.node_agent.proxy.iptables import IptablesApplier
+from argosy.node_agent.proxy.proxy import Config, ServiceProxy
+from argosy.node_agent.proxy.service_health import ServiceHealthServer
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
+from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange
 from tests.ports import free_ports
 from tests.scene import real_time, scene
-from tests.unit.node_agent.proxy.conftest import SOON_S
+from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S
 
 NODE = {"metadata": {"name": "node-1"}}
 CONFIG = Config(
@@ -40,7 +40,7 @@ def service(name: str, ip: str, **more: Any) -> dict[str, Any]:
     return {"metadata": {"namespace": "default", "name": name}, "spec": spec}
 
 
-def piece(name: str, *ips: str, protocol: str = "TCP") -> dict[str, Any]:
+def endpoint_slice(name: str, *ips: str, protocol: str = "TCP") -> dict[str, Any]:
     return {
         "metadata": {
             "namespace": "default",
@@ -53,7 +53,7 @@ def piece(name: str, *ips: str, protocol: str = "TCP") -> dict[str, Any]:
     }
 
 
-class Recorder:
+class FakeApplier:
     """An applier that keeps what the kernel would have, and can fail."""
 
     def __init__(self) -> None:
@@ -66,19 +66,19 @@ class Recorder:
         self.service_cidrs: tuple[str, ...] = ()
         self.pod_cidrs: tuple[str, ...] = ()
 
-    async def sync_all(self, services: Mapping[str, Sequence[ServicePort]], node: NodeFacts) -> None:
+    async def sync_all(self, services: Mapping[str, Sequence[ServicePort]], node: ProxyNodeInfo) -> None:
         self.fulls += 1
         self._fail()
         self.service_cidrs, self.pod_cidrs = node.service_cidrs, node.pod_cidrs
         self.state = {key: tuple(ports) for key, ports in services.items()}
         self.whole = True
 
-    async def sync(self, changed: Mapping[str, Sequence[ServicePort]], node: NodeFacts) -> None:
+    async def sync(self, changed: Mapping[str, Sequence[ServicePort]], node: ProxyNodeInfo) -> None:
         self.changes.append(set(changed))
         self._fail()
         self.state.update({key: tuple(ports) for key, ports in changed.items()})
 
-    async def intact(self) -> bool:
+    async def is_intact(self) -> bool:
         self.looks += 1
         return self.whole
 
@@ -91,17 +91,17 @@ class Recorder:
         return [endpoint.ip for port in self.state.get(key, ()) for endpoint in port.cluster_endpoints]
 
 
-class Tracker:
+class FakeConntrack:
     def __init__(self) -> None:
-        self.forgotten: list[Deletion] = []
+        self.forgotten: list[DeleteArgs] = []
 
-    async def forget(self, entries: Sequence[Deletion]) -> None:
+    async def forget(self, entries: Sequence[DeleteArgs]) -> None:
         self.forgotten += entries
 
 
 @contextlib.asynccontextmanager
-async def running(api: Any, applier: Any, config: Config = CONFIG, **parts: Any) -> AsyncIterator[Proxy]:
-    proxy = Proxy(config, real_host(), api, applier, **parts)
+async def run_proxy(api: Any, applier: Any, config: Config = CONFIG, **parts: Any) -> AsyncIterator[ServiceProxy]:
+    proxy = ServiceProxy(config, real_host(), api, applier, **parts)
     task = asyncio.ensure_future(proxy.run())
     try:
         yield proxy
@@ -110,7 +110,7 @@ async def running(api: Any, applier: Any, config: Config = CONFIG, **parts: Any)
         await asyncio.gather(task, return_exceptions=True)
 
 
-async def until(check: Callable[[], bool]) -> None:
+async def wait_until(check: Callable[[], bool]) -> None:
     async with asyncio.timeout(10):
         while not check():
             await asyncio.sleep(0.005)
@@ -122,20 +122,25 @@ async def test_follows_changes_one_service_at_a_time(*, api: Any) -> None:
     api.resource("", "v1", "nodes").put(NODE)
     for number in range(5):
         services.put(service(f"s{number}", f"10.96.0.{number + 1}"))
-        slices.put(piece(f"s{number}", f"10.244.1.{number + 1}"))
-    recorder = Recorder()
-    async with running(api, recorder) as proxy:
-        await until(lambda: len(recorder.state) == 5)
+        slices.put(endpoint_slice(f"s{number}", f"10.244.1.{number + 1}"))
+    recorder = FakeApplier()
+    async with run_proxy(api, recorder) as proxy:
+        await wait_until(lambda: len(recorder.state) == 5)
         assert recorder.fulls == 1 and recorder.endpoints("default/s3") == ["10.244.1.4"]
-        slices.put(piece("s3", "10.244.1.4", "10.244.2.9"))
-        await until(lambda: recorder.endpoints("default/s3") == ["10.244.1.4", "10.244.2.9"])
+        slices.put(endpoint_slice("s3", "10.244.1.4", "10.244.2.9"))
+        await wait_until(lambda: recorder.endpoints("default/s3") == ["10.244.1.4", "10.244.2.9"])
         assert recorder.changes == [{"default/s3"}]
-        syncs = proxy.syncs
-        slices.put({**piece("s3", "10.244.1.4", "10.244.2.9"), "metadata": {**piece("s3")["metadata"], "a": 1}})
-        await until(lambda: proxy.syncs > syncs)
+        syncs = proxy.sync_count
+        slices.put(
+            {
+                **endpoint_slice("s3", "10.244.1.4", "10.244.2.9"),
+                "metadata": {**endpoint_slice("s3")["metadata"], "a": 1},
+            }
+        )
+        await wait_until(lambda: proxy.sync_count > syncs)
         assert recorder.changes == [{"default/s3"}], "what changes no rule is not written"
         services.delete("default/s3")
-        await until(lambda: recorder.state["default/s3"] == ())
+        await wait_until(lambda: recorder.state["default/s3"] == ())
         assert recorder.fulls == 1
 
 
@@ -146,34 +151,34 @@ async def test_failure_is_repaired_by_a_full_sync_and_so_is_a_flush(
     monkeypatch.setattr("argosy.node_agent.proxy.proxy.RETRY_MIN_S", 0.01)
     services, slices = api.resource("", "v1", "services"), api.resource("d", "v1", "endpointslices")
     services.put(service("web", "10.96.0.1"))
-    recorder = Recorder()
-    async with running(api, recorder) as proxy:
-        await until(lambda: proxy.syncs == 1)
+    recorder = FakeApplier()
+    async with run_proxy(api, recorder) as proxy:
+        await wait_until(lambda: proxy.sync_count == 1)
         recorder.failures = 2
-        slices.put(piece("web", "10.244.1.1"))
-        await until(lambda: recorder.endpoints("default/web") == ["10.244.1.1"])
+        slices.put(endpoint_slice("web", "10.244.1.1"))
+        await wait_until(lambda: recorder.endpoints("default/web") == ["10.244.1.1"])
         assert recorder.failures == 0 and recorder.fulls >= 2
         fulls = recorder.fulls
         recorder.whole = False
-        await until(lambda: recorder.fulls > fulls)
+        await wait_until(lambda: recorder.fulls > fulls)
 
 
 @scene(real_time)
 async def test_removed_rules_are_rewritten_at_once_and_a_suspicion_is_checked_first(
     *, api: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("argosy.node_agent.network.repair.MIN_INTERVAL_S", 0.0)
-    recorder = Recorder()
-    async with running(api, recorder, replace(CONFIG, sync_period_s=3600.0)) as proxy:
-        await until(lambda: proxy.syncs == 1)
+    monkeypatch.setattr("argosy.node_agent.network.repair.MIN_REPAIR_INTERVAL_S", 0.0)
+    recorder = FakeApplier()
+    async with run_proxy(api, recorder, replace(CONFIG, sync_period_s=3600.0)) as proxy:
+        await wait_until(lambda: proxy.sync_count == 1)
         for mode, change, fulls_and_looks in (
-            ("iptables", Change("ip", "nat", "KUBE-SEP-ABC", is_removal=True), (2, 0)),
-            ("iptables", Change("ip", "filter", "FORWARD", is_removal=True), (2, 1)),
-            ("nftables", ANYTHING, (2, 2)),
-            ("nftables", Change("ip6", "kube-proxy", is_removal=True), (3, 2)),
+            ("iptables", RulesetChange("ip", "nat", "KUBE-SEP-ABC", is_removal=True), (2, 0)),
+            ("iptables", RulesetChange("ip", "filter", "FORWARD", is_removal=True), (2, 1)),
+            ("nftables", UNKNOWN_CHANGE, (2, 2)),
+            ("nftables", RulesetChange("ip6", "kube-proxy", is_removal=True), (3, 2)),
         ):
-            removed_rules.notice(mode, proxy.damage, change)
-            await until(lambda wanted=fulls_and_looks: (recorder.fulls, recorder.looks) == wanted)
+            removed_rules.report_rule_loss(mode, proxy.rule_loss, change)
+            await wait_until(lambda wanted=fulls_and_looks: (recorder.fulls, recorder.looks) == wanted)
 
 
 @scene(real_time)
@@ -181,14 +186,14 @@ async def test_rules_that_cannot_be_written_are_reported_until_they_can(
     *, api: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("argosy.node_agent.proxy.proxy.RETRY_MIN_S", 0.01)
-    monkeypatch.setattr("argosy.node_agent.proxy.proxy.REPORT_AT_PAUSE_S", 0.04)
-    recorder = Recorder()
+    monkeypatch.setattr("argosy.node_agent.proxy.proxy.REPORT_AFTER_BACKOFF_S", 0.04)
+    recorder = FakeApplier()
     recorder.failures = 1000
-    async with running(api, recorder) as proxy:
-        await until(lambda: bool(proxy.problems))
+    async with run_proxy(api, recorder) as proxy:
+        await wait_until(lambda: bool(proxy.problems))
         assert recorder.fulls >= 3 and "exit code 4: planned" in proxy.problems[0]
         recorder.failures = 0
-        await until(lambda: not proxy.problems)
+        await wait_until(lambda: not proxy.problems)
 
 
 @scene(real_time)
@@ -196,23 +201,23 @@ async def test_malformed_service_does_not_block_others(*, api: Any) -> None:
     services, slices = api.resource("", "v1", "services"), api.resource("d", "v1", "endpointslices")
     services.put(service("odd", "10.96.0.2", ports=[7, {"port": "x"}]))
     services.put(service("web", "10.96.0.1"))
-    slices.put(piece("web", "10.244.1.1", "not an address"))
-    recorder = Recorder()
-    async with running(api, recorder):
-        await until(lambda: recorder.endpoints("default/web") == ["10.244.1.1"])
+    slices.put(endpoint_slice("web", "10.244.1.1", "not an address"))
+    recorder = FakeApplier()
+    async with run_proxy(api, recorder):
+        await wait_until(lambda: recorder.endpoints("default/web") == ["10.244.1.1"])
 
 
 @scene(real_time)
 async def test_udp_changes_clear_conntrack_entries(*, api: Any) -> None:
     services, slices = api.resource("", "v1", "services"), api.resource("d", "v1", "endpointslices")
     services.put(service("dns", "10.96.0.10", ports=[{"port": 53, "protocol": "UDP"}]))
-    slices.put(piece("dns", "10.244.1.1", protocol="UDP"))
-    recorder, tracker = Recorder(), Tracker()
-    async with running(api, recorder, tracker=tracker) as proxy:
-        await until(lambda: proxy.syncs == 1)
+    slices.put(endpoint_slice("dns", "10.244.1.1", protocol="UDP"))
+    recorder, tracker = FakeApplier(), FakeConntrack()
+    async with run_proxy(api, recorder, tracker=tracker) as proxy:
+        await wait_until(lambda: proxy.sync_count == 1)
         tracker.forgotten.clear()
-        slices.put(piece("dns", "10.244.1.2", protocol="UDP"))
-        await until(lambda: bool(tracker.forgotten))
+        slices.put(endpoint_slice("dns", "10.244.1.2", protocol="UDP"))
+        await wait_until(lambda: bool(tracker.forgotten))
         assert tracker.forgotten == [
             (
                 *("-D", "-f", "ipv4", "-p", "udp", "--orig-dst", "10.96.0.10", "--dport", "53"),
@@ -223,7 +228,7 @@ async def test_udp_changes_clear_conntrack_entries(*, api: Any) -> None:
 
 @scene(real_time)
 async def test_health_check_port_reports_local_endpoints(*, api: Any) -> None:
-    checks = HealthChecks("127.0.0.1")
+    checks = ServiceHealthServer("127.0.0.1")
 
     async def ask(port: int) -> bytes:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
@@ -233,12 +238,12 @@ async def test_health_check_port_reports_local_endpoints(*, api: Any) -> None:
         return answer
 
     (number,) = free_ports(1)
-    await checks.set("default/web", number, 2)
+    await checks.update_service("default/web", number, 2)
     answer = await ask(number)
     assert answer.startswith(b"HTTP/1.1 200") and b'"localEndpoints":2' in answer
-    await checks.set("default/web", number, 0)
+    await checks.update_service("default/web", number, 0)
     assert (await ask(number)).startswith(b"HTTP/1.1 503")
-    await checks.set("default/web", 0, 0)
+    await checks.update_service("default/web", 0, 0)
     with pytest.raises(ConnectionRefusedError):
         await ask(number)
     await checks.close()
@@ -246,45 +251,45 @@ async def test_health_check_port_reports_local_endpoints(*, api: Any) -> None:
 
 @scene(real_time)
 async def test_a_health_check_port_that_was_taken_is_opened_later(*, api: Any) -> None:
-    checks = HealthChecks("127.0.0.1")
+    checks = ServiceHealthServer("127.0.0.1")
     with socket.create_server(("127.0.0.1", 0)) as other:
         number = other.getsockname()[1]
         web = service("web", "10.96.0.1", externalTrafficPolicy="Local", healthCheckNodePort=number)
         api.resource("", "v1", "services").put(web)
-        async with running(api, Recorder(), health=checks) as proxy:
-            await until(lambda: proxy.syncs > 0 and checks.unopened == {"default/web": number})
+        async with run_proxy(api, FakeApplier(), health=checks) as proxy:
+            await wait_until(lambda: proxy.sync_count > 0 and checks.failed_ports == {"default/web": number})
             other.close()
-            await until(lambda: checks.ports == {"default/web": number})
+            await wait_until(lambda: checks.ports == {"default/web": number})
 
 
 @scene(real_time)
 async def test_the_health_check_fails_while_rules_cannot_be_written(*, api: Any) -> None:
-    checks, recorder = HealthChecks("127.0.0.1"), Recorder()
+    checks, recorder = ServiceHealthServer("127.0.0.1"), FakeApplier()
     slices = api.resource("d", "v1", "endpointslices")
     api.resource("", "v1", "services").put(service("web", "10.96.0.1", externalTrafficPolicy="Local"))
-    async with running(api, recorder, health=checks) as proxy:
-        await until(lambda: proxy.syncs > 0)
-        await checks.set("default/other", free_ports(1)[0], 1)
-        await until(lambda: checks.response("default/other").startswith(b"HTTP/1.1 200"))
+    async with run_proxy(api, recorder, health=checks) as proxy:
+        await wait_until(lambda: proxy.sync_count > 0)
+        await checks.update_service("default/other", free_ports(1)[0], 1)
+        await wait_until(lambda: checks.build_response("default/other").startswith(b"HTTP/1.1 200"))
         recorder.failures = 1000
-        slices.put(piece("web", "10.244.1.1"))
-        await until(lambda: checks.response("default/other").startswith(b"HTTP/1.1 503"))
-        assert b'"serviceProxyHealthy":false' in checks.response("default/other")
+        slices.put(endpoint_slice("web", "10.244.1.1"))
+        await wait_until(lambda: checks.build_response("default/other").startswith(b"HTTP/1.1 503"))
+        assert b'"serviceProxyHealthy":false' in checks.build_response("default/other")
 
 
 def test_draining_endpoints_take_traffic_but_are_not_healthy() -> None:
     """Load balancers should move away while the last local endpoint still serves remaining traffic."""
     spec = {"clusterIP": "10.96.0.80", "ports": [{"port": 80, "nodePort": 30080}], "externalTrafficPolicy": "Local"}
     conditions = {"ready": False, "serving": True, "terminating": True}
-    found = piece("web", "10.244.1.7")
+    found = endpoint_slice("web", "10.244.1.7")
     found["endpoints"] = [{"addresses": ["10.244.1.7"], "nodeName": "here", "conditions": conditions}]
     web = {"metadata": {"namespace": "default", "name": "web"}, "spec": spec}
-    (port,) = service_ports.service_ports(web, [found], service_ports.NodeFacts("here"), "IPv4")
+    (port,) = service_ports.service_ports(web, [found], service_ports.ProxyNodeInfo("here"), "IPv4")
     assert [endpoint.ip for endpoint in port.local_endpoints] == ["10.244.1.7"]
-    assert port.ready_here == ()
+    assert port.ready_local_ips == ()
     found["endpoints"][0]["conditions"] = {"ready": True}
-    (port,) = service_ports.service_ports(web, [found], service_ports.NodeFacts("here"), "IPv4")
-    assert port.ready_here == ("10.244.1.7",)
+    (port,) = service_ports.service_ports(web, [found], service_ports.ProxyNodeInfo("here"), "IPv4")
+    assert port.ready_local_ips == ("10.244.1.7",)
 
 
 @pytest.mark.root
@@ -297,7 +302,7 @@ async def test_in_a_kernel_the_vip_follows_the_slices(*, api: Any, lan: Any) -> 
 
     async def ask() -> str:
         try:
-            return str((await asyncio.to_thread(lan.ask, lan.node, "10.96.0.80", 80, SOON_S))[0])
+            return str((await asyncio.to_thread(lan.ask, lan.node, "10.96.0.80", 80, NO_RESPONSE_TIMEOUT_S))[0])
         except OSError as error:
             return type(error).__name__
 
@@ -306,15 +311,15 @@ async def test_in_a_kernel_the_vip_follows_the_slices(*, api: Any, lan: Any) -> 
             while await ask() != wanted:
                 await asyncio.sleep(0.01)
 
-    async with running(api, Iptables(prefix=lan.enter)):
+    async with run_proxy(api, IptablesApplier(prefix=lan.enter)):
         await answers("ConnectionRefusedError")
-        slices.put(piece("web", "10.244.1.11"))
+        slices.put(endpoint_slice("web", "10.244.1.11"))
         await answers("10.244.1.11")
-        slices.put(piece("web", "10.244.1.12"))
+        slices.put(endpoint_slice("web", "10.244.1.12"))
         await answers("10.244.1.12")
         lan.run("iptables-nft", "-t", "nat", "-F")
         await answers("10.244.1.12")
-        slices.put(piece("web"))
+        slices.put(endpoint_slice("web"))
         await answers("ConnectionRefusedError")
 
 
@@ -322,36 +327,36 @@ async def test_in_a_kernel_the_vip_follows_the_slices(*, api: Any, lan: Any) -> 
 async def test_service_cidrs_are_followed(*, api: Any) -> None:
     ranges = api.resource("networking.k8s.io", "v1", "servicecidrs")
     ranges.put({"metadata": {"name": "kubernetes"}, "spec": {"cidrs": ["10.96.0.0/16"]}})
-    recorder = Recorder()
-    async with running(api, recorder):
-        await until(lambda: recorder.service_cidrs == ("10.96.0.0/16",))
+    recorder = FakeApplier()
+    async with run_proxy(api, recorder):
+        await wait_until(lambda: recorder.service_cidrs == ("10.96.0.0/16",))
         assert recorder.fulls == 1
         ranges.put({"metadata": {"name": "more"}, "spec": {"cidrs": ["10.97.0.0/24", "fd00::/112"]}})
-        await until(lambda: recorder.service_cidrs == ("10.96.0.0/16", "10.97.0.0/24", "fd00::/112"))
+        await wait_until(lambda: recorder.service_cidrs == ("10.96.0.0/16", "10.97.0.0/24", "fd00::/112"))
         ranges.delete("more")
-        await until(lambda: recorder.service_cidrs == ("10.96.0.0/16",))
+        await wait_until(lambda: recorder.service_cidrs == ("10.96.0.0/16",))
 
 
 @scene(real_time)
 async def test_recreated_node_gets_rules_for_its_new_pod_cidr(*, api: Any) -> None:
-    nodes, recorder = api.resource("", "v1", "nodes"), Recorder()
+    nodes, recorder = api.resource("", "v1", "nodes"), FakeApplier()
     nodes.put({**NODE, "spec": {"podCIDRs": ["10.244.1.0/24"]}})
-    async with running(api, recorder):
-        await until(lambda: recorder.pod_cidrs == ("10.244.1.0/24",))
+    async with run_proxy(api, recorder):
+        await wait_until(lambda: recorder.pod_cidrs == ("10.244.1.0/24",))
         nodes.delete("node-1")
         nodes.put({**NODE, "spec": {"podCIDRs": ["10.244.2.0/24"]}})
-        await until(lambda: recorder.pod_cidrs == ("10.244.2.0/24",))
+        await wait_until(lambda: recorder.pod_cidrs == ("10.244.2.0/24",))
 
 
 @scene(real_time)
 async def test_periodic_full_sync_runs_only_in_small_clusters(*, api: Any) -> None:
-    recorder = Recorder()
+    recorder = FakeApplier()
     api.resource("", "v1", "services").put(service("web", "10.96.0.1"))
-    async with running(api, recorder, replace(CONFIG, full_sync_period_s=0.0)):
-        await until(lambda: recorder.fulls > 2)
+    async with run_proxy(api, recorder, replace(CONFIG, full_sync_period_s=0.0)):
+        await wait_until(lambda: recorder.fulls > 2)
         many = [f"10.244.{number // 250}.{number % 250 + 1}" for number in range(1001)]
-        api.resource("d", "v1", "endpointslices").put(piece("web", *many))
-        await until(lambda: recorder.endpoints("default/web") == sorted(many) and recorder.looks > 1)
+        api.resource("d", "v1", "endpointslices").put(endpoint_slice("web", *many))
+        await wait_until(lambda: recorder.endpoints("default/web") == sorted(many) and recorder.looks > 1)
         fulls, looks = recorder.fulls, recorder.looks
-        await until(lambda: recorder.looks > looks + 2)
+        await wait_until(lambda: recorder.looks > looks + 2)
         assert recorder.fulls == fulls

@@ -14,15 +14,15 @@ from typing import Any
 
 import pytest
 
-from argosy.daemon.exposition import text
+from argosy.daemon.exposition import render_body
 from argosy.node_agent.proxy import service_ports
-from argosy.node_agent.proxy.conntrack import MAX_COMMANDS, Conntrack, deletions
-from argosy.node_agent.proxy.iptables import Iptables
-from argosy.node_agent.proxy.nftables import Nftables
+from argosy.node_agent.proxy.conntrack import MAX_DELETE_COMMANDS, ConntrackCleaner, find_stale_entries
+from argosy.node_agent.proxy.iptables import IptablesApplier
+from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
-from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
-from tests.clock import HandClock
-from tests.unit.node_agent.proxy.conftest import SOON_S, inside
+from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
+from tests.clock import ManualClock
+from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S, run_in_namespace
 
 
 def ip(*arguments: str) -> None:
@@ -35,7 +35,7 @@ VIP = "10.96.0.80"
 NODE_IP = "172.31.0.10"
 CLIENT_IP = "172.31.0.20"
 PODS = ("10.244.1.11", "10.244.1.12", "10.244.1.13")
-NODE = NodeFacts("node-1", ("10.244.0.0/16",), service_cidrs=("10.96.0.0/16",), addresses=(NODE_IP,))
+NODE = ProxyNodeInfo("node-1", ("10.244.0.0/16",), service_cidrs=("10.96.0.0/16",), addresses=(NODE_IP,))
 
 
 def ports(
@@ -67,12 +67,14 @@ class Kernel:
     """The applier under test, in the node's namespace."""
 
     def __init__(self, lan: Any, mode: str) -> None:
-        self.applier: Iptables | Nftables = (Nftables if mode == "nftables" else Iptables)(prefix=lan.enter)
+        self.applier: IptablesApplier | NftablesApplier = (
+            NftablesApplier if mode == "nftables" else IptablesApplier
+        )(prefix=lan.enter)
 
-    def all(self, found: tuple[ServicePort, ...]) -> None:
+    def sync_all(self, found: tuple[ServicePort, ...]) -> None:
         asyncio.run(self.applier.sync_all({"production/web": found}, NODE))
 
-    def change(self, found: tuple[ServicePort, ...]) -> None:
+    def sync_changes(self, found: tuple[ServicePort, ...]) -> None:
         asyncio.run(self.applier.sync({"production/web": found}, NODE))
 
 
@@ -91,7 +93,7 @@ def pods(lan: Any) -> dict[str, str]:
 
 
 def test_service_is_reached_from_everywhere(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    kernel.all(ports(PODS))
+    kernel.sync_all(ports(PODS))
     answers = Counter(lan.ask(lan.node, VIP, 80)[0] for _ in range(60))
     assert set(answers) == set(PODS), "spread over all endpoints"
     seen = {lan.ask(pods[PODS[0]], VIP, 80) for _ in range(40)}
@@ -112,15 +114,15 @@ def test_neighbours_do_not_reach_localhost_through_route_localnet(lan: Any, kern
     ip("-n", lan.client, "addr", "del", "127.0.0.1/8", "dev", "lo")
     ip("-n", lan.client, "route", "add", "127.0.0.99/32", "via", NODE_IP)
     assert lan.ask(lan.client, "127.0.0.99", 7000)[0] == "127.0.0.99", "reachable before the rules"
-    kernel.all(())
+    kernel.sync_all(())
     with pytest.raises(TimeoutError):
-        lan.ask(lan.client, "127.0.0.99", 7000, SOON_S)
+        lan.ask(lan.client, "127.0.0.99", 7000, NO_RESPONSE_TIMEOUT_S)
     assert lan.ask(lan.node, "127.0.0.99", 7000)[0] == "127.0.0.99"
 
 
 def test_udp_flows_move_on_when_their_endpoint_goes(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
     before, after = ports(PODS[:1]), ports(PODS[1:2])
-    kernel.all(before)
+    kernel.sync_all(before)
     sock = lan.datagram(lan.node, 5555)
 
     def ask() -> str:
@@ -128,9 +130,9 @@ def test_udp_flows_move_on_when_their_endpoint_goes(lan: Any, kernel: Kernel, po
         return str(sock.recv(200).decode().split(" ")[0])
 
     assert ask() == PODS[0]
-    kernel.change(after)
+    kernel.sync_changes(after)
     assert ask() == PODS[0], "the kernel remembers the flow: what the cleanup is for"
-    asyncio.run(Conntrack(lan.enter).forget(deletions(before, after)))
+    asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries(before, after)))
     assert ask() == PODS[1]
 
 
@@ -141,45 +143,45 @@ ROUTED_IP = "198.51.100.7"
 def test_an_address_routed_to_the_node_leads_to_pods_or_is_refused(
     lan: Any, kernel: Kernel, pods: dict[str, str]
 ) -> None:
-    kernel.all(ports((), externalIPs=[ROUTED_IP]))
+    kernel.sync_all(ports((), externalIPs=[ROUTED_IP]))
     for namespace in (lan.node, lan.client, pods[PODS[0]]):
         with pytest.raises(ConnectionRefusedError):
             lan.ask(namespace, ROUTED_IP, 80)
-    kernel.change(ports(PODS[:1], externalIPs=[ROUTED_IP]))
+    kernel.sync_changes(ports(PODS[:1], externalIPs=[ROUTED_IP]))
     assert lan.ask(lan.client, ROUTED_IP, 80) == (PODS[0], "10.244.1.1"), "masqueraded"
     assert lan.ask(lan.node, ROUTED_IP, 80)[0] == PODS[0]
     assert lan.ask(pods[PODS[0]], ROUTED_IP, 80)[0] == PODS[0], "a pod to itself"
-    kernel.change(ports(PODS[:1], externalIPs=[ROUTED_IP], externalTrafficPolicy="Local"))
+    kernel.sync_changes(ports(PODS[:1], externalIPs=[ROUTED_IP], externalTrafficPolicy="Local"))
     assert lan.ask(lan.client, ROUTED_IP, 80) == (PODS[0], CLIENT_IP), "seen by its own address"
-    kernel.change(ports(PODS[:1], node_name="node-2", externalIPs=[ROUTED_IP], externalTrafficPolicy="Local"))
+    kernel.sync_changes(ports(PODS[:1], node_name="node-2", externalIPs=[ROUTED_IP], externalTrafficPolicy="Local"))
     with pytest.raises(TimeoutError):
-        lan.ask(lan.client, ROUTED_IP, 80, SOON_S)
+        lan.ask(lan.client, ROUTED_IP, 80, NO_RESPONSE_TIMEOUT_S)
     assert lan.ask(lan.node, ROUTED_IP, 80)[0] == PODS[0], "what is of this node may go to others"
 
 
 def test_a_connection_that_began_before_its_address_had_rules_arrives(
     lan: Any, kernel: Kernel, pods: dict[str, str]
 ) -> None:
-    kernel.all(())
+    kernel.sync_all(())
     answers: list[str] = []
 
     def connect() -> None:
         with socket.create_connection((ROUTED_IP, 80), timeout=20) as connection:
             answers.append(connection.recv(200).decode())
 
-    client = threading.Thread(target=lambda: inside(lan.client, connect))
+    client = threading.Thread(target=lambda: run_in_namespace(lan.client, connect))
     client.start()
     while ROUTED_IP not in lan.run("conntrack", "-L", "-p", "tcp"):
         time.sleep(0.01)
     new = ports(PODS[:1], externalIPs=[ROUTED_IP])
-    kernel.change(new)
-    asyncio.run(Conntrack(lan.enter).forget(deletions((), new)))
+    kernel.sync_changes(new)
+    asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries((), new)))
     client.join()
     assert [answer.split(" ")[0] for answer in answers] == [PODS[0]]
 
 
 def test_service_without_endpoints_refuses_connections(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    kernel.all(ports(()))
+    kernel.sync_all(ports(()))
     for namespace, address, port in (
         (lan.node, VIP, 80),
         (pods[PODS[0]], VIP, 80),
@@ -187,11 +189,11 @@ def test_service_without_endpoints_refuses_connections(lan: Any, kernel: Kernel,
     ):
         with pytest.raises(ConnectionRefusedError):
             lan.ask(namespace, address, port)
-    kernel.change(ports(PODS[:1]))
+    kernel.sync_changes(ports(PODS[:1]))
     assert lan.ask(lan.node, VIP, 80)[0] == PODS[0]
-    kernel.change(ports(PODS[1:]))
+    kernel.sync_changes(ports(PODS[1:]))
     assert {lan.ask(lan.node, VIP, 80)[0] for _ in range(20)} == set(PODS[1:])
-    kernel.change(())
+    kernel.sync_changes(())
     left = lan.run("iptables-nft-save") + lan.run("nft", "list", "ruleset")
     assert VIP not in left and "KUBE-SEP" not in left and PODS[0] not in left
 
@@ -205,33 +207,33 @@ def test_unused_cluster_ips_are_not_routed_out_of_the_cluster(lan: Any, kernel: 
             lan.serve(lan.client, address, port)
     places = (lan.node, pods[PODS[0]])
     assert [lan.ask(place, unused, 80)[0] for place in places] == [unused] * 2, "reachable before the rules"
-    kernel.all(ports(PODS))
+    kernel.sync_all(ports(PODS))
     for place in places:
         assert lan.ask(place, VIP, 80)[0] in PODS
         for address, port in ((unused, 80), (VIP, 81)):
             with pytest.raises((ConnectionRefusedError, TimeoutError)):
-                lan.ask(place, address, port, SOON_S)
-    kernel.change(())
+                lan.ask(place, address, port, NO_RESPONSE_TIMEOUT_S)
+    kernel.sync_changes(())
     with pytest.raises(TimeoutError):
-        lan.ask(places[1], VIP, 80, SOON_S)
+        lan.ask(places[1], VIP, 80, NO_RESPONSE_TIMEOUT_S)
 
 
 def test_session_affinity_keeps_a_client_with_its_endpoint(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    kernel.all(ports(PODS, sessionAffinity="ClientIP"))
+    kernel.sync_all(ports(PODS, sessionAffinity="ClientIP"))
     for namespace in (lan.node, pods[PODS[2]], lan.client):
         address, port = (NODE_IP, 30080) if namespace == lan.client else (VIP, 80)
         assert len({lan.ask(namespace, address, port)[0] for _ in range(12)}) == 1
 
 
 def test_session_affinity_outlasts_full_syncs(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    kernel.all(ports(PODS, sessionAffinity="ClientIP"))
+    kernel.sync_all(ports(PODS, sessionAffinity="ClientIP"))
     first = lan.ask(lan.node, VIP, 80)[0]
     for _ in range(4):
-        kernel.all(ports(PODS, sessionAffinity="ClientIP"))
+        kernel.sync_all(ports(PODS, sessionAffinity="ClientIP"))
         assert {lan.ask(lan.node, VIP, 80)[0] for _ in range(3)} == {first}
-    assert asyncio.run(kernel.applier.intact())
-    kernel.change(ports(PODS))
-    kernel.all(ports(PODS))
+    assert asyncio.run(kernel.applier.is_intact())
+    kernel.sync_changes(ports(PODS))
+    kernel.sync_all(ports(PODS))
     assert "affinity" not in lan.run("nft", "list", "ruleset")
     assert len({lan.ask(lan.node, VIP, 80)[0] for _ in range(40)}) == len(PODS)
 
@@ -239,7 +241,7 @@ def test_session_affinity_outlasts_full_syncs(lan: Any, kernel: Kernel, pods: di
 def test_session_affinity_outlasts_an_nft_that_cannot_read_others_sets(lan: Any, pods: dict[str, str]) -> None:
     """An old nft crashes on sets that version 1.1.3 has made, in whichever table they are."""
     crashing = ("sh", "-c", 'case "$*" in *"list sets"*|*"list maps"*) exit 139;; esac; exec "$@"', "sh")
-    applier = Nftables(prefix=(*lan.enter, *crashing))
+    applier = NftablesApplier(prefix=(*lan.enter, *crashing))
     services = {"production/web": ports(PODS, sessionAffinity="ClientIP")}
     asyncio.run(applier.sync_all(services, NODE))
     lan.ask(lan.node, VIP, 80)
@@ -249,21 +251,21 @@ def test_session_affinity_outlasts_an_nft_that_cannot_read_others_sets(lan: Any,
 
 
 def test_external_policy_local_keeps_the_client_address(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    kernel.all(ports(PODS, externalTrafficPolicy="Local"))
+    kernel.sync_all(ports(PODS, externalTrafficPolicy="Local"))
     assert lan.ask(lan.client, NODE_IP, 30080)[1] == CLIENT_IP
 
 
 def test_full_sync_repairs_and_cleans(lan: Any, pods: dict[str, str]) -> None:
     kernel = Kernel(lan, "iptables")
-    kernel.all(ports(PODS))
-    assert asyncio.run(kernel.applier.intact())
+    kernel.sync_all(ports(PODS))
+    assert asyncio.run(kernel.applier.is_intact())
     first = lan.run("iptables-nft-save")
     lan.run("iptables-nft", "-t", "nat", "-N", "KUBE-SVC-STALE")
     lan.run("iptables-nft", "-t", "nat", "-N", "CNI-NOT-OURS")
     lan.run("iptables-nft", "-t", "nat", "-F", "PREROUTING")
-    assert not asyncio.run(kernel.applier.intact())
-    kernel.all(ports(PODS))
-    assert asyncio.run(kernel.applier.intact())
+    assert not asyncio.run(kernel.applier.is_intact())
+    kernel.sync_all(ports(PODS))
+    assert asyncio.run(kernel.applier.is_intact())
     again = lan.run("iptables-nft-save")
     assert "CNI-NOT-OURS" in again and "KUBE-SVC-STALE" not in again
     lan.run("iptables-nft", "-t", "nat", "-X", "CNI-NOT-OURS")
@@ -281,25 +283,25 @@ def test_source_ranges_guard_a_load_balancer_address(lan: Any, kernel: Kernel, p
     balancer = {"type": "LoadBalancer", "loadBalancerSourceRanges": ["198.51.100.0/24"]}
     for ranges, allowed in ((["198.51.100.0/24"], False), (["172.31.0.0/24"], True)):
         balancer["loadBalancerSourceRanges"] = ranges
-        kernel.all(ports(PODS, status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}, **balancer))
+        kernel.sync_all(ports(PODS, status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}, **balancer))
         if allowed:
             assert lan.ask(lan.client, "192.0.2.9", 80)[0] in PODS
             assert lan.ask(lan.node, "192.0.2.9", 80)[0] in PODS, "the node that holds the address sends from it"
         else:
             with pytest.raises(TimeoutError):
-                lan.ask(lan.client, "192.0.2.9", 80, SOON_S)
+                lan.ask(lan.client, "192.0.2.9", 80, NO_RESPONSE_TIMEOUT_S)
 
 
 def test_local_policy_without_local_endpoints(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
     """External clients get no response, while the node and its pods reach remote endpoints."""
-    kernel.all(ports(PODS, node_name="node-2", externalTrafficPolicy="Local"))
+    kernel.sync_all(ports(PODS, node_name="node-2", externalTrafficPolicy="Local"))
     with pytest.raises(TimeoutError):
-        lan.ask(lan.client, NODE_IP, 30080, SOON_S)
+        lan.ask(lan.client, NODE_IP, 30080, NO_RESPONSE_TIMEOUT_S)
     assert lan.ask(lan.node, NODE_IP, 30080)[0] in PODS
     assert lan.ask(pods[PODS[0]], NODE_IP, 30080)[0] in PODS
-    kernel.all(ports(PODS, node_name="node-2", internalTrafficPolicy="Local"))
+    kernel.sync_all(ports(PODS, node_name="node-2", internalTrafficPolicy="Local"))
     with pytest.raises(TimeoutError):
-        lan.ask(lan.node, VIP, 80, SOON_S)
+        lan.ask(lan.node, VIP, 80, NO_RESPONSE_TIMEOUT_S)
 
 
 def test_pods_reach_a_balancers_address_under_local_policy_from_a_node_without_endpoints(
@@ -307,18 +309,18 @@ def test_pods_reach_a_balancers_address_under_local_policy_from_a_node_without_e
 ) -> None:
     status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}
     local = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "externalIPs": [ROUTED_IP]}
-    kernel.all(ports(PODS[1:], node_name="node-2", status=status, **local))
+    kernel.sync_all(ports(PODS[1:], node_name="node-2", status=status, **local))
     for address in ("192.0.2.9", ROUTED_IP):
         assert lan.ask(pods[PODS[0]], address, 80)[0] in PODS[1:]
 
 
 def test_nftables_table_is_repaired_and_removed(lan: Any, pods: dict[str, str]) -> None:
     kernel = Kernel(lan, "nftables")
-    kernel.all(ports(PODS))
-    assert asyncio.run(kernel.applier.intact())
+    kernel.sync_all(ports(PODS))
+    assert asyncio.run(kernel.applier.is_intact())
     lan.run("nft", "flush", "ruleset")
-    assert not asyncio.run(kernel.applier.intact())
-    kernel.all(ports(PODS))
+    assert not asyncio.run(kernel.applier.is_intact())
+    kernel.sync_all(ports(PODS))
     assert lan.ask(lan.node, VIP, 80)[0] in PODS
     asyncio.run(kernel.applier.remove())
     assert "kube-proxy" not in lan.run("nft", "list", "ruleset")
@@ -329,9 +331,9 @@ def test_affinity_ends_after_its_time_also_when_that_changes(lan: Any, kernel: K
         config = {"clientIP": {"timeoutSeconds": seconds}}
         return ports(PODS, sessionAffinity="ClientIP", sessionAffinityConfig=config)
 
-    kernel.all(affinity(10_800))
+    kernel.sync_all(affinity(10_800))
     assert len({lan.ask(lan.node, VIP, 80)[0] for _ in range(6)}) == 1
-    kernel.change(affinity(1))
+    kernel.sync_changes(affinity(1))
     answers: set[str] = set()
     deadline = time.monotonic() + 30
     while len(answers) < 2 and time.monotonic() < deadline:
@@ -345,11 +347,11 @@ def test_external_addresses_lead_to_endpoints_and_follow_the_policy(
 ) -> None:
     external = "192.0.2.77"
     lan.run("ip", "addr", "add", f"{external}/32", "dev", "lo")
-    kernel.all(ports(PODS, externalIPs=[external]))
+    kernel.sync_all(ports(PODS, externalIPs=[external]))
     assert lan.ask(lan.client, external, 80)[1] == "10.244.1.1", "masqueraded"
-    kernel.change(ports(PODS, externalIPs=[external], externalTrafficPolicy="Local"))
+    kernel.sync_changes(ports(PODS, externalIPs=[external], externalTrafficPolicy="Local"))
     assert lan.ask(lan.client, external, 80)[1] == CLIENT_IP
-    kernel.change(ports((), externalIPs=[external]))
+    kernel.sync_changes(ports((), externalIPs=[external]))
     with pytest.raises(ConnectionRefusedError):
         lan.ask(lan.client, external, 80)
 
@@ -358,7 +360,7 @@ def test_udp_flows_of_a_node_port_move_on_also_when_only_the_port_changes(
     lan: Any, kernel: Kernel, pods: dict[str, str]
 ) -> None:
     lan.serve(pods[PODS[0]], PODS[0], 9090)
-    kernel.all(ports(PODS[:1]))
+    kernel.sync_all(ports(PODS[:1]))
     sock = lan.datagram(lan.client, 5556)
 
     def flows() -> str:
@@ -369,8 +371,8 @@ def test_udp_flows_of_a_node_port_move_on_also_when_only_the_port_changes(
     before = ports(PODS[:1])
     assert f"src={PODS[0]}" in flows()
     for after, ip_of, number in ((ports(PODS[:1], target=9090), PODS[0], 9090), (ports(PODS[1:2]), PODS[1], 8080)):
-        kernel.change(after)
-        asyncio.run(Conntrack(lan.enter).forget(deletions(before, after)))
+        kernel.sync_changes(after)
+        asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries(before, after)))
         found = flows()
         assert f"src={ip_of}" in found and f"sport={number} " in found
         before = after
@@ -380,11 +382,11 @@ def test_internal_and_external_traffic_policies_are_independent(
     lan: Any, kernel: Kernel, pods: dict[str, str]
 ) -> None:
     """internalTrafficPolicy is for the cluster address only, externalTrafficPolicy for all others."""
-    kernel.all(ports(PODS, node_name="node-2", internalTrafficPolicy="Local"))
+    kernel.sync_all(ports(PODS, node_name="node-2", internalTrafficPolicy="Local"))
     with pytest.raises(TimeoutError):
-        lan.ask(lan.node, VIP, 80, SOON_S)
+        lan.ask(lan.node, VIP, 80, NO_RESPONSE_TIMEOUT_S)
     assert lan.ask(lan.client, NODE_IP, 30080)[0] in PODS
-    kernel.change(ports(PODS, internalTrafficPolicy="Local", externalTrafficPolicy="Local"))
+    kernel.sync_changes(ports(PODS, internalTrafficPolicy="Local", externalTrafficPolicy="Local"))
     assert lan.ask(lan.node, VIP, 80)[0] in PODS
     assert lan.ask(lan.client, NODE_IP, 30080)[1] == CLIENT_IP
 
@@ -404,22 +406,24 @@ def test_conntrack_cleanup_deletes_all_matching_flows_and_no_others(lan: Any) ->
             f"{PODS[number]}:8080",
         )
         lan.run("conntrack", "-I", "-p", "udp", "-t", "600", *flow)
-    many = [f"10.243.{number // 250}.{number % 250 + 1}" for number in range(MAX_COMMANDS // 2)]
-    asyncio.run(Conntrack(lan.enter).forget(deletions(ports([*many, *PODS]), ports(PODS[2:]))))
+    many = [f"10.243.{number // 250}.{number % 250 + 1}" for number in range(MAX_DELETE_COMMANDS // 2)]
+    asyncio.run(
+        ConntrackCleaner(lan.enter).delete_entries(find_stale_entries(ports([*many, *PODS]), ports(PODS[2:])))
+    )
     left = lan.run("conntrack", "-L", "-p", "udp")
     assert PODS[1] not in left and PODS[2] in left
 
 
 def test_invalid_packets_are_dropped_unless_the_kernel_is_liberal(lan: Any) -> None:
     for drops in (True, False):
-        asyncio.run(Iptables(prefix=lan.enter).sync_all({}, replace(NODE, drops_invalid=drops)))
+        asyncio.run(IptablesApplier(prefix=lan.enter).sync_all({}, replace(NODE, drops_invalid=drops)))
         assert ("--ctstate INVALID -j DROP" in lan.run("iptables-nft-save")) == drops
 
 
 def test_load_balancer_ip_takes_precedence_over_a_host_port(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
     """The node holds the address as its own, and the CNI's portmap takes the port of all its own addresses."""
     lan.run("ip", "addr", "add", "192.0.2.9/32", "dev", "lo")
-    kernel.all(ports(PODS[:1], status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}))
+    kernel.sync_all(ports(PODS[:1], status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}))
     host_port = f"-m addrtype --dst-type LOCAL -p tcp --dport 80 -j DNAT --to-destination {PODS[1]}:8080"
     for chain in ("PREROUTING", "OUTPUT"):
         lan.run("iptables-nft", "-t", "nat", "-A", chain, *host_port.split())
@@ -428,11 +432,11 @@ def test_load_balancer_ip_takes_precedence_over_a_host_port(lan: Any, kernel: Ke
 
 
 def test_the_metric_counts_all_rules_and_not_those_of_the_last_change(lan: Any) -> None:
-    applier, metrics = Iptables(prefix=lan.enter), ProxyMetrics(HandClock(), ("IPv4",))
+    applier, metrics = IptablesApplier(prefix=lan.enter), ProxyMetrics(ManualClock(), ("IPv4",))
     metrics.rule_counts = [applier.rule_counts]
     asyncio.run(applier.sync_all({"production/web": ports(PODS)}, NODE))
     asyncio.run(applier.sync({"production/web": ports(PODS[1:])}, NODE))
     for table in ("nat", "filter"):
         count = lan.run("iptables-nft-save", "-t", table).count("\n-A KUBE-")
         line = f'kubeproxy_sync_proxy_rules_iptables_total{{ip_family="IPv4",table="{table}"}} {count}\n'
-        assert line in text(metrics.families()).decode()
+        assert line in render_body(metrics.metric_families()).decode()

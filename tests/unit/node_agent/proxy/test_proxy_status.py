@@ -4,39 +4,39 @@ from __future__ import annotations
 
 import orjson
 
-from argosy.daemon.api_calls import ApiCalls
+from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.status_server import StatusRequest
-from argosy.node_agent.proxy.proxy_metrics import TRIGGER, ProxyMetrics
-from argosy.node_agent.proxy.proxy_status import LEAVING, ProxyStatus
+from argosy.node_agent.proxy.proxy_metrics import TRIGGER_TIME_ANNOTATION, ProxyMetrics
+from argosy.node_agent.proxy.proxy_status import TO_BE_DELETED_TAINT, ProxyStatusEndpoints
 from argosy.objects.times import rfc3339
-from tests.clock import HandClock
+from tests.clock import ManualClock
 from tests.scene import real_time, scene
 
 
 def endpoint_slice(at, name="web-1"):
-    return {"metadata": {"name": name, "namespace": "default", "annotations": {TRIGGER: at}}}
+    return {"metadata": {"name": name, "namespace": "default", "annotations": {TRIGGER_TIME_ANNOTATION: at}}}
 
 
 def status(clock, metrics, node=None):
-    return ProxyStatus("nftables", 60, clock, metrics, lambda: node, ApiCalls(clock))
+    return ProxyStatusEndpoints("nftables", 60, clock, metrics, lambda: node, ApiCallMetrics(clock))
 
 
 def sync(metrics, *, all_of_it=True):
-    metrics.written(metrics.begin(), all_of_it=all_of_it)
+    metrics.written(metrics.begin(), is_caught_up=all_of_it)
 
 
 @scene(real_time)
 async def test_proxy_is_healthy_while_no_change_waits_too_long():
-    clock = HandClock()
+    clock = ManualClock()
     metrics = ProxyMetrics(clock, ("IPv4",))
     asked = status(clock, metrics)
     assert (await asked.health(StatusRequest("/healthz"))).code == 503
     sync(metrics)
     clock.time_s += 3600
     assert (await asked.health(StatusRequest("/healthz"))).code == 200
-    metrics.to_write()
+    metrics.record_pending_change()
     clock.time_s += 59
-    metrics.to_write()
+    metrics.record_pending_change()
     assert (await asked.health(StatusRequest("/healthz"))).code == 200
     clock.time_s += 2
     assert (await asked.health(StatusRequest("/livez"))).code == 503
@@ -46,10 +46,10 @@ async def test_proxy_is_healthy_while_no_change_waits_too_long():
 
 @scene(real_time)
 async def test_leaving_node_fails_healthz_but_not_livez():
-    clock = HandClock()
+    clock = ManualClock()
     metrics = ProxyMetrics(clock, ("IPv4",))
     sync(metrics)
-    asked = status(clock, metrics, {"metadata": {"name": "n"}, "spec": {"taints": [{"key": LEAVING}]}})
+    asked = status(clock, metrics, {"metadata": {"name": "n"}, "spec": {"taints": [{"key": TO_BE_DELETED_TAINT}]}})
     answer = await asked.health(StatusRequest("/healthz"))
     assert (answer.code, orjson.loads(answer.body)["nodeEligible"]) == (503, False)
     assert (await asked.health(StatusRequest("/livez"))).code == 200
@@ -57,12 +57,12 @@ async def test_leaving_node_fails_healthz_but_not_livez():
 
 @scene(real_time)
 async def test_programming_latency_excludes_changes_from_before_the_start():
-    clock = HandClock()
+    clock = ManualClock()
     metrics = ProxyMetrics(clock, ("IPv4",))
-    metrics.slice_changed(endpoint_slice(rfc3339(clock.now() - 100), "old"))
-    metrics.slice_changed(endpoint_slice("yesterday", "odd"))
+    metrics.record_slice_change(endpoint_slice(rfc3339(clock.now() - 100), "old"))
+    metrics.record_slice_change(endpoint_slice("yesterday", "odd"))
     clock.time_s += 10
-    metrics.slice_changed(endpoint_slice(rfc3339(clock.now())))
+    metrics.record_slice_change(endpoint_slice(rfc3339(clock.now())))
     clock.time_s += 3
     sync(metrics)
     asked = status(clock, metrics)

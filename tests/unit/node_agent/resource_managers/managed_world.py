@@ -8,10 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from argosy.daemon.exposition import text
+from argosy.daemon.exposition import render_body
 from argosy.host import SeededRng
 from argosy.node_agent.agent import NodeAgent
-from argosy.node_agent.hollow.hollow_agent import HollowBoots, hollow_agent, hollow_config
+from argosy.node_agent.hollow.hollow_agent import HollowBootTracker, build_hollow_config, build_hollow_kubelet
 from argosy.node_agent.resource_managers import metrics, policies
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.node_agent.runtime.interface import ContainerConfig
@@ -20,15 +20,15 @@ from argosy.objects.types import JsonObject
 from argosy.wire.memory import MemoryNetwork
 from tests.device_plugin import DevicePlugin
 from tests.unit.node_agent.machines import GIB, machine
-from tests.unit.node_agent.node_world import NODE, World, play
+from tests.unit.node_agent.node_world import NODE, World, run_on_node
 
 GPU = "example.com/gpu"
 STATIC_CPUS = {"cpu_manager_policy": "static", "reserved_cpus": "0"}
 STATIC_MEMORY = {"memory_manager_policy": "Static", "reserved_memory": "0:memory=100Mi"}
 
 
-class Managed(World):
-    """A node with resource managers and two NUMA nodes, of which node 0 has CPUs 0-3 and 8-11."""
+class ManagedNode(World):
+    """Two NUMA nodes: 0 has the CPUs 0-3 and 8-11."""
 
     def __init__(self, world: World, folder: Path, settings: dict[str, Any]) -> None:
         super().__init__(world.host, world.api, world.client)
@@ -39,50 +39,54 @@ class Managed(World):
     async def boot(self, *, rebooted: bool = False) -> None:
         """Start a kubelet, stopping the previous one first."""
         await self.stop()
-        config = hollow_config(NODE, "10.77.3.1", **self.settings)
-        hollow = hollow_agent(NODE, "", self.host, self.client, self.runtime, cpus=16, memory_bytes=20 * GIB).machine
-        made = policies.make(config, machine)
+        config = build_hollow_config(NODE, "10.77.3.1", **self.settings)
+        hollow = build_hollow_kubelet(
+            NODE, "", self.host, self.client, self.runtime, cpus=16, memory_bytes=20 * GIB
+        ).machine
+        made = policies.build_policies(config, machine)
         self.managers = ResourceManagers(str(self.folder), made, self.runtime, self.network, self.host.clock)
-        managed = replace(hollow, assignments=self.managers, boots=HollowBoots(rebooted))
+        managed = replace(hollow, assignments=self.managers, boot_tracker=HollowBootTracker(rebooted))
         self.agent = NodeAgent(config, self.host, self.client, managed)
         self._task = asyncio.get_running_loop().create_task(self.agent.run())
-        await self.agent.pods.wait_known()
-        await self.until(lambda: conditions.is_true(self.api.one("nodes", NODE) or {}, "Ready"))
+        await self.agent.pods.wait_synced()
+        await self.wait_until(lambda: conditions.is_true(self.api.one("nodes", NODE) or {}, "Ready"))
 
     def new_plugin(self, *nodes: Iterable[int], resource: str = GPU) -> DevicePlugin:
         """Build a device plugin with one `gpu-N` per entry of `nodes`, or by default two without NUMA affinity."""
         devices = {f"gpu-{number}": each for number, each in enumerate(nodes or ((), ()))}
         return DevicePlugin(self.network, f"{self.folder}/device-plugins", resource, devices)
 
-    async def plugin(self, *nodes: Iterable[int], resource: str = GPU, **options: bool) -> DevicePlugin:
-        """Start a device plugin and wait until the Node advertises its devices."""
+    async def start_plugin(self, *nodes: Iterable[int], resource: str = GPU, **options: bool) -> DevicePlugin:
+        """Such a one, once the Node tells of it."""
         plugin = self.new_plugin(*nodes, resource=resource)
         plugin.options = type(plugin.options)(**options)
         await plugin.start()
-        await self.offers(len(plugin.devices), len(plugin.devices), resource)
+        await self.wait_for_capacity(len(plugin.devices), len(plugin.devices), resource)
         return plugin
 
-    async def offers(self, capacity: int, allocatable: int, resource: str = GPU, limit_s: float = 2.0) -> None:
+    async def wait_for_capacity(
+        self, capacity: int, allocatable: int, resource: str = GPU, limit_s: float = 2.0
+    ) -> None:
         def told() -> list[str | None]:
             status = meta.status(self.api.one("nodes", NODE) or {})
             return [status[side].get(resource) for side in ("capacity", "allocatable")]
 
-        await self.until(lambda: told() == [str(capacity), str(allocatable)], limit_s)
+        await self.wait_until(lambda: told() == [str(capacity), str(allocatable)], limit_s)
 
     async def run(self, pod: JsonObject) -> None:
         await self.client.pods.create(pod)
-        await self.running(meta.key(pod))
+        await self.wait_for_ready(meta.key(pod))
 
-    async def refused(self, pod: JsonObject) -> str:
-        """Create a pod, wait until it is rejected, and return the reason and message."""
+    async def rejection_message(self, pod: JsonObject) -> str:
+        """Reason and message."""
         await self.client.pods.create(pod)
-        await self.until(lambda: self.status(meta.key(pod)).get("phase") == "Failed")
+        await self.wait_until(lambda: self.status(meta.key(pod)).get("phase") == "Failed")
         status = self.status(meta.key(pod))
         return f"{status['reason']}: {status['message'].removeprefix('Pod was rejected: ')}"
 
     async def remove(self, name: str) -> None:
         await self.delete(name, 1)
-        await self.until(lambda: self.pod(f"default/{name}") is None)
+        await self.wait_until(lambda: self.pod(f"default/{name}") is None)
 
     def container_id(self, pod: str, name: str = "main") -> str:
         return self.container(f"default/{pod}", name)["containerID"].partition("://")[2]
@@ -98,16 +102,16 @@ class Managed(World):
         return self.config(pod, name).resources.cpuset_cpus
 
     def metrics(self) -> list[str]:
-        return text(metrics.families(self.managers)).decode().splitlines()
+        return render_body(metrics.metric_families(self.managers)).decode().splitlines()
 
 
-def managed(folder: Path, scene: Callable[[Managed], Awaitable[None]], **settings: Any) -> None:
+def run_on_managed_node(folder: Path, scene: Callable[[ManagedNode], Awaitable[None]], **settings: Any) -> None:
     async def whole(plain: World) -> None:
-        world = Managed(plain, folder, settings)
+        world = ManagedNode(plain, folder, settings)
         try:
             await world.boot()
             await scene(world)
         finally:
             await world.stop()
 
-    play(whole, start=False)
+    run_on_node(whole, start=False)

@@ -9,37 +9,47 @@ from pathlib import Path
 import pytest
 from google.protobuf.json_format import MessageToDict
 
-from argosy.daemon.exposition import text
-from argosy.node_agent.pod.claim_interface import Claims, PreparedClaim, PreparedDevice
-from argosy.node_agent.resource_managers.pod_resources_server import SERVICE, PodResourcesServer
+from argosy.daemon.exposition import render_body
+from argosy.node_agent.pod.claim_interface import ClaimPreparer, PreparedClaim, PreparedDevice
+from argosy.node_agent.resource_managers.pod_resources_server import GRPC_SERVICE_PATH, PodResourcesServer
 from argosy.objects.types import JsonObject
 from argosy.pb import pod_resources_pb2 as pb
 from argosy.wire.rpc import RpcError, wait_ready
-from tests.unit.node_agent.machines import box, pod_of
-from tests.unit.node_agent.resource_managers.managed_world import GPU, STATIC_CPUS, STATIC_MEMORY, Managed, managed
+from tests.unit.node_agent.machines import guaranteed_container, pod_with_containers
+from tests.unit.node_agent.resource_managers.managed_world import (
+    GPU,
+    STATIC_CPUS,
+    STATIC_MEMORY,
+    ManagedNode,
+    run_on_managed_node,
+)
 
 
-class OneClaim(Claims):
-    def of_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
+class OneClaim(ClaimPreparer):
+    def claims_for_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
         device = PreparedDevice("driver", "pool", "nic-1", cdi_ids=["example.com/nic=1"])
         return [PreparedClaim("nic", "default", [device])] if container["name"] == "side" else []
 
 
 def test_pod_resources_api_lists_assigned_and_allocatable_resources(tmp_path: Path) -> None:
-    async def scene(world: Managed) -> None:
-        (await world.plugin([1], [], [0])).tell("gpu-2")
-        first = [box("init"), box("side", restartPolicy="Always")]
-        await world.run(pod_of("a", box(cpu=2, gpu=1), initContainers=first))
-        await world.refused(pod_of("over", box(cpu=99)))
-        server = PodResourcesServer(world.managers, OneClaim(), world.agent.pods.active)
+    async def scene(world: ManagedNode) -> None:
+        (await world.start_plugin([1], [], [0])).tell("gpu-2")
+        first = [guaranteed_container("init"), guaranteed_container("side", restartPolicy="Always")]
+        await world.run(pod_with_containers("a", guaranteed_container(cpu=2, gpu=1), initContainers=first))
+        await world.rejection_message(pod_with_containers("over", guaranteed_container(cpu=99)))
+        server = PodResourcesServer(world.managers, OneClaim(), world.agent.pods.active_pods)
         serving = asyncio.create_task(server.run(str(tmp_path), world.network))
         channel = world.network.dial(f"unix:{tmp_path}/pod-resources/kubelet.sock")
 
         async def get(name: str) -> pb.PodResources:
             request = pb.GetPodResourcesRequest(pod_name=name, pod_namespace="default").SerializeToString()
-            return pb.GetPodResourcesResponse.FromString(await channel.unary(SERVICE + "Get", request)).pod_resources
+            return pb.GetPodResourcesResponse.FromString(
+                await channel.unary(GRPC_SERVICE_PATH + "Get", request)
+            ).pod_resources
 
-        listed = pb.ListPodResourcesResponse.FromString(await wait_ready(channel, SERVICE + "List", b"", timeout_s=1))
+        listed = pb.ListPodResourcesResponse.FromString(
+            await wait_ready(channel, GRPC_SERVICE_PATH + "List", b"", timeout_s=1)
+        )
         assert list(listed.pod_resources) == [await get("a")]
         side, main = listed.pod_resources[0].containers
         assert MessageToDict(main) == {
@@ -57,7 +67,7 @@ def test_pod_resources_api_lists_assigned_and_allocatable_resources(tmp_path: Pa
         with pytest.raises(RpcError, match="pod over in namespace default not found"):
             await get("over")
         there = pb.AllocatableResourcesResponse.FromString(
-            await channel.unary(SERVICE + "GetAllocatableResources", b"")
+            await channel.unary(GRPC_SERVICE_PATH + "GetAllocatableResources", b"")
         )
         assert [(each.device_ids, each.HasField("topology")) for each in there.devices] == [
             (["gpu-0"], True),
@@ -67,10 +77,10 @@ def test_pod_resources_api_lists_assigned_and_allocatable_resources(tmp_path: Pa
             [*range(1, 16)],
             [10140, 1024, 10240, 1024],
         )
-        told = text(server.families()).decode()
+        told = render_body(server.metric_families()).decode()
         assert 'kubelet_pod_resources_endpoint_requests_total{server_api_version="v1"} 4' in told
         assert 'kubelet_pod_resources_endpoint_errors_get{server_api_version="v1"} 1' in told
         serving.cancel()
         await asyncio.gather(serving, return_exceptions=True)
 
-    managed(tmp_path, scene, **STATIC_CPUS, **STATIC_MEMORY)
+    run_on_managed_node(tmp_path, scene, **STATIC_CPUS, **STATIC_MEMORY)

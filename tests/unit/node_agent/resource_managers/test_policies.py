@@ -6,18 +6,18 @@ import re
 
 import pytest
 
-from argosy.daemon.flags import read_some
+from argosy.daemon.flags import parse_partial
 from argosy.node_agent.config import Config
 from argosy.node_agent.resource_managers import policies
-from argosy.node_agent.topology.layout import Layout, format_list
+from argosy.node_agent.topology.layout import MachineTopology, format_cpuset
 from tests.unit.node_agent.machines import machine
 
 STATIC = "--cpu-manager-policy=static --reserved-cpus=0"
 MEMORY = "--memory-manager-policy=Static"
 
 
-def make(flags: str, numa: int = 2) -> policies.Policies:
-    return policies.make(Config(**read_some(Config, flags.split())), lambda: machine(numa))
+def policies_from_flags(flags: str, numa: int = 2) -> policies.ResourcePolicies:
+    return policies.build_policies(Config(**parse_partial(Config, flags.split())), lambda: machine(numa))
 
 
 @pytest.mark.parametrize(
@@ -46,23 +46,29 @@ def make(flags: str, numa: int = 2) -> policies.Policies:
 )
 def test_contradictory_settings_are_rejected(flags: str, complaint: str) -> None:
     with pytest.raises(ValueError, match=re.escape(complaint)):
-        make(flags)
+        policies_from_flags(flags)
 
 
 def test_reserved_cpu_rounds_up_to_whole_cpus_from_the_first_core() -> None:
-    made = make("--cpu-manager-policy=Static --kube-reserved=cpu=1 --system-reserved=cpu=100m")
-    assert format_list(made.cpus.allocatable) == "1-7,9-15"
+    made = policies_from_flags("--cpu-manager-policy=Static --kube-reserved=cpu=1 --system-reserved=cpu=100m")
+    assert format_cpuset(made.cpus.allocatable) == "1-7,9-15"
 
 
 def test_more_than_eight_numa_nodes_need_an_explicit_option() -> None:
     flags = "--topology-manager-policy=restricted"
     with pytest.raises(ValueError, match="more than 8 NUMA nodes"):
-        make(flags, 9)
-    assert make(f"{flags} --topology-manager-policy-options=max-allowable-numa-nodes=9", 9).topology is not None
+        policies_from_flags(flags, 9)
+    assert (
+        policies_from_flags(f"{flags} --topology-manager-policy-options=max-allowable-numa-nodes=9", 9).topology
+        is not None
+    )
 
 
 def test_topology_is_not_read_without_a_policy() -> None:
-    def look() -> Layout:
+    def look() -> MachineTopology:
         raise AssertionError
 
-    assert policies.make(Config(**read_some(Config, ["--kube-reserved=cpu=1"])), look) == policies.Policies()
+    assert (
+        policies.build_policies(Config(**parse_partial(Config, ["--kube-reserved=cpu=1"])), look)
+        == policies.ResourcePolicies()
+    )

@@ -8,11 +8,11 @@ import pytest
 
 from argosy.node_agent.runtime import cdi
 from argosy.node_agent.runtime import interface as rt
-from argosy.node_agent.runtime.cri_convert import container_config_message
+from argosy.node_agent.runtime.cri_convert import container_config_to_proto
 from argosy.objects.types import JsonObject
 
 
-def describe(file: Path, common: JsonObject | None = None, **devices: JsonObject) -> None:
+def write_cdi_spec(file: Path, common: JsonObject | None = None, **devices: JsonObject) -> None:
     listed = [{"name": name, "containerEdits": edits} for name, edits in devices.items()]
     file.parent.mkdir(exist_ok=True)
     file.write_text(json.dumps({"kind": "example.com/gpu", "devices": listed, "containerEdits": common}))
@@ -21,20 +21,20 @@ def describe(file: Path, common: JsonObject | None = None, **devices: JsonObject
 def inject(folder: Path, *names: str) -> rt.ContainerConfig:
     wanted = [f"example.com/gpu={name}" for name in names]
     config = rt.ContainerConfig("c", 0, "image", "image", env=[("OWN", "1"), ("GPU", "none")], cdi_devices=wanted)
-    return cdi.inject(config, [str(folder / "etc"), str(folder / "run")])
+    return cdi.inject_devices(config, [str(folder / "etc"), str(folder / "run")])
 
 
 def test_edits_of_the_file_and_of_each_device_reach_the_runtime(tmp_path: Path) -> None:
     library = {"hostPath": str(tmp_path), "containerPath": "/lib/gpu", "options": ["ro", "bind"]}
     node = {"path": "/dev/gpu0", "hostPath": "/dev/null", "major": 1, "minor": 3, "permissions": "rw"}
-    describe(
+    write_cdi_spec(
         tmp_path / "etc/a.json",
         {"mounts": [library], "env": ["GPU=common"]},
         a={"env": ["GPU=a=1"], "deviceNodes": [node]},
         b={"additionalGids": [0, 44]},
         c={"env": ["UNUSED=1"]},
     )
-    message = container_config_message(inject(tmp_path, "a", "b", "a"))
+    message = container_config_to_proto(inject(tmp_path, "a", "b", "a"))
     assert [(item.key, item.value) for item in message.envs] == [("GPU", b"a=1"), ("OWN", b"1")]
     assert [(item.container_path, item.readonly) for item in message.mounts] == [("/lib/gpu", True)]
     assert [(item.container_path, item.host_path, item.permissions) for item in message.devices] == [
@@ -45,8 +45,8 @@ def test_edits_of_the_file_and_of_each_device_reach_the_runtime(tmp_path: Path) 
 
 
 def test_the_later_folder_wins_and_a_broken_file_harms_no_other(tmp_path: Path) -> None:
-    describe(tmp_path / "etc/a.json", a={"env": ["GPU=static"]})
-    describe(tmp_path / "run/other.json")
+    write_cdi_spec(tmp_path / "etc/a.json", a={"env": ["GPU=static"]})
+    write_cdi_spec(tmp_path / "run/other.json")
     (tmp_path / "run/broken.yaml").write_text("{[")
     text = "\ufeffkind: example.com/gpu\r\ndevices:\r\n- name: a\r\n  containerEdits: {env: [GPU=dynamic]}\r\n"
     (tmp_path / "run/a.yaml").write_bytes(text.encode())
@@ -56,8 +56,8 @@ def test_the_later_folder_wins_and_a_broken_file_harms_no_other(tmp_path: Path) 
 
 
 def test_device_defined_twice_in_one_directory_is_rejected(tmp_path: Path) -> None:
-    describe(tmp_path / "run/a.json", a={})
-    describe(tmp_path / "run/b.json", a={})
+    write_cdi_spec(tmp_path / "run/a.json", a={})
+    write_cdi_spec(tmp_path / "run/b.json", a={})
     with pytest.raises(rt.RuntimeFailure, match="is described by both"):
         inject(tmp_path, "a")
 
@@ -75,16 +75,18 @@ def test_device_defined_twice_in_one_directory_is_rejected(tmp_path: Path) -> No
     ],
 )
 def test_edits_that_cri_cannot_express_are_rejected(tmp_path: Path, edits: JsonObject, complaint: str) -> None:
-    describe(tmp_path / "etc/a.json", a=edits)
+    write_cdi_spec(tmp_path / "etc/a.json", a=edits)
     with pytest.raises(rt.RuntimeFailure, match=complaint):
         inject(tmp_path, "a")
 
 
 def test_runtimes_that_know_cdi_get_the_names() -> None:
-    assert not cdi.is_built_in("containerd", "1.6.20~ds1") and not cdi.is_built_in("containerd", "v1.7.2")
-    assert cdi.is_built_in("containerd", "v2.0.0") and cdi.is_built_in("cri-o", "1.33.0")
+    assert not cdi.has_native_support("containerd", "1.6.20~ds1") and not cdi.has_native_support(
+        "containerd", "v1.7.2"
+    )
+    assert cdi.has_native_support("containerd", "v2.0.0") and cdi.has_native_support("cri-o", "1.33.0")
     config = rt.ContainerConfig("c", 0, "image", "image", cdi_devices=["example.com/gpu=a"])
-    assert [item.name for item in container_config_message(config).CDI_devices] == ["example.com/gpu=a"]
+    assert [item.name for item in container_config_to_proto(config).CDI_devices] == ["example.com/gpu=a"]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="makes a device file")
@@ -94,6 +96,6 @@ def test_a_device_node_that_is_known_by_its_numbers_alone(tmp_path: Path) -> Non
     (tmp_path / "spec.json").write_text(json.dumps(spec))
     config = rt.ContainerConfig("main", 0, "i", "i", cdi_devices=["example.com/gpu=a"])
     for _ in range(2):
-        (device,) = cdi.inject(config, [str(tmp_path)]).devices
+        (device,) = cdi.inject_devices(config, [str(tmp_path)]).devices
         found = os.stat(device.host_path)
         assert (device.container_path, found.st_rdev, found.st_mode) == (node["path"], os.makedev(1, 5), 0o20640)

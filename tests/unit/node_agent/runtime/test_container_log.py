@@ -13,10 +13,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.node_agent.runtime import rotated_logs
-from argosy.node_agent.runtime.container_log import BadOptions, LogOptions, parse_options, read_log, tail_offset
+from argosy.node_agent.runtime.container_log import (
+    InvalidLogOptions,
+    LogOptions,
+    parse_options,
+    read_log,
+    tail_offset,
+)
 from argosy.objects.times import parse_rfc3339
 from tests.scene import real_time, scene
-from tests.unit.log_lines import line
+from tests.unit.log_lines import cri_log_line
 
 NOW = parse_rfc3339("2026-11-23T12:00:10Z")
 
@@ -35,13 +41,13 @@ def read(path: Path, options: LogOptions = LogOptions()) -> str:  # noqa: B008
 def log(tmp_path: Path) -> Path:
     path = tmp_path / "0.log"
     path.write_text(
-        line(1, "one")
-        + line(2, "two", "stderr")
-        + line(3, "thr", tag="P")
-        + line(3, "ee", tag="P")
-        + line(3, "!", tag="F")
-        + line(4, "")
-        + line(5, "five")
+        cri_log_line(1, "one")
+        + cri_log_line(2, "two", "stderr")
+        + cri_log_line(3, "thr", tag="P")
+        + cri_log_line(3, "ee", tag="P")
+        + cri_log_line(3, "!", tag="F")
+        + cri_log_line(4, "")
+        + cri_log_line(5, "five")
     )
     return path
 
@@ -83,13 +89,13 @@ def test_options_come_from_the_query() -> None:
         {"sinceSeconds": ["5"], "sinceTime": ["2026-11-23T12:00:04Z"]},
         {"stream": ["stdin"]},
     ):
-        with pytest.raises(BadOptions):
+        with pytest.raises(InvalidLogOptions):
             parse_options(bad, NOW)
 
 
 def test_malformed_and_unterminated_lines_are_shown(tmp_path: Path) -> None:
     path = tmp_path / "log"
-    path.write_text("panic: x\n" + line(1, "one") + "2026-11-23T12:00:02Z stdout F no break")
+    path.write_text("panic: x\n" + cri_log_line(1, "one") + "2026-11-23T12:00:02Z stdout F no break")
     assert read(path) == "panic: x\none\nno break\n"
     path.write_bytes(b"\xff\x00\n" * 3 + b"x" * 3_000_000)
     assert len(read(path)) > 3_000_000
@@ -109,7 +115,7 @@ def test_tail_offset_against_a_dumb_model(tmp_path_factory: Any, pieces: list[tu
         os.close(fd)
 
 
-async def until(check: Callable[[], bool]) -> None:
+async def wait_until(check: Callable[[], bool]) -> None:
     async with asyncio.timeout(10):
         while not check():
             await asyncio.sleep(0.005)
@@ -118,7 +124,7 @@ async def until(check: Callable[[], bool]) -> None:
 @scene(real_time)
 async def test_follow_through_rotation_until_the_container_ends(*, tmp_path: Path) -> None:
     path = tmp_path / "0.log"
-    path.write_text(line(1, "one"))
+    path.write_text(cri_log_line(1, "one"))
     alive = True
 
     async def running() -> bool:
@@ -131,19 +137,19 @@ async def test_follow_through_rotation_until_the_container_ends(*, tmp_path: Pat
             got.append(chunk)
 
     task = asyncio.ensure_future(follow())
-    await until(lambda: b"".join(got) == b"one\n")
+    await wait_until(lambda: b"".join(got) == b"one\n")
     with path.open("a") as file:
-        file.write(line(2, "two")[:20])
+        file.write(cri_log_line(2, "two")[:20])
         file.flush()
-        file.write(line(2, "two")[20:])
-    await until(lambda: b"".join(got) == b"one\ntwo\n")
+        file.write(cri_log_line(2, "two")[20:])
+    await wait_until(lambda: b"".join(got) == b"one\ntwo\n")
     with path.open("a") as file:
-        file.write(line(3, "last of the old"))
+        file.write(cri_log_line(3, "last of the old"))
     path.rename(tmp_path / "0.log.20261123")
-    path.write_text(line(4, "first of the new"))
-    await until(lambda: b"".join(got) == b"one\ntwo\nlast of the old\nfirst of the new\n")
+    path.write_text(cri_log_line(4, "first of the new"))
+    await wait_until(lambda: b"".join(got) == b"one\ntwo\nlast of the old\nfirst of the new\n")
     with path.open("a") as file:
-        file.write(line(5, "end"))
+        file.write(cri_log_line(5, "end"))
     alive = False
     async with asyncio.timeout(10):
         await task
@@ -155,7 +161,7 @@ async def test_follow_through_rotation_until_the_container_ends(*, tmp_path: Pat
 async def test_a_reader_that_lags_passes_through_every_rotated_file(*, tmp_path: Path, dropped: int) -> None:
     """This holds whether or not the files are compressed, and even if the file being read was deleted."""
     path = tmp_path / "0.log"
-    path.write_text(line(1, "one"))
+    path.write_text(cri_log_line(1, "one"))
     alive = True
 
     async def running() -> bool:
@@ -167,8 +173,8 @@ async def test_a_reader_that_lags_passes_through_every_rotated_file(*, tmp_path:
         if len(got) == 1:
             for number in range(1, 4):
                 path.rename(tmp_path / f"0.log.{number}")
-                path.write_text(line(1 + number, f"after {number}"))
-            rotated_logs.pack(str(path))
+                path.write_text(cri_log_line(1 + number, f"after {number}"))
+            rotated_logs.compress_rotated_logs(str(path))
             assert [file.name for file in sorted(tmp_path.glob("*.gz"))] == ["0.log.1.gz", "0.log.2.gz"]
             for number in range(1, 1 + dropped):
                 (tmp_path / f"0.log.{number}.gz").unlink()

@@ -7,17 +7,17 @@ from collections.abc import AsyncIterator
 import pytest
 
 from argosy.node_agent.runtime.cri import CriRuntime
-from argosy.node_agent.runtime.interface import UNSUPPORTED, FileSystem, RuntimeFailure
+from argosy.node_agent.runtime.interface import UNSUPPORTED, FilesystemMount, RuntimeFailure
 from argosy.pb import containerd_snapshots_pb2 as snapshots_pb
 from argosy.pb import cri_pb2 as pb
 from argosy.wire.rpc import Code, Metadata, RpcError
 from tests.scene import scene, virtual_time
 
-FOLDER = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs"
+SNAPSHOTTER_DIR = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs"
 
 
-class Containerd:
-    """A fake gRPC channel to a containerd with one image."""
+class FakeContainerd:
+    """A channel to a runtime with one image."""
 
     def __init__(self, info: str = '{"chainID": "sha256:top"}') -> None:
         self._info = info
@@ -32,7 +32,7 @@ class Containerd:
             assert pb.ImageStatusRequest.FromString(request).verbose
             return bytes(pb.ImageStatusResponse(info={"info": self._info}).SerializeToString())
         if name == "ImageFsInfo":
-            usage = pb.FilesystemUsage(fs_id=pb.FilesystemIdentifier(mountpoint=FOLDER))
+            usage = pb.FilesystemUsage(fs_id=pb.FilesystemIdentifier(mountpoint=SNAPSHOTTER_DIR))
             return bytes(pb.ImageFsInfoResponse(image_filesystems=[usage]).SerializeToString())
         assert metadata == {"containerd-namespace": "k8s.io"}
         asked = snapshots_pb.ViewSnapshotRequest.FromString(request)
@@ -63,21 +63,21 @@ class Containerd:
 
 @scene(virtual_time)
 async def test_image_volume_snapshot_lasts_until_the_pod_is_removed() -> None:
-    containerd = Containerd()
+    containerd = FakeContainerd()
     runtime = CriRuntime(containerd)
-    files = FileSystem("overlay", "overlay", ("lowerdir=/1:/2",))
-    assert await runtime.open_image("sha256:a", "uid-1", "files") == files
-    assert await runtime.open_image("sha256:a", "uid-1", "files") == files, "a container that starts again"
-    await runtime.open_image("sha256:a", "uid-2", "files")
+    files = FilesystemMount("overlay", "overlay", ("lowerdir=/1:/2",))
+    assert await runtime.prepare_image_volume("sha256:a", "uid-1", "files") == files
+    assert await runtime.prepare_image_volume("sha256:a", "uid-1", "files") == files, "a container that starts again"
+    await runtime.prepare_image_volume("sha256:a", "uid-2", "files")
     (layer, labels), _ = containerd.views.values()
     assert layer == "sha256:top" and "containerd.io/gc.root" in labels, "containerd keeps it"
-    await runtime.close_images("uid-1")
+    await runtime.release_image_volumes("uid-1")
     assert [labels["argosy.dev/pod-uid"] for _, labels in containerd.views.values()] == ["uid-2"]
-    await runtime.close_images("uid-1")
+    await runtime.release_image_volumes("uid-1")
 
 
 @scene(virtual_time)
 async def test_image_volumes_are_unsupported_on_other_runtimes() -> None:
     with pytest.raises(RuntimeFailure, match="does not mount images") as caught:
-        await CriRuntime(Containerd(info="")).open_image("sha256:a", "uid-1", "files")
+        await CriRuntime(FakeContainerd(info="")).prepare_image_volume("sha256:a", "uid-1", "files")
     assert caught.value.reason == UNSUPPORTED

@@ -16,8 +16,8 @@ from argosy.wire.rpc import Code, Metadata, RpcError
 from tests.scene import scene, virtual_time
 
 
-class Containerd:
-    """A fake channel to a runtime that takes `work_s` per call and downloads until `stalls_at_s`."""
+class FakeContainerd:
+    """A channel to a runtime that takes `work_s` for each call, and downloads until `stalls_at_s`."""
 
     def __init__(self, work_s: float, stalls_at_s: float | None = None, *, unpacks: bool = False) -> None:
         """Create the fake. Without `stalls_at_s` it reports no progress; with `unpacks` it unpacks after that
@@ -71,8 +71,8 @@ class Containerd:
 async def test_cancelling_the_caller_does_not_cancel_the_cri_call(
     *, call: Callable[[CriRuntime], Awaitable[object]], waits: bool
 ) -> None:
-    """This holds for repeated cancellation too. Only potentially long calls release the caller early."""
-    containerd = Containerd(10.0)
+    """However often who waits for it is cancelled; only calls that may take long let them go before."""
+    containerd = FakeContainerd(10.0)
     task = asyncio.ensure_future(call(CriRuntime(containerd)))
     for _ in range(3):
         await asyncio.sleep(1)
@@ -89,22 +89,22 @@ async def test_stalled_pull_fails_with_a_timeout(*, stalls_at_s: float, within_s
     """This includes a pull that never downloads anything, from a registry that connects but never responds."""
     told: list[float] = []
     with pytest.raises(RuntimeFailure, match="no progress") as failure:
-        await CriRuntime(Containerd(10_000.0, stalls_at_s)).pull_image("large:1", None, None, told.append)
+        await CriRuntime(FakeContainerd(10_000.0, stalls_at_s)).pull_image("large:1", None, None, told.append)
     assert failure.value.reason == TIMEOUT
     assert stalls_at_s < asyncio.get_running_loop().time() < within_s
     assert told[:3] == [10.0, 20.0, 30.0]
 
 
-@pytest.mark.parametrize("containerd", [Containerd(10_000.0, None), Containerd(10_000.0, 20.0, unpacks=True)])
+@pytest.mark.parametrize("containerd", [FakeContainerd(10_000.0, None), FakeContainerd(10_000.0, 20.0, unpacks=True)])
 @scene(virtual_time)
-async def test_pull_has_no_timeout_when_progress_is_unknown_or_unpacking(*, containerd: Containerd) -> None:
+async def test_pull_has_no_timeout_when_progress_is_unknown_or_unpacking(*, containerd: FakeContainerd) -> None:
     """Upstream's has none; fifteen minutes were too few for large images on slow disks."""
     assert await CriRuntime(containerd).pull_image("large:1", None, None) == "sha256:1"
 
 
 @scene(virtual_time)
 async def test_a_slow_pull_takes_as_long_as_it_needs() -> None:
-    pulled = await CriRuntime(Containerd(5000.0, 10_000.0)).pull_image("large:1", None, None)
+    pulled = await CriRuntime(FakeContainerd(5000.0, 10_000.0)).pull_image("large:1", None, None)
     assert pulled == "sha256:1"
 
 
@@ -112,7 +112,7 @@ async def test_a_slow_pull_takes_as_long_as_it_needs() -> None:
 async def test_a_container_that_hangs_hides_only_its_own_statistics() -> None:
     """containerd queries every container's shim and waits for all of them."""
 
-    class Hanging(Containerd):
+    class Hanging(FakeContainerd):
         async def unary(self, method: str, request: bytes, *, timeout_s: float = 0.0, **more: object) -> bytes:
             if method.endswith("ListPodSandbox"):
                 items = [pb.PodSandbox(id=name, state=pb.SANDBOX_READY) for name in ("one", "stuck", "two")]
@@ -132,15 +132,15 @@ async def test_a_container_that_hangs_hides_only_its_own_statistics() -> None:
 async def test_sandbox_stops_despite_a_truncated_cni_result(
     *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """If containerd is killed while writing that file, it can never stop the sandbox by itself."""
-    monkeypatch.setattr(cni_results, "FOLDER", str(tmp_path))
+    """A containerd that was killed as it wrote it never could."""
+    monkeypatch.setattr(cni_results, "RESULT_CACHE_DIR", str(tmp_path))
     broken, whole = tmp_path / "argosy-one-eth0", tmp_path / "cni-loopback-one-lo"
     other = tmp_path / "argosy-two-eth0"
     for path in (broken, other):
         path.write_text("")
     whole.write_text("{}")
 
-    class Failing(Containerd):
+    class Failing(FakeContainerd):
         async def unary(self, method: str, request: bytes, **more: object) -> bytes:
             if broken.exists():
                 raise RpcError(
@@ -156,7 +156,7 @@ async def test_sandbox_stops_despite_a_truncated_cni_result(
         await runtime.stop_sandbox("one")
 
 
-class Refusing(Containerd):
+class FailingContainerd(FakeContainerd):
     def __init__(self, error: RpcError) -> None:
         super().__init__(0)
         self._error = error
@@ -172,7 +172,7 @@ async def test_error_message_omits_secrets_in_registry_urls() -> None:
         'failed to do request: Get "https://blobs.test/a/data?sig=s3cret&se=2026": EOF, also http://b.test/?t=s3cret'
     )
     with pytest.raises(RuntimeFailure) as caught:
-        await CriRuntime(Refusing(RpcError(Code.UNKNOWN, said))).pull_image("reg.test/app:1", None, None)
+        await CriRuntime(FailingContainerd(RpcError(Code.UNKNOWN, said))).pull_image("reg.test/app:1", None, None)
     assert caught.value.message == (
         'failed to do request: Get "https://blobs.test/a/data?sig=[REDACTED]&se=[REDACTED]": EOF, '
         "also http://b.test/?t=[REDACTED]"
@@ -181,7 +181,7 @@ async def test_error_message_omits_secrets_in_registry_urls() -> None:
 
 @scene(virtual_time)
 async def test_stopping_a_missing_container_or_sandbox_succeeds() -> None:
-    runtime = CriRuntime(Refusing(RpcError(Code.NOT_FOUND, "not found")))
+    runtime = CriRuntime(FailingContainerd(RpcError(Code.NOT_FOUND, "not found")))
     await runtime.stop_container("c", 1)
     await runtime.stop_sandbox("s")
     with pytest.raises(RuntimeFailure):

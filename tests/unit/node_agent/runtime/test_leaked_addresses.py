@@ -3,25 +3,25 @@
 import asyncio
 from collections.abc import Sequence
 
-from argosy.node_agent.runtime.fake import FakeTimes
+from argosy.node_agent.runtime.fake import FakeLatencies
 from argosy.node_agent.runtime.interface import SandboxConfig
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_addresses_that_were_left_behind_keep_no_pod_from_starting(world: World) -> None:
     world.api.put("pods", make_pod())
-    await world.running("default/web")
-    world.runtime.held.update({f"10.244.1.{number}": "gone" for number in range(3, 255)})
+    await world.wait_for_ready("default/web")
+    world.runtime.ip_leases.update({f"10.244.1.{number}": "gone" for number in range(3, 255)})
     world.api.put("pods", make_pod("next"))
     await asyncio.sleep(60)
     assert not world.status("default/next").get("podIP")
-    await world.until(lambda: bool(world.status("default/next").get("podIP")), limit_s=900)
+    await world.wait_until(lambda: bool(world.status("default/next").get("podIP")), limit_s=900)
     assert world.status("default/next")["podIP"] != world.status("default/web")["podIP"] == "10.244.1.2"
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_ip_of_a_starting_pod_is_not_reclaimed(world: World) -> None:
     """This holds while housekeeping looks for leaks, and across a kubelet restart."""
 
@@ -29,7 +29,7 @@ async def test_ip_of_a_starting_pod_is_not_reclaimed(world: World) -> None:
         config = SandboxConfig("another", "default", "another", 0, "", "", "", None)
         return (await world.runtime.sandbox_status(await world.runtime.run_sandbox(config))).ips
 
-    world.runtime.times = FakeTimes(sandbox_s=100.0)
+    world.runtime.times = FakeLatencies(sandbox_s=100.0)
     for number in range(4):
         world.api.put("pods", make_pod(f"web-{number}"))
         await asyncio.sleep(21)
@@ -39,6 +39,6 @@ async def test_ip_of_a_starting_pod_is_not_reclaimed(world: World) -> None:
     world.start()
     for number in range(4, 8):
         world.api.put("pods", make_pod(f"web-{number}"))
-    await world.until(lambda: all(world.status(f"default/web-{n}").get("podIP") for n in range(8)), limit_s=300)
+    await world.wait_until(lambda: all(world.status(f"default/web-{n}").get("podIP") for n in range(8)), limit_s=300)
     pods = [world.status(f"default/web-{number}")["podIP"] for number in range(8)]
     assert len({*pods, *await other}) == 9

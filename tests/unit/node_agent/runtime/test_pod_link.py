@@ -12,16 +12,16 @@ from tests.unit.argosy.pod_network import site
 @pytest.mark.root
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs network namespaces")
 def test_pod_link_has_a_tx_queue_and_keeps_its_ipv6_address(tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(cni_results, "FOLDER", str(tmp_path))
-    with site.made() as made:
-        pod = made.host(1, 1)
+    monkeypatch.setattr(cni_results, "RESULT_CACHE_DIR", str(tmp_path))
+    with site.create_network() as made:
+        pod = made.add_host(1, 1)
         pod.ip("link set eth0 txqueuelen 0")
         result = {"result": {"interfaces": [{"name": "cni0"}, {"name": "eth0", "sandbox": pod.path}]}}
         (tmp_path / "others-1-eth0").write_text(json.dumps(result))
-        pod_link.mend("1")
+        pod_link.fix_pod_interface("1")
         assert "qlen" not in pod.ip("link show eth0")
         (tmp_path / "argosy-1-eth0").write_text(json.dumps(result))
-        pod_link.mend("1")
+        pod_link.fix_pod_interface("1")
         assert "qlen 1000" in pod.ip("link show eth0")
         pod.ip("link set eth0 down")
         assert pod.ips[6] in pod.ip("addr show eth0")

@@ -10,11 +10,13 @@ import pytest
 
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.fake import FakeRuntime
-from argosy.node_agent.runtime.sandbox_check import PENDING, SandboxCheck, Settings
+from argosy.node_agent.runtime.sandbox_check import PENDING_MESSAGE, SandboxCheck, SandboxCheckSettings
 from tests.sim import virtual
 
 IMAGE = "registry.k8s.io/pause:3.9"
-CLASH = rt.RuntimeFailure("failed to create shim task: OCI runtime create failed: unknown version specified")
+OCI_VERSION_FAILURE = rt.RuntimeFailure(
+    "failed to create shim task: OCI runtime create failed: unknown version specified"
+)
 
 
 class Runtime(FakeRuntime):
@@ -34,7 +36,7 @@ class Runtime(FakeRuntime):
         return await super().run_sandbox(config)
 
 
-def play(body: Callable[[Runtime, SandboxCheck], Awaitable[None]], settings: Settings) -> None:
+def run_with_check(body: Callable[[Runtime, SandboxCheck], Awaitable[None]], settings: SandboxCheckSettings) -> None:
     async def main() -> None:
         runtime = Runtime()
         await body(runtime, SandboxCheck(runtime, settings))
@@ -44,62 +46,66 @@ def play(body: Callable[[Runtime, SandboxCheck], Awaitable[None]], settings: Set
 
 
 @pytest.fixture
-def settings(tmp_path: Path) -> Settings:
-    return Settings(f"{tmp_path}/outcome.json", IMAGE, fallback_handler="runc")
+def settings(tmp_path: Path) -> SandboxCheckSettings:
+    return SandboxCheckSettings(f"{tmp_path}/outcome.json", IMAGE, fallback_handler="runc")
 
 
-def test_check_passes_once_and_survives_a_kubelet_restart(settings: Settings) -> None:
+def test_check_passes_once_and_survives_a_kubelet_restart(settings: SandboxCheckSettings) -> None:
     async def body(runtime: Runtime, check: SandboxCheck) -> None:
-        assert check.problem == PENDING
-        assert [await check.sync(), await check.sync()] == [True, False]
+        assert check.problem == PENDING_MESSAGE
+        assert [await check.check_if_needed(), await check.check_if_needed()] == [True, False]
         assert check.problem == SandboxCheck(runtime, settings).problem == ""
 
-    play(body, settings)
+    run_with_check(body, settings)
 
 
-def test_check_waits_for_the_image_instead_of_pulling_it(settings: Settings) -> None:
+def test_check_waits_for_the_image_instead_of_pulling_it(settings: SandboxCheckSettings) -> None:
     async def body(_runtime: Runtime, check: SandboxCheck) -> None:
-        assert (await check.sync(), check.problem) == (False, PENDING)
+        assert (await check.check_if_needed(), check.problem) == (False, PENDING_MESSAGE)
 
-    play(body, Settings(settings.file, "example.test/absent:1"))
+    run_with_check(body, SandboxCheckSettings(settings.result_file, "example.test/absent:1"))
 
 
-def test_a_broken_runtime_is_a_problem_until_it_is_fixed(settings: Settings) -> None:
+def test_a_broken_runtime_is_a_problem_until_it_is_fixed(settings: SandboxCheckSettings) -> None:
     async def body(runtime: Runtime, check: SandboxCheck) -> None:
-        runtime.failures = {"": CLASH, "runc": rt.RuntimeFailure("runc: executable file not found")}
+        runtime.failures = {"": OCI_VERSION_FAILURE, "runc": rt.RuntimeFailure("runc: executable file not found")}
         running = asyncio.create_task(check.run())
         await asyncio.sleep(60)
-        assert check.problem == f"container runtime cannot start a sandbox: {CLASH.message}"
+        assert check.problem == f"container runtime cannot start a sandbox: {OCI_VERSION_FAILURE.message}"
         runtime.failures = {}
         await asyncio.sleep(15)
         assert (check.problem, check.handler) == ("", "")
         running.cancel()
 
-    play(body, settings)
+    run_with_check(body, settings)
 
 
-def test_after_an_upgrade_of_containerd_pods_fall_back_to_runc(settings: Settings) -> None:
+def test_after_an_upgrade_of_containerd_pods_fall_back_to_runc(settings: SandboxCheckSettings) -> None:
     async def body(runtime: Runtime, check: SandboxCheck) -> None:
-        await check.sync()
-        runtime.release, runtime.failures = "2.1.9", {"": CLASH}
-        await check.sync()
+        await check.check_if_needed()
+        runtime.release, runtime.failures = "2.1.9", {"": OCI_VERSION_FAILURE}
+        await check.check_if_needed()
         assert (check.problem, check.handler) == ("", "runc")
 
-    play(body, settings)
+    run_with_check(body, settings)
 
 
 @pytest.mark.parametrize(
     ("message", "is_problem"),
-    [(CLASH.message, True), ("OCI runtime create failed: no space left on device", False), ("no network", False)],
+    [
+        (OCI_VERSION_FAILURE.message, True),
+        ("OCI runtime create failed: no space left on device", False),
+        ("no network", False),
+    ],
 )
 def test_only_a_broken_runtime_takes_a_working_node_out_of_service(
-    message: str, is_problem: bool, settings: Settings
+    message: str, is_problem: bool, settings: SandboxCheckSettings
 ) -> None:
     async def body(runtime: Runtime, check: SandboxCheck) -> None:
-        await check.sync()
+        await check.check_if_needed()
         runtime.failures = dict.fromkeys(("", "runc"), rt.RuntimeFailure(message))
-        check.note(CLASH)
-        await check.sync()
+        check.record_failure(OCI_VERSION_FAILURE)
+        await check.check_if_needed()
         assert bool(check.problem) == is_problem
 
-    play(body, settings)
+    run_with_check(body, settings)

@@ -19,18 +19,18 @@ from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.interface import Device
 from argosy.node_agent.volumes import mounts, ownership
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
-from argosy.node_agent.volumes.ownership import own_tree
+from argosy.node_agent.volumes.ownership import set_volume_ownership
 from argosy.objects import errors, storage
 from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
-from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
+from tests.unit.node_agent.volumes.volume_cases import SURROUNDINGS, Node, needs_root, pod_with_volume
 
-MAPS = {"name": "main", "volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]}
-CLAIMED = {"persistentVolumeClaim": {"claimName": "c"}}
+BLOCK_CONTAINER = {"name": "main", "volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]}
+PVC_SOURCE = {"persistentVolumeClaim": {"claimName": "c"}}
 
 
-def bound(node: Node, source: JsonObject, **spec: Any) -> JsonObject:
-    """Add a PVC `c` that is bound to a PV with this source, and return it."""
+def add_bound_pvc(node: Node, source: JsonObject, **spec: Any) -> JsonObject:
+    """A claim `c` that is bound to a volume of `source`."""
     claim = {
         "metadata": {"name": "c", "namespace": "default", "uid": "u"},
         "spec": {"volumeName": "v"},
@@ -42,9 +42,9 @@ def bound(node: Node, source: JsonObject, **spec: Any) -> JsonObject:
     return claim
 
 
-def complaint(node: Node, source: JsonObject | None = None, **spec: object) -> str:
+def set_up_error(node: Node, source: JsonObject | None = None, **spec: object) -> str:
     with pytest.raises(VolumeError) as caught:
-        node.set_up(with_volume(source or CLAIMED, **spec))
+        node.set_up(pod_with_volume(source or PVC_SOURCE, **spec))
     return caught.value.message
 
 
@@ -52,10 +52,12 @@ def complaint(node: Node, source: JsonObject | None = None, **spec: object) -> s
 def test_a_local_block_device_is_given_as_it_is(tmp_path: Path) -> None:
     node, disk = Node(tmp_path), str(tmp_path / "disk")
     os.mknod(disk, stat.S_IFBLK)
-    bound(node, {"local": {"path": disk}}, volumeMode="Block")
-    pod = with_volume({"persistentVolumeClaim": {"claimName": "c", "readOnly": True}}, containers=[MAPS])
+    add_bound_pvc(node, {"local": {"path": disk}}, volumeMode="Block")
+    pod = pod_with_volume(
+        {"persistentVolumeClaim": {"claimName": "c", "readOnly": True}}, containers=[BLOCK_CONTAINER]
+    )
     node.set_up(pod)
-    assert node.volumes.devices(pod, MAPS) == [Device("/dev/v", disk, "r")]
+    assert node.volumes.devices(pod, BLOCK_CONTAINER) == [Device("/dev/v", disk, "r")]
 
 
 @needs_root
@@ -63,8 +65,8 @@ def test_mount_options_hold_for_the_pod_alone_and_the_data_outlive_it(tmp_path: 
     node, data = Node(tmp_path / "node"), tmp_path / "data"
     data.mkdir()
     (data / "file").write_text("kept")
-    bound(node, {"local": {"path": str(data)}}, mountOptions=["noexec, nosuid", "noatime", "suid", "ro"])
-    pod = with_volume(CLAIMED)
+    add_bound_pvc(node, {"local": {"path": str(data)}}, mountOptions=["noexec, nosuid", "noatime", "suid", "ro"])
+    pod = pod_with_volume(PVC_SOURCE)
     try:
         for _ in range(2):
             node.set_up(pod)
@@ -79,23 +81,25 @@ def test_mount_options_hold_for_the_pod_alone_and_the_data_outlive_it(tmp_path: 
 def test_a_claims_volume_is_mounted_where_it_is(tmp_path: Path) -> None:
     node = Node(tmp_path / "node")
     (tmp_path / "data").mkdir()
-    bound(node, {"local": {"path": str(tmp_path / "data")}}, nodeAffinity=storage.local_affinity("node-1"))
-    pod = with_volume(CLAIMED)
+    add_bound_pvc(
+        node, {"local": {"path": str(tmp_path / "data")}}, nodeAffinity=storage.local_node_affinity("node-1")
+    )
+    pod = pod_with_volume(PVC_SOURCE)
     node.set_up(pod)
     assert node.path(pod) == tmp_path / "data"
     (tmp_path / "data/file").write_text("kept")
     assert (node.path(pod, {"subPath": "deeper"})).is_dir()
     node.tear_down()
     assert (tmp_path / "data/file").read_text() == "kept"
-    bound(node, {"hostPath": {"path": str(tmp_path / "made"), "type": "DirectoryOrCreate"}})
+    add_bound_pvc(node, {"hostPath": {"path": str(tmp_path / "made"), "type": "DirectoryOrCreate"}})
     node.set_up(pod)
     assert node.path(pod) == tmp_path / "made"
 
 
 def test_read_only_claims_are_read_only_everywhere(tmp_path: Path) -> None:
     node = Node(tmp_path)
-    bound(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
-    pod = with_volume({"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
+    add_bound_pvc(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
+    pod = pod_with_volume({"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
     node.set_up(pod)
     container = {"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
     assert node.volumes.mounts(pod, container, {})[0].readonly
@@ -103,47 +107,50 @@ def test_read_only_claims_are_read_only_everywhere(tmp_path: Path) -> None:
 
 def test_claims_that_cannot_be_used_say_why(tmp_path: Path) -> None:
     node = Node(tmp_path)
-    assert complaint(node) == 'error processing PVC default/c: persistentvolumeclaim "c" not found'
-    claim = bound(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
+    assert set_up_error(node) == 'error processing PVC default/c: persistentvolumeclaim "c" not found'
+    claim = add_bound_pvc(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
     claim["status"]["phase"] = "Pending"
-    assert complaint(node) == "error processing PVC default/c: PVC is not bound"
-    claim = bound(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
+    assert set_up_error(node) == "error processing PVC default/c: PVC is not bound"
+    claim = add_bound_pvc(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
     claim["metadata"]["deletionTimestamp"] = "2027-01-01T00:00:00Z"
-    assert complaint(node) == "error processing PVC default/c: PVC is being deleted"
-    running = with_volume(CLAIMED)
+    assert set_up_error(node) == "error processing PVC default/c: PVC is being deleted"
+    running = pod_with_volume(PVC_SOURCE)
     running["status"] = {"containerStatuses": [{"containerID": "x"}]}
     node.set_up(running)
-    bound(node, {"local": {"path": str(tmp_path / "gone")}})
-    assert complaint(node) == f'path "{tmp_path}/gone" does not exist'
-    bound(node, {"local": {"path": "/a/../b"}})
-    assert "must be absolute" in complaint(node)
-    bound(node, {"iscsi": {"targetPortal": "a"}})
-    assert complaint(node) == "volume source iscsi of PersistentVolume 'v' is not supported on this node"
-    bound(node, {"local": {"path": str(tmp_path)}}, volumeMode="Block")
-    assert complaint(node, containers=[MAPS]) == f'path "{tmp_path}" is not a block device'
-    bound(node, {"hostPath": {"path": str(tmp_path)}}, volumeMode="Block")
-    assert complaint(node, containers=[MAPS]) == "volumeMode Block is not supported for volume source hostPath"
-    bound(node, {"local": {"path": str(tmp_path)}}, mountOptions=["ro", "discard"])
-    assert complaint(node).startswith("mountOptions discard are not supported for a directory")
-    bound(node, {"hostPath": {"path": str(tmp_path)}}, mountOptions=["ro"])
-    assert complaint(node) == "Mount options are not supported for this volume type"
-    bound(node, {"local": {"path": str(tmp_path)}}, nodeAffinity=storage.local_affinity("node-2"))
-    assert "NodeAffinity check failed" in complaint(node)
-    bound(node, {"local": {"path": str(tmp_path)}})
+    add_bound_pvc(node, {"local": {"path": str(tmp_path / "gone")}})
+    assert set_up_error(node) == f'path "{tmp_path}/gone" does not exist'
+    add_bound_pvc(node, {"local": {"path": "/a/../b"}})
+    assert "must be absolute" in set_up_error(node)
+    add_bound_pvc(node, {"iscsi": {"targetPortal": "a"}})
+    assert set_up_error(node) == "volume source iscsi of PersistentVolume 'v' is not supported on this node"
+    add_bound_pvc(node, {"local": {"path": str(tmp_path)}}, volumeMode="Block")
+    assert set_up_error(node, containers=[BLOCK_CONTAINER]) == f'path "{tmp_path}" is not a block device'
+    add_bound_pvc(node, {"hostPath": {"path": str(tmp_path)}}, volumeMode="Block")
+    assert (
+        set_up_error(node, containers=[BLOCK_CONTAINER])
+        == "volumeMode Block is not supported for volume source hostPath"
+    )
+    add_bound_pvc(node, {"local": {"path": str(tmp_path)}}, mountOptions=["ro", "discard"])
+    assert set_up_error(node).startswith("mountOptions discard are not supported for a directory")
+    add_bound_pvc(node, {"hostPath": {"path": str(tmp_path)}}, mountOptions=["ro"])
+    assert set_up_error(node) == "Mount options are not supported for this volume type"
+    add_bound_pvc(node, {"local": {"path": str(tmp_path)}}, nodeAffinity=storage.local_node_affinity("node-2"))
+    assert "NodeAffinity check failed" in set_up_error(node)
+    add_bound_pvc(node, {"local": {"path": str(tmp_path)}})
     node.objects.volumes["v"]["spec"]["claimRef"]["uid"] = "other"
-    assert 'PV "v" is not bound to it' in complaint(node)
+    assert 'PV "v" is not bound to it' in set_up_error(node)
 
 
 def test_an_ephemeral_volumes_claim_is_the_pods_own(tmp_path: Path) -> None:
     node = Node(tmp_path)
     source = {"ephemeral": {"volumeClaimTemplate": {"spec": {}}}}
-    claim = bound(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
+    claim = add_bound_pvc(node, {"hostPath": {"path": str(tmp_path), "type": ""}})
     claim["metadata"]["name"] = "web-v"
     node.objects.volumes["v"]["spec"]["claimRef"]["name"] = "web-v"
     node.objects.claims = {"web-v": claim}
-    assert "pod is not owner" in complaint(node, source)
+    assert "pod is not owner" in set_up_error(node, source)
     claim["metadata"]["ownerReferences"] = [{"controller": True, "uid": "uid-1"}]
-    node.set_up(with_volume(source))
+    node.set_up(pod_with_volume(source))
 
 
 @needs_root
@@ -156,42 +163,42 @@ def test_the_pods_group_owns_the_volume_and_links_are_not_followed(tmp_path: Pat
     (volume / "deep/file").write_text("x")
     (volume / "deep/file").chmod(0o600)
     (volume / "link").symlink_to(secret)
-    own_tree(str(volume), 1234, "Always")
+    set_volume_ownership(str(volume), 1234, "Always")
     status = os.stat(volume / "deep/file")
     assert (status.st_gid, status.st_mode & 0o777) == (1234, 0o660)
     assert os.stat(volume / "deep").st_mode & 0o2770 == 0o2770
     assert (os.stat(secret).st_gid, os.stat(secret).st_mode & 0o777) == (0, 0o600)
     (volume / "late").write_text("x")
-    own_tree(str(volume), 1234, "OnRootMismatch")
+    set_volume_ownership(str(volume), 1234, "OnRootMismatch")
     assert os.stat(volume / "late").st_mode & 0o777 != 0o660, "the root was right already"
 
 
 def test_a_claim_that_is_being_deleted_serves_while_it_is_protected(tmp_path: Path) -> None:
     """A restarted kubelet can meet such a PVC while only the pod's init container is running."""
     node = Node(tmp_path)
-    claim = bound(node, {"local": {"path": str(tmp_path)}})
+    claim = add_bound_pvc(node, {"local": {"path": str(tmp_path)}})
     claim["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["kubernetes.io/pvc-protection"]}
-    pod = with_volume(CLAIMED)
+    pod = pod_with_volume(PVC_SOURCE)
     node.set_up(pod)
     assert node.path(pod) == tmp_path
 
 
 def test_one_claim_may_be_two_volumes_of_a_pod(tmp_path: Path) -> None:
-    node, pod = Node(tmp_path), with_volume(CLAIMED)
-    bound(node, {"local": {"path": str(tmp_path)}})
-    pod["spec"]["volumes"].append({"name": "again", **CLAIMED})
+    node, pod = Node(tmp_path), pod_with_volume(PVC_SOURCE)
+    add_bound_pvc(node, {"local": {"path": str(tmp_path)}})
+    pod["spec"]["volumes"].append({"name": "again", **PVC_SOURCE})
     pod["spec"]["containers"][0]["volumeMounts"].append({"name": "again", "mountPath": "/again"})
     node.set_up(pod)
     assert node.path(pod) == node.path(pod, {"name": "again"}) == tmp_path
 
 
 @needs_root
-@pytest.mark.parametrize("source", [CLAIMED, {"emptyDir": {}}], ids=["claim", "emptyDir"])
+@pytest.mark.parametrize("source", [PVC_SOURCE, {"emptyDir": {}}], ids=["claim", "emptyDir"])
 def test_fs_group_is_not_reapplied_to_a_running_pod(tmp_path: Path, source: JsonObject) -> None:
     """Databases and ssh refuse files that their group may write."""
-    node, pod = Node(tmp_path / "node"), with_volume(source, securityContext={"fsGroup": 1234})
+    node, pod = Node(tmp_path / "node"), pod_with_volume(source, securityContext={"fsGroup": 1234})
     (tmp_path / "data").mkdir()
-    bound(node, {"local": {"path": str(tmp_path / "data")}})
+    add_bound_pvc(node, {"local": {"path": str(tmp_path / "data")}})
     node.set_up(pod)
     folder = node.path(pod)
     assert folder.stat().st_gid == 1234
@@ -199,7 +206,7 @@ def test_fs_group_is_not_reapplied_to_a_running_pod(tmp_path: Path, source: Json
     node.set_up(pod)
     assert folder.stat().st_mode & 0o7777 == 0o700
     after_restart = Node(tmp_path / "node")
-    bound(after_restart, {"local": {"path": str(tmp_path / "data")}})
+    add_bound_pvc(after_restart, {"local": {"path": str(tmp_path / "data")}})
     after_restart.set_up(
         {**pod, "status": {"containerStatuses": [{"name": "main", "containerID": "containerd://1"}]}}
     )
@@ -209,20 +216,20 @@ def test_fs_group_is_not_reapplied_to_a_running_pod(tmp_path: Path, source: Json
 @scene(real_time, 60)
 async def test_slow_ownership_change_emits_an_event(*, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     node, told, heard = Node(tmp_path), [], threading.Event()
-    bound(node, {"local": {"path": str(tmp_path)}})
-    monkeypatch.setattr(ownership, "OWN_QUIETLY_S", 0.0)
-    monkeypatch.setattr(ownership, "own_tree", lambda *_: heard.wait(30))
+    add_bound_pvc(node, {"local": {"path": str(tmp_path)}})
+    monkeypatch.setattr(ownership, "SLOW_OWNERSHIP_WARNING_S", 0.0)
+    monkeypatch.setattr(ownership, "set_volume_ownership", lambda *_: heard.wait(30))
 
     def warn(reason: str, _message: str) -> None:
         told.append(reason)
         heard.set()
 
-    await node.volumes.set_up(with_volume(CLAIMED, securityContext={"fsGroup": 1234}), AROUND, warn)
+    await node.volumes.set_up(pod_with_volume(PVC_SOURCE, securityContext={"fsGroup": 1234}), SURROUNDINGS, warn)
     assert told == ["VolumePermissionChangeInProgress"]
 
 
-def grouped(group: int, uid: str, **claim: Any) -> JsonObject:
-    pod = with_volume({"persistentVolumeClaim": {"claimName": "c", **claim}}, securityContext={"fsGroup": group})
+def pod_with_fs_group(group: int, uid: str, **claim: Any) -> JsonObject:
+    pod = pod_with_volume({"persistentVolumeClaim": {"claimName": "c", **claim}}, securityContext={"fsGroup": group})
     pod["metadata"]["uid"] = uid
     return pod
 
@@ -232,17 +239,19 @@ def test_symlinked_local_volume_keeps_its_first_writers_fs_group(tmp_path: Path)
     node, data, warned = Node(tmp_path / "node"), tmp_path / "data", []
     data.mkdir()
     (tmp_path / "link").symlink_to(data)
-    bound(node, {"local": {"path": str(tmp_path / "link")}})
-    node.set_up(grouped(1, "uid-1", readOnly=True))
+    add_bound_pvc(node, {"local": {"path": str(tmp_path / "link")}})
+    node.set_up(pod_with_fs_group(1, "uid-1", readOnly=True))
     assert data.stat().st_gid == 0
     node.tear_down()
-    node.set_up(grouped(2, "uid-1"))
+    node.set_up(pod_with_fs_group(2, "uid-1"))
     assert data.stat().st_gid == 2
-    asyncio.run(node.volumes.set_up(grouped(3, "uid-2"), AROUND, lambda reason, _: warned.append(reason)))
+    asyncio.run(
+        node.volumes.set_up(pod_with_fs_group(3, "uid-2"), SURROUNDINGS, lambda reason, _: warned.append(reason))
+    )
     assert (data.stat().st_gid, warned) == (2, ["AlreadyMountedVolume"])
     node.tear_down()
     asyncio.run(node.volumes.tear_down("uid-2"))
-    node.set_up(grouped(3, "uid-3"))
+    node.set_up(pod_with_fs_group(3, "uid-3"))
     assert data.stat().st_gid == 3
 
 
@@ -259,11 +268,11 @@ def disk(tmp_path: Path) -> Iterator[str]:
 
 @needs_root
 def test_an_empty_disk_is_formatted_once_for_all_its_pods(tmp_path: Path, disk: str) -> None:
-    node, first, second = Node(tmp_path / "node"), grouped(7, "uid-1"), grouped(7, "uid-2")
-    bound(node, {"local": {"path": disk}}, mountOptions=["noexec"])
+    node, first, second = Node(tmp_path / "node"), pod_with_fs_group(7, "uid-1"), pod_with_fs_group(7, "uid-2")
+    add_bound_pvc(node, {"local": {"path": disk}}, mountOptions=["noexec"])
 
     async def both() -> None:
-        await asyncio.gather(node.volumes.set_up(first, AROUND), node.volumes.set_up(second, AROUND))
+        await asyncio.gather(node.volumes.set_up(first, SURROUNDINGS), node.volumes.set_up(second, SURROUNDINGS))
 
     asyncio.run(both())
     (node.path(first) / "file").write_text("kept")
@@ -271,9 +280,9 @@ def test_an_empty_disk_is_formatted_once_for_all_its_pods(tmp_path: Path, disk: 
     assert os.statvfs(node.path(second)).f_flag & os.ST_NOEXEC
     node.tear_down()
     asyncio.run(node.volumes.tear_down("uid-2"))
-    bound(node, {"local": {"path": disk, "fsType": "xfs"}})
-    assert "already contains ext4" in complaint(node)
-    bound(node, {"local": {"path": disk, "fsType": "ext4"}})
+    add_bound_pvc(node, {"local": {"path": disk, "fsType": "xfs"}})
+    assert "already contains ext4" in set_up_error(node)
+    add_bound_pvc(node, {"local": {"path": disk, "fsType": "ext4"}})
     node.set_up(first)
     assert (node.path(first) / "file").read_text() == "kept"
 
@@ -281,14 +290,14 @@ def test_an_empty_disk_is_formatted_once_for_all_its_pods(tmp_path: Path, disk: 
 @needs_root
 def test_disk_is_not_formatted_if_read_only_partitioned_or_bad_fs_type(tmp_path: Path, disk: str) -> None:
     node = Node(tmp_path / "node")
-    bound(node, {"local": {"path": disk}})
-    assert "unformatted" in complaint(node, {"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
+    add_bound_pvc(node, {"local": {"path": disk}})
+    assert "unformatted" in set_up_error(node, {"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
     with open(disk, "r+b") as file:
         file.seek(446)
         file.write(struct.pack("<4xB3xII48x", 0x83, 2048, 4096) + b"\x55\xaa")
-    assert "already contains partitions" in complaint(node)
-    bound(node, {"local": {"path": disk, "fsType": "d/../x"}})
-    assert "not a file system name" in complaint(node)
+    assert "already contains partitions" in set_up_error(node)
+    add_bound_pvc(node, {"local": {"path": disk, "fsType": "d/../x"}})
+    assert "not a file system name" in set_up_error(node)
 
 
 @needs_root
@@ -304,17 +313,17 @@ def test_file_system_is_resized_when_node_resize_is_pending(
     node, patch = Node(tmp_path / "node"), mock.AsyncMock()
     links = mock.Mock(**{"client.persistentvolumeclaims.patch": patch})
     node.volumes = NodeVolumes(node.root, node.objects, node.objects.clock, links=links)
-    claim = bound(node, {"local": {"path": disk}})
-    node.set_up(with_volume(CLAIMED))
+    claim = add_bound_pvc(node, {"local": {"path": disk}})
+    node.set_up(pod_with_volume(PVC_SOURCE))
     assert not asked.exists()
     claim["status"]["allocatedResources"] = {"storage": "64Mi"}
     claim["status"]["allocatedResourceStatuses"] = {"storage": "NodeResizePending"}
-    assert "no room" in complaint(node)
+    assert "no room" in set_up_error(node)
     patch.assert_not_awaited()
-    node.set_up(with_volume(CLAIMED))
+    node.set_up(pod_with_volume(PVC_SOURCE))
     told = patch.await_args.args[1]["status"]
     assert asked.read_text() == f"{disk}\n"
     assert (told["capacity"], told["allocatedResourceStatuses"]) == ({"storage": "64Mi"}, None)
     patch.side_effect = errors.conflict("", "persistentvolumeclaims", "c")
-    node.set_up(with_volume(CLAIMED))
+    node.set_up(pod_with_volume(PVC_SOURCE))
     assert links.recorder.event.call_count == 2, "to the pod and to the claim, once"

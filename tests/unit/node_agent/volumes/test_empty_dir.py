@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.volumes.empty_dir import disk_bytes
+from argosy.node_agent.volumes.empty_dir import disk_usage_bytes
 from argosy.objects.types import JsonObject
-from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
+from tests.unit.node_agent.volumes.volume_cases import SURROUNDINGS, Node, needs_root, pod_with_volume
 
 
 def test_disk_usage_of_a_directory_tree(tmp_path: Path) -> None:
-    assert disk_bytes(str(tmp_path)) == 0
+    assert disk_usage_bytes(str(tmp_path)) == 0
     (tmp_path / "a").write_bytes(b"x" * 100_000)
     os.link(tmp_path / "a", tmp_path / "again")
     (tmp_path / "folder").mkdir()
@@ -21,12 +21,12 @@ def test_disk_usage_of_a_directory_tree(tmp_path: Path) -> None:
     (tmp_path / "folder" / "elsewhere").symlink_to("/proc")
     with (tmp_path / "hole").open("wb") as file:
         file.truncate(1 << 30)
-    assert 150_000 <= disk_bytes(str(tmp_path)) < 250_000
+    assert 150_000 <= disk_usage_bytes(str(tmp_path)) < 250_000
 
 
 def test_an_empty_dir_lasts_while_the_pod_does(tmp_path: Path) -> None:
     node = Node(tmp_path)
-    pod = with_volume({"emptyDir": {}})
+    pod = pod_with_volume({"emptyDir": {}})
     node.set_up(pod)
     (node.path(pod) / "kept").write_text("x")
     node.set_up(pod)
@@ -49,10 +49,10 @@ def test_an_empty_dir_in_memory_is_no_larger_than_its_pod(
     """Upstream's `calculateEmptyDirMemorySize`: the least of the volume's, the pod's and the node's."""
     node, source = Node(tmp_path), {"medium": "Memory", **({"sizeLimit": limit} if limit else {})}
     resources = {"limits": {"memory": pod_limit}} if pod_limit else {}
-    pod = with_volume({"emptyDir": source})
+    pod = pod_with_volume({"emptyDir": source})
     pod["spec"]["containers"][0]["resources"] = resources
     try:
-        asyncio.run(node.volumes.set_up(pod, replace(AROUND, allocatable={"memory": "128Mi"})))
+        asyncio.run(node.volumes.set_up(pod, replace(SURROUNDINGS, allocatable={"memory": "128Mi"})))
         found = os.statvfs(node.path(pod))
         assert found.f_blocks * found.f_frsize == size_mib << 20
     finally:
@@ -68,7 +68,7 @@ def test_an_empty_dir_in_memory_is_no_larger_than_its_pod(
 def test_an_empty_dir_has_upstreams_mode(tmp_path: Path, source: JsonObject, group: int | None, mode: int) -> None:
     """`drwxrwsrwt` with fsGroup in memory: the kernel gives a tmpfs the sticky bit, and the kubelet leaves it."""
     node = Node(tmp_path)
-    pod = with_volume({"emptyDir": source}, securityContext={} if group is None else {"fsGroup": group})
+    pod = pod_with_volume({"emptyDir": source}, securityContext={} if group is None else {"fsGroup": group})
     try:
         node.set_up(pod)
         node.set_up(pod)

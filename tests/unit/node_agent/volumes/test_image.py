@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
-from argosy.node_agent.runtime.interface import FileSystem
+from argosy.node_agent.runtime.interface import FilesystemMount
 from argosy.node_agent.volumes import mounts
-from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, with_volume
+from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, pod_with_volume
 
 
 @needs_root
@@ -13,13 +13,13 @@ def test_an_images_files_are_mounted_once_however_often_containers_start(tmp_pat
     layer = tmp_path / "layer"
     layer.mkdir()
     (layer / "word").write_text("hello")
-    node, pod = Node(tmp_path / "node"), with_volume({"image": {"reference": "files:v1"}})
+    node, pod = Node(tmp_path / "node"), pod_with_volume({"image": {"reference": "files:v1"}})
     node.set_up(pod)
     try:
         for _ in range(2):
-            node.volumes.mount_image(pod, "v", FileSystem("bind", str(layer), ("ro", "rbind")))
+            node.volumes.mount_image(pod, "v", FilesystemMount("bind", str(layer), ("ro", "rbind")))
         assert (node.path(pod) / "word").read_text() == "hello"
-        assert len(mounts.mounted_under(node.root)) == 1
+        assert len(mounts.mount_points_under(node.root)) == 1
     finally:
         node.tear_down()
-    assert (layer / "word").exists() and mounts.mounted_under(node.root) == []
+    assert (layer / "word").exists() and mounts.mount_points_under(node.root) == []

@@ -8,24 +8,31 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.hollow.nodes import hollow_volumes
-from argosy.node_agent.volumes.local_path import FINALIZER, LocalFolder, LocalPath, Unsupported, one_node, refuse
+from argosy.node_agent.hollow.nodes import build_hollow_provisioner
+from argosy.node_agent.volumes.local_path import (
+    FINALIZER,
+    LocalPathProvisioner,
+    LocalVolumeDirectory,
+    UnsupportedFeature,
+    check_supported,
+    single_node_scope,
+)
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.volume.test_binder import NAMES, PVCS, PVS
-from tests.unit.control_plane.controllers.volume.test_binder import claim as new_claim
+from tests.unit.control_plane.controllers.volume.test_binder import make_pvc as new_claim
 
 
 def test_only_folders_of_volumes_are_removed(tmp_path: Path) -> None:
     root = tmp_path / "root"
-    folder = LocalFolder(str(root))
+    folder = LocalVolumeDirectory(str(root))
     outside = tmp_path / "outside"
     outside.mkdir()
     good = str(root / "pvc-1_default_c")
-    folder.make(good)
-    folder.make(good)
+    folder.create(good)
+    folder.create(good)
     assert os.stat(good).st_mode & 0o777 == 0o777
     (root / "pvc-link").symlink_to(outside)
     for path in (
@@ -42,7 +49,7 @@ def test_only_folders_of_volumes_are_removed(tmp_path: Path) -> None:
     folder.remove(good)
     assert not os.path.exists(good) and outside.is_dir()
     long = {"metadata": {"uid": "u" * 36, "namespace": "n" * 63, "name": "c" * 253}}
-    folder.make(folder.path_for(long))
+    folder.create(folder.path_for(long))
 
 
 @pytest.mark.parametrize(
@@ -56,29 +63,31 @@ def test_only_folders_of_volumes_are_removed(tmp_path: Path) -> None:
     ],
 )
 def test_unsupported_pvc_options_are_rejected(spec: JsonObject, fields: JsonObject, word: str) -> None:
-    with pytest.raises(Unsupported, match=word):
-        refuse({"spec": spec}, fields)
-    refuse({"spec": {"accessModes": ["ReadWriteOnce"]}}, {"provisioner": "x"})
+    with pytest.raises(UnsupportedFeature, match=word):
+        check_supported({"spec": spec}, fields)
+    check_supported({"spec": {"accessModes": ["ReadWriteOnce"]}}, {"provisioner": "x"})
 
 
-async def here(work: Callable[[], None]) -> None:
-    """Run `work` inline, because the simulator has no threads."""
+async def run_inline(work: Callable[[], None]) -> None:
+    """The simulator has no threads."""
     work()
 
 
-def select(node: str) -> JsonObject:
-    return {"metadata": {"annotations": {storage.SELECTED_NODE: node}}}
+def selected_node_patch(node: str) -> JsonObject:
+    return {"metadata": {"annotations": {storage.SELECTED_NODE_ANNOTATION: node}}}
 
 
 @scene(run)
 async def test_a_node_makes_and_removes_the_volumes_of_its_claims(cluster: Cluster, *, tmp_path: Path) -> None:
-    cluster.controllers(*NAMES)
-    folder = LocalFolder(str(tmp_path / "root"))
-    cluster.start(LocalPath(one_node("node-1"), folder, cluster.host, cluster.client, here).run())
+    cluster.start_controllers(*NAMES)
+    folder = LocalVolumeDirectory(str(tmp_path / "root"))
+    cluster.start(
+        LocalPathProvisioner(single_node_scope("node-1"), folder, cluster.host, cluster.client, run_inline).run()
+    )
     for name in ("mine", "other", "many"):
         modes = ["ReadWriteMany"] if name == "many" else ["ReadWriteOnce"]
         await cluster.create(PVCS, new_claim(name, storageClassName="local-path", accessModes=modes))
-        await cluster.patch(PVCS, f"default/{name}", select("node-2" if name == "other" else "node-1"))
+        await cluster.patch(PVCS, f"default/{name}", selected_node_patch("node-2" if name == "other" else "node-1"))
     await cluster.settle()
     mine = await cluster.get(PVCS, "default/mine")
     assert mine is not None
@@ -88,7 +97,7 @@ async def test_a_node_makes_and_removes_the_volumes_of_its_claims(cluster: Clust
     path = Path(meta.spec(volume)["local"]["path"])
     assert path.is_dir() and path.parent == tmp_path / "root"
     assert FINALIZER in meta.finalizers(volume)
-    assert meta.spec(volume)["nodeAffinity"] == storage.local_affinity("node-1")
+    assert meta.spec(volume)["nodeAffinity"] == storage.local_node_affinity("node-1")
     assert len(await cluster.list(PVS)) == 1
     assert (await cluster.events("ProvisioningFailed"))[0].endswith("ReadWriteOncePod are supported")
     (path / "file").write_text("x")
@@ -104,25 +113,27 @@ async def test_a_node_makes_and_removes_the_volumes_of_its_claims(cluster: Clust
 
 @scene(run)
 async def test_hollow_nodes_make_volumes_that_hold_nothing(cluster: Cluster) -> None:
-    cluster.controllers(*NAMES)
-    cluster.start(hollow_volumes(frozenset(("hollow-1", "hollow-2")), cluster.host, cluster.client).run())
+    cluster.start_controllers(*NAMES)
+    cluster.start(build_hollow_provisioner(frozenset(("hollow-1", "hollow-2")), cluster.host, cluster.client).run())
     for node in ("hollow-1", "hollow-2", "node-1"):
         await cluster.create(PVCS, new_claim(f"on-{node}", storageClassName="local-path"))
-        await cluster.patch(PVCS, f"default/on-{node}", select(node))
+        await cluster.patch(PVCS, f"default/on-{node}", selected_node_patch(node))
     await cluster.settle()
-    assert {storage.local_node(volume) for volume in await cluster.list(PVS)} == {"hollow-1", "hollow-2"}
+    assert {storage.local_path_node(volume) for volume in await cluster.list(PVS)} == {"hollow-1", "hollow-2"}
     await cluster.delete(PVCS, "default/on-hollow-1")
     await cluster.settle()
-    assert [storage.local_node(volume) for volume in await cluster.list(PVS)] == ["hollow-2"]
+    assert [storage.local_path_node(volume) for volume in await cluster.list(PVS)] == ["hollow-2"]
 
 
 @scene(run)
 async def test_a_retained_volume_keeps_its_folder(cluster: Cluster, *, tmp_path: Path) -> None:
-    cluster.controllers(*NAMES)
-    folder = LocalFolder(str(tmp_path / "root"))
-    cluster.start(LocalPath(one_node("node-1"), folder, cluster.host, cluster.client, here).run())
+    cluster.start_controllers(*NAMES)
+    folder = LocalVolumeDirectory(str(tmp_path / "root"))
+    cluster.start(
+        LocalPathProvisioner(single_node_scope("node-1"), folder, cluster.host, cluster.client, run_inline).run()
+    )
     await cluster.create(PVCS, new_claim("c", storageClassName="local-path"))
-    await cluster.patch(PVCS, "default/c", select("node-1"))
+    await cluster.patch(PVCS, "default/c", selected_node_patch("node-1"))
     await cluster.settle()
     (volume,) = await cluster.list(PVS)
     name, path = meta.name(volume), Path(meta.spec(volume)["local"]["path"])
@@ -141,12 +152,16 @@ async def test_a_retained_volume_keeps_its_folder(cluster: Cluster, *, tmp_path:
 
 @scene(run)
 async def test_provisioning_disk_errors_are_reported_and_retried(cluster: Cluster, *, tmp_path: Path) -> None:
-    cluster.controllers(*NAMES)
+    cluster.start_controllers(*NAMES)
     root = tmp_path / "root"
     root.write_text("a file is in the way")
-    cluster.start(LocalPath(one_node("node-1"), LocalFolder(str(root)), cluster.host, cluster.client, here).run())
+    cluster.start(
+        LocalPathProvisioner(
+            single_node_scope("node-1"), LocalVolumeDirectory(str(root)), cluster.host, cluster.client, run_inline
+        ).run()
+    )
     await cluster.create(PVCS, new_claim("c", storageClassName="local-path"))
-    await cluster.patch(PVCS, "default/c", select("node-1"))
+    await cluster.patch(PVCS, "default/c", selected_node_patch("node-1"))
     await cluster.settle()
     assert "File exists" in (await cluster.events("ProvisioningFailed"))[0]
     root.unlink()

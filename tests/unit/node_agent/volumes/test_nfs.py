@@ -14,8 +14,8 @@ import pytest
 
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.volumes import bounded_io, mounts, nfs, node_volumes
-from tests.unit.node_agent.volumes.test_claim import CLAIMED, bound, complaint
-from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
+from tests.unit.node_agent.volumes.test_claim import PVC_SOURCE, add_bound_pvc, set_up_error
+from tests.unit.node_agent.volumes.volume_cases import SURROUNDINGS, Node, needs_root, pod_with_volume
 
 EXPORT = {"server": "files.test", "path": "/srv/a b"}
 
@@ -24,7 +24,7 @@ EXPORT = {"server": "files.test", "path": "/srv/a b"}
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
     (tmp_path / "export").mkdir()
     (tmp_path / "export" / "file").write_text("shared")
-    stand_in(tmp_path, f'for last; do :; done; {shutil.which("mount")} --bind {tmp_path}/export "$last"')
+    write_fake_mount(tmp_path, f'for last; do :; done; {shutil.which("mount")} --bind {tmp_path}/export "$last"')
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     made = Node(tmp_path / "node")
     yield made
@@ -32,7 +32,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
     assert (tmp_path / "export" / "file").read_text() == "shared"
 
 
-def stand_in(folder: Path, script: str) -> None:
+def write_fake_mount(folder: Path, script: str) -> None:
     (folder / "mount").write_text(f'#!/bin/sh\nprintf "%s|" "$@" >> {folder}/asked\n{script}\n')
     (folder / "mount").chmod(0o755)
 
@@ -45,23 +45,23 @@ def stand_in(folder: Path, script: str) -> None:
     ],
 )
 def test_arguments_are_upstreams(export: dict, options: list[str], words: list[str]) -> None:
-    assert nfs.arguments(export, options, "/t") == ["-t", "nfs", *words, "/t"]
+    assert nfs.build_mount_arguments(export, options, "/t") == ["-t", "nfs", *words, "/t"]
 
 
 @pytest.mark.parametrize(("server", "option"), [("--bind", "hard"), ("files.test", "hard,bg")])
 def test_unsafe_nfs_server_and_mount_options_are_rejected(server: str, option: str) -> None:
     with pytest.raises(ValueError, match=r"--bind|bg"):
-        nfs.arguments({"server": server, "path": "/"}, [option], "/t")
+        nfs.build_mount_arguments({"server": server, "path": "/"}, [option], "/t")
 
 
 @needs_root
 @pytest.mark.parametrize("is_claimed", [False, True])
 def test_an_export_is_mounted_once_and_left_as_it_is(node: Node, tmp_path: Path, is_claimed: bool) -> None:
-    bound(node, {"nfs": EXPORT}, mountOptions=["hard", "nfsvers=4.1"])
-    pod = with_volume(CLAIMED if is_claimed else {"nfs": EXPORT}, securityContext={"fsGroup": 77})
+    add_bound_pvc(node, {"nfs": EXPORT}, mountOptions=["hard", "nfsvers=4.1"])
+    pod = pod_with_volume(PVC_SOURCE if is_claimed else {"nfs": EXPORT}, securityContext={"fsGroup": 77})
     node.set_up(pod)
     node = Node(tmp_path / "node")  # the next agent
-    bound(node, {"nfs": EXPORT})
+    add_bound_pvc(node, {"nfs": EXPORT})
     node.set_up(pod)
     target = tmp_path / "node/pods/uid-1/volumes/kubernetes.io~nfs/v"
     options = "-o|hard,nfsvers=4.1|" * is_claimed
@@ -70,24 +70,24 @@ def test_an_export_is_mounted_once_and_left_as_it_is(node: Node, tmp_path: Path,
 
 
 def test_a_failure_names_what_the_node_lacks(node: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    stand_in(tmp_path, "echo refused >&2; exit 32")
-    monkeypatch.setattr(nfs, "HELPERS", str(tmp_path))
-    monkeypatch.setattr(nfs, "FILE_SYSTEMS", str(tmp_path / "filesystems"))
+    write_fake_mount(tmp_path, "echo refused >&2; exit 32")
+    monkeypatch.setattr(nfs, "MOUNT_HELPER_SEARCH_PATH", str(tmp_path))
+    monkeypatch.setattr(nfs, "PROC_FILESYSTEMS", str(tmp_path / "filesystems"))
     (tmp_path / "filesystems").write_text("nodev\tnfsd\n")
-    said = complaint(node, {"nfs": EXPORT})
+    said = set_up_error(node, {"nfs": EXPORT})
     assert said.startswith("this node lacks a kernel with the NFS client (the module nfs) and mount.nfs (the package")
     (tmp_path / "filesystems").write_text("nodev\tnfs\n")
     (tmp_path / "mount.nfs").touch(0o755)
-    said = complaint(node, {"nfs": EXPORT})
+    said = set_up_error(node, {"nfs": EXPORT})
     assert said.startswith("mount failed: exit status 32\n") and said.endswith("Output: refused")
 
 
 def test_a_mount_that_hangs_ends_with_its_pod(node: Node, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pid")
-    stand_in(tmp_path, f"echo $$ > {tmp_path}/pid; sleep 600")
+    write_fake_mount(tmp_path, f"echo $$ > {tmp_path}/pid; sleep 600")
 
     async def give_up() -> int:
-        setting_up = asyncio.create_task(node.volumes.set_up(with_volume({"nfs": EXPORT}), AROUND))
+        setting_up = asyncio.create_task(node.volumes.set_up(pod_with_volume({"nfs": EXPORT}), SURROUNDINGS))
         pid = int(await asyncio.to_thread((tmp_path / "pid").read_text))
         setting_up.cancel()
         await asyncio.wait([setting_up])
@@ -110,8 +110,8 @@ def silent_server(target: Path) -> Iterator[None]:
 
 @needs_root
 def test_unreachable_nfs_server_blocks_only_its_own_containers(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node_volumes, "ANSWER_S", 0.05)
-    pod = with_volume({"nfs": {**EXPORT, "readOnly": True}})
+    monkeypatch.setattr(node_volumes, "FILESYSTEM_TIMEOUT_S", 0.05)
+    pod = pod_with_volume({"nfs": {**EXPORT, "readOnly": True}})
     container = {"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
     node.set_up(pod)
     assert node.volumes.mounts(pod, container, {})[0].readonly
@@ -119,7 +119,7 @@ def test_unreachable_nfs_server_blocks_only_its_own_containers(node: Node, monke
         node.set_up(pod)
         container["volumeMounts"][0]["subPath"] = "part"
         with pytest.raises(VolumeError, match="is not responding"):
-            asyncio.run(node.volumes.reach(pod, container))
+            asyncio.run(node.volumes.wait_responsive(pod, container))
         node.tear_down()
 
 
@@ -127,15 +127,15 @@ def test_unreachable_nfs_server_blocks_only_its_own_containers(node: Node, monke
 def test_stats_skip_an_unreachable_server_and_block_only_one_thread(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(node_volumes, "MEASURE_S", 1.0)
-    pod = with_volume({"nfs": EXPORT})
+    monkeypatch.setattr(node_volumes, "USAGE_TIMEOUT_S", 1.0)
+    pod = pod_with_volume({"nfs": EXPORT})
     pod["spec"]["volumes"].append({"name": "own", "emptyDir": {}})
     pod["spec"]["containers"][0]["volumeMounts"].append({"name": "own", "mountPath": "/own"})
     node.set_up(pod)
 
     async def told() -> list[str]:
-        await node.volumes.measure()
-        return [place.name for place in node.volumes.places(pod) if place.space]
+        await node.volumes.refresh_usage()
+        return [place.name for place in node.volumes.locations(pod) if place.usage]
 
     async def scrape() -> None:
         assert await told() == ["v", "own"]
@@ -143,14 +143,14 @@ def test_stats_skip_an_unreachable_server_and_block_only_one_thread(
             before = set(threading.enumerate())
             assert [await told(), await told()] == [["own"], ["own"]]
             assert len(set(threading.enumerate()) - before) == 1
-        await asyncio.gather(*bounded_io._asked.values())
+        await asyncio.gather(*bounded_io._pending_calls.values())
 
     asyncio.run(scrape())
 
 
 @needs_root
 def test_stale_sub_path_mount_is_remounted(node: Node) -> None:
-    pod = with_volume({"nfs": EXPORT})
+    pod = pod_with_volume({"nfs": EXPORT})
     node.set_up(pod)
     target = node.path(pod, {"subPath": "part"})
     with silent_server(target):

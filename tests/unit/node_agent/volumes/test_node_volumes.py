@@ -14,23 +14,23 @@ from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.volumes import mounts
 from argosy.objects import errors as status
 from argosy.objects.types import JsonObject
-from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, with_volume
+from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, pod_with_volume
 
 
-def refused(node: Node, source: JsonObject) -> VolumeError:
+def set_up_error(node: Node, source: JsonObject) -> VolumeError:
     with pytest.raises(VolumeError) as caught:
-        node.set_up(with_volume(source))
+        node.set_up(pod_with_volume(source))
     return caught.value
 
 
 def test_config_map_keys_items_and_modes(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.objects.config_maps["cfg"] = {"data": {"a": "1", "b": "2"}, "binaryData": {"c": "AAE="}}
-    pod = with_volume({"configMap": {"name": "cfg", "items": [{"key": "a", "path": "x/y", "mode": 0o440}]}})
+    pod = pod_with_volume({"configMap": {"name": "cfg", "items": [{"key": "a", "path": "x/y", "mode": 0o440}]}})
     node.set_up(pod)
     assert (node.path(pod) / "x/y").read_text() == "1"
     assert os.stat(node.path(pod) / "x/y").st_mode & 0o777 == 0o440
-    everything = with_volume({"configMap": {"name": "cfg", "defaultMode": 0o444}})
+    everything = pod_with_volume({"configMap": {"name": "cfg", "defaultMode": 0o444}})
     node.set_up(everything)
     assert (node.path(everything) / "c").read_bytes() == b"\x00\x01"
     node.objects.config_maps["cfg"] = {"data": {"a": "changed"}}
@@ -66,20 +66,20 @@ def test_config_map_keys_items_and_modes(tmp_path: Path) -> None:
 def test_volume_setup_errors_are_reported(tmp_path: Path, source: JsonObject, message: str, final: bool) -> None:
     node = Node(tmp_path)
     node.objects.config_maps["cfg"] = {"data": {"a": "1"}}
-    error = refused(node, source)
+    error = set_up_error(node, source)
     assert (error.volume, error.message, error.final) == ("v", message, final)
 
 
 def test_forbidden_config_map_is_a_quiet_error(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.objects.refuse = status.forbidden("", "configmaps", "cfg", "no relationship found")
-    assert refused(node, {"configMap": {"name": "cfg"}}).quiet
+    assert set_up_error(node, {"configMap": {"name": "cfg"}}).quiet
 
 
 def test_failed_refresh_keeps_the_old_contents(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.objects.config_maps["words"] = {"metadata": {"name": "words"}, "data": {"a": "1"}}
-    pod = with_volume({"configMap": {"name": "words"}})
+    pod = pod_with_volume({"configMap": {"name": "words"}})
     node.set_up(pod)
     del node.objects.config_maps["words"]
     another = Node(tmp_path)
@@ -92,14 +92,14 @@ def test_failed_refresh_keeps_the_old_contents(tmp_path: Path) -> None:
 
 def test_optional_objects_may_be_missing(tmp_path: Path) -> None:
     node = Node(tmp_path)
-    pod = with_volume({"configMap": {"name": "no", "optional": True}})
+    pod = pod_with_volume({"configMap": {"name": "no", "optional": True}})
     node.set_up(pod)
     assert [name for name in os.listdir(node.path(pod)) if not name.startswith("..")] == []
 
 
 def test_large_volume_removal_does_not_block_the_event_loop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Removing 100,000 files takes seconds, during which no other pod would be probed."""
-    node, pod, turns = Node(tmp_path), with_volume({"emptyDir": {}}), 0
+    """A hundred thousand take seconds, in which no other pod was probed."""
+    node, pod, turns = Node(tmp_path), pod_with_volume({"emptyDir": {}}), 0
     node.set_up(pod)
     gate, rmtree = threading.Event(), shutil.rmtree
 
@@ -122,7 +122,7 @@ def test_large_volume_removal_does_not_block_the_event_loop(tmp_path: Path, monk
 
 
 def test_undeletable_file_does_not_block_removing_the_rest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    node, pod = Node(tmp_path), with_volume({"emptyDir": {}})
+    node, pod = Node(tmp_path), pod_with_volume({"emptyDir": {}})
     node.set_up(pod)
     folder, unlink = node.path(pod), os.unlink
     for name in ("a", "stuck", "z"):
@@ -152,7 +152,7 @@ def test_projected_volumes_are_in_memory_and_tokens_are_renewed(tmp_path: Path) 
         {"secret": {"name": "key"}},
         {"downwardAPI": {"items": [{"path": "ns", "fieldRef": {"fieldPath": "metadata.namespace"}}]}},
     ]
-    pod = with_volume({"projected": {"sources": sources}}, securityContext={"fsGroup": 1234})
+    pod = pod_with_volume({"projected": {"sources": sources}}, securityContext={"fsGroup": 1234})
     try:
         node.set_up(pod)
         path = node.path(pod)
@@ -161,7 +161,7 @@ def test_projected_volumes_are_in_memory_and_tokens_are_renewed(tmp_path: Path) 
             "token-x-1", "s", "default",
         )  # fmt: skip
         assert os.stat(path / "token").st_gid == 1234 and os.stat(path / "token").st_mode & 0o777 == 0o640
-        assert node.volumes.refresh_s(pod) == 800
+        assert node.volumes.next_refresh_s(pod) == 800
         node.objects.clock.time_s += 799
         node.set_up(pod)
         assert (path / "token").read_text() == "token-x-1"
@@ -175,7 +175,7 @@ def test_projected_volumes_are_in_memory_and_tokens_are_renewed(tmp_path: Path) 
         assert (path / "token").read_text() == "token-x-2"
     finally:
         node.tear_down()
-    assert mounts.mounted_under(str(tmp_path)) == [] and not path.exists()
+    assert mounts.mount_points_under(str(tmp_path)) == [] and not path.exists()
 
 
 @pytest.mark.root
@@ -190,7 +190,7 @@ def test_token_file_is_owned_by_the_pods_single_user(tmp_path: Path) -> None:
     ):
         node = Node(tmp_path)
         other = {"name": "other", "image": "busybox:1", "securityContext": inner}
-        pod = with_volume({"projected": {"sources": sources}}, securityContext=context)
+        pod = pod_with_volume({"projected": {"sources": sources}}, securityContext=context)
         pod["spec"]["containers"] = [*pod["spec"]["containers"], other]
         try:
             node.set_up(pod)
@@ -203,7 +203,7 @@ def test_token_file_is_owned_by_the_pods_single_user(tmp_path: Path) -> None:
 
 
 def test_files_for_variables_are_read_from_inside(tmp_path: Path) -> None:
-    node, pod = Node(tmp_path), with_volume({"emptyDir": {}})
+    node, pod = Node(tmp_path), pod_with_volume({"emptyDir": {}})
     node.set_up(pod)
     folder = node.path(pod)
     (folder / "d").mkdir()
@@ -211,7 +211,7 @@ def test_files_for_variables_are_read_from_inside(tmp_path: Path) -> None:
     (folder / "trap").symlink_to("/etc/hostname")
     (folder / "large").write_bytes(bytes((1 << 20) + 1))
     os.mkfifo(folder / "pipe")
-    assert node.volumes.read(pod, "v", "d/env") == b"A='1'" and node.volumes.read(pod, "v", "none") is None
+    assert node.volumes.read_file(pod, "v", "d/env") == b"A='1'" and node.volumes.read_file(pod, "v", "none") is None
     for path, why in (
         ("trap", "leads out"),
         ("large", "larger than"),
@@ -219,16 +219,16 @@ def test_files_for_variables_are_read_from_inside(tmp_path: Path) -> None:
         ("d", "not a regular file"),
     ):
         with pytest.raises(VolumeError, match=why):
-            node.volumes.read(pod, "v", path)
+            node.volumes.read_file(pod, "v", path)
 
 
 @pytest.mark.parametrize(
     "source", [{"secret": {"secretName": "absent"}}, {"persistentVolumeClaim": {"claimName": "absent"}}, {"fc": {}}]
 )
 def test_a_volume_is_left_alone_until_a_container_uses_it(tmp_path: Path, source: JsonObject) -> None:
-    node, pod = Node(tmp_path), with_volume(source, containers=[{"name": "main"}])
+    node, pod = Node(tmp_path), pod_with_volume(source, containers=[{"name": "main"}])
     node.set_up(pod)
-    assert (node.volumes.places(pod), list(tmp_path.iterdir())) == ([], [])
+    assert (node.volumes.locations(pod), list(tmp_path.iterdir())) == ([], [])
     pod["spec"]["ephemeralContainers"] = [{"name": "debug", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}]
     with pytest.raises(VolumeError, match=r"not found|not supported"):
         node.set_up(pod)

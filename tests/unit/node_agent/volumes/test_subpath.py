@@ -8,14 +8,14 @@ import pytest
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.volumes import mounts
 from argosy.node_agent.volumes.subpath import SubPathError, open_inside
-from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, with_volume
+from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, pod_with_volume
 
 
 @pytest.mark.root
 @needs_root
 def test_a_sub_path_is_mounted_from_inside(tmp_path: Path) -> None:
     node = Node(tmp_path)
-    pod = with_volume({"emptyDir": {}})
+    pod = pod_with_volume({"emptyDir": {}})
     try:
         node.set_up(pod)
         exposed = node.path(pod, {"subPathExpr": "$(WHERE)/deep"})
@@ -29,7 +29,7 @@ def test_a_sub_path_is_mounted_from_inside(tmp_path: Path) -> None:
             node.path(pod, {"subPathExpr": "$(NOWHERE)"})
     finally:
         node.tear_down()
-    assert mounts.mounted_under(str(tmp_path)) == []
+    assert mounts.mount_points_under(str(tmp_path)) == []
 
 
 def test_links_are_followed_only_inside(tmp_path: Path) -> None:
@@ -53,7 +53,7 @@ def test_links_are_followed_only_inside(tmp_path: Path) -> None:
 @pytest.mark.root
 @needs_root
 def test_file_sub_path_is_cleaned_up_after_a_kubelet_restart(tmp_path: Path) -> None:
-    node, pod = Node(tmp_path), with_volume({"emptyDir": {}})
+    node, pod = Node(tmp_path), pod_with_volume({"emptyDir": {}})
     try:
         node.set_up(pod)
         (node.path(pod) / "file").write_text("1")

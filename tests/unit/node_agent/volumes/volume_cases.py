@@ -8,18 +8,18 @@ from typing import Any
 
 import pytest
 
-from argosy.node_agent.pod_spec.environment import Surroundings
+from argosy.node_agent.pod_spec.environment import PodRuntimeInfo
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import errors as status
 from argosy.objects.types import JsonObject
-from tests.clock import HandClock
+from tests.clock import ManualClock
 from tests.unit.node_agent.node_world import make_pod
 
-AROUND = Surroundings(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4"}, ())
+SURROUNDINGS = PodRuntimeInfo(("10.244.1.2",), ("10.77.3.1",), {"cpu": "4"}, ())
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounts a tmpfs")
 
 
-class Objects:
+class FakeObjects:
     def __init__(self) -> None:
         self.config_maps: dict[str, JsonObject] = {}
         self.secrets: dict[str, JsonObject] = {}
@@ -27,7 +27,7 @@ class Objects:
         self.volumes: dict[str, JsonObject] = {}
         self.tokens_given = 0
         self.refuse: status.ApiError | None = None
-        self.clock = HandClock()
+        self.clock = ManualClock()
 
     async def config_map(self, namespace: str, name: str) -> JsonObject | None:
         if self.refuse is not None:
@@ -37,10 +37,10 @@ class Objects:
     async def secret(self, namespace: str, name: str) -> JsonObject | None:
         return self.secrets.get(name)
 
-    async def claim(self, namespace: str, name: str) -> JsonObject | None:
+    async def pvc(self, namespace: str, name: str) -> JsonObject | None:
         return self.claims.get(name)
 
-    async def volume(self, name: str) -> JsonObject | None:
+    async def persistent_volume(self, name: str) -> JsonObject | None:
         return self.volumes.get(name)
 
     def node_labels(self) -> Mapping[str, str]:
@@ -55,12 +55,12 @@ class Objects:
 
 class Node:
     def __init__(self, folder: Path) -> None:
-        self.objects = Objects()
+        self.objects = FakeObjects()
         self.root = str(folder)
         self.volumes = NodeVolumes(self.root, self.objects, self.objects.clock)
 
     def set_up(self, pod: JsonObject) -> None:
-        asyncio.run(self.volumes.set_up(pod, AROUND))
+        asyncio.run(self.volumes.set_up(pod, SURROUNDINGS))
 
     def tear_down(self) -> None:
         asyncio.run(self.volumes.tear_down("uid-1"))
@@ -70,7 +70,7 @@ class Node:
         return Path(self.volumes.mounts(pod, container, {"WHERE": "sub"})[0].host_path)
 
 
-def with_volume(source: JsonObject, **spec: Any) -> JsonObject:
+def pod_with_volume(source: JsonObject, **spec: Any) -> JsonObject:
     spec.setdefault("containers", [{"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}])
     pod = make_pod(volumes=[{"name": "v", **source}], **spec)
     pod["metadata"]["uid"] = "uid-1"

@@ -9,7 +9,7 @@ from typing import Any
 
 import typer
 
-from argosy.cli.app import app_of
+from argosy.cli.app import build_app
 from tests.crash import launcher, scenarios, steps
 
 
@@ -21,7 +21,7 @@ def leaves(command: Any, words: tuple[str, ...] = ()) -> Iterator[str]:
 
 
 def test_every_command_is_swept_or_declared_harmless() -> None:
-    commands = set(leaves(typer.main.get_command(app_of())))
+    commands = set(leaves(typer.main.get_command(build_app())))
     swept = {name for name in commands if any(f"{one.line} ".startswith(f"{name} ") for one in scenarios.ALL)}
     declared = scenarios.READ_ONLY | scenarios.NOT_SWEPT.keys()
     assert commands - swept == declared, "add a scenario to tests/crash/scenarios.py, or declare the command there"

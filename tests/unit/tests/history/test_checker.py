@@ -7,11 +7,11 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.history.checker import problems
+from tests.history.checker import find_violations
 from tests.history.model import Event, History, Operation
 
 
-def well() -> History:
+def valid_history() -> History:
     """Build a valid history: a=1, b=2 and c=3 together, a=4 without a response, a deleted, and reads (one stale)."""
     operations = [
         Operation("write", 10, 20, 2, {"a": "1"}),
@@ -29,7 +29,7 @@ def well() -> History:
 
 
 def test_valid_history_has_no_problems() -> None:
-    assert problems(well()) == []
+    assert find_violations(valid_history()) == []
 
 
 def lose_a_write(history: History) -> None:
@@ -37,11 +37,11 @@ def lose_a_write(history: History) -> None:
         del events[0]
 
 
-def read_what_is_over(history: History) -> None:
+def read_stale_value(history: History) -> None:
     history.operations.append(Operation("read", 100, 110, 4, {"a": "4"}, {"a": 4}))
 
 
-def read_what_never_was(history: History) -> None:
+def read_unwritten_value(history: History) -> None:
     history.operations[1].values["b"] = "2"
 
 
@@ -67,7 +67,7 @@ def repeat_an_event(history: History) -> None:
     history.watches[0].append(history.watches[0][-1])
 
 
-def turn_events_round(history: History) -> None:
+def reverse_events(history: History) -> None:
     history.watches[0].reverse()
 
 
@@ -85,7 +85,7 @@ def invent_a_deletion(history: History) -> None:
         events.append(Event(6, "b", None))
 
 
-def go_quiet(history: History) -> None:
+def stall_watches(history: History) -> None:
     history.last_revision = 9
 
 
@@ -93,21 +93,21 @@ def go_quiet(history: History) -> None:
     ("breaks", "said"),
     [
         (lose_a_write, "acknowledged in 2 and lost"),
-        (read_what_is_over, "stale: read at 4"),
-        (read_what_never_was, "read at 2: b=2, which was None of 0"),
+        (read_stale_value, "stale: read at 4"),
+        (read_unwritten_value, "read at 2: b=2, which was None of 0"),
         (write_in_the_past, "written in 3, though 5 had been seen"),
         (write_against_a_condition, "5 was written as if a was of 2; it was of 4"),
         (do_half_of_a_transaction, "done in part"),
         (skip_an_event, "watch 1: 1 events never came, the first (4, 'a')"),
         (repeat_an_event, "watch 0: 1 events came twice"),
-        (turn_events_round, "watch 0: revision 4 after 5"),
+        (reverse_events, "watch 0: revision 4 after 5"),
         (differ_between_members, "revision 2 has a=5 and =1"),
         (invent_a_value, "nobody wrote 9"),
         (invent_a_deletion, "nobody deleted b"),
-        (go_quiet, "no watch came to revision 9, only to 5"),
+        (stall_watches, "no watch came to revision 9, only to 5"),
     ],
 )
 def test_each_consistency_violation_is_detected(breaks: Callable[[History], None], said: str) -> None:
-    history = copy.deepcopy(well())
+    history = copy.deepcopy(valid_history())
     breaks(history)
-    assert any(text.startswith(said) for text in problems(history)), problems(history)
+    assert any(text.startswith(said) for text in find_violations(history)), find_violations(history)

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.pages.outputs import missing
-from tests.pages.reader import as_a_reader_sees
+from tests.pages.outputs import first_missing_line
+from tests.pages.reader import normalize_output
 
 PODS = """\
 NAME                   READY   STATUS    RESTARTS   AGE   IP           NODE
@@ -19,7 +19,7 @@ web-5c6f7b9d4-zzzzz   1/1     Running   0          9s     10.244.2.17   node-2
 
 
 def test_table_from_another_run_matches() -> None:
-    assert missing(PODS.splitlines(), ANOTHER_RUN) is None
+    assert first_missing_line(PODS.splitlines(), ANOTHER_RUN) is None
 
 
 @pytest.mark.parametrize(
@@ -30,12 +30,12 @@ def test_table_from_another_run_matches() -> None:
     ],
 )  # fmt: skip
 def test_table_with_different_content_does_not_match(right: str, wrong: str) -> None:
-    assert missing(PODS.splitlines(), ANOTHER_RUN.replace(right, wrong))
+    assert first_missing_line(PODS.splitlines(), ANOTHER_RUN.replace(right, wrong))
 
 
 def test_each_expected_row_needs_its_own_match() -> None:
     head, row, _ = PODS.splitlines()
-    assert missing([head, row, row], ANOTHER_RUN) == row
+    assert first_missing_line([head, row, row], ANOTHER_RUN) == row
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_each_expected_row_needs_its_own_match() -> None:
     ],
 )
 def test_variable_output_is_tolerated(shown: str, printed: str) -> None:
-    assert missing(shown.split("\n"), printed) is None
+    assert first_missing_line(shown.split("\n"), printed) is None
 
 
 @pytest.mark.parametrize(
@@ -73,24 +73,24 @@ def test_variable_output_is_tolerated(shown: str, printed: str) -> None:
     ],
 )  # fmt: skip
 def test_significant_differences_do_not_match(shown: str, printed: str) -> None:
-    assert missing(shown.split("\n"), printed)
+    assert first_missing_line(shown.split("\n"), printed)
 
 
 @pytest.mark.parametrize("printed", ["node-2 heals after 2 s.", "node-1 heals after 3 s."])
 def test_values_named_in_the_command_must_match(printed: str) -> None:
-    assert missing(["node-1 heals after 2 s."], printed, "argosy chaos status") is None
-    assert missing(["node-1 heals after 2 s."], printed, "argosy chaos kill node-1 --for 2s")
+    assert first_missing_line(["node-1 heals after 2 s."], printed, "argosy chaos status") is None
+    assert first_missing_line(["node-1 heals after 2 s."], printed, "argosy chaos kill node-1 --for 2s")
 
 
 def test_tolerance_patterns_relax_groups_or_whole_lines() -> None:
     leeway = [r"cpu: (\d+)%", "^perhaps"]
-    assert missing(["cpu: 7%/60%", "perhaps this"], "cpu: 212%/60%", leeway=leeway) is None
-    assert missing(["cpu: 7%/60%"], "cpu: 7%/50%", leeway=leeway)
+    assert first_missing_line(["cpu: 7%/60%", "perhaps this"], "cpu: 212%/60%", leeway=leeway) is None
+    assert first_missing_line(["cpu: 7%/60%"], "cpu: 7%/50%", leeway=leeway)
 
 
 def test_cluster_name_and_directory_are_normalized() -> None:
     printed = "'test-1' in /tmp/x/a; context argosy-test-1, argosy-copy; `argosy down --name test-1`"
     assert (
-        as_a_reader_sees(printed, "test-1", "/tmp/x")
+        normalize_output(printed, "test-1", "/tmp/x")
         == "'argosy' in /root/a; context argosy, argosy-copy; `argosy down`"
     )

@@ -7,7 +7,7 @@ import contextlib
 import time
 from collections.abc import AsyncIterator
 
-from tests.load import TICK_S, Generator
+from tests.load import TICK_S, LoadGenerator
 
 OK = b"HTTP/1.1 200 OK\r\n\r\nme\n"
 
@@ -29,23 +29,23 @@ async def server(answer: bytes | None) -> AsyncIterator[str]:
         yield f"http://127.0.0.1:{listening.sockets[0].getsockname()[1]}/"
 
 
-async def drain(generator: Generator) -> None:
+async def drain(generator: LoadGenerator) -> None:
     async with asyncio.timeout(20):
         while generator.is_busy:
-            generator.look(begin=False)
+            generator.tick(begin=False)
             await asyncio.sleep(TICK_S)
 
 
-async def begin(generator: Generator, count: int) -> None:
+async def send_requests(generator: LoadGenerator, count: int) -> None:
     while generator.whole.sent < count:
-        generator.look(begin=True)
+        generator.tick(begin=True)
         await asyncio.sleep(TICK_S)
 
 
 async def outcome(answer: bytes | None, timeout_s: float) -> tuple[int, int, list[str]]:
     async with server(answer) as url:
-        generator = Generator(url, 200.0, timeout_s)
-        await begin(generator, 10)
+        generator = LoadGenerator(url, 200.0, timeout_s)
+        await send_requests(generator, 10)
         await drain(generator)
     said = generator.whole.as_json()
     assert said["sent"] == generator.whole.sent >= 10
@@ -61,15 +61,15 @@ def test_answers_are_counted_and_others_are_failures_by_kind() -> None:
 
 
 def test_response_received_during_a_generator_stall_is_not_a_failure() -> None:
-    async def stalled() -> Generator:
+    async def stalled() -> LoadGenerator:
         async with server(OK) as url:
-            generator = Generator(url, 200.0, 0.5)
-            await begin(generator, 5)
+            generator = LoadGenerator(url, 200.0, 0.5)
+            await send_requests(generator, 5)
             # A new request, since one that is under way may end in the very next round.
             sent = generator.whole.sent
             while generator.whole.sent == sent:
                 await asyncio.sleep(TICK_S)
-                generator.look(begin=True)
+                generator.tick(begin=True)
             await asyncio.sleep(0)
             # Nothing of this process runs, as on a machine with too much to do.
             time.sleep(0.8)

@@ -13,12 +13,12 @@ import yaml
 
 from argosy.deploy.images.builtin import busybox_path
 from tests.spike.queue_load import Queue
-from tests.spike.ways import EXAMPLES
+from tests.spike.strategies import EXAMPLES
 
-NEEDED = ("sh", "nc", "tr", "sed", "sleep", "grep", "hostname")
+REQUIRED_PROGRAMS = ("sh", "nc", "tr", "sed", "sleep", "grep", "hostname")
 
 
-class Lists:
+class FakeRedisLists:
     """Redis' lists, for the commands that are used."""
 
     def __init__(self) -> None:
@@ -38,7 +38,7 @@ class Lists:
 
 
 def test_queue_counts_each_finished_item_once() -> None:
-    lists = Lists()
+    lists = FakeRedisLists()
     queue = Queue(lists)  # type: ignore[arg-type]
 
     async def work() -> None:
@@ -56,7 +56,7 @@ def test_queue_counts_each_finished_item_once() -> None:
 
 
 @contextlib.asynccontextmanager
-async def serving(lists: Lists) -> AsyncIterator[int]:
+async def serving(lists: FakeRedisLists) -> AsyncIterator[int]:
     """Serve the lists to inline Redis commands with RESP replies, and yield the port."""
 
     def answer(words: list[str]) -> bytes:
@@ -92,7 +92,7 @@ def test_worker_finishes_its_current_item_on_shutdown(tmp_path: Path) -> None:
         busybox = busybox_path()
     except FileNotFoundError as error:
         pytest.skip(str(error))
-    for name in NEEDED:
+    for name in REQUIRED_PROGRAMS:
         os.symlink(busybox, tmp_path / name)
     documents = yaml.safe_load_all((EXAMPLES / "spike-queue.yaml").read_text(encoding="utf-8"))
     (worker,) = [item for item in documents if (item["kind"], item["metadata"]["name"]) == ("Deployment", "worker")]
@@ -102,9 +102,9 @@ def test_worker_finishes_its_current_item_on_shutdown(tmp_path: Path) -> None:
     assert lists.lists["jobs"] == [b"10"] and not lists.lists["doing"]
 
 
-async def _working(command: list[str], programs: Path) -> Lists:
+async def _working(command: list[str], programs: Path) -> FakeRedisLists:
     """Two items done, then told to end in the midst of the third of four."""
-    lists = Lists()
+    lists = FakeRedisLists()
     async with serving(lists) as port, asyncio.timeout(30):
         environment = {
             "PATH": str(programs), "QUEUE_SERVICE_HOST": "127.0.0.1", "QUEUE_SERVICE_PORT": str(port),

@@ -11,74 +11,82 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy.control_plane.apiserver.access.audit.record import HEADER
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.access.metrics import ServedRequests
-from argosy.control_plane.apiserver.background.aggregation.api_services import Remote
-from argosy.control_plane.apiserver.background.aggregation.manager import Aggregation
+from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.metrics import RequestMetrics
+from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
+from argosy.control_plane.apiserver.background.aggregation.manager import AggregationLayer
 from argosy.control_plane.apiserver.edges.rest import bodies, requests
 from argosy.control_plane.apiserver.edges.rest.proxying import forwarding
-from argosy.control_plane.apiserver.edges.streaming.audited import RECORD, identifying_headers
+from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_RECORD_KEY, audit_and_flow_headers
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 
-DISCOVERY_PARTS: Final = 3
+GROUP_VERSION_SEGMENTS: Final = 3
 
 
-class Aggregated:
-    def __init__(self, aggregation: Aggregation, authorization: Authorization, served: ServedRequests) -> None:
+class AggregatedApiProxy:
+    def __init__(self, aggregation: AggregationLayer, authorization: AuthorizerChain, served: RequestMetrics) -> None:
         self._parts = aggregation
         self._authorization = authorization
         self._served = served
 
-    def remote(self, path: str) -> Remote | None:
+    def find_api(self, path: str) -> AggregatedApi | None:
         """Return the aggregated API server that serves `path`, or None if the path is served locally."""
-        if not self._parts.services.remotes:
+        if not self._parts.services.aggregated_apis:
             return None
         parts = path.split("/", 5)
-        if len(parts) > DISCOVERY_PARTS and parts[1] == "apis":
-            return self._parts.services.remote(parts[2], parts[3])
+        if len(parts) > GROUP_VERSION_SEGMENTS and parts[1] == "apis":
+            return self._parts.services.find_api(parts[2], parts[3])
         if len(parts) > 2 and parts[1] == "api":
-            return self._parts.services.remote("", parts[2])
-        if len(parts) > DISCOVERY_PARTS + 2 and parts[1:4] == ["openapi", "v3", "apis"]:
-            remote = self._parts.services.remote(parts[4], parts[5])
-            return remote if remote is not None and self._parts.documents.document(remote).openapi_v3 else None
+            return self._parts.services.find_api("", parts[2])
+        if len(parts) > GROUP_VERSION_SEGMENTS + 2 and parts[1:4] == ["openapi", "v3", "apis"]:
+            remote = self._parts.services.find_api(parts[4], parts[5])
+            return remote if remote is not None and self._parts.documents.documents_for(remote).openapi_v3 else None
         return None
 
-    def action(self, http: web.BaseRequest, user: User) -> Action:
+    def request_attributes(self, http: web.BaseRequest, user: User) -> AuthzAttributes:
         """Return the request's authorization attributes. The aggregated server also does its own authorization."""
-        path = api_paths.parse(http.rel_url.raw_path, tails=True)
+        path = api_paths.parse_api_path(http.rel_url.raw_path, allow_extra_segments=True)
         if path is None:
-            return Action(user, http.method.lower(), path=http.path)
-        return requests.attempted_action(http, path, user)
+            return AuthzAttributes(user, http.method.lower(), path=http.path)
+        return requests.attributes_from_path(http, path, user)
 
-    async def handle(self, http: web.BaseRequest, remote: Remote, action: Action) -> web.StreamResponse:
+    async def handle(
+        self, http: web.BaseRequest, remote: AggregatedApi, action: AuthzAttributes
+    ) -> web.StreamResponse:
         """Authorize the request and proxy it. Raises ApiError if it is forbidden or cannot be proxied."""
-        self._authorization.check(action, http.get(RECORD))
+        self._authorization.require_allowed(action, http.get(AUDIT_RECORD_KEY))
         try:
-            return await self._pass_on(http, remote, action)
+            return await self._forward(http, remote, action)
         except ApiError as error:
-            self._served.fail_to_pass_on(remote.group, remote.version, action.verb, error.code)
+            self._served.count_proxy_failure(remote.group, remote.version, action.verb, error.code)
             raise
 
-    async def _pass_on(self, http: web.BaseRequest, remote: Remote, action: Action) -> web.StreamResponse:
+    async def _forward(
+        self, http: web.BaseRequest, remote: AggregatedApi, action: AuthzAttributes
+    ) -> web.StreamResponse:
         if not remote.available:
             raise errors.unavailable("service unavailable")
-        body = b"" if http.method in ("GET", "HEAD") else await bodies.read(http, action.user.name)
-        headers = [pair for pair in forwarding.request_headers(http) if pair[0].lower() != HEADER.lower()]
-        headers += identifying_headers(http).items()
-        with self._parts.connector.slot(remote):
-            answer = await self._parts.connector.open(remote, action.user, http.method, http.raw_path, headers, body)
+        body = b"" if http.method in ("GET", "HEAD") else await bodies.read_body(http, action.user.name)
+        headers = [pair for pair in forwarding.request_headers(http) if pair[0].lower() != AUDIT_ID_HEADER.lower()]
+        headers += audit_and_flow_headers(http).items()
+        with self._parts.connector.hold_request_slot(remote):
+            upstream = await self._parts.connector.open(
+                remote, action.user, http.method, http.raw_path, headers, body
+            )
             try:
-                if answer.status == 101:
-                    return await forwarding.join(http, answer)
-                if 300 <= answer.status < 400 and answer.header("location"):
+                if upstream.status == 101:
+                    return await forwarding.relay_upgraded_connection(http, upstream)
+                if 300 <= upstream.status < 400 and upstream.header("location"):
                     # A redirect could send the client and its credentials anywhere (CVE-2022-3172).
                     detail = "the backend attempted to redirect this request, which is not permitted"
                     raise errors.status_error(502, "BadGateway", detail)
-                return await forwarding.pass_back(http, answer, forwarding.answer_headers(answer), answer.body())
+                return await forwarding.stream_response(
+                    http, upstream, forwarding.response_headers(upstream), upstream.body()
+                )
             finally:
-                answer.close()
+                upstream.close()

@@ -12,33 +12,36 @@ from typing import Final
 from aiohttp import web
 from multidict import CIMultiDict
 
-from argosy.control_plane.apiserver.edges.streaming.audited import identifying_headers, starts
-from argosy.control_plane.apiserver.edges.streaming.routes import Handover, upgrade_of
+from argosy.control_plane.apiserver.edges.streaming.request_state import (
+    audit_and_flow_headers,
+    audit_response_started,
+)
+from argosy.control_plane.apiserver.edges.streaming.routes import HijackedResponse, requested_upgrade
 from argosy.streaming import http1
 from argosy.streaming.http1 import HttpFailure
-from argosy.streaming.pipe import relay, take_over
+from argosy.streaming.pipe import hijack_connection, relay
 
-HOP_BY_HOP: Final = frozenset(
+HOP_BY_HOP_HEADERS: Final = frozenset(
     (
         *("connection", "keep-alive", "proxy-connection", "proxy-authenticate", "proxy-authorization"),
         *("te", "trailer", "transfer-encoding", "upgrade"),
     )
 )
-OURS: Final = frozenset(("host", "content-length", "authorization", "expect", "x-forwarded-for"))
+DROPPED_REQUEST_HEADERS: Final = frozenset(("host", "content-length", "authorization", "expect", "x-forwarded-for"))
 """Request headers that are not forwarded, because the proxy sets them or the backend must not see them."""
-DROPPED_PREFIXES: Final = ("x-remote-", "impersonate-")
+DROPPED_HEADER_PREFIXES: Final = ("x-remote-", "impersonate-")
 
 
 def request_headers(http: web.BaseRequest) -> list[tuple[str, str]]:
     """Return the headers to forward: the client's, without hop-by-hop headers and those that carry its identity."""
     named = {part.strip().lower() for part in http.headers.get("Connection", "").split(",")}
-    upgrade = upgrade_of(http)
+    upgrade = requested_upgrade(http)
     headers = [
         (name, value)
         for name, value in http.headers.items()
-        if not (lower := name.lower()).startswith(DROPPED_PREFIXES)
-        and lower not in OURS
-        and lower not in HOP_BY_HOP
+        if not (lower := name.lower()).startswith(DROPPED_HEADER_PREFIXES)
+        and lower not in DROPPED_REQUEST_HEADERS
+        and lower not in HOP_BY_HOP_HEADERS
         and lower not in named
     ]
     if upgrade:
@@ -48,25 +51,25 @@ def request_headers(http: web.BaseRequest) -> list[tuple[str, str]]:
     return headers
 
 
-def answer_headers(answer: http1.Response) -> CIMultiDict[str]:
+def response_headers(upstream: http1.Response) -> CIMultiDict[str]:
     headers: CIMultiDict[str] = CIMultiDict()
-    for name, value in answer.headers:
-        if name not in HOP_BY_HOP:
+    for name, value in upstream.headers:
+        if name not in HOP_BY_HOP_HEADERS:
             headers.add(name, value)
     return headers
 
 
-async def pass_back(
-    http: web.BaseRequest, answer: http1.Response, headers: CIMultiDict[str], body: AsyncIterator[bytes]
+async def stream_response(
+    http: web.BaseRequest, upstream: http1.Response, headers: CIMultiDict[str], body: AsyncIterator[bytes]
 ) -> web.StreamResponse:
     """Stream the backend's response to the client."""
-    for name, value in identifying_headers(http).items():
+    for name, value in audit_and_flow_headers(http).items():
         headers.setdefault(name, value)
-    response = web.StreamResponse(status=answer.status, headers=headers)
+    response = web.StreamResponse(status=upstream.status, headers=headers)
     if "content-length" not in headers and http.version >= (1, 1):
         response.enable_chunked_encoding()
     await response.prepare(http)
-    starts(http, answer.status)
+    audit_response_started(http, upstream.status)
     try:
         async for chunk in body:
             await response.write(chunk)
@@ -80,18 +83,18 @@ async def pass_back(
     return response
 
 
-async def join(http: web.BaseRequest, answer: http1.Response) -> web.StreamResponse:
+async def relay_upgraded_connection(http: web.BaseRequest, upstream: http1.Response) -> web.StreamResponse:
     """Forward a 101 response, then relay bytes between the client's connection and the backend's."""
     transport = http.transport
     if transport is None:
         raise ConnectionResetError("the client disconnected")
-    client = take_over(transport, http.protocol)
+    client = hijack_connection(transport, http.protocol)
     try:
-        kept = [(name, value) for name, value in answer.headers if name != "keep-alive"]
+        kept = [(name, value) for name, value in upstream.headers if name != "keep-alive"]
         lines = [b"HTTP/1.1 101 Switching Protocols", *(f"{name}: {value}".encode() for name, value in kept)]
         await client.write(b"\r\n".join(lines) + b"\r\n\r\n")
-        starts(http, 101)
-        await relay(client, answer.pipe())
+        audit_response_started(http, 101)
+        await relay(client, upstream.pipe())
     finally:
         client.close()
-    return Handover()
+    return HijackedResponse()

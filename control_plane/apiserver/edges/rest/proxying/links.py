@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit, urlunsplit
 
-LINKS: Final = {
+URL_ATTRIBUTES: Final = {
     **dict.fromkeys(("a", "area", "base", "link"), ("href",)),
     **dict.fromkeys(("audio", "embed", "script", "source"), ("src",)),
     **dict.fromkeys(("blockquote", "del", "ins", "q"), ("cite",)),
@@ -47,29 +47,29 @@ _ATTRIBUTE: Final = re.compile(
 
 
 @dataclass(frozen=True)
-class Links:
+class LinkRewriter:
     prefix: str
     """The path of the proxy subresource, without a trailing slash."""
     backend: str
     """The host and port that the request was forwarded to."""
-    asked: str
+    request_host: str
     """The Host header of the client's request."""
 
-    def rewritten(self, url: str) -> str:
+    def rewrite_url(self, url: str) -> str:
         try:
             parts = urlsplit(url)
         except ValueError:
             return url
-        if parts.netloc not in ("", self.backend, self.asked) or not parts.path.startswith("/"):
+        if parts.netloc not in ("", self.backend, self.request_host) or not parts.path.startswith("/"):
             return url
-        scheme, host = (parts.scheme, parts.netloc) if parts.netloc == self.asked else ("", "")
+        scheme, host = (parts.scheme, parts.netloc) if parts.netloc == self.request_host else ("", "")
         path = parts.path
         if not path.startswith(self.prefix):
             path = posixpath.normpath(self.prefix + path) + ("/" if path.endswith("/") else "")
         return urlunsplit((scheme, host, path, parts.query, parts.fragment))
 
 
-def rewrite(page: str, link: Callable[[str], str]) -> Iterator[str]:
+def rewrite_html_links(page: str, link: Callable[[str], str]) -> Iterator[str]:
     """Yield the page in parts, with every URL replaced by the result of `link`."""
     done = at = 0
     while (at := page.find("<", at)) >= 0:
@@ -80,7 +80,7 @@ def rewrite(page: str, link: Callable[[str], str]) -> Iterator[str]:
                 break
             continue
         name, at = tag[1].lower(), tag.end()
-        wanted = LINKS.get(name, ())
+        wanted = URL_ATTRIBUTES.get(name, ())
         while attribute := _ATTRIBUTE.match(page, at):
             at = attribute.end()
             value = attribute.lastindex or 1

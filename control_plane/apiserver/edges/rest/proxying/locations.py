@@ -11,19 +11,19 @@ import ipaddress
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.control_plane.apiserver.edges.streaming.dial import address_of
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.state.service_endpoints import ServiceEndpoints, port_name_of
+from argosy.control_plane.apiserver.edges.streaming.dial import kubelet_address
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver, service_port_name
 from argosy.host import Rng
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-SCHEMES: Final = ("", "http", "https")
-PORTS: Final = {"http": 80, "https": 443}
+ALLOWED_SCHEMES: Final = ("", "http", "https")
+DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 
 
 @dataclass(frozen=True)
-class Location:
+class ProxyBackend:
     scheme: str
     host: str
     port: int
@@ -31,19 +31,19 @@ class Location:
     """The node, if the backend is its kubelet API, which requires mutual TLS."""
 
     @property
-    def authority(self) -> str:
+    def host_port(self) -> str:
         """The host and port as written in a URL, without the scheme's default port."""
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return host if self.port == PORTS[self.scheme] else f"{host}:{self.port}"
+        return host if self.port == DEFAULT_PORTS[self.scheme] else f"{host}:{self.port}"
 
 
-def split(name: str) -> tuple[str, str, str] | None:
+def split_scheme_name_port(name: str) -> tuple[str, str, str] | None:
     """Split a name into (scheme, name, port), with omitted parts empty. Return None if it is malformed."""
     parts = name.split(":")
     if len(parts) > 3:
         return None
     scheme, found, port = parts if len(parts) == 3 else ("", *parts, "")[:3]
-    return (scheme, found, port) if found and scheme in SCHEMES else None
+    return (scheme, found, port) if found and scheme in ALLOWED_SCHEMES else None
 
 
 def is_proxyable(host: str) -> bool:
@@ -63,21 +63,21 @@ def is_proxyable(host: str) -> bool:
     )
 
 
-class Locations:
+class BackendResolver:
     """Finds proxy backends in the current contents of the watch caches."""
 
-    def __init__(self, resources: Resources, endpoints: ServiceEndpoints, rng: Rng) -> None:
+    def __init__(self, resources: ResourceRegistry, endpoints: ServiceResolver, rng: Rng) -> None:
         self._resources = resources
         self._endpoints = endpoints
         self._rng = rng
 
-    def find(self, resource: str, namespace: str, name: str) -> Location:
+    def resolve(self, resource: str, namespace: str, name: str) -> ProxyBackend:
         """Return the backend for a pod, Service or node.
 
         Raises ApiError 400 for a malformed name, 404 if the object does not exist, and 503 if it has no such port or
         no endpoints.
         """
-        parts = split(name)
+        parts = split_scheme_name_port(name)
         if parts is None:
             raise errors.bad_request(f'invalid {resource.removesuffix("s")} request "{name}"')
         scheme, name, port = parts
@@ -92,24 +92,24 @@ class Locations:
             raise errors.not_found("", resource, name)
         return entry.obj
 
-    def _pod(self, namespace: str, scheme: str, name: str, port: str) -> Location:
+    def _pod(self, namespace: str, scheme: str, name: str, port: str) -> ProxyBackend:
         pod = self._get("pods", namespace, name)
         scheme = scheme or "http"
         if not port:
             containers = meta.spec(pod).get("containers") or ()
             port = next((str(item["ports"][0]["containerPort"]) for item in containers if item.get("ports")), "")
-        return Location(scheme, next(iter(_addresses(pod)), ""), _number(port) if port else PORTS[scheme])
+        return ProxyBackend(scheme, next(iter(_addresses(pod)), ""), _number(port) if port else DEFAULT_PORTS[scheme])
 
-    def _service(self, namespace: str, scheme: str, name: str, port: str) -> Location:
+    def _service(self, namespace: str, scheme: str, name: str, port: str) -> ProxyBackend:
         if port.isdecimal():
-            found = port_name_of(meta.spec(self._get("services", namespace, name)), int(port))
+            found = service_port_name(meta.spec(self._get("services", namespace, name)), int(port))
             if found is None:
                 raise errors.unavailable(f'no service port {int(port)} found for service "{name}"')
             port = found
-        addresses = self._endpoints.addresses(namespace, name, port, lambda item: self._is_pod(namespace, item))
+        addresses = self._endpoints.ready_addresses(namespace, name, port, lambda item: self._is_pod(namespace, item))
         if not addresses:
             raise errors.unavailable(f'no endpoints available for service "{name}"')
-        return Location(scheme or "http", *addresses[self._rng.randrange(len(addresses))])
+        return ProxyBackend(scheme or "http", *addresses[self._rng.randrange(len(addresses))])
 
     def _is_pod(self, namespace: str, endpoint: JsonObject) -> bool:
         """Return whether the endpoint is the IP of a pod in `namespace`.
@@ -122,12 +122,12 @@ class Locations:
             return False
         return endpoint["addresses"][0] in _addresses(pod.obj)
 
-    def _node(self, scheme: str, name: str, port: str) -> Location:
+    def _node(self, scheme: str, name: str, port: str) -> ProxyBackend:
         node = self._get("nodes", "", name)
-        host, own = address_of(node)
+        host, own = kubelet_address(node)
         if not port or port == str(own):
-            return Location("https", host, own, node)
-        return Location(scheme or "http", host, _number(port))
+            return ProxyBackend("https", host, own, node)
+        return ProxyBackend(scheme or "http", host, _number(port))
 
 
 def _addresses(pod: JsonObject) -> list[str]:

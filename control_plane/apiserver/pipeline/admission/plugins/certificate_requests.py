@@ -8,10 +8,14 @@ from __future__ import annotations
 import base64
 from typing import TYPE_CHECKING, Final
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.access.auth.rbac import MASTERS
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
@@ -22,27 +26,29 @@ CSR_GROUP: Final = "certificates.k8s.io"
 CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client"
 
 
-class CertificateRequests(Plugin):
+class CsrAdmission(AdmissionPlugin):
     """The plugin that sets a CSR's requester and rejects client certificate requests for system:masters.
 
     Approving and signing require a permission for the signer.
     """
 
     name = "CertificateApproval"
-    about = frozenset({(CSR_GROUP, "certificatesigningrequests")})
+    handled_resources = frozenset({(CSR_GROUP, "certificatesigningrequests")})
 
-    def __init__(self, authorization: Authorization) -> None:
+    def __init__(self, authorization: AuthorizerChain) -> None:
         self._authorization = authorization
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         kind = attributes.kind
         if (kind.group, kind.plural) != (CSR_GROUP, "certificatesigningrequests") or attributes.obj is None:
             return
-        if attributes.operation is not Operation.CREATE:
+        if attributes.operation is not AdmissionOperation.CREATE:
             return
         spec = attributes.obj.setdefault("spec", {})
-        if spec.get("signerName") == CLIENT_SIGNER and MASTERS in _organizations(str(spec.get("request") or "")):
-            detail = f"use of {CLIENT_SIGNER} signer with {MASTERS} group is not allowed"
+        if spec.get("signerName") == CLIENT_SIGNER and MASTERS_GROUP in _organizations(
+            str(spec.get("request") or "")
+        ):
+            detail = f"use of {CLIENT_SIGNER} signer with {MASTERS_GROUP} group is not allowed"
             raise errors.forbidden(CSR_GROUP, "certificatesigningrequests", meta.name(attributes.obj), detail)
         user = attributes.user
         spec["username"] = user.name
@@ -53,12 +59,12 @@ class CertificateRequests(Plugin):
             else:
                 spec.pop(key, None)
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         kind = attributes.kind
         if (kind.group, kind.plural) != (CSR_GROUP, "certificatesigningrequests"):
             return
         verb = {"approval": "approve", "status": "sign"}.get(attributes.subresource)
-        if verb is None or attributes.operation is not Operation.UPDATE:
+        if verb is None or attributes.operation is not AdmissionOperation.UPDATE:
             return
         old, new = attributes.old or {}, attributes.obj or {}
         if verb == "sign" and _signer_fields(old) == _signer_fields(new):
@@ -66,7 +72,9 @@ class CertificateRequests(Plugin):
         signer = str(meta.spec(old).get("signerName", ""))
         domain = signer.partition("/")[0]
         for name in (signer, f"{domain}/*"):
-            if self._authorization.decide(Action(attributes.user, verb, CSR_GROUP, "signers", name=name)).allowed:
+            if self._authorization.authorize(
+                AuthzAttributes(attributes.user, verb, CSR_GROUP, "signers", name=name)
+            ).allowed:
                 return
         detail = f'user not permitted to {verb} requests with signerName "{signer}"'
         raise errors.forbidden(CSR_GROUP, "certificatesigningrequests", attributes.request.name, detail)
@@ -84,7 +92,7 @@ def _organizations(request: str) -> list[str]:
     return _subject(request, NameOID.ORGANIZATION_NAME)
 
 
-def common_names(request: str) -> list[str]:
+def csr_common_names(request: str) -> list[str]:
     """Return the common names in the subject of a base64-encoded PEM CSR."""
     from cryptography.x509.oid import NameOID
 

@@ -9,99 +9,106 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final
 
-from argosy.cel.string_formats import is_known
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.pipeline.crd.names import APPROVAL, is_protected
-from argosy.control_plane.apiserver.pipeline.crd.schema_validation import check_version
-from argosy.control_plane.apiserver.state.request import Request
+from argosy.cel.string_formats import is_known_format
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.pipeline.crd.names import API_APPROVAL_ANNOTATION, is_protected_group
+from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
+from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.types import offload
-from argosy.control_plane.apiserver.types.schema.checks import Check, decoder_message
-from argosy.control_plane.apiserver.types.schema.schemas import Schemas
-from argosy.kinds.extensions.crd_validation import name_shared
+from argosy.control_plane.apiserver.types.schema.checks import CheckFunction, decoder_message
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
+from argosy.kinds.extensions.crd_validation import rewrite_shared_field_paths
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-SCHEMA: Final = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps"
+JSON_SCHEMA_PROPS_TYPE: Final = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps"
 MAX_WARNINGS: Final = 20
 _LISTS: Final = ("allOf", "anyOf", "oneOf")
 _ONES: Final = ("items", "additionalProperties", "not", "additionalItems")
 _MAPS: Final = ("properties", "patternProperties", "definitions", "dependencies")
 
 
-class CustomResourceDefinitions(Plugin):
+class CrdAdmission(AdmissionPlugin):
     name = "CustomResourceDefinitions"
-    about = frozenset({("apiextensions.k8s.io", "customresourcedefinitions")})
+    handled_resources = frozenset({("apiextensions.k8s.io", "customresourcedefinitions")})
 
-    def __init__(self, schemas: Schemas) -> None:
+    def __init__(self, schemas: SchemaRegistry) -> None:
         self._schemas = schemas
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Decode the CRD's nested schemas. Raises ApiError 400 if one is malformed."""
-        if attributes.obj is None or not _concerned(attributes):
+        if attributes.obj is None or not _is_crd(attributes):
             return
         versions = meta.spec(attributes.obj).get("versions") or ()
-        await offload.run(attributes.request.size, lambda: self._decode(versions))
+        await offload.run_offloaded(attributes.request.size_bytes, lambda: self._decode(versions))
 
     def _decode(self, versions: Iterable[JsonObject]) -> None:
-        _, check = self._schemas.definition(SCHEMA)
+        _, check = self._schemas.compile_definition(JSON_SCHEMA_PROPS_TYPE)
         for version in versions:
             schema = (version.get("schema") or {}).get("openAPIV3Schema")
             if isinstance(schema, dict):
                 _decode_nested(schema, check, 0)
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Validate the CRD's approval annotation and changed versions. Raises ApiError 422 if they are invalid."""
-        if attributes.obj is None or attributes.operation is Operation.DELETE or not _concerned(attributes):
+        if attributes.obj is None or attributes.operation is AdmissionOperation.DELETE or not _is_crd(attributes):
             return
         crd, old = attributes.obj, attributes.old
-        await offload.run(attributes.request.size, lambda: _raise_invalid(attributes.request, crd, old))
+        await offload.run_offloaded(
+            attributes.request.size_bytes, lambda: _raise_invalid(attributes.request, crd, old)
+        )
 
 
-def _raise_invalid(request: Request, crd: JsonObject, old: JsonObject | None) -> None:
+def _raise_invalid(request: ApiRequest, crd: JsonObject, old: JsonObject | None) -> None:
     found = _approval(crd)
     before = {each.get("name"): each for each in meta.spec(old or {}).get("versions") or ()}
     for index, version in enumerate(meta.spec(crd).get("versions") or ()):
         past = before.get(version.get("name"))
         if past == version:
             continue
-        found += check_version(version, f"spec.versions[{index}]", past)
+        found += validate_version_schema(version, f"spec.versions[{index}]", past)
     if found:
-        shown = name_shared(found, meta.spec(crd))
+        shown = rewrite_shared_field_paths(found, meta.spec(crd))
         raise errors.invalid("apiextensions.k8s.io", "CustomResourceDefinition", meta.name(crd), shown)
     if odd := _formats_in(crd):
-        told = _formats_in(old or {})
-        for name in [name for name in odd if name not in told][:MAX_WARNINGS]:
+        previous = _formats_in(old or {})
+        for name in [name for name in odd if name not in previous][:MAX_WARNINGS]:
             request.warn(f'unrecognized format "{name}"')
 
 
-def _concerned(attributes: Attributes) -> bool:
-    return attributes.is_for("apiextensions.k8s.io", "customresourcedefinitions")
+def _is_crd(attributes: AdmissionAttributes) -> bool:
+    return attributes.is_resource("apiextensions.k8s.io", "customresourcedefinitions")
 
 
 def _approval(crd: JsonObject) -> list[FieldError]:
     """Validate the approval annotation that CRDs in Kubernetes' own API groups need (KEP-1111)."""
     group = str(meta.spec(crd).get("group", ""))
-    if not is_protected(group):
+    if not is_protected_group(group):
         return []
-    path = f"metadata.annotations[{APPROVAL}]"
-    given = meta.annotations(crd).get(APPROVAL, "")
+    path = f"metadata.annotations[{API_APPROVAL_ANNOTATION}]"
+    given = meta.annotations(crd).get(API_APPROVAL_ANNOTATION, "")
     if not given:
         detail = (
-            f'protected groups must have approval annotation "{APPROVAL}", see '
+            f'protected groups must have approval annotation "{API_APPROVAL_ANNOTATION}", see '
             "https://github.com/kubernetes/enhancements/pull/1111"
         )
         return [errors.required(path, detail)]
     if given.startswith(("https://", "http://", "unapproved")):
         return []
     detail = (
-        f'protected groups must have approval annotation "{APPROVAL}" with either a URL or a reason starting with '
+        f'protected groups must have approval annotation "{API_APPROVAL_ANNOTATION}" with either a URL or a reason '
+        "starting with "
         '"unapproved", see https://github.com/kubernetes/enhancements/pull/1111'
     )
     return [errors.invalid_value(path, given, detail)]
 
 
-def _decode_nested(schema: dict[str, Any], check: Check, depth: int) -> None:
+def _decode_nested(schema: dict[str, Any], check: CheckFunction, depth: int) -> None:
     """Decode in place the nested schemas that the object's decoder skipped. The body depth limit bounds this."""
     for name in ("items", "additionalProperties", "additionalItems", "dependencies"):
         for nested in _schemas_of(schema.get(name), name):
@@ -135,7 +142,9 @@ def _unknown_formats(schema: Any, depth: int) -> list[str]:
     if not isinstance(schema, dict) or depth > 200:
         return []
     name = schema.get("format")
-    found = [name] if name and isinstance(name, str) and not is_known(name, str(schema.get("type") or "")) else []
+    found = (
+        [name] if name and isinstance(name, str) and not is_known_format(name, str(schema.get("type") or "")) else []
+    )
     for key in (*_LISTS, *_ONES, *_MAPS):
         for nested in _schemas_of(schema.get(key), key):
             found += [each for each in _unknown_formats(nested, depth + 1) if each not in found]

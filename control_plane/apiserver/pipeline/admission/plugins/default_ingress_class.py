@@ -2,30 +2,36 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.kinds.networking.ingress import CLASS_ANNOTATION, DEFAULT_CLASS
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.kinds.networking.ingress import CLASS_ANNOTATION, DEFAULT_CLASS_ANNOTATION
 from argosy.objects import meta
 
 
-class DefaultIngressClass(Plugin):
+class DefaultIngressClass(AdmissionPlugin):
     name = "DefaultIngressClass"
-    about = frozenset({("networking.k8s.io", "ingresses")})
+    handled_resources = frozenset({("networking.k8s.io", "ingresses")})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._classes = resources.require("networking.k8s.io", "ingressclasses").cache
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or attributes.subresource:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or attributes.subresource:
             return
-        if not attributes.is_for("networking.k8s.io", "ingresses"):
+        if not attributes.is_resource("networking.k8s.io", "ingresses"):
             return
         ingress = attributes.obj
         assert ingress is not None
         if meta.spec(ingress).get("ingressClassName") is not None or CLASS_ANNOTATION in meta.annotations(ingress):
             return
         marked = [
-            entry.obj for entry in self._classes.entries() if meta.annotations(entry.obj).get(DEFAULT_CLASS) == "true"
+            entry.obj
+            for entry in self._classes.entries()
+            if meta.annotations(entry.obj).get(DEFAULT_CLASS_ANNOTATION) == "true"
         ]
         if marked:
             # As upstream does since 1.26, choose the newest default and break ties by name.

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
 from argosy.objects.types import JsonObject
 from argosy.scheduling.taints import NOT_READY, UNREACHABLE
 
 
-class DefaultTolerations(Plugin):
+class DefaultTolerations(AdmissionPlugin):
     name = "DefaultTolerationSeconds"
-    about = frozenset({("", "pods")})
+    handled_resources = frozenset({("", "pods")})
 
     def __init__(self, not_ready_s: int, unreachable_s: int) -> None:
         self._seconds = {NOT_READY: not_ready_s, UNREACHABLE: unreachable_s}
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Add the missing tolerations. Updates need this too, since a client may replace the list without them."""
-        if attributes.operation is Operation.DELETE or not attributes.is_for("", "pods"):
+        if attributes.operation is AdmissionOperation.DELETE or not attributes.is_resource("", "pods"):
             return
         assert attributes.obj is not None
         spec = attributes.obj["spec"]

@@ -11,19 +11,19 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.cel.environment import CelError, Environment
-from argosy.cel.metering import EXPRESSION_LIMIT
+from argosy.cel.metering import EXPRESSION_COST_LIMIT
 from argosy.control_plane.apiserver.access.auth import claim_status
-from argosy.control_plane.apiserver.access.auth.attributes import action_of
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, FieldRules
-from argosy.control_plane.apiserver.pipeline.admission.expressions import type_name
-from argosy.control_plane.apiserver.pipeline.admission.matching import Namespaces
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.state.storage.store import Store
-from argosy.control_plane.apiserver.types.cel.costs.data_types import DataType
-from argosy.control_plane.apiserver.types.cel.costs.estimator import Estimator
-from argosy.control_plane.apiserver.types.cel.schema_types import Types
-from argosy.control_plane.apiserver.types.schema.structural.structure import parse
+from argosy.control_plane.apiserver.access.auth.attributes import attributes_for_request
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, FieldValidationPlugin
+from argosy.control_plane.apiserver.pipeline.admission.expressions import format_cel_type
+from argosy.control_plane.apiserver.pipeline.admission.matching import NamespaceLookup
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
+from argosy.control_plane.apiserver.types.cel.costs.data_types import SizedType
+from argosy.control_plane.apiserver.types.cel.costs.estimator import CostEstimator
+from argosy.control_plane.apiserver.types.cel.schema_types import CelTypeBuilder
+from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
 from argosy.host import Clock
 from argosy.kinds.devices import resource_claim_spec
 from argosy.kinds.devices.device_rules import GROUP
@@ -33,7 +33,7 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 MAX_EXPRESSION_BYTES: Final = 10 << 10
-ADMIN_LABEL: Final = "resource.kubernetes.io/admin-access"
+ADMIN_ACCESS_LABEL: Final = "resource.kubernetes.io/admin-access"
 CLASSES, CLAIMS, TEMPLATES, SLICES = "deviceclasses", "resourceclaims", "resourceclaimtemplates", "resourceslices"
 _PROPERTIES: Final = {
     "type": "object",
@@ -51,34 +51,36 @@ _DEVICE: Final = {
 }
 
 
-def _by_name(value: DataType) -> DataType:
-    return DataType("map", 32, element=value, any_field=value)
+def _by_name(value: SizedType) -> SizedType:
+    return SizedType("map", 32, element=value, map_value_type=value)
 
 
-_SIZES: Final = DataType(
+_SIZES: Final = SizedType(
     "object",
     fields={
-        "driver": DataType("string", 63),
-        "attributes": _by_name(_by_name(DataType("dyn", 64))),
-        "capacity": _by_name(_by_name(DataType("quantity"))),
-        "allowMultipleAllocations": DataType("bool"),
+        "driver": SizedType("string", 63),
+        "attributes": _by_name(_by_name(SizedType("dyn", 64))),
+        "capacity": _by_name(_by_name(SizedType("quantity"))),
+        "allowMultipleAllocations": SizedType("bool"),
     },
 )
 """The maximum sizes of a device's fields, for cost estimation."""
 
 
-class Devices(FieldRules):
+class DraAdmission(FieldValidationPlugin):
     name = "Devices"
-    about = frozenset((GROUP, plural) for plural in (CLASSES, CLAIMS, TEMPLATES, SLICES))
+    handled_resources = frozenset((GROUP, plural) for plural in (CLASSES, CLAIMS, TEMPLATES, SLICES))
 
-    def __init__(self, resources: Resources, store: Store, authorization: Authorization, clock: Clock) -> None:
+    def __init__(
+        self, resources: ResourceRegistry, store: EtcdStorage, authorization: AuthorizerChain, clock: Clock
+    ) -> None:
         self._authorization = authorization
         self._clock = clock
         self._environment: Environment | None = None
-        self._namespaces = Namespaces(resources, store)
+        self._namespaces = NamespaceLookup(resources, store)
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.obj is None or not attributes.is_for(GROUP, SLICES):
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.obj is None or not attributes.is_resource(GROUP, SLICES):
             return
         now = rfc3339(self._clock.now())
         for device in meta.spec(attributes.obj).get("devices") or ():
@@ -86,24 +88,24 @@ class Devices(FieldRules):
                 if taint.get("timeAdded") is None:
                     taint["timeAdded"] = now
 
-    async def faults(self, attributes: Attributes) -> list[FieldError]:
+    async def field_errors(self, attributes: AdmissionAttributes) -> list[FieldError]:
         """Return errors for invalid new selectors, forbidden admin access and unauthorized status changes."""
         obj, old, plural = attributes.obj, attributes.old, attributes.kind.plural
         if obj is None or plural == SLICES:
             return []
         if attributes.subresource:
-            results = resource_claim_spec.results_of(obj)
+            results = resource_claim_spec.get_allocation_results(obj)
             found = await self._admin_access(attributes, results, "status.allocation.devices.results", old)
-            return found + claim_status.faults(
-                self._authorization.decide, action_of(attributes.request), obj, old or {}
+            return found + claim_status.authorize_status_changes(
+                self._authorization.authorize, attributes_for_request(attributes.request), obj, old or {}
             )
         if plural == CLAIMS and old is not None:
             return []  # A claim's spec is immutable.
-        before = {text for _, text in resource_claim_spec.selectors_of(old or {})}
+        before = {text for _, text in resource_claim_spec.iter_cel_selectors(old or {})}
         found = [
             fault
-            for path, text in resource_claim_spec.selectors_of(obj)
-            if text not in before and (fault := self._fault(text, path))
+            for path, text in resource_claim_spec.iter_cel_selectors(obj)
+            if text not in before and (fault := self._selector_error(text, path))
         ]
         if plural == CLASSES or old is not None:
             return found
@@ -112,37 +114,44 @@ class Devices(FieldRules):
         wanted = [each.get("exactly") or {} for each in (spec.get("devices") or {}).get("requests") or ()]
         return found + await self._admin_access(attributes, wanted, "spec.devices.requests")
 
-    def _fault(self, text: str, path: str) -> FieldError | None:
+    def _selector_error(self, text: str, path: str) -> FieldError | None:
         if len(text.encode()) > MAX_EXPRESSION_BYTES:
             return errors.too_long(path, MAX_EXPRESSION_BYTES)
         if self._environment is None:
-            types = Types()
-            device = types.type_of(parse(_DEVICE))
-            types.close()
+            types = CelTypeBuilder()
+            device = types.cel_type_name(parse_schema(_DEVICE))
+            types.finalize()
             self._environment = Environment({"device": device}, types.pool)
         try:
             expression = self._environment.compile(text)
         except CelError as error:
             return errors.invalid_value(path, text, f"compilation failed: {error}")
         if expression.type not in ("BOOL", "DYN"):
-            detail = f"must evaluate to bool or the unknown type, not {type_name(expression.type)}"
+            detail = f"must evaluate to bool or the unknown type, not {format_cel_type(expression.type)}"
             return errors.invalid_value(path, text, detail)
-        if Estimator(_SIZES, {}).estimate_of(expression.syntax_tree(), "device").high > EXPRESSION_LIMIT:
+        if (
+            CostEstimator(_SIZES, {}).estimate_with_variable(expression.syntax_tree(), "device").high
+            > EXPRESSION_COST_LIMIT
+        ):
             return errors.forbidden_field(path, "too complex, exceeds cost limit")
         return None
 
     async def _admin_access(
-        self, attributes: Attributes, items: Sequence[JsonObject], path: str, old: JsonObject | None = None
+        self, attributes: AdmissionAttributes, items: Sequence[JsonObject], path: str, old: JsonObject | None = None
     ) -> list[FieldError]:
         """Return an error if admin access is newly requested in a namespace that is not labelled to allow it.
 
         Admin access covers devices that other claims are using. Raises ApiError 404 if the namespace does not exist.
         """
         index = next((index for index, item in enumerate(items) if item.get("adminAccess")), None)
-        if index is None or any(item.get("adminAccess") for item in resource_claim_spec.results_of(old or {})):
+        if index is None or any(
+            item.get("adminAccess") for item in resource_claim_spec.get_allocation_results(old or {})
+        ):
             return []
-        labels = await self._namespaces.labels(attributes)
-        if labels is not None and labels.get(ADMIN_LABEL) == "true":
+        labels = await self._namespaces.namespace_labels(attributes)
+        if labels is not None and labels.get(ADMIN_ACCESS_LABEL) == "true":
             return []
-        detail = f"admin access to devices requires the `{ADMIN_LABEL}: true` label on the containing namespace"
+        detail = (
+            f"admin access to devices requires the `{ADMIN_ACCESS_LABEL}: true` label on the containing namespace"
+        )
         return [errors.forbidden_field(f"{path}[{index}].adminAccess", detail)]

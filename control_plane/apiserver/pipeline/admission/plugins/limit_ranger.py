@@ -9,22 +9,26 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import errors, meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling import quota
 
-ANNOTATION: Final = "kubernetes.io/limit-ranger"
+LIMIT_RANGER_ANNOTATION: Final = "kubernetes.io/limit-ranger"
 
 
-class LimitRanger(Plugin):
+class LimitRanger(AdmissionPlugin):
     name = "LimitRanger"
-    about = frozenset({("", "pods"), ("", "persistentvolumeclaims")})
+    handled_resources = frozenset({("", "pods"), ("", "persistentvolumeclaims")})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._ranges = resources.require("", "limitranges").cache
-        self.configured_by = self._ranges.entries()
+        self.config_objects = self._ranges.entries()
 
     def _items(self, namespace: str, kind: str) -> Iterator[JsonObject]:
         for entry in self._ranges.select(namespace):
@@ -32,8 +36,8 @@ class LimitRanger(Plugin):
                 if item.get("type") == kind:
                     yield item
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or not attributes.is_for("", "pods"):
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj
         assert pod is not None
@@ -41,40 +45,45 @@ class LimitRanger(Plugin):
         for item in self._items(attributes.namespace, "Container"):
             for field in ("containers", "initContainers"):
                 for container in pod["spec"].get(field) or ():
-                    notes += _fill(container, item, field)
+                    notes += _apply_defaults(container, item, field)
         if notes:
             text = "LimitRanger plugin set: " + "; ".join(notes)
-            pod["metadata"]["annotations"] = {**meta.annotations(pod), ANNOTATION: text}
+            pod["metadata"]["annotations"] = {**meta.annotations(pod), LIMIT_RANGER_ANNOTATION: text}
 
-    async def validate(self, attributes: Attributes) -> None:
-        if attributes.obj is None or attributes.operation not in (Operation.CREATE, Operation.UPDATE):
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.obj is None or attributes.operation not in (
+            AdmissionOperation.CREATE,
+            AdmissionOperation.UPDATE,
+        ):
             return
         found: list[str] = []
-        created = attributes.is_for("", "pods") and attributes.operation is Operation.CREATE
-        if created or attributes.is_for("", "pods", "resize"):
+        created = attributes.is_resource("", "pods") and attributes.operation is AdmissionOperation.CREATE
+        if created or attributes.is_resource("", "pods", "resize"):
             found = self._pod(attributes)
-        elif attributes.is_for("", "persistentvolumeclaims"):
+        elif attributes.is_resource("", "persistentvolumeclaims"):
             requests = (meta.spec(attributes.obj).get("resources") or {}).get("requests") or {}
             for item in self._items(attributes.namespace, "PersistentVolumeClaim"):
-                found += _bounds(item, "PersistentVolumeClaim", requests, {})
+                found += _violations(item, "PersistentVolumeClaim", requests, {})
         if found:
             text = found[0] if len(found) == 1 else "[" + ", ".join(found) + "]"
             raise errors.forbidden("", attributes.kind.plural, meta.name(attributes.obj), text)
 
-    def _pod(self, attributes: Attributes) -> list[str]:
+    def _pod(self, attributes: AdmissionAttributes) -> list[str]:
         spec = meta.spec(attributes.obj or {})
         found: list[str] = []
         for item in self._items(attributes.namespace, "Container"):
             for container in (*(spec.get("initContainers") or ()), *(spec.get("containers") or ())):
                 resources = container.get("resources") or {}
-                found += _bounds(item, "Container", resources.get("requests") or {}, resources.get("limits") or {})
+                found += _violations(
+                    item, "Container", resources.get("requests") or {}, resources.get("limits") or {}
+                )
         for item in self._items(attributes.namespace, "Pod"):
             pod = attributes.obj or {}
-            found += _bounds(item, "Pod", _total(pod, "requests"), _total(pod, "limits"))
+            found += _violations(item, "Pod", _total(pod, "requests"), _total(pod, "limits"))
         return found
 
 
-def _fill(container: JsonObject, item: JsonObject, field: str) -> list[str]:
+def _apply_defaults(container: JsonObject, item: JsonObject, field: str) -> list[str]:
     """Set the container's missing requests and limits from the defaults, and return a description of each change."""
     resources = container.setdefault("resources", {})
     notes: list[str] = []
@@ -91,42 +100,44 @@ def _fill(container: JsonObject, item: JsonObject, field: str) -> list[str]:
 
 def _total(pod: JsonObject, part: str) -> dict[str, str]:
     """Return the pod's total requests or limits at its peak usage."""
-    return {key: str(value) for key, value in quota.pod_total(pod, part).items()}
+    return {key: str(value) for key, value in quota.pod_peak_usage(pod, part).items()}
 
 
-def _bounds(item: JsonObject, kind: str, requests: Mapping[str, str], limits: Mapping[str, str]) -> list[str]:
+def _violations(item: JsonObject, kind: str, requests: Mapping[str, str], limits: Mapping[str, str]) -> list[str]:
     """Return the violations of one LimitRange item by a container, pod or PVC."""
     found: list[str] = []
-    for key, least in (item.get("min") or {}).items():
-        rule = f"minimum {key} usage per {kind} is {least}"
+    for key, minimum in (item.get("min") or {}).items():
+        rule = f"minimum {key} usage per {kind} is {minimum}"
         if key not in requests:
             found.append(f"{rule}.  No request is specified")
-        elif quantity.compare(requests[key], least) < 0:
+        elif quantity.compare(requests[key], minimum) < 0:
             found.append(f"{rule}, but request is {requests[key]}")
-        elif key in limits and quantity.compare(limits[key], least) < 0:
+        elif key in limits and quantity.compare(limits[key], minimum) < 0:
             found.append(f"{rule}, but limit is {limits[key]}")
-    for key, most in (item.get("max") or {}).items():
-        found += _most(kind, key, most, requests, limits)
+    for key, maximum in (item.get("max") or {}).items():
+        found += _max_violations(kind, key, maximum, requests, limits)
     for key, ratio in (item.get("maxLimitRequestRatio") or {}).items():
-        found += _ratio(kind, key, ratio, requests.get(key), limits.get(key))
+        found += _ratio_violations(kind, key, ratio, requests.get(key), limits.get(key))
     return found
 
 
-def _most(kind: str, key: str, most: str, requests: Mapping[str, str], limits: Mapping[str, str]) -> list[str]:
-    rule = f"maximum {key} usage per {kind} is {most}"
+def _max_violations(
+    kind: str, key: str, maximum: str, requests: Mapping[str, str], limits: Mapping[str, str]
+) -> list[str]:
+    rule = f"maximum {key} usage per {kind} is {maximum}"
     if kind == "PersistentVolumeClaim":
         if key not in requests:
             return [f"{rule}.  No request is specified"]
     elif key not in limits:
         return [f"{rule}.  No limit is specified"]
-    elif quantity.compare(limits[key], most) > 0:
+    elif quantity.compare(limits[key], maximum) > 0:
         return [f"{rule}, but limit is {limits[key]}"]
-    if key in requests and quantity.compare(requests[key], most) > 0:
+    if key in requests and quantity.compare(requests[key], maximum) > 0:
         return [f"{rule}, but request is {requests[key]}"]
     return []
 
 
-def _ratio(kind: str, key: str, ratio: str, request: str | None, limit: str | None) -> list[str]:
+def _ratio_violations(kind: str, key: str, ratio: str, request: str | None, limit: str | None) -> list[str]:
     rule = f"{key} max limit to request ratio per {kind} is {ratio}"
     asked = quantity.parse(request).nano if request is not None else 0
     allowed = quantity.parse(limit).nano if limit is not None else 0
@@ -134,6 +145,6 @@ def _ratio(kind: str, key: str, ratio: str, request: str | None, limit: str | No
         return [f"{rule}, but no request is specified or request is 0"]
     if allowed == 0:
         return [f"{rule}, but no limit is specified or limit is 0"]
-    if allowed * quantity.NANO > quantity.parse(ratio).nano * asked:
+    if allowed * quantity.NANOS_PER_UNIT > quantity.parse(ratio).nano * asked:
         return [f"{rule}, but provided ratio is {allowed / asked:f}"]
     return []

@@ -8,25 +8,29 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.state.storage.store import Store
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-IMMORTAL: Final = ("default", "kube-system", "kube-public")
+UNDELETABLE_NAMESPACES: Final = ("default", "kube-system", "kube-public")
 
 
-class NamespaceLifecycle(Plugin):
+class NamespaceLifecycle(AdmissionPlugin):
     name = "NamespaceLifecycle"
 
-    def __init__(self, resources: Resources, store: Store) -> None:
+    def __init__(self, resources: ResourceRegistry, store: EtcdStorage) -> None:
         self._namespaces = resources.require("", "namespaces")
         self._store = store
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or not attributes.kind.namespaced:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or not attributes.kind.namespaced:
             return
         if attributes.kind.virtual:
             return
@@ -36,10 +40,10 @@ class NamespaceLifecycle(Plugin):
         if meta.is_deleting(namespace) or meta.status(namespace).get("phase") == "Terminating":
             raise _terminating(attributes)
 
-    async def validate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.DELETE or not attributes.is_for("", "namespaces"):
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.DELETE or not attributes.is_resource("", "namespaces"):
             return
-        if attributes.request.name in IMMORTAL:
+        if attributes.request.name in UNDELETABLE_NAMESPACES:
             raise errors.forbidden("", "namespaces", attributes.request.name, "this namespace may not be deleted")
 
     async def _find(self, name: str) -> JsonObject | None:
@@ -47,15 +51,15 @@ class NamespaceLifecycle(Plugin):
         entry = self._namespaces.cache.get(name)
         if entry is not None:
             return entry.obj
-        stored = await self._store.read(self._namespaces.store_key("", name))
-        return None if stored is None else Entry.stored(name, stored.value, stored.revision).obj
+        stored = await self._store.read(self._namespaces.etcd_key("", name))
+        return None if stored is None else CacheEntry.from_etcd_value(name, stored.value, stored.revision).obj
 
 
-def _terminating(attributes: Attributes) -> errors.ApiError:
+def _terminating(attributes: AdmissionAttributes) -> errors.ApiError:
     request = attributes.request
     name = meta.name(attributes.obj or {})
     detail = f"unable to create new content in namespace {attributes.namespace} because it is being terminated"
-    status = errors.forbidden(request.served.group, request.served.plural, name, detail).status
+    status = errors.forbidden(request.resource.group, request.resource.plural, name, detail).status
     cause = {
         "reason": "NamespaceTerminating",
         "message": f"namespace {attributes.namespace} is being terminated",

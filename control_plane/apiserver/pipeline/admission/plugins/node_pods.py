@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.kinds.pod.api_references import first_reference
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.kinds.pod.api_references import first_referenced_resource
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
@@ -19,12 +19,12 @@ _CLAIM_STATUSES: Final = {
 }
 
 
-class NodePods:
-    def __init__(self, resources: Resources) -> None:
+class NodePodRestrictions:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._pods = resources.require("", "pods").cache
         self._nodes = resources.require("", "nodes").cache
 
-    def check(self, node: str, attributes: Attributes) -> None:
+    def check_pod_write(self, node: str, attributes: AdmissionAttributes) -> None:
         """Check a node's write to a pod. Raises ApiError 403 if forbidden, or 404 if the pod or Node is missing."""
         subresource, operation = attributes.subresource, attributes.operation
         if subresource == "status":
@@ -32,72 +32,74 @@ class NodePods:
         elif subresource == "eviction":
             self._eviction(node, attributes)
         elif subresource:
-            raise attributes.forbidden(
+            raise attributes.forbidden_error(
                 f"unexpected pod subresource \"{subresource}\", only 'status' and 'eviction' are allowed"
             )
-        elif operation is Operation.CREATE:
+        elif operation is AdmissionOperation.CREATE:
             self._mirror(node, attributes)
-        elif operation is not Operation.DELETE:
-            raise attributes.forbidden(
+        elif operation is not AdmissionOperation.DELETE:
+            raise attributes.forbidden_error(
                 f'unexpected operation "{operation.value}", node "{node}" can only create and delete mirror pods'
             )
         elif _node_of(attributes.old) != node:
-            raise attributes.forbidden(f'node "{node}" can only delete pods with spec.nodeName set to itself')
+            raise attributes.forbidden_error(f'node "{node}" can only delete pods with spec.nodeName set to itself')
 
-    def _mirror(self, node: str, attributes: Attributes) -> None:
+    def _mirror(self, node: str, attributes: AdmissionAttributes) -> None:
         pod = attributes.obj or {}
         if not meta.is_mirror(pod):
-            raise attributes.forbidden(
+            raise attributes.forbidden_error(
                 f'pod does not have "{meta.MIRROR}" annotation, node "{node}" can only create mirror pods'
             )
         if _node_of(pod) != node:
-            raise attributes.forbidden(f'node "{node}" can only create pods with spec.nodeName set to itself')
+            raise attributes.forbidden_error(f'node "{node}" can only create pods with spec.nodeName set to itself')
         self._owner(node, attributes, meta.metadata(pod).get("ownerReferences") or [])
-        found = first_reference(pod)
+        found = first_referenced_resource(pod)
         if found:
-            raise attributes.forbidden(f'node "{node}" can not create pods that reference {found}')
+            raise attributes.forbidden_error(f'node "{node}" can not create pods that reference {found}')
 
-    def _owner(self, node: str, attributes: Attributes, owners: list[JsonObject]) -> None:
+    def _owner(self, node: str, attributes: AdmissionAttributes, owners: list[JsonObject]) -> None:
         """Require the Node as a mirror pod's only owner, so that the pod is garbage collected with it alone."""
         if len(owners) > 1:
-            raise attributes.forbidden(
+            raise attributes.forbidden_error(
                 f'node "{node}" can only create pods with a single owner reference set to itself'
             )
         owner = owners[0] if owners else {}
         if (owner.get("apiVersion"), owner.get("kind"), owner.get("name")) != ("v1", "Node", node):
-            raise attributes.forbidden(f'node "{node}" can only create pods with an owner reference set to itself')
+            raise attributes.forbidden_error(
+                f'node "{node}" can only create pods with an owner reference set to itself'
+            )
         if not owner.get("controller"):
-            raise attributes.forbidden(
+            raise attributes.forbidden_error(
                 f'node "{node}" can only create pods with a controller owner reference set to itself'
             )
         if owner.get("blockOwnerDeletion"):
-            raise attributes.forbidden(f'node "{node}" must not set blockOwnerDeletion on an owner reference')
+            raise attributes.forbidden_error(f'node "{node}" must not set blockOwnerDeletion on an owner reference')
         found = self._nodes.get(node)
         if found is None:
             raise errors.not_found("", "nodes", node)
         if owner.get("uid") != meta.uid(found.obj):
             detail = f"node {node} UID mismatch: expected {owner.get('uid')} got {meta.uid(found.obj)}"
-            raise attributes.forbidden(detail)
+            raise attributes.forbidden_error(detail)
 
-    def _status(self, node: str, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.UPDATE:
-            raise attributes.forbidden(f'unexpected operation "{attributes.operation.value}"')
+    def _status(self, node: str, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.UPDATE:
+            raise attributes.forbidden_error(f'unexpected operation "{attributes.operation.value}"')
         old, new = attributes.old or {}, attributes.obj or {}
         if _node_of(old) != node:
             detail = f'node "{node}" can only update pod status for pods with spec.nodeName set to itself'  # noqa: S608  # no SQL
-            raise attributes.forbidden(detail)
+            raise attributes.forbidden_error(detail)
         if meta.labels(old) != meta.labels(new):
-            raise attributes.forbidden(f'node "{node}" cannot update labels through pod status')
+            raise attributes.forbidden_error(f'node "{node}" cannot update labels through pod status')
         for field, what in _CLAIM_STATUSES.items():
             if (meta.status(old).get(field) or None) != (meta.status(new).get(field) or None):
-                raise attributes.forbidden(f'node "{node}" cannot update {what}')
+                raise attributes.forbidden_error(f'node "{node}" cannot update {what}')
 
-    def _eviction(self, node: str, attributes: Attributes) -> None:
+    def _eviction(self, node: str, attributes: AdmissionAttributes) -> None:
         found = self._pods.get(f"{attributes.namespace}/{attributes.name}")
         if found is None:
             raise errors.not_found("", "pods", attributes.name)
         if _node_of(found.obj) != node:
-            raise attributes.forbidden(f"node {node} can only evict pods with spec.nodeName set to itself")
+            raise attributes.forbidden_error(f"node {node} can only evict pods with spec.nodeName set to itself")
 
 
 def _node_of(pod: JsonObject | None) -> str:

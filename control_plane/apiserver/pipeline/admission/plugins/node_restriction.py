@@ -10,19 +10,23 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.node_authorizer import PREFIX, is_node, node_name
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.pipeline.admission.plugins.certificate_requests import common_names
-from argosy.control_plane.apiserver.pipeline.admission.plugins.node_pods import NodePods
-from argosy.control_plane.apiserver.pipeline.admission.plugins.node_volumes import NodeVolumes
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.access.auth.node_authorizer import NODE_USER_PREFIX, is_node_user, node_name
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.pipeline.admission.plugins.certificate_requests import csr_common_names
+from argosy.control_plane.apiserver.pipeline.admission.plugins.node_pods import NodePodRestrictions
+from argosy.control_plane.apiserver.pipeline.admission.plugins.node_volumes import NodeVolumeRestrictions
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import load_balancer, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling.taints import NOT_READY
 
-LEASES: Final = "kube-node-lease"
+NODE_LEASE_NAMESPACE: Final = "kube-node-lease"
 KUBELET_SIGNERS: Final = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
-_OWN_LABELS: Final = frozenset(
+_KUBELET_LABELS: Final = frozenset(
     {
         "kubernetes.io/hostname",
         "kubernetes.io/os",
@@ -37,15 +41,15 @@ _OWN_LABELS: Final = frozenset(
         "beta.kubernetes.io/instance-type",
     }
 )
-_OWN_PREFIXES: Final = ("kubelet.kubernetes.io", "node.kubernetes.io")
+_KUBELET_LABEL_DOMAINS: Final = ("kubelet.kubernetes.io", "node.kubernetes.io")
 
 
-class NodeTaint(Plugin):
+class TaintNodesByCondition(AdmissionPlugin):
     name = "TaintNodesByCondition"
-    about = frozenset({("", "nodes")})
+    handled_resources = frozenset({("", "nodes")})
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or not attributes.is_for("", "nodes"):
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "nodes"):
             return
         assert attributes.obj is not None
         spec = attributes.obj.setdefault("spec", {})
@@ -54,93 +58,95 @@ class NodeTaint(Plugin):
             spec["taints"] = [*taints, {"key": NOT_READY, "effect": "NoSchedule"}]
 
 
-class NodeRestriction(Plugin):
+class NodeRestriction(AdmissionPlugin):
     name = "NodeRestriction"
 
-    def __init__(self, resources: Resources) -> None:
-        pods, volumes = NodePods(resources), NodeVolumes(resources)
-        self._rules: dict[tuple[str, str], Callable[[str, Attributes], None]] = {
-            ("", "pods"): pods.check,
+    def __init__(self, resources: ResourceRegistry) -> None:
+        pods, volumes = NodePodRestrictions(resources), NodeVolumeRestrictions(resources)
+        self._rules: dict[tuple[str, str], Callable[[str, AdmissionAttributes], None]] = {
+            ("", "pods"): pods.check_pod_write,
             ("", "nodes"): _check_node,
-            ("", "persistentvolumeclaims"): volumes.check_claim,
-            ("", "persistentvolumes"): volumes.check_volume,
+            ("", "persistentvolumeclaims"): volumes.check_pvc_write,
+            ("", "persistentvolumes"): volumes.check_pv_write,
             ("coordination.k8s.io", "leases"): _check_lease,
-            ("storage.k8s.io", "csinodes"): _check_drivers,
-            ("resource.k8s.io", "resourceslices"): _check_devices,
+            ("storage.k8s.io", "csinodes"): _check_csi_node,
+            ("resource.k8s.io", "resourceslices"): _check_resource_slice,
             ("certificates.k8s.io", "certificatesigningrequests"): _check_certificate,
         }
         """The checks by resource. Token requests modify no object and are checked in `subresources/token.py`."""
 
-    async def validate(self, attributes: Attributes) -> None:
-        if not is_node(attributes.user) or attributes.operation is Operation.CONNECT:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        if not is_node_user(attributes.user) or attributes.operation is AdmissionOperation.CONNECT:
             return
         node = node_name(attributes.user)
         if not node:
-            raise attributes.forbidden(f'could not determine node from user "{attributes.user.name}"')
+            raise attributes.forbidden_error(f'could not determine node from user "{attributes.user.name}"')
         rule = self._rules.get((attributes.kind.group, attributes.kind.plural))
         if rule is not None:
             rule(node, attributes)
 
 
-def _check_node(node: str, attributes: Attributes) -> None:
+def _check_node(node: str, attributes: AdmissionAttributes) -> None:
     if attributes.name != node:
-        raise attributes.forbidden(f'node "{node}" is not allowed to modify node "{attributes.name}"')
+        raise attributes.forbidden_error(f'node "{node}" is not allowed to modify node "{attributes.name}"')
     new, old = attributes.obj or {}, attributes.old or {}
     source = meta.spec(new).get("configSource")
-    if attributes.operation is Operation.CREATE:
+    if attributes.operation is AdmissionOperation.CREATE:
         if source is not None:
-            raise attributes.forbidden(f'node "{node}" is not allowed to create pods with a non-nil configSource')
+            raise attributes.forbidden_error(
+                f'node "{node}" is not allowed to create pods with a non-nil configSource'
+            )
         # Upstream allows this. In Argosy a node can delete some objects, which would cascade to a Node they own.
         if _owners(new):
-            raise attributes.forbidden(f'node "{node}" is not allowed to set ownerReferences')
+            raise attributes.forbidden_error(f'node "{node}" is not allowed to set ownerReferences')
         forbidden = [key for key in meta.labels(new) if not _may_label(key)]
         if forbidden:
             detail = f'node "{node}" is not allowed to set the following labels: {", ".join(sorted(forbidden))}'
-            raise attributes.forbidden(detail)
-    elif attributes.operation is Operation.UPDATE:
+            raise attributes.forbidden_error(detail)
+    elif attributes.operation is AdmissionOperation.UPDATE:
         if source is not None and source != meta.spec(old).get("configSource"):
             detail = f'node "{node}" is not allowed to update configSource to a new non-nil configSource'
-            raise attributes.forbidden(detail)
+            raise attributes.forbidden_error(detail)
         if (meta.spec(new).get("taints") or []) != (meta.spec(old).get("taints") or []):
-            raise attributes.forbidden(f'node "{node}" is not allowed to modify taints')
+            raise attributes.forbidden_error(f'node "{node}" is not allowed to modify taints')
         # With a nonexistent owner the Node would be garbage collected and could register without its taints and
         # labels.
         if _owners(new) != _owners(old):
-            raise attributes.forbidden(f'node "{node}" is not allowed to modify ownerReferences')
+            raise attributes.forbidden_error(f'node "{node}" is not allowed to modify ownerReferences')
         forbidden = [key for key in _changed_labels(meta.labels(old), meta.labels(new)) if not _may_label(key)]
         if forbidden:
-            raise attributes.forbidden(f"is not allowed to modify labels: {', '.join(sorted(forbidden))}")
+            raise attributes.forbidden_error(f"is not allowed to modify labels: {', '.join(sorted(forbidden))}")
     else:
-        raise attributes.forbidden(f'node "{node}" is not allowed to delete nodes')
+        raise attributes.forbidden_error(f'node "{node}" is not allowed to delete nodes')
 
 
-def _check_lease(node: str, attributes: Attributes) -> None:
-    if attributes.namespace != LEASES:
-        raise attributes.forbidden(f'can only access leases in the "{LEASES}" system namespace')
+def _check_lease(node: str, attributes: AdmissionAttributes) -> None:
+    if attributes.namespace != NODE_LEASE_NAMESPACE:
+        raise attributes.forbidden_error(f'can only access leases in the "{NODE_LEASE_NAMESPACE}" system namespace')
     if attributes.name not in (node, load_balancer.lease_name(node)):
-        raise attributes.forbidden("can only access node lease with the same name as the requesting node")
+        raise attributes.forbidden_error("can only access node lease with the same name as the requesting node")
 
 
-def _check_drivers(node: str, attributes: Attributes) -> None:
+def _check_csi_node(node: str, attributes: AdmissionAttributes) -> None:
     if attributes.name != node:
-        raise attributes.forbidden("can only access CSINode with the same name as the requesting node")
+        raise attributes.forbidden_error("can only access CSINode with the same name as the requesting node")
 
 
-def _check_devices(node: str, attributes: Attributes) -> None:
-    if attributes.operation is Operation.UPDATE:
+def _check_resource_slice(node: str, attributes: AdmissionAttributes) -> None:
+    if attributes.operation is AdmissionOperation.UPDATE:
         return  # nodeName is immutable, and the Node authorizer has already checked it.
-    verb = "create" if attributes.operation is Operation.CREATE else "delete"
+    verb = "create" if attributes.operation is AdmissionOperation.CREATE else "delete"
     if meta.spec(attributes.obj or attributes.old or {}).get("nodeName") != node:
         detail = f"can only {verb} ResourceSlice with the same NodeName as the requesting node"
-        raise attributes.forbidden(detail)
+        raise attributes.forbidden_error(detail)
 
 
-def _check_certificate(node: str, attributes: Attributes) -> None:
+def _check_certificate(node: str, attributes: AdmissionAttributes) -> None:
     spec = meta.spec(attributes.obj or {})
-    if attributes.operation is not Operation.CREATE or spec.get("signerName") not in KUBELET_SIGNERS:
+    if attributes.operation is not AdmissionOperation.CREATE or spec.get("signerName") not in KUBELET_SIGNERS:
         return
-    if common_names(str(spec.get("request") or "")) != [PREFIX + node]:
-        raise attributes.forbidden(f"can only create a node CSR with CN={PREFIX}{node}")
+    if csr_common_names(str(spec.get("request") or "")) != [NODE_USER_PREFIX + node]:
+        raise attributes.forbidden_error(f"can only create a node CSR with CN={NODE_USER_PREFIX}{node}")
 
 
 def _owners(obj: JsonObject) -> list[JsonObject]:
@@ -158,4 +164,6 @@ def _may_label(key: str) -> bool:
         return False
     if domain not in ("kubernetes.io", "k8s.io") and not domain.endswith((".kubernetes.io", ".k8s.io")):
         return True
-    return key in _OWN_LABELS or any(domain == prefix or domain.endswith("." + prefix) for prefix in _OWN_PREFIXES)
+    return key in _KUBELET_LABELS or any(
+        domain == prefix or domain.endswith("." + prefix) for prefix in _KUBELET_LABEL_DOMAINS
+    )

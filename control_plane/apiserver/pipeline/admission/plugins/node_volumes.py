@@ -7,53 +7,53 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
-_OF_STATUS: Final = ("capacity", "conditions", "allocatedResources", "allocatedResourceStatuses")
+_RESIZE_STATUS_FIELDS: Final = ("capacity", "conditions", "allocatedResources", "allocatedResourceStatuses")
 
 
-class NodeVolumes:
-    def __init__(self, resources: Resources) -> None:
+class NodeVolumeRestrictions:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._claims = resources.require("", "persistentvolumeclaims").cache
         self._classes = resources.require("storage.k8s.io", "storageclasses").cache
 
-    def check_claim(self, node: str, attributes: Attributes) -> None:
+    def check_pvc_write(self, node: str, attributes: AdmissionAttributes) -> None:
         """Raise ApiError 403 unless the node changes only the resize fields of the PVC's status."""
         if attributes.subresource != "status":
-            raise attributes.forbidden("may only update PVC status")
-        if attributes.operation is not Operation.UPDATE:
-            raise attributes.forbidden(f'unexpected operation "{attributes.operation.value}"')
-        if _but_for_status(attributes.obj or {}) != _but_for_status(attributes.old or {}):
+            raise attributes.forbidden_error("may only update PVC status")
+        if attributes.operation is not AdmissionOperation.UPDATE:
+            raise attributes.forbidden_error(f'unexpected operation "{attributes.operation.value}"')
+        if _without_resize_status(attributes.obj or {}) != _without_resize_status(attributes.old or {}):
             detail = f'node "{node}" is not allowed to update fields other than status.capacity and status.conditions'
-            raise attributes.forbidden(detail)
+            raise attributes.forbidden_error(detail)
 
-    def check_volume(self, node: str, attributes: Attributes) -> None:
+    def check_pv_write(self, node: str, attributes: AdmissionAttributes) -> None:
         """Let a node create local PVs for PVCs scheduled to it, remove their finalizers and delete them."""
         new, old = attributes.obj or {}, attributes.old or {}
-        if attributes.operation is Operation.CREATE:
-            problem = self._wrong_volume(node, new)
+        if attributes.operation is AdmissionOperation.CREATE:
+            problem = self._pv_creation_error(node, new)
             if problem:
-                raise attributes.forbidden(problem)
+                raise attributes.forbidden_error(problem)
             return
-        if attributes.subresource or storage.local_node(old) != node:
-            raise attributes.forbidden(f'node "{node}" can only modify PersistentVolumes on its own disk')
-        if attributes.operation is Operation.UPDATE and not _only_fewer_finalizers(new, old):
-            raise attributes.forbidden(f'node "{node}" can only remove finalizers of a PersistentVolume')
+        if attributes.subresource or storage.local_path_node(old) != node:
+            raise attributes.forbidden_error(f'node "{node}" can only modify PersistentVolumes on its own disk')
+        if attributes.operation is AdmissionOperation.UPDATE and not _only_fewer_finalizers(new, old):
+            raise attributes.forbidden_error(f'node "{node}" can only remove finalizers of a PersistentVolume')
 
-    def _wrong_volume(self, node: str, volume: JsonObject) -> str:
+    def _pv_creation_error(self, node: str, volume: JsonObject) -> str:
         spec = meta.spec(volume)
-        if storage.local_node(volume) != node or storage.source_names(spec) != ["local"]:
+        if storage.local_path_node(volume) != node or storage.volume_source_names(spec) != ["local"]:
             return f'node "{node}" can only create PersistentVolumes on its own disk'
         reference = spec.get("claimRef") or {}
         found = self._claims.get(f"{reference.get('namespace', '')}/{reference.get('name', '')}")
         claim = found.obj if found is not None else {}
         if not reference.get("uid") or meta.uid(claim) != reference["uid"] or storage.selected_node(claim) != node:
             return f'node "{node}" can only create PersistentVolumes for PVCs that are scheduled to it'
-        name = storage.volume_class(volume)
-        if meta.name(volume) != f"pvc-{meta.uid(claim)}" or name != storage.claim_class(claim):
+        name = storage.pv_class_name(volume)
+        if meta.name(volume) != f"pvc-{meta.uid(claim)}" or name != storage.pvc_class_name(claim):
             return f'node "{node}" can only create a PersistentVolume whose name and storage class match its PVC'
         if self._provisioner(name) != storage.LOCAL_PATH_PROVISIONER:
             return f'node "{node}" is not a provisioner for storage class "{name}"'
@@ -71,12 +71,12 @@ def _only_fewer_finalizers(new: JsonObject, old: JsonObject) -> bool:
     return same and fewer and meta.spec(new) == meta.spec(old)
 
 
-def _but_for_status(claim: JsonObject) -> JsonObject:
+def _without_resize_status(claim: JsonObject) -> JsonObject:
     """Return the PVC without the status fields that a node may set and the metadata that any write changes."""
     metadata = {
         key: value
         for key, value in meta.metadata(claim).items()
         if value and key not in ("managedFields", "resourceVersion")
     }
-    status = {key: value for key, value in meta.status(claim).items() if value and key not in _OF_STATUS}
+    status = {key: value for key, value in meta.status(claim).items() if value and key not in _RESIZE_STATUS_FIELDS}
     return {**claim, "metadata": metadata, "status": status}

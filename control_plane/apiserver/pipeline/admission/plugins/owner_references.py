@@ -7,30 +7,35 @@ lists it.
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-class OwnerReferences(Plugin):
+class OwnerReferencesAdmission(AdmissionPlugin):
     name = "OwnerReferencesPermissionEnforcement"
 
-    def __init__(self, resources: Resources, authorization: Authorization) -> None:
+    def __init__(self, resources: ResourceRegistry, authorization: AuthorizerChain) -> None:
         self._resources = resources
         self._authorization = authorization
 
-    async def validate(self, attributes: Attributes) -> None:
-        if attributes.operation not in (Operation.CREATE, Operation.UPDATE) or attributes.is_for(
-            "", "pods", "status"
-        ):
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation not in (
+            AdmissionOperation.CREATE,
+            AdmissionOperation.UPDATE,
+        ) or attributes.is_resource("", "pods", "status"):
             return
         owners, before = meta.owner_references(attributes.obj or {}), meta.owner_references(attributes.old or {})
         if owners == before:
             return
-        if attributes.operation is Operation.UPDATE:
+        if attributes.operation is AdmissionOperation.UPDATE:
             kind = attributes.kind
             own = (kind.group, kind.plural, attributes.subresource)
             what = "an ownerRef on a resource you can't delete"
@@ -40,12 +45,12 @@ class OwnerReferences(Plugin):
             if owner.get("blockOwnerDeletion") and owner.get("uid") not in held:
                 self._check_blocking(attributes, owner)
 
-    def _check_blocking(self, attributes: Attributes, owner: JsonObject) -> None:
+    def _check_blocking(self, attributes: AdmissionAttributes, owner: JsonObject) -> None:
         api_version, kind = str(owner.get("apiVersion") or ""), str(owner.get("kind") or "")
         group, _, version = api_version.rpartition("/")
         found = self._resources.by_kind(group, version, kind)
         if found is None:
-            raise attributes.forbidden(
+            raise attributes.forbidden_error(
                 "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion "
                 f'{api_version} Kind {kind}: no matches for kind "{kind}" in version "{api_version}"'
             )
@@ -56,13 +61,13 @@ class OwnerReferences(Plugin):
 
     def _check(
         self,
-        attributes: Attributes,
+        attributes: AdmissionAttributes,
         verb: str,
         resource: tuple[str, str, str],
         namespace: str,
         name: str,
         what: str,
     ) -> None:
-        decision = self._authorization.decide(Action(attributes.user, verb, *resource, namespace, name))
+        decision = self._authorization.authorize(AuthzAttributes(attributes.user, verb, *resource, namespace, name))
         if not decision.allowed:
-            raise attributes.forbidden(f"cannot set {what}: {decision.reason}, <nil>")
+            raise attributes.forbidden_error(f"cannot set {what}: {decision.reason}, <nil>")

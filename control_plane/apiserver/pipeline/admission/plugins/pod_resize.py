@@ -7,28 +7,32 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources as amounts
 
 OS_LABEL: Final = "kubernetes.io/os"
-NODE_CAPACITY: Final = "NodeCapacity"
+NODE_CAPACITY_CAUSE: Final = "NodeCapacity"
 """The status cause from which clients such as the VPA learn that retrying will not help."""
-UNSUPPORTED_PLATFORM: Final = "UnsupportedPlatform"
+UNSUPPORTED_PLATFORM_CAUSE: Final = "UnsupportedPlatform"
 
 
-class PodResizeValidator(Plugin):
+class PodResizeValidator(AdmissionPlugin):
     name = "PodResizeValidator"
-    about = frozenset({("", "pods")})
+    handled_resources = frozenset({("", "pods")})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._nodes = resources.require("", "nodes").cache
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Reject a resize with ApiError 403 if the pod's node is missing, too small or not running Linux."""
-        if attributes.operation is not Operation.UPDATE or not attributes.is_for("", "pods", "resize"):
+        if attributes.operation is not AdmissionOperation.UPDATE or not attributes.is_resource("", "pods", "resize"):
             return
         pod, old = attributes.obj or {}, attributes.old or {}
         node_name = str(meta.spec(pod).get("nodeName") or "")
@@ -36,18 +40,20 @@ class PodResizeValidator(Plugin):
             return
         entry = self._nodes.get(node_name)
         if entry is None:
-            raise _refusal(attributes, f'node "{node_name}" not found', "")
-        lack = _lack(pod, entry.obj)
+            raise _forbidden_error(attributes, f'node "{node_name}" not found', "")
+        lack = _describe_shortfall(pod, entry.obj)
         if lack:
-            raise _refusal(attributes, f"Node didn't have enough allocatable resources: {lack}", NODE_CAPACITY)
+            raise _forbidden_error(
+                attributes, f"Node didn't have enough allocatable resources: {lack}", NODE_CAPACITY_CAUSE
+            )
         system = meta.labels(entry.obj).get(OS_LABEL, "")
         if system != "linux":
             detail = f'pod resize is only supported on linux nodes, node "{node_name}" is "{system}"'
-            raise _refusal(attributes, detail, UNSUPPORTED_PLATFORM)
+            raise _forbidden_error(attributes, detail, UNSUPPORTED_PLATFORM_CAUSE)
 
 
-def _lack(pod: JsonObject, node: JsonObject) -> str:
-    wanted, there = amounts.spec_requests(pod), amounts.allocatable(node)
+def _describe_shortfall(pod: JsonObject, node: JsonObject) -> str:
+    wanted, there = amounts.spec_requests(pod), amounts.node_allocatable(node)
     return "; ".join(
         f"{name}, requested: {wanted[name]}, allocatable: {there.get(name, 0)}"
         for name in (amounts.CPU, amounts.MEMORY)
@@ -55,7 +61,7 @@ def _lack(pod: JsonObject, node: JsonObject) -> str:
     )
 
 
-def _refusal(attributes: Attributes, detail: str, cause: str) -> errors.ApiError:
+def _forbidden_error(attributes: AdmissionAttributes, detail: str, cause: str) -> errors.ApiError:
     error = errors.forbidden("", "pods", attributes.request.name, detail)
     if cause:
         error.status["details"].setdefault("causes", []).append({"reason": cause})

@@ -7,28 +7,32 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta
 
-LABELS: Final = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
+TOPOLOGY_LABELS: Final = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 
-class PodTopologyLabels(Plugin):
+class PodTopologyLabels(AdmissionPlugin):
     name = "PodTopologyLabels"
-    about = frozenset({("", "pods")})
+    handled_resources = frozenset({("", "pods")})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._nodes = resources.require("", "nodes").cache
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Label a pod that is created with a nodeName, or a Binding, whose labels are then copied to the pod."""
         obj = attributes.obj
-        if obj is None or attributes.operation is not Operation.CREATE:
+        if obj is None or attributes.operation is not AdmissionOperation.CREATE:
             return
-        if attributes.is_for("", "pods"):
+        if attributes.is_resource("", "pods"):
             node = meta.spec(obj).get("nodeName")
-        elif attributes.is_for("", "pods", "binding"):
+        elif attributes.is_resource("", "pods", "binding"):
             node = obj["target"]["name"]
         else:
             return
@@ -36,6 +40,6 @@ class PodTopologyLabels(Plugin):
         if entry is None:
             return
         given = meta.labels(entry.obj)
-        copied = {label: given[label] for label in LABELS if label in given}
+        copied = {label: given[label] for label in TOPOLOGY_LABELS if label in given}
         if copied:
             obj["metadata"]["labels"] = meta.labels(obj) | copied

@@ -5,36 +5,40 @@ Upstream: plugin/pkg/admission/priority.
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.kinds.policy.priority_class import SYSTEM_CLASSES
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.kinds.policy.priority_class import SYSTEM_CLASS_PRIORITIES
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-PREEMPT = "PreemptLowerPriority"
+DEFAULT_PREEMPTION_POLICY = "PreemptLowerPriority"
 
 
-class PriorityAdmission(Plugin):
+class PriorityAdmission(AdmissionPlugin):
     name = "Priority"
-    about = frozenset({("", "pods"), ("scheduling.k8s.io", "priorityclasses")})
+    handled_resources = frozenset({("", "pods"), ("scheduling.k8s.io", "priorityclasses")})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._classes = resources.require("scheduling.k8s.io", "priorityclasses").cache
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if not attributes.is_for("", "pods"):
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj
         if pod is None:
             return
         spec = pod["spec"]
-        if attributes.operation is Operation.UPDATE:
+        if attributes.operation is AdmissionOperation.UPDATE:
             old = (attributes.old or {}).get("spec") or {}
             for key in ("priority", "preemptionPolicy"):
                 if spec.get(key) is None and old.get(key) is not None:
                     spec[key] = old[key]
             return
-        if attributes.operation is not Operation.CREATE:
+        if attributes.operation is not AdmissionOperation.CREATE:
             return
         found = self._class_of(pod)
         value = int(found.get("value", 0)) if found else 0
@@ -45,7 +49,7 @@ class PriorityAdmission(Plugin):
             )
             raise errors.forbidden("", "pods", meta.name(pod), detail)
         spec["priority"] = value
-        policy = (found or {}).get("preemptionPolicy") or PREEMPT
+        policy = (found or {}).get("preemptionPolicy") or DEFAULT_PREEMPTION_POLICY
         if spec.get("preemptionPolicy") not in (None, policy):
             detail = (
                 f"the string value of PreemptionPolicy ({spec['preemptionPolicy']}) must not be provided in pod "
@@ -68,10 +72,10 @@ class PriorityAdmission(Plugin):
             raise errors.forbidden("", "pods", meta.name(pod), detail)
         return entry.obj
 
-    async def validate(self, attributes: Attributes) -> None:
-        if not attributes.is_for("scheduling.k8s.io", "priorityclasses"):
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        if not attributes.is_resource("scheduling.k8s.io", "priorityclasses"):
             return
-        if attributes.operation is Operation.DELETE and attributes.request.name in SYSTEM_CLASSES:
+        if attributes.operation is AdmissionOperation.DELETE and attributes.request.name in SYSTEM_CLASS_PRIORITIES:
             detail = "this is a system priority class and cannot be deleted"
             raise errors.forbidden("scheduling.k8s.io", "priorityclasses", attributes.request.name, detail)
         if attributes.obj is None:

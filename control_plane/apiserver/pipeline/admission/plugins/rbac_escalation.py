@@ -8,11 +8,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.access.auth.policy_rules import covers
-from argosy.control_plane.apiserver.access.auth.rbac import EVERYTHING, GROUP, MASTERS, Rbac
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Plugin
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.auth.policy_rules import uncovered_rules
+from argosy.control_plane.apiserver.access.auth.rbac import (
+    ALLOW_ALL_RULES,
+    MASTERS_GROUP,
+    RBAC_API_GROUP,
+    RbacAuthorizer,
+)
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
@@ -20,75 +25,75 @@ _ROLES: Final = ("roles", "clusterroles")
 _BINDINGS: Final = ("rolebindings", "clusterrolebindings")
 
 
-class EscalationCheck(Plugin):
+class RbacEscalationAdmission(AdmissionPlugin):
     """The plugin that requires the granted permissions, or `escalate` or `bind`, to change a role or binding.
 
     Label changes are checked too, because labels determine which ClusterRoles aggregate a role's rules.
     """
 
     name = "RBACEscalation"
-    about = frozenset((GROUP, plural) for plural in (*_ROLES, *_BINDINGS))
+    handled_resources = frozenset((RBAC_API_GROUP, plural) for plural in (*_ROLES, *_BINDINGS))
 
-    def __init__(self, rbac: Rbac, authorization: Authorization) -> None:
+    def __init__(self, rbac: RbacAuthorizer, authorization: AuthorizerChain) -> None:
         self._rbac = rbac
         self._authorization = authorization
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         kind = attributes.kind
-        if kind.group != GROUP or attributes.obj is None or MASTERS in attributes.user.groups:
+        if kind.group != RBAC_API_GROUP or attributes.obj is None or MASTERS_GROUP in attributes.user.groups:
             return
-        if attributes.old is not None and _matters(attributes.obj) == _matters(attributes.old):
+        if attributes.old is not None and _without_gc_fields(attributes.obj) == _without_gc_fields(attributes.old):
             return
         if kind.plural in _ROLES:
             self._role(attributes)
         elif kind.plural in _BINDINGS:
             self._binding(attributes)
 
-    def _role(self, attributes: Attributes) -> None:
+    def _role(self, attributes: AdmissionAttributes) -> None:
         obj, old = attributes.obj or {}, attributes.old or {}
-        if self._may(attributes, "escalate", attributes.kind.plural, attributes.request.name):
+        if self._is_allowed(attributes, "escalate", attributes.kind.plural, attributes.request.name):
             return
         self._check(attributes, obj.get("rules") or ())
         # An aggregationRule can collect any permission, and it keeps a role from being narrowed.
-        if (obj.get("aggregationRule") or old.get("aggregationRule")) and self._missing(attributes, EVERYTHING):
-            raise attributes.forbidden("must have cluster-admin privileges to use the aggregationRule")
+        if (obj.get("aggregationRule") or old.get("aggregationRule")) and self._missing(attributes, ALLOW_ALL_RULES):
+            raise attributes.forbidden_error("must have cluster-admin privileges to use the aggregationRule")
 
-    def _binding(self, attributes: Attributes) -> None:
+    def _binding(self, attributes: AdmissionAttributes) -> None:
         reference = (attributes.obj or {}).get("roleRef") or {}
         kind, name = str(reference.get("kind", "")), str(reference.get("name", ""))
         plural = "clusterroles" if kind == "ClusterRole" else "roles"
-        if self._may(attributes, "bind", plural, name):
+        if self._is_allowed(attributes, "bind", plural, name):
             return
         rules = self._rbac.role_rules(kind, attributes.namespace, name)
         if rules is None:
-            raise errors.not_found(GROUP, plural, name)
+            raise errors.not_found(RBAC_API_GROUP, plural, name)
         self._check(attributes, rules)
 
-    def _may(self, attributes: Attributes, verb: str, plural: str, name: str) -> bool:
-        action = Action(attributes.user, verb, GROUP, plural, "", attributes.namespace, name)
-        return self._authorization.decide(action).allowed
+    def _is_allowed(self, attributes: AdmissionAttributes, verb: str, plural: str, name: str) -> bool:
+        action = AuthzAttributes(attributes.user, verb, RBAC_API_GROUP, plural, "", attributes.namespace, name)
+        return self._authorization.authorize(action).allowed
 
-    def _missing(self, attributes: Attributes, rules: Sequence[JsonObject]) -> list[JsonObject]:
-        return covers(self._rbac.rules_for(attributes.user, attributes.namespace), rules)
+    def _missing(self, attributes: AdmissionAttributes, rules: Sequence[JsonObject]) -> list[JsonObject]:
+        return uncovered_rules(self._rbac.rules_for(attributes.user, attributes.namespace), rules)
 
-    def _check(self, attributes: Attributes, rules: Sequence[JsonObject]) -> None:
+    def _check(self, attributes: AdmissionAttributes, rules: Sequence[JsonObject]) -> None:
         missing = self._missing(attributes, rules)
         if missing:
             user = attributes.user
             shown = "\n".join(_compact(missing))
-            raise attributes.forbidden(
+            raise attributes.forbidden_error(
                 f'user "{user.name}" (groups={_go_list(user.groups)}) is attempting to grant RBAC permissions not '
                 f"currently held:\n{shown}"
             )
 
 
-_COLLECTION: Final = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
+_GC_FIELDS: Final = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
 """Metadata fields whose changes need no escalation check: those that the garbage collector or any write changes."""
 
 
-def _matters(obj: JsonObject) -> JsonObject:
+def _without_gc_fields(obj: JsonObject) -> JsonObject:
     """Return a role or binding without the fields that any writer may change (`IsOnlyMutatingGCFields`)."""
-    metadata = {key: value for key, value in meta.metadata(obj).items() if value and key not in _COLLECTION}
+    metadata = {key: value for key, value in meta.metadata(obj).items() if value and key not in _GC_FIELDS}
     return {**{key: value for key, value in obj.items() if value}, "metadata": metadata}
 
 

@@ -13,50 +13,56 @@ from collections import OrderedDict
 from collections.abc import Iterable
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.control_plane.apiserver.state.storage.store import Changed, Store
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage, RevisionConflict
 from argosy.host import Clock
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import quota as quotas
-from argosy.scheduling.devices.quota_usage import Lookups
+from argosy.scheduling.devices.quota_usage import ObjectLookups
 from argosy.scheduling.quota import Usage
 
 MAX_ATTEMPTS: Final = 64
-REMEMBERED: Final = 1000
-ON_UPDATE: Final = (("services", ""), ("persistentvolumeclaims", ""), ("pods", "resize"))
+MAX_TRACKED_QUOTAS: Final = 1000
+CHARGED_ON_UPDATE: Final = (("services", ""), ("persistentvolumeclaims", ""), ("pods", "resize"))
 """The core resources and subresources whose updates can increase usage."""
 
 
-class ResourceQuotaAdmission(Plugin):
+class ResourceQuotaAdmission(AdmissionPlugin):
     name = "ResourceQuota"
 
-    def __init__(self, resources: Resources, store: Store, clock: Clock) -> None:
+    def __init__(self, resources: ResourceRegistry, store: EtcdStorage, clock: Clock) -> None:
         self._quotas = resources.require("", "resourcequotas")
-        self.configured_by = self._quotas.cache.entries()
+        self.config_objects = self._quotas.cache.entries()
         self._lookups = _lookups(resources)
         self._store = store
         self._clock = clock
         self._locks: OrderedDict[str, asyncio.Lock] = OrderedDict()
-        self._written: OrderedDict[str, Entry] = OrderedDict()
+        self._written: OrderedDict[str, CacheEntry] = OrderedDict()
         """This server's recent quota writes, which the cache may not reflect yet."""
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Check and charge the quotas. Raises ApiError 403 if one is exceeded, or 409 after too many conflicts."""
-        if not attributes.kind.namespaced or attributes.kind.virtual or not _concerns(attributes):
+        if not attributes.kind.namespaced or attributes.kind.virtual or not _affects_quota(attributes):
             return
         entries = self._quotas.cache.select(attributes.namespace)
-        charged = self._charged(attributes, entries) if entries else []
+        charged = self._usage_deltas(attributes, entries) if entries else []
         for entry, delta in charged:
             self._check(attributes, entry.obj, delta)
         for entry, delta in charged:
             if wanted := {name: amount for name, amount in delta.items() if amount.nano > 0}:
                 await self._charge(attributes, entry, wanted)
 
-    def _charged(self, attributes: Attributes, entries: Iterable[Entry]) -> list[tuple[Entry, Usage]]:
+    def _usage_deltas(
+        self, attributes: AdmissionAttributes, entries: Iterable[CacheEntry]
+    ) -> list[tuple[CacheEntry, Usage]]:
         """Return the quotas that track the object, each with the change in the usage that it tracks.
 
         If the object newly matches a quota's scopes, its entire usage counts.
@@ -64,130 +70,140 @@ class ResourceQuotaAdmission(Plugin):
         group, plural, now_s = attributes.kind.group, attributes.kind.plural, self._clock.now()
         obj, old = attributes.obj, attributes.old
         assert obj is not None
-        usage = more = quotas.usage_of(group, plural, obj, now_s, self._lookups)
+        usage = more = quotas.object_usage(group, plural, obj, now_s, self._lookups)
         if old is not None:
-            before = quotas.usage_of(group, plural, old, now_s)
+            before = quotas.object_usage(group, plural, old, now_s)
             more = {name: value - before.get(name, quotas.ZERO) for name, value in usage.items()}
-        found: list[tuple[Entry, Usage]] = []
+        found: list[tuple[CacheEntry, Usage]] = []
         for entry in entries:
             names = _quota_keys(entry.obj, group, plural)
-            if names and quotas.covers(entry.obj, group, plural, obj):
-                stays = old is not None and quotas.covers(entry.obj, group, plural, old)
+            if names and quotas.matches_scopes(entry.obj, group, plural, obj):
+                stays = old is not None and quotas.matches_scopes(entry.obj, group, plural, old)
                 delta = more if stays else usage
                 found.append((entry, {name: delta[name] for name in names if name in delta}))
         return found
 
-    def _check(self, attributes: Attributes, quota: JsonObject, delta: Usage) -> None:
+    def _check(self, attributes: AdmissionAttributes, quota: JsonObject, delta: Usage) -> None:
         """Check the request against a cached quota without writing. Raises ApiError 403 if it is rejected."""
         group, plural, obj = attributes.kind.group, attributes.kind.plural, attributes.obj
         assert obj is not None
         names = _quota_keys(quota, group, plural)
-        if not group and plural == "pods" and (complaint := quotas.unsaid(obj, names)):
-            raise _refusal(attributes, f"failed quota: {meta.name(quota)}: {complaint}")
+        if not group and plural == "pods" and (complaint := quotas.missing_resources_message(obj, names)):
+            raise _forbidden_error(attributes, f"failed quota: {meta.name(quota)}: {complaint}")
         used = meta.status(quota).get("used") or {}
         unknown = [name for name in names if name not in used]
         if unknown:
             listed = ",".join(sorted(names))
-            raise _refusal(attributes, f"status unknown for quota: {meta.name(quota)}, resources: {listed}")
-        self._judge(attributes, quota, delta)
+            raise _forbidden_error(attributes, f"status unknown for quota: {meta.name(quota)}, resources: {listed}")
+        self._usage_after_charge(attributes, quota, delta)
 
-    def _judge(self, attributes: Attributes, quota: JsonObject, delta: Usage) -> Usage:
+    def _usage_after_charge(self, attributes: AdmissionAttributes, quota: JsonObject, delta: Usage) -> Usage:
         """Return the usage after the charge. Raises ApiError 403 if that exceeds the quota.
 
         Status updates are never rejected, because they report what has already happened.
         """
-        new, exceeded = quotas.charge(quota, delta)
+        new, exceeded = quotas.add_usage(quota, delta)
         if exceeded and attributes.subresource != "status":
-            asked, used, limited = (
+            requested, used, limited = (
                 quotas.format_amounts({name: values[index] for name, values in exceeded.items()})
                 for index in range(3)
             )
-            detail = f"exceeded quota: {meta.name(quota)}, requested: {asked}, used: {used}, limited: {limited}"
-            raise _refusal(attributes, detail)
+            detail = f"exceeded quota: {meta.name(quota)}, requested: {requested}, used: {used}, limited: {limited}"
+            raise _forbidden_error(attributes, detail)
         return new
 
-    async def _charge(self, attributes: Attributes, entry: Entry, delta: Usage) -> None:
+    async def _charge(self, attributes: AdmissionAttributes, entry: CacheEntry, delta: Usage) -> None:
         """Write the new usage to the quota's status, retrying on conflicts with the latest version.
 
         Raises ApiError 403 if the quota is now exceeded, or 409 after MAX_ATTEMPTS conflicts.
         """
-        short = entry.key
-        async with self._lock(short):
-            latest = self._written.get(short)
-            current: Entry | None = latest if latest is not None and latest.revision > entry.revision else entry
+        quota_key = entry.key
+        async with self._lock(quota_key):
+            latest = self._written.get(quota_key)
+            current: CacheEntry | None = latest if latest is not None and latest.revision > entry.revision else entry
             for _ in range(MAX_ATTEMPTS):
                 if current is None:
                     # The quota was deleted in the meantime.
                     return
-                used = self._judge(attributes, current.obj, delta)
+                used = self._usage_after_charge(attributes, current.obj, delta)
                 if attributes.is_dry_run:
                     return
                 try:
                     self._remember(await self._write(current, used))
                     return
-                except Changed as changed:
+                except RevisionConflict as changed:
                     found = changed.current
-                    current = None if found is None else Entry.stored(short, found.value, found.revision)
+                    current = (
+                        None if found is None else CacheEntry.from_etcd_value(quota_key, found.value, found.revision)
+                    )
         raise errors.conflict("", "resourcequotas", meta.name(entry.obj))
 
-    async def _write(self, entry: Entry, used: Usage) -> Entry:
-        """Store the usage in the quota's status. Raises Changed if the quota was modified after `entry` was read."""
+    async def _write(self, entry: CacheEntry, used: Usage) -> CacheEntry:
+        """Store the usage in the quota's status. Raises RevisionConflict if the quota was modified after `entry` was
+        read.
+        """
         old = entry.obj
         listed = {**(meta.status(old).get("used") or {}), **{name: str(value) for name, value in used.items()}}
         metadata = {key: value for key, value in old["metadata"].items() if key != "resourceVersion"}
         new = {**old, "metadata": metadata, "status": {**meta.status(old), "used": listed}}
         value = codec.encode(new)
         revision = await self._store.replace(self._quotas.cache.prefix + entry.key, value, entry.revision)
-        return Entry.stored(entry.key, value, revision)
+        return CacheEntry.from_etcd_value(entry.key, value, revision)
 
-    def _remember(self, entry: Entry) -> None:
+    def _remember(self, entry: CacheEntry) -> None:
         self._written[entry.key] = entry
         self._written.move_to_end(entry.key)
-        if len(self._written) > REMEMBERED:
+        if len(self._written) > MAX_TRACKED_QUOTAS:
             self._written.popitem(last=False)
 
-    def _lock(self, short: str) -> asyncio.Lock:
+    def _lock(self, quota_key: str) -> asyncio.Lock:
         """Return the lock that serializes this process's writes to a quota, which would otherwise conflict."""
-        lock = self._locks.setdefault(short, asyncio.Lock())
-        self._locks.move_to_end(short)
-        if len(self._locks) > REMEMBERED:
+        lock = self._locks.setdefault(quota_key, asyncio.Lock())
+        self._locks.move_to_end(quota_key)
+        if len(self._locks) > MAX_TRACKED_QUOTAS:
             oldest, held = next(iter(self._locks.items()))
             if not held.locked():
                 del self._locks[oldest]
         return lock
 
 
-def _lookups(resources: Resources) -> Lookups:
+def _lookups(resources: ResourceRegistry) -> ObjectLookups:
     def cached(group: str, plural: str, key: str) -> JsonObject | None:
         entry = resources.require(group, plural).cache.get(key)
         return None if entry is None else entry.obj
 
-    return Lookups(
+    return ObjectLookups(
         functools.partial(cached, "resource.k8s.io", "deviceclasses"),
         functools.partial(cached, "", "pods"),
-        lambda pod: (each.obj for each in resources.require(*quotas.DEVICE_CLAIMS).cache.select(meta.namespace(pod))),
+        lambda pod: (
+            each.obj for each in resources.require(*quotas.RESOURCE_CLAIMS_RESOURCE).cache.select(meta.namespace(pod))
+        ),
     )
 
 
-def _concerns(attributes: Attributes) -> bool:
+def _affects_quota(attributes: AdmissionAttributes) -> bool:
     """Return whether the request can increase the object's usage or change which quotas track it."""
     kind, obj, old = attributes.kind, attributes.obj, attributes.old
     if obj is None:
         return False
-    if attributes.operation is Operation.CREATE:
+    if attributes.operation is AdmissionOperation.CREATE:
         return not attributes.subresource
-    if attributes.operation is not Operation.UPDATE or kind.group:
+    if attributes.operation is not AdmissionOperation.UPDATE or kind.group:
         return False
-    if (kind.plural, attributes.subresource) in ON_UPDATE:
+    if (kind.plural, attributes.subresource) in CHARGED_ON_UPDATE:
         return True
-    return attributes.subresource in ("", "status") and old is not None and quotas.moves(kind.kind, old, obj)
+    return (
+        attributes.subresource in ("", "status")
+        and old is not None
+        and quotas.update_affects_quota(kind.kind, old, obj)
+    )
 
 
 def _quota_keys(quota: JsonObject, group: str, plural: str) -> list[str]:
     """Return the names in a quota's `status.hard` that track the given resource."""
-    return [name for name in meta.status(quota).get("hard") or () if quotas.is_tracked(name, group, plural)]
+    return [name for name in meta.status(quota).get("hard") or () if quotas.counts_toward_quota(name, group, plural)]
 
 
-def _refusal(attributes: Attributes, detail: str) -> errors.ApiError:
-    served = attributes.request.served
+def _forbidden_error(attributes: AdmissionAttributes, detail: str) -> errors.ApiError:
+    served = attributes.request.resource
     return errors.forbidden(served.group, served.plural, meta.name(attributes.obj or {}), detail)

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
 
-class RuntimeClassAdmission(Plugin):
+class RuntimeClassAdmission(AdmissionPlugin):
     name = "RuntimeClass"
-    about = frozenset({("", "pods")})
+    handled_resources = frozenset({("", "pods")})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._classes = resources.require("node.k8s.io", "runtimeclasses").cache
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or not attributes.is_for("", "pods"):
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj
         assert pod is not None

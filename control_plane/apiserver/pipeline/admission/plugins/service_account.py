@@ -9,37 +9,41 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Sequence
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.state.storage.store import Store
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types import offload
 from argosy.host import Rng
-from argosy.kinds.pod.api_references import references
+from argosy.kinds.pod.api_references import get_referenced_names
 from argosy.objects import errors, generate, meta
-from argosy.objects.booleans import TRUE
+from argosy.objects.booleans import TRUE_STRINGS
 from argosy.objects.types import JsonObject
 
-MOUNT_PATH: Final = "/var/run/secrets/kubernetes.io/serviceaccount"
-VOLUME_PREFIX: Final = "kube-api-access-"
-TOKEN_S: Final = 3607
+TOKEN_MOUNT_PATH: Final = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105
+TOKEN_VOLUME_PREFIX: Final = "kube-api-access-"  # noqa: S105
+TOKEN_EXPIRATION_S: Final = 3607
 """One hour and 7 s. Upstream uses this odd value to distinguish injected tokens from users' one-hour tokens."""
-DEFAULT: Final = "default"
-MOUNTABLE_ONLY: Final = "kubernetes.io/enforce-mountable-secrets"
+DEFAULT_SERVICE_ACCOUNT: Final = "default"
+ENFORCE_MOUNTABLE_ANNOTATION: Final = "kubernetes.io/enforce-mountable-secrets"
 """The annotation that restricts a ServiceAccount's pods to the Secrets that the account lists."""
 
 
-class ServiceAccountAdmission(Plugin):
+class ServiceAccountAdmission(AdmissionPlugin):
     name = "ServiceAccount"
-    about = frozenset({("", "pods")})
+    handled_resources = frozenset({("", "pods")})
 
-    def __init__(self, resources: Resources, store: Store, rng: Rng) -> None:
+    def __init__(self, resources: ResourceRegistry, store: EtcdStorage, rng: Rng) -> None:
         self._accounts = resources.require("", "serviceaccounts")
         self._store = store
         self._rng = rng
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or not attributes.is_for("", "pods"):
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj
         assert pod is not None
@@ -47,7 +51,7 @@ class ServiceAccountAdmission(Plugin):
         if meta.is_mirror(pod):
             return
         legacy = spec.pop("serviceAccount", None)
-        name = spec.get("serviceAccountName") or legacy or DEFAULT
+        name = spec.get("serviceAccountName") or legacy or DEFAULT_SERVICE_ACCOUNT
         spec["serviceAccountName"] = spec["serviceAccount"] = name
         account = await self._find(attributes.namespace, name)
         if account is None:
@@ -58,58 +62,60 @@ class ServiceAccountAdmission(Plugin):
         if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):
             spec["imagePullSecrets"] = meta.copy(account["imagePullSecrets"])
         if _automounts(spec, account):
-            await offload.run(attributes.request.size, lambda: self._mount(spec))
+            await offload.run_offloaded(attributes.request.size_bytes, lambda: self._mount(spec))
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Enforce the ServiceAccount's list of mountable Secrets, if enabled, and the limits on mirror pods."""
         pod = attributes.obj or {}
-        creates = attributes.operation is Operation.CREATE and attributes.is_for("", "pods")
-        if not creates and not attributes.is_for("", "pods", "ephemeralcontainers"):
+        creates = attributes.operation is AdmissionOperation.CREATE and attributes.is_resource("", "pods")
+        if not creates and not attributes.is_resource("", "pods", "ephemeralcontainers"):
             return
         if meta.is_mirror(pod):
             self._check_mirror(attributes, pod)
             return
-        account = await self._find(attributes.namespace, str(meta.spec(pod).get("serviceAccountName") or DEFAULT))
-        if account is None or meta.annotations(account).get(MOUNTABLE_ONLY) not in TRUE:
+        account = await self._find(
+            attributes.namespace, str(meta.spec(pod).get("serviceAccountName") or DEFAULT_SERVICE_ACCOUNT)
+        )
+        if account is None or meta.annotations(account).get(ENFORCE_MOUNTABLE_ANNOTATION) not in TRUE_STRINGS:
             return
-        fault = next(_beyond(account, meta.spec(pod), creates), "")
+        fault = next(_unlisted_secret_errors(account, meta.spec(pod), creates), "")
         if fault:
-            raise attributes.forbidden(fault)
+            raise attributes.forbidden_error(fault)
 
-    def _check_mirror(self, attributes: Attributes, pod: JsonObject) -> None:
+    def _check_mirror(self, attributes: AdmissionAttributes, pod: JsonObject) -> None:
         """Reject a mirror pod that references a ServiceAccount or Secrets, since it runs without an account."""
         if meta.spec(pod).get("serviceAccountName"):
-            raise attributes.forbidden("a mirror pod may not reference service accounts")
-        if any(references(pod, "secrets")):
-            raise attributes.forbidden("a mirror pod may not reference secrets")
+            raise attributes.forbidden_error("a mirror pod may not reference service accounts")
+        if any(get_referenced_names(pod, "secrets")):
+            raise attributes.forbidden_error("a mirror pod may not reference secrets")
 
     async def _find(self, namespace: str, name: str) -> JsonObject | None:
         entry = self._accounts.cache.get(f"{namespace}/{name}")
         if entry is not None:
             return entry.obj
-        stored = await self._store.read(self._accounts.store_key(namespace, name))
-        return None if stored is None else Entry.stored(name, stored.value, stored.revision).obj
+        stored = await self._store.read(self._accounts.etcd_key(namespace, name))
+        return None if stored is None else CacheEntry.from_etcd_value(name, stored.value, stored.revision).obj
 
     def _mount(self, spec: JsonObject) -> None:
         containers = [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
         bare = [
             container
             for container in containers
-            if all(mount.get("mountPath") != MOUNT_PATH for mount in container.get("volumeMounts") or ())
+            if all(mount.get("mountPath") != TOKEN_MOUNT_PATH for mount in container.get("volumeMounts") or ())
         ]
         if not bare:
             return
         volumes = spec.get("volumes") or []
-        name = next((item["name"] for item in volumes if item.get("name", "").startswith(VOLUME_PREFIX)), "")
+        name = next((item["name"] for item in volumes if item.get("name", "").startswith(TOKEN_VOLUME_PREFIX)), "")
         if not name:
-            name = VOLUME_PREFIX + generate.suffix(self._rng)
+            name = TOKEN_VOLUME_PREFIX + generate.random_suffix(self._rng)
             spec["volumes"] = [*volumes, _volume(name)]
         for container in bare:
-            mount = {"name": name, "readOnly": True, "mountPath": MOUNT_PATH}
+            mount = {"name": name, "readOnly": True, "mountPath": TOKEN_MOUNT_PATH}
             container["volumeMounts"] = [*(container.get("volumeMounts") or ()), mount]
 
 
-def _beyond(account: JsonObject, spec: JsonObject, creates: bool) -> Iterator[str]:
+def _unlisted_secret_errors(account: JsonObject, spec: JsonObject, creates: bool) -> Iterator[str]:
     """Yield an error for each Secret that the pod uses but its ServiceAccount does not list.
 
     As in upstream, Secrets in projected volumes are not checked.
@@ -159,7 +165,7 @@ def _volume(name: str) -> JsonObject:
         "projected": {
             "defaultMode": 420,
             "sources": [
-                {"serviceAccountToken": {"expirationSeconds": TOKEN_S, "path": "token"}},
+                {"serviceAccountToken": {"expirationSeconds": TOKEN_EXPIRATION_S, "path": "token"}},
                 {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
                 {
                     "downwardAPI": {

@@ -8,78 +8,82 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import errors, meta, storage
 from argosy.objects.types import JsonObject
 
-CLAIMS: Final = "persistentvolumeclaims"
-VOLUMES: Final = "persistentvolumes"
-PROTECTED: Final = {
-    ("", CLAIMS): storage.PVC_PROTECTION,
-    ("", VOLUMES): storage.PV_PROTECTION,
-    ("storage.k8s.io", "volumeattributesclasses"): storage.VAC_PROTECTION,
+PVC_RESOURCE: Final = "persistentvolumeclaims"
+PV_RESOURCE: Final = "persistentvolumes"
+PROTECTION_FINALIZERS: Final = {
+    ("", PVC_RESOURCE): storage.PVC_PROTECTION_FINALIZER,
+    ("", PV_RESOURCE): storage.PV_PROTECTION_FINALIZER,
+    ("storage.k8s.io", "volumeattributesclasses"): storage.VAC_PROTECTION_FINALIZER,
 }
-NOT_RESIZABLE: Final = (
+NOT_RESIZABLE_MESSAGE: Final = (
     "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
 )
 
 
-class DefaultStorageClass(Plugin):
+class DefaultStorageClass(AdmissionPlugin):
     name = "DefaultStorageClass"
-    about = frozenset({("", CLAIMS)})
+    handled_resources = frozenset({("", PVC_RESOURCE)})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._classes = resources.require("storage.k8s.io", "storageclasses").cache
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or not attributes.is_for("", CLAIMS):
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", PVC_RESOURCE):
             return
         claim = attributes.obj
         assert claim is not None
-        if storage.claim_class_or_none(claim) is not None:
+        if storage.pvc_class_name_or_none(claim) is not None:
             return
         found = storage.default_class(entry.obj for entry in self._classes.select(""))
         if found is not None:
             claim.setdefault("spec", {})["storageClassName"] = meta.name(found)
 
 
-class StorageProtection(Plugin):
+class StorageObjectInUseProtection(AdmissionPlugin):
     name = "StorageObjectInUseProtection"
-    about = frozenset(PROTECTED)
+    handled_resources = frozenset(PROTECTION_FINALIZERS)
 
-    async def mutate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.CREATE or attributes.obj is None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.CREATE or attributes.obj is None:
             return
-        for resource, finalizer in PROTECTED.items():
-            if attributes.is_for(*resource):
+        for resource, finalizer in PROTECTION_FINALIZERS.items():
+            if attributes.is_resource(*resource):
                 held = meta.finalizers(attributes.obj)
                 if finalizer not in held:
                     attributes.obj["metadata"]["finalizers"] = [*held, finalizer]
 
 
-class ClaimResize(Plugin):
+class PvcResizeAdmission(AdmissionPlugin):
     name = "PersistentVolumeClaimResize"
-    about = frozenset({("", CLAIMS)})
+    handled_resources = frozenset({("", PVC_RESOURCE)})
 
-    def __init__(self, resources: Resources) -> None:
+    def __init__(self, resources: ResourceRegistry) -> None:
         self._classes = resources.require("storage.k8s.io", "storageclasses").cache
 
-    async def validate(self, attributes: Attributes) -> None:
-        if attributes.operation is not Operation.UPDATE or not attributes.is_for("", CLAIMS):
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.operation is not AdmissionOperation.UPDATE or not attributes.is_resource("", PVC_RESOURCE):
             return
         new, old = attributes.obj or {}, attributes.old or {}
-        if storage.claim_bytes(new) <= storage.claim_bytes(old):
+        if storage.pvc_requested_bytes(new) <= storage.pvc_requested_bytes(old):
             return
         detail = ""
         if meta.status(old).get("phase") != "Bound":
             detail = "Only bound persistent volume claims can be expanded"
-        elif not self._grows(old):
-            detail = NOT_RESIZABLE
+        elif not self._allows_expansion(old):
+            detail = NOT_RESIZABLE_MESSAGE
         if detail:
-            raise errors.forbidden("", CLAIMS, attributes.request.name, detail)
+            raise errors.forbidden("", PVC_RESOURCE, attributes.request.name, detail)
 
-    def _grows(self, claim: JsonObject) -> bool:
-        name = storage.claim_class(claim)
+    def _allows_expansion(self, claim: JsonObject) -> bool:
+        name = storage.pvc_class_name(claim)
         found = self._classes.get(name) if name else None
         return found is not None and bool(found.obj.get("allowVolumeExpansion"))

@@ -8,24 +8,24 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.baseline import (
-    OWN_USERS_SINCE,
-    PROFILES,
-    added_capabilities,
-    seccomp_types,
+    ALLOWED_PROFILE_TYPES,
+    USER_NAMESPACE_SINCE_MINOR,
+    check_seccomp_profile_types,
+    forbidden_capabilities,
 )
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.pod import (
-    Breach,
-    Candidate,
-    context,
-    in_containers,
-    in_contexts,
-    pluralise,
-    quote,
-    using,
+    PodToCheck,
+    Violation,
+    find_in_containers,
+    find_in_security_contexts,
+    format_uses_phrase,
+    join_quoted,
+    noun_with_names,
+    security_context,
 )
 from argosy.objects.types import JsonObject
 
-VOLUMES: Final = frozenset(
+ALLOWED_VOLUME_TYPES: Final = frozenset(
     {
         "configMap",
         "csi",
@@ -38,88 +38,91 @@ VOLUMES: Final = frozenset(
         "secret",
     }
 )
-WINDOWS_SINCE: Final = 25
+WINDOWS_EXEMPT_SINCE_MINOR: Final = 25
 """From this minor release on, Windows pods need not set Linux-only fields."""
 
 
-def _knows_no_linux(pod: Candidate) -> bool:
-    return pod.is_windows and pod.minor >= WINDOWS_SINCE
+def _is_exempt_windows_pod(pod: PodToCheck) -> bool:
+    return pod.is_windows and pod.minor_version >= WINDOWS_EXEMPT_SINCE_MINOR
 
 
-def escalation(pod: Candidate) -> Breach | None:
+def check_privilege_escalation(pod: PodToCheck) -> Violation | None:
     def faults(container: JsonObject) -> list[str]:
-        return [] if context(container).get("allowPrivilegeEscalation") is False else ["true"]
+        return [] if security_context(container).get("allowPrivilegeEscalation") is False else ["true"]
 
-    names, _ = in_containers(pod, faults)
-    if not names or _knows_no_linux(pod):
+    names, _ = find_in_containers(pod, faults)
+    if not names or _is_exempt_windows_pod(pod):
         return None
-    detail = f"{pluralise('container', names)} must set securityContext.allowPrivilegeEscalation=false"
-    return Breach("allowPrivilegeEscalation != false", detail)
+    detail = f"{noun_with_names('container', names)} must set securityContext.allowPrivilegeEscalation=false"
+    return Violation("allowPrivilegeEscalation != false", detail)
 
 
-def capabilities(pod: Candidate) -> Breach | None:
+def check_capabilities(pod: PodToCheck) -> Violation | None:
     def keeps(container: JsonObject) -> list[str]:
-        dropped = (context(container).get("capabilities") or {}).get("drop") or ()
+        dropped = (security_context(container).get("capabilities") or {}).get("drop") or ()
         return [] if "ALL" in dropped else ["ALL"]
 
-    if _knows_no_linux(pod):
+    if _is_exempt_windows_pod(pod):
         return None
     faults: list[str] = []
-    keeping, _ = in_containers(pod, keeps)
+    keeping, _ = find_in_containers(pod, keeps)
     if keeping:
-        faults.append(f'{pluralise("container", keeping)} must set securityContext.capabilities.drop=["ALL"]')
-    adding, found = in_containers(pod, lambda container: added_capabilities(container, ("NET_BIND_SERVICE",)))
+        faults.append(f'{noun_with_names("container", keeping)} must set securityContext.capabilities.drop=["ALL"]')
+    adding, found = find_in_containers(
+        pod, lambda container: forbidden_capabilities(container, ("NET_BIND_SERVICE",))
+    )
     if adding:
         faults.append(
-            f"{pluralise('container', adding)} must not include {quote(found)} in securityContext.capabilities.add"
+            f"{noun_with_names('container', adding)} must not include {join_quoted(found)} in "
+            "securityContext.capabilities.add"
         )
-    return Breach("unrestricted capabilities", "; ".join(faults)) if faults else None
+    return Violation("unrestricted capabilities", "; ".join(faults)) if faults else None
 
 
-def volumes(pod: Candidate) -> Breach | None:
+def check_volume_types(pod: PodToCheck) -> Violation | None:
     names: list[str] = []
     kinds: set[str] = set()
     for volume in pod.spec.get("volumes") or ():
         sources = {key for key, value in volume.items() if key != "name" and value is not None}
-        if not sources & VOLUMES:
+        if not sources & ALLOWED_VOLUME_TYPES:
             names.append(str(volume.get("name")))
             kinds |= sources or {"unknown"}
     if not names:
         return None
-    detail = f"{using('volume', names)} {pluralise('restricted volume type', sorted(kinds))}"
-    return Breach("restricted volume types", detail)
+    detail = f"{format_uses_phrase('volume', names)} {noun_with_names('restricted volume type', sorted(kinds))}"
+    return Violation("restricted volume types", detail)
 
 
-def non_root(pod: Candidate) -> Breach | None:
-    if pod.has_own_users and pod.minor >= OWN_USERS_SINCE:
+def check_run_as_non_root(pod: PodToCheck) -> Violation | None:
+    if pod.uses_user_namespace and pod.minor_version >= USER_NAMESPACE_SINCE_MINOR:
         return None
     reason = "runAsNonRoot != true"
-    who, _ = in_contexts(pod, lambda part: ["false"] if part.get("runAsNonRoot") is False else [])
+    who, _ = find_in_security_contexts(pod, lambda part: ["false"] if part.get("runAsNonRoot") is False else [])
     if who:
-        return Breach(reason, f"{who} must not set securityContext.runAsNonRoot=false")
-    if context(pod.spec).get("runAsNonRoot"):
+        return Violation(reason, f"{who} must not set securityContext.runAsNonRoot=false")
+    if security_context(pod.spec).get("runAsNonRoot"):
         return None
-    names, _ = in_containers(pod, lambda part: [] if context(part).get("runAsNonRoot") else ["unset"])
-    detail = f"pod or {pluralise('container', names)} must set securityContext.runAsNonRoot=true"
-    return Breach(reason, detail) if names else None
+    names, _ = find_in_containers(pod, lambda part: [] if security_context(part).get("runAsNonRoot") else ["unset"])
+    detail = f"pod or {noun_with_names('container', names)} must set securityContext.runAsNonRoot=true"
+    return Violation(reason, detail) if names else None
 
 
-def user(pod: Candidate) -> Breach | None:
-    if pod.has_own_users and pod.minor >= OWN_USERS_SINCE:
+def check_run_as_user(pod: PodToCheck) -> Violation | None:
+    if pod.uses_user_namespace and pod.minor_version >= USER_NAMESPACE_SINCE_MINOR:
         return None
-    who, _ = in_contexts(pod, lambda part: ["0"] if part.get("runAsUser") == 0 else [])
-    return Breach("runAsUser=0", f"{who} must not set runAsUser=0") if who else None
+    who, _ = find_in_security_contexts(pod, lambda part: ["0"] if part.get("runAsUser") == 0 else [])
+    return Violation("runAsUser=0", f"{who} must not set runAsUser=0") if who else None
 
 
-def seccomp(pod: Candidate) -> Breach | None:
-    if _knows_no_linux(pod):
+def check_seccomp(pod: PodToCheck) -> Violation | None:
+    if _is_exempt_windows_pod(pod):
         return None
-    breach = seccomp_types(pod)
-    if breach is not None or context(pod.spec).get("seccompProfile") is not None:
+    breach = check_seccomp_profile_types(pod)
+    if breach is not None or security_context(pod.spec).get("seccompProfile") is not None:
         return breach
-    names, _ = in_containers(pod, lambda part: [] if context(part).get("seccompProfile") else ["unset"])
+    names, _ = find_in_containers(pod, lambda part: [] if security_context(part).get("seccompProfile") else ["unset"])
     detail = (
-        f"pod or {pluralise('container', names)} must set securityContext.seccompProfile.type to "
-        f'"{PROFILES[1]}" or "{PROFILES[0]}"'
+        f"pod or {noun_with_names('container', names)} must set securityContext.seccompProfile.type to "
+        f'"{ALLOWED_PROFILE_TYPES[1]}" or "{ALLOWED_PROFILE_TYPES[0]}"'
     )
-    return Breach("seccompProfile", detail) if names else None
+    return Violation("seccompProfile", detail) if names else None

@@ -7,65 +7,72 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.cel.budget import BudgetExhausted, size
+from argosy.cel.budget import BudgetExhausted, count_values
 from argosy.cel.environment import CelError
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
-from argosy.control_plane.apiserver.pipeline.admission.policies.policy_evaluation import Evaluation
-from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin import Invocation, PolicyPlugin, ignored
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
+from argosy.control_plane.apiserver.pipeline.admission.policies.policy_evaluation import PolicyEvaluation
+from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin import (
+    PolicyInvocation,
+    PolicyPlugin,
+    should_fail_open,
+)
 from argosy.control_plane.apiserver.types.cel import patch_types
-from argosy.control_plane.apiserver.types.managed_fields.field_set import path_text
-from argosy.control_plane.apiserver.types.managed_fields.merge import merge, problems
-from argosy.control_plane.apiserver.types.managed_fields.walk import child
+from argosy.control_plane.apiserver.types.managed_fields.field_set import format_path
+from argosy.control_plane.apiserver.types.managed_fields.merge import merge_applied, schema_violations
+from argosy.control_plane.apiserver.types.managed_fields.walk import child_type
 from argosy.control_plane.apiserver.types.patch import json_patch
-from argosy.control_plane.apiserver.types.patch.errors import reason_of
-from argosy.control_plane.apiserver.types.schema.types import Shape, Type
-from argosy.kinds.admission.mutating_admission_policy import POLICIES
-from argosy.kinds.admission.mutating_admission_policy_binding import BINDINGS
+from argosy.control_plane.apiserver.types.patch.errors import failure_reason
+from argosy.control_plane.apiserver.types.schema.types import SchemaType, TypeKind
+from argosy.kinds.admission.mutating_admission_policy import MUTATING_POLICIES_PLURAL
+from argosy.kinds.admission.mutating_admission_policy_binding import MUTATING_BINDINGS_PLURAL
 from argosy.objects import errors, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 
-class MutatingPolicies(PolicyPlugin):
+class MutatingPolicyAdmission(PolicyPlugin):
     name = "MutatingAdmissionPolicy"
-    plurals = (POLICIES, BINDINGS)
+    plurals = (MUTATING_POLICIES_PLURAL, MUTATING_BINDINGS_PLURAL)
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Apply the matching policies. Raises ApiError listing the failures that no failurePolicy ignores."""
-        if attributes.obj is None or attributes.operation not in (Operation.CREATE, Operation.UPDATE):
+        if attributes.obj is None or attributes.operation not in (
+            AdmissionOperation.CREATE,
+            AdmissionOperation.UPDATE,
+        ):
             return
-        policies = self.policies_for(attributes)
+        policies = self.candidate_policies(attributes)
         if not policies:
             return
         state = attributes.reinvocation
         invoked = state.policies
-        invoked.begin(attributes.obj, again=state.again)
+        invoked.begin_pass(attributes.obj, is_reinvocation=state.is_second_pass)
         faults: list[tuple[str, str]] = []
-        for invocation in [each async for each in self.invocations(policies, attributes)]:
+        for invocation in [each async for each in self.iter_invocations(policies, attributes)]:
             key = _key(invocation)
-            if invocation.fault:
-                if not ignored(invocation, invocation.fault):
-                    faults.append((_failure_text(invocation, invocation.fault), "Forbidden"))
+            if invocation.config_error:
+                if not should_fail_open(invocation, invocation.config_error):
+                    faults.append((_failure_text(invocation, invocation.config_error), "Forbidden"))
                 continue
-            if state.again and key not in invoked.due:
+            if state.is_second_pass and key not in invoked.to_reinvoke:
                 continue
             try:
                 changed = await self._apply(invocation, attributes)
             except (CelError, BudgetExhausted) as error:
-                if not ignored(invocation, error):
+                if not should_fail_open(invocation, error):
                     faults.append((_failure_text(invocation, str(error)), "Invalid"))
                 continue
             if changed:
                 # Earlier policies have not seen this change.
-                invoked.due = dict(invoked.eligible)
-                state.wanted = True
+                invoked.to_reinvoke = dict(invoked.eligible)
+                state.should_reinvoke = True
             if invocation.policy.spec.get("reinvocationPolicy") == "IfNeeded":
                 invoked.eligible[key] = None
-        invoked.end(attributes.obj)
+        invoked.end_pass(attributes.obj)
         if faults:
-            raise _refusal(attributes, faults)
+            raise _denial_error(attributes, faults)
 
-    async def _apply(self, invocation: Invocation, attributes: Attributes) -> bool:
+    async def _apply(self, invocation: PolicyInvocation, attributes: AdmissionAttributes) -> bool:
         """Apply one policy's mutations and return whether the object changed.
 
         Raises CelError or BudgetExhausted if evaluation fails, and ApiError if the result is not a valid object.
@@ -73,79 +80,82 @@ class MutatingPolicies(PolicyPlugin):
         policy, served = invocation.policy, invocation.served
         changed = False
         for index, mutation in enumerate(policy.spec.get("mutations") or ()):
-            values = {**await self.values(attributes, served), "params": invocation.params}
-            data = self.expressions.data(values)
-            evaluation = Evaluation(self.expressions, policy, data, size(values))
-            if not index and not evaluation.meant():
+            values = {**await self.cel_variables(attributes, served), "params": invocation.params}
+            data = self.expressions.to_cel_input(values)
+            evaluation = PolicyEvaluation(self.expressions, policy, data, count_values(values))
+            if not index and not evaluation.conditions_match():
                 return False
-            shown = values["object"]
+            versioned = values["object"]
             if mutation.get("patchType") == "JSONPatch":
                 operations = evaluation.evaluate_mutation(str(mutation["jsonPatch"]["expression"]).strip(), values)
-                patched = _apply_patch(shown, patch_types.operations_of(operations))
+                patched = _apply_patch(versioned, patch_types.to_json_patch(operations))
             else:
                 operations = evaluation.evaluate_mutation(
                     str(mutation["applyConfiguration"]["expression"]).strip(), values
                 )
-                patched = self._merge_apply(shown, patch_types.fields_of(operations))
+                patched = self._merge_apply(versioned, patch_types.object_to_json(operations))
             try:
-                changed = await self.forms.replace(attributes, served, shown, patched, strict=True) or changed
+                changed = (
+                    await self.converter.replace_object(attributes, served, versioned, patched, strict=True)
+                    or changed
+                )
             except ApiError as error:
                 raise errors.internal(error.message) from None
         return changed
 
-    def _merge_apply(self, shown: JsonObject, applied: JsonObject) -> JsonObject:
+    def _merge_apply(self, versioned: JsonObject, applied: JsonObject) -> JsonObject:
         """Return the object with an apply configuration merged in. Raises CelError if that is invalid."""
-        group, _, version = str(shown["apiVersion"]).rpartition("/")
-        root = self.forms.type_of(group, version, str(shown["kind"]))
-        applied = {**applied, "apiVersion": shown["apiVersion"], "kind": shown["kind"]}
-        if found := problems(applied, root):
+        group, _, version = str(versioned["apiVersion"]).rpartition("/")
+        root = self.converter.schema_type(group, version, str(versioned["kind"]))
+        applied = {**applied, "apiVersion": versioned["apiVersion"], "kind": versioned["kind"]}
+        if found := schema_violations(applied, root):
             text = found[0] if len(found) == 1 else "errors:\n  " + "\n  ".join(found)
             raise CelError(f"error applying patch: failed to convert patch object to typed object: {text}")
         if atomic := _atomics(applied, root, False, ()):
             detail = f"may not mutate atomic arrays, maps or structs: {', '.join(atomic)}"
             raise CelError(f"error applying patch: invalid ApplyConfiguration: {detail}")
-        return merge(shown, applied, root)
+        return merge_applied(versioned, applied, root)
 
 
-def _apply_patch(shown: JsonObject, operations: list[JsonObject]) -> JsonObject:
+def _apply_patch(versioned: JsonObject, operations: list[JsonObject]) -> JsonObject:
     """Apply a JSON Patch. A failed `test` leaves the object unchanged; other failures raise CelError."""
     try:
-        return json_patch.apply(shown, json_patch.parse(operations))
+        return json_patch.apply(versioned, json_patch.parse(operations))
     except ApiError as error:
-        text = reason_of(error)
+        text = failure_reason(error)
         if text.endswith("test failed"):
-            return shown
+            return versioned
         raise CelError(f"JSON Patch: {text}") from None
 
 
-def _atomics(value: Any, wanted: Type, leaf: bool, path: tuple[str, ...]) -> list[str]:
+def _atomics(value: Any, wanted: SchemaType, leaf: bool, path: tuple[str, ...]) -> list[str]:
     """Return the paths of atomic lists and maps in an apply configuration. Merging would drop their other entries."""
-    found = [path_text(path)] if leaf and isinstance(value, dict | list) and path else []
-    if isinstance(value, dict) and wanted.shape in (Shape.STRUCT, Shape.MAP):
+    found = [format_path(path)] if leaf and isinstance(value, dict | list) and path else []
+    if isinstance(value, dict) and wanted.shape in (TypeKind.STRUCT, TypeKind.MAP):
         for key, item in value.items():
-            below, is_leaf = child(wanted, key)
+            below, is_leaf = child_type(wanted, key)
             found += _atomics(item, below, is_leaf, (*path, f"f:{key}"))
     elif isinstance(value, list) and wanted.element is not None:
         for index, item in enumerate(value):
-            found += _atomics(item, wanted.element, wanted.element.leaf, (*path, f"i:{index}"))
+            found += _atomics(item, wanted.element, wanted.element.is_leaf, (*path, f"i:{index}"))
     return found
 
 
-def _key(invocation: Invocation) -> tuple[str, str]:
+def _key(invocation: PolicyInvocation) -> tuple[str, str]:
     binding, params = invocation.binding, invocation.params or {}
     return invocation.policy.name, f"{binding and binding.name} {meta.namespace(params)}/{meta.name(params)}"
 
 
-def _failure_text(invocation: Invocation, fault: str) -> str:
+def _failure_text(invocation: PolicyInvocation, fault: str) -> str:
     name, binding = invocation.policy.name, invocation.binding
     if binding is None:
         return f'policy "{name}" denied request: {fault}'
     return f"policy '{name}' with binding '{binding.name}' denied request: {fault}"
 
 
-def _refusal(attributes: Attributes, faults: list[tuple[str, str]]) -> ApiError:
+def _denial_error(attributes: AdmissionAttributes, faults: list[tuple[str, str]]) -> ApiError:
     """Build the error for failed policies, with the first failure as its message and all of them as causes."""
-    served = attributes.request.served
+    served = attributes.request.resource
     status = errors.forbidden(served.group, served.plural, attributes.name, "").status
     status |= {"message": faults[0][0], "reason": faults[0][1]}
     status.setdefault("details", {})["causes"] = [{"message": message} for message, _ in faults]

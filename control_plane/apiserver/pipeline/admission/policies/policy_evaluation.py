@@ -12,57 +12,59 @@ from dataclasses import dataclass
 from typing import Any
 
 from argosy.cel import error_messages
-from argosy.cel.budget import EVALUATION, Budget, BudgetExhausted
-from argosy.cel.environment import CelError, Data
-from argosy.cel.metering import CONDITIONS_BUDGET, POLICY_BUDGET, Account
-from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions, variables_in
-from argosy.control_plane.apiserver.pipeline.admission.match_conditions import conditions_hold, evaluation_failed
+from argosy.cel.budget import EVALUATION_BASE_COST, BudgetExhausted, CostBudget
+from argosy.cel.environment import BoundVariables, CelError
+from argosy.cel.metering import MATCH_CONDITIONS_COST_BUDGET, POLICY_COST_BUDGET, CostTracker
+from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler, referenced_variables
+from argosy.control_plane.apiserver.pipeline.admission.match_conditions import all_conditions_match, evaluation_error
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import AdmissionPolicy
 from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class Failure:
+class PolicyFailure:
     message: str
     reason: str = ""
-    index: int = 0
+    validation_index: int = 0
     """The index of the failed validation in the policy."""
-    of_annotation: bool = False
+    is_audit_annotation: bool = False
     """Whether an audit annotation failed. That rejects the request regardless of the binding's actions."""
-    ignored: bool = False
+    is_ignored: bool = False
     """Whether this is an evaluation error that the policy's failurePolicy ignores."""
 
 
-class Evaluation:
+class PolicyEvaluation:
     """One evaluation of a policy. `size` is the number of values in `data`, which is charged as cost."""
 
-    def __init__(self, expressions: Expressions, policy: AdmissionPolicy, data: Data, size: int) -> None:
+    def __init__(
+        self, expressions: ExpressionCompiler, policy: AdmissionPolicy, data: BoundVariables, size: int
+    ) -> None:
         self._expressions = expressions
         self._policy = policy
         self._data = data
-        self._cost = EVALUATION + size
-        self._budget = Budget()
-        self._conditions = Account(CONDITIONS_BUDGET)
+        self._cost = EVALUATION_BASE_COST + size
+        self._budget = CostBudget()
+        self._conditions = CostTracker(MATCH_CONDITIONS_COST_BUDGET)
         self.annotations: list[tuple[str, str]] = []
-        """The policy's audit annotations, which `failures` fills in."""
+        """The policy's audit annotations, which `find_failures` fills in."""
 
-    def failures(self) -> list[Failure]:
+    def find_failures(self) -> list[PolicyFailure]:
         """Evaluate the policy and return its failures, or [] if it passes or its match conditions are not met."""
         try:
-            return [*self._validations(), *self._annotations()] if self.meant() else []
+            return [*self._validations(), *self._annotations()] if self.conditions_match() else []
         except (CelError, BudgetExhausted) as error:
             self.annotations.clear()
-            return [Failure(str(error), ignored=self._policy.ignores_failures)]
+            return [PolicyFailure(str(error), is_ignored=self._policy.ignores_failures)]
 
-    def meant(self) -> bool:
+    def conditions_match(self) -> bool:
         """Return whether the match conditions are met. Raises CelError or BudgetExhausted if evaluation fails."""
-        return conditions_hold(self._policy.spec.get("matchConditions") or (), self._condition)
+        return all_conditions_match(self._policy.spec.get("matchConditions") or (), self._condition)
 
     def evaluate_mutation(self, text: str, values: Mapping[str, Any]) -> Any:
         """Evaluate a mutation expression against `values`. Raises CelError or BudgetExhausted if that fails."""
-        return self._result(text, self._policy.variables, Account(POLICY_BUDGET), values)
+        return self._result(text, self._policy.variables, CostTracker(POLICY_COST_BUDGET), values)
 
-    def _evaluate(self, text: str, account: Account) -> Any:
+    def _evaluate(self, text: str, account: CostTracker) -> Any:
         """Evaluate an expression with the policy's variables. Raises CelError or BudgetExhausted if that fails."""
         return self._result(text, self._policy.variables, account)
 
@@ -70,26 +72,26 @@ class Evaluation:
         return self._result(text, {}, self._conditions)
 
     def _result(
-        self, text: str, variables: Mapping[str, str], account: Account, values: Mapping[str, Any] | None = None
+        self, text: str, variables: Mapping[str, str], account: CostTracker, values: Mapping[str, Any] | None = None
     ) -> Any:
         self._budget.spend(self._cost)
         try:
-            expression = self._expressions.compile(text, variables, makes=values is not None)
+            expression = self._expressions.compile(text, variables, is_mutation=values is not None)
         except CelError as error:
             raise CelError(f"compilation error: compilation failed: {error}") from None
         try:
-            with account.metering(len(variables) if variables_in(text, variables) else 0):
+            with account.track_evaluation(len(variables) if referenced_variables(text, variables) else 0):
                 return expression.evaluate(self._data if values is None else values)
         except CelError as error:
-            raise evaluation_failed(text, self._explain(text, error)) from None
+            raise evaluation_error(text, self._explain(text, error)) from None
 
     def _explain(self, text: str, error: CelError) -> CelError:
         """Return the error, naming the variable that caused it if there is one."""
         variables = self._policy.variables
-        for name in variables_in(text, variables):
+        for name in referenced_variables(text, variables):
             self._budget.spend(self._cost)
             try:
-                with Account(POLICY_BUDGET).metering(len(variables)):
+                with CostTracker(POLICY_COST_BUDGET).track_evaluation(len(variables)):
                     self._expressions.compile(variables[name], variables).evaluate(self._data)
             except CelError as inner:
                 if str(inner) == str(error):
@@ -97,23 +99,25 @@ class Evaluation:
                     return CelError(f'composited variable "{name}" fails to evaluate: {cause}')
         return error
 
-    def _validations(self) -> Iterator[Failure]:
-        ignores, account = self._policy.ignores_failures, Account(POLICY_BUDGET)
+    def _validations(self) -> Iterator[PolicyFailure]:
+        ignores, account = self._policy.ignores_failures, CostTracker(POLICY_COST_BUDGET)
         for index, validation in enumerate(self._policy.spec.get("validations") or ()):
             try:
                 holds = self._evaluate(str(validation.get("expression")), account)
             except CelError as error:
-                yield Failure(str(error), index=index, ignored=ignores)
+                yield PolicyFailure(str(error), validation_index=index, is_ignored=ignores)
                 continue
             if holds is not True:
                 try:
-                    yield Failure(
+                    yield PolicyFailure(
                         self._message(validation, account), str(validation.get("reason") or "Invalid"), index
                     )
                 except BudgetExhausted as error:
-                    yield Failure(f"failed messageExpression: {error}", index=index, ignored=ignores)
+                    yield PolicyFailure(
+                        f"failed messageExpression: {error}", validation_index=index, is_ignored=ignores
+                    )
 
-    def _message(self, validation: JsonObject, account: Account) -> str:
+    def _message(self, validation: JsonObject, account: CostTracker) -> str:
         """Return the message of a failed validation. Raises BudgetExhausted if the cost budget runs out.
 
         The messageExpression is used if it yields one line of acceptable length; otherwise the static message is.
@@ -121,14 +125,14 @@ class Evaluation:
         written = str(validation.get("messageExpression") or "")
         if written:
             with contextlib.suppress(CelError):
-                if text := error_messages.message_line(self._evaluate(written, account)):
+                if text := error_messages.sanitize_message(self._evaluate(written, account)):
                     return text
         expression = str(validation.get("expression")).strip()
         return str(validation.get("message") or "").strip() or f"failed expression: {expression}"
 
-    def _annotations(self) -> Iterator[Failure]:
+    def _annotations(self) -> Iterator[PolicyFailure]:
         """Collect the audit annotations and yield their evaluation failures, even if there is no audit log."""
-        account = Account(POLICY_BUDGET)
+        account = CostTracker(POLICY_COST_BUDGET)
         for annotation in self._policy.spec.get("auditAnnotations") or ():
             try:
                 value = self._evaluate(str(annotation.get("valueExpression")), account)
@@ -136,4 +140,4 @@ class Evaluation:
                     self.annotations.append((str(annotation.get("key")), value.strip()))
             except CelError as error:
                 if not self._policy.ignores_failures:
-                    yield Failure(str(error), of_annotation=True)
+                    yield PolicyFailure(str(error), is_audit_annotation=True)

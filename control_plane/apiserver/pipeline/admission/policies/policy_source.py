@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from argosy.control_plane.apiserver.pipeline.admission import matching
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
-from argosy.control_plane.apiserver.pipeline.admission.webhooks.hooks import NEVER_ASKED
-from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
+from argosy.control_plane.apiserver.pipeline.admission.webhooks.hooks import EXEMPT_RESOURCES
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.kinds.admission.admission_rules import GROUP
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector
@@ -20,54 +20,60 @@ from argosy.objects.types import JsonObject
 
 
 @dataclass(frozen=True)
-class Matching:
+class MatchResources:
     """The MatchResources of a policy or binding, with its namespace and object selectors parsed."""
 
     spec: JsonObject
-    namespaces: Selector
-    objects: Selector
+    namespace_selector: Selector
+    object_selector: Selector
 
     @classmethod
-    def of(cls, spec: JsonObject) -> Matching:
-        chosen = (selectors.from_object(spec.get(key) or {}) for key in ("namespaceSelector", "objectSelector"))
+    def parse(cls, spec: JsonObject) -> MatchResources:
+        chosen = (
+            selectors.from_label_selector(spec.get(key) or {}) for key in ("namespaceSelector", "objectSelector")
+        )
         return cls(spec, *chosen)
 
     def matching_version(
-        self, attributes: Attributes, namespace: Mapping[str, str] | None, resources: Resources
+        self, attributes: AdmissionAttributes, namespace: Mapping[str, str] | None, resources: ResourceRegistry
     ) -> ServedResource | None:
         """Return the version in which the request matches, or None. `namespace` is its namespace's labels."""
-        if namespace is not None and not self.namespaces.matches(namespace):
+        if namespace is not None and not self.namespace_selector.matches(namespace):
             return None
-        if not matching.selects(self.objects, attributes):
+        if not matching.object_selector_matches(self.object_selector, attributes):
             return None
         policy = self.spec.get("matchPolicy")
         if (
-            matching.choose_version(self.spec.get("excludeResourceRules") or (), policy, attributes, resources)
+            matching.find_matching_version(self.spec.get("excludeResourceRules") or (), policy, attributes, resources)
             is not None
         ):
             return None
         rules = self.spec.get("resourceRules")
-        return matching.choose_version(rules, policy, attributes, resources) if rules else attributes.request.served
+        return (
+            matching.find_matching_version(rules, policy, attributes, resources)
+            if rules
+            else attributes.request.resource
+        )
 
 
 @dataclass(frozen=True)
 class PolicyBinding:
     name: str
     spec: JsonObject
-    matching: Matching | None
+    match_resources: MatchResources | None
 
 
 @dataclass(frozen=True)
 class AdmissionPolicy:
     name: str
     spec: JsonObject
-    matching: Matching
+    match_constraints: MatchResources
     variables: Mapping[str, str]
     bindings: tuple[PolicyBinding, ...]
 
     @property
     def rules(self) -> Sequence[JsonObject]:
-        return self.matching.spec.get("resourceRules") or ()
+        return self.match_constraints.spec.get("resourceRules") or ()
 
     @property
     def ignores_failures(self) -> bool:
@@ -79,7 +85,7 @@ class PolicySource:
     `plurals` names the policy resource and the binding resource.
     """
 
-    def __init__(self, resources: Resources, plurals: tuple[str, str]) -> None:
+    def __init__(self, resources: ResourceRegistry, plurals: tuple[str, str]) -> None:
         policies, bindings = (resources.storage_resource(GROUP, plural) for plural in plurals)
         self._caches = (policies.cache, bindings.cache) if policies is not None and bindings is not None else None
         self.bindings = bindings.cache.entries() if bindings is not None else ()
@@ -88,27 +94,32 @@ class PolicySource:
         self._all: list[AdmissionPolicy] = []
         self._by_resource: dict[tuple[str, str], list[AdmissionPolicy]] = {}
 
-    def candidates(self, attributes: Attributes) -> list[AdmissionPolicy]:
+    def candidate_policies(self, attributes: AdmissionAttributes) -> list[AdmissionPolicy]:
         """Return the bound policies with a rule for the request's resource in any version, sorted by name."""
         if self._caches is None or not all(map(len, self._caches)):
             return []
         policies, bindings = self._caches
         state = (
-            *(policies.changed_revision, policies.oldest, bindings.changed_revision, bindings.oldest),
+            *(
+                policies.changed_revision,
+                policies.oldest_revision,
+                bindings.changed_revision,
+                bindings.oldest_revision,
+            ),
             self._resources.generation,
         )
         if state != self._seen:
             self._seen = state
             self._by_resource.clear()
             self._all = self._read()
-        served = attributes.request.served
+        served = attributes.request.resource
         key = (served.group, served.plural)
-        if served.group == GROUP and served.plural in NEVER_ASKED[2:]:
+        if served.group == GROUP and served.plural in EXEMPT_RESOURCES[2:]:
             return []
         found = self._by_resource.get(key)
         if found is None:
-            pairs = {(item.group, item.plural) for item in matching.equivalents(self._resources, served)}
-            found = [each for each in self._all if matching.mentions(each.rules, pairs)]
+            pairs = {(item.group, item.plural) for item in matching.equivalent_resources(self._resources, served)}
+            found = [each for each in self._all if matching.rules_could_match(each.rules, pairs)]
             self._by_resource[key] = found
         return found
 
@@ -119,18 +130,18 @@ class PolicySource:
         for entry in bindings.select():
             spec = meta.spec(entry.obj)
             chosen = spec.get("matchResources")
-            binding = PolicyBinding(entry.key, spec, None if chosen is None else Matching.of(chosen))
+            binding = PolicyBinding(entry.key, spec, None if chosen is None else MatchResources.parse(chosen))
             by_policy.setdefault(str(spec.get("policyName")), []).append(binding)
         return [_policy(entry.obj, by_policy[entry.key]) for entry in policies.select() if entry.key in by_policy]
 
 
 def _policy(obj: JsonObject, bindings: list[PolicyBinding]) -> AdmissionPolicy:
     spec = meta.spec(obj)
-    chosen = Matching.of(spec.get("matchConstraints") or {})
-    return AdmissionPolicy(meta.name(obj), spec, chosen, variables_of(spec), tuple(bindings))
+    chosen = MatchResources.parse(spec.get("matchConstraints") or {})
+    return AdmissionPolicy(meta.name(obj), spec, chosen, policy_variables(spec), tuple(bindings))
 
 
-def variables_of(spec: JsonObject) -> dict[str, str]:
+def policy_variables(spec: JsonObject) -> dict[str, str]:
     """Return the policy's variables that have a non-empty expression, by name."""
     written = ((str(each.get("name")), str(each.get("expression") or "")) for each in spec.get("variables") or ())
     return {name: text for name, text in written if text.strip()}

@@ -13,70 +13,87 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.cel.environment import CelError
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.access.auth.rbac import MASTERS
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, FieldRules, Operation
-from argosy.control_plane.apiserver.pipeline.admission.expressions import (
-    BOOL,
-    STRING,
-    STRING_OR_NULL,
-    Checker,
-    Expressions,
-    Variables,
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    FieldValidationPlugin,
 )
-from argosy.control_plane.apiserver.pipeline.admission.policies.params import served_as
-from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import variables_of
+from argosy.control_plane.apiserver.pipeline.admission.expressions import (
+    BOOL_RESULT,
+    STRING_OR_NULL_RESULT,
+    STRING_RESULT,
+    CelTypeChecker,
+    ExpressionCompiler,
+    VariableExpressions,
+)
+from argosy.control_plane.apiserver.pipeline.admission.policies.params import resolve_param_kind
+from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import policy_variables
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.types.cel import patch_types
 from argosy.kinds.admission import mutating_admission_policy as mutating
 from argosy.kinds.admission import mutating_admission_policy_binding as mutating_binding
 from argosy.kinds.admission import policy_rules
 from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.validating_admission_policy import MAX_AUDIT_EXPRESSION_BYTES, POLICIES
-from argosy.kinds.admission.validating_admission_policy_binding import BINDINGS
+from argosy.kinds.admission.validating_admission_policy import MAX_AUDIT_EXPRESSION_BYTES, VALIDATING_POLICIES_PLURAL
+from argosy.kinds.admission.validating_admission_policy_binding import VALIDATING_BINDINGS_PLURAL
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-NO_AUDIT_LOG: Final = "audit logging is not enabled on this API server, so nothing will be recorded"
+NO_AUDIT_LOG_WARNING: Final = "audit logging is not enabled on this API server, so nothing will be recorded"
 """The warning for when the API server runs without `--audit-policy-file` and `--audit-log-path`."""
 
 
-class PolicyValidation(FieldRules):
+class PolicyValidation(FieldValidationPlugin):
     name = "ValidatingAdmissionPolicyWrites"
 
     def __init__(
-        self, resources: Resources, authorization: Authorization, expressions: Expressions, audited: bool
+        self,
+        resources: ResourceRegistry,
+        authorization: AuthorizerChain,
+        expressions: ExpressionCompiler,
+        audited: bool,
     ) -> None:
         self._resources = resources
         self._authorization = authorization
         self._expressions = expressions
         self._audited = audited
 
-    async def faults(self, attributes: Attributes) -> list[FieldError]:
+    async def field_errors(self, attributes: AdmissionAttributes) -> list[FieldError]:
         """Return the compilation errors of a policy's expressions."""
         if attributes.obj is None or attributes.subresource or not _is_policy(attributes):
             return []
-        return _faults(meta.spec(attributes.obj), self._expressions)
+        return _expression_errors(meta.spec(attributes.obj), self._expressions)
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Reject with ApiError 422 an invalid expression, or parameters that the user may not read."""
         obj, kind = attributes.obj, attributes.kind
-        if obj is None or kind.group != GROUP or attributes.operation is Operation.DELETE or attributes.subresource:
+        if (
+            obj is None
+            or kind.group != GROUP
+            or attributes.operation is AdmissionOperation.DELETE
+            or attributes.subresource
+        ):
             return
         await super().validate(attributes)
         spec, old = meta.spec(obj), meta.spec(attributes.old or {})
         if _is_policy(attributes):
             found = self._param_kind(spec, old, attributes.user)
             if spec.get("auditAnnotations") and not self._audited:
-                attributes.request.warn(f"spec.auditAnnotations: {NO_AUDIT_LOG}")
-        elif kind.plural in (BINDINGS, mutating_binding.BINDINGS):
-            policies = POLICIES if kind.plural == BINDINGS else mutating.POLICIES
+                attributes.request.warn(f"spec.auditAnnotations: {NO_AUDIT_LOG_WARNING}")
+        elif kind.plural in (VALIDATING_BINDINGS_PLURAL, mutating_binding.MUTATING_BINDINGS_PLURAL):
+            policies = (
+                VALIDATING_POLICIES_PLURAL
+                if kind.plural == VALIDATING_BINDINGS_PLURAL
+                else mutating.MUTATING_POLICIES_PLURAL
+            )
             found = self._reference(spec, old, attributes.user, policies)
             if "Audit" in (spec.get("validationActions") or ()) and not self._audited:
-                attributes.request.warn(f"spec.validationActions: Audit: {NO_AUDIT_LOG}")
+                attributes.request.warn(f"spec.validationActions: Audit: {NO_AUDIT_LOG_WARNING}")
         else:
             return
         if found:
@@ -84,7 +101,7 @@ class PolicyValidation(FieldRules):
 
     def _param_kind(self, spec: JsonObject, old: JsonObject, user: User) -> list[FieldError]:
         kind = spec.get("paramKind")
-        if kind is None or kind == old.get("paramKind") or self._may(user, "get", kind, "*", "*"):
+        if kind is None or kind == old.get("paramKind") or self._can_read_params(user, "get", kind, "*", "*"):
             return []
         detail = (
             f'user {_format_user(user)} must have "get" permission on all objects of the referenced paramKind '
@@ -102,7 +119,7 @@ class PolicyValidation(FieldRules):
         kind = meta.spec(policy.obj).get("paramKind") if policy is not None else None
         name, namespace = str(reference.get("name") or ""), str(reference.get("namespace") or "")
         verb = "get" if name else "list"
-        if self._may(user, verb, kind, namespace, name):
+        if self._can_read_params(user, verb, kind, namespace, name):
             return []
         detail = f'user {_format_user(user)} does not have "{verb}" permission on the object referenced by paramRef'
         if policy is None:
@@ -112,20 +129,25 @@ class PolicyValidation(FieldRules):
             )
         return [errors.forbidden_field("spec.paramRef", detail)]
 
-    def _may(self, user: User, verb: str, kind: JsonObject | None, namespace: str, name: str) -> bool:
+    def _can_read_params(self, user: User, verb: str, kind: JsonObject | None, namespace: str, name: str) -> bool:
         """Return whether the user may read the parameters, or all resources if their kind is unknown."""
-        if MASTERS in user.groups:
+        if MASTERS_GROUP in user.groups:
             return True
         group, resource = "*", "*"
         if kind is not None:
-            served = served_as(kind, self._resources)
+            served = resolve_param_kind(kind, self._resources)
             group = str(kind.get("apiVersion")).rpartition("/")[0]
             resource = served.plural if served is not None else "*"
-        return self._authorization.decide(Action(user, verb, group, resource, "", namespace, name)).allowed
+        return self._authorization.authorize(
+            AuthzAttributes(user, verb, group, resource, "", namespace, name)
+        ).allowed
 
 
-def _is_policy(attributes: Attributes) -> bool:
-    return attributes.kind.group == GROUP and attributes.kind.plural in (POLICIES, mutating.POLICIES)
+def _is_policy(attributes: AdmissionAttributes) -> bool:
+    return attributes.kind.group == GROUP and attributes.kind.plural in (
+        VALIDATING_POLICIES_PLURAL,
+        mutating.MUTATING_POLICIES_PLURAL,
+    )
 
 
 def _format_user(user: User) -> str:
@@ -134,21 +156,21 @@ def _format_user(user: User) -> str:
     return f"&{{{user.name} {user.uid} [{' '.join(user.groups)}] map[{extra}]}}"
 
 
-def _faults(spec: JsonObject, expressions: Expressions) -> list[FieldError]:
+def _expression_errors(spec: JsonObject, expressions: ExpressionCompiler) -> list[FieldError]:
     """Return the errors in a policy's expressions. `params` is available only if the policy has a paramKind.
 
     Empty expressions are skipped, because the kind's validation reports them.
     """
     found: list[FieldError] = []
     with_params, composed = spec.get("paramKind") is not None, bool(spec.get("variables") or spec.get("mutations"))
-    checker, plain = Checker(params=with_params, composed=composed), Checker(params=with_params)
-    variables = {name: text for name, text in variables_of(spec).items() if policy_rules.is_identifier(name)}
+    checker, plain = CelTypeChecker(params=with_params, composed=composed), CelTypeChecker(params=with_params)
+    variables = {name: text for name, text in policy_variables(spec).items() if policy_rules.is_cel_identifier(name)}
 
     def check(
         text: str,
         path: str,
         wanted: Sequence[str],
-        by: Checker = checker,
+        by: CelTypeChecker = checker,
         *,
         authorised: bool = True,
         shown: str = "",
@@ -156,15 +178,15 @@ def _faults(spec: JsonObject, expressions: Expressions) -> list[FieldError]:
         if not text.strip():
             return
         try:
-            by.check(text, wanted, authorised=authorised)
+            by.check_expression(text, wanted, allow_authorizer=authorised)
             if not found:  # Otherwise an invalid variable could be reported twice.
-                expressions.compile(text, None if by is plain else variables, makes=by.makes_patch)
+                expressions.compile(text, None if by is plain else variables, is_mutation=by.is_mutation)
         except CelError as error:
             found.append(errors.invalid_value(path, shown or text, str(error)))
 
     for index, condition in enumerate(spec.get("matchConditions") or ()):
         text = str(condition.get("expression") or "").strip()
-        check(text, f"spec.matchConditions[{index}].expression", BOOL, plain)
+        check(text, f"spec.matchConditions[{index}].expression", BOOL_RESULT, plain)
     for index, variable in enumerate(spec.get("variables") or ()):
         name, text = str(variable.get("name") or ""), str(variable.get("expression") or "")
         path = f"spec.variables[{index}].expression"
@@ -172,31 +194,31 @@ def _faults(spec: JsonObject, expressions: Expressions) -> list[FieldError]:
             check(text, path, ())
             continue
         try:
-            checker.add(name, text)
+            checker.declare_variable(name, text)
         except CelError as error:
             found.append(errors.invalid_value(path, text, str(error)))
     for index, validation in enumerate(spec.get("validations") or ()):
         path = f"spec.validations[{index}]"
-        check(str(validation.get("expression") or ""), f"{path}.expression", BOOL)
+        check(str(validation.get("expression") or ""), f"{path}.expression", BOOL_RESULT)
         text = str(validation.get("messageExpression") or "")
-        check(text, f"{path}.messageExpression", STRING, authorised=False)
+        check(text, f"{path}.messageExpression", STRING_RESULT, authorised=False)
     for index, annotation in enumerate(spec.get("auditAnnotations") or ()):
         text = str(annotation.get("valueExpression") or "")
         if len(text.strip().encode()) <= MAX_AUDIT_EXPRESSION_BYTES:
-            check(text.strip(), f"spec.auditAnnotations[{index}].valueExpression", STRING_OR_NULL, shown=text)
+            check(text.strip(), f"spec.auditAnnotations[{index}].valueExpression", STRING_OR_NULL_RESULT, shown=text)
     for index, mutation in enumerate(spec.get("mutations") or ()):
-        key = mutating.PATCHES.get(mutation.get("patchType"), "")
+        key = mutating.FIELD_BY_PATCH_TYPE.get(mutation.get("patchType"), "")
         text = str((mutation.get(key) or {}).get("expression") or "").strip()
-        wanted = patch_types.PATCHES if key == "jsonPatch" else patch_types.OBJECT
+        wanted = patch_types.JSON_PATCH_RESULT_TYPES if key == "jsonPatch" else patch_types.OBJECT_RESULT_TYPES
         by = _patch_checker(text, variables, with_params)
         check(text, f"spec.mutations[{index}].{key}.expression", wanted, by)
     return found
 
 
-def _patch_checker(text: str, variables: Variables, with_params: bool) -> Checker:
+def _patch_checker(text: str, variables: VariableExpressions, with_params: bool) -> CelTypeChecker:
     """Return a Checker for one mutation expression, with the object types that it constructs."""
-    checker = Checker(params=with_params, patch=text, composed=True)
+    checker = CelTypeChecker(params=with_params, patch=text, composed=True)
     for name, expression in variables.items():
         with contextlib.suppress(CelError):  # The error is already reported for the variable.
-            checker.add(name, expression)
+            checker.declare_variable(name, expression)
     return checker

@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.admission import matching
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
-from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.kinds.admission.admission_rules import GROUP
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
-NEVER_ASKED: Final = (
+EXEMPT_RESOURCES: Final = (
     "mutatingwebhookconfigurations",
     "validatingwebhookconfigurations",
     "validatingadmissionpolicies",
@@ -30,20 +30,20 @@ NEVER_ASKED: Final = (
 
 
 @dataclass(frozen=True)
-class Hook:
+class Webhook:
     """One webhook in a webhook configuration."""
 
-    configuration: str
+    configuration_name: str
     name: str
     spec: JsonObject
-    namespaces: Selector
-    objects: Selector
+    namespace_selector: Selector
+    object_selector: Selector
     index: int
     """The position among all mutating, or all validating, webhooks."""
 
     @property
     def uid(self) -> tuple[str, str]:
-        return self.configuration, self.name
+        return self.configuration_name, self.name
 
     @property
     def ignores_failures(self) -> bool:
@@ -51,70 +51,72 @@ class Hook:
 
 
 @dataclass(frozen=True)
-class HookMatch:
+class WebhookMatch:
     """A webhook that matches a request, and the resource version in which it matches."""
 
-    hook: Hook
+    hook: Webhook
     served: ServedResource
 
 
-class Hooks:
+class WebhookIndex:
     """The webhooks of all mutating, or all validating, webhook configurations."""
 
-    def __init__(self, resources: Resources, plural: str) -> None:
+    def __init__(self, resources: ResourceRegistry, plural: str) -> None:
         served = resources.storage_resource(GROUP, plural)
         self._cache = served.cache if served is not None else None
         self.configurations = served.cache.entries() if served is not None else ()
         self._resources = resources
         self._seen = (-1, -1, -1)
-        self._all: list[Hook] = []
-        self._by_resource: dict[tuple[str, str], list[Hook]] = {}
+        self._all: list[Webhook] = []
+        self._by_resource: dict[tuple[str, str], list[Webhook]] = {}
 
-    def candidates(self, attributes: Attributes) -> list[Hook]:
+    def candidate_webhooks(self, attributes: AdmissionAttributes) -> list[Webhook]:
         """Return the webhooks with a rule for the request's resource in any version, in call order."""
         cache = self._cache
         if cache is None or not len(cache):
             return []
-        state = (cache.changed_revision, cache.oldest, self._resources.generation)
+        state = (cache.changed_revision, cache.oldest_revision, self._resources.generation)
         if state != self._seen:
             self._seen = state
             self._by_resource.clear()
             self._all = list(_hooks(entry.obj for entry in cache.select()))
-        served = attributes.request.served
-        if served.group == GROUP and served.plural in NEVER_ASKED:
+        served = attributes.request.resource
+        if served.group == GROUP and served.plural in EXEMPT_RESOURCES:
             return []
         key = (served.group, served.plural)
         found = self._by_resource.get(key)
         if found is None:
-            pairs = {(item.group, item.plural) for item in matching.equivalents(self._resources, served)}
-            found = [hook for hook in self._all if matching.mentions(hook.spec.get("rules") or (), pairs)]
+            pairs = {(item.group, item.plural) for item in matching.equivalent_resources(self._resources, served)}
+            found = [hook for hook in self._all if matching.rules_could_match(hook.spec.get("rules") or (), pairs)]
             self._by_resource[key] = found
         return found
 
-    def match(self, hook: Hook, attributes: Attributes, namespace: Mapping[str, str] | None) -> HookMatch | None:
+    def match(
+        self, hook: Webhook, attributes: AdmissionAttributes, namespace: Mapping[str, str] | None
+    ) -> WebhookMatch | None:
         """Match a webhook's rules and selectors, but not its match conditions, and return None if they fail.
 
         `namespace` holds the labels of the request's namespace.
         """
-        if namespace is not None and not hook.namespaces.matches(namespace):
+        if namespace is not None and not hook.namespace_selector.matches(namespace):
             return None
-        if not matching.selects(hook.objects, attributes):
+        if not matching.object_selector_matches(hook.object_selector, attributes):
             return None
         rules, policy = hook.spec.get("rules") or (), hook.spec.get("matchPolicy")
-        served = matching.choose_version(rules, policy, attributes, self._resources)
-        return None if served is None else HookMatch(hook, served)
+        served = matching.find_matching_version(rules, policy, attributes, self._resources)
+        return None if served is None else WebhookMatch(hook, served)
 
 
-def _hooks(configurations: Iterable[JsonObject]) -> Iterable[Hook]:
+def _hooks(configurations: Iterable[JsonObject]) -> Iterable[Webhook]:
     index = -1
     for configuration in configurations:
         for spec in configuration.get("webhooks") or ():
             index += 1
-            yield Hook(
+            yield Webhook(
                 meta.name(configuration),
                 str(spec.get("name")),
                 spec,
-                selectors.from_object(spec.get("namespaceSelector") or {}),
-                selectors.from_object(spec.get("objectSelector") or {}),
+                selectors.from_label_selector(spec.get("namespaceSelector") or {}),
+                selectors.from_label_selector(spec.get("objectSelector") or {}),
                 index,
             )

@@ -16,33 +16,37 @@ import orjson
 from argosy import logs
 from argosy.cel.environment import CelError
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
-from argosy.control_plane.apiserver.pipeline.admission.matching import Namespaces
-from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics, CallOutcome
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    AdmissionPlugin,
+)
+from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
+from argosy.control_plane.apiserver.pipeline.admission.matching import NamespaceLookup
+from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics, WebhookCallOutcome
 from argosy.control_plane.apiserver.pipeline.admission.webhooks import review as reviews
-from argosy.control_plane.apiserver.pipeline.admission.webhooks.hooks import Hook, HookMatch, Hooks
-from argosy.control_plane.apiserver.pipeline.admission.webhooks.versioned_objects import VersionedObjects
-from argosy.control_plane.apiserver.pipeline.admission.webhooks.webhook_conditions import match
+from argosy.control_plane.apiserver.pipeline.admission.webhooks.hooks import Webhook, WebhookIndex, WebhookMatch
+from argosy.control_plane.apiserver.pipeline.admission.webhooks.versioned_objects import VersionConverter
+from argosy.control_plane.apiserver.pipeline.admission.webhooks.webhook_conditions import webhook_conditions_match
 from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient, WebhookError
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.state.storage.store import Store
-from argosy.control_plane.apiserver.types.patch.errors import reason_of
-from argosy.control_plane.apiserver.types.schema.schemas import Schemas
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
+from argosy.control_plane.apiserver.types.patch.errors import failure_reason
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
 from argosy.host import Rng
-from argosy.kinds.admission.webhook_configuration import MUTATING, VALIDATING
+from argosy.kinds.admission.webhook_configuration import MUTATING_WEBHOOKS_PLURAL, VALIDATING_WEBHOOKS_PLURAL
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-NO_SIDE_EFFECTS: Final = ("None", "NoneOnDryRun")
-MUTATION: Final = "mutation.webhook.admission.k8s.io/"
-PATCH: Final = "patch.webhook.admission.k8s.io/"
-VALIDATION: Final = "validating.webhook.admission.k8s.io/"
+DRY_RUN_SAFE_SIDE_EFFECTS: Final = ("None", "NoneOnDryRun")
+MUTATION_ANNOTATION_PREFIX: Final = "mutation.webhook.admission.k8s.io/"
+PATCH_ANNOTATION_PREFIX: Final = "patch.webhook.admission.k8s.io/"
+VALIDATION_ANNOTATION_PREFIX: Final = "validating.webhook.admission.k8s.io/"
 log = logs.get("apiserver.pipeline.admission.webhooks.plugins")
 
 
-class CallFailed(Exception):
+class WebhookCallError(Exception):
     """A webhook could not be called or returned an invalid response. Its failurePolicy decides the outcome."""
 
     def __init__(self, text: str, code: int = 503) -> None:
@@ -50,15 +54,15 @@ class CallFailed(Exception):
         self.code = code
 
 
-class Denied(Exception):
+class WebhookDeniedError(Exception):
     """A webhook denied the request."""
 
-    def __init__(self, refusal: ApiError) -> None:
-        super().__init__(refusal.message)
-        self.refusal = refusal
+    def __init__(self, error: ApiError) -> None:
+        super().__init__(error.message)
+        self.error = error
 
 
-class _Asking(Plugin):
+class _WebhookPlugin(AdmissionPlugin):
     """The base class of the mutating and validating webhook plugins."""
 
     plural = ""
@@ -66,47 +70,49 @@ class _Asking(Plugin):
 
     def __init__(
         self,
-        resources: Resources,
-        store: Store,
+        resources: ResourceRegistry,
+        store: EtcdStorage,
         client: WebhookClient,
-        expressions: Expressions,
-        schemas: Schemas,
+        expressions: ExpressionCompiler,
+        schemas: SchemaRegistry,
         rng: Rng,
         metrics: AdmissionMetrics,
     ) -> None:
-        self._hooks = Hooks(resources, self.plural)
-        self.configured_by = self._hooks.configurations
-        self._namespaces = Namespaces(resources, store)
+        self._hooks = WebhookIndex(resources, self.plural)
+        self.config_objects = self._hooks.configurations
+        self._namespaces = NamespaceLookup(resources, store)
         self._client = client
         self._expressions = expressions
-        self._forms = VersionedObjects(schemas)
+        self._converter = VersionConverter(schemas)
         self._rng = rng
         self._metrics = metrics
 
-    async def _review_for(self, wanted: HookMatch, attributes: Attributes) -> JsonObject | None:
+    async def _review_for(self, matched: WebhookMatch, attributes: AdmissionAttributes) -> JsonObject | None:
         """Return the AdmissionReview to send, or None if the match conditions skip the webhook.
 
         Raises ApiError if a conversion or a match condition fails, or if the webhook does not support this dry run.
         """
-        hook = wanted.hook
-        obj = await self._forms.in_version(attributes, wanted.served, attributes.obj)
-        old = await self._forms.in_version(attributes, wanted.served, attributes.old)
-        body = reviews.review(attributes, wanted.served, obj, old, self._rng.uuid(), reviews.version_of(hook.spec))
+        hook = matched.hook
+        obj = await self._converter.to_version(attributes, matched.served, attributes.obj)
+        old = await self._converter.to_version(attributes, matched.served, attributes.old)
+        body = reviews.build_admission_review(
+            attributes, matched.served, obj, old, self._rng.uuid(), reviews.choose_review_version(hook.spec)
+        )
         try:
-            if not match(self._expressions, hook.spec, body["request"], attributes):
+            if not webhook_conditions_match(self._expressions, hook.spec, body["request"], attributes):
                 return None
         except CelError as error:
             if hook.ignores_failures:
                 log.warning("webhook match conditions failed; failing open", webhook=hook.name, error=error)
                 return None
-            served = attributes.request.served
+            served = attributes.request.resource
             raise errors.forbidden(served.group, served.plural, attributes.name, str(error)) from None
-        if attributes.is_dry_run and hook.spec.get("sideEffects") not in NO_SIDE_EFFECTS:
+        if attributes.is_dry_run and hook.spec.get("sideEffects") not in DRY_RUN_SAFE_SIDE_EFFECTS:
             raise errors.bad_request(f'admission webhook "{hook.name}" does not support dry run')
         return body
 
     @contextlib.contextmanager
-    def _calling(self, hook: Hook, attributes: Attributes, call: str) -> Iterator[None]:
+    def _track_call(self, hook: Webhook, attributes: AdmissionAttributes, call: str) -> Iterator[None]:
         """Wrap a webhook call and the handling of its response, to record metrics and apply the failurePolicy.
 
         `call` names the call in audit annotations. Cancelled calls are not counted. Raises ApiError if the webhook
@@ -116,134 +122,148 @@ class _Asking(Plugin):
         begun_s, outcome = clock.monotonic(), None
         try:
             yield
-            outcome = CallOutcome()
-        except CallFailed as error:
+            outcome = WebhookCallOutcome()
+        except WebhookCallError as error:
             if not hook.ignores_failures:
-                outcome = CallOutcome(error.code, "calling_webhook_error")
+                outcome = WebhookCallOutcome(error.code, "calling_webhook_error")
                 log.warning("webhook call failed; failing closed", webhook=hook.name, error=error)
                 raise errors.internal(f'failed calling webhook "{hook.name}": {error}') from None
-            outcome = CallOutcome(error.code, fails_open=True)
+            outcome = WebhookCallOutcome(error.code, fails_open=True)
             log.warning("webhook call failed; failing open", webhook=hook.name, error=error)
-            attributes.note(f"failed-open.{call}", hook.name)
-        except Denied as denied:
-            outcome = CallOutcome(denied.refusal.code, "no_error")
-            raise denied.refusal from None
+            attributes.add_audit_annotation(f"failed-open.{call}", hook.name)
+        except WebhookDeniedError as denied:
+            outcome = WebhookCallOutcome(denied.error.code, "no_error")
+            raise denied.error from None
         except ApiError:
-            outcome = CallOutcome(0, "apiserver_internal_error")
+            outcome = WebhookCallOutcome(0, "apiserver_internal_error")
             raise
         finally:
             seconds = clock.monotonic() - begun_s
             if outcome is not None:
                 step = "admit" if self.mutating else "validating"
-                self._metrics.webhook(hook.name, step, attributes.operation.value, outcome, seconds)
-            if attributes.request.audit is not None:
+                self._metrics.observe_webhook_call(hook.name, step, attributes.operation.value, outcome, seconds)
+            if attributes.request.audit_record is not None:
                 part = "mutating-webhook" if self.mutating else "validating-webhook"
-                attributes.request.audit.spends(part, seconds, side_by_side=not self.mutating)
+                attributes.request.audit_record.add_latency(part, seconds, concurrent=not self.mutating)
 
-    async def _ask(self, hook: Hook, body: JsonObject, attributes: Attributes) -> reviews.Response:
-        """Call a webhook and return its response if it allows the request. Otherwise raise Denied or CallFailed."""
+    async def _call_for_decision(
+        self, hook: Webhook, body: JsonObject, attributes: AdmissionAttributes
+    ) -> reviews.AdmissionResponse:
+        """Call a webhook and return its response if it allows the request. Otherwise raise WebhookDeniedError or
+        WebhookCallError.
+        """
         response = await self._call(hook, body)
-        for key, value in response.annotations.items():
-            attributes.note(f"{hook.name}/{key}", value)
+        for key, value in response.audit_annotations.items():
+            attributes.add_audit_annotation(f"{hook.name}/{key}", value)
         for text in response.warnings:
             attributes.request.warn(text)
         if not response.allowed:
-            raise Denied(reviews.denial(hook.name, response.result))
+            raise WebhookDeniedError(reviews.denial_error(hook.name, response.result))
         return response
 
-    async def _call(self, hook: Hook, body: JsonObject) -> reviews.Response:
-        """Send the review and parse the response. Raises CallFailed if either step fails."""
+    async def _call(self, hook: Webhook, body: JsonObject) -> reviews.AdmissionResponse:
+        """Send the review and parse the response. Raises WebhookCallError if either step fails."""
         timeout_s = float(hook.spec.get("timeoutSeconds") or 10)
         try:
             answer = await self._client.post(hook.spec["clientConfig"], body, timeout_s=timeout_s)
         except WebhookError as error:
-            raise CallFailed(f"failed to call webhook: {error}", error.code) from None
+            raise WebhookCallError(f"failed to call webhook: {error}", error.code) from None
         version = body["apiVersion"].rpartition("/")[2]
         try:
-            return reviews.response_of(answer, body["request"]["uid"], version, mutating=self.mutating)
-        except reviews.BadResponse as error:
-            raise CallFailed(f"received invalid webhook response: {error}") from None
+            return reviews.parse_admission_response(answer, body["request"]["uid"], version, mutating=self.mutating)
+        except reviews.InvalidWebhookResponse as error:
+            raise WebhookCallError(f"received invalid webhook response: {error}") from None
 
 
-class MutatingWebhooks(_Asking):
+class MutatingWebhooks(_WebhookPlugin):
     name = "MutatingAdmissionWebhook"
-    plural = MUTATING
+    plural = MUTATING_WEBHOOKS_PLURAL
     mutating = True
 
-    async def mutate(self, attributes: Attributes) -> None:
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Call the matching webhooks in order and apply their patches. Raises ApiError if one rejects the request."""
-        hooks = self._hooks.candidates(attributes)
+        hooks = self._hooks.candidate_webhooks(attributes)
         if not hooks:
             return
         state = attributes.reinvocation
         invoked = state.webhooks
-        invoked.begin(attributes.obj, again=state.again)
-        namespace = await self._namespaces.labels(attributes)
+        invoked.begin_pass(attributes.obj, is_reinvocation=state.is_second_pass)
+        namespace = await self._namespaces.namespace_labels(attributes)
         for hook in hooks:
-            wanted = self._hooks.match(hook, attributes, namespace)
-            if wanted is None or (state.again and hook.uid not in invoked.due):
+            matched = self._hooks.match(hook, attributes, namespace)
+            if matched is None or (state.is_second_pass and hook.uid not in invoked.to_reinvoke):
                 continue
-            body = await self._review_for(wanted, attributes)
+            body = await self._review_for(matched, attributes)
             if body is None:
                 continue
-            if await self._changes(wanted, body, attributes):
+            if await self._call_and_patch(matched, body, attributes):
                 # Earlier webhooks have not seen this change.
-                invoked.due = dict(invoked.eligible)
-                state.wanted = True
+                invoked.to_reinvoke = dict(invoked.eligible)
+                state.should_reinvoke = True
             if hook.spec.get("reinvocationPolicy") == "IfNeeded":
                 invoked.eligible[hook.uid] = None
-        invoked.end(attributes.obj)
+        invoked.end_pass(attributes.obj)
 
-    async def _changes(self, wanted: HookMatch, body: JsonObject, attributes: Attributes) -> bool:
+    async def _call_and_patch(self, matched: WebhookMatch, body: JsonObject, attributes: AdmissionAttributes) -> bool:
         """Call a webhook, apply its patch and return whether the object changed. Raises ApiError on rejection."""
-        hook, changed = wanted.hook, False
-        call = f"round_{int(attributes.reinvocation.again)}_index_{hook.index}"
-        annotation = {"configuration": hook.configuration, "webhook": hook.name}
+        hook, changed = matched.hook, False
+        call = f"round_{int(attributes.reinvocation.is_second_pass)}_index_{hook.index}"
+        annotation = {"configuration": hook.configuration_name, "webhook": hook.name}
         try:
-            with self._calling(hook, attributes, MUTATION + call):
-                response = await self._ask(hook, body, attributes)
-                changed = await self._patch(wanted, body, response, attributes)
-                if response.patch and attributes.request.audit is not None:
+            with self._track_call(hook, attributes, MUTATION_ANNOTATION_PREFIX + call):
+                response = await self._call_for_decision(hook, body, attributes)
+                changed = await self._patch(matched, body, response, attributes)
+                if response.patch and attributes.request.audit_record is not None:
                     patch = {**annotation, "patch": response.patch, "patchType": "JSONPatch"}
-                    attributes.note(PATCH + call, orjson.dumps(patch).decode(), AuditLevel.REQUEST)
+                    attributes.add_audit_annotation(
+                        PATCH_ANNOTATION_PREFIX + call, orjson.dumps(patch).decode(), AuditLevel.REQUEST
+                    )
         finally:
-            if attributes.request.audit is not None:
-                attributes.note(MUTATION + call, orjson.dumps({**annotation, "mutated": changed}).decode())
+            if attributes.request.audit_record is not None:
+                attributes.add_audit_annotation(
+                    MUTATION_ANNOTATION_PREFIX + call, orjson.dumps({**annotation, "mutated": changed}).decode()
+                )
         return changed
 
     async def _patch(
-        self, wanted: HookMatch, body: JsonObject, response: reviews.Response, attributes: Attributes
+        self,
+        matched: WebhookMatch,
+        body: JsonObject,
+        response: reviews.AdmissionResponse,
+        attributes: AdmissionAttributes,
     ) -> bool:
         """Apply the response's patch and return whether the object changed. Raises ApiError 500 if it is invalid."""
         if not response.patch:
             return False
-        if attributes.obj is None or attributes.operation in (Operation.DELETE, Operation.CONNECT):
-            detail = f'admission webhook "{wanted.hook.name}" attempted to modify the object'
+        if attributes.obj is None or attributes.operation in (AdmissionOperation.DELETE, AdmissionOperation.CONNECT):
+            detail = f'admission webhook "{matched.hook.name}" attempted to modify the object'
             raise errors.internal(f"{detail}, which is not supported for this operation")
         try:
-            return await self._forms.patch(attributes, wanted.served, body["request"]["object"], response.patch)
+            return await self._converter.apply_json_patch(
+                attributes, matched.served, body["request"]["object"], response.patch
+            )
         except ApiError as error:
-            raise errors.internal(reason_of(error)) from None
+            raise errors.internal(failure_reason(error)) from None
 
 
-class ValidatingWebhooks(_Asking):
+class ValidatingWebhooks(_WebhookPlugin):
     name = "ValidatingAdmissionWebhook"
-    plural = VALIDATING
+    plural = VALIDATING_WEBHOOKS_PLURAL
 
-    async def validate(self, attributes: Attributes) -> None:
+    async def validate(self, attributes: AdmissionAttributes) -> None:
         """Call the matching webhooks concurrently, and raise the first rejection in webhook order as an ApiError."""
-        hooks = self._hooks.candidates(attributes)
+        hooks = self._hooks.candidate_webhooks(attributes)
         if not hooks:
             return
-        namespace = await self._namespaces.labels(attributes)
-        asked: list[tuple[Hook, JsonObject]] = []
+        namespace = await self._namespaces.namespace_labels(attributes)
+        pending: list[tuple[Webhook, JsonObject]] = []
         for hook in hooks:
-            wanted = self._hooks.match(hook, attributes, namespace)
-            if wanted is not None and (body := await self._review_for(wanted, attributes)) is not None:
-                asked.append((hook, body))
+            matched = self._hooks.match(hook, attributes, namespace)
+            if matched is not None and (body := await self._review_for(matched, attributes)) is not None:
+                pending.append((hook, body))
         calls = [
-            self._consult(hook, body, attributes, f"{VALIDATION}round_0_index_{index}")
-            for index, (hook, body) in enumerate(asked)
+            self._call_one(hook, body, attributes, f"{VALIDATION_ANNOTATION_PREFIX}round_0_index_{index}")
+            for index, (hook, body) in enumerate(pending)
         ]
         if len(calls) == 1:
             await calls[0]
@@ -257,7 +277,7 @@ class ValidatingWebhooks(_Asking):
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _consult(self, hook: Hook, body: JsonObject, attributes: Attributes, call: str) -> None:
+    async def _call_one(self, hook: Webhook, body: JsonObject, attributes: AdmissionAttributes, call: str) -> None:
         """Call one webhook. Raises ApiError if it denies the request or fails closed."""
-        with self._calling(hook, attributes, call):
-            await self._ask(hook, body, attributes)
+        with self._track_call(hook, attributes, call):
+            await self._call_for_decision(hook, body, attributes)

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.kinds.admission.webhook_configuration import REVIEW_VERSIONS
@@ -24,34 +24,34 @@ from argosy.objects.types import JsonObject
 
 MAX_WARNINGS: Final = 100
 _OPTIONS: Final = {
-    Operation.CREATE: "CreateOptions",
-    Operation.UPDATE: "UpdateOptions",
-    Operation.DELETE: "DeleteOptions",
+    AdmissionOperation.CREATE: "CreateOptions",
+    AdmissionOperation.UPDATE: "UpdateOptions",
+    AdmissionOperation.DELETE: "DeleteOptions",
 }
 
 
-class BadResponse(Exception):
+class InvalidWebhookResponse(Exception):
     """A webhook's response is invalid."""
 
 
 @dataclass(frozen=True)
-class Response:
+class AdmissionResponse:
     allowed: bool
     result: JsonObject
     warnings: Sequence[str] = ()
     patch: list[JsonObject] = field(default_factory=list)
     has_patch: bool = False
-    annotations: Mapping[str, str] = field(default_factory=dict)
+    audit_annotations: Mapping[str, str] = field(default_factory=dict)
     """The response's auditAnnotations."""
 
 
-def version_of(hook: JsonObject) -> str:
+def choose_review_version(hook: JsonObject) -> str:
     """Return the first of the webhook's admissionReviewVersions that this server supports."""
     return next(str(item) for item in hook.get("admissionReviewVersions") or () if item in REVIEW_VERSIONS)
 
 
-def review(
-    attributes: Attributes,
+def build_admission_review(
+    attributes: AdmissionAttributes,
     served: ServedResource,
     obj: JsonObject | None,
     old: JsonObject | None,
@@ -59,13 +59,13 @@ def review(
     version: str,
 ) -> JsonObject:
     """Return the AdmissionReview for a webhook that matched the resource in the version `served`."""
-    asked = attributes.request.served
+    requested = attributes.request.resource
     request: JsonObject = {
         "uid": uid,
         "kind": _kind(served, obj, old),
         "resource": _resource(served),
-        "requestKind": _kind(asked, obj, old),
-        "requestResource": _resource(asked),
+        "requestKind": _kind(requested, obj, old),
+        "requestResource": _resource(requested),
         "namespace": attributes.namespace,
         "operation": attributes.operation.value,
         "userInfo": _user(attributes.user),
@@ -104,7 +104,7 @@ def _user(user: User) -> JsonObject:
     return info
 
 
-def _options(attributes: Attributes) -> JsonObject | None:
+def _options(attributes: AdmissionAttributes) -> JsonObject | None:
     kind = _OPTIONS.get(attributes.operation)
     if kind is None:
         return None
@@ -115,41 +115,43 @@ def _options(attributes: Attributes) -> JsonObject | None:
     if kind == "DeleteOptions":
         options |= {key: value for key, value in (request.delete_options or {}).items() if key != "kind"}
         options["apiVersion"] = "meta.k8s.io/v1"
-    elif request.write.field_manager:
-        options["fieldManager"] = request.write.field_manager
-    if request.write.field_validation and kind != "DeleteOptions":
-        options["fieldValidation"] = request.write.field_validation
+    elif request.write_options.field_manager:
+        options["fieldManager"] = request.write_options.field_manager
+    if request.write_options.field_validation and kind != "DeleteOptions":
+        options["fieldValidation"] = request.write_options.field_validation
     if attributes.is_dry_run:
         options["dryRun"] = ["All"]
     return options
 
 
-def response_of(answer: JsonObject, uid: str, version: str, *, mutating: bool) -> Response:
-    """Parse the AdmissionReview that a webhook returned. Raises BadResponse if it is invalid."""
-    response = answer.get("response")
+def parse_admission_response(body: JsonObject, uid: str, version: str, *, mutating: bool) -> AdmissionResponse:
+    """Parse the AdmissionReview that a webhook returned. Raises InvalidWebhookResponse if it is invalid."""
+    response = body.get("response")
     if not isinstance(response, dict):
-        raise BadResponse("webhook response was absent")
+        raise InvalidWebhookResponse("webhook response was absent")
     if version == "v1":
         if response.get("uid") != uid:
-            raise BadResponse(f'expected response.uid="{uid}", got "{response.get("uid") or ""}"')
-        group, _, found = str(answer.get("apiVersion") or "").rpartition("/")
-        shown = f"{group}/{found}, Kind={answer.get('kind') or ''}"
+            raise InvalidWebhookResponse(f'expected response.uid="{uid}", got "{response.get("uid") or ""}"')
+        group, _, found = str(body.get("apiVersion") or "").rpartition("/")
+        shown = f"{group}/{found}, Kind={body.get('kind') or ''}"
         if shown != "admission.k8s.io/v1, Kind=AdmissionReview":
-            raise BadResponse(f"expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, got {shown}")
+            raise InvalidWebhookResponse(
+                f"expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, got {shown}"
+            )
     if not isinstance(response.get("allowed", False), bool):
-        raise BadResponse("response.allowed is not a boolean")
+        raise InvalidWebhookResponse("response.allowed is not a boolean")
     result = response.get("status")
     if result is not None and not isinstance(result, dict):
-        raise BadResponse("response.status is not an object")
+        raise InvalidWebhookResponse("response.status is not an object")
     warnings = response.get("warnings") or []
     if not isinstance(warnings, list) or not all(isinstance(text, str) for text in warnings):
-        raise BadResponse("response.warnings is not a list of strings")
+        raise InvalidWebhookResponse("response.warnings is not a list of strings")
     annotations = response.get("auditAnnotations") or {}
     if not isinstance(annotations, dict) or not all(isinstance(text, str) for text in annotations.values()):
-        raise BadResponse("response.auditAnnotations is not a map of strings")
+        raise InvalidWebhookResponse("response.auditAnnotations is not a map of strings")
     allowed = bool(response.get("allowed", False))
     patch, has_patch = _patch(response, version, mutating=mutating)
-    return Response(allowed, result or {}, warnings[:MAX_WARNINGS], patch, has_patch, annotations)
+    return AdmissionResponse(allowed, result or {}, warnings[:MAX_WARNINGS], patch, has_patch, annotations)
 
 
 def _patch(response: JsonObject, version: str, *, mutating: bool) -> tuple[list[JsonObject], bool]:
@@ -158,27 +160,27 @@ def _patch(response: JsonObject, version: str, *, mutating: bool) -> tuple[list[
     text, kind = response.get("patch"), response.get("patchType")
     if not mutating:
         if version == "v1" and (text or kind):
-            raise BadResponse("a validating webhook may not return response.patch or response.patchType")
+            raise InvalidWebhookResponse("a validating webhook may not return response.patch or response.patchType")
         return [], False
     if version == "v1":
         if text and not kind:
-            raise BadResponse("webhook returned response.patch but not response.patchType")
+            raise InvalidWebhookResponse("webhook returned response.patch but not response.patchType")
         if kind and not text:
-            raise BadResponse("webhook returned response.patchType but not response.patch")
+            raise InvalidWebhookResponse("webhook returned response.patchType but not response.patch")
     if not text:
         return [], False
     if kind not in (None, "JSONPatch"):
-        raise BadResponse(f'invalid value of response.patchType "{kind}", must be JSONPatch')
+        raise InvalidWebhookResponse(f'invalid value of response.patchType "{kind}", must be JSONPatch')
     try:
         decoded: Any = orjson.loads(base64.b64decode(str(text), validate=True))
         return json_patch.parse(decoded), True
     except (binascii.Error, orjson.JSONDecodeError) as error:
-        raise BadResponse(f"received undecodable patch in webhook response: {error}") from None
+        raise InvalidWebhookResponse(f"received undecodable patch in webhook response: {error}") from None
     except ApiError as error:
-        raise BadResponse(f"received undecodable patch in webhook response: {error.message}") from None
+        raise InvalidWebhookResponse(f"received undecodable patch in webhook response: {error.message}") from None
 
 
-def denial(name: str, result: JsonObject) -> ApiError:
+def denial_error(name: str, result: JsonObject) -> ApiError:
     """Return the error for a request that a webhook denied."""
     code, text = result.get("code"), result.get("message")
     reason = result.get("reason") if isinstance(result.get("reason"), str) else ""

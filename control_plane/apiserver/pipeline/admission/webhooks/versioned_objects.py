@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.types.patch import json_patch
-from argosy.control_plane.apiserver.types.schema.replicas import scale_of, set_replicas
-from argosy.control_plane.apiserver.types.schema.schemas import Schemas, strict_message
-from argosy.control_plane.apiserver.types.schema.types import Type
+from argosy.control_plane.apiserver.types.schema.replicas import build_scale, set_replicas
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry, strict_decoding_message
+from argosy.control_plane.apiserver.types.schema.types import SchemaType
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-OURS: Final = (
+SERVER_MANAGED_METADATA: Final = (
     "uid",
     "creationTimestamp",
     "deletionTimestamp",
@@ -24,43 +24,48 @@ OURS: Final = (
 """The metadata fields that only the API server sets."""
 
 
-class VersionedObjects:
-    def __init__(self, schemas: Schemas) -> None:
+class VersionConverter:
+    def __init__(self, schemas: SchemaRegistry) -> None:
         self._schemas = schemas
 
-    def type_of(self, group: str, version: str, kind: str) -> Type:
+    def schema_type(self, group: str, version: str, kind: str) -> SchemaType:
         """Return a kind's schema type, for merging apply configurations."""
         return self._schemas.for_kind(group, version, kind).type
 
-    async def in_version(
-        self, attributes: Attributes, served: ServedResource, obj: JsonObject | None
+    async def to_version(
+        self, attributes: AdmissionAttributes, served: ServedResource, obj: JsonObject | None
     ) -> JsonObject | None:
         """Convert a request's object to the version of `served`. Raises ApiError if the conversion fails."""
         if obj is None or obj.get("kind") != served.kind.kind:
             return obj
         if attributes.subresource == "scale":
-            return scale_of(obj, attributes.kind)
-        return await convert(obj, served)
+            return build_scale(obj, attributes.kind)
+        return await convert_to_version(obj, served)
 
-    async def patch(
-        self, attributes: Attributes, served: ServedResource, shown: JsonObject, operations: list[JsonObject]
+    async def apply_json_patch(
+        self,
+        attributes: AdmissionAttributes,
+        served: ServedResource,
+        versioned: JsonObject,
+        operations: list[JsonObject],
     ) -> bool:
-        """Apply a JSON Patch to `shown`, make the result the request's object, and return whether it changed.
+        """Apply a JSON Patch to `versioned`, make the result the request's object, and return whether it changed.
 
         Raises ApiError if the patch or its result is invalid.
         """
-        return await self.replace(attributes, served, shown, json_patch.apply(shown, operations))
+        return await self.replace_object(attributes, served, versioned, json_patch.apply(versioned, operations))
 
-    async def replace(
+    async def replace_object(
         self,
-        attributes: Attributes,
+        attributes: AdmissionAttributes,
         served: ServedResource,
-        shown: JsonObject,
+        versioned: JsonObject,
         patched: JsonObject,
         *,
         strict: bool = False,
     ) -> bool:
-        """Replace the request's object with `patched`, the mutated form of `shown`, and return whether it changed.
+        """Replace the request's object with `patched`, the mutated form of `versioned`, and return whether it
+        changed.
 
         `strict` rejects unknown fields in built-in kinds. Raises ApiError if `patched` is invalid.
         """
@@ -69,15 +74,15 @@ class VersionedObjects:
         if not isinstance(patched.get("metadata"), dict):
             raise errors.bad_request("the patched object must have metadata")
         for key in ("apiVersion", "kind"):
-            if patched.get(key) != shown.get(key):
+            if patched.get(key) != versioned.get(key):
                 raise errors.bad_request(f"a patch must not change {key}")
         group, _, version = str(patched["apiVersion"]).rpartition("/")
         compiled = self._schemas.for_kind(group, version, str(patched["kind"]))
         result = compiled.check(patched)
         if result.errors:
             raise compiled.decode_error(result.errors[0].message)
-        if strict and result.unknown and served.custom is None:
-            raise errors.bad_request(strict_message(result.unknown))
+        if strict and result.unknown_fields and served.custom_codec is None:
+            raise errors.bad_request(strict_decoding_message(result.unknown_fields))
         if obj.get("kind") != served.kind.kind:
             new = patched
         elif attributes.subresource == "scale":
@@ -85,7 +90,7 @@ class VersionedObjects:
         else:
             new = await _to_request_version(attributes, served, patched)
             served.kind.default(new)
-        _keep(new, obj)
+        _restore_server_metadata(new, obj)
         if new == obj:
             return False
         obj.clear()
@@ -93,26 +98,26 @@ class VersionedObjects:
         return True
 
 
-async def convert(obj: JsonObject, served: ServedResource) -> JsonObject:
+async def convert_to_version(obj: JsonObject, served: ServedResource) -> JsonObject:
     """Convert a built-in object in its storage version, or a custom resource in any version, to that of `served`."""
-    if served.custom is not None:
+    if served.custom_codec is not None:
         if obj.get("apiVersion") == served.api_version:
             return obj
-        return await served.custom.shown(obj, served.api_version)
+        return await served.custom_codec.convert(obj, served.api_version)
     return served.from_storage(obj)
 
 
-async def _to_request_version(attributes: Attributes, served: ServedResource, obj: JsonObject) -> JsonObject:
+async def _to_request_version(attributes: AdmissionAttributes, served: ServedResource, obj: JsonObject) -> JsonObject:
     """Convert an object back to the version in which the pipeline processes the request."""
-    if served.custom is not None:
-        wanted = attributes.request.served.api_version
-        return obj if obj.get("apiVersion") == wanted else await served.custom.shown(obj, wanted)
+    if served.custom_codec is not None:
+        wanted = attributes.request.resource.api_version
+        return obj if obj.get("apiVersion") == wanted else await served.custom_codec.convert(obj, wanted)
     return served.to_storage(obj)
 
 
-def _keep(new: JsonObject, old: JsonObject) -> None:
+def _restore_server_metadata(new: JsonObject, old: JsonObject) -> None:
     """Restore the server-managed metadata of `old` in `new`."""
-    for key in OURS:
+    for key in SERVER_MANAGED_METADATA:
         if key in old["metadata"]:
             new["metadata"][key] = meta.copy(old["metadata"][key])
         else:
@@ -121,7 +126,7 @@ def _keep(new: JsonObject, old: JsonObject) -> None:
         new["metadata"]["namespace"] = old["metadata"]["namespace"]
 
 
-def _apply_scale(attributes: Attributes, obj: JsonObject, scale: JsonObject) -> JsonObject:
+def _apply_scale(attributes: AdmissionAttributes, obj: JsonObject, scale: JsonObject) -> JsonObject:
     new = meta.copy_object(obj)
     set_replicas(new, attributes.kind, (scale.get("spec") or {}).get("replicas") or 0)
     return new

@@ -9,56 +9,65 @@ from typing import Any
 
 from argosy.cel.budget import BudgetExhausted
 from argosy.cel.environment import CelError
-from argosy.cel.metering import CONDITIONS_BUDGET, Account
-from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, FieldRules, Operation
-from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
+from argosy.cel.metering import MATCH_CONDITIONS_COST_BUDGET, CostTracker
+from argosy.control_plane.apiserver.pipeline.admission.chain import (
+    AdmissionAttributes,
+    AdmissionOperation,
+    FieldValidationPlugin,
+)
+from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import (
-    conditions_hold,
-    evaluation_failed,
-    values_of,
+    all_conditions_match,
+    build_cel_variables,
+    evaluation_error,
 )
 from argosy.kinds.admission.admission_rules import GROUP
-from argosy.kinds.admission.webhook_configuration import MUTATING, VALIDATING
+from argosy.kinds.admission.webhook_configuration import MUTATING_WEBHOOKS_PLURAL, VALIDATING_WEBHOOKS_PLURAL
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
 
-def match(expressions: Expressions, hook: JsonObject, request: JsonObject, attributes: Attributes) -> bool:
+def webhook_conditions_match(
+    expressions: ExpressionCompiler, hook: JsonObject, request: JsonObject, attributes: AdmissionAttributes
+) -> bool:
     """Return whether a review's request meets the webhook's conditions. Raises CelError if evaluation fails."""
     conditions = hook.get("matchConditions")
     if not conditions:
         return True
-    data = expressions.data(values_of(request, attributes))
-    account = Account(CONDITIONS_BUDGET)
+    data = expressions.to_cel_input(build_cel_variables(request, attributes))
+    account = CostTracker(MATCH_CONDITIONS_COST_BUDGET)
 
     def evaluate(text: str) -> Any:
         try:
-            with account.metering():
+            with account.track_evaluation():
                 return expressions.compile(text).evaluate(data)
         except CelError as error:
-            raise evaluation_failed(text, error) from None
+            raise evaluation_error(text, error) from None
 
     try:
-        return conditions_hold(conditions, evaluate)
+        return all_conditions_match(conditions, evaluate)
     except BudgetExhausted as error:
         raise CelError(str(error)) from None
 
 
-class WebhookConfigurations(FieldRules):
+class WebhookConfigValidation(FieldValidationPlugin):
     """The plugin that compiles match conditions when a webhook configuration is written."""
 
     name = "WebhookConfigurations"
-    about = frozenset({(GROUP, MUTATING), (GROUP, VALIDATING)})
+    handled_resources = frozenset({(GROUP, MUTATING_WEBHOOKS_PLURAL), (GROUP, VALIDATING_WEBHOOKS_PLURAL)})
 
-    def __init__(self, expressions: Expressions) -> None:
+    def __init__(self, expressions: ExpressionCompiler) -> None:
         self._expressions = expressions
 
-    async def faults(self, attributes: Attributes) -> list[errors.FieldError]:
+    async def field_errors(self, attributes: AdmissionAttributes) -> list[errors.FieldError]:
         """Return the compilation errors of the match conditions."""
         obj, found = attributes.obj, list[errors.FieldError]()
-        if obj is None or attributes.operation is Operation.DELETE:
+        if obj is None or attributes.operation is AdmissionOperation.DELETE:
             return found
-        if attributes.kind.group != GROUP or attributes.kind.plural not in (MUTATING, VALIDATING):
+        if attributes.kind.group != GROUP or attributes.kind.plural not in (
+            MUTATING_WEBHOOKS_PLURAL,
+            VALIDATING_WEBHOOKS_PLURAL,
+        ):
             return found
         for index, hook in enumerate(obj.get("webhooks") or ()):
             for place, condition in enumerate(hook.get("matchConditions") or ()):
@@ -66,7 +75,7 @@ class WebhookConfigurations(FieldRules):
                 if not text:
                     continue  # The kind's validation reports empty expressions.
                 try:
-                    self._expressions.check_condition(text)
+                    self._expressions.check_match_condition(text)
                 except CelError as error:
                     path = f"webhooks[{index}].matchConditions[{place}].expression"
                     found.append(errors.invalid_value(path, text, str(error)))

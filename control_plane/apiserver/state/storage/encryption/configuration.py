@@ -15,14 +15,14 @@ from argosy import yaml_io
 from argosy.objects import durations
 from argosy.objects.errors import FieldError, invalid_value, required
 
-PROVIDERS: Final = ("kms", "aesgcm", "aescbc", "secretbox", "identity")
-KEY_BYTES: Final = (16, 24, 32)
-NOT_REST: Final = ("apiserveripinfo", "serviceipallocations", "servicenodeportallocations")
-OVERLAP: Final = (
+PROVIDER_TYPES: Final = ("kms", "aesgcm", "aescbc", "secretbox", "identity")
+AES_KEY_SIZES_BYTES: Final = (16, 24, 32)
+NON_REST_RESOURCES: Final = ("apiserveripinfo", "serviceipallocations", "servicenodeportallocations")
+OVERLAP_MESSAGE: Final = (
     "using overlapping resources such as 'secrets' and '*.' in the same resource list is not allowed as they will be "
     "masked"
 )
-KMS_TIMEOUT_S: Final = 3.0
+DEFAULT_KMS_TIMEOUT_S: Final = 3.0
 
 
 @dataclass(frozen=True)
@@ -55,10 +55,10 @@ def _join(resource: str, group: str) -> str:
     return f"{resource}.{group}" if group else resource
 
 
-def parse(text: str) -> tuple[EncryptionRule, ...]:
+def parse_encryption_config(text: str) -> tuple[EncryptionRule, ...]:
     """Parse an EncryptionConfiguration into its rules. Raises ValueError, listing all field errors, if invalid."""
     try:
-        loaded, repeated, _ = yaml_io.first(text)
+        loaded, repeated, _ = yaml_io.load_first(text)
     except yaml_io.YamlError as error:  # Its message could quote part of a key.
         raise ValueError(f"the encryption provider configuration is not valid YAML (line {error.line})") from None
     if not isinstance(loaded, dict):
@@ -113,7 +113,7 @@ def _check_resources(resources: list[str], path: str) -> list[FieldError]:
     groups = [name.partition(".")[2] for name in set(resources) if name != "*.*"]
     wild = [name.partition(".")[2] for name in set(resources) if name.startswith("*.") and name != "*.*"]
     if ("*.*" in resources and len(set(resources)) > 1) or any(groups.count(group) > 1 for group in wild):
-        errors.append(invalid_value(path, resources, OVERLAP))
+        errors.append(invalid_value(path, resources, OVERLAP_MESSAGE))
     for index, name in enumerate(resources):
         where, (resource, _, group) = f"{path}[{index}]", name.partition(".")
         if name != name.lower():
@@ -121,7 +121,7 @@ def _check_resources(resources: list[str], path: str) -> list[FieldError]:
         elif name == "*":
             text = "use '*.' to encrypt all the resources from core API group or *.* to encrypt all resources"
             errors.append(invalid_value(where, name, text))
-        elif name in NOT_REST:
+        elif name in NON_REST_RESOURCES:
             text = "resources which do not have REST API/s cannot be encrypted"
             errors.append(invalid_value(where, name, text))
         elif group == "events.k8s.io":
@@ -154,7 +154,7 @@ def _check_order(rules: list[EncryptionRule]) -> list[FieldError]:
 
 
 def _provider(item: Any, path: str, errors: list[FieldError], names: set[str]) -> ProviderSettings | None:
-    found = [key for key in item if key in PROVIDERS] if isinstance(item, dict) else []
+    found = [key for key in item if key in PROVIDER_TYPES] if isinstance(item, dict) else []
     if len(found) != 1 or len(item) != 1:
         text = "more than one provider specified in a single element, should split into different list elements"
         if not found:
@@ -193,7 +193,7 @@ def _keys(listed: Any, path: str, errors: list[FieldError]) -> tuple[tuple[str, 
         except (binascii.Error, ValueError):
             errors.append(invalid_value(f"{where}.secret", "REDACTED", "secrets must be base64 encoded"))
             continue
-        if len(key) not in KEY_BYTES:
+        if len(key) not in AES_KEY_SIZES_BYTES:
             text = f"secret is not of the expected length, got {len(key)}, expected one of [16 24 32]"
             errors.append(invalid_value(f"{where}.secret", "REDACTED", text))
         keys.append((name, key))
@@ -217,7 +217,7 @@ def _kms(given: dict[str, Any], path: str, errors: list[FieldError], names: set[
         errors.append(invalid_value(f"{path}.apiVersion", given.get("apiVersion") or "v1", text))
     if given.get("cachesize") is not None:
         errors.append(invalid_value(f"{path}.cachesize", given["cachesize"], "cachesize is not supported in v2"))
-    timeout_s: float | None = KMS_TIMEOUT_S
+    timeout_s: float | None = DEFAULT_KMS_TIMEOUT_S
     if given.get("timeout") is not None:
         timeout_s = _seconds(str(given["timeout"]))
         if not timeout_s or timeout_s <= 0:
@@ -230,11 +230,11 @@ def _kms(given: dict[str, Any], path: str, errors: list[FieldError], names: set[
         if scheme == "unix":
             text = "only a path, as in unix:///run/kms.sock, is supported"
         errors.append(invalid_value(f"{path}.endpoint", endpoint, text))
-    return ProviderSettings("kms", kms=KmsSettings(name, socket, timeout_s or KMS_TIMEOUT_S))
+    return ProviderSettings("kms", kms=KmsSettings(name, socket, timeout_s or DEFAULT_KMS_TIMEOUT_S))
 
 
 def _seconds(text: str) -> float | None:
     try:
-        return durations.parse_go(text)
+        return durations.parse_go_duration(text)
     except ValueError:
         return None

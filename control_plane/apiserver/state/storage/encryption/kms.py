@@ -17,10 +17,10 @@ from argosy import logs
 from argosy.control_plane.apiserver.state.storage.encryption.configuration import KmsSettings
 from argosy.control_plane.apiserver.state.storage.encryption.providers import (
     NONCE_BYTES,
-    Unreadable,
-    Unsealable,
-    gcm_open,
-    gcm_seal,
+    DecryptionError,
+    EncryptionError,
+    gcm_decrypt,
+    gcm_encrypt,
 )
 from argosy.host import Host
 from argosy.pb import kms_pb2 as pb
@@ -28,19 +28,19 @@ from argosy.wire.rpc import Channel, RpcError
 
 log = logs.get("apiserver.state.storage.encryption.kms")
 
-SERVICE: Final = "/v2.KeyManagementService/"
-SEED_TYPE: Final = 1
+KMS_METHOD_PREFIX: Final = "/v2.KeyManagementService/"
+DEK_SOURCE_TYPE_SEED: Final = 1
 SEED_BYTES: Final = 32
-INFO_BYTES: Final = 32
+HKDF_INFO_BYTES: Final = 32
 MAX_KEY_ID_BYTES: Final = 1 << 10
-MAX_SEALED_SEED_BYTES: Final = 1 << 10
+MAX_ENCRYPTED_SEED_BYTES: Final = 1 << 10
 MAX_ANNOTATION_BYTES: Final = 32 << 10
-SEED_LIFE_S: Final = 180.0
+SEED_TTL_S: Final = 180.0
 """How long a seed may be used for encryption after the plugin last confirmed its key ID."""
-MAX_SEEDS: Final = 1000
-HEALTHY_S: Final = 20.0
-UNHEALTHY_S: Final = 3.0
-"""The status polling interval for an unhealthy plugin. `HEALTHY_S` applies otherwise."""
+MAX_CACHED_SEEDS: Final = 1000
+HEALTHY_POLL_INTERVAL_S: Final = 20.0
+UNHEALTHY_POLL_INTERVAL_S: Final = 3.0
+"""The status polling interval for an unhealthy plugin. `HEALTHY_POLL_INTERVAL_S` applies otherwise."""
 
 
 class KmsError(Exception):
@@ -50,7 +50,7 @@ class KmsError(Exception):
 @dataclass(frozen=True)
 class _Seed:
     plain: bytes
-    sealed: bytes
+    encrypted: bytes
     key_id: str
     annotations: dict[str, bytes]
     expires_s: float
@@ -63,19 +63,19 @@ def _derive_key(seed: bytes, info: bytes) -> bytes:
     return HKDFExpand(algorithm=SHA256(), length=32, info=info).derive(seed)
 
 
-class Kms:
+class KmsProvider:
     """A KMS v2 provider. Call `refresh` periodically: it creates the seed, and replaces it when the key changes."""
 
     def __init__(self, settings: KmsSettings, channel: Channel, host: Host) -> None:
         self.settings = settings
         self.name = settings.name
         self.prefix = f"k8s:enc:kms:v2:{settings.name}:".encode()
-        self.problem = "the KMS plugin has not reported its status yet"
+        self.health_error = "the KMS plugin has not reported its status yet"
         """The reason why the plugin is unhealthy, or empty if it is healthy."""
         self._channel, self._host = channel, host
         self._seed: _Seed | None = None
         self._known: OrderedDict[bytes, bytes] = OrderedDict()
-        """An LRU cache of decrypted seeds and data keys, keyed by `_identity`."""
+        """An LRU cache of decrypted seeds and data keys, keyed by `_seed_cache_key`."""
         self._failed: dict[bytes, str] = {}
 
     @property
@@ -83,55 +83,59 @@ class Kms:
         return self._seed.key_id if self._seed else ""
 
     @property
-    def marker(self) -> bytes:
+    def current_key_id(self) -> bytes:
         return self.prefix + self.key_id.encode()
 
-    def is_current(self, sealed: bytes) -> bool:
+    def uses_current_key(self, ciphertext: bytes) -> bool:
         try:
-            return sealed.startswith(self.prefix) and self._parse(sealed).key_id == self.key_id
-        except Unreadable:
+            return ciphertext.startswith(self.prefix) and self._parse(ciphertext).key_id == self.key_id
+        except DecryptionError:
             return False
 
     # Encryption and decryption
 
-    def seal(self, key: str, value: bytes) -> bytes:
+    def encrypt(self, key: str, value: bytes) -> bytes:
         seed = self._seed
         if seed is None:
-            raise Unsealable(f"KMS provider {self.name}: {self.problem}")
+            raise EncryptionError(f"KMS provider {self.name}: {self.health_error}")
         if self._host.clock.monotonic() > seed.expires_s:
-            raise Unsealable(f"KMS provider {self.name}: encryptedDEKSource expired: {self.problem}")
-        info = self._host.rng.token(INFO_BYTES)
-        sealed = gcm_seal(_derive_key(seed.plain, info), self._host.rng.token(NONCE_BYTES), value, key)
+            raise EncryptionError(f"KMS provider {self.name}: encryptedDEKSource expired: {self.health_error}")
+        info = self._host.rng.token(HKDF_INFO_BYTES)
+        ciphertext = gcm_encrypt(_derive_key(seed.plain, info), self._host.rng.token(NONCE_BYTES), value, key)
         body = pb.EncryptedObject(
-            encrypted_data=info + sealed,
+            encrypted_data=info + ciphertext,
             key_id=seed.key_id,
-            encrypted_dek_source=seed.sealed,
+            encrypted_dek_source=seed.encrypted,
             annotations=seed.annotations,
-            encrypted_dek_source_type=SEED_TYPE,
+            encrypted_dek_source_type=DEK_SOURCE_TYPE_SEED,
         )
         return self.prefix + body.SerializeToString()
 
-    def open(self, key: str, sealed: bytes) -> bytes:
-        body = self._parse(sealed)
-        identity = _identity(body)
+    def decrypt(self, key: str, ciphertext: bytes) -> bytes:
+        body = self._parse(ciphertext)
+        identity = _seed_cache_key(body)
         secret = self._known.get(identity)
         if secret is None:
-            why = self._failed.get(identity) or self.problem or "the key has not been requested from the KMS plugin"
-            raise Unreadable(f"failed to decrypt DEK, error: {why}")
+            why = (
+                self._failed.get(identity)
+                or self.health_error
+                or "the key has not been requested from the KMS plugin"
+            )
+            raise DecryptionError(f"failed to decrypt DEK, error: {why}")
         self._known.move_to_end(identity)
         data = body.encrypted_data
-        if body.encrypted_dek_source_type != SEED_TYPE:
-            return gcm_open(secret, data, key)
-        if len(data) < INFO_BYTES:
-            raise Unreadable("the stored data was shorter than the required size")
-        return gcm_open(_derive_key(secret, data[:INFO_BYTES]), data[INFO_BYTES:], key)
+        if body.encrypted_dek_source_type != DEK_SOURCE_TYPE_SEED:
+            return gcm_decrypt(secret, data, key)
+        if len(data) < HKDF_INFO_BYTES:
+            raise DecryptionError("the stored data was shorter than the required size")
+        return gcm_decrypt(_derive_key(secret, data[:HKDF_INFO_BYTES]), data[HKDF_INFO_BYTES:], key)
 
-    async def prepare(self, sealed: bytes) -> None:
+    async def fetch_key(self, ciphertext: bytes) -> None:
         try:
-            body = self._parse(sealed)
-        except Unreadable:
+            body = self._parse(ciphertext)
+        except DecryptionError:
             return
-        identity = _identity(body)
+        identity = _seed_cache_key(body)
         if identity in self._known:
             return
         request = pb.DecryptRequest(
@@ -142,67 +146,72 @@ class Kms:
         )
         try:
             plain = pb.DecryptResponse.FromString(await self._call("Decrypt", request.SerializeToString())).plaintext
-            if len(plain) < SEED_BYTES and body.encrypted_dek_source_type == SEED_TYPE:
+            if len(plain) < SEED_BYTES and body.encrypted_dek_source_type == DEK_SOURCE_TYPE_SEED:
                 raise KmsError(f"invalid seed length {len(plain)} used for key generation")
         except KmsError as error:
-            self._failed = {**dict(list(self._failed.items())[-MAX_SEEDS:]), identity: str(error)}
+            self._failed = {**dict(list(self._failed.items())[-MAX_CACHED_SEEDS:]), identity: str(error)}
             return
         self._failed.pop(identity, None)
         self._remember(identity, plain)
 
-    def _parse(self, sealed: bytes) -> pb.EncryptedObject:
+    def _parse(self, ciphertext: bytes) -> pb.EncryptedObject:
         from google.protobuf.message import DecodeError
 
         try:
-            return pb.EncryptedObject.FromString(sealed[len(self.prefix) :])
+            return pb.EncryptedObject.FromString(ciphertext[len(self.prefix) :])
         except DecodeError:
-            raise Unreadable("the stored data is not a valid EncryptedObject") from None
+            raise DecryptionError("the stored data is not a valid EncryptedObject") from None
 
     def _remember(self, identity: bytes, plain: bytes) -> None:
         self._known[identity] = plain
-        while len(self._known) > MAX_SEEDS:
+        while len(self._known) > MAX_CACHED_SEEDS:
             self._known.popitem(last=False)
 
     # Calls to the plugin
 
     async def refresh(self) -> float:
         """Poll the plugin's status and renew the seed if the key ID changed. Return the seconds to the next poll."""
-        before = self.problem
+        before = self.health_error
         try:
             status = pb.StatusResponse.FromString(await self._call("Status", b""))
             _check_status(status)
             seed = self._seed
             if seed is None or seed.key_id != status.key_id:
                 seed = await self._new_seed()
-            expires_s = self._host.clock.monotonic() + SEED_LIFE_S
-            self._seed = _Seed(seed.plain, seed.sealed, seed.key_id, seed.annotations, expires_s)
-            self.problem = ""
+            expires_s = self._host.clock.monotonic() + SEED_TTL_S
+            self._seed = _Seed(seed.plain, seed.encrypted, seed.key_id, seed.annotations, expires_s)
+            self.health_error = ""
         except KmsError as error:
-            self.problem = str(error)
-        if self.problem != before:
-            log.info("KMS plugin health changed", provider=self.name, healthy=not self.problem, problem=self.problem)
-        return UNHEALTHY_S if self.problem else HEALTHY_S
+            self.health_error = str(error)
+        if self.health_error != before:
+            log.info(
+                "KMS plugin health changed",
+                provider=self.name,
+                healthy=not self.health_error,
+                problem=self.health_error,
+            )
+        return UNHEALTHY_POLL_INTERVAL_S if self.health_error else HEALTHY_POLL_INTERVAL_S
 
     async def _new_seed(self) -> _Seed:
         plain = self._host.rng.token(SEED_BYTES)
         request = pb.EncryptRequest(plaintext=plain, uid=self._host.rng.uuid())
-        answer = pb.EncryptResponse.FromString(await self._call("Encrypt", request.SerializeToString()))
-        _check_sealed(answer)
-        seed = _Seed(plain, answer.ciphertext, answer.key_id, dict(answer.annotations), 0.0)
+        response = pb.EncryptResponse.FromString(await self._call("Encrypt", request.SerializeToString()))
+        _check_encrypt_response(response)
+        seed = _Seed(plain, response.ciphertext, response.key_id, dict(response.annotations), 0.0)
         body = pb.EncryptedObject(
             key_id=seed.key_id,
-            encrypted_dek_source=seed.sealed,
+            encrypted_dek_source=seed.encrypted,
             annotations=seed.annotations,
-            encrypted_dek_source_type=SEED_TYPE,
+            encrypted_dek_source_type=DEK_SOURCE_TYPE_SEED,
         )
-        self._remember(_identity(body), plain)
+        self._remember(_seed_cache_key(body), plain)
         log.info("generated a new KMS seed", provider=self.name, key_id_bytes=len(seed.key_id))
         return seed
 
     async def _call(self, method: str, request: bytes) -> bytes:
         """Call a method of the plugin and return its response. Raises KmsError if the call fails."""
         try:
-            return await self._channel.unary(SERVICE + method, request, timeout_s=self.settings.timeout_s)
+            return await self._channel.unary(KMS_METHOD_PREFIX + method, request, timeout_s=self.settings.timeout_s)
         except RpcError as error:
             raise KmsError(f"{method}: {error.code.name}: {error.message}") from None
 
@@ -210,7 +219,7 @@ class Kms:
         await self._channel.close()
 
 
-def _identity(body: pb.EncryptedObject) -> bytes:
+def _seed_cache_key(body: pb.EncryptedObject) -> bytes:
     """Return a seed's cache key, which covers everything that the plugin is sent to decrypt it."""
     kept = pb.EncryptedObject(
         key_id=body.key_id,
@@ -237,14 +246,16 @@ def _check_key_id(key_id: str) -> None:
         raise KmsError(f"keyID is {len(key_id.encode())} bytes, which exceeds the max size of {MAX_KEY_ID_BYTES}")
 
 
-def _check_sealed(answer: pb.EncryptResponse) -> None:
+def _check_encrypt_response(response: pb.EncryptResponse) -> None:
     """Validate the plugin's Encrypt response. Raises KmsError if a field is missing or too large."""
-    _check_key_id(answer.key_id)
-    if not answer.ciphertext:
+    _check_key_id(response.key_id)
+    if not response.ciphertext:
         raise KmsError("encrypted DEK source is empty")
-    if len(answer.ciphertext) > MAX_SEALED_SEED_BYTES:
-        size = len(answer.ciphertext)
-        raise KmsError(f"encrypted DEK source is {size} bytes, which exceeds the max size of {MAX_SEALED_SEED_BYTES}")
-    total = sum(len(key.encode()) + len(value) for key, value in answer.annotations.items())
+    if len(response.ciphertext) > MAX_ENCRYPTED_SEED_BYTES:
+        size = len(response.ciphertext)
+        raise KmsError(
+            f"encrypted DEK source is {size} bytes, which exceeds the max size of {MAX_ENCRYPTED_SEED_BYTES}"
+        )
+    total = sum(len(key.encode()) + len(value) for key, value in response.annotations.items())
     if total > MAX_ANNOTATION_BYTES:
         raise KmsError(f"total size of annotations is {total}, which exceeds the max size of {MAX_ANNOTATION_BYTES}")

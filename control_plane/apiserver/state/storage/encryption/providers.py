@@ -12,63 +12,63 @@ from typing import Final, Protocol
 
 from argosy.host import Rng
 
-ENCRYPTED: Final = b"k8s:enc:"
+ENCRYPTED_PREFIX: Final = b"k8s:enc:"
 NONCE_BYTES: Final = 12
-BLOCK_BYTES: Final = 16
+AES_BLOCK_BYTES: Final = 16
 
 
-class Unreadable(ValueError):
+class DecryptionError(ValueError):
     """A stored value cannot be decrypted."""
 
 
-class Provider(Protocol):
+class EncryptionProvider(Protocol):
     prefix: bytes
     """The prefix of this provider's values. It is empty for identity, which reads unencrypted values."""
 
-    def seal(self, key: str, value: bytes) -> bytes:
-        """Encrypt the value of an etcd key. Raises Unsealable if that is not currently possible."""
+    def encrypt(self, key: str, value: bytes) -> bytes:
+        """Encrypt the value of an etcd key. Raises EncryptionError if that is not currently possible."""
 
-    def open(self, key: str, sealed: bytes) -> bytes:
-        """Decrypt a value that starts with `prefix`. Raises Unreadable if that fails."""
+    def decrypt(self, key: str, ciphertext: bytes) -> bytes:
+        """Decrypt a value that starts with `prefix`. Raises DecryptionError if that fails."""
 
-    async def prepare(self, sealed: bytes) -> None:
-        """Fetch the key material needed to decrypt a value. A failure is reported later, by `open`."""
+    async def fetch_key(self, ciphertext: bytes) -> None:
+        """Fetch the key material needed to decrypt a value. A failure is reported later, by `decrypt`."""
 
     @property
-    def marker(self) -> bytes:
+    def current_key_id(self) -> bytes:
         """An identifier of the current encryption key, which changes when the key is rotated."""
 
-    def is_current(self, sealed: bytes) -> bool:
+    def uses_current_key(self, ciphertext: bytes) -> bool:
         """Return whether the value was encrypted with the current key."""
 
 
-class Unsealable(Exception):
+class EncryptionError(Exception):
     """A value cannot be encrypted at the moment. It is never stored unencrypted instead."""
 
 
 class IdentityProvider:
     prefix = b""
 
-    def seal(self, key: str, value: bytes) -> bytes:
+    def encrypt(self, key: str, value: bytes) -> bytes:
         return value
 
-    def open(self, key: str, sealed: bytes) -> bytes:
-        if sealed.startswith(ENCRYPTED):
-            raise Unreadable("identity transformer tried to read encrypted data")
-        return sealed
+    def decrypt(self, key: str, ciphertext: bytes) -> bytes:
+        if ciphertext.startswith(ENCRYPTED_PREFIX):
+            raise DecryptionError("identity transformer tried to read encrypted data")
+        return ciphertext
 
-    async def prepare(self, sealed: bytes) -> None:
+    async def fetch_key(self, ciphertext: bytes) -> None:
         """Do nothing: this provider has no key to fetch."""
 
     @property
-    def marker(self) -> bytes:
+    def current_key_id(self) -> bytes:
         return b"identity"
 
-    def is_current(self, sealed: bytes) -> bool:
-        return not sealed.startswith(ENCRYPTED)
+    def uses_current_key(self, ciphertext: bytes) -> bool:
+        return not ciphertext.startswith(ENCRYPTED_PREFIX)
 
 
-class _Keyed:
+class _NamedKeyProvider:
     """A provider with several named keys.
 
     The first encrypts, and a value's key name selects the one to decrypt it.
@@ -80,29 +80,29 @@ class _Keyed:
         self._keys = [(name.encode() + b":", key) for name, key in keys]
         self._rng = rng
 
-    def seal(self, key: str, value: bytes) -> bytes:
+    def encrypt(self, key: str, value: bytes) -> bytes:
         name, secret = self._keys[0]
         return self.prefix + name + self._encrypt(secret, key, value)
 
-    def open(self, key: str, sealed: bytes) -> bytes:
-        rest, why = sealed[len(self.prefix) :], "no matching key was found for the provided AES transformer"
+    def decrypt(self, key: str, ciphertext: bytes) -> bytes:
+        rest, why = ciphertext[len(self.prefix) :], "no matching key was found for the provided AES transformer"
         for name, secret in self._keys:
             if rest.startswith(name):
                 try:
                     return self._decrypt(secret, key, rest[len(name) :])
-                except Unreadable as error:
+                except DecryptionError as error:
                     why = str(error)
-        raise Unreadable(why)
+        raise DecryptionError(why)
 
-    async def prepare(self, sealed: bytes) -> None:
+    async def fetch_key(self, ciphertext: bytes) -> None:
         """Do nothing: the keys are in the configuration."""
 
     @property
-    def marker(self) -> bytes:
+    def current_key_id(self) -> bytes:
         return self.prefix + self._keys[0][0]
 
-    def is_current(self, sealed: bytes) -> bool:
-        return sealed.startswith(self.marker)
+    def uses_current_key(self, ciphertext: bytes) -> bool:
+        return ciphertext.startswith(self.current_key_id)
 
     def _encrypt(self, secret: bytes, key: str, value: bytes) -> bytes:
         raise NotImplementedError
@@ -111,36 +111,38 @@ class _Keyed:
         raise NotImplementedError
 
 
-def gcm_seal(secret: bytes, nonce: bytes, value: bytes, key: str) -> bytes:
+def gcm_encrypt(secret: bytes, nonce: bytes, value: bytes, key: str) -> bytes:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     return nonce + AESGCM(secret).encrypt(nonce, value, key.encode())
 
 
-def gcm_open(secret: bytes, data: bytes, key: str) -> bytes:
-    """Decrypt a nonce and AES-GCM ciphertext. Raises Unreadable if the data is truncated or fails authentication."""
+def gcm_decrypt(secret: bytes, data: bytes, key: str) -> bytes:
+    """Decrypt a nonce and AES-GCM ciphertext. Raises DecryptionError if the data is truncated or fails
+    authentication.
+    """
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     if len(data) < NONCE_BYTES:
-        raise Unreadable("the stored data was shorter than the required size")
+        raise DecryptionError("the stored data was shorter than the required size")
     try:
         return AESGCM(secret).decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], key.encode())
     except InvalidTag:
-        raise Unreadable("cipher: message authentication failed") from None
+        raise DecryptionError("cipher: message authentication failed") from None
 
 
-class AesGcm(_Keyed):
+class AesGcmProvider(_NamedKeyProvider):
     prefix = b"k8s:enc:aesgcm:v1:"
 
     def _encrypt(self, secret: bytes, key: str, value: bytes) -> bytes:
-        return gcm_seal(secret, self._rng.token(NONCE_BYTES), value, key)
+        return gcm_encrypt(secret, self._rng.token(NONCE_BYTES), value, key)
 
     def _decrypt(self, secret: bytes, key: str, data: bytes) -> bytes:
-        return gcm_open(secret, data, key)
+        return gcm_decrypt(secret, data, key)
 
 
-class AesCbc(_Keyed):
+class AesCbcProvider(_NamedKeyProvider):
     """The AES-CBC provider, kept for existing values. It is unauthenticated, so tampering can go undetected."""
 
     prefix = b"k8s:enc:aescbc:v1:"
@@ -149,8 +151,8 @@ class AesCbc(_Keyed):
         from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
         from cryptography.hazmat.primitives.padding import PKCS7
 
-        vector = self._rng.token(BLOCK_BYTES)
-        padder = PKCS7(8 * BLOCK_BYTES).padder()
+        vector = self._rng.token(AES_BLOCK_BYTES)
+        padder = PKCS7(8 * AES_BLOCK_BYTES).padder()
         encryptor = Cipher(algorithms.AES(secret), modes.CBC(vector)).encryptor()
         return vector + encryptor.update(padder.update(value) + padder.finalize()) + encryptor.finalize()
 
@@ -158,11 +160,13 @@ class AesCbc(_Keyed):
         from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
         from cryptography.hazmat.primitives.padding import PKCS7
 
-        if len(data) < 2 * BLOCK_BYTES or len(data) % BLOCK_BYTES:
-            raise Unreadable("the stored data is not a multiple of the block size")
-        decryptor = Cipher(algorithms.AES(secret), modes.CBC(data[:BLOCK_BYTES])).decryptor()
-        unpadder = PKCS7(8 * BLOCK_BYTES).unpadder()
+        if len(data) < 2 * AES_BLOCK_BYTES or len(data) % AES_BLOCK_BYTES:
+            raise DecryptionError("the stored data is not a multiple of the block size")
+        decryptor = Cipher(algorithms.AES(secret), modes.CBC(data[:AES_BLOCK_BYTES])).decryptor()
+        unpadder = PKCS7(8 * AES_BLOCK_BYTES).unpadder()
         try:
-            return unpadder.update(decryptor.update(data[BLOCK_BYTES:]) + decryptor.finalize()) + unpadder.finalize()
+            return (
+                unpadder.update(decryptor.update(data[AES_BLOCK_BYTES:]) + decryptor.finalize()) + unpadder.finalize()
+            )
         except ValueError:
-            raise Unreadable("invalid padding on input") from None
+            raise DecryptionError("invalid padding on input") from None

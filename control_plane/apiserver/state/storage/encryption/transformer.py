@@ -1,7 +1,7 @@
 """Encrypts values on their way into etcd and decrypts them on the way out, according to the configuration file.
 
-`Store` calls `seal` to encrypt. To decrypt it calls `prepare`, which fetches missing keys from a KMS plugin, and then
-`open`. `run` reloads the file and polls the plugins. Without a file, nothing is encrypted.
+`Store` calls `encrypt` to encrypt. To decrypt it calls `prepare`, which fetches missing keys from a KMS plugin, and
+then `decrypt`. `run` reloads the file and polls the plugins. Without a file, nothing is encrypted.
 """
 
 from __future__ import annotations
@@ -19,31 +19,31 @@ from argosy.control_plane.apiserver.state.storage.encryption.configuration impor
     KmsSettings,
     ProviderSettings,
 )
-from argosy.control_plane.apiserver.state.storage.encryption.kms import Kms
+from argosy.control_plane.apiserver.state.storage.encryption.kms import KmsProvider
 from argosy.control_plane.apiserver.state.storage.encryption.providers import (
-    AesCbc,
-    AesGcm,
+    AesCbcProvider,
+    AesGcmProvider,
+    DecryptionError,
+    EncryptionProvider,
     IdentityProvider,
-    Provider,
-    Unreadable,
 )
 from argosy.host import Host
 from argosy.wire.rpc import Network
 
 if TYPE_CHECKING:
-    from argosy.daemon.exposition import Lines
+    from argosy.daemon.exposition import MetricLines
 
 log = logs.get("apiserver.state.storage.encryption.transformer")
 
-ROOT: Final = "/registry/"
-LOOK_S: Final = 1.0
+REGISTRY_PREFIX: Final = "/registry/"
+RELOAD_INTERVAL_S: Final = 1.0
 """The interval at which the configuration file is checked for changes."""
-START_S: Final = 10.0
+KMS_STARTUP_TIMEOUT_S: Final = 10.0
 """How long startup waits for the KMS plugins to become healthy."""
-PLAIN: Final[tuple[Provider, ...]] = (IdentityProvider(),)
+NO_ENCRYPTION: Final[tuple[EncryptionProvider, ...]] = (IdentityProvider(),)
 
 
-class Transformer:
+class EncryptionTransformer:
     """Applies the encryption rules to etcd keys.
 
     `core` lists the core group's resources, whose keys have no group.
@@ -54,90 +54,90 @@ class Transformer:
         host: Host,
         network: Network | None = None,
         path: str = "",
-        core: Sequence[str] = (),
+        core_resources: Sequence[str] = (),
         reload: bool = False,
     ) -> None:
         self._host, self._network, self._path, self._reload = host, network, path, reload
-        self._core = frozenset(core)
-        self._rules: tuple[tuple[EncryptionRule, tuple[Provider, ...]], ...] = ()
-        self._by_resource: dict[tuple[str, str], tuple[Provider, ...]] = {}
+        self._core = frozenset(core_resources)
+        self._rules: tuple[tuple[EncryptionRule, tuple[EncryptionProvider, ...]], ...] = ()
+        self._by_resource: dict[tuple[str, str], tuple[EncryptionProvider, ...]] = {}
         self._current: dict[str, bytes] = {}
         """By etcd key, the provider marker of the stored value, if that was current when last read or written."""
         self._text: str | None = None
         """The text of the configuration file that is in effect."""
-        self._due: dict[str, float] = {}
+        self._next_poll_s: dict[str, float] = {}
         """The monotonic time of each KMS plugin's next status poll, by provider name."""
         self._reloads: Counter[tuple[str]] = Counter()
         """Reload counts by `success` and `failure`. An invalid file counts as a failure on every check."""
         self._reloaded_at: dict[tuple[str], float] = {}
 
     @property
-    def kms(self) -> list[Kms]:
-        return [each for _, providers in self._rules for each in providers if isinstance(each, Kms)]
+    def kms_providers(self) -> list[KmsProvider]:
+        return [each for _, providers in self._rules for each in providers if isinstance(each, KmsProvider)]
 
     def is_healthy(self) -> bool:
-        return not any(each.problem for each in self.kms)
+        return not any(each.health_error for each in self.kms_providers)
 
     # Encrypting and decrypting values
 
-    def seal(self, key: str, value: bytes) -> bytes:
+    def encrypt(self, key: str, value: bytes) -> bytes:
         """Encrypt a value with its resource's first provider.
 
-        Raises Unsealable if the provider cannot encrypt now.
+        Raises EncryptionError if the provider cannot encrypt now.
         """
-        first = self._of(key)[0]
-        sealed = first.seal(key, value)
+        first = self._providers_for(key)[0]
+        ciphertext = first.encrypt(key, value)
         if self._rules:
-            self._current[key] = first.marker
-        return sealed
+            self._current[key] = first.current_key_id
+        return ciphertext
 
     def is_stale(self, key: str) -> bool:
         """Return whether a rule covers the key and its value is not known to use the current encryption key."""
-        providers = self._of(key)
-        return providers is not PLAIN and self._current.get(key) != providers[0].marker
+        providers = self._providers_for(key)
+        return providers is not NO_ENCRYPTION and self._current.get(key) != providers[0].current_key_id
 
-    def forget(self, key: str) -> None:
+    def forget_key(self, key: str) -> None:
         self._current.pop(key, None)
 
-    def open(self, key: str, value: bytes) -> bytes:
-        """Decrypt a value with the provider that matches its prefix. Raises Unreadable if none can."""
-        providers = self._of(key)
-        if providers is PLAIN:
-            return PLAIN[0].open(key, value)
-        if providers[0].is_current(value):
-            self._current[key] = providers[0].marker
+    def decrypt(self, key: str, value: bytes) -> bytes:
+        """Decrypt a value with the provider that matches its prefix. Raises DecryptionError if none can."""
+        providers = self._providers_for(key)
+        if providers is NO_ENCRYPTION:
+            return NO_ENCRYPTION[0].decrypt(key, value)
+        if providers[0].uses_current_key(value):
+            self._current[key] = providers[0].current_key_id
         else:
             self._current.pop(key, None)
         why = "no matching prefix found"
         for provider in providers:
             if provider.prefix and value.startswith(provider.prefix):
                 try:
-                    return provider.open(key, value)
-                except Unreadable as error:
+                    return provider.decrypt(key, value)
+                except DecryptionError as error:
                     why = str(error)
             elif not provider.prefix and not value.startswith(b"k8s:enc:"):
                 return value
-        raise Unreadable(why)
+        raise DecryptionError(why)
 
-    async def prepare(self, key: str, value: bytes) -> None:
-        for provider in self._of(key):
+    async def fetch_keys(self, key: str, value: bytes) -> None:
+        for provider in self._providers_for(key):
             if provider.prefix and value.startswith(provider.prefix):
-                await provider.prepare(value)
+                await provider.fetch_key(value)
 
-    def _of(self, key: str) -> tuple[Provider, ...]:
+    def _providers_for(self, key: str) -> tuple[EncryptionProvider, ...]:
         if not self._rules:
-            return PLAIN
-        first, _, rest = key.removeprefix(ROOT).partition("/")
+            return NO_ENCRYPTION
+        first, _, rest = key.removeprefix(REGISTRY_PREFIX).partition("/")
         resource = ("", first) if first in self._core else (first, rest.partition("/")[0])
         found = self._by_resource.get(resource)
         if found is None:
             covering = (providers for rule, providers in self._rules if rule.covers(*resource))
-            found = self._by_resource[resource] = next(covering, PLAIN)
+            found = self._by_resource[resource] = next(covering, NO_ENCRYPTION)
         return found
 
     # The configuration file
 
-    def load(self) -> bool:
+    def load_config(self) -> bool:
         """Load the configuration file and return whether it changed.
 
         Raises OSError if it cannot be read, and ValueError if it is invalid.
@@ -145,100 +145,112 @@ class Transformer:
         if not self._path:
             return False
         with open(self._path, "rb") as file:
-            text = yaml_io.decode(file.read())
+            text = yaml_io.decode_text(file.read())
         if text == self._text:
             return False
-        rules = configuration.parse(text)
+        rules = configuration.parse_encryption_config(text)
         # Reuse unchanged KMS providers, so that they keep their seeds and need not encrypt a new one.
-        held = {(each.name, each.settings): each for each in self.kms}
+        held = {(each.name, each.settings): each for each in self.kms_providers}
         loaded = [(rule, tuple(self._provider(each, held) for each in rule.providers)) for rule in rules]
         self._rules, self._text = tuple(loaded), text
         self._by_resource.clear()
-        self._due = {name: due for name, due in self._due.items() if any(each.name == name for each in self.kms)}
+        self._next_poll_s = {
+            name: due
+            for name, due in self._next_poll_s.items()
+            if any(each.name == name for each in self.kms_providers)
+        }
         return True
 
-    def _provider(self, settings: ProviderSettings, held: dict[tuple[str, KmsSettings], Kms]) -> Provider:
+    def _provider(
+        self, settings: ProviderSettings, held: dict[tuple[str, KmsSettings], KmsProvider]
+    ) -> EncryptionProvider:
         if settings.kms is not None:
             provider = held.get((settings.kms.name, settings.kms))
             if provider is not None:
                 return provider
             assert self._network is not None
             channel = self._network.dial(f"unix:{settings.kms.path}")
-            return Kms(settings.kms, channel, self._host)
+            return KmsProvider(settings.kms, channel, self._host)
         if settings.kind == "aesgcm":
-            return AesGcm(settings.keys, self._host.rng)
+            return AesGcmProvider(settings.keys, self._host.rng)
         if settings.kind == "aescbc":
-            return AesCbc(settings.keys, self._host.rng)
+            return AesCbcProvider(settings.keys, self._host.rng)
         return IdentityProvider()
 
-    async def start(self) -> None:
-        """Wait up to `START_S` for all KMS plugins to become healthy. Resources that do not use them work anyway."""
-        waiting = self.kms
-        deadline = self._host.clock.monotonic() + START_S
+    async def wait_for_kms(self) -> None:
+        """Wait up to `KMS_STARTUP_TIMEOUT_S` for all KMS plugins to become healthy. Resources that do not use them
+        work anyway.
+        """
+        waiting = self.kms_providers
+        deadline = self._host.clock.monotonic() + KMS_STARTUP_TIMEOUT_S
         while waiting:
-            await self._ask(waiting)
-            waiting = [each for each in waiting if each.problem]
+            await self._poll_plugins(waiting)
+            waiting = [each for each in waiting if each.health_error]
             if not waiting or self._host.clock.monotonic() > deadline:
                 return
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(RELOAD_INTERVAL_S)
 
-    async def run(self, changed: Callable[[], None]) -> None:
+    async def run(self, on_keys_changed: Callable[[], None]) -> None:
         """Reload the file and poll the plugins until cancelled.
 
-        Call `changed` when more values may be decryptable.
+        Call `on_keys_changed` when more values may be decryptable.
         """
         while True:
-            await asyncio.sleep(LOOK_S)
-            if self._reload and self._reloaded():
-                await self._ask(self.kms)
-                changed()
+            await asyncio.sleep(RELOAD_INTERVAL_S)
+            if self._reload and self._try_reload():
+                await self._poll_plugins(self.kms_providers)
+                on_keys_changed()
             now = self._host.clock.monotonic()
-            due = [each for each in self.kms if self._due.get(each.name, 0.0) <= now]
-            away = [each for each in due if each.problem]
-            await self._ask(due)
-            if any(not each.problem for each in away):
-                changed()
+            due = [each for each in self.kms_providers if self._next_poll_s.get(each.name, 0.0) <= now]
+            away = [each for each in due if each.health_error]
+            await self._poll_plugins(due)
+            if any(not each.health_error for each in away):
+                on_keys_changed()
 
-    async def _ask(self, plugins: Sequence[Kms]) -> None:
+    async def _poll_plugins(self, plugins: Sequence[KmsProvider]) -> None:
         for each in plugins:
-            self._due[each.name] = self._host.clock.monotonic() + await each.refresh()
+            self._next_poll_s[each.name] = self._host.clock.monotonic() + await each.refresh()
 
-    def _reloaded(self) -> bool:
+    def _try_reload(self) -> bool:
         """Reload the file and return whether it changed. An invalid file is logged once, and the old rules stay."""
         text = self._text
         try:
-            if not self.load():
+            if not self.load_config():
                 return False
         except (OSError, ValueError) as error:
-            if str(error) != self._complaint:
+            if str(error) != self._last_error:
                 log.error(
                     "cannot reload the encryption configuration; keeping the previous one",
                     file=self._path,
                     error=error,
                 )
-            self._complaint = str(error)
+            self._last_error = str(error)
             self._count_reload("failure")
             return False
-        self._complaint = ""
+        self._last_error = ""
         self._count_reload("success")
         log.info("reloaded the encryption configuration", file=self._path, first=not text)
         return True
 
-    _complaint = ""
+    _last_error = ""
 
     def _count_reload(self, status: str) -> None:
         self._reloads[status,] += 1
         self._reloaded_at[status,] = self._host.clock.now()
 
-    def families(self) -> Iterator[Lines]:
+    def metric_families(self) -> Iterator[MetricLines]:
         """Yield the reload metrics, named as in k8s.io/apiserver `pkg/server/options/encryptionconfig/metrics`."""
-        from argosy.daemon.exposition import family
+        from argosy.daemon.exposition import render_family
 
         if self._text is None:
             return
         name, by = "apiserver_encryption_config_controller_", ("status",)
-        yield family("counter", f"{name}automatic_reloads_total", "Encryption config reloads", self._reloads, by)
+        yield render_family(
+            "counter", f"{name}automatic_reloads_total", "Encryption config reloads", self._reloads, by
+        )
         about = "Time of the last encryption config reload attempt"
-        yield family("gauge", f"{name}automatic_reload_last_timestamp_seconds", about, self._reloaded_at, by)
+        yield render_family("gauge", f"{name}automatic_reload_last_timestamp_seconds", about, self._reloaded_at, by)
         digest = f"sha256:{hashlib.sha256(self._text.encode()).hexdigest()}"
-        yield family("gauge", f"{name}last_config_info", "Hash of the active config", {(digest,): 1}, ("hash",))
+        yield render_family(
+            "gauge", f"{name}last_config_info", "Hash of the active config", {(digest,): 1}, ("hash",)
+        )

@@ -12,18 +12,25 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import ANY, LARGEST, NOTHING, ONE, Range, exactly
+from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import (
+    MAX_UINT64,
+    UNBOUNDED_RANGE,
+    UNIT_RANGE,
+    ZERO_RANGE,
+    CostRange,
+    exact_range,
+)
 
-TRAVERSAL: Final = 0.1
+TRAVERSAL_COST_FACTOR: Final = 0.1
 """The cost of scanning one character."""
-PATTERN: Final = 0.25
+REGEX_COST_FACTOR: Final = 0.25
 """The cost of one character of a regular expression, per unit of the cost of scanning the text."""
-NEW_LIST: Final = exactly(10)
+LIST_CREATION_COST: Final = exact_range(10)
 _FORMAT_PATTERN: Final = 128
 _FORMAT_SIZE: Final = 64
-_ADDRESS: Final = Range(4, 16)
+_ADDRESS: Final = CostRange(4, 16)
 _SIZED: Final = ("string", "bytes")
-CONSTANT_EQUALITY: Final = ("quantity", "semver", "ip", "cidr")
+CONSTANT_EQUALITY_TYPES: Final = ("quantity", "semver", "ip", "cidr")
 """The Kubernetes CEL types whose equality test has constant cost."""
 
 
@@ -32,236 +39,263 @@ class Operand:
     """The type and size of a call's target or argument."""
 
     kind: str
-    size: Range | None = None
+    size: CostRange | None = None
     item: Operand | None = None
     """The type and size of a list's items."""
-    number: int | None = None
+    int_value: int | None = None
     """The value, if the operand is an integer literal."""
 
     @property
-    def extent(self) -> Range:
-        return ANY if self.size is None else self.size
+    def size_range(self) -> CostRange:
+        return UNBOUNDED_RANGE if self.size is None else self.size
 
 
-class Cost(NamedTuple):
-    steps: Range
-    size: Range | None = None
+class CallEstimate(NamedTuple):
+    cost: CostRange
+    result_size: CostRange | None = None
     """The size of the result, or None if the function's rule does not estimate it."""
 
 
-Target = Operand | None
+CallTarget = Operand | None
 Arguments = Sequence[Operand]
-_Rule = Callable[[Target, Arguments], Cost | None]
+_Rule = Callable[[CallTarget, Arguments], CallEstimate | None]
 
 
-def call_cost(function: str, target: Target, arguments: Arguments) -> Cost:
+def estimate_call_cost(function: str, target: CallTarget, arguments: Arguments) -> CallEstimate:
     rule = _RULES.get(function)
     found = rule(target, arguments) if rule is not None else None
-    return Cost(ONE) if found is None else found
+    return CallEstimate(UNIT_RANGE) if found is None else found
 
 
-def _scan(factor: float = TRAVERSAL, *, sized: bool = False) -> _Rule:
+def _scan(factor: float = TRAVERSAL_COST_FACTOR, *, sized: bool = False) -> _Rule:
     """Return a rule that costs `factor` per character of the text. If `sized`, the result is as long as the text."""
 
-    def cost(target: Target, arguments: Arguments) -> Cost | None:
+    def cost(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
         text = target or (arguments[0] if arguments else None)
-        return Cost(text.extent.scale(factor), text.extent if sized else None) if text is not None else None
+        return (
+            CallEstimate(text.size_range.scale(factor), text.size_range if sized else None)
+            if text is not None
+            else None
+        )
 
     return cost
 
 
-def _scan_first(target: Target, arguments: Arguments) -> Cost | None:
+def _scan_first(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     """Estimate startsWith and endsWith, whose cost depends only on the length of the argument."""
-    return Cost(arguments[0].extent.scale(TRAVERSAL)) if len(arguments) == 1 else None
+    return CallEstimate(arguments[0].size_range.scale(TRAVERSAL_COST_FACTOR)) if len(arguments) == 1 else None
 
 
-def _over_list(target: Target, _arguments: Arguments) -> Cost | None:
+def _list_scan(target: CallTarget, _arguments: Arguments) -> CallEstimate | None:
     """Estimate a function that compares each list item once. Strings and bytes also cost their length."""
     if target is None:
         return None
     if target.item is None:
-        return Cost(target.extent.scale(TRAVERSAL))
-    step = ONE.plus(target.item.extent.scale(TRAVERSAL)) if target.item.kind in _SIZED else ONE
-    return Cost(target.extent.times(step))
+        return CallEstimate(target.size_range.scale(TRAVERSAL_COST_FACTOR))
+    step = (
+        UNIT_RANGE.plus(target.item.size_range.scale(TRAVERSAL_COST_FACTOR))
+        if target.item.kind in _SIZED
+        else UNIT_RANGE
+    )
+    return CallEstimate(target.size_range.times(step))
 
 
-def _replace(target: Target, arguments: Arguments) -> Cost | None:
+def _replace(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if target is None or len(arguments) < 2:
         return None
-    text, old, new = target.extent, arguments[0].extent, arguments[1].extent
+    text, old, new = target.size_range, arguments[0].size_range, arguments[1].size_range
     least = _replacement_size(text.low, old.high, new.low, unchanged=old.high <= new.low)
     most = _replacement_size(text.high, old.low, new.high, unchanged=new.high <= old.low)
-    return Cost(text.scale(2 * TRAVERSAL), Range(least, most))
+    return CallEstimate(text.scale(2 * TRAVERSAL_COST_FACTOR), CostRange(least, most))
 
 
 def _replacement_size(text: int, old: int, new: int, *, unchanged: bool) -> int:
     """Return the length of a string after `replace`. An empty `old` matches around every character."""
     if old == 0:
-        return min((min(text + 1, LARGEST)) * new + text, LARGEST)
-    return text if unchanged else min(math.ceil(float(text) / float(old)) * new, LARGEST)
+        return min((min(text + 1, MAX_UINT64)) * new + text, MAX_UINT64)
+    return text if unchanged else min(math.ceil(float(text) / float(old)) * new, MAX_UINT64)
 
 
-def _split(target: Target, arguments: Arguments) -> Cost | None:
+def _split(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if target is None:
         return None
-    most = target.extent.high
-    if len(arguments) > 1 and arguments[1].number is not None:
-        most = arguments[1].number % (LARGEST + 1)
-    return Cost(target.extent.scale(2 * TRAVERSAL), Range(0, most))
+    most = target.size_range.high
+    if len(arguments) > 1 and arguments[1].int_value is not None:
+        most = arguments[1].int_value % (MAX_UINT64 + 1)
+    return CallEstimate(target.size_range.scale(2 * TRAVERSAL_COST_FACTOR), CostRange(0, most))
 
 
-def _join(target: Target, arguments: Arguments) -> Cost | None:
+def _join(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if target is None:
         return None
-    size = target.extent.times(target.item.extent) if target.item is not None else NOTHING
+    size = target.size_range.times(target.item.size_range) if target.item is not None else ZERO_RANGE
     if arguments:
-        between = Range(max(target.extent.low - 1, 0), max(target.extent.high - 1, 0))
-        size = size.plus(arguments[0].extent.times(between))
-    return Cost(size.scale(TRAVERSAL), size)
+        between = CostRange(max(target.size_range.low - 1, 0), max(target.size_range.high - 1, 0))
+        size = size.plus(arguments[0].size_range.times(between))
+    return CallEstimate(size.scale(TRAVERSAL_COST_FACTOR), size)
 
 
-def _search(text: Operand, pattern: Operand) -> Range:
-    return text.extent.plus(ONE).scale(TRAVERSAL).times(pattern.extent.scale(PATTERN))
+def _search(text: Operand, pattern: Operand) -> CostRange:
+    return (
+        text.size_range.plus(UNIT_RANGE)
+        .scale(TRAVERSAL_COST_FACTOR)
+        .times(pattern.size_range.scale(REGEX_COST_FACTOR))
+    )
 
 
-def _find(target: Target, arguments: Arguments) -> Cost | None:
+def _find(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if target is None or not arguments:
         return None
-    return Cost(_search(target, arguments[0]), Range(0, target.extent.high))
+    return CallEstimate(_search(target, arguments[0]), CostRange(0, target.size_range.high))
 
 
-def _matches(target: Target, arguments: Arguments) -> Cost | None:
-    return Cost(_search(target, arguments[0])) if target is not None and len(arguments) == 1 else None
+def _matches(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
+    return CallEstimate(_search(target, arguments[0])) if target is not None and len(arguments) == 1 else None
 
 
-def _contains(target: Target, arguments: Arguments) -> Cost | None:
+def _contains(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if target is None or len(arguments) != 1:
         return None
-    return Cost(target.extent.scale(TRAVERSAL).times(arguments[0].extent.scale(TRAVERSAL)))
+    return CallEstimate(
+        target.size_range.scale(TRAVERSAL_COST_FACTOR).times(arguments[0].size_range.scale(TRAVERSAL_COST_FACTOR))
+    )
 
 
-def _validate(_target: Target, arguments: Arguments) -> Cost | None:
-    return Cost(arguments[0].extent.scale(TRAVERSAL).scale(_FORMAT_PATTERN * PATTERN)) if arguments else None
+def _validate(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
+    return (
+        CallEstimate(arguments[0].size_range.scale(TRAVERSAL_COST_FACTOR).scale(_FORMAT_PATTERN * REGEX_COST_FACTOR))
+        if arguments
+        else None
+    )
 
 
-def _address(target: Target, arguments: Arguments) -> Cost | None:
+def _address(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     """Estimate `ip`, which scans a string argument, but is a constant-cost accessor on a CIDR."""
     return None if target is not None else _scan()(target, arguments)
 
 
-def _inside(*, mask: bool) -> _Rule:
+def _containment_rule(*, mask: bool) -> _Rule:
     """Return the rule for containsIP, or with `mask` for containsCIDR, which also applies a mask."""
 
-    def cost(_target: Target, arguments: Arguments) -> Cost | None:
+    def cost(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
         if not arguments:
             return None
-        steps = _ADDRESS.plus(_ADDRESS).scale(TRAVERSAL)
+        steps = _ADDRESS.plus(_ADDRESS).scale(TRAVERSAL_COST_FACTOR)
         if mask:
-            steps = steps.plus(_ADDRESS.scale(TRAVERSAL)).plus(ONE)
+            steps = steps.plus(_ADDRESS.scale(TRAVERSAL_COST_FACTOR)).plus(UNIT_RANGE)
         if arguments[0].kind == "string":
-            steps = steps.plus(arguments[0].extent.scale(TRAVERSAL))
-        return Cost(steps)
+            steps = steps.plus(arguments[0].size_range.scale(TRAVERSAL_COST_FACTOR))
+        return CallEstimate(steps)
 
     return cost
 
 
 def _sets(factor: float) -> _Rule:
-    def cost(_target: Target, arguments: Arguments) -> Cost | None:
+    def cost(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
         if len(arguments) != 2:
             return None
-        return Cost(arguments[0].extent.times(arguments[1].extent).scale(factor).plus(ONE))
+        return CallEstimate(arguments[0].size_range.times(arguments[1].size_range).scale(factor).plus(UNIT_RANGE))
 
     return cost
 
 
-def _new_list(size: Range, factor: float = 1) -> Cost:
-    return Cost(size.scale(factor).plus(ONE).plus(NEW_LIST), size)
+def _new_list(size: CostRange, factor: float = 1) -> CallEstimate:
+    return CallEstimate(size.scale(factor).plus(UNIT_RANGE).plus(LIST_CREATION_COST), size)
 
 
-def _slice(target: Target, arguments: Arguments) -> Cost | None:
+def _slice(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if target is None or len(arguments) != 2:
         return None
     start = _literal(arguments[0], 0)
-    return _new_list(exactly((_literal(arguments[1], target.extent.high) - start) % (LARGEST + 1)))
+    return _new_list(exact_range((_literal(arguments[1], target.size_range.high) - start) % (MAX_UINT64 + 1)))
 
 
 def _literal(operand: Operand, default: int) -> int:
-    return default if operand.number is None else max(operand.number, 0)
+    return default if operand.int_value is None else max(operand.int_value, 0)
 
 
-def _range(_target: Target, arguments: Arguments) -> Cost | None:
-    return _new_list(exactly(_literal(arguments[0], LARGEST))) if arguments else None
+def _range(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
+    return _new_list(exact_range(_literal(arguments[0], MAX_UINT64))) if arguments else None
 
 
-def _flatten(target: Target, arguments: Arguments) -> Cost | None:
+def _flatten(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if target is None:
         return None
-    return _new_list(target.extent, float(_literal(arguments[0], LARGEST) if arguments else 1))
+    return _new_list(target.size_range, float(_literal(arguments[0], MAX_UINT64) if arguments else 1))
 
 
-def _reverse(target: Target, _arguments: Arguments) -> Cost | None:
+def _reverse(target: CallTarget, _arguments: Arguments) -> CallEstimate | None:
     """Estimate `reverse` on a list. The string overload is newer than Kubernetes' version of the library."""
-    return _new_list(target.extent) if target is not None and target.kind not in _SIZED else None
+    return _new_list(target.size_range) if target is not None and target.kind not in _SIZED else None
 
 
-def _pairs(target: Target, arguments: Arguments) -> Cost | None:
+def _distinct(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     """Estimate `distinct`, which compares every item with every other."""
     listed = arguments[0] if arguments else target
     if listed is None:
         return None
-    return _new_list(listed.extent.times(listed.extent), 2.0)
+    return _new_list(listed.size_range.times(listed.size_range), 2.0)
 
 
-def _sort(target: Target, arguments: Arguments) -> Cost | None:
+def _sort(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     listed = arguments[0] if arguments else target
     if listed is None:
         return None
     texts = listed.item is not None and listed.item.kind in _SIZED
-    return _new_list(listed.extent.times(listed.extent), 2.0 + TRAVERSAL if texts else 2.0)
+    return _new_list(listed.size_range.times(listed.size_range), 2.0 + TRAVERSAL_COST_FACTOR if texts else 2.0)
 
 
-def _to_text(_target: Target, arguments: Arguments) -> Cost | None:
+def _to_text(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     """Estimate string(bytes), in which up to four bytes become one character."""
     if len(arguments) != 1 or arguments[0].kind not in ("bytes", "dyn"):
         return None
-    size = arguments[0].extent
-    return _or_one(Cost(size.scale(TRAVERSAL), Range(size.low // 4, size.high)), arguments[0].kind)
+    size = arguments[0].size_range
+    return _widen_if_dynamic(
+        CallEstimate(size.scale(TRAVERSAL_COST_FACTOR), CostRange(size.low // 4, size.high)), arguments[0].kind
+    )
 
 
-def _to_bytes(_target: Target, arguments: Arguments) -> Cost | None:
+def _to_bytes(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if len(arguments) != 1 or arguments[0].kind not in ("string", "dyn"):
         return None
-    size = arguments[0].extent
-    return _or_one(Cost(size.scale(TRAVERSAL), Range(size.low, size.high * 4 % (LARGEST + 1))), arguments[0].kind)
+    size = arguments[0].size_range
+    return _widen_if_dynamic(
+        CallEstimate(size.scale(TRAVERSAL_COST_FACTOR), CostRange(size.low, size.high * 4 % (MAX_UINT64 + 1))),
+        arguments[0].kind,
+    )
 
 
-def _quote(_target: Target, arguments: Arguments) -> Cost | None:
-    return Cost(arguments[0].extent.scale(TRAVERSAL)) if arguments else None
+def _quote(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
+    return CallEstimate(arguments[0].size_range.scale(TRAVERSAL_COST_FACTOR)) if arguments else None
 
 
-def _or_one(cost: Cost, kind: str) -> Cost:
+def _widen_if_dynamic(cost: CallEstimate, kind: str) -> CallEstimate:
     """Widen a cost to include constant-cost overloads if the operand's type is known only at runtime."""
-    return Cost(cost.steps.union(ONE), cost.size) if kind == "dyn" else cost
+    return CallEstimate(cost.cost.union(UNIT_RANGE), cost.result_size) if kind == "dyn" else cost
 
 
-def _in(_target: Target, arguments: Arguments) -> Cost | None:
+def _in(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     if len(arguments) != 2 or arguments[1].kind not in ("list", "dyn"):
         return None
-    return _or_one(Cost(arguments[1].extent.scale(1)), arguments[1].kind)
+    return _widen_if_dynamic(CallEstimate(arguments[1].size_range.scale(1)), arguments[1].kind)
 
 
-def _add(_target: Target, arguments: Arguments) -> Cost | None:
+def _add(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     """Estimate `+`. Concatenation copies strings and bytes, but has constant cost for lists."""
     kind = _common_kind(arguments)
     if kind not in (*_SIZED, "list", "dyn"):
         return None
-    size = arguments[0].extent.plus(arguments[1].extent)
-    return Cost(ONE, size) if kind == "list" else _or_one(Cost(size.scale(TRAVERSAL), size), kind)
+    size = arguments[0].size_range.plus(arguments[1].size_range)
+    return (
+        CallEstimate(UNIT_RANGE, size)
+        if kind == "list"
+        else _widen_if_dynamic(CallEstimate(size.scale(TRAVERSAL_COST_FACTOR), size), kind)
+    )
 
 
-def _less(_target: Target, arguments: Arguments) -> Cost | None:
+def _less(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
     kind = _common_kind(arguments)
-    return _or_one(_comparison(arguments), kind) if kind in (*_SIZED, "dyn") else None
+    return _widen_if_dynamic(_comparison(arguments), kind) if kind in (*_SIZED, "dyn") else None
 
 
 def _common_kind(arguments: Arguments) -> str:
@@ -269,26 +303,26 @@ def _common_kind(arguments: Arguments) -> str:
     return next((each.kind for each in arguments if each.kind != "dyn"), "dyn")
 
 
-def _comparison(arguments: Arguments) -> Cost:
+def _comparison(arguments: Arguments) -> CallEstimate:
     """Estimate a comparison, which scans at most the shorter operand."""
-    most = min(arguments[0].extent.high, arguments[1].extent.high)
-    return Cost(Range(min(most, 1), most).scale(TRAVERSAL))
+    most = min(arguments[0].size_range.high, arguments[1].size_range.high)
+    return CallEstimate(CostRange(min(most, 1), most).scale(TRAVERSAL_COST_FACTOR))
 
 
-def _equals(_target: Target, arguments: Arguments) -> Cost:
+def _equals(_target: CallTarget, arguments: Arguments) -> CallEstimate:
     left, right = arguments
-    if left.kind == right.kind and left.kind in CONSTANT_EQUALITY:
-        return Cost(ONE)
+    if left.kind == right.kind and left.kind in CONSTANT_EQUALITY_TYPES:
+        return CallEstimate(UNIT_RANGE)
     if left.kind == right.kind == "format":
-        return Cost(Range(1, _FORMAT_SIZE).scale(TRAVERSAL))
+        return CallEstimate(CostRange(1, _FORMAT_SIZE).scale(TRAVERSAL_COST_FACTOR))
     if left.kind == right.kind == "url":
         longest = 1 if right.size is None else right.size.high
-        return Cost(Range(1, longest).scale(TRAVERSAL))
+        return CallEstimate(CostRange(1, longest).scale(TRAVERSAL_COST_FACTOR))
     return _comparison(arguments)
 
 
 _RULES: Final[dict[str, _Rule]] = {
-    **dict.fromkeys(("isSorted", "sum", "max", "min", "indexOf", "lastIndexOf"), _over_list),
+    **dict.fromkeys(("isSorted", "sum", "max", "min", "indexOf", "lastIndexOf"), _list_scan),
     **dict.fromkeys(("url", "lowerAscii", "upperAscii", "substring", "trim"), _scan(sized=True)),
     **dict.fromkeys(("cidr", "isIP", "isCIDR", "quantity", "isQuantity", "semver", "isSemver", "format"), _scan()),
     **dict.fromkeys(("find", "findAll"), _find),
@@ -301,9 +335,9 @@ _RULES: Final[dict[str, _Rule]] = {
     "split": _split,
     "join": _join,
     "ip": _address,
-    "ip.isCanonical": _scan(2 * TRAVERSAL),
-    "containsIP": _inside(mask=False),
-    "containsCIDR": _inside(mask=True),
+    "ip.isCanonical": _scan(2 * TRAVERSAL_COST_FACTOR),
+    "containsIP": _containment_rule(mask=False),
+    "containsCIDR": _containment_rule(mask=True),
     "validate": _validate,
     "matches": _matches,
     "contains": _contains,
@@ -314,7 +348,7 @@ _RULES: Final[dict[str, _Rule]] = {
     "lists.range": _range,
     "flatten": _flatten,
     "reverse": _reverse,
-    "distinct": _pairs,
+    "distinct": _distinct,
     "@in": _in,
     "_+_": _add,
     "_==_": _equals,

@@ -9,37 +9,37 @@ from __future__ import annotations
 import math
 from typing import Final, NamedTuple
 
-LARGEST: Final = (1 << 64) - 1
+MAX_UINT64: Final = (1 << 64) - 1
 
 
-class Range(NamedTuple):
+class CostRange(NamedTuple):
     """The minimum and maximum of a size or a cost."""
 
     low: int
     high: int
 
-    def plus(self, other: Range) -> Range:
-        return Range(min(self.low + other.low, LARGEST), min(self.high + other.high, LARGEST))
+    def plus(self, other: CostRange) -> CostRange:
+        return CostRange(min(self.low + other.low, MAX_UINT64), min(self.high + other.high, MAX_UINT64))
 
-    def times(self, other: Range) -> Range:
-        return Range(min(self.low * other.low, LARGEST), min(self.high * other.high, LARGEST))
+    def times(self, other: CostRange) -> CostRange:
+        return CostRange(min(self.low * other.low, MAX_UINT64), min(self.high * other.high, MAX_UINT64))
 
-    def scale(self, factor: float) -> Range:
+    def scale(self, factor: float) -> CostRange:
         """Multiply both bounds by `factor`, rounding up."""
-        return Range(_scale(self.low, factor), _scale(self.high, factor))
+        return CostRange(_scale(self.low, factor), _scale(self.high, factor))
 
-    def union(self, other: Range) -> Range:
-        return Range(min(self.low, other.low), max(self.high, other.high))
+    def union(self, other: CostRange) -> CostRange:
+        return CostRange(min(self.low, other.low), max(self.high, other.high))
 
 
-def exactly(number: int) -> Range:
-    return Range(number, number)
+def exact_range(number: int) -> CostRange:
+    return CostRange(number, number)
 
 
 def _scale(number: int, factor: float) -> int:
-    return min(math.ceil(float(number) * factor), LARGEST)
+    return min(math.ceil(float(number) * factor), MAX_UINT64)
 
 
-NOTHING: Final = exactly(0)
-ONE: Final = exactly(1)
-ANY: Final = Range(0, LARGEST)
+ZERO_RANGE: Final = exact_range(0)
+UNIT_RANGE: Final = exact_range(1)
+UNBOUNDED_RANGE: Final = CostRange(0, MAX_UINT64)

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.control_plane.apiserver.types.cel.schema_types import escape
-from argosy.control_plane.apiserver.types.schema.structural.structure import META_FIELDS, Node
+from argosy.control_plane.apiserver.types.cel.schema_types import escape_property_name
+from argosy.control_plane.apiserver.types.schema.structural.structure import META_FIELDS, SchemaNode
 from argosy.objects.types import JsonObject
 
 MAX_REQUEST_BYTES: Final = 3 << 20
@@ -26,7 +26,7 @@ _CHARACTER: Final = 4
 
 
 @dataclass(frozen=True, slots=True)
-class DataType:
+class SizedType:
     """A CEL type with bounds on the size of its values."""
 
     kind: str
@@ -35,99 +35,103 @@ class DataType:
     """The maximum number of characters, items or keys, or 0 for a type without a size."""
     min_bytes: int = 1
     """The length of the shortest JSON encoding of a value."""
-    element: DataType | None = None
-    fields: Mapping[str, DataType] = field(default_factory=dict)
-    any_field: DataType | None = None
+    element: SizedType | None = None
+    fields: Mapping[str, SizedType] = field(default_factory=dict)
+    map_value_type: SizedType | None = None
     """The value type of a map whose keys can be selected like fields."""
 
 
-DYNAMIC: Final = DataType("dyn")
-TEXT: Final = DataType("string", min_bytes=2)
+DYN_TYPE: Final = SizedType("dyn")
+STRING_TYPE: Final = SizedType("string", min_bytes=2)
 _SCALARS: Final = {
-    "boolean": DataType("bool", min_bytes=4),
-    "integer": DataType("int"),
-    "number": DataType("double"),
+    "boolean": SizedType("bool", min_bytes=4),
+    "integer": SizedType("int"),
+    "number": SizedType("double"),
 }
 _TIMES: Final = {
-    "duration": DataType("duration", 32, 3),
-    "date": DataType("timestamp", 12, 12),
-    "date-time": DataType("timestamp", 32, 21),
+    "duration": SizedType("duration", 32, 3),
+    "date": SizedType("timestamp", 12, 12),
+    "date-time": SizedType("timestamp", 32, 21),
 }
-_RESOURCE_TEXT: Final = DataType("string", MAX_REQUEST_BYTES - 2, 2)
+_RESOURCE_TEXT: Final = SizedType("string", MAX_REQUEST_BYTES - 2, 2)
 
 
-class DataTypes:
+class SizedTypeCache:
     """Builds and caches the DataType of each node of one schema."""
 
     def __init__(self) -> None:
-        self._known: dict[tuple[int, bool], DataType | None] = {}
+        self._known: dict[tuple[int, bool], SizedType | None] = {}
 
-    def of(self, node: Node, resource: bool = False) -> DataType | None:
+    def type_for_node(self, node: SchemaNode, is_resource: bool = False) -> SizedType | None:
         """Return a node's type, or None if the node is not visible to CEL rules."""
-        key = id(node), resource
+        key = id(node), is_resource
         if key not in self._known:
-            self._known[key] = self._make(node, resource)
+            self._known[key] = self._build(node, is_resource)
         return self._known[key]
 
-    def _make(self, node: Node, resource: bool) -> DataType | None:
+    def _build(self, node: SchemaNode, is_resource: bool) -> SizedType | None:
         if node.int_or_string:
-            return DataType("dyn", _characters(node.schema, MAX_REQUEST_BYTES - _BRACKETS))
+            return SizedType("dyn", _characters(node.schema, MAX_REQUEST_BYTES - _BRACKETS))
         if node.type == "array":
-            item = self.of(node.items, node.items.embedded) if node.items is not None else None
+            item = self.type_for_node(node.items, node.items.is_embedded_resource) if node.items is not None else None
             if item is None:
                 return None
             default = (MAX_REQUEST_BYTES - _BRACKETS) // (item.min_bytes + 1)
-            return DataType("list", _bound(node.schema, "maxItems", default), 2, item)
+            return SizedType("list", _bound(node.schema, "maxItems", default), 2, item)
         if node.type == "object":
-            return self._map(node) if is_map(node) and not resource else self._object(node, resource)
-        return _text(node.schema) if node.type == "string" else _SCALARS.get(node.type)
+            return self._map(node) if is_map(node) and not is_resource else self._object(node, is_resource)
+        return _string_type(node.schema) if node.type == "string" else _SCALARS.get(node.type)
 
-    def _map(self, node: Node) -> DataType | None:
-        value = self.of(node.additional, node.additional.embedded) if node.additional is not None else None
+    def _map(self, node: SchemaNode) -> SizedType | None:
+        value = (
+            self.type_for_node(node.additional_properties, node.additional_properties.is_embedded_resource)
+            if node.additional_properties is not None
+            else None
+        )
         if value is None:
             return None
         default = (MAX_REQUEST_BYTES - _BRACKETS) // (value.min_bytes + _KEY)
-        return DataType("map", _bound(node.schema, "maxProperties", default), 2, value)
+        return SizedType("map", _bound(node.schema, "maxProperties", default), 2, value)
 
-    def _object(self, node: Node, resource: bool) -> DataType:
+    def _object(self, node: SchemaNode, is_resource: bool) -> SizedType:
         required = node.schema.get("required") or ()
-        fields: dict[str, DataType] = {}
+        fields: dict[str, SizedType] = {}
         size = 2
         for name, child in node.properties.items():
-            type_ = self.of(child, child.embedded)
+            type_ = self.type_for_node(child, child.is_embedded_resource)
             if type_ is None:
                 continue
-            if escaped := escape(name):
+            if escaped := escape_property_name(name):
                 fields[escaped] = type_
             if name in required and not child.has_default:
                 size += len(name.encode()) + type_.min_bytes + _FIELD
-        if resource and not _names_itself(fields):
-            names = DataType("object", min_bytes=2, fields=dict.fromkeys(("name", "generateName"), _RESOURCE_TEXT))
+        if is_resource and not _declares_meta_fields(fields):
+            names = SizedType("object", min_bytes=2, fields=dict.fromkeys(("name", "generateName"), _RESOURCE_TEXT))
             fields |= {"apiVersion": _RESOURCE_TEXT, "kind": _RESOURCE_TEXT, "metadata": names}
-        return DataType("object", 0, size, None, fields)
+        return SizedType("object", 0, size, None, fields)
 
 
-def is_map(node: Node) -> bool:
+def is_map(node: SchemaNode) -> bool:
     """Return whether a node is a map, that is, whether its additionalProperties is a schema."""
-    return node.additional is not None and isinstance(node.schema.get("additionalProperties"), dict)
+    return node.additional_properties is not None and isinstance(node.schema.get("additionalProperties"), dict)
 
 
-def _names_itself(fields: Mapping[str, DataType]) -> bool:
+def _declares_meta_fields(fields: Mapping[str, SizedType]) -> bool:
     """Return whether a resource's schema itself declares apiVersion, kind, metadata.name and generateName."""
     if not fields.keys() >= set(META_FIELDS):
         return False
     return fields["metadata"].fields.keys() >= {"name", "generateName"}
 
 
-def _text(schema: JsonObject) -> DataType:
+def _string_type(schema: JsonObject) -> SizedType:
     form = schema.get("format")
     if form in _TIMES:
         return _TIMES[str(form)]
     if form == "byte":
-        return DataType("bytes", _bound(schema, "maxLength", MAX_REQUEST_BYTES - _BRACKETS), 2)
+        return SizedType("bytes", _bound(schema, "maxLength", MAX_REQUEST_BYTES - _BRACKETS), 2)
     longest = max((len(each.encode()) for each in schema.get("enum") or () if isinstance(each, str)), default=0)
     default = longest if schema.get("enum") else MAX_REQUEST_BYTES - _BRACKETS
-    return DataType("string", _characters(schema, default), 2)
+    return SizedType("string", _characters(schema, default), 2)
 
 
 def _characters(schema: JsonObject, default: int) -> int:

@@ -10,18 +10,25 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
-from argosy.control_plane.apiserver.types.cel.costs.calls import NEW_LIST, Operand, call_cost
-from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import ANY, LARGEST, NOTHING, ONE, Range, exactly
-from argosy.control_plane.apiserver.types.cel.costs.data_types import DYNAMIC, DataType
-from argosy.control_plane.apiserver.types.cel.costs.value_paths import Path
+from argosy.control_plane.apiserver.types.cel.costs.calls import LIST_CREATION_COST, Operand, estimate_call_cost
+from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import (
+    MAX_UINT64,
+    UNBOUNDED_RANGE,
+    UNIT_RANGE,
+    ZERO_RANGE,
+    CostRange,
+    exact_range,
+)
+from argosy.control_plane.apiserver.types.cel.costs.data_types import DYN_TYPE, SizedType
+from argosy.control_plane.apiserver.types.cel.costs.value_paths import ValuePath
 from argosy.pb import checked_pb2 as pb
 
-_NEW_MAP: Final = exactly(30)
-_NEW_MESSAGE: Final = exactly(40)
+_NEW_MAP: Final = exact_range(30)
+_NEW_MESSAGE: Final = exact_range(40)
 _ACCUMULATORS: Final = ("@result", "__result__")
 _OPTIONAL_VALUE: Final = "@target"
 """The variable that the optMap and optFlatMap macros bind their target to."""
-_EMPTY: Final = Range(LARGEST, 0)
+_EMPTY: Final = CostRange(MAX_UINT64, 0)
 _PRIMITIVES: Final = {1: "bool", 2: "int", 3: "uint", 4: "double", 5: "string", 6: "bytes"}
 _WELL_KNOWN: Final = {1: "any", 2: "timestamp", 3: "duration"}
 _SCALARS: Final = frozenset(("bool", "double", "duration", "int", "timestamp", "uint"))
@@ -34,40 +41,40 @@ _RESULTS: Final = {
 """The upstream result types of functions whose results are represented as maps here."""
 
 
-class _Entries(NamedTuple):
+class _EntrySizes(NamedTuple):
     """The sizes of the keys and values in a list or map that an expression builds."""
 
     kind: str
-    key: Range
-    value: Range
+    key: CostRange
+    value: CostRange
 
-    def union(self, other: _Entries | None) -> _Entries | None:
-        return other and _Entries(self.kind, self.key.union(other.key), self.value.union(other.value))
+    def union(self, other: _EntrySizes | None) -> _EntrySizes | None:
+        return other and _EntrySizes(self.kind, self.key.union(other.key), self.value.union(other.value))
 
 
-class _Local(NamedTuple):
+class _MacroVariable(NamedTuple):
     """A variable that is bound by a macro."""
 
-    path: Path
-    type: DataType
-    size: Range | None = None
-    entries: _Entries | None = None
+    path: ValuePath
+    type: SizedType
+    size: CostRange | None = None
+    entries: _EntrySizes | None = None
     value: pb.Expr | None = None
     """The bound expression, for a variable that upstream lacks because its macro repeats the expression inline."""
 
 
-class Estimator:
+class CostEstimator:
     """Estimates expressions over values of type `root`. `messages` has the object types by their compiler names."""
 
-    def __init__(self, root: DataType, messages: Mapping[str, DataType]) -> None:
+    def __init__(self, root: SizedType, messages: Mapping[str, SizedType]) -> None:
         self._root = root
         self._messages = messages
 
-    def estimate_of(self, checked: pb.CheckedExpr, variable: str) -> Range:
+    def estimate_with_variable(self, checked: pb.CheckedExpr, variable: str) -> CostRange:
         """Estimate an expression that refers to the root value as `variable` instead of `self`."""
         return _Estimate(self._root, self._messages, checked.type_map, (variable,)).cost(checked.expr)
 
-    def estimate(self, checked: pb.CheckedExpr, *, optional_old: bool = False) -> Range:
+    def estimate_rule(self, checked: pb.CheckedExpr, *, optional_old: bool = False) -> CostRange:
         """Estimate a rule over `self` and `oldSelf`.
 
         With `optional_old`, the rule is wrapped in an expression that binds oldSelf, and the wrapper is not counted.
@@ -81,19 +88,23 @@ class _Estimate:
     """The state of one estimate. Sizes and paths are keyed by subexpression ID."""
 
     def __init__(
-        self, root: DataType, messages: Mapping[str, DataType], types: Mapping[int, pb.Type], values: tuple[str, ...]
+        self,
+        root: SizedType,
+        messages: Mapping[str, SizedType],
+        types: Mapping[int, pb.Type],
+        values: tuple[str, ...],
     ) -> None:
         """Start an estimate. `values` names the variables whose type is `root`."""
         self._root = root
         self._messages = messages
         self._types = types
         self._values = values
-        self._paths: dict[int, Path] = {}
-        self._sizes: dict[int, Range] = {}
-        self._entries: dict[int, _Entries] = {}
-        self._locals: dict[str, list[_Local]] = {}
+        self._paths: dict[int, ValuePath] = {}
+        self._sizes: dict[int, CostRange] = {}
+        self._entries: dict[int, _EntrySizes] = {}
+        self._locals: dict[str, list[_MacroVariable]] = {}
 
-    def cost(self, expr: pb.Expr) -> Range:
+    def cost(self, expr: pb.Expr) -> CostRange:
         match expr.WhichOneof("expr_kind"):
             case "ident_expr":
                 return self._variable(expr)
@@ -107,28 +118,28 @@ class _Estimate:
                 return self._new_struct(expr)
             case "comprehension_expr":
                 return self._bind(expr) if _is_bind(expr.comprehension_expr) else self._loop(expr)
-        return NOTHING
+        return ZERO_RANGE
 
-    def _variable(self, expr: pb.Expr) -> Range:
+    def _variable(self, expr: pb.Expr) -> CostRange:
         name = expr.ident_expr.name
         local = self._local(name)
-        self._paths[expr.id] = local.path if local is not None else Path(name)
-        return ONE if local is None or local.value is None else self.cost(local.value)
+        self._paths[expr.id] = local.path if local is not None else ValuePath(name)
+        return UNIT_RANGE if local is None or local.value is None else self.cost(local.value)
 
-    def _select(self, expr: pb.Expr) -> Range:
+    def _select(self, expr: pb.Expr) -> CostRange:
         select = expr.select_expr
         found = self.cost(select.operand)
         if select.test_only:
             return found
         if self._type(select.operand).kind in _SELECTABLE:
-            found = found.plus(ONE)
-        self._paths[expr.id] = self._path(select.operand).then(select.field)
+            found = found.plus(UNIT_RANGE)
+        self._paths[expr.id] = self._path(select.operand).with_step(select.field)
         return found
 
-    def _call(self, expr: pb.Expr) -> Range:
+    def _call(self, expr: pb.Expr) -> CostRange:
         call = expr.call_expr
         if call.function == "dyn":
-            found = self.cost(call.args[0]).plus(ONE)
+            found = self.cost(call.args[0]).plus(UNIT_RANGE)
             self._copy_sizes(expr, call.args[0])
             return found
         if _is_format_check(call):
@@ -143,23 +154,23 @@ class _Estimate:
             before = self.cost(call.target)
             target = self._operand(call.target)
         else:
-            before = NOTHING
+            before = ZERO_RANGE
         match call.function:
             case "_&&_" | "_||_":
-                return Range(arguments[0].low, given.high)
+                return CostRange(arguments[0].low, given.high)
             case "_?_:_":
                 return self._condition(expr, arguments, operands)
             case "_[_]":
                 return self._index(expr).plus(given)
             case "_+_":
                 self._join_entries(expr)
-        steps, size = call_cost(call.function, target, operands)
+        steps, size = estimate_call_cost(call.function, target, operands)
         self._set_size(expr, size if size is not None else self._size(expr))
         return before.plus(steps).plus(given)
 
-    def _condition(self, expr: pb.Expr, costs: list[Range], operands: list[Operand]) -> Range:
+    def _condition(self, expr: pb.Expr, costs: list[CostRange], operands: list[Operand]) -> CostRange:
         self._join_entries(expr)
-        self._sizes[expr.id] = operands[1].extent.union(operands[2].extent)
+        self._sizes[expr.id] = operands[1].size_range.union(operands[2].size_range)
         return costs[0].plus(costs[1].union(costs[2]))
 
     def _join_entries(self, expr: pb.Expr) -> None:
@@ -169,48 +180,48 @@ class _Estimate:
         if joined is not None:
             self._entries[expr.id] = joined
 
-    def _index(self, expr: pb.Expr) -> Range:
+    def _index(self, expr: pb.Expr) -> CostRange:
         container = expr.call_expr.args[0]
         step = "@items" if self._type(container).kind == "list" else "@values"
-        self._paths[expr.id] = self._path(container).then(step)
+        self._paths[expr.id] = self._path(container).with_step(step)
         entries = self._entries_of(container)
         self._set_size(expr, entries.value if entries is not None else self._size(expr))
-        return ONE
+        return UNIT_RANGE
 
-    def _new_list(self, expr: pb.Expr) -> Range:
+    def _new_list(self, expr: pb.Expr) -> CostRange:
         elements = expr.list_expr.elements
-        found, size = NEW_LIST, _EMPTY if elements else NOTHING
+        found, size = LIST_CREATION_COST, _EMPTY if elements else ZERO_RANGE
         for each in elements:
             found = found.plus(self.cost(each))
-            size = size.union(self._size(each) or ANY)
-        self._entries[expr.id] = _Entries("list", ONE, size)
+            size = size.union(self._size(each) or UNBOUNDED_RANGE)
+        self._entries[expr.id] = _EntrySizes("list", UNIT_RANGE, size)
         return found
 
-    def _new_struct(self, expr: pb.Expr) -> Range:
+    def _new_struct(self, expr: pb.Expr) -> CostRange:
         entries = expr.struct_expr.entries
         if expr.struct_expr.message_name:
             return _sum([self.cost(each.value) for each in entries]).plus(_NEW_MESSAGE)
-        found, keys = _NEW_MAP, _EMPTY if entries else NOTHING
+        found, keys = _NEW_MAP, _EMPTY if entries else ZERO_RANGE
         values = keys
         for each in entries:
             found = found.plus(self.cost(each.map_key)).plus(self.cost(each.value))
-            keys = keys.union(self._size(each.map_key) or ANY)
-            values = values.union(self._size(each.value) or ANY)
-        self._entries[expr.id] = _Entries("map", keys, values)
+            keys = keys.union(self._size(each.map_key) or UNBOUNDED_RANGE)
+            values = values.union(self._size(each.value) or UNBOUNDED_RANGE)
+        self._entries[expr.id] = _EntrySizes("map", keys, values)
         return found
 
-    def _bind(self, expr: pb.Expr) -> Range:
+    def _bind(self, expr: pb.Expr) -> CostRange:
         fold = expr.comprehension_expr
         found = self.cost(fold.iter_range).plus(self.cost(fold.accu_init))
         if fold.accu_var == _OPTIONAL_VALUE:
-            found = NOTHING
+            found = ZERO_RANGE
         self._push_value(fold.accu_var, fold.accu_init)
         found = found.plus(self.cost(fold.result))
         self._locals[fold.accu_var].pop()
         self._copy_sizes(expr, fold.result)
         return found
 
-    def _loop(self, expr: pb.Expr) -> Range:
+    def _loop(self, expr: pb.Expr) -> CostRange:
         fold = expr.comprehension_expr
         found = self.cost(fold.iter_range).plus(self.cost(fold.accu_init))
         self._push_value(fold.accu_var, fold.accu_init)
@@ -220,7 +231,7 @@ class _Estimate:
             self._locals[name].pop()
         found = found.plus(self.cost(fold.result))
         self._locals[fold.accu_var].pop()
-        times = self._size(fold.iter_range) or ANY
+        times = self._size(fold.iter_range) or UNBOUNDED_RANGE
         if fold.accu_init.HasField("const_expr"):
             self._set_size(expr, self._size(fold.accu_init))
         else:
@@ -232,7 +243,9 @@ class _Estimate:
 
     def _push_value(self, name: str, value: pb.Expr) -> None:
         written = value if name == _OPTIONAL_VALUE else None
-        local = _Local(self._path(value), self._type(value), self._size(value), self._entries_of(value), written)
+        local = _MacroVariable(
+            self._path(value), self._type(value), self._size(value), self._entries_of(value), written
+        )
         self._locals.setdefault(name, []).append(local)
 
     def _push_items(self, fold: pb.Expr.Comprehension) -> None:
@@ -242,25 +255,25 @@ class _Estimate:
             self._entries_of(fold.iter_range),
         )
         is_list = (entries.kind if entries is not None else type_.kind) == "list"
-        key = _Local(path.then("@indices" if is_list else "@keys"), DYNAMIC, entries and entries.key)
-        value_path = path.then("@items" if is_list else "@values")
-        value = _Local(value_path, type_.element or DYNAMIC, entries and entries.value)
+        key = _MacroVariable(path.with_step("@indices" if is_list else "@keys"), DYN_TYPE, entries and entries.key)
+        value_path = path.with_step("@items" if is_list else "@values")
+        value = _MacroVariable(value_path, type_.element or DYN_TYPE, entries and entries.value)
         if fold.iter_var2:
             self._locals.setdefault(fold.iter_var, []).append(key)
             self._locals.setdefault(fold.iter_var2, []).append(value)
         else:
             self._locals.setdefault(fold.iter_var, []).append(value if is_list else key)
 
-    def _local(self, name: str) -> _Local | None:
+    def _local(self, name: str) -> _MacroVariable | None:
         found = self._locals.get(name)
         return found[-1] if found else None
 
-    def _path(self, expr: pb.Expr) -> Path:
+    def _path(self, expr: pb.Expr) -> ValuePath:
         if expr.HasField("ident_expr"):
             local = self._local(expr.ident_expr.name)
             if local is not None:
                 return local.path
-        return self._paths.get(expr.id) or Path()
+        return self._paths.get(expr.id) or ValuePath()
 
     def _operand(self, expr: pb.Expr) -> Operand:
         type_, path = self._type(expr), self._path(expr)
@@ -273,23 +286,23 @@ class _Estimate:
         number = constant.int64_value if constant.HasField("int64_value") else None
         return Operand(type_.kind, self._size(expr), item, number)
 
-    def _schema_type(self, path: tuple[str, ...]) -> DataType | None:
+    def _schema_type(self, path: tuple[str, ...]) -> SizedType | None:
         """Return the schema type at a path, or None. Like upstream, ignore which variable the path starts from."""
-        here: DataType | None = self._root
+        here: SizedType | None = self._root
         for step in path[1:]:
             if here is None:
                 return None
             if step == "@keys":
-                here = DataType("string") if here.kind == "map" else None
+                here = SizedType("string") if here.kind == "map" else None
             else:
-                here = here.element if step in ("@items", "@values") else here.fields.get(step, here.any_field)
+                here = here.element if step in ("@items", "@values") else here.fields.get(step, here.map_value_type)
         return here
 
-    def _schema_size(self, path: tuple[str, ...]) -> Range | None:
+    def _schema_size(self, path: tuple[str, ...]) -> CostRange | None:
         found = self._schema_type(path) if path else None
-        return None if found is None else Range(0, found.max_elements)
+        return None if found is None else CostRange(0, found.max_elements)
 
-    def _size(self, expr: pb.Expr) -> Range | None:
+    def _size(self, expr: pb.Expr) -> CostRange | None:
         """Return the size of an expression's value, or None if it is unbounded."""
         found = self._sizes.get(expr.id)
         if found is None:
@@ -301,15 +314,15 @@ class _Estimate:
             self._sizes[expr.id] = found
             return found
         if self._type(expr).kind in _SCALARS:
-            return ONE
+            return UNIT_RANGE
         local = self._local(expr.ident_expr.name) if expr.HasField("ident_expr") else None
         return local.size if local is not None else None
 
-    def _set_size(self, expr: pb.Expr, size: Range | None) -> None:
+    def _set_size(self, expr: pb.Expr, size: CostRange | None) -> None:
         if size is not None:
             self._sizes[expr.id] = size
 
-    def _entries_of(self, expr: pb.Expr) -> _Entries | None:
+    def _entries_of(self, expr: pb.Expr) -> _EntrySizes | None:
         found = self._entries.get(expr.id)
         if found is None and expr.HasField("ident_expr"):
             local = self._local(expr.ident_expr.name)
@@ -322,7 +335,7 @@ class _Estimate:
         if entries is not None:
             self._entries[to.id] = entries
 
-    def _type(self, expr: pb.Expr) -> DataType:
+    def _type(self, expr: pb.Expr) -> SizedType:
         """Return an expression's type, preferring the schema's: unlike the compiler, it knows nested lists' types."""
         steps = self._path(expr).steps
         if steps and steps[0] in self._values:
@@ -339,42 +352,42 @@ class _Estimate:
                 return found
         return self._compiler_type(self._types.get(expr.id))
 
-    def _result(self, call: pb.Expr.Call) -> DataType | None:
+    def _result(self, call: pb.Expr.Call) -> SizedType | None:
         """Return the result type of a function for which this compiler knows less than upstream's, or else None."""
         if call.function in _RESULTS:
-            return DataType(_RESULTS[call.function])
+            return SizedType(_RESULTS[call.function])
         if call.function.startswith("format."):
-            return DataType("format")
+            return SizedType("format")
         if call.function in ("min", "max", "sum") and call.HasField("target"):
             return self._type(call.target).element
         if call.function == "_[_]":
             return self._type(call.args[0]).element
         return None
 
-    def _compiler_type(self, given: pb.Type | None) -> DataType:
+    def _compiler_type(self, given: pb.Type | None) -> SizedType:
         kind = given.WhichOneof("type_kind") if given is not None else None
         if given is None or kind is None:
-            return DYNAMIC
+            return DYN_TYPE
         match kind:
             case "primitive" | "wrapper":
-                return DataType(_PRIMITIVES.get(getattr(given, kind), "dyn"))
+                return SizedType(_PRIMITIVES.get(getattr(given, kind), "dyn"))
             case "well_known":
-                return DataType(_WELL_KNOWN.get(given.well_known, "dyn"))
+                return SizedType(_WELL_KNOWN.get(given.well_known, "dyn"))
             case "list_type":
-                return DataType("list", element=self._compiler_type(given.list_type.elem_type))
+                return SizedType("list", element=self._compiler_type(given.list_type.elem_type))
             case "map_type":
-                return DataType("map", element=self._compiler_type(given.map_type.value_type))
+                return SizedType("map", element=self._compiler_type(given.map_type.value_type))
             case "message_type":
-                return self._messages.get(given.message_type, DataType("object"))
+                return self._messages.get(given.message_type, SizedType("object"))
             case "abstract_type":
                 parameters = given.abstract_type.parameter_types
-                inner = self._compiler_type(parameters[0]) if parameters else DYNAMIC
-                return DataType(inner.kind if inner.kind in _SCALARS else "optional")
-        return DataType(kind)
+                inner = self._compiler_type(parameters[0]) if parameters else DYN_TYPE
+                return SizedType(inner.kind if inner.kind in _SCALARS else "optional")
+        return SizedType(kind)
 
 
-def _sum(costs: list[Range]) -> Range:
-    found = NOTHING
+def _sum(costs: list[CostRange]) -> CostRange:
+    found = ZERO_RANGE
     for each in costs:
         found = found.plus(each)
     return found
@@ -399,19 +412,19 @@ def _is_format_check(call: pb.Expr.Call) -> bool:
     return call.args[0].call_expr.function == "validate"
 
 
-def _literal_size(expr: pb.Expr) -> Range | None:
+def _literal_size(expr: pb.Expr) -> CostRange | None:
     match expr.WhichOneof("expr_kind"):
         case "const_expr":
             constant = expr.const_expr
             match constant.WhichOneof("constant_kind"):
                 case "string_value":
-                    return exactly(len(constant.string_value))
+                    return exact_range(len(constant.string_value))
                 case "bytes_value":
-                    return exactly(len(constant.bytes_value))
+                    return exact_range(len(constant.bytes_value))
                 case _:
-                    return ONE
+                    return UNIT_RANGE
         case "list_expr":
-            return exactly(len(expr.list_expr.elements))
+            return exact_range(len(expr.list_expr.elements))
         case "struct_expr":
-            return exactly(len(expr.struct_expr.entries)) if not expr.struct_expr.message_name else None
+            return exact_range(len(expr.struct_expr.entries)) if not expr.struct_expr.message_name else None
     return None

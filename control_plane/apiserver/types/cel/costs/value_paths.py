@@ -8,7 +8,7 @@ path. That affects which rules are rejected, so this module reproduces the alias
 from __future__ import annotations
 
 
-class Path:
+class ValuePath:
     """A path to a value. `steps` is the true path, and `lookup_steps` is what upstream's slice would now hold."""
 
     __slots__ = ("_length", "_memory", "steps")
@@ -25,9 +25,9 @@ class Path:
     def lookup_steps(self) -> tuple[str, ...]:
         return tuple(self._memory[: self._length])
 
-    def then(self, step: str) -> Path:
+    def with_step(self, step: str) -> ValuePath:
         """Return this path extended by one step, sharing memory as Go's `append` would."""
-        found = Path()
+        found = ValuePath()
         found.steps = (*self.steps, step)
         found._length = self._length + 1
         if self._length < len(self._memory):

@@ -8,45 +8,45 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.schema.checks import Check, Finding, Findings
-from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema, Schemas
-from argosy.control_plane.apiserver.types.schema.structural import embedded, shape, type_graph
-from argosy.control_plane.apiserver.types.schema.structural.structure import Node
+from argosy.control_plane.apiserver.types.schema.checks import CheckFunction, DecodeProblem, DecodeProblems
+from argosy.control_plane.apiserver.types.schema.schemas import CheckResult, CompiledSchema, SchemaRegistry
+from argosy.control_plane.apiserver.types.schema.structural import embedded, prune_and_default, type_graph
+from argosy.control_plane.apiserver.types.schema.structural.structure import SchemaNode
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 
-OBJECT_META: Final = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
+OBJECT_META_DEFINITION: Final = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 
 
-class CustomCompiled(CompiledSchema):
-    def __init__(self, kind: Kind, node: Node, schemas: Schemas) -> None:
-        metadata, check = schemas.definition(OBJECT_META)
-        root = type_graph.root(node, metadata)
+class CustomResourceSchema(CompiledSchema):
+    def __init__(self, kind: Kind, node: SchemaNode, schemas: SchemaRegistry) -> None:
+        metadata, check = schemas.compile_definition(OBJECT_META_DEFINITION)
+        root = type_graph.build_root_type(node, metadata)
         super().__init__(kind.group, kind.version, kind.kind, root, _metadata_check(check))
-        self.reset = self.reset if kind.has_status else ()
-        self.zero = {"metadata": {}}
+        self.reset_fields = self.reset_fields if kind.has_status else ()
+        self.zero_value = {"metadata": {}}
         self.node = node
         self._metadata = check
 
     def check(self, obj: JsonObject) -> CheckResult:
         result = super().check(obj)
-        result.unknown += [f'unknown field "{path}"' for path in shape.prune(obj, self.node)]
+        result.unknown_fields += [f'unknown field "{path}"' for path in prune_and_default.prune(obj, self.node)]
         if self.node.has_embedded:
-            result.errors += embedded.undecodable(obj, self.node, self._metadata)
+            result.errors += embedded.find_decode_errors(obj, self.node, self._metadata)
         return result
 
 
-def _metadata_check(check: Check) -> Check:
-    def checked(obj: dict[str, Any]) -> Findings:
+def _metadata_check(check: CheckFunction) -> CheckFunction:
+    def checked(obj: dict[str, Any]) -> DecodeProblems:
         metadata = obj.get("metadata")
         if metadata is None:
             obj.pop("metadata", None)
             return None
         if not isinstance(metadata, dict):
             return [
-                Finding(
+                DecodeProblem(
                     ["metadata"],
-                    value=embedded.json_type(metadata),
+                    value=embedded.json_type_name(metadata),
                     go_type="v1.ObjectMeta",
                     struct="PartialObjectMetadata",
                 )

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from argosy.control_plane.apiserver.types.schema import metadata
-from argosy.control_plane.apiserver.types.schema.checks import MAX_UNKNOWN, Check, decoder_message
-from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_PATH, Node, inside
+from argosy.control_plane.apiserver.types.schema.checks import MAX_UNKNOWN_FIELDS, CheckFunction, decoder_message
+from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_PATH_CHARS, SchemaNode, child_path
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, names
 from argosy.objects.errors import CauseType, FieldError
@@ -37,49 +37,51 @@ METADATA_FIELDS: Final = frozenset(
         "uid",
     )
 )
-_PLAIN: Final = Kind("", "v1", "", "", "", namespaced=False, name_is_path_segment=True, custom=True)
-_SPACED: Final = Kind("", "v1", "", "", "", namespaced=True, name_is_path_segment=True, custom=True)
+_CLUSTER_SCOPED: Final = Kind("", "v1", "", "", "", namespaced=False, name_is_path_segment=True, custom=True)
+_NAMESPACED: Final = Kind("", "v1", "", "", "", namespaced=True, name_is_path_segment=True, custom=True)
 
 
-def resources(value: Any, node: Node, path: str = "") -> Iterator[tuple[str, JsonObject]]:
+def iter_embedded_resources(value: Any, node: SchemaNode, path: str = "") -> Iterator[tuple[str, JsonObject]]:
     """Yield (path, object) for each embedded resource in a value, outer ones first."""
     if not node.has_embedded:
         return
     if isinstance(value, list):
         if node.items is not None:
             for index, item in enumerate(value):
-                yield from resources(item, node.items, f"{path}[{index}]")
+                yield from iter_embedded_resources(item, node.items, f"{path}[{index}]")
     elif isinstance(value, dict):
-        if node.embedded:
+        if node.is_embedded_resource:
             yield path, value
         for key, item in value.items():
             child = node.properties.get(key)
             if child is not None:
-                yield from resources(item, child, inside(path, key))
-            elif node.additional is not None:
-                yield from resources(item, node.additional, f"{path}[{key}]"[:MAX_PATH])
+                yield from iter_embedded_resources(item, child, child_path(path, key))
+            elif node.additional_properties is not None:
+                yield from iter_embedded_resources(
+                    item, node.additional_properties, f"{path}[{key}]"[:MAX_PATH_CHARS]
+                )
 
 
-def prune(obj: JsonObject, root: Node) -> list[str]:
-    """Drop unknown fields from embedded resources' metadata, and return up to `MAX_UNKNOWN` of their paths."""
+def prune_metadata(obj: JsonObject, root: SchemaNode) -> list[str]:
+    """Drop unknown fields from embedded resources' metadata, and return up to `MAX_UNKNOWN_FIELDS` of their paths."""
     unknown: list[str] = []
-    for path, resource in resources(obj, root):
+    for path, resource in iter_embedded_resources(obj, root):
         given = resource.get("metadata")
         if isinstance(given, dict):
             for key in sorted(given.keys() - METADATA_FIELDS):
                 del given[key]
-                if len(unknown) < MAX_UNKNOWN:
-                    unknown.append(inside(path, f"metadata.{key}"))
+                if len(unknown) < MAX_UNKNOWN_FIELDS:
+                    unknown.append(child_path(path, f"metadata.{key}"))
     return unknown
 
 
-def undecodable(obj: JsonObject, root: Node, check: Check) -> list[FieldError]:
+def find_decode_errors(obj: JsonObject, root: SchemaNode, check: CheckFunction) -> list[FieldError]:
     """Return errors for embedded resources whose apiVersion, kind or metadata cannot be decoded.
 
     `check` is the check for ObjectMeta, which also normalizes in place.
     """
     found: list[FieldError] = []
-    for path, resource in resources(obj, root):
+    for path, resource in iter_embedded_resources(obj, root):
         if errors.are_enough(found):
             break
         for name in ("apiVersion", "kind"):
@@ -90,7 +92,7 @@ def undecodable(obj: JsonObject, root: Node, check: Check) -> list[FieldError]:
             if "metadata" in resource:
                 resource["metadata"] = {}
         elif not isinstance(given, dict):
-            detail = f"json: cannot unmarshal {json_type(given)} into Go value of type v1.ObjectMeta"
+            detail = f"json: cannot unmarshal {json_type_name(given)} into Go value of type v1.ObjectMeta"
             found.append(_undecodable(f"{path}.metadata", given, detail))
         else:
             for finding in check(given) or ():
@@ -100,7 +102,7 @@ def undecodable(obj: JsonObject, root: Node, check: Check) -> list[FieldError]:
     return found
 
 
-def json_type(value: object) -> str:
+def json_type_name(value: object) -> str:
     """Return the name that Go's decoder uses for the type of a non-object JSON value."""
     return {str: "string", bool: "bool", list: "array"}.get(type(value), "number")
 
@@ -109,21 +111,21 @@ def _undecodable(path: str, value: object, detail: str) -> FieldError:
     return FieldError(CauseType.TYPE_INVALID, path, str(errors.invalid_value(path, value, detail)))
 
 
-def validate(obj: JsonObject, root: Node, old: JsonObject | None = None) -> list[FieldError]:
+def validate(obj: JsonObject, root: SchemaNode, old: JsonObject | None = None) -> list[FieldError]:
     """Return the validation errors of embedded resources, skipping any that `old` contains unchanged."""
     found: list[FieldError] = []
-    for path, resource in resources(obj, root):
+    for path, resource in iter_embedded_resources(obj, root):
         if errors.are_enough(found):
             break
         wrong = _check(resource, path)
-        if wrong and not any(before == resource for _, before in resources(old, root)):
+        if wrong and not any(before == resource for _, before in iter_embedded_resources(old, root)):
             found += wrong
     return found
 
 
 def _check(resource: JsonObject, path: str) -> list[FieldError]:
     found: list[FieldError] = []
-    for name, complaints in (("apiVersion", _version_complaints), ("kind", _kind_complaints)):
+    for name, complaints in (("apiVersion", _check_api_version), ("kind", _check_kind)):
         if name not in resource:
             found.append(errors.required(f"{path}.{name}"))
             continue
@@ -133,15 +135,15 @@ def _check(resource: JsonObject, path: str) -> list[FieldError]:
     given = resource.get("metadata")
     if isinstance(given, dict):
         named = {"metadata": {**given, "name": given.get("name") or "unnamed"}}
-        for error in metadata.validate(named, _SPACED if given.get("namespace") else _PLAIN):
+        for error in metadata.validate(named, _NAMESPACED if given.get("namespace") else _CLUSTER_SCOPED):
             found.append(FieldError(error.cause, f"{path}.{error.field}", error.message))
     return found
 
 
-def _version_complaints(text: str) -> list[str]:
+def _check_api_version(text: str) -> list[str]:
     return [f"unexpected GroupVersion string: {text}"] if text.count("/") > 1 else []
 
 
-def _kind_complaints(text: str) -> list[str]:
-    complaints = names.check_label_1035(text.lower())
+def _check_kind(text: str) -> list[str]:
+    complaints = names.check_dns1035_label(text.lower())
     return ["may have mixed case, but should otherwise match: " + ",".join(complaints)] if complaints else []

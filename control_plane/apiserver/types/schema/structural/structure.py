@@ -1,7 +1,7 @@
 """Parses a CRD's structural schema into the tree that pruning, defaulting, validation, CEL and managedFields use.
 
-`parse` takes a schema that passed `schema_validation` or was read from etcd. It checks the type of everything it
-reads, so that a schema written directly to etcd cannot crash the server. Upstream: apiextensions-apiserver
+`parse_schema` takes a schema that passed `schema_validation` or was read from etcd. It checks the type of everything
+it reads, so that a schema written directly to etcd cannot crash the server. Upstream: apiextensions-apiserver
 `pkg/apiserver/schema`.
 """
 
@@ -14,47 +14,47 @@ from argosy.objects.types import JsonObject
 
 MAX_DEPTH: Final = 100
 META_FIELDS: Final = ("apiVersion", "kind", "metadata")
-RESERVED: Final = frozenset(META_FIELDS)
-MAX_PATH: Final = 4096
+RESERVED_FIELDS: Final = frozenset(META_FIELDS)
+MAX_PATH_CHARS: Final = 4096
 """The limit on a field path's length. Otherwise a megabyte key could be repeated in thousands of paths."""
 
 
-def inside(path: str, key: str) -> str:
-    """Return the path of a field or map value below `path`, truncated to `MAX_PATH`."""
-    return f"{path}.{key}"[:MAX_PATH] if path else key[:MAX_PATH]
+def child_path(path: str, key: str) -> str:
+    """Return the path of a field or map value below `path`, truncated to `MAX_PATH_CHARS`."""
+    return f"{path}.{key}"[:MAX_PATH_CHARS] if path else key[:MAX_PATH_CHARS]
 
 
 @dataclass(slots=True)
-class Node:
+class SchemaNode:
     """One node of a structural schema."""
 
     schema: JsonObject
     """The node's schema as written, for value validation and OpenAPI. It must not be modified."""
     type: str = ""
     nullable: bool = False
-    properties: dict[str, Node] = field(default_factory=dict)
-    additional: Node | None = None
+    properties: dict[str, SchemaNode] = field(default_factory=dict)
+    additional_properties: SchemaNode | None = None
     """The node for additionalProperties. For `true` it preserves everything, whereas upstream prunes objects there.
     """
-    closed: bool = False
+    rejects_unknown_fields: bool = False
     """True if additionalProperties is false, so that unknown fields are rejected rather than pruned."""
-    items: Node | None = None
+    items: SchemaNode | None = None
     default: Any = None
     has_default: bool = False
-    has_defaults: bool = False
+    has_defaults_in_subtree: bool = False
     """True if this node or a descendant has a default."""
-    preserve: bool = False
-    embedded: bool = False
+    preserves_unknown_fields: bool = False
+    is_embedded_resource: bool = False
     has_embedded: bool = False
     """True if this node or a descendant is an embedded resource."""
     int_or_string: bool = False
     list_type: str = "atomic"
     map_keys: tuple[str, ...] = ()
     atomic: bool = False
-    all_of: tuple[Node, ...] = ()
-    any_of: tuple[Node, ...] = ()
-    one_of: tuple[Node, ...] = ()
-    none_of: Node | None = None
+    all_of: tuple[SchemaNode, ...] = ()
+    any_of: tuple[SchemaNode, ...] = ()
+    one_of: tuple[SchemaNode, ...] = ()
+    none_of: SchemaNode | None = None
     rules: tuple[JsonObject, ...] = ()
     """The CEL rules from x-kubernetes-validations."""
     has_rules: bool = False
@@ -63,16 +63,16 @@ class Node:
     """The value checks, which `values` compiles and caches here on first use."""
 
 
-def parse(schema: Any, depth: int = 0) -> Node:
+def parse_schema(schema: Any, depth: int = 0) -> SchemaNode:
     """Return a schema's tree. A part that is malformed or too deep becomes a node that preserves everything."""
     if not isinstance(schema, dict) or depth > MAX_DEPTH:
-        return Node({}, preserve=True)
-    node = Node(schema)
+        return SchemaNode({}, preserves_unknown_fields=True)
+    node = SchemaNode(schema)
     kind = schema.get("type")
     node.type = kind if isinstance(kind, str) else ""
     node.nullable = schema.get("nullable") is True
-    node.preserve = schema.get("x-kubernetes-preserve-unknown-fields") is True
-    node.embedded = schema.get("x-kubernetes-embedded-resource") is True
+    node.preserves_unknown_fields = schema.get("x-kubernetes-preserve-unknown-fields") is True
+    node.is_embedded_resource = schema.get("x-kubernetes-embedded-resource") is True
     node.int_or_string = schema.get("x-kubernetes-int-or-string") is True
     node.atomic = schema.get("x-kubernetes-map-type") == "atomic"
     if "default" in schema:
@@ -82,46 +82,49 @@ def parse(schema: Any, depth: int = 0) -> Node:
     rules = schema.get("x-kubernetes-validations")
     node.rules = tuple(rule for rule in rules if isinstance(rule, dict)) if isinstance(rules, list) else ()
     _parse_children(node, schema, depth)
-    children = [*node.properties.values(), *(each for each in (node.additional, node.items) if each is not None)]
-    node.has_defaults = node.has_default or any(child.has_defaults for child in children)
-    node.has_embedded = node.embedded or any(child.has_embedded for child in children)
+    children = [
+        *node.properties.values(),
+        *(each for each in (node.additional_properties, node.items) if each is not None),
+    ]
+    node.has_defaults_in_subtree = node.has_default or any(child.has_defaults_in_subtree for child in children)
+    node.has_embedded = node.is_embedded_resource or any(child.has_embedded for child in children)
     node.has_rules = bool(node.rules) or any(child.has_rules for child in (*children, *node.all_of))
     return node
 
 
-def _parse_list(node: Node, schema: JsonObject) -> None:
+def _parse_list(node: SchemaNode, schema: JsonObject) -> None:
     listed = schema.get("x-kubernetes-list-type")
     node.list_type = listed if listed in ("set", "map") else "atomic"
     keys = schema.get("x-kubernetes-list-map-keys")
     node.map_keys = tuple(str(key) for key in keys) if isinstance(keys, list) else ()
 
 
-def _parse_children(node: Node, schema: JsonObject, depth: int) -> None:
+def _parse_children(node: SchemaNode, schema: JsonObject, depth: int) -> None:
     properties = schema.get("properties")
     if isinstance(properties, dict):
-        node.properties = {name: parse(item, depth + 1) for name, item in properties.items()}
+        node.properties = {name: parse_schema(item, depth + 1) for name, item in properties.items()}
     additional = schema.get("additionalProperties")
     if isinstance(additional, dict):
-        node.additional = parse(additional, depth + 1)
+        node.additional_properties = parse_schema(additional, depth + 1)
     elif additional is True:
-        node.additional = Node({}, preserve=True)
-    node.closed = additional is False
+        node.additional_properties = SchemaNode({}, preserves_unknown_fields=True)
+    node.rejects_unknown_fields = additional is False
     items = schema.get("items")
     if isinstance(items, dict):
-        node.items = parse(items, depth + 1)
+        node.items = parse_schema(items, depth + 1)
     node.all_of = _nodes(schema.get("allOf"), depth)
     node.any_of = _nodes(schema.get("anyOf"), depth)
     node.one_of = _nodes(schema.get("oneOf"), depth)
     negated = schema.get("not")
     if isinstance(negated, dict):
-        node.none_of = parse(negated, depth + 1)
+        node.none_of = parse_schema(negated, depth + 1)
 
 
-def _nodes(schemas: Any, depth: int) -> tuple[Node, ...]:
-    return tuple(parse(schema, depth + 1) for schema in schemas) if isinstance(schemas, list) else ()
+def _nodes(schemas: Any, depth: int) -> tuple[SchemaNode, ...]:
+    return tuple(parse_schema(schema, depth + 1) for schema in schemas) if isinstance(schemas, list) else ()
 
 
-def key_of(item: Any, node: Node) -> tuple[Any, ...] | None:
+def list_map_key(item: Any, node: SchemaNode) -> tuple[Any, ...] | None:
     """Return the key of an item in a list of type map, or None if it has no valid key."""
     if not isinstance(item, dict) or node.list_type != "map":
         return None
@@ -129,13 +132,13 @@ def key_of(item: Any, node: Node) -> tuple[Any, ...] | None:
     return None if any(isinstance(part, dict | list) for part in key) else key
 
 
-def by_key(old: Any, node: Node) -> dict[tuple[Any, ...], Any]:
+def index_by_map_key(old: Any, node: SchemaNode) -> dict[tuple[Any, ...], Any]:
     """Index an old list's items by key. The result is empty unless the list is of type map."""
     if not isinstance(old, list) or node.list_type != "map":
         return {}
     found: dict[tuple[Any, ...], Any] = {}
     for item in old:
-        key = key_of(item, node)
+        key = list_map_key(item, node)
         if key is not None:
             found[key] = item
     return found

@@ -1,4 +1,4 @@
-"""Converts a CRD's structural schema to the `Type` graph that patches and managedFields use.
+"""Converts a CRD's structural schema to the `SchemaType` graph that patches and managedFields use.
 
 Values that the schema does not describe get a deduced type, in which maps merge field by field and lists are atomic.
 They are allowed in objects without properties and anywhere below x-kubernetes-preserve-unknown-fields. Upstream:
@@ -9,59 +9,66 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED, Node
-from argosy.control_plane.apiserver.types.schema.types import DEDUCED, SCALARS, Field, Scalar, Shape, Type
+from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED_FIELDS, SchemaNode
+from argosy.control_plane.apiserver.types.schema.types import (
+    DEDUCED_TYPE,
+    SCALAR_TYPES,
+    ScalarType,
+    SchemaType,
+    StructField,
+    TypeKind,
+)
 
 _SCALARS: Final = {
-    "string": SCALARS[Scalar.STRING],
-    "integer": SCALARS[Scalar.INT64],
-    "number": SCALARS[Scalar.FLOAT],
-    "boolean": SCALARS[Scalar.BOOL],
+    "string": SCALAR_TYPES[ScalarType.STRING],
+    "integer": SCALAR_TYPES[ScalarType.INT64],
+    "number": SCALAR_TYPES[ScalarType.FLOAT],
+    "boolean": SCALAR_TYPES[ScalarType.BOOL],
 }
 
 
-def root(node: Node, metadata: Type) -> Type:
+def build_root_type(node: SchemaNode, metadata: SchemaType) -> SchemaType:
     """Return the root type of a custom resource with this schema. `metadata` is the type of ObjectMeta."""
-    built = _map(node, metadata, True, node.preserve)
-    assert built.shape is Shape.STRUCT
+    built = _map(node, metadata, True, node.preserves_unknown_fields)
+    assert built.shape is TypeKind.STRUCT
     return built
 
 
-def _type(node: Node, metadata: Type, keep: bool) -> Type:
-    """Return a node's type. `keep` is set if an ancestor preserves unknown fields."""
-    keep = keep or node.preserve
+def _type(node: SchemaNode, metadata: SchemaType, preserve_unknown: bool) -> SchemaType:
+    """Return a node's type. `preserve_unknown` is set if an ancestor preserves unknown fields."""
+    preserve_unknown = preserve_unknown or node.preserves_unknown_fields
     if node.type in _SCALARS:
         return _SCALARS[node.type]
     if node.type == "array":
-        element = _type(node.items, metadata, keep) if node.items is not None else DEDUCED
-        return Type(
-            Shape.LIST, "[]" + element.go_name, element=element, list_type=node.list_type, map_keys=node.map_keys
+        element = _type(node.items, metadata, preserve_unknown) if node.items is not None else DEDUCED_TYPE
+        return SchemaType(
+            TypeKind.LIST, "[]" + element.go_name, element=element, list_type=node.list_type, map_keys=node.map_keys
         )
-    return _map(node, metadata, node.embedded, keep)
+    return _map(node, metadata, node.is_embedded_resource, preserve_unknown)
 
 
-def _map(node: Node, metadata: Type, resource: bool, keep: bool) -> Type:
+def _map(node: SchemaNode, metadata: SchemaType, resource: bool, preserve_unknown: bool) -> SchemaType:
     fields = {
-        name: _field(name, _type(child, metadata, keep))
+        name: _field(name, _type(child, metadata, preserve_unknown))
         for name, child in node.properties.items()
-        if not (resource and name in RESERVED)
+        if not (resource and name in RESERVED_FIELDS)
     }
     if resource:
-        fields["apiVersion"] = _field("apiVersion", SCALARS[Scalar.STRING])
-        fields["kind"] = _field("kind", SCALARS[Scalar.STRING])
+        fields["apiVersion"] = _field("apiVersion", SCALAR_TYPES[ScalarType.STRING])
+        fields["kind"] = _field("kind", SCALAR_TYPES[ScalarType.STRING])
         fields["metadata"] = _field("metadata", metadata)
-    rest: Type | None = None
-    if node.additional is not None:
-        rest = _type(node.additional, metadata, keep)
-    elif not node.closed and (keep or not fields):
-        rest = DEDUCED
+    rest: SchemaType | None = None
+    if node.additional_properties is not None:
+        rest = _type(node.additional_properties, metadata, preserve_unknown)
+    elif not node.rejects_unknown_fields and (preserve_unknown or not fields):
+        rest = DEDUCED_TYPE
     untyped = not node.type and not resource
     if fields or rest is None:
-        return Type(Shape.STRUCT, "struct", fields=fields, element=rest, atomic=node.atomic, untyped=untyped)
-    if rest is DEDUCED and not node.atomic:
-        return DEDUCED
-    return Type(Shape.MAP, f"map[string]{rest.go_name}", element=rest, atomic=node.atomic, untyped=untyped)
+        return SchemaType(TypeKind.STRUCT, "struct", fields=fields, element=rest, atomic=node.atomic, untyped=untyped)
+    if rest is DEDUCED_TYPE and not node.atomic:
+        return DEDUCED_TYPE
+    return SchemaType(TypeKind.MAP, f"map[string]{rest.go_name}", element=rest, atomic=node.atomic, untyped=untyped)
 
 
-def _field(name: str, built: Type) -> Field:
-    return Field(name=name, type=built, leaf=built.leaf)
+def _field(name: str, built: SchemaType) -> StructField:
+    return StructField(name=name, type=built, is_leaf=built.is_leaf)

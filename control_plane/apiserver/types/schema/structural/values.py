@@ -15,17 +15,23 @@ import orjson
 
 from argosy.cel import string_formats
 from argosy.cel.patterns import Pattern, PatternError, compile_pattern
-from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED, Node, by_key, inside, key_of
+from argosy.control_plane.apiserver.types.schema.structural.structure import (
+    RESERVED_FIELDS,
+    SchemaNode,
+    child_path,
+    index_by_map_key,
+    list_map_key,
+)
 from argosy.objects import errors
 from argosy.objects.errors import CauseType, FieldError
 from argosy.objects.types import JsonObject
 
 MISSING: Final = object()
 MAX_ERRORS: Final = 200
-NOWHERE: Final = "<nil>"
+NIL_FIELD_PATH: Final = "<nil>"
 """The field path that upstream reports for errors at the root and for failed combinators such as oneOf."""
 
-Check = Callable[[Any, str, list[FieldError]], None]
+ValueCheck = Callable[[Any, str, list[FieldError]], None]
 _BLOCKING: Final = (
     CauseType.NOT_SUPPORTED,
     CauseType.REQUIRED,
@@ -33,20 +39,20 @@ _BLOCKING: Final = (
     CauseType.TOO_MANY,
     CauseType.TYPE_INVALID,
 )
-NOT_CHECKED: Final = (
+RULES_SKIPPED_MESSAGE: Final = (
     "some validation rules were not checked because the object was invalid; "
     "correct the existing errors to complete validation"
 )
 
 
-def validate(value: Any, node: Node, path: str = "", old: Any = MISSING) -> list[FieldError]:
+def validate(value: Any, node: SchemaNode, path: str = "", old: Any = MISSING) -> list[FieldError]:
     """Return a value's validation errors. `old` is its previous value, for ratcheting."""
     found: list[FieldError] = []
     _walk(value, node, path, old, found, root=not path)
     return found[:MAX_ERRORS]
 
 
-def validate_part(value: Any, node: Node, path: str, old: Any = MISSING) -> list[FieldError]:
+def validate_subtree(value: Any, node: SchemaNode, path: str, old: Any = MISSING) -> list[FieldError]:
     """Validate a subtree that upstream validates on its own, so that paths in messages are relative to it."""
 
     def shorten(error: FieldError) -> FieldError:
@@ -57,12 +63,12 @@ def validate_part(value: Any, node: Node, path: str, old: Any = MISSING) -> list
     return [shorten(error) for error in validate(value, node, path, old)]
 
 
-def blocks_rules(found: list[FieldError]) -> bool:
+def should_skip_cel_rules(found: list[FieldError]) -> bool:
     """Return whether these errors are severe enough that the CEL rules must be skipped."""
     return any(error.cause in _BLOCKING for error in found)
 
 
-def _walk(value: Any, node: Node, path: str, old: Any, found: list[FieldError], root: bool = False) -> None:
+def _walk(value: Any, node: SchemaNode, path: str, old: Any, found: list[FieldError], root: bool = False) -> None:
     if (old is not MISSING and old == value and type(old) is type(value)) or len(found) >= MAX_ERRORS:
         return
     checks = node.checks
@@ -79,37 +85,44 @@ def _walk(value: Any, node: Node, path: str, old: Any, found: list[FieldError], 
                 checks[1](value, path, found)
             return
     if isinstance(value, dict):
-        _walk_map(value, node, path, old, found, root or node.embedded)
+        _walk_map(value, node, path, old, found, root or node.is_embedded_resource)
     elif isinstance(value, list) and node.items is not None:
         _walk_list(value, node, path, old, found)
 
 
-def _check_null(node: Node, path: str, found: list[FieldError]) -> None:
+def _check_null(node: SchemaNode, path: str, found: list[FieldError]) -> None:
     if node.nullable or not (node.type or node.int_or_string):
         return
     found.append(_wrong_type(node, path, "null"))
 
 
 def _walk_map(
-    value: dict[str, Any], node: Node, path: str, old: Any, found: list[FieldError], resource: bool
+    value: dict[str, Any], node: SchemaNode, path: str, old: Any, found: list[FieldError], resource: bool
 ) -> None:
     before = old if isinstance(old, dict) else {}
-    properties, additional = node.properties, node.additional
+    properties, additional = node.properties, node.additional_properties
     for key, item in value.items():
         child = properties.get(key) or additional
-        if child is None and node.closed and not (resource and key in RESERVED) and len(found) < MAX_ERRORS:
-            found.append(errors.invalid_value(path or NOWHERE, key, f"{path}.{key} in body is a forbidden property"))
-        if child is None or (resource and key in RESERVED and not child.properties and not child.type):
+        if (
+            child is None
+            and node.rejects_unknown_fields
+            and not (resource and key in RESERVED_FIELDS)
+            and len(found) < MAX_ERRORS
+        ):
+            found.append(
+                errors.invalid_value(path or NIL_FIELD_PATH, key, f"{path}.{key} in body is a forbidden property")
+            )
+        if child is None or (resource and key in RESERVED_FIELDS and not child.properties and not child.type):
             continue
-        _walk(item, child, inside(path, key), before.get(key, MISSING), found)
+        _walk(item, child, child_path(path, key), before.get(key, MISSING), found)
 
 
-def _walk_list(value: list[Any], node: Node, path: str, old: Any, found: list[FieldError]) -> None:
+def _walk_list(value: list[Any], node: SchemaNode, path: str, old: Any, found: list[FieldError]) -> None:
     items = node.items
     assert items is not None
-    before = by_key(old, node) if old is not MISSING else {}
+    before = index_by_map_key(old, node) if old is not MISSING else {}
     for index, item in enumerate(value):
-        key = key_of(item, node) if before else None
+        key = list_map_key(item, node) if before else None
         _walk(item, items, f"{path}[{index}]", before.get(key, MISSING) if key is not None else MISSING, found)
 
 
@@ -118,7 +131,7 @@ def _at_path(path: str, text: str) -> str:
 
 
 def _invalid(path: str, value: Any, text: str) -> FieldError:
-    return errors.invalid_value(path or NOWHERE, value, _at_path(path, text))
+    return errors.invalid_value(path or NIL_FIELD_PATH, value, _at_path(path, text))
 
 
 _GO_TYPES: Final[dict[type, str]] = {
@@ -132,14 +145,14 @@ _GO_TYPES: Final[dict[type, str]] = {
 }
 
 
-def _wrong_type(node: Node, path: str, given: str) -> FieldError:
+def _wrong_type(node: SchemaNode, path: str, given: str) -> FieldError:
     wanted = "integer,string" if node.int_or_string else node.type
-    return errors.type_invalid(path or NOWHERE, given, _at_path(path, f'must be of type {wanted}: "{given}"'))
+    return errors.type_invalid(path or NIL_FIELD_PATH, given, _at_path(path, f'must be of type {wanted}: "{given}"'))
 
 
-def _compile(node: Node) -> tuple[Check, ...]:
+def _compile(node: SchemaNode) -> tuple[ValueCheck, ...]:
     """Compile a node's checks. The type check comes first, and if it fails only the enum check still runs."""
-    checks: list[Check] = [_type_check(node)]
+    checks: list[ValueCheck] = [_type_check(node)]
     schema = node.schema
     values = schema.get("enum")
     if isinstance(values, list) and values:
@@ -156,7 +169,7 @@ def _compile(node: Node) -> tuple[Check, ...]:
     return tuple(checks)
 
 
-def _type_check(node: Node) -> Check:
+def _type_check(node: SchemaNode) -> ValueCheck:
     wanted: tuple[type, ...]
     if node.int_or_string:
         wanted = (int, str)
@@ -181,12 +194,12 @@ def _type_check(node: Node) -> Check:
     return check
 
 
-def _enum(values: list[Any]) -> Check:
+def _enum(values: list[Any]) -> ValueCheck:
     shown = [value if isinstance(value, str) else orjson.dumps(value).decode() for value in values]
 
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if not any(type(value) is type(each) and value == each for each in values):
-            found.append(errors.not_supported(path or NOWHERE, value, shown))
+            found.append(errors.not_supported(path or NIL_FIELD_PATH, value, shown))
 
     return check
 
@@ -196,7 +209,7 @@ def _limit(schema: JsonObject, name: str) -> int | float | None:
     return value if isinstance(value, int | float) and not isinstance(value, bool) else None
 
 
-def _number_checks(schema: JsonObject, node: Node) -> list[Check]:
+def _number_checks(schema: JsonObject, node: SchemaNode) -> list[ValueCheck]:
     low, high, step = _limit(schema, "minimum"), _limit(schema, "maximum"), _limit(schema, "multipleOf")
     above, below = schema.get("exclusiveMinimum") is True, schema.get("exclusiveMaximum") is True
     limits = {"int32": (-(1 << 31), (1 << 31) - 1)}.get(str(schema.get("format", "")))
@@ -210,7 +223,7 @@ def _number_checks(schema: JsonObject, node: Node) -> list[Check]:
             return
         if limits is not None and not limits[0] <= value <= limits[1]:
             text = f"Checked value must be of type {node.type} with format int32 in {path}"
-            found.append(errors.invalid_value(path or NOWHERE, value, text))
+            found.append(errors.invalid_value(path or NIL_FIELD_PATH, value, text))
         if high is not None and (value >= high if below else value > high):
             found.append(
                 _invalid(path, value, f"should be less than {'' if below else 'or equal to '}{_number(high)}")
@@ -235,8 +248,8 @@ def _is_multiple(value: float, step: float) -> bool:
     return abs(quotient - round(quotient)) < 1e-9
 
 
-def _string_checks(schema: JsonObject) -> list[Check]:
-    checks: list[Check] = []
+def _string_checks(schema: JsonObject) -> list[ValueCheck]:
+    checks: list[ValueCheck] = []
     shortest, longest = _limit(schema, "minLength"), _limit(schema, "maxLength")
     if shortest is not None or longest is not None:
         checks.append(_length(shortest, longest))
@@ -245,25 +258,25 @@ def _string_checks(schema: JsonObject) -> list[Check]:
         with contextlib.suppress(PatternError):  # CRD validation rejects an invalid pattern.
             checks.append(_pattern(pattern, compile_pattern(pattern)))
     name = schema.get("format")
-    fits = string_formats.check_of(name) if isinstance(name, str) and name else None
+    fits = string_formats.get_format_check(name) if isinstance(name, str) and name else None
     if fits is not None:
         checks.append(_format(str(name), fits))
     return checks
 
 
-def _length(shortest: float | None, longest: float | None) -> Check:
+def _length(shortest: float | None, longest: float | None) -> ValueCheck:
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if not isinstance(value, str):
             return
         if longest is not None and len(value) > longest:
-            found.append(errors.too_long(path or NOWHERE, int(longest)))
+            found.append(errors.too_long(path or NIL_FIELD_PATH, int(longest)))
         if shortest is not None and len(value) < shortest:
             found.append(_invalid(path, value, f"should be at least {int(shortest)} chars long"))
 
     return check
 
 
-def _pattern(text: str, compiled: Pattern) -> Check:
+def _pattern(text: str, compiled: Pattern) -> ValueCheck:
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if isinstance(value, str) and compiled.search(value) is None:
             found.append(_invalid(path, value, f"should match '{text}'"))
@@ -271,17 +284,17 @@ def _pattern(text: str, compiled: Pattern) -> Check:
     return check
 
 
-def _format(name: str, fits: Callable[[str], bool]) -> Check:
+def _format(name: str, fits: Callable[[str], bool]) -> ValueCheck:
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if isinstance(value, str) and not fits(value):
             text = _at_path(path, f"must be of type {name}: {orjson.dumps(value).decode()}")
-            found.append(errors.type_invalid(path or NOWHERE, value, text))
+            found.append(errors.type_invalid(path or NIL_FIELD_PATH, value, text))
 
     return check
 
 
-def _list_checks(schema: JsonObject, node: Node) -> list[Check]:
-    checks: list[Check] = []
+def _list_checks(schema: JsonObject, node: SchemaNode) -> list[ValueCheck]:
+    checks: list[ValueCheck] = []
     fewest, most = _limit(schema, "minItems"), _limit(schema, "maxItems")
 
     def count(value: Any, path: str, found: list[FieldError]) -> None:
@@ -290,7 +303,7 @@ def _list_checks(schema: JsonObject, node: Node) -> list[Check]:
         if fewest is not None and len(value) < fewest:
             found.append(_invalid(path, len(value), f"should have at least {int(fewest)} items"))
         if most is not None and len(value) > most:
-            found.append(errors.too_many(path or NOWHERE, len(value), int(most)))
+            found.append(errors.too_many(path or NIL_FIELD_PATH, len(value), int(most)))
 
     if fewest is not None or most is not None:
         checks.append(count)
@@ -299,7 +312,7 @@ def _list_checks(schema: JsonObject, node: Node) -> list[Check]:
     return checks
 
 
-def _unique(node: Node) -> Check:
+def _unique(node: SchemaNode) -> ValueCheck:
     """Return the check that a set or map list has no duplicate items (`pkg/apiserver/schema/listtype`)."""
 
     def check(value: Any, path: str, found: list[FieldError]) -> None:
@@ -320,8 +333,8 @@ def _unique(node: Node) -> Check:
     return check
 
 
-def _map_checks(schema: JsonObject) -> list[Check]:
-    checks: list[Check] = []
+def _map_checks(schema: JsonObject) -> list[ValueCheck]:
+    checks: list[ValueCheck] = []
     fewest, most = _limit(schema, "minProperties"), _limit(schema, "maxProperties")
     required = schema.get("required")
     names = [str(name) for name in required] if isinstance(required, list) else []
@@ -332,7 +345,7 @@ def _map_checks(schema: JsonObject) -> list[Check]:
         if fewest is not None and len(value) < fewest:
             found.append(_invalid(path, len(value), f"should have at least {int(fewest)} properties"))
         if most is not None and len(value) > most:
-            found.append(errors.too_many(path or NOWHERE, len(value), int(most)))
+            found.append(errors.too_many(path or NIL_FIELD_PATH, len(value), int(most)))
 
     def present(value: Any, path: str, found: list[FieldError]) -> None:
         if isinstance(value, dict):
@@ -348,10 +361,10 @@ def _map_checks(schema: JsonObject) -> list[Check]:
 
 
 def _combination(path: str, text: str) -> FieldError:
-    return errors.invalid_value(NOWHERE, "", f'"{path}" {text}')
+    return errors.invalid_value(NIL_FIELD_PATH, "", f'"{path}" {text}')
 
 
-def _failures(value: Any, node: Node, path: str) -> list[FieldError]:
+def _failures(value: Any, node: SchemaNode, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     _walk(value, node, path, MISSING, found)
     return found
@@ -361,7 +374,7 @@ def _count(failures: list[FieldError]) -> int:
     return len(failures)
 
 
-def _all_of(listed: tuple[Node, ...]) -> Check:
+def _all_of(listed: tuple[SchemaNode, ...]) -> ValueCheck:
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         results = [_failures(value, node, path) for node in listed]
         failed = [result for result in results if result]
@@ -374,7 +387,7 @@ def _all_of(listed: tuple[Node, ...]) -> Check:
     return check
 
 
-def _any_of(listed: tuple[Node, ...]) -> Check:
+def _any_of(listed: tuple[SchemaNode, ...]) -> ValueCheck:
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         results: list[list[FieldError]] = []
         for node in listed:
@@ -389,7 +402,7 @@ def _any_of(listed: tuple[Node, ...]) -> Check:
     return check
 
 
-def _one_of(listed: tuple[Node, ...]) -> Check:
+def _one_of(listed: tuple[SchemaNode, ...]) -> ValueCheck:
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         results = [_failures(value, node, path) for node in listed]
         valid = sum(1 for result in results if not result)
@@ -404,7 +417,7 @@ def _one_of(listed: tuple[Node, ...]) -> Check:
     return check
 
 
-def _none_of(node: Node) -> Check:
+def _none_of(node: SchemaNode) -> ValueCheck:
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if not _failures(value, node, path):
             found.append(_combination(path, "must not validate the schema (not)"))

@@ -8,7 +8,7 @@ import pytest
 
 from argosy.base.errors import UserError
 from argosy.cli.cluster_config import endpoint_flags
-from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
+from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 
 SERVER = ClusterConfig("unit", stores=1, port=7443, address="192.0.2.10")
 
@@ -19,9 +19,13 @@ SERVER = ClusterConfig("unit", stores=1, port=7443, address="192.0.2.10")
      ("192.0.2.5", "192.0.2.5:7443")],
 )  # fmt: skip
 def test_an_endpoint_is_read(typed: str, meant: str) -> None:
-    found = endpoint_flags.with_endpoint(SERVER, "", typed)
+    found = endpoint_flags.apply_endpoint_flags(SERVER, "", typed)
     assert found.api_address == meant
-    assert endpoint_flags.with_endpoint(found, "", typed) == endpoint_flags.with_endpoint(found, "", "") == found
+    assert (
+        endpoint_flags.apply_endpoint_flags(found, "", typed)
+        == endpoint_flags.apply_endpoint_flags(found, "", "")
+        == found
+    )
 
 
 @pytest.mark.parametrize(
@@ -35,14 +39,19 @@ def test_an_endpoint_is_read(typed: str, meant: str) -> None:
         (SERVER, "", "192.0.2.300", "not an IP address or"),
         (replace(SERVER, stores=3), "", "api", "`argosy up --stores 1 --name unit`"),
         (replace(SERVER, stores=0, etcd_servers=("http://a:2379",)), "", "api", "not supported with --etcd-servers"),
-        (replace(SERVER, endpoint=Endpoint("api", 7443)), "", "other", "already has the endpoint api:7443"),
+        (
+            replace(SERVER, endpoint=ControlPlaneEndpoint("api", 7443)),
+            "",
+            "other",
+            "already has the endpoint api:7443",
+        ),
     ],
 )
 def test_invalid_endpoint_is_rejected(config: ClusterConfig, virtual_ip: str, endpoint: str, said: str) -> None:
     with pytest.raises((ValueError, UserError), match=said):
-        endpoint_flags.with_endpoint(config, virtual_ip, endpoint)
+        endpoint_flags.apply_endpoint_flags(config, virtual_ip, endpoint)
 
 
 def test_extra_api_names_are_deduplicated() -> None:
-    found = endpoint_flags.with_names(replace(SERVER, api_names=("a",)), ["A, b.example", "192.0.2.7,"])
+    found = endpoint_flags.add_tls_sans(replace(SERVER, api_names=("a",)), ["A, b.example", "192.0.2.7,"])
     assert found.api_names == ("a", "b.example", "192.0.2.7")

@@ -10,9 +10,9 @@ import sys
 import pytest
 import typer.main
 
-from argosy.base.places import KUBECONFIG_VARIABLE
-from argosy.cli.app import app_of
-from argosy.cli.clusters.kind_commands import hint
+from argosy.base.well_known import KUBECONFIG_ENV_VAR
+from argosy.cli.app import build_app
+from argosy.cli.clusters.kind_commands import suggest_equivalent
 from tests.root import ROOT
 
 ALL = "argosy clusters -o name | xargs -r -n1 argosy"
@@ -20,7 +20,7 @@ ALL = "argosy clusters -o name | xargs -r -n1 argosy"
 
 def parse(line: str) -> None:
     """Parse an `argosy` command line, raising the CLI's error if it is invalid."""
-    words, command = shlex.split(line)[1:], typer.main.get_command(app_of())
+    words, command = shlex.split(line)[1:], typer.main.get_command(build_app())
     while hasattr(command, "commands"):
         command = command.commands[words.pop(0)]
     command.make_context("argosy", words)
@@ -29,7 +29,7 @@ def parse(line: str) -> None:
 @pytest.fixture(autouse=True)
 def restored(monkeypatch: pytest.MonkeyPatch) -> None:
     """Restore the kubeconfig environment variable, which --kubeconfig sets."""
-    monkeypatch.setenv(KUBECONFIG_VARIABLE, "")
+    monkeypatch.setenv(KUBECONFIG_ENV_VAR, "")
 
 
 @pytest.mark.parametrize(
@@ -54,7 +54,7 @@ def restored(monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 def test_a_command_is_translated_with_its_arguments(theirs: str, ours: list[str]) -> None:
-    said = hint(shlex.split(theirs), {})
+    said = suggest_equivalent(shlex.split(theirs), {})
     assert re.findall(r"^    (.*)", said, re.MULTILINE) == ours
     assert ("--retain is not needed" in said, "--verbosity are not" in said) == (
         "--retain" in theirs,
@@ -65,7 +65,7 @@ def test_a_command_is_translated_with_its_arguments(theirs: str, ours: list[str]
 
 
 def test_kinds_variable_names_the_cluster() -> None:
-    assert hint(["delete", "cluster"], {"KIND_CLUSTER_NAME": "e2e"}).endswith("argosy down --name e2e")
+    assert suggest_equivalent(["delete", "cluster"], {"KIND_CLUSTER_NAME": "e2e"}).endswith("argosy down --name e2e")
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_kinds_variable_names_the_cluster() -> None:
     ],
 )
 def test_hint_for_input_that_is_not_a_valid_kind_command(typed: str, said: str) -> None:
-    assert said in hint(typed.split(), {})
+    assert said in suggest_equivalent(typed.split(), {})
 
 
 def test_kind_command_prints_the_equivalent_without_running_it() -> None:

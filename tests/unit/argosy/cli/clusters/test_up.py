@@ -14,7 +14,7 @@ import pytest
 from typer.testing import CliRunner
 
 from argosy.base.errors import UserError
-from argosy.cli.app import app_of
+from argosy.cli.app import build_app
 from argosy.cli.clusters import up as up_command
 from argosy.cli.startup import processes
 from argosy.deploy.lifecycle import cleanup, launch
@@ -23,7 +23,7 @@ from argosy.deploy.lifecycle.store import store_members
 from argosy.deploy.linux import time_limits
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import machine_network
-from argosy.deploy.spec import cluster, external_store
+from argosy.deploy.spec import cluster, external_etcd
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import CLUSTER_CIDR, WIDE_CLUSTER_CIDR
 from tests.ports import free_ports
@@ -37,7 +37,7 @@ def existing(monkeypatch: pytest.MonkeyPatch) -> Callable[[ClusterConfig], None]
     """Return a function that sets the existing cluster's configuration. By default there is none."""
 
     def there(config: ClusterConfig | None) -> None:
-        monkeypatch.setattr(cluster, "load", lambda _layout: config)
+        monkeypatch.setattr(cluster, "load_config", lambda _layout: config)
 
     there(None)
     return there
@@ -53,7 +53,7 @@ def up(monkeypatch: pytest.MonkeyPatch, existing: Callable[[ClusterConfig], None
         (preflight, "check", lambda **_: None),
         (preflight, "check_server", lambda: None),
         (preflight, "has_default_route", lambda: False),
-        (external_store, "check", lambda *_, **__: None),
+        (external_etcd, "check", lambda *_, **__: None),
         (cleanup, "exists", lambda _layout: False),
         (launch, "changing", lambda _layout: nullcontext()),
         (launch, "reserve_port", lambda config, _layout, port, default: replace(config, port=port or default)),
@@ -64,7 +64,7 @@ def up(monkeypatch: pytest.MonkeyPatch, existing: Callable[[ClusterConfig], None
         monkeypatch.setattr(module, name, value)
 
     def run(flags: str = "") -> ClusterConfig:
-        result = CliRunner().invoke(app_of(), ["up", "--name", "unit", *flags.split()])
+        result = CliRunner().invoke(build_app(), ["up", "--name", "unit", *flags.split()])
         if result.exception is not None:
             raise result.exception
         return started[-1]
@@ -281,7 +281,7 @@ def test_inconsistent_config_file_is_rejected(
 
 def test_like_kind_is_one_node_and_the_class_standard(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
     classes: list[str] = []
-    monkeypatch.setattr(up_command, "_ensure_class", lambda _layout, _config, name: classes.append(name))
+    monkeypatch.setattr(up_command, "_ensure_storage_class", lambda _layout, _config, name: classes.append(name))
     config = up("--like-kind")
     assert ([node.name for node in config.nodes], config.stores, classes) == (["unit-control-plane"], 1, ["standard"])
     with pytest.raises(ValueError, match="--like-kind cannot be combined with --config"):
@@ -302,8 +302,10 @@ def test_kind_flags_are_honoured_or_explained(
     flags: str, note: str, ready_s: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     waited: list[float] = []
-    monkeypatch.setattr(processes, "wait", lambda *_: waited.append(time_limits.step_s(processes.READY_TIMEOUT_S)))
-    said = CliRunner().invoke(app_of(["up"]), ["up", "--name", "unit", *flags.split()]).output
+    monkeypatch.setattr(
+        processes, "wait_for_cluster", lambda *_: waited.append(time_limits.step_timeout_s(processes.READY_TIMEOUT_S))
+    )
+    said = CliRunner().invoke(build_app(["up"]), ["up", "--name", "unit", *flags.split()]).output
     assert (waited, "Note: " in said, note in said) == ([ready_s], bool(note), True)
 
 
@@ -328,11 +330,11 @@ def test_node_kubelet_settings_override_cluster_wide_ones(
 ) -> None:
     text = "apiVersion: argosy.dev/v1\nkind: Cluster\nkubelet: {maxPods: 5}\nnodes: [{}, {kubelet: {maxPods: 6}}]\n"
     config = up(configured(text))
-    assert [config.agent_flags(node)[-1] for node in config.nodes] == ["--max-pods=5", "--max-pods=6"]
+    assert [config.kubelet_flags(node)[-1] for node in config.nodes] == ["--max-pods=5", "--max-pods=6"]
     (tmp_path / "kubelet.yaml").write_text("kind: KubeletConfiguration\nmaxPods: 7\n")
     both = f"{configured(text)} --kubelet-config {tmp_path}/kubelet.yaml"
     other = up(both)
-    assert [other.agent_flags(node)[-1] for node in other.nodes] == ["--max-pods=7", "--max-pods=6"]
+    assert [other.kubelet_flags(node)[-1] for node in other.nodes] == ["--max-pods=7", "--max-pods=6"]
     with pytest.raises(ValueError, match="settings of node-2: argument --max-pods: invalid int value: 'many'"):
         up(configured(text.replace("6", "many")))
     with pytest.raises(ValueError, match="--kubelet-config /nowhere: No such file"):
@@ -342,7 +344,7 @@ def test_node_kubelet_settings_override_cluster_wide_ones(
         up(f"--kubelet-config {tmp_path}/kubelet.yaml")
 
 
-def networking(folder: Path, text: str) -> str:
+def write_config_flag(folder: Path, text: str) -> str:
     file = folder / "cluster.yaml"
     file.write_text(f"{{kind: Cluster, apiVersion: argosy.dev/v1, {text}}}")
     return f"--config {file}"
@@ -363,10 +365,10 @@ def networking(folder: Path, text: str) -> str:
 def test_cidrs_follow_the_ip_family_and_reapply_cleanly(
     up: Up, existing: Callable[[ClusterConfig], None], tmp_path: Path, text: str, pods: str, services: str, dns: str
 ) -> None:
-    config = up(networking(tmp_path, text))
+    config = up(write_config_flag(tmp_path, text))
     assert (config.cluster_cidr, config.service_cidr, config.cluster_dns) == (pods, services, dns)
     existing(config)
-    assert up(networking(tmp_path, text)) == config
+    assert up(write_config_flag(tmp_path, text)) == config
     with pytest.raises(ValueError, match="--ip-family"):
         up("--ip-family ipv4")
 
@@ -390,7 +392,7 @@ def test_cidrs_follow_the_ip_family_and_reapply_cleanly(
 )
 def test_invalid_cidrs_are_rejected(up: Up, tmp_path: Path, text: str, said: str) -> None:
     with pytest.raises((ValueError, UserError), match=said):
-        up(networking(tmp_path, text))
+        up(write_config_flag(tmp_path, text))
 
 
 def test_ip_family_must_be_valid_and_supported_by_the_kernel(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -398,5 +400,5 @@ def test_ip_family_must_be_valid_and_supported_by_the_kernel(up: Up, monkeypatch
     with pytest.raises(ValueError, match="--ip-family both: must be ipv4, ipv6 or dual"):
         up("--ip-family both")
     monkeypatch.setattr(machine_network, "has_ipv6", lambda: False)
-    with pytest.raises(preflight.NotReady, match="this kernel has no IPv6"):
+    with pytest.raises(preflight.PreflightError, match="this kernel has no IPv6"):
         up("--ip-family dual")

@@ -10,9 +10,9 @@ import pytest
 
 from argosy.cli.components.store_contents import get, keys, members, watch
 from argosy.deploy.lifecycle.store import store_reader
-from argosy.deploy.lifecycle.store.store_reader import NotRead, StoreReader
-from argosy.etcd.local import LocalStore
-from argosy.etcd.state.machine import Kind
+from argosy.deploy.lifecycle.store.store_reader import EtcdReader, EtcdReadError
+from argosy.etcd.local import InProcessEtcd
+from argosy.etcd.state.machine import CommandKind
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.memory import MemoryNetwork
 from tests.sim import virtual
@@ -22,12 +22,12 @@ POD = {"metadata": {"name": "a", "managedFields": []}, "spec": {}, "status": {"p
 BOUND = {"metadata": {"name": "a", "managedFields": [1]}, "spec": {"nodeName": "n"}, "status": {"phase": "Running"}}
 
 
-def put(key: bytes, value: bytes) -> tuple[Kind, bytes]:
-    return Kind.PUT, pb.PutRequest(key=key, value=value).SerializeToString()
+def put(key: bytes, value: bytes) -> tuple[CommandKind, bytes]:
+    return CommandKind.PUT, pb.PutRequest(key=key, value=value).SerializeToString()
 
 
 @pytest.fixture(autouse=True)
-def written(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Kind, bytes]]:
+def written(monkeypatch: pytest.MonkeyPatch) -> list[tuple[CommandKind, bytes]]:
     """Fake etcd with these commands applied from revision 2. /pods/b is deleted 0.5 s into each CLI command."""
     commands = [
         put(b"/other\x1b[2J", b"k8s:enc:\xff\x1b"),
@@ -36,36 +36,36 @@ def written(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Kind, bytes]]:
         put(b"/pods/a", json.dumps(BOUND).encode()),
     ]
 
-    async def main(work: Callable[[StoreReader], Awaitable[None]]) -> None:
+    async def main(work: Callable[[EtcdReader], Awaitable[None]]) -> None:
         loop = asyncio.get_running_loop()
         host = virtual.virtual_host(loop, 1)
-        store, network = LocalStore(host), MemoryNetwork(host.rng).host("here")
+        store, network = InProcessEtcd(host), MemoryNetwork(host.rng).host("here")
         for command in commands:
             store.apply(*command)
         loop.call_later(
-            0.5, store.apply, Kind.DELETE_RANGE, pb.DeleteRangeRequest(key=b"/pods/b").SerializeToString()
+            0.5, store.apply, CommandKind.DELETE_RANGE, pb.DeleteRangeRequest(key=b"/pods/b").SerializeToString()
         )
         await network.serve("10.0.0.2:2379", store.methods())
-        await work(StoreReader({f"etcd-{number}": network.dial(f"10.0.0.{number}:2379") for number in (1, 2)}))
+        await work(EtcdReader({f"etcd-{number}": network.dial(f"10.0.0.{number}:2379") for number in (1, 2)}))
 
-    monkeypatch.setattr(store_reader, "read", lambda _layout, work: virtual.run(main(work)))
-    monkeypatch.setattr(store_reader, "PAGE_KEYS", 2)
+    monkeypatch.setattr(store_reader, "run_with_reader", lambda _layout, work: virtual.run(main(work)))
+    monkeypatch.setattr(store_reader, "KEYS_PER_PAGE", 2)
     return commands
 
 
-def words(capsys: Captured) -> list[list[str]]:
+def output_fields(capsys: Captured) -> list[list[str]]:
     return [line.split() for line in capsys.readouterr().out.splitlines()]
 
 
 def test_keys_lists_across_pages(capsys: Captured) -> None:
     keys()
-    assert words(capsys)[1:] == [
+    assert output_fields(capsys)[1:] == [
         [r"/other\x1b[2J", "2", "2", "1"],
         ["/pods/a", "3", "5", "2"],
         ["/pods/b", "4", "4", "1"],
     ]
     keys("/pods/")
-    assert [row[0] for row in words(capsys)] == ["KEY", "/pods/a", "/pods/b"]
+    assert [row[0] for row in output_fields(capsys)] == ["KEY", "/pods/a", "/pods/b"]
 
 
 def test_get_prints_current_and_historical_values(capsys: Captured) -> None:
@@ -92,7 +92,7 @@ def test_get_prints_current_and_historical_values(capsys: Captured) -> None:
     ],
 )
 def test_reading_missing_data_raises_an_error(command: Callable[[], None], said: str) -> None:
-    with pytest.raises((ValueError, NotRead), match=said):
+    with pytest.raises((ValueError, EtcdReadError), match=said):
         command()
 
 
@@ -105,8 +105,10 @@ def test_watch_prints_changes(capsys: Captured, since: str, past: list[str]) -> 
     assert capsys.readouterr().out.splitlines() == [*past, "6  deleted  /pods/b"]
 
 
-def test_watch_warns_about_and_skips_compacted_revisions(capsys: Captured, written: list[tuple[Kind, bytes]]) -> None:
-    written.append((Kind.COMPACT, pb.CompactionRequest(revision=4).SerializeToString()))
+def test_watch_warns_about_and_skips_compacted_revisions(
+    capsys: Captured, written: list[tuple[CommandKind, bytes]]
+) -> None:
+    written.append((CommandKind.COMPACT, pb.CompactionRequest(revision=4).SerializeToString()))
     watch("/pods/", since="/pods/a", for_="100ms")
     printed = capsys.readouterr()
     assert "compacted the history before revision 4" in printed.err
@@ -115,4 +117,7 @@ def test_watch_warns_about_and_skips_compacted_revisions(capsys: Captured, writt
 
 def test_members(capsys: Captured) -> None:
     members()
-    assert words(capsys)[1:] == [["etcd-1", "no", "response", *"----"], ["etcd-2", "leader", "1", "4", "4", "5"]]
+    assert output_fields(capsys)[1:] == [
+        ["etcd-1", "no", "response", *"----"],
+        ["etcd-2", "leader", "1", "4", "4", "5"],
+    ]

@@ -8,11 +8,11 @@ from contextlib import nullcontext
 import pytest
 from typer.testing import CliRunner
 
-from argosy.cli.app import app_of
+from argosy.cli.app import build_app
 from argosy.cli.machines import join
 from argosy.cli.startup import processes
 from argosy.deploy.join import bootstrap
-from argosy.deploy.join.bootstrap import Identity
+from argosy.deploy.join.bootstrap import NodeIdentity
 from argosy.deploy.join.cluster_info import ClusterInfo
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.machine import preflight
@@ -34,7 +34,7 @@ def test_node_config_combines_flags_and_cluster_info(monkeypatch: pytest.MonkeyP
         (cluster, "load", lambda _layout: None),
         (cleanup, "exists", lambda _layout: False),
         (launch, "changing", lambda _layout: nullcontext()),
-        (join, "_request_identity", lambda *_: Identity(info, b"", b"")),
+        (join, "_request_identity", lambda *_: NodeIdentity(info, b"", b"")),
         (bootstrap, "write", lambda *_: None),
         (processes, "start", lambda _layout, config, _progress: started.append(config)),
         (processes, "wait", lambda *_: None),
@@ -44,7 +44,7 @@ def test_node_config_combines_flags_and_cluster_info(monkeypatch: pytest.MonkeyP
         f"join 192.0.2.10:6443 --token {TOKEN} --name unit --node-name here --node-ip 192.0.2.20 --node-cpus 2 "
         "--node-memory 1Gi --proxy-mode nftables --registry a=http://192.0.2.30 --flag agent:--log-level=debug"
     )
-    result = CliRunner().invoke(app_of(), flags.split())
+    result = CliRunner().invoke(build_app(), flags.split())
     assert result.exception is None, result.output
     assert started == [
         ClusterConfig(

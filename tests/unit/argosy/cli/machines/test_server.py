@@ -7,7 +7,7 @@ import pytest
 from argosy.cli.machines import server
 from argosy.deploy.spec.cluster import ClusterConfig
 
-THERE = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
+EXISTING_CONFIG = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
 
 
 @pytest.mark.parametrize(
@@ -20,6 +20,6 @@ THERE = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
     ],
 )
 def test_changing_an_immutable_setting_is_rejected(asked: dict[str, Any], said: str) -> None:
-    server._check_same(THERE, server.Options(advertise_address="192.0.2.10", stores=1, port=6443))
+    server._check_same(EXISTING_CONFIG, server.ServerOptions(advertise_address="192.0.2.10", stores=1, port=6443))
     with pytest.raises(ValueError, match=f"already exists with {said};"):
-        server._check_same(THERE, server.Options(**asked))
+        server._check_same(EXISTING_CONFIG, server.ServerOptions(**asked))

@@ -6,15 +6,18 @@ import json
 
 import pytest
 
-from argosy.cli.app import app_of
+from argosy.cli.app import build_app
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.host_access import service_urls
-from argosy.deploy.lifecycle.host_access.service_urls import Url
+from argosy.deploy.lifecycle.host_access.service_urls import ServiceUrl
 from argosy.deploy.machine import preflight
 from argosy.deploy.spec.cluster import ClusterConfig
 
 HINT = "curl -H 'Host: web.test' http://127.0.0.1:8080/"
-URLS = [Url("shop", "http://shop.demo.localhost:8080/"), Url("web", "http://web.test.demo.localhost:8080/", HINT)]
+URLS = [
+    ServiceUrl("shop", "http://shop.demo.localhost:8080/"),
+    ServiceUrl("web", "http://web.test.demo.localhost:8080/", HINT),
+]
 
 
 @pytest.fixture
@@ -22,18 +25,20 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str, bool]]:
     """Names, namespaces and --https that URLs were asked for."""
     found: list[tuple[str, str, bool]] = []
 
-    async def find(_layout: object, _config: object, name: str, namespace: str, https: bool) -> list[Url]:
+    async def find(_layout: object, _config: object, name: str, namespace: str, https: bool) -> list[ServiceUrl]:
         found.append((name, namespace, https))
         return URLS
 
-    monkeypatch.setattr(launch, "current", lambda layout: ClusterConfig(layout.name, api_only=layout.name == "small"))
+    monkeypatch.setattr(
+        launch, "require_config", lambda layout: ClusterConfig(layout.name, api_only=layout.name == "small")
+    )
     monkeypatch.setattr(preflight, "check_root", lambda: None)
-    monkeypatch.setattr(service_urls, "find", find)
+    monkeypatch.setattr(service_urls, "find_urls", find)
     return found
 
 
 def service(*arguments: str) -> None:
-    app_of(["service"])(["service", *arguments], standalone_mode=False)
+    build_app(["service"])(["service", *arguments], standalone_mode=False)
 
 
 def test_only_urls_go_to_the_standard_output(asked: list[object], capsys: pytest.CaptureFixture[str]) -> None:

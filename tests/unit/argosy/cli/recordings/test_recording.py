@@ -14,8 +14,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from typer.testing import CliRunner
 
-from argosy.base import extra
-from argosy.cli.app import app_of
+from argosy.base import optional_dependencies
+from argosy.cli.app import build_app
 from argosy.objects.times import rfc3339
 from argosy.recording import file
 from tests.unit.control_plane.apiserver import crd_cases
@@ -25,12 +25,12 @@ POD = "pods/default/web"
 Show = Callable[[str], list[str]]
 
 
-def made(kind: str, name: str, **rest: object) -> dict[str, object]:
+def build_object(kind: str, name: str, **rest: object) -> dict[str, object]:
     metadata = {"name": name, "namespace": "default", "uid": name, "creationTimestamp": rfc3339(START + 2)}
     return {"apiVersion": "v1", "kind": kind, "metadata": {**metadata, "resourceVersion": "1"}, **rest}
 
 
-def change(after_s: float, key: str, op: str, user: str, **rest: object) -> file.Line:
+def change(after_s: float, key: str, op: str, user: str, **rest: object) -> file.RecordingLine:
     return {"type": "change", "t": START + after_s, "key": key, "rev": int(after_s), "op": op, "user": user, **rest}
 
 
@@ -39,7 +39,7 @@ def status(state: dict[str, object], restarts: int = 0, **rest: object) -> dict[
     return {"status": {"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}], "containerStatuses": [container]}}
 
 
-def log(after_s: float, text: str, restart: int) -> file.Line:
+def log(after_s: float, text: str, restart: int) -> file.RecordingLine:
     whose = {"pod": "default/web", "uid": "web", "container": "c", "restart": restart}
     return {"type": "log", "t": START + after_s, **whose, "text": text}
 
@@ -47,12 +47,12 @@ def log(after_s: float, text: str, restart: int) -> file.Line:
 @pytest.fixture(scope="module")
 def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
     definition, tab = (
-        crd_cases.definition(shortNames=["ct"]),
-        {**made("CronTab", "a"), "spec": {"cronSpec": "@daily"}},
+        crd_cases.make_crd(shortNames=["ct"]),
+        {**build_object("CronTab", "a"), "spec": {"cronSpec": "@daily"}},
     )
     spec = {"nodeName": "node-1", "containers": [{"name": "c", "image": "web:1"}]}
     crashed = status({"waiting": {"reason": "CrashLoopBackOff"}}, 1, lastState={"terminated": {"exitCode": 3}})
-    event = made("Event", "web.1", involvedObject={"kind": "Pod", "name": "web", "namespace": "default"})
+    event = build_object("Event", "web.1", involvedObject={"kind": "Pod", "name": "web", "namespace": "default"})
     event |= {"type": "Warning", "reason": "BackOff", "message": "again \x1b]0;title\x07"}
     refusal = {"key": "secrets/default/", "user": "operator", "verb": "list", "code": 403, "message": "forbidden"}
     definitions = f"customresourcedefinitions.apiextensions.k8s.io/{definition['metadata']['name']}"
@@ -62,7 +62,7 @@ def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
         {"type": "recording", "t": START, "version": 1, "cluster": "shop", "title": "test_web"},
         {"type": "object", "t": START, "key": definitions, "rev": 1, "object": definition},
         {"type": "object", "t": START, "key": "nodes/node-1", "rev": 1, "object": node},
-        change(2.0004, POD, "create", "jane", manager="kubectl-run", object=made("Pod", "web", spec=spec)),
+        change(2.0004, POD, "create", "jane", manager="kubectl-run", object=build_object("Pod", "web", spec=spec)),
         change(3, f"crontabs.{crd_cases.GROUP}/default/a", "create", "jane", object=tab),
         change(4, POD, "update", "system:node:node-1", subresource="status", patch=status({"running": {}})),
         log(5, "first start", 0),
@@ -75,7 +75,7 @@ def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
         {"type": "end", "t": START + 30},
     ]
     result = tmp_path_factory.mktemp("recording") / "run.jsonl.gz"
-    file.write(result, lines)
+    file.write_recording(result, lines)
     return result
 
 
@@ -85,7 +85,7 @@ def show(path: Path) -> Show:
 
     def run(words: str) -> list[str]:
         line = ["recording", "show", str(path), *words.split()]
-        done = CliRunner().invoke(app_of(["recording"]), line, catch_exceptions=False)
+        done = CliRunner().invoke(build_app(["recording"]), line, catch_exceptions=False)
         assert done.exit_code == 0, done.output
         return [" ".join(text.split()) for text in (done.stderr + done.stdout).splitlines()]
 
@@ -111,7 +111,7 @@ def test_get_with_the_columns_and_ages_of_that_moment(show: Show) -> None:
 
 
 def test_yaml(path: Path) -> None:
-    done = CliRunner().invoke(app_of(["recording"]), ["recording", "show", str(path), "get", "ev", "-o", "yaml"])
+    done = CliRunner().invoke(build_app(["recording"]), ["recording", "show", str(path), "get", "ev", "-o", "yaml"])
     assert yaml.safe_load(done.output)["items"][0]["message"] == "again \x1b]0;title\x07"
     assert "\x1b" not in done.output
 
@@ -170,7 +170,10 @@ def test_invalid_query_is_rejected_with_a_reason(show: Show, words: str, said: s
 
 
 def test_show_works_without_the_cluster_extra(path: Path) -> None:
-    without = f"import sys; sys.modules.update(dict.fromkeys({sorted(extra.MODULES)})); import argosy.cli.__main__"
+    without = (
+        f"import sys; sys.modules.update(dict.fromkeys({sorted(optional_dependencies.CLUSTER_MODULES)})); "
+        "import argosy.cli.__main__"
+    )
     line = [sys.executable, "-c", without, "recording", "show", str(path), "get", "ct"]
     done = subprocess.run(line, capture_output=True, text=True, check=False)
     assert "@daily" in done.stdout, done.stderr
@@ -179,7 +182,7 @@ def test_show_works_without_the_cluster_extra(path: Path) -> None:
 @settings(derandomize=True, max_examples=60, deadline=None)
 @given(st.data())
 def test_a_damaged_field_is_shown_or_reported_without_a_traceback(path: Path, data: st.DataObject) -> None:
-    lines = list(file.read(path))
+    lines = list(file.read_recording(path))
     holder = data.draw(st.sampled_from(lines))
     key = data.draw(st.sampled_from(list(holder)))
     while isinstance(holder[key], dict) and holder[key] and data.draw(st.booleans()):
@@ -187,9 +190,9 @@ def test_a_damaged_field_is_shown_or_reported_without_a_traceback(path: Path, da
     holder[key] = data.draw(st.sampled_from([..., None, 5, 1e300, "x", [1], {}]))
     if holder[key] is ...:
         del holder[key]
-    file.write(damaged := path.with_name("damaged.jsonl"), lines)
+    file.write_recording(damaged := path.with_name("damaged.jsonl"), lines)
     verb = data.draw(st.sampled_from(["", "get pods", "events", "why", "changes", "diff", "ui"]))
     words = ["recording", "show", str(damaged), *verb.split()]
     words = ["ui", str(damaged), "--html", f"{damaged}.html"] if verb == "ui" else words
-    failure = CliRunner().invoke(app_of(words[:1]), words).exception
+    failure = CliRunner().invoke(build_app(words[:1]), words).exception
     assert failure is None or isinstance(failure, file.RecordingError | ValueError | SystemExit)

@@ -11,21 +11,21 @@ from pathlib import Path
 
 import pytest
 
-from argosy.cli.app import app_of
+from argosy.cli.app import build_app
 from argosy.cli.recordings.ui import _open_browser
 from argosy.recording import file
-from tests.page.recordings import Run
+from tests.page.recordings import RecordingBuilder
 
 
 @pytest.fixture(autouse=True)
 def recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(signal, "signal", lambda *_: None)
-    file.write("run.jsonl", Run().lines)
+    file.write_recording("run.jsonl", RecordingBuilder().lines)
 
 
 def ui(*arguments: str) -> None:
-    app_of(["ui"])(["ui", *arguments], standalone_mode=False)
+    build_app(["ui"])(["ui", *arguments], standalone_mode=False)
 
 
 @pytest.mark.parametrize(
@@ -67,9 +67,9 @@ def test_the_token_is_not_on_the_browsers_command_line(tmp_path: Path, monkeypat
 
 
 def test_exported_html_is_private_and_redacts_older_recordings() -> None:
-    first, *_ = Run().lines
+    first, *_ = RecordingBuilder().lines
     for name, text in (("kept", "token=hunter2"), ("clean", "token=(redacted)")):
-        file.write(name, [first, {"type": "log", "t": first["t"], "source": "stdout", "text": text}])
+        file.write_recording(name, [first, {"type": "log", "t": first["t"], "source": "stdout", "text": text}])
         Path(f"{name}.html").touch(mode=0o644)
         ui(name, "--html", f"{name}.html")
     assert Path("kept.html").read_text() == Path("clean.html").read_text()

@@ -5,19 +5,26 @@ import pytest
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import THEN, cells, failures, kind_of, made, workload_spec
+from tests.unit.argosy.kinds.rules import (
+    EARLIER_TIMESTAMP,
+    create_errors,
+    kind_of,
+    prepare_for_create,
+    table_cells,
+    workload_spec,
+)
 
 
 def test_daemon_set_defaults_and_columns() -> None:
-    obj = made("DaemonSet", {"spec": workload_spec()})
+    obj = prepare_for_create("DaemonSet", {"spec": workload_spec()})
     assert obj["spec"]["updateStrategy"] == {
         "type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": 0},
     }  # fmt: skip
     assert obj["spec"]["revisionHistoryLimit"] == 10
-    assert failures("DaemonSet", {"spec": workload_spec()}) == []
+    assert create_errors("DaemonSet", {"spec": workload_spec()}) == []
     obj["status"] = {"desiredNumberScheduled": 3, "currentNumberScheduled": 2, "numberReady": 1}
-    obj["metadata"]["creationTimestamp"] = THEN
-    assert cells("DaemonSet", obj) == {
+    obj["metadata"]["creationTimestamp"] = EARLIER_TIMESTAMP
+    assert table_cells("DaemonSet", obj) == {
         "Name": "x", "Desired": 3, "Current": 2, "Ready": 1, "Up-to-date": 0, "Available": 0,
         "Node Selector": "<none>", "Age": "90s", "Containers": "c,d", "Images": "i,j:1", "Selector": "app=a",
     }  # fmt: skip
@@ -26,7 +33,7 @@ def test_daemon_set_defaults_and_columns() -> None:
 def test_template_change_increments_the_template_generation() -> None:
     key = "deprecated.daemonset.template.generation"
     kind = kind_of("DaemonSet")
-    old = made("DaemonSet", {"spec": workload_spec()})
+    old = prepare_for_create("DaemonSet", {"spec": workload_spec()})
     assert old["metadata"]["annotations"] == {key: "1"}
     new = meta.copy_object(old)
     new["metadata"]["annotations"] = {key: "7", "a": "b"}
@@ -48,5 +55,5 @@ def test_template_change_increments_the_template_generation() -> None:
 )  # fmt: skip
 def test_daemon_set_rules(rolling: JsonObject, failure: str) -> None:
     strategy = {"type": "RollingUpdate", "rollingUpdate": rolling}
-    found = failures("DaemonSet", {"spec": workload_spec(updateStrategy=strategy)})
+    found = create_errors("DaemonSet", {"spec": workload_spec(updateStrategy=strategy)})
     assert f"spec.updateStrategy.rollingUpdate.{failure}" in found

@@ -4,21 +4,28 @@
 import pytest
 
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import THEN, cells, changes, failures, made, workload_spec
+from tests.unit.argosy.kinds.rules import (
+    EARLIER_TIMESTAMP,
+    create_errors,
+    prepare_for_create,
+    table_cells,
+    update_errors,
+    workload_spec,
+)
 
 
 def test_deployment_defaults_and_columns() -> None:
-    obj = made("Deployment", {"spec": workload_spec()})
+    obj = prepare_for_create("Deployment", {"spec": workload_spec()})
     spec = obj["spec"]
     assert (spec["replicas"], spec["revisionHistoryLimit"], spec["progressDeadlineSeconds"]) == (1, 10, 600)
     assert spec["strategy"] == {
         "type": "RollingUpdate",
         "rollingUpdate": {"maxUnavailable": "25%", "maxSurge": "25%"},
     }
-    assert failures("Deployment", {"spec": workload_spec()}) == []
+    assert create_errors("Deployment", {"spec": workload_spec()}) == []
     obj["status"] = {"readyReplicas": 1, "updatedReplicas": 1, "availableReplicas": 0}
-    obj["metadata"]["creationTimestamp"] = THEN
-    assert cells("Deployment", obj) == {
+    obj["metadata"]["creationTimestamp"] = EARLIER_TIMESTAMP
+    assert table_cells("Deployment", obj) == {
         "Name": "x", "Ready": "1/1", "Up-to-date": 1, "Available": 0, "Age": "90s",
         "Containers": "c,d", "Images": "i,j:1", "Selector": "app=a",
     }  # fmt: skip
@@ -58,14 +65,14 @@ def test_deployment_defaults_and_columns() -> None:
     ],
 )  # fmt: skip
 def test_deployment_rules(change: JsonObject, failure: str) -> None:
-    assert failure in failures("Deployment", {"spec": workload_spec(**change)})
+    assert failure in create_errors("Deployment", {"spec": workload_spec(**change)})
 
 
 def test_selectors_are_immutable() -> None:
     old = {"spec": {"selector": {"matchLabels": {"app": "a"}}}}
     new = {"spec": {"selector": {"matchLabels": {"app": "b"}}}}
     for name in ("Deployment", "ReplicaSet"):
-        assert changes(name, new, old) == [
+        assert update_errors(name, new, old) == [
             'spec.selector: Invalid value: {"matchLabels":{"app":"b"}}: field is immutable'
         ]
-        assert changes(name, old, old) == []
+        assert update_errors(name, old, old) == []

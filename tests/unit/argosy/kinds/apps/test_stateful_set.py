@@ -6,12 +6,19 @@ from typing import Any
 import pytest
 
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import THEN, cells, changes, failures, made, workload_spec
+from tests.unit.argosy.kinds.rules import (
+    EARLIER_TIMESTAMP,
+    create_errors,
+    prepare_for_create,
+    table_cells,
+    update_errors,
+    workload_spec,
+)
 
 
 def test_stateful_set_defaults_and_columns() -> None:
     claim = {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"]}}
-    obj = made("StatefulSet", {"spec": workload_spec(volumeClaimTemplates=[claim])})
+    obj = prepare_for_create("StatefulSet", {"spec": workload_spec(volumeClaimTemplates=[claim])})
     spec = obj["spec"]
     assert (spec["replicas"], spec["revisionHistoryLimit"], spec["podManagementPolicy"]) == (1, 10, "OrderedReady")
     assert spec["updateStrategy"] == {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}
@@ -22,12 +29,12 @@ def test_stateful_set_defaults_and_columns() -> None:
             "spec": {"accessModes": ["ReadWriteOnce"], "volumeMode": "Filesystem"}, "status": {"phase": "Pending"},
         }
     ]  # fmt: skip
-    assert made("StatefulSet", {"spec": {"updateStrategy": {"type": "OnDelete"}}})["spec"]["updateStrategy"] == {
-        "type": "OnDelete"
-    }
+    assert prepare_for_create("StatefulSet", {"spec": {"updateStrategy": {"type": "OnDelete"}}})["spec"][
+        "updateStrategy"
+    ] == {"type": "OnDelete"}
     obj["status"] = {"readyReplicas": 1}
-    obj["metadata"]["creationTimestamp"] = THEN
-    assert cells("StatefulSet", obj) == {
+    obj["metadata"]["creationTimestamp"] = EARLIER_TIMESTAMP
+    assert table_cells("StatefulSet", obj) == {
         "Name": "x", "Ready": "1/1", "Age": "90s", "Containers": "c,d", "Images": "i,j:1",
     }  # fmt: skip
 
@@ -91,31 +98,31 @@ def mounting_spec() -> JsonObject:
     ],
 )  # fmt: skip
 def test_stateful_set_rules(change: JsonObject, failure: str) -> None:
-    assert failures("StatefulSet", {"spec": mounting_spec()}) == []
-    assert failure in failures("StatefulSet", {"spec": {**mounting_spec(), **change}})
+    assert create_errors("StatefulSet", {"spec": mounting_spec()}) == []
+    assert failure in create_errors("StatefulSet", {"spec": {**mounting_spec(), **change}})
 
 
 def test_only_some_stateful_set_fields_are_mutable() -> None:
-    old = made("StatefulSet", {"spec": mounting_spec()})
+    old = prepare_for_create("StatefulSet", {"spec": mounting_spec()})
     for change in (
         {"replicas": 5}, {"ordinals": {"start": 1}}, {"updateStrategy": {"type": "OnDelete"}},
         {"revisionHistoryLimit": 1}, {"minReadySeconds": 1}, {"template": {}},
         {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Retain"}},
     ):  # fmt: skip
-        assert changes("StatefulSet", {"spec": {**old["spec"], **change}}, old) == []
+        assert update_errors("StatefulSet", {"spec": {**old["spec"], **change}}, old) == []
     message = (
         "spec: Forbidden: updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', "
         "'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' "
         "are forbidden"
     )
     for refused in ({"serviceName": "x"}, {"selector": {}}, {"podManagementPolicy": "Parallel"}):
-        assert changes("StatefulSet", {"spec": {**old["spec"], **refused}}, old) == [message]
+        assert update_errors("StatefulSet", {"spec": {**old["spec"], **refused}}, old) == [message]
 
 
 def test_template_hostname_and_subdomain_are_not_validated() -> None:
     spec = workload_spec()
     spec["template"]["spec"] |= {"hostname": "Not_A_Label", "subdomain": "Not_A_Label"}
-    assert failures("StatefulSet", {"spec": spec}) == []
+    assert create_errors("StatefulSet", {"spec": spec}) == []
     spec["template"]["spec"]["containers"][0]["name"] = "Not_A_Label"
-    [error] = failures("StatefulSet", {"spec": spec})
+    [error] = create_errors("StatefulSet", {"spec": spec})
     assert error.startswith("spec.template.spec.containers[0].name")

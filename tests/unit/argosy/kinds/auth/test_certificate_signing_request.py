@@ -5,23 +5,23 @@ from __future__ import annotations
 import base64
 from collections.abc import Sequence
 
-from argosy.kinds.kind import ValidateUpdate
+from argosy.kinds.kind import ValidateUpdateHook
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import cells, failures, kind_of
+from tests.unit.argosy.kinds.rules import create_errors, kind_of, table_cells
 
 
 def test_certificate_requests() -> None:
-    assert cells("CertificateSigningRequest", {})["Condition"] == "Pending"
+    assert table_cells("CertificateSigningRequest", {})["Condition"] == "Pending"
     approved = {"status": {"conditions": [{"type": "Approved"}], "certificate": "x"}}
-    assert cells("CertificateSigningRequest", approved)["Condition"] == "Approved,Issued"
+    assert table_cells("CertificateSigningRequest", approved)["Condition"] == "Approved,Issued"
     kind = kind_of("CertificateSigningRequest")
     assert [str(error) for error in kind.validate_status_update({"status": {"certificate": "x"}}, approved)] == [
         'status.conditions: Forbidden: updates may not remove a condition of type "Approved"'
     ]
     twice = {"spec": {"usages": ["client auth", "client auth"], "signerName": "example.com/a"}}
-    assert failures("CertificateSigningRequest", twice)[1:] == ['spec.usages[1]: Duplicate value: "client auth"']
+    assert create_errors("CertificateSigningRequest", twice)[1:] == ['spec.usages[1]: Duplicate value: "client auth"']
     complaint = 'spec.request: Invalid value: "": PEM block type must be CERTIFICATE REQUEST'
-    assert failures("CertificateSigningRequest", {"spec": {}})[0] == complaint
+    assert create_errors("CertificateSigningRequest", {"spec": {}})[0] == complaint
     for block, failure in (
         ("-----BEGIN CERTIFICATE-----\nYQ==\n-----END CERTIFICATE-----\n", ""),
         ("-----BEGIN KEY-----\nYQ==\n-----END KEY-----\n", "only CERTIFICATE PEM blocks are allowed"),
@@ -37,7 +37,7 @@ def test_approval_conditions_are_unique_and_cannot_be_removed() -> None:
     kind = kind_of("CertificateSigningRequest")
     approve, change = kind.validate_subresources["approval"], kind.validate_status_update
 
-    def told(check: ValidateUpdate, new: list[JsonObject], old: Sequence[JsonObject] = ()) -> list[str]:
+    def told(check: ValidateUpdateHook, new: list[JsonObject], old: Sequence[JsonObject] = ()) -> list[str]:
         errors = check({"status": {"conditions": new}}, {"status": {"conditions": [*old]}})
         return [str(error).removeprefix("status.conditions") for error in errors]
 

@@ -11,7 +11,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 REFERENCE = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
-(V1,) = KIND.versions
+(V1,) = KIND.other_versions
 
 
 def hpa(**spec: Any) -> JsonObject:
@@ -23,13 +23,13 @@ def hpa(**spec: Any) -> JsonObject:
     }
 
 
-def made(**spec: Any) -> JsonObject:
+def defaulted_hpa(**spec: Any) -> JsonObject:
     obj = meta.copy_object(hpa(**spec))
     KIND.default(obj)
     return obj
 
 
-def failures(**spec: Any) -> list[str]:
+def validation_errors(**spec: Any) -> list[str]:
     return [str(error) for error in KIND.validate(hpa(**spec))]
 
 
@@ -57,13 +57,13 @@ SIDECAR = metric(
 
 
 def test_defaults() -> None:
-    spec = made()["spec"]
+    spec = defaulted_hpa()["spec"]
     assert spec["minReplicas"] == 1
     assert spec["metrics"] == [
         metric("Resource", name="cpu", target={"type": "Utilization", "averageUtilization": 80})
     ]
     assert "behavior" not in spec
-    behavior = made(behavior={"scaleDown": {"stabilizationWindowSeconds": 60}})["spec"]["behavior"]
+    behavior = defaulted_hpa(behavior={"scaleDown": {"stabilizationWindowSeconds": 60}})["spec"]["behavior"]
     assert behavior["scaleUp"] == {
         "selectPolicy": "Max",
         "stabilizationWindowSeconds": 0,
@@ -118,15 +118,15 @@ def test_defaults() -> None:
     ],
 )
 def test_rules(spec: dict[str, Any], failure: str) -> None:
-    assert failures(**spec)[0] == failure
+    assert validation_errors(**spec)[0] == failure
 
 
 def test_every_metric_source_is_valid() -> None:
-    assert failures(metrics=[CPU, MEMORY, QUEUE, HITS, REQUESTS, SIDECAR]) == []
+    assert validation_errors(metrics=[CPU, MEMORY, QUEUE, HITS, REQUESTS, SIDECAR]) == []
 
 
 def cell(obj: JsonObject, name: str) -> object:
-    return next(column.value(obj, 0.0) for column in KIND.table if column.name == name)
+    return next(column.value(obj, 0.0) for column in KIND.table_columns if column.name == name)
 
 
 def test_columns() -> None:
@@ -201,4 +201,7 @@ def test_a_described_object_may_be_of_the_core_group() -> None:
 
 def test_an_objects_metric_may_have_a_value_beside_its_average() -> None:
     target = {"type": "AverageValue", "value": "1", "averageValue": "1"}
-    assert failures(metrics=[metric("Object", describedObject=REFERENCE, metric={"name": "m"}, target=target)]) == []
+    assert (
+        validation_errors(metrics=[metric("Object", describedObject=REFERENCE, metric={"name": "m"}, target=target)])
+        == []
+    )

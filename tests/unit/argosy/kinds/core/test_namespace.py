@@ -1,11 +1,11 @@
 """Namespaces: defaults, finalizers, columns."""
 
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import kind_of, made
+from tests.unit.argosy.kinds.rules import kind_of, prepare_for_create
 
 
 def test_namespace() -> None:
-    obj = made("Namespace", {"metadata": {"name": "production"}})
+    obj = prepare_for_create("Namespace", {"metadata": {"name": "production"}})
     assert obj["metadata"]["labels"] == {"kubernetes.io/metadata.name": "production"}
     assert obj["spec"]["finalizers"] == ["kubernetes"]
     assert obj["status"] == {"phase": "Active"}

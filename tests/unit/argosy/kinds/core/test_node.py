@@ -1,6 +1,6 @@
 """Test Node resource defaults and table columns."""
 
-from tests.unit.argosy.kinds.rules import cells, kind_of
+from tests.unit.argosy.kinds.rules import kind_of, table_cells
 
 
 def test_node_columns() -> None:
@@ -13,12 +13,12 @@ def test_node_columns() -> None:
             "nodeInfo": {"kubeletVersion": "v1", "osImage": "Debian"},
         },
     }
-    shown = cells("Node", obj)
+    shown = table_cells("Node", obj)
     assert shown["Status"] == "NotReady,SchedulingDisabled"
     assert shown["Roles"] == "a,control-plane"
     assert (shown["Internal-IP"], shown["External-IP"]) == ("10.0.0.1", "<none>")
     assert (shown["OS-Image"], shown["Kernel-Version"]) == ("Debian", "<unknown>")
-    assert cells("Node", {"metadata": {"name": "n"}})["Status"] == "Unknown"
+    assert table_cells("Node", {"metadata": {"name": "n"}})["Status"] == "Unknown"
     assert kind_of("Node").fields["spec.unschedulable"](obj) == "true"
 
 

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import cells, changes, failures, kind_of, made
+from tests.unit.argosy.kinds.rules import create_errors, kind_of, prepare_for_create, table_cells, update_errors
 
 AFFINITY = {
     "required": {"nodeSelectorTerms": [{"matchExpressions": [{"key": "a", "operator": "In", "values": ["b"]}]}]}
@@ -25,7 +25,7 @@ def volume(**spec: Any) -> JsonObject:
 
 
 def test_pv_defaults() -> None:
-    new = made(
+    new = prepare_for_create(
         "PersistentVolume", {"metadata": {"name": "x", "creationTimestamp": "2026-01-01T00:00:00Z"}, **volume()}
     )
     assert new["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
@@ -33,7 +33,7 @@ def test_pv_defaults() -> None:
     assert new["spec"]["capacity"] == {"storage": "1Gi"}
     assert new["spec"]["hostPath"] == {"path": "/d", "type": ""}
     assert new["status"] == {"phase": "Pending", "lastPhaseTransitionTime": "2026-01-01T00:00:00Z"}
-    assert failures("PersistentVolume", volume()) == []
+    assert create_errors("PersistentVolume", volume()) == []
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_status_update_sets_last_phase_transition_time(status: JsonObject, momen
     ],
 )
 def test_fibre_channel_validation(source: JsonObject, expected: list[str]) -> None:
-    assert failures("PersistentVolume", volume(hostPath=None, fc=source)) == expected
+    assert create_errors("PersistentVolume", volume(hostPath=None, fc=source)) == expected
 
 
 @pytest.mark.parametrize(
@@ -91,33 +91,35 @@ def test_fibre_channel_validation(source: JsonObject, expected: list[str]) -> No
     ],
 )  # fmt: skip
 def test_volume_rules(change: JsonObject, failure: str) -> None:
-    assert failure in failures("PersistentVolume", volume(**change))
+    assert failure in create_errors("PersistentVolume", volume(**change))
 
 
 def test_pv_source_mode_and_node_affinity_are_immutable() -> None:
-    old = made("PersistentVolume", volume(nodeAffinity=AFFINITY))
-    other = made(
+    old = prepare_for_create("PersistentVolume", volume(nodeAffinity=AFFINITY))
+    other = prepare_for_create(
         "PersistentVolume", volume(nodeAffinity={"required": {}}, hostPath={"path": "/e"}, volumeMode="Block")
     )
-    assert changes("PersistentVolume", old, old) == []
-    assert changes("PersistentVolume", other, old) == [
+    assert update_errors("PersistentVolume", old, old) == []
+    assert update_errors("PersistentVolume", other, old) == [
         "spec.persistentvolumesource: Forbidden: spec.persistentvolumesource is immutable after creation",
         'volumeMode: Invalid value: "Block": field is immutable',
         'nodeAffinity: Invalid value: {"required":{}}: field is immutable',
     ]
-    bigger = made(
+    bigger = prepare_for_create(
         "PersistentVolume", volume(nodeAffinity=AFFINITY, capacity={"storage": "2Gi"}, claimRef={"name": "c"})
     )
-    assert changes("PersistentVolume", bigger, old) == []
-    assert changes("PersistentVolume", old, made("PersistentVolume", volume())) == []
+    assert update_errors("PersistentVolume", bigger, old) == []
+    assert update_errors("PersistentVolume", old, prepare_for_create("PersistentVolume", volume())) == []
 
 
 def test_volume_columns() -> None:
-    obj = made("PersistentVolume", volume(claimRef={"namespace": "n", "name": "c"}, storageClassName="fast"))
-    assert cells("PersistentVolume", obj) == {
+    obj = prepare_for_create(
+        "PersistentVolume", volume(claimRef={"namespace": "n", "name": "c"}, storageClassName="fast")
+    )
+    assert table_cells("PersistentVolume", obj) == {
         "Name": "x", "Capacity": "1Gi", "Access Modes": "RWO", "Reclaim Policy": "Retain", "Status": "Pending",
         "Claim": "n/c", "StorageClass": "fast", "VolumeAttributesClass": "<unset>", "Reason": "", "Age": "<unknown>",
         "VolumeMode": "Filesystem",
     }  # fmt: skip
     obj["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    assert cells("PersistentVolume", obj)["Status"] == "Terminating"
+    assert table_cells("PersistentVolume", obj)["Status"] == "Terminating"

@@ -9,13 +9,15 @@ import pytest
 
 from argosy.objects import storage
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import cells, changes, failures, made
+from tests.unit.argosy.kinds.rules import create_errors, prepare_for_create, table_cells, update_errors
 
 
 def test_data_source_and_data_source_ref_are_normalized() -> None:
     def sources(**spec: JsonObject) -> JsonObject:
         return {
-            key: value for key, value in made("PersistentVolumeClaim", {"spec": spec})["spec"].items() if "S" in key
+            key: value
+            for key, value in prepare_for_create("PersistentVolumeClaim", {"spec": spec})["spec"].items()
+            if "S" in key
         }
 
     claim, other = (
@@ -36,22 +38,22 @@ def claim(status: JsonObject | None = None, annotations: JsonObject | None = Non
 
 
 def test_empty_selector_cannot_be_added_to_a_pvc() -> None:
-    complaint = changes("PersistentVolumeClaim", claim(selector={}), claim())
+    complaint = update_errors("PersistentVolumeClaim", claim(selector={}), claim())
     assert complaint == [
         "spec: Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName "
         "for bound claims"
     ]
-    assert changes("PersistentVolumeClaim", claim(selector={}), claim(selector={})) == []
+    assert update_errors("PersistentVolumeClaim", claim(selector={}), claim(selector={})) == []
 
 
 def test_new_pvc_is_pending_with_matching_data_sources() -> None:
-    new = made(
+    new = prepare_for_create(
         "PersistentVolumeClaim", claim({"phase": "Bound"}, dataSource={"kind": "PersistentVolumeClaim", "name": "o"})
     )
     assert new["status"] == {"phase": "Pending"}
     assert new["spec"]["volumeMode"] == "Filesystem"
     assert new["spec"]["dataSourceRef"] == new["spec"]["dataSource"]
-    assert failures("PersistentVolumeClaim", claim()) == []
+    assert create_errors("PersistentVolumeClaim", claim()) == []
 
 
 @pytest.mark.parametrize(
@@ -65,7 +67,7 @@ def test_new_pvc_is_pending_with_matching_data_sources() -> None:
     ],
 )  # fmt: skip
 def test_claim_rules(change: JsonObject, failure: str) -> None:
-    assert failure in failures("PersistentVolumeClaim", claim(**change))
+    assert failure in create_errors("PersistentVolumeClaim", claim(**change))
 
 
 IMMUTABLE = "spec: Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
@@ -99,29 +101,29 @@ BOUND = {"phase": "Bound", "capacity": {"storage": "1Gi"}}
         (claim(BOUND, volumeAttributesClassName=""), claim(BOUND, volumeAttributesClassName="a"), []),
         (claim(BOUND), claim(BOUND, volumeAttributesClassName="a"), []),
         (claim(volumeMode="Block"), claim(volumeMode="Filesystem"), [IMMUTABLE, 'volumeMode: Invalid value: "Block": field is immutable']),
-        (claim(annotations={storage.BETA_CLASS: "b"}), claim(annotations={storage.BETA_CLASS: "a"}), [f'metadata.annotations[{storage.BETA_CLASS}]: Invalid value: "b": field is immutable']),
+        (claim(annotations={storage.BETA_CLASS_ANNOTATION: "b"}), claim(annotations={storage.BETA_CLASS_ANNOTATION: "a"}), [f'metadata.annotations[{storage.BETA_CLASS_ANNOTATION}]: Invalid value: "b": field is immutable']),
     ],
 )  # fmt: skip
 def test_pvc_update_validation(new: JsonObject, old: JsonObject, expected: list[str]) -> None:
-    assert changes("PersistentVolumeClaim", new, old) == expected
+    assert update_errors("PersistentVolumeClaim", new, old) == expected
 
 
 def test_claim_columns() -> None:
-    assert cells("PersistentVolumeClaim", claim({"phase": "Pending", "capacity": {"storage": "1Gi"}})) == {
+    assert table_cells("PersistentVolumeClaim", claim({"phase": "Pending", "capacity": {"storage": "1Gi"}})) == {
         "Name": "x", "Status": "Pending", "Volume": "", "Capacity": "", "Access Modes": "", "StorageClass": "",
         "VolumeAttributesClass": "<unset>", "Age": "<unknown>", "VolumeMode": "<unset>",
     }  # fmt: skip
     status = {"phase": "Bound", "capacity": {"storage": "2Gi"}, "accessModes": ["ReadWriteMany", "ReadWriteOnce"]}
-    shown = cells("PersistentVolumeClaim", claim(status, volumeName="v"))
+    shown = table_cells("PersistentVolumeClaim", claim(status, volumeName="v"))
     assert (shown["Capacity"], shown["Access Modes"], shown["Volume"]) == ("2Gi", "RWO,RWX", "v")
-    assert cells("PersistentVolumeClaim", claim(volumeAttributesClassName=""))["VolumeAttributesClass"] == ""
+    assert table_cells("PersistentVolumeClaim", claim(volumeAttributesClassName=""))["VolumeAttributesClass"] == ""
 
 
 @pytest.mark.parametrize("none", [{}, {"volumeAttributesClassName": ""}])
 def test_volume_attributes_class_can_be_unset_until_applied(none: JsonObject) -> None:
     def said(**status: str) -> list[str]:
         old = {"spec": {"volumeAttributesClassName": "gold"}, "status": {"phase": "Bound", **status}}
-        return changes("PersistentVolumeClaim", {**old, "spec": none}, old)
+        return update_errors("PersistentVolumeClaim", {**old, "spec": none}, old)
 
     assert said() == []
     [error] = said(currentVolumeAttributesClassName="gold")

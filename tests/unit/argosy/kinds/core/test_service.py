@@ -6,17 +6,17 @@ import pytest
 from argosy.kinds import KINDS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import cells, changes, failures, kind_of, made
+from tests.unit.argosy.kinds.rules import create_errors, kind_of, prepare_for_create, table_cells, update_errors
 
 
 def test_service_defaults() -> None:
-    spec = made("Service", {"spec": {"ports": [{"port": 80}], "selector": {"a": "b"}}})["spec"]
+    spec = prepare_for_create("Service", {"spec": {"ports": [{"port": 80}], "selector": {"a": "b"}}})["spec"]
     assert spec["type"] == "ClusterIP"
     assert spec["sessionAffinity"] == "None"
     assert spec["internalTrafficPolicy"] == "Cluster"
     assert "externalTrafficPolicy" not in spec
     assert spec["ports"] == [{"port": 80, "protocol": "TCP", "targetPort": 80}]
-    node_port = made(
+    node_port = prepare_for_create(
         "Service", {"spec": {"type": "NodePort", "sessionAffinity": "ClientIP", "ports": [{"port": 80}]}}
     )
     assert node_port["spec"]["externalTrafficPolicy"] == "Cluster"
@@ -58,7 +58,7 @@ def test_service_defaults() -> None:
     ],
 )  # fmt: skip
 def test_service_rules(spec: JsonObject, failure: str) -> None:
-    assert failure in failures("Service", {"spec": spec})
+    assert failure in create_errors("Service", {"spec": spec})
 
 
 def test_update_keeps_allocated_service_fields() -> None:
@@ -71,10 +71,10 @@ def test_update_keeps_allocated_service_fields() -> None:
     new: JsonObject = {"spec": {"type": "NodePort", "ports": [{"port": 80, "protocol": "TCP"}]}}
     kind_of("Service").prepare_update(new, old)
     assert new["spec"] == old["spec"]
-    assert changes("Service", new, old) == []
+    assert update_errors("Service", new, old) == []
     moved = meta.copy_object(new)
     moved["spec"]["clusterIP"], moved["spec"]["clusterIPs"] = "10.96.0.10", ["10.96.0.10"]
-    assert changes("Service", moved, old) == [
+    assert update_errors("Service", moved, old) == [
         'spec.clusterIPs[0]: Invalid value: ["10.96.0.10"]: may not change once set'
     ]
 
@@ -98,12 +98,12 @@ def test_update_keeps_allocated_service_fields() -> None:
     ],
 )  # fmt: skip
 def test_service_columns(spec: JsonObject, status: JsonObject, expected: tuple[str, ...]) -> None:
-    shown = cells("Service", {"metadata": {"name": "s"}, "spec": spec, "status": status})
+    shown = table_cells("Service", {"metadata": {"name": "s"}, "spec": spec, "status": status})
     assert (shown["Cluster-IP"], shown["External-IP"], shown["Port(s)"]) == expected
 
 
 def test_update_keeps_node_ports_by_port_name() -> None:
-    kind = KINDS.resource("", "services")
+    kind = KINDS.get_by_resource("", "services")
     assert kind is not None
     before, after = (
         {"metadata": {"name": "a"}, "spec": {"type": "NodePort", "ports": [{"port": port, **more}]}}

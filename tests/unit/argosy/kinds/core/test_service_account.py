@@ -1,11 +1,11 @@
 """Test the secret references of ServiceAccounts."""
 
-from argosy.kinds import ALL
+from argosy.kinds import BUILTIN_KINDS
 from argosy.objects.types import JsonObject
 
 
 def test_secret_references_keep_only_the_name() -> None:
-    (kind,) = (item for item in ALL if item.kind == "ServiceAccount")
+    (kind,) = (item for item in BUILTIN_KINDS if item.kind == "ServiceAccount")
     account: JsonObject = {"secrets": [{"name": "a", "kind": "Secret", "namespace": "b"}]}
     kind.prepare_create(account)
     assert account == {"secrets": [{"name": "a"}]}

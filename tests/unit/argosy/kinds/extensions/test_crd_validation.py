@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from argosy.kinds.extensions.crd_validation import name_shared
+from argosy.kinds.extensions.crd_validation import rewrite_shared_field_paths
 from argosy.objects.errors import required
 
 
 def test_shared_schema_errors_use_upstreams_field_path() -> None:
     one, other = {"schema": {"a": 1}}, {"schema": {"a": 2}}
     errors = [required("spec.versions[0].schema.openAPIV3Schema.type"), required("spec.versions[0].name")]
-    assert [error.field for error in name_shared(errors, {"versions": [one]})] == [
+    assert [error.field for error in rewrite_shared_field_paths(errors, {"versions": [one]})] == [
         "spec.validation.openAPIV3Schema.type",
         "spec.versions[0].name",
     ]
-    assert name_shared(errors, {"versions": [one, other]}) == errors
+    assert rewrite_shared_field_paths(errors, {"versions": [one, other]}) == errors

@@ -4,7 +4,7 @@ from argosy.kinds import KINDS
 
 
 def test_stored_versions_must_include_the_storage_version() -> None:
-    kind = KINDS.resource("apiextensions.k8s.io", "customresourcedefinitions")
+    kind = KINDS.get_by_resource("apiextensions.k8s.io", "customresourcedefinitions")
     assert kind is not None
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
     spec = {"group": "e.com", "scope": "Cluster", "names": {"plural": "as", "kind": "A"}}
@@ -18,7 +18,7 @@ def test_stored_versions_must_include_the_storage_version() -> None:
 
 
 def test_ca_bundle_is_validated_only_for_webhook_conversion() -> None:
-    kind = KINDS.resource("apiextensions.k8s.io", "customresourcedefinitions")
+    kind = KINDS.get_by_resource("apiextensions.k8s.io", "customresourcedefinitions")
     assert kind is not None
     old = {"spec": {"group": "e.com", "names": {"plural": "as"}}}
     webhook = {"clientConfig": {"caBundle": "YQ==", "url": "https://e.com"}}

@@ -1,13 +1,13 @@
 """The flow schemas and priority levels that a cluster starts with."""
 
 from argosy.kinds import KINDS
-from argosy.kinds.flowcontrol.flow_defaults import initial_objects
+from argosy.kinds.flowcontrol.flow_defaults import build_default_objects
 from argosy.objects import meta
 
 
 def test_bootstrap_flow_control_objects_are_defaulted_and_valid() -> None:
-    for obj in initial_objects():
-        kind = KINDS.kind("flowcontrol.apiserver.k8s.io", obj["kind"])
+    for obj in build_default_objects():
+        kind = KINDS.get_by_kind("flowcontrol.apiserver.k8s.io", obj["kind"])
         assert kind is not None
         new = meta.copy_object(obj)
         kind.default(new)

@@ -4,14 +4,14 @@
 from __future__ import annotations
 
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import failures, kind_of, made
+from tests.unit.argosy.kinds.rules import create_errors, kind_of, prepare_for_create
 
 
 def test_endpoint_and_port_validation() -> None:
     def found(endpoint: JsonObject, address_type: str = "IPv4", **port: object) -> list[str]:
         endpoint.setdefault("addresses", ["10.0.0.1"])
         ports = [{"protocol": "TCP", **port}]
-        said = failures("EndpointSlice", {"addressType": address_type, "endpoints": [endpoint], "ports": ports})
+        said = create_errors("EndpointSlice", {"addressType": address_type, "endpoints": [endpoint], "ports": ports})
         return [text.partition(": a ")[0] for text in said]
 
     zones = [{"name": "a"}, {"name": "b"}]
@@ -36,9 +36,9 @@ def test_endpoint_and_port_validation() -> None:
 
 def test_deprecated_topology_is_dropped_and_address_type_is_validated() -> None:
     endpoint = {"addresses": ["10.0.0.1"], "deprecatedTopology": {"a": "b"}}
-    slice_ = made("EndpointSlice", {"addressType": "IPv4", "endpoints": [endpoint]})
+    slice_ = prepare_for_create("EndpointSlice", {"addressType": "IPv4", "endpoints": [endpoint]})
     assert slice_["endpoints"] == [{"addresses": ["10.0.0.1"]}]
-    assert failures(
+    assert create_errors(
         "EndpointSlice", {"addressType": "IP", "endpoints": [{"addresses": ["a"]}], "ports": [{"port": -1}]}
     ) == ['addressType: Unsupported value: "IP": supported values: "FQDN", "IPv4", "IPv6"']
 
@@ -47,12 +47,12 @@ def test_new_addresses_must_match_the_type_and_be_canonical() -> None:
     def slice_(*addresses: str, kind: str = "IPv6") -> JsonObject:
         return {"addressType": kind, "endpoints": [{"addresses": list(addresses)}]}
 
-    assert failures("EndpointSlice", slice_("fd00::1")) == []
-    assert failures("EndpointSlice", slice_("fd00::1", kind="IPv4")) == [
+    assert create_errors("EndpointSlice", slice_("fd00::1")) == []
+    assert create_errors("EndpointSlice", slice_("fd00::1", kind="IPv4")) == [
         'endpoints[0].addresses: Invalid value: "fd00::1": must be an IPv4 address'
     ]
     refusal = 'endpoints[0].addresses[0]: Invalid value: "FD00:0::1": must be in canonical form ("fd00::1")'
-    assert failures("EndpointSlice", slice_("FD00:0::1")) == [refusal]
+    assert create_errors("EndpointSlice", slice_("FD00:0::1")) == [refusal]
     update = kind_of("EndpointSlice").validate_update
     assert [str(error) for error in update(slice_("FD00:0::1"), slice_("fd00::2"))] == [refusal]
     assert update(slice_("FD00:0::1"), slice_("FD00:0::1", "fd00::2")) == []

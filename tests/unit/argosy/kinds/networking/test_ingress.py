@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import failures
+from tests.unit.argosy.kinds.rules import create_errors
 
 DOMAIN = 'must be a domain-prefixed path (such as "acme.io/foo")'
 
@@ -38,5 +38,5 @@ PATH = "Invalid path (regex used for validation is '[A-Za-z0-9/\\-._~%!$&'()*+,;
     ],
 )
 def test_ingress_class_spec_validation(spec: JsonObject, expected: list[str]) -> None:
-    said = failures("IngressClass", {"spec": spec})
+    said = create_errors("IngressClass", {"spec": spec})
     assert [text.partition(": a lowercase")[0] for text in said] == expected

@@ -8,18 +8,18 @@ from argosy.kinds.networking.network_policy import NETWORK_POLICY
 from argosy.objects.types import JsonObject
 
 
-def made(**spec: Any) -> JsonObject:
+def defaulted_policy(**spec: Any) -> JsonObject:
     obj: JsonObject = {"metadata": {"name": "x", "namespace": "default"}, "spec": {"podSelector": {}, **spec}}
     NETWORK_POLICY.default(obj)
     return obj
 
 
 def test_policy_types_and_protocols_are_defaulted() -> None:
-    assert made()["spec"]["policyTypes"] == ["Ingress"]
-    spec = made(egress=[{"ports": [{"port": 53}]}])["spec"]
+    assert defaulted_policy()["spec"]["policyTypes"] == ["Ingress"]
+    spec = defaulted_policy(egress=[{"ports": [{"port": 53}]}])["spec"]
     assert spec["policyTypes"] == ["Ingress", "Egress"]
     assert spec["egress"][0]["ports"] == [{"port": 53, "protocol": "TCP"}]
-    assert made(policyTypes=["Egress"])["spec"]["policyTypes"] == ["Egress"]
+    assert defaulted_policy(policyTypes=["Egress"])["spec"]["policyTypes"] == ["Egress"]
 
 
 INGRESS_PORT = "spec.ingress[0].ports[0]"
@@ -50,7 +50,7 @@ PEER = "spec.egress[0].to[0]"
     ],
 )
 def test_invalid_policy_is_rejected_with_upstreams_message(spec: JsonObject, expected: str) -> None:
-    assert expected in "\n".join(str(error) for error in NETWORK_POLICY.validate(made(**spec)))
+    assert expected in "\n".join(str(error) for error in NETWORK_POLICY.validate(defaulted_policy(**spec)))
 
 
 def test_a_full_policy_is_accepted_and_shown() -> None:
@@ -59,6 +59,8 @@ def test_a_full_policy_is_accepted_and_shown() -> None:
         "from": [{"podSelector": {}, "namespaceSelector": {}}],
     }
     block = {"ipBlock": {"cidr": "10.0.0.0/8", "except": ["10.1.0.0/16"]}}
-    obj = made(podSelector={"matchLabels": {"app": "db"}}, ingress=[rule], egress=[{"to": [block]}])
+    obj = defaulted_policy(podSelector={"matchLabels": {"app": "db"}}, ingress=[rule], egress=[{"to": [block]}])
     assert NETWORK_POLICY.validate(obj) == []
-    assert {column.name: column.value(obj, 0.0) for column in NETWORK_POLICY.table}["Pod-Selector"] == "app=db"
+    assert {column.name: column.value(obj, 0.0) for column in NETWORK_POLICY.table_columns}[
+        "Pod-Selector"
+    ] == "app=db"

@@ -5,7 +5,7 @@ from argosy.kinds import KINDS
 
 def test_init_container_resize_policy_cannot_be_restart_container() -> None:
     """An init container may have a resize policy, but only a sidecar may use RestartContainer."""
-    kind = KINDS.resource("", "pods")
+    kind = KINDS.get_by_resource("", "pods")
     assert kind is not None
     found: dict[str, list[str]] = {}
     for policy in ("NotRequired", "RestartContainer"):

@@ -12,7 +12,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 NOW = 1767225600.0
-THEN = "2025-12-31T23:55:00Z"
+EARLIER_TIMESTAMP = "2025-12-31T23:55:00Z"
 
 
 def pod(spec: JsonObject | None = None, **container: Any) -> JsonObject:
@@ -27,7 +27,7 @@ def pod(spec: JsonObject | None = None, **container: Any) -> JsonObject:
     return obj
 
 
-def failures(spec: JsonObject | None = None, **container: Any) -> list[str]:
+def validation_errors(spec: JsonObject | None = None, **container: Any) -> list[str]:
     return [str(error) for error in POD.validate(pod(spec, **container))]
 
 
@@ -228,7 +228,7 @@ def test_quality_of_service(resources: JsonObject, qos: str) -> None:
     ],
 )  # fmt: skip
 def test_container_rules(container: JsonObject, failure: str) -> None:
-    assert failure in failures(None, **container)
+    assert failure in validation_errors(None, **container)
 
 
 @pytest.mark.parametrize(
@@ -328,27 +328,30 @@ def test_container_rules(container: JsonObject, failure: str) -> None:
     ],
 )  # fmt: skip
 def test_pod_rules(spec: JsonObject, failure: str) -> None:
-    assert any(text.startswith(failure) for text in failures(spec)), failures(spec)
+    assert any(text.startswith(failure) for text in validation_errors(spec)), validation_errors(spec)
 
 
-def whole(own: JsonObject, **container: Any) -> JsonObject:
+def defaulted_pod_resources(own: JsonObject, **container: Any) -> JsonObject:
     return pod({"resources": own}, resources=container)["spec"]["resources"]
 
 
 def test_pod_level_resource_defaults() -> None:
-    assert whole({"limits": {"cpu": "2", "memory": "1024Mi"}}) == {
+    assert defaulted_pod_resources({"limits": {"cpu": "2", "memory": "1024Mi"}}) == {
         "limits": {"cpu": "2", "memory": "1Gi"},
         "requests": {"cpu": "2", "memory": "1Gi"},
     }
     limits = {"cpu": "2", "memory": "1Gi"}
-    assert whole({"limits": limits}, requests={"cpu": "500m"})["requests"] == {"cpu": "500m", "memory": "1Gi"}
-    assert whole({"requests": {"cpu": "1"}}, requests={"cpu": "1"}) == {"requests": {"cpu": "1"}}
+    assert defaulted_pod_resources({"limits": limits}, requests={"cpu": "500m"})["requests"] == {
+        "cpu": "500m",
+        "memory": "1Gi",
+    }
+    assert defaulted_pod_resources({"requests": {"cpu": "1"}}, requests={"cpu": "1"}) == {"requests": {"cpu": "1"}}
     assert pod({"resources": {"limits": limits}})["status"]["qosClass"] == "Guaranteed"
 
 
 def test_pod_level_huge_page_limits_default_from_containers() -> None:
     pages = {"hugepages-2Mi": "4Mi"}
-    found = whole({"requests": {"cpu": "1"}}, limits={"cpu": "1", **pages})
+    found = defaulted_pod_resources({"requests": {"cpu": "1"}}, limits={"cpu": "1", **pages})
     assert found == {"limits": pages, "requests": {"cpu": "1", **pages}}
 
 
@@ -370,13 +373,13 @@ def test_pod_level_huge_page_limits_default_from_containers() -> None:
 def test_pod_level_resources_are_validated_against_containers(
     own: JsonObject, container: JsonObject, failure: str
 ) -> None:
-    assert failure in failures({"resources": own}, resources=container)
+    assert failure in validation_errors({"resources": own}, resources=container)
 
 
 def test_container_restart_policy_rules_are_accepted() -> None:
     rules = [{"action": "Restart", "exitCodes": {"operator": "NotIn", "values": [0]}}]
     own = {"restartPolicy": "Never", "restartPolicyRules": rules}
-    assert failures({"initContainers": [{"name": "i", "image": "i", **own}]}, **own) == []
+    assert validation_errors({"initContainers": [{"name": "i", "image": "i", **own}]}, **own) == []
 
 
 def test_fully_specified_pod_is_valid() -> None:
@@ -411,10 +414,12 @@ def test_fully_specified_pod_is_valid() -> None:
         ],
     }  # fmt: skip
     env = [{"name": "A", "value": "b"}, {"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}]
-    assert failures(spec, env=env, volumeMounts=[{"name": "token", "mountPath": "/t", "readOnly": True}]) == []
+    assert (
+        validation_errors(spec, env=env, volumeMounts=[{"name": "token", "mountPath": "/t", "readOnly": True}]) == []
+    )
 
 
-def changes(old: JsonObject, **spec: Any) -> list[str]:
+def update_errors(old: JsonObject, **spec: Any) -> list[str]:
     new = meta.copy_object(old)
     new["spec"].update(spec)
     return [str(error) for error in POD.validate_update(new, old)]
@@ -424,28 +429,28 @@ def test_pod_update_validation() -> None:
     old = pod()
     image = [{**old["spec"]["containers"][0], "image": "i:2"}]
     toleration = [{"key": "a", "operator": "Exists"}]
-    assert changes(old, containers=image) == []
-    assert changes(old, activeDeadlineSeconds=5) == []
-    assert changes(old, tolerations=toleration) == []
-    (refused,) = changes(old, nodeName="n")
+    assert update_errors(old, containers=image) == []
+    assert update_errors(old, activeDeadlineSeconds=5) == []
+    assert update_errors(old, tolerations=toleration) == []
+    (refused,) = update_errors(old, nodeName="n")
     assert refused.startswith(
         "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,"
     )
-    assert changes(old, containers=[*image, {"name": "d", "image": "i"}]) == [
+    assert update_errors(old, containers=[*image, {"name": "d", "image": "i"}]) == [
         "spec.containers: Forbidden: pod updates may not add or remove containers"
     ]
     with_toleration = pod({"tolerations": toleration})
-    assert changes(with_toleration, tolerations=[]) == [
+    assert update_errors(with_toleration, tolerations=[]) == [
         "spec.tolerations: Forbidden: existing toleration can not be modified except its tolerationSeconds"
     ]
     gated = pod({"schedulingGates": [{"name": "a"}]})
     assert gated["status"]["conditions"][0]["reason"] == "SchedulingGated"
-    assert changes(gated, schedulingGates=[]) == []
-    assert changes(gated, nodeSelector={"a": "b"}) == []
-    assert changes(gated, schedulingGates=[{"name": "b"}]) == [
+    assert update_errors(gated, schedulingGates=[]) == []
+    assert update_errors(gated, nodeSelector={"a": "b"}) == []
+    assert update_errors(gated, schedulingGates=[{"name": "b"}]) == [
         "spec.schedulingGates[0].name: Forbidden: only deletion is allowed, but found new scheduling gate 'b'"
     ]
-    assert changes(old, nodeSelector={"a": "b"}) != []
+    assert update_errors(old, nodeSelector={"a": "b"}) != []
 
 
 def test_negative_grace_period_becomes_one_second() -> None:
@@ -500,12 +505,12 @@ def test_ephemeral_containers_cannot_be_set_on_create() -> None:
     ]
 
 
-def shown(status: JsonObject, *, inits: int = 0, deleting: bool = False, **spec: Any) -> tuple[object, ...]:
+def status_columns(status: JsonObject, *, inits: int = 0, deleting: bool = False, **spec: Any) -> tuple[object, ...]:
     obj = pod({"initContainers": [{"name": f"i{n}", "image": "i"} for n in range(inits)], **spec})
     obj["status"] = status
     if deleting:
-        obj["metadata"]["deletionTimestamp"] = THEN
-    found = {column.name: column.value(obj, NOW) for column in POD.table}
+        obj["metadata"]["deletionTimestamp"] = EARLIER_TIMESTAMP
+    found = {column.name: column.value(obj, NOW) for column in POD.table_columns}
     return found["Ready"], found["Status"], found["Restarts"]
 
 
@@ -535,7 +540,7 @@ RUNNING = state(ready=True, state={"running": {}})
         (
             {"phase": "Running", "containerStatuses": [state(
                 restartCount=3, state={"waiting": {"reason": "CrashLoopBackOff"}},
-                lastState={"terminated": {"exitCode": 1, "finishedAt": THEN}},
+                lastState={"terminated": {"exitCode": 1, "finishedAt": EARLIER_TIMESTAMP}},
             )]},
             {},
             ("0/1", "CrashLoopBackOff", "3 (5m ago)"),
@@ -600,7 +605,7 @@ RUNNING = state(ready=True, state={"running": {}})
     ],
 )  # fmt: skip
 def test_columns(status: JsonObject, options: dict[str, Any], expected: tuple[str, ...]) -> None:
-    assert shown(status, **options) == expected
+    assert status_columns(status, **options) == expected
 
 
 def test_sidecars_count_as_containers() -> None:
@@ -613,19 +618,19 @@ def test_sidecars_count_as_containers() -> None:
         ],
         "containerStatuses": [RUNNING],
     }
-    found = {column.name: column.value(obj, NOW) for column in POD.table}
+    found = {column.name: column.value(obj, NOW) for column in POD.table_columns}
     assert (found["Ready"], found["Status"], found["Restarts"]) == ("2/2", "Running", "1")
 
 
 def test_wide_columns() -> None:
     obj = pod({"nodeName": "n", "readinessGates": [{"conditionType": "a"}, {"conditionType": "b"}]})
     obj["status"] = {"podIPs": [{"ip": "10.0.0.1"}], "conditions": [{"type": "a", "status": "True"}]}
-    wide = {column.name: column.value(obj, NOW) for column in POD.table if column.priority}
+    wide = {column.name: column.value(obj, NOW) for column in POD.table_columns if column.priority}
     assert wide == {"IP": "10.0.0.1", "Node": "n", "Nominated Node": "<none>", "Readiness Gates": "1/2"}
 
 
 GPU: JsonObject = {"name": "gpu", "resourceClaimName": "g"}
-ASKED = "spec.containers[0].resources.claims"
+CLAIMS_PATH = "spec.containers[0].resources.claims"
 
 
 @pytest.mark.parametrize(
@@ -638,10 +643,10 @@ ASKED = "spec.containers[0].resources.claims"
         ([{"name": "gpu"}], [], ["must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"]),
         ([{**GPU, "resourceClaimTemplateName": "t"}], [], ["at most one of `resourceClaimName`"]),
         ([{**GPU, "resourceClaimName": "G"}], [], ['spec.resourceClaims[0].resourceClaimName: Invalid value: "G"']),
-        ([GPU], [{}], [f"{ASKED}[0]: Required value"]),
-        ([GPU], [{"name": "gpu"}, {"name": "gpu"}], [f'{ASKED}[1]: Duplicate value: "gpu"']),
-        ([GPU], [{"name": "gpu"}, {"name": "gpu", "request": "a"}], [f'{ASKED}[1]: Duplicate value: "gpu/a"']),
-        ([GPU], [{"name": "x"}], [f'{ASKED}[0]: Not found: "x": must be one of the names in pod.spec.resourceClaims: gpu']),
+        ([GPU], [{}], [f"{CLAIMS_PATH}[0]: Required value"]),
+        ([GPU], [{"name": "gpu"}, {"name": "gpu"}], [f'{CLAIMS_PATH}[1]: Duplicate value: "gpu"']),
+        ([GPU], [{"name": "gpu"}, {"name": "gpu", "request": "a"}], [f'{CLAIMS_PATH}[1]: Duplicate value: "gpu/a"']),
+        ([GPU], [{"name": "x"}], [f'{CLAIMS_PATH}[0]: Not found: "x": must be one of the names in pod.spec.resourceClaims: gpu']),
         ([], [{"name": "x"}], ["must be one of the names in pod.spec.resourceClaims which is empty"]),
     ],
 )  # fmt: skip

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.argosy.kinds.rules import failures
+from tests.unit.argosy.kinds.rules import create_errors
 
 REGISTRY = "must be a host:port pair or multiple pairs separated by commas"
 MANAGED = "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/{disk-id}"
@@ -60,9 +60,9 @@ SHARED = "https://{account-name}.blob.core.windows.net/{container-name}/{disk-na
 def test_missing_required_volume_fields_are_rejected(name: str, source: dict[str, Any], expected: list[str]) -> None:
     volumes = [{"name": "v", name: source}]
     pod = {"spec": {"containers": [{"name": "c", "image": "a"}], "volumes": volumes}}
-    assert failures("Pod", pod) == [f"spec.volumes[0].{text}" for text in expected]
+    assert create_errors("Pod", pod) == [f"spec.volumes[0].{text}" for text in expected]
     volume = {"spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, name: source}}
-    assert failures("PersistentVolume", volume) == [f"spec.{text}" for text in expected]
+    assert create_errors("PersistentVolume", volume) == [f"spec.{text}" for text in expected]
 
 
 ISCSI = {"targetPortal": "a", "iqn": "b", "lun": 256, "chapAuthSession": True, "initiatorName": "iqn.x"}
@@ -105,6 +105,6 @@ def test_invalid_volume_fields_are_rejected(
 ) -> None:
     volumes = [{"name": "v", name: source}]
     pod = {"spec": {"containers": [{"name": "c", "image": "a"}], "volumes": volumes}}
-    assert failures("Pod", pod) == [f"spec.volumes[0].{text}" for text in of_pod]
+    assert create_errors("Pod", pod) == [f"spec.volumes[0].{text}" for text in of_pod]
     volume = {"spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, name: source}}
-    assert failures("PersistentVolume", volume) == [f"spec.{text}" for text in persistent]
+    assert create_errors("PersistentVolume", volume) == [f"spec.{text}" for text in persistent]

@@ -23,7 +23,7 @@ def pod(*containers, init=(), status=None, **spec):
     return made
 
 
-def complaints(new, old):
+def resize_errors(new, old):
     return [str(error) for error in validate_resize(apply_resize(new, old), old)]
 
 
@@ -31,7 +31,7 @@ def test_resize_may_change_cpu_and_memory_and_add_limits():
     old = pod(container(), container("d", {"requests": {"cpu": "1"}}))
     more = {"requests": {"cpu": "150m", "memory": "32Mi"}, "limits": {"cpu": "1", "memory": "64Mi"}}
     new = pod(container(resources=more), container("d", {"requests": {"cpu": "500m"}, "limits": {"cpu": "2"}}))
-    assert complaints(new, old) == []
+    assert resize_errors(new, old) == []
     assert apply_resize(new, old)["spec"]["containers"][0]["resources"] == more
 
 
@@ -45,7 +45,7 @@ def test_resize_ignores_fields_other_than_resources_and_policies():
 
 def test_resize_cannot_remove_requests_or_limits():
     new = pod(container(resources={"requests": {"cpu": "100m"}}))
-    assert complaints(new, pod(container())) == [
+    assert resize_errors(new, pod(container())) == [
         "spec.containers[0].resources.requests: Forbidden: resource requests cannot be removed",
         "spec.containers[0].resources.limits: Forbidden: resource limits cannot be removed",
     ]
@@ -61,14 +61,14 @@ def test_resize_cannot_remove_requests_or_limits():
 )
 def test_resize_cannot_change_the_qos_class(before, after, shown):
     old = pod(container(resources=before))
-    assert complaints(pod(container(resources=after)), old) == [
+    assert resize_errors(pod(container(resources=after)), old) == [
         f'spec: Invalid value: "{shown}": Pod QOS Class may not change as a result of resizing'
     ]
 
 
 def test_equal_amounts_in_other_units_keep_a_guaranteed_pod():
     same = {"requests": {"cpu": "1000m", "memory": "1024Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
-    assert complaints(pod(container(resources=same)), pod(container(resources=EXACT))) == []
+    assert resize_errors(pod(container(resources=same)), pod(container(resources=EXACT))) == []
 
 
 def test_other_resources_and_policies_are_fixed():
@@ -76,21 +76,23 @@ def test_other_resources_and_policies_are_fixed():
     storage = {**SMALL, "requests": {**SMALL["requests"], "ephemeral-storage": "1Gi"}}
     only = ["spec: Forbidden: only cpu and memory resources are mutable"]
     assert (
-        complaints(pod(container(resources=storage, resizePolicy=old["spec"]["containers"][0]["resizePolicy"])), old)
+        resize_errors(
+            pod(container(resources=storage, resizePolicy=old["spec"]["containers"][0]["resizePolicy"])), old
+        )
         == only
     )
     restart = [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]
-    assert complaints(pod(container(resizePolicy=restart)), old) == only
-    assert complaints(pod(container()), old) == only
+    assert resize_errors(pod(container(resizePolicy=restart)), old) == only
+    assert resize_errors(pod(container()), old) == only
 
 
 def test_containers_stay_in_their_order():
     old = pod(container("a"), container("b"))
-    assert complaints(pod(container("b"), container("a")), old) == [
+    assert resize_errors(pod(container("b"), container("a")), old) == [
         "spec.containers[0].name: Forbidden: containers may not be renamed or reordered on resize",
         "spec.containers[1].name: Forbidden: containers may not be renamed or reordered on resize",
     ]
-    assert complaints(pod(container("a")), old) == [
+    assert resize_errors(pod(container("a")), old) == [
         "spec.containers: Forbidden: containers may not be added or removed on resize"
     ]
 
@@ -98,13 +100,13 @@ def test_containers_stay_in_their_order():
 def test_sidecars_are_resized_and_other_init_containers_are_not():
     larger = {**SMALL, "limits": {"cpu": "1", "memory": "1Gi"}}
     sidecar = pod(container(), init=[container("s", restartPolicy="Always")])
-    assert complaints(pod(container(), init=[container("s", larger, restartPolicy="Always")]), sidecar) == []
+    assert resize_errors(pod(container(), init=[container("s", larger, restartPolicy="Always")]), sidecar) == []
     less = pod(container(), init=[container("s", {"requests": {"cpu": "1"}}, restartPolicy="Always")])
-    assert "spec.initContainers[0].resources.limits: Forbidden: resource limits cannot be removed" in complaints(
+    assert "spec.initContainers[0].resources.limits: Forbidden: resource limits cannot be removed" in resize_errors(
         less, sidecar
     )
     plain = pod(container(), init=[container("i")])
-    assert complaints(pod(container(), init=[container("i", larger)]), plain) == [
+    assert resize_errors(pod(container(), init=[container("i", larger)]), plain) == [
         "spec: Forbidden: resources for non-sidecar init containers are immutable"
     ]
 
@@ -112,17 +114,17 @@ def test_sidecars_are_resized_and_other_init_containers_are_not():
 def test_pods_that_cannot_be_resized_at_all():
     new = pod(container(resources={**SMALL, "limits": {"cpu": "1", "memory": "1Gi"}}))
     mute = {"containerStatuses": [{"name": "c", "state": {"running": {}}}]}
-    assert complaints(new, pod(container(), status=mute)) == [
+    assert resize_errors(new, pod(container(), status=mute)) == [
         "spec: Forbidden: Pod running on node without support for resize"
     ]
     telling = {"containerStatuses": [{"name": "c", "state": {"running": {}}, "resources": {}}]}
-    assert complaints(new, pod(container(), status=telling)) == []
+    assert resize_errors(new, pod(container(), status=telling)) == []
     whole = pod(container(), resources={"requests": {"cpu": "1"}})
-    assert "pods with pod-level resources cannot be resized" in complaints(new, whole)[0]
+    assert "pods with pod-level resources cannot be resized" in resize_errors(new, whole)[0]
     mirror = pod(container())
     mirror["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
-    assert "static pods cannot be resized" in complaints(new, mirror)[0]
-    assert "windows pods cannot be resized" in complaints(new, pod(container(), os={"name": "windows"}))[0]
+    assert "static pods cannot be resized" in resize_errors(new, mirror)[0]
+    assert "windows pods cannot be resized" in resize_errors(new, pod(container(), os={"name": "windows"}))[0]
 
 
 @pytest.mark.parametrize(

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from argosy.kinds.pod import go_form
+from argosy.kinds.pod import spec_diff
 from argosy.kinds.pod.pod import POD
-from argosy.kinds.pod.update import IMMUTABLE
+from argosy.kinds.pod.update import IMMUTABLE_SPEC_MESSAGE
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-def complaint(**changes: object) -> str:
+def update_error_diff(**changes: object) -> str:
     """Return the diff in the error for a pod update with these spec changes."""
     container = {"name": "a", "image": "a", "resources": {"limits": {"memory": "1Gi", "cpu": "1"}}}
     old: JsonObject = {
@@ -25,11 +25,11 @@ def complaint(**changes: object) -> str:
     new["spec"].update(changes)
     (failure,) = POD.validate_update(new, old)
     assert failure.field == "spec"
-    return failure.message.removeprefix(f"Forbidden: {IMMUTABLE}\n")
+    return failure.message.removeprefix(f"Forbidden: {IMMUTABLE_SPEC_MESSAGE}\n")
 
 
 def test_diff_shows_distant_changes_in_separate_hunks() -> None:
-    said = complaint(hostname="x", nodeSelector={"b": "<1>", "a": "2"}, dnsPolicy="Default")
+    said = update_error_diff(hostname="x", nodeSelector={"b": "<1>", "a": "2"}, dnsPolicy="Default")
     assert said == (
         "@@ -44,8 +44,11 @@\n"
         '  "RestartPolicy": "Always",\n'
@@ -61,7 +61,7 @@ def test_diff_omits_the_mutable_image() -> None:
     container = {"name": "a", "image": "b", "resources": {"limits": {"memory": "1Gi", "cpu": "1"}}}
     new: JsonObject = {"spec": {"containers": [{**container, "env": [{"name": "A", "value": "1"}]}]}}
     POD.default(new)
-    assert complaint(containers=new["spec"]["containers"]) == (
+    assert update_error_diff(containers=new["spec"]["containers"]) == (
         "@@ -10,7 +10,13 @@\n"
         '    "WorkingDir": "",\n'
         '    "Ports": null,\n'
@@ -81,12 +81,12 @@ def test_diff_omits_the_mutable_image() -> None:
 
 
 def test_every_referenced_go_struct_is_defined() -> None:
-    structs = go_form._structs()
+    structs = spec_diff._structs()
     assert {field.kind for fields in structs.values() for field in fields if field.kind} <= structs.keys()
 
 
 def test_diff_distinguishes_false_from_unset() -> None:
-    assert '+  "HostUsers": false,\n' in complaint(securityContext={}, hostUsers=False)
+    assert '+  "HostUsers": false,\n' in update_error_diff(securityContext={}, hostUsers=False)
 
 
 def test_pod_ip_and_pod_ips_are_kept_in_sync() -> None:

@@ -24,19 +24,19 @@ def pod(container=None, annotations=None, **spec):
     return {"metadata": metadata, "spec": {"containers": containers, **spec}}
 
 
-def created(given):
+def prepare_for_create(given):
     made = meta.copy_object(given)
     POD.default(made)
     POD.prepare_create(made)
     return made
 
 
-def told(given):
-    made = created(given)
+def validation_errors(given):
+    made = prepare_for_create(given)
     return [str(error) for error in POD.validate(made) + POD.validate_create(made)]
 
 
-def pages(amount, **more):
+def huge_page_limits(amount, **more):
     return {"limits": {"hugepages-2Mi": amount, **more}}
 
 
@@ -72,9 +72,12 @@ EPHEMERAL = {
     "volumeClaimTemplate": {"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}}
 }
 REFUSED = [
-    (pod({"resources": pages("2Mi")}), "resources: Forbidden: HugePages require cpu or memory"),
-    (pod({"resources": pages("3Mi", cpu="1")}), "3Mi is not positive integer multiple of hugepages-2Mi"),
-    (pod({"resources": pages("4Mi", cpu="1")}, resources=pages("2Mi", cpu="1")), "aggregate container limits of 4Mi"),
+    (pod({"resources": huge_page_limits("2Mi")}), "resources: Forbidden: HugePages require cpu or memory"),
+    (pod({"resources": huge_page_limits("3Mi", cpu="1")}), "3Mi is not positive integer multiple of hugepages-2Mi"),
+    (
+        pod({"resources": huge_page_limits("4Mi", cpu="1")}, resources=huge_page_limits("2Mi", cpu="1")),
+        "aggregate container limits of 4Mi",
+    ),
     (
         projected({"secret": {"name": "a", "items": ITEMS}}, {"configMap": {"name": "b", "items": ITEMS}}),
         'spec.volumes[0].projected: Invalid value: "b": conflicting duplicate paths',
@@ -163,7 +166,7 @@ REFUSED = [
     (pod(topologySpreadConstraints=[spread(), spread()]), "[0].{topologyKey, whenUnsatisfiable}: Duplicate value"),
 ]
 TAKEN = [
-    pod({"resources": pages("4Mi", memory="1Gi")}),
+    pod({"resources": huge_page_limits("4Mi", memory="1Gi")}),
     projected({"secret": {"name": "a", "items": ITEMS}}, {"configMap": {"name": "b"}}),
     sysctl("net.ipv4.ip_forward", hostIPC=True),
     sysctl("kernel.shmmax", hostNetwork=True),
@@ -181,12 +184,12 @@ TAKEN = [
 
 @pytest.mark.parametrize(("given", "words"), REFUSED, ids=[words for _, words in REFUSED])
 def test_inconsistent_pod_spec_is_rejected(given, words):
-    assert any(words in text for text in told(given)), told(given)
+    assert any(words in text for text in validation_errors(given)), validation_errors(given)
 
 
 @pytest.mark.parametrize("given", TAKEN)
 def test_consistent_pod_spec_is_accepted(given):
-    assert told(given) == []
+    assert validation_errors(given) == []
 
 
 def test_a_templates_annotations_are_held_to_the_same_rules():
@@ -197,18 +200,20 @@ def test_a_templates_annotations_are_held_to_the_same_rules():
 
 def test_match_label_keys_are_merged_into_selectors_once():
     apart = term(matchLabelKeys=["absent"], mismatchLabelKeys=["app"])
-    made = created(pod(topologySpreadConstraints=[spread()], affinity={"podAntiAffinity": {REQUIRED: [apart]}}))
+    made = prepare_for_create(
+        pod(topologySpreadConstraints=[spread()], affinity={"podAntiAffinity": {REQUIRED: [apart]}})
+    )
     spec = made["spec"]
     terms = {"In": spec["topologySpreadConstraints"][0], "NotIn": spec["affinity"]["podAntiAffinity"][REQUIRED][0]}
     for operator, each in terms.items():
         assert each["labelSelector"] == {
             "matchExpressions": [{"key": "app", "operator": operator, "values": ["web"]}]
         }
-    assert created(made)["spec"] == spec
+    assert prepare_for_create(made)["spec"] == spec
 
 
 def test_an_apparmor_annotation_becomes_the_containers_field_with_a_warning():
-    made = created(pod(annotations={APPARMOR + "c": "unconfined"}))
+    made = prepare_for_create(pod(annotations={APPARMOR + "c": "unconfined"}))
     assert made["spec"]["containers"][0]["securityContext"] == {"appArmorProfile": {"type": "Unconfined"}}
     assert POD.warnings(made) == [
         f'metadata.annotations[{APPARMOR}c]: deprecated since v1.30; use the "appArmorProfile" field instead'
@@ -218,30 +223,54 @@ def test_an_apparmor_annotation_becomes_the_containers_field_with_a_warning():
 @pytest.mark.parametrize("key", [APPARMOR + "c", MIRROR])
 @pytest.mark.parametrize("validate", [POD.validate_update, POD.validate_status_update])
 def test_special_pod_annotations_are_immutable(key, validate):
-    plain = created(pod())
+    plain = prepare_for_create(pod())
     marked = {**plain, "metadata": {"annotations": {key: "unconfined"}}}
     assert "may not add" in validate(marked, plain)[0].message
     assert "may not remove or update" in validate(plain, marked)[0].message
     assert validate(marked, marked) == []
 
 
-def on_nodes(*terms, gated=True, **spec):
+def pod_with_node_affinity(*terms, gated=True, **spec):
     listed = [{"matchExpressions": [{"key": key, "operator": "Exists"} for key in keys]} for keys in terms]
     affinity = {"affinity": {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": listed}}}} if terms else {}
-    return created(pod(schedulingGates=[{"name": "a"}] * gated, **{**affinity, **spec}))
+    return prepare_for_create(pod(schedulingGates=[{"name": "a"}] * gated, **{**affinity, **spec}))
 
 
 GATED = [
-    (on_nodes(), on_nodes("a", "b"), ""),
-    (on_nodes("a"), on_nodes("ab", gated=False), ""),
-    (on_nodes(nodeSelector={"a": "1"}), on_nodes(nodeSelector={"a": "1", "b": "2"}), ""),
-    (on_nodes("a"), on_nodes("ba"), "only additions are allowed (no mutations or deletions)"),
-    (on_nodes(""), on_nodes("a"), "only additions are allowed (no mutations or deletions)"),
-    (on_nodes("a"), on_nodes("a", "b"), "no additions/deletions to non-empty NodeSelectorTerms list are allowed"),
-    (on_nodes("a"), on_nodes(), "no additions/deletions to non-empty NodeSelectorTerms list are allowed"),
-    (on_nodes(nodeSelector={"a": "1"}), on_nodes(), "only additions to spec.nodeSelector are allowed"),
-    (on_nodes(), on_nodes(affinity={"podAffinity": {REQUIRED: [term()]}}), "may not change fields"),
-    (on_nodes("a", gated=False), on_nodes("ab", gated=False), "may not change fields"),
+    (pod_with_node_affinity(), pod_with_node_affinity("a", "b"), ""),
+    (pod_with_node_affinity("a"), pod_with_node_affinity("ab", gated=False), ""),
+    (pod_with_node_affinity(nodeSelector={"a": "1"}), pod_with_node_affinity(nodeSelector={"a": "1", "b": "2"}), ""),
+    (
+        pod_with_node_affinity("a"),
+        pod_with_node_affinity("ba"),
+        "only additions are allowed (no mutations or deletions)",
+    ),
+    (
+        pod_with_node_affinity(""),
+        pod_with_node_affinity("a"),
+        "only additions are allowed (no mutations or deletions)",
+    ),
+    (
+        pod_with_node_affinity("a"),
+        pod_with_node_affinity("a", "b"),
+        "no additions/deletions to non-empty NodeSelectorTerms list are allowed",
+    ),
+    (
+        pod_with_node_affinity("a"),
+        pod_with_node_affinity(),
+        "no additions/deletions to non-empty NodeSelectorTerms list are allowed",
+    ),
+    (
+        pod_with_node_affinity(nodeSelector={"a": "1"}),
+        pod_with_node_affinity(),
+        "only additions to spec.nodeSelector are allowed",
+    ),
+    (
+        pod_with_node_affinity(),
+        pod_with_node_affinity(affinity={"podAffinity": {REQUIRED: [term()]}}),
+        "may not change fields",
+    ),
+    (pod_with_node_affinity("a", gated=False), pod_with_node_affinity("ab", gated=False), "may not change fields"),
 ]
 
 
@@ -251,6 +280,6 @@ def test_gated_pods_node_constraints_can_only_be_narrowed(old, new, words):
 
 
 def test_bound_pod_cannot_have_a_nominated_node():
-    old = created(pod(nodeName="n"))
+    old = prepare_for_create(pod(nodeName="n"))
     (error,) = POD.validate_status_update({**old, "status": {**old["status"], "nominatedNodeName": "m"}}, old)
     assert error.message == "Forbidden: may not be set on pods that are already bound to a node"

@@ -1,7 +1,7 @@
 """Test validation of a pod's generic ephemeral volumes."""
 
 from argosy.objects.types import JsonObject
-from tests.unit.argosy.kinds.rules import failures
+from tests.unit.argosy.kinds.rules import create_errors
 
 
 def test_ephemeral_volumes_of_a_pod() -> None:
@@ -13,7 +13,7 @@ def test_ephemeral_volumes_of_a_pod() -> None:
                 "volumes": [{"name": "scratch", "ephemeral": {"volumeClaimTemplate": template}}],
             },
         }
-        return failures("Pod", pod)
+        return create_errors("Pod", pod)
 
     template = {"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
     assert errors(template) == []

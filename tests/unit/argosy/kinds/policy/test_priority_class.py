@@ -2,30 +2,33 @@
 
 from __future__ import annotations
 
-from tests.unit.argosy.kinds.rules import changes, failures, kind_of, made
+from tests.unit.argosy.kinds.rules import create_errors, kind_of, prepare_for_create, update_errors
 
 
 def test_priority_classes() -> None:
-    assert made("PriorityClass", {"value": 5})["preemptionPolicy"] == "PreemptLowerPriority"
-    assert failures("PriorityClass", {"value": 1_000_000_001}) == [
+    assert prepare_for_create("PriorityClass", {"value": 5})["preemptionPolicy"] == "PreemptLowerPriority"
+    assert create_errors("PriorityClass", {"value": 1_000_000_001}) == [
         "value: Forbidden: maximum allowed value of a user defined priority is 1000000000"
     ]
     known = {"metadata": {"name": "system-node-critical"}, "value": 2_000_001_000}
-    assert failures("PriorityClass", known) == []
-    assert "reserved for system use only" in failures("PriorityClass", {"metadata": {"name": "system-x"}})[0]
-    assert changes("PriorityClass", {"value": 2}, {"value": 1}) == [
+    assert create_errors("PriorityClass", known) == []
+    assert "reserved for system use only" in create_errors("PriorityClass", {"metadata": {"name": "system-x"}})[0]
+    assert update_errors("PriorityClass", {"value": 2}, {"value": 1}) == [
         "value: Forbidden: may not be changed in an update."
     ]
 
 
 def test_priority_class_is_validated_on_create_and_keeps_generation_one() -> None:
-    kind, obj = kind_of("PriorityClass"), made("PriorityClass", {"value": 5, "preemptionPolicy": "Some"})
+    kind, obj = (
+        kind_of("PriorityClass"),
+        prepare_for_create("PriorityClass", {"value": 5, "preemptionPolicy": "Some"}),
+    )
     assert obj["metadata"]["generation"] == 1
     assert not kind.has_generation
     assert [str(error) for error in kind.validate_create(obj)] == [
         'preemptionPolicy: Unsupported value: "Some": supported values: "PreemptLowerPriority", "Never"'
     ]
-    assert failures("PriorityClass", {"preemptionPolicy": ""}) == ["preemptionPolicy: Required value"]
+    assert create_errors("PriorityClass", {"preemptionPolicy": ""}) == ["preemptionPolicy: Required value"]
     assert [
         str(error) for error in kind.validate(obj) + kind.validate_update(obj, {**obj, "preemptionPolicy": "x"})
     ] == ['preemptionPolicy: Invalid value: "Some": field is immutable']

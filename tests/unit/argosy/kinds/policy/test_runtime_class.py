@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from tests.unit.argosy.kinds.rules import failures
+from tests.unit.argosy.kinds.rules import create_errors
 
 
 def test_runtime_class_scheduling_validation() -> None:
     scheduling = {"nodeSelector": {"a": "-"}, "tolerations": [{"operator": "Exists", "value": "v"}]}
-    said = failures("RuntimeClass", {"handler": "h", "scheduling": scheduling})
+    said = create_errors("RuntimeClass", {"handler": "h", "scheduling": scheduling})
     assert [text.partition(":")[0] for text in said] == [
         "scheduling.nodeSelector",
         "scheduling.tolerations[0].operator",
@@ -21,7 +21,7 @@ def test_runtime_class_overhead_validation() -> None:
         "overhead": {"podFixed": {"cpu": "-1"}},
         "scheduling": {"tolerations": [toleration, toleration]},
     }
-    assert failures("RuntimeClass", obj) == [
+    assert create_errors("RuntimeClass", obj) == [
         "handler: Required value",
         'overhead.limits[cpu]: Invalid value: "-1": must be greater than or equal to 0',
         'scheduling.tolerations[1]: Duplicate value: {"key":"a","operator":"Exists"}',

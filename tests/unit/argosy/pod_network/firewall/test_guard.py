@@ -11,10 +11,10 @@ import pytest
 import uvloop
 
 from argosy.pod_network.firewall import accept_rules, guard, watch
-from argosy.pod_network.firewall.accept_rules import NODE, AcceptRules
-from argosy.pod_network.firewall.guard import Guard
-from argosy.pod_network.firewall.watch import ANYTHING, Change, RulesetWatch
-from argosy.pod_network.fixed_tables import FixedTable, bridge_table, masquerade_tables
+from argosy.pod_network.firewall.accept_rules import NODE_CHAIN_OWNER, AcceptRules
+from argosy.pod_network.firewall.guard import FirewallGuard
+from argosy.pod_network.firewall.watch import UNKNOWN_CHANGE, RulesetChange, RulesetWatch
+from argosy.pod_network.fixed_tables import StaticNftTable, bridge_table, masquerade_tables
 from tests import firewalls
 from tests.unit import private_network
 from tests.unit.private_network import ADDRESS, ADDRESS_IPV6, shell
@@ -28,12 +28,12 @@ JUMP = "-j ARGOSY-NODE-FORWARD"
 def network(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     for module, name in ((guard, "MIN_INTERVAL_S"), (guard, "GATHER_S"), (watch, "LEGACY_POLL_S")):
         monkeypatch.setattr(module, name, 0.01)
-    with private_network.entered():
+    with private_network.enter_namespace():
         yield
 
 
-def node_guard(*tables: FixedTable) -> Guard:
-    return Guard(AcceptRules(NODE, PODS, [("tcp", 10250)]), tables, (ADDRESS, ADDRESS_IPV6))
+def node_guard(*tables: StaticNftTable) -> FirewallGuard:
+    return FirewallGuard(AcceptRules(NODE_CHAIN_OWNER, PODS, [("tcp", 10250)]), tables, (ADDRESS, ADDRESS_IPV6))
 
 
 def forward_rules(iptables: str = "iptables") -> list[str]:
@@ -47,7 +47,7 @@ async def until(condition: Callable[[], object]) -> None:
 
 
 @contextlib.asynccontextmanager
-async def running(*parts: RulesetWatch | Guard) -> AsyncIterator[None]:
+async def running(*parts: RulesetWatch | FirewallGuard) -> AsyncIterator[None]:
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(part.run()) for part in parts]
         await asyncio.sleep(0)
@@ -57,7 +57,7 @@ async def running(*parts: RulesetWatch | Guard) -> AsyncIterator[None]:
 
 
 def test_a_machine_without_a_firewall_gets_no_rules() -> None:
-    assert node_guard().check() == []
+    assert node_guard().restore_and_check() == []
     assert shell("nft list ruleset; cat /proc/self/net/ip_tables_names") == ""
 
 
@@ -65,38 +65,40 @@ def test_a_machine_without_a_firewall_gets_no_rules() -> None:
 def test_pods_are_accepted_after_dockers_rules_and_removal_leaves_nothing(iptables: str) -> None:
     shell(firewalls.docker(iptables))
     before, rules = shell(f"{iptables} -S"), forward_rules(iptables)
-    assert node_guard().check() == []
+    assert node_guard().restore_and_check() == []
     assert forward_rules(iptables) == [*rules, JUMP]
     generation = shell("nft --handle list ruleset")
-    assert node_guard().check() == [] and shell("nft --handle list ruleset") == generation, "nothing is written twice"
-    accept_rules.remove(NODE)
+    assert node_guard().restore_and_check() == [] and shell("nft --handle list ruleset") == generation, (
+        "nothing is written twice"
+    )
+    accept_rules.remove_chains(NODE_CHAIN_OWNER)
     assert shell(f"{iptables} -S") == before
 
 
 def test_the_jump_comes_before_a_final_reject() -> None:
     shell("iptables -A FORWARD -j REJECT")
-    assert node_guard().check() == []
+    assert node_guard().restore_and_check() == []
     assert forward_rules()[0] == JUMP
 
 
 def test_the_jump_moves_behind_the_rules_of_a_ufw_that_is_enabled_later() -> None:
     shell(firewalls.docker())
-    node_guard().check()
+    node_guard().restore_and_check()
     shell(firewalls.ufw())
-    assert node_guard().check() == []
+    assert node_guard().restore_and_check() == []
     assert forward_rules()[-3:] == ["-j ufw-before-forward", JUMP, "-j ufw-after-logging-forward"]
 
 
 def test_an_administrators_own_drop_is_reported_and_not_overridden() -> None:
     shell(firewalls.docker() + f"iptables -A DOCKER-USER -s {PODS[0]} -j DROP")
-    (problem,) = node_guard().check()
+    (problem,) = node_guard().restore_and_check()
     assert problem.startswith("iptables-nft blocks traffic between pods")
     shell(problem.partition("run on the node: ")[2])
-    assert node_guard().check() == []
+    assert node_guard().restore_and_check() == []
 
 
 def test_a_table_that_cannot_be_written_is_reported() -> None:
-    (problem,) = node_guard(FixedTable("ip argosy", "table ip argosy { nonsense }")).check()
+    (problem,) = node_guard(StaticNftTable("ip argosy", "table ip argosy { nonsense }")).restore_and_check()
     assert problem.startswith("the nftables table ip argosy cannot be written (nft: ")
 
 
@@ -106,8 +108,8 @@ def test_whatever_is_flushed_is_restored_without_polling() -> None:
 
     async def scenario() -> None:
         events, keeper = RulesetWatch(), node_guard(*TABLES)
-        events.subscribe(keeper.notice)
-        keeper.check()
+        events.subscribe(keeper.handle_rule_change)
+        keeper.restore_and_check()
         whole = state()
         async with running(events, keeper):
             for damage in ("flush ruleset", "delete table ip6 argosy", "flush chain bridge argosy-pods between"):
@@ -126,7 +128,7 @@ def test_the_watch_ignores_own_changes_and_survives_an_overflow(monkeypatch: pyt
 
     async def scenario() -> None:
         own: list[int] = []
-        seen: list[Change] = []
+        seen: list[RulesetChange] = []
         events = RulesetWatch(own)
         events.subscribe(seen.append)
         async with running(events):
@@ -134,10 +136,10 @@ def test_the_watch_ignores_own_changes_and_survives_an_overflow(monkeypatch: pyt
                 own.append(process.pid)
             shell("nft delete chain ip own c")
             await until(lambda: seen)
-            assert seen == [Change("ip", "own", "c", is_removal=True)]
+            assert seen == [RulesetChange("ip", "own", "c", is_removal=True)]
             shell(firewalls.nft("table ip large {\nchain c {\n" + "counter\n" * 2000 + "}\n}"))
-            await until(lambda: ANYTHING in seen)
+            await until(lambda: UNKNOWN_CHANGE in seen)
             shell("nft delete table ip own")
-            await until(lambda: Change("ip", "own", is_removal=True) in seen)
+            await until(lambda: RulesetChange("ip", "own", is_removal=True) in seen)
 
     uvloop.run(scenario())

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.recording.history import resolved
-from argosy.ui.story import waits
-from argosy.ui.story.story import Story
-from tests.page.recordings import CRASHING, READY, RUNNING, Run
+from argosy.recording.history import resolve_patches
+from argosy.ui.story import unhealthy
+from argosy.ui.story.story import TimelineBuilder
+from tests.page.recordings import CRASHING, READY, RUNNING, RecordingBuilder
 
 
-def told(run: Run) -> dict:
-    return Story().tell(resolved(run.lines))
+def build_story(run: RecordingBuilder) -> dict:
+    return TimelineBuilder().build_part(resolve_patches(run.lines))
 
 
-def last_look(run: Run) -> dict:
-    part = told(run)
+def last_object_summary(run: RecordingBuilder) -> dict:
+    part = build_story(run)
     return part["looks"][part["changes"][-1][7]]
 
 
@@ -36,64 +36,64 @@ def last_look(run: Run) -> dict:
     ],
 )
 def test_object_status_tone_and_label(kind: str, status: object, shown: tuple[str, str]) -> None:
-    run = Run()
+    run = RecordingBuilder()
     run.create(1, kind, "it", spec={"containers": [{"name": "app"}], "selector": {}}, status=status)
-    assert (last_look(run)["tone"], last_look(run)["word"]) == shown
+    assert (last_object_summary(run)["tone"], last_object_summary(run)["word"]) == shown
 
 
 def test_a_pod_knows_its_node_and_owner_though_their_lines_come_later() -> None:
-    run = Run()
+    run = RecordingBuilder()
     run.pod(0, "shop", owner=run.create(0, "Widget", "w"))
     run.node("node-1")
     run.lines[1:3] = reversed(run.lines[1:3])
-    part = told(run)
+    part = build_story(run)
     assert [part["objects"][part["looks"][0][each]]["name"] for each in ("owner", "node")] == ["w", "node-1"]
 
 
 def test_changes_of_one_instant_can_be_told_apart() -> None:
-    run = Run()
+    run = RecordingBuilder()
     key = run.create(1, "ConfigMap", "settings")
     run.patch(1, key, data={"a": "1"})
     run.delete(1, key)
-    assert [row[0] for row in told(run)["changes"]] == [1, 1.000001, 1.000002]
+    assert [row[0] for row in build_story(run)["changes"]] == [1, 1.000001, 1.000002]
 
 
 def test_reordered_conditions_are_not_shown_as_changed_types() -> None:
-    run = Run()
+    run = RecordingBuilder()
     both = [{"type": "Ready"}, {"type": "Synced"}]
     run.patch(2, run.create(1, "Widget", "w", status={"conditions": both}), status={"conditions": both[::-1]})
-    assert told(run)["texts"][-1].startswith("status.conditions: ")
+    assert build_story(run)["texts"][-1].startswith("status.conditions: ")
 
 
 def test_restarts_of_containers_and_of_processes() -> None:
-    run = Run()
+    run = RecordingBuilder()
     run.add(0, "process", name="etcd-1", state="running", pid=1)
     run.patch(2, run.pod(1, "shop"), status=CRASHING)
     run.add(3, "process", name="etcd-1", state="ended", exit="signal 9")
     run.add(4, "process", name="etcd-1", state="running", pid=2)
-    part = told(run)
+    part = build_story(run)
     assert [each["t"] for each in part["restarts"]] == [2, 4]
     assert [(span["t"], span["until"]) for span in part["spans"]["processes"]] == [(0, 3), (4, None)]
 
 
 @pytest.mark.parametrize(("outcome", "failure"), [("failed", (3, "of the test")), ("passed", None)])
 def test_a_test_fails_when_its_last_step_does_unless_that_was_expected(outcome: str, failure: tuple | None) -> None:
-    run = Run()
+    run = RecordingBuilder()
     run.begin()
     run.add(2, "step", id=2, parent=1, state="begun", name="wait")
     run.add(3, "step", id=2, state="failed", message="of the step")
     run.add(4, "step", id=1, state=outcome, message="of the test")
-    found = told(run)["failure"]
+    found = build_story(run)["failure"]
     assert (found and (found["t"], found["message"])) == failure
 
 
 def test_large_cluster_is_sampled_at_few_moments_including_the_last() -> None:
     times = [number / 100 for number in range(10_000)]
-    assert waits.moments(times[:20], objects=100) == set(times[:20])
-    few = waits.moments(times, objects=11_000)
+    assert unhealthy.choose_sample_times(times[:20], objects=100) == set(times[:20])
+    few = unhealthy.choose_sample_times(times, objects=11_000)
     assert len(few) < 10 and times[-1] in few
 
 
 def test_burst_of_changes_is_sampled_many_times() -> None:
     burst = [number / 1000 for number in range(1000)]
-    assert len(waits.moments([*burst, 3600.0], objects=300) & set(burst)) > 50
+    assert len(unhealthy.choose_sample_times([*burst, 3600.0], objects=300) & set(burst)) > 50

@@ -4,104 +4,109 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.why import LogKey, Reason, Snapshot, explain
+from argosy.why import FindingReason, LogKey, Snapshot, explain
 from tests.unit.argosy.why.objects import (
     NOW,
-    ago,
+    build_object,
     condition,
-    crashing,
+    crash_loop_status,
     deployment,
-    ended,
     event,
-    make,
+    explain_first,
     node,
     pod,
-    running,
-    told,
-    waiting,
+    running_status,
+    terminated_state,
+    timestamp_ago,
+    waiting_status,
 )  # fmt: skip
 
 
 @pytest.mark.parametrize(
     ("state", "flag"),
     [
-        (crashing(139), " --previous"),
-        ({"state": ended(139), "restartCount": 1}, ""),
-        (running(since_s=1, lastState=ended(139), restartCount=2), " --previous"),
+        (crash_loop_status(139), " --previous"),
+        ({"state": terminated_state(139), "restartCount": 1}, ""),
+        (running_status(since_s=1, lastState=terminated_state(139), restartCount=2), " --previous"),
     ],
     ids=["backing off", "just ended", "ready for a moment"],
 )
 def test_crash_loop_is_detected_in_each_container_state(state: dict, flag: str) -> None:
-    (finding,) = told(pod(state=state)).findings
+    (finding,) = explain_first(pod(state=state)).findings
     assert finding.cause == "container app crashes with exit code 139 (segmentation fault, SIGSEGV)"
     assert finding.command == f"kubectl logs pod/web -c app{flag} -n shop"
 
 
 def test_recovered_container_is_healthy_and_its_restart_is_reported() -> None:
-    explanation = told(pod(state=running(since_s=300, lastState=ended(1), restartCount=7)))
+    explanation = explain_first(pod(state=running_status(since_s=300, lastState=terminated_state(1), restartCount=7)))
     assert explanation.is_well
     assert "container app was restarted 8s ago after exit code 1" in explanation.summary
 
 
 def test_the_logs_of_both_runs_are_shown_if_they_differ() -> None:
-    again = pod(state=running(False, since_s=1, lastState=ended(1), restartCount=1))
+    again = pod(state=running_status(False, since_s=1, lastState=terminated_state(1), restartCount=1))
     logs = {LogKey("shop", "web", "app"): ["starting"], LogKey("shop", "web", "app", True): list("0123456789")}
-    evidence = told(again, logs=logs).findings[0].evidence
+    evidence = explain_first(again, logs=logs).findings[0].evidence
     assert evidence[1:] == ("log of the previous run:", *(f"| {n}" for n in range(2, 10)), "log:", "| starting")
 
 
 def test_a_log_that_is_not_known_is_not_called_empty() -> None:
-    assert "empty" not in str(told(pod(state=crashing(1))))
-    empty = told(pod(state=crashing(1)), logs={LogKey("shop", "web", "app"): []})
+    assert "empty" not in str(explain_first(pod(state=crash_loop_status(1))))
+    empty = explain_first(pod(state=crash_loop_status(1)), logs={LogKey("shop", "web", "app"): []})
     assert "its log is empty" in str(empty) and "kubectl logs" not in str(empty)
 
 
 def test_oom_advice_raises_the_limit_on_the_owning_workload() -> None:
-    objects = deployment(crashing(137, "OOMKilled"))
+    objects = deployment(crash_loop_status(137, "OOMKilled"))
     objects[2]["spec"]["containers"][0]["resources"] = {"limits": {"memory": "64Mi"}}
-    command = told(objects[2], *objects[:2]).findings[0].command
+    command = explain_first(objects[2], *objects[:2]).findings[0].command
     assert command == "kubectl set resources deployment/web -c app --limits=memory=128Mi -n shop"
 
 
 def test_an_earlier_failure_of_a_probe_is_not_blamed_for_a_crash() -> None:
     probed = {"livenessProbe": {"exec": {"command": ["check", "--password=sesame"]}}}
-    crashed, killed = (pod(state=crashing(code), container=probed) for code in (1, 137))
+    crashed, killed = (pod(state=crash_loop_status(code), container=probed) for code in (1, 137))
     killing = event(crashed, "Killing", "Container app failed liveness probe, will be restarted", age_s=600)
-    assert told(crashed, killing).findings[0].reason is Reason.CRASH
-    assert told(killed, killing).findings[0].reason is Reason.PROBE
-    assert "sesame" not in str(told(killed, killing))
+    assert explain_first(crashed, killing).findings[0].reason is FindingReason.CRASH
+    assert explain_first(killed, killing).findings[0].reason is FindingReason.PROBE
+    assert "sesame" not in str(explain_first(killed, killing))
 
 
 def test_events_of_an_earlier_pod_of_the_same_name_are_left_out() -> None:
-    starting, before = pod(state=waiting("ContainerCreating")), pod(metadata={"uid": "earlier"})
-    assert told(starting, event(before, "FailedMount", "no such path")).findings[0].cause == "it is still starting"
-    assert told(starting, event(starting, "FailedMount", "no such path")).findings[0].evidence == ("no such path",)
+    starting, before = pod(state=waiting_status("ContainerCreating")), pod(metadata={"uid": "earlier"})
+    assert (
+        explain_first(starting, event(before, "FailedMount", "no such path")).findings[0].cause
+        == "it is still starting"
+    )
+    assert explain_first(starting, event(starting, "FailedMount", "no such path")).findings[0].evidence == (
+        "no such path",
+    )
 
 
 def test_failed_unmount_quotes_the_drivers_error() -> None:
     held = pod(metadata={"deletionTimestamp": "2000-01-01T00:00:00Z"})
-    (found,) = told(held, event(held, "FailedUnMount", "device is busy")).findings
+    (found,) = explain_first(held, event(held, "FailedUnMount", "device is busy")).findings
     assert (found.cause, found.evidence) == ("a volume cannot be unmounted", ("device is busy",))
 
 
 def test_a_pod_that_is_stuck_terminating_shows_the_error_and_does_not_advise_to_wait() -> None:
     held = pod(metadata={"deletionTimestamp": "2000-01-01T00:00:00Z"})
     for reason in ("FailedKillPod", "FailedSync"):
-        (found,) = told(held, event(held, reason, "crun: no such file")).findings
-        assert (found.reason, found.evidence) == (Reason.NODE, ("crun: no such file",))
-    (found,) = told(held).findings
+        (found,) = explain_first(held, event(held, reason, "crun: no such file")).findings
+        assert (found.reason, found.evidence) == (FindingReason.NODE, ("crun: no such file",))
+    (found,) = explain_first(held).findings
     assert "has not confirmed" in found.cause
     assert "logs" in found.command
 
 
 def test_the_last_events_are_warnings_that_no_finding_quotes() -> None:
-    unready = pod(state=running(False), container={"readinessProbe": {"tcpSocket": {"port": 80}}})
+    unready = pod(state=running_status(False), container={"readinessProbe": {"tcpSocket": {"port": 80}}})
     events = [
         event(unready, "Unhealthy", "Readiness probe failed: connection refused"),
         event(unready, "Started", "Container started", type="Normal"),
         event(unready, "DNSConfigForming", "too many name servers", age_s=70, count=4),
     ]
-    assert told(unready, events=events).events == ("70s ago, DNSConfigForming (x4): too many name servers",)
+    assert explain_first(unready, events=events).events == ("70s ago, DNSConfigForming (x4): too many name servers",)
 
 
 @pytest.mark.parametrize(
@@ -120,60 +125,61 @@ def test_the_last_events_are_warnings_that_no_finding_quotes() -> None:
 )
 def test_an_image_that_cannot_be_pulled(container: dict, message: str, evidence: str, command: str) -> None:
     holder = node(status={"images": [{"names": ["docker.io/library/shop:1"]}]})
-    pulling = pod(state=waiting("ErrImagePull", message), container=container)
-    (finding,) = told(pulling, holder, cluster="two").findings
+    pulling = pod(state=waiting_status("ErrImagePull", message), container=container)
+    (finding,) = explain_first(pulling, holder, cluster="two").findings
     assert evidence in "\n".join(finding.evidence) and command in finding.command
 
 
 def test_secret_is_reported_missing_only_if_secrets_were_listed() -> None:
-    state = waiting("CreateContainerConfigError", 'secret "login" not found')
+    state = waiting_status("CreateContainerConfigError", 'secret "login" not found')
     held = pod(state=state, container={"envFrom": [{"secretRef": {"name": "login"}}]})
-    assert told(held).findings[0].reason is Reason.CANNOT_START
-    assert told(held, complete=["Secret"]).findings[0].cause == "Secret login does not exist"
+    assert explain_first(held).findings[0].reason is FindingReason.CANNOT_START
+    assert explain_first(held, complete=["Secret"]).findings[0].cause == "Secret login does not exist"
 
 
 def test_missing_secret_key_is_reported_without_data_or_optional_refs() -> None:
     refs = [{"name": "login", "key": "pass"}, {"name": "other", "key": "x", "optional": True}]
     env = [{"name": "V", "valueFrom": {"secretKeyRef": ref}} for ref in refs]
-    held = pod(state=waiting("CreateContainerConfigError"), container={"env": env})
-    explanation = told(held, make("Secret", "login", data={"user": "c2VzYW1l"}))
+    held = pod(state=waiting_status("CreateContainerConfigError"), container={"env": env})
+    explanation = explain_first(held, build_object("Secret", "login", data={"user": "c2VzYW1l"}))
     assert [each.cause for each in explanation.findings] == ["Secret login has no key pass"]
     assert "available: user" in str(explanation) and "c2VzYW1l" not in repr(explanation)
 
 
 def test_an_evicted_pod_and_a_readiness_gate() -> None:
     evicted = pod(
-        state={"state": ended(137)}, status={"phase": "Failed", "reason": "Evicted", "message": "low on disk"}
+        state={"state": terminated_state(137)},
+        status={"phase": "Failed", "reason": "Evicted", "message": "low on disk"},
     )
-    assert told(evicted).findings[0].evidence == ("low on disk",)
+    assert explain_first(evicted).findings[0].evidence == ("low on disk",)
     status = {"conditions": [condition("Ready", "False"), condition("ContainersReady")]}
     gated = pod(spec={"readinessGates": [{"conditionType": "lb.test/in"}]}, status=status)
-    assert told(gated).findings[0].cause == "its readiness gate lb.test/in is not True"
+    assert explain_first(gated).findings[0].cause == "its readiness gate lb.test/in is not True"
 
 
 def test_topology_affinity_error_is_explained() -> None:
     said = "Pod was rejected: Resources cannot be allocated with Topology locality"
     status = {"phase": "Failed", "reason": "TopologyAffinityError", "message": said}
-    (finding,) = told(pod(state={"state": ended(137)}, status=status)).findings
+    (finding,) = explain_first(pod(state={"state": terminated_state(137)}, status=status)).findings
     assert "are not available on the same NUMA nodes" in finding.cause and finding.evidence == (said,)
 
 
 def test_a_pod_that_hangs_in_deletion_on_a_dead_node_blames_the_node() -> None:
-    hanging = pod(metadata={"deletionTimestamp": ago(60)})
-    (finding,) = told(hanging, node(ready="Unknown")).findings
+    hanging = pod(metadata={"deletionTimestamp": timestamp_ago(60)})
+    (finding,) = explain_first(hanging, node(ready="Unknown")).findings
     assert (finding.subject, finding.cause) == ("node/node-1", "its kubelet has stopped reporting status")
 
 
 def unscheduled(said: str, **spec) -> dict:
     refused = condition("PodScheduled", "False", message=f"0/3 nodes are available: {said}. preemption: 0/3 nodes.")
     containers = [{"name": "app", "resources": {"requests": {"cpu": "1500m"}}}]
-    return make("Pod", "web", spec={"containers": containers, **spec}, status={"conditions": [refused]})
+    return build_object("Pod", "web", spec={"containers": containers, **spec}, status={"conditions": [refused]})
 
 
 def test_each_scheduling_failure_reason_lists_its_nodes() -> None:
     waits = unscheduled("1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable")
     tainted = node("node-2", spec={"taints": [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]})
-    (finding,) = told(waits, node(), tainted, node("node-3", spec={"unschedulable": True})).findings
+    (finding,) = explain_first(waits, node(), tainted, node("node-3", spec={"unschedulable": True})).findings
     assert finding.cause == "0 of 3 nodes can run it"
     assert finding.evidence == (
         "1 node: Insufficient cpu (it requests 1500m, more than is left after other pods' requests)",
@@ -185,7 +191,8 @@ def test_each_scheduling_failure_reason_lists_its_nodes() -> None:
 def test_unreachable_taint_advice_points_to_the_nodes() -> None:
     lost = node(ready="Unknown", spec={"taints": [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]})
     assert (
-        told(unscheduled("3 node(s) had untolerated taint(s)"), lost).findings[0].command == "argosy why node/node-1"
+        explain_first(unscheduled("3 node(s) had untolerated taint(s)"), lost).findings[0].command
+        == "argosy why node/node-1"
     )
 
 
@@ -206,6 +213,10 @@ def test_a_cluster_without_nodes() -> None:
     ],
 )
 def test_egress_network_policy_is_named(egress: list, said: str) -> None:
-    policy = make("NetworkPolicy", "in", spec={"podSelector": {}, "policyTypes": ["Egress"], "egress": egress})
-    assert f"NetworkPolicy in {said}" in told(pod(), policy).summary
-    assert f"NetworkPolicy in {said}" in told(pod(state=crashing(1)), policy).findings[0].evidence[-1]
+    policy = build_object(
+        "NetworkPolicy", "in", spec={"podSelector": {}, "policyTypes": ["Egress"], "egress": egress}
+    )
+    assert f"NetworkPolicy in {said}" in explain_first(pod(), policy).summary
+    assert (
+        f"NetworkPolicy in {said}" in explain_first(pod(state=crash_loop_status(1)), policy).findings[0].evidence[-1]
+    )

@@ -7,18 +7,18 @@ from unittest import mock
 import pytest
 
 from argosy.wire.http2 import client_connection, connection, frames
-from argosy.wire.http2.caller import Caller
-from argosy.wire.http2.headers import ANSWER_HEAD, OK_TRAILERS, literal, trailers
+from argosy.wire.http2.caller import Http2Channel
+from argosy.wire.http2.headers import OK_TRAILERS, RESPONSE_HEADERS, encode_literal, encode_trailers
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 from tests.scene import scene
 
 Frame = tuple[int, int, int, bytes]
-Script = Callable[["Peer"], Awaitable[None]]
+Script = Callable[["ScriptedConnection"], Awaitable[None]]
 LAST = frames.END_HEADERS | frames.END_STREAM
 
 
-class Peer:
+class ScriptedConnection:
     """One connection of a server that does what its test says."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -29,7 +29,7 @@ class Peer:
     async def next(self, kind: int) -> Frame:
         """The next frame of that kind."""
         while True:
-            head = await self._reader.readexactly(frames.HEAD_BYTES)
+            head = await self._reader.readexactly(frames.FRAME_HEADER_BYTES)
             payload = await self._reader.readexactly(int.from_bytes(head[:3], "big"))
             self.calls += head[3] == frames.HEADERS
             self.pings += head[3] == frames.PING
@@ -39,15 +39,15 @@ class Peer:
     def send(self, *parts: bytes) -> None:
         self._writer.write(b"".join(parts))
 
-    def answer(self, stream: int, message: bytes) -> None:
+    def send_response(self, stream: int, message: bytes) -> None:
         self.send(
-            frames.frame(frames.HEADERS, frames.END_HEADERS, stream, ANSWER_HEAD),
-            frames.frame(frames.DATA, 0, stream, b"\0" + len(message).to_bytes(4, "big") + message),
-            frames.frame(frames.HEADERS, LAST, stream, OK_TRAILERS),
+            frames.encode_frame(frames.HEADERS, frames.END_HEADERS, stream, RESPONSE_HEADERS),
+            frames.encode_frame(frames.DATA, 0, stream, b"\0" + len(message).to_bytes(4, "big") + message),
+            frames.encode_frame(frames.HEADERS, LAST, stream, OK_TRAILERS),
         )
 
 
-class Server:
+class ScriptedServer:
     """Runs a script for each connection."""
 
     def __init__(self, *scripts: Script, path: str = "") -> None:
@@ -55,13 +55,13 @@ class Server:
         self._scripts = iter(scripts)
         self.connections = 0
 
-    async def __aenter__(self) -> Caller:
+    async def __aenter__(self) -> Http2Channel:
         if self._path:
             self._server = await asyncio.start_unix_server(self._serve, self._path)
-            self._caller = Caller(f"unix:{self._path}", None)
+            self._caller = Http2Channel(f"unix:{self._path}", None)
         else:
             self._server = await asyncio.start_server(self._serve, "127.0.0.1", 0)
-            self._caller = Caller(f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}", None)
+            self._caller = Http2Channel(f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}", None)
         return self._caller
 
     async def __aexit__(self, *unused: object) -> None:
@@ -71,72 +71,72 @@ class Server:
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections += 1
         await reader.readexactly(len(frames.PREFACE))
-        writer.write(frames.settings({}))
+        writer.write(frames.encode_settings({}))
         try:
-            await next(self._scripts)(Peer(reader, writer))
+            await next(self._scripts)(ScriptedConnection(reader, writer))
         except asyncio.IncompleteReadError:
             """The client went."""
         writer.close()
 
 
-async def echo(peer: Peer) -> None:
+async def echo(peer: ScriptedConnection) -> None:
     while True:
         _, _, stream, payload = await peer.next(frames.DATA)
-        peer.answer(stream, payload[5:])
+        peer.send_response(stream, payload[5:])
 
 
 def run(body: Callable[[], Awaitable[None]]) -> None:
     asyncio.run(asyncio.wait_for(body(), 60))
 
 
-async def refused(call: Awaitable[bytes]) -> RpcError:
+async def expect_rpc_error(call: Awaitable[bytes]) -> RpcError:
     with pytest.raises(RpcError) as caught:
         await call
     return caught.value
 
 
 def _page(status: bytes) -> bytes:
-    head = frames.frame(frames.HEADERS, frames.END_HEADERS, 1, literal(b":status", status))
-    return head + frames.frame(frames.DATA, frames.END_STREAM, 1, b"<html>Bad Gateway</html>")
+    head = frames.encode_frame(frames.HEADERS, frames.END_HEADERS, 1, encode_literal(b":status", status))
+    return head + frames.encode_frame(frames.DATA, frames.END_STREAM, 1, b"<html>Bad Gateway</html>")
 
 
 @pytest.mark.parametrize(
     ("answer", "code"),
     [
-        (frames.frame(frames.HEADERS, LAST, 1, trailers(5, "not here", {})), Code.NOT_FOUND),
-        (frames.frame(frames.HEADERS, LAST, 1, trailers(99, "", {})), Code.UNKNOWN),
-        (frames.frame(frames.HEADERS, LAST, 1, literal(b":status", b"503")), Code.UNAVAILABLE),
+        (frames.encode_frame(frames.HEADERS, LAST, 1, encode_trailers(5, "not here", {})), Code.NOT_FOUND),
+        (frames.encode_frame(frames.HEADERS, LAST, 1, encode_trailers(99, "", {})), Code.UNKNOWN),
+        (frames.encode_frame(frames.HEADERS, LAST, 1, encode_literal(b":status", b"503")), Code.UNAVAILABLE),
         *((_page(status), Code.UNAVAILABLE) for status in (b"502", b"503", b"504")),
         (_page(b"500"), Code.UNKNOWN),
-        (frames.frame(frames.HEADERS, LAST, 1, OK_TRAILERS), Code.INTERNAL),
-        (frames.frame(frames.DATA, frames.END_STREAM, 1, b"\0\0\0\0\1x"), Code.INTERNAL),
-        (frames.frame(frames.DATA, 0, 1, b"\0\xff\0\0\0"), Code.RESOURCE_EXHAUSTED),
-        (frames.reset(1, frames.REFUSED_STREAM), Code.UNAVAILABLE),
-        (frames.reset(1, frames.INTERNAL_ERROR), Code.INTERNAL),
-        (frames.goaway(0, frames.NO_ERROR), Code.UNAVAILABLE),
-        (frames.frame(frames.PUSH_PROMISE, 0, 1, b"\0\0\0\2"), Code.UNAVAILABLE),
+        (frames.encode_frame(frames.HEADERS, LAST, 1, OK_TRAILERS), Code.INTERNAL),
+        (frames.encode_frame(frames.DATA, frames.END_STREAM, 1, b"\0\0\0\0\1x"), Code.INTERNAL),
+        (frames.encode_frame(frames.DATA, 0, 1, b"\0\xff\0\0\0"), Code.RESOURCE_EXHAUSTED),
+        (frames.encode_rst_stream(1, frames.REFUSED_STREAM), Code.UNAVAILABLE),
+        (frames.encode_rst_stream(1, frames.INTERNAL_ERROR), Code.INTERNAL),
+        (frames.encode_goaway(0, frames.NO_ERROR), Code.UNAVAILABLE),
+        (frames.encode_frame(frames.PUSH_PROMISE, 0, 1, b"\0\0\0\2"), Code.UNAVAILABLE),
     ],
 )
 @scene(run)
 async def test_call_ended_without_a_response_gets_the_right_code(*, answer: bytes, code: Code) -> None:
-    async def script(peer: Peer) -> None:
+    async def script(peer: ScriptedConnection) -> None:
         await peer.next(frames.DATA)
         peer.send(answer)
         await peer.next(frames.GOAWAY)
 
-    async with Server(script) as caller:
-        assert (await refused(caller.unary("/t.T/Any", b"x", timeout_s=20))).code is code
+    async with ScriptedServer(script) as caller:
+        assert (await expect_rpc_error(caller.unary("/t.T/Any", b"x", timeout_s=20))).code is code
 
 
 @scene(run)
 async def test_caller_reconnects_after_the_server_goes_away() -> None:
-    async def goes(peer: Peer) -> None:
+    async def goes(peer: ScriptedConnection) -> None:
         _, _, stream, payload = await peer.next(frames.DATA)
-        peer.send(frames.goaway(stream, frames.NO_ERROR))
-        peer.answer(stream, payload[5:])
+        peer.send(frames.encode_goaway(stream, frames.NO_ERROR))
+        peer.send_response(stream, payload[5:])
         await peer.next(frames.GOAWAY)
 
-    server = Server(goes, echo)
+    server = ScriptedServer(goes, echo)
     async with server as caller:
         assert await caller.unary("/t.T/Echo", b"one") == b"one"
         assert await caller.unary("/t.T/Echo", b"two") == b"two"
@@ -145,38 +145,38 @@ async def test_caller_reconnects_after_the_server_goes_away() -> None:
 
 @scene(run)
 async def test_dead_connection_is_replaced_after_a_call_times_out(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client_connection, "DOUBT_S", 0.05)
+    monkeypatch.setattr(client_connection, "PING_TIMEOUT_S", 0.05)
 
-    async def falls_silent(peer: Peer) -> None:
-        peer.answer((await peer.next(frames.DATA))[2], b"first")
+    async def falls_silent(peer: ScriptedConnection) -> None:
+        peer.send_response((await peer.next(frames.DATA))[2], b"first")
         await peer.next(frames.GOAWAY)
 
-    async with Server(falls_silent, echo) as caller:
+    async with ScriptedServer(falls_silent, echo) as caller:
         assert await caller.unary("/t.T/Echo", b"x") == b"first"
         waits = asyncio.ensure_future(caller.unary("/t.T/Echo", b"waits"))
-        assert (await refused(caller.unary("/t.T/Echo", b"x", timeout_s=0.1))).code is Code.DEADLINE_EXCEEDED
-        assert (await refused(waits)).code is Code.UNAVAILABLE
+        assert (await expect_rpc_error(caller.unary("/t.T/Echo", b"x", timeout_s=0.1))).code is Code.DEADLINE_EXCEEDED
+        assert (await expect_rpc_error(waits)).code is Code.UNAVAILABLE
         assert await caller.unary("/t.T/Echo", b"again") == b"again"
 
 
 @scene(run)
 async def test_keepalive_pings_are_sent_only_during_calls(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(connection, "SILENT_S", 0.0)
+    monkeypatch.setattr(connection, "PING_AFTER_IDLE_S", 0.0)
 
-    async def script(peer: Peer) -> None:
-        peer.answer((await peer.next(frames.DATA))[2], b"first")
+    async def script(peer: ScriptedConnection) -> None:
+        peer.send_response((await peer.next(frames.DATA))[2], b"first")
         _, _, stream, _ = await peer.next(frames.DATA)
         assert not peer.pings
         await peer.next(frames.PING)
-        peer.answer(stream, b"second")
+        peer.send_response(stream, b"second")
         await peer.next(frames.GOAWAY)
 
-    async with Server(script) as caller:
+    async with ScriptedServer(script) as caller:
         await caller.unary("/t.T/Any", b"")
-        caller.watch_over()
+        caller.start_liveness_checks()
         second = asyncio.ensure_future(caller.unary("/t.T/Any", b""))
         await asyncio.sleep(0)
-        caller.watch_over()
+        caller.start_liveness_checks()
         assert await second == b"second"
 
 
@@ -185,27 +185,27 @@ async def test_keepalive_pings_are_sent_only_during_calls(*, monkeypatch: pytest
 async def test_caller_pings_less_after_a_server_rejects_its_pings(
     *, is_local: bool, monkeypatch, tmp_path_factory
 ) -> None:
-    monkeypatch.setattr(connection, "SILENT_S", 0.0)
+    monkeypatch.setattr(connection, "PING_AFTER_IDLE_S", 0.0)
     is_asked = asyncio.Event()
 
-    async def complains(peer: Peer) -> None:
+    async def complains(peer: ScriptedConnection) -> None:
         await peer.next(frames.DATA)
-        peer.send(frames.frame(frames.GOAWAY, 0, 0, bytes(7) + b"\x0btoo_many_pings"))
+        peer.send(frames.encode_frame(frames.GOAWAY, 0, 0, bytes(7) + b"\x0btoo_many_pings"))
 
-    async def counts(peer: Peer) -> None:
+    async def counts(peer: ScriptedConnection) -> None:
         quiet = (await peer.next(frames.DATA))[2]
         is_asked.set()
-        peer.answer((await peer.next(frames.DATA))[2], b"")
-        peer.answer(quiet, b"%d pings" % peer.pings)
+        peer.send_response((await peer.next(frames.DATA))[2], b"")
+        peer.send_response(quiet, b"%d pings" % peer.pings)
         await peer.next(frames.GOAWAY)
 
     path = f"{tmp_path_factory.mktemp('cri')}/s"
-    async with Server(counts, path=path) if is_local else Server(complains, counts) as caller:
+    async with ScriptedServer(counts, path=path) if is_local else ScriptedServer(complains, counts) as caller:
         if not is_local:
-            await refused(caller.unary("/t.T/Any", b""))
+            await expect_rpc_error(caller.unary("/t.T/Any", b""))
         waiting = asyncio.ensure_future(caller.unary("/t.T/Any", b""))
         await is_asked.wait()
-        caller.watch_over()
+        caller.start_liveness_checks()
         await caller.unary("/t.T/Any", b"")
         assert await waiting == b"0 pings"
 
@@ -214,19 +214,19 @@ async def test_caller_pings_less_after_a_server_rejects_its_pings(
 async def test_caller_respects_max_concurrent_streams() -> None:
     under_way: list[int] = []
 
-    async def script(peer: Peer) -> None:
-        peer.send(frames.settings({frames.MAX_CONCURRENT_STREAMS: 2}))
-        peer.answer((await peer.next(frames.DATA))[2], b"first")
+    async def script(peer: ScriptedConnection) -> None:
+        peer.send(frames.encode_settings({frames.MAX_CONCURRENT_STREAMS: 2}))
+        peer.send_response((await peer.next(frames.DATA))[2], b"first")
         for answered in range(1, 7, 2):
             streams = [(await peer.next(frames.DATA))[2] for _ in range(2)]
             # What the client had sent before comes before its answer to this.
-            peer.send(frames.frame(frames.PING, 0, 0, b"and then"))
+            peer.send(frames.encode_frame(frames.PING, 0, 0, b"and then"))
             await peer.next(frames.PING)
             under_way.append(peer.calls - answered)
             for stream in streams:
-                peer.answer(stream, b"more")
+                peer.send_response(stream, b"more")
 
-    async with Server(script) as caller:
+    async with ScriptedServer(script) as caller:
         await caller.unary("/t.T/Any", b"")
         assert await asyncio.gather(*(caller.unary("/t.T/Any", b"") for _ in range(6))) == [b"more"] * 6
     assert under_way == [2, 2, 2]
@@ -259,12 +259,14 @@ async def test_messages_larger_than_the_flow_control_window_pass_both_ways() -> 
 def test_large_batch_of_calls_is_flushed_early() -> None:
     async def body() -> None:
         transport = mock.Mock(**{"is_closing.return_value": False})
-        link = client_connection.ClientConnection(Caller("127.0.0.1:1", None), client_connection.Pings(False))
+        link = client_connection.ClientConnection(
+            Http2Channel("127.0.0.1:1", None), client_connection.PingPolicy(False)
+        )
         link.connection_made(transport)
         await asyncio.sleep(0)
         transport.write.reset_mock()
-        for _ in range(3 * client_connection.CALLS_AT_ONCE - 1):
-            link.begin().ask(b"head", b"message")
+        for _ in range(3 * client_connection.MAX_CALLS_PER_WRITE - 1):
+            link.new_call().send_unary_request(b"head", b"message")
         assert transport.write.call_count == 2
 
     asyncio.run(body())

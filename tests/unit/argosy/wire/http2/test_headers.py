@@ -5,7 +5,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from argosy.wire.http2 import huffman
-from argosy.wire.http2.headers import Decoder, HeadDecoder
+from argosy.wire.http2.headers import CachingHeaderDecoder, HpackDecoder
 
 TEXTS = st.binary(max_size=60)
 HEADS = st.lists(
@@ -14,7 +14,7 @@ HEADS = st.lists(
 )
 
 
-def outcome(read, *arguments):
+def decode_or_refuse(read, *arguments):
     """Return the result of `read`, or "refused" if it raises an HPACK error."""
     try:
         return read(*arguments)
@@ -24,10 +24,10 @@ def outcome(read, *arguments):
 
 @given(HEADS, st.booleans(), st.booleans())
 def test_decoder_reads_what_hpack_encodes(heads, packed, indexed):
-    encoder, decoder = hpack.Encoder(), Decoder()
+    encoder, decoder = hpack.Encoder(), HpackDecoder()
     field = hpack.HeaderTuple if indexed else hpack.NeverIndexedHeaderTuple
     for head in heads:
-        assert decoder.fields(encoder.encode([field(*each) for each in head], huffman=packed)) == head
+        assert decoder.decode_fields(encoder.encode([field(*each) for each in head], huffman=packed)) == head
 
 
 @given(st.lists(st.binary(max_size=40), min_size=1, max_size=3))
@@ -38,10 +38,10 @@ def test_decoder_reads_what_hpack_encodes(heads, packed, indexed):
 @example([b"\x3f\xe2\x1f\x82"])  # one byte more than is allowed
 @example([b"\x82\x20"])  # its size changes too late
 def test_decoder_agrees_with_hpack_on_arbitrary_bytes(blocks):
-    ours, theirs = Decoder(), hpack.Decoder()
+    ours, theirs = HpackDecoder(), hpack.Decoder()
     for block in blocks:
-        found = outcome(ours.fields, block)
-        assert found == outcome(theirs.decode, block, True)
+        found = decode_or_refuse(ours.decode_fields, block)
+        assert found == decode_or_refuse(theirs.decode, block, True)
         if found == "refused":
             return
         assert list(ours.header_table.dynamic_entries) == list(theirs.header_table.dynamic_entries)
@@ -51,17 +51,17 @@ def test_decoder_agrees_with_hpack_on_arbitrary_bytes(blocks):
 @example(b"")
 @example(b"\xff\xff\xff\xff")  # the end of the code, which no text has
 def test_huffman_decoder_agrees_with_hpack(data):
-    assert outcome(huffman.decode, data) == outcome(hpack.huffman_table.decode_huffman, data)
+    assert decode_or_refuse(huffman.decode, data) == decode_or_refuse(hpack.huffman_table.decode_huffman, data)
 
 
-@given(st.binary(min_size=huffman.LONG_BYTES, max_size=2 * huffman.LONG_BYTES))
+@given(st.binary(min_size=huffman.CACHE_WHOLE_ABOVE_BYTES, max_size=2 * huffman.CACHE_WHOLE_ABOVE_BYTES))
 def test_repeated_huffman_decoding_gives_the_same_text(text):
     packed = hpack.Encoder().huffman_coder.encode(text)
     assert [huffman.decode(packed), huffman.decode(packed)] == [text, text]
 
 
 def test_header_cache_is_invalidated_by_a_same_size_table_change():
-    encoder, decoder = hpack.Encoder(), HeadDecoder(list)
+    encoder, decoder = hpack.Encoder(), CachingHeaderDecoder(list)
     encoder.header_table_size = 3 * 34  # Room for three of these fields.
     add = {name: b"\x40\x01" + name + b"\x011" for name in (b"a", b"b", b"c")}
     decoder.decode(encoder.encode([]) + add[b"c"] + add[b"b"] + add[b"a"])

@@ -18,8 +18,8 @@ from argosy.wire.http2 import connection, exchange, frames, headers, stream
 from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Methods, RpcError
 from tests.scene import real_time, scene
-from tests.unit.argosy.wire.http2_client import PATIENCE_S, RawClient, prefixed
-from tests.unit.characters import ANY
+from tests.unit.argosy.wire.http2_client import TIMEOUT_S, RawClient, add_grpc_prefix
+from tests.unit.characters import ANY_CHARACTER
 
 
 class Service:
@@ -96,17 +96,17 @@ def run(body: Body) -> None:
             await body(server, service)
             # Whatever a client did, the server serves the next one.
             channel = GrpcNetwork().dial(server.address)
-            assert await channel.unary("/t/Echo", b"alive", timeout_s=PATIENCE_S) == b"alive"
+            assert await channel.unary("/t/Echo", b"alive", timeout_s=TIMEOUT_S) == b"alive"
             await channel.close()
         finally:
             await server.stop(0)
         assert not server.connections
 
-    asyncio.run(asyncio.wait_for(main(), 3 * PATIENCE_S))
+    asyncio.run(asyncio.wait_for(main(), 3 * TIMEOUT_S))
 
 
 async def eventually(condition: Callable[[], bool]) -> None:
-    deadline = asyncio.get_running_loop().time() + PATIENCE_S
+    deadline = asyncio.get_running_loop().time() + TIMEOUT_S
     while not condition():
         assert asyncio.get_running_loop().time() < deadline
         await asyncio.sleep(0.005)
@@ -115,17 +115,17 @@ async def eventually(condition: Callable[[], bool]) -> None:
 @scene(run)
 async def test_fragmented_padded_message_after_continuation_frames(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
-    head = client.head("/t/Echo", ("x-long", "v" * 300), ("x-bin", "AP8"))
-    client.send(frames.frame(frames.HEADERS, 0, 1, head[:7]))
-    client.send(frames.frame(frames.CONTINUATION, 0, 1, head[7:40]))
-    client.send(frames.frame(frames.CONTINUATION, frames.END_HEADERS, 1, head[40:]))
-    message = prefixed(b"in pieces")
+    head = client.encode_headers("/t/Echo", ("x-long", "v" * 300), ("x-bin", "AP8"))
+    client.send(frames.encode_frame(frames.HEADERS, 0, 1, head[:7]))
+    client.send(frames.encode_frame(frames.CONTINUATION, 0, 1, head[7:40]))
+    client.send(frames.encode_frame(frames.CONTINUATION, frames.END_HEADERS, 1, head[40:]))
+    message = add_grpc_prefix(b"in pieces")
     client.data(1, message[:3], end=False)
-    client.send(frames.frame(frames.DATA, frames.PADDED, 1, b"\x04" + message[3:9] + b"\0" * 4))
+    client.send(frames.encode_frame(frames.DATA, frames.PADDED, 1, b"\x04" + message[3:9] + b"\0" * 4))
     client.data(1, b"", end=False)
     client.data(1, message[9:])
-    content, fields = await client.answer(1)
-    assert content == prefixed(b"in pieces")
+    content, fields = await client.read_response(1)
+    assert content == add_grpc_prefix(b"in pieces")
     assert fields[":status"] == "200" and fields["grpc-status"] == "0"
     assert service.calls[0].metadata["x-long"] == "v" * 300
     assert service.calls[0].metadata["x-bin"] == b"\0\xff"
@@ -134,14 +134,14 @@ async def test_fragmented_padded_message_after_continuation_frames(server: Http2
 
 @scene(run)
 async def test_bytes_may_come_one_by_one(server: Http2Server, service: Service) -> None:
-    client = await RawClient.silent(server.address)
-    head = frames.frame(frames.HEADERS, frames.END_HEADERS, 1, client.head("/t/Echo"))
-    whole = frames.PREFACE + frames.settings({}) + head
-    whole += frames.frame(frames.DATA, frames.END_STREAM, 1, prefixed(b"slow"))
+    client = await RawClient.connect_without_preface(server.address)
+    head = frames.encode_frame(frames.HEADERS, frames.END_HEADERS, 1, client.encode_headers("/t/Echo"))
+    whole = frames.PREFACE + frames.encode_settings({}) + head
+    whole += frames.encode_frame(frames.DATA, frames.END_STREAM, 1, add_grpc_prefix(b"slow"))
     for byte in whole:
         client.send(bytes((byte,)))
         await asyncio.sleep(0)
-    assert (await client.answer(1))[0] == prefixed(b"slow")
+    assert (await client.read_response(1))[0] == add_grpc_prefix(b"slow")
     client.close()
 
 
@@ -151,13 +151,13 @@ async def test_cached_headers_follow_hpack_table_changes(server: Http2Server, se
     client = await RawClient.connect(server.address)
     for number in range(60):
         client.call(2 * number + 1, "/t/Echo", b"", ("x-turn", str(number % 7)), ("x-same", "s"))
-        await client.answer(2 * number + 1)
+        await client.read_response(2 * number + 1)
     assert [call.metadata["x-turn"] for call in service.calls] == [str(number % 7) for number in range(60)]
     client.encoder.header_table_size = 0
     client.call(201, "/t/Echo", b"", ("x-turn", "last"))
     client.encoder.header_table_size = 4096
     client.call(203, "/t/Echo", b"", ("x-turn", "of all"))
-    await client.answer(203)
+    await client.read_response(203)
     assert [call.metadata["x-turn"] for call in service.calls[-2:]] == ["last", "of all"]
     client.close()
 
@@ -166,12 +166,12 @@ async def test_cached_headers_follow_hpack_table_changes(server: Http2Server, se
 async def test_errors_in_trailers(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
     client.call(1, "/t/Refuse", b"")
-    _, fields = await client.answer(1)
+    _, fields = await client.read_response(1)
     assert fields["grpc-status"] == str(int(Code.ABORTED))
     assert fields["grpc-message"] == "50 %25 of %C2%ABit%C2%BB%0A"
     assert (fields["a-bin"], fields["b"]) == ("AP8", "text")
     client.call(3, "/t/Nothing", b"")
-    assert (await client.answer(3))[1]["grpc-status"] == str(int(Code.UNIMPLEMENTED))
+    assert (await client.read_response(3))[1]["grpc-status"] == str(int(Code.UNIMPLEMENTED))
     client.close()
 
 
@@ -194,9 +194,9 @@ async def test_non_grpc_request_is_rejected(
     expected: tuple[str, str],
 ) -> None:
     client = await RawClient.connect(server.address)
-    head = client.head("/t/Echo", *further, method=method)
-    client.send(frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, head))
-    _, fields = await client.answer(1)
+    head = client.encode_headers("/t/Echo", *further, method=method)
+    client.send(frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, head))
+    _, fields = await client.read_response(1)
     assert fields[expected[0]] == expected[1]
     assert not service.calls
     client.close()
@@ -219,10 +219,10 @@ async def test_gzip_compressed_messages(
 ) -> None:
     client = await RawClient.connect(server.address)
     client.open(1, path, ("grpc-encoding", "gzip"))
-    client.data(1, b"\1" + prefixed(content)[1:])
-    answer, fields = await client.answer(1)
+    client.data(1, b"\1" + add_grpc_prefix(content)[1:])
+    answer, fields = await client.read_response(1)
     if isinstance(expected, bytes):
-        assert answer == prefixed(expected)
+        assert answer == add_grpc_prefix(expected)
     else:
         assert fields["grpc-status"] == str(int(expected))
     client.close()
@@ -233,8 +233,8 @@ async def test_gzip_compressed_messages(
     [
         (b"", Code.INTERNAL),
         (b"\0\0\0", Code.INTERNAL),
-        (prefixed(b"one") + prefixed(b"two"), Code.INTERNAL),
-        (b"\1" + prefixed(b"zip")[1:], Code.UNIMPLEMENTED),
+        (add_grpc_prefix(b"one") + add_grpc_prefix(b"two"), Code.INTERNAL),
+        (b"\1" + add_grpc_prefix(b"zip")[1:], Code.UNIMPLEMENTED),
         (b"\0\xff\xff\xff\xffrest", Code.RESOURCE_EXHAUSTED),
     ],
 )
@@ -248,9 +248,9 @@ async def test_a_malformed_message_ends_its_call_only(
         client.data(stream_id, content)
         expected = Code.OK if path == "/t/Each" and content.startswith(b"\0\0\0\0\3") else code
         expected = Code.OK if path == "/t/Each" and not content else expected
-        assert (await client.answer(stream_id))[1]["grpc-status"] == str(int(expected))
+        assert (await client.read_response(stream_id))[1]["grpc-status"] == str(int(expected))
     client.call(5, "/t/Echo", b"still")
-    assert (await client.answer(5))[0] == prefixed(b"still")
+    assert (await client.read_response(5))[0] == add_grpc_prefix(b"still")
     client.close()
 
 
@@ -260,23 +260,23 @@ async def test_responses_respect_the_clients_flow_control_windows(server: Http2S
     client.call(1, "/t/Big", b"100000")
     got = 0
     while got < 10:
-        got += len((await client.until(frames.DATA, 1)).payload)
+        got += len((await client.read_until(frames.DATA, 1)).payload)
     assert got == 10
     client.call(3, "/t/Big", b"2")
-    assert (await client.answer(3))[0] == prefixed(b"xx")
-    client.send(frames.window_update(1, 90))
+    assert (await client.read_response(3))[0] == add_grpc_prefix(b"xx")
+    client.send(frames.encode_window_update(1, 90))
     while got < 100:
-        got += len((await client.until(frames.DATA, 1)).payload)
+        got += len((await client.read_until(frames.DATA, 1)).payload)
     # A grown default applies to open streams too; then the connection's window is the limit.
-    client.send(frames.settings({frames.INITIAL_WINDOW_SIZE: 1 << 20}))
+    client.send(frames.encode_settings({frames.INITIAL_WINDOW_SIZE: 1 << 20}))
     total = frames.DEFAULT_WINDOW_BYTES - 7
     while got < total:
-        frame = await client.until(frames.DATA, 1)
+        frame = await client.read_until(frames.DATA, 1)
         assert len(frame.payload) <= frames.DEFAULT_FRAME_BYTES
         got += len(frame.payload)
     assert got == total
-    client.send(frames.window_update(0, 1 << 20))
-    content, fields = await client.answer(1)
+    client.send(frames.encode_window_update(0, 1 << 20))
+    content, fields = await client.read_response(1)
     assert got + len(content) == 100_005 and fields["grpc-status"] == "0"
     client.close()
 
@@ -285,14 +285,14 @@ async def test_responses_respect_the_clients_flow_control_windows(server: Http2S
 async def test_a_client_that_does_not_read_stops_the_producer(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
     client.call(1, "/t/Produce", b"")
-    await client.until(frames.DATA, 1)
+    await client.read_until(frames.DATA, 1)
     before = -1
     while before != service.produced:
         before = service.produced
         await asyncio.sleep(0.05)
     assert service.produced < 200
-    client.send(frames.window_update(1, 1 << 30) + frames.window_update(0, 1 << 30))
-    content, _ = await client.answer(1)
+    client.send(frames.encode_window_update(1, 1 << 30) + frames.encode_window_update(0, 1 << 30))
+    content, _ = await client.read_response(1)
     assert service.produced == 10_000 and len(content) > 9_000_000
     client.close()
 
@@ -338,30 +338,30 @@ async def test_reset_calls_are_cancelled_and_bounded(server: Http2Server, servic
     client = await RawClient.connect(server.address)
     for number in range(3000):
         client.call(2 * number + 1, "/t/Hang", b"")
-        client.send(frames.reset(2 * number + 1, frames.CANCEL))
-    client.send(frames.frame(frames.PING, 0, 0, bytes(8)))
-    while not (await client.until(frames.PING)).flags & frames.ACK:
+        client.send(frames.encode_rst_stream(2 * number + 1, frames.CANCEL))
+    client.send(frames.encode_frame(frames.PING, 0, 0, bytes(8)))
+    while not (await client.read_until(frames.PING)).flags & frames.ACK:
         pass
     (held,) = server.connections
-    assert held.tasks <= 2 * server.most_streams
-    await eventually(lambda: held.idle)
+    assert held.tasks <= 2 * server.max_streams
+    await eventually(lambda: held.is_idle)
     client.call(7001, "/t/Echo", b"after")
-    assert (await client.answer(7001))[0] == prefixed(b"after")
+    assert (await client.read_response(7001))[0] == add_grpc_prefix(b"after")
     client.close()
 
 
 @scene(run)
 async def test_unread_large_responses_are_bounded(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address, settings={frames.INITIAL_WINDOW_SIZE: 100})
-    calls = [2 * number + 1 for number in range(3 * connection.MAX_LONG_ANSWERS)]
+    calls = [2 * number + 1 for number in range(3 * connection.MAX_LARGE_RESPONSES)]
     for stream_id in calls:
         client.call(stream_id, "/t/Long", b"")
     client.call(99, "/t/Echo", b"short")
-    assert (await client.answer(99))[0] == prefixed(b"short")
-    assert 0 < service.produced <= connection.MAX_LONG_ANSWERS
-    client.send(frames.window_update(0, 1 << 30))
+    assert (await client.read_response(99))[0] == add_grpc_prefix(b"short")
+    assert 0 < service.produced <= connection.MAX_LARGE_RESPONSES
+    client.send(frames.encode_window_update(0, 1 << 30))
     for stream_id in calls:
-        client.send(frames.window_update(stream_id, 1 << 20))
+        client.send(frames.encode_window_update(stream_id, 1 << 20))
     await eventually(lambda: service.produced == len(calls))
     client.close()
 
@@ -373,12 +373,12 @@ async def test_unread_response_is_eventually_reset(
     client = await RawClient.connect(server.address)
     client.call(1, "/t/Big", b"100000")
     client.call(3, "/t/Produce", b"")
-    await client.until(frames.DATA, 1)
+    await client.read_until(frames.DATA, 1)
     (held,) = server.connections
-    monkeypatch.setattr(exchange, "UNREAD_S", 0.0)
+    monkeypatch.setattr(exchange, "UNREAD_TIMEOUT_S", 0.0)
     held.check_alive()  # something has left since the last time
     held.check_alive()
-    assert int.from_bytes((await client.until(frames.RST_STREAM)).payload, "big") == frames.INTERNAL_ERROR
+    assert int.from_bytes((await client.read_until(frames.RST_STREAM)).payload, "big") == frames.INTERNAL_ERROR
     assert list(held._streams) == [3]
     client.close()
 
@@ -386,12 +386,12 @@ async def test_unread_response_is_eventually_reset(
 @scene(run)
 async def test_too_many_calls_are_refused(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
-    for number in range(server.most_streams + 1):
+    for number in range(server.max_streams + 1):
         client.call(2 * number + 1, "/t/Hang", b"")
-    frame = await client.until(frames.RST_STREAM, 2 * server.most_streams + 1)
+    frame = await client.read_until(frames.RST_STREAM, 2 * server.max_streams + 1)
     assert int.from_bytes(frame.payload, "big") == frames.REFUSED_STREAM
     service.release.set()
-    assert (await client.answer(1))[0] == prefixed(b"released")
+    assert (await client.read_response(1))[0] == add_grpc_prefix(b"released")
     client.close()
 
 
@@ -400,7 +400,7 @@ async def test_a_lost_connection_cancels_its_calls(server: Http2Server, service:
     client = await RawClient.connect(server.address)
     client.call(1, "/t/Hang", b"")
     client.call(3, "/t/Echo", b"")
-    await client.answer(3)
+    await client.read_response(3)
     client.close()
     await eventually(lambda: service.cancelled == 1)
     await eventually(lambda: not server.connections)
@@ -410,83 +410,99 @@ async def test_a_lost_connection_cancels_its_calls(server: Http2Server, service:
 async def test_deadlines(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
     client.call(1, "/t/Hang", b"", ("grpc-timeout", "20m"))
-    assert (await client.answer(1))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
+    assert (await client.read_response(1))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
     assert service.cancelled == 1
     client.call(3, "/t/Hang", b"", ("grpc-timeout", "0n"))
-    assert (await client.answer(3))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
+    assert (await client.read_response(3))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
     client.close()
 
 
 @scene(run)
 async def test_ping_and_settings_are_answered(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
-    client.send(frames.frame(frames.PING, 0, 0, b"12345678"))
-    while not (frame := await client.until(frames.PING)).flags & frames.ACK:
+    client.send(frames.encode_frame(frames.PING, 0, 0, b"12345678"))
+    while not (frame := await client.read_until(frames.PING)).flags & frames.ACK:
         pass
     assert frame.payload == b"12345678"
-    client.send(frames.settings({frames.MAX_FRAME_SIZE: 1 << 20}))
-    while not (await client.until(frames.SETTINGS)).flags & frames.ACK:
+    client.send(frames.encode_settings({frames.MAX_FRAME_SIZE: 1 << 20}))
+    while not (await client.read_until(frames.SETTINGS)).flags & frames.ACK:
         pass
-    client.send(frames.frame(frames.PRIORITY, 0, 9, bytes(5)) + frames.frame(0xAB, 7, 5, b"unknown kinds"))
+    client.send(
+        frames.encode_frame(frames.PRIORITY, 0, 9, bytes(5)) + frames.encode_frame(0xAB, 7, 5, b"unknown kinds")
+    )
     client.call(11, "/t/Echo", b"on")
-    assert (await client.answer(11))[0] == prefixed(b"on")
+    assert (await client.read_response(11))[0] == add_grpc_prefix(b"on")
     client.close()
 
 
 def headers_frame(client: RawClient, stream_id: int, path: str = "/t/Hang") -> bytes:
-    return frames.frame(frames.HEADERS, frames.END_HEADERS, stream_id, client.head(path))
+    return frames.encode_frame(frames.HEADERS, frames.END_HEADERS, stream_id, client.encode_headers(path))
 
 
-BREACHES: dict[str, tuple[Callable[[RawClient], bytes], int]] = {
+PROTOCOL_VIOLATIONS: dict[str, tuple[Callable[[RawClient], bytes], int]] = {
     "an even stream": (lambda c: headers_frame(c, 2), frames.PROTOCOL_ERROR),
     "stream 0": (lambda c: headers_frame(c, 0), frames.STREAM_CLOSED),
     "a stream that goes back": (lambda c: headers_frame(c, 5) + headers_frame(c, 3), frames.STREAM_CLOSED),
     "two heads": (lambda c: headers_frame(c, 1) * 2, frames.PROTOCOL_ERROR),
-    "DATA on nothing": (lambda c: frames.frame(frames.DATA, 0, 1, b"x"), frames.PROTOCOL_ERROR),
+    "DATA on nothing": (lambda c: frames.encode_frame(frames.DATA, 0, 1, b"x"), frames.PROTOCOL_ERROR),
     "DATA after the end": (
-        lambda c: headers_frame(c, 1) + frames.frame(frames.DATA, 1, 1, prefixed(b"")) * 2,
+        lambda c: headers_frame(c, 1) + frames.encode_frame(frames.DATA, 1, 1, add_grpc_prefix(b"")) * 2,
         frames.STREAM_CLOSED,
     ),
     "padding": (
-        lambda c: headers_frame(c, 1) + frames.frame(frames.DATA, frames.PADDED, 1, b"\x09abc"),
+        lambda c: headers_frame(c, 1) + frames.encode_frame(frames.DATA, frames.PADDED, 1, b"\x09abc"),
         frames.PROTOCOL_ERROR,
     ),
     "HPACK": (
-        lambda c: frames.frame(frames.HEADERS, frames.END_HEADERS, 1, b"\xff\xff\xff"),
+        lambda c: frames.encode_frame(frames.HEADERS, frames.END_HEADERS, 1, b"\xff\xff\xff"),
         frames.COMPRESSION_ERROR,
     ),
     "a head interrupted": (
-        lambda c: frames.frame(frames.HEADERS, 0, 1, c.head("/t/Echo")) + frames.frame(frames.PING, 0, 0, bytes(8)),
+        lambda c: (
+            frames.encode_frame(frames.HEADERS, 0, 1, c.encode_headers("/t/Echo"))
+            + frames.encode_frame(frames.PING, 0, 0, bytes(8))
+        ),
         frames.PROTOCOL_ERROR,
     ),
     "a head without end": (
-        lambda c: frames.frame(frames.HEADERS, 0, 1) + frames.frame(frames.CONTINUATION, 0, 1, b"\0") * 80,
+        lambda c: (
+            frames.encode_frame(frames.HEADERS, 0, 1) + frames.encode_frame(frames.CONTINUATION, 0, 1, b"\0") * 80
+        ),
         frames.ENHANCE_YOUR_CALM,
     ),
     "a huge head": (
-        lambda c: frames.frame(
-            frames.HEADERS, frames.END_HEADERS, 1, c.head("/t/Echo", *((f"k{n}", "v" * 1000) for n in range(99)))
+        lambda c: frames.encode_frame(
+            frames.HEADERS,
+            frames.END_HEADERS,
+            1,
+            c.encode_headers("/t/Echo", *((f"k{n}", "v" * 1000) for n in range(99))),
         ),
         frames.ENHANCE_YOUR_CALM,
     ),
     "a huge frame": (lambda c: b"\xff\xff\xff" + bytes(6), frames.FRAME_SIZE_ERROR),
-    "a window by nothing": (lambda c: frames.window_update(0, 0), frames.PROTOCOL_ERROR),
-    "a window too wide": (lambda c: frames.window_update(0, frames.MAX_WINDOW_BYTES), frames.FLOW_CONTROL_ERROR),
-    "PING of a wrong size": (lambda c: frames.frame(frames.PING, 0, 0, b"x"), frames.FRAME_SIZE_ERROR),
-    "SETTINGS of a wrong size": (lambda c: frames.frame(frames.SETTINGS, 0, 0, b"x"), frames.FRAME_SIZE_ERROR),
-    "small frames wanted": (lambda c: frames.settings({frames.MAX_FRAME_SIZE: 1}), frames.PROTOCOL_ERROR),
-    "a push": (lambda c: frames.frame(frames.PUSH_PROMISE, 0, 1, bytes(4)), frames.PROTOCOL_ERROR),
-    "a reset of nothing": (lambda c: frames.reset(99, frames.CANCEL), frames.PROTOCOL_ERROR),
-    "a CONTINUATION of nothing": (lambda c: frames.frame(frames.CONTINUATION, 4, 1, b""), frames.PROTOCOL_ERROR),
+    "a window by nothing": (lambda c: frames.encode_window_update(0, 0), frames.PROTOCOL_ERROR),
+    "a window too wide": (
+        lambda c: frames.encode_window_update(0, frames.MAX_WINDOW_BYTES),
+        frames.FLOW_CONTROL_ERROR,
+    ),
+    "PING of a wrong size": (lambda c: frames.encode_frame(frames.PING, 0, 0, b"x"), frames.FRAME_SIZE_ERROR),
+    "SETTINGS of a wrong size": (lambda c: frames.encode_frame(frames.SETTINGS, 0, 0, b"x"), frames.FRAME_SIZE_ERROR),
+    "small frames wanted": (lambda c: frames.encode_settings({frames.MAX_FRAME_SIZE: 1}), frames.PROTOCOL_ERROR),
+    "a push": (lambda c: frames.encode_frame(frames.PUSH_PROMISE, 0, 1, bytes(4)), frames.PROTOCOL_ERROR),
+    "a reset of nothing": (lambda c: frames.encode_rst_stream(99, frames.CANCEL), frames.PROTOCOL_ERROR),
+    "a CONTINUATION of nothing": (
+        lambda c: frames.encode_frame(frames.CONTINUATION, 4, 1, b""),
+        frames.PROTOCOL_ERROR,
+    ),
 }
 
 
-@pytest.mark.parametrize("name", BREACHES)
+@pytest.mark.parametrize("name", PROTOCOL_VIOLATIONS)
 @scene(run)
 async def test_protocol_error_closes_the_connection_with_its_code(
     server: Http2Server, service: Service, *, name: str
 ) -> None:
-    make, code = BREACHES[name]
+    make, code = PROTOCOL_VIOLATIONS[name]
     client = await RawClient.connect(server.address)
     client.send(make(client))
     assert (await client.goaway())[0] == code
@@ -498,7 +514,7 @@ async def test_protocol_error_closes_the_connection_with_its_code(
 async def test_exceeding_the_window_is_a_flow_control_error(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
     client.open(1, "/t/Take")
-    piece = frames.frame(frames.DATA, 0, 1, prefixed(b"w" * 16_379))
+    piece = frames.encode_frame(frames.DATA, 0, 1, add_grpc_prefix(b"w" * 16_379))
     client.send(piece * 100)
     assert (await client.goaway())[0] == frames.FLOW_CONTROL_ERROR
     client.close()
@@ -508,15 +524,15 @@ async def test_exceeding_the_window_is_a_flow_control_error(server: Http2Server,
 async def test_connection_without_a_preface_is_closed(
     server: Http2Server, service: Service, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client = await RawClient.silent(server.address)
+    client = await RawClient.connect_without_preface(server.address)
     client.send(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")
-    assert await client.ended()
-    monkeypatch.setattr(connection, "PREFACE_S", 0.0)
-    mute = await RawClient.silent(server.address)
+    assert await client.wait_for_close()
+    monkeypatch.setattr(connection, "PREFACE_TIMEOUT_S", 0.0)
+    mute = await RawClient.connect_without_preface(server.address)
     await eventually(lambda: bool(server.connections))
     for held in list(server.connections):
         held.check_alive()
-    assert await mute.ended()
+    assert await mute.wait_for_close()
 
 
 @scene(run)
@@ -525,23 +541,23 @@ async def test_a_silent_client_is_pinged_and_dropped(
 ) -> None:
     client = await RawClient.connect(server.address)
     client.call(1, "/t/Echo", b"")
-    await client.answer(1)
+    await client.read_response(1)
     (held,) = server.connections
-    monkeypatch.setattr(connection, "SILENT_S", 0.0)
+    monkeypatch.setattr(connection, "PING_AFTER_IDLE_S", 0.0)
     held.check_alive()
-    frame = await client.until(frames.PING)
-    client.send(frames.frame(frames.PING, frames.ACK, 0, frame.payload))
+    frame = await client.read_until(frames.PING)
+    client.send(frames.encode_frame(frames.PING, frames.ACK, 0, frame.payload))
     client.call(3, "/t/Echo", b"")
-    await client.answer(3)
+    await client.read_response(3)
     held.check_alive()
-    await client.until(frames.PING)
-    monkeypatch.setattr(connection, "PONG_S", 0.0)
+    await client.read_until(frames.PING)
+    monkeypatch.setattr(connection, "PING_TIMEOUT_S", 0.0)
     await asyncio.sleep(0.01)
     held.check_alive()
-    assert await client.ended()
+    assert await client.wait_for_close()
 
 
-@scene(real_time, within_s=2 * PATIENCE_S)
+@scene(real_time, within_s=2 * TIMEOUT_S)
 async def test_stopping_refuses_new_calls_and_lets_running_ones_end() -> None:
     service = Service()
     server = Http2Server(service.methods())
@@ -549,17 +565,17 @@ async def test_stopping_refuses_new_calls_and_lets_running_ones_end() -> None:
     client = await RawClient.connect(server.address)
     client.call(1, "/t/Hang", b"")
     client.call(3, "/t/Echo", b"")
-    await client.answer(3)
+    await client.read_response(3)
     stopping = asyncio.ensure_future(server.stop(20))
-    frame = await client.until(frames.GOAWAY)
+    frame = await client.read_until(frames.GOAWAY)
     assert int.from_bytes(frame.payload[:4], "big") == 3
     client.call(5, "/t/Echo", b"")
-    frame = await client.until(frames.RST_STREAM, 5)
+    frame = await client.read_until(frames.RST_STREAM, 5)
     assert int.from_bytes(frame.payload, "big") == frames.REFUSED_STREAM
     service.release.set()
-    assert (await client.answer(1))[0] == prefixed(b"released")
+    assert (await client.read_response(1))[0] == add_grpc_prefix(b"released")
     await stopping
-    assert await client.ended()
+    assert await client.wait_for_close()
 
 
 @scene(real_time)
@@ -600,9 +616,9 @@ async def test_no_input_hangs_or_breaks_the_server(
 ) -> None:
     client = await RawClient.connect(server.address)
     data = b"".join(
-        frames.frame(frames.HEADERS, frames.END_HEADERS, stream, client.head(content.decode()))
+        frames.encode_frame(frames.HEADERS, frames.END_HEADERS, stream, client.encode_headers(content.decode()))
         if kind < 0
-        else frames.frame(kind, flags, stream, content)
+        else frames.encode_frame(kind, flags, stream, content)
         for kind, flags, stream, content in parts
     )
     for at in range(0, len(data), piece):
@@ -618,10 +634,10 @@ async def test_no_input_hangs_or_breaks_the_server(
         max_size=5,
     ),
     st.integers(0, 16),
-    st.text(ANY, max_size=300),
+    st.text(ANY_CHARACTER, max_size=300),
 )
 def test_trailers_are_hpack(metadata: dict[str, str], code: int, message: str) -> None:
-    fields = dict(hpack.Decoder().decode(headers.trailers(code, message, metadata)))
+    fields = dict(hpack.Decoder().decode(headers.encode_trailers(code, message, metadata)))
     assert fields.pop("grpc-status") == str(code)
     text = fields.pop("grpc-message", "")
     assert unquote(text) == message
@@ -632,38 +648,38 @@ def test_trailers_are_hpack(metadata: dict[str, str], code: int, message: str) -
 async def test_concurrent_large_requests_are_bounded_and_time_out(
     server: Http2Server, service: Service, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(connection, "MAX_LONG", 2)
+    monkeypatch.setattr(connection, "MAX_LARGE_REQUESTS", 2)
     client = await RawClient.connect(server.address)
-    long = prefixed(b"1".rjust(100_000))
+    long = add_grpc_prefix(b"1".rjust(100_000))
     for stream_id in (1, 3, 5, 7):
         client.open(stream_id, "/t/Big")
         client.data(stream_id, long[:100], end=False)
     for stream_id in (1, 3):
-        assert (await client.until(frames.WINDOW_UPDATE, stream_id)).payload
+        assert (await client.read_until(frames.WINDOW_UPDATE, stream_id)).payload
     client.call(9, "/t/Echo", b"short")
-    assert (await client.answer(9))[0] == prefixed(b"short")
+    assert (await client.read_response(9))[0] == add_grpc_prefix(b"short")
     client.open(11, "/t/Each")
     client.data(11, long[:100], end=False)
     client.data(1, long[100:])
     # One is answered, and the next that waits may go on; the last may not, whatever it says.
-    assert (await client.until(frames.WINDOW_UPDATE, 5)).payload
+    assert (await client.read_until(frames.WINDOW_UPDATE, 5)).payload
     (served,) = server.connections
-    monkeypatch.setattr(stream, "MESSAGE_S", 0.0)
+    monkeypatch.setattr(stream, "FIRST_MESSAGE_TIMEOUT_S", 0.0)
     served.check_alive()
     served.check_alive()
     for stream_id in (3, 5):
-        assert (await client.answer(stream_id))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
+        assert (await client.read_response(stream_id))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
     client.data(7, long[100:])
-    assert (await client.answer(7))[0] == prefixed(b"x")
+    assert (await client.read_response(7))[0] == add_grpc_prefix(b"x")
     client.open(13, "/t/Each")
     client.data(13, long[:100], end=False)
     client.data(11, long[100:], end=False)
-    client.data(11, prefixed(b"second"))
-    client.send(frames.window_update(11, 1 << 20) + frames.window_update(0, 1 << 20))
-    assert (await client.answer(11))[0] == long + prefixed(b"second")
+    client.data(11, add_grpc_prefix(b"second"))
+    client.send(frames.encode_window_update(11, 1 << 20) + frames.encode_window_update(0, 1 << 20))
+    assert (await client.read_response(11))[0] == long + add_grpc_prefix(b"second")
     served.check_alive()
     served.check_alive()
-    assert (await client.answer(13))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
+    assert (await client.read_response(13))[1]["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
     client.close()
 
 
@@ -673,9 +689,9 @@ async def test_per_method_message_size_limit(server: Http2Server, service: Servi
     client = await RawClient.connect(server.address)
     for stream_id, path in ((1, "/t/Echo"), (3, "/t/Each")):
         client.open(stream_id, path)
-        client.data(stream_id, prefixed(b"123456")[:6], end=False)
-        assert (await client.answer(stream_id))[1]["grpc-status"] == str(int(Code.RESOURCE_EXHAUSTED))
+        client.data(stream_id, add_grpc_prefix(b"123456")[:6], end=False)
+        assert (await client.read_response(stream_id))[1]["grpc-status"] == str(int(Code.RESOURCE_EXHAUSTED))
     client.call(5, "/t/Echo", b"12345")
-    assert (await client.answer(5))[0] == prefixed(b"12345")
+    assert (await client.read_response(5))[0] == add_grpc_prefix(b"12345")
     server.methods = replace(server.methods, largest={})
     client.close()

@@ -12,7 +12,7 @@ from argosy.wire.http2.network import Http2Network
 from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import Call, Channel, Code, Metadata, Methods, Responder, RpcError
 from tests.scene import scene
-from tests.unit.argosy.wire.http2_client import PATIENCE_S, RawClient
+from tests.unit.argosy.wire.http2_client import TIMEOUT_S, RawClient
 
 CALL = "/t/Call"
 
@@ -53,13 +53,13 @@ def run(body: Body) -> None:
         channel = Http2Network().dial(server.address)
         try:
             await body(server, service, channel)
-            assert await channel.unary(CALL, b"now", timeout_s=PATIENCE_S) == b"direct"
+            assert await channel.unary(CALL, b"now", timeout_s=TIMEOUT_S) == b"direct"
             assert not any(connection.tasks for connection in server.connections)
         finally:
             await channel.close()
             await server.stop(0)
 
-    asyncio.run(asyncio.wait_for(main(), 3 * PATIENCE_S))
+    asyncio.run(asyncio.wait_for(main(), 3 * TIMEOUT_S))
 
 
 @scene(run)
@@ -83,7 +83,7 @@ async def test_a_deadline_ends_a_call_that_is_not_answered(
 ) -> None:
     client = await RawClient.connect(server.address)
     client.call(1, CALL, b"later", ("grpc-timeout", "50m"))
-    _, fields = await client.answer(1)
+    _, fields = await client.read_response(1)
     assert fields["grpc-status"] == str(int(Code.DEADLINE_EXCEEDED))
     service.waiting.pop().set_result(b"too late")
     client.close()
@@ -98,9 +98,9 @@ async def test_cancelled_call_counts_against_the_limit_until_it_completes(
         service.came.clear()
         client.call(1 + 2 * number, CALL, b"later")
         await service.came.wait()
-        client.send(frames.reset(1 + 2 * number, frames.NO_ERROR))
-    client.send(frames.frame(frames.PING, 0, 0, b"12345678"))
-    await client.until(frames.PING)
+        client.send(frames.encode_rst_stream(1 + 2 * number, frames.NO_ERROR))
+    client.send(frames.encode_frame(frames.PING, 0, 0, b"12345678"))
+    await client.read_until(frames.PING)
     assert max(connection.tasks for connection in server.connections) == 3
     for answer in service.waiting:
         answer.set_result(b"to nobody")

@@ -8,20 +8,25 @@ import pytest
 
 from argosy.client import EventType
 from argosy.host import RealClock
-from argosy.objects.durations import parse_go
+from argosy.objects.durations import parse_go_duration
 from argosy.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
-from tests.unit.control_plane.apiserver.audit_cases import EVERYTHING, LATENCY, Log, steady
-from tests.unit.control_plane.apiserver.policy_cases import binding, enforce, policy
-from tests.unit.control_plane.apiserver.webhook_cases import answer, configure, hook
+from tests.unit.control_plane.apiserver.audit_cases import (
+    LATENCY_PREFIX,
+    LOG_EVERYTHING_RULES,
+    AuditLog,
+    stable_annotations,
+)
+from tests.unit.control_plane.apiserver.policy_cases import binding, install_policies, policy
+from tests.unit.control_plane.apiserver.webhook_cases import admission_response, install_webhooks, make_webhook
 
 
 @pytest.fixture
 def log(tmp_path):
-    return Log(tmp_path)
+    return AuditLog(tmp_path)
 
 
-async def by_rest(api, http):
+async def send_rest_requests(api, http):
     """Send one REST request per verb for a single ConfigMap."""
     await http.call("POST", CONFIG_MAPS, json=config_map(a="1"))
     await http.call("GET", f"{CONFIG_MAPS}/cm")
@@ -36,7 +41,7 @@ async def by_rest(api, http):
     await http.call("GET", f"{CONFIG_MAPS}/cm")
 
 
-async def by_grpc(api, http):
+async def send_grpc_requests(api, http):
     maps = api.configmaps
     await maps.create(config_map(a="1"))
     await maps.get("cm", namespace="default")
@@ -66,7 +71,7 @@ EXPECTED = [
 
 
 @pytest.mark.parametrize("level", ["Metadata", "Request", "RequestResponse"])
-@pytest.mark.parametrize("requests", [by_rest, by_grpc])
+@pytest.mark.parametrize("requests", [send_rest_requests, send_grpc_requests])
 def test_each_verb_is_audited_at_the_policy_level(with_rest, log, requests, level):
     rule = {"level": level, "users": ["kubernetes-admin"], "resources": [{"group": "", "resources": ["configmaps"]}]}
     with_rest(requests, **log.options(rule))
@@ -169,7 +174,7 @@ def test_event_records_user_source_and_impersonation(with_rest, log):
         async with http.open("GET", "/api/v1/namespaces?watch=1", headers={"Audit-Id": "watching"}) as response:
             assert response.headers["Audit-Id"] == "watching"
 
-    with_rest(body, **log.options(*EVERYTHING))
+    with_rest(body, **log.options(*LOG_EVERYTHING_RULES))
     event = log.only(auditID="mine")
     assert event["user"] == {
         "username": "kubernetes-admin",
@@ -179,7 +184,7 @@ def test_event_records_user_source_and_impersonation(with_rest, log):
     assert event["impersonatedUser"] == jane
     assert event["sourceIPs"] == ["192.0.2.7", "2001:db8::1", "192.0.2.8", "127.0.0.1"]
     assert event["userAgent"] == "a" * 1024 + "...TRUNCATED"
-    assert steady(event) == {"authorization.k8s.io/decision": "forbid", "authorization.k8s.io/reason": ""}
+    assert stable_annotations(event) == {"authorization.k8s.io/decision": "forbid", "authorization.k8s.io/reason": ""}
     assert event["responseStatus"]["reason"] == event["responseObject"]["reason"] == "Forbidden"
     assert "impersonatedUser" not in log.only(auditID="mine", stage="RequestReceived")
 
@@ -237,7 +242,7 @@ def test_malformed_client_input_cannot_corrupt_the_log(with_rest, log):
         )
         assert response.status == 201
 
-    with_rest(body, **log.options(*EVERYTHING))
+    with_rest(body, **log.options(*LOG_EVERYTHING_RULES))
     assert log.events(requestURI="/apis/a/b/c/d/e/f/g/h")
     assert any("�" in event.get("userAgent", "") for event in log.events())
     bad, good = (event["requestObject"] for event in log.events(verb="patch"))
@@ -248,7 +253,7 @@ def test_malformed_client_input_cannot_corrupt_the_log(with_rest, log):
 def test_admission_annotations_are_audited(hooked, log):
     def answering(heard):
         patch = [{"op": "add", "path": "/data/b", "value": "2"}] if heard.path.startswith("/mutate") else None
-        return answer(heard, patch=patch, auditAnnotations={"seen": "yes", "no/good": "x"})
+        return admission_response(heard, patch=patch, auditAnnotations={"seen": "yes", "no/good": "x"})
 
     async def body(api, server):
         written = policy(
@@ -259,14 +264,14 @@ def test_admission_annotations_are_audited(hooked, log):
                 {"key": "none", "valueExpression": "null"},
             ],
         )
-        await enforce(api, written, binding(actions=["Audit"]))
-        await configure(api, "Mutating", hook(server, "m.example.org", "/mutate"))
-        await configure(api, "Validating", hook(server, "v.example.org", "/validate"))
+        await install_policies(api, written, binding(actions=["Audit"]))
+        await install_webhooks(api, "Mutating", make_webhook(server, "m.example.org", "/mutate"))
+        await install_webhooks(api, "Validating", make_webhook(server, "v.example.org", "/validate"))
         assert (await api.configmaps.create(config_map(a="1")))["data"] == {"a": "1", "b": "2"}
 
     rule = {"level": "Request", "resources": [{"resources": ["configmaps"]}]}
     hooked(body, answering, **log.options(rule))
-    said = steady(log.only())
+    said = stable_annotations(log.only())
     failure = '[{"message":"wants x","policy":"p","binding":"b","expressionIndex":1,"validationActions":["Audit"]}]'
     hooks = '{"configuration":"hooks","webhook":"m.example.org",'
     patch = '"patch":[{"op":"add","path":"/data/b","value":"2"}],"patchType":"JSONPatch"}'
@@ -282,7 +287,7 @@ def test_admission_annotations_are_audited(hooked, log):
     }
 
 
-class StillClock(RealClock):
+class FrozenClock(RealClock):
     """A clock whose monotonic time advances only when the test sets it."""
 
     now_s = 0.0
@@ -292,33 +297,41 @@ class StillClock(RealClock):
 
 
 def test_request_slower_than_500_ms_gets_latency_annotations(hooked, log):
-    clock = StillClock()
+    clock = FrozenClock()
 
     def answering(heard):
         clock.now_s += float(heard.json["request"]["object"]["data"]["takes"])
-        return answer(heard)
+        return admission_response(heard)
 
     async def body(api, server):
-        await configure(api, "Mutating", hook(server, "a.example.org"), hook(server, "b.example.org"))
-        await configure(api, "Validating", hook(server))
+        await install_webhooks(
+            api, "Mutating", make_webhook(server, "a.example.org"), make_webhook(server, "b.example.org")
+        )
+        await install_webhooks(api, "Validating", make_webhook(server))
         await api.configmaps.create(config_map("quick", takes="0.125"))
         await api.configmaps.create(config_map("slow", takes="0.625"))
 
     rule = {"level": "Metadata", "resources": [{"resources": ["configmaps"]}]}
     hooked(body, answering, clock=clock, **log.options(rule))
     quick, slow = (
-        {key.removeprefix(LATENCY): value for key, value in event["annotations"].items() if LATENCY in key}
+        {
+            key.removeprefix(LATENCY_PREFIX): value
+            for key, value in event["annotations"].items()
+            if LATENCY_PREFIX in key
+        }
         for event in log.events()
     )
     assert quick == {}
-    assert parse_go(slow.pop("etcd")) > 0
+    assert parse_go_duration(slow.pop("etcd")) > 0
     assert slow == {"mutating-webhook": "1.25s", "validating-webhook": "625ms", "total": "1.875s"}
 
 
 def test_webhook_that_fails_open_adds_an_audit_annotation(hooked, log):
     async def body(api, server):
         for kind in ("Mutating", "Validating"):
-            await configure(api, kind, hook(server, f"{kind.lower()}.example.org", failurePolicy="Ignore"))
+            await install_webhooks(
+                api, kind, make_webhook(server, f"{kind.lower()}.example.org", failurePolicy="Ignore")
+            )
         await api.configmaps.create(config_map(a="1"))
 
     rule = {"level": "Metadata", "resources": [{"resources": ["configmaps"]}]}
@@ -353,7 +366,7 @@ def test_event_records_the_authorization_reason(with_api, log):
         ]
         written = {"apiVersion": f"{rbac}/v1", "kind": "RoleBinding", "metadata": metadata, "roleRef": reference}
         await api.client().resource(rbac, "v1", "rolebindings").create({**written, "subjects": subjects})
-        await api.server.parts.feeder.consistent()
+        await api.server.parts.feeder.wait_until_consistent()
         for who in (("jane", "people"), ("system:serviceaccount:kube-system:robot", "others")):
             await api.client(*who).resource("", "v1", "configmaps").list(namespace="default")
 

@@ -11,56 +11,62 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.flow import control as flow_control
-from argosy.control_plane.apiserver.access.flow.control import PATIENCE_S, FlowControl
-from argosy.control_plane.apiserver.access.flow.flow_schemas import matches
-from argosy.control_plane.apiserver.access.flow.priority_level import Flow, deal
-from argosy.control_plane.apiserver.access.metrics import Metrics
+from argosy.control_plane.apiserver.access.flow.control import MAX_QUEUE_WAIT_S, FlowControl
+from argosy.control_plane.apiserver.access.flow.flow_schemas import schema_matches
+from argosy.control_plane.apiserver.access.flow.priority_level import Flow, shuffle_shard
+from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.kinds.flowcontrol import flow_defaults
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.sim import virtual
-from tests.unit.characters import ANY
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.characters import ANY_CHARACTER
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 
 MASTER = User("admin", ("system:masters", "system:authenticated"))
 NODE = User("system:node:n1", ("system:nodes", "system:authenticated"))
-SOMEBODY = User("jane", ("system:authenticated",))
+ORDINARY_USER = User("jane", ("system:authenticated",))
 ACCOUNT = User("system:serviceaccount:apps:web", ("system:serviceaccounts", "system:authenticated"))
 PODS = {"resource": "pods", "namespace": "apps"}
 
 
-class NoObjects:
+class EmptyResources:
     """A resource registry without the flow control kinds, so that the built-in defaults apply."""
 
     def storage_resource(self, group: str, plural: str) -> None:
         return None
 
 
-def control(seats: int = 600) -> FlowControl:
-    return FlowControl(cast(Resources, NoObjects()), seats)
+def make_flow_control(seats: int = 600) -> FlowControl:
+    return FlowControl(cast(ResourceRegistry, EmptyResources()), seats)
 
 
 @pytest.mark.parametrize(
     ("action", "schema", "level"),
     [
-        (Action(MASTER, "delete", **PODS), "exempt", "exempt"),
-        (Action(SOMEBODY, "get", path="/readyz"), "probes", "exempt"),
-        (Action(NODE, "update", "coordination.k8s.io", "leases", namespace="x"), "system-node-high", "node-high"),
-        (Action(NODE, "patch", "", "nodes", "status"), "system-node-high", "node-high"),
-        (Action(NODE, "get", **PODS), "system-nodes", "system"),
-        (Action(User("system:kube-scheduler"), "list", "", "pods"), "kube-scheduler", "workload-high"),
-        (Action(ACCOUNT, "list", "", "pods"), "service-accounts", "workload-low"),
-        (Action(SOMEBODY, "get", path="/version"), "global-default", "global-default"),
-        (Action(User("nobody at all"), "list", "", "pods"), "catch-all", "catch-all"),
+        (AuthzAttributes(MASTER, "delete", **PODS), "exempt", "exempt"),
+        (AuthzAttributes(ORDINARY_USER, "get", path="/readyz"), "probes", "exempt"),
+        (
+            AuthzAttributes(NODE, "update", "coordination.k8s.io", "leases", namespace="x"),
+            "system-node-high",
+            "node-high",
+        ),
+        (AuthzAttributes(NODE, "patch", "", "nodes", "status"), "system-node-high", "node-high"),
+        (AuthzAttributes(NODE, "get", **PODS), "system-nodes", "system"),
+        (AuthzAttributes(User("system:kube-scheduler"), "list", "", "pods"), "kube-scheduler", "workload-high"),
+        (AuthzAttributes(ACCOUNT, "list", "", "pods"), "service-accounts", "workload-low"),
+        (AuthzAttributes(ORDINARY_USER, "get", path="/version"), "global-default", "global-default"),
+        (AuthzAttributes(User("nobody at all"), "list", "", "pods"), "catch-all", "catch-all"),
     ],
 )
-def test_requests_map_to_upstream_flow_schemas_and_priority_levels(action: Action, schema: str, level: str) -> None:
-    flow = control().flow(action)
+def test_requests_map_to_upstream_flow_schemas_and_priority_levels(
+    action: AuthzAttributes, schema: str, level: str
+) -> None:
+    flow = make_flow_control().classify(action)
     assert (flow.schema.name, flow.level.name) == (schema, level)
 
 
@@ -77,75 +83,87 @@ WEB = {"kind": "ServiceAccount", "serviceAccount": {"namespace": "apps", "name":
 @pytest.mark.parametrize(
     ("spec", "action", "expected"),
     [
-        (rules(JANE, resources=["pods"], namespaces=["apps"]), Action(SOMEBODY, "get", **PODS), True),
-        (rules(JANE, resources=["pods"], namespaces=["other"]), Action(SOMEBODY, "get", **PODS), False),
-        (rules(JANE, resources=["pods"], clusterScope=True), Action(SOMEBODY, "list", "", "pods"), True),
-        (rules(JANE, resources=["pods"], namespaces=["*"]), Action(SOMEBODY, "list", "", "pods"), False),
-        (rules(JANE, resources=["pods"], namespaces=["*"]), Action(SOMEBODY, "get", "", "pods", "log", "x"), False),
+        (rules(JANE, resources=["pods"], namespaces=["apps"]), AuthzAttributes(ORDINARY_USER, "get", **PODS), True),
+        (rules(JANE, resources=["pods"], namespaces=["other"]), AuthzAttributes(ORDINARY_USER, "get", **PODS), False),
         (
-            rules(JANE, resources=["pods/log"], namespaces=["*"]),
-            Action(SOMEBODY, "get", "", "pods", "log", "x"),
+            rules(JANE, resources=["pods"], clusterScope=True),
+            AuthzAttributes(ORDINARY_USER, "list", "", "pods"),
             True,
         ),
-        (rules(ALL_OF_APPS, resources=["*"], namespaces=["*"]), Action(ACCOUNT, "get", **PODS), True),
-        (rules(WEB, resources=["*"], namespaces=["*"]), Action(ACCOUNT, "get", **PODS), True),
-        (rules(WEB, resources=["*"], namespaces=["*"]), Action(SOMEBODY, "get", **PODS), False),
-        (rules(JANE, nonResourceURLs=["/debug/*"]), Action(SOMEBODY, "get", path="/debug/flags"), True),
-        (rules(JANE, nonResourceURLs=["/debug"]), Action(SOMEBODY, "get", path="/debugging"), False),
-        (rules(JANE, nonResourceURLs=["*"]), Action(SOMEBODY, "get", **PODS), False),
+        (
+            rules(JANE, resources=["pods"], namespaces=["*"]),
+            AuthzAttributes(ORDINARY_USER, "list", "", "pods"),
+            False,
+        ),
+        (
+            rules(JANE, resources=["pods"], namespaces=["*"]),
+            AuthzAttributes(ORDINARY_USER, "get", "", "pods", "log", "x"),
+            False,
+        ),
+        (
+            rules(JANE, resources=["pods/log"], namespaces=["*"]),
+            AuthzAttributes(ORDINARY_USER, "get", "", "pods", "log", "x"),
+            True,
+        ),
+        (rules(ALL_OF_APPS, resources=["*"], namespaces=["*"]), AuthzAttributes(ACCOUNT, "get", **PODS), True),
+        (rules(WEB, resources=["*"], namespaces=["*"]), AuthzAttributes(ACCOUNT, "get", **PODS), True),
+        (rules(WEB, resources=["*"], namespaces=["*"]), AuthzAttributes(ORDINARY_USER, "get", **PODS), False),
+        (rules(JANE, nonResourceURLs=["/debug/*"]), AuthzAttributes(ORDINARY_USER, "get", path="/debug/flags"), True),
+        (rules(JANE, nonResourceURLs=["/debug"]), AuthzAttributes(ORDINARY_USER, "get", path="/debugging"), False),
+        (rules(JANE, nonResourceURLs=["*"]), AuthzAttributes(ORDINARY_USER, "get", **PODS), False),
     ],
 )
-def test_rules_match_as_upstreams(spec: JsonObject, action: Action, expected: bool) -> None:
-    assert matches(spec, action) is expected
+def test_rules_match_as_upstreams(spec: JsonObject, action: AuthzAttributes, expected: bool) -> None:
+    assert schema_matches(spec, action) is expected
 
 
-@given(st.text(ANY), st.integers(1, 128), st.data())
+@given(st.text(ANY_CHARACTER), st.integers(1, 128), st.data())
 def test_shuffle_sharding_deals_distinct_queues_deterministically(
     flow: str, queues: int, data: st.DataObject
 ) -> None:
-    hand = deal(flow, queues, size := data.draw(st.integers(1, min(queues, 8))))
+    hand = shuffle_shard(flow, queues, size := data.draw(st.integers(1, min(queues, 8))))
     assert len(set(hand)) == size
     assert all(0 <= number < queues for number in hand)
-    assert hand == deal(flow, queues, size)
+    assert hand == shuffle_shard(flow, queues, size)
 
 
-def play(scene: Callable[[FlowControl], Awaitable[None]], seats: int = 245) -> None:
+def run_with_flow_control(scene: Callable[[FlowControl], Awaitable[None]], seats: int = 245) -> None:
     """Run a test in virtual time. By default a share is one seat: global-default has 20 and may lend half."""
-    virtual.run(scene(control(seats)))
+    virtual.run(scene(make_flow_control(seats)))
 
 
-async def fill(flows: FlowControl, user: User) -> list[Flow]:
+async def fill_all_seats(flows: FlowControl, user: User) -> list[Flow]:
     """Start requests as `user` until the priority level has no free seat, and return their flows."""
-    flow, taken = flows.flow(Action(user, "list", "", "pods")), []
+    flow, taken = flows.classify(AuthzAttributes(user, "list", "", "pods")), []
     while flows._has_seat(flow.level):
-        await flows.enter(flow)
+        await flows.acquire_seat(flow)
         taken.append(flow)
     return taken
 
 
-@scene(play)
+@scene(run_with_flow_control)
 async def test_priority_level_borrows_only_the_lendable_seats_of_others(flows: FlowControl) -> None:
-    taken = await fill(flows, SOMEBODY)
+    taken = await fill_all_seats(flows, ORDINARY_USER)
     lent = sum(level.lendable for level in flows.levels.values() if level.name != "global-default")
     assert len(taken) == 20 + lent
     for user, own in ((NODE, 30), (User("system:kube-scheduler"), 40)):
-        assert len(await fill(flows, user)) == own
+        assert len(await fill_all_seats(flows, user)) == own
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(1):
-            await flows.enter(taken[0])
+            await flows.acquire_seat(taken[0])
     async with asyncio.timeout(1):
-        await flows.enter(flows.flow(Action(MASTER, "list", "", "pods")))
+        await flows.acquire_seat(flows.classify(AuthzAttributes(MASTER, "list", "", "pods")))
 
 
-@scene(play)
+@scene(run_with_flow_control)
 async def test_seat_wait_histogram_has_a_15_second_bucket(flows: FlowControl) -> None:
-    taken = await fill(flows, SOMEBODY)
-    asyncio.get_running_loop().call_later(12, flows.leave, taken[0])
-    await flows.enter(taken[0])
-    await refused(flows.enter(taken[0]), 429)
-    await flows.enter(flows.flow(Action(MASTER, "list", "", "pods")))
+    taken = await fill_all_seats(flows, ORDINARY_USER)
+    asyncio.get_running_loop().call_later(12, flows.release_seat, taken[0])
+    await flows.acquire_seat(taken[0])
+    await assert_rejected(flows.acquire_seat(taken[0]), 429)
+    await flows.acquire_seat(flows.classify(AuthzAttributes(MASTER, "list", "", "pods")))
     name = "apiserver_flowcontrol_request_wait_duration_seconds"
-    lines = [line for line in Metrics(flows).text().decode().splitlines() if line.startswith(name)]
+    lines = [line for line in ApiServerMetrics(flows).render().decode().splitlines() if line.startswith(name)]
     labels = 'flow_schema="global-default",priority_level="global-default",execute='
     for bound, count in (("0", len(taken)), ("10", len(taken)), ("15", len(taken) + 1)):
         assert f'{name}_bucket{{{labels}"true",le="{bound}"}} {count}' in lines
@@ -153,74 +171,74 @@ async def test_seat_wait_histogram_has_a_15_second_bucket(flows: FlowControl) ->
     assert not [line for line in lines if "exempt" in line]
 
 
-@scene(play)
+@scene(run_with_flow_control)
 async def test_light_user_is_not_starved_by_a_heavy_user(flows: FlowControl) -> None:
-    taken, order = await fill(flows, SOMEBODY), []
+    taken, order = await fill_all_seats(flows, ORDINARY_USER), []
 
     async def ask(user: User) -> None:
-        flow = flows.flow(Action(user, "list", "", "pods"))
-        await flows.enter(flow)
+        flow = flows.classify(AuthzAttributes(user, "list", "", "pods"))
+        await flows.acquire_seat(flow)
         order.append(user.name)
         await asyncio.sleep(0.1)
-        flows.leave(flow)
+        flows.release_seat(flow)
 
-    quiet = User("quiet", SOMEBODY.groups)
+    quiet = User("quiet", ORDINARY_USER.groups)
     async with asyncio.TaskGroup() as group:
         for _ in range(100):
-            group.create_task(ask(SOMEBODY))
+            group.create_task(ask(ORDINARY_USER))
         await asyncio.sleep(0)
         group.create_task(ask(quiet))
         await asyncio.sleep(0)
-        flows.leave(taken.pop())
+        flows.release_seat(taken.pop())
     assert order.index("quiet") <= 7, "each of the loud one's six queues has a turn at most before"
 
 
-@scene(play)
+@scene(run_with_flow_control)
 async def test_large_requests_of_one_flow_do_not_take_all_seats_of_a_level(flows: FlowControl) -> None:
     """They would if each request could take ten seats, given a hand size of six queues."""
-    level = flows.flow(Action(SOMEBODY, "list", "", "pods")).level
+    level = flows.classify(AuthzAttributes(ORDINARY_USER, "list", "", "pods")).level
     level.borrowable = 0
     async with asyncio.timeout(1):
         for verb in ("list", "watch") * level.queues.hand_size:
-            await flows.enter(flows.flow(Action(SOMEBODY, verb, "", "pods")))
-        await flows.enter(flows.flow(Action(User("quiet", SOMEBODY.groups), "get", **PODS)))
+            await flows.acquire_seat(flows.classify(AuthzAttributes(ORDINARY_USER, verb, "", "pods")))
+        await flows.acquire_seat(flows.classify(AuthzAttributes(User("quiet", ORDINARY_USER.groups), "get", **PODS)))
     assert level.executing == 2 * level.queues.hand_size + 1 < level.seats
 
 
-@scene(play)
+@scene(run_with_flow_control)
 async def test_full_queue_or_wait_timeout_rejects_the_request(flows: FlowControl) -> None:
-    (flow, *_) = await fill(flows, SOMEBODY)
+    (flow, *_) = await fill_all_seats(flows, ORDINARY_USER)
     places = flow.level.queues.hand_size * flow.level.queues.max_length
     loop = asyncio.get_running_loop()
-    asking = [loop.create_task(flows.enter(flow)) for _ in range(places + 1)]
+    asking = [loop.create_task(flows.acquire_seat(flow)) for _ in range(places + 1)]
     began = loop.time()
     answers = await asyncio.gather(*asking, return_exceptions=True)
-    assert loop.time() - began == pytest.approx(PATIENCE_S)
+    assert loop.time() - began == pytest.approx(MAX_QUEUE_WAIT_S)
     assert all(isinstance(error, ApiError) and error.code == 429 for error in answers)
     assert flow.level.rejected == {("global-default", "queue-full"): 1, ("global-default", "time-out"): places}
     assert not flow.level.queues
     assert flow.schema.waiting == 0
-    nobody = flows.flow(Action(User("nobody at all"), "list", "", "pods"))
-    assert await fill(flows, User("nobody at all"))
+    nobody = flows.classify(AuthzAttributes(User("nobody at all"), "list", "", "pods"))
+    assert await fill_all_seats(flows, User("nobody at all"))
     with pytest.raises(ApiError):
-        await flows.enter(nobody)
+        await flows.acquire_seat(nobody)
 
 
 @pytest.mark.parametrize("seed", range(20))
-@scene(play, seats=25)
+@scene(run_with_flow_control, seats=25)
 async def test_every_seat_is_given_back(flows: FlowControl, *, seed: int) -> None:
     """Seats are released however requests time out or are cancelled, even while the configuration changes."""
     rng = random.Random(seed)
-    users = [SOMEBODY, NODE, ACCOUNT, MASTER, User("other", SOMEBODY.groups)]
+    users = [ORDINARY_USER, NODE, ACCOUNT, MASTER, User("other", ORDINARY_USER.groups)]
 
     async def ask() -> None:
-        flow = flows.flow(Action(rng.choice(users), rng.choice(["get", "list"]), **PODS))
+        flow = flows.classify(AuthzAttributes(rng.choice(users), rng.choice(["get", "list"]), **PODS))
         async with asyncio.timeout(rng.choice([0.001, 0.02, 30])):
-            await flows.enter(flow)
+            await flows.acquire_seat(flow)
             try:
                 await asyncio.sleep(rng.random() / 50)
             finally:
-                flows.leave(flow)
+                flows.release_seat(flow)
 
     tasks = []
     for _ in range(600):
@@ -230,7 +248,7 @@ async def test_every_seat_is_given_back(flows: FlowControl, *, seed: int) -> Non
         if rng.random() < 0.1:
             rng.choice(tasks).cancel()
         if rng.random() < 0.05:
-            flows.change()
+            flows.mark_config_changed()
     ends = await asyncio.gather(*tasks, return_exceptions=True)
     assert {type(end) for end in ends} <= {type(None), TimeoutError, asyncio.CancelledError}
     assert all(level.executing == 0 and not level.queues for level in flows.levels.values())
@@ -308,7 +326,7 @@ async def test_flow_schemas_and_priority_levels_take_effect(api, http) -> None:
 
 @scene("with_api", max_requests_inflight=0, max_mutating_requests_inflight=0)
 async def test_too_many_concurrent_requests_get_429_with_retry_after(api, *, monkeypatch):
-    monkeypatch.setattr(flow_control, "PATIENCE_S", 0.05)
-    error = await refused(api.client("alice").resource("", "v1", "pods").list(), 429)
+    monkeypatch.setattr(flow_control, "MAX_QUEUE_WAIT_S", 0.05)
+    error = await assert_rejected(api.client("alice").resource("", "v1", "pods").list(), 429)
     assert error.status["details"]["retryAfterSeconds"] == 1
     assert (await api.pods.list()).items == [], "the cluster's admins are not held back"

@@ -5,20 +5,20 @@ from datetime import UTC, datetime
 from types import SimpleNamespace
 
 from argosy.control_plane.apiserver.access.auth import x509
-from argosy.control_plane.apiserver.access.metrics import Metrics
+from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 from argosy.host import real_host
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
-from tests.unit.control_plane.apiserver.crd_cases import until
-from tests.unit.control_plane.apiserver.metric_cases import samples
+from tests.unit.control_plane.apiserver.crd_cases import wait_until
+from tests.unit.control_plane.apiserver.metric_cases import metric_samples
 
 
 def test_duration_histogram_buckets_are_cumulative():
-    metrics = Metrics(SimpleNamespace(levels={}, schemas=[]))
+    metrics = ApiServerMetrics(SimpleNamespace(levels={}, schemas=[]))
     for seconds in (0.001, 0.005, 0.006, 60.0, 61.0):
-        metrics.request("GET", 200, seconds)
-    lines = metrics.text().decode().splitlines()
+        metrics.observe_request("GET", 200, seconds)
+    lines = metrics.render().decode().splitlines()
     name = "apiserver_request_duration_seconds"
     for bound, count in (("0.005", 2.0), ("0.025", 3.0), ("10.0", 3.0), ("60.0", 4.0), ("+Inf", 5.0)):
         assert f'{name}_bucket{{le="{bound}",verb="GET"}} {count}' in lines
@@ -27,10 +27,10 @@ def test_duration_histogram_buckets_are_cumulative():
 
 
 def test_client_certificate_expiration_histogram():
-    metrics = Metrics(SimpleNamespace(levels={}, schemas=[]))
+    metrics = ApiServerMetrics(SimpleNamespace(levels={}, schemas=[]))
     for left_s in (-1, 1800, 1801, 40_000_000):
-        metrics.certificate(left_s)
-    lines = metrics.text().decode().splitlines()
+        metrics.observe_certificate_expiry(left_s)
+    lines = metrics.render().decode().splitlines()
     name = "apiserver_client_certificate_expiration_seconds"
     counts = [line.split('"')[1::2] + line.split()[-1:] for line in lines if line.startswith(f"{name}_bucket")]
     assert counts == [
@@ -42,11 +42,11 @@ def test_client_certificate_expiration_histogram():
 
 def test_client_certificate_expiry_is_parsed_for_rest_and_grpc():
     """REST and gRPC provide the expiry time in different formats."""
-    issued = Authority.create("test", real_host()).issue("someone", hosts=[], server=False)
-    user, ends_s = x509.PemUsers().user(issued.certificate)
+    issued = CertificateAuthority.create("test", real_host()).issue("someone", hosts=[], server=False)
+    user, ends_s = x509.CertificateUserCache().user_and_expiry(issued.certificate)
     assert user is not None and user.name == "someone"
     written = datetime.fromtimestamp(ends_s, tz=UTC).strftime("%b %d %H:%M:%S %Y GMT")
-    assert x509.ends_s(written) == ends_s > real_host().clock.now()
+    assert x509.parse_not_after(written) == ends_s > real_host().clock.now()
 
 
 def test_unavailable_apiservices_are_reported():
@@ -54,7 +54,7 @@ def test_unavailable_apiservices_are_reported():
         {"metadata": {"name": "v1.here"}, "status": {"conditions": [{"type": "Available", "status": "True"}]}},
         {"metadata": {"name": "v1.away"}, "status": {"conditions": [{"type": "Available", "status": "False"}]}},
     ]
-    lines = Metrics(SimpleNamespace(levels={}, schemas=[]), apis=lambda: apis).text().decode().splitlines()
+    lines = ApiServerMetrics(SimpleNamespace(levels={}, schemas=[]), apis=lambda: apis).render().decode().splitlines()
     assert 'aggregator_unavailable_apiservice{name="v1.here"} 0' in lines
     assert 'aggregator_unavailable_apiservice{name="v1.away"} 1' in lines
 
@@ -65,7 +65,7 @@ async def test_stored_objects_and_the_sizes_of_bodies_are_counted_by_resource(ap
     await http.call(
         "POST", "/api/v1/namespaces/default/secrets", data=body, headers={"Content-Type": "application/json"}
     )
-    await api.server.parts.feeder.consistent()
+    await api.server.parts.feeder.wait_until_consistent()
     _, text = await http.call("GET", "/metrics", headers={"Accept-Encoding": "identity"})
     values = dict(line.rsplit(" ", 1) for line in text.decode().splitlines())
     assert float(values['apiserver_storage_objects{resource="secrets"}']) == 1
@@ -78,7 +78,9 @@ async def test_stored_objects_and_the_sizes_of_bodies_are_counted_by_resource(ap
 @scene("with_rest")
 async def test_the_sizes_of_watch_events_add_up_to_what_was_sent(api, http):
     def counted(name):
-        return samples(api, f"apiserver_watch_events_{name}", "group", "version", "resource")["", "v1", "configmaps"]
+        return metric_samples(api, f"apiserver_watch_events_{name}", "group", "version", "resource")[
+            "", "v1", "configmaps"
+        ]
 
     await api.configmaps.create(config_map("small"))
     await api.configmaps.create(config_map("large", a="x" * 5000))
@@ -93,7 +95,7 @@ async def test_the_sizes_of_watch_events_add_up_to_what_was_sent(api, http):
 @scene("with_rest")
 async def test_filter_duration_histogram_has_buckets_up_to_30_seconds(api, http):
     await http.call("GET", CONFIG_MAPS)
-    found = samples(api, "apiserver_request_filter_duration_seconds_bucket", "filter", "le")
+    found = metric_samples(api, "apiserver_request_filter_duration_seconds_bucket", "filter", "le")
     for name in ("authentication", "authorization", "priorityandfairness"):
         assert [bound for each, bound in found if each == name][-4:] == ["10", "15", "30", "+Inf"]
         assert found[name, "+Inf"] == 1
@@ -101,10 +103,10 @@ async def test_filter_duration_histogram_has_buckets_up_to_30_seconds(api, http)
 
 @scene("with_api")
 async def test_etcd_progress_notifications_are_counted_as_bookmarks(api):
-    before = samples(api, "etcd_bookmark_total")[()]
+    before = metric_samples(api, "etcd_bookmark_total")[()]
     feeder = api.server.parts.feeder
     waiting = asyncio.create_task(feeder.wait_for(feeder.revision + 1000, 60.0))
     try:
-        await until(lambda: asyncio.sleep(0, samples(api, "etcd_bookmark_total")[()] > before))
+        await wait_until(lambda: asyncio.sleep(0, metric_samples(api, "etcd_bookmark_total")[()] > before))
     finally:
         waiting.cancel()

@@ -13,37 +13,39 @@ from pathlib import Path
 import pytest
 
 from argosy.control_plane.apiserver.server import ApiServer
-from argosy.recording import folder, follower, switch
-from argosy.recording.file import Line
+from argosy.recording import control_socket, follower, recording_dir
+from argosy.recording.file import RecordingLine
 from argosy.recording.history import History
-from argosy.recording.redaction import LEFT_OUT
+from argosy.recording.redaction import REDACTED
 from argosy.wire.rpc import Tls
 from tests.unit.control_plane.apiserver import crd_cases
-from tests.unit.control_plane.apiserver.api_cases import config_map, entitled, refused
-from tests.unit.control_plane.apiserver.conftest import Api, running
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, client_with_rules, config_map
+from tests.unit.control_plane.apiserver.conftest import RunningApiServer, run_api_server
 
 MAP = "configmaps/default/cm"
 
 
 @dataclass
-class Recorded:
-    api: Api
+class RecordingServer:
+    api: RunningApiServer
     path: Path
 
     async def start(self) -> None:
-        folder.begin(str(self.path), folder.Settings("test", self.api.host.clock.now()))
-        await self.call()
+        recording_dir.start_recording(
+            str(self.path), recording_dir.RecordingSettings("test", self.api.host.clock.now())
+        )
+        await self.sync_recorders()
 
-    async def call(self) -> None:
-        assert await asyncio.to_thread(switch.call_all, str(self.path))
+    async def sync_recorders(self) -> None:
+        assert await asyncio.to_thread(control_socket.notify_all_processes, str(self.path))
 
-    async def lines(self, type_: str = "", key: str = "") -> list[Line]:
-        await self.call()
-        found = follower.whole(str(self.path))
+    async def lines(self, type_: str = "", key: str = "") -> list[RecordingLine]:
+        await self.sync_recorders()
+        found = follower.read_merged_recording(str(self.path))
         return [line for line in found if type_ in ("", line["type"]) and line.get("key", "").startswith(key)]
 
     @contextlib.asynccontextmanager
-    async def second(self) -> AsyncIterator[Api]:
+    async def second_server(self) -> AsyncIterator[RunningApiServer]:
         """Run a second API server against the same etcd."""
         api, address = self.api, "10.77.2.2:6444"
         config = replace(api.server.config, listen_grpc=(address,), recording_part=f"{self.path}/two")
@@ -53,7 +55,7 @@ class Recorded:
         task = asyncio.create_task(server.run())
         await server.ready.wait()
         try:
-            yield Api(server, api.store, api.network, api.authority, api.host, address)
+            yield RunningApiServer(server, api.store, api.network, api.authority, api.host, address)
         finally:
             server.stop()
             await task
@@ -67,10 +69,10 @@ def recorded(tmp_path: Path) -> Run:
     """Run a test with recording in a directory whose path is too long for a Unix socket address."""
     path = tmp_path / ("long" * 30)
 
-    def run(body: Callable[[Recorded], Awaitable[None]], **options: object) -> None:
+    def run(body: Callable[[RecordingServer], Awaitable[None]], **options: object) -> None:
         async def whole() -> None:
-            async with running(tmp_path, recording_part=f"{path}/one", **options) as api:
-                await asyncio.wait_for(body(Recorded(api, path)), 60.0)
+            async with run_api_server(tmp_path, recording_part=f"{path}/one", **options) as api:
+                await asyncio.wait_for(body(RecordingServer(api, path)), 60.0)
 
         asyncio.run(whole())
 
@@ -78,11 +80,11 @@ def recorded(tmp_path: Path) -> Run:
 
 
 def test_changes_through_either_server_are_recorded_with_their_user(recorded: Run) -> None:
-    async def body(it: Recorded) -> None:
+    async def body(it: RecordingServer) -> None:
         rule = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}
-        await entitled(it.api, "jane", rule)
+        await client_with_rules(it.api, "jane", rule)
         await it.start()
-        async with it.second() as other:
+        async with it.second_server() as other:
             made = await it.api.configmaps.create(config_map(key="1"))
             janes = other.client("jane").resource("", "v1", "configmaps")
             await janes.patch("cm", {"data": {"key": "2"}}, namespace="default", field_manager="her-tool")
@@ -102,10 +104,10 @@ def test_changes_through_either_server_are_recorded_with_their_user(recorded: Ru
 
 
 def test_custom_resources_of_existing_and_new_crds_are_recorded(recorded: Run) -> None:
-    async def body(it: Recorded) -> None:
+    async def body(it: RecordingServer) -> None:
         await it.start()
-        await crd_cases.established(it.api, crd_cases.definition())
-        await crd_cases.cron_tabs(it.api).create(crd_cases.cron_tab())
+        await crd_cases.establish_crd(it.api, crd_cases.make_crd())
+        await crd_cases.cron_tab_client(it.api).create(crd_cases.cron_tab())
         key = f"crontabs.{crd_cases.GROUP}/default/a"
         assert [line["op"] for line in await it.lines("change", key)] == ["create"]
         assert {line["user"] for line in await it.lines("change", "customresourcedefinitions")} == {
@@ -119,11 +121,11 @@ def test_custom_resources_of_existing_and_new_crds_are_recorded(recorded: Run) -
 
 
 def test_rejected_requests_are_recorded(recorded: Run) -> None:
-    async def body(it: Recorded) -> None:
+    async def body(it: RecordingServer) -> None:
         await it.start()
-        await refused(it.api.client("jane").resource("", "v1", "secrets").list(namespace="default"))
-        await refused(it.api.configmaps.get("cm", namespace="default"), 404)
-        await refused(it.api.configmaps.create(config_map("No Name")), 422)
+        await assert_rejected(it.api.client("jane").resource("", "v1", "secrets").list(namespace="default"))
+        await assert_rejected(it.api.configmaps.get("cm", namespace="default"), 404)
+        await assert_rejected(it.api.configmaps.create(config_map("No Name")), 422)
         (forbidden,), (invalid,) = await it.lines("refusal", "secrets"), await it.lines("refusal", "configmaps")
         assert (forbidden["user"], forbidden["verb"], forbidden["key"]) == ("jane", "list", "secrets/default/")
         assert 'User "jane" cannot list resource "secrets"' in forbidden["message"]
@@ -145,15 +147,15 @@ def test_no_secret_reaches_the_disk(recorded: Run, tmp_path: Path, is_sealed: bo
         metadata = {"name": name, "namespace": "default", "annotations": applied}
         return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"k": password}, **rest}
 
-    async def body(it: Recorded) -> None:
+    async def body(it: RecordingServer) -> None:
         secrets = it.api.client().resource("", "v1", "secrets")
         await secrets.create(secret("before"))
         await it.start()
         await secrets.create(secret("after"))
-        await refused(secrets.create(secret("refused", type="kubernetes.io/tls")), 422)
+        await assert_rejected(secrets.create(secret("refused", type="kubernetes.io/tls")), 422)
         history = History(await it.lines())
-        assert [obj["data"] for obj in history.objects(history.end_s, "secrets").values()] == [{"k": LEFT_OUT}] * 2
-        assert [line["message"] for line in await it.lines("refusal", "secrets")] == [LEFT_OUT]
+        assert [obj["data"] for obj in history.objects_at(history.end_s, "secrets").values()] == [{"k": REDACTED}] * 2
+        assert [line["message"] for line in await it.lines("refusal", "secrets")] == [REDACTED]
         for path in it.path.glob("*.json*"):
             assert path.stat().st_mode & 0o777 == 0o600
             assert password.encode() not in path.read_bytes()
@@ -163,14 +165,16 @@ def test_no_secret_reaches_the_disk(recorded: Run, tmp_path: Path, is_sealed: bo
 
 
 def test_request_hooks_are_installed_only_while_recording(recorded: Run) -> None:
-    async def body(it: Recorded) -> None:
-        parts = it.api.server.parts
-        hooks = lambda: {parts.feeder.listener, parts.store.on_write, parts.pipeline.witness}  # noqa: E731
+    async def body(it: RecordingServer) -> None:
+        parts = it.api.server.components
+        hooks = lambda: {parts.feeder.listener, parts.store.on_write, parts.pipeline.recording_hook}  # noqa: E731
         assert hooks() == {None}
         await it.start()
         assert None not in hooks()
-        folder.put(str(it.path), replace(folder.settings(str(it.path)), ended_s=it.api.host.clock.now()))
-        await it.call()
+        recording_dir.write_settings(
+            str(it.path), replace(recording_dir.read_settings(str(it.path)), ended_s=it.api.host.clock.now())
+        )
+        await it.sync_recorders()
         assert hooks() == {None}
         await it.api.configmaps.create(config_map())
         assert await it.lines(key=MAP) == []

@@ -13,13 +13,13 @@ from argosy.control_plane.apiserver.state.storage.store import StoredValue
 from argosy.host import Host, SeededRng
 from tests.scene import scene, virtual_time
 from tests.sim.virtual import SimDisk, VirtualClock
-from tests.unit.control_plane.apiserver.api_cases import services_of
+from tests.unit.control_plane.apiserver.api_cases import services_client
 
 ONE, TWO = "10.77.2.1", "10.77.2.2"
 ROUND_S = 10.0
 
 
-class Shelf:
+class FakeEtcd:
     """A fake of the etcd operations that the code under test uses."""
 
     def __init__(self) -> None:
@@ -37,7 +37,7 @@ class Shelf:
 
 @scene(virtual_time)
 async def test_api_server_liveness_is_unaffected_by_clock_skew() -> None:
-    parts: Any = SimpleNamespace(store=Shelf())
+    parts: Any = SimpleNamespace(store=FakeEtcd())
     keepers = {}
     for address, skew_s in ((ONE, 90.0), (TWO, 0.0)):
         clock = VirtualClock(asyncio.get_running_loop())
@@ -47,8 +47,8 @@ async def test_api_server_liveness_is_unaffected_by_clock_skew() -> None:
 
     async def look(*living: str) -> list[list[str]]:
         for address in living:
-            await keepers[address]._sign_of_life()
-        found = [await keepers[address]._living() for address in living]
+            await keepers[address]._renew_lease()
+        found = [await keepers[address]._live_addresses() for address in living]
         await asyncio.sleep(ROUND_S)
         return found
 
@@ -61,7 +61,7 @@ async def test_api_server_liveness_is_unaffected_by_clock_skew() -> None:
 
 @scene("with_api", advertise_address="10.77.2.1")
 async def test_kubernetes_service_endpoints_list_the_live_api_servers(api):
-    made = await services_of(api).get("kubernetes", namespace="default")
+    made = await services_client(api).get("kubernetes", namespace="default")
     assert made["spec"]["clusterIP"] == "10.96.0.1"
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     async for event in slices.watch(namespace="default"):
@@ -75,6 +75,6 @@ async def test_last_api_server_removes_its_endpoint_on_shutdown(api):
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     async for _ in slices.watch(namespace="default"):
         break
-    await api.server.parts.feeder.consistent()
-    await api.server._keeper.leave()
+    await api.server.parts.feeder.wait_until_consistent()
+    await api.server._endpoint_reconciler.leave()
     assert not (await slices.get("kubernetes", namespace="default")).get("endpoints")

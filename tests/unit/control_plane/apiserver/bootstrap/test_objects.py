@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.objects import meta, storage
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import claim
+from tests.unit.control_plane.apiserver.api_cases import make_pvc
 
 
 @scene("with_api")
@@ -13,9 +13,9 @@ async def test_cluster_starts_with_a_default_storage_class(api) -> None:
     found = await classes.get("local-path")
     assert storage.is_default_class(found)
     assert found["volumeBindingMode"] == "WaitForFirstConsumer"
-    made = await api.client().resource("", "v1", "persistentvolumeclaims").create(claim("c"))
+    made = await api.client().resource("", "v1", "persistentvolumeclaims").create(make_pvc("c"))
     assert meta.spec(made)["storageClassName"] == "local-path"
-    assert meta.finalizers(made) == [storage.PVC_PROTECTION]
+    assert meta.finalizers(made) == [storage.PVC_PROTECTION_FINALIZER]
 
 
 @scene("with_api", local_path_storage=False)

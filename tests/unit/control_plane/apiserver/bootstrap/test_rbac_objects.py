@@ -2,31 +2,31 @@
 
 from __future__ import annotations
 
-from argosy.base.places import OLDER_AGENTS
+from argosy.base.well_known import OLD_KUBELETS_ROLE
 from argosy.control_plane.apiserver.bootstrap import rbac_objects
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
 from argosy.deploy.lifecycle import bring_up
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import bind, refused, registered
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, bind_role, register_node
 
 
 @scene("with_api")
 async def test_first_release_kubelets_keep_read_access_until_upgraded(api) -> None:
-    node, _ = await registered(api)
+    node, _ = await register_node(api)
     admin = api.client()
-    await rbac_objects.ensure(api.server.pipeline)
-    await refused(node.nodes.list())
+    await rbac_objects.ensure_default_rbac(api.server.pipeline)
+    await assert_rejected(node.nodes.list())
     # Simulate that release's data: Nodes exist, but this role does not.
-    await admin.clusterroles.delete(OLDER_AGENTS)
-    await api.server.parts.feeder.consistent()
-    await rbac_objects.ensure(api.server.pipeline)
-    await api.server.parts.feeder.consistent()
+    await admin.clusterroles.delete(OLD_KUBELETS_ROLE)
+    await api.server.parts.feeder.wait_until_consistent()
+    await rbac_objects.ensure_default_rbac(api.server.pipeline)
+    await api.server.parts.feeder.wait_until_consistent()
     assert len((await node.nodes.list()).items) == 1
     for _ in range(2):
-        assert await bring_up._withdraw(admin, OLDER_AGENTS)
-    await api.server.parts.feeder.consistent()
-    await rbac_objects.ensure(api.server.pipeline)
-    await refused(node.nodes.list())
+        assert await bring_up._delete_legacy_binding(admin, OLD_KUBELETS_ROLE)
+    await api.server.parts.feeder.wait_until_consistent()
+    await rbac_objects.ensure_default_rbac(api.server.pipeline)
+    await assert_rejected(node.nodes.list())
 
 
 def test_a_controller_that_may_list_may_watch() -> None:
@@ -38,12 +38,12 @@ def test_a_controller_that_may_list_may_watch() -> None:
 @scene("with_api")
 async def test_view_and_edit_roles_cover_events_in_both_api_groups(api) -> None:
     for role in ("view", "edit"):
-        await bind(api, role, role, name=role)
-    await api.server.parts.feeder.consistent()
+        await bind_role(api, role, role, name=role)
+    await api.server.parts.feeder.wait_until_consistent()
     viewer, editor = (api.client(user).resource("events.k8s.io", "v1", "events") for user in ("view", "edit"))
     assert (await viewer.list(namespace="default")).items == []
-    await refused(viewer.delete("e", namespace="default"))
-    await refused(editor.delete("e", namespace="default"), 404)
+    await assert_rejected(viewer.delete("e", namespace="default"))
+    await assert_rejected(editor.delete("e", namespace="default"), 404)
 
 
 def test_controllers_of_volumes_have_no_right_to_services_or_secrets() -> None:

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from argosy.control_plane.apiserver.bootstrap import service_addresses
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import service, services_of
+from tests.unit.control_plane.apiserver.api_cases import service, services_client
 
 
 @scene("with_api")
 async def test_missing_ipaddress_is_recreated_at_startup(api) -> None:
-    made = await services_of(api).create(service())
+    made = await services_client(api).create(service())
     name, store = made["spec"]["clusterIP"], api.server.parts.store
     key = f"/registry/networking.k8s.io/ipaddresses/{name}"
     stored = await store.read(key)
     await store.remove(key, stored.revision)
-    await api.server.parts.feeder.consistent()
-    await service_addresses.ensure(api.server.parts)
+    await api.server.parts.feeder.wait_until_consistent()
+    await service_addresses.repair_service_addresses(api.server.parts)
     assert (await api.client().ipaddresses.get(name))["spec"]["parentRef"]["name"] == "s"
 
 
@@ -26,8 +26,8 @@ async def test_default_servicecidr_that_differs_from_the_flag_gets_an_event(api)
     other = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.97.0.0/24"]}}
     await parts.store.remove(key, (await parts.store.read(key)).revision)
     await ranges.create({**other, "metadata": {"name": "kubernetes"}})
-    await parts.feeder.consistent()
-    await service_addresses.ensure(parts)
+    await parts.feeder.wait_until_consistent()
+    await service_addresses.repair_service_addresses(parts)
     (event,) = (await api.client().events.list(namespace="default")).items
     assert event["reason"] == "KubernetesDefaultServiceCIDRInconsistent"
     assert "[10.97.0.0/24] does not match" in event["message"]
@@ -40,7 +40,10 @@ async def test_default_servicecidr_gains_a_newly_configured_ip_family(api) -> No
     before = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.96.0.0/16"]}}
     await parts.store.remove(key, (await parts.store.read(key)).revision)
     await ranges.create({**before, "metadata": {"name": "kubernetes"}})
-    await parts.feeder.consistent()
-    await service_addresses.ensure(parts)
+    await parts.feeder.wait_until_consistent()
+    await service_addresses.repair_service_addresses(parts)
     assert (await ranges.get("kubernetes"))["spec"]["cidrs"] == ["10.96.0.0/16", "fd00:10:96::/112"]
-    assert len((await services_of(api).create(service(ipFamilyPolicy="RequireDualStack")))["spec"]["clusterIPs"]) == 2
+    assert (
+        len((await services_client(api).create(service(ipFamilyPolicy="RequireDualStack")))["spec"]["clusterIPs"])
+        == 2
+    )

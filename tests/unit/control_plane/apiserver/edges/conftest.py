@@ -9,7 +9,7 @@ import ssl
 import pytest
 
 
-class Connection:
+class RawConnection:
     """A raw client connection, by default without a client certificate."""
 
     def __init__(self, reader, writer):
@@ -39,7 +39,7 @@ def with_connections(with_rest, tmp_path):
                 if certificate:
                     context.load_cert_chain(tmp_path / "c.crt", tmp_path / "c.key")
                 port = api.server.rest_addresses[0][1]
-                found = Connection(*await asyncio.open_connection("127.0.0.1", port, ssl=context))
+                found = RawConnection(*await asyncio.open_connection("127.0.0.1", port, ssl=context))
                 opened.append(found.writer)
                 found.writer.write(text.encode())
                 return found

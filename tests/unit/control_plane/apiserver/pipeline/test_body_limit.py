@@ -11,7 +11,7 @@ from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import RpcError
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map, refused
+from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, assert_rejected, config_map
 
 JSON = {"Content-Type": "application/json"}
 
@@ -37,7 +37,7 @@ async def test_http_takes_a_body_up_to_the_limit(_api, http) -> None:
 
 @scene("with_api")
 async def test_body_limit_applies_over_grpc(api) -> None:
-    error = await refused(api.configmaps.create(config_map(a="x" * MAX_BODY_BYTES)), 413)
+    error = await assert_rejected(api.configmaps.create(config_map(a="x" * MAX_BODY_BYTES)), 413)
     assert error.message == "Request entity too large: limit is 3145728"
 
 
@@ -46,9 +46,9 @@ async def test_grpc_messages_are_refused_by_their_size_before_they_are_read(api)
     server = Http2Server(api.server.methods())
     await server.start("127.0.0.1:0", None)
     channel = GrpcNetwork().dial(server.address)
-    for method, most in (("Get", grpc_api.MAX_QUESTION_BYTES), ("Create", grpc_api.MAX_WRITE_BYTES)):
+    for method, most in (("Get", grpc_api.MAX_OTHER_REQUEST_BYTES), ("Create", grpc_api.MAX_WRITE_REQUEST_BYTES)):
         with pytest.raises(RpcError, match="larger than max") as caught:
-            await channel.unary(grpc_api.SERVICE + method, bytes(most + 1))
+            await channel.unary(grpc_api.METHOD_PREFIX + method, bytes(most + 1))
         assert api_error(caught.value).reason == "RequestEntityTooLarge"
     await channel.close()
     await server.stop(0)

@@ -8,55 +8,57 @@ from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
 from argosy.wire.rpc import Code, RpcError, Tls
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, RBAC, pod, refused, simple
-from tests.unit.control_plane.apiserver.conftest import API
+from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, RBAC, assert_rejected, make_object, pod
+from tests.unit.control_plane.apiserver.conftest import API_ADDRESS
 
 
-async def may(api, user, **rule):
+async def grant_rule(api, user, **rule):
     """Grant `user` a rule cluster-wide through a ClusterRole."""
     rules = [{"apiGroups": [""], **rule}]
-    await api.client().resource(RBAC, "v1", "clusterroles").create(simple("ClusterRole", user, RBAC, rules=rules))
+    await (
+        api.client().resource(RBAC, "v1", "clusterroles").create(make_object("ClusterRole", user, RBAC, rules=rules))
+    )
     subject = {"kind": "User", "name": user, "apiGroup": RBAC}
     reference = {"kind": "ClusterRole", "name": user, "apiGroup": RBAC}
-    binding = simple("ClusterRoleBinding", user, RBAC, subjects=[subject], roleRef=reference)
+    binding = make_object("ClusterRoleBinding", user, RBAC, subjects=[subject], roleRef=reference)
     await api.client().resource(RBAC, "v1", "clusterrolebindings").create(binding)
 
 
 @scene("with_api")
 async def test_create_cannot_bypass_resource_names_authorization(api) -> None:
-    await may(api, "alice", resources=["configmaps"], verbs=["create", "list"], resourceNames=["a"])
+    await grant_rule(api, "alice", resources=["configmaps"], verbs=["create", "list"], resourceNames=["a"])
     maps = api.client("alice").resource("", "v1", "configmaps")
-    await refused(maps.create(simple("ConfigMap", "b")))
-    error = await refused(maps.create(simple("ConfigMap", "b"), name="a"), 405)
+    await assert_rejected(maps.create(make_object("ConfigMap", "b")))
+    error = await assert_rejected(maps.create(make_object("ConfigMap", "b"), name="a"), 405)
     assert "a create request must not name the object" in error.message
     # A field selector on the name allows listing an object covered by resourceNames.
     assert (await maps.list(namespace="default", fields="metadata.name=a")).items == []
     request = pb.ListRequest(target=maps.target("a", "default")).SerializeToString()
-    await refused(api.client("alice").call("List", request, read=True), 405)
+    await assert_rejected(api.client("alice").call("List", request, read=True), 405)
     assert (await api.configmaps.list()).items == []
 
 
 @scene("with_api")
 async def test_namespace_admin_cannot_create_another_namespace(api) -> None:
     rules = [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]
-    await api.client().resource(RBAC, "v1", "roles").create(simple("Role", "all", RBAC, rules=rules))
+    await api.client().resource(RBAC, "v1", "roles").create(make_object("Role", "all", RBAC, rules=rules))
     subject = {"kind": "User", "name": "alice", "apiGroup": RBAC}
     reference = {"kind": "Role", "name": "all", "apiGroup": RBAC}
-    binding = simple("RoleBinding", "all", RBAC, subjects=[subject], roleRef=reference)
+    binding = make_object("RoleBinding", "all", RBAC, subjects=[subject], roleRef=reference)
     await api.client().resource(RBAC, "v1", "rolebindings").create(binding)
     spaces = api.client("alice").resource("", "v1", "namespaces")
     other = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}}
-    await refused(spaces.create(other))
-    await refused(spaces.create(other, name="default"), 405)
-    await refused(api.client().resource("", "v1", "namespaces").get("other"), 404)
+    await assert_rejected(spaces.create(other))
+    await assert_rejected(spaces.create(other, name="default"), 405)
+    await assert_rejected(api.client().resource("", "v1", "namespaces").get("other"), 404)
 
 
 @scene("with_api")
 async def test_node_cannot_create_another_node(api) -> None:
     nodes = api.client("system:node:n1", "system:nodes").resource("", "v1", "nodes")
     other = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"}}
-    await refused(nodes.create(other))
-    await refused(nodes.create(other, name="n1"), 405)
+    await assert_rejected(nodes.create(other))
+    await assert_rejected(nodes.create(other, name="n1"), 405)
     assert (await api.client().resource("", "v1", "nodes").list()).items == []
 
 
@@ -78,7 +80,7 @@ async def test_impersonation_over_grpc_is_rejected(api, *, key):
     """Call metadata holds one value per key, so groups would be lost."""
     identity = api.authority.issue("kubernetes-admin", organizations=("system:masters",))
     tls = Tls(api.authority.certificate, identity.certificate, identity.key)
-    channel = api.network.host("client").dial(API, tls)
+    channel = api.network.host("client").dial(API_ADDRESS, tls)
     target = api.configmaps.target("a", "default")
     metadata = {key: "alice"}
     with pytest.raises(RpcError) as unary:

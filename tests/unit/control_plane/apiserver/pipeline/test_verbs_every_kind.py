@@ -12,7 +12,7 @@ from tests.scene import scene
 LABEL = "e2e"
 
 
-def made(api_version, kind, name, namespaced=False, **fields):
+def make_object(api_version, kind, name, namespaced=False, **fields):
     metadata = {"name": name, "labels": {LABEL: "yes"}, **({"namespace": "default"} if namespaced else {})}
     return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
 
@@ -29,7 +29,7 @@ SLICE = {
 ATTACHMENT = {"attacher": "e2e.storage.k8s.io", "nodeName": "n", "source": {"persistentVolumeName": "pv-1"}}
 
 KINDS = {
-    "flowschemas": lambda name: made(
+    "flowschemas": lambda name: make_object(
         FLOW, "FlowSchema", name,
         spec={
             "matchingPrecedence": 9999,
@@ -37,30 +37,30 @@ KINDS = {
             "rules": [{"subjects": [SUBJECT], "nonResourceRules": [PATHS]}],
         },
     ),
-    "prioritylevelconfigurations": lambda name: made(
+    "prioritylevelconfigurations": lambda name: make_object(
         FLOW, "PriorityLevelConfiguration", name,
         spec={"type": "Limited", "limited": {"nominalConcurrencyShares": 2, "limitResponse": {"type": "Reject"}}},
     ),
-    "servicecidrs": lambda name: made(
+    "servicecidrs": lambda name: make_object(
         "networking.k8s.io/v1", "ServiceCIDR", name, spec={"cidrs": [f"203.0.{len(name)}.0/24"]}
     ),
-    "csidrivers": lambda name: made("storage.k8s.io/v1", "CSIDriver", name, spec={"attachRequired": True}),
-    "csinodes": lambda name: made("storage.k8s.io/v1", "CSINode", name, spec={"drivers": []}),
-    "csistoragecapacities": lambda name: made(
+    "csidrivers": lambda name: make_object("storage.k8s.io/v1", "CSIDriver", name, spec={"attachRequired": True}),
+    "csinodes": lambda name: make_object("storage.k8s.io/v1", "CSINode", name, spec={"drivers": []}),
+    "csistoragecapacities": lambda name: make_object(
         "storage.k8s.io/v1", "CSIStorageCapacity", name, True, storageClassName="fast", capacity="2Gi"
     ),
-    "volumeattachments": lambda name: made("storage.k8s.io/v1", "VolumeAttachment", name, spec=ATTACHMENT),
-    "volumeattributesclasses": lambda name: made(
+    "volumeattachments": lambda name: make_object("storage.k8s.io/v1", "VolumeAttachment", name, spec=ATTACHMENT),
+    "volumeattributesclasses": lambda name: make_object(
         "storage.k8s.io/v1", "VolumeAttributesClass", name, driverName="e2e.csi", parameters={"iops": "1"}
     ),
-    "deviceclasses": lambda name: made(
+    "deviceclasses": lambda name: make_object(
         "resource.k8s.io/v1", "DeviceClass", name, spec={"selectors": [{"cel": {"expression": "false"}}]}
     ),
-    "resourceclaims": lambda name: made("resource.k8s.io/v1", "ResourceClaim", name, True, spec=CLAIM),
-    "resourceclaimtemplates": lambda name: made(
+    "resourceclaims": lambda name: make_object("resource.k8s.io/v1", "ResourceClaim", name, True, spec=CLAIM),
+    "resourceclaimtemplates": lambda name: make_object(
         "resource.k8s.io/v1", "ResourceClaimTemplate", name, True, spec={"spec": CLAIM}
     ),
-    "resourceslices": lambda name: made("resource.k8s.io/v1", "ResourceSlice", name, spec=SLICE),
+    "resourceslices": lambda name: make_object("resource.k8s.io/v1", "ResourceSlice", name, spec=SLICE),
 }  # fmt: skip
 STATUSES = {
     "flowschemas": {"conditions": [{"type": "Dangling", "status": "False", "reason": "Found", "message": "m"}]},
@@ -114,7 +114,7 @@ async def check_status(resource, obj, status):
     assert emptied["status"] == ({"attached": False} if "attached" in status else {})
 
 
-TOLD = {"flowschemas", "prioritylevelconfigurations", "servicecidrs", "csistoragecapacities"}
+DELETE_RETURNS_STATUS = {"flowschemas", "prioritylevelconfigurations", "servicecidrs", "csistoragecapacities"}
 """Kinds whose DELETE returns a Status. The others return the deleted object."""
 
 
@@ -126,7 +126,7 @@ async def test_delete_returns_a_status_or_the_object_depending_on_the_kind(_api,
         path = f"/apis/{obj['apiVersion']}{space}/{plural}"
         assert (await http.call("POST", path, json=obj))[0].status == 201
         _, answer = await http.call("DELETE", f"{path}/gone")
-        assert answer["kind"] == ("Status" if plural in TOLD else obj["kind"]), plural
+        assert answer["kind"] == ("Status" if plural in DELETE_RETURNS_STATUS else obj["kind"]), plural
 
 
 @scene("with_rest")
@@ -238,7 +238,7 @@ async def test_json_patch_may_add_to_unset_struct_fields(api) -> None:
     container = {"name": "c", "image": "i"}
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [container]}}
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
-    before = await client.deployments.create(made("apps/v1", "Deployment", "d", True, spec=spec))
+    before = await client.deployments.create(make_object("apps/v1", "Deployment", "d", True, spec=spec))
     path = "/spec/template/spec/containers/0"
     same = {"op": "test", "path": path, "value": before["spec"]["template"]["spec"]["containers"][0]}
     more = {"op": "add", "path": f"{path}/resources/limits", "value": {"cpu": "1"}}
@@ -251,14 +251,14 @@ async def test_json_patch_may_add_to_unset_struct_fields(api) -> None:
 @scene("with_api")
 async def test_empty_claim_template_is_returned_with_empty_structs(api) -> None:
     """Go's JSON encoder cannot omit empty structs."""
-    template = made("resource.k8s.io/v1", "ResourceClaimTemplate", "x", True, spec={})
+    template = make_object("resource.k8s.io/v1", "ResourceClaimTemplate", "x", True, spec={})
     created = await api.client().resourceclaimtemplates.create(template)
     assert created["spec"] == {"metadata": {}, "spec": {"devices": {}}}
 
 
 @scene("with_api")
 async def test_wrong_type_error_names_the_go_struct_field(api) -> None:
-    wrong = made("resource.k8s.io/v1", "DeviceClass", "x", spec={"config": [{"opaque": {"driver": True}}]})
+    wrong = make_object("resource.k8s.io/v1", "DeviceClass", "x", spec={"config": [{"opaque": {"driver": True}}]})
     with pytest.raises(ApiError) as caught:
         await api.client().deviceclasses.create(wrong)
     assert "struct field OpaqueDeviceConfiguration.spec.config.DeviceConfiguration.opaque.driver of type string" in (

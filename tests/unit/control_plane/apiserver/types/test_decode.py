@@ -9,15 +9,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.apiserver.types.decode import request_body as bodies
-from argosy.control_plane.apiserver.types.decode.json_errors import json_problem
-from argosy.control_plane.apiserver.types.decode.request_body import decode, parse_json
+from argosy.control_plane.apiserver.types.decode.json_errors import find_syntax_error
+from argosy.control_plane.apiserver.types.decode.request_body import decode_body, parse_json
 from argosy.objects.errors import ApiError
-from tests.unit.characters import ANY
+from tests.unit.characters import ANY_CHARACTER
 
 
 def _refusal(body: bytes, content_type: str = "application/json") -> ApiError:
     with pytest.raises(ApiError) as caught:
-        decode(body, content_type, expected="Pod")
+        decode_body(body, content_type, expected_kind="Pod")
     return caught.value
 
 
@@ -64,8 +64,8 @@ def test_nesting_is_bounded() -> None:
 
 
 def test_content_types() -> None:
-    assert decode(b'{"a":1}', "").obj == {"a": 1}
-    assert decode(b'{"a":1}', "application/json; charset=utf-8").obj == {"a": 1}
+    assert decode_body(b'{"a":1}', "").obj == {"a": 1}
+    assert decode_body(b'{"a":1}', "application/json; charset=utf-8").obj == {"a": 1}
     error = _refusal(b"", "text/plain")
     assert (error.code, error.reason) == (415, "UnsupportedMediaType")
     assert "application/vnd.kubernetes.protobuf" in error.message
@@ -73,20 +73,20 @@ def test_content_types() -> None:
 
 def test_applied_configurations_are_json_or_yaml() -> None:
     apply = "application/apply-patch+yaml"
-    assert decode(b'{"a":{"b":1}}', apply).obj == {"a": {"b": 1}}
-    assert decode(b"{a: {b: 1}}", apply).obj == {"a": {"b": 1}}
-    assert decode(b"a:\n  b: 1\n", apply).obj == {"a": {"b": 1}}
-    assert decode(b'{"a":1,"a":2}', apply).duplicates == ['line 1: key "a" already set in map']
+    assert decode_body(b'{"a":{"b":1}}', apply).obj == {"a": {"b": 1}}
+    assert decode_body(b"{a: {b: 1}}", apply).obj == {"a": {"b": 1}}
+    assert decode_body(b"a:\n  b: 1\n", apply).obj == {"a": {"b": 1}}
+    assert decode_body(b'{"a":1,"a":2}', apply).duplicates == ['line 1: key "a" already set in map']
     assert "cannot unmarshal array" in _refusal(b"[1]", apply).message
     assert "found unexpected end of stream" in _refusal(b'{"a": "', apply).message
 
 
 def test_duplicate_json_fields_are_found_and_the_last_wins() -> None:
-    decoded = decode(b'{"a":{"b":1,"b":2},"c":[{},{"x":1,"x":1}],"t":"12:30:11"}', "application/json")
+    decoded = decode_body(b'{"a":{"b":1,"b":2},"c":[{},{"x":1,"x":1}],"t":"12:30:11"}', "application/json")
     assert decoded.obj["a"] == {"b": 2}
     assert decoded.duplicates == ['duplicate field "a.b"', 'duplicate field "c[1].x"']
-    assert decode(b'{"a":1,"a":2}', "", find_duplicates=False).duplicates == []
-    assert decode(b'{"a":"\\u003a","a":"x"}', "").duplicates == ['duplicate field "a"']
+    assert decode_body(b'{"a":1,"a":2}', "", find_duplicates=False).duplicates == []
+    assert decode_body(b'{"a":"\\u003a","a":"x"}', "").duplicates == ['duplicate field "a"']
 
 
 def test_yaml_resolves_as_kubernetes_does() -> None:
@@ -99,7 +99,7 @@ s: !!str 5
 "<<": 1
 m: [<<, {k: <<}]
 """
-    obj = decode(text, "application/yaml").obj
+    obj = decode_body(text, "application/yaml").obj
     assert obj["a"] == {
         "x": 1, "when": "2020-01-01", "mode": 420, "hex": 31, "e": 1000, "f": 1.5, "t": "1:30", "q": "yes",
         "nil": None, "u": 1000,
@@ -127,7 +127,7 @@ TEXT = 'apiVersion: v1\nkind: ConfigMap\ndata:\n  a: "é"\n'
     ids=["line ends of Windows", "tabs between words", "byte-order mark", "UTF-16", "UTF-16, high byte first"],
 )
 def test_yaml_is_decoded_in_common_editor_encodings(media: str, body: bytes) -> None:
-    assert decode(body, media, expected="ConfigMap").obj == {
+    assert decode_body(body, media, expected_kind="ConfigMap").obj == {
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "data": {"a": "é"},
@@ -143,16 +143,16 @@ def test_tab_indented_yaml_and_json_with_a_bom_get_clear_errors() -> None:
 
 def test_duplicate_yaml_keys_are_reported_with_line_numbers() -> None:
     body = b"b: 1\na:\n  x: 1\na:\n  x: 1\n  x: 2\nz:\n  1\nz:\n  2\n"
-    found = decode(body, "application/yaml")
+    found = decode_body(body, "application/yaml")
     inner, outer, last = (
         'line 6: key "x" already set in map',
         'line 5: key "a" already set in map',
         'line 10: key "z"',
     )
     assert found.duplicates == [inner, outer, f"{last} already set in map"]
-    assert found.complaints(["unknown"], is_strict=False) == [*found.duplicates, "unknown"]
+    assert found.strict_decoding_errors(["unknown"], is_strict=False) == [*found.duplicates, "unknown"]
     error = "yaml: unmarshal errors:\n  " + "\n  ".join(found.duplicates)
-    assert found.complaints(["unknown"], is_strict=True) == [error, "unknown"]
+    assert found.strict_decoding_errors(["unknown"], is_strict=True) == [error, "unknown"]
     assert list(found.obj) == ["a", "b", "z"], "unknown fields are named in this order"
 
 
@@ -170,22 +170,24 @@ def test_malformed_yaml_and_alias_bombs_are_rejected() -> None:
 def test_arbitrary_bytes_are_decoded_or_refused(body: bytes) -> None:
     for content_type in ("application/json", "application/yaml", "application/vnd.kubernetes.protobuf"):
         try:
-            assert isinstance(decode(body, content_type).obj, dict)
+            assert isinstance(decode_body(body, content_type).obj, dict)
         except ApiError as error:
             assert error.code == 400
 
 
 _VALUES = st.recursive(
-    st.none() | st.booleans() | st.integers(-(1 << 60), 1 << 60) | st.text(ANY, max_size=10),
-    lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text(ANY, max_size=5), inner, max_size=4),
+    st.none() | st.booleans() | st.integers(-(1 << 60), 1 << 60) | st.text(ANY_CHARACTER, max_size=10),
+    lambda inner: (
+        st.lists(inner, max_size=4) | st.dictionaries(st.text(ANY_CHARACTER, max_size=5), inner, max_size=4)
+    ),
     max_leaves=15,
 )
 
 
-@given(_VALUES, st.text(ANY, max_size=3), st.integers(0, 200))
+@given(_VALUES, st.text(ANY_CHARACTER, max_size=3), st.integers(0, 200))
 def test_the_scanner_agrees_with_the_parser(value: object, noise: str, at: int) -> None:
     text = json.dumps(value)
-    assert json_problem(text) == ""
+    assert find_syntax_error(text) == ""
     assert parse_json(text.encode()) == value
     broken = text[: at % (len(text) + 1)] + noise + text[at % (len(text) + 1) :]
     try:
@@ -193,21 +195,21 @@ def test_the_scanner_agrees_with_the_parser(value: object, noise: str, at: int) 
     except ValueError as error:
         assert str(error)
     else:
-        assert json_problem(broken) == ""
+        assert find_syntax_error(broken) == ""
 
 
-@given(st.dictionaries(st.text(ANY, max_size=5), _VALUES, max_size=4))
+@given(st.dictionaries(st.text(ANY_CHARACTER, max_size=5), _VALUES, max_size=4))
 def test_no_duplicates_are_seen_where_there_are_none(value: dict[str, object]) -> None:
-    assert decode(json.dumps(value).encode(), "").duplicates == []
+    assert decode_body(json.dumps(value).encode(), "").duplicates == []
 
 
 def test_duplicate_field_reports_are_bounded():
     fields = ",".join(f'"{index}": 1' for index in range(MANY))
     body = f'{{"{LONG}": {{{fields}, {fields}}}}}'.encode()
-    found = bodies.duplicate_fields(body, json.loads(body))
+    found = bodies.find_duplicate_fields(body, json.loads(body))
     assert len(found) == bodies.MAX_DUPLICATES
-    assert max(map(len, found)) < 2 * bodies.MAX_PATH
-    assert len(decode(b"a: 1\n" * MANY, "application/yaml").duplicates) == bodies.MAX_DUPLICATES
+    assert max(map(len, found)) < 2 * bodies.MAX_PATH_CHARS
+    assert len(decode_body(b"a: 1\n" * MANY, "application/yaml").duplicates) == bodies.MAX_DUPLICATES
 
 
 @pytest.mark.parametrize("media", ["application/json", "application/yaml"])

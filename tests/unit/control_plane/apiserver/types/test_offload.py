@@ -14,12 +14,12 @@ from argosy.control_plane.apiserver.types.schema import metadata
 from tests.scene import real_time, scene
 
 
-def ask(caller, work, size=offload.HUGE_BYTES):
+def submit_work(caller, work, size=offload.LONG_JOB_MIN_BYTES):
     """Start a task that offloads `work` as a separate request from `caller`."""
 
     async def request():
-        offload.begin(caller)
-        return await offload.run(size, work)
+        offload.begin_request(caller)
+        return await offload.run_offloaded(size, work)
 
     return asyncio.create_task(request())
 
@@ -31,11 +31,11 @@ def bad_map(data=None, **rest):
 @scene(real_time)
 async def test_one_callers_long_jobs_do_not_block_other_callers() -> None:
     is_free = threading.Event()
-    endless = [ask("jane", is_free.wait) for _ in range(50)]
-    for size in (0, offload.LARGE_BYTES, offload.HUGE_BYTES):
-        assert await ask("joe", lambda: "done", size) == "done"
+    endless = [submit_work("jane", is_free.wait) for _ in range(50)]
+    for size in (0, offload.OFFLOAD_MIN_BYTES, offload.LONG_JOB_MIN_BYTES):
+        assert await submit_work("joe", lambda: "done", size) == "done"
     # The same caller's smaller jobs do not wait for the huge ones either.
-    assert await ask("jane", lambda: "short", offload.LARGE_BYTES) == "short"
+    assert await submit_work("jane", lambda: "short", offload.OFFLOAD_MIN_BYTES) == "short"
     assert not any(task.done() for task in endless)
     is_free.set()
     assert all(await asyncio.gather(*endless))
@@ -54,8 +54,8 @@ def test_callers_take_turns_and_each_ones_oldest_request_comes_first():
 @scene(real_time)
 async def test_job_cancelled_while_queued_is_not_run() -> None:
     is_free, done = threading.Event(), []
-    first = ask("jane", is_free.wait)
-    second, third = (ask("jane", lambda number=number: done.append(number)) for number in (2, 3))
+    first = submit_work("jane", is_free.wait)
+    second, third = (submit_work("jane", lambda number=number: done.append(number)) for number in (2, 3))
     await asyncio.sleep(0)
     second.cancel()
     await asyncio.gather(second, return_exceptions=True)
@@ -69,12 +69,14 @@ async def test_job_exception_reaches_only_its_caller() -> None:
     def fail():
         raise ValueError("of this piece")
 
-    found = await asyncio.gather(ask("jane", fail), ask("jane", lambda: "next"), return_exceptions=True)
+    found = await asyncio.gather(
+        submit_work("jane", fail), submit_work("jane", lambda: "next"), return_exceptions=True
+    )
     assert isinstance(found[0], ValueError)
     assert found[1] == "next"
 
 
-@pytest.mark.parametrize("size", [0, offload.LARGE_BYTES])
+@pytest.mark.parametrize("size", [0, offload.OFFLOAD_MIN_BYTES])
 def test_large_objects_are_validated_off_the_event_loop(with_api, monkeypatch, size):
     threads = []
     check = metadata.validate

@@ -14,14 +14,18 @@ from typing import Any
 import orjson
 import pytest
 
-from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF, OpenApi, field_values
-from argosy.control_plane.apiserver.types.openapi.operations import group_path, group_versions, served_as
-from argosy.control_plane.apiserver.types.schema import Catalog
-from argosy.kinds import ALL
+from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF_CONTENT_TYPE, OpenApiDocuments, field_values
+from argosy.control_plane.apiserver.types.openapi.operations import (
+    group_version_path,
+    group_versions,
+    served_group_versions,
+)
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog
+from argosy.kinds import BUILTIN_KINDS
 
-CATALOG = Catalog.load(ALL)
-OPENAPI = OpenApi(ALL, CATALOG)
-PATHS = [group_path(group, version) for group, version in group_versions(ALL)]
+CATALOG = DefinitionCatalog.load(BUILTIN_KINDS)
+OPENAPI = OpenApiDocuments(BUILTIN_KINDS, CATALOG)
+PATHS = [group_version_path(group, version) for group, version in group_versions(BUILTIN_KINDS)]
 
 
 def _references(node: Any) -> Iterator[str]:
@@ -39,7 +43,7 @@ def test_the_root_names_every_group_and_its_hash() -> None:
     root = orjson.loads(OPENAPI.v3_root())["paths"]
     assert {*PATHS, "api", "apis", "apis/apps", "version", "openid/v1/jwks"} <= set(root)
     for path in root:
-        _, digest = OPENAPI.v3_group(path)
+        _, digest = OPENAPI.v3_document(path)
         assert root[path]["serverRelativeURL"] == f"/openapi/v3/{path}?hash={digest}"
 
 
@@ -50,7 +54,7 @@ def _empty_lists(node: Any, at: str = "") -> list[str]:
 
 @pytest.mark.parametrize("path", [*PATHS, "api", "apis", "apis/apps", "version"])
 def test_v3_documents_have_no_dangling_references(path: str) -> None:
-    body, _ = OPENAPI.v3_group(path)
+    body, _ = OPENAPI.v3_document(path)
     document = orjson.loads(body)
     schemas = document["components"]["schemas"]
     assert {name.rpartition("/")[2] for name in _references(document)} <= schemas.keys()
@@ -60,15 +64,15 @@ def test_v3_documents_have_no_dangling_references(path: str) -> None:
 
 
 def test_patch_operations_declare_the_parameters_kubectl_looks_for() -> None:
-    for group, version in group_versions(ALL):
-        document = orjson.loads(OPENAPI.v3_group(group_path(group, version))[0])
+    for group, version in group_versions(BUILTIN_KINDS):
+        document = orjson.loads(OPENAPI.v3_document(group_version_path(group, version))[0])
         patched = {
             tuple(item["patch"]["x-kubernetes-group-version-kind"].values()): item["patch"]
             for path, item in document["paths"].items()
             if "patch" in item and path.endswith("{name}")
         }
-        for kind in ALL:
-            if (group, version) not in served_as(kind) or "patch" not in kind.verbs:
+        for kind in BUILTIN_KINDS:
+            if (group, version) not in served_group_versions(kind) or "patch" not in kind.verbs:
                 continue
             operation = patched[group, kind.kind, version]
             assert {"fieldValidation", "dryRun", "fieldManager", "force"} <= {
@@ -95,7 +99,7 @@ DESCRIBED = {
 
 
 def test_operations_and_their_parameters_are_described() -> None:
-    documents = [orjson.loads(OPENAPI.v2_json()), *(orjson.loads(OPENAPI.v3_group(path)[0]) for path in PATHS)]
+    documents = [orjson.loads(OPENAPI.v2_json()), *(orjson.loads(OPENAPI.v3_document(path)[0]) for path in PATHS)]
     for document in documents:
         for item in document["paths"].values():
             parameters = item.pop("parameters", [])
@@ -162,18 +166,18 @@ def _fields(definitions: dict[str, Any], keyword: str) -> dict[str, Any]:
 
 
 def test_enums_and_defaults_are_published(swagger) -> None:
-    assert _fields(swagger["definitions"], "enum") == field_values.ENUMS
+    assert _fields(swagger["definitions"], "enum") == field_values.FIELD_ENUMS
     assert _fields(swagger["definitions"], "default") == {}
     schemas = {}
     for path in PATHS:
-        schemas |= orjson.loads(OPENAPI.v3_group(path)[0])["components"]["schemas"]
-    assert _fields(schemas, "enum") == field_values.ENUMS
-    assert _fields(schemas, "default") == field_values.DEFAULTS
+        schemas |= orjson.loads(OPENAPI.v3_document(path)[0])["components"]["schemas"]
+    assert _fields(schemas, "enum") == field_values.FIELD_ENUMS
+    assert _fields(schemas, "default") == field_values.FIELD_DEFAULTS
     assert _fields(schemas, "enum")["PodSpec.restartPolicy"] == ["Always", "Never", "OnFailure"]
 
 
 def test_pod_schema_has_references_descriptions_and_gvk() -> None:
-    schemas = orjson.loads(OPENAPI.v3_group("api/v1")[0])["components"]["schemas"]
+    schemas = orjson.loads(OPENAPI.v3_document("api/v1")[0])["components"]["schemas"]
     containers = schemas["io.k8s.api.core.v1.PodSpec"]["properties"]["containers"]
     assert containers["x-kubernetes-patch-merge-key"] == "name"
     assert containers["items"]["$ref"] == "#/components/schemas/io.k8s.api.core.v1.Container"
@@ -190,11 +194,11 @@ def test_v2_document_has_no_dangling_references() -> None:
 
 
 def test_document_hashes_change_with_the_served_kinds() -> None:
-    fewer = OpenApi(ALL[1:], CATALOG)
-    assert fewer.v3_group("api/v1")[1] != OPENAPI.v3_group("api/v1")[1]
-    assert OpenApi(ALL, CATALOG).v3_root() == OPENAPI.v3_root()
+    fewer = OpenApiDocuments(BUILTIN_KINDS[1:], CATALOG)
+    assert fewer.v3_document("api/v1")[1] != OPENAPI.v3_document("api/v1")[1]
+    assert OpenApiDocuments(BUILTIN_KINDS, CATALOG).v3_root() == OPENAPI.v3_root()
     with pytest.raises(KeyError):
-        OPENAPI.v3_group("apis/none/v1")
+        OPENAPI.v3_document("apis/none/v1")
 
 
 def _discovery(group: str, version: str) -> dict[str, Any]:
@@ -207,8 +211,8 @@ def _discovery(group: str, version: str) -> dict[str, Any]:
             "verbs": list(kind.verbs),
             "shortNames": list(kind.short_names),
         }
-        for kind in ALL
-        if (group, version) in served_as(kind)
+        for kind in BUILTIN_KINDS
+        if (group, version) in served_group_versions(kind)
     ]
     name = f"{group}/{version}" if group else version
     return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": name, "resources": resources}
@@ -221,7 +225,7 @@ def _groups() -> dict[str, Any]:
             "versions": [{"groupVersion": f"{group}/{version}", "version": version}],
             "preferredVersion": {"groupVersion": f"{group}/{version}", "version": version},
         }
-        for group, version in group_versions(ALL)
+        for group, version in group_versions(BUILTIN_KINDS)
         if group
     ]
     return {"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}
@@ -245,10 +249,10 @@ class _Handler(BaseHTTPRequestHandler):
         elif path == "openapi/v3":
             body = OPENAPI.v3_root()
         elif path.removeprefix("openapi/v3/") in PATHS:
-            body, digest = OPENAPI.v3_group(path.removeprefix("openapi/v3/"))
+            body, digest = OPENAPI.v3_document(path.removeprefix("openapi/v3/"))
             headers = {"Etag": f'"{digest}"', "Cache-Control": "public, immutable"}
         elif path == "openapi/v2" and "proto-openapi" in self.headers.get("Accept", ""):
-            media, body = V2_PROTOBUF, OPENAPI.v2_protobuf()
+            media, body = V2_PROTOBUF_CONTENT_TYPE, OPENAPI.v2_protobuf()
         elif path == "openapi/v2":
             body = OPENAPI.v2_json()
         self.send_response(200 if body else 404)

@@ -12,7 +12,7 @@ from unittest import mock
 import pytest
 
 from tests.clouds import aws, azure, gce
-from tests.clouds.loopback import NO_LOOKUPS
+from tests.clouds.loopback import ISOLATED_SDK_ENV
 
 
 @pytest.fixture(autouse=True)
@@ -28,26 +28,26 @@ def only_loopback(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
     monkeypatch.setattr(socket, "getaddrinfo", guarded)
     kept = {key: value for key, value in os.environ.items() if not key.startswith(("AWS_", "AZURE_", "GOOGLE_"))}
-    with mock.patch.dict(os.environ, {**kept, **NO_LOOKUPS}, clear=True):
+    with mock.patch.dict(os.environ, {**kept, **ISOLATED_SDK_ENV}, clear=True):
         yield
     assert not others
 
 
 @pytest.fixture
 def amazon() -> Iterator[aws.Aws]:
-    with aws.running() as running:
+    with aws.run_fake_aws() as running:
         yield running
 
 
 @pytest.fixture
 def google(tmp_path: Path) -> Iterator[gce.Gce]:
-    with gce.running(tmp_path) as running:
+    with gce.run_fake_gce(tmp_path) as running:
         yield running
 
 
 @pytest.fixture
 def microsoft(tmp_path: Path) -> Iterator[azure.Azure]:
-    with azure.running(tmp_path) as running:
+    with azure.run_fake_azure(tmp_path) as running:
         yield running
 
 

@@ -6,8 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions, InstanceState, ProviderError
-from tests.clouds.aws import HINT, OURS, Aws
+from argosy.control_plane.autoscaler.nodes.provider import (
+    GroupOptions,
+    InstanceErrorClass,
+    InstanceState,
+    ProviderError,
+)
+from tests.clouds.aws import DISCOVERY_TAGS, TEMPLATE_TAG_PREFIX, Aws
 from tests.clouds.scaler import Scaler
 
 
@@ -23,7 +28,11 @@ def test_empty_group_template_comes_from_its_instance_type_and_tags(amazon: Aws,
         "resources/ephemeral-storage": "100G",
         "autoscaling-options/scaledownunneededtime": "2m30s",
     }
-    amazon.add("gpu", kind="g5g.xlarge", tags={**OURS, **{HINT + key: value for key, value in hints.items()}})
+    amazon.add(
+        "gpu",
+        kind="g5g.xlarge",
+        tags={**DISCOVERY_TAGS, **{TEMPLATE_TAG_PREFIX + key: value for key, value in hints.items()}},
+    )
     group = scaler.group("gpu")
     amounts = {"cpu": "4", "memory": "8Gi", "pods": "110", "nvidia.com/gpu": "1", "ephemeral-storage": "100G"}
     assert group.template["status"]["allocatable"] == amounts
@@ -33,7 +42,7 @@ def test_empty_group_template_comes_from_its_instance_type_and_tags(amazon: Aws,
     assert group.options == GroupOptions(scale_down_unneeded_time=150.0)
 
 
-def mixed(name: str, *overrides: dict) -> dict:
+def mixed_instances_policy(name: str, *overrides: dict) -> dict:
     template = {"LaunchTemplateSpecification": {"LaunchTemplateName": name, "Version": "1"}, "Overrides": overrides}
     return {"LaunchTemplate": template}
 
@@ -44,11 +53,14 @@ def test_instance_type_is_read_from_every_kind_of_launch_source(amazon: Aws, sca
     )
     amazon.add("old", LaunchConfigurationName="old")
     amazon.add(
-        "mix", MixedInstancesPolicy=mixed("mix", {"InstanceType": "m5.2xlarge"}, {"InstanceType": "m4.2xlarge"})
+        "mix",
+        MixedInstancesPolicy=mixed_instances_policy(
+            "mix", {"InstanceType": "m5.2xlarge"}, {"InstanceType": "m4.2xlarge"}
+        ),
     )
-    amazon.add("plain", MixedInstancesPolicy=mixed("plain"))
+    amazon.add("plain", MixedInstancesPolicy=mixed_instances_policy("plain"))
     wanted = {"VCpuCount": {"Min": 16}, "MemoryMiB": {"Min": 4096}}
-    amazon.add("any", MixedInstancesPolicy=mixed("any", {"InstanceRequirements": wanted}))
+    amazon.add("any", MixedInstancesPolicy=mixed_instances_policy("any", {"InstanceRequirements": wanted}))
     offer = scaler.look()
     assert not offer.problems
     cpus = {name: group.template["status"]["capacity"]["cpu"] for name, group in offer.groups.items()}
@@ -56,8 +68,11 @@ def test_instance_type_is_read_from_every_kind_of_launch_source(amazon: Aws, sca
 
 
 def test_unscalable_group_is_reported_and_does_not_block_others(amazon: Aws, tmp_path: Path) -> None:
-    amazon.add("heavy", MixedInstancesPolicy=mixed("heavy", {"InstanceType": "m5.large", "WeightedCapacity": "2"}))
-    amazon.add("typo", tags={**OURS, f"{HINT}taint/dedicated": "true"})
+    amazon.add(
+        "heavy",
+        MixedInstancesPolicy=mixed_instances_policy("heavy", {"InstanceType": "m5.large", "WeightedCapacity": "2"}),
+    )
+    amazon.add("typo", tags={**DISCOVERY_TAGS, f"{TEMPLATE_TAG_PREFIX}taint/dedicated": "true"})
     amazon.add("held")
     amazon.scaling.suspend_processes(AutoScalingGroupName="held", ScalingProcesses=["Launch"])
     amazon.add("narrow", tags={})
@@ -80,7 +95,7 @@ def test_old_launch_failure_is_not_attributed_to_a_new_launch(amazon: Aws, scale
     amazon.launch_error = "The security group 'sg-1' does not exist."
     scaler.increase("pool", 1)
     [failed] = scaler.instances("pool")
-    assert (failed.error_class, failed.error_message) == (ErrorClass.OTHER, amazon.launch_error)
+    assert (failed.error_class, failed.error_message) == (InstanceErrorClass.OTHER, amazon.launch_error)
     scaler.delete("pool", failed.name)
     amazon.is_slow = True
     scaler.increase("pool", 2)
@@ -124,7 +139,7 @@ def test_other_activities_do_not_hide_a_failed_launch(
     amazon.run_out("machines")
     scaler.increase("pool", 1)
     amazon.add_activity(status, description)
-    assert [item.error_class for item in scaler.instances("pool")] == [ErrorClass.OUT_OF_RESOURCES]
+    assert [item.error_class for item in scaler.instances("pool")] == [InstanceErrorClass.OUT_OF_RESOURCES]
 
 
 def test_a_failed_termination_is_not_a_failed_launch(amazon: Aws, scaler: Scaler) -> None:

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions
+from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, InstanceErrorClass
 from argosy.deploy.linux.polling import wait_until
-from tests.clouds.azure import HINT, OURS, Azure
+from tests.clouds.azure import DISCOVERY_TAGS, TEMPLATE_TAG_PREFIX, Azure
 from tests.clouds.scaler import Scaler
 
 
@@ -24,7 +24,12 @@ def test_empty_scale_set_template_comes_from_its_vm_size_and_tags(microsoft: Azu
         "resources_cpu": "3800m",
         "autoscaling-options_scaleDownUnreadyTime": "5m",
     }
-    tags = {"Cluster": "shop", "Min": "0", "Max": "7", **{HINT + key: value for key, value in hints.items()}}
+    tags = {
+        "Cluster": "shop",
+        "Min": "0",
+        "Max": "7",
+        **{TEMPLATE_TAG_PREFIX + key: value for key, value in hints.items()},
+    }
     microsoft.add("Pool", kind="standard_d4ps_v5", tags=tags)
     group = scaler.group("pool")
     amounts = {"cpu": "3800m", "memory": "16Gi", "pods": "110", "ephemeral-storage": "50Gi"}
@@ -37,7 +42,7 @@ def test_empty_scale_set_template_comes_from_its_vm_size_and_tags(microsoft: Azu
 
 
 def test_flag_size_limits_apply_to_scale_sets_without_size_tags(microsoft: Azure, tmp_path: Path) -> None:
-    microsoft.add("tagged", tags=OURS)
+    microsoft.add("tagged", tags=DISCOVERY_TAGS)
     microsoft.add("bare", 1, tags={"cluster": "shop"})
     offer = Scaler(microsoft, tmp_path, node_group_auto_discovery=("label:cluster=shop,min=1,max=9",)).look()
     sizes = {name: (group.min_size, group.max_size) for name, group in offer.groups.items()}
@@ -70,7 +75,7 @@ def test_scale_up_that_fails_without_a_vm_is_reported_once(microsoft: Azure, sca
 
     assert wait_until(is_told, 60.0)
     assert [(item.error_class, item.error_code) for item in failed] == [
-        (ErrorClass.OUT_OF_RESOURCES, "ZonalAllocationFailed")
+        (InstanceErrorClass.OUT_OF_RESOURCES, "ZonalAllocationFailed")
     ]
     scaler.delete("pool", failed[0].name)
     assert [item.name for item in scaler.instances("pool")] == microsoft.machines() == ["pool_0"]

@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 from werkzeug import Response
 
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider import InstanceErrorClass, InstanceState, ProviderError
 from argosy.lookup import instance_metadata
-from argosy.wire.http import StreamHttp
+from argosy.wire.http import StreamHttpClient
 from tests.clouds.gce import ZONE, Gce
-from tests.clouds.loopback import served
+from tests.clouds.loopback import serve_on_loopback
 from tests.clouds.scaler import Scaler
 
 
@@ -76,7 +76,7 @@ def test_failed_launch_is_reported_and_can_be_deleted(cloud: Any, scaler: Scaler
     cloud.run_out("machines")
     scaler.increase("pool", 2)
     failed = [item for item in scaler.instances("pool") if item.error_class]
-    assert [item.error_class for item in failed] == [ErrorClass.OUT_OF_RESOURCES] * 2
+    assert [item.error_class for item in failed] == [InstanceErrorClass.OUT_OF_RESOURCES] * 2
     assert all(item.error_code and item.error_message for item in failed)
     scaler.delete("pool", *(item.name for item in failed))
     assert (cloud.machines(), cloud.target("pool")) == (working, 1)
@@ -88,9 +88,9 @@ def test_exceeded_quota_is_reported_by_the_call_or_the_instance(cloud: Any, scal
     try:
         scaler.increase("pool", 1)
     except ProviderError as error:
-        assert "Cores quota" in error.message and not error.busy and cloud.target("pool") == 1
+        assert "Cores quota" in error.message and not error.is_transient and cloud.target("pool") == 1
     else:
-        assert [item.error_class for item in scaler.instances("pool")] == [None, ErrorClass.QUOTA_EXCEEDED]
+        assert [item.error_class for item in scaler.instances("pool")] == [None, InstanceErrorClass.QUOTA_EXCEEDED]
 
 
 def test_throttling_is_reported_as_busy_and_access_denied_is_not(cloud: Any, scaler: Scaler) -> None:
@@ -99,7 +99,7 @@ def test_throttling_is_reported_as_busy_and_access_denied_is_not(cloud: Any, sca
         for ask in (scaler.look, lambda: scaler.increase("pool", 1)):
             with pytest.raises(ProviderError, match=words) as caught:
                 ask()
-            assert caught.value.busy is is_busy
+            assert caught.value.is_transient is is_busy
     cloud.relent()
     assert scaler.group("pool").target_size == 1
 
@@ -118,15 +118,15 @@ def test_idle_cloud_is_polled_once_a_minute(cloud: Any, scaler: Scaler) -> None:
 
 def test_instance_metadata_identity_matches_the_provider_until_it_is_gone(cloud: Any, scaler: Scaler) -> None:
     [instance] = scaler.instances("pool")
-    with served(cloud.metadata(instance.name)) as url:
-        metadata = instance_metadata.service(type(cloud).__name__.lower(), StreamHttp(), url)
+    with serve_on_loopback(cloud.metadata(instance.name)) as url:
+        metadata = instance_metadata.create_metadata_client(type(cloud).__name__.lower(), StreamHttpClient(), url)
         identity = asyncio.run(metadata.identity())
         cloud.noticed.add("another")
-        assert asyncio.run(metadata.notice()) == ""
+        assert asyncio.run(metadata.termination_notice()) == ""
         cloud.noticed.add(instance.name)
-        assert asyncio.run(metadata.notice())
+        assert asyncio.run(metadata.termination_notice())
     assert identity.provider_id == instance.provider_id
-    assert identity.placement.labels().items() <= scaler.group("pool").template["metadata"]["labels"].items()
+    assert identity.placement.node_labels().items() <= scaler.group("pool").template["metadata"]["labels"].items()
     assert not scaler.is_gone(instance.provider_id)
     cloud.lose(instance.name)
     assert scaler.is_gone(instance.provider_id) and not scaler.instances("pool")
@@ -148,17 +148,17 @@ def test_slow_cloud_call_does_not_block_the_event_loop(google: Gce, tmp_path: Pa
         released.set()
         await looking
 
-    with served(slowly) as google.url:
+    with serve_on_loopback(slowly) as google.url:
         asyncio.run(look(Scaler(google, tmp_path)))
 
 
 def test_unreachable_cloud_or_garbage_response_is_a_provider_error(cloud: Any, tmp_path: Path) -> None:
     own = cloud.config()
-    with served(lambda _: Response("<html>Sign in to this network")) as url:
+    with serve_on_loopback(lambda _: Response("<html>Sign in to this network")) as url:
         cloud.config = lambda: {**own, "endpoint": url}
         with pytest.raises(ProviderError):
             Scaler(cloud, tmp_path).look()
     cloud.config = lambda: {**own, "endpoint": own["endpoint"].rpartition(":")[0] + url[url.rindex(":") :]}
     with pytest.raises(ProviderError) as caught:
         Scaler(cloud, tmp_path).look()
-    assert caught.value.busy
+    assert caught.value.is_transient

@@ -27,7 +27,7 @@ def config(folder: Path, cloud: str, content: bytes, **flags: Any) -> Config:
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_cloud_config_values_are_read_as_literal_strings(tmp_path: Path, encoding: str) -> None:
     text = "region: eu-west-1\r\nenvironment:\r\n  AWS_A: true\r\n  AWS_B: 0123\r\n"
-    found = settings.load(config(tmp_path, "aws", text.encode(encoding)), "aws", ("region",))
+    found = settings.load_cloud_config(config(tmp_path, "aws", text.encode(encoding)), "aws", ("region",))
     assert (found["region"], os.environ["AWS_A"], os.environ["AWS_B"]) == ("eu-west-1", "true", "0123")
 
 

@@ -4,14 +4,20 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.autoscaler.clouds.template import TAG_PREFIX, Hardware, Template, build, hints_of_tags
+from argosy.control_plane.autoscaler.clouds.template import (
+    TAG_PREFIX,
+    Hardware,
+    NodeTemplate,
+    build_node_template,
+    parse_template_tags,
+)
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
-from argosy.lookup.instance_metadata import Placement
+from argosy.lookup.instance_metadata import InstancePlacement
 
 
-def of(tags: dict[str, str]) -> Template:
-    hints = hints_of_tags({TAG_PREFIX + key: value for key, value in tags.items()})
-    return build(Placement("small", "north", "north-1"), Hardware(2, 1 << 30), hints)
+def template_from_tags(tags: dict[str, str]) -> NodeTemplate:
+    hints = parse_template_tags({TAG_PREFIX + key: value for key, value in tags.items()})
+    return build_node_template(InstancePlacement("small", "north", "north-1"), Hardware(2, 1 << 30), hints)
 
 
 def test_every_option_is_read() -> None:
@@ -23,7 +29,9 @@ def test_every_option_is_read() -> None:
         "maxnodeprovisiontime": "90s",
         "ignoredaemonsetsutilization": "True",
     }
-    assert of({f"autoscaling-options/{key}": value for key, value in given.items()}).options == GroupOptions(
+    assert template_from_tags(
+        {f"autoscaling-options/{key}": value for key, value in given.items()}
+    ).options == GroupOptions(
         scale_down_utilization_threshold=0.3,
         scale_down_gpu_utilization_threshold=1.0,
         scale_down_unneeded_time=600.0,
@@ -31,7 +39,12 @@ def test_every_option_is_read() -> None:
         max_node_provision_time=90.0,
         ignore_daemonsets_utilization=True,
     )
-    assert of({"autoscaling-options/ignoredaemonsetsutilization": "0"}).options.ignore_daemonsets_utilization is False
+    assert (
+        template_from_tags(
+            {"autoscaling-options/ignoredaemonsetsutilization": "0"}
+        ).options.ignore_daemonsets_utilization
+        is False
+    )
 
 
 @pytest.mark.parametrize(
@@ -53,4 +66,4 @@ def test_every_option_is_read() -> None:
 )
 def test_invalid_template_hint_is_rejected(key: str, value: str, told: str) -> None:
     with pytest.raises(ValueError, match=told):
-        of({key: value})
+        template_from_tags({key: value})

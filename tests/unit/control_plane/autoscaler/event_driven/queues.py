@@ -7,30 +7,30 @@ from collections.abc import Callable
 from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger
 
 
-class SetQueues:
+class FakeQueues:
     """Fake Redis queue lengths. conftest.py routes every Redis query to the newest instance."""
 
-    current: SetQueues
+    current: FakeQueues
 
     def __init__(self) -> None:
         self.jobs: int | None = 0
         """The default queue length, or None if Redis is unreachable."""
-        self.others: dict[str, int | None] = {}
+        self.lengths_by_name: dict[str, int | None] = {}
         """Overrides of `jobs`, by list name."""
         self.password = ""
-        self.meanwhile: Callable[[], object] | None = None
+        self.during_next_query: Callable[[], object] | None = None
         """A callback that runs once, during the next query."""
-        SetQueues.current = self
+        FakeQueues.current = self
 
     @classmethod
     async def length(cls, trigger: RedisTrigger, host: str, port: int) -> int:
         queues = cls.current
         assert (host, port) == ("10.244.0.7", 6379)
         queues.password = trigger.password
-        if queues.meanwhile is not None:
-            queues.meanwhile()
-            queues.meanwhile = None
-        found = queues.others.get(trigger.list_name, queues.jobs)
+        if queues.during_next_query is not None:
+            queues.during_next_query()
+            queues.during_next_query = None
+        found = queues.lengths_by_name.get(trigger.list_name, queues.jobs)
         if found is None:
             raise OSError("connection refused")
         return found

@@ -7,32 +7,32 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.autoscaler.horizontal.behavior import (
-    DOWN,
-    UP,
-    Defaults,
-    History,
-    ReplicasVerdict,
-    normalise,
-    tolerances,
+    SCALE_DOWN,
+    SCALE_UP,
+    BehaviorDefaults,
+    NormalizedReplicas,
+    ScalingHistory,
+    get_tolerances,
+    normalize_replicas,
 )
 from argosy.objects.types import JsonObject
 
-DEFAULTS = Defaults()
+DEFAULTS = BehaviorDefaults()
 
 
 def decide(
     current: int,
     wanted: int,
-    history: History | None = None,
+    history: ScalingHistory | None = None,
     *,
     at: float = 1000.0,
     limits: tuple[int, int] = (1, 100),
     **behavior: Any,
-) -> ReplicasVerdict:
+) -> NormalizedReplicas:
     found = {
         key: value for key, value in (("scaleUp", behavior.get("up")), ("scaleDown", behavior.get("down"))) if value
     }
-    return normalise(current, wanted, limits, found or None, history or History(), DEFAULTS, at)
+    return normalize_replicas(current, wanted, limits, found or None, history or ScalingHistory(), DEFAULTS, at)
 
 
 def rules(*policies: tuple[str, int, int], select: str = "Max", window: int = 0) -> JsonObject:
@@ -55,7 +55,7 @@ def test_default_scale_up_is_limited_to_double_or_four_replicas() -> None:
 
 
 def test_without_behavior_the_highest_recommendation_of_five_minutes_holds() -> None:
-    history = History()
+    history = ScalingHistory()
     assert decide(5, 5, history, at=0).replicas == 5
     found = decide(5, 2, history, at=100)
     assert (found.replicas, found.able_reason) == (5, "ScaleDownStabilized")
@@ -64,7 +64,7 @@ def test_without_behavior_the_highest_recommendation_of_five_minutes_holds() -> 
 
 def test_scale_up_stabilization_takes_the_lowest_recommendation() -> None:
     up = rules(("Percent", 1000, 15), window=60)
-    history = History()
+    history = ScalingHistory()
     assert decide(2, 2, history, at=0, up=up, down=ANY_DOWN).replicas == 2
     found = decide(2, 8, history, at=30, up=up, down=ANY_DOWN)
     assert (found.replicas, found.able_reason) == (2, "ScaleUpStabilized")
@@ -104,9 +104,9 @@ def test_scale_down_policies_limit_the_step(
 
 def test_earlier_scaling_within_the_period_counts_against_the_policy() -> None:
     up = rules(("Pods", 4, 60))
-    history = History()
+    history = ScalingHistory()
     assert decide(10, 50, history, at=0, up=up, down=ANY_DOWN).replicas == 14
-    history.changed(10, 14, 0)
+    history.record_scale_event(10, 14, 0)
     found = decide(14, 50, history, at=30, up=up, down=ANY_DOWN)
     assert (found.replicas, found.limited_reason) == (14, "ScaleUpLimit")
     assert decide(14, 50, history, at=61, up=up, down=ANY_DOWN).replicas == 18
@@ -122,9 +122,9 @@ def test_limits_and_their_reasons() -> None:
 
 def test_tolerances_of_each_direction() -> None:
     behavior = {"scaleUp": {"tolerance": "0.05"}, "scaleDown": {"tolerance": "300m"}}
-    found = tolerances(behavior, DEFAULTS)
+    found = get_tolerances(behavior, DEFAULTS)
     assert (found.up, found.down) == (0.05, 0.3)
-    assert found.cover(0.7) and not found.cover(1.06)
+    assert found.is_within(0.7) and not found.is_within(1.06)
 
 
 policy = st.tuples(st.sampled_from(("Pods", "Percent")), st.integers(1, 200), st.integers(1, 120))
@@ -140,15 +140,15 @@ scaling = st.builds(
 def test_any_history_stays_within_the_limits_and_never_moves_the_other_way(
     up: JsonObject, down: JsonObject, wishes: list[tuple[int, int]]
 ) -> None:
-    history, current, now = History(), 10, 0.0
+    history, current, now = ScalingHistory(), 10, 0.0
     for wanted, later in wishes:
         now += later
-        found = normalise(current, wanted, (2, 40), {UP: up, DOWN: down}, history, DEFAULTS, now)
+        found = normalize_replicas(current, wanted, (2, 40), {SCALE_UP: up, SCALE_DOWN: down}, history, DEFAULTS, now)
         assert 2 <= found.replicas <= 40
         if wanted >= current:
             assert found.replicas >= current
         else:
             assert found.replicas <= current
         if found.replicas != current:
-            history.changed(current, found.replicas, now)
+            history.record_scale_event(current, found.replicas, now)
             current = found.replicas

@@ -7,7 +7,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
-from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetrics
+from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, PodMetric
 from argosy.controller import Context, run_controllers
 from argosy.objects import conditions, errors, meta
@@ -17,7 +17,7 @@ from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, deployment, run
 
 
-class SetMetrics(ApiMetrics):
+class FakeMetrics(ApiMetricsClient):
     """Metrics that a test sets."""
 
     usage_milli: ClassVar[int] = 0
@@ -26,7 +26,9 @@ class SetMetrics(ApiMetrics):
     asked: ClassVar[list[tuple[str, str]]] = []
     """The metrics requested, each as a name and a container or label selector."""
 
-    async def resource(self, namespace: str, selector: str, resource: str, container: str) -> dict[str, PodMetric]:
+    async def get_resource_metric(
+        self, namespace: str, selector: str, resource: str, container: str
+    ) -> dict[str, PodMetric]:
         if self.broken:
             raise CalculationError(self.broken)
         self.asked.append((resource, container))
@@ -34,13 +36,13 @@ class SetMetrics(ApiMetrics):
         now = self._clock.now()
         return {meta.name(pod): PodMetric(self.usage_milli, now, 15) for pod in found.items}
 
-    async def of_pods(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]:
-        return await self.resource(namespace, selector, metric, labels)
+    async def get_pod_metric(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]:
+        return await self.get_resource_metric(namespace, selector, metric, labels)
 
-    async def of_object(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
+    async def get_object_metric(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
         return self._value(f"{resource}/{name}/{metric}")
 
-    async def external(self, namespace: str, metric: str, labels: str) -> int:
+    async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
         return self._value(f"{metric}{{{labels}}}")
 
     def _value(self, key: str) -> int:
@@ -67,21 +69,23 @@ def autoscaler(name: str = "web", least: int = 1, most: int = 10, *metrics: Json
     }  # fmt: skip
 
 
-def started_long_ago(world: World) -> None:
+def backdate_pods(world: World) -> None:
     """Move every pod's start time into the past, so that its CPU usage counts."""
     for pod in world.api.all("pods"):
         world.api.change("pods", meta.key(pod), {"status": {"startTime": rfc3339(world.host.clock.now() - 900)}})
 
 
-async def started(world: World, replicas: int = 2, metrics: type[ApiMetrics] = SetMetrics, **config: Any) -> None:
-    SetMetrics.usage_milli, SetMetrics.broken, SetMetrics.values, SetMetrics.asked = 0, "", {}, []
-    world.controllers("deployment-controller", "replicaset-controller")
-    world.kubelet()
+async def start_controller(
+    world: World, replicas: int = 2, metrics: type[ApiMetricsClient] = FakeMetrics, **config: Any
+) -> None:
+    FakeMetrics.usage_milli, FakeMetrics.broken, FakeMetrics.values, FakeMetrics.asked = 0, "", {}, []
+    world.start_controllers("deployment-controller", "replicaset-controller")
+    world.start_kubelet()
     made = deployment(replicas=replicas)
     made["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1"}}
     world.api.put("deployments", made)
     await world.settle(20)
-    started_long_ago(world)
+    backdate_pods(world)
     context = Context(Config(api_servers=("api:6444",), **config), world.host, world.client)
     kind = type("Autoscaler", (HorizontalPodAutoscalerController,), {"metrics_source": metrics})
     world.start(run_controllers(context, [kind]))
@@ -107,8 +111,8 @@ def replicas(world: World) -> int:
 
 @scene(run)
 async def test_higher_load_scales_up_and_updates_the_status(world: World) -> None:
-    await started(world)
-    SetMetrics.usage_milli = 900
+    await start_controller(world)
+    FakeMetrics.usage_milli = 900
     world.api.put("horizontalpodautoscalers", autoscaler())
     await world.settle(3)
     assert replicas(world) == 4
@@ -152,20 +156,20 @@ RATE: JsonObject = {"name": "rate", "selector": {"matchLabels": {"code": "500"}}
 async def test_container_resource_and_pods_metrics_scale_the_target(
     world: World, *, kind: str, field: str, spec: JsonObject, asked: tuple[str, str], reason: str, current: JsonObject
 ) -> None:
-    await started(world)
-    SetMetrics.usage_milli = 900
+    await start_controller(world)
+    FakeMetrics.usage_milli = 900
     world.api.put("horizontalpodautoscalers", autoscaler("web", 1, 10, {"type": kind, field: spec}))
     await world.settle(3)
     assert replicas(world) == 4
-    assert {*SetMetrics.asked} == {asked}
+    assert {*FakeMetrics.asked} == {asked}
     assert world.events("SuccessfulRescale") == [f"New size: 4; reason: {reason}"]
     assert status(world)["status"]["currentMetrics"] == [{"type": kind, field: current}]
 
 
 @scene(run)
 async def test_lower_load_scales_down_after_the_stabilization_window(world: World) -> None:
-    await started(world, 4)
-    SetMetrics.usage_milli = 100
+    await start_controller(world, 4)
+    FakeMetrics.usage_milli = 100
     world.api.put("horizontalpodautoscalers", autoscaler())
     await world.settle(240)
     assert replicas(world) == 4
@@ -177,18 +181,18 @@ async def test_lower_load_scales_down_after_the_stabilization_window(world: Worl
 
 @scene(run)
 async def test_unavailable_metrics_hold_replicas_and_set_a_condition(world: World) -> None:
-    await started(world, 3)
-    SetMetrics.broken = "unable to get metrics for resource cpu: no metrics returned from resource metrics API"
+    await start_controller(world, 3)
+    FakeMetrics.broken = "unable to get metrics for resource cpu: no metrics returned from resource metrics API"
     world.api.put("horizontalpodautoscalers", autoscaler())
     await world.settle(400)
     assert replicas(world) == 3
     assert condition(world, "ScalingActive") == ("False", "FailedGetResourceMetric")
-    message = "failed to get cpu utilization: " + SetMetrics.broken
+    message = "failed to get cpu utilization: " + FakeMetrics.broken
     assert world.events("FailedGetResourceMetric") == [message]
     assert world.events("FailedComputeMetricsReplicas") == [
         f"invalid metrics (1 invalid out of 1), first error is: {message}"
     ]
-    SetMetrics.broken, SetMetrics.usage_milli = "", 900
+    FakeMetrics.broken, FakeMetrics.usage_milli = "", 900
     await world.settle(20)
     assert replicas(world) == 6
 
@@ -199,26 +203,26 @@ async def test_largest_metric_wins_and_a_failing_one_blocks_only_scale_down(worl
         "type": "External",
         "external": {"metric": {"name": "queue"}, "target": {"type": "AverageValue", "averageValue": "10"}},
     }
-    await started(world, 2)
-    SetMetrics.usage_milli = 500
-    SetMetrics.values = {"queue{}": 35_000}
+    await start_controller(world, 2)
+    FakeMetrics.usage_milli = 500
+    FakeMetrics.values = {"queue{}": 35_000}
     world.api.put("horizontalpodautoscalers", autoscaler("web", 1, 10, cpu(50), queue))
     await world.settle(3)
     assert replicas(world) == 4
     assert world.events("SuccessfulRescale") == ["New size: 4; reason: external metric queue() above target"]
-    SetMetrics.values, SetMetrics.usage_milli = {}, 0
+    FakeMetrics.values, FakeMetrics.usage_milli = {}, 0
     await world.settle(400)
     assert replicas(world) == 4
-    started_long_ago(world)
-    SetMetrics.usage_milli = 900
+    backdate_pods(world)
+    FakeMetrics.usage_milli = 900
     await world.settle(20)
     assert replicas(world) == 8
 
 
 @scene(run)
 async def test_min_and_max_replicas_are_enforced_even_without_metrics(world: World) -> None:
-    await started(world, 2)
-    SetMetrics.broken = "gone"
+    await start_controller(world, 2)
+    FakeMetrics.broken = "gone"
     world.api.put("horizontalpodautoscalers", autoscaler("web", 3, 5))
     await world.settle(3)
     assert replicas(world) == 3
@@ -232,8 +236,8 @@ async def test_min_and_max_replicas_are_enforced_even_without_metrics(world: Wor
 
 @scene(run)
 async def test_a_target_at_zero_is_left_alone(world: World) -> None:
-    await started(world, 0)
-    SetMetrics.usage_milli = 900
+    await start_controller(world, 0)
+    FakeMetrics.usage_milli = 900
     world.api.put("horizontalpodautoscalers", autoscaler())
     await world.settle(40)
     assert replicas(world) == 0
@@ -242,7 +246,7 @@ async def test_a_target_at_zero_is_left_alone(world: World) -> None:
 
 @scene(run)
 async def test_a_missing_target_and_an_unknown_kind_are_named(world: World) -> None:
-    await started(world)
+    await start_controller(world)
     lost = autoscaler("lost")
     lost["spec"]["scaleTargetRef"]["name"] = "nobody"
     odd = autoscaler("odd")
@@ -257,27 +261,27 @@ async def test_a_missing_target_and_an_unknown_kind_are_named(world: World) -> N
 
 @scene(run)
 async def test_two_autoscalers_of_the_same_pods_do_nothing(world: World) -> None:
-    await started(world)
+    await start_controller(world)
     world.api.put("horizontalpodautoscalers", autoscaler("one"))
     world.api.put("horizontalpodautoscalers", autoscaler("two"))
     await asyncio.sleep(5)
-    SetMetrics.usage_milli = 900
+    FakeMetrics.usage_milli = 900
     await world.settle(40)
     assert replicas(world) == 2
     assert condition(world, "ScalingActive", "one") == ("False", "AmbiguousSelector")
     assert condition(world, "ScalingActive", "two") == ("False", "AmbiguousSelector")
 
 
-class HangingMetrics(SetMetrics):
-    async def external(self, namespace: str, metric: str, labels: str) -> int:
+class HangingMetrics(FakeMetrics):
+    async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
         await asyncio.sleep(10**6)
         return 0
 
 
 @scene(run)
 async def test_hanging_metrics_source_delays_only_the_hpas_that_use_it(world: World) -> None:
-    await started(world, metrics=HangingMetrics)
-    SetMetrics.usage_milli = 900
+    await start_controller(world, metrics=HangingMetrics)
+    FakeMetrics.usage_milli = 900
     target = {"type": "Value", "value": "1"}
     hanging = {"type": "External", "external": {"metric": {"name": "queue"}, "target": target}}
     for number in range(40):
@@ -300,10 +304,10 @@ async def test_hanging_metrics_source_delays_only_the_hpas_that_use_it(world: Wo
 @pytest.mark.parametrize(("conflicts", "count", "reason"), [(2, 4, "SuccessfulRescale"), (99, 2, "FailedRescale")])
 @scene(run)
 async def test_scale_conflict_is_retried(world: World, *, conflicts: int, count: int, reason: str) -> None:
-    await started(world)
+    await start_controller(world)
     left = [errors.conflict("apps", "deployments", "web", "changed")] * conflicts
     world.api.fail = lambda _verb, resource, _obj: left.pop() if resource == "deployments" and left else None
-    SetMetrics.usage_milli = 900
+    FakeMetrics.usage_milli = 900
     world.api.put("horizontalpodautoscalers", autoscaler())
     await world.settle(3)
     assert replicas(world) == count
@@ -312,8 +316,8 @@ async def test_scale_conflict_is_retried(world: World, *, conflicts: int, count:
 
 @scene(run)
 async def test_memory_uses_binary_units_and_a_huge_ratio_scales_to_max_replicas(world: World) -> None:
-    await started(world)
-    SetMetrics.usage_milli = (5 << 30) * 1000
+    await start_controller(world)
+    FakeMetrics.usage_milli = (5 << 30) * 1000
     memory = {"name": "memory", "target": {"type": "AverageValue", "averageValue": "1m"}}
     world.api.put("horizontalpodautoscalers", autoscaler("web", 1, 3, {"type": "Resource", "resource": memory}))
     await world.settle(3)

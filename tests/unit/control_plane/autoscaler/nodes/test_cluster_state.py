@@ -1,32 +1,32 @@
 """Tests for tracking upcoming nodes, nodes being removed, and the limit on unready nodes."""
 
-from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, is_healthy
+from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, is_cluster_healthy
 from argosy.control_plane.autoscaler.nodes.down import scale_down
-from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceState, Offer
+from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceState, ProviderSnapshot
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS, group, node
 
 
 def test_target_size_without_instances_times_out() -> None:
     registry, made = ClusterStateRegistry(SETTINGS), group("g", target=3)
-    offer = Offer({"g": made}, {"g": (Instance("g-1", InstanceState.RUNNING),)})
-    states, _ = registry.look(offer, [node("g-1")], {}, 0.0)
-    assert states["g"].upcoming == 2
-    states, _ = registry.look(offer, [node("g-1")], {}, 900.0)
-    assert (states["g"].not_coming, states["g"].upcoming) == (2, 0)
+    offer = ProviderSnapshot({"g": made}, {"g": (Instance("g-1", InstanceState.RUNNING),)})
+    states, _ = registry.update_groups(offer, [node("g-1")], {}, 0.0)
+    assert states["g"].upcoming_count == 2
+    states, _ = registry.update_groups(offer, [node("g-1")], {}, 900.0)
+    assert (states["g"].missing_instances, states["g"].upcoming_count) == (2, 0)
 
 
 def test_node_being_deleted_is_not_counted_as_upcoming() -> None:
     registry, made = ClusterStateRegistry(SETTINGS), group("g", least=1, target=2)
     nodes = [node("g-1"), node("g-2")]
-    offer = Offer({"g": made}, {"g": (Instance("g-1"), Instance("g-2"))})
-    states, _ = registry.look(offer, nodes, {"g-1": False}, 0.0)
-    assert (states["g"].upcoming, states["g"].going) == (0, ["g-1"])
-    assert scale_down.removable(states["g"]) == 0
-    lowered = Offer({"g": group("g", least=1, target=1)}, offer.instances)
-    states, _ = registry.look(lowered, nodes, {"g-1": True}, 10.0)
-    assert states["g"].upcoming == 0
-    assert scale_down.removable(states["g"]) == 0
+    offer = ProviderSnapshot({"g": made}, {"g": (Instance("g-1"), Instance("g-2"))})
+    states, _ = registry.update_groups(offer, nodes, {"g-1": False}, 0.0)
+    assert (states["g"].upcoming_count, states["g"].deleting) == (0, ["g-1"])
+    assert scale_down.count_removable_nodes(states["g"]) == 0
+    lowered = ProviderSnapshot({"g": group("g", least=1, target=1)}, offer.instances)
+    states, _ = registry.update_groups(lowered, nodes, {"g-1": True}, 10.0)
+    assert states["g"].upcoming_count == 0
+    assert scale_down.count_removable_nodes(states["g"]) == 0
 
 
 def test_cluster_health_tolerates_a_number_and_share_of_unready_nodes() -> None:
@@ -36,6 +36,6 @@ def test_cluster_health_tolerates_a_number_and_share_of_unready_nodes() -> None:
         return [{**item, "metadata": {**item["metadata"], **old}} for item in made]
 
     now_s = 1.7e9
-    assert is_healthy(cluster(0, 3), SETTINGS, now_s)
-    assert not is_healthy(cluster(4, 4), SETTINGS, now_s)
-    assert is_healthy(cluster(6, 4), SETTINGS, now_s)
+    assert is_cluster_healthy(cluster(0, 3), SETTINGS, now_s)
+    assert not is_cluster_healthy(cluster(4, 4), SETTINGS, now_s)
+    assert is_cluster_healthy(cluster(6, 4), SETTINGS, now_s)

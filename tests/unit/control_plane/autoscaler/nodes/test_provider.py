@@ -2,7 +2,7 @@
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes.provider import Group, impossible
+from argosy.control_plane.autoscaler.nodes.provider import NodeGroup, validate_group
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import node
 
@@ -19,7 +19,7 @@ from tests.unit.control_plane.autoscaler.nodes_world import node
     ],
 )
 def test_impossible_sizes(least: int, most: int, target: int, said: str) -> None:
-    assert impossible(Group("g", least, most, target, node("t"))) == said
+    assert validate_group(NodeGroup("g", least, most, target, node("t"))) == said
 
 
 @pytest.mark.parametrize(
@@ -34,4 +34,4 @@ def test_impossible_sizes(least: int, most: int, target: int, said: str) -> None
     ],
 )
 def test_impossible_templates(template: JsonObject) -> None:
-    assert impossible(Group("g", 0, 1, 0, template)).startswith("its template")
+    assert validate_group(NodeGroup("g", 0, 1, 0, template)).startswith("its template")

@@ -3,7 +3,7 @@
 import pytest
 
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups, open_provider
+from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, open_provider, parse_node_group_specs
 from argosy.daemon import flags
 from argosy.host import real_host
 
@@ -17,9 +17,9 @@ def test_repeated_group_flags_keep_their_commas_and_colons() -> None:
         *("--cloud-provider=gce", "--nodes=0:3:small", "--nodes", "1:9:https://compute.example/groups/large"),
         *("--node-group-auto-discovery=asg:tag=a,b", "--node-group-auto-discovery=asg:tag=c"),
     )
-    assert named_groups(found) == [
-        NamedGroup(0, 3, "small"),
-        NamedGroup(1, 9, "https://compute.example/groups/large"),
+    assert parse_node_group_specs(found) == [
+        NodeGroupSpec(0, 3, "small"),
+        NodeGroupSpec(1, 9, "https://compute.example/groups/large"),
     ]
     assert found.node_group_auto_discovery == ("asg:tag=a,b", "asg:tag=c")
 
@@ -27,7 +27,7 @@ def test_repeated_group_flags_keep_their_commas_and_colons() -> None:
 @pytest.mark.parametrize("text", ["small", "0:3", "0:3:", "3:1:small", "-1:1:small", "one:two:small"])
 def test_invalid_nodes_flag_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match=f"--nodes {text}: "):
-        named_groups(config("--cloud-provider=gce", f"--nodes={text}"))
+        parse_node_group_specs(config("--cloud-provider=gce", f"--nodes={text}"))
 
 
 def test_an_unknown_cloud_is_refused_by_name() -> None:

@@ -21,13 +21,13 @@ from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, gpu_grou
 @scene(run)
 async def test_a_node_with_a_startup_taint_is_waited_for(cluster: NodesWorld, *, key: str, flags: Any) -> None:
     tainted = group("small", taints=[{"key": key, "effect": "NoSchedule"}])
-    cluster.begin(tainted, scale_down_unneeded_time=3, scale_down_delay_after_add=3, **flags)
-    cluster.pods(1)
+    cluster.start(tainted, scale_down_unneeded_time=3, scale_down_delay_after_add=3, **flags)
+    cluster.add_pods(1)
     await cluster.settle(120)
-    assert (cluster.nodes(), cluster.where()) == (["small-1"], {"web-0": ""})
+    assert (cluster.nodes(), cluster.pod_placements()) == (["small-1"], {"web-0": ""})
     cluster.api.change("nodes", "small-1", {"spec": {"taints": None}})
     await cluster.settle(20)
-    assert cluster.where() == {"web-0": "small-1"}
+    assert cluster.pod_placements() == {"web-0": "small-1"}
     assert cluster.provider.calls == ["increase small 1"]
 
 
@@ -43,11 +43,11 @@ async def test_a_node_with_a_startup_taint_is_waited_for(cluster: NodesWorld, *,
 async def test_status_taints_are_left_out_of_the_node_template(
     cluster: NodesWorld, *, key: str, flags: Any, nodes: int
 ) -> None:
-    cluster.begin(group("small"), **flags)
-    cluster.pods(1)
+    cluster.start(group("small"), **flags)
+    cluster.add_pods(1)
     await cluster.settle(60)
     cluster.api.change("nodes", "small-1", {"spec": {"taints": [{"key": key, "effect": "NoSchedule"}]}})
-    cluster.pods(1, first=1)
+    cluster.add_pods(1, first=1)
     await cluster.settle(60)
     assert len(cluster.nodes()) == nodes
 
@@ -55,8 +55,8 @@ async def test_status_taints_are_left_out_of_the_node_template(
 @scene(run)
 async def test_a_node_whose_gpus_have_no_driver_yet_is_waited_for(cluster: NodesWorld) -> None:
     cluster.machines.real = node("real", labels={"accelerator": "l4"})
-    cluster.begin(gpu_group("gpu"), scale_down_unneeded_time=3, scale_down_delay_after_add=3)
-    cluster.pods(1, gpus="1")
+    cluster.start(gpu_group("gpu"), scale_down_unneeded_time=3, scale_down_delay_after_add=3)
+    cluster.add_pods(1, gpus="1")
     await cluster.settle(120)
     assert cluster.provider.calls == ["increase gpu 1"]
     assert cluster.events("NotTriggerScaleUp") == []

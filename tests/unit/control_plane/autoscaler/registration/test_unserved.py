@@ -7,22 +7,22 @@ import pytest
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
-from argosy.control_plane.autoscaler.registration.unserved import Unserved
+from argosy.control_plane.autoscaler.registration.unserved import UnservedKindReporter
 from argosy.controller import Context, ResourceName, run_controllers
 from argosy.objects import conditions
 from argosy.objects.errors import not_found
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import scaled
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import scaled_object
 from tests.unit.control_plane.autoscaler.vertical.test_recommender import autoscaler
 from tests.unit.control_plane.controllers.world import World, run
 
-NEW = [("scaledobjects", scaled()), ("scaledjobs", scaled()), ("verticalpodautoscalers", autoscaler())]
+NEW = [("scaledobjects", scaled_object()), ("scaledjobs", scaled_object()), ("verticalpodautoscalers", autoscaler())]
 
 
-def begin(world: World, **flags: Any) -> None:
+def start_controller(world: World, **flags: Any) -> None:
     context = Context(Config(api_servers=("api:6444",), **flags), world.host, world.client)
-    world.start(run_controllers(context, [Unserved]))
+    world.start(run_controllers(context, [UnservedKindReporter]))
 
 
 def condition(world: World, resource: str, type_: str) -> JsonObject | None:
@@ -59,7 +59,7 @@ async def test_object_without_a_controller_gets_a_not_served_condition(
 @scene(run)
 async def test_object_with_a_controller_is_not_marked_not_served(world: World) -> None:
     """The controller may be KEDA's operator, upstream's recommender or Argosy's own."""
-    begin(world, keda_scaling=True)
+    start_controller(world, keda_scaling=True)
     for resource, item in NEW:
         told = {"status": {"conditions": [{"type": "LowConfidence", "status": "True"}]}}
         world.api.put(resource, {**item, **(told if resource == "verticalpodautoscalers" else {})})
@@ -71,7 +71,7 @@ async def test_object_with_a_controller_is_not_marked_not_served(world: World) -
 async def test_missing_crds_are_not_an_error(world: World) -> None:
     asked: list[str] = []
 
-    class Without(Unserved):
+    class Without(UnservedKindReporter):
         def reader(self, resource: ResourceName) -> Resource:
             asked.append(resource.plural)
             raise not_found(resource.group, resource.plural, "")

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from argosy.control_plane.autoscaler.target_ref import UnknownKind
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.control_plane.autoscaler.vertical.admission_webhook import AdmissionWebhook
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector
@@ -22,7 +22,7 @@ async def test_webhook_patches_pods_and_rejects_malformed_reviews() -> None:
 
     async def selector_of(each: JsonObject) -> Selector:
         if meta.name(each) == "lost":
-            raise UnknownKind("gone")
+            raise TargetLookupError("gone")
         return selectors.parse("app=web")
 
     webhook = AdmissionWebhook(lambda namespace: [lost, item] if namespace == "default" else [], selector_of)

@@ -6,9 +6,13 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.autoscaler.vertical.capping import fit
-from argosy.control_plane.autoscaler.vertical.pod_patch import changes
-from argosy.control_plane.autoscaler.vertical.update_priority import is_permitted, priority, should_update
+from argosy.control_plane.autoscaler.vertical.capping import cap_recommendations
+from argosy.control_plane.autoscaler.vertical.pod_patch import compute_new_resources
+from argosy.control_plane.autoscaler.vertical.update_priority import (
+    compute_update_priority,
+    meets_eviction_requirements,
+    should_update,
+)
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
@@ -40,7 +44,7 @@ def limit_range(kind: str, **bounds: JsonObject) -> JsonObject:
     return {"spec": {"limits": [{"type": kind, **bounds}]}}
 
 
-ASKED = {"requests": {"cpu": "100m"}, "limits": {"cpu": "300m"}}
+RESOURCES = {"requests": {"cpu": "100m"}, "limits": {"cpu": "300m"}}
 """Resources whose limit is three times the request."""
 
 
@@ -59,21 +63,23 @@ ASKED = {"requests": {"cpu": "100m"}, "limits": {"cpu": "300m"}}
 def test_limit_ranges_cap_recommendations_without_causing_evictions(
     containers: int, recommended: str, item: JsonObject, expected: str
 ) -> None:
-    made, wish = pod(*[ASKED] * containers), autoscaler(*[recommended] * containers)
-    found = fit(made, wish, [item])
+    made, wish = pod(*[RESOURCES] * containers), autoscaler(*[recommended] * containers)
+    found = cap_recommendations(made, wish, [item])
     assert [each["target"] for each in found] == [{"cpu": expected}] * containers
-    assert should_update(made, priority(made, found), NOW) == (expected != "100m")
-    for requests, limits in changes(made, wish, [item]).values():
+    assert should_update(made, compute_update_priority(made, found), NOW) == (expected != "100m")
+    for requests, limits in compute_new_resources(made, wish, [item]).values():
         assert (requests, limits) == ({"cpu": expected}, {"cpu": f"{3 * int(expected[:-1])}m"})
 
 
 def test_multiple_limit_ranges_all_apply() -> None:
     ranges = [limit_range("Container", max={"cpu": "900m"}), limit_range("Container", max={"cpu": "600m"})]
-    assert fit(pod(ASKED), autoscaler("1"), ranges)[0]["target"] == {"cpu": "200m"}
+    assert cap_recommendations(pod(RESOURCES), autoscaler("1"), ranges)[0]["target"] == {"cpu": "200m"}
 
 
 def test_container_without_a_recommendation_counts_toward_the_pod_limit() -> None:
-    found = fit(pod(ASKED, ASKED), autoscaler("300m"), [limit_range("Pod", max={"cpu": "600m"})])
+    found = cap_recommendations(
+        pod(RESOURCES, RESOURCES), autoscaler("300m"), [limit_range("Pod", max={"cpu": "600m"})]
+    )
     assert [item["target"]["cpu"] for item in found] == ["150m", "50m"]
 
 
@@ -81,15 +87,15 @@ def test_requests_only_pod_at_its_limit_is_not_evicted() -> None:
     """A container at its limit is recommended 15 % more, which only a higher limit could provide."""
     full = {"requests": {"cpu": "100m"}, "limits": {"cpu": "100m"}}
     made, wish = pod(full), autoscaler("115m", controlledValues="RequestsOnly")
-    found = fit(made, wish, ())
+    found = cap_recommendations(made, wish, ())
     assert found[0]["lowerBound"] == {"cpu": "100m"}
-    assert not should_update(made, priority(made, found), NOW)
+    assert not should_update(made, compute_update_priority(made, found), NOW)
 
 
 def test_current_policy_caps_an_older_recommendation() -> None:
     made = pod({"requests": {"cpu": "100m"}})
-    assert fit(made, autoscaler("2", maxAllowed={"cpu": "1"}), ())[0]["target"] == {"cpu": "1"}
-    assert fit(made, autoscaler("2", minAllowed={"cpu": "3"}), ())[0]["target"] == {"cpu": "3"}
+    assert cap_recommendations(made, autoscaler("2", maxAllowed={"cpu": "1"}), ())[0]["target"] == {"cpu": "1"}
+    assert cap_recommendations(made, autoscaler("2", minAllowed={"cpu": "3"}), ())[0]["target"] == {"cpu": "3"}
 
 
 def test_capped_quantities_keep_the_format_of_their_source() -> None:
@@ -101,7 +107,7 @@ def test_capped_quantities_keep_the_format_of_their_source() -> None:
         ("1Gi", {"max": {"memory": "500Mi"}}, ("250Mi", "500Mi")),
     ):
         recommended["target"] = {"memory": text}
-        ((requests, limits),) = changes(made, wish, [limit_range("Container", **item)]).values()
+        ((requests, limits),) = compute_new_resources(made, wish, [limit_range("Container", **item)]).values()
         assert (requests["memory"], limits["memory"]) == expected
 
 
@@ -110,7 +116,9 @@ def test_containers_injected_after_the_webhook_are_ignored() -> None:
     wish = autoscaler("100m", "5")
     for noted, expected in (({}, True), ({"vpaObservedContainers": "c0"}, False)):
         made = pod(asked, asked, **noted)
-        assert should_update(made, priority(made, fit(made, wish, ())), NOW) is expected
+        assert (
+            should_update(made, compute_update_priority(made, cap_recommendations(made, wish, ())), NOW) is expected
+        )
 
 
 @pytest.mark.parametrize(
@@ -124,6 +132,6 @@ def test_containers_injected_after_the_webhook_are_ignored() -> None:
 )
 def test_eviction_requirements(recommended: str, change: str, expected: bool) -> None:
     made = pod({"requests": {"cpu": "100m", "memory": "1Mi"}})
-    found = fit(made, autoscaler(recommended), ())
-    assert is_permitted(made, found, [{"resources": ["cpu"], "changeRequirement": change}]) is expected
-    assert is_permitted(made, found, [])
+    found = cap_recommendations(made, autoscaler(recommended), ())
+    assert meets_eviction_requirements(made, found, [{"resources": ["cpu"], "changeRequirement": change}]) is expected
+    assert meets_eviction_requirements(made, found, [])

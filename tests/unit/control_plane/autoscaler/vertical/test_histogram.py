@@ -20,7 +20,7 @@ def test_a_percentile_is_at_most_a_bucket_too_high(value: float, weight: float) 
     histogram.add(value, weight, NOW)
     found = histogram.percentile(0.9)
     assert value <= found * (1 + 1e-9)
-    assert found <= max(CPU_BUCKETS.first, value * 1.05 + CPU_BUCKETS.first) * (1 + 1e-9)
+    assert found <= max(CPU_BUCKETS.first_size, value * 1.05 + CPU_BUCKETS.first_size) * (1 + 1e-9)
 
 
 @given(
@@ -30,14 +30,14 @@ def test_percentiles_are_those_of_a_weighted_list(samples: list[tuple[float, flo
     histogram = DecayingHistogram(CPU_BUCKETS)
     for value, at_s in samples:
         histogram.add(value, 1.0, at_s)
-    weighed = sorted((CPU_BUCKETS.find(value), 2.0 ** (at_s / DAY_S)) for value, at_s in samples)
+    weighed = sorted((CPU_BUCKETS.find_bucket(value), 2.0 ** (at_s / DAY_S)) for value, at_s in samples)
     total, sum_ = sum(weight for _, weight in weighed), 0.0
     wanted = set()
     for bucket, weight in weighed:
         sum_ += weight
         # Where the sum meets the share to within rounding either neighbour is right.
         if sum_ >= share * total * (1 - 1e-6):
-            wanted.add(CPU_BUCKETS.start(bucket + 1))
+            wanted.add(CPU_BUCKETS.bucket_start(bucket + 1))
         if sum_ >= share * total * (1 + 1e-6):
             break
     assert any(math.isclose(histogram.percentile(share), each) for each in wanted)

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from argosy.control_plane.autoscaler.vertical.pod_patch import patch, resize
+from argosy.control_plane.autoscaler.vertical.pod_patch import build_admission_patch, build_resize_patch
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.vertical_world import autoscaler
 
@@ -16,7 +16,7 @@ def pod(**resources: Any) -> JsonObject:
 
 def test_a_new_pod_gets_requests_and_limits_in_proportion() -> None:
     item = {**autoscaler("Initial"), "status": {"recommendation": RECOMMENDED}}
-    note, change = patch(pod(requests={"cpu": "100m"}, limits={"cpu": "150m"}), item)
+    note, change = build_admission_patch(pod(requests={"cpu": "100m"}, limits={"cpu": "150m"}), item)
     assert change == {
         "op": "add",
         "path": "/spec/containers/1/resources",
@@ -26,22 +26,24 @@ def test_a_new_pod_gets_requests_and_limits_in_proportion() -> None:
     assert note["value"]["vpaUpdates"] == (
         "Pod resources updated by web: container 1: cpu request, memory request, cpu limit"
     )
-    assert patch(pod(), {**item, "spec": {**item["spec"], "updatePolicy": {"updateMode": "Off"}}}) == []
+    assert (
+        build_admission_patch(pod(), {**item, "spec": {**item["spec"], "updatePolicy": {"updateMode": "Off"}}}) == []
+    )
 
 
 def test_requests_only_leaves_limits_alone() -> None:
     policy = {"containerPolicies": [{"containerName": "*", "controlledValues": "RequestsOnly"}]}
     item = {**autoscaler(resourcePolicy=policy), "status": {"recommendation": RECOMMENDED}}
-    change = patch(pod(limits={"cpu": "150m"}), item)[-1]
+    change = build_admission_patch(pod(limits={"cpu": "150m"}), item)[-1]
     assert change["value"] == {"limits": {"cpu": "150m"}, "requests": {"cpu": "150m", "memory": "300"}}
 
 
 def test_the_patch_changes_what_is_recommended_and_nothing_else() -> None:
     item = {**autoscaler("InPlaceOrRecreate"), "status": {"recommendation": RECOMMENDED}}
     made = pod(requests={"cpu": "100m"}, limits={"cpu": "150m"})
-    change = resize(made, item, ())
+    change = build_resize_patch(made, item, ())
     assert change is not None
     assert change["spec"]["containers"] == [
         {"name": "app", "resources": {"requests": {"cpu": "200m", "memory": "300"}, "limits": {"cpu": "300m"}}}
     ]
-    assert resize(made, autoscaler("InPlaceOrRecreate"), ()) is None
+    assert build_resize_patch(made, autoscaler("InPlaceOrRecreate"), ()) is None

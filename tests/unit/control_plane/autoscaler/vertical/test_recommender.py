@@ -10,24 +10,24 @@ from argosy.objects import conditions, meta
 from tests.scene import scene
 from tests.unit.control_plane.autoscaler.vertical_world import (
     MeasuredRecommender,
-    admitting,
     autoscaler,
-    evictions,
-    found,
-    started,
-    target,
-    work,
+    count_evictions,
+    get_vpa,
+    recommended_target,
+    simulate_webhook,
+    start_controllers,
+    start_vpa,
 )
 from tests.unit.control_plane.controllers.world import World, run
 
 
 @scene(run)
 async def test_pod_usage_yields_a_recommendation_and_a_checkpoint(world: World) -> None:
-    await started(world)
+    await start_vpa(world)
     world.api.put("verticalpodautoscalers", autoscaler("Off"))
     await world.settle(130)
-    assert 575 <= int(target(world)["cpu"].removesuffix("m")) <= 620
-    assert conditions.is_true(found(world), "RecommendationProvided")
+    assert 575 <= int(recommended_target(world)["cpu"].removesuffix("m")) <= 620
+    assert conditions.is_true(get_vpa(world), "RecommendationProvided")
     (checkpoint,) = world.api.all("verticalpodautoscalercheckpoints")
     assert meta.name(checkpoint) == "web-app"
     assert checkpoint["status"]["totalSamplesCount"] >= 6
@@ -35,7 +35,7 @@ async def test_pod_usage_yields_a_recommendation_and_a_checkpoint(world: World) 
 
 @scene(run)
 async def test_orphaned_checkpoints_are_deleted(world: World) -> None:
-    await started(world)
+    await start_vpa(world)
     world.api.put("verticalpodautoscalers", autoscaler("Off"))
     lost = {"metadata": {"name": "lost", "namespace": "default"}, "spec": {"vpaObjectName": "lost"}}
     world.api.put("verticalpodautoscalercheckpoints", lost)
@@ -45,48 +45,50 @@ async def test_orphaned_checkpoints_are_deleted(world: World) -> None:
 
 @scene(run)
 async def test_new_leader_resumes_from_checkpoints(world: World) -> None:
-    metrics = await started(world, kinds=())
-    first = work(world, (MeasuredRecommender,))
+    metrics = await start_vpa(world, kinds=())
+    first = start_controllers(world, (MeasuredRecommender,))
     world.api.put("verticalpodautoscalers", autoscaler("Off"))
     await world.settle(3600)
     first.cancel()
     await asyncio.gather(first, return_exceptions=True)
     world.tasks.remove(first)
     metrics.cpu = "1m"
-    work(world, (MeasuredRecommender,))
+    start_controllers(world, (MeasuredRecommender,))
     await world.settle(130)
-    assert int(target(world)["cpu"].removesuffix("m")) >= 575, "an hour of load outweighs two minutes of rest"
+    assert int(recommended_target(world)["cpu"].removesuffix("m")) >= 575, (
+        "an hour of load outweighs two minutes of rest"
+    )
 
 
 @scene(run)
 async def test_missing_target_is_reported_in_a_condition(world: World) -> None:
-    await started(world)
+    await start_vpa(world)
     lost = autoscaler()
     lost["spec"]["targetRef"]["name"] = "nobody"
     world.api.put("verticalpodautoscalers", lost)
     await world.settle(70)
-    said = conditions.get(found(world), "ConfigUnsupported")
+    said = conditions.get(get_vpa(world), "ConfigUnsupported")
     assert said is not None and said["status"] == "True" and "Cannot read targetRef" in said["message"]
 
 
 @pytest.mark.parametrize("where", ["object", "container"])
 @scene(run)
 async def test_unsupported_startup_boost_is_reported_in_a_condition(world: World, *, where: str) -> None:
-    await started(world)
+    await start_vpa(world)
     wish = autoscaler()
     boost = {"startupBoost": {"cpu": {"type": "Factor", "factor": 2}}}
     policy = {"containerPolicies": [{"containerName": "*", **boost}]}
     wish["spec"] |= boost if where == "object" else {"resourcePolicy": policy}
     world.api.put("verticalpodautoscalers", wish)
     await world.settle(70)
-    said = conditions.get(found(world), "ConfigUnsupported")
+    said = conditions.get(get_vpa(world), "ConfigUnsupported")
     assert said is not None and said["status"] == "True" and "startupBoost is not supported" in said["message"]
 
 
 @pytest.mark.parametrize("version", ["", "v1", "extensions/v1beta1"])
 @scene(run)
 async def test_target_ref_version_is_ignored_for_known_kinds(world: World, *, version: str) -> None:
-    await started(world)
+    await start_vpa(world)
     wish = autoscaler()
     wish["spec"]["targetRef"] = {
         "kind": "Deployment",
@@ -95,7 +97,7 @@ async def test_target_ref_version_is_ignored_for_known_kinds(world: World, *, ve
     }
     world.api.put("verticalpodautoscalers", wish)
     await world.settle(70)
-    assert conditions.is_true(found(world), "RecommendationProvided")
+    assert conditions.is_true(get_vpa(world), "RecommendationProvided")
 
 
 @pytest.mark.parametrize(
@@ -111,35 +113,35 @@ async def test_target_ref_version_is_ignored_for_known_kinds(world: World, *, ve
 async def test_invalid_metrics_leave_the_recommendation_unchanged(
     world: World, *, wrong: dict[str, Any], said: str
 ) -> None:
-    metrics = await started(world)
+    metrics = await start_vpa(world)
     world.api.put("verticalpodautoscalers", autoscaler("Off"))
     await world.settle(130)
-    before = target(world)
+    before = recommended_target(world)
     right = {name: getattr(metrics, name) for name in wrong}
     vars(metrics).update(wrong)
     await world.settle(130)
-    assert target(world) == before
-    missing = conditions.get(found(world), "MetricsMissing")
+    assert recommended_target(world) == before
+    missing = conditions.get(get_vpa(world), "MetricsMissing")
     assert missing is not None and said in missing["message"]
     vars(metrics).update(right)
     await world.settle(70)
-    assert conditions.get(found(world), "MetricsMissing") is None
-    assert target(world) == before, "nor did it leave a trace"
+    assert conditions.get(get_vpa(world), "MetricsMissing") is None
+    assert recommended_target(world) == before, "nor did it leave a trace"
 
 
 @scene(run)
 async def test_vpa_for_another_recommender_is_ignored(world: World) -> None:
-    await started(world)
+    await start_vpa(world)
     world.api.put("verticalpodautoscalers", autoscaler("Off", recommenders=[{"name": "mine"}]))
     await world.settle(130)
-    assert "status" not in found(world)
+    assert "status" not in get_vpa(world)
 
 
 @scene(run)
 async def test_older_of_two_overlapping_vpas_controls_the_pods(world: World) -> None:
     """Otherwise each would undo the other's resources, and evictions would never end."""
-    await started(world, 4, (MeasuredRecommender, Updater))
-    admitting(world)
+    await start_vpa(world, 4, (MeasuredRecommender, Updater))
+    simulate_webhook(world)
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))
     await world.settle(1)
     policy = {"containerPolicies": [{"containerName": "*", "minAllowed": {"cpu": "2"}}]}
@@ -147,7 +149,7 @@ async def test_older_of_two_overlapping_vpas_controls_the_pods(world: World) -> 
     younger["metadata"]["name"] = "a-younger"
     world.api.put("verticalpodautoscalers", younger)
     await world.settle(300)
-    done = evictions(world)
+    done = count_evictions(world)
     assert done == 4
     await world.settle(300)
-    assert evictions(world) == done
+    assert count_evictions(world) == done

@@ -9,30 +9,30 @@ from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.autoscaler.vertical_world import (
     MeasuredRecommender,
-    admitting,
     autoscaler,
-    evictions,
-    found,
-    started,
-    target,
+    count_evictions,
+    get_vpa,
+    recommended_target,
+    simulate_webhook,
+    start_vpa,
 )
 from tests.unit.control_plane.controllers.world import World, run
 
 
 @scene(run)
 async def test_pods_far_from_their_recommendation_are_evicted_a_few_at_a_time(world: World) -> None:
-    await started(world, 4, (MeasuredRecommender, Updater))
-    admitting(world)
+    await start_vpa(world, 4, (MeasuredRecommender, Updater))
+    simulate_webhook(world)
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))
     await world.settle(70)
-    assert evictions(world) == 2, "half of the pods at once"
+    assert count_evictions(world) == 2, "half of the pods at once"
     assert len(world.events("EvictedByVPA")) == 2
 
 
 @scene(run)
 async def test_eviction_blocked_by_a_pdb_is_retried_while_others_proceed(world: World) -> None:
-    await started(world, 4, (MeasuredRecommender, Updater))
-    admitting(world)
+    await start_vpa(world, 4, (MeasuredRecommender, Updater))
+    simulate_webhook(world)
     old = {meta.name(pod): meta.uid(pod) for pod in world.api.all("pods")}
     held = sorted(old)[:3]
 
@@ -56,66 +56,66 @@ async def test_eviction_blocked_by_a_pdb_is_retried_while_others_proceed(world: 
 @pytest.mark.parametrize("mode", ["Off", "Initial"])
 @scene(run)
 async def test_non_evicting_update_modes_evict_no_pods(world: World, *, mode: str) -> None:
-    await started(world, 4, (MeasuredRecommender, Updater))
-    admitting(world)
+    await start_vpa(world, 4, (MeasuredRecommender, Updater))
+    simulate_webhook(world)
     world.api.put("verticalpodautoscalers", autoscaler(mode))
     await world.settle(300)
-    assert evictions(world) == 0
+    assert count_evictions(world) == 0
 
 
 @scene(run)
 async def test_no_pod_is_evicted_while_the_admission_webhook_is_down(world: World) -> None:
-    await started(world, 4, (MeasuredRecommender, Updater))
+    await start_vpa(world, 4, (MeasuredRecommender, Updater))
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))
     await world.settle(300)
-    assert evictions(world) == 0
-    held = conditions.get(found(world), "UpdatesHeld")
+    assert count_evictions(world) == 0
+    held = conditions.get(get_vpa(world), "UpdatesHeld")
     assert held is not None and (held["status"], held["reason"]) == ("True", "AdmissionWebhookAway")
     assert "the admission webhook is down, it has no Lease kube-system/vpa-admission" in held["message"]
     assert world.events("AdmissionWebhookAway") == [held["message"]], "said once"
-    assert conditions.is_true(found(world), "RecommendationProvided"), "the recommender's word stays"
-    admitting(world)
+    assert conditions.is_true(get_vpa(world), "RecommendationProvided"), "the recommender's word stays"
+    simulate_webhook(world)
     await world.settle(70)
-    assert evictions(world) > 0, "it was for the webhook's sake"
-    assert conditions.get(found(world), "UpdatesHeld") is None
+    assert count_evictions(world) > 0, "it was for the webhook's sake"
+    assert conditions.get(get_vpa(world), "UpdatesHeld") is None
 
 
 @scene(run)
 async def test_no_pod_is_evicted_when_the_webhook_leaves_new_pods_unchanged(world: World) -> None:
     """Otherwise the replacement pods would miss the recommendation too, and be evicted forever."""
-    await started(world, 4, (MeasuredRecommender, Updater))
-    admitting(world, heard=False)
+    await start_vpa(world, 4, (MeasuredRecommender, Updater))
+    simulate_webhook(world, mutates_pods=False)
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))
     await world.settle(300)
-    held = conditions.get(found(world), "UpdatesHeld")
+    held = conditions.get(get_vpa(world), "UpdatesHeld")
     assert held is not None and held["reason"] == "NewPodsUnchanged"
-    assert (evictions(world), len(world.api.all("pods"))) == (0, 4), "nor is a pod left of the trial"
-    admitting(world)
+    assert (count_evictions(world), len(world.api.all("pods"))) == (0, 4), "nor is a pod left of the trial"
+    simulate_webhook(world)
     await world.settle(300)
     assert {item["spec"]["containers"][0]["resources"]["requests"]["cpu"] for item in world.api.all("pods")} == {
-        target(world)["cpu"]
+        recommended_target(world)["cpu"]
     }
-    assert conditions.get(found(world), "UpdatesHeld") is None
+    assert conditions.get(get_vpa(world), "UpdatesHeld") is None
 
 
 @pytest.mark.parametrize("mode", ["Recreate", "InPlaceOrRecreate"])
 @scene(run)
 async def test_unready_pods_are_all_updated_at_once(world: World, *, mode: str) -> None:
     """When every pod keeps running out of memory, none becomes ready until it gets more."""
-    await started(world, 3, (MeasuredRecommender, Updater))
-    admitting(world)
+    await start_vpa(world, 3, (MeasuredRecommender, Updater))
+    simulate_webhook(world)
     for item in world.api.all("pods"):
         world.api.change("pods", meta.key(item), {"status": {"conditions": [{"type": "Ready", "status": "False"}]}})
     world.api.put("verticalpodautoscalers", autoscaler(mode))
     await world.settle(70)
     cpus = [item["spec"]["containers"][0]["resources"]["requests"]["cpu"] for item in world.api.all("pods")]
-    assert cpus == [target(world)["cpu"]] * 3
+    assert cpus == [recommended_target(world)["cpu"]] * 3
 
 
 @scene(run)
 async def test_a_single_pod_is_left_alone(world: World) -> None:
-    await started(world, 1, (MeasuredRecommender, Updater))
-    admitting(world)
+    await start_vpa(world, 1, (MeasuredRecommender, Updater))
+    simulate_webhook(world)
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))
     await world.settle(300)
-    assert evictions(world) == 0
+    assert count_evictions(world) == 0

@@ -51,15 +51,15 @@ def request(name: str, signer: str, pem: bytes, usages: list[str], **spec: Any) 
     }
 
 
-async def issued(cluster: Cluster, name: str) -> x509.Certificate | None:
+async def get_issued_certificate(cluster: Cluster, name: str) -> x509.Certificate | None:
     found = await cluster.get(CSRS, name)
     text = None if found is None else meta.status(found).get("certificate")
     return x509.load_pem_x509_certificate(base64.b64decode(text)) if text else None
 
 
-def authority(cluster: Cluster, directory: Path) -> JsonObject:
-    made = pki.Authority.create("test-ca", cluster.host)
-    made.identity.write(str(directory / "ca"))
+def write_signing_ca(cluster: Cluster, directory: Path) -> JsonObject:
+    made = pki.CertificateAuthority.create("test-ca", cluster.host)
+    made.key_pair.write(str(directory / "ca"))
     return {
         "cluster_signing_certificate": str(directory / "ca.crt"),
         "cluster_signing_key": str(directory / "ca.key"),
@@ -69,17 +69,19 @@ def authority(cluster: Cluster, directory: Path) -> JsonObject:
 @scene(run)
 async def test_a_nodes_client_certificate_is_approved_and_signed(cluster: Cluster, *, tmp_path: Path) -> None:
     """The requestor is an administrator here, who may create `nodeclient` requests."""
-    cluster.controllers("certificatesigningrequest-controller", **authority(cluster, tmp_path))
+    cluster.start_controllers("certificatesigningrequest-controller", **write_signing_ca(cluster, tmp_path))
     pem = csr("a", "system:node:a")
-    await cluster.create(CSRS, request("good", signing.CLIENT_KUBELET, pem, CLIENT_USAGES, expirationSeconds=3600))
+    await cluster.create(
+        CSRS, request("good", signing.KUBELET_CLIENT_SIGNER, pem, CLIENT_USAGES, expirationSeconds=3600)
+    )
     wrong = csr("a", "system:node:a", organization="system:masters")
-    await cluster.create(CSRS, request("greedy", signing.CLIENT_KUBELET, wrong, CLIENT_USAGES))
+    await cluster.create(CSRS, request("greedy", signing.KUBELET_CLIENT_SIGNER, wrong, CLIENT_USAGES))
     await cluster.settle()
     found = await cluster.get(CSRS, "good")
     assert found is not None
     approved = conditions.get(found, "Approved")
     assert approved is not None and approved["reason"] == "AutoApproved"
-    certificate = await issued(cluster, "good")
+    certificate = await get_issued_certificate(cluster, "good")
     assert certificate is not None
     assert certificate.subject.rfc4514_string() == "CN=system:node:a,O=system:nodes"
     lifetime = certificate.not_valid_after_utc.timestamp() - cluster.host.clock.now()
@@ -96,10 +98,10 @@ async def test_a_nodes_client_certificate_is_approved_and_signed(cluster: Cluste
 @scene(world.run)
 async def test_pending_csr_is_deleted_after_a_day(small: World) -> None:
     """This uses the in-memory API, because a real API server would do much work in a simulated day."""
-    small.controllers("certificatesigningrequest-controller")
+    small.start_controllers("certificatesigningrequest-controller")
     pem = csr("a", "system:node:a", organization="system:masters")
     await small.client.resource("certificates.k8s.io", "v1", "certificatesigningrequests").create(
-        request("greedy", signing.CLIENT_KUBELET, pem, CLIENT_USAGES)
+        request("greedy", signing.KUBELET_CLIENT_SIGNER, pem, CLIENT_USAGES)
     )
     await small.settle(24 * 3600 - 60)
     assert small.names("certificatesigningrequests", "") == ["greedy"]
@@ -109,16 +111,16 @@ async def test_pending_csr_is_deleted_after_a_day(small: World) -> None:
 
 @scene(run)
 async def test_manually_approved_csr_is_still_validated_by_the_signer(cluster: Cluster, *, tmp_path: Path) -> None:
-    cluster.controllers("certificatesigningrequest-controller", **authority(cluster, tmp_path))
+    cluster.start_controllers("certificatesigningrequest-controller", **write_signing_ca(cluster, tmp_path))
     for name, usages in (("person", ["client auth"]), ("broken", ["client auth", "cert sign"])):
         pem = csr(name, name, organization="")
-        made = await cluster.create(CSRS, request(name, signing.CLIENT, pem, usages))
+        made = await cluster.create(CSRS, request(name, signing.API_CLIENT_SIGNER, pem, usages))
         await cluster.settle(1)
-        assert await issued(cluster, name) is None
+        assert await get_issued_certificate(cluster, name) is None
         yes = {"type": "Approved", "status": "True", "reason": "ByHand", "message": "m"}
         await cluster.resource(CSRS).update({**made, "status": {"conditions": [yes]}}, subresource="approval")
     await cluster.settle()
-    assert await issued(cluster, "person") is not None
+    assert await get_issued_certificate(cluster, "person") is not None
     broken = await cluster.get(CSRS, "broken")
     assert broken is not None and "certificate" not in broken["status"]
     failed = conditions.get(broken, "Failed")
@@ -135,11 +137,11 @@ NODE = node("a", "10.77.3.1", "10.96.0.1", "kubernetes.default.svc", "127.0.0.1"
 """A node whose addresses are self-reported."""
 
 
-def serving(hosts: tuple[str, ...], seen: str = "10.77.3.1", username: str = "system:node:a") -> JsonObject:
+def serving_csr(hosts: tuple[str, ...], seen: str = "10.77.3.1", username: str = "system:node:a") -> JsonObject:
     """Build a serving CSR for node a, which the API server received from the address `seen`."""
     pem = csr("r", "system:node:a", hosts=hosts)
-    extra = {certificate_requests.ADDRESS: [seen]}
-    return request("r", signing.SERVING_KUBELET, pem, SERVER_USAGES, username=username, extra=extra)
+    extra = {certificate_requests.SOURCE_ADDRESS_KEY: [seen]}
+    return request("r", signing.KUBELET_SERVING_SIGNER, pem, SERVER_USAGES, username=username, extra=extra)
 
 
 @pytest.mark.parametrize(
@@ -158,8 +160,8 @@ def serving(hosts: tuple[str, ...], seen: str = "10.77.3.1", username: str = "sy
 def test_serving_csr_must_be_for_the_requesting_node(
     username: str, hosts: tuple[str, ...], of: JsonObject | None, own: bool
 ) -> None:
-    parsed = signing.parse(serving(hosts, username=username))
-    signing.check(parsed, signing.SERVING_KUBELET)
+    parsed = signing.parse_csr(serving_csr(hosts, username=username))
+    signing.validate_csr(parsed, signing.KUBELET_SERVING_SIGNER)
     assert signing.is_own_serving_request(parsed, of) is own
 
 
@@ -179,16 +181,18 @@ def test_serving_certificate_names_only_the_observed_node_address(
     asked: tuple[str, ...], seen: str, others: tuple[JsonObject, ...], named: list[str]
 ) -> None:
     """It never names a Service's, the API server's, another node's or a loopback address."""
-    obj = serving(asked, seen)
-    assert signing.proven_addresses(obj, signing.parse(obj), (NODE, *others), {"10.77.2.1"}) == named
+    obj = serving_csr(asked, seen)
+    assert signing.verified_addresses(obj, signing.parse_csr(obj), (NODE, *others), {"10.77.2.1"}) == named
 
 
 @scene(run)
 async def test_a_node_gets_no_certificate_that_passes_for_the_api_server(cluster: Cluster, *, tmp_path: Path) -> None:
     """A manually approved certificate does include every requested name."""
-    cluster.controllers("certificatesigningrequest-controller", **authority(cluster, tmp_path))
-    user = User("system:node:evil", ("system:nodes",), extra={certificate_requests.ADDRESS: ("10.77.3.9",)})
-    evil = await cluster.serve("api:6446", user)
+    cluster.start_controllers("certificatesigningrequest-controller", **write_signing_ca(cluster, tmp_path))
+    user = User(
+        "system:node:evil", ("system:nodes",), extra={certificate_requests.SOURCE_ADDRESS_KEY: ("10.77.3.9",)}
+    )
+    evil = await cluster.start_api_server("api:6446", user)
     await evil.nodes.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "evil"}})
     addresses = ["10.96.0.1", "10.77.3.9", "kubernetes.default.svc"]
     listed = [{"type": "InternalIP", "address": item} for item in addresses]
@@ -196,10 +200,10 @@ async def test_a_node_gets_no_certificate_that_passes_for_the_api_server(cluster
     requests = evil.resource("certificates.k8s.io", "v1", "certificatesigningrequests")
     for name, hosts in (("named", addresses), ("numbered", addresses[:2])):
         pem = csr(name, "system:node:evil", hosts=tuple(hosts))
-        await requests.create(request(name, signing.SERVING_KUBELET, pem, SERVER_USAGES))
+        await requests.create(request(name, signing.KUBELET_SERVING_SIGNER, pem, SERVER_USAGES))
     await cluster.settle()
-    assert await issued(cluster, "named") is None
-    numbered = await issued(cluster, "numbered")
+    assert await get_issued_certificate(cluster, "named") is None
+    numbered = await get_issued_certificate(cluster, "numbered")
     assert numbered is not None
     shown = numbered.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert [str(item.value) for item in shown] == ["10.77.3.9"]
@@ -207,27 +211,27 @@ async def test_a_node_gets_no_certificate_that_passes_for_the_api_server(cluster
     yes = {"type": "Approved", "status": "True", "reason": "ByHand", "message": "m"}
     await cluster.resource(CSRS).update({**(found or {}), "status": {"conditions": [yes]}}, subresource="approval")
     await cluster.settle()
-    named = await issued(cluster, "named")
+    named = await get_issued_certificate(cluster, "named")
     assert named is not None
     assert len(list(named.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)) == 3
 
 
 @scene(run)
 async def test_serving_certificate_excludes_a_load_balancer_address(cluster: Cluster, *, tmp_path: Path) -> None:
-    balancer, flags = "192.0.2.5", authority(cluster, tmp_path)
-    cluster.controllers("certificatesigningrequest-controller", unproven_addresses=("192.0.2.0/24",), **flags)
-    user = User("system:node:a", ("system:nodes",), extra={certificate_requests.ADDRESS: (balancer,)})
-    client = await cluster.serve("api:6446", user)
+    balancer, flags = "192.0.2.5", write_signing_ca(cluster, tmp_path)
+    cluster.start_controllers("certificatesigningrequest-controller", unproven_addresses=("192.0.2.0/24",), **flags)
+    user = User("system:node:a", ("system:nodes",), extra={certificate_requests.SOURCE_ADDRESS_KEY: (balancer,)})
+    client = await cluster.start_api_server("api:6446", user)
     await client.nodes.create({"apiVersion": "v1", "kind": "Node", **node("a", balancer)})
-    asked = request("a", signing.SERVING_KUBELET, csr("a", "system:node:a", hosts=(balancer,)), SERVER_USAGES)
+    asked = request("a", signing.KUBELET_SERVING_SIGNER, csr("a", "system:node:a", hosts=(balancer,)), SERVER_USAGES)
     await client.resource("certificates.k8s.io", "v1", "certificatesigningrequests").create(asked)
     await cluster.settle()
-    found = await issued(cluster, "a")
+    found = await get_issued_certificate(cluster, "a")
     assert found is not None
     assert not [item for item in found.extensions if isinstance(item.value, x509.SubjectAlternativeName)]
 
 
-@pytest.mark.parametrize("signer", [signing.SERVING_KUBELET, signing.CLIENT_KUBELET])
+@pytest.mark.parametrize("signer", [signing.KUBELET_SERVING_SIGNER, signing.KUBELET_CLIENT_SIGNER])
 def test_csr_with_several_common_names_is_rejected(signer: str) -> None:
     """Without a DNS name to check, clients compare every common name."""
     names = [(NameOID.ORGANIZATION_NAME, "system:nodes"), (NameOID.COMMON_NAME, "system:node:a")]
@@ -236,14 +240,14 @@ def test_csr_with_several_common_names_is_rejected(signer: str) -> None:
     pem = builder.sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256()).public_bytes(
         serialization.Encoding.PEM
     )
-    with pytest.raises(signing.RequestError, match="common name"):
-        signing.check(signing.parse(request("r", signer, pem, CLIENT_USAGES)), signer)
+    with pytest.raises(signing.InvalidCsrError, match="common name"):
+        signing.validate_csr(signing.parse_csr(request("r", signer, pem, CLIENT_USAGES)), signer)
 
 
 def test_malformed_csrs_are_rejected() -> None:
     for text in ("", "!!", base64.b64encode(b"-----BEGIN CERTIFICATE REQUEST-----").decode()):
-        with pytest.raises(signing.RequestError):
-            signing.parse({"spec": {"request": text}})
-    bare = signing.parse(request("r", signing.SERVING_KUBELET, csr("r", "system:node:a"), SERVER_USAGES))
-    with pytest.raises(signing.RequestError, match="subjectAltName is required"):
-        signing.check(bare, signing.SERVING_KUBELET)
+        with pytest.raises(signing.InvalidCsrError):
+            signing.parse_csr({"spec": {"request": text}})
+    bare = signing.parse_csr(request("r", signing.KUBELET_SERVING_SIGNER, csr("r", "system:node:a"), SERVER_USAGES))
+    with pytest.raises(signing.InvalidCsrError, match="subjectAltName is required"):
+        signing.validate_csr(bare, signing.KUBELET_SERVING_SIGNER)

@@ -14,7 +14,7 @@ def cluster_role(name: str, verbs: list[str], **labels: str) -> JsonObject:
 @scene(run)
 async def test_aggregated_cluster_roles_track_the_selected_roles(cluster: Cluster) -> None:
     roles = "clusterroles.rbac.authorization.k8s.io"
-    cluster.controllers("clusterrole-aggregation-controller")
+    cluster.start_controllers("clusterrole-aggregation-controller")
     whole = cluster_role("whole", [])
     whole["rules"] = []
     whole["aggregationRule"] = {"clusterRoleSelectors": [{"matchLabels": {"to-whole": "yes"}}]}

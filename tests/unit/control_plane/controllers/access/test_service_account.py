@@ -17,7 +17,9 @@ def namespace(name: str) -> JsonObject:
 async def test_every_namespace_has_a_default_account_and_the_root_ca(world: World, *, tmp_path: Path) -> None:
     file = tmp_path / "ca.crt"
     file.write_text("PEM")
-    world.controllers("serviceaccount-controller", "root-ca-certificate-publisher-controller", root_ca=str(file))
+    world.start_controllers(
+        "serviceaccount-controller", "root-ca-certificate-publisher-controller", root_ca=str(file)
+    )
     for name in ("default", "prod"):
         world.api.put("namespaces", namespace(name))
     await world.settle()
@@ -45,7 +47,7 @@ async def test_token_secrets_are_populated_and_deleted_with_their_account(world:
     file.write_text("PEM")
     account = {"kind": "ServiceAccount", "metadata": {"name": "robot", "namespace": "default"}}
     uid = meta.uid(world.api.put("serviceaccounts", account))
-    world.controllers("serviceaccount-token-controller", root_ca=str(file))
+    world.start_controllers("serviceaccount-token-controller", root_ca=str(file))
     annotations = {"kubernetes.io/service-account.name": "robot"}
     metadata = {"name": "robot-token", "namespace": "default", "annotations": annotations}
     kind = "kubernetes.io/service-account-token"

@@ -1,6 +1,6 @@
 """Tests for the order in which surplus pods are deleted."""
 
-from argosy.control_plane.controllers.common.pod_deletion_order import DELETION_COST, deletion_order
+from argosy.control_plane.controllers.common.pod_deletion_order import DELETION_COST_ANNOTATION, sort_for_deletion
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
@@ -19,7 +19,7 @@ def test_sidecar_restarts_rank_below_container_restarts_in_deletion_order() -> N
         return pod(name, node="n", spec=spec, status=status)
 
     calm, busy, sidecar = made("calm", 0, 0), made("busy", 1, 0), made("sidecar", 0, 5)
-    order = deletion_order([calm, sidecar, busy], [], 0.0)
+    order = sort_for_deletion([calm, sidecar, busy], [], 0.0)
     assert [meta.name(each) for each in order] == ["busy", "sidecar", "calm"]
 
 
@@ -28,7 +28,7 @@ def test_surplus_pods_are_sorted_into_deletion_order() -> None:
     unassigned = pod("unassigned")
     pending = pod("pending", node="n1", status={"phase": "Pending"})
     unready = pod("unready", node="n1", status={"phase": "Running"})
-    cheap = pod("cheap", node="n1", metadata={"annotations": {DELETION_COST: "-5"}}, **ready)
+    cheap = pod("cheap", node="n1", metadata={"annotations": {DELETION_COST_ANNOTATION: "-5"}}, **ready)
     crowded = pod("crowded", node="n2", **ready)
     other = pod("other", node="n2", **ready)
     restarting = pod("restarting", node="n1", **ready)
@@ -37,7 +37,7 @@ def test_surplus_pods_are_sorted_into_deletion_order() -> None:
     old = pod("old", node="n1", metadata={"creationTimestamp": "2026-01-15T08:00:00Z"}, **ready)
     everything = [old, young, restarting, crowded, cheap, unready, pending, unassigned]
     assert parse_rfc3339("2027-01-15T08:00:00Z") == EPOCH_S
-    order = deletion_order(everything, [crowded, other], EPOCH_S)
+    order = sort_for_deletion(everything, [crowded, other], EPOCH_S)
     assert [meta.name(each) for each in order] == [
         "unassigned", "pending", "unready", "cheap", "crowded", "restarting", "young", "old",
     ]  # fmt: skip

@@ -18,17 +18,17 @@ NAME = "daemonset-controller"
 def start(world: World, *nodes: str) -> None:
     for name in nodes or ("node-1", "node-2", "node-3"):
         world.api.put("nodes", node(name))
-    world.controllers(NAME)
-    world.kubelet()
+    world.start_controllers(NAME)
+    world.start_kubelet()
 
 
-def one(world: World, name: str = "agent") -> JsonObject:
+def get_daemon_set(world: World, name: str = "agent") -> JsonObject:
     found = world.api.one("daemonsets", f"default/{name}")
     assert found is not None
     return found
 
 
-def places(world: World) -> dict[str, str]:
+def images_by_node(world: World) -> dict[str, str]:
     """Return the image of each pod that is not terminating, keyed by node."""
     return {
         daemon_pods.target_node(each): meta.spec(each)["containers"][0]["image"]
@@ -42,7 +42,7 @@ async def test_daemon_pod_runs_on_every_node_including_new_ones(world: World) ->
     start(world)
     world.api.put("daemonsets", daemon_set())
     await world.settle()
-    assert places(world) == dict.fromkeys(["node-1", "node-2", "node-3"], "app:1")
+    assert images_by_node(world) == dict.fromkeys(["node-1", "node-2", "node-3"], "app:1")
     first = world.api.all("pods")[0]
     assert meta.name(first).startswith("agent-")
     hash_ = meta.labels(world.api.all("controllerrevisions")[0])["controller-revision-hash"]
@@ -57,19 +57,19 @@ async def test_daemon_pod_runs_on_every_node_including_new_ones(world: World) ->
         ("not-ready", "NoExecute"), ("unreachable", "NoExecute"), ("disk-pressure", "NoSchedule"),
         ("memory-pressure", "NoSchedule"), ("pid-pressure", "NoSchedule"), ("unschedulable", "NoSchedule"),
     ]  # fmt: skip
-    assert one(world)["status"] == {
+    assert get_daemon_set(world)["status"] == {
         "currentNumberScheduled": 3, "numberMisscheduled": 0, "desiredNumberScheduled": 3, "numberReady": 3,
         "observedGeneration": 1, "updatedNumberScheduled": 3, "numberAvailable": 3,
     }  # fmt: skip
     world.api.put("nodes", node("node-4"))
     await world.settle()
-    assert "node-4" in places(world)
+    assert "node-4" in images_by_node(world)
     world.api.remove("nodes", "node-4")
     for each in world.api.all("pods"):
         if daemon_pods.target_node(each) == "node-4":
             world.api.remove("pods", meta.key(each))
     await world.settle()
-    assert one(world)["status"]["desiredNumberScheduled"] == 3
+    assert get_daemon_set(world)["status"]["desiredNumberScheduled"] == 3
 
 
 @scene(run)
@@ -90,13 +90,13 @@ async def test_pods_follow_the_nodes_labels_and_taints(world: World) -> None:
     selecting["spec"]["nodeSelector"] = {"disk": "fast"}
     world.api.put("daemonsets", daemon_set(template=selecting))
     await world.settle()
-    assert places(world) == {}
+    assert images_by_node(world) == {}
     world.api.change("nodes", "node-2", {"metadata": {"labels": {"disk": "fast"}}})
     await world.settle()
-    assert list(places(world)) == ["node-2"]
+    assert list(images_by_node(world)) == ["node-2"]
     world.api.change("nodes", "node-2", {"metadata": {"labels": {"disk": "slow"}}})
     await world.settle()
-    assert places(world) == {}
+    assert images_by_node(world) == {}
 
     world.api.put("daemonsets", daemon_set("tainted"))
     await world.settle()
@@ -106,8 +106,8 @@ async def test_pods_follow_the_nodes_labels_and_taints(world: World) -> None:
     cordoned = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
     world.api.change("nodes", "node-3", {"spec": {"unschedulable": True, "taints": [cordoned]}})
     await world.settle()
-    assert sorted(places(world)) == ["node-2", "node-3"]
-    status = one(world, "tainted")["status"]
+    assert sorted(images_by_node(world)) == ["node-2", "node-3"]
+    status = get_daemon_set(world, "tainted")["status"]
     assert (status["desiredNumberScheduled"], status["numberMisscheduled"]) == (1, 1)
 
 
@@ -164,13 +164,13 @@ async def test_a_rolling_update_replaces_one_node_after_the_other(world: World) 
         )
         least = min(least, ready)
     assert least == 2
-    assert set(places(world).values()) == {"app:2"}
-    assert one(world)["status"]["updatedNumberScheduled"] == 3
+    assert set(images_by_node(world).values()) == {"app:2"}
+    assert get_daemon_set(world)["status"]["updatedNumberScheduled"] == 3
 
     # Going back restarts what was updated, and raises the old revision's number.
     world.api.change("daemonsets", "default/agent", {"spec": {"template": template("app:1", app="agent")}})
     await world.settle(20)
-    assert set(places(world).values()) == {"app:1"}
+    assert set(images_by_node(world).values()) == {"app:1"}
     assert sorted(each["revision"] for each in world.api.all("controllerrevisions")) == [2, 3]
 
 
@@ -192,7 +192,7 @@ async def test_max_surge_starts_the_new_pod_before_deleting_the_old(world: World
         }
         most, least = max(most, len(staying)), min(least, len(ready))
     assert (most, least) == (4, 3)
-    assert set(places(world).values()) == {"app:2"}
+    assert set(images_by_node(world).values()) == {"app:2"}
 
 
 @scene(run)
@@ -202,12 +202,12 @@ async def test_on_delete_waits_for_deletion_and_a_broken_rollout_stalls(world: W
     await world.settle()
     world.api.change("daemonsets", "default/agent", {"spec": {"template": template("app:2", app="agent")}})
     await world.settle()
-    assert set(places(world).values()) == {"app:1"}
+    assert set(images_by_node(world).values()) == {"app:1"}
     chosen = next(each for each in world.api.all("pods") if daemon_pods.target_node(each) == "node-2")
     await world.client.resource("", "v1", "pods").delete(meta.name(chosen), namespace="default")
     await world.settle()
-    assert places(world) == {"node-1": "app:1", "node-2": "app:2", "node-3": "app:1"}
-    assert one(world)["status"]["updatedNumberScheduled"] == 1
+    assert images_by_node(world) == {"node-1": "app:1", "node-2": "app:2", "node-3": "app:1"}
+    assert get_daemon_set(world)["status"]["updatedNumberScheduled"] == 1
     world.broken_images.add("bad")
     rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": 0}}
     world.api.change(
@@ -215,7 +215,7 @@ async def test_on_delete_waits_for_deletion_and_a_broken_rollout_stalls(world: W
         {"spec": {"updateStrategy": rolling, "template": template("bad", app="agent")}},
     )  # fmt: skip
     await world.settle(20)
-    assert sorted(places(world).values()).count("bad") == 1
+    assert sorted(images_by_node(world).values()).count("bad") == 1
 
 
 @scene(run)
@@ -234,9 +234,9 @@ async def test_history_is_limited(world: World) -> None:
 async def test_lagging_watch_does_not_create_extra_pods(world: World) -> None:
     for name in ("node-1", "node-2"):
         world.api.put("nodes", node(name))
-    manager = world.controllers(NAME)
+    manager = world.start_controllers(NAME)
     await world.settle()
-    with world.lag(manager):
+    with world.delay_pod_events(manager):
         world.api.put("daemonsets", daemon_set())
         for number in range(5):
             await world.settle()
@@ -249,10 +249,10 @@ async def test_lagging_watch_does_not_create_extra_pods(world: World) -> None:
 @scene(run)
 async def test_pods_for_a_deleted_node_are_deleted(world: World) -> None:
     world.api.put("nodes", node("node-1"))
-    world.controllers(NAME)
+    world.start_controllers(NAME)
     world.api.put("daemonsets", daemon_set())
     await world.settle()
-    assert list(places(world)) == ["node-1"]
+    assert list(images_by_node(world)) == ["node-1"]
     world.api.remove("nodes", "node-1")
     await world.settle()
     assert world.names("pods") == []
@@ -269,29 +269,29 @@ async def test_an_update_takes_old_pods_from_nodes_that_it_no_longer_tolerates(
     made["spec"]["template"]["spec"]["tolerations"] = [{"key": "gpu", "operator": "Exists"}]
     world.api.put("daemonsets", made)
     await world.settle()
-    assert len(places(world)) == 3
+    assert len(images_by_node(world)) == 3
     change = template("app:2", app="agent")
     change["spec"]["tolerations"] = None
     world.api.change("daemonsets", "default/agent", {"spec": {"template": change}})
     await world.settle(30)
-    assert places(world) == {"node-1": "app:2", "node-2": "app:2"}
+    assert images_by_node(world) == {"node-1": "app:2", "node-2": "app:2"}
 
 
 @scene(run)
 async def test_surge_keeps_a_pod_on_an_excluded_node_until_the_new_one_is_available(world: World) -> None:
     for name in "ab":
         world.api.put("nodes", node(name, taints=[{"key": name, "effect": "NoSchedule"}]))
-    world.controllers(NAME)
-    world.kubelet()
+    world.start_controllers(NAME)
+    world.start_kubelet()
     world.ready_after_s = 10
     for name, after in (("a", ["a"]), ("b", ["a", "b"])):
         made = daemon_set(updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1}})
         made["spec"]["template"]["spec"]["tolerations"] = [{"key": name, "operator": "Exists"}]
         world.api.put("daemonsets", made)
         await world.settle(8)
-        assert list(places(world)) == after
+        assert list(images_by_node(world)) == after
         await world.settle(8)
-        assert list(places(world)) == [name]
+        assert list(images_by_node(world)) == [name]
 
 
 @scene(run)
@@ -319,7 +319,7 @@ async def test_succeeded_pod_is_replaced_and_node_status_updates_trigger_no_sync
     await world.settle()
     assert world.names("pods") not in ([], [done])
     looked: list[object] = []
-    monkeypatch.setattr(daemon_pods, "fit", lambda *arguments: looked.append(arguments))
+    monkeypatch.setattr(daemon_pods, "node_eligibility", lambda *arguments: looked.append(arguments))
     world.api.change("nodes", "node-1", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
     await world.settle()
     assert not looked

@@ -13,4 +13,4 @@ from tests.unit.control_plane.controllers.world import daemon_set
 @pytest.mark.parametrize(("value", "nodes", "expected"), [(1, 10, 1), ("25%", 10, 3), ("0%", 10, 0), (0, 10, 0)])
 def test_max_unavailable_percentage_rounds_up(value: Any, nodes: int, expected: int) -> None:
     made = daemon_set(updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": value}})
-    assert daemon_plan.unavailable(made, nodes) == expected
+    assert daemon_plan.max_unavailable(made, nodes) == expected

@@ -11,8 +11,8 @@ from tests.unit.control_plane.controllers.world import daemon_set, node, pod
 
 def test_tolerations_are_added_once() -> None:
     own = {"key": "node.kubernetes.io/unschedulable", "operator": "Exists", "effect": "NoSchedule"}
-    assert daemon_pods.tolerations({"tolerations": [own]}).count(own) == 1
-    assert any("network-unavailable" in each["key"] for each in daemon_pods.tolerations({"hostNetwork": True}))
+    assert daemon_pods.daemon_tolerations({"tolerations": [own]}).count(own) == 1
+    assert any("network-unavailable" in each["key"] for each in daemon_pods.daemon_tolerations({"hostNetwork": True}))
 
 
 @pytest.mark.parametrize(
@@ -34,8 +34,8 @@ def test_node_fit_decides_should_run_and_should_continue(
     spec: JsonObject, labels: dict[str, str], taints: list[JsonObject], expected: tuple[bool, bool]
 ) -> None:
     made = daemon_set(template={"metadata": {"labels": {"app": "agent"}}, "spec": {"containers": [], **spec}})
-    found = daemon_pods.fit(made, node("node-1", labels, taints))
-    assert (found.should_run, found.should_continue) == expected
+    found = daemon_pods.node_eligibility(made, node("node-1", labels, taints))
+    assert (found.should_run, found.should_keep_running) == expected
 
 
 def test_unassigned_pod_has_no_target_node() -> None:

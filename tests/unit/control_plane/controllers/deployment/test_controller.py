@@ -3,7 +3,7 @@
 from typing import Any
 
 from argosy.client import EventType
-from argosy.control_plane.controllers.common.workloads import wanted_replicas
+from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment import replica_sets
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
@@ -14,23 +14,23 @@ NAMES = ("deployment-controller", "replicaset-controller")
 SERVICE = {"apiVersion": "v1", "kind": "Service", "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}}
 
 
-def one(world: World) -> JsonObject:
+def get_deployment(world: World) -> JsonObject:
     found = world.api.one("deployments", "default/web")
     assert found is not None
     return found
 
 
-def sizes(world: World) -> dict[str, int]:
+def replicas_by_image(world: World) -> dict[str, int]:
     """Return the desired replica count for each image."""
     result: dict[str, int] = {}
     for each in world.api.all("replicasets"):
         image = each["spec"]["template"]["spec"]["containers"][0]["image"]
-        result[image] = result.get(image, 0) + wanted_replicas(each)
+        result[image] = result.get(image, 0) + desired_replicas(each)
     return result
 
 
-def progressing(world: World) -> tuple[str, str]:
-    found = conditions.get(one(world), "Progressing")
+def progressing_condition(world: World) -> tuple[str, str]:
+    found = conditions.get(get_deployment(world), "Progressing")
     assert found is not None
     return found["status"], found["reason"]
 
@@ -39,9 +39,9 @@ def set_image(world: World, image: str) -> None:
     world.api.change("deployments", "default/web", {"spec": {"template": template(image)}})
 
 
-async def started(world: World, **spec: Any) -> None:
-    world.controllers(*NAMES)
-    world.kubelet()
+async def start_deployment(world: World, **spec: Any) -> None:
+    world.start_controllers(*NAMES)
+    world.start_kubelet()
     world.api.put("deployments", deployment(**spec))
     await world.settle(10)
 
@@ -49,28 +49,29 @@ async def started(world: World, **spec: Any) -> None:
 @scene(run)
 async def test_no_write_is_based_on_a_cache_older_than_the_last_write(world: World) -> None:
     world.api.put("services", {**SERVICE, "metadata": {"name": "web", "namespace": "default"}})
-    world.controllers(*NAMES, "endpoints-controller")
-    world.kubelet()
+    world.start_controllers(*NAMES, "endpoints-controller")
+    world.start_kubelet()
     world.api.put("deployments", deployment(replicas=9))
     await world.settle(10)
     set_image(world, "app:2")
     await world.settle(30)
-    assert sizes(world) == {"app:1": 0, "app:2": 9}
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 9}
     assert not world.api.outdated
 
 
 @scene(run)
 async def test_new_deployment_creates_a_replicaset_and_becomes_available(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     [replica_set] = world.api.all("replicasets")
     hash_ = meta.labels(replica_set)["pod-template-hash"]
     assert meta.name(replica_set) == f"web-{hash_}"
     assert replica_set["spec"]["selector"] == {"matchLabels": {"app": "web", "pod-template-hash": hash_}}
     assert meta.annotations(replica_set) == {
-        replica_sets.REVISION: "1", replica_sets.DESIRED_REPLICAS: "3", replica_sets.MAX_REPLICAS: "4",
+        replica_sets.REVISION_ANNOTATION: "1", replica_sets.DESIRED_REPLICAS_ANNOTATION: "3",
+        replica_sets.MAX_REPLICAS_ANNOTATION: "4",
     }  # fmt: skip
-    assert meta.annotations(one(world)) == {replica_sets.REVISION: "1"}
-    status = dict(one(world)["status"])
+    assert meta.annotations(get_deployment(world)) == {replica_sets.REVISION_ANNOTATION: "1"}
+    status = dict(get_deployment(world)["status"])
     found = {each["type"]: (each["status"], each["reason"], each["message"]) for each in status.pop("conditions")}
     assert status == {
         "observedGeneration": 1, "replicas": 3, "updatedReplicas": 3, "readyReplicas": 3, "availableReplicas": 3,
@@ -87,7 +88,7 @@ async def test_new_deployment_creates_a_replicaset_and_becomes_available(world: 
 
 @scene(run)
 async def test_rolling_update_respects_max_surge_and_max_unavailable(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     least, most = [3], [3]
 
     async def observe() -> None:
@@ -100,63 +101,63 @@ async def test_rolling_update_respects_max_surge_and_max_unavailable(world: Worl
     world.start(observe())
     set_image(world, "app:2")
     await world.settle(30)
-    assert sizes(world) == {"app:1": 0, "app:2": 3}
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 3}
     assert min(least) == 3
     assert max(most) == 4
-    assert progressing(world) == ("True", "NewReplicaSetAvailable")
-    assert meta.annotations(one(world))[replica_sets.REVISION] == "2"
+    assert progressing_condition(world) == ("True", "NewReplicaSetAvailable")
+    assert meta.annotations(get_deployment(world))[replica_sets.REVISION_ANNOTATION] == "2"
 
 
 @scene(run)
 async def test_rollback_reuses_the_old_replicaset_with_a_new_revision(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     set_image(world, "app:2")
     await world.settle(30)
     set_image(world, "app:1")
     await world.settle(30)
     assert len(world.api.all("replicasets")) == 2
-    assert sizes(world) == {"app:1": 3, "app:2": 0}
-    [back] = [each for each in world.api.all("replicasets") if wanted_replicas(each)]
-    assert meta.annotations(back)[replica_sets.REVISION] == "3"
-    assert meta.annotations(back)[replica_sets.REVISION_HISTORY] == "1"
-    assert meta.annotations(one(world))[replica_sets.REVISION] == "3"
+    assert replicas_by_image(world) == {"app:1": 3, "app:2": 0}
+    [back] = [each for each in world.api.all("replicasets") if desired_replicas(each)]
+    assert meta.annotations(back)[replica_sets.REVISION_ANNOTATION] == "3"
+    assert meta.annotations(back)[replica_sets.HISTORY_ANNOTATION] == "1"
+    assert meta.annotations(get_deployment(world))[replica_sets.REVISION_ANNOTATION] == "3"
 
 
 @scene(run)
 async def test_stuck_rollout_is_superseded_by_the_next(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     world.broken_images.add("app:2")
     set_image(world, "app:2")
     await world.settle(10)
-    assert sizes(world) == {"app:1": 3, "app:2": 1}
+    assert replicas_by_image(world) == {"app:1": 3, "app:2": 1}
     set_image(world, "app:3")
     await world.settle(30)
-    assert sizes(world) == {"app:1": 0, "app:2": 0, "app:3": 3}
-    assert meta.annotations(one(world))[replica_sets.REVISION] == "3"
-    assert progressing(world) == ("True", "NewReplicaSetAvailable")
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 0, "app:3": 3}
+    assert meta.annotations(get_deployment(world))[replica_sets.REVISION_ANNOTATION] == "3"
+    assert progressing_condition(world) == ("True", "NewReplicaSetAvailable")
 
 
 @scene(run)
 async def test_a_paused_deployment_scales_but_does_not_roll(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     world.api.change("deployments", "default/web", {"spec": {"paused": True}})
     set_image(world, "app:2")
     await world.settle(10)
-    assert progressing(world) == ("Unknown", "DeploymentPaused")
-    assert sizes(world) == {"app:1": 3}
+    assert progressing_condition(world) == ("Unknown", "DeploymentPaused")
+    assert replicas_by_image(world) == {"app:1": 3}
     world.api.change("deployments", "default/web", {"spec": {"replicas": 5}})
     await world.settle(10)
-    assert sizes(world) == {"app:1": 5}
-    assert one(world)["status"]["readyReplicas"] == 5
+    assert replicas_by_image(world) == {"app:1": 5}
+    assert get_deployment(world)["status"]["readyReplicas"] == 5
     world.api.change("deployments", "default/web", {"spec": {"paused": None}})
     await world.settle(30)
-    assert sizes(world) == {"app:1": 0, "app:2": 5}
-    assert progressing(world) == ("True", "NewReplicaSetAvailable")
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 5}
+    assert progressing_condition(world) == ("True", "NewReplicaSetAvailable")
 
 
 @scene(run)
 async def test_recreate_waits_for_the_last_old_pod(world: World) -> None:
-    await started(world, strategy={"type": "Recreate"})
+    await start_deployment(world, strategy={"type": "Recreate"})
     together = [False]
 
     async def observe() -> None:
@@ -167,66 +168,66 @@ async def test_recreate_waits_for_the_last_old_pod(world: World) -> None:
     world.start(observe())
     set_image(world, "app:2")
     await world.settle(20)
-    assert sizes(world) == {"app:1": 0, "app:2": 3}
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 3}
     assert len(together) > 6
     assert not any(together)
-    assert progressing(world) == ("True", "NewReplicaSetAvailable")
+    assert progressing_condition(world) == ("True", "NewReplicaSetAvailable")
 
 
 @scene(run)
 async def test_stuck_rollout_can_switch_to_recreate_with_a_new_size(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     world.broken_images.add("app:2")
     set_image(world, "app:2")
     await world.settle(10)
     spec = {"strategy": {"type": "Recreate", "rollingUpdate": None}, "replicas": 2, "template": template("app:3")}
     world.api.change("deployments", "default/web", {"spec": spec})
     await world.settle(30)
-    assert sizes(world) == {"app:1": 0, "app:2": 0, "app:3": 2}
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 0, "app:3": 2}
 
 
 @scene(run)
 async def test_a_stuck_rollout_misses_its_deadline_and_recovers(world: World) -> None:
-    await started(world, progressDeadlineSeconds=60)
+    await start_deployment(world, progressDeadlineSeconds=60)
     world.broken_images.add("app:2")
     set_image(world, "app:2")
     await world.settle(50)
-    assert progressing(world) == ("True", "ReplicaSetUpdated")
+    assert progressing_condition(world) == ("True", "ReplicaSetUpdated")
     await world.settle(20)
-    assert progressing(world) == ("False", "ProgressDeadlineExceeded")
-    assert one(world)["status"]["readyReplicas"] == 3
+    assert progressing_condition(world) == ("False", "ProgressDeadlineExceeded")
+    assert get_deployment(world)["status"]["readyReplicas"] == 3
     set_image(world, "app:3")
     await world.settle(30)
-    assert progressing(world) == ("True", "NewReplicaSetAvailable")
-    assert sizes(world) == {"app:1": 0, "app:2": 0, "app:3": 3}
+    assert progressing_condition(world) == ("True", "NewReplicaSetAvailable")
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 0, "app:3": 3}
 
 
 @scene(run)
 async def test_history_is_trimmed_to_its_limit(world: World) -> None:
-    await started(world, revisionHistoryLimit=1)
+    await start_deployment(world, revisionHistoryLimit=1)
     for number in range(2, 5):
         set_image(world, f"app:{number}")
         await world.settle(30)
     await world.settle(10)
-    assert sizes(world) == {"app:3": 0, "app:4": 3}
+    assert replicas_by_image(world) == {"app:3": 0, "app:4": 3}
 
 
 @scene(run)
 async def test_min_ready_seconds_slows_the_rollout(world: World) -> None:
-    await started(world, replicas=2, minReadySeconds=20)
+    await start_deployment(world, replicas=2, minReadySeconds=20)
     await world.settle(30)
-    assert one(world)["status"]["availableReplicas"] == 2
+    assert get_deployment(world)["status"]["availableReplicas"] == 2
     set_image(world, "app:2")
     await world.settle(15)
-    assert sizes(world) == {"app:1": 2, "app:2": 1}
+    assert replicas_by_image(world) == {"app:1": 2, "app:2": 1}
     await world.settle(60)
-    assert sizes(world) == {"app:1": 0, "app:2": 2}
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 2}
 
 
 @scene(run)
 async def test_template_hash_collision_increments_collision_count(world: World) -> None:
-    manager = world.controllers(*NAMES)
-    world.kubelet()
+    manager = world.start_controllers(*NAMES)
+    world.start_kubelet()
     await world.settle(1)
     controller = manager.controllers[0]
     make = controller._new_set  # type: ignore[attr-defined]
@@ -242,14 +243,14 @@ async def test_template_hash_collision_increments_collision_count(world: World) 
     await world.settle(10)
     set_image(world, "app:2")
     await world.settle(30)
-    assert sizes(world) == {"app:1": 0, "app:2": 3}
+    assert replicas_by_image(world) == {"app:1": 0, "app:2": 3}
     assert sorted(world.names("replicasets")) == ["web-same0", "web-same1"]
-    assert one(world)["status"]["collisionCount"] == 1
+    assert get_deployment(world)["status"]["collisionCount"] == 1
 
 
 @scene(run)
 async def test_nothing_is_written_when_nothing_changes(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     await world.settle(60)
     before = world.api.revision
     world.api.change("deployments", "default/web", {"metadata": {"labels": {"a": "b"}}})
@@ -259,7 +260,7 @@ async def test_nothing_is_written_when_nothing_changes(world: World) -> None:
 
 @scene(run)
 async def test_an_orphaned_set_is_adopted(world: World) -> None:
-    await started(world)
+    await start_deployment(world)
     [replica_set] = world.names("replicasets")
     world.api.remove("deployments", "default/web")
     world.api.change("replicasets", f"default/{replica_set}", {"metadata": {"ownerReferences": None}})
@@ -269,13 +270,13 @@ async def test_an_orphaned_set_is_adopted(world: World) -> None:
     [adopted] = world.api.all("replicasets")
     assert meta.name(adopted) == replica_set
     owner = meta.controller_of(adopted)
-    assert owner is not None and owner["uid"] == meta.uid(one(world))
+    assert owner is not None and owner["uid"] == meta.uid(get_deployment(world))
 
 
 @scene(run)
 async def test_terminating_replicas_are_counted(world: World) -> None:
-    world.controllers("deployment-controller", "replicaset-controller")
-    world.kubelet()
+    world.start_controllers("deployment-controller", "replicaset-controller")
+    world.start_kubelet()
     world.api.put("deployments", deployment())
     await world.settle(10)
     world.api.change("deployments", "default/web", {"spec": {"replicas": 1}})
@@ -291,7 +292,7 @@ async def test_terminating_replicas_are_counted(world: World) -> None:
 
 @scene(run)
 async def test_empty_selector_warns_and_updates_observed_generation(world: World) -> None:
-    world.controllers("deployment-controller")
+    world.start_controllers("deployment-controller")
     world.api.put("deployments", deployment(selector={}))
     await world.settle(2)
     assert world.events("SelectingAll")
@@ -300,7 +301,7 @@ async def test_empty_selector_warns_and_updates_observed_generation(world: World
 
 @scene(run)
 async def test_the_longest_name_leaves_room_for_the_hash(world: World) -> None:
-    world.controllers("deployment-controller")
+    world.start_controllers("deployment-controller")
     world.api.put("deployments", deployment("a" * 253))
     await world.settle()
     [name] = world.names("replicasets")

@@ -29,7 +29,7 @@ STRATEGIES: tuple[JsonObject, ...] = (
 )
 
 
-def one(world: World) -> JsonObject:
+def get_deployment(world: World) -> JsonObject:
     found = world.api.one("deployments", "default/web")
     assert found is not None
     return found
@@ -47,11 +47,11 @@ def disturb(world: World, choice: random.Random) -> None:
         case 2:
             change(world, replicas=choice.randrange(12))
         case 3:
-            change(world, paused=not meta.spec(one(world)).get("paused"))
+            change(world, paused=not meta.spec(get_deployment(world)).get("paused"))
         case 4:
             change(world, strategy=choice.choice(STRATEGIES), replicas=choice.randrange(12))
         case 5:
-            back = {"metadata": {"annotations": {replica_sets.ROLLBACK_TO: "0"}}}
+            back = {"metadata": {"annotations": {replica_sets.ROLLBACK_TO_ANNOTATION: "0"}}}
             world.api.change("deployments", "default/web", back)
         case _:
             now = {"metadata": {"deletionTimestamp": rfc3339(world.host.clock.now())}}
@@ -70,21 +70,21 @@ def on_seed(seed: int) -> Callable[..., None]:
 @scene("on_seed")
 async def test_random_changes_converge_to_the_final_spec(world: World, *, seed: int) -> None:
     choice = random.Random(seed)
-    world.controllers("deployment-controller", "replicaset-controller")
-    world.kubelet()
+    world.start_controllers("deployment-controller", "replicaset-controller")
+    world.start_kubelet()
     world.broken_images.add("bad")
     world.api.put("deployments", deployment(replicas=6, revisionHistoryLimit=2))
     for _ in range(STEPS):
         await world.settle(choice.choice((0.01, 0.3, 1, 5)))
         disturb(world, choice)
-    forget = {"metadata": {"annotations": {replica_sets.ROLLBACK_TO: None}}}
+    forget = {"metadata": {"annotations": {replica_sets.ROLLBACK_TO_ANNOTATION: None}}}
     world.api.change("deployments", "default/web", forget)
     change(world, template=template("last"), replicas=4, paused=None)
     await world.settle(120)
 
     images = [pod["spec"]["containers"][0]["image"] for pod in world.api.all("pods")]
     assert images == ["last"] * 4
-    found = one(world)
+    found = get_deployment(world)
     status = found["status"]
     assert [status[name] for name in ("replicas", "updatedReplicas", "availableReplicas")] == [4, 4, 4]
     assert status["observedGeneration"] == meta.generation(found)

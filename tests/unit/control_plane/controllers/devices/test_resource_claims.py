@@ -6,30 +6,30 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.scheduling.devices import claims
 from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.makers import (
+from tests.unit.argosy.scheduling.devices.builders import (
     claim,
-    claiming,
     device_class,
-    option,
+    device_request,
+    pod_with_claims,
     resource_slice,
     template,
 )
 from tests.unit.control_plane.controllers.cluster import Cluster, run
-from tests.unit.control_plane.scheduler.device_world import CLAIMS, Devices
+from tests.unit.control_plane.scheduler.device_world import CLAIMS, DeviceCluster
 
 
 @scene(run)
 async def test_each_claim_template_yields_one_claim_even_if_created_late(cluster: Cluster) -> None:
     first, long = template("first"), "p." * 100 + "p"
     first["spec"]["metadata"] = {"labels": {"team": "a"}}
-    world = await Devices.start(cluster, first, claiming(long, "t:first", "t:second"))
+    world = await DeviceCluster.start(cluster, first, pod_with_claims(long, "t:first", "t:second"))
     [said] = await cluster.events("FailedResourceClaimCreation")
     assert said.startswith('PodResourceClaim second: resource claim template "second": ')
     await world.add(template("second"), settle_s=1)
-    made = {meta.annotations(each)[claims.ENTRY_ANNOTATION]: each for each in await cluster.list(CLAIMS)}
+    made = {meta.annotations(each)[claims.POD_CLAIM_NAME_ANNOTATION]: each for each in await cluster.list(CLAIMS)}
     assert claims.claim_names(await world.pod(long)) == [meta.name(made["first"]), meta.name(made["second"])]
     assert meta.labels(made["first"]) == {"team": "a"} and len(meta.name(made["first"])) <= 63
-    assert made["first"]["metadata"]["ownerReferences"] == claims.owned_by(await world.pod(long))
+    assert made["first"]["metadata"]["ownerReferences"] == claims.pod_owner_references(await world.pod(long))
     await cluster.delete(CLAIMS, meta.key(made["first"]))
     await cluster.settle()
     now = {meta.name(each) for each in await cluster.list(CLAIMS)}
@@ -40,8 +40,8 @@ async def test_each_claim_template_yields_one_claim_even_if_created_late(cluster
 
 @scene(run)
 async def test_claim_is_reserved_for_a_prebound_pod_keeping_other_consumers(cluster: Cluster) -> None:
-    pods = claiming("placed", "c", nodeName="a"), claiming("p", "c")
-    world = await Devices.start(cluster, resource_slice("a", "d"), claim("c"), *pods)
+    pods = pod_with_claims("placed", "c", nodeName="a"), pod_with_claims("p", "c")
+    world = await DeviceCluster.start(cluster, resource_slice("a", "d"), claim("c"), *pods)
     consumers = claims.consumers(await world.claim("c"))
     assert [item["name"] for item in consumers] == ["p", "placed"]
     other = {"apiGroup": "example.com", "resource": "jobs", "name": "j", "uid": "1"}
@@ -60,20 +60,22 @@ async def test_quotas_count_devices_by_class_and_as_its_extended_resources_once(
     ]
     quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q", "namespace": "default"}}
     quota["spec"] = {"hard": dict(zip(names, "995", strict=True))}
-    world = await Devices.start(
+    world = await DeviceCluster.start(
         cluster, resource_slice("a", "d0", "d1"), device_class(extendedResourceName="example.com/gpu"), quota
     )
-    await world.add(claim("c", [option(3), option(1)]), claiming("p", limits={"example.com/gpu": 2}))
-    assert await world.where("p") == "a"
+    await world.add(
+        claim("c", [device_request(3), device_request(1)]), pod_with_claims("p", limits={"example.com/gpu": 2})
+    )
+    assert await world.node_of("p") == "a"
     assert meta.status(await cluster.get("resourcequotas", "default/q"))["used"] == dict.fromkeys(names, "5")
     posing = claim("posing")
     posing["metadata"] |= {
-        "annotations": {claims.EXTENDED_ANNOTATION: "true"},
-        "ownerReferences": claims.owned_by(await world.pod("p")),
+        "annotations": {claims.EXTENDED_RESOURCE_ANNOTATION: "true"},
+        "ownerReferences": claims.pod_owner_references(await world.pod("p")),
     }
     for refused, complaint in (
         (posing, "requested: requests.example.com/gpu=1,"),
-        (claim("all", option(None)), "devices=32"),
+        (claim("all", device_request(None)), "devices=32"),
     ):
         with pytest.raises(ApiError, match=complaint):
             await cluster.create(CLAIMS, refused)

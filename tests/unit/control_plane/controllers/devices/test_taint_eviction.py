@@ -3,9 +3,15 @@
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.makers import claim, claiming, device, option, resource_slice
+from tests.unit.argosy.scheduling.devices.builders import (
+    claim,
+    device,
+    device_request,
+    pod_with_claims,
+    resource_slice,
+)
 from tests.unit.control_plane.controllers.cluster import Cluster, run
-from tests.unit.control_plane.scheduler.device_world import Devices
+from tests.unit.control_plane.scheduler.device_world import DeviceCluster
 
 TOLERATION = {"key": "hot", "operator": "Exists", "effect": "NoExecute"}
 TOLERATIONS = {
@@ -16,7 +22,7 @@ TOLERATIONS = {
 }
 
 
-def offered(effect: str) -> JsonObject:
+def tainted_slice(effect: str) -> JsonObject:
     return resource_slice(
         "a", *(device(f"d{at}", offer={"taints": [{"key": "hot", "effect": effect}]}) for at in range(4))
     )
@@ -24,19 +30,21 @@ def offered(effect: str) -> JsonObject:
 
 @scene(run)
 async def test_device_taint_evicts_pods_when_tolerations_expire_unless_removed(cluster: Cluster) -> None:
-    wanted = [claim(name, option(tolerations=own)) for name, own in TOLERATIONS.items()]
-    world = await Devices.start(cluster, offered("None"), *wanted, *(claiming(name, name) for name in TOLERATIONS))
+    wanted = [claim(name, device_request(tolerations=own)) for name, own in TOLERATIONS.items()]
+    world = await DeviceCluster.start(
+        cluster, tainted_slice("None"), *wanted, *(pod_with_claims(name, name) for name in TOLERATIONS)
+    )
 
     async def evicted() -> list[str]:
         return [name for name in TOLERATIONS if meta.is_deleting(await world.pod(name))]
 
-    await world.add(offered("NoSchedule"))
+    await world.add(tainted_slice("NoSchedule"))
     assert await evicted() == []
-    await world.add(offered("NoExecute"))
+    await world.add(tainted_slice("NoExecute"))
     assert await evicted() == ["never"]
     assert conditions.get(await world.pod("never"), "DisruptionTarget")["reason"] == "DeletionByDeviceTaintManager"
     await cluster.settle(60)
-    await world.add(offered("None"), settle_s=300)
+    await world.add(tainted_slice("None"), settle_s=300)
     assert await evicted() == ["never", "briefly"]
     assert sorted(await cluster.events("DeviceTaintManagerEviction")) == [
         "Cancelling deletion",

@@ -14,11 +14,11 @@ from tests.sim.virtual import EPOCH_S
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import deployment, pod, template
 
-BUDGETS = "poddisruptionbudgets.policy"
+PDBS = "poddisruptionbudgets.policy"
 RUNNING = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
 
 
-def budget(**spec: Any) -> JsonObject:
+def make_pdb(**spec: Any) -> JsonObject:
     metadata = {"name": "web", "namespace": "default"}
     selector = {"matchLabels": {"app": "web"}}
     return {
@@ -28,7 +28,7 @@ def budget(**spec: Any) -> JsonObject:
 
 
 async def status(cluster: Cluster) -> JsonObject:
-    found = await cluster.get(BUDGETS, "default/web")
+    found = await cluster.get(PDBS, "default/web")
     assert found is not None
     return meta.status(found)
 
@@ -43,7 +43,7 @@ async def evict(cluster: Cluster, name: str, **options: Any) -> None:
 
 @scene(run)
 async def test_evicted_pod_gets_the_disruption_target_condition(cluster: Cluster) -> None:
-    cluster.controllers("disruption-controller")
+    cluster.start_controllers("disruption-controller")
     await cluster.settle(1)
     await cluster.create("pods", pod("web", node="a"))
     await cluster.patch("pods", "default/web", {"status": RUNNING}, "status")
@@ -67,31 +67,31 @@ async def test_evicted_pod_gets_the_disruption_target_condition(cluster: Cluster
 
 @scene(run)
 async def test_eviction_respects_the_pdb_and_fails_with_multiple_pdbs(cluster: Cluster) -> None:
-    cluster.controllers("disruption-controller")
+    cluster.start_controllers("disruption-controller")
     await cluster.settle(1)
     for name in ("a", "b"):
         await cluster.create("pods", pod(name, node="a"))
         await cluster.patch("pods", f"default/{name}", {"status": RUNNING}, "status")
-    await cluster.create(BUDGETS, budget(minAvailable=1))
+    await cluster.create(PDBS, make_pdb(minAvailable=1))
     await cluster.settle(5)
     # Pods in disruptedPods are subtracted at once, even if an admin adds them through /status.
     now = rfc3339(cluster.host.clock.now())
-    await cluster.patch(BUDGETS, "default/web", {"status": {"disruptedPods": {"b": now}}}, "status")
+    await cluster.patch(PDBS, "default/web", {"status": {"disruptedPods": {"b": now}}}, "status")
     await cluster.settle(5)
     found = await status(cluster)
     assert (found["disruptedPods"], found["disruptionsAllowed"]) == ({"b": now}, 0)
     with pytest.raises(ApiError, match="would violate the pod's disruption budget"):
         await evict(cluster, "a")
-    await cluster.patch(BUDGETS, "default/web", {"status": {"disruptedPods": None}}, "status")
+    await cluster.patch(PDBS, "default/web", {"status": {"disruptedPods": None}}, "status")
     await cluster.settle(5)
 
-    other = budget(minAvailable=1)
+    other = make_pdb(minAvailable=1)
     other["metadata"]["name"] = "other"
-    await cluster.create(BUDGETS, other)
+    await cluster.create(PDBS, other)
     with pytest.raises(ApiError, match="more than one PodDisruptionBudget") as refused:
         await evict(cluster, "a")
     assert refused.value.code == 500
-    await cluster.delete(BUDGETS, "default/other")
+    await cluster.delete(PDBS, "default/other")
     await evict(cluster, "a")
 
 
@@ -101,14 +101,14 @@ async def test_unhealthy_pod_eviction_follows_the_pdb_policy(
     cluster: Cluster, *, policy: str | None, goes: bool
 ) -> None:
     """If the application is already disrupted, unhealthy pods can be evicted only if the policy allows it."""
-    cluster.controllers("disruption-controller")
+    cluster.start_controllers("disruption-controller")
     await cluster.settle(1)
     for name, ready in (("good", True), ("bad", False)):
         await cluster.create("pods", pod(name, node="a"))
         state = RUNNING if ready else {"phase": "Running"}
         await cluster.patch("pods", f"default/{name}", {"status": state}, "status")
     spec = {} if policy is None else {"unhealthyPodEvictionPolicy": policy}
-    await cluster.create(BUDGETS, budget(minAvailable=2, **spec))
+    await cluster.create(PDBS, make_pdb(minAvailable=2, **spec))
     await cluster.settle(5)
     if goes:
         await evict(cluster, "bad")
@@ -124,7 +124,7 @@ async def test_unhealthy_pod_eviction_follows_the_pdb_policy(
 
 @scene(run)
 async def test_stale_disruption_target_is_cleared_after_two_minutes(cluster: Cluster) -> None:
-    cluster.controllers("disruption-controller")
+    cluster.start_controllers("disruption-controller")
     await cluster.settle(1)
     for name, reason in (("spared", "PreemptionByScheduler"), ("by-node", "TerminationByKubelet")):
         await cluster.create("pods", pod(name, node="a"))
@@ -143,7 +143,7 @@ async def test_stale_disruption_target_is_cleared_after_two_minutes(cluster: Clu
 
 @scene(run)
 async def test_binding_clears_nominated_node_name(cluster: Cluster) -> None:
-    cluster.controllers("serviceaccount-controller")
+    cluster.start_controllers("serviceaccount-controller")
     await cluster.settle(1)
     await cluster.create("pods", pod("web"))
     await cluster.patch("pods", "default/web", {"status": {"nominatedNodeName": "a"}}, "status")
@@ -162,24 +162,27 @@ def test_time_until_a_disruption_target_condition_is_stale() -> None:
         target = {"type": "DisruptionTarget", "status": "True", "lastTransitionTime": "2027-01-15T08:00:00Z"}
         return pod("p", status={"phase": "Running", "conditions": [{**target, **parts.pop("target", {})}]}, **parts)
 
-    assert disruption.stale_in(marked(), EPOCH_S + 100) == 20
-    assert disruption.stale_in(marked(), EPOCH_S + 1000) == 0
-    assert disruption.stale_in(marked(target={"status": "False"}), EPOCH_S) is None
-    assert disruption.stale_in(marked(metadata={"deletionTimestamp": "2027-01-15T08:00:00Z"}), EPOCH_S) is None
-    assert disruption.stale_in(pod("p"), EPOCH_S) is None
+    assert disruption.seconds_until_stale(marked(), EPOCH_S + 100) == 20
+    assert disruption.seconds_until_stale(marked(), EPOCH_S + 1000) == 0
+    assert disruption.seconds_until_stale(marked(target={"status": "False"}), EPOCH_S) is None
+    assert (
+        disruption.seconds_until_stale(marked(metadata={"deletionTimestamp": "2027-01-15T08:00:00Z"}), EPOCH_S)
+        is None
+    )
+    assert disruption.seconds_until_stale(pod("p"), EPOCH_S) is None
 
 
 @scene(run)
 async def test_pdb_status_tracks_allowed_disruptions_and_evictions_consume_them(cluster: Cluster) -> None:
-    cluster.controllers("deployment-controller", "replicaset-controller", "disruption-controller")
-    cluster.kubelet("a")
+    cluster.start_controllers("deployment-controller", "replicaset-controller", "disruption-controller")
+    cluster.start_kubelet("a")
     await cluster.settle(1)
     await cluster.create("deployments.apps", deployment(replicas=4))
-    await cluster.create(BUDGETS, budget(maxUnavailable="25%"))
+    await cluster.create(PDBS, make_pdb(maxUnavailable="25%"))
     await cluster.settle(10)
 
     async def numbers() -> tuple[int, int, int, int]:
-        found = await cluster.get(BUDGETS, "default/web")
+        found = await cluster.get(PDBS, "default/web")
         assert found is not None
         fields = ("expectedPods", "desiredHealthy", "currentHealthy", "disruptionsAllowed")
         return tuple(found["status"].get(field, 0) for field in fields)  # type: ignore[return-value]
@@ -205,11 +208,11 @@ async def test_pdb_status_tracks_allowed_disruptions_and_evictions_consume_them(
 
 def test_expected_and_desired_healthy_counts_follow_the_pdb_spec() -> None:
     pods = [pod(f"p{number}") for number in range(5)]
-    assert disruption.requirement({"minAvailable": 2}, pods, {}) == (5, 2)
-    assert disruption.requirement({"minAvailable": "50%"}, pods, {"u": 5}) == (5, 3)
-    assert disruption.requirement({"maxUnavailable": "50%"}, pods, {"u": 3, "v": 2}) == (5, 2)
-    assert disruption.requirement({"maxUnavailable": 9}, pods, {"u": 5}) == (5, 0)
-    assert disruption.requirement({"maxUnavailable": 1}, pods, {}) == (0, 0)
+    assert disruption.expected_and_desired_pods({"minAvailable": 2}, pods, {}) == (5, 2)
+    assert disruption.expected_and_desired_pods({"minAvailable": "50%"}, pods, {"u": 5}) == (5, 3)
+    assert disruption.expected_and_desired_pods({"maxUnavailable": "50%"}, pods, {"u": 3, "v": 2}) == (5, 2)
+    assert disruption.expected_and_desired_pods({"maxUnavailable": 9}, pods, {"u": 5}) == (5, 0)
+    assert disruption.expected_and_desired_pods({"maxUnavailable": 1}, pods, {}) == (0, 0)
 
 
 @scene(run)
@@ -217,10 +220,10 @@ async def test_empty_selector_covers_every_pod_and_foreign_conditions_are_kept(c
     await cluster.create("serviceaccounts", {"metadata": {"name": "default", "namespace": "default"}})
     await cluster.create("pods", pod("web", node="a"))
     await cluster.patch("pods", "default/web", {"status": RUNNING}, "status")
-    await cluster.create(BUDGETS, budget(selector={}, minAvailable=1))
-    theirs = conditions.make("Reviewed", True, rfc3339(EPOCH_S), "ByHand", "yes")
-    await cluster.patch(BUDGETS, "default/web", {"status": {"conditions": [theirs]}}, "status")
-    cluster.controllers("disruption-controller")
+    await cluster.create(PDBS, make_pdb(selector={}, minAvailable=1))
+    theirs = conditions.new_condition("Reviewed", True, rfc3339(EPOCH_S), "ByHand", "yes")
+    await cluster.patch(PDBS, "default/web", {"status": {"conditions": [theirs]}}, "status")
+    cluster.start_controllers("disruption-controller")
     await cluster.settle()
     assert (await status(cluster))["currentHealthy"] == 1 and theirs in (await status(cluster))["conditions"]
     with pytest.raises(ApiError, match="would violate"):
@@ -229,8 +232,8 @@ async def test_empty_selector_covers_every_pod_and_foreign_conditions_are_kept(c
 
 @scene(run)
 async def test_eviction_blocked_by_a_failed_pdb_sync_reports_the_cause(cluster: Cluster) -> None:
-    cluster.controllers("disruption-controller")
-    await cluster.create(BUDGETS, budget(maxUnavailable=1))
+    cluster.start_controllers("disruption-controller")
+    await cluster.create(PDBS, make_pdb(maxUnavailable=1))
     await cluster.settle()
     owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "gone", "uid": "1", "controller": True}
     await cluster.create("pods", pod("web", node="a", metadata={"ownerReferences": [owner]}))

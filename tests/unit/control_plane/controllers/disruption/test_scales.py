@@ -6,13 +6,13 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
-from tests.unit.control_plane.controllers.disruption.test_controller import RUNNING, budget, status
+from tests.unit.control_plane.controllers.disruption.test_controller import RUNNING, make_pdb, status
 from tests.unit.control_plane.controllers.world import pod, template
 
-BUDGETS = "poddisruptionbudgets.policy"
+PDBS = "poddisruptionbudgets.policy"
 
 
-async def owned(cluster: Cluster, owner: JsonObject, *names: str, ready: bool = True) -> None:
+async def create_owned_pods(cluster: Cluster, owner: JsonObject, *names: str, ready: bool = True) -> None:
     """Create running pods controlled by `owner`."""
     for name in names:
         made = pod(name, node="a", metadata={"ownerReferences": [meta.owner_reference(owner)]})
@@ -27,7 +27,7 @@ async def owned(cluster: Cluster, owner: JsonObject, *names: str, ready: bool = 
 async def test_pdb_uses_the_scale_of_statefulsets_and_replication_controllers(cluster: Cluster, *, kind: str) -> None:
     core = kind == "ReplicationController"
     resource = "replicationcontrollers" if core else "statefulsets.apps"
-    cluster.controllers("disruption-controller")
+    cluster.start_controllers("disruption-controller")
     await cluster.settle(1)
     labels = {"app": "web"}
     owner = await cluster.create(
@@ -42,8 +42,8 @@ async def test_pdb_uses_the_scale_of_statefulsets_and_replication_controllers(cl
             },
         },
     )  # fmt: skip
-    await owned(cluster, owner, "web-0", "web-1", "web-2")
-    await cluster.create(BUDGETS, budget(maxUnavailable=2))
+    await create_owned_pods(cluster, owner, "web-0", "web-1", "web-2")
+    await cluster.create(PDBS, make_pdb(maxUnavailable=2))
     await cluster.settle(5)
     found = await status(cluster)
     assert (found["expectedPods"], found["desiredHealthy"], found["disruptionsAllowed"]) == (4, 2, 1)
@@ -53,7 +53,7 @@ async def test_pdb_uses_the_scale_of_statefulsets_and_replication_controllers(cl
     assert (found["expectedPods"], found["desiredHealthy"], found["disruptionsAllowed"]) == (3, 1, 2)
 
 
-def definition() -> JsonObject:
+def rollout_crd() -> JsonObject:
     replicas = {"type": "object", "properties": {"replicas": {"type": "integer"}}}
     version = {
         "name": "v1", "served": True, "storage": True,
@@ -72,16 +72,16 @@ def definition() -> JsonObject:
 
 @scene(run)
 async def test_pdb_uses_the_scale_subresource_of_a_custom_owner(cluster: Cluster) -> None:
-    cluster.controllers("disruption-controller")
-    await cluster.create("customresourcedefinitions.apiextensions.k8s.io", definition())
+    cluster.start_controllers("disruption-controller")
+    await cluster.create("customresourcedefinitions.apiextensions.k8s.io", rollout_crd())
     await cluster.settle(5)
     rollout = {
         "apiVersion": "example.com/v1", "kind": "Rollout", "metadata": {"name": "web", "namespace": "default"},
         "spec": {"replicas": 5},
     }  # fmt: skip
     owner = await cluster.create("rollouts.example.com", rollout)
-    await owned(cluster, owner, "a", "b", "c", "d")
-    await cluster.create(BUDGETS, budget(minAvailable="60%"))
+    await create_owned_pods(cluster, owner, "a", "b", "c", "d")
+    await cluster.create(PDBS, make_pdb(minAvailable="60%"))
     await cluster.settle(5)
     found = await status(cluster)
     assert (found["expectedPods"], found["desiredHealthy"], found["disruptionsAllowed"]) == (5, 3, 1)
@@ -89,7 +89,7 @@ async def test_pdb_uses_the_scale_subresource_of_a_custom_owner(cluster: Cluster
 
 @scene(run)
 async def test_pdb_reports_that_jobs_have_no_scale_subresource(cluster: Cluster) -> None:
-    cluster.controllers("disruption-controller")
+    cluster.start_controllers("disruption-controller")
     await cluster.settle(1)
     spec = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i:1"}]}
     owner = await cluster.create(
@@ -99,12 +99,12 @@ async def test_pdb_reports_that_jobs_have_no_scale_subresource(cluster: Cluster)
             "spec": {"template": {"spec": spec}},
         },
     )  # fmt: skip
-    await owned(cluster, owner, "a", "b")
-    await cluster.create(BUDGETS, budget(maxUnavailable=1))
+    await create_owned_pods(cluster, owner, "a", "b")
+    await cluster.create(PDBS, make_pdb(maxUnavailable=1))
     await cluster.settle(5)
     assert (await status(cluster)).get("disruptionsAllowed", 0) == 0
     [message] = await cluster.events("CalculateExpectedPodCountFailed")
     assert message.endswith("batch/v1, Resource=jobs does not implement the scale subresource")
-    await cluster.patch(BUDGETS, "default/web", {"spec": {"maxUnavailable": None, "minAvailable": 1}})
+    await cluster.patch(PDBS, "default/web", {"spec": {"maxUnavailable": None, "minAvailable": 1}})
     await cluster.settle(5)
     assert (await status(cluster))["disruptionsAllowed"] == 1, "a number needs no scale"

@@ -25,7 +25,7 @@ async def names(cluster: Cluster, namespace: str = "default") -> list[str]:
     return sorted(meta.name(each) for each in await cluster.list("configmaps", namespace))
 
 
-async def family(cluster: Cluster) -> tuple[JsonObject, JsonObject, JsonObject]:
+async def create_owner_chain(cluster: Cluster) -> tuple[JsonObject, JsonObject, JsonObject]:
     """Create a chain of three ConfigMaps: grandparent, parent and child."""
     top = await cluster.create("configmaps", config_map("top"))
     middle = await cluster.create("configmaps", config_map("middle", top))
@@ -34,8 +34,8 @@ async def family(cluster: Cluster) -> tuple[JsonObject, JsonObject, JsonObject]:
 
 @scene(run)
 async def test_background_deletion_collects_dependents(cluster: Cluster) -> None:
-    cluster.controllers(GC)
-    await family(cluster)
+    cluster.start_controllers(GC)
+    await create_owner_chain(cluster)
     await cluster.settle()
     assert await names(cluster) == ["leaf", "middle", "top"]
     await cluster.delete("configmaps", "default/top")
@@ -46,7 +46,7 @@ async def test_background_deletion_collects_dependents(cluster: Cluster) -> None
 
 @scene(run)
 async def test_foreground_deletion_deletes_dependents_first(cluster: Cluster) -> None:
-    cluster.controllers(GC)
+    cluster.start_controllers(GC)
     top = await cluster.create("configmaps", config_map("top"))
     await cluster.create("configmaps", config_map("slow", top, finalizers=["example.com/hold"]))
     await cluster.create("configmaps", config_map("loose", top, block=False, finalizers=["example.com/hold"]))
@@ -62,8 +62,8 @@ async def test_foreground_deletion_deletes_dependents_first(cluster: Cluster) ->
 
 @scene(run)
 async def test_orphan_deletion_removes_owner_references_and_keeps_dependents(cluster: Cluster) -> None:
-    cluster.controllers(GC)
-    await family(cluster)
+    cluster.start_controllers(GC)
+    await create_owner_chain(cluster)
     await cluster.settle()
     await cluster.delete("configmaps", "default/top", propagation="Orphan")
     await cluster.settle()
@@ -80,14 +80,14 @@ async def test_dependent_whose_owner_uid_does_not_match_is_collected(cluster: Cl
     await cluster.create("configmaps", config_map("by-uid", impostor))
     await cluster.create("configmaps", config_map("by-name", renamed))
     await cluster.create("configmaps", config_map("right", real))
-    cluster.controllers(GC)
+    cluster.start_controllers(GC)
     await cluster.settle()
     assert await names(cluster) == ["real", "right"]
 
 
 @scene(run)
 async def test_dependent_survives_while_one_of_two_owners_exists(cluster: Cluster) -> None:
-    cluster.controllers(GC)
+    cluster.start_controllers(GC)
     a = await cluster.create("configmaps", config_map("a"))
     b = await cluster.create("configmaps", config_map("b"))
     await cluster.create("configmaps", config_map("shared", a, b))
@@ -104,7 +104,7 @@ async def test_dependent_survives_while_one_of_two_owners_exists(cluster: Cluste
 
 @scene(run)
 async def test_cluster_scoped_owners_are_followed_and_unknown_kinds_are_not(cluster: Cluster) -> None:
-    cluster.controllers(GC)
+    cluster.start_controllers(GC)
     node = await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}})
     foreign = {**node, "apiVersion": "example.com/v1", "kind": "Thing"}
     foreign["metadata"] = {**node["metadata"], "uid": "00000000-0000-4000-8000-000000000001"}
@@ -119,7 +119,7 @@ async def test_cluster_scoped_owners_are_followed_and_unknown_kinds_are_not(clus
 
 @scene(run)
 async def test_foreground_deletion_of_an_ownership_cycle_completes(cluster: Cluster) -> None:
-    cluster.controllers(GC)
+    cluster.start_controllers(GC)
     a = await cluster.create("configmaps", config_map("a"))
     b = await cluster.create("configmaps", config_map("b", a))
     await cluster.patch(
@@ -135,8 +135,8 @@ async def test_foreground_deletion_of_an_ownership_cycle_completes(cluster: Clus
 
 @scene(run)
 async def test_deleting_a_deployment_collects_its_replicasets_and_pods(cluster: Cluster) -> None:
-    cluster.controllers(GC, "deployment-controller", "replicaset-controller")
-    cluster.kubelet("a")
+    cluster.start_controllers(GC, "deployment-controller", "replicaset-controller")
+    cluster.start_kubelet("a")
     await cluster.settle(1)
     for policy in ("Background", "Foreground"):
         await cluster.create("deployments.apps", deployment())
@@ -150,7 +150,7 @@ async def test_deleting_a_deployment_collects_its_replicasets_and_pods(cluster: 
 
 @scene(run)
 async def test_cross_namespace_owner_is_treated_as_absent_with_an_event(cluster: Cluster) -> None:
-    cluster.controllers(GC)
+    cluster.start_controllers(GC)
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}})
     owner = await cluster.create("configmaps", config_map("owner", namespace="other"))
     await cluster.settle()
@@ -167,7 +167,7 @@ async def test_cross_namespace_owner_is_treated_as_absent_with_an_event(cluster:
 @pytest.mark.parametrize("is_deleted", [False, True])
 @scene(run)
 async def test_object_changed_just_before_collection_is_reevaluated(cluster: Cluster, *, is_deleted: bool) -> None:
-    manager = cluster.controllers(GC)
+    manager = cluster.start_controllers(GC)
     top, keeper = [await cluster.create("configmaps", config_map(name)) for name in ("top", "keeper")]
     await cluster.create("configmaps", config_map("leaf", top))
     await cluster.settle()
@@ -200,9 +200,9 @@ async def test_unlistable_resource_does_not_block_collection_for_long(
         return await listing(resource, *arguments, **options)
 
     monkeypatch.setattr(Resource, "list", refusing)
-    await family(cluster)
+    await create_owner_chain(cluster)
     await cluster.delete("configmaps", "default/top")
-    cluster.controllers(GC)
+    cluster.start_controllers(GC)
     await cluster.settle(10)
     assert await names(cluster) == ["leaf", "middle"]
     await cluster.settle(30)

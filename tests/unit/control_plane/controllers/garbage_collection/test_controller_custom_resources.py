@@ -41,7 +41,7 @@ async def widgets(cluster: Cluster, namespace: str = "default") -> list[str]:
     return sorted(meta.name(each) for each in await cluster.list(WIDGETS, namespace))
 
 
-async def define(cluster: Cluster) -> None:
+async def install_crd(cluster: Cluster) -> None:
     await cluster.create(DEFINITIONS, DEFINITION)
     await cluster.settle(1)
     found = await cluster.get(DEFINITIONS, WIDGETS)
@@ -50,9 +50,9 @@ async def define(cluster: Cluster) -> None:
 
 @scene(run)
 async def test_garbage_collection_covers_crds_created_after_startup(cluster: Cluster) -> None:
-    cluster.controllers("garbage-collector-controller")
+    cluster.start_controllers("garbage-collector-controller")
     await cluster.settle(2)
-    await define(cluster)
+    await install_crd(cluster)
     top = await cluster.create(WIDGETS, widget("top"))
     middle = await cluster.create("configmaps", config_map("middle", top))
     await cluster.create(WIDGETS, widget("leaf", middle))
@@ -65,8 +65,8 @@ async def test_garbage_collection_covers_crds_created_after_startup(cluster: Clu
 
 @scene(run)
 async def test_foreground_and_orphan_deletion_of_custom_resources(cluster: Cluster) -> None:
-    cluster.controllers("garbage-collector-controller")
-    await define(cluster)
+    cluster.start_controllers("garbage-collector-controller")
+    await install_crd(cluster)
     top = await cluster.create(WIDGETS, widget("top"))
     await cluster.create("configmaps", config_map("held", top, finalizers=["example.com/hold"]))
     await cluster.settle()
@@ -87,8 +87,8 @@ async def test_foreground_and_orphan_deletion_of_custom_resources(cluster: Clust
 
 @scene(run)
 async def test_dependents_are_collected_when_their_owners_crd_is_deleted(cluster: Cluster) -> None:
-    cluster.controllers("garbage-collector-controller")
-    await define(cluster)
+    cluster.start_controllers("garbage-collector-controller")
+    await install_crd(cluster)
     top = await cluster.create(WIDGETS, widget("top"))
     await cluster.create("configmaps", config_map("below", top))
     await cluster.settle()
@@ -100,8 +100,8 @@ async def test_dependents_are_collected_when_their_owners_crd_is_deleted(cluster
 
 @scene(run)
 async def test_namespace_deletion_deletes_its_custom_resources(cluster: Cluster) -> None:
-    cluster.controllers("namespace-controller")
-    await define(cluster)
+    cluster.start_controllers("namespace-controller")
+    await install_crd(cluster)
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "short"}})
     made = widget("held", finalizers=["example.com/hold"])
     made["metadata"]["namespace"] = "short"
@@ -120,7 +120,7 @@ async def test_namespace_deletion_deletes_its_custom_resources(cluster: Cluster)
 
 @scene(run)
 async def test_unavailable_group_is_rediscovered_with_backoff(cluster: Cluster) -> None:
-    manager = cluster.controllers("garbage-collector-controller")
+    manager = cluster.start_controllers("garbage-collector-controller")
     await cluster.settle(2)
     collector = next(each for each in manager.controllers if isinstance(each, GarbageCollector))
     asked: list[float] = []
@@ -145,19 +145,19 @@ async def test_unavailable_group_is_rediscovered_with_backoff(cluster: Cluster) 
     asked.clear()
     await cluster.delete("apiservices.apiregistration.k8s.io", "v1.away.example.com")
     await cluster.settle(1)
-    assert asked and not collector._away
+    assert asked and not collector._discovery_incomplete
 
 
 @scene(run)
 async def test_temporarily_unavailable_owner_resource_keeps_its_dependents(cluster: Cluster) -> None:
-    manager = cluster.controllers("garbage-collector-controller")
-    await define(cluster)
+    manager = cluster.start_controllers("garbage-collector-controller")
+    await install_crd(cluster)
     top = await cluster.create(WIDGETS, widget("top"))
     await cluster.create("configmaps", config_map("below", top))
     await cluster.settle()
     collector = next(each for each in manager.controllers if isinstance(each, GarbageCollector))
     (known,) = [each for each in collector._sources if each.plural == "widgets"]
-    await collector._unfollow(known)
+    await collector._stop_watching(known)
     await cluster.settle(60)
     assert await names(cluster) == ["below"]
     assert known in collector._sources, "and it was discovered again"

@@ -10,7 +10,7 @@ POD_GC = "pod-garbage-collector-controller"
 
 @scene(run)
 async def test_excess_terminated_orphaned_and_stuck_pods_are_collected(cluster: Cluster) -> None:
-    cluster.controllers(POD_GC, terminated_pod_gc_threshold=2)
+    cluster.start_controllers(POD_GC, terminated_pod_gc_threshold=2)
     await cluster.settle(1)
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "there"}, "spec": {}}
     await cluster.create("nodes", node)
@@ -36,7 +36,7 @@ async def test_excess_terminated_orphaned_and_stuck_pods_are_collected(cluster: 
 
 @scene(run)
 async def test_pod_on_a_deleted_node_fails_with_a_disruption_target_condition(cluster: Cluster) -> None:
-    cluster.controllers(POD_GC)
+    cluster.start_controllers(POD_GC)
     await cluster.settle(1)
     await cluster.create("pods", pod("lost", node="gone", metadata={"finalizers": ["example.com/hold"]}))
     await cluster.settle(90)

@@ -3,7 +3,7 @@
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
-from tests.unit.control_plane.controllers.job.test_controller_indexed import indexed
+from tests.unit.control_plane.controllers.job.test_controller_indexed import indexed_job
 
 
 def test_pod_finish_time_falls_back_from_containers_to_other_timestamps() -> None:
@@ -16,13 +16,13 @@ def test_pod_finish_time_falls_back_from_containers_to_other_timestamps() -> Non
         return {"metadata": metadata, "status": {"containerStatuses": states, "conditions": condition}}
 
     early, late, later = "2027-01-01T01:00:00Z", "2027-01-01T02:00:00Z", "2027-01-01T03:00:30Z"
-    assert job_pods.finished_at(pod(early, late)) == parse_rfc3339(late)
-    assert job_pods.finished_at(pod(early, None, ready=late)) == parse_rfc3339(late)
-    assert job_pods.finished_at(pod(deleted=later)) == parse_rfc3339("2027-01-01T03:00:00Z")
-    assert job_pods.finished_at(pod()) == parse_rfc3339("2027-01-01T00:00:00Z")
+    assert job_pods.finish_time(pod(early, late)) == parse_rfc3339(late)
+    assert job_pods.finish_time(pod(early, None, ready=late)) == parse_rfc3339(late)
+    assert job_pods.finish_time(pod(deleted=later)) == parse_rfc3339("2027-01-01T03:00:00Z")
+    assert job_pods.finish_time(pod()) == parse_rfc3339("2027-01-01T00:00:00Z")
 
 
 def test_long_names_leave_room_for_the_random_part() -> None:
-    made = {**indexed(100_000), "metadata": {"name": "n" * 57, "namespace": "default", "uid": "u"}}
+    made = {**indexed_job(100_000), "metadata": {"name": "n" * 57, "namespace": "default", "uid": "u"}}
     name = job_pods.new_pod(made, 99_999)["metadata"]["generateName"]
     assert len(name) == 58 and name.endswith("-99999-")

@@ -3,13 +3,13 @@
 from argosy.objects import meta
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
-from tests.unit.control_plane.controllers.job.world import JOBS, Kubelet, job
+from tests.unit.control_plane.controllers.job.world import JOBS, FakeKubelet, job
 
 
 @scene(run)
 async def test_finished_jobs_are_deleted_after_their_ttl(cluster: Cluster) -> None:
-    cluster.controllers("job-controller", "ttl-after-finished-controller", "garbage-collector-controller")
-    Kubelet(cluster).exit_code = lambda pod: 1 if "bad" in meta.name(pod) else 0
+    cluster.start_controllers("job-controller", "ttl-after-finished-controller", "garbage-collector-controller")
+    FakeKubelet(cluster).exit_code = lambda pod: 1 if "bad" in meta.name(pod) else 0
     for name, spec in (("good", {}), ("bad", {"backoffLimit": 0}), ("kept", {"ttlSecondsAfterFinished": None})):
         await cluster.create(JOBS, job(name, **{"ttlSecondsAfterFinished": 60, **spec}))
     await cluster.settle(20)

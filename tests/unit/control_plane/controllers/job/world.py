@@ -15,7 +15,7 @@ JOBS = "jobs.batch"
 CRON_JOBS = "cronjobs.batch"
 
 
-class Kubelet:
+class FakeKubelet:
     """A fake kubelet that runs each pod for `runs_s`, then exits it with `exit_code(pod)`, unless that is None."""
 
     def __init__(self, cluster: Cluster, runs_s: float = 2.0) -> None:
@@ -40,7 +40,7 @@ class Kubelet:
                 self.cluster.start(self._quiet(self._begin(pod)))
 
     async def _quiet(self, call: Any) -> None:
-        await self.cluster._quietly(call)
+        await self.cluster._ignore_races(call)
 
     async def _begin(self, pod: JsonObject) -> None:
         name, space = meta.name(pod), meta.namespace(pod)
@@ -100,13 +100,13 @@ def index_of(pod: JsonObject) -> int:
     return index
 
 
-async def found(cluster: Cluster, name: str = "work") -> JsonObject:
+async def get_job(cluster: Cluster, name: str = "work") -> JsonObject:
     result = await cluster.get(JOBS, f"default/{name}")
     assert result is not None
     return result
 
 
-def said(obj: JsonObject) -> dict[str, tuple[str, str]]:
+def true_conditions(obj: JsonObject) -> dict[str, tuple[str, str]]:
     """Return the reason and message of each true condition, keyed by type."""
     return {
         item["type"]: (item.get("reason", ""), item.get("message", ""))
@@ -115,7 +115,7 @@ def said(obj: JsonObject) -> dict[str, tuple[str, str]]:
     }
 
 
-def counts(obj: JsonObject) -> tuple[int, int, int]:
+def pod_counts(obj: JsonObject) -> tuple[int, int, int]:
     """Return a Job's active, succeeded and failed pod counts."""
     status = meta.status(obj)
     return status.get("active", 0), status.get("succeeded", 0), status.get("failed", 0)

@@ -6,7 +6,7 @@ import pytest
 
 from argosy.client import Resource
 from argosy.control_plane.controllers.namespace import deletion
-from argosy.control_plane.controllers.namespace.deletion import Remains, deletion_conditions
+from argosy.control_plane.controllers.namespace.deletion import RemainingContent, deletion_conditions
 from argosy.objects import conditions
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
@@ -16,7 +16,7 @@ from tests.unit.control_plane.controllers.world import replica_set
 
 @scene(run)
 async def test_namespace_is_deleted_soon_after_the_last_finalizer_is_removed(cluster: Cluster) -> None:
-    cluster.controllers("namespace-controller")
+    cluster.start_controllers("namespace-controller")
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kept"}})
     held = {"name": "x", "namespace": "kept", "finalizers": ["example.com/hold"]}
     await cluster.create("configmaps", {"apiVersion": "v1", "kind": "ConfigMap", "metadata": held})
@@ -33,7 +33,7 @@ async def test_namespace_is_deleted_soon_after_the_last_finalizer_is_removed(clu
 @scene(run)
 async def test_a_full_namespace_is_emptied_in_pages(cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch) -> None:
     """Deleting everything in one call would exceed the request timeout."""
-    monkeypatch.setattr(deletion, "PAGE_ITEMS", 2)
+    monkeypatch.setattr(deletion, "PAGE_SIZE", 2)
     sizes = []
 
     async def spied(self, **arguments):
@@ -44,7 +44,7 @@ async def test_a_full_namespace_is_emptied_in_pages(cluster: Cluster, *, monkeyp
 
     delete_collection = Resource.delete_collection
     monkeypatch.setattr(Resource, "delete_collection", spied)
-    cluster.controllers("namespace-controller")
+    cluster.start_controllers("namespace-controller")
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "full"}})
     for name in "abcde":
         metadata = {"name": name, "namespace": "full"}
@@ -57,8 +57,8 @@ async def test_a_full_namespace_is_emptied_in_pages(cluster: Cluster, *, monkeyp
 
 @scene(run)
 async def test_namespace_deletes_pods_first_and_reports_remaining_content(cluster: Cluster) -> None:
-    cluster.controllers("namespace-controller", "replicaset-controller")
-    cluster.kubelet("a")
+    cluster.start_controllers("namespace-controller", "replicaset-controller")
+    cluster.start_kubelet("a")
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "prod"}})
     made = replica_set()
     made["metadata"]["namespace"] = "prod"
@@ -89,7 +89,7 @@ async def test_namespace_deletes_pods_first_and_reports_remaining_content(cluste
 
 
 def test_deletion_errors_are_listed_in_the_content_failure_condition() -> None:
-    found = deletion_conditions(Remains(errors=["secrets.: no", "pods.: no"]), "t")
+    found = deletion_conditions(RemainingContent(errors=["secrets.: no", "pods.: no"]), "t")
     [failure] = [each for each in found if each["type"] == "NamespaceDeletionContentFailure"]
     assert (failure["status"], failure["reason"], failure["message"]) == (
         "True",

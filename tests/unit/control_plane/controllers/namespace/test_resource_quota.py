@@ -11,7 +11,7 @@ from tests.unit.control_plane.controllers.cluster import ADMIN_API, MANAGER_API,
 from tests.unit.control_plane.controllers.garbage_collection.test_controller import config_map
 from tests.unit.control_plane.controllers.garbage_collection.test_controller_custom_resources import (
     WIDGETS,
-    define,
+    install_crd,
     widget,
 )
 
@@ -31,13 +31,13 @@ def pod(name: str, **spec: Any) -> JsonObject:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [container], **spec}}
 
 
-async def used(cluster: Cluster, name: str = "q") -> dict[str, str]:
+async def get_quota_usage(cluster: Cluster, name: str = "q") -> dict[str, str]:
     found = await cluster.get("resourcequotas", f"default/{name}")
     assert found is not None
     return dict(found["status"]["used"])
 
 
-async def is_refused(cluster: Cluster, plural: str, obj: JsonObject) -> bool:
+async def exceeds_quota(cluster: Cluster, plural: str, obj: JsonObject) -> bool:
     try:
         await cluster.create(plural, obj)
     except ApiError as error:
@@ -47,44 +47,49 @@ async def is_refused(cluster: Cluster, plural: str, obj: JsonObject) -> bool:
 
 @scene(run)
 async def test_usage_counts_existing_objects_and_releases_deleted_ones(cluster: Cluster) -> None:
-    cluster.controllers(NAME)
+    cluster.start_controllers(NAME)
     await cluster.settle(2)
     await cluster.create("configmaps", config_map("a"))
     await cluster.create("pods", pod("p"))
     await cluster.create("resourcequotas", quota(pods="1", requests_cpu="1", configmaps="2", count__pods="9"))
     await cluster.settle(2)
-    assert await used(cluster) == {"pods": "1", "requests.cpu": "500m", "configmaps": "1", "count/pods": "1"}
-    assert await is_refused(cluster, "pods", pod("q"))
+    assert await get_quota_usage(cluster) == {
+        "pods": "1",
+        "requests.cpu": "500m",
+        "configmaps": "1",
+        "count/pods": "1",
+    }
+    assert await exceeds_quota(cluster, "pods", pod("q"))
     await cluster.delete("pods", "default/p")
     await cluster.delete("configmaps", "default/a")
     await cluster.settle(3)
-    assert await used(cluster) == {"pods": "0", "requests.cpu": "0", "configmaps": "0", "count/pods": "0"}
+    assert await get_quota_usage(cluster) == {"pods": "0", "requests.cpu": "0", "configmaps": "0", "count/pods": "0"}
     await cluster.create("pods", pod("q"))
-    assert (await used(cluster))["pods"] == "1"
+    assert (await get_quota_usage(cluster))["pods"] == "1"
 
 
 @scene(run)
 async def test_finished_pods_release_quota_and_scopes_are_counted_separately(cluster: Cluster) -> None:
-    cluster.controllers(NAME)
+    cluster.start_controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota("long", ("NotTerminating",), pods="5"))
     await cluster.create("resourcequotas", quota("short", ("Terminating",), pods="1"))
     await cluster.settle(2)
     await cluster.create("pods", pod("a"))
     await cluster.create("pods", pod("b", activeDeadlineSeconds=60))
-    assert await used(cluster, "long") == await used(cluster, "short") == {"pods": "1"}
-    assert await is_refused(cluster, "pods", pod("c", activeDeadlineSeconds=60))
+    assert await get_quota_usage(cluster, "long") == await get_quota_usage(cluster, "short") == {"pods": "1"}
+    assert await exceeds_quota(cluster, "pods", pod("c", activeDeadlineSeconds=60))
     found = await cluster.get("pods", "default/b")
     assert found is not None
     await cluster.resource("pods").update_status({**found, "status": {"phase": "Succeeded"}})
     await cluster.settle(3)
-    assert await used(cluster, "short") == {"pods": "0"}
-    assert await used(cluster, "long") == {"pods": "1"}
+    assert await get_quota_usage(cluster, "short") == {"pods": "0"}
+    assert await get_quota_usage(cluster, "long") == {"pods": "1"}
 
 
 @scene(run)
 async def test_pod_given_an_active_deadline_is_released_from_its_old_quota(cluster: Cluster) -> None:
-    cluster.controllers(NAME)
+    cluster.start_controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota("long", ("NotTerminating",), pods="5"))
     await cluster.create("resourcequotas", quota("short", ("Terminating",), pods="1"))
@@ -93,44 +98,47 @@ async def test_pod_given_an_active_deadline_is_released_from_its_old_quota(clust
     await cluster.settle(2)
     await cluster.resource("pods").patch("a", {"spec": {"activeDeadlineSeconds": 60}}, namespace="default")
     await cluster.settle(3)
-    assert (await used(cluster, "long"), await used(cluster, "short")) == ({"pods": "0"}, {"pods": "1"})
+    assert (await get_quota_usage(cluster, "long"), await get_quota_usage(cluster, "short")) == (
+        {"pods": "0"},
+        {"pods": "1"},
+    )
 
 
 @scene(run)
 async def test_custom_resources_are_counted(cluster: Cluster) -> None:
-    cluster.controllers(NAME)
+    cluster.start_controllers(NAME)
     await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
     await cluster.settle(2)
-    assert await used(cluster) == {"count/widgets.example.com": "0"}
-    await define(cluster)
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
+    await install_crd(cluster)
     await cluster.create(WIDGETS, widget("one"))
-    assert await used(cluster) == {"count/widgets.example.com": "1"}
-    assert await is_refused(cluster, WIDGETS, widget("two"))
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "1"}
+    assert await exceeds_quota(cluster, WIDGETS, widget("two"))
     await cluster.settle(40)
-    assert await used(cluster) == {"count/widgets.example.com": "1"}
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "1"}
     await cluster.delete(WIDGETS, "default/one")
     await cluster.settle(5)
-    assert await used(cluster) == {"count/widgets.example.com": "0"}
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
 
 
 @scene(run)
 async def test_custom_resources_defined_after_the_quota_are_released_at_once(cluster: Cluster) -> None:
-    cluster.controllers(NAME)
+    cluster.start_controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
     await cluster.settle(2)
-    await define(cluster)
+    await install_crd(cluster)
     await cluster.create(WIDGETS, widget("a"))
-    assert await used(cluster) == {"count/widgets.example.com": "1"}
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "1"}
     await cluster.settle(2)
     await cluster.delete(WIDGETS, "default/a")
     await cluster.settle(5)
-    assert await used(cluster) == {"count/widgets.example.com": "0"}
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
 
 
 @scene(run)
 async def test_periodic_resync_corrects_wrong_usage(cluster: Cluster) -> None:
-    cluster.controllers(NAME, resource_quota_sync_period=20.0)
+    cluster.start_controllers(NAME, resource_quota_sync_period=20.0)
     await cluster.create("resourcequotas", quota(configmaps="5"))
     await cluster.settle(2)
     await cluster.create("configmaps", config_map("a"))
@@ -139,14 +147,14 @@ async def test_periodic_resync_corrects_wrong_usage(cluster: Cluster) -> None:
             await cluster.create("configmaps", config_map("a"))
         except ApiError as error:
             assert error.reason == "AlreadyExists"
-    assert await used(cluster) == {"configmaps": "3"}
+    assert await get_quota_usage(cluster) == {"configmaps": "3"}
     await cluster.settle(30)
-    assert await used(cluster) == {"configmaps": "1"}
+    assert await get_quota_usage(cluster) == {"configmaps": "1"}
 
 
 @scene(run)
 async def test_two_api_servers_cannot_exceed_the_quota(cluster: Cluster) -> None:
-    cluster.controllers(NAME)
+    cluster.start_controllers(NAME)
     await cluster.create("resourcequotas", quota(configmaps="7"))
     await cluster.settle(2)
     one = cluster.client.resource("", "v1", "configmaps")
@@ -164,14 +172,14 @@ async def test_two_api_servers_cannot_exceed_the_quota(cluster: Cluster) -> None
             made += 1
 
     await asyncio.gather(*(create(number) for number in range(24)))
-    assert (made, await used(cluster)) == (7, {"configmaps": "7"})
+    assert (made, await get_quota_usage(cluster)) == (7, {"configmaps": "7"})
     await cluster.settle(20)
-    assert await used(cluster) == {"configmaps": "7"}
+    assert await get_quota_usage(cluster) == {"configmaps": "7"}
 
 
 @scene(run)
 async def test_downsized_pod_releases_quota_once_the_resize_is_actuated(cluster: Cluster) -> None:
-    cluster.controllers(NAME)
+    cluster.start_controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota(requests_cpu="1"))
     await cluster.settle(2)
@@ -186,8 +194,8 @@ async def test_downsized_pod_releases_quota_once_the_resize_is_actuated(cluster:
     asked = {**made, "spec": {**made["spec"], "containers": [container]}}
     made = await cluster.resource("pods").update(asked, subresource="resize")
     await cluster.settle(3)
-    assert await used(cluster) == {"requests.cpu": "500m"}
+    assert await get_quota_usage(cluster) == {"requests.cpu": "500m"}
     told = {"name": "c", "allocatedResources": small["requests"], "resources": small}
     await cluster.resource("pods").update_status({**made, "status": {**made["status"], "containerStatuses": [told]}})
     await cluster.settle(3)
-    assert await used(cluster) == {"requests.cpu": "100m"}
+    assert await get_quota_usage(cluster) == {"requests.cpu": "100m"}

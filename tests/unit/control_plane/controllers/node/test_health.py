@@ -8,12 +8,12 @@ from argosy.control_plane.controllers.node import health
 @pytest.mark.parametrize(
     ("statuses", "state"),
     [
-        (["True"] * 3, health.NodeZone.NORMAL),
-        (["True", "Unknown", "Unknown"], health.NodeZone.NORMAL),
-        (["True"] * 2 + ["Unknown"] * 3, health.NodeZone.PARTIAL),
-        (["Unknown", "False"], health.NodeZone.FULL),
-        ([], health.NodeZone.NORMAL),
+        (["True"] * 3, health.ZoneState.NORMAL),
+        (["True", "Unknown", "Unknown"], health.ZoneState.NORMAL),
+        (["True"] * 2 + ["Unknown"] * 3, health.ZoneState.PARTIAL),
+        (["Unknown", "False"], health.ZoneState.FULL),
+        ([], health.ZoneState.NORMAL),
     ],
 )
-def test_zone_states(statuses: list[str], state: health.NodeZone) -> None:
+def test_zone_states(statuses: list[str], state: health.ZoneState) -> None:
     assert health.zone_state(statuses, 0.55) is state

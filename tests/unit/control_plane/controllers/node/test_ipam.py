@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.controllers.config import Config
-from argosy.control_plane.controllers.node.ipam import CidrSet, cidrs
+from argosy.control_plane.controllers.node.ipam import CidrSet, pod_cidrs
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
@@ -20,18 +20,20 @@ def node(name: str, **spec: object) -> JsonObject:
     return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": spec}
 
 
-def networks(world: World) -> dict[str, list[str]]:
-    return {meta.name(each): cidrs(each) for each in world.api.all("nodes")}
+def pod_cidrs_by_node(world: World) -> dict[str, list[str]]:
+    return {meta.name(each): pod_cidrs(each) for each in world.api.all("nodes")}
 
 
 @scene(run)
 async def test_each_node_gets_its_own_pod_cidr_which_is_released_on_deletion(world: World) -> None:
     world.api.put("nodes", node("old", podCIDR="10.244.1.0/24"))
-    world.controllers(IPAM, cluster_cidr=("10.244.0.0/22", "fd00::/62"), service_cluster_ip_range=("10.244.2.0/24",))
+    world.start_controllers(
+        IPAM, cluster_cidr=("10.244.0.0/22", "fd00::/62"), service_cluster_ip_range=("10.244.2.0/24",)
+    )
     for name in ("a", "b"):
         world.api.put("nodes", node(name))
     await world.settle()
-    assert networks(world) == {
+    assert pod_cidrs_by_node(world) == {
         "old": ["10.244.1.0/24"],
         "a": ["10.244.0.0/24", "fd00::/64"],
         "b": ["10.244.3.0/24", "fd00:0:0:1::/64"],
@@ -40,16 +42,16 @@ async def test_each_node_gets_its_own_pod_cidr_which_is_released_on_deletion(wor
     assert found is not None and found["spec"]["podCIDR"] == "10.244.0.0/24"
     world.api.put("nodes", node("c"))
     await world.settle()
-    assert networks(world)["c"] == []
+    assert pod_cidrs_by_node(world)["c"] == []
     assert world.events("CIDRNotAvailable") == ["Node c status is now: CIDRNotAvailable"]
     world.api.remove("nodes", "old")
     await world.settle(3600)
-    assert networks(world)["c"] == ["10.244.1.0/24", "fd00:0:0:2::/64"]
+    assert pod_cidrs_by_node(world)["c"] == ["10.244.1.0/24", "fd00:0:0:2::/64"]
 
 
 @scene(run)
 async def test_returning_node_gets_its_previous_cidr_if_still_free(world: World) -> None:
-    world.controllers(IPAM, cluster_cidr=("10.244.0.0/22",))
+    world.start_controllers(IPAM, cluster_cidr=("10.244.0.0/22",))
     for name in ("a", "b"):
         world.api.put("nodes", node(name))
         await world.settle(1)
@@ -58,14 +60,14 @@ async def test_returning_node_gets_its_previous_cidr_if_still_free(world: World)
     await world.settle(1)
     world.api.put("nodes", node("b"))
     await world.settle(1)
-    assert networks(world) == {"b": ["10.244.1.0/24"]}
+    assert pod_cidrs_by_node(world) == {"b": ["10.244.1.0/24"]}
     for name in ("c", "d", "e"):
         world.api.put("nodes", node(name))
     await world.settle(1)
     world.api.remove("nodes", "c")
     world.api.put("nodes", node("a"))
     await world.settle(1)
-    assert sorted(cidr for given_ in networks(world).values() for cidr in given_) == [
+    assert sorted(cidr for given_ in pod_cidrs_by_node(world).values() for cidr in given_) == [
         f"10.244.{number}.0/24" for number in range(4)
     ]
 
@@ -73,7 +75,7 @@ async def test_returning_node_gets_its_previous_cidr_if_still_free(world: World)
 @scene(run)
 async def test_stale_cache_does_not_allocate_a_cidr_twice(world: World) -> None:
     """The new leader's cache still shows the node without the CIDR that the old leader assigned."""
-    manager = world.controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
+    manager = world.start_controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
     await world.settle(0)
     world.api.put("nodes", node("a", podCIDR="10.244.0.0/24"))
     [controller] = manager.controllers
@@ -82,12 +84,12 @@ async def test_stale_cache_does_not_allocate_a_cidr_twice(world: World) -> None:
     controller._nodes._cache.put("b", world.api.put("nodes", node("b")))  # type: ignore[attr-defined]
     controller.queue.add("b")
     await world.settle()
-    assert networks(world) == {"a": ["10.244.0.0/24"], "b": ["10.244.1.0/24"]}
+    assert pod_cidrs_by_node(world) == {"a": ["10.244.0.0/24"], "b": ["10.244.1.0/24"]}
 
 
 @scene(run)
 async def test_cache_lagging_its_own_write_does_not_release_the_cidr(world: World) -> None:
-    manager = world.controllers(IPAM, cluster_cidr=("10.244.0.0/23",))
+    manager = world.start_controllers(IPAM, cluster_cidr=("10.244.0.0/23",))
     await world.settle()
     [controller] = manager.controllers
     controller._nodes._apply = lambda _obj: None  # type: ignore[attr-defined]
@@ -96,12 +98,12 @@ async def test_cache_lagging_its_own_write_does_not_release_the_cidr(world: Worl
             controller._nodes._cache.put(name, world.api.put("nodes", node(name)))  # type: ignore[attr-defined]
         controller.queue.add(name)
         await world.settle()
-    assert networks(world) == {"a": ["10.244.0.0/24"], "b": ["10.244.1.0/24"], "c": []}
+    assert pod_cidrs_by_node(world) == {"a": ["10.244.0.0/24"], "b": ["10.244.1.0/24"], "c": []}
 
 
 @scene(run)
 async def test_write_of_unknown_outcome_keeps_its_cidr_reserved(world: World) -> None:
-    world.controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
+    world.start_controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
     world.api.fail = lambda verb, _resource, obj: (
         errors.timeout("?") if verb == "patch" and meta.name(obj) == "a" else None
     )
@@ -109,10 +111,10 @@ async def test_write_of_unknown_outcome_keeps_its_cidr_reserved(world: World) ->
     await world.settle(1)
     world.api.put("nodes", node("b"))
     await world.settle(1)
-    taken = networks(world)["b"]
+    taken = pod_cidrs_by_node(world)["b"]
     world.api.fail = lambda _verb, _resource, _obj: None
     await world.settle(60)
-    assert networks(world)["a"] and networks(world)["a"] != taken
+    assert pod_cidrs_by_node(world)["a"] and pod_cidrs_by_node(world)["a"] != taken
 
 
 def test_bad_flags_are_refused_by_name() -> None:
@@ -164,7 +166,7 @@ def test_no_subnet_is_allocated_twice(steps: list[tuple[str, int]]) -> None:
 
 @scene(run)
 async def test_node_waiting_for_a_cidr_gets_one_that_another_releases(world: World) -> None:
-    world.controllers("node-ipam-controller", cluster_cidr=("10.244.0.0/23",))
+    world.start_controllers("node-ipam-controller", cluster_cidr=("10.244.0.0/23",))
     for name in ("a", "b", "c"):
         world.api.put("nodes", node(name))
     await world.settle(3600)
@@ -181,7 +183,7 @@ async def test_node_waiting_for_a_cidr_gets_one_that_another_releases(world: Wor
 
 @scene(run)
 async def test_terminating_node_keeps_its_cidr(world: World) -> None:
-    world.controllers(IPAM, cluster_cidr=("10.244.0.0/24",))
+    world.start_controllers(IPAM, cluster_cidr=("10.244.0.0/24",))
     world.api.put("nodes", node("a"))
     await world.settle()
     world.api.change(
@@ -189,4 +191,4 @@ async def test_terminating_node_keeps_its_cidr(world: World) -> None:
     )
     world.api.put("nodes", node("b"))
     await world.settle(60)
-    assert networks(world) == {"a": ["10.244.0.0/24"], "b": []}
+    assert pod_cidrs_by_node(world) == {"a": ["10.244.0.0/24"], "b": []}

@@ -8,15 +8,17 @@ from argosy.control_plane.controllers.node import health
 from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339, rfc3339_micro
 from argosy.objects.types import JsonObject
-from argosy.scheduling.taints import LOST
+from argosy.scheduling.taints import NODE_DOWN_TAINTS
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, pod, ready_status, run
 
 NAMES = ("node-lifecycle-controller", "taint-eviction-controller")
-TOLERATIONS = [{"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300} for key in LOST]
+TOLERATIONS = [
+    {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300} for key in NODE_DOWN_TAINTS
+]
 
 
-class Fleet:
+class FakeNodes:
     """Fake nodes that renew their Leases unless they are listed in `silent`."""
 
     def __init__(self, world: World, *names: str, zone: str = "") -> None:
@@ -26,10 +28,10 @@ class Fleet:
             labels = {health.ZONE_LABEL: zone} if zone else {}
             node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {}}
             world.api.put("nodes", node)
-            self.say(name, "True")
+            self.report_conditions(name, "True")
             world.start(self._beat(name))
 
-    def say(self, name: str, ready: str, **others: str) -> None:
+    def report_conditions(self, name: str, ready: str, **others: str) -> None:
         now = rfc3339(self.world.host.clock.now())
         found = [
             {"type": type_, "status": status, "lastHeartbeatTime": now, "lastTransitionTime": now}
@@ -49,7 +51,7 @@ class Fleet:
             await asyncio.sleep(10)
 
 
-def one(world: World, name: str) -> JsonObject:
+def get_node(world: World, name: str) -> JsonObject:
     found = world.api.one("nodes", name)
     assert found is not None
     return found
@@ -58,7 +60,7 @@ def one(world: World, name: str) -> JsonObject:
 def taints(world: World, name: str) -> list[tuple[str, str]]:
     return [
         (each["key"].removeprefix("node.kubernetes.io/"), each["effect"])
-        for each in health.taints_of(one(world, name))
+        for each in health.node_taints(get_node(world, name))
     ]
 
 
@@ -83,8 +85,8 @@ def test_default_periods_and_rates_match_upstream() -> None:
 async def test_unresponsive_node_is_tainted_and_pods_evicted_after_their_toleration(
     world: World,
 ) -> None:
-    fleet = Fleet(world, "a", "b", "c")
-    world.controllers(*NAMES)
+    fleet = FakeNodes(world, "a", "b", "c")
+    world.start_controllers(*NAMES)
     world.api.put("pods", ready_pod(world, "patient", "a"))
     world.api.put("pods", ready_pod(world, "steadfast", "a", tolerations=[{"operator": "Exists"}]))
     world.api.put("pods", ready_pod(world, "hasty", "a", tolerations=[]))
@@ -93,9 +95,9 @@ async def test_unresponsive_node_is_tainted_and_pods_evicted_after_their_tolerat
     assert [taints(world, name) for name in "abc"] == [[], [], []]
     fleet.silent.add("a")
     await world.settle(35)
-    assert health.ready_status(one(world, "a")) == "True"
+    assert health.ready_status(get_node(world, "a")) == "True"
     await world.settle(20)
-    ready = conditions.get(one(world, "a"), "Ready")
+    ready = conditions.get(get_node(world, "a"), "Ready")
     assert ready is not None
     assert (ready["status"], ready["reason"], ready["message"]) == (
         "Unknown", "NodeStatusUnknown", "Kubelet stopped posting node status.",
@@ -119,15 +121,15 @@ async def test_unresponsive_node_is_tainted_and_pods_evicted_after_their_tolerat
 
 @scene(run)
 async def test_recovered_node_is_untainted_and_keeps_its_pods(world: World) -> None:
-    fleet = Fleet(world, "a", "b", "c")
-    world.controllers(*NAMES)
+    fleet = FakeNodes(world, "a", "b", "c")
+    world.start_controllers(*NAMES)
     world.api.put("pods", ready_pod(world, "web", "a"))
     await world.settle(60)
     fleet.silent.add("a")
     await world.settle(100)
     assert taints(world, "a") == [("unreachable", "NoSchedule"), ("unreachable", "NoExecute")]
     fleet.silent.clear()
-    fleet.say("a", "True")
+    fleet.report_conditions("a", "True")
     await world.settle(600)
     assert taints(world, "a") == []
     web = world.api.one("pods", "default/web")
@@ -137,10 +139,10 @@ async def test_recovered_node_is_untainted_and_keeps_its_pods(world: World) -> N
 
 @scene(run)
 async def test_not_ready_and_unreachable_taints_follow_the_ready_condition(world: World) -> None:
-    fleet = Fleet(world, "a", "b", "c")
-    world.controllers(*NAMES)
+    fleet = FakeNodes(world, "a", "b", "c")
+    world.start_controllers(*NAMES)
     await world.settle(60)
-    fleet.say("a", "False", MemoryPressure="True")
+    fleet.report_conditions("a", "False", MemoryPressure="True")
     await world.settle(20)
     assert sorted(taints(world, "a")) == [
         ("memory-pressure", "NoSchedule"), ("not-ready", "NoExecute"), ("not-ready", "NoSchedule"),
@@ -152,10 +154,10 @@ async def test_not_ready_and_unreachable_taints_follow_the_ready_condition(world
 
 @scene(run)
 async def test_cordon_adds_the_unschedulable_taint_and_keeps_other_taints(world: World) -> None:
-    Fleet(world, "a")
+    FakeNodes(world, "a")
     mine = [{"key": "dedicated", "value": "x", "effect": "NoSchedule"}]
     world.api.change("nodes", "a", {"spec": {"unschedulable": True, "taints": mine}})
-    world.controllers(*NAMES)
+    world.start_controllers(*NAMES)
     await world.settle(10)
     assert taints(world, "a") == [("dedicated", "NoSchedule"), ("unschedulable", "NoSchedule")]
     world.api.change("nodes", "a", {"spec": {"unschedulable": None}})
@@ -165,26 +167,26 @@ async def test_cordon_adds_the_unschedulable_taint_and_keeps_other_taints(world:
 
 @scene(run)
 async def test_node_that_never_reports_is_marked_after_the_startup_grace_period(world: World) -> None:
-    Fleet(world, "a", "b")
+    FakeNodes(world, "a", "b")
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "new"}, "spec": {}})
-    world.controllers(*NAMES)
+    world.start_controllers(*NAMES)
     await world.settle(55)
-    assert conditions.get(one(world, "new"), "Ready") is None
+    assert conditions.get(get_node(world, "new"), "Ready") is None
     await world.settle(15)
-    ready = conditions.get(one(world, "new"), "Ready")
+    ready = conditions.get(get_node(world, "new"), "Ready")
     assert ready is not None and ready["reason"] == "NodeStatusNeverUpdated"
 
 
 @scene(run)
 async def test_node_evictions_are_rate_limited(world: World) -> None:
     names = [f"n{number}" for number in range(8)]
-    fleet = Fleet(world, *names)
-    world.controllers(*NAMES)
+    fleet = FakeNodes(world, *names)
+    world.start_controllers(*NAMES)
     await world.settle(60)
     fleet.silent |= {"n0", "n1", "n2"}
     for _ in range(100):
         await world.settle(1)
-        if all(health.ready_status(one(world, name)) == "Unknown" for name in sorted(fleet.silent)):
+        if all(health.ready_status(get_node(world, name)) == "Unknown" for name in sorted(fleet.silent)):
             break
     evicted = []
     for _ in range(4):
@@ -197,8 +199,8 @@ async def test_node_evictions_are_rate_limited(world: World) -> None:
 
 @scene(run)
 async def test_no_pods_are_evicted_when_all_nodes_are_unreachable(world: World) -> None:
-    fleet = Fleet(world, "a", "b", "c")
-    world.controllers(*NAMES)
+    fleet = FakeNodes(world, "a", "b", "c")
+    world.start_controllers(*NAMES)
     world.api.put("pods", ready_pod(world, "hasty", "a", tolerations=[]))
     await world.settle(60)
     fleet.silent |= {"a", "b", "c"}
@@ -207,8 +209,8 @@ async def test_no_pods_are_evicted_when_all_nodes_are_unreachable(world: World) 
     hasty = world.api.one("pods", "default/hasty")
     assert hasty is not None and not meta.is_deleting(hasty)
     fleet.silent -= {"b", "c"}
-    fleet.say("b", "True")
-    fleet.say("c", "True")
+    fleet.report_conditions("b", "True")
+    fleet.report_conditions("c", "True")
     await world.settle(120)
     assert [taints(world, name) for name in "bc"] == [[], []]
     assert ("unreachable", "NoExecute") in taints(world, "a")
@@ -216,12 +218,12 @@ async def test_no_pods_are_evicted_when_all_nodes_are_unreachable(world: World) 
 
 @scene(run)
 async def test_node_whose_conditions_were_removed_is_still_monitored(world: World) -> None:
-    fleet = Fleet(world, "a", "b", "c")
-    world.controllers(*NAMES)
+    fleet = FakeNodes(world, "a", "b", "c")
+    world.start_controllers(*NAMES)
     await world.settle(20)
     world.api.change("nodes", "c", {"status": {"conditions": None}})
     await world.settle(20)
     fleet.silent.add("c")
     await world.settle(120)
-    ready = conditions.get(one(world, "c"), "Ready")
+    ready = conditions.get(get_node(world, "c"), "Ready")
     assert ready is not None and ready["status"] == "Unknown"

@@ -6,7 +6,7 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.sim.virtual import EPOCH_S
-from tests.unit.control_plane.controllers.common.test_pod_status import running
+from tests.unit.control_plane.controllers.common.test_pod_status import running_pod
 from tests.unit.control_plane.controllers.world import World, pod, run
 
 
@@ -14,17 +14,17 @@ def node(taints: list[JsonObject]) -> JsonObject:
     return {"kind": "Node", "apiVersion": "v1", "metadata": {"name": "n"}, "spec": {"taints": taints}}
 
 
-BY_HAND: JsonObject = {"key": "k", "value": "v", "effect": "NoExecute"}
+KUBECTL_TAINT: JsonObject = {"key": "k", "value": "v", "effect": "NoExecute"}
 """A taint as kubectl writes it, without timeAdded."""
 
 
 @scene(run)
 async def test_toleration_of_a_taint_without_time_added_starts_when_first_seen(world: World) -> None:
-    world.controllers("taint-eviction-controller")
+    world.start_controllers("taint-eviction-controller")
     world.api.put("nodes", node([]))
-    world.api.put("pods", running(world))
+    world.api.put("pods", running_pod(world))
     await world.settle(3600)
-    world.api.put("nodes", node([BY_HAND]))
+    world.api.put("nodes", node([KUBECTL_TAINT]))
     await world.settle(50)
     assert not meta.is_deleting(world.api.all("pods")[0])
     assert world.events("TaintManagerEviction") == [], "it says so when it does so"

@@ -14,8 +14,8 @@ NAME = "replicaset-controller"
 
 @scene(run)
 async def test_replicaset_creates_and_deletes_pods_with_status_and_events(world: World) -> None:
-    world.controllers(NAME)
-    world.kubelet()
+    world.start_controllers(NAME)
+    world.start_kubelet()
     world.api.put("replicasets", replica_set())
     await world.settle()
     made = world.api.all("pods")
@@ -40,8 +40,8 @@ async def test_replicaset_creates_and_deletes_pods_with_status_and_events(world:
 
 @scene(run)
 async def test_a_lost_pod_is_replaced_and_a_finished_one_too(world: World) -> None:
-    world.controllers(NAME)
-    world.kubelet()
+    world.start_controllers(NAME)
+    world.start_kubelet()
     world.api.put("replicasets", replica_set(replicas=2))
     await world.settle()
     first, second = world.names("pods")
@@ -55,9 +55,9 @@ async def test_a_lost_pod_is_replaced_and_a_finished_one_too(world: World) -> No
 @scene(run)
 async def test_lagging_watch_does_not_create_extra_pods(world: World) -> None:
     """The pods' watch is held back while status writes keep waking the controller."""
-    manager = world.controllers(NAME)
+    manager = world.start_controllers(NAME)
     await world.settle()
-    with world.lag(manager):
+    with world.delay_pod_events(manager):
         world.api.put("replicasets", replica_set())
         for number in range(10):
             await world.settle()
@@ -71,7 +71,7 @@ async def test_lagging_watch_does_not_create_extra_pods(world: World) -> None:
 async def test_it_adopts_orphans_and_releases_what_no_longer_matches(world: World) -> None:
     world.api.put("pods", pod("orphan", node="node-1", **ready_status(world.host)))
     world.api.put("pods", pod("stranger", labels={"app": "other"}))
-    world.controllers(NAME)
+    world.start_controllers(NAME)
     world.api.put("replicasets", replica_set(replicas=2))
     await world.settle()
     orphan = world.api.one("pods", "default/orphan")
@@ -88,7 +88,7 @@ async def test_it_adopts_orphans_and_releases_what_no_longer_matches(world: Worl
 
 @scene(run)
 async def test_a_set_that_was_deleted_meanwhile_adopts_nothing(world: World) -> None:
-    manager = world.controllers(NAME)
+    manager = world.start_controllers(NAME)
     world.api.put("replicasets", replica_set(replicas=0))
     await world.settle()
     [controller] = manager.controllers
@@ -104,8 +104,8 @@ async def test_a_set_that_was_deleted_meanwhile_adopts_nothing(world: World) -> 
 async def test_create_failures_back_off_and_replica_failure_clears_on_recovery(world: World) -> None:
     quota = errors.forbidden("", "pods", "web-x", "exceeded quota")
     world.api.fail = lambda verb, resource, _obj: quota if (verb, resource) == ("create", "pods") else None
-    world.controllers(NAME)
-    world.kubelet()
+    world.start_controllers(NAME)
+    world.start_kubelet()
     world.api.put("replicasets", replica_set(replicas=100))
     await world.settle(2)
     assert len([call for call in world.api.calls if call[:2] == ("create", "pods")]) < 15
@@ -125,8 +125,8 @@ async def test_create_failures_back_off_and_replica_failure_clears_on_recovery(w
 
 @scene(run)
 async def test_available_only_after_min_ready_seconds(world: World) -> None:
-    world.controllers(NAME)
-    world.kubelet()
+    world.start_controllers(NAME)
+    world.start_kubelet()
     world.api.put("replicasets", replica_set(replicas=1, minReadySeconds=30))
     await world.settle(10)
     found = world.api.one("replicasets", "default/web")
@@ -138,8 +138,8 @@ async def test_available_only_after_min_ready_seconds(world: World) -> None:
 
 @scene(run)
 async def test_a_replication_controller_is_served_by_the_same_code(world: World) -> None:
-    world.controllers("replicationcontroller-controller")
-    world.kubelet()
+    world.start_controllers("replicationcontroller-controller")
+    world.start_kubelet()
     made = replica_set()
     made |= {"apiVersion": "v1", "kind": "ReplicationController"}
     made["spec"]["selector"] = {"app": "web"}
@@ -162,7 +162,7 @@ async def test_a_replication_controller_is_served_by_the_same_code(world: World)
 
 @scene(run)
 async def test_stuck_terminating_pod_is_replaced(world: World) -> None:
-    world.controllers("replicaset-controller")
+    world.start_controllers("replicaset-controller")
     world.api.put("replicasets", replica_set(replicas=2))
     await world.settle(2)
     stuck = world.api.all("pods")[0]
@@ -182,14 +182,14 @@ async def test_pod_matching_only_the_owner_uid_is_not_counted(
 ) -> None:
     owner = meta.owner_reference(world.api.put("replicasets", replica_set(replicas=1)))
     world.api.put("pods", pod("stray", metadata={"namespace": namespace, "ownerReferences": [{**owner, **wrong}]}))
-    world.controllers("replicaset-controller")
+    world.start_controllers("replicaset-controller")
     await world.settle()
     assert len(world.api.all("pods")) == 2
 
 
 @scene(run)
 async def test_min_ready_seconds_is_tracked_per_pod(world: World) -> None:
-    world.controllers("replicaset-controller")
+    world.start_controllers("replicaset-controller")
     world.api.put("replicasets", replica_set(minReadySeconds=10))
     await world.settle(1)
     for each in world.api.all("pods"):
@@ -205,7 +205,7 @@ async def test_min_ready_seconds_is_tracked_per_pod(world: World) -> None:
 
 @scene(run)
 async def test_a_replication_controller_does_not_count_terminating_pods(world: World) -> None:
-    world.controllers("replicationcontroller-controller")
+    world.start_controllers("replicationcontroller-controller")
     made = {**replica_set(selector={"app": "web"}), "apiVersion": "v1", "kind": "ReplicationController"}
     world.api.put("replicationcontrollers", made)
     await world.settle()

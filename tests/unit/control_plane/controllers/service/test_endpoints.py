@@ -7,7 +7,7 @@ import pytest
 
 from argosy.control_plane.controllers.service import endpoints, endpointslice
 from argosy.control_plane.controllers.service import pods as service_pods
-from argosy.control_plane.controllers.service.endpoints import build
+from argosy.control_plane.controllers.service.endpoints import build_endpoints
 from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -29,11 +29,11 @@ def service(name: str = "web", **spec: Any) -> JsonObject:
     }  # fmt: skip
 
 
-def controllers(world: World, *names: str) -> None:
+def start_controllers(world: World, *names: str) -> None:
     """Start the controllers, after creating the node that all test pods run on."""
     if world.api.one("nodes", "node-1") is None:
         world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1"}})
-    world.controllers(*(names or NAMES))
+    world.start_controllers(*(names or NAMES))
 
 
 def web_pod(world: World, name: str, ip: str, *, ready: bool = True, port: int = 8080, **parts: Any) -> JsonObject:
@@ -42,7 +42,7 @@ def web_pod(world: World, name: str, ip: str, *, ready: bool = True, port: int =
     return pod(name, node="node-1", spec={"containers": containers, **parts.pop("spec", {})}, **status, **parts)
 
 
-def shown(world: World) -> dict[str, tuple[bool, bool, bool]]:
+def endpoint_conditions(world: World) -> dict[str, tuple[bool, bool, bool]]:
     """Return (ready, serving, terminating) by address across all slices, asserting that no address repeats."""
     result: dict[str, tuple[bool, bool, bool]] = {}
     for each in world.api.all("endpointslices"):
@@ -58,7 +58,7 @@ def shown(world: World) -> dict[str, tuple[bool, bool, bool]]:
 async def test_service_pods_appear_in_endpoints_and_endpointslices(world: World) -> None:
     zone = {"topology.kubernetes.io/zone": "z1"}
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1", "labels": zone}})
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
     world.api.put("pods", web_pod(world, "b", "10.244.0.2", ready=False))
@@ -77,7 +77,7 @@ async def test_service_pods_appear_in_endpoints_and_endpointslices(world: World)
         "addresses": ["10.244.0.1"], "conditions": {"ready": True, "serving": True, "terminating": False},
         "nodeName": "node-1", "zone": "z1", "targetRef": None,
     }  # fmt: skip
-    assert shown(world) == {"10.244.0.1": (True, True, False), "10.244.0.2": (False, False, False)}
+    assert endpoint_conditions(world) == {"10.244.0.1": (True, True, False), "10.244.0.2": (False, False, False)}
     old = world.api.one("endpoints", "default/web")
     assert old is not None
     [subset] = old["subsets"]
@@ -88,28 +88,28 @@ async def test_service_pods_appear_in_endpoints_and_endpointslices(world: World)
 
 @scene(run)
 async def test_endpoints_follow_pod_changes(world: World) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
     await world.settle()
     world.api.change("pods", "default/a", ready_status(world.host, "10.244.0.1", ready=False))
     await world.settle()
-    assert shown(world) == {"10.244.0.1": (False, False, False)}
+    assert endpoint_conditions(world) == {"10.244.0.1": (False, False, False)}
     world.api.change("pods", "default/a", ready_status(world.host, "10.244.0.1"))
     await world.client.resource("", "v1", "pods").delete("a", namespace="default")
     await world.settle()
-    assert shown(world) == {"10.244.0.1": (False, True, True)}
+    assert endpoint_conditions(world) == {"10.244.0.1": (False, True, True)}
     old = world.api.one("endpoints", "default/web")
     assert old is not None and old["subsets"] == []
     world.api.remove("pods", "default/a")
     await world.settle()
-    assert shown(world) == {}
+    assert endpoint_conditions(world) == {}
     assert len(world.api.all("endpointslices")) == 1
     world.api.put("pods", web_pod(world, "b", "10.244.0.2"))
     await world.settle()
     world.api.change("pods", "default/b", {"metadata": {"labels": {"app": "debug"}}})
     await world.settle()
-    assert shown(world) == {}
+    assert endpoint_conditions(world) == {}
     world.api.remove("services", "default/web")
     await world.settle()
     assert world.api.all("endpoints") == []
@@ -117,27 +117,27 @@ async def test_endpoints_follow_pod_changes(world: World) -> None:
 
 @scene(run)
 async def test_pods_of_a_deleted_node_are_removed_from_slices(world: World) -> None:
-    controllers(world, "endpointslice-controller")
+    start_controllers(world, "endpointslice-controller")
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-2"}})
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
     there = web_pod(world, "b", "10.244.1.1")
     world.api.put("pods", {**there, "spec": {**there["spec"], "nodeName": "node-2"}})
     await world.settle()
-    assert set(shown(world)) == {"10.244.0.1", "10.244.1.1"}
+    assert set(endpoint_conditions(world)) == {"10.244.0.1", "10.244.1.1"}
     world.api.remove("nodes", "node-2")
     await world.settle()
-    assert shown(world) == {"10.244.0.1": (True, True, False)}
+    assert endpoint_conditions(world) == {"10.244.0.1": (True, True, False)}
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-2"}})
     await world.settle()
-    assert set(shown(world)) == {"10.244.0.1", "10.244.1.1"}
+    assert set(endpoint_conditions(world)) == {"10.244.0.1", "10.244.1.1"}
 
 
 @scene(run)
 async def test_unready_addresses_are_published_on_request_and_hostnames_under_a_headless_service(
     world: World,
 ) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service(clusterIP="None", publishNotReadyAddresses=True, ports=[]))
     names = {"hostname": "db-0", "subdomain": "web"}
     world.api.put("pods", web_pod(world, "a", "10.244.0.1", ready=False, spec=names))
@@ -145,14 +145,14 @@ async def test_unready_addresses_are_published_on_request_and_hostnames_under_a_
     [slice_] = world.api.all("endpointslices")
     assert slice_["endpoints"][0]["hostname"] == "db-0"
     assert meta.labels(slice_)["service.kubernetes.io/headless"] == ""
-    assert shown(world) == {"10.244.0.1": (True, False, False)}
+    assert endpoint_conditions(world) == {"10.244.0.1": (True, False, False)}
     old = world.api.one("endpoints", "default/web")
     assert old is not None and old["subsets"][0]["addresses"][0]["hostname"] == "db-0"
 
 
 @scene(run)
 async def test_pods_with_other_ports_get_slices_of_their_own(world: World) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1", port=8080))
     world.api.put("pods", web_pod(world, "b", "10.244.0.2", port=9090))
@@ -166,22 +166,22 @@ async def test_pods_with_other_ports_get_slices_of_their_own(world: World) -> No
 
 @scene(run)
 async def test_dual_stack_has_a_slice_per_family_until_one_is_dropped(world: World) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service(ipFamilies=["IPv4", "IPv6"]))
     made = web_pod(world, "a", "10.244.0.1")
     made["status"]["podIPs"] = [{"ip": "10.244.0.1"}, {"ip": "fd00::1"}]
     world.api.put("pods", made)
     await world.settle()
     assert sorted(each["addressType"] for each in world.api.all("endpointslices")) == ["IPv4", "IPv6"]
-    assert sorted(shown(world)) == ["10.244.0.1", "fd00::1"]
+    assert sorted(endpoint_conditions(world)) == ["10.244.0.1", "fd00::1"]
     world.api.change("services", "default/web", {"spec": {"ipFamilies": ["IPv4"]}})
     await world.settle()
-    assert sorted(shown(world)) == ["10.244.0.1"]
+    assert sorted(endpoint_conditions(world)) == ["10.244.0.1"]
 
 
 @scene(run)
 async def test_no_selector_no_endpoints_and_labels_follow_the_service(world: World) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service("bare", selector=None))
     world.api.put("services", service("outside", type="ExternalName"))
     world.api.put("services", service())
@@ -196,12 +196,12 @@ async def test_no_selector_no_endpoints_and_labels_follow_the_service(world: Wor
 @scene(run)
 async def test_one_changed_pod_changes_one_slice_and_nothing_else_makes_writes(world: World) -> None:
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1"}})
-    world.controllers("endpointslice-controller", max_endpoints_per_slice=10)
+    world.start_controllers("endpointslice-controller", max_endpoints_per_slice=10)
     world.api.put("services", service())
     for number in range(25):
         world.api.put("pods", web_pod(world, f"p{number}", f"10.244.0.{number + 1}"))
     await world.settle(10)
-    assert len(shown(world)) == 25
+    assert len(endpoint_conditions(world)) == 25
     before = {meta.name(each): meta.resource_version(each) for each in world.api.all("endpointslices")}
     world.api.change("pods", "default/p7", ready_status(world.host, "10.244.0.8", ready=False))
     await world.settle()
@@ -221,17 +221,17 @@ def test_endpoints_over_capacity_are_truncated() -> None:
         each = pod(f"p{number}", **({} if number % 2 else {"status": dict(ready["status"])}))
         each["status"] = {**each.get("status", {}), "podIP": f"10.{number // 256}.{number % 256}.1"}
         pods.append(each)
-    built = endpoints.build(service(ports=[{"port": 80}]), pods)
+    built = endpoints.build_endpoints(service(ports=[{"port": 80}]), pods)
     [subset] = built["subsets"]
     assert len(subset["addresses"]) == 503
     assert len(subset["addresses"]) + len(subset["notReadyAddresses"]) == 1000
-    assert meta.annotations(built) == {endpoints.OVER_CAPACITY: "truncated"}
+    assert meta.annotations(built) == {endpoints.OVER_CAPACITY_ANNOTATION: "truncated"}
 
 
 def test_service_labels_cannot_override_controller_owned_slice_labels() -> None:
     made = service()
-    made["metadata"]["labels"] = {endpointslice.SERVICE_LABEL: "evil", "a": "b"}
-    assert endpointslice.slice_labels(made)[endpointslice.SERVICE_LABEL] == "web"
+    made["metadata"]["labels"] = {endpointslice.SERVICE_NAME_LABEL: "evil", "a": "b"}
+    assert endpointslice.slice_labels(made)[endpointslice.SERVICE_NAME_LABEL] == "web"
 
 
 def test_a_headless_pod_without_the_named_port_is_not_in_endpoints() -> None:
@@ -239,8 +239,8 @@ def test_a_headless_pod_without_the_named_port_is_not_in_endpoints() -> None:
     pod: JsonObject = {
         "metadata": {"name": "p", "namespace": "default"}, "spec": {}, "status": {"podIP": "10.244.0.1"},
     }  # fmt: skip
-    assert build(asked, [pod])["subsets"] == []
-    assert build(service(clusterIP="None", ports=[]), [pod])["subsets"]
+    assert build_endpoints(asked, [pod])["subsets"] == []
+    assert build_endpoints(service(clusterIP="None", ports=[]), [pod])["subsets"]
 
 
 @scene(run)
@@ -248,7 +248,7 @@ async def test_recreated_service_adopts_the_existing_slices(world: World) -> Non
     """Else the garbage collector deletes them for their old owner, and traffic has no endpoints for a while."""
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
-    controllers(world)
+    start_controllers(world)
     await world.settle()
     world.api.remove("services", "default/web")
     again = world.api.put("services", service())
@@ -261,9 +261,9 @@ async def test_recreated_service_adopts_the_existing_slices(world: World) -> Non
 async def test_a_headless_service_without_ports_is_written_once(world: World) -> None:
     world.api.put("services", service(clusterIP="None", ports=None))
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
-    controllers(world)
+    start_controllers(world)
     await world.settle()
-    assert list(shown(world)) == ["10.244.0.1"]
+    assert list(endpoint_conditions(world)) == ["10.244.0.1"]
     revision = world.api.revision
     world.api.change("services", "default/web", {"metadata": {"annotations": {"a": "b"}}})
     await world.settle(60)
@@ -278,7 +278,7 @@ async def test_named_port_resolves_on_sidecars_but_not_init_containers(world: Wo
         "pods", web_pod(world, "a", "10.244.0.1", spec={"initContainers": [{**init, "restartPolicy": "Always"}]})
     )
     world.api.put("pods", web_pod(world, "b", "10.244.0.2", spec={"initContainers": [init]}))
-    controllers(world)
+    start_controllers(world)
     await world.settle()
     [subset] = world.api.all("endpoints")[0]["subsets"]
     assert ([each["ip"] for each in subset["addresses"]], subset["ports"][0]["port"]) == (["10.244.0.1"], 9000)
@@ -290,14 +290,14 @@ async def test_named_port_resolves_on_sidecars_but_not_init_containers(world: Wo
 async def test_endpoints_converge_on_the_final_state_of_a_flapping_pod(world: World) -> None:
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
-    controllers(world)
+    start_controllers(world)
     await world.settle()
     for pause_s in (0.0, 0.001, 0.01, 0.1):
         for ready in (False, True):
             world.api.change("pods", "default/a", ready_status(world.host, "10.244.0.1", ready))
             await asyncio.sleep(pause_s)
         await world.settle()
-        assert shown(world) == {"10.244.0.1": (True, True, False)}
+        assert endpoint_conditions(world) == {"10.244.0.1": (True, True, False)}
         assert "addresses" in world.api.all("endpoints")[0]["subsets"][0]
 
 
@@ -309,13 +309,13 @@ async def test_truncated_endpoints_recover_when_under_capacity(
     world.api.put("services", service())
     for number in (1, 2, 3):
         world.api.put("pods", web_pod(world, f"p{number}", f"10.244.0.{number}"))
-    controllers(world)
+    start_controllers(world)
     await world.settle()
-    assert endpoints.OVER_CAPACITY in meta.annotations(world.api.all("endpoints")[0])
+    assert endpoints.OVER_CAPACITY_ANNOTATION in meta.annotations(world.api.all("endpoints")[0])
     world.api.remove("pods", "default/p1")
     await world.settle()
     [whole] = world.api.all("endpoints")
-    assert endpoints.OVER_CAPACITY not in meta.annotations(whole)
+    assert endpoints.OVER_CAPACITY_ANNOTATION not in meta.annotations(whole)
     assert [each["ip"] for each in whole["subsets"][0]["addresses"]] == ["10.244.0.2", "10.244.0.3"]
 
 
@@ -323,12 +323,14 @@ async def test_truncated_endpoints_recover_when_under_capacity(
 async def test_slice_whose_service_label_is_removed_is_replaced(world: World) -> None:
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
-    controllers(world)
+    start_controllers(world)
     await world.settle()
     [taken] = world.api.all("endpointslices")
-    world.api.change("endpointslices", meta.key(taken), {"metadata": {"labels": {endpointslice.SERVICE_LABEL: None}}})
+    world.api.change(
+        "endpointslices", meta.key(taken), {"metadata": {"labels": {endpointslice.SERVICE_NAME_LABEL: None}}}
+    )
     await world.settle()
-    names = [meta.labels(each).get(endpointslice.SERVICE_LABEL) for each in world.api.all("endpointslices")]
+    names = [meta.labels(each).get(endpointslice.SERVICE_NAME_LABEL) for each in world.api.all("endpointslices")]
     assert names.count("web") == 1
 
 
@@ -348,7 +350,7 @@ async def test_pod_change_skips_services_that_share_only_one_selector_label(worl
         world.api.put("services", service(f"part-{number}", selector={"app": "shop", "part": str(number)}))
     world.api.put("services", service("all", selector={"app": "shop"}))
     world.api.put("services", service("narrow", selector={"app": "shop", "part": "7", "track": "canary"}))
-    controllers(world)
+    start_controllers(world)
     await world.settle()
     world.api.put("pods", web_pod(world, "p", "10.244.0.5", labels={"part": "7", "hash": "x", "app": "shop"}))
     await world.settle()
@@ -361,19 +363,21 @@ async def test_pod_change_skips_services_that_share_only_one_selector_label(worl
 async def test_service_without_ip_families_uses_the_family_of_its_cluster_ip(
     world: World, *, cluster_ip: str, wanted: str
 ) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service(ipFamilies=[], clusterIP=cluster_ip))
     made = web_pod(world, "a", "10.244.0.1")
     made["status"]["podIPs"] = [{"ip": "10.244.0.1"}, {"ip": "fd00::1"}]
     world.api.put("pods", made)
     await world.settle()
     (endpoints,) = world.api.all("endpoints")
-    assert [item["ip"] for item in endpoints["subsets"][0]["addresses"]] == list(shown(world)) == [wanted]
+    assert (
+        [item["ip"] for item in endpoints["subsets"][0]["addresses"]] == list(endpoint_conditions(world)) == [wanted]
+    )
 
 
 @scene(run)
 async def test_large_service_endpoints_writes_are_batched_but_slices_are_not(world: World) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service())
     for number in range(250):
         world.api.put("pods", web_pod(world, f"web-{number}", f"10.0.0.{number}"))
@@ -382,7 +386,7 @@ async def test_large_service_endpoints_writes_are_batched_but_slices_are_not(wor
     for number in range(10):
         world.api.remove("pods", f"default/web-{number}")
         await asyncio.sleep(0.1)
-        assert len(shown(world)) == 249 - number
+        assert len(endpoint_conditions(world)) == 249 - number
     await asyncio.sleep(0.5)
     assert len(world.api.all("endpoints")[0]["subsets"][0]["addresses"]) == 240
     assert sum(resource == "endpoints" for _, resource, _, _ in world.api.calls) <= 5
@@ -390,16 +394,16 @@ async def test_large_service_endpoints_writes_are_batched_but_slices_are_not(wor
 
 @scene(run)
 async def test_pod_triggers_a_sync_only_when_it_has_or_loses_an_ip(world: World, *, monkeypatch) -> None:
-    controllers(world)
+    start_controllers(world)
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.0.0.1"))
     await world.settle()
-    looks, pods_of = [], service_pods.pods_of
-    monkeypatch.setattr(service_pods, "pods_of", lambda *given: looks.append(given) or pods_of(*given))
+    looks, pods_of = [], service_pods.pods_for_service
+    monkeypatch.setattr(service_pods, "pods_for_service", lambda *given: looks.append(given) or pods_of(*given))
     world.api.put("pods", pod("b"))
     world.api.change("pods", "default/b", {"spec": {"nodeName": "node-1"}})
     await world.settle()
     assert looks == []
     world.api.change("pods", "default/a", {"status": {"podIP": None, "podIPs": None}})
     await world.settle()
-    assert shown(world) == {}
+    assert endpoint_conditions(world) == {}

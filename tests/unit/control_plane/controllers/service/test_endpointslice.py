@@ -3,20 +3,20 @@
 from argosy.control_plane.controllers.service import endpointslice
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.controllers.service.test_endpoints import service, shown, web_pod
+from tests.unit.control_plane.controllers.service.test_endpoints import endpoint_conditions, service, web_pod
 from tests.unit.control_plane.controllers.world import World, run
 
 
 @scene(run)
 async def test_pods_on_an_unknown_node_are_omitted_until_the_node_exists(world: World) -> None:
-    world.controllers("endpointslice-controller")
+    world.start_controllers("endpointslice-controller")
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
     await world.settle()
-    assert shown(world) == {}
+    assert endpoint_conditions(world) == {}
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1"}})
     await world.settle()
-    assert shown(world) == {"10.244.0.1": (True, True, False)}
+    assert endpoint_conditions(world) == {"10.244.0.1": (True, True, False)}
 
 
 def test_traffic_distribution_sets_zone_and_node_hints() -> None:
@@ -25,7 +25,7 @@ def test_traffic_distribution_sets_zone_and_node_hints() -> None:
 
     def hints(wish: str, pod: JsonObject = made) -> object:
         asked = service(trafficDistribution=wish) if wish else service()
-        return endpointslice.endpoint(asked, pod, "10.244.0.1", "z1").get("hints")
+        return endpointslice.build_endpoint(asked, pod, "10.244.0.1", "z1").get("hints")
 
     assert hints("") is None
     assert hints("PreferClose") == hints("PreferSameZone") == {"forZones": [{"name": "z1"}]}

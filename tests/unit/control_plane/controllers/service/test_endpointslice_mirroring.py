@@ -3,18 +3,18 @@
 from typing import Any
 
 from argosy.control_plane.controllers.service import endpointslice
-from argosy.control_plane.controllers.service.endpointslice_mirroring import MANAGER, mirror
+from argosy.control_plane.controllers.service.endpointslice_mirroring import MANAGED_BY_VALUE, group_endpoints
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.controllers.service.test_endpoints import controllers, service
+from tests.unit.control_plane.controllers.service.test_endpoints import service, start_controllers
 from tests.unit.control_plane.controllers.world import World, run
 
 MIRRORING = "endpointslice-mirroring-controller"
 EVERYTHING = (MIRRORING, "endpointslice-controller", "endpoints-controller")
 
 
-def custom(*ips: str, port: int = 80, unready: tuple[str, ...] = (), **metadata: Any) -> JsonObject:
+def manual_endpoints(*ips: str, port: int = 80, unready: tuple[str, ...] = (), **metadata: Any) -> JsonObject:
     subset: JsonObject = {"ports": [{"name": "http", "port": port, "protocol": "TCP"}]}
     subset |= {"addresses": [{"ip": ip} for ip in ips]} if ips else {}
     subset |= {"notReadyAddresses": [{"ip": ip} for ip in unready]} if unready else {}
@@ -22,19 +22,21 @@ def custom(*ips: str, port: int = 80, unready: tuple[str, ...] = (), **metadata:
     return {"apiVersion": "v1", "kind": "Endpoints", "metadata": found, "subsets": [subset]}
 
 
-def mirrors(world: World) -> list[JsonObject]:
+def mirrored_slices(world: World) -> list[JsonObject]:
     managed = endpointslice.MANAGED_BY_LABEL
-    return [each for each in world.api.all("endpointslices") if meta.labels(each).get(managed) == MANAGER]
+    return [each for each in world.api.all("endpointslices") if meta.labels(each).get(managed) == MANAGED_BY_VALUE]
 
 
 @scene(run)
 async def test_custom_endpoints_are_mirrored_through_create_update_and_delete(world: World) -> None:
-    controllers(world, *EVERYTHING)
+    start_controllers(world, *EVERYTHING)
     world.api.put("services", service(selector=None))
     annotations = {"team": "a", "kubectl.kubernetes.io/last-applied-configuration": "{}"}
-    world.api.put("endpoints", custom("10.0.0.1", "fd00::1", unready=("10.0.0.2",), annotations=annotations))
+    world.api.put(
+        "endpoints", manual_endpoints("10.0.0.1", "fd00::1", unready=("10.0.0.2",), annotations=annotations)
+    )
     await world.settle()
-    found = {each["addressType"]: each for each in mirrors(world)}
+    found = {each["addressType"]: each for each in mirrored_slices(world)}
     assert sorted(found) == ["IPv4", "IPv6"]
     four = found["IPv4"]
     assert four["endpoints"] == [
@@ -42,13 +44,13 @@ async def test_custom_endpoints_are_mirrored_through_create_update_and_delete(wo
         {"addresses": ["10.0.0.2"], "conditions": {"ready": False}},
     ]
     assert four["ports"] == [{"name": "http", "port": 80, "protocol": "TCP"}]
-    assert meta.labels(four)[endpointslice.SERVICE_LABEL] == "web"
+    assert meta.labels(four)[endpointslice.SERVICE_NAME_LABEL] == "web"
     assert meta.annotations(four) == {"team": "a"}
     assert (meta.controller_of(four) or {})["kind"] == "Endpoints"
 
-    world.api.put("endpoints", custom("10.0.0.3", port=81))
+    world.api.put("endpoints", manual_endpoints("10.0.0.3", port=81))
     await world.settle()
-    [after] = mirrors(world)
+    [after] = mirrored_slices(world)
     assert meta.name(after) == meta.name(four), "taken for the new ports instead of made anew"
     assert [each["addresses"] for each in after["endpoints"]] == [["10.0.0.3"]]
     assert after["ports"][0]["port"] == 81
@@ -56,93 +58,95 @@ async def test_custom_endpoints_are_mirrored_through_create_update_and_delete(wo
     version = meta.resource_version(after)
     world.api.change("services", "default/web", {"metadata": {"labels": {"x": "y"}}})
     await world.settle()
-    assert meta.resource_version(mirrors(world)[0]) == version, "nothing changed for it"
+    assert meta.resource_version(mirrored_slices(world)[0]) == version, "nothing changed for it"
 
     world.api.remove("endpoints", "default/web")
     await world.settle()
-    assert mirrors(world) == []
+    assert mirrored_slices(world) == []
 
 
 @scene(run)
 async def test_mirroring_skips_opted_out_endpoints_and_services_with_selectors(world: World) -> None:
-    controllers(world, MIRRORING)
-    world.api.put("endpoints", custom("10.0.0.1"))
+    start_controllers(world, MIRRORING)
+    world.api.put("endpoints", manual_endpoints("10.0.0.1"))
     await world.settle()
-    assert mirrors(world) == [], "no Service"
+    assert mirrored_slices(world) == [], "no Service"
     world.api.put("services", service(selector=None))
     await world.settle()
-    assert len(mirrors(world)) == 1
+    assert len(mirrored_slices(world)) == 1
     world.api.change(
         "endpoints", "default/web", {"metadata": {"labels": {"endpointslice.kubernetes.io/skip-mirror": "true"}}}
     )
     await world.settle()
-    assert mirrors(world) == [], "asked not to"
+    assert mirrored_slices(world) == [], "asked not to"
     world.api.change("endpoints", "default/web", {"metadata": {"labels": None}})
     await world.settle()
-    assert len(mirrors(world)) == 1
+    assert len(mirrored_slices(world)) == 1
     world.api.change("services", "default/web", {"spec": {"selector": {"app": "web"}}})
     await world.settle()
-    assert mirrors(world) == [], "the selector's own slices are made instead"
+    assert mirrored_slices(world) == [], "the selector's own slices are made instead"
 
 
 @scene(run)
 async def test_excess_addresses_are_not_mirrored_and_emit_an_event(world: World) -> None:
-    world.controllers(MIRRORING, mirroring_max_endpoints_per_subset=3)
+    world.start_controllers(MIRRORING, mirroring_max_endpoints_per_subset=3)
     world.api.put("services", service(selector=None))
-    world.api.put("endpoints", custom(*(f"10.0.0.{n}" for n in range(1, 6))))
+    world.api.put("endpoints", manual_endpoints(*(f"10.0.0.{n}" for n in range(1, 6))))
     await world.settle()
-    assert len(mirrors(world)[0]["endpoints"]) == 3
+    assert len(mirrored_slices(world)[0]["endpoints"]) == 3
     assert world.events("TooManyAddressesToMirror") == [
         "A max of 3 addresses can be mirrored to EndpointSlices per Endpoints subset. 2 addresses were skipped"
     ]
 
 
 def test_the_same_address_in_two_subsets_of_the_same_ports_is_one_endpoint() -> None:
-    twice = custom("10.0.0.1")
-    twice["subsets"] += custom("10.0.0.1", "10.0.0.2")["subsets"]
-    [(_, found)] = mirror(twice, 1000)[0].items()
+    twice = manual_endpoints("10.0.0.1")
+    twice["subsets"] += manual_endpoints("10.0.0.1", "10.0.0.2")["subsets"]
+    [(_, found)] = group_endpoints(twice, 1000)[0].items()
     assert [each["addresses"] for each in found] == [["10.0.0.1"], ["10.0.0.2"]]
 
 
 @scene(run)
 async def test_deleting_a_service_deletes_its_custom_endpoints(world: World) -> None:
-    controllers(world, *EVERYTHING)
-    world.api.put("endpoints", custom("10.0.0.9", name="alone"))
+    start_controllers(world, *EVERYTHING)
+    world.api.put("endpoints", manual_endpoints("10.0.0.9", name="alone"))
     world.api.put("services", service(selector=None))
-    world.api.put("endpoints", custom("10.0.0.1"))
+    world.api.put("endpoints", manual_endpoints("10.0.0.1"))
     await world.settle()
     world.api.remove("services", "default/web")
     await world.settle()
     assert world.names("endpoints") == ["alone"]
-    assert mirrors(world) == []
+    assert mirrored_slices(world) == []
 
 
 @scene(run)
 async def test_modified_mirror_slice_is_restored(world: World) -> None:
-    controllers(world, MIRRORING)
+    start_controllers(world, MIRRORING)
     world.api.put("services", service(selector=None))
-    world.api.put("endpoints", custom("10.0.0.1"))
+    world.api.put("endpoints", manual_endpoints("10.0.0.1"))
     await world.settle()
-    [before] = mirrors(world)
+    [before] = mirrored_slices(world)
     world.api.change("endpointslices", meta.key(before), {"endpoints": [{"addresses": ["10.0.0.9"]}]})
     await world.settle()
-    assert [each["endpoints"] for each in mirrors(world)] == [before["endpoints"]]
+    assert [each["endpoints"] for each in mirrored_slices(world)] == [before["endpoints"]]
     world.api.change(
         "endpointslices", meta.key(before), {"metadata": {"labels": {endpointslice.MANAGED_BY_LABEL: "me"}}}
     )
     await world.settle()
-    assert [each["endpoints"] for each in mirrors(world)] == [before["endpoints"]], "another, for the one taken away"
+    assert [each["endpoints"] for each in mirrored_slices(world)] == [before["endpoints"]], (
+        "another, for the one taken away"
+    )
 
 
 @scene(run)
 async def test_recreated_endpoints_adopt_the_existing_mirror_slice(world: World) -> None:
-    controllers(world, MIRRORING)
+    start_controllers(world, MIRRORING)
     world.api.put("services", service(selector=None))
-    world.api.put("endpoints", custom("10.0.0.1"))
+    world.api.put("endpoints", manual_endpoints("10.0.0.1"))
     await world.settle()
     world.tasks.pop().cancel()
     world.api.remove("endpoints", "default/web")
-    again = world.api.put("endpoints", custom("10.0.0.1"))
-    controllers(world, MIRRORING)
+    again = world.api.put("endpoints", manual_endpoints("10.0.0.1"))
+    start_controllers(world, MIRRORING)
     await world.settle()
-    assert [each["metadata"]["ownerReferences"][0]["uid"] for each in mirrors(world)] == [meta.uid(again)]
+    assert [each["metadata"]["ownerReferences"][0]["uid"] for each in mirrored_slices(world)] == [meta.uid(again)]

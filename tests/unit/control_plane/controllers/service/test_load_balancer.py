@@ -12,10 +12,10 @@ import pytest
 from argosy.control_plane.controllers.config import Config
 from argosy.informer import Informer
 from argosy.node_agent.network.command import CommandError
-from argosy.node_agent.proxy.lb_announcer import LanAddresses, LoadBalancerAnnouncer, NodeLease
+from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager, LoadBalancerAnnouncer, NodeLease
 from argosy.objects import load_balancer, meta
 from argosy.objects.types import JsonObject
-from argosy.wire.floating import announcement
+from argosy.wire.floating_ip import gratuitous_arp_frame
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
@@ -23,7 +23,7 @@ NAME = "service-lb-controller"
 POOL = ("10.77.200.0/30",)  # .1 and .2
 
 
-class Kernel(LanAddresses):
+class FakeKernel(LoadBalancerAddressManager):
     """A fake of the kernel's address table, whose addresses expire regardless of the proxy."""
 
     def __init__(self, world: World) -> None:
@@ -36,12 +36,12 @@ class Kernel(LanAddresses):
     def now_held(self) -> set[str]:
         return {ip for ip, until in self.until.items() if until > self.clock.monotonic()}
 
-    async def hold(self, addresses: Sequence[str], life_s: int) -> None:
+    async def assign(self, addresses: Sequence[str], lifetime_s: int) -> None:
         if self.hung:
             raise CommandError("hung")
-        self.until.update(dict.fromkeys(addresses, self.clock.monotonic() + life_s))
+        self.until.update(dict.fromkeys(addresses, self.clock.monotonic() + lifetime_s))
 
-    async def drop(self, addresses: Sequence[str]) -> None:
+    async def release(self, addresses: Sequence[str]) -> None:
         if self.hung:
             raise CommandError("hung")
         for address in addresses:
@@ -61,7 +61,7 @@ class Lan:
 
     def __init__(self, world: World, *names: str) -> None:
         self.world = world
-        self.kernels: dict[str, Kernel] = {}
+        self.kernels: dict[str, FakeKernel] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
         for name in names:
             world.api.put("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {}})
@@ -74,7 +74,7 @@ class Lan:
 
     def start(self, name: str) -> None:
         world = self.world
-        kernel = self.kernels.setdefault(name, Kernel(world))
+        kernel = self.kernels.setdefault(name, FakeKernel(world))
         services = Informer(world.client.resource("", "v1", "services"), world.host)
         nodes = Informer(world.client.resource("", "v1", "nodes"), world.host, fields=f"metadata.name={name}")
         balancer = LoadBalancerAnnouncer(NodeLease(name, 9), world.host, world.client, services, nodes, kernel)
@@ -96,7 +96,7 @@ class Lan:
 
     async def _watch(self) -> None:
         while True:
-            for address in load_balancer.Pool(POOL[0]):
+            for address in load_balancer.AddressPool(POOL[0]):
                 assert len(self.holders(address)) <= 1, address
             await asyncio.sleep(0.01)
 
@@ -117,20 +117,20 @@ def service(name: str = "web", **spec: Any) -> JsonObject:
 
 
 def address_of(obj: JsonObject) -> str:
-    return ",".join(load_balancer.addresses(obj))
+    return ",".join(load_balancer.ingress_ips(obj))
 
 
-def found(world: World, name: str = "web") -> JsonObject:
+def get_service(world: World, name: str = "web") -> JsonObject:
     obj = world.api.one("services", f"default/{name}")
     assert obj is not None
     return obj
 
 
-def on_lan(body: Any, *nodes: str, pool: tuple[str, ...] = POOL, switched_on: bool = True) -> None:
+def run_on_lan(body: Any, *nodes: str, pool: tuple[str, ...] = POOL, switched_on: bool = True) -> None:
     async def main(world: World) -> None:
         lan = Lan(world, *(nodes or ("node-1", "node-2", "node-3")))
         try:
-            world.controllers(NAME, load_balancer_pool=pool, load_balancer=switched_on)
+            world.start_controllers(NAME, load_balancer_pool=pool, load_balancer=switched_on)
             await world.settle(1.0)
             await body(world, lan)
         finally:
@@ -139,7 +139,7 @@ def on_lan(body: Any, *nodes: str, pool: tuple[str, ...] = POOL, switched_on: bo
     run(main)
 
 
-@scene(on_lan, "node-1")
+@scene(run_on_lan, "node-1")
 async def test_address_assignment_succeeds_on_a_slow_node_after_a_timeout(
     world: World, lan: Lan, *, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -155,15 +155,15 @@ async def test_address_assignment_succeeds_on_a_slow_node_after_a_timeout(
     assert 'error="timed out"' in caplog.text
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_a_service_gets_an_address_and_one_node(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
-    obj = found(world)
+    obj = get_service(world)
     assert obj["status"]["loadBalancer"]["ingress"] == [{"ip": "10.77.200.1", "ipMode": "VIP"}]
-    assert meta.finalizers(obj) == [load_balancer.FINALIZER]
+    assert meta.finalizers(obj) == [load_balancer.CLEANUP_FINALIZER]
     (holder,) = lan.holders("10.77.200.1")
-    assert load_balancer.node(obj) == (holder, False)
+    assert load_balancer.assigned_node(obj) == (holder, False)
     assert lan.kernels[holder].announced == ["10.77.200.1"]
     assert world.events("EnsuringLoadBalancer") == ["Ensuring load balancer"]
     assert world.events("EnsuredLoadBalancer") == ["Ensured load balancer"]
@@ -172,7 +172,7 @@ async def test_a_service_gets_an_address_and_one_node(world: World, lan: Lan) ->
 
 
 @pytest.mark.parametrize("how", ["dies", "hangs", "not ready"])
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_address_fails_over_and_is_never_on_two_nodes(world: World, lan: Lan, *, how: str) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
@@ -189,32 +189,32 @@ async def test_address_fails_over_and_is_never_on_two_nodes(world: World, lan: L
     assert after != before
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_leader_change_does_not_move_the_address(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     holders = lan.holders("10.77.200.1")
     world.tasks.pop().cancel()
-    world.controllers(NAME, load_balancer_pool=POOL)
+    world.start_controllers(NAME, load_balancer_pool=POOL)
     await world.settle(30.0)
     assert lan.holders("10.77.200.1") == holders
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_exhausted_pool_reports_an_error_and_reuses_released_addresses(world: World, lan: Lan) -> None:
     for name in ("a", "b", "c"):
         world.api.put("services", service(name))
         await world.settle(3.0)
-    assert {address_of(found(world, name)) for name in "abc"} == {"10.77.200.1", "10.77.200.2", ""}
+    assert {address_of(get_service(world, name)) for name in "abc"} == {"10.77.200.1", "10.77.200.2", ""}
     assert "has no free addresses" in world.events("SyncLoadBalancerFailed")[0]
     world.api.change("services", "default/a", {"spec": {"type": "ClusterIP"}})
     await world.settle(40.0)
-    assert address_of(found(world, "a")) == "" and meta.finalizers(found(world, "a")) == []
-    assert address_of(found(world, "c")) == "10.77.200.1"
+    assert address_of(get_service(world, "a")) == "" and meta.finalizers(get_service(world, "a")) == []
+    assert address_of(get_service(world, "c")) == "10.77.200.1"
     assert len(lan.holders("10.77.200.1")) == 1
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_requested_load_balancer_ip_is_assigned_or_rejected(world: World, lan: Lan) -> None:
     world.api.put("services", service("asks", loadBalancerIP="10.77.200.2"))
     await world.settle(3.0)
@@ -222,17 +222,17 @@ async def test_requested_load_balancer_ip_is_assigned_or_rejected(world: World, 
     world.api.put("services", service("far", loadBalancerIP="192.0.2.1"))
     world.api.put("services", service("other", loadBalancerClass="example.com/else"))
     await world.settle(3.0)
-    addresses = [address_of(found(world, name)) for name in ("asks", "late", "far", "other")]
+    addresses = [address_of(get_service(world, name)) for name in ("asks", "late", "far", "other")]
     assert addresses == ["10.77.200.2", "", "", ""]
     prefix = "Error syncing load balancer: failed to ensure load balancer: address "
     assert set(world.events("SyncLoadBalancerFailed")) == {
         f"{prefix}10.77.200.2 is already allocated",
         f"{prefix}192.0.2.1 is not in the load balancer pool",
     }
-    assert meta.finalizers(found(world, "other")) == []
+    assert meta.finalizers(get_service(world, "other")) == []
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_local_traffic_policy_announces_only_from_nodes_with_endpoints(world: World, lan: Lan) -> None:
     world.api.put("services", service(externalTrafficPolicy="Local"))
     await world.settle(3.0)
@@ -253,15 +253,15 @@ async def test_local_traffic_policy_announces_only_from_nodes_with_endpoints(wor
     assert lan.holders("10.77.200.1") == ["node-3"]
 
 
-@scene(on_lan, pool=())
+@scene(run_on_lan, pool=())
 async def test_service_stays_pending_without_an_address_pool(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(5.0)
-    assert found(world) == {**found(world), "status": {"loadBalancer": {}}}
-    assert meta.finalizers(found(world)) == []
+    assert get_service(world) == {**get_service(world), "status": {"loadBalancer": {}}}
+    assert meta.finalizers(get_service(world)) == []
 
 
-@scene(on_lan, "node-1", "node-2")
+@scene(run_on_lan, "node-1", "node-2")
 async def test_excluded_node_never_announces_the_address(world: World, lan: Lan) -> None:
     label = {"metadata": {"labels": {"node.kubernetes.io/exclude-from-external-load-balancers": ""}}}
     world.api.change("nodes", "node-1", label)
@@ -271,20 +271,20 @@ async def test_excluded_node_never_announces_the_address(world: World, lan: Lan)
 
 
 @pytest.mark.parametrize(("value", "holders"), [("false", ["node-1"]), ("true", []), ("never", [])])
-@scene(on_lan, "node-1")
+@scene(run_on_lan, "node-1")
 async def test_exclude_label_set_to_false_does_not_exclude_the_node(
     world: World, lan: Lan, *, value: str, holders: list[str]
 ) -> None:
-    world.api.change("nodes", "node-1", {"metadata": {"labels": {load_balancer.EXCLUDE_LABEL: value}}})
+    world.api.change("nodes", "node-1", {"metadata": {"labels": {load_balancer.EXCLUDE_NODE_LABEL: value}}})
     world.api.put("services", service())
     await world.settle(5.0)
     assert lan.holders("10.77.200.1") == holders
 
 
-def of_a_cloud(**spec: Any) -> JsonObject:
+def cloud_managed_service(**spec: Any) -> JsonObject:
     """Build a Service as a cloud controller leaves it, with the upstream finalizer that all controllers share."""
     obj = service(**spec)
-    obj["metadata"]["finalizers"] = [load_balancer.FINALIZER]
+    obj["metadata"]["finalizers"] = [load_balancer.CLEANUP_FINALIZER]
     return {**obj, "status": {"loadBalancer": {"ingress": [{"hostname": "lb.example"}]}}}
 
 
@@ -292,71 +292,71 @@ async def assert_left_alone(world: World, obj: JsonObject) -> None:
     world.api.put("services", obj)
     for change in ({}, {"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}}):
         world.api.change("services", "default/web", change)
-        before = found(world)
+        before = get_service(world)
         await world.settle(5.0)
-        assert found(world) == before
+        assert get_service(world) == before
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_another_class_keeps_its_finalizer_and_address(world: World, lan: Lan) -> None:
-    await assert_left_alone(world, of_a_cloud(loadBalancerClass="example.com/cloud"))
+    await assert_left_alone(world, cloud_managed_service(loadBalancerClass="example.com/cloud"))
 
 
-@scene(on_lan, pool=())
+@scene(run_on_lan, pool=())
 async def test_without_a_pool_a_clouds_finalizer_stays(world: World, lan: Lan) -> None:
-    await assert_left_alone(world, of_a_cloud())
+    await assert_left_alone(world, cloud_managed_service())
 
 
-@scene(on_lan, switched_on=False)
+@scene(run_on_lan, switched_on=False)
 async def test_disabled_controller_leaves_cloud_services_alone(world: World, lan: Lan) -> None:
-    await assert_left_alone(world, of_a_cloud())
+    await assert_left_alone(world, cloud_managed_service())
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_disabled_controller_releases_its_addresses(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     world.tasks.pop().cancel()
-    world.controllers(NAME, load_balancer_pool=POOL, load_balancer=False)
+    world.start_controllers(NAME, load_balancer_pool=POOL, load_balancer=False)
     await world.settle(10.0)
-    obj = found(world)
+    obj = get_service(world)
     assert (lan.holders("10.77.200.1"), address_of(obj)) == ([], "")
     assert (meta.finalizers(obj), meta.annotations(obj)) == ([], {})
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_deleted_service_keeps_its_finalizer_until_the_address_is_released(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     lan.hang(*lan.holders("10.77.200.1"))
     world.api.change("services", "default/web", {"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}})
     await world.settle(2.0)
-    assert lan.holders("10.77.200.1") and meta.finalizers(found(world)) == [load_balancer.FINALIZER]
+    assert lan.holders("10.77.200.1") and meta.finalizers(get_service(world)) == [load_balancer.CLEANUP_FINALIZER]
     await world.settle(12.0)
     assert lan.holders("10.77.200.1") == []
     assert world.events("DeletedLoadBalancer") == ["Deleted load balancer"]
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_changed_ip_mode_is_restored_without_moving_the_address(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
-    before = found(world)
+    before = get_service(world)
     proxied = [{"ip": "10.77.200.1", "ipMode": "Proxy"}]
     world.api.change("services", "default/web", {"status": {"loadBalancer": {"ingress": proxied}}})
     await world.settle(4.0)
-    assert found(world)["status"] == before["status"]
+    assert get_service(world)["status"] == before["status"]
     assert len(world.events("NodeAssigned")) == 1
 
 
 @pytest.mark.parametrize(("text", "first", "count"), [("10.0.0.0/29", "10.0.0.1", 6), ("10.0.0.7/32", "10.0.0.7", 1)])
 def test_address_pools_are_parsed(text: str, first: str, count: int) -> None:
-    addresses = list(load_balancer.Pool(text))
+    addresses = list(load_balancer.AddressPool(text))
     assert (addresses[0], len(addresses)) == (first, count)
     assert (
-        first in load_balancer.Pool(text)
-        and "10.0.1.0" not in load_balancer.Pool(text)
-        and "rubbish" not in load_balancer.Pool(text)
+        first in load_balancer.AddressPool(text)
+        and "10.0.1.0" not in load_balancer.AddressPool(text)
+        and "rubbish" not in load_balancer.AddressPool(text)
     )
 
 
@@ -367,20 +367,20 @@ def test_invalid_address_pools_are_rejected(text: str) -> None:
 
 
 def test_announcement_is_a_gratuitous_arp_request() -> None:
-    frame = announcement(bytes.fromhex("020000000001"), "10.77.200.1")
+    frame = gratuitous_arp_frame(bytes.fromhex("020000000001"), "10.77.200.1")
     assert frame.hex() == (
         "ffffffffffff0200000000010806" "0001080006040001" "020000000001" "0a4dc801" "000000000000" "0a4dc801"
     )  # fmt: skip
 
 
-BOTH = {"ipFamilies": ["IPv6", "IPv4"], "ipFamilyPolicy": "RequireDualStack"}
+DUAL_STACK_SPEC = {"ipFamilies": ["IPv6", "IPv4"], "ipFamilyPolicy": "RequireDualStack"}
 
 
-@scene(functools.partial(on_lan, pool=(*POOL, "fd00::/64")))
+@scene(functools.partial(run_on_lan, pool=(*POOL, "fd00::/64")))
 async def test_dual_stack_gets_an_address_per_family_on_the_same_node(world: World, lan: Lan) -> None:
-    world.api.put("services", service(**BOTH, loadBalancerIP="FD00::0:7"))
+    world.api.put("services", service(**DUAL_STACK_SPEC, loadBalancerIP="FD00::0:7"))
     await world.settle(4.0)
-    assert address_of(found(world)) == "fd00::7,10.77.200.1"
+    assert address_of(get_service(world)) == "fd00::7,10.77.200.1"
     (before,) = lan.holders("fd00::7")
     assert lan.holders("10.77.200.1") == [before]
     lan.hang(before)
@@ -388,17 +388,17 @@ async def test_dual_stack_gets_an_address_per_family_on_the_same_node(world: Wor
     assert [before] != lan.holders("fd00::7") == lan.holders("10.77.200.1") != []
     world.api.change("services", "default/web", {"spec": {"ipFamilies": ["IPv6"], "ipFamilyPolicy": "SingleStack"}})
     await world.settle(6.0)
-    assert (address_of(found(world)), lan.holders("10.77.200.1")) == ("fd00::7", [])
+    assert (address_of(get_service(world)), lan.holders("10.77.200.1")) == ("fd00::7", [])
     assert len(lan.holders("fd00::7")) == 1
 
 
-@scene(on_lan)
+@scene(run_on_lan)
 async def test_ip_family_without_a_pool_fails_unless_only_preferred(world: World, lan: Lan) -> None:
-    world.api.put("services", service("needs", **BOTH))
+    world.api.put("services", service("needs", **DUAL_STACK_SPEC))
     world.api.put("services", service("other", ipFamilies=["IPv6"], loadBalancerIP="10.77.200.2"))
-    world.api.put("services", service("prefers", **{**BOTH, "ipFamilyPolicy": "PreferDualStack"}))
+    world.api.put("services", service("prefers", **{**DUAL_STACK_SPEC, "ipFamilyPolicy": "PreferDualStack"}))
     await world.settle(4.0)
-    assert [address_of(found(world, name)) for name in ("needs", "other", "prefers")] == ["", "", "10.77.200.1"]
+    assert [address_of(get_service(world, name)) for name in ("needs", "other", "prefers")] == ["", "", "10.77.200.1"]
     assert {text.rpartition(": ")[2] for text in world.events("SyncLoadBalancerFailed")} == {
         "the load balancer pool has no IPv6 addresses",
         "address 10.77.200.2 does not match the Service's IP family, IPv6",

@@ -23,7 +23,7 @@ def service(name: str, **spec: Any) -> JsonObject:
     return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"ports": [{"port": 80}], **spec}}
 
 
-async def ready(cluster: Cluster, name: str) -> tuple[str, str]:
+async def get_ready_condition(cluster: Cluster, name: str) -> tuple[str, str]:
     found = await cluster.get(CIDRS, name)
     condition = conditions.get(found or {}, "Ready") or {}
     return str(condition.get("status")), str(condition.get("reason"))
@@ -31,15 +31,15 @@ async def ready(cluster: Cluster, name: str) -> tuple[str, str]:
 
 @scene(run)
 async def test_servicecidr_deletion_waits_while_a_service_uses_it(cluster: Cluster) -> None:
-    cluster.controllers("service-cidr-controller")
+    cluster.start_controllers("service-cidr-controller")
     await cluster.create(CIDRS, cidr("more", "203.0.113.0/24"))
     await cluster.settle()
-    assert await ready(cluster, "more") == ("True", "")
-    assert await ready(cluster, "kubernetes") == ("True", "")
+    assert await get_ready_condition(cluster, "more") == ("True", "")
+    assert await get_ready_condition(cluster, "kubernetes") == ("True", "")
     await cluster.create("services", service("s", clusterIP="203.0.113.10"))
     await cluster.resource(CIDRS).delete("more")
     await cluster.settle(30)
-    assert await ready(cluster, "more") == ("False", "Terminating")
+    assert await get_ready_condition(cluster, "more") == ("False", "Terminating")
     await cluster.resource("services").delete("s", namespace="default")
     await cluster.settle(5)
     assert await cluster.get(CIDRS, "more") is None
@@ -47,7 +47,7 @@ async def test_servicecidr_deletion_waits_while_a_service_uses_it(cluster: Clust
 
 @scene(run)
 async def test_servicecidr_is_deleted_when_a_wider_one_covers_its_addresses(cluster: Cluster) -> None:
-    cluster.controllers("service-cidr-controller")
+    cluster.start_controllers("service-cidr-controller")
     await cluster.create(CIDRS, cidr("narrow", "203.0.113.0/24"))
     await cluster.settle()
     await cluster.create("services", service("s", clusterIP="203.0.113.10"))

@@ -6,13 +6,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.controllers.service import slice_plan
-from argosy.control_plane.controllers.service.pods import Port
+from argosy.control_plane.controllers.service.pods import EndpointPort
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-PORTS = (Port("http", 80, "TCP"),)
+PORTS = (EndpointPort("http", 80, "TCP"),)
 
-OTHER = (Port("http", 81, "TCP"),)
+OTHER = (EndpointPort("http", 81, "TCP"),)
 
 
 def entry(uid: int, ready: bool) -> JsonObject:
@@ -29,26 +29,26 @@ def test_slices_show_exactly_what_is_wanted_after_any_changes(
     slices: dict[str, JsonObject] = {}
     count = 0
     for step in steps:
-        wanted: dict[slice_plan.Ports, dict[str, JsonObject]] = {}
+        wanted: dict[slice_plan.EndpointPorts, dict[str, JsonObject]] = {}
         for uid, (ready, other) in step.items():
             wanted.setdefault(OTHER if other else PORTS, {})[str(uid)] = entry(uid, ready)
-        plan = slice_plan.plan(list(slices.values()), wanted, "IPv4", most)
-        for each in plan.update:
+        plan = slice_plan.plan_slices(list(slices.values()), wanted, "IPv4", most)
+        for each in plan.to_update:
             assert slices[meta.name(each)] != each
             slices[meta.name(each)] = each
-        for each in plan.delete:
+        for each in plan.to_delete:
             del slices[meta.name(each)]
-        for each in plan.create:
+        for each in plan.to_create:
             count += 1
             slices[str(count)] = {**each, "metadata": {"name": str(count)}}
         found: dict[tuple[Any, str], JsonObject] = {}
         for each in slices.values():
             assert len(each["endpoints"]) <= most
             for item in each["endpoints"]:
-                key = (slice_plan.ports_of(each), slice_plan.uid_of(item))
+                key = (slice_plan.parse_ports(each), slice_plan.target_uid(item))
                 assert key not in found
                 found[key] = item
         assert found == {(ports, uid): item for ports, items in wanted.items() for uid, item in items.items()}
         assert slices
-        again = slice_plan.plan(list(slices.values()), wanted, "IPv4", most)
-        assert not (again.create or again.update or again.delete)
+        again = slice_plan.plan_slices(list(slices.values()), wanted, "IPv4", most)
+        assert not (again.to_create or again.to_update or again.to_delete)

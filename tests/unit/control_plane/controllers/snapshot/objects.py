@@ -4,22 +4,23 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.control_plane.controllers.snapshot import definitions
+from argosy.control_plane.controllers.snapshot import crds
 from argosy.objects import snapshots
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.cluster import Cluster
 
 SNAPSHOTS, CONTENTS, CLASSES = (
-    f"{plural}.{snapshots.GROUP}" for plural in (snapshots.SNAPSHOTS, snapshots.CONTENTS, snapshots.CLASSES)
+    f"{plural}.{snapshots.GROUP}"
+    for plural in (snapshots.SNAPSHOTS_PLURAL, snapshots.CONTENTS_PLURAL, snapshots.CLASSES_PLURAL)
 )
 VERSION = f"{snapshots.GROUP}/v1"
 
 
-async def define(cluster: Cluster) -> None:
-    for each in definitions.ALL:
+async def install_snapshot_crds(cluster: Cluster) -> None:
+    for each in crds.SNAPSHOT_CRDS:
         await cluster.client.customresourcedefinitions.create(each)
     await cluster.settle(1)
-    await cluster.create(CLASSES, definitions.LOCAL_CLASS)
+    await cluster.create(CLASSES, crds.LOCAL_PATH_SNAPSHOT_CLASS)
 
 
 def snapshot(name: str, claim: str = "", *, content: str = "", **spec: Any) -> JsonObject:
@@ -39,7 +40,7 @@ def content(name: str, driver: str, handle: str, snapshot_name: str, policy: str
 
 
 def snapshot_class(name: str, driver: str, *, default: bool = False, **fields: Any) -> JsonObject:
-    metadata = {"name": name, "annotations": {snapshots.DEFAULT_CLASS: "true"} if default else {}}
+    metadata = {"name": name, "annotations": {snapshots.DEFAULT_CLASS_ANNOTATION: "true"} if default else {}}
     about = {"driver": driver, "deletionPolicy": "Delete", **fields}
     return {"apiVersion": VERSION, "kind": "VolumeSnapshotClass", "metadata": metadata, **about}
 
@@ -48,7 +49,7 @@ def from_snapshot(name: str) -> JsonObject:
     return {"apiGroup": snapshots.GROUP, "kind": "VolumeSnapshot", "name": name}
 
 
-async def found(cluster: Cluster, resource: str, key: str) -> JsonObject:
+async def get_existing(cluster: Cluster, resource: str, key: str) -> JsonObject:
     obj = await cluster.get(resource, key)
     assert obj is not None, key
     return obj

@@ -17,11 +17,11 @@ CLAIM = {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"]
 
 
 def start(world: World) -> None:
-    world.controllers(NAME)
-    world.kubelet()
+    world.start_controllers(NAME)
+    world.start_kubelet()
 
 
-def one(world: World, name: str = "db") -> JsonObject:
+def get_stateful_set(world: World, name: str = "db") -> JsonObject:
     found = world.api.one("statefulsets", f"default/{name}")
     assert found is not None
     return found
@@ -35,7 +35,7 @@ def images(world: World) -> dict[str, str]:
     }
 
 
-def order(world: World, verb: str, resource: str = "pods") -> list[str]:
+def call_order(world: World, verb: str, resource: str = "pods") -> list[str]:
     return [key.rpartition("/")[2] for what, kind, key, _ in world.api.calls if (what, kind) == (verb, resource)]
 
 
@@ -47,7 +47,7 @@ async def test_pods_come_in_order_with_names_labels_and_volumes(world: World) ->
     assert world.names("pods") == ["db-0"]
     await world.settle()
     first, second = world.api.all("pods")
-    revision = one(world)["status"]["updateRevision"]
+    revision = get_stateful_set(world)["status"]["updateRevision"]
     assert meta.labels(second) == {
         "app": "db", "statefulset.kubernetes.io/pod-name": "db-1", "apps.kubernetes.io/pod-index": "1",
         "controller-revision-hash": revision,
@@ -55,12 +55,12 @@ async def test_pods_come_in_order_with_names_labels_and_volumes(world: World) ->
     assert (meta.spec(second)["hostname"], meta.spec(second)["subdomain"]) == ("db-1", "db")
     assert meta.spec(second)["volumes"] == [{"name": "data", "persistentVolumeClaim": {"claimName": "data-db-1"}}]
     owner = meta.controller_of(first)
-    assert owner is not None and owner["uid"] == meta.uid(one(world))
+    assert owner is not None and owner["uid"] == meta.uid(get_stateful_set(world))
     claims = world.api.all("persistentvolumeclaims")
     assert [meta.name(each) for each in claims] == ["data-db-0", "data-db-1"]
     assert meta.labels(claims[0]) == {"app": "db"}
     assert meta.owner_references(claims[0]) == []
-    assert one(world)["status"] == {
+    assert get_stateful_set(world)["status"] == {
         "observedGeneration": 1, "replicas": 2, "readyReplicas": 2, "availableReplicas": 2, "currentReplicas": 2,
         "updatedReplicas": 2, "currentRevision": revision, "updateRevision": revision, "collisionCount": 0,
     }  # fmt: skip
@@ -82,7 +82,7 @@ async def test_scale_down_deletes_highest_ordinals_first_and_keeps_pvcs(world: W
     assert [meta.name(each) for each in world.api.all("pods") if meta.is_deleting(each)] == ["db-2"]
     await world.settle(10)
     assert world.names("pods") == ["db-0"]
-    assert order(world, "delete") == ["db-2", "db-1"]
+    assert call_order(world, "delete") == ["db-2", "db-1"]
     assert len(world.names("persistentvolumeclaims")) == 3
     world.api.change("statefulsets", "default/db", {"spec": {"replicas": 3}})
     await world.settle(10)
@@ -128,12 +128,12 @@ async def test_deleted_or_finished_pod_is_recreated_with_the_same_name(world: Wo
     after = {meta.name(each): meta.uid(each) for each in world.api.all("pods")}
     assert after["db-0"] == before["db-0"]
     assert after["db-1"] != before["db-1"] and after["db-2"] != before["db-2"]
-    assert one(world)["status"]["readyReplicas"] == 3
+    assert get_stateful_set(world)["status"]["readyReplicas"] == 3
 
 
 @scene(run)
 async def test_pod_is_not_recreated_while_its_predecessor_is_terminating(world: World) -> None:
-    world.controllers(NAME)
+    world.start_controllers(NAME)
     world.api.put("statefulsets", stateful_set(replicas=1))
     await world.settle()
     world.api.change("pods", "default/db-0", {"spec": {"nodeName": "node-1"}, "status": {"phase": "Running"}})
@@ -150,20 +150,20 @@ async def test_rolling_update_runs_in_reverse_ordinal_order_and_rolls_back(world
     start(world)
     world.api.put("statefulsets", stateful_set())
     await world.settle(10)
-    first = one(world)["status"]["updateRevision"]
+    first = get_stateful_set(world)["status"]["updateRevision"]
     world.api.change("statefulsets", "default/db", {"spec": {"template": template("app:2", app="db")}})
     await world.settle(1)
-    found = one(world)["status"]
+    found = get_stateful_set(world)["status"]
     assert found["currentRevision"] == first != found["updateRevision"]
     await world.settle(30)
-    assert order(world, "delete") == ["db-2", "db-1", "db-0"]
+    assert call_order(world, "delete") == ["db-2", "db-1", "db-0"]
     assert set(images(world).values()) == {"app:2"}
-    found = one(world)["status"]
+    found = get_stateful_set(world)["status"]
     assert found["currentRevision"] == found["updateRevision"] != first
     assert (found["currentReplicas"], found["updatedReplicas"]) == (3, 3)
     world.api.change("statefulsets", "default/db", {"spec": {"template": template("app:1", app="db")}})
     await world.settle(30)
-    assert one(world)["status"]["currentRevision"] == first
+    assert get_stateful_set(world)["status"]["currentRevision"] == first
     numbers = {meta.name(each): each["revision"] for each in world.api.all("controllerrevisions")}
     assert numbers == {first: 3, found["updateRevision"]: 2}
 
@@ -182,7 +182,7 @@ async def test_partition_and_on_delete_hold_pods_back(world: World) -> None:
     await world.client.resource("", "v1", "pods").delete("db-2", namespace="default")
     await world.settle(20)
     assert images(world) == {"db-0": "app:1", "db-1": "app:1", "db-2": "app:2"}
-    found = one(world)["status"]
+    found = get_stateful_set(world)["status"]
     assert (found["currentReplicas"], found["updatedReplicas"]) == (2, 1)
     world.api.change(
         "statefulsets", "default/db", {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}}
@@ -227,10 +227,10 @@ async def test_min_ready_seconds_delay_the_next_pod(world: World) -> None:
     world.api.put("statefulsets", stateful_set(replicas=2, minReadySeconds=20))
     await world.settle(15)
     assert world.names("pods") == ["db-0"]
-    assert one(world)["status"]["availableReplicas"] == 0
+    assert get_stateful_set(world)["status"]["availableReplicas"] == 0
     await world.settle(30)
     assert world.names("pods") == ["db-0", "db-1"]
-    assert one(world)["status"]["availableReplicas"] == 2
+    assert get_stateful_set(world)["status"]["availableReplicas"] == 2
 
 
 @scene(run)
@@ -268,7 +268,7 @@ async def test_revision_name_collision_increments_collision_count(world: World) 
     world.api.put("controllerrevisions", taken)
     start(world)
     await world.settle(10)
-    found = one(world)["status"]
+    found = get_stateful_set(world)["status"]
     assert found["collisionCount"] == 1
     assert found["updateRevision"] != meta.name(taken)
     assert found["readyReplicas"] == 1
@@ -303,7 +303,7 @@ async def test_pvc_retention_policy_sets_owner_references(world: World, *, delet
         stateful_set(replicas=2, volumeClaimTemplates=[CLAIM], persistentVolumeClaimRetentionPolicy=policy),
     )
     await world.settle(10)
-    set_uid = meta.uid(one(world))
+    set_uid = meta.uid(get_stateful_set(world))
 
     def owners(name: str) -> list[str]:
         claim = world.api.one("persistentvolumeclaims", f"default/{name}")
@@ -354,7 +354,7 @@ async def test_failed_pvc_creation_is_reported_and_retried(world: World) -> None
 
 @scene(run)
 async def test_missing_pvc_is_recreated_for_a_pending_pod(world: World) -> None:
-    world.controllers(NAME)
+    world.start_controllers(NAME)
     world.api.put("statefulsets", stateful_set(replicas=1, volumeClaimTemplates=[CLAIM]))
     await world.settle()
     world.api.remove("persistentvolumeclaims", "default/data-db-0")
@@ -387,7 +387,7 @@ async def test_terminating_statefulset_only_updates_its_status(world: World) -> 
     world.api.remove("pods", "default/db-1")
     await world.settle()
     assert world.names("pods") == ["db-0"]
-    assert one(world)["status"]["replicas"] == 1
+    assert get_stateful_set(world)["status"]["replicas"] == 1
 
 
 @scene(run)
@@ -406,11 +406,11 @@ async def test_a_default_that_a_later_release_adds_starts_no_rollout(world: Worl
     start(world)
     world.api.put("statefulsets", stateful_set())
     await world.settle(10)
-    spec = meta.copy_object(one(world)["spec"])
+    spec = meta.copy_object(get_stateful_set(world)["spec"])
     default_template(spec)
     world.api.change("statefulsets", "default/db", {"spec": spec})
     await world.settle(10)
-    assert len(world.api.all("controllerrevisions")) == 1 and not order(world, "delete")
+    assert len(world.api.all("controllerrevisions")) == 1 and not call_order(world, "delete")
 
 
 @scene(run)
@@ -438,9 +438,9 @@ async def test_a_parallel_update_waits_for_min_ready_seconds_and_no_longer(world
     start(world)
     world.api.put("statefulsets", stateful_set(podManagementPolicy="Parallel", minReadySeconds=20))
     await world.settle(22)
-    assert one(world)["status"]["availableReplicas"] == 3
+    assert get_stateful_set(world)["status"]["availableReplicas"] == 3
     world.api.change("statefulsets", "default/db", {"spec": {"template": template("app:2", app="db")}})
     await world.settle(20)
-    assert order(world, "delete") == ["db-2"]
+    assert call_order(world, "delete") == ["db-2"]
     await world.settle(3)
-    assert order(world, "delete") == ["db-2", "db-1"]
+    assert call_order(world, "delete") == ["db-2", "db-1"]

@@ -8,13 +8,13 @@ import pytest
 
 from argosy.control_plane.controllers.statefulset import plan as stateful_plan
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
-from argosy.control_plane.controllers.statefulset.plan import Action, Revisions
+from argosy.control_plane.controllers.statefulset.plan import PodAction, Revisions
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.world import stateful_set
 
 
-def made_pods(set_: JsonObject, revision: str, states: str) -> list[JsonObject]:
+def pods_in_states(set_: JsonObject, revision: str, states: str) -> list[JsonObject]:
     """Build one pod per letter: r ready, p pending, f failed, d terminating but ready, and . for none."""
     result = []
     for ordinal, state in enumerate(states):
@@ -57,12 +57,12 @@ def test_plan_gives_the_expected_pod_actions(states: str, replicas: int, policy:
     set_ = stateful_set(replicas=replicas, podManagementPolicy=policy)
     set_["metadata"]["uid"] = "s"
     revision = {"metadata": {"name": "r1"}, "data": {"spec": {"template": set_["spec"]["template"]}}}
-    found = stateful_plan.plan(
-        set_, Revisions(revision, revision), made_pods(set_, "r1", states), lambda _name: None, 1767225600.0
+    found = stateful_plan.plan_sync(
+        set_, Revisions(revision, revision), pods_in_states(set_, "r1", states), lambda _name: None, 1767225600.0
     )
     steps: list[Any] = [step for phase in found.phases for step in phase]
     assert [f"{step.action.value} {meta.name(step.pod)}" for step in steps] == expected
-    assert all(step.action is not Action.UPDATE for step in steps)
+    assert all(step.action is not PodAction.UPDATE for step in steps)
 
 
 @pytest.mark.parametrize(
@@ -75,6 +75,6 @@ def test_without_max_unavailable_an_update_waits_for_updated_pods_only(
     set_ = stateful_set(podManagementPolicy="Parallel")
     set_["metadata"]["uid"] = "s"
     old, new = ({"metadata": {"name": name}, "data": {"spec": set_["spec"]}} for name in ("r1", "r2"))
-    pods = made_pods(set_, "r1", states)[: 3 - updated] + made_pods(set_, "r2", states)[3 - updated :]
-    found = stateful_plan.plan(set_, Revisions(old, new), pods, lambda _name: None, 1767225600.0)
-    assert [meta.name(each) for each in found.updating] == expected
+    pods = pods_in_states(set_, "r1", states)[: 3 - updated] + pods_in_states(set_, "r2", states)[3 - updated :]
+    found = stateful_plan.plan_sync(set_, Revisions(old, new), pods, lambda _name: None, 1767225600.0)
+    assert [meta.name(each) for each in found.pods_to_update] == expected

@@ -29,7 +29,7 @@ def test_pvc_owner_references_under_the_delete_retention_policy(before: list, af
     set_ = stateful_set(persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete", "whenScaled": "Delete"})
     set_["metadata"]["uid"] = "s"
     claim = {"metadata": {"name": "data-db-0", "ownerReferences": before}}
-    owners = stateful_pods.claim_owners(set_, pod("db-0"), claim)
+    owners = stateful_pods.updated_pvc_owners(set_, pod("db-0"), claim)
     assert (None if owners is None else [each["uid"] for each in owners]) == after
     assert owners is None or all(each["controller"] for each in owners if each["uid"] == "s")
 

@@ -3,17 +3,17 @@
 from argosy.objects import meta
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster
-from tests.unit.control_plane.controllers.volume.test_binder import NAMES, PVCS, claim
+from tests.unit.control_plane.controllers.volume.test_binder import NAMES, PVCS, make_pvc
 from tests.unit.control_plane.controllers.world import pod
 
 
 @scene("with_tokens")
 async def test_ephemeral_volume_pvcs_are_created_and_owned_by_the_pod(cluster: Cluster) -> None:
-    cluster.controllers(*NAMES)
+    cluster.start_controllers(*NAMES)
     await cluster.settle(1)
-    template = {"metadata": {"labels": {"a": "b"}}, "spec": claim("x")["spec"]}
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": make_pvc("x")["spec"]}
     volumes = [{"name": "scratch", "ephemeral": {"volumeClaimTemplate": template}}]
-    await cluster.create(PVCS, claim("other-scratch"))
+    await cluster.create(PVCS, make_pvc("other-scratch"))
     owner = await cluster.create("pods", pod("p", spec={"volumes": volumes}))
     await cluster.create("pods", pod("other", spec={"volumes": volumes}))
     await cluster.settle()
@@ -42,9 +42,9 @@ async def test_ephemeral_volume_pvcs_are_created_and_owned_by_the_pod(cluster: C
 async def test_foreground_pod_deletion_does_not_deadlock_with_its_pvc(
     cluster: Cluster,
 ) -> None:
-    cluster.controllers(*NAMES, "garbage-collector-controller")
+    cluster.start_controllers(*NAMES, "garbage-collector-controller")
     await cluster.settle(1)
-    volumes = [{"name": "scratch", "ephemeral": {"volumeClaimTemplate": {"spec": claim("x")["spec"]}}}]
+    volumes = [{"name": "scratch", "ephemeral": {"volumeClaimTemplate": {"spec": make_pvc("x")["spec"]}}}]
     await cluster.create("pods", pod("p", node="a", spec={"volumes": volumes}))
     await cluster.settle()
     await cluster.delete("pods", "default/p", propagation="Foreground")

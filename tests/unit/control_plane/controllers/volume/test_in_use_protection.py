@@ -7,9 +7,9 @@ from tests.unit.control_plane.controllers.volume.test_binder import (
     NAMES,
     PVCS,
     PVS,
-    claim,
-    claim_state,
-    phase,
+    make_pvc,
+    pv_phase,
+    pvc_state,
     volume,
 )
 from tests.unit.control_plane.controllers.world import World, node, pod, run
@@ -17,11 +17,11 @@ from tests.unit.control_plane.controllers.world import World, node, pod, run
 
 @scene("with_tokens")
 async def test_pvcs_and_pvs_in_use_are_protected_from_deletion(cluster: Cluster) -> None:
-    cluster.controllers(*NAMES)
+    cluster.start_controllers(*NAMES)
     await cluster.create("nodes", node("node-1"))
     await cluster.create(PVS, volume("v"))
-    made = await cluster.create(PVCS, claim("c"))
-    assert meta.finalizers(made) == [storage.PVC_PROTECTION]
+    made = await cluster.create(PVCS, make_pvc("c"))
+    assert meta.finalizers(made) == [storage.PVC_PROTECTION_FINALIZER]
     await cluster.settle()
     using = pod("p", spec={"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "c"}}]})
     using["spec"]["nodeName"] = "node-1"
@@ -29,22 +29,22 @@ async def test_pvcs_and_pvs_in_use_are_protected_from_deletion(cluster: Cluster)
     await cluster.delete(PVCS, "default/c")
     await cluster.delete(PVS, "v")
     await cluster.settle()
-    assert await claim_state(cluster, "c") == ("Bound", "v")
-    assert await phase(cluster, "v") == "Bound"
+    assert await pvc_state(cluster, "c") == ("Bound", "v")
+    assert await pv_phase(cluster, "v") == "Bound"
     await cluster.delete("pods", "default/p", grace_period_s=0)
     await cluster.settle()
     assert await cluster.get(PVCS, "default/c") is None
-    assert await phase(cluster, "v") == "gone"
+    assert await pv_phase(cluster, "v") == "gone"
 
 
 @scene(run)
 async def test_pvcs_deleted_together_share_pod_list_calls(world: World) -> None:
-    ending = {"finalizers": [storage.PVC_PROTECTION], "deletionTimestamp": "2027-01-01T00:00:00Z"}
-    world.controllers("persistentvolumeclaim-protection-controller")
+    ending = {"finalizers": [storage.PVC_PROTECTION_FINALIZER], "deletionTimestamp": "2027-01-01T00:00:00Z"}
+    world.start_controllers("persistentvolumeclaim-protection-controller")
     await world.settle()
     before = world.api.lists
     for number in range(50):
-        made = claim(f"c{number}")
+        made = make_pvc(f"c{number}")
         world.api.put(PVCS, {**made, "metadata": {**made["metadata"], **ending}})
     await world.settle()
     assert not any(map(meta.finalizers, world.api.all(PVCS)))
@@ -53,14 +53,14 @@ async def test_pvcs_deleted_together_share_pod_list_calls(world: World) -> None:
 
 @scene("with_tokens")
 async def test_attributes_class_in_use_is_protected_from_deletion(cluster: Cluster) -> None:
-    cluster.controllers(*NAMES, "volumeattributesclass-protection-controller")
+    cluster.start_controllers(*NAMES, "volumeattributesclass-protection-controller")
     classes = "volumeattributesclasses.storage.k8s.io"
     made = await cluster.create(classes, {"metadata": {"name": "gold"}, "driverName": "d", "parameters": {"a": "b"}})
     assert meta.finalizers(made) == ["kubernetes.io/vac-protection"]
     disk = volume("v", csi={"driver": "d", "volumeHandle": "h"}, volumeAttributesClassName="gold")
     del disk["spec"]["hostPath"]
     await cluster.create(PVS, disk)
-    await cluster.create(PVCS, claim("c", volumeAttributesClassName="gold"))
+    await cluster.create(PVCS, make_pvc("c", volumeAttributesClassName="gold"))
     await cluster.settle(1)
     await cluster.delete(classes, "gold")
     for resource, key, change, subresource in (

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.unit.control_plane.ingress.annotations.test_access_rules import asks, hashed
-from tests.unit.control_plane.ingress.edge import Answer, Edge
+from tests.unit.control_plane.ingress.annotations.test_access_rules import hash_password, nginx_annotations
+from tests.unit.control_plane.ingress.edge import HttpResponse, IngressHarness
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 DEFAULT = {
@@ -17,36 +17,37 @@ DEFAULT = {
 }
 
 
-def shown(answer: Answer) -> dict[str, str]:
+def cors_headers(answer: HttpResponse) -> dict[str, str]:
     return {name: value for name, value in answer.headers.items() if name.startswith("Access-Control-")}
 
 
-def test_default_cors_allows_any_origin(edge: Edge) -> None:
-    edge.secret("users", auth=b"ann:" + hashed("one"))
-    password = asks(auth_type="basic", auth_secret="users")
+def test_default_cors_allows_any_origin(edge: IngressHarness) -> None:
+    edge.secret("users", auth=b"ann:" + hash_password("one"))
+    password = nginx_annotations(auth_type="basic", auth_secret="users")
     edge.serve(
-        ingress("a", ("x.test", [path("/")]), annotations=asks(enable_cors="true")),
-        ingress("b", ("y.test", [path("/")]), annotations=asks(enable_cors="true") | password),
+        ingress("a", ("x.test", [path("/")]), annotations=nginx_annotations(enable_cors="true")),
+        ingress("b", ("y.test", [path("/")]), annotations=nginx_annotations(enable_cors="true") | password),
     )
     theirs = {"X-Answer-Headers": "Access-Control-Allow-Origin=https://own.test"}
-    assert shown(edge.ask("x.test", **theirs)) == DEFAULT, "one header of each, whatever pods say"
-    assert shown(edge.ask("x.test", **{"X-Answer": "500"})) == DEFAULT
-    assert edge.ask("y.test").status == 401
-    answer = edge.ask("y.test", method="OPTIONS")
-    assert (answer.status, shown(answer), answer.body) == (204, DEFAULT, b""), "before anybody asks for a password"
+    assert cors_headers(edge.request("x.test", **theirs)) == DEFAULT, "one header of each, whatever pods say"
+    assert cors_headers(edge.request("x.test", **{"X-Answer": "500"})) == DEFAULT
+    assert edge.request("y.test").status == 401
+    answer = edge.request("y.test", method="OPTIONS")
+    assert (answer.status, cors_headers(answer), answer.body) == (204, DEFAULT, b""), (
+        "before anybody asks for a password"
+    )
 
 
-def test_cors_allows_only_the_listed_origins(edge: Edge) -> None:
+def test_cors_allows_only_the_listed_origins(edge: IngressHarness) -> None:
     origins = "https://a.test:4443, https://*.b.test, nonsense!"
-    more = asks(
+    more = nginx_annotations(
         enable_cors="true", cors_allow_origin=origins, cors_allow_methods="GET",
         cors_allow_headers="X-One, X-Two", cors_expose_headers="*, X-Three", cors_allow_credentials="false",
         cors_max_age="600",
     )  # fmt: skip
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=more))
     assert (
-        len(found.complaints["d/a"]) == 1
-        and "'nonsense!' is ignored: expected an origin" in found.complaints["d/a"][0]
+        len(found.warnings["d/a"]) == 1 and "'nonsense!' is ignored: expected an origin" in found.warnings["d/a"][0]
     )
     for origin in ("https://a.test:4443", "https://c.b.test"):
         wanted = {
@@ -54,11 +55,11 @@ def test_cors_allows_only_the_listed_origins(edge: Edge) -> None:
             "Access-Control-Allow-Headers": "X-One, X-Two", "Access-Control-Expose-Headers": "*, X-Three",
             "Access-Control-Max-Age": "600",
         }  # fmt: skip
-        assert shown(edge.ask("x.test", Origin=origin)) == wanted
-        assert edge.ask("x.test", method="OPTIONS", Origin=origin).status == 204
+        assert cors_headers(edge.request("x.test", Origin=origin)) == wanted
+        assert edge.request("x.test", method="OPTIONS", Origin=origin).status == 204
     for origin in ("https://a.test", "https://b.test", "https://d.c.b.test", "https://a.test:4443.evil.test"):
-        assert shown(edge.ask("x.test", Origin=origin)) == {}
+        assert cors_headers(edge.request("x.test", Origin=origin)) == {}
     theirs = {"Origin": "https://z.test", "X-Answer-Headers": "Access-Control-Allow-Origin=https://z.test"}
-    assert shown(edge.ask("x.test", **theirs)) == {"Access-Control-Allow-Origin": "https://z.test"}, (
+    assert cors_headers(edge.request("x.test", **theirs)) == {"Access-Control-Allow-Origin": "https://z.test"}, (
         "pods may allow more"
     )

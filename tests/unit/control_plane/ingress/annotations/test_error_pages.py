@@ -2,28 +2,28 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.ingress.annotations.reader import PREFIX
-from tests.unit.control_plane.ingress.annotations.test_access_rules import asks, hashed
-from tests.unit.control_plane.ingress.edge import Edge
+from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
+from tests.unit.control_plane.ingress.annotations.test_access_rules import hash_password, nginx_annotations
+from tests.unit.control_plane.ingress.edge import IngressHarness
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 
-def test_custom_http_errors_are_served_by_the_default_backend(edge: Edge) -> None:
-    pages = asks(default_backend="rest", custom_http_errors="404, 503,")
-    edge.secret("users", auth=b"ann:" + hashed("one"))
+def test_custom_http_errors_are_served_by_the_default_backend(edge: IngressHarness) -> None:
+    pages = nginx_annotations(default_backend="rest", custom_http_errors="404, 503,")
+    edge.secret("users", auth=b"ann:" + hash_password("one"))
     edge.backends["empty"] = ""
     found = edge.serve(
         ingress("a", ("x.test", [path("/")]), annotations=pages),
-        ingress("b", ("none.test", [path("/", "empty")]), annotations=asks(default_backend="rest")),
+        ingress("b", ("none.test", [path("/", "empty")]), annotations=nginx_annotations(default_backend="rest")),
         ingress(
             "c",
             ("closed.test", [path("/", "empty")]),
-            annotations=pages | asks(auth_type="basic", auth_secret="users"),
+            annotations=pages | nginx_annotations(auth_type="basic", auth_secret="users"),
         ),
-        ingress("d", ("alone.test", [path("/")]), annotations=asks(custom_http_errors="404")),
+        ingress("d", ("alone.test", [path("/")]), annotations=nginx_annotations(custom_http_errors="404")),
     )
     for host, code, more in (("x.test", "404", {"X-Answer": "404"}), ("none.test", "503", {})):
-        said = edge.ask(host, "/a?b", **more, Accept="text/html").said
+        said = edge.request(host, "/a?b", **more, Accept="text/html").echoed_request
         wanted = {
             "X-Code": code, "X-Format": "text/html", "X-Original-URI": "/a?b", "X-Namespace": "d",
             "X-Ingress-Name": "a" if host == "x.test" else "b", "X-Service-Port": "80",
@@ -31,11 +31,11 @@ def test_custom_http_errors_are_served_by_the_default_backend(edge: Edge) -> Non
         }  # fmt: skip
         assert (said["service"], said["path"]) == ("rest", "/?b")
         assert {name: said["headers"].get(name) for name in wanted} == wanted
-    assert edge.ask("x.test", **{"X-Answer": "500"}).said["service"] == "web"
-    assert edge.ask("closed.test").status == 503, "no page for who has not said a password"
-    assert edge.ask("alone.test", **{"X-Answer": "404"}).said["service"] == "web"
+    assert edge.request("x.test", **{"X-Answer": "500"}).echoed_request["service"] == "web"
+    assert edge.request("closed.test").status == 503, "no page for who has not said a password"
+    assert edge.request("alone.test", **{"X-Answer": "404"}).echoed_request["service"] == "web"
     said = (
-        f"annotation {PREFIX}custom-http-errors: has no effect without default-backend; the "
+        f"annotation {ANNOTATION_PREFIX}custom-http-errors: has no effect without default-backend; the "
         "pods' own error responses are returned"
     )
-    assert found.complaints["d/d"] == (said,)
+    assert found.warnings["d/d"] == (said,)

@@ -13,14 +13,14 @@ from typing import Any
 import dnslib
 import pytest
 
-from argosy.control_plane.ingress.nginx_process import resolvers
+from argosy.control_plane.ingress.nginx_process import read_dns_servers
 from argosy.objects.types import JsonObject
-from tests.unit.control_plane.ingress.annotations.test_access_rules import asks
-from tests.unit.control_plane.ingress.edge import Edge, certificate
+from tests.unit.control_plane.ingress.annotations.test_access_rules import nginx_annotations
+from tests.unit.control_plane.ingress.edge import IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 
-class Doorman(BaseHTTPRequestHandler):
+class AuthHandler(BaseHTTPRequestHandler):
     """An auth server that accepts requests whose cookie contains `ok`, and records every request."""
 
     protocol_version = "HTTP/1.1"
@@ -40,9 +40,9 @@ class Doorman(BaseHTTPRequestHandler):
 
 
 @pytest.fixture
-def asked(edge: Edge) -> Iterator[list[tuple[str, str, dict[str, str]]]]:
+def asked(edge: IngressHarness) -> Iterator[list[tuple[str, str, dict[str, str]]]]:
     """Run the auth server behind the Service `door`, and yield the requests it receives."""
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Doorman)
+    server = ThreadingHTTPServer(("127.0.0.1", 0), AuthHandler)
     server.asked = []  # type: ignore[attr-defined]
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
     edge.backends = {**edge.backends, "door": f"127.0.0.1:{server.server_port}"}
@@ -51,20 +51,24 @@ def asked(edge: Edge) -> Iterator[list[tuple[str, str, dict[str, str]]]]:
     server.server_close()
 
 
-def guarded(host: str, url: str, **more: str) -> JsonObject:
-    return ingress(host.partition(".")[0], (host, [path("/")]), annotations=asks(auth_url=url, **more))
+def ingress_with_auth(host: str, url: str, **more: str) -> JsonObject:
+    return ingress(host.partition(".")[0], (host, [path("/")]), annotations=nginx_annotations(auth_url=url, **more))
 
 
-def test_auth_url_sends_a_subrequest_to_the_service(edge: Edge, asked: list[tuple[str, str, dict[str, str]]]) -> None:
+def test_auth_url_sends_a_subrequest_to_the_service(
+    edge: IngressHarness, asked: list[tuple[str, str, dict[str, str]]]
+) -> None:
     edge.serve(
-        guarded("x.test", "http://door.d.svc.cluster.local:4180/check?a=b", auth_response_headers="X-User, X-None"),
-        guarded("post.test", "http://door.d.svc/", auth_method="POST"),
-        guarded("ip.test", f"http://{edge.backends['door']}/ip?for=$host"),
+        ingress_with_auth(
+            "x.test", "http://door.d.svc.cluster.local:4180/check?a=b", auth_response_headers="X-User, X-None"
+        ),
+        ingress_with_auth("post.test", "http://door.d.svc/", auth_method="POST"),
+        ingress_with_auth("ip.test", f"http://{edge.backends['door']}/ip?for=$host"),
     )
-    assert edge.ask("x.test", "/p?q=1", body=b"secret").status == 401
-    said = edge.ask("x.test", "/p?q=1", Cookie="ok", **{"X-User": "forged", "X-None": "forged"})
+    assert edge.request("x.test", "/p?q=1", body=b"secret").status == 401
+    said = edge.request("x.test", "/p?q=1", Cookie="ok", **{"X-User": "forged", "X-None": "forged"})
     assert said.headers["Set-Cookie"] == "seen=1"
-    assert said.said["headers"]["X-User"] == "ann" and "X-None" not in said.said["headers"]
+    assert said.echoed_request["headers"]["X-User"] == "ann" and "X-None" not in said.echoed_request["headers"]
     method, url, headers = asked[-1]
     assert (method, url) == ("GET", "/check?a=b")
     wanted = {
@@ -74,27 +78,27 @@ def test_auth_url_sends_a_subrequest_to_the_service(edge: Edge, asked: list[tupl
     }  # fmt: skip
     assert {name: headers.get(name) for name in wanted} == wanted
     assert asked[0][2].get("Content-Length") is None, "bodies stay here"
-    assert edge.ask("post.test", Cookie="ok").who == "web" and asked[-1][:2] == ("POST", "/")
-    assert edge.ask("ip.test", Cookie="ok").who == "web" and asked[-1][1] == "/ip?for=ip.test"
+    assert edge.request("post.test", Cookie="ok").responder == "web" and asked[-1][:2] == ("POST", "/")
+    assert edge.request("ip.test", Cookie="ok").responder == "web" and asked[-1][1] == "/ip?for=ip.test"
 
 
-def test_auth_signin_redirects_with_a_return_url(edge: Edge, asked: list[Any]) -> None:
+def test_auth_signin_redirects_with_a_return_url(edge: IngressHarness, asked: list[Any]) -> None:
     door = "http://door.d.svc/"
     rules = {
-        "a.test": asks(auth_signin="https://login.test/start"),
-        "b.test": asks(auth_signin="https://$host/start?rd=$escaped_request_uri"),
-        "c.test": asks(auth_signin="https://login.test/?x=1", auth_signin_redirect_param="back"),
+        "a.test": nginx_annotations(auth_signin="https://login.test/start"),
+        "b.test": nginx_annotations(auth_signin="https://$host/start?rd=$escaped_request_uri"),
+        "c.test": nginx_annotations(auth_signin="https://login.test/?x=1", auth_signin_redirect_param="back"),
     }
     edge.serve(
         *(
-            ingress(host[0], (host, [path("/")]), annotations=asks(auth_url=door) | given)
+            ingress(host[0], (host, [path("/")]), annotations=nginx_annotations(auth_url=door) | given)
             for host, given in rules.items()
         )
     )
     text = "/p%20q/%C3%A9?x=1&y=a+b;c&z=%26"
     places = {}
     for host in rules:
-        answer = edge.ask(host, text)
+        answer = edge.request(host, text)
         assert (answer.status, answer.headers["Set-Cookie"]) == (302, "seen=1")
         url = urllib.parse.urlsplit(answer.headers["Location"])
         places[host] = (f"{url.scheme}://{url.netloc}{url.path}", urllib.parse.parse_qs(url.query))
@@ -103,54 +107,64 @@ def test_auth_signin_redirects_with_a_return_url(edge: Edge, asked: list[Any]) -
         "b.test": ("https://b.test/start", {"rd": [text]}),
         "c.test": ("https://login.test/", {"x": ["1"], "back": [f"http://c.test{text}"]}),
     }
-    long = edge.ask("b.test", "/?" + "&" * 41).headers["Location"]
+    long = edge.request("b.test", "/?" + "&" * 41).headers["Location"]
     assert long == "https://b.test/start?rd=/", "as far as it can be escaped"
 
 
 @pytest.mark.parametrize("tls", [False, True])
-def test_auth_url_on_the_same_host_works_as_with_oauth2_proxy(edge: Edge, asked: list[Any], tls: bool) -> None:
+def test_auth_url_on_the_same_host_works_as_with_oauth2_proxy(
+    edge: IngressHarness, asked: list[Any], tls: bool
+) -> None:
     one = certificate("x.test")
     edge.secrets(one=one)
     more = {"tls": [{"hosts": ["x.test"], "secretName": "one"}]} if tls else {}
     edge.serve(
-        ingress("a", ("x.test", [path("/")]), annotations=asks(auth_url="https://$host/oauth2/auth"), **more),
+        ingress(
+            "a", ("x.test", [path("/")]), annotations=nginx_annotations(auth_url="https://$host/oauth2/auth"), **more
+        ),
         ingress("b", ("x.test", [path("/oauth2", "door")]), **more),
-        ingress("c", ("y.test", [path("/")]), annotations=asks(auth_url="https://x.test/oauth2/auth")),
+        ingress("c", ("y.test", [path("/")]), annotations=nginx_annotations(auth_url="https://x.test/oauth2/auth")),
     )
-    assert edge.ask("y.test", Cookie="ok").who == "web" and asked[-1][1] == "/oauth2/auth"
+    assert edge.request("y.test", Cookie="ok").responder == "web" and asked[-1][1] == "/oauth2/auth"
     statuses = [
-        (edge.ask_tls("x.test", one, Cookie=cookie) if tls else edge.ask("x.test", Cookie=cookie)).status
+        (edge.request_tls("x.test", one, Cookie=cookie) if tls else edge.request("x.test", Cookie=cookie)).status
         for cookie in ("no", "ok")
     ]
     assert statuses == [401, 200]
 
 
-def test_auth_url_loop_is_detected(edge: Edge) -> None:
-    edge.serve(guarded("x.test", "http://$host/check"))
-    assert edge.ask("x.test").status == 500
-    assert edge.ask("x.test", **{"X-Argosy-Asking": "1"}).status == 508, "which lets nobody in"
+def test_auth_url_loop_is_detected(edge: IngressHarness) -> None:
+    edge.serve(ingress_with_auth("x.test", "http://$host/check"))
+    assert edge.request("x.test").status == 500
+    assert edge.request("x.test", **{"X-Argosy-Asking": "1"}).status == 508, "which lets nobody in"
 
 
 @pytest.mark.parametrize(
     ("given", "why"),
     [
-        (asks(auth_url="door.d.svc"), "'door.d.svc' is not a valid http or https URL"),
-        (asks(auth_url='http://x/";'), "is not a valid URL"),
-        (asks(auth_url="http://x/$document_root"), "$document_root is not a known variable"),
-        (asks(auth_url="http://x/", auth_method="LOOK"), "'LOOK' is not one of GET"),
-        (asks(auth_url="http://x/", auth_signin="javascript:x"), "'javascript:x' is not a valid URL"),
-        (asks(auth_url="http://x/", auth_response_headers="a b"), "'a b' is not a valid list of headers"),
-        (asks(auth_url="http://x/", auth_proxy_set_headers="d/map"), "auth-proxy-set-headers (not supported)"),
-        (asks(auth_signin="http://x/"), "requires auth-type or auth-url"),
+        (nginx_annotations(auth_url="door.d.svc"), "'door.d.svc' is not a valid http or https URL"),
+        (nginx_annotations(auth_url='http://x/";'), "is not a valid URL"),
+        (nginx_annotations(auth_url="http://x/$document_root"), "$document_root is not a known variable"),
+        (nginx_annotations(auth_url="http://x/", auth_method="LOOK"), "'LOOK' is not one of GET"),
+        (nginx_annotations(auth_url="http://x/", auth_signin="javascript:x"), "'javascript:x' is not a valid URL"),
+        (
+            nginx_annotations(auth_url="http://x/", auth_response_headers="a b"),
+            "'a b' is not a valid list of headers",
+        ),
+        (
+            nginx_annotations(auth_url="http://x/", auth_proxy_set_headers="d/map"),
+            "auth-proxy-set-headers (not supported)",
+        ),
+        (nginx_annotations(auth_signin="http://x/"), "requires auth-type or auth-url"),
     ],
 )
-def test_unusable_auth_url_fails_closed_with_503(edge: Edge, given: dict[str, str], why: str) -> None:
+def test_unusable_auth_url_fails_closed_with_503(edge: IngressHarness, given: dict[str, str], why: str) -> None:
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=given))
-    assert edge.ask("x.test", Cookie="ok").status == 503
-    assert why in found.complaints["d/a"][0]
+    assert edge.request("x.test", Cookie="ok").status == 503
+    assert why in found.warnings["d/a"][0]
 
 
-def test_external_auth_hosts_are_resolved_by_dns(edge: Edge, asked: list[Any]) -> None:
+def test_external_auth_hosts_are_resolved_by_dns(edge: IngressHarness, asked: list[Any]) -> None:
     port = edge.backends["door"].partition(":")[2]
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as names:
         names.bind(("127.0.0.1", 0))
@@ -171,17 +185,17 @@ def test_external_auth_hosts_are_resolved_by_dns(edge: Edge, asked: list[Any]) -
 
         threading.Thread(target=answer, daemon=True).start()
         edge.serve(
-            guarded("x.test", f"http://login.test:{port}/verify"),
-            guarded("y.test", f"http://gone.test:{port}/verify"),
+            ingress_with_auth("x.test", f"http://login.test:{port}/verify"),
+            ingress_with_auth("y.test", f"http://gone.test:{port}/verify"),
         )
-        assert [edge.ask("x.test", Cookie=cookie).status for cookie in ("ok", "no")] == [200, 401]
+        assert [edge.request("x.test", Cookie=cookie).status for cookie in ("ok", "no")] == [200, 401]
         assert asked[-1][1] == "/verify" and asked[-1][2]["Host"] == "login.test"
-        assert edge.ask("y.test", Cookie="ok").status == 500, "who cannot be asked lets nobody in"
+        assert edge.request("y.test", Cookie="ok").status == 500, "who cannot be asked lets nobody in"
 
 
-def test_external_auth_host_without_a_resolver_fails_closed(edge: Edge) -> None:
-    edge.serve(guarded("x.test", "https://login.test/verify"))
-    assert edge.ask("x.test", Cookie="ok").status == 503
+def test_external_auth_host_without_a_resolver_fails_closed(edge: IngressHarness) -> None:
+    edge.serve(ingress_with_auth("x.test", "https://login.test/verify"))
+    assert edge.request("x.test", Cookie="ok").status == 503
 
 
 def test_resolvers_are_read_from_resolv_conf(tmp_path: Path) -> None:
@@ -189,5 +203,5 @@ def test_resolvers_are_read_from_resolv_conf(tmp_path: Path) -> None:
     file.write_text(
         "search a.test\nnameserver 10.0.0.1\n#\nnameserver fd00::1\nnameserver fe80::1%eth0\nnameserver x\n"
     )
-    assert resolvers(str(file)) == ["10.0.0.1", "[fd00::1]"]
-    assert resolvers(str(tmp_path / "none")) == []
+    assert read_dns_servers(str(file)) == ["10.0.0.1", "[fd00::1]"]
+    assert read_dns_servers(str(tmp_path / "none")) == []

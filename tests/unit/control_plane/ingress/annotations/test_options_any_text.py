@@ -11,14 +11,14 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from argosy.control_plane.ingress.annotations import protection
-from argosy.control_plane.ingress.annotations.reader import PREFIX
-from argosy.control_plane.ingress.annotations.supported import SUPPORT, Support
-from argosy.control_plane.ingress.nginx_process import Nginx
+from argosy.control_plane.ingress.annotations import access_control
+from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
+from argosy.control_plane.ingress.annotations.supported import SUPPORT_BY_ANNOTATION, SupportLevel
+from argosy.control_plane.ingress.nginx_process import NginxProcess
 from tests.root import ROOT
-from tests.unit.characters import ANY
+from tests.unit.characters import ANY_CHARACTER
 from tests.unit.control_plane.ingress.objects import ingress, path
-from tests.unit.control_plane.ingress.test_routes import build, text
+from tests.unit.control_plane.ingress.test_routes import build, render_config
 
 EXAMPLES = {
     "affinity": "cookie", "auth-type": "basic", "auth-secret": "users", "auth-url": "http://web.d.svc/x",
@@ -31,7 +31,7 @@ EVIL = st.sampled_from(
      "a b", "http://x/$host{", "http://x/\\", "https://a.test/?{}", "99999999999999", "-1", "0", "٣", "é", "a" * 5000,
      "%00", "*"]
 )  # fmt: skip
-DONE = sorted(name for name, state in SUPPORT.items() if state is Support.DONE)
+DONE = sorted(name for name, state in SUPPORT_BY_ANNOTATION.items() if state is SupportLevel.SUPPORTED)
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +46,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow], deadline=None)
 @given(
-    st.dictionaries(st.sampled_from(DONE), EVIL | st.text(ANY, max_size=12), max_size=4),
+    st.dictionaries(st.sampled_from(DONE), EVIL | st.text(ANY_CHARACTER, max_size=12), max_size=4),
     st.sets(st.sampled_from(sorted(EXAMPLES))),
     st.sampled_from(["/", "/a(/|$)(.*)", "/(a|b)", "/a.b", '/"$x;{']),
 )
@@ -54,11 +54,13 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 def test_arbitrary_annotation_values_never_break_the_nginx_config(
     tmp_path: Path, files: dict[str, str], odd: dict[str, str], helpful: set[str], where: str
 ) -> None:
-    annotations = {PREFIX + name: value for name, value in ({each: EXAMPLES[each] for each in helpful} | odd).items()}
+    annotations = {
+        ANNOTATION_PREFIX + name: value for name, value in ({each: EXAMPLES[each] for each in helpful} | odd).items()
+    }
     items = [path(where, kind="ImplementationSpecific"), path("/plain")]
     made = ingress("a", ("x.test", items), ("", items), annotations=annotations, tls=[{}])
-    config = text(build(made, certificates=files), str(tmp_path))
-    assert asyncio.run(Nginx(str(tmp_path)).refusal(config)) == ""
+    config = render_config(build(made, certificates=files), str(tmp_path))
+    assert asyncio.run(NginxProcess(str(tmp_path)).test_config(config)) == ""
 
 
 def test_every_annotation_is_documented_with_its_support_state(docs: str) -> None:
@@ -67,7 +69,7 @@ def test_every_annotation_is_documented_with_its_support_state(docs: str) -> Non
         for names, state in re.findall(r"^\| (`.*?`) \| (.*?) \|", docs, re.MULTILINE)
         for name in re.findall(r"`([^`]+)`", names)
     }
-    assert listed == {name: state.value for name, state in SUPPORT.items()}
+    assert listed == {name: state.value for name, state in SUPPORT_BY_ANNOTATION.items()}
 
 
 @pytest.mark.parametrize(
@@ -76,7 +78,7 @@ def test_every_annotation_is_documented_with_its_support_state(docs: str) -> Non
 )
 def test_annotation_aliases_have_the_same_support_state(name: str, older: str) -> None:
     """ingress-nginx's `AnnotationAliases`."""
-    assert SUPPORT[older] is SUPPORT[name]
+    assert SUPPORT_BY_ANNOTATION[older] is SUPPORT_BY_ANNOTATION[name]
 
 
 @pytest.fixture
@@ -85,21 +87,31 @@ def docs() -> str:
 
 
 def test_unsupported_tuning_annotations_are_ignored_and_routing_ones_refused() -> None:
-    assert protection.ignored({PREFIX + "limit-rps": "5", PREFIX + "load-balance": "ewma", PREFIX + "new": "x"}) == [
-        f"annotation {PREFIX}{name} is not supported and will be ignored"
+    assert access_control.get_ignored_warnings(
+        {
+            ANNOTATION_PREFIX + "limit-rps": "5",
+            ANNOTATION_PREFIX + "load-balance": "ewma",
+            ANNOTATION_PREFIX + "new": "x",
+        }
+    ) == [
+        f"annotation {ANNOTATION_PREFIX}{name} is not supported and will be ignored"
         for name in ("limit-rps", "load-balance", "new")
     ]
     for name in ("canary", "ssl-passthrough"):
-        assert set(protection.refused({PREFIX + name: "true"})) == {PREFIX + name}
-        assert not protection.refused({PREFIX + name: "false"})
+        assert set(access_control.find_rejected_annotations({ANNOTATION_PREFIX + name: "true"})) == {
+            ANNOTATION_PREFIX + name
+        }
+        assert not access_control.find_rejected_annotations({ANNOTATION_PREFIX + name: "false"})
 
 
 def test_canary_ingress_never_replaces_the_main_ingress() -> None:
-    canary = ingress("canary", ("x", [path("/", "new"), path("/new")]), annotations={PREFIX + "canary": "true"})
+    canary = ingress(
+        "canary", ("x", [path("/", "new"), path("/new")]), annotations={ANNOTATION_PREFIX + "canary": "true"}
+    )
     found = build(canary, ingress("main", ("x", [path("/", "old")]), age="2026-02-01T00:00:00Z"))
-    assert "d_old_80" in text(found).split("server_name x;")[1].split("location / {")[1].split("}")[0]
-    assert found.complaints["d/main"] == ()
-    assert found.complaints["d/canary"] == (
-        f"returns 503 because these annotations cannot be applied: {PREFIX}canary (not supported)",
+    assert "d_old_80" in render_config(found).split("server_name x;")[1].split("location / {")[1].split("}")[0]
+    assert found.warnings["d/main"] == ()
+    assert found.warnings["d/canary"] == (
+        f"returns 503 because these annotations cannot be applied: {ANNOTATION_PREFIX}canary (not supported)",
         "path '/' of host 'x' is served by another Ingress or rule",
     )

@@ -14,7 +14,7 @@ import pytest
 
 from argosy.control_plane.ingress import nginx_process
 from tests.unit.control_plane.ingress.edge import Backend
-from tests.unit.control_plane.ingress.gateway.front import Front
+from tests.unit.control_plane.ingress.gateway.front import GatewayHarness
 from tests.unit.control_plane.ingress.gateway.world import World
 
 
@@ -24,9 +24,9 @@ def world() -> World:
 
 
 @pytest.fixture
-def front(servers: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Front]:
-    monkeypatch.setattr(nginx_process, "STOP_S", 0.2)  # nginx would wait for flows of UDP
-    made = Front(tmp_path / "nginx", servers)
+def front(servers: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[GatewayHarness]:
+    monkeypatch.setattr(nginx_process, "STOP_TIMEOUT_S", 0.2)  # nginx would wait for flows of UDP
+    made = GatewayHarness(tmp_path / "nginx", servers)
     try:
         yield made
     finally:

@@ -7,23 +7,23 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.ingress.gateway.addresses import Ranges
-from argosy.control_plane.ingress.gateway.names import CONTROLLER
+from argosy.control_plane.ingress.gateway.addresses import AddressPool
+from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.ingress.gateway.world import (
     World,
     backend,
     config_map,
-    filtered,
     listener,
     pairs,
     path,
+    route_filter,
     rule,
-    terminating,
+    tls_termination,
 )
 
 PARAMETERS = {"group": "a.test", "kind": "Settings", "name": "x"}
-CUT = filtered("URLRewrite", path={"type": "ReplacePrefixMatch", "replacePrefixMatch": "/"})
+STRIP_PREFIX_FILTER = route_filter("URLRewrite", path={"type": "ReplacePrefixMatch", "replacePrefixMatch": "/"})
 UNSERVED = {"Programmed": "False Invalid"}
 
 
@@ -31,7 +31,7 @@ def addresses(world: World, gateway: JsonObject) -> list[str]:
     return [each["value"] for each in world.status(gateway)["addresses"]]
 
 
-def attached(world: World, owner: JsonObject) -> list[int]:
+def attached_route_counts(world: World, owner: JsonObject) -> list[int]:
     return [each["attachedRoutes"] for each in world.status(owner)["listeners"]]
 
 
@@ -48,21 +48,21 @@ def test_only_gateway_classes_of_our_controller_are_handled(world: World) -> Non
 
 
 def test_parameters_ref_is_rejected_as_invalid_parameters(world: World) -> None:
-    tuned = world.add("GatewayClass", "/tuned", controllerName=CONTROLLER, parametersRef=PARAMETERS)
-    assert world.faults(tuned) == {"Accepted": "False InvalidParameters"}
+    tuned = world.add("GatewayClass", "/tuned", controllerName=CONTROLLER_NAME, parametersRef=PARAMETERS)
+    assert world.failing_conditions(tuned) == {"Accepted": "False InvalidParameters"}
     for spec in ({"gatewayClassName": "tuned"}, {"infrastructure": {"parametersRef": PARAMETERS}}):
         gateway = world.gateway(**spec)
-        assert world.faults(gateway) == {"Accepted": "False InvalidParameters", **UNSERVED}
+        assert world.failing_conditions(gateway) == {"Accepted": "False InvalidParameters", **UNSERVED}
         assert addresses(world, gateway) == []
 
 
 def test_gateway_gets_a_stable_address_in_each_replicas_range(world: World) -> None:
-    world.machine = replace(world.machine, ranges=Ranges(["10.1.1.0/30", "10.1.2.0/30"]))
+    world.machine = replace(world.machine, address_pool=AddressPool(["10.1.1.0/30", "10.1.2.0/30"]))
     first, second, third = (world.gateway(key=name) for name in "abc")
     second["status"] = {"addresses": [{"value": "10.1.1.1"}]}
     assert (addresses(world, first), addresses(world, second)) == (["10.1.1.2", "10.1.2.2"], ["10.1.1.1", "10.1.2.1"])
-    assert world.faults(third) == {"Programmed": "False AddressNotAssigned"}
-    assert world.faults(third, 0) == {"Programmed": "False Pending"}
+    assert world.failing_conditions(third) == {"Programmed": "False AddressNotAssigned"}
+    assert world.failing_conditions(third, 0) == {"Programmed": "False Pending"}
 
 
 @pytest.mark.parametrize(
@@ -82,7 +82,7 @@ def test_requested_gateway_addresses_are_assigned_or_rejected(
 ) -> None:
     gateway = world.gateway(addresses=asked)
     world.gateway(key="holder")["status"] = {"addresses": [{"value": "127.77.0.1"}]}
-    assert (world.faults(gateway) or addresses(world, gateway)) == outcome
+    assert (world.failing_conditions(gateway) or addresses(world, gateway)) == outcome
 
 
 # ---- listeners
@@ -93,17 +93,23 @@ NO_CERTIFICATE = {"ResolvedRefs": "False InvalidCertificateRef", **UNSERVED}
 @pytest.mark.parametrize(
     ("spec", "faults"),
     [
-        ({"tls": terminating("good")}, {}),
-        ({"tls": terminating("good", namespace="granting")}, {}),
-        ({"tls": terminating("good", namespace="closed")}, {"ResolvedRefs": "False RefNotPermitted", **UNSERVED}),
-        ({"tls": terminating("other", namespace="granting")}, {"ResolvedRefs": "False RefNotPermitted", **UNSERVED}),
-        ({"tls": terminating("missing")}, NO_CERTIFICATE),
-        ({"tls": terminating("broken")}, NO_CERTIFICATE),
-        ({"tls": terminating("good", kind="ConfigMap")}, NO_CERTIFICATE),
-        ({"tls": terminating("good", group="a.test")}, NO_CERTIFICATE),
+        ({"tls": tls_termination("good")}, {}),
+        ({"tls": tls_termination("good", namespace="granting")}, {}),
+        ({"tls": tls_termination("good", namespace="closed")}, {"ResolvedRefs": "False RefNotPermitted", **UNSERVED}),
+        (
+            {"tls": tls_termination("other", namespace="granting")},
+            {"ResolvedRefs": "False RefNotPermitted", **UNSERVED},
+        ),
+        ({"tls": tls_termination("missing")}, NO_CERTIFICATE),
+        ({"tls": tls_termination("broken")}, NO_CERTIFICATE),
+        ({"tls": tls_termination("good", kind="ConfigMap")}, NO_CERTIFICATE),
+        ({"tls": tls_termination("good", group="a.test")}, NO_CERTIFICATE),
         ({}, {"Accepted": "False UnsupportedValue", **UNSERVED}),
         ({"tls": {"certificateRefs": [{"name": "good"}] * 2}}, {"Accepted": "False UnsupportedValue", **UNSERVED}),
-        ({"tls": {**terminating("good"), "options": {"a": "b"}}}, {"Accepted": "False UnsupportedValue", **UNSERVED}),
+        (
+            {"tls": {**tls_termination("good"), "options": {"a": "b"}}},
+            {"Accepted": "False UnsupportedValue", **UNSERVED},
+        ),
         ({"protocol": "a.test/quic"}, {"Accepted": "False UnsupportedProtocol", **UNSERVED}),
     ],
 )
@@ -114,28 +120,28 @@ def test_invalid_listener_does_not_affect_other_listeners(world: World, spec: Js
     world.grant("granting", "Gateway", "Secret", name="good")
     world.grant("closed", "HTTPRoute", "Secret")
     gateway = world.gateway(listener(), {**listener("second", "HTTPS", 443), **spec})
-    assert (world.faults(gateway, 0), world.faults(gateway, 1)) == ({}, faults)
-    assert world.faults(gateway).get("Accepted") == ("True ListenersNotValid" if faults else None)
+    assert (world.failing_conditions(gateway, 0), world.failing_conditions(gateway, 1)) == ({}, faults)
+    assert world.failing_conditions(gateway).get("Accepted") == ("True ListenersNotValid" if faults else None)
 
 
 def test_without_the_stream_module_its_protocols_are_refused_and_not_offered(world: World) -> None:
-    world.machine = replace(world.machine, streams=False)
+    world.machine = replace(world.machine, has_stream_module=False)
     gateway = world.gateway(listener("tcp", "TCP"))
-    assert world.faults(gateway) == {"Accepted": "False ListenersNotValid", **UNSERVED}
+    assert world.failing_conditions(gateway) == {"Accepted": "False ListenersNotValid", **UNSERVED}
     assert "stream module" in world.status(gateway)["conditions"][0]["message"]
     assert {"name": "TCPRoute"} not in world.status(world.objects["GatewayClass", "nginx"])["supportedFeatures"]
 
 
 def test_route_kinds_unsupported_by_the_protocol_are_invalid(world: World) -> None:
     gateway = world.gateway(listener(allowedRoutes={"kinds": [{"kind": "TCPRoute"}, {"kind": "GRPCRoute"}]}))
-    assert world.faults(gateway, 0) == {"ResolvedRefs": "False InvalidRouteKinds"}
+    assert world.failing_conditions(gateway, 0) == {"ResolvedRefs": "False InvalidRouteKinds"}
     assert [each["kind"] for each in world.status(gateway)["listeners"][0]["supportedKinds"]] == ["GRPCRoute"]
-    assert world.faults(world.route("a")) == {"Accepted": "False NotAllowedByListeners"}
+    assert world.failing_conditions(world.route("a")) == {"Accepted": "False NotAllowedByListeners"}
 
 
 def test_protocols_that_cannot_share_a_port_are_both_refused(world: World) -> None:
     gateway = world.gateway(listener(), listener("tcp", "TCP"), listener("udp", "UDP"))
-    conflicted = [world.faults(gateway, number).get("Conflicted") for number in range(3)]
+    conflicted = [world.failing_conditions(gateway, number).get("Conflicted") for number in range(3)]
     assert conflicted == ["True ProtocolConflict", "True ProtocolConflict", None]
 
 
@@ -149,15 +155,15 @@ def test_protocols_that_cannot_share_a_port_are_both_refused(world: World) -> No
 )
 def test_listener_without_a_valid_client_ca_is_not_served(world: World, reference: Any, reason: str) -> None:
     world.secret("good")
-    world.authority("ca")
+    world.add_ca_config_map("ca")
     frontend = {
         "default": {"validation": {"caCertificateRefs": [reference]}},
         "perPort": [{"port": 8443, "tls": {"validation": {"caCertificateRefs": [config_map("ca")]}}}],
     }
-    secure = [listener(f"s{port}", "HTTPS", port, tls=terminating("good")) for port in (443, 8443)]
+    secure = [listener(f"s{port}", "HTTPS", port, tls=tls_termination("good")) for port in (443, 8443)]
     gateway = world.gateway(*secure, listener(), tls={"frontend": frontend})
     refused = {"Accepted": "False NoValidCACertificate", "ResolvedRefs": f"False {reason}", **UNSERVED}
-    assert [world.faults(gateway, number) for number in range(3)] == [refused, {}, {}]
+    assert [world.failing_conditions(gateway, number) for number in range(3)] == [refused, {}, {}]
 
 
 def test_listener_sets_attach_where_allowed_and_earlier_listeners_win(world: World) -> None:
@@ -166,26 +172,29 @@ def test_listener_sets_attach_where_allowed_and_earlier_listeners_win(world: Wor
 
     world.gateway()
     first = world.add("ListenerSet", "a", parentRef={"name": "front"}, listeners=[listener(hostname="a.test")])
-    assert world.faults(first) == {"Accepted": "False NotAllowed", "Programmed": "False NotAllowed"}
+    assert world.failing_conditions(first) == {"Accepted": "False NotAllowed", "Programmed": "False NotAllowed"}
     gateway = world.gateway(allowedListeners={"namespaces": {"from": "Same"}})
     again, other, far = add("b", listener(hostname="a.test")), add("c", listener("t", "TCP")), add("x/d", listener())
-    assert world.faults(first) == world.faults(gateway) == {}
-    assert world.faults(again, 0)["Conflicted"] == "True HostnameConflict"
-    assert world.faults(other, 0)["Conflicted"] == "True ProtocolConflict"
-    assert [world.faults(each)["Accepted"] for each in (other, far)] == [
+    assert world.failing_conditions(first) == world.failing_conditions(gateway) == {}
+    assert world.failing_conditions(again, 0)["Conflicted"] == "True HostnameConflict"
+    assert world.failing_conditions(other, 0)["Conflicted"] == "True ProtocolConflict"
+    assert [world.failing_conditions(each)["Accepted"] for each in (other, far)] == [
         "False ListenersNotValid",
         "False NotAllowed",
     ]
     assert world.status(gateway)["attachedListenerSets"] == 1
     world.route("r", parentRefs=[{"kind": "ListenerSet", "name": "a"}])
-    assert (attached(world, first), attached(world, gateway)) == ([1], [0])
+    assert (attached_route_counts(world, first), attached_route_counts(world, gateway)) == ([1], [0])
 
 
 def test_listener_conflicting_with_the_gateway_spares_the_rest_of_its_set(world: World) -> None:
     world.gateway(allowedListeners={"namespaces": {"from": "Same"}})
     listeners = [listener(hostname="a.test"), listener("tcp", "TCP")]
     found = world.add("ListenerSet", "a", parentRef={"name": "front"}, listeners=listeners)
-    assert [world.faults(found, number).get("Conflicted") for number in (0, 1)] == [None, "True ProtocolConflict"]
+    assert [world.failing_conditions(found, number).get("Conflicted") for number in (0, 1)] == [
+        None,
+        "True ProtocolConflict",
+    ]
 
 
 # ---- routes
@@ -217,9 +226,9 @@ def test_route_attaches_only_to_listeners_that_allow_it(
         listener("all", port=81, hostname="*.a.test", allowedRoutes={"namespaces": {"from": "All"}}),
     )
     route = world.route(key, hostnames=names, parentRefs=[{"name": "front", "namespace": "default", **parent}])
-    refused = world.faults(route).get("Accepted", "").removeprefix("False ")
-    assert (refused or attached(world, gateway)) == outcome
-    assert not refused or attached(world, gateway) == [0, 0, 0]
+    refused = world.failing_conditions(route).get("Accepted", "").removeprefix("False ")
+    assert (refused or attached_route_counts(world, gateway)) == outcome
+    assert not refused or attached_route_counts(world, gateway) == [0, 0, 0]
 
 
 @pytest.mark.parametrize(
@@ -233,8 +242,8 @@ def test_route_attaches_only_to_listeners_that_allow_it(
         (backend("web", kind="Bucket"), "False InvalidKind"),
         (backend("outside"), "False InvalidKind"),
         (backend("secure"), "False UnsupportedProtocol"),
-        (backend("web", filters=[filtered("ExtensionRef", **PARAMETERS)]), "False InvalidKind"),
-        (backend("web", filters=[filtered("RequestMirror", backendRef=backend("no"))]), "False BackendNotFound"),
+        (backend("web", filters=[route_filter("ExtensionRef", **PARAMETERS)]), "False InvalidKind"),
+        (backend("web", filters=[route_filter("RequestMirror", backendRef=backend("no"))]), "False BackendNotFound"),
     ],
 )
 def test_unresolvable_backends_set_resolved_refs_false(
@@ -247,7 +256,7 @@ def test_unresolvable_backends_set_resolved_refs_false(
     world.add("Service", "outside", type="ExternalName")
     world.grant("granting", "HTTPRoute", "Service")
     route = world.route("a", {"backendRefs": [reference]})
-    assert world.faults(route) == ({"ResolvedRefs": reason} if reason else {})
+    assert world.failing_conditions(route) == ({"ResolvedRefs": reason} if reason else {})
 
 
 def test_a_reference_grant_permits_only_the_kind_that_it_names(world: World) -> None:
@@ -255,7 +264,7 @@ def test_a_reference_grant_permits_only_the_kind_that_it_names(world: World) -> 
     world.service("other/web")
     world.grant("other", "HTTPRoute", "Secret")
     route = world.route("a", {"backendRefs": [backend("web", namespace="other")]})
-    assert world.faults(route) == {"ResolvedRefs": "False RefNotPermitted"}
+    assert world.failing_conditions(route) == {"ResolvedRefs": "False RefNotPermitted"}
 
 
 @pytest.mark.parametrize(
@@ -264,44 +273,53 @@ def test_a_reference_grant_permits_only_the_kind_that_it_names(world: World) -> 
         (rule("web", path("/(?<x>a)", "RegularExpression")), "not a supported regular expression"),
         (rule("web", {"headers": [{"name": "a_b", "value": "c"}]}), "'a_b'"),
         (rule("web", {"headers": pairs(a="." * 4096)}), "too long for nginx"),
-        (rule(filters=[filtered("RequestHeaderModifier", set=pairs(a="b\r\nc: d"))]), "line break"),
-        (rule(filters=[filtered("RequestHeaderModifier", set=pairs(a="$" * 4096))]), "too long for nginx"),
-        (rule(filters=[filtered("RequestHeaderModifier", remove=["a; b"])]), "'a; b'"),
-        (rule(filters=[filtered("ResponseHeaderModifier", remove=["Server"])]), "'Server'"),
+        (rule(filters=[route_filter("RequestHeaderModifier", set=pairs(a="b\r\nc: d"))]), "line break"),
+        (rule(filters=[route_filter("RequestHeaderModifier", set=pairs(a="$" * 4096))]), "too long for nginx"),
+        (rule(filters=[route_filter("RequestHeaderModifier", remove=["a; b"])]), "'a; b'"),
+        (rule(filters=[route_filter("ResponseHeaderModifier", remove=["Server"])]), "'Server'"),
         (
-            rule(filters=[filtered("URLRewrite", path={"type": "ReplaceFullPath", "replaceFullPath": "/%0a"})]),
+            rule(filters=[route_filter("URLRewrite", path={"type": "ReplaceFullPath", "replaceFullPath": "/%0a"})]),
             "break",
         ),
-        (rule(filters=[filtered("URLRewrite", path={"type": "ReplaceFullPath", "replaceFullPath": "a"})]), "slash"),
+        (
+            rule(filters=[route_filter("URLRewrite", path={"type": "ReplaceFullPath", "replaceFullPath": "a"})]),
+            "slash",
+        ),
         (rule(filters=[{"type": "ExternalAuth"}]), "ExternalAuth"),
-        (rule("", path("/a"), path("/b"), backendRefs=[backend("web", filters=[CUT])] * 2), "exactly one match"),
+        (
+            rule("", path("/a"), path("/b"), backendRefs=[backend("web", filters=[STRIP_PREFIX_FILTER])] * 2),
+            "exactly one match",
+        ),
         (rule(retry={"attempts": 3}), "retry"),
     ],
 )
 def test_unsupported_rules_are_dropped_and_named_in_the_status(world: World, bad: JsonObject, named: str) -> None:
     gateway, partly, wholly = world.gateway(), world.route("a", rule(), bad), world.route("b", bad)
-    assert world.faults(partly) == {"PartiallyInvalid": "True UnsupportedValue"}
-    assert world.faults(wholly) == {"Accepted": "False UnsupportedValue"}
+    assert world.failing_conditions(partly) == {"PartiallyInvalid": "True UnsupportedValue"}
+    assert world.failing_conditions(wholly) == {"Accepted": "False UnsupportedValue"}
     said = world.status(partly)["parents"][0]["conditions"][-1]["message"]
     assert said.startswith("Dropped Rule 1: ") and named in said
-    assert attached(world, gateway) == [1]
+    assert attached_route_counts(world, gateway) == [1]
 
 
 def test_a_port_without_tls_serves_the_older_of_http_and_grpc(world: World) -> None:
     world.secret("good")
-    gateway = world.gateway(listener(), listener("https", "HTTPS", 443, tls=terminating("good")))
+    gateway = world.gateway(listener(), listener("https", "HTTPS", 443, tls=tls_termination("good")))
     world.route("older")
     plain = world.route("plain", kind="GRPCRoute", parentRefs=[{"name": "front", "port": 80}])
     both = world.route("both", kind="GRPCRoute")
-    assert (world.faults(plain), world.faults(both)) == ({"Accepted": "False UnsupportedProtocol"}, {})
+    assert (world.failing_conditions(plain), world.failing_conditions(both)) == (
+        {"Accepted": "False UnsupportedProtocol"},
+        {},
+    )
     assert "not attached to listener http" in world.status(both)["parents"][0]["conditions"][0]["message"]
-    assert attached(world, gateway) == [1, 2]
+    assert attached_route_counts(world, gateway) == [1, 2]
 
 
 # ---- policies
 
 BAD_REFERENCE = {"ResolvedRefs": "False InvalidCACertificateRef"}
-NO_AUTHORITY = {"Accepted": "False NoValidCACertificate"}
+NO_VALID_CA = {"Accepted": "False NoValidCACertificate"}
 
 
 @pytest.mark.parametrize(
@@ -309,29 +327,29 @@ NO_AUTHORITY = {"Accepted": "False NoValidCACertificate"}
     [
         ({}, {}),
         ({"caCertificateRefs": [config_map("ca"), config_map("no")]}, BAD_REFERENCE),
-        ({"caCertificateRefs": [config_map("empty")]}, NO_AUTHORITY | BAD_REFERENCE),
-        ({"caCertificateRefs": [PARAMETERS]}, {**NO_AUTHORITY, "ResolvedRefs": "False InvalidKind"}),
+        ({"caCertificateRefs": [config_map("empty")]}, NO_VALID_CA | BAD_REFERENCE),
+        ({"caCertificateRefs": [PARAMETERS]}, {**NO_VALID_CA, "ResolvedRefs": "False InvalidKind"}),
         ({"caCertificateRefs": [], "wellKnownCACertificates": "System"}, {}),
         ({"caCertificateRefs": [], "wellKnownCACertificates": "a.test/own"}, {"Accepted": "False Invalid"}),
         ({"subjectAltNames": [{"type": "URI", "uri": "spiffe://a"}]}, {"Accepted": "False Invalid"}),
     ],
 )
 def test_backend_tls_policy_ca_references_are_validated(world: World, validation: JsonObject, faults: object) -> None:
-    world.machine = replace(world.machine, system_authority="/system")
-    world.authority("ca")
-    world.authority("empty", b"")
+    world.machine = replace(world.machine, system_ca_path="/system")
+    world.add_ca_config_map("ca")
+    world.add_ca_config_map("empty", b"")
     policy = world.policy("p", **validation)
     world.gateway()
     assert world.status(policy) == {"ancestors": []}
     world.route("a")
-    assert world.faults(policy) == faults
+    assert world.failing_conditions(policy) == faults
 
 
 def test_older_backend_tls_policy_wins_and_port_specific_takes_precedence(world: World) -> None:
-    world.authority("ca")
+    world.add_ca_config_map("ca")
     world.gateway()
     world.route("a")
     policies = [world.policy("z"), world.policy("y"), world.policy("x", section="main")]
-    assert [world.faults(each) for each in policies] == [{}, {"Accepted": "False Conflicted"}, {}]
+    assert [world.failing_conditions(each) for each in policies] == [{}, {"Accepted": "False Conflicted"}, {}]
     (target,) = world.plan().routes[0].rules[0].targets
     assert target.backend and target.backend.tls and target.backend.tls.obj is policies[2]

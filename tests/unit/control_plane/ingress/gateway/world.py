@@ -7,18 +7,18 @@ import copy
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from argosy.control_plane.apiserver.types.schema.structural import shape, structure
+from argosy.control_plane.apiserver.types.schema.structural import prune_and_default, structure
 from argosy.control_plane.ingress.gateway import definitions, plan, statuses
-from argosy.control_plane.ingress.gateway.addresses import Ranges
-from argosy.control_plane.ingress.gateway.names import CONTROLLER, GROUP
-from argosy.control_plane.ingress.gateway.plan import Machine, Plan
+from argosy.control_plane.ingress.gateway.addresses import AddressPool
+from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME, GROUP
+from argosy.control_plane.ingress.gateway.plan import DataPlaneInfo, GatewayPlan
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 RANGE = "127.77.0.0/24"
 _SCHEMAS = {
-    each["spec"]["names"]["kind"]: structure.parse(each["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
-    for each in definitions.ALL
+    each["spec"]["names"]["kind"]: structure.parse_schema(each["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+    for each in definitions.GATEWAY_API_CRDS
 }
 
 
@@ -26,7 +26,7 @@ def listener(name: str = "http", protocol: str = "HTTP", port: int = 80, **more:
     return {"name": name, "protocol": protocol, "port": port, **more}
 
 
-def terminating(secret: str, **more: Any) -> JsonObject:
+def tls_termination(secret: str, **more: Any) -> JsonObject:
     return {"certificateRefs": [{"name": secret, **more}]}
 
 
@@ -49,7 +49,7 @@ def pairs(kind: str = "", /, **values: str) -> list[JsonObject]:
     return [{"name": name.replace("_", "-"), "value": value, **typed} for name, value in values.items()]
 
 
-def filtered(kind: str, /, **settings: Any) -> JsonObject:
+def route_filter(kind: str, /, **settings: Any) -> JsonObject:
     field = {"URLRewrite": "urlRewrite", "CORS": "cors"}.get(kind, kind[0].lower() + kind[1:])
     return {"type": kind, field: settings}
 
@@ -64,10 +64,12 @@ class World:
     def __init__(self) -> None:
         self.objects: dict[tuple[str, str], JsonObject] = {}
         self.endpoints: dict[str, list[JsonObject]] = {}
-        self.machine = Machine(Ranges([RANGE]))
-        self.file: Callable[[str, bytes], str] = lambda kind, content: f"/{kind}" if b"BEGIN" in content else ""
+        self.machine = DataPlaneInfo(AddressPool([RANGE]))
+        self.get_file_path: Callable[[str, bytes], str] = lambda kind, content: (
+            f"/{kind}" if b"BEGIN" in content else ""
+        )
         self._added = 0
-        self.add("GatewayClass", "/nginx", controllerName=CONTROLLER)
+        self.add("GatewayClass", "/nginx", controllerName=CONTROLLER_NAME)
         self.service("web", "10.0.0.1:8080")
 
     def add(self, kind: str, key: str, /, **spec: Any) -> JsonObject:
@@ -80,7 +82,7 @@ class World:
         own |= {"namespace": namespace} if namespace else {}
         obj = {"kind": kind, "metadata": own, "spec": copy.deepcopy(spec)}
         if kind in _SCHEMAS:
-            shape.default(obj, _SCHEMAS[kind])
+            prune_and_default.apply_defaults(obj, _SCHEMAS[kind])
         self.objects[kind, meta.key(obj)] = obj
         return obj
 
@@ -95,7 +97,7 @@ class World:
         encoded = (base64.b64encode(each).decode() for each in pair)
         self.add("Secret", key)["data"] = dict(zip(("tls.crt", "tls.key"), encoded, strict=True))
 
-    def authority(self, key: str, certificate: bytes = b"BEGIN") -> None:
+    def add_ca_config_map(self, key: str, certificate: bytes = b"BEGIN") -> None:
         self.add("ConfigMap", key)["data"] = {"ca.crt": certificate.decode()}
 
     def gateway(self, *listeners: JsonObject, key: str = "front", **spec: Any) -> JsonObject:
@@ -121,26 +123,28 @@ class World:
 
     # ---- references.Objects
 
-    def all(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:
+    def list_objects(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:
         found = [obj for (its, _), obj in self.objects.items() if its == kind]
         return [obj for obj in reversed(found) if namespace in ("", meta.namespace(obj))]
 
     def get(self, kind: str, key: str) -> JsonObject | None:
         return self.objects.get((kind, key))
 
-    def slices(self, service: str) -> Sequence[JsonObject]:
+    def get_endpoint_slices(self, service: str) -> Sequence[JsonObject]:
         return self.endpoints[service]
 
     # ---- what comes of it
 
-    def plan(self) -> Plan:
-        return plan.build(self, self.machine)
+    def plan(self) -> GatewayPlan:
+        return plan.build_plan(self, self.machine)
 
     def status(self, obj: JsonObject) -> JsonObject:
         """Return the status computed for an object, or an empty one if this controller does not manage it."""
-        return next((each.status for each in statuses.of_plan(self.plan(), self.machine) if each.obj is obj), {})
+        return next(
+            (each.status for each in statuses.compute_statuses(self.plan(), self.machine) if each.obj is obj), {}
+        )
 
-    def faults(self, obj: JsonObject, entry: int | None = None) -> dict[str, str]:
+    def failing_conditions(self, obj: JsonObject, entry: int | None = None) -> dict[str, str]:
         """The reasons of the conditions that are not as when all is well.
 
         Of a route or a policy those of its first entry; with `entry` of that entry, or that listener.

@@ -8,14 +8,14 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
-from argosy.control_plane.metrics.adapter.custom_metrics import Adapter, CustomTarget
-from argosy.control_plane.metrics.adapter.rules import parse
+from argosy.control_plane.metrics.adapter.custom_metrics import CustomMetricTarget, PrometheusAdapter
+from argosy.control_plane.metrics.adapter.rules import parse_rules
 from argosy.host import SeededRng
 from argosy.objects import selectors
 from argosy.objects.errors import ApiError
-from argosy.wire.http import HttpError, Request, Response, Sink
+from argosy.wire.http import BodySink, HttpError, Request, Response
 from argosy.wire.memory import MemoryNetwork
-from argosy.wire.prometheus import Prometheus, PrometheusError
+from argosy.wire.prometheus import PrometheusClient, PrometheusError
 from tests.memory_api import MemoryApi
 from tests.scene import scene
 from tests.sim import virtual
@@ -69,18 +69,18 @@ class FakePrometheus:
         tls: ssl.SSLContext | None = None,
         max_body_bytes: int = 0,
         server_name: str = "",
-        into: Sink | None = None,
+        into: BodySink | None = None,
     ) -> Response:
         if self.down:
             raise HttpError(f"{request.url}: connection refused")
-        body = self.body if self.body is not None else self.answer(request)
+        body = self.body if self.body is not None else self.response_body(request)
         if into is None:
             return Response(200, {}, body)
         for start in range(0, len(body), 7):
             into(body[start : start + 7])
         return Response(200, {}, b"")
 
-    def answer(self, request: Request) -> bytes:
+    def response_body(self, request: Request) -> bytes:
         parts = urlsplit(request.url)
         query = parse_qs(parts.query)
         data: Any
@@ -92,7 +92,7 @@ class FakePrometheus:
             data = {"resultType": "vector", "result": self.result}
         return json.dumps({"status": "success", "data": data}).encode()
 
-    def gives(self, *values: tuple[dict[str, str], str]) -> None:
+    def set_result(self, *values: tuple[dict[str, str], str]) -> None:
         self.result = [{"metric": labels, "value": [NOW, text]} for labels, text in values]
 
 
@@ -104,9 +104,9 @@ def run(body: Any) -> None:
         for name, app in (("a", "web"), ("b", "web"), ("c", "other")):
             api.put("pods", {"metadata": {"name": name, "namespace": "default", "labels": {"app": app}}})
         prometheus = FakePrometheus()
-        server = Prometheus(prometheus, "http://prometheus:9090/")
-        adapter = Adapter(client, host.clock, lambda: server, parse(CONFIG), 60.0)
-        await adapter.refresh()
+        server = PrometheusClient(prometheus, "http://prometheus:9090/")
+        adapter = PrometheusAdapter(client, host.clock, lambda: server, parse_rules(CONFIG), 60.0)
+        await adapter.refresh_catalog()
         await body(adapter, prometheus)
 
     virtual.run(main())
@@ -114,13 +114,15 @@ def run(body: Any) -> None:
 
 EVERYTHING = selectors.EVERYTHING
 WEB = selectors.parse("app=web")
-PODS = CustomTarget("default", "pods", "*")
+PODS = CustomMetricTarget("default", "pods", "*")
 
 
 @scene(run)
-async def test_custom_metric_for_pods_matching_a_selector(adapter: Adapter, prometheus: FakePrometheus) -> None:
-    prometheus.gives(({"pod": "a"}, "12.5"), ({"pod": "b"}, "3"))
-    found = await adapter.custom("v1beta2", PODS, "http_requests_per_second", WEB, EVERYTHING)
+async def test_custom_metric_for_pods_matching_a_selector(
+    adapter: PrometheusAdapter, prometheus: FakePrometheus
+) -> None:
+    prometheus.set_result(({"pod": "a"}, "12.5"), ({"pod": "b"}, "3"))
+    found = await adapter.get_custom_metric("v1beta2", PODS, "http_requests_per_second", WEB, EVERYTHING)
     assert prometheus.queries == ['sum(rate(http_requests_total{namespace="default",pod=~"a|b"}[1m])) by (pod)']
     assert [(item["describedObject"]["name"], item["value"]) for item in found["items"]] == [
         ("a", "12500m"), ("b", "3"),
@@ -132,12 +134,12 @@ async def test_custom_metric_for_pods_matching_a_selector(adapter: Adapter, prom
 
 @scene(run)
 async def test_custom_metric_for_one_object_with_a_metric_selector(
-    adapter: Adapter, prometheus: FakePrometheus
+    adapter: PrometheusAdapter, prometheus: FakePrometheus
 ) -> None:
-    prometheus.gives(({"service": "web"}, "0.25"))
+    prometheus.set_result(({"service": "web"}, "0.25"))
     labels = selectors.parse("verb in (get,li.st),code!=500")
-    found = await adapter.custom(
-        "v1beta2", CustomTarget("default", "services", "web"), "kube_load", EVERYTHING, labels
+    found = await adapter.get_custom_metric(
+        "v1beta2", CustomMetricTarget("default", "services", "web"), "kube_load", EVERYTHING, labels
     )
     (query,) = prometheus.queries
     assert query == (
@@ -146,57 +148,63 @@ async def test_custom_metric_for_one_object_with_a_metric_selector(
         'max(kube_load{namespace="default",service=~"web",verb=~"get|li\\\\.st",code!="500"}) by (service)'
     )
     assert found["items"][0]["value"] == "250m"
-    prometheus.gives()
+    prometheus.set_result()
     with pytest.raises(ApiError) as failure:
-        await adapter.custom("v1beta2", CustomTarget("default", "services", "web"), "kube_load", EVERYTHING, labels)
+        await adapter.get_custom_metric(
+            "v1beta2", CustomMetricTarget("default", "services", "web"), "kube_load", EVERYTHING, labels
+        )
     assert failure.value.code == 404
 
 
 @scene(run)
-async def test_external_metrics(adapter: Adapter, prometheus: FakePrometheus) -> None:
-    prometheus.gives(({"namespace": "default"}, "42"))
-    found = await adapter.external("default", "queue_length", selectors.parse("queue=mail"))
+async def test_external_metrics(adapter: PrometheusAdapter, prometheus: FakePrometheus) -> None:
+    prometheus.set_result(({"namespace": "default"}, "42"))
+    found = await adapter.get_external_metric("default", "queue_length", selectors.parse("queue=mail"))
     assert prometheus.queries == ['sum(queue_length{namespace="default",queue="mail"}) by ()']
     assert [item["value"] for item in found["items"]] == ["42"]
     prometheus.body = json.dumps(
         {"status": "success", "data": {"resultType": "scalar", "result": [NOW, "7"]}}
     ).encode()
-    found = await adapter.external("default", "queue_length", EVERYTHING)
+    found = await adapter.get_external_metric("default", "queue_length", EVERYTHING)
     assert [(item["value"], item["metricLabels"]) for item in found["items"]] == [("7", {})]
     prometheus.body = None
     with pytest.raises(ApiError) as failure:
-        await adapter.external("default", "nothing", EVERYTHING)
+        await adapter.get_external_metric("default", "nothing", EVERYTHING)
     assert failure.value.code == 404
 
 
 @scene(run)
 async def test_non_namespaced_external_metrics_ignore_the_namespace(
-    adapter: Adapter, prometheus: FakePrometheus
+    adapter: PrometheusAdapter, prometheus: FakePrometheus
 ) -> None:
     """`namespaced: false`, as prometheus-adapter's docs/externalmetrics.md has it: every namespace gets all of it."""
-    adapter.use(parse({"externalRules": [{**CONFIG["externalRules"][0], "resources": {"namespaced": False}}]}))
-    await adapter.refresh()
-    prometheus.gives(({}, "42"))
-    found = await adapter.external("default", "queue_length", selectors.parse("queue=mail"))
+    adapter.set_rules(
+        parse_rules({"externalRules": [{**CONFIG["externalRules"][0], "resources": {"namespaced": False}}]})
+    )
+    await adapter.refresh_catalog()
+    prometheus.set_result(({}, "42"))
+    found = await adapter.get_external_metric("default", "queue_length", selectors.parse("queue=mail"))
     assert prometheus.queries == ['sum(queue_length{queue="mail"}) by ()']
     assert [item["value"] for item in found["items"]] == ["42"]
 
 
 @scene(run)
-async def test_non_finite_value_does_not_affect_other_pods(adapter: Adapter, prometheus: FakePrometheus) -> None:
-    prometheus.gives(({"pod": "a"}, "NaN"), ({"pod": "b"}, "2"), ({"pod": "c"}, "+Inf"))
-    found = await adapter.custom("v1beta2", PODS, "http_requests_per_second", EVERYTHING, EVERYTHING)
+async def test_non_finite_value_does_not_affect_other_pods(
+    adapter: PrometheusAdapter, prometheus: FakePrometheus
+) -> None:
+    prometheus.set_result(({"pod": "a"}, "NaN"), ({"pod": "b"}, "2"), ({"pod": "c"}, "+Inf"))
+    found = await adapter.get_custom_metric("v1beta2", PODS, "http_requests_per_second", EVERYTHING, EVERYTHING)
     assert [(item["describedObject"]["name"], item["value"]) for item in found["items"]] == [("a", "0"), ("b", "2")]
 
 
 @pytest.mark.parametrize("text", ["NaN", "+Inf", "-Inf", "many"])
 @scene(run)
 async def test_invalid_prometheus_value_returns_500(
-    adapter: Adapter, prometheus: FakePrometheus, *, text: str
+    adapter: PrometheusAdapter, prometheus: FakePrometheus, *, text: str
 ) -> None:
-    prometheus.gives(({"namespace": "default"}, text))
+    prometheus.set_result(({"namespace": "default"}, text))
     with pytest.raises(ApiError) as failure:
-        await adapter.external("default", "queue_length", EVERYTHING)
+        await adapter.get_external_metric("default", "queue_length", EVERYTHING)
     assert failure.value.code == 500 and "unable to fetch metrics" in failure.value.message
 
 
@@ -215,17 +223,17 @@ def test_garbage_is_an_error(body: bytes) -> None:
     prometheus = FakePrometheus()
     prometheus.body = body
     with pytest.raises(PrometheusError):
-        asyncio.run(Prometheus(prometheus, "http://p").query("up", NOW))
+        asyncio.run(PrometheusClient(prometheus, "http://p").query("up", NOW))
 
 
 @scene(run)
 async def test_discovered_metrics_are_kept_while_prometheus_is_down(
-    adapter: Adapter, prometheus: FakePrometheus
+    adapter: PrometheusAdapter, prometheus: FakePrometheus
 ) -> None:
     prometheus.down = True
     with pytest.raises(PrometheusError):
-        await adapter.refresh()
-    assert adapter.resources()
+        await adapter.refresh_catalog()
+    assert adapter.custom_resources()
 
 
 def rule(**more: Any) -> dict[str, Any]:
@@ -240,9 +248,9 @@ def rule(**more: Any) -> dict[str, Any]:
 def test_metrics_query_template_can_index_individual_labels() -> None:
     labels = 'ns="<<index .LabelValuesByName "namespace">>",pod=~"<<.LabelValuesByName.pod>>"'
     text = f"x{{{labels}}} / <<index .GroupBySlice 0>>"
-    (made,) = parse({"rules": [rule(metricsQuery=text)]}).custom
+    (made,) = parse_rules({"rules": [rule(metricsQuery=text)]}).custom
     matchers = [("namespace", "=", "default"), ("pod", "=~", "a\\-b|c")]
-    assert made.promql("s", matchers, "pod") == 'x{ns="default",pod=~"a\\\\-b|c"} / pod'
+    assert made.build_query("s", matchers, "pod") == 'x{ns="default",pod=~"a\\\\-b|c"} / pod'
 
 
 def test_large_series_response_is_parsed_as_a_stream() -> None:
@@ -253,14 +261,14 @@ def test_large_series_response_is_parsed_as_a_stream() -> None:
     items = [item % (number % 3, long) for number in range(100_000)]
     prometheus.body = ('{"status":"success","data":[' + ",".join(items) + "]}").encode()
 
-    async def send(request: Request, *, into: Sink, **_: Any) -> Response:
+    async def send(request: Request, *, into: BodySink, **_: Any) -> Response:
         assert prometheus.body is not None
         for start in range(0, len(prometheus.body), 65536):
             into(prometheus.body[start : start + 65536])
         return Response(200, {}, b"")
 
     prometheus.send = send  # type: ignore[method-assign, assignment]
-    found = asyncio.run(Prometheus(prometheus, "http://p").series(["up"], 0, 1))
+    found = asyncio.run(PrometheusClient(prometheus, "http://p").list_series(["up"], 0, 1))
     assert sorted(found) == [(f"m_{number}", frozenset(["pod", "namespace"])) for number in range(3)]
 
 
@@ -268,7 +276,7 @@ def test_oversized_response_is_rejected() -> None:
     prometheus = FakePrometheus()
     prometheus.body = b" " * (16 << 20)
     with pytest.raises(PrometheusError, match="the response is larger than 16 MiB"):
-        asyncio.run(Prometheus(prometheus, "http://p").query("up", NOW))
+        asyncio.run(PrometheusClient(prometheus, "http://p").query("up", NOW))
 
 
 @pytest.mark.parametrize(
@@ -283,4 +291,4 @@ def test_malformed_series_response_is_an_error(body: bytes, problem: str) -> Non
     prometheus = FakePrometheus()
     prometheus.body = body
     with pytest.raises(PrometheusError, match=problem):
-        asyncio.run(Prometheus(prometheus, "http://p").series(["up"], 0, 1))
+        asyncio.run(PrometheusClient(prometheus, "http://p").list_series(["up"], 0, 1))

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.metrics.adapter.catalog import build
-from argosy.control_plane.metrics.adapter.rules import RuleError, parse
+from argosy.control_plane.metrics.adapter.catalog import build_catalog
+from argosy.control_plane.metrics.adapter.rules import RuleError, parse_rules
 from tests.unit.control_plane.metrics.adapter.test_custom_metrics import CONFIG, rule
 
 
@@ -28,7 +28,7 @@ from tests.unit.control_plane.metrics.adapter.test_custom_metrics import CONFIG,
 )
 def test_invalid_rules_are_rejected_naming_the_field(change: dict[str, Any], failure: str) -> None:
     with pytest.raises(RuleError) as found:
-        parse({"rules": [{**CONFIG["rules"][0], **change}]})
+        parse_rules({"rules": [{**CONFIG["rules"][0], **change}]})
     assert str(found.value).startswith(failure)
 
 
@@ -37,10 +37,10 @@ def test_custom_rules_override_the_chart_default_rules() -> None:
         name={"matches": "^requests$", "as": "requests"},
         resources={"template": "kube_<<.Group>>_<<.Resource>>", "overrides": {"microservice": {"resource": "pod"}}},
     )
-    rules = parse({"rules": [rule(), own], "resourceRules": {"cpu": {}}})
+    rules = parse_rules({"rules": [rule(), own], "resourceRules": {"cpu": {}}})
     shapes = [("requests", frozenset(["namespace", "pod", "microservice", "kube_apps_deployment"]))]
-    found = build(rules, dict.fromkeys(rules.custom, shapes)).custom
+    found = build_catalog(rules, dict.fromkeys(rules.custom, shapes)).custom
     assert {resource for resource, _ in found} == {"namespaces", "pods", "deployments.apps"}
     assert found["pods", "requests"].rule is rules.custom[1], "the last counts"
     assert found["namespaces", "requests"].rule is rules.custom[0]
-    assert rules.unused.startswith("resourceRules are ignored")
+    assert rules.ignored_settings_warning.startswith("resourceRules are ignored")

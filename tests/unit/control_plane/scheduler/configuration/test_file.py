@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from argosy.config_file.documents import Mistake
+from argosy.config_file.documents import ConfigFileError
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.configuration import file
-from argosy.control_plane.scheduler.configuration.fields import POINTS
+from argosy.control_plane.scheduler.configuration.fields import EXTENSION_POINTS
 from argosy.control_plane.scheduler.framework.plugins import ProfileSettings
-from tests.unit.control_plane.scheduler.world import HEAD
+from tests.unit.control_plane.scheduler.world import CONFIG_HEADER
 
 
 def plugins(text: str) -> str:
@@ -83,8 +83,8 @@ REFUSED = {
 
 @pytest.mark.parametrize("text", REFUSED, ids=range(len(REFUSED)))
 def test_config_error_names_the_file_line_and_field(text: str) -> None:
-    with pytest.raises(Mistake) as raised:
-        file.parse("s.yaml", HEAD + text)
+    with pytest.raises(ConfigFileError) as raised:
+        file.parse_settings("s.yaml", CONFIG_HEADER + text)
     assert "s.yaml line 3, " in str(raised.value) and REFUSED[text] in str(raised.value)
 
 
@@ -94,21 +94,23 @@ def test_config_error_names_the_file_line_and_field(text: str) -> None:
         ("", "has 0 documents"),
         ("- a", "expected a mapping with the fields"),
         ("kind: ConfigMap\ndata: {}", "line 1, kind: expected KubeSchedulerConfiguration, not 'ConfigMap'"),
-        (HEAD.replace("/v1", "/v1beta3"), "must be kubescheduler.config.k8s.io/v1;"),
+        (CONFIG_HEADER.replace("/v1", "/v1beta3"), "must be kubescheduler.config.k8s.io/v1;"),
     ],
 )
 def test_files_that_are_not_a_scheduler_configuration_are_rejected(text: str, said: str) -> None:
-    with pytest.raises(Mistake, match=said):
-        file.parse("s.yaml", text)
+    with pytest.raises(ConfigFileError, match=said):
+        file.parse_settings("s.yaml", text)
 
 
 def test_empty_configuration_gives_the_defaults_in_any_encoding(tmp_path: Path) -> None:
     path = tmp_path / "s.yaml"
-    path.write_bytes((HEAD + "profiles:\nextenders:\n").replace("\n", "\r\n").encode("utf-16"))
-    settings = file.load(str(path))
+    path.write_bytes((CONFIG_HEADER + "profiles:\nextenders:\n").replace("\n", "\r\n").encode("utf-16"))
+    settings = file.load_settings(str(path))
     (profile,) = settings.profiles
-    assert profile.name == "default-scheduler" and all(profile.at(at) == ProfileSettings().at(at) for at in POINTS)
-    assert settings.beneath(Config(("a",))) == Config(("a",)) and not settings.notes
+    assert profile.name == "default-scheduler" and all(
+        profile.plugins_at(at) == ProfileSettings().plugins_at(at) for at in EXTENSION_POINTS
+    )
+    assert settings.merge_into_flags(Config(("a",))) == Config(("a",)) and not settings.warnings
 
 
 def test_enabled_plugins_come_first_once_and_extension_point_weights_win() -> None:
@@ -117,16 +119,16 @@ def test_enabled_plugins_come_first_once_and_extension_point_weights_win() -> No
         "weight: 4}], disabled: [{name: NodeName}]}, score: {enabled: [{name: ImageLocality, weight: 9}]}, "
         "filter: {enabled: [{name: NodeName}, {name: NodePorts}, {name: NodeAffinity}]}"
     )
-    (profile,) = file.parse("s.yaml", HEAD + text).profiles
-    filters = profile.at("filter")
+    (profile,) = file.parse_settings("s.yaml", CONFIG_HEADER + text).profiles
+    filters = profile.plugins_at("filter")
     assert (*filters[:3], filters[-1]) == ("NodePorts", "NodeAffinity", "NodeUnschedulable", "NodeName")
-    assert len(filters) == len(ProfileSettings().at("filter"))
+    assert len(filters) == len(ProfileSettings().plugins_at("filter"))
     assert profile.weights == {"NodeAffinity": 7, "TaintToleration": 1, "ImageLocality": 9}
 
 
 def test_flags_win_over_the_file() -> None:
     text = "podMaxBackoffSeconds: 20\nleaderElection: {leaderElect: false, leaseDuration: 1m, resourceName: mine}"
-    config = file.parse("s.yaml", HEAD + text).beneath(Config(("a",), pod_max_backoff_s=5))
+    config = file.parse_settings("s.yaml", CONFIG_HEADER + text).merge_into_flags(Config(("a",), pod_max_backoff_s=5))
     assert (config.pod_max_backoff_s, config.leader_elect) == (5, False)
     assert (config.leader_elect_lease_duration_s, config.leader_elect_resource_name) == (60, "mine")
 
@@ -135,7 +137,7 @@ def test_ineffective_settings_produce_warnings() -> None:
     text = "clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}\n" + plugins(
         "score: {disabled: [{name: ImageLocal}]}"
     )
-    assert file.parse("s.yaml", HEAD + text).notes == (
+    assert file.parse_settings("s.yaml", CONFIG_HEADER + text).warnings == (
         "s.yaml line 3, clientConnection: has no effect on Argosy",
         "s.yaml line 4, profiles[0].plugins.score.disabled[0]: unknown plugin 'ImageLocal'; "
         "did you mean ImageLocality?",

@@ -13,14 +13,16 @@ from tests.unit.control_plane.scheduler.world import node, pod
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
-def said(pod_: JsonObject, nodes: list[JsonObject], placed: list[tuple[JsonObject, str]] | None = None) -> str:
+def failure_message(
+    pod_: JsonObject, nodes: list[JsonObject], placed: list[tuple[JsonObject, str]] | None = None
+) -> str:
     snapshot = Snapshot()
     for item in nodes:
         snapshot.put_node(item)
     for other, name in placed or []:
-        snapshot.put_pod(PodInfo.of(other), name)
-    decision = cycle.decide(PodInfo.of(pod_), snapshot, default_profile(), SeededRng(1))
-    assert isinstance(decision, cycle.Misfit), decision
+        snapshot.put_pod(PodInfo.from_pod(other), name)
+    decision = cycle.select_node(PodInfo.from_pod(pod_), snapshot, default_profile(), SeededRng(1))
+    assert isinstance(decision, cycle.FitFailure), decision
     return decision.message()
 
 
@@ -31,33 +33,37 @@ def test_unschedulable_messages_name_the_failed_filters() -> None:
     one = [node("n", cpu="1", memory="1Gi", pods=1)]
     other = (pod("other", labels={"app": "a"}), "n")
     prefix = "0/1 nodes are available: 1 "
-    assert said(pod("p", "2"), one) == prefix + "Insufficient cpu."
-    assert said(pod("p", "2", "2Gi"), one) == prefix + "Insufficient cpu, 1 Insufficient memory."
-    assert said(pod("p", extra={"x.io/gpu": "1"}), one) == prefix + "Insufficient x.io/gpu."
-    assert said(pod("p"), one, [other]) == prefix + "Too many pods."
+    assert failure_message(pod("p", "2"), one) == prefix + "Insufficient cpu."
+    assert failure_message(pod("p", "2", "2Gi"), one) == prefix + "Insufficient cpu, 1 Insufficient memory."
+    assert failure_message(pod("p", extra={"x.io/gpu": "1"}), one) == prefix + "Insufficient x.io/gpu."
+    assert failure_message(pod("p"), one, [other]) == prefix + "Too many pods."
     assert (
-        said(pod("p", nodeSelector={"a": "b"}), one) == prefix + "node(s) didn't match Pod's node affinity/selector."
+        failure_message(pod("p", nodeSelector={"a": "b"}), one)
+        == prefix + "node(s) didn't match Pod's node affinity/selector."
     )
-    assert said(pod("p", topologySpreadConstraints=[spread]), one) == (
+    assert failure_message(pod("p", topologySpreadConstraints=[spread]), one) == (
         prefix + "node(s) didn't match pod topology spread constraints (missing required label)."
     )
     roomy = [node("n")]
     claim = [{"containerPort": 80, "hostPort": 80}]
-    assert said(pod("p", ports=claim), roomy, [(pod("q", ports=claim), "n")]) == (
+    assert failure_message(pod("p", ports=claim), roomy, [(pod("q", ports=claim), "n")]) == (
         prefix + "node(s) didn't have free ports for the requested pod ports."
     )
-    assert said(pod("p", affinity=shun), roomy, [other]) == prefix + "node(s) didn't match pod anti-affinity rules."
-    assert said(pod("p", affinity=want), roomy) == prefix + "node(s) didn't match pod affinity rules."
-    assert said(pod("p", labels={"app": "a"}), roomy, [(pod("q", affinity=shun), "n")]) == (
+    assert (
+        failure_message(pod("p", affinity=shun), roomy, [other])
+        == prefix + "node(s) didn't match pod anti-affinity rules."
+    )
+    assert failure_message(pod("p", affinity=want), roomy) == prefix + "node(s) didn't match pod affinity rules."
+    assert failure_message(pod("p", labels={"app": "a"}), roomy, [(pod("q", affinity=shun), "n")]) == (
         prefix + "node(s) didn't satisfy existing pods anti-affinity rules."
     )
-    assert said(pod("p"), [node("n", unschedulable=True)]) == prefix + "node(s) were unschedulable."
-    assert said(pod("p"), [node("a", unschedulable=True), node("b", taints=[TAINTS[0]])]) == (
+    assert failure_message(pod("p"), [node("n", unschedulable=True)]) == prefix + "node(s) were unschedulable."
+    assert failure_message(pod("p"), [node("a", unschedulable=True), node("b", taints=[TAINTS[0]])]) == (
         "0/2 nodes are available: 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable."
     )
 
 
-def for_nodes(*names: str) -> dict:
+def node_name_affinity(*names: str) -> dict:
     """Build a node affinity like that of a DaemonSet's pod."""
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]} for name in names]}
     return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}
@@ -67,11 +73,14 @@ def test_node_pinned_pod_gets_the_failure_reason_of_that_node() -> None:
     """The messages match upstream's (schedule_one.go, nodeaffinity), whatever else rules out the other nodes."""
     nodes = [node("a", cpu="1"), node("b", unschedulable=True), node("c", taints=[TAINTS[0]])]
     others = "node(s) didn't satisfy plugin(s) [NodeAffinity]."
-    assert said(pod("p", "2", affinity=for_nodes("a")), nodes) == (
+    assert failure_message(pod("p", "2", affinity=node_name_affinity("a")), nodes) == (
         f"0/3 nodes are available: 1 Insufficient cpu, 2 {others}"
     )
-    assert said(pod("p", affinity=for_nodes("gone")), nodes) == f"0/3 nodes are available: 3 {others}"
-    assert said(pod("p", affinity=for_nodes("a", "b")), nodes) == (
+    assert (
+        failure_message(pod("p", affinity=node_name_affinity("gone")), nodes)
+        == f"0/3 nodes are available: 3 {others}"
+    )
+    assert failure_message(pod("p", affinity=node_name_affinity("a", "b")), nodes) == (
         "0/3 nodes are available: pod affinity terms conflict."
     )
 
@@ -80,11 +89,11 @@ def test_score_ties_are_broken_randomly() -> None:
     snapshot = Snapshot()
     for number in range(4):
         snapshot.put_node(node(f"n{number}"))
-    profile, info = default_profile(), PodInfo.of(pod("p"))
+    profile, info = default_profile(), PodInfo.from_pod(pod("p"))
 
     def runs(seed: int) -> list[str]:
         rng = SeededRng(seed)
-        found = [cycle.decide(info, snapshot, profile, rng) for _ in range(40)]
+        found = [cycle.select_node(info, snapshot, profile, rng) for _ in range(40)]
         return [decision.node_name for decision in found if isinstance(decision, cycle.Placement)]
 
     assert runs(1) == runs(1)
@@ -95,11 +104,11 @@ def test_kubelet_admission_check_lists_why_a_pod_does_not_fit() -> None:
     small = node("n", cpu="1", pods=2, labels={"disk": "1"}, taints=[TAINTS[1]])
     claim = [{"containerPort": 80, "hostPort": 80}]
     wanted = pod("p", "2", nodeSelector={"disk": "2"}, ports=claim)
-    assert fit.reasons(wanted, small, [pod("q", ports=claim), pod("r")]) == [
-        fit.NODE_AFFINITY,
+    assert fit.fit_failure_reasons(wanted, small, [pod("q", ports=claim), pod("r")]) == [
+        fit.REASON_NODE_AFFINITY,
         "node(s) had untolerated taint(s)",
-        fit.NODE_PORTS,
+        fit.REASON_NODE_PORTS,
         "Too many pods",
         "Insufficient cpu",
     ]
-    assert fit.reasons(pod("p", tolerations=[{"operator": "Exists"}]), small, []) == []
+    assert fit.fit_failure_reasons(pod("p", tolerations=[{"operator": "Exists"}]), small, []) == []

@@ -15,11 +15,11 @@ from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.host import SeededRng
 from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
-from tests.unit.control_plane.scheduler.model import Model
+from tests.unit.control_plane.scheduler.model import ReferenceScheduler
 from tests.unit.control_plane.scheduler.world import node, pod
 
 ZONE, HOST = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
-SPACES = {"default": {"team": "a"}, "other": {"team": "b"}}
+NAMESPACE_LABELS = {"default": {"team": "a"}, "other": {"team": "b"}}
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 TAINTS = [
@@ -64,7 +64,7 @@ TERMS = st.builds(
     ),
 )
 WEIGHTED = st.builds(lambda term, weight: {"podAffinityTerm": term, "weight": weight}, TERMS, st.integers(1, 100))
-COMPANY = st.fixed_dictionaries(
+POD_AFFINITIES = st.fixed_dictionaries(
     {}, optional={REQUIRED: st.lists(TERMS, max_size=2), PREFERRED: st.lists(WEIGHTED, max_size=2)}
 )
 EXPRESSIONS = st.sampled_from(
@@ -112,16 +112,16 @@ PODS = st.builds(
     ),
     topologySpreadConstraints=st.lists(SPREAD, max_size=2),
     affinity=st.fixed_dictionaries(
-        {}, optional={"podAffinity": COMPANY, "podAntiAffinity": COMPANY, "nodeAffinity": NODE_AFFINITY}
+        {}, optional={"podAffinity": POD_AFFINITIES, "podAntiAffinity": POD_AFFINITIES, "nodeAffinity": NODE_AFFINITY}
     ),
 )
 DEFAULT = selectors.from_labels({"app": "a"})
 
 
-def compared(snapshot: Snapshot, model: Model, wanted: JsonObject) -> None:
+def assert_matches_model(snapshot: Snapshot, model: ReferenceScheduler, wanted: JsonObject) -> None:
     profile = default_profile(lambda _pod: DEFAULT)
-    info = PodInfo.of(wanted)
-    left, ruled_out = cycle.feasible(info, snapshot, profile)
+    info = PodInfo.from_pod(wanted)
+    left, ruled_out = cycle.run_filters(info, snapshot, profile)
     rows = np.flatnonzero(left)
     names = [snapshot.names[row] for row in rows]
     assert set(names) == model.feasible(wanted)
@@ -141,7 +141,7 @@ def compared(snapshot: Snapshot, model: Model, wanted: JsonObject) -> None:
     expected = model.scores(wanted, names, DEFAULT)
     # The constant parts of a rule that does not concern the pod may be left out.
     assert len({found[name] - expected[name] for name in names}) == 1, (found, expected)
-    decision = cycle.decide(info, snapshot, profile, SeededRng(1))
+    decision = cycle.select_node(info, snapshot, profile, SeededRng(1))
     assert isinstance(decision, cycle.Placement)
     assert expected[decision.node_name] == max(expected.values())
 
@@ -157,31 +157,31 @@ def test_vectorized_plugins_agree_with_the_reference_model(
     for holder, _ in holders[:1]:
         holder["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     snapshot = Snapshot()
-    for name, labels in SPACES.items():
+    for name, labels in NAMESPACE_LABELS.items():
         snapshot.put_namespace(name, labels)
     steps: list[Any] = [*made, *holders]
     for step in data.draw(st.permutations(steps)):
         if isinstance(step, tuple):
-            snapshot.put_pod(PodInfo.of(step[0]), step[1])
+            snapshot.put_pod(PodInfo.from_pod(step[0]), step[1])
         else:
             snapshot.put_node(step)
-    model = Model(made, holders, SPACES)
+    model = ReferenceScheduler(made, holders, NAMESPACE_LABELS)
     new = pod("new", **wanted)
-    compared(snapshot, model, new)
+    assert_matches_model(snapshot, model, new)
     # Compare again after removals and additions, because columns are updated incrementally.
     if holders:
         gone, _ = holders.pop(0)
         assert snapshot.remove_pod(meta.uid(gone))
-        compared(snapshot, model, new)
+        assert_matches_model(snapshot, model, new)
     if len(made) > 1:
         name = meta.name(made[-1])
         snapshot.remove_node(name)
         del model.nodes[name]
-        compared(snapshot, model, new)
+        assert_matches_model(snapshot, model, new)
         changed = node(name, cpu="4", labels={ZONE: "z1"})
         snapshot.put_node(changed)
         model.nodes[name] = changed
-        compared(snapshot, model, new)
+        assert_matches_model(snapshot, model, new)
 
 
 def test_image_locality_prefers_nodes_with_the_image() -> None:
@@ -189,16 +189,16 @@ def test_image_locality_prefers_nodes_with_the_image() -> None:
     snapshot = Snapshot()
     for number in range(3):
         snapshot.put_node(node(f"n{number}", images=[big] if number == 1 else []))
-    info = PodInfo.of(pod("p", image="app:2"))
-    decision = cycle.decide(info, snapshot, default_profile(), SeededRng(1))
+    info = PodInfo.from_pod(pod("p", image="app:2"))
+    decision = cycle.select_node(info, snapshot, default_profile(), SeededRng(1))
     assert isinstance(decision, cycle.Placement)
     assert decision.node_name == "n1"
-    assert decision.scores["ImageLocality"] > 0
+    assert decision.chosen_scores["ImageLocality"] > 0
     for comes, goes in (("n2", "n1"), ("n0", "n2")):
         snapshot.put_node(node(comes, images=[big]))
         assert snapshot.image_bytes("app:2")[snapshot.rows[comes]] == big["sizeBytes"]
         snapshot.put_node(node(goes))
-        decision = cycle.decide(info, snapshot, default_profile(), SeededRng(1))
+        decision = cycle.select_node(info, snapshot, default_profile(), SeededRng(1))
         assert isinstance(decision, cycle.Placement) and decision.node_name == comes
 
 
@@ -207,7 +207,7 @@ def test_image_locality_counts_image_volumes() -> None:
     for number in range(3):
         snapshot.put_node(node(f"n{number}", images=[{"names": ["model:1"], "sizeBytes": 900 << 20}] * (number == 1)))
     mounting = pod("p", image="app:2", volumes=[{"name": "m", "image": {"reference": "model:1"}}])
-    decision = cycle.decide(PodInfo.of(mounting), snapshot, default_profile(), SeededRng(1))
+    decision = cycle.select_node(PodInfo.from_pod(mounting), snapshot, default_profile(), SeededRng(1))
     assert isinstance(decision, cycle.Placement)
     assert decision.node_name == "n1"
 
@@ -226,7 +226,7 @@ def test_image_locality_counts_image_volumes() -> None:
 )
 def test_balanced_allocation_scores(nodes, used, wanted, scores) -> None:
     def asks(name: str, amounts: tuple[int, int]) -> PodInfo:
-        return PodInfo.of(pod(name, cpu=f"{amounts[0]}m", memory=str(amounts[1])))
+        return PodInfo.from_pod(pod(name, cpu=f"{amounts[0]}m", memory=str(amounts[1])))
 
     snapshot = Snapshot()
     for number, (milli, memory) in enumerate(nodes):
@@ -238,13 +238,13 @@ def test_balanced_allocation_scores(nodes, used, wanted, scores) -> None:
     assert (None if found is None else found.tolist()) == scores
 
 
-def chosen(pod_: JsonObject, nodes: list[JsonObject], placed: list[tuple[JsonObject, str]]) -> str:
+def schedule_pod(pod_: JsonObject, nodes: list[JsonObject], placed: list[tuple[JsonObject, str]]) -> str:
     snapshot = Snapshot()
     for item in nodes:
         snapshot.put_node(item)
     for other, name in placed:
-        snapshot.put_pod(PodInfo.of(other), name)
-    decision = cycle.decide(PodInfo.of(pod_), snapshot, default_profile(), SeededRng(1))
+        snapshot.put_pod(PodInfo.from_pod(other), name)
+    decision = cycle.select_node(PodInfo.from_pod(pod_), snapshot, default_profile(), SeededRng(1))
     return decision.node_name if isinstance(decision, cycle.Placement) else decision.message()
 
 
@@ -253,9 +253,9 @@ def test_node_taints_policy_honor_excludes_tainted_zones_from_spread() -> None:
     nodes = [node("a", labels={ZONE: "z1"}), node("b", labels={ZONE: "z2"}, taints=[TAINTS[0]])]
     placed = [(pod("q", labels={"app": "a"}), "a")]
     rule = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": SELECTORS[1]}
-    assert "spread" in chosen(pod("p", labels={"app": "a"}, topologySpreadConstraints=[rule]), nodes, placed)
+    assert "spread" in schedule_pod(pod("p", labels={"app": "a"}, topologySpreadConstraints=[rule]), nodes, placed)
     honoured = {**rule, "nodeTaintsPolicy": "Honor"}
-    assert chosen(pod("p", labels={"app": "a"}, topologySpreadConstraints=[honoured]), nodes, placed) == "a"
+    assert schedule_pod(pod("p", labels={"app": "a"}, topologySpreadConstraints=[honoured]), nodes, placed) == "a"
 
 
 def test_terminating_pods_do_not_count_for_topology_spread() -> None:
@@ -265,4 +265,4 @@ def test_terminating_pods_do_not_count_for_topology_spread() -> None:
     for action in ("DoNotSchedule", "ScheduleAnyway"):
         rule = {"maxSkew": 1, "topologyKey": HOST, "whenUnsatisfiable": action, "labelSelector": SELECTORS[1]}
         wanted = pod("p", labels={"app": "a"}, topologySpreadConstraints=[rule])
-        assert chosen(wanted, [node("a"), node("b")], placed) == "a"
+        assert schedule_pod(wanted, [node("a"), node("b")], placed) == "a"

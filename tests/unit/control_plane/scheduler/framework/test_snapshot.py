@@ -9,13 +9,13 @@ def test_rows_are_reused_and_columns_grow() -> None:
     snapshot = Snapshot()
     for number in range(200):
         snapshot.put_node(node(f"n{number}", labels={ZONE: f"z{number % 3}"}))
-    assert snapshot.labels.count(ZONE) == 3
+    assert snapshot.labels.value_count(ZONE) == 3
     for number in range(100):
         snapshot.remove_node(f"n{number}")
     for number in range(200, 300):
         snapshot.put_node(node(f"n{number}", cpu="8"))
     assert len(snapshot) == 200
     assert len(snapshot.names) == 200
-    assert int(snapshot.alive.sum()) == 200
+    assert int(snapshot.node_mask.sum()) == 200
     assert int((snapshot.allocatable("cpu") == 8000).sum()) == 100
-    assert int((snapshot.labels.ids(ZONE) >= 0).sum()) == 100
+    assert int((snapshot.labels.value_ids(ZONE) >= 0).sum()) == 100

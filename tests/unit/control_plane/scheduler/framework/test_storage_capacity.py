@@ -9,14 +9,20 @@ from argosy.host import Host
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.scheduler.framework.test_volume_claims import claim, said, storage_class, using, volume
+from tests.unit.control_plane.scheduler.framework.test_volume_claims import (
+    make_pvc,
+    pod_with_pvcs,
+    scheduling_message,
+    storage_class,
+    volume,
+)
 from tests.unit.control_plane.scheduler.world import FakeApi, node, run
 
-ON_B = {"matchLabels": {storage.HOSTNAME: "b"}}
-NOT_A = {"matchExpressions": [{"key": storage.HOSTNAME, "operator": "NotIn", "values": ["a"]}]}
+ON_B = {"matchLabels": {storage.HOSTNAME_LABEL: "b"}}
+NOT_A = {"matchExpressions": [{"key": storage.HOSTNAME_LABEL, "operator": "NotIn", "values": ["a"]}]}
 
 
-def publish(api: FakeApi, fields: JsonObject) -> None:
+def publish_capacity(api: FakeApi, fields: JsonObject) -> None:
     metadata = {"name": "room", "namespace": "driver"}
     api.put("csistoragecapacities", {"metadata": metadata, "storageClassName": "local", **fields})
 
@@ -25,20 +31,20 @@ def driver(api: FakeApi, tells: bool) -> None:
     api.put("csidrivers", {"metadata": {"name": "disk"}, "spec": {"storageCapacity": tells}})
 
 
-async def waiting_pod(api: FakeApi) -> None:
+async def create_pending_pod(api: FakeApi) -> None:
     """Create a pod that needs a new 1Gi volume and prefers node `a`, and assert that it is pending."""
     api.put("nodes", node("a", cpu="64"))
     api.put("nodes", node("b"))
     api.put("storageclasses", storage_class("local", provisioner="disk"))
     driver(api, True)
-    api.put("persistentvolumeclaims", claim("c"))
+    api.put("persistentvolumeclaims", make_pvc("c"))
     await asyncio.sleep(1)
-    api.put("pods", using("p", "c", cpu="1"))
+    api.put("pods", pod_with_pvcs("p", "c", cpu="1"))
     await asyncio.sleep(1)
-    assert "2 node(s) did not have enough free storage" in said(api, "p")
+    assert "2 node(s) did not have enough free storage" in scheduling_message(api, "p")
 
 
-async def selected(api: FakeApi) -> str:
+async def get_selected_node(api: FakeApi) -> str:
     await asyncio.sleep(3)
     return storage.selected_node(api.objects["persistentvolumeclaims", "default/c"])
 
@@ -60,21 +66,21 @@ async def selected(api: FakeApi) -> str:
 async def test_pod_waits_for_sufficient_csi_storage_capacity(
     api: FakeApi, _s: Scheduler, _h: Host, *, fields: JsonObject, where: str
 ) -> None:
-    await waiting_pod(api)
-    publish(api, fields)
-    assert await selected(api) == where
+    await create_pending_pod(api)
+    publish_capacity(api, fields)
+    assert await get_selected_node(api) == where
 
 
 @scene(run)
 async def test_driver_without_capacity_tracking_fits_on_any_node(api: FakeApi, _s: Scheduler, _h: Host) -> None:
-    await waiting_pod(api)
+    await create_pending_pod(api)
     driver(api, False)
-    assert await selected(api) == "a"
+    assert await get_selected_node(api) == "a"
 
 
 @scene(run)
 async def test_existing_pv_needs_no_storage_capacity(api: FakeApi, _s: Scheduler, _h: Host) -> None:
-    await waiting_pod(api)
+    await create_pending_pod(api)
     api.put("persistentvolumes", volume("v", "b"))
-    assert await selected(api) == ""
+    assert await get_selected_node(api) == ""
     assert meta.spec(api.objects["persistentvolumes", "v"])["claimRef"]["name"] == "c"

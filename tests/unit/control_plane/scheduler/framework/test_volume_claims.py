@@ -13,8 +13,8 @@ from tests.scene import scene
 from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 
-def claim(name: str, class_name: str = "local", *, volume: str = "", **spec: Any) -> JsonObject:
-    notes = {storage.BIND_COMPLETED: "yes"} if volume else {}
+def make_pvc(name: str, class_name: str = "local", *, volume: str = "", **spec: Any) -> JsonObject:
+    notes = {storage.BIND_COMPLETED_ANNOTATION: "yes"} if volume else {}
     full = {
         "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}},
         "storageClassName": class_name, "volumeName": volume, **spec,
@@ -29,7 +29,7 @@ def volume(name: str, at: str = "", class_name: str = "local", **fields: Any) ->
         **fields.pop("spec", {}),
     }  # fmt: skip
     if at:
-        spec["nodeAffinity"] = storage.local_affinity(at)
+        spec["nodeAffinity"] = storage.local_node_affinity(at)
     return {"metadata": {"name": name, "uid": name, **fields}, "spec": spec, "status": {"phase": "Available"}}
 
 
@@ -39,12 +39,12 @@ def storage_class(name: str, mode: str = storage.WAIT_FOR_FIRST_CONSUMER, **fiel
     }  # fmt: skip
 
 
-def using(name: str, *claims: str, **spec: Any) -> JsonObject:
+def pod_with_pvcs(name: str, *claims: str, **spec: Any) -> JsonObject:
     volumes = [{"name": each, "persistentVolumeClaim": {"claimName": each}} for each in claims]
     return pod(name, volumes=volumes, **spec)
 
 
-def said(api: FakeApi, name: str) -> str:
+def scheduling_message(api: FakeApi, name: str) -> str:
     condition = conditions.get(api.pod(name), "PodScheduled")
     return str((condition or {}).get("message", ""))
 
@@ -54,7 +54,7 @@ def bind(api: FakeApi, name: str, volume_name: str) -> None:
     held = api.objects["persistentvolumeclaims", f"default/{name}"]
     if ("persistentvolumes", volume_name) not in api.objects:
         api.put("persistentvolumes", volume(volume_name, spec={"claimRef": {"namespace": "default", "name": name}}))
-    notes = {**meta.annotations(held), storage.BIND_COMPLETED: "yes"}
+    notes = {**meta.annotations(held), storage.BIND_COMPLETED_ANNOTATION: "yes"}
     api.put(
         "persistentvolumeclaims",
         {
@@ -74,43 +74,47 @@ async def test_a_bound_claim_ties_its_pod_to_the_volumes_node(
         api.put("nodes", node(f"node-{number}"))
     api.put("persistentvolumes", volume("v", "node-1"))
     api.put("persistentvolumes", volume("elsewhere", "node-9"))
-    api.put("persistentvolumeclaims", claim("c", volume="v"))
-    api.put("persistentvolumeclaims", claim("far", volume="elsewhere"))
-    api.put("persistentvolumeclaims", claim("lost", volume="gone"))
+    api.put("persistentvolumeclaims", make_pvc("c", volume="v"))
+    api.put("persistentvolumeclaims", make_pvc("far", volume="elsewhere"))
+    api.put("persistentvolumeclaims", make_pvc("lost", volume="gone"))
     for name, claims in (("p", ("c",)), ("far", ("far",)), ("both", ("c", "far")), ("lost", ("lost",))):
-        api.put("pods", using(name, *claims))
+        api.put("pods", pod_with_pvcs(name, *claims))
     await asyncio.sleep(1)
-    assert api.where("p") == "node-1"
-    assert said(api, "far").startswith(
+    assert api.node_of("p") == "node-1"
+    assert scheduling_message(api, "far").startswith(
         "0/3 nodes are available: 3 node(s) didn't match PersistentVolume's node affinity."
     )
-    assert api.where("both") == ""
-    assert "3 node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)" in said(api, "lost")
+    assert api.node_of("both") == ""
+    assert "3 node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)" in scheduling_message(
+        api, "lost"
+    )
 
 
 @scene(run)
 async def test_pods_wait_for_claims_that_are_not_ready(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", node("a"))
-    api.put("storageclasses", storage_class("now", storage.IMMEDIATE))
-    api.put("persistentvolumeclaims", claim("unbound", "now"))
-    deleting = claim("deleting", volume="v")
+    api.put("storageclasses", storage_class("now", storage.IMMEDIATE_BINDING))
+    api.put("persistentvolumeclaims", make_pvc("unbound", "now"))
+    deleting = make_pvc("deleting", volume="v")
     deleting["metadata"]["deletionTimestamp"] = "2027-01-01T00:00:00Z"
     api.put("persistentvolumeclaims", deleting)
     api.put("persistentvolumes", volume("v"))
-    api.put("pods", using("p1", "unbound"))
-    api.put("pods", using("p2", "missing"))
-    api.put("pods", using("p3", "deleting"))
+    api.put("pods", pod_with_pvcs("p1", "unbound"))
+    api.put("pods", pod_with_pvcs("p2", "missing"))
+    api.put("pods", pod_with_pvcs("p3", "deleting"))
     api.put("pods", pod("p4", volumes=[{"name": "s", "ephemeral": {"volumeClaimTemplate": {}}}]))
     await asyncio.sleep(1)
     first = "0/1 nodes are available: "
-    assert said(api, "p1").startswith(first + "pod has unbound immediate PersistentVolumeClaims. preemption:")
-    assert said(api, "p2").startswith(first + 'persistentvolumeclaim "missing" not found.')
-    assert said(api, "p3").startswith(first + 'persistentvolumeclaim "deleting" is being deleted.')
-    assert said(api, "p4").startswith(first + "waiting for ephemeral volume controller to create the")
+    assert scheduling_message(api, "p1").startswith(
+        first + "pod has unbound immediate PersistentVolumeClaims. preemption:"
+    )
+    assert scheduling_message(api, "p2").startswith(first + 'persistentvolumeclaim "missing" not found.')
+    assert scheduling_message(api, "p3").startswith(first + 'persistentvolumeclaim "deleting" is being deleted.')
+    assert scheduling_message(api, "p4").startswith(first + "waiting for ephemeral volume controller to create the")
     bind(api, "unbound", "v")
-    api.put("persistentvolumeclaims", claim("missing", volume="v"))
+    api.put("persistentvolumeclaims", make_pvc("missing", volume="v"))
     await asyncio.sleep(5)
-    assert (api.where("p1"), api.where("p2"), api.where("p3")) == ("a", "a", "")
+    assert (api.node_of("p1"), api.node_of("p2"), api.node_of("p3")) == ("a", "a", "")
 
 
 @scene(run)
@@ -123,19 +127,21 @@ async def test_available_pvs_are_reserved_once_and_prebound_before_the_pod(
     for number in range(2):
         api.put("persistentvolumes", volume(f"v{number}", f"node-{number}"))
     for number in range(3):
-        api.put("persistentvolumeclaims", claim(f"c{number}"))
-        api.put("pods", using(f"p{number}", f"c{number}"))
+        api.put("persistentvolumeclaims", make_pvc(f"c{number}"))
+        api.put("pods", pod_with_pvcs(f"p{number}", f"c{number}"))
     await asyncio.sleep(1)
     assert api.nodes_of_pods() == {}, "the claims are not bound yet"
     kept = {name: meta.spec(api.objects["persistentvolumes", name])["claimRef"]["name"] for name in ("v0", "v1")}
     assert len(set(kept.values())) == 2
     (late,) = {"c0", "c1", "c2"} - set(kept.values())
-    assert "3 node(s) didn't find available persistent volumes to bind" in said(api, late.replace("c", "p"))
+    assert "3 node(s) didn't find available persistent volumes to bind" in scheduling_message(
+        api, late.replace("c", "p")
+    )
     for name, who in kept.items():
         bind(api, who, name)
     await asyncio.sleep(1)
     for name, who in kept.items():
-        assert api.where(who.replace("c", "p")) == name.replace("v", "node-")
+        assert api.node_of(who.replace("c", "p")) == name.replace("v", "node-")
     api.put("persistentvolumes", volume("v2", "node-2"))
     await asyncio.sleep(12)
     assert meta.spec(api.objects["persistentvolumes", "v2"])["claimRef"]["name"] == late
@@ -147,13 +153,13 @@ async def test_selected_node_is_set_on_pvcs_that_need_provisioning(
 ) -> None:
     api.put("nodes", node("a"))
     api.put("nodes", node("b", cpu="1"))
-    terms = [{"matchLabelExpressions": [{"key": storage.HOSTNAME, "values": ["b"]}]}]
+    terms = [{"matchLabelExpressions": [{"key": storage.HOSTNAME_LABEL, "values": ["b"]}]}]
     api.put("storageclasses", storage_class("made", provisioner="example.com/x"))
     api.put("storageclasses", storage_class("b-only", provisioner="example.com/x", allowedTopologies=terms))
-    api.put("persistentvolumeclaims", claim("c", "made"))
-    api.put("persistentvolumeclaims", claim("d", "b-only"))
-    api.put("pods", using("p", "c", cpu="2"))
-    api.put("pods", using("q", "d"))
+    api.put("persistentvolumeclaims", make_pvc("c", "made"))
+    api.put("persistentvolumeclaims", make_pvc("d", "b-only"))
+    api.put("pods", pod_with_pvcs("p", "c", cpu="2"))
+    api.put("pods", pod_with_pvcs("q", "d"))
     await asyncio.sleep(1)
     chosen = {name: storage.selected_node(api.objects["persistentvolumeclaims", f"default/{name}"]) for name in "cd"}
     assert chosen == {"c": "a", "d": "b"}
@@ -161,7 +167,7 @@ async def test_selected_node_is_set_on_pvcs_that_need_provisioning(
     bind(api, "c", "made-c")
     bind(api, "d", "made-d")
     await asyncio.sleep(1)
-    assert (api.where("p"), api.where("q")) == ("a", "b")
+    assert (api.node_of("p"), api.node_of("q")) == ("a", "b")
 
 
 @scene(run, parallel_binds=2, bind_timeout_s=30.0)
@@ -169,12 +175,12 @@ async def test_stuck_provisioning_does_not_block_other_pods(api: FakeApi, _sched
     api.put("nodes", node("a"))
     api.put("storageclasses", storage_class("made", provisioner="example.com/x"))
     for number in range(4):
-        api.put("persistentvolumeclaims", claim(f"c{number}", "made"))
-        api.put("pods", using(f"p{number}", f"c{number}"))
+        api.put("persistentvolumeclaims", make_pvc(f"c{number}", "made"))
+        api.put("pods", pod_with_pvcs(f"p{number}", f"c{number}"))
     await asyncio.sleep(1)
     api.put("pods", pod("plain"))
     await asyncio.sleep(1)
-    assert api.where("plain") == "a"
+    assert api.node_of("plain") == "a"
     await asyncio.sleep(40)
     assert any("binding volumes: context deadline exceeded" in text for text in api.event_texts("FailedScheduling"))
 
@@ -185,20 +191,21 @@ async def test_read_write_once_pod_and_zones(api: FakeApi, _scheduler: Scheduler
     api.put("nodes", node("b", labels={"topology.kubernetes.io/zone": "west"}))
     api.put("persistentvolumes", volume("one"))
     api.put("persistentvolumes", volume("zoned", labels={"topology.kubernetes.io/zone": "west__north"}))
-    api.put("persistentvolumeclaims", claim("single", volume="one", accessModes=["ReadWriteOncePod"]))
-    api.put("persistentvolumeclaims", claim("zoned", volume="zoned"))
-    api.put("pods", using("first", "single"))
-    api.put("pods", using("west", "zoned"))
+    api.put("persistentvolumeclaims", make_pvc("single", volume="one", accessModes=["ReadWriteOncePod"]))
+    api.put("persistentvolumeclaims", make_pvc("zoned", volume="zoned"))
+    api.put("pods", pod_with_pvcs("first", "single"))
+    api.put("pods", pod_with_pvcs("west", "zoned"))
     await asyncio.sleep(1)
-    api.put("pods", using("second", "single"))
+    api.put("pods", pod_with_pvcs("second", "single"))
     await asyncio.sleep(1)
-    assert api.where("first") and api.where("west") == "b"
-    assert "2 node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode" in said(
-        api, "second"
+    assert api.node_of("first") and api.node_of("west") == "b"
+    assert (
+        "2 node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode"
+        in scheduling_message(api, "second")
     )
     api.remove("pods", "default/first")
     await asyncio.sleep(5)
-    assert api.where("second")
+    assert api.node_of("second")
 
 
 @scene(run)
@@ -208,10 +215,10 @@ async def test_pv_node_affinity_matches_the_hostname_label_not_the_node_name(
     api.put("nodes", node("a", cpu="64", labels={"kubernetes.io/hostname": "b"}))
     api.put("nodes", node("b", labels={"kubernetes.io/hostname": "a"}))
     api.put("persistentvolumes", volume("disk", "a"))
-    api.put("persistentvolumeclaims", claim("data", volume="disk"))
-    api.put("pods", using("p", "data"))
+    api.put("persistentvolumeclaims", make_pvc("data", volume="disk"))
+    api.put("pods", pod_with_pvcs("p", "data"))
     await asyncio.sleep(1)
-    assert api.where("p") == "b"
+    assert api.node_of("p") == "b"
 
 
 @pytest.mark.parametrize(
@@ -230,10 +237,10 @@ async def test_pv_zone_is_read_from_the_deprecated_beta_label(
 ) -> None:
     api.put("nodes", node("a", labels=labels))
     api.put("persistentvolumes", volume("disk", labels={"failure-domain.beta.kubernetes.io/zone": "1"}))
-    api.put("persistentvolumeclaims", claim("data", volume="disk"))
-    api.put("pods", using("p", "data"))
+    api.put("persistentvolumeclaims", make_pvc("data", volume="disk"))
+    api.put("pods", pod_with_pvcs("p", "data"))
     await asyncio.sleep(1)
-    assert bool(api.where("p")) == fits
+    assert bool(api.node_of("p")) == fits
 
 
 @scene(run)
@@ -243,11 +250,11 @@ async def test_read_write_once_pod_holder_is_preempted_by_higher_priority(
     api.put("nodes", node("a"))
     api.put("nodes", node("b"))
     api.put("persistentvolumes", volume("one"))
-    api.put("persistentvolumeclaims", claim("single", volume="one", accessModes=["ReadWriteOncePod"]))
+    api.put("persistentvolumeclaims", make_pvc("single", volume="one", accessModes=["ReadWriteOncePod"]))
     api.put("pods", pod("bystander", nodeName="a"))
-    api.put("pods", using("low", "single", nodeName="b"))
+    api.put("pods", pod_with_pvcs("low", "single", nodeName="b"))
     await asyncio.sleep(1)
-    api.put("pods", using("high", "single", priority=10))
+    api.put("pods", pod_with_pvcs("high", "single", priority=10))
     await asyncio.sleep(1)
     assert api.event_texts("Preempted") == ["Preempted by pod uid-high on node b"]
 
@@ -259,9 +266,9 @@ async def test_a_claim_that_a_pod_names_twice_needs_one_volume(
     api.put("nodes", node("a"))
     api.put("storageclasses", storage_class("local"))
     api.put("persistentvolumes", volume("v", "a"))
-    api.put("persistentvolumeclaims", claim("c"))
+    api.put("persistentvolumeclaims", make_pvc("c"))
     api.put("pods", pod("p", volumes=[{"name": name, "persistentVolumeClaim": {"claimName": "c"}} for name in "xy"]))
     await asyncio.sleep(1)
     bind(api, "c", "v")
     await asyncio.sleep(1)
-    assert api.where("p") == "a"
+    assert api.node_of("p") == "a"

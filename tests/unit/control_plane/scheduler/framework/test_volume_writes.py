@@ -6,24 +6,30 @@ from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.host import Host
 from argosy.objects import meta, storage
 from tests.scene import scene
-from tests.unit.control_plane.scheduler.framework.test_volume_claims import bind, claim, storage_class, using, volume
+from tests.unit.control_plane.scheduler.framework.test_volume_claims import (
+    bind,
+    make_pvc,
+    pod_with_pvcs,
+    storage_class,
+    volume,
+)
 from tests.unit.control_plane.scheduler.world import FakeApi, node, run
 
 CLAIM = ("persistentvolumeclaims", "default/c")
 
 
-async def chosen(api: FakeApi) -> None:
+async def start_provisioning_on_a(api: FakeApi) -> None:
     """Leave pod `p` waiting for a volume on node `a`, then add node `b`."""
     api.put("nodes", node("a"))
     api.put("storageclasses", storage_class("local", provisioner="example.com/x"))
-    api.put("persistentvolumeclaims", claim("c"))
-    api.put("pods", using("p", "c"))
+    api.put("persistentvolumeclaims", make_pvc("c"))
+    api.put("pods", pod_with_pvcs("p", "c"))
     await asyncio.sleep(1)
     assert storage.selected_node(api.objects[CLAIM]) == "a"
     api.put("nodes", node("b"))
 
 
-def told(api: FakeApi, text: str) -> bool:
+def has_failure_event(api: FakeApi, text: str) -> bool:
     return any(text in each for each in api.event_texts("FailedScheduling"))
 
 
@@ -31,34 +37,34 @@ def told(api: FakeApi, text: str) -> bool:
 async def test_pod_is_rescheduled_when_the_provisioner_clears_the_selected_node(
     api: FakeApi, _s: Scheduler, _h: Host
 ) -> None:
-    await chosen(api)
+    await start_provisioning_on_a(api)
     api.put("nodes", node("a", unschedulable=True))
-    api.put("persistentvolumeclaims", claim("c"))
+    api.put("persistentvolumeclaims", make_pvc("c"))
     await asyncio.sleep(3)
-    assert told(api, 'provisioning failed for PVC "c"')
+    assert has_failure_event(api, 'provisioning failed for PVC "c"')
     assert storage.selected_node(api.objects[CLAIM]) == "b"
 
 
 @scene(run)
 async def test_pod_is_rescheduled_to_where_its_volume_was_provisioned(api: FakeApi, _s: Scheduler, _h: Host) -> None:
-    await chosen(api)
+    await start_provisioning_on_a(api)
     api.put("persistentvolumes", volume("v", "b"))
     bind(api, "c", "v")
     await asyncio.sleep(3)
-    assert told(api, 'pv "v" node affinity doesn\'t match node "a"')
-    assert api.where("p") == "b"
+    assert has_failure_event(api, 'pv "v" node affinity doesn\'t match node "a"')
+    assert api.node_of("p") == "b"
 
 
 @scene(run)
 async def test_pod_is_not_bound_to_a_node_deleted_during_volume_binding(
     api: FakeApi, _s: Scheduler, _h: Host
 ) -> None:
-    await chosen(api)
+    await start_provisioning_on_a(api)
     api.remove("nodes", "a")
     await asyncio.sleep(1)
     bind(api, "c", "v")
     await asyncio.sleep(3)
-    assert api.where("p") == "b"
+    assert api.node_of("p") == "b"
 
 
 @scene(run)
@@ -66,11 +72,11 @@ async def test_another_pv_is_chosen_when_the_claim_ref_is_reset(api: FakeApi, _s
     api.put("nodes", node("a"))
     api.put("storageclasses", storage_class("local"))
     api.put("persistentvolumes", volume("v", "a"))
-    api.put("persistentvolumeclaims", claim("c"))
-    api.put("pods", using("p", "c"))
+    api.put("persistentvolumeclaims", make_pvc("c"))
+    api.put("pods", pod_with_pvcs("p", "c"))
     await asyncio.sleep(1)
     api.put("persistentvolumes", volume("v", "a", spec={"claimRef": {"namespace": "x", "name": "y", "uid": "z"}}))
     api.put("persistentvolumes", volume("w", "a"))
     await asyncio.sleep(3)
-    assert told(api, 'ClaimRef got reset for pv "v"')
+    assert has_failure_event(api, 'ClaimRef got reset for pv "v"')
     assert meta.spec(api.objects["persistentvolumes", "w"])["claimRef"]["name"] == "c"

@@ -22,14 +22,14 @@ from argosy.deploy.linux import locks
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.topology import Surroundings, on_lan
+from argosy.deploy.spec.topology import HostDnsConfig, build_lan_topology
 from argosy.host import Host, RealClock, RealDisk, RealRng, real_host
 from argosy.wire import pki
 
 DAY_S = 86400.0
 
 
-class Later(RealClock):
+class ShiftedClock(RealClock):
     """A clock that runs `days` days ahead."""
 
     days = 0.0
@@ -39,25 +39,27 @@ class Later(RealClock):
 
 
 @pytest.fixture
-def clock() -> Later:
-    return Later()
+def clock() -> ShiftedClock:
+    return ShiftedClock()
 
 
 @pytest.fixture
-def site(layout: Layout, clock: Later) -> tuple[Layout, ClusterConfig, Host]:
+def site(layout: Layout, clock: ShiftedClock) -> tuple[Layout, ClusterConfig, Host]:
     config = ClusterConfig(layout.name, nodes=(NodeConfig("node-1", 1, 1, 1 << 30),))
-    cluster.save(config, layout)
+    cluster.save_config(config, layout)
     return layout, config, Host(clock, RealRng(), RealDisk())
 
 
 def ensure(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, bytes]:
     """Create or renew the certificates, and return the content of all certificate and key files."""
-    certificates.ensure(layout, config, on_lan(layout, config, Surroundings()), host)
-    return {str(path.relative_to(layout.state)): path.read_bytes() for path in Path(layout.state).rglob("pki/*.*")}
+    certificates.ensure_certificates(layout, config, build_lan_topology(layout, config, HostDnsConfig()), host)
+    return {
+        str(path.relative_to(layout.state_dir)): path.read_bytes() for path in Path(layout.state_dir).rglob("pki/*.*")
+    }
 
 
 def test_certificates_are_renewed_in_time_and_keys_stay(
-    site: tuple[Layout, ClusterConfig, Host], clock: Later
+    site: tuple[Layout, ClusterConfig, Host], clock: ShiftedClock
 ) -> None:
     first = ensure(*site)
     clock.days = 200
@@ -71,36 +73,38 @@ def test_certificates_are_renewed_in_time_and_keys_stay(
         assert pki.expires(second[name]) > pki.expires(first[name]) + 249 * DAY_S
 
 
-def test_certificates_that_expire_soon_are_reported(site: tuple[Layout, ClusterConfig, Host], clock: Later) -> None:
+def test_certificates_that_expire_soon_are_reported(
+    site: tuple[Layout, ClusterConfig, Host], clock: ShiftedClock
+) -> None:
     layout, config, host = site
     ensure(*site)
     clock.days = 330
-    assert certificates.ending(layout, config, host) == {}
+    assert certificates.find_expiring(layout, config, host) == {}
     clock.days = 340
-    assert f"{layout.pki}/apiserver.crt" in certificates.ending(layout, config, host), "it was not renewed"
+    assert f"{layout.pki_dir}/apiserver.crt" in certificates.find_expiring(layout, config, host), "it was not renewed"
     clock.days = 3610
     ensure(*site)
-    authorities = [f"{layout.pki}/{name}.crt" for name in ("ca", "etcd-ca", "front-proxy-ca")]
+    authorities = [f"{layout.pki_dir}/{name}.crt" for name in ("ca", "etcd-ca", "front-proxy-ca")]
     clock.days = 3625
-    assert list(certificates.ending(layout, config, host)) == authorities
+    assert list(certificates.find_expiring(layout, config, host)) == authorities
 
 
 def test_kubeconfigs_get_the_renewed_certificate(
-    site: tuple[Layout, ClusterConfig, Host], clock: Later, tmp_path: Path
+    site: tuple[Layout, ClusterConfig, Host], clock: ShiftedClock, tmp_path: Path
 ) -> None:
     """A kubeconfig whose user entry was replaced is left unchanged."""
     layout = site[0]
     ensure(*site)
     mine, other, gone = (tmp_path / name for name in ("mine", "other", "gone"))
     for file in (mine, other, gone):
-        user_kubeconfigs.publish({"KUBECONFIG": str(file)}, layout, "https://127.0.0.1:6443")
+        user_kubeconfigs.add_cluster_context({"KUBECONFIG": str(file)}, layout, "https://127.0.0.1:6443")
     changed = yaml.safe_load(other.read_text())
     changed["users"][0]["user"] = {"token": "x"}
     other.write_text(yaml.safe_dump(changed))
     gone.unlink()
     clock.days = 250
     renewed = ensure(*site)["pki/admin.crt"]
-    user_kubeconfigs.renew(layout)
+    user_kubeconfigs.update_admin_certificate(layout)
     user = yaml.safe_load(mine.read_text())["users"][0]["user"]
     assert base64.b64decode(user["client-certificate-data"]) == renewed
     assert yaml.safe_load(mine.read_text())["clusters"][0]["cluster"]["server"] == "https://127.0.0.1:6443"
@@ -113,7 +117,7 @@ def short(site: tuple[Layout, ClusterConfig, Host]) -> Iterator[tuple[Layout, Cl
     """Certificates that are due as soon as they are made, as they begin five minutes earlier."""
     layout, config, _ = site
     config = replace(config, certificate_life_s=60.0)
-    cluster.save(config, layout)
+    cluster.save_config(config, layout)
     ensure(layout, config, real_host())
     yield layout, config
 
@@ -121,15 +125,15 @@ def short(site: tuple[Layout, ClusterConfig, Host]) -> Iterator[tuple[Layout, Cl
 def test_running_cluster_renews_certificates_unless_a_command_holds_it(short: tuple[Layout, ClusterConfig]) -> None:
     """Renewal does not run while a command holds the cluster lock."""
     layout, config = short
-    path = Path(layout.pki, "apiserver.crt")
+    path = Path(layout.pki_dir, "apiserver.crt")
     before = path.read_bytes()
-    with locks.hold(layout.lock_file):
+    with locks.hold_file_lock(layout.lock_file):
         done = subprocess.run([sys.executable, "-m", renewal.__name__, layout.name], capture_output=True, check=False)
         assert done.returncode == 1 and b"changing the cluster" in done.stdout
         assert path.read_bytes() == before
 
     async def whole() -> None:
-        keeping = asyncio.create_task(renewal.keep(layout, config, RealClock(), {}))
+        keeping = asyncio.create_task(renewal.renew_periodically(layout, config, RealClock(), {}))
         async with asyncio.timeout(20):
             while path.read_bytes() == before:
                 await asyncio.sleep(0.05)
@@ -144,8 +148,8 @@ def test_default_certificate_lifetime_is_not_saved(site: tuple[Layout, ClusterCo
     """Earlier releases know no such field."""
     layout, config, _ = site
     assert "certificate_life_s" not in json.loads(Path(layout.config_file).read_text())
-    cluster.save(replace(config, certificate_life_s=60.0), layout)
-    assert cluster.current(layout).certificate_life_s == 60.0
+    cluster.save_config(replace(config, certificate_life_s=60.0), layout)
+    assert cluster.require_config(layout).certificate_life_s == 60.0
 
 
 def test_a_server_gets_a_certificate_for_a_new_name_at_once(site: tuple[Layout, ClusterConfig, Host]) -> None:
@@ -153,8 +157,8 @@ def test_a_server_gets_a_certificate_for_a_new_name_at_once(site: tuple[Layout, 
     first = ensure(*site)
     second = ensure(layout, replace(config, api_names=("api.example.org",)), host)
     assert {name for name in first if second[name] != first[name]} == {"pki/apiserver.crt"}
-    assert pki.lacks(first["pki/apiserver.crt"], ["api.example.org"])
-    assert not pki.lacks(second["pki/apiserver.crt"], ["api.example.org", "127.0.0.1"])
+    assert pki.is_missing_hosts(first["pki/apiserver.crt"], ["api.example.org"])
+    assert not pki.is_missing_hosts(second["pki/apiserver.crt"], ["api.example.org", "127.0.0.1"])
 
 
 def test_a_command_waits_for_a_renewal_but_not_for_another_command(
@@ -164,14 +168,18 @@ def test_a_command_waits_for_a_renewal_but_not_for_another_command(
     commands: list[Future[None]] = []
 
     def command() -> None:
-        with launch.changing(layout), pytest.raises(launch.LaunchError, match="another"), launch.changing(layout):
+        with (
+            launch.lock_cluster(layout),
+            pytest.raises(launch.LaunchError, match="another"),
+            launch.lock_cluster(layout),
+        ):
             pass
 
     def meanwhile(_layout: Layout) -> None:
         commands.append(threads.submit(command))
         assert not wait(commands, timeout=0.2).done
 
-    monkeypatch.setattr(user_kubeconfigs, "renew", meanwhile)
+    monkeypatch.setattr(user_kubeconfigs, "update_admin_certificate", meanwhile)
     with ThreadPoolExecutor(1) as threads:
-        renewal.renew(layout)
+        renewal.renew_due_certificates(layout)
         commands[0].result(timeout=30)

@@ -13,31 +13,31 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy.base import places
+from argosy.base import well_known
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 from argosy.deploy.spec.layout import Layout
-from tests.unit.deploy.lifecycle.kubeconfig_content import entry
+from tests.unit.deploy.lifecycle.kubeconfig_content import build_kubeconfig
 
 
 def test_kubeconfig_path_list_is_resolved_as_kubectl_does(tmp_path: Path) -> None:
     missing, there, other = (tmp_path / name for name in ("missing", "there", "other"))
     environment = {"KUBECONFIG": f":{missing}:{there}:{other}:"}
-    assert places.kubeconfig(environment) == str(other), "none is there: the last"
+    assert well_known.kubeconfig_write_path(environment) == str(other), "none is there: the last"
     there.write_text("")
-    other.write_text(yaml.safe_dump(entry("argosy")))
-    user_kubeconfigs.merge(environment, entry("argosy"))
+    other.write_text(yaml.safe_dump(build_kubeconfig("argosy")))
+    user_kubeconfigs.merge(environment, build_kubeconfig("argosy"))
     assert yaml.safe_load(there.read_text())["current-context"] == "argosy"
-    user_kubeconfigs.remove(environment, "argosy")
+    user_kubeconfigs.remove_cluster_context(environment, "argosy")
     assert not list(tmp_path.iterdir()), "and it is taken out of all of them"
 
 
 def test_stale_kubectl_discovery_cache_is_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kubeconfig, "entry", lambda name, server, layout: entry(name))
+    monkeypatch.setattr(kubeconfig, "build_admin_kubeconfig", lambda name, server, layout: build_kubeconfig(name))
     monkeypatch.setattr(user_kubeconfigs, "write_private", lambda *_: None)
     cache = tmp_path / ".kube" / "cache" / "discovery"
     for name in ("127.0.0.1_6443", "127.0.0.1_6444"):
         (cache / name / "apps").mkdir(parents=True)
-    user_kubeconfigs.publish({"HOME": str(tmp_path)}, Layout("argosy"), "https://127.0.0.1:6443")
+    user_kubeconfigs.add_cluster_context({"HOME": str(tmp_path)}, Layout("argosy"), "https://127.0.0.1:6443")
     assert [path.name for path in cache.iterdir()] == ["127.0.0.1_6444"]
 
 
@@ -56,7 +56,7 @@ def sudoer(monkeypatch: pytest.MonkeyPatch) -> Iterator[pwd.struct_passwd]:
 
 def test_sudo_user_gets_the_context_too(sudoer: pwd.struct_passwd, tmp_path: Path) -> None:
     environment = {"HOME": str(tmp_path), "SUDO_UID": "65534"}
-    user_kubeconfigs.merge(environment, entry("argosy"))
+    user_kubeconfigs.merge(environment, build_kubeconfig("argosy"))
     theirs = Path(sudoer.pw_dir, ".kube", "config")
     for file in (theirs, tmp_path / ".kube" / "config"):
         assert yaml.safe_load(file.read_text())["current-context"] == "argosy"
@@ -65,12 +65,12 @@ def test_sudo_user_gets_the_context_too(sudoer: pwd.struct_passwd, tmp_path: Pat
         65534,
         0o600,
     )
-    user_kubeconfigs.remove(environment, "argosy")
+    user_kubeconfigs.remove_cluster_context(environment, "argosy")
     assert [list(folder.iterdir()) for folder in (Path(sudoer.pw_dir), tmp_path)] == [[], []]
 
 
 def test_sudo_with_preserved_home_keeps_the_users_ownership(sudoer: pwd.struct_passwd) -> None:
-    user_kubeconfigs.merge({"HOME": sudoer.pw_dir, "SUDO_UID": "65534"}, entry("argosy"))
+    user_kubeconfigs.merge({"HOME": sudoer.pw_dir, "SUDO_UID": "65534"}, build_kubeconfig("argosy"))
     assert Path(sudoer.pw_dir, ".kube", "config").stat().st_uid == 65534
 
 
@@ -83,7 +83,7 @@ def test_root_does_not_follow_the_sudo_users_symlink(sudoer: pwd.struct_passwd, 
     os.chown(folder, 65534, 65534)
     (folder / "config").symlink_to(secret)
     with pytest.raises(kubeconfig.KubeconfigError, match=r"the kubeconfig of anna: .*Permission denied"):
-        user_kubeconfigs.merge({"HOME": str(tmp_path), "SUDO_UID": "65534"}, entry("argosy"))
+        user_kubeconfigs.merge({"HOME": str(tmp_path), "SUDO_UID": "65534"}, build_kubeconfig("argosy"))
     assert secret.read_text() == "token: hidden"
 
 
@@ -94,7 +94,7 @@ def test_root_does_not_follow_the_sudo_users_symlink(sudoer: pwd.struct_passwd, 
 def test_sudo_users_kubeconfig_is_skipped_when_not_applicable(
     sudoer: pwd.struct_passwd, environment: dict[str, str]
 ) -> None:
-    assert user_kubeconfigs.of(environment) is None
+    assert user_kubeconfigs.get_sudo_user(environment) is None
 
 
 def test_explicit_kubeconfig_under_sudo_is_the_only_one_and_user_owned(
@@ -102,9 +102,9 @@ def test_explicit_kubeconfig_under_sudo_is_the_only_one_and_user_owned(
 ) -> None:
     file = Path(sudoer.pw_dir, "named")
     environment = {"HOME": str(tmp_path), "SUDO_UID": str(sudoer.pw_uid), "KUBECONFIG": str(tmp_path / "other")}
-    environment[places.KUBECONFIG_VARIABLE] = str(file)
-    user_kubeconfigs.merge(environment, entry("argosy"))
+    environment[well_known.KUBECONFIG_ENV_VAR] = str(file)
+    user_kubeconfigs.merge(environment, build_kubeconfig("argosy"))
     assert file.stat().st_uid == sudoer.pw_uid
     assert (list(file.parent.iterdir()), list(tmp_path.iterdir())) == ([file], [])
-    user_kubeconfigs.remove(environment, "argosy")
+    user_kubeconfigs.remove_cluster_context(environment, "argosy")
     assert not file.exists()

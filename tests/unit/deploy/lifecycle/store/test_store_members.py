@@ -12,33 +12,33 @@ from argosy.deploy.lifecycle.store import store_members
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
-from argosy.deploy.spec.topology import on_lan
+from argosy.deploy.spec.topology import build_lan_topology
 
 LAYOUT = Layout("unit")
 
 
-class Written:
+class FakeClusterState:
     """The configuration as the commands leave it, and whether the store answers."""
 
     def __init__(self, stores: int) -> None:
         self.config = ClusterConfig("unit", stores=stores)
-        self.answers = True
+        self.is_responding = True
 
     def write(self, config: ClusterConfig, _layout: Layout) -> None:
         self.config = config
 
     def ask(self, *_: object) -> None:
-        if not self.answers:
-            raise store_members.StoreError("no leader")
+        if not self.is_responding:
+            raise store_members.EtcdMembershipError("no leader")
 
     def members(self) -> dict[int, bool]:
         """Return whether each member is serving, by member number."""
-        return {item.number: item.serves for item in self.config.members_of_store}
+        return {item.number: item.serves for item in self.config.etcd_members}
 
 
 @pytest.fixture
-def written(monkeypatch: pytest.MonkeyPatch) -> Written:
-    found = Written(1)
+def written(monkeypatch: pytest.MonkeyPatch) -> FakeClusterState:
+    found = FakeClusterState(1)
     for module, name, value in (
         (launch, "current", lambda _layout: found.config),
         (launch, "prepare", found.write),
@@ -46,7 +46,7 @@ def written(monkeypatch: pytest.MonkeyPatch) -> Written:
         (control_socket, "call", lambda *_: {}),
         (disks, "release", lambda _folder: None),
         (shutil, "rmtree", lambda *_, **__: None),
-        (store_members, "topology_of", on_lan),
+        (store_members, "topology_of", build_lan_topology),
         (store_members, "_ask", found.ask),
         (store_members, "_be_followed", lambda _layout: None),
     ):
@@ -58,34 +58,34 @@ def resize(count: int) -> None:
     store_members.resize(LAYOUT, count, lambda _text: nullcontext())
 
 
-def test_members_come_and_go(written: Written) -> None:
-    assert store_members.add(LAYOUT) == "etcd-2"
+def test_members_come_and_go(written: FakeClusterState) -> None:
+    assert store_members.add_member(LAYOUT) == "etcd-2"
     resize(5)
-    store_members.remove(LAYOUT, "etcd-1")
+    store_members.remove_member(LAYOUT, "etcd-1")
     assert written.members() == dict.fromkeys((2, 3, 4, 5), True)
-    assert store_members.add(LAYOUT) == "etcd-1"
+    assert store_members.add_member(LAYOUT) == "etcd-1"
     store_members.replace_member(LAYOUT, "etcd-3")
     resize(1)
     assert written.members() == {1: True}
     with pytest.raises(ConfigError, match="etcd-1 is the last etcd member"):
-        store_members.remove(LAYOUT, "etcd-1")
+        store_members.remove_member(LAYOUT, "etcd-1")
 
 
-def test_failed_member_add_is_rolled_back(written: Written) -> None:
-    written.answers = False
-    with pytest.raises(store_members.StoreError):
-        store_members.add(LAYOUT)
+def test_failed_member_add_is_rolled_back(written: FakeClusterState) -> None:
+    written.is_responding = False
+    with pytest.raises(store_members.EtcdMembershipError):
+        store_members.add_member(LAYOUT)
     assert written.members() == {1: True}
 
 
-def test_interrupted_removal_is_not_mistaken_for_an_addition(written: Written) -> None:
+def test_interrupted_removal_is_not_mistaken_for_an_addition(written: FakeClusterState) -> None:
     resize(3)
-    written.answers = False
-    with pytest.raises(store_members.StoreError):
-        store_members.remove(LAYOUT, "etcd-2")
+    written.is_responding = False
+    with pytest.raises(store_members.EtcdMembershipError):
+        store_members.remove_member(LAYOUT, "etcd-2")
     assert written.members() == {1: True, 2: False, 3: True}
-    written.answers = True
-    assert store_members.add(LAYOUT) == "etcd-4"
+    written.is_responding = True
+    assert store_members.add_member(LAYOUT) == "etcd-4"
     assert written.members() == {1: True, 2: False, 3: True, 4: True}
     resize(3)
     assert written.members() == {1: True, 3: True, 4: True}
@@ -99,7 +99,9 @@ def test_interrupted_removal_is_not_mistaken_for_an_addition(written: Written) -
         (ClusterConfig("unit", stores=0, apiservers=0), "on another machine"),
     ],
 )
-def test_external_etcd_membership_is_not_changed(written: Written, config: ClusterConfig, reason: str) -> None:
+def test_external_etcd_membership_is_not_changed(
+    written: FakeClusterState, config: ClusterConfig, reason: str
+) -> None:
     written.config = config
     with pytest.raises(ConfigError, match=reason):
-        store_members.add(LAYOUT)
+        store_members.add_member(LAYOUT)

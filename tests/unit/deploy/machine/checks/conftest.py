@@ -14,7 +14,7 @@ from argosy.deploy.linux import programs
 @pytest.fixture
 def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, str], None]:
     """Return a function that installs a program which prints the given line."""
-    monkeypatch.setattr(programs, "find", lambda name: shutil.which(name, path=tmp_path))
+    monkeypatch.setattr(programs, "find_program", lambda name: shutil.which(name, path=tmp_path))
 
     def write(name: str, line: str) -> None:
         new = tmp_path / "new"

@@ -12,14 +12,14 @@ import pytest
 from argosy.deploy.linux import cgroups as host_cgroups
 from argosy.deploy.machine.checks import addresses, apparmor, cgroups, cni, inotify, kernel, namespaces, ports
 from argosy.deploy.machine.checks import all as checks
-from argosy.deploy.machine.checks.result import Plan, Result, Status
-from argosy.deploy.network import ranges
+from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
+from argosy.deploy.network import lan_cidrs
 from argosy.deploy.nodes import containerd
 
 
-def complaints(check, plan: Plan | None = None) -> str:
-    found = [item for item in check(plan or Plan()) if item.status is not Status.OK]
-    assert all(item.fix for item in found if item.status is not Status.NOT_CHECKED)
+def failed_check_report(check, plan: CheckScope | None = None) -> str:
+    found = [item for item in check(plan or CheckScope()) if item.status is not CheckStatus.OK]
+    assert all(item.fix for item in found if item.status is not CheckStatus.NOT_CHECKED)
     return "\n".join(f"{item.status} {item}" for item in found)
 
 
@@ -27,33 +27,35 @@ def test_kernel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     config, modules = tmp_path / "config", tmp_path / "modules.dep"
     for name, value in (("CONFIGS", (str(config),)), ("MODULES", str(modules)), ("LOADED", str(tmp_path))):
         monkeypatch.setattr(kernel, name, value)
-    assert complaints(kernel.check).startswith("not checked")
-    whole = "".join(f"CONFIG_{name}=y\n" for name in (*kernel.REQUIRED, *kernel.OPTIONAL, "BRIDGE_NETFILTER"))
+    assert failed_check_report(kernel.check).startswith("not checked")
+    whole = "".join(
+        f"CONFIG_{name}=y\n" for name in (*kernel.REQUIRED_OPTIONS, *kernel.OPTIONAL_OPTIONS, "BRIDGE_NETFILTER")
+    )
     config.write_text(whole.replace("CONFIG_VETH=y", "# CONFIG_VETH is not set"))
-    assert complaints(kernel.check).startswith("problem the kernel lacks CONFIG_VETH:")
+    assert failed_check_report(kernel.check).startswith("problem the kernel lacks CONFIG_VETH:")
     config.write_text(whole.replace("VETH=y", "VETH=m"))
-    assert complaints(kernel.check).startswith("warning the modules veth are neither")
+    assert failed_check_report(kernel.check).startswith("warning the modules veth are neither")
     modules.write_text("kernel/drivers/net/veth.ko.xz:\n")
-    assert complaints(kernel.check) == ""
+    assert failed_check_report(kernel.check) == ""
 
 
 def test_cgroups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     mounted: list[host_cgroups.Hierarchy] = []
-    monkeypatch.setattr(host_cgroups, "ROOT", str(tmp_path))
-    monkeypatch.setattr(host_cgroups, "hierarchies", lambda: mounted)
-    assert complaints(cgroups.check).startswith("problem no cgroups")
+    monkeypatch.setattr(host_cgroups, "CGROUP_ROOT", str(tmp_path))
+    monkeypatch.setattr(host_cgroups, "list_hierarchies", lambda: mounted)
+    assert failed_check_report(cgroups.check).startswith("problem no cgroups")
     mounted.append(host_cgroups.Hierarchy(str(tmp_path), 2, ""))
     (tmp_path / "cgroup.controllers").write_text("cpuset cpu io pids\n")
-    assert "cgroup_enable=memory " in complaints(cgroups.check)
+    assert "cgroup_enable=memory " in failed_check_report(cgroups.check)
     (tmp_path / "cgroup.controllers").write_text("cpuset cpu io memory pids\n")
-    assert complaints(cgroups.check) == ""
+    assert failed_check_report(cgroups.check) == ""
 
 
 def test_cni(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(containerd, "CNI_BIN", (str(tmp_path),))
-    for name in cni.PLUGINS[:-1]:
+    monkeypatch.setattr(containerd, "CNI_BIN_DIRS", (str(tmp_path),))
+    for name in cni.REQUIRED_PLUGINS[:-1]:
         (tmp_path / name).touch(0o755)
-    assert complaints(cni.check).startswith(f"problem {tmp_path} lacks the CNI plugins bandwidth,")
+    assert failed_check_report(cni.check).startswith(f"problem {tmp_path} lacks the CNI plugins bandwidth,")
 
 
 @pytest.mark.parametrize(
@@ -66,22 +68,26 @@ def test_cni(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 def test_addresses(routes: dict[str, str], said: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ranges, "networks", lambda **_: {ip_network(cidr): dev for cidr, dev in routes.items()})
-    found = complaints(addresses.check)
+    monkeypatch.setattr(
+        lan_cidrs, "list_routed_networks", lambda **_: {ip_network(cidr): dev for cidr, dev in routes.items()}
+    )
+    found = failed_check_report(addresses.check)
     assert said in found and bool(found) == bool(said)
 
 
 def test_ports(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        monkeypatch.setattr(ports, "PORTS", {port: ("the kubelet", "stop it")})
-        assert complaints(ports.check).startswith(f"warning port {port}, the default of the kubelet, is in use")
+        monkeypatch.setattr(ports, "DEFAULT_PORTS", {port: ("the kubelet", "stop it")})
+        assert failed_check_report(ports.check).startswith(
+            f"warning port {port}, the default of the kubelet, is in use"
+        )
 
 
 def test_inotify(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(inotify, "SETTINGS", str(tmp_path))
+    monkeypatch.setattr(inotify, "SYSCTL_DIR", str(tmp_path))
     (tmp_path / "max_user_instances").write_text("128\n")
-    assert "sysctl fs.inotify.max_user_instances=512" in complaints(inotify.check)
+    assert "sysctl fs.inotify.max_user_instances=512" in failed_check_report(inotify.check)
 
 
 def test_apparmor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -89,16 +95,20 @@ def test_apparmor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(apparmor, name, f"{tmp_path}/{name}")
     for name, said in (("ENABLED", "no profile can be loaded"), ("PARSER", "securityfs is not mounted")):
         (tmp_path / name).write_text("Y\n")
-        assert said in complaints(apparmor.check)
+        assert said in failed_check_report(apparmor.check)
     (tmp_path / "SECURITYFS").mkdir()
-    assert complaints(apparmor.check) == ""
+    assert failed_check_report(apparmor.check) == ""
 
 
 def test_what_needs_root_is_reported_as_not_checked(monkeypatch: pytest.MonkeyPatch) -> None:
-    def forbidden(_plan: Plan) -> list[Result]:
+    def forbidden(_plan: CheckScope) -> list[CheckResult]:
         raise PermissionError("/boot/config")
 
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    monkeypatch.setattr(checks, "ALL", (checks.Check("a", forbidden), checks.Check("b", namespaces.check)))
-    assert [(item.status, item.fix) for _, item in checks.run(Plan())] == [("not checked", "run it with sudo")] * 2
-    assert list(checks.run(Plan(is_start=True))) == []
+    monkeypatch.setattr(
+        checks, "HOST_CHECKS", (checks.HostCheck("a", forbidden), checks.HostCheck("b", namespaces.check))
+    )
+    assert [(item.status, item.fix) for _, item in checks.run(CheckScope())] == [
+        ("not checked", "run it with sudo")
+    ] * 2
+    assert list(checks.run(CheckScope(is_start=True))) == []

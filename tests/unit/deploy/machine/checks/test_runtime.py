@@ -8,14 +8,14 @@ import pytest
 
 from argosy.deploy.machine import preflight
 from argosy.deploy.machine.checks import runtime
-from argosy.deploy.machine.checks.result import Plan, Status
+from argosy.deploy.machine.checks.result import CheckScope, CheckStatus
 from argosy.deploy.nodes import containerd, oci_runtime
 
 
 @pytest.fixture(autouse=True)
 def profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Stand in for the host's AppArmor profiles."""
-    monkeypatch.setattr(oci_runtime, "APPARMOR_PROFILES", str(tmp_path))
+    monkeypatch.setattr(oci_runtime, "APPARMOR_PROFILES_DIR", str(tmp_path))
     return tmp_path
 
 
@@ -37,30 +37,30 @@ def test_the_choice_follows_the_versions(install, containerd_version: str, crun:
     for name, version in (("crun", crun), ("runc", runc)):
         if version:
             install(name, f"{name} version {version}")
-    (result,) = runtime.check(Plan())
-    assert (containerd.runtime(), result.status) == (chosen, Status.OK)
+    (result,) = runtime.check(CheckScope())
+    assert (containerd.default_oci_runtime(), result.status) == (chosen, CheckStatus.OK)
     assert result.message.endswith(f"pods run with {chosen}")
 
 
 def test_an_upgrade_that_leaves_no_runtime_is_refused_with_the_versions(install) -> None:
     install("containerd", "containerd github.com/containerd/containerd 1.6.20")
     install("crun", "crun version 1.8.1")
-    assert (containerd.runtime(), runtime.lacks_runc()) == ("crun", False)
+    assert (containerd.default_oci_runtime(), runtime.needs_runc()) == ("crun", False)
     install("containerd", "containerd github.com/containerd/containerd/v2 v2.1.9")
     clash = r"containerd 2\.1\.9 cannot start pods with crun 1\.8\.1.*runc.* crun 1\.14\.3 or newer"
-    with pytest.raises(preflight.NotReady, match=clash):
-        preflight.check(uplink=False)
-    assert runtime.lacks_runc()
+    with pytest.raises(preflight.PreflightError, match=clash):
+        preflight.check_can_run_nodes(uplink=False)
+    assert runtime.needs_runc()
     install("runc", "runc version 1.1.5")
-    assert containerd.runtime() == "runc"
+    assert containerd.default_oci_runtime() == "runc"
 
 
 def test_runc_is_preferred_where_apparmor_has_a_profile_for_crun(install, profiles: Path) -> None:
     (profiles / "crun.14").mkdir()
     install("containerd", "containerd github.com/containerd/containerd 1.7.24~ds1")
     install("crun", "crun version 1.21")
-    (result,) = runtime.check(Plan())
-    assert (containerd.runtime(), result.status) == ("crun", Status.WARNING)
+    (result,) = runtime.check(CheckScope())
+    assert (containerd.default_oci_runtime(), result.status) == ("crun", CheckStatus.WARNING)
     install("runc", "runc version 1.1.15+ds1")
-    (result,) = runtime.check(Plan())
-    assert (containerd.runtime(), result.status) == ("runc", Status.OK)
+    (result,) = runtime.check(CheckScope())
+    assert (containerd.default_oci_runtime(), result.status) == ("runc", CheckStatus.OK)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from tests.scene import real_time, scene
-from tests.unit.etcd.served_store import KEY, post, served
+from tests.unit.etcd.served_store import KEY, post, serve_local_etcd
 
 
 @scene(real_time, 30)
 async def test_gateway_serves_rpcs_as_json_posts() -> None:
-    async with served() as (session, _, _):
+    async with serve_local_etcd() as (session, _, _):
         assert (await post(session, "/v3/kv/put", {"key": KEY, "value": KEY}))[0] == 200
         status, found = await post(session, "/v3/kv/range", {"key": KEY, "sort_order": "DESCEND"})
         kv = {"key": KEY, "value": KEY, "create_revision": "2", "mod_revision": "2", "version": "1"}
@@ -37,7 +37,7 @@ async def test_gateway_serves_rpcs_as_json_posts() -> None:
 @scene(real_time, 30)
 async def test_gateway_streams_watch_events_as_json_lines() -> None:
     create = {"create_request": {"key": KEY}}
-    async with served() as (session, _, _), session.post("/v3/watch", json=create) as answer:
+    async with serve_local_etcd() as (session, _, _), session.post("/v3/watch", json=create) as answer:
         assert (await answer.content.readline()).endswith(b'"created":true}}\n')
         await post(session, "/v3/kv/put", {"key": KEY})
         assert b'"events":[{"kv":{"key":"%b"' % KEY.encode() in await answer.content.readline()
@@ -45,7 +45,7 @@ async def test_gateway_streams_watch_events_as_json_lines() -> None:
 
 @scene(real_time, 30)
 async def test_gateway_requires_a_valid_token_once_auth_is_enabled() -> None:
-    async with served() as (session, _, _):
+    async with serve_local_etcd() as (session, _, _):
         await post(session, "/v3/auth/user/add", {"name": "root", "password": "secret"})
         await post(session, "/v3/auth/user/grant", {"user": "root", "role": "root"})
         await post(session, "/v3/auth/enable", {})

@@ -8,25 +8,25 @@ from collections.abc import AsyncIterator
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from argosy.etcd.local import LocalStore
-from argosy.etcd.service.http.metrics import metrics
+from argosy.etcd.local import InProcessEtcd
+from argosy.etcd.service.http.metrics import render_metrics
 from argosy.etcd.service.http.plain_http import EtcdNetwork
-from argosy.etcd.service.store import Store
-from argosy.etcd.storage.sync_times import SyncTimes
+from argosy.etcd.service.store import EtcdBackend
+from argosy.etcd.storage.sync_times import WalLatencyMetrics
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import RpcError
 from tests.scene import real_time, scene, virtual_time
-from tests.unit.etcd.served_store import KEY, post, served
+from tests.unit.etcd.served_store import KEY, post, serve_local_etcd
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster
 
 UNARY = {"grpc_type": "unary", "grpc_service": "etcdserverpb.KV"}
 WATCH = {"grpc_type": "bidi_stream", "grpc_service": "etcdserverpb.Watch", "grpc_method": "Watch"}
 
 
-class Found:
-    def __init__(self, store: Store) -> None:
-        text = metrics(store).decode()
+class ScrapedMetrics:
+    def __init__(self, store: EtcdBackend) -> None:
+        text = render_metrics(store).decode()
         self._samples = [sample for family in text_string_to_metric_families(text) for sample in family.samples]
 
     def value(self, name: str, **labels: str) -> float:
@@ -40,7 +40,7 @@ class Found:
 @scene(real_time, 30)
 async def test_grpc_calls_are_counted_by_method_and_status_code() -> None:
     network = EtcdNetwork()
-    store = network.store = LocalStore(real_host())
+    store = network.store = InProcessEtcd(real_host())
     server = await network.serve("127.0.0.1:0", store.methods())
     channel = network.dial(server.address)
     put = pb.PutRequest(key=b"k", value=b"v").SerializeToString()
@@ -64,7 +64,7 @@ async def test_grpc_calls_are_counted_by_method_and_status_code() -> None:
 
     watch = channel.stream("/etcdserverpb.Watch/Watch", requests())
     created = await anext(watch)
-    found = Found(store)
+    found = ScrapedMetrics(store)
     assert found.value("grpc_server_started_total", **UNARY, grpc_method="Put") == 4
     assert found.value("grpc_server_handled_total", **UNARY, grpc_method="Put", grpc_code="OK") == 3
     assert found.value("grpc_server_handled_total", **UNARY, grpc_method="Put", grpc_code="NotFound") == 1
@@ -86,7 +86,7 @@ async def test_grpc_calls_are_counted_by_method_and_status_code() -> None:
     assert found.value("etcd_server_proposals_failed_total") == 0
 
     await watch.aclose()  # type: ignore[attr-defined]
-    while not Found(store).value("grpc_server_handled_total", **WATCH, grpc_code="Canceled"):
+    while not ScrapedMetrics(store).value("grpc_server_handled_total", **WATCH, grpc_code="Canceled"):
         await asyncio.sleep(0.01)
     await channel.close()
     store.close()
@@ -99,13 +99,13 @@ async def test_peer_round_trip_time_is_reported_for_each_peer() -> None:
     cluster = Cluster(1)
     for name in NAMES:
         cluster.boot(name)
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     client = Client(cluster, "client")
     await client.channels[0].unary("/etcdserverpb.KV/Put", pb.PutRequest(key=b"k").SerializeToString(), timeout_s=20)
     await asyncio.sleep(11)
     for name in NAMES:
         member = cluster.members[name]
-        found = Found(member)
+        found = ScrapedMetrics(member)
         others = {f"{other.id:x}" for other in member.members() if other.name != name}
         assert set(found.labels("etcd_network_peer_round_trip_time_seconds_bucket", "To")) == others
         bounds = found.labels("etcd_network_peer_round_trip_time_seconds_bucket", "le")
@@ -118,10 +118,10 @@ async def test_peer_round_trip_time_is_reported_for_each_peer() -> None:
 
 @scene(real_time, 30)
 async def test_metrics_report_keys_revision_fsync_and_memory() -> None:
-    async with served() as (session, _, store):
+    async with serve_local_etcd() as (session, _, store):
         await post(session, "/v3/kv/put", {"key": KEY})
-        times = store.sync_times = SyncTimes(store.clock)
-        times.timed(lambda work, done: work())(lambda: None, print)
+        times = store.sync_times = WalLatencyMetrics(store.clock)
+        times.instrument(lambda work, done: work())(lambda: None, print)
         async with session.get("/metrics") as answer:
             lines = (await answer.text()).splitlines()
         assert "etcd_server_has_leader 1.0" in lines

@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
@@ -16,7 +16,7 @@ from tests.scene import real_time, scene
 STATUS = "/etcdserverpb.Maintenance/Status"
 
 
-async def ask(address: str, request: str) -> tuple[int, str]:
+async def send_raw_request(address: str, request: str) -> tuple[int, str]:
     host, _, port = address.rpartition(":")
     reader, writer = await asyncio.open_connection(host, int(port))
     for piece in (request[:3], request[3:]):
@@ -32,22 +32,25 @@ async def ask(address: str, request: str) -> tuple[int, str]:
 @scene(real_time)
 async def test_health_and_version_are_served_on_the_grpc_port() -> None:
     network = EtcdNetwork()
-    store = network.store = LocalStore(real_host())
+    store = network.store = InProcessEtcd(real_host())
     server = await network.serve("127.0.0.1:0", store.methods())
     try:
-        status, body = await ask(server.address, "GET /health?serializable=true HTTP/1.1\r\nHost: a\r\n\r\n")
+        status, body = await send_raw_request(
+            server.address, "GET /health?serializable=true HTTP/1.1\r\nHost: a\r\n\r\n"
+        )
         assert (status, json.loads(body)["health"]) == (200, "true")
-        assert await ask(server.address, "HEAD /readyz HTTP/1.1\r\n\r\n") == (200, "")
-        assert (await ask(server.address, "GET /v2/keys HTTP/1.1\r\n\r\n"))[0] == 404
-        assert (await ask(server.address, "PUT /health HTTP/1.1\r\n\r\n"))[0] == 405
+        assert await send_raw_request(server.address, "HEAD /readyz HTTP/1.1\r\n\r\n") == (200, "")
+        assert (await send_raw_request(server.address, "GET /v2/keys HTTP/1.1\r\n\r\n"))[0] == 404
+        assert (await send_raw_request(server.address, "PUT /health HTTP/1.1\r\n\r\n"))[0] == 405
         channel = network.dial(server.address)
         found = pb.StatusResponse.FromString(await channel.unary(STATUS, b""))
         assert (
-            json.loads((await ask(server.address, "GET /version HTTP/1.1\r\n\r\n"))[1])["etcdserver"] == found.version
+            json.loads((await send_raw_request(server.address, "GET /version HTTP/1.1\r\n\r\n"))[1])["etcdserver"]
+            == found.version
         )
 
-        store.machine.alarms[1, int(pb.NOSPACE)] = None
-        status, body = await ask(server.address, "GET /health HTTP/1.1\r\n\r\n")
+        store.state_machine.alarms[1, int(pb.NOSPACE)] = None
+        status, body = await send_raw_request(server.address, "GET /health HTTP/1.1\r\n\r\n")
         assert (status, json.loads(body)["health"]) == (503, "false")
         await channel.close()
     finally:
@@ -58,16 +61,16 @@ async def test_health_and_version_are_served_on_the_grpc_port() -> None:
 async def test_livez_and_readyz_run_their_own_checks(*, monkeypatch: pytest.MonkeyPatch) -> None:
     """Liveness must pass with a full disk or lost peers, or a probe would restart the member for nothing."""
     network = EtcdNetwork()
-    store = network.store = LocalStore(real_host())
+    store = network.store = InProcessEtcd(real_host())
     server = await network.serve("127.0.0.1:0", store.methods())
 
     async def get(target: str) -> tuple[int, str]:
-        return await ask(server.address, f"GET {target} HTTP/1.1\r\n\r\n")
+        return await send_raw_request(server.address, f"GET {target} HTTP/1.1\r\n\r\n")
 
     try:
         assert await get("/health") == (200, '{"health":"true","reason":""}')
         assert await get("/livez?verbose") == (200, "[+]serializable_read ok\nok\n")
-        store.machine.alarms[1, int(pb.NOSPACE)] = None
+        store.state_machine.alarms[1, int(pb.NOSPACE)] = None
         assert await get("/health") == (503, '{"health":"false","reason":"ALARM NOSPACE"}')
         assert (await get("/health?exclude=NOSPACE"))[0] == 200
         assert await get("/livez") == await get("/readyz") == (200, "ok\n")
@@ -82,7 +85,7 @@ async def test_livez_and_readyz_run_their_own_checks(*, monkeypatch: pytest.Monk
         assert status == 503 and failed in told and "[+]serializable_read ok\n" in told
         assert (await get("/readyz/nothing"))[0] == (await get("/health/x"))[0] == 404
 
-        store.machine.alarms[1, int(pb.CORRUPT)] = None
+        store.state_machine.alarms[1, int(pb.CORRUPT)] = None
         assert (await get("/readyz/data_corruption"))[0] == 503
     finally:
         await server.stop(0.1)

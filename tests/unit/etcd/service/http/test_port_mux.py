@@ -8,15 +8,15 @@ import time
 
 import pytest
 
-from argosy.etcd.local import LocalStore
+from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.service.http import port_mux
 from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.host import real_host
 from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.pki import Authority
+from argosy.wire.pki import CertificateAuthority
 from argosy.wire.rpc import Tls
 from tests.scene import real_time, scene
-from tests.unit.etcd.served_store import served
+from tests.unit.etcd.served_store import serve_local_etcd
 
 STATUS = "/etcdserverpb.Maintenance/Status"
 
@@ -24,10 +24,10 @@ STATUS = "/etcdserverpb.Maintenance/Status"
 @scene(real_time, 30)
 async def test_tls_client_offering_h2_and_http1_gets_http1() -> None:
     """curl and Go's HTTP client offer both protocols."""
-    authority = Authority.create("ca", real_host())
+    authority = CertificateAuthority.create("ca", real_host())
     own = authority.issue("store", hosts=["127.0.0.1"], server=True)
     network = EtcdNetwork()
-    store = network.store = LocalStore(real_host())
+    store = network.store = InProcessEtcd(real_host())
     tls = Tls(b"", own.certificate, own.key)
     server = await network.serve("127.0.0.1:0", store.methods(), tls)
     trusting = ssl.create_default_context(cadata=authority.certificate.decode())
@@ -50,9 +50,9 @@ async def test_tls_client_offering_h2_and_http1_gets_http1() -> None:
 async def test_slow_request_headers_time_out_but_a_slow_gateway_load_does_not(
     *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(port_mux, "SILENT_S", 1.0)
+    monkeypatch.setattr(port_mux, "FIRST_REQUEST_TIMEOUT_S", 1.0)
     monkeypatch.setattr(port_mux, "_load", lambda: time.sleep(1.2))
-    async with served() as (session, _, _):
+    async with serve_local_etcd() as (session, _, _):
         address = session._base_url
         reader, slow = await asyncio.open_connection(address.host, address.port)
         slow.write(b"GET /health HTTP/1.1\r\nHo")

@@ -7,7 +7,7 @@ import pytest
 
 from argosy.node_agent.pod.images import keyring
 from argosy.node_agent.pod.images.keyring import Credential
-from argosy.node_agent.runtime.interface import Auth
+from argosy.node_agent.runtime.interface import RegistryAuth
 
 
 @pytest.mark.parametrize(
@@ -31,36 +31,40 @@ from argosy.node_agent.runtime.interface import Auth
 def test_credentials_are_matched_to_images(place: str, reference: str, fits: bool) -> None:
     """Upstream's `URLsMatch` and `BasicDockerKeyring` (pkg/credentialprovider/keyring.go)."""
     auths = base64.b64encode(json.dumps({place: {"username": "u"}}).encode()).decode()
-    listed = keyring.entries({"metadata": {"name": "s"}, "data": {".dockercfg": auths}})
-    assert bool(keyring.find(listed, reference)) is fits
+    listed = keyring.parse_pull_secret({"metadata": {"name": "s"}, "data": {".dockercfg": auths}})
+    assert bool(keyring.match_credentials(listed, reference)) is fits
 
 
 def test_the_longest_path_is_tried_first() -> None:
     names = ["quay.io", "quay.io/coreos/etcd", "quay.io/coreos", "gcr.io"]
-    listed = [(name, Credential(Auth(name))) for name in names]
-    found = keyring.find(listed, "quay.io/coreos/etcd:v3")
+    listed = [(name, Credential(RegistryAuth(name))) for name in names]
+    found = keyring.match_credentials(listed, "quay.io/coreos/etcd:v3")
     assert [item.auth.username for item in found] == ["quay.io/coreos/etcd", "quay.io/coreos", "quay.io"]
 
 
 def test_credentials_of_a_secret() -> None:
     config = b'{"auths": {"https://reg.example.com/v2/": {"auth": "dTpw"}, "other.io": {"username": "x"}}}'
-    listed = keyring.entries({"metadata": {}, "data": {".dockerconfigjson": base64.b64encode(config).decode()}})
-    (found,) = keyring.find(listed, "reg.example.com/a:1")
+    listed = keyring.parse_pull_secret(
+        {"metadata": {}, "data": {".dockerconfigjson": base64.b64encode(config).decode()}}
+    )
+    (found,) = keyring.match_credentials(listed, "reg.example.com/a:1")
     assert (found.auth.username, found.auth.password) == ("u", "p")
     assert found.auth.server == "", "containerd would hold it against a mirror's host"
-    assert keyring.find(listed, "busybox:1") == []
+    assert keyring.match_credentials(listed, "busybox:1") == []
 
 
 def _with_auth(auth: str) -> list[tuple[str, Credential]]:
     config = json.dumps({"auths": {"reg.example.com": {"auth": auth}}}).encode()
-    return keyring.entries({"metadata": {}, "data": {".dockerconfigjson": base64.b64encode(config).decode()}})
+    return keyring.parse_pull_secret(
+        {"metadata": {}, "data": {".dockerconfigjson": base64.b64encode(config).decode()}}
+    )
 
 
 @pytest.mark.parametrize("password", ["p", "pw", "p:w"])
 def test_auth_is_taken_with_padding_and_without(password: str) -> None:
     padded = base64.b64encode(f"u:{password}".encode()).decode()
     for auth in (padded, padded.rstrip("="), padded + "\n"):
-        assert _with_auth(auth)[0][1].auth == Auth("u", password, "", "")
+        assert _with_auth(auth)[0][1].auth == RegistryAuth("u", password, "", "")
 
 
 def test_auth_without_a_colon_is_refused() -> None:

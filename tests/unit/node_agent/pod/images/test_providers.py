@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 import yaml
 
-from argosy.node_agent.hollow.hollow_agent import hollow_config
+from argosy.node_agent.hollow.hollow_agent import build_hollow_config
 from argosy.node_agent.pod.images import provider_call, provider_config
-from argosy.node_agent.pod.images.docker_config import DockerConfig
-from argosy.node_agent.pod.images.keyring import Credential, Holder
-from argosy.node_agent.pod.images.providers import Providers
-from argosy.node_agent.runtime.agent_metrics import AgentMetrics
-from argosy.node_agent.runtime.interface import Auth
+from argosy.node_agent.pod.images.docker_config import DockerConfigKeyring
+from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner
+from argosy.node_agent.pod.images.providers import CredentialProviders
+from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
+from argosy.node_agent.runtime.interface import RegistryAuth
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
@@ -23,7 +23,7 @@ from tests.scene import real_time, scene
 PROTOCOL = "credentialprovider.kubelet.k8s.io/v1"
 IMAGE = "a.reg.test/team/app:1"
 TOKENS = {"serviceAccountTokenAudience": "reg", "cacheType": "ServiceAccount", "requireServiceAccount": True}
-ANSWERS = 'cd "$(dirname "$0")"; cat >> asked; echo "$1 $WORD" > given; cat answer'
+PROVIDER_SCRIPT = 'cd "$(dirname "$0")"; cat >> asked; echo "$1 $WORD" > given; cat answer'
 
 
 def configuration(**changes: Any) -> str:
@@ -36,11 +36,11 @@ def pod(name: str = "web", account: str = "builder") -> JsonObject:
     return {"metadata": {"name": name, "namespace": "default", "uid": name}, "spec": {"serviceAccountName": account}}
 
 
-class Node:
-    """A shell script credential provider, plus fakes for everything that `Providers` depends on."""
+class ProviderHarness:
+    """A shell script credential provider, plus fakes for everything that `CredentialProviders` depends on."""
 
-    def __init__(self, folder: Path, script: str = ANSWERS, **changes: Any) -> None:
-        self.folder, self.now_s, self.events, self.notes, self.metrics = folder, 1.0, [], {}, AgentMetrics()
+    def __init__(self, folder: Path, script: str = PROVIDER_SCRIPT, **changes: Any) -> None:
+        self.folder, self.now_s, self.events, self.notes, self.metrics = folder, 1.0, [], {}, KubeletMetrics()
         (folder / "login").write_text(f"#!/bin/sh\n{script}\n")
         (folder / "login").chmod(0o755)
         (folder / "asked").write_text("")
@@ -48,8 +48,8 @@ class Node:
         self.answers()
         paths = {"image_credential_provider_config": str(folder), "image_credential_provider_bin_dir": str(folder)}
         clock = SimpleNamespace(now=lambda: self.now_s, monotonic=lambda: self.now_s)
-        self.providers = Providers(
-            hollow_config("n", "10.0.0.1", **paths), clock, self.lookup, self, self, self.metrics
+        self.providers = CredentialProviders(
+            build_hollow_config("n", "10.0.0.1", **paths), clock, self.lookup, self, self, self.metrics
         )
 
     def answers(self, password: str = "p", **changes: Any) -> None:
@@ -77,10 +77,10 @@ class Node:
 
 @scene(real_time, 60)
 async def test_a_provider_is_asked_once_for_the_images_that_it_matches(*, tmp_path: Path) -> None:
-    node = Node(tmp_path, args=["get; ls"], env=[{"name": "WORD", "value": "w"}])
-    assert await node.providers.find(pod(), "reg.test/app:1") == []
-    found = await asyncio.gather(*(node.providers.find(pod(), IMAGE) for _ in range(5)))
-    assert found == [[Credential(Auth("u", "p"), holder=Holder.NODE)]] * 5
+    node = ProviderHarness(tmp_path, args=["get; ls"], env=[{"name": "WORD", "value": "w"}])
+    assert await node.providers.find_credentials(pod(), "reg.test/app:1") == []
+    found = await asyncio.gather(*(node.providers.find_credentials(pod(), IMAGE) for _ in range(5)))
+    assert found == [[Credential(RegistryAuth("u", "p"), owner=CredentialOwner.NODE)]] * 5
     assert node.asked() == [{"apiVersion": PROTOCOL, "kind": "CredentialProviderRequest", "image": IMAGE[:-2]}]
     assert (tmp_path / "given").read_text() == "get; ls w\n"
 
@@ -96,10 +96,10 @@ async def test_a_provider_is_asked_once_for_the_images_that_it_matches(*, tmp_pa
 )
 @scene(real_time, 60)
 async def test_credentials_are_cached_by_key_type_and_duration(*, tmp_path: Path, answer: dict, runs: list) -> None:
-    node, counted = Node(tmp_path), []
+    node, counted = ProviderHarness(tmp_path), []
     node.answers(**answer)
     for node.now_s, image in ((1, IMAGE), (2, IMAGE + "0"), (3, "a.reg.test/b"), (60, "b.reg.test/b"), (61, IMAGE)):
-        assert await node.providers.find(pod(), image)
+        assert await node.providers.find_credentials(pod(), image)
         counted.append(len(node.asked()))
     assert counted == runs
 
@@ -118,8 +118,8 @@ async def test_credentials_are_cached_by_key_type_and_duration(*, tmp_path: Path
 )
 @scene(real_time, 60)
 async def test_provider_failure_event_omits_its_output(*, tmp_path: Path, script: str, said: str) -> None:
-    node = Node(tmp_path, script)
-    assert await node.providers.find(pod(), IMAGE) == []
+    node = ProviderHarness(tmp_path, script)
+    assert await node.providers.find_credentials(pod(), IMAGE) == []
     (event,) = node.events
     assert said in event
     assert "hunter2" not in event
@@ -128,23 +128,33 @@ async def test_provider_failure_event_omits_its_output(*, tmp_path: Path, script
 
 @scene(real_time, 60)
 async def test_hung_provider_is_killed(*, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(provider_call, "TIMEOUT_S", 0.1)
-    node = Node(tmp_path, "sleep 600 & exec >&- 2>&-; wait")
-    assert await node.providers.find(pod(), IMAGE) == []
+    monkeypatch.setattr(provider_call, "PROVIDER_TIMEOUT_S", 0.1)
+    node = ProviderHarness(tmp_path, "sleep 600 & exec >&- 2>&-; wait")
+    assert await node.providers.find_credentials(pod(), IMAGE) == []
     assert node.events[0].endswith("it timed out after 0.1 s")
 
 
 @scene(real_time, 60)
 async def test_token_based_credentials_are_scoped_to_the_service_account(*, tmp_path: Path) -> None:
     keys = {"requiredServiceAccountAnnotationKeys": ["role"], "optionalServiceAccountAnnotationKeys": ["more"]}
-    node = Node(tmp_path, tokenAttributes=TOKENS | keys)
-    assert await node.providers.find(pod(), IMAGE) == await node.providers.find(pod(account=""), IMAGE) == []
+    node = ProviderHarness(tmp_path, tokenAttributes=TOKENS | keys)
+    assert (
+        await node.providers.find_credentials(pod(), IMAGE)
+        == await node.providers.find_credentials(pod(account=""), IMAGE)
+        == []
+    )
     node.notes |= {"role": "r", "private": "x"}
-    wanted = Credential(Auth("u", "p"), "serviceaccounts-builder", "default", "builder", Holder.ACCOUNT)
-    assert await node.providers.find(pod(), IMAGE) == await node.providers.find(pod("second"), IMAGE) == [wanted]
-    await node.providers.find(pod("third", "stranger"), IMAGE)
+    wanted = Credential(
+        RegistryAuth("u", "p"), "serviceaccounts-builder", "default", "builder", CredentialOwner.ACCOUNT
+    )
+    assert (
+        await node.providers.find_credentials(pod(), IMAGE)
+        == await node.providers.find_credentials(pod("second"), IMAGE)
+        == [wanted]
+    )
+    await node.providers.find_credentials(pod("third", "stranger"), IMAGE)
     node.notes["more"] = "m"
-    await node.providers.find(pod(), IMAGE)
+    await node.providers.find_credentials(pod(), IMAGE)
     assert [(item["serviceAccountToken"], item["serviceAccountAnnotations"]) for item in node.asked()] == [
         ("reg-web", {"role": "r"}),
         ("reg-third", {"role": "r"}),
@@ -154,13 +164,13 @@ async def test_token_based_credentials_are_scoped_to_the_service_account(*, tmp_
 
 @scene(real_time, 60)
 async def test_a_token_as_the_password_is_never_shared_between_pods(*, tmp_path: Path) -> None:
-    node = Node(tmp_path, tokenAttributes=TOKENS)
+    node = ProviderHarness(tmp_path, tokenAttributes=TOKENS)
     node.answers("reg-web")
-    assert await node.providers.find(pod(), IMAGE) == []
-    node = Node(tmp_path, tokenAttributes=TOKENS | {"cacheType": "Token"})
+    assert await node.providers.find_credentials(pod(), IMAGE) == []
+    node = ProviderHarness(tmp_path, tokenAttributes=TOKENS | {"cacheType": "Token"})
     node.answers("reg-web")
     for name in ("web", "web", "second"):
-        assert await node.providers.find(pod(name), IMAGE)
+        assert await node.providers.find_credentials(pod(name), IMAGE)
     assert len(node.asked()) == 2
 
 
@@ -183,10 +193,10 @@ async def test_a_token_as_the_password_is_never_shared_between_pods(*, tmp_path:
     ],
 )
 def test_the_configuration_is_read_strictly(tmp_path: Path, text: str, said: str) -> None:
-    Node(tmp_path)
+    ProviderHarness(tmp_path)
     (tmp_path / "config.yaml").write_text(text, encoding="utf-8-sig", newline="\r\n")
     with pytest.raises(ValueError, match=tmp_path.name) as raised:
-        provider_config.load(str(tmp_path), str(tmp_path))
+        provider_config.load_providers(str(tmp_path), str(tmp_path))
     assert said in str(raised.value)
 
 
@@ -196,5 +206,5 @@ async def test_dockers_file_has_logins_for_the_whole_node(*, tmp_path: Path) -> 
     logins = json.dumps({"auths": {"https://a.reg.test/v2/": {"auth": "dTpw"}, "*.reg.test": {}}})
     for text in (logins, "{", "[]"):
         file.write_text(text, encoding="utf-8-sig")
-        found.append(await DockerConfig(str(file)).find(pod(), IMAGE))
-    assert found == [[Credential(Auth("u", "p"), holder=Holder.NODE)], [], []]
+        found.append(await DockerConfigKeyring(str(file)).find_credentials(pod(), IMAGE))
+    assert found == [[Credential(RegistryAuth("u", "p"), owner=CredentialOwner.NODE)], [], []]

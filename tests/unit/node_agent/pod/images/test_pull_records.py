@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.pod.images.keyring import Credential, Holder
+from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner
 from argosy.node_agent.pod.images.pull_records import (
-    ALLOWLISTED,
-    ALWAYS,
-    NEVER,
-    PRELOADED,
-    PULLED,
-    FileStore,
+    ALWAYS_VERIFY,
+    NEVER_VERIFY,
+    NEVER_VERIFY_ALLOWLISTED,
+    NEVER_VERIFY_PRELOADED,
+    PULLED_KIND,
+    FileCheckpointStore,
     PullRecords,
 )
-from argosy.node_agent.runtime.interface import Auth, Image
+from argosy.node_agent.runtime.interface import Image, RegistryAuth
 
 PRIVATE = "reg.test/team/app:1"
 
@@ -27,45 +27,49 @@ def image(identity: str = "sha256:1", *tags: str) -> Image:
 
 
 def credential(uid: str = "s1", password: str = "p") -> Credential:
-    return Credential(Auth("u", password), uid, "default", uid)
+    return Credential(RegistryAuth("u", password), uid, "default", uid)
 
 
-def pulled(records: PullRecords, opened: Credential | None, what: Image | None = None) -> None:
-    records.begin(PRIVATE, None)
-    records.end(PRIVATE, what or image(), opened)
+def record_pull(records: PullRecords, opened: Credential | None, what: Image | None = None) -> None:
+    records.record_pull_start(PRIVATE, None)
+    records.record_pull_end(PRIVATE, what or image(), opened)
 
 
 def test_pull_records_survive_a_kubelet_restart(tmp_path: Path) -> None:
-    records = PullRecords(FileStore(str(tmp_path)))
-    assert records.is_free(image(), PRIVATE), "it was loaded"
-    pulled(records, credential())
-    records = PullRecords(FileStore(str(tmp_path)))
-    assert not records.is_free(image(), PRIVATE) and not records.is_for(image(), PRIVATE, [])
-    assert records.is_for(image(), PRIVATE, [credential("other"), credential("s1", "new")])
-    assert not records.is_for(image(), PRIVATE, [credential("third", "x")])
+    records = PullRecords(FileCheckpointStore(str(tmp_path)))
+    assert records.is_usable_by_all(image(), PRIVATE), "it was loaded"
+    record_pull(records, credential())
+    records = PullRecords(FileCheckpointStore(str(tmp_path)))
+    assert not records.is_usable_by_all(image(), PRIVATE) and not records.was_pulled_with(image(), PRIVATE, [])
+    assert records.was_pulled_with(image(), PRIVATE, [credential("other"), credential("s1", "new")])
+    assert not records.was_pulled_with(image(), PRIVATE, [credential("third", "x")])
     both = image("sha256:1", "reg.test/team/app:1", "docker.io/library/app:1")
-    assert records.is_free(both, "app:1") and not records.is_free(both, "reg.test/team/app:1")
-    assert not records.is_free(both, "sha256:1"), "its id names no registry that could be asked"
-    (file,) = (tmp_path / PULLED).iterdir()
+    assert records.is_usable_by_all(both, "app:1") and not records.is_usable_by_all(both, "reg.test/team/app:1")
+    assert not records.is_usable_by_all(both, "sha256:1"), "its id names no registry that could be asked"
+    (file,) = (tmp_path / PULLED_KIND).iterdir()
     assert "p" not in json.loads(file.read_text())["names"]["reg.test/team/app"]["secrets"][0].values()
     file.write_text("")
-    records = PullRecords(FileStore(str(tmp_path)))
-    assert not records.is_free(image(), PRIVATE), "what cannot be read is not for all"
-    pulled(records, None)
-    assert records.is_free(image(), PRIVATE)
+    records = PullRecords(FileCheckpointStore(str(tmp_path)))
+    assert not records.is_usable_by_all(image(), PRIVATE), "what cannot be read is not for all"
+    record_pull(records, None)
+    assert records.is_usable_by_all(image(), PRIVATE)
     records.forget(["sha256:1"])
-    assert records.ids() == [] and os.listdir(tmp_path / PULLED) == []
+    assert records.image_ids() == [] and os.listdir(tmp_path / PULLED_KIND) == []
 
 
 @pytest.mark.parametrize(
-    ("policy", "loaded", "private"), [(NEVER, True, True), (PRELOADED, True, False), (ALWAYS, False, False)]
+    ("policy", "loaded", "private"),
+    [(NEVER_VERIFY, True, True), (NEVER_VERIFY_PRELOADED, True, False), (ALWAYS_VERIFY, False, False)],
 )
 def test_policies(tmp_path: Path, policy: str, loaded: bool, private: bool) -> None:
-    records = PullRecords(FileStore(str(tmp_path)), policy)
-    pulled(records, credential())
-    assert (records.is_free(image("sha256:2"), PRIVATE), records.is_free(image(), PRIVATE)) == (loaded, private)
+    records = PullRecords(FileCheckpointStore(str(tmp_path)), policy)
+    record_pull(records, credential())
+    assert (records.is_usable_by_all(image("sha256:2"), PRIVATE), records.is_usable_by_all(image(), PRIVATE)) == (
+        loaded,
+        private,
+    )
     with pytest.raises(ValueError, match="unknown policy 'Sometimes'"):
-        PullRecords(FileStore(str(tmp_path)), "Sometimes")
+        PullRecords(FileCheckpointStore(str(tmp_path)), "Sometimes")
 
 
 def test_image_from_an_interrupted_pull_requires_credentials(tmp_path: Path) -> None:
@@ -73,33 +77,42 @@ def test_image_from_an_interrupted_pull_requires_credentials(tmp_path: Path) -> 
         async def image_status(self, reference: str) -> Image:
             return image()
 
-    PullRecords(FileStore(str(tmp_path))).begin(PRIVATE, None)
-    records = PullRecords(FileStore(str(tmp_path)))
-    asyncio.run(records.settle(Runtime()))  # type: ignore[arg-type]
-    assert not records.is_free(image(), PRIVATE)
+    PullRecords(FileCheckpointStore(str(tmp_path))).record_pull_start(PRIVATE, None)
+    records = PullRecords(FileCheckpointStore(str(tmp_path)))
+    asyncio.run(records.recover_unfinished_pulls(Runtime()))  # type: ignore[arg-type]
+    assert not records.is_usable_by_all(image(), PRIVATE)
     records.forget(["sha256:1"])
-    records.begin(PRIVATE, image())
-    records = PullRecords(FileStore(str(tmp_path)))
-    asyncio.run(records.settle(Runtime()))  # type: ignore[arg-type]
-    assert records.is_free(image(), PRIVATE), "it was there before"
+    records.record_pull_start(PRIVATE, image())
+    records = PullRecords(FileCheckpointStore(str(tmp_path)))
+    asyncio.run(records.recover_unfinished_pulls(Runtime()))  # type: ignore[arg-type]
+    assert records.is_usable_by_all(image(), PRIVATE), "it was there before"
 
 
 def test_service_account_pulls_are_private_and_node_pulls_are_shared(tmp_path: Path) -> None:
-    own, namesake = (Credential(Auth("u", "p"), uid, "default", "builder", Holder.ACCOUNT) for uid in "12")
-    pulled(PullRecords(FileStore(str(tmp_path))), own)
-    records = PullRecords(FileStore(str(tmp_path)))
-    assert records.is_for(image(), PRIVATE, [own]) and not records.is_free(image(), PRIVATE)
-    assert not records.is_for(image(), PRIVATE, [namesake, credential()])
-    pulled(records, Credential(Auth("u", "p"), holder=Holder.NODE))
-    assert records.is_free(image(), PRIVATE)
+    own, namesake = (
+        Credential(RegistryAuth("u", "p"), uid, "default", "builder", CredentialOwner.ACCOUNT) for uid in "12"
+    )
+    record_pull(PullRecords(FileCheckpointStore(str(tmp_path))), own)
+    records = PullRecords(FileCheckpointStore(str(tmp_path)))
+    assert records.was_pulled_with(image(), PRIVATE, [own]) and not records.is_usable_by_all(image(), PRIVATE)
+    assert not records.was_pulled_with(image(), PRIVATE, [namesake, credential()])
+    record_pull(records, Credential(RegistryAuth("u", "p"), owner=CredentialOwner.NODE))
+    assert records.is_usable_by_all(image(), PRIVATE)
 
 
 def test_allowlist_exempts_only_preloaded_images(tmp_path: Path) -> None:
-    records = PullRecords(FileStore(str(tmp_path)), ALLOWLISTED, ["reg.test/team/*", "busybox", "a.test:5000/b"])
+    records = PullRecords(
+        FileCheckpointStore(str(tmp_path)), NEVER_VERIFY_ALLOWLISTED, ["reg.test/team/*", "busybox", "a.test:5000/b"]
+    )
     names = (PRIVATE, "busybox:1", "a.test:5000/b:1", "reg.test/teams/app:1", "busybox2:1")
-    assert [records.is_free(image(), name) for name in names] == [True, True, True, False, False]
-    pulled(records, credential())
-    assert not records.is_free(image(), PRIVATE)
-    for policy, name in ((ALLOWLISTED, "busybox:1"), (ALLOWLISTED, "*"), (ALLOWLISTED, "a/b*"), (PRELOADED, "a")):
+    assert [records.is_usable_by_all(image(), name) for name in names] == [True, True, True, False, False]
+    record_pull(records, credential())
+    assert not records.is_usable_by_all(image(), PRIVATE)
+    for policy, name in (
+        (NEVER_VERIFY_ALLOWLISTED, "busybox:1"),
+        (NEVER_VERIFY_ALLOWLISTED, "*"),
+        (NEVER_VERIFY_ALLOWLISTED, "a/b*"),
+        (NEVER_VERIFY_PRELOADED, "a"),
+    ):
         with pytest.raises(ValueError, match="allowlist"):
-            PullRecords(FileStore(str(tmp_path)), policy, [name])
+            PullRecords(FileCheckpointStore(str(tmp_path)), policy, [name])

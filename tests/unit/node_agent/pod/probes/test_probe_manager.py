@@ -2,14 +2,14 @@
 
 import asyncio
 
-from argosy.node_agent.pod.probes.probe import Outcome, Result
+from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.sim import virtual
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 
-def probed(**probes: JsonObject) -> JsonObject:
+def pod_with_probes(**probes: JsonObject) -> JsonObject:
     return make_pod(containers=[{"name": "main", "image": "busybox:1", **probes}])
 
 
@@ -18,19 +18,19 @@ def annotate(world: World, name: str, value: str) -> None:
     world.api.change("pods", "default/web", change)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_readiness_follows_its_thresholds(world: World) -> None:
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 10, "failureThreshold": 3, "successThreshold": 2}
-    world.api.put("pods", probed(readinessProbe=probe))
-    await world.until(lambda: "running" in world.container("default/web").get("state", {}))
+    world.api.put("pods", pod_with_probes(readinessProbe=probe))
+    await world.wait_until(lambda: "running" in world.container("default/web").get("state", {}))
     assert not world.container("default/web")["ready"]
     await asyncio.sleep(5)
     assert not world.container("default/web")["ready"], "one success is not two"
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     annotate(world, "ready", "false")
     await asyncio.sleep(19)
     assert world.container("default/web")["ready"], "two failures are not three"
-    await world.until(lambda: world.condition("default/web", "Ready") == "False", limit_s=15)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "False", limit_s=15)
     pod = world.pod("default/web")
     assert pod is not None
     message = next(c for c in pod["status"]["conditions"] if c["type"] == "Ready")
@@ -38,86 +38,86 @@ async def test_readiness_follows_its_thresholds(world: World) -> None:
     assert message["message"] == "containers with unready status: [main]"
     assert world.container("default/web")["restartCount"] == 0
     annotate(world, "ready", "true")
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_readiness_is_probed_until_a_terminating_container_exits(world: World) -> None:
     """Upstream stops only liveness and startup probes of a pod that goes (`StopLivenessAndStartup`)."""
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
-    pod = probed(readinessProbe=probe, livenessProbe=probe)
+    pod = pod_with_probes(readinessProbe=probe, livenessProbe=probe)
     pod["metadata"]["annotations"] = {"fake.argosy.dev/stop-after-s": "25"}
     world.api.put("pods", pod)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web")
     await asyncio.sleep(5)
     assert world.condition("default/web", "Ready") == "True"
     annotate(world, "live", "false")
     annotate(world, "ready", "false")
-    await world.until(lambda: world.condition("default/web", "Ready") == "False", limit_s=3)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "False", limit_s=3)
     assert "running" in world.container("default/web")["state"]
     annotate(world, "ready", "true")
-    await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=3)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=3)
     await world.stop()
     world.start()
     await asyncio.sleep(5)
     assert world.condition("default/web", "Ready") == "True", "another agent goes on"
     annotate(world, "ready", "false")
-    await world.until(lambda: world.condition("default/web", "Ready") == "False", limit_s=3)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "False", limit_s=3)
     assert not any("iveness" in message for message in world.events("Killing"))
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_terminating_pod_is_unready_once_a_container_exits(world: World) -> None:
     containers = [{"name": name, "image": "busybox:1"} for name in ("main", "slow")]
     world.api.put("pods", make_pod(containers=containers, annotations={"fake.argosy.dev/stop-after-s.slow": "20"}))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await world.delete("web")
-    await world.until(lambda: world.condition("default/web", "Ready") == "False", limit_s=5)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "False", limit_s=5)
     assert "terminated" in world.container("default/web")["state"]
     assert world.container("default/web", "slow")["ready"]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_runtime_whose_clock_is_ahead_delays_no_probe(world: World) -> None:
     ahead = virtual.virtual_host(asyncio.get_running_loop(), "runtime")
     ahead.clock.skew_s = 300.0  # type: ignore[attr-defined]
     world.runtime._host = ahead
-    world.api.put("pods", probed(readinessProbe={"exec": {"command": ["x"]}, "initialDelaySeconds": 5}))
-    await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=10)
+    world.api.put("pods", pod_with_probes(readinessProbe={"exec": {"command": ["x"]}, "initialDelaySeconds": 5}))
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=10)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_failed_liveness_probe_restarts_the_container(world: World) -> None:
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 2, "failureThreshold": 2, "initialDelaySeconds": 5}
-    world.api.put("pods", probed(livenessProbe=probe))
-    await world.running("default/web")
+    world.api.put("pods", pod_with_probes(livenessProbe=probe))
+    await world.wait_for_ready("default/web")
     annotate(world, "live", "false")
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1)
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1)
     annotate(world, "live", "true")
     assert "Container main failed liveness probe, will be restarted" in world.events("Killing")
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     await asyncio.sleep(100)
     assert world.container("default/web")["restartCount"] == 1
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_container_that_keeps_failing_its_liveness_probe_backs_off(world: World) -> None:
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
-    pod = probed(livenessProbe=probe)
+    pod = pod_with_probes(livenessProbe=probe)
     pod["metadata"]["annotations"] = {"fake.argosy.dev/live": "false"}
     world.api.put("pods", pod)
     await asyncio.sleep(60)
     assert 2 <= world.container("default/web")["restartCount"] <= 4
-    await world.until(lambda: "waiting" in world.container("default/web")["state"])
+    await world.wait_until(lambda: "waiting" in world.container("default/web")["state"])
     assert world.container("default/web")["state"]["waiting"]["reason"] == "CrashLoopBackOff"
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_startup_probe_holds_the_others_back(world: World) -> None:
     startup = {"exec": {"command": ["s"]}, "periodSeconds": 1, "failureThreshold": 30}
     liveness = {"exec": {"command": ["l"]}, "periodSeconds": 1, "failureThreshold": 1}
-    pod = probed(startupProbe=startup, livenessProbe=liveness)
+    pod = pod_with_probes(startupProbe=startup, livenessProbe=liveness)
     pod["metadata"]["annotations"] = {"fake.argosy.dev/started": "false", "fake.argosy.dev/live": "false"}
     world.api.put("pods", pod)
     await asyncio.sleep(15)
@@ -125,53 +125,53 @@ async def test_a_startup_probe_holds_the_others_back(world: World) -> None:
     assert container["restartCount"] == 0 and not container["started"] and not container["ready"]
     annotate(world, "live", "true")
     annotate(world, "started", "true")
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert world.container("default/web")["started"]
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_startup_probe_that_never_succeeds_ends_the_container(world: World) -> None:
-    pod = probed(startupProbe={"exec": {"command": ["s"]}, "periodSeconds": 1, "failureThreshold": 3})
+    pod = pod_with_probes(startupProbe={"exec": {"command": ["s"]}, "periodSeconds": 1, "failureThreshold": 3})
     pod["metadata"]["annotations"] = {"fake.argosy.dev/started": "false"}
     world.api.put("pods", pod)
-    await world.until(lambda: world.container("default/web").get("restartCount") == 1)
+    await world.wait_until(lambda: world.container("default/web").get("restartCount") == 1)
     assert "Container main failed startup probe, will be restarted" in world.events("Killing")
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_readiness_gates_hold_a_pod_back(world: World) -> None:
     world.api.put("pods", make_pod(readinessGates=[{"conditionType": "example.com/gate"}]))
-    await world.until(lambda: world.condition("default/web", "ContainersReady") == "True")
+    await world.wait_until(lambda: world.condition("default/web", "ContainersReady") == "True")
     assert world.condition("default/web", "Ready") == "False"
     pod = world.pod("default/web")
     assert pod is not None
     gate = {"type": "example.com/gate", "status": "True"}
     world.api.change("pods", "default/web", {"status": {"conditions": [*pod["status"]["conditions"], gate]}})
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert world.condition("default/web", "example.com/gate") == "True"
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_a_pod_in_the_nodes_network_is_probed_at_the_nodes_address(world: World) -> None:
     world.api.put("pods", make_pod(hostNetwork=True))
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert world.agent is not None
     (worker,) = world.agent.pods.workers.values()
-    assert worker.observer.last.ips == ("10.77.3.1",)
+    assert worker.observer.last_state.ips == ("10.77.3.1",)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_probes_stop_after_startup_success_and_container_exit(world: World) -> None:
     assert world.agent is not None
     asked: list[str] = []
 
-    async def probe(probe: JsonObject, *_: object) -> Result:
+    async def probe(probe: JsonObject, *_: object) -> ProbeResult:
         asked.append(probe["exec"]["command"][0])
-        return Result(Outcome.SUCCESS)
+        return ProbeResult(ProbeOutcome.SUCCESS)
 
     setattr(world.agent.machine.prober, "probe", probe)  # noqa: B010
     probes = {f"{kind}Probe": {"exec": {"command": [kind]}, "periodSeconds": 1} for kind in ("startup", "liveness")}
-    pod = probed(**probes)
+    pod = pod_with_probes(**probes)
     pod["spec"]["containers"][0]["restartPolicy"] = "Never"
     pod["spec"]["containers"].append({"name": "other", "image": "busybox:1"})
     world.api.put("pods", pod)
@@ -180,28 +180,28 @@ async def test_probes_stop_after_startup_success_and_container_exit(world: World
     assert asked.count("startup") == 1 and 8 <= asked.count("liveness") <= 10
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_unknown_probe_result_emits_an_event_and_restarts_nothing(world: World) -> None:
-    async def probe(*_: object) -> Result:
-        return Result(Outcome.UNKNOWN, "no answer")
+    async def probe(*_: object) -> ProbeResult:
+        return ProbeResult(ProbeOutcome.UNKNOWN, "no answer")
 
     assert world.agent is not None
     setattr(world.agent.machine.prober, "probe", probe)  # noqa: B010
-    world.api.put("pods", probed(livenessProbe={"exec": {"command": ["x"]}, "periodSeconds": 1}))
+    world.api.put("pods", pod_with_probes(livenessProbe={"exec": {"command": ["x"]}, "periodSeconds": 1}))
     await asyncio.sleep(10)
     assert world.events("Unhealthy") == ["Liveness probe errored and resulted in unknown state: no answer"]
     assert world.container("default/web")["restartCount"] == 0
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_probes_do_not_count_while_the_agent_has_paused_a_pod(world: World) -> None:
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
-    world.api.put("pods", probed(livenessProbe=probe))
-    await world.running("default/web")
+    world.api.put("pods", pod_with_probes(livenessProbe=probe))
+    await world.wait_for_ready("default/web")
     pod = world.pod("default/web")
     assert pod is not None and world.agent is not None
-    with world.agent.context.probes.excused(pod["metadata"]["uid"]):
+    with world.agent.context.probes.suspend_probes(pod["metadata"]["uid"]):
         annotate(world, "live", "false")
         await asyncio.sleep(60)
         assert not world.events("Unhealthy")
-    await world.until(lambda: bool(world.events("Killing")), limit_s=5)
+    await world.wait_until(lambda: bool(world.events("Killing")), limit_s=5)

@@ -1,25 +1,25 @@
 """TCP probes against a real port."""
 
-from argosy.node_agent.pod.probes.probe import Outcome, Result
+from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
 from argosy.node_agent.pod.probes.tcp_probe import probe_tcp
 from tests.scene import real_time, scene
-from tests.unit.node_agent.pod.probe_cases import SUBJECT, serving
+from tests.unit.node_agent.pod.probe_cases import SUBJECT, probe_against_response
 
 
 @scene(real_time)
 async def test_tcp_outcomes() -> None:
-    async def use(port: int) -> Result:
+    async def use(port: int) -> ProbeResult:
         return await probe_tcp({"port": port}, SUBJECT, 2.0)
 
-    result = await serving(b"x", use)
-    assert result.outcome is Outcome.SUCCESS
+    result = await probe_against_response(b"x", use)
+    assert result.outcome is ProbeOutcome.SUCCESS
     closed: list[int] = []
 
-    async def note(port: int) -> Result:
+    async def note(port: int) -> ProbeResult:
         closed.append(port)
-        return Result(Outcome.UNKNOWN)
+        return ProbeResult(ProbeOutcome.UNKNOWN)
 
-    await serving(b"x", note)
+    await probe_against_response(b"x", note)
     refused = await probe_tcp({"port": closed[0]}, SUBJECT, 2.0)
-    assert refused.outcome is Outcome.FAILURE
+    assert refused.outcome is ProbeOutcome.FAILURE
     assert refused.message == f"dial tcp 127.0.0.1:{closed[0]}: connect: connection refused"

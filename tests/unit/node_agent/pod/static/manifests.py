@@ -16,7 +16,7 @@ spec:
 """
 
 
-def written(name: str = "web", metadata: dict | None = None, main: dict | None = None, **spec: Any) -> str:
+def manifest_yaml(name: str = "web", metadata: dict | None = None, main: dict | None = None, **spec: Any) -> str:
     """Return a manifest as YAML. `main` holds extra fields for its container."""
     pod = yaml.safe_load(WEB)
     pod["metadata"] |= {"name": name, **(metadata or {})}

@@ -2,12 +2,12 @@
 
 import pytest
 
-from argosy.node_agent.pod.status.pod_status import Waiting, phase, pod_status
-from argosy.node_agent.runtime.interface import State
+from argosy.node_agent.pod.status.pod_status import WaitingState, build_pod_status, compute_phase
+from argosy.node_agent.runtime.interface import ContainerState
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
-from tests.unit.node_agent.pod.seen_pods import container, inputs, seen
+from tests.unit.node_agent.pod.seen_pods import container, inputs, make_pod_state
 
 
 def state(kind: str, last: int | None = None) -> JsonObject:
@@ -37,33 +37,33 @@ def state(kind: str, last: int | None = None) -> JsonObject:
 def test_phase(policy: str, states: list[str], wanted: str) -> None:
     containers = [{"name": str(number)} for number in range(len(states))]
     statuses = [{"name": str(number), **state(kind)} for number, kind in enumerate(states)]
-    assert phase(make_pod(containers=containers, restartPolicy=policy), [], statuses, False) == wanted
+    assert compute_phase(make_pod(containers=containers, restartPolicy=policy), [], statuses, False) == wanted
 
 
 def test_a_pod_that_a_rule_will_restart_has_not_failed() -> None:
     rules = [{"action": "Restart", "exitCodes": {"operator": "In", "values": [42]}}]
     own = {"restartPolicy": "Never", "restartPolicyRules": rules}
     pod = make_pod(containers=[{"name": "main", **own}], restartPolicy="Never")
-    assert phase(pod, [], [{"name": "main", **state("42")}], False) == "Running"
-    assert phase(pod, [], [{"name": "main", **state("wait", last=42)}], False) == "Running"
-    assert phase(pod, [], [{"name": "main", **state("1")}], False) == "Failed"
+    assert compute_phase(pod, [], [{"name": "main", **state("42")}], False) == "Running"
+    assert compute_phase(pod, [], [{"name": "main", **state("wait", last=42)}], False) == "Running"
+    assert compute_phase(pod, [], [{"name": "main", **state("1")}], False) == "Failed"
     before = make_pod(initContainers=[{"name": "i", **own}], restartPolicy="Never")
     main = [{"name": "main", **state("wait")}]
-    assert phase(before, [{"name": "i", **state("42")}], main, False) == "Pending"
-    assert phase(before, [{"name": "i", **state("1")}], main, False) == "Failed"
+    assert compute_phase(before, [{"name": "i", **state("42")}], main, False) == "Pending"
+    assert compute_phase(before, [{"name": "i", **state("1")}], main, False) == "Failed"
 
 
 def test_a_waiting_container_that_ran_before_keeps_the_pod_running() -> None:
     statuses = [{"name": "main", **state("wait", last=1)}]
-    assert phase(make_pod(), [], statuses, False) == "Running"
+    assert compute_phase(make_pod(), [], statuses, False) == "Running"
 
 
 def test_init_containers_decide_before_the_others() -> None:
     pod = make_pod(initContainers=[{"name": "i"}], restartPolicy="Never")
     main = [{"name": "main", **state("wait")}]
-    assert phase(pod, [{"name": "i", **state("run")}], main, False) == "Pending"
-    assert phase(pod, [{"name": "i", **state("0")}], main, False) == "Pending"
-    assert phase(pod, [{"name": "i", **state("1")}], main, False) == "Failed"
+    assert compute_phase(pod, [{"name": "i", **state("run")}], main, False) == "Pending"
+    assert compute_phase(pod, [{"name": "i", **state("0")}], main, False) == "Pending"
+    assert compute_phase(pod, [{"name": "i", **state("1")}], main, False) == "Failed"
 
 
 def test_lost_container_is_container_status_unknown() -> None:
@@ -71,15 +71,17 @@ def test_lost_container_is_container_status_unknown() -> None:
     running = {"name": "main", "containerID": "containerd://x", "restartCount": 2, "lastState": {},
                "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}}}  # fmt: skip
     pod["status"]["containerStatuses"] = [running]
-    (found,) = pod_status(pod, inputs(PodState()))["containerStatuses"]
+    (found,) = build_pod_status(pod, inputs(PodState()))["containerStatuses"]
     assert found["state"]["terminated"]["reason"] == "ContainerStatusUnknown"
     assert found["state"]["terminated"]["exitCode"] == 137 and found["restartCount"] == 2
 
 
 def test_crash_loop_backoff_shows_the_last_termination() -> None:
-    shown = seen(container("b", State.EXITED, 4, attempt=1), container("a", State.EXITED, 3))
-    waits = {"main": Waiting("CrashLoopBackOff", "back-off")}
-    (found,) = pod_status(make_pod(), inputs(shown, waiting=waits, messages={"b": "why"}))["containerStatuses"]
+    shown = make_pod_state(
+        container("b", ContainerState.EXITED, 4, attempt=1), container("a", ContainerState.EXITED, 3)
+    )
+    waits = {"main": WaitingState("CrashLoopBackOff", "back-off")}
+    (found,) = build_pod_status(make_pod(), inputs(shown, waiting=waits, messages={"b": "why"}))["containerStatuses"]
     assert found["state"] == {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off"}}
     assert found["lastState"]["terminated"]["exitCode"] == 4 and found["lastState"]["terminated"]["message"] == "why"
 
@@ -87,14 +89,16 @@ def test_crash_loop_backoff_shows_the_last_termination() -> None:
 def test_a_terminal_phase_never_goes_back() -> None:
     pod = make_pod()
     pod["status"]["phase"] = "Failed"
-    assert pod_status(pod, inputs(seen(container("a", State.RUNNING))))["phase"] == "Failed"
+    assert build_pod_status(pod, inputs(make_pod_state(container("a", ContainerState.RUNNING))))["phase"] == "Failed"
 
 
-@pytest.mark.parametrize("shown", [seen(), seen(container("c", State.RUNNING))], ids=["waiting", "running"])
+@pytest.mark.parametrize(
+    "shown", [make_pod_state(), make_pod_state(container("c", ContainerState.RUNNING))], ids=["waiting", "running"]
+)
 def test_status_lists_mounts_with_recursive_read_only_disabled(shown: PodState) -> None:
     data, token = {"name": "data", "mountPath": "/data"}, {"name": "token", "mountPath": "/token", "readOnly": True}
     mounts = [{**data, "readOnly": False, "subPath": "a"}, {**token, "recursiveReadOnly": "IfPossible"}]
     pod = make_pod(containers=[{"name": "main", "volumeMounts": mounts}, {"name": "bare"}])
-    main, bare = pod_status(pod, inputs(shown))["containerStatuses"]
+    main, bare = build_pod_status(pod, inputs(shown))["containerStatuses"]
     assert main["volumeMounts"] == [data, {**token, "recursiveReadOnly": "Disabled"}]
     assert "volumeMounts" not in bare

@@ -2,11 +2,11 @@
 
 import asyncio
 
-from argosy.node_agent.pod.status.reporter import GIVE_WAY_S
-from argosy.node_agent.runtime.fake import PREFIX
-from tests.rush import rush
+from argosy.node_agent.pod.status.reporter import MAX_PENDING_STATUS_DELAY_S
+from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX
+from tests.rush import simulate_write_burst
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 WEB = "default/web"
 
@@ -15,38 +15,38 @@ def status_writes(world: World) -> int:
     return world.api.calls.count(("patch", "pods", WEB, "status"))
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_pod_start_writes_status_three_times(world: World) -> None:
     """The writes follow admission, sandbox creation and container start."""
     world.api.put("pods", make_pod())
-    await world.running(WEB)
+    await world.wait_for_ready(WEB)
     assert status_writes(world) == 3
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_write_burst_skips_intermediate_statuses(world: World) -> None:
     await asyncio.sleep(5)
-    with rush(world.client.traffic):
+    with simulate_write_burst(world.client.traffic):
         world.api.put("pods", make_pod())
         await asyncio.sleep(0.5)
         assert (world.condition(WEB, "Ready"), status_writes(world)) == ("True", 1)
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_start_failure_is_reported_during_a_write_burst(world: World) -> None:
     await asyncio.sleep(5)
-    with rush(world.client.traffic):
-        world.api.put("pods", make_pod(annotations={PREFIX + "create": "fail"}))
-        await asyncio.sleep(GIVE_WAY_S + 0.5)
+    with simulate_write_burst(world.client.traffic):
+        world.api.put("pods", make_pod(annotations={FAKE_ANNOTATION_PREFIX + "create": "fail"}))
+        await asyncio.sleep(MAX_PENDING_STATUS_DELAY_S + 0.5)
         assert world.container(WEB)["state"]["waiting"]["reason"] == "CreateContainerError"
 
 
-@scene(play)
+@scene(run_on_node)
 async def test_own_status_writes_and_container_starts_trigger_no_sync(world: World, *, monkeypatch) -> None:
     await asyncio.sleep(5)
     assert world.agent is not None
     passes: list[str] = []
-    monkeypatch.setattr(world.agent.machine.files, "prepare", lambda _pod: passes.append("") or "/logs")
+    monkeypatch.setattr(world.agent.machine.files, "create_directories", lambda _pod: passes.append("") or "/logs")
     world.api.put("pods", make_pod())
     await asyncio.sleep(10)
     assert (world.condition(WEB, "Ready"), len(passes)) == ("True", 1)

@@ -1,11 +1,11 @@
 """Tests for computing the patch between two pod statuses."""
 
-from argosy.node_agent.pod.status.pod_status import pod_status
-from argosy.node_agent.pod.status.status_patch import status_patch, with_status
-from argosy.node_agent.runtime.interface import State
+from argosy.node_agent.pod.status.pod_status import build_pod_status
+from argosy.node_agent.pod.status.status_patch import apply_status, status_patch
+from argosy.node_agent.runtime.interface import ContainerState
 from argosy.objects import meta
-from tests.unit.node_agent.node_world import make_pod, strategic
-from tests.unit.node_agent.pod.seen_pods import container, inputs, seen
+from tests.unit.node_agent.node_world import make_pod, strategic_merge
+from tests.unit.node_agent.pod.seen_pods import container, inputs, make_pod_state
 
 
 def test_patch_gives_the_exact_status_and_is_then_empty() -> None:
@@ -15,15 +15,15 @@ def test_patch_gives_the_exact_status_and_is_then_empty() -> None:
     pod["status"]["conditions"] = [theirs]
     pod["status"]["podIPs"] = [{"ip": "1.1.1.1"}]
     pod["status"]["message"] = "old"
-    shown = seen(container("a", State.RUNNING))
-    new = pod_status(pod, inputs(shown, ready={"a": True}, started={"a": True}))
+    shown = make_pod_state(container("a", ContainerState.RUNNING))
+    new = build_pod_status(pod, inputs(shown, ready={"a": True}, started={"a": True}))
     patch = status_patch(pod, new)
     assert patch is not None and patch["metadata"] == {"uid": "u"}
-    patched = strategic(pod, patch)
+    patched = strategic_merge(pod, patch)
     assert theirs in patched["status"]["conditions"] and "message" not in patched["status"]
     assert patched["status"]["podIPs"] == [{"ip": "10.244.1.2"}]
     assert status_patch(patched, new) is None
-    local = meta.status(with_status(pod, new))
+    local = meta.status(apply_status(pod, new))
     assert {item["type"] for item in local["conditions"]} == {
         item["type"] for item in patched["status"]["conditions"]
     }

@@ -10,48 +10,51 @@ from unittest import mock
 
 from argosy.host import SeededRng
 from argosy.node_agent.agent import NodeAgent
-from argosy.node_agent.hollow.hollow_agent import hollow_agent, hollow_config
-from argosy.node_agent.plugins.handshake import shake_hands
+from argosy.node_agent.hollow.hollow_agent import build_hollow_config, build_hollow_kubelet
+from argosy.node_agent.plugins.handshake import register_plugin
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.volumes import bounded_io, mounts
-from argosy.node_agent.volumes.csi.source import CsiOnDemand
+from argosy.node_agent.volumes.csi.source import LazyCsiManager
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.wire.memory import MemoryNetwork
-from tests.csi_driver import NAME, FolderDriver
+from tests.csi_driver import NAME, DirectoryDriver
 from tests.sim import virtual
 from tests.unit.node_agent.node_world import NODE, NodeApi, World, make_pod
 
 SOCKET = "/driver.sock"
-UNIQUE = storage.unique_volume_name(NAME, "vol-1")
+UNIQUE_VOLUME_NAME = storage.unique_volume_name(NAME, "vol-1")
 PVCS, PVS = "persistentvolumeclaims", "persistentvolumes"
 
 
 class CsiWorld(World):
     root: Path
     network: Any
-    driver: FolderDriver
+    driver: DirectoryDriver
 
     def start(self, **changes: Any) -> NodeAgent:
-        root, config = str(self.root), hollow_config(NODE, "10.77.3.1", **changes)
+        root, config = str(self.root), build_hollow_config(NODE, "10.77.3.1", **changes)
         self.registry = PluginRegistry(root, self.network)
         self.registry.run = asyncio.Event().wait  # no sockets are here: `register` stands for one
-        hollow = hollow_agent(NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config).machine
+        hollow = build_hollow_kubelet(NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config).machine
 
         def volumes_of(objects, links):
-            csi = CsiOnDemand(root, links, self.registry, hollow.metrics)
+            csi = LazyCsiManager(root, links, self.registry, hollow.metrics)
             return NodeVolumes(root, objects, self.host.clock, hollow.metrics, csi, links)
 
         self.agent = NodeAgent(
-            config, self.host, self.client, dataclasses.replace(hollow, volumes_of=volumes_of, plugins=self.registry)
+            config,
+            self.host,
+            self.client,
+            dataclasses.replace(hollow, volumes_factory=volumes_of, plugins=self.registry),
         )
         self._task = asyncio.get_running_loop().create_task(self.agent.run())
         return self.agent
 
     async def register(self) -> None:
         channel = self.network.dial(f"unix:{SOCKET}")
-        self.plugin, self.handler = await shake_hands(channel, SOCKET, self.registry._handler)
+        self.plugin, self.handler = await register_plugin(channel, SOCKET, self.registry._handler)
 
     async def deregister(self) -> None:
         await self.handler.deregister(self.plugin)
@@ -81,21 +84,23 @@ class CsiWorld(World):
 
     async def run_pod(self, name: str = "web", source: JsonObject | None = None, use: Any = None, **spec: Any) -> str:
         uid = self.add_pod(name, source, use, **spec)
-        await self.running(f"default/{name}")
+        await self.wait_for_ready(f"default/{name}")
         return uid
 
     async def end_pod(self, name: str = "web") -> None:
         await self.delete(name, 1)
-        await self.until(lambda: self.pod(f"default/{name}") is None)
+        await self.wait_until(lambda: self.pod(f"default/{name}") is None)
 
     async def told(self, reason: str, words: str, limit_s: float = 60.0) -> None:
-        await self.until(lambda: any(words in message for message in self.events(reason)), limit_s)
+        await self.wait_until(lambda: any(words in message for message in self.events(reason)), limit_s)
 
     def attachment(self, **status: Any) -> None:
         name = storage.attachment_name(NAME, "vol-1", NODE)
         self.api.put("volumeattachments", {"metadata": {"name": name}, "status": status})
         if status.get("attached"):
-            self.api.change("nodes", NODE, {"status": {"volumesAttached": [{"name": UNIQUE, "devicePath": ""}]}})
+            self.api.change(
+                "nodes", NODE, {"status": {"volumesAttached": [{"name": UNIQUE_VOLUME_NAME, "devicePath": ""}]}}
+            )
 
     def in_use(self) -> list[str]:
         return meta.status(self.api.one("nodes", NODE)).get("volumesInUse") or []
@@ -110,24 +115,24 @@ async def _at_once(call: Callable[..., Any], *arguments: Any) -> Any:
     return call(*arguments)
 
 
-def with_driver(test: Callable[[CsiWorld], Awaitable[None]], *, registered: bool = True) -> None:
-    """Run a test on a Ready node with a CSI driver whose volumes need no attachment."""
+def run_with_driver(test: Callable[[CsiWorld], Awaitable[None]], *, registered: bool = True) -> None:
+    """A node that is Ready, and a driver whose volumes need no attachment."""
 
     async def main(root: str) -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), "node")
         network, api = MemoryNetwork(SeededRng(1)).host("node"), NodeApi(host)
         world = CsiWorld(host, api, await api.client(network))
-        world.root, world.network, world.driver = Path(root), network, FolderDriver()
+        world.root, world.network, world.driver = Path(root), network, DirectoryDriver()
         await network.serve(f"unix:{SOCKET}", world.driver.methods())
         world.describe()
         with (
             mock.patch.object(asyncio, "to_thread", _at_once),
-            mock.patch.object(bounded_io, "_aside", lambda run, _path: run()),
+            mock.patch.object(bounded_io, "_start_thread", lambda run, _path: run()),
             mock.patch.object(mounts, "is_mounted", lambda path: path in world.driver.published),
         ):
             try:
                 world.start()
-                await world.until(lambda: conditions.is_true(api.one("nodes", NODE) or {}, "Ready"))
+                await world.wait_until(lambda: conditions.is_true(api.one("nodes", NODE) or {}, "Ready"))
                 if registered:
                     await world.register()
                 await test(world)

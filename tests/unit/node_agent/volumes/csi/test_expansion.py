@@ -7,9 +7,9 @@ import pytest
 from argosy.objects import conditions
 from argosy.wire.rpc import Code
 from tests.scene import scene
-from tests.unit.node_agent.volumes.csi.csi_world import PVCS, PVS, with_driver
+from tests.unit.node_agent.volumes.csi.csi_world import PVCS, PVS, run_with_driver
 
-GROWN = {"phase": "Bound", "capacity": {"storage": "2Gi"}, "allocatedResources": {"storage": "2Gi"}}
+EXPANDED_STATUS = {"phase": "Bound", "capacity": {"storage": "2Gi"}, "allocatedResources": {"storage": "2Gi"}}
 
 
 def resize(world, state: str | None = "NodeResizePending", **status) -> None:
@@ -29,7 +29,7 @@ def state(world):
     return status(world).get("allocatedResourceStatuses", {}).get("storage")
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_volume_is_expanded_online_when_node_resize_is_pending(world):
     world.claim()
     await world.run_pod()
@@ -37,14 +37,14 @@ async def test_volume_is_expanded_online_when_node_resize_is_pending(world):
     await asyncio.sleep(100)
     assert not world.driver.sizes
     resize(world)
-    await world.until(lambda: status(world) == GROWN, limit_s=2)
+    await world.until(lambda: status(world) == EXPANDED_STATUS, limit_s=2)
     await world.told("FileSystemResizeSuccessful", 'MountVolume.NodeExpandVolume succeeded for volume "pv-1" node-1')
     await asyncio.sleep(100)
     (request,) = world.driver.asked("ExpandVolume")
     assert (world.driver.sizes, request.staging_target_path) == ({"vol-1": 2 << 30}, world.driver.staged["vol-1"])
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_offline_expansion_finishes_before_the_next_pod_starts(world):
     world.claim()
     resize(world)
@@ -55,10 +55,10 @@ async def test_offline_expansion_finishes_before_the_next_pod_starts(world):
     assert not world.container("default/web").get("containerID")
     world.driver.failing.clear()
     await world.running("default/web")
-    assert status(world) == GROWN
+    assert status(world) == EXPANDED_STATUS
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_expansion_works_with_a_resizer_that_sets_no_resize_status(world):
     world.claim()
     await world.run_pod()
@@ -67,16 +67,16 @@ async def test_expansion_works_with_a_resizer_that_sets_no_resize_status(world):
 
 
 @pytest.mark.parametrize(("mode", "sizes"), [("ReadWriteMany", {"vol-1": 2 << 30}), ("ReadWriteOnce", {})])
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_shared_pvc_expanded_on_another_node_is_expanded_here_too(world, *, mode, sizes):
     world.claim(accessModes=[mode])
     await world.run_pod()
-    resize(world, **GROWN)
+    resize(world, **EXPANDED_STATUS)
     await asyncio.sleep(200)
     assert (world.driver.sizes, len(world.driver.asked("ExpandVolume"))) == (sizes, len(sizes))
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_infeasible_expansion_is_not_retried(world):
     world.driver.failing["ExpandVolume"] = Code.OUT_OF_RANGE
     world.claim()
@@ -88,7 +88,7 @@ async def test_infeasible_expansion_is_not_retried(world):
     assert "OutOfRange" in conditions.get({"status": status(world)}, "NodeResizeError")["message"]
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_failing_expansion_is_abandoned_when_the_request_changes(world):
     world.driver.failing["ExpandVolume"] = Code.INTERNAL
     world.claim()
@@ -101,7 +101,7 @@ async def test_failing_expansion_is_abandoned_when_the_request_changes(world):
     await world.until(lambda: state(world) == "NodeResizeInfeasible")
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_offline_only_expansion_is_retried_for_the_next_pod(world):
     world.driver.failing["ExpandVolume"] = Code.FAILED_PRECONDITION
     world.claim()
@@ -112,10 +112,10 @@ async def test_offline_only_expansion_is_retried_for_the_next_pod(world):
     world.driver.failing.clear()
     await world.end_pod()
     await world.run_pod("next")
-    assert status(world) == GROWN
+    assert status(world) == EXPANDED_STATUS
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_read_only_volume_is_not_expanded(world):
     world.claim()
     resize(world)
@@ -125,7 +125,7 @@ async def test_read_only_volume_is_not_expanded(world):
 
 
 @pytest.mark.parametrize("why", ["the driver has no such call", "the resizer says so"])
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_shared_pvc_that_needs_no_node_expansion_is_left_alone(world, *, why):
     if why == "the driver has no such call":
         world.driver.abilities.clear()
@@ -134,12 +134,16 @@ async def test_shared_pvc_that_needs_no_node_expansion_is_left_alone(world, *, w
     if why == "the resizer says so":
         notes = {"volume.kubernetes.io/node-expansion-not-required": "true"}
         world.api.change(PVCS, "default/data", {"metadata": {"annotations": notes}})
-    resize(world, **GROWN)
+    resize(world, **EXPANDED_STATUS)
     await asyncio.sleep(200)
-    assert (status(world), world.driver.asked("ExpandVolume"), world.events("VolumeResizeFailed")) == (GROWN, [], [])
+    assert (status(world), world.driver.asked("ExpandVolume"), world.events("VolumeResizeFailed")) == (
+        EXPANDED_STATUS,
+        [],
+        [],
+    )
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_file_system_expands_to_the_allocated_not_the_requested_size(world):
     world.claim()
     await world.run_pod()
@@ -150,5 +154,5 @@ async def test_file_system_expands_to_the_allocated_not_the_requested_size(world
     world.api.change(
         PVCS, "default/data", {**later, "status": {"allocatedResourceStatuses": {"storage": "NodeResizePending"}}}
     )
-    await world.until(lambda: status(world) == GROWN)
+    await world.until(lambda: status(world) == EXPANDED_STATUS)
     assert world.driver.sizes == {"vol-1": 2 << 30}

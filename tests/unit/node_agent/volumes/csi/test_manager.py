@@ -5,12 +5,12 @@ import os
 
 import pytest
 
-from argosy.daemon.exposition import text
+from argosy.daemon.exposition import render_body
 from argosy.node_agent.kubelet_api import metrics
 from argosy.wire.rpc import Code
 from tests.csi_driver import NAME
 from tests.scene import scene
-from tests.unit.node_agent.volumes.csi.csi_world import UNIQUE, with_driver
+from tests.unit.node_agent.volumes.csi.csi_world import UNIQUE_VOLUME_NAME, run_with_driver
 
 MODES = [("Filesystem", None), ("Block", {"volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]})]
 
@@ -19,14 +19,14 @@ def kill(world) -> None:
     world.runtime.kill(world.container("default/web")["containerID"].partition("://")[2], 1)
 
 
-@scene(with_driver, registered=False)
+@scene(run_with_driver, registered=False)
 async def test_csi_manager_is_not_started_without_drivers(world):
     await world.run_pod(source={"emptyDir": {}})
     assert world.agent.context.volumes._manager is None
     assert not world.api.all("csinodes")
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_after_the_agents_restart_a_pod_goes_on_although_its_driver_is_away(world):
     world.describe(attachRequired=True)
     world.attachment(attached=True)
@@ -42,12 +42,12 @@ async def test_after_the_agents_restart_a_pod_goes_on_although_its_driver_is_awa
     await world.told("FailedMount", "Internal")
     assert world.left() == notes
     nodes = [obj for _, _, key, obj, _ in world.api.history[writes:] if key[0] == "nodes"]
-    assert all(node["status"]["volumesInUse"] == [UNIQUE] for node in nodes)
+    assert all(node["status"]["volumesInUse"] == [UNIQUE_VOLUME_NAME] for node in nodes)
     await world.end_pod()
     assert (world.driver.published, world.driver.staged, world.in_use()) == ({}, {}, [])
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_volume_is_republished_after_a_reboot_before_containers_start(world):
     world.claim()
     await world.run_pod()
@@ -65,7 +65,7 @@ async def test_volume_is_republished_after_a_reboot_before_containers_start(worl
 
 @pytest.mark.parametrize("forced", [False, True])
 @pytest.mark.parametrize(("mode", "use"), MODES)
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_volume_of_a_pod_deleted_while_kubelet_was_down_is_released(world, *, mode, use, forced):
     world.describe(attachRequired=True)
     world.attachment(attached=True)
@@ -76,14 +76,14 @@ async def test_volume_of_a_pod_deleted_while_kubelet_was_down_is_released(world,
     world.api.remove("persistentvolumes", "pv-1")
     world.start()
     await asyncio.sleep(100)
-    assert world.in_use() == [UNIQUE]
+    assert world.in_use() == [UNIQUE_VOLUME_NAME]
     await world.register()
     await world.until(lambda: not os.listdir(world.root / "pods") and not world.in_use(), limit_s=120)
     assert (world.driver.history(), world.left()) == (["Stage", "Publish", "Unpublish", "Unstage"], [])
 
 
 @pytest.mark.parametrize(("mode", "use"), MODES)
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_a_volume_that_was_left_staged_without_a_pod_is_unstaged(world, *, mode, use):
     world.driver.failing["UnstageVolume"] = Code.INTERNAL
     world.claim(volumeMode=mode)
@@ -97,7 +97,7 @@ async def test_a_volume_that_was_left_staged_without_a_pod_is_unstaged(world, *,
 
 
 @pytest.mark.parametrize("content", [b"", b'{"driverName": "x', b"[]", b"\xff"])
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_truncated_vol_data_does_not_block_cleanup(world, *, content):
     await world.stop()
     folder = world.root / "pods/gone/volumes/kubernetes.io~csi/pv-1"
@@ -107,7 +107,7 @@ async def test_truncated_vol_data_does_not_block_cleanup(world, *, content):
     await world.until(lambda: not os.listdir(world.root / "pods"))
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_pod_with_a_block_volume_terminates_without_its_vol_data(world):
     world.claim(volumeMode="Block")
     await world.run_pod(use=MODES[1][1])
@@ -118,7 +118,7 @@ async def test_pod_with_a_block_volume_terminates_without_its_vol_data(world):
     await world.until(lambda: world.pod("default/web") is None and not os.listdir(world.root / "pods"))
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_node_shutdown_releases_volumes_of_pods_that_will_not_return(world):
     world.describe(attachRequired=True)
     world.attachment(attached=True)
@@ -130,7 +130,7 @@ async def test_node_shutdown_releases_volumes_of_pods_that_will_not_return(world
     assert (world.driver.published, world.driver.staged, world.in_use()) == ({}, {}, [])
 
 
-@scene(with_driver)
+@scene(run_with_driver)
 async def test_volume_stats_come_from_the_driver_and_survive_a_hung_call(world):
     world.claim()
     await world.run_pod()
@@ -138,7 +138,12 @@ async def test_volume_stats_come_from_the_driver_and_survive_a_hung_call(world):
 
     async def shown() -> str:
         await asyncio.wait_for(volumes.measure(), 3)
-        return text([*metrics.volumes([world.pod("default/web")], volumes), *metrics.work(volumes._metrics)]).decode()
+        return render_body(
+            [
+                *metrics.volume_metrics([world.pod("default/web")], volumes),
+                *metrics.operation_metrics(volumes._metrics),
+            ]
+        ).decode()
 
     held = world.driver.held["GetVolumeStats"] = asyncio.Event()
     assert "kubelet_volume_stats_used_bytes{" not in await shown()

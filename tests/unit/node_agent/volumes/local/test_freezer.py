@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.machine.cgroups import MOUNTINFO, hierarchies
+from argosy.node_agent.machine.cgroups import MOUNTINFO_PATH, parse_cgroup_mounts
 from argosy.node_agent.volumes.local import tree_copy
-from argosy.node_agent.volumes.local.copier import Copier
-from argosy.node_agent.volumes.local.freezer import Freezer
+from argosy.node_agent.volumes.local.copier import VolumeCopier
+from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
 
@@ -25,26 +25,26 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cgroups need root")
 WRITER = 'echo $$ > "$1/cgroup.procs"; i=0; while :; do i=$((i+1)); echo $i >> first; echo $i >> last; done'
 
 
-def user(uid: str, claim: str = "data") -> JsonObject:
+def pod_using_pvc(uid: str, claim: str = "data") -> JsonObject:
     volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": claim}}]
     return {"metadata": {"namespace": "default", "name": uid, "uid": uid}, "spec": {"volumes": volumes}}
 
 
 @dataclass
-class Writing:
+class ActiveWriter:
     volume: Path
     group: Path
     pods: list[JsonObject]
     excused: list[str]
 
-    def freezer(self) -> Freezer:
+    def freezer(self) -> PodFreezer:
         def excuse(uid: str) -> contextlib.AbstractContextManager[None]:
             self.excused.append(uid)
             return contextlib.nullcontext()
 
-        return Freezer(lambda: self.pods, lambda: ["a"], lambda _uid: [str(self.group)], excuse)
+        return PodFreezer(lambda: self.pods, lambda: ["a"], lambda _uid: [str(self.group)], excuse)
 
-    async def goes_on(self) -> None:
+    async def wait_for_write(self) -> None:
         last = self.volume / "last"
         before = last.stat().st_size
         while last.stat().st_size == before:  # another process writes it
@@ -52,8 +52,10 @@ class Writing:
 
 
 @pytest.fixture(params=["unified", "freezer"])
-def writing(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Writing]:
-    mount = hierarchies(Path(MOUNTINFO).read_text())[0].get(request.param)
+def writing(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[ActiveWriter]:
+    mount = parse_cgroup_mounts(Path(MOUNTINFO_PATH).read_text())[0].get(request.param)
     if mount is None:
         pytest.skip(f"this machine has no hierarchy {request.param}")
     monkeypatch.setattr(tree_copy, "_sync_file_system", lambda _path: None)
@@ -62,7 +64,7 @@ def writing(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.
     volume.mkdir()
     (volume / "last").touch()
     process = subprocess.Popen(["sh", "-c", WRITER, "sh", str(group / "container")], cwd=volume)
-    found = Writing(volume, group, [user("a"), user("b", "other")], [])
+    found = ActiveWriter(volume, group, [pod_using_pvc("a"), pod_using_pvc("b", "other")], [])
     try:
         yield found
     finally:
@@ -74,36 +76,36 @@ def writing(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.
 
 
 @scene(real_time, 60)
-async def test_copy_is_crash_consistent(*, writing: Writing) -> None:
+async def test_copy_is_crash_consistent(*, writing: ActiveWriter) -> None:
     root = writing.volume.parent
     for number in range(200):
         (writing.volume / f"between-{number}").touch()
-    copier = Copier(str(root), writing.freezer())
+    copier = VolumeCopier(str(root), writing.freezer())
     for number in range(3):
-        await writing.goes_on()
+        await writing.wait_for_write()
         await copier.copy(str(writing.volume), str(root / f"pvc-copy{number}"), "default/data")
         first, last = ((root / f"pvc-copy{number}" / name).read_text().count("\n") for name in ("first", "last"))
         assert first - last in (0, 1) and last > 0
-    await writing.goes_on()
+    await writing.wait_for_write()
     assert set(writing.excused) == {"a"}
     assert not (root / "unfinished").exists()
 
 
 @scene(real_time, 60)
-async def test_copy_fails_if_a_pod_starts_using_the_volume(*, writing: Writing) -> None:
-    await writing.goes_on()
+async def test_copy_fails_if_a_pod_starts_using_the_volume(*, writing: ActiveWriter) -> None:
+    await writing.wait_for_write()
     with pytest.raises(OSError, match="began to use default/data"):
-        async with writing.freezer().users_frozen("default/data"):
-            writing.pods.append(user("late"))
-    await writing.goes_on()
+        async with writing.freezer().freeze_pvc_pods("default/data"):
+            writing.pods.append(pod_using_pvc("late"))
+    await writing.wait_for_write()
 
 
 @scene(real_time, 60)
-async def test_restarted_kubelet_thaws_pods_left_frozen(*, writing: Writing) -> None:
-    await writing.goes_on()
+async def test_restarted_kubelet_thaws_pods_left_frozen(*, writing: ActiveWriter) -> None:
+    await writing.wait_for_write()
     root = writing.volume.parent
     (root / "unfinished" / "tree").mkdir(parents=True)
-    async with writing.freezer().users_frozen("default/data"):
-        await Copier(str(root), writing.freezer()).recover()
-        await writing.goes_on()
+    async with writing.freezer().freeze_pvc_pods("default/data"):
+        await VolumeCopier(str(root), writing.freezer()).recover()
+        await writing.wait_for_write()
     assert [path.name for path in root.iterdir()] == ["pvc-1"]

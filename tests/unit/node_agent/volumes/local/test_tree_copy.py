@@ -27,18 +27,18 @@ def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "source"
 
 
-def copied(source: Path, between: Callable[[], object] = lambda: None) -> Path:
+def copy_tree(source: Path, between: Callable[[], object] = lambda: None) -> Path:
     copy = TreeCopy(str(source), str(source.parent / "work"))
-    copy.read_ahead()
+    copy.precopy_files()
     between()
-    copy.build()
+    copy.build_tree()
     copy.commit(str(source.parent / "target"))
     return source.parent / "target"
 
 
 def settle(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make existing files count as unchanged, by waiting for the file system's next timestamp tick."""
-    monkeypatch.setattr(tree_copy, "SETTLED_NS", 0)
+    """What is there counts as old from the file system's next tick on."""
+    monkeypatch.setattr(tree_copy, "MIN_FILE_AGE_NS", 0)
     mark = folder.parent / "mark"
     mark.touch()
     before = mark.stat().st_ctime_ns
@@ -46,7 +46,7 @@ def settle(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         mark.touch()
 
 
-def described(root: Path) -> dict[str, tuple[object, ...]]:
+def describe_tree(root: Path) -> dict[str, tuple[object, ...]]:
     found = {}
     for path in (root, *root.rglob("*")):
         about = path.lstat()
@@ -86,8 +86,8 @@ def test_copy_preserves_metadata_hard_links_and_holes(
         file.truncate(8 << 20)
     if is_old:
         settle(source, monkeypatch)
-    target = copied(source)
-    assert described(target) == described(source)
+    target = copy_tree(source)
+    assert describe_tree(target) == describe_tree(source)
     assert (target / "again").samefile(target / "db" / program.name)
     assert not (target / "again").samefile(program)
     assert (target / "sparse").stat().st_blocks * 512 < 1 << 20
@@ -100,15 +100,15 @@ def test_links_out_of_the_volume_are_never_followed(source: Path) -> None:
     (outside / "key").chmod(0o600)
     (source / "folder").mkdir()
     (source / "file").symlink_to(outside / "key")
-    before = described(outside)
+    before = describe_tree(outside)
 
     def swap() -> None:
         (source / "folder").rmdir()
         (source / "folder").symlink_to(outside)
 
-    target = copied(source, swap)
+    target = copy_tree(source, swap)
     assert {path.name: path.readlink() for path in target.iterdir()} == {"file": outside / "key", "folder": outside}
-    assert described(outside) == before
+    assert describe_tree(outside) == before
 
 
 def test_only_what_has_changed_is_copied_while_writers_wait(source: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -131,19 +131,19 @@ def test_only_what_has_changed_is_copied_while_writers_wait(source: Path, monkey
         for old, new in (("a", "c"), ("b", "a")):
             (source / old).rename(source / new)
 
-    target = copied(source, change)
-    assert described(target) == described(source)
+    target = copy_tree(source, change)
+    assert describe_tree(target) == describe_tree(source)
     assert {(target / name / "same-name").stat().st_ino for name in "ac"} <= ahead
 
 
 def test_a_copy_that_fails_or_is_stopped_has_no_target(source: Path) -> None:
     source.joinpath(*["d"] * (tree_copy.MAX_DEPTH + 1)).mkdir(parents=True)
     with pytest.raises(OSError, match="nested more than"):
-        copied(source)
+        copy_tree(source)
     copy = TreeCopy(str(source), str(source.parent / "other"))
-    copy.stop()
+    copy.cancel()
     with pytest.raises(OSError, match="stopped"):
-        copy.build()
+        copy.build_tree()
     assert not (source.parent / "target").exists()
 
 
@@ -172,7 +172,7 @@ def test_a_write_through_mmap_between_the_passes_is_copied(disk: Path, monkeypat
     with (disk / "mapped").open("r+b") as file, mmap.mmap(file.fileno(), 4096) as memory:
         memory[:3] = b"old"
         settle(disk, monkeypatch)
-        target = copied(disk, lambda: memory.write(b"new"))
+        target = copy_tree(disk, lambda: memory.write(b"new"))
     assert (target / "mapped").read_bytes()[:3] == b"new"
 
 
@@ -181,7 +181,7 @@ def test_a_write_through_mmap_between_the_passes_is_copied(disk: Path, monkeypat
 def test_a_copy_does_not_fill_the_disk(disk: Path) -> None:
     (disk / "large").write_bytes(b"x" * (8 << 20))
     with pytest.raises(OSError, match="no room") as raised:
-        copied(disk)
+        copy_tree(disk)
     assert raised.value.errno == errno.ENOSPC
     (disk / "more").write_bytes(b"x" * (1 << 20))
 
@@ -192,4 +192,4 @@ def test_a_copy_does_not_fill_the_disk(disk: Path) -> None:
 def test_blocks_are_shared_where_the_file_system_can(disk: Path) -> None:
     data = os.urandom(1 << 20) * 180  # there is no room for it twice
     (disk / "large").write_bytes(data)
-    assert (copied(disk) / "large").read_bytes() == data
+    assert (copy_tree(disk) / "large").read_bytes() == data

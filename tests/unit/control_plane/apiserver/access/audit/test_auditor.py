@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.control_plane.apiserver.access.audit import auditor
-from argosy.control_plane.apiserver.access.audit.counters import Counters
+from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.config import Config
 from argosy.host import Host, RealClock, RealRng
 from tests.sim.virtual import SimDisk
@@ -28,11 +28,11 @@ FLAGS = [
 @pytest.mark.parametrize(("flags", "said"), FLAGS, ids=[said for _, said in FLAGS])
 def test_invalid_audit_flags_are_rejected(disk, flags, said):
     with pytest.raises(ValueError) as caught:
-        auditor.make(Config(("store",), **flags), Host(RealClock(), RealRng(), disk), Counters())
+        auditor.build_auditor(Config(("store",), **flags), Host(RealClock(), RealRng(), disk), AuditCounters())
     assert said in str(caught.value)
 
 
 def test_without_a_policy_there_is_no_auditor(disk, caplog):
     config = Config(("store",), audit_log_path=PATH)
-    assert auditor.make(config, Host(RealClock(), RealRng(), disk), Counters()) is None
+    assert auditor.build_auditor(config, Host(RealClock(), RealRng(), disk), AuditCounters()) is None
     assert "flag=--audit-policy-file" in caplog.text

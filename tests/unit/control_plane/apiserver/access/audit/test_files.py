@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.access.audit.counters import Counters
+from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.access.audit.files import DAY_S, RotatingFile, StandardOutput
-from argosy.control_plane.apiserver.access.audit.writer import Writer
-from tests.clock import HandClock
+from argosy.control_plane.apiserver.access.audit.writer import AuditLogWriter
+from tests.clock import ManualClock
 from tests.sim.virtual import SimDisk
 
 MB = 1 << 20
@@ -25,7 +25,7 @@ def read(disk, name="audit.log"):
 
 
 def test_log_rotates_by_size_and_keeps_max_backups(disk):
-    clock = HandClock()
+    clock = ManualClock()
     target = RotatingFile(disk, clock, PATH, max_mb=1, max_backups=2)
     for number in range(5):
         target.write(bytes([65 + number]) * (MB // 2 + 1))
@@ -39,7 +39,7 @@ def test_log_rotates_by_size_and_keeps_max_backups(disk):
 
 
 def test_backups_are_deleted_by_age_and_unrelated_files_kept(disk):
-    clock = HandClock()
+    clock = ManualClock()
     target = RotatingFile(disk, clock, PATH, max_mb=1, max_days=1)
     for name in ("audit-x.log", "other-2020-01-01T00-00-00.000.log", "audit-2020-01-01T00-00-00.000.log"):
         disk.open(f"/logs/{name}", create=True)
@@ -58,24 +58,24 @@ def test_backups_are_deleted_by_age_and_unrelated_files_kept(disk):
 
 
 def test_reopened_log_is_appended_to(disk):
-    RotatingFile(disk, HandClock(), PATH).write(b"one\n")
-    RotatingFile(disk, HandClock(), PATH).write(b"two\n")
+    RotatingFile(disk, ManualClock(), PATH).write(b"one\n")
+    RotatingFile(disk, ManualClock(), PATH).write(b"two\n")
     assert read(disk) == b"one\ntwo\n"
 
 
 def test_full_disk_drops_events_and_counts_the_error(disk, caplog):
-    counters = Counters()
-    target = RotatingFile(disk, HandClock(), PATH, max_mb=1)
+    counters = AuditCounters()
+    target = RotatingFile(disk, ManualClock(), PATH, max_mb=1)
     target.write(b"x" * MB)
     disk.full = True
     for _ in range(2):
         # The old file has been rotated, and there is no room for a new one.
         with pytest.raises(OSError, match="No space"):
             target.write(b"lost\n")
-    writer = Writer(target, counters)
-    writer.put(b"lost\n")
+    writer = AuditLogWriter(target, counters)
+    writer.enqueue(b"lost\n")
     writer.close(10)
-    assert (counters.events, counters.errors) == (1, {"log": 1})
+    assert (counters.events, counters.lost_by_plugin) == (1, {"log": 1})
     assert "cannot write the audit log" in caplog.text
     disk.full = False
     target.write(b"kept\n")
@@ -83,15 +83,15 @@ def test_full_disk_drops_events_and_counts_the_error(disk, caplog):
 
 
 def test_events_can_be_written_to_stdout(capfd):
-    writer = Writer(StandardOutput(), Counters())
+    writer = AuditLogWriter(StandardOutput(), AuditCounters())
     for _ in range(3):
-        writer.put(b"abc\n")
+        writer.enqueue(b"abc\n")
     writer.close(10)
     assert capfd.readouterr().out == "abc\n" * 3
 
 
 def test_log_without_a_size_limit_is_never_rotated(disk):
-    target = RotatingFile(disk, HandClock(), PATH, max_mb=0)
+    target = RotatingFile(disk, ManualClock(), PATH, max_mb=0)
     target.write(b"a" * (100 * MB))
     target.write(b"b")
     assert disk.listdir("/logs") == ["audit.log"]

@@ -8,31 +8,31 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.apiserver.access.audit import policy_file
-from argosy.control_plane.apiserver.access.audit.policy import AuditLevel, Stage
-from argosy.control_plane.apiserver.access.auth.attributes import Action
+from argosy.control_plane.apiserver.access.audit.policy import AuditLevel, AuditStage
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.state.request import User
-from tests.unit.characters import ANY
+from tests.unit.characters import ANY_CHARACTER
 
 TIM = User("tim@k8s.io", ("humans", "developers"))
 
 
-def resource(verb="get", group="", plural="pods", sub="", namespace="default", name="busybox"):
-    return Action(TIM, verb, group, plural, sub, namespace, name)
+def resource_action(verb="get", group="", plural="pods", sub="", namespace="default", name="busybox"):
+    return AuthzAttributes(TIM, verb, group, plural, sub, namespace, name)
 
 
 REQUESTS = {
-    "pod": resource(),
-    "log": resource(sub="log"),
-    "status": resource(sub="status"),
-    "cluster": resource(group="rbac.authorization.k8s.io", plural="clusterroles", namespace="", name="edit"),
-    "path": Action(TIM, "get", path="/logs"),
-    "deep": Action(TIM, "get", path="/logs/a/b"),
+    "pod": resource_action(),
+    "log": resource_action(sub="log"),
+    "status": resource_action(sub="status"),
+    "cluster": resource_action(group="rbac.authorization.k8s.io", plural="clusterroles", namespace="", name="edit"),
+    "path": AuthzAttributes(TIM, "get", path="/logs"),
+    "deep": AuthzAttributes(TIM, "get", path="/logs/a/b"),
 }
 
 
-def parsed(*rules, **policy):
+def parse_policy(*rules, **policy):
     written = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": list(rules), **policy}
-    return policy_file.parse(yaml.safe_dump(written).encode())
+    return policy_file.parse_policy(yaml.safe_dump(written).encode())
 
 
 RULES = [
@@ -65,26 +65,30 @@ RULES = [
 
 @pytest.mark.parametrize(("rule", "matched"), RULES, ids=[str(rule) for rule, _ in RULES])
 def test_rule_matches_the_expected_requests(rule, matched):
-    policy = parsed({"level": "Metadata", **rule})
+    policy = parse_policy({"level": "Metadata", **rule})
     assert [name for name, action in REQUESTS.items() if policy.rule(action)] == matched.split()
 
 
 def test_first_matching_rule_wins_and_extends_omit_stages():
-    policy = parsed(
+    policy = parse_policy(
         {"level": "None", "verbs": ["watch"]},
         {"level": "Request", "resources": [{}], "omitStages": ["Panic"], "omitManagedFields": False},
         {"level": "RequestResponse"},
         omitStages=["RequestReceived"],
         omitManagedFields=True,
     )
-    watch, pod, path = policy.rule(resource("watch")), policy.rule(resource()), policy.rule(REQUESTS["path"])
+    watch, pod, path = (
+        policy.rule(resource_action("watch")),
+        policy.rule(resource_action()),
+        policy.rule(REQUESTS["path"]),
+    )
     assert (watch.level, pod.level, path.level) == (AuditLevel.NONE, AuditLevel.REQUEST, AuditLevel.REQUEST_RESPONSE)
-    assert pod.omitted == {Stage.REQUEST_RECEIVED, Stage.PANIC} and not pod.omits_managed_fields
-    assert path.omitted == {Stage.REQUEST_RECEIVED} and path.omits_managed_fields
+    assert pod.omitted_stages == {AuditStage.REQUEST_RECEIVED, AuditStage.PANIC} and not pod.omits_managed_fields
+    assert path.omitted_stages == {AuditStage.REQUEST_RECEIVED} and path.omits_managed_fields
 
 
 JSON = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.text(ANY, max_size=5),
+    st.none() | st.booleans() | st.integers() | st.text(ANY_CHARACTER, max_size=5),
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from(["level", "resources"]), inner),
     max_leaves=10,
 )
@@ -93,7 +97,7 @@ JSON = st.recursive(
 @given(st.dictionaries(st.sampled_from([*policy_file._RULE, *policy_file._RESOURCES]), JSON))
 def test_arbitrary_rule_is_accepted_or_rejected_without_crashing(rule):
     try:
-        policy = parsed(rule)
+        policy = parse_policy(rule)
     except ValueError:
         return
     for action in REQUESTS.values():

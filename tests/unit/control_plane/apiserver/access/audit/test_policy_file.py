@@ -14,9 +14,9 @@ from tests.root import ROOT
 EXAMPLE = ROOT / "deploy" / "examples" / "audit-policy.yaml"
 
 
-def parsed(*rules, **policy):
+def parse_policy(*rules, **policy):
     written = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": list(rules), **policy}
-    return policy_file.parse(yaml.safe_dump(written).encode())
+    return policy_file.parse_policy(yaml.safe_dump(written).encode())
 
 
 BAD = [
@@ -52,7 +52,7 @@ def test_documented_example_policy_is_valid() -> None:
 @pytest.mark.parametrize(("rule", "said"), BAD, ids=[str(rule) for rule, _ in BAD])
 def test_a_bad_rule_is_named_by_its_field(rule, said):
     with pytest.raises(ValueError) as caught:
-        parsed({"level": "Metadata", **rule})
+        parse_policy({"level": "Metadata", **rule})
     assert said in str(caught.value)
 
 
@@ -72,10 +72,10 @@ def test_invalid_policy_file_is_rejected_with_its_path(tmp_path, text, said):
     file = tmp_path / "policy.yaml"
     file.write_text(text)
     with pytest.raises(ValueError) as caught:
-        policy_file.load(str(file))
+        policy_file.load_policy(str(file))
     assert str(file) in str(caught.value) and said in str(caught.value)
 
 
 def test_missing_policy_file_is_reported(tmp_path):
     with pytest.raises(ValueError, match=r"cannot read the audit policy .*: No such file"):
-        policy_file.load(str(tmp_path / "policy.yaml"))
+        policy_file.load_policy(str(tmp_path / "policy.yaml"))

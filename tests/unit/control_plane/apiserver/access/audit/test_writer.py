@@ -6,11 +6,11 @@ import threading
 
 import pytest
 
-from argosy.control_plane.apiserver.access.audit.counters import Counters
-from argosy.control_plane.apiserver.access.audit.writer import Writer
+from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
+from argosy.control_plane.apiserver.access.audit.writer import AuditLogWriter
 
 
-class Stuck:
+class BlockedPipe:
     """A fake pipe whose writes block until the test sets `reading`."""
 
     def __init__(self):
@@ -30,13 +30,13 @@ class Stuck:
     ("limits", "kept"), [({"max_events": 3}, 4), ({"max_bytes": 20}, 5)], ids=["by number", "by size"]
 )
 def test_slow_target_drops_events_without_blocking(limits, kept, caplog):
-    target, counters = Stuck(), Counters()
-    writer = Writer(target, counters, **limits)
-    writer.put(b"abc\n")
+    target, counters = BlockedPipe(), AuditCounters()
+    writer = AuditLogWriter(target, counters, **limits)
+    writer.enqueue(b"abc\n")
     assert target.reached.wait(10)
     for _ in range(9):
-        writer.put(b"abc\n")
-    assert counters.errors == {"buffered": 10 - kept}
+        writer.enqueue(b"abc\n")
+    assert counters.lost_by_plugin == {"buffered": 10 - kept}
     assert caplog.text.count("dropping events") == 1
     target.reading.set()
     writer.close(10)
@@ -44,9 +44,9 @@ def test_slow_target_drops_events_without_blocking(limits, kept, caplog):
 
 
 def test_close_times_out_on_a_stuck_target():
-    target = Stuck()
-    writer = Writer(target, Counters())
-    writer.put(b"abc\n")
+    target = BlockedPipe()
+    writer = AuditLogWriter(target, AuditCounters())
+    writer.enqueue(b"abc\n")
     assert target.reached.wait(10)
     writer.close(0.01)
     target.reading.set()

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import joining_token, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, create_bootstrap_token
 
 
 @scene("with_api")
 async def test_bootstrap_tokens_join_nodes(api) -> None:
-    await joining_token(api)
+    await create_bootstrap_token(api)
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview", "metadata": {}}
     client = api.token_client("abcdef.0123456789abcdef")
     me = (await client.resource("authentication.k8s.io", "v1", "selfsubjectreviews").create(review))["status"]
     assert me["userInfo"]["username"] == "system:bootstrap:abcdef"
     assert "system:bootstrappers:workers" in me["userInfo"]["groups"]
     wrong = api.token_client("abcdef.0123456789abcdee")
-    await refused(wrong.resource("", "v1", "pods").list(), 401)
+    await assert_rejected(wrong.resource("", "v1", "pods").list(), 401)

@@ -3,14 +3,21 @@
 import pytest
 
 from argosy.client import Client
-from argosy.control_plane.apiserver.access.auth.impersonation import NODE_OF_TOKEN
+from argosy.control_plane.apiserver.access.auth.impersonation import NODE_NAME_EXTRA_KEY
 from argosy.control_plane.apiserver.state.request import User
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.argosy.scheduling.devices.makers import DRIVER, GROUP, claim, claiming, device_class, resource_slice
+from tests.unit.argosy.scheduling.devices.builders import (
+    DRIVER,
+    GROUP,
+    claim,
+    device_class,
+    pod_with_claims,
+    resource_slice,
+)
 from tests.unit.control_plane.controllers.cluster import Cluster, run
-from tests.unit.control_plane.scheduler.device_world import Devices
+from tests.unit.control_plane.scheduler.device_world import DeviceCluster
 
 ACCOUNT = "system:serviceaccount:default:driver"
 
@@ -30,9 +37,9 @@ async def test_driver_may_update_only_its_own_device_status_on_its_own_node(clus
     reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "driver"}
     binding = {"kind": "ClusterRoleBinding", "roleRef": reference, "subjects": [{"kind": "User", "name": ACCOUNT}]}
     rights = {**head, "kind": "ClusterRole", "rules": rules}, {**head, **binding}
-    await Devices.start(cluster, *rights, resource_slice("a", "d"), claim("c"), claiming("p", "c"))
-    near = await cluster.serve("api:1", User(ACCOUNT, extra={NODE_OF_TOKEN: ("a",)}))
-    far = await cluster.serve("api:2", User(ACCOUNT, extra={NODE_OF_TOKEN: ("b",)}))
+    await DeviceCluster.start(cluster, *rights, resource_slice("a", "d"), claim("c"), pod_with_claims("p", "c"))
+    near = await cluster.start_api_server("api:1", User(ACCOUNT, extra={NODE_NAME_EXTRA_KEY: ("a",)}))
+    far = await cluster.start_api_server("api:2", User(ACCOUNT, extra={NODE_NAME_EXTRA_KEY: ("b",)}))
 
     async def write(client: Client, status: JsonObject) -> None:
         await client.resourceclaims.patch("c", {"status": status}, namespace="default", subresource="status")
@@ -48,8 +55,8 @@ async def test_driver_may_update_only_its_own_device_status_on_its_own_node(clus
 @scene(run)
 async def test_node_may_access_only_its_pods_claims_and_its_own_slices(cluster: Cluster) -> None:
     slices = resource_slice("a", "d"), resource_slice("b", "d", node="b")
-    await Devices.start(cluster, *slices, claim("c"), claim("other"), claiming("p", "c", nodeName="a"))
-    node = await cluster.serve("api:1", User("system:node:a", ("system:nodes",)))
+    await DeviceCluster.start(cluster, *slices, claim("c"), claim("other"), pod_with_claims("p", "c", nodeName="a"))
+    node = await cluster.start_api_server("api:1", User("system:node:a", ("system:nodes",)))
     await node.resourceclaims.get("c", namespace="default")
     await node.resourceslices.patch("a", {"metadata": {"labels": {"seen": "yes"}}})
     for refused in (

@@ -4,23 +4,27 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
-from argosy.control_plane.apiserver.access.auth.authorization import Authorization
-from argosy.control_plane.apiserver.access.auth.impersonation import NODE_OF_TOKEN, Impersonation, wanted_of
-from argosy.control_plane.apiserver.access.auth.policy_rules import allows
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.auth.impersonation import (
+    NODE_NAME_EXTRA_KEY,
+    Impersonator,
+    parse_impersonation_headers,
+)
+from argosy.control_plane.apiserver.access.auth.policy_rules import any_rule_allows
 from argosy.control_plane.apiserver.state.request import User
 from argosy.objects.errors import ApiError
 
 GROUP = "authentication.k8s.io"
-AGENT = User("system:serviceaccount:ops:agent", (), "", {NODE_OF_TOKEN: ("n1",)})
+AGENT = User("system:serviceaccount:ops:agent", (), "", {NODE_NAME_EXTRA_KEY: ("n1",)})
 
 
-class Rules:
+class RuleAuthorizer:
     def __init__(self, *rules):
         self._rules = rules
 
-    def decide(self, action):
-        return Decision(allows(self._rules, action))
+    def authorize(self, action):
+        return AuthzDecision(any_rule_allows(self._rules, action))
 
 
 def rule(verbs, resources, group="", names=()):
@@ -28,14 +32,14 @@ def rule(verbs, resources, group="", names=()):
     return {**made, "resourceNames": list(names)} if names else made
 
 
-def acting(wanted, *rules, user=AGENT, verb="list", resource="pods"):
-    action = Action(user, verb, "", resource, "", "default")
-    return Impersonation(Authorization([Rules(*rules)])).acting(action, wanted)
+def impersonate(wanted, *rules, user=AGENT, verb="list", resource="pods"):
+    action = AuthzAttributes(user, verb, "", resource, "", "default")
+    return Impersonator(AuthorizerChain([RuleAuthorizer(*rules)])).impersonate(action, wanted)
 
 
-def message(wanted, *rules, **asked):
+def denial_message(wanted, *rules, **asked):
     with pytest.raises(ApiError) as caught:
-        acting(wanted, *rules, **asked)
+        impersonate(wanted, *rules, **asked)
     assert caught.value.code == 403
     return caught.value.message.replace('User "system:serviceaccount:ops:agent" cannot ', "")
 
@@ -46,18 +50,18 @@ def test_constrained_impersonation_allows_only_the_named_users_and_requests():
         rule("impersonate:user-info", "groups", GROUP, ["g", "system:masters"]),
         rule("impersonate-on:user-info:list", "pods"),
     )
-    bob, right = acting(User("bob"), *rules)
+    bob, right = impersonate(User("bob"), *rules)
     assert (bob.groups, right) == (("system:authenticated",), "impersonate:user-info")
-    assert acting(User("bob", ("g",)), *rules)[0].groups == ("g", "system:authenticated")
-    assert message(User("bob"), *rules, resource="configmaps") == (
+    assert impersonate(User("bob", ("g",)), *rules)[0].groups == ("g", "system:authenticated")
+    assert denial_message(User("bob"), *rules, resource="configmaps") == (
         'configmaps is forbidden: impersonate-on:user-info:list resource "configmaps" in API group "" in the '
         'namespace "default"'
     )
-    assert message(User("eve"), *rules) == (
+    assert denial_message(User("eve"), *rules) == (
         'users.authentication.k8s.io "eve" is forbidden: impersonate:user-info resource "users" in API group '
         '"authentication.k8s.io" at the cluster scope'
     )
-    assert message(User("bob", ("system:masters",)), *rules) == (
+    assert denial_message(User("bob", ("system:masters",)), *rules) == (
         'groups.authentication.k8s.io "system:masters" is forbidden: impersonate:user-info resource "groups" in API '
         'group "authentication.k8s.io" at the cluster scope: impersonating the system:masters group is not allowed'
     )
@@ -65,39 +69,39 @@ def test_constrained_impersonation_allows_only_the_named_users_and_requests():
 
 def test_impersonating_nodes_and_service_accounts_uses_separate_verbs():
     own = (rule("impersonate:associated-node", "nodes", GROUP), rule("impersonate-on:associated-node:list", "pods"))
-    node, right = acting(User("system:node:n1"), *own)
+    node, right = impersonate(User("system:node:n1"), *own)
     assert (node.name, node.groups) == ("system:node:n1", ("system:nodes", "system:authenticated"))
     assert right == "impersonate:associated-node"
-    assert "impersonate-on:arbitrary-node:list" in message(User("system:node:n2"), *own)
+    assert "impersonate-on:arbitrary-node:list" in denial_message(User("system:node:n2"), *own)
     any_node = (
         rule("impersonate:arbitrary-node", "nodes", GROUP, ["n2"]),
         rule("impersonate-on:arbitrary-node:list", "pods"),
     )
-    assert acting(User("system:node:n2"), *any_node)[1] == "impersonate:arbitrary-node"
+    assert impersonate(User("system:node:n2"), *any_node)[1] == "impersonate:arbitrary-node"
     accounts = (
         rule("impersonate:serviceaccount", "serviceaccounts", GROUP),
         rule("impersonate-on:serviceaccount:list", "pods"),
     )
-    account, right = acting(User("system:serviceaccount:a:b"), *accounts)
+    account, right = impersonate(User("system:serviceaccount:a:b"), *accounts)
     assert right == "impersonate:serviceaccount"
     assert account.groups == ("system:serviceaccounts", "system:serviceaccounts:a", "system:authenticated")
-    assert message(User("system:serviceaccount:a:b", ("g",)), *accounts).startswith(
+    assert denial_message(User("system:serviceaccount:a:b", ("g",)), *accounts).startswith(
         'serviceaccounts "b" is forbidden'
     )
 
 
 def test_legacy_impersonate_verb_is_unconstrained():
     users, groups = rule("impersonate", "users"), rule("impersonate", "groups")
-    anybody, right = acting(User("bob", ("system:masters",)), users, groups)
+    anybody, right = impersonate(User("bob", ("system:masters",)), users, groups)
     assert (anybody.groups, right) == (("system:masters", "system:authenticated"), "")
-    assert acting(User("system:anonymous"), users)[0].groups == ("system:unauthenticated",)
-    assert acting(User("system:node:n1"), users)[0].groups == ("system:authenticated",)
-    assert "impersonate-on:user-info:list" in message(User("bob"))
+    assert impersonate(User("system:anonymous"), users)[0].groups == ("system:unauthenticated",)
+    assert impersonate(User("system:node:n1"), users)[0].groups == ("system:authenticated",)
+    assert "impersonate-on:user-info:list" in denial_message(User("bob"))
 
 
 def test_impersonation_headers_are_parsed_into_a_user():
     headers = {"impersonate-user": ["a"], "impersonate-extra-x.y%2Fz": ["1", "2"], "impersonate-group": ["g"]}
-    assert wanted_of(headers) == User("a", ("g",), "", {"x.y/z": ("1", "2")})
-    assert wanted_of({"accept": ["x"]}) is None
+    assert parse_impersonation_headers(headers) == User("a", ("g",), "", {"x.y/z": ("1", "2")})
+    assert parse_impersonation_headers({"accept": ["x"]}) is None
     with pytest.raises(ApiError):
-        wanted_of({"impersonate-group": ["g"]})
+        parse_impersonation_headers({"impersonate-group": ["g"]})

@@ -63,4 +63,4 @@ def test_malformed_token_file_error_names_the_line(tmp_path: Path) -> None:
     file = tmp_path / "tokens"
     file.write_text("a,b,c\nd\n")
     with pytest.raises(ValueError, match=r"tokens, line 2"):
-        static_tokens.read(str(file))
+        static_tokens.read_token_file(str(file))

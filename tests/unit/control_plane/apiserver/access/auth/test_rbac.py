@@ -5,36 +5,36 @@ from __future__ import annotations
 import asyncio
 
 from argosy.control_plane.apiserver.access.auth import policy_rules
-from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.access.auth.rbac import Rbac
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
 from argosy.control_plane.apiserver.state.request import User
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import RBAC, bind, refused, simple
+from tests.unit.control_plane.apiserver.api_cases import RBAC, assert_rejected, bind_role, make_object
 
 
 @scene("with_api")
 async def test_requests_are_denied_without_a_role_binding(api) -> None:
     pods = api.client("alice", "dev").resource("", "v1", "pods")
-    error = await refused(pods.list(namespace="default"))
+    error = await assert_rejected(pods.list(namespace="default"))
     assert error.message == (
         'pods is forbidden: User "alice" cannot list resource "pods" in API group "" in the namespace "default"'
     )
-    await bind(api, "view", "alice")
+    await bind_role(api, "view", "alice")
     assert (await pods.list(namespace="default")).items == []
-    await refused(pods.list())
-    await refused(api.client("alice", "dev").resource("", "v1", "secrets").list(namespace="default"))
+    await assert_rejected(pods.list())
+    await assert_rejected(api.client("alice", "dev").resource("", "v1", "secrets").list(namespace="default"))
     await api.client().resource(RBAC, "v1", "rolebindings").delete("b", namespace="default")
     await api.client().resource(RBAC, "v1", "rolebindings").list()
-    await refused(pods.list(namespace="default"))
+    await assert_rejected(pods.list(namespace="default"))
 
 
 @scene("with_api")
 async def test_aggregated_cluster_roles_gain_the_rules_of_selected_roles(api) -> None:
-    await bind(api, "view", "alice")
+    await bind_role(api, "view", "alice")
     leases = api.client("alice").resource("coordination.k8s.io", "v1", "leases")
-    await refused(leases.list(namespace="default"))
+    await assert_rejected(leases.list(namespace="default"))
     rule = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["list"]}
-    role = simple("ClusterRole", "more", RBAC, rules=[rule])
+    role = make_object("ClusterRole", "more", RBAC, rules=[rule])
     role["metadata"] = {"name": "more", "labels": {"rbac.authorization.k8s.io/aggregate-to-view": "true"}}
     await api.client().resource(RBAC, "v1", "clusterroles").create(role)
     await api.client().resource(RBAC, "v1", "clusterroles").list()
@@ -55,8 +55,10 @@ async def test_cached_decisions_are_per_name_and_invalidated_by_role_changes(api
         rule = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}
         return [{**rule, "resourceNames": [name]} for name in names]
 
-    await roles.create({**simple("ClusterRole", "some", RBAC, rules=rules("a", "b")), "metadata": {"name": "some"}})
-    await bind(api, "some", "alice")
+    await roles.create(
+        {**make_object("ClusterRole", "some", RBAC, rules=rules("a", "b")), "metadata": {"name": "some"}}
+    )
+    await bind_role(api, "some", "alice")
     assert await codes() == [404, 404, 403]
     await roles.patch("some", {"rules": rules("c")})
     assert await codes() == [403, 403, 404]
@@ -67,10 +69,10 @@ async def test_cached_decisions_are_per_name_and_invalidated_by_role_changes(api
 @scene("with_api")
 async def test_decision_racing_a_binding_deletion_is_not_cached(api, *, monkeypatch) -> None:
     """The race is possible because policies call the authorizer from other threads."""
-    resources, action = api.server.parts.resources, Action(User("alice"), "list", "", "pods", "", "default")
-    await bind(api, "view", "alice")
-    rbac, bindings = Rbac(resources), resources.require(RBAC, "rolebindings").cache
-    rbac.rebuild(bindings)
+    resources, action = api.server.parts.resources, AuthzAttributes(User("alice"), "list", "", "pods", "", "default")
+    await bind_role(api, "view", "alice")
+    rbac, bindings = RbacAuthorizer(resources), resources.require(RBAC, "rolebindings").cache
+    rbac.rebuild_index(bindings)
 
     def allows_meanwhile(*_):
         bindings.apply("default/b", None, bindings.changed_revision + 1)
@@ -78,5 +80,5 @@ async def test_decision_racing_a_binding_deletion_is_not_cached(api, *, monkeypa
 
     with monkeypatch.context() as patched:
         patched.setattr(policy_rules, "rule_allows", allows_meanwhile)
-        assert rbac.decide(action).allowed
-    assert not rbac.decide(action).allowed
+        assert rbac.authorize(action).allowed
+    assert not rbac.authorize(action).allowed

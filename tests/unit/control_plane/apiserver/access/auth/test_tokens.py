@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from tests.scene import real_time, scene
-from tests.unit.control_plane.apiserver.api_cases import ClockAhead, pod, refused, simple
-from tests.unit.control_plane.apiserver.conftest import running
+from tests.unit.control_plane.apiserver.api_cases import OffsetClock, assert_rejected, make_object, pod
+from tests.unit.control_plane.apiserver.conftest import run_api_server
 
 REVIEW = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview", "metadata": {}}
 HELD = {"metadata": {"finalizers": ["example.com/held"]}}
 
 
-async def token(api, kind="", name="", uid=""):
+async def request_token(api, kind="", name="", uid=""):
     """Request a token for the `default` service account, optionally bound to an object."""
     spec = {"boundObjectRef": {"apiVersion": "v1", "kind": kind, "name": name, "uid": uid}} if kind else {}
     request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
@@ -21,14 +21,14 @@ async def token(api, kind="", name="", uid=""):
     return answer["status"]["token"]
 
 
-async def is_good(api, text):
+async def is_token_valid(api, text):
     """Return whether a token is valid, asserting that a TokenReview and a real request agree."""
     spec = {"token": text}
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "metadata": {}, "spec": spec}
     status = (await api.client().resource("authentication.k8s.io", "v1", "tokenreviews").create(review))["status"]
     asking = api.token_client(text).resource("authentication.k8s.io", "v1", "selfsubjectreviews").create(REVIEW)
     if not status.get("authenticated"):
-        await refused(asking, 401)
+        await assert_rejected(asking, 401)
         return False
     assert (await asking)["status"]["userInfo"] == status["user"]
     return True
@@ -40,12 +40,12 @@ async def test_node_bound_token_is_invalid_once_the_node_is_deleted(api) -> None
     nodes = api.client().resource("", "v1", "nodes")
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}}
     made = await nodes.create(node)
-    bound = await token(api, "Node", "n1", made["metadata"]["uid"])
-    assert await is_good(api, bound)
+    bound = await request_token(api, "Node", "n1", made["metadata"]["uid"])
+    assert await is_token_valid(api, bound)
     await nodes.delete("n1")
-    assert not await is_good(api, bound)
+    assert not await is_token_valid(api, bound)
     await nodes.create(node)
-    assert not await is_good(api, bound), "another one of that name"
+    assert not await is_token_valid(api, bound), "another one of that name"
 
 
 @scene("with_api")
@@ -54,29 +54,29 @@ async def test_pod_token_names_its_node_but_is_bound_only_to_the_pod(api) -> Non
     nodes = api.client().resource("", "v1", "nodes")
     await nodes.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}})
     made = await api.pods.create(pod("p", node="n1"))
-    bound = await token(api, "Pod", "p", made["metadata"]["uid"])
+    bound = await request_token(api, "Pod", "p", made["metadata"]["uid"])
     await nodes.delete("n1")
-    assert await is_good(api, bound)
+    assert await is_token_valid(api, bound)
 
 
 @pytest.mark.parametrize("plural", ["serviceaccounts", "secrets", "nodes", "pods"])
 @scene(real_time)
 async def test_token_bound_to_a_terminating_object_is_valid_for_a_minute(*, tmp_path, plural):
-    clock = ClockAhead()
-    async with running(tmp_path, clock=clock) as api:
+    clock = OffsetClock()
+    async with run_api_server(tmp_path, clock=clock) as api:
         await api.account()
         objects = api.client().resource("", "v1", plural)
         kind, name = {"serviceaccounts": "", "secrets": "Secret", "nodes": "Node", "pods": "Pod"}[plural], "default"
         space = "" if plural == "nodes" else "default"
         if kind:
-            await objects.create({**(pod(name) if kind == "Pod" else simple(kind, name))})
+            await objects.create({**(pod(name) if kind == "Pod" else make_object(kind, name))})
         made = await objects.patch(name, HELD, namespace=space)
-        bound = await token(api, kind, name, made["metadata"]["uid"])
+        bound = await request_token(api, kind, name, made["metadata"]["uid"])
         await objects.delete(name, namespace=space)
         clock.ahead_s += 58
-        assert await is_good(api, bound)
+        assert await is_token_valid(api, bound)
         clock.ahead_s += 4
-        assert not await is_good(api, bound)
+        assert not await is_token_valid(api, bound)
 
 
 @scene("with_api")
@@ -99,15 +99,17 @@ async def test_service_account_token_is_valid_until_its_bound_object_is_deleted(
     assert me["uid"] == account["metadata"]["uid"]
     assert me["extra"]["authentication.kubernetes.io/pod-name"] == ["p"]
     assert "system:serviceaccounts:default" in me["groups"]
-    await refused(client.resource("", "v1", "pods").list(namespace="default"))
+    await assert_rejected(client.resource("", "v1", "pods").list(namespace="default"))
     forged = token[:-8] + ("AAAAAAAA" if token[-8:] != "AAAAAAAA" else "BBBBBBBB")
     bad = api.token_client(forged).resource("", "v1", "pods")
-    await refused(bad.list(namespace="default"), 401)
+    await assert_rejected(bad.list(namespace="default"), 401)
     await api.pods.delete("p", namespace="default")
     await api.pods.list()
-    await refused(reviews.create(review), 401)
+    await assert_rejected(reviews.create(review), 401)
     short = {**request, "spec": {"expirationSeconds": 1}}
-    await refused(accounts.create(short, namespace="default", name="default", subresource="token"), 422)
+    await assert_rejected(accounts.create(short, namespace="default", name="default", subresource="token"), 422)
     former = {**request, "metadata": {"uid": "former"}}
-    failure = await refused(accounts.create(former, namespace="default", name="default", subresource="token"), 409)
+    failure = await assert_rejected(
+        accounts.create(former, namespace="default", name="default", subresource="token"), 409
+    )
     assert "the UID in the token request (former) does not match the UID of the service account" in failure.message

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.control_plane.apiserver.access.auth import x509
-from argosy.objects.certificate_requests import ADDRESS
+from argosy.objects.certificate_requests import SOURCE_ADDRESS_KEY
 
 
 @pytest.mark.parametrize(
@@ -18,5 +18,5 @@ from argosy.objects.certificate_requests import ADDRESS
     ],
 )
 def test_node_user_carries_its_source_address_as_an_extra(name: str, address: str, told: tuple[str] | None) -> None:
-    user = x509.seen_at(x509.user_of(name, ()), address)
-    assert user is not None and user.extra.get(ADDRESS) == told
+    user = x509.with_node_address(x509.authenticated_user(name, ()), address)
+    assert user is not None and user.extra.get(SOURCE_ADDRESS_KEY) == told

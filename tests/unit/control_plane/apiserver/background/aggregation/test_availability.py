@@ -13,9 +13,9 @@ from tests.unit.control_plane.apiserver.aggregation_cases import (
     VERSION,
     api_service,
     api_services,
-    serve_at,
-    settled,
-    until,
+    create_service_for_port,
+    wait_for_condition_reason,
+    wait_until,
 )
 
 REASONS = [
@@ -29,8 +29,8 @@ REASONS = [
 
 @scene("aggregated")
 async def test_unavailable_apiservice_reports_the_reason(api, http, shelf) -> None:
-    await serve_at(api, 1, name="unready", ready=False)
-    await serve_at(api, 1, name="closed")
+    await create_service_for_port(api, 1, name="unready", ready=False)
+    await create_service_for_port(api, 1, name="closed")
     services = api.client().resource("", "v1", "services")
     bare = {"name": "bare", "namespace": "default"}
     await services.create(
@@ -40,7 +40,7 @@ async def test_unavailable_apiservice_reports_the_reason(api, http, shelf) -> No
         reference = {"namespace": "default", "name": "reference", **service}
         made = api_service(version=f"v{number + 2}", service=reference, insecureSkipTLSVerify=True)
         await api_services(api).create(made)
-        condition = await settled(api, reason, made["metadata"]["name"])
+        condition = await wait_for_condition_reason(api, reason, made["metadata"]["name"])
         assert (condition["type"], condition["status"]) == ("Available", "False")
         assert condition["message"].startswith(message)
         response, status = await http.call("GET", f"/apis/{GROUP}/v{number + 2}/flavours")
@@ -66,12 +66,12 @@ async def test_apiservice_recovers_with_its_endpoints_and_is_unserved_once_delet
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     away = {"endpoints": [{"addresses": ["192.0.2.1"], "conditions": {"ready": False}}]}
     await slices.patch("reference", away, namespace="default")
-    await settled(api, "MissingEndpoints")
+    await wait_for_condition_reason(api, "MissingEndpoints")
     response, _ = await http.call("GET", f"{PATH}/flavours")
     assert response.status == 503
     back = {"endpoints": [{"addresses": ["192.0.2.1"], "conditions": {"ready": True}}]}
     await slices.patch("reference", back, namespace="default")
-    await settled(api, "Passed")
+    await wait_for_condition_reason(api, "Passed")
     response, _ = await http.call("GET", f"{PATH}/flavours")
     assert response.status == 200
     name = f"{VERSION}.{GROUP}"
@@ -89,7 +89,7 @@ async def test_apiservice_recovers_with_its_endpoints_and_is_unserved_once_delet
         response, _ = await http.call("GET", f"{PATH}/flavours")
         return response.status == 404
 
-    await until(gone, "no route")
+    await wait_until(gone, "no route")
     _, groups = await http.call("GET", "/apis")
     assert GROUP not in [item["name"] for item in groups["groups"]]
     response, _ = await http.call("GET", f"/apis/{GROUP}")

@@ -13,8 +13,8 @@ from tests.unit.control_plane.apiserver.aggregation_cases import (
     VERSION,
     api_service,
     api_services,
-    serve_at,
-    until,
+    create_service_for_port,
+    wait_until,
 )
 from tests.unit.control_plane.apiserver.https_server import https_server
 
@@ -62,6 +62,6 @@ async def test_server_without_aggregated_discovery_falls_back_to_legacy_discover
         return versions and versions[0].get("resources")
 
     async with https_server(shelf.folder, answer) as server:
-        await serve_at(api, server.port)
+        await create_service_for_port(api, server.port)
         await api_services(api).create(api_service(insecureSkipTLSVerify=True))
-        assert [item["resource"] for item in await until(discovered, "discovery")] == ["flavours"]
+        assert [item["resource"] for item in await wait_until(discovered, "discovery")] == ["flavours"]

@@ -8,9 +8,9 @@ from typing import Any
 import orjson
 
 from argosy.control_plane.apiserver.background.aggregation.merged_openapi import MergedOpenApi
-from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocuments
+from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocumentCache
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.aggregation_cases import OPENAPI, PATH, until
+from tests.unit.control_plane.apiserver.aggregation_cases import OPENAPI, PATH, wait_until
 
 
 @scene("aggregated")
@@ -20,7 +20,7 @@ async def test_openapi_includes_local_and_aggregated_apis(api, http, shelf) -> N
         _, found = await http.call("GET", "/openapi/v2", headers={"Accept-Encoding": "identity"})
         return found if f"{PATH}/flavours" in found["paths"] else None
 
-    v2 = await until(merged, "the group's paths")
+    v2 = await wait_until(merged, "the group's paths")
     assert "/apis/stolen/v1/" not in v2["paths"]
     assert v2["definitions"]["org.example.Flavour"] == {"type": "object"}
     assert v2["definitions"]["io.k8s.api.core.v1.Pod"]["type"] == "object"
@@ -33,7 +33,7 @@ async def test_openapi_includes_local_and_aggregated_apis(api, http, shelf) -> N
 def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> None:
     remotes = {name: SimpleNamespace(backend=(name, "n", 443), path=f"/apis/{name}/v1") for name in "ab"}
     services: Any = SimpleNamespace(remotes=remotes)
-    documents = RemoteDocuments(services, services)
+    documents = RemoteDocumentCache(services, services)
     for name, remote in remotes.items():
         paths = {f"/apis/{group}/v1/": name for group in "ab"}
         documents._openapi_v2[remote.backend] = {"paths": paths, "definitions": {}}
@@ -42,6 +42,6 @@ def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> No
     assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a", "/apis/b/v1/": "b"}
     # The APIService is given another Service: nothing of the earlier one is kept.
     remotes["b"].backend = ("c", "n", 443)
-    documents.stale("b")
+    documents.mark_stale("b")
     assert list(documents._openapi_v2) == [("a", "n", 443)]
     assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a"}

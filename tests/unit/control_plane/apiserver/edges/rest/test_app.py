@@ -10,7 +10,7 @@ import ssl
 import aiohttp
 import pytest
 
-from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 
@@ -98,7 +98,7 @@ async def test_untrusted_client_certificate_fails_the_tls_handshake(api, http, *
     from argosy.host import real_host
     from argosy.wire import pki
 
-    stranger = pki.Authority.create("strange-ca", real_host()).issue(
+    stranger = pki.CertificateAuthority.create("strange-ca", real_host()).issue(
         "kubernetes-admin", organizations=["system:masters"]
     )
     (tmp_path / "s.crt").write_bytes(stranger.certificate)
@@ -205,6 +205,6 @@ async def test_timeout_parameter_bounds_the_request(api, rest, *, monkeypatch):
             response, status = await rest.call("GET", path, params={"timeout": wrong})
             assert response.status == 400
             assert status["message"].startswith("invalid timeout specified in the request URL")
-    monkeypatch.setattr(Pipeline, "call", forever)
+    monkeypatch.setattr(RequestPipeline, "handle", forever)
     response, status = await rest.call("GET", "/api/v1/namespaces", params={"timeout": "20ms"})
     assert (response.status, status["reason"]) == (504, "Timeout")

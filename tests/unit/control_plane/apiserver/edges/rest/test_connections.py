@@ -27,7 +27,7 @@ async def test_short_unread_body_of_a_rejected_request_keeps_the_connection_open
 
 
 def test_malformed_http_gets_an_error_response_and_logs_nothing(with_connections, caplog, monkeypatch):
-    monkeypatch.setattr(connections, "FIRST_HEAD_S", 0.3)
+    monkeypatch.setattr(connections, "READ_HEADER_TIMEOUT_S", 0.3)
 
     async def body(api, connect):
         for text, code in (

@@ -7,7 +7,7 @@ import asyncio
 from argosy.control_plane.apiserver.background.aggregation import registration
 from tests.scene import scene
 
-REQUIRED = (
+REQUIRED_CHECKS = (
     *("ping", "log", "etcd", "autoregister-completion"),
     *(
         f"poststarthook/{name}"
@@ -32,7 +32,7 @@ async def test_every_health_check_is_listed_and_has_its_own_path(api, http) -> N
         response, body = await http.call("GET", f"/{endpoint}", params={"verbose": ""})
         lines = body.decode().splitlines()
         assert response.status == 200 and lines[-1] == f"{endpoint} check passed"
-        assert {f"[+]{name} ok" for name in REQUIRED} <= set(lines)
+        assert {f"[+]{name} ok" for name in REQUIRED_CHECKS} <= set(lines)
         assert ("[+]shutdown ok" in lines) == ("[+]informer-sync ok" in lines) == (endpoint == "readyz")
         _, body = await http.call("GET", f"/{endpoint}/poststarthook/rbac/bootstrap-roles")
         assert body == b"ok"
@@ -45,13 +45,13 @@ async def test_every_health_check_is_listed_and_has_its_own_path(api, http) -> N
 
 def test_unfinished_startup_checks_are_reported_as_failed(with_rest, monkeypatch):
     """The server already responds while it registers APIServices, so those checks must fail until then."""
-    publish, may_go_on = registration.publish, asyncio.Event()
+    publish, may_go_on = registration.publish_authentication_config, asyncio.Event()
 
     async def slowly(pipeline, config):
         await may_go_on.wait()
         await publish(pipeline, config)
 
-    monkeypatch.setattr(registration, "publish", slowly)
+    monkeypatch.setattr(registration, "publish_authentication_config", slowly)
 
     async def body(api, http):
         for endpoint in ("livez", "readyz"):

@@ -18,19 +18,19 @@ from tests.unit.argosy.wire.http2_client import RawClient
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
 
 
-class Client(RawClient):
+class Http2RestClient(RawClient):
     """A raw HTTP/2 client that sends REST requests."""
 
     def ask(self, stream_id, path, *headers, method="GET", body=b"", end=True, authority="argosy"):
         fields = [(":method", method), (":scheme", "https"), (":authority", authority), (":path", path), *headers]
         flags = frames.END_HEADERS | (0 if body or not end else frames.END_STREAM)
-        self.send(frames.frame(frames.HEADERS, flags, stream_id, self.encoder.encode(fields)))
+        self.send(frames.encode_frame(frames.HEADERS, flags, stream_id, self.encoder.encode(fields)))
         if body:
             self.data(stream_id, body, end=end)
 
     async def status(self, stream_id):
         """Read a response and return its status code and body, decoded if it is a JSON object."""
-        content, fields = await self.answer(stream_id)
+        content, fields = await self.read_response(stream_id)
         return int(fields[":status"]), json.loads(content) if content.startswith(b"{") else content
 
 
@@ -48,7 +48,7 @@ def with_clients(with_rest, tmp_path):
                 if admin:
                     context.load_cert_chain(tmp_path / "c.crt", tmp_path / "c.key")
                 address = f"127.0.0.1:{api.server.rest_addresses[0][1]}"
-                opened.append(await Client.connect(address, tls=context, **settings))
+                opened.append(await Http2RestClient.connect(address, tls=context, **settings))
                 return opened[-1]
 
             await body(api, connect)
@@ -88,7 +88,7 @@ async def test_requests_and_watches_are_multiplexed_on_one_connection(api, conne
 @scene("with_clients")
 async def test_request_body_larger_than_the_flow_control_window_is_received(api, connect) -> None:
     client = await connect(settings={frames.INITIAL_WINDOW_SIZE: 1 << 20})
-    client.send(frames.window_update(0, 1 << 20))
+    client.send(frames.encode_window_update(0, 1 << 20))
     body = json.dumps(config_map("large", 200_000)).encode()
     client.ask(1, CONFIG_MAPS, method="POST", end=False, body=body[: frames.DEFAULT_FRAME_BYTES])
     sent, window = frames.DEFAULT_FRAME_BYTES, frames.DEFAULT_WINDOW_BYTES - frames.DEFAULT_FRAME_BYTES
@@ -127,9 +127,9 @@ async def test_stalled_watch_does_not_block_other_streams(api, connect) -> None:
     client = await connect(settings={frames.INITIAL_WINDOW_SIZE: 100})
     client.ask(1, f"{CONFIG_MAPS}?watch=true")
     client.ask(3, CONFIG_MAPS, method="POST", body=json.dumps(config_map("seen", 5000)).encode())
-    client.send(frames.window_update(3, 100_000))
+    client.send(frames.encode_window_update(3, 100_000))
     assert (await client.status(3))[0] == 201
-    client.send(frames.window_update(1, 100_000))
+    client.send(frames.encode_window_update(1, 100_000))
     content = b""
     while b'"seen"' not in content:
         content += (await client.until(frames.DATA, 1)).payload
@@ -137,13 +137,13 @@ async def test_stalled_watch_does_not_block_other_streams(api, connect) -> None:
 
 @scene("with_clients")
 async def test_request_abandoned_by_the_client_is_cancelled(api, connect) -> None:
-    edge = api.server._rest._two
+    edge = api.server._rest._http2
     client = await connect()
     client.ask(1, f"{CONFIG_MAPS}?watch=true")
     await client.until(frames.HEADERS, 1)
     (one,) = edge.connections
     assert one.tasks == 1
-    client.send(frames.reset(1, frames.CANCEL))
+    client.send(frames.encode_rst_stream(1, frames.CANCEL))
     while one.tasks:
         await asyncio.sleep(0)
     client.ask(3, f"{CONFIG_MAPS}?watch=true")
@@ -169,7 +169,7 @@ BROKEN = {
 async def test_malformed_request_gets_400_and_the_connection_stays_open(api, connect, *, fields) -> None:
     client = await connect(admin=False)
     client.send(
-        frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, client.encoder.encode(fields))
+        frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, client.encoder.encode(fields))
     )
     assert (await client.answer(1))[1][":status"] == "400"
     client.ask(3, "/livez")
@@ -183,10 +183,10 @@ async def test_large_headers_use_continuation_frames(api, connect) -> None:
     block = client.encoder.encode(
         [(":method", "GET"), (":scheme", "https"), (":path", "/livez"), ("x-long", "y" * 20_000)]
     )
-    client.send(frames.frame(frames.HEADERS, frames.END_STREAM, 1, block[:16_000]))
-    client.send(frames.frame(frames.CONTINUATION, frames.END_HEADERS, 1, block[16_000:]))
+    client.send(frames.encode_frame(frames.HEADERS, frames.END_STREAM, 1, block[:16_000]))
+    client.send(frames.encode_frame(frames.CONTINUATION, frames.END_HEADERS, 1, block[16_000:]))
     assert await client.status(1) == (200, b"ok")
-    parts = frames.header_block(1, 0, b"x" * 40, 16)
+    parts = frames.encode_header_block(1, 0, b"x" * 40, 16)
     assert [parts[index + 3] for index in (0, 25, 50)] == [frames.HEADERS, frames.CONTINUATION, frames.CONTINUATION]
     assert [parts[index + 4] for index in (0, 25, 50)] == [0, 0, frames.END_HEADERS]
 
@@ -202,14 +202,14 @@ async def test_overlong_url_gets_431_and_goaway(api, connect, *, letter) -> None
     length = encode_integer(len(path), 7)
     length[0] |= 0x80
     block = client.encoder.encode([(":method", "GET"), (":scheme", "https")]) + b"\x04" + length + path
-    client.send(frames.header_block(1, frames.END_STREAM, block, frames.DEFAULT_FRAME_BYTES))
+    client.send(frames.encode_header_block(1, frames.END_STREAM, block, frames.DEFAULT_FRAME_BYTES))
     assert (await client.answer(1))[1][":status"] == "431"
     assert (await client.goaway())[0] == frames.ENHANCE_YOUR_CALM
 
 
 @scene("with_clients")
 async def test_streams_are_limited(api, connect, *, monkeypatch):
-    monkeypatch.setattr(http2.Edge, "most_streams", 2)
+    monkeypatch.setattr(http2.Http2RestServer, "max_streams", 2)
     client = await connect()
     for stream_id in (1, 3, 5):
         client.ask(stream_id, f"{CONFIG_MAPS}?watch=true")

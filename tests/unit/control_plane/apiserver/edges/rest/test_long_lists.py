@@ -28,7 +28,7 @@ ACCEPTED = {
 }
 
 
-async def fill(http, count=COUNT):
+async def create_large_config_maps(http, count=COUNT):
     for number in range(count):
         metadata = {"name": f"cm-{number:02}", "labels": {"long": "yes"}}
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"x": "ä" * (SIZE // 2)}}
@@ -39,13 +39,13 @@ async def fill(http, count=COUNT):
 @pytest.mark.parametrize("accepted", ACCEPTED.values(), ids=ACCEPTED)
 @scene("with_rest")
 async def test_streamed_list_equals_the_unstreamed_list(api, http, *, accepted, monkeypatch) -> None:
-    await fill(http)
+    await create_large_config_maps(http)
     headers = {"Accept-Encoding": "identity", **accepted}
     for query in ("", "?limit=5", "?labelSelector=long=no"):
         answers = []
         for long_bytes in (1 << 30, SIZE):
-            monkeypatch.setattr(long_lists, "LONG_BYTES", long_bytes)
-            monkeypatch.setattr(backpressure, "PIECE_BYTES", 3 * SIZE)
+            monkeypatch.setattr(long_lists, "MAX_SINGLE_CHUNK_BYTES", long_bytes)
+            monkeypatch.setattr(backpressure, "MAX_CHUNK_BYTES", 3 * SIZE)
             async with http.open("GET", CONFIG_MAPS + query, headers=headers) as response:
                 assert response.status == 200
                 # A table has the objects' ages, and a second may have passed.
@@ -57,9 +57,9 @@ async def test_streamed_list_equals_the_unstreamed_list(api, http, *, accepted, 
 @scene("with_rest")
 async def test_long_list_is_compressed_in_chunks_off_the_event_loop(api, http, *, monkeypatch) -> None:
     """Compressing hundreds of megabytes at once would block the server for many seconds."""
-    await fill(http)
-    monkeypatch.setattr(long_lists, "HUGE_BYTES", SIZE)
-    monkeypatch.setattr(backpressure, "PIECE_BYTES", 3 * SIZE)
+    await create_large_config_maps(http)
+    monkeypatch.setattr(long_lists, "OFFLOAD_THRESHOLD_BYTES", SIZE)
+    monkeypatch.setattr(backpressure, "MAX_CHUNK_BYTES", 3 * SIZE)
     packed, pack = [], isal_zlib.compressobj
 
     class Packer:
@@ -86,8 +86,8 @@ async def test_long_list_is_compressed_in_chunks_off_the_event_loop(api, http, *
 def test_incompressible_chunks_are_stored_uncompressed() -> None:
     rng = SeededRng(1)
     contents = [b"a" * 100_000, base64.b64encode(rng.token(100_000)), b"", b"b" * 100_000]
-    gzip_ = backpressure.Gzip()
-    packed = [gzip_.pack(content, is_last=number == 3) for number, content in enumerate(contents)]
+    gzip_ = backpressure.GzipStream()
+    packed = [gzip_.compress_chunk(content, is_last=number == 3) for number, content in enumerate(contents)]
     assert gzip.decompress(b"".join(packed)) == b"".join(contents)
     assert [len(piece) < 1000 for piece in packed] == [True, False, True, True]
     assert len(packed[1]) > len(contents[1])

@@ -4,35 +4,35 @@ from __future__ import annotations
 
 import struct
 
-from argosy.control_plane.apiserver.types.protobuf import MAGIC, decode_envelope, encode
+from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX, decode_envelope, encode
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
-from tests.unit.control_plane.apiserver.crd_cases import cron_tab, definition, established
-from tests.unit.control_plane.apiserver.protobuf_writer import chunk, envelope, integer
+from tests.unit.control_plane.apiserver.crd_cases import cron_tab, establish_crd, make_crd
+from tests.unit.control_plane.apiserver.protobuf_writer import bytes_field, envelope, varint_field
 
 PROTOBUF = "application/vnd.kubernetes.protobuf"
-ASKS = {"Accept": f"{PROTOBUF},application/json"}
-SENDS = {**ASKS, "Content-Type": PROTOBUF}
-ONLY = {"Accept": PROTOBUF}
+ACCEPT_PROTOBUF = {"Accept": f"{PROTOBUF},application/json"}
+SEND_PROTOBUF = {**ACCEPT_PROTOBUF, "Content-Type": PROTOBUF}
+ACCEPT_ONLY_PROTOBUF = {"Accept": PROTOBUF}
 METADATA = {"Accept": f"{PROTOBUF};as=PartialObjectMetadata;g=meta.k8s.io;v=v1"}
 METADATA_LIST = {"Accept": f"{PROTOBUF};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"}
-TABS = "/apis/stable.example.com/v1/namespaces/default/crontabs"
+CRON_TABS_PATH = "/apis/stable.example.com/v1/namespaces/default/crontabs"
 
 
 @scene("with_rest")
 async def test_object_lifecycle_in_protobuf(api, http) -> None:
-    response, made = await http.call("POST", CONFIG_MAPS, data=encode(config_map(a="1")), headers=SENDS)
+    response, made = await http.call("POST", CONFIG_MAPS, data=encode(config_map(a="1")), headers=SEND_PROTOBUF)
     assert (response.status, response.content_type) == (201, PROTOBUF)
-    response, read = await http.call("GET", f"{CONFIG_MAPS}/cm", headers=ASKS)
+    response, read = await http.call("GET", f"{CONFIG_MAPS}/cm", headers=ACCEPT_PROTOBUF)
     assert read == made
     _, of_json = await http.call("GET", f"{CONFIG_MAPS}/cm")
     assert decode_envelope(read) == of_json
     options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": "x"}}
-    response, status = await http.call("DELETE", f"{CONFIG_MAPS}/cm", data=encode(options), headers=SENDS)
+    response, status = await http.call("DELETE", f"{CONFIG_MAPS}/cm", data=encode(options), headers=SEND_PROTOBUF)
     assert (response.status, decode_envelope(status)["reason"]) == (409, "Conflict")
-    response, status = await http.call("DELETE", f"{CONFIG_MAPS}/cm", headers=ASKS)
+    response, status = await http.call("DELETE", f"{CONFIG_MAPS}/cm", headers=ACCEPT_PROTOBUF)
     assert (response.status, decode_envelope(status)["status"]) == (200, "Success")
-    response, status = await http.call("GET", f"{CONFIG_MAPS}/cm", headers=ONLY)
+    response, status = await http.call("GET", f"{CONFIG_MAPS}/cm", headers=ACCEPT_ONLY_PROTOBUF)
     assert (response.status, response.content_type) == (404, PROTOBUF)
     assert decode_envelope(status)["message"] == 'configmaps "cm" not found'
 
@@ -41,12 +41,14 @@ async def test_object_lifecycle_in_protobuf(api, http) -> None:
 async def test_lists_go_in_protobuf_page_by_page(api, http) -> None:
     for name in ("a", "b", "c"):
         await http.call("POST", CONFIG_MAPS, json=config_map(name, x=name))
-    _, page = await http.call("GET", f"{CONFIG_MAPS}?limit=2", headers=ASKS)
+    _, page = await http.call("GET", f"{CONFIG_MAPS}?limit=2", headers=ACCEPT_PROTOBUF)
     _, of_json = await http.call("GET", f"{CONFIG_MAPS}?limit=2")
     metadata, *items = _fields(_message(page))
     assert b"".join(items) == b"".join(_message(encode(item)) for item in map(_typed, of_json["items"]))
     _, version, token, _ = _fields(metadata)
-    assert int(version) and metadata == chunk(1, "") + chunk(2, version) + chunk(3, token) + integer(4, 1)
+    assert int(version) and metadata == bytes_field(1, "") + bytes_field(2, version) + bytes_field(
+        3, token
+    ) + varint_field(4, 1)
     _, last = await http.call("GET", f"{CONFIG_MAPS}?limit=2&continue={token.decode()}")
     assert [item["metadata"]["name"] for item in last["items"]] == ["c"]
     _, names = await http.call("GET", CONFIG_MAPS, headers=METADATA_LIST)
@@ -77,23 +79,25 @@ async def test_a_watch_sends_frames(api, http) -> None:
 
 @scene("with_rest")
 async def test_custom_resources_use_json_except_for_metadata_and_scale(api, http) -> None:
-    await established(api, definition(subresources={"scale": _SCALE, "status": {}}))
-    response, made = await http.call("POST", TABS, json=cron_tab(), headers=ASKS)
+    await establish_crd(api, make_crd(subresources={"scale": _SCALE, "status": {}}))
+    response, made = await http.call("POST", CRON_TABS_PATH, json=cron_tab(), headers=ACCEPT_PROTOBUF)
     assert (response.status, response.content_type) == (201, "application/json"), made
     name = made["metadata"]["name"]
-    response, status = await http.call("GET", f"{TABS}/{name}", headers=ONLY)
+    response, status = await http.call("GET", f"{CRON_TABS_PATH}/{name}", headers=ACCEPT_ONLY_PROTOBUF)
     assert (response.status, response.content_type) == (406, PROTOBUF)
     assert decode_envelope(status)["reason"] == "NotAcceptable"
-    response, status = await http.call("GET", f"{TABS}/nope", headers=ASKS)
+    response, status = await http.call("GET", f"{CRON_TABS_PATH}/nope", headers=ACCEPT_PROTOBUF)
     assert (response.status, response.content_type) == (404, PROTOBUF)
-    _, shown = await http.call("GET", f"{TABS}/{name}", headers=METADATA)
+    _, shown = await http.call("GET", f"{CRON_TABS_PATH}/{name}", headers=METADATA)
     assert decode_envelope(shown)["metadata"] == made["metadata"]
-    _, scale = await http.call("GET", f"{TABS}/{name}/scale", headers=ONLY)
+    _, scale = await http.call("GET", f"{CRON_TABS_PATH}/{name}/scale", headers=ACCEPT_ONLY_PROTOBUF)
     wanted = {**decode_envelope(scale), "spec": {"replicas": 7}}
-    response, scale = await http.call("PUT", f"{TABS}/{name}/scale", data=encode(wanted), headers=SENDS)
+    response, scale = await http.call(
+        "PUT", f"{CRON_TABS_PATH}/{name}/scale", data=encode(wanted), headers=SEND_PROTOBUF
+    )
     assert (response.status, decode_envelope(scale)["spec"]) == (200, {"replicas": 7})
     options = {"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": "Background"}
-    response, _ = await http.call("DELETE", f"{TABS}/{name}", data=encode(options), headers=SENDS)
+    response, _ = await http.call("DELETE", f"{CRON_TABS_PATH}/{name}", data=encode(options), headers=SEND_PROTOBUF)
     assert response.status == 200
 
 
@@ -105,7 +109,7 @@ async def test_subresources_accept_and_return_protobuf(api, http) -> None:
     await http.call("POST", "/api/v1/namespaces/default/serviceaccounts", json={"metadata": {"name": "robot"}})
     token = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"audiences": ["a"]}}
     path = "/api/v1/namespaces/default/serviceaccounts/robot/token"
-    response, given = await http.call("POST", path, data=encode(token), headers=SENDS)
+    response, given = await http.call("POST", path, data=encode(token), headers=SEND_PROTOBUF)
     assert response.status == 201 and decode_envelope(given)["status"]["token"]
     pods = "/api/v1/namespaces/default/pods"
     pod = {
@@ -117,24 +121,28 @@ async def test_subresources_accept_and_return_protobuf(api, http) -> None:
     for version in ("policy/v1", "policy/v1beta1"):
         eviction = {"apiVersion": version, "kind": "Eviction", "metadata": {"name": "p"}}
         response, status = await http.call(
-            "POST", f"{pods}/p/eviction?dryRun=All", data=encode(eviction), headers=SENDS
+            "POST", f"{pods}/p/eviction?dryRun=All", data=encode(eviction), headers=SEND_PROTOBUF
         )
         assert (response.status, decode_envelope(status)["status"]) == (201, "Success")
-    binding = envelope("v1", "Binding", chunk(1, chunk(1, "p")) + chunk(2, chunk(1, "Node") + chunk(3, "n")))
-    response, status = await http.call("POST", f"{pods}/p/binding", data=binding, headers=SENDS)
+    binding = envelope(
+        "v1",
+        "Binding",
+        bytes_field(1, bytes_field(1, "p")) + bytes_field(2, bytes_field(1, "Node") + bytes_field(3, "n")),
+    )
+    response, status = await http.call("POST", f"{pods}/p/binding", data=binding, headers=SEND_PROTOBUF)
     assert (response.status, decode_envelope(status)["status"]) == (201, "Success")
 
 
 def _message(body: bytes) -> bytes:
     """Return the message inside a Kubernetes protobuf envelope."""
-    assert body.startswith(MAGIC)
-    return _fields(body[len(MAGIC) :])[1]
+    assert body.startswith(MAGIC_PREFIX)
+    return _fields(body[len(MAGIC_PREFIX) :])[1]
 
 
 def _fields(data: bytes) -> list[bytes]:
-    from argosy.control_plane.apiserver.types.protobuf.wire import fields
+    from argosy.control_plane.apiserver.types.protobuf.wire import iter_fields
 
-    return [raw for _, _, _, raw in fields(data)]
+    return [raw for _, _, _, raw in iter_fields(data)]
 
 
 def _typed(item):
@@ -151,7 +159,7 @@ async def _frame(response):
 @scene("with_rest")
 async def test_discovery_goes_in_protobuf_too(api, http) -> None:
     for path in ("/api", "/apis", "/apis/apps", "/apis/apps/v1", "/api/v1"):
-        response, found = await http.call("GET", path, headers=ONLY)
+        response, found = await http.call("GET", path, headers=ACCEPT_ONLY_PROTOBUF)
         assert (response.status, response.content_type) == (200, PROTOBUF)
         _, of_json = await http.call("GET", path)
         assert decode_envelope(found)["kind"] == of_json["kind"] and found == encode(of_json)

@@ -10,5 +10,5 @@ from argosy.objects import errors
 
 def test_status_body_ends_with_the_code_field_and_a_newline() -> None:
     failure = errors.status_error(409, "AlreadyExists", "it is there", {"name": "web"})
-    answer = responses.error(make_mocked_request("POST", "/"), failure)
+    answer = responses.error_response(make_mocked_request("POST", "/"), failure)
     assert answer.body.endswith(b'"reason":"AlreadyExists","details":{"name":"web"},"code":409}\n')

@@ -14,7 +14,7 @@ BODY = {"metadata": {"generateName": "c-"}, "data": {"a": "b"}}
 @scene("with_rest")
 async def test_route_is_parsed_once_but_authorized_for_each_user(api, http) -> None:
     alice = await api.http_of("alice")
-    with mock.patch.object(requests, "build", wraps=requests.build) as build:
+    with mock.patch.object(requests, "build_request", wraps=requests.build_request) as build:
         codes = [(await who.call("POST", CONFIG_MAPS, json=BODY))[0].status for who in (http, alice, http)]
     assert codes == [201, 403, 201]
     assert build.call_count == 1

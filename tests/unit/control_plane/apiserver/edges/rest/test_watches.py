@@ -59,7 +59,7 @@ async def test_an_expired_watch_is_an_error_event_in_protobuf_too(api, http) -> 
 
 @scene("with_rest")
 async def test_initial_events_for_a_future_version_end_with_an_error_event(api, http, *, monkeypatch) -> None:
-    monkeypatch.setattr(reads, "FUTURE_WAIT_S", 0.01)
+    monkeypatch.setattr(reads, "FUTURE_REVISION_TIMEOUT_S", 0.01)
     query = "sendInitialEvents=true&allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan&resourceVersion=999999"
     async with http.open("GET", f"{CONFIG_MAPS}?watch=1&{query}") as response:
         assert response.status == 200
@@ -78,4 +78,6 @@ async def test_a_watch_from_a_future_version_gets_only_the_changes_after_it(api,
 
 
 def _expire_history(api, newest) -> None:
-    api.server.parts.resources.require("", "configmaps").cache.miss(int(newest["metadata"]["resourceVersion"]))
+    api.server.parts.resources.require("", "configmaps").cache.record_missed_change(
+        int(newest["metadata"]["resourceVersion"])
+    )

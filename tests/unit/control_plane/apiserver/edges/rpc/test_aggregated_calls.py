@@ -71,8 +71,8 @@ async def test_grpc_call_cannot_reach_beyond_what_was_authorized(api, http, shel
 
 @scene("aggregated")
 async def test_a_list_too_large_for_one_message_comes_in_parts(api, http, shelf, *, monkeypatch):
-    monkeypatch.setattr(aggregated_calls, "MAX_PART_BYTES", 20_000)
-    monkeypatch.setattr(aggregated_calls, "PART_ITEMS", 16)
+    monkeypatch.setattr(aggregated_calls, "MAX_PAGE_BYTES", 20_000)
+    monkeypatch.setattr(aggregated_calls, "DEFAULT_PAGE_SIZE", 16)
     for number in range(30):
         made = flavour(f"f-{number}", taste="x" * 3000)
         shelf.items["default", f"f-{number}"] = made

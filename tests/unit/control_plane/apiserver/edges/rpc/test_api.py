@@ -15,10 +15,10 @@ from argosy.sdk import resource as sdk_resource
 from argosy.wire import memory as rpc_memory
 from argosy.wire.http2 import connection
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import config_map, names, take
+from tests.unit.control_plane.apiserver.api_cases import config_map, names, take_events
 
 
-def large(number, size=4000):
+def large_config_map(number, size=4000):
     return config_map(f"cm-{number:02}", x="x" * size)
 
 
@@ -30,7 +30,7 @@ async def test_oversized_list_is_paginated_from_one_consistent_snapshot(api, *, 
     monkeypatch.setattr(storage, "PAGE_BYTES", 10_000)
     expected = [f"cm-{number:02}" for number in range(30)]
     for number in range(30):
-        await api.configmaps.create(large(number))
+        await api.configmaps.create(large_config_map(number))
     call, calls = api.client().call, []
 
     async def changing(method, request, **options):
@@ -57,14 +57,14 @@ async def test_oversized_list_is_paginated_from_one_consistent_snapshot(api, *, 
 def test_a_client_may_read_eight_long_lists_at_once() -> None:
     """The server rejects every call, even lease renewals, on a connection with too much unsent data."""
     assert 8 * sdk_resource.LIST_BYTES <= connection.MAX_UNSENT_BYTES
-    assert 8 * grpc_api.MESSAGE_BYTES <= connection.MAX_UNSENT_BYTES
+    assert 8 * grpc_api.TARGET_MESSAGE_BYTES <= connection.MAX_UNSENT_BYTES
 
 
 @scene("with_api")
 async def test_paginated_list_restarts_when_its_continue_token_expires(api, *, monkeypatch):
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     for number in range(6):
-        await api.configmaps.create(large(number))
+        await api.configmaps.create(large_config_map(number))
     call, calls = api.client().call, []
 
     async def forgetting(method, request, **options):
@@ -85,7 +85,7 @@ async def test_informer_syncs_a_list_larger_than_one_message(api, *, monkeypatch
     monkeypatch.setattr(rpc_memory, "MAX_MESSAGE_BYTES", 60_000)
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     for number in range(30):
-        await api.configmaps.create(large(number))
+        await api.configmaps.create(large_config_map(number))
     factory = InformerFactory(api.client(), api.host)
     whole = factory.informer("", "v1", "configmaps", namespace="default")
     slim = factory.metadata_informer("", "v1", "configmaps")
@@ -102,7 +102,7 @@ async def test_outline_lists_and_watches_carry_only_minimal_metadata(api, *, mon
     """This spares clients such as the garbage collector from downloading every Secret at startup."""
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     for number in range(10):
-        obj = large(number)
+        obj = large_config_map(number)
         obj["metadata"] |= {"labels": {"app": "x"}, "annotations": {"long": "x" * 2000}}
         await api.configmaps.create(obj)
     call, sizes = api.client().call, []
@@ -122,7 +122,7 @@ async def test_outline_lists_and_watches_carry_only_minimal_metadata(api, *, mon
     assert not first["metadata"].keys() & {"annotations", "managedFields"}
     await api.configmaps.delete("cm-00", namespace="default")
     watch = api.configmaps.outlines().watch(resource_version=listed.resource_version)
-    (event,) = await take(watch, 1)
+    (event,) = await take_events(watch, 1)
     assert (event.type, event.object["metadata"]["uid"]) == (EventType.DELETED, first["metadata"]["uid"])
     assert "data" not in event.object
     await watch.aclose()
@@ -137,7 +137,7 @@ async def test_lean_objects_omit_only_managed_fields_and_updates_preserve_them(a
     updated = await api.configmaps.update({**made, "metadata": {**made["metadata"], "labels": {"a": "b"}}})
     assert updated["metadata"].pop("managedFields")[0]["fieldsV1"].items() >= owners[0]["fieldsV1"].items()
     watch = api.configmaps.lean().watch(resource_version=listed.resource_version)
-    (event,) = await take(watch, 1)
+    (event,) = await take_events(watch, 1)
     assert event.object == updated
     await watch.aclose()
 
@@ -169,11 +169,13 @@ async def test_decoding_a_long_list_yields_to_the_event_loop(api, *, monkeypatch
 @scene("with_api")
 async def test_large_events_and_deletions_come_in_several_messages(api, *, monkeypatch):
     monkeypatch.setattr(rpc_memory, "MAX_MESSAGE_BYTES", 60_000)
-    monkeypatch.setattr(grpc_api, "MESSAGE_BYTES", 10_000)
+    monkeypatch.setattr(grpc_api, "TARGET_MESSAGE_BYTES", 10_000)
     for number in range(30):
-        await api.configmaps.create(large(number))
+        await api.configmaps.create(large_config_map(number))
     watch = api.configmaps.watch(namespace="default")
-    assert names(event.object for event in await take(watch, 30)) == [f"cm-{number:02}" for number in range(30)]
+    assert names(event.object for event in await take_events(watch, 30)) == [
+        f"cm-{number:02}" for number in range(30)
+    ]
     await watch.aclose()
     gone = await api.configmaps.delete_collection(namespace="default")
     assert len(gone["items"]) + gone["metadata"]["remainingItemCount"] == 30

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import pod, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, pod
 
 
 @scene("with_api", kubelet_certificate="node.crt", kubelet_key="node.key")
@@ -17,6 +17,6 @@ async def test_logs_over_grpc_are_authorised_and_answered(api):
 
     await api.account()
     await api.pods.create(pod())
-    await refused(log(api.client("alice"), "p"))
-    await refused(log(api.client(), "absent"), 404)
+    await assert_rejected(log(api.client("alice"), "p"))
+    await assert_rejected(log(api.client(), "absent"), 404)
     assert await log(api.client(), "p") == [], "nothing ran yet"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.edges.streaming.dial import checker
+from argosy.control_plane.apiserver.edges.streaming.dial import build_certificate_verifier
 from argosy.streaming import http1
 
 
@@ -17,7 +17,7 @@ def test_another_identitys_certificate_for_the_node_address_is_rejected():
             return self._certificate
 
     node = {"metadata": {"name": "node-1"}, "status": {"addresses": [{"type": "InternalIP", "address": "10.77.4.1"}]}}
-    check, address = checker(node, "10.77.4.1"), ("IP Address", "10.77.4.1")
+    check, address = build_certificate_verifier(node, "10.77.4.1"), ("IP Address", "10.77.4.1")
     check(Shown("system:node:node-1", address))
     check(Shown("10.77.4.1", address))
     for other in (

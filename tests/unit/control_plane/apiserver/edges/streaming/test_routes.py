@@ -11,18 +11,28 @@ import aiohttp
 import orjson
 import pytest
 
-from argosy.control_plane.apiserver.edges.streaming import node as nodes
+from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.streaming import http1, remotecommand
 from argosy.streaming.http1 import Target
-from argosy.streaming.remotecommand import CLOSE, ERROR, RESIZE, STDERR, STDIN, STDOUT, V4, V5, ExecOptions
-from argosy.streaming.session import Session
+from argosy.streaming.remotecommand import (
+    CLOSE_CHANNEL,
+    ERROR_CHANNEL,
+    PROTOCOL_V4,
+    PROTOCOL_V5,
+    RESIZE_CHANNEL,
+    STDERR,
+    STDIN,
+    STDOUT,
+    ExecOptions,
+)
+from argosy.streaming.session import SpdySession
 from tests.scene import scene
 from tests.unit.stream_path import stream_path
 
 EXEC = "/api/v1/namespaces/default/pods/web/exec"
 
 
-def command(*words: str, **flags: bool) -> str:
+def exec_url(*words: str, **flags: bool) -> str:
     pairs = [f"command={word}" for word in words]
     pairs += [f"{name}=true" for name, on in {"stdout": True, "stderr": True, **flags}.items() if on]
     return EXEC + "?" + "&".join(pairs).replace(" ", "%20").replace(";", "%3B").replace(">", "%3E")
@@ -40,7 +50,7 @@ async def websocket(path: Any, url: str, protocol: str) -> Any:
         yield socket
 
 
-async def collect(socket: Any) -> dict[int, bytes]:
+async def read_channels(socket: Any) -> dict[int, bytes]:
     """Read until the server closes the socket, and return the data by channel."""
     found: dict[int, bytes] = {}
     async with asyncio.timeout(20):
@@ -49,18 +59,18 @@ async def collect(socket: Any) -> dict[int, bytes]:
     return found
 
 
-@pytest.mark.parametrize("protocol", [V5, V4])
+@pytest.mark.parametrize("protocol", [PROTOCOL_V5, PROTOCOL_V4])
 @scene(stream_path)
 async def test_output_and_exit_code(path: Any, *, protocol: str) -> None:
     async with websocket(
-        path, command("sh", "-c", "echo out; echo err >&2; exit 7".replace("&", "%26")), protocol
+        path, exec_url("sh", "-c", "echo out; echo err >&2; exit 7".replace("&", "%26")), protocol
     ) as ws:
-        found = await collect(ws)
+        found = await read_channels(ws)
     assert found[STDOUT] == b"out\n" and found[STDERR] == b"err\n"
-    status = orjson.loads(found[ERROR])
+    status = orjson.loads(found[ERROR_CHANNEL])
     assert status["reason"] == "NonZeroExitCode" and remotecommand.exit_code(status) == 7
-    async with websocket(path, command("true"), protocol) as ws:
-        assert orjson.loads((await collect(ws))[ERROR]) == {"metadata": {}, "status": "Success"}
+    async with websocket(path, exec_url("true"), protocol) as ws:
+        assert orjson.loads((await read_channels(ws))[ERROR_CHANNEL]) == {"metadata": {}, "status": "Success"}
         assert ws.close_code == 1000
 
 
@@ -68,87 +78,87 @@ async def test_output_and_exit_code(path: Any, *, protocol: str) -> None:
 async def test_exec_accepts_a_command_of_hundreds_of_kilobytes(path: Any) -> None:
     """Scripts are passed as a single argument, and upstream accepts up to 1 MiB."""
     words = ["x" * 100_000] * 5
-    async with websocket(path, command("echo", *words), V5) as ws:
-        found = await collect(ws)
+    async with websocket(path, exec_url("echo", *words), PROTOCOL_V5) as ws:
+        found = await read_channels(ws)
     assert found[STDOUT].split() == [word.encode() for word in words]
 
 
 @scene(stream_path)
 async def test_v5_ends_stdin_so_that_cat_ends(path: Any) -> None:
     payload = bytes(range(256)) * 4096
-    async with websocket(path, command("cat", stdin=True), V5) as ws:
+    async with websocket(path, exec_url("cat", stdin=True), PROTOCOL_V5) as ws:
 
         async def feed() -> None:
             for start in range(0, len(payload), 30_000):
                 await ws.send_bytes(bytes((STDIN,)) + payload[start : start + 30_000])
-            await ws.send_bytes(bytes((CLOSE, STDIN)))
+            await ws.send_bytes(bytes((CLOSE_CHANNEL, STDIN)))
 
         feeding = asyncio.ensure_future(feed())
-        found = await collect(ws)
+        found = await read_channels(ws)
         await feeding
     assert found[STDOUT] == payload
-    assert orjson.loads(found[ERROR])["status"] == "Success"
+    assert orjson.loads(found[ERROR_CHANNEL])["status"] == "Success"
 
 
 @scene(stream_path)
 async def test_a_message_may_have_32_mebibytes(path: Any) -> None:
     """This is the limit of upstream's WebSocket library. Some clients send a whole file in one message."""
     size = (32 << 20) - 1
-    async with websocket(path, command("wc", "-c", stdin=True), V5) as ws:
+    async with websocket(path, exec_url("wc", "-c", stdin=True), PROTOCOL_V5) as ws:
         await ws.send_bytes(bytes((STDIN,)) + bytes(size))
-        await ws.send_bytes(bytes((CLOSE, STDIN)))
-        assert (await collect(ws))[STDOUT].strip() == str(size).encode()
+        await ws.send_bytes(bytes((CLOSE_CHANNEL, STDIN)))
+        assert (await read_channels(ws))[STDOUT].strip() == str(size).encode()
 
 
 @scene(stream_path)
 async def test_resize_reaches_the_terminal(path: Any) -> None:
-    async with websocket(path, command("cat", stdin=True, tty=True), V5) as ws:
+    async with websocket(path, exec_url("cat", stdin=True, tty=True), PROTOCOL_V5) as ws:
         size = b'{"Width":80,"Height":24}'
-        await ws.send_bytes(bytes((RESIZE,)) + size)
+        await ws.send_bytes(bytes((RESIZE_CHANNEL,)) + size)
         async with asyncio.timeout(10):
             while not path.runtime.resizes:
                 await asyncio.sleep(0.01)
         assert path.runtime.resizes == [size]
-        await ws.send_bytes(bytes((CLOSE, STDIN)))
-        found = await collect(ws)
+        await ws.send_bytes(bytes((CLOSE_CHANNEL, STDIN)))
+        found = await read_channels(ws)
     assert STDERR not in found
 
 
 @scene(stream_path)
 async def test_base64_and_the_oldest_protocol(path: Any) -> None:
-    async with websocket(path, command("echo", "hi"), "v4.base64.channel.k8s.io") as ws:
+    async with websocket(path, exec_url("echo", "hi"), "v4.base64.channel.k8s.io") as ws:
         texts = [message.data async for message in ws]
     decoded = [(int(text[0]), base64.b64decode(text[1:])) for text in texts]
     assert (STDOUT, b"hi\n") in decoded
     for protocol in ("channel.k8s.io", ""):
-        async with websocket(path, command("sh", "-c", "echo x;exit 3"), protocol) as ws:
-            found = await collect(ws)
-        assert found[STDOUT] == b"x\n" and b"exit status 3" in found[ERROR]
-        assert not found[ERROR].startswith(b"{")
+        async with websocket(path, exec_url("sh", "-c", "echo x;exit 3"), protocol) as ws:
+            found = await read_channels(ws)
+        assert found[STDOUT] == b"x\n" and b"exit status 3" in found[ERROR_CHANNEL]
+        assert not found[ERROR_CHANNEL].startswith(b"{")
 
 
 @scene(stream_path)
 async def test_spdy_exec_is_proxied(path: Any) -> None:
     host, port = path.url.removeprefix("https://").split(":")
-    headers = nodes.spdy_headers((V4, remotecommand.V3))
-    answer = await http1.send(Target(host, int(port), path.context), "POST", command("cat", stdin=True), headers)
-    assert answer.status == 101 and answer.header("x-stream-protocol-version") == V4
-    running = await nodes.start(
-        answer.pipe(), ExecOptions(command=("cat",), stdin=True, stdout=True, stderr=True), V4
+    headers = nodes.spdy_headers((PROTOCOL_V4, remotecommand.PROTOCOL_V3))
+    answer = await http1.send(Target(host, int(port), path.context), "POST", exec_url("cat", stdin=True), headers)
+    assert answer.status == 101 and answer.header("x-stream-protocol-version") == PROTOCOL_V4
+    running = await nodes.open_exec_streams(
+        answer.pipe(), ExecOptions(command=("cat",), stdin=True, stdout=True, stderr=True), PROTOCOL_V4
     )
     await running.send(STDIN, b"abc" * 100_000)
-    await running.send(CLOSE, bytes((STDIN,)))
+    await running.send(CLOSE_CHANNEL, bytes((STDIN,)))
     got = {}
     async for channel, data in running.output():
         got[channel] = got.get(channel, b"") + data
     assert got[STDOUT] == b"abc" * 100_000
-    assert orjson.loads(got[ERROR])["status"] == "Success"
+    assert orjson.loads(got[ERROR_CHANNEL])["status"] == "Success"
     await running.close()
 
 
 @scene(stream_path)
 async def test_client_disconnect_ends_the_exec_command(path: Any) -> None:
-    async with websocket(path, command("cat", stdin=True), V5) as ws:
+    async with websocket(path, exec_url("cat", stdin=True), PROTOCOL_V5) as ws:
         await ws.send_bytes(b"\0x")
         first = await ws.receive()
         assert first.data[0] == STDOUT
@@ -160,18 +170,18 @@ async def test_client_disconnect_ends_the_exec_command(path: Any) -> None:
 @scene(stream_path)
 async def test_attach_shows_what_the_container_writes(path: Any) -> None:
     url = EXEC.replace("/exec", "/attach") + "?stdout=true&container=app"
-    async with websocket(path, url, V5) as ws:
+    async with websocket(path, url, PROTOCOL_V5) as ws:
         path.runtime.attached.put_nowait(b"one\n")
         path.runtime.attached.put_nowait(b"two\n")
         path.runtime.attached.put_nowait(b"")
-        found = await collect(ws)
+        found = await read_channels(ws)
     assert found[STDOUT] == b"one\ntwo\n"
 
 
 @scene(stream_path)
 async def test_exec_errors_are_returned_as_statuses(path: Any) -> None:
     connector = aiohttp.TCPConnector(ssl=path.context)
-    upgrade = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": V4}
+    upgrade = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": PROTOCOL_V4}
 
     async with aiohttp.ClientSession(connector=connector) as session:
 
@@ -181,19 +191,19 @@ async def test_exec_errors_are_returned_as_statuses(path: Any) -> None:
                 assert body["kind"] == "Status" and body["code"] == response.status
                 return response.status, body["message"]
 
-        assert await ask(command("ls")) == (400, "Upgrade request required")
+        assert await ask(exec_url("ls")) == (400, "Upgrade request required")
         assert await ask(EXEC + "?stdout=true", upgrade) == (400, "you must specify at least 1 command")
         assert (await ask(EXEC + "?command=ls", upgrade))[0] == 400
         assert (await ask(EXEC + "?command=ls&stdout=maybe", upgrade))[0] == 400
-        wrong = await ask(command("ls") + "&container=zz", upgrade)
+        wrong = await ask(exec_url("ls") + "&container=zz", upgrade)
         assert wrong == (400, "container zz is not valid for pod web")
         path.runtime.exit("app")
-        assert (await ask(command("ls"), upgrade))[1].endswith('container not found ("app")')
+        assert (await ask(exec_url("ls"), upgrade))[1].endswith('container not found ("app")')
         path.pod["spec"]["containers"].append({"name": "side"})
-        several = await ask(command("ls"), upgrade)
+        several = await ask(exec_url("ls"), upgrade)
         assert several == (400, "a container name must be specified for pod web, choose one of: [app side]")
         del path.pod["spec"]["nodeName"]
-        assert await ask(command("ls"), upgrade) == (400, "pod web does not have a host assigned")
+        assert await ask(exec_url("ls"), upgrade) == (400, "pod web does not have a host assigned")
 
 
 @scene(stream_path)
@@ -207,13 +217,13 @@ async def test_port_forward_by_spdy_and_by_tunnel(path: Any) -> None:
     port = server.sockets[0].getsockname()[1]
     url = EXEC.replace("/exec", "/portforward")
 
-    async def through(session: Session) -> bytes:
+    async def through(session: SpdySession) -> bytes:
         task = asyncio.ensure_future(session.run())
         error = await session.open({"streamtype": "error", "port": str(port), "requestid": "0"})
-        await error.end()
+        await error.close_write()
         data = await session.open({"streamtype": "data", "port": str(port), "requestid": "0"})
         await data.write(b"hello " * 20_000)
-        await data.end()
+        await data.close_write()
         got = await data.read_all(1 << 20)
         assert await error.read_all(100) == b""
         await session.close()
@@ -221,10 +231,10 @@ async def test_port_forward_by_spdy_and_by_tunnel(path: Any) -> None:
         return got
 
     host, edge = path.url.removeprefix("https://").split(":")
-    headers = nodes.spdy_headers((remotecommand.PORT_FORWARD,))
+    headers = nodes.spdy_headers((remotecommand.PORT_FORWARD_PROTOCOL,))
     answer = await http1.send(Target(host, int(edge), path.context), "POST", url, headers)
     assert answer.status == 101
-    assert await through(Session(answer.pipe(), client=True)) == b"HELLO " * 20_000
+    assert await through(SpdySession(answer.pipe(), client=True)) == b"HELLO " * 20_000
 
     class Tunnel:
         def __init__(self, socket: Any) -> None:
@@ -237,10 +247,10 @@ async def test_port_forward_by_spdy_and_by_tunnel(path: Any) -> None:
         async def write(self, data: bytes) -> None:
             await self.socket.send_bytes(data)
 
-        async def end(self) -> None: ...
+        async def close_write(self) -> None: ...
 
         def close(self) -> None: ...
 
-    async with websocket(path, url, remotecommand.PORT_FORWARD_TUNNEL) as ws:
-        assert await through(Session(Tunnel(ws), client=True)) == b"HELLO " * 20_000
+    async with websocket(path, url, remotecommand.PORT_FORWARD_TUNNEL_PROTOCOL) as ws:
+        assert await through(SpdySession(Tunnel(ws), client=True)) == b"HELLO " * 20_000
     server.close()

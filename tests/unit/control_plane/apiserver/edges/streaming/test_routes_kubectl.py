@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from argosy.node_agent.runtime.interface import State
+from argosy.node_agent.runtime.interface import ContainerState
 from tests.scene import scene
-from tests.unit.stream_path import Kubectl, clients, stream_path
+from tests.unit.stream_path import Kubectl, kubectl_binaries, stream_path
 
 needs_kubectl = pytest.mark.parametrize(
-    "kubectl", clients() or [pytest.param("", marks=pytest.mark.skip("no kubectl"))]
+    "kubectl", kubectl_binaries() or [pytest.param("", marks=pytest.mark.skip("no kubectl"))]
 )
 
 
@@ -44,7 +44,7 @@ async def test_exec_logs_attach_and_port_forward(path: Any, *, kubectl: str, tmp
     path.runtime.exit("app")
     code, out, err = await run("exec", "web", "--", "ls")
     assert code == 1 and 'container not found ("app")' in err
-    path.runtime.add("app", 1, State.RUNNING)
+    path.runtime.add("app", 1, ContainerState.RUNNING)
 
 
 async def port_forward(run: Kubectl) -> None:

@@ -9,9 +9,9 @@ from typing import Any
 import aiohttp
 import pytest
 
-from argosy.node_agent.runtime.interface import State
+from argosy.node_agent.runtime.interface import ContainerState
 from tests.scene import scene
-from tests.unit.log_lines import line
+from tests.unit.log_lines import cri_log_line
 from tests.unit.stream_path import stream_path
 
 LOG = "/api/v1/namespaces/default/pods/web/log"
@@ -20,7 +20,7 @@ LOG = "/api/v1/namespaces/default/pods/web/log"
 @scene(stream_path)
 async def test_logs_and_their_errors_pass_from_kubelet_to_client(path: Any) -> None:
     file = Path(path.runtime.logs["app-0"])
-    file.write_text("".join(line(number, f"line {number}") for number in range(1, 9)))
+    file.write_text("".join(cri_log_line(number, f"line {number}") for number in range(1, 9)))
     connector = aiohttp.TCPConnector(ssl=path.context)
     async with aiohttp.ClientSession(connector=connector) as session:
 
@@ -39,15 +39,15 @@ async def test_logs_and_their_errors_pass_from_kubelet_to_client(path: Any) -> N
         async with session.get(path.url + LOG + "?follow=true&tailLines=1") as response:
             assert await response.content.readline() == b"line 8\n"
             with file.open("a") as writing:
-                writing.write(line(9, "line 9"))
+                writing.write(cri_log_line(9, "line 9"))
             assert await response.content.readline() == b"line 9\n"
             path.runtime.exit("app")
             assert await response.content.read() == b""
         old = file.with_name("old.log")
         file.rename(old)
         path.runtime.logs["app-0"] = str(old)
-        path.runtime.add("app", 1, State.RUNNING, str(file))
-        file.write_text(line(1, "second life"))
+        path.runtime.add("app", 1, ContainerState.RUNNING, str(file))
+        file.write_text(cri_log_line(1, "second life"))
         assert await ask() == (200, "second life\n")
         assert (await ask("?previous=true&tailLines=1")) == (200, "line 9\n")
         file.unlink()
@@ -66,7 +66,7 @@ async def test_logs_and_their_errors_pass_from_kubelet_to_client(path: Any) -> N
 @pytest.mark.parametrize("protocol", ["", "binary.k8s.io", "base64.binary.k8s.io"])
 @scene(stream_path)
 async def test_logs_stream_over_websocket(path: Any, *, protocol: str) -> None:
-    Path(path.runtime.logs["app-0"]).write_text(line(1, "one") + line(2, "two"))
+    Path(path.runtime.logs["app-0"]).write_text(cri_log_line(1, "one") + cri_log_line(2, "two"))
     connector = aiohttp.TCPConnector(ssl=path.context)
     offered = (protocol,) if protocol else ()
     async with aiohttp.ClientSession(connector=connector) as session:

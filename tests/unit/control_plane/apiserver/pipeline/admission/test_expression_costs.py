@@ -2,24 +2,24 @@
 
 import pytest
 
-from argosy.cel.budget import EXHAUSTED
+from argosy.cel.budget import BUDGET_EXHAUSTED_MESSAGE
 from argosy.cel.environment import CelError
-from argosy.cel.error_messages import TOO_MANY_STEPS
-from argosy.cel.metering import POLICY_BUDGET, Account
+from argosy.cel.error_messages import COST_LIMIT_MESSAGE
+from argosy.cel.metering import POLICY_COST_BUDGET, CostTracker
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION
-from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
+from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map
-from tests.unit.control_plane.apiserver.policy_cases import binding, enforce, policy, refused
-from tests.unit.control_plane.apiserver.webhook_cases import configure, hook
+from tests.unit.control_plane.apiserver.policy_cases import assert_rejected, binding, install_policies, policy
+from tests.unit.control_plane.apiserver.webhook_cases import install_webhooks, make_webhook
 
 CHECK = "authorizer.requestResource.check('create').allowed()"
-EXPRESSIONS = Expressions(lambda action: NO_OPINION)
+EXPRESSIONS = ExpressionCompiler(lambda action: NO_OPINION)
 LONG = "a" * 999_999
 
 
 def evaluate(text, /, **obj):
-    with Account(POLICY_BUDGET).metering():
+    with CostTracker(POLICY_COST_BUDGET).track_evaluation():
         return EXPRESSIONS.compile(text).evaluate({"object": obj})
 
 
@@ -38,7 +38,7 @@ def evaluate(text, /, **obj):
 def test_functions_cost_by_the_size_of_their_arguments(call, most):
     given = {"text": LONG, "numbers": list(range(500))}
     assert evaluate(f"object.times.all(i, {call})", times=[0] * most, **given) is True
-    with pytest.raises(CelError, match=TOO_MANY_STEPS):
+    with pytest.raises(CelError, match=COST_LIMIT_MESSAGE):
         evaluate(f"object.times.all(i, {call}) || true", times=[0] * (most + 1), **given)
 
 
@@ -69,15 +69,17 @@ def test_cost_tracking_does_not_appear_in_error_messages():
 
 @scene("with_api")
 async def test_a_policys_validations_share_a_budget(api):
-    await enforce(api, policy(*[f"object.metadata.name == 'cheap' || {CHECK}"] * 29), binding())
+    await install_policies(api, policy(*[f"object.metadata.name == 'cheap' || {CHECK}"] * 29), binding())
     await api.configmaps.create(config_map("cheap"))
-    assert (await refused(api.configmaps.create(config_map()))).message.endswith(EXHAUSTED)
+    assert (await assert_rejected(api.configmaps.create(config_map()))).message.endswith(BUDGET_EXHAUSTED_MESSAGE)
 
 
 @scene("with_api")
 async def test_variable_cost_is_charged_once(api):
     variables = [{"name": "may", "expression": f"{CHECK} && {CHECK}"}]
-    await enforce(api, policy(*["variables.may"] * 29, f"variables.may && {CHECK}", variables=variables), binding())
+    await install_policies(
+        api, policy(*["variables.may"] * 29, f"variables.may && {CHECK}", variables=variables), binding()
+    )
     await api.configmaps.create(config_map())
 
 
@@ -86,8 +88,12 @@ async def test_a_webhooks_conditions_have_a_limit_each_and_a_budget_together(api
     texts = [f"request.name != 'dear' || {CHECK} && {CHECK} && {CHECK}"]
     texts += [f"request.name == 'dear' || {CHECK}"] * 7 + [f"request.name != 'many' || {CHECK}"]
     conditions = [{"name": f"c{index}", "expression": text} for index, text in enumerate(texts)]
-    await configure(api, "Validating", hook(server, matchConditions=conditions))
+    await install_webhooks(api, "Validating", make_webhook(server, matchConditions=conditions))
     await api.configmaps.create(config_map())
-    assert (await refused(api.configmaps.create(config_map("dear")), 403)).message.endswith(TOO_MANY_STEPS)
-    assert (await refused(api.configmaps.create(config_map("many")), 403)).message.endswith(EXHAUSTED)
+    assert (await assert_rejected(api.configmaps.create(config_map("dear")), 403)).message.endswith(
+        COST_LIMIT_MESSAGE
+    )
+    assert (await assert_rejected(api.configmaps.create(config_map("many")), 403)).message.endswith(
+        BUDGET_EXHAUSTED_MESSAGE
+    )
     assert len(server.heard) == 1

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.standards import (
+    LevelVersion,
     SecurityLevel,
-    Standard,
-    breaches,
-    policy_of,
+    find_violations,
+    policy_from_labels,
 )
 from argosy.objects.errors import ApiError
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.audit_cases import Log
+from tests.unit.control_plane.apiserver.audit_cases import AuditLog
 
 LABEL = "pod-security.kubernetes.io/"
 SAFE = {
@@ -28,12 +28,12 @@ def pod(context=None, *, container=None, annotations=None, **spec):
     return {"metadata": {"name": "p", "annotations": annotations or {}}, "spec": {"containers": containers, **spec}}
 
 
-def said(name, made):
+def violation_message(name, made):
     (standard,) = [
-        policy_of({f"{LABEL}enforce": level, f"{LABEL}enforce-version": version}).enforce
+        policy_from_labels({f"{LABEL}enforce": level, f"{LABEL}enforce-version": version}).enforce
         for level, version in [name.split(":")]
     ]
-    return ", ".join(map(str, breaches(standard, made)))
+    return ", ".join(map(str, find_violations(standard, made)))
 
 
 PROBE = {"readinessProbe": {"httpGet": {"host": "1.2.3.4", "port": 80}}}
@@ -95,13 +95,13 @@ BASELINE = [
 
 @pytest.mark.parametrize(("made", "text"), BASELINE)
 def test_baseline_level_forbids_privilege_escalations(made, text):
-    assert said("baseline:latest", made) == text
-    assert said("privileged:latest", made) == ""
+    assert violation_message("baseline:latest", made) == text
+    assert violation_message("privileged:latest", made) == ""
 
 
 def test_restricted_level_requires_least_privilege():
-    assert said("restricted:latest", pod(SAFE)) == ""
-    assert said("baseline:latest", pod()) == ""
+    assert violation_message("restricted:latest", pod(SAFE)) == ""
+    assert violation_message("baseline:latest", pod()) == ""
     bare = (
         'allowPrivilegeEscalation != false (container "c" must set securityContext.allowPrivilegeEscalation=false), '
         'unrestricted capabilities (container "c" must set securityContext.capabilities.drop=["ALL"]), '
@@ -109,53 +109,57 @@ def test_restricted_level_requires_least_privilege():
         'seccompProfile (pod or container "c" must set securityContext.seccompProfile.type to "RuntimeDefault" or '
         '"Localhost")'
     )
-    assert said("restricted:latest", pod()) == bare
+    assert violation_message("restricted:latest", pod()) == bare
     added = {**SAFE, "capabilities": {"drop": ["ALL"], "add": ["CHOWN", "NET_BIND_SERVICE"]}}
-    assert said("restricted:latest", pod(added)) == (
+    assert violation_message("restricted:latest", pod(added)) == (
         'unrestricted capabilities (container "c" must not include "CHOWN" in securityContext.capabilities.add)'
     )
     volumes = [{"name": "a", "emptyDir": {}}, {"name": "b", "hostPath": {}}, {"name": "d", "nfs": {}}]
-    assert said("restricted:latest", pod(SAFE, volumes=volumes)) == (
+    assert violation_message("restricted:latest", pod(SAFE, volumes=volumes)) == (
         'restricted volume types (volumes "b", "d" use restricted volume types "hostPath", "nfs")'
     )
     root = pod({**SAFE, "runAsUser": 0}, securityContext={"runAsNonRoot": False, "runAsUser": 0})
-    assert said("restricted:latest", root) == (
+    assert violation_message("restricted:latest", root) == (
         "runAsNonRoot != true (pod must not set securityContext.runAsNonRoot=false), "
         'runAsUser=0 (pod and container "c" must not set runAsUser=0)'
     )
-    assert said("restricted:latest", {**root, "spec": {**root["spec"], "hostUsers": False}}) == ""
+    assert violation_message("restricted:latest", {**root, "spec": {**root["spec"], "hostUsers": False}}) == ""
 
 
 def test_checks_follow_the_pinned_policy_version():
-    assert said("baseline:v1.33", pod(container=PROBE)) == ""
+    assert violation_message("baseline:v1.33", pod(container=PROBE)) == ""
     keepalive = pod(securityContext={"sysctls": [{"name": "net.ipv4.tcp_keepalive_time", "value": "1"}]})
-    assert said("baseline:v1.28", keepalive) == "forbidden sysctls (net.ipv4.tcp_keepalive_time)"
-    assert said("baseline:v1.29", keepalive) == ""
+    assert violation_message("baseline:v1.28", keepalive) == "forbidden sysctls (net.ipv4.tcp_keepalive_time)"
+    assert violation_message("baseline:v1.29", keepalive) == ""
     alpha = {"seccomp.security.alpha.kubernetes.io/pod": "unconfined"}
-    assert said("baseline:v1.18", pod(annotations=alpha)) == (
+    assert violation_message("baseline:v1.18", pod(annotations=alpha)) == (
         'seccompProfile (forbidden annotation seccomp.security.alpha.kubernetes.io/pod="unconfined")'
     )
-    assert said("baseline:v1.19", pod(annotations=alpha)) == ""
+    assert violation_message("baseline:v1.19", pod(annotations=alpha)) == ""
     windows = pod({"runAsNonRoot": True}, os={"name": "windows"})
-    assert said("restricted:v1.25", windows) == ""
-    assert "seccompProfile" in said("restricted:v1.24", windows)
+    assert violation_message("restricted:v1.25", windows) == ""
+    assert "seccompProfile" in violation_message("restricted:v1.24", windows)
     unmasked = pod({**SAFE, "procMount": "Unmasked"}, hostUsers=False)
-    assert said("baseline:latest", unmasked) == ""
-    assert said("baseline:v1.34", unmasked) == said("restricted:latest", unmasked) != ""
+    assert violation_message("baseline:latest", unmasked) == ""
+    assert violation_message("baseline:v1.34", unmasked) == violation_message("restricted:latest", unmasked) != ""
 
 
 def test_namespace_labels_set_the_enforce_and_warn_levels():
-    restricted = Standard(SecurityLevel.RESTRICTED)
-    only_enforced = policy_of({f"{LABEL}enforce": "restricted"})
+    restricted = LevelVersion(SecurityLevel.RESTRICTED)
+    only_enforced = policy_from_labels({f"{LABEL}enforce": "restricted"})
     assert (only_enforced.enforce, only_enforced.warn) == (restricted, restricted)
-    old = policy_of({f"{LABEL}enforce": "baseline", f"{LABEL}warn": "restricted", f"{LABEL}warn-version": "v1.30"})
+    old = policy_from_labels(
+        {f"{LABEL}enforce": "baseline", f"{LABEL}warn": "restricted", f"{LABEL}warn-version": "v1.30"}
+    )
     assert (str(old.enforce), str(old.warn)) == ("baseline:latest", "restricted:v1.30")
-    wrong = policy_of({f"{LABEL}enforce": "none", f"{LABEL}warn": "none", f"{LABEL}enforce-version": "v1.030"})
-    assert (wrong.enforce, wrong.warn) == (restricted, Standard())
+    wrong = policy_from_labels(
+        {f"{LABEL}enforce": "none", f"{LABEL}warn": "none", f"{LABEL}enforce-version": "v1.030"}
+    )
+    assert (wrong.enforce, wrong.warn) == (restricted, LevelVersion())
     assert len(wrong.errors) == 3
 
 
-async def labelled(api, name, **labels):
+async def create_labelled_namespace(api, name, **labels):
     namespaces = api.client().resource("", "v1", "namespaces")
     found = {LABEL + key.replace("_", "-"): value for key, value in labels.items()}
     return await namespaces.create(
@@ -165,7 +169,7 @@ async def labelled(api, name, **labels):
 
 @scene("with_rest")
 async def test_namespaces_refuse_pods_and_warn_of_templates(api, rest) -> None:
-    await labelled(api, "strict", enforce="baseline", warn="restricted")
+    await create_labelled_namespace(api, "strict", enforce="baseline", warn="restricted")
     await api.account("strict")
     made = {"apiVersion": "v1", "kind": "Pod", **pod({"privileged": True})}
     response, status = await rest.call("POST", "/api/v1/namespaces/strict/pods", json=made)
@@ -192,10 +196,10 @@ async def test_namespaces_refuse_pods_and_warn_of_templates(api, rest) -> None:
 
 
 def test_audit_level_violations_are_annotated_in_the_audit_log(with_api, tmp_path):
-    log = Log(tmp_path)
+    log = AuditLog(tmp_path)
 
     async def body(api):
-        await labelled(api, "watched", enforce="baseline", audit="restricted", audit_version="v1.30")
+        await create_labelled_namespace(api, "watched", enforce="baseline", audit="restricted", audit_version="v1.30")
         await api.account("watched")
         made = {"apiVersion": "v1", "kind": "Pod", **pod(container={"securityContext": SAFE})}
         made["metadata"]["namespace"] = "watched"
@@ -214,7 +218,7 @@ def test_audit_level_violations_are_annotated_in_the_audit_log(with_api, tmp_pat
 
 @scene("with_rest")
 async def test_tightening_a_namespace_level_warns_about_existing_pods(api, rest) -> None:
-    await labelled(api, "n")
+    await create_labelled_namespace(api, "n")
     await api.account("n")
     for name in ("b", "a"):
         made = {"apiVersion": "v1", "kind": "Pod", **pod({"privileged": True})}
@@ -235,5 +239,5 @@ async def test_tightening_a_namespace_level_warns_about_existing_pods(api, rest)
     with pytest.raises(ApiError, match="violates PodSecurity"):
         await api.pods.update(made)
     with pytest.raises(ApiError, match="must be one of privileged, baseline, restricted") as caught:
-        await labelled(api, "m", enforce="none")
+        await create_labelled_namespace(api, "m", enforce="none")
     assert caught.value.code == 422

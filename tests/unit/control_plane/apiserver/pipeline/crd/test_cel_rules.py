@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.crd.schema_validation import check_version
+from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
 
-AT = "v.schema.openAPIV3Schema"
+SCHEMA_PATH = "v.schema.openAPIV3Schema"
 
 
-def complaints(root, **rest):
+def schema_errors(root, **rest):
     """Validate a CRD version with this schema, and return the error messages by path within the schema."""
-    found = check_version({"schema": {"openAPIV3Schema": root}, **rest}, "v")
-    return {error.field.removeprefix(AT).removeprefix("."): error.message for error in found}
+    found = validate_version_schema({"schema": {"openAPIV3Schema": root}, **rest}, "v")
+    return {error.field.removeprefix(SCHEMA_PATH).removeprefix("."): error.message for error in found}
 
 
 def object_of(**properties):
@@ -32,7 +32,7 @@ def test_rules_are_compiled_against_the_schema():
             ),
             "x-kubernetes-validations": [{"rule": rule, **rest}],
         }
-        found = complaints(object_of(spec=spec))
+        found = schema_errors(object_of(spec=spec))
         return {field.rpartition("x-kubernetes-validations")[2]: text for field, text in found.items()}
 
     assert ruled("self.replicas > 1 && self.name.startsWith('a') && self.a__dash__b == 'x'") == {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.control_plane.apiserver.pipeline.crd.columns import columns
+from argosy.control_plane.apiserver.pipeline.crd.columns import printer_columns
 
 
 def test_printer_columns_are_formatted_by_type():
@@ -18,6 +18,6 @@ def test_printer_columns_are_formatted_by_type():
         ("None", "string", ".none", {}, None),
     ]
     for name, kind, path, obj, wanted in given:
-        (column,) = columns({"additionalPrinterColumns": [{"name": name, "type": kind, "jsonPath": path}]})
+        (column,) = printer_columns({"additionalPrinterColumns": [{"name": name, "type": kind, "jsonPath": path}]})
         assert column.value(obj, 90.0) == wanted, name
-    assert [column.name for column in columns({})] == ["Age"]
+    assert [column.name for column in printer_columns({})] == ["Age"]

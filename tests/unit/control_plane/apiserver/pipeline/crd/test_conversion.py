@@ -10,19 +10,19 @@ import pytest
 
 from argosy.client import EventType
 from argosy.control_plane.apiserver.pipeline.crd import conversion
-from argosy.wire.http import MemoryHttp, Response
+from argosy.wire.http import MemoryHttpClient, Response
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     condition,
+    crd_client,
     cron_tab,
-    cron_tabs,
-    definition,
-    definitions,
-    established,
+    cron_tab_client,
+    establish_crd,
+    make_crd,
     schema,
-    until,
     version,
+    wait_until,
 )
 
 PLAIN = {"type": "object", "properties": {"cronSpec": {"type": "string"}, "image": {"type": "string"}}}
@@ -36,11 +36,11 @@ PARTS = {
 }
 
 
-class Hook:
+class ConversionWebhook:
     """A fake conversion webhook between v1, which has `cronSpec`, and v2, which splits that field in two."""
 
     def __init__(self) -> None:
-        self.http = MemoryHttp()
+        self.http = MemoryHttpClient()
         self.http.serve("hook.test:443", self._handle)
         self.asked: list[dict] = []
         self.spoil = lambda review: review
@@ -72,8 +72,8 @@ class Hook:
         return {**obj, "apiVersion": wanted, "spec": spec}
 
 
-def converted_definition():
-    crd = definition(
+def crd_with_conversion():
+    crd = make_crd(
         versions=[
             version(schema=schema(PLAIN)),
             version(
@@ -95,10 +95,10 @@ def converted_definition():
 @pytest.fixture
 def with_hook(with_api):
     def run(body):
-        hook = Hook()
+        hook = ConversionWebhook()
 
         async def whole(api):
-            await established(api, converted_definition())
+            await establish_crd(api, crd_with_conversion())
             await body(api, hook)
 
         with_api(whole, http=hook.http)
@@ -108,30 +108,30 @@ def with_hook(with_api):
 
 @scene("with_hook")
 async def test_reads_and_writes_go_through_the_webhook_once_per_object(api, hook) -> None:
-    await cron_tabs(api).create(cron_tab("one"))
+    await cron_tab_client(api).create(cron_tab("one"))
     assert not hook.asked
-    second = await cron_tabs(api, "v2").get("one", namespace="default")
+    second = await cron_tab_client(api, "v2").get("one", namespace="default")
     assert second["spec"] == {"minute": "*", "rest": "* * * *"}, "v2's defaults are for who writes in it"
     asked = len(hook.asked)
-    await cron_tabs(api, "v2").get("one", namespace="default")
+    await cron_tab_client(api, "v2").get("one", namespace="default")
     assert len(hook.asked) == asked == 1
     new = {**cron_tab("two", "v2"), "spec": {"minute": "5", "rest": "* * * *"}}
-    made = await cron_tabs(api, "v2").create(new)
+    made = await cron_tab_client(api, "v2").create(new)
     assert made["spec"] == new["spec"]
     asked = len(hook.asked)
-    assert (await cron_tabs(api, "v2").get("two", namespace="default")) == made
+    assert (await cron_tab_client(api, "v2").get("two", namespace="default")) == made
     assert len(hook.asked) == asked, "what was made for the answer serves reads too"
-    assert (await cron_tabs(api).get("two", namespace="default"))["spec"] == {"cronSpec": "5 * * * *"}
-    changed = await cron_tabs(api, "v2").patch("one", {"spec": {"minute": "7"}}, namespace="default")
+    assert (await cron_tab_client(api).get("two", namespace="default"))["spec"] == {"cronSpec": "5 * * * *"}
+    changed = await cron_tab_client(api, "v2").patch("one", {"spec": {"minute": "7"}}, namespace="default")
     assert changed["spec"]["minute"] == "7"
-    listed = (await cron_tabs(api).list()).items
+    listed = (await cron_tab_client(api).list()).items
     assert sorted(obj["spec"]["cronSpec"] for obj in listed) == ["5 * * * *", "7 * * * *"]
 
 
 @scene("with_hook")
 async def test_fields_lost_in_conversion_are_missing_from_the_write_response(api, hook) -> None:
     """This shows authors that their conversion does not round-trip. Here v1 has no `zone`."""
-    tabs, watching = cron_tabs(api, "v2"), cron_tabs(api, "v2").watch(initial_events=True)
+    tabs, watching = cron_tab_client(api, "v2"), cron_tab_client(api, "v2").watch(initial_events=True)
     seen = asyncio.create_task(_specs(watching, 3))
     new = {**cron_tab("a", "v2"), "spec": {"minute": "5", "rest": "* * * *", "zone": "CET"}}
     kept = {"minute": "5", "rest": "* * * *"}
@@ -167,20 +167,20 @@ async def test_write_is_persisted_even_if_converting_the_response_fails(api, hoo
 
     hook.spoil = spoil
     new = {**cron_tab("a", "v2"), "spec": {"minute": "5", "rest": "* * * *"}}
-    error = await refused(cron_tabs(api, "v2").create(new), 500)
+    error = await assert_rejected(cron_tab_client(api, "v2").create(new), 500)
     assert "not there yet" in error.message
-    assert (await cron_tabs(api).get("a", namespace="default"))["spec"] == {"cronSpec": "5 * * * *"}
+    assert (await cron_tab_client(api).get("a", namespace="default"))["spec"] == {"cronSpec": "5 * * * *"}
 
 
 @scene("with_hook")
 async def test_list_and_watch_batch_their_conversions(api, hook) -> None:
     for number in range(5):
-        await cron_tabs(api).create(cron_tab(f"tab-{number}"))
-    found = (await cron_tabs(api, "v2").list()).items
+        await cron_tab_client(api).create(cron_tab(f"tab-{number}"))
+    found = (await cron_tab_client(api, "v2").list()).items
     assert {obj["apiVersion"] for obj in found} == {"stable.example.com/v2"}
     assert [len(asked["objects"]) for asked in hook.asked] == [5]
     seen = []
-    async for event in cron_tabs(api, "v2").watch(initial_events=True):
+    async for event in cron_tab_client(api, "v2").watch(initial_events=True):
         if event.type is EventType.ADDED:
             seen.append(event.object["spec"]["minute"])
         if len(seen) == 5:
@@ -190,7 +190,7 @@ async def test_list_and_watch_batch_their_conversions(api, hook) -> None:
 
 @scene("with_hook")
 async def test_field_selectors_apply_to_the_requested_version(api, hook) -> None:
-    tabs, stored = cron_tabs(api, "v2"), cron_tabs(api)
+    tabs, stored = cron_tab_client(api, "v2"), cron_tab_client(api)
 
     async def names(fields, **options):
         return [obj["metadata"]["name"] for obj in (await tabs.list(fields=fields, **options)).items]
@@ -251,17 +251,17 @@ async def _changes(watching, count):
 )
 @scene("with_hook")
 async def test_invalid_conversion_response_is_rejected(api, hook, *, spoil, message) -> None:
-    await cron_tabs(api).create(cron_tab())
+    await cron_tab_client(api).create(cron_tab())
     hook.spoil = spoil
-    error = await refused(cron_tabs(api, "v2").get("a", namespace="default"), 500)
+    error = await assert_rejected(cron_tab_client(api, "v2").get("a", namespace="default"), 500)
     assert error.message.startswith("conversion webhook for stable.example.com/v1, Kind=CronTab")
     assert message in error.message
-    assert (await cron_tabs(api).get("a", namespace="default"))["spec"] == {"cronSpec": "* * * * *"}
+    assert (await cron_tab_client(api).get("a", namespace="default"))["spec"] == {"cronSpec": "* * * * *"}
 
 
 @scene("with_hook")
 async def test_webhook_may_change_only_labels_and_annotations_in_metadata(api, hook) -> None:
-    await cron_tabs(api).create(cron_tab())
+    await cron_tab_client(api).create(cron_tab())
 
     def spoil(answer):
         for obj in answer["response"]["convertedObjects"]:
@@ -276,55 +276,55 @@ async def test_webhook_may_change_only_labels_and_annotations_in_metadata(api, h
         return answer
 
     hook.spoil = spoil
-    found = await cron_tabs(api, "v2").get("a", namespace="default")
-    own = await cron_tabs(api).get("a", namespace="default")
+    found = await cron_tab_client(api, "v2").get("a", namespace="default")
+    own = await cron_tab_client(api).get("a", namespace="default")
     assert found["metadata"] == {**own["metadata"], "labels": {"by": "hook"}}
 
 
 @scene("with_hook")
 async def test_unavailable_webhook_fails_only_requests_that_need_conversion(api, hook) -> None:
-    await cron_tabs(api).create(cron_tab())
+    await cron_tab_client(api).create(cron_tab())
     hook.http.stop("hook.test:443")
-    await refused(cron_tabs(api, "v2").list(), 500)
+    await assert_rejected(cron_tab_client(api, "v2").list(), 500)
 
     async def watched():
-        async for _ in cron_tabs(api, "v2").watch(initial_events=True):
+        async for _ in cron_tab_client(api, "v2").watch(initial_events=True):
             raise AssertionError("nothing can be shown")
 
-    error = await refused(watched(), 500)
+    error = await assert_rejected(watched(), 500)
     assert "connection refused" in error.message
-    assert len((await cron_tabs(api).list()).items) == 1
-    await definitions(api).delete("crontabs.stable.example.com")
+    assert len((await cron_tab_client(api).list()).items) == 1
+    await crd_client(api).delete("crontabs.stable.example.com")
 
     async def gone():
-        return not (await definitions(api).list()).items
+        return not (await crd_client(api).list()).items
 
-    await until(gone)
+    await wait_until(gone)
 
 
 @scene("with_api")
 async def test_crd_with_a_placeholder_ca_bundle_is_not_established_until_replaced(api) -> None:
     bundles = [base64.b64encode(text).decode() for text in (b"\n", b"x", b"-----BEGIN CERTIFICATE-----")]
-    made = converted_definition()
+    made = crd_with_conversion()
     config = made["spec"]["conversion"]["webhook"]["clientConfig"]
     config["caBundle"] = bundles[0]
-    created = await definitions(api).create(made)
+    created = await crd_client(api).create(made)
     name = created["metadata"]["name"]
 
     async def said(reason):
-        found = condition(await definitions(api).get(name), "Established")
+        found = condition(await crd_client(api).get(name), "Established")
         return found if found.get("reason") == reason else None
 
-    waiting = await until(lambda: said("InvalidCABundle"))
+    waiting = await wait_until(lambda: said("InvalidCABundle"))
     assert (waiting["status"], waiting["message"]) == ("False", "The conversion webhook CABundle is invalid")
     assert made["spec"]["group"] not in api.server.parts.resources.groups()
     for bundle in bundles[1:]:
         change = {"spec": {"conversion": {"webhook": {"clientConfig": {"caBundle": bundle}}}}}
-        await definitions(api).patch(name, change)
-    assert (await until(lambda: said("InitialNamesAccepted")))["status"] == "True"
+        await crd_client(api).patch(name, change)
+    assert (await wait_until(lambda: said("InitialNamesAccepted")))["status"] == "True"
     assert made["spec"]["group"] in api.server.parts.resources.groups()
     change["spec"]["conversion"]["webhook"]["clientConfig"]["caBundle"] = bundles[0]
-    error = await refused(definitions(api).patch(name, change), 422)
+    error = await assert_rejected(crd_client(api).patch(name, change), 422)
     assert error.message.endswith(
         'is invalid: spec.conversion.webhookClientConfig.caBundle: Invalid value: "Cg==": unable to load root '
         "certificates: unable to parse bytes as PEM block"
@@ -333,11 +333,11 @@ async def test_crd_with_a_placeholder_ca_bundle_is_not_established_until_replace
 
 @scene("with_hook")
 async def test_conversion_batches_are_bounded_by_size(api, hook, *, monkeypatch) -> None:
-    monkeypatch.setattr(conversion, "BATCH_BYTES", 10_000)
-    monkeypatch.setattr(conversion, "MAX_ANSWER_BYTES", 15_000)
+    monkeypatch.setattr(conversion, "MAX_BATCH_BYTES", 10_000)
+    monkeypatch.setattr(conversion, "MAX_RESPONSE_BYTES", 15_000)
     for number in range(10):
-        await cron_tabs(api).create(cron_tab(f"tab-{number}", cronSpec="* " + "x" * 3000))
-    listed = await cron_tabs(api, "v2").list(namespace="default")
+        await cron_tab_client(api).create(cron_tab(f"tab-{number}", cronSpec="* " + "x" * 3000))
+    listed = await cron_tab_client(api, "v2").list(namespace="default")
     assert [item["metadata"]["name"] for item in listed.items] == [f"tab-{number}" for number in range(10)]
     assert {len(item["spec"]["rest"]) for item in listed.items} == {3000}
     assert 1 < len(hook.asked) < 10
@@ -352,8 +352,8 @@ async def test_write_response_is_pruned_and_defaulted_by_the_storage_version(api
         version("v1", schema=schema({"type": "object", "properties": one})),
         version("v2", schema=schema({"type": "object", "properties": two}), storage=False),
     ]
-    await established(api, definition(versions=versions))
-    tried = await cron_tabs(api, "v2").create(cron_tab(version_="v2", b="y"), dry_run=True)
-    made = await cron_tabs(api, "v2").create(cron_tab(version_="v2", b="y"))
+    await establish_crd(api, make_crd(versions=versions))
+    tried = await cron_tab_client(api, "v2").create(cron_tab(version_="v2", b="y"), dry_run=True)
+    made = await cron_tab_client(api, "v2").create(cron_tab(version_="v2", b="y"))
     assert tried["spec"] == made["spec"] == {"cronSpec": "* * * * *", "a": "c"}
-    assert (await cron_tabs(api, "v2").get("a", namespace="default"))["spec"] == made["spec"]
+    assert (await cron_tab_client(api, "v2").get("a", namespace="default"))["spec"] == made["spec"]

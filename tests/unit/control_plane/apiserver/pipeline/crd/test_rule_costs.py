@@ -5,15 +5,19 @@ from __future__ import annotations
 import pytest
 
 from argosy.cel.environment import Environment
-from argosy.control_plane.apiserver.pipeline.crd.rule_costs import RULE_LIMIT, SCHEMA_LIMIT, RuleCosts
-from argosy.control_plane.apiserver.pipeline.crd.schema_validation import check_version
+from argosy.control_plane.apiserver.pipeline.crd.rule_costs import (
+    RULE_COST_LIMIT,
+    SCHEMA_COST_LIMIT,
+    SchemaCostTracker,
+)
+from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
 
 NUMBER = {"type": "integer"}
 HINT = (
     " (try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings "
     "are declared)"
 )
-AT = "v.schema.openAPIV3Schema.properties[spec]"
+SCHEMA_PATH = "v.schema.openAPIV3Schema.properties[spec]"
 
 
 def text(most=None, **rest):
@@ -44,14 +48,14 @@ SPEC = object_of(
 )
 
 
-def complaints(spec, old=None):
+def schema_errors(spec, old=None):
     """Validate a schema and return the first error message for each field."""
     version = {"schema": {"openAPIV3Schema": object_of(spec=spec)}}
-    found = check_version(version, "v", version if old else None)
+    found = validate_version_schema(version, "v", version if old else None)
     return {each.field: each.message for each in reversed(found)}
 
 
-def ruled(schema, *rules, **rest):
+def with_rules(schema, *rules, **rest):
     return {**schema, "x-kubernetes-validations": [{"rule": rule, **rest} for rule in rules]}
 
 
@@ -59,7 +63,7 @@ def ruled(schema, *rules, **rest):
 def costs(monkeypatch):
     """Collect the estimated cost of each rule."""
     found = []
-    monkeypatch.setattr(RuleCosts, "add", lambda _self, cost, _path: found.append(cost))
+    monkeypatch.setattr(SchemaCostTracker, "add", lambda _self, cost, _path: found.append(cost))
     return found
 
 
@@ -126,50 +130,52 @@ def costs(monkeypatch):
     ],
 )
 def test_estimated_rule_costs_match_upstream(costs, rule, cost):
-    complaints(ruled(SPEC, rule))
+    schema_errors(with_rules(SPEC, rule))
     assert costs == [cost]
 
 
 def test_rule_cost_is_multiplied_by_its_maximum_cardinality(costs):
     """Without a declared maximum, the cardinality is as many values as fit in a request."""
     rule = "self == 'abc'"
-    complaints(items(ruled(text(10), rule), 7))
-    complaints({"type": "object", "additionalProperties": items(ruled(text(10), rule), 7), "maxProperties": 5})
-    complaints(items(ruled(text(10), rule)))
+    schema_errors(items(with_rules(text(10), rule), 7))
+    schema_errors(
+        {"type": "object", "additionalProperties": items(with_rules(text(10), rule), 7), "maxProperties": 5}
+    )
+    schema_errors(items(with_rules(text(10), rule)))
     assert costs == [7 * 2, 35 * 2, (3 << 20) // 3 * 2]
 
 
 def test_estimated_cost_of_a_rule_with_optional_old_self(costs):
-    complaints(ruled(SPEC, "oldSelf.hasValue() || self.count > 1", optionalOldSelf=True))
+    schema_errors(with_rules(SPEC, "oldSelf.hasValue() || self.count > 1", optionalOldSelf=True))
     assert costs == [5]
 
 
 def test_a_rule_that_may_cost_too_much_is_refused():
-    most = RULE_LIMIT // 3
-    assert complaints(items(ruled(object_of(n=NUMBER), "self.n > 1"), most)) == {}
-    rule = f"{AT}.items.x-kubernetes-validations[0].rule"
+    most = RULE_COST_LIMIT // 3
+    assert schema_errors(items(with_rules(object_of(n=NUMBER), "self.n > 1"), most)) == {}
+    rule = f"{SCHEMA_PATH}.items.x-kubernetes-validations[0].rule"
     for times, factor in ((most + 1, "1.000000x"), (most * 3, "3.0x"), (most * 9, "9.0x")):
-        found = complaints(items(ruled(object_of(n=NUMBER), "self.n > 1"), times))
+        found = schema_errors(items(with_rules(object_of(n=NUMBER), "self.n > 1"), times))
         assert found == {rule: f"Forbidden: estimated rule cost exceeds budget by factor of {factor}{HINT}"}
-    found = complaints(ruled(object_of(a=items(text())), "self.a.all(x, self.a.all(y, x == y))"))
+    found = schema_errors(with_rules(object_of(a=items(text())), "self.a.all(x, self.a.all(y, x == y))"))
     assert (
         "estimated rule cost exceeds budget by factor of more than 100x"
-        in found[f"{AT}.x-kubernetes-validations[0].rule"]
+        in found[f"{SCHEMA_PATH}.x-kubernetes-validations[0].rule"]
     )
 
 
 def test_a_message_that_may_cost_too_much_is_refused():
     message = "self.a.map(x, x + x).join('')"
-    found = complaints(ruled(object_of(a=items(text())), "true", messageExpression=message))
-    said = found[f"{AT}.x-kubernetes-validations[0].messageExpression"]
+    found = schema_errors(with_rules(object_of(a=items(text())), "true", messageExpression=message))
+    said = found[f"{SCHEMA_PATH}.x-kubernetes-validations[0].messageExpression"]
     assert said.startswith("Forbidden: estimated messageExpression cost exceeds budget by factor of more than 100x")
 
 
 def test_total_schema_cost_is_bounded_and_the_costliest_rules_are_named():
-    one = items(ruled(object_of(n=NUMBER), "self.n > 1"), RULE_LIMIT // 3)
-    most = SCHEMA_LIMIT // RULE_LIMIT
-    assert complaints(object_of(**{f"a{index}": one for index in range(most)})) == {}
-    found = complaints(object_of(**{f"a{index}": one for index in range(most + 1)}))
+    one = items(with_rules(object_of(n=NUMBER), "self.n > 1"), RULE_COST_LIMIT // 3)
+    most = SCHEMA_COST_LIMIT // RULE_COST_LIMIT
+    assert schema_errors(object_of(**{f"a{index}": one for index in range(most)})) == {}
+    found = schema_errors(object_of(**{f"a{index}": one for index in range(most + 1)}))
     total = found.pop("v.schema.openAPIV3Schema")
     assert total == (
         "Forbidden: x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema exceeds budget by "
@@ -182,8 +188,8 @@ def test_total_schema_cost_is_bounded_and_the_costliest_rules_are_named():
 
 
 def test_stored_rules_are_exempt_from_the_cost_limit():
-    dear = ruled(object_of(a=items(text())), "self.a.all(x, self.a.all(y, x == y))")
-    assert complaints(dear) and complaints(dear, old=True) == {}
+    dear = with_rules(object_of(a=items(text())), "self.a.all(x, self.a.all(y, x == y))")
+    assert schema_errors(dear) and schema_errors(dear, old=True) == {}
 
 
 @pytest.mark.parametrize(
@@ -191,15 +197,17 @@ def test_stored_rules_are_exempt_from_the_cost_limit():
     [("self.ratio > 1", True), ("self.ratio <= 1 || size('abc') > 3.5", False), ("[1, 2].exists(x, x > 1.5)", True)],
 )
 def test_numbers_of_different_types_are_compared(rule, holds):
-    assert complaints(ruled(SPEC, rule)) == {}
+    assert schema_errors(with_rules(SPEC, rule)) == {}
     assert Environment({"self": "dyn"}).compile(rule).evaluate({"self": {"ratio": 1.5}}) is holds
 
 
 def test_equality_between_double_and_int_does_not_compile():
-    (said,) = complaints(ruled(SPEC, "self.ratio == 1")).values()
+    (said,) = schema_errors(with_rules(SPEC, "self.ratio == 1")).values()
     assert "no matching overload for '_==_' applied to '(double, int)'" in said
 
 
 def test_named_formats_compare_cheaply():
     spec = {"type": "object", "x-kubernetes-validations": [{"rule": "format.uuid() == format.uri()"}]}
-    assert check_version({"name": "v1", "schema": {"openAPIV3Schema": object_of(spec=spec)}}, "v", None) == []
+    assert (
+        validate_version_schema({"name": "v1", "schema": {"openAPIV3Schema": object_of(spec=spec)}}, "v", None) == []
+    )

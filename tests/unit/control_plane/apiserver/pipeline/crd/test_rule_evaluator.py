@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from argosy.cel import budget
-from argosy.cel.budget import EXHAUSTED
-from tests.unit.control_plane.apiserver.rule_cases import judged, ruled
+from argosy.cel.budget import BUDGET_EXHAUSTED_MESSAGE
+from tests.unit.control_plane.apiserver.rule_cases import rule_errors, with_rules
 
 OBJECT = {"type": "object"}
 TEXT = {"type": "string"}
@@ -14,7 +14,7 @@ NUMBER = {"type": "integer"}
 
 
 def test_failed_rule_reports_its_message_and_field_path():
-    schema = ruled(
+    schema = with_rules(
         OBJECT,
         {"rule": "self.low < self.high", "message": "low must be low", "fieldPath": ".low"},
         {
@@ -28,25 +28,27 @@ def test_failed_rule_reports_its_message_and_field_path():
         text=TEXT,
     )
     root = {"type": "object", "properties": {"spec": schema}}
-    assert judged(root, {"spec": {"low": 12, "high": 11}}) == [
+    assert rule_errors(root, {"spec": {"low": 12, "high": 11}}) == [
         "spec.low: Invalid value: low must be low",
         "spec: Forbidden: 11 is too high",
         "spec: Invalid value: the other text",
     ]
     items = {
         "type": "object",
-        "properties": {"list": {"type": "array", "items": ruled({"type": "integer"}, "self > 0")}},
+        "properties": {"list": {"type": "array", "items": with_rules({"type": "integer"}, "self > 0")}},
     }
-    assert judged(items, {"list": [1, 0]}) == ["list[1]: Invalid value: 0: failed rule: self > 0"]
+    assert rule_errors(items, {"list": [1, 0]}) == ["list[1]: Invalid value: 0: failed rule: self > 0"]
     entries = {
         "type": "object",
-        "properties": {"map": {"type": "object", "additionalProperties": ruled({"type": "integer"}, "self > 0")}},
+        "properties": {
+            "map": {"type": "object", "additionalProperties": with_rules({"type": "integer"}, "self > 0")}
+        },
     }
-    assert judged(entries, {"map": {"a": 0}}) == ["map[a]: Invalid value: 0: failed rule: self > 0"]
+    assert rule_errors(entries, {"map": {"a": 0}}) == ["map[a]: Invalid value: 0: failed rule: self > 0"]
 
 
 def test_transition_rules_apply_only_to_correlated_values():
-    item = {"type": "object", "properties": {"name": TEXT, "size": ruled(NUMBER, "self >= oldSelf")}}
+    item = {"type": "object", "properties": {"name": TEXT, "size": with_rules(NUMBER, "self >= oldSelf")}}
     listed = {
         "type": "array",
         "x-kubernetes-list-type": "map",
@@ -55,42 +57,44 @@ def test_transition_rules_apply_only_to_correlated_values():
     }
     schema = {"type": "object", "properties": {"list": listed}}
     old = {"list": [{"name": "a", "size": 3}, {"name": "b", "size": 5}]}
-    assert judged(
+    assert rule_errors(
         schema, {"list": [{"name": "b", "size": 5}, {"name": "a", "size": 2}, {"name": "c", "size": 0}]}, old
     ) == ["list[1].size: Invalid value: 2: failed rule: self >= oldSelf"]
-    assert judged(schema, {"list": [{"name": "a", "size": 2}]}) == []
+    assert rule_errors(schema, {"list": [{"name": "a", "size": 2}]}) == []
 
 
 def test_optional_old_self_rule_runs_on_create_and_update():
-    schema = ruled(
+    schema = with_rules(
         OBJECT,
         {"rule": "oldSelf.hasValue() ? oldSelf.value().x == self.x : self.x == 1", "optionalOldSelf": True},
         x=NUMBER,
     )
-    assert judged(schema, {"x": 1}) == [] and judged(schema, {"x": 2}, {"x": 2}) == []
-    assert len(judged(schema, {"x": 2})) == 1 and len(judged(schema, {"x": 3}, {"x": 2})) == 1
+    assert rule_errors(schema, {"x": 1}) == [] and rule_errors(schema, {"x": 2}, {"x": 2}) == []
+    assert len(rule_errors(schema, {"x": 2})) == 1 and len(rule_errors(schema, {"x": 3}, {"x": 2})) == 1
 
 
 def test_ratcheting_allows_unchanged_invalid_values():
-    schema = {"type": "object", "properties": {"a": ruled(NUMBER, "self > 5"), "b": NUMBER}}
-    assert judged(schema, {"a": 1, "b": 2}, {"a": 1, "b": 1}) == []
-    assert judged(schema, {"a": 2, "b": 2}, {"a": 1, "b": 1}) == ["a: Invalid value: 2: failed rule: self > 5"]
+    schema = {"type": "object", "properties": {"a": with_rules(NUMBER, "self > 5"), "b": NUMBER}}
+    assert rule_errors(schema, {"a": 1, "b": 2}, {"a": 1, "b": 1}) == []
+    assert rule_errors(schema, {"a": 2, "b": 2}, {"a": 1, "b": 1}) == ["a: Invalid value: 2: failed rule: self > 5"]
 
 
 def test_runtime_rule_cost_is_bounded():
-    items = ruled({"type": "object", "additionalProperties": NUMBER}, *["self.size() >= 0"] * 10)
+    items = with_rules({"type": "object", "additionalProperties": NUMBER}, *["self.size() >= 0"] * 10)
     schema = {"type": "object", "properties": {"list": {"type": "array", "items": items}}}
-    many = {"list": [{"a": 1}] * (budget.BUDGET // (10 * budget.EVALUATION))}
-    found = judged(schema, many)
-    assert len(found) == 1 and found[0].endswith(EXHAUSTED)
+    many = {"list": [{"a": 1}] * (budget.DEFAULT_COST_BUDGET // (10 * budget.EVALUATION_BASE_COST))}
+    found = rule_errors(schema, many)
+    assert len(found) == 1 and found[0].endswith(BUDGET_EXHAUSTED_MESSAGE)
 
 
 def test_ratcheting_spares_atomic_list_items_until_the_list_changes():
-    item = {**OBJECT, "properties": {"a": ruled(NUMBER, "self < 5")}}
+    item = {**OBJECT, "properties": {"a": with_rules(NUMBER, "self < 5")}}
     root = {**OBJECT, "properties": {"list": {"type": "array", "items": item}, "b": NUMBER}}
     old = {"list": [{"a": 9}]}
-    assert judged(root, {**old, "b": 1}, old) == []
-    assert judged(root, {"list": [{"a": 9}, {"a": 1}]}, old) == ["list[0].a: Invalid value: 9: failed rule: self < 5"]
+    assert rule_errors(root, {**old, "b": 1}, old) == []
+    assert rule_errors(root, {"list": [{"a": 9}, {"a": 1}]}, old) == [
+        "list[0].a: Invalid value: 9: failed rule: self < 5"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -102,4 +106,4 @@ def test_ratcheting_spares_atomic_list_items_until_the_list_changes():
     ],
 )
 def test_list_cidr_and_quantity_operators_use_semantic_values(rule):
-    assert judged(ruled(OBJECT, rule), {}) == []
+    assert rule_errors(with_rules(OBJECT, rule), {}) == []

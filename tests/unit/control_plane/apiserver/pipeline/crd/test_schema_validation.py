@@ -7,25 +7,25 @@ import time
 
 import pytest
 
-from argosy.control_plane.apiserver.pipeline.crd.schema_validation import check_version
+from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     condition,
-    definition,
-    definitions,
-    established,
+    crd_client,
+    establish_crd,
+    make_crd,
     schema,
     version,
 )
 
-AT = "v.schema.openAPIV3Schema"
+SCHEMA_PATH = "v.schema.openAPIV3Schema"
 
 
-def complaints(root, **rest):
+def schema_errors(root, **rest):
     """Validate a CRD version with this schema, and return the error messages by path within the schema."""
-    found = check_version({"schema": {"openAPIV3Schema": root}, **rest}, "v")
-    return {error.field.removeprefix(AT).removeprefix("."): error.message for error in found}
+    found = validate_version_schema({"schema": {"openAPIV3Schema": root}, **rest}, "v")
+    return {error.field.removeprefix(SCHEMA_PATH).removeprefix("."): error.message for error in found}
 
 
 def object_of(**properties):
@@ -33,17 +33,17 @@ def object_of(**properties):
 
 
 def test_structural_schema_requires_a_type_at_every_level():
-    assert complaints({}) == {"type": "Required value: must not be empty at the root"}
-    assert complaints({"type": "array", "items": {"type": "string"}}) == {
+    assert schema_errors({}) == {"type": "Required value: must not be empty at the root"}
+    assert schema_errors({"type": "array", "items": {"type": "string"}}) == {
         "type": 'Invalid value: "array": must be object at the root'
     }
-    assert complaints(object_of(a={}, b={"type": "array", "items": {}}, c={"type": "array"})) == {
+    assert schema_errors(object_of(a={}, b={"type": "array", "items": {}}, c={"type": "array"})) == {
         "properties[a].type": "Required value: must not be empty for specified object fields",
         "properties[b].items": "Required value: must be specified",
         "properties[c].items": "Required value: must be specified",
     } | {"properties[b].items.type": "Required value: must not be empty for specified array items"}
-    assert complaints(object_of(a={"x-kubernetes-preserve-unknown-fields": True})) == {}
-    assert complaints(object_of(a={"type": "text"})) == {
+    assert schema_errors(object_of(a={"x-kubernetes-preserve-unknown-fields": True})) == {}
+    assert schema_errors(object_of(a={"type": "text"})) == {
         "properties[a].type": 'Unsupported value: "text": supported values: "array", "boolean", "integer", "number", '
         '"object", "string"'
     }
@@ -52,7 +52,7 @@ def test_structural_schema_requires_a_type_at_every_level():
 @pytest.mark.parametrize("name", ["allOf", "anyOf", "oneOf"])
 def test_logical_junctors_may_contain_only_value_validations(name):
     nested = {"type": "string", "default": "x", "description": "d", "x-kubernetes-int-or-string": True}
-    found = complaints(object_of(a={"type": "string", name: [nested]}))
+    found = schema_errors(object_of(a={"type": "string", name: [nested]}))
     assert {field.rpartition(".")[2]: text.partition(": ")[2] for field, text in found.items()} == {
         "type": "must be empty to be structural",
         "default": "must be undefined to be structural",
@@ -60,23 +60,23 @@ def test_logical_junctors_may_contain_only_value_validations(name):
         "x-kubernetes-int-or-string": "must be false to be structural",
     }
     any_of = [{"type": "integer"}, {"type": "string"}]
-    assert complaints(object_of(a={"x-kubernetes-int-or-string": True, "anyOf": any_of})) == {}
-    assert complaints(object_of(a={"x-kubernetes-int-or-string": True, "allOf": [{"anyOf": any_of}]})) == {}
+    assert schema_errors(object_of(a={"x-kubernetes-int-or-string": True, "anyOf": any_of})) == {}
+    assert schema_errors(object_of(a={"x-kubernetes-int-or-string": True, "allOf": [{"anyOf": any_of}]})) == {}
 
 
 def test_schema_may_not_redefine_metadata_or_kind():
     labels = {"type": "object", "properties": {"labels": {"type": "object"}}}
-    assert complaints(object_of(metadata=labels)) == {
+    assert schema_errors(object_of(metadata=labels)) == {
         "properties[metadata]": "Forbidden: must not specify anything other than name and generateName, "
         "but metadata is "
         "implicitly specified"
     }
     named = {"type": "object", "properties": {"name": {"type": "string", "maxLength": 5}}}
-    assert complaints(object_of(metadata=named, kind={"type": "string"})) == {}
-    assert complaints(object_of(kind={"type": "integer"})) == {
+    assert schema_errors(object_of(metadata=named, kind={"type": "string"})) == {}
+    assert schema_errors(object_of(kind={"type": "integer"})) == {
         "properties[kind].type": 'Invalid value: "integer": must be string'
     }
-    assert complaints(object_of(kind={"type": "string", "default": "X"})) == {
+    assert schema_errors(object_of(kind={"type": "string", "default": "X"})) == {
         "properties[kind].default": "Forbidden: must not be set in top-level kind"
     }
 
@@ -91,11 +91,11 @@ def test_unsupported_schema_keywords_are_rejected_by_field():
         e={"type": "object", "x-kubernetes-preserve-unknown-fields": False},
         f={"type": "string", "pattern": "("},
     )
-    assert complaints({**root, "properties": {"f": root["properties"]["f"]}})["properties[f].pattern"].startswith(
+    assert schema_errors({**root, "properties": {"f": root["properties"]["f"]}})["properties[f].pattern"].startswith(
         'Invalid value: "(": must be a valid regular expression'
     )
     del root["properties"]["f"]
-    assert complaints(root) == {
+    assert schema_errors(root) == {
         "properties[a].additionalProperties": "Forbidden: additionalProperties and properties are mutual exclusive",
         "properties[b].uniqueItems": "Forbidden: uniqueItems cannot be set to true since the runtime "
         "complexity becomes "
@@ -104,10 +104,10 @@ def test_unsupported_schema_keywords_are_rejected_by_field():
         "properties[d].patternProperties": "Forbidden: patternProperties is not supported",
         "properties[e].x-kubernetes-preserve-unknown-fields": "Invalid value: false: must be true or undefined",
     }
-    assert complaints(object_of(), subresources={"status": {}}) == {}
+    assert schema_errors(object_of(), subresources={"status": {}}) == {}
     assert (
         "fields are allowed at the root"
-        in complaints({"type": "object", "allOf": [{"required": ["a"]}]}, subresources={"status": {}})[""]
+        in schema_errors({"type": "object", "allOf": [{"required": ["a"]}]}, subresources={"status": {}})[""]
     )
 
 
@@ -115,7 +115,7 @@ def test_list_types_and_map_keys_are_validated():
     item = object_of(name={"type": "string"}, deep={"type": "object"})
 
     def listed(**rest):
-        return complaints(object_of(a={"type": "array", "items": item, **rest}))
+        return schema_errors(object_of(a={"type": "array", "items": item, **rest}))
 
     map_type = {"x-kubernetes-list-type": "map"}
     assert listed(**map_type) == {
@@ -139,21 +139,21 @@ def test_list_types_and_map_keys_are_validated():
 
 
 def test_defaults_must_conform_to_the_schema():
-    assert complaints(object_of(a={"type": "integer", "default": "x"})) == {
+    assert schema_errors(object_of(a={"type": "integer", "default": "x"})) == {
         "properties[a].default": 'Invalid value: "string":  in body must be of type integer: "string"'
     }
     nested = {**object_of(b={"type": "string"}), "default": {"c": 1}}
-    assert complaints(object_of(a=nested)) == {
+    assert schema_errors(object_of(a=nested)) == {
         "properties[a].default": 'Invalid value: {"c":1}: must not have unknown fields'
     }
-    assert complaints(object_of(a={**object_of(b={"type": "string"}), "default": {"b": "x"}})) == {}
+    assert schema_errors(object_of(a={**object_of(b={"type": "string"}), "default": {"b": "x"}})) == {}
 
 
 def test_selectable_fields_are_scalars_of_the_schema():
     root = object_of(spec=object_of(color={"type": "string"}, deep={"type": "object"}))
 
     def selectable(*paths):
-        found = check_version(
+        found = validate_version_schema(
             {"schema": {"openAPIV3Schema": root}, "selectableFields": [{"jsonPath": path} for path in paths]}, "v"
         )
         return [f"{error.field}: {error.message}" for error in found]
@@ -171,7 +171,7 @@ def test_selectable_fields_are_scalars_of_the_schema():
 
 @scene("with_api")
 async def test_crd_names_versions_columns_and_conversion_are_validated(api) -> None:
-    crd = definition()
+    crd = make_crd()
     crd["metadata"]["name"] = "other.stable.example.com"
     crd["spec"]["scope"] = "Somewhere"
     crd["spec"]["versions"] = [
@@ -179,7 +179,7 @@ async def test_crd_names_versions_columns_and_conversion_are_validated(api) -> N
         version("v2", additionalPrinterColumns=[{"name": "", "type": "text", "jsonPath": "spec"}]),
     ]
     crd["spec"]["conversion"] = {"strategy": "Webhook", "webhook": {"conversionReviewVersions": ["v3"]}}
-    error = await refused(definitions(api).create(crd), 422)
+    error = await assert_rejected(crd_client(api).create(crd), 422)
     causes = {cause["field"]: cause["message"] for cause in error.status["details"]["causes"]}
     assert causes["metadata.name"].endswith('must be spec.names.plural+"."+spec.group')
     assert causes["spec.scope"].endswith('supported values: "Cluster", "Namespaced"')
@@ -191,11 +191,11 @@ async def test_crd_names_versions_columns_and_conversion_are_validated(api) -> N
     assert causes[f"{path}.JSONPath"].endswith("must be a simple json path starting with .")
     assert causes["spec.conversion.webhookClientConfig"] == "Required value: required when strategy is set to Webhook"
     assert "must include at least one of v1" in causes["spec.conversion.conversionReviewVersions"]
-    guarded = definition(group="mine.k8s.io")
-    error = await refused(definitions(api).create(guarded), 422)
+    guarded = make_crd(group="mine.k8s.io")
+    error = await assert_rejected(crd_client(api).create(guarded), 422)
     assert 'protected groups must have approval annotation "api-approved.kubernetes.io"' in error.message
     guarded["metadata"]["annotations"] = {"api-approved.kubernetes.io": "unapproved, a test"}
-    made = await established(api, guarded)
+    made = await establish_crd(api, guarded)
     conformant = condition(made, "KubernetesAPIApprovalPolicyConformant")
     assert (conformant["status"], conformant["reason"]) == ("False", "UnapprovedAnnotation")
 
@@ -207,33 +207,35 @@ async def test_undecodable_schema_is_rejected_at_any_depth(api) -> None:
         {"type": "object", "additionalProperties": {"properties": 5}},
         {"type": "array", "items": {"type": "array", "items": {"required": "x"}}},
     ):
-        crd = definition(versions=[version(schema=schema({"type": "object", "properties": {"a": broken}}))])
-        error = await refused(definitions(api).create(crd), 400)
+        crd = make_crd(versions=[version(schema=schema({"type": "object", "properties": {"a": broken}}))])
+        error = await assert_rejected(crd_client(api).create(crd), 400)
         assert "cannot unmarshal" in error.message
     for odd in ([], "x", {"items": "x"}, {"allOf": 5}):
-        crd = definition(versions=[version(schema=schema({"type": "object", "properties": {"a": odd}}))])
-        assert await refused(definitions(api).create(crd), 422 if isinstance(odd, dict) and "items" in odd else 400)
+        crd = make_crd(versions=[version(schema=schema({"type": "object", "properties": {"a": odd}}))])
+        assert await assert_rejected(
+            crd_client(api).create(crd), 422 if isinstance(odd, dict) and "items" in odd else 400
+        )
 
 
 @scene("with_api")
 async def test_established_crd_scope_and_kind_are_immutable(api) -> None:
-    crd = await established(api, definition())
+    crd = await establish_crd(api, make_crd())
     crd["spec"]["scope"] = "Cluster"
     crd["spec"]["names"]["kind"] = "Other"
-    error = await refused(definitions(api).update(crd), 422)
+    error = await assert_rejected(crd_client(api).update(crd), 422)
     assert {cause["field"] for cause in error.status["details"]["causes"]} == {"spec.scope", "spec.names.kind"}
 
 
 @scene("with_api")
 async def test_crd_has_a_status_subresource(api) -> None:
-    crd = await established(api, definition())
-    status = await definitions(api).get(crd["metadata"]["name"], subresource="status")
+    crd = await establish_crd(api, make_crd())
+    status = await crd_client(api).get(crd["metadata"]["name"], subresource="status")
     status["status"]["conditions"].append(
         {"type": "Custom", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"}
     )
-    changed = await definitions(api).update_status(status)
+    changed = await crd_client(api).update_status(status)
     assert condition(changed, "Custom")["status"] == "True"
-    patched = await definitions(api).patch(
+    patched = await crd_client(api).patch(
         crd["metadata"]["name"], {"status": {"storedVersions": ["v1"]}}, subresource="status"
     )
     assert condition(patched, "Established")["status"] == "True"
@@ -268,9 +270,9 @@ async def test_very_large_crd_is_validated_and_served_quickly(api):
     made = schema(big_schema())
     assert len(json.dumps(made)) > 250_000
     started = time.process_time()
-    assert check_version({"schema": made}, "v") == []
+    assert validate_version_schema({"schema": made}, "v") == []
     assert time.process_time() - started < 1.0
-    await established(api, definition("bigs", "Big", versions=[version(schema=made, subresources=None)]))
+    await establish_crd(api, make_crd("bigs", "Big", versions=[version(schema=made, subresources=None)]))
     bigs = api.client().resource("stable.example.com", "v1", "bigs")
     obj = {
         "apiVersion": "stable.example.com/v1",

@@ -12,11 +12,11 @@ from tests.scene import scene
 from tests.soak import SOAKING
 from tests.unit.control_plane.apiserver.crd_cases import (
     SPEC,
+    crd_client,
     cron_tab,
-    cron_tabs,
-    definition,
-    definitions,
-    established,
+    cron_tab_client,
+    establish_crd,
+    make_crd,
     schema,
     version,
 )
@@ -43,18 +43,18 @@ ROUNDS = 4000 if SOAKING else 100
 SERVED = 250 if SOAKING else 6
 
 
-def places(value, path=()):
+def nested_paths(value, path=()):
     """Yield the path of every value nested inside `value`."""
     items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     for key, item in items:
         yield (*path, key)
-        yield from places(item, (*path, key))
+        yield from nested_paths(item, (*path, key))
 
 
-def spoiled(value, rng):
+def corrupt_randomly(value, rng):
     result = copy.deepcopy(value)
     for _ in range(rng.randint(1, 3)):
-        path = rng.choice([place for place in places(result) if len(place) > 1])
+        path = rng.choice([place for place in nested_paths(result) if len(place) > 1])
         here = result
         for key in path[:-1]:
             here = here[key]
@@ -83,7 +83,7 @@ def rich_definition():
         {"rule": "self.replicas > 0", "message": "m", "fieldPath": ".replicas", "messageExpression": "'x'"}
     ]
     made = version(schema=schema(spec), selectableFields=[{"jsonPath": ".spec.color"}])
-    crd = definition(versions=[made, version("v2", storage=False)], shortNames=["ct"], categories=["all"])
+    crd = make_crd(versions=[made, version("v2", storage=False)], shortNames=["ct"], categories=["all"])
     crd["spec"]["conversion"] = {"strategy": "None"}
     return crd
 
@@ -94,7 +94,7 @@ async def test_fuzzed_crds_never_cause_an_internal_error(api) -> None:
     codes: dict[int, int] = {}
     for _ in range(ROUNDS):
         try:
-            await definitions(api).create(spoiled(rich_definition(), rng), dry_run=True)
+            await crd_client(api).create(corrupt_randomly(rich_definition(), rng), dry_run=True)
             code = 201
         except ApiError as error:
             code = error.code
@@ -108,19 +108,19 @@ async def test_accepted_fuzzed_crds_can_be_served(api) -> None:
     rng = random.Random(12)
     made = 0
     for _ in range(100 * SERVED):
-        crd = spoiled(rich_definition(), rng)
+        crd = corrupt_randomly(rich_definition(), rng)
         try:
-            await definitions(api).create(crd)
+            await crd_client(api).create(crd)
         except ApiError:
             continue
         made += 1
         try:
-            await cron_tabs(api).create(cron_tab(replicas=2, pod={"metadata": {"name": "x"}}), dry_run=True)
+            await cron_tab_client(api).create(cron_tab(replicas=2, pod={"metadata": {"name": "x"}}), dry_run=True)
         except ApiError as error:
             assert error.code in (400, 404, 405, 422), (error.status, crd)
-        await definitions(api).delete(crd["metadata"]["name"])
+        await crd_client(api).delete(crd["metadata"]["name"])
         for _ in range(200):
-            if not (await definitions(api).list()).items:
+            if not (await crd_client(api).list()).items:
                 break
         else:
             raise AssertionError(f"a definition cannot be deleted: {crd}")
@@ -131,7 +131,7 @@ async def test_accepted_fuzzed_crds_can_be_served(api) -> None:
 
 @scene("with_api")
 async def test_fuzzed_custom_resources_are_accepted_or_rejected_cleanly(api) -> None:
-    await established(api, rich_definition())
+    await establish_crd(api, rich_definition())
     rng = random.Random(13)
     good = cron_tab(
         tags=["a"],
@@ -142,14 +142,14 @@ async def test_fuzzed_custom_resources_are_accepted_or_rejected_cleanly(api) -> 
         pod={"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "x", "labels": {"a": "b"}}},
     )
     good["metadata"] |= {"labels": {"a": "b"}, "annotations": {"a": "b"}, "finalizers": ["a/b"]}
-    await cron_tabs(api).create(good)
+    await cron_tab_client(api).create(good)
     for number in range(ROUNDS):
-        obj = spoiled(good, rng)
+        obj = corrupt_randomly(good, rng)
         try:
             if number % 2:
-                await cron_tabs(api).apply(obj, field_manager="fuzz", force=True)
+                await cron_tab_client(api).apply(obj, field_manager="fuzz", force=True)
             else:
-                await cron_tabs(api).create(obj, dry_run=True)
+                await cron_tab_client(api).create(obj, dry_run=True)
         except ApiError as error:
             typed = "failed to create typed patch object" in error.message
             assert error.code in (400, 404, 409, 422) or typed, error.status

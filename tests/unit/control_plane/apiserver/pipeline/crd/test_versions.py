@@ -6,27 +6,27 @@ import asyncio
 
 from argosy.client import EventType, PatchType
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.crd_cases import (
     GROUP,
     SPEC,
+    crd_client,
     cron_tab,
-    cron_tabs,
-    definition,
-    definitions,
-    established,
+    cron_tab_client,
+    establish_crd,
+    make_crd,
     schema,
-    until,
     version,
+    wait_until,
 )
 
 
 @scene("with_api")
 async def test_custom_resources_are_validated_against_the_schema(api) -> None:
-    await established(api, definition())
+    await establish_crd(api, make_crd())
     bad = cron_tab(replicas=11, color="blue", tags=["a", "a"], port=True, weights={"x": "heavy"})
     bad["spec"]["cronSpec"] = "never"
-    error = await refused(cron_tabs(api).create(bad), 422)
+    error = await assert_rejected(cron_tab_client(api).create(bad), 422)
     assert error.reason == "Invalid"
     causes = {(c["field"], c["reason"]): c["message"] for c in error.status["details"]["causes"]}
     assert causes == {
@@ -43,54 +43,56 @@ async def test_custom_resources_are_validated_against_the_schema(api) -> None:
     }
     missing = cron_tab()
     del missing["spec"]["cronSpec"]
-    error = await refused(cron_tabs(api).create(missing), 422)
+    error = await assert_rejected(cron_tab_client(api).create(missing), 422)
     assert error.message == 'CronTab.stable.example.com "a" is invalid: spec.cronSpec: Required value'
-    made = await cron_tabs(api).create(cron_tab(port="http", free={"any": [1, {"x": None}]}, note=None))
+    made = await cron_tab_client(api).create(cron_tab(port="http", free={"any": [1, {"x": None}]}, note=None))
     assert made["spec"]["free"] == {"any": [1, {"x": None}]}
     assert made["spec"]["note"] is None and made["spec"]["port"] == "http"
 
 
 @scene("with_api")
 async def test_an_update_needs_a_resource_version_and_strategic_patches_are_refused(api) -> None:
-    await established(api, definition())
-    made = await cron_tabs(api).create(cron_tab())
-    error = await refused(cron_tabs(api).update(cron_tab(replicas=3)), 422)
+    await establish_crd(api, make_crd())
+    made = await cron_tab_client(api).create(cron_tab())
+    error = await assert_rejected(cron_tab_client(api).update(cron_tab(replicas=3)), 422)
     assert error.status["details"]["causes"][0]["field"] == "metadata.resourceVersion"
-    changed = await cron_tabs(api).update({**made, "spec": {**made["spec"], "replicas": 3}})
+    changed = await cron_tab_client(api).update({**made, "spec": {**made["spec"], "replicas": 3}})
     assert changed["metadata"]["generation"] == 2
-    error = await refused(cron_tabs(api).patch("a", {"spec": {}}, namespace="default", type=PatchType.STRATEGIC), 415)
+    error = await assert_rejected(
+        cron_tab_client(api).patch("a", {"spec": {}}, namespace="default", type=PatchType.STRATEGIC), 415
+    )
     assert "application/merge-patch+json, application/apply-patch+yaml" in error.message
-    patched = await cron_tabs(api).patch(
+    patched = await cron_tab_client(api).patch(
         "a",
         [{"op": "replace", "path": "/spec/replicas", "value": 4}],
         namespace="default",
         type=PatchType.JSON,
     )
     assert patched["spec"]["replicas"] == 4
-    await refused(cron_tabs(api).patch("a", {"spec": {"replicas": "x"}}, namespace="default"), 422)
+    await assert_rejected(cron_tab_client(api).patch("a", {"spec": {"replicas": "x"}}, namespace="default"), 422)
 
 
 @scene("with_api")
 async def test_status_subresource_is_separate_when_the_crd_enables_it(api) -> None:
-    await established(api, definition())
-    made = await cron_tabs(api).create({**cron_tab(), "status": {"phase": "Up"}})
+    await establish_crd(api, make_crd())
+    made = await cron_tab_client(api).create({**cron_tab(), "status": {"phase": "Up"}})
     assert "status" not in made
-    up = await cron_tabs(api).update_status({**made, "spec": {"cronSpec": "x"}, "status": {"phase": "Up"}})
+    up = await cron_tab_client(api).update_status({**made, "spec": {"cronSpec": "x"}, "status": {"phase": "Up"}})
     assert up["spec"] == made["spec"] and up["status"] == {"phase": "Up"}
     assert up["metadata"]["generation"] == 1
-    same = await cron_tabs(api).update({**up, "status": {"phase": "Down"}})
+    same = await cron_tab_client(api).update({**up, "status": {"phase": "Down"}})
     assert same["status"] == {"phase": "Up"}
     bad = {**up, "status": {"phase": 5}}
-    error = await refused(cron_tabs(api).update_status(bad), 422)
+    error = await assert_rejected(cron_tab_client(api).update_status(bad), 422)
     assert error.status["details"]["causes"][0]["field"] == "status.phase"
-    plain = definition("plains", "Plain", versions=[version(subresources=None)])
-    await established(api, plain)
+    plain = make_crd("plains", "Plain", versions=[version(subresources=None)])
+    await establish_crd(api, plain)
     plains = api.client().resource("stable.example.com", "v1", "plains")
     made = await plains.create({**cron_tab(), "kind": "Plain", "status": {"phase": "Up"}})
     assert made["status"] == {"phase": "Up"}
     changed = await plains.update({**made, "status": {"phase": "Down"}})
     assert changed["metadata"]["generation"] == 2
-    await refused(plains.update_status(changed), 404)
+    await assert_rejected(plains.update_status(changed), 404)
 
 
 @scene("with_api")
@@ -99,25 +101,25 @@ async def test_new_custom_resource_gets_the_status_default_of_its_schema(api) ->
     pending = {"type": "object", "default": {"phase": "Pending"}, "properties": {"phase": {"type": "string"}}}
     given = schema(SPEC)
     given["openAPIV3Schema"]["properties"]["status"] = pending
-    await established(api, definition(versions=[version(schema=given)]))
+    await establish_crd(api, make_crd(versions=[version(schema=given)]))
     for asked in ({}, {"status": {"phase": "Up"}}):
-        made = await cron_tabs(api).create({**cron_tab(f"a{len(asked)}"), **asked})
+        made = await cron_tab_client(api).create({**cron_tab(f"a{len(asked)}"), **asked})
         assert made["status"] == {"phase": "Pending"}
 
 
 @scene("with_api")
 async def test_scale_subresource_uses_the_json_paths_of_the_crd(api) -> None:
-    await established(api, definition())
-    made = await cron_tabs(api).create(cron_tab(replicas=2))
-    await cron_tabs(api).update_status({**made, "status": {"replicas": 1, "selector": "app=x"}})
-    scale = await cron_tabs(api).get("a", namespace="default", subresource="scale")
+    await establish_crd(api, make_crd())
+    made = await cron_tab_client(api).create(cron_tab(replicas=2))
+    await cron_tab_client(api).update_status({**made, "status": {"replicas": 1, "selector": "app=x"}})
+    scale = await cron_tab_client(api).get("a", namespace="default", subresource="scale")
     assert scale["spec"] == {"replicas": 2} and scale["status"] == {"replicas": 1, "selector": "app=x"}
     scale["spec"]["replicas"] = 5
-    assert (await cron_tabs(api).update(scale, subresource="scale"))["spec"] == {"replicas": 5}
-    obj = await cron_tabs(api).get("a", namespace="default")
+    assert (await cron_tab_client(api).update(scale, subresource="scale"))["spec"] == {"replicas": 5}
+    obj = await cron_tab_client(api).get("a", namespace="default")
     assert obj["spec"]["replicas"] == 5 and obj["metadata"]["generation"] == 2
-    await refused(
-        cron_tabs(api).patch("a", {"spec": {"replicas": 11}}, namespace="default", subresource="scale"), 422
+    await assert_rejected(
+        cron_tab_client(api).patch("a", {"spec": {"replicas": 11}}, namespace="default", subresource="scale"), 422
     )
 
 
@@ -129,15 +131,17 @@ async def test_custom_resource_is_served_and_pruned_per_version(api) -> None:
         version("v2", storage=False, schema=schema(narrow)),
         version("v1beta1", storage=False, served=False),
     ]
-    await established(api, definition(versions=versions))
-    await cron_tabs(api).create(cron_tab(replicas=3))
-    second = await cron_tabs(api, "v2").get("a", namespace="default")
+    await establish_crd(api, make_crd(versions=versions))
+    await cron_tab_client(api).create(cron_tab(replicas=3))
+    second = await cron_tab_client(api, "v2").get("a", namespace="default")
     assert second["apiVersion"] == "stable.example.com/v2"
     assert second["spec"] == {"cronSpec": "* * * * *"}, "the other version's schema prunes"
-    await refused(cron_tabs(api, "v1beta1").list(), 404)
-    changed = await cron_tabs(api, "v2").patch("a", {"spec": {"cronSpec": "5", "kept": "x"}}, namespace="default")
+    await assert_rejected(cron_tab_client(api, "v1beta1").list(), 404)
+    changed = await cron_tab_client(api, "v2").patch(
+        "a", {"spec": {"cronSpec": "5", "kept": "x"}}, namespace="default"
+    )
     assert changed["spec"] == {"cronSpec": "5"}, "as does that of the stored version"
-    events = cron_tabs(api, "v2").watch(namespace="default", initial_events=True)
+    events = cron_tab_client(api, "v2").watch(namespace="default", initial_events=True)
     async for event in events:
         assert event.type is EventType.ADDED and event.object["apiVersion"] == "stable.example.com/v2"
         break
@@ -145,70 +149,70 @@ async def test_custom_resource_is_served_and_pruned_per_version(api) -> None:
 
 @scene("with_api")
 async def test_new_schema_defaults_apply_to_stored_objects_on_read(api) -> None:
-    crd = await established(api, definition())
-    await cron_tabs(api).create(cron_tab())
+    crd = await establish_crd(api, make_crd())
+    await cron_tab_client(api).create(cron_tab())
     spec = {**SPEC, "properties": {**SPEC["properties"], "zone": {"type": "string", "default": "UTC"}}}
     crd["spec"]["versions"][0]["schema"] = schema(spec)
-    crd = await definitions(api).update(crd)
+    crd = await crd_client(api).update(crd)
 
     async def zoned():
-        found = await cron_tabs(api).get("a", namespace="default")
+        found = await cron_tab_client(api).get("a", namespace="default")
         return found["spec"].get("zone")
 
-    assert await until(zoned) == "UTC"
-    assert (await cron_tabs(api).list()).items[0]["spec"]["zone"] == "UTC"
+    assert await wait_until(zoned) == "UTC"
+    assert (await cron_tab_client(api).list()).items[0]["spec"]["zone"] == "UTC"
 
 
 @scene("with_api")
 async def test_the_storage_version_moves_and_old_objects_stay_readable(api) -> None:
-    crd = await established(api, definition(versions=[version(), version("v2", storage=False)]))
-    await cron_tabs(api).create(cron_tab("old"))
+    crd = await establish_crd(api, make_crd(versions=[version(), version("v2", storage=False)]))
+    await cron_tab_client(api).create(cron_tab("old"))
     crd["spec"]["versions"][0]["storage"] = False
     crd["spec"]["versions"][1]["storage"] = True
-    crd = await definitions(api).update(crd)
+    crd = await crd_client(api).update(crd)
     assert crd["status"]["storedVersions"] == ["v1", "v2"]
-    await cron_tabs(api, "v2").create(cron_tab("new", "v2"))
+    await cron_tab_client(api, "v2").create(cron_tab("new", "v2"))
     for wanted in ("v1", "v2"):
-        found = (await cron_tabs(api, wanted).list()).items
+        found = (await cron_tab_client(api, wanted).list()).items
         assert {obj["metadata"]["name"]: obj["apiVersion"] for obj in found} == {
             "new": f"stable.example.com/{wanted}",
             "old": f"stable.example.com/{wanted}",
         }
     crd["spec"]["versions"] = crd["spec"]["versions"][1:]
-    error = await refused(definitions(api).update(crd), 422)
+    error = await assert_rejected(crd_client(api).update(crd), 422)
     assert "missing from spec.versions; v1 was previously a storage version" in error.message
 
 
 @scene("with_api")
 async def test_watch_sees_changes_and_selectable_fields_select(api) -> None:
     made = version(selectableFields=[{"jsonPath": ".spec.color"}, {"jsonPath": ".spec.replicas"}])
-    await established(api, definition(versions=[made]))
+    await establish_crd(api, make_crd(versions=[made]))
     seen = []
 
     async def follow():
-        async for event in cron_tabs(api).watch(fields="spec.color=red", initial_events=True):
+        async for event in cron_tab_client(api).watch(fields="spec.color=red", initial_events=True):
             if event.type is not EventType.BOOKMARK:
                 seen.append((event.type.name, event.object["metadata"]["name"]))
 
     task = asyncio.create_task(follow())
     try:
-        await cron_tabs(api).create(cron_tab("red", color="red"))
-        await cron_tabs(api).create(cron_tab("green", color="green"))
-        await cron_tabs(api).patch("green", {"spec": {"color": "red"}}, namespace="default")
-        await cron_tabs(api).delete("red", namespace="default")
+        await cron_tab_client(api).create(cron_tab("red", color="red"))
+        await cron_tab_client(api).create(cron_tab("green", color="green"))
+        await cron_tab_client(api).patch("green", {"spec": {"color": "red"}}, namespace="default")
+        await cron_tab_client(api).delete("red", namespace="default")
 
         async def all_seen():
             return len(seen) == 3
 
-        await until(all_seen)
+        await wait_until(all_seen)
     finally:
         task.cancel()
     assert seen == [("ADDED", "red"), ("ADDED", "green"), ("DELETED", "red")]
-    listed = await cron_tabs(api).list(fields="spec.replicas=1")
+    listed = await cron_tab_client(api).list(fields="spec.replicas=1")
     assert [obj["metadata"]["name"] for obj in listed.items] == ["green"]
-    await refused(cron_tabs(api).list(fields="spec.image=x"), 400)
-    await cron_tabs(api).delete_collection(namespace="default", fields="spec.color=green")
-    assert len((await cron_tabs(api).list()).items) == 1
+    await assert_rejected(cron_tab_client(api).list(fields="spec.image=x"), 400)
+    await cron_tab_client(api).delete_collection(namespace="default", fields="spec.color=green")
+    assert len((await cron_tab_client(api).list()).items) == 1
 
 
 @scene("with_api")
@@ -229,48 +233,48 @@ async def test_cel_rules_are_enforced_on_create_and_update(api) -> None:
         },
         {"rule": "!has(self.ports) || self.ports.all(p, p.number > 0)"},
     ]
-    await established(api, definition(versions=[version(schema=schema(spec))]))
-    error = await refused(cron_tabs(api).create(cron_tab(replicas=3, maxReplicas=2)), 422)
+    await establish_crd(api, make_crd(versions=[version(schema=schema(spec))]))
+    error = await assert_rejected(cron_tab_client(api).create(cron_tab(replicas=3, maxReplicas=2)), 422)
     (cause,) = error.status["details"]["causes"]
     assert cause == {
         "reason": "FieldValueForbidden",
         "message": "Forbidden: 3 is over 2",
         "field": "spec.replicas",
     }
-    error = await refused(cron_tabs(api).create(cron_tab(ports=[{"name": "a", "number": 0}])), 422)
+    error = await assert_rejected(cron_tab_client(api).create(cron_tab(ports=[{"name": "a", "number": 0}])), 422)
     assert "failed rule: !has(self.ports) || self.ports.all(p, p.number > 0)" in error.message
-    made = await cron_tabs(api).create(cron_tab())
-    error = await refused(cron_tabs(api).patch("a", {"spec": {"image": "x"}}, namespace="default"), 422)
+    made = await cron_tab_client(api).create(cron_tab())
+    error = await assert_rejected(cron_tab_client(api).patch("a", {"spec": {"image": "x"}}, namespace="default"), 422)
     assert error.status["details"]["causes"][0]["message"] == 'Invalid value: "x": image is immutable'
-    assert await cron_tabs(api).get("a", namespace="default") == made
+    assert await cron_tab_client(api).get("a", namespace="default") == made
 
 
 @scene("with_api")
 async def test_ratcheting_allows_unchanged_invalid_fields(api) -> None:
-    crd = await established(api, definition())
-    await cron_tabs(api).create(cron_tab(replicas=9))
+    crd = await establish_crd(api, make_crd())
+    await cron_tab_client(api).create(cron_tab(replicas=9))
     spec = {**SPEC, "properties": {**SPEC["properties"], "replicas": {"type": "integer", "maximum": 5}}}
     crd["spec"]["versions"][0]["schema"] = schema(spec)
-    await definitions(api).update(crd)
+    await crd_client(api).update(crd)
 
     async def stricter():
         try:
-            await cron_tabs(api).create(cron_tab("b", replicas=9), dry_run=True)
+            await cron_tab_client(api).create(cron_tab("b", replicas=9), dry_run=True)
         except Exception:
             return True
         return False
 
-    await until(stricter)
-    changed = await cron_tabs(api).patch("a", {"spec": {"image": "y"}}, namespace="default")
+    await wait_until(stricter)
+    changed = await cron_tab_client(api).patch("a", {"spec": {"image": "y"}}, namespace="default")
     assert changed["spec"]["replicas"] == 9
-    await refused(cron_tabs(api).patch("a", {"spec": {"replicas": 8}}, namespace="default"), 422)
+    await assert_rejected(cron_tab_client(api).patch("a", {"spec": {"replicas": 8}}, namespace="default"), 422)
 
 
 @scene("with_api")
 async def test_a_custom_kind_named_like_a_built_in_one_is_deleted_like_any_other(api) -> None:
     free = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     versions = [version(schema=free, subresources=None, additionalPrinterColumns=None)]
-    await established(api, definition("namespaces", "Namespace", versions=versions))
+    await establish_crd(api, make_crd("namespaces", "Namespace", versions=versions))
     rooms = api.client().resource(GROUP, "v1", "namespaces")
     room = {
         "apiVersion": f"{GROUP}/v1",
@@ -286,7 +290,7 @@ async def test_a_custom_kind_named_like_a_built_in_one_is_deleted_like_any_other
 
     going["metadata"]["finalizers"] = []
     await rooms.update(going)
-    await refused(rooms.get("a", namespace="default"), 404)
+    await assert_rejected(rooms.get("a", namespace="default"), 404)
 
 
 @scene("with_api")
@@ -297,8 +301,8 @@ async def test_wrongly_typed_status_leaves_the_object_without_managed_fields(api
         "type": "object",
         "properties": {"phase": {"type": "string"}, "tags": {**SPEC["properties"]["tags"]}},
     }
-    await established(api, definition(versions=[version(schema=whole)]))
-    tabs = cron_tabs(api)
+    await establish_crd(api, make_crd(versions=[version(schema=whole)]))
+    tabs = cron_tab_client(api)
     odd = await tabs.create({**cron_tab("odd"), "status": {"phase": {}}})
     assert "status" not in odd
     assert "managedFields" not in odd["metadata"]

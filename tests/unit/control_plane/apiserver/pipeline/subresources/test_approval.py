@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import MERGE
+from tests.unit.control_plane.apiserver.api_cases import MERGE_PATCH_HEADERS
 
 
 @scene("with_rest")
@@ -15,15 +15,15 @@ async def test_csr_is_approved_only_through_the_approval_subresource(_api, http)
     spec = {"request": request, "signerName": "example.com/x", "usages": ["client auth"]}
     await http.call("POST", csrs, json={"metadata": {"name": "c"}, "spec": spec})
     condition = '{"status":{"conditions":[{"type":"Approved","status":"True"}]}}'
-    response, status = await http.call("PATCH", f"{csrs}/c/status", data=condition, headers=MERGE)
+    response, status = await http.call("PATCH", f"{csrs}/c/status", data=condition, headers=MERGE_PATCH_HEADERS)
     assert response.status == 422
     assert 'updates may not add a condition of type "Approved"' in status["message"]
-    response, approved = await http.call("PATCH", f"{csrs}/c/approval", data=condition, headers=MERGE)
+    response, approved = await http.call("PATCH", f"{csrs}/c/approval", data=condition, headers=MERGE_PATCH_HEADERS)
     assert response.status == 200
     noted = '{"metadata":{"annotations":{"by":"me"}},"spec":{"signerName":"other"}}'
-    _, found = await http.call("PATCH", f"{csrs}/c/approval", data=noted, headers=MERGE)
+    _, found = await http.call("PATCH", f"{csrs}/c/approval", data=noted, headers=MERGE_PATCH_HEADERS)
     assert (found["metadata"]["annotations"], found["spec"]) == ({"by": "me"}, approved["spec"])
     assert found["status"] == approved["status"]
     denied = '{"status":{"conditions":[{"type":"Approved","status":"True","reason":"changed"}]}}'
-    _, kept = await http.call("PATCH", f"{csrs}/c/status", data=denied, headers=MERGE)
+    _, kept = await http.call("PATCH", f"{csrs}/c/status", data=denied, headers=MERGE_PATCH_HEADERS)
     assert kept["status"]["conditions"] == approved["status"]["conditions"]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import pod, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, pod
 
 
 @scene("with_api")
@@ -20,5 +20,5 @@ async def test_pod_can_be_bound_only_once(api) -> None:
     bound = await api.pods.get("p", namespace="default")
     assert bound["spec"]["nodeName"] == "n1"
     assert [item["type"] for item in bound["status"]["conditions"]] == ["PodScheduled"]
-    error = await refused(api.pods.create(binding, name="p", subresource="binding"), 409)
+    error = await assert_rejected(api.pods.create(binding, name="p", subresource="binding"), 409)
     assert "already assigned to node" in error.message

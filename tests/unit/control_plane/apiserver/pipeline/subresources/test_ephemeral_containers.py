@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 
@@ -13,7 +13,7 @@ async def test_ephemeral_containers_are_added_only_through_their_subresource(api
     made = await api.pods.create(pod())
     debug = {"name": "debug", "image": "busybox:1"}
     made["spec"]["ephemeralContainers"] = [debug]
-    await refused(api.pods.update(made), 422)
+    await assert_rejected(api.pods.update(made), 422)
     changed = await api.pods.update(made, subresource="ephemeralcontainers")
     assert [item["name"] for item in changed["spec"]["ephemeralContainers"]] == ["debug"]
     # Omitting empty or defaulted fields does not count as a change.
@@ -22,4 +22,4 @@ async def test_ephemeral_containers_are_added_only_through_their_subresource(api
     changed = await api.pods.update(changed, subresource="ephemeralcontainers")
     assert [item["name"] for item in changed["spec"]["ephemeralContainers"]] == ["debug", "second"]
     gone = {**changed, "spec": {**changed["spec"], "ephemeralContainers": []}}
-    await refused(api.pods.update(gone, subresource="ephemeralcontainers"), 422)
+    await assert_rejected(api.pods.update(gone, subresource="ephemeralcontainers"), 422)

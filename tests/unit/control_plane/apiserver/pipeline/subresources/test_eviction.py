@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import pod, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, pod
 
 
 @scene("with_api")
@@ -35,11 +35,11 @@ async def test_eviction_is_rejected_when_the_pdb_allows_no_disruptions(api) -> N
         new = {"status": {"observedGeneration": 1, "disruptionsAllowed": allowed, **healthy}}
         await budgets.patch("b", new, namespace="default", subresource="status")
 
-    await refused(evict(), 429)
+    await assert_rejected(evict(), 429)
     await budget(0)
-    error = await refused(evict(), 429)
+    error = await assert_rejected(evict(), 429)
     assert error.status["details"]["causes"][0]["reason"] == "DisruptionBudget"
-    await refused(evict(deleteOptions={"dryRun": ["All"]}), 429)
+    await assert_rejected(evict(deleteOptions={"dryRun": ["All"]}), 429)
     await budget(1)
     await evict(deleteOptions={"dryRun": ["All"]})
     assert (await budgets.get("b", namespace="default"))["status"]["disruptionsAllowed"] == 1

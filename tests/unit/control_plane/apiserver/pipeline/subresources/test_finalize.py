@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import config_map, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map
 
 
 @scene("with_api")
@@ -13,10 +13,10 @@ async def test_terminating_namespace_is_removed_by_the_finalize_subresource(api)
     assert made["metadata"]["labels"] == {"kubernetes.io/metadata.name": "n"}
     marked = await spaces.delete("n")
     assert marked["status"]["phase"] == "Terminating"
-    error = await refused(api.configmaps.create(config_map(namespace="n")), 403)
+    error = await assert_rejected(api.configmaps.create(config_map(namespace="n")), 403)
     assert error.status["details"]["causes"][0]["reason"] == "NamespaceTerminating"
     marked["spec"] = {}
     await spaces.update(marked, subresource="finalize")
-    await refused(spaces.get("n"), 404)
-    await refused(api.configmaps.create(config_map(namespace="n")), 404)
-    await refused(spaces.delete("kube-system"), 403)
+    await assert_rejected(spaces.get("n"), 404)
+    await assert_rejected(api.configmaps.create(config_map(namespace="n")), 404)
+    await assert_rejected(spaces.delete("kube-system"), 403)

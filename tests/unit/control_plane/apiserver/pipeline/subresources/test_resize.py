@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.client import PatchType
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 
 RESOURCES = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"cpu": "500m", "memory": "128Mi"}}
 
@@ -19,7 +19,7 @@ def pod(name="p", **spec):
     }
 
 
-def change(**requests):
+def resize_patch(**requests):
     return {"spec": {"containers": [{"name": "c", "resources": {"requests": requests}}]}}
 
 
@@ -27,7 +27,7 @@ def resources_of(found):
     return found["spec"]["containers"][0]["resources"]
 
 
-async def node(api, cpu="2", memory="1Gi"):
+async def create_node(api, cpu="2", memory="1Gi"):
     nodes = api.client().resource("", "v1", "nodes")
     metadata = {"name": "n", "labels": {"kubernetes.io/os": "linux"}}
     made = await nodes.create({"apiVersion": "v1", "kind": "Node", "metadata": metadata})
@@ -42,7 +42,7 @@ async def test_every_verb_resizes_and_increments_the_generation(api) -> None:
     made = await api.pods.create(pod())
     assert made["metadata"]["generation"] == 1
     new = await api.pods.patch(
-        "p", change(cpu="200m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        "p", resize_patch(cpu="200m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
     )
     assert resources_of(new) == {**RESOURCES, "requests": {"cpu": "200m", "memory": "64Mi"}}
     assert new["metadata"]["generation"] == 2
@@ -59,7 +59,7 @@ async def test_every_verb_resizes_and_increments_the_generation(api) -> None:
     assert resources_of(new)["limits"] == {"cpu": "500m", "memory": "96Mi"}
     assert "labels" not in new["metadata"]
     assert resources_of(await api.pods.get("p", namespace="default", subresource="resize")) == resources_of(new)
-    applied = {"apiVersion": "v1", "kind": "Pod", **change(cpu="400m")}
+    applied = {"apiVersion": "v1", "kind": "Pod", **resize_patch(cpu="400m")}
     new = await api.pods.patch(
         "p",
         applied,
@@ -75,29 +75,35 @@ async def test_every_verb_resizes_and_increments_the_generation(api) -> None:
     claimed = owner["fieldsV1"]["f:spec"]["f:containers"]['k:{"name":"c"}']
     assert claimed == {"f:resources": {"f:requests": {"f:cpu": {}}}}
     stale = {**new, "metadata": {**new["metadata"], "resourceVersion": made["metadata"]["resourceVersion"]}}
-    await refused(api.pods.update(stale, subresource="resize"), 409)
+    await assert_rejected(api.pods.update(stale, subresource="resize"), 409)
 
 
 @scene("with_api")
 async def test_resize_outside_the_subresource_invalid_or_unauthorized_is_rejected(api) -> None:
     await api.account()
     await api.pods.create(pod())
-    error = await refused(api.pods.patch("p", change(cpu="200m"), type=PatchType.STRATEGIC, namespace="default"), 422)
+    error = await assert_rejected(
+        api.pods.patch("p", resize_patch(cpu="200m"), type=PatchType.STRATEGIC, namespace="default"), 422
+    )
     assert "pod updates may not change fields other than" in error.message
     with_policy = {"name": "c", "resizePolicy": [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]}
     for where in ("", "resize"):
         patch = {"spec": {"containers": [with_policy]}}
-        await refused(
+        await assert_rejected(
             api.pods.patch("p", patch, type=PatchType.STRATEGIC, namespace="default", subresource=where), 422
         )
-    found = await refused(
-        api.pods.patch("p", change(cpu="1"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"),
+    found = await assert_rejected(
+        api.pods.patch(
+            "p", resize_patch(cpu="1"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        ),
         422,
     )
     assert "must be less than or equal to cpu limit of 500m" in found.message
     nobody = api.client("jane", "devs").resource("", "v1", "pods")
-    await refused(
-        nobody.patch("p", change(cpu="2m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"),
+    await assert_rejected(
+        nobody.patch(
+            "p", resize_patch(cpu="2m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        ),
         403,
     )
 
@@ -105,7 +111,7 @@ async def test_resize_outside_the_subresource_invalid_or_unauthorized_is_rejecte
 @scene("with_api")
 async def test_editors_may_resize_and_kubelets_may_not(api) -> None:
     await api.account()
-    await node(api)
+    await create_node(api)
     binding = {
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "RoleBinding",
@@ -119,12 +125,14 @@ async def test_editors_may_resize_and_kubelets_may_not(api) -> None:
     await api.pods.create(pod(nodeName="n"))
     jane = api.client("jane", "devs").resource("", "v1", "pods")
     new = await jane.patch(
-        "p", change(cpu="200m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        "p", resize_patch(cpu="200m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
     )
     assert resources_of(new)["requests"]["cpu"] == "200m"
     agent = api.client("system:node:n", "system:nodes").resource("", "v1", "pods")
-    await refused(
-        agent.patch("p", change(cpu="300m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"),
+    await assert_rejected(
+        agent.patch(
+            "p", resize_patch(cpu="300m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        ),
         403,
     )
 
@@ -132,10 +140,12 @@ async def test_editors_may_resize_and_kubelets_may_not(api) -> None:
 @scene("with_api")
 async def test_resize_beyond_node_capacity_is_rejected(api) -> None:
     await api.account()
-    await node(api, cpu="400m")
+    await create_node(api, cpu="400m")
     await api.pods.create(pod(nodeName="n"))
-    error = await refused(
-        api.pods.patch("p", change(cpu="450m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"),
+    error = await assert_rejected(
+        api.pods.patch(
+            "p", resize_patch(cpu="450m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        ),
         403,
     )
     assert error.message == (
@@ -143,12 +153,12 @@ async def test_resize_beyond_node_capacity_is_rejected(api) -> None:
     )
     assert [cause["reason"] for cause in error.status["details"]["causes"]] == ["NodeCapacity"]
     new = await api.pods.patch(
-        "p", change(cpu="400m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        "p", resize_patch(cpu="400m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
     )
     assert resources_of(new)["requests"]["cpu"] == "400m"
     await api.pods.create(pod("free"))
     await api.pods.patch(
-        "free", change(cpu="450m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        "free", resize_patch(cpu="450m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
     )
 
 
@@ -178,16 +188,20 @@ async def test_quotas_and_limit_ranges_hold_for_resizes(api) -> None:
     await quotas.list()
     await ranges.list()
     await api.pods.create(pod())
-    error = await refused(
-        api.pods.patch("p", change(cpu="300m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"),
+    error = await assert_rejected(
+        api.pods.patch(
+            "p", resize_patch(cpu="300m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+        ),
         403,
     )
     assert "exceeded quota: q, requested: requests.cpu=200m, used: requests.cpu=100m" in error.message
-    await api.pods.patch("p", change(cpu="250m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize")
+    await api.pods.patch(
+        "p", resize_patch(cpu="250m"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+    )
     assert (await quotas.get("q", namespace="default"))["status"]["used"] == {"requests.cpu": "250m"}
-    error = await refused(
+    error = await assert_rejected(
         api.pods.patch(
-            "p", change(memory="16Mi"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
+            "p", resize_patch(memory="16Mi"), type=PatchType.STRATEGIC, namespace="default", subresource="resize"
         ),
         403,
     )

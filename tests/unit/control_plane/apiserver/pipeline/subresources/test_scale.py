@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import deployment, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, deployment
 
 CORE = "/api/v1/namespaces/default"
 APPS = "/apis/apps/v1/namespaces/default"
@@ -30,7 +30,7 @@ async def test_scale_reads_and_writes_replicas(api) -> None:
     await deployments.update(scale, subresource="scale")
     assert (await deployments.get("d", namespace="default"))["spec"]["replicas"] == 5
     scale["spec"]["replicas"] = 6
-    await refused(deployments.update(scale, subresource="scale"), 409)
+    await assert_rejected(deployments.update(scale, subresource="scale"), 409)
     patch = {"spec": {"replicas": 7}}
     await deployments.patch("d", patch, namespace="default", subresource="scale")
     assert (await deployments.get("d", namespace="default"))["metadata"]["generation"] == 3

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import RBAC, bind, pod, refused, simple
+from tests.unit.control_plane.apiserver.api_cases import RBAC, assert_rejected, bind_role, make_object, pod
 
 
 @scene("with_api")
@@ -26,15 +26,15 @@ async def test_a_node_gets_tokens_of_its_own_pods_only(api) -> None:
     whole = {"name": "p", "uid": mine["metadata"]["uid"]}
     assert (await ask(**whole))["status"]["token"]
     assert (await ask("vault", **whole))["spec"]["audiences"] == ["vault"]
-    error = await refused(ask("bank", **whole))
+    error = await assert_rejected(ask("bank", **whole))
     assert 'system:node:n1 is not authorized to request tokens for audience "bank"' in error.message
     rule = {"apiGroups": [""], "resources": ["bank"], "verbs": ["request-serviceaccounts-token-audience"]}
-    await api.client().resource(RBAC, "v1", "roles").create(simple("Role", "bank", RBAC, rules=[rule]))
-    await bind(api, "bank", "system:node:n1", kind="Role")
+    await api.client().resource(RBAC, "v1", "roles").create(make_object("Role", "bank", RBAC, rules=[rule]))
+    await bind_role(api, "bank", "system:node:n1", kind="Role")
     assert (await ask("bank", **whole))["spec"]["audiences"] == ["bank"]
-    assert "0 or 1 audiences" in (await refused(ask("vault", "bank", **whole))).message
-    assert "not bound to a pod" in (await refused(ask())).message
-    assert "without a uid" in (await refused(ask(name="p"))).message
-    assert "on a different node" in (await refused(ask(name="q", uid=other["metadata"]["uid"]))).message
-    assert "does not match the UID in record" in (await refused(ask(name="p", uid="former"))).message
-    await refused(ask(name="gone", uid="gone"), 404)
+    assert "0 or 1 audiences" in (await assert_rejected(ask("vault", "bank", **whole))).message
+    assert "not bound to a pod" in (await assert_rejected(ask())).message
+    assert "without a uid" in (await assert_rejected(ask(name="p"))).message
+    assert "on a different node" in (await assert_rejected(ask(name="q", uid=other["metadata"]["uid"]))).message
+    assert "does not match the UID in record" in (await assert_rejected(ask(name="p", uid="former"))).message
+    await assert_rejected(ask(name="gone", uid="gone"), 404)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import APPLY, config_map, refused
+from tests.unit.control_plane.apiserver.api_cases import APPLY_PATCH_HEADERS, assert_rejected, config_map
 
 
 @scene("with_api")
@@ -11,7 +11,7 @@ async def test_server_side_apply_creates_merges_and_conflicts(api) -> None:
     made = await api.configmaps.apply(config_map(a="1"), field_manager="one")
     assert made["metadata"]["managedFields"][0]["operation"] == "Apply"
     await api.configmaps.apply(config_map(b="2"), field_manager="two")
-    error = await refused(api.configmaps.apply(config_map(a="9"), field_manager="two"), 409)
+    error = await assert_rejected(api.configmaps.apply(config_map(a="9"), field_manager="two"), 409)
     assert error.status["details"]["causes"][0]["reason"] == "FieldManagerConflict"
     forced = await api.configmaps.apply(config_map(a="9"), field_manager="two", force=True)
     assert forced["data"] == {"a": "9"}, "b was two's and is no longer applied"
@@ -23,6 +23,6 @@ async def test_applied_list_item_without_its_key_fails_validation(_api, http) ->
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
     body = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "a"}, "spec": spec}
     path = "/apis/apps/v1/namespaces/default/deployments/a?fieldManager=a"
-    response, status = await http.call("PATCH", path, json=body, headers=APPLY)
+    response, status = await http.call("PATCH", path, json=body, headers=APPLY_PATCH_HEADERS)
     assert response.status == 422
     assert "spec.template.spec.containers[0].name: Required value" in status["message"]

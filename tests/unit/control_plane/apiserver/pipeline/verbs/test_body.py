@@ -7,34 +7,42 @@ import json
 import pytest
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, MERGE, config_map, named_map, refused
+from tests.unit.control_plane.apiserver.api_cases import (
+    CONFIG_MAPS,
+    MERGE_PATCH_HEADERS,
+    assert_rejected,
+    config_map,
+    empty_config_map,
+)
 
 
 @scene("with_api")
 async def test_bad_bodies_get_the_status_that_says_why(api) -> None:
     wrong = config_map()
     wrong["data"] = ["list"]
-    error = await refused(api.configmaps.create(wrong), 400)
+    error = await assert_rejected(api.configmaps.create(wrong), 400)
     assert "cannot be handled as a ConfigMap" in error.message
-    await refused(api.configmaps.create(config_map("Bad_Name")), 422)
-    await refused(api.configmaps.create({**config_map(), "kind": "Secret"}), 400)
-    await refused(api.configmaps.list(labels="a==b==c"), 400)
-    await refused(api.configmaps.list(fields="spec.nope=1"), 400)
+    await assert_rejected(api.configmaps.create(config_map("Bad_Name")), 422)
+    await assert_rejected(api.configmaps.create({**config_map(), "kind": "Secret"}), 400)
+    await assert_rejected(api.configmaps.list(labels="a==b==c"), 400)
+    await assert_rejected(api.configmaps.list(fields="spec.nope=1"), 400)
     stray = config_map()
     stray["metadata"]["resourceVersion"] = "5"
-    await refused(api.configmaps.create(stray), 400)
-    await refused(api.client().resource("", "v1", "foos").list(), 404)
+    await assert_rejected(api.configmaps.create(stray), 400)
+    await assert_rejected(api.client().resource("", "v1", "foos").list(), 404)
 
 
 @pytest.mark.parametrize("method", ["POST", "PUT", "PATCH", "DELETE"])
 @scene("with_rest")
 async def test_invalid_write_options_are_rejected_naming_the_options_kind(_api, http, *, method):
-    await http.call("POST", CONFIG_MAPS, json=named_map())
+    await http.call("POST", CONFIG_MAPS, json=empty_config_map())
     path = CONFIG_MAPS if method == "POST" else f"{CONFIG_MAPS}/cm"
     kind = {"POST": "Create", "PUT": "Update", "PATCH": "Patch", "DELETE": "Delete"}[method] + "Options"
     query = "dryRun=Some&fieldManager=a%0Ab&fieldValidation=Perhaps"
-    body = None if method == "DELETE" else json.dumps(named_map())
-    response, status = await http.call(method, f"{path}?{query}", data=body, headers=MERGE if body else None)
+    body = None if method == "DELETE" else json.dumps(empty_config_map())
+    response, status = await http.call(
+        method, f"{path}?{query}", data=body, headers=MERGE_PATCH_HEADERS if body else None
+    )
     if method in ("POST", "PUT"):
         headers = {"Content-Type": "application/json"}
         response, status = await http.call(method, f"{path}?{query}", data=body, headers=headers)
@@ -49,8 +57,10 @@ async def test_invalid_write_options_are_rejected_naming_the_options_kind(_api, 
 
 @scene("with_rest")
 async def test_force_is_for_apply_only(_api, http) -> None:
-    await http.call("POST", CONFIG_MAPS, json=named_map())
-    response, status = await http.call("PATCH", f"{CONFIG_MAPS}/cm?force=true", data="{}", headers=MERGE)
+    await http.call("POST", CONFIG_MAPS, json=empty_config_map())
+    response, status = await http.call(
+        "PATCH", f"{CONFIG_MAPS}/cm?force=true", data="{}", headers=MERGE_PATCH_HEADERS
+    )
     assert response.status == 422
     assert "force: Forbidden: may not be specified for non-apply patch" in status["message"]
 

@@ -18,7 +18,7 @@ PROBED = {
     "metadata": {"labels": LABELS},
     "spec": {"containers": [{"name": "c", "image": "i", "livenessProbe": PROBE}]},
 }
-LEFT_OUT = {
+OMITTED_FIELD_CASES = {
     "statefulsets": ("apps/v1", "StatefulSet", {"spec": SET}, ("spec", "serviceName"), ""),
     "networkpolicies": ("networking.k8s.io/v1", "NetworkPolicy", {"spec": {}}, ("spec", "podSelector"), {}),
     "endpointslices": ("discovery.k8s.io/v1", "EndpointSlice", {"addressType": "IPv4"}, ("endpoints",), []),
@@ -30,33 +30,33 @@ LEFT_OUT = {
 """For each resource: apiVersion, kind, content, the path of the omitted field, and the value it is given."""
 
 
-def made(plural, name="a"):
-    api_version, kind, content, *_ = LEFT_OUT[plural]
+def make_object(plural, name="a"):
+    api_version, kind, content, *_ = OMITTED_FIELD_CASES[plural]
     return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, "namespace": "default"}, **content}
 
 
-def at(obj, path):
+def value_at(obj, path):
     for part in path:
         obj = obj[part]
     return obj
 
 
 def resource(api, plural):
-    group, _, version = LEFT_OUT[plural][0].rpartition("/")
+    group, _, version = OMITTED_FIELD_CASES[plural][0].rpartition("/")
     return api.client().resource(group, version, plural)
 
 
 APPS = "/apis/apps/v1/namespaces/default"
 
 
-@pytest.mark.parametrize("plural", LEFT_OUT)
+@pytest.mark.parametrize("plural", OMITTED_FIELD_CASES)
 @scene("with_api")
 async def test_omitted_required_fields_are_returned_empty(api, *, plural) -> None:
-    path, empty = LEFT_OUT[plural][3:]
-    created = await resource(api, plural).create(made(plural))
-    assert at(created, path) == empty
-    updated = await resource(api, plural).update({**made(plural), "metadata": created["metadata"]})
-    assert at(updated, path) == empty
+    path, empty = OMITTED_FIELD_CASES[plural][3:]
+    created = await resource(api, plural).create(make_object(plural))
+    assert value_at(created, path) == empty
+    updated = await resource(api, plural).update({**make_object(plural), "metadata": created["metadata"]})
+    assert value_at(updated, path) == empty
     assert meta.resource_version(updated) == meta.resource_version(created)
 
 
@@ -64,17 +64,17 @@ async def test_omitted_required_fields_are_returned_empty(api, *, plural) -> Non
 @scene("with_api")
 async def test_required_fields_are_filled_in_for_objects_from_earlier_releases(api, *, plural) -> None:
     """Otherwise the next update would count as a spec change, which is rejected for a StatefulSet."""
-    path, empty = LEFT_OUT[plural][3:]
-    stored = await resource(api, plural).create(made(plural))
+    path, empty = OMITTED_FIELD_CASES[plural][3:]
+    stored = await resource(api, plural).create(make_object(plural))
     old = meta.copy(stored)
     old["metadata"]["name"] = "old"
-    del old["metadata"]["resourceVersion"], at(old, path[:-1])[path[-1]]
-    served = api.server.parts.resources.require(LEFT_OUT[plural][0].rpartition("/")[0], plural)
-    await api.server.parts.store.create(served.store_key("default", "old"), json.dumps(old).encode())
+    del old["metadata"]["resourceVersion"], value_at(old, path[:-1])[path[-1]]
+    served = api.server.parts.resources.require(OMITTED_FIELD_CASES[plural][0].rpartition("/")[0], plural)
+    await api.server.parts.store.create(served.etcd_key("default", "old"), json.dumps(old).encode())
     changes = resource(api, plural).watch(resource_version=meta.resource_version(stored))
-    assert at((await anext(changes)).object, path) == empty
+    assert value_at((await anext(changes)).object, path) == empty
     read = await resource(api, plural).get("old", namespace="default")
-    assert at(read, path) == empty
+    assert value_at(read, path) == empty
     noted = await resource(api, plural).patch("old", {"metadata": {"annotations": LABELS}}, namespace="default")
     assert noted["metadata"]["generation"] == 1
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.objects import generate
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map, refused
+from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, assert_rejected, config_map
 
 SCALING = {"maxReplicas": 1, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}}
 
@@ -19,8 +19,8 @@ async def test_create_sets_server_owned_metadata_and_reads_return_it(api) -> Non
     listed = await api.configmaps.list(namespace="default")
     assert listed.items == [made]
     assert int(listed.resource_version) >= int(data["resourceVersion"])
-    await refused(api.configmaps.create(config_map()), 409)
-    error = await refused(api.configmaps.get("nope", namespace="default"), 404)
+    await assert_rejected(api.configmaps.create(config_map()), 409)
+    error = await assert_rejected(api.configmaps.get("nope", namespace="default"), 404)
     assert error.message == 'configmaps "nope" not found'
 
 
@@ -75,7 +75,7 @@ async def test_hpa_with_an_empty_scaling_policy_list_is_rejected(_api, http) -> 
 @scene("with_api")
 async def test_generate_name_retries_on_collision(api, *, monkeypatch) -> None:
     suffixes = iter(("taken", "taken", "taken", "free"))
-    monkeypatch.setattr(generate, "suffix", lambda _rng: next(suffixes))
+    monkeypatch.setattr(generate, "random_suffix", lambda _rng: next(suffixes))
     wanted = {"metadata": {"generateName": "c-"}, "data": {"a": "b"}}
     first, second = [await api.configmaps.create(wanted, namespace="default") for _ in range(2)]
     assert (first["metadata"]["name"], second["metadata"]["name"]) == ("c-taken", "c-free")

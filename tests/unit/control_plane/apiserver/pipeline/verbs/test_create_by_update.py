@@ -7,12 +7,12 @@ import pytest
 from argosy.client import PatchType
 from argosy.objects.errors import ApiError
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import config_map, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map
 
 RBAC = "rbac.authorization.k8s.io"
 
 
-async def allow(api, user, group, resource, verbs):
+async def grant_verbs(api, user, group, resource, verbs):
     """Grant `user` these verbs cluster-wide, and wait until the server has seen the binding."""
     rule = {"apiGroups": [group], "resources": [resource], "verbs": verbs}
     role = {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRole", "metadata": {"name": user}, "rules": [rule]}
@@ -37,7 +37,7 @@ CLASSES = "/apis/node.k8s.io/v1/runtimeclasses"
 @pytest.mark.parametrize(("verbs", "works"), [(["update"], False), (["update", "create"], True)])
 @scene("with_api")
 async def test_a_put_that_creates_needs_both_verbs(api, *, verbs, works) -> None:
-    await allow(api, "eve", "coordination.k8s.io", "leases", verbs)
+    await grant_verbs(api, "eve", "coordination.k8s.io", "leases", verbs)
     leases = api.client("eve").resource("coordination.k8s.io", "v1", "leases")
     if works:
         assert (await leases.update(lease()))["metadata"]["uid"]
@@ -72,15 +72,15 @@ async def test_an_apply_that_creates_needs_both_verbs(api, http, *, verbs, code)
 
 
 UID = "aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee"
-GONE = f"uid mismatch: the provided object specified uid {UID}, and no existing object was found"
-OTHER = f'metadata.uid: Invalid value: "{UID}": field is immutable'
+UID_NOT_FOUND_MESSAGE = f"uid mismatch: the provided object specified uid {UID}, and no existing object was found"
+UID_IMMUTABLE_MESSAGE = f'metadata.uid: Invalid value: "{UID}": field is immutable'
 
 
 @scene("with_api")
 async def test_apply_with_a_stale_uid_is_rejected(api) -> None:
     """The object with that UID is either gone or has been replaced by another of the same name."""
     applied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c", "uid": UID}}
-    for code, message in ((409, GONE), (422, OTHER)):
+    for code, message in ((409, UID_NOT_FOUND_MESSAGE), (422, UID_IMMUTABLE_MESSAGE)):
         with pytest.raises(ApiError) as caught:
             await api.configmaps.patch("c", applied, namespace="default", type=PatchType.APPLY, field_manager="me")
         assert caught.value.code == code and message in caught.value.message
@@ -110,7 +110,7 @@ async def test_put_creates_leases_but_not_configmaps(api) -> None:
     }
     made = await leases.update(mine)
     assert made["spec"]["holderIdentity"] == "me"
-    await refused(api.configmaps.update(config_map("absent")), 404)
+    await assert_rejected(api.configmaps.update(config_map("absent")), 404)
 
 
 @scene("with_rest")

@@ -6,7 +6,13 @@ import pytest
 
 from argosy.pb import api_pb2 as pb
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map, deployment, named_map, refused
+from tests.unit.control_plane.apiserver.api_cases import (
+    CONFIG_MAPS,
+    assert_rejected,
+    config_map,
+    deployment,
+    empty_config_map,
+)
 
 
 @scene("with_api")
@@ -17,9 +23,9 @@ async def test_finalizers_hold_a_deleted_object_until_the_last_is_gone(api) -> N
     marked = await api.configmaps.delete("cm", namespace="default")
     assert marked["metadata"]["deletionTimestamp"]
     more = {"metadata": {"finalizers": ["example.com/a", "example.com/b"]}}
-    await refused(api.configmaps.patch("cm", more, namespace="default"), 422)
+    await assert_rejected(api.configmaps.patch("cm", more, namespace="default"), 422)
     await api.configmaps.patch("cm", {"metadata": {"finalizers": None}}, namespace="default")
-    await refused(api.configmaps.get("cm", namespace="default"), 404)
+    await assert_rejected(api.configmaps.get("cm", namespace="default"), 404)
 
 
 @scene("with_api")
@@ -32,7 +38,7 @@ async def test_propagation_becomes_finalizers(api) -> None:
     await deployments.create(deployment("b"))
     done = await deployments.delete("b", namespace="default", propagation="Background")
     assert (done["kind"], done["status"]) == ("Status", "Success")
-    await refused(deployments.delete("f", namespace="default", propagation="Sideways"), 422)
+    await assert_rejected(deployments.delete("f", namespace="default", propagation="Sideways"), 422)
 
 
 @scene("with_rest")
@@ -69,8 +75,8 @@ async def test_events_are_deleted_at_once_whatever_the_propagation_policy(api) -
 @scene("with_api")
 async def test_delete_preconditions(api) -> None:
     made = await api.configmaps.create(config_map())
-    await refused(api.configmaps.delete("cm", namespace="default", uid="other"), 409)
-    await refused(api.configmaps.delete("cm", namespace="default", resource_version="1"), 409)
+    await assert_rejected(api.configmaps.delete("cm", namespace="default", uid="other"), 409)
+    await assert_rejected(api.configmaps.delete("cm", namespace="default", resource_version="1"), 409)
     status = await api.configmaps.delete("cm", namespace="default", uid=made["metadata"]["uid"])
     assert status["details"] == {"name": "cm", "kind": "configmaps", "uid": made["metadata"]["uid"]}
 
@@ -102,7 +108,7 @@ async def test_delete_collection_honours_selectors(api) -> None:
 )
 @scene("with_rest")
 async def test_malformed_delete_options_are_rejected_and_delete_nothing(_api, http, *, options) -> None:
-    await http.call("POST", CONFIG_MAPS, json=named_map())
+    await http.call("POST", CONFIG_MAPS, json=empty_config_map())
     response, status = await http.call("DELETE", f"{CONFIG_MAPS}/cm", json=options)
     assert (response.status, status["reason"]) == (400, "BadRequest")
     assert (await http.call("GET", f"{CONFIG_MAPS}/cm"))[0].status == 200

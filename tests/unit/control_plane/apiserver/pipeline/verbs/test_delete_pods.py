@@ -8,8 +8,8 @@ from argosy.client import EventType
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from tests.scene import real_time, scene
-from tests.unit.control_plane.apiserver.api_cases import ClockAhead, pod, refused
-from tests.unit.control_plane.apiserver.conftest import running
+from tests.unit.control_plane.apiserver.api_cases import OffsetClock, assert_rejected, pod
+from tests.unit.control_plane.apiserver.conftest import run_api_server
 
 
 async def events_until_gone(api, version):
@@ -28,7 +28,7 @@ async def test_pods_are_deleted_gracefully_once_bound(api) -> None:
     await api.pods.create(pod("free"))
     gone = await api.pods.delete("free", namespace="default")
     assert gone["kind"] == "Pod"
-    await refused(api.pods.get("free", namespace="default"), 404)
+    await assert_rejected(api.pods.get("free", namespace="default"), 404)
     await api.pods.create(pod("bound", node="n1"))
     marked = await api.pods.delete("bound", namespace="default", grace_period_s=20)
     assert marked["metadata"]["deletionGracePeriodSeconds"] == 20
@@ -39,7 +39,7 @@ async def test_pods_are_deleted_gracefully_once_bound(api) -> None:
     assert shorter["metadata"]["deletionGracePeriodSeconds"] == 5
     assert shorter["metadata"]["deletionTimestamp"] < marked["metadata"]["deletionTimestamp"]
     await api.pods.delete("bound", namespace="default", grace_period_s=0)
-    await refused(api.pods.get("bound", namespace="default"), 404)
+    await assert_rejected(api.pods.get("bound", namespace="default"), 404)
 
 
 @pytest.mark.parametrize("at_first_s", [None, 20])
@@ -79,14 +79,14 @@ async def test_repeated_delete_keeps_the_zero_grace_period_of_a_finalized_pod(ap
     assert marked["metadata"]["deletionGracePeriodSeconds"] == 0
     assert await api.pods.delete("p", namespace="default") == marked
     await api.pods.patch("p", {"metadata": {"finalizers": None}}, namespace="default")
-    await refused(api.pods.get("p", namespace="default"), 404)
+    await assert_rejected(api.pods.get("p", namespace="default"), 404)
 
 
 @scene(real_time)
 async def test_shortened_grace_period_never_ends_in_the_past(*, tmp_path) -> None:
     """If the new period has already passed, one second remains so that the pod still stops gracefully."""
-    clock = ClockAhead()
-    async with running(tmp_path, clock=clock) as api:
+    clock = OffsetClock()
+    async with run_api_server(tmp_path, clock=clock) as api:
         await api.account()
         await api.pods.create(pod(node="n1"))
         await api.pods.delete("p", namespace="default", grace_period_s=100)

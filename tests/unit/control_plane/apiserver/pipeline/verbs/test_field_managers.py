@@ -6,13 +6,13 @@ from base64 import b64encode
 
 import pytest
 
-from argosy.control_plane.apiserver.types.managed_fields.merge import merge
-from argosy.control_plane.apiserver.types.schema.catalog import Catalog
-from argosy.control_plane.apiserver.types.schema.schemas import Schemas
-from argosy.kinds import ALL
+from argosy.control_plane.apiserver.types.managed_fields.merge import merge_applied
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
+from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
+from argosy.kinds import BUILTIN_KINDS
 from argosy.objects.errors import ApiError
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import pod, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, pod
 
 LABELS = {"app": "a"}
 TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"containers": [{"name": "c", "image": "nginx:1"}]}}
@@ -74,10 +74,12 @@ async def test_ownership_of_implicitly_written_workload_fields(api, *, plural, k
 
 
 def test_null_in_an_applied_configuration_does_not_remove_structs() -> None:
-    schema = Schemas(Catalog.load(ALL)).for_kind("apps", "v1", "Deployment").type
+    schema = SchemaRegistry(DefinitionCatalog.load(BUILTIN_KINDS)).for_kind("apps", "v1", "Deployment").type
     live = {"spec": {"replicas": 2, "selector": {"matchLabels": LABELS}, "template": TEMPLATE}}
     applied = {"spec": {"replicas": None, "selector": None, "template": {"metadata": None, "spec": None}}}
-    assert merge(live, applied, schema) == {"spec": {"replicas": None, "selector": None, "template": TEMPLATE}}
+    assert merge_applied(live, applied, schema) == {
+        "spec": {"replicas": None, "selector": None, "template": TEMPLATE}
+    }
 
 
 @scene("with_api")
@@ -225,4 +227,4 @@ async def test_an_object_that_is_too_large_with_its_managed_fields_is_stored_wit
     assert "managedFields" not in small["metadata"], "what nobody owns stays nobody's"
     larger = {**large, "metadata": {"name": "b", "namespace": "default"}, "data": {}}
     larger["data"] = {f"key-{number:030}": "v" for number in range(45_000)}
-    assert (await refused(api.configmaps.create(larger), 500)).message == "etcdserver: request is too large"
+    assert (await assert_rejected(api.configmaps.create(larger), 500)).message == "etcdserver: request is too large"

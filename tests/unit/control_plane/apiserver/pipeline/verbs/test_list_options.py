@@ -7,9 +7,9 @@ import json
 
 import pytest
 
-from argosy.control_plane.apiserver.pipeline.verbs.list_options import encode_token
+from argosy.control_plane.apiserver.pipeline.verbs.list_options import encode_continue_token
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, named_map
+from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, empty_config_map
 
 INVALID_LIST = 'ListOptions.meta.k8s.io "" is invalid: '
 MATCH = "resourceVersionMatch"
@@ -81,7 +81,7 @@ async def test_invalid_list_and_watch_options_are_rejected(_api, http, *, query,
 
 @scene("with_rest")
 async def test_negative_limit_named_watch_and_loose_booleans_match_upstream(_api, http) -> None:
-    await http.call("POST", CONFIG_MAPS, json=named_map())
+    await http.call("POST", CONFIG_MAPS, json=empty_config_map())
     _, listed = await http.call("GET", f"{CONFIG_MAPS}?limit=-1")
     assert [item["metadata"]["name"] for item in listed["items"]] == ["cm"]
     _, got = await http.call("GET", f"{CONFIG_MAPS}/cm?watch=true")
@@ -93,16 +93,16 @@ async def test_negative_limit_named_watch_and_loose_booleans_match_upstream(_api
 @scene("with_rest")
 async def test_forged_continue_token_cannot_escape_its_namespace(_api, http) -> None:
     await http.call("POST", "/api/v1/namespaces", json={"metadata": {"name": "aaa"}})
-    await http.call("POST", "/api/v1/namespaces/aaa/configmaps", json=named_map("hidden"))
-    _, made = await http.call("POST", CONFIG_MAPS, json=named_map("cm"))
+    await http.call("POST", "/api/v1/namespaces/aaa/configmaps", json=empty_config_map("hidden"))
+    _, made = await http.call("POST", CONFIG_MAPS, json=empty_config_map("cm"))
     revision = int(made["metadata"]["resourceVersion"])
-    await http.call("POST", CONFIG_MAPS, json=named_map("later"))
+    await http.call("POST", CONFIG_MAPS, json=empty_config_map("later"))
     for start in ("a", "aaa/", "default/../aaa/x", "default//x"):
-        token = encode_token(revision, start)
+        token = encode_continue_token(revision, start)
         response, status = await http.call("GET", f"{CONFIG_MAPS}?continue={token}")
         assert (response.status, "invalid continue token" in status["message"]) == (400, True), status
     raw = base64.urlsafe_b64encode(b'{"v":"v9","rv":1,"start":"default/a"}').decode().rstrip("=")
     _, status = await http.call("GET", f"{CONFIG_MAPS}?continue={raw}")
     assert "server does not recognize this encoded version v9" in status["message"]
-    _, listed = await http.call("GET", f"{CONFIG_MAPS}?continue={encode_token(revision, 'default/a')}")
+    _, listed = await http.call("GET", f"{CONFIG_MAPS}?continue={encode_continue_token(revision, 'default/a')}")
     assert [item["metadata"]["name"] for item in listed["items"]] == ["cm"]

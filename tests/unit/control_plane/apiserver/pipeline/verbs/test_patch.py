@@ -10,7 +10,14 @@ import pytest
 from argosy.client import PatchType
 from argosy.objects.errors import ApiError
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import APPLY, CONFIG_MAPS, MERGE, config_map, named_map, refused
+from tests.unit.control_plane.apiserver.api_cases import (
+    APPLY_PATCH_HEADERS,
+    CONFIG_MAPS,
+    MERGE_PATCH_HEADERS,
+    assert_rejected,
+    config_map,
+    empty_config_map,
+)
 
 WORDS = [
     ({"metadata": {"labels": "invalid"}}, "map[metadata:map[labels:invalid]]", "cannot restore map from string"),
@@ -66,9 +73,9 @@ async def test_patches_of_all_kinds(api) -> None:
     done = await api.configmaps.patch("cm", {"data": {"b": None}}, namespace="default", type=PatchType.STRATEGIC)
     assert done["data"] == {"a": "3"}
     stale = {"metadata": {"resourceVersion": "1"}, "data": {"x": "y"}}
-    await refused(api.configmaps.patch("cm", stale, namespace="default"), 409)
+    await assert_rejected(api.configmaps.patch("cm", stale, namespace="default"), 409)
     wrong = [{"op": "test", "path": "/data/a", "value": "no"}]
-    await refused(api.configmaps.patch("cm", wrong, namespace="default", type=PatchType.JSON), 422)
+    await assert_rejected(api.configmaps.patch("cm", wrong, namespace="default", type=PatchType.JSON), 422)
 
 
 @scene("with_api")
@@ -98,7 +105,7 @@ async def test_namespace_is_ignored_for_cluster_scope_and_cannot_be_patched(api)
     kept = await api.configmaps.patch("cm", {"metadata": {"namespace": None}}, namespace="default")
     assert kept["metadata"]["namespace"] == "default"
     change = {"metadata": {"namespace": "elsewhere"}}
-    error = await refused(api.configmaps.patch("cm", change, namespace="default"), 400)
+    error = await assert_rejected(api.configmaps.patch("cm", change, namespace="default"), 400)
     assert error.message.startswith("the namespace of the provided object does not match")
 
 
@@ -125,7 +132,7 @@ async def test_namespace_is_ignored_for_cluster_scope_and_cannot_be_patched(api)
 )
 @scene("with_rest")
 async def test_a_json_patch_that_does_not_apply_says_where(_api, http, *, patch, message) -> None:
-    await http.call("POST", CONFIG_MAPS, json=named_map())
+    await http.call("POST", CONFIG_MAPS, json=empty_config_map())
     headers = {"Content-Type": "application/json-patch+json"}
     response, status = await http.call("PATCH", f"{CONFIG_MAPS}/cm", data=patch, headers=headers)
     assert (response.status, status["details"]["causes"][0]["message"]) == (422, message)
@@ -151,7 +158,7 @@ async def test_patch_cannot_change_immutable_metadata(api, *, key, value) -> Non
 async def test_a_patch_cannot_give_an_object_another_uid(_api, http) -> None:
     """Controllers include the UID to make sure they patch that exact object."""
     await http.call("POST", CONFIG_MAPS, json={"metadata": {"name": "a"}})
-    for headers, query in ((MERGE, ""), (APPLY, "?fieldManager=a")):
+    for headers, query in ((MERGE_PATCH_HEADERS, ""), (APPLY_PATCH_HEADERS, "?fieldManager=a")):
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "uid": "abc"}}
         response, status = await http.call("PATCH", f"{CONFIG_MAPS}/a{query}", json=body, headers=headers)
         assert response.status == 422
@@ -165,14 +172,18 @@ async def test_a_patch_cannot_give_an_object_another_uid(_api, http) -> None:
 @scene("with_rest")
 async def test_undecodable_patch_result_is_quoted_in_the_error(_api, http) -> None:
     await http.call("POST", CONFIG_MAPS, json={"metadata": {"name": "a"}, "data": {"k": "v"}})
-    response, status = await http.call("PATCH", f"{CONFIG_MAPS}/a", json={"metadata": {"labels": "x"}}, headers=MERGE)
+    response, status = await http.call(
+        "PATCH", f"{CONFIG_MAPS}/a", json={"metadata": {"labels": "x"}}, headers=MERGE_PATCH_HEADERS
+    )
     assert response.status == 422
     assert '\\"data\\":{\\"k\\":\\"v\\"}' in status["message"]
     assert status["message"].endswith(
         "json: cannot unmarshal string into Go struct field ObjectMeta.metadata.labels of type map[string]string"
     )
     body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "creationTimestamp": "yesterday"}}
-    response, status = await http.call("PATCH", f"{CONFIG_MAPS}/a?fieldManager=a", json=body, headers=APPLY)
+    response, status = await http.call(
+        "PATCH", f"{CONFIG_MAPS}/a?fieldManager=a", json=body, headers=APPLY_PATCH_HEADERS
+    )
     assert response.status == 500
     assert status["message"].startswith(
         "failed to convert new object (/a; /v1, Kind=ConfigMap) to proper version: "

@@ -8,7 +8,7 @@ import pytest
 
 from argosy.pb import api_pb2 as pb
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import config_map, names, refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, config_map, names
 
 
 @scene("with_api")
@@ -34,7 +34,7 @@ async def test_compacted_continue_token_expires_with_a_replacement_token(api) ->
     await api.configmaps.create(config_map("cm-11"))
     latest = await api.configmaps.create(config_map("cm-9"))
     await api.server.parts.store.client.compact(int(latest["metadata"]["resourceVersion"]))
-    error = await refused(api.configmaps.list(namespace="default", limit=2, continue_=first.continue_), 410)
+    error = await assert_rejected(api.configmaps.list(namespace="default", limit=2, continue_=first.continue_), 410)
     assert error.reason == "Expired"
     onwards = error.status["metadata"]["continue"]
     rest = await api.configmaps.list(namespace="default", continue_=onwards)
@@ -52,13 +52,13 @@ async def test_compacted_resource_version_expires_even_without_changes(api) -> N
     second = await api.configmaps.list(namespace="default", limit=1, continue_=first.continue_)
     assert names(second.items) == ["cm-2"]
     await api.server.parts.store.client.compact(revision)
-    error = await refused(api.configmaps.list(namespace="default", limit=1, continue_=first.continue_), 410)
+    error = await assert_rejected(api.configmaps.list(namespace="default", limit=1, continue_=first.continue_), 410)
     assert error.message.startswith("The provided continue parameter is too old to display a consistent list result.")
     rest = await api.configmaps.list(namespace="default", limit=1, continue_=error.status["metadata"]["continue"])
     assert names(rest.items) == ["cm-2"] and int(rest.resource_version) >= revision
     last = await api.configmaps.list(namespace="default", limit=1, continue_=rest.continue_)
     assert names(last.items) == ["cm-3"]
-    error = await refused(
+    error = await assert_rejected(
         api.configmaps.list(namespace="default", limit=1, resource_version=first.resource_version), 410
     )
     assert error.message == "The resourceVersion for the provided list is too old."
@@ -80,17 +80,17 @@ async def test_resource_version_matches(api) -> None:
     assert at == version
     newer, _ = await listed(resource_version=version, resource_version_match="NotOlderThan")
     assert b'"a":"2"' in newer[0]
-    await refused(listed(resource_version_match="Exact"), 422)
-    await refused(listed(resource_version="0", resource_version_match="Exact"), 422)
-    await refused(listed(resource_version="abc"), 400)
+    await assert_rejected(listed(resource_version_match="Exact"), 422)
+    await assert_rejected(listed(resource_version="0", resource_version_match="Exact"), 422)
+    await assert_rejected(listed(resource_version="abc"), 400)
 
 
 @scene("with_api")
 async def test_future_resource_version_times_out_with_504(api, *, monkeypatch):
     from argosy.control_plane.apiserver.pipeline.verbs import reads
 
-    monkeypatch.setattr(reads, "FUTURE_WAIT_S", 0.05)
-    error = await refused(api.configmaps.list(resource_version="999999"), 504)
+    monkeypatch.setattr(reads, "FUTURE_REVISION_TIMEOUT_S", 0.05)
+    error = await assert_rejected(api.configmaps.list(resource_version="999999"), 504)
     assert error.message.startswith("Timeout: Too large resource version: 999999, current: ")
     assert error.status["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
 
@@ -116,7 +116,7 @@ async def test_two_servers_on_one_store_see_each_others_writes_at_once(api, *, t
         made = await api.configmaps.create(config_map(f"cm-{number}"))
         assert await other.get(f"cm-{number}", namespace="default") == made
         await other.delete(f"cm-{number}", namespace="default")
-        await refused(api.configmaps.get(f"cm-{number}", namespace="default"), 404)
+        await assert_rejected(api.configmaps.get(f"cm-{number}", namespace="default"), 404)
     second.stop()
     await running
 
@@ -143,8 +143,8 @@ async def test_waiting_for_a_future_version_does_not_restart_the_etcd_watch(api,
     from argosy.control_plane.apiserver.pipeline.verbs import reads
     from argosy.control_plane.apiserver.state.cache import feeder
 
-    monkeypatch.setattr(feeder, "STALLED_S", 0.1)
-    monkeypatch.setattr(reads, "FUTURE_WAIT_S", 0.5)
+    monkeypatch.setattr(feeder, "STALL_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(reads, "FUTURE_REVISION_TIMEOUT_S", 0.5)
     stream = api.server.parts.feeder._stream
     with pytest.raises(Exception, match="Too large resource version"):
         await api.configmaps.list(resource_version="999999")

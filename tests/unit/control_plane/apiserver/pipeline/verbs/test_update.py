@@ -6,7 +6,14 @@ import pytest
 
 from argosy.control_plane.apiserver.state.storage import codec
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, MERGE, config_map, named_map, pod, refused
+from tests.unit.control_plane.apiserver.api_cases import (
+    CONFIG_MAPS,
+    MERGE_PATCH_HEADERS,
+    assert_rejected,
+    config_map,
+    empty_config_map,
+    pod,
+)
 
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 TEMPLATE = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "a"}]}}
@@ -31,7 +38,7 @@ async def test_pdb_update_requires_a_resource_version(_api, http) -> None:
     response, _ = await http.call("PUT", f"{BUDGETS}/A_b", json={**BUDGET, "metadata": budget["metadata"]})
     assert response.status == 200
     negative = {"status": {**status, "disruptionsAllowed": -1}}
-    response, refused = await http.call("PATCH", f"{BUDGETS}/A_b/status", json=negative, headers=MERGE)
+    response, refused = await http.call("PATCH", f"{BUDGETS}/A_b/status", json=negative, headers=MERGE_PATCH_HEADERS)
     assert refused["details"]["causes"][0]["field"] == "status.disruptionsAllowed"
 
 
@@ -49,7 +56,9 @@ async def test_status_patched_to_null_becomes_the_empty_status(_api, http, *, gr
     path = f"/{f'apis/{group}' if group else 'api/v1'}/namespaces/default/{plural}"
     response, _ = await http.call("POST", path, json={"metadata": {"name": "a"}, "spec": spec})
     assert response.status == 201
-    response, cleared = await http.call("PATCH", f"{path}/a/status", json={"status": None}, headers=MERGE)
+    response, cleared = await http.call(
+        "PATCH", f"{path}/a/status", json={"status": None}, headers=MERGE_PATCH_HEADERS
+    )
     assert (response.status, cleared["status"]) == (200, status)
 
 
@@ -64,14 +73,14 @@ async def test_node_updated_without_a_spec_gets_an_empty_one(_api, http) -> None
 async def test_stale_updates_conflict_and_unconditional_ones_do_not(api) -> None:
     first = await api.configmaps.create(config_map(a="1"))
     second = await api.configmaps.update({**first, "data": {"a": "2"}})
-    error = await refused(api.configmaps.update({**first, "data": {"a": "3"}}), 409)
+    error = await assert_rejected(api.configmaps.update({**first, "data": {"a": "3"}}), 409)
     assert error.reason == "Conflict"
     assert "please apply your changes to the latest version and try again" in error.message
     third = await api.configmaps.update(config_map(a="4"))
     assert int(third["metadata"]["resourceVersion"]) > int(second["metadata"]["resourceVersion"])
     assert third["metadata"]["uid"] == first["metadata"]["uid"]
     other = {**third, "metadata": {**third["metadata"], "uid": "another"}}
-    await refused(api.configmaps.update(other), 409)
+    await assert_rejected(api.configmaps.update(other), 409)
 
 
 @scene("with_api")
@@ -111,7 +120,7 @@ async def test_events_are_mutable_only_through_the_core_api(api) -> None:
         ({"eventTime": "2026-01-02T03:04:05.000007Z"}, "eventTime"),
         ({"series": {**series, "count": 1}}, "series.count"),
     ):
-        error = await refused(newer.update({**again, **changed}), 422)
+        error = await assert_rejected(newer.update({**again, **changed}), 422)
         assert [cause["field"] for cause in error.status["details"]["causes"]] == [field]
     told = await core.get("e", namespace="default")
     assert (await core.update({**told, "message": "other"}))["message"] == "other"
@@ -143,19 +152,19 @@ async def test_an_update_repeats_warnings_where_upstream_does(api, http):
 
 @scene("with_rest")
 async def test_update_body_must_match_the_name_and_namespace_in_the_url(_api, http) -> None:
-    await http.call("POST", CONFIG_MAPS, json=named_map())
+    await http.call("POST", CONFIG_MAPS, json=empty_config_map())
     response, status = await http.call("PUT", f"{CONFIG_MAPS}/cm", json={"data": {}})
     assert (response.status, status["message"]) == (
         400,
         "the name of the object (cm based on URL) was undeterminable: name must be provided",
     )
-    response, status = await http.call("PUT", f"{CONFIG_MAPS}/cm", json=named_map(namespace="other"))
+    response, status = await http.call("PUT", f"{CONFIG_MAPS}/cm", json=empty_config_map(namespace="other"))
     assert (response.status, status["message"]) == (
         400,
         "the namespace of the provided object does not match the namespace sent on the request",
     )
     response, status = await http.call(
-        "PATCH", f"{CONFIG_MAPS}/cm", data='{"metadata":{"namespace":"other"}}', headers=MERGE
+        "PATCH", f"{CONFIG_MAPS}/cm", data='{"metadata":{"namespace":"other"}}', headers=MERGE_PATCH_HEADERS
     )
     assert response.status == 400
     namespace = {"metadata": {"name": "n1", "namespace": "dropped"}}
@@ -190,7 +199,7 @@ async def test_some_kinds_reject_unconditional_updates(_api, http, *, path, reso
     )
     response, _ = await http.call("PUT", f"{path}/x", json=made)
     assert response.status == 200
-    response, _ = await http.call("PATCH", f"{path}/x", data="{}", headers=MERGE)
+    response, _ = await http.call("PATCH", f"{path}/x", data="{}", headers=MERGE_PATCH_HEADERS)
     assert response.status == 200
 
 
@@ -201,16 +210,16 @@ async def test_stored_invalid_object_can_be_updated_but_not_made_worse(api) -> N
     version = int(made["metadata"].pop("resourceVersion"))
     made["metadata"]["annotations"] = {"controller.kubernetes.io/pod-deletion-cost": "high"}
     await api.server.parts.store.replace("/registry/pods/default/p", codec.encode(made), version)
-    await api.server.parts.feeder.consistent()
+    await api.server.parts.feeder.wait_until_consistent()
     await api.pods.patch("p", {"metadata": {"finalizers": None}}, namespace="default")
     worse = {"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "low"}}}
-    await refused(api.pods.patch("p", worse, namespace="default"), 422)
+    await assert_rejected(api.pods.patch("p", worse, namespace="default"), 422)
 
 
 @scene("with_api")
 async def test_controller_revision_data_must_be_a_json_object(api) -> None:
     revisions = api.client().resource("apps", "v1", "controllerrevisions")
     revision = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": {"name": "r"}, "revision": 1}
-    error = await refused(revisions.create({**revision, "data": [1]}, namespace="default"), 422)
+    error = await assert_rejected(revisions.create({**revision, "data": [1]}, namespace="default"), 422)
     assert error.message.endswith("data: Required value: data must be a valid JSON object")
     await revisions.create({**revision, "data": {"a": 1}}, namespace="default")

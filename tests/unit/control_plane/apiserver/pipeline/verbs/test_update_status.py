@@ -8,14 +8,19 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 
+from argosy.control_plane.apiserver.state.request import ApiRequest, User
 from argosy.control_plane.apiserver.state.request import PatchType as ServedPatch
-from argosy.control_plane.apiserver.state.request import Request, User
-from argosy.kinds import ALL
+from argosy.kinds import BUILTIN_KINDS
 from argosy.objects import meta
 from argosy.sdk.resource import PatchType
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import MERGE, refused, service, services_of
-from tests.unit.control_plane.apiserver.crd_cases import cron_tab, definition, established
+from tests.unit.control_plane.apiserver.api_cases import (
+    MERGE_PATCH_HEADERS,
+    assert_rejected,
+    service,
+    services_client,
+)
+from tests.unit.control_plane.apiserver.crd_cases import cron_tab, establish_crd, make_crd
 from tests.unit.control_plane.apiserver.pipeline.test_verbs_every_kind import ATTACHMENT, CLAIM, PATHS, SUBJECT
 
 OWNER = {"apiVersion": "v1", "kind": "ConfigMap", "name": "o", "uid": "8f0ab0e6-2c2c-4b3a-9f39-8d6dd9c5d3a1"}
@@ -25,8 +30,8 @@ METADATA = {
     "finalizers": ["x.example.com/y"],
     "ownerReferences": [OWNER],
 }
-ALL_OF_IT = frozenset(METADATA)
-NOTHING: frozenset[str] = frozenset()
+ALL_METADATA = frozenset(METADATA)
+NO_METADATA: frozenset[str] = frozenset()
 SELECTOR = {"matchLabels": {"a": "b"}}
 POD = {"containers": [{"name": "c", "image": "c:1"}]}
 TEMPLATE = {"metadata": {"labels": {"a": "b"}}, "spec": POD}
@@ -42,56 +47,56 @@ MATCHED = {
     "validations": [{"expression": "true"}],
 }
 DISK = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/x"}}
-WANTED = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+PVC_SPEC = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 FLOW = {
     "priorityLevelConfiguration": {"name": "global-default"},
     "rules": [{"subjects": [SUBJECT], "nonResourceRules": [PATHS]}],
 }
 LEVEL = {"type": "Limited", "limited": {"nominalConcurrencyShares": 2, "limitResponse": {"type": "Reject"}}}
-SERVED = {"group": "g.example.com", "version": "v1", "groupPriorityMinimum": 10, "versionPriority": 10}
+API_SERVICE_SPEC = {"group": "g.example.com", "version": "v1", "groupPriorityMinimum": 10, "versionPriority": 10}
 
 
-def told(kind, **more):
+def status_with_condition(kind, **more):
     """Build a status with one condition."""
     return {"conditions": [{"type": kind, "status": "True", "reason": "Told", "message": "m", **more}]}
 
 
 SINCE = {"lastTransitionTime": "2026-01-01T00:00:00Z"}
 KINDS = {
-    "Namespace": ({}, told("Told"), ALL_OF_IT),
-    "Node": ({}, {"phase": "Running"}, ALL_OF_IT),
-    "PersistentVolume": (DISK, {"reason": "told"}, ALL_OF_IT),
-    "PersistentVolumeClaim": (WANTED, {"phase": "Lost"}, ALL_OF_IT),
-    "Pod": (POD, {"reason": "Told"}, ALL_OF_IT - {"ownerReferences"}),
-    "ReplicationController": ({"template": TEMPLATE}, {"observedGeneration": 7}, ALL_OF_IT),
-    "ResourceQuota": ({"hard": {"pods": "1"}}, {"used": {"pods": "1"}}, ALL_OF_IT),
-    "Service": ({"ports": [{"port": 1}]}, told("Told", **SINCE), ALL_OF_IT),
-    "DaemonSet": (WORKLOAD, {"observedGeneration": 7}, ALL_OF_IT),
-    "Deployment": (WORKLOAD, {"observedGeneration": 7}, ALL_OF_IT - {"labels"}),
-    "ReplicaSet": (WORKLOAD, {"observedGeneration": 7}, ALL_OF_IT),
-    "StatefulSet": ({**WORKLOAD, "serviceName": "s"}, {"observedGeneration": 7}, ALL_OF_IT),
-    "HorizontalPodAutoscaler": ({"maxReplicas": 2, "scaleTargetRef": TARGET}, {"desiredReplicas": 2}, ALL_OF_IT),
+    "Namespace": ({}, status_with_condition("Told"), ALL_METADATA),
+    "Node": ({}, {"phase": "Running"}, ALL_METADATA),
+    "PersistentVolume": (DISK, {"reason": "told"}, ALL_METADATA),
+    "PersistentVolumeClaim": (PVC_SPEC, {"phase": "Lost"}, ALL_METADATA),
+    "Pod": (POD, {"reason": "Told"}, ALL_METADATA - {"ownerReferences"}),
+    "ReplicationController": ({"template": TEMPLATE}, {"observedGeneration": 7}, ALL_METADATA),
+    "ResourceQuota": ({"hard": {"pods": "1"}}, {"used": {"pods": "1"}}, ALL_METADATA),
+    "Service": ({"ports": [{"port": 1}]}, status_with_condition("Told", **SINCE), ALL_METADATA),
+    "DaemonSet": (WORKLOAD, {"observedGeneration": 7}, ALL_METADATA),
+    "Deployment": (WORKLOAD, {"observedGeneration": 7}, ALL_METADATA - {"labels"}),
+    "ReplicaSet": (WORKLOAD, {"observedGeneration": 7}, ALL_METADATA),
+    "StatefulSet": ({**WORKLOAD, "serviceName": "s"}, {"observedGeneration": 7}, ALL_METADATA),
+    "HorizontalPodAutoscaler": ({"maxReplicas": 2, "scaleTargetRef": TARGET}, {"desiredReplicas": 2}, ALL_METADATA),
     "CronJob": (
         {"schedule": "* * * * *", "jobTemplate": {"spec": JOB}},
         {"lastScheduleTime": "2026-01-01T00:00:00Z"},
-        ALL_OF_IT,
+        ALL_METADATA,
     ),
-    "Job": (JOB, {"ready": 0, "startTime": "2026-01-01T00:00:00Z"}, ALL_OF_IT),
-    "CertificateSigningRequest": (REQUEST, told("Failed"), ALL_OF_IT),
-    "CustomResourceDefinition": (definition("things", "Thing")["spec"], told("Told"), ALL_OF_IT),
-    "FlowSchema": (FLOW, told("Told"), NOTHING),
-    "PriorityLevelConfiguration": (LEVEL, told("Told"), NOTHING),
+    "Job": (JOB, {"ready": 0, "startTime": "2026-01-01T00:00:00Z"}, ALL_METADATA),
+    "CertificateSigningRequest": (REQUEST, status_with_condition("Failed"), ALL_METADATA),
+    "CustomResourceDefinition": (make_crd("things", "Thing")["spec"], status_with_condition("Told"), ALL_METADATA),
+    "FlowSchema": (FLOW, status_with_condition("Told"), NO_METADATA),
+    "PriorityLevelConfiguration": (LEVEL, status_with_condition("Told"), NO_METADATA),
     "Ingress": (
         {"defaultBackend": {"service": {"name": "s", "port": {"number": 1}}}},
         {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}},
-        ALL_OF_IT,
+        ALL_METADATA,
     ),
-    "ServiceCIDR": ({"cidrs": ["203.0.113.0/24"]}, told("Told"), NOTHING),
-    "PodDisruptionBudget": ({"selector": SELECTOR, "minAvailable": 1}, {"observedGeneration": 7}, ALL_OF_IT),
-    "ResourceClaim": (CLAIM, {"allocation": {"devices": {}}}, NOTHING),
-    "VolumeAttachment": (ATTACHMENT, {"attached": True}, NOTHING),
-    "APIService": (SERVED, told("Told"), NOTHING),
-    "ValidatingAdmissionPolicy": (MATCHED, {"observedGeneration": 7}, NOTHING),
+    "ServiceCIDR": ({"cidrs": ["203.0.113.0/24"]}, status_with_condition("Told"), NO_METADATA),
+    "PodDisruptionBudget": ({"selector": SELECTOR, "minAvailable": 1}, {"observedGeneration": 7}, ALL_METADATA),
+    "ResourceClaim": (CLAIM, {"allocation": {"devices": {}}}, NO_METADATA),
+    "VolumeAttachment": (ATTACHMENT, {"attached": True}, NO_METADATA),
+    "APIService": (API_SERVICE_SPEC, status_with_condition("Told"), NO_METADATA),
+    "ValidatingAdmissionPolicy": (MATCHED, {"observedGeneration": 7}, NO_METADATA),
 }
 """For each kind: a spec, a status, and the metadata fields that a status write also changes."""
 NAMES = {"CustomResourceDefinition": "things.stable.example.com", "APIService": "v1.g.example.com"}
@@ -111,20 +116,20 @@ def labelled_deployment(**spec):
 
 
 def test_the_table_has_every_kind_with_a_status() -> None:
-    assert {kind.kind for kind in ALL if kind.has_status} == KINDS.keys()
+    assert {kind.kind for kind in BUILTIN_KINDS if kind.has_status} == KINDS.keys()
 
 
 @scene("with_api")
 async def test_status_update_changes_only_the_metadata_that_upstream_allows(api) -> None:
     await api.account()
     found = {}
-    for kind in ALL:
+    for kind in BUILTIN_KINDS:
         if kind.has_status:
             spec, status, _ = KINDS[kind.kind]
             space = {"namespace": "default"} if kind.namespaced else {}
             metadata = {"name": NAMES.get(kind.kind, "x"), **space}
             made = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata, "spec": spec}
-            found[kind.kind] = await written(
+            found[kind.kind] = await metadata_changed_by_status(
                 api.client().resource(kind.group, kind.version, kind.plural), made, status
             )
     assert found == {kind: metadata for kind, (_, _, metadata) in KINDS.items()}
@@ -132,24 +137,24 @@ async def test_status_update_changes_only_the_metadata_that_upstream_allows(api)
 
 @scene("with_api")
 async def test_custom_resource_status_update_changes_only_the_status(api) -> None:
-    await established(api, definition())
+    await establish_crd(api, make_crd())
     tabs = api.client().resource("stable.example.com", "v1", "crontabs")
-    assert await written(tabs, cron_tab(), {"phase": "told"}) == NOTHING
+    assert await metadata_changed_by_status(tabs, cron_tab(), {"phase": "told"}) == NO_METADATA
 
 
-async def written(resource, obj, status):
+async def metadata_changed_by_status(resource, obj, status):
     """Assert that status and spec are written separately, and return the metadata fields a status write changed."""
     name, space = meta.name(obj), meta.namespace(obj)
     made = await resource.create(obj)
     same = await resource.patch(name, {"status": status}, namespace=space)
-    assert not has(same.get("status"), status), f"a write of {obj['kind']} changed its status"
+    assert not contains_fields(same.get("status"), status), f"a write of {obj['kind']} changed its status"
     change = {"metadata": METADATA, "spec": None, "status": status}
     changed = await resource.patch(name, change, namespace=space, subresource="status")
-    assert has(changed["status"], status) and changed["spec"] == made["spec"], obj["kind"]
-    return {key for key, value in METADATA.items() if has(changed["metadata"].get(key), value)}
+    assert contains_fields(changed["status"], status) and changed["spec"] == made["spec"], obj["kind"]
+    return {key for key, value in METADATA.items() if contains_fields(changed["metadata"].get(key), value)}
 
 
-def has(found, given):
+def contains_fields(found, given):
     return found == given or (isinstance(given, dict) and found is not None and given.items() <= found.items())
 
 
@@ -159,18 +164,18 @@ async def test_deployment_status_update_changes_annotations_but_not_labels(_api,
     await http.call("POST", f"{APPS}/deployments", json=labelled_deployment())
     patch = '{"metadata":{"annotations":{"seen":"1"},"labels":{"of":"e"}},'
     patch += '"spec":{"replicas":9},"status":{"replicas":1}}'
-    _, written = await http.call("PATCH", f"{path}/status", data=patch, headers=MERGE)
+    _, written = await http.call("PATCH", f"{path}/status", data=patch, headers=MERGE_PATCH_HEADERS)
     assert (written["status"]["replicas"], written["spec"]["replicas"]) == (1, 1)
     assert written["metadata"]["annotations"] == {"seen": "1"}
     assert written["metadata"]["labels"] == {"of": "d"}
     assert written["metadata"]["generation"] == 1
     namespace = "/api/v1/namespaces/default"
     patch = '{"metadata":{"annotations":{"seen":"1"}},"status":{"conditions":[{"type":"A","status":"True"}]}}'
-    _, written = await http.call("PATCH", f"{namespace}/status", data=patch, headers=MERGE)
+    _, written = await http.call("PATCH", f"{namespace}/status", data=patch, headers=MERGE_PATCH_HEADERS)
     assert written["metadata"]["annotations"] == {"seen": "1"}
     service = {"metadata": {"name": "s"}, "spec": {"ports": [{"port": 1}]}}
     await http.call("POST", f"{CORE}/services", json=service)
-    _, written = await http.call("PATCH", f"{CORE}/services/s/status", data=patch, headers=MERGE)
+    _, written = await http.call("PATCH", f"{CORE}/services/s/status", data=patch, headers=MERGE_PATCH_HEADERS)
     assert written["metadata"]["annotations"] == {"seen": "1"}
 
 
@@ -193,7 +198,9 @@ async def test_pod_status_update_preserves_qos_class_and_observed_generation(api
 async def test_node_status_config_is_dropped(_api, http) -> None:
     node = {"metadata": {"name": "a"}, "status": {"config": {"error": "x"}}}
     _, made = await http.call("POST", "/api/v1/nodes", json=node)
-    _, changed = await http.call("PATCH", "/api/v1/nodes/a/status", json={"status": node["status"]}, headers=MERGE)
+    _, changed = await http.call(
+        "PATCH", "/api/v1/nodes/a/status", json={"status": node["status"]}, headers=MERGE_PATCH_HEADERS
+    )
     assert "config" not in made["status"]
     assert "config" not in changed["status"]
 
@@ -210,7 +217,7 @@ async def test_metadata_applied_via_status_is_owned_only_where_it_is_persisted(a
         owned = [each["fieldsV1"] for each in found["metadata"]["managedFields"] if each["manager"] == "cloud"]
         return found["metadata"].get("finalizers"), owned
 
-    services, finalizers = services_of(api), ["example.com/cloud"]
+    services, finalizers = services_client(api), ["example.com/cloud"]
     made = await services.create(service())
     owned = {"f:metadata": {"f:finalizers": {'v:"example.com/cloud"': {}}}}
     assert await applied(services, made, finalizers=finalizers) == (finalizers, [owned])
@@ -228,14 +235,14 @@ async def test_pod_status_update_shares_the_spec_and_does_not_mutate_the_cache(a
     await api.pods.create({"metadata": {"name": "p"}, "spec": POD}, namespace="default")
     await api.pods.list()
     old = cache.get("default/p")
-    request = Request(
+    request = ApiRequest(
         User("admin"),
         "patch",
         api.server.parts.resources.require("", "pods"),
         *("default", "p", "status", b'{"status":{"podIP":"10.0.0.1"}}'),
         patch_type=ServedPatch.STRATEGIC,
     )
-    new = (await api.server.pipeline.trusted(request)).obj
+    new = (await api.server.pipeline.handle_internal(request)).obj
     assert new["spec"] is old.obj["spec"]
     assert new["status"]["podIPs"] == [{"ip": "10.0.0.1"}]
     assert new["metadata"]["managedFields"][0] == old.obj["metadata"]["managedFields"][0]
@@ -247,4 +254,4 @@ async def test_status_patch_with_an_undecodable_spec_is_rejected(api) -> None:
     await api.account()
     await api.pods.create({"metadata": {"name": "p"}, "spec": POD}, namespace="default")
     patch = api.pods.patch("p", {"spec": {"containers": 1}}, namespace="default", subresource="status")
-    assert "cannot unmarshal number" in (await refused(patch, 422)).message
+    assert "cannot unmarshal number" in (await assert_rejected(patch, 422)).message

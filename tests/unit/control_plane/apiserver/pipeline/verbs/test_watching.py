@@ -10,13 +10,13 @@ import pytest
 from argosy.client import EventType
 from argosy.control_plane.apiserver.pipeline.verbs import watching
 from argosy.control_plane.apiserver.state.cache import history
-from argosy.control_plane.apiserver.state.request import ListOptions, Request, User
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListOptions, User
 from argosy.objects.errors import ApiError
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import config_map, names, take
+from tests.unit.control_plane.apiserver.api_cases import config_map, names, take_events
 
 
-def large(number, size=4000):
+def large_config_map(number, size=4000):
     return config_map(f"cm-{number:02}", x="x" * size)
 
 
@@ -34,9 +34,9 @@ async def test_deleted_event_carries_the_resource_version_of_the_delete(api) -> 
 
 @scene("with_api")
 async def test_initial_events_are_sent_in_size_bounded_batches(api, *, monkeypatch) -> None:
-    monkeypatch.setattr(watching, "BATCH_BYTES", 10_000)
+    monkeypatch.setattr(watching, "MAX_BATCH_BYTES", 10_000)
     for number in range(10):
-        await api.configmaps.create(large(number))
+        await api.configmaps.create(large_config_map(number))
     counts, found = [], []
     async for batch in api.configmaps.watch_batches(initial_events=True):
         if batch[-1].type is EventType.BOOKMARK:
@@ -50,7 +50,7 @@ async def test_initial_events_are_sent_in_size_bounded_batches(api, *, monkeypat
 @scene("with_api")
 async def test_entering_and_leaving_a_selector_yield_added_and_deleted_events(api) -> None:
     watch = api.configmaps.watch(namespace="default", labels="app=x")
-    reading = asyncio.create_task(take(watch, 3))
+    reading = asyncio.create_task(take_events(watch, 3))
     await asyncio.sleep(0)
     await api.configmaps.create(config_map("a", labels={"app": "x"}))
     await api.configmaps.create(config_map("b", labels={"app": "y"}))
@@ -88,7 +88,7 @@ async def test_node_name_watch_gets_an_added_event_when_a_pod_is_bound(api) -> N
             "target": {"kind": "Node", "name": node},
         }
         await api.pods.create(binding, name=name, subresource="binding")
-    (event,) = await take(watch, 1)
+    (event,) = await take_events(watch, 1)
     assert (event.type, event.object["metadata"]["name"]) == (EventType.ADDED, "p2")
     listed = await api.pods.list(fields="spec.nodeName=n2")
     assert names(listed.items) == ["p1"]
@@ -97,15 +97,15 @@ async def test_node_name_watch_gets_an_added_event_when_a_pod_is_bound(api) -> N
 
 @scene("with_api")
 async def test_resuming_replays_what_was_missed_and_too_old_is_expired(api, *, monkeypatch):
-    monkeypatch.setattr(history, "MAX_AGE_S", 0.0)
-    monkeypatch.setattr(history, "EXPIRE_EVERY_S", 0.0)
-    monkeypatch.setattr(history, "KEPT_CHANGES", 5)
+    monkeypatch.setattr(history, "MAX_CHANGE_AGE_S", 0.0)
+    monkeypatch.setattr(history, "EXPIRY_INTERVAL_S", 0.0)
+    monkeypatch.setattr(history, "MIN_RETAINED_CHANGES", 5)
     first = await api.configmaps.create(config_map(n="0"))
     for number in range(4):
         await api.configmaps.update(config_map(n=str(number + 1)))
     version = first["metadata"]["resourceVersion"]
     watch = api.configmaps.watch(namespace="default", resource_version=version)
-    events = await take(watch, 4)
+    events = await take_events(watch, 4)
     assert [event.object["data"]["n"] for event in events] == ["1", "2", "3", "4"]
     await watch.aclose()
     for number in range(4):
@@ -119,11 +119,11 @@ async def test_resuming_replays_what_was_missed_and_too_old_is_expired(api, *, m
 async def test_initial_events_end_with_a_marked_bookmark(api) -> None:
     await api.configmaps.create(config_map("a"))
     watch = api.configmaps.watch(namespace="default", initial_events=True)
-    added, bookmark = await take(watch, 2)
+    added, bookmark = await take_events(watch, 2)
     assert (added.type, bookmark.type) == (EventType.ADDED, EventType.BOOKMARK)
     assert bookmark.object["metadata"]["annotations"] == {"k8s.io/initial-events-end": "true"}
     await api.configmaps.create(config_map("b"))
-    (live,) = await take(watch, 1)
+    (live,) = await take_events(watch, 1)
     assert live.object["metadata"]["name"] == "b"
     await watch.aclose()
 
@@ -132,12 +132,12 @@ async def test_initial_events_end_with_a_marked_bookmark(api) -> None:
 async def test_idle_watch_gets_bookmarks(api, *, monkeypatch):
     from argosy.control_plane.apiserver.pipeline.verbs import watching
 
-    monkeypatch.setattr(watching, "BOOKMARK_EVERY_S", 0.05)
+    monkeypatch.setattr(watching, "BOOKMARK_INTERVAL_S", 0.05)
     first = (await api.configmaps.create(config_map("a")))["metadata"]["resourceVersion"]
     watch = api.configmaps.watch(namespace="kube-system", resource_version=first, bookmarks=True)
     later = await api.configmaps.create(config_map("b"))
     while True:
-        (event,) = await take(watch, 1)
+        (event,) = await take_events(watch, 1)
         assert event.type is EventType.BOOKMARK
         if int(event.object["metadata"]["resourceVersion"]) >= int(later["metadata"]["resourceVersion"]):
             break
@@ -146,8 +146,8 @@ async def test_idle_watch_gets_bookmarks(api, *, monkeypatch):
 
 @scene("with_api")
 async def test_initial_events_of_many_watches_do_not_starve_others(api, *, monkeypatch) -> None:
-    monkeypatch.setattr(watching, "BATCH_ITEMS", 2)
-    monkeypatch.setattr(watching, "FEW_ITEMS", 2)
+    monkeypatch.setattr(watching, "MAX_BATCH_ITEMS", 2)
+    monkeypatch.setattr(watching, "MAX_UNTHROTTLED_EVENTS", 2)
     for number in range(10):
         await api.configmaps.create(config_map(f"cm-{number}"))
     pipeline = api.server.pipeline
@@ -156,7 +156,7 @@ async def test_initial_events_of_many_watches_do_not_starve_others(api, *, monke
 
     async def begin(user):
         options = ListOptions(resource_version="0")
-        request = Request(User(user), "watch", served, "default", options=options)
+        request = ApiRequest(User(user), "watch", served, "default", options=options)
         return (await watching.watch(pipeline.context, request)).batches
 
     async def read(user, batches):

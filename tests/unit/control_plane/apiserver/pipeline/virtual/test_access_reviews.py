@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import bind, refused, simple
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, bind_role, make_object
 
 GROUP = "authorization.k8s.io"
 PATH = "spec.resourceAttributes"
@@ -13,7 +13,7 @@ async def _status(api, **attributes):
     reviews = api.client().resource(GROUP, "v1", "subjectaccessreviews")
     asked = {"verb": "list", "resource": "pods", **attributes}
     spec = {"user": "system:node:n1", "groups": ["system:nodes"], "resourceAttributes": asked}
-    return (await reviews.create(simple("SubjectAccessReview", "", GROUP, spec=spec)))["status"]
+    return (await reviews.create(make_object("SubjectAccessReview", "", GROUP, spec=spec)))["status"]
 
 
 def _requirement(key="spec.nodeName", operator="In", values=("n1",)):
@@ -67,7 +67,7 @@ async def test_invalid_selector_attributes_are_rejected(api) -> None:
             ({"requirements": [_requirement("")]}, f"{path}.requirements[0].key: Required value: must be specified"),
         ]
         for selector, said in cases:
-            assert said in (await refused(_status(api, **{name: selector}), 422)).message
+            assert said in (await assert_rejected(_status(api, **{name: selector}), 422)).message
 
 
 @scene("with_rest")
@@ -114,7 +114,7 @@ async def test_invalid_access_review_specs_are_rejected_like_upstream(api, http)
 
 @scene("with_api")
 async def test_access_reviews_answer_as_the_authoriser_would(api) -> None:
-    await bind(api, "edit", "carol")
+    await bind_role(api, "edit", "carol")
     reviews = api.client().resource("authorization.k8s.io", "v1", "subjectaccessreviews")
 
     async def allowed(user, verb, resource, namespace="default"):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import joining_token
+from tests.unit.control_plane.apiserver.api_cases import create_bootstrap_token
 
 
 @scene("with_api")
@@ -24,7 +24,7 @@ def test_tokens_without_an_audience_are_valid_only_for_the_api_server(with_api, 
     names = {"abcdef.0123456789abcdef": "system:bootstrap:abcdef", "open.se.same": "ali", "plain": "jane"}
 
     async def test(api) -> None:
-        await joining_token(api)
+        await create_bootstrap_token(api)
         for token, name in names.items():
             for asked, common in ([], ["api", "other"]), (["vault", "other"], ["other"]):
                 status = await _reviewed(api, token, asked)

@@ -3,8 +3,8 @@
 import random
 from itertools import islice
 
-from argosy.control_plane.apiserver.state.cache.entry import Entry
-from argosy.control_plane.apiserver.state.cache.label_views import MOST
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.label_views import MAX_CACHED_SELECTORS
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.objects import selectors
 
@@ -13,11 +13,11 @@ SPACES = ("a", "a-b", "a0", "b")
 COLOURS = ("red", "green", "")
 
 
-def entry(key: str, revision: int, colour: str) -> Entry:
+def entry(key: str, revision: int, colour: str) -> CacheEntry:
     space, name = key.split("/")
     metadata = {"namespace": space, "name": name, "resourceVersion": str(revision)}
     obj = {"metadata": metadata | ({"labels": {"colour": colour}} if colour else {})}
-    return Entry(key, revision, obj, b"{}")
+    return CacheEntry(key, revision, obj, b"{}")
 
 
 def test_lists_are_in_order_after_any_changes() -> None:
@@ -30,31 +30,31 @@ def test_lists_are_in_order_after_any_changes() -> None:
         key = f"{rng.choice(SPACES)}/{rng.randrange(20)}"
         if key in there and rng.random() < 0.4:
             del there[key]
-            cache.apply(key, None, revision)
+            cache.apply_change(key, None, revision)
         else:
             there[key] = entry(key, revision, rng.choice(COLOURS))
-            cache.apply(key, there[key], revision)
+            cache.apply_change(key, there[key], revision)
         ordered = [there[key] for key in sorted(there)]
         assert cache.select() == ordered
         space, start = rng.choice(SPACES), f"{rng.choice(SPACES)}/{rng.randrange(20)}"
         inside = [item for item in ordered if item.key.startswith(f"{space}/")]
         rest = [item for item in inside if item.key >= start]
         assert cache.select(space) == inside
-        assert list(islice(cache.walk(space, start=start), 3)) == rest[:3]
+        assert list(islice(cache.iter_entries(space, start=start), 3)) == rest[:3]
         assert cache.count(space, start) == len(rest)
         for labels in queries.values():
             chosen = [item for item in inside if labels.matches(item.obj["metadata"].get("labels", {}))]
-            assert list(cache.view(labels).walk(space)) == chosen
+            assert list(cache.select_by_labels(labels).iter_entries(space)) == chosen
 
 
 def test_evicted_selector_view_is_rebuilt_correctly() -> None:
     cache = ResourceCache("/registry/things/")
     cache.reset([entry("a/1", 1, "red"), entry("a/2", 1, "green")], 1)
     red = selectors.parse("colour=red")
-    assert [item.key for item in cache.view(red).walk()] == ["a/1"]
-    for number in range(MOST):
-        assert not cache.view(selectors.parse(f"colour=c{number}")).count()
-    cache.apply("a/3", entry("a/3", 2, "red"), 2)
-    assert [item.key for item in cache.view(red).walk()] == ["a/1", "a/3"]
+    assert [item.key for item in cache.select_by_labels(red).iter_entries()] == ["a/1"]
+    for number in range(MAX_CACHED_SELECTORS):
+        assert not cache.select_by_labels(selectors.parse(f"colour=c{number}")).count()
+    cache.apply_change("a/3", entry("a/3", 2, "red"), 2)
+    assert [item.key for item in cache.select_by_labels(red).iter_entries()] == ["a/1", "a/3"]
     cache.reset([entry("a/4", 3, "red")], 3)
-    assert [item.key for item in cache.view(red).walk()] == ["a/4"]
+    assert [item.key for item in cache.select_by_labels(red).iter_entries()] == ["a/4"]

@@ -8,7 +8,7 @@ from unittest import mock
 import pytest
 
 from argosy.control_plane.apiserver.state.cache import history
-from argosy.control_plane.apiserver.state.cache.watcher import Watcher
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.objects.errors import ApiError
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map
@@ -19,7 +19,7 @@ async def test_a_watcher_that_falls_behind_is_cut_off_and_the_others_are_not(api
     from argosy.control_plane.apiserver.state.cache import watcher
 
     cache = api.server.parts.resources.require("", "configmaps").cache
-    slow, quick = watcher.Watcher(None, capacity=3), watcher.Watcher(None, capacity=100)
+    slow, quick = watcher.CacheWatcher(None, capacity=3), watcher.CacheWatcher(None, capacity=100)
     for item in (slow, quick):
         cache.watch(item, ("", ""), None)
     for number in range(6):
@@ -27,9 +27,9 @@ async def test_a_watcher_that_falls_behind_is_cut_off_and_the_others_are_not(api
     await api.configmaps.list()
     assert slow.closed
     assert not quick.closed
-    assert len(quick.take()) == 6
+    assert len(quick.take_events()) == 6
     for item in (slow, quick):
-        cache.unwatch(item)
+        cache.remove_watcher(item)
     assert cache.watchers == 0
 
 
@@ -39,17 +39,17 @@ async def test_history_and_watcher_buffers_are_bounded_in_bytes(api, *, monkeypa
 
     monkeypatch.setattr(history, "MAX_TOTAL_BYTES", 50_000)
     monkeypatch.setattr(history, "TRIM_STEP_BYTES", 1)
-    monkeypatch.setattr(watcher, "CAPACITY_BYTES", 50_000)
+    monkeypatch.setattr(watcher, "MAX_BUFFERED_BYTES", 50_000)
     cache = api.server.parts.resources.require("", "configmaps").cache
-    idle = watcher.Watcher(None)
+    idle = watcher.CacheWatcher(None)
     cache.watch(idle, ("", ""), None)
     first = await api.configmaps.create(config_map(n="0"))
     for number in range(8):
         await api.configmaps.update(config_map(n=str(number), large="x" * 10_000))
     await api.configmaps.list()
     assert idle.closed
-    assert sum(len(item.entry.raw) for item in idle.take()) <= 50_000
-    cache.unwatch(idle)
+    assert sum(len(item.entry.raw) for item in idle.take_events()) <= 50_000
+    cache.remove_watcher(idle)
     with pytest.raises(ApiError) as caught:
         await anext(api.configmaps.watch(namespace="default", resource_version=first["metadata"]["resourceVersion"]))
     assert caught.value.code == 410
@@ -57,11 +57,11 @@ async def test_history_and_watcher_buffers_are_bounded_in_bytes(api, *, monkeypa
 
 def test_waiting_for_the_same_deadline_reuses_the_timer() -> None:
     async def body():
-        loop, watcher = asyncio.get_running_loop(), Watcher(None)
+        loop, watcher = asyncio.get_running_loop(), CacheWatcher(None)
         with mock.patch.object(loop, "time", lambda: 0.0), mock.patch.object(loop, "call_later") as later:
             for timeout_s in (60.0, 60.0, 60.0, 5.0):
-                loop.call_soon(watcher.nudge)
-                assert await watcher.next(timeout_s) == []
+                loop.call_soon(watcher.wake)
+                assert await watcher.next_events(timeout_s) == []
         assert [call.args[0] for call in later.call_args_list] == [60.0, 5.0]
         assert later.return_value.cancel.call_count == 1
 

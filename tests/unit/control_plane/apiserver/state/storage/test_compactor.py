@@ -28,14 +28,14 @@ async def test_compaction_recovers_an_etcd_filled_by_old_revisions() -> None:
     cluster = Cluster(1, quota_bytes=QUOTA)
     for name in NAMES:
         cluster.boot(name)
-    await cluster.until_converged()
+    await cluster.wait_for_convergence()
     client = EtcdClient(cluster.network.host("api"), [f"{name}:2379" for name in NAMES])
     compacting = asyncio.create_task(compactor.run(client))
     with pytest.raises(ApiError, match="space exceeded"):
         while True:
             await put(client)
             await asyncio.sleep(0.1)
-    await asyncio.sleep(3 * compactor.PERIOD_S)
+    await asyncio.sleep(3 * compactor.COMPACTION_INTERVAL_S)
     await put(client)
     compacting.cancel()
     with contextlib.suppress(asyncio.CancelledError):

@@ -13,19 +13,19 @@ import pytest
 
 from argosy.control_plane.apiserver.state.storage.encryption import configuration
 from argosy.control_plane.apiserver.state.storage.encryption.configuration import KmsSettings
-from argosy.control_plane.apiserver.state.storage.encryption.kms import SEED_LIFE_S, Kms
-from argosy.control_plane.apiserver.state.storage.encryption.providers import Unreadable, Unsealable
-from argosy.control_plane.apiserver.state.storage.encryption.transformer import Transformer
+from argosy.control_plane.apiserver.state.storage.encryption.kms import SEED_TTL_S, KmsProvider
+from argosy.control_plane.apiserver.state.storage.encryption.providers import DecryptionError, EncryptionError
+from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.host import Host, RealClock, RealDisk, SeededRng
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.memory import MemoryNetwork
-from tests.clock import HandClock
+from tests.clock import ManualClock
 from tests.scene import real_time, scene
-from tests.unit.control_plane.apiserver.conftest import running
+from tests.unit.control_plane.apiserver.conftest import run_api_server
 from tests.unit.control_plane.apiserver.kms_plugin import KmsPlugin
-from tests.unit.control_plane.apiserver.metric_cases import samples
+from tests.unit.control_plane.apiserver.metric_cases import metric_samples
 
 PLAIN = b"geheim"
 SECRET_KEY = "/registry/secrets/default/s"
@@ -59,17 +59,17 @@ def secret(name: str = "s") -> dict[str, Any]:
     }
 
 
-async def raw(api: Any, key: str) -> bytes:
+async def read_etcd_value(api: Any, key: str) -> bytes:
     found = await api.server.parts.store.client.range(pb.RangeRequest(key=key.encode()))
     return bytes(found.kvs[0].value)
 
 
-def transformer(path: Path, text: str) -> Transformer:
+def transformer(path: Path, text: str) -> EncryptionTransformer:
     path.write_text(text)
-    made = Transformer(
+    made = EncryptionTransformer(
         Host(RealClock(), SeededRng(1), RealDisk()), None, str(path), ("secrets", "configmaps", "pods")
     )
-    made.load()
+    made.load_config()
     return made
 
 
@@ -78,7 +78,7 @@ def transformer(path: Path, text: str) -> Transformer:
 async def test_secrets_are_not_stored_in_plaintext(*, tmp_path: Path, kind: str) -> None:
     path = tmp_path / "config.yaml"
     path.write_text(config((["secrets"], [{kind: keys("one")}, {"identity": {}}])))
-    async with running(tmp_path, encryption_provider_config=str(path)) as api:
+    async with run_api_server(tmp_path, encryption_provider_config=str(path)) as api:
         secrets = api.client().resource("", "v1", "secrets")
         await secrets.create(secret())
         await api.configmaps.create(
@@ -86,10 +86,10 @@ async def test_secrets_are_not_stored_in_plaintext(*, tmp_path: Path, kind: str)
         )
         read = await secrets.get("s", namespace="default")
         assert base64.b64decode(read["data"]["password"]) == PLAIN
-        stored = await raw(api, SECRET_KEY)
+        stored = await read_etcd_value(api, SECRET_KEY)
         assert stored.startswith(f"k8s:enc:{kind}:v1:one:".encode())
         assert PLAIN not in stored and base64.b64encode(PLAIN) not in stored and b"password" not in stored
-        assert (await raw(api, "/registry/configmaps/default/c")).startswith(b"{")
+        assert (await read_etcd_value(api, "/registry/configmaps/default/c")).startswith(b"{")
         for who in ("somebody", "system:node:n1"):
             groups = ("system:nodes",) if who.startswith("system") else ("system:authenticated",)
             with pytest.raises(ApiError) as caught:
@@ -101,16 +101,18 @@ async def test_secrets_are_not_stored_in_plaintext(*, tmp_path: Path, kind: str)
 async def test_service_ip_and_node_port_allocations_are_encrypted(*, tmp_path: Path) -> None:
     path = tmp_path / "config.yaml"
     path.write_text(config((["*.*"], [{"aesgcm": keys("one")}])))
-    async with running(tmp_path, encryption_provider_config=str(path)) as api:
+    async with run_api_server(tmp_path, encryption_provider_config=str(path)) as api:
         spec = {"type": "NodePort", "ports": [{"port": 80}]}
         metadata = {"name": "s", "namespace": "default"}
         made = await api.client().services.create(
             {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
         )
         name, port = made["spec"]["clusterIP"], made["spec"]["ports"][0]["nodePort"]
-        assert (await raw(api, f"/registry/networking.k8s.io/ipaddresses/{name}")).startswith(b"k8s:enc:aesgcm")
+        assert (await read_etcd_value(api, f"/registry/networking.k8s.io/ipaddresses/{name}")).startswith(
+            b"k8s:enc:aesgcm"
+        )
         assert (await api.client().ipaddresses.get(name))["spec"]["parentRef"]["name"] == "s"
-        assert (await raw(api, f"/registry/argosy/servicenodeports/{port}")).startswith(b"k8s:enc:aesgcm")
+        assert (await read_etcd_value(api, f"/registry/argosy/servicenodeports/{port}")).startswith(b"k8s:enc:aesgcm")
 
 
 @scene(real_time)
@@ -123,7 +125,7 @@ async def test_keys_are_rotated_while_the_server_runs(*, tmp_path: Path) -> None
         secrets = api.client().resource("", "v1", "secrets")
         prefix = f"k8s:enc:aesgcm:v1:{name}:".encode() if name else b"{"
         async with asyncio.timeout(20):
-            while not (await raw(api, SECRET_KEY)).startswith(prefix):
+            while not (await read_etcd_value(api, SECRET_KEY)).startswith(prefix):
                 for item in (await secrets.list()).items:
                     await secrets.update({**item, "apiVersion": "v1", "kind": "Secret"})
                 await asyncio.sleep(0.1)
@@ -132,7 +134,7 @@ async def test_keys_are_rotated_while_the_server_runs(*, tmp_path: Path) -> None
         again = await secrets.update(read)
         assert meta.resource_version(again) == meta.resource_version(read), "now nothing changes"
 
-    async with running(
+    async with run_api_server(
         tmp_path, encryption_provider_config=str(path), encryption_provider_config_automatic_reload=True
     ) as api:
         await api.client().resource("", "v1", "secrets").create(secret())
@@ -160,17 +162,17 @@ async def test_metrics_report_config_reloads_and_the_active_config(*, tmp_path: 
 
     def holds(text: str) -> bool:
         digest = f"sha256:{hashlib.sha256(text.encode()).hexdigest()}"
-        return samples(api, f"{name}last_config_info", "hash") == {(digest,): 1}
+        return metric_samples(api, f"{name}last_config_info", "hash") == {(digest,): 1}
 
     async def reloaded(text: str, status: str) -> dict[tuple[str, ...], float]:
         path.write_text(text)
         async with asyncio.timeout(20):
-            while (status,) not in (counts := samples(api, f"{name}automatic_reloads_total", "status")):
+            while (status,) not in (counts := metric_samples(api, f"{name}automatic_reloads_total", "status")):
                 await asyncio.sleep(0.1)
         return counts
 
     path.write_text(first)
-    async with running(
+    async with run_api_server(
         tmp_path, encryption_provider_config=str(path), encryption_provider_config_automatic_reload=True
     ) as api:
         assert holds(first)
@@ -179,7 +181,7 @@ async def test_metrics_report_config_reloads_and_the_active_config(*, tmp_path: 
         second += "\r\n"
         assert (await reloaded(second, "success"))["success",] == 1
         assert holds(second)
-        times = samples(api, f"{name}automatic_reload_last_timestamp_seconds", "status")
+        times = metric_samples(api, f"{name}automatic_reload_last_timestamp_seconds", "status")
         assert times["failure",] < times["success",] <= RealClock().now()
 
 
@@ -187,18 +189,18 @@ async def test_metrics_report_config_reloads_and_the_active_config(*, tmp_path: 
 async def test_undecryptable_object_is_reported_and_readable_once_its_key_returns(*, tmp_path: Path) -> None:
     path = tmp_path / "config.yaml"
     path.write_text(config((["secrets"], [{"aesgcm": keys("one")}])))
-    async with running(
+    async with run_api_server(
         tmp_path, encryption_provider_config=str(path), encryption_provider_config_automatic_reload=True
     ) as api:
         secrets = api.client().resource("", "v1", "secrets")
         before = int((await secrets.create(secret()))["metadata"]["resourceVersion"])
-        sealed = await raw(api, SECRET_KEY)
+        sealed = await read_etcd_value(api, SECRET_KEY)
         # Another server, with a key of its own, writes.
         other = transformer(tmp_path / "other.yaml", config((["secrets"], [{"aesgcm": keys("lost")}])))
         put = pb.TxnRequest()
         entry = put.success.add().request_put
-        entry.key, entry.value = b"/registry/secrets/default/t", other.seal("/registry/secrets/default/t", VALUE)
-        await api.server.parts.store.client.txn(put)
+        entry.key, entry.value = b"/registry/secrets/default/t", other.encrypt("/registry/secrets/default/t", VALUE)
+        await api.server.components.store.client.txn(put)
         why = (
             'Internal error occurred: unable to transform key "/registry/secrets/default/t": no matching key was '
             "found for the provided AES transformer"
@@ -213,8 +215,10 @@ async def test_undecryptable_object_is_reported_and_readable_once_its_key_return
                 await call()
             assert (caught.value.code, caught.value.message) == (500, why)
         assert await secrets.get("s", namespace="default")
-        assert api.server.parts.resources.require("", "secrets").cache.oldest > before, "no watch goes past it"
-        assert await raw(api, SECRET_KEY) == sealed
+        assert api.server.components.resources.require("", "secrets").cache.oldest_revision > before, (
+            "no watch goes past it"
+        )
+        assert await read_etcd_value(api, SECRET_KEY) == sealed
         path.write_text(config((["secrets"], [{"aesgcm": keys("one", "lost")}])))
         async with asyncio.timeout(20):
             while True:
@@ -227,20 +231,20 @@ async def test_undecryptable_object_is_reported_and_readable_once_its_key_return
 
 def test_ciphertext_round_trips_and_is_bound_to_its_etcd_key(tmp_path: Path) -> None:
     one = transformer(tmp_path / "a", config((["secrets"], [{"aesgcm": keys("one")}, {"identity": {}}])))
-    sealed = one.seal(SECRET_KEY, VALUE)
-    assert one.open(SECRET_KEY, sealed) == VALUE
-    assert one.seal(SECRET_KEY, VALUE) != sealed
-    assert one.open(SECRET_KEY, VALUE) == VALUE, "written before there was a key"
-    with pytest.raises(Unreadable, match="message authentication failed"):
-        one.open("/registry/secrets/default/other", sealed)
-    with pytest.raises(Unreadable, match="message authentication failed"):
-        one.open(SECRET_KEY, sealed[:-1] + bytes([sealed[-1] ^ 1]))
+    sealed = one.encrypt(SECRET_KEY, VALUE)
+    assert one.decrypt(SECRET_KEY, sealed) == VALUE
+    assert one.encrypt(SECRET_KEY, VALUE) != sealed
+    assert one.decrypt(SECRET_KEY, VALUE) == VALUE, "written before there was a key"
+    with pytest.raises(DecryptionError, match="message authentication failed"):
+        one.decrypt("/registry/secrets/default/other", sealed)
+    with pytest.raises(DecryptionError, match="message authentication failed"):
+        one.decrypt(SECRET_KEY, sealed[:-1] + bytes([sealed[-1] ^ 1]))
     strict = transformer(tmp_path / "b", config((["secrets"], [{"aesgcm": keys("one")}])))
-    with pytest.raises(Unreadable, match="no matching prefix found"):
-        strict.open(SECRET_KEY, VALUE)
+    with pytest.raises(DecryptionError, match="no matching prefix found"):
+        strict.decrypt(SECRET_KEY, VALUE)
     off = transformer(tmp_path / "c", config((["configmaps"], [{"aesgcm": keys("one")}])))
-    with pytest.raises(Unreadable, match="identity transformer tried to read encrypted data"):
-        off.open(SECRET_KEY, sealed)
+    with pytest.raises(DecryptionError, match="identity transformer tried to read encrypted data"):
+        off.decrypt(SECRET_KEY, sealed)
 
 
 def test_resource_patterns_select_what_is_encrypted(tmp_path: Path) -> None:
@@ -252,7 +256,7 @@ def test_resource_patterns_select_what_is_encrypted(tmp_path: Path) -> None:
             "deployments.apps": "/registry/apps/deployments/default/d",
             "things.example.com": "/registry/example.com/things/default/t",
         }
-        return {name for name, key in places.items() if made.seal(key, VALUE) != VALUE}
+        return {name for name, key in places.items() if made.encrypt(key, VALUE) != VALUE}
 
     everything = {"secrets", "configmaps", "deployments.apps", "things.example.com"}
     assert sealed("secrets") == {"secrets"}
@@ -302,7 +306,7 @@ def test_resource_patterns_select_what_is_encrypted(tmp_path: Path) -> None:
 )
 def test_wrong_configurations_are_refused(rules: list[Any], word: str) -> None:
     with pytest.raises(ValueError) as caught:
-        configuration.parse(config(*rules))
+        configuration.parse_encryption_config(config(*rules))
     assert word in str(caught.value)
     assert "YWJj" not in str(caught.value), "no secret is shown"
 
@@ -310,112 +314,114 @@ def test_wrong_configurations_are_refused(rules: list[Any], word: str) -> None:
 def test_a_field_that_is_given_twice_is_refused() -> None:
     rule = "resources: [{resources: [secrets], providers: [identity: {}]}]\n"
     text = f"apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n{rule}"
-    assert configuration.parse(text)
+    assert configuration.parse_encryption_config(text)
     with pytest.raises(ValueError, match='line 4: key "resources" already set'):
-        configuration.parse(text + rule)
+        configuration.parse_encryption_config(text + rule)
 
 
 @pytest.mark.parametrize("text", ["", "[", "a: b", "kind: EncryptionConfiguration", "- 1"])
 def test_malformed_encryption_config_is_rejected(text: str) -> None:
     with pytest.raises(ValueError):
-        configuration.parse(text)
+        configuration.parse_encryption_config(text)
 
 
-class Vault:
+class KmsHarness:
     """A KMS plugin and the API server providers that use it, on an in-memory network."""
 
     def __init__(self) -> None:
-        self.host = Host(HandClock(), SeededRng(1), RealDisk())
+        self.host = Host(ManualClock(), SeededRng(1), RealDisk())
         self.network = MemoryNetwork(SeededRng(2))
         self.plugin = KmsPlugin(SeededRng(3))
 
     async def serve(self) -> None:
         await self.network.host("vault").serve("unix:/kms", self.plugin.methods())
 
-    def provider(self) -> Kms:
-        return Kms(KmsSettings("v", "/kms", 3.0), self.network.host("vault").dial("unix:/kms"), self.host)
+    def provider(self) -> KmsProvider:
+        return KmsProvider(KmsSettings("v", "/kms", 3.0), self.network.host("vault").dial("unix:/kms"), self.host)
 
 
 def with_vault(body: Any) -> None:
     async def main() -> None:
-        vault = Vault()
+        vault = KmsHarness()
         await vault.serve()
         await body(vault)
 
     asyncio.run(main())
 
 
-async def opened(provider: Kms, sealed: bytes) -> bytes:
-    await provider.prepare(sealed)
-    return provider.open(SECRET_KEY, sealed)
+async def decrypt(provider: KmsProvider, sealed: bytes) -> bytes:
+    await provider.fetch_key(sealed)
+    return provider.decrypt(SECRET_KEY, sealed)
 
 
 @scene(with_vault)
-async def test_kms_seed_is_encrypted_once_and_other_servers_decrypt_it(vault: Vault) -> None:
+async def test_kms_seed_is_encrypted_once_and_other_servers_decrypt_it(vault: KmsHarness) -> None:
     first, second = vault.provider(), vault.provider()
-    with pytest.raises(Unsealable):
-        first.seal(SECRET_KEY, VALUE)
+    with pytest.raises(EncryptionError):
+        first.encrypt(SECRET_KEY, VALUE)
     await first.refresh()
-    sealed = [first.seal(SECRET_KEY, VALUE) for _ in range(3)]
+    sealed = [first.encrypt(SECRET_KEY, VALUE) for _ in range(3)]
     assert len(set(sealed)) == 3 and sealed[0].startswith(b"k8s:enc:kms:v2:v:")
     assert not any(PLAIN in each for each in sealed)
-    assert first.open(SECRET_KEY, sealed[0]) == VALUE
+    assert first.decrypt(SECRET_KEY, sealed[0]) == VALUE
     assert vault.plugin.calls == ["Status", "Encrypt"]
-    with pytest.raises(Unreadable):
-        second.open(SECRET_KEY, sealed[0])
+    with pytest.raises(DecryptionError):
+        second.decrypt(SECRET_KEY, sealed[0])
     for each in sealed:
-        assert await opened(second, each) == VALUE
+        assert await decrypt(second, each) == VALUE
     assert vault.plugin.calls.count("Decrypt") == 1
-    with pytest.raises(Unreadable, match="message authentication failed"):
-        second.open("/registry/secrets/default/other", sealed[0])
+    with pytest.raises(DecryptionError, match="message authentication failed"):
+        second.decrypt("/registry/secrets/default/other", sealed[0])
 
 
 @scene(with_vault)
-async def test_kms_key_rotation_makes_a_new_seed_and_old_values_still_decrypt(vault: Vault) -> None:
+async def test_kms_key_rotation_makes_a_new_seed_and_old_values_still_decrypt(vault: KmsHarness) -> None:
     provider = vault.provider()
     await provider.refresh()
-    old, old_id = provider.seal(SECRET_KEY, VALUE), vault.plugin.key_id
+    old, old_id = provider.encrypt(SECRET_KEY, VALUE), vault.plugin.key_id
     await provider.refresh()
     assert vault.plugin.calls.count("Encrypt") == 1, "the same key: the same seed"
     vault.plugin.rotate(b"two")
     await provider.refresh()
     assert provider.key_id == vault.plugin.key_id != old_id
-    new = provider.seal(SECRET_KEY, VALUE)
+    new = provider.encrypt(SECRET_KEY, VALUE)
     again = vault.provider()
-    assert await opened(again, old) == await opened(again, new) == VALUE
-    vault.plugin.forget(old_id)
+    assert await decrypt(again, old) == await decrypt(again, new) == VALUE
+    vault.plugin.delete_key(old_id)
     late = vault.provider()
-    with pytest.raises(Unreadable, match=f"failed to decrypt DEK, error: Decrypt: INVALID_ARGUMENT: no key {old_id}"):
-        await opened(late, old)
+    with pytest.raises(
+        DecryptionError, match=f"failed to decrypt DEK, error: Decrypt: INVALID_ARGUMENT: no key {old_id}"
+    ):
+        await decrypt(late, old)
 
 
 @scene(with_vault)
-async def test_unreachable_or_unhealthy_kms_plugin_is_reported(vault: Vault) -> None:
+async def test_unreachable_or_unhealthy_kms_plugin_is_reported(vault: KmsHarness) -> None:
     provider = vault.provider()
     await provider.refresh()
-    sealed = provider.seal(SECRET_KEY, VALUE)
-    vault.plugin.away = True
+    sealed = provider.encrypt(SECRET_KEY, VALUE)
+    vault.plugin.is_unavailable = True
     await provider.refresh()
-    assert "the vault is sealed" in provider.problem
-    assert provider.open(SECRET_KEY, provider.seal(SECRET_KEY, VALUE)) == VALUE, "for a while it goes on"
-    assert isinstance(vault.host.clock, HandClock)
-    vault.host.clock.time_s += SEED_LIFE_S + 1
-    with pytest.raises(Unsealable, match="expired"):
-        provider.seal(SECRET_KEY, VALUE)
-    assert provider.open(SECRET_KEY, sealed) == VALUE
+    assert "the vault is sealed" in provider.health_error
+    assert provider.decrypt(SECRET_KEY, provider.encrypt(SECRET_KEY, VALUE)) == VALUE, "for a while it goes on"
+    assert isinstance(vault.host.clock, ManualClock)
+    vault.host.clock.time_s += SEED_TTL_S + 1
+    with pytest.raises(EncryptionError, match="expired"):
+        provider.encrypt(SECRET_KEY, VALUE)
+    assert provider.decrypt(SECRET_KEY, sealed) == VALUE
     fresh = vault.provider()
-    with pytest.raises(Unreadable, match="the vault is sealed"):
-        await opened(fresh, sealed)
-    vault.plugin.away, vault.plugin.healthz = False, "tired"
+    with pytest.raises(DecryptionError, match="the vault is sealed"):
+        await decrypt(fresh, sealed)
+    vault.plugin.is_unavailable, vault.plugin.healthz = False, "tired"
     await provider.refresh()
-    assert provider.problem == "got unexpected healthz status: tired"
+    assert provider.health_error == "got unexpected healthz status: tired"
     vault.plugin.healthz = "ok"
     await provider.refresh()
-    assert provider.problem == "" and provider.seal(SECRET_KEY, VALUE)
-    assert await opened(fresh, sealed) == VALUE
+    assert provider.health_error == "" and provider.encrypt(SECRET_KEY, VALUE)
+    assert await decrypt(fresh, sealed) == VALUE
     for garbage in (b"k8s:enc:kms:v2:v:", b"k8s:enc:kms:v2:v:\xff\xff", sealed[:40]):
-        with pytest.raises(Unreadable):
-            await opened(provider, garbage)
+        with pytest.raises(DecryptionError):
+            await decrypt(provider, garbage)
 
 
 @scene(real_time)
@@ -426,27 +432,27 @@ async def test_secrets_are_encrypted_through_a_kms_plugin_on_a_unix_socket(*, tm
     path, socket = tmp_path / "config.yaml", tmp_path / "kms.sock"
     kms = {"apiVersion": "v2", "name": "vault", "endpoint": f"unix://{socket}", "timeout": "3s"}
     path.write_text(config((["secrets"], [{"identity": {}}])))
-    async with running(
+    async with run_api_server(
         tmp_path, encryption_provider_config=str(path), encryption_provider_config_automatic_reload=True
     ) as api:
         plugin, network = KmsPlugin(SeededRng(3)), GrpcNetwork()
         server = await network.serve(f"unix:{socket}", plugin.methods())
         try:
-            encryption = api.server.parts.encryption
+            encryption = api.server.components.encryption
             encryption._network = network
             path.write_text(config((["secrets"], [{"kms": kms}, {"identity": {}}])))
             async with asyncio.timeout(20):
-                while not encryption.kms or encryption.kms[0].problem:
+                while not encryption.kms_providers or encryption.kms_providers[0].health_error:
                     await asyncio.sleep(0.05)
             assert encryption.is_healthy()
             secrets = api.client().resource("", "v1", "secrets")
             await secrets.create(secret())
-            stored = await raw(api, SECRET_KEY)
+            stored = await read_etcd_value(api, SECRET_KEY)
             assert stored.startswith(b"k8s:enc:kms:v2:vault:") and base64.b64encode(PLAIN) not in stored
             read = await secrets.get("s", namespace="default")
             assert base64.b64decode(read["data"]["password"]) == PLAIN
-            plugin.away = True
-            await encryption.kms[0].refresh()
+            plugin.is_unavailable = True
+            await encryption.kms_providers[0].refresh()
             assert not encryption.is_healthy()
         finally:
             await server.stop(0)

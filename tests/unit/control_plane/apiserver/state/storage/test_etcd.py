@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import gc
 
-from argosy.control_plane.apiserver.state.cache.feeder import Feeder
+from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.storage import etcd as etcd_client
-from argosy.control_plane.apiserver.state.storage.encryption.transformer import Transformer
+from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.control_plane.apiserver.state.storage.store import Changed, Claims, Store
-from argosy.etcd.local import LocalStore
+from argosy.control_plane.apiserver.state.storage.store import Allocations, EtcdStorage, RevisionConflict
+from argosy.etcd.local import InProcessEtcd
 from argosy.host import Host, RealClock, RealDisk, SeededRng
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.memory import MemoryNetwork
@@ -21,15 +21,15 @@ from tests.scene import real_time, scene
 OBJECT = b'{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s","namespace":"default","uid":"%s"}}'
 
 
-class Two:
+class TwoEndpointEtcd:
     """One etcd served at two addresses on two hosts."""
 
     def __init__(self) -> None:
         self.host = Host(RealClock(), SeededRng(1), RealDisk())
         self.network = MemoryNetwork(SeededRng(2))
-        self.local = LocalStore(self.host)
+        self.local = InProcessEtcd(self.host)
         self.client = EtcdClient(self.network.host("api"), ["s1:1", "s2:1"])
-        self.store = Store(self.client, Transformer(self.host))
+        self.store = EtcdStorage(self.client, EncryptionTransformer(self.host))
 
     async def serve(self, first: Methods | None = None) -> None:
         await self.network.host("s1").serve("s1:1", first or self.local.methods())
@@ -39,18 +39,18 @@ class Two:
 @scene(real_time)
 async def test_calls_and_watch_fail_over_to_the_other_endpoint(*, monkeypatch):
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
-    two = Two()
+    two = TwoEndpointEtcd()
     await two.serve()
-    feeder = Feeder(two.store)
+    feeder = CacheFeeder(two.store)
     cache = ResourceCache("/registry/configmaps/")
-    feeder.add(cache)
+    feeder.add_cache(cache)
     running = asyncio.create_task(feeder.run())
     await feeder.ready.wait()
     await two.store.create("/registry/configmaps/default/a", OBJECT % (b"a", b"1"))
-    await feeder.consistent()
+    await feeder.wait_until_consistent()
     two.network.crash("s1")
     await two.store.create("/registry/configmaps/default/b", OBJECT % (b"b", b"2"))
-    await feeder.consistent()
+    await feeder.wait_until_consistent()
     assert [entry.key for entry in cache.select()] == ["default/a", "default/b"]
     running.cancel()
 
@@ -58,11 +58,11 @@ async def test_calls_and_watch_fail_over_to_the_other_endpoint(*, monkeypatch):
 @scene(real_time)
 async def test_failure_of_an_abandoned_shared_read_is_not_reported(*, monkeypatch):
     """If every caller of a shared revision read is gone when it fails, asyncio must not log the exception."""
-    monkeypatch.setattr(etcd_client, "GIVE_UP_S", 0.05)
+    monkeypatch.setattr(etcd_client, "RETRY_TIMEOUT_S", 0.05)
     reported = []
     asyncio.get_running_loop().set_exception_handler(lambda loop, context: reported.append(context["message"]))
-    two = Two()
-    caller = asyncio.create_task(two.store.revision())
+    two = TwoEndpointEtcd()
+    caller = asyncio.create_task(two.store.current_revision())
     await asyncio.sleep(0)
     caller.cancel()
     while any(task is not asyncio.current_task() for task in asyncio.all_tasks()):
@@ -76,7 +76,7 @@ async def test_failure_of_an_abandoned_shared_read_is_not_reported(*, monkeypatc
 @scene(real_time)
 async def test_write_with_a_lost_response_is_not_reported_as_a_conflict(*, monkeypatch):
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
-    two = Two()
+    two = TwoEndpointEtcd()
     local = two.local.methods()
     deaf = {"on": True}
 
@@ -99,7 +99,7 @@ async def test_write_with_a_lost_response_is_not_reported_as_a_conflict(*, monke
     assert await two.store.read(key) is None
     try:
         await two.store.replace(key, b"{}", revision)
-    except Changed as changed:
+    except RevisionConflict as changed:
         assert changed.current is None
     else:
         raise AssertionError("a removed key was replaced")
@@ -109,7 +109,7 @@ async def test_write_with_a_lost_response_is_not_reported_as_a_conflict(*, monke
 async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
     """A member may forward a write late, after a retry has created the object and it has been deleted again."""
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
-    two = Two()
+    two = TwoEndpointEtcd()
     local = two.local.methods()
     held = []
 
@@ -119,19 +119,19 @@ async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
 
     await two.serve(Methods({**local.unary, "/etcdserverpb.KV/Txn": txn}, local.stream))
     key = "/registry/configmaps/default/a"
-    claims = Claims(take={"/registry/ranges/ip": b"a"})
+    claims = Allocations(acquire={"/registry/ranges/ip": b"a"})
     revision = await two.store.create(key, OBJECT % (b"a", b"1"), claims)
-    await two.store.remove(key, revision, Claims(release=("/registry/ranges/ip",)))
+    await two.store.remove(key, revision, Allocations(release=("/registry/ranges/ip",)))
     (late,) = held
     answer = pb.TxnResponse.FromString(await local.unary["/etcdserverpb.KV/Txn"](late, Call("late")))
     assert not answer.succeeded
     assert await two.store.read(key) is None and await two.store.read("/registry/ranges/ip") is None
     # A client with an outdated fence learns the new one and is not blocked.
-    other = Store(EtcdClient(two.network.host("other"), ["s2:1"]), Transformer(two.host))
+    other = EtcdStorage(EtcdClient(two.network.host("other"), ["s2:1"]), EncryptionTransformer(two.host))
     await other.create(key, OBJECT % (b"a", b"2"))
     try:
         await other.create(key, OBJECT % (b"a", b"3"))
-    except Changed as changed:
+    except RevisionConflict as changed:
         assert changed.current is not None and b'"2"' in changed.current.value
     else:
         raise AssertionError("made twice")

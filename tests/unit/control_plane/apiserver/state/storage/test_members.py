@@ -10,13 +10,13 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest
 
-from argosy.control_plane.apiserver.state.cache.feeder import Feeder
-from argosy.control_plane.apiserver.state.storage.encryption.transformer import Transformer
+from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
+from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile, StoredEndpoints
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
-from argosy.control_plane.apiserver.state.storage.members import INTERVAL_S, Members
-from argosy.control_plane.apiserver.state.storage.store import Store
-from argosy.etcd.local import LocalStore
+from argosy.control_plane.apiserver.state.storage.members import SYNC_INTERVAL_S, EtcdMemberSyncer
+from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
+from argosy.etcd.local import InProcessEtcd
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire import pki
@@ -25,13 +25,13 @@ from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError, Tls
 from tests.scene import real_time, scene, virtual_time
 from tests.sim import virtual
-from tests.unit.etcd.changing_cluster import Changing, Operator
+from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 LIST = "/etcdserverpb.Cluster/MemberList"
 GRANT = "/etcdserverpb.Lease/LeaseGrant"
 
 
-class Stores:
+class FakeEtcdEndpoints:
     """Fake etcd endpoints that report the member list a test sets."""
 
     def __init__(self) -> None:
@@ -40,12 +40,12 @@ class Stores:
         self.listed: list[pb.Member] = []
         self.asked: list[str] = []
         """The calls received, each as a method and a host name."""
-        self.store = LocalStore(self.host)
+        self.store = InProcessEtcd(self.host)
 
-    def lists(self, *urls: str) -> None:
+    def set_member_urls(self, *urls: str) -> None:
         self.listed = [pb.Member(ID=at, name=f"m{at}", clientURLs=[url]) for at, url in enumerate(urls, 1)]
 
-    async def serve(self, *names: str, store: LocalStore | None = None) -> None:
+    async def serve(self, *names: str, store: InProcessEtcd | None = None) -> None:
         """Serve etcd on port 1 of each named host."""
         methods = (store or self.store).methods()
         for name in names:
@@ -53,7 +53,10 @@ class Stores:
             async def member_list(data: bytes, call: Call, name: str = name) -> bytes:
                 assert pb.MemberListRequest.FromString(data).linearizable
                 self.asked.append(f"{LIST} {name}")
-                return self.store.machine.header() + pb.MemberListResponse(members=self.listed).SerializeToString()
+                return (
+                    self.store.state_machine.encode_header()
+                    + pb.MemberListResponse(members=self.listed).SerializeToString()
+                )
 
             async def grant(data: bytes, call: Call, name: str = name) -> bytes:
                 self.asked.append(f"{GRANT} {name}")
@@ -66,13 +69,15 @@ class Stores:
         return EtcdClient(self.network.host("api"), flags)
 
 
-def used(client: EtcdClient) -> list[str]:
+def endpoint_addresses(client: EtcdClient) -> list[str]:
     return [endpoint.address for endpoint in client.endpoints.all]
 
 
 @contextlib.asynccontextmanager
-async def following(client: EtcdClient, file: EndpointsFile | None = None) -> AsyncIterator[Members]:
-    members = Members(client.endpoints, file)
+async def run_member_discovery(
+    client: EtcdClient, file: EndpointsFile | None = None
+) -> AsyncIterator[EtcdMemberSyncer]:
+    members = EtcdMemberSyncer(client.endpoints, file)
     task = asyncio.create_task(members.run())
     try:
         yield members
@@ -82,64 +87,66 @@ async def following(client: EtcdClient, file: EndpointsFile | None = None) -> As
         await client.close()
 
 
-async def until(client: EtcdClient, *addresses: str) -> None:
-    async with asyncio.timeout(2 * INTERVAL_S):
-        while used(client) != list(addresses):
+async def wait_for_endpoints(client: EtcdClient, *addresses: str) -> None:
+    async with asyncio.timeout(2 * SYNC_INTERVAL_S):
+        while endpoint_addresses(client) != list(addresses):
             await asyncio.sleep(0.1)
 
 
 @scene(virtual_time)
 async def test_calls_continue_while_all_initial_etcd_members_are_replaced() -> None:
-    cluster = Changing(7)
+    cluster = ReconfigurableCluster(7)
     operator = Operator(cluster, "operator")
     client = EtcdClient(cluster.network.host("api"), ["m1:2379"])
-    async with following(client) as members:
+    async with run_member_discovery(client) as members:
         for name in ("m2", "m3"):
             await operator.add(name)
         await members.refresh()
-        assert sorted(used(client)) == ["m1:2379", "m2:2379", "m3:2379"]
+        assert sorted(endpoint_addresses(client)) == ["m1:2379", "m2:2379", "m3:2379"]
         await operator.remove("m1")
         await client.range(pb.RangeRequest(key=b"a"))
         async with asyncio.timeout(5):
-            while "m1:2379" in used(client):
+            while "m1:2379" in endpoint_addresses(client):
                 await asyncio.sleep(0.1)
-        assert sorted(used(client)) == ["m2:2379", "m3:2379"]
+        assert sorted(endpoint_addresses(client)) == ["m2:2379", "m3:2379"]
     await cluster.close()
 
 
 @scene(virtual_time)
 async def test_new_members_are_discovered_periodically_and_on_failure() -> None:
-    stores = Stores()
-    stores.lists("http://s1:1")
+    stores = FakeEtcdEndpoints()
+    stores.set_member_urls("http://s1:1")
     await stores.serve("s1", "s2", "s3")
     client = stores.client("http://s1:1")
-    async with following(client):
+    async with run_member_discovery(client):
         await asyncio.sleep(1)
-        stores.lists("http://s1:1", "http://s2:1")
-        await until(client, "s1:1", "s2:1")
-        await asyncio.sleep(INTERVAL_S)
-        stores.lists("http://s2:1", "http://s3:1")
+        stores.set_member_urls("http://s1:1", "http://s2:1")
+        await wait_for_endpoints(client, "s1:1", "s2:1")
+        await asyncio.sleep(SYNC_INTERVAL_S)
+        stores.set_member_urls("http://s2:1", "http://s3:1")
         stores.network.crash("s1")
         begun_s = asyncio.get_running_loop().time()
         await client.range(pb.RangeRequest(key=b"a"))
-        await until(client, "s2:1", "s3:1")
+        await wait_for_endpoints(client, "s2:1", "s3:1")
         assert asyncio.get_running_loop().time() - begun_s < 5
 
 
 @scene(virtual_time)
 async def test_advertised_endpoint_is_used_only_if_it_is_the_same_etcd_cluster() -> None:
     """Members advertise `localhost` by default, where a different etcd with the same cluster ID may listen."""
-    stores = Stores()
-    other = LocalStore(stores.host, "other")
-    assert other.machine.cluster_id == stores.store.machine.cluster_id
+    stores = FakeEtcdEndpoints()
+    other = InProcessEtcd(stores.host, "other")
+    assert other.state_machine.cluster_id == stores.store.state_machine.cluster_id
     await stores.serve("remote")
     await stores.serve("localhost", store=other)
-    stores.lists("http://localhost:1", "http://unreachable:1", "unix://odd", "http://no-port", "http://[::1")
+    stores.set_member_urls(
+        "http://localhost:1", "http://unreachable:1", "unix://odd", "http://no-port", "http://[::1"
+    )
     client = stores.client("remote:1")
-    async with following(client) as members:
+    async with run_member_discovery(client) as members:
         await members.refresh()
         await asyncio.sleep(3600)
-        assert used(client) == ["remote:1"]
+        assert endpoint_addresses(client) == ["remote:1"]
         proofs = sum(entry.startswith(GRANT) for entry in stores.asked)
         assert 2 <= proofs <= 13, "what leads nowhere is tried ever more seldom"
 
@@ -147,9 +154,9 @@ async def test_advertised_endpoint_is_used_only_if_it_is_the_same_etcd_cluster()
 @scene(real_time, within_s=30)
 async def test_a_member_whose_certificate_has_another_name_is_not_used() -> None:
     host = real_host()
-    authority = pki.Authority.create("ca", host)
+    authority = pki.CertificateAuthority.create("ca", host)
     own = authority.issue("etcd", hosts=["127.0.0.1"], server=True)
-    tls, store, listed = Tls(authority.certificate, own.certificate, own.key), LocalStore(host), []
+    tls, store, listed = Tls(authority.certificate, own.certificate, own.key), InProcessEtcd(host), []
 
     async def member_list(data: bytes, call: Call) -> bytes:
         return pb.MemberListResponse(members=listed).SerializeToString()
@@ -160,8 +167,8 @@ async def test_a_member_whose_certificate_has_another_name_is_not_used() -> None
     urls = [f"https://localhost:{port}", f"https://127.0.0.1:{other}"]
     listed.append(pb.Member(name="m", clientURLs=urls))
     client = EtcdClient(Http2Network(), [servers[0].address], tls)
-    await Members(client.endpoints).refresh()
-    assert used(client) == [f"127.0.0.1:{port}", f"127.0.0.1:{other}"]
+    await EtcdMemberSyncer(client.endpoints).refresh()
+    assert endpoint_addresses(client) == [f"127.0.0.1:{port}", f"127.0.0.1:{other}"]
     await client.close()
     for server in servers:
         await server.stop(0)
@@ -170,44 +177,44 @@ async def test_a_member_whose_certificate_has_another_name_is_not_used() -> None
 
 @scene(virtual_time)
 async def test_partial_member_list_removes_no_working_endpoint() -> None:
-    stores = Stores()
+    stores = FakeEtcdEndpoints()
     await stores.serve("s1", "s2", "balancer")
     client = stores.client("s1:1", "s2:1", "balancer:1")
-    async with following(client) as members:
-        stores.lists()
+    async with run_member_discovery(client) as members:
+        stores.set_member_urls()
         await members.refresh()
-        assert used(client) == ["s1:1", "s2:1", "balancer:1"]
-        stores.lists("http://s1:1")
+        assert endpoint_addresses(client) == ["s1:1", "s2:1", "balancer:1"]
+        stores.set_member_urls("http://s1:1")
         await members.refresh()
-        assert used(client) == ["s1:1", "s2:1", "balancer:1"]
+        assert endpoint_addresses(client) == ["s1:1", "s2:1", "balancer:1"]
         stores.network.crash("balancer")
         await members.refresh()
-        assert used(client) == ["s1:1", "s2:1"]
+        assert endpoint_addresses(client) == ["s1:1", "s2:1"]
         await stores.serve("balancer")
         await members.refresh()
-        assert used(client) == ["s1:1", "s2:1", "balancer:1"], "flags name it"
+        assert endpoint_addresses(client) == ["s1:1", "s2:1", "balancer:1"], "flags name it"
 
 
 @scene(virtual_time)
 async def test_down_members_stay_endpoints_but_unstarted_and_learners_do_not() -> None:
-    stores = Stores()
+    stores = FakeEtcdEndpoints()
     await stores.serve("s1", "s3", "s4")
-    stores.lists("http://s1:1", "http://s2:1")
+    stores.set_member_urls("http://s1:1", "http://s2:1")
     stores.listed += [pb.Member(clientURLs=["http://s3:1"]), pb.Member(name="s4", clientURLs=["http://s4:1"])]
     stores.listed[-1].isLearner = True
     client = stores.client("s1:1", "s2:1", "gone:1")
-    async with following(client) as members:
+    async with run_member_discovery(client) as members:
         await members.refresh()
-        assert used(client) == ["s1:1", "s2:1"]
+        assert endpoint_addresses(client) == ["s1:1", "s2:1"]
 
 
 @scene(virtual_time)
 async def test_stable_etcd_gets_only_two_member_list_calls_a_minute() -> None:
-    stores = Stores()
+    stores = FakeEtcdEndpoints()
     await stores.serve("s1")
-    stores.lists("http://s1:1")
+    stores.set_member_urls("http://s1:1")
     client = stores.client("s1:1")
-    async with following(client):
+    async with run_member_discovery(client):
         await asyncio.sleep(3600)
     assert set(stores.asked) == {f"{LIST} s1"}
     assert len(stores.asked) <= 121
@@ -215,7 +222,7 @@ async def test_stable_etcd_gets_only_two_member_list_calls_a_minute() -> None:
 
 @scene(virtual_time)
 async def test_failing_etcd_gets_one_member_list_call_a_second() -> None:
-    stores = Stores()
+    stores = FakeEtcdEndpoints()
     asked = []
 
     async def fails(data: bytes, call: Call) -> bytes:
@@ -224,7 +231,7 @@ async def test_failing_etcd_gets_one_member_list_call_a_second() -> None:
 
     await stores.network.host("s1").serve("s1:1", Methods({LIST: fails, "/etcdserverpb.KV/Range": fails}))
     client = stores.client("s1:1")
-    async with following(client):
+    async with run_member_discovery(client):
         calls = [asyncio.create_task(client.range(pb.RangeRequest(key=b"a"))) for _ in range(5)]
         await asyncio.wait(calls)
         assert all(call.exception() for call in calls)
@@ -233,19 +240,19 @@ async def test_failing_etcd_gets_one_member_list_call_a_second() -> None:
 
 @scene(virtual_time)
 async def test_restart_uses_saved_endpoints_when_initial_members_are_gone(*, tmp_path) -> None:
-    stores, file = Stores(), EndpointsFile(str(tmp_path / "members.json"))
+    stores, file = FakeEtcdEndpoints(), EndpointsFile(str(tmp_path / "members.json"))
     await stores.serve("s1", "s2")
-    stores.lists("http://s1:1", "http://s2:1")
-    async with following(client := stores.client("s1:1"), file):
-        await until(client, "s1:1", "s2:1")
+    stores.set_member_urls("http://s1:1", "http://s2:1")
+    async with run_member_discovery(client := stores.client("s1:1"), file):
+        await wait_for_endpoints(client, "s1:1", "s2:1")
     stores.network.crash("s1")
-    stores.lists("http://s2:1")
-    async with following(client := stores.client("s1:1"), file):
+    stores.set_member_urls("http://s2:1")
+    async with run_member_discovery(client := stores.client("s1:1"), file):
         await client.range(pb.RangeRequest(key=b"a"))
-        assert used(client) == ["s2:1"]
-    async with following(client := stores.client("another:1"), file):
+        assert endpoint_addresses(client) == ["s2:1"]
+    async with run_member_discovery(client := stores.client("another:1"), file):
         await asyncio.sleep(60)
-        assert used(client) == ["another:1"], "it is not known to be the same store"
+        assert endpoint_addresses(client) == ["another:1"], "it is not known to be the same store"
 
 
 @pytest.mark.parametrize("content", ["", "[]", "{}", '{"flags": ["a:1"], "members": 1, "cluster_id": 1}'])
@@ -264,23 +271,26 @@ def test_corrupt_endpoints_file_is_ignored(content: str, tmp_path) -> None:
 @scene(virtual_time)
 async def test_requests_do_not_wait_for_a_removed_member() -> None:
     """This covers writes and consistent reads, even if the member held the watch and runs for another heartbeat."""
-    cluster = Changing(3, heartbeat_interval_s=0.5)
+    cluster = ReconfigurableCluster(3, heartbeat_interval_s=0.5)
     operator = Operator(cluster, "operator")
     for name in ("m2", "m3"):
         await operator.add(name)
     assert cluster.leader() == "m1"
     client = EtcdClient(cluster.network.host("api"), ["m2:2379", "m3:2379"])
-    store = Store(client, Transformer(cluster.members["m1"]._host))
-    feeder, waits = Feeder(store), [0.0]
-    async with following(client):
+    store = EtcdStorage(client, EncryptionTransformer(cluster.members["m1"]._host))
+    feeder, waits = CacheFeeder(store), [0.0]
+    async with run_member_discovery(client):
         work = [asyncio.create_task(feeder.run())]
         await feeder.ready.wait()
-        work += [asyncio.create_task(timed(waits, one)) for one in (*writes(store), feeder.consistent)]
+        work += [
+            asyncio.create_task(record_latencies(waits, one))
+            for one in (*make_writers(store), feeder.wait_until_consistent)
+        ]
         await asyncio.sleep(2)
         assert max(waits) < 0.1, "without any change"
         await operator.remove("m2")
         await asyncio.sleep(2)
-        assert used(client) == ["m3:2379", "m1:2379"]
+        assert endpoint_addresses(client) == ["m3:2379", "m1:2379"]
         assert max(waits) < 0.1
         for task in work:
             task.cancel()
@@ -288,7 +298,7 @@ async def test_requests_do_not_wait_for_a_removed_member() -> None:
     await cluster.close()
 
 
-def writes(store: Store) -> list[Callable[[], Awaitable[object]]]:
+def make_writers(store: EtcdStorage) -> list[Callable[[], Awaitable[object]]]:
     """Return four functions that each create a new object on every call."""
 
     def writer(at: int) -> Callable[[], Awaitable[object]]:
@@ -298,7 +308,7 @@ def writes(store: Store) -> list[Callable[[], Awaitable[object]]]:
     return [writer(at) for at in range(4)]
 
 
-async def timed(waits: list[float], work: Callable[[], Awaitable[object]]) -> None:
+async def record_latencies(waits: list[float], work: Callable[[], Awaitable[object]]) -> None:
     clock = asyncio.get_running_loop().time
     while True:
         begun_s = clock()

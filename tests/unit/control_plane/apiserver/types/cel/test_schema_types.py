@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.types.cel.schema_types import escape
-from tests.unit.control_plane.apiserver.rule_cases import judged, ruled
+from argosy.control_plane.apiserver.types.cel.schema_types import escape_property_name
+from tests.unit.control_plane.apiserver.rule_cases import rule_errors, with_rules
 
 OBJECT = {"type": "object"}
 TEXT = {"type": "string"}
@@ -41,7 +41,7 @@ def test_cel_values_are_typed_by_their_schema(rule, given):
         "none": None,
         "deep": {},
     }
-    assert judged(ruled(OBJECT, rule, **given), {key: value[key] for key in given if key in value}) == []
+    assert rule_errors(with_rules(OBJECT, rule, **given), {key: value[key] for key in given if key in value}) == []
 
 
 WORDS = [
@@ -73,18 +73,18 @@ def test_reserved_word_field_is_accessible_plain_or_escaped(word):
         f"!has(self.place) || !has(self.place.{word}) || size(self.place.{word}) == 0",
         f"self.{word} == 'a' && self.__{word}__ == 'a' && has(self.{word}) && has(self.__{word}__)",
     ]
-    assert judged(ruled(OBJECT, *rules, **given), {word: "a", "place": {word: ""}}) == []
-    (failure,) = judged(ruled(OBJECT, rules[0], **given), {word: "a", "place": {word: "b"}})
+    assert rule_errors(with_rules(OBJECT, *rules, **given), {word: "a", "place": {word: ""}}) == []
+    (failure,) = rule_errors(with_rules(OBJECT, rules[0], **given), {word: "a", "place": {word: "b"}})
     assert "failed rule" in failure
 
 
 @pytest.mark.parametrize("word", ["true", "false", "null", "in"])
 def test_keyword_field_is_accessible_only_escaped(word):
-    assert judged(ruled(OBJECT, f"self.__{word}__ == 'a'", **{word: TEXT}), {word: "a"}) == []
-    assert judged(ruled(OBJECT, f"self.{word} == 'a'", **{word: TEXT}), {word: "a"}) != []
+    assert rule_errors(with_rules(OBJECT, f"self.__{word}__ == 'a'", **{word: TEXT}), {word: "a"}) == []
+    assert rule_errors(with_rules(OBJECT, f"self.{word} == 'a'", **{word: TEXT}), {word: "a"}) != []
 
 
 def test_names_are_escaped():
-    assert escape("a.b-c/d") == "a__dot__b__dash__c__slash__d"
-    assert escape("a__b") == "a__underscores__b" and escape("in") == "__in__"
-    assert escape("a b") is None and escape("1a") is None
+    assert escape_property_name("a.b-c/d") == "a__dot__b__dash__c__slash__d"
+    assert escape_property_name("a__b") == "a__underscores__b" and escape_property_name("in") == "__in__"
+    assert escape_property_name("a b") is None and escape_property_name("1a") is None

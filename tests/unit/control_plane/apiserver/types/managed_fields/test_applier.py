@@ -7,12 +7,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.control_plane.apiserver.types.managed_fields.recorder import apply, record
-from argosy.control_plane.apiserver.types.schema import Catalog, Schemas
+from argosy.control_plane.apiserver.types.managed_fields.recorder import server_side_apply, update_managed_fields
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
 from argosy.objects.errors import ApiError
 from argosy.objects.meta import copy
 
-SCHEMAS = Schemas(Catalog.load())
+SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 DEPLOYMENT = SCHEMAS.for_kind("apps", "v1", "Deployment")
 CONFIG_MAP = SCHEMAS.for_kind("", "v1", "ConfigMap")
 SERVICE = SCHEMAS.for_kind("", "v1", "Service")
@@ -32,7 +32,7 @@ def _containers(*containers: Obj) -> Obj:
 
 def _apply(live: Obj | None, applied: Obj, manager: str = "kubectl", *, force: bool = False, at: float = NOW) -> Obj:
     before = copy(live)
-    result = apply(live, applied, DEPLOYMENT, manager=manager, force=force, now_s=at)
+    result = server_side_apply(live, applied, DEPLOYMENT, manager=manager, force=force, now_s=at)
     assert live == before
     return result
 
@@ -50,7 +50,7 @@ def _entry(obj: Obj, manager: str) -> Obj:
 
 def _created(obj: Obj, manager: str = "kubectl-create") -> Obj:
     result = copy(obj)
-    record(result, None, DEPLOYMENT, manager=manager, now_s=NOW)
+    update_managed_fields(result, None, DEPLOYMENT, manager=manager, now_s=NOW)
     result["metadata"]["uid"] = "u"
     return result
 
@@ -145,7 +145,7 @@ def test_list_elements_that_others_own_stay() -> None:
     one = _apply(None, _deployment(**_containers({"name": "a", "image": "i"})))
     injected = copy(one)
     injected["spec"]["template"]["spec"]["containers"].append({"name": "sidecar", "image": "s"})
-    record(injected, one, DEPLOYMENT, manager="injector", now_s=NOW)
+    update_managed_fields(injected, one, DEPLOYMENT, manager="injector", now_s=NOW)
     made = _apply(injected, _deployment(**_containers({"name": "a", "image": "i2"})))
     assert made["spec"]["template"]["spec"]["containers"] == [
         {"name": "a", "image": "i2"},
@@ -189,7 +189,7 @@ def test_apply_fails_on_live_list_items_without_keys() -> None:
     }
     applied = {**live, "secrets": [{"name": "b"}]}
     with pytest.raises(ApiError) as caught:
-        apply(live, applied, SCHEMAS.for_kind("", "v1", "ServiceAccount"), manager="x", now_s=NOW)
+        server_side_apply(live, applied, SCHEMAS.for_kind("", "v1", "ServiceAccount"), manager="x", now_s=NOW)
     assert (caught.value.code, caught.value.message) == (
         500,
         "failed to create manager for existing fields: failed to convert new object (n/a; /v1, Kind=ServiceAccount) "
@@ -210,7 +210,7 @@ def test_client_side_apply_is_taken_over_by_kubectl() -> None:
     assert _refusal(live, _deployment(replicas=5), "someone-else").code == 409
     drifted = copy(live)
     drifted["spec"]["replicas"] = 2
-    record(drifted, live, DEPLOYMENT, manager="scaler", now_s=NOW)
+    update_managed_fields(drifted, live, DEPLOYMENT, manager="scaler", now_s=NOW)
     assert _refusal(drifted, _deployment(replicas=5)).code == 409
 
 
@@ -246,10 +246,10 @@ def test_invalid_apply_configurations_are_rejected(change: Obj, code: int, text:
 def test_list_map_keys_use_their_defaults() -> None:
     live = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s", "uid": "u"},
             "spec": {"ports": [{"port": 80, "protocol": "TCP", "nodePort": 30000}]}}  # fmt: skip
-    record(live, None, SERVICE, manager="k", now_s=NOW)
+    update_managed_fields(live, None, SERVICE, manager="k", now_s=NOW)
     applied = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s"},
                "spec": {"ports": [{"port": 80, "targetPort": 8080}]}}  # fmt: skip
-    made = apply(live, applied, SERVICE, manager="kubectl", now_s=NOW)
+    made = server_side_apply(live, applied, SERVICE, manager="kubectl", now_s=NOW)
     assert made["spec"]["ports"] == [{"port": 80, "protocol": "TCP", "nodePort": 30000, "targetPort": 8080}]
 
 
@@ -257,7 +257,7 @@ def test_status_is_claimed_only_through_its_subresource() -> None:
     applied = {**_deployment(replicas=1), "status": {"replicas": 1}}
     assert "f:status" not in _entry(_apply(None, applied), "kubectl")["fieldsV1"]
     live = _created(_deployment(replicas=1))
-    made = apply(live, applied, DEPLOYMENT, manager="ctl", force=True, subresource="status", now_s=NOW)
+    made = server_side_apply(live, applied, DEPLOYMENT, manager="ctl", force=True, subresource="status", now_s=NOW)
     entry = _entry(made, "ctl")
     assert (entry["subresource"], entry["fieldsV1"]) == ("status", {"f:status": {"f:replicas": {}}})
 
@@ -265,10 +265,12 @@ def test_status_is_claimed_only_through_its_subresource() -> None:
 def test_applied_status_takes_no_ownership_from_the_status_manager() -> None:
     live = _created(_deployment(replicas=1))
     reported = {**copy(live), "status": {"replicas": 1}}
-    record(reported, live, DEPLOYMENT, manager="controller", subresource="status", now_s=NOW)
+    update_managed_fields(reported, live, DEPLOYMENT, manager="controller", subresource="status", now_s=NOW)
     made = _apply(reported, {**_deployment(replicas=1), "status": {"replicas": 0}})
     assert _entry(made, "controller")["fieldsV1"] == {"f:status": {"f:replicas": {}}}
-    made = apply(reported, _deployment(replicas=5), DEPLOYMENT, manager="ctl", subresource="status", now_s=NOW)
+    made = server_side_apply(
+        reported, _deployment(replicas=5), DEPLOYMENT, manager="ctl", subresource="status", now_s=NOW
+    )
     assert made["metadata"]["managedFields"] == reported["metadata"]["managedFields"], "nor a spec from its owner"
 
 
@@ -290,7 +292,7 @@ def test_apply_matches_a_reference_model_of_a_map(steps: list[tuple[str, dict[st
             applied["data"] = data
         clash = {key for key in data if key in values and values[key] != data[key] and owners[key] - {manager}}
         try:
-            live = apply(live, applied, CONFIG_MAP, manager=manager, force=force, now_s=NOW)
+            live = server_side_apply(live, applied, CONFIG_MAP, manager=manager, force=force, now_s=NOW)
         except ApiError as error:
             assert error.code == 409 and clash and not force
             assert {cause["field"] for cause in error.status["details"]["causes"]} == {
@@ -320,12 +322,12 @@ def test_reapplying_a_prebound_pv_keeps_the_claim_ref_uid() -> None:
     volume = SCHEMAS.for_kind("", "v1", "PersistentVolume")
     wanted: Obj = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"}}
     wanted["spec"] = {"claimRef": {"namespace": "n", "name": "c"}}
-    made = apply(None, wanted, volume, manager="a", now_s=NOW)
+    made = server_side_apply(None, wanted, volume, manager="a", now_s=NOW)
     assert _entry(made, "a")["fieldsV1"] == {"f:spec": {"f:claimRef": {"f:name": {}, "f:namespace": {}}}}
     bound = copy(made)
     bound["spec"]["claimRef"]["uid"] = "u"
-    record(bound, made, volume, manager="controller", now_s=NOW)
-    assert apply(bound, wanted, volume, manager="a", now_s=NOW)["spec"]["claimRef"]["uid"] == "u"
+    update_managed_fields(bound, made, volume, manager="controller", now_s=NOW)
+    assert server_side_apply(bound, wanted, volume, manager="a", now_s=NOW)["spec"]["claimRef"]["uid"] == "u"
 
 
 def _with_variables(*values: str) -> Obj:
@@ -334,7 +336,7 @@ def _with_variables(*values: str) -> Obj:
 
 def test_duplicate_items_are_owned_as_one_and_replaced_only_by_force() -> None:
     live = _with_variables("1", "2")
-    record(live, None, DEPLOYMENT, manager="first", now_s=NOW)
+    update_managed_fields(live, None, DEPLOYMENT, manager="first", now_s=NOW)
     assert _refusal(live, _with_variables("3")).message.endswith('.env[name="A"]')
     assert _apply(live, _with_variables("3"), force=True)["spec"] == _with_variables("3")["spec"]
 

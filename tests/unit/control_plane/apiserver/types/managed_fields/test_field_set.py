@@ -30,7 +30,7 @@ def _normal(node: dict[str, Any]) -> dict[str, Any]:
 
 
 def _members(node: dict[str, Any]) -> Paths:
-    return frozenset(sets.paths(node))
+    return frozenset(sets.iter_paths(node))
 
 
 @given(_PATHS, _PATHS)
@@ -42,8 +42,8 @@ def test_field_set_operations_match_plain_sets(left: Paths, right: Paths) -> Non
     assert _members(sets.intersection(one, two)) == left & right
     assert one == _node(left) and two == _node(right)
     for path in left | right:
-        assert sets.has(one, path) is (path in left)
-        assert _members(sets.without(one, path)) == {item for item in left if item[: len(path)] != path}
+        assert sets.has_path(one, path) is (path in left)
+        assert _members(sets.without_path(one, path)) == {item for item in left if item[: len(path)] != path}
 
 
 @given(_PATHS, _PATHS)
@@ -53,28 +53,28 @@ def test_field_set_results_are_canonical(left: Paths, right: Paths) -> None:
     assert sets.union(one, two) == _node(left | right)
     assert sets.difference(one, two) == _node(left - right)
     assert sets.intersection(one, two) == _node(left & right)
-    assert sets.is_valid(one)
+    assert sets.is_valid_field_set(one)
 
 
 def test_path_formatting_and_iteration_order() -> None:
     path = ("f:spec", "f:ports", 'k:{"containerPort":80,"protocol":"TCP"}', "f:name")
-    assert sets.path_text(path) == '.spec.ports[containerPort=80,protocol="TCP"].name'
-    assert sets.path_text(("f:metadata", "f:finalizers", 'v:"x"')) == '.metadata.finalizers[="x"]'
+    assert sets.format_path(path) == '.spec.ports[containerPort=80,protocol="TCP"].name'
+    assert sets.format_path(("f:metadata", "f:finalizers", 'v:"x"')) == '.metadata.finalizers[="x"]'
     tree = {"f:b": {}, "f:a": {"f:z": {}, ".": {}}}
-    assert list(sets.paths(tree)) == [("f:a",), ("f:b",), ("f:a", "f:z")]
+    assert list(sets.iter_paths(tree)) == [("f:a",), ("f:b",), ("f:a", "f:z")]
 
 
 def test_malformed_field_sets_are_invalid() -> None:
     for bad in ([], {"a": {}}, {"f:a": []}, {"k:{": {}}, {".": {"f:a": {}}}, {"f:a": {"g:b": {}}}):
-        assert not sets.is_valid(bad)
+        assert not sets.is_valid_field_set(bad)
     deep: dict[str, Any] = {}
     for _ in range(300):
         deep = {"f:a": deep}
-    assert not sets.is_valid(deep)
+    assert not sets.is_valid_field_set(deep)
 
 
 @given(_PATHS, _PATHS)
 def test_ordered_union_equals_the_sorted_union(left: Paths, right: Paths) -> None:
-    joined = sets.union_in_order(sets.in_order(_node(left)), _node(right))
-    assert repr(joined) == repr(sets.in_order(_node(left | right)))
-    assert sets.union_in_order(joined, _node(right)) is joined
+    joined = sets.sorted_union(sets.sorted_copy(_node(left)), _node(right))
+    assert repr(joined) == repr(sets.sorted_copy(_node(left | right)))
+    assert sets.sorted_union(joined, _node(right)) is joined

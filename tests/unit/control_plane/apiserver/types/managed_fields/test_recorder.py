@@ -3,11 +3,11 @@
 import json
 from typing import Any
 
-from argosy.control_plane.apiserver.types.managed_fields.recorder import record
-from argosy.control_plane.apiserver.types.schema import Catalog, Schemas
+from argosy.control_plane.apiserver.types.managed_fields.recorder import update_managed_fields
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
 from argosy.objects.meta import copy
 
-SCHEMAS = Schemas(Catalog.load())
+SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 DEPLOYMENT = SCHEMAS.for_kind("apps", "v1", "Deployment")
 CONFIG_MAP = SCHEMAS.for_kind("", "v1", "ConfigMap")
 SERVICE = SCHEMAS.for_kind("", "v1", "Service")
@@ -24,7 +24,7 @@ def _config_map(**data: str) -> Obj:
 
 def _write(new: Obj, old: Obj | None, manager: str, at: float = NOW, subresource: str = "") -> Obj:
     result = copy(new)
-    record(result, old, CONFIG_MAP, manager=manager, subresource=subresource, now_s=at)
+    update_managed_fields(result, old, CONFIG_MAP, manager=manager, subresource=subresource, now_s=at)
     return result
 
 
@@ -37,11 +37,11 @@ def test_fields_are_serialized_in_upstream_order_regardless_of_write_order() -> 
     ports: Any = [{"port": port, "protocol": "TCP"} for port in (443, 80, 9)]
     metadata = {"name": "s", "uid": "u", "finalizers": ["x.y/b", "x.y/a"], "labels": {"z": "1", "a": "2"}}
     made: Obj = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"type": "X", "ports": ports}}
-    record(made, None, SERVICE, manager="x", now_s=NOW)
+    update_managed_fields(made, None, SERVICE, manager="x", now_s=NOW)
     changed = copy(made)
     changed["metadata"]["labels"]["c"] = "3"
     changed["spec"]["ports"].append({"port": 100, "protocol": "TCP"})
-    record(changed, made, SERVICE, manager="x", now_s=NOW)
+    update_managed_fields(changed, made, SERVICE, manager="x", now_s=NOW)
     port = r"""{".":{},"f:port":{},"f:protocol":{}}"""
     keys = "".join(rf""","k:{{\"port\":{number},\"protocol\":\"TCP\"}}":{port}""" for number in (9, 80, 100, 443))
     assert json.dumps(changed["metadata"]["managedFields"][0]["fieldsV1"], separators=(",", ":")) == (
@@ -71,7 +71,7 @@ def test_create_owns_the_fields_it_set_in_upstream_format() -> None:
             },
         },
     }
-    record(deployment, None, DEPLOYMENT, manager="kubectl-create", now_s=NOW)
+    update_managed_fields(deployment, None, DEPLOYMENT, manager="kubectl-create", now_s=NOW)
     port = 'k:{"containerPort":80,"protocol":"TCP"}'
     assert deployment["metadata"]["managedFields"] == [
         {
@@ -141,10 +141,10 @@ def test_the_same_manager_keeps_one_entry() -> None:
 
 def test_subresources_are_managers_of_their_own_and_cannot_set_managed_fields() -> None:
     pod: Obj = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"nodeName": "n"}}
-    record(pod, None, POD, manager="agent", now_s=NOW)
+    update_managed_fields(pod, None, POD, manager="agent", now_s=NOW)
     changed = {**copy(pod), "status": {"phase": "Running"}}
     changed["metadata"]["managedFields"] = [{}]
-    record(changed, pod, POD, manager="agent", subresource="status", now_s=NOW)
+    update_managed_fields(changed, pod, POD, manager="agent", subresource="status", now_s=NOW)
     assert [(entry["manager"], entry.get("subresource")) for entry in changed["metadata"]["managedFields"]] == [
         ("agent", None),
         ("agent", "status"),
@@ -208,23 +208,23 @@ def _created(group: str, version: str, kind: str, **fields: Any) -> Any:
     obj: Obj = {"metadata": {"name": "a", "uid": "u"}, **fields}
     compiled = SCHEMAS.for_kind(group, version, kind)
     compiled.check(obj)
-    record(obj, None, compiled, manager="x", now_s=NOW)
+    update_managed_fields(obj, None, compiled, manager="x", now_s=NOW)
     return _owners(obj).get("x")
 
 
 def test_fields_that_go_serializes_as_null_are_owned() -> None:
     claim: Obj = {"metadata": {"name": "c", "uid": "u"}, "spec": {"volumeMode": "Filesystem"}}
     compiled = SCHEMAS.for_kind("", "v1", "PersistentVolumeClaim")
-    record(claim, None, compiled, manager="x", now_s=NOW)
+    update_managed_fields(claim, None, compiled, manager="x", now_s=NOW)
     reported = {**copy(claim), "status": {"conditions": [{"type": "Resizing", "status": "True"}]}}
-    record(reported, claim, compiled, manager="y", subresource="status", now_s=NOW)
+    update_managed_fields(reported, claim, compiled, manager="y", subresource="status", now_s=NOW)
     condition = {".": {}, "f:lastProbeTime": {}, "f:lastTransitionTime": {}, "f:status": {}, "f:type": {}}
     key = 'k:{"type":"Resizing"}'
     assert _owners(reported)["y"] == {"f:status": {"f:conditions": {".": {}, key: condition}}}
     attachment = _created("storage.k8s.io", "v1", "VolumeAttachment", spec={}, status={"attachError": {}})
     assert attachment["f:status"]["f:attachError"] == {".": {}, "f:time": {}}
     cleared = {**copy(reported), "status": {}}
-    record(cleared, reported, compiled, manager="z", subresource="status", now_s=NOW)
+    update_managed_fields(cleared, reported, compiled, manager="z", subresource="status", now_s=NOW)
     assert list(_owners(cleared)) == ["x"]
 
 
@@ -232,10 +232,10 @@ def test_removing_a_field_that_go_serializes_as_null_takes_ownership() -> None:
     source = {"apiGroup": "example.com", "kind": "A", "name": "a"}
     claim: Obj = {"metadata": {"name": "c", "uid": "u"}, "spec": {"dataSourceRef": source}}
     compiled = SCHEMAS.for_kind("", "v1", "PersistentVolumeClaim")
-    record(claim, None, compiled, manager="x", now_s=NOW)
+    update_managed_fields(claim, None, compiled, manager="x", now_s=NOW)
     changed = copy(claim)
     del changed["spec"]["dataSourceRef"]["apiGroup"]
-    record(changed, claim, compiled, manager="y", now_s=NOW)
+    update_managed_fields(changed, claim, compiled, manager="y", now_s=NOW)
     assert _owners(changed) == {
         "x": {"f:spec": {"f:dataSourceRef": {".": {}, "f:kind": {}, "f:name": {}}}},
         "y": {"f:spec": {"f:dataSourceRef": {"f:apiGroup": {}}}},
@@ -246,10 +246,10 @@ def test_removing_a_list_removes_ownership_of_its_items() -> None:
     drivers = [{"name": "a", "nodeID": "b"}]
     node: Obj = {"metadata": {"name": "n", "uid": "u"}, "spec": {"drivers": drivers}}
     compiled = SCHEMAS.for_kind("storage.k8s.io", "v1", "CSINode")
-    record(node, None, compiled, manager="x", now_s=NOW)
+    update_managed_fields(node, None, compiled, manager="x", now_s=NOW)
     assert _owners(node)["x"]["f:spec"]["f:drivers"]
     changed = {**copy(node), "spec": {}}
-    record(changed, node, compiled, manager="y", now_s=NOW)
+    update_managed_fields(changed, node, compiled, manager="y", now_s=NOW)
     assert _owners(changed) == {}
 
 

@@ -7,11 +7,11 @@ import pytest
 
 from argosy.control_plane.apiserver.types.patch import JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, parse_patch
 from argosy.control_plane.apiserver.types.patch.json_patch import MAX_OPERATIONS
-from argosy.control_plane.apiserver.types.schema import Catalog, Schemas
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
 from argosy.objects.errors import ApiError
 from argosy.objects.meta import copy
 
-POD = Schemas(Catalog.load()).for_kind("", "v1", "Pod")
+POD = SchemaRegistry(DefinitionCatalog.load()).for_kind("", "v1", "Pod")
 Obj = dict[str, Any]
 
 
@@ -94,8 +94,8 @@ def test_operation_count_and_copy_growth_are_limited() -> None:
 
 def test_patch_parsing_reports_strict_errors_and_rejects_wrong_types() -> None:
     patch = parse_patch(JSON_PATCH, b'[{"op":"remove","path":"/a","why":1}]', POD)
-    assert patch.problems == ['json patch unknown field "[0].why"']
-    assert parse_patch(MERGE_PATCH, b'{"a":1,"a":2}', POD).problems == ['duplicate field "a"']
+    assert patch.strict_errors == ['json patch unknown field "[0].why"']
+    assert parse_patch(MERGE_PATCH, b'{"a":1,"a":2}', POD).strict_errors == ['duplicate field "a"']
     assert _refusal(MERGE_PATCH, b"[]").code == 400
     assert _refusal(STRATEGIC_MERGE_PATCH, b"3").code == 400
     assert _refusal("application/json", b"{}").code == 415

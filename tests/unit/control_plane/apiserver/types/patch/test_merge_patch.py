@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 
 from argosy.control_plane.apiserver.types.patch import merge_patch
 from argosy.objects.meta import copy
-from tests.memory_api import merged
-from tests.unit.characters import ANY
+from tests.memory_api import apply_merge_patch
+from tests.unit.characters import ANY_CHARACTER
 
 Obj = dict[str, Any]
 
@@ -28,7 +28,7 @@ def test_merge_patch_examples_of_the_rfc() -> None:
 
 
 _TREES = st.recursive(
-    st.none() | st.integers(0, 3) | st.text(ANY, max_size=2),
+    st.none() | st.integers(0, 3) | st.text(ANY_CHARACTER, max_size=2),
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from("abc"), inner, max_size=3),
     max_leaves=10,
 )
@@ -38,5 +38,5 @@ _OBJECTS = st.dictionaries(st.sampled_from("abc"), _TREES, max_size=3)
 @given(_OBJECTS, _OBJECTS)
 def test_merge_patch_against_the_rfcs_algorithm(live: Obj, patch: Obj) -> None:
     before, patch_before = copy(live), copy(patch)
-    assert merge_patch.apply(live, patch) == merged(live, patch)
+    assert merge_patch.apply(live, patch) == apply_merge_patch(live, patch)
     assert live == before and patch == patch_before

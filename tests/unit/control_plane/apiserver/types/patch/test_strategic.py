@@ -7,12 +7,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.apiserver.types.patch import strategic
-from argosy.control_plane.apiserver.types.schema import Catalog, Schemas
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, SchemaRegistry
 from argosy.objects.errors import ApiError
 from argosy.objects.meta import copy
-from tests.unit.characters import ANY
+from tests.unit.characters import ANY_CHARACTER
 
-SCHEMAS = Schemas(Catalog.load())
+SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 POD = SCHEMAS.for_kind("", "v1", "Pod").type
 DEPLOYMENT = SCHEMAS.for_kind("apps", "v1", "Deployment").type
 SERVICE = SCHEMAS.for_kind("", "v1", "Service").type
@@ -177,7 +177,7 @@ def test_merge_by_key_matches_a_reference_model(
 
 
 _TREES = st.recursive(
-    st.none() | st.integers(0, 3) | st.text(ANY, max_size=3),
+    st.none() | st.integers(0, 3) | st.text(ANY_CHARACTER, max_size=3),
     lambda inner: st.lists(inner, max_size=3)
     | st.dictionaries(
         st.sampled_from(["spec", "metadata", "containers", "name", "$patch", "labels", "$retainKeys", "finalizers",

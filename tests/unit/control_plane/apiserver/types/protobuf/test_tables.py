@@ -16,37 +16,37 @@ from google.protobuf import unknown_fields
 from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
 
 from argosy.api_types import messages
-from argosy.api_types.messages import Form, Message, ProtoField
-from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.types.schema import Catalog
-from argosy.kinds import ALL
+from argosy.api_types.messages import FieldEncoding, Message, ProtoField
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog
+from argosy.kinds import BUILTIN_KINDS
 
 KUBECTLS = sorted(glob.glob("/usr/lib/google-cloud-sdk/bin/kubectl.1.3[0-3]"))
 FILES = {
     "meta": "k8s.io/apimachinery/pkg/apis/meta/v1/generated.proto",
     **{
         name: f"k8s.io/api/{name.replace('_', '/')}{'' if '_v' in name else '/v1'}/generated.proto"
-        for name in messages.PACKAGES.values()
+        for name in messages.TABLE_BY_API_VERSION.values()
         # kubectl embeds no descriptors for apiextensions or apiregistration.
         if name not in ("meta", "apiextensions", "apiregistration")
     },
 }
 SPECIAL = {
-    ".k8s.io.apimachinery.pkg.api.resource.Quantity": Form.QUANTITY,
-    ".k8s.io.apimachinery.pkg.apis.meta.v1.Time": Form.TIME,
-    ".k8s.io.apimachinery.pkg.apis.meta.v1.MicroTime": Form.MICRO_TIME,
-    ".k8s.io.apimachinery.pkg.apis.meta.v1.Duration": Form.DURATION,
-    ".k8s.io.apimachinery.pkg.util.intstr.IntOrString": Form.INT_OR_STRING,
-    ".k8s.io.apimachinery.pkg.runtime.RawExtension": Form.RAW,
-    ".k8s.io.apimachinery.pkg.apis.meta.v1.FieldsV1": Form.RAW,
+    ".k8s.io.apimachinery.pkg.api.resource.Quantity": FieldEncoding.QUANTITY,
+    ".k8s.io.apimachinery.pkg.apis.meta.v1.Time": FieldEncoding.TIME,
+    ".k8s.io.apimachinery.pkg.apis.meta.v1.MicroTime": FieldEncoding.MICRO_TIME,
+    ".k8s.io.apimachinery.pkg.apis.meta.v1.Duration": FieldEncoding.DURATION,
+    ".k8s.io.apimachinery.pkg.util.intstr.IntOrString": FieldEncoding.INT_OR_STRING,
+    ".k8s.io.apimachinery.pkg.runtime.RawExtension": FieldEncoding.RAW,
+    ".k8s.io.apimachinery.pkg.apis.meta.v1.FieldsV1": FieldEncoding.RAW,
 }
 SCALARS = {
-    FieldDescriptorProto.TYPE_STRING: Form.STRING,
-    FieldDescriptorProto.TYPE_BYTES: Form.BYTES,
-    FieldDescriptorProto.TYPE_BOOL: Form.BOOL,
-    FieldDescriptorProto.TYPE_INT32: Form.INT32,
-    FieldDescriptorProto.TYPE_INT64: Form.INT64,
-    FieldDescriptorProto.TYPE_DOUBLE: Form.DOUBLE,
+    FieldDescriptorProto.TYPE_STRING: FieldEncoding.STRING,
+    FieldDescriptorProto.TYPE_BYTES: FieldEncoding.BYTES,
+    FieldDescriptorProto.TYPE_BOOL: FieldEncoding.BOOL,
+    FieldDescriptorProto.TYPE_INT32: FieldEncoding.INT32,
+    FieldDescriptorProto.TYPE_INT64: FieldEncoding.INT64,
+    FieldDescriptorProto.TYPE_DOUBLE: FieldEncoding.DOUBLE,
 }
 RENAMED = {"uID": "uid", "aPIGroup": "apiGroup", "Raw": "raw", "Webhooks": "webhooks", "Expression": "expression",
            "Name": "name"}  # fmt: skip
@@ -76,12 +76,12 @@ def _by_value(field: FieldDescriptorProto) -> bool:
     return any(item.field_number == NULLABLE and not item.data for item in unknown)
 
 
-def _form(field: FieldDescriptorProto) -> Form:
+def _form(field: FieldDescriptorProto) -> FieldEncoding:
     if field.type != FieldDescriptorProto.TYPE_MESSAGE:
         return SCALARS[field.type]
     if field.type_name.endswith((".ExtraValue", ".Verbs")):
-        return Form.STRINGS
-    return SPECIAL.get(field.type_name, Form.MESSAGE)
+        return FieldEncoding.STRINGS
+    return SPECIAL.get(field.type_name, FieldEncoding.MESSAGE)
 
 
 def _compare(mine: Message, theirs: DescriptorProto) -> list[str]:
@@ -97,13 +97,13 @@ def _compare(mine: Message, theirs: DescriptorProto) -> list[str]:
         form = _form(map_type.field[1]) if map_type else _form(field)
         if entry.name not in (RENAMED.get(field.name, field.name), "~"):
             problems.append(f"{where} is called {entry.name}")
-        if entry.form is not form or entry.is_map is not (map_type is not None):
-            problems.append(f"{where} is {entry.form}, not {form}")
+        if entry.encoding is not form or entry.is_map is not (map_type is not None):
+            problems.append(f"{where} is {entry.encoding}, not {form}")
         if entry.repeated is not (field.label == FieldDescriptorProto.LABEL_REPEATED and map_type is None):
             problems.append(f"{where}: repeated is {entry.repeated}")
-        singular = field.label != FieldDescriptorProto.LABEL_REPEATED and form is not Form.BYTES
-        if singular and entry.pointer is _by_value(field):
-            problems.append(f"{where}: pointer is {entry.pointer}")
+        singular = field.label != FieldDescriptorProto.LABEL_REPEATED and form is not FieldEncoding.BYTES
+        if singular and entry.is_pointer is _by_value(field):
+            problems.append(f"{where}: pointer is {entry.is_pointer}")
     return problems
 
 
@@ -117,7 +117,7 @@ def test_tables_agree_with_kubectls_descriptors() -> None:
         if file not in found:
             continue
         theirs = {item.name: item for item in found[file].message_type}
-        for name, message in messages.package(package).items():
+        for name, message in messages.load_table(package).items():
             if name in theirs:
                 compared += len(theirs[name].field)
                 problems.extend(_compare(message, theirs[name]))
@@ -139,18 +139,18 @@ def _definition_prefix(package: str) -> str:
 def _json_names(message: Message) -> Iterator[tuple[str, ProtoField]]:
     for field in message.fields.values():
         if field.name == "~":
-            yield from _json_names(messages.message(field.message))
+            yield from _json_names(messages.get_message(field.message_type))
         else:
             yield field.name, field
 
 
 def test_every_json_name_is_in_upstreams_definitions_and_none_is_missing() -> None:
-    definitions = Catalog.load().definitions
+    definitions = DefinitionCatalog.load().definitions
     compared = 0
     unknown: list[str] = []
     missing: list[str] = []
-    for package in messages.PACKAGES.values():
-        for short, message in messages.package(package).items():
+    for package in messages.TABLE_BY_API_VERSION.values():
+        for short, message in messages.load_table(package).items():
             properties = definitions.get(_definition_prefix(package) + short, {}).get("properties")
             if properties is None:
                 continue
@@ -166,17 +166,17 @@ def test_every_json_name_is_in_upstreams_definitions_and_none_is_missing() -> No
 
 
 def test_every_message_a_table_names_exists() -> None:
-    for package in messages.PACKAGES.values():
-        for message in messages.package(package).values():
+    for package in messages.TABLE_BY_API_VERSION.values():
+        for message in messages.load_table(package).values():
             for field in message.fields.values():
-                if field.message:
-                    assert messages.message(field.message)
+                if field.message_type:
+                    assert messages.get_message(field.message_type)
 
 
 def test_table_modules_match_the_package_list() -> None:
     folder = os.path.join(os.path.dirname(messages.__file__), "tables")
     names = {name.removesuffix(".py") for name in os.listdir(folder) if name.endswith(".py")} - {"__init__"}
-    assert names == set(messages.PACKAGES.values())
+    assert names == set(messages.TABLE_BY_API_VERSION.values())
 
 
 WITHOUT_PROTOBUF: frozenset[tuple[str, str]] = frozenset()
@@ -186,7 +186,7 @@ WITHOUT_PROTOBUF: frozenset[tuple[str, str]] = frozenset()
 def test_every_served_or_accepted_kind_has_a_protobuf_message() -> None:
     """Go clients send every built-in kind and subresource body as protobuf."""
     asked: set[tuple[str, str]] = {("policy/v1beta1", "Eviction")}
-    for served in Resources(ALL).all():
+    for served in ResourceRegistry(BUILTIN_KINDS).all():
         asked.add((served.api_version, served.kind.kind))
         for each in served.kind.subresources:
             asked.add((f"{each.group}/{each.version}".lstrip("/"), each.kind))
@@ -195,5 +195,5 @@ def test_every_served_or_accepted_kind_has_a_protobuf_message() -> None:
         ("authentication.k8s.io/v1", "TokenRequest"), ("autoscaling/v1", "Scale"), ("v1", "Binding"),
         ("policy/v1", "Eviction"), ("events.k8s.io/v1", "Event"), ("autoscaling/v1", "HorizontalPodAutoscaler"),
     } <= asked  # fmt: skip
-    assert {each for each in asked if not messages.has_form(*each)} == WITHOUT_PROTOBUF
-    assert all(messages.for_kind("v1", kind) for kind in ("DeleteOptions", "Status"))
+    assert {each for each in asked if not messages.supports_protobuf(*each)} == WITHOUT_PROTOBUF
+    assert all(messages.message_for_kind("v1", kind) for kind in ("DeleteOptions", "Status"))

@@ -7,14 +7,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.control_plane.apiserver.types.schema import Catalog, CompiledSchema, Schemas
-from argosy.control_plane.apiserver.types.schema.types import Scalar, Type
-from argosy.kinds import ALL
+from argosy.control_plane.apiserver.types.schema import CompiledSchema, DefinitionCatalog, SchemaRegistry
+from argosy.control_plane.apiserver.types.schema.types import ScalarType, SchemaType
+from argosy.kinds import BUILTIN_KINDS
 from argosy.objects.errors import ApiError
 from argosy.objects.meta import copy
-from tests.unit.characters import ANY
+from tests.unit.characters import ANY_CHARACTER
 
-SCHEMAS = Schemas(Catalog.load())
+SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
 POD = SCHEMAS.for_kind("", "v1", "Pod")
 DEPLOYMENT = SCHEMAS.for_kind("apps", "v1", "Deployment")
 SECRET = SCHEMAS.for_kind("", "v1", "Secret")
@@ -45,7 +45,7 @@ def test_unknown_fields_are_pruned_and_named() -> None:
     pod["spec"]["containers"][0]["bar"] = {"deep": True}
     pod["top"] = []
     result = POD.check(pod)
-    assert result.unknown == [
+    assert result.unknown_fields == [
         'unknown field "spec.containers[0].bar"',
         'unknown field "spec.foo"',
         'unknown field "top"',
@@ -132,7 +132,7 @@ def test_unknown_fields_are_pruned_and_named() -> None:
 )
 def test_wrong_types_get_upstream_decoder_errors(compiled: CompiledSchema, obj: dict[str, Any], message: str) -> None:
     with pytest.raises(ApiError) as caught:
-        compiled.decoded(obj)
+        compiled.check_or_raise(obj)
     assert caught.value.code == 400
     assert caught.value.reason == "BadRequest"
     assert caught.value.message == message
@@ -150,9 +150,9 @@ def test_quantities_times_and_ports_are_normalised() -> None:
     assert pod["metadata"]["deletionTimestamp"] == "2026-01-01T00:00:00Z"
 
 
-def _micro_times(schema: Type, seen: set[int], *path: str) -> Iterator[tuple[str, ...]]:
+def _micro_times(schema: SchemaType, seen: set[int], *path: str) -> Iterator[tuple[str, ...]]:
     """Yield the path of every MicroTime field, visiting each struct type once."""
-    if schema.scalar is Scalar.MICRO_TIME:
+    if schema.scalar is ScalarType.MICRO_TIME:
         yield path
     if id(schema) not in seen:
         seen.add(id(schema))
@@ -164,7 +164,7 @@ def _micro_times(schema: Type, seen: set[int], *path: str) -> Iterator[tuple[str
 
 def test_a_micro_time_has_six_decimals_wherever_there_is_one() -> None:
     found: dict[tuple[str, str], list[str]] = {}
-    for kind in ALL:
+    for kind in BUILTIN_KINDS:
         compiled = SCHEMAS.for_kind(kind.group, kind.version, kind.kind)
         for path in _micro_times(compiled.type, set()):
             found.setdefault((kind.group, kind.kind), []).append(".".join(path))
@@ -184,7 +184,7 @@ def test_embedded_objects_are_left_alone() -> None:
     obj = {"data": {"anything": [1, None, {"x": "y"}]}, "revision": 1}
     before = copy(obj)
     result = revision.check(obj)
-    assert (result.errors, result.unknown, obj) == ([], [], before)
+    assert (result.errors, result.unknown_fields, obj) == ([], [], before)
 
 
 def test_recursive_types_compile() -> None:
@@ -202,10 +202,10 @@ def test_unknown_kinds_are_refused_by_name() -> None:
 def test_catalog_loads_only_definitions_reachable_from_its_kinds() -> None:
     from argosy.kinds.kind import Kind
 
-    small = Catalog.load([Kind("apps", "v1", "Deployment", "deployments", "deployment", True)])
+    small = DefinitionCatalog.load([Kind("apps", "v1", "Deployment", "deployments", "deployment", True)])
     assert "io.k8s.api.core.v1.PodSpec" in small.definitions
     assert "io.k8s.api.core.v1.Node" not in small.definitions
-    assert small.name_of("", "v1", "Status") is not None
+    assert small.definition_name("", "v1", "Status") is not None
     described = small.with_descriptions(["io.k8s.api.core.v1.PodSpec"])
     assert described["io.k8s.api.core.v1.PodSpec"]["description"]
     assert "description" not in small.definitions["io.k8s.api.core.v1.PodSpec"]
@@ -216,7 +216,7 @@ _JSON = st.recursive(
     | st.booleans()
     | st.integers(-(1 << 70), 1 << 70)
     | st.floats(allow_nan=False)
-    | st.text(ANY, max_size=8),
+    | st.text(ANY_CHARACTER, max_size=8),
     lambda inner: (
         st.lists(inner, max_size=4)
         | st.dictionaries(
@@ -237,5 +237,5 @@ def test_checking_arbitrary_json_never_crashes_and_is_idempotent(obj: dict[str, 
     pruned = copy(obj)
     second = POD.check(obj)
     assert obj == pruned
-    assert second.unknown == []
+    assert second.unknown_fields == []
     assert [error.field for error in second.errors] == [error.field for error in first.errors]

@@ -5,10 +5,10 @@ import importlib.metadata
 
 import pytest
 
-from argosy.control_plane.apiserver.types.schema import Catalog, catalog, merge_markers, models
-from argosy.control_plane.apiserver.types.schema.catalog import GVK, ref_name
+from argosy.control_plane.apiserver.types.schema import DefinitionCatalog, catalog, merge_markers, models
+from argosy.control_plane.apiserver.types.schema.catalog import GVK_EXTENSION, ref_name
 
-CATALOG = Catalog.load()
+CATALOG = DefinitionCatalog.load()
 DESCRIBED = CATALOG.with_descriptions()
 CORE = "io.k8s.api.core.v1."
 
@@ -21,7 +21,7 @@ def schema_of(name: str, field: str) -> dict:
 def test_model_source_parser_agrees_with_python_ast(module: str) -> None:
     path = importlib.metadata.distribution("lightkube-models").locate_file(f"lightkube/models/{module}.py")
     classes = [node for node in ast.parse(path.read_text()).body if isinstance(node, ast.ClassDef)]
-    source = models.Models(descriptions=False)
+    source = models.ModelReader(descriptions=False)
     assert source.names(module) == [node.name for node in classes]
     for node in classes:
         expected = []
@@ -37,12 +37,12 @@ def test_types_that_an_annotation_cannot_express_come_from_the_tables() -> None:
     assert schema_of(CORE + "PodSpec", "activeDeadlineSeconds") == {"type": "integer", "format": "int64"}
     assert schema_of(CORE + "Secret", "data")["additionalProperties"] == {"type": "string", "format": "byte"}
     limits = schema_of(CORE + "ResourceRequirements", "limits")
-    assert ref_name(limits["additionalProperties"]["$ref"]) == catalog.QUANTITY
-    assert CATALOG.definitions[CORE + "PodList"][GVK] == [{"group": "", "version": "v1", "kind": "PodList"}]
+    assert ref_name(limits["additionalProperties"]["$ref"]) == catalog.QUANTITY_DEFINITION
+    assert CATALOG.definitions[CORE + "PodList"][GVK_EXTENSION] == [{"group": "", "version": "v1", "kind": "PodList"}]
 
 
 def test_every_reference_resolves() -> None:
-    assert CATALOG.reachable(CATALOG.definitions) == set(CATALOG.definitions)
+    assert CATALOG.reachable_names(CATALOG.definitions) == set(CATALOG.definitions)
 
 
 def test_every_merge_marker_names_a_type_or_field_that_exists() -> None:
@@ -51,7 +51,7 @@ def test_every_merge_marker_names_a_type_or_field_that_exists() -> None:
         *_, group, version, short = name.split(".")
         for table in (group, f"{group}_{version}"):
             known |= {f"{table}.{short}", *(f"{table}.{short}.{field}" for field in definition.get("properties", ()))}
-    assert {*merge_markers.FIELDS, *merge_markers.TYPES} - known == set()
+    assert {*merge_markers.FIELD_MARKERS, *merge_markers.TYPE_MARKERS} - known == set()
 
 
 def test_every_merge_key_is_a_field_of_the_list_items() -> None:
@@ -83,12 +83,12 @@ def test_every_type_and_field_has_a_description_without_markup() -> None:
 
 
 def test_descriptions_keep_paragraphs_but_not_the_word_wrap() -> None:
-    fields = DESCRIBED[catalog.META + "ObjectMeta"]["properties"]
+    fields = DESCRIBED[catalog.META_V1_PREFIX + "ObjectMeta"]["properties"]
     assert len(fields["labels"]["description"]) > 160 and "\n" not in fields["labels"]["description"]
     assert [len(text.splitlines()) for text in fields["uid"]["description"].split("\n\n")] == [1, 1]
 
 
 def test_models_of_another_release_are_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(models.Models, "version", lambda _self: "1.30.0.8")
+    monkeypatch.setattr(models.ModelReader, "version", lambda _self: "1.30.0.8")
     with pytest.raises(RuntimeError, match=r"1\.30\.0\.8 does not describe Kubernetes 1\.\d+; run: .* install"):
-        Catalog.load([])
+        DefinitionCatalog.load([])

@@ -16,7 +16,7 @@ from argosy.control_plane.apiserver.types.schema import go_times
     ],
 )
 def test_a_time_is_kept_to_the_second_in_utc(text: str, kept: str | None) -> None:
-    assert go_times.time(text) == kept
+    assert go_times.normalize_time(text) == kept
 
 
 @pytest.mark.parametrize(
@@ -29,7 +29,7 @@ def test_a_time_is_kept_to_the_second_in_utc(text: str, kept: str | None) -> Non
     ],
 )
 def test_a_micro_time_is_kept_to_the_microsecond_in_utc(text: str, kept: str | None) -> None:
-    assert go_times.micro_time(text) == kept
+    assert go_times.normalize_micro_time(text) == kept
 
 
 @pytest.mark.parametrize(
@@ -50,5 +50,5 @@ def test_a_micro_time_is_kept_to_the_microsecond_in_utc(text: str, kept: str | N
 )
 def test_invalid_micro_times_get_go_error_messages(text: str, message: str) -> None:
     with pytest.raises(ValueError) as caught:
-        go_times.micro_time(text)
+        go_times.normalize_micro_time(text)
     assert str(caught.value) == f'parsing time "{text}"' + message.format("2006-01-02T15:04:05.000000Z07:00")

@@ -7,7 +7,12 @@ import pytest
 from argosy.control_plane.apiserver.types.schema import metadata
 from argosy.kinds.core.config_map import CONFIG_MAP
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, MERGE, deployment, named_map
+from tests.unit.control_plane.apiserver.api_cases import (
+    CONFIG_MAPS,
+    MERGE_PATCH_HEADERS,
+    deployment,
+    empty_config_map,
+)
 
 APPS = "/apis/apps/v1/namespaces/default"
 OWNER = {"apiVersion": "v1", "kind": "Pod", "name": "x", "uid": "1"}
@@ -50,12 +55,14 @@ async def test_generation_increments_only_on_spec_changes(api) -> None:
 @scene("with_rest")
 async def test_an_owner_given_twice_is_kept_once_with_a_warning(_api, http) -> None:
     other = {**OWNER, "uid": "2"}
-    response, made = await http.call("POST", CONFIG_MAPS, json=named_map(ownerReferences=[OWNER, other, OWNER]))
+    response, made = await http.call(
+        "POST", CONFIG_MAPS, json=empty_config_map(ownerReferences=[OWNER, other, OWNER])
+    )
     assert made["metadata"]["ownerReferences"] == [OWNER, other]
     assert "duplicate UID(s) observed: 1" in response.headers["Warning"]
     patch = '{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"x","uid":"1"},'
     patch += '{"apiVersion":"v1","kind":"Pod","name":"x","uid":"1"}]}}'
-    response, made = await http.call("PATCH", f"{CONFIG_MAPS}/cm", data=patch, headers=MERGE)
+    response, made = await http.call("PATCH", f"{CONFIG_MAPS}/cm", data=patch, headers=MERGE_PATCH_HEADERS)
     assert made["metadata"]["ownerReferences"] == [OWNER]
     assert "after mutating admission happens" in response.headers["Warning"]
 
@@ -83,7 +90,7 @@ async def test_an_owner_given_twice_is_kept_once_with_a_warning(_api, http) -> N
 )
 @scene("with_rest")
 async def test_invalid_owner_references_and_finalizers_are_rejected(_api, http, *, metadata, message) -> None:
-    response, status = await http.call("POST", CONFIG_MAPS, json=named_map(**metadata))
+    response, status = await http.call("POST", CONFIG_MAPS, json=empty_config_map(**metadata))
     assert response.status == 422
     assert message in status["message"]
 
@@ -98,9 +105,11 @@ async def test_deployment_generation_increments_on_annotation_changes(_api, http
         ('{"spec":{"replicas":2}}', 3),
         ('{"status":{"replicas":7}}', 3),
     ):
-        _, written = await http.call("PATCH", path, data=patch, headers=MERGE)
+        _, written = await http.call("PATCH", path, data=patch, headers=MERGE_PATCH_HEADERS)
         assert written["metadata"]["generation"] == generation, patch
-    _, written = await http.call("PATCH", f"{path}/scale", data='{"spec":{"replicas":5}}', headers=MERGE)
+    _, written = await http.call(
+        "PATCH", f"{path}/scale", data='{"spec":{"replicas":5}}', headers=MERGE_PATCH_HEADERS
+    )
     assert written["spec"]["replicas"] == 5
     _, read = await http.call("GET", path)
     assert read["metadata"]["generation"] == 4
@@ -114,7 +123,7 @@ async def test_endpointslice_generation_increments_on_label_changes(_api, http) 
         ('{"metadata":{"annotations":{"x":"y"}}}', 1),
         ('{"metadata":{"labels":{"x":"y"}}}', 2),
     ):
-        _, written = await http.call("PATCH", f"{path}/e", data=patch, headers=MERGE)
+        _, written = await http.call("PATCH", f"{path}/e", data=patch, headers=MERGE_PATCH_HEADERS)
         assert written["metadata"]["generation"] == generation, patch
 
 

@@ -8,7 +8,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import CPU, started
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import CPU, start_controllers
 from tests.unit.control_plane.controllers.world import World, pod, run, template
 
 REDIS = {"type": "redis", "metadata": {"address": "redis.default:6379", "listName": "jobs", "listLength": "1"}}
@@ -26,22 +26,25 @@ def scaled_job(**spec: Any) -> JsonObject:
     }  # fmt: skip
 
 
-def said(world: World, type_: str) -> tuple[str, str, str]:
+def get_condition(world: World, type_: str) -> tuple[str, str, str]:
     found = conditions.get(world.api.one("scaledjobs", "default/work") or {}, type_) or {}
     return found["status"], found.get("reason", ""), found.get("message", "")
 
 
-def end(world: World, name: str, type_: str, ago_s: float = 0) -> None:
-    condition = conditions.make(type_, True, rfc3339(world.host.clock.now() - ago_s))
+def finish_job(world: World, name: str, type_: str, ago_s: float = 0) -> None:
+    condition = conditions.new_condition(type_, True, rfc3339(world.host.clock.now() - ago_s))
     world.api.change("jobs", f"default/{name}", {"status": {"conditions": [condition]}})
 
 
 @scene(run)
 async def test_one_job_is_created_per_item_up_to_max_replica_count(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     item = world.api.put("scaledjobs", scaled_job(maxReplicaCount=3))
     await world.settle(3)
-    assert not world.names("jobs") and (said(world, "Ready")[0], said(world, "Active")[0]) == ("True", "False")
+    assert not world.names("jobs") and (get_condition(world, "Ready")[0], get_condition(world, "Active")[0]) == (
+        "True",
+        "False",
+    )
     queues.jobs = 5
     await world.settle(30)
     first, *_ = jobs = world.api.all("jobs")
@@ -50,7 +53,7 @@ async def test_one_job_is_created_per_item_up_to_max_replica_count(world: World)
     assert meta.labels(first)["team"] == "a" and "mine" not in meta.labels(first)
     made = first["spec"]["template"]
     assert (meta.labels(made)["scaledjob.keda.sh/name"], made["spec"]["restartPolicy"]) == ("work", "OnFailure")
-    end(world, meta.name(first), "Complete")
+    finish_job(world, meta.name(first), "Complete")
     await world.settle(10)
     assert len(world.names("jobs")) == 4
 
@@ -58,7 +61,7 @@ async def test_one_job_is_created_per_item_up_to_max_replica_count(world: World)
 @pytest.mark.parametrize(("needed", "made"), [([], 3), (["Ready"], 2)])
 @scene(run)
 async def test_pending_jobs_count_against_the_queue_length(world: World, *, needed: list[str], made: int) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs = 2
     world.api.put("scaledjobs", scaled_job(scalingStrategy={"strategy": "accurate", "pendingPodConditions": needed}))
     await world.settle(13)
@@ -71,13 +74,13 @@ async def test_pending_jobs_count_against_the_queue_length(world: World, *, need
 
 @scene(run)
 async def test_history_limits_keep_the_most_recently_finished_jobs(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs = 5
     world.api.put("scaledjobs", scaled_job(successfulJobsHistoryLimit=1, failedJobsHistoryLimit=0))
     await world.settle(3)
     queues.jobs, names = 0, world.names("jobs")
     for name, type_, ago_s in zip(names, ("Complete", "Complete", "Complete", "Failed"), (9, 1, 5, 0), strict=False):
-        end(world, name, type_, ago_s)
+        finish_job(world, name, type_, ago_s)
     await world.settle(10)
     assert world.names("jobs") == [names[1], names[4]]
 
@@ -85,7 +88,7 @@ async def test_history_limits_keep_the_most_recently_finished_jobs(world: World)
 @pytest.mark.parametrize(("strategy", "images"), [("default", ["app:2"] * 2), ("gradual", ["app:1"] * 2)])
 @scene(run)
 async def test_a_new_spec_replaces_jobs_unless_gradual(world: World, *, strategy: str, images: list[str]) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs = 2
     world.api.put("scaledjobs", scaled_job(rollout={"strategy": strategy}))
     await world.settle(3)
@@ -97,7 +100,7 @@ async def test_a_new_spec_replaces_jobs_unless_gradual(world: World, *, strategy
 
 @scene(run)
 async def test_paused_scaledjob_creates_no_jobs(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     world.api.put("scaledjobs", scaled_job(minReplicaCount=1))
     await world.settle(3)
     queues.jobs = 4
@@ -105,12 +108,12 @@ async def test_paused_scaledjob_creates_no_jobs(world: World) -> None:
         change = {"metadata": {"annotations": {"autoscaling.keda.sh/paused": value}}}
         world.api.change("scaledjobs", "default/work", change)
         await world.settle(30)
-        assert (len(world.names("jobs")), said(world, "Paused")[1]) == (count, reason)
+        assert (len(world.names("jobs")), get_condition(world, "Paused")[1]) == (count, reason)
 
 
 @scene(run)
 async def test_trigger_env_variables_resolve_from_the_job_container(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs, made = None, template()
     made["spec"]["containers"].append({"name": "second", "env": [{"name": "PASSWORD", "value": "hush"}]})
     trigger = {**REDIS, "metadata": {**REDIS["metadata"], "passwordFromEnv": "PASSWORD"}}  # type: ignore[dict-item]
@@ -118,7 +121,7 @@ async def test_trigger_env_variables_resolve_from_the_job_container(world: World
     world.api.put("scaledjobs", item)
     await world.settle(3)
     assert queues.password == "hush"
-    assert said(world, "Ready") == ("False", "TriggerError", "redis.default:6379: connection refused")
+    assert get_condition(world, "Ready") == ("False", "TriggerError", "redis.default:6379: connection refused")
 
 
 @pytest.mark.parametrize(
@@ -135,8 +138,11 @@ async def test_trigger_env_variables_resolve_from_the_job_container(world: World
 async def test_invalid_scaledjob_is_not_ready_and_names_the_problem(
     world: World, *, spec: JsonObject, problem: str
 ) -> None:
-    (await started(world)).jobs = 5
+    (await start_controllers(world)).jobs = 5
     world.api.put("scaledjobs", scaled_job(**spec))
     await world.settle(3)
-    assert said(world, "Ready")[:2] == ("False", "ScaledJobCheckFailed") and problem in said(world, "Ready")[2]
+    assert (
+        get_condition(world, "Ready")[:2] == ("False", "ScaledJobCheckFailed")
+        and problem in get_condition(world, "Ready")[2]
+    )
     assert not world.names("jobs")

@@ -8,14 +8,14 @@ from argosy.controller import Context, run_controllers
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.autoscaler.event_driven.queues import SetQueues
+from tests.unit.control_plane.autoscaler.event_driven.queues import FakeQueues
 from tests.unit.control_plane.controllers.world import World, deployment, run
 
 WINDOW = {"stabilizationWindowSeconds": 30}
 REDIS = {"type": "redis", "metadata": {"address": "redis.default.svc:6379", "listName": "jobs", "listLength": "10"}}
 
 
-def scaled(**spec: Any) -> JsonObject:
+def scaled_object(**spec: Any) -> JsonObject:
     return {
         "apiVersion": "scaling.argosy.io/v1alpha1",
         "kind": "ScaledObject",
@@ -28,8 +28,8 @@ def scaled(**spec: Any) -> JsonObject:
     }  # fmt: skip
 
 
-async def started(world: World) -> SetQueues:
-    queues = SetQueues()
+async def start_controller(world: World) -> FakeQueues:
+    queues = FakeQueues()
     world.api.put("deployments", deployment(replicas=0))
     world.api.put(
         "endpointslices",
@@ -47,11 +47,11 @@ async def started(world: World) -> SetQueues:
     return queues
 
 
-async def at_work(world: World, jobs: int) -> SetQueues:
+async def start_with_jobs(world: World, jobs: int) -> FakeQueues:
     """Start the controller with a ScaledObject, and wait for its first poll to find `jobs` queued jobs."""
-    queues = await started(world)
+    queues = await start_controller(world)
     queues.jobs = jobs
-    world.api.put("scaledobjects", scaled())
+    world.api.put("scaledobjects", scaled_object())
     await world.settle(3)
     return queues
 
@@ -72,8 +72,8 @@ def condition(world: World, type_: str) -> tuple[str, str]:
 
 @scene(run)
 async def test_scales_from_zero_on_the_first_item_and_back_after_the_cooldown(world: World) -> None:
-    queues = await started(world)
-    world.api.put("scaledobjects", scaled())
+    queues = await start_controller(world)
+    world.api.put("scaledobjects", scaled_object())
     await world.settle(12)
     assert replicas(world) == 0 and condition(world, "Active") == ("False", "ScalerNotActive")
     queues.jobs = 25
@@ -93,16 +93,16 @@ async def test_scales_from_zero_on_the_first_item_and_back_after_the_cooldown(wo
 
 @scene(run)
 async def test_never_active_target_scales_to_zero_without_cooldown(world: World) -> None:
-    await started(world)
+    await start_controller(world)
     world.api.change("deployments", "default/web", {"spec": {"replicas": 3}})
-    world.api.put("scaledobjects", scaled(cooldownPeriod=300))
+    world.api.put("scaledobjects", scaled_object(cooldownPeriod=300))
     await world.settle(3)
     assert replicas(world) == 0
 
 
 @scene(run)
 async def test_scale_down_waits_for_the_stabilization_window(world: World) -> None:
-    queues = await at_work(world, 1000)
+    queues = await start_with_jobs(world, 1000)
     assert replicas(world) == 4
     queues.jobs = 5
     await world.settle(20)
@@ -118,10 +118,12 @@ async def test_scale_down_waits_for_the_stabilization_window(world: World) -> No
 
 @scene(run)
 async def test_scale_conflict_is_retried_before_the_next_poll(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controller(world)
     queues.jobs = 25
-    queues.meanwhile = lambda: world.api.change("deployments", "default/web", {"metadata": {"labels": {"a": "b"}}})
-    world.api.put("scaledobjects", scaled(pollingInterval=30))
+    queues.during_next_query = lambda: world.api.change(
+        "deployments", "default/web", {"metadata": {"labels": {"a": "b"}}}
+    )
+    world.api.put("scaledobjects", scaled_object(pollingInterval=30))
     await world.settle(3)
     assert replicas(world) == 3
     assert world.events("ScaleFailed") == []
@@ -129,7 +131,7 @@ async def test_scale_conflict_is_retried_before_the_next_poll(world: World) -> N
 
 @scene(run)
 async def test_unreachable_queue_holds_replicas_and_reports_trigger_error(world: World) -> None:
-    queues = await at_work(world, 15)
+    queues = await start_with_jobs(world, 15)
     assert replicas(world) == 2
     queues.jobs = None
     await world.settle(300)
@@ -139,9 +141,9 @@ async def test_unreachable_queue_holds_replicas_and_reports_trigger_error(world:
 
 @scene(run)
 async def test_fallback_applies_after_the_failure_threshold(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controller(world)
     queues.jobs = None
-    world.api.put("scaledobjects", scaled(fallback={"failureThreshold": 3, "replicas": 2}))
+    world.api.put("scaledobjects", scaled_object(fallback={"failureThreshold": 3, "replicas": 2}))
     await world.settle(8)
     assert replicas(world) == 0
     await world.settle(5)
@@ -150,8 +152,8 @@ async def test_fallback_applies_after_the_failure_threshold(world: World) -> Non
 
 @scene(run)
 async def test_a_bad_trigger_and_a_missing_target_are_named(world: World) -> None:
-    await started(world)
-    bad = scaled(triggers=[{**REDIS, "metadata": {}}])
+    await start_controller(world)
+    bad = scaled_object(triggers=[{**REDIS, "metadata": {}}])
     world.api.put("scaledobjects", bad)
     await world.settle(3)
     assert condition(world, "Ready") == ("False", "ScaledObjectCheckFailed")

@@ -35,7 +35,7 @@ VALUES = {"one": 1.0, "two": 2.0, "five": 5.0, "lost": None}
     ],
 )
 def test_formula_evaluates_like_expr_lang(text: str, value: float | None) -> None:
-    assert Formula(text, VALUES).value(VALUES) == value
+    assert Formula(text, VALUES).evaluate(VALUES) == value
 
 
 @pytest.mark.parametrize(
@@ -60,4 +60,4 @@ def test_formula_evaluates_like_expr_lang(text: str, value: float | None) -> Non
 )
 def test_formula_without_a_numeric_result_raises_with_the_reason(text: str, problem: str) -> None:
     with pytest.raises(FormulaError, match=problem):
-        Formula(text, VALUES).value(VALUES)
+        Formula(text, VALUES).evaluate(VALUES)

@@ -14,10 +14,10 @@ from argosy.controller import Context, run_controllers
 from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339, rfc3339_micro
 from argosy.objects.types import JsonObject
-from argosy.wire.http import HttpClient, MemoryHttp, Request, Response
+from argosy.wire.http import HttpClient, MemoryHttpClient, Request, Response
 from tests.scene import scene
-from tests.unit.control_plane.autoscaler.event_driven.queues import SetQueues
-from tests.unit.control_plane.autoscaler.horizontal.test_controller import SetMetrics, autoscaler, started_long_ago
+from tests.unit.control_plane.autoscaler.event_driven.queues import FakeQueues
+from tests.unit.control_plane.autoscaler.horizontal.test_controller import FakeMetrics, autoscaler, backdate_pods
 from tests.unit.control_plane.controllers.world import World, deployment, run
 
 REDIS = {
@@ -39,7 +39,7 @@ PROMETHEUS = {
 CPU = {"type": "cpu", "metricType": "Utilization", "metadata": {"value": "50"}}
 
 
-def scaled(name: str = "web", notes: dict[str, str] | None = None, **spec: Any) -> JsonObject:
+def scaled_object(name: str = "web", notes: dict[str, str] | None = None, **spec: Any) -> JsonObject:
     return {
         "apiVersion": "keda.sh/v1alpha1",
         "kind": "ScaledObject",
@@ -49,14 +49,14 @@ def scaled(name: str = "web", notes: dict[str, str] | None = None, **spec: Any) 
 
 
 class Scaler(KedaController):
-    http: ClassVar[HttpClient] = MemoryHttp()
-    metrics_source = SetMetrics
+    http: ClassVar[HttpClient] = MemoryHttpClient()
+    metrics_source = FakeMetrics
 
 
-async def started(world: World, replicas: int = 0, **config: Any) -> SetQueues:
-    queues = SetQueues()
-    Scaler.http, Scaler.network = MemoryHttp(), world.network.host("one")
-    SetMetrics.usage_milli, SetMetrics.broken = 0, ""
+async def start_controllers(world: World, replicas: int = 0, **config: Any) -> FakeQueues:
+    queues = FakeQueues()
+    Scaler.http, Scaler.network = MemoryHttpClient(), world.network.host("one")
+    FakeMetrics.usage_milli, FakeMetrics.broken = 0, ""
     if not world.api.all("deployments"):
         world.api.put("deployments", deployment(replicas=replicas))
     for space, name, address, port in (
@@ -86,7 +86,7 @@ def status(world: World, name: str = "web") -> JsonObject:
     return meta.status(item)
 
 
-def said(world: World, type_: str, name: str = "web") -> tuple[str, str, str]:
+def get_condition(world: World, type_: str, name: str = "web") -> tuple[str, str, str]:
     found = conditions.get({"status": status(world, name)}, type_)
     assert found is not None
     return found["status"], found.get("reason", ""), found.get("message", "")
@@ -94,11 +94,11 @@ def said(world: World, type_: str, name: str = "web") -> tuple[str, str, str]:
 
 @scene(run)
 async def test_never_active_target_scales_to_zero_at_once(world: World) -> None:
-    await started(world, replicas=3)
-    world.api.put("scaledobjects", scaled(cooldownPeriod=300))
+    await start_controllers(world, replicas=3)
+    world.api.put("scaledobjects", scaled_object(cooldownPeriod=300))
     await world.settle(3)
     assert replicas(world) == 0
-    assert said(world, "Active")[:2] == ("False", "ScalerNotActive")
+    assert get_condition(world, "Active")[:2] == ("False", "ScalerNotActive")
     assert world.events("KEDAScaleTargetDeactivated") == ["Scaled apps/v1.Deployment default/web from 3 to 0"]
     found = status(world)
     assert (found["scaleTargetKind"], found["triggersTypes"]) == ("apps/v1.Deployment", "redis")
@@ -107,8 +107,8 @@ async def test_never_active_target_scales_to_zero_at_once(world: World) -> None:
 
 @scene(run)
 async def test_initial_cooldown_period_delays_the_first_scale_to_zero(world: World) -> None:
-    await started(world, replicas=3)
-    world.api.put("scaledobjects", scaled(initialCooldownPeriod=120, pollingInterval=10))
+    await start_controllers(world, replicas=3)
+    world.api.put("scaledobjects", scaled_object(initialCooldownPeriod=120, pollingInterval=10))
     await world.settle(100)
     assert replicas(world) == 3
     await world.settle(40)
@@ -117,28 +117,28 @@ async def test_initial_cooldown_period_delays_the_first_scale_to_zero(world: Wor
 
 @scene(run)
 async def test_cooldown_starts_when_the_trigger_goes_inactive(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs = 35
     down = {"scaleDown": {"stabilizationWindowSeconds": 30}}
     advanced = {"horizontalPodAutoscalerConfig": {"behavior": down}}
-    world.api.put("scaledobjects", scaled(cooldownPeriod=120, pollingInterval=10, advanced=advanced))
+    world.api.put("scaledobjects", scaled_object(cooldownPeriod=120, pollingInterval=10, advanced=advanced))
     await world.settle(3)
     assert replicas(world) == 4
     queues.jobs = 0
     await world.settle(60)
     assert replicas(world) == 1, "sized by its triggers until the cool-down is over"
-    assert said(world, "Active")[:2] == ("False", "ScalerCooldown")
+    assert get_condition(world, "Active")[:2] == ("False", "ScalerCooldown")
     await world.settle(90)
     assert replicas(world) == 0
 
 
 @scene(run)
 async def test_hpa_behavior_limits_the_scale_up_rate(world: World) -> None:
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs = 1000
     up = {"scaleUp": {"policies": [{"type": "Pods", "value": 2, "periodSeconds": 10}]}}
     advanced = {"horizontalPodAutoscalerConfig": {"behavior": up}}
-    world.api.put("scaledobjects", scaled(pollingInterval=10, advanced=advanced))
+    world.api.put("scaledobjects", scaled_object(pollingInterval=10, advanced=advanced))
     seen = []
     for _ in range(4):
         await world.settle(9.9)
@@ -148,9 +148,9 @@ async def test_hpa_behavior_limits_the_scale_up_rate(world: World) -> None:
 
 @scene(run)
 async def test_idle_replica_count_applies_below_min_replica_count(world: World) -> None:
-    queues = await started(world, replicas=5)
+    queues = await start_controllers(world, replicas=5)
     world.api.put(
-        "scaledobjects", scaled(idleReplicaCount=0, minReplicaCount=4, cooldownPeriod=20, pollingInterval=5)
+        "scaledobjects", scaled_object(idleReplicaCount=0, minReplicaCount=4, cooldownPeriod=20, pollingInterval=5)
     )
     await world.settle(3)
     assert replicas(world) == 0
@@ -164,25 +164,25 @@ async def test_idle_replica_count_applies_below_min_replica_count(world: World) 
 
 @scene(run)
 async def test_fallback_replicas_apply_while_a_trigger_fails(world: World) -> None:
-    queues = await started(world, replicas=1)
+    queues = await start_controllers(world, replicas=1)
     queues.jobs = None
     fallback = {"failureThreshold": 3, "replicas": 6}
-    world.api.put("scaledobjects", scaled(fallback=fallback, pollingInterval=10))
+    world.api.put("scaledobjects", scaled_object(fallback=fallback, pollingInterval=10))
     await world.settle(25)
     assert replicas(world) == 1 and status(world)["health"]["s0-redis-mylist"] == {
         "numberOfFailures": 3, "status": "Failing",
     }  # fmt: skip
-    assert said(world, "Ready") == (
+    assert get_condition(world, "Ready") == (
         "False",
         "TriggerError",
         "redis.default.svc.cluster.local:6379: connection refused",
     )
     await world.settle(10)
-    assert replicas(world) == 6 and said(world, "Fallback")[:2] == ("True", "FallbackExists")
+    assert replicas(world) == 6 and get_condition(world, "Fallback")[:2] == ("True", "FallbackExists")
     queues.jobs = 10
     await world.settle(10)
-    assert said(world, "Fallback")[:2] == ("False", "NoFallbackFound")
-    assert said(world, "Ready")[0] == "True"
+    assert get_condition(world, "Fallback")[:2] == ("False", "NoFallbackFound")
+    assert get_condition(world, "Ready")[0] == "True"
 
 
 @pytest.mark.parametrize(
@@ -198,26 +198,26 @@ async def test_fallback_replicas_apply_while_a_trigger_fails(world: World) -> No
 )
 @scene(run)
 async def test_pause_annotations_suspend_scaling(world: World, *, notes: dict[str, str], expected: int) -> None:
-    queues = await started(world, replicas=2)
+    queues = await start_controllers(world, replicas=2)
     queues.jobs = 100
-    world.api.put("scaledobjects", scaled(notes=notes))
+    world.api.put("scaledobjects", scaled_object(notes=notes))
     await world.settle(3)
     assert replicas(world) == expected
     paused = "False" if notes == {"autoscaling.keda.sh/paused": "false"} else "True"
-    assert said(world, "Paused")[0] == paused
+    assert get_condition(world, "Paused")[0] == paused
     free: dict[str, None] = dict.fromkeys(notes)
     world.api.change("scaledobjects", "default/web", {"metadata": {"annotations": free}})
     await world.settle(3)
-    assert replicas(world) == 10 and said(world, "Paused")[0] == "False"
+    assert replicas(world) == 10 and get_condition(world, "Paused")[0] == "False"
 
 
 @scene(run)
 async def test_activation_can_be_forced(world: World) -> None:
-    await started(world)
-    world.api.put("scaledobjects", scaled(notes={"autoscaling.keda.sh/force-activation": "true"}))
+    await start_controllers(world)
+    world.api.put("scaledobjects", scaled_object(notes={"autoscaling.keda.sh/force-activation": "true"}))
     await world.settle(3)
     assert replicas(world) == 1
-    assert "forced by annotation" in said(world, "Active")[2]
+    assert "forced by annotation" in get_condition(world, "Active")[2]
 
 
 @scene(run)
@@ -229,8 +229,8 @@ async def test_prometheus_trigger_sends_trigger_authentication_credentials(world
         result = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "301.6"]}]}
         return Response(200, {}, json.dumps({"status": "success", "data": result}).encode())
 
-    await started(world)
-    assert isinstance(Scaler.http, MemoryHttp)
+    await start_controllers(world)
+    assert isinstance(Scaler.http, MemoryHttpClient)
     Scaler.http.serve("10.244.0.8:9090", answer)
     world.api.put("secrets", secret("prom", user="me", password="pass"))
     references = [
@@ -240,7 +240,7 @@ async def test_prometheus_trigger_sends_trigger_authentication_credentials(world
     world.api.put("triggerauthentications", authentication("keda-prom-creds", secretTargetRef=references))
     metadata = {**PROMETHEUS["metadata"], "authModes": "basic", "customHeaders": "X-Scope-OrgID=a"}  # type: ignore[dict-item]
     trigger = {**PROMETHEUS, "metadata": metadata, "authenticationRef": {"name": "keda-prom-creds"}}
-    world.api.put("scaledobjects", scaled(triggers=[trigger]))
+    world.api.put("scaledobjects", scaled_object(triggers=[trigger]))
     await world.settle(3)
     assert replicas(world) == 4, "301.6 of 100.5 each"
     assert asked[0].headers["Authorization"] == "Basic " + base64.b64encode(b"me:pass").decode()
@@ -264,12 +264,12 @@ async def test_password_is_resolved_from_the_workload_environment(world: World) 
         {"name": "REDIS_PASSWORD", "valueFrom": {"secretKeyRef": {"name": "redis", "key": "password"}}}
     ]
     world.api.put("deployments", made)
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs = 6
     trigger = {**REDIS, "metadata": {**REDIS["metadata"], "passwordFromEnv": "REDIS_PASSWORD"}}  # type: ignore[dict-item]
-    world.api.put("scaledobjects", scaled(triggers=[trigger], pollingInterval=5))
+    world.api.put("scaledobjects", scaled_object(triggers=[trigger], pollingInterval=5))
     await world.settle(3)
-    assert said(world, "Ready") == ("False", "TriggerError", 'secrets "redis" not found')
+    assert get_condition(world, "Ready") == ("False", "TriggerError", 'secrets "redis" not found')
     world.api.put("secrets", secret("redis", password="hush"))
     await world.settle(6)
     assert replicas(world) == 1 and queues.password == "hush"
@@ -277,24 +277,24 @@ async def test_password_is_resolved_from_the_workload_environment(world: World) 
 
 @scene(run)
 async def test_queue_trigger_activates_and_cpu_trigger_only_sizes(world: World) -> None:
-    world.controllers("deployment-controller", "replicaset-controller")
-    world.kubelet()
+    world.start_controllers("deployment-controller", "replicaset-controller")
+    world.start_kubelet()
     made = deployment(replicas=2)
     made["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1"}}
     world.api.put("deployments", made)
     await world.settle(20)
-    started_long_ago(world)
-    queues = await started(world)
+    backdate_pods(world)
+    queues = await start_controllers(world)
     queues.jobs = 6
-    SetMetrics.usage_milli = 900
-    world.api.put("scaledobjects", scaled(triggers=[REDIS, CPU], cooldownPeriod=30))
+    FakeMetrics.usage_milli = 900
+    world.api.put("scaledobjects", scaled_object(triggers=[REDIS, CPU], cooldownPeriod=30))
     await world.settle(3)
     assert replicas(world) == 4
-    SetMetrics.broken = "no metrics returned from resource metrics API"
+    FakeMetrics.broken = "no metrics returned from resource metrics API"
     await world.settle(16)
     assert replicas(world) == 4, "held without data"
-    assert said(world, "HPAActive")[:2] == ("False", "FailedGetResourceMetric")
-    assert said(world, "Ready")[0] == "True"
+    assert get_condition(world, "HPAActive")[:2] == ("False", "FailedGetResourceMetric")
+    assert get_condition(world, "Ready")[0] == "True"
     queues.jobs = 0
     await world.settle(50)
     assert replicas(world) == 0, "cpu has no say in whether there is work"
@@ -302,8 +302,8 @@ async def test_queue_trigger_activates_and_cpu_trigger_only_sizes(world: World) 
 
 @scene(run)
 async def test_cpu_alone_never_goes_to_zero(world: World) -> None:
-    await started(world)
-    world.api.put("scaledobjects", scaled(triggers=[CPU]))
+    await start_controllers(world)
+    world.api.put("scaledobjects", scaled_object(triggers=[CPU]))
     await world.settle(3)
     assert replicas(world) == 1
 
@@ -329,31 +329,31 @@ async def test_cpu_alone_never_goes_to_zero(world: World) -> None:
 async def test_unsupported_features_fail_the_check_and_are_named(
     world: World, *, spec: dict[str, Any], message: str
 ) -> None:
-    await started(world, replicas=2)
+    await start_controllers(world, replicas=2)
     world.api.put("triggerauthentications", authentication("vault", hashiCorpVault={"address": "http://vault"}))
-    world.api.put("scaledobjects", scaled(**spec))
+    world.api.put("scaledobjects", scaled_object(**spec))
     await world.settle(3)
-    ready = said(world, "Ready")
+    ready = get_condition(world, "Ready")
     assert ready[:2] == ("False", "ScaledObjectCheckFailed") and message in ready[2]
-    assert said(world, "Active")[0] == "Unknown" and replicas(world) == 2
+    assert get_condition(world, "Active")[0] == "Unknown" and replicas(world) == 2
     assert message in world.events("ScaledObjectCheckFailed")[0]
 
 
 @scene(run)
 async def test_workload_managed_by_another_autoscaler_is_not_scaled(world: World) -> None:
-    queues = await started(world, replicas=2)
+    queues = await start_controllers(world, replicas=2)
     queues.jobs = 100
     world.api.put("horizontalpodautoscalers", autoscaler())
-    world.api.put("scaledobjects", scaled(pollingInterval=5))
+    world.api.put("scaledobjects", scaled_object(pollingInterval=5))
     await world.settle(3)
     problem = "the workload 'web' of type 'apps/v1.Deployment' is already managed by the hpa 'web'"
-    assert said(world, "Ready")[2] == problem and replicas(world) == 2
+    assert get_condition(world, "Ready")[2] == problem and replicas(world) == 2
     world.api.remove("horizontalpodautoscalers", "default/web")
     await world.settle(6)
     assert replicas(world) == 10
-    world.api.put("scaledobjects", scaled("second"))
+    world.api.put("scaledobjects", scaled_object("second"))
     await world.settle(3)
-    assert said(world, "Ready", "second")[2].endswith("is already managed by the ScaledObject 'web'")
+    assert get_condition(world, "Ready", "second")[2].endswith("is already managed by the ScaledObject 'web'")
 
 
 @scene(run)
@@ -363,9 +363,9 @@ async def test_built_in_scaler_yields_while_the_keda_operator_holds_its_lease(wo
         return {"metadata": {"name": "operator.keda.sh", "namespace": "keda"}, "spec": spec}
 
     world.api.put("leases", lease())
-    queues = await started(world)
+    queues = await start_controllers(world)
     queues.jobs = 100
-    world.api.put("scaledobjects", scaled())
+    world.api.put("scaledobjects", scaled_object())
     for _ in range(10):
         await world.settle(15)
         world.api.put("leases", lease())
@@ -376,9 +376,9 @@ async def test_built_in_scaler_yields_while_the_keda_operator_holds_its_lease(wo
 
 @scene(run)
 async def test_original_replica_count_is_restored_on_deletion_if_requested(world: World) -> None:
-    queues = await started(world, replicas=3)
+    queues = await start_controllers(world, replicas=3)
     queues.jobs = 80
-    world.api.put("scaledobjects", scaled(advanced={"restoreToOriginalReplicaCount": True}))
+    world.api.put("scaledobjects", scaled_object(advanced={"restoreToOriginalReplicaCount": True}))
     await world.settle(3)
     item = world.api.one("scaledobjects", "default/web")
     assert replicas(world) == 8 and item is not None and meta.finalizers(item) == ["finalizer.keda.sh"]
@@ -393,27 +393,27 @@ async def test_hanging_triggers_do_not_block_other_scaledobjects(world: World) -
         await world.settle(10**6)
         raise AssertionError
 
-    queues = await started(world)
-    assert isinstance(Scaler.http, MemoryHttp)
+    queues = await start_controllers(world)
+    assert isinstance(Scaler.http, MemoryHttpClient)
     Scaler.http.serve("10.244.0.8:9090", never)
     for number in range(50):
         world.api.put("deployments", deployment(f"other-{number}", replicas=1))
         target = {"scaleTargetRef": {"name": f"other-{number}"}}
-        world.api.put("scaledobjects", scaled(f"a-{number}", triggers=[PROMETHEUS] * 10, **target))
+        world.api.put("scaledobjects", scaled_object(f"a-{number}", triggers=[PROMETHEUS] * 10, **target))
     queues.jobs = 100
-    world.api.put("scaledobjects", scaled())
+    world.api.put("scaledobjects", scaled_object())
     await world.settle(1)
     assert replicas(world) == 10
     await world.settle(5)
-    assert said(world, "Ready", "a-49")[:2] == ("False", "TriggerError")
-    assert "no response within 3 s" in said(world, "Ready", "a-49")[2]
+    assert get_condition(world, "Ready", "a-49")[:2] == ("False", "TriggerError")
+    assert "no response within 3 s" in get_condition(world, "Ready", "a-49")[2]
 
 
 @scene(run)
 async def test_unreachable_prometheus_gives_a_stable_error_message(world: World) -> None:
     """A message that differed on each poll would cause a new Event and status write every time."""
-    await started(world)
-    world.api.put("scaledobjects", scaled(triggers=[PROMETHEUS], pollingInterval=5))
+    await start_controllers(world)
+    world.api.put("scaledobjects", scaled_object(triggers=[PROMETHEUS], pollingInterval=5))
     await world.settle(100)
     assert set(world.events("KEDAScalerFailed")) == {"http://10.244.0.8:9090/api/v1/query: connection refused"}
     assert len([call for call in world.api.calls if call[1] == "scaledobjects"]) == 1
@@ -422,8 +422,8 @@ async def test_unreachable_prometheus_gives_a_stable_error_message(world: World)
 def test_unchanged_status_is_not_rewritten() -> None:
     @scene(run)
     async def body(world: World) -> None:
-        await started(world)
-        world.api.put("scaledobjects", scaled(pollingInterval=1))
+        await start_controllers(world)
+        world.api.put("scaledobjects", scaled_object(pollingInterval=1))
         await world.settle(5)
         before = len(world.api.calls)
         await world.settle(30)
@@ -433,7 +433,7 @@ def test_unchanged_status_is_not_rewritten() -> None:
 
 
 def test_crd_names_match_keda() -> None:
-    assert [meta.name(item) for item in keda_crds.ALL] == [
+    assert [meta.name(item) for item in keda_crds.KEDA_CRDS] == [
         "scaledobjects.keda.sh", "scaledjobs.keda.sh",
         "triggerauthentications.keda.sh", "clustertriggerauthentications.keda.sh",
     ]  # fmt: skip

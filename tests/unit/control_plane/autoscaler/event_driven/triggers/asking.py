@@ -14,58 +14,60 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
-from argosy.control_plane.autoscaler.event_driven.triggers.all import parse
-from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Found
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, Reading, Source
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import ResolvedParameters
+from argosy.control_plane.autoscaler.event_driven.triggers.registry import parse_triggers
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import EventSource, MetricReading, PollContext
 from argosy.host import real_host
-from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
+from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
 from argosy.wire import pki
-from argosy.wire.http import HttpClient, StreamHttp
+from argosy.wire.http import HttpClient, StreamHttpClient
 from argosy.wire.http2.network import Http2Network
 
-NAME = "server.default.svc"
+SERVER_HOST = "server.default.svc"
 """The host name in the server certificates."""
-AUTHORITY = pki.Authority.create("authority", real_host())
+AUTHORITY = pki.CertificateAuthority.create("authority", real_host())
 CA = AUTHORITY.certificate.decode()
-STRANGER = pki.Authority.create("stranger", real_host()).certificate.decode()
+UNTRUSTED_CA = pki.CertificateAuthority.create("stranger", real_host()).certificate.decode()
 _CLIENT = AUTHORITY.issue("keda")
 CLIENT = {"ca": CA, "cert": _CLIENT.certificate.decode(), "key": _CLIENT.key.decode()}
 USER = "nobody" if os.geteuid() == 0 else None
 """Servers do not run as root."""
 
 
-class Loopback:
+class LoopbackServices:
     """A Service lookup that resolves to loopback addresses."""
 
     def resolve(self, host: str, port: int) -> tuple[str, int]:
         if host.startswith("gone."):
-            raise NoEndpoint(host)
+            raise NoReadyEndpoint(host)
         return "127.0.0.1", port
 
     def endpoints(self, host: str, port: int) -> list[tuple[str, int]]:
         return [(f"127.0.0.{number}", port) for number in (1, 2, 3)]
 
 
-def trigger_of(type_: str, metadata: Mapping[str, str], auth: Mapping[str, str] | None = None) -> Source:
-    (trigger,) = parse([{"type": type_, "metadata": metadata}], [Found(auth=auth or {})], is_keda=True)
-    return cast(Source, trigger)
+def make_trigger(type_: str, metadata: Mapping[str, str], auth: Mapping[str, str] | None = None) -> EventSource:
+    (trigger,) = parse_triggers(
+        [{"type": type_, "metadata": metadata}], [ResolvedParameters(auth=auth or {})], is_keda=True
+    )
+    return cast(EventSource, trigger)
 
 
-async def read(
+async def read_trigger(
     type_: str, metadata: Mapping[str, str], auth: Mapping[str, str] | None = None, http: HttpClient | None = None
-) -> Reading:
-    services = cast(ServiceLookup, Loopback())
-    reach = Reach(http or StreamHttp(), Http2Network(), services, real_host().clock, "default", "web")
-    (reading,) = await trigger_of(type_, metadata, auth).read(reach)
+) -> MetricReading:
+    services = cast(ServiceLookup, LoopbackServices())
+    reach = PollContext(http or StreamHttpClient(), Http2Network(), services, real_host().clock, "default", "web")
+    (reading,) = await make_trigger(type_, metadata, auth).read(reach)
     return reading
 
 
 @contextlib.contextmanager
-def server_folder() -> Iterator[Path]:
+def server_directory() -> Iterator[Path]:
     """Yield a temporary directory owned by `USER` that holds ca.crt, server.crt and server.key."""
     with tempfile.TemporaryDirectory(prefix="argosy-test-") as name:
         folder = Path(name)
-        AUTHORITY.issue("server", hosts=[NAME], server=True).write(str(folder / "server"))
+        AUTHORITY.issue("server", hosts=[SERVER_HOST], server=True).write(str(folder / "server"))
         (folder / "ca.crt").write_text(CA)
         for path in (folder, *folder.iterdir()) if USER else ():
             shutil.chown(path, USER)
@@ -74,18 +76,18 @@ def server_folder() -> Iterator[Path]:
 
 def server_context() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    with server_folder() as folder:
+    with server_directory() as folder:
         context.load_cert_chain(folder / "server.crt", folder / "server.key")
     return context
 
 
-def prepare(folder: Path, *line: str, given: str = "") -> None:
+def run_setup_command(folder: Path, *line: str, given: str = "") -> None:
     done = subprocess.run(line, cwd=folder, user=USER, input=given, text=True, capture_output=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
 @contextlib.contextmanager
-def serving(
+def run_server(
     folder: Path, line: Sequence[str], ready: str, environment: Mapping[str, str] | None = None, log: str = "server"
 ) -> Iterator[None]:
     """Run a server process, and yield once its output contains `ready`."""

@@ -8,9 +8,9 @@ from tests.scene import scene
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
     REDIS,
     authentication,
-    said,
-    scaled,
-    started,
+    get_condition,
+    scaled_object,
+    start_controllers,
 )
 from tests.unit.control_plane.controllers.world import World, run
 
@@ -34,11 +34,13 @@ async def test_trigger_credentials_are_read_from_files(
 ) -> None:
     (tmp_path / "redis.json").write_text('{"password": "hush"}\r\n', encoding="utf-8-sig")
     (tmp_path / "plain").write_text("hush")
-    queues = await started(world, filepath_auth_root_path=str(tmp_path) if has_folder else "")
+    queues = await start_controllers(world, filepath_auth_root_path=str(tmp_path) if has_folder else "")
     world.api.put("triggerauthentications", authentication("file", filePath=path))
     world.api.put("clustertriggerauthentications", {"metadata": {"name": "file"}, "spec": {"filePath": path}})
     await world.settle(1)
-    world.api.put("scaledobjects", scaled(triggers=[{**REDIS, "authenticationRef": {"name": "file", "kind": kind}}]))
+    world.api.put(
+        "scaledobjects", scaled_object(triggers=[{**REDIS, "authenticationRef": {"name": "file", "kind": kind}}])
+    )
     await world.settle(3)
-    assert message in said(world, "Ready")[2]
+    assert message in get_condition(world, "Ready")[2]
     assert queues.password == ("hush" if message == "ready for scaling" else "")

@@ -6,26 +6,30 @@ from collections.abc import AsyncIterator
 import grpc
 import pytest
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
 from argosy.pb import external_scaler_pb2 as pb
 from argosy.wire.rpc import Call, Methods
 from tests.scene import real_time, scene
-from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import replicas, scaled, started
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
+    replicas,
+    scaled_object,
+    start_controllers,
+)
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     AUTHORITY,
     CA,
     CLIENT,
-    NAME,
-    STRANGER,
-    read,
-    trigger_of,
+    SERVER_HOST,
+    UNTRUSTED_CA,
+    make_trigger,
+    read_trigger,
 )
 from tests.unit.control_plane.controllers.world import World, run
 
 SERVICE = "externalscaler.ExternalScaler"
 
 
-def answer(method: str, request: bytes) -> bytes:
+def scaler_response(method: str, request: bytes) -> bytes:
     """Respond as an external scaler that is never active and takes its metric value from the trigger's metadata."""
     if method == "GetMetricSpec":
         return pb.GetMetricSpecResponse(
@@ -47,32 +51,32 @@ def answer(method: str, request: bytes) -> bytes:
 async def test_a_scaler_with_and_without_tls() -> None:
     def handler(method: str) -> object:
         async def handle(request: bytes, _context: object) -> bytes:
-            return answer(method, request)
+            return scaler_response(method, request)
 
         return grpc.unary_unary_rpc_method_handler(handle)
 
     handlers = {method: handler(method) for method in ("GetMetricSpec", "IsActive", "GetMetrics")}
     server = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler(SERVICE, handlers)])
-    pair = AUTHORITY.issue("server", hosts=[NAME], server=True)
+    pair = AUTHORITY.issue("server", hosts=[SERVER_HOST], server=True)
     credentials = grpc.ssl_server_credentials([(pair.key, pair.certificate)], CA.encode(), require_client_auth=True)
     ports = server.add_insecure_port("127.0.0.1:0"), server.add_secure_port("127.0.0.1:0", credentials)
-    plain, secure = ({"scalerAddress": f"{NAME}:{port}", "work": "4.5"} for port in ports)
+    plain, secure = ({"scalerAddress": f"{SERVER_HOST}:{port}", "work": "4.5"} for port in ports)
     auth = {"caCert": CA, "tlsClientCert": CLIENT["cert"], "tlsClientKey": CLIENT["key"]}
     await server.start()
     try:
-        for found in (await read("external", plain), await read("external", secure, auth)):
-            assert (found.value, found.demand().replicas, found.active) == (4.5, 3, False)
-        for metadata, more in ((secure, {**auth, "caCert": STRANGER}), ({**secure, "enableTLS": "true"}, {})):
-            with pytest.raises(TriggerFailure, match="certificate verify failed"):
-                await read("external", metadata, more)
+        for found in (await read_trigger("external", plain), await read_trigger("external", secure, auth)):
+            assert (found.value, found.compute_demand().replicas, found.active) == (4.5, 3, False)
+        for metadata, more in ((secure, {**auth, "caCert": UNTRUSTED_CA}), ({**secure, "enableTLS": "true"}, {})):
+            with pytest.raises(TriggerReadError, match="certificate verify failed"):
+                await read_trigger("external", metadata, more)
     finally:
         await server.stop(None)
 
 
 @pytest.mark.parametrize("more", [{"tlsCertFile": "/a"}, {"caCert": CA}, {"enableTLS": "true", "unsafeSsl": "true"}])
 def test_unsupported_tls_settings_are_rejected(more: dict[str, str]) -> None:
-    with pytest.raises(TriggerError, match=f"{[*more][-1]} is not supported"):
-        trigger_of("external", {"scalerAddress": "a:1", **more})
+    with pytest.raises(InvalidTriggerError, match=f"{[*more][-1]} is not supported"):
+        make_trigger("external", {"scalerAddress": "a:1", **more})
 
 
 @scene(run)
@@ -80,7 +84,7 @@ async def test_a_push_starts_the_workload_at_once(world: World) -> None:
     pushes, streams = asyncio.Queue[bool | None](), list[bytes]()
 
     async def unary(request: bytes, call: Call) -> bytes:
-        return answer(call.method.rpartition("/")[2], request)
+        return scaler_response(call.method.rpartition("/")[2], request)
 
     async def stream(requests: AsyncIterator[bytes], _call: Call) -> AsyncIterator[bytes]:
         streams.append(await anext(requests))
@@ -92,9 +96,9 @@ async def test_a_push_starts_the_workload_at_once(world: World) -> None:
 
     unaries = {f"/{SERVICE}/{method}": unary for method in ("GetMetricSpec", "IsActive", "GetMetrics")}
     await world.network.host("scaler").serve("scaler:6000", Methods(unaries, {f"/{SERVICE}/StreamIsActive": stream}))
-    await started(world)
+    await start_controllers(world)
     trigger = {"type": "external-push", "metadata": {"scalerAddress": "scaler:6000", "work": "3"}}
-    world.api.put("scaledobjects", scaled(triggers=[trigger], pollingInterval=600))
+    world.api.put("scaledobjects", scaled_object(triggers=[trigger], pollingInterval=600))
     await world.settle(3)
     for push in (False, None):
         pushes.put_nowait(push)

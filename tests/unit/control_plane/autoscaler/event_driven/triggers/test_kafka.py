@@ -11,15 +11,15 @@ import pytest
 from aiokafka.protocol import admin, commit, coordination, offset
 from aiokafka.protocol import metadata as of_cluster
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
 from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
-    NAME,
-    STRANGER,
-    read,
+    SERVER_HOST,
+    UNTRUSTED_CA,
+    make_trigger,
+    read_trigger,
     server_context,
-    trigger_of,
 )
 
 
@@ -53,7 +53,7 @@ def brokers() -> Iterator[str]:
 @scene(real_time)
 async def test_kafka_trigger_reads_consumer_group_lag(*, brokers: str, metadata: dict[str, str], lag: int) -> None:
     shared = {"bootstrapServers": f"gone.default.svc,{brokers}", "consumerGroup": "workers"}
-    assert (await read("kafka", {**shared, **metadata})).value == lag
+    assert (await read_trigger("kafka", {**shared, **metadata})).value == lag
 
 
 async def broker(answers: Sequence[Any], heard: list[bytes]) -> asyncio.Server:
@@ -78,13 +78,13 @@ async def test_without_a_topic_lag_sums_all_topics_of_the_group() -> None:
         port, topics = server.sockets[0].getsockname()[1], ("orders", "mails")
         described = [(0, name, False, [(0, 0, 1, [1], [1])]) for name in topics]
         answers += [
-            coordination.FindCoordinatorResponse_v1(0, 0, "", 1, NAME, port),
+            coordination.FindCoordinatorResponse_v1(0, 0, "", 1, SERVER_HOST, port),
             commit.OffsetFetchResponse_v2([(name, [(0, 4, "", 0)]) for name in topics], 0),
-            of_cluster.MetadataResponse_v1([(1, NAME, port, None)], 1, described),
+            of_cluster.MetadataResponse_v1([(1, SERVER_HOST, port, None)], 1, described),
             offset.OffsetResponse_v1([(name, [(0, 0, -1, 7)]) for name in topics]),
         ]
-        metadata = {"bootstrapServers": f"{NAME}:{port}", "consumerGroup": "a", "tls": "enable"}
-        assert (await read("kafka", metadata, {"ca": CA})).value == 6
+        metadata = {"bootstrapServers": f"{SERVER_HOST}:{port}", "consumerGroup": "a", "tls": "enable"}
+        assert (await read_trigger("kafka", metadata, {"ca": CA})).value == 6
     assert b"orders" in heard[-1] and b"mails" in heard[-1]
 
 
@@ -100,13 +100,13 @@ async def test_sasl_credentials_are_sent_only_over_verified_tls(*, sasl: str, me
         admin.SaslAuthenticateResponse_v0(58, "not you", b""),
     ]
     async with await broker(answers, heard) as server:
-        metadata = {"bootstrapServers": f"{NAME}:{server.sockets[0].getsockname()[1]}", "consumerGroup": "a"}
+        metadata = {"bootstrapServers": f"{SERVER_HOST}:{server.sockets[0].getsockname()[1]}", "consumerGroup": "a"}
         auth = {"tls": "enable\n", "sasl": sasl, "username": "me", "password": "hush"}
-        with pytest.raises(TriggerFailure, match="certificate verify failed"):
-            await read("kafka", metadata, {**auth, "ca": STRANGER})
+        with pytest.raises(TriggerReadError, match="certificate verify failed"):
+            await read_trigger("kafka", metadata, {**auth, "ca": UNTRUSTED_CA})
         assert not heard
-        with pytest.raises(TriggerFailure, match="not you"):
-            await read("kafka", metadata, {**auth, "ca": CA})
+        with pytest.raises(TriggerReadError, match="not you"):
+            await read_trigger("kafka", metadata, {**auth, "ca": CA})
     assert heard[1].endswith(mechanism) and first in heard[2]
 
 
@@ -126,5 +126,5 @@ async def test_sasl_credentials_are_sent_only_over_verified_tls(*, sasl: str, me
     ],
 )
 def test_invalid_kafka_settings_are_rejected(metadata: dict[str, str], auth: dict[str, str], problem: str) -> None:
-    with pytest.raises(TriggerError, match=problem):
-        trigger_of("kafka", {"bootstrapServers": "a:9092", "consumerGroup": "a", **metadata}, auth)
+    with pytest.raises(InvalidTriggerError, match=problem):
+        make_trigger("kafka", {"bootstrapServers": "a:9092", "consumerGroup": "a", **metadata}, auth)

@@ -4,22 +4,22 @@ import asyncio
 
 import pytest
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
-from argosy.wire.http import MemoryHttp, Request, Response
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
+from argosy.wire.http import MemoryHttpClient, Request, Response
 from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CLIENT,
-    NAME,
-    read,
+    SERVER_HOST,
+    make_trigger,
+    read_trigger,
     server_context,
-    trigger_of,
 )
 
 METADATA = {"url": "http://api.default:80/stats?of=a b", "valueLocation": "tasks", "targetValue": "2"}
 
 
-def servers(*values: int) -> tuple[MemoryHttp, list[Request]]:
-    http, asked = MemoryHttp(), list[Request]()
+def servers(*values: int) -> tuple[MemoryHttpClient, list[Request]]:
+    http, asked = MemoryHttpClient(), list[Request]()
     for number, value in enumerate(values, 1):
 
         async def serve(request: Request, value: int = value) -> Response:
@@ -42,15 +42,15 @@ def servers(*values: int) -> tuple[MemoryHttp, list[Request]]:
 @scene(real_time)
 async def test_modes_of_authentication(*, metadata: dict[str, str], auth: dict[str, str], sent: str) -> None:
     http, asked = servers(5)
-    assert (await read("metrics-api", {**METADATA, **metadata}, auth, http)).demand().replicas == 3
+    assert (await read_trigger("metrics-api", {**METADATA, **metadata}, auth, http)).compute_demand().replicas == 3
     assert sent in repr(asked[0])
 
 
 @scene(real_time)
 async def test_a_failure_does_not_show_the_key() -> None:
-    with pytest.raises(TriggerFailure) as found:
-        await read(
-            "metrics-api", {**METADATA, "authMode": "apiKey", "method": "query"}, {"apiKey": "a"}, MemoryHttp()
+    with pytest.raises(TriggerReadError) as found:
+        await read_trigger(
+            "metrics-api", {**METADATA, "authMode": "apiKey", "method": "query"}, {"apiKey": "a"}, MemoryHttpClient()
         )
     assert str(found.value) == "http://api.default:80/stats: connection refused"
 
@@ -59,9 +59,9 @@ async def test_a_failure_does_not_show_the_key() -> None:
 @scene(real_time)
 async def test_values_of_responding_endpoints_are_aggregated(*, way: str, value: int) -> None:
     metadata = {**METADATA, "aggregateFromKubeServiceEndpoints": "true", "aggregationType": way}
-    assert (await read("metrics-api", metadata, http=servers(1, 5)[0])).value == value
-    with pytest.raises(TriggerFailure, match="none of the 3 endpoints"):
-        await read("metrics-api", metadata, http=MemoryHttp())
+    assert (await read_trigger("metrics-api", metadata, http=servers(1, 5)[0])).value == value
+    with pytest.raises(TriggerReadError, match="none of the 3 endpoints"):
+        await read_trigger("metrics-api", metadata, http=MemoryHttpClient())
 
 
 @scene(real_time)
@@ -72,10 +72,10 @@ async def test_server_certificate_is_verified_unless_unsafe_ssl() -> None:
         writer.close()
 
     async with await asyncio.start_server(serve, "127.0.0.1", 0, ssl=server_context()) as server:
-        metadata = {**METADATA, "url": f"https://{NAME}:{server.sockets[0].getsockname()[1]}"}
-        assert (await read("metrics-api", {**metadata, "authMode": "tls"}, CLIENT)).value == 4
-        assert (await read("metrics-api", {**metadata, "unsafeSsl": "true"})).value == 4
-        with pytest.raises(TriggerFailure, match="certificate verify failed"):
-            await read("metrics-api", metadata)
-    with pytest.raises(TriggerError, match="must begin with https://"):
-        trigger_of("metrics-api", {**METADATA, "authMode": "tls"}, CLIENT)
+        metadata = {**METADATA, "url": f"https://{SERVER_HOST}:{server.sockets[0].getsockname()[1]}"}
+        assert (await read_trigger("metrics-api", {**metadata, "authMode": "tls"}, CLIENT)).value == 4
+        assert (await read_trigger("metrics-api", {**metadata, "unsafeSsl": "true"})).value == 4
+        with pytest.raises(TriggerReadError, match="certificate verify failed"):
+            await read_trigger("metrics-api", metadata)
+    with pytest.raises(InvalidTriggerError, match="must begin with https://"):
+        make_trigger("metrics-api", {**METADATA, "authMode": "tls"}, CLIENT)

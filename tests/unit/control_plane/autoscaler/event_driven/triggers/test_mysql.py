@@ -4,18 +4,18 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
     CLIENT,
-    NAME,
-    prepare,
-    read,
-    server_folder,
-    serving,
-    trigger_of,
+    SERVER_HOST,
+    make_trigger,
+    read_trigger,
+    run_server,
+    run_setup_command,
+    server_directory,
 )
 
 QUERY = {"query": "SELECT CEIL(13 / 2)", "queryValue": "2"}
@@ -29,29 +29,31 @@ USERS = "CREATE USER app IDENTIFIED BY 'p@ss:/ü';\nCREATE USER keda REQUIRE X50
 @pytest.fixture(scope="module")
 def port() -> Iterator[int]:
     (port,) = free_ports(1)
-    with server_folder() as folder:
+    with server_directory() as folder:
         (folder / "users.sql").write_text(f"SET NAMES utf8mb4;\n{USERS}")
         shared = ("--no-defaults", f"--datadir={folder}/data", "--innodb-log-file-size=4M")
-        prepare(folder, "mariadb-install-db", *shared, "--skip-test-db")
+        run_setup_command(folder, "mariadb-install-db", *shared, "--skip-test-db")
         files = {"socket": "socket", "init-file": "users.sql", "ssl-ca": "ca.crt"}
         files |= {"ssl-cert": "server.crt", "ssl-key": "server.key"}
         line = ["/usr/sbin/mariadbd", *shared, "--bind-address=127.0.0.1", f"--port={port}", "--skip-name-resolve"]
-        with serving(folder, [*line, *(f"--{key}={folder}/{name}" for key, name in files.items())], "ready for conn"):
+        with run_server(
+            folder, [*line, *(f"--{key}={folder}/{name}" for key, name in files.items())], "ready for conn"
+        ):
             yield port
 
 
-def dsn(port: int, options: str = "", login: str = "app:p@ss:/ü", host: str = NAME) -> dict[str, str]:
+def dsn(port: int, options: str = "", login: str = "app:p@ss:/ü", host: str = SERVER_HOST) -> dict[str, str]:
     return {"connectionString": f"{login}@tcp({host}:{port})/information_schema?parseTime=true{options}"}
 
 
 @scene(real_time)
 async def test_connection_string_and_separate_fields_both_connect(*, port: int) -> None:
-    parts = {"host": NAME, "port": str(port), "username": "app", "dbName": "information_schema"}
+    parts = {"host": SERVER_HOST, "port": str(port), "username": "app", "dbName": "information_schema"}
     for metadata, auth in (({}, dsn(port)), (parts, {"password": "p@ss:/ü"})):
-        found = await read("mysql", {**QUERY, **metadata}, auth)
-        assert (found.value, found.demand().replicas) == (7, 4)
-    with pytest.raises(TriggerFailure, match="Unknown column 'missing'"):
-        await read("mysql", {**QUERY, "query": "SELECT missing"}, dsn(port))
+        found = await read_trigger("mysql", {**QUERY, **metadata}, auth)
+        assert (found.value, found.compute_demand().replicas) == (7, 4)
+    with pytest.raises(TriggerReadError, match="Unknown column 'missing'"):
+        await read_trigger("mysql", {**QUERY, "query": "SELECT missing"}, dsn(port))
 
 
 @scene(real_time)
@@ -62,14 +64,14 @@ async def test_tls_is_as_the_connection_string_says(*, port: int) -> None:
         (dsn(port, "&tls=skip-verify"), 1),
         ({**dsn(port, login="keda"), **CLIENT}, 1),
     ):
-        assert (await read("mysql", TLS_USED, auth)).value == used
+        assert (await read_trigger("mysql", TLS_USED, auth)).value == used
     for auth, problem in (
         (dsn(port, "&tls=true"), "certificate verify failed"),
         ({**dsn(port, "&tls=true", host="other.default.svc"), "ca": CA}, "mismatch"),
         (dsn(port, login="app:wrong"), "Access denied"),
     ):
-        with pytest.raises(TriggerFailure, match=problem):
-            await read("mysql", TLS_USED, auth)
+        with pytest.raises(TriggerReadError, match=problem):
+            await read_trigger("mysql", TLS_USED, auth)
 
 
 @pytest.mark.parametrize(
@@ -82,5 +84,5 @@ async def test_tls_is_as_the_connection_string_says(*, port: int) -> None:
     ],
 )
 def test_invalid_mysql_settings_are_rejected(auth: dict[str, str], problem: str) -> None:
-    with pytest.raises(TriggerError, match=problem):
-        trigger_of("mysql", QUERY, auth)
+    with pytest.raises(InvalidTriggerError, match=problem):
+        make_trigger("mysql", QUERY, auth)

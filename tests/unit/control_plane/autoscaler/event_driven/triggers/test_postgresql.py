@@ -6,19 +6,19 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
     CLIENT,
-    NAME,
-    STRANGER,
-    prepare,
-    read,
-    server_folder,
-    serving,
-    trigger_of,
+    SERVER_HOST,
+    UNTRUSTED_CA,
+    make_trigger,
+    read_trigger,
+    run_server,
+    run_setup_command,
+    server_directory,
 )
 
 QUERY = {"query": "SELECT ceil(count(*)::decimal / 2) FROM generate_series(1, 13)", "targetQueryValue": "2"}
@@ -32,28 +32,28 @@ host all app 127.0.0.1/32 scram-sha-256
 @pytest.fixture(scope="module")
 def port() -> Iterator[int]:
     programs, (port,) = max(glob.glob("/usr/lib/postgresql/*/bin")), free_ports(1)
-    with server_folder() as folder:
-        prepare(folder, f"{programs}/initdb", "--no-sync", "--no-locale", "data")
+    with server_directory() as folder:
+        run_setup_command(folder, f"{programs}/initdb", "--no-sync", "--no-locale", "data")
         (folder / "data/pg_hba.conf").write_text(RULES)
         users = "CREATE USER app PASSWORD 'it''s p@ss';\nCREATE USER keda;\nCREATE USER plain;\n"
-        prepare(folder, f"{programs}/postgres", "--single", "-F", "-D", "data", "postgres", given=users)
+        run_setup_command(folder, f"{programs}/postgres", "--single", "-F", "-D", "data", "postgres", given=users)
         settings = ("ssl=on", "ssl_cert_file=../server.crt", "ssl_key_file=../server.key", "ssl_ca_file=../ca.crt")
         line = [f"{programs}/postgres", "-F", "-D", "data", "-h", "127.0.0.1", "-p", str(port), "-k", ""]
-        with serving(folder, [*line, *(f"--{each}" for each in settings)], "ready to accept connections"):
+        with run_server(folder, [*line, *(f"--{each}" for each in settings)], "ready to accept connections"):
             yield port
 
 
-def url(port: int, mode: str, login: str = "app:it's%20p%40ss", host: str = NAME) -> dict[str, str]:
+def url(port: int, mode: str, login: str = "app:it's%20p%40ss", host: str = SERVER_HOST) -> dict[str, str]:
     return {"connection": f"postgresql://{login}@{host}:{port}/postgres?sslmode={mode}\n"}
 
 
 @scene(real_time)
 async def test_url_keyword_string_and_separate_fields_all_connect(*, port: int) -> None:
-    words = {"connection": rf"host={NAME} port = {port} user=app password='it\'s p@ss' dbname=postgres"}
-    parts = {"host": NAME, "port": str(port), "userName": "app", "dbName": "postgres", "sslmode": "disable"}
+    words = {"connection": rf"host={SERVER_HOST} port = {port} user=app password='it\'s p@ss' dbname=postgres"}
+    parts = {"host": SERVER_HOST, "port": str(port), "userName": "app", "dbName": "postgres", "sslmode": "disable"}
     for metadata, auth in (({}, url(port, "disable")), ({}, words), (parts, {"password": "it's p@ss"})):
-        found = await read("postgresql", {**QUERY, **metadata}, auth)
-        assert (found.value, found.demand().replicas) == (7, 4)
+        found = await read_trigger("postgresql", {**QUERY, **metadata}, auth)
+        assert (found.value, found.compute_demand().replicas) == (7, 4)
 
 
 @scene(real_time)
@@ -66,16 +66,16 @@ async def test_tls_is_as_sslmode_says(*, port: int) -> None:
         ({**url(port, "verify-ca", host="other.default.svc"), "ca": CA}, 1),
         ({**url(port, "verify-full", "keda"), **CLIENT}, 1),
     ):
-        assert (await read("postgresql", TLS_USED, auth)).value == used
+        assert (await read_trigger("postgresql", TLS_USED, auth)).value == used
     for auth, problem in (
         (url(port, "require", "plain"), "no pg_hba.conf entry"),
         (url(port, "verify-full"), "certificate verify failed"),
-        ({**url(port, "require"), "ca": STRANGER}, "certificate verify failed"),
+        ({**url(port, "require"), "ca": UNTRUSTED_CA}, "certificate verify failed"),
         ({**url(port, "verify-full", host="other.default.svc"), "ca": CA}, "mismatch"),
         (url(port, "prefer", "app:wrong"), "password authentication failed"),
     ):
-        with pytest.raises(TriggerFailure, match=problem):
-            await read("postgresql", TLS_USED, auth)
+        with pytest.raises(TriggerReadError, match=problem):
+            await read_trigger("postgresql", TLS_USED, auth)
 
 
 @pytest.mark.parametrize(
@@ -90,8 +90,8 @@ async def test_tls_is_as_sslmode_says(*, port: int) -> None:
 )
 @scene(real_time)
 async def test_a_query_must_give_one_number(*, port: int, query: str, problem: str) -> None:
-    with pytest.raises(TriggerFailure, match=problem):
-        await read("postgresql", {**QUERY, "query": query}, url(port, "disable"))
+    with pytest.raises(TriggerReadError, match=problem):
+        await read_trigger("postgresql", {**QUERY, "query": query}, url(port, "disable"))
 
 
 @pytest.mark.parametrize(
@@ -108,11 +108,11 @@ async def test_a_query_must_give_one_number(*, port: int, query: str, problem: s
     ],
 )
 def test_invalid_postgresql_settings_are_rejected(auth: dict[str, str], problem: str) -> None:
-    with pytest.raises(TriggerError, match=problem):
-        trigger_of("postgresql", QUERY, auth)
+    with pytest.raises(InvalidTriggerError, match=problem):
+        make_trigger("postgresql", QUERY, auth)
 
 
 def test_missing_library_error_gives_the_pip_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None if name == "asyncpg" else name)
-    with pytest.raises(TriggerError, match=r"needs asyncpg, .* -m pip install 'argosy\[keda\]'"):
-        trigger_of("postgresql", QUERY, url(1, "disable"))
+    with pytest.raises(InvalidTriggerError, match=r"needs asyncpg, .* -m pip install 'argosy\[keda\]'"):
+        make_trigger("postgresql", QUERY, url(1, "disable"))

@@ -9,19 +9,19 @@ from typing import Any
 import aiormq
 import pytest
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
-from argosy.wire.http import MemoryHttp, Request, Response
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
+from argosy.wire.http import MemoryHttpClient, Request, Response
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
     CLIENT,
-    NAME,
-    STRANGER,
-    read,
-    server_folder,
-    serving,
-    trigger_of,
+    SERVER_HOST,
+    UNTRUSTED_CA,
+    make_trigger,
+    read_trigger,
+    run_server,
+    server_directory,
 )
 
 HOST = "http://me:p%40ss@rabbit.default:15672"
@@ -56,7 +56,7 @@ async def test_each_mode_reads_its_value_from_the_management_api(
         assert "/prefix/api/queues/%2F" in request.url and request.headers["Authorization"] == "Basic bWU6cEBzcw=="
         return Response(200, {}, json.dumps(answer).encode())
 
-    http = MemoryHttp()
+    http = MemoryHttpClient()
     http.serve("127.0.0.1:15672", serve)
     shared = {
         "host": f"{HOST}/prefix/",
@@ -65,7 +65,7 @@ async def test_each_mode_reads_its_value_from_the_management_api(
         "value": "5",
         "activationValue": "1",
     }
-    found = await read("rabbitmq", {**shared, **metadata}, http=http)
+    found = await read_trigger("rabbitmq", {**shared, **metadata}, http=http)
     assert (found.value, found.active) == (value, active)
 
 
@@ -84,15 +84,15 @@ async def test_each_mode_reads_its_value_from_the_management_api(
     ],
 )
 def test_invalid_rabbitmq_settings_are_rejected(metadata: dict[str, str], auth: dict[str, str], problem: str) -> None:
-    with pytest.raises(TriggerError, match=problem):
-        trigger_of("rabbitmq", {"host": "amqp://a", "queueName": "a", **metadata}, auth)
+    with pytest.raises(InvalidTriggerError, match=problem):
+        make_trigger("rabbitmq", {"host": "amqp://a", "queueName": "a", **metadata}, auth)
 
 
 @pytest.fixture(scope="module")
 def ports() -> Iterator[list[int]]:
     """Run RabbitMQ and yield its ports for AMQP, AMQP over TLS, and the management API."""
     *ports, mapper, distribution = free_ports(5)
-    with server_folder() as folder:
+    with server_directory() as folder:
         (folder / "plugins").write_text("[rabbitmq_management,rabbitmq_auth_mechanism_ssl].")
         settings = {
             "listeners.tcp.1": f"127.0.0.1:{ports[0]}", "listeners.ssl.1": f"127.0.0.1:{ports[1]}",
@@ -118,10 +118,10 @@ def ports() -> Iterator[list[int]]:
         environment |= {f"RABBITMQ_{key}": str(value) for key, value in variables.items()}
         # Run epmd here, because Erlang would start one that outlives the test.
         with (
-            serving(
+            run_server(
                 folder, ["epmd", "-d", "-address", "127.0.0.1", "-port", str(mapper)], "epmd running", log="epmd"
             ),
-            serving(folder, ["/usr/lib/rabbitmq/bin/rabbitmq-server"], "startup complete", environment),
+            run_server(folder, ["/usr/lib/rabbitmq/bin/rabbitmq-server"], "startup complete", environment),
         ):
             yield ports
 
@@ -129,7 +129,7 @@ def ports() -> Iterator[list[int]]:
 @pytest.mark.soak
 @scene(real_time)
 async def test_queue_length_is_read_from_a_real_rabbitmq(*, ports: list[int]) -> None:
-    amqp, amqps, http = (f"{NAME}:{port}" for port in ports)
+    amqp, amqps, http = (f"{SERVER_HOST}:{port}" for port in ports)
     connection = await aiormq.connect(f"amqp://keda:p%40ss@127.0.0.1:{ports[0]}/a%2Fb")
     channel = await connection.channel()
     for name, count in (("jobs 1", 7), ("jobs 2", 2)):
@@ -143,19 +143,19 @@ async def test_queue_length_is_read_from_a_real_rabbitmq(*, ports: list[int]) ->
         (jobs, {"host": f"amqps://{amqps}", "tls": "enable", "ca": CA, **login}),
         (jobs, {"host": f"amqps://{amqps}", "tls": "enable", **CLIENT}),
     ):
-        assert (await read("rabbitmq", metadata, auth)).value == 7
+        assert (await read_trigger("rabbitmq", metadata, auth)).value == 7
     for metadata, auth, problem in (
         ({**jobs, "queueName": "missing"}, {"host": f"amqp://{amqp}", **login}, "no queue 'missing'"),
         (jobs, {"host": f"amqp://keda:wrong@{amqp}"}, "ACCESS_REFUSED"),
-        (jobs, {"host": f"amqps://{amqps}", "ca": STRANGER, **login}, "certificate verify failed"),
+        (jobs, {"host": f"amqps://{amqps}", "ca": UNTRUSTED_CA, **login}, "certificate verify failed"),
         (jobs, {"host": f"http://keda:wrong@{http}"}, "api returned 401"),
     ):
-        with pytest.raises(TriggerFailure, match=problem):
-            await read("rabbitmq", metadata, auth)
+        with pytest.raises(TriggerReadError, match=problem):
+            await read_trigger("rabbitmq", metadata, auth)
     managed, both = {"host": f"http://{http}", **login}, {**jobs, "queueName": "^jobs", "useRegex": "true"}
     async with asyncio.timeout(60):
         # The management API's statistics lag behind the queues.
-        while [(await read("rabbitmq", each, managed)).value for each in (jobs, both)] != [7, 9]:
+        while [(await read_trigger("rabbitmq", each, managed)).value for each in (jobs, both)] != [7, 9]:
             await asyncio.sleep(0.2)
-    with pytest.raises(TriggerFailure, match="raise pageSize"):
-        await read("rabbitmq", {**both, "pageSize": "1"}, managed)
+    with pytest.raises(TriggerReadError, match="raise pageSize"):
+        await read_trigger("rabbitmq", {**both, "pageSize": "1"}, managed)

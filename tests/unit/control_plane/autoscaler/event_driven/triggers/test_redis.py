@@ -10,9 +10,13 @@ from pathlib import Path
 import pytest
 from redis.asyncio import SSLConnection
 
-from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger, length
-from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Goal, TriggerFailure, talking_to
+from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger, fetch_key_length
+from argosy.control_plane.autoscaler.event_driven.triggers.tls import TriggerTls
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    MetricTarget,
+    TriggerReadError,
+    guard_server_call,
+)
 from argosy.host import real_host
 from argosy.wire import pki
 from tests.scene import real_time, scene
@@ -22,7 +26,7 @@ PASSWORD = "hush"
 TLS_HANDSHAKE = b"\x16"
 
 
-async def redis(tls: ssl.SSLContext | None = None, length: bytes = b":7") -> asyncio.Server:
+async def start_fake_redis(tls: ssl.SSLContext | None = None, length: bytes = b":7") -> asyncio.Server:
     """Start a fake Redis with a few keys and only the commands that the trigger uses."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -52,46 +56,48 @@ async def redis(tls: ssl.SSLContext | None = None, length: bytes = b":7") -> asy
     return await asyncio.start_server(serve, "127.0.0.1", 0, ssl=tls)
 
 
-async def asked(server: asyncio.Server, key: str = "jobs", password: str = PASSWORD, tls: Tls | None = None) -> int:
+async def query_length(
+    server: asyncio.Server, key: str = "jobs", password: str = PASSWORD, tls: TriggerTls | None = None
+) -> int:
     port = server.sockets[0].getsockname()[1]
-    trigger = RedisTrigger("redis.default.svc", port, key, Goal(5), 1, password=password, tls=tls)
-    async with talking_to("redis"):
-        return await length(trigger, "127.0.0.1", port)
+    trigger = RedisTrigger("redis.default.svc", port, key, MetricTarget(5), 1, password=password, tls=tls)
+    async with guard_server_call("redis"):
+        return await fetch_key_length(trigger, "127.0.0.1", port)
 
 
 @scene(real_time)
 async def test_length_is_read_for_collection_keys_and_errors_are_reported() -> None:
-    server = await redis()
-    assert [await asked(server, key) for key in ("jobs", "names")] == [7, 7]
-    with pytest.raises(TriggerFailure, match="text is a string, which has no length"):
-        await asked(server, "text")
-    with pytest.raises(TriggerFailure, match="invalid password"):
-        await asked(server, password="other")
+    server = await start_fake_redis()
+    assert [await query_length(server, key) for key in ("jobs", "names")] == [7, 7]
+    with pytest.raises(TriggerReadError, match="text is a string, which has no length"):
+        await query_length(server, "text")
+    with pytest.raises(TriggerReadError, match="invalid password"):
+        await query_length(server, password="other")
     server.close()
-    with pytest.raises(TriggerFailure, match="invalid length -1"):
-        await asked(await redis(length=b":-1"))
+    with pytest.raises(TriggerReadError, match="invalid length -1"):
+        await query_length(await start_fake_redis(length=b":-1"))
 
 
 @scene(real_time)
 async def test_server_certificate_is_verified_unless_unsafe_ssl(*, tmp_path: Path) -> None:
-    authority = pki.Authority.create("redis-ca", real_host())
+    authority = pki.CertificateAuthority.create("redis-ca", real_host())
     authority.issue("redis", hosts=["redis.default.svc"], server=True).write(str(tmp_path / "server"))
-    client, stranger = authority.issue("me"), pki.Authority.create("stranger", real_host())
+    client, stranger = authority.issue("me"), pki.CertificateAuthority.create("stranger", real_host())
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "server.crt", tmp_path / "server.key")
     context.load_verify_locations(cadata=authority.certificate.decode())
     context.verify_mode = ssl.CERT_REQUIRED
-    server = await redis(context)
+    server = await start_fake_redis(context)
     text: Callable[[bytes], str] = bytes.decode
     pair = (text(client.certificate), text(client.key))
-    assert await asked(server, tls=Tls(text(authority.certificate), *pair)) == 7
-    assert await asked(server, tls=Tls(text(stranger.certificate), *pair, unsafe=True)) == 7
+    assert await query_length(server, tls=TriggerTls(text(authority.certificate), *pair)) == 7
+    assert await query_length(server, tls=TriggerTls(text(stranger.certificate), *pair, skip_verify=True)) == 7
     for tls, problem in (
-        (Tls(text(stranger.certificate), *pair), "certificate verify failed"),
-        (Tls("no certificate"), "ca, cert or key of the authentication cannot be used"),
+        (TriggerTls(text(stranger.certificate), *pair), "certificate verify failed"),
+        (TriggerTls("no certificate"), "ca, cert or key of the authentication cannot be used"),
     ):
-        with pytest.raises(TriggerFailure, match=problem):
-            await asked(server, tls=tls)
+        with pytest.raises(TriggerReadError, match=problem):
+            await query_length(server, tls=tls)
     server.close()
 
 
@@ -116,7 +122,7 @@ async def test_a_trigger_with_tls_never_sends_plain_text(
         writer.close()
 
     server = await asyncio.start_server(record, "127.0.0.1", 0)
-    with pytest.raises(TriggerFailure, match="version of redis" if is_hook_renamed else None):
-        await asked(server, tls=Tls(unsafe=True))
+    with pytest.raises(TriggerReadError, match="version of redis" if is_hook_renamed else None):
+        await query_length(server, tls=TriggerTls(skip_verify=True))
     server.close()
     assert set(received) == (set() if is_hook_renamed else {TLS_HANDSHAKE})

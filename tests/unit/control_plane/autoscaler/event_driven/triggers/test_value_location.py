@@ -2,8 +2,11 @@
 
 import pytest
 
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerFailure
-from argosy.control_plane.autoscaler.event_driven.triggers.value_location import FORMATS, LocationError
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerReadError
+from argosy.control_plane.autoscaler.event_driven.triggers.value_location import (
+    EXTRACTOR_FACTORIES,
+    ValueLocationError,
+)
 
 JSON = (
     b'{"a": {"b.c": 7, "list": [{"name": "x.y", "n": "1.5k"}, {"name": "z", "n": 2}], "yes": true, "word": "hush"}}'
@@ -29,7 +32,7 @@ TEXT = b'# TYPE jobs_total counter\r\njobs_total{queue="a"} 3\r\njobs_total{queu
 def test_value_location_extracts_the_number_in_each_format(
     language: str, body: bytes, location: str, value: float
 ) -> None:
-    assert FORMATS[language](location)(body) == value
+    assert EXTRACTOR_FACTORIES[language](location)(body) == value
 
 
 @pytest.mark.parametrize(
@@ -46,8 +49,8 @@ def test_value_location_extracts_the_number_in_each_format(
     ],
 )
 def test_non_numeric_value_fails_with_the_reason(language: str, body: bytes, location: str, problem: str) -> None:
-    with pytest.raises(TriggerFailure, match=problem):
-        FORMATS[language](location)(body)
+    with pytest.raises(TriggerReadError, match=problem):
+        EXTRACTOR_FACTORIES[language](location)(body)
 
 
 @pytest.mark.parametrize(
@@ -55,5 +58,5 @@ def test_non_numeric_value_fails_with_the_reason(language: str, body: bytes, loc
     [("json", "a.*"), ("json", "a.#.n"), ("json", "a|@reverse"), ("json", "a."), ("prometheus", 'a{b=~"c"}')],
 )
 def test_unsupported_value_locations_are_rejected(language: str, location: str) -> None:
-    with pytest.raises(LocationError):
-        FORMATS[language](location)
+    with pytest.raises(ValueLocationError):
+        EXTRACTOR_FACTORIES[language](location)

@@ -7,13 +7,13 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.down import scale_down
-from argosy.control_plane.autoscaler.nodes.down.drain import Budgets
-from argosy.control_plane.autoscaler.nodes.down.scale_down import Going, Waiting
-from argosy.control_plane.autoscaler.nodes.simulation import Simulation
-from argosy.control_plane.autoscaler.nodes.totals import Totals
+from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
+from argosy.control_plane.autoscaler.nodes.down.scale_down import RemovalsInProgress, UnneededTracker
+from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
+from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import group, node, pod
@@ -34,44 +34,52 @@ def test_pods_of_removed_nodes_fit_on_the_remaining_nodes(use: list[list[str]], 
     pods_on: dict[str, list[JsonObject]] = {}
     for number, cpus in enumerate(use):
         name = f"n-{number}"
-        fitting = Simulation([nodes[number]], [])
+        fitting = ClusterSimulation([nodes[number]], [])
         pods_on[name] = []
         for index, cpu in enumerate(cpus):
             made = pod(f"p-{number}-{index}", cpu=cpu)
-            if fitting.place(PodInfo.of(made)):
+            if fitting.schedule_pod(PodInfo.from_pod(made)):
                 pods_on[name].append({**made, "spec": {**made["spec"], "nodeName": name}})
-    placed = [(PodInfo.of(item), name) for name, items in pods_on.items() for item in items]
-    options = Settings(scale_down_unneeded_time=0, max_drain_parallelism=3)
+    placed = [(PodInfo.from_pod(item), name) for name, items in pods_on.items() for item in items]
+    options = NodeAutoscalerConfig(scale_down_unneeded_time=0, max_drain_parallelism=3)
     state = GroupState(group("g", min(least, len(nodes)), 9, len(nodes)), settings=options, ready=nodes)
-    waiting = Waiting(options)
-    verdict = scale_down.judge({"g": state}, pods_on, Budgets([]), Simulation(nodes, placed), options, 0.0)
-    waiting.look(verdict.unneeded, 0.0)
-    batches = waiting.due(verdict, {"g": state}, Going(min(going, 3), going), Totals(options, "", nodes), 0.0)
+    waiting = UnneededTracker(options)
+    verdict = scale_down.find_unneeded_nodes(
+        {"g": state}, pods_on, PdbTracker([]), ClusterSimulation(nodes, placed), options, 0.0
+    )
+    waiting.update(verdict.unneeded, 0.0)
+    batches = waiting.select_for_removal(
+        verdict,
+        {"g": state},
+        RemovalsInProgress(min(going, 3), going),
+        ClusterResourceTotals(options, "", nodes),
+        0.0,
+    )
     due = [item for batch in batches for item in batch]
 
     assert len(nodes) - len(due) >= state.group.min_size
-    assert sum(not item.move.empty for item in due) <= 3 - min(going, 3)
+    assert sum(not item.drain_plan.is_empty for item in due) <= 3 - min(going, 3)
     gone = {item.name for item in due}
-    left = Simulation(
+    left = ClusterSimulation(
         [item for item in nodes if item["metadata"]["name"] not in gone],
         [(info, name) for info, name in placed if name not in gone],
     )
     moved = [
-        PodInfo.of({**made, "spec": {key: value for key, value in made["spec"].items() if key != "nodeName"}})
+        PodInfo.from_pod({**made, "spec": {key: value for key, value in made["spec"].items() if key != "nodeName"}})
         for item in due
-        for made in item.move.pods
+        for made in item.drain_plan.pods
     ]
     stay = [item["metadata"]["name"] for item in nodes if item["metadata"]["name"] not in gone]
-    assert have_places(sorted(moved, key=lambda info: -info.requests["cpu"]), left, stay)
+    assert can_place_all(sorted(moved, key=lambda info: -info.requests["cpu"]), left, stay)
 
 
-def have_places(pods: list[PodInfo], simulation: Simulation, nodes: list[str]) -> bool:
+def can_place_all(pods: list[PodInfo], simulation: ClusterSimulation, nodes: list[str]) -> bool:
     """Return whether any placement of all the pods on these nodes exists."""
     if not pods:
         return True
     for name in nodes:
-        if simulation.place(pods[0], partial(eq, name)):
-            if have_places(pods[1:], simulation, nodes):
+        if simulation.schedule_pod(pods[0], partial(eq, name)):
+            if can_place_all(pods[1:], simulation, nodes):
                 return True
-            simulation.take(pods[0])
+            simulation.remove_pod(pods[0])
     return False

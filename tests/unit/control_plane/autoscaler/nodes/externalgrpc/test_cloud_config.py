@@ -7,7 +7,7 @@ import pytest
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.externalgrpc import cloud_config, service
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
-from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, read
+from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, read_provider_snapshot
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.host import real_host
 from argosy.wire import pki
@@ -17,7 +17,7 @@ from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.nodes_world import group
 
 
-def opened(folder: Path, text: str, **flags: tuple[str, ...]) -> NodeProvider:
+def provider_from_config(folder: Path, text: str, **flags: tuple[str, ...]) -> NodeProvider:
     file = folder / "cloud.yaml"
     file.write_text(text, encoding="utf-8")
     config = Config(api_servers=(), cloud_provider="externalgrpc", cloud_config=str(file), **flags)
@@ -28,7 +28,7 @@ def opened(folder: Path, text: str, **flags: tuple[str, ...]) -> NodeProvider:
 def test_cloud_config_is_read_in_common_editor_encodings(tmp_path: Path, encoding: str) -> None:
     file = tmp_path / "cloud.yaml"
     file.write_bytes('Address: "[::1]:8086"\r\ncert: ""\r\nkey:\r\ngrpc_timeout: 1m30s\r\n'.encode(encoding))
-    assert cloud_config.load(str(file)) == cloud_config.CloudConfig("[::1]:8086", None, 90.0)
+    assert cloud_config.load_cloud_config(str(file)) == cloud_config.CloudConfig("[::1]:8086", None, 90.0)
 
 
 @pytest.mark.parametrize(
@@ -50,31 +50,31 @@ def test_cloud_config_is_read_in_common_editor_encodings(tmp_path: Path, encodin
 )
 def test_invalid_cloud_config_is_rejected(tmp_path: Path, text: str, said: str) -> None:
     with pytest.raises(ValueError, match=f"--cloud-config .*cloud.yaml: .*{said}"):
-        opened(tmp_path, text.replace("HERE", str(tmp_path)))
+        provider_from_config(tmp_path, text.replace("HERE", str(tmp_path)))
 
 
 def test_nodes_flag_is_rejected_for_externalgrpc(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="cannot be used with externalgrpc"):
-        opened(tmp_path, "address: provider:8086", nodes=("0:1:small",))
+        provider_from_config(tmp_path, "address: provider:8086", nodes=("0:1:small",))
 
 
 @scene(real_time)
 async def test_mtls_accepts_only_certificates_from_the_configured_ca(*, tmp_path: Path) -> None:
-    authority, other = (pki.Authority.create(name, real_host()) for name in ("groups", "other"))
-    authority.identity.write(f"{tmp_path}/ca")
+    authority, other = (pki.CertificateAuthority.create(name, real_host()) for name in ("groups", "other"))
+    authority.key_pair.write(f"{tmp_path}/ca")
     authority.issue("autoscaler").write(f"{tmp_path}/known")
     other.issue("autoscaler").write(f"{tmp_path}/stranger")
     shown = authority.issue("provider", hosts=["127.0.0.1"], server=True, client=False)
-    methods = service.methods(HollowProvider(None, [group()]))
+    methods = service.build_grpc_methods(HollowProvider(None, [group()]))
     server = await Http2Network().serve(
         "127.0.0.1:0", methods, Tls(authority.certificate, shown.certificate, shown.key)
     )
 
     async def groups(name: str) -> list[str]:
         files = f"cacert: {tmp_path}/ca.crt\ncert: {tmp_path}/{name}.crt\nkey: {tmp_path}/{name}.key" if name else ""
-        provider = opened(tmp_path, f"address: {server.address}\ngrpc_timeout: 1m\n{files}")
+        provider = provider_from_config(tmp_path, f"address: {server.address}\ngrpc_timeout: 1m\n{files}")
         try:
-            return list((await read(provider)).groups)
+            return list((await read_provider_snapshot(provider)).groups)
         finally:
             await provider.close()
 

@@ -4,13 +4,13 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes.provider import Group
+from argosy.control_plane.autoscaler.nodes.provider import NodeGroup
 from argosy.control_plane.autoscaler.nodes.up import expanders, price, priority
-from argosy.control_plane.autoscaler.nodes.up.scale_up import Option
+from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption
 from argosy.host import SeededRng
 from tests.scene import scene, virtual_time
-from tests.unit.control_plane.autoscaler.externalgrpc_pair import connected
-from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, Priced, gpu_group, group, run
+from tests.unit.control_plane.autoscaler.externalgrpc_pair import connect_provider
+from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, PricedProvider, gpu_group, group, run
 
 GROUPS = (
     group("tight", most=2, cpu="1", memory="128Mi"),
@@ -21,13 +21,13 @@ GROUPS = (
 
 
 async def first_call(cluster: NodesWorld, pods: int = 4) -> str:
-    cluster.pods(pods)
+    cluster.add_pods(pods)
     await cluster.settle(15)
     return cluster.provider.calls[0]
 
 
 def set_priorities(cluster: NodesWorld, **data: str) -> None:
-    metadata = {"name": priority.CONFIG_MAP, "namespace": "kube-system"}
+    metadata = {"name": priority.PRIORITY_CONFIG_MAP, "namespace": "kube-system"}
     cluster.api.put("configmaps", {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data})
 
 
@@ -42,26 +42,28 @@ def set_priorities(cluster: NodesWorld, **data: str) -> None:
 )
 @scene(run)
 async def test_each_expander_hands_its_best_to_the_next(cluster: NodesWorld, *, names: str, call: str) -> None:
-    cluster.begin(*GROUPS, expander=tuple(names.split(",")))
+    cluster.start(*GROUPS, expander=tuple(names.split(",")))
     assert await first_call(cluster) == call
 
 
 @scene(virtual_time)
 async def test_random_expander_can_choose_any_group() -> None:
-    options = [Option(item, item.template, 1, ()) for item in GROUPS]
-    taken = {(await expanders.choose(options, ["random"], {}, SeededRng(seed))).group.name for seed in range(30)}
+    options = [ExpansionOption(item, item.template, 1, ()) for item in GROUPS]
+    taken = {
+        (await expanders.choose_option(options, ["random"], {}, SeededRng(seed))).group.name for seed in range(30)
+    }
     assert taken == {"tight", "middle", "large"}
 
 
 @scene(run)
 async def test_priority_expander_picks_the_highest_and_reloads_its_configmap(cluster: NodesWorld) -> None:
     set_priorities(cluster, priorities="9: [.*]\r\n50:\r\n  - ^tig\r\n'10': [idd]\r\n")
-    cluster.begin(*GROUPS, expander=("priority",))
-    cluster.pods(4)
+    cluster.start(*GROUPS, expander=("priority",))
+    cluster.add_pods(4)
     await cluster.settle(60)
     assert cluster.provider.calls == ["increase tight 2", "increase middle 1"]
     set_priorities(cluster, priorities="1: [large]")
-    cluster.pods(1, first=4)
+    cluster.add_pods(1, first=4)
     await cluster.settle(15)
     assert cluster.provider.calls[2:] == ["increase large 1"]
     said = "Priority expander: node group middle has no priority, and comes last"
@@ -86,22 +88,25 @@ async def test_without_priorities_the_next_expander_decides(
 ) -> None:
     if data is not None:
         set_priorities(cluster, **data)
-    cluster.begin(*GROUPS, expander=("priority", "least-nodes"))
+    cluster.start(*GROUPS, expander=("priority", "least-nodes"))
     assert await first_call(cluster) == "increase large 1"
     (event,) = cluster.events(f"PriorityConfigMap{reason}")
     assert said in event
 
 
-def rated(name: str, rate: str) -> Group:
+def group_with_price(name: str, rate: str) -> NodeGroup:
     return group(name, labels={"rate": rate})
 
 
 @pytest.mark.parametrize("over_the_wire", [False, True])
 @scene(run)
 async def test_price_expander_picks_the_cheapest_group(cluster: NodesWorld, *, over_the_wire: bool) -> None:
-    cluster.provider = Priced(cluster.machines, [rated("usual", "1"), rated("spot", "0.3"), rated("odd", "-1")])
-    provider = await connected(cluster, cluster.provider) if over_the_wire else cluster.provider
-    cluster.scale_by(provider, expander=("price",))
+    cluster.provider = PricedProvider(
+        cluster.machines,
+        [group_with_price("usual", "1"), group_with_price("spot", "0.3"), group_with_price("odd", "-1")],
+    )
+    provider = await connect_provider(cluster, cluster.provider) if over_the_wire else cluster.provider
+    cluster.start_with_provider(provider, expander=("price",))
     assert await first_call(cluster) == "increase spot 2"
     assert cluster.events("PriceUnknown") == [
         "Price expander: group odd has no price, and comes last: -2.0 is not a valid price"
@@ -110,8 +115,8 @@ async def test_price_expander_picks_the_cheapest_group(cluster: NodesWorld, *, o
 
 @scene(run)
 async def test_without_prices_the_next_expander_decides(cluster: NodesWorld) -> None:
-    provider = await connected(cluster, Priced(cluster.machines, GROUPS), PricingPodPrice=None)
-    cluster.scale_by(provider, expander=("price", "least-nodes"))
+    provider = await connect_provider(cluster, PricedProvider(cluster.machines, GROUPS), PricingPodPrice=None)
+    cluster.start_with_provider(provider, expander=("price", "least-nodes"))
     assert await first_call(cluster) == "increase large 1"
     (said,) = cluster.events("PriceUnknown")
     assert said.startswith("Price expander skipped: pods have no price: PricingPodPrice: ")
@@ -129,7 +134,7 @@ async def test_without_prices_the_next_expander_decides(cluster: NodesWorld) -> 
     ],
 )
 def test_price_expander_unfitness_depends_on_cluster_size(
-    made: Group, nodes: int, cluster_nodes: int, expected: float
+    made: NodeGroup, nodes: int, cluster_nodes: int, expected: float
 ) -> None:
-    option = Option(made, made.template, nodes, ())
-    assert price.unfitness(option, cluster_nodes) == pytest.approx(expected, abs=0.001)
+    option = ExpansionOption(made, made.template, nodes, ())
+    assert price.node_size_penalty(option, cluster_nodes) == pytest.approx(expected, abs=0.001)

@@ -5,8 +5,8 @@ import functools
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from argosy.control_plane.autoscaler.node_config import Settings
-from argosy.control_plane.autoscaler.nodes.simulation import Simulation
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
+from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
 from argosy.control_plane.autoscaler.nodes.up import scale_up
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from tests.unit.control_plane.autoscaler.nodes.down.test_scale_down_properties import CPUS
@@ -24,18 +24,18 @@ def test_no_group_grows_above_its_maximum(cpus: list[str], sizes: list[tuple[int
         f"g{number}": group(f"g{number}", most=max(target, most), target=target, cpu=str(cpu))
         for number, (cpu, target, most) in enumerate(sizes)
     }
-    candidates = [scale_up.Candidate(item, item.template, room) for item in groups.values()]
-    infos = [PodInfo.of(pod(f"p-{number}", cpu=cpu, owner="")) for number, cpu in enumerate(cpus)]
-    plan = scale_up.plan(infos, candidates, [], [], Simulation([], []), Settings())
+    candidates = [scale_up.ScaleUpCandidate(item, item.template, room) for item in groups.values()]
+    infos = [PodInfo.from_pod(pod(f"p-{number}", cpu=cpu, owner="")) for number, cpu in enumerate(cpus)]
+    plan = scale_up.plan_scale_up(infos, candidates, [], [], ClusterSimulation([], []), NodeAutoscalerConfig())
     for option in plan.options:
         chosen = option.group
-        assert 1 <= option.nodes <= min(room, chosen.max_size - chosen.target_size)
+        assert 1 <= option.node_count <= min(room, chosen.max_size - chosen.target_size)
         room_of_one = int(chosen.template["status"]["capacity"]["cpu"]) * 1000
         wanted = sorted((info.requests["cpu"] for info in option.pods), reverse=True)
-        assert fit(wanted, [room_of_one] * option.nodes), "what is counted as helped fits on the new nodes"
+        assert can_pack(wanted, [room_of_one] * option.node_count), "what is counted as helped fits on the new nodes"
 
 
-def fit(wanted: list[int], rooms: list[int]) -> bool:
+def can_pack(wanted: list[int], rooms: list[int]) -> bool:
     """Return whether items of the `wanted` sizes can be packed into bins of the `rooms` sizes."""
 
     @functools.cache

@@ -11,34 +11,34 @@ from typing import Any
 import pytest
 
 from argosy.objects.types import JsonObject
-from tests.unit.control_plane.ingress.edge import READY_S, Backend, certificate
-from tests.unit.control_plane.ingress.gateway.front import Front
-from tests.unit.control_plane.ingress.gateway.world import backend, filtered, listener, pairs, path, rule
+from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, Backend, certificate
+from tests.unit.control_plane.ingress.gateway.front import GatewayHarness
+from tests.unit.control_plane.ingress.gateway.world import backend, listener, pairs, path, route_filter, rule
 
-ODD = "$host ${x} \\n \"; } # 'ä"
+NGINX_SPECIAL_TEXT = "$host ${x} \\n \"; } # 'ä"
 """Text with characters that are special in nginx configuration."""
 
 
-def serve(front: Front, *rules: JsonObject) -> None:
+def serve(front: GatewayHarness, *rules: JsonObject) -> None:
     front.gateway(listener(port=front.port))
     front.route("a", *rules)
     front.serve()
 
 
-def prefix(text: str) -> JsonObject:
+def replace_prefix(text: str) -> JsonObject:
     return {"type": "ReplacePrefixMatch", "replacePrefixMatch": text}
 
 
-def whole(text: str) -> JsonObject:
+def replace_full_path(text: str) -> JsonObject:
     return {"type": "ReplaceFullPath", "replaceFullPath": text}
 
 
-def test_a_request_arrives_as_it_was_sent_with_any_body_or_as_a_websocket(front: Front) -> None:
+def test_a_request_arrives_as_it_was_sent_with_any_body_or_as_a_websocket(front: GatewayHarness) -> None:
     serve(front, rule())
-    said = front.ask("/a%2Fb//c?d=%20", "a.test:81", body=b"x" * 3_000_000).said
+    said = front.request("/a%2Fb//c?d=%20", "a.test:81", body=b"x" * 3_000_000).echoed_request
     assert (said["path"], said["length"], said["headers"]["Host"]) == ("/a%2Fb//c?d=%20", 3_000_000, "a.test:81")
-    assert front.ask(X_Answer="418").status == 418
-    assert front.ask(X_Answer_Headers="X-Accel-Redirect=@none").status == 200
+    assert front.request(X_Answer="418").status == 418
+    assert front.request(X_Answer_Headers="X-Accel-Redirect=@none").status == 200
     with front.connect() as connection, connection.makefile("rb") as lines:
         connection.sendall(b"GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
         assert b" 101 " in b"".join(iter(lines.readline, b"\r\n"))
@@ -46,7 +46,7 @@ def test_a_request_arrives_as_it_was_sent_with_any_body_or_as_a_websocket(front:
         assert lines.readline() == b"hello\n"
 
 
-def test_unservable_rule_fails_instead_of_falling_through_to_a_wider_one(front: Front) -> None:
+def test_unservable_rule_fails_instead_of_falling_through_to_a_wider_one(front: GatewayHarness) -> None:
     front.service("idle")
     serve(
         front,
@@ -55,27 +55,31 @@ def test_unservable_rule_fails_instead_of_falling_through_to_a_wider_one(front: 
         rule("", path("/none")),
         rule("idle", path("/idle")),
         rule("", path("/zero"), backendRefs=[backend("web", weight=0)]),
-        rule("web", path("/foreign"), filters=[filtered("ExtensionRef", group="a.test", kind="Login", name="x")]),
+        rule("web", path("/foreign"), filters=[route_filter("ExtensionRef", group="a.test", kind="Login", name="x")]),
         rule("web", path("/(", "RegularExpression"), path("/dropped")),
     )
     expected = {"/": "web", "/idle": 503} | dict.fromkeys(("/missing", "/none", "/zero", "/foreign", "/dropped"), 500)
-    assert {each: front.ask(each).who for each in expected} == expected
+    assert {each: front.request(each).responder for each in expected} == expected
 
 
-def test_weights_also_apply_to_missing_backends(front: Front) -> None:
+def test_weights_also_apply_to_missing_backends(front: GatewayHarness) -> None:
     weights = {"web": 6, "other": 3, "missing": 1, "rest": 0}
     serve(front, {"backendRefs": [backend(name, weight=weight) for name, weight in weights.items()]})
-    found = Counter(front.ask().who for _ in range(300))
+    found = Counter(front.request().responder for _ in range(300))
     assert found.keys() == {"web", "other", 500} and found["web"] > 120 and found[500] < 70
 
 
-def test_header_modifiers_apply_per_rule_and_per_backend(front: Front) -> None:
-    changes: dict[str, Any] = {"set": pairs(x_set=ODD), "add": pairs(x_add="new", x_fresh="1"), "remove": ["X-GONE"]}
-    own = backend("web", filters=[filtered("RequestHeaderModifier", add=pairs(x_set="more"))])
-    both = [filtered(kind, **changes) for kind in ("RequestHeaderModifier", "ResponseHeaderModifier")]
+def test_header_modifiers_apply_per_rule_and_per_backend(front: GatewayHarness) -> None:
+    changes: dict[str, Any] = {
+        "set": pairs(x_set=NGINX_SPECIAL_TEXT),
+        "add": pairs(x_add="new", x_fresh="1"),
+        "remove": ["X-GONE"],
+    }
+    own = backend("web", filters=[route_filter("RequestHeaderModifier", add=pairs(x_set="more"))])
+    both = [route_filter(kind, **changes) for kind in ("RequestHeaderModifier", "ResponseHeaderModifier")]
     serve(front, {"backendRefs": [own], "filters": both})
-    answer = front.ask(x_set="a", x_add="b", x_gone="c", X_Answer_Headers="X-Set=a|X-Gone=c|X-Kept=d")
-    arrived, odd = answer.said["headers"], ODD.encode().decode("latin-1")
+    answer = front.request(x_set="a", x_add="b", x_gone="c", X_Answer_Headers="X-Set=a|X-Gone=c|X-Kept=d")
+    arrived, odd = answer.echoed_request["headers"], NGINX_SPECIAL_TEXT.encode().decode("latin-1")
     assert [arrived.get(f"x-{name}") for name in ("set", "add", "fresh", "gone")] == [
         f"{odd},more",
         "b,new",
@@ -87,42 +91,49 @@ def test_header_modifiers_apply_per_rule_and_per_backend(front: Front) -> None:
     assert [sent.get(f"x-{name}") for name in ("set", "add", "kept", "gone")] == [odd, "new", "d", None]
 
 
-def test_rewrites(front: Front) -> None:
-    changes = {"/a": prefix("/x/"), "/b/": prefix("/"), "/c": whole("/$host%3F y"), "/": prefix("/root")}
-    rules = [rule("web", path(at), filters=[filtered("URLRewrite", path=new)]) for at, new in changes.items()]
-    serve(front, *rules, rule("web", path("/h"), filters=[filtered("URLRewrite", hostname="inner.test")]))
+def test_rewrites(front: GatewayHarness) -> None:
+    changes = {
+        "/a": replace_prefix("/x/"),
+        "/b/": replace_prefix("/"),
+        "/c": replace_full_path("/$host%3F y"),
+        "/": replace_prefix("/root"),
+    }
+    rules = [rule("web", path(at), filters=[route_filter("URLRewrite", path=new)]) for at, new in changes.items()]
+    serve(front, *rules, rule("web", path("/h"), filters=[route_filter("URLRewrite", hostname="inner.test")]))
     expected = {"/a": "/x", "/a/": "/x/", "/a/b?c=%20": "/x/b?c=%20", "/a/%3F%25%0d%0a": "/x/%3F%25%0D%0A"}
     expected |= {"/b": "/", "/b/": "/", "/b/c": "/c", "/c/d?e": "/$host%3F%20y?e", "/z": "/root/z"}
     expected |= {"/a/../a/b": "/x/b"}
-    assert {each: front.ask(each).said["path"] for each in expected} == expected
-    assert front.ask("/h").said["headers"]["Host"] == "inner.test"
+    assert {each: front.request(each).echoed_request["path"] for each in expected} == expected
+    assert front.request("/h").echoed_request["headers"]["Host"] == "inner.test"
 
 
-def test_redirects(front: Front) -> None:
+def test_redirects(front: GatewayHarness) -> None:
     here = f"http://a.test:{front.port}"
     cases: list[tuple[JsonObject, str, str]] = [
         ({"scheme": "https"}, "/0/x?y", "https://a.test/0/x?y"),
         ({"hostname": "b.test", "statusCode": 301}, "/1", f"http://b.test:{front.port}/1"),
         ({"port": 80, "statusCode": 303}, "/2", "http://a.test/2"),
         ({"scheme": "https", "port": 8443, "statusCode": 307}, "/3", "https://a.test:8443/3"),
-        ({"path": whole("/$host ä"), "statusCode": 308}, "/4/x?y", f"{here}/$host%20%C3%A4?y"),
-        ({"path": prefix("/new")}, "/5/x%0d%0aA:%20b?y", f"{here}/new/x%0D%0AA:%20b?y"),
-        ({"path": prefix("")}, "/6", f"{here}/"),
-        ({"path": prefix("/")}, "/7/x", f"{here}/x"),
+        ({"path": replace_full_path("/$host ä"), "statusCode": 308}, "/4/x?y", f"{here}/$host%20%C3%A4?y"),
+        ({"path": replace_prefix("/new")}, "/5/x%0d%0aA:%20b?y", f"{here}/new/x%0D%0AA:%20b?y"),
+        ({"path": replace_prefix("")}, "/6", f"{here}/"),
+        ({"path": replace_prefix("/")}, "/7/x", f"{here}/x"),
     ]
-    serve(front, *(rule("", path(at[:2]), filters=[filtered("RequestRedirect", **how)]) for how, at, _ in cases))
+    serve(front, *(rule("", path(at[:2]), filters=[route_filter("RequestRedirect", **how)]) for how, at, _ in cases))
     for how, at, to in cases:
-        answer = front.ask(at)
+        answer = front.request(at)
         assert (answer.status, answer.headers["Location"]) == (how.get("statusCode", 302), to)
 
 
-def test_cors_answers_allowed_origins_only(front: Front) -> None:
+def test_cors_answers_allowed_origins_only(front: GatewayHarness) -> None:
     origins = ["https://a.test:443", "https://*.b.test"]
-    cors = filtered("CORS", allowOrigins=origins, allowMethods=["*"], allowHeaders=["x-$a"], allowCredentials=True)
+    cors = route_filter(
+        "CORS", allowOrigins=origins, allowMethods=["*"], allowHeaders=["x-$a"], allowCredentials=True
+    )
     serve(front, rule(filters=[cors]))
 
     def told(origin: str, **more: Any) -> tuple[int, dict[str, str]]:
-        answer = front.ask(Origin=origin, X_Answer_Headers="Access-Control-Allow-Origin=*", **more)
+        answer = front.request(Origin=origin, X_Answer_Headers="Access-Control-Allow-Origin=*", **more)
         return answer.status, {
             name[15:]: value for name, value in answer.headers.items() if name.startswith("Access-")
         }
@@ -136,7 +147,7 @@ def test_cors_answers_allowed_origins_only(front: Front) -> None:
     assert told("https://b.test") == told("http://a.test") == (200, {})
 
 
-def test_mirrors_get_copies_of_all_or_of_their_share(front: Front, pod: Callable[..., str]) -> None:
+def test_mirrors_get_copies_of_all_or_of_their_share(front: GatewayHarness, pod: Callable[..., str]) -> None:
     copies: dict[str, queue.Queue[str]] = {"all": queue.Queue(), "half": queue.Queue()}
 
     class Noting(Backend):
@@ -147,28 +158,30 @@ def test_mirrors_get_copies_of_all_or_of_their_share(front: Front, pod: Callable
     for name in copies:
         front.service(name, pod(name, Noting))
     shares: dict[str, JsonObject] = {"all": {}, "half": {"percent": 50}, "missing": {}}
-    mirrors = [filtered("RequestMirror", backendRef=backend(name), **share) for name, share in shares.items()]
+    mirrors = [route_filter("RequestMirror", backendRef=backend(name), **share) for name, share in shares.items()]
     serve(front, rule("web", path("/a"), filters=mirrors))
-    assert {front.ask("/a?b", body=b"c").who for _ in range(60)} == {"web"}
-    assert {copies["all"].get(timeout=READY_S) for _ in range(60)} == {"/a?b"}
+    assert {front.request("/a?b", body=b"c").responder for _ in range(60)} == {"web"}
+    assert {copies["all"].get(timeout=READY_TIMEOUT_S) for _ in range(60)} == {"/a?b"}
     assert 5 < copies["half"].qsize() < 55
-    assert front.ask("/a", method="POST", Content_Length="100000000").status == 413
+    assert front.request("/a", method="POST", Content_Length="100000000").status == 413
 
 
-def test_unresponsive_backend_gets_504_after_the_shorter_timeout(front: Front) -> None:
+def test_unresponsive_backend_gets_504_after_the_shorter_timeout(front: GatewayHarness) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         front.service("silent", f"127.0.0.1:{silent.getsockname()[1]}")
         unlimited = rule("web", path("/unlimited"), timeouts={"request": "0s"})
         serve(front, rule("silent", timeouts={"request": "99999h", "backendRequest": "100ms"}), unlimited)
-        assert [front.ask(each).who for each in ("/", "/unlimited")] == [504, "web"]
+        assert [front.request(each).responder for each in ("/", "/unlimited")] == [504, "web"]
 
 
 @pytest.mark.parametrize("has_own", [True, False])
-def test_backend_tls_policy_verifies_hostname_and_ca(front: Front, pod: Callable[..., str], has_own: bool) -> None:
+def test_backend_tls_policy_verifies_hostname_and_ca(
+    front: GatewayHarness, pod: Callable[..., str], has_own: bool
+) -> None:
     shown, own = certificate("pod.test"), certificate("gateway")
     address = pod("secure", shown=shown, clients=own[0])
-    front.authority("ca", shown[0])
-    front.authority("stranger", certificate("pod.test")[0])
+    front.add_ca_config_map("ca", shown[0])
+    front.add_ca_config_map("stranger", certificate("pod.test")[0])
     if has_own:
         front.secret("own", own)
     policies: dict[str, JsonObject] = {
@@ -183,5 +196,9 @@ def test_backend_tls_policy_verifies_hostname_and_ca(front: Front, pod: Callable
     gateway = front.gateway(listener(port=front.port), tls={"backend": {"clientCertificateRef": {"name": "own"}}})
     front.route("a", *(rule(name, path(f"/{name}")) for name in policies))
     front.serve()
-    assert [front.ask(f"/{name}").who for name in policies] == (["secure", 502, 502, 500] if has_own else [500] * 4)
-    assert front.faults(gateway) == ({} if has_own else {"ResolvedRefs": "False InvalidClientCertificateRef"})
+    assert [front.request(f"/{name}").responder for name in policies] == (
+        ["secure", 502, 502, 500] if has_own else [500] * 4
+    )
+    assert front.failing_conditions(gateway) == (
+        {} if has_own else {"ResolvedRefs": "False InvalidClientCertificateRef"}
+    )

@@ -17,11 +17,11 @@ from tests.unit.control_plane.apiserver.aggregation_cases import (
     VERSION,
     api_service,
     api_services,
+    create_service_for_port,
     flavour,
-    serve_at,
-    settled,
+    wait_for_condition_reason,
 )
-from tests.unit.control_plane.apiserver.audit_cases import Log
+from tests.unit.control_plane.apiserver.audit_cases import AuditLog
 from tests.unit.control_plane.apiserver.https_server import https_server
 
 
@@ -105,7 +105,7 @@ async def test_both_api_server_and_aggregated_server_authorize_requests(api, htt
 
 
 def test_proxied_requests_are_audited_without_bodies(aggregated, tmp_path):
-    log = Log(tmp_path)
+    log = AuditLog(tmp_path)
 
     async def body(api, http, shelf):
         response, _ = await http.call("GET", f"{PATH}/flavours", headers={"Audit-Id": "mine"})
@@ -201,11 +201,11 @@ async def test_misbehaving_aggregated_servers_do_not_affect_other_requests(api, 
         "resources": [{"name": "x"}, 7, {"name": 1}],
     }
     async with https_server(tmp_path, lambda heard: passed, names=["bad.default.svc"]) as server:
-        await serve_at(api, server.port, name="bad")
+        await create_service_for_port(api, server.port, name="bad")
         reference = {"namespace": "default", "name": "bad"}
         made = api_service(version="v9", service=reference, caBundle=server.bundle)
         await api_services(api).create(made)
-        await settled(api, "Passed", f"v9.{GROUP}")
+        await wait_for_condition_reason(api, "Passed", f"v9.{GROUP}")
         for answer, code in LIES.values():
             server.answer = lambda heard, answer=answer: answer
             response, status = await http.call("GET", f"/apis/{GROUP}/v9/x")

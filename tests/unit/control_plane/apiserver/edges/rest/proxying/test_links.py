@@ -6,10 +6,10 @@ import time
 
 import pytest
 
-from argosy.control_plane.apiserver.edges.rest.proxying.links import Links, rewrite
+from argosy.control_plane.apiserver.edges.rest.proxying.links import LinkRewriter, rewrite_html_links
 
 PREFIX = "/api/v1/namespaces/default/services/web/proxy"
-LINKS = Links(PREFIX, "10.244.0.7:8080", "127.0.0.1:8001")
+LINKS = LinkRewriter(PREFIX, "10.244.0.7:8080", "127.0.0.1:8001")
 
 
 @pytest.mark.parametrize(
@@ -31,7 +31,7 @@ LINKS = Links(PREFIX, "10.244.0.7:8080", "127.0.0.1:8001")
     ],
 )
 def test_only_links_to_the_backend_itself_are_rewritten(url, rewritten):
-    assert LINKS.rewritten(url) == rewritten
+    assert LINKS.rewrite_url(url) == rewritten
 
 
 @pytest.mark.parametrize(
@@ -52,12 +52,12 @@ def test_only_links_to_the_backend_itself_are_rewritten(url, rewritten):
     ],
 )
 def test_html_rewriting_changes_only_links(page, rewritten):
-    assert "".join(rewrite(page, LINKS.rewritten)) == rewritten
+    assert "".join(rewrite_html_links(page, LINKS.rewrite_url)) == rewritten
 
 
 @pytest.mark.parametrize("part", ["<a ", '<a b="', "<a b='", "<a b=", "<", "<!--", "</", "<script>", "<a   ", "<a b"])
 def test_rewriting_pathological_html_takes_linear_time(part):
     page = part * 40_000
     started = time.process_time()
-    "".join(rewrite(page, LINKS.rewritten))
+    "".join(rewrite_html_links(page, LINKS.rewrite_url))
     assert time.process_time() - started < 2.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_proxyable, split
+from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_proxyable, split_scheme_name_port
 
 
 @pytest.mark.parametrize(
@@ -20,7 +20,7 @@ from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_prox
     ],
 )
 def test_proxy_name_is_split_into_scheme_name_and_port(name, parts):
-    assert split(name) == parts
+    assert split_scheme_name_port(name) == parts
 
 
 @pytest.mark.parametrize(

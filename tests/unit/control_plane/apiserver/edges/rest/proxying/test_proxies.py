@@ -19,7 +19,7 @@ POD = "/api/v1/namespaces/default/pods"
 SERVICE = "/api/v1/namespaces/default/services"
 
 
-async def answer(http):
+async def handle_pod_request(http):
     """Handle a request as the pod would: echo it, or behave as the last path segment selects."""
     what = http.path.rpartition("/")[2]
     if what == "socket":
@@ -53,19 +53,19 @@ async def answer(http):
             "path": http.raw_path,
             "headers": {name.lower(): value for name, value in http.headers.items()},
             "body": await http.text(),
-            "peer": pki_name(peer) if peer else None,
+            "peer": common_name(peer) if peer else None,
         }
     )
 
 
-def pki_name(peer):
+def common_name(peer):
     return next(value for part in peer["subject"] for name, value in part if name == "commonName")
 
 
 @contextlib.asynccontextmanager
 async def backend(tls=None):
     """Run the backend server on loopback and yield its port."""
-    runner = web.ServerRunner(web.Server(answer))
+    runner = web.ServerRunner(web.Server(handle_pod_request))
     await runner.setup()
     site = web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls)
     await site.start()
@@ -85,7 +85,7 @@ async def run_pod(api, port, name="web", ip="192.0.2.1"):
     await api.pods.patch(name, status, namespace="default", subresource="status")
 
 
-async def serve(api, ports, *, name="web", pod="web", ip="192.0.2.1"):
+async def create_service(api, ports, *, name="web", pod="web", ip="192.0.2.1"):
     """Create a Service and an EndpointSlice for `pod`. If `pod` is empty, the endpoint has no targetRef."""
     services = api.client().resource("", "v1", "services")
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
@@ -114,7 +114,7 @@ def proxied(with_rest):
             await api.account()
             async with backend() as port:
                 await run_pod(api, port)
-                await serve(api, {"": port})
+                await create_service(api, {"": port})
                 await body(api, http, port)
 
         with_rest(whole, http=LoopbackHttp(), **options)
@@ -151,7 +151,7 @@ async def test_https_proxying_does_not_verify_the_backend_certificate(api, http,
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "pod.crt", tmp_path / "pod.key")
     async with backend(tls) as secure:
-        await serve(api, {"plain": port, "tls": secure}, name="both")
+        await create_service(api, {"plain": port, "tls": secure}, name="both")
         for name in (f"{POD}/https:web:{secure}", f"{SERVICE}/https:both:tls", f"{SERVICE}/https:both:81"):
             _, found = await http.call("GET", f"{name}/proxy/a")
             assert found["path"] == "/a"
@@ -255,8 +255,8 @@ async def test_proxy_rejects_targets_with_disallowed_addresses(api, http, port) 
         response, status = await http.call("GET", f"{POD}/sly-{index}/proxy/")
         assert (response.status, status["message"]) == (400, "address not allowed")
     # Endpoints that somebody wrote by hand: of no pod, and of a pod with another address.
-    await serve(api, {"": port}, name="elsewhere", pod="")
-    await serve(api, {"": port}, name="pretended", ip="192.0.2.2")
+    await create_service(api, {"": port}, name="elsewhere", pod="")
+    await create_service(api, {"": port}, name="pretended", ip="192.0.2.2")
     for name in ("elsewhere", "pretended"):
         response, status = await http.call("GET", f"{SERVICE}/{name}/proxy/")
         assert (response.status, status["message"]) == (503, f'no endpoints available for service "{name}"')

@@ -7,7 +7,7 @@ from base64 import b64encode
 
 from argosy.wire import pki
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import entitled, refused, simple
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, client_with_rules, make_object
 
 
 @scene("with_api")
@@ -36,7 +36,7 @@ async def test_csr_records_its_requester_and_is_approved_only_via_the_subresourc
     approved = await requests.update(made, subresource="approval")
     assert approved["status"]["conditions"][0]["lastUpdateTime"]
     both = {**approved, "status": {"conditions": [condition, {**condition, "type": "Denied"}]}}
-    await refused(requests.update(both, subresource="approval"), 422)
+    await assert_rejected(requests.update(both, subresource="approval"), 422)
 
 
 @scene("with_api")
@@ -46,14 +46,14 @@ async def test_updating_csr_conditions_requires_the_sign_permission(api) -> None
     request = base64.b64encode(pki.certificate_request(pki.private_key(), "jane")).decode()
     spec = {"request": request, "signerName": "example.com/own", "usages": ["client auth"]}
     csrs = api.client().resource(group, "v1", "certificatesigningrequests")
-    made = await csrs.create(simple("CertificateSigningRequest", "csr", group, spec=spec))
+    made = await csrs.create(make_object("CertificateSigningRequest", "csr", group, spec=spec))
     writing = {"apiGroups": [group], "resources": ["certificatesigningrequests/status"], "verbs": ["update"]}
-    alice = await entitled(api, "alice", writing)
+    alice = await client_with_rules(api, "alice", writing)
     made["status"] = {"conditions": [{"type": "Failed", "status": "True", "reason": "No", "message": "no"}]}
-    error = await refused(alice.resource(group, "v1", "certificatesigningrequests").update_status(made))
+    error = await assert_rejected(alice.resource(group, "v1", "certificatesigningrequests").update_status(made))
     assert 'user not permitted to sign requests with signerName "example.com/own"' in error.message
     signing = {"apiGroups": [group], "resources": ["signers"], "resourceNames": ["example.com/*"], "verbs": ["sign"]}
-    bob = await entitled(api, "bob", writing, signing)
+    bob = await client_with_rules(api, "bob", writing, signing)
     made = await bob.resource(group, "v1", "certificatesigningrequests").update_status(made)
     assert made["status"]["conditions"][0]["type"] == "Failed"
 
@@ -77,10 +77,10 @@ async def test_csr_for_the_system_masters_group_is_rejected(api) -> None:
         signed = builder.sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256())
         pem = b64encode(signed.public_bytes(Encoding.PEM)).decode()
         spec = {"request": pem, "signerName": "kubernetes.io/kube-apiserver-client", "usages": ["client auth"]}
-        return csrs.create(simple("CertificateSigningRequest", name, "certificates.k8s.io", spec=spec))
+        return csrs.create(make_object("CertificateSigningRequest", name, "certificates.k8s.io", spec=spec))
 
     from cryptography.hazmat.primitives.serialization import Encoding
 
     assert (await ask("ulf", "dev"))["spec"]["username"] == "kubernetes-admin"
-    error = await refused(ask("evil", "system:masters"))
+    error = await assert_rejected(ask("evil", "system:masters"))
     assert "signer with system:masters group is not allowed" in error.message

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import grant, pod, refused, registered
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected, grant_to_nodes, pod, register_node
 
 MIRROR = "kubernetes.io/config.mirror"
 
@@ -58,10 +58,10 @@ REFERENCES = [
 @scene("with_api")
 async def test_mirror_pod_may_not_reference_api_objects(api) -> None:
     await api.account()
-    client, node = await registered(api)
+    client, node = await register_node(api)
     pods = client.resource("", "v1", "pods")
     for spec, named in REFERENCES:
-        error = await refused(pods.create(mirror(node, **spec)))
+        error = await assert_rejected(pods.create(mirror(node, **spec)))
         assert named in error.message, (spec, error.message)
     local = [
         {"name": "e", "emptyDir": {}},
@@ -74,14 +74,14 @@ async def test_mirror_pod_may_not_reference_api_objects(api) -> None:
 @scene("with_api")
 async def test_mirror_pod_must_be_owned_by_its_node(api) -> None:
     await api.account()
-    client, node = await registered(api)
-    _, other = await registered(api, "n2")
+    client, node = await register_node(api)
+    _, other = await register_node(api, "n2")
     pods = client.resource("", "v1", "pods")
 
     async def complaint(change, code=403):
         made = mirror(node)
         change(made["metadata"])
-        return (await refused(pods.create(made), code)).message
+        return (await assert_rejected(pods.create(made), code)).message
 
     def owner(**fields):
         return lambda metadata: metadata["ownerReferences"][0].update(fields)
@@ -103,8 +103,8 @@ async def test_mirror_pod_must_be_owned_by_its_node(api) -> None:
 @scene("with_api")
 async def test_a_pod_is_changed_by_its_node_in_its_status_only(api) -> None:
     await api.account()
-    await grant(api, {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]})
-    client, _ = await registered(api)
+    await grant_to_nodes(api, {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]})
+    client, _ = await register_node(api)
     claiming = pod("p", node="n1")
     claiming["spec"]["resourceClaims"] = [{"name": "a", "resourceClaimName": "b"}]
     await api.pods.create(claiming)
@@ -112,17 +112,17 @@ async def test_a_pod_is_changed_by_its_node_in_its_status_only(api) -> None:
     pods = client.resource("", "v1", "pods")
     assert (
         "unexpected operation"
-        in (await refused(pods.patch("p", {"metadata": {"labels": {"a": "b"}}}, namespace="default"))).message
+        in (await assert_rejected(pods.patch("p", {"metadata": {"labels": {"a": "b"}}}, namespace="default"))).message
     )
     resize = {"spec": {"containers": [{"name": "c", "image": "nginx:1", "resources": {}}]}}
-    error = await refused(pods.patch("p", resize, namespace="default", subresource="resize"))
+    error = await assert_rejected(pods.patch("p", resize, namespace="default", subresource="resize"))
     assert "only 'status' and 'eviction' are allowed" in error.message
     claims = {"status": {"resourceClaimStatuses": [{"name": "a", "resourceClaimName": "b"}]}}
-    await refused(pods.patch("p", claims, namespace="default", subresource="status"))
+    await assert_rejected(pods.patch("p", claims, namespace="default", subresource="status"))
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "q"}}
-    error = await refused(pods.create(eviction, namespace="default", name="q", subresource="eviction"))
+    error = await assert_rejected(pods.create(eviction, namespace="default", name="q", subresource="eviction"))
     assert "can only evict pods with spec.nodeName set to itself" in error.message
     eviction["metadata"]["name"] = "gone"
-    await refused(pods.create(eviction, namespace="default", name="gone", subresource="eviction"), 404)
+    await assert_rejected(pods.create(eviction, namespace="default", name="gone", subresource="eviction"), 404)
     eviction["metadata"]["name"] = "p"
     await pods.create(eviction, namespace="default", name="p", subresource="eviction")

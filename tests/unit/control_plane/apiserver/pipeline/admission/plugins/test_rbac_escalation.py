@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from argosy.client import PatchType
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import RBAC, bind, entitled, refused, simple
+from tests.unit.control_plane.apiserver.api_cases import (
+    RBAC,
+    assert_rejected,
+    bind_role,
+    client_with_rules,
+    make_object,
+)
 
 AGGREGATION = {"clusterRoleSelectors": [{"matchLabels": {"kubernetes.io/bootstrapping": "rbac-defaults"}}]}
 TO_VIEW = {"metadata": {"labels": {"rbac.authorization.k8s.io/aggregate-to-view": "true"}}}
@@ -13,36 +19,36 @@ ALL_KINDS = ["roles", "clusterroles", "rolebindings", "clusterrolebindings"]
 PODS = {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}
 
 
-def editing(*verbs):
+def rbac_edit_rule(*verbs):
     return {"apiGroups": [RBAC], "resources": ALL_KINDS, "verbs": list(verbs)}
 
 
 @scene("with_api")
 async def test_editing_cluster_roles_cannot_escalate_to_cluster_admin(api) -> None:
-    erin = await entitled(api, "erin", editing("create", "get", "patch", "update"), PODS)
+    erin = await client_with_rules(api, "erin", rbac_edit_rule("create", "get", "patch", "update"), PODS)
     roles = erin.resource(RBAC, "v1", "clusterroles")
-    error = await refused(roles.patch("of-erin", {"aggregationRule": AGGREGATION}))
+    error = await assert_rejected(roles.patch("of-erin", {"aggregationRule": AGGREGATION}))
     assert error.message == f'clusterroles.{RBAC} "of-erin" is forbidden: {CLUSTER_ADMIN_ONLY}'
-    assert "permissions not currently held" in (await refused(roles.patch("cluster-admin", TO_VIEW))).message
+    assert "permissions not currently held" in (await assert_rejected(roles.patch("cluster-admin", TO_VIEW))).message
     whole = await roles.get("cluster-admin")
-    await refused(roles.update({**whole, "metadata": {**whole["metadata"], "annotations": {"a": "b"}}}))
+    await assert_rejected(roles.update({**whole, "metadata": {**whole["metadata"], "annotations": {"a": "b"}}}))
     applied = {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRole", "metadata": {"name": "cluster-admin"}}
-    await refused(roles.patch("cluster-admin", {**applied, **TO_VIEW}, type=PatchType.APPLY))
+    await assert_rejected(roles.patch("cluster-admin", {**applied, **TO_VIEW}, type=PatchType.APPLY))
     made = {**applied, "metadata": {"name": "new"}, "aggregationRule": AGGREGATION}
-    assert CLUSTER_ADMIN_ONLY in (await refused(roles.create(made))).message
-    assert CLUSTER_ADMIN_ONLY in (await refused(roles.patch("new", made, type=PatchType.APPLY))).message
+    assert CLUSTER_ADMIN_ONLY in (await assert_rejected(roles.create(made))).message
+    assert CLUSTER_ADMIN_ONLY in (await assert_rejected(roles.patch("new", made, type=PatchType.APPLY))).message
     # An aggregated role cannot be narrowed either.
-    await refused(roles.patch("view", {"aggregationRule": None, "rules": []}))
+    await assert_rejected(roles.patch("view", {"aggregationRule": None, "rules": []}))
 
 
 @scene("with_api")
 async def test_user_holding_all_rules_of_a_role_may_modify_it(api) -> None:
-    erin = await entitled(api, "erin", editing("create", "get", "patch"), PODS)
+    erin = await client_with_rules(api, "erin", rbac_edit_rule("create", "get", "patch"), PODS)
     roles = erin.resource(RBAC, "v1", "clusterroles")
-    made = await roles.create(simple("ClusterRole", "pods", RBAC, rules=[PODS]))
+    made = await roles.create(make_object("ClusterRole", "pods", RBAC, rules=[PODS]))
     assert (await roles.patch("pods", TO_VIEW))["metadata"]["labels"] == TO_VIEW["metadata"]["labels"]
     assert (await roles.patch("pods", {"rules": []}))["metadata"]["uid"] == made["metadata"]["uid"]
-    root = await entitled(
+    root = await client_with_rules(
         api,
         "root",
         {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]},
@@ -54,7 +60,7 @@ async def test_user_holding_all_rules_of_a_role_may_modify_it(api) -> None:
 
 @scene("with_api")
 async def test_removing_finalizers_skips_the_escalation_check(api) -> None:
-    erin = await entitled(api, "erin", editing("patch", "update", "get"))
+    erin = await client_with_rules(api, "erin", rbac_edit_rule("patch", "update", "get"))
     for plural, name in (("clusterroles", "cluster-admin"), ("clusterrolebindings", "cluster-admin")):
         objects = erin.resource(RBAC, "v1", plural)
         held = await objects.patch(name, {"metadata": {"finalizers": ["example.com/held"]}})
@@ -66,10 +72,10 @@ async def test_removing_finalizers_skips_the_escalation_check(api) -> None:
 @scene("with_api")
 async def test_escalate_verb_is_checked_against_the_request_name(api) -> None:
     one = {"apiGroups": [RBAC], "resources": ["clusterroles"], "verbs": ["escalate"], "resourceNames": ["known"]}
-    erin = await entitled(api, "erin", editing("create", "patch"), one)
+    erin = await client_with_rules(api, "erin", rbac_edit_rule("create", "patch"), one)
     roles = erin.resource(RBAC, "v1", "clusterroles")
-    await refused(roles.create(simple("ClusterRole", "known", RBAC, rules=[PODS])))
-    await api.client().resource(RBAC, "v1", "clusterroles").create(simple("ClusterRole", "known", RBAC))
+    await assert_rejected(roles.create(make_object("ClusterRole", "known", RBAC, rules=[PODS])))
+    await api.client().resource(RBAC, "v1", "clusterroles").create(make_object("ClusterRole", "known", RBAC))
     assert (await roles.patch("known", {"rules": [PODS]}))["rules"] == [PODS]
     assert (await roles.patch("known", {"aggregationRule": AGGREGATION}))["aggregationRule"]
 
@@ -78,12 +84,12 @@ async def test_escalate_verb_is_checked_against_the_request_name(api) -> None:
 async def test_updating_a_binding_requires_permission_to_bind_its_role(api) -> None:
     label = {"metadata": {"labels": {"team": "a"}}}
     bind = {"apiGroups": [RBAC], "resources": ["clusterroles"], "verbs": ["bind"], "resourceNames": ["view"]}
-    erin = await entitled(api, "erin", editing("create", "patch"), bind)
+    erin = await client_with_rules(api, "erin", rbac_edit_rule("create", "patch"), bind)
     admins = api.client().resource(RBAC, "v1", "clusterrolebindings")
     reference = {"kind": "ClusterRole", "name": "view", "apiGroup": RBAC}
-    await admins.create(simple("ClusterRoleBinding", "viewers", RBAC, roleRef=reference))
+    await admins.create(make_object("ClusterRoleBinding", "viewers", RBAC, roleRef=reference))
     bindings = erin.resource(RBAC, "v1", "clusterrolebindings")
-    error = await refused(bindings.patch("cluster-admin", label))
+    error = await assert_rejected(bindings.patch("cluster-admin", label))
     assert "permissions not currently held" in error.message
     assert (await bindings.patch("viewers", label))["metadata"]["labels"] == {"team": "a"}
 
@@ -95,13 +101,13 @@ async def test_users_cannot_grant_permissions_they_do_not_hold(api) -> None:
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]},
     ]
     roles = api.client().resource(RBAC, "v1", "roles")
-    await roles.create(simple("Role", "granter", RBAC, rules=rules))
-    await bind(api, "granter", "bob", kind="Role")
+    await roles.create(make_object("Role", "granter", RBAC, rules=rules))
+    await bind_role(api, "granter", "bob", kind="Role")
     await roles.list()
     bobs = api.client("bob").resource(RBAC, "v1", "roles")
     allowed = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}
-    await bobs.create(simple("Role", "fine", RBAC, rules=[allowed]))
-    error = await refused(bobs.create(simple("Role", "more", RBAC, rules=[{**allowed, "verbs": ["*"]}])))
+    await bobs.create(make_object("Role", "fine", RBAC, rules=[allowed]))
+    error = await assert_rejected(bobs.create(make_object("Role", "more", RBAC, rules=[{**allowed, "verbs": ["*"]}])))
     assert error.message == (
         'roles.rbac.authorization.k8s.io "more" is forbidden: user "bob" (groups=["system:authenticated"]) is '
         'attempting to grant RBAC permissions not currently held:\n{APIGroups:[""], Resources:["configmaps"], '
@@ -109,5 +115,5 @@ async def test_users_cannot_grant_permissions_they_do_not_hold(api) -> None:
     )
     reference = {"kind": "ClusterRole", "name": "cluster-admin", "apiGroup": RBAC}
     subject = {"kind": "User", "name": "bob", "apiGroup": RBAC}
-    binding = simple("RoleBinding", "up", RBAC, roleRef=reference, subjects=[subject])
-    await refused(api.client("bob").resource(RBAC, "v1", "rolebindings").create(binding))
+    binding = make_object("RoleBinding", "up", RBAC, roleRef=reference, subjects=[subject])
+    await assert_rejected(api.client("bob").resource(RBAC, "v1", "rolebindings").create(binding))

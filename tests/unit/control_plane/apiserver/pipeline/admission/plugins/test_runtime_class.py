@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 
 @scene("with_api")
 async def test_runtime_classes_bring_overhead_and_scheduling(api) -> None:
     await api.account()
-    await refused(api.pods.create(pod(runtimeClassName="vm")))
+    await assert_rejected(api.pods.create(pod(runtimeClassName="vm")))
     classes = api.client().resource("node.k8s.io", "v1", "runtimeclasses")
     await classes.create(
         {
@@ -25,7 +25,7 @@ async def test_runtime_classes_bring_overhead_and_scheduling(api) -> None:
     await classes.list()
     spec = (await api.pods.create(pod(runtimeClassName="vm")))["spec"]
     assert (spec["overhead"], spec["nodeSelector"]) == ({"cpu": "250m"}, {"vm": "yes"})
-    await refused(api.pods.create(pod("q", runtimeClassName="vm", nodeSelector={"vm": "no"})))
+    await assert_rejected(api.pods.create(pod("q", runtimeClassName="vm", nodeSelector={"vm": "no"})))
     await classes.create(
         {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "bare"}, "handler": "runc"}
     )
@@ -35,5 +35,5 @@ async def test_runtime_classes_bring_overhead_and_scheduling(api) -> None:
     for name, overhead, complaint in (
         ("vm", {"cpu": "1"}, unmatched), ("bare", {"cpu": "1"}, unknown), (None, {"cpu": "1"}, unknown),
     ):  # fmt: skip
-        error = await refused(api.pods.create(pod("q", runtimeClassName=name, overhead=overhead)))
+        error = await assert_rejected(api.pods.create(pod("q", runtimeClassName=name, overhead=overhead)))
         assert complaint in error.message

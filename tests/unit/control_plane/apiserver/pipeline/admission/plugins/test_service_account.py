@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 TOLERATIONS = [
@@ -15,7 +15,7 @@ MOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 @scene("with_api")
 async def test_a_pod_gets_its_account_token_priority_and_tolerations(api) -> None:
-    await refused(api.pods.create(pod()))
+    await assert_rejected(api.pods.create(pod()))
     await api.account()
     spec = (await api.pods.create(pod()))["spec"]
     assert spec["serviceAccountName"] == spec["serviceAccount"] == "default"

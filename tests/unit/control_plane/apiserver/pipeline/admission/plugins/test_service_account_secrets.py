@@ -8,7 +8,7 @@ import pytest
 
 from argosy.client import PatchType
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 
 Obj = dict[str, Any]
 BAD_KEY = {"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "bad", "key": "a"}}}]}
@@ -51,7 +51,7 @@ async def _account(api: Any, value: str) -> None:
 async def test_pod_may_reference_only_secrets_listed_by_its_service_account(api) -> None:
     await _account(api, "true")
     for said, spec in REFUSED.items():
-        error = await refused(api.pods.create(_pod("p", **spec)), 403)
+        error = await assert_rejected(api.pods.create(_pod("p", **spec)), 403)
         assert error.message == f'pods "p" is forbidden: {said}'
     for number, spec in enumerate(TAKEN):
         await api.pods.create(_pod(f"p{number}", **spec))
@@ -59,7 +59,7 @@ async def test_pod_may_reference_only_secrets_listed_by_its_service_account(api)
     patching = api.pods.patch(
         "p0", later, namespace="default", subresource="ephemeralcontainers", type=PatchType.STRATEGIC
     )
-    error = await refused(patching, 403)
+    error = await assert_rejected(patching, 403)
     assert f'ephemeral container e with envFrom referencing secret.secretName="bad" {UNKNOWN}' in error.message
 
 

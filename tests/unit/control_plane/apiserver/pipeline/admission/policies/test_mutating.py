@@ -7,17 +7,17 @@ import pytest
 from tests.scene import scene
 from tests.unit.control_plane.apiserver import crd_cases
 from tests.unit.control_plane.apiserver.api_cases import config_map
-from tests.unit.control_plane.apiserver.policy_cases import GROUP, RULE, enforce, refused
+from tests.unit.control_plane.apiserver.policy_cases import GROUP, RULE, assert_rejected, install_policies
 
 WRITES = {**RULE, "operations": ["CREATE", "UPDATE"]}
 PODS = {**WRITES, "resources": ["pods"]}
 
 
-def applies(expression):
+def apply_mutation(expression):
     return {"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}}
 
 
-def patches(expression):
+def json_patch_mutation(expression):
     return {"patchType": "JSONPatch", "jsonPatch": {"expression": expression}}
 
 
@@ -61,8 +61,8 @@ async def test_an_apply_configuration_is_merged_and_defaulted(api):
     await api.account()
     variables = [{"name": "port", "expression": "15000 + 1"}]
     unless = [{"name": "new", "expression": "!has(object.spec.initContainers)"}]
-    made = policy(applies(sidecar), rules=[PODS], variables=variables, matchConditions=unless)
-    await enforce(api, made, binding())
+    made = policy(apply_mutation(sidecar), rules=[PODS], variables=variables, matchConditions=unless)
+    await install_policies(api, made, binding())
     found = await api.pods.create(pod())
     assert found["metadata"]["labels"] == {"mesh": "on", "from": "p"}
     (container,), (proxy,) = found["spec"]["containers"], found["spec"]["initContainers"]
@@ -82,8 +82,8 @@ async def test_a_json_patch_is_applied(api):
     ]"""
     await api.configmaps.create(config_map("params", v="from-params"))
     reference = {"name": "params", "parameterNotFoundAction": "Deny"}
-    made = policy(patches(steps), paramKind={"apiVersion": "v1", "kind": "ConfigMap"})
-    await enforce(api, made, binding(paramRef=reference))
+    made = policy(json_patch_mutation(steps), paramKind={"apiVersion": "v1", "kind": "ConfigMap"})
+    await install_policies(api, made, binding(paramRef=reference))
     found = await api.configmaps.create(config_map(a="1"))
     assert found["metadata"]["labels"] == {"x": "y", "example.org/a": "from-params"}
     assert found["data"] == {"b": "1"}
@@ -95,11 +95,11 @@ async def test_policies_see_earlier_mutations_and_are_reinvoked_if_needed(api):
     def counting(name, **spec):
         text = f"Object{{data: {{'{name}': string(object.data.size())}}}}"
         unless = [{"name": "once", "expression": f"!('{name}' in object.data)"}]
-        return policy(applies(text), name=name, matchConditions=unless, **spec), binding(name, name)
+        return policy(apply_mutation(text), name=name, matchConditions=unless, **spec), binding(name, name)
 
-    last = applies('Object{data: {"seen": object.data.map(k, k).join(",")}}')
-    await enforce(api, policy(last, name="a", reinvocationPolicy="IfNeeded"), binding("a", "a"))
-    await enforce(api, *counting("b"), *counting("c"))
+    last = apply_mutation('Object{data: {"seen": object.data.map(k, k).join(",")}}')
+    await install_policies(api, policy(last, name="a", reinvocationPolicy="IfNeeded"), binding("a", "a"))
+    await install_policies(api, *counting("b"), *counting("c"))
     found = (await api.configmaps.create(config_map(x="1")))["data"]
     assert (found["b"], found["c"]) == ("2", "3")
     assert set(found["seen"].split(",")) == {"x", "seen", "b", "c"}
@@ -107,60 +107,62 @@ async def test_policies_see_earlier_mutations_and_are_reinvoked_if_needed(api):
 
 @scene("with_api")
 async def test_custom_resources_are_mutated(api) -> None:
-    await api.client().customresourcedefinitions.create(crd_cases.definition())
+    await api.client().customresourcedefinitions.create(crd_cases.make_crd())
     await api.server.parts.custom.settle()
     rule = {**WRITES, "apiGroups": [crd_cases.GROUP], "resources": ["crontabs"]}
     change = 'Object{spec: Object.spec{replicas: object.spec.replicas + 2, weights: {"a": 1.5}}}'
-    await enforce(api, policy(applies(change), rules=[rule]), binding())
-    made = await crd_cases.cron_tabs(api).create(crd_cases.cron_tab(weights={"b": 2}))
+    await install_policies(api, policy(apply_mutation(change), rules=[rule]), binding())
+    made = await crd_cases.cron_tab_client(api).create(crd_cases.cron_tab(weights={"b": 2}))
     assert (made["spec"]["replicas"], made["spec"]["weights"]) == (3, {"a": 1.5, "b": 2})
 
 
 FAILING = [
-    (applies("Object{data: {'a': object.data.absent}}"), "resulted in error: no such key: absent"),
+    (apply_mutation("Object{data: {'a': object.data.absent}}"), "resulted in error: no such key: absent"),
     (
-        applies("Object{nonsense: 'a'}"),
+        apply_mutation("Object{nonsense: 'a'}"),
         "error applying patch: failed to convert patch object to typed object: "
         ".nonsense: field not declared in schema",
     ),
     (
-        applies("Object{metadata: Object.spec{labels: {}}}"),
+        apply_mutation("Object{metadata: Object.spec{labels: {}}}"),
         'type mismatch: unexpected type name "Object.spec", expected "Object.metadata", which matches',
     ),
     (
-        patches("[JSONPatch{op: 'add', path: '/data', value: Object.data{x: [Object.data.y{}]}}]"),
+        json_patch_mutation("[JSONPatch{op: 'add', path: '/data', value: Object.data{x: [Object.data.y{}]}}]"),
         'type mismatch: unexpected type name "Object.data.y", expected "Object.data.x"',
     ),
-    (patches("[JSONPatch{op: 'remove', path: '/data/absent'}]"), "JSON Patch: "),
+    (json_patch_mutation("[JSONPatch{op: 'remove', path: '/data/absent'}]"), "JSON Patch: "),
 ]
 
 
 @scene("with_api")
 async def test_failed_mutation_obeys_the_failure_policy(api) -> None:
     for mutation, text in FAILING:
-        await enforce(api, policy(mutation), binding())
-        error = await refused(api.configmaps.create(config_map(a="1")), 403)
+        await install_policies(api, policy(mutation), binding())
+        error = await assert_rejected(api.configmaps.create(config_map(a="1")), 403)
         assert error.message.startswith("policy 'p' with binding 'b' denied request: ") and text in error.message
         assert error.reason == "Invalid" and error.status["details"]["causes"] == [{"message": error.message}]
         await api.client().mutatingadmissionpolicies.patch("p", {"spec": {"failurePolicy": "Ignore"}})
-        await api.server.parts.feeder.consistent()
+        await api.server.parts.feeder.wait_until_consistent()
         assert (await api.configmaps.create(config_map(a="1")))["data"] == {"a": "1"}
         await api.client().mutatingadmissionpolicybindings.delete("b")
         await api.client().mutatingadmissionpolicies.delete("p")
         await api.configmaps.delete("cm", namespace="default")
-    atomic = applies("Object{spec: Object.spec{containers: [Object.spec.containers{name: 'c', command: ['x']}]}}")
-    await enforce(api, policy(atomic, rules=[PODS]), binding())
+    atomic = apply_mutation(
+        "Object{spec: Object.spec{containers: [Object.spec.containers{name: 'c', command: ['x']}]}}"
+    )
+    await install_policies(api, policy(atomic, rules=[PODS]), binding())
     await api.account()
-    error = await refused(api.pods.create(pod()), 403)
+    error = await assert_rejected(api.pods.create(pod()), 403)
     assert "invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: .spec.cont" in error.message
 
 
 @scene("with_api")
 async def test_patch_producing_an_undecodable_object_returns_500(api) -> None:
-    wrong = patches("[JSONPatch{op: 'add', path: object.data.path, value: 7}]")
-    await enforce(api, policy(wrong), binding())
-    await refused(api.configmaps.create(config_map(path="/data")), 500)
-    error = await refused(api.configmaps.create(config_map(path="/nonsense")), 500)
+    wrong = json_patch_mutation("[JSONPatch{op: 'add', path: object.data.path, value: 7}]")
+    await install_policies(api, policy(wrong), binding())
+    await assert_rejected(api.configmaps.create(config_map(path="/data")), 500)
+    error = await assert_rejected(api.configmaps.create(config_map(path="/nonsense")), 500)
     assert error.message.endswith('strict decoding error: unknown field "nonsense"')
 
 
@@ -178,37 +180,42 @@ BAD = [
     ({"mutations": [{"patchType": "JSONPatch"}]}, "jsonPatch: Required value: must be specified when patchType is"),
     ({"mutations": [{"patchType": "Merge"}]}, 'Unsupported value: "Merge": supported values: "ApplyConfiguration"'),
     (
-        {"mutations": [{**applies("Object{}"), **patches("[]"), "patchType": "JSONPatch"}]},
+        {"mutations": [{**apply_mutation("Object{}"), **json_patch_mutation("[]"), "patchType": "JSONPatch"}]},
         'Invalid value: "{applyConfiguration}": must not be specified when patchType is JSONPatch',
     ),
-    ({"mutations": [applies("{'a': 1}")]}, "must evaluate to Object but got map(string, int)"),
-    ({"mutations": [applies("Object{data: params.a}")]}, "undeclared reference to 'params'"),
-    ({"mutations": [patches("[]")]}, "must evaluate to list(JSONPatch) but got list(dyn)"),
-    ({"mutations": [applies("Object{a: variables.b}")]}, "ERROR: <input>:1:20: undefined field 'b'"),
-    ({"mutations": [patches("Object{}")]}, "must evaluate to list(JSONPatch) but got Object"),
-    ({"mutations": [patches("[JSONPatch{ops: 'add'}]")]}, "undefined field 'ops'"),
-    ({"mutations": [patches("[JSONPatch{op: 'add'")]}, "compilation failed: ERROR: <input>:1:21: Syntax error"),
+    ({"mutations": [apply_mutation("{'a': 1}")]}, "must evaluate to Object but got map(string, int)"),
+    ({"mutations": [apply_mutation("Object{data: params.a}")]}, "undeclared reference to 'params'"),
+    ({"mutations": [json_patch_mutation("[]")]}, "must evaluate to list(JSONPatch) but got list(dyn)"),
+    ({"mutations": [apply_mutation("Object{a: variables.b}")]}, "ERROR: <input>:1:20: undefined field 'b'"),
+    ({"mutations": [json_patch_mutation("Object{}")]}, "must evaluate to list(JSONPatch) but got Object"),
+    ({"mutations": [json_patch_mutation("[JSONPatch{ops: 'add'}]")]}, "undefined field 'ops'"),
+    (
+        {"mutations": [json_patch_mutation("[JSONPatch{op: 'add'")]},
+        "compilation failed: ERROR: <input>:1:21: Syntax error",
+    ),
 ]
 
 
 @scene("with_api")
 async def test_invalid_mutating_policies_are_rejected(api) -> None:
     for spec, text in BAD:
-        made = policy(applies("Object{}"))
+        made = policy(apply_mutation("Object{}"))
         made["spec"] |= spec
-        error = await refused(api.client().mutatingadmissionpolicies.create(made))
+        error = await assert_rejected(api.client().mutatingadmissionpolicies.create(made))
         assert text in error.message, error.message
 
 
 @scene("with_api")
 async def test_expression_and_field_errors_are_reported_together(api) -> None:
     """Expressions are compiled though other fields are missing or make no sense."""
-    made = policy(applies("nothing"), {"patchType": "Merge"}, {"patchType": "JSONPatch"}, reinvocationPolicy="")
+    made = policy(
+        apply_mutation("nothing"), {"patchType": "Merge"}, {"patchType": "JSONPatch"}, reinvocationPolicy=""
+    )
     made["spec"]["variables"] = [
         {"name": "4ever", "expression": "none"}, {"name": "a", "expression": " "}, {"name": "b", "expression": "1"},
     ]  # fmt: skip
     made["spec"]["matchConditions"] = [{"name": "c", "expression": "variables.b == 1"}, {"name": "d"}]
-    error = await refused(api.client().mutatingadmissionpolicies.create(made))
+    error = await assert_rejected(api.client().mutatingadmissionpolicies.create(made))
     assert sorted(cause["field"] for cause in error.status["details"]["causes"]) == [
         "spec.matchConditions[0].expression",
         "spec.matchConditions[1].expression",
@@ -225,7 +232,7 @@ async def test_expression_and_field_errors_are_reported_together(api) -> None:
 @scene("with_api")
 async def test_policy_without_a_spec_reports_the_required_fields(api) -> None:
     made = {**policy(), "spec": None}
-    error = await refused(api.client().mutatingadmissionpolicies.create(made))
+    error = await assert_rejected(api.client().mutatingadmissionpolicies.create(made))
     assert [cause["field"] for cause in error.status["details"]["causes"]] == [
         "spec.matchConstraints",
         "spec.mutations",
@@ -239,4 +246,4 @@ async def test_policy_without_a_spec_reports_the_required_fields(api) -> None:
 )
 @scene("with_api")
 async def test_valid_json_patch_expressions_are_accepted(api, *, text) -> None:
-    await enforce(api, policy(patches(text)))
+    await install_policies(api, policy(json_patch_mutation(text)))

@@ -5,7 +5,15 @@ from __future__ import annotations
 import pytest
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.policy_cases import GROUP, RULE, binding, checked, enforce, policy, refused
+from tests.unit.control_plane.apiserver.policy_cases import (
+    GROUP,
+    RULE,
+    assert_rejected,
+    binding,
+    install_policies,
+    policy,
+    type_check_status,
+)
 
 LIMIT = {"apiVersion": "v1", "kind": "ConfigMap"}
 VARIABLES = [{"name": "a", "expression": "[1]"}, {"name": "b", "expression": "size(variables.a)"}]
@@ -100,11 +108,11 @@ async def test_invalid_validating_policies_are_rejected(api) -> None:
     for spec, text in FAULTS:
         made = policy("true")
         made["spec"] |= spec
-        error = await refused(api.client().validatingadmissionpolicies.create(made))
+        error = await assert_rejected(api.client().validatingadmissionpolicies.create(made))
         assert text in error.message, error.message
 
 
-def undeclared(name):
+def undeclared_reference_error(name):
     return (
         f"Invalid value: \"{name}\": compilation failed: ERROR: <input>:1:1: undeclared reference to '{name}' "
         f"(in container '')\n | {name}\n | ^"
@@ -123,17 +131,17 @@ async def test_expression_and_field_errors_are_reported_together(api) -> None:
     }
     expected = {
         "spec.failurePolicy": 'Unsupported value: "Maybe": supported values: "Fail", "Ignore"',
-        "spec.variables[0].expression": undeclared("a"),
-        "spec.matchConditions[0].expression": undeclared("b"),
-        "spec.validations[0].expression": undeclared("c"),
-        "spec.validations[0].messageExpression": undeclared("d"),
+        "spec.variables[0].expression": undeclared_reference_error("a"),
+        "spec.matchConditions[0].expression": undeclared_reference_error("b"),
+        "spec.validations[0].expression": undeclared_reference_error("c"),
+        "spec.validations[0].messageExpression": undeclared_reference_error("d"),
         "spec.validations[1].expression": "Required value: expression is not specified",
     }
     resource, good = api.client().validatingadmissionpolicies, policy("true")
-    error = await refused(resource.create({**good, "spec": {**good["spec"], **wrong}}))
+    error = await assert_rejected(resource.create({**good, "spec": {**good["spec"], **wrong}}))
     assert {cause["field"]: cause["message"] for cause in error.status["details"]["causes"]} == expected
     await resource.create(good)
-    error = await refused(resource.patch("p", {"spec": wrong}))
+    error = await assert_rejected(resource.patch("p", {"spec": wrong}))
     assert {cause["field"]: cause["message"] for cause in error.status["details"]["causes"]} == expected
 
 
@@ -157,10 +165,10 @@ async def test_invalid_bindings_are_rejected(api) -> None:
     for spec, text in BINDINGS:
         made = binding()
         made["spec"] |= spec
-        error = await refused(api.client().validatingadmissionpolicybindings.create(made))
+        error = await assert_rejected(api.client().validatingadmissionpolicybindings.create(made))
         assert text in error.message, error.message
     for actions in (["Deny", "Audit"], ["Warn", "Audit"]):
-        await enforce(api, binding(name="-".join(actions).lower(), actions=actions))
+        await install_policies(api, binding(name="-".join(actions).lower(), actions=actions))
 
 
 @scene("with_api")
@@ -177,24 +185,24 @@ async def test_referencing_params_requires_permission_to_read_them(api) -> None:
             "subjects": [{"kind": "User", "name": "alice", "apiGroup": "rbac.authorization.k8s.io"}],
         }
     )
-    await api.server.parts.feeder.consistent()
+    await api.server.parts.feeder.wait_until_consistent()
     hers = api.client("alice", "authors")
     alice = "user &{alice  [authors system:authenticated] map[]}"
     with_params = policy("true", paramKind=LIMIT)
-    error = await refused(hers.validatingadmissionpolicies.create(with_params))
+    error = await assert_rejected(hers.validatingadmissionpolicies.create(with_params))
     assert error.message.endswith(
         f'spec.paramKind: Forbidden: {alice} must have "get" permission on all objects of the referenced '
         "paramKind (kind=ConfigMap, apiVersion=v1)"
     )
-    await enforce(api, with_params)
+    await install_policies(api, with_params)
     reference = {"name": "a", "namespace": "default", "parameterNotFoundAction": "Deny"}
-    error = await refused(hers.validatingadmissionpolicybindings.create(binding(paramRef=reference)))
+    error = await assert_rejected(hers.validatingadmissionpolicybindings.create(binding(paramRef=reference)))
     assert error.message.endswith(
         f'spec.paramRef: Forbidden: {alice} does not have "get" permission on the object referenced by paramRef'
     )
     reads = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}
     await client.clusterroles.patch("author", {"rules": [rule, reads]})
-    await api.server.parts.feeder.consistent()
+    await api.server.parts.feeder.wait_until_consistent()
     await hers.validatingadmissionpolicybindings.create(binding(paramRef=reference))
     await hers.validatingadmissionpolicies.create(policy("true", name="q", paramKind=LIMIT))
 
@@ -205,7 +213,7 @@ async def test_status_is_a_subresource_of_its_own(api, http):
     merging = {"Content-Type": "application/merge-patch+json"}
     condition = {"type": "T", "status": "False", "reason": "E", "message": "m"}
     condition["lastTransitionTime"] = "2024-01-01T00:00:00Z"
-    await checked(api, policy("true"))
+    await type_check_status(api, policy("true"))
     patch = {"metadata": {"labels": {"a": "b"}}, "spec": {"failurePolicy": "Ignore"}}
     patch["status"] = {"conditions": [condition]}
     response, found = await http.call("PATCH", f"{path}/status", json=patch, headers=merging)
@@ -246,7 +254,7 @@ async def test_policies_and_bindings_support_every_verb(api, http, *, plural):
     response, _ = await http.call("PUT", f"{base}/a", json=patched)
     assert response.status == 422
     await resource.delete("a")
-    await refused(resource.get("a"), 404)
+    await assert_rejected(resource.get("a"), 404)
     response, _ = await http.call("DELETE", f"{base}?labelSelector=special%3Dyes")
     assert response.status == 200
     assert (await resource.list()).items == []
@@ -261,7 +269,9 @@ def labelled(make, name):
 @scene("with_rest")
 async def test_policies_and_bindings_have_table_columns(api, http) -> None:
     reference = {"name": "a", "parameterNotFoundAction": "Deny"}
-    await enforce(api, policy("true", "true", paramKind=LIMIT), binding(paramRef=reference), binding(name="c"))
+    await install_policies(
+        api, policy("true", "true", paramKind=LIMIT), binding(paramRef=reference), binding(name="c")
+    )
     as_table = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 
     async def cells(plural):

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.crd_cases import definition, until
-from tests.unit.control_plane.apiserver.policy_cases import RULE, checked, policy
+from tests.unit.control_plane.apiserver.crd_cases import make_crd, wait_until
+from tests.unit.control_plane.apiserver.policy_cases import RULE, policy, type_check_status
 
 LIMIT = {"apiVersion": "v1", "kind": "ConfigMap"}
 DEPLOYMENTS = {"operations": ["*"], "apiGroups": ["apps"], "apiVersions": ["v1"], "resources": ["deployments"]}
@@ -21,12 +21,12 @@ async def test_type_check_warnings_are_written_to_the_status(api) -> None:
         paramKind=LIMIT,
         variables=[{"name": "first", "expression": "object.spec.template.spec.containers[0]"}],
     )
-    assert await checked(api, good) == {"observedGeneration": 1, "typeChecking": {}}
+    assert await type_check_status(api, good) == {"observedGeneration": 1, "typeChecking": {}}
     confused = {
         "expression": "object.spec.replicas > '1'",
         "messageExpression": "'wants replicas > 1, got ' + object.spec.replicas",
     }
-    status = await checked(api, policy(confused, name="confused", rules=[DEPLOYMENTS]))
+    status = await type_check_status(api, policy(confused, name="confused", rules=[DEPLOYMENTS]))
     first, second = status["typeChecking"]["expressionWarnings"]
     assert (first["fieldRef"], second["fieldRef"]) == (
         "spec.validations[0].expression",
@@ -45,17 +45,17 @@ async def test_type_check_warnings_are_written_to_the_status(api) -> None:
         found = (await api.client().validatingadmissionpolicies.get("confused"))["status"]
         return found if found["observedGeneration"] == 2 else None
 
-    assert await until(second_generation) == {"observedGeneration": 2, "typeChecking": {}}
+    assert await wait_until(second_generation) == {"observedGeneration": 2, "typeChecking": {}}
 
 
 @scene("with_api")
 async def test_types_of_custom_resources_are_checked(api) -> None:
-    crd = definition()
+    crd = make_crd()
     await api.client().customresourcedefinitions.create(crd)
     await api.server.parts.custom.settle()
     rule = {**RULE, "apiGroups": [crd["spec"]["group"]], "resources": ["crontabs"]}
     expressions = ["object.spec.replicas > 1 && 'a' in object.metadata.labels", "object.spec.absent == 1"]
-    status = await checked(api, policy(*expressions, rules=[rule]))
+    status = await type_check_status(api, policy(*expressions, rules=[rule]))
     (warning,) = status["typeChecking"]["expressionWarnings"]
     assert warning["fieldRef"] == "spec.validations[1].expression"
     assert "/v1, Kind=CronTab: ERROR: <input>:1:12: undefined field 'absent'" in warning["warning"]

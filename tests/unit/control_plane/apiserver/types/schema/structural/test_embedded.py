@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.pipeline.crd.schema_validation import check_version
+from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
 from argosy.control_plane.apiserver.types.schema.structural import embedded
-from argosy.control_plane.apiserver.types.schema.structural.structure import parse
+from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
-from tests.unit.control_plane.apiserver.crd_cases import GROUP, cron_tabs, definition, established, version
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
+from tests.unit.control_plane.apiserver.crd_cases import GROUP, cron_tab_client, establish_crd, make_crd, version
 
 EMBEDDED = {"type": "object", "x-kubernetes-embedded-resource": True, "x-kubernetes-preserve-unknown-fields": True}
 ROOT = {
@@ -53,7 +53,7 @@ GOOD = {
     ],
 )
 def test_embedded_resources_need_valid_type_and_object_metadata(given, wanted):
-    node = parse(ROOT)
+    node = parse_schema(ROOT)
     for spec, path in (
         ({"one": given}, "one"),
         ({"list": [GOOD, given]}, "list[1]"),
@@ -69,7 +69,7 @@ def test_embedded_resource_default_may_not_have_unknown_metadata():
     def complaints(**odd):
         wrong = {**EMBEDDED, "default": {**GOOD, "metadata": {"name": "a", **odd}}}
         schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": wrong}}}
-        return [error.message for error in check_version({"name": "v1", "schema": schema}, "v")]
+        return [error.message for error in validate_version_schema({"name": "v1", "schema": schema}, "v")]
 
     assert complaints() == []
     (found,) = complaints(odd=1)
@@ -78,8 +78,8 @@ def test_embedded_resource_default_may_not_have_unknown_metadata():
 
 @scene("with_api")
 async def test_embedded_metadata_is_decoded_like_top_level_metadata(api) -> None:
-    await established(api, definition(versions=[version(schema={"openAPIV3Schema": ROOT}, subresources=None)]))
-    tabs = cron_tabs(api)
+    await establish_crd(api, make_crd(versions=[version(schema={"openAPIV3Schema": ROOT}, subresources=None)]))
+    tabs = cron_tab_client(api)
     one = {"apiVersion": f"{GROUP}/v1", "kind": "CronTab", "metadata": {"name": "a", "namespace": "default"}}
     metadata = {"creationTimestamp": None, "odd": 1, "labels": {"a": "b"}}
     made = await tabs.create({**one, "spec": {"list": [{**GOOD, "metadata": metadata}]}})
@@ -89,7 +89,7 @@ async def test_embedded_metadata_is_decoded_like_top_level_metadata(api) -> None
         ({"metadata": [1]}, "cannot unmarshal array into Go value of type v1.ObjectMeta"),
         ({"metadata": {"labels": 5}}, "cannot unmarshal number into Go struct field ObjectMeta.labels"),
     ):
-        error = await refused(tabs.create({**one, "spec": {"one": {**GOOD, **wrong}}}), 400)
+        error = await assert_rejected(tabs.create({**one, "spec": {"one": {**GOOD, **wrong}}}), 400)
         assert detail in error.message
-    error = await refused(tabs.create({**one, "spec": {"one": {"kind": "Pod"}}}), 422)
+    error = await assert_rejected(tabs.create({**one, "spec": {"one": {"kind": "Pod"}}}), 422)
     assert error.message.endswith("is invalid: spec.one.apiVersion: Required value")

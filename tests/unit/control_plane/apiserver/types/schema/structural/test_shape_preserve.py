@@ -8,12 +8,12 @@ import pytest
 
 from argosy.client import PatchType
 from argosy.control_plane.apiserver.pipeline.crd import custom_openapi
-from argosy.control_plane.apiserver.pipeline.crd.versions import versions_of
-from argosy.control_plane.apiserver.types.schema.structural import shape
-from argosy.control_plane.apiserver.types.schema.structural.structure import parse
+from argosy.control_plane.apiserver.pipeline.crd.versions import compile_crd_versions
+from argosy.control_plane.apiserver.types.schema.structural import prune_and_default
+from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused
-from tests.unit.control_plane.apiserver.crd_cases import GROUP, definition, established, version
+from tests.unit.control_plane.apiserver.api_cases import assert_rejected
+from tests.unit.control_plane.apiserver.crd_cases import GROUP, establish_crd, make_crd, version
 
 KEEP = {"x-kubernetes-preserve-unknown-fields": True}
 TEXT = {"type": "string"}
@@ -90,9 +90,11 @@ CASES = {
 def test_preserve_unknown_fields_survive_pruning_and_defaulting(name):
     schema, given, kept, unknown = CASES[name]
     obj = {"x": copy.deepcopy(given)}
-    assert shape.prune(obj, parse({**OBJECT, "properties": {"x": schema}})) == [f"x{path}" for path in unknown]
+    assert prune_and_default.prune(obj, parse_schema({**OBJECT, "properties": {"x": schema}})) == [
+        f"x{path}" for path in unknown
+    ]
     assert obj == {"x": kept}
-    shape.default(obj, parse({**OBJECT, "properties": {"x": schema}}))
+    prune_and_default.apply_defaults(obj, parse_schema({**OBJECT, "properties": {"x": schema}}))
     assert obj == {"x": kept}
 
 
@@ -112,7 +114,7 @@ async def test_preserved_fields_survive_every_verb_and_version(api) -> None:
         version(name, schema=whole, storage=name == "v1", subresources={"status": {}, "scale": scale})
         for name in ("v1", "v2")
     ]
-    await established(api, definition(versions=both))
+    await establish_crd(api, make_crd(versions=both))
     old, new = (api.client().resource(GROUP, name, "crontabs") for name in ("v1", "v2"))
     kept["object"] = {**kept["object"], "replicas": 1}
     one = {"apiVersion": f"{GROUP}/v1", "kind": "CronTab", "metadata": {"name": "a", "namespace": "default"}}
@@ -139,7 +141,7 @@ async def test_preserved_fields_survive_every_verb_and_version(api) -> None:
 async def test_preserved_fields_are_owned_individually_by_apply(api) -> None:
     fields, kept = _all_cases()
     whole = {"openAPIV3Schema": {**OBJECT, "properties": {"spec": fields}}}
-    await established(api, definition(versions=[version(schema=whole, subresources=None)]))
+    await establish_crd(api, make_crd(versions=[version(schema=whole, subresources=None)]))
     tabs = api.client().resource(GROUP, "v1", "crontabs")
     one = {"apiVersion": f"{GROUP}/v1", "kind": "CronTab", "metadata": {"name": "a", "namespace": "default"}}
     made = await tabs.apply({**one, "spec": kept}, field_manager="one")
@@ -155,7 +157,7 @@ async def test_preserved_fields_are_owned_individually_by_apply(api) -> None:
     assert made["spec"]["list-by-key"] == [{"name": "a", "more": FREE, "two": 2}]
     made = await tabs.apply({**one, "spec": {}}, field_manager="one")
     assert made["spec"] == more
-    error = await refused(tabs.apply({**one, "spec": {"object": {"two": 5}}}, field_manager="one"), 409)
+    error = await assert_rejected(tabs.apply({**one, "spec": {"object": {"two": 5}}}, field_manager="one"), 409)
     assert 'conflict with "two": .spec.object.two' in error.message
 
 
@@ -163,21 +165,21 @@ async def test_preserved_fields_are_owned_individually_by_apply(api) -> None:
 async def test_additional_properties_that_are_forbidden_are_refused_not_dropped(api) -> None:
     closed = {**OBJECT, "properties": {"spec": {**OBJECT, "additionalProperties": False}}}
     free = {**OBJECT, "properties": {"spec": {**OBJECT, "additionalProperties": TEXT}}}
-    await established(api, definition(versions=[version(schema={"openAPIV3Schema": closed}, subresources=None)]))
+    await establish_crd(api, make_crd(versions=[version(schema={"openAPIV3Schema": closed}, subresources=None)]))
     tabs = api.client().resource(GROUP, "v1", "crontabs")
     one = {"apiVersion": f"{GROUP}/v1", "kind": "CronTab", "metadata": {"name": "a", "namespace": "default"}}
-    error = await refused(tabs.create({**one, "spec": {"a": "b"}}), 422)
+    error = await assert_rejected(tabs.create({**one, "spec": {"a": "b"}}), 422)
     assert "spec.a in body is a forbidden property" in error.message
     versions = [version(schema={"openAPIV3Schema": free}, subresources=None)]
-    await established(api, definition("others", "Other", versions=versions))
+    await establish_crd(api, make_crd("others", "Other", versions=versions))
     others = api.client().resource(GROUP, "v1", "others")
     made = await others.create({**one, "kind": "Other", "spec": {"a": "b", "none": None}})
     assert made["spec"] == {"a": "b"}
 
 
 def _published(root, *, old):
-    crd = definition(versions=[version(schema={"openAPIV3Schema": root}, subresources=None)])
-    found = custom_openapi.definitions(versions_of(crd), old=old)
+    crd = make_crd(versions=[version(schema={"openAPIV3Schema": root}, subresources=None)])
+    found = custom_openapi.build_definitions(compile_crd_versions(crd), openapi_v2=old)
     return found["com.example.stable.v1.CronTab"]
 
 

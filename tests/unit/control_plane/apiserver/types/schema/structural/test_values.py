@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from argosy.control_plane.apiserver.types.schema.structural import values
-from argosy.control_plane.apiserver.types.schema.structural.structure import parse
+from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
 
 
 def test_any_of_all_of_and_not_are_validated():
     def messages(schema, value):
-        return [str(error) for error in values.validate(value, parse(schema), "spec")]
+        return [str(error) for error in values.validate(value, parse_schema(schema), "spec")]
 
     one = {"oneOf": [{"required": ["a"]}, {"required": ["b"]}]}
     assert messages(one, {"a": 1}) == []
@@ -27,7 +27,7 @@ def test_any_of_all_of_and_not_are_validated():
 
 
 def test_forbidden_property_errors_are_capped():
-    node = parse({"type": "object", "properties": {"spec": {"type": "object", "additionalProperties": False}}})
+    node = parse_schema({"type": "object", "properties": {"spec": {"type": "object", "additionalProperties": False}}})
     found = values.validate({"spec": dict.fromkeys(map(str, range(5000)), 1)}, node)
     assert len(found) == values.MAX_ERRORS
     assert found[0].field == "spec"

@@ -1,0 +1,82 @@
+"""Checks that optional dependencies such as `argosy[cluster]` are installed, and explains how to install them."""
+
+from __future__ import annotations
+
+import importlib.util
+import platform
+import shlex
+import sys
+from typing import Final
+
+CLUSTER_MODULES: Final = (
+    *("pysyncobj", "hpack", "aiohttp", "isal", "lightkube", "jsonpatch", "jwt", "numpy"),
+    *("prometheus_client", "dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
+)
+CLOUD_MODULES: Final = {
+    "aws": ("boto3",),
+    "gcp": ("google.cloud.compute_v1",),
+    "azure": ("azure.identity", "azure.mgmt.compute"),
+}
+"""The modules that each cloud provider's optional dependencies install."""
+NEWEST_PYTHON: Final = (3, 14)
+OLDEST_GLIBC: Final = (2, 28)
+SUPPORTED_ARCHITECTURES: Final = ("x86_64", "aarch64")
+"""cel-expr-python has wheels within these limits only, and no source distribution."""
+
+
+def missing_dependency_message() -> str:
+    """Return a message with the missing cluster dependencies and their fix, or an empty string if none is missing."""
+    lacking = [name for name in CLUSTER_MODULES if importlib.util.find_spec(name) is None]
+    if not lacking:
+        return ""
+    if "cel_expr_python" in lacking and (reason := _unsupported_platform_message()):
+        return reason
+    return (
+        f"only the Argosy SDK is installed, and clusters need more packages ({', '.join(lacking)}): "
+        f"{install_command('cluster')}"
+    )
+
+
+def _unsupported_platform_message() -> str:
+    """Return why cel-expr-python cannot be installed here, as "problem: fix", or an empty string if it can."""
+    (libc, version), machine = platform.libc_ver(), platform.machine()
+    glibc = tuple(int(part) for part in version.split(".")[:2]) if libc == "glibc" else ()
+    if sys.platform == "linux" and glibc < OLDEST_GLIBC:
+        found = f"glibc {version}" if glibc else "systems without glibc, such as Alpine"
+        fix = "use a distribution or container with glibc {}.{} or newer, such as Debian".format(*OLDEST_GLIBC)
+    elif sys.platform == "linux" and machine not in SUPPORTED_ARCHITECTURES:
+        found, fix = machine, "use an x86-64 or arm64 machine"
+    elif sys.version_info[:2] > NEWEST_PYTHON:
+        found = "Python {}.{}".format(*sys.version_info)
+        fix = "install 'argosy[cluster]' with Python 3.11 to {}.{}".format(*NEWEST_PYTHON)
+    else:
+        return ""
+    return (
+        f"only the SDK works here, because clusters need cel-expr-python, which is not available for {found}: {fix}"
+    )
+
+
+def install_command(name: str) -> str:
+    """Return the command that installs an extra into the running Python."""
+    python = shlex.quote(sys.executable)
+    install = f"{python} -m pip install" if importlib.util.find_spec("pip") else f"uv pip install --python {python}"
+    return f"{install} 'argosy[{name}]'"
+
+
+def require_cluster_extra() -> None:
+    """Raise ValueError with installation advice if a cluster dependency is missing."""
+    if message := missing_dependency_message():
+        raise ValueError(message)
+
+
+def require_cloud_extra(name: str) -> None:
+    """Raise ValueError with the install command if a cloud's extra is missing. The library itself is not imported."""
+    for module in CLOUD_MODULES[name]:
+        try:
+            is_there = importlib.util.find_spec(module) is not None
+        except ModuleNotFoundError:
+            is_there = False
+        if not is_there:
+            raise ValueError(
+                f"the library for this cloud provider is not installed ({module}): {install_command(name)}"
+            )

@@ -1,0 +1,111 @@
+"""Well-known paths and names: cluster directories, kubeconfig contexts, and constants that all nodes share.
+
+`argosy.deploy.spec.layout` creates the directories, and the SDK and CLI find sockets and certificates in them. A
+node's PID 1 imports this module too, so pathlib is imported only where it is needed.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+IMPORT_ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+"""The directory that contains the `argosy` package. It goes on `sys.path` when Python runs without site-packages."""
+SAFE_PATH_ENV: Final = {"PYTHONSAFEPATH": "1"}
+"""The environment for `python -m argosy.…`, which keeps modules in the working directory from shadowing ours."""
+DEFAULT_CLUSTER_NAME: Final = "argosy"
+CLUSTER_NAME_ENV_VAR: Final = "ARGOSY_CLUSTER"
+KUBECONFIG_ENV_VAR: Final = "ARGOSY_KUBECONFIG"
+"""The environment variable that names the kubeconfig file to write a cluster's context to. Unlike KUBECONFIG, under
+sudo that file is written as the invoking user.
+"""
+KUBERNETES_VERSION: Final = (1, 36)
+"""The Kubernetes version that is served. It sets /version, the nodes' version and the schemas, even if newer schemas
+are installed.
+"""
+
+
+def _user_state_dir(kind: str) -> str:
+    """Return a state directory for a non-root user, whose clusters are API-only."""
+    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return os.path.join(state, "argosy", kind)
+
+
+_IS_ROOT: Final = os.geteuid() == 0
+STATE_ROOT: Final = "/var/lib/argosy" if _IS_ROOT else _user_state_dir("clusters")
+RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _user_state_dir("run")
+LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _user_state_dir("logs")
+POD_BRIDGE: Final = "cni0"
+"""The bridge on a node that its pods are attached to."""
+VXLAN_DEVICE: Final = "argosy.vxlan"
+"""The VXLAN device that reaches pods on other subnets. It carries a copy of the machine's addresses."""
+NODE_STATUS_FILE: Final = "/run/argosy/init.json"
+"""The file inside a node where its PID 1 reports the processes that it supervises."""
+HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
+REAL_NODES_SELECTOR: Final = HOLLOW_LABEL.replace("=", "!=")
+"""The selector for nodes that need routes. Pods on hollow nodes are unreachable anyway."""
+
+OLD_KUBELETS_ROLE: Final = "argosy:older-agents"
+"""The name of the ClusterRole and binding that let kubelets of an old release read every Node."""
+
+
+def context_name(cluster: str) -> str:
+    """Return a cluster's kubeconfig context: `argosy` for the default cluster, otherwise `argosy-NAME`."""
+    return DEFAULT_CLUSTER_NAME if cluster == DEFAULT_CLUSTER_NAME else f"{DEFAULT_CLUSTER_NAME}-{cluster}"
+
+
+def cluster_name_flag(cluster: str) -> str:
+    """Return ` --name CLUSTER` for a suggested command, or an empty string if the command would default to it."""
+    is_meant = cluster == DEFAULT_CLUSTER_NAME == (os.environ.get(CLUSTER_NAME_ENV_VAR) or DEFAULT_CLUSTER_NAME)
+    return "" if is_meant else f" --name {cluster}"
+
+
+def recreate_cluster_hint(cluster: str) -> str:
+    """Return the advice to show when an existing cluster cannot be changed as requested."""
+    return (
+        f"use another --name to create a new cluster, or run `argosy down{cluster_name_flag(cluster)}` to delete "
+        "this one "
+        "and all its data"
+    )
+
+
+def kubeconfig_paths(environment: Mapping[str, str]) -> list[str]:
+    """Return the kubeconfig files that kubectl reads, in order."""
+    named = [os.path.abspath(part) for part in environment.get("KUBECONFIG", "").split(os.pathsep) if part]
+    return named or [os.path.join(environment.get("HOME") or os.path.expanduser("~"), ".kube", "config")]
+
+
+def kubeconfig_write_path(environment: Mapping[str, str]) -> str:
+    """Return the file that kubectl adds a new context to: the first that exists, or else the last."""
+    files = kubeconfig_paths(environment)
+    return next((file for file in files if os.path.exists(file)), files[-1])
+
+
+def cluster_name_from_context(context: str) -> str:
+    """Return the cluster name for a kubeconfig context, or an empty string if it is not one of Argosy's."""
+    if context == DEFAULT_CLUSTER_NAME:
+        return DEFAULT_CLUSTER_NAME
+    return context.removeprefix(f"{DEFAULT_CLUSTER_NAME}-") if context.startswith(f"{DEFAULT_CLUSTER_NAME}-") else ""
+
+
+def cluster_state_dir(cluster: str) -> Path:
+    """Return a cluster's state directory, which holds its certificates, etcd data and nodes."""
+    from pathlib import Path
+
+    return Path(STATE_ROOT, cluster)
+
+
+def api_sockets(cluster: str) -> list[Path]:
+    """Return the gRPC sockets of a cluster's API servers on this machine. Raises PermissionError without access."""
+    from pathlib import Path
+
+    directory = Path(RUN_ROOT, cluster)
+    try:
+        names = os.listdir(directory)
+    except (FileNotFoundError, NotADirectoryError):
+        return []
+    return [directory / name for name in sorted(names) if name.startswith("api") and name.endswith(".sock")]

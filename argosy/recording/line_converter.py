@@ -1,0 +1,113 @@
+"""Converts merged lines to the file's form: keyed by resource, patches for updates, redacted and in time order."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+import msgspec
+
+from argosy.objects.types import JsonObject
+from argosy.recording import patches, redaction
+from argosy.recording.file_format import RecordingLine
+
+MAX_CONSECUTIVE_PATCHES: Final = 32
+"""The most consecutive patches for one object, which bounds a reader's work to rebuild it."""
+MAX_EARLIER_LOG_LINES: Final = 20
+"""How many log lines from before the recording's start are kept for each container."""
+
+
+class LineConverter:
+    def __init__(self, start_s: float) -> None:
+        self.last_s = round(start_s, 6)
+        self._redactor = redaction.RecordingRedactor()
+        self._objects: dict[str, tuple[str, JsonObject, int]] = {}
+        """Maps an etcd key to the file's key, the object, and the number of patches since it was written in full."""
+
+    def convert(self, lines: Iterable[RecordingLine]) -> Iterator[RecordingLine]:
+        for line in self._redactor.redact(lines):
+            edited = self._convert_object_line(line) if line["type"] in ("object", "change") else line
+            if edited is None:
+                continue
+            if line["type"] == "log" and line["t"] < self.last_s:
+                edited["written"] = line["t"]
+            edited["t"] = self.last_s = max(self.last_s, round(line["t"], 6))
+            yield edited
+
+    def _convert_object_line(self, line: RecordingLine) -> RecordingLine | None:
+        """Convert an `object` or `change` line. Return None if its etcd key does not hold an API object."""
+        known = self._objects.pop(line["key"], None)
+        edited = {name: value for name, value in line.items() if name != "object"}
+        if "object" not in line:
+            return known and {**edited, "key": known[0]}
+        obj = _decode(bytes(line["object"]), line["rev"])
+        if obj is None:
+            return None
+        key = _to_recording_key(line["key"], obj)
+        is_update = known is not None and line["type"] == "change" and known[2] < MAX_CONSECUTIVE_PATCHES
+        patch = patches.create_merge_patch(known[1], obj) if known and is_update else None
+        self._objects[line["key"]] = key, obj, known[2] + 1 if known and patch is not None else 0
+        return {**edited, "key": key, **({"object": obj} if patch is None else {"patch": patch})}
+
+
+def _decode(raw: bytes, revision: int) -> JsonObject | None:
+    obj: JsonObject = msgspec.json.decode(raw)
+    if not isinstance(obj.get("metadata"), dict) or not isinstance(obj.get("apiVersion"), str):
+        return None
+    obj["metadata"].pop("managedFields", None)
+    obj["metadata"]["resourceVersion"] = str(revision)
+    return redaction.redact_json(obj) if redaction.may_need_redaction(raw) else obj
+
+
+def _to_recording_key(stored: str, obj: JsonObject) -> str:
+    """Convert an etcd key such as `/registry/apps/deployments/default/web` to `deployments.apps/default/web`."""
+    group = obj["apiVersion"].rpartition("/")[0]
+    path = stored.removeprefix("/registry/")
+    if not group:
+        return path
+    plural, _, name = path.removeprefix(f"{group}/").partition("/")
+    return f"{plural}.{group}/{name}"
+
+
+def collapse_until(lines: Iterable[RecordingLine], since_s: float) -> Iterator[RecordingLine]:
+    """Yield the merged lines, replacing those up to `since_s` with the state at that moment."""
+    current_state: dict[tuple[str, str], RecordingLine] = {}
+    earlier_logs: dict[tuple[str, str], deque[RecordingLine]] = {}
+    rest = iter(lines)
+    first = []
+    for line in rest:
+        if line["t"] > since_s:
+            first.append(line)
+            break
+        update_current_state(current_state, line)
+        match line["type"]:
+            case "log" if "pod" in line:
+                container_key = line["pod"], line["container"]
+                earlier_logs.setdefault(container_key, deque(maxlen=MAX_EARLIER_LOG_LINES)).append(line)
+            case "log" | "step":
+                first.append(line)  # These come from a test, which may have started before its cluster.
+    yield from current_state.values()
+    for (pod, _), end in earlier_logs.items():
+        if ("object", f"/registry/pods/{pod}") in current_state:
+            yield from end
+    yield from first
+    yield from rest
+
+
+def update_current_state(current_state: dict[tuple[str, str], RecordingLine], line: RecordingLine) -> None:
+    """Apply a line to `current_state`, which holds the latest line of each existing object, process and active fault.
+    A recording that starts after this line begins with those lines.
+    """
+    match line["type"]:
+        case "object" | "change" if "object" in line:
+            kept = {name: line[name] for name in ("t", "key", "rev", "object")}
+            current_state["object", line["key"]] = {"type": "object", **kept}
+        case "change":
+            current_state.pop(("object", line["key"]), None)
+        case "process":
+            current_state["process", line["name"]] = line
+        case "fault" if line["state"] == "begun":
+            current_state["fault", line["id"]] = line
+        case "fault":
+            current_state.pop(("fault", line["id"]), None)

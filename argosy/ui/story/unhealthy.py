@@ -1,0 +1,74 @@
+"""Finds which objects are unhealthy or not ready, and why, by running `argosy.why` at selected moments of a
+recording.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy import why
+from argosy.objects.types import JsonObject
+from argosy.ui.story.tracks import ObjectTracker, TrackedObject
+from argosy.why.rules.phrases import format_object_name
+
+MAX_OBJECTS_PER_SAMPLE: Final = 40
+MAX_SAMPLES: Final = 400
+MAX_OBJECTS_EXAMINED: Final = 50_000
+"""The total number of objects to examine over all moments, so a larger cluster gets fewer moments."""
+
+
+@dataclass(frozen=True)
+class UnhealthyObject:
+    track: TrackedObject
+    culprit: TrackedObject
+    """The subject of the first finding: the object itself or something that it depends on."""
+    finding: why.Finding
+
+    @property
+    def cause(self) -> str:
+        """The cause as `argosy.why` words it, where "it" means the culprit."""
+        return self.finding.cause.removesuffix(" (see above)")
+
+    @property
+    def title(self) -> str:
+        """The cause as a standalone sentence, with a leading "it" replaced by the culprit's kind and name."""
+        named = re.sub(r"^it\b", lambda _: f"{self.culprit.kind} {self.culprit.name}", self.cause)
+        return named[:1].upper() + named[1:]
+
+    def as_json(self) -> JsonObject:
+        details = {"subject": self.finding.subject, "cause": self.cause, "evidence": "\n".join(self.finding.evidence)}
+        return {"object": self.track.id, "culprit": self.culprit.id, **details}
+
+
+def choose_sample_times(times: Sequence[float], objects: int) -> set[float]:
+    """Choose which of the change times to examine.
+
+    Half are evenly spaced by index, to cover bursts. The others are the last in each of equal time intervals, to
+    cover the calm after a burst.
+    """
+    half = max(3, min(MAX_SAMPLES, MAX_OBJECTS_EXAMINED // max(objects, 1)) // 2)
+    if len(times) <= 2 * half:
+        return set(times)
+    stretch = (times[-1] - times[0]) / half
+    return {*times[:: math.ceil(len(times) / half)], *{math.floor(t / stretch): t for t in times}.values()}
+
+
+def find_unhealthy_objects(snapshot: why.Snapshot, tracks: ObjectTracker) -> list[UnhealthyObject]:
+    """Return the unhealthy objects in a snapshot, most likely cause first. `tracks` must match its time."""
+    explanations = why.unwell(snapshot)
+    if not explanations:
+        return []
+    named = {
+        (track.namespace, format_object_name(track.body)): track for track in tracks.all if track.body is not None
+    }
+    found = []
+    for each in explanations:
+        if track := named.get((each.namespace, each.subject)):
+            first = each.findings[0]
+            culprit = named.get((each.namespace, first.subject)) or named.get(("", first.subject))
+            found.append(UnhealthyObject(track, culprit or track, first))
+    return found

@@ -1,0 +1,185 @@
+"""Explains why a PVC has no volume, and which PVCs keep a pod from starting."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+from argosy.objects import meta, storage
+from argosy.objects.types import JsonObject
+from argosy.scheduling import volume_binding
+from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules import drivers, volume_snapshot
+from argosy.why.rules.phrases import (
+    RuleResult,
+    closest_name,
+    format_list,
+    format_object_name,
+    kubectl_command,
+    suggest_names,
+    suggest_recreate,
+)
+from argosy.why.snapshot import Snapshot
+
+PVC_KIND = "PersistentVolumeClaim"
+
+
+def problem_key(snapshot: Snapshot, pod: JsonObject, name: str) -> Hashable:
+    """Return a key that is equal for PVCs with the same problem, so that a StatefulSet's pods are grouped."""
+    claim = snapshot.get(PVC_KIND, meta.namespace(pod), name)
+    return name if claim is None else (storage.pvc_class_name(claim), meta.status(claim).get("phase"))
+
+
+def diagnose_pod_pvcs(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    namespace, found = meta.namespace(pod), list[Finding]()
+    for name in storage.pod_pvc_names(pod):
+        claim = snapshot.get(PVC_KIND, namespace, name)
+        if claim is not None and meta.is_deleting(claim):
+            next_step = (
+                "delete the pod so that the PVC can be removed, then recreate both",
+                kubectl_command(snapshot, "delete", pod),
+            )
+            found.append(
+                Finding(
+                    FindingReason.STORAGE, format_object_name(pod), f"its PVC {name} is being deleted", (), *next_step
+                )
+            )
+        elif claim is not None:
+            # Pending changes to a bound PVC do not keep a pod from starting.
+            found += () if meta.status(claim).get("phase") == "Bound" else diagnose_pvc(snapshot, claim).findings
+        elif snapshot.is_known_missing(PVC_KIND, namespace, name):
+            evidence = (suggest_names(name, snapshot.list_names(PVC_KIND, namespace)),)
+            next_step = "create the PVC, or fix claimName", snapshot.kubectl_command(namespace, "get", "pvc")
+            found.append(
+                Finding(
+                    FindingReason.MISSING,
+                    format_object_name(pod),
+                    f"its PVC {name} does not exist",
+                    evidence,
+                    *next_step,
+                )
+            )
+    return found
+
+
+def diagnose_pvc(snapshot: Snapshot, claim: JsonObject) -> RuleResult:
+    phase, volume = meta.status(claim).get("phase") or "Pending", meta.spec(claim).get("volumeName", "")
+    if phase == "Bound":
+        return RuleResult(f"Bound to volume {volume}", drivers.diagnose_bound_pvc(snapshot, claim))
+    if phase == "Lost" or snapshot.is_known_missing("PersistentVolume", "", volume):
+        next_step = (
+            "create that volume, or recreate the PVC without volumeName",
+            snapshot.kubectl_command("", "get", "pv"),
+        )
+        cause = f"its volume {volume} {'no longer exists' if phase == 'Lost' else 'does not exist'}"
+        return RuleResult(phase, [Finding(FindingReason.STORAGE, format_object_name(claim), cause, (), *next_step)])
+    if not volume and (of_source := volume_snapshot.diagnose_pvc_data_source(snapshot, claim)):
+        return RuleResult(phase, of_source)
+    name = storage.pvc_class_name(claim)
+    class_ = snapshot.get("StorageClass", "", name)
+    if not volume and snapshot.is_known_missing("StorageClass", "", name):
+        return RuleResult(phase, [_missing_class_finding(snapshot, claim, name)])
+    provisioner = (class_ or {}).get("provisioner")
+    if volume or not name or provisioner == storage.NO_PROVISIONER:
+        return _diagnose_static_binding(snapshot, claim, class_)
+    if finding := drivers.diagnose_volume_populator(snapshot, claim):
+        return RuleResult(phase, [finding])
+    events = [each for each in snapshot.events_for(claim) if each.get("type") == "Warning"]
+    if events:
+        evidence = (str(events[-1].get("message") or ""),)
+        next_step = suggest_recreate(snapshot, claim, "fix the error above")
+        cause = f"{provisioner or 'its provisioner'} cannot provision a volume for it"
+        return RuleResult(
+            phase, [Finding(FindingReason.STORAGE, format_object_name(claim), cause, evidence, *next_step)]
+        )
+    if class_ and storage.waits_for_first_consumer(class_) and not storage.selected_node(claim):
+        return RuleResult(f"Pending until a pod that uses it is scheduled, which is normal for StorageClass {name}")
+    age = (f"it was created {snapshot.format_age(meta.metadata(claim).get('creationTimestamp'))} ago",)
+    if class_ is None or provisioner == storage.LOCAL_PATH_PROVISIONER:
+        next_step = "wait for it", kubectl_command(snapshot, "wait", claim, "--for=jsonpath={.status.phase}=Bound")
+        return RuleResult(
+            phase,
+            [Finding(FindingReason.IN_PROGRESS, format_object_name(claim), "it has no volume yet", age, *next_step)],
+        )
+    cause = f"provisioner {provisioner} of StorageClass {name} has not provisioned a volume"
+    next_step = (
+        "run that provisioner, or use another StorageClass",
+        snapshot.kubectl_command("", "get", "storageclasses"),
+    )
+    return RuleResult(phase, [Finding(FindingReason.STORAGE, format_object_name(claim), cause, age, *next_step)])
+
+
+def _missing_class_finding(snapshot: Snapshot, claim: JsonObject, name: str) -> Finding:
+    names, namespace = snapshot.list_names("StorageClass"), meta.namespace(claim)
+    what = f"set storageClassName to {closest_name(name, names) or 'an existing class'}"
+    next_step = suggest_recreate(snapshot, claim, what)
+    for each in snapshot.index("StatefulSet", namespace, _claim_prefixes).get(
+        meta.name(claim).rpartition("-")[0], ()
+    ):
+        advice = (
+            f"{what} in {format_object_name(each)}; the field is immutable, so delete both objects and reapply "
+            "the StatefulSet"
+        )
+        next_step = advice, kubectl_command(snapshot, "delete", each, format_object_name(claim))
+    cause = f"its StorageClass {name} does not exist"
+    return Finding(FindingReason.STORAGE, format_object_name(claim), cause, (suggest_names(name, names),), *next_step)
+
+
+def _claim_prefixes(stateful_set: JsonObject) -> list[str]:
+    templates = meta.spec(stateful_set).get("volumeClaimTemplates") or ()
+    return [f"{meta.name(each)}-{meta.name(stateful_set)}" for each in templates]
+
+
+def _volume_keys(volume: JsonObject) -> list[tuple[str, str | None]]:
+    return [
+        ("name", meta.name(volume)),
+        ("class", storage.pv_class_name(volume)),
+        ("claim", storage.bound_pvc_key(volume)),
+    ]
+
+
+def _diagnose_static_binding(snapshot: Snapshot, claim: JsonObject, class_: JsonObject | None) -> RuleResult:
+    """Diagnose a PVC that is not dynamically provisioned and so needs an existing volume."""
+    name, requested_volume = storage.pvc_class_name(claim), meta.spec(claim).get("volumeName")
+    by_key = snapshot.index("PersistentVolume", "", _volume_keys)
+    volumes = by_key.get(("name", requested_volume) if requested_volume else ("class", name), [])
+    # Claims with the same spec fit the same volumes, unless a volume is reserved for one of them.
+    own = meta.key(claim) if ("claim", meta.key(claim)) in by_key else ""
+    mismatches = snapshot.cached(
+        ("misfits", name, own, repr(meta.spec(claim))),
+        lambda: [f"{format_object_name(each)}: {why}" for each in volumes if (why := _mismatch_reason(each, claim))],
+    )
+    if class_ and storage.waits_for_first_consumer(class_) and len(mismatches) < len(volumes):
+        return RuleResult(f"Pending until a pod that uses it is scheduled, which is normal for StorageClass {name}")
+    size = ((meta.spec(claim).get("resources") or {}).get("requests") or {}).get("storage")
+    why = (
+        (f"StorageClass {name} does not provision volumes")
+        if name
+        else ("it has no StorageClass, so no volume is provisioned for it")
+    )
+    evidence = (
+        f"it requests {size}, {format_list(meta.spec(claim).get('accessModes') or ())}",
+        "" if requested_volume else why,
+        *mismatches[:3],
+    )
+    advice = "create a matching volume, or recreate the PVC with a StorageClass that provisions volumes"
+    command = snapshot.kubectl_command("", "get", "pv,storageclasses")
+    return RuleResult(
+        "Pending",
+        [
+            Finding(
+                FindingReason.STORAGE,
+                format_object_name(claim),
+                "no PersistentVolume matches it",
+                evidence,
+                advice,
+                command,
+            )
+        ],
+    )
+
+
+def _mismatch_reason(volume: JsonObject, claim: JsonObject) -> str:
+    holder = volume_binding.claim_reference(volume)
+    if holder and not volume_binding.is_bound_to(volume, claim):
+        return f"{meta.status(volume).get('phase')}, claimed by PVC {holder.get('namespace')}/{holder.get('name')}"
+    return volume_binding.mismatch_reason(volume, claim)

@@ -1,0 +1,271 @@
+"""Keep the served custom resources in sync with the CustomResourceDefinitions in etcd.
+
+Each API server follows the CRDs through its own watch cache. It accepts a CRD's names, compiles and serves the CRD,
+and only then marks it Established. A changed CRD is replaced; a deleted one is emptied (`definition_cleanup`) and
+dropped. All servers would write the same status, so the first write wins. Upstream: apiextensions-apiserver
+`pkg/apiserver/customresource_handler.go` and `pkg/controller/{status,establish,finalizer}`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import Final
+
+import orjson
+
+from argosy import logs
+from argosy.control_plane.apiserver.background.crd_finalizer import CrdFinalizer
+from argosy.control_plane.apiserver.background.crd_status import CrdStatusWriter
+from argosy.control_plane.apiserver.pipeline.crd import names
+from argosy.control_plane.apiserver.pipeline.crd.conversion import WebhookConverterFactory
+from argosy.control_plane.apiserver.pipeline.crd.custom_codec import CustomResourceCodec
+from argosy.control_plane.apiserver.pipeline.crd.versions import CrdVersion, compile_crd_versions
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
+from argosy.control_plane.apiserver.state.resources import ServedResource, etcd_key_prefix
+from argosy.control_plane.apiserver.types import offload
+from argosy.control_plane.apiserver.types.schema.structural.compiled import CustomResourceSchema
+from argosy.kinds.extensions.custom_resource_definition import (
+    CLEANUP_FINALIZER,
+    ESTABLISHED_CONDITION,
+    GROUP,
+    NAMES_ACCEPTED_CONDITION,
+    has_placeholder_ca_bundle,
+)
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+
+INITIAL_RETRY_DELAY_S: Final = 0.2
+MAX_RETRY_DELAY_S: Final = 5.0
+CATCH_UP_TIMEOUT_S: Final = 3.0
+IDLE_WAIT_S: Final = 3600.0
+NAMES_ACCEPTED_MESSAGE: Final = "the initial names have been accepted"
+INVALID_CA_BUNDLE_MESSAGE: Final = "The conversion webhook CABundle is invalid"
+log = logs.get("apiserver.background.definitions")
+
+
+class CrdController:
+    """The CRD controller. `run_offloaded` watches CRDs until cancelled, and `catch_up` waits until earlier writes are
+    served.
+    """
+
+    def __init__(self, pipeline: RequestPipeline, conversions: WebhookConverterFactory) -> None:
+        self._pipeline = pipeline
+        self._context = pipeline.context
+        self._conversions = conversions
+        self._crds = pipeline.context.resources.storage_resource(GROUP, "customresourcedefinitions")
+        self._pending: dict[str, None] = {}
+        self._wake = asyncio.Event()
+        self._idle = asyncio.Event()
+        self._served: dict[str, tuple[str, list[CrdVersion], CustomResourceCodec, ResourceCache]] = {}
+        """By CRD name: a fingerprint of the CRD, and the versions, codec and cache built from it."""
+        self._watcher: CacheWatcher | None = None
+        self._status = CrdStatusWriter(pipeline)
+        self._cleanup = CrdFinalizer(pipeline, self._status)
+        self._retry_s: dict[str, float] = {}
+        self._timers: dict[str, asyncio.TimerHandle] = {}
+
+    async def catch_up(self) -> None:
+        """Wait up to CATCH_UP_TIMEOUT_S until the CRDs now in etcd are processed. Raises ApiError if the caches
+        cannot sync.
+        """
+        await self._context.feeder.wait_until_consistent()
+        if self._watcher is not None and self._watcher.pending_count:
+            self._idle.clear()
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(self._idle.wait(), CATCH_UP_TIMEOUT_S)
+
+    async def wait_synced(self) -> None:
+        """Wait until all cached CRDs are processed. The server does this before it accepts requests."""
+        await self._idle.wait()
+
+    def served_versions(self) -> list[CrdVersion]:
+        return [version for _, versions, _, _ in self._served.values() for version in versions if version.served]
+
+    async def run(self) -> None:
+        if self._crds is None:
+            self._idle.set()
+            await asyncio.Event().wait()
+            return
+        try:
+            while True:
+                await self._watch_crds(self._crds.cache)
+        finally:
+            for timer in self._timers.values():
+                timer.cancel()
+            await self._cleanup.stop()
+
+    async def _watch_crds(self, cache: ResourceCache) -> None:
+        """Process CRD changes until the cache is reloaded."""
+        watcher = self._watcher = CacheWatcher(None)
+        names = [*self._served, *(entry.key for entry in cache.select())]
+        cache.add_watcher(watcher, ("", ""), None)
+        self._pending.update(dict.fromkeys(names))
+        try:
+            while not watcher.closed:
+                await self._work()
+                self._idle.set()
+                items = await watcher.next_events(0.0 if self._pending else IDLE_WAIT_S)
+                self._idle.clear()
+                self._pending.update(dict.fromkeys(item.entry.key for item in items))
+        finally:
+            cache.remove_watcher(watcher)
+
+    async def _work(self) -> None:
+        while self._pending:
+            name = next(iter(self._pending))
+            del self._pending[name]
+            try:
+                await self._process(name)
+            except ApiError as error:
+                self._schedule_retry(name, error.message)
+            except Exception as error:  # One failing CRD must not block the others.
+                log.exception("failed to sync a CRD", name=name)
+                self._schedule_retry(name, type(error).__name__)
+            else:
+                self._retry_s.pop(name, None)
+
+    def _schedule_retry(self, name: str, reason: str) -> None:
+        backoff_s = self._retry_s.get(name, INITIAL_RETRY_DELAY_S)
+        self._retry_s[name] = min(2 * backoff_s, MAX_RETRY_DELAY_S)
+        log.warning("retrying a CRD sync", name=name, reason=reason)
+
+        def wake() -> None:
+            self._timers.pop(name, None)
+            self._pending[name] = None
+            if self._watcher is not None:
+                self._watcher.wake()
+
+        if name not in self._timers:
+            self._timers[name] = asyncio.get_running_loop().call_later(backoff_s, wake)
+
+    async def _process(self, name: str) -> None:
+        assert self._crds is not None
+        entry = self._crds.cache.get(name)
+        if entry is None:
+            self._drop(name)
+            return
+        crd = entry.obj
+        now = rfc3339(self._context.host.clock.now())
+        if not meta.is_deleting(crd) and names.needs_name_check(crd):
+            wanted = names.compute_names_status(crd, self._others(crd), now)
+            if _differs(wanted, meta.status(crd)):
+                await self._status.write(crd, wanted)
+                self._revisit_group(crd)
+                return
+        if conditions.is_true(crd, NAMES_ACCEPTED_CONDITION) or conditions.is_true(crd, ESTABLISHED_CONDITION):
+            await self._serve(name, crd)
+            if not conditions.is_true(crd, ESTABLISHED_CONDITION) and not meta.is_deleting(crd):
+                await self._establish(crd, now)
+        if meta.is_deleting(crd) and CLEANUP_FINALIZER in meta.finalizers(crd):
+            self._cleanup.start_cleanup(name, self._storage_version(crd))
+
+    async def _establish(self, crd: JsonObject, now: str) -> None:
+        condition = conditions.new_condition(
+            ESTABLISHED_CONDITION, True, now, "InitialNamesAccepted", NAMES_ACCEPTED_MESSAGE
+        )
+        if has_placeholder_ca_bundle(crd):
+            condition = conditions.new_condition(
+                ESTABLISHED_CONDITION, False, now, "InvalidCABundle", INVALID_CA_BUNDLE_MESSAGE
+            )
+            if conditions.is_same_condition(conditions.get(crd, ESTABLISHED_CONDITION), condition):
+                return
+        found = conditions.with_condition(meta.status(crd).get("conditions") or (), condition)
+        await self._status.write(crd, {**meta.status(crd), "conditions": found})
+
+    def _storage_version(self, crd: JsonObject) -> ServedResource | None:
+        spec = meta.spec(crd)
+        plural = str((spec.get("names") or {}).get("plural", ""))
+        found = self._context.resources.storage_resource(str(spec.get("group", "")), plural)
+        return found if found is not None and found.custom_codec is not None else None
+
+    def _others(self, crd: JsonObject) -> list[JsonObject]:
+        assert self._crds is not None
+        group = meta.spec(crd).get("group")
+        return [
+            entry.obj
+            for entry in self._crds.cache.select()
+            if entry.key != meta.name(crd) and meta.spec(entry.obj).get("group") == group
+        ]
+
+    def _revisit_group(self, crd: JsonObject) -> None:
+        """Requeue the group's CRDs whose names were not accepted, since `crd` may have released a name."""
+        for other in self._others(crd):
+            if not conditions.is_true(other, NAMES_ACCEPTED_CONDITION):
+                self._pending[meta.name(other)] = None
+
+    async def _serve(self, name: str, crd: JsonObject) -> None:
+        spec, status = meta.spec(crd), meta.status(crd)
+        mark = orjson.dumps([meta.uid(crd), spec, status.get("acceptedNames")]).decode()
+        current = self._served.get(name)
+        if current is not None and current[0] == mark:
+            current[2].terminating = meta.is_deleting(crd)
+            return
+        versions = await offload.run_offloaded(len(mark), lambda: compile_crd_versions(crd))
+        storage = next(version for version in versions if version.storage)
+        builtin = self._context.resources.storage_resource(storage.kind.group, storage.kind.plural)
+        if builtin is not None and builtin.custom_codec is None:
+            log.error("a CRD cannot replace a built-in resource", name=name)
+            return
+        nodes = {version.kind.api_version: version.schema_node for version in versions}
+        codec = CustomResourceCodec(
+            storage.kind.kind, nodes, storage.kind.api_version, self._conversions.converter_for(crd)
+        )
+        codec.terminating = meta.is_deleting(crd)
+        cache = ResourceCache(etcd_key_prefix(storage.kind), {}, codec.decode)
+        await self._context.feeder.add_and_load_cache(cache)
+        # There is no await from here on, so requests see either the old resource or the new one.
+        self._forget_schemas(name)
+        for version in versions:
+            if version.served:
+                self._context.schemas.register(
+                    CustomResourceSchema(version.kind, version.schema_node, self._context.schemas)
+                )
+        listed = conditions.is_true(crd, ESTABLISHED_CONDITION) or not has_placeholder_ca_bundle(crd)
+        stored = _serve_version(storage, cache, codec, listed)
+        self._context.resources.put_custom_resource(
+            stored, [_serve_version(version, cache, codec, listed) for version in versions if version.served]
+        )
+        self._served[name] = (mark, versions, codec, cache)
+        log.info("serving a custom resource", name=name, versions=[v.kind.version for v in versions if v.served])
+
+    def _forget_schemas(self, name: str) -> None:
+        current = self._served.get(name)
+        for version in current[1] if current is not None else ():
+            self._context.schemas.remove(version.kind.group, version.kind.version, version.kind.kind)
+
+    def _drop(self, name: str) -> None:
+        self._cleanup.cancel_cleanup(name)
+        current = self._served.get(name)
+        if current is not None:
+            kind = current[1][0].kind
+            self._forget_schemas(name)
+            del self._served[name]
+            self._context.resources.remove(kind.group, kind.plural)
+            self._context.feeder.remove_cache(current[3])
+            log.info("stopped serving a custom resource", name=name)
+        assert self._crds is not None
+        group = name.partition(".")[2]
+        for entry in self._crds.cache.select():
+            if meta.spec(entry.obj).get("group") == group and not conditions.is_true(
+                entry.obj, NAMES_ACCEPTED_CONDITION
+            ):
+                self._pending[entry.key] = None
+
+
+def _serve_version(
+    version: CrdVersion, cache: ResourceCache, codec: CustomResourceCodec, listed: bool
+) -> ServedResource:
+    return ServedResource(version.kind, version.kind.group, version.kind.version, None, cache, codec, listed)
+
+
+def _differs(wanted: JsonObject, status: JsonObject) -> bool:
+    """Return whether the accepted names or the conditions differ, ignoring timestamps."""
+    if wanted.get("acceptedNames") != status.get("acceptedNames"):
+        return True
+    before = {each.get("type"): each for each in status.get("conditions") or ()}
+    return any(not conditions.is_same_condition(before.get(each["type"]), each) for each in wanted["conditions"])

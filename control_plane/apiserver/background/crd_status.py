@@ -1,0 +1,45 @@
+"""Write the status of CustomResourceDefinitions under the API server's own identity."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.control_plane.apiserver.background import loopback
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.kinds.extensions.custom_resource_definition import CLEANUP_FINALIZER, GROUP, TERMINATING_CONDITION
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+
+FIELD_MANAGER: Final = "kube-apiserver"
+
+
+class CrdStatusWriter:
+    def __init__(self, pipeline: RequestPipeline) -> None:
+        self._pipeline = pipeline
+
+    async def write(self, crd: JsonObject, status: JsonObject) -> None:
+        """Write the status unless the CRD has changed since it was read. Raises ApiError on other failures."""
+        await self._update({**crd, "status": status})
+
+    async def set_terminating_condition(
+        self, crd: JsonObject, status: bool, now: str, reason: str, message: str
+    ) -> None:
+        condition = conditions.new_condition(TERMINATING_CONDITION, status, now, reason, message)
+        present = conditions.get(crd, TERMINATING_CONDITION)
+        if conditions.is_same_condition(present, condition):
+            return
+        found = conditions.with_condition(meta.status(crd).get("conditions") or (), condition)
+        await self.write(crd, {**meta.status(crd), "conditions": found})
+
+    async def remove_finalizer(self, crd: JsonObject) -> None:
+        """Remove the cleanup finalizer from a CRD that has no objects left, whatever versions its status lists.
+
+        Raises ApiError if the write fails.
+        """
+        kept = [name for name in meta.finalizers(crd) if name != CLEANUP_FINALIZER]
+        metadata = {**crd["metadata"], "finalizers": kept}
+        await self._update({**crd, "metadata": metadata})
+
+    async def _update(self, crd: JsonObject) -> None:
+        served = self._pipeline.context.resources.require(GROUP, "customresourcedefinitions")
+        await loopback.update_if_unchanged(self._pipeline, served, crd, "status", FIELD_MANAGER)

@@ -1,0 +1,20 @@
+"""Per-user concurrency limits for large bodies, so that one user's requests never wait for another user's."""
+
+from __future__ import annotations
+
+import asyncio
+from weakref import WeakValueDictionary
+
+
+class PerUserSemaphores:
+    def __init__(self, limit: int) -> None:
+        """Allow each caller `limit` concurrent holders of its semaphore."""
+        self._limit = limit
+        self._semaphores: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+        """Each caller's semaphore, kept only while a request holds it or waits for it."""
+
+    def semaphore_for(self, caller: str) -> asyncio.Semaphore:
+        found = self._semaphores.get(caller)
+        if found is None:
+            found = self._semaphores[caller] = asyncio.Semaphore(self._limit)
+        return found

@@ -1,0 +1,49 @@
+"""Caches the field sets that `recorder` computes, so that writes with the same shape share one.
+
+The pods of a ReplicaSet, Events and node status reports differ in their values but rarely in their fields. Sharing
+also saves memory, since field sets make up more than half of an object's dicts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+import orjson
+
+from argosy.control_plane.apiserver.types.managed_fields.field_set import FieldSetNode
+from argosy.control_plane.apiserver.types.memo import BoundedCache
+from argosy.objects.types import JsonObject
+
+MAX_CACHED_SETS: Final = 256
+MAX_KEY_BYTES: Final = 8 << 10
+
+_SETS: Final = BoundedCache[tuple[object, bytes], FieldSetNode](MAX_CACHED_SETS)
+
+
+def cached_field_set(scope: object, inputs: object, compute: Callable[[], FieldSetNode]) -> FieldSetNode:
+    """Return the cached result of `compute`, which must depend only on `scope` and the JSON value `inputs`."""
+    try:
+        text = orjson.dumps(inputs)
+    except orjson.JSONEncodeError:
+        return compute()
+    if len(text) > MAX_KEY_BYTES:
+        return compute()
+    found = _SETS.get((scope, text))
+    return _SETS.rotate_if_needed((scope, text), compute()) if found is None else found
+
+
+def with_strings_blanked(obj: JsonObject) -> JsonObject:
+    """Return a copy with strings replaced by a placeholder, as a cache key for the object's shape.
+
+    Lists are kept, because their items are identified by value. So are strings of at most one character, which
+    include Go's zero values.
+    """
+    blank = {**obj}
+    for key, value in obj.items():
+        if type(value) is str:
+            if len(value) > 1:
+                blank[key] = "x"
+        elif type(value) is dict:
+            blank[key] = with_strings_blanked(value)
+    return blank

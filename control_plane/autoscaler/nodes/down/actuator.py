@@ -1,0 +1,177 @@
+"""Carry out scale-down: mark unneeded nodes, start their removal when it is due, and track removals in progress."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from argosy import logs
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes import status
+from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
+from argosy.control_plane.autoscaler.nodes.down import scale_down
+from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
+from argosy.control_plane.autoscaler.nodes.down.removal import NodeRemoval, remove_nodes
+from argosy.control_plane.autoscaler.nodes.down.scale_down import (
+    RemovalsInProgress,
+    ScaleDownPlan,
+    UnneededNode,
+    UnneededTracker,
+)
+from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderSnapshot
+from argosy.control_plane.autoscaler.nodes.taints import (
+    DELETION_CANDIDATE_TAINT,
+    TO_BE_DELETED_TAINT,
+    has_taint,
+    set_taint,
+)
+from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
+from argosy.control_plane.autoscaler.nodes.up.scale_up import find_unplaced_pods
+from argosy.controller import NODE_INDEX, Controller
+from argosy.lookup.resource_names import NODES, POD_DISRUPTION_BUDGETS, PODS
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from argosy.tasks import background
+
+log = logs.get("autoscaler.nodes.shrinking")
+
+FORGET_REMOVED_S: Final = 900.0
+"""A node that still exists this long after the provider accepted its deletion is treated as a normal node again."""
+
+
+class ScaleDownActuator:
+    def __init__(self, owner: Controller[Config], provider: NodeProvider) -> None:
+        """Use the informers, writers and event recorder of the `owner` controller."""
+        self._owner = owner
+        self._settings = owner.config
+        self._provider = provider
+        self._unneeded = UnneededTracker(owner.config)
+        self._removing: dict[str, UnneededNode] = {}
+        """The nodes that are being removed, or were deleted but are still listed."""
+        self._removals: dict[str, asyncio.Task[bool]] = {}
+        """The task that drains and removes each node. Its result is true on success."""
+        self._removed_s: dict[str, float] = {}
+        """The nodes in `_removing` whose deletion the provider accepted, with the time when it did."""
+        self._pause_ends_s: dict[str, float] = {}
+        """The time until which scale-down is paused, by group. The key "" pauses all groups."""
+
+    def is_being_removed(self, node: str) -> bool:
+        return node in self._removing
+
+    def instances_being_removed(self) -> dict[str, bool]:
+        """Return the instances that are being removed, each with whether the provider has accepted its deletion."""
+        return {item.instance: name in self._removed_s for name, item in self._removing.items()}
+
+    def reset_unneeded_timers(self) -> None:
+        """Reset the timers of all unneeded nodes."""
+        self._unneeded.update({}, 0.0)
+
+    def pause_scale_down(self, groups: Iterable[str], until_s: float) -> None:
+        for group in groups:
+            key = group if self._settings.scale_down_delay_type_local else ""
+            self._pause_ends_s[key] = max(until_s, self._pause_ends_s.get(key, until_s))
+
+    async def remove_stale_taints(self) -> None:
+        """Remove the taints left by removals that a previous leader did not finish."""
+        for node in list(self._owner.informer(NODES).list()):
+            if has_taint(node, TO_BE_DELETED_TAINT):
+                try:
+                    await set_taint(self._owner.writer(NODES), meta.name(node), TO_BE_DELETED_TAINT, None, "")
+                except ApiError as error:
+                    log.warning("cannot remove taint", node=meta.name(node), error=error.message)
+
+    async def close(self) -> None:
+        for task in self._removals.values():
+            task.cancel()
+        await asyncio.gather(*self._removals.values(), return_exceptions=True)
+
+    def process_finished_removals(self, snapshot: ProviderSnapshot, now_s: float) -> None:
+        """Process finished removal tasks, and forget the removed nodes that are no longer listed."""
+        for name in [name for name, task in self._removals.items() if task.done()]:
+            task, group = self._removals.pop(name), self._removing[name].group
+            if not task.cancelled() and task.exception() is None and task.result():
+                self.pause_scale_down([group], now_s + self._settings.scale_down_delay_after_delete)
+                self._removed_s[name] = now_s
+            else:
+                self.pause_scale_down([group], now_s + self._settings.scale_down_delay_after_failure)
+                del self._removing[name]
+        shown = {instance.name for instances in snapshot.instances.values() for instance in instances}
+        for name, at_s in list(self._removed_s.items()):
+            is_gone = self._removing[name].instance not in shown and self._owner.informer(NODES).get(name) is None
+            if is_gone or now_s - at_s > FORGET_REMOVED_S:
+                del self._removed_s[name], self._removing[name]
+
+    async def run_scale_down(self, cluster: ClusterSnapshot) -> ScaleDownPlan:
+        has_nodes = any(state.registered_nodes for state in cluster.group_states.values())
+        plan = self._find_unneeded(cluster) if has_nodes else ScaleDownPlan()
+        self._unneeded.update(plan.unneeded, cluster.now_s)
+        paused = self._pause_ends_s = {key: end for key, end in self._pause_ends_s.items() if cluster.now_s < end}
+        if plan.unneeded and "" not in paused:
+            states = {name: state for name, state in cluster.group_states.items() if name not in paused}
+            going = RemovalsInProgress(
+                sum(not self._removing[name].drain_plan.is_empty for name in self._removals), len(self._removals)
+            )
+            totals = ClusterResourceTotals(self._settings, cluster.gpu_label, cluster.nodes)
+            for batch in self._unneeded.select_for_removal(plan, states, going, totals, cluster.now_s):
+                self._remove(batch)
+        await self._update_soft_taints(plan, cluster)
+        return plan
+
+    def _find_unneeded(self, cluster: ClusterSnapshot) -> ScaleDownPlan:
+        simulation = cluster.new_simulation()
+        # Pods that are about to be scheduled need room, and keep their node, just as running pods do.
+        find_unplaced_pods(cluster.pending_pods, simulation)
+        waiting = {info.uid for info in cluster.pending_pods}
+        names = [meta.name(node) for state in cluster.group_states.values() for node in state.registered_nodes]
+        pods_on = {
+            name: [*self._pods_on(name), *(info.pod for info in simulation.pods_on(name) if info.uid in waiting)]
+            for name in names
+        }
+        return scale_down.find_unneeded_nodes(
+            cluster.group_states, pods_on, self._budgets(), simulation, self._settings, cluster.now_s
+        )
+
+    def _pods_on(self, node: str) -> Sequence[JsonObject]:
+        return self._owner.informer(PODS).by_index(NODE_INDEX, node)
+
+    def _budgets(self) -> PdbTracker:
+        return PdbTracker(self._owner.informer(POD_DISRUPTION_BUDGETS).list())
+
+    def _remove(self, batch: Sequence[UnneededNode]) -> None:
+        removals = [
+            NodeRemoval(
+                item,
+                nodes=self._owner.writer(NODES),
+                pods=self._owner.writer(PODS),
+                pods_on=self._pods_on,
+                pdbs=self._budgets,
+                recorder=self._owner.events,
+                log_object=status.config_map_reference(self._settings.status_config_map_name),
+                host=self._owner.host,
+                settings=self._settings,
+            )
+            for item in batch
+        ]
+        task = background.spawn(remove_nodes(removals, self._provider), f"remove {batch[0].name}")
+        for item in batch:
+            self._removing[item.name], self._removals[item.name] = item, task
+
+    async def _update_soft_taints(self, plan: ScaleDownPlan, cluster: ClusterSnapshot) -> None:
+        """Taint unneeded nodes PreferNoSchedule so that the scheduler avoids them, and untaint the rest."""
+        left = self._settings.max_bulk_soft_taint_count
+        for state in cluster.group_states.values():
+            for node in state.registered_nodes:
+                name = meta.name(node)
+                wanted = name in plan.unneeded
+                if has_taint(node, DELETION_CANDIDATE_TAINT) == wanted or name in self._removing or left <= 0:
+                    continue
+                left -= 1
+                value = str(int(cluster.now_s)) if wanted else None
+                try:
+                    await set_taint(
+                        self._owner.writer(NODES), name, DELETION_CANDIDATE_TAINT, value, "PreferNoSchedule"
+                    )
+                except ApiError as error:
+                    log.warning("cannot update the deletion candidate taint", node=name, error=error.message)

@@ -1,0 +1,200 @@
+"""Carry out scale-up: request nodes for unschedulable pods and for groups below their minimum, and emit events."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes import status
+from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
+from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, GroupState, is_cluster_healthy
+from argosy.control_plane.autoscaler.nodes.provider import (
+    MAX_GROUP_SIZE,
+    NodeGroup,
+    NodeProvider,
+    PricingModel,
+    ProviderError,
+)
+from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, build_daemon_pods, node_from_template
+from argosy.control_plane.autoscaler.nodes.taints import strip_transient_taints
+from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
+from argosy.control_plane.autoscaler.nodes.up import balancing, expanders, scale_up
+from argosy.control_plane.autoscaler.nodes.up.price import PriceExpander
+from argosy.control_plane.autoscaler.nodes.up.priority import PriorityExpander
+from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption, ScaleUpCandidate
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.controller import Controller
+from argosy.lookup.resource_names import CONFIG_MAPS, DAEMON_SETS
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+
+class ScaleUpOrchestrator:
+    def __init__(self, owner: Controller[Config], provider: NodeProvider, registry: ClusterStateRegistry) -> None:
+        """Use the informers, writers and event recorder of the `owner` controller."""
+        self._owner = owner
+        self._settings = owner.config
+        self._events = owner.events
+        self._log_object = status.config_map_reference(owner.config.status_config_map_name)
+        self._provider = provider
+        self._registry = registry
+        self._templates: dict[str, JsonObject] = {}
+        """The template for each group's new nodes. A real node of the group takes precedence over the provider's
+        template.
+        """
+        self._seen: dict[str, JsonObject] = {}
+
+    async def run_scale_up(self, cluster: ClusterSnapshot) -> list[str]:
+        """Scale up where needed, and return the names of the groups that were scaled up."""
+        self._find_templates(cluster.group_states)
+        if cluster.pending_pods:
+            daemon_sets = list(self._owner.informer(DAEMON_SETS).list())
+            simulation = cluster.new_simulation()
+            left = self._unplaced_pods(cluster, daemon_sets, simulation)
+            if left and (grown := await self._scale_up_for_pods(left, cluster, daemon_sets, simulation)):
+                return grown
+        return await self._scale_up_to_minimum(cluster) if self._settings.enforce_node_group_min_size else []
+
+    def _find_templates(self, states: Mapping[str, GroupState]) -> None:
+        self._seen = {name: node for name, node in self._seen.items() if name in states}
+        self._seen |= {name: state.ready[0] for name, state in states.items() if state.ready}
+        self._templates = {
+            name: strip_transient_taints(node, self._settings)
+            for name, state in states.items()
+            if not state.problem and (node := self._seen.get(name) or state.group.template)
+        }
+
+    def _unplaced_pods(
+        self, cluster: ClusterSnapshot, daemon_sets: Sequence[JsonObject], simulation: ClusterSimulation
+    ) -> list[PodInfo]:
+        """Return the pods that fit on neither the existing nodes nor the upcoming ones."""
+        pods = []
+        for info in cluster.pending_pods:
+            # A pod that is waiting for preemption already has a nominated node.
+            nominated = str(meta.status(info.pod).get("nominatedNodeName") or "")
+            if nominated in simulation:
+                simulation.add_pod(info, nominated)
+            if not nominated:
+                pods.append(info)
+        for name, template in self._templates.items():
+            for number in range(cluster.group_states[name].upcoming_count):
+                node = node_from_template(template, f"upcoming-{name}-{number}")
+                simulation.add_node(node, build_daemon_pods(node, daemon_sets))
+        return scale_up.find_unplaced_pods(pods, simulation)
+
+    async def _scale_up_for_pods(
+        self,
+        pods: Sequence[PodInfo],
+        cluster: ClusterSnapshot,
+        daemon_sets: Sequence[JsonObject],
+        simulation: ClusterSimulation,
+    ) -> list[str]:
+        candidates, refusals = self._candidates(cluster, [])
+        plan = scale_up.plan_scale_up(
+            pods, list(candidates.values()), refusals, daemon_sets, simulation, self._settings
+        )
+        for info in pods:
+            if info.uid in plan.reasons:
+                text = f"pod didn't trigger scale-up: {plan.format_reasons(info.uid)}"
+                self._events.event(info.pod, "Normal", "NotTriggerScaleUp", text)
+        if not plan.options:
+            return []
+        option = await self._choose(plan.options, cluster)
+        grown: dict[str, str] = {}
+        added: list[JsonObject] = []
+        for name, share in balancing.distribute_nodes(
+            [option.group, *option.similar_groups], option.node_count
+        ).items():
+            # Recheck the limits: groups that are similar only by label may have larger nodes than the estimate used.
+            candidate = self._candidates(cluster, added)[0].get(name) if added else candidates[name]
+            if candidate is None:
+                continue
+            group, count = candidate.group, min(share, candidate.cluster_headroom)
+            if await self._increase(group, count, cluster.now_s):
+                added += [candidate.template] * count
+                grown[name] = f"{{{name} {group.target_size}->{group.target_size + count} (max: {group.max_size})}}"
+        for info in option.pods if grown else ():
+            text = f"pod triggered scale-up: [{' '.join(grown.values())}]"
+            self._events.event(info.pod, "Normal", "TriggeredScaleUp", text)
+        return list(grown)
+
+    async def _choose(self, options: Sequence[ExpansionOption], cluster: ClusterSnapshot) -> ExpansionOption:
+        config_maps = self._owner.writer(CONFIG_MAPS)
+        async_expanders: dict[str, expanders.Expander] = {
+            "priority": PriorityExpander(config_maps, self._events, self._log_object)
+        }
+        if isinstance(self._provider, PricingModel):
+            async_expanders["price"] = PriceExpander(
+                self._provider, len(cluster.nodes), self._events, self._log_object
+            )
+        return await expanders.choose_option(options, self._settings.expander, async_expanders, self._owner.host.rng)
+
+    def _candidates(
+        self, cluster: ClusterSnapshot, added: Sequence[JsonObject]
+    ) -> tuple[dict[str, ScaleUpCandidate], list[str]]:
+        """Return the groups that can be scaled up, and a reason for each that cannot.
+
+        `added` holds the nodes already requested in this scan.
+        """
+        coming = {
+            name: max(0, state.upcoming_count - len(state.starting)) for name, state in cluster.group_states.items()
+        }
+        there = [*cluster.nodes, *cluster.deleting_nodes, *added]
+        node_room = (self._settings.max_nodes_total or MAX_GROUP_SIZE) - len(there) - sum(coming.values())
+        templates = [template for name, template in self._templates.items() for _ in range(coming[name])]
+        totals = ClusterResourceTotals(self._settings, cluster.gpu_label, [*there, *templates])
+        candidates, refusals = {}, []
+        for name, state in cluster.group_states.items():
+            group = state.group
+            least = group.max_size - group.target_size if group.options.zero_or_max_node_scaling else 1
+            reason = self._skip_reason(state, cluster.now_s) or (
+                scale_up.MAX_TOTAL_NODES_REASON if node_room < least else ""
+            )
+            if reason := reason or totals.scale_up_blocker(self._templates[name], least):
+                refusals.append(reason)
+            else:
+                template = self._templates[name]
+                candidates[name] = ScaleUpCandidate(
+                    group, template, min(node_room, totals.max_additional_nodes(template))
+                )
+        return candidates, refusals
+
+    def _skip_reason(self, state: GroupState, now_s: float) -> str:
+        group = state.group
+        if self._registry.backoff.get_active(group.name, now_s) is not None:
+            return scale_up.BACKOFF_REASON
+        if state.problem or not is_cluster_healthy(state.registered_nodes, state.settings, now_s):
+            return scale_up.NOT_READY_REASON
+        if group.target_size >= group.max_size:
+            return scale_up.MAX_SIZE_REASON
+        return "" if group.name in self._templates else scale_up.NO_TEMPLATE_REASON
+
+    async def _scale_up_to_minimum(self, cluster: ClusterSnapshot) -> list[str]:
+        grown = []
+        added: list[JsonObject] = []
+        for name, state in cluster.group_states.items():
+            group = state.group
+            if group.target_size < group.min_size and (candidate := self._candidates(cluster, added)[0].get(name)):
+                size = group.max_size if group.options.zero_or_max_node_scaling else group.min_size
+                count = min(size - group.target_size, candidate.cluster_headroom)
+                if await self._increase(group, count, cluster.now_s):
+                    added += [candidate.template] * count
+                    grown.append(name)
+        return grown
+
+    async def _increase(self, group: NodeGroup, count: int, now_s: float) -> bool:
+        name = group.name
+        sizes = f"{group.target_size + count} instead of {group.target_size} (max: {group.max_size})"
+        text = f"Scale-up: setting group {name} size to {sizes}"
+        self._events.event(self._log_object, "Normal", "ScaledUpGroup", text)
+        try:
+            await self._provider.increase_size(name, count)
+        except ProviderError as error:
+            if not error.is_transient:
+                self._registry.register_failed_scale_up(name, now_s, error.code, error.message)
+            text = f"Scale-up failed for group {name}: {error.message}"
+            self._events.event(self._log_object, "Warning", "FailedToScaleUpGroup", text)
+            return False
+        self._registry.register_scale_up(group, count, now_s)
+        self._events.event(self._log_object, "Normal", "ScaledUpGroup", f"Scale-up: group {name} size set to {sizes}")
+        return True

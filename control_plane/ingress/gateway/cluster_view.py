@@ -1,0 +1,113 @@
+"""The Gateway API controller's informers, exposed as the view that a plan is built from.
+
+It tracks which Services, Secrets, ConfigMaps and namespaces the last plan read, and ignores changes to all others.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import hashlib
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from argosy import logs
+from argosy.client import Client
+from argosy.control_plane.ingress.backends import SERVICE_INDEX
+from argosy.control_plane.ingress.gateway.names import GROUP, PLURAL_BY_KIND, storage_version
+from argosy.control_plane.ingress.secret_files import SECRET_FIELD_SELECTOR, SecretFile
+from argosy.informer import InformerFactory
+from argosy.objects import meta
+from argosy.objects.endpoint_slice import index_by_service
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+log = logs.get("ingress.gateway.watched")
+
+SYNC_TIMEOUT_S: Final = 1.0
+
+
+class InformerClusterView:
+    """Implements `references.ClusterView` for a running cluster."""
+
+    def __init__(self, client: Client, informers: InformerFactory, on_change: Callable[[], None]) -> None:
+        """Register the informers. `on_change` is called whenever the plan may have become outdated."""
+        self._client = client
+        self._changed = on_change
+        self.gateway_informers = {
+            kind: informers.informer(GROUP, storage_version(kind), plural) for kind, plural in PLURAL_BY_KIND.items()
+        }
+        self._others = {
+            "Service": informers.of(client.services),
+            "Secret": informers.of(client.secrets, fields=SECRET_FIELD_SELECTOR),
+            "ConfigMap": informers.of(client.configmaps),
+            "Namespace": informers.of(client.namespaces),
+        }
+        self._slices = informers.of(client.endpointslices)
+        self._slices.add_index(SERVICE_INDEX, index_by_service)
+        self._requested: set[tuple[str, str]] = set()
+        self.file_contents: dict[SecretFile, bytes] = {}
+        """The content of each file that the plan requested."""
+        self.file_paths: dict[SecretFile, str] = {}
+        """The path of each file that is valid and has been written."""
+        for informer in self.gateway_informers.values():
+            informer.add_handler(
+                added=lambda _new: on_change(), updated=self._updated, deleted=lambda _old: on_change()
+            )
+        for kind, informer in (*self._others.items(), ("EndpointSlice", self._slices)):
+            touch = functools.partial(self._touch, kind)
+            informer.add_handler(added=touch, updated=touch, deleted=touch)
+
+    async def wait_synced(self) -> None:
+        """Wait for the informers to sync. Skip kinds that are not served, as with older CRDs, until they appear."""
+        for informer in (*self._others.values(), self._slices):
+            await informer.wait_synced()
+        await asyncio.gather(*map(self._wait_for, self.gateway_informers))
+
+    async def _wait_for(self, kind: str) -> None:
+        while True:
+            with contextlib.suppress(TimeoutError):
+                return await asyncio.wait_for(self.gateway_informers[kind].wait_synced(), SYNC_TIMEOUT_S)
+            try:
+                await self._client.resource(GROUP, storage_version(kind), PLURAL_BY_KIND[kind]).list()
+            except ApiError as error:
+                if error.code == 404:
+                    log.warning(
+                        "the API server does not serve a required version of a Gateway API kind",
+                        kind=kind,
+                        version=storage_version(kind),
+                    )
+                    return None
+
+    def _updated(self, old: JsonObject, new: JsonObject) -> None:
+        moved = meta.status(old).get("addresses") != meta.status(new).get("addresses")
+        if moved or meta.generation(old) != meta.generation(new):
+            self._changed()
+
+    def _touch(self, kind: str, *states: JsonObject) -> None:
+        if kind == "EndpointSlice":
+            keys = {("Service", key) for obj in states for key in index_by_service(obj)}
+        else:
+            keys = {(kind, meta.key(obj)) for obj in states}
+        if keys & self._requested:
+            self._changed()
+
+    def reset_tracking(self) -> None:
+        """Clear the record of requested objects and files before building a new plan."""
+        self._requested, self.file_contents = set(), {}
+
+    def list_objects(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:
+        return self.gateway_informers[kind].list(namespace)
+
+    def get(self, kind: str, key: str) -> JsonObject | None:
+        self._requested.add((kind, key))
+        return self._others[kind].get(key)
+
+    def get_endpoint_slices(self, service: str) -> Sequence[JsonObject]:
+        return self._slices.by_index(SERVICE_INDEX, service)
+
+    def get_file_path(self, kind: str, content: bytes) -> str:
+        want = SecretFile(kind, "", hashlib.sha256(content).hexdigest())
+        self.file_contents[want] = content
+        return self.file_paths.get(want, "")

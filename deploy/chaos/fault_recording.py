@@ -1,0 +1,41 @@
+"""Adds faults to the cluster's recording by reporting them to the supervisor, which writes it."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Final
+
+from argosy.deploy.chaos.fault import Fault
+from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.spec.layout import Layout
+from argosy.host import RealClock
+from argosy.recording import control_socket, recording_dir
+from argosy.recording.file import RecordingError, RecordingLine, encode_line
+
+REPORT_TIMEOUT_S: Final = 1.0
+
+
+def build_fault_record(fault: Fault, state: str) -> RecordingLine:
+    return {
+        "type": "fault",
+        "t": RealClock().now() if state == "healed" else fault.begun_s,
+        "id": fault.id,
+        "state": state,
+        "kind": fault.kind,
+        "targets": list(fault.targets),
+        "text": get_fault_kind(fault.kind).describe(fault),
+    }
+
+
+def record_fault(layout: Layout, fault: Fault, state: str) -> None:
+    """Add a fault's new state (`begun`, `healed` or `struck`) to the cluster's recording. Errors are ignored so that
+    they cannot block healing.
+    """
+    with contextlib.suppress(RecordingError, OSError):
+        if recording_dir.read_active_settings(layout.recording_dir) is not None:
+            control_socket.notify_process(
+                layout.recording_dir,
+                recording_dir.MACHINE_PART,
+                encode_line(build_fault_record(fault, state)),
+                REPORT_TIMEOUT_S,
+            )

@@ -1,0 +1,36 @@
+"""Installs the add-ons' CRDs, so that their processes need no permission to create CRDs."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+
+from argosy.client import Client
+from argosy.control_plane.autoscaler.registration.crd_installer import release_field_ownership
+from argosy.deploy.spec.addon_objects import is_managed_by_argosy
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+
+async def install_crds(api: Client, wanted: Iterable[JsonObject]) -> bool | None:
+    """Install the CRDs, keeping users' own. Return True once all are established, else None. Raises ApiError."""
+    found = await asyncio.gather(*(_ensure(api, each) for each in wanted))
+    return all(conditions.is_true(each, "Established") for each in found) or None
+
+
+async def _ensure(api: Client, wanted: JsonObject) -> JsonObject:
+    resource = api.customresourcedefinitions
+    try:
+        found = await resource.get(meta.name(wanted))
+    except ApiError as error:
+        if error.code != 404:
+            raise
+        found = await resource.create(wanted)
+    if is_managed_by_argosy(found):
+        if not meta.annotations(wanted).items() <= meta.annotations(found).items():
+            # Upgrade a CRD from an earlier release.
+            change = {"metadata": {"annotations": meta.annotations(wanted)}, "spec": wanted["spec"]}
+            found = await resource.patch(meta.name(wanted), change)
+        await release_field_ownership(api, found)
+    return found

@@ -1,0 +1,98 @@
+"""Chooses a CIDR for a new cluster's LAN that nothing else on this machine uses.
+
+The host routes each cluster's CIDR to its LAN, so it must not overlap other clusters or the host's own networks.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import json
+from collections.abc import Collection
+from typing import Final
+from urllib.parse import urlsplit
+
+from argosy.base.errors import UserError
+from argosy.base.ip_families import IPV6
+from argosy.deploy.linux import netns
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
+from argosy.deploy.spec.layout import LAN_CIDR, Layout, lan_ipv6_cidr
+
+CANDIDATE_CIDRS: Final = (
+    *(f"10.{number}.0.0/16" for number in range(77, 96)),
+    # These are for hosts that route all of 10.0.0.0/8 to a corporate network.
+    *("198.18.0.0/16", "198.19.0.0/16"),
+)
+MIN_PREFIX_BITS: Final = 8
+"""Routes with shorter prefixes, such as a VPN's `0.0.0.0/1`, are default routes and do not count as conflicts."""
+MIN_PREFIX_BITS_IPV6: Final = 16
+"""IPv6 routes with shorter prefixes, such as `fc00::/7`, do not count as conflicts."""
+IpNetwork = ipaddress.IPv4Network | ipaddress.IPv6Network
+
+
+class CidrInUseError(UserError):
+    """A LAN's CIDR is already in use on this machine. The message says by what."""
+
+
+def choose_lan_cidr(config: ClusterConfig) -> str:
+    """Return the first free CIDR for a new cluster's LAN, or the default one if none is free.
+
+    A configuration that names an address in 10.77.0.0/16 gets that CIDR, as it has always meant the LAN.
+    """
+    named = _addresses_in(config)
+    if any(address in ipaddress.ip_network(LAN_CIDR) for address in named):
+        return LAN_CIDR
+    ipv6 = IPV6 in config.ip_families
+    own = map(ipaddress.ip_network, (*config.pod_cidrs, *config.service_cidrs))
+    others = map(ipaddress.ip_network, other_cluster_cidrs(config.name).values())
+    taken = [*list_routed_networks(ipv6), *others, *map(ipaddress.ip_network, named), *own]
+    for candidate in CANDIDATE_CIDRS:
+        if not any(wanted.overlaps(network) for wanted in _of_lan(candidate, ipv6) for network in taken):
+            return candidate
+    return LAN_CIDR
+
+
+def check_cidr_is_free(lan: str, *, ipv6: bool = False) -> None:
+    """Raise CidrInUseError if a route on this machine overlaps the CIDR. May also raise CommandError."""
+    for network, device in list_routed_networks(ipv6).items():
+        for wanted in _of_lan(lan, ipv6):
+            if network.overlaps(wanted):
+                raise CidrInUseError(f"{wanted} is in use on this machine: it has a route for {network} via {device}")
+
+
+def _of_lan(lan: str, ipv6: bool) -> list[IpNetwork]:
+    return [ipaddress.ip_network(text) for text in ((lan, lan_ipv6_cidr(lan)) if ipv6 else (lan,))]
+
+
+def list_routed_networks(ipv6: bool) -> dict[IpNetwork, str]:
+    """Return the destinations of this machine's routes, including local ones, with their devices."""
+    found = {}
+    for family, least_bits in (("-4", MIN_PREFIX_BITS), ("-6", MIN_PREFIX_BITS_IPV6))[: 1 + ipv6]:
+        for route in json.loads(netns.run_command(["ip", "-json", family, "route", "show", "table", "all"]) or "[]"):
+            with contextlib.suppress(ValueError):
+                network = ipaddress.ip_network(route["dst"])
+                if network.prefixlen >= least_bits:
+                    found[network] = str(route.get("dev") or route.get("type") or "another table")
+    return found
+
+
+def other_cluster_cidrs(name: str) -> dict[str, str]:
+    """Return the LAN CIDRs of the other clusters on this machine, running or not, by name."""
+    result = {}
+    for other in cluster.list_clusters():
+        with contextlib.suppress(ConfigError, ValueError):
+            found = cluster.load_config(Layout(other))
+            if found is not None and found.is_on_lan and other != name:
+                result[other] = str(ipaddress.IPv4Network(found.lan))
+    return result
+
+
+def _addresses_in(config: ClusterConfig) -> Collection[ipaddress.IPv4Address]:
+    """Return the IPv4 addresses of the configured etcd servers and registries."""
+    urls = [*config.etcd_servers, *(item.partition("=")[2] for item in config.registries)]
+    found = set()
+    for url in urls:
+        with contextlib.suppress(ValueError):
+            found.add(ipaddress.IPv4Address(urlsplit(url).hostname or ""))
+    return found

@@ -1,0 +1,74 @@
+"""Tests that the built-in metrics server is used until an APIService names another."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+
+import pytest
+
+from argosy.control_plane.aggregated.access import Access
+from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
+from argosy.control_plane.aggregated.identity import Trust
+from argosy.control_plane.aggregated.server import AggregatedServer
+from argosy.host import RealClock, real_host
+from argosy.objects.errors import ApiError
+from argosy.wire import pki
+from tests.scene import scene
+from tests.unit.control_plane.apiserver.aggregation_cases import (
+    api_service,
+    api_services,
+    create_service_for_port,
+    wait_until,
+)
+
+
+@scene("aggregated", register=False)
+async def test_built_in_metrics_server_serves_until_an_apiservice_replaces_it(api, http, _shelf, *, tmp_path) -> None:
+    """The charts of metrics-server, prometheus-adapter and KEDA each install such an APIService."""
+    async with contextlib.AsyncExitStack() as stack:
+
+        async def serve(name, host, issuer):
+            issuer.issue(name, hosts=[host], server=True).write(str(tmp_path / name))
+            client = api.client(name, "system:masters")
+
+            async def handle(call):
+                return {"kind": "NodeMetricsList", "apiVersion": "metrics.k8s.io/v1beta1", "items": [], "by": name}
+
+            nodes = ApiResource("nodes", "NodeMetrics", namespaced=False)
+            group = GroupVersion("metrics.k8s.io", "v1beta1", [nodes])
+            trust, access = Trust(client, RealClock()), Access(client, RealClock())
+            server = AggregatedServer([group], handle, trust, access, RealClock())
+            files = [str(tmp_path / f"{name}.{ending}") for ending in ("crt", "key")]
+            stack.push_async_callback(server.stop)
+            return (await server.listen(["127.0.0.1:0"], *files))[0][1]
+
+        async def asked(name):
+            async def answers():
+                _, found = await http.call("GET", "/apis/metrics.k8s.io/v1beta1/nodes")
+                return isinstance(found, dict) and found.get("by") == name
+
+            await wait_until(answers, name)
+
+        response, _ = await http.call("GET", "/apis/metrics.k8s.io/v1beta1/nodes")
+        assert response.status == 404, "nothing stands in where there is no metrics server"
+        own_port = await serve("ours", "metrics-server.kube-system.svc", api.rest_authority)
+        await create_service_for_port(api, own_port, name="argosy-metrics", namespace="kube-system")
+        await asked("ours")
+        _, groups = await http.call("GET", "/apis")
+        assert "metrics.k8s.io" in [item["name"] for item in groups["groups"]]
+        with pytest.raises(ApiError, match="not found"):
+            await api_services(api).get("v1beta1.metrics.k8s.io")
+
+        other = pki.CertificateAuthority.create("chart", real_host())
+        await create_service_for_port(
+            api, await serve("theirs", "metrics-server.default.svc", other), name="metrics-server"
+        )
+        reference = {"namespace": "default", "name": "metrics-server"}
+        bundle = base64.b64encode(other.certificate).decode()
+        await api_services(api).create(
+            api_service(group="metrics.k8s.io", version="v1beta1", service=reference, caBundle=bundle)
+        )
+        await asked("theirs")
+        await api_services(api).delete("v1beta1.metrics.k8s.io")
+        await asked("ours")

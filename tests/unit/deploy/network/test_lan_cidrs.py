@@ -1,0 +1,30 @@
+"""Test that each cluster LAN gets a CIDR that nothing else on the machine uses."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from argosy.deploy.network import lan_cidrs
+from argosy.deploy.spec.cluster import ClusterConfig
+from tests.unit.deploy.occupied_machine import OccupiedMachine
+
+
+def test_each_cluster_gets_the_first_free_range(machine: OccupiedMachine) -> None:
+    new = ClusterConfig("new")
+    assert lan_cidrs.choose_lan_cidr(new) == "10.77.0.0/16"
+    machine.clusters["first"] = ClusterConfig("first")
+    machine.clusters["server"] = ClusterConfig("server", lan="10.78.0.0/16", address="192.0.2.9")
+    machine.routes = ["default", "0.0.0.0/1", "10.79.4.0/24", "192.0.2.0/24"]
+    assert lan_cidrs.choose_lan_cidr(new) == "10.78.0.0/16", "a control plane in the machine's network has no LAN"
+    machine.clusters["second"] = ClusterConfig("second", lan="10.78.0.0/16")
+    assert lan_cidrs.choose_lan_cidr(new) == "10.80.0.0/16"
+    assert lan_cidrs.choose_lan_cidr(replace(new, registries=("a=http://10.80.0.9:5000",))) == "10.81.0.0/16"
+    machine.routes = ["10.0.0.0/8"]
+    assert lan_cidrs.choose_lan_cidr(new) == "198.18.0.0/16"
+    machine.routes = ["10.0.0.0/8", "198.18.0.0/15"]
+    assert lan_cidrs.choose_lan_cidr(new) == "10.77.0.0/16", "it starts all the same"
+
+
+def test_registry_address_in_the_default_cidr_keeps_that_cidr(machine: OccupiedMachine) -> None:
+    machine.clusters["first"] = ClusterConfig("first")
+    assert lan_cidrs.choose_lan_cidr(ClusterConfig("new", registries=("a=http://10.77.0.1:5000",))) == "10.77.0.0/16"
